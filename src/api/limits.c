@@ -11,7 +11,7 @@
 enum { RESOURCES_MAX = 20000, TENANT_RESOURCES_MAX = 3000 };
 
 /* A request may have `fixed` entries. In a large cluster it may have more: enough to name everything that exists.
- * A member of a tenant may have `of_tenant` entries, or enough to name everything that the tenant has. */
+ * A member of a tenant may have `of_tenant` entries, or enough to name all topics that it may describe. */
 struct limit {
 	uint32_t fixed, of_tenant;
 	uint8_t per_topic, per_partition, per_group;
@@ -95,23 +95,24 @@ struct size {
 	uint64_t topics, partitions;
 };
 
-/* Of the tenant, or with NULL of the cluster. */
+/* Of the topics that the tenant owns or who (may be NULL) may describe. Without a tenant, of the cluster. */
 static struct size
-size_of(const struct api_shared *shared, const struct tenant *t)
+size_of(const struct api_shared *shared, const struct tenant *t, struct access_who *who)
 {
 	struct size size = { 0 };
 	struct meta_topics walk;
 	struct meta_view view;
 
 	meta_view_begin(shared->image, &view);
-	if (t == NULL) {
+	if (t == NULL || shared->book == NULL) {
 		size = (struct size){ meta_topics_count(&view), meta_partitions_count(&view) };
-	} else if (t->prefix.len > 0) {
-		bool more = meta_topics_begin(&walk, &view, t->prefix);
-		for (; more && rk_str_has_prefix(walk.topic.name, t->prefix); more = meta_topics_next(&walk)) {
-			size.topics++;
-			size.partitions += (uint64_t)walk.topic.partitions;
-		}
+	} else {
+		for (bool more = meta_topics_begin(&walk, &view, rk_lit("")); more; more = meta_topics_next(&walk))
+			if ((t->prefix.len > 0 && rk_str_has_prefix(walk.topic.name, t->prefix))
+			    || (who != NULL && access_judge(shared->book, who, ACCESS_DESCRIBE, ACCESS_TOPIC, walk.topic.name).allowed)) {
+				size.topics++;
+				size.partitions += (uint64_t)walk.topic.partitions;
+			}
 		meta_topics_end(&walk);
 	}
 	meta_view_end(&view);
@@ -119,10 +120,10 @@ size_of(const struct api_shared *shared, const struct tenant *t)
 }
 
 uint32_t
-api_entries_max(const struct api_shared *shared, const struct tenant *t, int16_t key)
+api_entries_max(const struct api_shared *shared, const struct tenant *t, struct access_who *who, int16_t key)
 {
 	const struct limit *l = limit_of(key);
-	struct size size = size_of(shared, t);
+	struct size size = l->per_topic > 0 ? size_of(shared, t, who) : (struct size){ 0 };
 	uint64_t all = l->per_topic * size.topics + l->per_partition * size.partitions;
 
 	if (l->per_group > 0)
@@ -131,11 +132,11 @@ api_entries_max(const struct api_shared *shared, const struct tenant *t, int16_t
 }
 
 uint32_t
-api_resources_max(const struct api_shared *shared, const struct tenant *t, int16_t key)
+api_resources_max(const struct api_shared *shared, const struct tenant *t, struct access_who *who, int16_t key)
 {
 	if (key != KP_ALTER_CONFIGS && key != KP_INCREMENTAL_ALTER_CONFIGS)
 		return INT32_MAX;
-	uint64_t topics = size_of(shared, t).topics;
+	uint64_t topics = size_of(shared, t, who).topics;
 	return (uint32_t)rk_max(topics, (uint64_t)fixed_resources(t));
 }
 
@@ -143,10 +144,10 @@ const char *
 api_limits_text(const struct api_call *c, char to[API_LIMITS_TEXT])
 {
 	const struct tenant *t = api_caller_tenant(c);
-	uint32_t resources = api_resources_max(c->shared, t, c->head.key);
+	uint32_t resources = api_resources_max(c->shared, t, c->who, c->head.key);
 	int len = resources == INT32_MAX ? 0 : snprintf(to, 32, "%u resources or ", resources);
 
-	len += snprintf(to + len, 32, "%u list entries", api_entries_max(c->shared, t, c->head.key));
+	len += snprintf(to + len, 32, "%u list entries", api_entries_max(c->shared, t, c->who, c->head.key));
 	if (t != NULL)
 		snprintf(to + len, (size_t)(API_LIMITS_TEXT - len), ", which is the limit for tenant %.50s", t->name.at);
 	return to;
@@ -184,7 +185,7 @@ read_entries(struct api_call *c, const void *body, size_t len)
 	if (key != KP_INCREMENTAL_ALTER_CONFIGS && key != KP_LIST_OFFSETS
 	    && api_names(key, ACCESS_CLUSTER_ACTION, ACCESS_CLUSTER) && api_sees_cluster(c, ACCESS_CLUSTER_ACTION))
 		return read_body(c, body, len, INT64_MAX);
-	uint32_t most = api_entries_max(c->shared, t, key);
+	uint32_t most = api_entries_max(c->shared, t, c->who, key);
 	if (most > fixed_entries(t, key) && (err = read_body(c, body, len, most)) != RK_MESSAGE_TOO_LARGE)
 		return err;
 	if (!is_planned(key))
@@ -213,7 +214,7 @@ api_read_request(struct api_call *c, const void *body, size_t len)
 
 	if (err != RK_OK || resources_of(c) <= TENANT_RESOURCES_MAX)
 		return err;
-	int64_t most = api_resources_max(c->shared, api_caller_tenant(c), c->head.key);
+	int64_t most = api_resources_max(c->shared, api_caller_tenant(c), c->who, c->head.key);
 	c->too_long |= resources_of(c) > most;
 	return resources_of(c) > 2 * most ? RK_MESSAGE_TOO_LARGE : RK_OK;
 }

@@ -7,11 +7,11 @@
 struct tenant;
 
 /* The present limit, for a member of the tenant or, with NULL, for anybody else. Most limits grow with the number of
- * topics and partitions that the tenant has, or else the cluster. */
-uint32_t api_entries_max(const struct api_shared *, const struct tenant *, int16_t key);
+ * topics and partitions: those of the tenant and those that the member (may be NULL) may describe, or else all. */
+uint32_t api_entries_max(const struct api_shared *, const struct tenant *, struct access_who *member, int16_t key);
 /* The two requests that alter configs also have a limit on their resources, which cost far more than their configs.
  * INT32_MAX for other requests. */
-uint32_t api_resources_max(const struct api_shared *, const struct tenant *, int16_t key);
+uint32_t api_resources_max(const struct api_shared *, const struct tenant *, struct access_who *member, int16_t key);
 /* The caller's limits in words: "25000 list entries". */
 enum { API_LIMITS_TEXT = 160 };
 const char *api_limits_text(const struct api_call *, char to[API_LIMITS_TEXT]);

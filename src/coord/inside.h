@@ -33,11 +33,25 @@ struct coord_all {
 	uint64_t txn_timeouts;     /* transactions that were aborted for their time, since began_ms */
 	struct rk_rate txn_timeout_rate;
 	int64_t began_ms;
+	int64_t sweep_ms, sweep_effort; /* see coord_may_sweep */
+	struct rk_say_limit large_groups;
 	bool writing;              /* a shard's record is being appended */
 	bool configured;           /* the configs were read once */
 };
 struct coord_all *coord_all(const struct core *); /* of a core that has coordinators */
 struct coord_all *coord_all_of(const struct coord *);
+
+/* After a topic's deletion all shards search for its state, and share one allowance for each turn of the loop. They add
+ * to sweep_effort: 1 for an entry that they look at, and these for writing. False: go on in a millisecond. */
+enum { COORD_TOMBSTONE_EFFORT = 10, COORD_WRITE_EFFORT = 50, COORD_SWEEP_EFFORT_MAX = 20000 };
+static inline bool
+coord_may_sweep(struct coord_all *all, int64_t now_ms)
+{
+	if (all->sweep_ms != now_ms)
+		all->sweep_effort = 0;
+	all->sweep_ms = now_ms;
+	return all->sweep_effort < COORD_SWEEP_EFFORT_MAX;
+}
 
 /* --- group_conf.c */
 /* One group's have changed. */

@@ -13,6 +13,7 @@
 #include "src/core/replication/replica.h"
 #include "src/core/upkeep/scrub.h"
 #include "src/meta/image.h"
+#include "storage/dir/deletion.h"
 #include "storage/dir/pledge.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
@@ -84,18 +85,35 @@ forget_log(struct core_partition *p)
 	core_dirs_tick(core_of(p));
 }
 
+/* For a deleted topic. False: the log is to be deleted at once, because it is one of few or needs special care. */
+static bool
+queue_deletion(struct core_partition *p)
+{
+	struct st_dir *d = core_of(p)->dir[p->dir];
+
+	if ((p->log == NULL ? !p->found : st_log_broken(p->log)) || p->broken || p->unwritable || !st_deletion_must_queue(d))
+		return false;
+	st_deletion_queue(d, p->topic->name, p->index, p->topic->id, p->log, p->topic->rules.file_delete_delay_ms);
+	p->log = NULL;
+	p->found = p->unsynced = false;
+	core_dirs_tick(core_of(p));
+	return true;
+}
+
 static void
-drop_partition(struct core_partition *p)
+drop_partition(struct core_partition *p, bool topic_deleted)
 {
 	struct core *c = core_of(p);
 
 	core_cleaner_forget(p);
 	core_move_drop(p);
 	core_lead_over(p, RK_UNKNOWN_TOPIC_OR_PARTITION);
-	if (p->found || p->log != NULL)
-		core_inventory_remove(p, p->dir);
 	core_inventory_forget(p);
-	forget_log(p);
+	if (!topic_deleted || !queue_deletion(p)) {
+		if (p->found || p->log != NULL)
+			core_inventory_remove(p, p->dir);
+		forget_log(p);
+	}
 	core_cached_soon(c);
 	core_partition_free(p);
 }
@@ -113,7 +131,7 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 	core_topic_room(t, r->partition_id);
 	if (!mine) {
 		if (p != NULL)
-			drop_partition(p);
+			drop_partition(p, false);
 		return;
 	}
 	if (p == NULL) {
@@ -455,7 +473,7 @@ heard_removed(struct core *c, struct rk_uuid topic)
 		return;
 	for (uint32_t i = 0; i < t->partitions; i++)
 		if (t->partition[i] != NULL)
-			drop_partition(t->partition[i]);
+			drop_partition(t->partition[i], true);
 	if (c->above != NULL && c->above->topic_gone != NULL)
 		c->above->topic_gone(c->above->arg, t);
 	rk_assert(core_topic_of(c, topic) == t);
@@ -783,6 +801,8 @@ stop_now(struct rk_timer *timer, int64_t now_ms)
 
 	(void)now_ms;
 	rk_assert(c->stopping && c->stop_left == 0);
+	for (uint32_t d = 0; d < c->dirs; d++)
+		(void)st_deletions_run(c->dir[d], UINT32_MAX);
 	/* High watermarks while the logs are there; recovery points when each is closed at its end.
 	 */
 	enum rk_err err = core_points_write(c);

@@ -635,13 +635,13 @@ needs_record(const struct resource *r, const struct change *c)
 }
 
 static enum rk_err
-admit_changes(struct resource *r)
+admit_changes(struct resource *r, bool validate_only)
 {
 	uint32_t records = 0;
 
-	for (uint32_t i = 0; r->p->limited && i < r->count; i++)
+	for (uint32_t i = 0; r->p->limited && !validate_only && i < r->count; i++)
 		records += needs_record(r, &r->change[i]);
-	return meta_plan_admit(r->p, records, &r->why) ? RK_OK : RK_THROTTLING_QUOTA_EXCEEDED;
+	return meta_plan_admit(r->p, records, &r->why) ? RK_OK : RK_OPERATION_NOT_ATTEMPTED;
 }
 
 static void
@@ -663,7 +663,7 @@ write_changes(struct resource *r)
 static enum rk_err
 alter(struct resource *r, bool validate_only)
 {
-	enum rk_err err = check_count(r);
+	enum rk_err err = meta_plan_admit(r->p, 0, &r->why) ? check_count(r) : RK_OPERATION_NOT_ATTEMPTED;
 
 	if (err == RK_OK && !is_controller_logger(r))
 		err = check_shape(r);
@@ -681,7 +681,7 @@ alter(struct resource *r, bool validate_only)
 	    (err = check_dead_letters(r)) != RK_OK ||
 	    (err = check_min_isr(r)) != RK_OK || (err = check_min_racks(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
 	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK || (err = check_mirror(r)) != RK_OK ||
-	    (err = admit_changes(r)) != RK_OK || (err = check_policies(r, validate_only)) != RK_OK)
+	    (err = admit_changes(r, validate_only)) != RK_OK || (err = check_policies(r, validate_only)) != RK_OK)
 		return err;
 	if (r->mistake.len > 0)
 		return no(r, RK_INVALID_CONFIG, TOLD("%s.", r->mistake.at));

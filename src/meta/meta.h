@@ -327,9 +327,9 @@ meta_changes(const struct meta_plan *p, int32_t partitions)
 {
 	return p->changes == NULL || p->changes(p->asker, partitions);
 }
-/* Every node applies a request's records in one turn of its loop. So a limited request may create, delete or set at
- * most META_LIMITED_CHANGES topics, partitions and configs together, or else one topic's. Call this before planning a
- * topic. False: refuse the topic with RK_THROTTLING_QUOTA_EXCEEDED and *why. */
+/* Every node applies a batch in one turn of its loop. So a limited request makes at most META_LIMITED_CHANGES changes
+ * at a time, or else one topic's. A config is one change, and a topic or partition three. False: this topic and all
+ * later ones get RK_OPERATION_NOT_ATTEMPTED and *why, and the node plans them again after the commit. */
 enum { META_LIMITED_CHANGES = 3000 };
 rk_must_use bool meta_plan_admit(struct meta_plan *, uint32_t changes, struct rk_str *why);
 /* Begins the batch's top transaction; there can be only one. */

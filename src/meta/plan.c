@@ -116,10 +116,9 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 bool
 meta_plan_admit(struct meta_plan *p, uint32_t changes, struct rk_str *why)
 {
-	_Static_assert(META_LIMITED_CHANGES == 3000, "the message states the limit");
-	if (p->limited && p->admitted > 0 && changes > 0 && (uint64_t)p->admitted + changes > META_LIMITED_CHANGES) {
-		*why = rk_lit("One request of a tenant may change at most 3000 topics, partitions and configs together. Send this "
-		    "one again in another request.");
+	if (p->limited && p->admitted > 0 && (uint64_t)p->admitted + changes > META_LIMITED_CHANGES) {
+		p->admitted = META_LIMITED_CHANGES + 1;
+		*why = RK_STR_NULL;
 		return false;
 	}
 	p->admitted += changes;

@@ -14,6 +14,8 @@
 #include "src/access/access.h"
 #include "src/config/config.h"
 
+enum { WEIGHT = 3 }; /* of a topic or partition, for meta_plan_admit */
+
 typedef struct kp_create_topics_req_topics wish;
 typedef struct kp_create_topics_res_topics answer;
 
@@ -412,6 +414,8 @@ check_topic(struct making *m, struct planned *d)
 	struct rk_uuid id;
 	answer *r = d->r;
 
+	if (!meta_plan_admit(m->p, 0, &why))
+		return fail(r, RK_OPERATION_NOT_ATTEMPTED, why);
 	if (!meta_topic_name_check(d->t->name, m->p->arena, &why))
 		return fail(r, RK_INVALID_TOPIC_EXCEPTION, why);
 	if (meta_topic_id(m->p->view.txn, d->t->name, &id, NULL))
@@ -427,8 +431,8 @@ check_topic(struct making *m, struct planned *d)
 		return fail(r, RK_INVALID_CONFIG, why);
 	if (!(d->t->assignments.len > 0 ? by_hand(m, d->t, r, &d->layout) : by_count(m, d->t, r, &d->layout)))
 		return;
-	if (!meta_plan_admit(m->p, 1 + d->pairs + (uint32_t)d->layout.count, &why))
-		return fail(r, RK_THROTTLING_QUOTA_EXCEEDED, why);
+	if (!m->q->validate_only && !meta_plan_admit(m->p, d->pairs + WEIGHT * (1 + (uint32_t)d->layout.count), &why))
+		return fail(r, RK_OPERATION_NOT_ATTEMPTED, why);
 	struct meta_topic_change change = { META_CREATE, d->t->name, .partitions = d->layout.count,
 		.factor = d->layout.factor, .configs = d->pair, .config_count = d->pairs, .validate_only = m->q->validate_only };
 	if (!meta_admit_configs(m->p, &change, &why)
@@ -606,8 +610,8 @@ remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id, int32_t 
 	struct kp_remove_topic_record r = { .topic_id = id };
 	struct rk_str needed;
 
-	if (!meta_plan_admit(d->p, 1 + (uint32_t)partitions, &needed)) {
-		told(d, name, id, RK_THROTTLING_QUOTA_EXCEEDED, needed);
+	if (!meta_plan_admit(d->p, WEIGHT * (1 + (uint32_t)partitions), &needed)) {
+		told(d, name, id, RK_OPERATION_NOT_ATTEMPTED, needed);
 		return;
 	}
 	if ((needed = meta_tiering_needs(d->p, name)).len > 0
@@ -848,7 +852,9 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	if (t->assignments.len >= 0 && t->assignments.len != l.count)
 		return *why = TOLD(g->p, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 		    l.count, t->assignments.len), RK_INVALID_REPLICA_ASSIGNMENT;
-	if (!meta_plan_admit(g->p, (uint32_t)l.count, why) || !meta_changes(g->p, l.count))
+	if (!g->q->validate_only && !meta_plan_admit(g->p, WEIGHT * (uint32_t)l.count, why))
+		return RK_OPERATION_NOT_ATTEMPTED;
+	if (!meta_changes(g->p, l.count))
 		return RK_THROTTLING_QUOTA_EXCEEDED;
 	if ((int64_t)g->planned + l.count > META_RECORDS_MAX)
 		return RK_UNKNOWN_SERVER_ERROR; /* Kafka's list of records is full then, and it says no more than that */

@@ -7,6 +7,7 @@
  * its recovery point first. */
 #include "storage/log/log_in.h"
 #include "storage/integrity/aside.h"
+#include "storage/dir/deletion.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/mem.h"
@@ -172,6 +173,7 @@ st_dir_take_missing(struct st_dir *d, struct rk_str topic, int32_t partition)
 void
 st_dir_forget(struct st_dir *d, struct st_entry *e)
 {
+	rk_assert(e->deletion == NULL);
 	st_dir_drop_lines(d, e);
 	rk_map_del(&checked(d)->parts, &e->node);
 	rk_mem_put(e->tail);
@@ -349,6 +351,7 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	d->path = rk_mem_str(path, strlen(path));
 	rk_list_init(&d->syncs);
 	rk_list_init(&d->waiting);
+	rk_list_init(&d->deletions);
 	rk_list_init(&d->futures);
 	rk_list_init(&d->keeps);
 	rk_list_init(&d->brings);
@@ -394,6 +397,7 @@ st_dir_offline(struct rk_env *env, const char *path)
 	d->path = rk_mem_str(path, strlen(path));
 	rk_list_init(&d->syncs);
 	rk_list_init(&d->waiting);
+	rk_list_init(&d->deletions);
 	rk_list_init(&d->futures);
 	rk_list_init(&d->keeps);
 	rk_list_init(&d->brings);
@@ -895,8 +899,11 @@ save_deletions(struct st_dir *d, int64_t now_ms)
 int64_t
 st_dir_tick(struct st_dir *d, int64_t now_ms)
 {
+	bool more = st_deletions_run(checked(d), st_deletions_at_once);
 	int64_t next_ms = remove_due(d, now_ms);
 
+	if (more)
+		next_ms = now_ms;
 	st_leftovers_retry(d);
 	if (d->losses > 0 && !d->failed) /* otherwise the next start would report the same loss again */
 		(void)!st_outdated_save_highs(d);
@@ -927,6 +934,7 @@ void
 st_dir_close(struct st_dir *d)
 {
 	rk_list_each_safe(&checked(d)->waiting, m, n) free_waiting(d, rk_of(m, struct waiting, in), true);
+	st_deletions_forget(d);
 	rk_assert(d->deleted.count == 0);
 	rk_map_free(&d->deleted);
 	/* Rounds of sync still under way are freed when they come back. */

@@ -30,6 +30,12 @@ st_log_is_cold(const struct st_log *l)
 	return l->hot == NULL;
 }
 
+bool
+st_log_has_producers(const struct st_log *l)
+{
+	return l->hot != NULL && l->hot->producers != NULL;
+}
+
 /* --- the job */
 static void
 begin_damage(struct st_scrub *s, enum rk_err err)

@@ -29,4 +29,5 @@ struct st_scrub_result st_scrub_collect(struct st_scrub *);
 void st_scrub_free(struct st_scrub *); /* not during a step, unless the world has ended */
 
 bool st_log_is_cold(const struct st_log *);
+bool st_log_has_producers(const struct st_log *); /* it is warm, and st_log_producers reads no file */
 #endif

@@ -340,11 +340,15 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	char path[PATH_MAX];
 
 	*out = NULL;
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+	if (e != NULL && e->deletion != NULL) {
+		st_deletion_finish(d, e);
+		e = st_dir_entry(d, topic, partition, false);
+	}
 	if (d->failed) {
 		rk_mem_put(tail);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	struct st_entry *e = st_dir_entry(d, topic, partition, false);
 	if (e != NULL && (e->found || e->log != NULL)) {
 		rk_mem_put(tail);
 		return RK_EXISTS;
@@ -511,34 +515,29 @@ st_log_close(struct st_log *l)
 	return err;
 }
 
+void
+st_log_free_deleted(struct st_log *l)
+{
+	l->dir->stale |= l->start > 0; /* its start may be on its way to the checkpoint, and the entry not know */
+	st_journal_leave(l, true);
+	st_tail_abandon(l);
+	st_log_free(l);
+}
+
 enum rk_err
 st_log_delete(struct st_log *l)
 {
-	char from[PATH_MAX], to[PATH_MAX], tail[80];
 	struct st_dir *d = l->dir;
 	struct st_entry *e = l->entry;
-	int n = snprintf(tail, sizeof tail, "-%" PRId32 ".%016" PRIx64 "%016" PRIx64 "-delete",
-	    e->partition, rk_chance(d->env), rk_chance(d->env));
-	int64_t delay = l->rules->file_delete_delay_ms, bytes = st_log_bytes_known(l);
+	enum rk_err err = st_folder_rename_deleted(d, e, l->rules->file_delete_delay_ms, st_log_bytes_known(l));
 
-	/* A folder's name has at most 255 bytes; the topic's name gives way, as in Kafka. */
-	rk_assert(n > 0 && (size_t)n < sizeof tail);
-	if (snprintf(to, sizeof to, "%s/%.*s%s", d->path, (int)rk_min(e->topic_len, 255 - n),
-		e->topic, tail)
-	    >= PATH_MAX)
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_path_rename(d->env, st_log_path(l, from), to);
 	if (err != RK_OK && err != RK_NO_SPACE) {
 		st_log_break(l, "the folder could not be renamed", err);
 		return err;
 	}
 	rk_assert(e->log == l && l->dir == d);
-	d->stale |= l->start > 0; /* its start may be on its way to the checkpoint, and the entry not know */
-	st_journal_leave(l, true);
-	st_tail_abandon(l);
-	st_log_free(l);
+	st_log_free_deleted(l);
 	if (err == RK_OK) {
-		st_dir_remove_records_later(d, to, true, delay, e->topic, bytes);
 		st_dir_forget(d, e);
 	} else if (st_leftover_add(d, e, ST_LEFTOVER_DELETE) != RK_OK) {
 		st_dir_fail(d, "a folder could not be removed");

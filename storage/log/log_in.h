@@ -40,6 +40,7 @@ struct st_entry {
 	int64_t cleaned;                 /* compacted below; -1: never */
 	int64_t retry_ms;                /* recovery found the disk full, and is not retried before; 0: it did not */
 	struct st_dir *origin;           /* moved here by hand after a crash: that directory's journal has its records */
+	struct st_deletion *deletion;    /* the folder waits for its rename (deletion.h); else NULL */
 	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */
@@ -75,6 +76,8 @@ struct st_dir {
 	struct rk_list brings;           /* of st_bring, whose logs are gone */
 	struct rk_list waiting;          /* of what is to be removed, in order of due_ms */
 	struct rk_map deleted;           /* of st_deleted: the bytes of the segments among that, by topic */
+	struct rk_list deletions;        /* of st_deletion, the oldest first */
+	uint32_t deleted_since_tick;     /* logs of deleted topics */
 	struct rk_list futures;          /* while it is opened: names of -future folders */
 	uint64_t saved[2];               /* hashes of the checkpoints last written */
 	bool tight;                      /* what was held back for deletions is used up (reserve.c) */
@@ -270,6 +273,14 @@ rk_must_use enum rk_err st_dir_unlink(struct st_dir *, const char *path); /* rk_
 /* Holds back so many bytes for the replay of the journal after a power cut. False: there is no room for them. */
 bool st_replay_reserve_hold(struct st_dir *, uint64_t bytes);
 bool st_replay_reserve_release(struct st_dir *); /* false: there was none */
+
+/* --- deletion.c */
+/* Gives the folder a name that ends in -delete, and has it removed after the delay. bytes: of its segments, or -1. */
+rk_must_use enum rk_err st_folder_rename_deleted(struct st_dir *, const struct st_entry *, int64_t delay_ms,
+    int64_t bytes);
+void st_log_free_deleted(struct st_log *);                   /* log.c: nothing of it needs to reach the disk */
+void st_deletion_finish(struct st_dir *, struct st_entry *); /* of a queued entry, which it may free */
+void st_deletions_forget(struct st_dir *);                   /* the directory is closed */
 
 /* --- leftover.c */
 /* Deletes the entry's folder without a rename, or renames it to a stray, durably, and frees the entry. On a full disk

@@ -531,7 +531,7 @@ list_offsets(int32_t name_len, int32_t partitions)
 
 START_TEST(a_request_above_its_limit_closes_the_connection_with_the_reason)
 {
-	int32_t limit = (int32_t)api_entries_max(&one_node()->shared, NULL, KP_LIST_OFFSETS);
+	int32_t limit = (int32_t)api_entries_max(&one_node()->shared, NULL, NULL, KP_LIST_OFFSETS);
 
 	ck_assert_ptr_nonnull(list_offsets(249, limit - 1));
 	ck_assert_ptr_null(list_offsets(249, limit));
@@ -556,7 +556,7 @@ END_TEST
 
 START_TEST(entries_under_a_long_name_count_more)
 {
-	int32_t limit = (int32_t)api_entries_max(&one_node()->shared, NULL, KP_LIST_OFFSETS) / 100;
+	int32_t limit = (int32_t)api_entries_max(&one_node()->shared, NULL, NULL, KP_LIST_OFFSETS) / 100;
 
 	ck_assert_ptr_nonnull(list_offsets(99 * 256, limit - 1));
 	ck_assert_ptr_null(list_offsets(99 * 256, limit));
@@ -569,7 +569,7 @@ START_TEST(the_controllers_requests_are_refused_with_a_message)
 	struct kp_elect_leaders_req_topic_partitions t = { .topic = rk_lit("t") };
 	struct kp_elect_leaders_req elect = { .topic_partitions = { &t, 1 } };
 
-	ARRAY(q.resources, (int32_t)api_resources_max(&one_node()->shared, NULL, KP_INCREMENTAL_ALTER_CONFIGS) + 1);
+	ARRAY(q.resources, (int32_t)api_resources_max(&one_node()->shared, NULL, NULL, KP_INCREMENTAL_ALTER_CONFIGS) + 1);
 	q.resources.at[7].resource_name = rk_lit("seven");
 	const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q);
 	ck_assert(r != NULL && r->responses.len == q.resources.len && one_said("list entries. Split it."));
@@ -577,7 +577,7 @@ START_TEST(the_controllers_requests_are_refused_with_a_message)
 	ck_assert_int_eq(r->responses.at[7].error_code, rk_err_wire(RK_INVALID_REQUEST));
 	q.resources.len--;
 	ck_assert(one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &q) != NULL && !one_said("Split it."));
-	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, NULL, KP_ELECT_LEADERS));
+	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, NULL, NULL, KP_ELECT_LEADERS));
 	const struct kp_elect_leaders_res *e = one_ask(ONE_BROKER, KP_ELECT_LEADERS, 2, &elect);
 	ck_assert(e != NULL && e->error_code == rk_err_wire(RK_INVALID_REQUEST));
 	int32_t twice = 2 * q.resources.len;
@@ -598,7 +598,7 @@ START_TEST(nodes_of_the_cluster_have_no_limit)
 
 	kp_defaults(&kp_fetch_req_d, &q);
 	q.forgotten_topics_data = (typeof(q.forgotten_topics_data)){ &t, 1 };
-	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, NULL, KP_FETCH));
+	ARRAY(t.partitions, (int32_t)api_entries_max(&one_node()->shared, NULL, NULL, KP_FETCH));
 	access_book_ready(book);
 	one_book(book); /* the node frees it */
 	ck_assert_ptr_null(one_ask(ONE_BROKER, KP_FETCH, 11, &q));

@@ -5,6 +5,7 @@
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/delete_topics.h"
+#include "protocol/gen/fetch.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -12,11 +13,15 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "protocol/gen/produce.h"
+#include "protocol/gen/write_txn_markers.h"
 #include "src/coord/group/group.h"
+#include "src/core/partition/cold.h"
 #include "src/core/partition/early.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 #include "src/tenant/tenant.h"
+#include "storage/dir/deletion.h"
+#include "storage/dir/pledge.h"
 #include "tests/claim.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"
@@ -28,6 +33,7 @@
 enum { LONG = 10000, LAST = LONG - 1, TOPIC = 2, BROKER = 4 };
 
 static struct sim_client other;
+static struct access_book *book;
 static struct rk_str response;
 static char warning[1024];
 
@@ -85,6 +91,7 @@ before(void)
 	ck_assert(one_start_with(say, "rookery.scrub.bytes.per.second=0", &why));
 	other = (struct sim_client){ .answer = answered, .closed = closed };
 	one_dial(&other);
+	st_deletions_at_once = ST_DELETIONS_AT_ONCE;
 	create_topic("t", 2);
 }
 
@@ -392,6 +399,169 @@ START_TEST(the_offsets_of_a_deleted_topic_are_removed_in_slices)
 }
 END_TEST
 
+/* --- many logs */
+
+enum { WIDE = 100 };
+
+static void
+make_t_wide(void)
+{
+	delete_topic_t();
+	create_topic("t", WIDE);
+	rk_wary = false;
+}
+
+static void
+write_to_all(void)
+{
+	struct kp_produce_req *q = produce(WIDE, -1);
+
+	for (int32_t i = 0; i < WIDE; i++)
+		q->topic_data.at->partition_data.at[i].index = i;
+	one_ask(ONE_BROKER, KP_PRODUCE, 8, q);
+	for (int32_t i = 0; i < WIDE; i++)
+		ck_assert_int_eq(partition(i)->high, 3);
+}
+
+START_TEST(a_request_for_markers_creates_only_a_few_logs)
+{
+	struct kp_write_txn_markers_req_markers_topics t = { .name = rk_lit("t") };
+	struct kp_write_txn_markers_req_markers m = { .producer_id = 7, .topics = { &t, 1 } };
+
+	make_t_wide();
+	ARRAY(t.partition_indexes, WIDE);
+	for (int32_t i = 0; i < WIDE; i++)
+		t.partition_indexes.at[i] = i;
+	for (int32_t round = 1; round <= 2; round++) {
+		const struct kp_write_txn_markers_res *r = one_ask(ONE_BROKER, KP_WRITE_TXN_MARKERS, 1,
+		    &(struct kp_write_txn_markers_req){ .markers = { &m, 1 } });
+		for (int32_t i = 0; i < WIDE; i++)
+			EXPECT(r->markers.at->topics.at->partitions.at[i].error_code,
+			    i < round * CORE_COLD_AT_ONCE ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER);
+	}
+}
+END_TEST
+
+static int32_t
+count_cold(void)
+{
+	int32_t n = 0;
+
+	for (int32_t i = 0; i < WIDE; i++)
+		n += core_is_cold(partition(i));
+	return n;
+}
+
+START_TEST(logs_stay_open_while_a_fetch_waits_for_them)
+{
+	struct kp_fetch_req_topics t = { .topic = rk_lit("t") };
+
+	make_t_wide();
+	write_to_all();
+	one_pass(1000LL * ONE_SECOND);
+	ck_assert_int_eq(count_cold(), WIDE);
+	ARRAY(t.partitions, WIDE);
+	for (int32_t i = 0; i < WIDE; i++)
+		t.partitions.at[i] = (typeof(*t.partitions.at)){ .partition = i, .fetch_offset = 3, .partition_max_bytes = 1000 };
+	if (other.link == NULL) /* it was idle for too long */
+		one_dial(&other);
+	sim_client_ask(&other, KP_FETCH, 4, 1, &(struct kp_fetch_req){ .replica_id = -1, .max_wait_ms = 500000, .min_bytes = 1,
+	    .max_bytes = 1000, .topics = { &t, 1 } });
+	one_pass(ONE_SECOND);
+	ck_assert_int_eq(count_cold(), 0);
+	one_pass(400LL * ONE_SECOND);
+	ck_assert_int_eq(count_cold(), 0);
+}
+END_TEST
+
+struct folders {
+	int32_t named, deleted, strays, listed;
+};
+
+static void
+count_folder(void *arg, const char *name, bool is_dir)
+{
+	struct folders *n = arg;
+
+	n->listed += strncmp(name, ".rookery-log.", strlen(".rookery-log.")) == 0;
+	if (is_dir && strncmp(name, "t-", 2) == 0)
+		++*(strstr(name, "-delete") != NULL ? &n->deleted : strstr(name, "-stray") != NULL ? &n->strays : &n->named);
+}
+
+static struct folders
+folders(void)
+{
+	struct folders n = { 0 };
+
+	ck_assert(rk_dir_list(one_node()->env, one_dir(0), count_folder, &n) == RK_OK);
+	return n;
+}
+
+/* Returns while most folders are queued. */
+static void
+begin_wide_deletion(bool open)
+{
+	make_t_wide();
+	write_to_all();
+	if (!open) {
+		core_stop(one_core(), -1, stopped, NULL);
+		one_pass(ONE_SECOND);
+		ck_assert(one_again(false) && partition(WIDE - 1)->log == NULL);
+	}
+	st_deletions_at_once = 1;
+	delete_topic_t();
+	ck_assert_int_gt(folders().named, WIDE / 2);
+}
+
+START_TEST(the_folders_of_a_deleted_topic_are_renamed_in_slices)
+{
+	for (int open = 0; open < 2; open++) {
+		begin_wide_deletion(open);
+		one_pass(ONE_SECOND);
+		struct folders n = folders();
+		ck_assert(n.named == 0 && n.deleted == WIDE && n.strays == 0 && n.listed == 0);
+		one_pass(70 * ONE_SECOND);
+		ck_assert_int_eq(folders().deleted, 0);
+	}
+}
+END_TEST
+
+START_TEST(a_new_topic_takes_the_name_of_a_queued_folder)
+{
+	begin_wide_deletion(true);
+	create_topic("t", WIDE);
+	ck_assert_int_gt(folders().named, 0);
+	write_to_all();
+	one_pass(ONE_SECOND);
+	struct folders n = folders();
+	ck_assert(n.named == WIDE && n.deleted == WIDE && n.strays == 0 && n.listed == WIDE);
+	ck_assert(one_again(true));
+	for (int32_t i = 0; i < WIDE; i++)
+		ck_assert_int_eq(core_end(partition(i)), 3);
+}
+END_TEST
+
+START_TEST(after_a_crash_queued_folders_are_strays_and_no_part_of_a_new_topic)
+{
+	begin_wide_deletion(true);
+	create_topic("t", WIDE);
+	int32_t queued = folders().named;
+	ck_assert(queued > 0 && one_again(false));
+	ck_assert(folders().named == 0 && folders().strays == queued && folders().listed == 0);
+	ck_assert(!st_pledge_broken(core_dir(one_core(), 0)));
+	write_to_all();
+}
+END_TEST
+
+START_TEST(a_stop_renames_the_queued_folders)
+{
+	begin_wide_deletion(true);
+	core_stop(one_core(), -1, stopped, NULL);
+	one_pass(ONE_SECOND);
+	ck_assert(folders().named == 0 && folders().deleted == WIDE);
+}
+END_TEST
+
 /* --- tenants */
 
 static void
@@ -412,8 +582,8 @@ become_tenant(void)
 		{ rk_lit(CONF_TENANT_PREFIX "shop.prefix"), 0, rk_lit("shop.") },
 		{ rk_lit(CONF_TENANT_PREFIX "shop.principals"), 0, rk_lit("User:alice") } };
 	struct kp_incremental_alter_configs_req_resources cluster = { BROKER, rk_lit(""), { keys, 2 } };
-	struct access_book *book = access_book_new(rk_lit("User:root"), false);
 
+	book = access_book_new(rk_lit("User:root"), false);
 	rk_wary = false;
 	one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1,
 	    &(struct kp_incremental_alter_configs_req){ .resources = { &cluster, 1 } });
@@ -424,45 +594,70 @@ become_tenant(void)
 	log_in();
 }
 
-START_TEST(a_tenant_changes_3000_things_in_a_request_and_the_rest_in_the_next)
+enum { TOPICS = 1600, FIRST_PIECE = 500 }; /* each request has a topic and a partition for each name */
+
+static struct kp_create_topics_req
+many_topics(void)
 {
-	enum { TOPICS = 1600, ADMITTED = 1500 }; /* each request has two changes for a topic */
+	struct kp_create_topics_req q = { .timeout_ms = 1000 };
+
+	ARRAY(q.topics, TOPICS);
+	for (int32_t i = 0; i < TOPICS; i++)
+		q.topics.at[i] = (typeof(*q.topics.at)){ .name = numbered("shop.", i), .num_partitions = 1, .replication_factor = 1 };
+	return q;
+}
+
+START_TEST(a_tenants_large_change_is_applied_in_pieces_and_has_one_response)
+{
+	enum { BAD = 1200 };
 	struct kp_incremental_alter_configs_req_resources_configs keys[] = { { rk_lit("retention.ms"), 0, rk_lit("1234567") },
 		{ rk_lit("retention.bytes"), 0, rk_lit("7654321") } };
-	struct kp_create_topics_req create = { .timeout_ms = 1000 };
+	struct kp_create_topics_req create = many_topics();
 	struct kp_incremental_alter_configs_req alter = { .validate_only = false };
 	struct kp_delete_topics_req delete = { .timeout_ms = 1000 };
 
 	become_tenant();
-	ARRAY(create.topics, TOPICS);
+	create.topics.at[BAD].replication_factor = 2;
+	const struct kp_create_topics_res *made = one_ask(ONE_BROKER, KP_CREATE_TOPICS, 7, &create);
 	ARRAY(alter.resources, TOPICS);
-	ARRAY(delete.topic_names, TOPICS);
+	ARRAY(delete.topics, TOPICS);
 	for (int32_t i = 0; i < TOPICS; i++) {
-		struct rk_str name = delete.topic_names.at[i] = numbered("shop.", i);
-		create.topics.at[i] = (typeof(*create.topics.at)){ .name = name, .num_partitions = 1, .replication_factor = 1 };
+		struct rk_str name = create.topics.at[i].name;
+		ck_assert(made->topics.len == TOPICS && rk_str_eq(made->topics.at[i].name, name));
+		EXPECT(made->topics.at[i].error_code, i == BAD ? RK_INVALID_REPLICATION_FACTOR : RK_OK);
 		alter.resources.at[i] = (typeof(*alter.resources.at)){ TOPIC, name, { keys, 2 } };
+		delete.topics.at[i] = i % 2 == 0 ? (typeof(*delete.topics.at)){ .name = name }
+		    : (typeof(*delete.topics.at)){ .name = RK_STR_NULL, .topic_id = made->topics.at[i].topic_id };
 	}
-	for (int again = 0; again < 2; again++) {
-		const struct kp_create_topics_res *r = one_ask(ONE_BROKER, KP_CREATE_TOPICS, 4, &create);
-		EXPECT(r->topics.at[ADMITTED - 1].error_code, again ? RK_TOPIC_ALREADY_EXISTS : RK_OK);
-		EXPECT(r->topics.at[ADMITTED].error_code, again ? RK_OK : RK_THROTTLING_QUOTA_EXCEEDED);
-		ck_assert(one_said("at most 3000 topics, partitions and configs") == !again);
+	const struct kp_incremental_alter_configs_res *set = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &alter);
+	for (int32_t i = 0; i < TOPICS; i++) {
+		const struct core_topic *t = core_topic_named(one_core(), set->responses.at[i].resource_name);
+		EXPECT(set->responses.at[i].error_code, i == BAD ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK);
+		ck_assert(i == BAD || (t->conf->retention_ms == 1234567 && t->conf->retention_bytes == 7654321));
 	}
-	for (int again = 0; again < 2; again++) {
-		const struct kp_incremental_alter_configs_res *r = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &alter);
-		EXPECT(r->responses.at[ADMITTED - 1].error_code, RK_OK);
-		EXPECT(r->responses.at[ADMITTED].error_code, again ? RK_OK : RK_THROTTLING_QUOTA_EXCEEDED);
-		const struct conf_topic *conf = core_topic_named(one_core(), numbered("shop.", ADMITTED))->conf;
-		ck_assert((conf->retention_ms == 1234567) == again && (conf->retention_bytes == 7654321) == again);
-	}
-	for (int again = 0; again < 2; again++) {
-		one_ask(ONE_BROKER, KP_DELETE_TOPICS, 5, &delete);
-		ck_assert_uint_eq(core_topics_count(one_core()), 1 + (again ? 0 : TOPICS - ADMITTED));
-	}
+	const struct kp_delete_topics_res *gone = one_ask(ONE_BROKER, KP_DELETE_TOPICS, 6, &delete);
+	ck_assert(gone->responses.len == TOPICS && core_topics_count(one_core()) == 1);
+	for (int32_t i = 0; i < TOPICS; i++)
+		EXPECT(gone->responses.at[i].error_code, i == 0 ? RK_UNKNOWN_TOPIC_OR_PARTITION : RK_OK);
 }
 END_TEST
 
-START_TEST(a_tenants_first_topic_of_a_request_may_be_larger)
+START_TEST(the_pieces_take_a_turn_each_and_go_on_when_the_client_leaves)
+{
+	struct kp_create_topics_req create = many_topics();
+
+	become_tenant();
+	sim_client_ask(&other, KP_CREATE_TOPICS, 4, 1, &create);
+	while (core_topics_count(one_core()) == 1)
+		ck_assert(sim_run(one_sim(), INT64_MAX));
+	ck_assert_uint_eq(core_topics_count(one_core()), 1 + FIRST_PIECE);
+	sim_client_close(&other);
+	one_pass(ONE_SECOND);
+	ck_assert_uint_eq(core_topics_count(one_core()), 1 + TOPICS);
+}
+END_TEST
+
+START_TEST(a_single_topic_may_be_larger_than_a_piece)
 {
 	struct kp_create_partitions_req_topics more[] = { { rk_lit("shop.a"), 8000, { NULL, -1 } },
 		{ rk_lit("shop.b"), 4000, { NULL, -1 } } };
@@ -472,8 +667,8 @@ START_TEST(a_tenants_first_topic_of_a_request_may_be_larger)
 	create_topic("shop.b", 1);
 	const struct kp_create_partitions_res *r = one_ask(ONE_BROKER, KP_CREATE_PARTITIONS, 3,
 	    &(struct kp_create_partitions_req){ .topics = { more, 2 }, .timeout_ms = 1000 });
-	EXPECT(r->results.at[0].error_code, RK_OK);
-	EXPECT(r->results.at[1].error_code, RK_THROTTLING_QUOTA_EXCEEDED);
+	ck_assert(r->results.len == 2 && r->results.at[0].error_code == 0 && r->results.at[1].error_code == 0);
+	ck_assert_uint_eq(core_topic_named(one_core(), rk_lit("shop.b"))->partitions, 4000);
 }
 END_TEST
 
@@ -486,7 +681,7 @@ is_served(int32_t entries)
 	return one_ask(ONE_BROKER, KP_LIST_OFFSETS, 1, &(struct kp_list_offsets_req){ .replica_id = -1, .topics = { &t, 1 } });
 }
 
-START_TEST(a_tenants_list_limit_grows_with_its_own_partitions_only)
+START_TEST(a_tenants_list_limit_grows_with_the_partitions_that_it_may_describe)
 {
 	rk_wary = false;
 	create_topic("other", 9000);
@@ -497,6 +692,10 @@ START_TEST(a_tenants_list_limit_grows_with_its_own_partitions_only)
 	log_in();
 	create_topic("shop.b", 9000);
 	ck_assert(is_served(18002) && !is_served(18003));
+	ck_assert(access_book_add(book, &(struct access_acl){ { { 2 } }, ACCESS_TOPIC, ACCESS_LITERAL, ACCESS_READ,
+	    ACCESS_ALLOW, rk_lit("other"), rk_lit("User:alice"), rk_lit("*") }) == RK_OK);
+	log_in();
+	ck_assert(is_served(27003) && !is_served(27004));
 }
 END_TEST
 
@@ -525,8 +724,13 @@ main(void)
 		a_huge_produce_creates_few_logs_in_a_turn,
 		records_are_deleted_and_offsets_listed_in_steps, epochs_are_looked_up_in_steps, groups_are_deleted_in_steps,
 		the_offsets_of_a_deleted_topic_are_removed_in_slices,
-		a_tenant_changes_3000_things_in_a_request_and_the_rest_in_the_next, a_tenants_first_topic_of_a_request_may_be_larger,
-		a_tenants_list_limit_grows_with_its_own_partitions_only, a_resource_with_too_many_configs_is_refused_at_once };
+		a_request_for_markers_creates_only_a_few_logs, logs_stay_open_while_a_fetch_waits_for_them,
+		the_folders_of_a_deleted_topic_are_renamed_in_slices, a_new_topic_takes_the_name_of_a_queued_folder,
+		after_a_crash_queued_folders_are_strays_and_no_part_of_a_new_topic, a_stop_renames_the_queued_folders,
+		a_tenants_large_change_is_applied_in_pieces_and_has_one_response,
+		the_pieces_take_a_turn_each_and_go_on_when_the_client_leaves, a_single_topic_may_be_larger_than_a_piece,
+		a_tenants_list_limit_grows_with_the_partitions_that_it_may_describe,
+		a_resource_with_too_many_configs_is_refused_at_once };
 
 	return claims("steps", all, rk_countof(all), before, one_stop);
 }

@@ -49,10 +49,10 @@ run_case(const struct lists_case *c, const char *variant)
 {
 	if (!c->is_last_version || (tenant != NULL && (api_row(c->api->key)->where & API_INTERNAL) != 0))
 		return;
-	int32_t size = lists_size_for(c, api_entries_max(&one_node()->shared, tenant, c->api->key) - TAGGED);
+	int32_t size = lists_size_for(c, api_entries_max(&one_node()->shared, tenant, NULL, c->api->key) - TAGGED);
 	const char *list = strrchr(c->path, '.');
 	if (list != NULL && strcmp(list, ".resources") == 0)
-		size = (int32_t)rk_min((uint32_t)size, api_resources_max(&one_node()->shared, tenant, c->api->key));
+		size = (int32_t)rk_min((uint32_t)size, api_resources_max(&one_node()->shared, tenant, NULL, c->api->key));
 	if (is_from_node(c, variant)) {
 		measure(*c, variant, RECORDS);
 		return;

@@ -4,10 +4,18 @@
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/api/slices.h"
-#include "src/core/core.h"
+#include "src/api/steps.h"
+#include "src/core/partition/cold.h"
 
 typedef struct kp_describe_producers_res_topics_partitions part_out;
 typedef struct kp_describe_producers_res_topics_partitions_active_producers active;
+
+enum { SLICE_PRODUCERS = 20000 }; /* a topic with more continues in another entry of the response */
+
+struct walk {
+	struct api_steps steps; /* first the cold logs are opened, and then the response is built in slices */
+	int32_t topic, index;   /* the next partition of the request */
+};
 
 static enum rk_err
 add_producers(struct api_call *c, struct st_log *log, part_out *o)
@@ -55,17 +63,26 @@ one(struct api_call *c, bool may, struct rk_str topic, int32_t index, part_out *
 	o->error_code = rk_err_wire(err);
 }
 
+/* Adds the rest of the current topic, or as much as the slice has room for. */
 static void
-describe(struct api_call *c, const struct kp_describe_producers_req_topics *in,
-    struct kp_describe_producers_res_topics *o)
+describe(struct api_call *c, struct walk *w, struct kp_describe_producers_res_topics *o, int64_t *producers)
 {
+	const struct kp_describe_producers_req *q = c->req;
+	const struct kp_describe_producers_req_topics *in = &q->topics.at[w->topic];
 	int32_t n = (int32_t)rk_max(in->partition_indexes.len, 0);
 	bool may = api_may(c, in->name);
 
 	o->name = in->name;
-	o->partitions.at = rk_arena_get(&c->arena, (size_t)n, sizeof *o->partitions.at);
-	for (; o->partitions.len < n && !c->arena.over; o->partitions.len++)
-		one(c, may, in->name, in->partition_indexes.at[o->partitions.len], &o->partitions.at[o->partitions.len]);
+	o->partitions.at = rk_arena_get(&c->arena, (size_t)(n - w->index), sizeof *o->partitions.at);
+	for (; w->index < n && *producers < SLICE_PRODUCERS && !c->arena.over; w->index++) {
+		part_out *part = &o->partitions.at[o->partitions.len++];
+		one(c, may, in->name, in->partition_indexes.at[w->index], part);
+		*producers += part->active_producers.len;
+	}
+	if (w->index == n) {
+		w->topic++;
+		w->index = 0;
+	}
 }
 
 static void
@@ -73,16 +90,51 @@ fill_slice(struct api_slices *s)
 {
 	const struct kp_describe_producers_req *q = s->call->req;
 	struct kp_describe_producers_res *res = s->call->res;
+	struct walk *w = s->arg;
+	int64_t producers = 0;
 
-	for (; api_slices_more(s); s->next++)
-		describe(s->call, &q->topics.at[s->next], &res->topics.at[res->topics.len++]);
+	for (; api_slices_more(s) && producers < SLICE_PRODUCERS; s->next++) {
+		describe(s->call, w, &res->topics.at[res->topics.len++], &producers);
+		s->count = s->next + 1 + q->topics.len - w->topic;
+	}
+}
+
+static enum api_fate
+open_logs(struct api_steps *s)
+{
+	struct walk *w = rk_of(s, struct walk, steps);
+	struct api_call *c = s->call;
+	const struct kp_describe_producers_req *q = c->req;
+
+	if (c->gone)
+		return API_CLOSE;
+	for (; w->topic < q->topics.len; w->topic++, w->index = 0) {
+		const struct kp_describe_producers_req_topics *in = &q->topics.at[w->topic];
+		struct core_topic *t = core_topic_named(c->shared->core, in->name);
+		for (; w->index < in->partition_indexes.len && !core_stopping(c->shared->core); w->index++) {
+			struct core_partition *p = core_partition(t, in->partition_indexes.at[w->index]);
+			if (p == NULL || !core_is_cold(p) || !api_sees(c, ACCESS_READ, ACCESS_TOPIC, in->name))
+				continue;
+			if (!api_steps_more(s))
+				return api_steps_pause(s);
+			(void)core_stable(p);
+			core_keep_open(p);
+		}
+	}
+	w->topic = 0;
+	return api_slices_run(&(struct api_slices){ .call = c, .list = "topics", .count = q->topics.len,
+		.fill = fill_slice, .arg = w });
 }
 
 enum api_fate
 api_describe_producers(struct api_call *c, const struct kp_describe_producers_req *q,
     struct kp_describe_producers_res *res)
 {
+	struct walk *w = rk_arena_get(&c->arena, 1, sizeof *w);
+
 	rk_assert(q == c->req && res == c->res);
-	return api_slices_run(&(struct api_slices){ .call = c, .list = "topics", .count = q->topics.len,
-		.fill = fill_slice });
+	if (w == NULL)
+		return API_CLOSE;
+	w->steps = (struct api_steps){ .call = c, .resume = open_logs, .cancel = api_finish };
+	return open_logs(&w->steps);
 }

@@ -14,8 +14,8 @@
 #include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/lease.h"
+#include "src/core/partition/cold.h"
 #include "src/core/session.h"
-#include "storage/integrity/scrub.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
 typedef struct kp_fetch_res_responses topic_out;
@@ -680,11 +680,114 @@ names_any(const struct api_call *c, const struct kp_fetch_req *q)
 }
 
 static enum api_fate
-serve(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res)
+answer_or_wait(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_res *res)
+{
+	bool now = false;
+
+	for (uint32_t i = 0; i < f->wants && !now; i++)
+		now = look(f, &f->want[i]);
+	if (!now && f->wants > 0 && (comes(f) || (q->max_wait_ms > 0 && f->have < f->min_bytes)))
+		return wait_for(f, rk_max(q->max_wait_ms, 0));
+	answer(f, res);
+	release(f); /* the cache keeps the session, and with it the names in the answer */
+	return API_NOW;
+}
+
+/* --- before that: opening many cold logs takes several turns. They stay open while the fetch waits. */
+
+struct opening {
+	struct api_steps steps;
+	struct fetch *fetch;
+	uint32_t next; /* of its wants */
+};
+
+static bool
+needs_opening(const struct want *w)
+{
+	return w->at != NULL && core_is_cold(w->at) && core_check_replica(w->at, -1) == RK_OK;
+}
+
+static bool
+many_need_opening(const struct fetch *f)
+{
+	uint32_t cold = 0;
+
+	for (uint32_t i = 0; f->wants > CORE_COLD_AT_ONCE && i < f->wants; i++)
+		cold += needs_opening(&f->want[i]);
+	return cold > CORE_COLD_AT_ONCE;
+}
+
+/* The partition may have gone during a pause. */
+static void
+find_again(struct want *w)
+{
+	struct api_call *c = w->fetch->call;
+
+	if (w->at != NULL)
+		w->err = core_find(c->shared->core, c->head.version >= 13, w->id, w->name, w->index, &w->at);
+}
+
+static enum api_fate
+open_logs(struct api_steps *s)
+{
+	struct opening *o = rk_of(s, struct opening, steps);
+	struct fetch *f = o->fetch;
+	struct api_call *c = s->call;
+
+	if (c->gone) {
+		release(f);
+		return API_CLOSE;
+	}
+	if (f->incremental && core_session_get(c->shared->core, f->session->id) != f->session) {
+		release(f); /* it was evicted during a pause, and the names of its topics go with it */
+		*(struct kp_fetch_res *)c->res = (struct kp_fetch_res){ .error_code = rk_err_wire(RK_FETCH_SESSION_ID_NOT_FOUND) };
+		return API_NOW;
+	}
+	for (; o->next < f->wants; o->next++) {
+		struct want *w = &f->want[o->next];
+		find_again(w);
+		if (!needs_opening(w))
+			continue;
+		if (!api_steps_more(s))
+			return api_steps_pause(s);
+		if (core_stable(w->at) >= 0 && w->at->log != NULL)
+			(void)st_log_at_hand(w->at->log, w->offset);
+	}
+	for (uint32_t i = 0; i < f->wants; i++)
+		find_again(&f->want[i]);
+	return answer_or_wait(f, c->req, c->res);
+}
+
+static void
+cancel_opening(struct api_call *c)
+{
+	release(c->wait);
+	api_finish(c);
+}
+
+static enum api_fate
+begin_opening(struct fetch *f)
+{
+	struct opening *o = rk_arena_get(&f->call->arena, 1, sizeof *o);
+
+	if (o == NULL) {
+		release(f);
+		return API_CLOSE;
+	}
+	*o = (struct opening){ { .call = f->call, .resume = open_logs, .cancel = cancel_opening }, .fetch = f };
+	f->call->wait = f;
+	for (uint32_t i = 0; i < f->wants; i++)
+		if (f->want[i].at != NULL)
+			core_keep_open(f->want[i].at);
+	return open_logs(&o->steps);
+}
+
+enum api_fate
+api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res)
 {
 	struct fetch *f = rk_arena_get(&c->arena, 1, sizeof *f);
 	int32_t replica = c->head.version >= 15 ? q->replica_state.replica_id : q->replica_id;
-	bool fits = true, now = false;
+	bool fits = true;
 	enum rk_err err = RK_OK;
 
 	if (f == NULL)
@@ -721,67 +824,5 @@ serve(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res
 	}
 	if (odd && any_readable(f))
 		return refuse(f, q, res, RK_UNKNOWN_SERVER_ERROR);
-	for (uint32_t i = 0; i < f->wants && !now; i++)
-		now = look(f, &f->want[i]);
-	if (!now && f->wants > 0 && (comes(f) || (q->max_wait_ms > 0 && f->have < f->min_bytes)))
-		return wait_for(f, rk_max(q->max_wait_ms, 0));
-	answer(f, res);
-	release(f); /* the cache keeps the session, and with it the names in the answer */
-	return API_NOW;
-}
-
-/* --- before that: a consumer's first fetch of many partitions opens their logs, which takes several turns */
-
-enum { OPENED_AT_ONCE = 32 };
-
-struct opening {
-	struct api_steps steps;
-	int32_t topic, index; /* the next partition of the request */
-};
-
-static bool
-needs_opening(const struct core_partition *p, int64_t offset)
-{
-	return !p->broken && (p->log == NULL ? p->found : st_log_is_cold(p->log) && offset < p->high);
-}
-
-static enum api_fate
-open_logs(struct api_steps *s)
-{
-	struct opening *o = rk_of(s, struct opening, steps);
-	struct api_call *c = s->call;
-	const struct kp_fetch_req *q = c->req;
-	struct core_partition *p;
-	struct st_log *log;
-
-	if (c->gone)
-		return API_CLOSE;
-	for (; o->topic < q->topics.len; o->topic++, o->index = 0)
-		for (const struct kp_fetch_req_topics *t = &q->topics.at[o->topic]; o->index < t->partitions.len; o->index++) {
-			const part_in *in = &t->partitions.at[o->index];
-			if (core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->topic, in->partition, &p) != RK_OK
-			    || !needs_opening(p, in->fetch_offset) || core_check_replica(p, -1) != RK_OK
-			    || !api_sees(c, ACCESS_READ, ACCESS_TOPIC, p->topic->name))
-				continue;
-			if (!api_steps_more(s))
-				return api_steps_pause(s);
-			if (core_open(p, &log) == RK_OK && log != NULL && core_stable(p) >= 0)
-				(void)st_log_at_hand(log, in->fetch_offset);
-		}
-	return serve(c, q, c->res);
-}
-
-enum api_fate
-api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res)
-{
-	int32_t replica = c->head.version >= 15 ? q->replica_state.replica_id : q->replica_id;
-
-	if (c->controller || replica >= 0 || named(q) <= OPENED_AT_ONCE)
-		return serve(c, q, res);
-	struct opening *o = rk_arena_get(&c->arena, 1, sizeof *o);
-	if (o == NULL)
-		return API_CLOSE;
-	rk_assert(q == c->req && res == c->res);
-	o->steps = (struct api_steps){ .call = c, .resume = open_logs, .cancel = api_finish };
-	return open_logs(&o->steps);
+	return many_need_opening(f) ? begin_opening(f) : answer_or_wait(f, q, res);
 }

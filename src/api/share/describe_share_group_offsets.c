@@ -5,6 +5,7 @@
 #include "src/api/group/group.h"
 #include "src/api/may.h"
 #include "src/api/share/share.h"
+#include "src/api/steps.h"
 #include "src/coord/share/share_look.h"
 
 typedef struct kp_describe_share_group_offsets_req_groups asked_t;
@@ -13,16 +14,18 @@ typedef struct kp_describe_share_group_offsets_res_groups_topics topic_t;
 typedef struct kp_describe_share_group_offsets_res_groups_topics_partitions row_t;
 
 enum { ASKS_MAX = 100000 }; /* of one request: acknowledgements go the same way, and wait behind them */
+enum { TURN_ASKS = 4000 };
 
 struct wait {
-	struct api_call *call;
+	struct api_steps steps; /* one for each group */
 	struct one {
 		struct coord_share_look look;
 		struct wait *wait;
 		group_t *told;
 		bool looks;
 	} *one;
-	int32_t count, left, asks;
+	int32_t count, left, asks; /* count: of groups that were started */
+	bool enabled;              /* share groups; the call has no view of the metadata after a pause */
 };
 
 static row_t
@@ -100,10 +103,10 @@ looked(struct coord_share_look *l)
 		p->leader_epoch = s->leader_epoch;
 		p->lag = s->lag;
 	}
-	if (--x->wait->left > 0)
+	if (--x->wait->left > 0 || x->wait->steps.paused)
 		return;
-	x->wait->call->abandon = NULL;
-	api_finish(x->wait->call);
+	x->wait->steps.call->abandon = NULL;
+	api_finish(x->wait->steps.call);
 }
 
 static void
@@ -125,7 +128,7 @@ ask(struct api_call *c, const asked_t *q, struct one *x)
 	int32_t n = 0;
 
 	*o = (group_t){ .group_id = q->group_id, .error_message = RK_STR_NULL };
-	enum rk_err err = !api_share_groups(c) ? RK_UNSUPPORTED_VERSION
+	enum rk_err err = !x->wait->enabled ? RK_UNSUPPORTED_VERSION
 	    : !api_may(c, q->group_id) ? RK_GROUP_AUTHORIZATION_FAILED
 	    : c->shared->groups == NULL ? RK_COORDINATOR_NOT_AVAILABLE
 	    : x->wait->asks > ASKS_MAX ? RK_INVALID_REQUEST
@@ -150,6 +153,26 @@ ask(struct api_call *c, const asked_t *q, struct one *x)
 			.error_message = err == RK_GROUP_AUTHORIZATION_FAILED ? RK_STR_NULL : rk_str_of(rk_err_text(err)) };
 }
 
+static enum api_fate
+ask_some(struct api_steps *s)
+{
+	struct wait *w = rk_of(s, struct wait, steps);
+	struct api_call *c = s->call;
+	const struct kp_describe_share_group_offsets_req *q = c->req;
+	struct kp_describe_share_group_offsets_res *res = c->res;
+
+	for (int32_t before = w->asks; w->count < q->groups.len; w->count++) {
+		if (w->asks - before >= TURN_ASKS || !api_steps_more(s))
+			return api_steps_pause(s);
+		w->one[w->count] = (struct one){ .wait = w, .told = &res->groups.at[res->groups.len++] };
+		ask(c, &q->groups.at[w->count], &w->one[w->count]);
+	}
+	if (w->left == 0)
+		return API_NOW;
+	c->abandon = abandoned;
+	return API_LATER;
+}
+
 enum api_fate
 api_describe_share_group_offsets(struct api_call *c, const struct kp_describe_share_group_offsets_req *q,
     struct kp_describe_share_group_offsets_res *res)
@@ -161,14 +184,8 @@ api_describe_share_group_offsets(struct api_call *c, const struct kp_describe_sh
 	res->groups.at = rk_arena_get(&c->arena, (size_t)q->groups.len + 1, sizeof *res->groups.at);
 	if (c->arena.over)
 		return API_CLOSE;
-	*w = (struct wait){ .call = c, .one = one, .count = res->groups.len = q->groups.len };
-	for (int32_t i = 0; i < q->groups.len; i++) {
-		one[i] = (struct one){ .wait = w, .told = &res->groups.at[i] };
-		ask(c, &q->groups.at[i], &one[i]);
-	}
-	if (w->left == 0)
-		return API_NOW;
+	*w = (struct wait){ .steps = { .call = c, .resume = ask_some, .cancel = abandoned }, .one = one,
+		.enabled = api_share_groups(c) };
 	c->wait = w;
-	c->abandon = abandoned;
-	return API_LATER;
+	return ask_some(&w->steps);
 }

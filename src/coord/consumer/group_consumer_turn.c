@@ -14,7 +14,11 @@
 #include "src/coord/group/topic_hash.h"
 #include "base/mem.h"
 
-enum { REFRESH_MS = 10000 };
+enum { REFRESH_MS = 10000, REFRESH_NS = 5000000 };
+/* Of a tenant's group. A subscription is one topic of one member. */
+enum { SUBSCRIPTIONS_MAX = 200000, NAMES_MAX = 50000, PATTERNS_MAX = 100 };
+
+static bool grows_too_large(struct coord_turn *, struct rk_str *why);
 
 void
 coord_turn_begin(struct coord_turn *t, struct coord_group *g, struct rk_arena *a)
@@ -69,6 +73,8 @@ coord_turn_admit(struct coord_turn *t, struct rk_str *why)
 {
 	const struct coord_consumer *old = t->old != NULL ? t->old : t->gone;
 
+	if (grows_too_large(t, why))
+		return RK_GROUP_MAX_SIZE_REACHED;
 	t->growth = rk_max(coord_consumer_growth(t->k, old, t->id, &t->says), 0);
 	return coord_group_admit(t->group, t->growth, RK_GROWTH_RUNNING, t->arena, why);
 }
@@ -264,24 +270,6 @@ hash_of(struct coord_turn *t)
 	return hash_found(t, &f);
 }
 
-static int32_t
-place(const struct coord_turn *t, struct rk_uuid id)
-{
-	int32_t low = 0, high = t->topics - 1;
-
-	while (low <= high) {
-		int32_t mid = (low + high) / 2;
-		int d = memcmp(t->topic[mid].id.id, id.id, sizeof id.id);
-		if (d == 0)
-			return mid;
-		if (d < 0)
-			low = mid + 1;
-		else
-			high = mid - 1;
-	}
-	return -1;
-}
-
 /* --- what one is subscribed to: its names, and what its regular expression has matched */
 static int32_t
 matched(const struct coord_turn *t, struct rk_str pattern, struct rk_str **topic)
@@ -310,31 +298,92 @@ by_number(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
+/* Whether the group is above a tenant's limits after this turn, if the pattern (may be null) matches so many topics. */
+static bool
+is_too_large(struct coord_turn *t, struct rk_str pattern, int32_t topics, struct rk_str *why)
+{
+	struct rk_set patterns = rk_set_make(t->arena, PATTERNS_MAX);
+	struct rk_str *ignored;
+	int64_t all = 0;
+
+	for (const struct rk_list *l = t->k->members.next;; l = l->next) { /* the list's head stands for the turn's member */
+		const struct coord_consumer *m = l == &t->k->members ? NULL : rk_of(l, struct coord_consumer, link);
+		const coord_consumer_says *s = m == NULL ? &t->says : m == t->old || m == t->gone ? NULL : says_of(m);
+		if (s != NULL && s->subscribed_topic_regex.len > 0)
+			rk_set_add(&patterns, s->subscribed_topic_regex, 0);
+		if (s != NULL)
+			all += names_count(s) + (pattern.len > 0 && rk_str_eq(s->subscribed_topic_regex, pattern) ? topics
+			    : matched(t, s->subscribed_topic_regex, &ignored));
+		if (m == NULL)
+			break;
+	}
+	return coord_group_too_large(t->group, patterns.count, PATTERNS_MAX, "regular expressions", t->arena, why)
+	    || coord_group_too_large(t->group, all, SUBSCRIPTIONS_MAX, "subscriptions (members times their topics)",
+		t->arena, why);
+}
+
+/* A member that asks for no more than it has is never refused. */
+static bool
+grows_too_large(struct coord_turn *t, struct rk_str *why)
+{
+	const coord_consumer_says *was = t->said, *s = &t->says;
+	int64_t known = t->k->names.count, fresh = 0;
+
+	for (int32_t i = 0; known + names_count(s) > NAMES_MAX && i < names_count(s); i++)
+		fresh += !coord_consumer_named(t->k, s->subscribed_topic_names.at[i]);
+	if (fresh > 0 && coord_group_too_large(t->group, known + fresh, NAMES_MAX, "topic names", t->arena, why))
+		return true;
+	if (was == NULL
+	    && coord_group_too_large(t->group, t->k->count + 1, COORD_TENANT_MEMBERS_MAX, "members", t->arena, why))
+		return true;
+	return (was == NULL || names_count(s) > names_count(was)
+	    || !rk_str_eq(s->subscribed_topic_regex, was->subscribed_topic_regex)) && is_too_large(t, RK_STR_NULL, 0, why);
+}
+
+struct lookup {
+	struct rk_set places; /* of the table's topics, by name */
+	bool *wanted;         /* by place; all false between two members */
+};
+
+static struct lookup
+make_lookup(struct coord_turn *t)
+{
+	struct lookup x = { rk_set_make(t->arena, t->topics), rk_arena_get(t->arena, (size_t)t->topics + 1, sizeof(bool)) };
+
+	for (int32_t i = 0; i < t->topics; i++)
+		rk_set_add(&x.places, core_topic_of(t->group->home->core, t->topic[i].id)->name, 0)->value = (uint32_t)i;
+	return x;
+}
+
 /* Places in the table, ascending; NULL: the arena is over. */
 static int32_t *
-places(struct coord_turn *t, const coord_consumer_says *s, int32_t *count)
+places(struct coord_turn *t, struct lookup *x, const coord_consumer_says *s, int32_t *count)
 {
-	struct core *c = t->group->home->core;
+	enum { SORT_COST = 32 }; /* of an entry, compared with skipping a topic of the table */
 	struct rk_str *more;
-	int32_t extra = matched(t, s->subscribed_topic_regex, &more), n = 0, k = 0;
-	int32_t *at = rk_arena_get(t->arena, (size_t)(rk_max(s->subscribed_topic_names.len, 0) + extra) + 1, sizeof *at);
+	int32_t extra = matched(t, s->subscribed_topic_regex, &more), names = (int32_t)rk_max(names_count(s), 0), n = 0;
+	int32_t *at = rk_arena_get(t->arena, (size_t)rk_min(names + extra, t->topics) + 1, sizeof *at);
 
 	*count = 0;
-	for (int32_t i = 0; at != NULL && i < s->subscribed_topic_names.len + extra; i++) {
-		struct rk_str name = i < s->subscribed_topic_names.len ? s->subscribed_topic_names.at[i]
-		    : more[i - s->subscribed_topic_names.len];
-		const struct core_topic *topic = core_topic_named(c, name);
-		int32_t p = topic == NULL ? -1 : place(t, topic->id);
-		if (p >= 0)
-			at[n++] = p;
-	}
-	if (at == NULL)
+	if (t->arena->over)
 		return NULL;
-	qsort(at, (size_t)n, sizeof *at, by_number);
+	for (int32_t i = 0; i < names + extra; i++) {
+		struct rk_str name = i < names ? s->subscribed_topic_names.at[i] : more[i - names];
+		const struct rk_set_entry *e = rk_set_find(&x->places, name, 0);
+		if (e != NULL && !x->wanted[e->value]) {
+			x->wanted[e->value] = true;
+			at[n++] = (int32_t)e->value;
+		}
+	}
+	if (n < t->topics / SORT_COST)
+		qsort(at, (size_t)n, sizeof *at, by_number);
+	else
+		for (int32_t place = 0, i = 0; i < n; place++)
+			if (x->wanted[place])
+				at[i++] = place;
 	for (int32_t i = 0; i < n; i++)
-		if (k == 0 || at[k - 1] != at[i])
-			at[k++] = at[i];
-	*count = k;
+		x->wanted[at[i]] = false;
+	*count = n;
 	return at;
 }
 
@@ -403,7 +452,7 @@ match(struct coord_turn *t)
 	if (text.len <= 0 || coord_consumer_pattern(t->k, text) != NULL)
 		return;
 	int32_t n = match_topics(t, text, &t->pattern_topic);
-	if (n < 0 || !has_room(t, coord_pattern_bytes(text, t->pattern_topic, n)))
+	if (n < 0 || is_too_large(t, text, n, NULL) || !has_room(t, coord_pattern_bytes(text, t->pattern_topic, n)))
 		return; /* the next heartbeat tries again */
 	t->pattern = rk_arena_str(t->arena, text);
 	t->pattern_topics = n;
@@ -464,6 +513,7 @@ coord_turn_refresh(struct coord_turn *t)
 {
 	struct core *c = t->group->home->core;
 	int64_t wall = rk_wall(core_env(c)), most = core_settings(c)->group_consumer_regex_refresh_interval_ms;
+	int64_t until_ns = 0;
 
 	rk_list_each(&t->k->patterns, l) {
 		struct coord_pattern *p = rk_of(l, struct coord_pattern, link);
@@ -471,6 +521,10 @@ coord_turn_refresh(struct coord_turn *t)
 		int32_t n, i = 0;
 		if (wall - p->ms < (p->seen == core_topics_changed(c) ? most : REFRESH_MS) || t->pattern.len >= 0 || !lives(t, p))
 			continue;
+		if (until_ns == 0)
+			until_ns = rk_now_ns(core_env(c)) + REFRESH_NS;
+		else if (rk_now_ns(core_env(c)) > until_ns)
+			break; /* the next heartbeat goes on */
 		n = match_topics(t, p->text, &topic);
 		while (n == p->topics && i < n && rk_str_eq(topic[i], p->topic[i]))
 			i++;
@@ -478,7 +532,8 @@ coord_turn_refresh(struct coord_turn *t)
 			p->seen = core_topics_changed(c);
 			p->ms = wall;
 		}
-		if (n < 0 || (n == p->topics && i == n) || !has_room(t, coord_pattern_bytes(p->text, topic, n) - p->bytes))
+		if (n < 0 || (n == p->topics && i == n) || (n > p->topics && is_too_large(t, p->text, n, NULL))
+		    || !has_room(t, coord_pattern_bytes(p->text, topic, n) - p->bytes))
 			continue;
 		t->pattern = p->text; /* one a turn: the next member's heartbeat brings the next */
 		t->pattern_topic = topic;
@@ -540,6 +595,7 @@ static int32_t
 fill_members(struct coord_turn *t, struct coord_assign_member *m, struct coord_consumer **who)
 {
 	const coord_consumer_says *last = NULL;
+	struct lookup lookup = make_lookup(t);
 	int32_t n = 0;
 
 	rk_list_each(&t->k->members, l) {
@@ -553,7 +609,7 @@ fill_members(struct coord_turn *t, struct coord_assign_member *m, struct coord_c
 			m[n].topic = m[n - 1].topic;
 			m[n].topics = m[n - 1].topics;
 		} else {
-			m[n].topic = places(t, s, &m[n].topics);
+			m[n].topic = places(t, &lookup, s, &m[n].topics);
 		}
 		last = s;
 		n++;
@@ -561,7 +617,7 @@ fill_members(struct coord_turn *t, struct coord_assign_member *m, struct coord_c
 	if (t->id.len >= 0 && t->old == NULL) { /* it comes new, or in the place of another */
 		who[n] = NULL;
 		m[n] = (struct coord_assign_member){ .id = t->id, .instance = t->says.instance_id, .has = t->target };
-		m[n].topic = places(t, &t->says, &m[n].topics);
+		m[n].topic = places(t, &lookup, &t->says, &m[n].topics);
 		n++;
 	}
 	return n;

@@ -347,18 +347,40 @@ fire_expiry(struct rk_timer *t, int64_t now_ms)
 	rk_timer_set(home->all->timers, t, rk_after(now_ms, home->all->conf->offsets_retention_check_interval_ms));
 }
 
+/* False: some of its state could not be deleted. */
+static bool
+forget_gone(struct coord_group *g)
+{
+	bool all = g->sharers == NULL || coord_sharers_forget_gone(g);
+
+	g->home->all->sweep_effort++;
+	if (g->offsets.count + g->undecided.count == 0)
+		return all;
+	all &= coord_offsets_forget_gone(g);
+	if (coord_group_nothing(g))
+		coord_group_drop(g);
+	return all;
+}
+
+/* A map only grows, and then its nodes stay or move to higher slots. So a walk by slots misses no group. */
 static void
 fire_gone(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_groups *home = rk_of(t, struct coord_groups, gone);
 
-	home->gone_again |= !coord_offsets_forget_gone(home);
-	if (home->gone_slot > 0) {
-		rk_timer_set(home->all->timers, t, now_ms + 1);
-		return;
+	for (; home->gone_slot < home->by_name.cap; home->gone_slot++) {
+		if (!coord_may_sweep(home->all, now_ms)) {
+			rk_timer_set(home->all->timers, t, now_ms + 1);
+			return;
+		}
+		for (struct rk_node *n = home->by_name.slot[home->gone_slot], *after; n != NULL; n = after) {
+			after = n->next;
+			home->gone_again |= !forget_gone(rk_of(n, struct coord_group, node));
+		}
 	}
-	if (!coord_sharers_forget_gone(home) || home->gone_again)
+	if (home->gone_again)
 		rk_timer_set(home->all->timers, t, now_ms + AGAIN_MS);
+	home->gone_slot = 0;
 	home->gone_again = false;
 }
 

@@ -199,6 +199,11 @@ rk_must_use bool coord_group_admit_join(struct coord_group *, const struct coord
 void coord_group_postpone(struct coord_group *); /* there is no room for a new target: a later heartbeat tries again */
 bool coord_group_is_postponed(const struct coord_group *);
 void coord_group_release_if_idle(struct coord_group *); /* called periodically */
+/* An assignment is computed in one turn of the loop, so a tenant's group has limits. True: the group is a tenant's, and
+ * count is above the limit. That is logged, with the same text in *why unless why is NULL. */
+enum { COORD_TENANT_MEMBERS_MAX = 5000 };
+bool coord_group_too_large(const struct coord_group *, int64_t count, int64_t limit, const char *unit,
+    struct rk_arena *, struct rk_str *why);
 static inline int64_t
 coord_parts_bytes(int64_t count)
 {
@@ -269,8 +274,8 @@ void coord_offset_decide(struct coord_groups *, int64_t producer, bool commit);
 void coord_offsets_expire(struct coord_groups *);
 /* Its topic was deleted: there is none of that name, or another. One whose record has no topic id is believed. */
 bool coord_offset_gone(const struct coord_offset *);
-/* Writes tombstones for some groups, and advances gone_slot. False: some could not be written. */
-bool coord_offsets_forget_gone(struct coord_groups *);
+/* Writes the tombstones of such offsets. False: some could not be written. */
+bool coord_offsets_forget_gone(struct coord_group *);
 /* Tombstones of all its offsets and of the group itself; count is added to. */
 void coord_offset_tombstones(const struct coord_group *, struct rk_arena *, struct kp_pair *, int32_t *count);
 /* Writes them, and drops the group; w as for coord_shard_write. */

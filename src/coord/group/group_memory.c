@@ -90,6 +90,23 @@ coord_group_release_if_idle(struct coord_group *g)
 		rk_charge_reserve(&g->charge, 0);
 }
 
+bool
+coord_group_too_large(const struct coord_group *g, int64_t count, int64_t limit, const char *unit, struct rk_arena *a,
+    struct rk_str *why)
+{
+	struct rk_ledger *ledger = g->charge.ledger;
+	char text[512];
+
+	if (count <= limit || ledger == NULL || ledger->resource_owner(ledger, g->name).name.len <= 0)
+		return false;
+	snprintf(text, sizeof text, "Group %.*s would have %" PRId64 " %s, but the limit for a tenant's group is %" PRId64 ". "
+	    "Divide the work among several groups.", (int)rk_min(g->name.len, 200), g->name.at, count, unit, limit);
+	rk_say_limited(&g->home->all->large_groups, rk_now(g->home->all->env), RK_WARN, "%s", text);
+	if (why != NULL)
+		*why = rk_arena_str(a, rk_str_of(text));
+	return true;
+}
+
 /* --- Classic members */
 
 /* Includes the name's entry in the group's table, as if no other member had it. */

@@ -808,49 +808,24 @@ add_gone(const struct coord_group *g, const struct rk_map *map, struct rk_arena 
 	return n;
 }
 
-/* False: they cannot be written now. */
-static bool
-forget_gone(struct coord_group *g)
+bool
+coord_offsets_forget_gone(struct coord_group *g)
 {
 	enum rk_err err = RK_OK;
 	struct rk_arena a;
 	int32_t n;
 
+	g->home->all->sweep_effort += g->offsets.count + g->undecided.count;
 	while (err == RK_OK && (n = add_gone(g, &g->undecided, NULL, NULL, add_gone(g, &g->offsets, NULL, NULL, 0))) > 0) {
 		rk_arena_init(&a, ARENA_MAX);
 		struct kp_pair *r = rk_arena_get(&a, (size_t)n, sizeof *r);
 		rk_assert(r != NULL && n <= GONE_AT_ONCE);
 		n = add_gone(g, &g->undecided, &a, r, add_gone(g, &g->offsets, &a, r, 0));
+		g->home->all->sweep_effort += COORD_WRITE_EFFORT + n * COORD_TOMBSTONE_EFFORT;
 		err = coord_group_write(g->home, r, n, NULL);
 		rk_arena_free(&a);
 	}
 	return err == RK_OK;
-}
-
-/* A map only grows, and then its nodes stay or move to higher slots. So a walk by slots misses no group. */
-bool
-coord_offsets_forget_gone(struct coord_groups *home)
-{
-	enum { EFFORT_MAX = 1000, WRITE_EFFORT = 20 }; /* in offsets looked at; all shards search in the same turn */
-	const struct rk_map *groups = &home->by_name;
-	uint64_t effort = 0;
-	bool all = true;
-
-	for (; home->gone_slot < groups->cap && effort < EFFORT_MAX; home->gone_slot++)
-		for (struct rk_node *n = groups->slot[home->gone_slot], *after; n != NULL; n = after) {
-			struct coord_group *g = rk_of(n, struct coord_group, node);
-			uint64_t count = g->offsets.count + g->undecided.count;
-			after = n->next;
-			if (count == 0)
-				continue;
-			all &= forget_gone(g);
-			effort += count + (g->offsets.count + g->undecided.count < count ? WRITE_EFFORT : 0);
-			if (coord_group_nothing(g))
-				coord_group_drop(g);
-		}
-	if (home->gone_slot >= groups->cap)
-		home->gone_slot = 0;
-	return all;
 }
 
 /* --- for people */

@@ -491,6 +491,22 @@ answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, 
 		COORD_PARTS_PUT(res->assignment->topic_partitions, t->has, t->arena);
 }
 
+/* Members that read different topics share each of them, so a subscription can cost a record's entry, too. */
+static bool
+grows_too_large(const struct turn *t, struct rk_str *why)
+{
+	enum { SUBSCRIPTIONS_MAX = 50000 };
+	int64_t all = t->says.subscribed_topic_names.len;
+
+	if (t->old != NULL && all <= t->old->says.subscribed_topic_names.len)
+		return false;
+	rk_list_each(&t->k->members, l)
+		if (rk_of(l, struct coord_sharer, link) != t->old)
+			all += rk_of(l, struct coord_sharer, link)->says.subscribed_topic_names.len;
+	return coord_group_too_large(t->k->group, all, SUBSCRIPTIONS_MAX, "subscriptions (members times their topics)",
+	    t->arena, why);
+}
+
 static enum rk_err
 stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res, struct rk_str *why)
 {
@@ -500,6 +516,8 @@ stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res, st
 	hear(t, a, q);
 	if (t->records > 0 && too_long(k->group, t->record[0].value))
 		return RK_RECORD_LIST_TOO_LARGE;
+	if (grows_too_large(t, why))
+		return RK_GROUP_MAX_SIZE_REACHED;
 	if (t->records > 0)
 		t->growth = rk_max(coord_sharer_growth(k, t->old, t->id, &t->says, t->record[0].value.len), 0);
 	if (coord_group_admit(k->group, t->growth, RK_GROWTH_RUNNING, t->arena, why) != RK_OK)

@@ -122,7 +122,7 @@ void coord_share_initialize(struct coord_sharers *, struct coord_parts);
 /* Jobs are given up, and who waits for one hears err. RK_OK: nobody is to be answered. */
 void coord_sharers_end(struct coord_group *, enum rk_err);
 enum rk_err coord_sharers_delete(struct coord_group *, struct coord_group_asker *);
-bool coord_sharers_forget_gone(struct coord_groups *); /* deleted topics; false: some are left for another time */
+bool coord_sharers_forget_gone(struct coord_group *); /* deleted topics; false: some are left for another time */
 
 /* --- group_share_tell.c: what is told of such a group, and what others ask of it */
 const char *coord_sharers_state(const struct coord_group *);

@@ -538,22 +538,18 @@ coord_sharers_delete(struct coord_group *g, struct coord_group_asker *a)
 
 /* --- topics that are gone. Their states are the share coordinators' to delete, which hear of it, too. */
 bool
-coord_sharers_forget_gone(struct coord_groups *home)
+coord_sharers_forget_gone(struct coord_group *g)
 {
+	const struct coord_share_states *s = &g->sharers->states;
 	struct rk_arena a;
-	bool all = true;
 
-	rk_assert(!home->own);
+	rk_assert(!g->home->own && g->kind == COORD_GROUP_SHARE);
 	rk_arena_init(&a, ARENA_MAX);
-	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = coord_group_next(home, g)) {
-		if (g->sharers == NULL)
-			continue;
-		rk_assert(g->kind == COORD_GROUP_SHARE);
-		struct coord_parts topics = known(g->sharers, &a);
-		if (coord_share_parts_there(home->core, topics, NULL, &a).count < topics.count)
-			all &= write_states(g, g->sharers->states, &a, NULL) == RK_OK;
-		rk_arena_reset(&a);
-	}
+	struct coord_parts topics = known(g->sharers, &a);
+	bool writes = coord_share_parts_there(g->home->core, topics, NULL, &a).count < topics.count;
+	g->home->all->sweep_effort += COORD_WRITE_EFFORT
+	    + (int64_t)(s->coming.count + s->ready.count + s->going.count) * (writes ? COORD_TOMBSTONE_EFFORT : 1);
+	bool done = !writes || write_states(g, *s, &a, NULL) == RK_OK;
 	rk_arena_free(&a);
-	return all;
+	return done;
 }

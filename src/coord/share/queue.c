@@ -9,8 +9,9 @@
 #include "base/mem.h"
 #include "base/wary.h"
 #include "src/coord/share/queue_in.h"
+#include "src/core/partition/cold.h"
 
-enum { REST_MS = 1000, LINE_MIN = 8 };
+enum { REST_MS = 1000, LINE_MIN = 8, WARM_PAUSE_MS = 2, TURN_NS = 5000000, UNTIMED_QUEUES = 64 };
 
 static int64_t
 now_of(const struct coord_queues *h)
@@ -115,6 +116,25 @@ coord_queue_due(struct coord_queue *q, int64_t at_ms)
 	rk_assert(q->magic == COORD_QUEUE_MAGIC && q->phase != COORD_OVER);
 	if (at_ms < q->timer.at_ms)
 		rk_timer_set(q->home->all->timers, &q->timer, at_ms);
+}
+
+/* The time stands still during a turn of the loop, so the count holds however often the queues are served in it. */
+bool
+coord_queue_warm(struct coord_queue *q)
+{
+	struct coord_queues *h = q->home;
+
+	if (!core_is_cold(q->at))
+		return true;
+	if (now_of(h) >= h->opened_until_ms)
+		h->opened = 0;
+	if (h->opened >= CORE_COLD_AT_ONCE) {
+		coord_queue_due(q, h->opened_until_ms);
+		return false;
+	}
+	h->opened += core_stable(q->at) >= 0;
+	h->opened_until_ms = now_of(h) + WARM_PAUSE_MS;
+	return true;
 }
 
 struct coord_share_conf
@@ -470,7 +490,7 @@ look_after(struct coord_queue *q)
 {
 	rk_assert(q->magic == COORD_QUEUE_MAGIC);
 	q->blocked = false;
-	if (q->phase == COORD_UNPLACED && q->seek == NULL)
+	if (q->phase == COORD_UNPLACED && q->seek == NULL && coord_queue_warm(q))
 		place(q);
 	if (q->phase == COORD_OPEN)
 		serve(q);
@@ -517,7 +537,12 @@ coord_queues_turn(struct coord_queues *h)
 	rk_timer_stop(h->all->timers, &h->soon);
 	rk_list_init(&todo);
 	join(&todo, &h->stirred);
-	while (!rk_list_empty(&todo)) {
+	int64_t until_ns = 0;
+	for (uint32_t done = 1; !rk_list_empty(&todo); done++) {
+		if (done == UNTIMED_QUEUES)
+			until_ns = rk_now_ns(h->all->env) + TURN_NS;
+		else if (done % UNTIMED_QUEUES == 0 && rk_now_ns(h->all->env) > until_ns)
+			break;
 		struct coord_queue *q = rk_of(todo.next, struct coord_queue, stirred);
 		rk_list_del(&q->stirred);
 		look_after(q);
@@ -525,8 +550,12 @@ coord_queues_turn(struct coord_queues *h)
 		if (q->phase == COORD_OVER)
 			bury(q);
 	}
+	join(&todo, &h->stirred);
+	join(&h->stirred, &todo); /* what is left comes first in the next turn */
 	if (rk_list_empty(&h->stirred))
 		rk_timer_stop(h->all->timers, &h->soon);
+	else if (h->soon.place == 0)
+		rk_timer_set(h->all->timers, &h->soon, now_of(h) + 1);
 	h->turning = false;
 }
 

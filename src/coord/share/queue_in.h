@@ -18,6 +18,8 @@ struct coord_queues {
 	struct rk_list stirred;              /* of coord_queue: for the next turn */
 	struct rk_list letters;              /* that a worker has, and whose queue is gone (queue_dead.c) */
 	struct rk_timer soon;
+	int64_t opened_until_ms;             /* `opened` counts until then */
+	uint32_t opened;                     /* cold logs */
 	bool turning;
 	coord_observer *observer;            /* of sessions; may be NULL */
 	void *observer_arg;
@@ -104,6 +106,8 @@ void coord_queue_resized(struct coord_queue *); /* updates its charge */
 int64_t coord_name_bytes(struct rk_str);
 void coord_queue_stir(struct coord_queue *); /* the next turn is to look at it */
 void coord_queue_due(struct coord_queue *, int64_t at_ms); /* and one no later than that */
+/* Loads its partition's log if that is cold. False: too many were loaded just now, and the queue is due again soon. */
+bool coord_queue_warm(struct coord_queue *);
 /* The rules of the moment; what a lower limit of deliveries gives up is given up. */
 struct coord_rules coord_queue_rules(struct coord_queue *, const struct coord_share_conf *);
 struct coord_share_conf coord_queue_conf(const struct coord_queue *);

@@ -28,6 +28,8 @@ coord_queue_ready(struct coord_queue *q, bool weigh)
 	struct st_log *log;
 
 	rk_assert(q->phase == COORD_OPEN && q->at != NULL);
+	if (!coord_queue_warm(q))
+		return 0;
 	if (core_open(q->at, &log) != RK_OK)
 		return -1;
 	if (log == NULL || q->blocked)

@@ -4,7 +4,7 @@
  * A shard with nothing of that to do has no timer. */
 #include "src/coord/share/share_state_in.h"
 
-enum { BATCH_RECORDS = 200, BATCH_BYTES = 128 << 10, AGAIN_MS = 1000 };
+enum { BATCH_RECORDS = 200, BATCH_BYTES = 128 << 10, AGAIN_MS = 1000, SWEEP_BATCHES = 10 };
 
 struct batch {
 	struct kp_pair record[BATCH_RECORDS];
@@ -126,21 +126,30 @@ sweep(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_share_home *h = rk_of(t, struct coord_share_home, sweep);
 	struct batch b = { .count = 0 };
+	int32_t batches = coord_may_sweep(h->all, now_ms) ? SWEEP_BATCHES : 0;
 	bool good = true;
 
 	rk_arena_init(&b.arena, COORD_SHARE_ARENA);
 	for (struct rk_list *m = h->by_age.next; m != &h->by_age && good;) {
 		const struct coord_share_kept *x = rk_of(m, struct coord_share_kept, age);
+		if (batches == 0) {
+			rk_timer_set(h->all->timers, t, now_ms + 1);
+			break;
+		}
+		h->all->sweep_effort++;
 		if (core_topic_of(h->all->core, x->key.topic) != NULL || add(&b, coord_share_tombstone(&x->key, &b.arena))) {
 			m = m->next;
 			continue;
 		}
+		batches--;
+		h->all->sweep_effort += COORD_WRITE_EFFORT + b.count * COORD_TOMBSTONE_EFFORT;
 		good = flush(h, &b); /* drops only keys before this one */
 		b.count = 0;
 		b.bytes = 0;
 		rk_arena_init(&b.arena, COORD_SHARE_ARENA);
 	}
 	rk_assert(good || b.count == 0);
+	h->all->sweep_effort += b.count * COORD_TOMBSTONE_EFFORT;
 	bool none = good && b.count == 0;
 	if (!flush(h, &b) && !none)
 		rk_timer_set(h->all->timers, t, now_ms + AGAIN_MS);

@@ -13,6 +13,7 @@ typedef struct kp_streams_group_heartbeat_res res_t;
 typedef struct coord_streams_turn turn_t;
 
 enum { TURN_MAX = 256 << 20, AGAIN_MS = 1000, TAGS_MAX = 1000 };
+enum { TENANT_TASKS_MAX = 10000, TENANT_OFFSETS_MAX = 50000 }; /* of a tenant's group */
 
 #define TEXT(s) (int)rk_min((s).len, 250), (s).at
 /* The error, with its words. */
@@ -496,10 +497,35 @@ admit_growth(struct beat *b, struct rk_str *why)
 	turn_t *t = &b->t;
 	const struct coord_streamer *old = t->old != NULL ? t->old : t->gone;
 
+	if (old == NULL
+	    && coord_group_too_large(t->group, t->k->count + 1, COORD_TENANT_MEMBERS_MAX, "members", t->arena, why))
+		return RK_GROUP_MAX_SIZE_REACHED;
 	t->growth += rk_max(coord_streamer_bytes(t->id, 0) - (old == NULL ? 0 : coord_streamer_bytes(old->id, 0)), 0);
 	if (t->topology != t->k->topology)
 		t->growth += coord_topology_bytes(t->topology);
 	return coord_group_admit(t->group, t->growth, RK_GROWTH_RUNNING, t->arena, why);
+}
+
+static bool
+has_too_many_tasks(const turn_t *t, struct rk_str *why)
+{
+	int64_t tasks = 0;
+
+	for (int32_t i = 0; t->topology->fit == COORD_READY && i < t->topology->subs; i++)
+		tasks += t->topology->sub[i].tasks;
+	return coord_group_too_large(t->group, tasks, TENANT_TASKS_MAX, "tasks", t->arena, why);
+}
+
+static bool
+has_too_many_offsets(const turn_t *t, const struct coord_streamer *m)
+{
+	int64_t offsets = t->offsets.count - m->offsets.count;
+
+	if (offsets <= 0)
+		return false;
+	rk_list_each(&t->k->members, l)
+		offsets += rk_of(l, struct coord_streamer, link)->offsets.count;
+	return coord_group_too_large(t->group, offsets, TENANT_OFFSETS_MAX, "task offsets", NULL, NULL);
 }
 
 static enum rk_err
@@ -527,6 +553,8 @@ decide(struct beat *b, struct rk_str *why)
 	if ((t->topology->fit == COORD_READY && (err = check_owned(b, why)) != RK_OK)
 	    || (err = hear_offsets(t, b->q, why)) != RK_OK)
 		return err;
+	if (has_too_many_tasks(t, why))
+		return RK_GROUP_MAX_SIZE_REACHED;
 	coord_streams_epoch(t);
 	coord_streams_target(t);
 	coord_streams_reconcile(t, b->owned);
@@ -576,7 +604,8 @@ settled(const struct beat *b, int32_t endpoints, res_t *res)
 		watch(m);
 	m->told_on = b->ask->line;
 	int64_t added = t->offsets.count + t->ends.count - m->offsets.count - m->ends.count;
-	if (coord_group_admit(t->group, added * (int64_t)sizeof *m->offsets.at, RK_GROWTH_NEW, NULL, NULL) == RK_OK) {
+	if (!has_too_many_offsets(t, m)
+	    && coord_group_admit(t->group, added * (int64_t)sizeof *m->offsets.at, RK_GROWTH_NEW, NULL, NULL) == RK_OK) {
 		keep_offsets(&m->offsets, t->offsets); /* only a hint for the assignor */
 		keep_offsets(&m->ends, t->ends);
 		coord_streams_resized(t->k, m);

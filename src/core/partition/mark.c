@@ -7,6 +7,7 @@
 #include "base/logging/rare.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/inside.h"
+#include "src/core/partition/cold.h"
 #include "src/core/replication/racks.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
@@ -286,14 +287,26 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	return RK_OK;
 }
 
+static bool
+opens_files(const struct core_partition *p)
+{
+	return p->log == NULL || core_is_cold(p);
+}
+
+/* opened counts the logs that the request has created or loaded. Past its limit, the coordinator has to ask again.
+ * Continuing in a later turn instead could append a marker after the coordinator has resent it and moved on. */
 static void
-mark_one(struct core_marks *m, struct rk_str topic, const marker_in *in, row *o)
+mark_one(struct core_marks *m, struct rk_str topic, const marker_in *in, row *o, uint32_t *opened)
 {
 	struct core_partition *p = core_partition(core_topic_named(m->core, topic), o->partition_index);
+	enum rk_err err = RK_UNKNOWN_TOPIC_OR_PARTITION;
 	int64_t need = -1;
-	enum rk_err err = p == NULL || !p->mine || p->offline ? RK_UNKNOWN_TOPIC_OR_PARTITION
-							      : append(p, in, m, &need);
 
+	if (p != NULL && p->mine && !p->offline) {
+		bool opens = opens_files(p);
+		err = opens && *opened >= CORE_COLD_AT_ONCE ? RK_NOT_LEADER_OR_FOLLOWER : append(p, in, m, &need);
+		*opened += opens && !opens_files(p);
+	}
 	o->error_code = rk_err_wire(err);
 	if (need < 0)
 		return;
@@ -347,12 +360,13 @@ core_marks_write(struct core *c, struct core_marks *m, const struct kp_write_txn
 	m->wait = rows < 0 ? NULL : rk_arena_get(m->arena, (size_t)rows + 1, sizeof *m->wait);
 	if (m->wait == NULL)
 		return false;
+	uint32_t opened = 0;
 	m->left = 1; /* not from inside */
 	for (int32_t i = 0; i < res->markers.len; i++)
 		for (int32_t k = 0; k < res->markers.at[i].topics.len; k++) {
 			struct kp_write_txn_markers_res_markers_topics *t = &res->markers.at[i].topics.at[k];
 			for (int32_t j = 0; j < t->partitions.len; j++)
-				mark_one(m, t->name, &q->markers.at[i], &t->partitions.at[j]);
+				mark_one(m, t->name, &q->markers.at[i], &t->partitions.at[j], &opened);
 		}
 	rk_assert(m->count <= rows && m->left >= 1);
 	if (--m->left == 0)

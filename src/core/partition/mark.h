@@ -35,7 +35,7 @@ struct core_marks {
 /* Appends every marker to every partition named in the request, and answers row by row as Kafka does. True: done comes
  * when all are committed (acks=all), or refused, or the time is over (request.timeout.ms, or that of the hurried): what
  * waits is told RK_REQUEST_TIMED_OUT then, and is in the log nevertheless. For this node's own markers too, without a
- * socket. False: the answer is complete. */
+ * socket. Only a few logs are created or opened; further ones get RK_NOT_LEADER_OR_FOLLOWER. False: it is complete. */
 bool core_marks_write(struct core *, struct core_marks *, const struct kp_write_txn_markers_req *,
     struct kp_write_txn_markers_res *);
 void core_marks_forget(struct core_marks *); /* the appends go their way, nobody waits */

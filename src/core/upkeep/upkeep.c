@@ -6,7 +6,7 @@
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
 
-enum { CLEAN_STEP = 256, CLEAN_STEP_MS = 50, ALL_MS = 60000 };
+enum { CLEAN_STEP = 256, CLEAN_STEP_MS = 50, CLEAN_STEP_NS = 10000000, ALL_MS = 60000 };
 
 static void
 complain(struct core *c, uint32_t dir, enum rk_err err)
@@ -110,8 +110,9 @@ clean_one(struct core *c, struct core_partition *p)
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
 	core_apply_retention(p, rk_wall(c->env));
-	/* A closed log forgets the transactions whose markers are above the high watermark. */
-	bool cold = st_log_end(log) == p->end_seen && p->high == p->end_seen && st_log_cool(log);
+	/* A closed log forgets the transactions whose markers are above the high watermark. A waiting fetch would
+	 * open all its logs again in one turn, to build its response. */
+	bool cold = st_log_end(log) == p->end_seen && p->high == p->end_seen && rk_list_empty(&p->fetches) && st_log_cool(log);
 	p->end_seen = st_log_end(log);
 	if (c->expiring && (cold || st_log_producers(log) != NULL))
 		st_log_expire_producers(log, rk_wall(c->env), c->conf->producer_id_expiration_ms);
@@ -122,6 +123,7 @@ static bool
 clean_some(struct core *c, bool *any)
 {
 	uint32_t seen = 0, todo = CLEAN_STEP;
+	int64_t until_ns = 0;
 
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
 	     t = core_topics_walk(c, t))
@@ -134,8 +136,11 @@ clean_some(struct core *c, bool *any)
 			*any = true;
 			if (seen++ < c->cleaned)
 				continue;
-			if (todo-- == 0)
+			if (todo == CLEAN_STEP)
+				until_ns = rk_now_ns(c->env) + CLEAN_STEP_NS;
+			else if (todo == 0 || rk_now_ns(c->env) > until_ns) /* opening and closing logs is slow */
 				return false;
+			todo--;
 			clean_one(c, p);
 			c->cleaned++;
 		}

@@ -18,6 +18,8 @@ enum {
 	SHRINK_BYTES = 1 << 20
 };
 
+static void resume_later(struct rk_timer *, int64_t now_ms);
+
 bool
 node_control_open(struct node *n)
 {
@@ -26,6 +28,8 @@ node_control_open(struct node *n)
 	n->control = c;
 	rk_list_init(&c->waiting);
 	rk_list_init(&c->planned);
+	rk_list_init(&c->later);
+	c->later_timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = resume_later };
 	rk_arena_init(&c->arena, 1u << 30);
 	c->batch = RK_STR_NULL;
 	return true;
@@ -47,6 +51,16 @@ node_errand_first(struct node *n, struct node_errand *e)
 	e->planned = false;
 	e->since_ns = rk_now_ns(n->env);
 	rk_list_add(n->control->waiting.next, &e->link); /* before what is first now */
+}
+
+void
+node_errand_later(struct node *n, struct node_errand *e)
+{
+	e->planned = e->dropped = false;
+	e->since_ns = rk_now_ns(n->env);
+	rk_list_add(&n->control->later, &e->link);
+	if (n->control->later_timer.place == 0)
+		rk_timer_set(&n->timers, &n->control->later_timer, rk_now(n->env) + 1);
 }
 
 bool
@@ -83,6 +97,15 @@ move(struct rk_list *from, struct rk_list *to)
 	}
 }
 
+static void
+resume_later(struct rk_timer *t, int64_t now_ms)
+{
+	struct node_control *c = rk_of(t, struct node_control, later_timer);
+
+	(void)now_ms;
+	move(&c->later, &c->waiting);
+}
+
 /* Everybody in the batch hears how it ended, and when leadership is lost those who wait, too. Their done may
  * add new errands. */
 static void
@@ -92,8 +115,10 @@ answer(struct node *n, enum rk_err err)
 
 	rk_list_init(&mine);
 	move(&n->control->planned, &mine);
-	if (err == RK_NOT_CONTROLLER)
+	if (err == RK_NOT_CONTROLLER) {
 		move(&n->control->waiting, &mine);
+		move(&n->control->later, &mine);
+	}
 	/* The answers live in the plan's arena until they are written; a new plan may begin meanwhile. */
 	struct rk_arena held = n->control->arena;
 	rk_arena_init(&n->control->arena, held.limit);
@@ -211,6 +236,8 @@ node_control_free(struct node *n)
 	if (c->batch.len >= 0)
 		meta_plan_abort(&c->plan);
 	move(&c->planned, &c->waiting);
+	move(&c->later, &c->waiting);
+	rk_timer_stop(&n->timers, &c->later_timer);
 	while (!rk_list_empty(&c->waiting)) {
 		struct node_errand *e = rk_of(c->waiting.next, struct node_errand, link);
 		rk_list_del(&e->link);

@@ -24,6 +24,8 @@ struct node_errand {
 struct node_control {
 	struct rk_list waiting;   /* errands not yet planned */
 	struct rk_list planned;   /* in the batch under way */
+	struct rk_list later;     /* they join waiting when the timer fires */
+	struct rk_timer later_timer;
 	struct meta_plan plan;
 	struct rk_arena arena;    /* the batch's */
 	struct rk_str batch;      /* its bytes; len -1: no batch under way */
@@ -40,6 +42,7 @@ struct node_control {
 bool node_control_open(struct node *);
 void node_errand_add(struct node *, struct node_errand *);
 void node_errand_first(struct node *, struct node_errand *); /* before all that wait */
+void node_errand_later(struct node *, struct node_errand *); /* from its done: once more, in a later turn */
 /* Takes it back: true, done will not be called; false: it is in a batch under way, done will be. */
 bool node_errand_recall(struct node *, struct node_errand *);
 /* Too little space is left where the metadata is for it to grow (or, removal, even to shrink). */

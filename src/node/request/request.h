@@ -65,6 +65,7 @@ struct node_call {
 	struct api_call api;
 	const struct api_row *row;
 	struct node_errand errand; /* CONTROL rows */
+	struct node_pieces *pieces; /* it is planned in several pieces; else NULL */
 	struct node_conn *conn;    /* NULL once it is gone, and of one that came in an Envelope */
 	struct node_call *outer;   /* the Envelope it came in */
 	struct node_ask ask;       /* it is on its way to the active controller in an Envelope: forward.c */
@@ -81,6 +82,11 @@ struct node_call {
 	int64_t took_ns;           /* of the core's thread, and not counted yet, while it has no connection */
 	struct node_timing timing;
 };
+
+/* --- pieces.c */
+const void *node_pieces_request(const struct node_call *); /* what is left to be planned */
+/* After a commit. True: another piece is to be planned. False: the call's response is complete. */
+bool node_pieces_continue(struct node_call *);
 
 /* --- serve.c */
 void node_serve_answer(struct node_call *, enum api_fate);

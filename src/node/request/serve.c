@@ -233,7 +233,7 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	k->api.plan = p;
 	k->api.view = p->view;
 	int64_t *before = node_time_on(k);
-	enum api_fate fate = k->row->run(&k->api, k->api.req, k->api.res);
+	enum api_fate fate = k->row->run(&k->api, node_pieces_request(k), k->api.res);
 	node_time_back(n, before);
 	p->may = NULL; /* the plan goes on with others' requests */
 	p->changes = NULL;
@@ -254,7 +254,11 @@ call_planned(struct node_errand *e, enum rk_err err)
 	struct node_call *k = rk_of(e, struct node_call, errand);
 	struct node_conn *c = k->conn;
 
-	if (err == RK_NOT_CONTROLLER && e->planned)
+	if (err == RK_OK && node_pieces_continue(k)) {
+		node_errand_later(k->node, e);
+		return;
+	}
+	if (err == RK_NOT_CONTROLLER && (e->planned || k->pieces != NULL))
 		api_audit_in_doubt(&k->api);
 	if (err == RK_NOT_CONTROLLER) /* leadership went away under the request: it looks for the controller again */
 		node_serve_run(k);

@@ -10,6 +10,7 @@
 #include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/write_txn_markers.h"
+#include "src/core/partition/cold.h"
 #include "src/core/partition/mark.h"
 #include "src/node/senders/txn.h"
 
@@ -195,8 +196,13 @@ on_failure(struct node_item *item, enum rk_err err)
 static void
 on_response(struct node_batch *b, const void *response)
 {
+	int32_t appended = 0;
+
 	for (struct node_item *item; (item = node_batch_take(b)) != NULL;) {
 		enum rk_err err = result_of(marker_of(item), response);
+		appended += err == RK_OK || err == RK_REQUEST_TIMED_OUT;
+		if (err == RK_NOT_LEADER_OR_FOLLOWER && appended >= CORE_COLD_AT_ONCE)
+			item->retries = 0; /* the leader opens only so many logs for a request, and is making progress */
 		item->lane = err == RK_REQUEST_TIMED_OUT ? SLOW_LANE : 0;
 		if (item->lane == SLOW_LANE)
 			RK_RARE("txn: a marker is retried on the slow connection");

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "src/core/buffers.h"
 #include "src/core/partition/early.h"
+#include "storage/dir/deletion.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_load.h"
@@ -136,6 +137,7 @@ cl_build(struct cl *cl)
 	sim_format_streams = cl->plan.threads > 0 || cl->plan.babbles;
 	sim_format_share = cl->plan.share.workers > 0 || cl->plan.babbles;
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
+	st_deletions_at_once = seed % 3 == 0 ? 1 : ST_DELETIONS_AT_ONCE;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->buffers = sim_buffers_of(seed);
 	cl->buffers.block = page_cache_only ? 0 : cl->buffers.block;

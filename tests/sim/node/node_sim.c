@@ -9,6 +9,7 @@
  * With --compact the topic is a compacted one of 300 keys and small segments, whose cleaner never rests: after
  * every death the last acknowledged record of each key is there, or a newer one, each at the offset of its answer.
  * Metadata's tables are LMDB's own files in a real scratch folder; all else is the world's. */
+#include "storage/dir/deletion.h"
 #include "tests/sim/world/mlog_sim.h"
 #include "tests/sim/world/whole.h"
 #include "tests/sim/world/world.h"
@@ -754,6 +755,7 @@ build(struct rig *g, uint64_t seed)
 {
 	sim_start(&g->sim, seed);
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
+	st_deletions_at_once = seed % 3 == 0 ? 1 : ST_DELETIONS_AT_ONCE;
 	core_early_bytes = seed % 5 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	rk_say_to(say, g, RK_INFO);
 	rk_arena_init(&g->arena, SIZE_MAX);
