@@ -38,11 +38,12 @@ rk_ledger_free(struct rk_ledger *l)
 
 static const struct rk_usage nothing;
 
-/* The metadata has no charges, so the ledger cannot tell what is unused. Its kinds neither lend nor borrow. */
+/* These kinds neither lend nor borrow. The metadata has no charges, so the ledger cannot tell what is unused.
+ * Ordinary segments may exceed their bound by far, which must not take the room of other kinds. */
 static bool
 is_fixed(enum rk_state_kind kind)
 {
-	return kind == RK_STATE_TOKENS || kind == RK_STATE_TOPICS || kinds[kind].percent == 0;
+	return kind == RK_STATE_TOKENS || kind == RK_STATE_TOPICS || kind == RK_STATE_SEGMENTS || kinds[kind].percent == 0;
 }
 
 /* The bound of a kind while the others use so much. */
@@ -57,7 +58,8 @@ bound_beside(struct rk_ledger *l, enum rk_state_kind kind, const struct rk_usage
 		return total * kinds[kind].percent / 100;
 	for (enum rk_state_kind k = 0; k < RK_STATE_KINDS; k++)
 		if (k != kind)
-			left -= rk_max(total * kinds[k].percent / (is_fixed(k) ? 100 : 200), used->bytes[k]);
+			left -= is_fixed(k) ? total * kinds[k].percent / 100
+			    : rk_max(total * kinds[k].percent / 200, used->bytes[k]);
 	return rk_max(left, total * kinds[kind].percent / 200);
 }
 
@@ -346,15 +348,42 @@ rk_ledger_refusal(const struct rk_ledger *l, struct rk_arena *a)
 	return rk_arena_str(a, rk_str_of(l->refusal));
 }
 
+static bool
+warn_if_near(enum rk_state_kind k, struct rk_str tenant, int64_t bytes, int64_t limit)
+{
+	char who[128] = "The node";
+
+	if (bytes <= limit - limit / 5)
+		return false;
+	if (tenant.len > 0)
+		snprintf(who, sizeof who, "Tenant %.*s", (int)rk_min(tenant.len, 100), tenant.at);
+	rk_say(RK_WARN, "%s holds %" PRId64 " bytes of %s, %s its limit of %" PRId64 " (a part of rookery.state.max.bytes). "
+	    "Above that, %s. %s, or raise the limit.", who, bytes, kinds[k].what, bytes > limit ? "more than" : "close to",
+	    limit, k == RK_STATE_SEGMENTS ? "Produce is refused only for partitions that close several small segments a minute"
+	    : "new ones are refused", kinds[k].advice);
+	return true;
+}
+
+/* At most one line for each kind: about the node, or else about one tenant. The caller limits the rate. */
 void
 rk_ledger_warn(struct rk_ledger *l)
 {
-	for (enum rk_state_kind k = 0; l != NULL && k < RK_STATE_KINDS; k++)
-		if (l->used.bytes[k] > rk_ledger_bound(l, k))
-			rk_say_limited(rk_say_share(&l->log_limits, kinds[k].what, (int32_t)strlen(kinds[k].what)), rk_now(l->env),
-			    RK_WARN, "After loading, the node holds %" PRId64 " bytes of %s, above their limit of %" PRId64 " (a part of "
-			    "rookery.state.max.bytes). New ones will be refused. %s, or raise the limit.", l->used.bytes[k],
-			    kinds[k].what, rk_ledger_bound(l, k), kinds[k].advice);
+	int64_t bound[RK_STATE_KINDS];
+	bool warned[RK_STATE_KINDS];
+
+	if (l == NULL)
+		return;
+	for (enum rk_state_kind k = 0; k < RK_STATE_KINDS; k++) {
+		bound[k] = rk_ledger_bound(l, k);
+		warned[k] = warn_if_near(k, RK_STR_NULL, l->used.bytes[k], bound[k]);
+	}
+	for (struct rk_node *n = rk_map_walk(&l->accounts, NULL); n != NULL; n = rk_map_walk(&l->accounts, n)) {
+		const struct rk_holding *a = rk_of(n, struct rk_holding, node);
+		struct rk_owner o = owner_of(l, a->prefix);
+		for (enum rk_state_kind k = 0; o.name.len > 0 && k < RK_STATE_KINDS; k++)
+			warned[k] = warned[k] || warn_if_near(k, o.name, a->used.bytes[k],
+			    share_of(&o, bound[k], a->used.bytes[k], l->used.bytes[k]));
+	}
 }
 
 /* --- Reserving */

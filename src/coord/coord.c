@@ -175,7 +175,6 @@ turn(struct rk_timer *t, int64_t now_ms)
 		    s->partition->topic->name.at, s->partition->index, s->records, now_ms - s->began_ms);
 		rk_times_add(&s->coord->loads, (now_ms - s->began_ms) * 1000, 1, now_ms);
 		s->coord->kind->loaded(s->state);
-		rk_ledger_warn(s->coord->all->env->ledger);
 	} else if (s->phase == REPLAYING) {
 		/* after others' requests; later if the log could not be opened */
 		rk_timer_set(s->coord->all->timers, t, now_ms + (s->partition->log != NULL ? 1 : 1000));

@@ -3,6 +3,10 @@
 #include "base/mem.h"
 #include "storage/log/log_in.h"
 
+/* Above the bound, a log may close one small segment per interval, and a few more at once: a single record with an old
+ * timestamp can cause such a roll. A quarter of the least segment.bytes is small. */
+enum { SMALL_BYTES = 256 << 10, ROLL_INTERVAL_MS = 60000, ROLL_BURST = 5 };
+
 void
 st_log_open_charges(struct st_log *l)
 {
@@ -53,12 +57,17 @@ has_room(const struct st_log *l)
 	return rk_ledger_fits(c->ledger, RK_STATE_SEGMENTS, c->name, ST_SEGMENT_BYTES, RK_GROWTH_NEW);
 }
 
+/* A segment's made_ms cannot tell its age, because opening a cold log resets it. */
 void
 st_log_count_roll(struct st_log *l)
 {
 	if (l->hot->count > 1) {
 		st_log_open_charges(l);
-		l->counted->above_bound = !has_room(l);
+		if (l->hot->seg[l->hot->count - 2].bytes < SMALL_BYTES && !has_room(l)) {
+			int64_t now_ms = rk_now(st_log_env(l));
+			int64_t owed_ms = rk_max(l->counted->rolls_paid_ms - now_ms, 0) + ROLL_INTERVAL_MS;
+			l->counted->rolls_paid_ms = now_ms + rk_min(owed_ms, (ROLL_BURST + 1) * ROLL_INTERVAL_MS);
+		}
 	}
 	st_log_count_segments(l);
 }
@@ -67,7 +76,6 @@ bool
 st_log_rolled_above_bound(struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	if (l->counted == NULL || !l->counted->above_bound)
-		return false;
-	return l->counted->above_bound = !has_room(l);
+	return l->counted != NULL && l->counted->rolls_paid_ms != 0
+	    && l->counted->rolls_paid_ms - rk_now(st_log_env(l)) > ROLL_BURST * ROLL_INTERVAL_MS && !has_room(l);
 }

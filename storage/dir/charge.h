@@ -1,8 +1,8 @@
 /* charge.h - what a log's segments count in the ledger of client state (base/state/ledger.h).
  *
  * Clients decide when a log rolls, through their timestamps and the topic's configs. Every segment but the active one
- * is charged, also while the log is cold, and a deleted one until it leaves the disk. A roll is never refused. If it
- * exceeds the bound, clients may not append to that log until there is room again. */
+ * is charged, also while the log is cold, and a deleted one until it leaves the disk. A roll is never refused, and
+ * ordinary rolls may exceed the bound. Above it, clients must pause if they close small segments too often. */
 #ifndef ST_CHARGE_H
 #define ST_CHARGE_H
 #include "base/state/ledger.h"
@@ -12,7 +12,7 @@ struct st_log;
 
 enum { ST_SEGMENT_BYTES = 1024 }; /* with its three files and their paths */
 
-bool st_log_rolled_above_bound(struct st_log *); /* and there is still no room */
+bool st_log_rolled_above_bound(struct st_log *); /* too often, and there is still no room */
 /* These count anew, to check the ledger. */
 int64_t st_log_segment_bytes(const struct st_log *);
 int64_t st_dir_deleted_segment_bytes(const struct st_dir *);

@@ -184,7 +184,7 @@ struct st_scrubbed {
 /* A cold log keeps the charges for its producers and segments, because any read loads them again. */
 struct st_counted {
 	struct rk_charge charge, segments;
-	bool above_bound;               /* its latest roll found no room for a segment */
+	int64_t rolls_paid_ms;          /* when its small segments above the bound are paid off (charge.c); 0: none */
 	int64_t last_ms;                /* st_producers_last_ms when the log became cold */
 	int64_t expired_ms, expired_end; /* producers up to that time had expired when the log had that end */
 };

@@ -155,8 +155,8 @@ void coord_turn_member(struct coord_turn *, struct coord_consumer *); /* it is a
 void coord_turn_put(struct coord_turn *, struct kp_pair);
 /* It is about a new one that takes the place of this static one. */
 void coord_turn_replace(struct coord_turn *, struct coord_consumer *, struct rk_str id);
-/* Whether there is room for what the member says. RK_POLICY_VIOLATION or RK_GROUP_MAX_SIZE_REACHED, with *why
- * unless that is NULL. */
+/* Whether there is room for what the member says. An error of coord_group_admit or RK_GROUP_MAX_SIZE_REACHED,
+ * with *why unless that is NULL. */
 rk_must_use enum rk_err coord_turn_admit(struct coord_turn *, struct rk_str *why);
 /* The member says says from now on. */
 void coord_turn_subscribe(struct coord_turn *);

@@ -763,10 +763,11 @@ coord_group_join(struct coord_shard *s, struct coord_group_asker *a, const struc
 			return refused(res, RK_INCONSISTENT_GROUP_PROTOCOL, rk_lit(""));
 		g = coord_group_make(home, q->group_id, COORD_GROUP_CLASSIC);
 	}
-	if (!coord_group_admit_join(g, a, q)) {
+	enum rk_err refusal = coord_group_admit_join(g, a, q);
+	if (refusal != RK_OK) {
 		if (fresh)
 			coord_group_drop(g);
-		return refused(res, RK_POLICY_VIOLATION, q->member_id);
+		return refused(res, refusal, q->member_id);
 	}
 	g->kind = COORD_GROUP_CLASSIC;
 	if (q->member_id.len <= 0)

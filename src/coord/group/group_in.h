@@ -189,12 +189,13 @@ void coord_member_resized(struct coord_group_member *);
 int64_t coord_pending_bytes(struct rk_str id);
 int64_t coord_classic_bytes(const struct coord_group *); /* the group and its classic members, computed again */
 int64_t coord_new_group_bytes(struct rk_str name);
-/* Whether the group may grow by so many bytes. RK_GROWTH_RUNNING holds only for a group that has members, or had some
- * recently. A refusal is RK_POLICY_VIOLATION, with *why in the arena unless why is NULL. */
+/* Whether the group may grow by so many bytes. RK_GROWTH_RUNNING holds only for a group that has members or offsets, or
+ * had members recently. A refusal is RK_POLICY_VIOLATION, or RK_COORDINATOR_NOT_AVAILABLE for running work of a group
+ * with members. It has *why in the arena unless why is NULL. */
 rk_must_use enum rk_err coord_group_admit(struct coord_group *, int64_t bytes, enum rk_growth, struct rk_arena *,
     struct rk_str *why);
 /* The same for a JoinGroup of a classic group. */
-rk_must_use bool coord_group_admit_join(struct coord_group *, const struct coord_group_asker *,
+rk_must_use enum rk_err coord_group_admit_join(struct coord_group *, const struct coord_group_asker *,
     const struct kp_join_group_req *);
 void coord_group_postpone(struct coord_group *); /* there is no room for a new target: a later heartbeat tries again */
 bool coord_group_is_postponed(const struct coord_group *);

@@ -54,7 +54,7 @@ enum rk_err
 coord_group_admit(struct coord_group *g, int64_t bytes, enum rk_growth growth, struct rk_arena *a,
     struct rk_str *why)
 {
-	bool running = coord_group_size(g) > 0 || g->charge.reserved > 0;
+	bool running = coord_group_size(g) > 0 || g->offsets.count > 0 || g->charge.reserved > 0;
 
 	if (rk_charge_admit(&g->charge, bytes, running ? growth : RK_GROWTH_NEW)) {
 		g->active_ms = rk_now(g->home->all->env);
@@ -63,7 +63,8 @@ coord_group_admit(struct coord_group *g, int64_t bytes, enum rk_growth growth, s
 	RK_RARE("state: a group cannot grow");
 	if (why != NULL)
 		*why = rk_ledger_refusal(g->charge.ledger, a);
-	return RK_POLICY_VIOLATION;
+	/* Killed members hold their room until their sessions end, so their successors must retry. */
+	return growth == RK_GROWTH_RUNNING && coord_group_size(g) > 0 ? RK_COORDINATOR_NOT_AVAILABLE : RK_POLICY_VIOLATION;
 }
 
 void
@@ -160,7 +161,7 @@ coord_classic_bytes(const struct coord_group *g)
 	return bytes;
 }
 
-bool
+enum rk_err
 coord_group_admit_join(struct coord_group *g, const struct coord_group_asker *a, const struct kp_join_group_req *q)
 {
 	const struct coord_group_member *m = q->group_instance_id.len >= 0 ? coord_group_static(g, q->group_instance_id)
@@ -169,7 +170,7 @@ coord_group_admit_join(struct coord_group *g, const struct coord_group_asker *a,
 	int64_t bytes = rk_heap_bytes(rk_max(a->client_id.len, 0) + 1);
 
 	if (m == NULL && !pending && q->member_id.len > 0)
-		return true; /* it gets UNKNOWN_MEMBER_ID */
+		return RK_OK; /* it gets UNKNOWN_MEMBER_ID */
 	for (int32_t i = 0; i < q->protocols.len; i++)
 		bytes += protocol_bytes(q->protocols.at[i].name, q->protocols.at[i].metadata);
 	bytes += rk_max(q->protocol_type.len - rk_max(g->protocol_type.len, 0), 0);
@@ -177,5 +178,5 @@ coord_group_admit_join(struct coord_group *g, const struct coord_group_asker *a,
 		bytes -= joined_bytes(m);
 	else
 		bytes += rk_heap_bytes(sizeof *m) + ID_SUFFIX_BYTES + rk_max(a->client_id.len, 2 * q->group_instance_id.len);
-	return coord_group_admit(g, bytes, RK_GROWTH_RUNNING, NULL, NULL) == RK_OK;
+	return coord_group_admit(g, bytes, RK_GROWTH_RUNNING, NULL, NULL);
 }

@@ -520,8 +520,9 @@ stay(struct turn *t, struct coord_group_asker *a, const req_t *q, res_t *res, st
 		return RK_GROUP_MAX_SIZE_REACHED;
 	if (t->records > 0)
 		t->growth = rk_max(coord_sharer_growth(k, t->old, t->id, &t->says, t->record[0].value.len), 0);
-	if (coord_group_admit(k->group, t->growth, RK_GROWTH_RUNNING, t->arena, why) != RK_OK)
-		return RK_POLICY_VIOLATION;
+	enum rk_err refusal = coord_group_admit(k->group, t->growth, RK_GROWTH_RUNNING, t->arena, why);
+	if (refusal != RK_OK)
+		return refusal;
 	think_again(t);
 	bool thought = t->looked, asks = t->lacking.count > 0 && t->now_ms >= k->pause_ms
 	    && has_room(t, coord_share_job_bytes(t->lacking.count) + coord_parts_bytes(t->lacking.count));

@@ -12,13 +12,14 @@
 #include "src/tier/tier.h"
 #include "storage/dir/charge.h"
 
-enum { CHARGES_PER_TURN = 2000 };
+enum { CHARGES_PER_TURN = 2000, FIRST_WARNING_MS = 60000, WARNING_INTERVAL_MS = 600000 };
 
 struct node_ledger {
 	struct rk_ledger ledger;
 	struct node *node;
 	uint64_t tenants_version; /* for which the charges are being assigned */
 	struct rk_timer assign;
+	int64_t warn_ms; /* when to look for state near its bound */
 };
 
 static struct node *
@@ -77,6 +78,7 @@ node_ledger_open(struct node *n)
 
 	*l = (struct node_ledger){ .node = n, .assign = { .at_ms = INT64_MAX, .fire = assign_some },
 		.ledger = { .env = n->env, .total_bytes = total_bytes, .resource_owner = resource_owner, .user_owner = user_owner } };
+	l->warn_ms = rk_now(n->env) + FIRST_WARNING_MS;
 	rk_ledger_init(&l->ledger);
 	n->env->ledger = &l->ledger;
 	if (total_bytes(&l->ledger) > 0)
@@ -95,12 +97,17 @@ void
 node_ledger_end_of_turn(struct node *n)
 {
 	struct node_ledger *l = n->ledger;
+	int64_t now_ms = rk_now(n->env);
 
+	if (now_ms >= l->warn_ms) {
+		l->warn_ms = now_ms + WARNING_INTERVAL_MS;
+		rk_ledger_warn(&l->ledger);
+	}
 	if (l->tenants_version == tenants_version(n))
 		return;
 	l->tenants_version = tenants_version(n);
 	rk_ledger_unassign(&l->ledger);
-	assign_some(&l->assign, rk_now(n->env));
+	assign_some(&l->assign, now_ms);
 }
 
 void

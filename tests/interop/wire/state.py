@@ -31,12 +31,12 @@ EARLIEST_LOCAL = -4
 DENIED = {30, 31}  # GROUP_ and CLUSTER_AUTHORIZATION_FAILED
 RETRIABLE = {3, 5, 6, 14, 15, 16, 51, 100}  # unknown topic, no leader, no coordinator yet, concurrent transactions
 TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
-report, fillers, numbers = Report("state"), {}, itertools.count()
+report, fillers, reached, numbers = Report("state"), {}, set(), itertools.count()
 
 
 def table():
     """[(state, kind, bound, default)]"""
-    section = (ROOT / "doc/resource-limits.md").read_text().split("\n## Client state\n")[1].split("\n## ")[0]
+    section = (ROOT / "doc/resource-limits.md").read_text().split("\n## Client state\n")[1].split("\n#")[0]
     rows = [[cell.strip(" `") for cell in line.split("|")[1:5]] for line in section.splitlines() if line.startswith("|")]
     return rows[2:]
 
@@ -160,6 +160,13 @@ def slow_subscriptions(u):
         subscribed_topic_regex=f".*.*[^x][^x]|{next(numbers)}"), most=9, every=9)
 
 
+@fills("Share group states")
+def share_group_states(u):
+    """Before the groups are full, because each state needs one."""
+    topics = [dict(topic_name=u.topic, partitions=[dict(partition_index=i) for i in range(PARTITIONS)])]
+    return repeat(lambda: u.ask("alter_share_group_offsets", 0, group_id=u.fresh(), topics=topics))
+
+
 @fills("Classic groups")
 def classic_groups(u):
     def join(size):
@@ -234,12 +241,6 @@ def producers_of_partitions(u):
     result = repeat(lambda: u.produce(batch([b"v"], 10**9 + next(numbers), 0, 0), PARTITIONS))
     assert not errors(u.produce(batch([b"v"], known, 0, 1), PARTITIONS))
     return result
-
-
-@fills("Share group states")
-def share_group_states(u):
-    topics = [dict(topic_name=u.topic, partitions=[dict(partition_index=i) for i in range(PARTITIONS)])]
-    return repeat(lambda: u.ask("alter_share_group_offsets", 0, group_id=u.fresh(), topics=topics))
 
 
 @fills("Share sessions")
@@ -560,14 +561,21 @@ def check_table(rows):
 
 
 def fill(state, kind, u):
+    """A row has reached its bound if its own kind has grown and refused. A tenant must get there, except that its
+    policy refuses topics earlier. The super user may find that other rows have left no room."""
     began = time.time()
+    used_before, refusals_before = scrape("bytes", "refusals_total")
     try:
         detail, good = fillers[state][0](u), True
-        used, bound = scrape("bytes", "limit_bytes")
+        used, bound, refusals = scrape("bytes", "limit_bytes", "refusals_total")
         if bound[kind]:
             detail, good = f"{detail}; {used[kind] / MIB:.1f} of {bound[kind] / MIB:.1f} MiB", sum(used.values()) <= 1.3 * CAP / 4
+        if not kind or refusals[kind] > refusals_before[kind] and (not bound[kind] or used[kind] > used_before[kind] + 65536):
+            reached.add(state)
+        if state not in reached and (kind != "topics" or u.name == "root"):
+            detail, good = f"{kind} did not grow to its bound: {detail}", False
     except Refused as e:
-        detail, good = f"an earlier row has borrowed all memory: {e}"[:90], u.name == "root"
+        detail, good = f"an earlier row has borrowed all memory: {e}"[:90], state in reached
     except (AssertionError, OSError, Closed) as e:
         detail, good = repr(e), False
     if not node.runs():

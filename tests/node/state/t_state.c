@@ -28,15 +28,19 @@
 #include "tests/sim/world/world.h"
 
 #define MINUTE (60 * (int64_t)ONE_SECOND)
-enum { NOT_LEADER = 6, LOAD_IN_PROGRESS = 14, POLICY_VIOLATION = 44, TRANSACTION_ABORTABLE = 120, PARTITIONS = 4 };
+enum { NOT_LEADER = 6, LOAD_IN_PROGRESS = 14, NOT_AVAILABLE = 15, POLICY_VIOLATION = 44, TRANSACTION_ABORTABLE = 120 };
+enum { PARTITIONS = 4 };
 
-static bool warned;
+static int node_warnings, tenant_warnings; /* about committed offsets */
 
 static void
 quiet(void *arg, enum rk_level level, const char *line)
 {
 	(void)arg;
-	warned |= level == RK_WARN && strstr(line, "After loading") != NULL && strstr(line, "committed offsets") != NULL;
+	if (level != RK_WARN || strstr(line, "committed offsets") == NULL)
+		return;
+	node_warnings += strstr(line, "The node holds") != NULL;
+	tenant_warnings += strstr(line, "Tenant shop holds") != NULL;
 }
 
 static void *
@@ -96,7 +100,7 @@ setup(void)
 	set(CONF_TENANT_PREFIX "shop.prefix", "shop.");
 	set(CONF_TENANT_PREFIX "bank.prefix", "bank.");
 	set("rookery.state.max.bytes", "1048576");
-	warned = false;
+	node_warnings = tenant_warnings = 0;
 }
 
 static void
@@ -171,9 +175,10 @@ START_TEST(state_above_its_bound_loads_and_can_be_replaced_and_deleted)
 		ck_assert_int_eq(commit(name("shop.", i), 2000), 0);
 	int64_t held = ledger()->used.bytes[RK_STATE_OFFSETS];
 	set("rookery.state.max.bytes", "500000");
-	ck_assert(!warned);
+	ck_assert_int_eq(node_warnings, 0);
 	restart();
-	ck_assert(warned);
+	one_pass(MINUTE);
+	ck_assert_int_eq(node_warnings, 1);
 	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_OFFSETS], held);
 	ck_assert_int_eq(commit("shop.7", 2000), 0);
 	ck_assert_int_eq(commit("shop.7", 10), 0);
@@ -196,6 +201,45 @@ START_TEST(a_kind_borrows_unused_parts_and_the_others_keep_a_reserve)
 	for (int kind = 0; kind < RK_STATE_KINDS; kind++)
 		sum += rk_ledger_bound(ledger(), kind);
 	ck_assert_int_le(sum, total + total / 20);
+}
+END_TEST
+
+/* Commits until the offsets take so many percent of their bound. */
+static void
+commit_up_to(const char *prefix, int percent)
+{
+	int64_t bytes = rk_ledger_bound(ledger(), RK_STATE_OFFSETS) * percent / 100;
+
+	for (int n = 0; ledger()->used.bytes[RK_STATE_OFFSETS] < bytes; n++)
+		ck_assert_int_eq(commit(name(prefix, n), 2000), 0);
+}
+
+START_TEST(the_node_warns_every_ten_minutes_near_a_share_or_bound)
+{
+	commit_up_to("shop.", 35);
+	one_pass(15 * MINUTE);
+	ck_assert_int_eq(node_warnings + tenant_warnings, 0);
+	commit_up_to("shop.", 42);
+	one_pass(10 * MINUTE);
+	ck_assert(node_warnings == 0 && tenant_warnings == 1);
+	commit_up_to("nobody.", 82);
+	one_pass(20 * MINUTE);
+	ck_assert(node_warnings == 2 && tenant_warnings == 1);
+}
+END_TEST
+
+START_TEST(segments_neither_lend_nor_borrow)
+{
+	int64_t segments = rk_ledger_bound(ledger(), RK_STATE_SEGMENTS);
+	int64_t ids = rk_ledger_bound(ledger(), RK_STATE_TRANSACTIONS);
+	struct rk_charge catalog = { .ledger = NULL };
+
+	rk_charge_open(&catalog, ledger(), RK_STATE_SEGMENTS, rk_lit("tiered"));
+	rk_charge_set(&catalog, 100 * segments);
+	ck_assert_int_eq(rk_ledger_bound(ledger(), RK_STATE_TRANSACTIONS), ids);
+	rk_charge_close(&catalog);
+	fill_offsets("nobody.");
+	ck_assert_int_eq(rk_ledger_bound(ledger(), RK_STATE_SEGMENTS), segments);
 }
 END_TEST
 
@@ -274,18 +318,45 @@ START_TEST(a_consumer_group_above_the_limit_replaces_its_members)
 	int members = 2;
 	while (member_heartbeat("app", name("more", members), 0)->error_code == 0)
 		ck_assert_int_lt(++members, 10);
+	ck_assert_int_eq(member_heartbeat("app", "successor", 0)->error_code, NOT_AVAILABLE);
+	one_pass(MINUTE); /* the sessions of the others end */
+	ck_assert_int_eq(member_heartbeat("app", "successor", 0)->error_code, 0);
 }
 END_TEST
 
-/* Joins with two protocols, of which the log keeps one, and assigns. Returns the member's ID. */
+START_TEST(a_group_that_loads_with_only_offsets_counts_as_running)
+{
+	ck_assert_int_eq(commit("app", 0), 0);
+	restart();
+	for (int n = 0; rk_ledger_fits(ledger(), RK_STATE_GROUPS, RK_STR_NULL, 0, RK_GROWTH_NEW); n++) {
+		set("rookery.state.max.bytes", "104857600");
+		ck_assert_int_eq(heartbeat(name("other", n), 0)->error_code, 0);
+		set("rookery.state.max.bytes", "300000");
+	}
+	ck_assert_int_eq(heartbeat("new", 0)->error_code, POLICY_VIOLATION);
+	ck_assert_int_eq(heartbeat("app", 0)->error_code, 0);
+}
+END_TEST
+
+/* With two protocols, of which the log keeps one. */
+static const struct kp_join_group_res *
+join(struct rk_str member, int32_t metadata_bytes)
+{
+	static const char bytes[3000];
+	struct kp_join_group_req_protocols p[] = { { rk_lit("range"), { bytes, metadata_bytes } },
+		{ rk_lit("sticky"), { bytes, metadata_bytes } } };
+
+	return ask(KP_JOIN_GROUP, 3, &(struct kp_join_group_req){ .group_id = rk_lit("app"),
+	    .session_timeout_ms = 60000, .rebalance_timeout_ms = 60000, .member_id = member, .group_instance_id = RK_STR_NULL,
+	    .protocol_type = rk_lit("other"), .protocols = { p, 2 }, .reason = RK_STR_NULL });
+}
+
+/* Returns the member's ID. */
 static struct rk_str
 join_and_sync(struct rk_str member)
 {
 	static const char bytes[300];
-	struct kp_join_group_req_protocols p[] = { { rk_lit("range"), { bytes, 300 } }, { rk_lit("sticky"), { bytes, 300 } } };
-	const struct kp_join_group_res *j = ask(KP_JOIN_GROUP, 3, &(struct kp_join_group_req){ .group_id = rk_lit("app"),
-	    .session_timeout_ms = 60000, .rebalance_timeout_ms = 60000, .member_id = member, .group_instance_id = RK_STR_NULL,
-	    .protocol_type = rk_lit("other"), .protocols = { p, 2 }, .reason = RK_STR_NULL });
+	const struct kp_join_group_res *j = join(member, 300);
 
 	ck_assert_int_eq(j->error_code, 0);
 	member = rk_arena_str(one_arena(), j->member_id);
@@ -311,7 +382,9 @@ START_TEST(a_classic_group_above_the_limit_rebalances_until_it_is_idle)
 	ck_assert_int_eq(commit("app", 0), 0); /* or the empty group would be deleted */
 	struct rk_str member = join_and_sync(rk_lit(""));
 	overfill_groups();
+	ck_assert_int_eq(join(rk_lit(""), 3000)->error_code, NOT_AVAILABLE);
 	leave(member);
+	ck_assert_int_eq(join(rk_lit(""), 3000)->error_code, POLICY_VIOLATION);
 	member = join_and_sync(rk_lit(""));
 	restart();
 	leave(join_and_sync(member));
@@ -356,9 +429,9 @@ produce(const char *topic, int64_t producer, int32_t sequence, const char *trans
 
 /* A batch whose timestamp is a week after the last one's starts a segment. */
 static int16_t
-produce_in_week(const char *topic, int32_t partition, int64_t week)
+produce_in_week(const char *topic, int32_t partition, int64_t week, int32_t records)
 {
-	struct rk_str bytes = sim_batch_make(&(struct sim_batch){ .seed = 1, .count = 1, .value_max = 10, .seq = -1,
+	struct rk_str bytes = sim_batch_make(&(struct sim_batch){ .seed = 1, .count = records, .value_max = 500, .seq = -1,
 	    .ms = 1 + week * 8 * 24 * 60 * 60000, .producer = -1 }, one_arena());
 	struct kp_produce_req_topic_data_partition_data p = { partition, { (uint8_t *)(uintptr_t)bytes.at, bytes.len, NULL } };
 	struct kp_produce_req_topic_data t = { .name = rk_str_of(topic), .partition_data = { &p, 1 } };
@@ -368,31 +441,57 @@ produce_in_week(const char *topic, int32_t partition, int64_t week)
 	return r->responses.at[0].partition_responses.at[0].error_code;
 }
 
-START_TEST(a_partition_that_rolls_above_the_share_is_refused_until_segments_leave_the_disk)
+/* Starts small segments in partition 0 of shop.orders until it is refused. Returns how many. */
+static int
+roll_until_refused(int64_t *week)
+{
+	int n = 0;
+
+	for (; produce_in_week("shop.orders", 0, *week, 1) == 0; ++*week)
+		ck_assert_int_lt(++n, 500);
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, *week, 1), POLICY_VIOLATION);
+	return n;
+}
+
+START_TEST(small_segments_above_the_share_are_limited_to_one_a_minute)
 {
 	struct kp_delete_records_req_topics_partitions all = { 0, -1 };
 	struct kp_delete_records_req_topics topic = { rk_lit("shop.orders"), { &all, 1 } };
 	int64_t week = 0;
 
 	set("log.retention.ms", "-1");
-	while (produce_in_week("shop.orders", 0, week) == 0)
-		ck_assert_int_lt(++week, 500);
+	ck_assert_int_gt(roll_until_refused(&week), 50);
 	ck_assert(one_said("segments: tenant shop"));
-	ck_assert_int_eq(produce_in_week("shop.orders", 1, 0), 0);
-	for (int i = 0; i < 5; i++)
-		ck_assert_int_eq(produce_in_week("bank.loans", 0, i), 0);
+	ck_assert_int_eq(produce_in_week("shop.orders", 1, 0, 1), 0);
+	for (int i = 0; i < 10; i++)
+		ck_assert_int_eq(produce_in_week("bank.loans", 0, i, 1), 0);
+	one_pass(MINUTE);
+	ck_assert_int_eq(roll_until_refused(&week), 1);
 	int64_t held = ledger()->used.bytes[RK_STATE_SEGMENTS];
-	one_pass(60 * MINUTE); /* the logs become cold */
-	ck_assert_int_eq(produce_in_week("shop.orders", 0, week), POLICY_VIOLATION);
 	ck_assert(one_again(false));
 	one_pass(MINUTE);
 	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_SEGMENTS], held);
-	ck_assert_int_eq(produce_in_week("shop.orders", 0, week), 0);
-	ck_assert_int_eq(produce_in_week("shop.orders", 0, week + 1), POLICY_VIOLATION);
+	ck_assert_int_eq(roll_until_refused(&week), 6);
 	ask(KP_DELETE_RECORDS, 2, &(struct kp_delete_records_req){ { &topic, 1 }, 1000 });
-	ck_assert_int_eq(produce_in_week("shop.orders", 0, week + 1), POLICY_VIOLATION);
+	ck_assert_int_eq(produce_in_week("shop.orders", 0, week, 1), POLICY_VIOLATION);
 	one_pass(10 * MINUTE);
-	ck_assert_int_eq(produce_in_week("shop.orders", 0, week + 1), 0);
+	ck_assert_int_gt(roll_until_refused(&week), 40);
+}
+END_TEST
+
+START_TEST(ordinary_rolls_continue_above_the_bound)
+{
+	int64_t week = 0;
+
+	set("log.retention.ms", "-1");
+	set("rookery.state.max.bytes", "1");
+	for (int i = 0; i < 20; i++) { /* small but old; after an hour the log is cold */
+		one_pass(i < 18 ? MINUTE : 60 * MINUTE);
+		ck_assert_int_eq(produce_in_week("shop.orders", 0, week++, 1), 0);
+	}
+	for (int i = 0; i < 20; i++) /* young but large */
+		ck_assert_int_eq(produce_in_week("shop.orders", 0, week++, 2000), 0);
+	ck_assert_int_eq(ledger()->used.bytes[RK_STATE_SEGMENTS], (week - 1) * 1024);
 }
 END_TEST
 
@@ -533,11 +632,15 @@ main(void)
 		a_configured_share_counts_state_from_before_the_tenant,
 		state_above_its_bound_loads_and_can_be_replaced_and_deleted,
 		a_kind_borrows_unused_parts_and_the_others_keep_a_reserve,
+		the_node_warns_every_ten_minutes_near_a_share_or_bound,
+		segments_neither_lend_nor_borrow,
 		running_work_keeps_its_headroom_when_others_grow,
 		a_consumer_group_above_the_limit_replaces_its_members,
+		a_group_that_loads_with_only_offsets_counts_as_running,
 		a_classic_group_above_the_limit_rebalances_until_it_is_idle,
 		members_keep_their_heartbeats_when_new_ones_are_refused,
-		a_partition_that_rolls_above_the_share_is_refused_until_segments_leave_the_disk,
+		small_segments_above_the_share_are_limited_to_one_a_minute,
+		ordinary_rolls_continue_above_the_bound,
 		only_new_producers_are_refused_until_old_ones_expire,
 		a_transaction_ends_when_new_transactional_ids_are_refused,
 		a_refused_offset_leaves_its_transaction_abortable,
