@@ -283,6 +283,8 @@ void
 access_quota_forget(struct quota_book *b, int64_t now_ms)
 {
 	b->swept_ms = now_ms;
+	if (b->bytes == 0)
+		return; /* most books are empty, and every turn of the loop comes here */
 	for (int k = 0; k < QUOTA_KINDS; k++) {
 		int64_t idle_ms = k == QUOTA_CHANGES ? IDLE_MS : b->span.count * b->span.window_ms + owed_ms(b, k);
 		for (int i = 0; i < SWEEP; i++) {
