@@ -70,8 +70,9 @@ api_owner(const struct api_call *c)
 	return rk_hash(owner.at, (size_t)owner.len, t != NULL);
 }
 
-/* One request of any size fits, unless a quota would pause it. Clients that do not authenticate are all one owner, so
- * while their work goes on, they are better served by the budget, which stops reading their sockets. */
+/* A refusal reorders the batches of producers that are not idempotent, and loses those with acks=0. So a caller without
+ * a tenant is refused only while a quota pauses it. Otherwise the budget holds it back, by not reading its sockets.
+ * A tenant that no quota pauses may exceed its part by one request of any size. */
 static bool
 has_room(const struct api_call *c, struct rk_account *a)
 {
@@ -80,7 +81,7 @@ has_room(const struct api_call *c, struct rk_account *a)
 
 	if (most == 0 || c->arena.exempt || held + a->bytes <= most)
 		return true;
-	return resume_ms(a) <= rk_now(env) && (held < most || rk_str_is(c->who->principal, "User:ANONYMOUS"));
+	return resume_ms(a) <= rk_now(env) && (held < most || api_caller_tenant(c) == NULL);
 }
 
 struct rk_account *

@@ -6,6 +6,7 @@
 #include "src/access/quota/quota.h"
 #include "src/api/account.h"
 #include "src/api/records/early.h"
+#include "src/tenant/tenant.h"
 #include "tests/core/core_help.h"
 
 static struct api_shared shared;
@@ -655,7 +656,7 @@ START_TEST(a_refused_batch_keeps_its_place_while_its_successors_wait)
 	ck_assert_int_eq(numbered("t", 0), RK_NOT_LEADER_OR_FOLLOWER);
 	core_cut_off(b.core, false);
 	config_is("t", "compression.type", "gzip");
-	b.w.now_ms += 2000;
+	b.w.now_ms += 86400000; /* a throttle */
 	for (int32_t i = 1; i < 5; i++)
 		ck_assert_int_eq(numbered_after_wait(100 * i, 29000), RK_NOT_LEADER_OR_FOLLOWER);
 	ck_assert_int_eq(core_end(part("t", 0)), 0);
@@ -680,26 +681,57 @@ START_TEST(an_owner_with_many_refused_batches_evicts_only_its_own)
 }
 END_TEST
 
-START_TEST(an_owners_waiting_requests_hold_a_quarter_of_the_budget_and_keep_their_order)
+/* The caller becomes a member of the tenant shop, whose topics begin with "t". */
+static void
+join_tenant(void)
 {
-	struct access_who bob = { .holds = 1, .principal = rk_lit("User:bob") };
+	const struct conf_pair prefix = { rk_lit("rookery.tenant.shop.prefix"), rk_lit("t") };
+
+	shared.tenants = tenant_set_new(&prefix, 1);
+	somebody.tenant = tenant_named(shared.tenants, rk_lit("shop"));
+	somebody.tenant_version = shared.tenants->version = 1;
+}
+
+static void
+leave_tenant(void)
+{
+	tenant_set_free(shared.tenants);
+	shared.tenants = NULL;
+}
+
+START_TEST(a_principal_without_a_tenant_or_quota_is_not_refused_for_its_waiting_requests)
+{
+	somebody.principal = rk_lit("User:alice");
+	b.w.env.budget.limit = 4 << 20;
+	call.frame_bytes = 1 << 20;
+	config_is("t", "compression.type", "gzip");
+	occupy_worker();
+	ck_assert_int_eq(numbered_after_wait(0, 0), RK_OK);
+	somebody.principal = rk_lit("User:ANONYMOUS");
+}
+END_TEST
+
+START_TEST(a_tenants_waiting_requests_hold_a_quarter_of_the_budget_and_keep_their_order)
+{
 	int32_t each = kp_batch_count(batch_from(7, 0, 0).at);
 
-	somebody.principal = rk_lit("User:alice");
+	join_tenant();
 	b.w.env.budget.limit = 4 << 20;
 	call.frame_bytes = 1 << 20;
 	config_is("t", "compression.type", "gzip");
 	occupy_worker();
 	ck_assert_int_eq(numbered("t", 0), RK_REQUEST_TIMED_OUT);
 	ck_assert_ptr_nonnull(strstr(answered(0)->error_message.at, "queued.max.request.bytes"));
-	call.who = &bob;
+	struct access_who other_tenant = somebody;
+	other_tenant.tenant = &(struct tenant){ .name = rk_lit("bank") };
+	call.who = &other_tenant;
 	struct rk_account *account = api_account(&call);
 	ck_assert_ptr_nonnull(account);
 	rk_account_drop(account);
 	settle();
 	ck_assert_int_eq(numbered_after_wait(each, 0), RK_NOT_LEADER_OR_FOLLOWER);
 	ck_assert(numbered_after_wait(0, 0) == RK_OK && numbered_after_wait(each, 0) == RK_OK);
-	somebody.principal = rk_lit("User:ANONYMOUS");
+	leave_tenant();
 }
 END_TEST
 
@@ -753,9 +785,42 @@ START_TEST(a_refused_batch_is_not_waited_for_for_ever)
 	ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
 	core_cut_off(b.core, false);
 	b.w.now_ms += 29999;
-	ck_assert_int_eq(numbered("t", 200), RK_NOT_LEADER_OR_FOLLOWER);
+	for (int i = 0; i < 30; i++)
+		ck_assert_int_eq(numbered("t", 200), RK_NOT_LEADER_OR_FOLLOWER);
 	b.w.now_ms += 1;
+	ck_assert_int_eq(numbered("t", 300), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(numbered("t", 300), RK_NOT_LEADER_OR_FOLLOWER); /* 200 has taken the place of 100 */
 	ck_assert_int_eq(numbered("t", 200), RK_OK);
+}
+END_TEST
+
+START_TEST(a_gap_in_the_sequence_is_an_error_unless_a_refusal_has_left_it)
+{
+	int32_t each = kp_batch_count(batch_from(7, 0, 0).at);
+
+	ck_assert_int_eq(numbered("t", 0), RK_OK);
+	core_cut_off(b.core, true);
+	ck_assert_int_eq(numbered("t", each), RK_NOT_LEADER_OR_FOLLOWER);
+	core_cut_off(b.core, false);
+	ck_assert_int_eq(numbered("t", 2 * each), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(numbered("t", each), RK_OK);
+	ck_assert_int_eq(numbered("t", 3 * each), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+}
+END_TEST
+
+START_TEST(a_tenants_limit_refuses_the_retries_of_a_batch_and_lets_no_later_one_overtake_it)
+{
+	join_tenant();
+	ck_assert_int_eq(numbered("t", 0), RK_OK);
+	struct tenant *t = tenant_named(shared.tenants, rk_lit("shop"));
+	topic_is("t2", 2, 1);
+	t->max[TENANT_STORAGE] = 1;
+	for (int i = 0; i < 2; i++)
+		ck_assert_int_eq(numbered("t2", 0), RK_POLICY_VIOLATION);
+	t->max[TENANT_STORAGE] = -1;
+	ck_assert_int_eq(numbered("t2", 100), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(numbered("t2", 0), RK_OK);
+	leave_tenant();
 }
 END_TEST
 
@@ -933,7 +998,10 @@ main(void)
 	    a_refused_batch_is_not_waited_for_for_ever, a_search_that_gets_no_worker_in_30_s_times_out,
 	    a_topic_id_that_becomes_known_during_the_wait_is_not_written_to,
 	    a_refused_batch_keeps_its_place_while_its_successors_wait, an_owner_with_many_refused_batches_evicts_only_its_own,
-	    an_owners_waiting_requests_hold_a_quarter_of_the_budget_and_keep_their_order,
+	    a_gap_in_the_sequence_is_an_error_unless_a_refusal_has_left_it,
+	    a_tenants_limit_refuses_the_retries_of_a_batch_and_lets_no_later_one_overtake_it,
+	    a_principal_without_a_tenant_or_quota_is_not_refused_for_its_waiting_requests,
+	    a_tenants_waiting_requests_hold_a_quarter_of_the_budget_and_keep_their_order,
 	    one_larger_request_may_wait_unless_a_quota_pauses_it,
 	    a_batch_does_not_take_the_place_of_a_refused_one_before_it,
 	    a_long_batch_that_comes_again_leaves_nobody_waiting, a_node_that_ends_waits_for_no_check,

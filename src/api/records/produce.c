@@ -28,7 +28,6 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
 /* A client's timeout is meant for replicas, of which a single one never makes it wait in Kafka; a
  * disk gets this long at least. */
 enum { SYNC_MS = 1000 };
-enum { LONG_WAIT_MS = 1000 }; /* before the append */
 /* Batches that were written ahead are appended quickly, but the first sync of each log takes time after the turn. */
 enum { FILLED_MAX = 64 };
 
@@ -225,9 +224,8 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		o->base_offset = -1;
 		record_errors(c, &a, o);
 		say_refused(c, t, in->index, a.err, a.message);
-		/* Room for a new producer may come free before its next batch, which must not overtake this one. */
-		if (rk_err_retriable(a.err) || (a.err == RK_POLICY_VIOLATION
-		    && !rk_ledger_fits(c->shared->env->ledger, RK_STATE_PRODUCERS, p->topic->name, ST_PRODUCER_BYTES, RK_GROWTH_NEW)))
+		/* A limit may allow the producer's next batch, which must not overtake this one. */
+		if (rk_err_retriable(a.err) || a.err == RK_POLICY_VIOLATION)
 			core_missed(c->shared->core, &a, api_owner(c));
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
 			o->current_leader.leader_id = p->leader;
@@ -488,8 +486,6 @@ append_late(void *arg)
 	struct produce *w = arg;
 	struct api_call *c = w->call;
 
-	if (rk_now(c->shared->env) - c->now_ms >= LONG_WAIT_MS)
-		core_missed_extend(c->shared->core, api_owner(c));
 	c->now_ms = rk_now(c->shared->env);
 	c->wall_ms = rk_wall(c->shared->env);
 	enum api_fate fate = append_all(c, c->req, c->res, w);

@@ -7,6 +7,7 @@
 #include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/partition/mark.h"
+#include "src/core/partition/missed.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
 
@@ -71,16 +72,15 @@ judge_producer(struct core_partition *p, struct st_log *log, const struct core_a
  * that it leads. Told that its sequence is broken, some clients begin a new producer epoch and send again what is there
  * already (librdkafka's issue 4953). Of a producer that is not known here, no sequence would be found broken at all. */
 static enum rk_err
-too_early(const struct core_partition *p, const struct core_append *a, enum rk_err err)
+too_early(const struct core_partition *p, const struct core_append *a, enum rk_err err, bool new_producer)
 {
 	struct core *c = core_of(p);
-	bool midway = err == RK_OK && !a->own && kp_batch_producer(a->at) >= 0 && kp_batch_sequence(a->at) > 0
-	    && st_producers_get(st_log_producers(p->log), kp_batch_producer(a->at)) == NULL;
+	bool midway = new_producer && !a->own && kp_batch_sequence(a->at) > 0;
 
 	if (!midway && err != RK_OUT_OF_ORDER_SEQUENCE_NUMBER)
 		return err;
 	bool taken_over = p->set != NULL && rk_now(c->env) < p->set->patient_ms;
-	return taken_over || (midway && core_behind_missed(c, a)) ? RK_NOT_LEADER_OR_FOLLOWER : err;
+	return taken_over || core_behind_missed(c, a) ? RK_NOT_LEADER_OR_FOLLOWER : err;
 }
 
 bool
@@ -123,7 +123,10 @@ take_in(struct core_partition *p, struct core_append *a)
 		core_advance(p);
 		return;
 	}
-	enum rk_err err = too_early(p, a, judge_producer(p, log, a, &base, &ms));
+	enum rk_err err = judge_producer(p, log, a, &base, &ms);
+	int64_t producer = kp_batch_producer(a->at);
+	bool new_producer = err == RK_OK && producer >= 0 && st_producers_get(st_log_producers(log), producer) == NULL;
+	err = too_early(p, a, err, new_producer);
 	if (err == RK_DUPLICATE_SEQUENCE_NUMBER && base >= 0) {
 		rk_assert(base < st_log_end(log));
 		a->base_offset = base;
@@ -131,9 +134,9 @@ take_in(struct core_partition *p, struct core_append *a)
 		a->need = base + kp_batch_last_delta(a->at) + 1;
 		return;
 	}
-	if (err == RK_OK && (a->over_limit || core_exceeds_producers(p, kp_batch_producer(a->at), a->producers_max)))
+	if (err == RK_OK && (a->over_limit || (new_producer && core_exceeds_producers(p, producer, a->producers_max))))
 		err = RK_POLICY_VIOLATION;
-	if (err == RK_OK && !a->own && !core_admit_producer(p, kp_batch_producer(a->at), a->guard != 0)) {
+	if (err == RK_OK && new_producer && !a->own && !core_admit_producer(p, producer, a->guard != 0)) {
 		err = RK_POLICY_VIOLATION;
 		a->message = rk_ledger_refusal(c->env->ledger, a->arena);
 	}
@@ -155,6 +158,8 @@ take_in(struct core_partition *p, struct core_append *a)
 	rk_assert(done.first >= st_log_start(log) && st_log_stable(log) <= done.last + 1);
 	a->base_offset = done.first;
 	a->need = done.last + 1;
+	if (c->missed != NULL)
+		core_missed_stored(c, a);
 	if (kp_batch_attr(a->at) & KP_ATTR_TXN)
 		core_guard_over(p, a->at, a->raised);
 	uint64_t records = (uint64_t)kp_batch_count(a->at);

@@ -2,35 +2,38 @@
  *
  * A partition that does not know a producer takes any sequence for its first, for its past may have been deleted. Were
  * it to take a batch that was sent behind a refused one, that one would never find its place: Java's producer gives it
- * up, and librdkafka reports it as delivered (KAFKA-15591). So the lowest refused sequence is kept for a while, also
- * for partitions that this node has not heard of yet.
+ * up, and librdkafka reports it as delivered (KAFKA-15591). So the lowest refused sequence is kept, also for
+ * partitions that this node has not heard of yet.
  *
- * The later batches may wait in this node, behind other requests of their connection. So the time starts again when a
- * request of the same owner has waited long, up to a limit. A full table evicts from the owner that holds the most. */
+ * A throttle can keep the later batches unread for days, so time alone never ends that. It ends when the batch is
+ * stored here. If it went to another leader or was given up, the client shows that by retrying the later ones.
+ * A full table evicts from the owner that holds the most. */
+#include "src/core/partition/missed.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "src/core/inside.h"
 
-/* LONGEST_MS allows for five requests in flight that each wait 30 s for a worker. */
-enum { KEPT_MS = 30000, LONGEST_MS = 6 * KEPT_MS, KEPT_MAX = 1 << 16 };
+/* A batch is given up after both KEPT_MS and LATER_MAX refusals of later ones. A connection has at most four of those
+ * in flight, and a client may have abandoned several connections. */
+enum { KEPT_MS = 30000, LATER_MAX = 20, KEPT_MAX = 1 << 16 };
 
 struct core_missed {
 	struct rk_map batches, holders;
-	struct rk_list order;    /* of all batches, oldest first */
 	struct rk_timers largest; /* only a heap: the holders, by their negated counts */
 };
 struct holder {
 	struct rk_node node; /* its hash is the owner */
 	struct rk_list batches; /* oldest first */
 	struct rk_timer rank;
-	int64_t count, extended_ms;
+	int64_t count;
 };
 struct missed {
 	struct rk_node node; /* its hash is its name: place, producer, epoch */
-	struct rk_list link, of_holder;
+	struct rk_list link; /* in its holder's batches */
 	struct holder *holder;
 	int64_t at_ms;
 	int32_t sequence;
+	int32_t later_count, later_sequence; /* the refusals of later batches, and the lowest of those */
 };
 
 static void
@@ -49,7 +52,6 @@ drop(struct core_missed *all, struct missed *m)
 	rk_assert(h->count > 0 && all->batches.count >= h->count);
 	rk_map_del(&all->batches, &m->node);
 	rk_list_del(&m->link);
-	rk_list_del(&m->of_holder);
 	rk_mem_put(m);
 	if (--h->count > 0) {
 		rk_timer_set(&all->largest, &h->rank, -h->count);
@@ -61,6 +63,12 @@ drop(struct core_missed *all, struct missed *m)
 }
 
 static void
+evict(struct core_missed *all)
+{
+	drop(all, rk_of(rk_of(all->largest.heap[0], struct holder, rank)->batches.next, struct missed, link));
+}
+
+static void
 add(struct core_missed *all, uint64_t owner, uint64_t name, int32_t sequence, int64_t now_ms)
 {
 	struct rk_node *n = rk_map_first(&all->holders, owner);
@@ -68,54 +76,25 @@ add(struct core_missed *all, uint64_t owner, uint64_t name, int32_t sequence, in
 	struct missed *m = rk_new(struct missed);
 
 	if (n == NULL) {
-		*h = (struct holder){ .rank = { .at_ms = INT64_MAX, .fire = never }, .extended_ms = now_ms };
+		*h = (struct holder){ .rank = { .at_ms = INT64_MAX, .fire = never } };
 		rk_list_init(&h->batches);
 		rk_map_add(&all->holders, &h->node, owner);
 	}
 	*m = (struct missed){ .holder = h, .at_ms = now_ms, .sequence = sequence };
 	rk_map_add(&all->batches, &m->node, name);
-	rk_list_add(&all->order, &m->link);
-	rk_list_add(&h->batches, &m->of_holder);
+	rk_list_add(&h->batches, &m->link);
 	rk_timer_set(&all->largest, &h->rank, -++h->count);
 	if (all->batches.count > KEPT_MAX)
-		drop(all, rk_of(rk_of(all->largest.heap[0], struct holder, rank)->batches.next, struct missed, of_holder));
+		evict(all);
 	rk_assert(all->batches.count <= KEPT_MAX);
 }
 
-static void
-expire(struct core *c, int64_t now_ms)
-{
-	struct core_missed *all = c->missed;
-
-	if (all == NULL)
-		return;
-	while (!rk_list_empty(&all->order)) {
-		struct missed *m = rk_of(all->order.next, struct missed, link);
-		if (m->at_ms + LONGEST_MS > now_ms)
-			return;
-		drop(all, m);
-	}
-	rk_assert(all->batches.count == 0 && all->holders.count == 0);
-	rk_map_free(&all->batches);
-	rk_map_free(&all->holders);
-	rk_timers_free(&all->largest);
-	rk_mem_put(all);
-	c->missed = NULL;
-}
-
 static struct missed *
-find(struct core *c, uint64_t name)
+find(const struct core *c, uint64_t name)
 {
-	expire(c, rk_now(c->env));
 	struct rk_node *n = c->missed == NULL ? NULL : rk_map_first(&c->missed->batches, name);
-	return n == NULL ? NULL : rk_of(n, struct missed, node);
-}
 
-static bool
-precedes(const struct core *c, const struct missed *m, const struct core_append *a)
-{
-	return m != NULL && m->sequence < kp_batch_sequence(a->at)
-	    && rk_now(c->env) < rk_max(m->at_ms, m->holder->extended_ms) + KEPT_MS;
+	return n == NULL ? NULL : rk_of(n, struct missed, node);
 }
 
 /* False: nobody numbers it. The batch is not checked yet. */
@@ -138,24 +117,19 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner)
 	if (!name_of(a, &name))
 		return;
 	struct missed *m = find(c, name);
-	if (precedes(c, m, a))
-		return;
+	int32_t sequence = kp_batch_sequence(a->at);
+	if (m != NULL && m->sequence < sequence) {
+		m->later_sequence = m->later_count == 0 ? sequence : (int32_t)rk_min(m->later_sequence, sequence);
+		m->later_count += m->later_count < LATER_MAX;
+		if (m->later_count < LATER_MAX || rk_now(c->env) < m->at_ms + KEPT_MS)
+			return;
+		sequence = m->later_sequence; /* it was refused too, so it must not be overtaken either */
+	}
 	if (m != NULL)
 		drop(c->missed, m);
-	if (c->missed == NULL) {
+	if (c->missed == NULL)
 		c->missed = rk_new(struct core_missed);
-		rk_list_init(&c->missed->order);
-	}
-	add(c->missed, owner, name, kp_batch_sequence(a->at), rk_now(c->env));
-}
-
-void
-core_missed_extend(struct core *c, uint64_t owner)
-{
-	struct rk_node *n = c->missed == NULL ? NULL : rk_map_first(&c->missed->holders, owner);
-
-	if (n != NULL)
-		rk_of(n, struct holder, node)->extended_ms = rk_now(c->env);
+	add(c->missed, owner, name, sequence, rk_now(c->env));
 }
 
 bool
@@ -163,13 +137,37 @@ core_behind_missed(struct core *c, const struct core_append *a)
 {
 	uint64_t name;
 
-	rk_assert(c->magic == CORE_MAGIC && !a->own);
-	return name_of(a, &name) && precedes(c, find(c, name), a);
+	rk_assert(c->magic == CORE_MAGIC);
+	const struct missed *m = !a->own && name_of(a, &name) ? find(c, name) : NULL;
+	return m != NULL && m->sequence < kp_batch_sequence(a->at);
+}
+
+void
+core_missed_stored(struct core *c, const struct core_append *a)
+{
+	uint64_t name;
+	struct missed *m = !a->own && name_of(a, &name) ? find(c, name) : NULL;
+
+	if (m == NULL || m->sequence > kp_batch_sequence(a->at))
+		return;
+	drop(c->missed, m);
+	if (c->missed->batches.count == 0)
+		core_missed_free(c);
 }
 
 void
 core_missed_free(struct core *c)
 {
-	expire(c, INT64_MAX);
-	rk_assert(c->missed == NULL);
+	struct core_missed *all = c->missed;
+
+	if (all == NULL)
+		return;
+	while (all->batches.count > 0)
+		evict(all);
+	rk_assert(all->holders.count == 0);
+	rk_map_free(&all->batches);
+	rk_map_free(&all->holders);
+	rk_timers_free(&all->largest);
+	rk_mem_put(all);
+	c->missed = NULL;
 }
