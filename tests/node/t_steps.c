@@ -13,10 +13,13 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "protocol/gen/produce.h"
+#include "protocol/gen/streams_group_heartbeat.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/coord/group/group.h"
+#include "src/coord/group/group_in.h"
 #include "src/core/partition/cold.h"
 #include "src/core/partition/early.h"
+#include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 #include "src/tenant/tenant.h"
@@ -36,11 +39,13 @@ static struct sim_client other;
 static struct access_book *book;
 static struct rk_str response;
 static char warning[1024];
+static int32_t audited_in_doubt;
 
 static void
 say(void *arg, enum rk_level level, const char *line)
 {
 	(void)arg;
+	audited_in_doubt += strstr(line, "unknown, NOT_CONTROLLER") != NULL;
 	if (level >= RK_WARN)
 		snprintf(warning, sizeof warning, "%s", line);
 }
@@ -88,6 +93,7 @@ before(void)
 {
 	const char *why;
 
+	sim_format_streams = true;
 	ck_assert(one_start_with(say, "rookery.scrub.bytes.per.second=0", &why));
 	other = (struct sim_client){ .answer = answered, .closed = closed };
 	one_dial(&other);
@@ -399,6 +405,54 @@ START_TEST(the_offsets_of_a_deleted_topic_are_removed_in_slices)
 }
 END_TEST
 
+START_TEST(a_new_topic_inherits_no_offset_that_was_stored_without_a_topic_id)
+{
+	struct kp_offset_commit_req_topics_partitions p = { .committed_metadata = RK_STR_NULL };
+	struct kp_offset_commit_req_topics t = { .name = rk_lit("t"), .partitions = { &p, 1 } };
+	struct kp_offset_commit_req q = { .generation_id_or_member_epoch = -1, .retention_time_ms = 1000000,
+		.topics = { &t, 1 } };
+
+	commit_groups(0);
+	for (int32_t i = 0; i < 5000; i++) {
+		q.group_id = numbered("g", i);
+		one_ask(ONE_BROKER, KP_OFFSET_COMMIT, 2, &q);
+	}
+	delete_topic_t();
+	create_topic("t", 2);
+	ck_assert_int_gt(count_groups(), 0);
+	one_pass(5 * ONE_SECOND);
+	ck_assert_int_eq(count_groups(), 0);
+}
+END_TEST
+
+/* Applies a commit for partition 0 of t, as the log would. */
+static void
+apply_offset(struct coord_groups *home, int64_t producer, struct rk_uuid topic)
+{
+	struct kp_offset_commit_key k = { rk_lit("g"), rk_lit("t"), 0 };
+	struct kp_offset_commit_value v = { .commit_timestamp = rk_wall(one_node()->env), .topic_id = topic };
+
+	coord_offset_apply(home, &(struct coord_entry){ .producer_id = producer,
+	    .key = coord_bytes(1, &kp_offset_commit_key_d, 0, &k, one_arena()),
+	    .value = coord_bytes(4, &kp_offset_commit_value_d, 4, &v, one_arena()) });
+}
+
+START_TEST(a_late_tombstone_spares_the_pending_offset_of_a_new_topic)
+{
+	struct coord_shard *s;
+
+	commit_groups(1);
+	ck_assert(coord_find(one_node()->shared.groups, rk_lit("g"), &s) == RK_OK);
+	struct coord_groups *home = coord_shard_state(s);
+	apply_offset(home, -1, (struct rk_uuid){ { 7 } });
+	apply_offset(home, 5, core_topic_named(one_core(), rk_lit("t"))->id);
+	struct coord_group *g = coord_group_get(home, rk_lit("g"));
+	ck_assert(!coord_offsets_forget_gone(g) && g->undecided.count == 1);
+	coord_offset_decide(home, 5, false);
+	ck_assert(coord_offsets_forget_gone(g) && g->offsets.count == 0);
+}
+END_TEST
+
 /* --- many logs */
 
 enum { WIDE = 100 };
@@ -657,6 +711,75 @@ START_TEST(the_pieces_take_a_turn_each_and_go_on_when_the_client_leaves)
 }
 END_TEST
 
+START_TEST(committed_pieces_are_audited_when_leadership_is_lost)
+{
+	struct kp_create_topics_req create = many_topics();
+
+	become_tenant();
+	one_node()->conf->rookery_audit = true;
+	sim_client_ask(&other, KP_CREATE_TOPICS, 4, 1, &create);
+	while (core_topics_count(one_core()) == 1)
+		ck_assert(sim_run(one_sim(), INT64_MAX));
+	audited_in_doubt = 0;
+	node_control_lost(one_node());
+	ck_assert_int_eq(audited_in_doubt, FIRST_PIECE);
+}
+END_TEST
+
+START_TEST(invalid_mentions_do_not_displace_a_topic_that_is_postponed_twice)
+{
+	struct kp_delete_topics_req_topics named[5] = { { .name = RK_STR_NULL }, { .name = RK_STR_NULL },
+		{ .name = RK_STR_NULL }, { .name = rk_lit("shop.c") }, { .name = rk_lit("shop.c") } };
+	const char *const names[] = { "shop.a", "shop.b", "shop.c" };
+
+	become_tenant();
+	for (size_t i = 0; i < rk_countof(names); i++) {
+		create_topic(names[i], 4000);
+		named[i].topic_id = core_topic_named(one_core(), rk_str_of(names[i]))->id;
+	}
+	const struct kp_delete_topics_res *r = one_ask(ONE_BROKER, KP_DELETE_TOPICS, 6,
+	    &(struct kp_delete_topics_req){ .topics = { named, 5 }, .timeout_ms = 1000 });
+	ck_assert(r->responses.len == 4 && rk_uuid_eq(r->responses.at[3].topic_id, named[2].topic_id));
+	ck_assert_uint_eq(core_topics_count(one_core()), 1);
+}
+END_TEST
+
+static int16_t
+join_streams(const char *group)
+{
+	struct kp_streams_group_heartbeat_req q;
+	typeof(*q.topology) topology = { 0 };
+
+	kp_defaults(&kp_streams_group_heartbeat_req_d, &q);
+	q.group_id = rk_str_of(group);
+	q.member_id = q.process_id = rk_lit("m");
+	q.rebalance_timeout_ms = 60000;
+	q.active_tasks.len = q.standby_tasks.len = q.warmup_tasks.len = 0;
+	q.topology = &topology;
+	ARRAY(topology.subtopologies, 11);
+	struct rk_str source = rk_lit("shop.a");
+	for (int32_t i = 0; i < 11; i++)
+		topology.subtopologies.at[i] = (typeof(*topology.subtopologies.at)){ .subtopology_id = numbered("s", i),
+			.source_topics = { &source, 1 } };
+	const struct kp_streams_group_heartbeat_res *r = one_ask(ONE_BROKER, KP_STREAMS_GROUP_HEARTBEAT, 0, &q);
+	return r->error_code;
+}
+
+START_TEST(only_a_new_streams_group_is_refused_for_its_tasks)
+{
+	commit_groups(0);
+	create_topic("shop.a", 1000);
+	EXPECT(join_streams("shop.old"), RK_OK);
+	become_tenant();
+	ck_assert(access_book_add(book, &(struct access_acl){ { { 2 } }, ACCESS_GROUP, ACCESS_PREFIXED, ACCESS_ALL,
+	    ACCESS_ALLOW, rk_lit("shop."), rk_lit("User:alice"), rk_lit("*") }) == RK_OK);
+	log_in();
+	one_pass(5 * ONE_SECOND);
+	EXPECT(join_streams("shop.old"), RK_OK);
+	EXPECT(join_streams("shop.new"), RK_GROUP_MAX_SIZE_REACHED);
+}
+END_TEST
+
 START_TEST(a_single_topic_may_be_larger_than_a_piece)
 {
 	struct kp_create_partitions_req_topics more[] = { { rk_lit("shop.a"), 8000, { NULL, -1 } },
@@ -724,6 +847,11 @@ main(void)
 		a_huge_produce_creates_few_logs_in_a_turn,
 		records_are_deleted_and_offsets_listed_in_steps, epochs_are_looked_up_in_steps, groups_are_deleted_in_steps,
 		the_offsets_of_a_deleted_topic_are_removed_in_slices,
+		a_new_topic_inherits_no_offset_that_was_stored_without_a_topic_id,
+		a_late_tombstone_spares_the_pending_offset_of_a_new_topic,
+		committed_pieces_are_audited_when_leadership_is_lost,
+		invalid_mentions_do_not_displace_a_topic_that_is_postponed_twice,
+		only_a_new_streams_group_is_refused_for_its_tasks,
 		a_request_for_markers_creates_only_a_few_logs, logs_stay_open_while_a_fetch_waits_for_them,
 		the_folders_of_a_deleted_topic_are_renamed_in_slices, a_new_topic_takes_the_name_of_a_queued_folder,
 		after_a_crash_queued_folders_are_strays_and_no_part_of_a_new_topic, a_stop_renames_the_queued_folders,

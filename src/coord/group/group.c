@@ -419,6 +419,20 @@ coord_group_next(const struct coord_groups *home, const struct coord_group *g)
 	return n == NULL ? NULL : rk_of(n, struct coord_group, node);
 }
 
+/* Offsets that still have no topic ID. If their topic is missing now, it was deleted: they get a reserved ID, so that a
+ * new topic of that name does not inherit them before the sweep. */
+static void
+bind_offsets(const struct coord_groups *home, const struct rk_map *map)
+{
+	for (struct rk_node *n = NULL; map->count > 0 && (n = rk_map_walk(map, n)) != NULL;) {
+		struct coord_offset *o = rk_of(n, struct coord_offset, node);
+		if (!rk_uuid_zero(o->topic_id))
+			continue;
+		const struct core_topic *t = core_topic_named(home->core, o->topic);
+		o->topic_id = t != NULL ? t->id : (struct rk_uuid){ .id[15] = 1 };
+	}
+}
+
 static void
 loaded(void *state)
 {
@@ -429,6 +443,8 @@ loaded(void *state)
 		coord_group_start_sessions(g), coord_consumers_start(g), coord_streams_start(g), coord_sharers_start(g);
 		if (g->count > 0 && g->leader == NULL) /* its members were joining again when it became a classic one */
 			coord_group_prepare(g);
+		bind_offsets(home, &g->offsets);
+		bind_offsets(home, &g->undecided);
 		g->active_ms = rk_now(home->all->env);
 		if (coord_group_size(g) > 0)
 			rk_charge_loaded(&g->charge);

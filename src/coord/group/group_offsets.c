@@ -262,7 +262,9 @@ coord_offset_apply(struct coord_groups *home, const struct coord_entry *e)
 			o->leader_epoch = v.leader_epoch;
 			o->commit_ms = v.commit_timestamp;
 			o->expire_ms = v.expire_timestamp;
-			o->topic_id = v.topic_id;
+			/* A record without an ID means the topic of now, not a later one of that name. */
+			const struct core_topic *t = rk_uuid_zero(v.topic_id) ? core_topic_named(home->core, k.topic) : NULL;
+			o->topic_id = t != NULL ? t->id : v.topic_id;
 			o->mirrored = v.mirrored;
 			o->record = e->offset;
 			if (e->producer_id >= 0)
@@ -794,12 +796,34 @@ coord_offset_gone(const struct coord_offset *o)
 	return t == NULL || !(rk_uuid_zero(o->topic_id) || rk_uuid_eq(o->topic_id, t->id));
 }
 
-/* Their tombstones, added behind the n there are; r NULL: they are counted. */
-static int32_t
-add_gone(const struct coord_group *g, const struct rk_map *map, struct rk_arena *a, struct kp_pair *r, int32_t n)
+/* True if the map has an offset of a new topic under the key of a deleted topic's offset. */
+static bool
+has_successor(const struct rk_map *map, const struct coord_offset *gone)
 {
-	for (struct coord_offset *o = next(map, NULL); o != NULL && n < GONE_AT_ONCE; o = next(map, o))
-		if (coord_offset_gone(o)) {
+	for (struct rk_node *n = rk_map_first(map, hash(gone->topic, gone->partition)); n != NULL; n = rk_map_next(n)) {
+		const struct coord_offset *o = rk_of(n, struct coord_offset, node);
+		if (o->partition == gone->partition && rk_str_eq(o->topic, gone->topic) && !coord_offset_gone(o))
+			return true;
+	}
+	return false;
+}
+
+/* Adds their tombstones, and returns how many; r NULL: they are counted. A tombstone removes every offset of its key.
+ * So a key that a new topic also uses waits until its transaction has ended, and sets *waits. */
+static int32_t
+add_gone(const struct coord_group *g, struct rk_arena *a, struct kp_pair *r, bool *waits)
+{
+	const struct rk_map *const maps[] = { &g->offsets, &g->undecided };
+	int32_t n = 0;
+
+	for (size_t i = 0; i < rk_countof(maps); i++)
+		for (const struct coord_offset *o = NULL; n < GONE_AT_ONCE && (o = next(maps[i], o)) != NULL;) {
+			if (!coord_offset_gone(o))
+				continue;
+			if (has_successor(&g->offsets, o) || has_successor(&g->undecided, o)) {
+				*waits = true;
+				continue;
+			}
 			if (r != NULL)
 				r[n] = (struct kp_pair){ key_of(g, o->topic, o->partition, a), RK_STR_NULL };
 			n++;
@@ -813,19 +837,20 @@ coord_offsets_forget_gone(struct coord_group *g)
 {
 	enum rk_err err = RK_OK;
 	struct rk_arena a;
+	bool waits = false;
 	int32_t n;
 
 	g->home->all->sweep_effort += g->offsets.count + g->undecided.count;
-	while (err == RK_OK && (n = add_gone(g, &g->undecided, NULL, NULL, add_gone(g, &g->offsets, NULL, NULL, 0))) > 0) {
+	while (err == RK_OK && (n = add_gone(g, NULL, NULL, &waits)) > 0) {
 		rk_arena_init(&a, ARENA_MAX);
 		struct kp_pair *r = rk_arena_get(&a, (size_t)n, sizeof *r);
 		rk_assert(r != NULL && n <= GONE_AT_ONCE);
-		n = add_gone(g, &g->undecided, &a, r, add_gone(g, &g->offsets, &a, r, 0));
+		n = add_gone(g, &a, r, &waits);
 		g->home->all->sweep_effort += COORD_WRITE_EFFORT + n * COORD_TOMBSTONE_EFFORT;
 		err = coord_group_write(g->home, r, n, NULL);
 		rk_arena_free(&a);
 	}
-	return err == RK_OK;
+	return err == RK_OK && !waits;
 }
 
 /* --- for people */

@@ -70,6 +70,16 @@ watch(struct coord_streamer *m)
 		rk_timer_stop(coord_group_timers(m->group), &m->slow);
 }
 
+static bool
+has_too_many_tasks(const turn_t *t, struct rk_str *why)
+{
+	int64_t tasks = 0;
+
+	for (int32_t i = 0; t->topology->fit == COORD_READY && i < t->topology->subs; i++)
+		tasks += t->topology->sub[i].tasks;
+	return coord_group_too_large(t->group, tasks, TENANT_TASKS_MAX, "tasks", t->arena, why);
+}
+
 /* Those who have come meanwhile get their first target. Where that cannot be done now a heartbeat does it. */
 static void
 delay_over(struct rk_timer *timer, int64_t now_ms)
@@ -84,6 +94,8 @@ delay_over(struct rk_timer *timer, int64_t now_ms)
 		return;
 	rk_arena_init(&a, TURN_MAX);
 	coord_streams_begin(&t, k->group, &a);
+	if (has_too_many_tasks(&t, NULL))
+		coord_group_postpone(t.group);
 	coord_streams_target(&t);
 	if (coord_streams_write(&t, NULL) != RK_OK)
 		rk_say(RK_DEBUG, "The initial assignment of streams group %.*s could not be written yet.", TEXT(k->group->name));
@@ -507,16 +519,6 @@ admit_growth(struct beat *b, struct rk_str *why)
 }
 
 static bool
-has_too_many_tasks(const turn_t *t, struct rk_str *why)
-{
-	int64_t tasks = 0;
-
-	for (int32_t i = 0; t->topology->fit == COORD_READY && i < t->topology->subs; i++)
-		tasks += t->topology->sub[i].tasks;
-	return coord_group_too_large(t->group, tasks, TENANT_TASKS_MAX, "tasks", t->arena, why);
-}
-
-static bool
 has_too_many_offsets(const turn_t *t, const struct coord_streamer *m)
 {
 	int64_t offsets = t->offsets.count - m->offsets.count;
@@ -553,8 +555,10 @@ decide(struct beat *b, struct rk_str *why)
 	if ((t->topology->fit == COORD_READY && (err = check_owned(b, why)) != RK_OK)
 	    || (err = hear_offsets(t, b->q, why)) != RK_OK)
 		return err;
-	if (has_too_many_tasks(t, why))
+	if (t->k->count == 0 && has_too_many_tasks(t, why))
 		return RK_GROUP_MAX_SIZE_REACHED;
+	if (has_too_many_tasks(t, NULL)) /* a running group keeps its members and its target */
+		coord_group_postpone(t->group);
 	coord_streams_epoch(t);
 	coord_streams_target(t);
 	coord_streams_reconcile(t, b->owned);

@@ -51,6 +51,7 @@ enum { BY_ID = 256 }; /* in place of a resource type */
 struct node_pieces {         /* in the call's arena */
 	void *rest, *response; /* the request of the next piece; the results so far */
 	struct rk_set places;  /* of the postponed entries in response, by name and by ID */
+	bool *merged;          /* for each entry in response: the current piece has given its result */
 };
 
 static const struct shape *
@@ -140,10 +141,11 @@ begin(struct api_call *c, const struct shape *s)
 	void *response = copy_response(c), *rest = rk_arena_get(&c->arena, 1, kp_desc_size(c->api->req));
 	struct kp_any asked = *list_in(c->req, &s->asked);
 	void *entries = rk_arena_get(&c->arena, (size_t)asked.len, (size_t)s->asked.size);
+	bool *merged = rk_arena_get(&c->arena, (size_t)count, sizeof *merged);
 	if (c->arena.over)
 		return NULL;
 	*p = (struct node_pieces){ memcpy(rest, c->req, kp_desc_size(c->api->req)), response,
-		rk_set_make(&c->arena, count - first) };
+		rk_set_make(&c->arena, count - first), merged };
 	list_in(rest, &s->asked)->at = memcpy(entries, asked.at, (size_t)asked.len * (size_t)s->asked.size);
 	for (int32_t i = first; i < count; i++) {
 		const char *e = entry(response, l, i);
@@ -163,10 +165,17 @@ merge(struct api_call *c, struct node_pieces *p, const struct shape *s)
 	const struct list *l = &s->results;
 	void *piece = copy_response(c);
 
-	for (int32_t i = piece == NULL ? 0 : list_in(piece, l)->len; i-- > 0;) {
+	if (piece == NULL) /* the call ends with this batch, and is still audited */
+		piece = c->res;
+	memset(p->merged, 0, (size_t)list_in(p->response, l)->len * sizeof *p->merged);
+	for (int32_t i = list_in(piece, l)->len; i-- > 0;) {
 		char *result = postponed_result(p, s, entry(piece, l, i), l);
-		if (result != NULL)
+		if (result == NULL)
+			continue;
+		bool *merged = &p->merged[(result - entry(p->response, l, 0)) / l->size];
+		if (!*merged)
 			memcpy(result, entry(piece, l, i), (size_t)l->size);
+		*merged = true;
 	}
 }
 
@@ -188,16 +197,16 @@ node_pieces_continue(struct node_call *k)
 	else if (s != NULL)
 		k->pieces = begin(c, s);
 	struct node_pieces *p = k->pieces;
-	if (p == NULL || c->arena.over)
+	if (p == NULL)
+		return false;
+	memcpy(c->res, p->response, kp_desc_size(c->api->res)); /* for the audit log, even if the call ends early */
+	if (c->arena.over)
 		return false;
 	for (int32_t i = 0; i < list_in(p->rest, &s->asked)->len; i++)
 		if (postponed_result(p, s, entry(p->rest, &s->asked, i), &s->asked) != NULL)
 			memmove(entry(p->rest, &s->asked, left++), entry(p->rest, &s->asked, i), (size_t)s->asked.size);
-	if (left == 0 || left == list_in(p->rest, &s->asked)->len) { /* the second: the piece was refused as a whole */
-		memcpy(c->res, p->response, kp_desc_size(c->api->res));
+	if (left == 0 || left == list_in(p->rest, &s->asked)->len) /* the second: the piece was refused as a whole */
 		return false;
-	}
 	list_in(p->rest, &s->asked)->len = left;
-	kp_defaults(c->api->res, c->res);
 	return true;
 }

@@ -232,6 +232,8 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 
 	k->api.plan = p;
 	k->api.view = p->view;
+	if (k->pieces != NULL)
+		kp_defaults(k->api.api->res, k->api.res);
 	int64_t *before = node_time_on(k);
 	enum api_fate fate = k->row->run(&k->api, node_pieces_request(k), k->api.res);
 	node_time_back(n, before);
@@ -258,8 +260,14 @@ call_planned(struct node_errand *e, enum rk_err err)
 		node_errand_later(k->node, e);
 		return;
 	}
+	if (err != RK_OK && e->planned && k->pieces != NULL) { /* the audit log needs the results of all pieces */
+		if (err == RK_NO_MEMORY) /* this piece changed nothing, and its response is incomplete */
+			kp_defaults(k->api.api->res, k->api.res);
+		node_pieces_continue(k);
+	}
 	if (err == RK_NOT_CONTROLLER && (e->planned || k->pieces != NULL))
 		api_audit_in_doubt(&k->api);
+	k->pieces = NULL; /* a retry starts with the whole request */
 	if (err == RK_NOT_CONTROLLER) /* leadership went away under the request: it looks for the controller again */
 		node_serve_run(k);
 	else
