@@ -317,8 +317,6 @@ void core_producers_recount(struct core *, struct rk_usage *); /* adds the size 
 /* A client's batch was refused with an error after which it comes again: those behind it are not to take its place.
  * owner identifies its tenant or principal. */
 void core_missed(struct core *, const struct core_append *, uint64_t owner);
-/* A request of the owner has waited long, and so have those behind it: its refused batches are kept for longer. */
-void core_missed_extend(struct core *, uint64_t owner);
 bool core_acked(const struct core_partition *, const struct core_append *);
 void core_wait_acks(struct core_partition *, struct core_wait *);  /* need is set */
 void core_wait_fetch(struct core_partition *, struct core_wait *); /* woken once, from core_flush */
