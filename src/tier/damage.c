@@ -85,6 +85,8 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 
 	rk_assert(p->leads && !s.active && s.end <= p->high);
 	if (p->replicas > 1 && st_log_lost_end(p->log, s.start)) {
+		if (r->damaged_segment != s.start) /* the scrub can repair what is only unreadable */
+			tier_damage_found(r, s.start);
 		if (!expire(r, s, rk_max(st_log_segment_ms(p->log, s.start), st_log_segment_ms(p->log, s.end))))
 			tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because this replica has lost the records just below "
 			    "offset %" PRId64 ", or cannot read them. Move the leadership to a replica that has been in sync since they "

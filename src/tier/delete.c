@@ -288,15 +288,13 @@ is_deleting(const struct tier *t, const struct st_history *h)
 
 /* --- Partitions that are tiered */
 
-/* A copy that began after a finished one replaces it, probably because that is damaged. So the older one counts only
- * where this replica has proved it. */
+/* A copy that began after a finished one replaces it, probably because that is damaged. */
 static bool
-replaces_unproved(const struct tier_replica *r, const struct st_remote_segment *s)
+is_replacement(const struct tier_replica *r, const struct st_remote_segment *s)
 {
 	const struct tier_chain *c = &r->chain;
-	uint32_t i = tier_chain_find(c, rk_max(s->start, rk_max(c->key.local_start, r->checked_end)));
 
-	for (; i < c->count && c->link[i].from < s->end; i++)
+	for (uint32_t i = tier_chain_find(c, s->start); i < c->count && c->link[i].from < s->end; i++)
 		if (c->link[i].segment->event_ms <= s->event_ms)
 			return true;
 	return false;
@@ -313,7 +311,7 @@ is_superseded(const struct tier_replica *r, const struct st_remote_segment *s)
 	return (s->broker == conf->node_id || idle_ms / GRACE_INTERVALS >= conf->remote_log_manager_task_interval_ms)
 	    && st_remote_shared_end(s, st_log_epochs(r->at->log), st_log_end(r->at->log)) == s->end
 	    && tier_chain_covered(&r->chain, rk_max(s->start, r->chain.key.start), s->end) >= s->end
-	    && !replaces_unproved(r, s);
+	    && !is_replacement(r, s);
 }
 
 void
