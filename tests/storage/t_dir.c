@@ -108,6 +108,18 @@ START_TEST(folders_and_checkpoints_make_partitions)
 }
 END_TEST
 
+START_TEST(a_folder_with_the_longest_name_becomes_a_stray)
+{
+	char name[256] = { 0 };
+
+	strcpy((char *)memset(name, 'a', 249) + 249, "-1000");
+	ck_assert_int_eq(mkdir(in_root(name), 0755), 0);
+	reopen();
+	ck_assert_int_eq(st_dir_stray(x.dir, (struct rk_str){ name, 249 }, 1000), RK_OK);
+	ck_assert_int_eq(access(in_root(name), F_OK), -1);
+}
+END_TEST
+
 START_TEST(a_spoilt_checkpoint_makes_a_start_unclean)
 {
 	ck_assert_int_eq(mkdir(in_root("a-0"), 0755), 0);
@@ -255,6 +267,7 @@ main(void)
 	tcase_add_test(c, meta_properties_survive_their_file);
 	tcase_add_test(c, meta_properties_of_kafka_are_read);
 	tcase_add_test(c, folders_and_checkpoints_make_partitions);
+	tcase_add_test(c, a_folder_with_the_longest_name_becomes_a_stray);
 	tcase_add_test(c, a_spoilt_checkpoint_makes_a_start_unclean);
 	tcase_add_test(c, points_are_written_as_kafka_reads_them);
 	tcase_add_test(c, an_unchanged_checkpoint_is_not_written_again);
