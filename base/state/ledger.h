@@ -4,9 +4,9 @@
  * its current size. Counting never fails, so loading and replication need no special case. A request that would grow
  * the state calls rk_ledger_admit first.
  *
- * Each kind has a part of the node's total, and lends up to half of it to the other kinds while it is unused. Unless
- * its share is configured, a tenant may use half of what all others leave of a kind's bound, so there is always room
- * for another tenant.
+ * Each kind has a part of the node's total, and most lend up to half of it to the other kinds while it is unused.
+ * Unless its share is configured, a tenant may use half of what all others leave of a kind's bound, so there is always
+ * room for another tenant.
  *
  * State that shrinks and grows in normal use (a group, a transactional ID) calls rk_charge_admit instead. Its charge
  * reserves the largest admitted size plus a margin, so it can continue however full the node is.
@@ -145,7 +145,7 @@ rk_ledger_count_overflow(struct rk_ledger *l, enum rk_state_kind kind)
 }
 
 struct rk_str rk_ledger_refusal(const struct rk_ledger *, struct rk_arena *); /* the message of the latest refusal */
-void rk_ledger_warn(struct rk_ledger *); /* after loading: logs the kinds that exceed their bounds */
+void rk_ledger_warn(struct rk_ledger *); /* logs the kinds and shares that are near their bounds */
 
 /* --- After a change of the tenants */
 void rk_ledger_unassign(struct rk_ledger *);

@@ -680,8 +680,9 @@ START_TEST(a_tenants_large_change_is_applied_in_pieces_and_has_one_response)
 		ck_assert(made->topics.len == TOPICS && rk_str_eq(made->topics.at[i].name, name));
 		EXPECT(made->topics.at[i].error_code, i == BAD ? RK_INVALID_REPLICATION_FACTOR : RK_OK);
 		alter.resources.at[i] = (typeof(*alter.resources.at)){ TOPIC, name, { keys, 2 } };
-		delete.topics.at[i] = i % 2 == 0 ? (typeof(*delete.topics.at)){ .name = name }
-		    : (typeof(*delete.topics.at)){ .name = RK_STR_NULL, .topic_id = made->topics.at[i].topic_id };
+		delete.topics.at[i] = (typeof(*delete.topics.at)){ .name = i % 2 == 0 ? name : RK_STR_NULL };
+		if (i % 2 == 1)
+			delete.topics.at[i].topic_id = made->topics.at[i].topic_id;
 	}
 	const struct kp_incremental_alter_configs_res *set = one_ask(ONE_BROKER, KP_INCREMENTAL_ALTER_CONFIGS, 1, &alter);
 	for (int32_t i = 0; i < TOPICS; i++) {
