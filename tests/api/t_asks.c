@@ -12,6 +12,7 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
+#include "src/access/quota/quota.h"
 #include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "tests/core/core_help.h"
@@ -49,6 +50,8 @@ ask(int16_t version)
 	call.wall_ms = b.w.wall_ms;
 }
 
+static struct access_who somebody = { .holds = 1, .principal = rk_lit("User:ANONYMOUS"), .peer = "127.0.0.1:5" };
+
 static void
 begin(void)
 {
@@ -63,7 +66,7 @@ begin(void)
 	    .node_id = 1,
 	    .cluster_id = "cluster",
 	    .node = &hears};
-	call = (struct api_call){.shared = &shared, .listener = "PLAINTEXT"};
+	call = (struct api_call){.shared = &shared, .listener = "PLAINTEXT", .who = &somebody};
 	rk_arena_init(&call.arena, 64 << 20);
 	meta_view_begin(t_image, &call.view);
 	wished = 0;
