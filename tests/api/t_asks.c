@@ -12,7 +12,6 @@
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_fetch.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
-#include "src/access/quota/quota.h"
 #include "src/api/cluster.h"
 #include "src/api/handlers.h"
 #include "tests/core/core_help.h"
@@ -49,8 +48,6 @@ ask(int16_t version)
 	call.now_ms = b.w.now_ms;
 	call.wall_ms = b.w.wall_ms;
 }
-
-static struct access_who somebody = { .holds = 1, .principal = rk_lit("User:ANONYMOUS"), .peer = "127.0.0.1:5" };
 
 static void
 begin(void)
@@ -392,7 +389,6 @@ START_TEST(before_version_2_each_offset_carries_its_groups_error)
 
 	for (int16_t version = 1; version < 8; version++) {
 		ask(version);
-		call.who = &somebody;
 		kp_defaults(&kp_offset_fetch_req_d, &q);
 		kp_defaults(&kp_offset_fetch_res_d, &a);
 		q.group_id = rk_lit("g");

@@ -73,7 +73,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	/* tier/ti_bugs.c; the last one is in tier/ti_store.c */
 	[CL_BUG_TIER_STALE] = { "a copied offset that outlives its remote segments", "--tier", 45, 1,
 	    "which is not in the store" },
-	[CL_BUG_TIER_LINEAGE] = { "remote segments of another lineage that count", "--tier", 37, 1,
+	[CL_BUG_TIER_LINEAGE] = { "remote segments of another lineage that count", "--tier", 27, 1,
 	    "which is not in the store" },
 	[CL_BUG_TIER_ABORTED] = { "an upload without the transaction index", "--tier", 8, 1,
 	    "which is aborted" },
