@@ -228,17 +228,20 @@ mi_incomparable(const struct mi_log *l, int64_t next)
 	return next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
 }
 
-/* A leader that has missed a truncation can have the dropped records in remote storage. The model reads only disks. */
+/* A leader that has missed a truncation can have the dropped records where the model does not read them: in remote
+ * storage, or behind a damaged batch. */
 static bool
-returns_from_remote(const struct mi_log *l, int64_t offset)
+returns_unseen(const struct mi_log *l, int64_t offset)
 {
 	const struct cl *cl = l->site->cl;
 
-	if (l->cut_epoch < 0 || cl->off_disk == NULL || l->scanned == NULL || offset >= l->highest)
+	if (l->cut_epoch < 0 || l->scanned == NULL || offset >= l->highest)
 		return false;
+	if (cl->damage.node == l->scanned_node && cl->damage.part == l->part && offset >= cl->damage.base)
+		return true;
 	/* A deletion that fails may have removed the file. */
-	return st_log_is_remote(l->scanned, offset)
-	    || (st_log_broken(l->scanned) && cl->off_disk(l->scanned_node, l->part, offset));
+	return cl->off_disk != NULL && (st_log_is_remote(l->scanned, offset)
+	    || (st_log_broken(l->scanned) && cl->off_disk(l->scanned_node, l->part, offset)));
 }
 
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */
@@ -257,13 +260,13 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	skip_through(l, b->parent);
 	if (mi_compactable(b))
 		mi.covered[MI_COMPACTED]++;
-	else if ((b->base >= l->part->deleted && !(b->held[l->site->index] && returns_from_remote(l, b->base)))
+	else if ((b->base >= l->part->deleted && !(b->held[l->site->index] && returns_unseen(l, b->base)))
 	    || (l->filled && !l->may_skip && !b->held[l->site->index] && b->end > l->unchecked))
 		mi_fail(l, "silent gap: the batch at offset %" PRId64 " was skipped", b->base);
 	push(l, b);
 }
 
-/* The truncated batch that ends at offset, if the leader has it in remote storage; or NULL. */
+/* The truncated batch that ends at offset, if the leader still has it there; or NULL. */
 static struct mi_batch *
 returning_batch(const struct mi_log *l, int64_t offset)
 {
@@ -271,7 +274,7 @@ returning_batch(const struct mi_log *l, int64_t offset)
 
 	while (b != NULL && b->end > offset)
 		b = b->parent;
-	if (b == NULL || b->end != offset || b->end <= mi_end(l) || !returns_from_remote(l, b->base))
+	if (b == NULL || b->end != offset || b->end <= mi_end(l) || !returns_unseen(l, b->base))
 		return NULL;
 	const struct st_hot *h = l->scanned->hot;
 	return h != NULL && st_epochs_at(&h->epochs, b->base) == kp_batch_epoch(b->bytes) ? b : NULL;
@@ -288,7 +291,7 @@ mi_advance(struct mi_log *l, int64_t offset)
 	/* A leader that has missed the truncation is back on its own branch, with its log start inside the next batch. */
 	ambiguous |= l->cut_epoch >= 0 && offset <= l->part->deleted && l->count > 0
 	    && l->path[l->count - 1]->origin == l && !mi_has(l->peer, l->path[l->count - 1]);
-	ambiguous |= offset > l->part->deleted && offset <= l->highest && returns_from_remote(l, offset - 1);
+	ambiguous |= offset > l->part->deleted && offset <= l->highest && returns_unseen(l, offset - 1);
 
 	if (returning != NULL) {
 		skip_through(l, returning);
