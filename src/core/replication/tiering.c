@@ -16,6 +16,10 @@ core_tiering_attach(struct core *c, struct core_tiering *tiering)
 void
 core_tiering_before_rules(struct core_topic *t)
 {
+	/* Retention has not saved the start of an untiered log. After a crash, what it deleted would count as remote. */
+	for (uint32_t i = 0; !t->rules.tiered && t->conf->remote_storage_enable && i < t->partitions; i++)
+		if (t->partition[i] != NULL && t->partition[i]->log != NULL)
+			st_log_keep_start(t->partition[i]->log);
 	for (uint32_t i = 0; t->rules.tiered && !t->conf->remote_storage_enable && i < t->partitions; i++) {
 		struct core_partition *p = t->partition[i];
 		if (p == NULL)
