@@ -2,6 +2,7 @@
 import atexit
 import ctypes
 import os
+import re
 import select
 import shutil
 import struct
@@ -216,8 +217,9 @@ def deletion(cluster, node):
     configure(node, "u", "remote.storage.enable=false")
     eventually("disabling raises the log start to the local start", lambda: offset(c, "u", EARLIEST), 40)
     assert c.delete_topic("t") == 0
-    eventually("only the owner and its claim remain",
-               lambda: sorted(n.split(".")[-1] for _, _, names in os.walk(store) for n in names), ["firm", "owner"])
+    interrupted_claim = re.compile(r"/claims/.*\.rookery-partial$")  # by the kill above; see doc/object-stores.md
+    eventually("only the owner and its claim remain", lambda: sorted(
+        n.split(".")[-1] for at, _, names in os.walk(store) if not interrupted_claim.search(at) for n in names), ["firm", "owner"])
 
 
 def mutation_quota(cluster, node):
