@@ -498,6 +498,7 @@ START_TEST(a_slow_level_never_runs_on_the_loop)
 
 	config_is("t", "compression.type", "zstd");
 	ck_assert_int_eq(produce_both(s, s), API_NOW);
+	rk_arena_free(&other.arena);
 	config_is("t", "compression.zstd.level", "19");
 	ck_assert_int_eq(produce_both(s, s), API_LATER);
 	settle();

@@ -5,7 +5,8 @@
  * one with 10n of both. Linear work then grows 10 times, and pairwise comparisons 100 times.
  *
  * Comparisons of strings and IDs are counted exactly. Other work shows in the thread's CPU time, which does not include
- * waiting for a processor. An API whose time seems to grow too fast is measured again, and the least time counts.
+ * waiting for a processor. Both include the node's background work. So an API whose work seems to grow too fast is
+ * measured again, without the other APIs, and the least figures count.
  *
  * ROOKERY_LISTS=SIZE prints the cost of every case at that size. ROOKERY_LISTS_API=PATTERN selects APIs. */
 #include "base/mem.h"
@@ -124,6 +125,7 @@ measure(const bool *chosen, int which, int32_t size)
 		if (m->cost[which].cpu_ns == 0)
 			m->cost[which] = c;
 		m->cost[which].cpu_ns = rk_min(m->cost[which].cpu_ns, c.cpu_ns);
+		m->cost[which].compares = rk_min(m->cost[which].compares, c.compares);
 	}
 	lists_stop();
 }
@@ -158,7 +160,7 @@ START_TEST(the_work_grows_linearly_with_every_list_of_every_request)
 	for (int round = 1; round < ROUNDS; round++) {
 		bool again[KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS] = { false }, any = false;
 		for (const struct measured *m = cases; m < cases + count; m++)
-			if (takes_too_long(m) && !compares_too_much(m))
+			if (takes_too_long(m) || compares_too_much(m))
 				any = again[m->of.api->key] = true;
 		if (any)
 			measure(again, 1, LARGE);
