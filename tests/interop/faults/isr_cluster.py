@@ -86,7 +86,9 @@ class ProxiedMember(Member):
         # A broker must stay with its controller while its metadata fetch is held.
         lines = ["controller.quorum.fetch.timeout.ms=120000", "controller.quorum.request.timeout.ms=120000"]
         if self.id == CONTROLLER_ID:
-            lines = [f"advertised.listeners=CONTROLLER://{self.addr}:{CONTROLLER + PROXIED}"]
+            # An election passes over a broker whose heartbeat is late by half the controller's interval. On a busy machine,
+            # that must not change which broker a scenario elects.
+            lines = [f"advertised.listeners=CONTROLLER://{self.addr}:{CONTROLLER + PROXIED}", "broker.heartbeat.interval.ms=3000"]
         elif self.id == LEADER:
             lines.append(f"advertised.listeners=PLAINTEXT://{self.addr}:{BROKER + PROXIED}")
         elif self.id == JOINER:
