@@ -52,6 +52,10 @@ struct tier_resume {
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
 	bool shortened;                    /* it dropped committed records while electable, and has not caught up since */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
+	struct tier_emptied {              /* where a mirror's truncation should have left this follower's log */
+		int64_t end;               /* 0: it has caught up since */
+		int32_t epoch;             /* of the offset before that */
+	} emptied;
 };
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
@@ -258,6 +262,9 @@ const struct st_remote_segment *tier_restore_unfinished(const struct tier_replic
 void tier_restore_finish(struct tier_replica *); /* tries the unfinished restore again */
 bool tier_restore_unsaved(const struct tier_replica *); /* the log is replaced, and its restore point is due */
 void tier_restore_save(struct tier_replica *);
+void tier_emptied_before_rewind(struct tier_replica *, int64_t offset);
+bool tier_is_emptied(const struct tier_replica *); /* the log still lacks records that the truncation has kept */
+void tier_emptied_restore(struct tier_replica *);
 
 /* --- damage.c */
 void tier_damage_found(struct tier_replica *, int64_t segment);

@@ -121,7 +121,7 @@ on_producers(void *arg, struct st_remote_result *result)
 	if (!downloaded(b, result))
 		return;
 	if (tier_running(r->tier) && tier_synced(r) && e != NULL && e->segment.state == ST_COPY_FINISHED
-	    && (r->at->leads ? !core_read_only(r->at) : core_end(r->at) < b->local_start)) {
+	    && (r->at->leads ? !core_read_only(r->at) || tier_is_emptied(r) : core_end(r->at) < b->local_start)) {
 		enum rk_err err = r->at->leads ? tier_resume_install(r, b->segment, b->log_start, &b->epochs, result->bytes)
 		    : core_rebuild(r->at, b->log_start, b->segment->end, &b->epochs, result->bytes);
 		if (err != RK_OK) {

@@ -1,7 +1,8 @@
 /* resume.c - a leader continues its log from the remote history, and serves nobody until it has.
  *
- * That happens in three cases: its log was lost, its topic is being restored into a new cluster, or the operator has
- * requested an abandoned history (abandoned.c). rebuild.c downloads the state at the end of the chosen segment. */
+ * That happens in four cases: its log was lost, its topic is being restored into a new cluster, the operator has
+ * requested an abandoned history (abandoned.c), or a mirror's truncation has emptied its log (emptied.c). rebuild.c
+ * downloads the state at the end of the chosen segment. */
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/epoch_jump.h"
@@ -78,8 +79,10 @@ tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
 		return;
 	resume->caught_up = core_end(p) >= high;
 	resume->shortened &= !resume->caught_up;
-	if (resume->caught_up)
+	if (resume->caught_up) {
 		resume->unfinished = (struct st_restore_request){ 0 };
+		resume->emptied.end = 0;
+	}
 }
 
 /* A restore makes electable followers truncate or rebuild their logs, which can leave them empty for a while. */
@@ -111,8 +114,10 @@ tier_resume_on_role(struct tier_replica *r)
 	r->resume.replaced = false;
 	r->resume.point = (struct st_restore_point){ 0 };
 	p->restoring = p->leads && (r->resume.must_abort || !rk_uuid_zero(r->resume.unfinished.segment) || may_be_restored(p)
-	    || ((may_be_lost(r) || may_have_lost_files(r)) && !is_complete(r)));
+	    || tier_is_emptied(r) || ((may_be_lost(r) || may_have_lost_files(r)) && !is_complete(r)));
 	r->resume.shortened &= !p->leads || p->restoring;
+	if (p->leads && !p->restoring)
+		r->resume.emptied.end = 0;
 }
 
 void
@@ -225,6 +230,7 @@ serve(struct tier_replica *r)
 	rk_assert(!r->resume.must_abort && rk_uuid_zero(r->resume.unfinished.segment) && r->rebuild == NULL);
 	r->at->restoring = false;
 	r->resume.shortened = false;
+	r->resume.emptied.end = 0;
 	tier_resume_cancel(r);
 	bool searched = r->searched_end == TIER_EVERYTHING;
 	tier_recover_cancel(r);
@@ -323,6 +329,8 @@ tier_resume(struct tier_replica *r)
 		tier_restore_finish(r);
 	} else if (r->resume.must_abort) {
 		abort_transactions(r);
+	} else if (tier_is_emptied(r)) {
+		tier_emptied_restore(r);
 	} else if (core_start(p) < core_end(p)) {
 		serve(r);
 	} else if (!lost && !may_be_restored(p)) {
@@ -382,11 +390,12 @@ tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, i
 {
 	struct core_partition *p = r->at;
 	bool jumps = st_epoch_jumps(st_epochs_last(&s->epochs), p->leader_epoch), requested = r->resume.replaced_end > 0;
+	bool emptied = !requested && tier_is_emptied(r);
 
 	rk_assert(p->leads && p->restoring && st_epochs_last(&s->epochs) < p->leader_epoch);
-	rk_assert(requested || core_start(p) == core_end(p));
+	rk_assert(requested || emptied || core_start(p) == core_end(p));
 	int64_t former_end = core_end(p);
-	enum rk_err err = core_start(p) < former_end ? set_records_aside(p) : RK_OK;
+	enum rk_err err = requested && core_start(p) < former_end ? set_records_aside(p) : RK_OK;
 	/* If the leader served this shorter log, its followers would also drop the records that the histories share. */
 	if (core_end(p) < former_end)
 		r->resume.unfinished = (struct st_restore_request){ .segment = s->id, .leader_epoch = p->leader_epoch,
@@ -400,7 +409,12 @@ tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, i
 	r->resume.unfinished = (struct st_restore_request){ 0 };
 	r->resume.replaced = s->end == r->resume.replaced_end;
 	r->resume.must_abort = !jumps; /* after a jump, the core aborts them */
-	if (!jumps && !requested) {
+	r->resume.emptied.end = 0;
+	if (emptied) {
+		rk_say(RK_WARN, "%s-%d: this leader had not fetched its records again after the mirror's truncation, so it continues "
+		    "from remote storage at offset %" PRId64 ". Truncated records below that offset have returned.",
+		    p->topic->name.at, p->index, s->end);
+	} else if (!jumps && !requested) {
 		RK_RARE("tier: a leader without a log continues from the store");
 		rk_say(RK_WARN, "%s-%d: this leader had no log, so it continues from remote storage at offset %" PRId64 ". Later "
 		    "records that were not copied are lost, and new records reuse their offsets.", p->topic->name.at, p->index,

@@ -298,6 +298,7 @@ before_rewind(void *tier, struct core_partition *p, int64_t offset)
 		return;
 	tier_seeks_outdate(p->tier);
 	tier_resume_before_rewind(p->tier, offset);
+	tier_emptied_before_rewind(p->tier, offset);
 }
 
 static const struct core_observer observer = { .on_leader = on_role, .on_follower = on_role, .on_config = on_config,
