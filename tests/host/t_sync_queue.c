@@ -125,6 +125,34 @@ START_TEST(another_disk_does_not_wait)
 }
 END_TEST
 
+static void
+count_finished(void *arg, enum rk_err err)
+{
+	int *count = arg;
+
+	ck_assert_int_eq(err, RK_OK);
+	*count = 0;
+	for (int i = 0; i < FILES; i++)
+		*count += result[i] != PENDING;
+}
+
+START_TEST(a_journal_write_overtakes_the_queued_syncs)
+{
+	static _Alignas(RK_BLOCK) char block[RK_BLOCK];
+	struct rk_file *journal;
+	int finished_before = PENDING;
+
+	ck_assert_uint_le(w->pool.threads, 1);
+	w->pool.threads_max = 1;
+	ck_assert_int_eq(rk_file_open(e, in("journal"), RK_OPEN_BLOCKS, &journal), RK_OK);
+	sync_all();
+	rk_file_keep(journal, 0, block, RK_BLOCK, count_finished, &finished_before);
+	hung = false;
+	ck_assert_int_le(await(&finished_before), 1); /* the one that was running */
+	rk_file_drop(journal);
+}
+END_TEST
+
 START_TEST(shutdown_frees_the_waiting_syncs)
 {
 	sync_all();
@@ -146,6 +174,7 @@ main(void)
 	tcase_add_test(t, a_waiting_file_may_be_renamed_or_removed_but_not_lost);
 	tcase_add_test(t, the_inode_of_a_closed_file_stays_in_memory_until_its_sync);
 	tcase_add_test(t, another_disk_does_not_wait);
+	tcase_add_test(t, a_journal_write_overtakes_the_queued_syncs);
 	tcase_add_test(t, shutdown_frees_the_waiting_syncs);
 	return !passes(s);
 }

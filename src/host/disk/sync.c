@@ -353,6 +353,7 @@ host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 
 	rk_assert(s->file->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
 	pin_descriptor(s);
+	s->task.urgent = true; /* many partitions wait for it, and a thousand new logs can queue syncs for seconds */
 	s->from = from;
 	s->pos = pos;
 	s->len = len;
