@@ -188,11 +188,11 @@ def configs(node):
     return Load([alter("100000000"), alter("200000000"), describe], 2, reconnect=True)
 
 
-def joins(node, subscription):
-    """Up to 500 members join one group, again and again, each time with another subscription."""
+def joins(node, members, subscription):
+    """That many members join one group, again and again, each time with another subscription."""
     def join():
         n = next(numbers)
-        return request("consumer_group_heartbeat", 1, group_id="greedy.g", member_id=f"member-{n % 500}", rebalance_timeout_ms=60000,
+        return request("consumer_group_heartbeat", 1, group_id="greedy.g", member_id=f"member-{n % members}", rebalance_timeout_ms=60000,
                        topic_partitions=[], **subscription(n))
     numbers = itertools.count()
     prepare(node, create_all(NAMES, 1))
@@ -202,13 +202,15 @@ def joins(node, subscription):
 
 @kind
 def heartbeats(node):
-    return joins(node, lambda n: dict(subscribed_topic_names=NAMES[n % 97:]))
+    """A group may have 200,000 subscriptions."""
+    return joins(node, 200, lambda n: dict(subscribed_topic_names=NAMES[n % 97:]))
 
 
 @kind
 def regexes(node):
+    """A group may have 100 different expressions, including the one that a member is about to replace."""
     slow = "|".join(f".*.*-{i}[xz].*" for i in range(99))
-    load = joins(node, lambda n: dict(subscribed_topic_regex=f"{slow}|.*-7[.].*|{n}"))
+    load = joins(node, 99, lambda n: dict(subscribed_topic_regex=f"{slow}|.*-7[.].*|{n}"))
     for i in range(300):
         prepare(node, request("init_producer_id", 1, transactional_id=NAMES[i], transaction_timeout_ms=60000) if i else
                 request("find_coordinator", 4, key_type=1, coordinator_keys=NAMES[:1]))
@@ -224,9 +226,10 @@ def commits(node):
 
 @kind
 def fetches(node):
+    """A throttled connection counts until its throttle time ends, so reconnecting can reach --max-connections."""
     topic = with_files(node, node.topic("greedy.t", partitions=1000), 1000)
     partitions = [dict(partition=i, partition_max_bytes=MIB) for i in range(1000)]
-    return Load([request("fetch", 12, topics=[dict(topic=topic, partitions=partitions)])], 16, reconnect=True)
+    return Load([request("fetch", 12, topics=[dict(topic=topic, partitions=partitions)])], 16, refusals={CLOSED}, reconnect=True)
 
 
 @kind
