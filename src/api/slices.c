@@ -1,5 +1,6 @@
 /* slices.c - see slices.h. */
 #include "src/api/slices.h"
+#include "src/api/tenant.h"
 
 enum { STEPS_MAX = 512, BYTES_MAX = 1 << 20, PAUSE_MS = 1 };
 
@@ -167,6 +168,8 @@ turn(struct rk_timer *t, int64_t now_ms)
 	struct api_call *c = rk_of(t, struct api_slices, timer)->call;
 
 	(void)now_ms;
+	if (api_pace_postpones(c, t))
+		return;
 	if (c->shared->node->sliced != NULL)
 		c->shared->node->sliced(c, go_on);
 	else

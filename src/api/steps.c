@@ -1,5 +1,6 @@
 /* steps.c - see steps.h. */
 #include "src/api/steps.h"
+#include "src/api/tenant.h"
 #include "src/core/core.h"
 
 /* Steps that touch files take a hundred times as long as others, so a turn is limited by time too. The clock is not
@@ -77,7 +78,8 @@ on_timer(struct rk_timer *t, int64_t now_ms)
 	struct api_steps *s = rk_of(t, struct api_steps, timer);
 
 	(void)now_ms;
-	api_charged(s->call, resume, s);
+	if (!api_pace_postpones(s->call, t))
+		api_charged(s->call, resume, s);
 }
 
 enum api_fate

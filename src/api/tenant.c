@@ -5,6 +5,66 @@
 #include "storage/dir/charge.h"
 #include "storage/remote/segment.h"
 
+static struct tenant *
+paced_tenant(const struct api_call *c)
+{
+	struct tenant *t = api_caller_tenant(c);
+
+	return tenant_is_paced(t) && !c->own && !c->exempt && !c->arena.exempt ? t : NULL;
+}
+
+struct api_pace
+api_pace_begin(const struct api_call *c)
+{
+	struct tenant *t = paced_tenant(c);
+
+	if (t == NULL || t->pace.running)
+		return (struct api_pace){ 0 };
+	t->pace.running = true;
+	return (struct api_pace){ c->shared, t, rk_now_ns(c->shared->env) };
+}
+
+void
+api_pace_end(struct api_pace p)
+{
+	if (p.tenant == NULL)
+		return;
+	rk_assert(p.tenant->pace.running);
+	p.tenant->pace.running = false;
+	tenant_pace_charge(p.shared->tenants, p.tenant, rk_now_ns(p.shared->env) - p.began_ns, rk_now(p.shared->env));
+}
+
+void
+api_pace_charge(const struct api_call *c, int64_t took_ns)
+{
+	struct tenant *t = paced_tenant(c);
+
+	if (t != NULL && !t->pace.running)
+		tenant_pace_charge(c->shared->tenants, t, took_ns, rk_now(c->shared->env));
+}
+
+/* A request that has started resumes before new ones do, or they could extend the pause forever. A forwarded request
+ * does not wait, because it would hold up the others on its broker's connection. */
+int64_t
+api_pace_resume_ms(const struct api_call *c)
+{
+	enum { HEAD_START_MS = 5 };
+	const struct tenant *t = paced_tenant(c);
+
+	return t == NULL || c->sent_on ? 0 : t->pace.resume_ms - HEAD_START_MS;
+}
+
+bool
+api_pace_postpones(const struct api_call *c, struct rk_timer *timer)
+{
+	int64_t resume_ms = api_pace_resume_ms(c);
+
+	if (resume_ms <= rk_now(c->shared->env))
+		return false;
+	rk_timer_set(c->shared->timers, timer, resume_ms);
+	return true;
+}
+
 /* Most records come from a member, which spares the search. */
 static struct tenant *
 owner_of(const struct api_call *c, struct rk_str topic)

@@ -23,6 +23,21 @@ api_caller_prefix(const struct api_call *c)
 	return t == NULL ? RK_STR_NULL : t->prefix;
 }
 
+/* --- Pacing (src/tenant/pace.c) */
+struct api_pace {
+	struct api_shared *shared;
+	struct tenant *tenant; /* NULL: nothing is timed */
+	int64_t began_ns;
+};
+/* The time between the two counts for the caller's tenant. They may nest, and the call may be freed in between. */
+struct api_pace api_pace_begin(const struct api_call *);
+void api_pace_end(struct api_pace);
+void api_pace_charge(const struct api_call *, int64_t took_ns);
+int64_t api_pace_resume_ms(const struct api_call *); /* when its next piece of work may run */
+/* For the next piece of a long request. True: its tenant is paused, and the timer is set to the end of the pause. */
+bool api_pace_postpones(const struct api_call *, struct rk_timer *);
+
+/* --- Limits */
 bool api_tenant_is_full(const struct api_call *, const struct core_partition *);
 /* A partition that is added to a transaction gets a marker, which no limit refuses. These two decide before that.
  * On the leader: why a new batch of this producer would be refused; null if it would not. */

@@ -214,6 +214,7 @@ add_tenant(struct tenant_set *s, struct rk_str name)
 
 	t->name = (struct rk_str){ memcpy(t->text, name.at, (size_t)name.len), name.len };
 	t->quota = (struct quota_who){ .user = t->name, .client = rk_lit(""), .seen = &t->budgets };
+	rk_list_init(&t->pace.waiting);
 	undefine(s, t);
 	if (s->count == s->cap) {
 		s->cap += s->cap / 2 + 4;
@@ -227,6 +228,7 @@ add_tenant(struct tenant_set *s, struct rk_str name)
 static void
 delete_tenant(struct tenant_set *s, struct tenant *t, tenant_change_fn *on_change, void *arg)
 {
+	rk_assert(rk_list_empty(&t->pace.waiting));
 	undefine(s, t);
 	if (on_change != NULL)
 		on_change(arg, t, true);

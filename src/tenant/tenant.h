@@ -33,6 +33,14 @@ struct tenant_usage {
 	struct rk_say_limit log_limit;
 };
 
+struct tenant_pace {
+	int64_t resume_ms;          /* its work on the event loop waits until then */
+	int64_t paid_ns;            /* when its percentage will have allowed the work so far */
+	int64_t throttled_until_ms; /* a member is above a request quota */
+	struct rk_list waiting;     /* connections: src/node/request/pace.c */
+	bool running;               /* its work is being timed */
+};
+
 struct tenant {
 	struct rk_str name;       /* zero-terminated, like the next three */
 	struct rk_str prefix;     /* null: missing, invalid, or taken by another tenant */
@@ -44,6 +52,7 @@ struct tenant {
 	struct quota_who quota;
 	struct quota_seen budgets;
 	struct tenant_usage usage;
+	struct tenant_pace pace;
 	/* The user's; 0 at first. */
 	uint64_t counted_prefix, logged_fault; /* hashes */
 	uint64_t recount_version;              /* of the set for which its names were last counted anew */
@@ -69,6 +78,9 @@ struct tenant_set {
 	struct rk_map members;
 	uint64_t text_bytes;
 	bool has_conflicts; /* two tenants claim one prefix or member */
+	bool is_shared;     /* caller has changed */
+	uintptr_t caller;   /* identifies the tenant of the latest client request; 0: it had none */
+	int64_t caller_changed_ms;
 };
 
 /* --- parse.c */
@@ -120,6 +132,28 @@ tenant_of_caller(const struct tenant_set *s, const struct access_book *acls, str
 		who->tenant_version = s->version;
 	}
 	return who->tenant;
+}
+
+/* --- pace.c */
+/* Counts a piece of the tenant's work on the event loop, which may pause it. */
+void tenant_pace_charge(const struct tenant_set *, struct tenant *, int64_t took_ns, int64_t now_ms);
+
+/* False for NULL. */
+static inline bool
+tenant_is_paced(const struct tenant *t)
+{
+	return t != NULL && t->max[TENANT_REQUEST] >= 0 && t->max[TENANT_REQUEST] < 100;
+}
+
+/* A client of this tenant, which may be NULL, has sent a request. */
+static inline void
+tenant_note_caller(struct tenant_set *s, const struct tenant *t, int64_t now_ms)
+{
+	if (s->caller == (uintptr_t)t)
+		return;
+	s->caller = (uintptr_t)t;
+	s->caller_changed_ms = now_ms;
+	s->is_shared = true;
 }
 
 /* --- usage.c */

@@ -115,6 +115,7 @@ fill(struct api_early *e)
 
 	if (took_ns > 0)
 		e->task.account->charge(e->task.account, took_ns);
+	api_pace_charge(e->call, took_ns);
 	return more;
 }
 
@@ -151,9 +152,9 @@ turn(void *arg, enum rk_err err)
 	(void)err;
 	rk_assert(!rk_list_empty(&s->filling));
 	rk_list_del(&e->link);
-	bool more = fill(e);
+	bool paused = api_pace_postpones(e->call, &e->deadline), more = paused || fill(e);
 	if (more)
-		rk_list_add(&s->filling, &e->link);
+		rk_list_add(paused ? &s->checking : &s->filling, &e->link);
 	if (!rk_list_empty(&s->filling))
 		rk_work(s->env, 0, nothing, turn, s);
 	if (!more)
@@ -161,23 +162,36 @@ turn(void *arg, enum rk_err err)
 }
 
 static void
+queue_for_filling(struct api_early *e)
+{
+	struct api_shared *s = e->call->shared;
+
+	if (rk_list_empty(&s->filling))
+		rk_work(s->env, 0, nothing, turn, s);
+	rk_list_del(&e->link);
+	rk_list_add(&s->filling, &e->link);
+}
+
+static void
+on_pause_end(struct rk_timer *timer, int64_t now_ms)
+{
+	(void)now_ms;
+	queue_for_filling(rk_of(timer, struct api_early, deadline));
+}
+
+static void
 ran(void *arg, enum rk_err err)
 {
 	struct api_early *e = arg;
-	struct api_shared *s = e->call->shared;
-	bool first = rk_list_empty(&s->filling);
 
 	(void)err;
-	rk_list_del(&e->link);
-	rk_timer_stop(s->timers, &e->deadline);
+	rk_timer_stop(e->call->shared->timers, &e->deadline);
+	e->deadline.fire = on_pause_end; /* from now on, it only ends the pauses of a paced tenant */
 	conclude_checks(e);
-	if (!fill(e)) {
+	if (fill(e))
+		queue_for_filling(e);
+	else
 		complete(e);
-		return;
-	}
-	rk_list_add(&s->filling, &e->link);
-	if (first)
-		rk_work(s->env, 0, nothing, turn, s);
 }
 
 static void

@@ -16,7 +16,7 @@ struct api_early {
 	struct rk_task task;
 	struct rk_timer deadline;
 	int64_t growth;         /* bytes that recompression has added to the batches */
-	struct rk_list link; /* in api_shared's checking, then in filling */
+	struct rk_list link; /* in api_shared's checking, then in filling except during its tenant's pauses */
 	struct api_call *call;
 	const struct kp_produce_req *req;
 	uint32_t count, next; /* next: to be checked, and later to be written */

@@ -12,7 +12,7 @@
 
 enum {
 	AT_ONCE_NS = 15000000, AT_ONCE_NAMES = 8, /* so many names are matched at once, whatever the clock says */
-	PAUSE_MS = 5, KEEP_MS = 60000, JOBS_MAX = 16,
+	PAUSE_MS = 5, TENANT_PAUSE_MS = 15, KEEP_MS = 60000, JOBS_MAX = 16,
 	UNCLAIMED_MS = 15000, /* a result that no heartbeat has asked for in this time makes room for another job */
 };
 
@@ -82,8 +82,9 @@ fire(struct rk_timer *timer, int64_t now_ms)
 		rk_list_del(&busy->link);
 		rk_list_add(&jobs->list, &busy->link);
 	}
+	int64_t pause_ms = busy != NULL && busy->charge.account != NULL ? TENANT_PAUSE_MS : PAUSE_MS;
 	if (jobs->count > 0) /* the slice itself has taken part of this time */
-		rk_timer_set(jobs->all->timers, timer, now_ms + (busy != NULL ? COORD_REGEX_SLICE_NS / 1000000 + PAUSE_MS : KEEP_MS));
+		rk_timer_set(jobs->all->timers, timer, now_ms + (busy != NULL ? COORD_REGEX_SLICE_NS / 1000000 + pause_ms : KEEP_MS));
 }
 
 static struct job *

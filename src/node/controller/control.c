@@ -53,14 +53,22 @@ node_errand_first(struct node *n, struct node_errand *e)
 	rk_list_add(n->control->waiting.next, &e->link); /* before what is first now */
 }
 
+static void
+postpone(struct node *n, struct node_errand *e, int64_t until_ms)
+{
+	struct node_control *c = n->control;
+
+	rk_list_add(&c->later, &e->link);
+	if (c->later_timer.place == 0 || c->later_timer.at_ms > until_ms)
+		rk_timer_set(&n->timers, &c->later_timer, until_ms);
+}
+
 void
 node_errand_later(struct node *n, struct node_errand *e)
 {
 	e->planned = e->dropped = false;
 	e->since_ns = rk_now_ns(n->env);
-	rk_list_add(&n->control->later, &e->link);
-	if (n->control->later_timer.place == 0)
-		rk_timer_set(&n->timers, &n->control->later_timer, rk_now(n->env) + 1);
+	postpone(n, e, rk_now(n->env) + 1);
 }
 
 bool
@@ -130,6 +138,15 @@ answer(struct node *n, enum rk_err err)
 	rk_arena_free(&held);
 }
 
+static void
+note_applying(struct node *n)
+{
+	int64_t now_ns = rk_now_ns(n->env);
+
+	rk_list_each(&n->control->planned, m)
+		rk_of(m, struct node_errand, link)->since_ns = now_ns;
+}
+
 void
 node_control_run(struct node *n)
 {
@@ -144,6 +161,11 @@ node_control_run(struct node *n)
 	while (!rk_list_empty(&c->waiting) && c->plan.bytes < BATCH_BYTES && c->plan.count < BATCH_RECORDS) {
 		struct node_errand *e = rk_of(c->waiting.next, struct node_errand, link);
 		rk_list_del(&e->link);
+		int64_t resume_ms = e->resume_ms == NULL ? 0 : e->resume_ms(e);
+		if (resume_ms > rk_now(n->env)) {
+			postpone(n, e, resume_ms);
+			continue;
+		}
 		rk_list_add(&c->planned, &e->link);
 		e->planned = true;
 		int64_t began_ns = rk_now_ns(n->env);
@@ -156,6 +178,7 @@ node_control_run(struct node *n)
 	c->batch = meta_plan_batch(&c->plan, node_quorum_epoch(n), rk_wall(n->env));
 	if (c->batch.len < 0) { /* nothing to change: the answers say why */
 		bool over = c->arena.over;
+		note_applying(n);
 		meta_plan_abort(&c->plan);
 		answer(n, over ? RK_NO_MEMORY : RK_OK);
 		return;
@@ -192,6 +215,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 
 	if (c->batch.len < 0 || high < c->end_offset)
 		return;
+	note_applying(n);
 	if (meta_plan_commit(&c->plan, c->end_offset, kp_batch_epoch(c->batch.at)) != RK_OK) {
 		node_fail(n, "the metadata image cannot be written (check the disk of metadata.log.dir)");
 		c->batch = RK_STR_NULL; /* its plan is over */

@@ -7,6 +7,7 @@
  * a list of their own, and the two lists alternate. */
 #include "protocol/gen/keys.h"
 #include "src/access/acl.h"
+#include "src/api/tenant.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 
@@ -69,8 +70,10 @@ run_slice(struct node_call *k, void (*work)(struct api_call *))
 {
 	struct node *n = k->node;
 	int64_t *before = node_time_on(k);
+	struct api_pace pace = api_pace_begin(&k->api);
 
 	work(&k->api);
+	api_pace_end(pace);
 	node_time_back(n, before);
 }
 

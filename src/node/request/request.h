@@ -38,6 +38,11 @@ struct node_conn {
 	struct rk_list deferred; /* in node->deferred while held, not yet decoded, or sliced waits for memory: budget.c */
 	struct node_call *sliced; /* its response is partly built, and next_slice continues it */
 	void (*next_slice)(struct api_call *);
+	struct {                  /* pace.c */
+		struct rk_list link;  /* in its tenant's queue */
+		struct rk_timer timer;
+		void (*resume)(struct node_conn *); /* not NULL: held waits for it */
+	} pace;
 	bool classified;        /* it is known whether the peer is another node */
 	bool light;             /* the time of its last request that was counted throttled nobody */
 	bool reading;           /* the host may give us a frame */
@@ -80,6 +85,7 @@ struct node_call {
 	bool done;
 	bool weighed;              /* its time was asked for already: a fetch, before its answer was made */
 	int64_t took_ns;           /* of the core's thread, and not counted yet, while it has no connection */
+	int64_t unsent_ns;         /* its connection's took_ns when a long response began to leave: pace.c */
 	struct node_timing timing;
 };
 
@@ -129,6 +135,16 @@ void node_budget_refused(struct node_call *);  /* its arena reached the ceiling:
 void node_budget_classify(struct node_conn *, struct rk_str client_id); /* exempts the connections of other nodes */
 void node_budget_forget(struct node_conn *);   /* the connection is gone */
 void node_budget_turn(struct node *);          /* after every round of events */
+
+/* --- pace.c: the requests of a paused tenant wait */
+void node_pace_open(struct node_conn *);
+/* True: the call is now its connection's held one, until resume is called. */
+bool node_pace_holds(struct node_call *, int64_t now_ms, void (*resume)(struct node_conn *));
+/* The time to send a response of NODE_PACED_BYTES or more counts for its tenant. */
+enum { NODE_PACED_BYTES = 16 << 10 };
+void node_pace_sending(struct node_call *);
+void node_pace_sent(struct node_call *); /* or dropped */
+void node_pace_release(struct node_conn *); /* it leaves its tenant: sets pace.timer to resume at once, if it waits */
 
 /* --- waste.c */
 void node_waste(struct node *, void *frame, uint32_t len); /* frees what the world gave for a request */

@@ -16,6 +16,7 @@
 #include "src/api/limits.h"
 #include "src/api/may.h"
 #include "src/api/steps.h"
+#include "src/api/tenant.h"
 #include "src/coord/share/queue.h"
 #include "src/api/records/early.h"
 #include "src/node/auth/auth.h"
@@ -29,6 +30,7 @@
 
 enum { SPARES_MAX = 64, DOUBT_LOOK_MS = 5, PRODUCE = 0, METADATA = 3, FIND_COORDINATOR = 10, API_VERSIONS = 18,
 	SASL_AUTHENTICATE = 36, DELETE_TOPICS = 20, ALTER_CONFIGS = 33, INCREMENTAL_ALTER_CONFIGS = 44 };
+enum { UNPACED_BYTES = 512 }; /* timing a Produce request of this size would be a noticeable part of its cost */
 
 struct node_call *
 node_call_take(struct node *n)
@@ -64,6 +66,8 @@ node_call_drop(struct node_call *k)
 
 	node_meter_call(k);
 	node_calls_end(k);
+	if (k->sent >= NODE_PACED_BYTES)
+		node_pace_sent(k);
 	node_time_end(k);
 	rk_out_drop(&k->out);
 	node_waste(n, k->frame, k->len);
@@ -134,6 +138,8 @@ pump(struct node_conn *c)
 			leave(c, k);
 			continue;
 		}
+		if (k->sent >= NODE_PACED_BYTES)
+			node_pace_sending(k);
 		rk_conn_send(c->conn, &k->out);
 	}
 }
@@ -202,8 +208,10 @@ node_serve_charged(struct api_call *a, rk_job *work, void *arg)
 	struct node_call *k = rk_of(a, struct node_call, api);
 	struct node *n = k->node;
 	int64_t *before = node_time_on(k);
+	struct api_pace pace = api_pace_begin(a);
 
 	work(arg);
+	api_pace_end(pace);
 	node_time_back(n, before);
 }
 
@@ -235,7 +243,9 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	if (k->pieces != NULL)
 		kp_defaults(k->api.api->res, k->api.res);
 	int64_t *before = node_time_on(k);
+	struct api_pace pace = api_pace_begin(&k->api);
 	enum api_fate fate = k->row->run(&k->api, node_pieces_request(k), k->api.res);
+	api_pace_end(pace);
 	node_time_back(n, before);
 	p->may = NULL; /* the plan goes on with others' requests */
 	p->changes = NULL;
@@ -250,12 +260,20 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	e->dropped = true;
 }
 
+static int64_t
+resume_call_ms(struct node_errand *e)
+{
+	return api_pace_resume_ms(&rk_of(e, struct node_call, errand)->api);
+}
+
 static void
 call_planned(struct node_errand *e, enum rk_err err)
 {
 	struct node_call *k = rk_of(e, struct node_call, errand);
 	struct node_conn *c = k->conn;
 
+	if (err == RK_OK)
+		api_pace_charge(&k->api, rk_now_ns(k->node->env) - e->since_ns);
 	if (err == RK_OK && node_pieces_continue(k)) {
 		node_errand_later(k->node, e);
 		return;
@@ -367,7 +385,7 @@ node_serve_run(struct node_call *k)
 		node_calls_stage(k, NODE_RESTS);
 		if (node_hosts_wait(k))
 			return;
-		k->errand = (struct node_errand){ .plan = plan_call, .done = call_planned };
+		k->errand = (struct node_errand){ .plan = plan_call, .done = call_planned, .resume_ms = resume_call_ms };
 		node_errand_add(n, &k->errand);
 		return;
 	}
@@ -532,6 +550,41 @@ start(struct node_conn *c, struct node_call *k)
 	}
 }
 
+static void
+check_lease(struct node_conn *c, int64_t now_ms)
+{
+	struct node *n = c->node;
+
+	if (n->lease_ms <= now_ms && !n->conf->listener[c->listener].is_controller)
+		node_broker_lease(n, now_ms);
+}
+
+static void
+start_held(struct node_conn *c)
+{
+	struct node_call *k = c->held;
+	struct node *n = c->node;
+	int64_t *before = node_time_on(k);
+	struct api_pace pace = api_pace_begin(&k->api);
+
+	c->held = NULL;
+	k->timing.resumed_ms = rk_now(n->env);
+	start(c, k);
+	api_pace_end(pace);
+	node_time_back(n, before);
+}
+
+/* Its tenant's pause is over. */
+static void
+resume_held(struct node_conn *c)
+{
+	check_lease(c, rk_now(c->node->env));
+	if (c->closing || !open_for(c))
+		return;
+	start_held(c);
+	node_serve_read_on(c);
+}
+
 /* Lets the next request in when the ones under way allow it. */
 void
 node_serve_read_on(struct node_conn *c)
@@ -539,15 +592,10 @@ node_serve_read_on(struct node_conn *c)
 	if (c->closing || c->reading || node_throttled(c))
 		return;
 	if (c->held != NULL) {
-		if (c->count > 0 || !open_for(c) || !rk_list_empty(&c->deferred))
+		if (c->count > 0 || !open_for(c) || !rk_list_empty(&c->deferred) || c->pace.resume != NULL
+		    || node_pace_holds(c->held, rk_now(c->node->env), resume_held))
 			return;
-		struct node_call *k = c->held;
-		struct node *n = c->node;
-		int64_t *before = node_time_on(k);
-		c->held = NULL;
-		k->timing.resumed_ms = rk_now(n->env);
-		start(c, k);
-		node_time_back(n, before);
+		start_held(c);
 		if (c->closing || c->held != NULL)
 			return;
 	}
@@ -574,6 +622,7 @@ node_opened(struct node *n, struct rk_conn *conn, uint32_t listener)
 	rk_list_init(&c->sending);
 	rk_list_init(&c->deferred);
 	node_throttle_open(c);
+	node_pace_open(c);
 	conn->node = c;
 	node_login_open(c);
 	rk_list_add(&n->conns, &c->link);
@@ -599,13 +648,46 @@ admit(struct node_conn *c, struct node_call *k)
 	}
 	if (!open_for(c) || node_throttled(c) || (c->count > 0 && !(goes_ahead(k->api.head.key) && only_writes(c)))) {
 		c->held = k;
-		k->timing.muted = node_throttled(c);
+		k->timing.muted |= node_throttled(c);
 		node_time_back(n, before);
 		return;
 	}
 	start(c, k);
 	node_time_back(n, before);
 	node_serve_read_on(c);
+}
+
+static void
+admit_timed(struct node_conn *c, struct node_call *k)
+{
+	struct api_pace pace = api_pace_begin(&k->api);
+
+	admit(c, k);
+	api_pace_end(pace);
+}
+
+static bool
+is_small_produce(const struct node_call *k)
+{
+	return k->len <= UNPACED_BYTES && k->len >= 2 && rk_get16(k->frame) == PRODUCE;
+}
+
+/* Its tenant's pause is over. */
+static void
+resume_frame(struct node_conn *c)
+{
+	struct node_call *k = c->held;
+	int64_t now_ms = rk_now(c->node->env);
+
+	c->held = NULL;
+	c->reading = true; /* as in node_frame */
+	check_lease(c, now_ms);
+	c->reading = false;
+	k->timing.resumed_ms = now_ms;
+	if (c->closing)
+		node_call_drop(k);
+	else if (!node_budget_defers(k))
+		admit_timed(c, k);
 }
 
 void
@@ -618,7 +700,7 @@ node_serve_deferred(struct node_conn *c)
 	if (c->closing)
 		node_call_drop(k);
 	else
-		admit(c, k);
+		admit_timed(c, k);
 }
 
 void
@@ -639,8 +721,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	rk_assert(c->reading && c->held == NULL);
 	int64_t now_ms = rk_now(n->env);
 	/* This may finish earlier requests of the connection, which must not ask for another frame yet. */
-	if (n->lease_ms <= now_ms && !n->conf->listener[c->listener].is_controller)
-		node_broker_lease(n, now_ms);
+	check_lease(c, now_ms);
 	c->reading = false;
 	/* The quorum is served to the end: it hands over its leadership last. */
 	if (c->closing || (n->stopping && !n->conf->listener[c->listener].is_controller) || (k = node_call_take(n)) == NULL) {
@@ -664,8 +745,12 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->api.listener = n->conf->listener[c->listener].name;
 	k->api.controller = n->conf->listener[c->listener].is_controller;
 	k->api.node = c;
-	if (!node_budget_defers(k))
+	if (node_pace_holds(k, now_ms, resume_frame) || node_budget_defers(k))
+		return;
+	if (c->tenant == NULL || is_small_produce(k))
 		admit(c, k);
+	else
+		admit_timed(c, k);
 }
 
 void
@@ -728,6 +813,7 @@ node_gone(struct node *n, struct rk_conn *conn)
 	node_relent_forget(c);
 	node_calls_gone(c);
 	node_tenant_disconnect(c);
+	rk_timer_stop(&n->timers, &c->pace.timer);
 	rk_charge_close(&c->claims);
 	rk_assert(n->connections > 0);
 	n->connections--;

@@ -22,6 +22,7 @@ node_tenant_disconnect(struct node_conn *c)
 {
 	if (c->tenant == NULL)
 		return;
+	node_pace_release(c);
 	rk_assert(c->tenant->count[TENANT_CONNECTIONS] > 0);
 	c->tenant->count[TENANT_CONNECTIONS]--;
 	c->tenant = NULL;

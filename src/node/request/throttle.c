@@ -9,6 +9,7 @@
  * connection makes it wait. */
 #include "protocol/gen/keys.h"
 #include "src/api/quota.h"
+#include "src/api/tenant.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 
@@ -84,6 +85,9 @@ time_taken(struct node_call *k)
 	*took = 0;
 	if (k->conn != NULL)
 		k->conn->light = silent == 0;
+	struct tenant *t = silent > 0 ? api_caller_tenant(&k->api) : NULL;
+	if (t != NULL)
+		t->pace.throttled_until_ms = rk_max(t->pace.throttled_until_ms, rk_now(k->node->env) + silent);
 	return silent;
 }
 
