@@ -125,7 +125,9 @@ measure(const bool *chosen, int which, int32_t size)
 		if (m->cost[which].cpu_ns == 0)
 			m->cost[which] = c;
 		m->cost[which].cpu_ns = rk_min(m->cost[which].cpu_ns, c.cpu_ns);
-		m->cost[which].compares = rk_min(m->cost[which].compares, c.compares);
+		/* The node's own work can add to a count, but not nearly as much as comparing pairs of entries does. */
+		if (c.error == m->cost[which].error && m->cost[which].compares < size * size / 20)
+			m->cost[which].compares = rk_min(m->cost[which].compares, c.compares);
 	}
 	lists_stop();
 }

@@ -228,6 +228,21 @@ mi_incomparable(const struct mi_log *l, int64_t next)
 	return next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
 }
 
+/* True if the leader's damaged batch is one that a truncation has dropped. */
+static bool
+damage_was_dropped(const struct mi_log *l)
+{
+	const struct cl *cl = l->site->cl;
+	const struct mi_batch *b = l->truncated;
+	const struct st_hot *h = l->scanned->hot;
+
+	if (cl->damage.node != l->scanned_node || cl->damage.part != l->part || h == NULL)
+		return false;
+	while (b != NULL && b->base > cl->damage.base)
+		b = b->parent;
+	return b != NULL && !mi_has(l->peer, b) && st_epochs_at(&h->epochs, b->base) == kp_batch_epoch(b->bytes);
+}
+
 /* A leader that has missed a truncation can have the dropped records where the model does not read them: in remote
  * storage, or behind a damaged batch. */
 static bool
@@ -237,7 +252,7 @@ returns_unseen(const struct mi_log *l, int64_t offset)
 
 	if (l->cut_epoch < 0 || l->scanned == NULL || offset >= l->highest)
 		return false;
-	if (cl->damage.node == l->scanned_node && cl->damage.part == l->part && offset >= cl->damage.base)
+	if (offset >= cl->damage.base && damage_was_dropped(l))
 		return true;
 	/* A deletion that fails may have removed the file. */
 	return cl->off_disk != NULL && (st_log_is_remote(l->scanned, offset)

@@ -280,7 +280,8 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 	if (kept == l->count)
 		return;
 	/* A log whose records are all deleted looks lost, and may return to a dropped history (doc/limitations.md). */
-	bool looked_lost = l->unclean_epoch > 0 && l->rebuilt_epoch == l->epoch && ti_required_start(l) == ti_end(l);
+	bool looked_lost = l->unclean_epoch > 0 && l->rebuilt_epoch == l->epoch && l->rebuilt_as_lost
+	    && ti_required_start(l) == ti_end(l);
 	if ((!unclean && !looked_lost)
 	    || (l->unconfirmed && rk_max(l->path[kept]->base, ti_required_start(l)) < l->shared_end))
 		ti_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, l->path[kept]->base);

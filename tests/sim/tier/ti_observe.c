@@ -361,10 +361,13 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 		if (ti.cl->chaos && ti_percent(50))
 			return RK_NO_DESCRIPTOR; /* as st_log_rebuild does before its first change */
 	}
+	bool looks_lost = p->isr == 1 && core_start(p) == core_end(p) && core_end(p) < end;
 	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
 	ti.covered[TI_REBUILT] += err == RK_OK;
-	if (err == RK_OK && p->leads && l != NULL)
+	if (err == RK_OK && p->leads && l != NULL) {
 		l->rebuilt_epoch = p->leader_epoch;
+		l->rebuilt_as_lost = looks_lost;
+	}
 	return err;
 }
 

@@ -99,6 +99,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
 	int32_t branch_leader;  /* in that epoch, until it has synced what it inherited */
 	int32_t rebuilt_epoch;  /* the latest whose leader has continued from the store; 0: there was none */
+	bool rebuilt_as_lost;   /* that leader was alone in the ISR, and its empty log moved forward */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
 	bool replacing;         /* the operator has requested that, and the request has not ended yet */
 	bool unconfirmed;       /* no leader has reported that the ISR has followed */
