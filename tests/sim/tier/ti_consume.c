@@ -205,6 +205,17 @@ choose_randomly(struct ti_reader *r)
 	r->position = start + ti_below(ti_end(r->log) - start);
 }
 
+/* An unclean election can choose an empty log that DeleteRecords has made start inside a batch. The model keeps that
+ * batch whole until another one follows. */
+static bool
+ends_inside_last_batch(const struct ti_log *l)
+{
+	struct core_partition *p = ti_replica(l, l->leader);
+
+	return l->branch_epoch > 0 && l->count > 0 && p != NULL && core_start(p) == core_end(p) && core_end(p) <= l->deleted
+	    && core_end(p) > l->path[l->count - 1]->base;
+}
+
 /* False: the final pass is complete. An unclean election can leave a transaction open forever. */
 static bool
 continue_final_pass(struct ti_reader *r)
@@ -221,7 +232,7 @@ continue_final_pass(struct ti_reader *r)
 			r->node = record.replicas.at[l->verified];
 			r->position = rk_max(r->position, p == NULL ? 0 : rk_min(core_start(p), ti_required_start(l)));
 			r->committed = l->unclean_epoch == 0 || (p != NULL && r->position < core_stable(p));
-			if (r->position < ti_end(l))
+			if (r->position < ti_end(l) && !ends_inside_last_batch(l))
 				return true;
 			r->position = 0;
 		}
