@@ -15,18 +15,25 @@ struct st_deletion {
 
 uint32_t st_deletions_at_once = ST_DELETIONS_AT_ONCE;
 
+bool
+st_folder_retired_path(struct st_dir *d, struct rk_str head, const char *index, const char *kind, char path[PATH_MAX])
+{
+	char tail[ST_FOLDER_NAME_MAX + 1];
+	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
+	int n = snprintf(tail, sizeof tail, "%s.%016" PRIx64 "%016" PRIx64 "-%s", index, high, low, kind);
+
+	return n <= ST_FOLDER_NAME_MAX && snprintf(path, PATH_MAX, "%s/%.*s%s", d->path,
+	    (int)rk_min(head.len, ST_FOLDER_NAME_MAX - n), head.at, tail) < PATH_MAX;
+}
+
 enum rk_err
 st_folder_rename_deleted(struct st_dir *d, const struct st_entry *e, int64_t delay_ms, int64_t bytes)
 {
-	char from[PATH_MAX], to[PATH_MAX], tail[80];
-	int n = snprintf(tail, sizeof tail, "-%" PRId32 ".%016" PRIx64 "%016" PRIx64 "-delete",
-	    e->partition, rk_chance(d->env), rk_chance(d->env));
+	char from[PATH_MAX], to[PATH_MAX], index[16];
 
-	/* A folder's name has at most 255 bytes; the topic's name gives way, as in Kafka. */
-	rk_assert(n > 0 && (size_t)n < sizeof tail);
-	if (snprintf(to, sizeof to, "%s/%.*s%s", d->path, (int)rk_min(e->topic_len, 255 - n), e->topic, tail) >= PATH_MAX
-	    || snprintf(from, sizeof from, "%s/%s-%" PRId32 "%s", d->path, e->topic, e->partition,
-		e->tail == NULL ? "" : e->tail) >= PATH_MAX)
+	snprintf(index, sizeof index, "-%" PRId32, e->partition);
+	if (!st_folder_retired_path(d, (struct rk_str){ e->topic, e->topic_len }, index, "delete", to)
+	    || snprintf(from, sizeof from, "%s/%s%s%s", d->path, e->topic, index, e->tail == NULL ? "" : e->tail) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, from, to);
 	if (err == RK_OK)

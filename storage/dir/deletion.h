@@ -10,6 +10,12 @@
 
 struct st_log;
 
+enum { ST_FOLDER_NAME_MAX = 255 };
+/* A new path for a folder that is no log any more: HEAD INDEX.UNIQUE-KIND. If the name would be too long, the head
+ * gives way, as in Kafka. False: the path is too long. */
+bool st_folder_retired_path(struct st_dir *, struct rk_str head, const char *index, const char *kind,
+    char path[PATH_MAX]);
+
 enum { ST_DELETIONS_AT_ONCE = 32 };
 extern uint32_t st_deletions_at_once; /* ST_DELETIONS_AT_ONCE, except in simulators, whose topics are small */
 

@@ -19,7 +19,7 @@ static const char *const point_name[] = {"recovery-point-offset-checkpoint",
     "replication-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint"};
 
 /* The deleted segments of one topic name that are still on the disk. */
-struct st_deleted {
+struct deleted_topic {
 	struct rk_node node;
 	int64_t bytes;
 	uint32_t holders;
@@ -31,7 +31,7 @@ struct st_deleted {
 struct waiting {
 	struct rk_list in;
 	int64_t due_ms;
-	struct st_deleted *of; /* NULL: its bytes are not counted */
+	struct deleted_topic *of; /* NULL: its bytes are not counted */
 	int64_t bytes;
 	bool is_dir;
 	char path[];
@@ -766,16 +766,16 @@ st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int
 
 	if (bytes <= 0 && !is_dir)
 		return;
-	while (n != NULL && strcmp(rk_of(n, struct st_deleted, node)->topic, topic) != 0)
+	while (n != NULL && strcmp(rk_of(n, struct deleted_topic, node)->topic, topic) != 0)
 		n = rk_map_next(n);
 	if (n == NULL) {
-		struct st_deleted *fresh = rk_mem_get(sizeof *fresh + strlen(topic) + 1);
+		struct deleted_topic *fresh = rk_mem_get(sizeof *fresh + strlen(topic) + 1);
 		strcpy(fresh->topic, topic);
 		rk_charge_open(&fresh->charge, d->env->ledger, RK_STATE_SEGMENTS, rk_str_of(fresh->topic));
 		n = &fresh->node;
 		rk_map_add(&d->deleted, n, h);
 	}
-	w->of = rk_of(n, struct st_deleted, node);
+	w->of = rk_of(n, struct deleted_topic, node);
 	w->bytes = rk_max(bytes, 0);
 	w->of->bytes += w->bytes;
 	w->of->holders++;
@@ -788,7 +788,7 @@ st_dir_remove_records_later(struct st_dir *d, const char *path, bool is_dir, int
 static void
 free_waiting(struct st_dir *d, struct waiting *w, bool found)
 {
-	struct st_deleted *of = w->of;
+	struct deleted_topic *of = w->of;
 
 	if (of != NULL) {
 		rk_assert(of->bytes >= w->bytes && of->holders > 0);
@@ -817,8 +817,8 @@ st_dir_next_deleted(const struct st_dir *d, uint64_t *place, struct rk_str *topi
 	if (n == NULL || rk_map_place(n) == UINT64_MAX)
 		return -1;
 	*place = rk_map_place(n) + 1;
-	*topic = rk_str_of(rk_of(n, struct st_deleted, node)->topic);
-	return rk_of(n, struct st_deleted, node)->bytes;
+	*topic = rk_str_of(rk_of(n, struct deleted_topic, node)->topic);
+	return rk_of(n, struct deleted_topic, node)->bytes;
 }
 
 struct names {

@@ -9,10 +9,10 @@
  * topic ID goes last, so a new topic of the same name never adopts old records. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "storage/dir/deletion.h"
 #include "storage/integrity/aside.h"
 
 #define ID_FILE "partition.metadata"
-enum { FOLDER_NAME_MAX = 255 };
 
 struct files {
 	char **name;
@@ -56,14 +56,10 @@ static enum rk_err
 rename_stray(struct st_dir *d, const char *from)
 {
 	char to[PATH_MAX];
-	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
 	const char *name = strrchr(from, '/') + 1, *index = strrchr(name, '-');
-	char tail[FOLDER_NAME_MAX + 1];
 
 	rk_assert(index != NULL);
-	int n = snprintf(tail, sizeof tail, "%s.%016" PRIx64 "%016" PRIx64 "-stray", index, high, low);
-	int topic_len = (int)rk_min(index - name, FOLDER_NAME_MAX - n); /* it gives way, as in a deleted folder's name */
-	if (snprintf(to, sizeof to, "%.*s%s", (int)(name - from) + topic_len, from, tail) >= PATH_MAX)
+	if (!st_folder_retired_path(d, (struct rk_str){ name, (int32_t)(index - name) }, index, "stray", to))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, from, to);
 	if (err == RK_OK)

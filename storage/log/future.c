@@ -5,8 +5,9 @@
  * bear the partition's name, and stay right when the folder is renamed. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "storage/dir/deletion.h"
 
-enum { HEX = 32, FOLDER_MAX = 255 };
+enum { HEX = 32 };
 #define FUTURE "-future"
 
 struct listed {
@@ -33,7 +34,7 @@ st_log_create_future(struct st_dir *d, struct rk_str topic, int32_t partition, s
 
 	rk_assert(start >= 0 && n > 0);
 	*out = NULL;
-	if (topic.len + n + (int)(HEX + sizeof "." FUTURE - 1) > FOLDER_MAX)
+	if (topic.len + n + (int)(HEX + sizeof "." FUTURE - 1) > ST_FOLDER_NAME_MAX)
 		return RK_INVALID_TOPIC_EXCEPTION;
 	enum rk_err err = st_log_make(d, topic, partition, topic_id, rules, new_tail(d->env), out);
 	if (err != RK_OK || start == 0)
@@ -97,18 +98,15 @@ st_log_sync_now(struct st_log *l)
 static enum rk_err
 set_aside(struct st_dir *d, const char *name)
 {
-	char from[PATH_MAX], to[PATH_MAX], tail[HEX + sizeof ".-delete"];
-	int n = snprintf(tail, sizeof tail, ".%016" PRIx64 "%016" PRIx64 "-delete", rk_chance(d->env), rk_chance(d->env));
+	char from[PATH_MAX], to[PATH_MAX];
 	size_t head, len = strlen(name);
 
-	rk_assert(n == (int)sizeof tail - 1);
 	if (len > HEX + sizeof FUTURE && strcmp(name + len - (sizeof FUTURE - 1), FUTURE) == 0)
 		head = len - (HEX + sizeof FUTURE); /* in place of the old tail */
 	else
 		head = len;
-	head = (size_t)rk_min((int64_t)head, FOLDER_MAX - n);
 	if (snprintf(from, sizeof from, "%s/%s", d->path, name) >= PATH_MAX
-	    || snprintf(to, sizeof to, "%s/%.*s%s", d->path, (int)head, name, tail) >= PATH_MAX)
+	    || !st_folder_retired_path(d, (struct rk_str){ name, (int32_t)head }, "", "delete", to))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, from, to);
 	if (err != RK_OK)

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
+#include "storage/dir/deletion.h"
 #include "src/core/dirs/promised.h"
 #include "storage/dir/pledge.h"
 
@@ -579,13 +580,13 @@ core_moves_init(struct core *c)
 enum rk_err
 core_move(struct core *c, struct rk_str topic, int32_t index, struct rk_str path)
 {
-	enum { TAIL = 42, FOLDER_MAX = 255 };
+	enum { TAIL = 42 };
 	struct core_partition *p;
 	char digits[16];
 	uint32_t d = 0;
 	struct st_log *log;
 
-	if (topic.len + snprintf(digits, sizeof digits, "%" PRId32, index) + TAIL > FOLDER_MAX)
+	if (topic.len + snprintf(digits, sizeof digits, "%" PRId32, index) + TAIL > ST_FOLDER_NAME_MAX)
 		return RK_INVALID_TOPIC_EXCEPTION;
 	while (d < c->dirs && !rk_str_is(path, st_dir_path(c->dir[d])))
 		d++;
