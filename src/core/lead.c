@@ -6,6 +6,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
+#include "storage/dir/charge.h"
 
 /* --- who wants to hear of it */
 struct loading { /* a partition whose records of before are not all committed yet */
@@ -176,6 +177,8 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 		core_notify_role(p);
 	if (led && !leads)
 		lose_leadership(p, before);
+	if (leads && !led && p->log != NULL)
+		st_log_forget_rolls(p->log);
 	if (leads)
 		take_leadership(p, r, newly);
 	else

@@ -79,3 +79,10 @@ st_log_rolled_above_bound(struct st_log *l)
 	return l->counted != NULL && l->counted->rolls_paid_ms != 0
 	    && l->counted->rolls_paid_ms - rk_now(st_log_env(l)) > ROLL_BURST * ROLL_INTERVAL_MS && !has_room(l);
 }
+
+void
+st_log_forget_rolls(struct st_log *l)
+{
+	if (l->counted != NULL)
+		l->counted->rolls_paid_ms = 0;
+}

@@ -13,6 +13,7 @@ struct st_log;
 enum { ST_SEGMENT_BYTES = 1024 }; /* with its three files and their paths */
 
 bool st_log_rolled_above_bound(struct st_log *); /* too often, and there is still no room */
+void st_log_forget_rolls(struct st_log *);       /* for a new leader: catching up is no fault of the clients */
 /* These count anew, to check the ledger. */
 int64_t st_log_segment_bytes(const struct st_log *);
 int64_t st_dir_deleted_segment_bytes(const struct st_dir *);
