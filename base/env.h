@@ -174,6 +174,8 @@ struct rk_world {
 	void (*file_bring)(struct rk_file *, uint64_t pos, uint32_t len, rk_done *done, void *arg);
 	/* Moves the bytes on: asks for the file's pages soon, on a worker. Only a hint. */
 	void (*file_warm)(struct rk_file *, uint64_t pos, uint32_t len);
+	/* Starts to write the latest appends to the disk, so that a later sync has less to do. Only a hint; may be NULL. */
+	void (*file_write_back)(struct rk_file *);
 };
 
 /* What a read in haste would have waited for. */
@@ -231,6 +233,7 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_conn_open(e, to, host, port) ((e)->world->conn_open(e, to, host, port))
 #define rk_conn_peer(c) ((c)->env->world->conn_peer(c))
 #define rk_file_warm(f, pos, len) ((f)->env->world->file_warm(f, pos, len))
+#define rk_file_write_back(f) ((f)->env->world->file_write_back != NULL ? (f)->env->world->file_write_back(f) : (void)0)
 #define rk_work(e, lane, fn, done, arg) ((e)->world->work(e, lane, fn, done, arg))
 /* As file_read; in haste also RK_NOT_AT_HAND. */
 rk_must_use enum rk_err rk_file_read(struct rk_file *, uint64_t pos, void *to, uint32_t len);

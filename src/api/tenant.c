@@ -43,21 +43,35 @@ api_pace_charge(const struct api_call *c, int64_t took_ns)
 		tenant_pace_charge(c->shared->tenants, t, took_ns, rk_now(c->shared->env));
 }
 
-/* A request that has started resumes before new ones do, or they could extend the pause forever. A forwarded request
- * does not wait, because it would hold up the others on its broker's connection. */
+void
+api_pace_bytes(const struct api_call *c, int64_t bytes)
+{
+	struct tenant *t = paced_tenant(c);
+
+	if (t != NULL)
+		tenant_pace_bytes(c->shared->tenants, t, bytes, rk_now(c->shared->env));
+}
+
+/* Started and new requests take turns at resuming first, because either kind could extend the pause forever. A
+ * forwarded request does not wait, because it would hold up the others on its broker's connection. */
 int64_t
-api_pace_resume_ms(const struct api_call *c)
+api_pace_take_turn(const struct api_call *c)
 {
 	enum { HEAD_START_MS = 5 };
-	const struct tenant *t = paced_tenant(c);
+	struct tenant *t = paced_tenant(c);
 
-	return t == NULL || c->sent_on ? 0 : t->pace.resume_ms - HEAD_START_MS;
+	if (t == NULL || c->sent_on || api_pace_is_lifted(c->shared->env))
+		return 0;
+	bool yields = t->pace.queue_is_next && !rk_list_empty(&t->pace.waiting);
+	int64_t resume_ms = t->pace.resume_ms + (yields ? HEAD_START_MS : -HEAD_START_MS);
+	t->pace.queue_is_next |= resume_ms <= rk_now(c->shared->env);
+	return resume_ms;
 }
 
 bool
 api_pace_postpones(const struct api_call *c, struct rk_timer *timer)
 {
-	int64_t resume_ms = api_pace_resume_ms(c);
+	int64_t resume_ms = api_pace_take_turn(c);
 
 	if (resume_ms <= rk_now(c->shared->env))
 		return false;

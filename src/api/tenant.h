@@ -33,9 +33,18 @@ struct api_pace {
 struct api_pace api_pace_begin(const struct api_call *);
 void api_pace_end(struct api_pace);
 void api_pace_charge(const struct api_call *, int64_t took_ns);
-int64_t api_pace_resume_ms(const struct api_call *); /* when its next piece of work may run */
+void api_pace_bytes(const struct api_call *, int64_t bytes);
+/* When the next piece of a started request may run. If that is now, the caller runs it. */
+int64_t api_pace_take_turn(const struct api_call *);
 /* For the next piece of a long request. True: its tenant is paused, and the timer is set to the end of the pause. */
 bool api_pace_postpones(const struct api_call *, struct rk_timer *);
+
+/* A paused request keeps its memory, which other clients may be waiting for. */
+static inline bool
+api_pace_is_lifted(const struct rk_env *env)
+{
+	return rk_budget_full(&env->budget);
+}
 
 /* --- Limits */
 bool api_tenant_is_full(const struct api_call *, const struct core_partition *);

@@ -125,6 +125,7 @@ const struct rk_world host_world_calls = {
 	.conn_open = host_conn_open,
 	.remote = &host_remote_calls,
 	.file_warm = host_file_warm,
+	.file_write_back = host_writeback_request,
 	.cold = host_cold,
 	.file_bring = host_file_bring,
 	.gss_begin = host_gss_begin,

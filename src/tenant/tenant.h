@@ -36,8 +36,10 @@ struct tenant_usage {
 struct tenant_pace {
 	int64_t resume_ms;          /* its work on the event loop waits until then */
 	int64_t paid_ns;            /* when its percentage will have allowed the work so far */
+	int64_t written_ns;         /* when its byte rate will have allowed the bytes so far */
 	int64_t throttled_until_ms; /* a member is above a request quota */
 	struct rk_list waiting;     /* connections: src/node/request/pace.c */
+	bool queue_is_next;         /* a started request has had the last turn */
 	bool running;               /* its work is being timed */
 };
 
@@ -78,9 +80,8 @@ struct tenant_set {
 	struct rk_map members;
 	uint64_t text_bytes;
 	bool has_conflicts; /* two tenants claim one prefix or member */
-	bool is_shared;     /* caller has changed */
 	uintptr_t caller;   /* identifies the tenant of the latest client request; 0: it had none */
-	int64_t caller_changed_ms;
+	int64_t caller_until_ms, other_until_ms; /* for how long its requests, and the previous caller's, count as recent */
 };
 
 /* --- parse.c */
@@ -137,6 +138,8 @@ tenant_of_caller(const struct tenant_set *s, const struct access_book *acls, str
 /* --- pace.c */
 /* Counts a piece of the tenant's work on the event loop, which may pause it. */
 void tenant_pace_charge(const struct tenant_set *, struct tenant *, int64_t took_ns, int64_t now_ms);
+/* The same for bytes that it may write to the disk. */
+void tenant_pace_bytes(const struct tenant_set *, struct tenant *, int64_t bytes, int64_t now_ms);
 
 /* False for NULL. */
 static inline bool
@@ -149,11 +152,12 @@ tenant_is_paced(const struct tenant *t)
 static inline void
 tenant_note_caller(struct tenant_set *s, const struct tenant *t, int64_t now_ms)
 {
-	if (s->caller == (uintptr_t)t)
-		return;
+	enum { RECENT_MS = 60000 };
+
+	if (s->caller != (uintptr_t)t)
+		s->other_until_ms = s->caller_until_ms;
 	s->caller = (uintptr_t)t;
-	s->caller_changed_ms = now_ms;
-	s->is_shared = true;
+	s->caller_until_ms = now_ms + RECENT_MS;
 }
 
 /* --- usage.c */

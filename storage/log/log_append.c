@@ -327,6 +327,8 @@ st_log_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, ui
 	}
 	l->hot->fill.done = done + n;
 	s->dirty = true;
+	if (l->hot->fill.done == len) /* a request can have a hundred such batches, which are all synced at once */
+		rk_file_write_back(s->log);
 	return l->hot->fill.done < len;
 }
 

@@ -103,6 +103,24 @@ START_TEST(a_file_that_is_synced_is_not_paced)
 }
 END_TEST
 
+START_TEST(a_request_makes_a_small_file_due)
+{
+	struct rk_file *f = make("log"), *other = make("other"), *tiny = make("tiny");
+
+	append(f, 4 * UNIT);
+	append(tiny, 1);
+	rk_file_write_back(tiny);
+	rk_file_write_back(f);
+	rk_file_write_back(f);
+	append(other, UNIT);
+	ck_assert_int_eq(calls, 1);
+	ck_assert(call[0].fd == host_file_of(f)->fd && call[0].from == 0 && call[0].to == 4 * UNIT);
+	rk_file_drop(f);
+	rk_file_drop(other);
+	rk_file_drop(tiny);
+}
+END_TEST
+
 START_TEST(pacing_follows_a_truncation)
 {
 	struct rk_file *f = make("log");
@@ -223,6 +241,7 @@ main(void)
 
 	tcase_add_test(t, appends_are_written_back_in_whole_steps);
 	tcase_add_test(t, a_file_that_is_synced_is_not_paced);
+	tcase_add_test(t, a_request_makes_a_small_file_due);
 	tcase_add_test(t, pacing_follows_a_truncation);
 	tcase_add_test(t, slow_files_that_are_due_together_are_spread_out);
 	tcase_add_test(t, a_flood_pauses_pacing);

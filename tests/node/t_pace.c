@@ -115,6 +115,7 @@ before(void)
 	configure(3, (const char *const[][2]){ { "prefix", "shop." }, { "principals", "User:alice" },
 	    { "request_percentage", "25" } });
 	access_book_ready(book);
+	one_ask(ONE_BROKER, KP_METADATA, 9, &(struct kp_metadata_req){ 0 }); /* the tenant is not alone */
 	ck_assert(access_book_add(book, &(struct access_acl){ { { 1 } }, ACCESS_TOPIC, ACCESS_PREFIXED, ACCESS_ALL,
 	    ACCESS_ALLOW, rk_lit("shop."), rk_lit("User:alice"), rk_lit("*") }) == RK_OK);
 	one_book(book);
@@ -233,7 +234,7 @@ START_TEST(the_pause_follows_the_percentage_within_bounds)
 		int64_t pause_ms;
 	} cases[] = { { 25, 5, false, 0 }, { 25, 20, false, 60 }, { 50, 20, false, 20 }, { 1, 20, false, 60 },
 		{ 25, 400, false, 180 }, { 10, 20, true, 180 }, { 1, 20, true, 1000 }, { 100, 20, true, 0 }, { -1, 20, true, 0 } };
-	const struct tenant_set set = { .is_shared = true };
+	const struct tenant_set set = { .other_until_ms = 1 };
 	struct tenant *t = rk_arena_get(one_arena(), 1, sizeof *t);
 
 	for (size_t i = 0; i < rk_countof(cases); i++) {
@@ -242,6 +243,37 @@ START_TEST(the_pause_follows_the_percentage_within_bounds)
 		tenant_pace_charge(&set, t, cases[i].took_ms * 1000000, 0);
 		ck_assert_int_eq(t->pace.resume_ms, cases[i].pause_ms);
 	}
+}
+END_TEST
+
+START_TEST(the_pause_follows_the_byte_rate_within_bounds)
+{
+	static const struct {
+		int64_t rate_mib, mib, pause_ms;
+	} cases[] = { { 10, 4, 80 }, { 100, 40, 80 }, { 1, 4, 105 }, { 10, 100, 1000 }, { -1, 100, 0 } };
+	const struct tenant_set set = { .other_until_ms = 1 };
+	struct tenant *t = rk_arena_get(one_arena(), 1, sizeof *t);
+
+	t->max[TENANT_REQUEST] = 25;
+	for (size_t i = 0; i < rk_countof(cases); i++) {
+		t->max[TENANT_PRODUCE] = cases[i].rate_mib * (1 << 20);
+		t->pace = (struct tenant_pace){ 0 };
+		tenant_pace_bytes(&set, t, cases[i].mib << 20, 0);
+		ck_assert_int_eq(t->pace.resume_ms, cases[i].pause_ms);
+	}
+}
+END_TEST
+
+START_TEST(a_request_and_its_written_parts_count_as_bytes)
+{
+	struct client *c = &clients[0];
+
+	configure(1, (const char *const[][2]){ { "producer_byte_rate", "1000000" } });
+	int64_t began_ms = now_ms();
+	ask(c, KP_PRODUCE, 8, produce(9, 1000000));
+	await(c);
+	ck_assert_int_gt(now_ms() - began_ms, 450); /* twice 9 MB at 32 MiB per second */
+	ck_assert_int_lt(now_ms() - began_ms, 700);
 }
 END_TEST
 
@@ -352,6 +384,40 @@ START_TEST(new_requests_do_not_starve_one_that_has_started)
 }
 END_TEST
 
+START_TEST(a_request_that_has_started_does_not_starve_new_ones)
+{
+	begin(&clients[0], KP_METADATA, 9, metadata(20000));
+	tick_ns = 10000000;
+	one_pass(100 * MS);
+	ask(&clients[1], KP_METADATA, 9, metadata(1));
+	await(&clients[1]);
+	ck_assert_int_eq(clients[0].answered, 0);
+	await(&clients[0]);
+}
+END_TEST
+
+START_TEST(nobody_pauses_while_the_memory_budget_is_full)
+{
+	one_node()->env->budget.limit = 1;
+	pause_shop();
+	ask(&clients[0], KP_PRODUCE, 8, produce(1, 1000));
+	one_pass(PAUSE_MS / 2 * MS);
+	ck_assert_int_eq(clients[0].answered, 1);
+}
+END_TEST
+
+START_TEST(a_change_of_tenants_does_not_end_the_pause)
+{
+	queue_all();
+	configure(1, (const char *const[][2]){ { "groups.max", "10" } });
+	one_pass(PROMPT_MS * MS);
+	for (int i = 0; i < CLIENTS; i++)
+		ck_assert_int_eq(clients[i].answered, 0);
+	for (int i = 0; i < CLIENTS; i++)
+		await(&clients[i]);
+}
+END_TEST
+
 START_TEST(a_request_behind_a_produce_waits_in_a_pause)
 {
 	struct client *c = &clients[0];
@@ -432,7 +498,9 @@ main(void)
 		all_connections_share_one_pace_and_take_turns_in_order, a_tenant_keeps_its_burst_when_it_is_alone_or_has_no_quota,
 		a_new_connection_does_not_evade_the_quota, pipelined_requests_keep_their_order,
 		slices_steps_parts_and_pieces_wait_in_a_pause, new_requests_do_not_starve_one_that_has_started,
-		a_request_behind_a_produce_waits_in_a_pause,
+		the_pause_follows_the_byte_rate_within_bounds, a_request_and_its_written_parts_count_as_bytes,
+		a_request_that_has_started_does_not_starve_new_ones, nobody_pauses_while_the_memory_budget_is_full,
+		a_change_of_tenants_does_not_end_the_pause, a_request_behind_a_produce_waits_in_a_pause,
 		sending_a_long_response_counts, the_queue_moves_on_when_connections_close,
 		waiting_requests_are_served_when_their_tenant_is_deleted, a_node_stops_while_requests_wait };
 

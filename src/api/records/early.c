@@ -87,6 +87,17 @@ partition(struct api_early *e, uint32_t n)
 		       == RK_OK ? p : NULL;
 }
 
+/* As core_fill. Recompression can make a batch much larger than its request, so the parts count too. */
+static bool
+fill_part(struct api_early *e, struct core_partition *p, struct core_early *one)
+{
+	bool more = core_fill(p, one);
+
+	if (one->append.fill != 0)
+		api_pace_bytes(e->call, rk_min(one->append.len, PART_BYTES));
+	return more;
+}
+
 static bool
 write_part(struct api_early *e)
 {
@@ -97,7 +108,7 @@ write_part(struct api_early *e)
 		if (written >= PART_BYTES || (one != NULL && one->write_ahead && !api_steps_more(&turn)))
 			return true;
 		struct core_partition *p = one == NULL ? NULL : partition(e, e->next);
-		if (p != NULL && !api_tenant_is_full(e->call, p) && core_fill(p, one))
+		if (p != NULL && !api_tenant_is_full(e->call, p) && fill_part(e, p, one))
 			return true;
 		written += p != NULL && one->write_ahead ? rk_max(one->append.len, BATCH_BYTES) : 0;
 	}

@@ -92,11 +92,20 @@ is_flooded(struct host_writeback *b, int64_t now_ms, uint32_t len)
 	return now_ms < b->paused_until_ms;
 }
 
+static void
+make_due(struct host_world *w, struct host_file *f)
+{
+	if (w->writeback[f->disk] == NULL) {
+		w->writeback[f->disk] = rk_new(struct host_writeback);
+		rk_list_init(&w->writeback[f->disk]->due);
+	}
+	rk_list_add(&w->writeback[f->disk]->due, &f->unsynced.link);
+}
+
 void
 host_writeback_note(struct host_file *f, uint64_t pos, uint32_t len)
 {
 	struct host_world *w = host_of(f->file.env);
-	struct host_writeback *b = w->writeback[f->disk];
 	struct host_unsynced *u = &f->unsynced;
 
 	if (pos != u->to || u->from == u->to) {
@@ -107,18 +116,24 @@ host_writeback_note(struct host_file *f, uint64_t pos, uint32_t len)
 	u->to = pos + len;
 	if (w->ending)
 		return;
-	if (rk_list_empty(&u->link) && is_due(w, u)) {
-		if (b == NULL) {
-			b = w->writeback[f->disk] = rk_new(struct host_writeback);
-			rk_list_init(&b->due);
-		}
-		rk_list_add(&b->due, &u->link);
-	}
+	if (rk_list_empty(&u->link) && is_due(w, u))
+		make_due(w, f);
+	struct host_writeback *b = w->writeback[f->disk];
 	if (b == NULL || is_flooded(b, w->now_ms, len))
 		return;
 	b->credit_bytes = rk_min(b->credit_bytes + 2 * (int64_t)len, STEP);
 	if (b->file == NULL && b->credit_bytes > 0 && !rk_list_empty(&b->due))
 		start_step(w, b);
+}
+
+void
+host_writeback_request(struct rk_file *file)
+{
+	struct host_file *f = rk_of(file, struct host_file, file);
+	struct host_world *w = host_of(file->env);
+
+	if (!w->ending && rk_list_empty(&f->unsynced.link) && whole_units(&f->unsynced) > 0)
+		make_due(w, f);
 }
 
 void

@@ -139,12 +139,16 @@ answer(struct node *n, enum rk_err err)
 }
 
 static void
-note_applying(struct node *n)
+share_time(struct node *n, int64_t began_ns)
 {
-	int64_t now_ns = rk_now_ns(n->env);
+	int64_t took_ns = rk_now_ns(n->env) - began_ns, weights = 0;
 
 	rk_list_each(&n->control->planned, m)
-		rk_of(m, struct node_errand, link)->since_ns = now_ns;
+		weights += rk_of(m, struct node_errand, link)->weight;
+	rk_list_each(&n->control->planned, m) {
+		struct node_errand *e = rk_of(m, struct node_errand, link);
+		e->applied_ns = took_ns * e->weight / weights;
+	}
 }
 
 void
@@ -170,16 +174,19 @@ node_control_run(struct node *n)
 		e->planned = true;
 		int64_t began_ns = rk_now_ns(n->env);
 		rk_times_add(&c->waits, (began_ns - e->since_ns) / 1000, 1, rk_now(n->env));
+		uint32_t before = c->plan.count;
 		meta_plan_enter(&c->plan);
 		e->plan(e, &c->plan);
 		meta_plan_leave(&c->plan, !e->dropped);
+		e->weight = c->plan.count - before + 1;
 		rk_times_add(&c->takes, (rk_now_ns(n->env) - began_ns) / 1000, 1, rk_now(n->env));
 	}
 	c->batch = meta_plan_batch(&c->plan, node_quorum_epoch(n), rk_wall(n->env));
 	if (c->batch.len < 0) { /* nothing to change: the answers say why */
 		bool over = c->arena.over;
-		note_applying(n);
+		int64_t began_ns = rk_now_ns(n->env);
 		meta_plan_abort(&c->plan);
+		share_time(n, began_ns);
 		answer(n, over ? RK_NO_MEMORY : RK_OK);
 		return;
 	}
@@ -215,7 +222,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 
 	if (c->batch.len < 0 || high < c->end_offset)
 		return;
-	note_applying(n);
+	int64_t began_ns = rk_now_ns(n->env);
 	if (meta_plan_commit(&c->plan, c->end_offset, kp_batch_epoch(c->batch.at)) != RK_OK) {
 		node_fail(n, "the metadata image cannot be written (check the disk of metadata.log.dir)");
 		c->batch = RK_STR_NULL; /* its plan is over */
@@ -230,6 +237,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 		rk_die(__FILE__, __LINE__, "a batch this node planned can be read by it");
 	rk_arena_free(&arena);
 	c->batch = RK_STR_NULL;
+	share_time(n, began_ns);
 	answer(n, RK_OK);
 }
 

@@ -17,7 +17,9 @@ struct node_errand {
 	/* RK_OK: committed and applied here. RK_NOT_CONTROLLER: leadership was lost, nothing happened. */
 	void (*done)(struct node_errand *, enum rk_err);
 	int64_t (*resume_ms)(struct node_errand *); /* it is not planned before that time; may be NULL */
-	int64_t since_ns; /* it has waited; in done after RK_OK, since when its batch has been applied */
+	int64_t since_ns; /* it has waited */
+	int64_t applied_ns; /* in done after RK_OK: its share of the time that its batch took to apply */
+	uint32_t weight;    /* for that share: its records, and 1 */
 	bool dropped; /* set by plan: nothing of what it planned is kept */
 	bool planned; /* it is in a batch under way */
 };

@@ -5,12 +5,20 @@
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
 
+static bool
+is_paused(const struct node *n, const struct tenant *t, int64_t now_ms)
+{
+	return t->pace.resume_ms > now_ms && !api_pace_is_lifted(n->env);
+}
+
 static void
 wake_first(struct node *n, struct tenant *t)
 {
+	int64_t now_ms = rk_now(n->env);
+
 	if (!rk_list_empty(&t->pace.waiting))
 		rk_timer_set(&n->timers, &rk_of(t->pace.waiting.next, struct node_conn, pace.link)->pace.timer,
-		    rk_max(t->pace.resume_ms, rk_now(n->env)));
+		    is_paused(n, t, now_ms) ? t->pace.resume_ms : now_ms);
 }
 
 static void
@@ -24,19 +32,22 @@ static void
 on_timer(struct rk_timer *timer, int64_t now_ms)
 {
 	struct node_conn *c = rk_of(timer, struct node_conn, pace.timer);
+	void (*resume)(struct node_conn *) = c->pace.resume;
+	bool queued = !rk_list_empty(&c->pace.link); /* otherwise the tenants have changed, and it must queue again */
 
-	(void)now_ms;
-	rk_assert(c->held != NULL && c->pace.resume != NULL);
-	if (!rk_list_empty(&c->pace.link)) {
-		if (c->tenant->pace.resume_ms > rk_now(c->node->env)) {
-			wake_first(c->node, c->tenant);
-			return;
-		}
+	rk_assert(c->held != NULL && resume != NULL);
+	now_ms = rk_now(c->node->env);
+	if (queued && is_paused(c->node, c->tenant, now_ms)) {
+		wake_first(c->node, c->tenant);
+		return;
+	}
+	c->pace.resume = NULL;
+	if (queued) {
+		c->tenant->pace.queue_is_next = false;
 		dequeue(c);
 	}
-	void (*resume)(struct node_conn *) = c->pace.resume;
-	c->pace.resume = NULL;
-	resume(c);
+	if (queued || !node_pace_holds(c->held, now_ms, resume))
+		resume(c);
 }
 
 void
@@ -55,7 +66,7 @@ node_pace_holds(struct node_call *k, int64_t now_ms, void (*resume)(struct node_
 	if (k->node->shared.tenants == NULL || c->conn->exempt || c->conn->frame_max > 0) /* a node, or not authenticated */
 		return false;
 	tenant_note_caller(k->node->shared.tenants, t, now_ms);
-	if (t == NULL || (t->pace.resume_ms <= now_ms && rk_list_empty(&t->pace.waiting)))
+	if (t == NULL || (!is_paused(k->node, t, now_ms) && rk_list_empty(&t->pace.waiting)))
 		return false;
 	rk_assert(c->pace.resume == NULL);
 	c->held = k;

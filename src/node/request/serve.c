@@ -263,7 +263,7 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 static int64_t
 resume_call_ms(struct node_errand *e)
 {
-	return api_pace_resume_ms(&rk_of(e, struct node_call, errand)->api);
+	return api_pace_take_turn(&rk_of(e, struct node_call, errand)->api);
 }
 
 static void
@@ -273,7 +273,7 @@ call_planned(struct node_errand *e, enum rk_err err)
 	struct node_conn *c = k->conn;
 
 	if (err == RK_OK)
-		api_pace_charge(&k->api, rk_now_ns(k->node->env) - e->since_ns);
+		api_pace_charge(&k->api, e->applied_ns);
 	if (err == RK_OK && node_pieces_continue(k)) {
 		node_errand_later(k->node, e);
 		return;
@@ -461,7 +461,7 @@ decode(struct node_conn *c, struct node_call *k, uint32_t len)
 		odd_frame(c, &a->head, "the request header cannot be parsed");
 		return false;
 	}
-	const char *barred = node_login_bars(c->login, &a->head, a->now_ms);
+	const char *barred = node_login_bars(c->login, &a->head, k->timing.arrived_ms);
 	if (barred != NULL) {
 		odd_frame(c, &a->head, barred);
 		return false;
@@ -662,6 +662,7 @@ admit_timed(struct node_conn *c, struct node_call *k)
 {
 	struct api_pace pace = api_pace_begin(&k->api);
 
+	api_pace_bytes(&k->api, k->len);
 	admit(c, k);
 	api_pace_end(pace);
 }
