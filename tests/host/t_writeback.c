@@ -105,18 +105,17 @@ END_TEST
 
 START_TEST(a_request_makes_a_small_file_due)
 {
-	struct rk_file *f = make("log"), *other = make("other"), *tiny = make("tiny");
+	struct rk_file *f = make("log"), *tiny = make("tiny");
 
 	append(f, 4 * UNIT);
-	append(tiny, 1);
+	append(tiny, UNIT);
 	rk_file_write_back(tiny);
 	rk_file_write_back(f);
 	rk_file_write_back(f);
-	append(other, UNIT);
+	settle();
 	ck_assert_int_eq(calls, 1);
-	ck_assert(call[0].fd == host_file_of(f)->fd && call[0].from == 0 && call[0].to == 4 * UNIT);
+	ck_assert(call[0].fd == host_file_of(f)->fd && call[0].from == UNIT && call[0].to == 4 * UNIT);
 	rk_file_drop(f);
-	rk_file_drop(other);
 	rk_file_drop(tiny);
 }
 END_TEST

@@ -126,14 +126,21 @@ host_writeback_note(struct host_file *f, uint64_t pos, uint32_t len)
 		start_step(w, b);
 }
 
+/* The first unit is left alone, because a batch's header is written last. If the disk had that page with the header
+ * missing, a torn sync would look like damage. */
 void
 host_writeback_request(struct rk_file *file)
 {
 	struct host_file *f = rk_of(file, struct host_file, file);
 	struct host_world *w = host_of(file->env);
+	struct host_unsynced *u = &f->unsynced;
 
-	if (!w->ending && rk_list_empty(&f->unsynced.link) && whole_units(&f->unsynced) > 0)
-		make_due(w, f);
+	if (w->ending || !rk_list_empty(&u->link) || whole_units(u) <= UNIT)
+		return;
+	u->from = u->from / UNIT * UNIT + UNIT;
+	make_due(w, f);
+	if (w->writeback[f->disk]->file == NULL)
+		start_step(w, w->writeback[f->disk]);
 }
 
 void

@@ -15,7 +15,7 @@ enum {
 
 /* Call after each write through the page cache. */
 void host_writeback_note(struct host_file *, uint64_t pos, uint32_t len);
-/* Makes the file due now. */
+/* Makes the latest appends due now, except their first unit. */
 void host_writeback_request(struct rk_file *);
 /* What was written to the file so far needs no pacing, because the file is synced or its descriptor is closed. */
 void host_writeback_forget(struct host_file *);
