@@ -65,12 +65,11 @@ tier_emptied_restore(struct tier_replica *r)
 	rk_assert(p->leads && p->restoring && tier_is_emptied(r));
 	if (!tier_sync(r))
 		return;
-	/* A segment that has failed may be damaged, and a longer one may have replaced it. */
-	const struct st_remote_segment *s = shortest_segment(r, e->tried_end) ?: shortest_segment(r, 0);
+	/* A longer segment may have replaced a damaged one. */
+	const struct st_remote_segment *s = shortest_segment(r, e->damaged_end) ?: shortest_segment(r, 0);
 	if (s != NULL) {
 		RK_RARE("tier: an emptied follower of a mirror leads");
 		tier_rebuild_leader(r, s, core_start(p));
-		e->tried_end = r->rebuild != NULL ? s->end : e->tried_end;
 	} else if (tier_recover_everything(r)) {
 		rk_say(RK_WARN, "%s-%d: this leader had not fetched offsets %" PRId64 " to %" PRId64 " again after the mirror's "
 		    "truncation, and remote storage no longer has them. It continues without them.", p->topic->name.at, p->index,

@@ -55,7 +55,7 @@ struct tier_resume {
 	struct tier_emptied {              /* where a mirror's truncation should have left this follower's log */
 		int64_t end;               /* 0: it has caught up since */
 		int32_t epoch;             /* of the offset before that */
-		int64_t tried_end;         /* of the segment that it has last tried as a leader */
+		int64_t damaged_end;       /* of the segment that it has last found unusable as a leader */
 	} emptied;
 };
 

@@ -74,6 +74,8 @@ fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 
 	tier_count(r->tier, r, TIER_REBUILD, false, 0);
 	tier_report(r->tier, r, cause, "failed to start this replica from remote storage (%s). Retrying.", why);
+	if (r->at->leads && (cause == RK_OBJECT_CORRUPT || cause == RK_OBJECT_MISSING))
+		r->resume.emptied.damaged_end = b->segment->end;
 	tier_rebuild_cancel(r);
 	if (r->resume.replaced_end > 0 && !r->resume.replaced && rk_uuid_zero(r->resume.unfinished.segment)) {
 		/* The request has failed and changed nothing, so the leader serves its log. */
