@@ -213,7 +213,7 @@ ends_inside_last_batch(const struct ti_log *l)
 	struct core_partition *p = ti_replica(l, l->leader);
 
 	return l->branch_epoch > 0 && l->count > 0 && p != NULL && core_start(p) == core_end(p) && core_end(p) <= l->deleted
-	    && core_end(p) > l->path[l->count - 1]->base;
+	    && core_end(p) > l->path[l->count - 1]->base && core_end(p) < ti_end(l);
 }
 
 /* False: the final pass is complete. An unclean election can leave a transaction open forever. */
