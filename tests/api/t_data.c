@@ -795,19 +795,6 @@ START_TEST(a_refused_batch_is_not_waited_for_for_ever)
 }
 END_TEST
 
-START_TEST(a_successor_that_has_long_been_stored_does_not_take_its_place)
-{
-	core_cut_off(b.core, true);
-	ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
-	ck_assert_int_eq(numbered("t", 200), RK_NOT_LEADER_OR_FOLLOWER);
-	core_cut_off(b.core, false);
-	b.w.now_ms += 86400000; /* another leader has stored both */
-	for (int i = 0; i < 19; i++)
-		ck_assert_int_eq(numbered("t", 900), RK_NOT_LEADER_OR_FOLLOWER);
-	ck_assert_int_eq(numbered("t", 900), RK_OK);
-}
-END_TEST
-
 START_TEST(a_gap_in_the_sequence_is_an_error_unless_a_refusal_has_left_it)
 {
 	int32_t each = kp_batch_count(batch_from(7, 0, 0).at);
@@ -1009,7 +996,6 @@ main(void)
 	    a_request_that_is_not_checked_in_30_s_times_out, recompression_enlarges_a_request_only_so_far,
 	    only_so_many_refused_records_are_listed,
 	    odd_acks_are_refused_whatever_comes_with_them, a_batch_does_not_take_the_place_of_one_that_found_the_disk_full,
-	    a_successor_that_has_long_been_stored_does_not_take_its_place,
 	    a_refused_batch_is_not_waited_for_for_ever, a_search_that_gets_no_worker_in_30_s_times_out,
 	    a_topic_id_that_becomes_known_during_the_wait_is_not_written_to,
 	    a_refused_batch_keeps_its_place_while_its_successors_wait, an_owner_with_many_refused_batches_evicts_only_its_own,

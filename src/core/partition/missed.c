@@ -119,9 +119,7 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner)
 	struct missed *m = find(c, name);
 	int32_t sequence = kp_batch_sequence(a->at);
 	if (m != NULL && m->sequence < sequence) {
-		/* The first refusals may be old, and their batches stored by another leader since. */
-		bool restarts = m->later_count == 0 || m->later_count == LATER_MAX / 2;
-		m->later_sequence = restarts ? sequence : (int32_t)rk_min(m->later_sequence, sequence);
+		m->later_sequence = m->later_count == 0 ? sequence : (int32_t)rk_min(m->later_sequence, sequence);
 		m->later_count += m->later_count < LATER_MAX;
 		if (m->later_count < LATER_MAX || rk_now(c->env) < m->at_ms + KEPT_MS)
 			return;
