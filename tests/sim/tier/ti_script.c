@@ -72,8 +72,9 @@ is_offloaded(struct ti_log *l)
 		return ti_waiting("%s has no leader with the final config", l->name);
 	if (!s.loaded)
 		return ti_waiting("%s: leader %d has not loaded the remote metadata", l->name, l->leader);
+	/* A broker that overrides the cleaner's buffer accepts an invalid default, and the others then refuse every change. */
 	if (core_settings(core_of(p))->remote_log_manager_copy_max_bytes_per_second < INT64_MAX)
-		ti_alter("", "remote.log.manager.copy.max.bytes.per.second=");
+		ti_alter("", "remote.log.manager.copy.max.bytes.per.second= log.cleaner.dedupe.buffer.size=");
 	if (p->move != NULL) /* local segments stay until it ends */
 		ti_unthrottle_moves(l->leader);
 	if (core_stable(p) < p->high)
