@@ -4,6 +4,7 @@
 Each kind of load gets a new node, and both tenants have the limits of the example in doc/multi-tenancy.md. The quiet tenant
 sends 100 bytes with acks=all at a fixed rate, to an ordinary topic and to one that recompresses on a worker. Latency runs from
 the intended send time. "turn" is the event loop's longest iteration in CPU time, which can include several requests.
+"stolen" is the CPU time that the host of a virtual machine took away meanwhile, which delays both tenants.
 
 The exit status is 1 if a p99 rises by more than 50 ms (MISSED), or one of those requests fails (FAILED). It is also 1 if a load
 is not what it claims to be (INVALID): it got an unexpected error, or one of its requests was never served.
@@ -328,6 +329,11 @@ def longest_turn_ms(node):
     return ns / 1e6
 
 
+def stolen_ms():
+    with open("/proc/stat") as f:
+        return int(f.readline().split()[8]) * 1000 // os.sysconf("SC_CLK_TCK")
+
+
 def run_kind(name, node, seconds, may_reconnect):
     """Prints one row. True: the goal holds."""
     for topic, configs in PROBES.items():
@@ -342,8 +348,9 @@ def run_kind(name, node, seconds, may_reconnect):
     greedy.start()
     try:
         assert ready.wait(60), "the greedy tenant could not connect"
-        before, began = node.cpu_seconds(), time.monotonic()
+        before, began, stolen = node.cpu_seconds(), time.monotonic(), stolen_ms()
         beside = measure(node, seconds)
+        stolen = stolen_ms() - stolen
         loop, total = (100 * (b - a) / (time.monotonic() - began) for a, b in zip(before, node.cpu_seconds()))
         until(lambda: all(tally.served) or tally.unexpected.value, 35)  # some requests take longer than the measurement
     finally:
@@ -355,7 +362,7 @@ def run_kind(name, node, seconds, may_reconnect):
     verdict = f"INVALID: {flaw}" if flaw else "ok" if all(b[0] - a[0] <= GOAL_MS for a, b in zip(alone, beside)) else "MISSED"
     print(f"{name:18}" + "".join(f"{a[0]:8.1f}{b[0]:8.1f}{b[1]:8.1f}" for a, b in zip(alone, beside))
           + f"{sum(tally.served):9}{tally.refused.value:8}{loop:7.0f}{total:6.0f}{longest_turn_ms(node):6.0f}"
-          + f"{node.peak_mib():7.0f}  {verdict}", flush=True)
+          + f"{node.peak_mib():7.0f}{stolen:8}  {verdict}", flush=True)
     return verdict == "ok"
 
 
@@ -367,8 +374,9 @@ def main():
     parser.add_argument("--no-reconnect", action="store_true", help="the greedy tenant does not reconnect to evade throttling")
     parser.add_argument("--port", type=int, default=24330, help="the first of three ports")
     args = parser.parse_args()
-    print(f"{'':18}{'plain topic, ms':>24}{'recompressing topic, ms':>24}{'greedy tenant':>17}{'CPU, %':>13}{'turn':>6}{'peak':>7}")
-    print(f"{'load':18}" + f"{'alone':>8}{'p99':>8}{'max':>8}" * 2 + f"{'served':>9}{'refused':>8}{'loop':>7}{'all':>6}{'ms':>6}{'MiB':>7}")
+    print(f"{'':18}{'plain topic, ms':>24}{'recompressing topic, ms':>24}{'greedy tenant':>17}{'CPU, %':>13}{'turn':>6}{'peak':>7}{'stolen':>8}")
+    print(f"{'load':18}" + f"{'alone':>8}{'p99':>8}{'max':>8}" * 2 + f"{'served':>9}{'refused':>8}{'loop':>7}{'all':>6}{'ms':>6}{'MiB':>7}"
+          + f"{'ms':>8}")
     results = []
     for name in filter(re.compile(args.only).search, KINDS):
         with tempfile.TemporaryDirectory(dir=os.environ.get("BENCH_DIR")) as folder, contextlib.ExitStack() as stack:
