@@ -120,9 +120,22 @@ mi_stays_diverged(const struct mi_log *l)
 	return false;
 }
 
+/* An unclean election here has lost a marker, and the other cluster had deleted the transaction's records before its
+ * stop, which therefore did not abort it. */
+static bool
+has_unknown_transaction(const struct mi_log *l)
+{
+	for (uint32_t i = 0; l->unclean && i < l->count && l->path[i]->end <= l->peer->part->deleted; i++)
+		if (l->path[i]->origin == l && mi_outcome(l, l->path[i]) == MI_OPEN)
+			return true;
+	return false;
+}
+
 bool
 mi_may_hang(const struct mi_log *l)
 {
+	if (l->site->mirrors && has_unknown_transaction(l))
+		return true;
 	if (l->site->mirrors && l->count > 0
 	    && (l->unchecked > 0 || (mi_incomparable(l, l->peer->high) && !mi_has(l->peer, l->path[l->count - 1]))))
 		return true;
