@@ -104,7 +104,9 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 		return false;
 	bool left_to_store = b != NULL && ((b->evicted_by >> n->id & 1) || l->unconfirmed) && ti_in_store(b);
 	bool given_up = b != NULL && l->unconfirmed && offset >= l->shared_end && b->appended_us <= l->restored_us;
-	return (l->unclean_leaders >> n->id & 1) || left_to_store || given_up
+	bool died_unsynced = replica == NULL && n->id == l->branch_leader && b != NULL
+	    && kp_batch_epoch(b->bytes) < l->branch_epoch;
+	return (l->unclean_leaders >> n->id & 1) || left_to_store || given_up || died_unsynced
 	    || (b != NULL && (ti_expendable(b) || b->discarded || inherited_unsynced(b, replica)))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
@@ -202,11 +204,24 @@ observe_retention(struct ti_topic *t, const struct cl_node *n, int64_t retention
 	t->expiring = (t->expiring & ~(1u << n->id)) | (uint32_t)(retention_ms == ti.plan.retention_ms) << n->id;
 }
 
+/* The winner of an unclean election may have lost what it had inherited and not synced. */
+static void
+observe_restart(const struct cl_node *n)
+{
+	ti.process[n->id - 1] = (struct ti_process){ n->lives, ti.cl->sim->now_us };
+	ti_each_log(l)
+		if (l->branch_leader == n->id) {
+			l->branch_leader = 0;
+			l->unclean_epoch = (int32_t)rk_max(l->unclean_epoch, l->epoch + 1);
+			l->unclean_leaders |= 1u << n->id;
+		}
+}
+
 void
 ti_observe(struct cl_node *n)
 {
 	if (ti.process[n->id - 1].life != n->lives)
-		ti.process[n->id - 1] = (struct ti_process){ n->lives, ti.cl->sim->now_us };
+		observe_restart(n);
 	if (n->controller && ti.plan.unclean && !ti.dropping)
 		observe_elections(n);
 	if (!n->broker || ti.dropping)
@@ -228,7 +243,7 @@ ti_observe(struct cl_node *n)
 				observe_leader(l, n, p);
 			if (p == NULL || !p->leads)
 				l->high[n->id - 1] = -1;
-			if (p != NULL && p->log != NULL && l->branch_leader == n->id && st_log_stable(p->log) == st_log_end(p->log))
+			if (p != NULL && l->branch_leader == n->id && (p->log == NULL || st_log_stable(p->log) == st_log_end(p->log)))
 				l->branch_leader = 0;
 			if (p != NULL && p->log != NULL)
 				check_start(l, n, p);
