@@ -141,7 +141,8 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	if (l->unconfirmed)
 		ti_restore_observe(l, p);
 	bool unclean = (l->unclean_leaders >> n->id & 1) != 0;
-	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && !p->offline && !core_stopping(n->node->core)
+	bool readable = !p->offline || (unclean && p->log != NULL); /* followers truncate to a failed log too */
+	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && readable && !core_stopping(n->node->core)
 	    && (unclean || !cl_disk_excused(n, NULL)) && core_check_leader(p, -1) == RK_OK;
 
 	if (p->leads)
