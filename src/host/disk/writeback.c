@@ -61,7 +61,7 @@ start_step(struct host_world *w, struct host_writeback *b)
 	b->fd = f->fd;
 	b->pos = u->from / UNIT * UNIT;
 	b->len = (uint64_t)rk_min(whole_units(u), STEP_MAX);
-	b->credit_bytes -= (int64_t)b->len;
+	b->credit_bytes = rk_max(b->credit_bytes - (int64_t)b->len, -STEP_MAX);
 	u->from = b->pos + b->len;
 	u->since_ms = w->now_ms;
 	rk_list_del(&u->link);
@@ -139,8 +139,9 @@ host_writeback_request(struct rk_file *file)
 		return;
 	u->from = u->from / UNIT * UNIT + UNIT;
 	make_due(w, f);
-	if (w->writeback[f->disk]->file == NULL)
-		start_step(w, w->writeback[f->disk]);
+	struct host_writeback *b = w->writeback[f->disk];
+	if (b->file == NULL && w->now_ms >= b->paused_until_ms)
+		start_step(w, b);
 }
 
 void
