@@ -125,7 +125,9 @@ mi_stays_diverged(const struct mi_log *l)
 static bool
 has_unknown_transaction(const struct mi_log *l)
 {
-	for (uint32_t i = 0; l->unclean && i < l->count && l->path[i]->end <= l->peer->part->deleted; i++)
+	bool lost_records = l->unclean && l->cut_epoch >= 0;
+
+	for (uint32_t i = 0; lost_records && i < l->count && l->path[i]->end <= l->peer->part->deleted; i++)
 		if (l->path[i]->origin == l && mi_outcome(l, l->path[i]) == MI_OPEN)
 			return true;
 	return false;

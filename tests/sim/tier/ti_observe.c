@@ -104,7 +104,7 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 		return false;
 	bool left_to_store = b != NULL && ((b->evicted_by >> n->id & 1) || l->unconfirmed) && ti_in_store(b);
 	bool given_up = b != NULL && l->unconfirmed && offset >= l->shared_end && b->appended_us <= l->restored_us;
-	bool died_unsynced = replica == NULL && n->id == l->branch_leader && b != NULL
+	bool died_unsynced = replica == NULL && n->id == l->branch_leader && b != NULL && b->end > l->branch_synced
 	    && kp_batch_epoch(b->bytes) < l->branch_epoch;
 	return (l->unclean_leaders >> n->id & 1) || left_to_store || given_up || died_unsynced
 	    || (b != NULL && (ti_expendable(b) || b->discarded || inherited_unsynced(b, replica)))
@@ -154,6 +154,7 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	if (elected) {
 		l->epoch = p->leader_epoch;
 		l->leader = n->id;
+		l->branch_end = unclean && p->log != NULL ? st_log_end(p->log) : l->branch_end;
 		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
 	}
 	if (p->log == NULL || (unclean && l->led_epoch[n->id - 1] > l->epoch))
@@ -211,11 +212,19 @@ observe_restart(const struct cl_node *n)
 {
 	ti.process[n->id - 1] = (struct ti_process){ n->lives, ti.cl->sim->now_us };
 	ti_each_log(l)
-		if (l->branch_leader == n->id) {
+		if (l->branch_leader == n->id && l->leader == n->id) {
 			l->branch_leader = 0;
 			l->unclean_epoch = (int32_t)rk_max(l->unclean_epoch, l->epoch + 1);
 			l->unclean_leaders |= 1u << n->id;
 		}
+}
+
+static void
+observe_winner(struct ti_log *l, const struct core_partition *p)
+{
+	l->branch_synced = p->log == NULL ? INT64_MAX : st_log_stable(p->log);
+	if (p->log == NULL || l->branch_synced >= rk_min(l->branch_end, st_log_end(p->log)))
+		l->branch_leader = 0;
 }
 
 void
@@ -244,8 +253,8 @@ ti_observe(struct cl_node *n)
 				observe_leader(l, n, p);
 			if (p == NULL || !p->leads)
 				l->high[n->id - 1] = -1;
-			if (p != NULL && l->branch_leader == n->id && (p->log == NULL || st_log_stable(p->log) == st_log_end(p->log)))
-				l->branch_leader = 0;
+			if (p != NULL && l->branch_leader == n->id)
+				observe_winner(l, p);
 			if (p != NULL && p->log != NULL)
 				check_start(l, n, p);
 			if (p != NULL)
