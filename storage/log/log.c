@@ -419,7 +419,8 @@ start_of(struct st_log *l)
 	if (l->start >= 0 && !l->rules->maybe_tiered)
 		return RK_OK;
 	enum rk_err err = rk_dir_list(l->dir->env, st_log_path(l, path), least_base, &least);
-	l->first_base = rk_min(least, l->end);
+	/* Without any segment, its first use fails. Until then, no record must count as remote or deleted. */
+	l->first_base = rk_min(least < INT64_MAX ? least : rk_max(l->start, 0), l->end);
 	l->start = rk_max(l->start, l->rules->tiered ? 0 : l->first_base);
 	return err;
 }
