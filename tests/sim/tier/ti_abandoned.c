@@ -141,6 +141,9 @@ ti_restore_ended(void)
 		cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &raise_epoch, TI_TIMEOUT, ignore, NULL);
 	if (restored->replacing || p == NULL || !tier_status(p, &status) || status.restoring)
 		return ti_waiting("%s is not restored", restored->name);
+	/* After a damaged read of the owner, the leader holds its point back. The command reads it back, and then fails. */
+	if (p->tier->resume.replaced && p->tier->resume.point.leader_epoch > 0)
+		return ti_waiting("%s has no restore point", restored->name);
 	if (restored->unconfirmed && status.restored_end >= 0) {
 		cl_tell(ti.cl, "%s: the restore is confirmed", restored->name);
 		restored->unconfirmed = false;
