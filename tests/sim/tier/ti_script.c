@@ -1,7 +1,7 @@
 /* ti_script.c - the course of one run: enable tiering, inject faults, converge, read everything, delete the topics. */
 #include "src/core/inside.h"
 #include "src/node/inside.h"
-#include "src/tier/status.h"
+#include "src/tier/inside.h"
 #include "tests/sim/tier/ti_owner.h"
 
 enum { PATIENCE = 90 * SECOND, POLL = 173 * MS };
@@ -279,10 +279,27 @@ damage_only_replica(struct cl *cl)
 	return converge();
 }
 
+/* An unconfirmed restore can leave a leader without local records whose log ends inside a remote segment. No follower
+ * can start from that segment, until the operator repeats the command (doc/limitations.md). */
+static bool
+strands_followers(const struct ti_log *l)
+{
+	const struct core_partition *p = ti_replica(l, l->leader);
+
+	return l->unconfirmed && p != NULL && p->leads && p->isr < p->replicas && p->log != NULL
+	    && st_log_local_start(p->log) == st_log_end(p->log) && p->tier->chain.partial;
+}
+
+static int64_t restore_healed_us;
+
 static bool
 restore_settled(void)
 {
-	return ti_restore_ended() && nodes_awake() && converged();
+	bool stranded = false;
+
+	ti_each_log(l)
+		stranded |= ti.cl->sim->now_us > restore_healed_us + PATIENCE / 2 && strands_followers(l);
+	return ti_restore_ended() && nodes_awake() && (converged() || stranded);
 }
 
 static void
@@ -311,6 +328,7 @@ restore_abandoned(struct ti_log *l)
 		bool faults = ti_percent(70);
 		if (faults)
 			disturb_restore(ti.cl);
+		restore_healed_us = ti.cl->sim->now_us;
 		if (!await(restore_settled))
 			return false;
 		if (!faults && l->unconfirmed && l->leader == leader)
