@@ -286,8 +286,12 @@ strands_followers(const struct ti_log *l)
 {
 	const struct core_partition *p = ti_replica(l, l->leader);
 
-	return l->unconfirmed && p != NULL && p->leads && p->isr < p->replicas && p->log != NULL
-	    && st_log_local_start(p->log) == st_log_end(p->log) && p->tier->chain.partial;
+	if (!l->unconfirmed || p == NULL || !p->leads || p->isr == p->replicas || p->log == NULL)
+		return false;
+	const struct tier_chain *c = tier_chain(p->tier);
+	const struct tier_link *last = c == NULL || c->count == 0 ? NULL : &c->link[c->count - 1];
+	return last != NULL && last->to == st_log_local_start(p->log) && last->to == st_log_end(p->log)
+	    && last->to < last->segment->end && !ti_on_path(l->survivor);
 }
 
 static int64_t restore_healed_us;
