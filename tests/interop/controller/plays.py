@@ -310,14 +310,14 @@ def cordoned(w):
     w.up(3)
     w.beat(1, cordonedLogDirs=[w.directory(1, 0)])
     w.step("1 cordons one of two")
-    w.step("made", "CreateTopics", 7, topics=[dict(name="t", numPartitions=-1, replicationFactor=-1, assignments=[dict(partitionIndex=0, brokerIds=[1, 2, 3])], configs=[])], timeoutMs=1000)
+    w.step("made", "CreateTopics", 7, topics=[dict(name="t", numPartitions=-1, replicationFactor=-1, assignments=[dict(partitionIndex=0, brokerIds=[1, 2, 3])], configs=[])])
     w.beat(1, cordonedLogDirs=[w.directory(1, 0), w.directory(1, 1)])
     w.step("1 cordons both")
     w.beat(2, cordonedLogDirs=[w.directory(2)])
     w.step("2 cordons its only one")
-    w.step("made by hand", "CreateTopics", 7, topics=[dict(name="u", numPartitions=-1, replicationFactor=-1, assignments=[dict(partitionIndex=0, brokerIds=[1, 2, 3])], configs=[])], timeoutMs=1000)
-    w.step("made by the placer", "CreateTopics", 7, topics=[dict(name="v", numPartitions=1, replicationFactor=2, assignments=[], configs=[])], timeoutMs=1000)
-    w.step("made by the placer", "CreateTopics", 7, topics=[dict(name="v", numPartitions=1, replicationFactor=1, assignments=[], configs=[])], timeoutMs=1000)
+    w.step("made by hand", "CreateTopics", 7, topics=[dict(name="u", numPartitions=-1, replicationFactor=-1, assignments=[dict(partitionIndex=0, brokerIds=[1, 2, 3])], configs=[])])
+    w.step("made by the placer", "CreateTopics", 7, topics=[dict(name="v", numPartitions=1, replicationFactor=2, assignments=[], configs=[])])
+    w.step("made by the placer", "CreateTopics", 7, topics=[dict(name="v", numPartitions=1, replicationFactor=1, assignments=[], configs=[])])
     w.step("grown", "CreatePartitions", topics=[dict(name="t", count=2, assignments=None)], timeoutMs=1000, validateOnly=False)
     w.step("grown by hand", "CreatePartitions", topics=[dict(name="t", count=2, assignments=[dict(brokerIds=[1, 2, 3])])], timeoutMs=1000, validateOnly=False)
     w.step("reassigned", "AlterPartitionReassignments", timeoutMs=1000, topics=[dict(name="v", partitions=[dict(partitionIndex=0, replicas=[1])])])
@@ -336,10 +336,10 @@ def created(w):
 
     def hand(title, *assignment, name="t"):
         w.step(title, "CreateTopics", 7, topics=[dict(name=name, numPartitions=-1, replicationFactor=-1, configs=[], assignments=[
-            dict(partitionIndex=i, brokerIds=list(a)) for i, a in enumerate(assignment)])], timeoutMs=1000)
+            dict(partitionIndex=i, brokerIds=list(a)) for i, a in enumerate(assignment)])])
 
     def counted(title, partitions, factor, name="c"):
-        got = w.ask("CreateTopics", 7, topics=[dict(name=name, numPartitions=partitions, replicationFactor=factor, configs=[], assignments=[])], timeoutMs=1000)
+        got = w.ask("CreateTopics", 7, topics=[dict(name=name, numPartitions=partitions, replicationFactor=factor, configs=[], assignments=[])])
         w.say("==", title)
         w.say("  answers", got)
         # where they go is chance; who is in the ISR is not
@@ -379,7 +379,7 @@ def racks(name, brokers, factor):
     def play(w):
         for b, rack in brokers:
             w.up(b, rack=rack)
-        w.ask("CreateTopics", 7, topics=[dict(name="t", numPartitions=24, replicationFactor=factor, configs=[], assignments=[])], timeoutMs=1000)
+        w.ask("CreateTopics", 7, topics=[dict(name="t", numPartitions=24, replicationFactor=factor, configs=[], assignments=[])])
         parts = [r["replicas"] for kind, r in w.fresh() if kind == "Partition"]
         rack = dict(brokers)
         w.say("racks of each", sorted(len({rack[b] for b in p}) for p in parts))
@@ -552,7 +552,7 @@ def old(release, level):
             dict(name="metadata.version", minSupportedVersion=7, maxSupportedVersion=33)])
 
         def update(title, *what):
-            w.step(title, "UpdateFeatures", timeoutMs=1000, featureUpdates=[dict(feature=n, maxVersionLevel=l, upgradeType=u) for n, l, u in what])
+            w.step(title, "UpdateFeatures", featureUpdates=[dict(feature=n, maxVersionLevel=l, upgradeType=u) for n, l, u in what])
         update("the ELR needs more", ("eligible.leader.replicas.version", 1, 1))
         update("group.version", ("group.version", 1, 1))
         update("metadata.version down", ("metadata.version", level - 1, 2))
@@ -605,7 +605,7 @@ def features(w):
     w.up(1, 2)
 
     def ask(title, *what, version=2, validate=False):
-        w.step(title, "UpdateFeatures", version, timeoutMs=1000, validateOnly=validate, featureUpdates=[
+        w.step(title, "UpdateFeatures", version, validateOnly=validate, featureUpdates=[
             dict(feature=n, maxVersionLevel=l, upgradeType=t, allowDowngrade=t != 1) for n, l, t in what])
     ask("nothing")
     ask("unknown", ("no.such", 1, 1))
@@ -650,7 +650,7 @@ def elr_feature(w):
     w.topic("s", [3])
 
     def ask(title, level, kind, validate=False):
-        w.step(title, "UpdateFeatures", timeoutMs=1000, validateOnly=validate, featureUpdates=[
+        w.step(title, "UpdateFeatures", validateOnly=validate, featureUpdates=[
             dict(feature="eligible.leader.replicas.version", maxVersionLevel=level, upgradeType=kind)])
     w.step("to 1", "AlterPartition", **w.alter(1, t, 0, [1]))
     ask("off", 0, 2)

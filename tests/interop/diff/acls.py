@@ -52,7 +52,7 @@ def refusals(t, g):
 
 
 def acls(r):
-    for v in vs(r, "CreateAcls"):
+    for v in vs("CreateAcls"):
         t, g = r.n("acl", v), r.n("group", v)
         ask(r, "none", "CreateAcls", v, make())
         for name, one in refusals(t, g).items():

@@ -58,7 +58,7 @@ class Story:
 
 def bad(r):
     t = r.topic(r.n("cb"), 2)
-    for v in vs(r, HB):
+    for v in vs(HB):
         g = ready(r, r.n("c8bad", v))
         for name, q in {"no group": body("", "m", 0), "no member": body(g, "", 1), "no member joins": body(g, "", 0), "nothing": body(g, "m", 0),
                         "no partitions": body(g, "m", 0, RebalanceTimeoutMs=100), "no names": body(g, "m", 0, RebalanceTimeoutMs=100, TopicPartitions=[]),
@@ -69,14 +69,14 @@ def bad(r):
             ask(r, f"bad: {name}", HB, v, q)
     for i, regex in enumerate(("[", "(", ")", "*", "a**", "a++", "(?=a)", "(?<!a)", "\\1", "\\", "(?>a)", "a{3}{4}", "[z-a]", "a{1001}", "(?P<n", "(?i")):
         ask(r, f"bad expression {i}", HB, 1, joining(ready(r, r.n("c8rx")), "m", [], SubscribedTopicRegex=regex))
-    for v in vs(r, "ConsumerGroupDescribe"):
+    for v in vs("ConsumerGroupDescribe"):
         ask(r, "nobody", "ConsumerGroupDescribe", v, {"GroupIds": [r.n("c8nobody"), ""], "IncludeAuthorizedOperations": True})
         ask(r, "none", "ConsumerGroupDescribe", v, {"GroupIds": []})
 
 
 def two(r):
     t, u = r.topic(r.n("ct"), 4), r.topic(r.n("cu"), 3)
-    for v in vs(r, HB):
+    for v in vs(HB):
         s = Story(r, "two members", v)
         s.join("a", [t]), s.told(), s.beat("a", 2), s.beat("a", 1), s.beat("a", 1, **has((t, [0, 1, 2, 3]))), s.beat("a", 3), s.join("a", [t]), s.beat("nobody", 1)
         s.join("b", [t]), s.told(), s.beat("b", 2), s.beat("b", 2), s.beat("b", 3), s.told(), s.beat("a", 2), s.told(), s.beat("a", 2)
@@ -84,7 +84,7 @@ def two(r):
         s.beat("b", -1), s.beat("b", -1), s.told(), s.beat("a", 3), s.told(), s.beat("a", -1), s.told()
         for f in (["consumer"], ["CONSUMER"], ["classic"]):
             s.do(f"listed {f}", "ListGroups", 5, {"StatesFilter": ["Empty"], "TypesFilter": f})
-        for w in vs(r, "DescribeGroups"):
+        for w in vs("DescribeGroups"):
             s.do("described as a classic one", "DescribeGroups", w, {"Groups": [s.g]})
         s.do("deleted", "DeleteGroups", 2, {"GroupsNames": [s.g]}), s.told()
     s = Story(r, "an interval", interval=15000)
@@ -127,7 +127,7 @@ def offsets(r):
             {"Name": t, "TopicId": TID(t), "PartitionIndexes": [0]}]}], "RequireStable": True})
 
     s.join("a", [t])
-    for v in vs(r, "OffsetCommit"):
+    for v in vs("OffsetCommit"):
         commit("a", 2, [0, 1], v), commit("a", 1, [0], v), commit("a", 3, [0], v), commit("nobody", 2, [0], v), commit("", -1, [0], v), commit("a", -1, [0], v)
     commit("a", 2, [0, 9]), s.beat("a", 2, SubscribedTopicNames=[t, u]), commit("a", 2, [0]), commit("a", 3, [0]), commit("a", 1, [0, 1])
     s.join("b", [t]), s.beat("a", 3), commit("a", 2, [0, 1, 2, 3]), commit("a", 3, [3]), commit("b", 3, [3]), commit("b", 2, [3])

@@ -50,12 +50,12 @@ def before(r):
               "ListGroups": {"StatesFilter": [], "TypesFilter": []}, "DeleteGroups": {"GroupsNames": ["b"]},
               "OffsetDelete": {"GroupId": "b", "Topics": [{"Name": "t", "Partitions": [{"PartitionIndex": 0}]}]}}
     for api, body in bodies.items():
-        for v in vs(r, api):
+        for v in vs(api):
             ask(r, "before", api, v, body)
 
 
 def find(r):
-    for v in vs(r, "FindCoordinator"):
+    for v in vs("FindCoordinator"):
         g = ready(r, r.n("f", v))
         for name, q in {"group": {"Key": g, "KeyType": 0, "CoordinatorKeys": [g, r.n("other")]}, "no name": {"Key": "", "KeyType": 0, "CoordinatorKeys": [""]},
                         "no keys": {"Key": g, "KeyType": 0, "CoordinatorKeys": []}, "kind 7": {"Key": g, "KeyType": 7, "CoordinatorKeys": [g]},
@@ -64,7 +64,7 @@ def find(r):
 
 
 def join(r):
-    for v in vs(r, "JoinGroup"):
+    for v in vs("JoinGroup"):
         g = ready(r, r.n("j", v))
         for name, q in {"no group": joining(""), "short session": joining(g, SessionTimeoutMs=10), "long session": joining(g, SessionTimeoutMs=1 << 30),
                         "negative session": joining(g, SessionTimeoutMs=-1), "unknown member": joining(g, "nobody"), "no protocols": joining(g, Protocols=[]),
@@ -81,7 +81,7 @@ def join(r):
 
 
 def sync(r):
-    for v in vs(r, "SyncGroup"):
+    for v in vs("SyncGroup"):
         g = ready(r, r.n("s", v))
         q = lambda **k: {"GroupId": g, "GenerationId": 1, "MemberId": "nobody", "Assignments": [], **k}
         ask(r, "no such group", "SyncGroup", v, q())
@@ -101,7 +101,7 @@ def sync(r):
 
 
 def live(r):
-    for v in vs(r, "Heartbeat"):
+    for v in vs("Heartbeat"):
         g = ready(r, r.n("h", v))
         q = lambda **k: {"GroupId": g, "GenerationId": 1, "MemberId": "nobody", **k}
         ask(r, "no such group", "Heartbeat", v, q())
@@ -114,7 +114,7 @@ def live(r):
         ask(r, "a coming generation", "Heartbeat", v, q(MemberId=Var("m"), GenerationId=7))
         if v >= 3:
             ask(r, "an unknown instance", "Heartbeat", v, q(MemberId=Var("m"), GroupInstanceId="i"))
-    for v in vs(r, "LeaveGroup"):
+    for v in vs("LeaveGroup"):
         g = ready(r, r.n("l", v))
         q = lambda m, i=None, group=g: {"GroupId": group, "MemberId": m, "Members": [{"MemberId": m, "GroupInstanceId": i, "Reason": "done"}]}
         ask(r, "no such group", "LeaveGroup", v, q("nobody"))
@@ -148,7 +148,7 @@ def instances(r):
 def offsets(r):
     t = r.topic(r.n("ot"), 2)
     part = lambda p, o, meta="note", **k: {"PartitionIndex": p, "CommittedOffset": o, "CommittedLeaderEpoch": 0, "CommittedMetadata": meta, **k}
-    for v in vs(r, "OffsetCommit"):
+    for v in vs("OffsetCommit"):
         g = ready(r, r.n("oc", v))
         q = lambda parts=None, name=t, **k: {"GroupId": g, "GenerationIdOrMemberEpoch": -1, "MemberId": "", "RetentionTimeMs": -1,
                                            "Topics": [{"Name": name, "TopicId": TID(name), "Partitions": parts or [part(0, 5)]}], **k}
@@ -166,7 +166,7 @@ def offsets(r):
         ask(r, "an administrator meanwhile", "OffsetCommit", v, m())
     g = ready(r, r.n("of"))
     r.do("OffsetCommit", 8, {"GroupId": g, "GenerationIdOrMemberEpoch": -1, "MemberId": "", "Topics": [{"Name": t, "Partitions": [part(0, 5), part(1, 6, "")]}]}, quiet=True)
-    for v in vs(r, "OffsetFetch"):
+    for v in vs("OffsetFetch"):
         topics = lambda name=t, parts=(0, 1, 5): [{"Name": name, "TopicId": TID(name), "PartitionIndexes": list(parts)}]
         q = lambda ts, group=g, **k: {"GroupId": group, "Topics": ts, "Groups": [{"GroupId": group, "MemberId": None, "MemberEpoch": -1, "Topics": ts}], "RequireStable": v >= 7, **k}
         for name, body in {"three": q(topics()), "none": q([]), "unknown topic": q(topics(r.n("none"))), "unknown group": q(topics(), r.n("nog")), "no partitions": q(topics(parts=())),
@@ -179,7 +179,7 @@ def offsets(r):
 
 
 def told(r):
-    for v in vs(r, "DescribeGroups"):
+    for v in vs("DescribeGroups"):
         g = ready(r, r.n("dg", v))
         synced(r, g)
         ask(r, "stable", "DescribeGroups", v, {"Groups": [g], "IncludeAuthorizedOperations": v >= 3})
@@ -187,7 +187,7 @@ def told(r):
         ask(r, "none", "DescribeGroups", v, {"Groups": []})
         member(r, r.n("dp", v))
         ask(r, "completing", "DescribeGroups", v, {"Groups": [r.n("dp", v)]})
-    for v in vs(r, "ListGroups"):
+    for v in vs("ListGroups"):
         g = ready(r, r.n("lg", v))
         synced(r, g)
         ask(r, "all", "ListGroups", v, {"StatesFilter": [], "TypesFilter": []})
@@ -197,7 +197,7 @@ def told(r):
         if v >= 5:
             for types in (["classic"], ["Consumer"], ["nonsense"]):
                 ask(r, f"of {types}", "ListGroups", v, {"StatesFilter": [], "TypesFilter": types})
-    for v in vs(r, "DeleteGroups"):
+    for v in vs("DeleteGroups"):
         g = ready(r, r.n("xg", v))
         synced(r, g)
         ask(r, "at work", "DeleteGroups", v, {"GroupsNames": [g, r.n("xg-none", v), ""]})

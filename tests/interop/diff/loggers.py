@@ -134,18 +134,18 @@ def listing(r, target, name, types):
 
 
 def loggers(r):
-    for where, target in (("broker", r.t), ("controller", rights.Target(f"{r.t.addr[0]}:{r.t.addr[1] + 1}", r.token))):
-        for v in vs(r, "IncrementalAlterConfigs"):
+    for where, target in (("broker", r.t), ("controller", rights.Target(f"{r.t.addr[0]}:{r.t.addr[1] + 1}"))):
+        for v in vs("IncrementalAlterConfigs"):
             for name, resources in changes().items():
                 alter(r, target, "IncrementalAlterConfigs", v, f"{where}: {name}", resources)
             for name, resources in {"valid": [resource(GOOD)], **mixed_requests(), **invalid_requests()}.items():
                 alter(r, target, "IncrementalAlterConfigs", v, f"{where}: validate only, {name}", resources, True)
-        for v in vs(r, "AlterConfigs"):
+        for v in vs("AlterConfigs"):
             for name, resources in {"valid": [resource(GOOD)], "no changes": [resource()], **mixed_requests(),
                                     **invalid_requests()}.items():
                 if name != "duplicate resource":  # Kafka never responds; see "the same twice" in ours.py
                     alter(r, target, "AlterConfigs", v, f"{where}: {name}", resources)
-        for v in vs(r, "DescribeConfigs"):
+        for v in vs("DescribeConfigs"):
             for name, resources in descriptions().items():
                 describe(r, target, v, f"{where}: {name}", resources)
             describe(r, target, v, f"{where}: synonyms and documentation", [described()], True)

@@ -18,11 +18,11 @@ def scram_users(r):
     a, b, c = r.n("scram-a"), r.n("scram-b"), r.n("scram-c")
 
     def alter(name, ups=(), offs=()):
-        for v in vs(r, "AlterUserScramCredentials"):
+        for v in vs("AlterUserScramCredentials"):
             ask(r, name, "AlterUserScramCredentials", v, {"Deletions": list(offs), "Upsertions": list(ups)})
 
     def tell(name, users):
-        for v in vs(r, "DescribeUserScramCredentials"):
+        for v in vs("DescribeUserScramCredentials"):
             ask(r, name, "DescribeUserScramCredentials", v, {"Users": users and [{"Name": u} for u in users]})
 
     tell("nobody there", [a])

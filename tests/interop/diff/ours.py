@@ -1,9 +1,8 @@
-"""What the peer's scenarios do not ask: configs, paging, sessions, odd deletes, special timestamps of packed batches, idempotence."""
+"""What scenarios.py does not cover: configs, paging, sessions, odd deletes, special timestamps of packed batches, idempotence."""
 import gzip, time
-import wire
+from batches import batch, describe_batches, lz4_raw, records_bytes, snappy, zstd_raw
 from differ import TID, Var
-from scenarios import NOID, REC, ZERO, fe, lz4_raw, pr, snappy, vs, zstd_raw
-from wire import batch
+from scenarios import NOID, REC, ZERO, fe, pr, vs
 
 TOPIC, BROKER, LOGGER, METRICS, GROUP = 2, 4, 8, 16, 32
 SET, DELETE, APPEND, SUBTRACT = range(4)
@@ -32,7 +31,7 @@ BROKER_KEYS = ["log.retention.ms", "log.retention.hours", "num.partitions", "log
 def describe_configs(r):
     t = r.topic(r.n("dc"), 1, **{"retention.ms": "5000", "cleanup.policy": "compact,delete", "min.insync.replicas": "1"})
     plain = r.topic(r.n("dp"))
-    for v in vs(r, "DescribeConfigs"):
+    for v in vs("DescribeConfigs"):
         for name, q in {
             "topic, everything": describe(TOPIC, t, None, True), "topic without synonyms": describe(TOPIC, t),
             "topic, some keys": describe(TOPIC, t, ["retention.ms", "segment.bytes", "no.such.key", ""], True),
@@ -57,7 +56,7 @@ def change(kind, name, *ops):
 
 def alter_configs(r):
     t = r.topic(r.n("ic"))
-    for v in vs(r, "IncrementalAlterConfigs"):
+    for v in vs("IncrementalAlterConfigs"):
         steps = {
             "set": change(TOPIC, t, ("retention.ms", SET, "7000")), "set two": change(TOPIC, t, ("segment.bytes", SET, "1048576"), ("flush.ms", SET, "9")),
             "append to a default": change(TOPIC, t, ("cleanup.policy", APPEND, "compact")), "append what is there": change(TOPIC, t, ("cleanup.policy", APPEND, "compact")),
@@ -102,7 +101,7 @@ def alter_configs(r):
 def replace_configs(r):
     t = r.topic(r.n("ac"), 1, **{"flush.ms": "77"})
     whole = lambda kind, name, *kv, dry=False: {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": [{"Name": k, "Value": x} for k, x in kv]}], "ValidateOnly": dry}
-    for v in vs(r, "AlterConfigs"):
+    for v in vs("AlterConfigs"):
         for name, q in {
             "one": whole(TOPIC, t, ("retention.ms", "6000")), "another": whole(TOPIC, t, ("segment.bytes", "1048576")), "dry": whole(TOPIC, t, ("retention.ms", "1"), dry=True),
             "none": whole(TOPIC, t), "null": whole(TOPIC, t, ("retention.ms", None)), "unknown": whole(TOPIC, t, ("no.such", "1")), "bad": whole(TOPIC, t, ("retention.ms", "x")),
@@ -119,7 +118,7 @@ def config_resources(r):
     r.do("IncrementalAlterConfigs", 1, change(METRICS, r.n("lm"), ("interval.ms", SET, "5000")), quiet=True)
     r.do("IncrementalAlterConfigs", 1, change(GROUP, r.n("lg"), ("consumer.session.timeout.ms", SET, "50000")), quiet=True)
     r.topic(r.n("lt"))
-    for v in vs(r, "ListConfigResources"):
+    for v in vs("ListConfigResources"):
         for name, kinds in {"all": [], "topics": [2], "brokers": [4], "loggers": [8], "metrics": [16], "groups": [32], "two": [2, 16], "twice": [2, 2], "none such": [77], "mixed": [2, 77]}.items():
             ask(r, name, "ListConfigResources", v, {"ResourceTypes": kinds})
 
@@ -140,7 +139,7 @@ def page_topics(r):
 
 
 def grow_topics(r):
-    for v in vs(r, "CreatePartitions"):
+    for v in vs("CreatePartitions"):
         t, u = r.topic(r.n("gp", v), 2), r.topic(r.n("gq", v), 1)
         T = lambda name, n, *assign: {"Name": name, "Count": n, "Assignments": [{"BrokerIds": x} for x in assign] if assign else None}
         for name, topics in {
@@ -154,7 +153,7 @@ def grow_topics(r):
 
 
 def delete_topics(r):
-    for v in vs(r, "DeleteTopics"):
+    for v in vs("DeleteTopics"):
         t, u, w = (r.topic(r.n("del", v, x)) for x in "abc")
         by_name = lambda *x: {"Topics": [{"Name": n, "TopicId": ZERO} for n in x], "TopicNames": list(x), "TimeoutMs": 4000}
         for name, q in {"no time": {**by_name(t), "TimeoutMs": 0}, "one": by_name(t), "again": by_name(t), "bad": by_name("a b"), "empty": by_name(""), "twice": by_name(u, u), "good and bad": by_name(u, r.n("nope")), "none": by_name()}.items():
@@ -166,7 +165,7 @@ def delete_topics(r):
 
 
 def auto_create(r):
-    for v in vs(r, "Metadata"):
+    for v in vs("Metadata"):
         t = r.n("auto", v)
         q = {"Topics": [{"Name": t, "TopicId": ZERO}], "AllowAutoTopicCreation": True}
         if r.case(f"ours Metadata.v{v} makes a topic"):
@@ -186,7 +185,7 @@ def log_dirs(r):
     t = r.topic(r.n("ld"), 3)
     for p in (0, 1):
         r.do("Produce", 9, pr(t, batch(REC), p), quiet=True)
-    for v in vs(r, "DescribeLogDirs"):
+    for v in vs("DescribeLogDirs"):
         for name, topics in {"two": [{"Topic": t, "Partitions": [0, 1]}], "unknown partition": [{"Topic": t, "Partitions": [0, 9]}], "unknown topic": [{"Topic": r.n("nope"), "Partitions": [0]}], "none": [],
                              "twice": [{"Topic": t, "Partitions": [1, 1]}, {"Topic": t, "Partitions": [1]}], "no partitions": [{"Topic": t, "Partitions": []}]}.items():
             ask(r, name, "DescribeLogDirs", v, {"Topics": topics})
@@ -198,7 +197,7 @@ def delete_records(r):
     for _ in range(4):
         r.do("Produce", 9, pr(t, batch(REC)), quiet=True)
     end = {"ReplicaId": -1, "Topics": [{"Name": t, "Partitions": [{"PartitionIndex": p, "CurrentLeaderEpoch": -1, "Timestamp": x} for p in (0,) for x in (-2,)]}]}
-    for v in vs(r, "DeleteRecords"):
+    for v in vs("DeleteRecords"):
         D = lambda *parts, topic=t: {"Topics": [{"Name": topic, "Partitions": [{"PartitionIndex": p, "Offset": o} for p, o in parts]}], "TimeoutMs": 2000}
         for name, q in {"to 0": D((0, 0)), f"to {v + 1}": D((0, v + 1)), "the same again": D((0, v + 1)), "of an empty one": D((1, 0)), "of an empty one, all": D((1, -1)), "of an empty one, past": D((1, 1)), "-2": D((0, -2)), "far": D((0, 1 << 62)),
                         "two": D((0, v + 1), (1, 0)), "twice, the last counts": D((0, 99), (0, v + 2)), "none": D(), "internal": D((0, 0), topic="__consumer_offsets_no"), "bad topic": D((0, 0), topic="a b"), "no time": {**D((0, v + 2)), "TimeoutMs": 0}}.items():
@@ -259,7 +258,7 @@ def times(r):
     """Timestamps in batches that have to be opened: the offset of the record, not of the batch."""
     n = 5
     recs = [(b"k%d" % i, b"v", []) for i in range(n)]
-    body = wire.records_bytes(recs, 0)
+    body = records_bytes(recs)
     kinds = {"plain": (0, None), "gzip": (1, gzip.compress(body, mtime=0)), "snappy": (2, snappy(body)), "lz4": (3, lz4_raw(body)), "zstd": (4, zstd_raw(body))}
     for kind, (codec, payload) in kinds.items():
         t = r.topic(r.n("ts", kind), 1)
@@ -272,7 +271,7 @@ def times(r):
     for v in (9, 12):
         ask(r, "append time", "Produce", v, pr(late, batch(recs)))
     if r.case("ours Fetch.v12 append time"):
-        r.do("Fetch", 12, fe(late), quiet=True, save={"attr": lambda x: [b["attr"] for b in wire.describe_batches(x["Responses"][0]["Partitions"][0]["Records"])]})
+        r.do("Fetch", 12, fe(late), quiet=True, save={"attr": lambda x: [b["attr"] for b in describe_batches(x["Responses"][0]["Partitions"][0]["Records"])]})
         r.record({"attr": r.t.vars.get("attr")})
     ask(r, "append time, first", "ListOffsets", 7, {"ReplicaId": -1, "Topics": [{"Name": late, "Partitions": [{"PartitionIndex": 0, "CurrentLeaderEpoch": -1, "Timestamp": 0}]}]})
     empty = r.topic(r.n("ts", "empty"), 1)
@@ -304,7 +303,7 @@ def idempotence(r):
             r.do("InitProducerId", 4, {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": -1, "ProducerEpoch": -1}, save={"pid": lambda x: x["ProducerId"]}, quiet=True)
             for i, (seq, epoch, count) in enumerate(steps):
                 r.do("Produce", v, pr(t, lambda T, seq=seq, epoch=epoch, count=count: batch([(b"k", b"v", [])] * count, ts=now, pid=T.vars["pid"], seq=seq, epoch=epoch), p), note=f"{i}: {seq} of epoch {epoch}, {count}")
-    for v in vs(r, "InitProducerId"):
+    for v in vs("InitProducerId"):
         for name, q in {"plain": {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": -1, "ProducerEpoch": -1}, "no time": {"TransactionalId": None, "TransactionTimeoutMs": -1, "ProducerId": -1, "ProducerEpoch": -1},
                         "an id without an epoch": {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": 5, "ProducerEpoch": -1}, "an epoch without an id": {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": -1, "ProducerEpoch": 5},
                         "both": {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": 5, "ProducerEpoch": 5}, "an empty transactional id": {"TransactionalId": "", "TransactionTimeoutMs": 1000, "ProducerId": -1, "ProducerEpoch": -1}}.items():
@@ -314,20 +313,20 @@ def idempotence(r):
 
 
 def the_rest(r):
-    for v in vs(r, "DescribeCluster"):
+    for v in vs("DescribeCluster"):
         for kind in (1, 2, 0, 3):
             ask(r, f"endpoints {kind}", "DescribeCluster", v, {"IncludeClusterAuthorizedOperations": True, "EndpointType": kind, "IncludeFencedBrokers": True})
-    for v in vs(r, "DescribeQuorum"):
+    for v in vs("DescribeQuorum"):
         for name, topics in {"plain": [("__cluster_metadata", [0])], "partition 1": [("__cluster_metadata", [1])], "two": [("__cluster_metadata", [0, 0])], "another": [("x", [0])], "none": []}.items():
             ask(r, name, "DescribeQuorum", v, {"Topics": [{"TopicName": n, "Partitions": [{"PartitionIndex": p} for p in ps]} for n, ps in topics]})
-    for v in vs(r, "DescribeClientQuotas"):
+    for v in vs("DescribeClientQuotas"):
         C = lambda *x: {"Components": [{"EntityType": t, "MatchType": m, "Match": s} for t, m, s in x], "Strict": False}
         for name, q in {"users": C(("user", 2, None)), "one": C(("user", 0, "x")), "default": C(("client-id", 1, None)), "null name": C(("user", 0, None)), "default with a name": C(("user", 1, "x")), "any with a name": C(("user", 2, "x")),
                         "twice": C(("user", 2, None), ("user", 2, None)), "ip and user": C(("ip", 2, None), ("user", 2, None)), "no such": C(("cat", 0, "x")), "empty": C(("", 0, "x")), "match 7": C(("user", 7, None)), "none": C()}.items():
             ask(r, name, "DescribeClientQuotas", v, q)
     t = r.topic(r.n("ol"), 1)
     r.do("Produce", 9, pr(t, batch(REC)), quiet=True)
-    for v in vs(r, "OffsetForLeaderEpoch"):
+    for v in vs("OffsetForLeaderEpoch"):
         for replica, cur, ep in ((-1, 0, 0), (-2, -1, 0), (1, -1, 0), (-1, -1, -2), (-1, -1, 2147483647), (-1, 1, 0), (-1, -5, 0)):
             ask(r, f"replica {replica} now {cur} of {ep}", "OffsetForLeaderEpoch", v, {"ReplicaId": replica, "Topics": [{"Topic": t, "Partitions": [{"Partition": 0, "CurrentLeaderEpoch": cur, "LeaderEpoch": ep}, {"Partition": 9, "CurrentLeaderEpoch": cur, "LeaderEpoch": ep}]}]})
 

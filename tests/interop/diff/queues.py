@@ -7,7 +7,7 @@ import time
 import differ, share
 from differ import TID
 from scenarios import pr, vs
-from wire import batch
+from batches import batch, describe_batches
 
 FETCH, ACK = "ShareFetch", "ShareAcknowledge"
 GAP, ACCEPT, RELEASE, REJECT, RENEW = range(5)
@@ -158,12 +158,12 @@ def dead_letters(r, v):
         got = r.do("Fetch", 12, {"ReplicaId": -1, "MaxBytes": 1 << 20, "SessionEpoch": -1, "Topics": [{"Topic": dlq, "Partitions": [
             {"Partition": 0, "CurrentLeaderEpoch": -1, "LastFetchedEpoch": -1, "PartitionMaxBytes": 1 << 20}]}]}, quiet=True)["Responses"][0]["Partitions"][0]
         if r.case(f"share records {s.label('dead letters')}"):
-            r.record({"outcome": got["ErrorCode"], "letters": [b["payload"] for b in differ.wire.describe_batches(got["Records"])]})
+            r.record({"outcome": got["ErrorCode"], "letters": [b["payload"] for b in describe_batches(got["Records"])]})
 
 
 def queues(r):
     share.ready(r, r.n("h")), r.learn(share.OFFSETS), share.warm(r)
-    versions = vs(r, FETCH)
+    versions = vs(FETCH)
     for v in versions:
         for part in (sessions, acknowledgements, sizes, time_runs_out, poison):
             part(r, v)

@@ -106,7 +106,7 @@ def client_quotas(r):
     whos = {"user": entity(user=u), "client": entity(client_id=c), "both": entity(user=u, client_id=c), "user and default": entity(client_id=None, user=u), "default and client": entity(user=None, client_id=c),
             "default user": entity(user=None), "default client": entity(client_id=None), "defaults": entity(user=None, client_id=None)}
     ips = {"ip": entity(ip="10.1.2.3"), "default ip": entity(ip=None), "ip of six": entity(ip="2001:db8::1"), "this host": entity(ip="127.0.0.1")}
-    for v in vs(r, "AlterClientQuotas"):
+    for v in vs("AlterClientQuotas"):
         wrong(r, v)
         alter(r, v, "looked at only", entry(whos["user"], op(PRODUCE, 1000.0)), entry(whos["client"], op("bogus", 1000.0)), only=True)
         describe(r, v, "after a look")

@@ -1,11 +1,11 @@
 """What somebody hears who has no right, each single one, some, or all: each API, at each version, for a caller of another address than the node's own.
 
 Both are User:ANONYMOUS, so ACLs tell them apart by host: the node, and who prepares things here, come from 127.0.0.1 and may do everything."""
-import contextlib, re, socket, time
-import differ, wire
+import contextlib, re, time
+import differ, messages
+from batches import batch
 from differ import TID
 from scenarios import REC, vs
-from wire import batch, within
 
 HOST = "127.0.0.2"
 PATIENCE = 20000    # ms: a busy machine is no difference
@@ -32,22 +32,13 @@ APIS = ["Metadata", "DescribeCluster", "DescribeTopicPartitions", "FindCoordinat
 CONTROLLERS = ["DescribeCluster", "DescribeQuorum", "DescribeConfigs", "ListPartitionReassignments", "Fetch", "Vote", "BeginQuorumEpoch", "EndQuorumEpoch", "FetchSnapshot", "AlterPartition",
                "BrokerRegistration", "BrokerHeartbeat", "AllocateProducerIds", "ControllerRegistration", "AssignReplicasToDirs", "Envelope", "AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter",
                "UnregisterBroker", "UnregisterController", "ElectLeaders", "CreateTopics", "IncrementalAlterConfigs", "AlterClientQuotas"]
-NUMBERS = {"Acks": -1, "TimeoutMs": PATIENCE, "timeoutMs": PATIENCE, "ResourceType": 2, "SessionTimeoutMs": 1000, "RebalanceTimeoutMs": 1000, "TransactionTimeoutMs": 60000, "ReplicationFactor": 1, "NumPartitions": 1,
+NUMBERS = {"Acks": -1, "TimeoutMs": PATIENCE, "ResourceType": 2, "SessionTimeoutMs": 1000, "RebalanceTimeoutMs": 1000, "TransactionTimeoutMs": 60000, "ReplicationFactor": 1, "NumPartitions": 1,
            "Count": 2, "MaxBytes": 100000, "PartitionMaxBytes": 100000, "CurrentLeaderEpoch": -1, "LastFetchedEpoch": -1, "SessionEpoch": -1, "Timestamp": -1, "ResponsePartitionLimit": 100,
            "ProducerId": -1, "ProducerEpoch": -1, "CommittedOffset": 3, "CommittedLeaderEpoch": -1, "GenerationIdOrMemberEpoch": -1, "GenerationId": -1, "BrokerId": 999}
 
 
-class Conn(wire.Conn):
-    def __init__(self, host, port, timeout=10.0):
-        self.s = socket.create_connection((host, port), timeout=5, source_address=(HOST, 0))
-        self.s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.timeout, self.buf = timeout, b""
-
-
 class Target(differ.Target):
-    def connect(self):
-        self.conn = Conn(*self.addr, timeout=self.timeout)
-        return self.conn
+    source = HOST
 
 
 @contextlib.contextmanager
@@ -70,13 +61,13 @@ def allow(r, rights):
         r.do("CreateAcls", 3, {"Creations": [acl(k, "kafka-cluster" if k == CLUSTER else r.token, o, HOST, 3 if k == CLUSTER else 4) for k, o in rights]}, quiet=True)
 
 
-def filled(codec, fields, v, names, topic):
+def filled(api, fields, names, topic):
     """A request by its schema: a field's name says what belongs there."""
     out = {}
-    named = any(f["name"] == "Name" and within(v, f.get("versions", "0+")) for f in fields)
+    named = any(f.name == "Name" for f in fields)
     for f in fields:
-        n, t = f["name"], f["type"]
-        if not within(v, f.get("versions", "0+")) or "tag" in f or n in ("Assignments", "Configs", "ForgottenTopicsData", "Cursor", "TopicPartitions") and codec.spec["name"] != "ElectLeadersRequest":
+        n, t = f.name, f.kind
+        if f.tag is not None or n in ("Assignments", "Configs", "ForgottenTopicsData", "Cursor", "TopicPartitions") and api != "ElectLeaders":
             continue
         if n in names and t in ("string", "[]string"):
             out[n] = [names[n]] if t == "[]string" else names[n]
@@ -86,14 +77,14 @@ def filled(codec, fields, v, names, topic):
             out[n] = TID(topic)
         elif t == "records":
             out[n] = batch(REC)
-        elif n in NUMBERS and t in wire.FIXED:
+        elif n in NUMBERS and t.startswith("int"):
             out[n] = NUMBERS[n]
         elif n.startswith("Include"):
             out[n] = True
-        elif t.startswith("[]") and t[2:] not in wire.FIXED and t[2:] not in ("string", "uuid", "bytes"):
-            out[n] = [filled(codec, codec.fields_of(f), v, names, topic)]
-        elif t[0].isupper():
-            out[n] = filled(codec, codec.fields_of(f), v, names, topic)
+        elif t == "[]":
+            out[n] = [filled(api, f.fields, names, topic)]
+        elif t == "struct":
+            out[n] = filled(api, f.fields, names, topic)
     return out
 
 
@@ -101,8 +92,7 @@ def bodies(r, api, v, topic, group, txn, fresh):
     """The ways to ask: name -> body."""
     one = {"Name": topic, "Topic": topic, "TopicName": topic, "TopicNames": topic, "ResourceName": topic, "SubscribedTopicNames": topic, "GroupId": group, "Groups": group, "GroupIds": group, "GroupsNames": group,
            "Key": group, "CoordinatorKeys": group, "TransactionalId": txn, "TransactionalIds": txn, "V3AndBelowTransactionalId": txn, "ProtocolType": "consumer", "ProtocolName": "range", "MemberId": ""}
-    codec = differ.CODEC[(differ.BY_NAME[api], "request")]
-    make = lambda **k: filled(codec, codec.spec["fields"], v, {**one, **k}, topic)
+    make = lambda **k: filled(api, messages.BY_NAME[api].request.fields(v), {**one, **k}, topic)
     nope = r.n("nope")
     change = lambda kind, name: {"Resources": [{"ResourceType": kind, "ResourceName": name, "Configs": [{"Name": "retention.ms" if kind == 2 else "log.cleaner.threads", "ConfigOperation": 0, "Value": "1"}]}], "ValidateOnly": True}
     describe = lambda kind, name: {"Resources": [{"ResourceType": kind, "ResourceName": name, "ConfigurationKeys": ["retention.ms", "num.partitions"]}]}
@@ -138,14 +128,14 @@ def bodies(r, api, v, topic, group, txn, fresh):
     if api == "AlterUserScramCredentials":
         return {"": {"Deletions": [{"Name": r.n("u"), "Mechanism": 1}], "Upsertions": []}}
     if api == "UpdateFeatures":
-        return {"": {"timeoutMs": PATIENCE, "FeatureUpdates": [{"Feature": "no.such", "MaxVersionLevel": 1, "UpgradeType": 1}], "ValidateOnly": True}}
+        return {"": {"TimeoutMs": PATIENCE, "FeatureUpdates": [{"Feature": "no.such", "MaxVersionLevel": 1, "UpgradeType": 1}], "ValidateOnly": True}}
     if api == "ConsumerGroupHeartbeat":
         return {"": {"GroupId": fresh + "-c", "MemberId": "AAAAAAAAAAAAAAAAAAAAAQ", "MemberEpoch": 0, "RebalanceTimeoutMs": 1000, "SubscribedTopicNames": [topic], "TopicPartitions": []}}
     if api == "JoinGroup":
         return {"": {**make(GroupId=fresh), "Protocols": [{"Name": "range", "Metadata": b""}]}}
     if api == "CreateTopics":
         t = {"NumPartitions": 1, "ReplicationFactor": 1}
-        return {"": {"Topics": [{"Name": fresh, **t}], "timeoutMs": PATIENCE}, "there already": {"Topics": [{"Name": topic, **t}], "timeoutMs": PATIENCE}, "twice": {"Topics": [{"Name": fresh, **t}] * 2, "timeoutMs": PATIENCE}}
+        return {"": {"Topics": [{"Name": fresh, **t}], "TimeoutMs": PATIENCE}, "there already": {"Topics": [{"Name": topic, **t}], "TimeoutMs": PATIENCE}, "twice": {"Topics": [{"Name": fresh, **t}] * 2, "TimeoutMs": PATIENCE}}
     if api == "CreateAcls":
         return {"": {"Creations": [acl(TOPIC, r.n("acl"), READ, "10.0.0.1")]}}
     if api in ("DeleteAcls", "DescribeAcls"):
@@ -170,7 +160,7 @@ def prepare(r, topic, group, txn):
 
 
 def target(r, step):
-    t = Target(f"{r.t.addr[0]}:{r.t.addr[1] + step}", r.token)
+    t = Target(f"{r.t.addr[0]}:{r.t.addr[1] + step}")
     t.ids, t.vars = r.t.ids, r.t.vars
     return t
 
@@ -191,14 +181,14 @@ def rights(r):
         prepare(r, topic, group, txn)
         allow(r, given)
         for api in APIS:
-            for v in vs(r, api):
+            for v in vs(api):
                 for name, body in bodies(r, api, v, topic, group, txn, r.n("j", api, v)).items():
                     if r.case(f"rights {api}.v{v}{name and ' ' + name}, with {label}"):
                         with by(r, caller):
                             r.do(api, v, body, tries=1, timeout=PATIENCE / 1000, settle=False)
                         time.sleep(1 if name == "made" else 0)      # the next one lists it, or not
         for api in CONTROLLERS if given in ([], [(CLUSTER, ALTER)], [(CLUSTER, DESCRIBE)]) else []:
-            for v in vs(r, api):
+            for v in vs(api):
                 for name, body in bodies(r, api, v, topic, group, txn, r.n("i", api, v)).items():
                     if r.case(f"rights of a controller {api}.v{v}{name and ' ' + name}, with {label}"):
                         with by(r, controller):

@@ -9,7 +9,7 @@ from differ import TID
 from groups import ready
 from scenarios import REC, pr, vs
 from streams import records_of
-from wire import batch
+from batches import batch
 
 HB, DESCRIBE, WHERE, ALTER, FORGET = "ShareGroupHeartbeat", "ShareGroupDescribe", "DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"
 INIT, READ, WRITE, DELETE, SUMMARY = "InitializeShareGroupState", "ReadShareGroupState", "WriteShareGroupState", "DeleteShareGroupState", "ReadShareGroupStateSummary"
@@ -144,7 +144,7 @@ class Story:
         self.do("described", DESCRIBE, 1, {"GroupIds": [self.g], "IncludeAuthorizedOperations": True})
 
     def offsets(self, *topics):
-        for v in vs(self.r, WHERE):
+        for v in vs(WHERE):
             self.do("offsets", WHERE, v, {"Groups": [where(self.g, *topics)]})
 
     def delete(self):
@@ -168,14 +168,14 @@ def share_before(r):
     one = keyed("b", TID(t), {"Partition": 0})
     for api, q in {HB: body("b", "m", 0, [t]), DESCRIBE: {"GroupIds": ["b"]}, WHERE: {"Groups": [where("b")]}, ALTER: starts("b", (t, [(0, 0)])), FORGET: named("b", t),
                    INIT: one, READ: one, WRITE: one, DELETE: one, SUMMARY: one}.items():
-        for v in vs(r, api):
+        for v in vs(api):
             ask(r, "before", api, v, q)
 
 
 def find(r):
     t = r.topic(r.n("h-find"))
     key = state_key(r, "g", t, 0)
-    for v in vs(r, "FindCoordinator")[1:]:
+    for v in vs("FindCoordinator")[1:]:
         for name, k in {"a share partition": key, "no colons": "g", "an empty key": "", "no id": "g:x:0", "no number": key[:-1] + "x", "no group": key[1:], "colons in the group": "a:b:" + key,
                         "a partition below 0": key[:-1] + "-1", "no such topic": "g:q6urq6urq6urq6urq6urqw:7"}.items():
             ask(r, name, "FindCoordinator", v, {"Key": k, "KeyType": 2, "CoordinatorKeys": [k]})
@@ -191,7 +191,7 @@ def bad(r):
         ask(r, f"bad: {name}", HB, 1, q)
     ask(r, "nobody", DESCRIBE, 1, {"GroupIds": [g, "", g], "IncludeAuthorizedOperations": True})
     ask(r, "none", DESCRIBE, 1, {"GroupIds": []})
-    for v in vs(r, WHERE):
+    for v in vs(WHERE):
         for name, q in {"no groups": [], "no such group": [where(g)], "no name": [where("")], "no name, a topic": [where("", (t, [0]))], "no topics": [{"GroupId": g, "Topics": []}], "no state": [where(g, (t, [0, 1]))],
                         "no partitions": [where(g, (t, []))], "no such partition": [where(g, (t, [0, 7]))], "a partition below 0": [where(g, (t, [-1]))], "no such topic": [where(g, (r.n("nope"), [0, 1]), (t, [0]))],
                         "no such topic alone": [where(g, (r.n("nope"), [0]))], "a group twice": [where(g, (t, [0])), where(g, (t, [1]))]}.items():
@@ -301,7 +301,7 @@ def others(r):
                        "SyncGroup": {"GenerationId": 1, "MemberId": "0", "Assignments": []}, "Heartbeat": {"GenerationId": 1, "MemberId": "0"}, "LeaveGroup": {"MemberId": "0", "Members": [{"MemberId": "0"}]},
                        "DescribeGroups": {"Groups": [s.g]}, "ConsumerGroupDescribe": {"GroupIds": [s.g]}, "StreamsGroupDescribe": {"GroupIds": [s.g]},
                        "ConsumerGroupHeartbeat": consumer_joining(s.g, "m", [t]), streams.HB: streams.joining(s.g, "m", streams.topology(streams.sub([t])))}.items():
-            for v in vs(r, api):
+            for v in vs(api):
                 s.do(state, api, v, {"GroupId": s.g, **q})
         for kinds, states in (([], []), (["share"], [state]), (["Share"], ["dead"]), (["consumer"], [])):
             s.do(f"{state}, of {kinds} {states}", "ListGroups", 5, {"TypesFilter": kinds, "StatesFilter": states})
@@ -342,7 +342,7 @@ def run(first, last, state, count):
 def state(r):
     """The share coordinator, asked as by a partition's leader and a group's coordinator."""
     t = TID(r.topic(r.n("h-m"), 2))
-    for v in vs(r, WRITE):
+    for v in vs(WRITE):
         s = Story(r, f"state {v}")
         one = lambda what, api, **k: s.do(what, api, v if api in (WRITE, SUMMARY) else 0, keyed(s.g, t, {"Partition": 0, **k}))
         write = lambda what, *runs, **k: one(what, WRITE, **{"StateEpoch": 3, "LeaderEpoch": 2, "StartOffset": -1, "DeliveryCompleteCount": 1, "StateBatches": list(runs), **k})
@@ -356,7 +356,7 @@ def state(r):
         write("a million deliveries", run(40, 40, 0, 32767)), write("out of order", run(60, 61, 0, 1), run(50, 51, 0, 1)), look()
         write("a newer leader", LeaderEpoch=3), look(), one("anew", INIT, StateEpoch=9, StartOffset=1), one("summed up", SUMMARY), one("deleted", DELETE), look(), s.written()
     for api in (INIT, READ, WRITE, DELETE, SUMMARY):
-        for v in vs(r, api):
+        for v in vs(api):
             for name, q in {"no group": keyed("", t, {"Partition": 0}), "no topics": {"GroupId": "g", "Topics": []}, "no partitions": keyed("g", t), "a partition below 0": keyed("g", t, {"Partition": -1}),
                             "no such partition": keyed("g", t, {"Partition": 9}), "no such topic": keyed("g", NO_TOPIC, {"Partition": 0}), "no id": keyed("g", "0" * 32, {"Partition": 0}),
                             "good and bad": keyed(r.n("h-both"), t, {"Partition": 1}, {"Partition": 9})}.items():
@@ -385,13 +385,13 @@ def share_rights(r):
         acks = [{"TopicId": TID(t), "Partitions": [{"PartitionIndex": 0, "AcknowledgementBatches": [{"FirstOffset": 0, "LastOffset": 0, "AcknowledgeTypes": [1]}]}]}]
         with rights.by(r, caller):
             ask(r, label, "FindCoordinator", 6, {"KeyType": 2, "CoordinatorKeys": [empty + ":q6urq6urq6urq6urq6urqw:0"]})
-            for v in vs(r, "ShareFetch"):
+            for v in vs("ShareFetch"):
                 ask(r, label, "ShareFetch", v, {**fetch, "ShareSessionEpoch": 0, "MaxWaitMs": 300, "Topics": read})
                 ask(r, label, "ShareAcknowledge", v, {**fetch, "ShareSessionEpoch": -1, "Topics": acks})
             for api, q in {HB: body(r.n("hw", i), "0", 0, [nope]), DESCRIBE: {"GroupIds": [there.g, nope], "IncludeAuthorizedOperations": True},
                            WHERE: {"Groups": [where(there.g), where(empty, (t, [0]), (nope, [0]))]}, ALTER: starts(empty, (t, [(0, 0)]), (nope, [(0, 0)])), FORGET: named(empty, t, nope),
                            INIT: key, READ: key, WRITE: key, SUMMARY: key, DELETE: key}.items():
-                for v in vs(r, api):
+                for v in vs(api):
                     ask(r, label, api, v, q)
     rights.allow(r, [])
 

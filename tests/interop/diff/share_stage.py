@@ -1,12 +1,11 @@
 """share_stage.py BOOTSTRAP LONG_NAME: makes the topics and groups that ./share-tools looks at, says "there", and keeps their records in flight until it is ended."""
-import os, signal, sys
+import signal, sys
 
-sys.path.insert(0, os.path.join(os.environ["ROOKERY_PEER_DIFF"], "lib"))
 import differ, share
 from differ import TID
 from queues import ACCEPT, REJECT, RELEASE, acks
 from scenarios import pr
-from wire import batch
+from batches import batch
 
 r, long = differ.Run(sys.argv[1], "stage"), sys.argv[2]
 r.case("stage")

@@ -119,7 +119,7 @@ class Story:
 def bad(r):
     t, u = r.topic(r.n("sb"), 2), r.topic(r.n("sc"), 3)
     a, b, one = r.n("sb-a"), r.n("sb-b"), topology(sub([t]))
-    for v in vs(r, HB):
+    for v in vs(HB):
         g = ready(r, r.n("sbad", v))
         ring = topology(*[sub(reads=[f"r{(i + 1) % 10000}"], writes=[f"r{i}"]) for i in range(10000)])
         for name, q in {
@@ -166,7 +166,7 @@ def topics(r):
 
 def two(r):
     t, u = r.topic(r.n("sv"), 4), r.topic(r.n("sw"), 3)
-    for v in vs(r, HB):
+    for v in vs(HB):
         s = Story(r, "two members", topology(sub([t])), v)
         s.join("0"), s.beat("0", 2), s.told(), s.beat("0", 1), s.beat("0", 3), s.join("0"), s.beat("nobody", 1), s.beat("0", 2, **runs({0: [4]})), s.beat("0", 2, **runs((), {1: [0]}))
         s.join("1", ClientTags=[{"Key": k, "Value": "v"} for k in "ba"], RackId="r", UserEndpoint={"Host": "h", "Port": 40000}), s.told(), s.beat("1", 3), s.beat("0", 2), s.told(), s.beat("0", 2)
@@ -274,7 +274,7 @@ def streams_rights(r):
         label, log = " and ".join(f"{rights.OPS[o]} {rights.KINDS[k]}" for k, o in given) or "nothing", r.n("sx", i)
         rights.allow(r, given)
         with rights.by(r, caller):
-            for v in vs(r, HB):
+            for v in vs(HB):
                 ask(r, f"with {label}", HB, v, joining(r.n("sy", i, v), "0", topology(sub([t], logs=[f"{log}-{v}"]))))
                 ask(r, f"with {label}", DESCRIBE, v, {"GroupIds": [there.g, r.n("nope")], "IncludeAuthorizedOperations": True})
             ask(r, f"with {label}", DRAW, 0, {"GroupId": there.g, "MemberId": "0", "TopologyEpoch": 0, "TopologyDescription": {"Subtopologies": [], "GlobalStores": []}})

@@ -7,7 +7,7 @@ import time
 from differ import TID, Var
 from groups import ready as ready_group, synced
 from scenarios import REC, fe, pr, vs
-from wire import batch
+from batches import batch
 
 COMMIT, ABORT = True, False
 PID, EPOCH, OLD, NEW = Var("pid"), Var("epoch"), Var("old"), Var("new")
@@ -145,22 +145,22 @@ def both_ends(r, what, t, *ps):
 # ------------------------------------------------------------------------------------------------ before there is anything
 def no_log(r):
     """There is no __transaction_state yet: nobody has asked for a coordinator."""
-    for v in vs(r, "InitProducerId"):
+    for v in vs("InitProducerId"):
         ask(r, "before", "InitProducerId", v, {"TransactionalId": "b", "TransactionTimeoutMs": 1000, "ProducerId": -1, "ProducerEpoch": -1})
-    for v in vs(r, "AddPartitionsToTxn"):
+    for v in vs("AddPartitionsToTxn"):
         ask(r, "before", "AddPartitionsToTxn", v, adding("b", parts("t", 0), pid=1, epoch=0))
-    for v in vs(r, "AddOffsetsToTxn"):
+    for v in vs("AddOffsetsToTxn"):
         ask(r, "before", "AddOffsetsToTxn", v, {"TransactionalId": "b", "ProducerId": 1, "ProducerEpoch": 0, "GroupId": "g"})
-    for v in vs(r, "EndTxn"):
+    for v in vs("EndTxn"):
         ask(r, "before", "EndTxn", v, ending("b", pid=1, epoch=0))
     ask(r, "before", "DescribeTransactions", 0, states(["b"]))
-    for v in vs(r, "ListTransactions"):
+    for v in vs("ListTransactions"):
         ask(r, "before", "ListTransactions", v, {"StateFilters": [], "ProducerIdFilters": [], "DurationFilter": -1})
     begin(r, "nl")          # Kafka fetches its first block of producer ids
 
 
 def find_transactions(r):
-    for v in vs(r, "FindCoordinator"):
+    for v in vs("FindCoordinator"):
         if v > 5:
             continue
         id = ready(r, r.n("tf", v))
@@ -171,7 +171,7 @@ def find_transactions(r):
 
 # ------------------------------------------------------------------------------------------------ InitProducerId
 def begin_transactional(r):
-    for v in vs(r, "InitProducerId"):
+    for v in vs("InitProducerId"):
         t = r.topic(r.n("it", v))
         id = ready(r, r.n("ip", v))
         q = lambda name=id, timeout=60000, pid=-1, epoch=-1: {"TransactionalId": name, "TransactionTimeoutMs": timeout, "ProducerId": pid, "ProducerEpoch": epoch}
@@ -213,15 +213,15 @@ def zombie(r, what, id, t):
     for v in (4, 5):
         for verify in (False, True):
             ask(r, f"zombie {what}, verify {verify}", "AddPartitionsToTxn", v, adding(id, parts(t, 0), verify=verify))
-    for v in vs(r, "AddOffsetsToTxn"):
+    for v in vs("AddOffsetsToTxn"):
         ask(r, f"zombie {what}", "AddOffsetsToTxn", v, {"TransactionalId": id, "ProducerId": PID, "ProducerEpoch": EPOCH, "GroupId": r.n("zg")})
-    for v in vs(r, "EndTxn"):
+    for v in vs("EndTxn"):
         for how in (COMMIT, ABORT):
             ask(r, f"zombie {what}, {how}", "EndTxn", v, ending(id, how))
     for v in (3, 9, 11, 12, 13):
         ask(r, f"zombie {what}", "Produce", v, writing(id, t, seq=1))
     g = ready_group(r, r.n("zg"))
-    for v in vs(r, "TxnOffsetCommit"):
+    for v in vs("TxnOffsetCommit"):
         ask(r, f"zombie {what}", "TxnOffsetCommit", v, committing(id, g, t))
     told(r, f"zombie {what}", id)
 
@@ -229,7 +229,7 @@ def zombie(r, what, id, t):
 # ------------------------------------------------------------------------------------------------ AddPartitionsToTxn
 def add_partitions(r):
     t, u = r.topic(r.n("at"), 4), r.topic(r.n("au"), 2)
-    for v in vs(r, "AddPartitionsToTxn"):
+    for v in vs("AddPartitionsToTxn"):
         id = begin(r, "ap", v)
         ask(r, "of one that is not there", "AddPartitionsToTxn", v, adding(ready(r, r.n("ap-none", v)), parts(t, 0)))
         for name, q in {"no name": adding("", parts(t, 0)), "somebody else": adding(id, parts(t, 0), pid=NOBODY), "an old epoch": adding(id, parts(t, 0), epoch=OLD), "an epoch to come": adding(id, parts(t, 0), epoch=99),
@@ -271,7 +271,7 @@ def verify(r, t, u):
 # ------------------------------------------------------------------------------------------------ EndTxn
 def end_transactions(r):
     t = r.topic(r.n("et"), 3)
-    for v in vs(r, "EndTxn"):
+    for v in vs("EndTxn"):
         id = begin(r, "en", v)
 
         def step(name, how=COMMIT, keep=False, **k):
@@ -309,7 +309,7 @@ def end_transactions(r):
 
 # ------------------------------------------------------------------------------------------------ Produce
 def write_transactions(r):
-    for v in vs(r, "Produce"):
+    for v in vs("Produce"):
         t = r.topic(r.n("wt", v), 4)
         id = begin(r, "wr", v)
         now = lambda T, **k: batch(REC, ts=int(time.time() * 1000), **k)
@@ -399,14 +399,14 @@ def read_committed(r):
         step()
     # 3 stays open from its first on
     look = [0, 2, 3, 7, 8, 11, 12, 13, 14, 16, 18, 19, 20, 22, 23, 24, 25]
-    for v in vs(r, "Fetch"):
+    for v in vs("Fetch"):
         for offset in look if v in (4, 11, 12, 18) else [0, 12]:
             for isolation in (1, 0):
                 read(r, f"from {offset}, isolation {isolation}", v, t, offset, isolation=isolation)
         ask(r, "committed, one byte", "Fetch", v, fe(t, IsolationLevel=1, part_max=1))
         ask(r, "committed, an empty partition", "Fetch", v, fe(t, 0, 1, IsolationLevel=1))
         ask(r, "committed, waits at the last stable offset", "Fetch", v, fe(t, 19, IsolationLevel=1, MaxWaitMs=60, MinBytes=1))
-    for v in vs(r, "ListOffsets"):
+    for v in vs("ListOffsets"):
         for isolation in (0, 1):
             for at in (-1, -2, -3, -4, -5, 0, int(time.time() * 1000) + 100000):
                 ask(r, f"{at if at < 1 else 'after all'} of isolation {isolation}", "ListOffsets", v, ends(t, 0, 1, at=at, isolation=isolation))
@@ -432,7 +432,7 @@ def fetching(group, t, stable, *ps):
 
 
 def add_offsets(r):
-    for v in vs(r, "AddOffsetsToTxn"):
+    for v in vs("AddOffsetsToTxn"):
         id, g = begin(r, "ao", v), ready_group(r, r.n("ao", v))
         q = lambda name=id, group=g, pid=PID, epoch=EPOCH: {"TransactionalId": name, "ProducerId": pid, "ProducerEpoch": epoch, "GroupId": group}
         for name, body in {"of one that is not there": q(ready(r, r.n("ao-none", v))), "no name": q(""), "no group": q(group=""), "somebody else": q(pid=NOBODY), "an old epoch": q(epoch=OLD), "an epoch to come": q(epoch=99)}.items():
@@ -450,7 +450,7 @@ def add_offsets(r):
 def transactional_offsets(r):
     add_offsets(r)
     t = r.topic(r.n("to"), 2)
-    for v in vs(r, "TxnOffsetCommit"):
+    for v in vs("TxnOffsetCommit"):
         id, g = begin(r, "tc", v), ready_group(r, r.n("tc", v))
         old = v < 5
         q = lambda *a, **k: committing(id, g, t, *a, **k)
@@ -495,7 +495,7 @@ def told_group(r, what, g, t):
 
 
 def members(r, t):
-    for v in vs(r, "TxnOffsetCommit"):
+    for v in vs("TxnOffsetCommit"):
         id, g = begin(r, "tm", v), ready_group(r, r.n("tm", v))
         synced(r, g, GroupInstanceId="one")
         if v < 5:
@@ -515,7 +515,7 @@ def members(r, t):
 
 # ------------------------------------------------------------------------------------------------ markers
 def markers(r):
-    for v in vs(r, "WriteTxnMarkers"):
+    for v in vs("WriteTxnMarkers"):
         t, plain = r.topic(r.n("mt", v), 3), r.topic(r.n("mp", v))
         id = begin(r, "mk", v)
         add(r, id, parts(t, 0, 1))
@@ -554,7 +554,7 @@ def list_transactions(r):
     everyone = list(ids.values())
     for name, which in {"all of them": everyone, "one": [ids["ongoing"]], "one that is not there": [r.n("li-none")], "twice": [ids["two"], ids["two"]], "no name": [""], "none": [], "there and not": [ids["empty"], r.n("li-none"), ids["two"]]}.items():
         ask(r, name, "DescribeTransactions", 0, states(which))
-    for v in vs(r, "ListTransactions"):
+    for v in vs("ListTransactions"):
         q = lambda **k: {"StateFilters": [], "ProducerIdFilters": [], "DurationFilter": -1, "TransactionalIdPattern": None, **k}
         mine = r.n("li")
         cases = {f"in {s}": q(StateFilters=s) for s in (["Ongoing"], ["ongoing"], ["Empty", "CompleteAbort"], ["CompleteCommit"], ["PrepareCommit"], ["Dead"], ["nonsense"], ["Ongoing", "nonsense"], [""])}

@@ -1,7 +1,9 @@
 """schema.py: a client for any request. It encodes dicts, and decodes responses, with the files in protocol/schema.
 
-A field that is left out gets its default. Tagged fields are neither sent nor returned.
+A field that is left out gets its default. A tagged field is sent only if it differs from its default, and returned only
+if it was received. The key "_tags" of a struct holds the tags that its schema lacks, as (number, bytes) pairs.
 """
+import collections
 import functools
 import re
 import struct
@@ -11,7 +13,10 @@ from raw import Conn
 
 SCHEMAS = Path(__file__).resolve().parents[3] / "protocol/schema"
 NUMBERS = {"int8": "b", "int16": "h", "int32": "i", "int64": "q", "uint16": "H", "uint32": "I", "float64": "d", "bool": "?"}
-FIELD = re.compile(r"( +)(\w+) +([\w\[\]]+)(\?[\d+-]*)?(?: +([\d+-]+))?( +tag \d+)?(?: += *(\S+))?")
+FIELD = re.compile(r"( +)(\w+) +([\w\[\]]+)(\?[\d+-]*)?(?: +([\d+-]+))?(?: +tag (\d+))?(?: += *(\S+))?")
+
+# A field in one version of a message. tag is None for an untagged field; fields are those of a struct.
+Field = collections.namedtuple("Field", "name kind nullable default tag fields")
 
 
 def within(versions, version):
@@ -20,31 +25,46 @@ def within(versions, version):
 
 
 @functools.cache
-def load(api, version):
-    """(key, whether flexible, request fields, response fields); a field is (name, type, nullable, default, fields)."""
-    messages = []
-    for line in (SCHEMAS / f"{api}.kp").read_text().splitlines():
-        if line.startswith("api "):
-            _, key, _, _, _, flexible, *_ = line.split()
-        elif line.strip() in ("request", "response"):
-            messages.append([])
-            parents = [messages[-1]]
+def definitions(file, version):
+    """The definitions in a file: (words of the first line, request fields, response fields) or (words, record fields)."""
+    found = []
+    for line in (SCHEMAS / f"{file}.kp").read_text().splitlines():
+        if line.startswith(("api ", "record ")):
+            found.append([line.split()])
+        if line.startswith(("request", "response", "record ")):
+            parents = [[]]
+            found[-1].append(parents[0])
         elif m := FIELD.match(line):
             indent, name, kind, null, versions, tag, default = m.groups()
             parents[len(indent) // 2:] = [[]]
-            if not tag and within(versions or "0+", version):
-                parents[-2].append((name, kind, bool(null) and within(null[1:] or "0+", version), default, parents[-1]))
-    return int(key), flexible != "none" and within(flexible, version), *messages
+            if within(versions or "0+", version):
+                nullable = bool(null) and within(null[1:] or "0+", version)
+                parents[-2].append(Field(name, kind, nullable, default_of(kind, default), tag and int(tag), parents[-1]))
+    return found
 
 
-def put_length(n, form, flexible):
-    if not flexible:
-        return struct.pack(">" + form, n)
-    n, out = n + 1, bytearray()
+def is_flexible(words, version):
+    versions = words[words.index("flexible") + 1]
+    return versions != "none" and within(versions, version)
+
+
+@functools.cache
+def load(api, version):
+    """(key, whether flexible, request fields, response fields)"""
+    words, request, response = definitions(api, version)[0]
+    return int(words[1]), is_flexible(words, version), request, response
+
+
+def unsigned_varint(n):
+    out = bytearray()
     while n > 127:
         out.append(n & 127 | 128)
         n >>= 7
     return bytes(out) + bytes([n])
+
+
+def put_length(n, form, flexible):
+    return unsigned_varint(n + 1) if flexible else struct.pack(">" + form, n)
 
 
 def take_length(c, form, flexible):
@@ -61,7 +81,21 @@ def default_of(kind, default):
         return None
     if kind in NUMBERS:
         return default == "true" if kind == "bool" else int(default or "0", 0)
-    return {"uuid": bytes(16), "struct": {}}.get(kind, "")
+    return {"uuid": bytes(16), "struct": {}, "string": "", "bytes": b"", "records": b""}.get(kind, [])
+
+
+def put_struct(fields, value, flexible):
+    assert set(value) <= {f.name for f in fields} | {"_tags"}, f"unknown fields in {list(value)}"
+    parts, tags = [], list(value.get("_tags", []))
+    for name, kind, nullable, default, tag, inner in fields:
+        if tag is None:
+            parts.append(put(kind, nullable, inner, value.get(name, default), flexible))
+        elif value.get(name, default) != default:
+            tags.append((tag, put(kind, nullable, inner, value[name], flexible)))
+    if flexible:
+        parts.append(unsigned_varint(len(tags)))
+        parts += (unsigned_varint(tag) + unsigned_varint(len(data)) + data for tag, data in sorted(tags))
+    return b"".join(parts)
 
 
 def put(kind, nullable, fields, value, flexible):
@@ -70,12 +104,7 @@ def put(kind, nullable, fields, value, flexible):
     if kind == "uuid":
         return value
     if kind == "struct":
-        if value is None:
-            return b"\xff"
-        assert set(value) <= {f[0] for f in fields}, f"unknown fields in {list(value)}"
-        parts = (put(k, null, inner, value[name] if name in value else default_of(k, default), flexible)
-                 for name, k, null, default, inner in fields)
-        return b"\1" * nullable + b"".join(parts) + b"\0" * flexible
+        return b"\xff" if value is None else b"\1" * nullable + put_struct(fields, value, flexible)
     form = "h" if kind == "string" else "i"
     if value is None:
         return put_length(-1, form, flexible)
@@ -85,10 +114,18 @@ def put(kind, nullable, fields, value, flexible):
     return put_length(len(value), form, flexible) + value
 
 
-def skip_tags(c, flexible):
+def take_struct(c, fields, flexible):
+    value = {name: take(c, kind, nullable, inner, flexible) for name, kind, nullable, _, tag, inner in fields if tag is None}
     for _ in range(take_length(c, "", True) + 1 if flexible else 0):
-        take_length(c, "", True)
-        c.bytes(take_length(c, "", True) + 1)
+        tag, size = take_length(c, "", True) + 1, take_length(c, "", True) + 1
+        end = c.at + size
+        if field := next((f for f in fields if f.tag == tag), None):
+            value[field.name] = take(c, field.kind, field.nullable, field.fields, flexible)
+        else:
+            value.setdefault("_tags", []).append((tag, c.bytes(size)))
+        if c.at != end:
+            raise struct.error(f"tag {tag} does not have its stated size of {size} bytes")
+    return value
 
 
 def take(c, kind, nullable, fields, flexible):
@@ -97,38 +134,35 @@ def take(c, kind, nullable, fields, flexible):
     if kind == "uuid":
         return c.bytes(16)
     if kind == "struct":
-        if nullable and c.take("b") < 0:
-            return None
-        value = {name: take(c, k, null, inner, flexible) for name, k, null, _, inner in fields}
-        skip_tags(c, flexible)
-        return value
+        return None if nullable and c.take("b") < 0 else take_struct(c, fields, flexible)
     n = take_length(c, "h" if kind == "string" else "i", flexible)
     if n < 0:
         return None
     if kind.startswith("[]"):
         return [take(c, kind[2:] or "struct", False, fields, flexible) for _ in range(n)]
-    return c.bytes(n).decode() if kind == "string" else c.bytes(n)
+    return c.bytes(n).decode(errors="backslashreplace") if kind == "string" else c.bytes(n)
 
 
 def errors(response):
-    """The set of all error codes in a response, without 0."""
+    """The set of all error codes in a response, without 0. A created topic whose configs are withheld is no error."""
     if isinstance(response, list):
         return set().union(*map(errors, response))
     if not isinstance(response, dict):
         return set()
-    return set().union(*({v} - {0} if k.endswith("error_code") else errors(v) for k, v in response.items()))
+    return set().union(*({v} - {0} if k.endswith("error_code") else errors(v)
+                         for k, v in response.items() if k != "topic_config_error_code"))
 
 
 def encode(api, version, /, **request):
     """The arguments of Conn.call."""
     key, flexible, fields, _ = load(api, version)
-    return key, version, b"\0" * flexible + put("struct", False, fields, request, flexible)
+    return key, version, b"\0" * flexible + put_struct(fields, request, flexible)
 
 
 def decode(api, version, cursor):
     _, flexible, _, fields = load(api, version)
-    skip_tags(cursor, flexible)
-    return take(cursor, "struct", False, fields, flexible)
+    take_struct(cursor, [], flexible)  # the tagged fields of the header
+    return take_struct(cursor, fields, flexible)
 
 
 class Client(Conn):
