@@ -5,6 +5,7 @@ import struct, time
 from differ import TID, Var
 from groups import ready
 from scenarios import vs
+from waiting import until
 
 HB = "ConsumerGroupHeartbeat"
 
@@ -74,6 +75,12 @@ def bad(r):
         ask(r, "none", "ConsumerGroupDescribe", v, {"GroupIds": []})
 
 
+def classic_members_expired(r):
+    """Earlier parts leave members in classic groups. Until their sessions expire, a listing depends on the server's speed."""
+    listed = r.do("ListGroups", 5, {"TypesFilter": ["classic"]}, quiet=True)["Groups"]
+    return all(g["GroupState"] == "Empty" or g["GroupId"].startswith(r.n("j")) for g in listed)
+
+
 def two(r):
     t, u = r.topic(r.n("ct"), 4), r.topic(r.n("cu"), 3)
     for v in vs(HB):
@@ -82,6 +89,7 @@ def two(r):
         s.join("b", [t]), s.told(), s.beat("b", 2), s.beat("b", 2), s.beat("b", 3), s.told(), s.beat("a", 2), s.told(), s.beat("a", 2)
         s.beat("a", 2, **has((t, [0, 1, 2]))), s.beat("a", 2, **has((t, [0, 1]))), s.beat("b", 3), s.beat("b", 3), s.beat("a", 2), s.beat("a", 3), s.told()
         s.beat("b", -1), s.beat("b", -1), s.told(), s.beat("a", 3), s.told(), s.beat("a", -1), s.told()
+        until(lambda: classic_members_expired(r), 30)
         for f in (["consumer"], ["CONSUMER"], ["classic"]):
             s.do(f"listed {f}", "ListGroups", 5, {"StatesFilter": ["Empty"], "TypesFilter": f})
         for w in vs("DescribeGroups"):
