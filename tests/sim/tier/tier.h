@@ -123,6 +123,7 @@ struct ti_producer {
 	struct cl_client client;
 	char name[8];
 	bool transactional, in_transaction, ending, commits;
+	bool to_former_leader; /* its latest request went to a leader whose successor has appended records */
 	int64_t id, pace_us;
 	int16_t epoch;
 	int32_t coordinator; /* a node's index; -1: unknown */
