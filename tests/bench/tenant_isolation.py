@@ -369,7 +369,7 @@ def run_kind(name, node, seconds, may_reconnect):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", default="", help="a regular expression for the kinds: " + ", ".join(KINDS))
-    parser.add_argument("--seconds", type=float, default=5, help="beside each load; a fifth of that alone (default: 5)")
+    parser.add_argument("--seconds", type=float, default=15, help="beside each load; a fifth of that alone (default: 15)")
     parser.add_argument("--limits", default=LIMITS, help="other options for `rookery tenants --create`; '' for no limits")
     parser.add_argument("--no-reconnect", action="store_true", help="the greedy tenant does not reconnect to evade throttling")
     parser.add_argument("--port", type=int, default=24330, help="the first of three ports")
