@@ -117,8 +117,8 @@ def connections():
         equal("a lower limit closes nothing", got[1].api_versions()[0], 0)
 
 
-def refused(command):
-    check(f"Java: {command} is refused", "polic" in (got := java(command)).lower(), got)
+def refused(command, error="polic"):
+    check(f"Java: {command} is refused", error in (got := java(command)).lower(), got)
 
 
 def works(command):
@@ -136,8 +136,9 @@ def names():
             works(command)
     with limit("max-groups", 1):
         works("alice classic shop.t shop.first")
-        for call in "classic", "consumer", "share", "streamsApp", "alterOffsets", "alterShareOffsets", "transactOffsets":
+        for call in "classic", "consumer", "share", "streamsApp", "alterOffsets", "alterShareOffsets":
             refused(f"bob {call} shop.t shop.{call}")
+        refused("bob transactOffsets shop.t shop.transactOffsets", "transactionabortableexception")  # doc/multi-tenancy.md
         for command in "bob alterOffsets shop.t shop.first", "carol classic bank.t bank.a", "carol consumer bank.t bank.b":
             works(command)
         equal("only the admitted group exists", [word for word in must("groups --list").split() if word.startswith("shop.")], ["shop.first"])
