@@ -160,6 +160,57 @@ START_TEST(a_static_member_comes_back_to_what_it_had)
 }
 END_TEST
 
+/* The static member stops, and the next process of its instance joins with that assignor. */
+static void
+restart_as(struct client *old, struct client *next, const char *assignor)
+{
+	ck_assert_int_eq(send_beat(old, -2, false), 0);
+	old->epoch = 0;
+	memset(old->reads, 0, sizeof old->reads);
+	next->instance = old->instance;
+	next->assignor = assignor;
+	join(next);
+	pass(1100);
+	beats(3);
+	alone();
+}
+
+START_TEST(static_members_that_restart_with_another_assignor_get_its_assignment)
+{
+	for (int i = 0; i < CLIENTS; i++)
+		c[i].topics = "t u";
+	c[0].instance = "z", c[1].instance = "a";
+	c[0].assignor = c[1].assignor = "uniform";
+	join(&c[0]), join(&c[1]);
+	pass(1100);
+	beats(3);
+	int32_t epoch = state()->epoch;
+	ck_assert(!c[1].reads[0][0]);
+	restart_as(&c[0], &c[2], "range");
+	ck_assert_int_eq(state()->epoch, epoch); /* a tie: the first configured assignor stays */
+	restart_as(&c[1], &c[3], "range");
+	ck_assert_int_eq(state()->target_epoch, epoch + 1);
+	ck_assert(c[3].reads[0][0] && c[3].reads[0][1] && c[3].reads[1][0] && c[3].reads[1][1]);
+	ck_assert_int_eq(count(&c[2]), 3);
+	restart_as(&c[2], &c[4], "range");
+	ck_assert_int_eq(state()->epoch, epoch + 1);
+	survives();
+}
+END_TEST
+
+START_TEST(only_a_change_of_the_groups_assignor_raises_its_epoch)
+{
+	join(&c[0]);
+	int32_t epoch = state()->epoch;
+	c[0].assignor = "uniform"; /* the default */
+	ck_assert_int_eq(send_beat(&c[0], c[0].epoch, true), 0);
+	ck_assert_int_eq(state()->epoch, epoch);
+	c[0].assignor = "range";
+	ck_assert_int_eq(send_beat(&c[0], c[0].epoch, true), 0);
+	ck_assert_int_eq(state()->epoch, epoch + 1);
+}
+END_TEST
+
 START_TEST(topics_that_grow_come_and_go_are_seen)
 {
 	c[0].topics = "t v";
@@ -454,7 +505,8 @@ main(void)
 		after_the_last_member_the_next_is_assigned_at_once, epochs_fence,
 		who_is_silent_is_out, who_does_not_give_back_in_time_is_out, a_static_member_comes_back_to_what_it_had,
 		topics_that_grow_come_and_go_are_seen, replicas_and_racks_that_are_others_are_seen_and_nothing_else_is,
-		a_regular_expression_finds_topics_old_and_new,
+		static_members_that_restart_with_another_assignor_get_its_assignment,
+		only_a_change_of_the_groups_assignor_raises_its_epoch, a_regular_expression_finds_topics_old_and_new,
 		a_static_member_comes_back_to_its_regular_expression,
 		a_regular_expression_that_was_never_matched_is_now,
 		regular_expressions_are_res, a_new_coordinator_knows_it_all, whatever_happens_no_partition_has_two_readers,

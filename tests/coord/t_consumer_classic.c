@@ -3,6 +3,8 @@
 #include "src/config/config.h"
 #include "tests/coord/consumer_help.h"
 
+static const char *strategy = "range"; /* of the classic members */
+
 static struct rk_str
 subscription(struct client *x)
 {
@@ -25,7 +27,7 @@ subscription(struct client *x)
 static int
 classic_join(struct client *x)
 {
-	struct kp_join_group_req_protocols p = { rk_lit("range"), subscription(x) };
+	struct kp_join_group_req_protocols p = { rk_str_of(strategy), subscription(x) };
 	struct kp_join_group_req q;
 
 	kp_defaults(&kp_join_group_req_d, &q);
@@ -273,6 +275,59 @@ START_TEST(a_static_member_that_lives_is_replaced_unless_both_are_consumers)
 }
 END_TEST
 
+static const struct rk_str with_user_data = { "\0\1\0\0\0\1\0\1t\0\0\0\1\0\0\0\0\0\0\0\1x", 22 };
+
+static void
+upgrade_is_refused(void)
+{
+	ck_assert_int_eq(send_beat(&c[0], 0, true), refusal(RK_GROUP_ID_NOT_FOUND));
+	ck_assert_ptr_nonnull(strstr(c[0].beat.error_message.at, "custom assignor"));
+	ck_assert_int_eq(group()->kind, COORD_GROUP_CLASSIC);
+	ck_assert_ptr_null(group()->consumers);
+}
+
+START_TEST(a_group_whose_assignments_have_user_data_is_not_upgraded)
+{
+	struct rk_str with_empty_user_data = { "\0\1\0\0\0\1\0\1t\0\0\0\1\0\0\0\0\0\0\0\0", 21 };
+
+	strategy = "custom";
+	classic_come(&c[1]);
+	ck_assert_int_eq(classic_sync(&c[1], with_user_data), 0);
+	upgrade_is_refused();
+	ck_assert_int_eq(classic_beat(&c[1]), 0);
+	broker_crash();
+	pass(1), pass(1);
+	upgrade_is_refused();
+	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), 0);
+	ck_assert(rk_str_eq(c[1].sync.assignment, with_user_data));
+	ck_assert_int_eq(classic_join(&c[1]), 0);
+	ck_assert_int_eq(classic_sync(&c[1], with_empty_user_data), 0);
+	join(&c[0]);
+	ck_assert_int_eq(group()->kind, COORD_GROUP_CONSUMER);
+}
+END_TEST
+
+START_TEST(a_classic_streams_application_is_not_upgraded_even_before_its_first_assignment)
+{
+	strategy = "stream";
+	classic_come(&c[1]);
+	upgrade_is_refused();
+	ck_assert_int_eq(classic_sync(&c[1], with_user_data), 0);
+	upgrade_is_refused();
+	ck_assert_int_eq(classic_beat(&c[1]), 0);
+}
+END_TEST
+
+START_TEST(the_user_data_of_cooperative_sticky_does_not_prevent_an_upgrade)
+{
+	strategy = "cooperative-sticky";
+	classic_come(&c[1]);
+	ck_assert_int_eq(classic_sync(&c[1], with_user_data), 0);
+	join(&c[0]);
+	ck_assert_int_eq(group()->kind, COORD_GROUP_CONSUMER);
+}
+END_TEST
+
 START_TEST(without_the_policy_a_group_stays_what_it_is)
 {
 	t_conf->group_consumer_migration_policy = "disabled";
@@ -306,15 +361,24 @@ START_TEST(an_empty_group_is_for_whoever_comes)
 }
 END_TEST
 
+static void
+begin(void)
+{
+	strategy = "range";
+	group_begin();
+}
+
 int
 main(void)
 {
 	const TTest *const claim[] = { a_classic_member_is_a_member, a_group_changes_its_kind_with_its_members,
-		without_the_policy_a_group_stays_what_it_is,
+		a_group_whose_assignments_have_user_data_is_not_upgraded,
+		a_classic_streams_application_is_not_upgraded_even_before_its_first_assignment,
+		the_user_data_of_cooperative_sticky_does_not_prevent_an_upgrade, without_the_policy_a_group_stays_what_it_is,
 		without_the_policy_no_classic_member_joins_consumers, a_classic_member_takes_the_place_of_the_last_consumer,
 		who_waits_for_the_last_consumer_joins_the_classic_group_anew,
 		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
 		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes };
 
-	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), group_begin, group_over);
+	return broker_claims("coord_consumer_classic", claim, rk_countof(claim), begin, group_over);
 }

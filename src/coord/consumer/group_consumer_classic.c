@@ -531,6 +531,26 @@ coord_consumer_classic_leave(struct coord_group *g, struct coord_group_asker *a,
 }
 
 /* --- a classic group becomes one of consumers */
+/* Whether the members depend on user data in their assignments, which the coordinator's assignors cannot produce.
+ * Kafka Streams does so even before its first assignment. librdkafka's cooperative-sticky does not: its leader only
+ * echoes the user data of the subscriptions. */
+static bool
+needs_user_data(const struct coord_group *g, struct rk_arena *a)
+{
+	struct kp_consumer_protocol_assignment had;
+
+	if (rk_str_is(g->protocol, "cooperative-sticky"))
+		return false;
+	rk_list_each(&g->members, l) {
+		const struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
+		if (m->protocols > 0 && rk_str_is(m->protocol[0].name, "stream"))
+			return true;
+		if (read_assignment(m->assignment, a, &had) && had.user_data.len > 0)
+			return true;
+	}
+	return false;
+}
+
 static enum rk_err
 may_upgrade(const struct coord_group *g, struct rk_arena *a, struct rk_str *why)
 {
@@ -542,6 +562,9 @@ may_upgrade(const struct coord_group *g, struct rk_arena *a, struct rk_str *why)
 		because = "the group does not use the consumer embedded protocol";
 	else if (g->count > g->home->all->conf->group_consumer_max_size)
 		because = "the group exceeds the consumer group maximum size";
+	else if (needs_user_data(g, a))
+		because = "its members use a custom assignor or Kafka Streams, and would lose the user data of their "
+		    "assignments. Use another group ID, or first move the members to a built-in assignor";
 	if (because == NULL)
 		return RK_OK;
 	*why = rk_arena_print(a, "Cannot upgrade classic group %.*s to consumer group because %s.", g->name.len, g->name.at,

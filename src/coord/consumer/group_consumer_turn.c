@@ -1,6 +1,7 @@
 /* group_consumer_turn.c - a decision about a group of consumers: subscription, epoch, target, reconciliation.
  *
  *	a member says something else, comes or goes, or its topics are others now -> the group's epoch rises
+ *	most members ask for another assignor than before                         -> the group's epoch rises
  *	the epoch is past the target's, and the last target is old enough         -> a new target is made
  *	a member is not where its target is                                       -> it goes a step on:
  *
@@ -470,6 +471,14 @@ forget_pattern(struct coord_turn *t, const struct coord_consumer *m)
 		coord_turn_put(t, coord_consumer_pattern_record(t->group, p->text, NULL, -1, 0, t->arena));
 }
 
+/* Whether the member names another assignor than before, or names one when it joins. */
+static bool
+changes_assignor(const struct coord_turn *t)
+{
+	return t->said != NULL ? !rk_str_eq(t->said->server_assignor, t->says.server_assignor)
+	    : t->says.server_assignor.len >= 0;
+}
+
 void
 coord_turn_subscribe(struct coord_turn *t)
 {
@@ -486,6 +495,8 @@ coord_turn_subscribe(struct coord_turn *t)
 		coord_turn_put(t, now);
 		t->changed |= !same_names(t, old, &t->says);
 	}
+	if (changes_assignor(t))
+		t->bump |= !rk_str_eq(coord_consumer_assignor(t, t->k), coord_consumer_assignor(NULL, t->k));
 	match(t);
 	if (!rk_str_eq(old->subscribed_topic_regex, t->says.subscribed_topic_regex)) {
 		forget_pattern(t, t->old != NULL ? t->old : t->gone);
@@ -763,7 +774,7 @@ rebalance_event(const struct coord_turn *t)
 		return coord_rebalance_event(t->group, "Consumer", t->epoch, t->k->count - t->removal->others - 1, t->removal);
 	if (t->epoch == t->k->epoch || t->id.len < 0)
 		return NULL;
-	if (joins || t->changed)
+	if (joins || t->changed || changes_assignor(t))
 		c = (struct coord_cause){ !joins ? COORD_MEMBER_CHANGED : t->gone != NULL ? COORD_MEMBER_REPLACED
 			: COORD_MEMBER_JOINED, t->id, t->says.instance_id, t->says.client_id, .host = t->says.client_host };
 	return coord_rebalance_event(t->group, "Consumer", t->epoch, t->k->count + (joins && t->gone == NULL), &c);
