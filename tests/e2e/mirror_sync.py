@@ -122,6 +122,20 @@ def topics_and_configs():
     becomes("a problem is logged once", lambda: west[1].words().count("Mirror topics: t-b: The source topic was"), 1)
 
 
+def refresh_interval():
+    def interval(change):
+        run(west, "configs --alter --entity-type brokers --entity-default", change)
+    key = "mirror.metadata.refresh.interval.ms"
+    interval(f"--add-config {key}=3600000")
+    m = Mirror("interval", east, west, "iv-.*")
+    m.sync(RUN)
+    until(lambda: False, 1.5)  # the rounds that the new mirror has caused are over
+    topic(east, "iv-a")
+    equal("a new topic waits for the refresh interval", partitions(west, "iv-a"), 0)
+    interval(f"--delete-config {key}")
+    becomes("a shorter refresh interval applies at once", lambda: partitions(west, "iv-a"), 1)
+
+
 def adoption():
     for name, records, count in ("a-empty", 0, 1), ("a-full", 1, 1), ("a-wide", 0, 3):
         topic(east, name, 2, 2)
@@ -452,7 +466,7 @@ def faulty_source():
     equal("damaged responses do no harm", (errors - {0, TIMED_OUT}, m.sync(RUN, "zz").verdicts), (set(), {"zz": "MIRRORED"}))
 
 
-for case in topics_and_configs, adoption, offsets, mixed_groups, acls, user_groups, policies, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
+for case in topics_and_configs, refresh_interval, adoption, offsets, mixed_groups, acls, user_groups, policies, layouts, checks, cutover, share_groups, fail_back, several_brokers, small_budget, faulty_source:
     if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
         while Mirror.running:
             Mirror.running[-1].act(STOP, ".*")

@@ -213,6 +213,23 @@ same_definition(const struct conf_mirror *a, const struct conf_mirror *b)
 	return same;
 }
 
+/* Brings the next round forward after a change of topics, or of mirror.metadata.refresh.interval.ms. */
+static void
+reschedule(struct sync_mirror *m)
+{
+	int64_t now = rk_now(m->node->env), latest_ms = now + m->node->conf->mirror_metadata_refresh_interval_ms;
+
+	if (m->sync->topics_changed) {
+		forget_groups(m);
+		m->topics.due_ms = rk_min(m->topics.due_ms, now + AFTER_CHANGE_MS);
+		mirror_sync_wake(m, 0);
+	}
+	if (m->topics.due_ms != INT64_MAX && m->topics.due_ms > latest_ms) { /* INT64_MAX: its round is running */
+		m->topics.due_ms = latest_ms;
+		mirror_sync_wake(m, 0);
+	}
+}
+
 static void
 reconcile_one(struct mirror_sync *s, const struct meta_view *view, struct rk_str name, struct sync_mirror *m)
 {
@@ -232,10 +249,8 @@ reconcile_one(struct mirror_sync *s, const struct meta_view *view, struct rk_str
 		free_mirror(m);
 	} else if (!same_definition(&m->conf, &conf)) {
 		configure(m, &conf);
-	} else if (s->topics_changed) {
-		forget_groups(m);
-		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(s->node.env) + AFTER_CHANGE_MS);
-		mirror_sync_wake(m, 0);
+	} else {
+		reschedule(m);
 	}
 	rk_arena_free(&arena);
 }
@@ -308,7 +323,9 @@ mirror_sync_on_record(struct mirror_sync *s, int16_t type, const void *record)
 	if (meta_mirror_changes_topic(type, record, &id))
 		reconcile_soon(s, true);
 	else if (type == KP_REGISTER_BROKER_RECORD || type == KP_UNREGISTER_BROKER_RECORD || type == KP_FENCE_BROKER_RECORD
-	    || type == KP_UNFENCE_BROKER_RECORD || type == KP_BROKER_REGISTRATION_CHANGE_RECORD)
+	    || type == KP_UNFENCE_BROKER_RECORD || type == KP_BROKER_REGISTRATION_CHANGE_RECORD
+	    || (type == KP_CONFIG_RECORD
+		&& rk_str_is(((const struct kp_config_record *)record)->name, "mirror.metadata.refresh.interval.ms")))
 		reconcile_soon(s, false);
 }
 
