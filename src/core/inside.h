@@ -22,7 +22,9 @@ struct core_cleaner {
 	struct rk_timer timer;      /* looks for a dirty log; during a round: the throttle */
 	struct st_compact *round;   /* NULL: none */
 	struct core_partition *at;  /* whose log it is; NULL: gone */
-	int64_t began_ms;
+	double rest_ms;             /* the throttle: the round's next step does not begin before then */
+	double rate;                /* bytes per second, for which rest_ms was computed */
+	uint64_t charged;           /* the round's bytes that rest_ms includes */
 	uint64_t rounds;
 	bool busy;                  /* a job of it runs */
 	struct core_partition *best; /* the dirtiest of those that this sweep has looked at; NULL: none is dirty enough */
@@ -56,6 +58,7 @@ struct core {
 	struct rk_timer move_timer;
 	uint64_t moved_in;            /* directories, by bit: with folders that core_moves_keep is to make durable */
 	int64_t moves_rest_ms;        /* the throttle: no move copies before then */
+	int64_t moves_rate;           /* bytes per second, for which moves_rest_ms was computed */
 	struct rk_map by_name, by_id; /* of core_topic */
 	struct conf_pool pool;
 	struct conf_defaults_cache defaults;
@@ -64,6 +67,7 @@ struct core {
 	struct rk_timer points;      /* writes the checkpoints a while after something changed */
 	struct rk_timer flush_timer; /* flush.ms of topics with write.caching */
 	struct rk_timer clean_timer; /* retention; runs only while there are records */
+	struct rk_timer expiry_timer; /* producer IDs; runs only while there are logs or verification guards */
 	struct rk_timer buffers_timer;
 	struct rk_timer dir_timer;   /* deletes files whose delay is over */
 	uint64_t topics_changed;   /* rises when topics and their partitions come and go */
@@ -76,8 +80,8 @@ struct core {
 	struct core_flows flows;
 	uint64_t converted;    /* records that were compressed anew */
 	int64_t started_ms;
-	int64_t expired_ms;    /* when producers were last looked at for expiry */
-	bool expiring;         /* this round of cleaning does so */
+	int64_t expiry_wall_ms; /* when the last check for expired producers began; 0: there was none */
+	uint32_t expiry_done;  /* partitions that the running check has looked at */
 	int64_t all_points_ms; /* when all checkpoints were last written */
 	bool points_soon;      /* the timer stands for what is dirty now */
 	uint32_t cleaned;      /* partitions that retention has looked at in this round */
@@ -173,7 +177,7 @@ void core_topic_configure(struct core_topic *, const struct meta_view *);
 
 /* --- schedule.c */
 void core_dirty(struct core_partition *);      /* the checkpoints are to be written again */
-void core_clean_soon(struct core *);           /* there are records that may expire */
+void core_clean_soon(struct core *);           /* there are records or producers that may expire */
 void core_cleaner_soon(struct core *);         /* a compacted log has grown, or may have to be cleaned */
 void core_move_soon(struct core_partition *);  /* there may be more to copy; harmless when it does not move */
 void core_flush_in(struct core *, int64_t ms); /* flush.ms: sync what is unsynced, no later than that */
@@ -241,6 +245,7 @@ uint8_t core_move_near(const struct core_partition *); /* it has caught up in th
 void core_move_drop(struct core_partition *);          /* given up, with what was copied; harmless likewise */
 void core_move_lost(struct core_partition *, uint8_t dir);
 void core_move_found(struct core_partition *, uint8_t dir); /* a -future folder, at start */
+void core_moves_configured(struct core *);             /* the throttle may have changed */
 void core_moves_load(struct core *);                   /* every directory was listed */
 void core_move_close(struct core_partition *);         /* a clean stop */
 void core_move_free(struct core_partition *);          /* without a write */
@@ -255,12 +260,13 @@ void core_missed_free(struct core *);
 /* --- upkeep.c */
 void core_upkeep_init(struct core *);
 void core_upkeep_stop(struct core *);
-void core_upkeep_changed(struct core *); /* configs changed: retention may be due sooner */
+void core_upkeep_changed(struct core *); /* configs changed: background work may be due at another time */
 /* Writes every checkpoint of every directory. */
 rk_must_use enum rk_err core_points_write(struct core *);
 
 /* --- cleaner.c */
 void core_cleaner_init(struct core *);
+void core_cleaner_configured(struct core *);            /* the throttle or the backoff may have changed */
 void core_cleaner_forget(struct core_partition *);      /* its log is about to be replaced or freed */
 bool core_cleaner_stop(struct core *);                  /* true: a job runs; core_stop_counted comes after it */
 void core_cleaner_free(struct core *);

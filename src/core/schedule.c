@@ -23,9 +23,13 @@ core_clean_soon(struct core *c)
 
 	rk_assert(c->magic == CORE_MAGIC);
 	int64_t first = rk_after(c->started_ms, c->conf->log_initial_task_delay_ms);
-	if (c->clean_timer.at_ms == INT64_MAX && c->loaded && !c->stopping)
+	if (!c->loaded || c->stopping)
+		return;
+	if (c->clean_timer.at_ms == INT64_MAX)
 		rk_timer_set(c->timers, &c->clean_timer,
 		    now < first ? first : rk_after(now, c->conf->log_retention_check_interval_ms));
+	if (c->expiry_timer.at_ms == INT64_MAX)
+		rk_timer_set(c->timers, &c->expiry_timer, now + c->conf->producer_id_expiration_check_interval_ms);
 }
 
 void
@@ -49,9 +53,11 @@ core_flush_in(struct core *c, int64_t ms)
 void
 core_cleaner_soon(struct core *c)
 {
-	if (c->cleaner.timer.at_ms == INT64_MAX && c->cleaner.round == NULL && c->loaded && !c->stopping
+	int64_t at = rk_after(rk_now(c->env), c->conf->log_cleaner_backoff_ms);
+
+	if (at < c->cleaner.timer.at_ms && c->cleaner.round == NULL && c->loaded && !c->stopping
 	    && c->conf->log_cleaner_enable && c->conf->log_cleaner_threads > 0)
-		rk_timer_set(c->timers, &c->cleaner.timer, rk_after(rk_now(c->env), c->conf->log_cleaner_backoff_ms));
+		rk_timer_set(c->timers, &c->cleaner.timer, at);
 }
 
 void

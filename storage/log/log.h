@@ -221,7 +221,8 @@ rk_must_use enum rk_err st_log_epoch_end(struct st_log *, int32_t asked, int32_t
 
 /* --- idempotent and transactional producers of this log */
 struct st_producers *st_log_producers(struct st_log *); /* loads a cold log's; NULL: its files cannot be read */
-/* Forgets idle producers. A cold log stays cold, and releases their charge when all of them have expired. */
+/* Forgets idle producers, and reads no file: if they are not loaded, they go when they are. Such a log releases
+ * their charge when all of them have expired. */
 void st_log_expire_producers(struct st_log *, int64_t now_ms, int64_t expire_ms);
 int64_t st_log_producer_bytes(const struct st_log *); /* their memory, now or when they were last loaded */
 /* No record of so many bytes, as st_log_read gave them from offset on, has this offset or a later one. */

@@ -161,13 +161,17 @@ st_log_producers(struct st_log *l)
 void
 st_log_expire_producers(struct st_log *l, int64_t now_ms, int64_t expire_ms)
 {
-	if (l->hot != NULL)
-		st_producers_expire(st_log_producers(l), now_ms, expire_ms);
-	else if (st_log_producer_bytes(l) > 0 && l->counted->last_ms <= now_ms - expire_ms)
-		rk_charge_set(&l->counted->charge, 0);
-	else
+	int64_t last_ms = now_ms - expire_ms;
+
+	if (l->end == 0)
 		return;
-	l->counted->expired_ms = now_ms - expire_ms;
+	st_log_open_charges(l);
+	if (l->hot != NULL && l->hot->producers != NULL)
+		st_producers_expire(l->hot->producers, now_ms, expire_ms);
+	else if (l->counted->last_ms <= last_ms)
+		rk_charge_set(&l->counted->charge, 0);
+	/* A longer expire_ms does not bring back the producers of a snapshot that have expired before. */
+	l->counted->expired_ms = l->counted->expired_end == l->end ? rk_max(l->counted->expired_ms, last_ms) : last_ms;
 	l->counted->expired_end = l->end;
 }
 

@@ -41,7 +41,6 @@ struct st_producers {
 	struct ended *ended; /* transactions whose marker may not be replicated yet, by marker */
 	uint32_t ended_count, ended_cap;
 	int64_t tracked_from; /* ended may lack the transactions whose markers are below this offset */
-	int64_t expired_ms;
 	struct rk_charge *charge; /* may be NULL */
 };
 
@@ -413,14 +412,6 @@ void
 st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
 {
 	forget_idle_until(t, now_ms - expire_ms);
-	if (t != NULL)
-		t->expired_ms = now_ms;
-}
-
-int64_t
-st_producers_expired_ms(const struct st_producers *t)
-{
-	return t->expired_ms;
 }
 
 void

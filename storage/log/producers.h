@@ -66,7 +66,6 @@ rk_must_use enum rk_err st_producers_check(const struct st_producers *, const vo
 bool st_producers_note(struct st_producers *, const void *batch, size_t len, struct st_ended *ended);
 /* Removes those idle longer than expire_ms with no open transaction. NULL is allowed. */
 void st_producers_expire(struct st_producers *, int64_t now_ms, int64_t expire_ms);
-int64_t st_producers_expired_ms(const struct st_producers *); /* when that was last done; 0: never */
 void st_producers_forget_idle(struct st_producers *); /* all without an open transaction; NULL is allowed */
 void st_producers_clear(struct st_producers *);
 uint32_t st_producers_count(const struct st_producers *);

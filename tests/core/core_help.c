@@ -286,6 +286,15 @@ config_is(const char *topic, const char *name, const char *value)
 	committed(KP_CONFIG_RECORD, &r);
 }
 
+void
+broker_config_is(const char *name, const char *value)
+{
+	struct kp_config_record r = {.resource_type = 4, .resource_name = rk_lit(""), .name = rk_str_of(name),
+		.value = rk_str_of(value)};
+
+	committed(KP_CONFIG_RECORD, &r);
+}
+
 struct core_partition *
 broker_part(struct broker *x, const char *topic, int32_t index)
 {

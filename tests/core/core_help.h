@@ -38,6 +38,7 @@ void broker_in(int32_t id, const char *rack); /* the same, not fenced, in a rack
 extern struct core *t_also; /* hears what is committed too; NULL: nobody */
 void topic_gone(uint8_t id);
 void config_is(const char *topic, const char *name, const char *value);
+void broker_config_is(const char *name, const char *value); /* the cluster's default; NULL: deleted */
 struct core_partition *part(const char *topic, int32_t index);
 /* Batches, in b.arena. */
 struct rk_str batch_of(int32_t count, int64_t ms);

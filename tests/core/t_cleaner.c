@@ -52,6 +52,37 @@ START_TEST(a_dirty_log_is_compacted_after_the_backoff)
 }
 END_TEST
 
+START_TEST(a_shorter_backoff_applies_at_once)
+{
+	broker_config_is("log.cleaner.backoff.ms", "86400000");
+	pass(16000);
+	put_keys(30);
+	pass(60000);
+	ck_assert_uint_eq(rounds(), 0);
+	broker_config_is("log.cleaner.backoff.ms", "1000");
+	pass(1000);
+	ck_assert_uint_ge(rounds(), 1);
+}
+END_TEST
+
+START_TEST(a_round_continues_when_its_throttle_is_raised_or_removed)
+{
+	broker_config_is("log.cleaner.io.max.bytes.per.second", "0.001");
+	put_keys(30);
+	pass(16000);
+	pass(60000);
+	ck_assert_ptr_nonnull(b.core->cleaner.round);
+	int64_t wait_ms = b.core->cleaner.timer.at_ms - b.w.now_ms;
+	broker_config_is("log.cleaner.io.max.bytes.per.second", "0.002");
+	ck_assert_int_le(llabs(b.core->cleaner.timer.at_ms - b.w.now_ms - wait_ms / 2), 1);
+	pass(60000);
+	ck_assert_uint_eq(rounds(), 0);
+	broker_config_is("log.cleaner.io.max.bytes.per.second", NULL);
+	pass(1);
+	ck_assert_uint_ge(rounds(), 1);
+}
+END_TEST
+
 START_TEST(a_round_that_found_the_disk_full_is_repeated)
 {
 	put_keys(30);
@@ -236,6 +267,8 @@ main(void)
 	tcase_add_test(c, a_segment_is_closed_in_time_for_the_compaction_lag);
 	tcase_add_test(c, a_stop_in_the_middle_of_a_round_is_clean);
 	tcase_add_test(c, a_round_that_found_the_disk_full_is_repeated);
+	tcase_add_test(c, a_shorter_backoff_applies_at_once);
+	tcase_add_test(c, a_round_continues_when_its_throttle_is_raised_or_removed);
 	tcase_add_test(c, a_topic_may_go_while_it_is_compacted);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

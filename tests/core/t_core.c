@@ -1,4 +1,5 @@
 /* t_core.c - claims about the broker: what it holds, what it takes, what it promises. */
+#include "storage/tiered/tiered.h"
 #include "tests/core/core_help.h"
 
 static struct core_wait wait;
@@ -348,6 +349,88 @@ START_TEST(a_deletion_that_finds_no_room_says_so)
 }
 END_TEST
 
+enum { MINUTE_MS = 60000 };
+
+static void
+pass_minutes(int minutes)
+{
+	for (int i = 0; i < minutes; i++)
+		pass(MINUTE_MS);
+}
+
+static bool
+knows_producer(int64_t id)
+{
+	struct st_log *log;
+
+	ck_assert_int_eq(core_open(part("t", 0), &log), RK_OK);
+	return st_producers_get(st_log_producers(log), id) != NULL;
+}
+
+START_TEST(producers_expire_between_retention_checks)
+{
+	broker_stop();
+	t_conf->producer_id_expiration_check_interval_ms = 200;
+	broker_start();
+	ck_assert_int_eq(put(part("t", 0), batch_from(7, 0, 0)).err, RK_OK);
+	pass(1000);
+	ck_assert(knows_producer(7));
+	broker_config_is("producer.id.expiration.ms", "500");
+	pass(200);
+	ck_assert(!knows_producer(7));
+}
+END_TEST
+
+START_TEST(producers_expire_one_by_one_in_a_closed_log)
+{
+	struct core_partition *p = part("t", 0);
+
+	broker_config_is("producer.id.expiration.ms", "3600000");
+	ck_assert_int_eq(put(p, batch_from(7, 0, 0)).err, RK_OK);
+	pass_minutes(30);
+	ck_assert_int_eq(put(p, batch_from(8, 0, 0)).err, RK_OK);
+	pass_minutes(45);
+	ck_assert(st_log_is_closed(p->log));
+	broker_config_is("producer.id.expiration.ms", NULL); /* a longer time brings no producer back */
+	pass_minutes(11);
+	ck_assert(!knows_producer(7));
+	ck_assert(knows_producer(8));
+}
+END_TEST
+
+START_TEST(producers_expire_in_a_log_that_was_not_opened_since_the_start)
+{
+	ck_assert_int_eq(put(part("t", 0), batch_from(7, 0, 0)).err, RK_OK);
+	settle();
+	broker_stop();
+	t_conf->producer_id_expiration_check_interval_ms = 200;
+	b.w.wall_ms += t_conf->producer_id_expiration_ms;
+	broker_start();
+	pass(200);
+	ck_assert_ptr_null(part("t", 0)->log);
+	ck_assert(!knows_producer(7));
+}
+END_TEST
+
+START_TEST(a_producer_with_old_timestamps_lasts_until_the_next_check)
+{
+	struct core_partition *p = part("t", 0);
+
+	ck_assert_int_eq(put(p, batch_of(1, b.w.wall_ms)).err, RK_OK);
+	pass_minutes(21);
+	b.w.wall_ms -= 2 * (int64_t)t_conf->producer_id_expiration_ms;
+	struct rk_str old = batch_from(7, 0, 0);
+	b.w.wall_ms += 2 * (int64_t)t_conf->producer_id_expiration_ms;
+	ck_assert_int_eq(put(p, old).err, RK_OK);
+	for (int i = 0; i < 5 && !st_log_cool(p->log); i++)
+		settle();
+	ck_assert(st_log_is_closed(p->log));
+	ck_assert(knows_producer(7));
+	pass_minutes(10);
+	ck_assert(!knows_producer(7));
+}
+END_TEST
+
 START_TEST(an_idle_broker_has_no_timer_but_retention)
 {
 	put(part("t", 0), batch_of(1, b.w.wall_ms));
@@ -465,6 +548,9 @@ main(void)
 	    acknowledgements_come_in_the_order_of_offsets,
 	    a_repeated_batch_is_answered_with_its_old_offset,
 	    records_below_the_new_start_are_gone_for_good,
+	    producers_expire_between_retention_checks, producers_expire_one_by_one_in_a_closed_log,
+	    producers_expire_in_a_log_that_was_not_opened_since_the_start,
+	    a_producer_with_old_timestamps_lasts_until_the_next_check,
 	    an_idle_broker_has_no_timer_but_retention, old_segments_go_when_their_time_is_over,
 	    a_snapshot_deletes_the_dynamic_configs_of_listeners,
 	    a_negative_limit_is_none, an_epoch_ends_where_the_next_began, ten_thousand_partitions_are_made_without_a_file};

@@ -475,6 +475,65 @@ START_TEST(a_throttle_is_kept)
 }
 END_TEST
 
+#define MOVE_RATE "replica.alter.log.dirs.io.max.bytes.per.second"
+
+/* Moves t-0 at that rate, and returns the future log after the first of at least three steps. */
+static struct st_log *
+begin_throttled_move(const char *rate)
+{
+	uint32_t dir;
+	struct st_log *log;
+
+	for (int i = 0; i < 10; i++)
+		write_to(part("t", 0), 500);
+	broker_config_is(MOVE_RATE, rate);
+	ck_assert_int_eq(move(second), RK_OK);
+	turns(20);
+	ck_assert(core_moving(part("t", 0), &dir, &log));
+	ck_assert_int_le(st_log_bytes(log), 512 << 10);
+	return log;
+}
+
+START_TEST(a_move_continues_when_its_throttle_is_removed)
+{
+	begin_throttled_move("1");
+	broker_config_is(MOVE_RATE, NULL);
+	turns(20);
+	told(8);
+	turns(20);
+	ck_assert_uint_eq(part("t", 0)->dir, 1);
+}
+END_TEST
+
+START_TEST(a_move_waits_as_long_as_its_new_throttle_requires)
+{
+	struct st_log *log = begin_throttled_move("1");
+	int64_t first = st_log_end(log);
+
+	broker_config_is(MOVE_RATE, "262144"); /* a step every 2 s */
+	pass(1500);
+	ck_assert_int_eq(st_log_end(log), first);
+	broker_config_is(MOVE_RATE, "26214"); /* the remaining 0.5 s become 5 s */
+	pass(4000);
+	ck_assert_int_eq(st_log_end(log), first);
+	pass(1500);
+	ck_assert_int_gt(st_log_end(log), first);
+}
+END_TEST
+
+START_TEST(a_later_move_does_not_wait_for_a_removed_throttle)
+{
+	begin_throttled_move("1");
+	ck_assert_int_eq(move(b.path), RK_OK);
+	broker_config_is(MOVE_RATE, NULL);
+	ck_assert_int_eq(move(second), RK_OK);
+	turns(20);
+	told(8);
+	turns(20);
+	ck_assert_uint_eq(part("t", 0)->dir, 1);
+}
+END_TEST
+
 START_TEST(a_topic_removed_on_the_way_leaves_nothing)
 {
 	write_to(part("t", 0), 5);
@@ -556,7 +615,7 @@ deleted_key_is_back(struct core_partition *p)
 static void
 begin_slow_move(const char *to)
 {
-	t_conf->replica_alter_log_dirs_io_max_bytes_per_second = 1000;
+	broker_config_is(MOVE_RATE, "1000");
 	ck_assert_int_eq(move(to), RK_OK);
 	turns(3);
 }
@@ -564,7 +623,7 @@ begin_slow_move(const char *to)
 static void
 finish_move(void)
 {
-	t_conf->replica_alter_log_dirs_io_max_bytes_per_second = INT64_MAX;
+	broker_config_is(MOVE_RATE, NULL);
 	told(8);
 	pass(3600000);
 	turns(30);
@@ -1080,6 +1139,8 @@ main(void)
 	    a_directory_that_fails_takes_its_partitions_and_no_others,
 	    what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew,
 	    a_move_to_a_directory_that_fails_is_given_up, a_throttle_is_kept,
+	    a_move_continues_when_its_throttle_is_removed, a_move_waits_as_long_as_its_new_throttle_requires,
+	    a_later_move_does_not_wait_for_a_removed_throttle,
 	    a_topic_removed_on_the_way_leaves_nothing, the_cleaner_pauses_while_a_partition_moves,
 	    a_move_ends_the_round_of_the_cleaner_that_is_under_way, the_cleaner_resumes_when_a_move_is_cancelled,
 	    a_future_log_that_missed_a_compaction_is_copied_again, a_future_log_that_missed_a_truncation_is_copied_again,

@@ -41,15 +41,6 @@ survives_power_cut(struct broker *x, struct rk_uuid who)
 	return holds;
 }
 
-static void
-broker_config_is(const char *name, const char *value)
-{
-	struct kp_config_record r = {.resource_type = 4, .resource_name = rk_lit(""), .name = rk_str_of(name),
-		.value = rk_str_of(value)};
-
-	committed(KP_CONFIG_RECORD, &r);
-}
-
 static struct core_append
 write_ten(struct core_partition *p)
 {

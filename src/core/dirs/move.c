@@ -30,7 +30,7 @@ struct core_move {
 	bool near;                /* has caught up once: the controller is told */
 	bool recopied;            /* it differed from the partition when it had caught up, and was begun again */
 	int64_t since_sync;
-	int64_t not_before_ms;
+	int64_t not_before_ms;    /* it waits for the throttle, or for a file descriptor */
 };
 
 static struct core_move *
@@ -355,13 +355,20 @@ finish(struct core_move *m, struct st_log *old)
 	return err == RK_OK ? swap(m, old) : err;
 }
 
+/* Bytes per second of all moves together; INT64_MAX: no limit. */
+static int64_t
+throttle(const struct core *c)
+{
+	return rk_max(c->conf->replica_alter_log_dirs_io_max_bytes_per_second, 1);
+}
+
 /* One step of one move; true: it wants another at once. */
 static bool
 step(struct core *c, struct core_move *m)
 {
 	struct core_partition *p = m->p;
 	struct st_log *from;
-	int64_t copied = 0, now = rk_now(c->env), rate = c->conf->replica_alter_log_dirs_io_max_bytes_per_second;
+	int64_t copied = 0, now = rk_now(c->env), rate = throttle(c);
 
 	if (p->broken || m->not_before_ms > now)
 		return !p->broken;
@@ -388,8 +395,10 @@ step(struct core *c, struct core_move *m)
 	m->since_sync += copied;
 	if (err == RK_OK && copied > 0 && m->since_sync % SYNC_EVERY < copied)
 		st_log_sync(m->log);
-	if (err == RK_OK && rate < INT64_MAX)
-		c->moves_rest_ms = rk_max(c->moves_rest_ms, now) + copied * 1000 / rk_max(rate, 1);
+	if (err == RK_OK && rate < INT64_MAX) {
+		c->moves_rest_ms = rk_max(c->moves_rest_ms, now) + copied * 1000 / rate;
+		c->moves_rate = rate;
+	}
 	if (err == RK_OK && from != NULL && st_log_end(m->log) == st_log_end(from)) {
 		err = finish(m, from);
 		copied = 0;
@@ -416,6 +425,22 @@ fire(struct rk_timer *timer, int64_t now_ms)
 	}
 	if (at != INT64_MAX && c->move_timer.at_ms == INT64_MAX)
 		rk_timer_set(c->timers, &c->move_timer, at);
+}
+
+/* The bytes that the throttle has not covered yet are charged at the new rate. */
+void
+core_moves_configured(struct core *c)
+{
+	int64_t now = rk_now(c->env), rate = throttle(c);
+
+	if (c->moves_rest_ms <= now || rate == c->moves_rate)
+		return;
+	c->moves_rest_ms = now + (c->moves_rest_ms - now) * c->moves_rate / rate;
+	c->moves_rate = rate;
+	rk_list_each(&c->moves, n)
+		rk_of(n, struct core_move, in)->not_before_ms = 0;
+	if (!c->stopping) /* also without moves: a cancelled one has left the timer set */
+		rk_timer_set(c->timers, &c->move_timer, now);
 }
 
 void

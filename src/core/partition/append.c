@@ -86,15 +86,9 @@ too_early(const struct core_partition *p, const struct core_append *a, enum rk_e
 bool
 core_exceeds_producers(struct core_partition *p, int64_t producer_id, int64_t max)
 {
-	const struct core *c = core_of(p);
 	struct st_producers *known = max <= 0 || producer_id < 0 || p->log == NULL ? NULL : st_log_producers(p->log);
 
-	if (known == NULL || st_producers_count(known) < max || st_producers_get(known, producer_id) != NULL)
-		return false;
-	/* The periodic expiration skips idle logs, and one that refuses all producers is idle. */
-	if (rk_wall(c->env) - st_producers_expired_ms(known) >= c->conf->producer_id_expiration_check_interval_ms)
-		st_log_expire_producers(p->log, rk_wall(c->env), c->conf->producer_id_expiration_ms);
-	return st_producers_count(known) >= max;
+	return known != NULL && st_producers_count(known) >= max && st_producers_get(known, producer_id) == NULL;
 }
 
 bool

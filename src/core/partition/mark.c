@@ -520,6 +520,7 @@ take(struct core_partition *p, const struct core_intent *x)
 		p->guards = rk_new(struct core_guards);
 		rk_list_init(&p->guards->used);
 		rk_charge_open(&p->guards->charge, c->env->ledger, RK_STATE_PRODUCERS, p->topic->name);
+		core_clean_soon(c);
 	}
 	if (g == NULL) {
 		if (p->guards->by_id.count >= GUARDS_MAX)

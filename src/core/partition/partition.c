@@ -110,6 +110,8 @@ open_found(struct core_partition *p)
 		(void)!st_log_set_topic_id(log, p->topic->id); /* a later start tries again */
 	core_offsets_open(p, log);
 	rk_assert(st_log_stable(log) <= st_log_end(log));
+	if (c->expiry_wall_ms > 0) /* it has missed that check */
+		st_log_expire_producers(log, c->expiry_wall_ms, c->conf->producer_id_expiration_ms);
 	core_watch(p);
 	core_advance(p);
 	core_clean_soon(c);

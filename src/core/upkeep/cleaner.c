@@ -192,6 +192,21 @@ core_cleaner_pause(struct core_partition *p)
 	return c->cleaner.at != p;
 }
 
+/* Bytes per second. */
+static double
+throttle(const struct core *c)
+{
+	const double unlimited = 1e18, rate = c->conf->log_cleaner_io_max_bytes_per_second;
+
+	return rate > 0 && rate < unlimited ? rate : unlimited;
+}
+
+static int64_t
+next_step_ms(const struct core_cleaner *k)
+{
+	return k->rest_ms < (double)(INT64_MAX / 2) ? (int64_t)k->rest_ms : INT64_MAX / 2;
+}
+
 static void
 stepped(void *arg, enum rk_err err)
 {
@@ -211,15 +226,28 @@ stepped(void *arg, enum rk_err err)
 		end_round(c);
 		return;
 	}
-	/* So many bytes should have taken so long. */
-	double rate = c->conf->log_cleaner_io_max_bytes_per_second;
-	int64_t at = k->began_ms;
-	if (rate > 0 && rate < 1e15)
-		at += (int64_t)((double)st_compact_moved(k->round) / rate * 1000);
-	if (at > rk_now(c->env))
-		rk_timer_set(c->timers, &k->timer, at);
+	k->rest_ms += (double)(st_compact_moved(k->round) - k->charged) / k->rate * 1000;
+	k->charged = st_compact_moved(k->round);
+	if (next_step_ms(k) > rk_now(c->env))
+		rk_timer_set(c->timers, &k->timer, next_step_ms(k));
 	else
 		next_step(c);
+}
+
+/* The bytes that the throttle has not covered yet are charged at the new rate. */
+void
+core_cleaner_configured(struct core *c)
+{
+	struct core_cleaner *k = &c->cleaner;
+	double now = (double)rk_now(c->env), rate = throttle(c);
+
+	core_cleaner_soon(c);
+	if (k->round == NULL || rate == k->rate || c->stopping)
+		return;
+	k->rest_ms = k->rest_ms > now ? now + (k->rest_ms - now) * k->rate / rate : now;
+	k->rate = rate;
+	if (!k->busy)
+		rk_timer_set(c->timers, &k->timer, next_step_ms(k));
 }
 
 static void
@@ -248,7 +276,9 @@ begin_round(struct core *c, struct core_partition *p)
 	}
 	rk_timer_stop(c->timers, &k->timer); /* the sweep may have armed it, and it must not fire during a step */
 	k->at = p;
-	k->began_ms = rk_now(c->env);
+	k->rest_ms = (double)rk_now(c->env);
+	k->rate = throttle(c);
+	k->charged = 0;
 	p->cleaned_seen = -1; /* what came meanwhile is looked at afterwards */
 	if (st_compact_over(k->round))
 		end_round(c);

@@ -1,5 +1,5 @@
-/* upkeep.c - what is done now and then: checkpoints, retention, deleted folders, flush.ms. Each has
- * a timer that runs only while there is something for it to do. */
+/* upkeep.c - what is done now and then: checkpoints, retention, the expiration of producers, deleted folders,
+ * flush.ms. Each has a timer that runs only while there is something for it to do. */
 #include "src/core/inside.h"
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
@@ -100,80 +100,90 @@ fire_points(struct rk_timer *timer, int64_t now_ms)
 		rk_timer_set(c->timers, timer, c->all_points_ms + ALL_MS);
 }
 
-/* --- retention */
+/* --- retention and the expiration of producers */
+
+/* Continues a round over the partitions that have a log or verification guards. *done counts those that it has
+ * visited. Returns the time of the next call: soon, after interval_ms if the round is complete, or INT64_MAX if there
+ * are no such partitions. */
+static int64_t
+visit_some(struct core *c, uint32_t *done, uint32_t most, void (*visit)(struct core *, struct core_partition *),
+    int64_t now_ms, int64_t interval_ms)
+{
+	uint32_t seen = 0, todo = most;
+	int64_t until_ns = 0;
+
+	rk_assert(c->magic == CORE_MAGIC && !c->stopping);
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
+	     t = core_topics_walk(c, t))
+		for (uint32_t i = 0; i < t->partitions; i++) {
+			struct core_partition *p = t->partition[i];
+			if (p == NULL || (p->log == NULL && !p->found && p->guards == NULL) || seen++ < *done)
+				continue;
+			if (todo == most)
+				until_ns = rk_now_ns(c->env) + CLEAN_STEP_NS;
+			else if (todo == 0 || rk_now_ns(c->env) > until_ns)
+				return now_ms + CLEAN_STEP_MS;
+			todo--;
+			visit(c, p);
+			++*done;
+		}
+	*done = 0;
+	return seen == 0 ? INT64_MAX : rk_after(now_ms, interval_ms);
+}
+
 static void
 clean_one(struct core *c, struct core_partition *p)
 {
 	struct st_log *log;
 
-	rk_assert(!c->stopping);
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
 	core_apply_retention(p, rk_wall(c->env));
 	/* A closed log forgets the transactions whose markers are above the high watermark. A waiting fetch would
 	 * open all its logs again in one turn, to build its response. */
-	bool cold = st_log_end(log) == p->end_seen && p->high == p->end_seen && rk_list_empty(&p->fetches) && st_log_cool(log);
+	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && rk_list_empty(&p->fetches))
+		(void)st_log_cool(log);
 	p->end_seen = st_log_end(log);
-	if (c->expiring && (cold || st_log_producers(log) != NULL))
-		st_log_expire_producers(log, rk_wall(c->env), c->conf->producer_id_expiration_ms);
-}
-
-/* Looks at a part of the partitions; true: all have been looked at. */
-static bool
-clean_some(struct core *c, bool *any)
-{
-	uint32_t seen = 0, todo = CLEAN_STEP;
-	int64_t until_ns = 0;
-
-	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
-	     t = core_topics_walk(c, t))
-		for (uint32_t i = 0; i < t->partitions; i++) {
-			struct core_partition *p = t->partition[i];
-			if (p != NULL && c->expiring)
-				core_guards_expire(p, rk_now(c->env), c->conf->producer_id_expiration_ms);
-			if (p == NULL || (p->log == NULL && !p->found))
-				continue;
-			*any = true;
-			if (seen++ < c->cleaned)
-				continue;
-			if (todo == CLEAN_STEP)
-				until_ns = rk_now_ns(c->env) + CLEAN_STEP_NS;
-			else if (todo == 0 || rk_now_ns(c->env) > until_ns) /* opening and closing logs is slow */
-				return false;
-			todo--;
-			clean_one(c, p);
-			c->cleaned++;
-		}
-	return true;
 }
 
 static void
 fire_clean(struct rk_timer *timer, int64_t now_ms)
 {
 	struct core *c = rk_of(timer, struct core, clean_timer);
-	bool any = false;
+	int64_t at = visit_some(c, &c->cleaned, CLEAN_STEP, clean_one, now_ms, c->conf->log_retention_check_interval_ms);
 
-	rk_assert(c->magic == CORE_MAGIC && !c->stopping);
-	if (c->cleaned == 0) { /* a round begins; old producers go in every so many of them */
-		c->expiring =
-		    now_ms - c->expired_ms >= c->conf->producer_id_expiration_check_interval_ms;
-		if (c->expiring)
-			c->expired_ms = now_ms;
-	}
-	if (!clean_some(c, &any)) {
-		rk_timer_set(c->timers, timer, now_ms + CLEAN_STEP_MS);
-		return;
-	}
-	c->cleaned = 0;
-	if (any)
-		rk_timer_set(c->timers, timer, rk_after(now_ms, c->conf->log_retention_check_interval_ms));
+	if (at != INT64_MAX)
+		rk_timer_set(c->timers, timer, at);
+}
+
+/* Reads no file. A log that is not open yet catches up in core_open. */
+static void
+expire_one(struct core *c, struct core_partition *p)
+{
+	core_guards_expire(p, rk_now(c->env), c->conf->producer_id_expiration_ms);
+	if (p->log != NULL && !p->broken)
+		st_log_expire_producers(p->log, c->expiry_wall_ms, c->conf->producer_id_expiration_ms);
+}
+
+static void
+fire_expiry(struct rk_timer *timer, int64_t now_ms)
+{
+	struct core *c = rk_of(timer, struct core, expiry_timer);
+
+	if (c->expiry_done == 0)
+		c->expiry_wall_ms = rk_wall(c->env);
+	int64_t at = visit_some(c, &c->expiry_done, UINT32_MAX, expire_one, now_ms,
+	    c->conf->producer_id_expiration_check_interval_ms);
+	if (at != INT64_MAX)
+		rk_timer_set(c->timers, timer, at);
 }
 
 void
 core_upkeep_changed(struct core *c)
 {
 	core_clean_soon(c);
-	core_cleaner_soon(c);
+	core_cleaner_configured(c);
+	core_moves_configured(c);
 	core_cached_soon(c);
 }
 
@@ -217,9 +227,10 @@ core_upkeep_init(struct core *c)
 {
 	c->points = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_points};
 	c->clean_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_clean};
+	c->expiry_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_expiry};
 	c->dir_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_dirs};
 	c->flush_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_flush};
-	c->all_points_ms = c->started_ms = c->expired_ms = rk_now(c->env);
+	c->all_points_ms = c->started_ms = rk_now(c->env);
 }
 
 void
@@ -227,6 +238,7 @@ core_upkeep_stop(struct core *c)
 {
 	rk_timer_stop(c->timers, &c->points);
 	rk_timer_stop(c->timers, &c->clean_timer);
+	rk_timer_stop(c->timers, &c->expiry_timer);
 	rk_timer_stop(c->timers, &c->dir_timer);
 	rk_timer_stop(c->timers, &c->flush_timer);
 }
