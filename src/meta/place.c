@@ -1,9 +1,12 @@
-/* place.c - which brokers are there, and which of them a new partition's replicas go to.
+/* place.c - the registered brokers, and the placement of new partitions' replicas on them.
  *
- * Racks take turns, and inside a rack its brokers do; each partition begins one rack, and each rack one broker,
- * further than the one before. After each round the order is another, by chance: small topics spread over a large
- * cluster, and what one broker led is led by many others when it goes. Fenced brokers come last and never first,
- * those about to leave not at all. */
+ * A partition's replicas span as many racks as possible. Within that rule, each replica goes to the rack whose next
+ * broker has the fewest replicas so far, and a rack's brokers take turns. So the replica counts within a rack differ by
+ * at most one. If the racks have equal sizes, that holds for all brokers, and for their leaderships too.
+ *
+ * A round has one partition for each unfenced broker, and its own random order of racks and brokers. Small topics then
+ * spread over a large cluster, and a failed broker's leaderships go to many others. Fenced brokers are used only when
+ * the unfenced ones are too few, and never lead. Brokers that are shutting down or fully cordoned are not used. */
 #include "base/set.h"
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
@@ -61,131 +64,182 @@ meta_candidate(const struct meta_candidates *all, int32_t id)
 	return all->count == 0 ? NULL : bsearch(&id, all->at, all->count, sizeof *all->at, rk_by_i32);
 }
 
-struct rack {
-	struct rk_str name;
-	int32_t *live, *rest;     /* ids: unfenced, fenced */
-	uint32_t lives, rests, begin;
-	uint32_t live_used, rest_used; /* by the partition at hand */
+enum pool { UNFENCED, FENCED, POOLS };
+
+struct broker {
+	int32_t id;
+	uint32_t leaderships;
 };
 
-static struct rack *
-rack_of(struct rack *rack, uint32_t *racks, struct rk_str name, uint32_t brokers, struct rk_arena *a)
+struct rack {
+	struct rk_str name;
+	struct queue {
+		struct broker *at;
+		uint32_t count, replicas; /* the next replica goes to at[replicas % count] */
+		uint32_t taken;           /* by the current partition */
+	} queue[POOLS];
+	uint32_t leaderships;
+};
+
+struct placer {
+	struct rack *rack;
+	uint32_t racks, next_rack, brokers[POOLS];
+	struct replica {
+		struct rack *rack;
+		struct broker *broker;
+	} *replica; /* of the current partition */
+};
+
+static bool
+add_broker(struct placer *s, const struct meta_candidate *c, uint32_t brokers_max, struct rk_arena *a)
 {
-	for (uint32_t i = 0; i < *racks; i++)
-		if (rk_str_eq(rack[i].name, name))
-			return &rack[i];
-	struct rack *r = &rack[(*racks)++];
-	r->name = name;
-	r->live = rk_arena_get(a, brokers, sizeof *r->live);
-	r->rest = rk_arena_get(a, brokers, sizeof *r->rest);
-	return r->live == NULL || r->rest == NULL ? NULL : r;
+	enum pool pool = c->state == META_FENCED ? FENCED : UNFENCED;
+	struct rack *r = s->rack;
+
+	while (r < s->rack + s->racks && !rk_str_eq(r->name, c->rack))
+		r++;
+	if (r == s->rack + s->racks)
+		s->rack[s->racks++].name = c->rack;
+	struct queue *q = &r->queue[pool];
+	if (q->at == NULL && (q->at = rk_arena_get(a, brokers_max, sizeof *q->at)) == NULL)
+		return false;
+	q->at[q->count++].id = c->id;
+	s->brokers[pool]++;
+	return true;
 }
 
-/* One partition: first every rack's live brokers in turn, then the others. */
 static void
-one(struct rack *rack, uint32_t racks, uint32_t from, int32_t factor, int32_t *out)
+shuffle_brokers(struct rk_env *env, struct broker *b, uint32_t from, uint32_t to)
 {
-	int32_t n = 0;
-
-	for (uint32_t i = 0; i < racks; i++)
-		rack[i].live_used = rack[i].rest_used = 0;
-	for (int fenced = 0; fenced < 2; fenced++)
-		for (bool any = true; any && n < factor;) {
-			any = false;
-			for (uint32_t i = 0; i < racks && n < factor; i++) {
-				struct rack *r = &rack[(from + i) % racks];
-				uint32_t have = fenced ? r->rests : r->lives;
-				uint32_t *used = fenced ? &r->rest_used : &r->live_used;
-				if (*used == have)
-					continue;
-				out[n++] = (fenced ? r->rest : r->live)[(r->begin + *used) % have];
-				++*used;
-				any = true;
-			}
-		}
-	rk_assert(n == factor);
-}
-
-static void
-shuffle_ids(struct meta_plan *p, int32_t *id, uint32_t n)
-{
-	for (uint32_t i = n; i > 1; i--) {
-		uint32_t k = (uint32_t)(rk_chance(p->env) % i);
-		int32_t other = id[k];
-		id[k] = id[i - 1];
-		id[i - 1] = other;
+	for (uint32_t i = to; i > from + 1; i--) {
+		uint32_t k = from + (uint32_t)(rk_chance(env) % (i - from));
+		struct broker other = b[k];
+		b[k] = b[i - 1];
+		b[i - 1] = other;
 	}
 }
 
 static void
-shuffle_racks(struct meta_plan *p, struct rack *rack, uint32_t n)
+begin_round(struct placer *s, struct rk_env *env)
 {
-	for (uint32_t i = n; i > 1; i--) {
-		uint32_t k = (uint32_t)(rk_chance(p->env) % i);
-		struct rack other = rack[k];
-		rack[k] = rack[i - 1];
-		rack[i - 1] = other;
+	for (uint32_t i = s->racks; i > 1; i--) {
+		uint32_t k = (uint32_t)(rk_chance(env) % i);
+		struct rack other = s->rack[k];
+		s->rack[k] = s->rack[i - 1];
+		s->rack[i - 1] = other;
+	}
+	s->next_rack = 0;
+	for (uint32_t i = 0; i < s->racks; i++) {
+		struct queue *q = &s->rack[i].queue[UNFENCED];
+		uint32_t next = q->count == 0 ? 0 : q->replicas % q->count; /* those before it have one replica more */
+		shuffle_brokers(env, q->at, 0, next);
+		shuffle_brokers(env, q->at, next, q->count);
 	}
 }
 
-/* All partitions: each rack begins once in a round, and each of its brokers once in a round of the rack's. A rack
- * without a live broker cannot give the first replica, so it is not begun with. */
-static void
-all_of(struct meta_plan *p, struct rack *rack, uint32_t racks, int32_t count, int32_t factor, int32_t *out)
+static bool
+is_better_rack(const struct rack *r, const struct rack *than, enum pool pool)
 {
-	uint32_t from = racks; /* the round is over */
+	const struct queue *a = r->queue, *b = than->queue;
+	uint32_t in_a = a[UNFENCED].taken + a[FENCED].taken, in_b = b[UNFENCED].taken + b[FENCED].taken;
 
-	for (int32_t i = 0; i < count; i++) {
-		do {
-			if (++from >= racks) {
-				shuffle_racks(p, rack, racks);
-				from = 0;
-			}
-		} while (rack[from].lives == 0);
-		struct rack *r = &rack[from];
-		if (r->begin % r->lives == 0)
-			shuffle_ids(p, r->live, r->lives);
-		one(rack, racks, from, factor, out + (size_t)i * (size_t)factor);
-		r->begin++;
+	return in_a != in_b ? in_a < in_b : a[pool].replicas / a[pool].count < b[pool].replicas / b[pool].count;
+}
+
+static struct replica
+next_replica(struct placer *s, enum pool pool)
+{
+	struct rack *best = NULL;
+
+	for (uint32_t i = 0; i < s->racks; i++) {
+		struct rack *r = &s->rack[(s->next_rack + i) % s->racks];
+		if (r->queue[pool].taken < r->queue[pool].count && (best == NULL || is_better_rack(r, best, pool)))
+			best = r;
 	}
+	rk_assert(best != NULL);
+	if (pool == UNFENCED)
+		s->next_rack = (uint32_t)(best - s->rack) + 1;
+	struct queue *q = &best->queue[pool];
+	q->taken++;
+	return (struct replica){ best, &q->at[q->replicas++ % q->count] };
+}
+
+/* How many of a partition's first replicas may lead it. With equal racks, the partitions of a round take consecutive
+ * runs of one cycle of all brokers. Every broker is then among the first G of exactly G runs, where G is the greatest
+ * common divisor of the two lengths, and so leads once. A wider choice could leave a run with only used leaders. */
+static uint32_t
+leader_choices(const struct placer *s, uint32_t unfenced_replicas)
+{
+	uint32_t size = 0, a = s->brokers[UNFENCED], b = unfenced_replicas;
+
+	for (uint32_t i = 0; i < s->racks; i++) {
+		uint32_t count = s->rack[i].queue[UNFENCED].count;
+		if (count > 0 && size > 0 && count != size)
+			return unfenced_replicas;
+		size = rk_max(size, count);
+	}
+	while (b > 0) {
+		uint32_t rest = a % b;
+		a = b;
+		b = rest;
+	}
+	return a;
+}
+
+static bool
+is_better_leader(struct replica r, struct replica than)
+{
+	return r.broker->leaderships != than.broker->leaderships ? r.broker->leaderships < than.broker->leaderships
+	    : r.rack->leaderships < than.rack->leaderships;
+}
+
+static void
+place_partition(struct placer *s, uint32_t factor, int32_t *out)
+{
+	uint32_t unfenced = rk_min(factor, s->brokers[UNFENCED]), choices = leader_choices(s, unfenced), leader = 0;
+
+	for (uint32_t i = 0; i < s->racks; i++)
+		s->rack[i].queue[UNFENCED].taken = s->rack[i].queue[FENCED].taken = 0;
+	for (uint32_t i = 0; i < factor; i++)
+		s->replica[i] = next_replica(s, i < unfenced ? UNFENCED : FENCED);
+	for (uint32_t i = 1; i < choices; i++)
+		if (is_better_leader(s->replica[i], s->replica[leader]))
+			leader = i;
+	s->replica[leader].broker->leaderships++;
+	s->replica[leader].rack->leaderships++;
+	for (uint32_t i = 0; i < factor; i++)
+		out[i] = s->replica[i < unfenced ? (leader + i) % unfenced : i].broker->id;
 }
 
 bool
 meta_place(struct meta_plan *p, const struct meta_candidates *all, int32_t count, int32_t factor, int32_t *out,
     struct rk_str *why)
 {
-	uint32_t racks = 0, usable = 0, live = 0;
-	struct rack *rack = rk_arena_get(p->arena, all->count + 1, sizeof *rack);
+	struct placer s = { .rack = rk_arena_get(p->arena, all->count + 1, sizeof *s.rack),
+		.replica = rk_arena_get(p->arena, all->count + 1, sizeof *s.replica) };
 
 	*why = RK_STR_NULL;
-	if (rack == NULL)
+	if (s.rack == NULL || s.replica == NULL)
 		return false;
-	for (uint32_t i = 0; i < all->count; i++) {
-		const struct meta_candidate *c = &all->at[i];
-		if (c->full || c->state == META_LEAVING)
-			continue;
-		struct rack *r = rack_of(rack, &racks, c->rack, all->count, p->arena);
-		if (r == NULL)
+	for (const struct meta_candidate *c = all->at; c != NULL && c < all->at + all->count; c++)
+		if (!c->full && c->state != META_LEAVING && !add_broker(&s, c, all->count, p->arena))
 			return false;
-		usable++;
-		if (c->state == META_FENCED) {
-			r->rest[r->rests++] = c->id;
-		} else {
-			r->live[r->lives++] = c->id;
-			live++;
-		}
-	}
-	if (live == 0)
+	uint32_t usable = s.brokers[UNFENCED] + s.brokers[FENCED];
+	if (s.brokers[UNFENCED] == 0)
 		*why = rk_lit("All brokers are currently fenced, or have all their log directories cordoned.");
 	else if ((uint32_t)factor > usable)
 		*why = rk_arena_print(p->arena, "The target replication factor of %d cannot be reached because only %u "
 		    "broker(s) are registered or some brokers have all their log directories cordoned.", factor, usable);
 	if (why->len >= 0)
 		return false;
-	for (uint32_t i = 0; i < racks; i++) {
-		shuffle_ids(p, rack[i].live, rack[i].lives);
-		shuffle_ids(p, rack[i].rest, rack[i].rests);
+	rk_assert(factor > 0);
+	for (uint32_t i = 0; i < s.racks; i++)
+		for (struct queue *q = s.rack[i].queue; q < s.rack[i].queue + POOLS; q++)
+			shuffle_brokers(p->env, q->at, 0, q->count);
+	for (uint32_t i = 0; i < (uint32_t)count; i++) {
+		if (i % s.brokers[UNFENCED] == 0)
+			begin_round(&s, p->env);
+		place_partition(&s, (uint32_t)factor, out + (size_t)i * (size_t)factor);
 	}
-	all_of(p, rack, racks, count, factor, out);
 	return true;
 }
