@@ -198,8 +198,8 @@ bool api_served(const struct api_row *, bool controller);
 bool api_forwarded(const struct api_row *);
 /* Kafka does not take such a request apart and closes the connection: to be asked before anything else. */
 bool api_senseless(const struct api_call *);
-/* Whether the request changes configs of another broker than the one it came to; it is answered then. To be asked
- * before it is forwarded. */
+/* Whether the request changes another broker's configs, or sets values that do not fit this broker's configuration. The
+ * response is then complete. Call it before forwarding, with the call's view open. */
 bool api_strays(struct api_call *);
 /* Whether it wants to make or change a delegation token, and who asks may not, whatever the controller says; it is
  * answered then. To be asked before it is forwarded. */

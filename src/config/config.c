@@ -1,5 +1,6 @@
 /* config.c - the rows of the broker's table, the texts a conf holds, and the fields they give. */
 #include "src/config/inside.h"
+#include "src/config/scope.h"
 #include "src/config/identity/user_groups.h"
 #include "base/mem.h"
 #include "base/formats/text.h"
@@ -200,6 +201,12 @@ conf_effective(const struct conf *c, uint32_t row, int8_t *source)
 	       : s->broker_default != NULL ? s->broker_default
 	       : s->file != NULL           ? s->file
 					   : brokers[row].def;
+}
+
+const char *
+conf_file_text(const struct conf *c, const char *name)
+{
+	return c->slot[conf_index(conf_row_find(CONF_BROKERS, rk_str_of(name)))].file;
 }
 
 /* One block: the pointers, then the words. */

@@ -9,6 +9,7 @@
 #include "src/config/jaas.h"
 #include "src/config/mirror.h"
 #include "src/config/remote/tiering.h"
+#include "src/config/scope.h"
 #include "src/config/identity/user_groups.h"
 #include "base/mem.h"
 
@@ -196,9 +197,6 @@ compare(const struct conf *old, const struct conf *new, struct rk_arena *a)
 		why = local_retention(new, a);
 	if (why.len < 0)
 		why = listeners(old, new, a);
-	if (why.len < 0 && new->max_connection_creation_rate <= 0)
-		why = invalid_change(a, "Invalid max.connection.creation.rate %d",
-		    new->max_connection_creation_rate);
 	return why;
 }
 
@@ -252,11 +250,10 @@ too_many(const struct conf_pair *p, uint32_t n, struct rk_arena *a)
 	    "is %d. Split it into several IncrementalAlterConfigs requests.", values, VALUES_MAX);
 }
 
-enum rk_err
-conf_dynamic_check(const struct conf *c, enum conf_target target, const struct conf_pair *p,
-    uint32_t n, struct rk_arena *a, struct rk_str *why)
+bool
+conf_dynamic_well_formed(const struct conf *c, enum conf_target target, const struct conf_pair *p, uint32_t n,
+    struct rk_arena *a, struct rk_str *why)
 {
-	struct conf_notes notes = {.arena = a};
 	struct conf_value v;
 	bool of_listener;
 
@@ -267,29 +264,40 @@ conf_dynamic_check(const struct conf *c, enum conf_target target, const struct c
 		const struct conf_row *r = judge(p[i].name, &of_listener);
 		if (r != NULL && p[i].value.len >= 0
 		    && !conf_value_parse(r, p[i].value, a, &v, why))
-			return RK_INVALID_REQUEST;
+			return false;
 		*why = conf_jaas_refusal(c, p[i], a);
 		if (why->len < 0)
 			*why = conf_user_groups_refusal(target, p[i], a);
 	}
 	if (why->len < 0)
 		*why = faulty(NEEDS_BROKER, target, p, n, a);
-	if (why->len >= 0)
-		return RK_INVALID_REQUEST;
+	if (why->len < 0)
+		*why = too_many(p, n, a);
+	return why->len < 0;
+}
 
-	if ((*why = too_many(p, n, a)).len >= 0)
+static enum rk_err
+check_change(const struct conf *c, bool foreign, enum conf_target target, const struct conf_pair *p, uint32_t n,
+    struct rk_arena *a, struct rk_str *why)
+{
+	struct conf_notes notes = {.arena = a};
+
+	if (!conf_dynamic_well_formed(c, target, p, n, a, why))
 		return RK_INVALID_REQUEST;
 	struct conf *tried = conf_clone(c);
 	for (uint32_t i = 0; i < n; i++)
-		put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
+		if (!foreign || !conf_listens(p[i].name))
+			put(tried, target, p[i].name, p[i].value, RK_STR_NULL);
 	conf_derive(tried, &notes);
 	if (notes.errors == 0)
-		conf_rules(tried, &notes);
+		(foreign ? conf_single_key_rules : conf_rules)(tried, &notes);
 	for (uint32_t i = 0; i < notes.count && why->len < 0; i++)
 		if (notes.at[i].level >= RK_ERROR)
 			*why = notes.at[i].text;
-	if (why->len < 0)
+	if (why->len < 0 && !foreign)
 		*why = compare(c, tried, a);
+	if (why->len < 0 && tried->max_connection_creation_rate <= 0)
+		*why = invalid_change(a, "Invalid max.connection.creation.rate %d", tried->max_connection_creation_rate);
 	struct rk_str demand = conf_new_demand(conf_demands(c, a), conf_demands(tried, a));
 	if (why->len < 0 && demand.len >= 0)
 		*why = invalid_change(a, "%.*s", demand.len, demand.at);
@@ -301,6 +309,20 @@ conf_dynamic_check(const struct conf *c, enum conf_target target, const struct c
 	}
 	conf_free(tried);
 	return why->len >= 0 || a->over ? RK_INVALID_REQUEST : RK_OK;
+}
+
+enum rk_err
+conf_dynamic_check(const struct conf *c, enum conf_target target, const struct conf_pair *p, uint32_t n,
+    struct rk_arena *a, struct rk_str *why)
+{
+	return check_change(c, false, target, p, n, a, why);
+}
+
+enum rk_err
+conf_dynamic_check_foreign(const struct conf *c, enum conf_target target, const struct conf_pair *p, uint32_t n,
+    struct rk_arena *a, struct rk_str *why)
+{
+	return check_change(c, true, target, p, n, a, why);
 }
 
 /* What the value's placeholders stand for; null: it has none. false: one of them has no value. Such a text must not be

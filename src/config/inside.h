@@ -92,6 +92,8 @@ bool conf_listens(struct rk_str name);
 void conf_derive(struct conf *, struct conf_notes *);
 /* Everything Kafka requires across keys. */
 void conf_rules(const struct conf *, struct conf_notes *);
+/* Those of conf_rules that look at one dynamic key alone. */
+void conf_single_key_rules(const struct conf *, struct conf_notes *);
 /* Kafka's complaint about the local retention and the copy lag; null: none. prefix is "log." for a broker, or "". */
 struct rk_str conf_local_retention_fault(const struct conf_topic *, const char *prefix, struct rk_arena *);
 /* One group's values against the broker's bounds: false with Kafka's message, or cut to fit. */

@@ -114,9 +114,6 @@ log_rules(const struct conf *c, struct conf_notes *n)
 	require(conf_roll_ms(c) >= 1, n, "log.roll.ms must be greater than or equal to 1");
 	require(conf_roll_jitter_ms(c) >= 0, n,
 	    "log.roll.jitter.ms must be greater than or equal to 0");
-	require(c->log_cleaner_threads == 0
-		    || c->log_cleaner_dedupe_buffer_size / c->log_cleaner_threads > 1 << 20,
-	    n, "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.");
 	if (c->log_cleaner_threads == 0)
 		conf_say(n, RK_ERROR, NULL,
 		    "Invalid value 0 for configuration log.cleaner.threads: Value must be at "
@@ -237,9 +234,20 @@ logging_rules(const struct conf *c, struct conf_notes *n)
 }
 
 void
+conf_single_key_rules(const struct conf *c, struct conf_notes *n)
+{
+	log_rules(c, n);
+	overrides_per_ip(c, n);
+	logging_rules(c, n);
+}
+
+void
 conf_rules(const struct conf *c, struct conf_notes *n)
 {
 	log_rules(c, n);
+	require(c->log_cleaner_threads == 0
+		    || c->log_cleaner_dedupe_buffer_size / c->log_cleaner_threads > 1 << 20,
+	    n, "log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.");
 	replica_rules(c, n);
 	network_rules(c, n);
 	cordoned(c, n);

@@ -6,9 +6,10 @@
 #include "base/join.h"
 #include "base/logging/names.h"
 #include "base/set.h"
+#include "src/config/scope.h"
 #include "src/config/topic.h"
+#include "src/meta/configs.h"
 #include "src/meta/image.h"
-#include "src/meta/loggers.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/bounds.h"
@@ -242,7 +243,8 @@ remove_after(struct resource *r, struct conf_pair *gone)
 		moved->value = (uint32_t)(gone - r->after);
 }
 
-/* What a list is before it is added to: the resource's own value, else the one in effect. */
+/* The list that APPEND and SUBTRACT change: the resource's own value, else the one in effect. For a broker it is the
+ * key's default, as in Kafka, because the controller does not know the broker's file. */
 static struct rk_str
 list_before(struct resource *r, struct rk_str name)
 {
@@ -254,8 +256,8 @@ list_before(struct resource *r, struct rk_str name)
 		return own->value;
 	if (r->type == META_OF_TOPIC)
 		e = conf_describe_topic(r->p->conf, r->own, r->owns, want, r->p->arena);
-	if (r->type == META_OF_BROKER) /* with its placeholders as they are written */
-		e = conf_describe_broker(r->p->conf, want, r->p->arena);
+	if (r->type == META_OF_BROKER && conf_row_find(CONF_BROKERS, name)->def != NULL)
+		return rk_str_of(conf_row_find(CONF_BROKERS, name)->def);
 	return e.count == 1 ? rk_arena_str(r->p->arena, e.at[0].value) : rk_lit("");
 }
 
@@ -378,6 +380,32 @@ check_min_racks(struct resource *r)
 	return RK_OK;
 }
 
+/* This node's configuration cannot judge a change that a broker has forwarded, or that names another node. */
+static bool
+is_foreign(const struct resource *r)
+{
+	int64_t id;
+
+	return r->p->others && (!r->p->direct || (rk_str_int(r->name, &id) && id != r->p->conf->node_id));
+}
+
+static enum conf_target
+target_of(const struct resource *r)
+{
+	return r->name.len > 0 ? CONF_THIS_BROKER : CONF_ALL_BROKERS;
+}
+
+/* NULL: the arena is over. */
+static struct conf_pair *
+changed_pairs(const struct resource *r)
+{
+	struct conf_pair *pair = rk_arena_get(r->p->arena, r->count, sizeof *pair);
+
+	for (uint32_t i = 0; pair != NULL && i < r->count; i++)
+		pair[i] = (struct conf_pair){ r->change[i].name, r->change[i].value };
+	return pair;
+}
+
 static bool
 is_regex(struct rk_str s, struct rk_arena *a)
 {
@@ -403,11 +431,10 @@ check_values(struct resource *r)
 	case META_OF_METRICS:
 		return conf_client_metrics_check(r->after, r->afters, is_regex, a, &r->why);
 	default:
-		pair = rk_arena_get(a, r->count, sizeof *pair);
-		for (uint32_t i = 0; pair != NULL && i < r->count; i++)
-			pair[i] = (struct conf_pair){ r->change[i].name, r->change[i].value };
-		return pair == NULL ? RK_UNKNOWN_SERVER_ERROR : conf_dynamic_check(r->p->conf,
-		    r->name.len > 0 ? CONF_THIS_BROKER : CONF_ALL_BROKERS, pair, r->count, a, &r->why);
+		if ((pair = changed_pairs(r)) == NULL)
+			return RK_UNKNOWN_SERVER_ERROR;
+		return is_foreign(r) ? conf_dynamic_check_foreign(r->p->conf, target_of(r), pair, r->count, a, &r->why)
+		    : conf_dynamic_check(r->p->conf, target_of(r), pair, r->count, a, &r->why);
 	}
 }
 
@@ -505,6 +532,23 @@ check_rules(struct resource *r)
 		c->value = conf_rule_intended((struct conf_pair){ c->name, c->value }, r->p->arena);
 		r->mistake = r->mistake.len > 0 ? r->mistake
 		    : conf_rule_mistake((struct conf_pair){ c->name, c->value }, stored, r->p->arena);
+	}
+	return RK_OK;
+}
+
+/* Only the broker knows its directories, so a request to a controller listener can only uncordon some. */
+static enum rk_err
+check_cordon(struct resource *r)
+{
+	for (const struct change *c = r->change; r->type == META_OF_BROKER && c < r->change + r->count; c++) {
+		if (r->name.len <= 0 || !rk_str_is(c->name, "cordoned.log.dirs") || c->op == DELETE || is_kept(r, c))
+			continue;
+		if (r->p->version < META_MV_CORDONED)
+			return no(r, RK_INVALID_CONFIG, TOLD("The cordoned.log.dirs configuration value cannot be set because it "
+			    "requires metadata.version >= %s", meta_version_name(META_MV_CORDONED)));
+		if (r->p->direct && edit_list(r, c->value, list_before(r, c->name), false).len > 0)
+			return no(r, RK_INVALID_CONFIG, rk_lit("When updating cordoned.log.dirs via controllers,  the new value must "
+			    "be a subset of the current configuration value. To cordon a directory, send the request to its broker."));
 	}
 	return RK_OK;
 }
@@ -660,6 +704,19 @@ write_changes(struct resource *r)
 	meta_plan_group_end(r->p);
 }
 
+/* Reads the resource's configs, and turns the request into plain sets and deletes. */
+static enum rk_err
+resolve_changes(struct resource *r)
+{
+	enum rk_err err = check_kind(r);
+
+	if (err != RK_OK)
+		return err;
+	if (!read_own(r) || (!r->incremental && !add_deletes(r)))
+		return RK_UNKNOWN_SERVER_ERROR;
+	return (err = check_broker_keys(r)) != RK_OK || (err = check_rules(r)) != RK_OK ? err : work_out(r);
+}
+
 static enum rk_err
 alter(struct resource *r, bool validate_only)
 {
@@ -671,14 +728,8 @@ alter(struct resource *r, bool validate_only)
 		err = check_right(r);
 	if (err == RK_OK && r->type == META_OF_LOGGER && r->incremental)
 		return check_logger(r);
-	if (err == RK_OK)
-		err = check_kind(r);
-	if (err != RK_OK)
-		return err;
-	if (!read_own(r) || (!r->incremental && !add_deletes(r)))
-		return RK_UNKNOWN_SERVER_ERROR;
-	if ((err = check_broker_keys(r)) != RK_OK || (err = check_rules(r)) != RK_OK || (err = work_out(r)) != RK_OK ||
-	    (err = check_dead_letters(r)) != RK_OK ||
+	if (err != RK_OK || (err = resolve_changes(r)) != RK_OK ||
+	    (err = check_dead_letters(r)) != RK_OK || (err = check_cordon(r)) != RK_OK ||
 	    (err = check_min_isr(r)) != RK_OK || (err = check_min_racks(r)) != RK_OK || (err = check_name(r)) != RK_OK ||
 	    (err = check_values(r)) != RK_OK || (err = check_exists(r)) != RK_OK || (err = check_mirror(r)) != RK_OK ||
 	    (err = admit_changes(r, validate_only)) != RK_OK || (err = check_policies(r, validate_only)) != RK_OK)
@@ -688,6 +739,20 @@ alter(struct resource *r, bool validate_only)
 	if (!validate_only)
 		write_changes(r);
 	return RK_OK;
+}
+
+/* Null, or why the change does not fit this broker's configuration. Other errors are left to the controller. */
+static struct rk_str
+broker_refusal(struct resource *r)
+{
+	struct conf_pair *pair;
+
+	if (check_count(r) != RK_OK || check_shape(r) != RK_OK || resolve_changes(r) != RK_OK || r->count == 0
+	    || (pair = changed_pairs(r)) == NULL
+	    || !conf_dynamic_well_formed(r->p->conf, target_of(r), pair, r->count, r->p->arena, &r->why)
+	    || conf_dynamic_check(r->p->conf, target_of(r), pair, r->count, r->p->arena, &r->why) == RK_OK)
+		return RK_STR_NULL;
+	return r->why;
 }
 
 /* --- both requests */
@@ -810,4 +875,26 @@ meta_check_loggers(struct meta_plan *p, const struct kp_incremental_alter_config
     struct kp_incremental_alter_configs_res *res)
 {
 	alter_incrementally(p, q, res, true, false);
+}
+
+#define FIRST_REFUSAL(changes, is_incremental)                                                                    \
+	struct rk_str why = RK_STR_NULL;                                                                          \
+	for (int32_t i = 0; i < q->resources.len && why.len < 0; i++) {                                           \
+		struct resource r = { .p = p, .type = q->resources.at[i].resource_type,                           \
+			.name = q->resources.at[i].resource_name, .incremental = is_incremental, .why = RK_STR_NULL }; \
+		if (r.type == META_OF_BROKER && changes(&r, &q->resources.at[i]))                                 \
+			why = broker_refusal(&r);                                                                 \
+	}                                                                                                         \
+	return why
+
+struct rk_str
+meta_broker_refuses_alter(struct meta_plan *p, const struct kp_alter_configs_req *q)
+{
+	FIRST_REFUSAL(whole_changes, false);
+}
+
+struct rk_str
+meta_broker_refuses_incremental(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q)
+{
+	FIRST_REFUSAL(some_changes, true);
 }

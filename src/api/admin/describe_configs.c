@@ -6,7 +6,7 @@
 #include "src/api/may.h"
 #include "src/api/slices.h"
 #include "src/config/config.h"
-#include "src/meta/loggers.h"
+#include "src/meta/configs.h"
 #include "src/meta/mirror.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/policy/family.h"

@@ -101,6 +101,18 @@ list(struct api_call *c, const struct kp_describe_log_dirs_req *q, struct listin
 			add_part(l, t->partition[i]);
 }
 
+/* Under an older metadata.version, the controller places replicas without regard to cordons. */
+static bool
+can_cordon(const struct core *core)
+{
+	struct meta_view view;
+
+	meta_view_begin(core_image(core), &view);
+	int16_t version = meta_feature(&view, rk_lit("metadata.version"));
+	meta_view_end(&view);
+	return version >= META_MV_CORDONED;
+}
+
 enum api_fate
 api_describe_log_dirs(struct api_call *c, const struct kp_describe_log_dirs_req *q,
     struct kp_describe_log_dirs_res *res)
@@ -115,7 +127,7 @@ api_describe_log_dirs(struct api_call *c, const struct kp_describe_log_dirs_req 
 		struct listing l = {.c = c, .dir = &res->results.at[i], .index = (uint32_t)i};
 		l.dir->log_dir = rk_str_of(st_dir_path(d));
 		l.dir->total_bytes = l.dir->usable_bytes = -1;
-		l.dir->is_cordoned = conf_cordoned(c->shared->conf, st_dir_path(d));
+		l.dir->is_cordoned = conf_cordoned(c->shared->conf, st_dir_path(d)) && can_cordon(core);
 		if (st_dir_failed(d)) {
 			l.dir->error_code = rk_err_wire(RK_KAFKA_STORAGE_ERROR);
 			continue;

@@ -2,7 +2,7 @@
 #include "base/logging/names.h"
 #include "src/api/admin/loggers.h"
 #include "src/api/may.h"
-#include "src/meta/loggers.h"
+#include "src/meta/configs.h"
 
 enum { BROKER_LOGGER = 8, OP_DELETE = 1 };
 

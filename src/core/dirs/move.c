@@ -624,6 +624,8 @@ core_move(struct core *c, struct rk_str topic, int32_t index, struct rk_str path
 		return err;
 	if (p->broken || core_open(p, &log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
+	if (p->dir != d && conf_cordoned(c->conf, st_dir_path(c->dir[d])))
+		return RK_INVALID_REPLICA_ASSIGNMENT;
 	if (p->move != NULL && p->move->dir != d)
 		core_move_drop(p);
 	if (p->dir == d || p->move != NULL)

@@ -1,7 +1,7 @@
 /* racks.c - see racks.h. */
 #include "src/meta/racks/racks.h"
 #include "base/set.h"
-#include "src/config/config.h"
+#include "src/config/scope.h"
 #include "src/meta/image.h"
 
 enum { ARENA_MAX = 16 << 20 };
@@ -55,9 +55,7 @@ meta_under_min_racks(const struct meta_view *v, const struct kp_partition_record
 static int32_t
 from_file(const struct conf *c)
 {
-	uint32_t count;
-	const struct conf_row *rows = conf_rows(CONF_BROKERS, &count);
-	const char *text = c->slot[conf_row_find(CONF_BROKERS, rk_lit(META_MIN_RACKS)) - rows].file;
+	const char *text = conf_file_text(c, META_MIN_RACKS);
 
 	return text == NULL ? 1 : parse(rk_str_of(text));
 }

@@ -12,13 +12,16 @@
 #include "src/node/controller/controller.h"
 #include "src/node/quorum/quorum.h"
 
-/* Which directories are cordoned, as one number; 0: none. */
+/* Which directories are cordoned, as one number; 0: none. The controller ignores them under an older metadata.version,
+ * so the number changes with the upgrade, which causes a heartbeat. */
 uint64_t
-node_broker_cordoned(const struct node *n)
+node_broker_cordoned(struct node *n)
 {
 	uint64_t set = 0;
 
-	for (uint32_t i = 0; n->conf->cordoned_log_dirs.count > 0 && i < n->dirs; i++)
+	if (n->conf->cordoned_log_dirs.count == 0 || node_metadata_version(n) < META_MV_CORDONED)
+		return 0;
+	for (uint32_t i = 0; i < n->dirs; i++)
 		if (conf_cordoned(n->conf, st_dir_path(n->dir[i])))
 			set = (set + i + 1) * 0x9e3779b97f4a7c15u;
 	return set;

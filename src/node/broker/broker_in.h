@@ -62,7 +62,7 @@ void node_broker_amend_again(struct rk_timer *, int64_t now_ms);
 void node_broker_gave_up(struct rk_timer *, int64_t now_ms);
 
 /* --- broker_beat.c: heartbeats and the lease */
-uint64_t node_broker_cordoned(const struct node *);          /* which directories are, as one number; 0: none */
+uint64_t node_broker_cordoned(struct node *);                /* which directories are, as one number; 0: none */
 void node_broker_say_beat(struct node_broker *, struct kp_broker_heartbeat_req *, struct rk_arena *);
 bool node_broker_needless(struct node_broker *);             /* it need not tell itself that it lives */
 void node_broker_lift(struct node_broker *);                 /* the lease holds again, if it may */

@@ -294,12 +294,21 @@ call_planned(struct node_errand *e, enum rk_err err)
 		node_serve_read_on(c);
 }
 
+static bool
+refused_before_forwarding(struct node_call *k)
+{
+	meta_view_begin(k->node->image, &k->api.view);
+	bool refused = api_strays(&k->api) || api_token_barred(&k->api);
+	meta_view_end(&k->api.view);
+	return refused;
+}
+
 /* For the active controller, which is not this node. What came to a controller's listener is sent back: who asks
  * there looks for the leader itself. */
 static void
 run_elsewhere(struct node_call *k)
 {
-	if (!k->api.controller && (api_strays(&k->api) || api_token_barred(&k->api))) {
+	if (!k->api.controller && refused_before_forwarding(k)) {
 		node_serve_answer(k, API_NOW);
 		return;
 	}

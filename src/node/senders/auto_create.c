@@ -17,6 +17,7 @@
 #include "protocol/gen/envelope.h"
 #include "src/api/quota.h"
 #include "src/api/security/audit.h"
+#include "src/config/scope.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
@@ -352,6 +353,15 @@ set_min_isr(struct topic_spec *s, int32_t min_isr)
 	set_config(s, "min.insync.replicas", s->min_isr);
 }
 
+/* As in Kafka, the broker's defaults count only if its configuration sets them. -1 selects the controller's. */
+static void
+set_defaults(struct topic_spec *s, const struct conf *f)
+{
+	s->topic.num_partitions = conf_file_text(f, "num.partitions") != NULL ? f->num_partitions : -1;
+	s->topic.replication_factor = conf_file_text(f, "default.replication.factor") == NULL ? -1
+	    : (int16_t)rk_max(rk_min(f->default_replication_factor, INT16_MAX), INT16_MIN);
+}
+
 /* Applies the broker's configs for a coordinator's topic. Leaves other topics unchanged. */
 static void
 set_internal(struct topic_spec *s, const struct conf *f)
@@ -387,13 +397,14 @@ within_quota(const struct api_call *c)
 static void
 create_as_broker(struct node *n, const struct api_call *call, struct rk_str name, bool dead_letter)
 {
-	struct topic_spec s = { .topic = { .name = name, .num_partitions = -1, .replication_factor = -1 } };
+	struct topic_spec s = { .topic = { .name = name } };
 	struct kp_create_topics_req q;
 
 	if (name.len <= 0 || name.len > NAME_BYTES_MAX || find_topic(n, AS_BROKER, name) != NULL
 	    || !has_room(n, AS_BROKER, name, 0))
 		return;
 	s.topic.configs.at = s.configs;
+	set_defaults(&s, n->conf);
 	if (dead_letter)
 		set_config(&s, "errors.deadletterqueue.group.enable", "true");
 	else
