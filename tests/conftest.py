@@ -1,0 +1,14 @@
+"""Loads the plug-in and the fixtures of tests/interop/lib for every suite."""
+import os
+import shutil
+import sys
+
+# Leave no bytecode in the tree. pytest has already written that of this file.
+sys.dont_write_bytecode = True
+shutil.rmtree(os.path.join(os.path.dirname(__file__), "__pycache__"), ignore_errors=True)
+os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
+
+if "ROOKERY_BUILD" in os.environ:  # cases change their working directory
+    os.environ["ROOKERY_BUILD"] = os.path.abspath(os.environ["ROOKERY_BUILD"])
+
+pytest_plugins = ["harness", "system_fixtures"]
