@@ -1,4 +1,4 @@
-"""What rules.py, tenant_scale.py and printed_secrets.py share."""
+"""What test_rules.py, test_tenant_scale.py and printed_secrets.py share."""
 import struct
 
 from raw import string
@@ -21,11 +21,3 @@ def add_acls(c, acls):
         bytes([kind]) + string(prefix) + bytes([PREFIXED]) + string(principal) + string("*") + bytes([operation, ALLOW])
         for principal, kind, operation, prefix in acls))
     return {(r.take("h"), r.string())[0] for _ in range(r.take("ii")[1])}
-
-
-def says(report, what, got, status, *texts):
-    report.check(what, got.has(status, *texts), "" if got.has(status, *texts) else str(got))
-
-
-def equal(report, what, got, wanted):
-    report.check(what, got == wanted, "" if got == wanted else f"{got!r}, not {wanted!r}")

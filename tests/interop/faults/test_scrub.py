@@ -1,21 +1,36 @@
-"""scrub.py FOLDER: see the script `scrub`."""
-import atexit
+"""Damaged segments and truncated records on real nodes: two brokers and a controller.
+
+Bytes are flipped on a follower, a leader and a sole replica, and kcat reads everything afterwards. An unclean election
+makes a replica set committed records aside, and they are restored as doc/recovery.md describes.
+"""
 import glob
 import os
 import shutil
 import struct
 import subprocess
-import sys
 import urllib.request
 
-from cluster import ROOKERY, Cluster, sh
-from node import Report
+import pytest
+
+from cluster import ROOKERY, sh
 from raw import batch
 from waiting import until
 
 HTTP, BATCHES, RECORDS, STORAGE_ERROR = 9644, 24, 10, 56
 BASE_OFFSET, LENGTH, EPOCH, PAYLOAD = 7, 10, 15, 500
-check = Report("scrub").check
+SCRUB = "rookery.scrub.interval.ms=200", "rookery.scrub.bytes.per.second=20000000"
+
+
+@pytest.fixture
+def cluster(start_cluster, check):
+    def prepare(cluster):
+        for broker in cluster.brokers():
+            broker.extra = [f"rookery.http.listeners={broker.addr}:{HTTP}"]
+    cluster = start_cluster(["rookery"] * 3, prepare, roles={1: "broker", 2: "broker", 3: "controller"},
+                            lines=["min.insync.replicas=1", "unclean.leader.election.interval.ms=1000"])
+    check.ok("the cluster starts")
+    yield cluster
+    check("all nodes stop cleanly while the scrub runs", cluster.term() == [0, 0, 0])
 
 
 def metric(member, name):
@@ -61,7 +76,7 @@ def flip(member, topic, offset, byte):
         os.fsync(file.fileno())
 
 
-def reads(topic, offsets):
+def reads(cluster, topic, offsets):
     """True if kcat gets exactly these records, with valid CRCs."""
     got = subprocess.run(["kcat", "-C", "-b", cluster.bootstrap(), "-t", topic, "-o", str(offsets[0]),
                           "-c", str(len(offsets)), "-X", "check.crcs=true", "-q", "-f", "%o %s\n"],
@@ -69,17 +84,18 @@ def reads(topic, offsets):
     return got.stdout.splitlines() == [f"{offset} {value(offset)}" for offset in offsets]
 
 
-def configure(*settings):
+def configure(cluster, *settings):
     sh(ROOKERY, "configs", "--bootstrap-server", cluster.bootstrap(), "--alter", "--entity-type", "brokers",
        "--entity-default", "--add-config", ",".join(settings))
 
 
-def leader_of(topic):
+def leader_of(cluster, topic):
     partitions = cluster.state(topic).get(topic)
     return partitions[0][1] if partitions else -1
 
 
-def damage():
+def test_damage(cluster, check):
+    one, two = cluster.brokers()
     for topic, replicas in (("both", [1, 2]), ("sole", [1])):
         cluster.create(topic, assigned=[replicas], segment_bytes=1 << 20)
         cluster.in_sync([topic], len(replicas))
@@ -91,23 +107,25 @@ def damage():
     flip(one, "both", 120, LENGTH)
     flip(one, "sole", 50, BASE_OFFSET)
     damaged = content(one, "sole")
-    configure("rookery.scrub.interval.ms=200", "rookery.scrub.bytes.per.second=20000000")
+    configure(cluster, *SCRUB)
     for member, role in ((one, "leader"), (two, "follower")):
         repaired = until(lambda m=member: metric(m, "rookery_scrub_repaired_ranges_total") == 2)
         check(f"the {role} repairs both of its damaged batches", repaired and content(member, "both") == sound)
         check(f"the {role} sets the damaged bytes aside", len(glob.glob(f"{member.data}/both-0/*.cut")) == 2)
     check("the log names the file, the position and the cause",
           "both-0/00000000000000000000.log is corrupt at position" in two.words() and "CRC" in two.words())
-    check("kcat reads every record of the repaired topic", reads("both", range(BATCHES * RECORDS)))
+    check("kcat reads every record of the repaired topic", reads(cluster, "both", range(BATCHES * RECORDS)))
     check("the sole replica reports its damage", until(lambda: metric(one, "rookery_scrub_damaged_ranges") == 1))
     check("the sole replica changes nothing", content(one, "sole") == damaged)
     with one.conn() as conn:
         check("the sole replica refuses the damaged batch", conn.fetch("sole", 50)[0] == STORAGE_ERROR)
     check("kcat reads the records before and after it",
-          reads("sole", range(50)) and reads("sole", range(60, BATCHES * RECORDS)))
+          reads(cluster, "sole", range(50)) and reads(cluster, "sole", range(60, BATCHES * RECORDS)))
 
 
-def truncation():
+def test_truncation(cluster, check):
+    one, two = cluster.brokers()
+    configure(cluster, *SCRUB)
     cluster.create("lost", assigned=[[1, 2]], unclean_leader_election_enable="true")
     cluster.create("rescue", assigned=[[1]], retention_ms=-1)
     cluster.in_sync(["lost"], 2)
@@ -116,7 +134,7 @@ def truncation():
     produce(one, "lost", RECORDS, 2)
     one.term()
     two.start(30)
-    check("an unclean election makes the stale replica the leader", until(lambda: leader_of("lost") == 2))
+    check("an unclean election makes the stale replica the leader", until(lambda: leader_of(cluster, "lost") == 2))
     one.start(30)
     check("the other replica counts a truncation of committed records",
           until(lambda: metric(one, "rookery_log_committed_truncations_total") == 1))
@@ -128,17 +146,4 @@ def truncation():
     for path in files:
         shutil.copy(path, f"{one.data}/rescue-0/{os.path.basename(path)[:20]}.log")
     one.start(30)
-    check("kcat reads them from a new topic", cluster.in_sync(["rescue"], 1) and reads("rescue", range(10, 30)))
-
-
-cluster = Cluster(sys.argv[1], ["rookery"] * 3, roles={1: "broker", 2: "broker", 3: "controller"},
-                  lines=["min.insync.replicas=1", "unclean.leader.election.interval.ms=1000"])
-atexit.register(cluster.close)
-one, two = cluster[1], cluster[2]
-for broker in (one, two):
-    broker.extra = [f"rookery.http.listeners={broker.addr}:{HTTP}"]
-cluster.format()
-if check("the cluster starts", cluster.start()):
-    damage()
-    truncation()
-    check("all nodes stop cleanly while the scrub runs", cluster.term() == [0, 0, 0])
+    check("kcat reads them from a new topic", cluster.in_sync(["rescue"], 1) and reads(cluster, "rescue", range(10, 30)))

@@ -1,21 +1,17 @@
-"""tenant_scale.py FOLDER [TENANTS]: see the script `tenant-scale`. It measures the node's CPU time for `rookery tenants`."""
+"""A change of one tenant costs the node the same CPU time with 100 and with 10,000 others (--set tenants=N)."""
 import glob
 import statistics
-import sys
 
-from node import Report
 from rules_lib import AUTHORIZER, add_acls, set_configs
 from sites import Site
 from waiting import TIMING
 
-MANY, ROUNDS, PAGE = int(sys.argv[2]) if sys.argv[2:] else 10000, 7, 80
+ROUNDS, PAGE = 7, 80
 POLICY = {"total.partitions.max": "1000", "config.segment.bytes.min": "1048576", "config.segment.ms.min": "600000",
           "config.segment.index.bytes.min": "65536", "config.max.compaction.lag.ms.min": "600000",
           "config.preallocate.values": "false", "config.file.delete.delay.ms.max": "600000"}
 RIGHTS = (3, 3), (3, 6), (3, 10), (5, 4), (2, 2)
 ACTIONS = {"create": "--user probe --max-storage 1G", "alter": "--user second --max-groups 5 --policy partitions.max=3", "delete": ""}
-report = Report("tenant-scale")
-site = Site(sys.argv[1], "east", 1, 1, AUTHORIZER)
 
 
 def fill(c, numbers):
@@ -30,34 +26,36 @@ def fill(c, numbers):
         assert add_acls(c, [("User:" + name, kind, operation, name + ".") for name in names for kind, operation in RIGHTS]) == {0}
 
 
-def cpu_ms():
+def cpu_ms(site):
     return sum(int(open(path).read().split()[0]) for path in glob.glob(f"/proc/{site[1].server.pid}/task/*/schedstat")) / 1e6
 
 
-def measure():
+def measure(site):
     costs = {action: [] for action in ACTIONS}
     for _ in range(ROUNDS):
         for action, options in ACTIONS.items():
-            before = cpu_ms()
+            before = cpu_ms(site)
             got = site.run("tenants", "--" + action, "--tenant", "probe", *options.split())
-            costs[action].append(cpu_ms() - before)
+            costs[action].append(cpu_ms(site) - before)
             assert got.status == 0, got
     return {action: statistics.median(times) for action, times in costs.items()}
 
 
-with site[1].conn(300) as conn:
+def test_cost(namespace, scratch, connect, check, tenants=10000):
+    site = Site(scratch, "east", 1, 1, AUTHORIZER)
+    conn = connect(site[1], timeout=300)
     fill(conn, range(99))
-    few = measure()
-    fill(conn, range(99, MANY - 1))
-    many = measure()
+    few = measure(site)
+    fill(conn, range(99, tenants - 1))
+    many = measure(site)
     for verb in ACTIONS:
-        report.check(f"--{verb} costs about the same with 100 and {MANY} tenants", many[verb] < few[verb] * (2 if TIMING else 5),
-                     f"{few[verb]:.2f} and {many[verb]:.2f} ms of CPU")
+        check(f"--{verb} costs about the same with 100 and {tenants} tenants", many[verb] < few[verb] * (2 if TIMING else 5),
+              f"{few[verb]:.2f} and {many[verb]:.2f} ms of CPU")
     for what, change, cause in (("prefix", {"rookery.tenant.x.prefix": "team"}, "overlap"),
                                 ("member", {"rookery.tenant.x.prefix": "x.", "rookery.tenant.x.principals": "User:team7"}, "both"),
                                 ("policy", {"rookery.policy.all.config.preallocate.values": "true"}, "no value of preallocate")):
-        report.check(f"a conflicting {what} is still found", cause in (set_configs(conn, change)[1] or ""))
-    if MANY == 10000:
+        check(f"a conflicting {what} is still found", cause in (set_configs(conn, change)[1] or ""))
+    if tenants == 10000:
         last = [set_configs(conn, {f"rookery.tenant.{name}.prefix": name + "."})[0] for name in ("x", "y")]
-        report.check("the limit on tenants holds", last == [0, 40], str(last))
-report.check("the node stops cleanly", site.term() == [0])
+        check("the limit on tenants holds", last == [0, 40], str(last))
+    check("the node stops cleanly", site.term() == [0])
