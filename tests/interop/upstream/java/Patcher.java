@@ -1,0 +1,112 @@
+package upstream;
+
+import java.io.IOException;
+import java.util.LinkedHashSet;
+import java.util.Set;
+import javassist.CannotCompileException;
+import javassist.ClassPool;
+import javassist.CtClass;
+import javassist.CtMethod;
+import javassist.Modifier;
+import javassist.NotFoundException;
+import javassist.bytecode.AccessFlag;
+
+/** Patcher FOLDER: writes changed copies of a few Kafka classes to a folder that goes first on the class path. */
+public final class Patcher {
+    /** The methods that a server object can answer without having been started. */
+    private static final Set<String> UNCHANGED = Set.of("sharedServer", "config", "time", "clusterId", "lock",
+        "awaitShutdownCond", "status", "brokerFeatures", "metadataPublishers", "socketServerFirstBoundPortFuture",
+        "bootstrapMetadata", "configSchema", "logContext", "logger", "loggerName", "logIdent", "msgWithLogIdent",
+        "trace", "debug", "info", "warn", "error", "fatal", "isDebugEnabled", "isTraceEnabled",
+        "NumFetchSessionCacheShards");
+
+    private final ClassPool pool = ClassPool.getDefault();
+    private final Set<CtClass> changed = new LinkedHashSet<>();
+
+    public static void main(String[] args) throws CannotCompileException, IOException, NotFoundException {
+        Patcher patcher = new Patcher();
+        patcher.divertServers();
+        patcher.useReleasedVersions();
+        patcher.adaptTestHelpers();
+        for (CtClass type : patcher.changed) {
+            type.writeFile(args[0]);
+        }
+    }
+
+    /** Every Kafka test harness constructs these two classes. Their methods now control a process. */
+    private void divertServers() throws CannotCompileException, NotFoundException {
+        for (String name : new String[] {"kafka.server.BrokerServer", "kafka.server.ControllerServer"}) {
+            for (CtMethod method : edit(name).getDeclaredMethods()) {
+                if (isPublicInstanceMethod(method) && !UNCHANGED.contains(method.getName())) {
+                    divert(method, "sharedServer()");
+                }
+            }
+        }
+        divert(method("kafka.server.SharedServer", "loader"), "this");
+        divert(method("kafka.server.SharedServer", "raftManager"), "this");
+        for (CtMethod method : edit("org.apache.kafka.metadata.KRaftMetadataCache").getDeclaredMethods()) {
+            if (isPublicInstanceMethod(method) && !method.getName().equals("setImage")) {
+                method.insertBefore("upstream.Seam.refresh(this);");
+            }
+        }
+        method("org.apache.kafka.common.test.KafkaClusterTestKit", "close")
+            .insertBefore("upstream.Seam.closing(controllers().values());");
+        method("org.apache.kafka.server.metrics.KafkaYammerMetrics", "defaultRegistry")
+            .insertBefore("upstream.Seam.metricsRead();");
+    }
+
+    /** The tests ask for metadata, feature and API versions that are still in development. */
+    private void useReleasedVersions() throws CannotCompileException, NotFoundException {
+        String versions = "org.apache.kafka.server.common.MetadataVersion";
+        String formatter = "org.apache.kafka.metadata.storage.Formatter";
+        method(versions, "latestTesting").setBody("return latestProduction();");
+        method("org.apache.kafka.server.common.Feature", "latestTesting").setBody("return latestProduction();");
+        method(formatter, "setReleaseVersion")
+            .insertBefore("if ($1 != null && !$1.isProduction()) $1 = " + versions + ".latestProduction();");
+        method(formatter, "setFeatureLevel").insertBefore("$2 = upstream.Seam.releasedLevel($1, $2);");
+        CtClass apiKeys = edit("org.apache.kafka.common.protocol.ApiKeys");
+        apiKeys.getDeclaredMethod("latestVersion", new CtClass[0]).setBody("return latestVersion(false);");
+        apiKeys.getDeclaredMethod("latestVersion", new CtClass[] {CtClass.booleanType}).insertBefore("$1 = false;");
+    }
+
+    private void adaptTestHelpers() throws CannotCompileException, NotFoundException {
+        // The only assertions that are removed: after its ACL checks, each of these cases reads two JMX counters.
+        for (String name : new String[] {"EndToEndAuthorizationTest", "OAuthBearerSslEndToEndAuthorizationTest"}) {
+            if (pool.getOrNull("kafka.api." + name) != null) {
+                for (CtMethod method : edit("kafka.api." + name).getDeclaredMethods("confirmReauthenticationMetrics")) {
+                    method.setBody("{}");
+                }
+            }
+        }
+        // One case's leaked thread must not fail every later class in the same JVM.
+        for (CtMethod method : edit("kafka.utils.TestUtils$").getDeclaredMethods("verifyNoUnexpectedThreads")) {
+            method.setBody("{}");
+        }
+        // Generating RSA keys, and Connect's scan of every jar for plug-ins, would take most of the CPU time.
+        method("org.apache.kafka.test.TestSslUtils", "generateKeyPair")
+            .insertBefore("if ($1.equals(\"RSA\")) return upstream.RsaKeys.next();");
+        method("org.apache.kafka.connect.runtime.WorkerConfig", "pluginDiscovery")
+            .setBody("return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
+    }
+
+    private static void divert(CtMethod method, String sharedServer) throws CannotCompileException {
+        method.setBody("{ return ($r) upstream.Seam.call(%s, this, \"%s\", $type, $args); }"
+            .formatted(sharedServer, method.getName()));
+    }
+
+    private static boolean isPublicInstanceMethod(CtMethod method) {
+        boolean generated = (method.getMethodInfo().getAccessFlags() & AccessFlag.BRIDGE) != 0
+            || method.getName().contains("$");
+        return Modifier.isPublic(method.getModifiers()) && !Modifier.isStatic(method.getModifiers()) && !generated;
+    }
+
+    private CtMethod method(String type, String name) throws NotFoundException {
+        return edit(type).getDeclaredMethod(name);
+    }
+
+    private CtClass edit(String name) throws NotFoundException {
+        CtClass type = pool.get(name);
+        changed.add(type);
+        return type;
+    }
+}

@@ -1,0 +1,93 @@
+package upstream;
+
+import java.util.Collection;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import kafka.server.BrokerServer;
+import kafka.server.ControllerServer;
+import kafka.server.SharedServer;
+import org.apache.kafka.server.common.Feature;
+import org.apache.kafka.server.common.MetadataVersion;
+
+/** The entry points that the patched Kafka classes call. */
+public final class Seam {
+    private static final Map<SharedServer, Server> BY_SHARED_SERVER = new ConcurrentHashMap<>();
+    private static final Map<Object, Server> BY_METADATA_CACHE = new ConcurrentHashMap<>();
+
+    private Seam() { }
+
+    /** Replaces a method of BrokerServer, ControllerServer or SharedServer. */
+    public static Object call(SharedServer shared, Object target, String method, Class<?> type, Object[] args)
+            throws Exception {
+        Server server = serverOf(shared);
+        boolean broker = target instanceof BrokerServer;
+        switch (method) {
+            case "startup" -> {
+                if (broker) {
+                    server.startBroker();
+                } else {
+                    ((ControllerServer) target).socketServerFirstBoundPortFuture().complete(server.startController());
+                }
+            }
+            case "shutdown" -> {
+                if (broker) {
+                    server.stopBroker();
+                } else {
+                    server.stopController();
+                }
+            }
+            case "awaitShutdown" -> server.awaitStop(broker);
+            default -> {
+                return new ServerObjects(server).answer(method, type, args);
+            }
+        }
+        return null;
+    }
+
+    /** Brings a server's metadata cache up to date before a test reads it. */
+    public static void refresh(Object cache) {
+        Server server = BY_METADATA_CACHE.get(cache);
+        if (server != null && (server.isBroker() || server.isController())) {
+            server.cache.setImage(server.metadata().recent());
+        }
+    }
+
+    /** The test kit is about to stop these controllers and their brokers. */
+    public static void closing(Collection<ControllerServer> controllers) {
+        controllers.forEach(controller -> serverOf(controller.sharedServer()).closing());
+    }
+
+    /** Notes that a test reads the metrics registry, which has no server's metrics. */
+    public static void metricsRead() {
+        if (StackWalker.getInstance().walk(frames -> frames.skip(2).limit(1).anyMatch(
+                frame -> frame.getClassName().contains("Test") && !frame.getMethodName().contains("clearYammer")))) {
+            Observations.JVM_OBJECTS.add("JMX metrics");
+        }
+    }
+
+    /** The level, or the feature's latest released level if that is lower. */
+    public static Short releasedLevel(String name, Short level) {
+        if (name.equals(MetadataVersion.FEATURE_NAME)) {
+            return (short) Math.min(level, MetadataVersion.latestProduction().featureLevel());
+        }
+        for (Feature feature : Feature.values()) {
+            if (feature.featureName().equals(name)) {
+                return (short) Math.min(level, feature.latestProduction());
+            }
+        }
+        return level;
+    }
+
+    /** Kills and forgets the servers that a test has left behind. */
+    static void reset() {
+        Server.RUNNING.forEach(Server::kill);
+        BY_SHARED_SERVER.clear();
+        BY_METADATA_CACHE.clear();
+    }
+
+    private static Server serverOf(SharedServer shared) {
+        Server server = BY_SHARED_SERVER.computeIfAbsent(shared, Server::new);
+        BY_METADATA_CACHE.put(server.cache, server);
+        return server;
+    }
+}
