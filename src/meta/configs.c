@@ -243,8 +243,17 @@ remove_after(struct resource *r, struct conf_pair *gone)
 		moved->value = (uint32_t)(gone - r->after);
 }
 
-/* The list that APPEND and SUBTRACT change: the resource's own value, else the one in effect. For a broker it is the
- * key's default, as in Kafka, because the controller does not know the broker's file. */
+/* This node's configuration cannot judge a change that a broker has forwarded, or that names another node. */
+static bool
+is_foreign(const struct resource *r)
+{
+	int64_t id;
+
+	return r->p->others && (!r->p->direct || (rk_str_int(r->name, &id) && id != r->p->conf->node_id));
+}
+
+/* The list that APPEND and SUBTRACT change: the resource's own value, else the one in effect on this node. That is the
+ * best guess for another broker too, except for directories. */
 static struct rk_str
 list_before(struct resource *r, struct rk_str name)
 {
@@ -256,8 +265,8 @@ list_before(struct resource *r, struct rk_str name)
 		return own->value;
 	if (r->type == META_OF_TOPIC)
 		e = conf_describe_topic(r->p->conf, r->own, r->owns, want, r->p->arena);
-	if (r->type == META_OF_BROKER && conf_row_find(CONF_BROKERS, name)->def != NULL)
-		return rk_str_of(conf_row_find(CONF_BROKERS, name)->def);
+	if (r->type == META_OF_BROKER && !(is_foreign(r) && rk_str_is(name, "cordoned.log.dirs")))
+		e = conf_describe_broker(r->p->conf, want, r->p->arena); /* with its placeholders as they are written */
 	return e.count == 1 ? rk_arena_str(r->p->arena, e.at[0].value) : rk_lit("");
 }
 
@@ -378,15 +387,6 @@ check_min_racks(struct resource *r)
 			return no(r, RK_INVALID_CONFIG, rk_lit("min.insync.racks cannot be set for a single broker. Set it on a "
 			    "topic, or as the cluster-wide default."));
 	return RK_OK;
-}
-
-/* This node's configuration cannot judge a change that a broker has forwarded, or that names another node. */
-static bool
-is_foreign(const struct resource *r)
-{
-	int64_t id;
-
-	return r->p->others && (!r->p->direct || (rk_str_int(r->name, &id) && id != r->p->conf->node_id));
 }
 
 static enum conf_target

@@ -262,6 +262,9 @@ by_count(struct making *m, const wish *t, answer *r, struct layout *l)
 		    rk_lit("Number of partitions was set to an invalid non-positive value.")), false;
 	l->count = t->num_partitions == -1 ? m->p->conf->num_partitions : t->num_partitions;
 	l->factor = t->replication_factor == -1 ? m->p->conf->default_replication_factor : t->replication_factor;
+	if (l->factor <= 0)
+		return fail(r, RK_INVALID_REPLICATION_FACTOR, TOLD(m->p, "Invalid replication factor %d: the controller's "
+		    "default.replication.factor must be larger than 0.", l->factor)), false;
 	/* More replicas than brokers is refused by the placer; do not ask for their memory. */
 	size_t room = (uint32_t)l->factor > m->brokers.count ? 1 : (size_t)l->count * (size_t)l->factor;
 	l->replica = rk_arena_get(m->p->arena, room, sizeof *l->replica);

@@ -87,6 +87,20 @@ def test_auto_creation(running, check):
         check.equal("CreateTopics uses the controller's defaults", (create(c[2], "d"), layout(c[2], "d", False)), (set(), (3, 3)))
 
 
+def test_invalid_default_replication_factor(running, check):
+    with running("no_replicas", ["default.replication.factor=0"], []) as c:
+        check.equal("a default of 0 replicas is refused", create(c[2], "a"), {INVALID_REPLICATION_FACTOR})
+
+
+def test_connection_limit_of_zero(running, check):
+    with running("no_connections", [], []) as c:
+        both = resource(2, "max.connections.per.ip", "0")
+        both["configs"].append(dict(name="log.retention.ms", value="7000000"))
+        assert not errors(ask(c[1], "incremental_alter_configs", 1, resources=[both]))
+        assert until(lambda: value_of(c[2], "log.retention.ms") == "7000000", 20)
+        check.equal("a limit of 0 without overrides does not lock clients out", create(c[2], "a"), set())
+
+
 def test_cordon(running, check):
     with running("cordon", [], []) as c:
         broker, (a, b) = c[2], c[2].dirs
@@ -138,7 +152,7 @@ def test_broker_configs(running, check):
         refused(check, "but cannot change them", alter(broker, 2, "listeners", f"PLAINTEXT://{broker.addr}:1"), INVALID_REQUEST, "restart")
         changed(check, "a broker's threads double once", broker, 2, "num.io.threads", "64")
         changed(check, "and again", broker, 2, "num.io.threads", "128")
-        changed(check, "APPEND does not start from the controller's list", broker, 2, "log.cleanup.policy", "delete", APPEND)
+        changed(check, "APPEND does not add the default policy, delete", broker, 2, "log.cleanup.policy", "compact", APPEND)
         check.equal("a controller listener does not compare with its own threads", alter(c[1], 2, "num.io.threads", "48"), (0, None))
         refused(check, "but refuses what is wrong on any node", alter(c[1], 2, "log.retention.ms", "0"), INVALID_REQUEST, "unlimited")
         assert create(broker, "t") == set()

@@ -163,6 +163,10 @@ host_limit_of(struct host_world *w, struct rk_str ip)
 	for (uint32_t i = 0; i < w->limits->count; i++)
 		if (rk_str_is(ip, w->limits->at[i].ip) && w->limits->at[i].most >= 0)
 			return (uint32_t)rk_min(w->limits->at[i].most, INT32_MAX);
+	/* Only the broker that forwards a change checks it. A limit of 0 without overrides would lock out every client. */
+	const char *overrides = c->max_connections_per_ip_overrides;
+	if (c->max_connections_per_ip == 0 && (overrides == NULL || overrides[0] == '\0'))
+		return INT32_MAX;
 	return (uint32_t)c->max_connections_per_ip;
 }
 
