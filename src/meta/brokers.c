@@ -1,4 +1,5 @@
 /* brokers.c - brokers stay and go: heartbeats, fencing, controlled shutdown. */
+#include "src/config/config.h"
 #include "src/meta/image.h"
 #include "protocol/desc.h"
 #include "protocol/gen/broker_heartbeat.h"
@@ -81,18 +82,21 @@ taken_over(struct meta_plan *p, int32_t id)
 }
 
 /* Leaderships and ISRs move away. It may stop once it leads nothing that another could lead, and whoever leads
- * now knows of it: until then it sends clients and followers to the new leaders. */
+ * now knows of it: until then it sends clients and followers to the new leaders.
+ *
+ * The controller's own broker waits even if it only follows. The controller stops with it, and if no other takes over,
+ * leaders that have not seen the smaller ISRs would wait for that follower until it returns. */
 static bool
 leave(struct meta_plan *p, const struct kp_register_broker_record *b)
 {
 	struct meta_candidates all = meta_candidates(p);
 	struct meta_change how = { .brokers = &all, .gone = b->broker_id, .back = -1 };
-	bool led = leads(p, b->broker_id);
+	bool hands_over = leads(p, b->broker_id) || (p->conf->is_broker && b->broker_id == p->conf->node_id);
 	uint32_t before = p->count;
 
-	if (led && !b->in_controlled_shutdown)
+	if (hands_over && !b->in_controlled_shutdown)
 		change_registration(p, b, 0, 1);
-	if (led)
+	if (hands_over)
 		meta_plan_change_all(p, b->broker_id, &how);
 	if (p->count > before && p->sessions != NULL)
 		*p->sessions->leaving(p->sessions, b->broker_id) = p->base_offset + p->count - 1;

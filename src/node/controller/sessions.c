@@ -23,7 +23,7 @@ struct session {
 	struct rk_list at;
 	struct node *node;
 	int32_t id;
-	int64_t epoch, heard_ms, offset;
+	int64_t heard_ms, offset;
 	int64_t leaving;         /* see struct meta_sessions */
 	struct node_conn *conn;  /* its last heartbeat came over; NULL: broken, or never heard of */
 	bool known;              /* heard of by this controller */
@@ -59,7 +59,7 @@ find(struct node *n, int32_t id, bool make)
 	if (!make)
 		return NULL;
 	struct session *s = rk_new(struct session);
-	*s = (struct session){ .node = n, .id = id, .epoch = -1, .heard_ms = rk_now(n->env), .offset = -1, .leaving = -1 };
+	*s = (struct session){ .node = n, .id = id, .heard_ms = rk_now(n->env), .offset = -1, .leaving = -1 };
 	rk_list_init(&s->ask.at);
 	rk_list_init(&s->errand.link);
 	rk_list_init(&s->back.link);
@@ -274,9 +274,6 @@ node_sessions_beat(struct api_call *c, const struct kp_broker_heartbeat_req *q)
 	struct node *n = rk_of(c->shared, struct node, shared);
 	struct session *s = find(n, q->broker_id, true);
 
-	if (s->epoch != q->broker_epoch)
-		s->leaving = -1;
-	s->epoch = q->broker_epoch;
 	s->heard_ms = rk_now(n->env);
 	s->offset = q->current_metadata_offset;
 	s->conn = c->gone ? NULL : c->node; /* it may have waited for its turn longer than its connection lived */
