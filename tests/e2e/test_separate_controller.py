@@ -9,7 +9,7 @@ from schema import Client, errors
 from waiting import until
 
 INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT, INVALID_CONFIG, INVALID_REQUEST = 38, 39, 40, 42
-CLUSTER_AUTHORIZATION_FAILED, TOPIC, OF_BROKER = 31, 2, 4
+CLUSTER_AUTHORIZATION_FAILED, UNSUPPORTED_VERSION, TOPIC, OF_BROKER = 31, 35, 2, 4
 CORDONED, APPEND, METADATA_4_3 = "cordoned.log.dirs", 2, 30
 
 
@@ -172,3 +172,9 @@ def test_authorization(running, check):
         assert not errors(ask(c[2], "create_acls", 2, creations=[cluster_action]))
         check.equal("without AlterConfigs, a user learns nothing about the broker's directories",
                     until(lambda: alter(c[2], 2, CORDONED, "/nowhere") == (CLUSTER_AUTHORIZATION_FAILED, None), 20), True)
+
+
+def test_describe_cluster_needs_metadata_version(running, check):
+    with running("no_controller_registration", [], [], release="3.6") as c:
+        check.equal("before 3.7, a controller cannot describe the controllers",
+                    ask(c[1], "describe_cluster", 1, endpoint_type=2)["error_code"], UNSUPPORTED_VERSION)

@@ -32,6 +32,21 @@ next(struct asked *a)
 	return t;
 }
 
+/* Removes the brokers that the client cannot reach. Returns whether there were any. */
+static bool
+drop_unavailable(const struct asked *a, int32_t *id, int32_t *count)
+{
+	int32_t all = *count;
+
+	*count = 0;
+	for (int32_t i = 0; i < all; i++) {
+		const struct api_broker *b = api_broker(&a->brokers, id[i]);
+		if (b != NULL && b->alive && b->reached)
+			id[(*count)++] = id[i];
+	}
+	return *count < all;
+}
+
 static void
 add_parts(struct asked *a, topic_out *t, int32_t count)
 {
@@ -42,6 +57,11 @@ add_parts(struct asked *a, topic_out *t, int32_t count)
 	for (int32_t i = 0; i < count && t->partitions.at != NULL; i++) {
 		if (!api_part_of(a->c, &a->brokers, t->topic_id, i, a->c->head.version < 6, &p))
 			continue;
+		if (a->c->head.version == 0) { /* its clients expect every replica in the list of brokers */
+			(void)drop_unavailable(a, p.isr, &p.isr_count);
+			if (drop_unavailable(a, p.replicas, &p.replica_count) && p.err == RK_OK)
+				p.err = RK_REPLICA_NOT_AVAILABLE;
+		}
 		part_out *o = &t->partitions.at[t->partitions.len++];
 		o->error_code = rk_err_wire(p.err);
 		o->partition_index = i;
