@@ -13,6 +13,7 @@ import org.apache.kafka.common.internals.Topic;
 import org.apache.kafka.common.message.DescribeQuorumResponseData;
 import org.apache.kafka.common.message.FetchRequestData;
 import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.metadata.PartitionChangeRecord;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
 import org.apache.kafka.common.protocol.Errors;
@@ -22,6 +23,7 @@ import org.apache.kafka.common.utils.Utils;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.MetadataProvenance;
+import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.MetadataRecordSerde;
 import org.apache.kafka.raft.LeaderAndEpoch;
 
@@ -38,6 +40,7 @@ final class MetadataReader {
     private int leader = -1;
     private int leaderEpoch;
     private long syncedNs;
+    private long uncleanElections;
 
     private MetadataReader(String clusterId) {
         this.clusterId = clusterId;
@@ -80,6 +83,11 @@ final class MetadataReader {
     synchronized LeaderAndEpoch leaderAndEpoch() {
         sync();
         return new LeaderAndEpoch(leader < 0 ? OptionalInt.empty() : OptionalInt.of(leader), leaderEpoch);
+    }
+
+    synchronized long uncleanElections() {
+        sync();
+        return uncleanElections;
     }
 
     synchronized Connection toLeader() {
@@ -138,6 +146,10 @@ final class MetadataReader {
                 for (var record : batch) {
                     ApiMessage message = MetadataRecordSerde.INSTANCE
                         .read(new ByteBufferAccessor(record.value()), record.valueSize()).message();
+                    if (message instanceof PartitionChangeRecord change
+                            && change.leaderRecoveryState() == LeaderRecoveryState.RECOVERING.value()) {
+                        uncleanElections++;
+                    }
                     if (!message.getClass().getName().endsWith("TransactionRecord")) {
                         delta.replay(message);
                     }

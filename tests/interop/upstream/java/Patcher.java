@@ -19,6 +19,7 @@ public final class Patcher {
         "bootstrapMetadata", "configSchema", "logContext", "logger", "loggerName", "logIdent", "msgWithLogIdent",
         "trace", "debug", "info", "warn", "error", "fatal", "isDebugEnabled", "isTraceEnabled",
         "NumFetchSessionCacheShards");
+    private static final String UNCLEAN_ELECTION_TEST = "org.apache.kafka.server.UncleanLeaderElectionTest";
 
     private final ClassPool pool = ClassPool.getDefault();
     private final Set<CtClass> changed = new LinkedHashSet<>();
@@ -42,8 +43,11 @@ public final class Patcher {
                 }
             }
         }
-        divert(method("kafka.server.SharedServer", "loader"), "this");
-        divert(method("kafka.server.SharedServer", "raftManager"), "this");
+        for (String name : new String[] {"loader", "raftManager", "snapshotEmitter"}) {
+            divert(method("kafka.server.SharedServer", name), "this");
+        }
+        CtClass raftClient = edit("org.apache.kafka.raft.KafkaRaftClient");
+        raftClient.setModifiers(Modifier.clear(raftClient.getModifiers(), Modifier.FINAL)); // a proxy extends it
         for (CtMethod method : edit("org.apache.kafka.metadata.KRaftMetadataCache").getDeclaredMethods()) {
             if (isPublicInstanceMethod(method) && !method.getName().equals("setImage")) {
                 method.insertBefore("upstream.Seam.refresh(this);");
@@ -57,12 +61,13 @@ public final class Patcher {
 
     /** The tests ask for metadata, feature and API versions that are still in development. */
     private void useReleasedVersions() throws CannotCompileException, NotFoundException {
-        String versions = "org.apache.kafka.server.common.MetadataVersion";
         String formatter = "org.apache.kafka.metadata.storage.Formatter";
-        method(versions, "latestTesting").setBody("return latestProduction();");
+        method("org.apache.kafka.server.common.MetadataVersion", "latestTesting")
+            .setBody("return latestProduction();");
         method("org.apache.kafka.server.common.Feature", "latestTesting").setBody("return latestProduction();");
-        method(formatter, "setReleaseVersion")
-            .insertBefore("if ($1 != null && !$1.isProduction()) $1 = " + versions + ".latestProduction();");
+        method(formatter, "setReleaseVersion").insertBefore("$1 = upstream.Seam.releasedVersion($1);");
+        method("org.apache.kafka.common.test.api.ClusterConfig", "metadataVersion")
+            .insertAfter("$_ = upstream.Seam.releasedVersion($_);");
         method(formatter, "setFeatureLevel").insertBefore("$2 = upstream.Seam.releasedLevel($1, $2);");
         CtClass apiKeys = edit("org.apache.kafka.common.protocol.ApiKeys");
         apiKeys.getDeclaredMethod("latestVersion", new CtClass[0]).setBody("return latestVersion(false);");
@@ -77,6 +82,9 @@ public final class Patcher {
                     method.setBody("{}");
                 }
             }
+        }
+        if (pool.getOrNull(UNCLEAN_ELECTION_TEST) != null) {
+            method(UNCLEAN_ELECTION_TEST, "getLeaderElectionCount").setBody("return upstream.Seam.uncleanElections();");
         }
         // One case's leaked thread must not fail every later class in the same JVM.
         for (CtMethod method : edit("kafka.utils.TestUtils$").getDeclaredMethods("verifyNoUnexpectedThreads")) {

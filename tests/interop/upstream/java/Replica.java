@@ -61,7 +61,7 @@ final class Replica {
 
     private Optional<String> logDir(boolean future) throws IOException {
         if (!server.isBroker()) {
-            return Optional.empty();
+            throw Observations.jvmOnly("the log of a stopped broker");
         }
         var request = new DescribeLogDirsRequestData();
         request.topics().add(new DescribeLogDirsRequestData.DescribableLogDirTopic().setTopic(id.topic())

@@ -65,6 +65,15 @@ public final class Seam {
         }
     }
 
+    /** Replaces the metric UncleanLeaderElectionsPerSec with a count from the metadata log. */
+    public static long uncleanElections() {
+        return Server.RUNNING.iterator().next().metadata().uncleanElections();
+    }
+
+    public static MetadataVersion releasedVersion(MetadataVersion version) {
+        return version == null || version.isProduction() ? version : MetadataVersion.latestProduction();
+    }
+
     /** The level, or the feature's latest released level if that is lower. */
     public static Short releasedLevel(String name, Short level) {
         if (name.equals(MetadataVersion.FEATURE_NAME)) {
