@@ -6,7 +6,7 @@ configs: acks=all, three replicas, min.insync.replicas=2. "rookery" has log.writ
 acknowledgement says that the record is in the page cache of every in-sync replica), "safe" is rookery's default (on stable storage).
 CPU is that of all three servers. Kafka does the same work once before it is measured.
 With --baseline, each rookery also runs from that build directory, in alternating order, and a second table has the ratios.
-The longest pauses under faults are measured by tests/interop/faults/three.
+The longest pauses under faults are measured by tests/interop/faults/test_three.py.
 Run it alone: `unshare -n -p -f --kill-child --mount-proc tests/bench/bench3.py` has ports of its own."""
 import argparse
 import os

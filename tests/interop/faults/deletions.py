@@ -1,25 +1,22 @@
-"""deletions.py ROOKERY FOLDER PORT: what DeleteRecords has acknowledged stays deleted, whatever ends the server.
+"""deletions.py: what DeleteRecords has acknowledged stays deleted, whatever ends the server.
 
-powercut.py does the same with power cuts.
+test_crash.py ends it with signals, and test_powercut.py with power cuts.
 """
-import os
 import random
-import sys
 
-from node import Node, Report
 from raw import Conn, batch
 
 PARTITIONS = 6
 
 
-def rounds(node, port, check, ends, topic="deleted"):
+def rounds(node, check, ends, topic="deleted"):
     """ends: {name: function that ends the server and leaves it ready to be started}, one after the other, twice."""
     rng, low, end = random.Random(7), {p: 0 for p in range(PARTITIONS)}, 0
-    with Conn(port) as c:
+    with Conn(node.port) as c:
         assert c.create(topic, PARTITIONS, [("segment.bytes", str(1 << 20))]) == 0 # a round fills half of one
         c.wait_leader(topic, PARTITIONS)
     for name in 2 * list(ends):
-        with Conn(port) as c:
+        with Conn(node.port) as c:
             c.wait_leader(topic, PARTITIONS)
             for p in range(PARTITIONS):
                 for i in range(10):
@@ -34,20 +31,9 @@ def rounds(node, port, check, ends, topic="deleted"):
         if not check(f"deletions, {name}: it starts again", node.start(), "" if node.runs() else node.words()[-300:]):
             return
         low = want
-        with Conn(port) as c:
+        with Conn(node.port) as c:
             c.wait_leader(topic, PARTITIONS)
             found = {p: c.end(topic, p, at=-2) for p in range(PARTITIONS)}
             ends_at = {p: c.end(topic, p) for p in range(PARTITIONS)}
         check(f"deletions, {name}: every partition begins where it was told", found == want, f"{found}, wanted {want}")
         check(f"deletions, {name}: and ends where it ended", set(ends_at.values()) == {end}, str(ends_at))
-
-
-if __name__ == "__main__":
-    rookery, folder, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
-    report, server = Report("crash"), Node(rookery, os.path.join(folder, "deletions"), port)
-    try:
-        assert server.format()[0] == 0 and server.start(), server.words()
-        rounds(server, port, report.check, {"kill -9": server.kill, "SIGTERM": server.stop})
-    finally:
-        server.kill()
-    sys.exit(report.failures > 0)

@@ -6,6 +6,7 @@ import re
 from cluster import BROKER, CONTROLLER, ROOKERY, Cluster, Member, sh
 from isr_proxy import Proxy
 from raw import FETCH, Closed, Cursor, batch
+from schema import decode, load, take_struct
 from waiting import until
 
 ALTER_PARTITION, BROKER_HEARTBEAT = 56, 63
@@ -29,55 +30,33 @@ def wait(what, condition):
     return result
 
 
-class Flexible(Cursor):
-    """Reads the flexible versions of a message."""
+def only_partition(topics):
+    (topic,) = topics
+    (partition,) = topic["partitions"]
+    return partition
 
-    def varint(self):
-        n = shift = 0
-        while (byte := self.take("B")) > 127:
-            n, shift = n | (byte & 127) << shift, shift + 7
-        return n | byte << shift
 
-    def length(self):
-        return max(self.varint() - 1, 0)
-
-    def tags(self):
-        for _ in range(self.varint()):
-            self.varint()
-            self.bytes(self.varint())
-
-    def only_partition(self):
-        """Moves past the topic ID and the index of the message's only partition."""
-        topics, _, partitions, _ = self.length(), self.bytes(16), self.length(), self.take("i")
-        assert (topics, partitions) == (1, 1)
+def response_of(api, exchange):
+    return decode(api, exchange.version, Cursor(exchange.response[4:]))  # after the correlation ID
 
 
 def proposed_isr(exchange):
-    assert exchange.version == 3
-    c = Flexible(exchange.request[exchange.header_end:])
-    c.tags(), c.take("iq"), c.only_partition(), c.take("i")
-    return [(c.take("iq"), c.tags())[0][0] for _ in range(c.length())]
+    c = Cursor(exchange.request[exchange.header_end:])
+    take_struct(c, [], True)  # the tagged fields of the header
+    request = take_struct(c, load("alter_partition", exchange.version)[2], True)
+    return [member["broker_id"] for member in only_partition(request["topics"])["new_isr_with_epochs"]]
 
 
 def proposal_error(exchange):
-    c = Flexible(wait("the controller responds to AlterPartition", lambda: exchange.response))
-    c.take("i"), c.tags()
-    if error := c.take("ih")[1]:
-        return error
-    c.only_partition()
-    return c.take("h")
+    wait("the controller responds to AlterPartition", lambda: exchange.response)
+    response = response_of("alter_partition", exchange)
+    return response["error_code"] or only_partition(response["topics"])["error_code"]
 
 
 def fetched_batches(exchange):
     """The record batches in the response to a Fetch request for one partition."""
-    c = Flexible(exchange.response)
-    c.take("i"), c.tags()
-    if c.take("ihi")[1]:
-        return b""
-    c.only_partition(), c.take("hqqq")
-    assert c.length() == 0  # aborted transactions
-    c.take("i")
-    return c.bytes(c.length())
+    response = response_of("fetch", exchange)
+    return b"" if response["error_code"] else only_partition(response["responses"])["records"] or b""
 
 
 class ProxiedMember(Member):

@@ -1,4 +1,4 @@
-"""outage_clients.py BOOTSTRAP PREFIX: the librdkafka clients of outage.py. java/Outage.java has the Java ones.
+"""outage_clients.py BOOTSTRAP PREFIX: the librdkafka clients of test_outage.py. java/Outage.java has the Java ones.
 
 Each client prints one line for each step, "CLIENT VALUE", and "error TEXT" for an error that reaches the application:
 

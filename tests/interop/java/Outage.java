@@ -1,4 +1,4 @@
-// Outage BOOTSTRAP PREFIX - the Java clients of ../faults/outage.py. ../faults/outage_clients.py says what they do and print.
+// Outage BOOTSTRAP PREFIX - the Java clients of ../faults/test_outage.py. ../faults/outage_clients.py says what they do and print.
 import java.time.Duration;
 import java.util.*;
 import org.apache.kafka.clients.consumer.*;

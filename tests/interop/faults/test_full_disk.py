@@ -1,4 +1,4 @@
-"""full_disk.py ROOKERY FOLDER PORT [REGEX]: one node on a real file system that has no free block.
+"""A node on an ext4, XFS or btrfs disk that has no free block serves reads, deletes, restarts and recovers by itself.
 
 Another program's files (the ballast) fill the disk, and take whatever a power cut frees. Every scenario ends by making
 room and checking that the same process accepts records again and has lost none.
@@ -6,60 +6,46 @@ room and checking that the same process accepts records again and has lost none.
 import os
 import re
 import shutil
-import sys
-import time
+
+import pytest
 
 import disk_image
 import raw
-from node import Node, Report
-from raw import Closed, Conn, batch
+from raw import Conn, batch
+from waiting import until
 
-rookery, folder, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
-only = sys.argv[4] if len(sys.argv) > 4 else ""
-report = Report("full-disk")
-STORAGE_ERROR = 56
-
-
-def eventually(condition, seconds=30):
-    end = time.time() + seconds
-    while not condition():
-        if time.time() > end:
-            return False
-        time.sleep(0.05)
-    return True
+STORAGE_ERROR, GUARD = 56, 30
+pytestmark = pytest.mark.parametrize("fs", disk_image.FILE_SYSTEMS, indirect=True)
 
 
 class Setup:
     """A running node on a disk of its own, and the records that it has acknowledged."""
 
-    def __init__(self, fs, scenario):
-        self.name = f"{fs}, {scenario}"
-        self.disk = disk_image.Disk(folder, f"{fs}-{scenario}", 300, fs, ["-m", "0"] if fs == "ext4" else [])
-        self.node = Node(rookery, os.path.join(folder, f"{fs}-{scenario}-node"), port, "rookery.journal.bytes=4194304",
-                         os.path.join(self.disk.at, "data"))
+    def __init__(self, name, report, disk, node):
+        self.name, self.report, self.disk, self.node = name, report, disk, node
         self.ballast = os.path.join(self.disk.at, "ballast")
         self.acked = {}  # (topic, partition): {offset: value}
 
     def check(self, what, good, detail=""):
-        return report.check(f"{self.name}: {what}", good, "" if good else str(detail))
+        return self.report.check(f"{self.name}: {what}", good, "" if good else str(detail))
 
     def last_words(self):
         return " | ".join([line for line in self.node.words().splitlines() if not line.startswith("  ")][-4:])
 
     def start(self, what):
         assert self.check(what, self.node.start(60), self.last_words()), "the node is not running"
-        with Conn(port) as c:
+        with Conn(self.node.port) as c:
             for topic in {topic for topic, _ in self.acked}:
                 assert c.wait_leader(topic, 1 + max(p for t, p in self.acked if t == topic), 60), f"{topic} has no leader"
 
     def create(self, topic, partitions=1, configs=()):
-        with Conn(port) as c:
+        with Conn(self.node.port) as c:
             code = c.create(topic, partitions, configs)
             assert code == 0 and c.wait_leader(topic, partitions), f"{topic} was not created: {raw.name(code)}"
 
     def produce(self, topic, partitions=1, rounds=1, size=200):
         """Returns the first error code, or 0."""
-        with Conn(port) as c:
+        with Conn(self.node.port) as c:
             for _ in range(rounds):
                 for p in range(partitions):
                     known = self.acked.setdefault((topic, p), {})
@@ -71,11 +57,11 @@ class Setup:
         return 0
 
     def delete(self, topic):
-        with Conn(port) as c:
+        with Conn(self.node.port) as c:
             code = c.delete_topic(topic)
         self.check(f"DeleteTopics of {topic} succeeds", code == 0, raw.name(code))
         self.acked = {key: known for key, known in self.acked.items() if key[0] != topic}
-        gone = eventually(lambda: not self.node.runs() or not self.folders(topic))
+        gone = until(lambda: not self.node.runs() or not self.folders(topic), GUARD)
         self.check(f"the folders of {topic} are removed", gone and self.node.runs(), self.last_words())
 
     def folders(self, topic):
@@ -110,7 +96,7 @@ class Setup:
 
     def serves(self, when):
         missing = []
-        with Conn(port) as c:
+        with Conn(self.node.port) as c:
             for (topic, p), known in self.acked.items():
                 found = dict(c.read_all(topic, p, min(known), crcs=False)) if known else {}
                 missing += [(topic, p, offset) for offset, value in known.items() if found.get(offset) != value]
@@ -118,12 +104,19 @@ class Setup:
 
     def recovers(self, topic):
         shutil.rmtree(self.ballast)
-        self.check("with room, Produce resumes without a restart", eventually(lambda: self.produce(topic) == 0))
+        self.check("with room, Produce resumes without a restart", until(lambda: self.produce(topic) == 0, GUARD))
         self.serves("at the end")
         self.check("the node stops cleanly", self.node.stop() == 0, self.last_words())
 
 
-def deletion(s):
+@pytest.fixture
+def s(fs, scratch, start_node_on, check, request):
+    disk = disk_image.Disk(scratch, fs, 300, fs, ["-m", "0"] if fs == "ext4" else [])
+    scenario = request.function.__name__.removeprefix("test_")
+    return Setup(f"{fs}, {scenario}", check, disk, start_node_on(disk, "rookery.journal.bytes=4194304"))
+
+
+def test_deletion(s):
     """The names of deleted folders are longer, so renaming 100 of them needs a new block in the log directory."""
     s.create("wide", 100)
     s.create("kept")
@@ -134,19 +127,21 @@ def deletion(s):
     s.refuses("kept")
     s.serves("on the full disk")
     s.delete("wide")
-    s.check("the deletion makes room for records", eventually(lambda: s.produce("kept") == 0))
+    s.check("the deletion makes room for records", until(lambda: s.produce("kept") == 0, GUARD))
     s.fill()
     s.refuses("kept")
-    with Conn(port) as c:
+    with Conn(s.node.port) as c:
         got = c.delete_records("trimmed", {0: -1})
     s.check("DeleteRecords succeeds", got == {0: (0, 30)}, got)
     del s.acked["trimmed", 0]
-    s.check("DeleteRecords makes room for records", eventually(lambda: s.produce("kept") == 0))
+    s.check("DeleteRecords makes room for records", until(lambda: s.produce("kept") == 0, GUARD))
     s.recovers("kept")
 
 
-def power(s):
+def test_power(s):
     """Many short appends: the last ones are only in the journal when the power fails, and recovery must write them."""
+    if s.disk.fs == "btrfs" and tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 19):
+        pytest.skip("it needs Linux 6.19 for the shutdown ioctl of btrfs")
     s.create("kept", 10)
     s.create("spare")
     assert s.produce("spare", rounds=30, size=100000) == 0 and s.produce("kept", 10, rounds=30, size=6000) == 0
@@ -164,7 +159,7 @@ def power(s):
     s.recovers("kept")
 
 
-def restart(s):
+def test_restart(s):
     """A clean stop and a kill, each followed by a start on a full disk; then a stop on the full disk."""
     s.create("kept", 10)
     s.create("spare")
@@ -193,33 +188,3 @@ def restart(s):
     s.serves("after the stop on the full disk")
     s.delete("spare")
     s.recovers("kept")
-
-
-def run(fs, scenario):
-    s = Setup(fs, scenario.__name__)
-    try:
-        code, text = s.node.format()
-        assert code == 0, text
-        assert s.node.start(60), s.node.words()
-        scenario(s)
-    except (OSError, Closed, AssertionError) as e:
-        report.no(f"{s.name}: {type(e).__name__} {e}; the node's last words: {s.last_words()}")
-    finally:
-        s.node.kill()
-        s.disk.umount()
-        os.remove(s.disk.image)
-
-
-os.makedirs(folder, exist_ok=True)
-for fs in disk_image.FILE_SYSTEMS:
-    for scenario in (deletion, power, restart):
-        name = f"{fs}, {scenario.__name__}"
-        if not re.search(only, name):
-            continue
-        if disk_image.missing(fs):
-            report.skip(name, disk_image.missing(fs))
-        elif fs == "btrfs" and scenario is power and tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 19):
-            report.skip(name, "it needs Linux 6.19 for the shutdown ioctl of btrfs")
-        else:
-            run(fs, scenario)
-sys.exit(report.failures > 0)

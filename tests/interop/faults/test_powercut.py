@@ -1,40 +1,54 @@
-"""powercut.py ROOKERY FOLDER PORT ROUNDS: what was acknowledged, or only consumed, survives the loss of power.
+"""What was acknowledged, or only consumed, survives the loss of power.
 
 The server's directory is an ext4 of its own on a loop device. Power goes with ext4's shutdown ioctl, which stops
 the file system without letting its journal out: what was not synced is lost, as in an outlet pulled.
 """
 import os
 import random
-import sys
 import threading
 import time
+
+import pytest
 
 import bulk
 import deletions
 import raw
+from cluster import ROOKERY
 from disk_image import Disk
-from node import Node, Report
+from node import Node
 from raw import Closed, Conn, batch
 from waiting import until
 
 PARTITIONS, IN_FLIGHT = 3, 5
-rookery, folder, port, rounds = sys.argv[1], sys.argv[2], int(sys.argv[3]), int(sys.argv[4])
-HTTP = port + 2
-report = Report("powercut")
-check = report.check
+HTTP = 9095
+
+
+@pytest.fixture
+def disk(loop_device, scratch):
+    return Disk(scratch, "disk", 2000)
+
+
+@pytest.fixture
+def node(disk, start_node_on, check):
+    node = start_node_on(disk, f"rookery.http.listeners=127.0.0.1:{HTTP}")
+    check.ok("the directory is formatted")
+    check.ok("the server starts")
+    yield node
+    check("SIGTERM ends it with 0", node.stop() == 0)
 
 
 class Stream(threading.Thread):
     """An idempotent producer of acks=all with five batches in flight, on one partition."""
 
-    def __init__(self, topic, partition, tag, acked):
+    def __init__(self, port, topic, partition, tag, acked):
         super().__init__()
+        self.port = port
         self.topic, self.partition, self.tag, self.acked, self.error = topic, partition, tag, acked, None
 
     def run(self):
         rng, flying, n = random.Random(f"{self.tag}{self.partition}"), [], 0
         try:
-            with Conn(port, timeout=60) as c:
+            with Conn(self.port, timeout=60) as c:
                 pid, epoch = c.producer_id()
                 while True:
                     while len(flying) < IN_FLIGHT:
@@ -57,13 +71,14 @@ class Stream(threading.Thread):
 class Reader(threading.Thread):
     """Consumes one partition from where it is told on; what it saw may never change."""
 
-    def __init__(self, topic, partition, offset, seen):
+    def __init__(self, port, topic, partition, offset, seen):
         super().__init__()
+        self.port = port
         self.topic, self.partition, self.offset, self.seen, self.error = topic, partition, offset, seen, None
 
     def run(self):
         try:
-            with Conn(port, timeout=60) as c:
+            with Conn(self.port, timeout=60) as c:
                 while True:
                     code, _, records = c.fetch(self.topic, self.offset, self.partition, wait_ms=200, min_bytes=1)
                     if code:
@@ -76,7 +91,7 @@ class Reader(threading.Thread):
             self.error = str(e)
 
 
-def there(topic, partitions=PARTITIONS):
+def there(port, topic, partitions=PARTITIONS):
     found = {}
     with Conn(port) as c:
         check_leader = c.wait_leader(topic, partitions)
@@ -92,7 +107,7 @@ def wrong(expected, found):
     return [(k, v[:20], found.get(k, b"nothing")[:20]) for k, v in expected.items() if found.get(k) != v]
 
 
-def start_busy(n):
+def start_busy(check, port, n):
     """A new topic under enough load for the direct write path; returns once that is in use."""
     ledger, before = bulk.Ledger(f"busy-{n}"), bulk.direct_bytes(HTTP)
     with Conn(port) as c:
@@ -103,7 +118,7 @@ def start_busy(n):
     return load
 
 
-def check_busy(n, ledger):
+def check_busy(check, port, n, ledger):
     with Conn(port) as c:
         assert c.wait_leader(ledger.topic)
         problems = ledger.problems(lambda _: Conn(port, 60))
@@ -112,7 +127,7 @@ def check_busy(n, ledger):
         assert c.delete_topic(ledger.topic) == 0
 
 
-def stream_rounds(disk, node):
+def test_stream(disk, node, port, check, rounds=2):
     known, careless = {}, {}  # what must be there for ever; what page-cache acknowledgements promised
     with Conn(port) as c:
         check("the topics are made", c.create("cut", PARTITIONS) == 0
@@ -121,14 +136,14 @@ def stream_rounds(disk, node):
     for n in range(rounds):
         acked, seen, late = {}, {}, {}
         tops = {p: max([o + 1 for q, o in known if q == p], default=0) for p in range(PARTITIONS)}
-        threads = [Stream("cut", p, f"r{n}", acked) for p in range(PARTITIONS)]
-        threads += [Reader("cut", p, tops[p], seen) for p in range(PARTITIONS)] + [Stream("careless", 0, f"c{n}", late)]
+        threads = [Stream(port, "cut", p, f"r{n}", acked) for p in range(PARTITIONS)]
+        threads += [Reader(port, "cut", p, tops[p], seen) for p in range(PARTITIONS)] + [Stream(port, "careless", 0, f"c{n}", late)]
         for t in threads:
             t.start()
         rng = random.Random(n)
         enough = rng.randrange(2000, 10000)
         until(lambda: len(acked) >= enough and seen and late)
-        busy = start_busy(n)
+        busy = start_busy(check, port, n)
         fresh = f"fresh-{n}"
         with Conn(port) as c:
             made = c.create(fresh, 2)
@@ -146,21 +161,21 @@ def stream_rounds(disk, node):
         if not check(f"round {n}: it starts again by itself", node.start()):
             print(node.words()[-1500:])
             return
-        took, found = time.time() - began, there("cut")
+        took, found = time.time() - began, there(port, "cut")
         expected = {**known, **acked, **seen}
         bad = wrong(expected, found)
         check(f"round {n}: {len(acked)} acknowledged and {len(seen)} consumed records are there, started in {took:.2f} s",
               not bad and len(acked) > 0, f"{len(bad)} not: {bad[:3]}" if bad else "")
         values = list(found.values())
         check(f"round {n}: nothing is there twice", len(values) == len(set(values)), "" if len(values) == len(set(values)) else f"{len(values) - len(set(values))} are")
-        check(f"round {n}: a topic made just before is there with its record", made == 0 and one == (0, 0) and there(fresh, 2) == {(0, 0): b"first"})
-        check_busy(n, busy.ledger)
+        check(f"round {n}: a topic made just before is there with its record", made == 0 and one == (0, 0) and there(port, fresh, 2) == {(0, 0): b"first"})
+        check_busy(check, port, n, busy.ledger)
         known = found
-        forgotten += len(wrong({(0, k[1]): v for k, v in {**careless, **late}.items()}, careless := there("careless", 1)))
+        forgotten += len(wrong({(0, k[1]): v for k, v in {**careless, **late}.items()}, careless := there(port, "careless", 1)))
     print(f"note powercut: {forgotten} records acknowledged under write.caching=true were lost: the cut cuts")
 
 
-def recognised(disk, node):
+def test_retries(disk, node, port, check):
     """Five batches in flight, some answered, power or process gone: each retry is recognised."""
     topic, total = "retry", 0
     with Conn(port) as c:
@@ -213,57 +228,31 @@ def power_cut(disk, node):
     disk.mount()
 
 
-def first_starts():
+def test_deletions(disk, node, check):
+    deletions.rounds(node, check, {"kill -9": node.kill, "power cut": lambda: power_cut(disk, node)})
+
+
+@pytest.mark.parametrize("pause", [None, 0.0, 0.3, 2.0])
+def test_first_start(loop_device, scratch, port, check, pause):
     """Format and first start are durable when they say so."""
-    for n, pause in enumerate((None, 0.0, 0.3, 2.0)):
-        disk = Disk(folder, f"first{n}", 100)
-        node = Node(rookery, os.path.join(folder, f"node{n}"), port, data=os.path.join(disk.at, "data"))
-        try:
-            code, text = node.format()
-            what = "just formatted" if pause is None else f"cut {pause} s after its first start"
-            if not check(f"{what}: it was formatted", code == 0, text.strip()[-200:] if code else ""):
-                continue
+    disk = Disk(scratch, "first", 100)
+    node = Node(ROOKERY, scratch, port, data=os.path.join(disk.at, "data"))
+    code, text = node.format()
+    what = "just formatted" if pause is None else f"cut {pause} s after its first start"
+    if not check(f"{what}: it was formatted", code == 0, text.strip()[-200:] if code else ""):
+        return
+    if pause is not None:
+        check(f"{what}: it starts", node.start())
+        with Conn(port) as c:
+            made = c.create("early", 1)
+            time.sleep(pause)
+    power_cut(disk, node)
+    if check(f"{what}: it starts again", node.start()):
+        with Conn(port) as c:
             if pause is not None:
-                check(f"{what}: it starts", node.start())
-                with Conn(port) as c:
-                    made = c.create("early", 1)
-                    time.sleep(pause)
-            disk.cut(node.server)
-            node.kill()
-            disk.umount()
-            disk.mount()
-            if check(f"{what}: it starts again", node.start()):
-                with Conn(port) as c:
-                    if pause is not None:
-                        check(f"{what}: its topic is there", made == 0 and c.wait_leader("early"))
-                    check(f"{what}: it takes a topic and a record", c.create("late", 1) == 0 and c.wait_leader("late")
-                          and c.produce("late", batch([b"x"]))[:2] == (0, 0))
-                check(f"{what}: it stops", node.stop() == 0)
-            else:
-                print(node.words()[-1500:])
-        finally:
-            node.kill()
-            disk.umount()
-
-
-def main():
-    disk = Disk(folder, "disk", 2000)
-    node = Node(rookery, os.path.join(folder, "node"), port, f"rookery.http.listeners=127.0.0.1:{HTTP}",
-                os.path.join(disk.at, "data"))
-    try:
-        code, text = node.format()
-        if check("the directory is formatted", code == 0, text.strip()[-200:] if code else "") and check("the server starts", node.start()):
-            recognised(disk, node)
-            stream_rounds(disk, node)
-            deletions.rounds(node, port, check, {"kill -9": node.kill, "power cut": lambda: power_cut(disk, node)})
-            check("SIGTERM ends it with 0", node.stop() == 0)
-    except (OSError, Closed, AssertionError) as e:
-        report.no(f"it ended: {type(e).__name__} {e}; the server {'runs' if node.runs() else 'is gone'}: {node.words()[-300:]}")
-    finally:
-        node.kill()
-        disk.umount()
-    first_starts()
-
-
-main()
-sys.exit(report.failures > 0)
+                check(f"{what}: its topic is there", made == 0 and c.wait_leader("early"))
+            check(f"{what}: it takes a topic and a record", c.create("late", 1) == 0 and c.wait_leader("late")
+                  and c.produce("late", batch([b"x"]))[:2] == (0, 0))
+        check(f"{what}: it stops", node.stop() == 0)
+    else:
+        print(node.words()[-1500:])

@@ -1,22 +1,28 @@
-"""isr.py FOLDER [--controller KIND] [SCENARIO...]: see the script `isr`.
+"""ISR changes while single requests and responses are delayed. Each scenario has its own controller and three rookery brokers.
+
+overtaken   the record of one ISR change reaches the leader while its next proposal is in flight
+late        a proposal is granted after its retry was refused
+superseded  the same, but the leader's further requests reach the controller before the first copy does
+slow        a follower that cannot keep up leaves the ISR and stays out
+gone        the follower of a refused proposal never returns, and the partition must go on committing
+gone-alone  the same with the leader alone in the ISR
 
 Broker 1 leads. Broker 3 is the one that leaves and joins the ISR. It precedes broker 2 among the replicas, so the
 controller elects it whenever it may.
 """
-import argparse
 import functools
 import os
 import signal
-import sys
 import threading
 import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from isr_cluster import (ALTER_PARTITION, BROKER_HEARTBEAT, FOLLOWER, GUARD_S, JOINER, LAG_S, LEADER, IsrCluster, Stuck,
                          proposal_error, proposed_isr, wait)
 from isr_proxy import REQUEST, RESPONSE
-from node import Report
 from raw import FETCH, name
 from waiting import until
 
@@ -200,15 +206,12 @@ SCENARIOS = {"overtaken": overtaken, "late": late, "superseded": superseded, "sl
              "gone-alone": functools.partial(gone, replicas=[LEADER, JOINER], min_isr=1)}
 
 
-def run(scenario):
-    """Returns the number of failures."""
-    report = Report(f"isr {scenario}" + " (Kafka's controller)" * (arg.controller == "kafka"))
-
+def run(report, folder, controller, scenario):
     def check(what, good, detail=""):
         with output:
-            report.check(what, good, detail)
+            report.check(f"{scenario}: {what}", good, detail)
 
-    c = IsrCluster(os.path.join(arg.folder, scenario), list(SCENARIOS).index(scenario) + 1, arg.controller)
+    c = IsrCluster(os.path.join(folder, scenario), list(SCENARIOS).index(scenario) + 1, controller)
     try:
         SCENARIOS[scenario](c, check)
         expect("the list of nodes that crashed", [m.id for m in c.members if m.server.poll() not in (None, -signal.SIGKILL)], [])
@@ -218,15 +221,16 @@ def run(scenario):
         check("the scenario runs to its end", False, traceback.format_exc())
     finally:
         c.close()
-    return report.failures
 
 
-parser = argparse.ArgumentParser()
-parser.add_argument("folder")
-parser.add_argument("--controller", choices=("rookery", "kafka"), default="rookery")
-parser.add_argument("scenarios", nargs="*")
-arg = parser.parse_intermixed_args()
-if unknown := set(arg.scenarios) - set(SCENARIOS):
-    parser.error(f"unknown scenarios: {', '.join(sorted(unknown))}")
-with ThreadPoolExecutor(1 if arg.controller == "kafka" else len(SCENARIOS)) as pool:
-    sys.exit(sum(pool.map(run, dict.fromkeys(arg.scenarios or SCENARIOS))) > 0)
+def test_in_parallel(namespace, scratch, check):
+    """The scenarios mostly wait for timeouts, so the gate runs all of them at once."""
+    with ThreadPoolExecutor(len(SCENARIOS)) as pool:
+        list(pool.map(functools.partial(run, check, scratch, "rookery"), SCENARIOS))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_scenario(kind, namespace, scratch, check, scenario):
+    """One scenario, under rookery's or Apache Kafka's controller."""
+    run(check, scratch, kind, scenario)

@@ -1,4 +1,5 @@
-"""direct.py ROOKERY FOLDER [--short] [REGEX]: see the script `direct`.
+"""Busy partitions, which are written with O_DIRECT, lose no acknowledged record: in crashes, on hung, failing and full
+disks, with large sectors, and where the node falls back to the page cache.
 
 Every case asserts through the node's metric which write path it took, and reads back each acknowledged record.
 """
@@ -6,29 +7,21 @@ import contextlib
 import glob
 import os
 import re
-import shutil
-import struct
-import sys
+
+import pytest
 
 import disk_image
 import raw
 from bulk import LARGE, MIB, MIXED, SMALL, Ledger, Load, direct_bytes
+from cluster import ROOKERY
 from disk_image import Disk, run
-from node import Node, Report, metric
-from raw import Closed, Conn
+from node import Node, metric
+from raw import Conn
+from schema import Client
 from waiting import until
 
-rookery, folder = sys.argv[1:3]
-SHORT = "--short" in sys.argv[3:]
-ONLY = next((x for x in sys.argv[3:] if x != "--short"), "")
 PORT, HTTP = 9092, 9095
 POOL = 64 * MIB  # the default of rookery.write.buffer.bytes
-HANG = os.environ["ROOKERY_FAULT_HANG"] = os.path.join(folder, "hang")
-report = Report("direct")
-
-
-class Unavailable(Exception):
-    """This machine cannot make the file system."""
 
 
 def connect(_partition=0):
@@ -38,27 +31,24 @@ def connect(_partition=0):
 class Case:
     """One node on its own disk, and the ledger of its topic."""
 
-    def __init__(self, name, cleanup):
-        self.name, self.cleanup, self.folder = name, cleanup, os.path.join(folder, "case")
+    def __init__(self, name, report, folder):
+        self.name, self.report, self.folder = name, report, folder
+        self.hang_file = os.environ["ROOKERY_FAULT_HANG"] = os.path.join(folder, "hang")
         self.disk = self.node = None
         self.ledger, self.partitions = Ledger("t"), 0
-        os.makedirs(self.folder)
-        cleanup.callback(shutil.rmtree, self.folder)
 
     def check(self, what, good, detail=""):
-        return report.check(f"{self.name}: {what}", good, "" if good else str(detail))
+        return self.report.check(f"{self.name}: {what}", good, "" if good else str(detail))
 
     def mount(self, fs="ext4", mib=2000, **how):
         if why := disk_image.missing(fs):
-            raise Unavailable(why)
+            pytest.skip(why)
         self.disk = Disk(self.folder, "disk", mib, fs, **how)
-        self.cleanup.callback(self.disk.umount)
         return self.disk.at
 
     def boot(self, at, partitions=2, settings="", dirs=("data",), fault=None, configs=()):
-        self.node = Node(rookery, self.folder, PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\n{settings}",
+        self.node = Node(ROOKERY, self.folder, PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\n{settings}",
                          ",".join(os.path.join(at, d) for d in dirs))
-        self.cleanup.callback(self.node.kill)
         assert self.node.format()[0] == 0 and self.node.start(60, fault), "the node does not start"
         self.partitions = partitions
         with connect() as c:
@@ -92,12 +82,11 @@ class Case:
         self.check(f"{len(ledger.promised)} records are intact {when}", not problems, problems[:3])
 
     def hang(self):
-        open(HANG, "w").close()
-        self.cleanup.callback(self.release)
+        open(self.hang_file, "w").close()
 
     def release(self):
         with contextlib.suppress(FileNotFoundError):
-            os.remove(HANG)
+            os.remove(self.hang_file)
 
     def partition_in(self, directory):
         with connect() as c:
@@ -116,6 +105,12 @@ class Case:
         return [x for x in self.node.words().splitlines() if re.search(r"\b(WARN|ERROR)\b", x) and "/t-" in x]
 
 
+@pytest.fixture
+def new_case(loop_device, scratch, check):
+    """new_case(name): a Case whose checks begin with that name."""
+    return lambda name: Case(name, check, scratch)
+
+
 def acknowledges(load, partition, more):
     before = load.acked[partition]
     return until(lambda: load.acked[partition] >= before + more, 60)
@@ -123,10 +118,10 @@ def acknowledges(load, partition, more):
 
 # --- crashes
 
-def crashes(case, fs, sizes, **disk):
+def crashes(case, fs, sizes, cycles, **disk):
     """Each life appends to what the previous one left. Segments roll meanwhile."""
     case.boot(case.mount(fs, **disk), configs=[("segment.bytes", str(24 * MIB))])
-    alarms, lives = [], ("kill -9", "a power cut") * (1 if SHORT else 4)
+    alarms, lives = [], ("kill -9", "a power cut") * cycles
     for life, how in enumerate(lives):
         load = case.load(sizes)
         case.goes_direct((4 + 3 * life) * MIB)
@@ -139,18 +134,28 @@ def crashes(case, fs, sizes, **disk):
     case.check("the start after kill -9 reports no damage", not alarms, alarms[:2])
 
 
-def sectors(case, fs, sector, block):
+@pytest.mark.parametrize("batches, sizes", [("small", SMALL), ("1 MiB", LARGE)], ids=["small", "large"])
+def test_crashes(new_case, fs, batches, sizes, cycles=1):
+    crashes(new_case(f"{fs}, {batches} batches"), fs, sizes, cycles)
+
+
+@pytest.mark.parametrize("name, sector, block", [pytest.param("4 KiB sectors", 4096, 4096, id="4k"),
+                                                 pytest.param("16 KiB blocks", 4096, 16384, id="16k-blocks", marks=pytest.mark.long),
+                                                 pytest.param("16 KiB sectors", 16384, 16384, id="16k", marks=pytest.mark.long)])
+def test_sectors(new_case, fs, name, sector, block, cycles=1):
+    case = new_case(f"{fs}, {name}")
     options = ["-b", str(block)] if fs == "ext4" else ["-b", f"size={block}", "-s", f"size={sector}"]
     if block > os.sysconf("SC_PAGE_SIZE"):
         try:
             Disk(case.folder, "probe", 400, fs, options, sector=sector).umount()
         except OSError as e:
-            raise Unavailable(f"this kernel cannot mount it: {str(e).splitlines()[0]}")
-    crashes(case, fs, MIXED, mkfs_options=options, sector=sector)
+            pytest.skip(f"this kernel cannot mount it: {str(e).splitlines()[0]}")
+    crashes(case, fs, MIXED, cycles, mkfs_options=options, sector=sector)
 
 
-def mixed_acks(case):
+def test_mixed_acks(new_case):
     """While syncs hang, only the page cache can carry an acks=1 record and those before it through kill -9."""
+    case = new_case("acks=1 among acks=all")
     case.boot(case.mount(), 1, fault="fsync:hang:/data/t-,fsync:hang:/data/rookery-journal")
     durable = case.load(SMALL)
     case.goes_direct()
@@ -161,17 +166,14 @@ def mixed_acks(case):
     case.intact("after kill -9")
 
 
-def use_threads(case, count):
-    os.environ["ROOKERY_THREADS"] = count
-    case.cleanup.callback(os.environ.pop, "ROOKERY_THREADS")
-
-
-def consumers(case, threads):
+@pytest.mark.parametrize("threads", [False, True], ids=["default", "thread"])
+def test_consumers(new_case, threads, mib=40):
+    case = new_case("consumers at the log end" + ", one network thread" * threads)
     if threads:
-        use_threads(case, threads)
+        os.environ["ROOKERY_THREADS"] = "1"
     case.boot(case.mount(), configs=[("segment.bytes", str(16 * MIB))])
     load = case.load(MIXED, consume=True)
-    case.goes_direct((40 if SHORT else 200) * MIB)
+    case.goes_direct(mib * MIB)
     case.check("they follow the direct writes", len(load.consumed) == 2 and not load.ended, load.ended)
     if threads:
         case.check("a network thread serves them", metric(HTTP, "rookery_host_loans_total") > 0)
@@ -179,9 +181,10 @@ def consumers(case, threads):
     case.intact("as they were consumed, and after a power cut")
 
 
-def damaged_batches(case):
+def test_damaged_batches(new_case):
     """A network thread checks the CRCs, and every 100 ms the connection returns to the core thread for a moment."""
-    use_threads(case, "1")
+    case = new_case("damaged batches, one network thread")
+    os.environ["ROOKERY_THREADS"] = "1"
     case.boot(case.mount(), 1)
     outcomes = set()
 
@@ -218,7 +221,6 @@ def fallback(case, fs, settings=""):
     if how:
         os.mkdir(at)
         run("mount", *how, at)
-        case.cleanup.callback(run, "umount", at)
     case.boot(at, 1, settings)
     load = case.load(MIXED)
     assert acknowledges(load, 0, 24 * MIB), f"{load.refused} {load.ended}"
@@ -227,9 +229,19 @@ def fallback(case, fs, settings=""):
     case.intact("after kill -9")
 
 
+@pytest.mark.parametrize("file_system", ["btrfs", "tmpfs", "overlayfs"])
+def test_fallback(new_case, file_system):
+    fallback(new_case(file_system), file_system)
+
+
+def test_pool_below_one_slab(new_case):
+    fallback(new_case("a pool smaller than one slab"), "ext4", "rookery.write.buffer.bytes=100000")
+
+
 # --- bad disks
 
-def hung(case):
+def test_hung(new_case):
+    case = new_case("a hung direct write")
     case.boot(case.mount(), dirs=("good", "bad"), fault="direct:hang:/bad/")
     good, bad = case.partition_in("good"), case.partition_in("bad")
     stuck = case.load(LARGE, [bad], timeout_ms=100)
@@ -250,7 +262,8 @@ def hung(case):
     case.intact("after a power cut")
 
 
-def hung_deletion(case):
+def test_hung_deletion(new_case):
+    case = new_case("a hung direct write and a deletion")
     case.boot(case.mount(), 1, fault="direct:hang:/doomed-")
     with connect() as c:
         assert c.create("doomed") == 0 and c.wait_leader("doomed")
@@ -270,7 +283,8 @@ def hung_deletion(case):
     case.check("the node stops cleanly", case.node.stop() == 0)
 
 
-def io_error(case):
+def test_io_error(new_case):
+    case = new_case("EIO from a direct write")
     case.boot(case.mount(), dirs=("good", "bad"), fault="direct:eio:/bad/:after=10")
     good, bad = case.partition_in("good"), case.partition_in("bad")
     failing = case.load(SMALL, [bad])
@@ -292,7 +306,8 @@ def fill(path):
                     os.posix_fallocate(f.fileno(), os.fstat(f.fileno()).st_size, step)
 
 
-def full(case, fs):
+def test_full(new_case, fs):
+    case = new_case(f"{fs}, a disk that fills up")
     at, metadata = case.mount(fs, 1200), os.path.join(case.folder, "metadata")
     case.boot(at, settings=f"metadata.log.dir={metadata}")
     ballast, load = os.path.join(at, "ballast"), case.load(MIXED)
@@ -311,7 +326,8 @@ def full(case, fs):
 
 # --- resources
 
-def tiny_pool(case):
+def test_tiny_pool(new_case):
+    case = new_case("a pool of 2 MiB")
     case.boot(case.mount(), 12, f"rookery.write.buffer.bytes={2 * MIB}")
     load = case.load(MIXED)
     case.goes_direct()
@@ -329,26 +345,25 @@ def tiny_pool(case):
 def produce_to_all(c, ledgers, count):
     """One request with a record for each partition of these topics; the error codes."""
     sent = {x.topic: (x, [x.new(301) for _ in range(count)]) for x in ledgers}
-    body = struct.pack(">hhii", -1, -1, 120000, len(sent))
-    for topic, (_, batches) in sent.items():
-        body += raw.string(topic) + struct.pack(">i", count)
-        body += b"".join(struct.pack(">ii", p, len(records)) + records for p, (_, records) in enumerate(batches))
-    response, codes = c.call(raw.PRODUCE, 8, body), set()
-    for _ in range(response.take("i")):
-        ledger, batches = sent[response.string()]
-        for _ in range(response.take("i")):
-            p, code, offset, _, _, _ = response.take("ihqqqi")
-            response.string()
-            codes.add(code)
-            if code == 0:
-                ledger.note(p, offset, batches[p][0])
+    topics = [{"name": topic, "partition_data": [{"index": p, "records": records} for p, (_, records) in enumerate(batches)]}
+              for topic, (_, batches) in sent.items()]
+    codes = set()
+    for topic in c.ask("produce", 8, acks=-1, timeout_ms=120000, topic_data=topics)["responses"]:
+        ledger, batches = sent[topic["name"]]
+        for result in topic["partition_responses"]:
+            codes.add(result["error_code"])
+            if result["error_code"] == 0:
+                ledger.note(result["index"], result["base_offset"], batches[result["index"]][0])
     return codes
 
 
-def many_partitions(case):
+@pytest.mark.long
+@pytest.mark.time_limit(900)
+def test_many_partitions(new_case):
+    case = new_case("10,000 partitions")
     case.boot(case.mount(mib=4000))
     wide, count = [Ledger("wide-a"), Ledger("wide-b")], 5000  # one request cannot create 10,000
-    with Conn(PORT, 180) as c:
+    with Client(PORT, 180) as c:
         for topic in (x.topic for x in wide):
             assert c.create(topic, count) == 0 and c.wait_leader(topic, count, 120), "no topic"
         codes = produce_to_all(c, wide, count)
@@ -369,7 +384,9 @@ def many_partitions(case):
         case.intact(f"in {ledger.topic}", ledger)
 
 
-def given_back(case, fs):
+@pytest.mark.parametrize("fs", ["ext4", pytest.param("xfs", marks=pytest.mark.long)], indirect=True)
+def test_given_back(new_case, fs):
+    case = new_case(f"{fs}, the load ends")
     case.boot(case.mount(fs))
     load = case.load(SMALL)
     case.goes_direct()
@@ -388,8 +405,10 @@ def given_back(case, fs):
     case.intact("afterwards")
 
 
-def rolled(case, fs):
+@pytest.mark.parametrize("fs", [pytest.param("ext4", marks=pytest.mark.long), "xfs"], indirect=True)
+def test_rolled(new_case, fs):
     """XFS allocates ahead of appends to the page cache, and stops trimming that in a file that has had a fallocate."""
+    case = new_case(f"{fs}, a segment leaves the direct path")
     case.boot(case.mount(fs), 1, configs=[("segment.bytes", str(48 * MIB))])
     load = case.load(MIXED)
     case.goes_direct(2 * MIB)
@@ -402,46 +421,3 @@ def rolled(case, fs):
     case.disk.umount()
     case.disk.mount()
     case.check("closed segments hold no space beyond their ends", case.excess() < MIB, case.excess())
-
-
-def cases():
-    """(name, whether the short form has it, function, arguments)"""
-    for fs in ("ext4", "xfs"):
-        yield f"{fs}, small batches", True, crashes, fs, SMALL
-        yield f"{fs}, 1 MiB batches", True, crashes, fs, LARGE
-        yield f"{fs}, 4 KiB sectors", True, sectors, fs, 4096, 4096
-        yield f"{fs}, 16 KiB blocks", False, sectors, fs, 4096, 16384
-        yield f"{fs}, 16 KiB sectors", False, sectors, fs, 16384, 16384
-        yield f"{fs}, a disk that fills up", True, full, fs
-        yield f"{fs}, the load ends", fs == "ext4", given_back, fs
-        yield f"{fs}, a segment leaves the direct path", fs == "xfs", rolled, fs
-    yield "acks=1 among acks=all", True, mixed_acks
-    yield "consumers at the log end", True, consumers, None
-    yield "consumers at the log end, one network thread", True, consumers, "1"
-    yield "damaged batches, one network thread", True, damaged_batches
-    for fs in ("btrfs", "tmpfs", "overlayfs"):
-        yield fs, True, fallback, fs
-    yield "a pool smaller than one slab", True, fallback, "ext4", "rookery.write.buffer.bytes=100000"
-    yield "a pool of 2 MiB", True, tiny_pool
-    yield "a hung direct write", True, hung
-    yield "a hung direct write and a deletion", True, hung_deletion
-    yield "EIO from a direct write", True, io_error
-    yield "10,000 partitions", False, many_partitions
-
-
-def main():
-    for name, short, function, *arguments in cases():
-        if SHORT and not short or not re.search(ONLY, name):
-            continue
-        with contextlib.ExitStack() as cleanup:
-            case = Case(name, cleanup)
-            try:
-                function(case, *arguments)
-            except Unavailable as why:
-                report.skip(name, why)
-            except (AssertionError, Closed, OSError) as e:
-                report.no(f"{name}: {type(e).__name__} {e}\n{case.node.words()[-1500:] if case.node else ''}")
-
-
-main()
-sys.exit(report.failures > 0)

@@ -1,4 +1,5 @@
-"""failed_fsync.py ROOKERY FOLDER PORT [REGEX]: a thin volume is full for a moment.
+"""An fsync really fails on ext4 and XFS, because a thin volume is full for a moment. Every record that is acknowledged
+before or after that survives the next power cut.
 
 The volume is a sparse image on a tmpfs. While the tmpfs is full, the file system on the image still has free space,
 but the writeback of every new block fails. Linux then keeps the pages as clean pages. The node restarts without a
@@ -8,18 +9,14 @@ import ctypes
 import fcntl
 import mmap
 import os
-import re
 import struct
-import sys
+
+import pytest
 
 import raw
-from disk_image import Disk, missing, run
-from node import Node, Report
+from disk_image import Disk, run
 from raw import Closed, Conn, batch
 
-rookery, folder, port = sys.argv[1], sys.argv[2], int(sys.argv[3])
-only = sys.argv[4] if len(sys.argv) > 4 else ""
-report = Report("failed-fsync")
 libc = ctypes.CDLL(None, use_errno=True)
 SYNC_FILE_RANGE_WRITE, FS_IOC_FIEMAP, FIEMAP_EXTENT_UNWRITTEN = 2, 0xc020660b, 0x800
 FS_IOC_GETFSMAP, FMR_OF_SPECIAL_OWNER, FMR_OWN_FREE = 0xc0c0583b, 0x10, 1
@@ -53,7 +50,7 @@ def unwritten_extents(path):
 class ThinDisk(Disk):
     """An image on a tmpfs that can be made to refuse new blocks."""
 
-    def __init__(self, name, fs):
+    def __init__(self, folder, name, fs):
         self.pool = os.path.join(folder, name + ".pool")
         os.makedirs(self.pool)
         run("mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", self.pool)
@@ -78,34 +75,23 @@ class ThinDisk(Disk):
         self.umount()
         self.mount()
 
-    def remove(self):
-        self.umount()
-        run("umount", "-l", self.pool)
-
 
 class Run:
     """One node on one thin disk, and the records that it has acknowledged."""
 
-    def __init__(self, name, fs, configs, with_metadata):
-        self.name, self.known = f"{fs}, {name}", {}
-        place = re.sub(r"\W+", "-", self.name)
-        self.disk = ThinDisk(place, fs)
-        extra = "" if with_metadata else f"metadata.log.dir={os.path.join(folder, place + '.metadata')}"
-        self.node = Node(rookery, os.path.join(folder, place + ".node"), port, extra, os.path.join(self.disk.at, "data"))
-        code, text = self.node.format()
-        assert code == 0, text
-        assert self.node.start(), self.node.words()
-        with Conn(port) as c:
+    def __init__(self, name, report, disk, node, configs):
+        self.name, self.report, self.disk, self.node, self.known = name, report, disk, node, {}
+        with Conn(self.node.port) as c:
             assert c.create("t", 1, configs) == 0 and c.wait_leader("t")
         self.segment = os.path.join(self.node.data, "t-0", "0" * 20 + ".log")
 
     def check(self, what, good, detail=""):
-        return report.check(f"{self.name}: {what}", good, "" if good else str(detail))
+        return self.report.check(f"{self.name}: {what}", good, "" if good else str(detail))
 
     def produce(self, count, size):
         """Returns whether all of them were acknowledged."""
         try:
-            with Conn(port) as c:
+            with Conn(self.node.port) as c:
                 for _ in range(count):
                     value = f"{len(self.known)}-".encode().ljust(size, b"x")
                     code, offset, _ = c.produce("t", batch([value]))
@@ -120,12 +106,12 @@ class Run:
         self.node.kill()
         good = self.node.start()
         if good:
-            with Conn(port) as c:
+            with Conn(self.node.port) as c:
                 good = c.wait_leader("t")
         assert self.check(what, good, self.node.words()[-400:]), "the node does not serve"
 
     def holds(self, what):
-        with Conn(port) as c:
+        with Conn(self.node.port) as c:
             found = dict(c.read_all("t", crcs=False))
         lost = [offset for offset, value in self.known.items() if found.get(offset) != value]
         self.check(what, not lost, f"{len(lost)} of {len(self.known)} are missing or changed")
@@ -135,9 +121,15 @@ class Run:
         self.restart("it starts after the power cut")
         self.holds("every acknowledged record is there")
 
-    def close(self):
-        self.node.kill()
-        self.disk.remove()
+
+@pytest.fixture
+def start(fs, scratch, start_node_on, check):
+    """start(name, the topic's configs, whether the metadata log is on the thin volume too): a Run."""
+    def begin(name, configs=(), with_metadata=False):
+        disk = ThinDisk(scratch, "thin", fs)
+        node = start_node_on(disk, "" if with_metadata else f"metadata.log.dir={scratch}/metadata")
+        return Run(f"{fs}, {name}", check, disk, node, configs)
+    return begin
 
 
 def fail_a_produce(r):
@@ -147,7 +139,8 @@ def fail_a_produce(r):
     r.check("the node exits and names the file", r.node.status(10) == 1 and r.node.said("sync", "t-0/"), r.node.words()[-400:])
 
 
-def segment(r):
+def test_segment(start):
+    r = start("a segment")
     fail_a_produce(r)
     r.disk.extend()
     r.restart("it serves after a restart")
@@ -155,8 +148,9 @@ def segment(r):
     r.cut_power_and_read()
 
 
-def journal(r):
+def test_journal(start):
     """Records that only the journal has made durable share their pages with the failed write."""
+    r = start("a journaled segment, restarted while the volume is full")
     assert r.produce(40, 100)
     fail_a_produce(r)
     r.node.start()
@@ -167,8 +161,9 @@ def journal(r):
     r.cut_power_and_read()
 
 
-def unnoticed(r):
+def test_unnoticed(start):
     """The background writeback fails, and the node is killed before any sync could tell it."""
+    r = start("write.caching, killed before it saw the error", [("write.caching", "true")])
     assert r.produce(5, 1000)
     r.disk.exhaust(r.segment)
     assert r.produce(10, 100000)
@@ -188,7 +183,8 @@ def unnoticed(r):
     r.cut_power_and_read()
 
 
-def metadata(r):
+def test_metadata(start, port):
+    r = start("the metadata log", with_metadata=True)
     assert r.produce(5, 1000)
     r.disk.exhaust(os.path.join(r.node.data, "__cluster_metadata-0", "log.mdb"))
     try:
@@ -207,34 +203,3 @@ def metadata(r):
     r.cut_power_and_read()
     with Conn(port) as c:
         r.check("every topic is there", all(c.wait_leader(topic, 5) for topic in topics))
-
-
-# The scenario, its name, the topic's configs, and whether the metadata log is on the thin volume too.
-SCENARIOS = [
-    (segment, "a segment", (), False),
-    (journal, "a journaled segment, restarted while the volume is full", (), False),
-    (unnoticed, "write.caching, killed before it saw the error", [("write.caching", "true")], False),
-    (metadata, "the metadata log", (), True),
-]
-
-
-def play(fs, scenario, name, configs, with_metadata):
-    r = Run(name, fs, configs, with_metadata)
-    try:
-        scenario(r)
-    except (OSError, Closed, AssertionError) as e:
-        report.no(f"{r.name}: {type(e).__name__} {str(e)[-400:]}")
-    finally:
-        r.close()
-
-
-os.makedirs(folder, exist_ok=True)
-for file_system in ("ext4", "xfs"):
-    for row in SCENARIOS:
-        if not re.search(only, f"{file_system} {row[0].__name__}"):
-            continue
-        if missing(file_system):
-            report.skip(f"{file_system}, {row[1]}", missing(file_system))
-        else:
-            play(file_system, *row)
-sys.exit(report.failures > 0)

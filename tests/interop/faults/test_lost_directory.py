@@ -1,56 +1,54 @@
-"""lost_directory.py FILE_SYSTEM FOLDER CASE...: see the script `lost-directory`."""
+"""A broker must not claim records that it has lost, on ext4 and on XFS.
+
+Two brokers and a controller; topics have both replicas and min.insync.replicas=2. Broker 1, with two directories on
+loop devices, goes down and enters the ELR. Broker 2 stops cleanly. Broker 1 starts first: it may lead only if it still has
+every record. Then broker 2 starts, and every acknowledged record must be there.
+"""
 import glob
 import os
 import shutil
 import subprocess
-import sys
 import time
 import uuid
 
-from cluster import ROOKERY, Cluster, sh
-from disk_image import Disk, missing
-from node import Report
+import pytest
+
+from cluster import ROOKERY, sh
+from disk_image import Disk
 from raw import Closed, batch
+from waiting import until
 
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 PARTITIONS, PATIENCE, BLOCK = 2, 90, 4096
 
 
 def wait(what, condition):
-    end = time.monotonic() + PATIENCE
-    while time.monotonic() < end:
+    def attempt():
         try:
-            if condition():
-                return
+            return condition()
         except (OSError, Closed):
-            pass
-        time.sleep(0.02)
-    raise TimeoutError(what)
+            return False
+    assert until(attempt, PATIENCE), f"waited in vain until {what}"
 
 
 class Pair:
     """Brokers 1 and 2, controller 3, and the records that each partition has acknowledged."""
 
-    def __init__(self, folder, fs, report):
-        self.report, self.folder, self.acked, self.topic = report, folder, {}, None
-        self.cluster = Cluster(folder, ["rookery"] * 3, roles={1: "broker", 2: "broker", 3: "controller"}, flat=True,
-                               lines=["auto.leader.rebalance.enable=false"])
-        self.one, self.two = self.cluster[1], self.cluster[2]
+    def __init__(self, folder, fs, report, start_cluster):
+        def prepare(cluster):
+            cluster[1].data = ",".join(self.dirs)
+        self.report, self.folder, self.fs, self.acked, self.topic = report, folder, fs, {}, None
         self.disks = [Disk(folder, name, 100, fs) for name in ("a", "b")]
         self.dirs = [os.path.join(d.at, "data") for d in self.disks]
-        self.one.data = ",".join(self.dirs)
         self.boot_id = os.path.join(folder, "boot_id")
         self.reboot()
-        sh("mount", "--bind", self.boot_id, BOOT_ID)  # in this suite's own mount namespace
-
-    def close(self):
-        self.cluster.close()
-        sh("umount", BOOT_ID)
-        for d in self.disks:
-            d.umount()
+        sh("mount", "--bind", self.boot_id, BOOT_ID)  # in this case's own mount namespace
+        self.cluster = start_cluster(["rookery"] * 3, prepare, roles={1: "broker", 2: "broker", 3: "controller"}, flat=True,
+                                     lines=["auto.leader.rebalance.enable=false"])
+        self.one, self.two = self.cluster[1], self.cluster[2]
 
     def check(self, what, good, detail):
-        self.report.check(f"{self.topic}: {what}", good, "" if good else str(detail))
+        self.report.check(f"{self.fs}, {self.topic}: {what}", good, "" if good else str(detail))
 
     def reboot(self):
         with open(self.boot_id, "w") as f:
@@ -80,8 +78,7 @@ class Pair:
         assert member.runs(), member.words()
 
     def in_sync(self):
-        if not self.cluster.in_sync([self.topic], 2, PATIENCE):
-            raise TimeoutError("both replicas are in sync")
+        assert self.cluster.in_sync([self.topic], 2, PATIENCE), "waited in vain until both replicas are in sync"
 
     def create(self, topic, **configs):
         """Each directory of broker 1 gets one partition."""
@@ -151,6 +148,14 @@ class Pair:
         wait("the topic's folders go", lambda: not any(self.folders(d) for d in self.dirs))
 
 
+@pytest.fixture
+def p(fs, scratch, check, start_cluster):
+    pair = Pair(scratch, fs, check, start_cluster)
+    check.ok("two brokers and a controller start")
+    yield pair
+    pair.delete()
+
+
 def lose_directory(p, stop):
     p.produce()
     assert p.folders(p.dirs[1]), "the second directory has no partition"
@@ -168,17 +173,20 @@ def lose_directory(p, stop):
     p.use_dirs(p.dirs)
 
 
-def crash(p):
+def test_crash(p):
+    """Broker 1 is killed and starts without its second directory, which returns later with stale logs."""
     p.create("crash")
     lose_directory(p, p.one.kill)
 
 
-def stop(p):
+def test_stop(p):
+    """Like test_crash, but after a clean stop."""
     p.create("stop")
     lose_directory(p, p.one.term)
 
 
-def folder(p):
+def test_folder(p):
+    """A partition's folder is removed before any checkpoint names it."""
     p.create("folder")
     p.produce()
     p.one.kill()
@@ -190,7 +198,10 @@ def pledge_is_older(p, seconds):
     return time.time() > os.stat(os.path.join(p.dirs[1], ".rookery-pledge")).st_mtime + seconds
 
 
-def chmod(p, topic="chmod", age=0):
+@pytest.mark.parametrize("topic, age", [pytest.param("chmod", 0, id="early"),
+                                        pytest.param("chmod-late", 61, id="late", marks=pytest.mark.long)])
+def test_chmod(p, topic, age):
+    """chmod -R and chown -R lose nothing, so broker 1 leads."""
     p.create(topic)
     p.produce()
     p.one.kill()
@@ -200,7 +211,8 @@ def chmod(p, topic="chmod", age=0):
     p.one_returns_first(leads=True)
 
 
-def restore(p):
+def test_restore(p):
+    """A directory is put back from a copy that lacks the last records."""
     copy = os.path.join(p.folder, "copy")
     p.create("restore")
     p.produce()
@@ -216,7 +228,8 @@ def restore(p):
     p.one_returns_first(leads=False)
 
 
-def switch(p):
+def test_switch(p):
+    """write.caching is switched off, and broker 1 loses power at once."""
     p.create("switch", write_caching="true")
     p.produce()
     p.caching_off()
@@ -224,21 +237,25 @@ def switch(p):
     p.one_returns_first(leads=None)  # its sync may have been faster than the power cut
 
 
-def remount(p):
+def test_remount(p):
+    """With write.caching, the disks are lost and mounted again while the machine runs on."""
     p.create("remount", write_caching="true")
     p.produce()
     p.power_cut(reboot=False)
     p.one_returns_first(leads=False)
 
 
-def killed(p):
+def test_killed(p):
+    """With write.caching, kill -9 loses nothing, so broker 1 leads."""
     p.create("killed", write_caching="true")
     p.produce()
     p.one.kill()
     p.one_returns_first(leads=True)
 
 
-def down(p, topic="down", restart=False):
+@pytest.mark.parametrize("topic, restart", [("down", False), ("twice", True)], ids=["once", "twice"])
+def test_down(p, topic, restart):
+    """write.caching is switched off while broker 1 is without power. twice: it was killed and restarted before that."""
     p.create(topic, write_caching="true")
     p.produce()
     if restart:
@@ -252,7 +269,8 @@ def down(p, topic="down", restart=False):
     p.one_returns_first(leads=False)
 
 
-def zeroed(p):
+def test_zeroed(p):
+    """After kill -9, a block in the middle of a log reads as zeros."""
     p.create("zeroed")
     for _ in range(4):  # too few rounds for the journal, which would restore the block
         p.produce(300)
@@ -263,8 +281,11 @@ def zeroed(p):
     p.one_returns_first(leads=False)
 
 
-def unwritable(p, topic="unwritable", path=""):
-    """Broker 1 runs without root's privileges, and another user owns the folder or the segment of one partition."""
+@pytest.mark.parametrize("topic, path", [("unwritable", ""), ("segment", f"{0:020}.log")], ids=["folder", "segment"])
+def test_unwritable(p, topic, path):
+    """Broker 1 runs without root's privileges, and another user owns the folder or the segment of one partition.
+
+    That replica stays offline, and the broker keeps running."""
     def state(member, index):
         return [(leader, sorted(isr)) for i, leader, _, isr in p.partitions(member) if i == index][0]
 
@@ -289,32 +310,3 @@ def unwritable(p, topic="unwritable", path=""):
     wait("the repaired replica is elected", lambda: state(p.one, bad)[0] == 1)
     p.start(p.two)
     p.check_records("after the repair")
-
-
-CASES = {"zeroed": zeroed, "unwritable": unwritable, "segment": lambda p: unwritable(p, "segment", f"{0:020}.log"),
-         "crash": crash, "stop": stop, "folder": folder, "chmod": chmod, "restore": restore, "switch": switch, "down": down,
-         "twice": lambda p: down(p, "twice", restart=True), "remount": remount, "killed": killed,
-         "chmod-late": lambda p: chmod(p, "chmod-late", 61)}
-
-
-def main(fs, scratch, *cases):
-    report = Report(f"lost-directory {fs}")
-    if missing(fs):
-        report.skip("lost directories", missing(fs))
-        return 0
-    p = Pair(os.path.join(scratch, fs), fs, report)
-    try:
-        p.cluster.format()
-        if report.check("two brokers and a controller start", p.cluster.start(PATIENCE)):
-            for case in cases:
-                CASES[case](p)
-                p.delete()
-    except TimeoutError as e:
-        report.no(f"{p.topic}: waited in vain until {e}")
-    finally:
-        p.close()
-    return int(report.failures > 0)
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
