@@ -1,4 +1,4 @@
-/* object_client KEY=VALUE... - runs requests on an object store, for tests/e2e/object-store.
+/* object_client KEY=VALUE... - runs requests on an object store, for tests/e2e/test_object_store.py.
  *
  * A line of input has these fields, separated by tabs: verb, key, argument, position, length, timeout, copies. The
  * argument is a file for the body, or the key after which to list. The copies run at the same time. A negative timeout

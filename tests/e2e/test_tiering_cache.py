@@ -1,32 +1,38 @@
-"""tiering_cache.py CASE FOLDER: see the script `tiering-cache`. Every batch has one record and about 32 KiB."""
+"""The download cache of tiered storage. The checks count requests and bytes, not time.
+
+Every batch has one record and about 32 KiB.
+"""
 import ctypes
 import json
 import os
 import re
 import struct
-import sys
 import time
-import urllib.request
 from collections import Counter
 from pathlib import Path
 
-from node import Report
-from raw import FETCH, Conn, batch, string
-from tiered_site import Site
-from tiers import LOCAL, alter, array, list_offset
+import pytest
+
+from node import metric
+from raw import batch
+from schema import encode
+from tiering_lib import start_site, store
+from tiers import LOCAL, alter, list_offset
 from waiting import until
 
-case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
-report, store = Report(f"tiering-cache {case}"), folder / "store"
 MIB = 1 << 20
 BATCH = batch([os.urandom(32_600)])
 PER_MIB = MIB // len(BATCH)
 STORAGE_ERROR = 56
+HTTP_PORT = 9644
 
 
-def begin(*lines):
-    site = Site(folder, store, lines=lines)
-    return site, site[1], site[1].conn(60)
+@pytest.fixture
+def begin(namespace, connect):
+    def start(*lines):
+        site = start_site(lines=lines)
+        return site, site[1], connect(site[1], timeout=60)
+    return start
 
 
 def add_history(site, c, topic, batches, partitions=1):
@@ -40,13 +46,8 @@ def add_history(site, c, topic, batches, partitions=1):
     assert all(until(lambda: list_offset(c, topic, LOCAL, p).offset == batches) for p in range(partitions))
 
 
-def metric(node, name):
-    text = urllib.request.urlopen(f"http://{node.addr}:9644/metrics", timeout=30).read().decode()
-    return int(float(re.search(rf"^{name} (\S+)", text, re.M)[1]))
-
-
-def downloaded(node):
-    return metric(node, "rookery_remote_downloaded_bytes_total")
+def downloaded():
+    return int(metric(HTTP_PORT, "rookery_remote_downloaded_bytes_total"))
 
 
 def read(c, topic, start, end, partition=0, max_bytes=MIB):
@@ -91,31 +92,32 @@ def flip(path, pos):
         os.pwrite(f.fileno(), bytes([os.pread(f.fileno(), 1, pos)[0] ^ 1]), pos)
 
 
-def damage():
+def test_damage(begin, check):
+    """A consumer retries a damaged batch while others read the same segment."""
     site, node, c = begin("remote.fetch.max.wait.ms=20")
     end, bad, near = 16 * PER_MIB, 14 * PER_MIB, PER_MIB // 2
     add_history(site, c, "t", end)
     flip(remote_log("t"), bad * len(BATCH) + 1000)
     assert read(c, "t", 0, PER_MIB) == 0
     assert until(lambda: c.fetch("t", bad)[0] == STORAGE_ERROR)
-    requests, before, errors, began = Requests(remote_log("t").parent), downloaded(node), 0, time.monotonic()
+    requests, before, errors, began = Requests(remote_log("t").parent), downloaded(), 0, time.monotonic()
     for _ in range(60):
         assert c.fetch("t", bad)[2] == b""
         errors += read(c, "t", 0, 1)
     doublings = int((time.monotonic() - began) / 0.05 + 1).bit_length()
     gets = requests.take()[".log"]
-    report.check("a reader of a cached block gets no errors while another retries a damaged one", errors == 0, f"{errors} errors")
-    report.check("only the damaged part is downloaded again, at doubling intervals",
-                 1 <= gets <= doublings + 1 and downloaded(node) - before <= (gets + 1) * MIB // 3,
-                 f"{gets} requests, {downloaded(node) - before} bytes")
+    check("a reader of a cached block gets no errors while another retries a damaged one", errors == 0, f"{errors} errors")
+    check("only the damaged part is downloaded again, at doubling intervals",
+          1 <= gets <= doublings + 1 and downloaded() - before <= (gets + 1) * MIB // 3,
+          f"{gets} requests, {downloaded() - before} bytes")
     for start in range(PER_MIB, 11 * PER_MIB, PER_MIB):
         assert c.fetch("t", bad)[2] == b""
         errors += read(c, "t", start, start + PER_MIB)
-    report.check("nor does a reader that needs downloads", errors == 0, f"{errors} errors")
+    check("nor does a reader that needs downloads", errors == 0, f"{errors} errors")
     served = [bool(until(lambda: c.fetch("t", offset)[2], 5)) for offset in (bad - near, bad + near)]
-    report.check("records within half a MiB of the damage are served", served == [True, True], f"{served}")
+    check("records within half a MiB of the damage are served", served == [True, True], f"{served}")
     flip(remote_log("t"), bad * len(BATCH) + 1000)
-    report.check("a repaired object is served without a restart", bool(until(lambda: c.fetch("t", bad)[2], 60)), "")
+    check("a repaired object is served without a restart", bool(until(lambda: c.fetch("t", bad)[2], 60)), "")
     read(c, "t", 0, end)
 
 
@@ -124,7 +126,8 @@ def dirtied(node):
     return int(re.search(r"^write_bytes: (\d+)", Path(f"/proc/{node.server.pid}/io").read_text(), re.M)[1])
 
 
-def single():
+def test_single(begin, check):
+    """What one reader downloads and writes to the disk; a segment without an offset index."""
     cache_bytes, end = 12 * MIB, 20 * PER_MIB
     site, node, c = begin(f"rookery.remote.cache.bytes={cache_bytes}")
     add_history(site, c, "t", end)
@@ -136,38 +139,40 @@ def single():
     path.write_text(json.dumps(manifest))
     written = dirtied(node)
     read(c, "t", 0, 1)
-    assert until(lambda: metric(node, "rookery_remote_active_downloads") == 0)
-    report.check("one record costs a small download", downloaded(node) < MIB // 3, f"{downloaded(node)} bytes")
+    assert until(lambda: metric(HTTP_PORT, "rookery_remote_active_downloads") == 0)
+    check("one record costs a small download", downloaded() < MIB // 3, f"{downloaded()} bytes")
     requests = Requests(remote_log("t").parent)
     read(c, "t", 1, end)
     written, gets, files = dirtied(node) - written, requests.take()[".log"], list(Path(node.data).glob("remote-log-index-cache/*"))
-    report.check("reading 20 MiB of history writes none of it to the disk", written < 2 * MIB and not files,
-                 f"{written} bytes, {len(files)} files")
-    report.check("the blocks grow, and each byte is downloaded once", gets <= 50 and downloaded(node) == end * len(BATCH),
-                 f"{gets} requests, {downloaded(node)} bytes")
+    check("reading 20 MiB of history writes none of it to the disk", written < 2 * MIB and not files,
+          f"{written} bytes, {len(files)} files")
+    check("the blocks grow, and each byte is downloaded once", gets <= 50 and downloaded() == end * len(BATCH),
+          f"{gets} requests, {downloaded()} bytes")
     sizes = []
     for start in range(0, end, PER_MIB):
         read(c, "sparse", start, start + PER_MIB)
-        sizes.append(metric(node, "rookery_remote_cache_bytes"))
-    report.check("a segment without an offset index is served from a smaller cache", max(sizes) <= cache_bytes, f"{max(sizes)} bytes")
+        sizes.append(metric(HTTP_PORT, "rookery_remote_cache_bytes"))
+    check("a segment without an offset index is served from a smaller cache", max(sizes) <= cache_bytes, f"{max(sizes):.0f} bytes")
     leftover = Path(node.data, "remote-log-index-cache/1.tmp")
     node.term()
     leftover.parent.mkdir(exist_ok=True)
     leftover.write_bytes(BATCH)
     assert node.start(60)
-    report.check("the cache files of an earlier release are deleted", until(lambda: not leftover.exists(), 30), "")
+    check("the cache files of an earlier release are deleted", until(lambda: not leftover.exists(), 30), "")
 
 
-def stall(node, partitions):
-    """A connection that fetches these partitions' first blocks, and reads nothing."""
-    c = Conn(9092, receive=4096, host=node.addr)
-    wanted = array([struct.pack(">iiqqi", p, -1, 0, -1, MIB) for p in partitions])
-    c.send(FETCH, 11, struct.pack(">iiiibii", -1, 0, 1, 50 * MIB, 0, 0, -1) + array([string("t") + wanted]) + array([]) + string(""))
+def stall(c, partitions):
+    """Fetches these partitions' first blocks, and reads nothing."""
+    wanted = [{"partition": p, "partition_max_bytes": MIB} for p in partitions]
+    c.send(*encode("fetch", 11, min_bytes=1, max_bytes=50 * MIB, topics=[{"topic": "t", "partitions": wanted}]))
     return c
 
 
-def many():
-    """Each partition has 3/8 MiB of the cache, and its segment is larger."""
+def test_many(begin, connect, check):
+    """Slow consumers of 256 partitions; clients that fetch and do not read.
+
+    Each partition has 3/8 MiB of the cache, and its segment is larger.
+    """
     partitions, end, step = 256, PER_MIB, 4
     site, node, c = begin(f"rookery.remote.cache.bytes={96 * MIB}", "remote.log.manager.task.interval.ms=500")
     add_history(site, c, "t", end, partitions)
@@ -175,23 +180,20 @@ def many():
     for start in range(0, end, step):
         for p in range(partitions):
             read(c, "t", start, start + step, p)
-        ratios.append(round(downloaded(node) / (partitions * (start + step) * len(BATCH)), 2))
-    report.check("slow consumers of 256 partitions download at most 1.3 times what they read", max(ratios[-3:]) <= 1.3,
-                 f"after each round: {ratios}")
+        ratios.append(round(downloaded() / (partitions * (start + step) * len(BATCH)), 2))
+    check("slow consumers of 256 partitions download at most 1.3 times what they read", max(ratios[-3:]) <= 1.3,
+          f"after each round: {ratios}")
 
     budget = 32 * MIB
     node.term()
     node.configure(*node.extra, f"queued.max.request.bytes={budget}", f"socket.request.max.bytes={budget}")
     assert node.start(60) and site.in_sync(["t"], 1)
-    c, stalled = node.conn(60), []
+    c, stalled = connect(node, timeout=60), []
     for first in range(0, 240, 20):
         for p in range(first, first + 20):
             read(c, "t", 0, 1, p)
-        stalled.append(stall(node, range(first, first + 20)))
-    report.check("clients that keep evicted blocks in memory are closed, while others are served",
-                 until(lambda: metric(node, "rookery_memory_closed_connections_total") > 0
-                       and metric(node, "rookery_memory_used_bytes") < budget, 30), "")
-    report.check("the node stops cleanly with unsent blocks", site.term() == [0], "")
-
-
-{"damage": damage, "single": single, "many": many}[case]()
+        stalled.append(stall(connect(node, receive=4096), range(first, first + 20)))
+    check("clients that keep evicted blocks in memory are closed, while others are served",
+          until(lambda: metric(HTTP_PORT, "rookery_memory_closed_connections_total") > 0
+                and metric(HTTP_PORT, "rookery_memory_used_bytes") < budget, 30), "")
+    check("the node stops cleanly with unsent blocks", site.term() == [0], "")

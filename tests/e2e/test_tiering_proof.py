@@ -1,57 +1,43 @@
-"""tiering_proof.py CASE FOLDER: see the script `tiering-proof`. Ten records fill a segment."""
+"""No local segment is deleted without proof that its remote copy is intact. Ten records fill a segment."""
 import itertools
 import json
 import os
 import re
 import shutil
-import sys
 from pathlib import Path
 
+import pytest
+
 import mock_s3
-from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3, error, page
-from node import Report
 from raw import batch, crc32c
-from tiered_site import TIERED, Site, records
+from tiered_site import TIERED, records
+from tiering_lib import configure, offset, site_with, start_site, store, tool
 from tiers import LOCAL, TIERED as COPIED, alter, list_offset
 from waiting import until
 
-case, folder = sys.argv[1], Path(sys.argv[2], sys.argv[1])
-report, store = Report(f"tiering-proof {case}"), folder / "store"
-
-
-def check(what, got, want):
-    report.check(what, got == want, "" if got == want else f"{got!r:.300} instead of {want!r:.300}")
+pytestmark = pytest.mark.usefixtures("namespace")
 
 
 def flip(pos):
     return lambda data: data[:pos] + bytes([data[pos] ^ 1]) + data[pos:][1:]
 
 
-def site_with(s3, *lines):
-    return Site(folder, store, lines=["rsm.config.storage.root=", *lines, *(f"rsm.config.storage.{line}" for line in (
-        f"s3.bucket.name={BUCKET}", f"s3.endpoint.url={s3.url}", f"aws.access.key.id={ACCESS_KEY}", f"aws.secret.access.key={SECRET_KEY}"))])
-
-
-def offset(site, topic, which):
-    with site.leader(topic) as c:
-        return list_offset(c, topic, which).offset
-
-
 def moves_to_store(site, topic):
     return until(lambda: offset(site, topic, LOCAL) == 10, 20) and site.read(topic) == records(0, 15)
 
 
-def uploads():
+def test_uploads(check):
+    """A mock S3 that ignores checksums damages uploads, or omits objects from its listings."""
     s3 = MockS3()
     site = site_with(s3)
     s3.fault = lambda q: "list-type" in q.path and "unlisted" in q.path and page([])
     site.add_topic("unlisted")
     site.fill("unlisted", 0, 15)
     until(lambda: offset(site, "unlisted", LOCAL) > 0 or "listing omits" in site[1].words(), 20)
-    check("a store whose listings omit objects is refused", (offset(site, "unlisted", LOCAL), "listing omits" in site[1].words()), (0, True))
+    check.equal("a store whose listings omit objects is refused", (offset(site, "unlisted", LOCAL), "listing omits" in site[1].words()), (0, True))
     s3.fault = lambda _: None
-    check("until it lists them", moves_to_store(site, "unlisted"), True)
+    check.equal("until it lists them", moves_to_store(site, "unlisted"), True)
     for topic, suffix, change in (("bit", "log", flip(100)), ("short", "log", lambda data: data[:-1]), ("long", "log", lambda data: data + b"x"),
                                   ("index", "indexes", flip(-3)), ("manifest", "manifest", lambda data: data.replace(b'Id":1', b'Id":3'))):
         damaged = []
@@ -65,17 +51,17 @@ def uploads():
         site.add_topic(topic)
         site.fill(topic, 0, 15)
         until(lambda: len(damaged) > 1 or offset(site, topic, LOCAL) > 0, 20)
-        check(f"{topic}: a damaged upload is no copy", [offset(site, topic, x) for x in (LOCAL, COPIED)], [0, -1])
+        check.equal(f"{topic}: a damaged upload is no copy", [offset(site, topic, x) for x in (LOCAL, COPIED)], [0, -1])
         s3.damage = lambda _, body: body
-        check(f"{topic}: an intact one follows", moves_to_store(site, topic), True)
-    check("the log has the cause", "the store accepted the object, but returns other bytes" in site[1].words(), True)
+        check.equal(f"{topic}: an intact one follows", moves_to_store(site, topic), True)
+    check.equal("the log has the cause", "the store accepted the object, but returns other bytes" in site[1].words(), True)
     once, s3.damage = [flip(30)], lambda key, body: once.pop()(body) if key.endswith("/0.json") and once else body
     known = set(s3.objects)
     site.add_topic("described")
     site.fill("described", 0, 15)
-    check("a damaged descriptor is written again", until(lambda: not once and any(
-        key.endswith(".json") and key not in known and b'"partitions"' in body and b'"described"' in body
-        for key, body in dict(s3.objects).items()), 5), True)
+    check.equal("a damaged descriptor is written again", until(lambda: not once and any(
+              key.endswith(".json") and key not in known and b'"partitions"' in body and b'"described"' in body
+              for key, body in dict(s3.objects).items()), 5), True)
 
 
 def rewrite_manifest(path, writer):
@@ -89,8 +75,9 @@ def rewrite_manifest(path, writer):
         path.write_text(json.dumps(manifest, separators=(",", ":")))
 
 
-def stored():
-    site = Site(folder, store)
+def test_stored(check):
+    """Objects are damaged in a directory, also those of an earlier release and of Kafka."""
+    site = start_site()
     damages = {"intact": None, "bit": ("log", flip(100)), "long": ("log", lambda data: data + b"x"), "offsets": ("indexes", flip(7)),
                "epochs": ("indexes", flip(-4)), "manifest": ("rsm-manifest", lambda data: data.replace(b'"endOffset":9', b'"endOffset":8'))}
     topics = {f"{writer}.{name}": (writer, damage) for writer in ("current", "earlier", "kafka") for name, damage in damages.items()}
@@ -106,23 +93,17 @@ def stored():
         if damage:
             path = objects(topic, damage[0])[0]
             path.write_bytes(damage[1](path.read_bytes()))
-        with site.leader(topic) as c:
-            assert alter(c, topic, "local.retention.bytes=1")[0] == 0
+        configure(site, topic, "local.retention.bytes=1")
     until(lambda: all(offset(site, topic, LOCAL) == 10 for topic in topics), 30)
     site[1].kill()
     assert site[1].start(60) and site.in_sync(list(topics), 1)
     for topic, (_, damage) in topics.items():
-        check(f"{topic}: it is {'copied again' if damage else 'accepted'} before the local deletion, and read after a crash",
-              len(objects(topic, "log")) == 1 + bool(damage) and moves_to_store(site, topic), True)
+        check.equal(f"{topic}: it is {'copied again' if damage else 'accepted'} before the local deletion, and read after a crash",
+                    len(objects(topic, "log")) == 1 + bool(damage) and moves_to_store(site, topic), True)
 
 
 def stored_objects(topic, suffix="*", start=0):
     return list(store.glob(f"p/{topic}-*/0/{start:020}-*.{suffix}"))
-
-
-def set_config(site, topic, setting):
-    with site.leader(topic) as c:
-        assert alter(c, topic, setting)[0] == 0
 
 
 def copy_and_keep(site, topic):
@@ -131,48 +112,51 @@ def copy_and_keep(site, topic):
     assert until(lambda: offset(site, topic, COPIED) == 9, 20)
 
 
-def missing():
-    site, losses = Site(folder, store), {"records": "log", "indexes": "indexes", "manifest": "rsm-manifest", "all": "*"}
+def test_missing(check):
+    """Objects are deleted, or the broker is started with another prefix."""
+    site, losses = start_site(), {"records": "log", "indexes": "indexes", "manifest": "rsm-manifest", "all": "*"}
     for topic in *losses, "elsewhere":
         copy_and_keep(site, topic)
     for topic, suffix in losses.items():
         for path in stored_objects(topic, suffix):
             path.unlink()
-        set_config(site, topic, "local.retention.bytes=1")
+        configure(site, topic, "local.retention.bytes=1")
     until(lambda: all(offset(site, topic, LOCAL) == 10 for topic in losses), 20)
     for topic in losses:
-        check(f"{topic}: a segment that lacks objects is copied again", offset(site, topic, LOCAL) == 10 and site.read(topic), records(0, 15))
-    got = site.run("tiered-storage", "--server-config", site[1].properties, "--check")
-    check("--check calls them replaced", (got.returncode, len(re.findall("^replaced ", got.stdout, re.M)), "delete-records" in got.stdout), (0, 4, False))
+        check.equal(f"{topic}: a segment that lacks objects is copied again", offset(site, topic, LOCAL) == 10 and site.read(topic), records(0, 15))
+    got = tool(site, "--check")
+    check.equal("--check calls them replaced", (got.returncode, len(re.findall("^replaced ", got.stdout, re.M)), "delete-records" in got.stdout), (0, 4, False))
 
     def renewed_often():
-        set_config(site, "all", "retention.bytes=-1")
-        set_config(site, "all", "retention.bytes")
+        configure(site, "all", "retention.bytes=-1")
+        configure(site, "all", "retention.bytes")
         return any(int(path.name[:20]) >= 12 for path in store.glob("p/rookery/claims/*/*.firm"))
     assert until(renewed_often, 30)
     site[1].term()
     site[1].configure("rsm.config.key.prefix=wrong/")
     assert site[1].start(60) and site.in_sync(["elsewhere"], 1)
-    set_config(site, "elsewhere", "local.retention.bytes=1")
+    configure(site, "elsewhere", "local.retention.bytes=1")
     assert until(lambda: "keeping a local segment" in site[1].words(), 20)
     until(lambda: offset(site, "elsewhere", LOCAL) > 0, 1.5)
-    check("but not to another prefix", (offset(site, "elsewhere", LOCAL), list(store.glob("wrong/elsewhere-*/0/*"))), (0, []))
+    check.equal("but not to another prefix", (offset(site, "elsewhere", LOCAL), list(store.glob("wrong/elsewhere-*/0/*"))), (0, []))
 
 
-def churn():
-    site, changes = Site(folder, store, lines=["remote.log.manager.task.interval.ms=1000"]), itertools.count(10**9)
+def test_churn(check):
+    """A damaged copy is replaced although the topic's config keeps changing."""
+    site, changes = start_site(lines=["remote.log.manager.task.interval.ms=1000"]), itertools.count(10**9)
     copy_and_keep(site, "t")
     [path] = stored_objects("t", "log")
     path.write_bytes(path.read_bytes()[:-1])
 
     def deleted_after_a_change():
-        set_config(site, "t", f"local.retention.bytes=1 retention.ms={next(changes)}")
+        configure(site, "t", f"local.retention.bytes=1 retention.ms={next(changes)}")
         return offset(site, "t", LOCAL) == 10
-    check("a truncated copy is replaced", until(deleted_after_a_change, 10) and site.read("t"), records(0, 15))
+    check.equal("a truncated copy is replaced", until(deleted_after_a_change, 10) and site.read("t"), records(0, 15))
 
 
-def skip():
-    site = Site(folder, store, 3, lines=["follower.fetch.last.tiered.offset.enable=true"])
+def test_skip(check):
+    """A new follower skips only intact segments of the leader's local log."""
+    site = start_site(3, lines=["follower.fetch.last.tiered.offset.enable=true"])
     starts = {"intact": 40, "damaged": 30, "missing": 20}
     for topic in starts:
         assert site.create(topic, 1, 3, [(1, 2, 3)], **{**TIERED, "local.retention.bytes": 4000}) == 0 and site.in_sync([topic])
@@ -185,18 +169,19 @@ def skip():
     stored_objects("missing", "log", 20)[0].unlink()
     assert site[3].start(60) and site.in_sync(list(starts))
     for topic, start in starts.items():
-        check(f"{topic}: the follower fetches from offset {start}", min(int(p.stem) for p in Path(site[3].data, f"{topic}-0").glob("*.log")), start)
-    check("it logs the cause", "damaged-0: fetching the records from offset 30 on from the leader" in site[3].words(), True)
+        check.equal(f"{topic}: the follower fetches from offset {start}", min(int(p.stem) for p in Path(site[3].data, f"{topic}-0").glob("*.log")), start)
+    check.equal("it logs the cause", "damaged-0: fetching the records from offset 30 on from the leader" in site[3].words(), True)
 
 
-def straddle():
-    site = Site(folder, store, 3)
+def test_straddle(check):
+    """A new follower joins although a damaged segment spans the leader's local start."""
+    site = start_site(3)
     configs = {**TIERED, "internal.segment.bytes": 3500, "local.retention.bytes": -2, "min.insync.replicas": 1}
     assert site.create("t", 1, 2, [(1, 2)], **configs) == 0 and site.in_sync(["t"], 2)
     site[2].term()
     site.fill("t", 0, 25)
     assert until(lambda: offset(site, "t", COPIED) == 19, 20)
-    set_config(site, "t", "internal.segment.bytes=1750")
+    configure(site, "t", "internal.segment.bytes=1750")
     assert site[2].start(60) and site.in_sync(["t"], 2)
     site[1].term()
     with site[2].conn(60) as c:
@@ -207,15 +192,15 @@ def straddle():
         assert alter(c, "t", "local.retention.bytes=-2")[0] == 0  # this also ends the leader's proof
     shutil.rmtree(Path(site[1].data, "t-0"))
     assert site[1].start(60)
-    check("the follower joins", bool(site.in_sync(["t"], 2)), True)
-    check("after the leader has copied its local records again", len(stored_objects("t", "log", 10)), 1)
+    check.equal("the follower joins", bool(site.in_sync(["t"], 2)), True)
+    check.equal("after the leader has copied its local records again", len(stored_objects("t", "log", 10)), 1)
 
     def findings():
-        got = site.run("tiered-storage", "--server-config", site[1].properties, "--check", "--verify")
+        got = tool(site, "--check", "--verify")
         return got.returncode, re.findall(r"^(\w+) +t-0, offsets (\d+ to \d+)", got.stdout, re.M)
-    check("--check names only the offsets that were not replaced", findings(), (1, [("damaged", "0 to 9")]))
+    check.equal("--check names only the offsets that were not replaced", findings(), (1, [("damaged", "0 to 9")]))
     site.leader("t").delete_records("t", {0: 10})
-    check("a log start past them is enough", (findings(), site.read("t")), ((0, [("replaced", "0 to 19")]), records(10, 25)))
+    check.equal("a log start past them is enough", (findings(), site.read("t")), ((0, [("replaced", "0 to 19")]), records(10, 25)))
 
 
 def shift_upload_time(manifest, ms):
@@ -223,7 +208,8 @@ def shift_upload_time(manifest, ms):
     return text + b'"manifestCrc32c":%d}}}' % crc32c(text)
 
 
-def aged():
+def test_aged(check):
+    """An object is damaged at rest, and keeps its ETag."""
     mock_s3.etag = lambda data: f'"{len(data)}"'
     s3 = MockS3()
     site = site_with(s3)
@@ -239,43 +225,40 @@ def aged():
         if damaged:
             s3.objects[log] = flip(100)(s3.objects[log])
         s3.seen.clear()
-        with site.leader(topic) as c:
-            assert alter(c, topic, "local.retention.bytes=1")[0] == 0
+        configure(site, topic, "local.retention.bytes=1")
         until(lambda: offset(site, topic, LOCAL) == 10, 20)
         downloaded = any(path.endswith(".log") and (h["range"] or "").startswith("bytes=0-") for path, h, _ in list(s3.seen))
-        check(f"{topic}: the copy is {'downloaded and replaced' if damaged else 'accepted by its ETag'}",
-              (downloaded, len(keys(topic, ".log")), moves_to_store(site, topic)), (damaged, 1 + damaged, True))
+        check.equal(f"{topic}: the copy is {'downloaded and replaced' if damaged else 'accepted by its ETag'}",
+                    (downloaded, len(keys(topic, ".log")), moves_to_store(site, topic)), (damaged, 1 + damaged, True))
 
 
-def large():
+def test_large(check):
+    """The reads that verify a large segment fail, and the segment expires."""
     s3, one = MockS3(), batch([os.urandom(100_000)])
     site, failures = site_with(s3, f"rsm.config.storage.s3.multipart.upload.part.size={5 << 20}"), []
     s3.fault = lambda q: (q.headers["range"] or "").startswith(f"bytes={4 << 20}-") and failures and failures.pop()
 
     def requests(ending):
         return [path for path, *_ in list(s3.seen) if path.endswith(ending)]
-
-    def configure(setting):
-        with site.leader("t") as c:
-            assert alter(c, "t", setting)[0] == 0
     failures += [error(500, "InternalError")] * 4
     assert site.create("t", 1, 1, **{**TIERED, "internal.segment.bytes": 60 * len(one), "local.retention.bytes": -2}) == 0 and site.in_sync(["t"], 1)
     with site.leader("t") as c:
         assert all(c.produce("t", one)[0] == 0 for _ in range(62))
     assert until(lambda: offset(site, "t", COPIED) == 59, 30)
-    check("four failures of one read do not discard an upload", (failures, len(requests(".log?uploads="))), ([], 1))
+    check.equal("four failures of one read do not discard an upload", (failures, len(requests(".log?uploads="))), ([], 1))
     manifest = next(key for key in list(s3.objects) if key.endswith("manifest"))
     s3.objects[manifest] = shift_upload_time(s3.objects[manifest], -7_200_000)
     failures += [error(500, "InternalError")] * 4
-    configure("local.retention.bytes=1")
+    configure(site, "t", "local.retention.bytes=1")
     assert until(lambda: offset(site, "t", LOCAL) == 60, 30)
-    check("nor a proof", (failures, "keeping a local segment" in site[1].words()), ([], False))
-    configure("retention.bytes=1")
-    check("a finished copy expires", until(lambda: not any(key.endswith((".log", ".indexes")) for key in list(s3.objects)), 30), True)
-    check("without a listing of multipart uploads", until(lambda: requests("&uploads="), 0.5) or [], [])
+    check.equal("nor a proof", (failures, "keeping a local segment" in site[1].words()), ([], False))
+    configure(site, "t", "retention.bytes=1")
+    check.equal("a finished copy expires", until(lambda: not any(key.endswith((".log", ".indexes")) for key in list(s3.objects)), 30), True)
+    check.equal("without a listing of multipart uploads", until(lambda: requests("&uploads="), 0.5) or [], [])
 
 
-def crash():
+def test_crash(check):
+    """A broker is killed during a multipart upload."""
     s3, value = MockS3(), os.urandom(100_000)
     site, one = site_with(s3, f"rsm.config.storage.s3.multipart.upload.part.size={5 << 20}"), batch([value])
     s3.checks, s3.fault = True, lambda q: "partNumber=2" in q.path and "hang"
@@ -284,14 +267,11 @@ def crash():
         assert all(c.produce("t", one)[0] == 0 for _ in range(62))
     until(lambda: any("partNumber=2" in path for path, *_ in s3.seen), 20)
     site[1].kill()
-    check("a crash leaves an unfinished upload", len(s3.uploads), 1)
+    check.equal("a crash leaves an unfinished upload", len(s3.uploads), 1)
     s3.fault = lambda _: None
     assert site[1].start(60) and site.in_sync(["t"], 1)
-    check("the segment is copied, and that upload is removed", until(lambda: offset(site, "t", LOCAL) == 60 and not s3.uploads, 30), True)
-    check("a checksum that the store has confirmed saves the download",
-          {h["range"] for path, h, _ in s3.seen if path.endswith(".log") and h["range"]}, {f"bytes={60 * len(one) - 1}-{60 * len(one)}"})
+    check.equal("the segment is copied, and that upload is removed", until(lambda: offset(site, "t", LOCAL) == 60 and not s3.uploads, 30), True)
+    check.equal("a checksum that the store has confirmed saves the download",
+                {h["range"] for path, h, _ in s3.seen if path.endswith(".log") and h["range"]}, {f"bytes={60 * len(one) - 1}-{60 * len(one)}"})
     with site.leader("t") as c:
-        check("the object has the records", until(lambda: c.fetch("t", 55)[2], 20).count(value) > 0, True)
-
-
-{f.__name__: f for f in (uploads, stored, missing, churn, skip, straddle, aged, large, crash)}[case]()
+        check.equal("the object has the records", until(lambda: c.fetch("t", 55)[2], 20).count(value) > 0, True)
