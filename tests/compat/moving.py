@@ -18,16 +18,17 @@ sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from cluster import ROOKERY, ROOT, VERSION, Cluster, libs
-from compat import PORT, go_on, report, same, same_records
+from compat import PORT, go_on, same, same_records
+from node import Report
 from raw import Conn, string
 from sharing import until
 from traffic import PROBE, TOPIC, Load, Probe, check_probes, longest, wait_acks
 import cluster
 import data
 
+report = Report("moving " + VERSION)
 check, RELEASE = report.check, tuple(map(int, VERSION.split(".")[:2]))
 SHARES, SHARE_BEAT, LOGINS = RELEASE >= (4, 2), 76, 9094  # before 4.2 share groups were a preview, and off
-report.name = "moving " + VERSION
 ALONE = ["default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
          "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"]
 
@@ -123,7 +124,7 @@ class Written(data.Data):
                 assert sum(e["count"] for e in map(json.loads, said.splitlines()) if e["name"] == "offsets_acknowledged" and e["success"]) == 6, said
 
     def go_on(self, what, tools):
-        go_on(self, what)
+        go_on(report, self, what)
         if SHARES:
             got = tools("console-share-consumer --topic jobs --group s-jobs --max-messages 2 --timeout-ms 120000 --property print.offset=true --property print.delivery=true")
             got = [x for x in got if x.endswith("job")]
@@ -194,8 +195,8 @@ def state(tools, topics, since):
 
 
 def equal(what, then, now):
-    same(f"{what}: topics, configs, groups{', share groups' * SHARES}, transactions, ACLs, users, quotas and what Kafka's consumer reads are as they were", then[0], now[0])
-    same_records(f"{what}: so is every record, offset and aborted transaction", then[1], now[1])
+    same(report, f"{what}: topics, configs, groups{', share groups' * SHARES}, transactions, ACLs, users, quotas and what Kafka's consumer reads are as they were", then[0], now[0])
+    same_records(report, f"{what}: so is every record, offset and aborted transaction", then[1], now[1])
 
 
 def one(folder):

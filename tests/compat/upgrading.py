@@ -1,15 +1,37 @@
-"""upgrading.py: what tiered.py and mirrored.py share."""
-import os
+"""upgrading.py: what the test_compat*.py files share."""
 import subprocess
-import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
 
 import cluster
 import sites
 import tiered_site
-from node import Report
 from waiting import until
 
-report = Report(f"compat {os.path.basename(sys.argv[1])}")
+HERE, NOW = Path(__file__).resolve().parent, cluster.ROOKERY
+
+
+@dataclass
+class Release:
+    commit: str
+    format: int
+
+    def program(self):
+        """Builds it once from this clone's history, into build/compat/COMMIT."""
+        build = Path(NOW).parent
+        cluster.sh("bash", "-c", 'root=$1 B=$2; . "$0"; build "$3"', HERE / "released.sh", cluster.ROOT, build, self.commit)
+        return str(build / "compat" / self.commit / "rookery")
+
+
+def each_release(first=1, last=float("inf")):
+    """Runs a case with each release of these formats, as a long case if it is marked "extended". The time limit allows for the build."""
+    rows = [line.split() for line in (HERE / "releases").read_text().splitlines() if not line.startswith("#")]
+    return pytest.mark.parametrize("release", [
+        pytest.param(Release(commit, int(number)), id=f"format{number}",
+                     marks=[pytest.mark.time_limit(1500), *[pytest.mark.long] * ("extended" in words)])
+        for commit, number, *words in rows if first <= int(number) <= last])
 
 
 def use(program):
@@ -17,16 +39,8 @@ def use(program):
     cluster.ROOKERY = sites.ROOKERY = tiered_site.ROOKERY = program
 
 
-def equal(what, got, wanted):
-    report.check(what, got == wanted, "" if got == wanted else f"{got!r:.600} instead of {wanted!r:.600}")
-
-
-def becomes(what, get, wanted):
-    equal(what, wanted if until(lambda: get() == wanted, 60) else get(), wanted)
-
-
-def says(what, got, status, *texts):
-    report.check(what, got.has(status, *texts), "" if got.has(status, *texts) else str(got))
+def becomes(check, what, get, wanted):
+    check.equal(what, wanted if until(lambda: get() == wanted, 60) else get(), wanted)
 
 
 def run(site, words):
