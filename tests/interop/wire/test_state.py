@@ -1,4 +1,5 @@
-"""state.py ROOKERY FOLDER PORT REGEX: fills each row of the table of client state in doc/resource-limits.md.
+"""Tenants fill each row of the table of client state in doc/resource-limits.md on a node capped at 512 MiB. It serves
+another tenant throughout, and restarts under the same cap. --set only=REGEX selects rows.
 
 Every row needs a filler, which repeats a request until the node refuses it or drops an entry, and fails otherwise.
 Each row is filled by a tenant of its own, and then by a super user under names that belong to no tenant. Nothing is
@@ -7,23 +8,30 @@ deleted in between, so the node ends up with all bounds reached at once.
 import collections
 import itertools
 import json
+import os
 import re
+import resource
 import struct
-import subprocess
 import sys
 import threading
 import time
 import urllib.request
 from pathlib import Path
 
-import oauth
-from node import Node, Report
+import pytest
+
+from cluster import INTEROP, ROOKERY, sh
+from node import Node
 from raw import PRODUCE, Closed, batch, string
 from schema import Client, errors
+from system_fixtures import ONE_NODE
 from waiting import until
 
-rookery, folder, port, selection = sys.argv[1:]
-NODES, CONTROLLER, CLIENTS, HTTP = range(int(port), int(port) + 4)
+sys.path.append(f"{INTEROP}/security")
+import oauth  # noqa: E402
+
+pytestmark = pytest.mark.skipif(bool(os.environ.get("ROOKERY_SAN")), reason="a sanitizer's shadow memory does not fit under the cap")
+NODES, CONTROLLER, CLIENTS, HTTP = range(24780, 24784)
 ROOT = Path(__file__).resolve().parents[3]
 MIB, CAP, PARTITIONS = 1 << 20, 512 << 20, 200
 NOT_LEADER_OR_FOLLOWER, POLICY_VIOLATION, TRANSACTION_ABORTABLE, SHARE_SESSION_LIMIT_REACHED = 6, 44, 120, 133
@@ -31,7 +39,7 @@ EARLIEST_LOCAL = -4
 DENIED = {30, 31}  # GROUP_ and CLUSTER_AUTHORIZATION_FAILED
 RETRIABLE = {3, 5, 6, 14, 15, 16, 51, 100}  # unknown topic, no leader, no coordinator yet, concurrent transactions
 TOPIC, BROKER, CLIENT_METRICS, GROUP = 2, 4, 16, 32
-report, fillers, reached, numbers = Report("state"), {}, set(), itertools.count()
+fillers, reached, numbers = {}, set(), itertools.count()
 
 
 def table():
@@ -277,7 +285,7 @@ def telemetry_series(u):
 
 
 def token_with_groups(u, count, user):
-    return oauth.token(folder, sub=user, groups=[u.fresh(50) for _ in range(count)])
+    return oauth.token(".", sub=user, groups=[u.fresh(50) for _ in range(count)])
 
 
 @fills("Groups claimed by OAuth tokens")
@@ -530,12 +538,12 @@ class Bystander(threading.Thread):
 
 # --- The run
 
-def resident(field):
+def resident(node, field):
     return int(re.search(field + r":\s*(\d+)", Path(f"/proc/{node.server.pid}/status").read_text())[1]) >> 10
 
 
 def tenants(*arguments):
-    subprocess.run([rookery, "tenants", "--bootstrap-server", f"127.0.0.1:{NODES}", *arguments], check=True, capture_output=True)
+    sh(ROOKERY, "tenants", "--bootstrap-server", f"127.0.0.1:{NODES}", *arguments)
 
 
 def new_user(name):
@@ -548,19 +556,7 @@ def new_user(name):
     return u
 
 
-def check_table(rows):
-    kinds = dict(re.findall(r'^KIND\(\w+, "(\w+)", (\d+)', (ROOT / "base/state/kind.tbl").read_text(), re.M))
-    report.check("every row has a filler, and every filler a row", {r[0] for r in rows} == set(fillers),
-                 ", ".join({r[0] for r in rows} ^ set(fillers)))
-    report.check("every kind of state has a row", {r[1] for r in rows if r[1]} == set(kinds))
-    limits = scrape("limit_bytes")[0]
-    wrong = [state for state, kind, bound, default in rows if kind and kinds[kind] != "0" and not (
-        bound.startswith(kinds[kind] + "%") and default.startswith(f"{4096 * int(kinds[kind]) // 100} MiB")
-        and CAP // 4 * int(kinds[kind]) // 100 <= limits[kind] < CAP // 7)]
-    report.check("the table has the node's bounds and defaults", not wrong, ", ".join(wrong))
-
-
-def fill(state, kind, u):
+def fill(check, node, bystander, state, kind, u):
     """A row has reached its bound if its own kind has grown and refused. A tenant must get there, except that its
     policy refuses topics earlier. The super user may find that other rows have left no room."""
     began = time.time()
@@ -578,36 +574,39 @@ def fill(state, kind, u):
         detail, good = f"an earlier row has borrowed all memory: {e}"[:90], state in reached
     except (AssertionError, OSError, Closed) as e:
         detail, good = repr(e), False
-    if not node.runs():
-        report.no(f"{state}: the node ended: {node.words()[-300:]}")
-        sys.exit(1)
+    assert node.runs(), f"{state}: the node ended: {node.words()[-300:]}"
     who = "without a tenant" if u.name == "root" else "as a tenant"
-    report.check(f"{state}, {who}", good and bystander.served(),
-                 f"{bystander.failure or detail}; resident {resident('VmRSS')} MiB; {time.time() - began:.0f} s")
+    check(f"{state}, {who}", good and bystander.served(),
+          f"{bystander.failure or detail}; resident {resident(node, 'VmRSS')} MiB; {time.time() - began:.0f} s")
 
 
-def missing():
+def missing(held):
     loaded = scrape("bytes")[0]
     return [kind for kind in ("offsets", "transactions", "share_states", "tokens", "topics") if loaded[kind] < 0.9 * held[kind]]
 
 
-def restart(how, stop):
+def restart(check, node, bystander, held, how, stop):
     stop()
-    if not report.check(f"the node starts under the same cap after {how}", node.start(120, memory=CAP)):
-        sys.exit(1)
+    assert check(f"the node starts under the same cap after {how}", node.start(120, memory=CAP)), node.words()[-300:]
     bystander.u.c = bystander.u.connect()
     bystander.serve()
-    until(lambda: not missing(), 60)
-    lost = missing()
-    report.check("it loads and counts the stored state, and serves the other tenant", not lost,
-                 f"peak resident {resident('VmHWM')} MiB {' '.join(lost)}")
+    until(lambda: not missing(held), 60)
+    lost = missing(held)
+    check("it loads and counts the stored state, and serves the other tenant", not lost,
+          f"peak resident {resident(node, 'VmHWM')} MiB {' '.join(lost)}")
 
 
-rows = table()
-names = ["root", "bystander"] + [f"t{i}" for i in range(len(rows))]
-oauth.make_keys(folder)
-Path(folder, "store/bucket").mkdir(parents=True)
-node = Node(rookery, folder, NODES, f"""listeners=PLAINTEXT://127.0.0.1:{NODES},CONTROLLER://127.0.0.1:{CONTROLLER},CLIENTS://127.0.0.1:{CLIENTS}
+@pytest.fixture
+def node(private_network, scratch):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    os.mkdir("store")
+    if private_network:  # on a disk, syncing thousands of segments takes minutes
+        sh("mount", "-t", "tmpfs", "none", "store")
+    os.mkdir("store/bucket")
+    oauth.make_keys(scratch)
+    names = ["root", "bystander"] + [f"t{i}" for i in range(len(table()))]
+    node = Node(ROOKERY, scratch, NODES, "\n".join(ONE_NODE) + f"""
+listeners=PLAINTEXT://127.0.0.1:{NODES},CONTROLLER://127.0.0.1:{CONTROLLER},CLIENTS://127.0.0.1:{CLIENTS}
 advertised.listeners=PLAINTEXT://127.0.0.1:{NODES},CLIENTS://127.0.0.1:{CLIENTS}
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
@@ -615,7 +614,7 @@ super.users=User:ANONYMOUS;User:root
 sasl.enabled.mechanisms=PLAIN,OAUTHBEARER
 listener.name.clients.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
 {" ".join(f"user_{name}=secret" for name in names)};
-sasl.oauthbearer.jwks.endpoint.url=file://{folder}/jwks.json
+sasl.oauthbearer.jwks.endpoint.url=file://{scratch}/jwks.json
 sasl.oauthbearer.expected.issuer=https://issuer
 sasl.oauthbearer.expected.audience=kafka
 rookery.oauthbearer.groups.claim=groups
@@ -623,49 +622,61 @@ rookery.user.groups.enable=true
 delegation.token.secret.key=a secret for this test
 rookery.http.listeners=127.0.0.1:{HTTP}
 rookery.page.listener=CLIENTS
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-share.coordinator.state.topic.replication.factor=1
-share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=0
 group.streams.heartbeat.interval.ms=15000
 remote.log.storage.system.enable=true
 remote.log.manager.task.interval.ms=200
-rsm.config.storage.root={folder}/store/bucket
+rsm.config.storage.root={scratch}/store/bucket
 rlmm.config.remote.log.metadata.topic.num.partitions=1
 rlmm.config.remote.log.metadata.topic.replication.factor=1
 rlmm.config.remote.log.metadata.topic.min.isr=1
 """ + "".join(f"group.{kind}.{key}session.timeout.ms=1800000\n" for kind in ("consumer", "share", "streams") for key in ("", "max.")),
-            data=f"{folder}/store/data")
-assert node.format()[0] == 0 and node.start(memory=CAP), node.words()
-check_table(rows)
-rows = [row for row in rows if row[0] in fillers and re.search(selection, row[0])]
-rows.sort(key=lambda row: list(fillers).index(row[0]))
-root = new_user("root")
-for key_type, key in enumerate(("g", "t", "g:AAAAAAAAAAAAAAAAAAAAAQ:0")):
-    root.must("find_coordinator", 6, key_type=key_type, coordinator_keys=[key])
-assert not errors(root.configure(CLIENT_METRICS, "all", {"metrics": "*"}))
-root.must("alter_client_quotas", 1, entries=[dict(entity=[dict(entity_type="client-id", entity_name=None)],
-                                                  ops=[dict(key="producer_byte_rate", value=1e12)]),
-                                             dict(entity=[dict(entity_type="client-id", entity_name="slow")],
-                                                  ops=[dict(key="producer_byte_rate", value=500)])])
-new_user("bystander")
-bystander = Bystander()
-bystander.start()
-users = [new_user(name) for name in names[2:2 + len(rows)]]
-for (state, kind, *_), user in zip(rows, users):
-    fill(state, kind, user)
-bystander.grows = False
-bystander.served()
-# Transactional IDs, groups and topics come last, because the other rows need new ones.
-for state, kind, *_ in sorted(rows, key=lambda row: (row[1] == "topics", row[1] == "groups", row[0] == "Transactional IDs")):
-    if fillers[state][1]:
-        fill(state, kind, root)
-report.ok(f"peak resident memory: {resident('VmHWM')} MiB")
-held = scrape("bytes")[0]
-bystander.stopped = True
-bystander.join()
-restart("a crash", node.kill)
-restart("a clean stop", node.stop)
-report.check("the node stops cleanly", node.stop() == 0)
-sys.exit(report.failures > 0)
+                data=f"{scratch}/store/data")
+    assert node.format()[0] == 0 and node.start(memory=CAP), node.words()
+    return node
+
+
+def test_table(node, check):
+    rows = table()
+    kinds = dict(re.findall(r'^KIND\(\w+, "(\w+)", (\d+)', (ROOT / "base/state/kind.tbl").read_text(), re.M))
+    check("every row has a filler, and every filler a row", {r[0] for r in rows} == set(fillers),
+          ", ".join({r[0] for r in rows} ^ set(fillers)))
+    check("every kind of state has a row", {r[1] for r in rows if r[1]} == set(kinds))
+    limits = scrape("limit_bytes")[0]
+    wrong = [state for state, kind, bound, default in rows if kind and kinds[kind] != "0" and not (
+        bound.startswith(kinds[kind] + "%") and default.startswith(f"{4096 * int(kinds[kind]) // 100} MiB")
+        and CAP // 4 * int(kinds[kind]) // 100 <= limits[kind] < CAP // 7)]
+    check("the table has the node's bounds and defaults", not wrong, ", ".join(wrong))
+
+
+@pytest.mark.time_limit(550)
+def test_fill(node, check, only=""):
+    rows = [row for row in table() if row[0] in fillers and re.search(only, row[0])]
+    rows.sort(key=lambda row: list(fillers).index(row[0]))
+    root = new_user("root")
+    for key_type, key in enumerate(("g", "t", "g:AAAAAAAAAAAAAAAAAAAAAQ:0")):
+        root.must("find_coordinator", 6, key_type=key_type, coordinator_keys=[key])
+    assert not errors(root.configure(CLIENT_METRICS, "all", {"metrics": "*"}))
+    root.must("alter_client_quotas", 1, entries=[dict(entity=[dict(entity_type="client-id", entity_name=None)],
+                                                      ops=[dict(key="producer_byte_rate", value=1e12)]),
+                                                 dict(entity=[dict(entity_type="client-id", entity_name="slow")],
+                                                      ops=[dict(key="producer_byte_rate", value=500)])])
+    new_user("bystander")
+    bystander = Bystander()
+    bystander.start()
+    users = [new_user(f"t{i}") for i in range(len(rows))]
+    for (state, kind, *_), user in zip(rows, users):
+        fill(check, node, bystander, state, kind, user)
+    bystander.grows = False
+    bystander.served()
+    # Transactional IDs, groups and topics come last, because the other rows need new ones.
+    for state, kind, *_ in sorted(rows, key=lambda row: (row[1] == "topics", row[1] == "groups", row[0] == "Transactional IDs")):
+        if fillers[state][1]:
+            fill(check, node, bystander, state, kind, root)
+    check.ok(f"peak resident memory: {resident(node, 'VmHWM')} MiB")
+    held = scrape("bytes")[0]
+    bystander.stopped = True
+    bystander.join()
+    restart(check, node, bystander, held, "a crash", node.kill)
+    restart(check, node, bystander, held, "a clean stop", node.stop)
+    check("the node stops cleanly", node.stop() == 0)
