@@ -1,4 +1,4 @@
-// Copier - one instance of a transactional copier (read, process, write) of Kafka's own client: see ../groups/transactions.py, which says what it prints and when
+// Copier - one instance of a transactional copier (read, process, write) of Kafka's own client: see ../groups/copier.py, which says what it prints and when
 // it ends. Arguments: BOOTSTRAP GROUP FROM TO TRANSACTIONAL-ID SHARE-OF-ABORTS.
 import java.time.Duration;
 import java.util.*;
