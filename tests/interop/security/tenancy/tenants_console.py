@@ -1,10 +1,10 @@
-"""A tenant's member at the web console's /ask routes, for tenants_isolation.py. Each request goes to every broker."""
+"""A tenant's member at the web console's /ask routes, for test_tenants_isolation.py. Each request goes to every broker."""
 import json
 import re
 import urllib.error
 import urllib.request
 
-from tenants_lib import CLUSTER_DENIED, GROUP_DENIED, HTTP, TOPIC_DENIED, check, equal, settings
+from tenants_lib import CLUSTER_DENIED, GROUP_DENIED, HTTP, TOPIC_DENIED, expect, settings
 
 SESSIONS_MAX = 1024
 CLUSTER_REQUESTS = {
@@ -52,13 +52,13 @@ def log_in(user):
     return "Bearer " + json.loads(post("login", {"user": user, "password": settings(user)["sasl.password"]})[1])["session"]
 
 
-def check_sessions(user, other):
+def check_sessions(check, user, other):
     sessions = [log_in(other)] + [log_in(user) for _ in range(SESSIONS_MAX)]
-    equal(f"console: {user}'s logins end only that user's oldest sessions",
+    check.equal(f"console: {user}'s logins end only that user's oldest sessions",
           [post("ListGroups", {"broker": 1, "request": {}}, Authorization=sessions[i])[0] for i in (0, 1, -1)], [200, 401, 200])
 
 
-def check_console(user, own, other):
+def check_console(check, user, own, other):
     session = log_in(user)
 
     def ask(route, request):
@@ -70,12 +70,12 @@ def check_console(user, own, other):
     for requests, denied in (topic_requests, TOPIC_DENIED), (group_requests, GROUP_DENIED):
         for route in requests(own):
             inside, outside = (errors(route, requests(tenant)[route]) for tenant in (own, other))
-            check(f"console, {user}: {route} works only in {own}", 0 in inside and outside == [denied] * 3, (inside, outside))
+            expect(check, f"console, {user}: {route} works only in {own}", 0 in inside and outside == [denied] * 3, (inside, outside))
     for route, request in CLUSTER_REQUESTS.items():
-        equal(f"console, {user}: {route} of the cluster is denied", errors(route, request), [CLUSTER_DENIED] * 3)
+        check.equal(f"console, {user}: {route} of the cluster is denied", errors(route, request), [CLUSTER_DENIED] * 3)
     for route in "DescribeTopicPartitions", "ListGroups", "DescribeTenants":
-        check(f"console, {user}: {route} lists only {own}", own in (got := str(ask(route, {}))) and other not in got, got)
+        expect(check, f"console, {user}: {route} lists only {own}", own in (got := str(ask(route, {}))) and other not in got, got)
     for request in {"name": other}, {"storage_only": True}:
         got = ask("DescribeTenants", request)
-        check(f"console, {user}: DescribeTenants {request} hides {other}", all(s == 200 and other not in text for s, text in got), got)
-    equal(f"console, {user}: the doctor is denied", post("doctor", {}, Authorization=session)[0], 403)
+        expect(check, f"console, {user}: DescribeTenants {request} hides {other}", all(s == 200 and other not in text for s, text in got), got)
+    check.equal(f"console, {user}: the doctor is denied", post("doctor", {}, Authorization=session)[0], 403)

@@ -1,49 +1,26 @@
-"""What the parts of the suite `tenants` share: a secured cluster and its users' clients. Arguments: FOLDER JARS CASES."""
-import atexit
+"""What the parts of the suite `tenants` share: a secured cluster and its users' clients."""
 import json
-import os
 import re
-import subprocess
-import sys
-import traceback
 import urllib.request
 from pathlib import Path
 
 from confluent_kafka import KafkaException
 
-from cluster import INTEROP, ROOKERY
+from cluster import ROOKERY
 from guarded import GuardedCluster
-from node import Report
 from sites import ONE_REPLICA, Result
 
-FOLDER, JARS, CASES = sys.argv[1:4]
 HTTP = 9644
 TOPIC_DENIED, GROUP_DENIED, CLUSTER_DENIED, POLICY_VIOLATION, TRANSACTION_DENIED = 29, 30, 31, 44, 53
-report = Report("tenants")
 
 
-def check(what, good, detail=""):
-    return report.check(what, bool(good), "" if good else str(detail)[:1500])
+def expect(check, what, good, detail=""):
+    """A check that prints its detail only if it fails."""
+    return check(what, bool(good), "" if good else str(detail)[:1500])
 
 
-def equal(what, got, wanted):
-    return check(what, got == wanted, f"{got!r} instead of {wanted!r}")
-
-
-def run_cases(*cases):
-    """An exception fails its case, and the next one still runs."""
-    named = {case.__name__: case for case in cases}
-    for name in CASES.split(",") if CASES else named:
-        try:
-            named[name]()
-        except Exception:
-            report.no(f"{name}: {traceback.format_exc()}")
-
-
-def start(nodes, *lines):
-    cluster = GuardedCluster(FOLDER, ["rookery"] * nodes, lines=[*ONE_REPLICA * (nodes == 1), *lines], flat=True)
-    atexit.register(cluster.close)
-    os.chdir(FOLDER)
+def start(scratch, nodes, *lines):
+    cluster = GuardedCluster(scratch, ["rookery"] * nodes, lines=[*ONE_REPLICA * (nodes == 1), *lines], flat=True)
     for m in cluster.members:
         m.extra = [f"rookery.http.listeners={m.addr}:{HTTP}"]
     with open("admin.properties", "a") as f:
@@ -109,24 +86,9 @@ def send(producer, topic, value):
     return codes[0]
 
 
-def start_java():
-    """Returns a function that gives Tenants.java one command and returns its answer."""
-    client = subprocess.Popen(["java", "-Xmx400m", "-XX:-UsePerfData", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", JARS + "/*",
-                               f"-Dlog4j2.configurationFile={INTEROP}/kafka/log4j2.properties", f"{INTEROP}/java/Tenants.java"],
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open("java.log", "w"), text=True)
-    atexit.register(client.kill)
-
-    def ask(command):
-        print(command, file=client.stdin, flush=True)
-        line = client.stdout.readline()
-        assert line, Path("java.log").read_text()[-2000:]
-        return line.strip()
-    return ask
-
-
-def two_tenants(*lines):
+def two_tenants(scratch, *lines):
     """Three nodes. shop has the users alice and bob, and bank has a user group with carol. Each has the topic NAME.t."""
-    cluster = start(3, *(f"group.{kind}.{key}heartbeat.interval.ms=300" for kind in ("consumer", "share", "streams") for key in ("", "min.")),
+    cluster = start(scratch, 3, *(f"group.{kind}.{key}heartbeat.interval.ms=300" for kind in ("consumer", "share", "streams") for key in ("", "min.")),
                     "group.streams.initial.rebalance.delay.ms=0", *lines)
     must("configs --alter --entity-type brokers --entity-default --add-config "
          "rookery.user.groups.enable=true,rookery.user.group.tellers.members=User:carol")

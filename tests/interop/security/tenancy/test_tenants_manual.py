@@ -1,13 +1,15 @@
-"""Follows doc/multi-tenancy.md on one node, and gives the command bad input. See ../tenants."""
+"""Follows doc/multi-tenancy.md on one node, and gives the command bad input."""
 import json
 import os
 import re
 from pathlib import Path
 
+import pytest
+
 from cluster import ROOKERY, ROOT
 from raw import batch
 from sites import Result
-from tenants_lib import check, connect, describe, doctor, equal, must, run, run_cases, start
+from tenants_lib import connect, describe, doctor, expect, must, run, start
 from waiting import until
 
 REFUSED = [("--create --tenant b --prefix a.x.", "overlap"), ("--create --tenant b --prefix a", "overlap"),
@@ -24,37 +26,44 @@ REFUSED = [("--create --tenant b --prefix a.x.", "overlap"), ("--create --tenant
            ("--delete --tenant a --delete-topics", "delete.enable")]
 
 
+@pytest.fixture
+def cluster(namespace, scratch):
+    return start(scratch, 1)
+
+
 def state():
     return [sorted(must(command).splitlines()) for command in (
         "configs --describe --entity-type brokers --entity-default", "acls --list", "topics --list",
         "configs --describe --entity-type users")] + [sorted(Path("clients").glob("*"))]
 
 
-def page():
+def test_page(cluster, check):
+    os.symlink(cluster[1].properties, "server.properties")
+    os.environ["PATH"] = os.path.dirname(ROOKERY) + os.pathsep + os.environ["PATH"]
     text = Path(ROOT, "doc/multi-tenancy.md").read_text()
     steps = "".join(re.findall(r"```console\n(.*?)```", text, re.S)).split("$ ")[1:]
     assert len(steps) >= 9
-    check("the doctor is silent without tenants", (got := doctor()).status == 0 and "Kafka" not in got.text, got)
+    expect(check, "the doctor is silent without tenants", (got := doctor()).status == 0 and "Kafka" not in got.text, got)
     for step in steps:
         command, *lines = step.splitlines()
         if "quotas bill" in command:  # a clean stop writes the usage file
-            assert node.term() == 0 and cluster.start()
+            assert cluster[1].term() == 0 and cluster.start()
         got = Result("sh", "-c", command)
-        check(f"manual: {command[:90]}", got.has(0, *(" ".join(line.split()) for line in lines)), got)
+        expect(check, f"manual: {command[:90]}", got.has(0, *(" ".join(line.split()) for line in lines)), got)
         if "quotas bill" in command:
-            check("the bill has the tenant", re.search(r"^( +[1-9]\d*){3} +\d+ shop$", got.out, re.M), got)
+            expect(check, "the bill has the tenant", re.search(r"^( +[1-9]\d*){3} +\d+ shop$", got.out, re.M), got)
         if "--create --tenant" in command:
             rules = dict(line.split("=") for line in re.search(r"```properties\n(.*?)```", text, re.S)[1].split())
-            equal("the default policy is the page's", describe("shop")["policy"], {**rules, "topics.prefix": "shop."})
+            check.equal("the default policy is the page's", describe("shop")["policy"], {**rules, "topics.prefix": "shop."})
         if "--alter --tenant" in command:
             t = describe("shop")
-            equal("--alter changes what it names", (t["members"], t["limits"]["consumer_byte_rate"], t["limits"]["producer_byte_rate"],
+            check.equal("--alter changes what it names", (t["members"], t["limits"]["consumer_byte_rate"], t["limits"]["producer_byte_rate"],
                   t["policy"]["partitions.max"]), (["User:alice"], None, 10000000, "12"))
     configs, acls, topics, *_ = state()
-    check("--delete leaves only the topic", "shop" not in str(configs + acls) and "shop.orders" in topics, (configs, acls, topics))
+    expect(check, "--delete leaves only the topic", "shop" not in str(configs + acls) and "shop.orders" in topics, (configs, acls, topics))
 
 
-def bad_input():
+def test_bad_input(cluster, check):
     must("tenants --create --tenant a --user ann --client-configs clients --policy delete.enable=false")
     must("security add-user operator --to clients/operator")
     must("acls --add --allow-principal User:operator --operation All --cluster --topic *")
@@ -64,46 +73,40 @@ def bad_input():
         "--create --tenant b", "--alter --tenant a --remove-user ann", "--delete --tenant a")]
     for user, options, cause in cases:
         got, after = run("tenants " + options, user), state()
-        check(f"{user}: {options} is refused and changes nothing", got.has(1, cause) and after == before, f"{got}, same: {after == before}")
+        expect(check, f"{user}: {options} is refused and changes nothing", got.has(1, cause) and after == before, f"{got}, same: {after == before}")
         before = after
     must("tenants --create --tenant old --user bea --adopt --client-configs clients")
-    equal("--adopt hands over the topics", must("topics --list", "bea").split(), ["old.t"])
+    check.equal("--adopt hands over the topics", must("topics --list", "bea").split(), ["old.t"])
     for user, names in ("admin", ["a", "old"]), ("operator", ["a", "old"]), ("ann", ["a"]):
-        equal(f"--list --json for {user}", [t["name"] for t in json.loads(must("tenants --list --json", user))["tenants"]], names)
+        check.equal(f"--list --json for {user}", [t["name"] for t in json.loads(must("tenants --list --json", user))["tenants"]], names)
     must("tenants --alter --tenant a --policy delete.enable=")
     configure = "configs --alter --entity-type brokers --entity-default "
     must(configure + "--add-config rookery.policy.keep.delete.enable=false")
     before, got = state(), run("tenants --delete --tenant a --delete-topics")
-    check("another policy also refuses --delete-topics, and nothing changes", got.has(1, "delete.enable") and state() == before, got)
+    expect(check, "another policy also refuses --delete-topics, and nothing changes", got.has(1, "delete.enable") and state() == before, got)
     must(configure + "--delete-config rookery.policy.keep.delete.enable")
     must("tenants --delete --tenant a --delete-topics")
-    equal("--delete-topics deletes only the tenant's", {"a.t", "old.t"} & set(must("topics --list").split()), {"old.t"})
+    check.equal("--delete-topics deletes only the tenant's", {"a.t", "old.t"} & set(must("topics --list").split()), {"old.t"})
 
 
-def warnings():
+def test_warnings(cluster, check):
+    node = cluster[1]
     must("tenants --create --tenant w --user will --client-configs clients --max-storage 100000")
-    check("the doctor notes that Kafka ignores tenants", (got := doctor()).has(0, "Apache Kafka nodes ignore"), got)
+    check.says("the doctor notes that Kafka ignores tenants", doctor(), 0, "Apache Kafka nodes ignore")
     for resource in "--topic *", "--cluster", "--topic w --resource-pattern-type prefixed":
         acl = f"--allow-principal User:will --operation Describe {resource}"
         must("acls --add " + acl)
-        check(f"the doctor finds an ACL on {resource}", (got := doctor()).has(1, "User:will", "not isolated"), got)
+        check.says(f"the doctor finds an ACL on {resource}", doctor(), 1, "User:will", "not isolated")
         must("acls --remove --force " + acl)
     must("acls --remove --force --topic w. --resource-pattern-type prefixed")
-    check("the doctor finds a missing ACL", (got := doctor()).has(1, "has no ACL", "--alter --tenant w"), got)
+    check.says("the doctor finds a missing ACL", doctor(), 1, "has no ACL", "--alter --tenant w")
     must("tenants --alter --tenant w")
-    check("its fix works", (got := doctor()).status == 0, got)
+    expect(check, "its fix works", (got := doctor()).status == 0, got)
     assert cluster.create("w.t", 1, 1) == 0 and cluster.in_sync(["w.t"], 1)
     with connect(node, "will") as c:
         assert c.produce("w.t", batch([b"x" * 92000]))[0] == 0
-    check("the doctor finds a nearly full tenant", until(lambda: doctor().has(1, "tenant w stores 92"), 30), Result.all[-1])
-    equal("the node stops cleanly", node.term(), 0)
+    expect(check, "the doctor finds a nearly full tenant", until(lambda: doctor().has(1, "tenant w stores 92"), 30), Result.all[-1])
+    check.equal("the node stops cleanly", node.term(), 0)
     for action in "inspect", "give-back":
         got = Result(ROOKERY, "storage", action, "-c", node.properties)
-        check(f"storage {action} warns", got.has(0, "tenant(s)", "ignores their limits"), got)
-
-
-cluster = start(1)
-node = cluster[1]
-os.symlink(node.properties, "server.properties")
-os.environ["PATH"] = os.path.dirname(ROOKERY) + os.pathsep + os.environ["PATH"]
-run_cases(page, bad_input, warnings)
+        expect(check, f"storage {action} warns", got.has(0, "tenant(s)", "ignores their limits"), got)

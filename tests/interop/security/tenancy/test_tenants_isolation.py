@@ -1,14 +1,15 @@
-"""Each of two tenants works in its own names and is denied the other's. See ../tenants.
+"""Each of two tenants works in its own names and is denied the other's.
 
-The case java_clients makes the records and groups that the later ones use. Clients stop at a denied Metadata or
+The step java_clients makes the records and groups that the later ones use. Clients stop at a denied Metadata or
 FindCoordinator request; the console's requests reach the leaders and coordinators themselves.
 """
+import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicCollection
 from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
 
 from tenants_console import check_console, check_sessions
-from tenants_lib import (CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, TRANSACTION_DENIED, check, create, equal, error_of, must, run,
-                         run_cases, send, settings, start_java, two_tenants)
+from tenants_lib import (CLUSTER_DENIED, GROUP_DENIED, TOPIC_DENIED, TRANSACTION_DENIED, create, error_of, expect, must, run,
+                         send, settings, two_tenants)
 from waiting import until
 
 SIDES = [("alice", "shop", "bank"), ("carol", "bank", "shop")]
@@ -20,42 +21,42 @@ CLUSTER_CALLS = """describeAcls createAcls deleteAcls describeQuotas alterQuotas
     unregisterBroker updateFeatures abortTransaction"""
 
 
-def works(command, result=""):
-    check(f"Java: {command} works", (got := java(command)).startswith(f"ok {result}".strip()), got)
+def works(java, check, command, result=""):
+    expect(check, f"Java: {command} works", (got := java(command)).startswith(f"ok {result}".strip()), got)
 
 
-def denied(command, *resources):
-    check(f"Java: {command} is denied", (got := java(command)).startswith(tuple(r + "AuthorizationException" for r in resources)), got)
+def denied(java, check, command, *resources):
+    expect(check, f"Java: {command} is denied", (got := java(command)).startswith(tuple(r + "AuthorizationException" for r in resources)), got)
 
 
-def java_clients():
+def java_clients(cluster, java, check):
     for user, own, other in SIDES:
         must(f"configs --alter --entity-type groups --entity-name {own}.share --add-config share.auto.offset.reset=earliest")
-        works(f"{user} produce {own}.t hello")
-        works(f"{user} transact {own}.t {own}.tx")
+        works(java, check, f"{user} produce {own}.t hello")
+        works(java, check, f"{user} transact {own}.t {own}.tx")
         for kind in "classic", "consumer", "share":
-            works(f"{user} {kind} {own}.t {own}.{kind}", "hello")
+            works(java, check, f"{user} {kind} {own}.t {own}.{kind}", "hello")
         for app in "classicApp", "streamsApp":
             create(cluster, f"{own}.{app}-out")
-            works(f"{user} {app} {own}.t {own}.{app}", "hello=1")
+            works(java, check, f"{user} {app} {own}.t {own}.{app}", "hello=1")
             internal = {f"{own}.{app}-words-repartition", f"{own}.{app}-counts-changelog"}
-            equal("its internal topics are the tenant's", internal & set(must("topics --list", user).split()), internal)
+            check.equal("its internal topics are the tenant's", internal & set(must("topics --list", user).split()), internal)
     for user, own, other in SIDES:
-        denied(f"{user} produce {other}.t hello", "Topic")
-        denied(f"{user} transact {other}.t {own}.tx", "Topic")
-        denied(f"{user} transact {own}.t {other}.tx", "TransactionalId")
+        denied(java, check, f"{user} produce {other}.t hello", "Topic")
+        denied(java, check, f"{user} transact {other}.t {own}.tx", "Topic")
+        denied(java, check, f"{user} transact {own}.t {other}.tx", "TransactionalId")
         for kind in "classic", "consumer", "share", "streamsApp":
-            denied(f"{user} {kind} {other}.t {own}.{kind}2", "Topic")
+            denied(java, check, f"{user} {kind} {other}.t {own}.{kind}2", "Topic")
             # An application ID also names the internal topics, and either denial can arrive first.
-            denied(f"{user} {kind} {own}.t {other}.{kind}", "Group", *["Topic"] * (kind == "streamsApp"))
+            denied(java, check, f"{user} {kind} {own}.t {other}.{kind}", "Group", *["Topic"] * (kind == "streamsApp"))
         for kind in "classicRegex", "consumerRegex":
-            works(f"{user} {kind} .*[.]t {own}.{kind}", f"[{own}.t-0]")
+            works(java, check, f"{user} {kind} .*[.]t {own}.{kind}", f"[{own}.t-0]")
 
 
-def console():
+def console(check):
     for side in SIDES:
-        check_console(*side)
-    check_sessions("alice", "carol")
+        check_console(check, *side)
+    check_sessions(check, "alice", "carol")
 
 
 def consume(user, protocol, group, topic):
@@ -77,13 +78,13 @@ def transact(user, tenant):
     p.commit_transaction(60)
 
 
-def librdkafka():
+def librdkafka(check):
     """Left to Java: a denied list_offsets hides its code, and a denied describe_user_scram_credentials aborts this client."""
     for user, own, other in SIDES:
         p, a = Producer(settings(user)), AdminClient(settings(user))
-        equal(f"librdkafka, {user}: produce", [send(p, t + ".t", b"hello") for t in (own, other)], [0, TOPIC_DENIED])
+        check.equal(f"librdkafka, {user}: produce", [send(p, t + ".t", b"hello") for t in (own, other)], [0, TOPIC_DENIED])
         for protocol in "classic", "consumer":
-            equal(f"librdkafka, {user}: a {protocol} group by regex, with the other's topic, and with the other's name",
+            check.equal(f"librdkafka, {user}: a {protocol} group by regex, with the other's topic, and with the other's name",
                   [consume(user, protocol, f"{tenant}.rd-{protocol}", topic) for tenant, topic in (
                       (own, "^.*[.]t$"), (own, other + ".t"), (other, own + ".t"))], [(b"hello", [own + ".t"]), TOPIC_DENIED, GROUP_DENIED])
         for what, code, call in [
@@ -97,46 +98,55 @@ def librdkafka():
                 ("describe a group", GROUP_DENIED, lambda t: a.describe_consumer_groups([t + ".classic"])),
                 ("fetch offsets", GROUP_DENIED, lambda t: a.list_consumer_group_offsets([ConsumerGroupTopicPartitions(t + ".classic")])),
                 ("delete a group", GROUP_DENIED, lambda t: a.delete_consumer_groups([t + ".rd-classic"]))]:
-            equal(f"librdkafka, {user}: {what} only in {own}", [error_of(lambda: call(t)) for t in (own, other)], [0, code])
+            check.equal(f"librdkafka, {user}: {what} only in {own}", [error_of(lambda: call(t)) for t in (own, other)], [0, code])
         for what, names in ("topics", a.list_topics(timeout=60).topics), ("groups", [g.group_id for g in a.list_consumer_groups().result().valid]):
-            equal(f"librdkafka, {user}: lists only its {what}", {name.split(".")[0] for name in names}, {own})
-        equal(f"librdkafka, {user}: broker configs are denied", error_of(lambda: a.describe_configs([ConfigResource("broker", "1")])), CLUSTER_DENIED)
+            check.equal(f"librdkafka, {user}: lists only its {what}", {name.split(".")[0] for name in names}, {own})
+        check.equal(f"librdkafka, {user}: broker configs are denied", error_of(lambda: a.describe_configs([ConfigResource("broker", "1")])), CLUSTER_DENIED)
 
 
-def java_admin():
+def java_admin(java, check):
     """The other tenant's member tries each call first, and then the owner."""
     for (owner, own, other), (stranger, *_) in zip(SIDES, reversed(SIDES)):
         def only_owner(calls, arguments, resource):
             for call in calls.split():
-                denied(f"{stranger} {call} {arguments.replace('MINE', other)}", resource)
-                works(f"{owner} {call} {arguments.replace('MINE', own)}")
+                denied(java, check, f"{stranger} {call} {arguments.replace('MINE', other)}", resource)
+                works(java, check, f"{owner} {call} {arguments.replace('MINE', own)}")
         for call in "listTopics", "listGroups", "listTransactions":
-            check(f"Java: {owner} {call} has only {own}", own + "." in (got := java(f"{owner} {call}")) and other not in got and "__" not in got, got)
+            expect(check, f"Java: {owner} {call} has only {own}", own + "." in (got := java(f"{owner} {call}")) and other not in got and "__" not in got, got)
         for group, call in ("classic", "alterOffsets"), ("classic", "deleteOffsets"), ("share", "alterShareOffsets"):
-            denied(f"{owner} {call} {other}.t {own}.{group}", "Topic")
+            denied(java, check, f"{owner} {call} {other}.t {own}.{group}", "Topic")
         for group, calls in GROUP_CALLS.items():
             only_owner(calls, f"MINE.t {own}.{group}", "Group")
-        denied(f"{owner} alterGroup - {own}.share", "Group")
+        denied(java, check, f"{owner} alterGroup - {own}.share", "Group")
         only_owner("describeTransactions fenceProducers", f"- {own}.tx", "TransactionalId")
         only_owner("describeTopics listOffsets describeProducers topicConfigs alterTopic deleteRecords createPartitions", own + ".t", "Topic")
         only_owner("createTopics deleteTopics", own + ".new", "Topic")
         topic_id = java(f"{owner} describeTopics {own}.classicApp-out").split()[1]
         for call in "describeById", "deleteById":
             got = java(f"{stranger} {call} {topic_id}")
-            check(f"Java: {stranger} {call} fails without the name", got.startswith(("TopicAuthorization", "UnknownTopicId")) and own not in got, got)
-            works(f"{owner} {call} {topic_id}")
+            expect(check, f"Java: {stranger} {call} fails without the name", got.startswith(("TopicAuthorization", "UnknownTopicId")) and own not in got, got)
+            works(java, check, f"{owner} {call} {topic_id}")
         only_owner("createToken", f"- {owner}", "DelegationToken")
-        check(f"Java: {stranger} does not see {owner}'s token", until(lambda: owner in java(f"{owner} describeTokens"), 30)
+        expect(check, f"Java: {stranger} does not see {owner}'s token", until(lambda: owner in java(f"{owner} describeTokens"), 30)
               and (got := java(f"{stranger} describeTokens")).startswith("ok") and owner not in got, got)
         for call in CLUSTER_CALLS.split():
-            denied(f"{owner} {call} {own}.t {stranger}", "Cluster")
-        denied(f"{owner} classic __consumer_offsets {own}.internal", "Topic")
-        check(f"{stranger} cannot describe tenant {own}", (got := run(f"tenants --describe --tenant {own}", stranger)).has(1, "may not see"), got)
+            denied(java, check, f"{owner} {call} {own}.t {stranger}", "Cluster")
+        denied(java, check, f"{owner} classic __consumer_offsets {own}.internal", "Topic")
+        check.says(f"{stranger} cannot describe tenant {own}", run(f"tenants --describe --tenant {own}", stranger), 1, "may not see")
 
 
-cluster = two_tenants("rookery.page.listener=CLIENTS", "rookery.page.actions=true", "delegation.token.secret.key=test")
-java = start_java()
-must("tenants --alter --tenant shop --max-storage 1G")  # storage_only lists only tenants with this limit
-must("tenants --alter --tenant bank --max-storage 1G")
-run_cases(java_clients, console, librdkafka, java_admin)
-equal("all nodes stop cleanly", cluster.term(), [0, 0, 0])
+@pytest.fixture
+def cluster(namespace, scratch):
+    return two_tenants(scratch, "rookery.page.listener=CLIENTS", "rookery.page.actions=true", "delegation.token.secret.key=test")
+
+
+@pytest.mark.long
+@pytest.mark.time_limit(850)
+def test_isolation(cluster, java, check):
+    must("tenants --alter --tenant shop --max-storage 1G")  # storage_only lists only tenants with this limit
+    must("tenants --alter --tenant bank --max-storage 1G")
+    java_clients(cluster, java, check)
+    console(check)
+    librdkafka(check)
+    java_admin(java, check)
+    check.equal("all nodes stop cleanly", cluster.term(), [0, 0, 0])
