@@ -1,6 +1,7 @@
 package upstream;
 
 import java.io.IOException;
+import java.util.Arrays;
 import java.util.LinkedHashSet;
 import java.util.Set;
 import javassist.CannotCompileException;
@@ -10,6 +11,8 @@ import javassist.CtMethod;
 import javassist.Modifier;
 import javassist.NotFoundException;
 import javassist.bytecode.AccessFlag;
+import javassist.expr.ExprEditor;
+import javassist.expr.MethodCall;
 
 /** Patcher FOLDER: writes changed copies of a few Kafka classes to a folder that goes first on the class path. */
 public final class Patcher {
@@ -28,6 +31,7 @@ public final class Patcher {
         Patcher patcher = new Patcher();
         patcher.divertServers();
         patcher.useReleasedVersions();
+        patcher.formatWithFeatures();
         patcher.adaptTestHelpers();
         for (CtClass type : patcher.changed) {
             type.writeFile(args[0]);
@@ -72,6 +76,22 @@ public final class Patcher {
         CtClass apiKeys = edit("org.apache.kafka.common.protocol.ApiKeys");
         apiKeys.getDeclaredMethod("latestVersion", new CtClass[0]).setBody("return latestVersion(false);");
         apiKeys.getDeclaredMethod("latestVersion", new CtClass[] {CtClass.booleanType}).insertBefore("$1 = false;");
+    }
+
+    /** Before 4.4, the test kit gives a case's feature levels to the controller object, but not to the formatter. */
+    private void formatWithFeatures() throws CannotCompileException, NotFoundException {
+        CtMethod[] methods = pool.get("org.apache.kafka.common.test.TestKitNodes").getDeclaredMethods();
+        if (Arrays.stream(methods).anyMatch(method -> method.getName().equals("disabledFeatures"))) {
+            return;
+        }
+        method("org.apache.kafka.common.test.KafkaClusterTestKit", "formatNode").instrument(new ExprEditor() {
+            @Override
+            public void edit(MethodCall call) throws CannotCompileException {
+                if (call.getClassName().endsWith(".Formatter") && call.getMethodName().equals("run")) {
+                    call.replace("{ upstream.Seam.setFeatures($0, this.nodes.bootstrapMetadata()); $proceed(); }");
+                }
+            }
+        });
     }
 
     private void adaptTestHelpers() throws CannotCompileException, NotFoundException {

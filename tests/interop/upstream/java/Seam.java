@@ -6,6 +6,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import kafka.server.BrokerServer;
 import kafka.server.ControllerServer;
 import kafka.server.SharedServer;
+import org.apache.kafka.metadata.bootstrap.BootstrapMetadata;
+import org.apache.kafka.metadata.storage.Formatter;
 import org.apache.kafka.server.common.Feature;
 import org.apache.kafka.server.common.MetadataVersion;
 
@@ -85,6 +87,15 @@ public final class Seam {
             }
         }
         return level;
+    }
+
+    /** The formatter derives kraft.version from the quorum's configuration, so that feature is left to it. */
+    public static void setFeatures(Formatter formatter, BootstrapMetadata metadata) {
+        for (Feature feature : Feature.PRODUCTION_FEATURES) {
+            if (feature != Feature.KRAFT_VERSION) {
+                formatter.setFeatureLevel(feature.featureName(), metadata.featureLevel(feature.featureName()));
+            }
+        }
     }
 
     /** Kills and forgets the servers that a test has left behind. */
