@@ -40,9 +40,12 @@ static const struct bound {
 	const char *a, *b;
 	uint16_t a_at, b_at;
 	enum order order;
+	bool lenient; /* checked only when a group's config is set: earlier releases accepted and stored any value */
 } bounds[] = {
 #define B(a, a_name, order, b, b_name)                                                             \
-	{ a_name, b_name, offsetof(struct conf, a), offsetof(struct conf, b), order },
+	{ a_name, b_name, offsetof(struct conf, a), offsetof(struct conf, b), order, false },
+#define LENIENT(a, a_name, order, b, b_name)                                                       \
+	{ a_name, b_name, offsetof(struct conf, a), offsetof(struct conf, b), order, true },
 #define BETWEEN(p, pre, x, xn)                                                                     \
 	B(p##max_##x, pre "max." xn, AT_LEAST, p##min_##x, pre "min." xn)                          \
 	B(p##x, pre xn, AT_LEAST, p##min_##x, pre "min." xn)                                       \
@@ -69,7 +72,12 @@ static const struct bound {
 	    group_share_max_size, "group.share.max.size")
 	B(group_streams_num_standby_replicas, "group.streams.num.standby.replicas", AT_MOST,
 	    group_streams_max_standby_replicas, "group.streams.max.standby.replicas")
+	LENIENT(group_streams_num_warmup_replicas, "group.streams.num.warmup.replicas", AT_MOST,
+	    group_streams_max_warmup_replicas, "group.streams.max.warmup.replicas")
+	LENIENT(group_streams_task_offset_interval_ms, "group.streams.task.offset.interval.ms", AT_LEAST,
+	    group_streams_min_task_offset_interval_ms, "group.streams.min.task.offset.interval.ms")
 #undef PROTOCOL
+#undef LENIENT
 #undef BETWEEN
 #undef B
 };
@@ -94,7 +102,7 @@ static void
 group_bounds(const struct conf *c, struct conf_notes *n)
 {
 	for (size_t i = 0; i < rk_countof(bounds); i++)
-		if (!holds(bounds[i].order, number(c, bounds[i].a_at), number(c, bounds[i].b_at)))
+		if (!bounds[i].lenient && !holds(bounds[i].order, number(c, bounds[i].a_at), number(c, bounds[i].b_at)))
 			conf_say(n, RK_ERROR, NULL, "%s must be %s %s", bounds[i].a,
 			    order_words[bounds[i].order], bounds[i].b);
 }
@@ -288,6 +296,21 @@ group_number(struct conf_group *g, const struct conf_row *r)
 	return (int32_t *)(void *)((char *)g + r->at);
 }
 
+/* Kafka's message for a group's value that violates the broker's limit b. */
+static struct rk_str
+out_of_range(const struct conf *c, const struct bound *b, const char *name, struct rk_arena *a)
+{
+	int32_t limit = number(c, b->b_at);
+
+	for (const struct bound *other = bounds; other < bounds + rk_countof(bounds); other++)
+		if (other != b && other->a_at == b->a_at && other->order != BELOW) {
+			int32_t other_limit = number(c, other->b_at);
+			return rk_arena_print(a, "%s must be in the range %d to %d inclusive.", name,
+			    (int)rk_min(limit, other_limit), (int)rk_max(limit, other_limit));
+		}
+	return rk_arena_print(a, "%s must be %s %d", name, order_words[b->order], limit);
+}
+
 bool
 conf_group_in_bounds(
     const struct conf *c, struct conf_group *g, struct rk_arena *a, struct rk_str *why)
@@ -298,13 +321,12 @@ conf_group_in_bounds(
 			continue;
 		int32_t mine = *group_number(g, r);
 		int32_t its = than != NULL ? *group_number(g, than) : number(c, bounds[i].b_at);
-		if (holds(bounds[i].order, mine, its))
+		if (holds(bounds[i].order, mine, its) || (bounds[i].lenient && mine == number(c, bounds[i].a_at)))
 			continue;
 		if (than != NULL)
 			*why = rk_arena_print(a, "%s must be greater than %s", than->name, r->name);
 		else
-			*why = rk_arena_print(a, "%s must be %s %s", r->name,
-			    order_words[bounds[i].order], bounds[i].b);
+			*why = out_of_range(c, &bounds[i], r->name, a);
 		return false;
 	}
 	return true;
@@ -315,7 +337,7 @@ conf_group_clamp(const struct conf *c, struct conf_group *g)
 {
 	for (size_t i = 0; i < rk_countof(bounds); i++) {
 		const struct conf_row *r = rows_of_bound(i)[0];
-		if (r == NULL || rows_of_bound(i)[1] != NULL)
+		if (r == NULL || rows_of_bound(i)[1] != NULL || bounds[i].lenient)
 			continue;
 		int32_t *mine = group_number(g, r), its = number(c, bounds[i].b_at);
 		if (!holds(bounds[i].order, *mine, its))

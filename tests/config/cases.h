@@ -674,15 +674,12 @@ static const struct {
 	const char *configs, *message;
 } group_cases[] = {
 	{ "consumer.session.timeout.ms=1",
-	    "consumer.session.timeout.ms must be greater than or equal to "
-	    "group.consumer.min.session.timeout.ms" },
+	    "consumer.session.timeout.ms must be in the range 1000 to 60000 inclusive." },
 	{ "consumer.session.timeout.ms=50000", NULL },
 	{ "consumer.heartbeat.interval.ms=5",
-	    "consumer.heartbeat.interval.ms must be greater than or equal to "
-	    "group.consumer.min.heartbeat.interval.ms" },
+	    "consumer.heartbeat.interval.ms must be in the range 500 to 15000 inclusive." },
 	{ "consumer.heartbeat.interval.ms=20000",
-	    "consumer.heartbeat.interval.ms must be less than or equal to "
-	    "group.consumer.max.heartbeat.interval.ms" },
+	    "consumer.heartbeat.interval.ms must be in the range 500 to 15000 inclusive." },
 	{ "consumer.heartbeat.interval.ms=x",
 	    "Invalid value x for configuration consumer.heartbeat.interval.ms: Not a "
 	    "number of type INT" },
@@ -717,23 +714,24 @@ static const struct {
 	    "be at least 1000" },
 	{ "share.record.lock.duration.ms=5000", NULL },
 	{ "share.record.lock.duration.ms=90000",
-	    "share.record.lock.duration.ms must be less than or equal to "
-	    "group.share.max.record.lock.duration.ms" },
+	    "share.record.lock.duration.ms must be in the range 1000 to 60000 inclusive." },
 	{ "share.delivery.count.limit=1",
 	    "Invalid value 1 for configuration share.delivery.count.limit: Value must be "
 	    "at least 2" },
 	{ "share.delivery.count.limit=11",
-	    "share.delivery.count.limit must be less than or equal to "
-	    "group.share.max.delivery.count.limit" },
+	    "share.delivery.count.limit must be in the range 2 to 10 inclusive." },
 	{ "share.partition.max.record.locks=99",
 	    "Invalid value 99 for configuration share.partition.max.record.locks: Value "
 	    "must be at least 100" },
 	{ "share.partition.max.record.locks=10001",
-	    "share.partition.max.record.locks must be less than or equal to "
-	    "group.share.max.partition.max.record.locks" },
+	    "share.partition.max.record.locks must be in the range 100 to 4000 inclusive." },
 	{ "streams.num.standby.replicas=3",
-	    "streams.num.standby.replicas must be less than or equal to "
-	    "group.streams.max.standby.replicas" },
+	    "streams.num.standby.replicas must be less than or equal to 2" },
+	{ "streams.num.warmup.replicas=20", NULL },
+	{ "streams.num.warmup.replicas=21", "streams.num.warmup.replicas must be less than or equal to 20" },
+	{ "streams.task.offset.interval.ms=15000", NULL },
+	{ "streams.task.offset.interval.ms=1",
+	    "streams.task.offset.interval.ms must be greater than or equal to 15000" },
 	{ "streams.num.standby.replicas=-1",
 	    "Invalid value -1 for configuration streams.num.standby.replicas: Value must "
 	    "be at least 0" },
@@ -741,32 +739,23 @@ static const struct {
 	    "Invalid value -1 for configuration streams.initial.rebalance.delay.ms: Value "
 	    "must be at least 0" },
 	{ "streams.session.timeout.ms=1",
-	    "streams.session.timeout.ms must be greater than or equal to "
-	    "group.streams.min.session.timeout.ms" },
+	    "streams.session.timeout.ms must be in the range 45000 to 60000 inclusive." },
 	{ "streams.heartbeat.interval.ms=1",
-	    "streams.heartbeat.interval.ms must be greater than or equal to "
-	    "group.streams.min.heartbeat.interval.ms" },
+	    "streams.heartbeat.interval.ms must be in the range 5000 to 15000 inclusive." },
 	{ "streams.heartbeat.interval.ms=44000",
-	    "streams.heartbeat.interval.ms must be less than or equal to "
-	    "group.streams.max.heartbeat.interval.ms" },
+	    "streams.heartbeat.interval.ms must be in the range 5000 to 15000 inclusive." },
 	{ "consumer.assignment.interval.ms=20000",
-	    "consumer.assignment.interval.ms must be less than or equal to "
-	    "group.consumer.max.assignment.interval.ms" },
+	    "consumer.assignment.interval.ms must be in the range 0 to 15000 inclusive." },
 	{ "share.assignment.interval.ms=20000",
-	    "share.assignment.interval.ms must be less than or equal to "
-	    "group.share.max.assignment.interval.ms" },
+	    "share.assignment.interval.ms must be in the range 0 to 15000 inclusive." },
 	{ "streams.assignment.interval.ms=20000",
-	    "streams.assignment.interval.ms must be less than or equal to "
-	    "group.streams.max.assignment.interval.ms" },
+	    "streams.assignment.interval.ms must be in the range 0 to 15000 inclusive." },
 	{ "share.heartbeat.interval.ms=20000",
-	    "share.heartbeat.interval.ms must be less than or equal to "
-	    "group.share.max.heartbeat.interval.ms" },
+	    "share.heartbeat.interval.ms must be in the range 500 to 15000 inclusive." },
 	{ "share.session.timeout.ms=99999",
-	    "share.session.timeout.ms must be less than or equal to "
-	    "group.share.max.session.timeout.ms" },
+	    "share.session.timeout.ms must be in the range 1000 to 60000 inclusive." },
 	{ "share.session.timeout.ms=1",
-	    "share.session.timeout.ms must be greater than or equal to "
-	    "group.share.min.session.timeout.ms" },
+	    "share.session.timeout.ms must be in the range 1000 to 60000 inclusive." },
 	{ "share.renew.acknowledge.enable=maybe",
 	    "Invalid value maybe for configuration share.renew.acknowledge.enable: "
 	    "Expected value to be either true or false" },

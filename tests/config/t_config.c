@@ -225,6 +225,21 @@ START_TEST(a_groups_configs_are_judged_in_kafkas_words)
 }
 END_TEST
 
+START_TEST(streams_settings_that_earlier_releases_accepted_keep_working)
+{
+	struct conf *c = with("group.streams.task.offset.interval.ms=1000;group.streams.num.warmup.replicas=30");
+	struct conf_pair other = {rk_lit("consumer.session.timeout.ms"), rk_lit("50000")};
+	struct conf_group g;
+
+	ck_assert_uint_eq(notes.errors, 0);
+	ck_assert_int_eq(conf_group_check(c, &other, 1, &arena, &why), RK_OK);
+	conf_group_defaults(c, &g);
+	ck_assert_int_eq(conf_group_apply(c, &g, rk_lit("streams.task.offset.interval.ms"), rk_lit("500")), RK_OK);
+	ck_assert_int_eq(g.streams_task_offset_interval_ms, 500);
+	conf_free(c);
+}
+END_TEST
+
 START_TEST(a_subscriptions_configs_are_judged_in_kafkas_words)
 {
 	int wrong = 0;
@@ -918,6 +933,7 @@ main(void)
 	tcase_add_test(c, a_topics_configs_are_judged_in_kafkas_words);
 	tcase_add_test(c, tiered_topics_are_judged_in_kafkas_words);
 	tcase_add_test(c, a_groups_configs_are_judged_in_kafkas_words);
+	tcase_add_test(c, streams_settings_that_earlier_releases_accepted_keep_working);
 	tcase_add_test(c, a_subscriptions_configs_are_judged_in_kafkas_words);
 	tcase_add_test(c, a_running_brokers_changes_are_judged_in_kafkas_words);
 	tcase_add_test(c, every_row_says_what_it_does);

@@ -168,7 +168,7 @@ static const struct refused {
 		"Default group resources are not allowed." },
 	{ GROUP, "g", "foo", SET, "1", RK_INVALID_CONFIG, "Unknown group config name: foo" },
 	{ GROUP, "g", "consumer.session.timeout.ms", SET, "1", RK_INVALID_CONFIG,
-		"consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms" },
+		"consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive." },
 };
 
 START_TEST(what_kafka_refuses_is_refused_in_its_words)
