@@ -440,6 +440,33 @@ START_TEST(all_offsets_of_a_group_are_those_of_topics_that_may_be_described)
 }
 END_TEST
 
+START_TEST(offset_fetch_lists_refused_topics_last)
+{
+	NEW(kp_offset_fetch_req, q);
+	int32_t index = 0;
+	struct kp_offset_fetch_req_groups_topics topic[] = {
+		{ .name = rk_lit("secret"), .topic_id = { { 1 } }, .partition_indexes = { &index, 1 } },
+		{ .name = rk_lit("t"), .topic_id = topic_id, .partition_indexes = { &index, 1 } },
+	};
+	struct kp_offset_fetch_req_groups one = { .group_id = rk_lit("g"), .member_id = RK_STR_NULL, .member_epoch = -1,
+		.topics = { topic, 2 } };
+
+	q.groups.at = &one;
+	q.groups.len = 1;
+	grant(ACCESS_DESCRIBE, ACCESS_GROUP, "g");
+	grant(ACCESS_DESCRIBE, ACCESS_TOPIC, "t");
+	for (int16_t version = 9; version <= 10; version++) {
+		const struct kp_offset_fetch_res *r = one_ask(BROKER, KP_OFFSET_FETCH, version, &q);
+		const struct kp_offset_fetch_res_groups *g = &r->groups.at[0];
+		ck_assert_int_eq(g->topics.len, 2);
+		ck_assert_int_eq(g->topics.at[0].partitions.at[0].committed_offset, 5);
+		ck_assert_int_eq(g->topics.at[1].partitions.at[0].committed_offset, -1);
+		ck_assert_int_eq(g->topics.at[1].partitions.at[0].error_code,
+		    version < 10 ? TOPIC_DENIED : rk_err_wire(RK_UNKNOWN_TOPIC_ID));
+	}
+}
+END_TEST
+
 static const struct kp_metadata_res_topics *
 described(const char *name, struct rk_uuid id)
 {
@@ -687,6 +714,18 @@ START_TEST(a_regular_expression_matches_what_its_member_may_describe)
 	ck_assert_int_eq(r->members.len, 1);
 	ck_assert_int_eq(r->members.at[0].target_assignment.topic_partitions.len, 1);
 	ck_assert(rk_str_is(r->members.at[0].target_assignment.topic_partitions.at[0].topic_name, "t"));
+}
+END_TEST
+
+START_TEST(a_consumer_group_is_described_with_its_newest_member_first)
+{
+	everybody();
+	ck_assert_int_eq(join("m1", 0)->error_code, 0);
+	ck_assert_int_eq(join("m2", 0)->error_code, 0);
+	const struct kp_consumer_group_describe_res_groups *r = readers();
+	ck_assert_int_eq(r->members.len, 2);
+	ck_assert(rk_str_is(r->members.at[0].member_id, "m2"));
+	ck_assert(rk_str_is(r->members.at[1].member_id, "m1"));
 }
 END_TEST
 
@@ -1111,7 +1150,7 @@ main(void)
 		a_list_of_transactions_leaves_out_those_that_may_not_be_described,
 		a_transaction_is_described_without_the_topics_that_may_not_be,
 		who_asks_for_all_topics_hears_of_those_that_may_be_described,
-		all_offsets_of_a_group_are_those_of_topics_that_may_be_described,
+		all_offsets_of_a_group_are_those_of_topics_that_may_be_described, offset_fetch_lists_refused_topics_last,
 		whether_a_topic_exists_is_told_to_who_may_describe_it,
 		a_topic_is_made_for_who_asks_for_it_and_may_create_it,
 		records_go_to_the_topics_that_may_be_written,
@@ -1122,6 +1161,7 @@ main(void)
 		one_topic_that_may_not_be_made_spoils_no_other,
 		an_id_leads_to_the_name_for_who_may_describe_it,
 		a_regular_expression_matches_what_its_member_may_describe,
+		a_consumer_group_is_described_with_its_newest_member_first,
 		a_group_with_a_topic_that_may_not_be_described_has_no_members_to_show,
 		a_topology_has_topics_that_its_application_may_describe_and_the_cluster_has_not_for_itself,
 		internal_topics_are_made_for_who_may_create_them_all,

@@ -6,6 +6,7 @@
 
 typedef struct kp_offset_fetch_req_groups group_in;
 typedef struct kp_offset_fetch_res_groups group_out;
+typedef struct kp_offset_fetch_res_groups_topics topic_out;
 
 /* A request of before version 8 is a request for one group. */
 static const group_in *
@@ -66,7 +67,7 @@ refuse_each(struct old *o)
 	o->group.topics.at = rk_arena_get(a, (size_t)rk_max(o->asked->topics.len, 0) + 1, sizeof *o->group.topics.at);
 	o->group.topics.len = o->group.topics.at == NULL ? 0 : rk_max(o->asked->topics.len, 0);
 	for (int32_t i = 0; i < o->group.topics.len; i++) {
-		struct kp_offset_fetch_res_groups_topics *t = &o->group.topics.at[i];
+		topic_out *t = &o->group.topics.at[i];
 		int32_t n = rk_max(o->asked->topics.at[i].partition_indexes.len, 0);
 		t->name = o->asked->topics.at[i].name;
 		t->partitions.at = rk_arena_get(a, (size_t)n + 1, sizeof *t->partitions.at);
@@ -105,43 +106,62 @@ flatten(struct old *o)
 }
 
 static void
-unknown_ids(struct api_call *c, group_out *g)
-{
-	for (int32_t i = 0; c->head.version >= 10 && i < g->topics.len; i++)
-		for (int32_t k = 0; g->topics.at[i].name.len == 0 && k < g->topics.at[i].partitions.len; k++)
-			g->topics.at[i].partitions.at[k].error_code = rk_err_wire(RK_UNKNOWN_TOPIC_ID);
-}
-
-static void
-cut(struct kp_offset_fetch_res_groups_topics *t)
+refuse_topic(topic_out *t, enum rk_err err)
 {
 	for (int32_t k = 0; k < t->partitions.len; k++)
 		t->partitions.at[k] = (struct kp_offset_fetch_res_groups_topics_partitions){
 			.partition_index = t->partitions.at[k].partition_index, .committed_offset = -1,
-			.committed_leader_epoch = -1, .metadata = rk_lit(""),
-			.error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED) };
+			.committed_leader_epoch = -1, .metadata = rk_lit(""), .error_code = rk_err_wire(err) };
 }
 
-/* Of topics that may not be described nothing is told: they are left out of what was asked for as everything, and have
- * an error where they were named. */
+/* A request for all offsets gets only the topics that the caller may describe. */
 static void
-bar(struct api_call *c, const group_in *q, group_out *g)
+hide_topics(struct api_call *c, group_out *g)
 {
 	int32_t n = 0;
 
 	if (api_free(c))
 		return;
-	for (int32_t i = 0; i < g->topics.len; i++) {
-		struct kp_offset_fetch_res_groups_topics *t = &g->topics.at[i];
-		bool may = c->head.version >= 10 && t->name.len <= 0; /* an id that nobody knows */
-		if (q->topics.len < 0)
-			may = may || api_sees(c, ACCESS_DESCRIBE, ACCESS_TOPIC, t->name);
-		else if (!may && !api_may_do(c, ACCESS_DESCRIBE, ACCESS_TOPIC, t->name))
-			cut(t);
-		if (may || q->topics.len >= 0)
-			g->topics.at[n++] = *t;
-	}
+	for (int32_t i = 0; i < g->topics.len; i++)
+		if (api_sees(c, ACCESS_DESCRIBE, ACCESS_TOPIC, g->topics.at[i].name))
+			g->topics.at[n++] = g->topics.at[i];
 	g->topics.len = n;
+}
+
+/* A requested topic gets an error if its ID is unknown or the caller may not describe it. As in Kafka, such topics
+ * follow the others. */
+static void
+refuse_topics(struct api_call *c, group_out *g)
+{
+	topic_out *refused = NULL;
+	int32_t accepted = 0, count = 0;
+
+	for (int32_t i = 0; i < g->topics.len; i++) {
+		topic_out *t = &g->topics.at[i];
+		enum rk_err err = c->head.version >= 10 && t->name.len <= 0 ? RK_UNKNOWN_TOPIC_ID
+		    : api_may_do(c, ACCESS_DESCRIBE, ACCESS_TOPIC, t->name) ? RK_OK : RK_TOPIC_AUTHORIZATION_FAILED;
+		if (err == RK_OK) {
+			g->topics.at[accepted++] = *t;
+			continue;
+		}
+		refuse_topic(t, err);
+		if (refused == NULL)
+			refused = rk_arena_get(&c->arena, (size_t)(g->topics.len - i), sizeof *refused);
+		if (refused != NULL)
+			refused[count++] = *t;
+	}
+	for (int32_t i = 0; i < count; i++)
+		g->topics.at[accepted + i] = refused[i];
+	g->topics.len = accepted + count;
+}
+
+static void
+check_topics(struct api_call *c, const group_in *q, group_out *g)
+{
+	if (q->topics.len < 0)
+		hide_topics(c, g);
+	else
+		refuse_topics(c, g);
 }
 
 static enum rk_err
@@ -173,7 +193,7 @@ fetch_old(struct api_call *c, const struct kp_offset_fetch_req *q, struct kp_off
 	*o = (struct old){ .done = a->done, .call = c, .res = res, .asked = g, .group.error_code = rk_err_wire(err) };
 	a->done = old_done;
 	bool waits = err == RK_OK && coord_group_fetch(s, a, g, q->require_stable, &o->group);
-	bar(c, g, &o->group);
+	check_topics(c, g, &o->group);
 	if (waits)
 		return api_group_fate(c, a, true);
 	flatten(o);
@@ -194,8 +214,7 @@ fetch_group(struct api_call *c, struct api_group_many *m, const group_in *in, bo
 		return;
 	if (coord_group_fetch(s, a, g, stable, o))
 		api_group_kept(a);
-	unknown_ids(c, o);
-	bar(c, g, o);
+	check_topics(c, g, o);
 }
 
 static void

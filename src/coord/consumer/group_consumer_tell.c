@@ -141,9 +141,9 @@ coord_consumer_describe(struct coord_shard *s, struct coord_group_asker *ask, st
 	o->assignment_epoch = k->target_epoch;
 	o->assignor_name = rk_arena_str(a, coord_consumer_assignor(NULL, k));
 	o->members.at = rk_arena_get(a, (size_t)k->count + 1, sizeof *o->members.at);
-	if (o->members.at != NULL)
-		rk_list_each(&k->members, l)
-			if (rk_of(l, struct coord_consumer, link)->known)
-				fill_member(home->core, rk_of(l, struct coord_consumer, link), &o->members.at[o->members.len++], a);
+	/* Newest first. The protocol defines no order, but Kafka's tests expect this one of two members. */
+	for (struct rk_list *l = k->members.prev; o->members.at != NULL && l != &k->members; l = l->prev)
+		if (rk_of(l, struct coord_consumer, link)->known)
+			fill_member(home->core, rk_of(l, struct coord_consumer, link), &o->members.at[o->members.len++], a);
 	return coord_shard_settle(s, &ask->put);
 }
