@@ -463,6 +463,35 @@ START_TEST(what_an_answer_that_never_left_said_is_said_again)
 }
 END_TEST
 
+START_TEST(a_new_connection_gets_no_assignment_that_the_members_epoch_confirms)
+{
+	join(&c[0]);
+	c[0].line++;
+	ck_assert_int_eq(send_beat(&c[0], c[0].epoch, false), 0);
+	ck_assert_ptr_null(c[0].beat.assignment);
+	survives();
+	ck_assert_int_eq(send_beat(&c[0], c[0].epoch, false), 0);
+	ck_assert_ptr_null(c[0].beat.assignment);
+}
+END_TEST
+
+START_TEST(a_new_connection_gets_partitions_that_were_added_without_a_new_epoch)
+{
+	join(&c[0]);
+	pass(1100);
+	join(&c[1]);
+	int32_t epoch = c[1].epoch;
+	ck_assert_int_eq(beat(&c[0]), 0);
+	ck_assert_int_eq(beat(&c[0]), 0); /* it confirms the revocation */
+	ck_assert_int_eq(send_beat(&c[1], epoch, false), 0); /* this response is lost */
+	ck_assert_int_eq(count(&c[1]), 2);
+	ck_assert_int_eq(c[1].epoch, epoch);
+	c[1].line++;
+	ck_assert_int_eq(send_beat(&c[1], epoch, false), 0);
+	ck_assert_ptr_nonnull(c[1].beat.assignment);
+}
+END_TEST
+
 START_TEST(too_many_are_too_many)
 {
 	t_conf->group_consumer_max_size = 1;
@@ -501,6 +530,8 @@ main(void)
 {
 	const TTest *const claim[] = { the_first_member_gets_everything_at_once,
 		a_partition_moves_when_its_reader_has_given_it_up,
+		a_new_connection_gets_no_assignment_that_the_members_epoch_confirms,
+		a_new_connection_gets_partitions_that_were_added_without_a_new_epoch,
 		what_it_is_to_have_is_told_once_and_whenever_it_says_everything, assignments_are_an_interval_apart,
 		after_the_last_member_the_next_is_assigned_at_once, epochs_fence,
 		who_is_silent_is_out, who_does_not_give_back_in_time_is_out, a_static_member_comes_back_to_what_it_had,

@@ -281,7 +281,7 @@ static void
 upgrade_is_refused(void)
 {
 	ck_assert_int_eq(send_beat(&c[0], 0, true), refusal(RK_GROUP_ID_NOT_FOUND));
-	ck_assert_ptr_nonnull(strstr(c[0].beat.error_message.at, "custom assignor"));
+	ck_assert_ptr_nonnull(strstr(c[0].beat.error_message.at, "because an unsupported custom assignor is in use."));
 	ck_assert_int_eq(group()->kind, COORD_GROUP_CLASSIC);
 	ck_assert_ptr_null(group()->consumers);
 }

@@ -478,6 +478,15 @@ leave(struct coord_turn *t, struct coord_group_asker *a, const req_t *q, res_t *
 	return err == RK_OK || refused(a, err, RK_STR_NULL);
 }
 
+/* Whether the member may have missed its current assignment. A client that gives up on a response closes its
+ * connection, and librdkafka 2.12 does not send a full request afterwards. The member's epoch proves that it has the
+ * assignment only if the last reconciliation step raised that epoch; a revocation, for example, does not. */
+static bool
+may_have_missed_assignment(const struct coord_turn *t, const struct coord_group_asker *a, const req_t *q)
+{
+	return t->old->told_on != a->line && (q->member_epoch != t->was.epoch || t->was.previous == t->was.epoch);
+}
+
 /* What everybody hears who is in. */
 static bool
 answer(struct coord_turn *t, struct coord_group_asker *a, const req_t *q, res_t *res)
@@ -490,9 +499,7 @@ answer(struct coord_turn *t, struct coord_group_asker *a, const req_t *q, res_t 
 	res->member_id = rk_arena_str(a->arena, t->id); /* the member may go before the answer leaves */
 	res->member_epoch = t->at.epoch;
 	res->heartbeat_interval_ms = coord_group_times(t->group->home->all, t->group->name).heartbeat_ms;
-	/* Whoever comes on another connection may have given up the last answer. librdkafka 2.12 does not ask for everything
-	 * then: with Kafka its member keeps what it was to give back until its rebalance timeout. */
-	if (whole || !coord_parts_eq(t->was.has, t->at.has) || t->old == NULL || t->old->told_on != a->line)
+	if (whole || !coord_parts_eq(t->was.has, t->at.has) || t->old == NULL || may_have_missed_assignment(t, a, q))
 		fill_assignment(res, t->at.has, a->arena);
 	a->put.done = beaten;
 	if (t->records == 0) {

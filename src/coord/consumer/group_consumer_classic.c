@@ -551,20 +551,21 @@ needs_user_data(const struct coord_group *g, struct rk_arena *a)
 	return false;
 }
 
+/* The messages are Kafka's. */
 static enum rk_err
 may_upgrade(const struct coord_group *g, struct rk_arena *a, struct rk_str *why)
 {
 	const char *because = NULL;
 
 	if (!policy_has(g, "upgrade"))
-		because = "the online upgrade is disabled";
+		because = "online upgrade is disabled";
 	else if (!rk_str_is(g->protocol_type, "consumer"))
 		because = "the group does not use the consumer embedded protocol";
 	else if (g->count > g->home->all->conf->group_consumer_max_size)
-		because = "the group exceeds the consumer group maximum size";
+		because = "the group size exceeds the consumer group maximum size";
 	else if (needs_user_data(g, a))
-		because = "its members use a custom assignor or Kafka Streams, and would lose the user data of their "
-		    "assignments. Use another group ID, or first move the members to a built-in assignor";
+		because = "an unsupported custom assignor is in use. Please refer to the documentation or switch to a default "
+		    "assignor before re-attempting the upgrade";
 	if (because == NULL)
 		return RK_OK;
 	*why = rk_arena_print(a, "Cannot upgrade classic group %.*s to consumer group because %s.", g->name.len, g->name.at,
