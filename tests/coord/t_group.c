@@ -406,6 +406,23 @@ START_TEST(the_last_who_leaves_leaves_an_empty_group)
 }
 END_TEST
 
+START_TEST(the_first_join_stores_an_empty_group)
+{
+	ck_assert_int_eq(join(&c[0]), rk_err_wire(RK_MEMBER_ID_REQUIRED));
+	settle();
+	broker_crash();
+	pass(1), pass(1);
+	ck_assert_ptr_nonnull(group());
+	ck_assert_int_eq(group()->kind, COORD_GROUP_CLASSIC);
+	ck_assert_int_eq(group()->state, COORD_GROUP_EMPTY);
+	ck_assert_int_eq(group()->generation, 0);
+	come(&c[1]);
+	pass(3001);
+	take(&c[1]);
+	ck_assert_int_eq(c[1].generation, 1);
+}
+END_TEST
+
 START_TEST(a_group_survives_its_coordinator)
 {
 	pair();
@@ -703,7 +720,7 @@ main(void)
 	const TTest *all[] = { a_new_group_waits_for_more_members, assignments_are_stable_before_anybody_hears_of_them,
 		a_third_member_makes_the_others_join_again, who_has_to_join_again_still_reads_what_it_had,
 		who_does_not_come_back_is_out, silence_removes_a_member,
-		the_last_who_leaves_leaves_an_empty_group, a_group_survives_its_coordinator,
+		the_last_who_leaves_leaves_an_empty_group, the_first_join_stores_an_empty_group, a_group_survives_its_coordinator,
 		commits_are_for_members_of_this_generation, a_consumer_without_a_group_commits_too,
 		offsets_expire_when_their_group_is_empty_for_long, a_deleted_group_stays_deleted,
 		a_static_member_that_restarts_before_revoking_causes_a_rebalance,

@@ -425,24 +425,33 @@ syncs_over(struct rk_timer *t, int64_t now_ms)
 		coord_group_prepare(g);
 }
 
-static void
-now_empty(struct coord_group *g)
+/* Writes the record of a group without members. Nothing waits for its commit. */
+static enum rk_err
+write_empty(struct coord_group *g)
 {
 	struct rk_arena a;
 
+	rk_assert(g->count == 0 && g->state == COORD_GROUP_EMPTY);
+	rk_arena_init(&a, 1u << 20);
+	struct kp_pair r = coord_group_record(g, &a);
+	enum rk_err err = coord_group_write(g->home, &r, 1, NULL);
+	rk_arena_free(&a);
+	return err;
+}
+
+static void
+now_empty(struct coord_group *g)
+{
 	rk_assert(g->count == 0 && g->joining == 0);
 	coord_group_set(&g->protocol, RK_STR_NULL);
 	coord_group_resized(g);
 	g->leader = NULL;
 	coord_group_state_set(g, COORD_GROUP_EMPTY);
-	rk_arena_init(&a, 1u << 20);
-	struct kp_pair r = coord_group_record(g, &a);
-	enum rk_err err = coord_group_write(g->home, &r, 1, NULL);
+	enum rk_err err = write_empty(g);
 	coord_rebalance_end(g, err);
 	if (err != RK_OK)
 		rk_say(RK_WARN, "Failed to write the Empty state of group %.*s to __consumer_offsets. The state is written again at "
 		    "the group's next change.", g->name.len, g->name.at);
-	rk_arena_free(&a);
 }
 
 static void
@@ -764,6 +773,8 @@ coord_group_join(struct coord_shard *s, struct coord_group_asker *a, const struc
 		g = coord_group_make(home, q->group_id, COORD_GROUP_CLASSIC);
 	}
 	enum rk_err refusal = coord_group_admit_join(g, a, q);
+	if (refusal == RK_OK && fresh)
+		refusal = write_empty(g); /* as in Kafka, the log has a new group from its first JoinGroup on */
 	if (refusal != RK_OK) {
 		if (fresh)
 			coord_group_drop(g);
