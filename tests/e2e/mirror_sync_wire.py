@@ -1,181 +1,145 @@
-"""mirror_sync_wire.py: the requests that mirror_sync.py sends, and a proxy that imitates an old or faulty source."""
+"""mirror_sync_wire.py: the requests that the mirror suites send, and a proxy that imitates an old or faulty source."""
 import socket
 import struct
 import threading
 from types import SimpleNamespace
 
-from raw import Conn, Cursor, batch, string
+from raw import Conn, Cursor, batch
+from schema import decode, encode, errors
 from waiting import until
 
+CREATE, ALTER, DELETE, START, STOP, PAUSE, RESUME = range(1, 8)
 STATUS, CHECK, PLAN, RUN, FAIL_BACK, CUTOVER = range(1, 7)
 VERDICTS = "- NEW MIRRORED STOPPED SKIPPED REFUSED FAIL_BACK CAUGHT_UP BEHIND".split()
 PROBLEMS = "- UNREACHABLE AUTHENTICATION AUTHORIZATION CLUSTER_ID TOPIC CONFIG OFFSETS ACTIVE_HERE ACTIVE_AT_SOURCE ACL REDELIVERY SOURCE_AHEAD".split()
-RETRIED = (14, 15, 16, 51)  # the coordinator is loading, missing, elsewhere or busy
+RETRIED = {14, 15, 16, 51}  # the coordinator is loading, missing, elsewhere or busy
 
 
-def unsigned(n):
-    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + unsigned(n >> 7)
+def ask(c, api, version, /, **request):
+    """Client.ask for any Conn."""
+    return decode(api, version, c.call(*encode(api, version, **request)))
 
 
-def text(s):
-    return unsigned(len(s.encode()) + 1) + s.encode()
+def retried(c, api, version, /, **request):
+    """Repeats a request until its coordinator is ready."""
+    response = until(lambda: not errors(got := ask(c, api, version, **request)) & RETRIED and got, 60)
+    assert response, f"no coordinator for {api}"
+    return response
 
 
-def array(items):
-    items = list(items)
-    return unsigned(len(items) + 1) + b"".join(items)
+def entries(configs):
+    return [{"name": name, "value": value} for name, value in dict(configs).items()]
 
 
-def tag_63(value):
-    return b"\0" if value is None else b"\1\x3f" + unsigned(len(value)) + value
+def alter(c, mirror, action, *patterns, configs=(), **more):
+    # A new cluster refuses mirrors until all its controllers have registered.
+    assert until(lambda: ask(c, "alter_mirror", 0, mirror=mirror, action=action, configs=entries(configs), patterns=patterns,
+                             **more)["error_code"] == 0, 30), (mirror, action)
 
 
-class Flexible(Cursor):
-    def count(self):
-        n = self.take("B")
-        return n - 1 if n < 128 else (n & 127) - 1 + (self.count() + 1 << 7)
-
-    def skip_tags(self):
-        for _ in range(self.count() + 1):
-            self.count(), self.bytes(self.count() + 1)
-
-    def text(self):
-        n = self.count()
-        return None if n < 0 else self.bytes(n).decode(errors="replace")
-
-
-def flexible(c, key, version, body):
-    """The response after its throttle time."""
-    return Flexible(c.call(key, version, b"\0" + body).data[9:])
-
-
-def sync(c, mirror, mode, *patterns, configs=(), timeout_ms=60000, tags=b"\0"):
-    r = flexible(c, 1282, 0, text(mirror) + bytes([mode]) + array(text(k) + text(v) + b"\0" for k, v in dict(configs).items())
-                 + array(map(text, patterns)) + array([]) + struct.pack(">i", timeout_ms) + tags)
-    got = SimpleNamespace(error=r.take("h"), message=r.text(), cluster=r.text(), groups=r.take("iqqi")[3], problems={},
-                          verdicts={}, messages={}, records={})
-    for _ in range(r.count()):
-        key = PROBLEMS[r.take("b")], r.text()
-        got.problems[key], _ = r.text(), r.take("b")
-    for _ in range(r.count()):
-        name, _, _ = r.text(), r.text(), r.bytes(20)
-        got.verdicts[name], got.messages[name], got.records[name] = VERDICTS[r.take("b")], r.text(), r.take("q")
-        r.skip_tags()
-    got.users = sorted(r.text() for _ in range(r.count()))
-    return got
-
-
-def retried(request):
-    """Repeats a request, which returns a tuple that starts with an error code, until its coordinator is ready."""
-    return until(lambda: (got := request())[0] not in RETRIED and got, 60)
+def sync(c, mirror, mode, *patterns, configs=(), timeout_ms=60000, **more):
+    r = ask(c, "sync_mirror", 0, mirror=mirror, mode=mode, configs=entries(configs), patterns=patterns, timeout_ms=timeout_ms, **more)
+    return SimpleNamespace(error=r["error_code"], message=r["error_message"], groups=r["groups_synced"], users=sorted(r["missing_users"]),
+                           problems={(PROBLEMS[p["kind"]], p["subject"]): p["message"] for p in r["problems"]},
+                           verdicts={t["name"]: VERDICTS[t["verdict"]] for t in r["topics"]},
+                           messages={t["name"]: t["message"] for t in r["topics"]},
+                           records={t["name"]: t["records"] for t in r["topics"]})
 
 
 def find(c, name, kind=0):
-    assert retried(lambda: c.call(10, 1, string(name) + bytes([kind])).take("ih")[1:]) == (0,)
+    assert not errors(retried(c, "find_coordinator", 1, key=name, key_type=kind))
 
 
 def commit(c, group, topic, offset, epoch=-1, metadata="", replaces=None):
     """Commits partition 0. With replaces, the request is marked as a mirror's."""
-    body = text(group) + struct.pack(">i", -1) + text("") + b"\0"
-    body += array([text(topic) + array([struct.pack(">iqi", 0, offset, epoch) + text(metadata) + b"\0"]) + b"\0"])
-    body += tag_63(None if replaces is None else array([struct.pack(">q", replaces)]))
+    partition = {"committed_offset": offset, "committed_leader_epoch": epoch, "committed_metadata": metadata}
     find(c, group)
-    return retried(lambda: struct.unpack(">h", flexible(c, 8, 8, body).data[-5:-3]))[0]
+    r = retried(c, "offset_commit", 8, group_id=group, topics=[{"name": topic, "partitions": [partition]}],
+                mirror_replaces=[] if replaces is None else [replaces])
+    return r["topics"][0]["partitions"][0]["error_code"]
 
 
 def committed(c, group, topic):
     """(offset, epoch, metadata) of partition 0"""
-    def once():
-        r = c.call(9, 5, string(group) + struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, 0))
-        if r.data[-1] != 0:
-            return r.data[-1], None
-        r.take("ii"), r.string()
-        return 0, (*r.take("iiqi")[2:], r.string())
     find(c, group)
-    return retried(once)[1]
+    r = retried(c, "offset_fetch", 5, group_id=group, topics=[{"name": topic, "partition_indexes": [0]}])
+    assert r["error_code"] == 0, r
+    partition = r["topics"][0]["partitions"][0]
+    return partition["committed_offset"], partition["committed_leader_epoch"], partition["metadata"]
 
 
 def set_share_start(c, group, topic, offset, mirrored=False):
-    def once():
-        r = flexible(c, 91, 0, text(group) + array([text(topic) + array([struct.pack(">iqb", 0, offset, 0)]) + b"\0"])
-                     + tag_63(b"\1" if mirrored else None))
-        if error := r.take("h"):
-            return error,
-        r.text(), r.count(), r.text(), r.bytes(16), r.count()
-        return r.take("ih")[1:]
     find(c, group)
-    return retried(once)[0]
+    r = retried(c, "alter_share_group_offsets", 0, group_id=group, mirrored=mirrored,
+                topics=[{"topic_name": topic, "partitions": [{"start_offset": offset}]}])
+    return r["error_code"] or r["responses"][0]["partitions"][0]["error_code"]
+
+
+def share_topics(c, group):
+    return ask(c, "describe_share_group_offsets", 0, groups=[{"group_id": group, "topics": None}])["groups"][0]["topics"]
 
 
 def share_start(c, group):
-    r = flexible(c, 90, 0, array([text(group) + b"\0\0"]) + b"\0")
-    r.count(), r.text()
-    if r.count() == 0:
-        return None
-    r.text(), r.bytes(16), r.count()
-    return r.take("iq")[1]
+    topics = share_topics(c, group)
+    return topics[0]["partitions"][0]["start_offset"] if topics else None
 
 
 def acknowledge(c, group, topic, types):
     """Acquires the first records of partition 0 for a new share group, and accepts (1), releases (2) or rejects (3) each."""
     assert set_share_start(c, group, topic, 0) == 0
-    r = flexible(c, 90, 0, array([text(group) + b"\0\0"]) + b"\0")
-    r.count(), r.text(), r.count(), r.text()
-    member, topic_id = text(group) + text("A" * 21 + "Q"), r.bytes(16)
+    member, topic_id = {"group_id": group, "member_id": "A" * 21 + "Q"}, share_topics(c, group)[0]["topic_id"]
 
     def topics(*batches):
-        return array([topic_id + array([bytes(4) + array(batches) + b"\0"]) + b"\0"])
-    limits = struct.pack(">6i", 0, 30000, 1, 1 << 20, len(types), len(types))
-    assert flexible(c, 78, 1, member + limits + topics() + b"\1\0").take("h") == 0
-    acks = struct.pack(">qq", 0, len(types) - 1) + array(bytes([t]) for t in types) + b"\0"
-    r = flexible(c, 79, 1, member + struct.pack(">i", -1) + topics(acks) + b"\0")
-    assert (r.take("h"), r.text(), r.count(), r.bytes(16), r.count(), r.take("ih")) == (0, None, 1, topic_id, 1, (0, 0))
+        return [{"topic_id": topic_id, "partitions": [{"acknowledgement_batches": batches}]}]
+    assert ask(c, "share_fetch", 1, **member, max_wait_ms=30000, min_bytes=1, max_bytes=1 << 20, max_records=len(types),
+               batch_size=len(types), topics=topics())["error_code"] == 0
+    r = ask(c, "share_acknowledge", 1, **member, share_session_epoch=-1,
+            topics=topics({"last_offset": len(types) - 1, "acknowledge_types": types}))
+    results = [(t["topic_id"], p["partition_index"], p["error_code"]) for t in r["responses"] for p in t["partitions"]]
+    assert (r["error_code"], r["error_message"], results) == (0, None, [(topic_id, 0, 0)])
 
 
 def heartbeat(c, group, topic, epoch):
     """Joins a consumer group with epoch 0, and leaves it with -1."""
-    body = text(group) + text("member") + struct.pack(">ibbi", epoch, 0, 0, 60000) + array([text(topic)]) + b"\0\0\1\0"
     find(c, group)
-    assert retried(lambda: (flexible(c, 68, 1, body).take("h"),)) == (0,)
+    assert not errors(retried(c, "consumer_group_heartbeat", 1, group_id=group, member_id="member", member_epoch=epoch,
+                              rebalance_timeout_ms=60000, subscribed_topic_names=[topic], topic_partitions=[]))
 
 
 def join(c, group):
     """Joins a classic group."""
-    body = string(group) + struct.pack(">ii", 300000, 300000) + string("") + string("test") + struct.pack(">i", 1) + string("p") + bytes(4)
-    assert c.call(11, 2, body).take("ih")[1] == 0
+    assert not errors(ask(c, "join_group", 2, group_id=group, session_timeout_ms=300000, rebalance_timeout_ms=300000,
+                          protocol_type="test", protocols=[{"name": "p"}]))
 
 
 def logged_in(host, user, password):
-    c, token = Conn(9094, 90, host=host), f"\0{user}\0{password}".encode()
-    assert c.call(17, 1, string("PLAIN")).take("h") == c.call(36, 0, struct.pack(">i", len(token)) + token).take("h") == 0
+    c = Conn(9094, 90, host=host)
+    assert not errors([ask(c, "sasl_handshake", 1, mechanism="PLAIN"), ask(c, "sasl_authenticate", 0, auth_bytes=f"\0{user}\0{password}")])
     return c
 
 
 def begin_transaction(c, topic):
     """Writes one record in a transaction. Returns the function that commits it."""
     find(c, topic, 1)
-    _, pid, epoch = retried(lambda: c.call(22, 1, string(topic) + struct.pack(">i", 600000)).take("ihqh")[1:])
-    producer = string(topic) + struct.pack(">qh", pid, epoch)
-    assert retried(lambda: c.call(24, 1, producer + struct.pack(">i", 1) + string(topic) + struct.pack(">ii", 1, 0)).data[-1:]) == b"\0"
+    r = retried(c, "init_producer_id", 1, transactional_id=topic, transaction_timeout_ms=600000)
+    pid, epoch = r["producer_id"], r["producer_epoch"]
+    assert not errors(retried(c, "add_partitions_to_txn", 1, v3_and_below_transactional_id=topic, v3_and_below_producer_id=pid,
+                              v3_and_below_producer_epoch=epoch, v3_and_below_topics=[{"name": topic, "partitions": [0]}]))
     assert c.produce(topic, batch([b"t"], pid, epoch, 0, codec=16), transaction=topic)[0] == 0
-    return lambda: retried(lambda: c.call(26, 1, producer + b"\1").take("ih")[1:])
+    return lambda: retried(c, "end_txn", 1, transactional_id=topic, producer_id=pid, producer_epoch=epoch, committed=True)
 
 
 def overrides(c, topic):
-    r = c.call(32, 1, struct.pack(">ib", 1, 2) + string(topic) + struct.pack(">ib", -1, 0))
-    r.take("iih"), r.string(), r.take("b"), r.string()
-    rows = [(r.string(), r.string(), r.take("bbbi")[1]) for _ in range(r.take("i"))]
-    return {key: value for key, value, source in rows if source == 1 and not key.startswith("mirror.")}
+    r = ask(c, "describe_configs", 1, resources=[{"resource_type": 2, "resource_name": topic, "configuration_keys": None}])
+    return {k["name"]: k["value"] for k in r["results"][0]["configs"] if k["config_source"] == 1 and not k["name"].startswith("mirror.")}
 
 
 def acls(c, principal):
     """{(resource type, name, pattern type, operation, permission)}"""
-    r, found = c.call(29, 1, b"\1\xff\xff\1" + string(principal) + b"\xff\xff\1\1"), set()
-    r.take("ih"), r.string()
-    for _ in range(r.take("i")):
-        resource = r.take("b"), r.string(), r.take("b")
-        found |= {resource + (r.string(), r.string(), r.take("bb"))[2] for _ in range(r.take("i"))}
-    return found
+    r = ask(c, "describe_acls", 1, resource_type_filter=1, resource_name_filter=None, pattern_type_filter=1, principal_filter=principal,
+            host_filter=None, operation=1, permission_type=1)
+    return {(resource["resource_type"], resource["resource_name"], resource["pattern_type"], acl["operation"], acl["permission_type"])
+            for resource in r["resources"] for acl in resource["acls"]}
 
 
 class OldSource(threading.Thread):

@@ -134,7 +134,7 @@ def test_mirrors(east, west, check):
 def test_used_prefixes(west, c, check):
     assert c.create("old") == 0 and c.wait_leader("old") and wire.commit(c, "a.reports", "old", 0) == 0
     wire.find(c, "b.tx", 1)
-    assert wire.retried(lambda: c.call(22, 1, b"\0\4b.tx\0\0\x10\0").take("ih")[1:]) == (0,)
+    assert wire.retried(c, "init_producer_id", 1, transactional_id="b.tx", transaction_timeout_ms=4096)["error_code"] == 0
     for name, text in ("a", "1 group(s) already start with 'a.', such as a.reports"), ("b", "1 transactional ID(s) already start"):
         check.says(f"a used prefix {name}. is refused", west.run("tenants", "--create", "--tenant", name, "--user", name), 1, text, "--adopt")
         check.says("and can be adopted", west.run("tenants", "--create", "--tenant", name, "--user", name, "--adopt"), 0)

@@ -46,7 +46,7 @@ static const struct {
 	{ "streams_group_heartbeat.client_tags", "limited to 1,000 entries" },
 	{ "streams_group_heartbeat.topology.subtopologies.source_topic_regex", "patterns are not supported" },
 	{ "*.subtopologies.repartition_source_topics", "nothing writes them: the whole topology is checked" },
-	{ "sync_mirror.*", "limited to 256 configs and 1,000 patterns; tests/e2e/mirror-switch has the lists of topics" },
+	{ "sync_mirror.*", "limited to 256 configs and 1,000 patterns; test_mirror_switch.py has the lists of topics" },
 	{ "update_mirror_topics.topics.configs", "limited to 1,000 entries" },
 	{ "update_mirror_topics.acls", "limited to 1,000 entries" },
 	{ "offset_commit.mirror_replaces", "the topic is not a mirror topic" },
