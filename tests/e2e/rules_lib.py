@@ -1,4 +1,4 @@
-"""What test_rules.py, test_tenant_scale.py and printed_secrets.py share."""
+"""What test_rules.py, test_tenant_scale.py and test_secrets.py share."""
 import struct
 
 from raw import string

@@ -1,4 +1,4 @@
-"""The checks of tests/e2e/arguments. Arguments: the program, the scratch directory.
+"""Every command and action survives no arguments, each option alone, and each option without its value.
 
 The commands, actions and options come from the generated reference, so new ones are covered without a change here.
 """
@@ -6,21 +6,20 @@ import collections
 import os
 import re
 import subprocess
-import sys
 
-rookery, scratch = sys.argv[1:3]
-ISOLATED = bool(os.environ.get("ROOKERY_ALONE"))
+from cluster import ROOKERY
+
 VALUE = "1"  # a valid number, but neither an address nor an existing file
 RUN_A_SERVER = [["server", "--dev"], ["server", "--env"]]  # complete command lines, which other suites test
 Option = collections.namedtuple("Option", "name brief needs_value actions text")
 
 
-def check(what, problems):
-    print(f"FAIL arguments: {what}: {problems!r}" if problems else f"ok   arguments: {what}")
+def expect_none(check, what, problems):
+    check(what, not problems, repr(problems) if problems else "")
 
 
 def run(*args):
-    return subprocess.run([rookery, *args], stdin=subprocess.DEVNULL, capture_output=True, cwd=scratch, timeout=60,
+    return subprocess.run([ROOKERY, *args], stdin=subprocess.DEVNULL, capture_output=True, timeout=60,
                           env={"PATH": os.environ["PATH"]}, text=True, errors="replace")
 
 
@@ -49,27 +48,35 @@ def problem(args, wanted=""):
     return None
 
 
-def lone_options(name, actions, options):
+def lone_options(check, isolated, name, actions, options):
     lines = [[name]] if actions else []
     for action in actions or [None]:
         start = [name, action] if action else [name]
         own = [o for o in options if not o.actions or action in o.actions]
-        if not ISOLATED and any(re.search(r"[Dd]efault.*(127\.0\.0\.1|localhost)", o.text) for o in own):
-            print(f"skip arguments: {' '.join(start)} has a default address (this user may not make namespaces)")
+        if not isolated and any(re.search(r"[Dd]efault.*(127\.0\.0\.1|localhost)", o.text) for o in own):
+            check.skip(f"{' '.join(start)} has a default address", "this user may not make namespaces")
             continue
         lines += [start] + [start + [o.name] + [VALUE] * o.needs_value for o in own]
     return [problem(line) for line in lines if line not in RUN_A_SERVER]
 
 
-def check_command(name, actions, options):
-    problems = lone_options(name, actions, options)
-    problems += [problem([name, o.name], "requires an argument|expected one argument")
-                 for o in options if o.needs_value]
-    problems += [o.name + " is not -b" for o in options if o.name == "--bootstrap-server" and o.brief != "-b"]
-    check(f"{name} ends with a message in {len(problems)} cases", [p for p in problems if p])
+def test_reference(private_network, check):
+    found = list(commands())
+    listed = set(re.findall(r"^  ([a-z][a-z0-9-]*) +[a-z]", run("help").stdout, re.M))
+    expect_none(check, "the reference has every command", listed ^ {name for name, _, _ in found})
+    expect_none(check, "the options are recognized", [name for name, _, options in found if not options and name != "decode"])
 
 
-def check_suggestions():
+def test_commands(private_network, check):
+    for name, actions, options in commands():
+        problems = lone_options(check, private_network, name, actions, options)
+        problems += [problem([name, o.name], "requires an argument|expected one argument")
+                     for o in options if o.needs_value]
+        problems += [o.name + " is not -b" for o in options if o.name == "--bootstrap-server" and o.brief != "-b"]
+        expect_none(check, f"{name} ends with a message in {len(problems)} cases", [p for p in problems if p])
+
+
+def test_suggestions(private_network, check):
     cases = {
         "topcs": 'Did you mean "rookery topics"',
         "kafka-configs.sh": 'Did you mean "rookery configs"',
@@ -87,14 +94,5 @@ def check_suggestions():
         "cluster balance --throttle 50X": "a size such as 50M",
     }
     for line, wanted in cases.items():
-        check(f"{line}: {wanted}", problem(line.split(), wanted))
-    check("nothing is suggested for nonsense", re.findall("Did you mean.*", run("topics", "--qwertz").stderr))
-
-
-found = list(commands())
-listed = set(re.findall(r"^  ([a-z][a-z0-9-]*) +[a-z]", run("help").stdout, re.M))
-check("the reference has every command", listed ^ {name for name, _, _ in found})
-check("the options are recognized", [name for name, _, options in found if not options and name != "decode"])
-for command in found:
-    check_command(*command)
-check_suggestions()
+        expect_none(check, f"{line}: {wanted}", problem(line.split(), wanted))
+    expect_none(check, "nothing is suggested for nonsense", re.findall("Did you mean.*", run("topics", "--qwertz").stderr))

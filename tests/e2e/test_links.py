@@ -1,4 +1,5 @@
-"""The checks of tests/e2e/links. Arguments: the top of the source tree, a scratch directory.
+"""The links and anchors of the manual and the folder READMEs resolve, the README lists every page, and no file names
+a missing page.
 
 Each check counts once, however many pages there are. The checks also run on a small tree with planted defects,
 so that a check which finds nothing is known to work.
@@ -7,10 +8,12 @@ import collections
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 from urllib.parse import unquote
 
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
 FENCED = re.compile(r"^ *(`{3,}|~{3,}).*?^ *\1 *$", re.M | re.S)
 CODE_SPAN = re.compile(r"(`+)(?:(?!\n\n).)+?\1", re.S)
 # The target of [text](target), or of a line "[label]: target".
@@ -131,20 +134,17 @@ CHECKS = [
 ]
 
 
-def report(what, good, findings):
-    print(f"ok   links: {what}" if good else "\n    ".join([f"FAIL links: {what}; found:", *findings]))
+def report(check, what, good, findings):
+    check(what, good, "" if good else "\n    ".join(["found:", *findings]))
 
 
-def main():
-    root, planted = Path(sys.argv[1]).resolve(), Path(sys.argv[2], "planted").resolve()
+@pytest.mark.parametrize("what, find, expected", CHECKS, ids=[find.__name__ for _, find, _ in CHECKS])
+def test_tree(what, find, expected, scratch, check):
+    findings = list(find(ROOT))
+    report(check, what, not findings, findings)
+    planted = Path(scratch).resolve()
     for name, text in PLANTED.items():
         (planted / name).parent.mkdir(parents=True, exist_ok=True)
         (planted / name).write_text(text)
-    for what, find, expected in CHECKS:
-        findings = list(find(root))
-        report(what, not findings, findings)
-        findings = list(find(planted))
-        report(f"planted defects are found: {what}", findings == expected, findings)
-
-
-main()
+    findings = list(find(planted))
+    report(check, f"planted defects are found: {what}", findings == expected, findings)
