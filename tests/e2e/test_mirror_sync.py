@@ -10,7 +10,7 @@ import pytest
 
 import mirror_sync_wire as wire
 from mirror_lib import becomes, running_site, succeeds
-from mirror_sync_wire import ALTER, CHECK, CREATE, CUTOVER, FAIL_BACK, PAUSE, PLAN, RESUME, RUN, START, STATUS, STOP, commit, committed
+from mirror_sync_wire import ALTER, CHECK, CREATE, CUTOVER, DELETE, FAIL_BACK, PAUSE, PLAN, RESUME, RUN, START, STATUS, STOP, commit, committed
 from raw import batch
 from sites import Site
 from waiting import until
@@ -31,18 +31,21 @@ SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTE
 def east(namespace, scratch, check):
     with running_site(check, scratch, "east", 1, SETTINGS + ["log.retention.ms=-1"]) as site:
         yield site
+        Mirror.delete_all()
 
 
 @pytest.fixture
 def west(namespace, scratch, check):
     with running_site(check, scratch, "west", 2, SETTINGS) as site:
         yield site
+        Mirror.delete_all()
 
 
 @pytest.fixture
 def north(namespace, scratch, check):
     with running_site(check, scratch, "north", 3, SETTINGS) as site:
         yield site
+        Mirror.delete_all()
 
 
 @pytest.fixture
@@ -52,10 +55,19 @@ def old(east):
 
 
 class Mirror:
+    running = []
+
+    @staticmethod
+    def delete_all():
+        while Mirror.running:
+            Mirror.running[-1].act(STOP, ".*")
+            Mirror.running.pop().act(DELETE)
+
     def __init__(self, name, source, site, patterns, port=9092, **configs):
         self.name, self.site = name, site
         self.act(CREATE, bootstrap_servers=f"{source[1].addr}:{port}", sync_group_offsets_interval_ms="100",
                  fetch_wait_max_ms="100", fetch_backoff_ms="50", **configs)
+        Mirror.running.append(self)
         if patterns:
             self.act(START, patterns)
 
@@ -424,6 +436,7 @@ def test_several_brokers(east, scratch, check):
     assert south.create("w-empty", 6, replicas=2) == 0
     assert not any(commit(east.c, f"w-{i}", "w-new", 2) for i in range(9))
     Mirror("wide", east, south, "w-.*")
+    Mirror.running.pop()
     becomes(check, "topics on other brokers are adopted and catch up", lambda: sync(CUTOVER).verdicts, {"w-new": "CAUGHT_UP", "w-empty": "CAUGHT_UP"})
     check.equal("groups on other brokers are synced", offsets_here(), ["2"] * 9)
     check.equal("the larger replication factor is used", {len(p[2]) for p in south.c.metadata("w-new")[1]["w-new"][1]}, {2})
@@ -443,6 +456,7 @@ def test_small_budget(east, scratch, check):
             site = Site(scratch, name, number, 1, ["queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000", "mirror.num.replica.fetchers=8"])
         site.c = site[1].conn(90)
         Mirror("big", east, site, "big").sync(RUN)
+        Mirror.running.pop()
         becomes(check, f"{name}: 43 MB are copied with a budget of 3 MB", lambda: [p["high_watermark"] for p in site.partitions("big").values()], [6] * 8)
         check.equal("without a lost connection", (site.term(), "No valid response" in site[1].words()), ([0], False))
 
