@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import INTEROP, ROOKERY, libs
+from cluster import INTEROP, ROOKERY, libs, sh
 from release import HERE, MODULES, release
 from tables import read_classes, read_expected_failures, write_classes
 from workers import Job, run_all
@@ -15,10 +15,12 @@ pytestmark = pytest.mark.usefixtures("releases", "namespace")
 
 
 @pytest.fixture(scope="session")
-def releases():
+def releases(pytestconfig):
     for version, _ in MODULES.values():
         release(version)
     libs()
+    if "server=kafka" in pytestconfig.getoption("set"):
+        os.environ["TIERED_LIBS"] = sh(f"{INTEROP}/kafka/fetch-tiered").strip()
 
 
 def why_not_counted(case):

@@ -30,6 +30,7 @@ public final class Patcher {
     public static void main(String[] args) throws CannotCompileException, IOException, NotFoundException {
         Patcher patcher = new Patcher();
         patcher.divertServers();
+        patcher.watchRemoteStore();
         patcher.useReleasedVersions();
         patcher.formatWithFeatures();
         patcher.adaptTestHelpers();
@@ -57,10 +58,22 @@ public final class Patcher {
                 method.insertBefore("upstream.Seam.refresh(this);");
             }
         }
+        // Proxies cannot extend a final class.
+        edit("org.apache.kafka.storage.internals.epoch.LeaderEpochFileCache").setModifiers(Modifier.PUBLIC);
         method("org.apache.kafka.common.test.KafkaClusterTestKit", "close")
             .insertBefore("upstream.Seam.closing(controllers().values());");
         method("org.apache.kafka.server.metrics.KafkaYammerMetrics", "defaultRegistry")
-            .insertBefore("upstream.Seam.metricsRead();");
+            .insertBefore("upstream.Seam.jvmObjectRead(\"JMX metrics\");");
+        method("org.apache.kafka.server.fault.MockFaultHandler", "firstException")
+            .insertBefore("upstream.Seam.jvmObjectRead(\"the fault handler\");");
+    }
+
+    /** The tiered storage tests list the files of their plug-in, and count its reads. */
+    private void watchRemoteStore() throws CannotCompileException, NotFoundException {
+        String plugin = "org.apache.kafka.server.log.remote.storage.LocalTieredStorage";
+        method(plugin, "traverse").insertBefore("upstream.Seam.refreshRemoteStore();");
+        method(plugin + "History", "getEvents")
+            .insertBefore("if ($1.name().equals(\"FETCH_SEGMENT\")) return upstream.Seam.remoteFetches(this, $2);");
     }
 
     /** The tests ask for metadata, feature and API versions that are still in development. */

@@ -52,7 +52,8 @@ final class Proxies {
             return OptionConverters.toScala(optional);
         }
         if (value instanceof Collection<?> values && type.getName().startsWith("scala.")) {
-            return CollectionConverters.asScala(List.copyOf(values)).toSeq();
+            var list = CollectionConverters.asScala(List.copyOf(values));
+            return type.getSimpleName().equals("Set") ? list.toSet() : list.toSeq();
         }
         return value;
     }

@@ -51,6 +51,7 @@ public final class Runner implements TestExecutionListener {
         Runner runner = new Runner(System.out);
         System.setIn(InputStream.nullInputStream());
         System.setOut(System.err);
+        RemoteStore.watch();
         for (String line = input.readLine(); line != null; line = input.readLine()) {
             runner.run(line.split(" ")[0], line.split(" ")[1]);
         }
@@ -147,6 +148,7 @@ public final class Runner implements TestExecutionListener {
                     Server.DIRECTORIES.stream().map(File::new)).toList()) {
                 Utils.delete(file);
             }
+            RemoteStore.reset();
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }

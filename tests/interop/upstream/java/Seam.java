@@ -1,11 +1,13 @@
 package upstream;
 
 import java.util.Collection;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import kafka.server.BrokerServer;
 import kafka.server.ControllerServer;
 import kafka.server.SharedServer;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.metadata.bootstrap.BootstrapMetadata;
 import org.apache.kafka.metadata.storage.Formatter;
 import org.apache.kafka.server.common.Feature;
@@ -54,16 +56,26 @@ public final class Seam {
         }
     }
 
+    /** Brings the tiered storage plug-ins up to date before a test lists their files. */
+    public static void refreshRemoteStore() {
+        RemoteStore.refresh();
+    }
+
+    /** Replaces the FETCH_SEGMENT events in a plug-in's history. */
+    public static List<?> remoteFetches(Object history, TopicPartition partition) throws Exception {
+        return RemoteFetches.events(RemoteStore.brokerWith(history), partition);
+    }
+
     /** The test kit is about to stop these controllers and their brokers. */
     public static void closing(Collection<ControllerServer> controllers) {
         controllers.forEach(controller -> serverOf(controller.sharedServer()).closing());
     }
 
-    /** Notes that a test reads the metrics registry, which has no server's metrics. */
-    public static void metricsRead() {
+    /** Notes that a test itself reads an object that only a server in its JVM would fill. */
+    public static void jvmObjectRead(String what) {
         if (StackWalker.getInstance().walk(frames -> frames.skip(2).limit(1).anyMatch(
                 frame -> frame.getClassName().contains("Test") && !frame.getMethodName().contains("clearYammer")))) {
-            Observations.JVM_OBJECTS.add("JMX metrics");
+            Observations.JVM_OBJECTS.add(what);
         }
     }
 

@@ -165,6 +165,9 @@ final class Server {
         command.add(file.toString());
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(log.toFile());
         passSecurityFiles(builder.environment());
+        if (properties.containsKey("rookery.http.listeners")) {
+            builder.environment().merge("KAFKA_OPTS", RemoteFetches.jmxOptions(id), String::concat);
+        }
         process = builder.start();
         processHasBroker = withBroker;
         RUNNING.add(this);

@@ -32,6 +32,7 @@ import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
 import org.apache.kafka.server.authorizer.Authorizer;
+import org.apache.kafka.server.log.remote.storage.RemoteLogManager;
 import org.apache.kafka.test.TestUtils;
 
 /**
@@ -49,12 +50,11 @@ final class ServerObjects {
         return Proxies.convert(switch (path) {
             case "socketServer", "raftManager", "raftManager.raftLog", "raftManager.client", "loader", "controller",
                 "groupCoordinator", "transactionCoordinator", "shareCoordinator", "dataPlaneRequestProcessor",
-                "lifecycleManager", "replicaManager", "logManager" -> member(path, type);
+                "lifecycleManager", "replicaManager", "logManager", "tokenCache" -> member(path, type);
             case "replicaManager.logManager" -> member("logManager", type);
 
             case "isShutdown" -> !server.isBroker();
-            case "brokerState", "lifecycleManager.state" ->
-                server.isBroker() && server.isAlive() ? BrokerState.RUNNING : BrokerState.NOT_RUNNING;
+            case "brokerState", "lifecycleManager.state" -> brokerState();
             case "lifecycleManager.brokerEpoch" -> image().cluster().brokerEpoch(server.id);
             case "boundPort", "socketServer.boundPort" -> port((ListenerName) args[0]);
             case "socketServer.config", "dataPlaneRequestProcessor.config" -> server.config;
@@ -94,6 +94,12 @@ final class ServerObjects {
             case "replicaManager.onlinePartition" -> replica(args[0]).partition();
             case "replicaManager.getPartitionOrException" -> replica(args[0]).partition().orElseThrow();
 
+            case "remoteLogManagerOpt" -> Optional.of(member("remoteLogManager", RemoteLogManager.class))
+                .filter(manager -> server.config.remoteLogManagerConfig().isRemoteStorageSystemEnabled());
+            case "remoteLogManager.storageManager" -> RemoteStore.plugin(server.id);
+
+            case "tokenCache.tokens" ->
+                image().delegationTokens().tokens().values().stream().map(token -> token.tokenInformation()).toList();
             case "authorizerPlugin", "dataPlaneRequestProcessor.authorizerPlugin" -> authorizer();
             case "authorizer.acls" -> image().acls().acls().values().stream().map(acl -> acl.toBinding())
                 .filter(((AclBindingFilter) args[0])::matches).toList();
@@ -114,6 +120,15 @@ final class ServerObjects {
 
     private Replica replica(Object partition) {
         return new Replica(server, (TopicPartition) partition);
+    }
+
+    /** In Kafka, a broker that has stopped remains in the state SHUTTING_DOWN. */
+    private BrokerState brokerState() {
+        if (server.isBroker() && server.isAlive()) {
+            return BrokerState.RUNNING;
+        }
+        return server.ports.containsKey(server.config.interBrokerListenerName().value())
+            ? BrokerState.SHUTTING_DOWN : BrokerState.NOT_RUNNING;
     }
 
     private String setting(String key) {

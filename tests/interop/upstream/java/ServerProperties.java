@@ -55,6 +55,7 @@ final class ServerProperties {
             properties.setProperty("log.dirs", server.config.metadataLogDir());
         }
         assignPorts();
+        RemoteStore.configure(server, properties);
         if (isTestClass(properties.getProperty("principal.builder.class", "")) && isPlaintextOnly()) {
             replacePrincipalBuilder();
         }
