@@ -107,8 +107,12 @@ must_roll(const struct st_log *l, const struct st_segment *s, uint32_t len, int6
 	int64_t waited = s->first_ms >= 0 ? max_ms - s->first_ms : now_ms - s->made_ms;
 	if (waited > r->segment_ms - l->hot->jitter_ms)
 		return true;
-	return st_index_count(&s->offsets) >= r->segment_index_bytes / ST_OFFSETS
-	       || st_index_count(&s->times) >= r->segment_index_bytes / ST_TIMES - 1;
+	/* The last slot of the time index is for the entry that closes it. An idle log writes such entries early, without
+	 * an offset entry, and they must not shorten the segment while that slot is free. */
+	int64_t offsets = st_index_count(&s->offsets), times = st_index_count(&s->times);
+	int64_t times_max = r->segment_index_bytes / ST_TIMES;
+	return offsets >= r->segment_index_bytes / ST_OFFSETS || times >= times_max
+	       || rk_min(times, offsets) >= times_max - 1;
 }
 
 /* How many bytes of whole batches go into one segment: all, or when that is too much as many as

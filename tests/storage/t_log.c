@@ -171,6 +171,21 @@ START_TEST(a_full_index_ends_its_segment)
 }
 END_TEST
 
+START_TEST(an_idle_period_does_not_end_a_segment_early)
+{
+	x.rules.index_interval_bytes = 0;
+	x.rules.segment_index_bytes = 2 * 12; /* two batches in a segment */
+	for (int i = 0; i < 5; i++) {
+		append(log_batch_of(1, 10, 1 + i), 1);
+		sync_all();
+		ck_assert_int_eq(st_log_settle(x.log), RK_OK);
+		sync_all();
+		ck_assert_uint_eq(x.log->hot->count, (uint32_t)i / 2 + 1);
+	}
+	ck_assert_int_eq(size_of("00000000000000000000.timeindex"), 2 * 12);
+}
+END_TEST
+
 START_TEST(an_index_has_an_entry_every_so_many_bytes)
 {
 	x.rules.index_interval_bytes = 1000;
@@ -1043,6 +1058,7 @@ main(void)
 	tcase_add_test(c, segments_roll_by_time_of_their_records);
 	tcase_add_test(c, the_jitter_is_taken_off_the_time);
 	tcase_add_test(c, a_full_index_ends_its_segment);
+	tcase_add_test(c, an_idle_period_does_not_end_a_segment_early);
 	tcase_add_test(c, an_index_has_an_entry_every_so_many_bytes);
 	tcase_add_test(c, what_is_too_large_for_a_segment_is_spread);
 	tcase_add_test(c, stable_is_what_a_finished_sync_covers);
