@@ -181,6 +181,40 @@ START_TEST(a_returning_follower_needs_no_right_to_list_offsets)
 }
 END_TEST
 
+/* The response of broker 2 for t-0. */
+static struct kp_list_offsets_res_topics_partitions
+list_at_follower(int32_t replica_id, int32_t leader_epoch, int64_t timestamp)
+{
+	struct api_shared shared = {.env = &o.w.env, .conf = t_conf, .core = o.core, .timers = &o.timers, .node_id = 2};
+	struct api_call call = {.shared = &shared, .head.version = 9};
+	struct kp_list_offsets_req_topics_partitions p = {.current_leader_epoch = leader_epoch, .timestamp = timestamp};
+	struct kp_list_offsets_req_topics t = {.name = rk_lit("t"), .partitions = {&p, 1}};
+	struct kp_list_offsets_req q = {.replica_id = replica_id, .topics = {&t, 1}};
+	struct kp_list_offsets_res res = {0};
+
+	rk_arena_init(&call.arena, 1 << 20);
+	ck_assert_int_eq(api_list_offsets(&call, &q, &res), API_NOW);
+	struct kp_list_offsets_res_topics_partitions result = res.topics.at[0].partitions.at[0];
+	rk_arena_free(&call.arena);
+	return result;
+}
+
+START_TEST(a_follower_lists_its_offsets_only_for_the_debugging_replica)
+{
+	enum { CONSUMER = -1, DEBUGGING = -2, LATEST = -1, EARLIEST = -2 };
+
+	put(part("t", 0), batch_of(3, b.w.wall_ms));
+	settle();
+	carry(&o);
+	ck_assert_int_eq(other("t", 0)->high, 0);
+	ck_assert_int_eq(list_at_follower(DEBUGGING, -1, LATEST).offset, 3);
+	ck_assert_int_eq(list_at_follower(DEBUGGING, -1, EARLIEST).offset, 0);
+	ck_assert_int_eq(list_at_follower(DEBUGGING, 9, LATEST).error_code, rk_err_wire(RK_UNKNOWN_LEADER_EPOCH));
+	ck_assert_int_eq(list_at_follower(CONSUMER, -1, LATEST).error_code, rk_err_wire(RK_NOT_LEADER_OR_FOLLOWER));
+	ck_assert_int_eq(list_at_follower(3, -1, LATEST).error_code, rk_err_wire(RK_NOT_LEADER_OR_FOLLOWER));
+}
+END_TEST
+
 /* Broker 1 is empty at offset 10. Broker 2 has five records, wins an unclean election, and appends more. */
 static void
 follow_with_an_empty_log(int32_t more)
@@ -960,6 +994,7 @@ main(void)
 	    records_that_the_leader_cannot_compare_leave_no_producer_state,
 	    a_returning_follower_keeps_the_producers_of_committed_records,
 	    a_returning_follower_needs_no_right_to_list_offsets,
+	    a_follower_lists_its_offsets_only_for_the_debugging_replica,
 	    a_partition_that_resumes_and_then_moves_leaves_the_session, a_partition_that_moves_and_returns_is_not_forgotten,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,

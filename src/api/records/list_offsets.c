@@ -29,6 +29,8 @@ enum {
 	EARLIEST_PENDING = -6
 };
 
+enum { DEBUGGING_REPLICA = -2 }; /* the replica ID with which followers respond too */
+
 /* So many are searched in one turn, when nothing has to be waited for. */
 enum { AT_ONCE = 64, TIERED_AT_ONCE = 16 };
 enum { LOCAL_MS = 30000 }; /* the least time for local searches, which a quota may pause */
@@ -108,7 +110,8 @@ reach(const struct kp_list_offsets_req *q, struct core_partition *p, const part_
 {
 	bool committed = q->isolation_level == 1, consumer = q->replica_id == -1;
 	enum rk_err err = q->replica_id >= 0 ? core_check_epoch(p, in->current_leader_epoch)
-					     : core_check_leader(p, in->current_leader_epoch);
+	    : q->replica_id == DEBUGGING_REPLICA ? core_check_replica(p, in->current_leader_epoch)
+	    : core_check_leader(p, in->current_leader_epoch);
 
 	if (err == RK_OK)
 		err = core_open(p, log);
