@@ -99,6 +99,7 @@ START_TEST(kafkas_names_are_aliases)
 	ck_assert_str_eq(resolve("kafka.request.logger=DEBUG"), "request");
 	ck_assert_str_eq(resolve(" state.change.logger = trace"), "state.change");
 	ck_assert_str_eq(resolve("kafka.authorizer.logger=INFO"), "authorizer");
+	ck_assert_str_eq(resolve("kafka.server.ControllerServer=INFO"), "controller");
 	ck_assert_str_eq(resolve("kafka.controller=INFO"), "controller");
 	ck_assert_str_eq(resolve("org.apache.kafka.metadata.authorizer.StandardAuthorizer=INFO"), "authorizer");
 	ck_assert_str_eq(resolve("kafka.network.RequestChannel$=WARN"), "request");
