@@ -319,13 +319,9 @@ describe(struct making *m, const struct conf_pair *pair, uint32_t count)
 	struct conf_entries e = conf_describe_topic(m->p->conf, pair, count, want, m->p->work);
 	struct shown s = { rk_arena_get(a, e.count, sizeof *s.at), 0 };
 	a->over |= m->p->work->over;
-	for (const struct conf_entry *x = e.at; s.at != NULL && x < e.at + e.count; x++) {
-		/* What only this server knows is not told to clients that did not ask for it. */
-		if (count == 0 && conf_row_find(CONF_TOPICS, rk_str_of(x->name))->shown == CONF_OURS)
-			continue;
+	for (const struct conf_entry *x = e.at; s.at != NULL && x < e.at + e.count; x++)
 		s.at[s.len++] = (shown_config){ .name = rk_str_of(x->name), .value = rk_arena_str(a, x->value),
 			.read_only = x->read_only, .config_source = x->value_source, .is_sensitive = x->sensitive };
-	}
 	return s;
 }
 
