@@ -174,6 +174,21 @@ def test_authorization(running, check):
                     until(lambda: alter(c[2], 2, CORDONED, "/nowhere") == (CLUSTER_AUTHORIZATION_FAILED, None), 20), True)
 
 
+def producer_id(m):
+    got = ask(m, "init_producer_id", 1, transactional_id=None, transaction_timeout_ms=1000)
+    return None if got["error_code"] else [got["producer_id"]]
+
+
+def test_first_producer_id(running, check):
+    with running("first_producer_id", [], [], [], []) as c:
+        check.equal("the cluster's first producer gets the ID 0 from any broker", until(lambda: producer_id(c[4]), 20), [0])
+        for round in range(3):  # each is a round trip from every broker to the controller
+            for m in c.brokers():
+                assert create(m, f"t{round}-{m.id}") == set()
+        check.equal("the other brokers then have blocks before a producer asks",
+                    {(producer_id(m) or [None])[0] for m in c.brokers()}, {1, 1000, 2000})
+
+
 def test_describe_cluster_needs_metadata_version(running, check):
     with running("no_controller_registration", [], [], release="3.6") as c:
         check.equal("before 3.7, a controller cannot describe the controllers",

@@ -1,6 +1,9 @@
 /* producer_ids.c - hands out producer IDs from blocks that the active controller allocates (Kafka's
  * RPCProducerIdManager). The next block is requested before the current one is used up.
  *
+ * A broker holds a block before a producer asks, in case of a controller outage. The exception is a cluster that has
+ * never allocated one: its first producer gets the ID 0, as in Kafka, and all other brokers then request their blocks.
+ *
  * Creating a mirror makes the allocator skip a large range. Blocks from before such a gap are dropped, because mirrored
  * batches can have the same IDs. */
 #include "base/mem.h"
@@ -82,8 +85,8 @@ drop_if_stale(const struct node_producer_ids *ids, struct block *b)
 		b->next = b->end;
 }
 
-void
-node_producer_ids_prefetch(struct node *n)
+static void
+request_if_low(struct node *n)
 {
 	struct node_producer_ids *ids = n->producer_ids;
 
@@ -91,6 +94,13 @@ node_producer_ids_prefetch(struct node *n)
 		return;
 	begin_allocation(n);
 	node_desk_ask(n, &ids->ask, KP_ALLOCATE_PRODUCER_IDS, 0, 0, &ids->request, n->conf->request_timeout_ms);
+}
+
+void
+node_producer_ids_prefetch(struct node *n)
+{
+	if (n->producer_ids->allocator > 0)
+		request_if_low(n);
 }
 
 enum rk_err
@@ -104,7 +114,7 @@ node_producer_ids_next(struct api_shared *shared, int64_t *id)
 		ids->current = ids->spare;
 		ids->spare = (struct block){ 0 };
 	}
-	node_producer_ids_prefetch(n);
+	request_if_low(n);
 	if (ids->current.next == ids->current.end)
 		return RK_COORDINATOR_LOAD_IN_PROGRESS;
 	*id = ids->current.next++;
@@ -116,6 +126,7 @@ node_producer_ids_on_snapshot(struct node *n)
 {
 	struct node_producer_ids *ids = n->producer_ids;
 	struct meta_view view;
+	bool first = ids->allocator == 0;
 
 	meta_view_begin(n->image, &view);
 	ids->allocator = rk_max(meta_next_producer_id(&view), 0);
@@ -124,7 +135,7 @@ node_producer_ids_on_snapshot(struct node *n)
 	int64_t current = ids->current.next, spare = ids->spare.next;
 	drop_if_stale(ids, &ids->current);
 	drop_if_stale(ids, &ids->spare);
-	if ((ids->current.next != current || ids->spare.next != spare) && n->ready && !n->leaving)
+	if ((first || ids->current.next != current || ids->spare.next != spare) && n->ready && !n->leaving)
 		node_producer_ids_prefetch(n); /* so that the next producer does not have to retry */
 }
 
