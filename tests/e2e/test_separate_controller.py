@@ -189,6 +189,14 @@ def test_first_producer_id(running, check):
                     {(producer_id(m) or [None])[0] for m in c.brokers()}, {1, 1000, 2000})
 
 
+def test_scram_users_on_a_controller_listener(running, check):
+    with running("scram_users", [], []) as c:
+        user = dict(name="alice", mechanism=1, iterations=4096, salt=b"salt", salted_password=bytes(32))
+        assert not errors(ask(c[1], "alter_user_scram_credentials", 0, deletions=[], upsertions=[user]))
+        check.equal("a controller describes the users that it has stored",
+                    [r["user"] for r in ask(c[1], "describe_user_scram_credentials", 0, users=None)["results"]], ["alice"])
+
+
 def test_describe_cluster_needs_metadata_version(running, check):
     with running("no_controller_registration", [], [], release="3.6") as c:
         check.equal("before 3.7, a controller cannot describe the controllers",
