@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.common.security.auth.KafkaPrincipalBuilder;
 import org.apache.kafka.common.security.auth.PlaintextAuthenticationContext;
 import org.apache.kafka.common.utils.Utils;
@@ -50,8 +51,12 @@ final class LoginProxy {
         });
     }
 
+    static KafkaPrincipal principal(KafkaPrincipalBuilder builder, String listener) {
+        return builder.build(new PlaintextAuthenticationContext(LOOPBACK, listener));
+    }
+
     String user() {
-        return builder.build(new PlaintextAuthenticationContext(LOOPBACK, listener)).getName();
+        return principal(builder, listener).getName();
     }
 
     void close() {

@@ -168,7 +168,10 @@ final class Server {
         if (properties.containsKey("rookery.http.listeners")) {
             builder.environment().merge("KAFKA_OPTS", RemoteFetches.jmxOptions(id), String::concat);
         }
-        process = builder.start();
+        // Until start() returns, the child holds this JVM's sockets, and with them the ports of other new servers.
+        synchronized (Server.class) {
+            process = builder.start();
+        }
         processHasBroker = withBroker;
         RUNNING.add(this);
         DIRECTORIES.addAll(shared.metaPropsEnsemble().logDirProps().keySet());

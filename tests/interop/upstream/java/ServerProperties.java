@@ -115,8 +115,12 @@ final class ServerProperties {
 
     /** Changes every listener to SASL PLAIN, and puts a LoginProxy on the port that the test knows. */
     private void replacePrincipalBuilder() throws Exception {
-        var builder = (KafkaPrincipalBuilder) Class.forName((String) properties.remove("principal.builder.class"))
+        var builder = (KafkaPrincipalBuilder) Class.forName(properties.getProperty("principal.builder.class"))
             .getConstructor().newInstance();
+        if (!LoginProxy.principal(builder, server.controllerListener()).getPrincipalType().equals("User")) {
+            return; // SASL has no other type of principal, so the case needs its builder.
+        }
+        properties.remove("principal.builder.class");
         Set<String> users = new TreeSet<>(List.of("ANONYMOUS", "ThrottledPrincipal", "UnboundedPrincipal"));
         Map<String, String> protocols = new HashMap<>(Map.of(server.controllerListener(), "PLAINTEXT"));
         for (var listener : server.ports.entrySet()) {
