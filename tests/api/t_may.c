@@ -787,7 +787,7 @@ START_TEST(internal_topics_are_made_for_who_may_create_them_all)
 	grant_to("User:ANONYMOUS", ACCESS_DESCRIBE, ACCESS_TOPIC, "app-", ACCESS_PREFIXED);
 	grant(ACCESS_CREATE, ACCESS_TOPIC, "app-r");
 	ck_assert_int_eq(stream(topology)->error_code, 0);
-	ck_assert(one_said("Cannot create topic app-log: the application is not authorized to create it."));
+	ck_assert(one_said("; Unauthorized to CREATE on topics app-log."));
 	ck_assert_ptr_null(core_topic_named(one_core(), rk_lit("app-r")));
 	grant(ACCESS_CREATE, ACCESS_TOPIC, "app-log");
 	stream(topology);
@@ -810,7 +810,7 @@ START_TEST(why_an_internal_topic_was_refused_is_told_for_a_while)
 	everybody();
 	for (int i = 0; i < 2; i++) {
 		stream("t >app-r; <app-r:2000000000");
-		ck_assert(one_said("do not exist: app-r.") && !one_said("Cannot create topic"));
+		ck_assert(one_said("Internal topics are missing: app-r") && !one_said("Cannot create topic"));
 		stream("t >app-r; <app-r:2000000000");
 		ck_assert(one_said("Cannot create topic app-r: "));
 		one_pass(10 * ONE_SECOND);
@@ -934,11 +934,16 @@ END_TEST
 
 START_TEST(without_their_feature_there_are_no_share_groups)
 {
+	struct rk_str group = rk_lit("q");
+	struct kp_share_group_describe_req d = { .group_ids = { &group, 1 } };
+
 	stop();
 	sim_format_share = false;
 	one_start(say);
 	ck_assert_int_eq(share(0)->error_code, rk_err_wire(RK_UNSUPPORTED_VERSION));
 	ck_assert_int_eq(share_fetch(0)->error_code, rk_err_wire(RK_UNSUPPORTED_VERSION));
+	const struct kp_share_group_describe_res *r = one_ask(BROKER, KP_SHARE_GROUP_DESCRIBE, 1, &d);
+	ck_assert(r->groups.at[0].error_code == rk_err_wire(RK_UNSUPPORTED_VERSION) && r->groups.at[0].error_message.len < 0);
 }
 END_TEST
 

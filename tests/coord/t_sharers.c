@@ -285,8 +285,30 @@ START_TEST(epochs_fence_and_the_one_before_is_taken)
 	ck_assert_int_eq(says(1, -1, NULL), refusal(RK_UNKNOWN_MEMBER_ID));
 	ck_assert(says(0, 0, "t") == 0 && res.member_epoch == 3 && res.assignment != NULL);
 	ck_assert(beats_of(0) == 4 && res.assignment == NULL);
+}
+END_TEST
+
+START_TEST(the_assignment_is_repeated_only_after_a_lost_response)
+{
+	reading();
 	c[0].line++;
-	ck_assert(beats_of(0) == 4 && res.assignment != NULL);
+	ck_assert(beats_of(0) == 4 && res.assignment == NULL);
+	crash();
+	ck_assert(beats_of(0) == 4 && res.assignment == NULL);
+	c[0].line++;
+	ck_assert(says(0, 2, NULL) == 0 && res.member_epoch == 3 && res.assignment != NULL);
+}
+END_TEST
+
+START_TEST(a_deleted_topic_leaves_the_assignment_before_the_next_target)
+{
+	says(0, 0, "tu"), serve(7, COORD_SHARE_INIT, RK_OK);
+	ck_assert(beats_of(0) == 7 && res.member_epoch == 3);
+	configure("share.assignment.interval.ms", "3000");
+	topic_gone(T), pass(1);
+	ck_assert(beats_of(0) == 3 && res.member_epoch == 3);
+	crash(), pass(3000);
+	ck_assert(beats_of(0) == 3 && res.member_epoch == 4 && res.assignment == NULL);
 }
 END_TEST
 
@@ -547,6 +569,7 @@ main(void)
 	const TTest *const claim[] = { a_partition_is_assigned_once_it_has_a_state,
 		a_state_that_failed_is_asked_for_again_with_a_higher_epoch,
 		new_partitions_begin_with_their_first_record_and_deleted_topics_go, epochs_fence_and_the_one_before_is_taken,
+		the_assignment_is_repeated_only_after_a_lost_response, a_deleted_topic_leaves_the_assignment_before_the_next_target,
 		assignments_are_an_interval_apart_but_nobody_reads_what_it_does_not_want,
 		who_is_silent_is_out_and_the_empty_group_stays, a_thousand_members_at_rest_write_and_allocate_nothing,
 		what_is_refused_leaves_no_group_behind_and_other_kinds_keep_out, offsets_are_set_of_a_group_that_is_empty_or_new,

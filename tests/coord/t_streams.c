@@ -271,13 +271,75 @@ START_TEST(epochs_fence)
 }
 END_TEST
 
-START_TEST(who_comes_on_another_connection_hears_everything_again)
+START_TEST(a_new_connection_gets_the_endpoints_but_no_unchanged_tasks)
 {
 	says(0, 0), says(0, 2);
 	ck_assert(res.active_tasks.len == -1 && res.partitions_by_user_endpoint.len == -1);
 	c[0].line++;
 	says(0, 2);
-	ck_assert(res.active_tasks.len == 1 && res.partitions_by_user_endpoint.len == 0);
+	ck_assert(res.active_tasks.len == -1 && res.partitions_by_user_endpoint.len == 0);
+	ck_assert(says(0, 2) == 0 && res.partitions_by_user_endpoint.len == -1);
+	crash();
+	ck_assert(send_as(0, obedient(0, 2)) == 0 && res.active_tasks.len == -1);
+}
+END_TEST
+
+/* The response has tasks but does not arrive, and the member reconnects. */
+static void
+loses_response(int who)
+{
+	struct kp_streams_group_heartbeat_res before = is_to[who];
+	int32_t epoch = c[who].epoch;
+
+	ck_assert(send_as(who, obedient(who, epoch)) == 0 && res.active_tasks.len >= 0);
+	is_to[who] = before;
+	c[who].epoch = epoch;
+	c[who].line++;
+}
+
+START_TEST(tasks_are_repeated_after_a_lost_response)
+{
+	says(0, 0), says(1, 0);
+	loses_response(0), loses_response(0); /* a revocation */
+	ck_assert(send_as(0, obedient(0, 2)) == 0 && active(0) == 2);
+	c[0].line++;
+	ck_assert(send_as(0, obedient(0, 2)) == 0 && res.member_epoch == 3 && res.active_tasks.len == -1);
+	loses_response(1); /* released tasks, in the same epoch */
+	ck_assert(send_as(1, obedient(1, 3)) == 0 && res.member_epoch == 3 && active(1) == 2);
+	says(1, -1);
+	loses_response(0), crash(); /* more tasks, in a new epoch */
+	ck_assert(send_as(0, obedient(0, 3)) == 0 && res.member_epoch == 4 && active(0) == 4);
+}
+END_TEST
+
+START_TEST(a_lost_revocation_is_repeated_when_the_member_reports_the_tasks_later)
+{
+	says(0, 0), says(1, 0);
+	struct kp_streams_group_heartbeat_res all = is_to[0];
+	ck_assert(says(0, 2) == 0 && active(0) == 2); /* lost, while the member is still starting its four tasks */
+	c[0].line++;
+	is_to[0].active_tasks.len = 0;
+	ck_assert(send_as(0, obedient(0, 2)) == 0 && res.active_tasks.len == -1);
+	is_to[0] = all;
+	ck_assert(send_as(0, obedient(0, 3)) == 0 && active(0) == 2);
+}
+END_TEST
+
+START_TEST(texts_that_kafkas_tests_compare_are_kafkas)
+{
+	struct rk_str why;
+	req_t q = beat_of(0, 0);
+
+	q.group_id = rk_lit("");
+	ck_assert(coord_streams_check_request(&q, &b.arena, &why) != RK_OK && rk_str_is(why, "GroupId can't be empty."));
+	configure("streams.initial.rebalance.delay.ms", "3000"), says(0, 0);
+	ck_assert(rk_str_is(res.status.at[0].status_detail,
+	    "Assignment delayed due to the configured initial rebalance delay."));
+	says(0, 9);
+	ck_assert(rk_str_is(res.error_message, "The streams group member has a greater member epoch (9) than the one known by "
+	    "the group coordinator (1). The member must abandon all its partitions and rejoin."));
+	send_as(1, streams_beat("g", "x", 2, NULL, &b.arena));
+	ck_assert(rk_str_is(res.error_message, "Member x is not a member of group g."));
 }
 END_TEST
 
@@ -532,7 +594,9 @@ main(void)
 {
 	const TTest *const claim[] = { the_first_members_wait_for_each_other, a_task_moves_when_its_member_has_given_it_up,
 		assignments_are_an_interval_apart, nothing_is_assigned_until_all_topics_are_there,
-		standbys_follow_the_groups_config, epochs_fence, who_comes_on_another_connection_hears_everything_again,
+		standbys_follow_the_groups_config, epochs_fence, a_new_connection_gets_the_endpoints_but_no_unchanged_tasks,
+		tasks_are_repeated_after_a_lost_response, a_lost_revocation_is_repeated_when_the_member_reports_the_tasks_later,
+		texts_that_kafkas_tests_compare_are_kafkas,
 		who_is_silent_or_does_not_give_back_is_out, a_static_member_comes_back_to_what_it_had,
 		a_group_keeps_its_topology_until_it_is_deleted, what_is_refused_leaves_no_group_behind,
 		all_hear_that_one_wants_the_end_until_all_have_left, members_hear_where_partitions_are_when_that_changes,

@@ -76,7 +76,7 @@ START_TEST(internal_topics_follow_from_what_their_writers_read)
 	ck_assert_int_eq(laid("<b =log; <a >b; u >a; t >c; <c:7 =other"), COORD_NO_INTERNAL);
 	ck_assert(wants("a") == 3 && wants("b") == 3 && wants("log") == 3);
 	ck_assert(wants("c") == 7 && wants("other") == 7);
-	ck_assert_str_eq(y->why, "Internal topics do not exist: a, b, c and 2 more.");
+	ck_assert_str_eq(y->why, "Internal topics are missing: a, b, c and 2 additional topics");
 	exists("a", 3), exists("b", 3), exists("log", 3), exists("c", 7), exists("other", 7);
 	coord_topology_lay(y);
 	ck_assert_int_eq(y->fit, COORD_READY);
@@ -113,7 +113,7 @@ END_TEST
 START_TEST(a_source_that_is_missing_is_named)
 {
 	ck_assert_int_eq(laid("t none >a; <a"), COORD_NO_SOURCES);
-	ck_assert_str_eq(y->why, "Source topics do not exist: none.");
+	ck_assert_str_eq(y->why, "Source topics none are missing.");
 }
 END_TEST
 

@@ -1,5 +1,6 @@
 /* streams_group_heartbeat.c - key 88: a thread of a Streams application joins, lives, hears which tasks it is to run,
  * leaves (KIP-1071). Internal topics that its topology lacks are asked for in its name. */
+#include "base/join.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/streams_group_heartbeat.h"
 #include "src/api/group/group.h"
@@ -56,45 +57,45 @@ may(struct api_call *c, const struct kp_streams_group_heartbeat_req *q, struct r
 	return any_has(c, t, HIDDEN, why) ? RK_TOPIC_AUTHORIZATION_FAILED : RK_OK;
 }
 
-/* Adds a sentence to the status that tells of the missing topics. */
+/* Appends a reason to the status that names the missing topics. */
 static void
-tell(struct api_call *c, struct kp_streams_group_heartbeat_res *res, struct rk_str topic, struct rk_str why)
+tell(struct api_call *c, struct kp_streams_group_heartbeat_res *res, struct rk_str why)
 {
 	int32_t i = 0;
 
 	while (i < res->status.len && res->status.at[i].status_code != COORD_STREAMS_NO_INTERNAL)
 		i++;
 	rk_assert(i < res->status.len);
-	rk_assert(topic.len > 0 && why.len >= 0);
 	struct rk_str *text = &res->status.at[i].status_detail;
-	struct rk_str more = rk_arena_print(&c->arena, "%.*s Cannot create topic %.*s: %.*s", text->len, text->at, topic.len,
-	    topic.at, why.len, why.at);
+	struct rk_str more = why.len < 0 ? why : rk_arena_print(&c->arena, "%.*s; %.*s", text->len, text->at, why.len, why.at);
 	if (more.len >= 0)
 		*text = more;
 }
 
-/* Who may not make them all makes none. */
+/* A client that may not create all of the topics creates none. */
 static void
 make(struct api_call *c, struct kp_create_topics_req *missing, struct kp_streams_group_heartbeat_res *res)
 {
 	bool all = api_sees_cluster(c, ACCESS_CREATE);
-	int32_t told = 0;
+	struct rk_join denied = rk_join_make(&c->arena, ", ");
 
 	rk_assert(missing->topics.len > 0 && res->error_code == 0);
-	for (int32_t i = 0; !all && i < missing->topics.len && told < TOLD; i++)
-		if (!api_may_do(c, ACCESS_CREATE, ACCESS_TOPIC, missing->topics.at[i].name)) {
-			tell(c, res, missing->topics.at[i].name, rk_lit("the application is not authorized to create it."));
-			told++;
-		}
-	if (told > 0 || c->shared->node->make_topics == NULL)
+	for (int32_t i = 0; !all && i < missing->topics.len && denied.count < TOLD; i++)
+		if (!api_may_do(c, ACCESS_CREATE, ACCESS_TOPIC, missing->topics.at[i].name))
+			rk_join_add(&denied, missing->topics.at[i].name);
+	if (denied.count > 0) {
+		struct rk_str names = rk_join_text(&denied);
+		tell(c, res, rk_arena_print(&c->arena, "Unauthorized to CREATE on topics %.*s.", names.len, names.at));
 		return;
-	for (int32_t i = 0; i < missing->topics.len && told < TOLD; i++) {
-		struct rk_str why = c->shared->node->topic_refused(c, missing->topics.at[i].name);
+	}
+	if (c->shared->node->make_topics == NULL)
+		return;
+	for (int32_t i = 0, told = 0; i < missing->topics.len && told < TOLD; i++) {
+		struct rk_str name = missing->topics.at[i].name, why = c->shared->node->topic_refused(c, name);
 		if (why.len >= 0)
-			tell(c, res, missing->topics.at[i].name, why);
+			tell(c, res, rk_arena_print(&c->arena, "Cannot create topic %.*s: %.*s", name.len, name.at, why.len, why.at));
 		told += why.len >= 0;
 	}
-	rk_assert(told <= TOLD);
 	c->shared->node->make_topics(c, missing, 2 * (int64_t)res->heartbeat_interval_ms);
 }
 

@@ -12,13 +12,12 @@ check(struct api_call *c, const struct kp_streams_group_topology_description_upd
 	if (!api_may(c, q->group_id))
 		return RK_GROUP_AUTHORIZATION_FAILED;
 	if (!coord_streams_keeps_drawings(c->shared->conf)) {
-		*why = rk_lit("This broker does not store topology descriptions: group.streams.topology.description.plugin.class is "
-		    "not set.");
+		*why = rk_lit("The broker has no streams group topology description plugin configured.");
 		return RK_UNSUPPORTED_VERSION;
 	}
 	if (rk_str_trim(q->group_id).len > 0 && rk_str_trim(q->member_id).len > 0)
 		return RK_OK;
-	*why = rk_lit("The group ID and the member ID must not be empty.");
+	*why = rk_str_trim(q->member_id).len > 0 ? rk_lit("GroupId can't be empty.") : rk_lit("MemberId can't be empty.");
 	return RK_INVALID_REQUEST;
 }
 

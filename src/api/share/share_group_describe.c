@@ -25,7 +25,8 @@ one(struct api_call *c, struct api_group_many *m, struct rk_str name, bool opera
 	enum rk_err err = !api_share_groups(c) ? RK_UNSUPPORTED_VERSION
 	    : !api_may(c, name) ? RK_GROUP_AUTHORIZATION_FAILED
 	    : name.len <= 0 ? RK_INVALID_GROUP_ID : api_group_shard(c, name, &s);
-	bool mute = err == RK_OK || err == RK_GROUP_AUTHORIZATION_FAILED || err == RK_INVALID_GROUP_ID;
+	bool mute = err == RK_OK || err == RK_UNSUPPORTED_VERSION || err == RK_GROUP_AUTHORIZATION_FAILED
+	    || err == RK_INVALID_GROUP_ID;
 
 	coord_sharers_undescribed(o, name, err, mute ? RK_STR_NULL : rk_str_of(rk_err_text(err)));
 	if (err != RK_OK)

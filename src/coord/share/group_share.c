@@ -314,7 +314,8 @@ retarget(struct turn *t)
 	rk_assert(t->epoch == t->target_epoch);
 }
 
-/* The member has its target at once, as far as it still wants it. True: it has other partitions now. */
+/* The member gets its target at once. While a new target is pending, the heartbeat that raised the group epoch already
+ * loses the topics that were deleted or unsubscribed. True: its partitions have changed. */
 static bool
 reconcile(struct turn *t)
 {
@@ -322,7 +323,7 @@ reconcile(struct turn *t)
 	bool behind = t->old == NULL || t->member_epoch != t->target_epoch;
 
 	rk_assert(t->id.len > 0);
-	if (!behind && !t->changed)
+	if (!behind && t->epoch == t->k->epoch)
 		return false;
 	struct coord_parts has = coord_share_parts_there(t->core, t->target, &t->says, t->arena);
 	bool other = !coord_parts_eq(has, t->has);
@@ -476,7 +477,8 @@ too_long(const struct coord_group *g, struct rk_str said)
 	return p != NULL && said.len > p->topic->conf->max_message_bytes;
 }
 
-/* Who comes on another connection may have missed the last answer, and is told what it has; Kafka does not. */
+/* A member that reconnects with its previous epoch has lost a response, so it gets its assignment again. Kafka relies
+ * on the client to send a full request then. */
 static void
 answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, bool other, res_t *res)
 {
@@ -485,7 +487,8 @@ answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, 
 	res->member_id = q->member_id;
 	res->member_epoch = t->member_epoch;
 	res->heartbeat_interval_ms = t->conf.heartbeat_ms;
-	if (q->member_epoch != 0 && q->subscribed_topic_names.len < 0 && !other && t->old->told_on == a->line)
+	if (q->member_epoch != 0 && q->subscribed_topic_names.len < 0 && !other
+	    && (t->old->told_on == a->line || q->member_epoch == t->old->epoch))
 		return;
 	if ((res->assignment = rk_arena_get(t->arena, 1, sizeof *res->assignment)) != NULL)
 		COORD_PARTS_PUT(res->assignment->topic_partitions, t->has, t->arena);

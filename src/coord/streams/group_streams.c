@@ -138,8 +138,10 @@ lacks(const req_t *q)
 		if (q->topology->subtopologies.at[i].source_topic_regex.len > 0)
 			return "Streams groups do not support source topic patterns. List the topics by name, or set "
 			    "group.protocol=classic.";
-	if (blank(q->member_id) || blank(q->group_id) || blank(q->instance_id) || blank(q->rack_id))
-		return "The group ID, member ID, instance ID and rack ID must not be empty.";
+	if (blank(q->member_id) || blank(q->group_id))
+		return blank(q->member_id) ? "MemberId can't be empty." : "GroupId can't be empty.";
+	if (blank(q->instance_id) || blank(q->rack_id))
+		return blank(q->instance_id) ? "InstanceId can't be empty." : "RackId can't be empty.";
 	if (q->member_epoch == 0 && (q->rebalance_timeout_ms == -1 || q->topology == NULL))
 		return "RebalanceTimeoutMs and Topology must be set when a member joins.";
 	if (q->member_epoch == 0 && (q->active_tasks.len != 0 || q->standby_tasks.len != 0 || q->warmup_tasks.len != 0))
@@ -224,9 +226,12 @@ find(const struct beat *b, struct coord_streamer **m, struct rk_str *why)
 	*m = coord_streamer_get(b->t.k, q->member_id); /* nearly always, and the others are a walk */
 	if (q->instance_id.len >= 0 && (*m == NULL || !rk_str_eq((*m)->instance, q->instance_id)))
 		*m = coord_streamer_static(b->t.k, q->instance_id);
+	if (*m == NULL && q->instance_id.len >= 0)
+		return WHY(RK_UNKNOWN_MEMBER_ID, b->t.arena, "The group %.*s has no instance %.*s.", TEXT(q->group_id),
+		    TEXT(q->instance_id));
 	if (*m == NULL)
-		return WHY(RK_UNKNOWN_MEMBER_ID, b->t.arena, "The group %.*s has no %s %.*s.", TEXT(q->group_id),
-		    q->instance_id.len >= 0 ? "instance" : "member", TEXT(q->instance_id.len >= 0 ? q->instance_id : q->member_id));
+		return WHY(RK_UNKNOWN_MEMBER_ID, b->t.arena, "Member %.*s is not a member of group %.*s.", TEXT(q->member_id),
+		    TEXT(q->group_id));
 	if (!rk_str_eq((*m)->id, q->member_id))
 		return WHY(RK_FENCED_INSTANCE_ID, b->t.arena,
 		    "The instance ID %.*s now belongs to member %.*s, so this member is fenced.", TEXT(q->instance_id),
@@ -276,9 +281,9 @@ introduce(struct beat *b, struct rk_str *why)
 		return err;
 	if (q->member_epoch != m->at.epoch && (q->member_epoch > m->at.epoch || q->member_epoch != m->at.previous
 	    || b->owned == NULL || !coord_tasks_within(b->owned, &m->at.has)))
-		return WHY(RK_FENCED_MEMBER_EPOCH, b->t.arena,
-		    "The member epoch is %d, but the request has %d. The member must abandon its tasks and rejoin the group.",
-		    m->at.epoch, q->member_epoch);
+		return WHY(RK_FENCED_MEMBER_EPOCH, b->t.arena, "The streams group member has a %s member epoch (%d) than the one "
+		    "known by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
+		    q->member_epoch > m->at.epoch ? "greater" : "smaller", q->member_epoch, m->at.epoch);
 	coord_streams_about(&b->t, q->member_id);
 	rk_assert(b->t.old == m);
 	return RK_OK;
@@ -566,15 +571,32 @@ decide(struct beat *b, struct rk_str *why)
 	return RK_OK;
 }
 
+/* Does the request suggest that the member lost a response with tasks? Kafka would not send them again, and the Streams
+ * client cannot ask for them. A lost response means a new connection, on which the client reports what it runs. */
+static bool
+missed_tasks(const struct beat *b)
+{
+	const struct coord_tasks_at *was = &b->t.was;
+	bool same_epoch = was->previous == was->epoch; /* the epoch does not show whether its last step arrived */
+
+	if (b->t.old == NULL || b->t.old->told_on == b->ask->line)
+		return false;
+	if (b->q->member_epoch != was->epoch)
+		return true;
+	if (b->owned == NULL)
+		return same_epoch;
+	return !coord_tasks_within(b->owned, &was->has)
+	    || (same_epoch && was->state != COORD_TASKS_UNREVOKED && !coord_tasks_within(&was->has, b->owned));
+}
+
 /* What everybody hears who is in. Returns the epoch that the endpoints will have. */
 static int32_t
 answer(const struct beat *b, res_t *res)
 {
 	const turn_t *t = &b->t;
 	bool changed = !coord_tasks_same(&t->was.has, &t->at.has);
-	/* Whoever comes on another connection may have missed the last answer, or had it from another coordinator, whose
-	 * epochs of endpoints were others. Kafka tells neither again. */
-	bool again = t->old != NULL && b->q->member_epoch != 0 && t->old->told_on != b->ask->line;
+	/* Endpoint epochs are not stored, so the member's may be from another coordinator and match by chance. */
+	bool reconnected = t->old != NULL && b->q->member_epoch != 0 && t->old->heard_on != b->ask->line;
 	int32_t endpoints = (int32_t)((uint32_t)t->k->endpoints_epoch
 	    + (b->endpoint_moved || (changed && t->says.user_endpoint != NULL)));
 
@@ -585,9 +607,9 @@ answer(const struct beat *b, res_t *res)
 	res->heartbeat_interval_ms = t->conf.heartbeat_ms;
 	res->task_offset_interval_ms = t->conf.offsets_ms;
 	res->acceptable_recovery_lag = t->conf.lag;
-	if (b->q->member_epoch == 0 || changed || again)
+	if (b->q->member_epoch == 0 || changed || missed_tasks(b))
 		COORD_TASKS_PUT(*res, t->k, t->at.has, t->arena);
-	if (endpoints != b->q->endpoint_information_epoch || again)
+	if (endpoints != b->q->endpoint_information_epoch || reconnected)
 		coord_streams_endpoints(t, res);
 	res->endpoint_information_epoch = b->fresh ? 0 : endpoints;
 	coord_streams_statuses(t, b->ask->version, b->q->shutdown_application, res);
@@ -606,7 +628,9 @@ settled(const struct beat *b, int32_t endpoints, res_t *res)
 	alive(m, t->conf.session_ms);
 	if (t->moved)
 		watch(m);
-	m->told_on = b->ask->line;
+	m->heard_on = b->ask->line;
+	if (res->active_tasks.len >= 0)
+		m->told_on = b->ask->line;
 	int64_t added = t->offsets.count + t->ends.count - m->offsets.count - m->ends.count;
 	if (!has_too_many_offsets(t, m)
 	    && coord_group_admit(t->group, added * (int64_t)sizeof *m->offsets.at, RK_GROWTH_NEW, NULL, NULL) == RK_OK) {

@@ -43,7 +43,8 @@ struct coord_streamer {           /* a member */
 	int64_t bytes;                /* its part of the group's charge */
 	struct rk_timer session;      /* silence */
 	struct rk_timer slow;         /* a revocation that takes too long */
-	uint64_t told_on;             /* the connection on which it was last told what it has; 0: not by this coordinator */
+	uint64_t heard_on;            /* the connection of its last heartbeat; 0: none reached this coordinator */
+	uint64_t told_on;             /* the connection on which it was last sent its tasks; 0: not by this coordinator */
 };
 
 struct coord_streams {            /* what a group of this kind has more */

@@ -96,8 +96,8 @@ coord_streams_statuses(const struct coord_streams_turn *t, int16_t version, bool
 		    y->told.epoch, t->says.topology_epoch));
 	if (t->waits != COORD_WAITS_NOT)
 		status(res, ASSIGNMENT_DELAYED, t->waits == COORD_WAITS_FOR_MEMBERS
-		    ? rk_lit("The assignment is delayed to wait for more members (streams.initial.rebalance.delay.ms).")
-		    : rk_lit("The assignment is delayed because the previous one is recent (streams.assignment.interval.ms)."));
+		    ? rk_lit("Assignment delayed due to the configured initial rebalance delay.")
+		    : rk_lit("Assignment delayed due to the configured assignment interval."));
 	if (y->fit != COORD_READY)
 		status(res, (int8_t)y->fit, rk_arena_str(a, rk_str_of(y->why)));
 	if (ender.len >= 0)
@@ -348,10 +348,10 @@ may_draw(const struct coord_group *g, const draw_t *q, struct rk_arena *a, struc
 	if (err == RK_GROUP_ID_NOT_FOUND)
 		*why = rk_arena_print(a, "Streams group %.*s not found.", TEXT(q->group_id));
 	else if (err == RK_UNKNOWN_MEMBER_ID)
-		*why = rk_arena_print(a, "The group %.*s has no member %.*s.", TEXT(q->group_id), TEXT(q->member_id));
+		*why = rk_arena_print(a, "Member %.*s is not a member of group %.*s.", TEXT(q->member_id), TEXT(q->group_id));
 	else if (err != RK_OK && q->topology_epoch != y->told.epoch)
-		*why = rk_arena_print(a, "The group's topology epoch is %d, but the request has %d.", y->told.epoch,
-		    q->topology_epoch);
+		*why = rk_arena_print(a, "Topology epoch %d does not match the group's current topology epoch %d.",
+		    q->topology_epoch, y->told.epoch);
 	else if (err != RK_OK)
 		*why = rk_lit("The topology description is invalid: each node must be a source, a processor or a sink, and a global "
 		    "store needs one source and one processor.");

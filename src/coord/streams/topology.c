@@ -230,7 +230,7 @@ unfit(struct coord_topology *t, enum coord_fit fit, enum rk_err err, const char 
 static bool
 all_there(struct coord_topology *t, bool sources)
 {
-	char list[NAMED * 256] = "";
+	char list[NAMED * 256 + 64] = "";
 	int32_t missing = 0;
 	size_t len = 0;
 
@@ -243,10 +243,11 @@ all_there(struct coord_topology *t, bool sources)
 	}
 	rk_assert(missing <= t->topics);
 	if (missing > NAMED)
-		return unfit(t, sources ? COORD_NO_SOURCES : COORD_NO_INTERNAL, RK_OK, "%s topics do not exist: %s and %d more.",
-		    sources ? "Source" : "Internal", list, missing - NAMED);
-	return missing == 0 || unfit(t, sources ? COORD_NO_SOURCES : COORD_NO_INTERNAL, RK_OK, "%s topics do not exist: %s.",
-	    sources ? "Source" : "Internal", list);
+		snprintf(list + len, sizeof list - len, " and %d additional topics", missing - NAMED);
+	if (missing == 0)
+		return true;
+	return sources ? unfit(t, COORD_NO_SOURCES, RK_OK, "Source topics %s are missing.", list)
+	    : unfit(t, COORD_NO_INTERNAL, RK_OK, "Internal topics are missing: %s", list);
 }
 
 /* Kafka goes through all subtopologies again and again, until each has found a number among what it reads. Here each
