@@ -204,6 +204,23 @@ START_TEST(a_lock_runs_out_unless_it_is_renewed)
 }
 END_TEST
 
+START_TEST(redeliveries_halve_however_the_records_were_batched)
+{
+	group_config_is("share.delivery.count.limit", "10");
+	produce(0, 16, 2);
+	is(fetch(&m[0], ""), "0-31");
+	for (int i = 2; i < 5; i++)
+		fetch(&m[0], "0-31:r");
+	is(fetch(&m[0], "0-31:r"), "0-31x5");
+	is(fetch(&m[0], "0-31:r"), "0-15x6");
+	is(fetch(&m[0], "0-15:r"), "0-7x7");
+	is(fetch(&m[0], "0-7:r"), "0-3x8");
+	is(fetch(&m[0], "0-3:a"), "4-7x8");
+	is(fetch(&m[0], "4-7:a"), "8-15x7");
+	is(fetch(&m[0], "8-15:a"), "16-31x6");
+}
+END_TEST
+
 START_TEST(poison_travels_in_less_company_and_is_given_up)
 {
 	char acks[32];
@@ -757,7 +774,7 @@ main(void)
 		an_answer_waits_for_the_share_coordinator_and_writes_are_shared,
 		a_write_that_fails_takes_its_acknowledgements_back,
 		a_lock_runs_out_unless_it_is_renewed,
-		poison_travels_in_less_company_and_is_given_up,
+		poison_travels_in_less_company_and_is_given_up, redeliveries_halve_however_the_records_were_batched,
 		a_lower_limit_and_a_count_from_nowhere_end_deliveries,
 		a_late_acknowledgement_waits_until_the_archived_record_is_written,
 		no_more_are_in_flight_than_the_group_allows,

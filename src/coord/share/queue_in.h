@@ -75,6 +75,7 @@ struct coord_queue {
 	bool blocked;     /* a pick found nothing though there is something: not before the next turn */
 	uint32_t misses;  /* walks in a row that met the disk */
 	struct { int64_t from, limit, bytes; } weighed;
+	struct coord_span { int64_t first, count; } suspects; /* the records that are being halved to find poison */
 
 	bool lettered;               /* it may have records that are archiving */
 	struct coord_letter *letter; /* under way */

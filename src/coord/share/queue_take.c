@@ -86,6 +86,7 @@ coord_queue_patient(const struct coord_queue *q)
 struct picker {
 	struct coord_runs *runs;
 	struct coord_pick *pick;
+	struct coord_span *suspects;
 	struct coord_share_conf conf;
 	int32_t limit, cap; /* of deliveries; of pick->range */
 	int64_t next;       /* the first available offset that is not picked */
@@ -192,7 +193,8 @@ add(struct picker *p, int64_t last, int32_t deliveries, bool border)
 	k->range[k->ranges++] = (struct coord_share_run){ p->next, last, (int16_t)deliveries, COORD_ACQUIRED };
 }
 
-/* How many may be taken of records that were delivered so often, and lie from next to last in the batch. */
+/* How many may be taken of records that were delivered so often, and lie from next to last in the batch. The count
+ * is a fraction of the records that first came back together, however the producer has batched them. */
 static int64_t
 allowed(struct picker *p, int32_t deliveries, int64_t last)
 {
@@ -203,6 +205,9 @@ allowed(struct picker *p, int32_t deliveries, int64_t last)
 	rk_assert(deliveries < p->limit);
 	if (deliveries >= often && count == 0) {
 		int64_t span = rk_max(last - p->next, kp_batch_last_delta(head)) + 1;
+		if (p->next < p->suspects->first || p->next >= p->suspects->first + p->suspects->count)
+			*p->suspects = (struct coord_span){ p->next, last - p->next + 1 };
+		span = rk_max(span, p->suspects->count);
 		p->few.deliveries = deliveries;
 		p->few.last = rk_max(last, kp_batch_last(head));
 		p->few.count = deliveries == p->limit - 1 ? 1 : rk_max(1, span >> rk_min(deliveries - often + 1, 32));
@@ -277,6 +282,7 @@ coord_seat_pick(struct coord_seat *s, struct coord_pick *k)
 	memset(&p, 0, offsetof(struct picker, walk));
 	p.runs = &q->runs;
 	p.pick = k;
+	p.suspects = &q->suspects;
 	p.conf = coord_queue_conf(q);
 	p.limit = coord_queue_rules(q, &p.conf).deliveries;
 	p.next = coord_runs_available(p.runs);
