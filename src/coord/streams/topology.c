@@ -413,7 +413,9 @@ copartition(struct coord_topology *t, const struct coord_sub *s, int32_t group, 
 	rk_assert(partitions != 0);
 	for (int32_t i = 0; (u = joined(t, s, group, i)) != NULL; i++) {
 		if (u->fixed != 0 && partitions_of(u) != partitions)
-			return differ(t, lead, u);
+			return unfit(t, COORD_MISFIT, RK_OK, "Number of partitions [%d] of repartition topic [%.*s] doesn't match "
+			    "number of partitions [%d] of the source topic. It must be copartitioned with %.*s.", partitions_of(u),
+			    TEXT(u->name), partitions, TEXT(lead->name));
 		if (u->repartition)
 			u->decided = partitions;
 	}
