@@ -18,7 +18,7 @@ class Class:
 class ExpectedFailure:
     class_name: str  # without its package
     case: str  # a regular expression for "METHOD" or "METHOD DISPLAY-NAME"
-    servers: str  # rookery or both
+    kind: str  # rookery, both or racy
     reason: str
 
     def matches(self, class_name: str, method: str, display_name: str) -> bool:
@@ -41,12 +41,12 @@ def write_classes(classes: list[Class]) -> None:
 
 
 def read_expected_failures() -> list[ExpectedFailure]:
-    """An unindented line has the servers and the reason of the indented cases below it."""
+    """An unindented line has the kind and the reason of the indented cases below it."""
     failures, heading = [], []
     for row in rows("expected-failures"):
         if row[0].isspace():
             failures.append(ExpectedFailure(*row.strip().split("#", 1), *heading))
         else:
             heading = row.split(": ", 1)
-            assert heading[0] in ("rookery", "both"), row
+            assert heading[0] in ("rookery", "both", "racy"), row
     return failures

@@ -23,9 +23,11 @@ def releases(pytestconfig):
         os.environ["TIERED_LIBS"] = sh(f"{INTEROP}/kafka/fetch-tiered").strip()
 
 
-def why_not_counted(case):
+def why_not_counted(case, expected):
     if case.server_faults:
         return None
+    if expected and expected.kind == "racy":
+        return f"it {case.status}, but it is racy"
     if case.status == "disabled":
         return "Kafka has disabled it"
     if case.jvm_objects:
@@ -40,14 +42,14 @@ def why_not_counted(case):
 def judge(check, class_name, case, server, expected_failures):
     """Checks a case against the expected failures, and returns its column in the summary."""
     name = f"{class_name.rpartition('.')[2]}#{case.method} {case.display_name.removeprefix(case.method).strip()[:200]}"
-    if why := why_not_counted(case):
+    expected = next((f for f in expected_failures if f.matches(class_name, case.method, case.display_name)), None)
+    if why := why_not_counted(case, expected):
         print(f"# not counted: {name}: {why}")
         return "not counted"
     passed = case.status == "passed" and not case.server_faults
-    expected = next((f for f in expected_failures if f.matches(class_name, case.method, case.display_name)), None)
-    if expected and (server == "rookery" or expected.servers == "both") and not case.server_faults:
+    if expected and (server == "rookery" or expected.kind == "both") and not case.server_faults:
         check(f"{name} fails as expected", not passed, "it passes; remove it from expected-failures" if passed else "")
-        return "fail on Kafka too" if expected.servers == "both" else "differ on purpose"
+        return "fail on Kafka too" if expected.kind == "both" else "differ on purpose"
     problem = "; ".join([*case.server_faults, " ".join(case.message.split())[:600], f"see {case.evidence}"])
     return "pass" if check(name, passed, "" if passed else problem) else "fail"
 
