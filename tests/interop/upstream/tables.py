@@ -21,8 +21,11 @@ class ExpectedFailure:
     kind: str  # rookery, both or racy
     reason: str
 
+    def is_in(self, class_name: str) -> bool:
+        return class_name.endswith("." + self.class_name)
+
     def matches(self, class_name: str, method: str, display_name: str) -> bool:
-        return class_name.endswith("." + self.class_name) and any(re.fullmatch(self.case, x) for x in (method, f"{method} {display_name}"))
+        return self.is_in(class_name) and any(re.fullmatch(self.case, x) for x in (method, f"{method} {display_name}"))
 
 
 def rows(file: str) -> list[str]:

@@ -11,6 +11,7 @@ from release import HERE, MODULES, release
 from tables import read_classes, read_expected_failures, write_classes
 from workers import Job, run_all
 
+ALL = ".*"
 pytestmark = pytest.mark.usefixtures("releases", "namespace")
 
 
@@ -54,13 +55,14 @@ def judge(check, class_name, case, server, expected_failures):
     return "pass" if check(name, passed, "" if passed else problem) else "fail"
 
 
-def run_classes(check, scratch, classes, server, workers, methods=".*", record=False):
+def run_classes(check, scratch, classes, server, workers, methods=lambda name: ALL, record=False):
+    """methods(class name) is a regular expression."""
     assert server in ("rookery", "kafka")
     os.environ["KAFKA_LOG4J"] = str(HERE / "log4j2.properties")
     command = [ROOKERY, "server"] if server == "rookery" else [f"{INTEROP}/kafka/kafka", "kafka-server-start"]
     by_name, expected_failures = {c.name: c for c in classes}, read_expected_failures()
     longest_first = sorted(classes, key=lambda c: (MODULES[c.module][0], -c.seconds))
-    jobs = [Job(release(MODULES[c.module][0]), c.name, methods) for c in longest_first]
+    jobs = [Job(release(MODULES[c.module][0]), c.name, methods(c.name)) for c in longest_first]
     totals = collections.defaultdict(collections.Counter)
     for job, cases in run_all(jobs, command, Path(scratch), workers):
         row = by_name[job.class_name]
@@ -71,7 +73,7 @@ def run_classes(check, scratch, classes, server, workers, methods=".*", record=F
         if record:
             row.cases, row.seconds = counted, seconds
             write_classes([row if (c.module, c.name) == (row.module, row.name) else c for c in read_classes()])
-        elif methods == ".*" and server == "rookery" and counted != row.cases:
+        elif job.methods == ALL and server == "rookery" and counted != row.cases:
             check.no(f"{row.name}: {counted} cases count, but the file \"classes\" says {row.cases}")
     totals["all"] = sum(totals.values(), collections.Counter())
     for module, columns in totals.items():
@@ -91,7 +93,18 @@ def test_all(check, scratch, only="", server="rookery", workers=6, record=0):
     pattern, _, methods = only.partition("#")
     classes = [c for c in read_classes() if re.search(pattern, f"{c.module} {c.name}") and not c.note.startswith("not run")]
     assert not (record and (methods or server != "rookery")), "record needs whole classes and rookery"
-    run_classes(check, scratch, classes, server, workers, methods or ".*", bool(record))
+    run_classes(check, scratch, classes, server, workers, lambda name: methods or ALL, bool(record))
+
+
+@pytest.mark.long
+@pytest.mark.time_limit(7200)
+def test_baseline(check, scratch, workers=2):
+    """On Kafka, the cases that are listed under "rookery" pass, and those under "both" fail."""
+    listed = [f for f in read_expected_failures() if f.kind != "racy"]
+
+    def methods(class_name):
+        return "|".join(f.case.split()[0] for f in listed if f.is_in(class_name))
+    run_classes(check, scratch, [c for c in read_classes() if methods(c.name)], "kafka", workers, methods)
 
 
 @pytest.mark.long
