@@ -22,7 +22,7 @@ public final class ClassFinder {
     public static void main(String[] args) throws IOException, NotFoundException {
         try (JarFile jar = new JarFile(args[0])) {
             for (String file : jar.stream().map(JarEntry::getName).sorted().toList()) {
-                if (!file.endsWith(".class") || file.contains("$")) {
+                if (!file.matches("[^$]*(\\$\\w+Test)?\\.class")) { // top-level classes, and nested ones named *Test
                     continue;
                 }
                 CtClass type = ClassPool.getDefault().get(file.replace(".class", "").replace('/', '.'));
