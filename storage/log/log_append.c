@@ -115,6 +115,16 @@ must_roll(const struct st_log *l, const struct st_segment *s, uint32_t len, int6
 	       || rk_min(times, offsets) >= times_max - 1;
 }
 
+/* The number of batches whose entries surely fit into the active segment's indexes, and into those of a new one. */
+static int64_t
+index_room(const struct st_log *l)
+{
+	const struct st_segment *s = st_log_active(l);
+
+	return rk_min(l->rules->segment_index_bytes / ST_OFFSETS - st_index_count(&s->offsets),
+	    l->rules->segment_index_bytes / ST_TIMES - 1 - st_index_count(&s->times));
+}
+
 /* How many bytes of whole batches go into one segment: all, or when that is too much as many as
  * fit, or one. */
 static uint32_t
@@ -123,7 +133,7 @@ portion(const struct st_log *l, const uint8_t *p, uint32_t len, int64_t *last, i
 	uint32_t n = 0;
 
 	*max_ms = -1;
-	while (n < len) {
+	for (int64_t room = index_room(l); n < len && (n == 0 || room > 0); room--) {
 		uint32_t one = (uint32_t)kp_batch_bytes(p + n);
 		if (n > 0
 		    && ((int64_t)n + one > l->rules->segment_bytes

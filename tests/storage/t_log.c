@@ -171,6 +171,24 @@ START_TEST(a_full_index_ends_its_segment)
 }
 END_TEST
 
+START_TEST(many_batches_in_one_append_do_not_overfill_an_index)
+{
+	enum { BATCHES = 30 };
+	int32_t len = log_batch_of(1, 10, 1).len;
+	char *all = rk_arena_raw(&x.arena, (size_t)len * BATCHES);
+
+	x.rules.index_interval_bytes = 0;
+	x.rules.segment_index_bytes = 6 * 12;
+	for (int i = 0; i < BATCHES; i++)
+		memcpy(all + i * len, log_batch_of(1, 10, 1 + i).at, (size_t)len);
+	append((struct rk_str){ all, BATCHES * len }, 1);
+	sync_all();
+	ck_assert_uint_ge(x.log->hot->count, 4);
+	ck_assert_int_le(size_of("00000000000000000000.timeindex"), 6 * 12);
+	check_indexes();
+}
+END_TEST
+
 START_TEST(an_idle_period_does_not_end_a_segment_early)
 {
 	x.rules.index_interval_bytes = 0;
@@ -1058,6 +1076,7 @@ main(void)
 	tcase_add_test(c, segments_roll_by_time_of_their_records);
 	tcase_add_test(c, the_jitter_is_taken_off_the_time);
 	tcase_add_test(c, a_full_index_ends_its_segment);
+	tcase_add_test(c, many_batches_in_one_append_do_not_overfill_an_index);
 	tcase_add_test(c, an_idle_period_does_not_end_a_segment_early);
 	tcase_add_test(c, an_index_has_an_entry_every_so_many_bytes);
 	tcase_add_test(c, what_is_too_large_for_a_segment_is_spread);
