@@ -308,7 +308,9 @@ START_TEST(a_deleted_topic_leaves_the_assignment_before_the_next_target)
 	topic_gone(T), pass(1);
 	ck_assert(beats_of(0) == 3 && res.member_epoch == 3);
 	crash(), pass(3000);
-	ck_assert(beats_of(0) == 3 && res.member_epoch == 4 && res.assignment == NULL);
+	ck_assert(beats_of(0) == 3 && res.member_epoch == 4 && res.assignment != NULL); /* epoch 3 does not prove the change */
+	c[0].line++;
+	ck_assert(beats_of(0) == 3 && res.assignment == NULL);
 }
 END_TEST
 

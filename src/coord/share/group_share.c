@@ -329,7 +329,7 @@ reconcile(struct turn *t)
 	bool other = !coord_parts_eq(has, t->has);
 	if (!behind && !other)
 		return false;
-	v.previous_member_epoch = behind ? t->member_epoch : t->old->previous;
+	v.previous_member_epoch = t->member_epoch;
 	t->member_epoch = t->target_epoch;
 	t->has = has;
 	rk_assert(has.count <= t->target.count);
@@ -477,8 +477,8 @@ too_long(const struct coord_group *g, struct rk_str said)
 	return p != NULL && said.len > p->topic->conf->max_message_bytes;
 }
 
-/* A member that reconnects with its previous epoch has lost a response, so it gets its assignment again. Kafka relies
- * on the client to send a full request then. */
+/* A member that reconnects gets its assignment again, unless its epoch proves that it has it. That is not so if the
+ * partitions last changed within an epoch. Kafka relies on the client to send a full request after a lost response. */
 static void
 answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, bool other, res_t *res)
 {
@@ -488,7 +488,7 @@ answer(const struct turn *t, const struct coord_group_asker *a, const req_t *q, 
 	res->member_epoch = t->member_epoch;
 	res->heartbeat_interval_ms = t->conf.heartbeat_ms;
 	if (q->member_epoch != 0 && q->subscribed_topic_names.len < 0 && !other
-	    && (t->old->told_on == a->line || q->member_epoch == t->old->epoch))
+	    && (t->old->told_on == a->line || (q->member_epoch == t->old->epoch && t->old->previous != t->old->epoch)))
 		return;
 	if ((res->assignment = rk_arena_get(t->arena, 1, sizeof *res->assignment)) != NULL)
 		COORD_PARTS_PUT(res->assignment->topic_partitions, t->has, t->arena);
