@@ -1,15 +1,16 @@
 """With a controller whose configuration differs from the brokers', the right node's configs count."""
+import subprocess
 from contextlib import contextmanager
 
 import pytest
 
 import rules_lib
-from cluster import BROKER, CONTROLLER
+from cluster import BROKER, CONTROLLER, ROOKERY
 from schema import Client, errors
 from waiting import until
 
 INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT, INVALID_CONFIG, INVALID_REQUEST = 38, 39, 40, 42
-CLUSTER_AUTHORIZATION_FAILED, UNSUPPORTED_VERSION, TOPIC, OF_BROKER = 31, 35, 2, 4
+CLUSTER_AUTHORIZATION_FAILED, TOPIC, OF_BROKER = 31, 2, 4
 CORDONED, APPEND, METADATA_4_3 = "cordoned.log.dirs", 2, 30
 
 
@@ -197,7 +198,8 @@ def test_scram_users_on_a_controller_listener(running, check):
                     [r["user"] for r in ask(c[1], "describe_user_scram_credentials", 0, users=None)["results"]], ["alice"])
 
 
-def test_describe_cluster_needs_metadata_version(running, check):
+def test_upgrade_through_a_controller(running, check):
     with running("no_controller_registration", [], [], release="3.6") as c:
-        check.equal("before 3.7, a controller cannot describe the controllers",
-                    ask(c[1], "describe_cluster", 1, endpoint_type=2)["error_code"], UNSUPPORTED_VERSION)
+        command = [ROOKERY, "features", "--bootstrap-controller", f"{c[1].addr}:{CONTROLLER}", "upgrade", "--release-version", "3.7"]
+        done = subprocess.run(command, capture_output=True, text=True)
+        check("a controller serves our commands before metadata.version 3.7", done.returncode == 0, done.stderr)

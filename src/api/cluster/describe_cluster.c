@@ -46,9 +46,6 @@ api_describe_cluster(struct api_call *c, const struct kp_describe_cluster_req *q
 	int8_t type = c->head.version >= 1 ? q->endpoint_type : BROKERS;
 
 	rk_assert(c->view.txn != NULL);
-	if (c->controller && meta_feature(&c->view, rk_lit("metadata.version")) < META_MV_CONTROLLERS)
-		return refuse(res, RK_UNSUPPORTED_VERSION, rk_lit("Direct-to-controller communication is not supported with the "
-		    "current MetadataVersion. Connect to a broker, or upgrade metadata.version to 3.7-IV0 or later."));
 	if (c->controller && !api_may_cluster(c, ACCESS_ALTER))
 		return refuse(res, RK_CLUSTER_AUTHORIZATION_FAILED, rk_str_of(rk_err_text(RK_CLUSTER_AUTHORIZATION_FAILED)));
 	if (type != BROKERS && type != CONTROLLERS)

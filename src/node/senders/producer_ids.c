@@ -1,8 +1,8 @@
 /* producer_ids.c - hands out producer IDs from blocks that the active controller allocates (Kafka's
  * RPCProducerIdManager). The next block is requested before the current one is used up.
  *
- * A broker holds a block before a producer asks, in case of a controller outage. The exception is a cluster that has
- * never allocated one: its first producer gets the ID 0, as in Kafka, and all other brokers then request their blocks.
+ * A broker holds a block before a producer asks, in case of a controller outage. With separate controllers, the first
+ * block is left for the first producer, which gets the ID 0 as in Kafka. All other brokers then request their blocks.
  *
  * Creating a mirror makes the allocator skip a large range. Blocks from before such a gap are dropped, because mirrored
  * batches can have the same IDs. */
@@ -126,7 +126,7 @@ node_producer_ids_on_snapshot(struct node *n)
 {
 	struct node_producer_ids *ids = n->producer_ids;
 	struct meta_view view;
-	bool first = ids->allocator == 0;
+	bool first = ids->allocator == 0 && n->conf->is_broker;
 
 	meta_view_begin(n->image, &view);
 	ids->allocator = rk_max(meta_next_producer_id(&view), 0);
