@@ -32,13 +32,10 @@ meta_room(const struct meta_image *im)
 }
 
 enum rk_err
-meta_close(struct meta_image *im)
+meta_mark_clean(struct meta_image *im)
 {
 	rk_assert(im->magic == META_IMAGE_MAGIC && !im->planning);
-	enum rk_err err = st_tables_close(im->tables);
-	im->tables = NULL;
-	meta_free(im);
-	return err;
+	return st_tables_mark_clean(im->tables);
 }
 
 void

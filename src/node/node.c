@@ -2,8 +2,8 @@
  *
  * Startup opens the log directories, the metadata image and the quorum. A sole voter becomes the leader at once. When
  * its first records are committed, the broker loads its logs, registers and serves clients (broker/broker.c).
- * Shutdown stops reading requests, syncs the logs, writes the checkpoints and the clean shutdown marker, and closes
- * the image. */
+ * Shutdown stops reading requests, syncs the logs, writes the checkpoints and the clean shutdown marker, and marks
+ * the image as clean. */
 #include "base/mem.h"
 #include "base/say.h"
 #include "src/node/broker/broker.h"
@@ -96,6 +96,8 @@ node_flush(struct node *n)
 	node_rearm(n);
 }
 
+/* Must not free anything: the rest of this batch of completions or timers still runs, and so do the callbacks of the
+ * connections that the world closes before node_free. */
 static void
 finish_stop(struct node *n, enum rk_err err)
 {
@@ -108,10 +110,8 @@ finish_stop(struct node *n, enum rk_err err)
 		node_tenants_settle(n);
 		node_meter_save(n);
 	}
-	if (err == RK_OK && !n->failed && meta_close(n->image) == RK_OK) {
-		n->image = NULL;
-		n->shared.image = NULL;
-	}
+	if (err == RK_OK && !n->failed)
+		(void)meta_mark_clean(n->image); /* without the mark, the next start rebuilds the image */
 	if (done != NULL)
 		done(n->stopped_arg, n->failed ? RK_KAFKA_STORAGE_ERROR : err);
 }

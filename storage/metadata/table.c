@@ -370,7 +370,7 @@ drop_spares(struct st_tables *t)
 }
 
 enum rk_err
-st_tables_close(struct st_tables *t)
+st_tables_mark_clean(struct st_tables *t)
 {
 	char path[PATH_MAX];
 	struct stat st;
@@ -392,12 +392,12 @@ st_tables_close(struct st_tables *t)
 		}
 		if (rc == 0)
 			rc = mdb_env_sync(t->map->env, 1);
-		if (rc == 0)
+		if (rc == 0) {
+			t->marked = true; /* a failure can leave the mark behind, too */
 			rc = mark_set(t);
+		}
 	}
-	enum rk_err err = rc == 0 ? RK_OK : failed(t, "closed cleanly", rc);
-	st_tables_free(t);
-	return err;
+	return rc == 0 ? RK_OK : failed(t, "closed cleanly", rc);
 }
 
 /* Releases what was kept for the write transaction. */

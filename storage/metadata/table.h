@@ -2,8 +2,8 @@
  *
  * Keys and values are bytes; keys are ordered by memcmp. One write transaction at a time, with children;
  * read transactions see the last commit. A commit is not synced: the image can be rebuilt, so it carries
- * a mark that is set by a clean close and cleared, durably, by the first write after an open. An image
- * that was not closed cleanly is thrown away at open (RK_NOT_FOUND semantics: *fresh is true). */
+ * a mark that is set at a clean shutdown and cleared, durably, by the next write. An image
+ * without the mark is thrown away at open (RK_NOT_FOUND semantics: *fresh is true). */
 #ifndef ST_TABLE_H
 #define ST_TABLE_H
 #include "base/env.h"
@@ -14,9 +14,9 @@ struct st_txn;
 /* Opens or makes the environment at path (a folder of its own) with tables 0..count-1. One that is not
  * whole is said and remade: *fresh. An error means the folder cannot be used at all; it has been said. */
 rk_must_use enum rk_err st_tables_open(const char *path, uint32_t count, struct st_tables **, bool *fresh);
-/* Syncs, marks clean, closes. */
-rk_must_use enum rk_err st_tables_close(struct st_tables *);
-void st_tables_free(struct st_tables *); /* as a crash would */
+/* Syncs the tables and marks them clean. They stay open, and the next write removes the mark. An error is logged. */
+rk_must_use enum rk_err st_tables_mark_clean(struct st_tables *);
+void st_tables_free(struct st_tables *); /* writes nothing */
 
 /* So many bytes can be written although the disk is full: it was seen to after the last commit. */
 int64_t st_tables_room(const struct st_tables *);

@@ -14,6 +14,7 @@
 #include "protocol/gen/sasl_handshake.h"
 #include "src/access/authn/sasl.h"
 #include "src/node/auth/auth.h"
+#include "src/node/broker/broker_in.h"
 #include "src/node/client/client.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
@@ -42,6 +43,13 @@ now_ms(struct rk_env *e)
 {
 	(void)e;
 	return world.now_ms;
+}
+
+static void
+wake(struct rk_env *e, int64_t at_ms)
+{
+	(void)e;
+	(void)at_ms;
 }
 
 static uint64_t
@@ -182,7 +190,7 @@ tickets_are_read(void)
 }
 
 static const struct rk_world calls = { .gss_begin = gss_begin, .gss_turn = gss_turn, .gss_end = gss_end,
-	.now_ms = now_ms, .wall_ms = now_ms, .chance = chance, .conn_send = conn_send,
+	.now_ms = now_ms, .wall_ms = now_ms, .wake = wake, .chance = chance, .conn_send = conn_send,
 	.conn_resume = conn_resume, .conn_close = conn_close, .conn_peer = conn_peer, .conn_open = conn_open };
 
 /* One frame of what e has sent; NULL: there is none. */
@@ -749,6 +757,36 @@ START_TEST(who_leaves_meanwhile_leaves_nothing_behind)
 }
 END_TEST
 
+static void
+note_stop(void *arg, enum rk_err err)
+{
+	ck_assert_int_eq(err, RK_OK);
+	*(bool *)arg = true;
+}
+
+/* A worker's result, or the login's timer, can follow the end of the shutdown in the same batch of events. */
+START_TEST(a_login_can_resume_after_the_shutdown_has_finished)
+{
+	struct node_broker broker = { .node = node, .left_soon = { .at_ms = INT64_MAX, .fire = node_broker_left_soon } };
+	bool stopped = false;
+
+	node->broker = &broker;
+	connect_();
+	ck_assert_int_eq(handshake("GSSAPI"), 0);
+	ck_assert_ptr_null(ticket("alice@R"));
+	node_stop(node, note_stop, &stopped);
+	later(0);
+	settle();
+	pass(0);
+	ck_assert(stopped);
+	if (_i == 1)
+		later(1000);
+	ck_assert(tickets_are_read());
+	ck_assert_ptr_nonnull(heard(KP_SASL_AUTHENTICATE, 1));
+	node->broker = NULL;
+}
+END_TEST
+
 START_TEST(a_ticket_that_is_never_read_is_refused)
 {
 	connect_();
@@ -834,6 +872,7 @@ main(void)
 	tcase_add_loop_test(c, a_node_that_is_refused_says_why, 0, 2);
 	tcase_add_test(c, a_login_waits_for_its_ticket_to_be_read);
 	tcase_add_test(c, who_leaves_meanwhile_leaves_nothing_behind);
+	tcase_add_loop_test(c, a_login_can_resume_after_the_shutdown_has_finished, 0, 2);
 	tcase_add_test(c, a_ticket_that_is_never_read_is_refused);
 	tcase_add_loop_test(c, a_bad_ticket_is_refused_as_kafka_does_it, 0, 3);
 	tcase_add_test(c, nodes_log_in_to_nodes_by_tickets);

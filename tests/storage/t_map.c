@@ -62,7 +62,8 @@ reopen_image(void)
 {
 	bool fresh;
 
-	ck_assert_int_eq(meta_close(t_image), RK_OK);
+	ck_assert_int_eq(meta_mark_clean(t_image), RK_OK);
+	meta_free(t_image);
 	ck_assert_int_eq(meta_open(t_dir, &t_image, &fresh), RK_OK);
 	ck_assert(!fresh);
 }
@@ -268,7 +269,8 @@ START_TEST(an_image_that_cannot_be_mapped_is_kept)
 	bool fresh;
 
 	commit_rows(0, MANY);
-	ck_assert_int_eq(meta_close(t_image), RK_OK);
+	ck_assert_int_eq(meta_mark_clean(t_image), RK_OK);
+	meta_free(t_image);
 	mapping_max = FIRST_MAP_BYTES;
 	ck_assert_int_eq(meta_open(t_dir, &t_image, &fresh), RK_NO_MEMORY);
 	expect_advice();
@@ -286,7 +288,8 @@ START_TEST(the_map_size_of_earlier_releases_is_ignored)
 	bool fresh;
 
 	commit_rows(0, 5);
-	ck_assert_int_eq(meta_close(t_image), RK_OK);
+	ck_assert_int_eq(meta_mark_clean(t_image), RK_OK);
+	meta_free(t_image);
 	int fd = open(rk_arena_print(&t_arena, "%s/data.mdb", t_dir).at, O_WRONLY);
 	for (off_t page = 0; page < 2; page++)
 		ck_assert_int_eq(pwrite(fd, &earlier, 8, page * rk_min(sysconf(_SC_PAGESIZE), 32768) + MAP_SIZE_POS), 8);

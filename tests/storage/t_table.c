@@ -130,7 +130,8 @@ END_TEST
 START_TEST(a_clean_close_keeps_everything)
 {
 	set("a", "1");
-	ck_assert_int_eq(st_tables_close(t), RK_OK);
+	ck_assert_int_eq(st_tables_mark_clean(t), RK_OK);
+	st_tables_free(t);
 	again();
 	ck_assert(!fresh);
 	ck_assert(committed("a", "1"));
@@ -139,7 +140,8 @@ START_TEST(a_clean_close_keeps_everything)
 	again();
 	ck_assert(!fresh);
 	set("b", "2");
-	ck_assert_int_eq(st_tables_close(t), RK_OK);
+	ck_assert_int_eq(st_tables_mark_clean(t), RK_OK);
+	st_tables_free(t);
 	again();
 	ck_assert(!fresh && committed("b", "2") && committed("a", "1"));
 }
@@ -148,8 +150,12 @@ END_TEST
 START_TEST(a_crash_after_a_write_throws_it_away)
 {
 	set("a", "1");
-	ck_assert_int_eq(st_tables_close(t), RK_OK);
-	again();
+	ck_assert_int_eq(st_tables_mark_clean(t), RK_OK);
+	ck_assert(committed("a", "1"));
+	if (_i == 1) {
+		st_tables_free(t);
+		again();
+	}
 	set("b", "1");
 	st_tables_free(t);
 	again();
@@ -183,7 +189,8 @@ damage(int kind)
 START_TEST(a_damaged_file_is_remade)
 {
 	set("a", "1");
-	ck_assert_int_eq(st_tables_close(t), RK_OK);
+	ck_assert_int_eq(st_tables_mark_clean(t), RK_OK);
+	st_tables_free(t);
 	damage(_i);
 	again();
 	ck_assert(fresh);
@@ -217,7 +224,7 @@ main(void)
 	tcase_add_test(c, a_child_is_kept_or_dropped_as_a_whole);
 	tcase_add_test(c, a_cursor_walks_its_prefix_in_order);
 	tcase_add_test(c, a_clean_close_keeps_everything);
-	tcase_add_test(c, a_crash_after_a_write_throws_it_away);
+	tcase_add_loop_test(c, a_crash_after_a_write_throws_it_away, 0, 2);
 	tcase_add_loop_test(c, a_damaged_file_is_remade, 0, 4);
 	tcase_add_test(c, readers_are_cheap_and_many);
 	suite_add_tcase(s, c);

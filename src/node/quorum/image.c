@@ -41,12 +41,10 @@ node_image_open(struct node *n)
 	return true;
 }
 
-/* A clean shutdown has closed the image already. */
 void
 node_image_free(struct node *n)
 {
-	if (n->image != NULL)
-		meta_free(n->image);
+	meta_free(n->image);
 	n->shared.image = n->image = NULL;
 }
 

@@ -179,7 +179,7 @@ act(void *arg, bool lost)
 	const struct cl_node *n = &cl->node[f->node];
 
 	rk_arena_reset(&all->arena);
-	if (all->requests++ % 20 == 0 && n->state == CL_UP && !node_failed(n->node) && n->node->image != NULL)
+	if (all->requests++ % 20 == 0 && n->state == CL_UP && !node_failed(n->node) && !n->node->ended)
 		look_at_metadata(cl, n);
 	if (sim_chance(cl->sim, 30000))
 		f->node = (uint32_t)cl_some_broker(cl);

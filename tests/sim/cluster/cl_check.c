@@ -149,7 +149,7 @@ cl_best_informed(struct cl *cl)
 
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
-		if (n->state == CL_DOWN || n->node->image == NULL || node_failed(n->node))
+		if (n->state == CL_DOWN || n->node->ended || node_failed(n->node))
 			continue;
 		if (b == NULL || node_quorum_applied(n->node) > node_quorum_applied(b->node))
 			b = n;
@@ -302,7 +302,7 @@ cl_is_newest(struct cl *cl, const struct cl_part *p, int32_t partition_epoch)
 
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
-		if (n->state != CL_DOWN && n->node != NULL && n->node->image != NULL && record_of(cl, n, p, &r)
+		if (n->state != CL_DOWN && n->node != NULL && !n->node->ended && record_of(cl, n, p, &r)
 		    && r.partition_epoch > partition_epoch)
 			return false;
 	}
@@ -318,7 +318,7 @@ cl_has_newer_epoch(struct cl *cl, int32_t broker, int64_t epoch)
 
 	for (uint32_t i = 0; i < cl->nodes && epoch >= 0; i++) {
 		struct cl_node *n = &cl->node[i];
-		if (n->state == CL_DOWN || n->node == NULL || n->node->image == NULL)
+		if (n->state == CL_DOWN || n->node == NULL || n->node->ended)
 			continue;
 		meta_view_begin(n->node->image, &v);
 		newer |= meta_broker(&v, broker, &cl->arena, &r) && r.broker_epoch > epoch;

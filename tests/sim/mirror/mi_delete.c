@@ -25,7 +25,7 @@ topic_at(const struct mi_site *s, const struct cl_node *n)
 	struct meta_topic topic;
 	struct meta_view v;
 
-	if (n->state == CL_DOWN || n->node->image == NULL || node_failed(n->node))
+	if (n->state == CL_DOWN || n->node->ended || node_failed(n->node))
 		return state;
 	meta_view_begin(n->node->image, &v);
 	if (meta_topic_named(&v, name_at(s), &topic)) {

@@ -190,7 +190,7 @@ mi_read_only_at(const struct mi_log *l, const struct cl_node *n)
 	struct meta_view v;
 	struct meta_mirror_topic topic;
 
-	if (n->state == CL_DOWN || n->node->image == NULL || node_failed(n->node))
+	if (n->state == CL_DOWN || n->node->ended || node_failed(n->node))
 		return false;
 	meta_view_begin(n->node->image, &v);
 	(void)meta_mirror_topic(&v, l->part->topic->id, &topic);

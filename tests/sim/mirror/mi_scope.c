@@ -108,7 +108,7 @@ acls_on(struct cl *cl, const struct meta_view *v, const char *name, bool copies)
 static bool
 begin_view(const struct cl_node *n, struct meta_view *v)
 {
-	if (n->state == CL_DOWN || n->node->image == NULL || node_failed(n->node))
+	if (n->state == CL_DOWN || n->node->ended || node_failed(n->node))
 		return false;
 	meta_view_begin(n->node->image, v);
 	return true;
