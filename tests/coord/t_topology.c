@@ -106,7 +106,7 @@ START_TEST(what_is_joined_has_equally_many_partitions)
 	ck_assert(wants("a") == 2 && wants("b") == 2);
 	ck_assert_int_eq(laid("t u &"), COORD_MISFIT);
 	ck_assert_int_eq(laid("u >a; t <a:2 &"), COORD_MISFIT);
-	ck_assert_ptr_nonnull(strstr(y->why, "partitions [2] of repartition topic [a] doesn't match number of partitions [4]"));
+	ck_assert_ptr_nonnull(strstr(y->why, "[2] of repartition topic [a] doesn't match number of partitions [4]"));
 	ck_assert_int_eq(laid("u >a >b; <a:2 <b:5 &"), COORD_MISFIT);
 }
 END_TEST
