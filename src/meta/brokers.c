@@ -91,7 +91,9 @@ leave(struct meta_plan *p, const struct kp_register_broker_record *b)
 {
 	struct meta_candidates all = meta_candidates(p);
 	struct meta_change how = { .brokers = &all, .gone = b->broker_id, .back = -1 };
-	bool hands_over = leads(p, b->broker_id) || (p->conf->is_broker && b->broker_id == p->conf->node_id);
+	struct meta_place_of *one;
+	bool own = p->conf->is_broker && b->broker_id == p->conf->node_id;
+	bool hands_over = meta_places(p, b->broker_id, own ? META_LEADER | META_ISR : META_LEADER, 1, &one) > 0;
 	uint32_t before = p->count;
 
 	if (hands_over && !b->in_controlled_shutdown)
