@@ -278,6 +278,7 @@ def test_server_faults(cluster, check):
 def test_all_faults(cluster, check, records=20000, rate=300, rounds=1, faults=".", seed=int(time.time())):
     """faults is a regular expression."""
     Copying(cluster, check, records, rate, seed).copy(rounds, faults)
+    test_tools(cluster, check)  # on the state that the faults have left
 
 
 # ---------------------------------------------------------------- Kafka's tools

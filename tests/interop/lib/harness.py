@@ -10,6 +10,7 @@ import os
 import pickle
 import shutil
 import signal
+import socketserver
 import subprocess
 import sys
 import tempfile
@@ -68,7 +69,8 @@ class PinnedClient:
             return None
         script = '''NAME=client; . "$0"; with_client || { tail "$W"/*.log >&2; exit 1; }; rm -rf "$W"
                     "$python" -c "import confluent_kafka as k, os; print(os.path.dirname(k.__path__[0]))"'''
-        folder = subprocess.check_output(["bash", "-c", script, LIB / "lib.sh"], text=True).strip()
+        same_python = {**os.environ, "PATH": os.path.dirname(sys.executable) + os.pathsep + os.environ["PATH"]}
+        folder = subprocess.check_output(["bash", "-c", script, LIB / "lib.sh"], text=True, env=same_python).strip()
         sys.path.append(folder)
         os.environ["PYTHONPATH"] += os.pathsep + folder
         return importlib.machinery.PathFinder.find_spec(name, [folder])
@@ -135,7 +137,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini("time_limit", "seconds after which a case counts as hung", default="500")
 
 
+def reraise(*_: Any) -> None:
+    raise
+
+
 def pytest_sessionstart() -> None:
+    socketserver.BaseServer.handle_error = reraise  # a mock server's exception then ends its thread, which fails the case
     sys.stdout.reconfigure(line_buffering=True)
     sys.meta_path.append(PinnedClient)
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(LIB), os.environ.get("PYTHONPATH")]))

@@ -79,10 +79,6 @@ class Mock(ThreadingHTTPServer):
             self.socket = tls.wrap_socket(self.socket, server_side=True)
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def handle_error(self, *_):
-        """pytest fails a case whose thread ends with an exception. The base class only prints it."""
-        raise
-
 
 class MockS3(Mock):
     """The responses in `script` come first, then fault(request) unless that is None, then the right one.

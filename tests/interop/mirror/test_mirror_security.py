@@ -145,7 +145,7 @@ def here(start_node, ours, public, check):
 
 
 def support_bundle():
-    """Its contents are also searched for secrets. It takes two seconds, so not every case makes one."""
+    """Its contents are also searched for secrets. It takes two seconds, so only the cases with secrets make one."""
     sh(ROOKERY, "cluster", "support-bundle", "--bootstrap-server", f"127.0.0.1:{HERE}", "--output", "bundle.tar.gz")
     outputs.append(sh("tar", "xzOf", "bundle.tar.gz"))
     return outputs[-1]
@@ -258,6 +258,7 @@ def test_reloading(source, here, public, scratch, check):
     for what, _, name in cases:
         check(f"a replaced {what} is picked up", until(lambda: mirrors(name, "--start", "--topics", "t"), 60) and copies(name))
         remove(name)
+    support_bundle()
 
 
 def test_socket_options(source, here, check):
@@ -285,6 +286,7 @@ def test_java_stores(source, here, scratch, check):
     sh("keytool", "-importcert", "-noprompt", "-file", CA, "-keystore", "trust.jks", "-storetype", "JKS", "-storepass", "store-secret")
     works(check, "JKS stores", *at("MTLS"), f"ssl.keystore.location={scratch}/client.jks", "ssl.keystore.password=store-secret",
           f"ssl.truststore.location={scratch}/trust.jks", "ssl.truststore.password=store-secret")
+    support_bundle()
 
 
 @pytest.mark.long
@@ -294,6 +296,7 @@ def test_kerberos(source, here, check):
     fails(check, "a keytab without the principal", "mirror@EXAMPLE.TEST", *at("SASL"), *keytab("source.keytab"))
     fails(check, "a wrong service name", "other/localhost", *at("SASL"), *keytab(), "sasl.kerberos.service.name=other")
     fails(check, "a missing keyTab option", "needs keyTab", *at("SASL"), f"sasl.jaas.config={KERBEROS}useTicketCache=true;")
+    support_bundle()
 
 
 @pytest.mark.long
@@ -308,6 +311,7 @@ def test_reauthentication(source, here, check):
     check("they needed no new connection", after and after <= before, f"{len(after - before)} of {len(after)} are new")
     for name in names:
         remove(name)
+    support_bundle()
 
 
 def mock_source(*responses):

@@ -293,7 +293,6 @@ if __name__ == "__main__":
     for f in SCENES:
         if f.__name__ in sys.argv[4:] or (len(sys.argv) < 5 and f is not off):
             SCENE = f.__name__
-            logins.SCENE = SCENE
             try:
                 f()
             except Exception as e:

@@ -235,6 +235,14 @@ def test_producers(capped, check):
     release(check, capped, what, crowd, idle)
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("threads", [0, 2])
+def test_in_sequence(capped, check):
+    """Memory must not grow from one overload to the next."""
+    for overload in test_eight_unread, test_unauthenticated, test_unfinished, test_unread, test_unread_tls, test_producers:
+        overload(capped, check)
+
+
 class Issuer(http.server.BaseHTTPRequestHandler):
     """Serves a JWKS, and counts the refreshes."""
     served = 0
