@@ -54,9 +54,12 @@ class Jvm:
         # Mockito cannot attach itself at run time, because JVMs in different namespaces have the same process ID.
         options = [f"-javaagent:{next(release.jars.glob('mockito-core-*.jar'))}", f"-Djava.io.tmpdir={temporary}",
                    f"-Dseam.logs={logs}", f"-Dseam.failures={failures}", "-Dseam.command=" + "\n".join(server)]
+        # The scheduler shares the CPU between sessions. In a common one, other JVMs' threads can stretch a garbage
+        # collection to 20 seconds.
         with open(self.output, "w") as output:
             self.process = subprocess.Popen([*NAMESPACES, temporary, *JAVA, *options, "-cp", release.class_path, "upstream.Runner"],
-                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=output, text=True, errors="replace")
+                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=output, text=True, errors="replace",
+                                            start_new_session=True)
 
     def can_run(self, job: Job) -> bool:
         return job.release is self.release and self.classes < CLASSES_PER_JVM and self.process.poll() is None
