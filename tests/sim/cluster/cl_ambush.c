@@ -5,6 +5,8 @@
 #include "src/core/inside.h"
 #include "src/core/upkeep/scrub.h"
 
+bool cl_aim;
+
 static bool
 percent(struct cl *cl, uint32_t n)
 {

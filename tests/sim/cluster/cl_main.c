@@ -10,6 +10,7 @@
 #include "src/core/partition/early.h"
 #include "storage/dir/deletion.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cl_outage.h"
@@ -511,7 +512,7 @@ static const struct mode {
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
-	{ "--tenants", &cl_tenants }, { "--state", &cl_state },
+	{ "--tenants", &cl_tenants }, { "--state", &cl_state }, { "--aim", &cl_aim },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */

@@ -234,7 +234,7 @@ copy(struct mi_site *s)
 	if (mi.plan.unclean && s->index == 1)
 		mi_unclean_election(s->peer);
 	run_with_faults(5 * SECOND);
-	if (mi_percent(30)) {
+	if (mi.plan.empties || mi_percent(30)) {
 		mi.resume = true;
 		catch_up(s);
 	}

@@ -27,6 +27,7 @@ struct mi_plan {
 	bool churn;          /* the administrators' short-lived topics are mirrored too, without checks */
 	bool follows_start, follows_unclean; /* sync.log.start.enabled, mirror.unclean.leader.election.enable */
 	bool unequal, false_alarm, freezes;  /* see mi_switch.c */
+	bool empties;                        /* see mi_emptied.c */
 	bool link_faults, outages, stop_crashes;
 };
 
@@ -247,6 +248,10 @@ void mi_check_final(const struct mi_write *);
 /* mi_delete.c */
 void mi_delete_stopped_topic(struct mi_site *); /* blocks */
 void mi_check_deleted(void);
+
+/* mi_emptied.c */
+void mi_emptied_plan(struct mi_plan *);
+void mi_await_remote(const struct mi_log *, int64_t offset); /* blocks until no replica has it locally, or gives up */
 
 /* mi_faults.c */
 void mi_faults_start(void);

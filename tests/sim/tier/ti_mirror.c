@@ -1,5 +1,6 @@
 /* ti_mirror.c - with --mirror --tier, the topics of cluster B are tiered. The mirror's model and clients check them. */
 #include "src/node/inside.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/tier/tier.h"
 
 void
@@ -25,13 +26,14 @@ change_configs(void *arg, bool lost)
 	if (lost)
 		return;
 	const struct cl_node *n = &ti.cl->node[cl_some_broker(ti.cl)];
+	bool varies = ti.cl->chaos && !cl_aim; /* mi_emptied.c needs a short local retention */
 
 	for (uint32_t t = 0; t < ti.cl->plan.topics && n->state == CL_UP; t++) {
 		const struct core_topic *topic = core_topic_named(n->node->core, rk_str_of(ti.cl->topic[t].name));
-		if (topic != NULL && !ti.cl->topic[t].compacted && (!topic->rules.tiered || (ti.cl->chaos && ti_percent(12))))
+		if (topic != NULL && !ti.cl->topic[t].compacted && (!topic->rules.tiered || (varies && ti_percent(12))))
 			ti_enable(t, !topic->rules.tiered);
 	}
-	if (ti.cl->chaos && ti_percent(15))
+	if (varies && ti_percent(15))
 		ti_tune_brokers();
 	cl_after(ti.cl, 500 * MS, change_configs, arg);
 }
