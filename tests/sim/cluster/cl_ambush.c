@@ -4,6 +4,9 @@
 #include "src/coord/txn/txn_in.h"
 #include "src/core/inside.h"
 #include "src/core/upkeep/scrub.h"
+#include "storage/log/log_in.h"
+#include "tests/sim/cluster/cl_progress.h"
+#include "tests/sim/cluster/cl_stall.h"
 
 bool cl_aim;
 
@@ -97,6 +100,46 @@ __wrap_core_wait_low(struct core_partition *p, struct core_wait *w)
 	if (percent(n->cl, 6))
 		cl_ambush_disk(n, percent(n->cl, 50) ? CL_FULL : CL_SYNC_EIO);
 	return __real_core_wait_low(p, w);
+}
+
+/* --- the roll of a preallocated segment, whose new size is not durable at once (--aim) */
+
+void
+cl_ambush_plan(struct cl *cl)
+{
+	static const char *const preallocated[] = { "log.preallocate=true", "log.segment.bytes=1048576", NULL };
+
+	if (!cl_aim)
+		return;
+	cl->settings = preallocated;
+	cl->plan.segment_bytes = 4096;
+	cl->plan.session_ms = 2000; /* cl_stall_on_markers must know the moment of the fencing to within a second */
+	cl->plan.beat_ms = 500;
+}
+
+static void
+cut_power(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+	struct cl *cl = n->cl;
+
+	if (lost || !cl->chaos || n->state != CL_UP || cl->sim->now_us < cl->stalls->quiet_until_us)
+		return;
+	cl_progress_on_fault(cl);
+	cl_node_die(n, true);
+	cl_restart_within(n, SECOND);
+}
+
+__typeof__(st_log_roll) __real_st_log_roll, __wrap_st_log_roll;
+
+enum rk_err
+__wrap_st_log_roll(struct st_log *l, int64_t base)
+{
+	struct cl_node *n = cl_aim && !cl_mirror && !cl_tier ? rk_of(st_log_env(l), struct cl_node, w.env) : NULL;
+
+	if (n != NULL && l->hot->preallocated && !n->cl->plan.caching && percent(n->cl, 30))
+		cl_after(n->cl, sim_below(n->cl->sim, MS), cut_power, n);
+	return __real_st_log_roll(l, base);
 }
 
 /* --- the last epochs of a producer ID */

@@ -381,6 +381,7 @@ play(struct cl *cl)
 
 	cl_plan(cl);
 	cl_racks_plan(cl);
+	cl_ambush_plan(cl);
 	cl_build(cl);
 	cl_boot(cl);
 	(void)!until(cl, SECOND, false);

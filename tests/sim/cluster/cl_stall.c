@@ -1,5 +1,6 @@
 /* cl_stall.c - see cl_stall.h. */
 #include "tests/sim/cluster/cl_stall.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cl_progress.h"
 
@@ -221,6 +222,41 @@ disturb(struct cl *cl, uint64_t pair, int32_t leader, int32_t joiner)
 		stall_channel(cl, leader, CL_METADATA_FETCH, inbound(cl, sim_below(cl->sim, 5 * SECOND)));
 	if (joiner > 0 && sim_chance(cl->sim, HALF))
 		stall_channel(cl, joiner, CL_REPLICA_FETCH, some_stall(cl));
+}
+
+/* A former leader suspends its partitions as soon as it sees that a follower has left (lease.h). */
+static void
+hide_followers(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+
+	if (lost || !n->cl->chaos)
+		return;
+	struct sim_stall how = outbound(n->cl, 2 * SECOND);
+	announce(n->cl, n->id, "its followers' fetches", "one connection each", &how);
+	for (uint32_t i = 0; i < n->cl->nodes; i++)
+		stall_pair(n->cl, n->cl->stalls->pair[i][CL_REPLICA_FETCH][n->id], how);
+}
+
+/* The coordinator is fenced without learning of it, and its markers arrive soon after those of its successor. */
+void
+cl_stall_on_markers(struct cl *cl, uint64_t pair, int32_t coordinator)
+{
+	struct cl_stalls *s = cl->stalls;
+
+	if (!cl_aim || cl_mirror || cl_tier || !cl->chaos || cl->sim->now_us < s->next_aimed_us)
+		return;
+	int64_t session_us = cl->plan.session_ms * MS, markers_us = session_us + 300 * MS + sim_below(cl->sim, 500 * MS);
+	struct sim_stall markers = outbound(cl, markers_us);
+
+	cl_progress_on_fault(cl);
+	announce(cl, coordinator, "transaction markers", "one connection", &markers);
+	stall_pair(cl, pair, markers);
+	stall_channel(cl, coordinator, CL_HEARTBEAT, outbound(cl, session_us + SECOND));
+	stall_channel(cl, coordinator, CL_METADATA_FETCH, inbound(cl, session_us + SECOND));
+	cl_after(cl, session_us - SECOND, hide_followers, &cl->node[coordinator - 1]);
+	s->quiet_until_us = rk_max(s->quiet_until_us, markers.until_us);
+	s->next_aimed_us = markers.until_us + 5 * SECOND;
 }
 
 void

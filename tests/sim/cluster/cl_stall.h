@@ -36,4 +36,6 @@ void cl_stalls_heal(struct cl *);
 void cl_stall_on_request(struct cl *, uint64_t pair, int32_t from, int32_t to, enum cl_channel);
 /* The request proposes an ISR. joiner is a member that the current ISR lacks, or -1. */
 void cl_stall_on_proposal(struct cl *, uint64_t pair, int32_t leader, int32_t joiner);
+/* The request has transaction markers. With --aim, they may arrive after those of the coordinator's successor. */
+void cl_stall_on_markers(struct cl *, uint64_t pair, int32_t coordinator);
 #endif

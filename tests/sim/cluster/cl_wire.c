@@ -252,6 +252,9 @@ request_leaves(struct cl *cl, uint64_t pair, uint32_t place, uint32_t to, const 
 		isr_asked(cl, pair, &h, frame, len);
 		channel = CL_ALTER_PARTITION;
 		break;
+	case KP_WRITE_TXN_MARKERS:
+		cl_stall_on_markers(cl, pair, (int32_t)place);
+		break;
 	case KP_ENVELOPE:
 		forwarded(cl, &h, frame, len);
 		break;

@@ -1,7 +1,11 @@
 /* mi_emptied.c - --mirror --tier --aim: a follower that a truncation has emptied becomes the leader. See mirror.h.
  *
- * The source's unclean election waits until the mirror has the divergence only in remote storage. When a follower then
- * truncates its log there, its leader crashes, and stays down until it has been replaced (src/tier/emptied.c). */
+ * The mirror's leader keeps its local segments. The source's unclean election waits until the mirror's followers have the
+ * divergence only in remote storage. When one of them truncates its log there, the leader crashes, and stays down until it
+ * has been replaced (src/tier/emptied.c).
+ *
+ * Other faults pause meanwhile, because an emptied follower that restarts can lead without its records
+ * (doc/limitations.md). */
 #include "src/node/inside.h"
 #include "src/tier/inside.h"
 #include "tests/sim/cluster/cl_ambush.h"
@@ -30,7 +34,7 @@ is_only_remote(const struct mi_log *l, int64_t offset)
 		if (n->state != CL_UP || !node_ready(n->node))
 			return false;
 		const struct core_partition *p = core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
-		if (p != NULL && p->log != NULL && !st_log_is_remote(p->log, offset))
+		if (p != NULL && p->log != NULL && !p->leads && !st_log_is_remote(p->log, offset))
 			return false;
 	}
 	return mi_end(l) > offset;
@@ -42,7 +46,17 @@ mi_await_remote(const struct mi_log *l, int64_t offset)
 	int64_t until_us = mi.sim->now_us + OFFLOAD_PATIENCE;
 
 	mi_await(is_only_remote(l, offset) || mi.sim->now_us >= until_us);
-	mi_faults_for(0); /* the next steps have their full patience */
+	mi_faults_for(0);
+	mi_await(!mi.faults && cl_whole(l->site->cl, mi.why));
+}
+
+__typeof__(tier_copy_is_proved) __real_tier_copy_is_proved, __wrap_tier_copy_is_proved;
+
+/* A leader that had the divergence only remotely would copy the whole partition again, and so would its followers. */
+bool
+__wrap_tier_copy_is_proved(struct tier_replica *r, int64_t end)
+{
+	return __real_tier_copy_is_proved(r, end) && !(mi.plan.empties && r->at->leads && core_read_only(r->at));
 }
 
 static void
@@ -63,6 +77,6 @@ __wrap_tier_emptied_before_rewind(struct tier_replica *r, int64_t offset)
 	int64_t former_end = r->resume.emptied.end;
 
 	__real_tier_emptied_before_rewind(r, offset);
-	if (mi.plan.empties && r->resume.emptied.end != former_end && r->at->leader > 0)
+	if (mi.plan.empties && !mi.faults && r->resume.emptied.end != former_end && r->at->leader > 0)
 		cl_after(cl, 0, depose, &cl->node[r->at->leader - 1]);
 }

@@ -251,7 +251,8 @@ void mi_check_deleted(void);
 
 /* mi_emptied.c */
 void mi_emptied_plan(struct mi_plan *);
-void mi_await_remote(const struct mi_log *, int64_t offset); /* blocks until no replica has it locally, or gives up */
+/* Blocks until no follower has the offset locally, or gives up. Then ends the faults. */
+void mi_await_remote(const struct mi_log *, int64_t offset);
 
 /* mi_faults.c */
 void mi_faults_start(void);

@@ -2,6 +2,7 @@
 #include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "src/tier/inside.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/tier/ti_owner.h"
 
 enum { PATIENCE = 90 * SECOND, POLL = 173 * MS };
@@ -176,6 +177,56 @@ diverge(struct ti_log *l)
 	ti.producer[0].pace_us = pace_us;
 }
 
+/* --- a segment that covers an earlier one, and ends in an abandoned history (--aim) */
+
+static int64_t awaited_offset;
+
+static bool
+is_copied(void)
+{
+	struct ti_log *l = ti.log[0];
+	struct core_partition *p = ti_replica(l, l->leader);
+	struct tier_status s;
+
+	if (p != NULL && !has_final_config(p->topic->conf))
+		ti_enable(l->topic, true);
+	return (p != NULL && p->leads && tier_status(p, &s) && s.highest_tiered >= awaited_offset)
+	    || ti_waiting("%s: offset %" PRId64 " is not copied", l->name, awaited_offset);
+}
+
+/* The leader rolls its segment early, as segment.ms would, and copies it. It fails a few records later. Its successor
+ * copies a longer segment with the same start, and fails too. The first leader is then elected uncleanly. */
+static void
+cover_segment(struct ti_log *l)
+{
+	struct cl *cl = ti.cl;
+	struct core_partition *p = run_for(SECOND) ? ti_replica(l, l->leader) : NULL;
+	struct kp_partition_record r;
+
+	if (p == NULL || p->log == NULL || st_log_epochs(p->log) == NULL || core_end(p) == 0)
+		return;
+	struct cl_node *first = &cl->node[l->leader - 1];
+	cl_tell(cl, "%s: leader %d rolls its segment at %" PRId64, l->name, first->id, core_end(p));
+	awaited_offset = core_end(p) - 1;
+	cl_running = first;
+	st_log_roll_active(p->log);
+	sim_world_round(&first->w);
+	if (!await(is_copied))
+		return;
+	hold_down(first, 2 * PATIENCE);
+	run_for(SECOND);
+	awaited_offset = ti_end(l);
+	if (!await(is_copied))
+		return;
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n != first && ti_replica(l, n->id) != NULL)
+			hold_down(n, 6 * SECOND);
+	first->down_until_us = 0;
+	for (int64_t until_us = cl->sim->now_us + 6 * SECOND; cl->sim->now_us < until_us && run_for(POLL);)
+		if (cl_partition_record(cl, l->part, &r) && r.leader < 0)
+			ti_elect_unclean(l);
+}
+
 /* --- phases */
 
 /* The share group starts late, so that it reads from the store. */
@@ -185,6 +236,8 @@ inject_faults(struct cl *cl)
 	const struct core_partition *p = ti_replica(ti.log[0], ti.log[0]->leader);
 
 	ti.covered[TI_SHARE] = cl->share != NULL && p != NULL && p->log != NULL && st_log_is_remote(p->log, 0);
+	if (cl_aim && ti.plan.unclean)
+		cover_segment(ti.log[0]);
 	ti_back_up();
 	cl_share_start(cl);
 	cl_chaos_start(cl);

@@ -1,5 +1,6 @@
 /* ti_setup.c - each seed's cluster and scenario, and the coverage counts. See tier.h. */
 #include "src/tier/tier.h"
+#include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/tier/ti_owner.h"
 
 struct ti ti;
@@ -11,7 +12,7 @@ static void
 plan_scenario(struct ti_plan *p, bool lossless)
 {
 	p->transactions = ti_percent(50);
-	p->unclean = !lossless && ti_percent(45);
+	p->unclean = !lossless && (cl_aim || ti_percent(45));
 	p->switches = !lossless && ti_percent(50);
 	p->deletes = !lossless && ti_percent(20);
 	p->drops_topics = !lossless && ti_percent(30);
@@ -45,7 +46,7 @@ plan_cluster(struct cl *cl)
 	p->txn_level = 2;
 	p->compacts = false;
 	p->admin /= 2;
-	p->segment_bytes = (int32_t)cl_one_of(cl, 1024, 2000, 4096);
+	p->segment_bytes = cl_aim ? 4096 : (int32_t)cl_one_of(cl, 1024, 2000, 4096);
 	p->chaos_us = ti.plan.unclean ? ti_below(5 * SECOND) : 5 * SECOND + ti_below(15 * SECOND);
 	if (ti.plan.unclean) { /* one broker must be able to commit records alone */
 		p->combined = false;
