@@ -1,8 +1,8 @@
 /* mi_emptied.c - --mirror --tier --aim: a follower that a truncation has emptied becomes the leader. See mirror.h.
  *
- * The mirror's leader keeps its local segments. The source's unclean election waits until the mirror's followers have the
- * divergence only in remote storage. When one of them truncates its log there, the leader crashes, and stays down until it
- * has been replaced (src/tier/emptied.c).
+ * The mirror's leader keeps its local segments. The source's unclean election waits until the mirror's followers have
+ * the divergence only in remote storage. When the first of them truncates its log there, the leader crashes, and stays
+ * down until it has been replaced (src/tier/emptied.c).
  *
  * Other faults pause meanwhile, because an emptied follower that restarts can lead without its records
  * (doc/limitations.md). */
@@ -64,8 +64,10 @@ depose(void *arg, bool lost)
 {
 	struct cl_node *n = arg;
 
-	if (!lost && n->state == CL_UP)
-		mi_take_down(n, mi.sim->now_us + n->cl->plan.session_ms * MS + sim_below(mi.sim, 3 * SECOND));
+	if (lost || n->state != CL_UP || mi.deposed)
+		return;
+	mi.deposed = true;
+	mi_take_down(n, mi.sim->now_us + n->cl->plan.session_ms * MS + sim_below(mi.sim, 3 * SECOND));
 }
 
 __typeof__(tier_emptied_before_rewind) __real_tier_emptied_before_rewind, __wrap_tier_emptied_before_rewind;

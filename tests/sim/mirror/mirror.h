@@ -162,6 +162,7 @@ struct mi {
 	int64_t race_us;          /* when a producer writes to the topic that is being adopted; 0: it has */
 	uint32_t stop_crashes;    /* left for this stop */
 	bool faults, resume, verifying;
+	bool deposed;             /* mi_emptied.c has crashed a leader */
 	bool garbled;             /* a batch was damaged on its way to a mirror */
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
 	bool not_failed_back;     /* the last topic was refused, because it is compacted */
