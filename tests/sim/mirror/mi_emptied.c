@@ -4,8 +4,8 @@
  * the divergence only in remote storage. When the first of them truncates its log there, the leader crashes, and stays
  * down until it has been replaced (src/tier/emptied.c).
  *
- * Other faults pause meanwhile, because an emptied follower that restarts can lead without its records
- * (doc/limitations.md). */
+ * Other faults pause meanwhile, because an emptied follower that restarts can lead without its records. Only one leader
+ * crashes, because a further election can lower the log end (both in doc/limitations.md). */
 #include "src/node/inside.h"
 #include "src/tier/inside.h"
 #include "tests/sim/cluster/cl_ambush.h"
