@@ -15,7 +15,8 @@ CLASSES_PER_JVM = 15  # tests leak threads and memory
 SILENCE_SECONDS = 900  # longer than the time limit of any case
 OPENED_PACKAGES = "io lang nio nio.file text time util util.concurrent util.regex util.stream".split()
 JAVA = ["java", "-ea", "-Xmx1500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Xverify:none",
-        f"-Dlog4j2.configurationFile={HERE}/log4j2.properties", "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
+        f"-Dlog4j2.configurationFile={HERE}/log4j2.properties", "-Dseam.level=WARN",
+        "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
         *(f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in OPENED_PACKAGES),
         *(f"-Dkeystore.pkcs12.{step}IterationCount=1" for step in ("keyPbe", "certPbe", "mac"))]
 NAMESPACES = ["unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-ec",

@@ -29,6 +29,7 @@ final class Server {
     private static final List<String> COMMAND = List.of(System.getProperty("seam.command").split("\n"));
     private static final int START_SECONDS = 90;
     private static final int STOP_SECONDS = 60;
+    private static final int STATUS_OF_REFUSAL = 1;
     private static final int STATUS_AFTER_SIGTERM = 143;
 
     final SharedServer shared;
@@ -43,6 +44,8 @@ final class Server {
     private volatile boolean broker;
     private volatile boolean controller;
     private volatile boolean closing;
+    /** Whether the process has listened or become ready. Until then, it may refuse its configuration. */
+    private volatile boolean started;
     private volatile Process process;
     private boolean processHasBroker;
     private Path log;
@@ -173,6 +176,7 @@ final class Server {
             process = builder.start();
         }
         processHasBroker = withBroker;
+        started = false;
         RUNNING.add(this);
         DIRECTORIES.addAll(shared.metaPropsEnsemble().logDirProps().keySet());
     }
@@ -205,6 +209,9 @@ final class Server {
         while (!done.call()) {
             if (!isAlive() || System.nanoTime() > deadline) {
                 synchronized (this) {
+                    if (!isAlive()) {
+                        stop(); // notes a crash
+                    }
                     kill();
                     broker = false;
                     controller = false;
@@ -214,6 +221,7 @@ final class Server {
             }
             Thread.sleep(10);
         }
+        started = true;
     }
 
     private List<String> logLines() throws IOException {
@@ -242,7 +250,8 @@ final class Server {
             process.destroy();
             if (!process.waitFor(STOP_SECONDS, TimeUnit.SECONDS)) {
                 Observations.SERVER_FAULTS.add("node " + id + " did not stop after SIGTERM");
-            } else if (process.exitValue() != 0 && process.exitValue() != STATUS_AFTER_SIGTERM) {
+            } else if (!Set.of(0, STATUS_AFTER_SIGTERM).contains(process.exitValue())
+                    && (started || process.exitValue() != STATUS_OF_REFUSAL)) {
                 Observations.SERVER_FAULTS.add("node %d exited with status %d %s SIGTERM"
                     .formatted(id, process.exitValue(), wasAlive ? "after" : "before"));
             }
