@@ -44,6 +44,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	core_cleaner_init(c);
 	core_scrub_init(c);
 	core_moves_init(c);
+	core_preferred_init(&c->preferred);
 	core_markers_init(c);
 	core_sessions_init(&c->sessions);
 	core_isr_init(c);
@@ -895,6 +896,7 @@ core_free(struct core *c)
 	core_follow_free(c);
 	core_brokers_free(c);
 	core_missed_free(c);
+	core_preferred_free(&c->preferred);
 	core_sessions_free(&c->sessions);
 	conf_pool_free(&c->pool);
 	rk_map_free(&c->by_name);

@@ -5,6 +5,7 @@
 #include "protocol/batch.h"
 #include "src/config/topic.h"
 #include "src/core/core.h"
+#include "src/core/dirs/preferred.h"
 #include "src/core/lease.h"
 #include "src/core/observers.h"
 #include "src/core/session.h"
@@ -56,6 +57,7 @@ struct core {
 	struct rk_list moves;         /* of core_move */
 	struct rk_list misplaced, placing; /* partitions whose directory the controller is to be told; was told */
 	struct rk_timer move_timer;
+	struct core_preferred preferred;
 	uint64_t moved_in;            /* directories, by bit: with folders that core_moves_keep is to make durable */
 	int64_t moves_rest_ms;        /* the throttle: no move copies before then */
 	int64_t moves_rate;           /* bytes per second, for which moves_rest_ms was computed */

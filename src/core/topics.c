@@ -260,6 +260,14 @@ emptiest(const struct core *c)
 	return (uint8_t)best;
 }
 
+static uint8_t
+first_dir(struct core_topic *t, int32_t index)
+{
+	uint8_t usual = emptiest(t->core), preferred = core_preferred_take(&t->core->preferred, t->name, index, usual);
+
+	return worse(t->core, preferred, usual) ? usual : preferred;
+}
+
 void
 core_topic_room(struct core_topic *t, int32_t index)
 {
@@ -287,7 +295,7 @@ core_partition_make(struct core_topic *t, int32_t index)
 	p->topic = t;
 	p->index = index;
 	p->leader = p->leader_epoch = p->partition_epoch = -1;
-	p->dir = emptiest(c);
+	p->dir = first_dir(t, index);
 	rk_list_init(&p->acks);
 	rk_list_init(&p->fetches);
 	rk_list_init(&p->lows);

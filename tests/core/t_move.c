@@ -289,6 +289,52 @@ START_TEST(what_cannot_be_moved_is_refused)
 }
 END_TEST
 
+/* The controller leaves the directory to a broker that has several. */
+static void
+create_unassigned(int32_t partitions)
+{
+	struct kp_partition_record p;
+	int32_t self = 1;
+
+	topic_is("u", 2, 0);
+	kp_defaults(&kp_partition_record_d, &p);
+	p.topic_id = core_topic_named(b.core, rk_lit("u"))->id;
+	p.replicas.at = p.isr.at = &self;
+	p.replicas.len = p.isr.len = 1;
+	p.directories.at = &(struct rk_uuid){ { 0 } };
+	p.directories.len = 1;
+	p.leader = self;
+	p.leader_epoch = p.partition_epoch = 0;
+	for (p.partition_id = 0; p.partition_id < partitions; p.partition_id++)
+		committed(KP_PARTITION_RECORD, &p);
+}
+
+START_TEST(a_new_replica_is_created_where_an_earlier_request_wanted_it)
+{
+	for (int32_t i = 0; i <= CORE_PREFERRED_MAX; i++)
+		ck_assert_int_eq(core_move(b.core, rk_lit("v"), i, rk_str_of(b.path)), RK_UNKNOWN_TOPIC_OR_PARTITION);
+	ck_assert_uint_eq(b.core->preferred.count, CORE_PREFERRED_MAX);
+	for (int32_t i = 0; i < 4; i++) {
+		ck_assert_int_eq(core_move(b.core, rk_lit("u"), i, rk_str_of(b.path)), RK_UNKNOWN_TOPIC_OR_PARTITION);
+		ck_assert_int_eq(core_move(b.core, rk_lit("u"), i, rk_str_of(second)), RK_UNKNOWN_TOPIC_OR_PARTITION);
+	}
+	create_unassigned(4);
+	for (int32_t i = 0; i < 4; i++)
+		ck_assert_uint_eq(part("u", i)->dir, 1);
+	ck_assert_uint_eq(b.core->preferred.count, CORE_PREFERRED_MAX - 4);
+}
+END_TEST
+
+START_TEST(a_new_replica_avoids_a_requested_directory_that_has_failed)
+{
+	ck_assert_int_eq(core_move(b.core, rk_lit("u"), 0, rk_str_of(second)), RK_UNKNOWN_TOPIC_OR_PARTITION);
+	st_dir_fail(dirs[1], "test");
+	settle();
+	create_unassigned(1);
+	ck_assert_uint_eq(part("u", 0)->dir, 0);
+}
+END_TEST
+
 START_TEST(one_never_written_only_changes_its_place)
 {
 	ck_assert_int_eq(move(second), RK_OK);
@@ -1139,6 +1185,8 @@ main(void)
 	    a_directory_that_fails_takes_its_partitions_and_no_others,
 	    what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew,
 	    a_move_to_a_directory_that_fails_is_given_up, a_throttle_is_kept,
+	    a_new_replica_is_created_where_an_earlier_request_wanted_it,
+	    a_new_replica_avoids_a_requested_directory_that_has_failed,
 	    a_move_continues_when_its_throttle_is_removed, a_move_waits_as_long_as_its_new_throttle_requires,
 	    a_later_move_does_not_wait_for_a_removed_throttle,
 	    a_topic_removed_on_the_way_leaves_nothing, the_cleaner_pauses_while_a_partition_moves,

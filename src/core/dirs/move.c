@@ -620,8 +620,11 @@ core_move(struct core *c, struct rk_str topic, int32_t index, struct rk_str path
 	if (st_dir_failed(c->dir[d]))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = core_find(c, false, (struct rk_uuid){{0}}, topic, index, &p);
-	if (err != RK_OK)
+	if (err != RK_OK) {
+		if (c->dirs > 1 && topic.len > 0)
+			core_preferred_set(&c->preferred, topic, index, (uint8_t)d);
 		return err;
+	}
 	if (p->broken || core_open(p, &log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
 	if (p->dir != d && conf_cordoned(c->conf, st_dir_path(c->dir[d])))
