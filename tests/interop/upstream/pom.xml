@@ -48,6 +48,11 @@
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-group-coordinator</artifactId><version>${kafka}</version><classifier>test-fixtures</classifier></dependency>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>${kafka}</version><classifier>test-fixtures</classifier></dependency>
         <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>${kafka}</version><classifier>test-fixtures</classifier></dependency>
+        <!-- The tests' OAuth issuer. -->
+        <dependency><groupId>no.nav.security</groupId><artifactId>mock-oauth2-server</artifactId><version>2.2.1</version>
+          <exclusions>
+            <exclusion><groupId>ch.qos.logback</groupId><artifactId>*</artifactId></exclusion>
+          </exclusions></dependency>
         <!-- The tests' Kerberos server. -->
         <dependency><groupId>org.apache.directory.api</groupId><artifactId>api-all</artifactId><version>1.0.2</version>
           <exclusions>

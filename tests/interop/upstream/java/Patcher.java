@@ -119,6 +119,8 @@ public final class Patcher {
         if (pool.getOrNull(UNCLEAN_ELECTION_TEST) != null) {
             method(UNCLEAN_ELECTION_TEST, "getLeaderElectionCount").setBody("return upstream.Seam.uncleanElections();");
         }
+        method("org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredJws", "value")
+            .setBody("return upstream.SignedTokens.sign(principalName(), lifetimeMs());");
         // One case's leaked thread must not fail every later class in the same JVM.
         for (CtMethod method : edit("kafka.utils.TestUtils$").getDeclaredMethods("verifyNoUnexpectedThreads")) {
             method.setBody("{}");

@@ -195,7 +195,7 @@ final class Server {
 
     private static void passSecurityFiles(Map<String, String> environment) {
         StringBuilder options = new StringBuilder();
-        for (String key : List.of("java.security.auth.login.config", "java.security.krb5.conf")) {
+        for (String key : List.of("java.security.auth.login.config", "java.security.krb5.conf", SignedTokens.ALLOWED_URLS)) {
             if (System.getProperty(key) != null) {
                 options.append(" -D").append(key).append('=').append(System.getProperty(key));
             }

@@ -56,6 +56,7 @@ final class ServerProperties {
         }
         assignPorts();
         RemoteStore.configure(server, properties);
+        SignedTokens.configure(server.ports.keySet(), properties);
         if (isTestClass(properties.getProperty("principal.builder.class", "")) && isPlaintextOnly()) {
             replacePrincipalBuilder();
         }
