@@ -54,7 +54,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_UNWRITTEN] = { "a sync that leaves out the write buffers", "", 4, 1,
 	    "stable storage" },
 	/* mirror/mi_bugs.c */
-	[CL_BUG_MIRROR_PRODUCERS] = { "mirrored producers that outlive the stop", "--mirror", 3, 1,
+	[CL_BUG_MIRROR_PRODUCERS] = { "mirrored producers that outlive the stop", "--mirror", 1, 1,
 	    "but is not there" },
 	[CL_BUG_MIRROR_OPEN] = { "a stop that leaves transactions open", "--mirror", 4, 1,
 	    "while the mirrored transaction" },
