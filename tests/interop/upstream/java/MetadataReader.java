@@ -179,6 +179,6 @@ final class MetadataReader {
             .flatMap(quorum -> Stream.concat(quorum.observers().stream(), quorum.currentVoters().stream())).toList();
         return servers().filter(server -> server.isBroker() && server.isAlive()).anyMatch(broker -> replicas.stream()
             .filter(replica -> replica.replicaId() == broker.id).mapToLong(replica -> replica.logEndOffset())
-            .max().orElse(nextOffset) < nextOffset);
+            .max().orElse(-1) < nextOffset);
     }
 }

@@ -119,6 +119,8 @@ final class Server {
         stop();
         if (controller) {
             launch(false);
+            startController();
+            metadata().sync();
         }
     }
 
