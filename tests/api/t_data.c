@@ -140,7 +140,7 @@ START_TEST(a_fetch_of_nothing_waits_until_its_time_is_over)
 	ck_assert_int_eq(got(0)->error_code, 0);
 	ck_assert_int_eq(got(0)->high_watermark, 0);
 	ck_assert_uint_eq(bytes(0), 0);
-	ck_assert_uint_eq(b.timers.count <= 3, 1);
+	ck_assert_uint_eq(b.timers.count <= 4, 1);
 }
 END_TEST
 

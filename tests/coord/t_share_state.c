@@ -331,6 +331,7 @@ END_TEST
 START_TEST(after_so_many_updates_comes_a_snapshot)
 {
 	t_conf->share_coordinator_snapshot_update_records_per_snapshot = 3;
+	t_conf->share_coordinator_cold_partition_snapshot_interval_ms = 10 * MINUTE; /* not at the moment of the pruning */
 	GOOD(init(0, 0));
 	for (int i = 0; i < 8; i++) {
 		GOOD(WRITE(0, 0, 0, 0, RUNS({ 2 * i, 2 * i, 1, 2 })));
