@@ -48,16 +48,16 @@ class Checks(Report):
         return self(what, good, "" if good else str(got))
 
     def ok(self, what: str) -> None:
-        super().ok(what)
         self.events.write(pickle.dumps("passed"))
+        super().ok(what)
 
     def no(self, what: str) -> None:
-        super().no(what)
         self.events.write(pickle.dumps("failed"))
+        super().no(what)
 
     def skip(self, what: str, why: str) -> None:
-        super().skip(what, why)
         self.events.write(pickle.dumps("skipped"))
+        super().skip(what, why)
 
 
 class PinnedClient:
