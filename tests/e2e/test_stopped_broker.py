@@ -38,3 +38,9 @@ def test_metadata_version_0(start_cluster, connect, check):
     wanted = REPLICA_NOT_AVAILABLE, [1, 3], [1, 3]
     until(lambda: partition(client, 0) == wanted, 30)
     check.equal("Metadata 0 leaves out a stopped replica", partition(client, 0), wanted)
+
+
+def test_the_only_controller_without_replicas(start_cluster, check):
+    cluster = start_cluster(roles={1: "broker,controller", 2: "broker"}, lines=["broker.session.timeout.ms=60000"], flat=True)
+    cluster[2].pause()
+    check.equal("it does not wait for a paused broker", (cluster[1].term(), "Controlled shutdown" in cluster[1].words()), (0, False))

@@ -46,6 +46,8 @@ def judge(check, class_name, case, server, expected_failures):
     expected = next((f for f in expected_failures if f.matches(class_name, case.method, case.display_name)), None)
     if why := why_not_counted(case, expected):
         print(f"# not counted: {name}: {why}")
+        if expected and expected.kind != "racy":
+            check.no(f"{name} does not count; remove it from expected-failures")
         return "not counted"
     passed = case.status == "passed" and not case.server_faults
     if expected and (server == "rookery" or expected.kind == "both") and not case.server_faults:

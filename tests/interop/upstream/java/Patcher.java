@@ -108,7 +108,7 @@ public final class Patcher {
     }
 
     private void adaptTestHelpers() throws CannotCompileException, NotFoundException {
-        // The only assertions that are removed: after its ACL checks, each of these cases reads two JMX counters.
+        // After its ACL checks, each of these cases reads two JMX counters.
         for (String name : new String[] {"EndToEndAuthorizationTest", "OAuthBearerSslEndToEndAuthorizationTest"}) {
             if (pool.getOrNull("kafka.api." + name) != null) {
                 for (CtMethod method : edit("kafka.api." + name).getDeclaredMethods("confirmReauthenticationMetrics")) {

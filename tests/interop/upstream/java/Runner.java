@@ -94,6 +94,7 @@ public final class Runner implements TestExecutionListener {
             case ABORTED -> "disabled";
             case FAILED -> "failed";
         };
+        Server.RUNNING.forEach(Server::noteCrash);
         if (test.isTest() || status.equals("failed") || !Observations.SERVER_FAULTS.isEmpty()) {
             report(test, status, result.getThrowable().orElse(null));
         }

@@ -145,6 +145,13 @@ final class Server {
         }
     }
 
+    /** Records a fault if the process has ended by itself. */
+    synchronized void noteCrash() {
+        if (!isAlive()) {
+            stop();
+        }
+    }
+
     void kill() {
         Process current = process;
         if (current != null) {
@@ -211,9 +218,10 @@ final class Server {
         while (!done.call()) {
             if (!isAlive() || System.nanoTime() > deadline) {
                 synchronized (this) {
-                    if (!isAlive()) {
-                        stop(); // notes a crash
+                    if (isAlive()) {
+                        Observations.SERVER_FAULTS.add("node " + id + " hung while it started");
                     }
+                    noteCrash();
                     kill();
                     broker = false;
                     controller = false;
