@@ -374,7 +374,7 @@ def created(w):
     grow("grown, nobody", 6)
 
 
-def racks(name, brokers, factor):
+def racks(name, brokers, factor, differs=None):
     """Where replicas go is chance in where it begins, and the same in everything else: each rack and broker in turn."""
     def play(w):
         for b, rack in brokers:
@@ -387,14 +387,15 @@ def racks(name, brokers, factor):
         w.say("each broker has about as many replicas", all(abs(sum(b in p for p in parts) - factor * 24 / len(rack)) < 9 for b in rack)
               if name != "uneven" else "")
         w.say("not always the same together", max(sum(set(p) == set(q) for q in parts) for p in parts) < 24)
-    play.__name__ = "racks_" + name
+    play.__name__, play.differs = "racks_" + name, differs
     part(play)
 
 
 racks("none", [(b, None) for b in (1, 2, 3, 4, 5)], 3)
 racks("even", [(1, "a"), (2, "a"), (3, "b"), (4, "b"), (5, "c"), (6, "c")], 3)
 racks("two", [(1, "a"), (2, "a"), (3, "b"), (4, "b")], 3)
-racks("uneven", [(1, "a"), (2, "b"), (3, "b"), (4, "b")], 2)
+racks("uneven", [(1, "a"), (2, "b"), (3, "b"), (4, "b")], 2,
+      differs="Kafka gives each rack as many leaderships, so a lone broker leads half; ours gives each broker as many")
 
 
 @part
