@@ -123,6 +123,21 @@ raft_refused(struct raft *r, int32_t id)
 	rk_event("the leader's process is gone", r->self.key.id, id);
 }
 
+/* As if the leader's process were gone. The election still needs a majority that misses the leader too, so the first
+ * pre-vote leaves the others a moment to notice. */
+void
+raft_on_silent(struct raft *r, int32_t epoch)
+{
+	int64_t least_ms = r->conf.election_ms / 40;
+
+	if (r->role != RAFT_FOLLOWER || epoch != r->vote.epoch || r->leader_dead)
+		return;
+	r->leader_dead = true;
+	r->silent = r->vote.leader;
+	r->deadline_ms = rk_min(r->deadline_ms, r->now_ms + least_ms + raft_chance(r, r->conf.election_ms / 10));
+	rk_event("the leader is silent", r->self.key.id, r->silent);
+}
+
 /* --- answers */
 
 static void
@@ -211,6 +226,7 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 	rk_assert(m->epoch == r->vote.epoch && !r->down_whole);
 	r->has_fetched = true;
 	r->leader_dead = false;
+	r->silent = -1;
 	/* The last answers may come after a farewell, and nobody stands before what they brought is taken. */
 	r->deadline_ms = r->leader_left ? rk_max(r->deadline_ms, r->now_ms + 1) : raft_fetch_deadline(r);
 	if (m->diverging.epoch >= 0)

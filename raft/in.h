@@ -74,6 +74,7 @@ void raft_on_installed(struct raft *, const struct raft_event *);
 void raft_fetch_anywhere(struct raft *);
 void raft_poll_follower(struct raft *);
 void raft_refused(struct raft *, int32_t id);
+void raft_on_silent(struct raft *, int32_t epoch);
 
 /* change.c: voters come and go */
 void raft_on_add(struct raft *, const struct raft_msg *);

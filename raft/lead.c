@@ -127,6 +127,7 @@ raft_lead(struct raft *r)
 	rk_assert(2 * (uint32_t)__builtin_popcount(granted) > raft_set_now(r)->voters.count);
 	raft_peers_reset(r);
 	r->granted = r->refused = 0;
+	r->silent = -1;
 	r->role = RAFT_LEADER;
 	r->vote.leader = r->self.key.id;
 	r->leader_ends.count = 0;

@@ -88,7 +88,7 @@ raft_init(struct raft *r, const struct raft_start *s)
 	r->rng = s->seed;
 	r->now_ms = s->now_ms;
 	r->stop_ms = INT64_MAX;
-	r->dead_epoch = -1;
+	r->dead_epoch = r->silent = -1;
 	r->vote = r->saved = s->vote;
 	r->op.stage = RAFT_OP_NONE;
 	rk_assert(s->self.key.id >= 0 && !rk_uuid_zero(s->self.key.dir));
@@ -235,6 +235,13 @@ on_event(struct raft *r, const struct raft_event *e)
 		r->stop_ms = r->now_ms + e->timeout_ms;
 		if (r->role == RAFT_LEADER)
 			raft_resign(r);
+		break;
+	case RAFT_SILENT:
+		raft_on_silent(r, e->epoch);
+		break;
+	case RAFT_HINT:
+		if (e->epoch > r->vote.epoch && raft_voter_by_id(r, e->leader) != NULL) /* a hint has no address */
+			raft_heard(r, e->epoch, e->leader, NULL);
 		break;
 	case RAFT_EVENTS:
 		rk_assert(e->kind != RAFT_EVENTS);

@@ -159,6 +159,8 @@ enum raft_event_kind {
 	RAFT_UPGRADE,   /* finalise kraft.version (version); answered like a voter change, kind RAFT_UPDATE */
 	RAFT_RESIGN,    /* stop leading (the controller failed, or an append did) */
 	RAFT_SHUTDOWN,  /* stop within timeout_ms: leadership is handed over; see todo.stopped */
+	RAFT_SILENT,    /* the leader of epoch has not been heard for a while, by other means than fetches */
+	RAFT_HINT,      /* a voter has said, outside of raft's messages, that leader leads epoch */
 	RAFT_EVENTS
 };
 
@@ -174,6 +176,7 @@ struct raft_event {
 	struct raft_change change;  /* INSTALLED */
 	int16_t version;            /* UPGRADE */
 	int64_t timeout_ms;         /* SHUTDOWN */
+	int32_t epoch, leader;      /* SILENT, HINT */
 };
 
 /* --- orders, in the sequence in which they must be carried out */
@@ -290,9 +293,10 @@ struct raft {
 	uint32_t dead;               /* Candidate: whose process is not running */
 	bool lost;                   /* Candidate: it cannot win any more, and the next try has its moment */
 	bool has_fetched, updated;
-	bool leader_dead;            /* Follower: the leader's process is not running */
+	bool leader_dead;            /* Follower: the leader's process is not running, or is silent */
 	bool leader_left;            /* Follower: the leader has said that it leaves (EndQuorumEpoch) */
 	int32_t dead_epoch;          /* the last epoch whose leader was found dead so */
+	int32_t silent;              /* the last leader, if it fell silent and this node has followed none since; else -1 */
 	int64_t update_ms, begin_ms, stop_ms; /* stop_ms INT64_MAX: not asked to stop */
 	int64_t epoch_start;         /* Leader: its LeaderChange */
 	struct raft_snap down;       /* Follower: the snapshot being fetched, end 0 none */

@@ -90,6 +90,7 @@ raft_to_follower(struct raft *r, int32_t epoch, int32_t leader, const struct raf
 	r->vote.leader = leader;
 	r->leader_ends = *ends;
 	r->has_fetched = r->updated = r->leader_dead = r->leader_left = false;
+	r->silent = -1;
 	r->update_ms = r->now_ms + r->conf.fetch_timeout_ms;
 	r->slack_ms = raft_chance(r, r->conf.election_ms / 4);
 	r->deadline_ms = raft_fetch_deadline(r);
@@ -125,6 +126,8 @@ to_candidate(struct raft *r)
 	rk_assert(r->vote.leader < 0 && r->vote.voted.id < 0);
 	r->vote.voted = r->self.key;
 	r->granted = my_bit(r);
+	for (uint32_t i = 0; i < raft_set_now(r)->voters.count; i++) /* a split vote does not wait for a silent leader */
+		r->dead |= (uint32_t)(raft_set_now(r)->voters.voter[i].key.id == r->silent) << i;
 	r->deadline_ms = raft_random_election(r);
 	rk_assert(raft_last_epoch(r) < r->vote.epoch);
 }

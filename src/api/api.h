@@ -28,6 +28,8 @@ struct coord_queues;
 struct kp_create_topics_req;
 struct kp_encoded;
 struct kp_field;
+struct kp_ping_req;
+struct kp_ping_res;
 
 enum api_fate {
 	API_NOW,    /* the answer is filled in: send it */
@@ -77,6 +79,8 @@ struct api_node {
 	enum rk_err (*unpacked)(struct api_call *outer, const struct api_packed *);
 	/* The active controller has planned a heartbeat that was in order. May be NULL. */
 	void (*heartbeat)(struct api_call *, const struct kp_broker_heartbeat_req *);
+	/* Serves a valid Ping request, and returns the response's error. May be NULL. */
+	enum rk_err (*ping)(struct api_call *, const struct kp_ping_req *, struct kp_ping_res *);
 	/* Hands out the next producer id, or RK_COORDINATOR_LOAD_IN_PROGRESS while a block is fetched. */
 	enum rk_err (*producer_id)(struct api_shared *, int64_t *);
 	/* Of quotas (quota.h: api_fetch_fits; meta.h: meta_changes). NULL: there are none. */

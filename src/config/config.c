@@ -188,6 +188,17 @@ first_of(const struct conf_slot *s, const char *otherwise)
 	return layer[0] != NULL ? layer[0] : layer[1] != NULL ? layer[1] : layer[2] != NULL ? layer[2] : otherwise;
 }
 
+bool
+conf_is_set(const struct conf *c, const char *name)
+{
+	const struct conf_row *row = conf_row_find(CONF_BROKERS, rk_str_of(name));
+	int8_t source;
+
+	rk_assert(row != NULL);
+	(void)conf_effective(c, (uint32_t)(row - brokers), &source);
+	return source != CONF_FROM_DEFAULT;
+}
+
 const char *
 conf_effective(const struct conf *c, uint32_t row, int8_t *source)
 {

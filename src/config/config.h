@@ -267,6 +267,7 @@ bool conf_listener_lists(const struct conf *, const struct conf_listener *, cons
 /* The effective text of any key, in the table or not (super.users, rsm.config.*); NULL: not set and
  * no default. Secrets too: for whoever needs them, never for print. */
 const char *conf_text(const struct conf *, const char *name);
+bool conf_is_set(const struct conf *, const char *name); /* of a broker key: its value is not just the default */
 
 /* ---- Changes at run time ---------------------------------------------------------------------- */
 enum conf_target { CONF_ALL_BROKERS, CONF_THIS_BROKER };

@@ -2,6 +2,8 @@
 #include "src/core/broker.h"
 #include "base/mem.h"
 #include "src/core/inside.h"
+#include "src/core/replication/feed.h"
+#include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
 
 struct core_broker *
@@ -134,6 +136,20 @@ core_brokers_read(struct core *c, const struct meta_view *view)
 		from = (int64_t)id + 1;
 	}
 	rk_arena_free(&arena);
+}
+
+void
+core_brokers_fetched(struct core *c, void (*each)(void *arg, int32_t broker, int64_t age_ms), void *arg)
+{
+	int64_t now_ms = rk_now(c->env);
+
+	rk_list_each(&c->feed_sessions_used, m) {
+		const struct core_feed_session *s = rk_of(m, struct core_feed_session, used);
+		each(arg, s->replica, now_ms - s->fetch_ms);
+	}
+	for (struct core_source *s = core_sources_walk(c, NULL); s != NULL; s = core_sources_walk(c, s))
+		if (s->fetches > 0)
+			each(arg, s->broker, now_ms - s->fetched_ms);
 }
 
 void

@@ -29,5 +29,7 @@ bool core_racked(const struct core *); /* some broker has a rack */
 /* As the view has it now: made, changed or (not there any more) removed. True: something changed. */
 bool core_broker_read(struct core *, const struct meta_view *, int32_t id);
 void core_brokers_read(struct core *, const struct meta_view *); /* all of them */
+/* Tells how long ago each replica fetch session last had a request or response. A broker can have several. */
+void core_brokers_fetched(struct core *, void (*each)(void *arg, int32_t broker, int64_t age_ms), void *arg);
 void core_brokers_free(struct core *);
 #endif

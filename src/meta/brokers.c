@@ -1,6 +1,6 @@
 /* brokers.c - brokers stay and go: heartbeats, fencing, controlled shutdown. */
 #include "src/config/config.h"
-#include "src/meta/image.h"
+#include "src/meta/election/election.h"
 #include "protocol/desc.h"
 #include "protocol/gen/broker_heartbeat.h"
 
@@ -69,6 +69,21 @@ meta_fence_broker(struct meta_plan *p, int32_t id)
 
 	if (meta_broker(&p->view, id, p->arena, &b) && !b.fenced)
 		fence(p, &b);
+}
+
+bool
+meta_broker_replaceable(struct meta_plan *p, int32_t id)
+{
+	struct meta_candidates all = meta_candidates(p);
+	struct kp_partition_record r;
+	struct meta_place_of *at;
+	uint32_t count = meta_places(p, id, META_ISR, UINT32_MAX, &at);
+	bool replaceable = !p->arena->over;
+
+	for (uint32_t i = 0; i < count && replaceable; i++, rk_arena_reset(p->work))
+		replaceable = meta_partition(&p->view, at[i].topic, at[i].partition, p->work, &r)
+		    && meta_has_successor(&all, &r, id);
+	return replaceable;
 }
 
 /* --- heartbeats: what the broker is, what it wants, what it shall be next (KIP-631) */

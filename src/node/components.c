@@ -11,6 +11,7 @@
 #include "src/node/events/events.h"
 #include "src/node/health/health.h"
 #include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
 #include "src/node/mirror/mirror.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
@@ -58,6 +59,8 @@ static const struct component components[] = {
 
 	/* Cluster membership. The broker's end_of_turn depends on whether this node is the active controller. */
 	{ "controller channel", .on_open = node_desk_open, .on_close = node_desk_free },
+	{ "liveness", .on_open = node_liveness_open, .on_record = node_liveness_on_record,
+	    .on_snapshot = node_liveness_on_snapshot, .on_close = node_liveness_close },
 	{ "broker sessions", .on_open = node_sessions_open, .on_close = node_sessions_free },
 	{ "active controller", .on_open = node_active_open, .on_record = node_active_heard,
 	    .end_of_turn = node_active_turn, .on_close = node_active_free },

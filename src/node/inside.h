@@ -25,6 +25,7 @@ struct node {
 	struct node_broker *broker;
 	struct node_desk *desk;
 	struct node_sessions *sessions;
+	struct node_pings *liveness;
 	struct node_active *active;
 	struct node_producer_ids *producer_ids;
 	struct node_auto_create *auto_create; /* NULL until its first use */
@@ -58,6 +59,7 @@ struct node {
 	int64_t previous_epoch;   /* the broker epoch at the last clean shutdown, or -1 */
 	uint32_t opened;          /* rows of the component table whose open was called (components.c) */
 	void (*on_ready)(struct node *); /* the broker calls it when it first sets ready */
+	void (*on_silent)(struct node *, int32_t id); /* a majority of the voters misses that node (liveness.h) */
 	struct rk_list conns;
 	uint64_t conn_serial;     /* of the latest connection */
 	struct node_marker_senders { /* request/late_markers.c */

@@ -10,6 +10,7 @@
 #include "src/node/components.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
 #include "src/node/mirror/mirror.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
@@ -21,6 +22,16 @@ bool
 node_waits(const struct node *n)
 {
 	return !n->ready && !n->failed && !node_quorum_led(n);
+}
+
+static enum rk_err
+serve_ping(struct api_call *c, const struct kp_ping_req *q, struct kp_ping_res *res)
+{
+	const struct node_conn *conn = c->node;
+
+	if (c->gone || conn == NULL) /* it came in an Envelope, or nobody waits for the promise */
+		return RK_INVALID_REQUEST;
+	return node_witness_serve(rk_of(c->shared, struct node, shared), c, conn->serial, q, res);
 }
 
 /* Sets the callbacks through which src/api and the lower sub-folders reach the higher ones. */
@@ -35,7 +46,7 @@ connect_layers(struct node *n)
 		.topic_refused = node_auto_create_error,
 		.quorum = node_post_asked,
 		.unpacked = node_forward_unpacked,
-		.heartbeat = node_sessions_beat,
+		.heartbeat = node_sessions_beat, .ping = serve_ping,
 		.sync_mirror = node_mirror_sync_serve,
 		.producer_id = node_producer_ids_next,
 	};
@@ -47,6 +58,7 @@ connect_layers(struct node *n)
 
 	n->quorum_listener = &listener;
 	n->on_ready = node_serve_ready;
+	n->on_silent = node_sessions_silent;
 	n->shared.node = &what;
 	n->shared.env = n->env;
 	n->shared.conf = n->conf;

@@ -215,6 +215,8 @@ own(void)
 	default:
 		if (byte() % 8 == 0)
 			step((struct raft_event){ .kind = byte() % 2 ? RAFT_RESIGN : RAFT_SHUTDOWN, .timeout_ms = 100 });
+		else if (byte() % 4 == 0)
+			step((struct raft_event){ .kind = byte() % 2 ? RAFT_SILENT : RAFT_HINT, .epoch = byte() % 8, .leader = byte() % 5 });
 	}
 }
 

@@ -50,6 +50,7 @@ static const struct {
 	{ "update_mirror_topics.topics.configs", "limited to 1,000 entries" },
 	{ "update_mirror_topics.acls", "limited to 1,000 entries" },
 	{ "offset_commit.mirror_replaces", "the topic is not a mirror topic" },
+	{ "ping.peers", "the node is no other node's voter: each entry is looked up" },
 	{ "vote.*", "the metadata log is one partition" },
 	{ "*_quorum*.*", "the metadata log is one partition" },
 	{ "fetch_snapshot.*", "the metadata log is one partition" },

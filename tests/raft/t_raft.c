@@ -1053,6 +1053,33 @@ START_TEST(a_leader_whose_process_is_gone_is_not_waited_for)
 }
 END_TEST
 
+START_TEST(a_silent_leader_is_replaced_without_the_fetch_timeout)
+{
+	follow();
+	got(sent(RAFT_FETCH, 2), 0, 0, 5, -1);
+	step((struct raft_event){ .kind = RAFT_SILENT, .epoch = 4 });
+	ck_assert_int_gt(r.deadline_ms, now + 1900); /* that was about an earlier leader */
+	step((struct raft_event){ .kind = RAFT_SILENT, .epoch = 5 });
+	ck_assert_int_le(r.deadline_ms, now + 125);
+	at(r.deadline_ms);
+	grant(RAFT_PROSPECTIVE, 3);
+	ck_assert_int_eq(r.role, RAFT_CANDIDATE);
+	recv_msg(reply_to(sent(RAFT_VOTE, 3))); /* a split vote */
+	ck_assert_int_le(r.deadline_ms, now + 200);
+}
+END_TEST
+
+START_TEST(a_hint_leads_only_to_a_later_epoch)
+{
+	follow();
+	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 5, .leader = 3 });
+	ck_assert_int_eq(r.vote.leader, 2);
+	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 6, .leader = 3 });
+	ck_assert(t.save && r.vote.epoch == 6);
+	ck_assert_ptr_nonnull(sent(RAFT_FETCH, 3));
+}
+END_TEST
+
 START_TEST(who_alone_cannot_reach_the_leader_asks_once)
 {
 	follow();
@@ -1130,6 +1157,7 @@ main(void)
 		a_follower_at_another_address_tells_the_leader_each_fetch_timeout,
 		a_controller_that_may_joins_by_itself, a_leader_describes_who_has_what,
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
+		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");

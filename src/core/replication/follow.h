@@ -56,7 +56,7 @@ struct core_source {
 	bool listed;         /* the leader's ends are known, its starts are asked for next */
 	struct rk_timer timer; /* resumes the paused */
 	uint64_t fetches;    /* that were answered, since made_ms */
-	int64_t made_ms;
+	int64_t made_ms, fetched_ms; /* fetched_ms: the latest of them */
 	struct rk_rate rate; /* of them */
 	void *node;          /* src/node's */
 };

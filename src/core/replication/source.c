@@ -335,6 +335,7 @@ core_source_fetched(struct core_source *s, enum rk_err err, const struct kp_fetc
 		s->session_epoch = s->session_epoch == INT32_MAX ? 1 : s->session_epoch + 1;
 	}
 	s->fetches++;
+	s->fetched_ms = rk_now(s->core->env);
 	s->topic = s->part = 0;
 	return core_source_more(s, res);
 }

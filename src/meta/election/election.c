@@ -396,6 +396,17 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 	return now->leader != old->leader || bumps(&w) ? META_NEW_EPOCH : META_SAME_EPOCH;
 }
 
+bool
+meta_has_successor(const struct meta_candidates *brokers, const struct kp_partition_record *r, int32_t broker)
+{
+	const struct work w = { .how = &(struct meta_change){ .brokers = brokers, .gone = broker, .back = -1 }, .old = r };
+
+	for (int32_t i = 0; i < r->isr.len; i++)
+		if (sure(&w, r->isr.at[i]) && live(&w, r->isr.at[i]))
+			return true;
+	return false;
+}
+
 /* --- a leader's proposal */
 
 /* Replicas, each once, and the leader is one. */

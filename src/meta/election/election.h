@@ -32,6 +32,9 @@ enum meta_outcome {
 enum meta_outcome meta_decide_change(const struct meta_election_rules *, const struct kp_partition_record *old,
     const struct meta_change *, struct rk_arena *, struct kp_partition_record *now);
 
+/* True if the ISR has a member besides this broker that certainly runs and can lead. */
+bool meta_has_successor(const struct meta_candidates *, const struct kp_partition_record *, int32_t broker);
+
 struct meta_proposal {
 	int32_t leader, leader_epoch, partition_epoch;
 	int8_t recovery_state;

@@ -114,6 +114,7 @@ node_broker_turn(struct node *n)
 
 	if (n->failed || n->stopping)
 		return;
+	node_broker_follow_short_lease(b);
 	if (n->conf->is_broker && b->phase == OUT && b->next.at_ms == INT64_MAX) {
 		if (node_active_is(n))
 			node_broker_enter_here(b);
@@ -165,7 +166,7 @@ node_broker_open(struct node *n)
 	node_ask_init(&b->reg, node_broker_registered);
 	node_ask_init(&b->beat, node_broker_beaten);
 	n->broker = b;
-	n->lease_ms = INT64_MAX;
+	n->lease_ms = b->session_end_ms = b->short_end_ms = INT64_MAX;
 	if (n->conf->is_broker)
 		rk_timer_set(&n->timers, &b->give_up,
 		    n->started_ms + n->conf->initial_broker_registration_timeout_ms);

@@ -2,7 +2,8 @@
  *
  * The lease: the controllers fence a broker that they have not heard of for its session's time. So a broker that for
  * so long, counted from when its last answered heartbeat was sent, has not heard from them may have been
- * replaced. Until it hears from them, it serves only what src/core/lease.h allows. */
+ * replaced. So may one whose short lease (src/node/liveness) has expired. Until it hears from them, it serves only what
+ * src/core/lease.h allows. */
 #include "base/logging/rare.h"
 #include "base/say.h"
 #include "src/core/lease.h"
@@ -10,6 +11,7 @@
 #include "src/node/broker/broker_in.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
+#include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
 
 /* Which directories are cordoned, as one number; 0: none. The controller ignores them under an older metadata.version,
@@ -72,13 +74,44 @@ node_broker_needless(struct node_broker *b)
 }
 
 static void
+arm_lease(struct node_broker *b)
+{
+	b->node->lease_ms = rk_min(b->session_end_ms, b->short_end_ms);
+	rk_timer_set(&b->node->timers, &b->lease, b->node->lease_ms);
+}
+
+static void
 set_lease(struct node_broker *b, int64_t heard_ms)
 {
-	struct node *n = b->node;
-
 	b->heard_ms = heard_ms;
-	n->lease_ms = heard_ms + n->conf->broker_session_timeout_ms;
-	rk_timer_set(&n->timers, &b->lease, n->lease_ms);
+	b->session_end_ms = heard_ms + b->node->conf->broker_session_timeout_ms;
+	arm_lease(b);
+}
+
+/* After a break of the short lease, only a later heartbeat or commit shows that no fencing for it is still to come. */
+bool
+node_broker_in_contact(const struct node_broker *b)
+{
+	return rk_now(b->node->env) < b->node->lease_ms && b->heard_ms >= b->contact_ms;
+}
+
+void
+node_broker_follow_short_lease(struct node_broker *b)
+{
+	struct node *n = b->node;
+	int64_t end_ms = node_liveness_lease_end(n);
+
+	if (end_ms == b->short_end_ms || !n->conf->is_broker)
+		return;
+	int64_t now_ms = rk_now(n->env);
+	node_broker_lease(n, now_ms); /* a response may be handled before an overdue timer */
+	if (b->short_end_ms <= now_ms && end_ms > now_ms) {
+		b->contact_ms = now_ms;
+		if (b->phase >= CATCHING)
+			node_broker_arm(b, 0);
+	}
+	b->short_end_ms = end_ms;
+	arm_lease(b);
 }
 
 /* The lease is good again, and the image knows all that happened meanwhile. */
@@ -87,7 +120,7 @@ node_broker_lift(struct node_broker *b)
 {
 	struct node *n = b->node;
 
-	if (!b->cut_off || rk_now(n->env) >= n->lease_ms)
+	if (!b->cut_off || !node_broker_in_contact(b))
 		return;
 	RK_RARE("lease: an expired lease is renewed");
 	b->cut_off = false;
@@ -196,8 +229,9 @@ node_broker_stay(struct node_broker *b)
 
 	if (!node_active_company(n)) { /* alone it sleeps: nobody could have been given anything */
 		rk_timer_stop(&n->timers, &b->next);
-		rk_timer_stop(&n->timers, &b->lease);
-		n->lease_ms = INT64_MAX;
+		b->heard_ms = rk_max(b->heard_ms, b->contact_ms);
+		b->session_end_ms = INT64_MAX;
+		arm_lease(b);
 		node_broker_lift(b);
 		return;
 	}
@@ -205,7 +239,7 @@ node_broker_stay(struct node_broker *b)
 		set_lease(b, n->control->proof_ms);
 	node_broker_lift(b);
 	node_broker_arm(b, interval);
-	if (now - b->heard_ms < interval || b->proving)
+	if ((now - b->heard_ms < interval && b->heard_ms >= b->contact_ms) || b->proving)
 		return;
 	RK_RARE("lease: the active controller proves its own broker's lease");
 	b->proving = true;
@@ -250,10 +284,17 @@ node_broker_lease(struct node *n, int64_t now_ms)
 	RK_RARE("lease: the lease expires");
 	b->cut_off = true;
 	b->lost_ms = b->heard_ms;
-	rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has no "
-	    "leader, or this broker cannot reach it. This broker keeps serving the partitions whose in-sync followers still "
-	    "fetch from it. Leaders, ISRs, topics and configs cannot change. Check that a majority of the controllers is "
-	    "running and reachable.", n->conf->broker_session_timeout_ms);
+	if (now_ms < b->session_end_ms) {
+		RK_RARE("lease: the short lease expires");
+		rk_say(RK_WARN, "A majority of the controllers has not responded in time: this broker was paused, or cannot reach "
+		    "them. It may be fenced, and keeps serving only the partitions whose in-sync followers still fetch from it.");
+		b->beat_again |= !node_broker_needless(b); /* a controller that still hears it does not fence it */
+	} else {
+		rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has "
+		    "no leader, or this broker cannot reach it. This broker keeps serving the partitions whose in-sync followers "
+		    "still fetch from it. Leaders, ISRs, topics and configs cannot change. Check that a majority of the "
+		    "controllers is running and reachable.", n->conf->broker_session_timeout_ms);
+	}
 	core_lease_set_expired(n->core, true);
 }
 

@@ -141,7 +141,7 @@ node_broker_amend(struct node_broker *b)
 	struct node *n = b->node;
 
 	if (!b->cut_off || b->amended || b->phase != IN || node_leads(n) || n->shared.leader_id < 0
-	    || node_ask_busy(&b->reg) || b->amend_again.at_ms != INT64_MAX || rk_now(n->env) >= n->lease_ms)
+	    || node_ask_busy(&b->reg) || b->amend_again.at_ms != INT64_MAX || !node_broker_in_contact(b))
 		return;
 	tell_registration(b);
 }

@@ -38,6 +38,8 @@ struct node_broker {
 	bool proving;
 	int32_t leader;           /* that a heartbeat was sent to */
 	int64_t sent_ms, heard_ms; /* the heartbeat under way; the last that was answered, when it was sent */
+	int64_t session_end_ms, short_end_ms; /* the lease ends with the earlier one; see src/node/liveness */
+	int64_t contact_ms;       /* since when the short lease has held without a break */
 	struct rk_say_limit refused;
 	/* leaving */
 	void (*left)(struct node *);
@@ -65,6 +67,8 @@ void node_broker_gave_up(struct rk_timer *, int64_t now_ms);
 uint64_t node_broker_cordoned(struct node *);                /* which directories are, as one number; 0: none */
 void node_broker_say_beat(struct node_broker *, struct kp_broker_heartbeat_req *, struct rk_arena *);
 bool node_broker_needless(struct node_broker *);             /* it need not tell itself that it lives */
+bool node_broker_in_contact(const struct node_broker *);     /* the lease would hold if the metadata were current */
+void node_broker_follow_short_lease(struct node_broker *);   /* after every round of events */
 void node_broker_lift(struct node_broker *);                 /* the lease holds again, if it may */
 void node_broker_beat_now(struct node_broker *);
 void node_broker_stay(struct node_broker *);                 /* the active controller's own broker goes on */

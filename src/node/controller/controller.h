@@ -83,6 +83,7 @@ void node_sessions_lead(struct node *, int32_t before); /* active now: fresh ses
 void node_sessions_lost(struct node *);
 void node_sessions_beat(struct api_call *, const struct kp_broker_heartbeat_req *); /* of api_node */
 void node_sessions_gone(struct node *, struct node_conn *); /* the connection broke or was closed */
+void node_sessions_silent(struct node *, int32_t id);      /* node->on_silent */
 struct meta_sessions *node_sessions_of(struct node *);  /* for plans */
 
 /* --- active.c: the active controller's clockwork */

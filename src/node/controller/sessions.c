@@ -6,7 +6,9 @@
  * listener is dialled. Refused means that no process listens there: it is dead, and is fenced at once. Everything
  * else (it answers, nobody answers, the network is gone) is left to the session. So is one that was silent for
  * longer than it should be, and the node that led before when this one becomes active: a combined node that
- * died took its controller's connection with it. */
+ * died took its controller's connection with it.
+ *
+ * A broker that src/node/liveness finds silent is fenced early, if the cluster can do without it. */
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "base/say.h"
@@ -15,6 +17,7 @@
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
 
 enum { DIAL_MS = 1000, DIALS_MAX = 8 };
@@ -29,6 +32,7 @@ struct session {
 	bool known;              /* heard of by this controller */
 	bool dead;               /* its listener refused us */
 	bool dialled;            /* since it was last heard of */
+	bool spared;             /* the log says why its present silence does not fence it */
 	uint32_t dials;          /* this time */
 	struct node_link *link;  /* to its listener, while it is dialled */
 	struct node_ask ask;
@@ -84,19 +88,74 @@ unfenced(struct node *n, int32_t id)
 
 /* --- fencing */
 
+/* Its short lease had expired at an instant of this controller's term. It renews that only after a later heartbeat,
+ * which either prevents the fencing or follows it. */
+static bool
+is_hung(struct session *s)
+{
+	struct node *n = s->node;
+	struct node_silence silence;
+
+	return node_liveness_silent(n, s->id, &silence) && s->heard_ms < silence.at_ms
+	    && (!s->known || rk_now(n->env) - s->heard_ms >= silence.lease_ms)
+	    && rk_uuid_eq(node_broker_seen(n, s->id).incarnation, silence.incarnation);
+}
+
+/* Otherwise the controllers may be the ones that are cut off. */
+static bool
+half_remains(struct node *n, struct meta_plan *p)
+{
+	struct kp_register_broker_record b;
+	uint32_t registered = 0, remaining = 0;
+
+	for (int64_t id = 0; meta_broker_next(&p->view, id, p->work, &b); id = (int64_t)b.broker_id + 1) {
+		registered++;
+		remaining += !b.fenced && node_liveness_reports(n, b.broker_id);
+		rk_arena_reset(p->work);
+	}
+	return 2 * remaining >= registered;
+}
+
+static bool
+may_fence_early(struct session *s, struct meta_plan *p)
+{
+	const char *why_not;
+
+	if (!half_remains(s->node, p)) {
+		RK_RARE("controller: a silent broker stays because most brokers are silent");
+		why_not = "most registered brokers are silent or fenced";
+	} else if (!meta_broker_replaceable(p, s->id)) {
+		RK_RARE("controller: a silent broker stays because it is a last in-sync replica");
+		why_not = "it may have the last in-sync replica of a partition";
+	} else {
+		return true;
+	}
+	if (!s->spared)
+		rk_say(RK_WARN, "Broker %" PRId32 " does not respond. It is not fenced before broker.session.timeout.ms has passed, "
+		    "because %s.", s->id, why_not);
+	s->spared = true;
+	return false;
+}
+
 static void
 plan_fence(struct node_errand *e, struct meta_plan *p)
 {
 	struct session *s = rk_of(e, struct session, errand);
 	uint32_t before = p->count;
+	const char *why = NULL;
 
-	if (s->dead || expired(s)) /* it may have been heard of meanwhile */
-		meta_fence_broker(p, s->id);
-	if (!s->dead && !expired(s))
+	if (s->dead)
+		why = "its connection was lost, and its listener refuses connections";
+	else if (expired(s))
+		why = "no heartbeat within broker.session.timeout.ms";
+	else if (!is_hung(s))
 		RK_RARE("controller: a heartbeat arrives just before the fencing");
+	else if (may_fence_early(s, p))
+		why = "neither the controllers nor the other brokers hear from it; its machine may be frozen or cut off";
+	if (why != NULL)
+		meta_fence_broker(p, s->id);
 	if (p->count > before)
-		s->fenced_for = s->dead ? "its connection was lost, and its listener refuses connections"
-		    : "no heartbeat within broker.session.timeout.ms";
+		s->fenced_for = why;
 }
 
 static void
@@ -121,6 +180,15 @@ fence(struct session *s)
 	s->fencing = true;
 	s->errand = (struct node_errand){ .plan = plan_fence, .done = fenced };
 	node_errand_add(s->node, &s->errand);
+}
+
+void
+node_sessions_silent(struct node *n, int32_t id)
+{
+	struct session *s = find(n, id, false);
+
+	if (s != NULL && n->sessions->leads && unfenced(n, id) && is_hung(s))
+		fence(s);
 }
 
 /* --- is it there? */
@@ -279,7 +347,7 @@ node_sessions_beat(struct api_call *c, const struct kp_broker_heartbeat_req *q)
 	s->conn = c->gone ? NULL : c->node; /* it may have waited for its turn longer than its connection lived */
 	bool first = !s->known;
 	s->known = true;
-	s->dead = s->dialled = false;
+	s->dead = s->dialled = s->spared = false;
 	if (first)
 		heard_first(s);
 	if (c->gone && n->sessions->leads) {
@@ -385,7 +453,7 @@ node_sessions_lead(struct node *n, int32_t before)
 		struct session *s = find(n, b.broker_id, true);
 		s->heard_ms = rk_now(n->env);
 		s->offset = s->leaving = -1;
-		s->known = s->dead = s->dialled = false;
+		s->known = s->dead = s->dialled = s->spared = false;
 		s->conn = NULL;
 		rk_arena_reset(&a);
 	}

@@ -13,6 +13,7 @@
 #include "src/node/controller/controller.h"
 #include "src/node/health.h"
 #include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
 #include "src/node/metrics/metrics.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/request/request.h"
@@ -32,6 +33,7 @@ own(struct node *n, const struct meta_view *v, struct rk_sheet *s)
 		.commit_max_ms = leads ? rk_times_quantile(&n->control->commits, 1) : RK_NONE };
 
 	node_quorum_metrics(n, &row);
+	row.hang_timeout = node_liveness_lease_ms(n) / 1000.0;
 	*rk_sheet_one(s, node) = row;
 	rk_sheet_row(s, role, rk_str_of(node_quorum_role(n)))->is = 1;
 	if (n->conf->is_controller)

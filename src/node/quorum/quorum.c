@@ -381,6 +381,19 @@ node_quorum_step(struct node *n, struct raft_event *e)
 	stop_when_over(n);
 }
 
+void
+node_quorum_leader_silent(struct node *n, int32_t epoch)
+{
+	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_SILENT, .epoch = epoch });
+}
+
+void
+node_quorum_hint(struct node *n, int32_t epoch, int32_t leader)
+{
+	if (leader >= 0 && epoch > node_quorum_epoch(n))
+		node_quorum_step(n, &(struct raft_event){ .kind = RAFT_HINT, .epoch = epoch, .leader = leader });
+}
+
 static void
 tick(struct rk_timer *t, int64_t now_ms)
 {

@@ -54,6 +54,8 @@ int64_t node_quorum_end(const struct node *);
 bool node_quorum_led(const struct node *); /* a leader is known, and not only remembered from before the start */
 void node_quorum_append(struct node *, struct rk_str batch);  /* as the leader */
 struct meta_quorum *node_quorum_meta(struct node *);          /* for a plan: its kraft.version, and how to raise it */
+void node_quorum_leader_silent(struct node *, int32_t epoch); /* the leader of that epoch has stopped pinging */
+void node_quorum_hint(struct node *, int32_t epoch, int32_t leader); /* a voter knows that leader, or -1 */
 void node_quorum_flush(struct node *);                        /* starts what was staged */
 void node_quorum_stop(struct node *, rk_done *done, void *arg); /* done: all staged is durable */
 void node_quorum_free(struct node *);
@@ -73,6 +75,13 @@ struct node_quorum_status {
 	int64_t flush_ms; /* how long the metadata log has been waiting for its disk; 0: it is not */
 };
 struct node_quorum_status node_quorum_status(const struct node *);
+
+struct node_voter_address {
+	int32_t id;
+	uint16_t port;
+	const char *host; /* NULL: not known. Valid until the next event */
+};
+uint32_t node_quorum_voters(const struct node *, struct node_voter_address[NODE_VOTERS_MAX]); /* returns their number */
 
 /* --- quorum_events.c: for the log */
 int64_t node_quorum_contact_ms(const struct node *);       /* when this node last led or heard the leader; 0: never */

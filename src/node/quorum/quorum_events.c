@@ -14,7 +14,7 @@ why_lost(const struct raft *r, int32_t leader)
 	if (r->leader_left)
 		return "resigned";
 	if (r->leader_dead)
-		return "stopped accepting connections";
+		return r->silent >= 0 ? "stopped responding" : "stopped accepting connections";
 	return r->role == RAFT_PROSPECTIVE ? "did not respond within controller.quorum.fetch.timeout.ms" : NULL;
 }
 

@@ -71,6 +71,19 @@ reach_of(const struct node *n, uint32_t place, int32_t id, int32_t leader)
 	return NODE_UNREACHABLE;
 }
 
+uint32_t
+node_quorum_voters(const struct node *n, struct node_voter_address to[NODE_VOTERS_MAX])
+{
+	const struct raft_voters *v = &raft_set_now(&n->quorum->raft)->voters;
+
+	for (uint32_t i = 0; i < v->count; i++) {
+		const struct raft_end *e = node_wire_end(&v->voter[i].ends, n->quorum->wire.listener);
+		bool known = e != NULL && e->host[0] != '\0';
+		to[i] = (struct node_voter_address){ v->voter[i].key.id, known ? e->port : 0, known ? e->host : NULL };
+	}
+	return v->count;
+}
+
 struct node_quorum_status
 node_quorum_status(const struct node *n)
 {

@@ -2,6 +2,7 @@
  *
  * A seed has some kinds of faults and lacks others: a run with nothing but one-way cuts finds what a run with
  * everything drowns in noise. All that is broken is mended in the end. */
+#include "tests/sim/cluster/cl_hang.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cl_progress.h"
 #include "tests/sim/cluster/cl_stall.h"
@@ -248,6 +249,7 @@ cl_plan(struct cl *cl)
 		only_babble(p);
 	if (cl_policy)
 		only_policies(p);
+	cl_hang_plan(cl);
 }
 
 void
@@ -263,6 +265,8 @@ cl_plan_tell(struct cl *cl)
 	    p->producers, p->consumers, p->jbod ? ", two directories each" : "");
 	cl_tell(cl, "session %d ms, lag limit %d ms, timeouts of %d ms to the controller and %d ms to leaders", p->session_ms,
 	    p->lag_ms, p->controller_timeout_ms, p->replica_timeout_ms);
+	if (p->default_timeouts)
+		cl_tell(cl, "hung nodes are detected early");
 	if (p->compacts)
 		cl_tell(cl, "internal topics are compacted");
 	if (p->tids > 0)

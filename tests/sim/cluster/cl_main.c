@@ -12,6 +12,7 @@
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/cluster/cl_bugs.h"
+#include "tests/sim/cluster/cl_hang.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cl_progress.h"
@@ -400,6 +401,7 @@ play(struct cl *cl)
 	(void)!until(cl, SECOND, false);
 	cl_progress_slow_phase(cl);
 	cl_outage_play(cl);
+	cl_hang_play(cl);
 	cl_racks_play(cl);
 	cl_admin_start(cl);
 	cl_chaos_start(cl);
@@ -513,7 +515,7 @@ static const struct mode {
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
-	{ "--tenants", &cl_tenants }, { "--state", &cl_state }, { "--aim", &cl_aim },
+	{ "--tenants", &cl_tenants }, { "--state", &cl_state }, { "--aim", &cl_aim }, { "--hang", &cl_hang },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -596,7 +598,8 @@ alone(void)
 		const char *flags;
 		uint64_t count;
 	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
-		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 }, { "--rights --tenants", 3 } };
+		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 }, { "--hang", 3 },
+		{ "--rights --tenants", 3 } };
 	int bad = sim_kept("cluster", once_found);
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {

@@ -328,14 +328,16 @@ configure(struct cl_node *n)
 	}
 	k = pair(a, at, k, "min.insync.replicas=%d", p->min_isr);
 	k = pair(a, at, k, "metadata.log.max.record.bytes.between.snapshots=%d", p->snapshot_bytes);
-	k = pair(a, at, k, "broker.session.timeout.ms=%d", p->session_ms);
-	k = pair(a, at, k, "broker.heartbeat.interval.ms=%d", p->beat_ms);
+	if (!p->default_timeouts) {
+		k = pair(a, at, k, "broker.session.timeout.ms=%d", p->session_ms);
+		k = pair(a, at, k, "broker.heartbeat.interval.ms=%d", p->beat_ms);
+		k = pair(a, at, k, "controller.quorum.fetch.timeout.ms=%d", p->fetch_ms);
+	}
 	k = pair(a, at, k, "replica.lag.time.max.ms=%d", p->lag_ms);
 	k = pair(a, at, k, "replica.socket.timeout.ms=%d", p->replica_timeout_ms);
 	k = pair(a, at, k, "replica.fetch.max.bytes=%d", p->replica_fetch_bytes);
 	k = pair(a, at, k, "controller.socket.timeout.ms=%d", p->controller_timeout_ms);
 	k = pair(a, at, k, "controller.quorum.election.timeout.ms=%d", p->election_ms);
-	k = pair(a, at, k, "controller.quorum.fetch.timeout.ms=%d", p->fetch_ms);
 	k = protect(a, at, k, p);
 	for (const char *const *line = n->cl->settings; line != NULL && *line != NULL; line++)
 		at[k++] = *line;

@@ -7,9 +7,10 @@
  *    cut off from the controllers only, so that leaders are deposed while their followers can still reach them. In the
  *    other seeds the quorum returns during the usual faults.
  *
- * All the time a probe asks any broker for the end of a partition, without a leader epoch. A broker whose lease has
- * expired must never respond with less than was acknowledged before the request was sent. */
+ * All the time, and also with --hang, a probe asks any broker for the end of a partition, without a leader epoch.
+ * A broker whose lease has expired must never respond with less than was acknowledged before the request was sent. */
 #include "tests/sim/cluster/cl_outage.h"
+#include "tests/sim/cluster/cl_hang.h"
 #include "tests/sim/cluster/cl_progress.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -138,8 +139,8 @@ step(struct cl *cl)
 	run_events(cl, STEP);
 }
 
-static void
-run_for(struct cl *cl, int64_t us)
+void
+cl_outage_run(struct cl *cl, int64_t us)
 {
 	for (int64_t end_us = cl->sim->now_us + us; cl->failure[0] == 0 && cl->sim->now_us < end_us;)
 		step(cl);
@@ -216,7 +217,7 @@ quorum_fails(struct cl *cl, enum failure how)
 		move_listeners(cl, QUORUM_PORT, CLOSED_PORT);
 		/* Every connection that is used breaks, until the voters have tried an election over their idle ones. */
 		cl->net->reset = 1000000;
-		run_for(cl, (int64_t)(2 * cl->plan.fetch_ms + 2 * cl->plan.election_ms) * MS);
+		cl_outage_run(cl, (int64_t)(2 * cl->plan.fetch_ms + 2 * cl->plan.election_ms) * MS);
 		cl->net->reset = 0;
 		return;
 	}
@@ -318,7 +319,7 @@ split(struct cl *cl)
 	}
 	cl_tell(cl, "the network is mended");
 	memset(cl->net->cut, 0, sizeof cl->net->cut);
-	run_for(cl, sim_below(cl->sim, session_us));
+	cl_outage_run(cl, sim_below(cl->sim, session_us));
 }
 
 static void
@@ -330,7 +331,7 @@ outage(struct cl *cl)
 	expect_progress(cl, "before the controller outage");
 	quorum_fails(cl, how);
 	for (int i = 0; i < 3; i++) {
-		run_for(cl, session_us);
+		cl_outage_run(cl, session_us);
 		if (i == 0)
 			step(cl);
 		if (i == 0 && leases_expired(cl) != cl->plan.brokers)
@@ -352,10 +353,12 @@ void
 cl_outage_play(struct cl *cl)
 {
 	watched = cl_babble_only ? NULL : cl; /* forged heartbeats fence brokers whose sessions are alive */
-	if (!cl_outage || cl->plan.topics == 0 || cl->nodes == 1)
+	if (!(cl_outage || cl_hang) || cl->plan.topics == 0 || cl->nodes == 1)
 		return;
 	cl_client_init(cl, &probe, CL_CLIENT_PLACE + 4);
 	cl_after(cl, 1, ask_end, cl);
+	if (!cl_outage)
+		return;
 	for (uint32_t i = 0; i < cl->plan.tids; i++)
 		cl->tid[i].pace_us += TRANSACTION_PACE; /* transactions have a budget too */
 	outage(cl);

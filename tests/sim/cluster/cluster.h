@@ -89,6 +89,7 @@ struct cl_plan {
 	bool logins;                   /* nodes log in at controllers, again and again */
 	bool rights, open;             /* there is an authorizer; what no ACL is about is everybody's */
 	bool again;                    /* a group's topic is deleted and made again */
+	bool default_timeouts;         /* the nodes detect hung nodes early: cl_hang.h */
 	bool twins;                    /* static members are started while they run */
 	bool jbod;                     /* each broker has two directories for its partitions */
 	uint32_t topics, parts, producers, consumers, groups, tills, members, readers, threads;

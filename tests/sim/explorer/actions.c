@@ -31,6 +31,7 @@ static const struct {
 	{ ex_unfence, FREE, 1, ANY },
 	{ ex_elect_waiting, FREE, 1, CONTROLLER },
 	{ ex_fence, EX_FENCING, SURE, ANY },
+	{ ex_fence_early, EX_FALSE_ALARM, EX_BROKERS, ANY },
 	{ ex_crash, EX_CRASH, 2 * SURE, ANY },
 	{ ex_lose_disk, EX_LOST_DISK, SURE, ANY },
 	{ ex_set_min_isr, EX_CONFIG, EX_BROKERS, CONTROLLER },
@@ -192,7 +193,7 @@ renumber_partition_epochs(struct ex_state *s, uint8_t entries)
 static void
 forget_follower_state(struct ex_state *s)
 {
-	static const enum ex_fault elects[] = { EX_FENCING, EX_CRASH, EX_LOST_DISK, EX_PREFERRED };
+	static const enum ex_fault elects[] = { EX_FENCING, EX_FALSE_ALARM, EX_CRASH, EX_LOST_DISK, EX_PREFERRED };
 	bool may_elect = s->history[0].leader == EX_NOBODY;
 
 	if (s->deleted != 0 || ex_may_happen(s, EX_DELETION))

@@ -121,6 +121,22 @@ ex_fence(struct ex_state *s, uint8_t b, uint8_t sure)
 }
 
 bool
+ex_fence_early(struct ex_state *s, uint8_t b, uint8_t sure)
+{
+	const struct ex_metadata before = s->history[0];
+	struct image m;
+
+	load(&m, &before, sure);
+	if (in_isr(&before, b) && !meta_has_successor(&m.brokers, &m.record, b))
+		return false;
+	bool in_scope = ex_fence(s, b, sure);
+	uint8_t leader = s->history[0].leader;
+	if (before.leader != EX_NOBODY && (leader == EX_NOBODY || !in_isr(&before, leader)))
+		ex_fail("a false alarm leaves the partition without an in-sync leader");
+	return in_scope;
+}
+
+bool
 ex_unfence(struct ex_state *s, uint8_t b, uint8_t variant)
 {
 	struct ex_metadata d = s->history[0];

@@ -23,6 +23,7 @@ enum ex_fault {
 	EX_PREFERRED, /* a preferred leader election */
 	EX_UNCLEAN,   /* an unclean leader election */
 	EX_DELAY,     /* other events happen while a broker waits for a response */
+	EX_FALSE_ALARM, /* a running broker is taken for hung, and is fenced if the partition can do without it */
 	EX_FAULTS
 };
 
@@ -163,8 +164,8 @@ void ex_normalize(struct ex_state *);
 void ex_print(const struct ex_state *);
 
 /* --- controller.c */
-ex_step ex_fence, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean, ex_set_min_isr,
-    ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
+ex_step ex_fence, ex_fence_early, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean,
+    ex_set_min_isr, ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 
 /* --- broker.c */
 ex_step ex_apply_metadata, ex_override_min_isr;

@@ -112,6 +112,18 @@ change(void *arg, bool lost)
 	sim_at(&q->sim, soon(q, q->fate.change_us), NULL, change, q);
 }
 
+/* What the pings between nodes tell Raft. A leader may be taken for silent at any time. */
+static void
+suspect(struct quorum *q)
+{
+	struct member *n = somebody(q), *leader = some_leader(q);
+
+	if (!n->up || leader == NULL)
+		return;
+	sim_feed(n, (struct raft_event){ .kind = sim_chance(&q->sim, 700000) ? RAFT_SILENT : RAFT_HINT,
+	    .epoch = leader->r->vote.epoch, .leader = leader->r->vote.leader });
+}
+
 static void
 snapshot(void *arg, bool lost)
 {
@@ -122,6 +134,8 @@ snapshot(void *arg, bool lost)
 	struct member *n = somebody(q);
 	if (n->up)
 		sim_take_snapshot(n, sim_chance(&q->sim, 600000));
+	if (q->seed > 1000) /* the pinned seeds keep their histories */
+		suspect(q);
 	sim_at(&q->sim, soon(q, q->fate.snap_us), NULL, snapshot, q);
 }
 

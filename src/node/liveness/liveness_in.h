@@ -1,0 +1,58 @@
+/* liveness_in.h - what the sender (ping.c) and the voter (witness.c) share. */
+#ifndef NODE_LIVENESS_IN_H
+#define NODE_LIVENESS_IN_H
+#include "protocol/gen/ping.h"
+#include "src/node/client/client.h"
+#include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
+#include "src/node/quorum/quorum.h"
+
+struct node_pinged { /* another voter */
+	struct node *node;
+	int32_t id;             /* -1: the slot is free */
+	struct node_link *link;
+	struct node_ask ask;
+	struct kp_ping_req req;
+	struct rk_arena arena;  /* the request's */
+	int64_t sent_ms;
+	int64_t promised_ms;    /* it reports this node no earlier; INT64_MAX: not before another ping */
+	bool declines;          /* it is a Kafka node or an older release, or its operator has set a timeout */
+};
+
+struct node_pings {
+	struct node *node;
+	bool configured;        /* the operator has set a timeout: this node takes no part */
+	bool kafka_broker;      /* one is registered */
+	bool brokers_changed;   /* since kafka_broker was computed */
+	bool started;           /* the node has been ready */
+	bool enabled;           /* no part of the cluster is known to need Kafka's timeouts */
+
+	/* The sender. */
+	struct rk_timer round;
+	int64_t round_ms;       /* when the latest round began */
+	struct node_pinged pinged[NODE_VOTERS_MAX];
+	uint32_t voters;        /* in that round */
+	bool votes;             /* this node was one of them */
+	int64_t lease_end_ms;
+	uint8_t backoff;        /* how often the lease has been doubled */
+	int64_t backoff_ms;     /* when that last changed */
+
+	/* The voter. */
+	struct rk_map watched;  /* by node ID */
+	struct rk_list watch_list;
+	int64_t awake_ms;       /* when this node was last known to run */
+	struct rk_timer leader_due; /* the end of the promise to the quorum's leader */
+	int32_t leader, leader_epoch;
+};
+
+/* ping.c */
+void node_liveness_wake(struct node_pings *); /* begins a round, unless one is scheduled */
+
+/* witness.c */
+void node_witness_init(struct node_pings *);
+void node_witness_free(struct node_pings *);
+void node_witness_begin_round(struct node_pings *);
+void node_witness_note_peers(struct node_pings *, const struct kp_ping_req *);
+/* Counts the response of the voter in that slot to a ping of the current round. */
+void node_witness_count(struct node_pings *, uint32_t slot, const struct kp_ping_res *);
+#endif

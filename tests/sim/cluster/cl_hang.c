@@ -1,0 +1,221 @@
+/* cl_hang.c - checks every early fencing, and with --hang also when one must and must not happen. See cl_hang.h. */
+#include "tests/sim/cluster/cl_hang.h"
+#include "src/core/inside.h"
+#include "src/core/lease.h"
+#include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
+#include "src/node/quorum/quorum.h"
+#include "tests/sim/cluster/cl_bugs.h"
+#include "tests/sim/cluster/cl_outage.h"
+
+enum { PINNED_SEEDS = 1000, STEP = 250 * MS };
+enum { FENCED_WITHIN = 2 * SECOND, ELECTED_WITHIN = SECOND, FLAPS_FENCED_MAX = 3 };
+
+bool cl_hang;
+static uint32_t early_fencings;
+
+void
+cl_hang_plan(struct cl *cl)
+{
+	struct cl_plan *p = &cl->plan;
+
+	p->default_timeouts = cl_hang
+	    || (cl->seed > PINNED_SEEDS && !cl_outage && rk_hash(&cl->seed, sizeof cl->seed, 0x4a6) % 3 == 0);
+	if (!p->default_timeouts)
+		return;
+	p->session_ms = 9000;
+	p->beat_ms = p->fetch_ms = 2000;
+	if (cl_hang)
+		p->fault[CL_SLEEP] += 3, p->fault[CL_ISOLATE] += 3;
+}
+
+/* --- every early fencing (sim.am: --wrap) */
+
+static bool
+is_last_in_sync(const struct meta_view *v, int32_t broker)
+{
+	struct kp_partition_record r;
+	struct meta_topics walk;
+	struct rk_arena a;
+	bool last = false;
+
+	rk_arena_init(&a, SIZE_MAX);
+	for (bool more = meta_topics_begin(&walk, v, rk_lit("")); more; more = meta_topics_next(&walk))
+		for (int32_t i = 0; meta_partition(v, walk.topic.id, i, &a, &r); i++)
+			last |= r.isr.len == 1 && r.isr.at[0] == broker;
+	meta_topics_end(&walk);
+	rk_arena_free(&a);
+	return last;
+}
+
+/* The plan of a controller that has been replaced is never committed. */
+static bool
+is_replaced(const struct cl *cl, const struct cl_node *controller)
+{
+	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n->node != NULL && node_quorum_epoch(n->node) > node_quorum_epoch(controller->node))
+			return true;
+	return false;
+}
+
+static void
+check_fencing(struct cl_node *controller, const struct meta_view *v, int32_t id)
+{
+	struct cl *cl = controller->cl;
+	struct node *victim = id >= 1 && id <= (int32_t)cl->nodes ? cl->node[id - 1].node : NULL;
+
+	cl_tell(cl, "node %d fences node %d early", controller->id, id);
+	early_fencings++;
+	if (is_last_in_sync(v, id))
+		cl_fail(cl, "node %d is fenced early, although it has a last in-sync replica", id);
+	if (victim != NULL && victim->ready && !is_replaced(cl, controller) && !core_lease_expired(victim->core)
+	    && rk_now(victim->env) < victim->lease_ms)
+		cl_fail(cl, "node %d is fenced early while it holds its lease", id);
+}
+
+bool __real_meta_broker_replaceable(struct meta_plan *, int32_t id);
+bool __wrap_meta_broker_replaceable(struct meta_plan *, int32_t id);
+int64_t __real_node_liveness_lease_end(const struct node *);
+int64_t __wrap_node_liveness_lease_end(const struct node *);
+
+/* This is the controller's last condition. */
+bool
+__wrap_meta_broker_replaceable(struct meta_plan *p, int32_t id)
+{
+	bool fences = __real_meta_broker_replaceable(p, id) || cl_bug_is(CL_BUG_HANG_LAST);
+
+	if (fences)
+		check_fencing(rk_of(p->env, struct cl_node, w.env), &p->view, id);
+	return fences;
+}
+
+int64_t
+__wrap_node_liveness_lease_end(const struct node *n)
+{
+	return cl_bug_is(CL_BUG_HANG_LEASE) ? INT64_MAX : __real_node_liveness_lease_end(n);
+}
+
+/* --- scenarios */
+
+static void
+cut(struct cl *cl, const struct cl_node *n, uint32_t from_first)
+{
+	for (const struct cl_node *o = cl->node; o < cl->node + from_first; o++)
+		cl->net->cut[n->w.place][o->w.place] = cl->net->cut[o->w.place][n->w.place] = o != n;
+}
+
+static void
+mend(struct cl *cl)
+{
+	cl_tell(cl, "the network is mended");
+	memset(cl->net->cut, 0, sizeof cl->net->cut);
+}
+
+static bool
+is_needed(struct cl *cl, const struct cl_node *victim)
+{
+	struct meta_view v;
+
+	meta_view_begin(cl_best_informed(cl)->node->image, &v);
+	bool needed = is_last_in_sync(&v, victim->id);
+	meta_view_end(&v);
+	return needed;
+}
+
+/* A broker is frozen, isolated or loses power. */
+static void
+hang(struct cl *cl, struct cl_node *victim)
+{
+	int64_t how = sim_below(cl->sim, cl->plan.caching ? 2 : 3), down_us = 3 * SECOND + sim_below(cl->sim, 3 * SECOND);
+	int64_t within_us = FENCED_WITHIN + (node_leads(victim->node) ? ELECTED_WITHIN : 0);
+	bool needed = is_needed(cl, victim);
+
+	cl_tell(cl, "node %d hangs", victim->id);
+	if (how == 0)
+		victim->w.asleep_us = cl->sim->now_us + down_us;
+	else if (how == 1)
+		cut(cl, victim, cl->nodes);
+	else
+		cl_node_die(victim, true);
+	for (int64_t us = 0; us < within_us; us += STEP) {
+		cl_outage_run(cl, STEP);
+		needed |= is_needed(cl, victim);
+	}
+	if (!needed && !node_broker_seen(cl_best_informed(cl)->node, victim->id).fenced)
+		cl_fail(cl, "node %d hangs, but is not fenced after %" PRId64 " ms", victim->id, within_us / MS);
+	cl_outage_run(cl, down_us - within_us);
+	mend(cl);
+	cl_restart_within(victim, SECOND);
+}
+
+/* Each outage is shorter than a session. */
+static void
+flap(struct cl *cl, struct cl_node *victim)
+{
+	for (int i = 0; i < 2 * FLAPS_FENCED_MAX; i++) {
+		cl_tell(cl, "the link of node %d fails", victim->id);
+		cut(cl, victim, cl->nodes);
+		cl_outage_run(cl, 2 * SECOND + sim_below(cl->sim, 4 * SECOND));
+		mend(cl);
+		cl_outage_run(cl, 3 * SECOND);
+	}
+	if (early_fencings > FLAPS_FENCED_MAX)
+		cl_fail(cl, "a flapping link causes %u early fencings", early_fencings);
+}
+
+static void
+expect_no_fencing(struct cl *cl, int64_t us, const char *what)
+{
+	cl_tell(cl, "%s", what);
+	cl_outage_run(cl, us);
+	if (early_fencings > 0)
+		cl_fail(cl, "a broker is fenced early when %s", what);
+	mend(cl);
+}
+
+static void
+stall_all(struct cl *cl)
+{
+	int64_t us = SECOND + sim_below(cl->sim, 4 * SECOND);
+
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		n->w.asleep_us = cl->sim->now_us + us + sim_below(cl->sim, 300 * MS);
+	expect_no_fencing(cl, us + 3 * SECOND, "every process stalls");
+}
+
+/* With separate controllers: of one broker that replicates with others, or of all brokers. */
+static void
+lose_controllers(struct cl *cl, struct cl_node *victim)
+{
+	bool all = sim_chance(cl->sim, 500000) || rk_list_empty(&victim->node->core->feed_sessions_used);
+
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n == victim || (all && n->broker))
+			cut(cl, n, cl->plan.controllers);
+	expect_no_fencing(cl, 5 * SECOND, all ? "all brokers lose the controllers" : "a broker loses only the controllers");
+}
+
+void
+cl_hang_play(struct cl *cl)
+{
+	char why[256];
+
+	if (!cl_hang || cl->nodes == 1)
+		return;
+	cl_outage_run(cl, SECOND);
+	for (int i = 0; i < 100 && cl->failure[0] == 0 && !cl_whole(cl, why); i++)
+		cl_outage_run(cl, STEP);
+	if (cl->failure[0] != 0)
+		return;
+	struct cl_node *victim = &cl->node[cl_some_broker(cl)];
+	int64_t which = sim_below(cl->sim, 6);
+	early_fencings = 0;
+	if (which == 0)
+		flap(cl, victim);
+	else if (which == 1)
+		stall_all(cl);
+	else if (which <= 3 && !cl->plan.combined)
+		lose_controllers(cl, victim);
+	else
+		hang(cl, victim);
+}
