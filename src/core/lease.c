@@ -6,7 +6,7 @@
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 
-enum { NOT_FETCHING = -1, LOG_EVERY_MS = 5000, SETS_PER_MS = 1000 };
+enum { NOT_FETCHING = -1, LOG_EVERY_MS = 5000, SETS_PER_MS = 1000, AFTER_STALL_MS = 1000 };
 
 struct survey {          /* of all replicated partitions that are led here */
 	int64_t confirmed;   /* the latest round that all have confirmed, suspended ones aside */
@@ -33,7 +33,7 @@ follower_round(const struct core_set *s, int32_t replica, int64_t now_ms)
 		const struct core_feed *f = rk_of(m, struct core_feed, in_set);
 		const struct core_feed_session *x = f->session;
 		if (x->replica == replica && x->established && f->leader_epoch == p->leader_epoch
-		    && now_ms - x->fetch_ms <= silent_ms)
+		    && (now_ms - x->fetch_ms <= silent_ms || now_ms < core_of(p)->lease.patient_ms))
 			round = rk_max(round, x->confirmed_round);
 	}
 	return round;
@@ -189,6 +189,12 @@ core_lease_set_expired(struct core *c, bool expired)
 			RK_RARE("lease: a renewal resumes a suspended partition");
 			core_lead_resume(rk_of(m, struct core_set, link)->partition);
 		}
+}
+
+void
+core_lease_after_stall(struct core *c)
+{
+	c->lease.patient_ms = rk_now(c->env) + AFTER_STALL_MS;
 }
 
 bool

@@ -39,11 +39,14 @@ struct core_lease {
 	uint32_t suspended;     /* partitions, as last counted */
 	uint32_t logged;        /* the count in the last log line */
 	int64_t logged_ms;
+	int64_t patient_ms;     /* until then, no follower counts as silent */
 };
 
 /* The lease has expired, or was renewed and the metadata is up to date. Waiters of partitions that are suspended at
  * once are woken from inside. */
 void core_lease_set_expired(struct core *, bool);
+/* This process has not run for a while, so the followers get a moment before their silence suspends a partition. */
+void core_lease_after_stall(struct core *);
 bool core_lease_expired(const struct core *);
 /* For health checks: this broker leads a partition that is not suspended. If it leads none: it replicates from a leader
  * whose last response arrived. */

@@ -20,7 +20,8 @@ def create(client, replicas):
 
 @pytest.mark.parametrize("replicas", [[1, 2, 3], [2, 3, 1]], ids=["leads", "follows"])
 def test_the_only_controller(start_cluster, connect, check, replicas):
-    cluster = start_cluster(roles={1: "broker,controller", 2: "broker", 3: "broker"}, flat=True)
+    cluster = start_cluster(roles={1: "broker,controller", 2: "broker", 3: "broker"}, flat=True,
+                            lines=["broker.session.timeout.ms=9000"])
     create(connect(cluster[replicas[0]]), replicas)
     cluster[2].pause()
     cluster[1].ask_to_end()

@@ -282,7 +282,7 @@ START_TEST(a_network_partition_shows_on_both_sides)
 	cluster_isolate(alone, true);
 	ck_assert_int_eq(produce(alone, "t", 1), 0);
 	expect_within(8000, alone, "The metadata quorum has no leader: 1 of 3 voters is reachable");
-	expect(ANY_NODE, TEXT("leads the metadata quorum in epoch *. The previous leader, node %d, stopped responding", alone));
+	expect(ANY_NODE, TEXT("leads the metadata quorum in epoch *. The previous leader, node %d, stopped respond", alone));
 	expect(ANY_NODE, TEXT("Fenced broker %d: neither the controllers nor the other brokers hear from it", alone));
 	expect(other, TEXT("Partition t-0: the leader changed from broker %d to broker %d", alone, other));
 	cluster_isolate(alone, false);

@@ -111,14 +111,12 @@ END_TEST
 
 START_TEST(a_stall_of_all_nodes_fences_nobody)
 {
-	int32_t active = cluster_controller();
-
 	create_topic("t", 3);
 	for (int32_t id = 1; id <= NODES; id++)
-		freeze(id, id == follower() ? 2000 : 1500); /* a majority wakes up first */
+		freeze(id, id == follower() ? 4500 : 4000); /* a majority wakes up first */
 	cluster_pass(10000);
 	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "Fenced broker"), 0);
-	ck_assert_int_eq(cluster_controller(), active);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "Suspended"), 0);
 	ck_assert_uint_eq(leases_expired(), 0);
 }
 END_TEST

@@ -271,7 +271,7 @@ node_broker_lease(struct node *n, int64_t now_ms)
 {
 	struct node_broker *b = n->broker;
 
-	if (!b->served || now_ms < n->lease_ms)
+	if (!b->served || n->stopping || now_ms < n->lease_ms)
 		return;
 	/* The broker may be fenced from now on, so no registration sent so far proves that its metadata is current. */
 	b->amended = false;
@@ -288,6 +288,8 @@ node_broker_lease(struct node *n, int64_t now_ms)
 		RK_RARE("lease: the short lease expires");
 		rk_say(RK_WARN, "A majority of the controllers has not responded in time: this broker was paused, or cannot reach "
 		    "them. It may be fenced, and keeps serving only the partitions whose in-sync followers still fetch from it.");
+		if (now_ms - n->lease_ms > NODE_PING_MS)
+			core_lease_after_stall(n->core);
 		b->beat_again |= !node_broker_needless(b); /* a controller that still hears it does not fence it */
 	} else {
 		rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has "

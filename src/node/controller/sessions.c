@@ -389,7 +389,7 @@ alive(struct meta_sessions *m, int32_t id, bool same_address)
 	    && (s->conn != NULL || (!s->known && !same_address));
 }
 
-/* Not one that is late with its heartbeat, either: it may be about to be fenced. */
+/* Not one that is late with its heartbeat or its pings, either: it may be about to be fenced. */
 static bool
 sure(struct meta_sessions *m, int32_t id)
 {
@@ -398,7 +398,8 @@ sure(struct meta_sessions *m, int32_t id)
 
 	if (id == n->conf->node_id)
 		return n->shared.broker_epoch >= 0; /* registered in this life */
-	return s != NULL && s->known && !s->dead && !s->dialled && s->conn != NULL && !expired(s);
+	return s != NULL && s->known && !s->dead && !s->dialled && s->conn != NULL && !expired(s)
+	    && !node_liveness_late(n, id);
 }
 
 static bool

@@ -7,6 +7,8 @@
 #include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
 
+enum { NODE_FORGET_MS = 30000 }; /* a voter forgets a node this long after its last ping */
+
 struct node_pinged { /* another voter */
 	struct node *node;
 	int32_t id;             /* -1: the slot is free */
@@ -16,7 +18,8 @@ struct node_pinged { /* another voter */
 	struct rk_arena arena;  /* the request's */
 	int64_t sent_ms;
 	int64_t promised_ms;    /* it reports this node no earlier; INT64_MAX: not before another ping */
-	bool declines;          /* it is a Kafka node or an older release, or its operator has set a timeout */
+	int64_t responded_ms;   /* its latest response; before the first, when it became a voter here */
+	bool takes_part;        /* it has said so: it is no Kafka node or older release, and has no timeout set */
 };
 
 struct node_pings {

@@ -90,8 +90,11 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 		err = rk_err_of_wire(res->error_code);
 	if (p->node->ended || (err != RK_OK && err != RK_UNSUPPORTED_VERSION && !gone))
 		return;
+	if (err == RK_OK && !p->takes_part)
+		rk_timer_set(&p->node->timers, &l->round, rk_min(l->round.at_ms, l->round_ms + NODE_PING_MS));
 	if (!gone)
-		p->declines = err != RK_OK;
+		p->takes_part = err == RK_OK;
+	p->responded_ms = rk_now(p->node->env);
 	p->promised_ms = err == RK_OK && p->req.lease_ms > 0 ? p->sent_ms + p->req.lease_ms : INT64_MAX;
 	update_lease(l);
 	if (err != RK_OK)
@@ -113,9 +116,14 @@ send_ping(struct node_pinged *p, const struct kp_ping_req *req)
 	rk_assert(p->req.peers.at != NULL);
 	memcpy(p->req.peers.at, req->peers.at, bytes);
 	p->sent_ms = rk_now(p->node->env);
+	/* A voter that stays unreachable is asked for no lease any more, and then forgets this node. */
+	if (p->sent_ms - p->responded_ms > NODE_FORGET_MS)
+		p->req.lease_ms = 0;
+	if (p->sent_ms - p->responded_ms > 2 * NODE_FORGET_MS + 2 * TIMEOUT_MS)
+		p->promised_ms = INT64_MAX;
 	/* The ping replaces the voter's promise even if its response is lost. */
-	if (req->lease_ms > 0)
-		p->promised_ms = rk_min(p->promised_ms, p->sent_ms + req->lease_ms);
+	if (p->req.lease_ms > 0)
+		p->promised_ms = rk_min(p->promised_ms, p->sent_ms + p->req.lease_ms);
 	node_link_ask(p->link, &p->ask, KP_PING, 0, 0, &p->req, TIMEOUT_MS);
 }
 
@@ -148,6 +156,7 @@ add_voter(struct node_pings *l, const struct node_voter_address *v)
 	rk_assert(p != NULL);
 	snprintf(name, sizeof name, "ping-%" PRId32, l->node->conf->node_id);
 	*p = (struct node_pinged){ .node = l->node, .id = v->id, .promised_ms = INT64_MAX,
+		.responded_ms = rk_now(l->node->env),
 		.link = node_link_new(l->node, RK_TO_CONTROLLER, name, v->host, v->port) };
 	node_ask_init(&p->ask, on_response);
 	rk_arena_init(&p->arena, 1u << 20);
@@ -208,7 +217,7 @@ update_mode(struct node_pings *l, int64_t now_ms)
 	l->started |= l->node->ready;
 	l->enabled = !l->kafka_broker;
 	for (const struct node_pinged *p = l->pinged; p < l->pinged + NODE_VOTERS_MAX; p++)
-		l->enabled &= p->id < 0 || !p->declines;
+		l->enabled &= p->id < 0 || p->takes_part;
 	if (l->backoff > 0 && now_ms - l->backoff_ms >= CALM_MS) {
 		l->backoff--;
 		l->backoff_ms = now_ms;

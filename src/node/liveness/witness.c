@@ -7,7 +7,6 @@
 
 enum {
 	DRIFT_MS = 20,      /* added to a promise: two clocks differ by far less within one lease */
-	FORGET_MS = 60000,  /* after the last ping */
 	WATCHED_MAX = 4096, /* a further node is never reported */
 	OWN_VOTE = 1u << NODE_VOTERS_MAX,
 };
@@ -184,7 +183,7 @@ node_witness_begin_round(struct node_pings *l)
 	rk_list_each_safe(&l->watch_list, m, next) {
 		struct watched *w = rk_of(m, struct watched, link);
 		w->votes = 0;
-		if (l->round_ms - w->pinged_ms > FORGET_MS)
+		if (l->round_ms - w->pinged_ms > NODE_FORGET_MS)
 			forget(l, w);
 		else if (l->enabled && w->promised_ms <= l->round_ms && node_leads(l->node))
 			vote(l, w, OWN_VOTE);
@@ -229,6 +228,15 @@ node_liveness_reports(struct node *n, int32_t id)
 	const struct watched *w = find(n->liveness, id);
 
 	return id == n->conf->node_id || (w != NULL && rk_now(n->env) - w->pinged_ms <= 2 * NODE_PING_MS);
+}
+
+bool
+node_liveness_late(struct node *n, int32_t id)
+{
+	const struct watched *w = find(n->liveness, id);
+
+	return w != NULL && w->lease_ms > 0 && rk_now(n->env) - (w->promised_ms - w->lease_ms) > 2 * NODE_PING_MS
+	    && rk_uuid_eq(w->incarnation, node_broker_seen(n, id).incarnation);
 }
 
 void

@@ -44,7 +44,7 @@ class Pair:
         self.reboot()
         sh("mount", "--bind", self.boot_id, BOOT_ID)  # in this case's own mount namespace
         self.cluster = start_cluster(["rookery"] * 3, prepare, roles={1: "broker", 2: "broker", 3: "controller"}, flat=True,
-                                     lines=["auto.leader.rebalance.enable=false"])
+                                     lines=["auto.leader.rebalance.enable=false", "broker.session.timeout.ms=9000"])
         self.one, self.two = self.cluster[1], self.cluster[2]
 
     def check(self, what, good, detail):

@@ -478,7 +478,8 @@ def crowd(peer):
 
 def followers():
     """What waits for a follower that is stopped, and what is behind it: rookery alone, the answers are those that the protocol demands."""
-    c = Cluster(os.path.join(arg.folder, "two"), ["rookery"] * 2, {1: "broker,controller", 2: "broker"}, flat=True, lines=LINES)
+    c = Cluster(os.path.join(arg.folder, "two"), ["rookery"] * 2, {1: "broker,controller", 2: "broker"}, flat=True,
+                lines=[*LINES, "broker.session.timeout.ms=9000"])
     peer = Peer.__new__(Peer)
     peer.cluster, peer.node, peer.addr = c, c[1], c[1].addr
     try:

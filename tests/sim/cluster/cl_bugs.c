@@ -99,7 +99,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "wrong sums for a tenant" },
 	/* cl_hang.c */
 	[CL_BUG_HANG_LEASE] = { "a broker that ignores its short lease", "--hang", 1, 1, "while it holds its lease" },
-	[CL_BUG_HANG_LAST] = { "an early fencing of any silent broker", "--hang", 1, 1, "has a last in-sync replica" },
+	[CL_BUG_HANG_LAST] = { "an early fencing of any silent broker", "--hang", 24, 1, "has a last in-sync replica" },
 	/* for cl_progress.c */
 	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 3, 1, "although it has lagged" },
 	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 3, 1,

@@ -13,6 +13,7 @@ enum { FENCED_WITHIN = 2 * SECOND, ELECTED_WITHIN = SECOND, FLAPS_FENCED_MAX = 3
 
 bool cl_hang;
 static uint32_t early_fencings;
+static uint32_t hung; /* one bit for each node ID that a scenario keeps frozen */
 
 void
 cl_hang_plan(struct cl *cl)
@@ -41,8 +42,14 @@ is_last_in_sync(const struct meta_view *v, int32_t broker)
 
 	rk_arena_init(&a, SIZE_MAX);
 	for (bool more = meta_topics_begin(&walk, v, rk_lit("")); more; more = meta_topics_next(&walk))
-		for (int32_t i = 0; meta_partition(v, walk.topic.id, i, &a, &r); i++)
-			last |= r.isr.len == 1 && r.isr.at[0] == broker;
+		for (int32_t i = 0; meta_partition(v, walk.topic.id, i, &a, &r); i++) {
+			bool member = false, others = false;
+			for (int32_t k = 0; k < r.isr.len; k++) {
+				member |= r.isr.at[k] == broker;
+				others |= r.isr.at[k] != broker && (r.isr.at[k] > CL_NODES || (hung >> r.isr.at[k] & 1) == 0);
+			}
+			last |= member && !others;
+		}
 	meta_topics_end(&walk);
 	rk_arena_free(&a);
 	return last;
@@ -173,6 +180,19 @@ expect_no_fencing(struct cl *cl, int64_t us, const char *what)
 	mend(cl);
 }
 
+/* Neither may count on the other as the successor in a partition that only they have in sync. */
+static void
+hang_two(struct cl *cl, struct cl_node *victim)
+{
+	struct cl_node *other = &cl->node[cl_some_broker(cl)];
+
+	cl_tell(cl, "nodes %d and %d hang", victim->id, other->id);
+	victim->w.asleep_us = other->w.asleep_us = cl->sim->now_us + 4 * SECOND;
+	hung = 1u << victim->id | 1u << other->id;
+	cl_outage_run(cl, 4 * SECOND);
+	hung = 0;
+}
+
 static void
 stall_all(struct cl *cl)
 {
@@ -208,7 +228,7 @@ cl_hang_play(struct cl *cl)
 	if (cl->failure[0] != 0)
 		return;
 	struct cl_node *victim = &cl->node[cl_some_broker(cl)];
-	int64_t which = sim_below(cl->sim, 6);
+	int64_t which = sim_below(cl->sim, 8);
 	early_fencings = 0;
 	if (which == 0)
 		flap(cl, victim);
@@ -216,6 +236,8 @@ cl_hang_play(struct cl *cl)
 		stall_all(cl);
 	else if (which <= 3 && !cl->plan.combined)
 		lose_controllers(cl, victim);
+	else if (which >= 6)
+		hang_two(cl, victim);
 	else
 		hang(cl, victim);
 }
