@@ -249,24 +249,40 @@ on_closed(struct sim_client *c)
 	(void)c;
 }
 
+struct sim_client *
+cluster_connect(int32_t id)
+{
+	struct sim_client *c = rk_arena_get(&g.arena, 1, sizeof *c);
+
+	*c = (struct sim_client){ .answer = on_response, .closed = on_closed };
+	sim_connect(&g.member[id].world, c, 0);
+	return c;
+}
+
 void *
-cluster_ask(int32_t id, int16_t key, int16_t version, const void *request)
+cluster_ask_on(struct sim_client *c, int16_t key, int16_t version, const void *request)
 {
 	const struct kp_api *api = kp_api(key);
-	struct sim_client *c = rk_arena_get(&g.arena, 1, sizeof *c);
 	void *response = rk_arena_get(&g.arena, 1, kp_desc_size(api->res));
 	int32_t head = version >= api->flex && key != KP_API_VERSIONS ? 5 : 4;
 
-	*c = (struct sim_client){ .answer = on_response, .closed = on_closed };
 	g.response = RK_STR_NULL;
-	sim_connect(&g.member[id].world, c, 0);
 	sim_client_ask(c, key, version, 1, request);
 	for (int64_t until_us = g.sim.now_us + 60000000; g.response.len < 0 && g.sim.now_us < until_us;)
 		step(until_us);
 	rk_assert(g.response.len >= head);
-	sim_client_close(c);
 	rk_assert(kp_read(api->res, version, g.response.at + head, (size_t)(g.response.len - head), &g.arena, response, NULL)
 	    == RK_OK);
+	return response;
+}
+
+void *
+cluster_ask(int32_t id, int16_t key, int16_t version, const void *request)
+{
+	struct sim_client *c = cluster_connect(id);
+	void *response = cluster_ask_on(c, key, version, request);
+
+	sim_client_close(c);
 	return response;
 }
 

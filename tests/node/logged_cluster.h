@@ -23,6 +23,9 @@ struct sim_world *cluster_world(int32_t id);
 struct rk_arena *cluster_arena(void);
 /* Sends a request to a node's client listener. The response lives until cluster_stop. */
 void *cluster_ask(int32_t id, int16_t key, int16_t version, const void *request);
+/* The same for several requests on one connection. Its link is NULL once the node has closed it. */
+struct sim_client *cluster_connect(int32_t id);
+void *cluster_ask_on(struct sim_client *, int16_t key, int16_t version, const void *request);
 
 /* The recorded lines of a node at this level or above that match an fnmatch pattern anywhere. */
 uint32_t log_count(int32_t id, enum rk_level, const char *pattern);

@@ -2,9 +2,11 @@
 #include "base/logging/rare.h"
 #include "src/node/inside.h"
 #include "src/node/request/request.h"
+#include "src/node/request/request_log.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
+#include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/core/lease.h"
 
@@ -93,4 +95,62 @@ node_lease_holds(struct node_call *k, void (*run)(struct node_call *))
 	node_calls_stage(k, NODE_RESTS);
 	core_lease_wait(core, &h->wait);
 	return true;
+}
+
+/* --- sending clients to another broker
+ *
+ * Clients get metadata from a broker to which they are already connected. If their only one is isolated, it would
+ * refuse their requests and name itself as the leader for as long as the isolation lasts. So a client that was refused
+ * is told that there is no leader, and is disconnected. If it still knew a leader, a Java client would reconnect to it
+ * first. A new connection gets the last known state, because this broker may be the only one that is left. */
+
+static bool
+hide_suspended_leaders(struct core *core, struct kp_metadata_res *res)
+{
+	bool any = false;
+
+	for (int32_t i = 0; i < res->topics.len; i++) {
+		struct kp_metadata_res_topics *t = &res->topics.at[i];
+		struct core_topic *topic = core_topic_of(core, t->topic_id);
+		for (int32_t j = 0; j < t->partitions.len; j++) {
+			struct kp_metadata_res_topics_partitions *out = &t->partitions.at[j];
+			const struct core_partition *p = core_partition(topic, out->partition_index);
+			if (p == NULL || !core_lease_suspended(p))
+				continue;
+			out->leader_id = -1;
+			out->error_code = rk_err_wire(RK_LEADER_NOT_AVAILABLE);
+			any = true;
+		}
+	}
+	return any;
+}
+
+bool
+node_lease_redirects(struct node_call *k)
+{
+	struct api_call *a = &k->api;
+	struct node_conn *c = k->conn;
+
+	/* A response in slices is encoded already. A client with so many topics is connected to other brokers. */
+	if (a->controller || !core_lease_expired(k->node->core) || a->encoded != NULL || a->arena.over)
+		return false;
+	switch (a->head.key) {
+	case KP_PRODUCE:
+	case KP_FETCH:
+	case KP_SHARE_FETCH:
+	case KP_OFFSET_FOR_LEADER_EPOCH: /* not ListOffsets: monitoring tools want this broker's own view */
+		c->misdirected |= node_first_error(a) == rk_err_wire(RK_NOT_LEADER_OR_FOLLOWER);
+		return false;
+	case KP_METADATA:
+		if (!c->misdirected)
+			return false;
+		c->misdirected = false;
+		if (!hide_suspended_leaders(k->node->core, a->res))
+			return false;
+		RK_RARE("lease: a refused client is sent to another broker");
+		rk_assert(c->calls.next == &k->link); /* so the response leaves before the connection is closed */
+		return true;
+	default:
+		return false;
+	}
 }

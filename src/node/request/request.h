@@ -45,6 +45,7 @@ struct node_conn {
 	} pace;
 	bool classified;        /* it is known whether the peer is another node */
 	bool light;             /* the time of its last request that was counted throttled nobody */
+	bool misdirected;       /* since its last Metadata request, it got NOT_LEADER_OR_FOLLOWER without a lease: lease.c */
 	bool reading;           /* the host may give us a frame */
 	bool closing;
 };
@@ -186,6 +187,9 @@ bool node_markers_are_late(const struct node_call *); /* of a WriteTxnMarkers re
 /* Holds a request until the followers have confirmed this broker's leaderships, then calls run and lets the connection
  * read on. False: the request need not wait, and run is not called. */
 bool node_lease_holds(struct node_call *, void (*run)(struct node_call *));
+/* For every response of a connection, before it is encoded. True: it is a Metadata response that now names no leader
+ * for the suspended partitions. Close the connection after it, so that the client asks another broker. */
+bool node_lease_redirects(struct node_call *);
 
 /* --- forward.c: requests for the active controller that came to another node, and those that others send on */
 void node_forward(struct node_call *);     /* to the active controller, in an Envelope */

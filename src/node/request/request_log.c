@@ -31,6 +31,12 @@ first_error(const struct kp_desc *d, int16_t version, const char *message)
 	return code;
 }
 
+int16_t
+node_first_error(const struct api_call *a)
+{
+	return first_error(a->api->res, a->head.version, a->res);
+}
+
 /* The controller's response exists only as bytes: the size, the header and the body. */
 static void
 note_forwarded_error(struct node_call *k)
@@ -63,7 +69,7 @@ node_request_log_error(struct node_call *k)
 		note_forwarded_error(k);
 		return;
 	}
-	k->timing.error = first_error(a->api->res, a->head.version, a->res);
+	k->timing.error = node_first_error(a);
 	k->timing.has_error = true;
 }
 

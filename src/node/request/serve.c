@@ -166,6 +166,7 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 		node_call_drop(k);
 		return;
 	}
+	bool redirects = fate == API_NOW && !k->passed && node_lease_redirects(k);
 	if (fate == API_NOW && !k->passed && !encode(k)) {
 		if (!k->api.arena.refused)
 			rk_say(RK_ERROR, "The %s response to %s exceeds the memory limit for one request. Closing the "
@@ -182,8 +183,13 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 		return;
 	}
 	node_budget_answered(k);
-	if (!c->closing)
-		pump(c);
+	if (c->closing)
+		return;
+	pump(c);
+	if (redirects) {
+		c->closing = true;
+		rk_conn_close(c->conn, false, "the client's partitions may have a leader that this broker does not know");
+	}
 }
 
 void
