@@ -20,7 +20,7 @@ import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, Producer
 
-bootstrap, prefix = sys.argv[1:]
+bootstrap, prefix = sys.argv[1:3]
 stop, output = threading.Event(), threading.Lock()
 PACE = 0.2  # seconds between records
 
@@ -119,10 +119,16 @@ def run(client, *args):
         say("error", f"{client.__name__}: {e!r}")
 
 
-for work in [(produce, "produce", prefix + "-in", {"enable.idempotence": True}), (produce, "acks1", prefix + "-acks1", {"acks": 1}),
-             (copy,), (consume,), (newcomers,)]:
-    threading.Thread(target=run, args=work, daemon=True).start()
-sys.stdin.readline()
-stop.set()
-sys.stdin.read()
-os._exit(0)
+def main(*clients):
+    """Runs each (function, argument...) in a thread, until standard input ends."""
+    for work in clients:
+        threading.Thread(target=run, args=work, daemon=True).start()
+    sys.stdin.readline()
+    stop.set()
+    sys.stdin.read()
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main((produce, "produce", prefix + "-in", {"enable.idempotence": True}), (produce, "acks1", prefix + "-acks1", {"acks": 1}),
+         (copy,), (consume,), (newcomers,))

@@ -4,18 +4,16 @@ One controller and two brokers; every topic has two replicas. The controller is 
 librdkafka producers, transactions, classic, KIP-848 and share groups, and new clients must make progress all the time. Then the
 controller returns, and every record is accounted for. The longest pause of each client is printed.
 """
-import collections
 import os
-import subprocess
 import sys
-import threading
 import time
 import urllib.request
 
 import pytest
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 
-from cluster import INTEROP, sh
+from client_process import ClientProcess, java_command
+from cluster import INTEROP
 from waiting import until
 
 GUARD = 60  # seconds after which a condition counts as never met
@@ -23,24 +21,13 @@ METRICS_PORT = 9404
 LIBRDKAFKA = [sys.executable, os.path.join(INTEROP, "faults/outage_clients.py")]
 
 
-class Clients:
-    """One process with all clients of one library, and what it has printed."""
-
+class Clients(ClientProcess):
     def __init__(self, name, argv, bootstrap):
-        self.name, self.values, self.times = name, collections.defaultdict(list), collections.defaultdict(list)
+        super().__init__(name, [*argv, bootstrap, name], name + ".log")
         self.kinds = ["produce", "acks1", "transaction", "consume", "commit", "newcomer"] + ["share"] * (name == "java")
-        with open(name + ".log", "w") as log:
-            self.process = subprocess.Popen([*argv, bootstrap, name], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
-        threading.Thread(target=self.read, daemon=True).start()
-
-    def read(self):
-        for line in self.process.stdout:
-            kind, _, value = line.rstrip().partition(" ")
-            self.times[kind].append(time.monotonic())
-            self.values[kind].append(value)
 
     def stalled(self, since):
-        return [f"{self.name} {k}" for k in self.kinds if not self.times[k] or self.times[k][-1] <= since]
+        return self.without_step(self.kinds, since)
 
     def print_figures(self, killed, returned, ended):
         for kind in self.kinds:
@@ -51,8 +38,7 @@ class Clients:
 
     def account(self, check):
         got = self.values
-        self.process.stdin.write("stop\n")
-        self.process.stdin.flush()
+        self.stop_producers()
         stopped = until(lambda: len(got["stopped"]) == 2, GUARD)
         want = sorted(got["produce"] + got["acks1"])
         until(lambda: len(got["consume"]) >= len(want), GUARD)
@@ -96,14 +82,11 @@ def start(start_cluster, check):
 
 def java_clients(cluster, libs, folder):
     """Compiles the Java clients and configures their share group. Returns their command."""
-    sh("javac", "-nowarn", "-d", folder, "-cp", libs + "/*", os.path.join(INTEROP, "java/Outage.java"))
-    argv = ["java", "-Xmx128m", *cluster.java, "-Dlog4j2.configurationFile=" + os.path.join(INTEROP, "kafka/log4j2.properties"),
-            "-cp", f"{libs}/*:{folder}", "Outage"]
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap()})
     earliest = ConfigEntry("share.auto.offset.reset", "earliest", incremental_operation=AlterConfigOpType.SET)
     for done in admin.incremental_alter_configs([ConfigResource("group", "java-share", incremental_configs=[earliest])]).values():
         done.result()
-    return argv
+    return java_command(cluster, libs, folder, "Outage")
 
 
 def has_producer_id(member):

@@ -127,6 +127,13 @@ public class Outage {
         }).start();
     }
 
+    static void awaitInput() throws Exception {
+        System.in.read();
+        stop = true;
+        System.in.readAllBytes();
+        Runtime.getRuntime().halt(0);
+    }
+
     public static void main(String[] a) throws Exception {
         bootstrap = a[0];
         prefix = a[1];
@@ -136,9 +143,6 @@ public class Outage {
         start("consume", Outage::consume);
         start("share", Outage::share);
         start("newcomers", Outage::newcomers);
-        System.in.read();
-        stop = true;
-        System.in.readAllBytes();
-        Runtime.getRuntime().halt(0);
+        awaitInput();
     }
 }
