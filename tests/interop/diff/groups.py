@@ -1,4 +1,6 @@
 """Classic groups at every version: who may join, sync, live, commit, leave; what is told of a group; odd requests."""
+import time
+
 from differ import TID, Var
 from scenarios import vs
 
@@ -179,17 +181,20 @@ def offsets(r):
 
 
 def told(r):
+    """ListGroups shows every group, so no state may depend on the server's speed: earlier members expire, and these stay."""
+    time.sleep(21)
+    lasting = {"SessionTimeoutMs": 600000, "RebalanceTimeoutMs": 600000}
     for v in vs("DescribeGroups"):
         g = ready(r, r.n("dg", v))
-        synced(r, g)
+        synced(r, g, **lasting)
         ask(r, "stable", "DescribeGroups", v, {"Groups": [g], "IncludeAuthorizedOperations": v >= 3})
         ask(r, "nobody", "DescribeGroups", v, {"Groups": [r.n("dg-none", v), ""]})
         ask(r, "none", "DescribeGroups", v, {"Groups": []})
-        member(r, r.n("dp", v))
+        member(r, r.n("dp", v), **lasting)
         ask(r, "completing", "DescribeGroups", v, {"Groups": [r.n("dp", v)]})
     for v in vs("ListGroups"):
         g = ready(r, r.n("lg", v))
-        synced(r, g)
+        synced(r, g, **lasting)
         ask(r, "all", "ListGroups", v, {"StatesFilter": [], "TypesFilter": []})
         if v >= 4:
             for states in (["Stable"], ["stable"], ["Empty", "Dead"], ["nonsense"]):

@@ -94,7 +94,7 @@ class Story:
         return ask(self.r, self.label(what), api, v, q, **k)
 
     def join(self, m, shape=None, **k):
-        return self.do(f"{m} joins", HB, self.v, joining(self.g, m, shape or self.shape, **k))
+        return self.do(f"{m} joins", HB, self.v, joining(self.g, m, shape or self.shape, **k), timeout=60)
 
     def beat(self, m, epoch, **k):
         return self.do(f"{m} at {epoch}", HB, self.v, body(self.g, m, epoch, **k))
