@@ -72,7 +72,7 @@ meta_fence_broker(struct meta_plan *p, int32_t id)
 }
 
 bool
-meta_broker_replaceable(struct meta_plan *p, int32_t id)
+meta_broker_replaceable(struct meta_plan *p, int32_t id, meta_broker_runs *runs)
 {
 	struct meta_candidates all = meta_candidates(p);
 	struct kp_partition_record r;
@@ -80,6 +80,8 @@ meta_broker_replaceable(struct meta_plan *p, int32_t id)
 	uint32_t count = meta_places(p, id, META_ISR, UINT32_MAX, &at);
 	bool replaceable = !p->arena->over;
 
+	for (uint32_t i = 0; i < all.count; i++)
+		all.at[i].sure = runs(p->sessions, all.at[i].id);
 	for (uint32_t i = 0; i < count && replaceable; i++, rk_arena_reset(p->work))
 		replaceable = meta_partition(&p->view, at[i].topic, at[i].partition, p->work, &r)
 		    && meta_has_successor(&all, &r, id);

@@ -376,8 +376,9 @@ void meta_broker_heartbeat(struct meta_plan *, int16_t version, const struct kp_
 void meta_elect_waiting(struct meta_plan *);
 /* The broker's session has run out: leaderships move, it is fenced. Nothing when it is fenced already. */
 void meta_fence_broker(struct meta_plan *, int32_t id);
-/* True if each partition that has the broker in its ISR has another member there that certainly runs. */
-bool meta_broker_replaceable(struct meta_plan *, int32_t id);
+/* True if each partition that has the broker in its ISR has another member there that runs. */
+typedef bool meta_broker_runs(struct meta_sessions *, int32_t broker);
+bool meta_broker_replaceable(struct meta_plan *, int32_t id, meta_broker_runs *runs);
 void meta_register_controller(struct meta_plan *, const struct kp_controller_registration_req *,
     struct kp_controller_registration_res *);
 void meta_alter_partition(struct meta_plan *, int16_t version, const struct kp_alter_partition_req *,

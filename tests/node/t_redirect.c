@@ -79,9 +79,30 @@ isolate_the_leader(void)
 	ck_assert_int_ge(log_await(LEADER, "Suspended 1 of the 2 partitions", 60000), 0);
 }
 
-START_TEST(a_refused_producer_is_sent_to_another_broker)
+static struct sim_client *
+connect_and_wait(void)
 {
 	struct sim_client *c = cluster_connect(LEADER);
+
+	cluster_pass(6000);
+	return c;
+}
+
+START_TEST(a_client_that_has_returned_stays_for_a_while)
+{
+	struct sim_client *c = cluster_connect(LEADER);
+
+	ck_assert_int_eq(produce(c, "replicated"), RK_NOT_LEADER_OR_FOLLOWER);
+	expect_leader(c, "replicated", LEADER);
+	cluster_pass(5000);
+	expect_leader(c, "single", LEADER); /* it is not sent away for this, and the refusal is not forgotten */
+	expect_leader(c, "replicated", NO_LEADER);
+}
+END_TEST
+
+START_TEST(a_refused_producer_is_sent_to_another_broker)
+{
+	struct sim_client *c = connect_and_wait();
 
 	ck_assert_int_eq(produce(c, "replicated"), RK_NOT_LEADER_OR_FOLLOWER);
 	expect_leader(c, "replicated", NO_LEADER);
@@ -91,7 +112,7 @@ END_TEST
 
 START_TEST(a_consumer_stays_until_it_has_read_the_committed_records)
 {
-	struct sim_client *c = cluster_connect(LEADER);
+	struct sim_client *c = connect_and_wait();
 
 	ck_assert_int_eq(fetch(c, "replicated", 0), RK_OK);
 	expect_leader(c, "replicated", LEADER);
@@ -102,7 +123,7 @@ END_TEST
 
 START_TEST(a_partition_that_is_served_keeps_its_leader_and_its_clients)
 {
-	struct sim_client *c = cluster_connect(LEADER);
+	struct sim_client *c = connect_and_wait();
 
 	ck_assert_int_eq(produce(c, "replicated"), RK_NOT_LEADER_OR_FOLLOWER);
 	expect_leader(c, "single", LEADER);
@@ -112,7 +133,7 @@ END_TEST
 
 START_TEST(a_client_stays_when_the_isolation_has_ended)
 {
-	struct sim_client *c = cluster_connect(LEADER);
+	struct sim_client *c = connect_and_wait();
 
 	ck_assert_int_eq(produce(c, "replicated"), RK_NOT_LEADER_OR_FOLLOWER);
 	cluster_pass(20000);
@@ -125,7 +146,8 @@ END_TEST
 int
 main(void)
 {
-	const TTest *const all[] = { a_refused_producer_is_sent_to_another_broker,
+	const TTest *const all[] = { a_client_that_has_returned_stays_for_a_while,
+		a_refused_producer_is_sent_to_another_broker,
 		a_consumer_stays_until_it_has_read_the_committed_records,
 		a_partition_that_is_served_keeps_its_leader_and_its_clients, a_client_stays_when_the_isolation_has_ended };
 

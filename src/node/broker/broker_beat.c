@@ -284,12 +284,12 @@ node_broker_lease(struct node *n, int64_t now_ms)
 	RK_RARE("lease: the lease expires");
 	b->cut_off = true;
 	b->lost_ms = b->heard_ms;
+	if (now_ms - n->lease_ms > NODE_PING_MS)
+		core_lease_after_stall(n->core);
 	if (now_ms < b->session_end_ms) {
 		RK_RARE("lease: the short lease expires");
 		rk_say(RK_WARN, "A majority of the controllers has not responded in time: this broker was paused, or cannot reach "
 		    "them. It may be fenced, and keeps serving only the partitions whose in-sync followers still fetch from it.");
-		if (now_ms - n->lease_ms > NODE_PING_MS)
-			core_lease_after_stall(n->core);
 		b->beat_again |= !node_broker_needless(b); /* a controller that still hears it does not fence it */
 	} else {
 		rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has "

@@ -117,6 +117,12 @@ half_remains(struct node *n, struct meta_plan *p)
 }
 
 static bool
+pings(struct meta_sessions *m, int32_t id)
+{
+	return node_liveness_reports(rk_of(m, struct node_sessions, meta)->node, id);
+}
+
+static bool
 may_fence_early(struct session *s, struct meta_plan *p)
 {
 	const char *why_not;
@@ -124,7 +130,7 @@ may_fence_early(struct session *s, struct meta_plan *p)
 	if (!half_remains(s->node, p)) {
 		RK_RARE("controller: a silent broker stays because most brokers are silent");
 		why_not = "most registered brokers are silent or fenced";
-	} else if (!meta_broker_replaceable(p, s->id)) {
+	} else if (!meta_broker_replaceable(p, s->id, pings)) {
 		RK_RARE("controller: a silent broker stays because it is a last in-sync replica");
 		why_not = "it may have the last in-sync replica of a partition";
 	} else {
@@ -389,7 +395,7 @@ alive(struct meta_sessions *m, int32_t id, bool same_address)
 	    && (s->conn != NULL || (!s->known && !same_address));
 }
 
-/* Not one that is late with its heartbeat or its pings, either: it may be about to be fenced. */
+/* Not one that is late with its heartbeat, either: it may be about to be fenced. */
 static bool
 sure(struct meta_sessions *m, int32_t id)
 {
@@ -398,8 +404,7 @@ sure(struct meta_sessions *m, int32_t id)
 
 	if (id == n->conf->node_id)
 		return n->shared.broker_epoch >= 0; /* registered in this life */
-	return s != NULL && s->known && !s->dead && !s->dialled && s->conn != NULL && !expired(s)
-	    && !node_liveness_late(n, id);
+	return s != NULL && s->known && !s->dead && !s->dialled && s->conn != NULL && !expired(s);
 }
 
 static bool

@@ -41,6 +41,4 @@ struct node_silence {
 bool node_liveness_silent(struct node *, int32_t id, struct node_silence *);
 /* True if the node runs, and this voter has a recent report of the brokers that it hears. */
 bool node_liveness_reports(struct node *, int32_t id);
-/* True if the registered process of that broker has missed two pings in a row. */
-bool node_liveness_late(struct node *, int32_t id);
 #endif

@@ -44,6 +44,7 @@ struct node_pings {
 	struct rk_map watched;  /* by node ID */
 	struct rk_list watch_list;
 	int64_t awake_ms;       /* when this node was last known to run */
+	int64_t backlog_ms;     /* until then it reads the pings of a long stall, and watches none of their senders */
 	struct rk_timer leader_due; /* the end of the promise to the quorum's leader */
 	int32_t leader, leader_epoch;
 };

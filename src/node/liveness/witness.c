@@ -62,11 +62,16 @@ check_stall(struct node_pings *l, int64_t now_ms)
 {
 	bool stalled = now_ms - l->awake_ms > 2 * NODE_PING_MS;
 
+	/* Pings that have waited so long are from nodes that count on being forgotten. */
+	if (l->awake_ms > 0 && now_ms - l->awake_ms > NODE_FORGET_MS)
+		l->backlog_ms = now_ms + NODE_LEASE_MS;
 	l->awake_ms = now_ms;
 	if (!stalled)
 		return;
 	rk_list_each(&l->watch_list, m) {
 		struct watched *w = rk_of(m, struct watched, link);
+		if (now_ms < l->backlog_ms)
+			w->lease_ms = 0;
 		if (l->enabled && w->promised_ms <= now_ms)
 			RK_RARE("liveness: a stalled voter reports nobody");
 		promise(w, now_ms);
@@ -105,7 +110,7 @@ note_ping(struct node_pings *l, const struct kp_ping_req *q, uint64_t connection
 	w->incarnation = q->incarnation_id;
 	w->connection = connection;
 	w->pinged_ms = now_ms;
-	w->lease_ms = q->lease_ms;
+	w->lease_ms = now_ms < l->backlog_ms ? 0 : q->lease_ms;
 	promise(w, now_ms);
 	node_witness_note_peers(l, q);
 	if (q->leader_epoch == node_quorum_epoch(l->node) && q->node_id == l->node->shared.leader_id) {
@@ -228,15 +233,6 @@ node_liveness_reports(struct node *n, int32_t id)
 	const struct watched *w = find(n->liveness, id);
 
 	return id == n->conf->node_id || (w != NULL && rk_now(n->env) - w->pinged_ms <= 2 * NODE_PING_MS);
-}
-
-bool
-node_liveness_late(struct node *n, int32_t id)
-{
-	const struct watched *w = find(n->liveness, id);
-
-	return w != NULL && w->lease_ms > 0 && rk_now(n->env) - (w->promised_ms - w->lease_ms) > 2 * NODE_PING_MS
-	    && rk_uuid_eq(w->incarnation, node_broker_seen(n, id).incarnation);
 }
 
 void

@@ -102,7 +102,17 @@ node_lease_holds(struct node_call *k, void (*run)(struct node_call *))
  * Clients get metadata from a broker to which they are already connected. If their only one is isolated, it would
  * refuse their requests and name itself as the leader for as long as the isolation lasts. So a client that was refused
  * is told that there is no leader, and is disconnected. If it still knew a leader, a Java client would reconnect to it
- * first. A new connection gets the last known state, because this broker may be the only one that is left. */
+ * first. A new connection gets the last known state, because this broker may be the only one that is left.
+ * For the same reason, it stays for a while, and can use what this broker still serves. */
+
+enum { STAY_MS = 5000 };
+
+void
+node_lease_on_connect(struct node_conn *c)
+{
+	if (c->node->core != NULL && core_lease_expired(c->node->core))
+		c->stays_ms = rk_now(c->node->env) + STAY_MS;
+}
 
 static bool
 hide_suspended_leaders(struct core *core, struct kp_metadata_res *res)
@@ -131,21 +141,21 @@ node_lease_redirects(struct node_call *k)
 	struct api_call *a = &k->api;
 	struct node_conn *c = k->conn;
 
-	/* A response in slices is encoded already. A client with so many topics is connected to other brokers. */
-	if (a->controller || !core_lease_expired(k->node->core) || a->encoded != NULL || a->arena.over)
+	if (a->controller || !core_lease_expired(k->node->core)) {
+		c->misdirected = false;
+		return false;
+	}
+	if (a->encoded != NULL || a->arena.over) /* a response in slices is encoded already */
 		return false;
 	switch (a->head.key) {
 	case KP_PRODUCE:
 	case KP_FETCH:
 	case KP_SHARE_FETCH:
 	case KP_OFFSET_FOR_LEADER_EPOCH: /* not ListOffsets: monitoring tools want this broker's own view */
-		c->misdirected |= node_first_error(a) == rk_err_wire(RK_NOT_LEADER_OR_FOLLOWER);
+		c->misdirected |= node_response_has_error(a, RK_NOT_LEADER_OR_FOLLOWER);
 		return false;
 	case KP_METADATA:
-		if (!c->misdirected)
-			return false;
-		c->misdirected = false;
-		if (!hide_suspended_leaders(k->node->core, a->res))
+		if (!c->misdirected || rk_now(k->node->env) < c->stays_ms || !hide_suspended_leaders(k->node->core, a->res))
 			return false;
 		RK_RARE("lease: a refused client is sent to another broker");
 		rk_assert(c->calls.next == &k->link); /* so the response leaves before the connection is closed */

@@ -43,9 +43,10 @@ struct node_conn {
 		struct rk_timer timer;
 		void (*resume)(struct node_conn *); /* not NULL: held waits for it */
 	} pace;
+	int64_t stays_ms;       /* it is not sent to another broker before then: lease.c */
 	bool classified;        /* it is known whether the peer is another node */
 	bool light;             /* the time of its last request that was counted throttled nobody */
-	bool misdirected;       /* since its last Metadata request, it got NOT_LEADER_OR_FOLLOWER without a lease: lease.c */
+	bool misdirected;       /* it got NOT_LEADER_OR_FOLLOWER while the lease was expired: lease.c */
 	bool reading;           /* the host may give us a frame */
 	bool closing;
 };
@@ -190,6 +191,7 @@ bool node_lease_holds(struct node_call *, void (*run)(struct node_call *));
 /* For every response of a connection, before it is encoded. True: it is a Metadata response that now names no leader
  * for the suspended partitions. Close the connection after it, so that the client asks another broker. */
 bool node_lease_redirects(struct node_call *);
+void node_lease_on_connect(struct node_conn *);
 
 /* --- forward.c: requests for the active controller that came to another node, and those that others send on */
 void node_forward(struct node_call *);     /* to the active controller, in an Envelope */

@@ -10,8 +10,9 @@ enum { DETAILED_MS = 10000, NAME_BYTES = 255, FORWARDED_BYTES = 1 << 20, MS_NS =
 
 /* --- the error */
 
+/* only: no other code counts; 0: any does. */
 static int16_t
-first_error(const struct kp_desc *d, int16_t version, const char *message)
+first_error(const struct kp_desc *d, int16_t version, const char *message, int16_t only)
 {
 	int16_t code = 0;
 
@@ -19,22 +20,23 @@ first_error(const struct kp_desc *d, int16_t version, const char *message)
 		const void *at = message + f->at;
 		if (version < f->from || version > f->to)
 			continue;
-		if (f->type == KP_T_INT16 && f->shape == KP_ONE && strstr(f->name, "error_code") != NULL)
+		if (f->type == KP_T_INT16 && f->shape == KP_ONE && strstr(f->name, "error_code") != NULL
+		    && (only == 0 || *(const int16_t *)at == only))
 			code = *(const int16_t *)at;
 		if (f->type != KP_T_STRUCT)
 			continue;
 		const char *one = f->shape == KP_ONE ? at : *(const char *const *)at;
 		int32_t count = one == NULL ? 0 : f->shape == KP_ARRAY ? ((const struct kp_any *)at)->len : 1;
 		for (int32_t i = 0; i < count && code == 0; i++)
-			code = first_error(f->sub, version, one + (size_t)i * f->sub->size);
+			code = first_error(f->sub, version, one + (size_t)i * f->sub->size, only);
 	}
 	return code;
 }
 
-int16_t
-node_first_error(const struct api_call *a)
+bool
+node_response_has_error(const struct api_call *a, enum rk_err err)
 {
-	return first_error(a->api->res, a->head.version, a->res);
+	return first_error(a->api->res, a->head.version, a->res, rk_err_wire(err)) != 0;
 }
 
 /* The controller's response exists only as bytes: the size, the header and the body. */
@@ -54,7 +56,7 @@ note_forwarded_error(struct node_call *k)
 	k->timing.has_error = res != NULL
 	    && kp_read(api->res, version, (const char *)bytes->u.mem + head, bytes->len - head, &arena, res, NULL) == RK_OK;
 	if (k->timing.has_error)
-		k->timing.error = first_error(api->res, version, res);
+		k->timing.error = first_error(api->res, version, res, 0);
 	rk_arena_free(&arena);
 }
 
@@ -69,7 +71,7 @@ node_request_log_error(struct node_call *k)
 		note_forwarded_error(k);
 		return;
 	}
-	k->timing.error = node_first_error(a);
+	k->timing.error = first_error(a->api->res, a->head.version, a->res, 0);
 	k->timing.has_error = true;
 }
 

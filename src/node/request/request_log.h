@@ -26,7 +26,7 @@ node_request_log_wants_error(const struct node_call *k, int64_t now_ms)
 
 /* Notes the first error of the response, or of the slice of it that is built. */
 void node_request_log_error(struct node_call *);
-int16_t node_first_error(const struct api_call *); /* the first error code in its complete response, or 0 */
+bool node_response_has_error(const struct api_call *, enum rk_err); /* anywhere in its complete response */
 /* The request has started, and ends now with or without a response. */
 void node_request_log_end(struct node_call *);
 #endif

@@ -638,6 +638,7 @@ node_opened(struct node *n, struct rk_conn *conn, uint32_t listener)
 	rk_list_init(&c->deferred);
 	node_throttle_open(c);
 	node_pace_open(c);
+	node_lease_on_connect(c);
 	conn->node = c;
 	node_login_open(c);
 	rk_list_add(&n->conns, &c->link);

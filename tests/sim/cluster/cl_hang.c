@@ -80,16 +80,16 @@ check_fencing(struct cl_node *controller, const struct meta_view *v, int32_t id)
 		cl_fail(cl, "node %d is fenced early while it holds its lease", id);
 }
 
-bool __real_meta_broker_replaceable(struct meta_plan *, int32_t id);
-bool __wrap_meta_broker_replaceable(struct meta_plan *, int32_t id);
+bool __real_meta_broker_replaceable(struct meta_plan *, int32_t id, meta_broker_runs *);
+bool __wrap_meta_broker_replaceable(struct meta_plan *, int32_t id, meta_broker_runs *);
 int64_t __real_node_liveness_lease_end(const struct node *);
 int64_t __wrap_node_liveness_lease_end(const struct node *);
 
 /* This is the controller's last condition. */
 bool
-__wrap_meta_broker_replaceable(struct meta_plan *p, int32_t id)
+__wrap_meta_broker_replaceable(struct meta_plan *p, int32_t id, meta_broker_runs *runs)
 {
-	bool fences = __real_meta_broker_replaceable(p, id) || cl_bug_is(CL_BUG_HANG_LAST);
+	bool fences = __real_meta_broker_replaceable(p, id, runs) || cl_bug_is(CL_BUG_HANG_LAST);
 
 	if (fences)
 		check_fencing(rk_of(p->env, struct cl_node, w.env), &p->view, id);
