@@ -13,6 +13,7 @@
 #include "base/compute/compute.h"
 #include "src/host/auth/remote.h"
 #include "src/host/auth/gss.h"
+#include "src/host/disk/freeing.h"
 #include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
 #include "src/host/net/porter.h"
@@ -343,6 +344,7 @@ host_close(struct host_world *w)
 		close(w->lock[i]);
 	rk_mem_put(w->lock);
 	host_stop_workers(w);
+	host_freeing_close(w);
 	event_del(&w->tick);
 	event_base_free(w->base);
 	rk_map_free(&w->files.names);

@@ -158,6 +158,7 @@ struct host_files {
 	struct rk_list warm; /* open descriptors, coldest first */
 	uint32_t open, max, all;
 	uint32_t direct; /* of the open ones: for tails */
+	uint32_t deleted; /* of the open ones: for files that are being freed (freeing.c) */
 	uint32_t mappings;
 };
 
@@ -391,6 +392,7 @@ struct host_world {
 	struct event pool_io;
 	struct host_pool *disk[HOST_DISKS]; /* beside it, by host_file.disk; NULL: not needed yet */
 	struct host_writeback *writeback[HOST_DISKS]; /* likewise */
+	struct host_freeing *freeing[HOST_DISKS];     /* likewise */
 	struct host_uring *uring;           /* NULL: not needed yet */
 	struct host_sync_queue sync_queue[HOST_DISKS]; /* likewise */
 	struct rk_list syncing;             /* oldest first */

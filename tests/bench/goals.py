@@ -15,6 +15,7 @@ import subprocess
 import sys
 import time
 
+from goals_retention import unfreed_bytes
 from goals_table import COLUMNS, FAILED, Table
 from goals_work import COLD, WARM, WORKLOADS
 from servers import BUILD, NULLS, PARTS, Server, machine_cpu, num, pairs, rest
@@ -74,7 +75,8 @@ class Turn:
         for topic in self.topics:
             self.client("load", "delete", topic=topic)
         deadline = time.monotonic() + 90
-        while any(glob.glob(f"{self.server.dir}/data/{topic}-*") for topic in self.topics):
+        while (any(glob.glob(f"{self.server.dir}/data/{topic}-*") for topic in self.topics)
+               or unfreed_bytes(self.server.proc.pid)):
             if time.monotonic() > deadline:
                 raise RuntimeError(f"the files of the deleted topics {self.topics} are still there after 90 s")
             time.sleep(0.02)

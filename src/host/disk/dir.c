@@ -1,12 +1,12 @@
 /* dir.c - folders, names and space: the file system around the files. */
 #include <dirent.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include "src/config/config.h"
+#include "src/host/disk/freeing.h"
 #include "src/host/disk/uring.h"
 
 enum rk_err
@@ -14,10 +14,10 @@ host_dir_make(struct rk_env *e, const char *path)
 {
 	struct stat st;
 
-	(void)e;
 	if (mkdir(path, 0755) == 0)
 		return RK_OK;
 	int error = errno;
+	host_freeing_on_error(host_of(e), host_disk_of(host_of(e), path), error);
 	if (error == EEXIST && stat(path, &st) == 0)
 		error = S_ISDIR(st.st_mode) ? 0 : ENOTDIR;
 	return error == 0 ? RK_OK : host_fail(error, "mkdir", path);
@@ -80,83 +80,21 @@ host_path_rename(struct rk_env *e, const char *from, const char *to)
 {
 	int error = host_faulty ? host_fault(HOST_FAULT_RENAME, from) : 0;
 
-	if (error == 0 && rename(from, to) != 0)
-		error = errno;
+	if (error == 0)
+		error = host_freeing_unlink(host_of(e), to, from);
 	if (error != 0)
 		return host_fail(error, "rename", from);
 	host_name_move(&host_of(e)->files.names, from, to);
 	return RK_OK;
 }
 
-/* --- removing. The kernel gives the space of a file back when its last name and descriptor are gone: 60 ms for a
- * gigabyte of cached pages. So a worker closes the last descriptor of a large one, unless so many jobs wait that there
- * may be too few descriptors for others. */
-struct last {
-	struct host_task task;
-	int fd;
-};
-
-static void
-close_last(void *arg)
-{
-	struct last *l = arg;
-
-	close(l->fd);
-	l->fd = -1;
-}
-
-static void
-closed_last(void *arg, enum rk_err err)
-{
-	struct last *l = arg;
-
-	(void)err;
-	if (l->fd >= 0) /* the workers ended before its turn */
-		close(l->fd);
-	rk_mem_put(l);
-}
-
-static void
-close_later(struct host_world *w, int fd)
-{
-	struct last *l = rk_new(struct last);
-
-	l->fd = fd;
-	l->task = (struct host_task){ .lane = host_pool_cold(&w->pool), .fn = close_last, .done = closed_last, .arg = l };
-	rk_list_init(&l->task.link);
-	host_pool_give(&w->pool, &l->task);
-}
-
-/* ext4 can discard even a small file's blocks synchronously, which waits behind the discards of whole segments. On a
- * nearly full disk the caller may need that space at once. */
-static bool
-is_freed_by_worker(const struct host_world *w, const char *path)
-{
-	enum { LARGE = 4 << 20, WAITING = 256, AMPLE_BYTES = 1 << 30 };
-	struct statfs fs;
-	struct stat st;
-
-	if (w->ending || w->pool.queued >= WAITING || lstat(path, &st) != 0 || !S_ISREG(st.st_mode))
-		return false;
-	if (st.st_size >= LARGE)
-		return true;
-	return st.st_size > 0 && w->pool.queued < rk_min(w->files.max / 8, WAITING / 2) && statfs(path, &fs) == 0
-	    && fs.f_type == EXT4_SUPER_MAGIC && (uint64_t)fs.f_bavail * (uint64_t)fs.f_bsize >= AMPLE_BYTES;
-}
-
 enum rk_err
 host_path_remove(struct rk_env *e, const char *path)
 {
-	int fd = is_freed_by_worker(host_of(e), path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+	int error = host_freeing_unlink(host_of(e), path, NULL);
 
-	if (remove(path) != 0) {
-		int error = errno;
-		if (fd >= 0)
-			close(fd);
+	if (error != 0)
 		return host_fail(error, "remove", path);
-	}
-	if (fd >= 0)
-		close_later(host_of(e), fd);
 	host_name_lose(&host_of(e)->files.names, path);
 	return RK_OK;
 }

@@ -8,6 +8,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
+#include "src/host/disk/freeing.h"
 #include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
 
@@ -41,6 +42,7 @@ host_file_fail(struct host_file *f, int error, const char *op)
 {
 	char path[PATH_MAX];
 
+	host_freeing_on_error(world_of(f), f->disk, error);
 	(void)!host_name_path(f->name, path);
 	return host_fail(error, op, path);
 }
@@ -178,7 +180,7 @@ open_fd(struct host_file *f, int flags)
 			error = 0;
 	}
 	if (error != 0)
-		return host_fail(error, "open", path);
+		return host_file_fail(f, error, "open");
 	if (f->how == RK_OPEN_BLOCKS) /* where the file system cannot, they go through the page cache */
 		f->blocks->in_place = fcntl(f->fd, F_SETFL, O_DIRECT) == 0 && host_uring_accepts(f->fd);
 	w->files.open++;

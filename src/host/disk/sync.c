@@ -43,13 +43,17 @@ host_disk_of(const struct host_world *w, const char *path)
 }
 
 struct host_pool *
+host_workers_of_disk(struct host_world *w, uint8_t disk)
+{
+	if (disk > 0 && w->disk[disk] == NULL && !w->ending)
+		w->disk[disk] = host_pool_beside(&w->pool);
+	return w->disk[disk] != NULL && !w->ending ? w->disk[disk] : &w->pool;
+}
+
+struct host_pool *
 host_disk_workers(struct host_file *f)
 {
-	struct host_world *w = world_of(f);
-
-	if (f->disk > 0 && w->disk[f->disk] == NULL && !w->ending)
-		w->disk[f->disk] = host_pool_beside(&w->pool);
-	return w->disk[f->disk] != NULL && !w->ending ? w->disk[f->disk] : &w->pool;
+	return host_workers_of_disk(world_of(f), f->disk);
 }
 
 enum stage { QUEUED, RUNNING, FINISHED };

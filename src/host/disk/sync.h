@@ -10,4 +10,5 @@ int64_t host_syncs_oldest_ms(const struct host_world *, char *path, size_t size)
 void host_file_job(struct host_file *, rk_job *job, rk_done *done, void *arg);
 /* Returns the workers of the disk that the file is on. */
 struct host_pool *host_disk_workers(struct host_file *);
+struct host_pool *host_workers_of_disk(struct host_world *, uint8_t disk);
 #endif

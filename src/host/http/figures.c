@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 #include "base/sheet.h"
 #include "src/config/config.h"
+#include "src/host/disk/freeing.h"
 #include "src/host/http/http_limit.h"
 #include "src/host/log_writer.h"
 
@@ -100,8 +101,9 @@ listeners(struct host_world *w, struct rk_sheet *s)
 
 /* One whose disk does not answer has no row. */
 static void
-directories(const struct conf *c, struct rk_sheet *s)
+directories(const struct host_world *w, struct rk_sheet *s)
 {
+	const struct conf *c = w->opt.conf;
 	struct statvfs fs;
 
 	rk_sheet_open(s, RK_ROWS_directory);
@@ -114,7 +116,8 @@ directories(const struct conf *c, struct rk_sheet *s)
 			continue;
 		struct rk_str name = rk_sheet_text(s, rk_str_of(dir));
 		*rk_sheet_row(s, directory, name) = (struct rk_directory_row){
-			.free_bytes = (double)fs.f_bavail * (double)fs.f_frsize, .bytes = (double)fs.f_blocks * (double)fs.f_frsize };
+			.free_bytes = (double)fs.f_bavail * (double)fs.f_frsize, .bytes = (double)fs.f_blocks * (double)fs.f_frsize,
+			.freeing_bytes = (double)host_freeing_backlog(w, host_disk_of(w, dir)) };
 	}
 }
 
@@ -147,6 +150,6 @@ host_figures(struct host_world *w, struct rk_sheet *s)
 	idleness(w, h);
 	if (w->opt.conf != NULL) {
 		listeners(w, s);
-		directories(w->opt.conf, s);
+		directories(w, s);
 	}
 }
