@@ -13,7 +13,7 @@
 enum { MIB = 1 << 20, SIZE = 9 * MIB + 12344, CUTS_MAX = 64, BLOCKS = 1 << 28 };
 
 static int64_t cut[CUTS_MAX];
-static atomic_int cuts, cuts_on_loop, cut_error, lease_error, lease_checks;
+static atomic_int cuts, syncs, cuts_on_loop, cut_error, lease_error, lease_checks;
 static atomic_long free_blocks = BLOCKS / 2, fs_type = EXT4_SUPER_MAGIC;
 static atomic_bool hung;
 
@@ -46,6 +46,14 @@ ftruncate(int fd, off_t size)
 }
 
 int
+fsync(int fd)
+{
+	(void)fd;
+	syncs++;
+	return 0;
+}
+
+int
 fcntl(int fd, int command, ...)
 {
 	va_list more;
@@ -58,11 +66,11 @@ fcntl(int fd, int command, ...)
 	return command == F_SETLEASE && lease_error != 0 ? -1 : (int)syscall(SYS_fcntl, fd, command, arg);
 }
 
-/* With larger pages, one step takes a whole file of these tests. */
+/* For one file. With larger pages, one step takes all of it. */
 static int
-steps(int with_small_pages)
+steps(void)
 {
-	return getpagesize() == 4096 ? with_small_pages : 0;
+	return getpagesize() == 4096 ? 5 : 1;
 }
 
 /* Every word holds its own number, from 1. One write lets the kernel use its largest folios. */
@@ -144,14 +152,12 @@ stays_whole(void)
 	ck_assert_int_ge(backlog(), SIZE);
 }
 
-/* Returns false if pages are so large that the first step is no truncation. */
-static bool
+static void
 hang_in_first_step(void)
 {
-	hung = steps(1) > 0;
-	while (hung && cuts == 0)
+	hung = true;
+	while (cuts == 0)
 		host_round(w, 10);
-	return hung;
 }
 
 START_TEST(a_large_file_loses_its_name_at_once_and_its_blocks_in_steps)
@@ -161,9 +167,10 @@ START_TEST(a_large_file_loses_its_name_at_once_and_its_blocks_in_steps)
 	ck_assert_int_ge(backlog(), SIZE);
 	ck_assert_uint_eq(w->files.open, 1);
 	drain();
-	ck_assert_int_eq(cuts, steps(4));
+	ck_assert_int_eq(cuts, steps());
 	for (int i = 0; i < cuts; i++)
-		ck_assert_int_eq(cut[i], (8 - 2 * i) * MIB);
+		ck_assert_int_eq(cut[i], (cuts - 1 - i) * 2 * MIB);
+	ck_assert_int_eq(syncs, cuts);
 	ck_assert_uint_eq(w->files.open, 0);
 }
 END_TEST
@@ -180,7 +187,7 @@ START_TEST(so_does_a_file_that_a_rename_replaces)
 	make("new");
 	ck_assert_int_eq(rk_path_rename(e, in("new"), old), RK_OK);
 	drain();
-	ck_assert_int_eq(cuts, steps(4));
+	ck_assert_int_eq(cuts, steps());
 	ck_assert(reads_whole(open(old, O_RDONLY)));
 }
 END_TEST
@@ -216,7 +223,7 @@ START_TEST(a_file_waits_for_the_handles_of_the_node)
 	ck_assert_uint_eq(last, SIZE / 8);
 	rk_file_drop(f);
 	drain();
-	ck_assert_int_eq(cuts, steps(4));
+	ck_assert_int_eq(cuts, steps());
 }
 END_TEST
 
@@ -229,14 +236,14 @@ START_TEST(a_file_waits_for_any_descriptor_or_mapping_but_delays_no_other)
 	make_and_remove("b");
 	while (w->files.deleted > 1)
 		host_round(w, 10);
-	ck_assert_int_eq(atomic_exchange(&cuts, 0), steps(4));
+	ck_assert_int_eq(atomic_exchange(&cuts, 0), steps());
 	ck_assert(reads_whole(fd));
 	close(fd);
 	stays_whole();
 	ck_assert(is_intact(map, 0, SIZE));
 	munmap(map, SIZE);
 	drain();
-	ck_assert_int_eq(cuts, steps(4));
+	ck_assert_int_eq(cuts, steps());
 }
 END_TEST
 
@@ -254,7 +261,7 @@ START_TEST(bytes_that_sendfile_left_in_a_socket_stay_intact)
 	close(fd);
 	ck_assert_int_eq(rk_path_remove(e, in("a")), RK_OK);
 	drain();
-	ck_assert_int_eq(cuts, steps(4));
+	ck_assert_int_eq(cuts, steps());
 	for (int i = 1; i <= PIECES; i++) {
 		ck_assert_int_eq(recv(pair[1], word, PIECE, MSG_WAITALL), PIECE);
 		ck_assert(is_intact(word, i * STRIDE - PIECE, PIECE));
@@ -282,7 +289,7 @@ START_TEST(a_disk_that_fills_up_gets_its_space_back_at_once)
 	make_and_remove("b");
 	free_blocks = BLOCKS / 25;
 	drain();
-	ck_assert_int_eq(cuts, steps(1));
+	ck_assert_int_eq(cuts, 1);
 	make_and_remove("c");
 	ck_assert_int_eq(backlog(), 0);
 	drain();
@@ -298,17 +305,17 @@ START_TEST(so_does_a_user_whose_quota_is_exceeded)
 
 	make_and_remove("a");
 	make_and_remove("b");
-	bool in_step = hang_in_first_step();
+	hang_in_first_step();
 	host_fault_setup("write:edquot:/full");
 	ck_assert_int_eq(rk_file_open(e, in("full"), RK_OPEN_CREATE, &f), RK_OK);
 	ck_assert_int_eq(rk_file_write(f, 0, "x", 1), RK_NO_SPACE);
 	rk_file_drop(f);
-	ck_assert_uint_eq(w->files.deleted, in_step);
+	ck_assert_uint_eq(w->files.deleted, 1);
 	make_and_remove("c");
-	ck_assert_uint_eq(w->files.deleted, in_step);
+	ck_assert_uint_eq(w->files.deleted, 1);
 	hung = false;
 	drain();
-	ck_assert_int_eq(cuts, steps(1));
+	ck_assert_int_eq(cuts, 1);
 	w->now_ms += HOST_FREEING_FULL_MS;
 	make_and_remove("d");
 	ck_assert_int_ge(backlog(), SIZE);
@@ -321,7 +328,7 @@ START_TEST(a_failed_step_frees_the_whole_file)
 	make_and_remove("a");
 	make_and_remove("b");
 	drain();
-	ck_assert_int_eq(cuts, steps(2));
+	ck_assert_int_eq(cuts, 2);
 }
 END_TEST
 
@@ -332,20 +339,20 @@ START_TEST(a_hung_disk_takes_one_worker_and_an_eighth_of_the_descriptors)
 
 	w->files.max = 16;
 	make_and_remove("a");
-	bool in_step = hang_in_first_step();
+	hang_in_first_step();
 	for (int i = 0; i < 3; i++)
 		make_and_remove("b");
 	ck_assert_uint_eq(w->files.deleted, 2);
-	while (in_step && (host_pool_queued(&w->pool) > 1 || lease_checks < 4))
+	while (host_pool_queued(&w->pool) > 1 || lease_checks < 4)
 		host_round(w, 10);
 	ck_assert_int_eq(rk_file_open(e, in("other"), RK_OPEN_CREATE, &f), RK_OK);
 	rk_file_sync(f, store, &synced);
 	ck_assert_int_eq(await(&synced), RK_OK);
 	rk_file_drop(f);
-	ck_assert_int_le(cuts, 1);
+	ck_assert_int_eq(cuts, 1);
 	hung = false;
 	drain();
-	ck_assert_int_eq(cuts, steps(8));
+	ck_assert_int_eq(cuts, 2 * steps());
 }
 END_TEST
 
@@ -353,13 +360,13 @@ START_TEST(shutdown_frees_the_rest_at_once)
 {
 	make_and_remove("a");
 	make_and_remove("b");
-	(void)hang_in_first_step();
+	hang_in_first_step();
 	make_and_remove("c");
 	hung = false;
 	host_stop_workers(w);
 	make_and_remove("d");
 	host_freeing_close(w);
-	ck_assert_int_eq(cuts, steps(1));
+	ck_assert_int_eq(cuts, 1);
 	ck_assert_int_eq(deleted_descriptors(), 0);
 }
 END_TEST

@@ -119,6 +119,17 @@ START_TEST(the_pace_catches_up_with_deletions_that_are_faster)
 }
 END_TEST
 
+START_TEST(it_also_does_on_a_disk_whose_queue_is_long)
+{
+	struct disk d = disk_with(4000 * GIB, 1000 * GIB, 0);
+
+	d.inflow = 100 * MIB;
+	d.step_us = 200000;
+	run(&d, 3600 * SECOND);
+	ck_assert_int_le(d.backlog_max, d.inflow * (HORIZON / SECOND + 1));
+}
+END_TEST
+
 START_TEST(pacing_never_fills_a_disk)
 {
 	for (int64_t total = 20 * GIB; total <= 20000 * GIB; total *= 10)
@@ -150,8 +161,8 @@ main(void)
 	const TTest *all[] = { a_small_backlog_is_freed_soon_in_the_smallest_steps,
 		a_disk_that_becomes_ten_times_slower_gives_no_more_of_its_time,
 		a_large_backlog_is_spread_evenly_up_to_the_horizon, the_horizon_holds_if_every_step_is_slow,
-		the_pace_catches_up_with_deletions_that_are_faster, pacing_never_fills_a_disk,
-		a_twentieth_or_a_gigabyte_is_too_little_room };
+		the_pace_catches_up_with_deletions_that_are_faster, it_also_does_on_a_disk_whose_queue_is_long,
+		pacing_never_fills_a_disk, a_twentieth_or_a_gigabyte_is_too_little_room };
 
 	return claims("host_freeing_pace", all, rk_countof(all), NULL, NULL);
 }

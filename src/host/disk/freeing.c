@@ -127,7 +127,8 @@ space_of(const struct statfs *fs)
 		.free_bytes = (int64_t)fs->f_bavail * fs->f_bsize };
 }
 
-/* After any error, the rest of the file is freed at once. */
+/* A file system with a journal discards freed blocks at its next commit. The fsync forces one, or the steps of several
+ * seconds would reach the disk together. After any error, the rest of the file is freed at once. */
 static void
 run_step(void *arg)
 {
@@ -139,7 +140,7 @@ run_step(void *arg)
 
 	q->result.space = fstatfs(d->fd, &fs) == 0 ? space_of(&fs) : (struct rk_space){ 0 };
 	d->size = (rk_max(d->size - q->step_bytes, 0) + unit - 1) / unit * unit;
-	if (d->size > 0 && ftruncate(d->fd, d->size) == 0 && fstat(d->fd, &st) == 0) {
+	if (ftruncate(d->fd, d->size) == 0 && fsync(d->fd) == 0 && d->size > 0 && fstat(d->fd, &st) == 0) {
 		q->result.bytes = rk_max(d->bytes - st.st_blocks * 512, 0);
 	} else {
 		close(d->fd);

@@ -46,6 +46,6 @@ host_freeing_next_step(const struct host_freeing_state *s)
 
 	return (struct host_freeing_step){
 		.pause_us = allowed_us >= (double)gentle_us ? gentle_us : allowed_us > 0 ? (int64_t)allowed_us : 0,
-		.bytes = ((int64_t)(rate * PAUSE_MIN_US) / s->unit_bytes + 1) * s->unit_bytes,
+		.bytes = ((int64_t)(rate * (double)rk_max(s->took_us, PAUSE_MIN_US)) / s->unit_bytes + 1) * s->unit_bytes,
 	};
 }
