@@ -86,6 +86,30 @@ rk_file_pin(struct rk_file *f)
 	return err != RK_OK ? err : f->env->world->file_pin(f);
 }
 
+void
+rk_work_wait(struct rk_env *e, rk_job *fn, void *args, size_t size, uint32_t count)
+{
+	if (e->world->work_wait != NULL) {
+		e->world->work_wait(e, fn, args, size, count);
+		return;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		fn((char *)args + i * size);
+}
+
+void
+rk_files_sync_wait(struct rk_file *const *files, enum rk_err *results, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++)
+		rk_assert(files[i]->tail == NULL);
+	if (count > 0 && files[0]->env->world->files_sync_wait != NULL) {
+		files[0]->env->world->files_sync_wait(files, results, count);
+		return;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		results[i] = rk_file_sync_wait(files[i]);
+}
+
 int64_t *
 rk_work_for(struct rk_env *e, int64_t *took_ns)
 {

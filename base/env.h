@@ -137,6 +137,11 @@ struct rk_world {
 	void (*work)(struct rk_env *, uint32_t lane, rk_job *fn, rk_done *done, void *arg);
 	/* The CPU time of the calling thread; for jobs. NULL: in this world work takes no time. */
 	int64_t (*thread_cpu_ns)(void);
+	/* For a start, which has many files to wait for. The first two use several threads, and wait. All may be NULL. */
+	void (*work_wait)(struct rk_env *, rk_job *fn, void *args, size_t size, uint32_t count); /* rk_work_wait */
+	void (*files_sync_wait)(struct rk_file *const *, enum rk_err *, uint32_t count);         /* rk_files_sync_wait */
+	/* For jobs: reads as much of this range as exists into the page cache. Only a hint. */
+	void (*job_prefetch)(const char *path, uint64_t pos, uint32_t len);
 
 	/* --- connections. The host reads whole frames and gives each to node_frame; it then reads no
 	 * further frame of that connection until conn_resume. */
@@ -245,6 +250,10 @@ enum rk_err rk_file_reserve(struct rk_file *, uint64_t len);
 void rk_file_sync(struct rk_file *, rk_done *, void *arg);
 enum rk_err rk_file_sync_wait(struct rk_file *);
 enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a direct write is slow */
+/* Calls fn, as a job, for each of the count arguments of that size, in any order or at the same time. Waits. */
+void rk_work_wait(struct rk_env *, rk_job *fn, void *args, size_t size, uint32_t count);
+/* As rk_file_sync_wait for each file, in any order or at the same time. The files have no tails. */
+void rk_files_sync_wait(struct rk_file *const *, enum rk_err *results, uint32_t count);
 struct rk_uuid rk_env_uuid(struct rk_env *); /* random, type 4, not one of Kafka's reserved 0..99 */
 /* A whole small file into the arena (zero behind len). RK_NOT_FOUND, RK_KAFKA_STORAGE_ERROR; over: too big. */
 rk_must_use enum rk_err rk_env_slurp(struct rk_env *, const char *path, struct rk_arena *, struct rk_str *);

@@ -14,6 +14,7 @@
 #include "src/core/upkeep/scrub.h"
 #include "src/meta/image.h"
 #include "storage/dir/deletion.h"
+#include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
@@ -262,8 +263,9 @@ closed_cleanly(const struct core_partition *p)
 static void
 recover(struct core *c)
 {
+	struct core_partition *group[ST_OPEN_AT_ONCE];
 	struct st_log *log;
-	uint32_t done = 0;
+	uint32_t done = 0, count = 0;
 	int64_t said_ms = rk_now(c->env);
 
 	rk_assert(c->magic == CORE_MAGIC && !c->loaded);
@@ -276,8 +278,13 @@ recover(struct core *c)
 				(void)!core_open(p, &log);
 			if (p == NULL || !p->found || closed_cleanly(p))
 				continue;
-			(void)!core_open(p, &log);
 			done++;
+			if (p->log == NULL && !p->broken)
+				group[count++] = p;
+			if (count < ST_OPEN_AT_ONCE)
+				continue;
+			core_open_together(group, count);
+			count = 0;
 			if (rk_now(c->env) - said_ms >= 1000) {
 				said_ms = rk_now(c->env);
 				rk_say(RK_INFO,
@@ -285,6 +292,7 @@ recover(struct core *c)
 				    done);
 			}
 		}
+	core_open_together(group, count);
 	if (done > 0)
 		rk_say(RK_INFO, "Recovered %" PRIu32 " logs after an unclean shutdown.", done);
 }

@@ -13,6 +13,7 @@
 #include "base/compute/compute.h"
 #include "src/host/auth/remote.h"
 #include "src/host/auth/gss.h"
+#include "src/host/disk/parallel.h"
 #include "src/host/disk/freeing.h"
 #include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
@@ -119,6 +120,9 @@ const struct rk_world host_world_calls = {
 	.keys_fit = host_secure_fit,
 	.work = host_work,
 	.thread_cpu_ns = host_thread_cpu_ns,
+	.work_wait = host_work_wait,
+	.files_sync_wait = host_files_sync_wait,
+	.job_prefetch = host_job_prefetch,
 	.conn_send = host_conn_send,
 	.conn_resume = host_conn_resume,
 	.conn_close = host_conn_close,

@@ -130,6 +130,9 @@ st_dir_drop_lines(struct st_dir *d, struct st_entry *e)
 	d->save_due |= e->recovery > 0;
 	d->cleaned_stale |= e->cleaned >= 0;
 	d->highs_stale |= e->high > 0;
+	st_resume_cut(d, e, 0);
+	if (e->recovery > 0)
+		st_resume_invalidate(d);
 	e->recovery = e->start = e->high = e->cleaned = -1;
 }
 
@@ -378,6 +381,7 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 		st_dir_close(d);
 		return err;
 	}
+	st_resume_load(d);
 	d->was_clean = o->clean;
 	/* What was not stopped cleanly is not clean before somebody has looked at it. */
 	for (struct rk_node *x = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL;
@@ -629,7 +633,9 @@ st_dir_save(struct st_dir *d)
 
 	if (checked(d)->failed)
 		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = d->cleaned_stale ? st_dir_save_cleaned(d) : RK_OK;
+	enum rk_err err = st_resume_remove_stale(d);
+	if (err == RK_OK && d->cleaned_stale)
+		err = st_dir_save_cleaned(d);
 	if (err != RK_OK || !changed(d))
 		return err;
 	struct st_entry **all = sorted(d, &count);
@@ -643,33 +649,52 @@ st_dir_save(struct st_dir *d)
 
 /* An entry never says less than the disk may. Lines of deleted logs must go durably: that waits. */
 enum rk_err
-st_dir_save_later(struct st_dir *d)
+st_dir_save_points_later(struct st_dir *d)
 {
-	uint32_t count;
+	enum rk_err err = checked(d)->failed || d->stale || d->cleaned_stale ? st_dir_save(d) : st_resume_remove_stale(d);
 
-	if (checked(d)->failed || d->stale || d->cleaned_stale)
-		return st_dir_save(d);
-	struct st_entry **all = sorted(d, &count);
+	if (err != RK_OK)
+		return err;
+	st_resume_write_begin(d);
+	if (d->failed)
+		return RK_KAFKA_STORAGE_ERROR;
 	struct st_points *p = st_points_begin(d, ST_RECOVERY_POINT);
-	for (uint32_t i = 0; i < count; i++) {
-		int64_t offset = point_of(all[i], ST_RECOVERY_POINT);
+	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL;
+	     n = rk_map_walk(&d->parts, n)) {
+		struct st_entry *e = rk_of(n, struct st_entry, node);
+		int64_t offset = point_of(e, ST_RECOVERY_POINT);
 		if (offset >= 0)
-			add_line(p, all[i]->topic, all[i]->topic_len, all[i]->partition, offset);
-		all[i]->recovery = rk_max(all[i]->recovery, offset);
-		if (all[i]->log != NULL)
-			st_log_keep_start(all[i]->log);
+			add_line(p, e->topic, e->topic_len, e->partition, offset);
+		e->recovery = rk_max(e->recovery, offset);
 	}
-	rk_mem_put(all);
 	d->saved[0] = 0;
 	return st_points_later(d, ST_RECOVERY_POINT, p);
+}
+
+enum rk_err
+st_dir_save_later(struct st_dir *d)
+{
+	if (checked(d)->failed || d->stale || d->cleaned_stale)
+		return st_dir_save(d);
+	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL;
+	     n = rk_map_walk(&d->parts, n))
+		if (rk_of(n, struct st_entry, node)->log != NULL)
+			st_log_keep_start(rk_of(n, struct st_entry, node)->log);
+	st_resume_catch_up(d);
+	if (d->later[ST_RECOVERY_POINT] == NULL)
+		return st_dir_save_points_later(d);
+	d->resume.due = true;
+	return RK_OK;
 }
 
 enum rk_err
 st_dir_lower(struct st_dir *d, struct st_entry *e, int64_t offset)
 {
 	rk_assert(offset >= 0);
+	st_resume_cut(d, e, offset);
 	if (e->recovery <= offset)
 		return RK_OK;
+	st_resume_invalidate(d);
 	rk_assert(e->log == NULL || st_log_recovery_point(e->log) <= offset);
 	enum rk_err err = st_with_reserve(d, st_dir_save(d));
 	rk_assert(err != RK_OK || e->recovery <= offset);
@@ -710,6 +735,7 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 	enum rk_err err = st_dir_save(d);
 	if (err != RK_OK)
 		return err;
+	st_resume_write_now(d);
 	int n = snprintf(
 	    text, sizeof text, "{\"version\":0,\"brokerEpoch\":%" PRId64 "}", broker_epoch);
 	rk_assert(n > 0 && (size_t)n < sizeof text);
@@ -925,6 +951,7 @@ st_dir_free(struct st_dir *d)
 	}
 	st_starts_forget(d, true);
 	st_points_forget(d, true);
+	st_resume_forget(d, true);
 	st_journal_close(d, true);
 	st_brings_free(d);
 	st_dir_close(d);
@@ -942,14 +969,17 @@ st_dir_close(struct st_dir *d)
 	rk_list_del(&d->brings);
 	st_starts_forget(d, false);
 	st_points_forget(d, false);
+	st_resume_forget(d, false);
 	st_journal_close(d, false);
 	for (uint32_t i = 0; i < d->parts.cap; i++)
 		for (struct rk_node *n = d->parts.slot[i], *next; n != NULL; n = next) {
 			next = n->next;
 			rk_assert(rk_of(n, struct st_entry, node)->log == NULL);
+			st_resume_free(d, &rk_of(n, struct st_entry, node)->resume);
 			rk_mem_put(rk_of(n, struct st_entry, node)->tail);
 			rk_mem_put(rk_of(n, struct st_entry, node));
 		}
+	rk_assert(d->resume.point_bytes == 0 && d->resume.laggers == 0 && d->resume.rounds == 0);
 	rk_map_free(&d->parts);
 	rk_mem_put(d->path);
 	d->magic = 0;

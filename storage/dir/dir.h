@@ -95,7 +95,8 @@ struct st_points *st_points_begin(struct st_dir *, enum st_point);
 void st_points_add(struct st_points *, struct rk_str topic, int32_t partition, int64_t offset);
 rk_must_use enum rk_err st_points_end(struct st_points *); /* frees it, whatever it answers */
 /* In place of st_points_end, for high watermarks, and of st_dir_save: neither waits, and what they write is on the disk
- * some time later. Not while the directory is busy with the last ones. */
+ * some time later. The first not while the directory is busy with the last high watermarks. Recovery points are also
+ * written without a call, whenever enough has been appended (resume.h). */
 rk_must_use enum rk_err st_points_later(struct st_dir *, enum st_point, struct st_points *);
 rk_must_use enum rk_err st_dir_save_later(struct st_dir *);
 bool st_points_busy(const struct st_dir *);

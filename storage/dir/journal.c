@@ -174,6 +174,7 @@ st_dir_flush(struct st_dir *d)
 
 	rk_assert(d->magic == ST_DIR_MAGIC);
 	st_redo_forget(d);
+	st_resume_flush(d);
 	if (j == NULL)
 		return;
 	rk_assert(j->dir == d);

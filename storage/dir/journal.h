@@ -90,6 +90,7 @@ struct st_tags { /* of one folder */
 };
 void st_tags_listed(struct st_tags *, int64_t segment, const char *rest); /* of a file's name, which may be a tag's */
 rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *); /* the log is synced. Durable; waits */
+rk_must_use enum rk_err st_tags_unlink(struct st_log *, const struct st_tags *); /* the caller syncs the folder */
 /* Writes the tag's copies into the segment, as far as they continue its batches from pos on. A journal that is missing,
  * another directory's or damaged is said, once, and breaks the pledge; errors are the disk's. Waits. */
 rk_must_use enum rk_err st_redo_segment(struct st_log *, struct st_segment *, uint64_t tag, uint32_t pos);

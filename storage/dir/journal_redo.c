@@ -309,7 +309,7 @@ st_tags_listed(struct st_tags *t, int64_t segment, const char *rest)
 }
 
 enum rk_err
-st_tags_remove(struct st_log *l, const struct st_tags *t)
+st_tags_unlink(struct st_log *l, const struct st_tags *t)
 {
 	enum rk_err err = RK_OK;
 	char path[PATH_MAX];
@@ -318,5 +318,14 @@ st_tags_remove(struct st_log *l, const struct st_tags *t)
 	for (uint32_t i = 0; err == RK_OK && i < t->count; i++)
 		err = st_tag_path(l, t->at[i].segment, t->at[i].number, path) ? rk_path_remove(st_log_env(l), path)
 									      : RK_KAFKA_STORAGE_ERROR;
+	return err;
+}
+
+enum rk_err
+st_tags_remove(struct st_log *l, const struct st_tags *t)
+{
+	enum rk_err err = st_tags_unlink(l, t);
+	char path[PATH_MAX];
+
 	return err == RK_OK && t->count > 0 ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }

@@ -50,6 +50,8 @@ finish(void *arg, enum rk_err err)
 			err = rk_file_rename(x->file, to);
 		if (err == RK_KAFKA_STORAGE_ERROR)
 			st_dir_fail(d, "a checkpoint file could not be written");
+		if (x->kind == ST_RECOVERY_POINT)
+			st_resume_write_continue(d, err);
 	}
 	if (x->file != NULL)
 		rk_file_drop(x->file);
@@ -60,7 +62,7 @@ bool
 st_points_busy(const struct st_dir *d)
 {
 	rk_assert(d->magic == ST_DIR_MAGIC);
-	return d->later[ST_RECOVERY_POINT] != NULL || d->later[ST_HIGH_WATERMARK] != NULL;
+	return d->later[ST_HIGH_WATERMARK] != NULL;
 }
 
 enum rk_err

@@ -163,6 +163,7 @@ st_index_cut(struct st_index *x, uint32_t count)
 		rk_assert(x->file != NULL);
 		err = rk_file_truncate(x->file, (uint64_t)count * x->width);
 		x->written = count;
+		x->synced = (uint32_t)rk_min(x->synced, count);
 		x->waiting = 0;
 	} else {
 		x->waiting = count - x->written;

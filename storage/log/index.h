@@ -17,6 +17,7 @@ struct st_index {
 	struct rk_file *file;    /* NULL: not opened, or not made yet */
 	uint8_t *pending;        /* NULL: nothing waits */
 	uint32_t written, waiting;
+	uint32_t synced;         /* entries that are durable, or will be after the round under way; may be too low */
 	uint8_t width;
 	bool known;              /* written says what the file holds */
 	uint8_t last[ST_TIMES];  /* the last entry, when there is one */

@@ -1,9 +1,7 @@
 /* log.c - a log's life: made, opened, warm, cold, closed, deleted; and its row of segments. */
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
-#include "storage/text.h"
 #include "base/mem.h"
-#include "base/logging/rare.h"
 #include "base/wary.h"
 
 enum { ID_TEXT = 128 };
@@ -208,6 +206,7 @@ free_hot(struct st_log *l)
 	st_verify_forget(l);
 	st_epochs_free(&h->epochs);
 	st_producers_free(h->producers);
+	st_resume_leave(l);
 	rk_mem_put(h);
 	l->hot = NULL;
 }
@@ -225,7 +224,7 @@ st_log_warm(struct st_log *l)
 		return RK_KAFKA_STORAGE_ERROR;
 	l->hot = new_hot();
 	l->hot->settled = true;
-	enum rk_err err = st_log_scan(l, false, l->stable);
+	enum rk_err err = st_log_scan(l, l->stable);
 	if (err == RK_OK && l->end == end) {
 		l->start = rk_max(start, l->start);
 		return RK_OK;
@@ -259,6 +258,7 @@ st_log_cool(struct st_log *l)
 	if (!h->settled || l->synced != l->end || h->epochs_safe != INT64_MAX)
 		return false;
 	rk_assert(l->sync == NULL && l->compact == NULL && l->copies == NULL);
+	st_resume_settled(l);
 	l->bytes = st_log_bytes(l);
 	l->cooled = true;
 	if (h->producers != NULL)
@@ -269,8 +269,8 @@ st_log_cool(struct st_log *l)
 }
 
 /* --- opening */
-static struct st_log *
-new_log(struct st_dir *d, struct st_entry *e, const struct st_rules *rules)
+struct st_log *
+st_log_new(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, bool hot)
 {
 	struct st_log *l = rk_new(struct st_log);
 
@@ -283,6 +283,7 @@ new_log(struct st_dir *d, struct st_entry *e, const struct st_rules *rules)
 	rk_list_init(&l->brings);
 	l->begun = -1;
 	l->last_epoch = ST_EPOCH_UNREAD;
+	l->hot = hot ? new_hot() : NULL;
 	e->log = l;
 	return l;
 }
@@ -371,10 +372,9 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		err = st_outdated_save_highs(d);
 	e = st_dir_entry(d, topic, partition, true);
 	e->tail = tail;
-	struct st_log *l = new_log(d, e, rules);
+	struct st_log *l = st_log_new(d, e, rules, true);
 	if (err == RK_OK)
 		err = rk_dir_make(d->env, st_log_path(l, path));
-	l->hot = new_hot();
 	if (err == RK_OK)
 		err = st_log_grow(l, 0);
 	if (err == RK_OK) /* last, because a start takes a folder with an ID and without a segment for damaged */
@@ -397,99 +397,6 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	return RK_OK;
 }
 
-static void
-least_base(void *arg, const char *name, bool is_dir)
-{
-	int64_t *least = arg, base;
-	const char *kind = st_text_offset_name(name, &base);
-
-	if (!is_dir && kind != NULL && strcmp(kind, ".log") == 0 && base < *least)
-		*least = base;
-}
-
-/* Kafka's checkpoint of log starts has no line for a log that starts where its first segment does.
- */
-static enum rk_err
-start_of(struct st_log *l)
-{
-	char path[PATH_MAX];
-	int64_t least = INT64_MAX;
-
-	l->start = l->entry->start;
-	if (l->start >= 0 && !l->rules->maybe_tiered)
-		return RK_OK;
-	enum rk_err err = rk_dir_list(l->dir->env, st_log_path(l, path), least_base, &least);
-	/* Without any segment, its first use fails. Until then, no record must count as remote or deleted. */
-	l->first_base = rk_min(least < INT64_MAX ? least : rk_max(l->start, 0), l->end);
-	l->start = rk_max(l->start, l->rules->tiered ? 0 : l->first_base);
-	return err;
-}
-
-static enum rk_err
-open_entry(struct st_dir *d, struct st_entry *e, bool clean, const struct st_rules *rules, struct st_log **out)
-{
-	struct st_log *l = new_log(d, e, rules);
-	enum rk_err err;
-
-	if (clean) {
-		l->end = l->stable = l->synced = e->recovery;
-		err = start_of(l);
-		if (err == RK_OK && l->start > l->end)
-			l->start = l->end;
-	} else {
-		l->hot = new_hot();
-		l->start = rk_max(0, e->start);
-		err = st_log_scan(l, true, rk_max(0, e->recovery));
-	}
-	if (err != RK_OK) {
-		st_log_free(l);
-		e->left |= !clean; /* wherever the check came to */
-		return err;
-	}
-	rk_assert(l->start <= l->end && l->stable <= l->end);
-	/* Records behind the start were lost with the power (write.caching): those that take their offsets are not deleted. */
-	if (e->start > l->start && (err = st_dir_lower_start(d, e)) != RK_OK) {
-		st_log_free(l);
-		e->left |= !clean;
-		return err;
-	}
-	e->left = false;
-	e->origin = NULL;
-	st_outdated_lower(l);
-	st_log_check(l);
-	*out = l;
-	return RK_OK;
-}
-
-/* Recovery can be repeated from any step, as after a crash. It reads much, so on a full disk it waits for room. */
-enum rk_err
-st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean,
-    const struct st_rules *rules, struct st_log **out)
-{
-	struct st_entry *e = st_dir_entry(d, topic, partition, false);
-
-	*out = NULL;
-	if (e == NULL || !e->found)
-		return RK_NOT_FOUND;
-	if (e->retry_ms != 0 && (rk_now(d->env) < e->retry_ms || !st_dir_refill(d)))
-		return RK_NO_SPACE;
-	/* A clean stop speaks only for the logs that it recorded, not for a folder that was put there afterwards. */
-	clean &= e->origin == NULL && e->recovery >= 0;
-	enum rk_err err = open_entry(d, e, clean, rules, out);
-	while (err == RK_NO_SPACE && !d->failed && (st_replay_reserve_release(d) || st_dir_spare(d)))
-		err = open_entry(d, e, clean, rules, out);
-	if (err == RK_NO_SPACE && d->failed) /* it was a sync */
-		return RK_KAFKA_STORAGE_ERROR;
-	if (err == RK_NO_SPACE)
-		RK_RARE("recovery: postponed by a full disk");
-	if (err == RK_NO_SPACE && e->retry_ms == 0)
-		rk_say(RK_ERROR, "%s/%s-%" PRId32 " cannot be recovered yet: the disk is full. Nothing is lost. Delete topics or "
-		    "free other space, and leave this folder in place: the partition comes back online automatically.", d->path,
-		    e->topic, e->partition);
-	e->retry_ms = err == RK_NO_SPACE ? rk_now(d->env) + ST_FULL_RETRY_MS : 0;
-	return err;
-}
-
 enum rk_err
 st_log_close(struct st_log *l)
 {
@@ -505,6 +412,8 @@ st_log_close(struct st_log *l)
 	if (err == RK_OK && !st_log_broken(l) && st_log_recovery_point(l) < l->end)
 		err = RK_NO_SPACE; /* its epochs could not be written: not a clean end */
 	if (!st_log_broken(l) && err == RK_OK) {
+		if (l->hot != NULL)
+			st_resume_settled(l);
 		/* So that the entry goes on to say it after the log is gone. */
 		l->dir->stale |=
 		    l->entry->start != l->start || l->entry->recovery != st_log_recovery_point(l);

@@ -233,9 +233,9 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 		st_dir_refused(l->dir);
 	if (err != RK_OK)
 		return err;
+	st_resume_count(l, len);
 	h->since_snapshot += len;
-	/* Bounds the replay at the next start; one that cannot be written only makes that longer.
-	 */
+	/* Bounds the replay after a truncation or without a resume point; a failure only makes that longer. */
 	if (h->since_snapshot > SNAPSHOT_EVERY && st_log_snapshot(l) != RK_OK)
 		h->since_snapshot = 0;
 	if (l->end - h->unsynced_from >= l->rules->flush_messages)

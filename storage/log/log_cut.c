@@ -150,6 +150,7 @@ finish(struct st_log *l, enum rk_err err)
 	}
 	l->hot->aborted_end = rk_min(l->hot->aborted_end, l->end);
 	st_log_cut_ends(l);
+	st_resume_count(l, 0);
 	st_log_check(l);
 	return RK_OK;
 }

@@ -12,8 +12,8 @@
  * leisure; recovery points and compaction go by those (synced).
  *
  * Rebuilt, not synced: the active segment's indexes, and producer snapshots between rolls. A start after
- * a crash makes them anew from the recovery point, or from the last good snapshot, on. A clean close syncs
- * them too, for the marker says that they are right. */
+ * a crash makes them anew from the resume point (resume.h), or else from the recovery point and the last good
+ * snapshot, on. A clean close syncs them too, for the marker says that they are right. */
 #ifndef ST_LOG_IN_H
 #define ST_LOG_IN_H
 #include "storage/integrity/damage.h"
@@ -21,6 +21,7 @@
 #include "storage/dir/charge.h"
 #include "storage/log/epochs.h"
 #include "storage/dir/journal.h"
+#include "storage/dir/resume.h"
 #include "storage/log/segment.h"
 #include "storage/tiered/tiered.h"
 #include "base/say.h"
@@ -41,6 +42,7 @@ struct st_entry {
 	int64_t retry_ms;                /* recovery found the disk full, and is not retried before; 0: it did not */
 	struct st_dir *origin;           /* moved here by hand after a crash: that directory's journal has its records */
 	struct st_deletion *deletion;    /* the folder waits for its rename (deletion.h); else NULL */
+	struct st_resume_point *resume;  /* the newest, which may not be on disk yet; NULL: none */
 	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */
@@ -94,6 +96,7 @@ struct st_dir {
 	uint32_t journal_half;           /* bytes; 0: there is to be none */
 	struct st_suspicion suspicion;   /* damage.h */
 	struct rk_say_limit damage_lines;
+	struct st_resume_dir resume;
 	int64_t journal_ms;              /* it is not begun before */
 };
 
@@ -148,6 +151,7 @@ struct st_hot {
 	bool settled;                    /* nothing to write at close: indexes and snapshot are there, synced */
 	bool settling;                   /* the round under way, if nothing comes between, makes it so */
 	struct st_unverified *unverified; /* what the next sync compares with the device; NULL: nothing */
+	struct st_resume_log resume;
 	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
 	int64_t aborted_end;             /* the offset after the latest marker that was written to a .txnindex */
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
@@ -235,7 +239,9 @@ void st_dir_forget(struct st_dir *, struct st_entry *); /* frees the entry; its 
 void st_dir_drop_lines(struct st_dir *, struct st_entry *); /* the same, but the entry stays */
 /* Writes the cleaner's checkpoint anew. Waits. */
 rk_must_use enum rk_err st_dir_save_cleaned(struct st_dir *);
-/* Lowers a partition's recovery point on disk to offset, durably, when it stands above. */
+/* Begins a background write of the recovery points and the resume points. None is under way. */
+rk_must_use enum rk_err st_dir_save_points_later(struct st_dir *);
+/* Lowers a partition's recovery point on disk to offset, durably, when it stands above. Drops later resume points. */
 rk_must_use enum rk_err st_dir_lower(struct st_dir *, struct st_entry *, int64_t offset);
 
 bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
@@ -297,6 +303,7 @@ void st_future_listed(struct st_dir *, const char *name); /* a -future folder, m
 void st_futures_take(struct st_dir *);                    /* the listing is over: they get entries */
 
 /* --- log.c */
+struct st_log *st_log_new(struct st_dir *, struct st_entry *, const struct st_rules *, bool hot); /* without segments */
 /* st_log_create with a folder of another name: tail, from the heap, is the entry's from here. */
 rk_must_use enum rk_err st_log_make(struct st_dir *, struct rk_str topic, int32_t partition, struct rk_uuid topic_id,
     const struct st_rules *, char *tail, struct st_log **);
@@ -353,6 +360,10 @@ rk_must_use enum rk_err st_log_snapshot(struct st_log *);
 /* Loads the newest good snapshot at or below from and replays batches up to the end; aborted transactions
  * whose marker is at or past txn_from are written to the segments' .txnindex. Removes snapshots past the end. */
 rk_must_use enum rk_err st_log_load_producers(struct st_log *, int64_t from, int64_t txn_from);
+/* For a table from a resume point: replays the batch that the scan has found. *epoch is that of the batch before it. */
+rk_must_use enum rk_err st_log_replay_batch(struct st_log *, uint32_t seg, const struct st_scan *, int32_t *epoch,
+    int64_t txn_from);
+rk_must_use enum rk_err st_log_prune_snapshots(struct st_log *); /* after that, in place of st_log_load_producers */
 void st_log_new_producers(struct st_log *); /* an empty table that keeps the charge */
 /* Tells the producers' table of a batch of this segment, of which got bytes are there; with note_aborts, an
  * abort goes to the segment's .txnindex. */
@@ -365,7 +376,16 @@ rk_must_use enum rk_err st_log_snapshot_at(struct st_log *, int64_t offset, stru
 /* An epoch of a batch at offset; a new one makes the checkpoint dirty. */
 void st_log_note_epoch(struct st_log *, int32_t epoch, int64_t offset);
 
+/* One log between the steps of its recovery (opening.c). */
+struct st_recovery {
+	struct st_log *log;
+	struct st_tags tags; /* that are to be removed once it is synced */
+	bool needs_sync;
+	enum rk_err err;     /* later steps skip the log unless this is RK_OK */
+};
+
 /* --- log_sync.c */
+void st_logs_sync_recovered(struct st_recovery *, uint32_t count); /* st_log_sync_wait for those that need it */
 rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before it returns */
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */
 rk_must_use enum rk_err st_log_settle(struct st_log *);
@@ -409,6 +429,8 @@ bool st_verify_can_wait(struct st_log *);
 bool st_verify_begin(struct st_sync *, rk_done *done);
 /* Compares and repairs. After an error the log must not be used any more. Waits. */
 rk_must_use enum rk_err st_verify_now(struct st_log *);
+/* Compares the logs that needed a sync and have had it, in parallel. st_verify_now is left with those that differ. */
+void st_verify_recovered(const struct st_recovery *, uint32_t count);
 void st_verify_forget(struct st_log *);
 void st_verify_free(struct st_verify *); /* its job will not come back */
 
@@ -422,8 +444,9 @@ rk_must_use enum rk_err st_gaps_lower(struct st_log *);      /* segments have go
 bool st_gaps_allowed(const struct st_log *, int64_t base);   /* a gap before this segment is no loss */
 
 /* --- recover.c */
-/* Fills an empty hot from the folder. With verify: all from the recovery point on is checked and cut. */
-rk_must_use enum rk_err st_log_scan(struct st_log *, bool verify, int64_t recovery_point);
+/* Both fill an empty hot from the folder. The first believes the files of a log that was closed with that end. */
+rk_must_use enum rk_err st_log_scan(struct st_log *, int64_t end);
+void st_log_recover(struct st_recovery *, int64_t recovery_point); /* checks and cuts all from there on */
 
 /* --- compact.c */
 void st_compact_void(struct st_log *); /* the log goes away: its round, if there is one, is over */

@@ -379,6 +379,18 @@ jumps_at(const struct st_log *l, int32_t previous, const uint8_t *batch)
 	       && (l->hot->epochs.count == 0 || kp_batch_epoch(batch) <= st_epochs_last(&l->hot->epochs));
 }
 
+enum rk_err
+st_log_replay_batch(struct st_log *l, uint32_t seg, const struct st_scan *scan, int32_t *epoch, int64_t txn_from)
+{
+	bool control = (kp_batch_attr(scan->batch) & KP_ATTR_CONTROL) != 0;
+
+	if (jumps_at(l, *epoch, scan->batch))
+		st_producers_forget_idle(l->hot->producers);
+	*epoch = kp_batch_epoch(scan->batch);
+	return st_log_note_producer(l, seg, scan->batch, control ? scan->got : KP_BATCH_HEAD,
+	    kp_batch_last(scan->batch) >= txn_from);
+}
+
 /* Replays batches from offset to the segment that begins at end. */
 static enum rk_err
 replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
@@ -398,15 +410,8 @@ replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 		if (err != RK_OK)
 			return err;
 		st_scan_begin(&scan, s, pos, 0, false);
-		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK) {
-			bool control = (kp_batch_attr(scan.batch) & KP_ATTR_CONTROL) != 0;
-			uint32_t got = control ? scan.got : KP_BATCH_HEAD;
-			if (jumps_at(l, epoch, scan.batch))
-				st_producers_forget_idle(l->hot->producers);
-			epoch = kp_batch_epoch(scan.batch);
-			err = st_log_note_producer(
-			    l, i, scan.batch, got, kp_batch_last(scan.batch) >= txn_from);
-		}
+		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK)
+			err = st_log_replay_batch(l, i, &scan, &epoch, txn_from);
 		st_scan_end(&scan);
 		if (err != RK_NOT_FOUND)
 			return err;
@@ -468,6 +473,20 @@ not_kept(struct st_log *l, int64_t offset)
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		if (l->hot->stray[i] == offset)
 			l->hot->stray[i] = -1;
+}
+
+/* A snapshot at the end has not been read, and may be torn. */
+enum rk_err
+st_log_prune_snapshots(struct st_log *l)
+{
+	struct offsets o = {0};
+	enum rk_err err = list_snapshots(l, &o);
+
+	if (err == RK_OK)
+		err = prune(l, &o);
+	not_kept(l, l->end);
+	rk_mem_put(o.at);
+	return err;
 }
 
 /* The newest snapshot that can be read; but an older one with all five batches of each producer,

@@ -17,6 +17,7 @@ static bool clean(const struct st_log *);
 struct list {
 	struct rk_file **at;
 	uint32_t count, cap;
+	bool root_synced; /* the caller has just synced the log directory */
 };
 
 static void
@@ -156,7 +157,7 @@ take_all(struct st_log *l, struct list *x, bool *epochs)
 		if (err == RK_NOT_FOUND)
 			err = RK_OK; /* lost with the power, before anything was promised: it is written anew */
 	}
-	if (err == RK_OK && h->root_dirty)
+	if (err == RK_OK && h->root_dirty && !x->root_synced)
 		err = take_folder(l, x, l->dir->path);
 	if (err == RK_OK && h->folder_dirty)
 		err = take_folder(l, x, st_log_path(l, path));
@@ -223,6 +224,7 @@ finish_round(struct st_sync *r)
 			l->synced = rk_max(l->synced, rk_min(r->target, l->end));
 			l->stable = rk_max(l->stable, l->synced);
 			round_epochs(l, r);
+			st_resume_round_over(l);
 			st_journal_round_over(l, r);
 			if (r->settles) {
 				l->hot->settled = l->hot->settling && r->target == l->end; /* a write or a cut has cleared it */
@@ -262,6 +264,7 @@ start_round(struct st_log *l)
 	bool epochs;
 
 	rk_assert(l->sync == NULL && h != NULL);
+	st_resume_round_begins(l);
 	enum rk_err err = take_all(l, &x, &epochs);
 	if (err != RK_OK) {
 		for (uint32_t i = 0; i < x.count; i++)
@@ -350,6 +353,28 @@ st_log_settle(struct st_log *l)
 	return RK_OK;
 }
 
+/* The files of take_all have been synced, with this result. */
+static enum rk_err
+finish_wait(struct st_log *l, bool epochs, enum rk_err err)
+{
+	if (err == RK_OK)
+		err = st_verify_now(l);
+	if (err == RK_OK && (epochs || l->hot->epochs_named || l->hot->epochs_safe != INT64_MAX))
+		err = st_log_save_epochs(l, l->hot->epochs_safe);
+	if (err != RK_OK) {
+		sync_failed(l, err);
+		return err;
+	}
+	l->hot->folder_dirty = l->hot->root_dirty = false;
+	l->hot->settled |= l->hot->settling;
+	l->hot->settling = false;
+	l->stable = l->synced = l->end;
+	rk_assert(l->start <= l->end);
+	if ((err = st_journal_untag(l)) != RK_OK)
+		st_log_break(l, "a file could not be removed", err);
+	return err;
+}
+
 enum rk_err
 st_log_sync_wait(struct st_log *l)
 {
@@ -369,20 +394,43 @@ st_log_sync_wait(struct st_log *l)
 		rk_file_drop(x.at[i]);
 	}
 	rk_mem_put(x.at);
-	if (err == RK_OK)
-		err = st_verify_now(l);
-	if (err == RK_OK && (epochs || l->hot->epochs_named || l->hot->epochs_safe != INT64_MAX))
-		err = st_log_save_epochs(l, l->hot->epochs_safe);
-	if (err != RK_OK) {
-		sync_failed(l, err);
-		return err;
+	return finish_wait(l, epochs, err);
+}
+
+void
+st_logs_sync_recovered(struct st_recovery *all, uint32_t count)
+{
+	struct {
+		uint32_t files_end;
+		bool waits, epochs;
+	} *of = rk_mem_get(count * sizeof *of);
+	struct list x = {.root_synced = true};
+	const struct st_dir *root = NULL;
+	enum rk_err root_err = RK_OK;
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct st_log *l = all[i].log;
+		if ((of[i].waits = all[i].err == RK_OK && all[i].needs_sync)) {
+			rk_assert(l->sync == NULL && l->hot->root_dirty);
+			if (root != l->dir)
+				root_err = rk_dir_sync(st_log_env(l), l->dir->path);
+			root = l->dir;
+			all[i].err = root_err == RK_OK ? take_all(l, &x, &of[i].epochs) : root_err;
+		}
+		of[i].files_end = x.count;
 	}
-	l->hot->folder_dirty = l->hot->root_dirty = false;
-	l->hot->settled |= l->hot->settling;
-	l->hot->settling = false;
-	l->stable = l->synced = l->end;
-	rk_assert(l->start <= l->end);
-	if ((err = st_journal_untag(l)) != RK_OK)
-		st_log_break(l, "a file could not be removed", err);
-	return err;
+	enum rk_err *result = rk_mem_get((x.count + 1) * sizeof *result);
+	rk_files_sync_wait(x.at, result, x.count);
+	for (uint32_t i = 0, k = 0; i < count; i++)
+		for (; k < of[i].files_end; k++) {
+			all[i].err = all[i].err == RK_OK ? result[k] : all[i].err;
+			rk_file_drop(x.at[k]);
+		}
+	st_verify_recovered(all, count);
+	for (uint32_t i = 0; i < count; i++)
+		if (of[i].waits)
+			all[i].err = finish_wait(all[i].log, of[i].epochs, all[i].err);
+	rk_mem_put(result);
+	rk_mem_put(x.at);
+	rk_mem_put(of);
 }

@@ -16,11 +16,12 @@
 #include "base/logging/rare.h"
 
 enum { LANE = 0x766572, LONG_BYTES = 4 << 20 }; /* long jobs share one worker, and short ones do not wait for them */
-enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20 };
+enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20, PINNED_MAX = 64 };
 
 struct range {
 	int64_t segment;
 	uint32_t pos, len, digest;
+	uint32_t offsets_from, times_from; /* a resume point shows that the index entries before these are durable */
 };
 
 struct st_unverified {
@@ -59,7 +60,7 @@ st_verify_segment(struct st_log *l, const struct st_segment *s, int64_t recovery
 	u->from = recovery_point;
 	u->end = l->end;
 	*(struct range *)rk_mem_room((void **)&u->range, u->count, &u->cap, sizeof *u->range) =
-	    (struct range){.segment = s->base};
+	    (struct range){.segment = s->base, .offsets_from = s->offsets.synced, .times_from = s->times.synced};
 	u->count++;
 }
 
@@ -166,6 +167,14 @@ add_snapshot(struct st_log *l, struct st_verify *v, int64_t offset)
 	return err == RK_OK && st_segment_path(l, offset, ".batches", path) ? add_path(l, v, path) : err;
 }
 
+static void
+add_index(struct st_verify *v, const struct st_index *x, uint32_t from)
+{
+	if (from < x->written)
+		add(v, (struct part){.file = x->file, .segment = -1, .pos = (uint64_t)from * x->width,
+		    .len = (uint64_t)(x->written - from) * x->width});
+}
+
 static enum rk_err
 add_segment(struct st_log *l, struct st_verify *v, const struct range *r)
 {
@@ -175,8 +184,8 @@ add_segment(struct st_log *l, struct st_verify *v, const struct range *r)
 		return RK_OK;
 	enum rk_err err = st_segment_open(l, s, false);
 	add(v, (struct part){.file = s->log, .pos = r->pos, .len = r->len, .segment = s->base, .digest = r->digest});
-	add(v, (struct part){.file = s->offsets.file, .segment = -1, .len = (uint64_t)s->offsets.written * ST_OFFSETS});
-	add(v, (struct part){.file = s->times.file, .segment = -1, .len = (uint64_t)s->times.written * ST_TIMES});
+	add_index(v, &s->offsets, r->offsets_from);
+	add_index(v, &s->times, r->times_from);
 	if (err == RK_OK && s->base > 0 && s->base >= l->hot->unverified->from)
 		err = add_snapshot(l, v, s->base);
 	return err;
@@ -274,6 +283,63 @@ st_verify_now(struct st_log *l)
 	if (err == RK_OK)
 		st_verify_forget(l);
 	return err;
+}
+
+/* --- comparing many logs while the caller waits */
+
+struct comparison {
+	struct part *part;
+	struct st_verify *of;
+	enum rk_err err;
+};
+
+static void
+run_comparison(void *arg)
+{
+	struct comparison *c = arg;
+
+	c->err = compare_part(c->part);
+}
+
+static void
+run_comparisons(struct comparison *all, uint32_t count)
+{
+	if (count > 0)
+		rk_work_wait(all->part->file->env, run_comparison, all, sizeof *all, count);
+	for (uint32_t i = 0; i < count; i++) {
+		rk_file_unpin(all[i].part->file);
+		if (all[i].err != RK_OK)
+			all[i].of->err = all[i].err;
+	}
+}
+
+void
+st_verify_recovered(const struct st_recovery *all, uint32_t count)
+{
+	struct st_verify **of = rk_mem_get(count * sizeof(struct st_verify *));
+	struct comparison pinned[PINNED_MAX];
+	uint32_t n = 0;
+
+	for (uint32_t i = 0; i < count; i++) {
+		if (all[i].err != RK_OK || !all[i].needs_sync || !st_verify_can_wait(all[i].log))
+			continue;
+		struct st_verify *v = of[i] = rk_new(struct st_verify);
+		v->err = plan(all[i].log, v);
+		for (uint32_t k = 0; v->err == RK_OK && k < v->count && (v->err = rk_file_pin(v->part[k].file)) == RK_OK; k++) {
+			pinned[n++] = (struct comparison){.part = &v->part[k], .of = v};
+			if (n == PINNED_MAX) {
+				run_comparisons(pinned, n);
+				n = 0;
+			}
+		}
+	}
+	run_comparisons(pinned, n);
+	for (uint32_t i = 0; i < count; i++) {
+		if (of[i] != NULL && of[i]->err == RK_OK)
+			st_verify_forget(all[i].log);
+		st_verify_free(of[i]);
+	}
+	rk_mem_put(of);
 }
 
 /* --- comparing on a worker */

@@ -4,8 +4,8 @@
  * on, to find the end. After a crash everything from the recovery point on is read and checked
  * (length, magic, offsets, CRC), indexes, epochs and aborted transactions are made anew from it,
  * and the log ends before the first batch that is not whole: what follows it, later segments too,
- * goes away, as in Kafka, and a line says how much. Below the recovery point only as much of the
- * index is believed as ascends; when even that is not there, the whole segment is read. A file that
+ * goes away, as in Kafka, and a line says how much. The check begins at the log's resume point (resume.h). Without one,
+ * only as much of the index is believed as ascends; when even that is not there, the whole segment is read. A file that
  * cannot be read (EIO) is never cut: the log is then not opened. Before a segment is checked it gets what the
  * journal has for it (journal.h). What was checked may be in the page cache only, and is compared with the
  * device before it counts as stable (log_verify.c). What stays is decided by the files, never by the topic's
@@ -48,7 +48,9 @@ struct check {
 	int64_t from;   /* offset from which on batches were read */
 	int32_t epoch;  /* of the last sound batch before the segment being checked */
 	bool producers; /* a batch of a producer was among them */
-	bool cut;
+	bool replays;   /* the producers are those of the resume point, and get each batch */
+	int32_t replayed_epoch;
+	bool cut, needs_sync;
 	bool interrupted; /* the last process ended during a truncation */
 	int64_t orphan;   /* base of a last segment that is known to be missing; -1: none */
 	struct st_tags tags;
@@ -427,7 +429,7 @@ open_raw(struct st_log *l, struct st_segment *s)
 
 /* The batch that the last entry names must be there; the check begins behind it. */
 static enum rk_err
-behind_last(struct st_segment *s, uint32_t *pos, int64_t *next)
+behind_last(struct st_log *l, struct st_segment *s, uint32_t *pos, int64_t *next)
 {
 	uint8_t h[KP_BATCH_HEAD];
 	int64_t last = s->base + (int32_t)rk_get32(s->offsets.last);
@@ -444,6 +446,7 @@ behind_last(struct st_segment *s, uint32_t *pos, int64_t *next)
 	*pos += (uint32_t)len;
 	*next = last + 1;
 	s->since_entry = (uint32_t)len;
+	st_resume_note(l, s, h, *pos - (uint32_t)len);
 	return RK_OK;
 }
 
@@ -488,7 +491,7 @@ believed(
 	if (err == RK_OK)
 		err = cut_to_times(s);
 	if (err == RK_OK)
-		err = behind_last(s, pos, next);
+		err = behind_last(l, s, pos, next);
 	if (err == RK_OK && m > 0) {
 		s->max_ms = st_index_key(&s->times, s->times.last);
 		s->max_last = s->base + (int32_t)rk_get32(s->times.last + 8);
@@ -646,13 +649,13 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 	struct st_segment *s = &l->hot->seg[at];
 	struct st_scan scan;
 	uint32_t asked = 0;
-	enum rk_err err;
+	enum rk_err err = RK_OK, replayed = RK_OK;
 
 	rk_assert(at < l->hot->count && next >= s->base);
 	st_scan_begin(&scan, s, pos, next, true);
 	scan.order.end = at + 1 < l->hot->count ? s[1].base : c->recovery_point;
 	set_adjacent_epochs(l, at, c->epoch, &scan);
-	while ((err = st_scan_next(&scan)) == RK_OK) {
+	while (replayed == RK_OK && (err = st_scan_next(&scan)) == RK_OK) {
 		st_segment_note(l, s, scan.batch, scan.at, scan.len);
 		if (scan.fault == ST_BAD_EPOCH) /* its records are intact, so the log is not cut */
 			st_damage_suspect(l, s->base, scan.at, kp_batch_base(scan.batch), scan.fault);
@@ -663,10 +666,14 @@ check_batches(struct check *c, uint32_t at, uint32_t pos, int64_t next)
 		l->end = scan.next;
 		progress(c, &asked);
 		st_verify_batch(l, &scan);
+		if (c->replays)
+			replayed = st_log_replay_batch(l, at, &scan, &c->replayed_epoch, c->recovery_point);
 	}
 	pos = scan.at;
 	c->epoch = scan.order.epoch;
 	st_scan_end(&scan);
+	if (replayed != RK_OK)
+		return replayed;
 	if (err != RK_TRUNCATED && err != RK_CORRUPT_MESSAGE)
 		return err == RK_NOT_FOUND ? RK_OK : err;
 	if (at + 1 == l->hot->count || s[1].base != l->end || !st_segment_only_zeros(s, pos))
@@ -692,7 +699,11 @@ check_segment(struct check *c, uint32_t at)
 		err = st_segment_first(l, s);
 	if (err != RK_OK)
 		return err;
-	err = believed(l, s, c->recovery_point, &pos, &next);
+	err = c->from < 0 ? st_resume_segment(l, s, &pos, &next) : RK_NOT_FOUND;
+	if (err == RK_OK)
+		c->replays = st_resume_producers(l);
+	else if (err == RK_NOT_FOUND)
+		err = believed(l, s, c->recovery_point, &pos, &next);
 	bool anew = err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED;
 	bool harmless = anew && has_closing_entry_only(s, c->recovery_point);
 	if (anew && err != RK_NOT_FOUND)
@@ -709,7 +720,7 @@ check_segment(struct check *c, uint32_t at)
 	if (c->from < 0) {
 		c->from = next;
 		st_epochs_cut_end(&l->hot->epochs, next);
-		c->epoch = st_epochs_last(&l->hot->epochs);
+		c->epoch = c->replayed_epoch = st_epochs_last(&l->hot->epochs);
 	}
 	st_verify_segment(l, s, c->recovery_point);
 	err = st_segment_cut_aborted(l, s, rk_max(next, c->recovery_point));
@@ -944,16 +955,19 @@ make_stable(struct check *c, const struct st_epochs *had)
 	enum rk_err err = RK_OK;
 
 	rk_assert(l->start <= l->end);
+	st_resume_count(l, (uint64_t)c->done);
 	if (c->tags.count > 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
 		rk_tail_trim(st_log_active(l)->log);
 	/* Once from below what was checked, for the aborted transactions; and, when that was from a
 	 * snapshot without its companion, from the newest good one. Then their state as of now goes
-	 * to stable storage. */
-	if (c->producers)
+	 * to stable storage, unless a resume point in the active segment has it. */
+	if (c->replays)
+		err = st_log_prune_snapshots(l);
+	else if (c->producers)
 		err = st_log_load_producers(l, rk_min(known, l->end), known);
-	if (err == RK_OK && c->producers && !l->hot->all_known)
+	if (err == RK_OK && c->producers && !c->replays && !l->hot->all_known)
 		err = st_log_load_producers(l, l->end, INT64_MAX);
-	if (err == RK_OK && c->producers) {
+	if (err == RK_OK && c->producers && !(c->replays && c->from > st_log_active(l)->base)) {
 		err = st_log_settle(l);
 		if (err == RK_NO_SPACE)
 			err = RK_OK; /* its files can be written later, or made anew again */
@@ -979,53 +993,71 @@ make_stable(struct check *c, const struct st_epochs *had)
 		st_log_sync_files(l); /* the stable end follows when the disk has it */
 		return RK_OK;
 	}
-	if (err == RK_OK && lags)
-		return st_log_sync_wait(l);
+	c->needs_sync = err == RK_OK && lags;
+	if (c->needs_sync)
+		return RK_OK;
 	/* What was checked stays dirty: the round that moves the recovery point carries its other files. */
 	l->stable = l->synced = l->end;
 	return err;
 }
 
-enum rk_err
-st_log_scan(struct st_log *l, bool verify, int64_t recovery_point)
+static enum rk_err
+scan_folder(struct check *c, bool verify)
 {
-	struct check c = {.log = l, .recovery_point = recovery_point, .from = -1};
+	struct st_log *l = c->log;
 	struct st_epochs had = {0};
-	enum rk_err err = build_row(&c);
+	enum rk_err err = build_row(c);
 
-	c.cut = c.interrupted = l->hot->cutting;
-	if (err == RK_OK)
+	c->cut = c->interrupted = l->hot->cutting;
+	if (err == RK_OK) {
+		l->start = rk_max(l->start, l->rules->tiered ? 0 : l->hot->seg[0].base);
 		err = load_epochs(l);
+	}
 	if (err == RK_OK && verify && st_log_load_epochs(l, &had) != RK_OK)
 		had.count = 0;
 	if (err == RK_OK)
-		err = verify ? check_all(&c) : believe(l, recovery_point);
-	if (err == RK_OK && verify && l->end < recovery_point)
-		err = drop_derived(&c);
+		err = verify ? check_all(c) : believe(l, c->recovery_point);
+	if (err == RK_OK && verify && l->end < c->recovery_point)
+		err = drop_derived(c);
 	if (err == RK_OK && verify && l->hot->cutting)
 		err = rewrite_last_block(st_log_active(l));
 	if (err == RK_OK)
 		err = st_gaps_lower(l);
 	if (err == RK_OK) {
-		l->start = rk_min(rk_max(l->start, l->rules->tiered ? 0 : l->hot->seg[0].base), l->end);
+		l->start = rk_min(l->start, l->end);
 		st_epochs_cut_end(&l->hot->epochs, l->end);
 		st_epochs_cut_start(&l->hot->epochs, l->start);
 		l->last_epoch = st_epochs_last(&l->hot->epochs);
 		if (verify)
-			err = make_stable(&c, &had);
+			err = make_stable(c, &had);
 		else
 			l->stable = l->synced = l->end;
 	}
+	st_epochs_free(&had);
+	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));
+	return err;
+}
+
+enum rk_err
+st_log_scan(struct st_log *l, int64_t end)
+{
+	struct check c = {.log = l, .recovery_point = end, .from = -1};
+	enum rk_err err = scan_folder(&c, false);
+
 	if (err == RK_OK)
 		err = st_tags_remove(l, &c.tags);
 	if (err == RK_OK)
 		st_log_cut_ends(l);
-	/* Last: while it stands above the end, a start after another crash does all of this again. */
-	if (err == RK_OK && verify)
-		err = st_dir_lower(l->dir, l->entry, l->end);
 	rk_mem_put(c.tags.at);
-	st_epochs_free(&had);
-	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));
-	rk_assert(err != RK_OK || l->stable == l->end || (verify && l->rules->cached));
 	return err;
+}
+
+void
+st_log_recover(struct st_recovery *r, int64_t recovery_point)
+{
+	struct check c = {.log = r->log, .recovery_point = recovery_point, .from = -1};
+
+	r->err = scan_folder(&c, true);
+	r->tags = c.tags;
+	r->needs_sync = c.needs_sync;
 }

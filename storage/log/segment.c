@@ -164,6 +164,7 @@ st_segment_note(
 		s->since_entry = 0;
 	}
 	s->since_entry += len;
+	st_resume_note(l, s, batch, pos);
 }
 
 /* The last entry of a time index stands for the segment's largest timestamp, so a file that lacks it would let
@@ -210,6 +211,7 @@ make_indexes(struct st_log *l, struct st_segment *s)
 	    "%s/%s-%" PRId32 ": the indexes of segment %020" PRId64 " are missing or corrupt. Rebuilding them from "
 	    "%" PRIu32 " bytes of records.", l->dir->path, l->entry->topic, l->entry->partition, s->base, s->bytes);
 	s->rebuilt = true;
+	st_resume_distrust(l, s);
 	st_index_close(&s->offsets);
 	st_index_close(&s->times);
 	s->offsets.known = s->times.known = s->ms_known = true;
@@ -498,6 +500,7 @@ st_segment_tail(struct st_log *l, struct st_segment *s, int64_t *end)
 	}
 	st_scan_begin(&scan, s, from, from > 0 ? next : 0, false);
 	while ((err = next_sound(l, &scan)) == RK_OK) {
+		st_resume_note(l, s, scan.batch, scan.at);
 		if (kp_batch_max_ms(scan.batch) > s->max_ms) {
 			s->max_ms = kp_batch_max_ms(scan.batch);
 			s->max_last = kp_batch_last(scan.batch);

@@ -16,6 +16,7 @@ import sys
 import time
 
 from goals_retention import unfreed_bytes
+import goals_recovery  # noqa: F401
 from goals_table import COLUMNS, FAILED, Table
 from goals_work import COLD, WARM, WORKLOADS
 from servers import BUILD, NULLS, PARTS, Server, machine_cpu, num, pairs, rest

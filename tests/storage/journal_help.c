@@ -1,6 +1,7 @@
 /* journal_help.c - see journal_help.h. */
 #include "tests/storage/journal_help.h"
 #include "protocol/batch.h"
+#include "storage/dir/opening.h"
 
 struct shelf shelf;
 
@@ -66,26 +67,29 @@ shelf_use_buffers(struct sim_buffers buffers)
 		shelf.w.env.tails = rk_tail_pool_new(&shelf.w.env, buffers.pool_bytes, &buffers.limits);
 }
 
-static enum rk_err
-open_log(int i, bool clean)
+static void
+open_logs(struct st_opening all[SHELF_LOGS])
 {
 	struct sim_faults *f = sim_disk_faults(shelf.disk);
 	uint32_t usual = f->enospc;
 
-	f->enospc = i == 0 && shelf.starts_full ? 1000000 : usual;
-	enum rk_err err = st_log_open(shelf.dir, rk_lit("t"), i, clean, &shelf.rules, &shelf.at[i].log);
+	f->enospc = shelf.starts_full ? 1000000 : usual;
+	st_logs_open(all, SHELF_LOGS);
 	f->enospc = usual;
-	if (err != RK_NO_SPACE || !shelf.starts_full)
-		return err;
-	shelf_rest();
-	shelf.sim.now_us += 2000 * (int64_t)ST_FULL_RETRY_MS;
-	return st_log_open(shelf.dir, rk_lit("t"), i, clean, &shelf.rules, &shelf.at[i].log);
+	for (int i = 0; shelf.starts_full && i < SHELF_LOGS; i++) {
+		if (all[i].err != RK_NO_SPACE)
+			continue;
+		shelf_rest();
+		shelf.sim.now_us += 2000 * (int64_t)ST_FULL_RETRY_MS;
+		st_logs_open(&all[i], 1);
+	}
 }
 
 int64_t
 shelf_start(void)
 {
 	struct st_dir_opened how;
+	struct st_opening all[SHELF_LOGS];
 	int64_t lost = 0;
 
 	shelf.said[0] = '\0';
@@ -93,9 +97,13 @@ shelf_start(void)
 	shelf_use_buffers(shelf.buffers);
 	rk_assert(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how) == RK_OK);
 	st_dir_journal(shelf.dir, shelf.journal_bytes);
+	for (int i = 0; i < SHELF_LOGS; i++)
+		all[i] = (struct st_opening){ shelf.dir, rk_lit("t"), i, how.clean, &shelf.rules, NULL, RK_OK };
+	open_logs(all);
 	for (int i = 0; i < SHELF_LOGS; i++) {
 		struct shelved *s = &shelf.at[i];
-		enum rk_err err = open_log(i, how.clean);
+		enum rk_err err = all[i].err;
+		s->log = all[i].log;
 		rk_assert(err == RK_OK || err == RK_NOT_FOUND);
 		lost += rk_max(0, s->told - (err == RK_OK ? st_log_end(s->log) : 0));
 		if (err == RK_NOT_FOUND)

@@ -20,7 +20,7 @@ struct shelf {
 	struct st_meta meta;
 	struct st_rules rules;
 	uint32_t journal_bytes;
-	bool starts_full; /* the disk is full when the first log is recovered, and has room at the retry */
+	bool starts_full; /* the disk is full when the logs are recovered, and has room at the retry */
 	struct sim_buffers buffers;
 	struct st_dir *dir;
 	struct shelved at[SHELF_LOGS];

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "tests/sim/world/direct.h"
+#include "tests/sim/world/resume.h"
 #include "tests/sim/world/world.h"
 
 enum { SEEDS = 150, STEPS = 250, BATCHES = 4096 };
@@ -504,6 +505,7 @@ history(uint64_t seed, bool direct)
 	fickle = seed % 7 < 4;
 	damaging = !faulty && seed % 4 == 1;
 	st_journal_after = 1;
+	sim_resume_limits_of(direct ? seed : 0);
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);
 	memset(sequence, 0, sizeof sequence);

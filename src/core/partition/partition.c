@@ -9,6 +9,7 @@
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
+#include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
 
 static void
@@ -67,19 +68,14 @@ give_away(struct core_partition *p)
 		st_dir_fail(core_of(p)->dir[p->dir], "a partition's log cannot be read or written");
 }
 
+/* Takes over the result of st_log_open. losses: the directory's count before that call. */
 static enum rk_err
-open_found(struct core_partition *p)
+take_opened(struct core_partition *p, struct st_log *log, enum rk_err err, uint32_t losses)
 {
 	struct core *c = core_of(p);
 	struct rk_uuid id;
-	struct st_log *log;
-	uint32_t losses = st_pledge_losses(c->dir[p->dir]);
 
 	rk_assert(p->log == NULL && p->found);
-	enum rk_err err = core_check_writable(p);
-	if (err != RK_OK)
-		return err;
-	err = st_log_open(c->dir[p->dir], p->topic->name, p->index, c->clean[p->dir], &p->topic->rules, &log);
 	if (err == RK_OK && (err = st_log_topic_id(log, &id)) != RK_OK) {
 		st_log_free(log); /* whose is it? */
 		log = NULL;
@@ -116,6 +112,45 @@ open_found(struct core_partition *p)
 	core_advance(p);
 	core_clean_soon(c);
 	return RK_OK;
+}
+
+static enum rk_err
+open_found(struct core_partition *p)
+{
+	struct core *c = core_of(p);
+	struct st_log *log;
+	uint32_t losses = st_pledge_losses(c->dir[p->dir]);
+	enum rk_err err = core_check_writable(p);
+
+	if (err != RK_OK)
+		return err;
+	err = st_log_open(c->dir[p->dir], p->topic->name, p->index, c->clean[p->dir], &p->topic->rules, &log);
+	return take_opened(p, log, err, losses);
+}
+
+void
+core_open_together(struct core_partition **all, uint32_t count)
+{
+	struct st_opening opening[ST_OPEN_AT_ONCE] = {0};
+	uint32_t writable = 0;
+
+	rk_assert(count <= ST_OPEN_AT_ONCE);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct core_partition *p = all[i];
+		const struct core *c = core_of(p);
+		rk_assert(!c->loaded && p->log == NULL && p->found && !p->broken);
+		opening[i] = (struct st_opening){.dir = c->dir[p->dir], .topic = p->topic->name, .partition = p->index,
+		    .clean = c->clean[p->dir], .rules = &p->topic->rules};
+	}
+	st_logs_prefetch(opening, count);
+	for (uint32_t i = 0; i < count; i++)
+		if (core_check_writable(all[i]) == RK_OK) {
+			opening[writable] = opening[i];
+			all[writable++] = all[i];
+		}
+	st_logs_open(opening, writable);
+	for (uint32_t i = 0; i < writable; i++) /* losses matter only once the core is loaded */
+		(void)!take_opened(all[i], opening[i].log, opening[i].err, 0);
 }
 
 enum rk_err

@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <sys/uio.h>
 #include "src/config/config.h"
+#include "src/host/disk/parallel.h"
 #include "src/host/disk/sync.h"
 #include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
@@ -413,6 +414,50 @@ host_file_sync_wait(struct rk_file *file)
 	if (!world_of(f)->serving)
 		host_notify_alive(world_of(f));
 	return err;
+}
+
+struct waited {
+	struct host_file *file; /* NULL: it has no descriptor */
+	int error;
+};
+
+static void
+run_waited(void *arg)
+{
+	struct waited *s = arg;
+
+	if (s->file != NULL && (s->error = host_fault_wait(s->error)) == 0)
+		s->error = sync_fd(s->file->fd, s->file->how == RK_OPEN_READ);
+}
+
+void
+host_files_sync_wait(struct rk_file *const *files, enum rk_err *results, uint32_t count)
+{
+	struct host_world *w = host_of(files[0]->env);
+	struct waited all[128];
+	uint32_t most = (uint32_t)rk_min(rk_max(w->files.max / 4, MIN_STARTED), rk_countof(all));
+
+	for (uint32_t n; count > 0; count -= n, files += n, results += n) {
+		n = (uint32_t)rk_min(count, most);
+		for (uint32_t i = 0; i < n; i++) {
+			struct host_file *f = host_file_of(files[i]);
+			all[i].file = NULL;
+			if ((results[i] = host_file_warm_fd(f)) != RK_OK)
+				continue;
+			all[i] = (struct waited){ f, host_file_fault(f, HOST_FAULT_FSYNC) };
+			host_file_pin(f);
+			f->dirty = false;
+		}
+		host_work_wait(&w->env, run_waited, all, sizeof all[0], n);
+		for (uint32_t i = 0; i < n; i++) {
+			struct host_file *f = all[i].file;
+			if (f == NULL)
+				continue;
+			host_file_unpin(f);
+			results[i] = judge(f, all[i].error != 0 ? all[i].error : error_of_workers(f));
+			host_file_release(f);
+		}
+	}
 }
 
 int64_t

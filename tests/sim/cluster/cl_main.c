@@ -22,6 +22,7 @@
 #include "tests/sim/mirror/mirror.h"
 #include "tests/sim/policy/policy.h"
 #include "tests/sim/tier/tier.h"
+#include "tests/sim/world/resume.h"
 
 enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
 
@@ -144,6 +145,7 @@ cl_build(struct cl *cl)
 	cl->buffers = sim_buffers_of(seed);
 	cl->buffers.block = page_cache_only ? 0 : cl->buffers.block;
 	core_tail_limits = &cl->buffers.limits;
+	sim_resume_limits_of(page_cache_only ? 0 : seed);
 	cl->nodes = cl->plan.combined ? cl->plan.brokers : cl->plan.controllers + cl->plan.brokers;
 	for (uint32_t t = 0; t < CL_TOPICS; t++) {
 		snprintf(cl->topic[t].name, sizeof cl->topic[t].name, "t%u", t);

@@ -6,6 +6,7 @@
  * or deleted; no start takes the journal for damaged, or reports a loss after a kill on a sound disk; a start that
  * lacks such a record after damage reports a loss; when the disk rests, every watcher has heard of everything. */
 #include "storage/dir/pledge.h"
+#include "tests/sim/world/resume.h"
 #include "tests/storage/journal_help.h"
 
 enum { STEPS = 600 };
@@ -64,6 +65,8 @@ die(bool power)
 		saved += (uint64_t)rk_max(0, shelf.at[i].told - shelf.at[i].log->synced);
 	shelf_die(power);
 	sim_disk_evict(shelf.disk, (uint32_t)below(3) * 400000);
+	if (st_resume_bytes != ST_RESUME_BYTES && below(10) == 0) /* that may only cost time */
+		(void)sim_disk_flip(shelf.disk, "/d/" ST_RESUME_FILE, (uint64_t)below(1000));
 	if (below(4) == 0)
 		shelf.journal_bytes = (uint32_t)below(18) * 8192;
 	start();
@@ -169,6 +172,7 @@ history(uint64_t seed, bool direct)
 	shelf_begin(seed, (uint32_t)(1 + seed % 17) * 8192);
 	if (direct)
 		shelf_use_buffers(sim_buffers_of(seed));
+	sim_resume_limits_of(direct ? seed : 0);
 	faulty = seed % 3 == 0;
 	sim_disk_faults(shelf.disk)->torn = (uint32_t)below(3) * 300000;
 	shelf.rules.segment_bytes = 8000 + below(100000);

@@ -28,6 +28,7 @@
 #include "src/core/partition/early.h"
 #include "tests/sim/world/direct.h"
 #include "src/node/node.h"
+#include "tests/sim/world/resume.h"
 
 enum { SECOND = 1000000, PARTITIONS = 3, IN_FLIGHT = 5, LIVES = 6, CHECK_SEEDS = 15, COMPACT_SEEDS = 3, KEYS = 300 };
 enum { PRODUCE = 0, FETCH = 1, LIST_OFFSETS = 2, CREATE_TOPICS = 19, DELETE_RECORDS = 21, INIT_PRODUCER_ID = 22,
@@ -770,6 +771,7 @@ build(struct rig *g, uint64_t seed)
 	g->w.real = g->root;
 	buffers = sim_buffers_of(seed);
 	core_tail_limits = &buffers.limits;
+	sim_resume_limits_of(page_cache_only ? 0 : seed);
 	g->w.direct_block = page_cache_only ? 0 : buffers.block;
 	configure(g);
 	format(g);

@@ -1,0 +1,264 @@
+/* opening.c - opens the logs that a directory has found. See opening.h.
+ *
+ * Recovery has four steps, and each is done for all logs before the next: the check of the files (recover.c), the sync
+ * and the comparison with the device, the removal of the journal's tags, and the checkpoints. Only the last step writes
+ * the state of other logs to the disk, so every log is complete or freed by then. */
+#include "storage/dir/opening.h"
+#include "storage/log/log_in.h"
+#include "storage/text.h"
+#include "base/logging/rare.h"
+#include "base/mem.h"
+
+/* --- prefetching */
+
+struct prefetch {
+	const struct rk_world *world;
+	const struct st_dir *dir;
+	const struct st_entry *entry; /* NULL: nothing to do */
+};
+
+static void
+prefetch_file(const struct prefetch *p, int64_t segment, const char *name, uint64_t pos, uint32_t len)
+{
+	char path[PATH_MAX], base[24] = "";
+
+	if (segment >= 0)
+		snprintf(base, sizeof base, "%020" PRId64, segment);
+	if (snprintf(path, sizeof path, "%s/%s-%" PRId32 "/%s%s", p->dir->path, p->entry->topic, p->entry->partition, base,
+		name) < PATH_MAX)
+		p->world->job_prefetch(path, pos, len);
+}
+
+/* With a recovery point and no resume point, only the indexes tell where recovery begins. */
+static void
+prefetch_log(void *arg)
+{
+	const struct prefetch *p = arg;
+	const struct st_entry *e = p->entry;
+
+	if (e == NULL)
+		return;
+	prefetch_file(p, -1, "leader-epoch-checkpoint", 0, RK_BLOCK);
+	prefetch_file(p, -1, "partition.metadata", 0, RK_BLOCK);
+	if (e->resume == NULL && e->recovery <= 0)
+		prefetch_file(p, 0, ".log", 0, ST_RESUME_BYTES);
+	if (e->resume == NULL)
+		return;
+	struct st_resume_place place = st_resume_place(e->resume);
+	prefetch_file(p, place.segment, ".index", place.index_pos[0], ST_OFFSETS);
+	prefetch_file(p, place.segment, ".timeindex", place.index_pos[1], ST_TIMES);
+	prefetch_file(p, place.segment, ".log", 0, RK_BLOCK);
+	prefetch_file(p, place.segment, ".log", place.pos, ST_RESUME_BYTES);
+}
+
+void
+st_logs_prefetch(const struct st_opening *all, uint32_t count)
+{
+	if (count == 0 || all->dir->env->world->job_prefetch == NULL)
+		return;
+	struct prefetch *jobs = rk_mem_get(count * sizeof *jobs);
+	for (uint32_t i = 0; i < count; i++)
+		jobs[i] = (struct prefetch){all->dir->env->world, all[i].dir,
+		    st_dir_entry(all[i].dir, all[i].topic, all[i].partition, false)};
+	rk_work_wait(all->dir->env, prefetch_log, jobs, sizeof *jobs, count);
+	rk_mem_put(jobs);
+}
+
+/* --- the steps */
+
+static void
+least_base(void *arg, const char *name, bool is_dir)
+{
+	int64_t *least = arg, base;
+	const char *kind = st_text_offset_name(name, &base);
+
+	if (!is_dir && kind != NULL && strcmp(kind, ".log") == 0 && base < *least)
+		*least = base;
+}
+
+/* Kafka's checkpoint of log starts has no line for a log that starts where its first segment does. */
+static enum rk_err
+start_of(struct st_log *l)
+{
+	char path[PATH_MAX];
+	int64_t least = INT64_MAX;
+
+	l->start = l->entry->start;
+	if (l->start >= 0 && !l->rules->maybe_tiered)
+		return RK_OK;
+	enum rk_err err = rk_dir_list(l->dir->env, st_log_path(l, path), least_base, &least);
+	/* Without any segment, its first use fails. Until then, no record must count as remote or deleted. */
+	l->first_base = rk_min(least < INT64_MAX ? least : rk_max(l->start, 0), l->end);
+	l->start = rk_max(l->start, l->rules->tiered ? 0 : l->first_base);
+	return err;
+}
+
+static void
+begin(const struct st_opening *o, struct st_recovery *r)
+{
+	struct st_entry *e = st_dir_entry(o->dir, o->topic, o->partition, false);
+	/* A clean stop speaks only for the logs that it recorded, not for a folder that was put there afterwards. */
+	bool clean = o->clean && e->origin == NULL && e->recovery >= 0;
+	struct st_log *l = r->log = st_log_new(o->dir, e, o->rules, !clean);
+
+	if (!clean) {
+		l->start = rk_max(0, e->start);
+		st_log_recover(r, rk_max(0, e->recovery));
+		return;
+	}
+	l->end = l->stable = l->synced = e->recovery;
+	r->err = start_of(l);
+	l->start = rk_min(l->start, l->end);
+}
+
+static void
+remove_tags(struct st_recovery *all, uint32_t count)
+{
+	struct rk_file **folder = rk_mem_get(count * sizeof(struct rk_file *));
+	enum rk_err *result = rk_mem_get(count * sizeof *result);
+	uint32_t *owner = rk_mem_get(count * sizeof *owner), folders = 0;
+	char path[PATH_MAX];
+
+	for (uint32_t i = 0; i < count; i++) {
+		struct st_recovery *r = &all[i];
+		if (r->err != RK_OK || r->tags.count == 0 || (r->err = st_tags_unlink(r->log, &r->tags)) != RK_OK)
+			continue;
+		if (rk_file_open(st_log_env(r->log), st_log_path(r->log, path), RK_OPEN_READ, &folder[folders]) == RK_OK)
+			owner[folders++] = i;
+		else
+			r->err = rk_dir_sync(st_log_env(r->log), path);
+	}
+	rk_files_sync_wait(folder, result, folders);
+	for (uint32_t i = 0; i < folders; i++) {
+		all[owner[i]].err = result[i];
+		rk_file_drop(folder[i]);
+	}
+	rk_mem_put(folder);
+	rk_mem_put(result);
+	rk_mem_put(owner);
+}
+
+static void
+give_up(struct st_recovery *r)
+{
+	struct st_entry *e = r->log->entry;
+	bool recovering = r->log->hot != NULL;
+
+	st_log_free(r->log);
+	r->log = NULL;
+	e->left |= recovering; /* wherever the check came to */
+}
+
+static enum rk_err
+finish(struct st_log *l)
+{
+	struct st_entry *e = l->entry;
+	enum rk_err err = RK_OK;
+
+	rk_assert(l->start <= l->end && (l->stable == l->end || (l->stable < l->end && l->rules->cached)));
+	if (l->hot != NULL) {
+		st_log_cut_ends(l);
+		/* Last: while it stands above the end, a start after another crash does all of this again. */
+		err = st_dir_lower(l->dir, e, l->end);
+	}
+	/* Records behind the start were lost with the power (write.caching): those that take their offsets are not deleted. */
+	if (err == RK_OK && e->start > l->start)
+		err = st_dir_lower_start(l->dir, e);
+	if (err != RK_OK)
+		return err;
+	e->left = false;
+	e->origin = NULL;
+	st_outdated_lower(l);
+	st_log_check(l);
+	return RK_OK;
+}
+
+/* Opens those whose err is RK_OK. */
+static void
+open_together(struct st_opening *all, uint32_t count)
+{
+	struct st_recovery *r = rk_mem_get(count * sizeof *r);
+
+	for (uint32_t i = 0; i < count; i++)
+		if ((r[i].err = all[i].err) == RK_OK)
+			begin(&all[i], &r[i]);
+	st_logs_sync_recovered(r, count);
+	remove_tags(r, count);
+	for (uint32_t i = 0; i < count; i++)
+		if (r[i].err != RK_OK && r[i].log != NULL)
+			give_up(&r[i]);
+	for (uint32_t i = 0; i < count; i++) {
+		if (r[i].err == RK_OK && (r[i].err = finish(r[i].log)) != RK_OK)
+			give_up(&r[i]);
+		all[i].log = r[i].log;
+		all[i].err = r[i].err;
+		rk_mem_put(r[i].tags.at);
+	}
+	rk_mem_put(r);
+}
+
+/* --- a full disk. Recovery can be repeated from any step, as after a crash. It reads much, so it waits for room. */
+
+static bool
+is_postponed(struct st_dir *d, const struct st_entry *e)
+{
+	return e->retry_ms != 0 && (rk_now(d->env) < e->retry_ms || !st_dir_refill(d));
+}
+
+static void
+retry_or_postpone(struct st_opening *o, struct st_entry *e)
+{
+	struct st_dir *d = o->dir;
+
+	while (o->err == RK_NO_SPACE && !d->failed && (st_replay_reserve_release(d) || st_dir_spare(d))) {
+		o->err = RK_OK;
+		open_together(o, 1);
+	}
+	if (o->err == RK_NO_SPACE && d->failed) { /* it was a sync */
+		o->err = RK_KAFKA_STORAGE_ERROR;
+		return;
+	}
+	if (o->err == RK_NO_SPACE)
+		RK_RARE("recovery: postponed by a full disk");
+	if (o->err == RK_NO_SPACE && e->retry_ms == 0)
+		rk_say(RK_ERROR, "%s/%s-%" PRId32 " cannot be recovered yet: the disk is full. Nothing is lost. Delete topics or "
+		    "free other space, and leave this folder in place: the partition comes back online automatically.", d->path,
+		    e->topic, e->partition);
+	e->retry_ms = o->err == RK_NO_SPACE ? rk_now(d->env) + ST_FULL_RETRY_MS : 0;
+}
+
+void
+st_logs_open(struct st_opening *all, uint32_t count)
+{
+	if (count == 0)
+		return;
+	struct st_entry **tried = rk_mem_get(count * sizeof(struct st_entry *));
+	for (uint32_t i = 0; i < count; i++) {
+		struct st_entry *e = st_dir_entry(all[i].dir, all[i].topic, all[i].partition, false);
+		all[i].err = e == NULL || !e->found ? RK_NOT_FOUND : is_postponed(all[i].dir, e) ? RK_NO_SPACE : RK_OK;
+		tried[i] = all[i].err == RK_OK ? e : NULL;
+	}
+	open_together(all, count);
+	for (uint32_t i = 0; i < count; i++) {
+		if (tried[i] == NULL)
+			continue;
+		/* An earlier log may have released the reserves since. */
+		if (i > 0 && all[i].err == RK_NO_SPACE && !all[i].dir->failed) {
+			all[i].err = RK_OK;
+			open_together(&all[i], 1);
+		}
+		retry_or_postpone(&all[i], tried[i]);
+	}
+	rk_mem_put(tried);
+}
+
+enum rk_err
+st_log_open(struct st_dir *d, struct rk_str topic, int32_t partition, bool clean, const struct st_rules *rules,
+    struct st_log **out)
+{
+	struct st_opening o = {.dir = d, .topic = topic, .partition = partition, .clean = clean, .rules = rules};
+
+	st_logs_open(&o, 1);
+	*out = o.log;
+	return o.err;
+}

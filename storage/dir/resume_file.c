@@ -1,0 +1,272 @@
+/* resume_file.c - reads, writes and removes a directory's file of resume points. See resume.h.
+ *
+ * The text is taken together with the recovery points. Once those have their name, it is synced and renamed, and then
+ * the directory is synced, so that the bound also holds after a power failure. */
+#include "storage/log/log_in.h"
+#include "base/logging/rare.h"
+#include "base/mem.h"
+
+enum { FORMAT = 1, HEAD = 24, ITEM_HEAD = 9, FILE_MAX = 1 << 30 };
+
+struct st_resume_write {
+	struct st_dir *dir;   /* NULL: closed meanwhile */
+	struct rk_file *file; /* the new file, and after its rename the directory */
+	uint64_t covers;      /* what was ready when it began */
+	bool syncing, renamed;
+	bool cancelled;       /* it may have a point that must not be used */
+};
+
+static bool
+path_of(const struct st_dir *d, const char *suffix, char to[PATH_MAX])
+{
+	int n = snprintf(to, PATH_MAX, "%s/" ST_RESUME_FILE "%s", d->path, suffix);
+
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	return n > 0 && n < PATH_MAX;
+}
+
+/* --- reading */
+
+/* False: some point cannot be used. */
+static bool
+take_points(struct st_dir *d, const uint8_t *at, const uint8_t *end)
+{
+	bool all = true;
+
+	while (end - at >= ITEM_HEAD && at[0] > 0 && at[0] <= rk_min(ST_NAME_MAX, end - at - ITEM_HEAD)) {
+		struct rk_str topic = {(const char *)at + 1, at[0]};
+		uint32_t partition = rk_get32(at + 1 + topic.len), len = rk_get32(at + 5 + topic.len);
+		at += ITEM_HEAD + topic.len;
+		if (partition > INT32_MAX || len > end - at)
+			return false;
+		struct st_entry *e = st_dir_entry(d, topic, (int32_t)partition, false);
+		if (e != NULL && e->found && e->resume == NULL) {
+			e->resume = st_resume_copy(d, at, len);
+			st_resume_cut(d, e, e->recovery);
+		}
+		all &= e != NULL && e->resume != NULL;
+		at += len;
+	}
+	return all && at == end;
+}
+
+void
+st_resume_load(struct st_dir *d)
+{
+	char path[PATH_MAX];
+	struct rk_arena a;
+	struct rk_str text;
+
+	rk_list_init(&d->resume.lagging);
+	d->resume.cycle = 1;
+	rk_arena_init(&a, FILE_MAX);
+	enum rk_err err = path_of(d, "", path) ? rk_env_slurp(d->env, path, &a, &text) : RK_NOT_FOUND;
+	const uint8_t *p = err == RK_OK && text.len >= HEAD ? (const uint8_t *)text.at : NULL;
+	d->resume.present = err != RK_NOT_FOUND;
+	bool usable = p != NULL && rk_get32(p) == rk_crc32c(0, p + 4, (size_t)text.len - 4) && rk_get32(p + 4) == FORMAT
+	    && memcmp(p + 8, d->id.id, sizeof d->id.id) == 0 && take_points(d, p + HEAD, p + text.len);
+	rk_arena_free(&a);
+	if (d->resume.present && !usable) {
+		RK_RARE("resume: the file has a point that cannot be used");
+		st_resume_invalidate(d);
+	}
+}
+
+/* --- removing */
+
+void
+st_resume_invalidate(struct st_dir *d)
+{
+	struct st_resume_dir *r = &d->resume;
+
+	if (!r->present && r->saving == NULL)
+		return;
+	if (r->saving != NULL)
+		r->saving->cancelled = true;
+	r->stale = r->present;
+	r->changed = r->due = true;
+}
+
+enum rk_err
+st_resume_remove_stale(struct st_dir *d)
+{
+	char path[PATH_MAX];
+
+	if (!d->resume.stale)
+		return RK_OK;
+	RK_RARE("resume: the file is removed");
+	enum rk_err err = path_of(d, "", path) ? st_dir_unlink(d, path) : RK_NOT_FOUND;
+	if (err == RK_OK || err == RK_NOT_FOUND)
+		err = rk_dir_sync(d->env, d->path);
+	if (err == RK_KAFKA_STORAGE_ERROR)
+		st_dir_fail(d, "a checkpoint file could not be removed");
+	d->resume.present = d->resume.stale = err != RK_OK;
+	return err;
+}
+
+/* --- writing */
+
+/* From the heap. NULL: there is no memory for it. */
+static uint8_t *
+text_of(const struct st_dir *d, uint32_t *len)
+{
+	uint64_t room = HEAD + d->resume.point_bytes + (uint64_t)d->parts.count * (ITEM_HEAD + ST_NAME_MAX);
+	uint8_t *text = room < FILE_MAX ? rk_mem_try(room) : NULL;
+
+	if (text == NULL)
+		return NULL;
+	uint8_t *at = text + HEAD;
+	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL;
+	     n = rk_map_walk(&d->parts, n)) {
+		const struct st_entry *e = rk_of(n, struct st_entry, node);
+		if (e->resume == NULL)
+			continue;
+		at[0] = e->topic_len;
+		memcpy(at + 1, e->topic, e->topic_len);
+		rk_put32(at + 1 + e->topic_len, (uint32_t)e->partition);
+		rk_put32(at + 5 + e->topic_len, e->resume->len);
+		at += ITEM_HEAD + e->topic_len;
+		memcpy(at, e->resume->bytes, e->resume->len);
+		at += e->resume->len;
+	}
+	*len = (uint32_t)(at - text);
+	rk_assert(*len <= room);
+	rk_put32(text + 4, FORMAT);
+	memcpy(text + 8, d->id.id, sizeof d->id.id);
+	rk_put32(text, rk_crc32c(0, text + 4, *len - 4));
+	return text;
+}
+
+static void
+free_write(struct st_resume_write *w)
+{
+	if (w->file != NULL)
+		rk_file_drop(w->file);
+	rk_mem_put(w);
+}
+
+static void
+finish(struct st_resume_write *w, enum rk_err err)
+{
+	struct st_dir *d = w->dir;
+	char path[PATH_MAX];
+
+	rk_assert(d->resume.saving == w);
+	d->resume.saving = NULL;
+	if (!w->renamed) {
+		d->resume.ready += w->covers;
+		d->resume.changed = d->resume.due = true;
+		if (path_of(d, ".new", path)) /* a full disk needs its space */
+			(void)!rk_path_remove(d->env, path);
+	}
+	if (err != RK_OK) {
+		RK_RARE("resume: the file cannot be written");
+		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
+	}
+	if (err == RK_KAFKA_STORAGE_ERROR)
+		st_dir_fail(d, "a checkpoint file could not be written");
+	free_write(w);
+}
+
+void
+st_resume_write_begin(struct st_dir *d)
+{
+	struct st_resume_dir *r = &d->resume;
+	char path[PATH_MAX];
+	uint32_t len = 0;
+
+	rk_assert(!r->stale && !d->failed);
+	if (r->saving != NULL)
+		return;
+	uint64_t covers = r->ready;
+	r->ready = 0;
+	r->due &= r->rounds > 0;
+	r->cycle++;
+	if (!r->changed)
+		return;
+	r->changed = false;
+	struct st_resume_write *w = r->saving = rk_new(struct st_resume_write);
+	*w = (struct st_resume_write){.dir = d, .covers = covers};
+	uint8_t *text = path_of(d, ".new", path) ? text_of(d, &len) : NULL;
+	enum rk_err err = text == NULL ? RK_NO_MEMORY : rk_file_open(d->env, path, RK_OPEN_CREATE, &w->file);
+	if (err == RK_OK)
+		err = rk_file_truncate(w->file, 0);
+	if (err == RK_OK)
+		err = rk_file_write(w->file, 0, text, len);
+	rk_mem_put(text);
+	if (err != RK_OK)
+		finish(w, err);
+}
+
+/* The text is on the disk, or its name is. */
+static void
+synced(void *arg, enum rk_err err)
+{
+	struct st_resume_write *w = arg;
+	struct st_dir *d = w->dir;
+	char path[PATH_MAX];
+
+	if (d == NULL) {
+		free_write(w);
+		return;
+	}
+	if (w->cancelled && !w->renamed)
+		RK_RARE("resume: a write is cancelled");
+	if (err != RK_OK || w->renamed || w->cancelled || d->failed || !path_of(d, "", path)
+	    || (err = rk_file_rename(w->file, path)) != RK_OK) {
+		finish(w, err);
+		return;
+	}
+	w->renamed = d->resume.present = true;
+	rk_file_drop(w->file);
+	if (rk_file_open(d->env, d->path, RK_OPEN_READ, &w->file) == RK_OK) {
+		rk_file_sync(w->file, synced, w);
+		return;
+	}
+	w->file = NULL;
+	finish(w, RK_OK);
+}
+
+void
+st_resume_write_continue(struct st_dir *d, enum rk_err recovery_points)
+{
+	struct st_resume_write *w = d->resume.saving;
+
+	if (w == NULL || w->syncing)
+		return;
+	w->syncing = true;
+	if (recovery_points == RK_OK)
+		rk_file_sync(w->file, synced, w);
+	else
+		finish(w, recovery_points);
+}
+
+void
+st_resume_write_now(struct st_dir *d)
+{
+	struct st_resume_dir *r = &d->resume;
+	char path[PATH_MAX];
+	uint32_t len = 0;
+
+	rk_assert(!r->stale);
+	if (r->saving == NULL && !r->changed)
+		return;
+	if (r->saving != NULL)
+		r->saving->cancelled = true;
+	uint8_t *text = path_of(d, "", path) ? text_of(d, &len) : NULL;
+	r->present = true;
+	r->changed = text == NULL || rk_env_spill(d->env, path, text, len) != RK_OK;
+	rk_mem_put(text);
+}
+
+void
+st_resume_forget(struct st_dir *d, bool crash)
+{
+	struct st_resume_write *w = d->resume.saving;
+
+	d->resume.saving = NULL;
+	if (w != NULL && w->syncing && !crash)
+		w->dir = NULL;
+	else if (w != NULL)
+		free_write(w);
+}
