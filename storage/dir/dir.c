@@ -735,7 +735,7 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 	enum rk_err err = st_dir_save(d);
 	if (err != RK_OK)
 		return err;
-	st_resume_write_now(d);
+	st_resume_write_last(d);
 	int n = snprintf(
 	    text, sizeof text, "{\"version\":0,\"brokerEpoch\":%" PRId64 "}", broker_epoch);
 	rk_assert(n > 0 && (size_t)n < sizeof text);

@@ -11,10 +11,13 @@
 
 /* --- prefetching */
 
+enum { PREFETCH_BYTES = 256 << 20 }; /* for all logs of a call; the kernel reads ahead of the check for the rest */
+
 struct prefetch {
 	const struct rk_world *world;
 	const struct st_dir *dir;
 	const struct st_entry *entry; /* NULL: nothing to do */
+	uint32_t bytes;               /* of records, at most */
 };
 
 static void
@@ -41,14 +44,14 @@ prefetch_log(void *arg)
 	prefetch_file(p, -1, "leader-epoch-checkpoint", 0, RK_BLOCK);
 	prefetch_file(p, -1, "partition.metadata", 0, RK_BLOCK);
 	if (e->resume == NULL && e->recovery <= 0)
-		prefetch_file(p, 0, ".log", 0, ST_RESUME_BYTES);
+		prefetch_file(p, 0, ".log", 0, p->bytes);
 	if (e->resume == NULL)
 		return;
 	struct st_resume_place place = st_resume_place(e->resume);
 	prefetch_file(p, place.segment, ".index", place.index_pos[0], ST_OFFSETS);
 	prefetch_file(p, place.segment, ".timeindex", place.index_pos[1], ST_TIMES);
 	prefetch_file(p, place.segment, ".log", 0, RK_BLOCK);
-	prefetch_file(p, place.segment, ".log", place.pos, ST_RESUME_BYTES);
+	prefetch_file(p, place.segment, ".log", place.pos, p->bytes);
 }
 
 void
@@ -59,7 +62,7 @@ st_logs_prefetch(const struct st_opening *all, uint32_t count)
 	struct prefetch *jobs = rk_mem_get(count * sizeof *jobs);
 	for (uint32_t i = 0; i < count; i++)
 		jobs[i] = (struct prefetch){all->dir->env->world, all[i].dir,
-		    st_dir_entry(all[i].dir, all[i].topic, all[i].partition, false)};
+		    st_dir_entry(all[i].dir, all[i].topic, all[i].partition, false), PREFETCH_BYTES / count};
 	rk_work_wait(all->dir->env, prefetch_log, jobs, sizeof *jobs, count);
 	rk_mem_put(jobs);
 }

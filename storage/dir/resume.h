@@ -74,7 +74,7 @@ struct st_resume_dir {
 	uint64_t ready;                /* bytes that the entries' points cover, and the file does not */
 	uint64_t cycle;                /* counts the writes of the file */
 	uint64_t point_bytes;          /* of all points in memory */
-	int64_t retry_ms;              /* a write failed, and none begins before */
+	int64_t retry_ms;              /* no write begins before */
 	struct st_resume_write *saving; /* the write under way */
 	bool changed, due;             /* the file lacks a point; it is to be written without waiting for the limit */
 	bool present, stale;           /* the file may exist; it may have a point that must not be used */
@@ -101,7 +101,8 @@ rk_must_use enum rk_err st_resume_remove_stale(struct st_dir *); /* durable; wai
 /* Around the background write of the recovery points, which the file must not overtake. */
 void st_resume_write_begin(struct st_dir *);
 void st_resume_write_continue(struct st_dir *, enum rk_err recovery_points);
-void st_resume_write_now(struct st_dir *); /* after st_dir_save. A failure only costs time after a crash. Waits */
+/* At a clean stop, after st_dir_save. No write follows. A failure only costs time after a crash. Waits. */
+void st_resume_write_last(struct st_dir *);
 void st_resume_forget(struct st_dir *, bool crash); /* the directory is closed; crash: nobody will call back */
 
 /* --- resume_point.c */

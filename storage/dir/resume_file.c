@@ -68,7 +68,7 @@ st_resume_load(struct st_dir *d)
 	rk_arena_free(&a);
 	if (d->resume.present && !usable) {
 		RK_RARE("resume: the file has a point that cannot be used");
-		st_resume_invalidate(d);
+		d->resume.stale = d->resume.changed = true; /* not due: the checkpoints are evidence until the logs are open */
 	}
 }
 
@@ -161,7 +161,7 @@ finish(struct st_resume_write *w, enum rk_err err)
 	}
 	if (err != RK_OK) {
 		RK_RARE("resume: the file cannot be written");
-		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
+		d->resume.retry_ms = rk_max(d->resume.retry_ms, rk_now(d->env) + ST_FULL_RETRY_MS);
 	}
 	if (err == RK_KAFKA_STORAGE_ERROR)
 		st_dir_fail(d, "a checkpoint file could not be written");
@@ -242,13 +242,14 @@ st_resume_write_continue(struct st_dir *d, enum rk_err recovery_points)
 }
 
 void
-st_resume_write_now(struct st_dir *d)
+st_resume_write_last(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
 	char path[PATH_MAX];
 	uint32_t len = 0;
 
 	rk_assert(!r->stale);
+	r->retry_ms = INT64_MAX;
 	if (r->saving == NULL && !r->changed)
 		return;
 	if (r->saving != NULL)
