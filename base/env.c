@@ -70,6 +70,15 @@ rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
 		f->env->world->file_sync(f, done, arg);
 }
 
+void
+rk_file_sync_jointly(struct rk_file *f, rk_done *done, void *arg)
+{
+	if (f->tail != NULL || f->env->world->file_sync_jointly == NULL)
+		rk_file_sync(f, done, arg);
+	else
+		f->env->world->file_sync_jointly(f, done, arg);
+}
+
 enum rk_err
 rk_file_sync_wait(struct rk_file *f)
 {

@@ -88,6 +88,9 @@ struct rk_world {
 	/* fdatasync on a worker; done with RK_OK means: all that was written before the call is on
 	 * stable storage. Any other answer: nothing is known, and the page cache is not to be trusted. */
 	void (*file_sync)(struct rk_file *, rk_done *, void *arg);
+	/* The same for a file that keeps growing and is synced with others, again and again. It may wait for those that
+	 * are asked for at the same time, to write fewer bytes, and reserve space until rk_tail_trim. NULL: file_sync. */
+	void (*file_sync_jointly)(struct rk_file *, rk_done *, void *arg);
 	enum rk_err (*file_sync_wait)(struct rk_file *); /* waits */
 	/* Writes past the page cache, without waiting; done with RK_OK means: they are on stable storage. pos, len and the
 	 * address are multiples of RK_BLOCK, and the bytes stay as they are until then. */
@@ -248,6 +251,7 @@ enum rk_err rk_file_write(struct rk_file *, uint64_t pos, const void *, uint32_t
 enum rk_err rk_file_truncate(struct rk_file *, uint64_t len);
 enum rk_err rk_file_reserve(struct rk_file *, uint64_t len);
 void rk_file_sync(struct rk_file *, rk_done *, void *arg);
+void rk_file_sync_jointly(struct rk_file *, rk_done *, void *arg);
 enum rk_err rk_file_sync_wait(struct rk_file *);
 enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a direct write is slow */
 /* Calls fn, as a job, for each of the count arguments of that size, in any order or at the same time. Waits. */

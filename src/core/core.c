@@ -21,6 +21,13 @@ enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64
 
 static void stop_now(struct rk_timer *, int64_t now_ms);
 
+static void
+only_flush(struct rk_timer *timer, int64_t now_ms)
+{
+	(void)timer;
+	(void)now_ms;
+}
+
 struct core *
 core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_t node_id,
     struct st_dir **dirs, const struct st_dir_opened *opened, uint32_t count)
@@ -40,6 +47,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	}
 	rk_list_init(&c->touched);
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};
+	c->sync_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = only_flush};
 	core_upkeep_init(c);
 	core_buffers_open(c);
 	core_cleaner_init(c);
@@ -887,6 +895,7 @@ core_free(struct core *c)
 
 	rk_assert(c->magic == CORE_MAGIC);
 	core_buffers_free(c);
+	rk_timer_stop(c->timers, &c->sync_timer);
 	core_upkeep_stop(c);
 	rk_timer_stop(c->timers, &c->move_timer);
 	core_cleaner_free(c);

@@ -49,7 +49,12 @@ core_flush(struct core *c)
 	core_scrub_flush(c);
 	if (c->above != NULL && c->above->rested != NULL)
 		c->above->rested(c->above->arg);
-	for (uint32_t d = 0; d < c->dirs; d++)
-		st_dir_flush(c->dir[d]);
+	int64_t due_ms = INT64_MAX;
+	for (uint32_t d = 0; d < c->dirs; d++) {
+		int64_t dir_ms = st_dir_flush(c->dir[d]);
+		due_ms = rk_min(due_ms, dir_ms);
+	}
+	if (due_ms < c->sync_timer.at_ms)
+		rk_timer_set(c->timers, &c->sync_timer, due_ms);
 	core_buffers_flush(c);
 }

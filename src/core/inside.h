@@ -71,6 +71,7 @@ struct core {
 	struct rk_timer clean_timer; /* retention; runs only while there are records */
 	struct rk_timer expiry_timer; /* producer IDs; runs only while there are logs or verification guards */
 	struct rk_timer buffers_timer;
+	struct rk_timer sync_timer;  /* only causes a core_flush, for syncs that a directory holds back */
 	struct rk_timer dir_timer;   /* deletes files whose delay is over */
 	uint64_t topics_changed;   /* rises when topics and their partitions come and go */
 	uint64_t hashes_changed;   /* rises when a topic's hash (topic_hash.h) may be another */

@@ -96,6 +96,7 @@ const struct rk_world host_world_calls = {
 	.file_truncate = host_file_truncate,
 	.file_reserve = host_file_reserve,
 	.file_sync = host_file_sync,
+	.file_sync_jointly = host_file_sync_jointly,
 	.file_sync_wait = host_file_sync_wait,
 	.file_keep = host_file_keep,
 	.file_rename = host_file_rename,
@@ -300,8 +301,10 @@ host_open(const struct host_options *o)
 	w->files.max = w->opt.files_max;
 	rk_list_init(&w->files.warm);
 	rk_list_init(&w->syncing);
-	for (uint32_t i = 0; i < HOST_DISKS; i++)
+	for (uint32_t i = 0; i < HOST_DISKS; i++) {
 		rk_list_init(&w->sync_queue[i].waiting);
+		rk_list_init(&w->sync_queue[i].written);
+	}
 	host_look_at_clocks(w);
 	w->born_ms = w->wall_ms;
 	w->up_ms = w->now_ms;

@@ -149,6 +149,8 @@ struct host_file {
 	uint8_t disk;  /* whose workers sync it; 0: those of everybody */
 	bool dirty;    /* written since the last good sync: closed only when nothing else is left */
 	bool overallocated; /* it may have blocks beyond its end */
+	bool growing;       /* its last sync was a joint one, so it keeps them */
+	uint64_t reserved;  /* joint syncs reserve more when it has grown beyond this size */
 	uint32_t syncs;     /* in progress */
 	bool broken;   /* a sync failed: what the disk has is unknown for good */
 };
@@ -166,6 +168,8 @@ struct host_files {
 struct host_sync_queue {
 	uint32_t started;
 	struct rk_list waiting; /* oldest first */
+	uint32_t writing;       /* joint syncs whose data is not written yet */
+	struct rk_list written; /* joint syncs that wait for those */
 };
 
 /* Makes f->fd valid and f the warmest. */
@@ -202,6 +206,7 @@ enum rk_err host_file_write(struct rk_file *, uint64_t pos, const void *, uint32
 enum rk_err host_file_truncate(struct rk_file *, uint64_t len);
 enum rk_err host_file_reserve(struct rk_file *, uint64_t len);
 void host_file_sync(struct rk_file *, rk_done *, void *arg);
+void host_file_sync_jointly(struct rk_file *, rk_done *, void *arg);
 enum rk_err host_file_sync_wait(struct rk_file *);
 void host_file_keep(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_done *, void *arg);
 enum rk_err host_file_pin_for_jobs(struct rk_file *);

@@ -353,6 +353,7 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	d->id = meta->directory_id;
 	d->path = rk_mem_str(path, strlen(path));
 	rk_list_init(&d->syncs);
+	rk_list_init(&d->joint.waiting);
 	rk_list_init(&d->waiting);
 	rk_list_init(&d->deletions);
 	rk_list_init(&d->futures);
@@ -400,6 +401,7 @@ st_dir_offline(struct rk_env *env, const char *path)
 	d->env = env;
 	d->path = rk_mem_str(path, strlen(path));
 	rk_list_init(&d->syncs);
+	rk_list_init(&d->joint.waiting);
 	rk_list_init(&d->waiting);
 	rk_list_init(&d->deletions);
 	rk_list_init(&d->futures);

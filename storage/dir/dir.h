@@ -41,8 +41,13 @@ struct st_dir *st_dir_offline(struct rk_env *, const char *path);
 void st_dir_journal(struct st_dir *, uint32_t bytes);
 enum { ST_JOURNAL_AFTER = 8 };
 extern uint32_t st_journal_after; /* others than the default are for simulators, whose histories are short */
-/* Writes what the journal has gathered. Does not wait. To be called at the end of each round of events. */
-void st_dir_flush(struct st_dir *);
+/* For tests: the directory switches between its journal and joint rounds after so many appends. 0: it measures. */
+extern uint32_t st_journal_switch_after;
+bool st_dir_bypasses_journal(const struct st_dir *); /* because the disk's bandwidth is the limit (bypass.h) */
+uint64_t st_dir_journal_switches(const struct st_dir *); /* how often that has changed */
+/* Writes what the journal has gathered, or starts the syncs that wait for each other. Does not wait. To be called at
+ * the end of each round of events, and no later than the time that it returns. */
+int64_t st_dir_flush(struct st_dir *);
 const char *st_dir_path(const struct st_dir *);
 struct rk_uuid st_dir_id(const struct st_dir *);
 bool st_dir_failed(const struct st_dir *);

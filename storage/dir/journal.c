@@ -20,6 +20,7 @@ uint32_t st_journal_after = ST_JOURNAL_AFTER;
 struct turn { /* one write */
 	uint8_t *bytes;
 	uint32_t len;
+	uint32_t logs;
 	struct rk_list shares;
 };
 
@@ -34,6 +35,7 @@ struct st_journal {
 	uint64_t first[2];  /* number of each half's first write */
 	struct rk_list needs[2];
 	struct turn turn[2];
+	int64_t put_ms;     /* when the last write began */
 	bool busy, headed;
 	bool both;          /* no write has said yet that the half before counts no more; a block is kept for one */
 	bool halted;        /* nothing more is copied by this process */
@@ -109,6 +111,7 @@ tell(struct turn *w, bool kept)
 			l->on_stable(l->on_stable_arg, l);
 	}
 	w->len = ST_WRITE_HEAD;
+	w->logs = 0;
 }
 
 static void
@@ -128,7 +131,10 @@ written(void *arg, enum rk_err err)
 		    rk_err_text(err));
 		j->halted = true;
 	}
-	tell(&j->turn[(j->number - 1) % 2], err == RK_OK);
+	struct turn *w = &j->turn[(j->number - 1) % 2];
+	st_joint_note_write(j->dir, j->put_ms, w->len, w->logs);
+	j->dir->joint.sample.bytes += w->len;
+	tell(w, err == RK_OK);
 	j->headed = true;
 	j->busy = false;
 }
@@ -144,6 +150,7 @@ put(struct st_journal *j, uint64_t pos)
 	rk_assert(pos + whole <= RK_BLOCK + 2 * (uint64_t)j->half_bytes);
 	memset(w->bytes + w->len, 0, whole - w->len);
 	j->busy = true;
+	j->put_ms = rk_now(j->dir->env);
 	j->number++;
 	rk_file_keep(j->file, pos, w->bytes, whole, written, j);
 	return whole;
@@ -166,19 +173,12 @@ put_copies(struct st_journal *j)
 	rk_assert(j->at <= j->half_bytes);
 }
 
-void
-st_dir_flush(struct st_dir *d)
+static void
+flush(struct st_journal *j)
 {
-	struct st_journal *j = d->journal;
+	struct rk_list *before = &j->needs[(j->half + 1) % 2];
 	uint32_t asked = 0;
 
-	rk_assert(d->magic == ST_DIR_MAGIC);
-	st_redo_forget(d);
-	st_resume_flush(d);
-	if (j == NULL)
-		return;
-	rk_assert(j->dir == d);
-	struct rk_list *before = &j->needs[(j->half + 1) % 2];
 	if (j->halted)
 		tell(gathered(j), false);
 	else if (!j->busy && (gathered(j)->len > ST_WRITE_HEAD || (j->both && rk_list_empty(before))))
@@ -190,6 +190,21 @@ st_dir_flush(struct st_dir *d)
 		if (l->sync == NULL)
 			st_log_sync_files(l);
 	}
+}
+
+int64_t
+st_dir_flush(struct st_dir *d)
+{
+	struct st_journal *j = d->journal;
+
+	rk_assert(d->magic == ST_DIR_MAGIC && (j == NULL || j->dir == d));
+	st_redo_forget(d);
+	st_resume_flush(d);
+	if (j == NULL && d->joint.switches == 0)
+		return INT64_MAX;
+	if (j != NULL)
+		flush(j);
+	return st_joint_flush(d, j != NULL && j->busy);
 }
 
 /* --- the file */
@@ -435,8 +450,14 @@ copy(struct st_journal *j, struct st_log *l, const uint8_t *batches, uint32_t le
 	c->to = s->to = l->end;
 	s->bytes += len;
 	l->hot->uncopied -= len;
-	if (rk_list_empty(&s->in))
+	if (!st_tail_in_use(l)) {
+		l->hot->deferred += len;
+		l->dir->joint.sample.deferred += len;
+	}
+	if (rk_list_empty(&s->in)) {
 		rk_list_add(&w->shares, &s->in);
+		w->logs++;
+	}
 	if (rk_list_empty(&c->needs))
 		need(j, c, j->half);
 }
@@ -449,7 +470,10 @@ st_journal_note(struct st_log *l, const uint8_t *batches, uint32_t len, int64_t 
 	rk_assert(l->hot != NULL && len > 0 && st_journal_after > 0);
 	l->hot->behind += len;
 	l->hot->uncopied += len;
-	if (l->dir->journal_half == 0 || l->rules->cached || st_log_is_future(l) || l->hot->short_rounds < st_journal_after)
+	if (!st_joint_admits(l))
+		return;
+	st_joint_note_append(l->dir);
+	if (st_joint_bypasses(l) || l->hot->short_rounds < st_journal_after)
 		return;
 	if (j == NULL)
 		begin(l->dir);
@@ -491,7 +515,9 @@ st_journal_round_begins(struct st_log *l, struct st_sync *r)
 	rk_assert(r->log == l && h->uncopied <= h->behind);
 	r->half = l->dir->journal == NULL ? 0 : l->dir->journal->half;
 	r->brief = h->uncopied <= SHORT;
-	h->behind = h->uncopied = 0;
+	r->uncopied = h->uncopied;
+	r->deferred = h->deferred;
+	h->behind = h->uncopied = h->deferred = 0;
 }
 
 void

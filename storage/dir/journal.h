@@ -5,6 +5,7 @@
  * segments are synced at leisure, before the copies are overwritten; recovery points speak of the segments alone. A
  * start after a crash writes into the segments what they lack (journal_redo.c). After a clean stop the file says
  * nothing. Whatever finds no place in it, or no journal, has its segment synced: the journal is never needed to go on.
+ * So it can be bypassed at any append, and is while writing twice would overload the disk (bypass.h).
  *
  * Copies do not name their partition. A segment that may have some has a *tag* beside it, an empty file
  * <base>.<16 hex>.journaled, and the copies bear that number. So they follow a folder that is renamed, are nobody's

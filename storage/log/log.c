@@ -185,6 +185,7 @@ new_hot(void)
 {
 	struct st_hot *h = rk_new(struct st_hot);
 
+	rk_list_init(&h->joint.in);
 	h->epochs_safe = INT64_MAX;
 	h->unsynced_ms = h->contiguous = -1;
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
@@ -203,6 +204,7 @@ free_hot(struct st_log *l)
 	for (uint32_t i = 0; i < h->count; i++)
 		st_segment_close(&h->seg[i]);
 	rk_mem_put(h->seg);
+	rk_list_del(&h->joint.in);
 	st_verify_forget(l);
 	st_epochs_free(&h->epochs);
 	st_producers_free(h->producers);

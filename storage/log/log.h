@@ -117,7 +117,8 @@ rk_must_use enum rk_err st_log_leap(struct st_log *, int64_t offset);
  * broke. */
 rk_must_use enum rk_err st_log_unbuffer(struct st_log *);
 /* Asks for stable storage of all appended so far. One sync runs at a time; calls meanwhile make one
- * more follow it: that is the group commit. on_stable (st_log_watch) tells the new stable end. */
+ * more follow it: that is the group commit. on_stable (st_log_watch) tells the new stable end. With a journal, the work
+ * may start only in st_dir_flush. */
 void st_log_sync(struct st_log *);
 /* The same by the log's own files, whatever the directory's journal has or is about to write. */
 void st_log_sync_files(struct st_log *);

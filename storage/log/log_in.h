@@ -9,7 +9,8 @@
  * bytes, the names that lead to them, and, below the recovery point, the epochs as well.
  *
  * Short appends are stable sooner than that, by the directory's journal (journal.h). The files' own rounds follow at
- * leisure; recovery points and compaction go by those (synced).
+ * leisure; recovery points and compaction go by those (synced). When the disk's bandwidth is the limit, the journal is
+ * bypassed, and the logs start their rounds together (joint.h).
  *
  * Rebuilt, not synced: the active segment's indexes, and producer snapshots between rolls. A start after
  * a crash makes them anew from the resume point (resume.h), or else from the recovery point and the last good
@@ -20,6 +21,7 @@
 #include "storage/dir/dir.h"
 #include "storage/dir/charge.h"
 #include "storage/log/epochs.h"
+#include "storage/dir/joint.h"
 #include "storage/dir/journal.h"
 #include "storage/dir/resume.h"
 #include "storage/log/segment.h"
@@ -92,6 +94,7 @@ struct st_dir {
 	struct st_starts *starts;        /* that round, under way */
 	struct st_later *later[2];       /* recovery points and high watermarks under way (points.c) */
 	struct st_journal *journal;      /* NULL: not begun */
+	struct st_joint joint;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_half;           /* bytes; 0: there is to be none */
 	struct st_suspicion suspicion;   /* damage.h */
@@ -125,7 +128,9 @@ struct st_sync {
 	bool named;                      /* carries the folder with the checkpoint's new name */
 	bool settles;                    /* carries all that a close would write */
 	bool brief;                      /* what only it carries would have suited the journal */
+	bool joint;                      /* part of a joint round */
 	uint64_t half;                   /* of the journal when it began */
+	uint64_t uncopied, deferred;     /* of st_hot, when it began */
 	struct st_verify *verify;        /* its comparison with the device, on a worker; NULL: none */
 	struct rk_file *file[];
 };
@@ -161,6 +166,11 @@ struct st_hot {
 	int64_t unsynced_from;           /* first offset of those */
 	int64_t jitter_ms;
 	uint64_t behind, uncopied;       /* bytes since the last round began; those that the journal did not take */
+	uint64_t deferred;               /* those that it took, and that only the next round writes to the segment */
+	struct {
+		struct rk_list in;       /* in the directory's, while it waits for a joint round */
+		struct st_log *log;
+	} joint;
 	uint32_t short_rounds;           /* in a row: after st_journal_after of them the journal is used */
 	struct {                         /* a long batch that comes in part by part (log_append.c) */
 		uint64_t ticket;         /* 0: there is none */
@@ -385,6 +395,7 @@ struct st_recovery {
 };
 
 /* --- log_sync.c */
+void st_log_start_round(struct st_log *, bool joint); /* unless the log is broken or has nothing to sync */
 void st_logs_sync_recovered(struct st_recovery *, uint32_t count); /* st_log_sync_wait for those that need it */
 rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before it returns */
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */

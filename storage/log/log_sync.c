@@ -7,12 +7,10 @@
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "base/device.h"
+#include "base/logging/rare.h"
 #include "base/mem.h"
 
 enum { STATE_MAX = 256 << 20 };
-
-static void start_round(struct st_log *);
-static bool clean(const struct st_log *);
 
 struct list {
 	struct rk_file **at;
@@ -218,6 +216,8 @@ finish_round(struct st_sync *r)
 	if (l != NULL) {
 		rk_assert(l->magic == ST_LOG_MAGIC && l->sync == r);
 		l->sync = NULL;
+		if (r->err != RK_OK && r->joint)
+			RK_RARE("journal: a sync of a joint round fails");
 		if (r->err != RK_OK)
 			sync_failed(l, r->err);
 		if (!st_log_broken(l)) {
@@ -226,15 +226,16 @@ finish_round(struct st_sync *r)
 			round_epochs(l, r);
 			st_resume_round_over(l);
 			st_journal_round_over(l, r);
+			st_joint_round_over(l->dir, r);
 			if (r->settles) {
 				l->hot->settled = l->hot->settling && r->target == l->end; /* a write or a cut has cleared it */
 				l->hot->settling = false;
 			}
 		}
-		bool more = l->again && !st_log_broken(l) && !clean(l);
+		bool more = l->again;
 		l->again = false;
 		if (more)
-			start_round(l);
+			st_log_start_round(l, false);
 	}
 	rk_mem_put(r);
 	/* Last, for the watcher may close the log. */
@@ -256,14 +257,26 @@ synced(void *arg, enum rk_err err)
 		finish_round(r);
 }
 
-static void
-start_round(struct st_log *l)
+static bool
+clean(const struct st_log *l)
+{
+	const struct st_hot *h = l->hot;
+
+	rk_assert(h != NULL && h->count > 0);
+	return l->synced == l->end && !h->folder_dirty && !h->root_dirty && !h->epochs_dirty
+	       && !h->settling && !h->seg[h->count - 1].dirty;
+}
+
+void
+st_log_start_round(struct st_log *l, bool joint)
 {
 	struct st_hot *h = l->hot;
 	struct list x = {0};
 	bool epochs;
 
 	rk_assert(l->sync == NULL && h != NULL);
+	if (st_log_broken(l) || clean(l))
+		return;
 	st_resume_round_begins(l);
 	enum rk_err err = take_all(l, &x, &epochs);
 	if (err != RK_OK) {
@@ -283,34 +296,34 @@ start_round(struct st_log *l)
 	r->epochs = epochs;
 	r->named = h->epochs_named && h->folder_dirty;
 	r->settles = h->settling;
+	r->joint = joint;
 	st_journal_round_begins(l, r);
 	memcpy(r->file, x.at, x.count * sizeof r->file[0]);
 	rk_mem_put(x.at);
 	rk_list_add(&l->dir->syncs, &r->in_dir);
 	l->sync = r;
+	rk_list_del(&h->joint.in);
 	h->folder_dirty = h->root_dirty = false;
 	h->unsynced_ms = -1;
 	h->unsynced_from = l->end;
-	for (uint32_t i = 0; i < r->count; i++)
-		rk_file_sync(r->file[i], synced, r);
-}
-
-static bool
-clean(const struct st_log *l)
-{
-	const struct st_hot *h = l->hot;
-
-	rk_assert(h != NULL && h->count > 0);
-	return l->synced == l->end && !h->folder_dirty && !h->root_dirty && !h->epochs_dirty
-	       && !h->settling && !h->seg[h->count - 1].dirty;
+	for (uint32_t i = 0; i < r->count; i++) {
+		if (joint && !r->settles && r->file[i] == st_log_active(l)->log)
+			rk_file_sync_jointly(r->file[i], synced, r);
+		else
+			rk_file_sync(r->file[i], synced, r);
+	}
 }
 
 void
 st_log_sync(struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC && l->synced <= l->stable);
-	if (l->hot != NULL && !st_log_broken(l) && !st_journal_covers(l))
+	if (l->hot == NULL || st_log_broken(l) || st_journal_covers(l))
+		return;
+	if (!st_joint_bypasses(l))
 		st_log_sync_files(l);
+	else if (!clean(l))
+		st_joint_wait(l);
 }
 
 void
@@ -321,8 +334,8 @@ st_log_sync_files(struct st_log *l)
 		return;
 	if (l->sync != NULL)
 		l->again = true;
-	else if (!clean(l))
-		start_round(l);
+	else
+		st_log_start_round(l, false);
 }
 
 void

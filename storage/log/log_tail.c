@@ -1,7 +1,8 @@
 /* log_tail.c - when a log's appends go through write buffers (base/direct/tail.h) instead of the page cache.
  *
  * Only the active segment has a tail, and only while the log is busy, every acknowledgement waits for a sync, and no
- * reader lags behind the buffers or has gone silent. Anything else ends the tail and delays the next one. */
+ * reader lags behind the buffers or has gone silent. Anything else ends the tail and delays the next one. So do joint
+ * rounds (joint.h): a sync takes three writes with a tail, and one without. */
 #include "storage/log/log_in.h"
 #include "base/direct/tail.h"
 
@@ -125,9 +126,10 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 	if (st_log_env(l)->tails == NULL)
 		return RK_NOT_FOUND;
 	sample_fan_out(l, len);
-	if (s->log->tail == NULL && !is_awaited(l))
+	bool unwanted = is_awaited(l) || st_joint_bypasses(l);
+	if (s->log->tail == NULL && !unwanted)
 		begin_if_useful(l, s, len);
-	else if (s->log->tail != NULL && is_awaited(l))
+	else if (s->log->tail != NULL && unwanted)
 		rk_tail_retire(s->log->tail);
 	l->hot->tail.unread_bytes += len;
 	if (s->log->tail != NULL && !l->rules->cached && rk_tail_append(s->log->tail, s->bytes, batches, len))

@@ -1,10 +1,14 @@
 /* t_sync_queue.c - more syncs at once than there are descriptors. */
+#include <linux/magic.h>
 #include <stdatomic.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include "base/direct/tail.h"
 #include "tests/host/disk_help.h"
 
 enum { DESCRIPTORS = 32, FILES = 200 };
 
-static atomic_int calls, failing_size;
+static atomic_int calls, failing_size, writes, failing_write_size, writes_before_sync;
 static atomic_bool hung;
 static struct rk_file *file[FILES];
 static int result[FILES];
@@ -15,8 +19,22 @@ fdatasync(int fd)
 {
 	while (hung)
 		usleep(1000);
-	calls++;
+	if (calls++ == 0)
+		writes_before_sync = writes;
 	if (lseek(fd, 0, SEEK_END) != failing_size)
+		return 0;
+	errno = EIO;
+	return -1;
+}
+
+int
+sync_file_range(int fd, off64_t pos, off64_t len, unsigned flags)
+{
+	(void)pos;
+	(void)len;
+	(void)flags;
+	writes++;
+	if (lseek(fd, 0, SEEK_END) != failing_write_size)
 		return 0;
 	errno = EIO;
 	return -1;
@@ -109,6 +127,76 @@ START_TEST(the_inode_of_a_closed_file_stays_in_memory_until_its_sync)
 }
 END_TEST
 
+static void
+sync_jointly(int count, uint32_t bytes)
+{
+	static const char zeros[1 << 14];
+
+	for (int i = 0; i < count; i++) {
+		ck_assert_int_eq(rk_file_open(e, path_of(i), RK_OPEN_CREATE, &file[i]), RK_OK);
+		ck_assert_int_eq(rk_file_write(file[i], 0, zeros, bytes + (uint32_t)i), RK_OK);
+		result[i] = PENDING;
+		rk_file_sync_jointly(file[i], store, &result[i]);
+		ck_assert_uint_le(w->files.open, w->files.max);
+	}
+}
+
+/* Either call may be the one that gets the error, and the other one then succeeds. */
+START_TEST(joint_syncs_write_all_data_before_the_first_fdatasync)
+{
+	int again = PENDING;
+
+	w->files.max = DESCRIPTORS;
+	calls = writes = 0;
+	failing_size = 101;
+	failing_write_size = 51;
+	sync_jointly(FILES, 1);
+	for (int i = 0; i < FILES; i++)
+		ck_assert_int_eq(await(&result[i]), i == 50 || i == 100 ? RK_KAFKA_STORAGE_ERROR : RK_OK);
+	ck_assert_int_eq(writes_before_sync, FILES);
+	ck_assert_int_eq(calls, FILES - 1);
+	rk_file_sync(file[50], store, &again);
+	ck_assert_int_eq(await(&again), RK_KAFKA_STORAGE_ERROR);
+	for (int i = 0; i < FILES; i++)
+		rk_file_drop(file[i]);
+	ck_assert_uint_eq(w->files.all, 0);
+}
+END_TEST
+
+static bool
+has_reserve(void)
+{
+	struct stat st;
+
+	ck_assert_int_eq(stat(path_of(0), &st), 0);
+	ck_assert_int_eq(st.st_size, 1 << 14);
+	return st.st_blocks * 512 > 1 << 20;
+}
+
+START_TEST(the_space_that_a_joint_sync_reserves_is_released)
+{
+	struct statfs fs;
+
+	ck_assert_int_eq(statfs(dir, &fs), 0);
+	failing_size = failing_write_size = 0;
+	sync_jointly(1, 1 << 14);
+	ck_assert_int_eq(await(&result[0]), RK_OK);
+	ck_assert_int_eq(has_reserve(), fs.f_type == EXT4_SUPER_MAGIC);
+	result[0] = PENDING;
+	if (_i == 0) {
+		rk_tail_trim(file[0]);
+	} else if (_i == 1) {
+		w->now_ms += HOST_COLD_MS;
+		host_files_close_idle(w);
+	} else {
+		rk_file_sync(file[0], store, &result[0]);
+		ck_assert_int_eq(await(&result[0]), RK_OK);
+	}
+	ck_assert(!has_reserve());
+	rk_file_drop(file[0]);
+}
+END_TEST
+
 START_TEST(another_disk_does_not_wait)
 {
 	struct rk_file *folder;
@@ -164,6 +252,20 @@ START_TEST(shutdown_frees_the_waiting_syncs)
 }
 END_TEST
 
+START_TEST(shutdown_frees_the_joint_syncs)
+{
+	w->files.max = DESCRIPTORS;
+	failing_size = failing_write_size = 0;
+	sync_jointly(FILES, 1);
+	for (int i = 0; i < FILES; i++)
+		rk_file_drop(file[i]);
+	host_stop_workers(w);
+	ck_assert_int_eq(result[0], PENDING);
+	ck_assert(rk_list_empty(&w->syncing));
+	ck_assert_uint_eq(w->files.all, 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -173,6 +275,9 @@ main(void)
 	tcase_add_test(t, every_file_is_synced_within_the_limit);
 	tcase_add_test(t, a_waiting_file_may_be_renamed_or_removed_but_not_lost);
 	tcase_add_test(t, the_inode_of_a_closed_file_stays_in_memory_until_its_sync);
+	tcase_add_test(t, joint_syncs_write_all_data_before_the_first_fdatasync);
+	tcase_add_loop_test(t, the_space_that_a_joint_sync_reserves_is_released, 0, 3);
+	tcase_add_test(t, shutdown_frees_the_joint_syncs);
 	tcase_add_test(t, another_disk_does_not_wait);
 	tcase_add_test(t, a_journal_write_overtakes_the_queued_syncs);
 	tcase_add_test(t, shutdown_frees_the_waiting_syncs);

@@ -17,12 +17,25 @@ say(void *arg, enum rk_level level, const char *line)
 		snprintf(shelf.said + n, sizeof shelf.said - n, "%s\n", line);
 }
 
+void
+shelf_flush(void)
+{
+	shelf.w.env.world->wake(&shelf.w.env, st_dir_flush(shelf.dir));
+}
+
+static void
+tick(void *node, int64_t now_ms)
+{
+	(void)node;
+	(void)now_ms;
+}
+
 static void
 flush(void *node)
 {
 	(void)node;
 	if (shelf.dir != NULL)
-		st_dir_flush(shelf.dir);
+		shelf_flush();
 	if (shelf.w.env.tails != NULL)
 		rk_tail_pool_tick(shelf.w.env.tails);
 }
@@ -117,7 +130,7 @@ shelf_start(void)
 void
 shelf_begin(uint64_t seed, uint32_t journal_bytes)
 {
-	static const struct sim_hooks hooks = { .flush = flush };
+	static const struct sim_hooks hooks = { .tick = tick, .flush = flush };
 
 	memset(&shelf, 0, sizeof shelf);
 	shelf.journal_bytes = journal_bytes;
@@ -126,6 +139,7 @@ shelf_begin(uint64_t seed, uint32_t journal_bytes)
 		.segment_index_bytes = 1 << 20, .index_interval_bytes = 4096, .retention_bytes = -1, .retention_ms = -1,
 		.flush_messages = INT64_MAX, .flush_ms = INT64_MAX };
 	st_journal_after = 1;
+	st_journal_switch_after = 0;
 	rk_say_to(say, NULL, RK_INFO);
 	rk_arena_init(&shelf.arena, SIZE_MAX);
 	sim_start(&shelf.sim, seed);
@@ -198,7 +212,7 @@ shelf_append(int log, uint32_t bytes)
 void
 shelf_rest(void)
 {
-	st_dir_flush(shelf.dir);
+	shelf_flush();
 	while (sim_run(&shelf.sim, INT64_MAX))
 		;
 }

@@ -33,6 +33,7 @@ void shelf_begin(uint64_t seed, uint32_t journal_bytes); /* on a disk that loses
 void shelf_use_buffers(struct sim_buffers); /* from now on, also after restarts */
 void shelf_end(void);
 enum rk_err shelf_append(int log, uint32_t bytes); /* and asks for its sync */
+void shelf_flush(void);                            /* as at the end of an event loop iteration */
 void shelf_rest(void);                             /* until the disk has done all */
 void shelf_rounds(uint32_t count);                 /* of a short append to each log, and rest */
 void shelf_make(int log);

@@ -239,6 +239,87 @@ START_TEST(a_checkpoint_that_is_under_way_does_not_undo_a_truncation)
 }
 END_TEST
 
+/* The next append is the first that bypasses the journal, or the first that uses it again. */
+static void
+switch_with_append(int log)
+{
+	st_journal_switch_after = 1;
+	ck_assert_int_eq(shelf_append(log, 100), RK_OK);
+	st_journal_switch_after = UINT32_MAX;
+}
+
+static bool
+is_syncing(int log)
+{
+	return shelf.at[log].log->sync != NULL;
+}
+
+START_TEST(records_from_before_and_after_a_switch_outlive_the_power)
+{
+	for (int i = 0; i <= _i; i++) {
+		switch_with_append(0);
+		shelf_rounds(3);
+		for (int k = 0; k < SHELF_LOGS; k++) {
+			ck_assert_int_eq(shelf.at[k].told, shelf.at[k].end);
+			ck_assert_int_eq(shelf.at[k].log->synced == shelf.at[k].end, i % 2 == 0);
+		}
+	}
+	shelf_die(true);
+	ck_assert_int_eq(shelf_start(), 0);
+	ck_assert_str_eq(shelf.said, "");
+}
+END_TEST
+
+START_TEST(a_joint_round_waits_for_the_last_one_and_for_its_producers)
+{
+	shelf.w.disk_us = 1000000;
+	switch_with_append(0);
+	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
+	shelf_flush();
+	ck_assert_int_eq(shelf_append(2, 100), RK_OK);
+	while (is_syncing(0) || is_syncing(1)) {
+		ck_assert(!is_syncing(2));
+		ck_assert(sim_run(&shelf.sim, INT64_MAX));
+	}
+	for (int i = 0; i < _i; i++) {
+		ck_assert(!is_syncing(2));
+		ck_assert_int_eq(shelf_append(i, 100), RK_OK);
+		shelf_flush();
+	}
+	ck_assert_int_eq(is_syncing(2), _i == 2);
+	while (sim_run(&shelf.sim, shelf.sim.now_us + 30000) && !is_syncing(2))
+		;
+	ck_assert(is_syncing(2));
+}
+END_TEST
+
+START_TEST(a_log_may_go_while_it_waits_for_a_joint_round)
+{
+	switch_with_append(0);
+	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
+	ck_assert_int_eq(st_log_delete(shelf.at[0].log), RK_OK);
+	shelf_make(0);
+	shelf_rest();
+	ck_assert_int_eq(shelf.at[1].told, ALL + 1);
+}
+END_TEST
+
+START_TEST(a_slow_disk_makes_the_directory_try_joint_rounds)
+{
+	shelf_die(false);
+	shelf.journal_bytes = 8 * BYTES;
+	ck_assert_int_eq(shelf_start(), 0);
+	shelf.w.disk_us = 100000;
+	for (int i = 0; i < 200 && !st_dir_bypasses_journal(shelf.dir); i++, shelf_rest())
+		for (int k = 0; k < SHELF_LOGS; k++)
+			ck_assert_int_eq(shelf_append(k, _i == 0 ? 100 : 16000), RK_OK);
+	ck_assert_int_eq(st_dir_bypasses_journal(shelf.dir), _i == 1);
+	for (int i = 0; i < 3; i++, shelf_rest())
+		shelf.sim.now_us += 1000000;
+	ck_assert(!st_dir_bypasses_journal(shelf.dir));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -261,6 +342,10 @@ main(void)
 	tcase_add_test(t, pages_that_a_failed_sync_left_in_the_cache_are_written_again);
 	tcase_add_test(t, a_log_that_could_not_be_opened_keeps_its_copies);
 	tcase_add_loop_test(t, a_checkpoint_that_is_under_way_does_not_undo_a_truncation, 0, 2);
+	tcase_add_loop_test(t, records_from_before_and_after_a_switch_outlive_the_power, 0, 4);
+	tcase_add_loop_test(t, a_joint_round_waits_for_the_last_one_and_for_its_producers, 0, 3);
+	tcase_add_test(t, a_log_may_go_while_it_waits_for_a_joint_round);
+	tcase_add_loop_test(t, a_slow_disk_makes_the_directory_try_joint_rounds, 0, 2);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -392,7 +392,7 @@ stop(void)
 {
 	while (st_log_stable(lg) < st_log_end(lg)) {
 		st_log_sync(lg);
-		st_dir_flush(dir);
+		w.env.world->wake(&w.env, st_dir_flush(dir));
 		rk_assert(sim_run(&sim, INT64_MAX));
 	}
 	must(st_dir_save(dir));
@@ -505,6 +505,7 @@ history(uint64_t seed, bool direct)
 	fickle = seed % 7 < 4;
 	damaging = !faulty && seed % 4 == 1;
 	st_journal_after = 1;
+	st_journal_switch_after = direct ? sim_switch_after(seed) : 0;
 	sim_resume_limits_of(direct ? seed : 0);
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);

@@ -131,6 +131,10 @@ host_files_close_idle(struct host_world *w)
 		struct host_file *f = rk_of(m, struct host_file, lru);
 		if (w->now_ms - f->used_ms < HOST_COLD_MS)
 			break;
+		if (f->growing) {
+			f->growing = false;
+			host_file_release(f);
+		}
 		if (f->pins == 0 && !f->dirty) {
 			close_fd(f);
 			continue;

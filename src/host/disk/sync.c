@@ -2,9 +2,14 @@
  * does not answer holds up only those who wait for that disk; it is named in the log.
  *
  * A file whose sync failed is broken for good: the kernel marks the pages clean after the failure, so a
- * second fdatasync would say all is well when it is not. */
+ * second fdatasync would say all is well when it is not.
+ *
+ * A joint sync visits a worker twice. The first visit only writes the file's data. The fdatasync calls follow when all
+ * files of the disk have got that far, so the first one commits the metadata of all. */
+#include <linux/magic.h>
 #include <stdatomic.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include "src/config/config.h"
 #include "src/host/disk/parallel.h"
 #include "src/host/disk/sync.h"
@@ -23,6 +28,7 @@ enum {
 	ZERO_AHEAD = 256 << 10,
 	ZEROS_LANE = 0x7a65726f,
 };
+enum { RESERVE_SYNCS = 512, RESERVE_MIN = 2 << 20, RESERVE_MAX = 32 << 20 };
 
 static struct host_world *
 world_of(struct host_file *f)
@@ -77,6 +83,11 @@ struct sync {
 	uint32_t len;
 	uint32_t zeros; /* written after it */
 	struct host_uring_write submitted;
+	bool data_only; /* the first visit of a joint sync */
+	struct {
+		uint64_t pos, len; /* len 0: nothing */
+		uint32_t files;    /* that share the free space */
+	} reserve;
 };
 
 /* What is only read may be a folder: fdatasync owes nobody its names, and some file systems cannot sync one. */
@@ -106,6 +117,32 @@ write_blocks(const struct sync *s)
 	return host_fd_write(s->fd, s->pos, s->from, s->len);
 }
 
+/* Without reserved space, each sync on ext4 also commits a block bitmap, a group descriptor and a new extent. XFS
+ * reserves by itself. Each file takes a small part of the free space, and a failure is harmless. */
+static void
+reserve_ahead(struct sync *s)
+{
+	struct statfs fs;
+
+	if (fstatfs(s->fd, &fs) != 0 || fs.f_type != EXT4_SUPER_MAGIC)
+		return;
+	uint64_t len = (uint64_t)rk_min(s->reserve.len, fs.f_bavail * (uint64_t)fs.f_bsize / 2 / s->reserve.files);
+	s->reserve.len = (uint64_t)rk_max(len, RESERVE_MIN); /* the next attempt is after this much */
+	if (len >= RESERVE_MIN)
+		(void)!fallocate(s->fd, FALLOC_FL_KEEP_SIZE, (off_t)s->reserve.pos, (off_t)len);
+}
+
+/* This consumes a writeback error, so its error is the sync's. Where the call is missing, fdatasync writes. */
+static int
+write_data(struct sync *s)
+{
+	unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+
+	if (s->reserve.len > 0)
+		reserve_ahead(s);
+	return sync_file_range(s->fd, 0, 0, flags) == 0 || errno == ENOSYS ? 0 : errno;
+}
+
 static void
 run_sync(void *arg)
 {
@@ -121,7 +158,9 @@ run_sync(void *arg)
 	}
 	s->error = host_fault_wait(s->error);
 	atomic_store(&s->stage, RUNNING);
-	if (s->fd >= 0 && s->error == 0)
+	if (s->fd >= 0 && s->error == 0 && s->data_only)
+		s->error = write_data(s);
+	else if (s->fd >= 0 && s->error == 0)
 		s->error = s->from != NULL ? write_blocks(s) : sync_fd(s->fd, s->file->how == RK_OPEN_READ);
 	s->running_ms = 0;
 	atomic_store(&s->stage, FINISHED);
@@ -257,6 +296,36 @@ may_start(const struct host_world *w, const struct host_sync_queue *q)
 	return q->started < rk_max(w->files.max / 4 / disks, MIN_STARTED);
 }
 
+static void
+plan_reserve(struct sync *s)
+{
+	struct host_file *f = s->file;
+	uint64_t len = (f->unsynced.to - f->unsynced.from) * RESERVE_SYNCS;
+
+	if (!f->growing || f->unsynced.to <= f->reserved || len < RESERVE_MIN)
+		return;
+	s->reserve.pos = f->unsynced.from;
+	s->reserve.len = (uint64_t)rk_min(len, RESERVE_MAX);
+	s->reserve.files = world_of(f)->files.all;
+	f->overallocated = true;
+}
+
+/* The file may lose its descriptor until the second visit, and still counts as unsynced. */
+static void
+await_others(struct sync *s, struct host_sync_queue *q)
+{
+	struct host_file *f = s->file;
+
+	if (s->reserve.len > 0)
+		f->reserved = s->reserve.pos + s->reserve.len;
+	f->dirty = true;
+	f->syncs--;
+	host_file_unpin(f);
+	s->fd = -1;
+	atomic_store(&s->stage, QUEUED);
+	rk_list_add(&q->written, &s->task.link);
+}
+
 static void file_synced(void *, enum rk_err);
 
 static void
@@ -265,6 +334,8 @@ start(struct sync *s, bool waited)
 	struct host_file *f = s->file;
 	char path[PATH_MAX];
 
+	if (s->data_only)
+		plan_reserve(s);
 	pin_descriptor(s);
 	if (waited && s->task.err == RK_NOT_FOUND && !host_name_path(f->name, path))
 		s->task.err = judge(f, 0); /* it was removed meanwhile, so nothing is left to sync */
@@ -279,8 +350,18 @@ file_synced(void *arg, enum rk_err err)
 	struct sync *s = arg;
 	struct host_world *w = world_of(s->file);
 	struct host_sync_queue *q = &w->sync_queue[s->file->disk];
+	bool half_done = s->data_only && s->fd >= 0 && s->error == 0;
 
 	q->started--;
+	q->writing -= s->data_only;
+	s->data_only = false;
+	if (half_done)
+		await_others(s, q);
+	while ((q->writing == 0 || w->ending) && !rk_list_empty(&q->written)) {
+		struct rk_list *m = q->written.next;
+		rk_list_del(m);
+		rk_list_add(&q->waiting, m);
+	}
 	while (!rk_list_empty(&q->waiting) && (w->ending || may_start(w, q))) {
 		struct sync *next = rk_of(q->waiting.next, struct sync, task.link);
 		rk_list_del(&next->task.link);
@@ -289,20 +370,35 @@ file_synced(void *arg, enum rk_err err)
 		else
 			start(next, true);
 	}
-	synced(s, err);
+	if (!half_done)
+		synced(s, err);
 }
 
-void
-host_file_sync(struct rk_file *file, rk_done *done, void *arg)
+static void
+queue_sync(struct rk_file *file, bool joint, rk_done *done, void *arg)
 {
 	struct sync *s = new_sync(file, done, arg);
 	struct host_world *w = world_of(s->file);
 	struct host_sync_queue *q = &w->sync_queue[s->file->disk];
 
+	s->file->growing = s->data_only = joint;
+	q->writing += joint;
 	if (may_start(w, q))
 		start(s, false);
 	else
 		rk_list_add(&q->waiting, &s->task.link);
+}
+
+void
+host_file_sync(struct rk_file *file, rk_done *done, void *arg)
+{
+	queue_sync(file, false, done, arg);
+}
+
+void
+host_file_sync_jointly(struct rk_file *file, rk_done *done, void *arg)
+{
+	queue_sync(file, true, done, arg);
 }
 
 /* The first write to a reserved block also changes the file's metadata, which takes a second trip to the disk. A write

@@ -22,13 +22,23 @@ SERIAL, HEAD = struct.Struct(">IQx"), 21  # a batch's last bytes: value size, se
 serials = itertools.count()
 
 
-def direct_bytes(port, host="127.0.0.1"):
-    """How much the node has written to segments with O_DIRECT since it started."""
+def metric(name: str, port: int, host: str = "127.0.0.1") -> float:
+    """The value of the node's first series of that name."""
     c = http.client.HTTPConnection(host, port, timeout=60)
     c.request("GET", "/metrics")
     lines = c.getresponse().read().decode().splitlines()
     c.close()
-    return next(float(x.split()[1]) for x in lines if x.startswith("rookery_host_direct_written_bytes_total "))
+    return next(float(x.split()[-1]) for x in lines if x.startswith((name + " ", name + "{")))
+
+
+def direct_bytes(port, host="127.0.0.1"):
+    """How much the node has written to segments with O_DIRECT since it started."""
+    return metric("rookery_host_direct_written_bytes_total", port, host)
+
+
+def switches(port: int, host: str = "127.0.0.1") -> float:
+    """How often the node has begun or stopped bypassing its journal since it started."""
+    return metric("rookery_logdirectory_journal_switches_total", port, host)
 
 
 @functools.cache

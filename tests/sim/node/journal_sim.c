@@ -11,7 +11,7 @@
 
 enum { STEPS = 600 };
 static bool faulty;
-static uint64_t direct_writes;
+static uint64_t direct_writes, switches;
 static uint64_t cuts, saved; /* of the power; records that the journal alone had then */
 
 static int64_t
@@ -61,6 +61,7 @@ static void
 die(bool power)
 {
 	cuts += power;
+	switches += st_dir_journal_switches(shelf.dir);
 	for (int i = 0; power && i < SHELF_LOGS; i++)
 		saved += (uint64_t)rk_max(0, shelf.at[i].told - shelf.at[i].log->synced);
 	shelf_die(power);
@@ -170,8 +171,10 @@ static void
 history(uint64_t seed, bool direct)
 {
 	shelf_begin(seed, (uint32_t)(1 + seed % 17) * 8192);
-	if (direct)
+	if (direct) {
 		shelf_use_buffers(sim_buffers_of(seed));
+		st_journal_switch_after = sim_switch_after(seed);
+	}
 	sim_resume_limits_of(direct ? seed : 0);
 	faulty = seed % 3 == 0;
 	sim_disk_faults(shelf.disk)->torn = (uint32_t)below(3) * 300000;
@@ -187,7 +190,7 @@ history(uint64_t seed, bool direct)
 		if (what < 40)
 			append(log, (uint32_t)below(2000));
 		else if (what < 50)
-			st_dir_flush(shelf.dir);
+			shelf_flush();
 		else if (what < 92)
 			(void)sim_run(&shelf.sim, INT64_MAX);
 		else if (what < 97)
@@ -221,7 +224,7 @@ main(int argc, char **argv)
 		history(21691, false); /* a write torn behind its secret made an old one look new, and the journal damaged */
 		history(59412, false); /* a segment that a truncation had removed came back, behind a hole in a compacted log */
 	}
-	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64
-	    " records came back from the journal, none was lost\n", cuts, direct_writes, saved);
-	return (saved == 0 || direct_writes == 0) && to - from > 10;
+	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64 " switches of the journal, %" PRIu64
+	    " records came back from the journal, none was lost\n", cuts, direct_writes, switches, saved);
+	return (saved == 0 || direct_writes == 0 || switches == 0) && to - from > 10;
 }
