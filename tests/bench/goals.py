@@ -19,7 +19,7 @@ from goals_retention import unfreed_bytes
 import goals_recovery  # noqa: F401
 from goals_table import COLUMNS, FAILED, Table
 from goals_work import COLD, WARM, WORKLOADS
-from servers import BUILD, NULLS, PARTS, Server, machine_cpu, num, pairs, rest
+from servers import BUILD, NULLS, PARTS, Server, Volume, machine_cpu, num, pairs, rest
 from three import Three, ThreeNulls
 
 # Deleted topics and expired segments leave the disk promptly.
@@ -52,8 +52,8 @@ def raise_priority():
 class Turn:
     """One server's turn at one workload, with topics of its own. The server is None in the disk's turn."""
 
-    def __init__(self, options, server, others=(), warming=False):
-        self.options, self.server, self.others, self.warming = options, server, others, warming
+    def __init__(self, options, server, others=(), warming=False, volume=None):
+        self.options, self.server, self.others, self.warming, self.volume = options, server, others, warming, volume
         self.topic, self.topics, self.clients = None, [], []
 
     def bytes(self, full):
@@ -66,9 +66,9 @@ class Turn:
         if not self.warming:
             rest(self.bytes(700e6) if writes else 0)
 
-    def new_topic(self):
+    def new_topic(self, parts=PARTS):
         self.topics.append(f"t{next(topic_numbers)}")
-        self.server.topic(self.topics[-1], PARTS)
+        self.server.topic(self.topics[-1], parts)
         return self.topics[-1]
 
     def delete_topics(self):
@@ -151,6 +151,8 @@ class Bench:
     def one_node_turn(self, work, kind, warming=False):
         if kind == "disk":
             return work.turn(Turn(self.options, None))
+        if work.volume_mb_s:
+            return self.volume_turn(work, kind)
         server = self.servers[kind]
         if not server.runs():
             server.flags = self.flags(work, kind)
@@ -159,7 +161,7 @@ class Bench:
         turn = Turn(self.options, server, [s for s in self.servers.values() if s is not server and s.runs()], warming)
         try:
             server.nice_compiler(-15 if warming else 0)  # Kafka's many threads would leave it little CPU.
-            turn.topic = turn.new_topic()
+            turn.topic = turn.new_topic(work.parts)
             results = work.turn(turn)
             if kind in NULLS:  # They cannot delete a topic.
                 server.close()
@@ -170,6 +172,20 @@ class Bench:
             return results
         finally:
             turn.kill_clients()
+
+    def volume_turn(self, work, kind):
+        """A new server on a new volume. Kafka needs no warm-up to keep such a disk busy."""
+        with Volume(work.volume_mb_s) as volume:
+            server = Server(kind, self.servers[kind].port + 5, self.build(kind), parent=volume.mount)
+            turn = Turn(self.options, server, volume=volume)
+            try:
+                server.prepare(settings(kind))
+                server.start(env=work.env)
+                turn.topic = turn.new_topic(work.parts)
+                return work.turn(turn)
+            finally:
+                turn.kill_clients()
+                server.close()
 
     def warm_kafka(self, work):
         """Repeats the workload until the JVM hardly compiles and the cost has stopped falling, or the time is up."""

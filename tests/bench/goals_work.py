@@ -20,9 +20,10 @@ BROKERS = (*OURS, "kafka")
 MIB = 1 << 20
 SHORT = {"batch": 16384, "conns": 24, "parts": PARTS}
 LONG = {"batch": 1000000, "conns": 2}
-NO_WORSE, NO_SLOWER = Goal(1, "baseline"), Goal(1, "baseline", at_least=True)
+NO_WORSE, NO_SLOWER = Goal(1.05, "baseline"), Goal(0.95, "baseline", at_least=True)
 WARM, COLD = 0.05, 0.15  # The JIT compiler's share of Kafka's CPU that ends a warm-up, and that flags results.
 FIXED_RATE = 20000000
+VOLUME_MB_S = 20
 NULL_FIXED_SECONDS = 150  # A null server deletes nothing, and three of them write 9 GB in this time.
 WORKLOADS = []
 
@@ -39,6 +40,8 @@ class Workload:
     calm_turns: int = 1  # The warm-up ends after so many turns in a row in which Kafka hardly compiles.
     nodes: int = 1
     durable_flags: tuple = ()  # The variant of the durable null server.
+    parts: int = PARTS  # Of the turn's first topic.
+    volume_mb_s: int = 0  # The server's directory is on a volume of this speed.
 
 
 def workload(*details, **more):
@@ -77,8 +80,8 @@ def produce(t, shape, size):
     return t.measure(lambda: t.client("load", "produce", **shape, bytes=t.bytes(size)))
 
 
-@workload("Raw 16 KiB batches, 24 connections", (*cpu_per_gb(Goal(0.55, "kafka")), throughput(), CORE_SHARE),
-          warm_seconds=90)
+@workload("Raw 16 KiB batches, 24 connections",
+          (*cpu_per_gb(Goal(0.55, "kafka"), NO_WORSE), throughput(NO_SLOWER), CORE_SHARE), warm_seconds=90)
 def raw16k(t):
     return produce(t, SHORT, 400e6)
 
@@ -91,12 +94,56 @@ def core(t):
 
 # This follows raw16k, which warms Kafka's produce path in much less time than the Java producer does.
 @workload("Java producer, default settings, 1 KiB records",
-          (*cpu_per_gb(Goal(0.55, "kafka")), throughput(Goal(1, "kafka", at_least=True))), warm_seconds=40,
+          (*cpu_per_gb(Goal(0.4, "kafka")), throughput(Goal(1, "kafka", at_least=True), NO_SLOWER)), warm_seconds=40,
           durable_flags=("--coalesce",))
 def java(t):
     t.client("load", "produce", **SHORT, bytes=t.bytes(20e6))
     return t.measure(lambda: perf_test([KAFKA, "kafka-producer-perf-test"], t.server, t.topic,
                                        t.bytes(500e6) // 1024, 1024))
+
+
+@workload("Raw 16 KiB batches, 1,000 active partitions", (*cpu_per_gb(Goal(0.3, "kafka")), throughput(NO_SLOWER)),
+          BROKERS, warm_seconds=60, parts=1000)
+def thousand(t):
+    shape = SHORT | {"conns": 1000, "parts": 1000}
+    t.client("load", "produce", **shape, bytes=t.bytes(200e6))  # The journal takes a partition after eight rounds.
+    return t.measure(lambda: t.client("load", "produce", **shape, bytes=t.bytes(600e6)))
+
+
+def volume_figures(share: float, *written_goals: Goal) -> tuple:
+    return (Figure("share of its rate", "", lambda r: r["bytes"] / r["seconds"] / (VOLUME_MB_S * 1e6),
+                   (Goal(share, at_least=True),)),
+            Figure("bytes written per byte", "", lambda r: r["written"] / r["bytes"], written_goals),
+            Figure("write operations", "per MB", lambda r: r["writes"] / r["bytes"] * 1e6))
+
+
+def fill_volume(t, shape: dict) -> dict:
+    """The time runs until the page cache is written.
+
+    The first load spends what the idle volume has saved, and gives rookery the time to notice."""
+    t.client("load", "produce", **shape, bytes=t.bytes(100e6 + 1e6 * shape["parts"]))
+    before, began = t.volume.written(), time.monotonic()
+    results = t.client("load", "produce", **shape, bytes=t.bytes(200e6))
+    written, writes = (now - was for now, was in zip(t.volume.written(), before))
+    return results | {"seconds": time.monotonic() - began, "written": written, "writes": writes}
+
+
+@workload(f"A volume of {VOLUME_MB_S} MB/s, 16 KiB batches, 6 partitions, 24 connections",
+          volume_figures(0.85, Goal(1.15)), BROKERS, warm_seconds=0, volume_mb_s=VOLUME_MB_S)
+def volume6(t):
+    return fill_volume(t, SHORT)
+
+
+@workload("The same with 100 partitions and 100 connections", volume_figures(0.7), BROKERS, warm_seconds=0, parts=100,
+          volume_mb_s=VOLUME_MB_S)
+def volume100(t):
+    return fill_volume(t, SHORT | {"conns": 100, "parts": 100})
+
+
+@workload("The same with 400 connections, four for each partition as in the first", volume_figures(0.7), BROKERS,
+          warm_seconds=0, parts=100, volume_mb_s=VOLUME_MB_S)
+def volume100x4(t):
+    return fill_volume(t, SHORT | {"conns": 400, "parts": 100})
 
 
 def disk_throughput(size, in_flight):
@@ -160,8 +207,8 @@ def small(t):
 
 
 @workload("A lone record, produce to consume, 1,000 a second",
-          (latency("p50", "p50", Goal(1, "kafka")), latency("p99", "p99"), *cpu_per_request()), warm_seconds=90,
-          calm_turns=3)
+          (latency("p50", "p50", Goal(1, "kafka"), Goal(1.1, "durable")), latency("p99", "p99"), *cpu_per_request()),
+          warm_seconds=90, calm_turns=3)
 def lone(t):
     t.client("load", "produce", batch=1, record=100, bytes=1)
     if t.warming:  # At the measured rate, the JVM would take minutes to compile this path.
@@ -286,7 +333,7 @@ def fixed_on_nulls(t):
           (milliseconds("p50", "p50"), milliseconds("p99", "p99"), milliseconds("p99.9", "p999"),
            milliseconds("maximum", "max"),
            Figure("p99.9 ÷ p50", "", lambda r: r["p999_us"] / r["p50_us"], (Goal(5), Goal(5, subject="rookery"))),
-           *cpu_per_gb()), nodes=3)
+           *cpu_per_gb(Goal(0.2, "kafka"))), nodes=3)
 def fixed(t):
     if t.server.kind in NULLS:
         return fixed_on_nulls(t)

@@ -21,6 +21,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BUILD = os.environ.get("ROOKERY_BUILD", os.path.join(ROOT, "build"))
 LOAD = os.path.join(BUILD, "tests/bench/load")
 KAFKA = os.path.join(ROOT, "tests/interop/kafka/kafka")
+VOLUME = os.path.join(ROOT, "tests/interop/faults/volume")
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 GB, PARTS = 1e9, 6
 NULLS = ("null", "durable")
@@ -76,9 +77,10 @@ def compiler_threads(pid):
 class Server:
     """One node. prepare() gives it a new directory, and start() starts it on the current one."""
 
-    def __init__(self, kind, port, build=BUILD, flags=()):
+    def __init__(self, kind, port, build=BUILD, flags=(), parent=None):
         self.kind, self.port, self.build, self.flags = kind, port, build, list(flags)
         self.proc = self.dir = self.conf = None
+        self.parent = parent or os.environ.get("BENCH_DIR")
 
     def addr(self):
         return f"127.0.0.1:{self.port}"
@@ -87,7 +89,7 @@ class Server:
         self.stop()
         if self.dir:
             shutil.rmtree(self.dir, ignore_errors=True)
-        self.dir = tempfile.mkdtemp(prefix=f"bench-{self.kind}-", dir=os.environ.get("BENCH_DIR"))
+        self.dir = tempfile.mkdtemp(prefix=f"bench-{self.kind}-", dir=self.parent)
         self.conf = os.path.join(self.dir, "server.properties")
         controller = f"127.0.0.1:{self.port + 1}"
         lines = ["process.roles=broker,controller", "node.id=1",
@@ -188,6 +190,28 @@ class Server:
         out = pairs(run(LOAD, what, self.addr(), topic, *[f"{k}={v}" for k, v in kw.items()]))
         out["cpu"], out["core"] = self.cpu() - before, self.cpu(True) - core
         return out
+
+
+class Volume:
+    """A file system on a device that writes mb_s megabytes a second, for the duration of a with statement."""
+
+    def __init__(self, mb_s: int) -> None:
+        self.mb_s = mb_s
+
+    def __enter__(self) -> "Volume":
+        self.dir = tempfile.mkdtemp(prefix="bench-volume-")
+        self.mount = f"{self.dir}/mnt"
+        run(VOLUME, "start", self.dir, self.mb_s)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        run(VOLUME, "stop", self.dir)
+        os.rmdir(self.dir)
+
+    def written(self) -> tuple[int, int]:
+        """Writes the page cache back, and returns the device's counters of bytes and of writes, including flushes."""
+        size, writes, _ = map(int, run(VOLUME, "written", self.dir).split())
+        return size, writes
 
 
 def perf_test(program, server, topic, records, record, *settings):
