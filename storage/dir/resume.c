@@ -7,6 +7,7 @@ enum {
 	LOOK_AT_ONCE = 64,    /* logs that one call examines for that */
 	ENTRY_COST = 256,     /* a line of the recovery points takes as much CPU time as this many bytes of points */
 	COST_MAX = 4 << 20,   /* the limit grows in proportion if one save costs more */
+	FAR_DIVISOR = 48,     /* a log with more than this share of the limit gets a point after each timed checkpoint */
 	PRODUCER_BYTES = 160, /* in a point, at most */
 	TINY = 16 << 10,      /* a closed log with a shorter last segment is recovered as quickly without a point */
 };
@@ -60,13 +61,14 @@ take_lag(struct st_log *l)
 	return bytes;
 }
 
+/* A log without a point is charged only enough to get one soon. Otherwise each such log would cause a save of its own. */
 void
 st_resume_count(struct st_log *l, uint64_t bytes)
 {
 	const struct st_resume_log *x = &l->hot->resume;
 
 	if (x->lag == 0 && x->next == NULL && l->entry->resume == NULL)
-		bytes = (uint64_t)rk_max(bytes, st_log_active(l)->bytes);
+		bytes = (uint64_t)rk_max(bytes, rk_min(st_log_active(l)->bytes, limit_of(l->dir) / FAR_DIVISOR * 2));
 	add_lag(l, l->rules->cached ? (bytes + ST_RESUME_CACHED - 1) / ST_RESUME_CACHED : bytes);
 }
 
@@ -214,8 +216,18 @@ ask(struct st_log *l)
 	rk_assert(!l->hot->resume.asked && l->hot->resume.lag > 0);
 	l->hot->resume.asked = true;
 	l->dir->resume.rounds++;
-	st_log_active(l)->dirty = true; /* so that there is a round */
 	st_log_sync_files(l);
+}
+
+static struct st_resume_log *
+next_lagger(struct st_resume_dir *r)
+{
+	struct st_resume_log *x = rk_of(r->lagging.next, struct st_resume_log, in);
+
+	rk_assert(r->laggers > 0);
+	rk_list_del(&x->in);
+	rk_list_add(&r->lagging, &x->in);
+	return x;
 }
 
 /* Logs with less than half the average are left alone, so that many quiet logs are not synced for a few busy ones. */
@@ -225,9 +237,7 @@ ask_largest(struct st_resume_dir *r, uint64_t wanted)
 	for (int64_t i = rk_min(r->laggers, LOOK_AT_ONCE); i > 0; i--) {
 		if (r->laggers == 0 || r->rounds >= AT_ONCE || r->ready + r->taken >= wanted)
 			return;
-		struct st_resume_log *x = rk_of(r->lagging.next, struct st_resume_log, in);
-		rk_list_del(&x->in);
-		rk_list_add(&r->lagging, &x->in);
+		struct st_resume_log *x = next_lagger(r);
 		if (!x->asked && x->lag >= r->lag / r->laggers / 2) {
 			RK_RARE("resume: a round is started at the limit");
 			ask(x->log);
@@ -235,19 +245,26 @@ ask_largest(struct st_resume_dir *r, uint64_t wanted)
 	}
 }
 
-/* Recovery truncates a log at any damage after its resume point, so that is not left far behind the recovery point. */
-void
-st_resume_catch_up(struct st_dir *d)
+static void
+ask_far_behind(struct st_dir *d)
 {
-	uint64_t far = limit_of(d) / 48;
+	struct st_resume_dir *r = &d->resume;
 
-	rk_list_each_safe(&d->resume.lagging, m, n) {
-		struct st_resume_log *x = rk_of(m, struct st_resume_log, in);
-		if (!x->asked && x->lag > far && !x->log->rules->cached) {
-			d->resume.due = true;
+	while (r->rounds < AT_ONCE && (r->unexamined = (uint32_t)rk_min(r->unexamined, r->laggers)) > 0) {
+		struct st_resume_log *x = next_lagger(r);
+		r->unexamined--;
+		if (!x->asked && x->lag > limit_of(d) / FAR_DIVISOR && !x->log->rules->cached) {
+			r->due = true;
 			ask(x->log);
 		}
 	}
+}
+
+void
+st_resume_catch_up(struct st_dir *d)
+{
+	d->resume.unexamined = d->resume.laggers;
+	ask_far_behind(d);
 }
 
 void
@@ -255,6 +272,8 @@ st_resume_flush(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
 
+	if (!d->failed)
+		ask_far_behind(d);
 	if (d->failed || (!r->due && uncovered(r) < st_resume_bytes / 4 * 3) || rk_now(d->env) < r->retry_ms)
 		return;
 	uint64_t limit = limit_of(d), wanted = limit / 4 * 3;

@@ -11,8 +11,9 @@
  * the new points cover three quarters of the limit, the recovery points are written, and then the resume points.
  *
  * A point is never evidence. It is used only at or below the recovery point, and only if the segment's batch and the
- * index entries that it names are there. Otherwise recovery reads more. The file is removed durably whenever a recovery
- * point is lowered or dropped, because the same batch can return to the same position and not be durable yet.
+ * index entries that it names are there, and the batches up to the recovery point are intact. Otherwise recovery reads
+ * more. The file is removed durably whenever a recovery point is lowered or dropped, because the same batch can return
+ * to the same position and not be durable yet.
  *
  * The file rookery-resume-points, numbers big-endian:
  *
@@ -70,6 +71,7 @@ struct st_resume_log {
 struct st_resume_dir {
 	struct rk_list lagging;        /* of st_resume_log */
 	uint32_t laggers, rounds;      /* logs in that list; rounds with a point that are asked for or under way */
+	uint32_t unexamined;           /* of those logs, by st_resume_catch_up */
 	uint64_t lag, taken;           /* sums over the logs */
 	uint64_t ready;                /* bytes that the entries' points cover, and the file does not */
 	uint64_t cycle;                /* counts the writes of the file */
@@ -81,7 +83,7 @@ struct st_resume_dir {
 };
 
 /* --- resume.c: when points are taken and saved */
-/* So many more bytes of the log would be read after a crash. Without a point, the whole active segment counts. */
+/* So many more bytes of the log would be read after a crash. Without a point, the active segment counts too. */
 void st_resume_count(struct st_log *, uint64_t bytes);
 void st_resume_round_begins(struct st_log *); /* before the round collects its files */
 void st_resume_round_over(struct st_log *);   /* it went well */

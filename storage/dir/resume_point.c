@@ -7,7 +7,7 @@
 /* Positions in a point. */
 enum { END = 0, SEGMENT = 8, POS = 16, CRC = 20, EPOCH = 24, SINCE_ENTRY = 28, MAX_MS = 32, MAX_LAST = 40,
 	COUNTS = 48, SNAPSHOT = 64, COMPANION = 68, HEAD = 72 };
-enum { BATCH_CRC_AT = 17, STATE_MAX = 256 << 20 };
+enum { BATCH_CRC_AT = 17, STATE_MAX = 256 << 20, READ_BYTES = 4096 };
 
 static const struct {
 	const char *suffix;
@@ -191,6 +191,24 @@ find_last_batch(struct st_log *l, struct st_segment *s, const uint8_t *point)
 		&& last->epoch == (int32_t)rk_get32(point + EPOCH) ? RK_OK : RK_NOT_FOUND;
 }
 
+/* Recovery truncates a log at the first damage that it meets, but below the recovery point that should cost only the
+ * damaged batch. RK_NOT_FOUND: there is some after the point's batch, so the check should begin later. */
+static enum rk_err
+check_up_to_recovery_point(struct st_log *l, struct st_segment *s)
+{
+	const struct st_last_batch *last = &l->hot->resume.last;
+	struct st_scan scan;
+	enum rk_err err = RK_OK;
+
+	st_scan_begin(&scan, s, last->pos + last->len, last->end, true);
+	scan.width = READ_BYTES; /* the recovery point is usually near */
+	scan.order.end = s == st_log_active(l) ? l->entry->recovery : s[1].base;
+	while (err == RK_OK && scan.next < l->entry->recovery)
+		err = st_scan_next(&scan);
+	st_scan_end(&scan);
+	return err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED ? RK_NOT_FOUND : err == RK_NOT_FOUND ? RK_OK : err;
+}
+
 /* Cuts the file to its durable entries, whatever follows them. RK_NOT_FOUND: it does not have them. */
 static enum rk_err
 resume_index(struct st_log *l, struct st_segment *s, const uint8_t *point, uint32_t index)
@@ -230,6 +248,8 @@ st_resume_segment(struct st_log *l, struct st_segment *s, uint32_t *pos, int64_t
 	if (p == NULL || st_resume_place(p).segment < s->base)
 		return RK_NOT_FOUND;
 	enum rk_err err = st_resume_place(p).end <= l->entry->recovery ? find_last_batch(l, s, p->bytes) : RK_NOT_FOUND;
+	if (err == RK_OK)
+		err = check_up_to_recovery_point(l, s);
 	for (uint32_t i = 0; err == RK_OK && i < rk_countof(kind); i++)
 		err = resume_index(l, s, p->bytes, i);
 	if (err == RK_NOT_FOUND) {

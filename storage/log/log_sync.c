@@ -264,7 +264,7 @@ clean(const struct st_log *l)
 
 	rk_assert(h != NULL && h->count > 0);
 	return l->synced == l->end && !h->folder_dirty && !h->root_dirty && !h->epochs_dirty
-	       && !h->settling && !h->seg[h->count - 1].dirty;
+	       && !h->settling && !h->resume.asked && !h->seg[h->count - 1].dirty;
 }
 
 void

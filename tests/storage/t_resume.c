@@ -445,6 +445,39 @@ START_TEST(a_log_that_has_lost_the_batch_of_its_point_is_reported)
 }
 END_TEST
 
+START_TEST(damage_below_the_recovery_point_costs_no_later_record)
+{
+	produce_until_saved(1);
+	struct st_resume_place point = st_resume_place(g.at[0].log->entry->resume);
+	produce(1, 100000);
+	st_log_sync_files(g.at[0].log);
+	rest();
+	ck_assert_int_eq(st_dir_save(g.dir), RK_OK);
+	produce(1, 10000);
+	ck_assert_int_eq(st_resume_place(g.at[0].log->entry->resume).end, point.end);
+	ck_assert_int_lt(g.at[0].log->synced, st_log_stable(g.at[0].log));
+	die(false);
+	ck_assert(sim_disk_flip(g.disk, "/d/t-0/00000000000000000000.log", 8 * (point.pos + 3 * g.value_bytes / 2)));
+	open_all();
+	ck_assert_int_eq(g.at[0].err, RK_OK);
+	ck_assert_int_eq(st_log_end(g.at[0].log), g.stable[0]);
+	ck_assert(!st_pledge_broken(g.dir));
+}
+END_TEST
+
+START_TEST(the_timer_starts_only_a_few_rounds_at_once)
+{
+	make_logs(20);
+	produce(20, LIMIT * 3 / 4);
+	rest();
+	ck_assert_int_eq(st_dir_save_later(g.dir), RK_OK);
+	do
+		ck_assert_uint_le(g.dir->resume.rounds, 4);
+	while (sim_run(&g.sim, INT64_MAX));
+	ck_assert_uint_eq(g.dir->resume.lag, 0);
+}
+END_TEST
+
 START_TEST(a_full_disk_only_postpones_the_file)
 {
 	struct sim_faults *f = sim_disk_faults(g.disk);
@@ -491,6 +524,7 @@ main(void)
 	    a_truncation_removes_the_file_before_it_returns, after_a_truncation_the_other_logs_keep_their_points,
 	    a_new_log_does_not_inherit_the_point_of_a_deleted_one, a_damaged_file_or_index_costs_only_time,
 	    a_malformed_point_is_rejected_or_harmless, a_log_that_has_lost_the_batch_of_its_point_is_reported,
+	    damage_below_the_recovery_point_costs_no_later_record, the_timer_starts_only_a_few_rounds_at_once,
 	    a_full_disk_only_postpones_the_file, a_failed_sync_in_recovery_is_reported_for_its_own_log};
 
 	return claims("storage_resume", all, rk_countof(all), begin, end);
