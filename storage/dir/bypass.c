@@ -106,7 +106,8 @@ step_off(struct st_bypass *b, const struct st_sample *s)
 		enter(b, ST_BYPASS_OFF);
 		return;
 	}
-	b->journal_rate = rate(&b->sum);
+	/* A load that the journal carries in full must not win a trial only because its second writes are still due. */
+	b->journal_rate = rk_max(rate(&b->sum), b->sum.bytes * 1000 / b->sum.ms);
 	b->journal_write_us = write_us(&b->sum);
 	enter(b, ST_BYPASS_TRIAL);
 }

@@ -3,6 +3,7 @@
 #include "base/logging/rare.h"
 
 enum { LINGER_DIVISOR = 4, LINGER_MAX_MS = 25 }; /* the next joint round waits for this part of the last one's time */
+enum { PATIENCE_MS = 500 }; /* after that, a joint round no longer delays logs that are not part of it */
 
 uint32_t st_journal_switch_after;
 
@@ -72,7 +73,7 @@ st_joint_round_over(struct st_dir *d, const struct st_sync *r)
 {
 	struct st_joint *j = &d->joint;
 
-	j->sample.bytes += (int64_t)r->uncopied;
+	j->sample.bytes += st_joint_admits(r->log) ? (int64_t)r->uncopied : 0;
 	j->sample.deferred -= (int64_t)r->deferred;
 	if (r->joint && j->awaited == 0)
 		j->awaited = j->appends + j->carried;
@@ -132,7 +133,7 @@ static bool
 start_waiting(struct st_joint *j, int64_t now_ms)
 {
 	struct rk_list asked;
-	bool called = false;
+	bool called = false, joint = !j->running;
 
 	rk_list_init(&asked);
 	rk_list_add(&j->waiting, &asked);
@@ -146,7 +147,7 @@ start_waiting(struct st_joint *j, int64_t now_ms)
 			rk_list_add(&j->waiting, &l->hot->joint.in);
 			continue;
 		}
-		st_log_start_round(l, st_joint_bypasses(l));
+		st_log_start_round(l, joint && st_joint_bypasses(l));
 		if (l->sync == NULL && l->on_stable != NULL) {
 			RK_RARE("journal: a log broke or was synced while it waited for a joint round");
 			called = true;
@@ -177,9 +178,10 @@ st_joint_flush(struct st_dir *d, bool journal_busy)
 	if (j->running)
 		end_if_over(d, now_ms);
 	extend_sample(d, now_ms);
-	if (!rk_list_empty(&j->waiting) && !(j->bypass && j->running)) {
-		if (j->bypass && j->appends < j->awaited && now_ms < j->due_ms)
-			next_ms = j->due_ms;
+	if (!rk_list_empty(&j->waiting)) {
+		int64_t due_ms = j->running ? j->began_ms + PATIENCE_MS : j->appends < j->awaited ? j->due_ms : now_ms;
+		if (j->bypass && now_ms < due_ms)
+			next_ms = due_ms;
 		else if (start_waiting(j, now_ms))
 			next_ms = now_ms;
 	}

@@ -144,6 +144,18 @@ START_TEST(second_writes_that_are_put_off_do_not_flatter_the_journal)
 }
 END_TEST
 
+START_TEST(nor_do_they_count_against_a_journal_that_carries_the_load)
+{
+	decision = (struct st_bypass){ 0 };
+	for (int i = 0; i < 100 && decision.trial_rate == 0; i++) {
+		struct st_sample s = { .ms = 250, .busy_ms = 250, .bytes = 8 * MB, .writes = 50, .write_ms = 250,
+			.write_bytes = 8 * MB, .shares = 200, .quickest_ms = 1, .deferred = i < 3 ? 8 * MB : 0 };
+		(void)st_bypass_step(&decision, &s);
+	}
+	ck_assert(decision.trial_rate > 0 && !decision.won);
+}
+END_TEST
+
 /* The first trial is compared with a journal that had the burst. */
 START_TEST(the_end_of_a_burst_does_not_delay_the_decision)
 {
@@ -281,6 +293,7 @@ main(void)
 	tcase_set_timeout(t, 60);
 	tcase_add_loop_test(t, a_disk_at_its_bandwidth_is_written_once, 0, 2);
 	tcase_add_test(t, second_writes_that_are_put_off_do_not_flatter_the_journal);
+	tcase_add_test(t, nor_do_they_count_against_a_journal_that_carries_the_load);
 	tcase_add_test(t, the_end_of_a_burst_does_not_delay_the_decision);
 	tcase_add_test(t, a_trial_in_which_the_load_pauses_is_not_lost);
 	tcase_add_loop_test(t, a_disk_at_its_operations_keeps_the_journal, 0, 2);

@@ -272,7 +272,7 @@ END_TEST
 
 START_TEST(a_joint_round_waits_for_the_last_one_and_for_its_producers)
 {
-	shelf.w.disk_us = 1000000;
+	shelf.w.disk_us = 400000;
 	switch_with_append(0);
 	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
 	shelf_flush();
@@ -287,9 +287,24 @@ START_TEST(a_joint_round_waits_for_the_last_one_and_for_its_producers)
 		shelf_flush();
 	}
 	ck_assert_int_eq(is_syncing(2), _i == 2);
-	while (sim_run(&shelf.sim, shelf.sim.now_us + 30000) && !is_syncing(2))
+	while (!is_syncing(2) && sim_run(&shelf.sim, shelf.sim.now_us + 30000))
 		;
 	ck_assert(is_syncing(2));
+}
+END_TEST
+
+START_TEST(a_long_joint_round_delays_other_logs_for_half_a_second)
+{
+	shelf.w.disk_us = 1000000000;
+	switch_with_append(0);
+	shelf_flush();
+	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
+	int64_t began_us = shelf.sim.now_us;
+	shelf_flush();
+	while (!is_syncing(1))
+		ck_assert(sim_run(&shelf.sim, INT64_MAX));
+	ck_assert(is_syncing(0) && !shelf.at[1].log->sync->joint);
+	ck_assert_int_eq((shelf.sim.now_us - began_us + 50000) / 100000, 5);
 }
 END_TEST
 
@@ -344,6 +359,7 @@ main(void)
 	tcase_add_loop_test(t, a_checkpoint_that_is_under_way_does_not_undo_a_truncation, 0, 2);
 	tcase_add_loop_test(t, records_from_before_and_after_a_switch_outlive_the_power, 0, 4);
 	tcase_add_loop_test(t, a_joint_round_waits_for_the_last_one_and_for_its_producers, 0, 3);
+	tcase_add_test(t, a_long_joint_round_delays_other_logs_for_half_a_second);
 	tcase_add_test(t, a_log_may_go_while_it_waits_for_a_joint_round);
 	tcase_add_loop_test(t, a_slow_disk_makes_the_directory_try_joint_rounds, 0, 2);
 	suite_add_tcase(s, t);
