@@ -175,7 +175,7 @@ START_TEST(a_large_file_loses_its_name_at_once_and_its_blocks_in_steps)
 }
 END_TEST
 
-START_TEST(so_does_a_file_that_a_rename_replaces)
+START_TEST(a_file_that_a_rename_replaces_is_not_shortened)
 {
 	char old[256];
 
@@ -187,7 +187,7 @@ START_TEST(so_does_a_file_that_a_rename_replaces)
 	make("new");
 	ck_assert_int_eq(rk_path_rename(e, in("new"), old), RK_OK);
 	drain();
-	ck_assert_int_eq(cuts, steps());
+	ck_assert_int_eq(cuts, 0);
 	ck_assert(reads_whole(open(old, O_RDONLY)));
 }
 END_TEST
@@ -299,26 +299,25 @@ START_TEST(a_disk_that_fills_up_gets_its_space_back_at_once)
 }
 END_TEST
 
-START_TEST(so_does_a_user_whose_quota_is_exceeded)
+START_TEST(so_does_a_write_that_finds_no_space_and_a_quota_ends_the_pacing)
 {
 	struct rk_file *f;
 
 	make_and_remove("a");
 	make_and_remove("b");
 	hang_in_first_step();
-	host_fault_setup("write:edquot:/full");
+	host_fault_setup(_i == 0 ? "write:enospc:/full" : "write:edquot:/full");
 	ck_assert_int_eq(rk_file_open(e, in("full"), RK_OPEN_CREATE, &f), RK_OK);
 	ck_assert_int_eq(rk_file_write(f, 0, "x", 1), RK_NO_SPACE);
 	rk_file_drop(f);
-	ck_assert_uint_eq(w->files.deleted, 1);
 	make_and_remove("c");
-	ck_assert_uint_eq(w->files.deleted, 1);
+	ck_assert_uint_eq(w->files.deleted, 2);
 	hung = false;
 	drain();
 	ck_assert_int_eq(cuts, 1);
 	w->now_ms += HOST_FREEING_FULL_MS;
 	make_and_remove("d");
-	ck_assert_int_ge(backlog(), SIZE);
+	ck_assert_int_eq(backlog() >= SIZE, _i == 0);
 }
 END_TEST
 
@@ -378,14 +377,14 @@ main(void)
 	TCase *t = add_case(s, "host_freeing");
 
 	tcase_add_test(t, a_large_file_loses_its_name_at_once_and_its_blocks_in_steps);
-	tcase_add_test(t, so_does_a_file_that_a_rename_replaces);
+	tcase_add_test(t, a_file_that_a_rename_replaces_is_not_shortened);
 	tcase_add_test(t, a_file_with_another_name_is_never_shortened);
 	tcase_add_test(t, a_file_waits_for_the_handles_of_the_node);
 	tcase_add_test(t, a_file_waits_for_any_descriptor_or_mapping_but_delays_no_other);
 	tcase_add_test(t, bytes_that_sendfile_left_in_a_socket_stay_intact);
 	tcase_add_test(t, without_a_lease_or_on_another_file_system_nothing_is_shortened);
 	tcase_add_test(t, a_disk_that_fills_up_gets_its_space_back_at_once);
-	tcase_add_test(t, so_does_a_user_whose_quota_is_exceeded);
+	tcase_add_loop_test(t, so_does_a_write_that_finds_no_space_and_a_quota_ends_the_pacing, 0, 2);
 	tcase_add_test(t, a_failed_step_frees_the_whole_file);
 	tcase_add_test(t, a_hung_disk_takes_one_worker_and_an_eighth_of_the_descriptors);
 	tcase_add_test(t, shutdown_frees_the_rest_at_once);

@@ -4,7 +4,8 @@
  * At most one step is on a worker, so a hung disk takes one thread.
  *
  * No sync is needed before the first step. The link count and the size are in the same inode, so a power failure cannot
- * bring back the name of a shortened file. */
+ * bring back a shortened file. A file that a rename replaces is not paced: on ext4 without a journal, a step could make
+ * its removal durable before the rename, and the name would be lost. */
 #include <linux/magic.h>
 #include <signal.h>
 #include <sys/stat.h>
@@ -17,6 +18,7 @@ struct deleted {
 	int fd;
 	int64_t size, bytes; /* its length, and the disk space that it has */
 	int64_t check_ms;    /* while it is in `shared` */
+	bool at_once;        /* its step only closes it, and needs no pause */
 };
 
 struct host_freeing {
@@ -72,42 +74,25 @@ close_later(struct host_world *w, int fd)
 	host_pool_give(&w->pool, &l->task);
 }
 
+/* --- Freeing in steps */
+
 static void
 forget(struct host_world *w, struct deleted *d)
 {
 	rk_assert(w->files.deleted > 0);
-	if (d->fd >= 0 && w->ending)
+	if (d->fd >= 0)
 		close(d->fd);
-	else if (d->fd >= 0)
-		close_later(w, d->fd);
 	w->files.deleted--;
 	w->files.open--;
 	rk_list_del(&d->link);
 	rk_mem_put(d);
 }
 
-static void
-forget_all(struct host_world *w, struct rk_list *files, int64_t *bytes)
+static struct deleted *
+first_of(const struct rk_list *files)
 {
-	while (!rk_list_empty(files)) {
-		struct deleted *d = rk_of(files->next, struct deleted, link);
-		*bytes -= d->bytes;
-		forget(w, d);
-	}
+	return rk_of(files->next, struct deleted, link);
 }
-
-static void
-free_at_once(struct host_freeing *q)
-{
-	forget_all(q->world, &q->ours, &q->ours_bytes);
-	forget_all(q->world, &q->shared, &q->shared_bytes);
-	rk_assert(q->shared_bytes == 0);
-	rk_assert(q->ours_bytes == (q->current == NULL ? 0 : q->current->bytes));
-	event_del(&q->check_timer);
-	event_del(&q->step_timer);
-}
-
-/* --- Freeing in steps */
 
 /* After sendfile, a socket refers to the cached pages until its peer has them, although the file may be closed. A
  * truncation leaves such a page intact, unless it ends within the page's folio: then it zeroes the folio's rest. So
@@ -140,7 +125,7 @@ run_step(void *arg)
 
 	q->result.space = fstatfs(d->fd, &fs) == 0 ? space_of(&fs) : (struct rk_space){ 0 };
 	d->size = (rk_max(d->size - q->step_bytes, 0) + unit - 1) / unit * unit;
-	if (ftruncate(d->fd, d->size) == 0 && fsync(d->fd) == 0 && d->size > 0 && fstat(d->fd, &st) == 0) {
+	if (!d->at_once && ftruncate(d->fd, d->size) == 0 && fsync(d->fd) == 0 && d->size > 0 && fstat(d->fd, &st) == 0) {
 		q->result.bytes = rk_max(d->bytes - st.st_blocks * 512, 0);
 	} else {
 		close(d->fd);
@@ -154,6 +139,39 @@ static void
 set_timer(struct event *timer, int64_t us)
 {
 	event_add(timer, &(struct timeval){ .tv_sec = us / 1000000, .tv_usec = us % 1000000 });
+}
+
+/* It goes first, so that it does not hold its descriptor for long. */
+static void
+add_unpaced(struct host_freeing *q, struct deleted *d)
+{
+	d->at_once = true;
+	rk_list_add(q->ours.next, &d->link);
+	q->ours_bytes += d->bytes;
+	if (q->current == NULL)
+		set_timer(&q->step_timer, 0);
+}
+
+static struct deleted *
+take_shared(struct host_freeing *q)
+{
+	struct deleted *d = first_of(&q->shared);
+
+	rk_list_del(&d->link);
+	q->shared_bytes -= d->bytes;
+	return d;
+}
+
+/* The files are still closed one at a time, so that no other work waits behind thousands of them. */
+static void
+stop_pacing(struct host_freeing *q)
+{
+	rk_list_each(&q->ours, m)
+		rk_of(m, struct deleted, link)->at_once = true;
+	while (!rk_list_empty(&q->shared))
+		add_unpaced(q, take_shared(q));
+	if (q->current == NULL && !rk_list_empty(&q->ours))
+		set_timer(&q->step_timer, 0);
 }
 
 static void
@@ -174,7 +192,7 @@ step_done(void *arg, enum rk_err err)
 	if (w->ending)
 		return;
 	if (w->now_ms < q->full_until_ms || !host_freeing_has_room(q->result.space)) {
-		free_at_once(q);
+		stop_pacing(q);
 		return;
 	}
 	struct host_freeing_step next = host_freeing_next_step(&(struct host_freeing_state){
@@ -182,7 +200,7 @@ step_done(void *arg, enum rk_err err)
 	    .freed_bytes = q->result.bytes, .took_us = q->result.took_us, .space = q->result.space });
 	q->step_bytes = next.bytes;
 	if (!rk_list_empty(&q->ours))
-		set_timer(&q->step_timer, next.pause_us);
+		set_timer(&q->step_timer, first_of(&q->ours)->at_once ? 0 : next.pause_us);
 }
 
 static void
@@ -193,7 +211,7 @@ start_step(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	rk_assert(q->current == NULL && !rk_list_empty(&q->ours));
-	q->current = rk_of(q->ours.next, struct deleted, link);
+	q->current = first_of(&q->ours);
 	rk_list_del(&q->current->link);
 	q->result.bytes = 0; /* the workers may end before its turn */
 	q->task = (struct host_task){ .fn = run_step, .done = step_done, .arg = q };
@@ -245,20 +263,19 @@ check_shared(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	host_look_at_clocks(w);
 	for (uint32_t i = 0; !rk_list_empty(&q->shared); i++) {
-		struct deleted *d = rk_of(q->shared.next, struct deleted, link);
-		if (d->check_ms > w->now_ms || i == AT_ONCE) {
-			set_timer(&q->check_timer, rk_max(d->check_ms - w->now_ms, 1) * 1000);
+		int64_t left_ms = first_of(&q->shared)->check_ms - w->now_ms;
+		if (left_ms > 0 || i == AT_ONCE) {
+			set_timer(&q->check_timer, rk_max(left_ms, 1) * 1000);
 			return;
 		}
-		rk_list_del(&d->link);
-		q->shared_bytes -= d->bytes;
+		struct deleted *d = take_shared(q);
 		int error = check_unused(d->fd);
 		if (error == 0)
 			add_unused(q, d);
 		else if (error == EAGAIN)
 			check_later(q, d);
 		else
-			forget(w, d);
+			add_unpaced(q, d);
 	}
 }
 
@@ -300,7 +317,7 @@ free_in_steps(struct host_world *w, uint8_t disk, int fd)
 static bool
 is_paced(const struct host_world *w, uint8_t disk, const struct stat *st, const struct statfs *fs)
 {
-	return st->st_blocks * 512 >= HOST_FREEING_MIN_BYTES && w->files.deleted < w->files.max / 8
+	return st->st_nlink == 1 && st->st_blocks * 512 >= HOST_FREEING_MIN_BYTES && w->files.deleted < w->files.max / 8
 	    && (fs->f_type == EXT4_SUPER_MAGIC || fs->f_type == XFS_SUPER_MAGIC) && host_freeing_has_room(space_of(fs))
 	    && (w->freeing[disk] == NULL || w->now_ms >= w->freeing[disk]->full_until_ms);
 }
@@ -327,7 +344,7 @@ host_freeing_unlink(struct host_world *w, const char *path, const char *replacem
 	struct stat st;
 	bool has_blocks = !w->ending && lstat(path, &st) == 0 && S_ISREG(st.st_mode) && (st.st_size > 0 || st.st_blocks > 0)
 	    && statfs(path, &fs) == 0;
-	int fd = has_blocks && is_paced(w, disk, &st, &fs) ? open(path, O_WRONLY | FLAGS) : -1;
+	int fd = has_blocks && replacement == NULL && is_paced(w, disk, &st, &fs) ? open(path, O_WRONLY | FLAGS) : -1;
 	bool paced = fd >= 0;
 
 	if (!paced && has_blocks && is_closed_by_worker(w, &st, &fs))
@@ -349,8 +366,8 @@ host_freeing_on_error(struct host_world *w, uint8_t disk, int error)
 	if ((error != ENOSPC && error != EDQUOT) || w->ending)
 		return;
 	struct host_freeing *q = queue_of(w, disk);
-	q->full_until_ms = w->now_ms + HOST_FREEING_FULL_MS;
-	free_at_once(q);
+	q->full_until_ms = error == EDQUOT ? INT64_MAX : rk_max(q->full_until_ms, w->now_ms + HOST_FREEING_FULL_MS);
+	stop_pacing(q);
 }
 
 int64_t
@@ -365,11 +382,16 @@ void
 host_freeing_close(struct host_world *w)
 {
 	for (uint32_t i = 0; i < HOST_DISKS; i++) {
-		if (w->freeing[i] == NULL)
+		struct host_freeing *q = w->freeing[i];
+		if (q == NULL)
 			continue;
-		rk_assert(w->freeing[i]->current == NULL);
-		free_at_once(w->freeing[i]);
-		rk_mem_put(w->freeing[i]);
+		rk_assert(q->current == NULL);
+		stop_pacing(q);
+		while (!rk_list_empty(&q->ours))
+			forget(w, first_of(&q->ours));
+		event_del(&q->check_timer);
+		event_del(&q->step_timer);
+		rk_mem_put(q);
 		w->freeing[i] = NULL;
 	}
 	rk_assert(w->files.deleted == 0);

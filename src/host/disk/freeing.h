@@ -4,7 +4,8 @@
  * no writes meanwhile. So the name is removed while a descriptor is open, and a worker shortens the file in steps.
  *
  * - A file is shortened only if it has no name, and nobody else has it open or mapped, in any process.
- * - Nothing is left to recover: the kernel frees the rest when the process ends, or at the next mount.
+ * - Nothing is left to recover: the kernel frees the rest when the process ends, or at the next mount (on ext4
+ *   without a journal, e2fsck does).
  * - A disk that is short of space is not paced. */
 #ifndef HOST_FREEING_H
 #define HOST_FREEING_H
@@ -19,7 +20,8 @@ enum {
 
 /* As remove(path), or as rename(replacement, path) if replacement is not NULL. Returns 0 or errno. */
 int host_freeing_unlink(struct host_world *, const char *path, const char *replacement);
-/* After ENOSPC or EDQUOT, frees the disk's backlog at once. The free space alone does not show a user's quota. */
+/* After ENOSPC or EDQUOT, frees the disk's backlog without pauses. The free space does not show a user's quota, so
+ * EDQUOT ends the pacing for good. */
 void host_freeing_on_error(struct host_world *, uint8_t disk, int error);
 /* The bytes of the disk's deleted files that wait here, including those that a reader still uses. */
 int64_t host_freeing_backlog(const struct host_world *, uint8_t disk);

@@ -5,6 +5,7 @@ A reader that keeps a deleted segment open holds the node's backlog, so that no 
 import glob
 import os
 import shutil
+import subprocess
 import urllib.request
 
 import pytest
@@ -34,8 +35,11 @@ class Setup:
             return sum(float(line.split()[-1]) for line in got.read().decode().splitlines()
                        if line.startswith("rookery_logdirectory_freeing_bytes{"))
 
+    def sync(self):
+        subprocess.run(["sync", "-f", self.disk.at], check=True, timeout=GUARD)
+
     def free(self):
-        os.sync()
+        self.sync()
         return shutil.disk_usage(self.disk.at).free
 
     def delete_records(self):
@@ -79,7 +83,7 @@ def test_full_disk(s, check):
         with open(os.path.join(s.disk.at, "ballast"), "wb") as ballast:
             os.posix_fallocate(ballast.fileno(), 0, s.free() - 2 * MIB)
         check("the disk fills up", any(s.produce() == STORAGE_ERROR for _ in range(500)))
-        check.equal("the node holds no deleted file then", s.backlog(), 0)
+        check("the node holds no deleted file then", until(lambda: s.backlog() == 0, GUARD))
     check("writes resume in the space of the deleted segment", until(lambda: s.produce() == 0, GUARD))
 
 
@@ -92,7 +96,7 @@ def test_end(s, check, end):
         if end == "stop":
             check.equal("the node stops cleanly", s.node.stop(), 0)
         if end == "power":
-            os.sync()
+            s.sync()
             s.disk.cut(s.node.server)
         s.node.kill()
     s.disk.umount()
