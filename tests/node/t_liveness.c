@@ -92,6 +92,19 @@ START_TEST(a_last_in_sync_replica_has_its_whole_session)
 }
 END_TEST
 
+START_TEST(a_process_that_has_not_registered_is_no_successor)
+{
+	struct node *controller = cluster_node(cluster_controller());
+	int32_t id = follower();
+
+	create_topic("t", 3);
+	ck_assert(node_liveness_reports_registered(controller, id));
+	cluster_node(id)->broker_incarnation.id[0] ^= 1;
+	cluster_pass(2 * NODE_PING_MS);
+	ck_assert(node_liveness_reports(controller, id) && !node_liveness_reports_registered(controller, id));
+}
+END_TEST
+
 START_TEST(false_alarms_double_the_lease_and_calm_halves_it)
 {
 	static const int32_t lease_ms[] = { 2 * NODE_LEASE_MS, 4 * NODE_LEASE_MS, 0, 0 };
@@ -170,6 +183,7 @@ main(void)
 {
 	const TTest *const all[] = { a_frozen_broker_is_fenced_after_its_short_lease,
 		an_isolated_controller_is_replaced_and_fenced, a_last_in_sync_replica_has_its_whole_session,
+		a_process_that_has_not_registered_is_no_successor,
 		false_alarms_double_the_lease_and_calm_halves_it, a_stall_of_all_nodes_fences_nobody, slow_disks_expire_no_lease,
 		controllers_that_have_exited_expire_no_short_lease, a_timeout_that_the_operator_has_set_is_respected };
 

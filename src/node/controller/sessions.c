@@ -119,7 +119,7 @@ half_remains(struct node *n, struct meta_plan *p)
 static bool
 pings(struct meta_sessions *m, int32_t id)
 {
-	return node_liveness_reports(rk_of(m, struct node_sessions, meta)->node, id);
+	return node_liveness_reports_registered(rk_of(m, struct node_sessions, meta)->node, id);
 }
 
 static bool

@@ -41,4 +41,6 @@ struct node_silence {
 bool node_liveness_silent(struct node *, int32_t id, struct node_silence *);
 /* True if the node runs, and this voter has a recent report of the brokers that it hears. */
 bool node_liveness_reports(struct node *, int32_t id);
+/* The same, and it is the process that is registered as that broker. A later one may have lost records. */
+bool node_liveness_reports_registered(struct node *, int32_t id);
 #endif

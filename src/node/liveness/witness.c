@@ -235,6 +235,15 @@ node_liveness_reports(struct node *n, int32_t id)
 	return id == n->conf->node_id || (w != NULL && rk_now(n->env) - w->pinged_ms <= 2 * NODE_PING_MS);
 }
 
+bool
+node_liveness_reports_registered(struct node *n, int32_t id)
+{
+	if (id == n->conf->node_id)
+		return n->shared.broker_epoch >= 0;
+	return node_liveness_reports(n, id)
+	    && rk_uuid_eq(find(n->liveness, id)->incarnation, node_broker_seen(n, id).incarnation);
+}
+
 void
 node_witness_init(struct node_pings *l)
 {
