@@ -39,6 +39,13 @@ rate(const struct st_sample *s)
 	return rk_max(0, s->bytes - s->deferred / 2) * 1000 / s->ms;
 }
 
+/* A journal that carries the whole load must not lose a trial only because its second writes are still due. */
+static int64_t
+rate_to_beat(const struct st_sample *s)
+{
+	return rk_max(rate(s), s->bytes * 1000 / s->ms);
+}
+
 static int64_t
 write_us(const struct st_sample *s)
 {
@@ -72,7 +79,8 @@ static bool
 has_worsened(const struct st_bypass *b, const struct st_sample *s)
 {
 	return write_us(s) >= 2 * b->journal_write_us
-	    || (rate(s) * 100 < b->journal_rate * WORSE_PERCENT && rate(s) * WIN_PERCENT < b->trial_rate * 100);
+	    || (rate_to_beat(s) * 100 < b->journal_rate * WORSE_PERCENT
+		&& rate_to_beat(s) * WIN_PERCENT < b->trial_rate * 100);
 }
 
 static void
@@ -106,8 +114,7 @@ step_off(struct st_bypass *b, const struct st_sample *s)
 		enter(b, ST_BYPASS_OFF);
 		return;
 	}
-	/* A load that the journal carries in full must not win a trial only because its second writes are still due. */
-	b->journal_rate = rk_max(rate(&b->sum), b->sum.bytes * 1000 / b->sum.ms);
+	b->journal_rate = rate_to_beat(&b->sum);
 	b->journal_write_us = write_us(&b->sum);
 	enter(b, ST_BYPASS_TRIAL);
 }

@@ -2,8 +2,8 @@
  *
  * A sync of a grown segment also commits the file system's metadata, and rewrites the segment's last block. In a
  * *joint round* all waiting logs start their rounds together, so they share one such commit. One joint round runs at a
- * time, and the next waits briefly for the producers that it has answered, so that rounds grow. If one log's backlog
- * prolongs a joint round, the others sync separately meanwhile.
+ * time, and the next waits briefly for the producers that it has answered, so that rounds grow. A log with a large
+ * backlog syncs separately, and so do all logs while a joint round is overdue.
  *
  * Only the time at which a log's round starts is decided here. What makes an append durable is the same round as ever
  * (log_in.h). This file also takes the measurements for bypass.h. */

@@ -61,7 +61,7 @@ take_lag(struct st_log *l)
 	return bytes;
 }
 
-/* A log without a point is charged only enough to get one soon. Otherwise each such log would cause a save of its own. */
+/* A log without a point is charged only enough to get one soon, or each would cause a save of its own. */
 void
 st_resume_count(struct st_log *l, uint64_t bytes)
 {

@@ -191,8 +191,8 @@ find_last_batch(struct st_log *l, struct st_segment *s, const uint8_t *point)
 		&& last->epoch == (int32_t)rk_get32(point + EPOCH) ? RK_OK : RK_NOT_FOUND;
 }
 
-/* Recovery truncates a log at the first damage that it meets, but below the recovery point that should cost only the
- * damaged batch. RK_NOT_FOUND: there is some after the point's batch, so the check should begin later. */
+/* Recovery truncates a log at the first damage that it meets. RK_NOT_FOUND: there is some between the point and the
+ * recovery point, and an index entry may let recovery begin after it. */
 static enum rk_err
 check_up_to_recovery_point(struct st_log *l, struct st_segment *s)
 {

@@ -308,6 +308,17 @@ START_TEST(a_long_joint_round_delays_other_logs_for_half_a_second)
 }
 END_TEST
 
+START_TEST(a_log_with_a_backlog_has_its_own_round)
+{
+	shelf.rules.segment_bytes = 1 << 30;
+	switch_with_append(0);
+	for (int i = 0; i < 300; i++)
+		ck_assert_int_eq(shelf_append(1, 16000), RK_OK);
+	shelf_flush();
+	ck_assert(shelf.at[0].log->sync->joint && !shelf.at[1].log->sync->joint);
+}
+END_TEST
+
 START_TEST(a_log_may_go_while_it_waits_for_a_joint_round)
 {
 	switch_with_append(0);
@@ -360,6 +371,7 @@ main(void)
 	tcase_add_loop_test(t, records_from_before_and_after_a_switch_outlive_the_power, 0, 4);
 	tcase_add_loop_test(t, a_joint_round_waits_for_the_last_one_and_for_its_producers, 0, 3);
 	tcase_add_test(t, a_long_joint_round_delays_other_logs_for_half_a_second);
+	tcase_add_test(t, a_log_with_a_backlog_has_its_own_round);
 	tcase_add_test(t, a_log_may_go_while_it_waits_for_a_joint_round);
 	tcase_add_loop_test(t, a_slow_disk_makes_the_directory_try_joint_rounds, 0, 2);
 	suite_add_tcase(s, t);

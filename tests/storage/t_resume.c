@@ -445,7 +445,7 @@ START_TEST(a_log_that_has_lost_the_batch_of_its_point_is_reported)
 }
 END_TEST
 
-START_TEST(damage_below_the_recovery_point_costs_no_later_record)
+START_TEST(recovery_begins_at_an_index_entry_after_damage_between_the_points)
 {
 	produce_until_saved(1);
 	struct st_resume_place point = st_resume_place(g.at[0].log->entry->resume);
@@ -524,7 +524,7 @@ main(void)
 	    a_truncation_removes_the_file_before_it_returns, after_a_truncation_the_other_logs_keep_their_points,
 	    a_new_log_does_not_inherit_the_point_of_a_deleted_one, a_damaged_file_or_index_costs_only_time,
 	    a_malformed_point_is_rejected_or_harmless, a_log_that_has_lost_the_batch_of_its_point_is_reported,
-	    damage_below_the_recovery_point_costs_no_later_record, the_timer_starts_only_a_few_rounds_at_once,
+	    recovery_begins_at_an_index_entry_after_damage_between_the_points, the_timer_starts_only_a_few_rounds_at_once,
 	    a_full_disk_only_postpones_the_file, a_failed_sync_in_recovery_is_reported_for_its_own_log};
 
 	return claims("storage_resume", all, rk_countof(all), begin, end);

@@ -152,6 +152,17 @@ add_unpaced(struct host_freeing *q, struct deleted *d)
 		set_timer(&q->step_timer, 0);
 }
 
+/* Or the list's head. */
+static struct rk_list *
+first_paced(struct host_freeing *q)
+{
+	struct rk_list *m = q->ours.next;
+
+	while (m != &q->ours && rk_of(m, struct deleted, link)->at_once)
+		m = m->next;
+	return m;
+}
+
 static struct deleted *
 take_shared(struct host_freeing *q)
 {
@@ -188,7 +199,7 @@ step_done(void *arg, enum rk_err err)
 	if (d->fd < 0)
 		forget(w, d);
 	else
-		rk_list_add(q->ours.next, &d->link);
+		rk_list_add(first_paced(q), &d->link);
 	if (w->ending)
 		return;
 	if (w->now_ms < q->full_until_ms || !host_freeing_has_room(q->result.space)) {
