@@ -54,7 +54,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_UNWRITTEN] = { "a sync that leaves out the write buffers", "", 4, 1,
 	    "stable storage" },
 	/* mirror/mi_bugs.c */
-	[CL_BUG_MIRROR_PRODUCERS] = { "mirrored producers that outlive the stop", "--mirror", 1, 1,
+	[CL_BUG_MIRROR_PRODUCERS] = { "mirrored producers that outlive the stop", "--mirror", 2, 1,
 	    "but is not there" },
 	[CL_BUG_MIRROR_OPEN] = { "a stop that leaves transactions open", "--mirror", 4, 1,
 	    "while the mirrored transaction" },
@@ -64,11 +64,11 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "differs from its original" },
 	[CL_BUG_MIRROR_DIVERGE] = { "a divergence that goes unnoticed", "--mirror", 14, 1,
 	    "where the source has diverged" },
-	[CL_BUG_MIRROR_TRUNCATE] = { "a mirror that truncates without consent", "--mirror", 11, 1,
+	[CL_BUG_MIRROR_TRUNCATE] = { "a mirror that truncates without consent", "--mirror", 15, 1,
 	    "has lost the committed batch" },
 	[CL_BUG_MIRROR_WRITABLE] = { "a paused mirror topic that is writable", "--mirror", 3, 1,
 	    "written before the stop" },
-	[CL_BUG_MIRROR_END] = { "a mirror that overstates its end", "--mirror", 14, 1,
+	[CL_BUG_MIRROR_END] = { "a mirror that overstates its end", "--mirror", 1, 1,
 	    "is beyond the end" },
 	/* tier/ti_bugs.c; the last one is in tier/ti_store.c */
 	[CL_BUG_TIER_STALE] = { "a copied offset that outlives its remote segments", "--tier", 45, 1,
@@ -77,13 +77,13 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "which is not in the store" },
 	[CL_BUG_TIER_ABORTED] = { "an upload without the transaction index", "--tier", 8, 1,
 	    "which is aborted" },
-	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 110, 1, "out of range" },
+	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 119, 1, "out of range" },
 	[CL_BUG_TIER_SHORT] = { "a store that changes a segment's last byte, but not its version", "--tier", 1, 1,
 	    "does not serve offset" },
 	/* tier/ti_claims.c */
 	[CL_BUG_TIER_ABSENT] = { "a missing topic that counts as deleted", "--tier", 127, 1, "but a replica relies on it" },
 	/* tier/ti_folder.c */
-	[CL_BUG_TIER_RESTART] = { "a lost log that restarts at offset 0", "--tier", 5, 1, "has abandoned its remote history" },
+	[CL_BUG_TIER_RESTART] = { "a lost log that restarts at offset 0", "--tier", 3, 1, "has abandoned its remote history" },
 	/* policy/po_admin.c */
 	[CL_BUG_POLICY_REASSIGN] = { "reassignments that bypass topic policies", "--policy", 4, 1,
 	    "breaks a committed policy: the range of replicas" },
@@ -92,17 +92,17 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	/* cl_racks.c */
 	[CL_BUG_RACKS_COUNT] = { "racks of replicas that count outside the ISR", "--racks", 15, 1,
 	    "in too few racks" },
-	[CL_BUG_RACKS_ELR] = { "an ELR that outlives a lower min.insync.racks", "--racks", 7, 1,
+	[CL_BUG_RACKS_ELR] = { "an ELR that outlives a lower min.insync.racks", "--racks", 2, 1,
 	    "which is in the ELR" },
 	/* cl_tenants.c */
 	[CL_BUG_TENANT_REPORT] = { "a broker's report that replaces another's", "--rights --tenants", 2, 1,
 	    "wrong sums for a tenant" },
 	/* cl_hang.c */
-	[CL_BUG_HANG_LEASE] = { "a broker that ignores its short lease", "--hang", 1, 1, "while it holds its lease" },
-	[CL_BUG_HANG_LAST] = { "an early fencing of any silent broker", "--hang", 24, 1, "has a last in-sync replica" },
+	[CL_BUG_HANG_LEASE] = { "a broker that ignores its short lease", "--hang", 3, 1, "while it holds its lease" },
+	[CL_BUG_HANG_LAST] = { "an early fencing of any silent broker", "--hang", 4, 1, "has a last in-sync replica" },
 	/* for cl_progress.c */
 	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 3, 1, "although it has lagged" },
-	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 3, 1,
+	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 2, 1,
 	    "is sufficient and healthy" },
 };
 
