@@ -137,7 +137,7 @@ rename_all(struct st_log *l, int64_t base, const char *from_tail, const char *to
 	enum rk_err err = RK_OK;
 
 	/* The log last: while it has its old name, this is done again after a crash. */
-	for (uint32_t i = rk_countof(suffix); (err == RK_OK || err == RK_NOT_FOUND) && i-- > 0;) {
+	for (uint32_t i = rk_countof(suffix); i-- > 0 && (err == RK_OK || err == RK_NOT_FOUND);) {
 		snprintf(a, sizeof a, "%s%s", suffix[i], from_tail);
 		snprintf(b, sizeof b, "%s%s", suffix[i], to_tail);
 		if (!st_segment_path(l, base, a, from) || !st_segment_path(l, base, b, to))

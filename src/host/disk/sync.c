@@ -52,9 +52,11 @@ host_disk_of(const struct host_world *w, const char *path)
 struct host_pool *
 host_workers_of_disk(struct host_world *w, uint8_t disk)
 {
-	if (disk > 0 && w->disk[disk] == NULL && !w->ending)
+	if (disk == 0 || w->ending)
+		return &w->pool;
+	if (w->disk[disk] == NULL)
 		w->disk[disk] = host_pool_beside(&w->pool);
-	return w->disk[disk] != NULL && !w->ending ? w->disk[disk] : &w->pool;
+	return w->disk[disk] != NULL ? w->disk[disk] : &w->pool;
 }
 
 struct host_pool *
