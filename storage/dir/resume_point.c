@@ -7,7 +7,7 @@
 /* Positions in a point. */
 enum { END = 0, SEGMENT = 8, POS = 16, CRC = 20, EPOCH = 24, SINCE_ENTRY = 28, MAX_MS = 32, MAX_LAST = 40,
 	COUNTS = 48, SNAPSHOT = 64, COMPANION = 68, HEAD = 72 };
-enum { BATCH_CRC_AT = 17, STATE_MAX = 256 << 20, READ_BYTES = 4096 };
+enum { STATE_MAX = 256 << 20, READ_BYTES = 4096 };
 
 static const struct {
 	const char *suffix;
@@ -75,7 +75,7 @@ void
 st_resume_note(struct st_log *l, const struct st_segment *s, const uint8_t *head, uint32_t pos)
 {
 	l->hot->resume.last = (struct st_last_batch){.segment = s->base, .end = kp_batch_last(head) + 1, .pos = pos,
-	    .len = (uint32_t)kp_batch_bytes(head), .crc = rk_get32(head + BATCH_CRC_AT), .epoch = kp_batch_epoch(head)};
+	    .len = (uint32_t)kp_batch_bytes(head), .crc = kp_batch_crc(head), .epoch = kp_batch_epoch(head)};
 }
 
 struct st_segment *
