@@ -1,6 +1,7 @@
 /* json.c - a recursive-descent parser; see json.h. */
 #include "base/formats/json.h"
 #include "base/formats/utf8.h"
+#include "base/set.h"
 
 struct read {
 	const char *begin;
@@ -187,33 +188,38 @@ by_hash(const void *a, const void *b)
 }
 
 static bool
-unique(struct read *r, const struct rk_json *object)
+has_duplicates(struct read *r, const struct rk_json *object)
 {
 	uint64_t *hash = rk_arena_get(r->arena, object->count, sizeof *hash);
 	uint32_t n = 0;
 
 	if (hash == NULL)
-		return wrong(r, too_long);
+		return !wrong(r, too_long);
 	for (const struct rk_json *m = object->first; m != NULL; m = m->next)
 		hash[n++] = rk_hash(m->name.at, (size_t)m->name.len, 1);
 	qsort(hash, n, sizeof *hash, by_hash);
 	for (uint32_t i = 1; i < n; i++)
 		if (hash[i] == hash[i - 1])
-			return wrong(r, "duplicate key in an object");
-	return true;
+			return true;
+	return false;
 }
 
-/* Gives the value of m to an earlier member with the same key. False: there is none. */
+/* Gives the value of each repeated key to the first member with that key. */
 static bool
-replace_member(struct rk_json *object, struct rk_json *m)
+merge_duplicates(struct read *r, struct rk_json *object)
 {
-	for (struct rk_json *earlier = object->first; earlier != NULL; earlier = earlier->next)
-		if (rk_str_eq(earlier->name, m->name)) {
-			m->next = earlier->next;
-			*earlier = *m;
-			return true;
-		}
-	return false;
+	struct rk_set keys = rk_set_make(r->arena, object->count);
+	struct rk_json **distinct = rk_arena_get(r->arena, object->count, sizeof *distinct);
+
+	for (struct rk_json *m = object->first; m != NULL && !r->arena->over; m = m->next)
+		distinct[rk_set_add(&keys, m->name, 0)->index] = m;
+	if (r->arena->over)
+		return wrong(r, too_long);
+	object->first = distinct[0];
+	object->count = keys.count;
+	for (uint32_t i = 0; i < keys.count; i++)
+		distinct[i]->next = i + 1 < keys.count ? distinct[i + 1] : NULL;
+	return true;
 }
 
 static bool
@@ -242,14 +248,14 @@ read_members(struct read *r, struct rk_json *j, char end)
 			return expected(r, end == '}' ? "',' or '}' expected" : "',' or ']' expected");
 		if ((end == '}' && !read_key(r, m)) || !read_value(r, m))
 			return false;
-		if (end == '}' && r->lenient && replace_member(j, m))
-			continue;
 		*last = m;
 		last = &m->next;
 		j->count++;
 	}
 	r->depth--;
-	return end == ']' || r->lenient || unique(r, j);
+	if (end == ']' || !has_duplicates(r, j))
+		return true;
+	return r->lenient ? merge_duplicates(r, j) : wrong(r, "duplicate key in an object");
 }
 
 static bool

@@ -19,6 +19,13 @@ cmd_fail(const struct cmd_args *a, const char *fmt, ...)
 	return 1;
 }
 
+int
+cmd_say(const char *fmt, ...)
+{
+	(void)fmt;
+	return 1;
+}
+
 /* --- a broker that only tells its versions */
 
 static struct broker {

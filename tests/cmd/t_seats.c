@@ -18,6 +18,13 @@ cmd_fail(const struct cmd_args *a, const char *fmt, ...)
 	return 1;
 }
 
+int
+cmd_say(const char *fmt, ...)
+{
+	(void)fmt;
+	return 1;
+}
+
 /* Brokers 1 to 4; 1 and 2 in rack a, 3 in b, 4 in c; with so many replicas each. */
 static void
 hold(int64_t one, int64_t two, int64_t three, int64_t four)

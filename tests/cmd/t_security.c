@@ -22,6 +22,13 @@ cmd_fail(const struct cmd_args *a, const char *fmt, ...)
 	return 1;
 }
 
+int
+cmd_say(const char *fmt, ...)
+{
+	(void)fmt;
+	return 1;
+}
+
 static void
 go_somewhere(void)
 {

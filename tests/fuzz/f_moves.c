@@ -27,6 +27,13 @@ cmd_fail(const struct cmd_args *a, const char *fmt, ...)
 	return 1;
 }
 
+int
+cmd_say(const char *fmt, ...)
+{
+	(void)fmt;
+	return 1;
+}
+
 static void
 taken(const struct cmd_reassign *r)
 {

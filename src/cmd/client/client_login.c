@@ -22,12 +22,12 @@ static bool
 token_of(struct cmd_client *c, struct access_client *a)
 {
 	char why[600];
-	const struct host_token *t = cmd_token(&c->props, why, sizeof why);
+	const struct host_token *t = cmd_token(&c->props, &c->arena, why, sizeof why);
 
 	if (t == NULL)
 		return cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "cannot get an OAUTHBEARER token: %s", why);
-	a->user = rk_arena_str(&c->arena, rk_str_of(t->user));
-	a->password = rk_arena_str(&c->arena, rk_str_of(t->text));
+	a->user = rk_str_of(t->user);
+	a->password = rk_str_of(t->text);
 	a->extensions = access_jaas_all(cmd_jaas(&c->props), "extension_", &c->arena);
 	return true;
 }

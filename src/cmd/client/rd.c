@@ -195,6 +195,7 @@ cmd_rd_conf(const struct cmd_args *a, const struct cmd_props *props, struct cmd_
 		return NULL;
 	conf = rd->conf_new();
 	s->a = a;
+	s->props = props;
 	rd->conf_set_opaque(conf, s);
 	rd->conf_set_error_cb(conf, on_error);
 	rd->conf_set_log_cb(conf, on_log);
@@ -306,7 +307,7 @@ cmd_rd_open(
 	}
 	if (!rk_str_int(rk_str_of(cmd_props_get(props, "linger.ms")), &s->linger_ms))
 		s->linger_ms = 0;
-	cmd_token_start(rd, rk);
+	cmd_token_start(rd, rk, props);
 	cmd_rd_listen();
 	return rk;
 }

@@ -76,7 +76,10 @@ struct cmd_rd_state {
 	void (*rebalance)(
 	    rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *);
 	struct cmd_rd_spread spread; /* cmd_rd_open sets batch */
-	const struct cmd_rd_trust *trust; /* rd_trust.c; NULL: no trust store is set */
+	const struct cmd_props *props; /* for OAUTHBEARER; they must outlive the client */
+	struct cmd_rd_trust *trust; /* rd_trust.c; NULL: no trust store is set */
+	int store_fds[3];           /* the files in memory that hold the trust store, the key and the certificate */
+	uint32_t store_count;
 	int64_t linger_ms;
 	/* The clock of cmd_rd_keep_waiting: since when records have waited without an acknowledgement; 0: none wait. */
 	int64_t stalled_ms;
@@ -99,6 +102,8 @@ bool cmd_rd_put(struct cmd_rd_state *, const struct cmd_rd *, rd_kafka_conf_t *,
 struct host_keystore;
 void cmd_rd_trust(const struct cmd_rd *, rd_kafka_conf_t *, struct cmd_rd_state *, struct host_keystore *,
     bool allow_weak);
+/* Frees the state's stores after its client was destroyed. A command that then exits need not call it. */
+void cmd_rd_release(struct cmd_rd_state *);
 /* Kafka's name of the first setting that a text of librdkafka's speaks of; NULL: none. */
 const char *cmd_rd_java_name(const char *text);
 /* A client of these properties; first, when no encryption is asked for, whether any bootstrap

@@ -29,19 +29,20 @@ struct job {
 	const struct cmd_rd *rd;
 	rd_kafka_conf_t *conf;
 	const struct cmd_props *props;
+	struct cmd_rd_state *state;
 };
 
 static bool
 refuse(const char *key, const char *value, const char *fmt, ...)
 {
+	char reason[600];
 	va_list ap;
 
-	fprintf(stderr, "org.apache.kafka.common.config.ConfigException: Invalid value %s for configuration %s: ",
-	    value, key);
 	va_start(ap, fmt);
-	vfprintf(stderr, fmt, ap);
+	vsnprintf(reason, sizeof reason, fmt, ap);
 	va_end(ap);
-	fputc('\n', stderr);
+	cmd_say("org.apache.kafka.common.config.ConfigException: Invalid value %s for configuration %s: %s",
+	    value, key, reason);
 	return false;
 }
 
@@ -233,8 +234,11 @@ put_part(const struct job *j, const char *key, const char *to, const struct host
 {
 	char path[40];
 
-	return host_keystore_file(s, private, path) ? put(j, key, to, path)
-						    : store_wrong(j, key, "...", s, "out of memory");
+	if (!host_keystore_file(s, private, path))
+		return store_wrong(j, key, "...", s, "out of memory");
+	rk_assert(j->state->store_count < rk_countof(j->state->store_fds));
+	j->state->store_fds[j->state->store_count++] = atoi(strrchr(path, '/') + 1);
+	return put(j, key, to, path);
 }
 
 static bool
@@ -346,7 +350,7 @@ bool
 cmd_rd_put(struct cmd_rd_state *state, const struct cmd_rd *rd, rd_kafka_conf_t *conf, const struct cmd_props *props)
 {
 	const struct cmd_args *a = state->a;
-	struct job j = {a, rd, conf, props};
+	struct job j = {a, rd, conf, props, state};
 	const char *security = cmd_props_get(props, "security.protocol");
 	const char *versions = cmd_props_get(props, "ssl.enabled.protocols");
 	bool ok = put_jaas(&j);

@@ -9,15 +9,14 @@
 #include "src/host/tls/keystore.h"
 #include "src/host/tls/tls.h"
 
-/* Lives as long as the process, because librdkafka's threads use it until they end. */
+/* Lives until cmd_rd_release, because librdkafka's threads use it until they end. */
 struct cmd_rd_trust {
 	STACK_OF(X509) *certs; /* the anchors come first */
 	int anchors;
 	bool allow_weak;
-	struct cmd_rd_trust *next;
 };
 
-static struct cmd_rd_trust *all;
+static _Thread_local struct cmd_rd_trust *volatile newest; /* for LeakSanitizer: commands exit without a release */
 /* OpenSSL reports a chain from the top down, and each broker has its own thread. */
 static _Thread_local bool saw_anchor;
 
@@ -117,7 +116,17 @@ cmd_rd_trust(const struct cmd_rd *rd, rd_kafka_conf_t *conf, struct cmd_rd_state
 		rk_assert(sk_X509_push(s->cert, x) > 0);
 	t->certs = X509_chain_up_ref(s->cert);
 	t->allow_weak = allow_weak;
-	t->next = all;
-	state->trust = all = t;
+	state->trust = newest = t;
 	rk_assert(t->certs != NULL);
+}
+
+void
+cmd_rd_release(struct cmd_rd_state *state)
+{
+	if (state->trust != NULL)
+		sk_X509_pop_free(state->trust->certs, X509_free);
+	rk_mem_put(state->trust);
+	state->trust = NULL;
+	while (state->store_count > 0)
+		close(state->store_fds[--state->store_count]);
 }

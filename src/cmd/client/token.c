@@ -1,4 +1,4 @@
-/* token.c - one token for all connections of a program, had anew when it is about to end. */
+/* token.c - one token for all connections with the same settings, had anew when it is about to end. */
 #include <pthread.h>
 #include "src/cmd/client/jaas.h"
 #include "src/cmd/client/token.h"
@@ -7,8 +7,7 @@ enum { SOON_MS = 30000 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* librdkafka asks from a thread of its own */
 static struct host_token last;
-static const struct cmd_props *lent;
-static const struct cmd_rd *library;
+static char *last_settings; /* those that last was issued for */
 
 /* A property by Java's name, or by librdkafka's. */
 static const char *
@@ -44,34 +43,71 @@ wall_ms(void)
 	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-const struct host_token *
-cmd_token(const struct cmd_props *p, char *why, size_t why_size)
+/* The properties that decide whose token it is, as one text. */
+static const char *
+identity(const struct cmd_props *p, struct rk_arena *a)
+{
+	const char *text = "";
+
+	for (uint32_t i = 0; i < p->count && text != NULL; i++)
+		if (strncmp(p->at[i].key, "sasl.", 5) == 0 || strncmp(p->at[i].key, "ssl.key", 7) == 0)
+			text = rk_arena_print(a, "%s%s=%zu:%s", text, p->at[i].key, strlen(p->at[i].value), p->at[i].value).at;
+	return text;
+}
+
+/* The caller holds the lock. */
+static bool
+refresh(const struct cmd_props *p, struct rk_arena *a, char *why, size_t why_size)
 {
 	struct host_token_words words = {p, value, cmd_jaas(p), NULL};
+	const char *settings = identity(p, a);
 	struct host_fetch f;
+
+	if (settings == NULL) {
+		snprintf(why, why_size, "the SASL settings are too long");
+		return false;
+	}
+	if (last_settings == NULL || strcmp(settings, last_settings) != 0) {
+		host_token_free(&last);
+		rk_mem_put(last_settings);
+		last_settings = rk_mem_str(settings, strlen(settings));
+	}
+	return (last.text != NULL && last.ends_ms > wall_ms() + SOON_MS)
+	    || (host_token_plan(&words, a, &f, why, why_size) && host_token_get(&f, &last, why, why_size));
+}
+
+const struct host_token *
+cmd_token(const struct cmd_props *p, struct rk_arena *to, char *why, size_t why_size)
+{
+	struct host_token *copy = NULL;
 	struct rk_arena a;
 
-	if (last.text != NULL && last.ends_ms > wall_ms() + SOON_MS)
-		return &last;
-	rk_arena_init(&a, 1 << 20);
-	bool good = host_token_plan(&words, &a, &f, why, why_size) && host_token_get(&f, &last, why, why_size);
+	rk_arena_init(&a, 8 << 20);
+	snprintf(why, why_size, "out of memory");
+	pthread_mutex_lock(&lock);
+	if (refresh(p, &a, why, why_size) && (copy = rk_arena_get(to, 1, sizeof *copy)) != NULL)
+		*copy = (struct host_token){ (char *)rk_arena_str(to, rk_str_of(last.text)).at,
+			(char *)rk_arena_str(to, rk_str_of(last.user)).at, last.made_ms, last.ends_ms };
+	pthread_mutex_unlock(&lock);
 	rk_arena_free(&a);
-	return good ? &last : NULL;
+	return to->over ? NULL : copy;
 }
 
 static void
 wanted(rd_kafka_t *rk, const char *config, void *opaque)
 {
+	const struct cmd_rd_state *s = opaque;
+	const struct cmd_rd *library = cmd_rd(s->a);
+	struct rk_arena a;
 	char why[600];
 
 	(void)config;
-	(void)opaque;
-	pthread_mutex_lock(&lock);
-	const struct host_token *t = cmd_token(lent, why, sizeof why);
+	rk_arena_init(&a, 8 << 20);
+	const struct host_token *t = cmd_token(s->props, &a, why, sizeof why);
 	if (t == NULL || library->oauthbearer_set_token(rk, t->text, t->ends_ms, t->user, NULL, 0, why, sizeof why)
 		!= RD_KAFKA_RESP_ERR_NO_ERROR)
 		library->oauthbearer_set_token_failure(rk, why);
-	pthread_mutex_unlock(&lock);
+	rk_arena_free(&a);
 }
 
 void
@@ -79,15 +115,13 @@ cmd_token_lend(const struct cmd_rd *rd, rd_kafka_conf_t *conf, const struct cmd_
 {
 	if (!cmd_token_wanted(p))
 		return;
-	lent = p;
-	library = rd;
 	rd->conf_set_oauthbearer_token_refresh_cb(conf, wanted);
 	rd->conf_enable_sasl_queue(conf, 1);
 }
 
 void
-cmd_token_start(const struct cmd_rd *rd, rd_kafka_t *rk)
+cmd_token_start(const struct cmd_rd *rd, rd_kafka_t *rk, const struct cmd_props *p)
 {
-	if (lent != NULL)
+	if (cmd_token_wanted(p))
 		rd->error_destroy(rd->sasl_background_callbacks_enable(rk));
 }

@@ -101,17 +101,23 @@ control(BIO *b, int what, long n, void *p)
 	return what == BIO_CTRL_FLUSH;
 }
 
+static BIO_METHOD *method;
+
+static void
+make_method(void)
+{
+	method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "command");
+	rk_assert(method != NULL && BIO_meth_set_read(method, give) == 1 && BIO_meth_set_write(method, take) == 1
+		  && BIO_meth_set_ctrl(method, control) == 1);
+}
+
 static BIO *
 network(struct cmd_wire *w)
 {
-	static BIO_METHOD *m;
+	static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
 
-	if (m == NULL) {
-		m = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "command");
-		rk_assert(m != NULL && BIO_meth_set_read(m, give) == 1 && BIO_meth_set_write(m, take) == 1
-			  && BIO_meth_set_ctrl(m, control) == 1);
-	}
-	BIO *b = BIO_new(m);
+	rk_assert(CRYPTO_THREAD_run_once(&once, make_method) == 1);
+	BIO *b = BIO_new(method);
 	rk_assert(b != NULL);
 	BIO_set_data(b, w);
 	BIO_set_init(b, 1);

@@ -32,6 +32,7 @@ struct job {
 	const struct cmd_rd *rd;
 	rd_kafka_t *producer, *consumer;
 	struct cmd_rd_state out, in;
+	struct cmd_props producer_props, consumer_props; /* they outlive the clients */
 	/* From the options, or from their places in the old form. */
 	const char *servers, *topic, *acks, *config;
 	int64_t records, size, key_size, headers, header_key_size, header_size;
@@ -299,28 +300,26 @@ find_topic(struct job *j)
 static bool
 open_both(struct job *j)
 {
-	struct cmd_props out = {0}, in = {0};
+	struct cmd_props *out = &j->producer_props, *in = &j->consumer_props;
 
-	if (!cmd_props_from(j->a, &out, j->config) || !cmd_props_from(j->a, &in, j->config))
+	if (!cmd_props_from(j->a, out, j->config) || !cmd_props_from(j->a, in, j->config))
 		return false;
-	cmd_props_set(&out, "bootstrap.servers", j->servers);
-	cmd_props_set(&in, "bootstrap.servers", j->servers);
-	cmd_props_set(&out, "linger.ms", "0");
-	cmd_props_set(&out, "acks", j->acks);
-	cmd_props_set(&in, "enable.auto.commit", "false");
-	cmd_props_set(&in, "allow.auto.create.topics", "false");
-	if (cmd_props_get(&in, "group.id") == NULL)
+	cmd_props_set(out, "bootstrap.servers", j->servers);
+	cmd_props_set(in, "bootstrap.servers", j->servers);
+	cmd_props_set(out, "linger.ms", "0");
+	cmd_props_set(out, "acks", j->acks);
+	cmd_props_set(in, "enable.auto.commit", "false");
+	cmd_props_set(in, "allow.auto.create.topics", "false");
+	if (cmd_props_get(in, "group.id") == NULL)
 		cmd_props_set(
-		    &in, "group.id", "e2e-latency"); /* librdkafka wants one; nobody joins it */
+		    in, "group.id", "e2e-latency"); /* librdkafka wants one; nobody joins it */
 	j->out.delivered = delivered;
 	j->out.arg = j;
 	bool ok = (j->rd = cmd_rd(j->a)) != NULL
-		  && (j->producer = cmd_rd_open(j->a, RD_KAFKA_PRODUCER, &out, &j->out)) != NULL
-		  && (j->consumer = cmd_rd_open(j->a, RD_KAFKA_CONSUMER, &in, &j->in)) != NULL;
+		  && (j->producer = cmd_rd_open(j->a, RD_KAFKA_PRODUCER, out, &j->out)) != NULL
+		  && (j->consumer = cmd_rd_open(j->a, RD_KAFKA_CONSUMER, in, &j->in)) != NULL;
 	if (ok)
 		j->rd->poll_set_consumer(j->consumer);
-	cmd_props_free(&out);
-	cmd_props_free(&in);
 	return ok;
 }
 
@@ -437,6 +436,8 @@ run(struct cmd_args *a)
 	}
 	if (j.producer != NULL)
 		j.rd->destroy(j.producer);
+	cmd_props_free(&j.producer_props);
+	cmd_props_free(&j.consumer_props);
 	rk_mem_put(j.value);
 	rk_mem_put(j.key);
 	rk_mem_put(j.header_key);
