@@ -266,7 +266,7 @@ man_option(const struct cmd_spec *s, const struct cmd_opt *o, FILE *f)
 void
 cmd_print_man(const struct cmd_spec *s, FILE *f)
 {
-	bool daemon = strcmp(s->name, "server") == 0;
+	bool daemon = strcmp(s->name, "server") == 0, worker = strcmp(s->name, "connect") == 0;
 
 	fputs(".TH ROOKERY\\-", f);
 	for (const char *p = s->name; *p != 0; p++)
@@ -276,6 +276,7 @@ cmd_print_man(const struct cmd_spec *s, FILE *f)
 	roff(f, s->summary);
 	fprintf(f, "\n.SH SYNOPSIS\n.B rookery %s\n", s->name);
 	fputs(daemon           ? "[\\fIserver.properties\\fR] [\\fIoption\\fR ...]\n"
+	      : worker         ? "\\fIworker.properties\\fR [\\fIconnector\\fR ...] [\\fIoption\\fR ...]\n"
 	      : s->act != NULL ? "\\fIaction\\fR [\\fIoption\\fR ...]\n"
 			       : "[\\fIoption\\fR ...]\n",
 	    f);
