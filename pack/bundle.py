@@ -36,6 +36,7 @@ unmodified, and you can replace them. Files that end in .a are linked into bin/r
 library, run `apt-get source SOURCE=VERSION`; https://snapshot.debian.org keeps Debian's earlier versions.
 
 """
+WORKER_FILES = "rookery-connect-worker", "connect.properties"  # not in the archive; see README.md
 METADATA = """\
 Metadata-Version: 2.1
 Name: rookery-server
@@ -152,7 +153,7 @@ def owned_by_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
 def archive(work: Path, options: argparse.Namespace) -> Path:
     top = work / f"rookery-{options.version}"
     for folder in "bin", "share":  # not the systemd unit and its setup, which have absolute paths
-        shutil.copytree(options.installed / folder, top / folder, symlinks=True)
+        shutil.copytree(options.installed / folder, top / folder, symlinks=True, ignore=shutil.ignore_patterns(*WORKER_FILES))
     check_portable(stage(top, top / "licenses", options))
     file = work / f"{top.name}-linux-{platform.machine()}.tar.gz"
     with tarfile.open(file, "w:gz", compresslevel=6) as tar:
