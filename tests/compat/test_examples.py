@@ -25,6 +25,7 @@ SUITES = [
     ("recovery", "New addresses for all controllers", "e2e/test_client_health.py"),
     ("cluster", "(Prepare a new|Add a|Remove a|Grow|Convert) .*", "compat/manual.py"),
     ("cluster", r"Prepare the machines|\d\. .*", "compat/guides.py"),
+    ("connect", ".*", "interop/connect/test_manual.py"),
     ("quickstart", ".*", "compat/guides.py"),
     ("troubleshooting", "A client connects and then times out", "compat/guides.py"),
     ("troubleshooting", "Clients pause when a broker hangs", "interop/faults/test_failover.py"),
@@ -389,6 +390,25 @@ def test_java_connect(java_applications, reader, start_cluster):
     (worker,) = take("applications", "Kafka Connect")
     start_java(reader, "connect-distributed", worker.text)
     reader.check("the worker is healthy", until(lambda: '"healthy"' in get("http://127.0.0.1:8083/health"), 300))
+
+
+@pytest.fixture(scope="session")
+def quix_python():
+    """Installs Quix Streams once, where the suite apps-quix does, and returns its interpreter."""
+    venv = Path(os.environ.get("ROOKERY_TEST_CACHE", Path.home() / ".cache/rookery-tests"), "quix")
+    if not (venv / "bin/pip").exists():
+        subprocess.run(["python3", "-m", "venv", venv], check=True)
+    subprocess.run([venv / "bin/pip", "install", "-q", "quixstreams"], check=True)
+    return venv / "bin/python"
+
+
+@pytest.mark.long
+def test_quix_streams(quix_python, reader, start_node):
+    start_node()
+    program, use = take("applications", "Quix Streams")
+    Path("count.py").write_text(program.text)
+    start_in(reader, ".", f"{quix_python} count.py")
+    reader.run(use)
 
 
 @pytest.mark.long
