@@ -20,6 +20,8 @@ PKG_CHECK_MODULES([PCRE2], [libpcre2-8])
 PKG_CHECK_MODULES([XXHASH], [libxxhash])
 PKG_CHECK_MODULES([EXPAT], [expat >= 2.4])
 PKG_CHECK_MODULES([RDKAFKA], [rdkafka])
+# Only the Connect worker links libpq, whose pipeline mode came with version 14.
+PKG_CHECK_MODULES([PQ], [libpq >= 14])
 # libcurl is loaded when it is first needed, so its headers are enough.
 PKG_CHECK_MODULES([CURL], [libcurl >= 7.85])
 PKG_CHECK_MODULES([CRYPTO], [openssl >= 3])

@@ -25,6 +25,7 @@ create(uint8_t flags, struct cmd_props *props, struct rk_arena *a)
 	cmd_props_set(props, "decimal.format", flags & NUMERIC ? "NUMERIC" : "BASE64");
 	cmd_props_set(props, "replace.null.with.default", flags & DEFAULTS ? "true" : "false");
 	rk_assert(connect_config_check(&config, &problems));
+	/* cppcheck-suppress returnDanglingLifetime ; the state is in the arena */
 	return connect_json_converter.create(NULL, &config, &problems);
 }
 

@@ -58,7 +58,7 @@ read_message(struct rk_str bytes, struct rk_arena *a)
 static void
 read_row(struct rk_str bytes)
 {
-	struct rk_str values[4];
+	struct rk_str values[4] = { 0 };
 	char *row = rk_mem_get((size_t)bytes.len + 1);
 
 	for (uint32_t count = 0; count <= rk_countof(values); count++) {

@@ -1,0 +1,105 @@
+/* client.c - see client.h. */
+#include "src/connect/kafka/client.h"
+#include "src/connect/kafka/admin.h"
+#include "src/host/connect/system.h"
+
+static _Thread_local char last_report[700];
+
+void
+connect_client_report(const char *fmt, va_list ap)
+{
+	vsnprintf(last_report, sizeof last_report, fmt, ap);
+	rk_say(RK_WARN, "Client configuration: %s", last_report);
+}
+
+bool
+connect_is_java_client_key(const char *key)
+{
+	static const char *names[] = {
+#define RD(name, to, kind, least, words) name,
+#include "src/cmd/client/rd.tbl"
+#undef RD
+		"bootstrap.servers", "partition.assignment.strategy", "group.protocol", "sasl.jaas.config", "ssl.key.password",
+		"ssl.cipher.suites", "ssl.endpoint.identification.algorithm"
+	};
+
+	return connect_list_find((struct connect_list){ names, rk_countof(names) }, rk_str_of(key)) >= 0
+	    || connect_after_prefix(key, "ssl.keystore.") != NULL || connect_after_prefix(key, "ssl.truststore.") != NULL
+	    || connect_after_prefix(key, "sasl.oauthbearer.") != NULL;
+}
+
+bool
+connect_client_error(struct connect_error *e, rd_kafka_resp_err_t code, const char *text)
+{
+	bool permanent = code > 0 ? connect_is_permanent(rk_err_of_wire((int16_t)code))
+	    : code == RD_KAFKA_RESP_ERR__INVALID_ARG || code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION
+	    || code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE || code == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET
+	    || code == RD_KAFKA_RESP_ERR__BAD_MSG || code == RD_KAFKA_RESP_ERR__BAD_COMPRESSION;
+
+	return (permanent ? connect_fail : connect_retry)(e, "%s", text == NULL ? rd_kafka_err2str(code) : text);
+}
+
+void
+connect_client_note_failure(struct connect_client *c, rd_kafka_resp_err_t code, const char *text)
+{
+	if (!c->has_failed)
+		connect_client_error(&c->failure, code, text);
+	c->has_failed = true;
+}
+
+static void
+on_error(rd_kafka_t *handle, int code, const char *reason, void *opaque)
+{
+	struct connect_client *c = opaque;
+	char text[500];
+
+	if (code == RD_KAFKA_RESP_ERR__FATAL)
+		connect_client_note_failure(c, rd_kafka_fatal_error(handle, text, sizeof text), text);
+	else if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION)
+		connect_client_note_failure(c, code, reason);
+	else if (code != RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+		rk_say_limited(&c->log_limit, host_clock_ms(), RK_WARN, "Task %s: %s", c->name, reason);
+}
+
+static void
+on_log(const rd_kafka_t *handle, int level, const char *facility, const char *text)
+{
+	(void)handle;
+	rk_say(level <= 3 && strcmp(facility, "FAIL") != 0 ? RK_WARN : RK_DEBUG, "librdkafka: %s", text);
+}
+
+bool
+connect_client_open(struct connect_client *c, struct connect_error *e)
+{
+	char why[500];
+
+	last_report[0] = '\0';
+	rd_kafka_conf_t *conf = cmd_rd_conf(NULL, &c->props, &c->state);
+	if (conf == NULL)
+		return connect_fail(e, "Invalid client configuration: %s", last_report);
+	rd_kafka_conf_set_error_cb(conf, on_error);
+	rd_kafka_conf_set_log_cb(conf, on_log);
+	if (c->delivered != NULL)
+		rd_kafka_conf_set_dr_msg_cb(conf, c->delivered);
+	c->handle = rd_kafka_new(c->delivered != NULL ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER, conf, why, sizeof why);
+	if (c->handle == NULL) {
+		rd_kafka_conf_destroy(conf);
+		return connect_fail(e, "Invalid client configuration: %s", why);
+	}
+	rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(c->handle)); /* it fails without OAUTHBEARER */
+	return true;
+}
+
+void
+connect_client_close(struct connect_client *c)
+{
+	if (c->handle != NULL && c->delivered != NULL) {
+		rd_kafka_purge(c->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+		rd_kafka_poll(c->handle, 0);
+	}
+	if (c->handle != NULL)
+		rd_kafka_destroy_flags(c->handle, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+	c->handle = NULL;
+	cmd_rd_release(&c->state);
+	cmd_props_free(&c->props);
+}

@@ -1,0 +1,246 @@
+/* main.c - rookery-connect-worker [--check] [--mode MODE] WORKER.properties [CONNECTOR]..., which `rookery
+ * connect` runs. */
+#include "base/formats/escape.h"
+#include "src/connect/file/file.h"
+#include "src/connect/kafka/client.h"
+#include "src/connect/postgres/postgres.h"
+#include "src/connect/rest/rest.h"
+#include "src/connect/subprocess/subprocess.h"
+
+/* Other threads use these until the process exits. */
+static struct rk_arena arena = { .limit = SIZE_MAX };
+static struct connect_settings settings;
+static struct connect_worker worker;
+static struct connect_rest rest;
+
+int
+cmd_fail(const struct cmd_args *args, const char *fmt, ...)
+{
+	va_list ap;
+
+	(void)args;
+	va_start(ap, fmt);
+	connect_client_report(fmt, ap);
+	va_end(ap);
+	return 1;
+}
+
+int
+cmd_say(const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	connect_client_report(fmt, ap);
+	va_end(ap);
+	return 1;
+}
+
+static int
+fail(const char *text)
+{
+	rk_say(RK_ERROR, "%s", text);
+	return 1;
+}
+
+static void
+register_plugins(struct connect_problems *problems)
+{
+	static const struct connect_plugin *const built_in[] = { connect_pg_sinks, connect_pg_sources, connect_file_connectors,
+		connect_converters, connect_cast_transforms, connect_field_transforms, connect_shape_transforms,
+		    connect_route_transforms,
+		connect_timestamp_transforms, connect_unwrap_transforms, connect_outbox_transforms };
+
+	for (uint32_t i = 0; i < rk_countof(built_in); i++)
+		connect_plugins_add(built_in[i]);
+	connect_subprocess_discover(&settings, &arena, problems);
+}
+
+/* --- connector files */
+
+/* A file has properties, a JSON object of them, or the body of a request that creates a connector. */
+static bool
+read_connector(const char *path, struct connect_stored *s, struct connect_error *e)
+{
+	char why[500];
+	size_t len;
+	char *text = cmd_file_read(path, RK_TEXT_JAVA, &len, why, sizeof why);
+	struct rk_str content = rk_str_trim(rk_arena_str(&arena, rk_str_of(text)));
+
+	*s = (struct connect_stored){ 0 };
+	rk_mem_put(text);
+	if (content.len > 0 && content.at[0] == '{') {
+		const struct rk_json *j = connect_json_parse(&arena, content, e), *config = rk_json_get(j, "config");
+		struct rk_str state = rk_json_text(j, "initial_state"), name = rk_json_text(j, "name");
+		if (j == NULL || !connect_props_from_json(&s->props, config != NULL ? config : j, e))
+			return connect_wrap(e, "%s", path);
+		if (name.len > 0)
+			cmd_props_set(&s->props, "name", name.at);
+		s->target = rk_str_is(state, "STOPPED") ? CONNECT_STOPPED : rk_str_is(state, "PAUSED") ? CONNECT_PAUSED
+		    : CONNECT_STARTED;
+	} else if (content.len < 0 || !cmd_props_load(&s->props, path, why, sizeof why)) {
+		return connect_fail(e, "%s", why);
+	}
+	s->name = connect_copy(&arena, rk_str_trim(rk_str_of(cmd_props_get(&s->props, "name"))));
+	if (s->name != NULL)
+		cmd_props_set(&s->props, "name", s->name);
+	return true;
+}
+
+/* Prints the connector's problems, each after the label, and returns their number. */
+static uint32_t
+print_problems(FILE *to, const char *label, const struct cmd_props *props)
+{
+	struct connect_connector c;
+
+	connect_connector_open(&c, &settings, props);
+	uint32_t count = c.problems.count;
+	for (uint32_t i = 0; i < count; i++) {
+		char *line = (char *)connect_print(&c.arena, "%s: %s", label, c.problems.at[i].text);
+		rk_mask_unprintable(line);
+		fprintf(to, "%s\n", line);
+	}
+	connect_connector_close(&c);
+	return count;
+}
+
+/* --- the check before a take-over */
+
+static bool
+config_topic_exists(struct cmd_client *c, void *exists)
+{
+	struct connect_config config = connect_settings_config(&settings, &arena);
+	int32_t *leaders, count;
+
+	*(bool *)exists = connect_find_leaders(c, connect_config_text(&config, "config.storage.topic"), false, &leaders,
+	    &count);
+	return *(bool *)exists || c->err == RK_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+static int
+check(const struct connect_stored *files, char **paths, int file_count)
+{
+	struct connect_list names = { 0 };
+	struct connect_admin admin;
+	struct connect_stored s;
+	struct connect_error e;
+	uint32_t unsupported = 0;
+	bool exists = false;
+
+	connect_admin_init(&admin, &settings.props);
+	if (settings.is_distributed && (!connect_admin_run(&admin, config_topic_exists, &exists, 0, &e)
+	    || (exists && (!connect_worker_init(&worker, &e) || !connect_table_sync(worker.configs,
+	    CONNECT_ADMIN_TIMEOUT_MS, &e)))))
+		return fail(e.text);
+	if (exists)
+		names = connect_stored_names(&worker, &arena);
+	else if (settings.is_distributed)
+		puts("The config topic does not exist, so there are no connectors to take over.");
+	for (uint32_t i = 0; i < names.count; i++) {
+		connect_stored_read(&worker, &arena, names.at[i], &s);
+		unsupported += print_problems(stdout, s.name, &s.props) > 0;
+		cmd_props_free(&s.props);
+	}
+	for (int i = 0; i < file_count; i++)
+		unsupported += print_problems(stdout, paths[i], &files[i].props) > 0;
+	printf("%u of %u connectors can run on this worker.\n", names.count + (uint32_t)file_count - unsupported,
+	    names.count + (uint32_t)file_count);
+	return unsupported > 0;
+}
+
+/* --- running */
+
+struct files {
+	struct connect_stored *at;
+	int count;
+};
+
+static void
+quit(void *server, int status)
+{
+	host_rest_quit(server, status);
+}
+
+/* Creates the connectors of the command line, or updates their configs, once the worker is ready. */
+static void
+store_connectors(void *arg)
+{
+	const struct files *files = arg;
+	struct rk_arena a = CONNECT_ARENA;
+	struct connect_error e;
+
+	while (!worker.is_ready)
+		host_sleep_ms(10);
+	for (const struct connect_stored *file = files->at; file < files->at + files->count; file++) {
+		struct connect_entries entries = { 0 };
+		struct rk_str old = connect_table_get(worker.configs, &a, rk_arena_print(&a, "connector-%s", file->name)).value;
+		if (old.len < 0 && file->target != CONNECT_STARTED)
+			connect_entries_add_target(&entries, &a, file->name, file->target);
+		connect_entries_add_config(&entries, &a, file->name, &file->props);
+		if (!rk_str_eq(old, entries.at[entries.count - 1].value) && !connect_table_put(worker.configs, entries, 60000, &e))
+			host_rest_quit(rest.server, fail(e.text));
+	}
+	host_event_set(worker.runtime.wakeup);
+	rk_arena_free(&a);
+}
+
+static int
+serve(struct files *files, char **paths)
+{
+	struct connect_error e;
+	uint32_t problems = 0;
+
+	for (int i = 0; i < files->count; i++) {
+		problems += print_problems(stderr, paths[i], &files->at[i].props);
+		for (int k = 0; k < i && problems == 0; k++)
+			if (strcmp(files->at[k].name, files->at[i].name) == 0)
+				return fail(connect_print(&arena, "%s and %s have the same connector name.", paths[k], paths[i]));
+	}
+	if (problems > 0 || cmd_rd(NULL) == NULL)
+		return 1;
+	if (!connect_worker_init(&worker, &e) || !connect_rest_open(&rest, &worker, &arena, &e))
+		return fail(e.text);
+	worker.quit = quit;
+	worker.quit_arg = rest.server;
+	if (!connect_worker_start(&worker) || (files->count > 0 && !host_thread_spawn("files", store_connectors, files)))
+		return fail(connect_print(&arena, "Cannot start a thread: %s", strerror(errno)));
+	int status = host_rest_run(rest.server);
+	connect_worker_stop(&worker);
+	return status;
+}
+
+static int
+run(int argc, char **argv)
+{
+	static struct files files;
+	struct connect_problems problems = { &arena, NULL, 0 };
+	struct connect_error e;
+	int at = 1;
+
+	bool only_checks = at < argc && strcmp(argv[at], "--check") == 0;
+	at += only_checks;
+	const char *mode = at + 1 < argc && strcmp(argv[at], "--mode") == 0 ? argv[at + 1] : NULL;
+	at += mode == NULL ? 0 : 2;
+	if (at == argc || argv[at][0] == '-')
+		return fail("Run this program through `rookery connect`.");
+	connect_settings_load(&settings, argv[at], mode, &problems);
+	if (problems.count == 0)
+		register_plugins(&problems);
+	for (uint32_t i = 0; i < problems.count; i++)
+		rk_say(RK_ERROR, "%s: %s", argv[at], problems.at[i].text);
+	if (problems.count > 0)
+		return 1;
+	worker.settings = &settings;
+	files = (struct files){ connect_alloc(&arena, (size_t)argc, sizeof *files.at), argc - at - 1 };
+	for (int i = 0; i < files.count; i++)
+		if (!read_connector(argv[at + 1 + i], &files.at[i], &e))
+			return fail(e.text);
+	return only_checks ? check(files.at, argv + at + 1, files.count) : serve(&files, argv + at + 1);
+}
+
+int
+main(int argc, char **argv)
+{
+	host_process_prepare();
+	host_process_exit(run(argc, argv));
+}

@@ -1,0 +1,293 @@
+/* catalog.c - the tables that the PostgreSQL source captures, and their schemas. */
+#include "src/connect/postgres/source.h"
+
+enum { TYPE_DEPTH_MAX = 100 };
+
+static uint32_t
+oid_at(const PGresult *r, int row, int column)
+{
+	return (uint32_t)strtoul(PQgetvalue(r, row, column), NULL, 10);
+}
+
+/* --- tables */
+
+bool
+connect_pg_is_captured(struct connect_pg_source *src, const char *schema, const char *table, bool *captured)
+{
+	char name[300];
+
+	snprintf(name, sizeof name, "%s.%s", schema, table);
+	*captured = *schema != '\0' && connect_after_prefix(schema, "pg_") == NULL && strcmp(schema, "information_schema") != 0
+	    && strcmp(table, "spatial_ref_sys") != 0;
+	return !*captured || (connect_pg_filter_passes(src->options.schemas, schema, captured, src->error)
+	    && (!*captured || connect_pg_filter_passes(src->options.tables, name, captured, src->error)));
+}
+
+/* Adds the rows that are captured, were not taken yet, and match the pattern if there is one. */
+static bool
+take_tables(struct connect_pg_source *src, const PGresult *r, bool *taken, struct connect_regex *pattern,
+    struct rk_arena *a, struct connect_pg_table_names *all)
+{
+	for (int i = 0; i < PQntuples(r); i++) {
+		const char *schema = PQgetvalue(r, i, 1), *name = PQgetvalue(r, i, 2);
+		bool matches = !taken[i];
+		if (matches && pattern != NULL && !connect_regex_match(pattern, rk_str_of(PQgetvalue(r, i, 3)), &matches, src->error))
+			return false;
+		if (matches && !connect_pg_is_captured(src, schema, name, &matches))
+			return false;
+		if (!matches)
+			continue;
+		taken[i] = true;
+		struct connect_pg_table_name t = { oid_at(r, i, 0), connect_print(a, "%s", schema), connect_print(a, "%s", name),
+			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)) };
+		connect_append(a, all->at, all->count) = t;
+	}
+	return true;
+}
+
+bool
+connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, struct rk_arena *a,
+    struct connect_pg_table_names *all)
+{
+	struct connect_patterns order = src->options.tables.include;
+	PGresult *r = connect_pg_query(pg, "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\" "
+	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
+	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY 4", NULL);
+	bool good = r != NULL, *taken = connect_alloc(a, (size_t)PQntuples(r), sizeof *taken);
+
+	*all = (struct connect_pg_table_names){ 0 };
+	for (uint32_t i = 0; good && (i == 0 || i < order.count); i++)
+		good = take_tables(src, r, taken, order.count == 0 ? NULL : order.at[i], a, all);
+	PQclear(r);
+	return good;
+}
+
+/* --- types */
+
+/* A base type or an array of one. Domains and enums can change, so they are looked up each time. */
+struct known_type {
+	struct rk_node node;
+	uint32_t oid, element;
+	const char *name;
+};
+
+/* Follows domains and arrays down to a base type or an enum. A type that was dropped since counts as text. */
+static bool
+resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid, struct rk_arena *a,
+    struct connect_pg_type *t)
+{
+	t->name = "text";
+	for (int depth = 0; depth < TYPE_DEPTH_MAX && oid != 0; depth++) {
+		struct rk_node *n = rk_map_first(&src->type_names, rk_hash(&oid, sizeof oid, 0));
+		struct known_type *known = n == NULL ? NULL : rk_of(n, struct known_type, node);
+		if (known != NULL && known->oid == oid) {
+			t->name = known->name;
+			t->is_array |= known->element != 0;
+			oid = known->element;
+			continue;
+		}
+		PGresult *r = connect_pg_query(pg, "SELECT typname, typtype, typbasetype, typtypmod, CASE typcategory WHEN 'A' THEN "
+		    "typelem ELSE 0 END, (SELECT string_agg(enumlabel, ',' ORDER BY enumsortorder) FROM pg_catalog.pg_enum "
+		    "WHERE enumtypid = t.oid) FROM pg_catalog.pg_type t WHERE oid = $1",
+		    (const char *[]){ connect_print(a, "%u", oid), NULL });
+		if (r == NULL)
+			return false;
+		char kind = PQntuples(r) == 0 ? 'x' : *PQgetvalue(r, 0, 1);
+		if (kind == 'b' && known == NULL && oid < 16384) { /* built in */
+			known = connect_new(src->arena, struct known_type);
+			*known = (struct known_type){ .oid = oid, oid_at(r, 0, 4), connect_print(src->arena, "%s", PQgetvalue(r, 0, 0)) };
+			rk_map_add(&src->type_names, &known->node, rk_hash(&oid, sizeof oid, 0));
+		}
+		t->name = kind == 'x' ? "text" : kind == 'c' ? "" : connect_print(a, "%s", PQgetvalue(r, 0, 0));
+		t->labels = kind == 'e' ? connect_print(a, "%s", PQgetvalue(r, 0, 5)) : NULL;
+		t->modifier = kind == 'd' && t->modifier < 0 ? atoi(PQgetvalue(r, 0, 3)) : t->modifier;
+		oid = kind == 'd' ? oid_at(r, 0, 2) : kind == 'b' ? oid_at(r, 0, 4) : 0;
+		t->is_array |= kind == 'b' && oid != 0;
+		PQclear(r);
+	}
+	return true;
+}
+
+/* --- columns */
+
+struct attribute {
+	struct connect_pg_attribute wire;
+	bool is_optional;
+	const char *default_expression;
+	int32_t key_position; /* 0: it is not in the key */
+};
+
+/* The key is the primary key, or else the index of the replica identity. */
+static const char columns_sql[] =
+    "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), "
+    "CASE attgenerated WHEN '' THEN pg_catalog.pg_get_expr(adbin, adrelid) END, "
+    "(SELECT array_position(indkey[0:indnkeyatts - 1], attnum) FROM pg_catalog.pg_index WHERE indrelid = attrelid "
+    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1) "
+    "FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid "
+    "LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum "
+    "WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
+
+static struct attribute
+attribute_at(const PGresult *r, int row, struct rk_arena *a)
+{
+	return (struct attribute){ { connect_print(a, "%s", PQgetvalue(r, row, 0)), oid_at(r, row, 1),
+	    atoi(PQgetvalue(r, row, 2)), false },
+		*PQgetvalue(r, row, 3) == 't', PQgetisnull(r, row, 4) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, 4)),
+		atoi(PQgetvalue(r, row, 5)) };
+}
+
+/* The catalog may be newer than the message. With the default replica identity, the message knows the primary key. */
+static struct attribute
+attribute_of(const struct connect_pg_message *relation, uint32_t index, const PGresult *r, struct rk_arena *a)
+{
+	struct connect_pg_attribute wire = relation->attributes[index];
+	struct attribute at = { .is_optional = true };
+
+	for (int i = 0; i < PQntuples(r) && at.wire.name == NULL; i++) {
+		int row = (i + (int)index) % PQntuples(r);
+		if (strcmp(PQgetvalue(r, row, 0), wire.name) == 0)
+			at = attribute_at(r, row, a);
+	}
+	if (wire.is_identity && at.key_position == 0 && (relation->identity == 'd' || PQntuples(r) == 0)
+	    && relation->identity != 'f')
+		at = (struct attribute){ .default_expression = at.default_expression, .key_position = INT16_MAX + (int32_t)index };
+	at.wire = wire;
+	at.wire.name = connect_print(a, "%s", wire.name);
+	return at;
+}
+
+/* If message.key.columns names columns of the table, they replace its key, in the order of the expressions. */
+static bool
+apply_custom_key(struct connect_pg_source *src, const char *table, struct attribute *attributes, uint32_t count)
+{
+	int32_t position = 0;
+	bool matches;
+
+	for (uint32_t i = 0; i < src->options.custom_key_count; i++) {
+		const struct connect_pg_custom_key *k = &src->options.custom_keys[i];
+		if (!connect_patterns_match(k->table, rk_str_of(table), &matches, src->error))
+			return false;
+		for (uint32_t n = 0, total = matches ? k->columns.count * count : 0; n < total; n++) {
+			struct attribute *at = &attributes[n % count];
+			if (!connect_regex_match(k->columns.at[n / count], rk_str_of(at->wire.name), &matches, src->error))
+				return false;
+			for (uint32_t other = 0; matches && position == 0 && other < count; other++)
+				attributes[other].key_position = 0;
+			if (matches && at->key_position == 0)
+				at->key_position = ++position;
+		}
+	}
+	return true;
+}
+
+static void
+build_key(struct connect_pg_table *t, const struct attribute *attributes)
+{
+	struct connect_schema *key = connect_schema_named(&t->arena, CONNECT_STRUCT, false,
+	    connect_print(&t->arena, "%s.Key", t->topic.at), 0);
+
+	t->key_columns = connect_alloc(&t->arena, t->count, sizeof *t->key_columns);
+	for (int32_t done = 0;;) {
+		const struct attribute *next = NULL;
+		for (uint32_t i = 0; i < t->count; i++)
+			if (attributes[i].key_position > done && (next == NULL || attributes[i].key_position < next->key_position))
+				next = &attributes[i];
+		if (next == NULL)
+			break;
+		done = next->key_position;
+		const struct connect_pg_column *c = &t->columns[next - attributes];
+		t->key_columns[key->field_count] = (uint32_t)(next - attributes);
+		if (c->codec.schema != NULL)
+			connect_schema_add(&t->arena, key, c->name, c->codec.schema);
+	}
+	t->key = key->field_count == 0 ? NULL : key;
+}
+
+static bool
+build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct connect_pg_table *t,
+    struct attribute *attributes)
+{
+	struct rk_arena *a = &t->arena;
+	const char *table = connect_print(a, "%s.%s", t->schema.at, t->name.at);
+	struct connect_schema *row = connect_schema_named(a, CONNECT_STRUCT, true, connect_print(a, "%s.Value",
+	    t->topic.at), 0);
+
+	if (!apply_custom_key(src, table, attributes, t->count))
+		return false;
+	t->columns = connect_alloc(a, t->count, sizeof *t->columns);
+	for (uint32_t i = 0; i < t->count; i++) {
+		const struct attribute *at = &attributes[i];
+		struct connect_pg_column *c = &t->columns[i];
+		struct connect_pg_type type = { .modifier = at->wire.modifier };
+		bool included;
+		*c = (struct connect_pg_column){ at->wire.name, .field = -1 };
+		if (!connect_pg_filter_passes(src->options.columns, connect_print(a, "%s.%s", table, c->name), &included, src->error))
+			return false;
+		if (!included && at->key_position == 0)
+			continue;
+		if (!resolve_type(src, pg, at->wire.type, a, &type))
+			return false;
+		if (!connect_pg_codec_init(&c->codec, &src->options.modes, type, at->is_optional, at->default_expression, a))
+			return connect_fail(src->error, "The column %s.%s has the type %s, which rookery does not support. Add it to "
+			    "column.exclude.list", table, c->name, type.name);
+		if (c->codec.schema == NULL) {
+			rk_say(RK_WARN, "Task %s leaves out the column %s.%s, whose type has no mapping. Set include.unknown.datatypes=true "
+			    "to get its text as bytes.", src->session->id, table, c->name);
+		} else if (included) {
+			c->field = (int32_t)row->field_count;
+			connect_schema_add(a, row, c->name, c->codec.schema);
+		}
+	}
+	t->row = row;
+	build_key(t, attributes);
+	t->envelope = connect_pg_envelope(src, t);
+	return true;
+}
+
+/* Each UTF-16 unit that a topic name may not have becomes an underscore. */
+static struct rk_str
+topic_of(struct connect_pg_source *src, struct connect_pg_table *t)
+{
+	struct rk_str name = rk_arena_print(&t->arena, "%s.%s.%s", src->options.prefix, t->schema.at, t->name.at);
+	struct connect_buffer b = { 0 };
+	uint16_t units[2];
+
+	for (int32_t at = 0; at < name.len;)
+		for (int i = 0, count = rk_utf16_next(name, &at, units); i < count; i++) {
+			uint16_t c = units[i];
+			bool is_legal = ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-';
+			connect_put_char(&b, is_legal ? (char)c : '_');
+		}
+	return connect_buffer_finish(&b, &t->arena);
+}
+
+struct connect_pg_table *
+connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, const struct connect_pg_table_name *name,
+    const struct connect_pg_message *relation)
+{
+	struct connect_pg_table *t = rk_new(struct connect_pg_table);
+	struct rk_arena *a = &t->arena;
+
+	*a = CONNECT_ARENA;
+	t->schema = rk_arena_print(a, "%s", name->schema);
+	t->name = rk_arena_print(a, "%s", name->name);
+	t->topic = topic_of(src, t);
+	PGresult *r = connect_pg_query(pg, columns_sql, (const char *[]){ connect_print(a, "%u", name->oid), NULL });
+	t->count = relation != NULL ? relation->count : (uint32_t)PQntuples(r);
+	struct attribute *attributes = connect_alloc(a, t->count, sizeof *attributes);
+	for (uint32_t i = 0; r != NULL && i < t->count; i++)
+		attributes[i] = relation != NULL ? attribute_of(relation, i, r, a) : attribute_at(r, (int)i, a);
+	PQclear(r);
+	if (r != NULL && build_schemas(src, pg, t, attributes))
+		return t;
+	connect_pg_table_free(t);
+	return NULL;
+}
+
+void
+connect_pg_table_free(struct connect_pg_table *t)
+{
+	if (t != NULL)
+		rk_arena_free(&t->arena);
+	rk_mem_put(t);
+}

@@ -1,0 +1,243 @@
+/* connection.c - see postgres.h. */
+#include "src/connect/postgres/postgres.h"
+
+enum { CONNECT_MS = 10000 };
+
+static bool
+await_socket(struct connect_pg *pg, bool in, bool out, int64_t until_ms)
+{
+	struct host_watch watch = { PQsocket(pg->conn), in, out, false };
+
+	if (pg->session == NULL)
+		until_ms = rk_min(until_ms, host_clock_ms() + CONNECT_MS);
+	while (!watch.is_ready) {
+		if (host_clock_ms() >= until_ms)
+			return connect_retry(pg->error, "PostgreSQL did not respond within %d seconds", CONNECT_MS / 1000);
+		if (pg->session == NULL)
+			host_fd_wait(&watch, 1, until_ms);
+		else if (!(pg->finishes ? connect_session_wait_to_finish : connect_session_wait)(pg->session, &watch, 1, until_ms))
+			return false;
+	}
+	return true;
+}
+
+static bool
+has_code(const char *sqlstate, const char *const *prefixes)
+{
+	while (*prefixes != NULL && connect_after_prefix(sqlstate, *prefixes) == NULL)
+		prefixes++;
+	return *prefixes != NULL;
+}
+
+bool
+connect_pg_fail(struct connect_pg *pg, const PGresult *r)
+{
+	/* Lost connections, rollbacks, exhausted resources, a slot or lock in use, shutdowns, and a demoted primary. */
+	static const char *const transient[] = { "08", "40", "53", "55006", "55P03", "57", "25006", "25P03", NULL };
+	static const char *const in_data[] = { "21", "22", "23", "54000", NULL };
+	const char *sqlstate = PQresultErrorField(r, PG_DIAG_SQLSTATE), *message = PQresultErrorField(r,
+	    PG_DIAG_MESSAGE_PRIMARY);
+	const char *hint = PQresultErrorField(r, PG_DIAG_MESSAGE_HINT);
+
+	message = message != NULL ? message : PQerrorMessage(pg->conn);
+	rk_str_copy(pg->sqlstate, sizeof pg->sqlstate, rk_str_of(sqlstate == NULL ? "" : sqlstate));
+	(sqlstate == NULL || has_code(sqlstate, transient) ? connect_retry : connect_fail)(pg->error, "PostgreSQL: %.*s%s%s",
+	    (int)rk_min((int64_t)strcspn(message, "\n"), 1000), message, hint == NULL ? "" : ". ", hint == NULL ? "" : hint);
+	pg->error->is_fatal = !has_code(sqlstate, in_data);
+	return false;
+}
+
+/* libpq gives no code for a rejected login. */
+static bool
+fail_to_connect(struct connect_pg *pg)
+{
+	static const char *const permanent[] = { "authentication failed", "no password supplied", "does not exist",
+	    "pg_hba.conf",
+		"permission denied", "must be superuser", "not permitted to log in", "invalid ", "certificate" };
+
+	connect_pg_fail(pg, NULL);
+	for (uint32_t i = 0; i < rk_countof(permanent); i++)
+		pg->error->retriable &= strstr(PQerrorMessage(pg->conn), permanent[i]) == NULL;
+	/* After an interrupted TLS handshake libpq tries plaintext, which the server may reject. */
+	pg->error->retriable |= strstr(PQerrorMessage(pg->conn), "SSL SYSCALL error") != NULL
+	    || strstr(PQerrorMessage(pg->conn), "unexpected eof") != NULL;
+	return false;
+}
+
+static void
+on_notice(void *arg, const char *message)
+{
+	(void)arg;
+	rk_say(RK_DEBUG, "PostgreSQL: %s", message);
+}
+
+bool
+connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
+{
+	/* A connector must not log in with the files of the worker's user. */
+	static const char *const defaults[][2] = { { "client_encoding", "UTF8" }, { "fallback_application_name",
+	    "rookery-connect" },
+		{ "passfile", "/nonexistent" }, { "sslcert", "/nonexistent" }, { "gssencmode", "disable" },
+		    { "keepalives_idle", "30" },
+		{ "keepalives_interval", "10" }, { "keepalives_count", "3" }, { "tcp_user_timeout", "60000" } };
+	const char *keys[64] = { NULL }, *values[64] = { NULL };
+	int64_t until_ms = host_clock_ms() + CONNECT_MS;
+	uint32_t count = 0;
+
+	rk_assert(given->count + rk_countof(defaults) < rk_countof(keys));
+	for (uint32_t i = 0; i < rk_countof(defaults) + given->count; i++, count++) {
+		keys[count] = i < rk_countof(defaults) ? defaults[i][0] : given->at[i - rk_countof(defaults)].key;
+		values[count] = i < rk_countof(defaults) ? defaults[i][1] : given->at[i - rk_countof(defaults)].value;
+	}
+	connect_pg_close(pg);
+	pg->conn = PQconnectStartParams(keys, values, 0);
+	rk_assert(pg->conn != NULL);
+	PQsetNoticeProcessor(pg->conn, on_notice, NULL);
+	for (PostgresPollingStatusType s = PGRES_POLLING_WRITING; s != PGRES_POLLING_OK; s = PQconnectPoll(pg->conn)) {
+		if (s == PGRES_POLLING_FAILED || PQstatus(pg->conn) == CONNECTION_BAD)
+			return fail_to_connect(pg);
+		if (!await_socket(pg, s == PGRES_POLLING_READING, s == PGRES_POLLING_WRITING, until_ms))
+			return false;
+	}
+	PQsetnonblocking(pg->conn, 1);
+	return connect_pg_execute(pg, "SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; "
+	    "SET bytea_output = hex; SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on");
+}
+
+void
+connect_pg_close(struct connect_pg *pg)
+{
+	PQfinish(pg->conn);
+	pg->conn = NULL;
+}
+
+bool
+connect_pg_is_ready(const struct connect_pg *pg)
+{
+	return pg->conn != NULL && PQconsumeInput(pg->conn) && PQtransactionStatus(pg->conn) == PQTRANS_IDLE;
+}
+
+bool
+connect_pg_next_result(struct connect_pg *pg, PGresult **r)
+{
+	for (*r = NULL; PQisBusy(pg->conn);) {
+		int unsent = PQflush(pg->conn);
+		if (unsent < 0)
+			return connect_pg_fail(pg, NULL);
+		if (!PQisBusy(pg->conn)) /* a flush may read too */
+			break;
+		if (!await_socket(pg, true, unsent > 0, INT64_MAX))
+			return false;
+		if (!PQconsumeInput(pg->conn))
+			return connect_pg_fail(pg, NULL);
+	}
+	*r = PQgetResult(pg->conn);
+	return true;
+}
+
+/* Reads the results of a command, up to its end or the start of a COPY. */
+static PGresult *
+last_result(struct connect_pg *pg)
+{
+	PGresult *last = NULL, *r;
+	bool good = true, is_connected;
+
+	while ((is_connected = connect_pg_next_result(pg, &r)) && r != NULL) {
+		ExecStatusType status = PQresultStatus(r);
+		PQclear(last);
+		last = r;
+		if (status == PGRES_COPY_OUT || status == PGRES_COPY_BOTH)
+			break;
+		if (good && status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK && status != PGRES_EMPTY_QUERY)
+			good = connect_pg_fail(pg, r);
+		if (status == PGRES_COPY_IN || PQstatus(pg->conn) == CONNECTION_BAD)
+			break;
+	}
+	if (good && is_connected && last == NULL)
+		connect_pg_fail(pg, NULL);
+	if (good && is_connected)
+		return last;
+	PQclear(last);
+	return NULL;
+}
+
+PGresult *
+connect_pg_query(struct connect_pg *pg, const char *sql, const char *const *parameters)
+{
+	int count = 0;
+
+	while (parameters != NULL && parameters[count] != NULL)
+		count++;
+	pg->sqlstate[0] = '\0';
+	if (parameters == NULL ? PQsendQuery(pg->conn, sql) : PQsendQueryParams(pg->conn, sql, count, NULL, parameters,
+	    NULL, NULL, 0))
+		return last_result(pg);
+	connect_pg_fail(pg, NULL);
+	return NULL;
+}
+
+bool
+connect_pg_execute(struct connect_pg *pg, const char *sql)
+{
+	PGresult *r = connect_pg_query(pg, sql, NULL);
+
+	PQclear(r);
+	return r != NULL;
+}
+
+bool
+connect_pg_copy_next(struct connect_pg *pg, char **message, int *len)
+{
+	*len = PQgetCopyData(pg->conn, message, 1);
+	if (*len == 0)
+		*len = PQconsumeInput(pg->conn) ? PQgetCopyData(pg->conn, message, 1) : -2;
+	if (*len != -1)
+		return *len >= 0 || connect_pg_fail(pg, NULL);
+	PGresult *r = last_result(pg);
+	PQclear(r);
+	return r != NULL;
+}
+
+/* --- text in SQL. The client encoding is UTF-8, in which no byte of another character is a quote or a backslash. */
+
+void
+connect_pg_put_name(struct connect_buffer *b, const char *name)
+{
+	connect_put_char(b, '"');
+	for (; *name != '\0'; name++)
+		connect_put(b, (char[]){ *name, '"' }, *name == '"' ? 2 : 1);
+	connect_put_char(b, '"');
+}
+
+void
+connect_pg_put_literal(struct connect_buffer *b, struct rk_str text)
+{
+	connect_put_text(b, "E'");
+	for (int32_t i = 0; i < text.len && text.at[i] != '\0'; i++)
+		connect_put(b, (char[]){ text.at[i], text.at[i] }, text.at[i] == '\'' || text.at[i] == '\\' ? 2 : 1);
+	connect_put_char(b, '\'');
+}
+
+const char *
+connect_pg_name(struct rk_arena *a, const char *name)
+{
+	struct connect_buffer b = { 0 };
+
+	connect_pg_put_name(&b, name);
+	return connect_buffer_finish(&b, a).at;
+}
+
+void
+connect_pg_set_file(struct connect_connector *c, struct cmd_props *to, const char *parameter, const char *key,
+    const char *path)
+{
+	struct connect_error e;
+	const char *resolved = connect_allowed_path(c->settings->allowed_paths, &c->arena, path, &e);
+
+	if (resolved == NULL)
+		connect_problem(&c->problems, key, "Invalid value for configuration %s: %s", key, e.text);
+	else if (strchr(resolved, ':') != NULL) /* libpq would load the part before it as an OpenSSL engine */
+		connect_problem(&c->problems, key, "Invalid value for configuration %s: a path must not contain a colon", key);
+	else
+		cmd_props_set(to, parameter, resolved);
+}

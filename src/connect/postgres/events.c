@@ -1,0 +1,272 @@
+/* events.c - Debezium's records for changes, logical messages and heartbeats. */
+#include "src/connect/postgres/source.h"
+
+#define PACKAGE_PREFIX "io.debezium.connector.postgresql."
+
+/* --- schemas */
+
+struct field {
+	const char *name;
+	enum connect_type type;
+	bool is_optional;
+	const struct connect_schema *schema; /* instead of the two before */
+};
+
+static struct connect_schema *
+struct_of(struct rk_arena *a, const char *name, int32_t version, const struct field *fields)
+{
+	struct connect_schema *s = connect_schema_named(a, CONNECT_STRUCT, false, name, version);
+
+	for (const struct field *f = fields; f->name != NULL; f++)
+		connect_schema_add(a, s, f->name, f->schema != NULL ? f->schema : connect_schema_primitive(f->type, f->is_optional));
+	return s;
+}
+#define STRUCT_OF(a, name, version, ...) struct_of(a, name, version, (const struct field[]){ __VA_ARGS__, { 0 } })
+#define REQUIRED(name, type) { name, CONNECT_##type, false, NULL }
+#define OPTIONAL(name, type) { name, CONNECT_##type, true, NULL }
+
+static const struct connect_schema *
+source_schema(struct rk_arena *a)
+{
+	struct connect_schema *snapshot = connect_schema_named(a, CONNECT_STRING, true, "io.debezium.data.Enum", 1);
+
+	connect_schema_set_parameter(a, snapshot, "allowed",
+	    "true,first,first_in_data_collection,last_in_data_collection,last,false,incremental");
+	snapshot->fallback = connect_string(rk_lit("false"));
+	return STRUCT_OF(a, PACKAGE_PREFIX "Source", 1, REQUIRED("version", STRING), REQUIRED("connector", STRING),
+	    REQUIRED("name", STRING), REQUIRED("ts_ms", INT64), { "snapshot", .schema = snapshot }, REQUIRED("db", STRING),
+	    OPTIONAL("sequence", STRING), OPTIONAL("ts_us", INT64), OPTIONAL("ts_ns", INT64), REQUIRED("schema", STRING),
+	    REQUIRED("table", STRING), OPTIONAL("txId", INT64), OPTIONAL("lsn", INT64), OPTIONAL("xmin", INT64),
+	    OPTIONAL("origin", STRING), OPTIONAL("origin_lsn", INT64));
+}
+
+/* A UUID of version 7. */
+static const char *
+new_run_id(struct rk_arena *a)
+{
+	uint64_t bits[2], ms = (uint64_t)host_wall_ns() / 1000000;
+
+	host_random_fill(bits, sizeof bits);
+	return connect_print(a, "%08x-%04x-7%03x-%04x-%012" PRIx64, (uint32_t)(ms >> 16), (uint16_t)ms,
+	    (uint32_t)bits[0] & 0xfff,
+	    0x8000 | ((uint32_t)(bits[0] >> 16) & 0x3fff), bits[1] >> 16);
+}
+
+void
+connect_pg_events_init(struct connect_pg_source *src)
+{
+	static const char *const names[] = { "connectorLogicalName", "taskId", "connectorName", "runId" };
+	struct connect_pg_events *e = &src->events;
+	struct rk_arena *a = src->arena;
+	const char *values[] = { src->options.prefix, "0", "postgresql", new_run_id(a) };
+	struct connect_schema *transaction = STRUCT_OF(a, "event.block", 1, REQUIRED("id", STRING),
+	    REQUIRED("total_order", INT64),
+	    REQUIRED("data_collection_order", INT64));
+	struct connect_schema *message = STRUCT_OF(a, PACKAGE_PREFIX "Message", 1, OPTIONAL("prefix", STRING),
+	    { "content", src->options.modes.binary == CONNECT_PG_RAW_BYTES ? CONNECT_BYTES : CONNECT_STRING, true, NULL });
+
+	transaction->is_optional = true;
+	e->transaction = transaction;
+	e->source = source_schema(a);
+	e->message_key = STRUCT_OF(a, PACKAGE_PREFIX "MessageKey", 1, OPTIONAL("prefix", STRING));
+	e->message_value = STRUCT_OF(a, PACKAGE_PREFIX "MessageValue", 1, REQUIRED("op", STRING), OPTIONAL("ts_ms", INT64),
+	    { "source", .schema = e->source }, { "message", .schema = message });
+	e->heartbeat_key = STRUCT_OF(a, "io.debezium.connector.common.ServerNameKey", 1, REQUIRED("serverName", STRING));
+	e->heartbeat_value = STRUCT_OF(a, "io.debezium.connector.common.Heartbeat", 1, REQUIRED("ts_ms", INT64));
+	for (uint32_t i = 0; i < rk_countof(names); i++)
+		e->headers[i] = (struct connect_header){ rk_arena_print(a, "__debezium.context.%s", names[i]),
+			{ connect_schema_primitive(CONNECT_STRING, false), connect_string(rk_str_of(values[i])) } };
+	e->origin.name = RK_STR_NULL;
+}
+
+const struct connect_schema *
+connect_pg_envelope(struct connect_pg_source *src, struct connect_pg_table *t)
+{
+	return STRUCT_OF(&t->arena, connect_print(&t->arena, "%s.Envelope", t->topic.at), 2, { "before", .schema = t->row },
+	    { "after", .schema = t->row }, { "source", .schema = src->events.source },
+	    { "transaction", .schema = src->events.transaction }, REQUIRED("op", STRING), OPTIONAL("ts_ms", INT64),
+	    OPTIONAL("ts_us", INT64), OPTIONAL("ts_ns", INT64));
+}
+
+/* --- values */
+
+static struct connect_value
+int64_value(int64_t n)
+{
+	return connect_integer(CONNECT_INT64, n);
+}
+
+/* A struct whose fields are the given values, in the record's arena. */
+static struct connect_value
+struct_value(struct connect_pg_source *src, const struct connect_schema *s, const struct connect_value *values,
+    size_t size)
+{
+	rk_assert(size == s->field_count * sizeof *values);
+	return (struct connect_value){ .type = CONNECT_STRUCT, .schema = s,
+		.items = memcpy(rk_arena_raw(&src->session->context.arena, size), values, size) };
+}
+
+/* ["LAST COMMIT","THIS LSN"] */
+static struct rk_str
+sequence_of(struct connect_pg_source *src, const struct connect_pg_origin *o)
+{
+	struct connect_buffer b = { connect_alloc(&src->session->context.arena, 64, 1), 0, 64 }; /* it never grows */
+
+	connect_put_text(&b, o->last_commit_lsn == 0 ? "[null,\"" : "[\"");
+	if (o->last_commit_lsn != 0) {
+		connect_put_int(&b, (int64_t)o->last_commit_lsn);
+		connect_put_text(&b, "\",\"");
+	}
+	connect_put_int(&b, (int64_t)o->lsn);
+	connect_put_text(&b, "\"]");
+	return connect_buffer_str(&b);
+}
+
+static struct connect_value
+source_value(struct connect_pg_source *src, struct rk_str schema, struct rk_str table)
+{
+	const struct connect_pg_origin *o = &src->events.origin;
+	const struct connect_value values[] = { connect_string(rk_lit("rookery-" PACKAGE_VERSION)),
+		connect_string(rk_lit("postgresql")), connect_string(rk_str_of(src->options.prefix)), int64_value(o->time_us / 1000),
+		connect_string(o->snapshot), connect_string(rk_str_of(src->options.database)), connect_string(sequence_of(src, o)),
+		int64_value(o->time_us), int64_value((int64_t)((uint64_t)o->time_us * 1000)), connect_string(schema),
+		connect_string(table), o->xid < 0 ? CONNECT_NULL_VALUE : int64_value(o->xid), int64_value((int64_t)o->lsn),
+		CONNECT_NULL_VALUE, connect_string(o->name), o->name.len < 0 ? CONNECT_NULL_VALUE
+		    : int64_value((int64_t)o->origin_lsn) };
+
+	return struct_value(src, src->events.source, values, sizeof values);
+}
+
+struct image {
+	struct connect_value key, row; /* both are null if the change has no such tuple */
+};
+
+static bool
+decode_tuple(struct connect_pg_source *src, const struct connect_pg_table *t, struct connect_pg_tuple tuple,
+    struct image *out)
+{
+	struct rk_arena *a = &src->session->context.arena;
+
+	*out = (struct image){ 0 };
+	if (tuple.values == NULL)
+		return true;
+	if (tuple.count != t->count)
+		return connect_fail(src->error, "A row of %s.%s has %u columns instead of %u", t->schema.at, t->name.at,
+		    tuple.count, t->count);
+	out->row = connect_struct(a, t->row);
+	out->key = t->key == NULL ? CONNECT_NULL_VALUE : connect_struct(a, t->key);
+	for (uint32_t n = 0; n < t->count + (t->key == NULL ? 0 : t->key->field_count); n++) {
+		uint32_t i = n < t->count ? n : t->key_columns[n - t->count];
+		const struct connect_pg_column *c = &t->columns[i];
+		if (n < t->count && c->field < 0)
+			continue;
+		if (!connect_pg_decode(&c->codec, tuple.values[i], a, n < t->count ? &out->row.items[c->field]
+		    : &out->key.items[n - t->count]))
+			return connect_fail(src->error, "Cannot convert a value of the column %s.%s.%s", t->schema.at, t->name.at, c->name);
+	}
+	return true;
+}
+
+/* --- records */
+
+static bool
+emit(struct connect_pg_source *src, struct rk_str topic, struct connect_datum key, struct connect_datum value,
+    const struct connect_header *extra)
+{
+	struct connect_record r = { topic, -1, -1, .key = key, .value = value, .headers = src->events.headers,
+		.header_count = src->options.has_headers ? rk_countof(src->events.headers) : 0 };
+	struct connect_header all[1 + rk_countof(src->events.headers)];
+
+	if (extra != NULL) {
+		all[0] = *extra;
+		memcpy(all + 1, src->events.headers, sizeof src->events.headers);
+		r.headers = all;
+		r.header_count++;
+	}
+	return connect_source_emit(src->session, &r);
+}
+
+/* Emits an event, and the tombstone that follows a delete. */
+static bool
+emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char op, struct connect_value key,
+    struct connect_value before, struct connect_value after, const struct connect_header *extra)
+{
+	int64_t now_ns = host_wall_ns();
+	struct connect_value values[] = { before, after, source_value(src, t->schema, t->name), CONNECT_NULL_VALUE,
+		connect_string((struct rk_str){ &op, 1 }), int64_value(now_ns / 1000000), int64_value(now_ns / 1000),
+		    int64_value(now_ns) };
+	struct connect_datum k = { key.type == CONNECT_NULL ? NULL : t->key, key };
+
+	if (strchr(src->options.skipped, op) != NULL)
+		return true;
+	return emit(src, t->topic, k, (struct connect_datum){ t->envelope, { CONNECT_STRUCT, .items = values,
+	    .schema = t->envelope } },
+	    extra) && (op != 'd' || !src->options.has_tombstones || emit(src, t->topic, k, (struct connect_datum){ 0 },
+	    extra));
+}
+
+/* An old tuple that lacks a key column cannot show that the key changed. */
+static bool
+has_old_key(const struct connect_pg_table *t, const struct connect_pg_message *m)
+{
+	bool has = m->old.values != NULL && t->key != NULL;
+
+	for (uint32_t i = 0; has && m->flag && i < t->key->field_count; i++)
+		has = m->old.values[t->key_columns[i]].len >= 0;
+	return has;
+}
+
+bool
+connect_pg_emit_change(struct connect_pg_source *src, const struct connect_pg_table *t, char op,
+    const struct connect_pg_message *m, bool skip_if_single)
+{
+	struct connect_value none = CONNECT_NULL_VALUE;
+	struct image old, new;
+
+	for (uint32_t i = 0; i < m->new.count && i < m->old.count; i++)
+		if (m->new.values[i].len == CONNECT_PG_UNCHANGED && m->old.values[i].len >= 0)
+			m->new.values[i] = m->old.values[i];
+	if (!decode_tuple(src, t, m->old, &old) || !decode_tuple(src, t, m->new, &new))
+		return false;
+	if (op == 'u' && has_old_key(t, m) && !connect_value_equal(old.key, new.key))
+		return emit_event(src, t, 'd', old.key, old.row, none,
+		    &(struct connect_header){ rk_lit("__debezium.newkey"), { t->key, new.key } })
+		    && emit_event(src, t, 'c', new.key, none, new.row,
+		    &(struct connect_header){ rk_lit("__debezium.oldkey"), { t->key, old.key } });
+	if ((skip_if_single && (op != 'd' || !src->options.has_tombstones))
+	    || (op == 'u' && src->options.skips_unchanged && connect_value_equal(old.row, new.row)))
+		return true;
+	return emit_event(src, t, op, op == 'd' ? old.key : new.key, old.row, new.row, NULL);
+}
+
+bool
+connect_pg_emit_message(struct connect_pg_source *src, const struct connect_pg_message *m)
+{
+	const struct connect_pg_events *e = &src->events;
+	struct rk_arena *a = &src->session->context.arena;
+	struct connect_value message[] = { connect_string(rk_str_of(m->name)), connect_pg_binary(&src->options.modes,
+	    m->content, a) };
+	const struct connect_value values[] = { connect_string(rk_lit("m")), int64_value(host_wall_ns() / 1000000),
+		source_value(src, rk_lit(""), rk_lit("")), struct_value(src, e->message_value->fields[3].schema, message,
+		    sizeof message) };
+	bool passes;
+
+	if (!connect_pg_filter_passes(src->options.messages, m->name, &passes, src->error))
+		return false;
+	return !passes || emit(src, rk_arena_print(a, "%s.message", src->options.prefix),
+	    (struct connect_datum){ e->message_key, struct_value(src, e->message_key, message, sizeof *message) },
+	    (struct connect_datum){ e->message_value, struct_value(src, e->message_value, values, sizeof values) }, NULL);
+}
+
+bool
+connect_pg_emit_heartbeat(struct connect_pg_source *src)
+{
+	const struct connect_pg_events *e = &src->events;
+	struct connect_value name = connect_string(rk_str_of(src->options.prefix)),
+	    now = int64_value(host_wall_ns() / 1000000);
+
+	connect_context_next(&src->session->context);
+	return emit(src, rk_str_of(src->options.heartbeat_topic),
+	    (struct connect_datum){ e->heartbeat_key, struct_value(src, e->heartbeat_key, &name, sizeof name) },
+	    (struct connect_datum){ e->heartbeat_value, struct_value(src, e->heartbeat_value, &now, sizeof now) }, NULL);
+}

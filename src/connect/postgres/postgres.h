@@ -1,0 +1,44 @@
+/* postgres.h - the PostgreSQL connectors, and the connection that they share. */
+#ifndef CONNECT_POSTGRES_H
+#define CONNECT_POSTGRES_H
+#include <libpq-fe.h>
+#include "src/connect/task/task.h"
+
+extern const struct connect_plugin connect_pg_sources[], connect_pg_sinks[];
+
+/* A non-blocking libpq connection whose calls wait in a way that the task can interrupt. After a failed call it
+ * may be in the middle of a command; connect_pg_is_ready tells. */
+struct connect_pg {
+	PGconn *conn;
+	struct connect_session *session; /* NULL: a probe, whose calls time out */
+	struct connect_error *error;
+	bool finishes;     /* its calls go on while the task is stopping */
+	char sqlstate[6];  /* of the last error; empty if the server sent none */
+};
+
+/* The parameters are libpq's. The session's settings fix the text forms of values. */
+rk_must_use bool connect_pg_open(struct connect_pg *, const struct cmd_props *parameters);
+void connect_pg_close(struct connect_pg *);
+bool connect_pg_is_ready(const struct connect_pg *);
+
+/* Runs a command and returns its last result, which the caller clears; NULL: it failed. With parameters, which end in
+ * NULL, the text must be one statement. */
+PGresult *connect_pg_query(struct connect_pg *, const char *sql, const char *const *parameters);
+rk_must_use bool connect_pg_execute(struct connect_pg *, const char *sql);
+/* Sends what is queued, and waits for the next result, which may be NULL. */
+rk_must_use bool connect_pg_next_result(struct connect_pg *, PGresult **);
+/* Sets the error from a result, or from the connection if that is NULL. Only errors in the data are neither
+ * retriable nor fatal. */
+bool connect_pg_fail(struct connect_pg *, const PGresult *);
+/* The next message of a COPY, which the caller frees with PQfreemem. Without waiting, its length is 0 if none has
+ * arrived, and -1 after the successful end. */
+rk_must_use bool connect_pg_copy_next(struct connect_pg *, char **message, int *len);
+
+void connect_pg_put_name(struct connect_buffer *, const char *identifier); /* in double quotes */
+void connect_pg_put_literal(struct connect_buffer *, struct rk_str);       /* E'...' */
+const char *connect_pg_name(struct rk_arena *, const char *identifier);
+
+/* Sets a parameter that names a file, which must be in the worker's allowed paths. */
+void connect_pg_set_file(struct connect_connector *, struct cmd_props *, const char *parameter, const char *key,
+    const char *path);
+#endif

@@ -1,0 +1,171 @@
+/* resume.c - see resume.h. */
+#include "src/connect/postgres/resume.h"
+
+static const char kinds[] = "IUDTM";
+static const char *const kind_names[] = { "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE" };
+
+/* --- offsets */
+
+/* A missing or null member gives 0. */
+static bool
+read_number(const struct rk_json *offset, const char *name, int64_t *n, struct connect_error *e)
+{
+	const struct rk_json *member = rk_json_get(offset, name);
+
+	*n = 0;
+	return member == NULL || member->kind == RK_JSON_NULL || (connect_json_int(offset, name, n) && *n >= 0)
+	    || connect_fail(e, "The offset's %s must be an integer that is not negative", name);
+}
+
+static bool
+is_snapshot_open(const struct rk_json *offset)
+{
+	bool in_snapshot = connect_json_true(offset, "snapshot") || rk_str_is(rk_json_text(offset, "snapshot"), "INITIAL");
+
+	return in_snapshot && !connect_json_true(offset,
+	    rk_json_get(offset, "snapshot_completed") != NULL ? "snapshot_completed" : "last_snapshot_record");
+}
+
+bool
+connect_pg_position_read(const struct rk_json *offset, struct connect_pg_position *p, struct connect_error *e)
+{
+	struct rk_str type = rk_json_text(offset, "messageType");
+	int64_t lsn, processed, commit, count, xid;
+
+	*p = (struct connect_pg_position){ .is_snapshot_open = is_snapshot_open(offset) };
+	if (!read_number(offset, "lsn", &lsn, e) || !read_number(offset, "lsn_proc", &processed, e)
+	    || !read_number(offset, "lsn_commit", &commit, e) || !read_number(offset, "lsn_events_processed", &count, e)
+	    || !read_number(offset, "txId", &xid, e) || !read_number(offset, "ts_usec", &p->time_us, e))
+		return false;
+	if (lsn == 0)
+		return connect_fail(e, "The offset needs an lsn");
+	p->xid = (uint32_t)xid;
+	/* Before its first commit, Debezium writes the LSN of the snapshot, or that of a change. */
+	p->commit_lsn = (uint64_t)(commit != 0 ? commit : processed == 0 && type.len < 0 ? lsn : 0);
+	p->is_change_whole = connect_json_true(offset, "change_complete");
+	for (uint32_t i = 0; i < rk_countof(kind_names); i++)
+		if (rk_str_is(type, kind_names[i]) && (p->is_change_whole || strchr("IUD", kinds[i]) != NULL))
+			p->change_kind = kinds[i];
+	if (p->change_kind != 0 || p->commit_lsn == 0)
+		p->change_lsn = (uint64_t)lsn;
+	/* A count of 0 skips nothing. Debezium's lsn_proc can lag behind lsn, and its count belongs to the former. */
+	if (p->change_kind != 0)
+		p->change_count = processed == lsn ? (uint32_t)rk_min(rk_max(count, 1), UINT32_MAX) : 1;
+	return true;
+}
+
+void
+connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_position *p)
+{
+	bool is_partial = p->change_count > 0 && !p->is_snapshot_open;
+	int64_t lsn = (int64_t)(is_partial ? p->change_lsn : p->commit_lsn);
+
+	rk_assert(p->commit_lsn != 0);
+	connect_put_char(b, '{');
+	connect_put_member_int(b, "lsn", lsn);
+	if (p->is_snapshot_open) {
+		connect_put_text(b, ",\"snapshot\":\"INITIAL\",\"snapshot_completed\":false,\"last_snapshot_record\":false");
+	} else {
+		connect_put_member_int(b, "lsn_proc", lsn);
+		connect_put_member_int(b, "lsn_commit", (int64_t)p->commit_lsn);
+		connect_put_member_text(b, "messageType", is_partial ? kind_names[strchr(kinds, p->change_kind) - kinds] : "COMMIT");
+	}
+	if (is_partial) {
+		connect_put_member_int(b, "lsn_events_processed", p->change_count);
+		connect_put_text(b, p->is_change_whole ? ",\"change_complete\":true" : "");
+	}
+	connect_put_member_int(b, "txId", p->xid);
+	connect_put_member_int(b, "ts_usec", p->time_us);
+	connect_put_char(b, '}');
+}
+
+/* --- starting */
+
+struct connect_pg_plan
+connect_pg_plan(enum connect_pg_snapshot_mode mode, const struct connect_pg_position *stored,
+    struct connect_pg_slot slot)
+{
+	struct connect_pg_plan plan = { .position.commit_lsn = slot.confirmed_lsn };
+
+	if (stored == NULL) {
+		plan.creates_slot = !slot.exists && mode != CONNECT_PG_INITIAL_ONLY;
+		plan.takes_snapshot = plan.starts_at_snapshot = mode != CONNECT_PG_NO_DATA;
+		plan.position.is_snapshot_open = plan.takes_snapshot;
+		return plan;
+	}
+	/* Whatever commits before a change of the incomplete transaction also precedes that transaction. */
+	uint64_t emitted_lsn = stored->commit_lsn > stored->change_lsn ? stored->commit_lsn : stored->change_lsn;
+	plan.takes_snapshot = mode == CONNECT_PG_ALWAYS || (stored->is_snapshot_open && mode != CONNECT_PG_NO_DATA);
+	plan.position = *stored;
+	plan.position.is_snapshot_open = plan.takes_snapshot;
+	if (stored->change_count == 0)
+		plan.position.change_lsn = 0;
+	if (mode == CONNECT_PG_INITIAL_ONLY) {
+		plan.position.commit_lsn = stored->commit_lsn != 0 ? stored->commit_lsn : emitted_lsn;
+		return plan;
+	}
+	if (!slot.exists)
+		plan.verdict = CONNECT_PG_SLOT_MISSING;
+	else if (slot.confirmed_lsn > emitted_lsn)
+		plan.verdict = CONNECT_PG_SLOT_AHEAD;
+	else if (emitted_lsn > slot.wal_end_lsn)
+		plan.verdict = CONNECT_PG_OFFSET_AHEAD;
+	if (plan.position.commit_lsn < slot.confirmed_lsn)
+		plan.position.commit_lsn = slot.confirmed_lsn;
+	return plan;
+}
+
+/* --- streaming */
+
+struct connect_pg_cursor
+connect_pg_cursor_at(struct connect_pg_position p)
+{
+	rk_assert(p.commit_lsn != 0 && !p.is_snapshot_open);
+	return (struct connect_pg_cursor){ .position = p, .is_skipping = p.change_count > 0 };
+}
+
+void
+connect_pg_cursor_begin(struct connect_pg_cursor *c, uint32_t xid, int64_t time_us)
+{
+	rk_assert(!c->is_in_transaction);
+	c->is_in_transaction = true;
+	c->xid = xid;
+	c->time_us = time_us;
+	c->lsn = c->count = 0;
+}
+
+enum connect_pg_action
+connect_pg_cursor_change(struct connect_pg_cursor *c, uint64_t lsn, char kind)
+{
+	struct connect_pg_position *p = &c->position;
+
+	rk_assert(c->is_in_transaction && kind != 0 && strchr(kinds, kind) != NULL);
+	c->count = lsn == c->lsn ? c->count + 1 : 1;
+	c->lsn = lsn;
+	/* Skipping ends with the first emitted change: after a repeated one, all that follow it must be repeated too. */
+	bool is_stored = c->is_skipping && c->xid == p->xid;
+	if (is_stored && (lsn < p->change_lsn || (lsn == p->change_lsn && c->count < p->change_count + p->is_change_whole)))
+		return CONNECT_PG_SKIP;
+	bool is_last_stored = is_stored && lsn == p->change_lsn && c->count == p->change_count;
+	c->is_skipping = false;
+	*p = (struct connect_pg_position){ p->commit_lsn, false, c->time_us, c->xid, lsn, c->count, kind, true };
+	return is_last_stored ? CONNECT_PG_SKIP_IF_SINGLE : CONNECT_PG_EMIT;
+}
+
+void
+connect_pg_cursor_commit(struct connect_pg_cursor *c, uint64_t end_lsn)
+{
+	rk_assert(c->is_in_transaction);
+	c->is_in_transaction = false;
+	c->is_skipping &= c->xid != c->position.xid;
+	if (!c->is_skipping)
+		c->position = (struct connect_pg_position){ c->position.commit_lsn, .time_us = c->time_us, .xid = c->xid };
+	connect_pg_cursor_advance(c, end_lsn);
+}
+
+void
+connect_pg_cursor_advance(struct connect_pg_cursor *c, uint64_t lsn)
+{
+	if (!c->is_in_transaction && lsn > c->position.commit_lsn)
+		c->position.commit_lsn = lsn;
+}

@@ -1,0 +1,72 @@
+/* resume.h - where the PostgreSQL source starts, and which changes it has emitted already. These functions are pure.
+ *
+ * PostgreSQL sends whole transactions in commit order, but the LSNs of their changes interleave, and the rows of a COPY
+ * share an LSN. A position is therefore the end of the last complete transaction, plus a count within the next one. The
+ * stream always restarts at that end, and only that end is ever confirmed to the slot.
+ *
+ * Offsets have Debezium's members, so each implementation resumes from the other's. Debezium stores one offset for all
+ * records of a change, so its last change may be incomplete. When in doubt, a change is repeated. */
+#ifndef CONNECT_PG_RESUME_H
+#define CONNECT_PG_RESUME_H
+#include "src/connect/base.h"
+
+struct connect_pg_position {
+	uint64_t commit_lsn; /* every transaction that commits before it was emitted; 0: not known */
+	bool is_snapshot_open;
+	int64_t time_us;
+	uint32_t xid; /* of the last transaction */
+	/* The last emitted change of transaction xid, if that is incomplete. */
+	uint64_t change_lsn; /* 0: none */
+	uint32_t change_count; /* among the changes with that LSN */
+	char change_kind;      /* I, U, D, T or M */
+	bool is_change_whole;  /* all its records were emitted */
+};
+
+rk_must_use bool connect_pg_position_read(const struct rk_json *offset, struct connect_pg_position *,
+    struct connect_error *);
+void connect_pg_position_write(struct connect_buffer *, const struct connect_pg_position *);
+
+/* --- starting */
+
+enum connect_pg_snapshot_mode { CONNECT_PG_INITIAL, CONNECT_PG_ALWAYS, CONNECT_PG_NO_DATA, CONNECT_PG_INITIAL_ONLY };
+
+struct connect_pg_slot {
+	bool exists;
+	uint64_t confirmed_lsn, wal_end_lsn;
+};
+
+struct connect_pg_plan {
+	enum { CONNECT_PG_PROCEED, CONNECT_PG_SLOT_MISSING, CONNECT_PG_SLOT_AHEAD, CONNECT_PG_OFFSET_AHEAD } verdict;
+	bool creates_slot;
+	bool takes_snapshot;
+	/* The stream starts where the snapshot was taken. Otherwise it starts at position, which is earlier: replaying the
+	 * changes in between deletes the rows that an interrupted snapshot emitted and the new one no longer has. */
+	bool starts_at_snapshot;
+	struct connect_pg_position position;
+};
+/* stored is NULL if there is no offset. */
+struct connect_pg_plan connect_pg_plan(enum connect_pg_snapshot_mode, const struct connect_pg_position *stored,
+    struct connect_pg_slot);
+
+/* --- streaming */
+
+struct connect_pg_cursor {
+	struct connect_pg_position position; /* valid once the caller has emitted the last change */
+	bool is_in_transaction, is_skipping;
+	uint32_t xid, count;
+	uint64_t lsn;
+	int64_t time_us;
+};
+enum connect_pg_action {
+	CONNECT_PG_EMIT,
+	CONNECT_PG_SKIP,
+	CONNECT_PG_SKIP_IF_SINGLE /* at least its first record was emitted */
+};
+
+struct connect_pg_cursor connect_pg_cursor_at(struct connect_pg_position);
+void connect_pg_cursor_begin(struct connect_pg_cursor *, uint32_t xid, int64_t time_us);
+enum connect_pg_action connect_pg_cursor_change(struct connect_pg_cursor *, uint64_t lsn, char kind);
+void connect_pg_cursor_commit(struct connect_pg_cursor *, uint64_t end_lsn);
+/* The server has sent everything that commits before the LSN. This has no effect inside a transaction. */
+void connect_pg_cursor_advance(struct connect_pg_cursor *, uint64_t lsn);
+#endif

@@ -1,0 +1,280 @@
+/* sink_rows.c - turns a record into a row and its SQL. Names are always quoted, and values are always parameters. */
+#include "src/connect/data/text.h"
+#include "src/connect/postgres/sink.h"
+#include "src/connect/transforms/debezium.h"
+
+enum { NAME_BYTES_MAX = 63, COLUMNS_MAX = 1600 };
+
+struct builder {
+	const struct connect_pg_sink_options *options;
+	const struct connect_record *record;
+	struct rk_arena *arena;
+	struct connect_pg_row *row;
+	struct connect_error *error;
+};
+
+/* The name as PostgreSQL stores it: cut at a character within 63 bytes, and folded unless it counts as quoted. */
+static const char *
+stored_name(const struct builder *b, const char *name)
+{
+	size_t len = strnlen(name, NAME_BYTES_MAX);
+
+	while (len > 0 && ((uint8_t)name[len] & 0xc0) == 0x80)
+		len--;
+	char *copy = (char *)connect_copy(b->arena, (struct rk_str){ name, (int32_t)len });
+	for (char *p = copy; !b->options->keeps_case && *p != '\0'; p++)
+		*p = *p >= 'A' && *p <= 'Z' ? (char)(*p + 'a' - 'A') : *p;
+	return copy;
+}
+
+/* --- the table */
+
+/* Expands the placeholder whose name starts at the text. Returns the position behind it, or NULL. */
+static const char *
+put_placeholder(const struct builder *b, const char *text, struct connect_buffer *name)
+{
+	const char *end = strchr(text, '}'), *key = end == NULL ? "" : connect_print(b->arena, "%.*s", (int)(end - text),
+	    text);
+	const char *field = b->options->is_debezium ? connect_after_prefix(key, "source.") : NULL;
+	struct connect_datum d = { NULL, connect_string(b->record->topic) };
+	size_t start = name->len;
+
+	if (strcmp(key, "topic") != 0 && (field == NULL || !connect_member(b->record->value.value, "source", false, &d)
+	    || !connect_member(d.value, field, false, &d))) {
+		connect_fail(b->error, "The record has no value for ${%.100s} in the table's name", key);
+		return NULL;
+	}
+	connect_put_java_text(name, d.value);
+	for (size_t i = start; b->options->is_debezium && i < name->len; i++)
+		name->at[i] = name->at[i] == '.' ? '_' : name->at[i];
+	return end + 1;
+}
+
+static bool
+set_table(const struct builder *b)
+{
+	struct connect_buffer name = { 0 };
+	const char *p = b->options->table_format;
+
+	while (p != NULL && *p != '\0')
+		if (p[0] == '$' && p[1] == '{')
+			p = put_placeholder(b, p + 2, &name);
+		else
+			connect_put_char(&name, *p++);
+	struct connect_list parts = connect_split(b->arena, connect_buffer_finish(&name, b->arena).at, '.');
+	if (p == NULL)
+		return false;
+	/* Of database.schema.table, the connection decides the database. */
+	for (uint32_t first = parts.count == 3, i = first; i < parts.count; i++) {
+		connect_put_text(&name, i > first ? "." : "");
+		connect_pg_put_name(&name, stored_name(b, parts.at[i]));
+	}
+	b->row->table = connect_buffer_finish(&name, b->arena).at;
+	return (parts.count > 0 && parts.count <= 3) || connect_fail(b->error,
+	    "The table's name must have one to three parts");
+}
+
+/* --- the cells */
+
+static void
+add_cell(const struct builder *b, const char *name, struct connect_datum d)
+{
+	connect_append(b->arena, b->row->cells, b->row->count) = (struct connect_pg_cell){ stored_name(b, name), d, false };
+}
+
+static bool
+add_key_fields(const struct builder *b, struct connect_value from)
+{
+	struct connect_list names = b->options->key_fields;
+	struct connect_datum d;
+
+	for (uint32_t i = 0; i < (names.count > 0 ? names.count : from.schema->field_count); i++) {
+		const char *name = names.count > 0 ? names.at[i] : from.schema->fields[i].name.at;
+		if (!connect_member(from, name, true, &d))
+			return connect_fail(b->error, "The record has no key field %.200s", name);
+		add_cell(b, name, d);
+	}
+	return b->row->count > 0 || connect_fail(b->error, "The record's key has no fields");
+}
+
+static bool
+add_key(const struct builder *b, struct connect_value value)
+{
+	static const char *coordinates[] = { "__connect_topic", "__connect_partition", "__connect_offset" };
+	const struct connect_pg_sink_options *o = b->options;
+	const struct connect_record *r = b->record;
+	const struct connect_value values[] = { connect_string(r->topic), connect_integer(CONNECT_INT32, r->partition),
+		connect_integer(CONNECT_INT64, r->offset) };
+
+	for (int i = 0; i < 3 && o->key_mode == CONNECT_PG_KAFKA_KEY; i++)
+		add_cell(b, (o->key_fields.count == 3 ? o->key_fields.at : coordinates)[i],
+		    (struct connect_datum){ connect_schema_primitive(values[i].type, false), values[i] });
+	if (o->key_mode == CONNECT_PG_VALUE_KEY)
+		return add_key_fields(b, value);
+	if (o->key_mode != CONNECT_PG_RECORD_KEY)
+		return true;
+	if (r->key.schema == NULL || r->key.value.type == CONNECT_NULL)
+		return connect_fail(b->error, "The key mode is record_key, but the record has no key, or its key has no schema");
+	if (r->key.value.type == CONNECT_STRUCT)
+		return add_key_fields(b, r->key.value);
+	if (o->key_fields.count != 1)
+		return connect_fail(b->error, "The record's key is not a struct, so the config must name exactly one key field");
+	add_cell(b, o->key_fields.at[0], r->key);
+	return true;
+}
+
+static bool
+is_listed(const struct builder *b, struct connect_list list, struct rk_str field)
+{
+	return list.count > 0 && (connect_list_find(list, field) >= 0 || connect_list_find(list,
+	    rk_arena_print(b->arena, "%.*s:%s", b->record->topic.len, b->record->topic.at, field.at)) >= 0);
+}
+
+/* A new row has no old value to keep, so its placeholders are stored. */
+static bool
+add_values(const struct builder *b, struct connect_value value, bool is_new)
+{
+	const struct connect_pg_sink_options *o = b->options;
+	struct connect_pg_row *row = b->row;
+
+	for (uint32_t i = 0; i < value.schema->field_count; i++) {
+		const struct connect_field *f = &value.schema->fields[i];
+		if ((o->included.count > 0 && !is_listed(b, o->included, f->name)) || is_listed(b, o->excluded, f->name))
+			continue;
+		add_cell(b, f->name.at, (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults
+		    || !f->schema->is_optional) });
+		struct connect_pg_cell *cell = &row->cells[row->count - 1];
+		cell->is_unchanged = !is_new && o->mode != CONNECT_PG_INSERT && connect_pg_is_unavailable(cell->datum.value);
+		for (uint32_t k = 0; k < row->key_count; k++)
+			if (strcmp(row->cells[k].column, cell->column) == 0) {
+				row->count--;
+				break;
+			}
+	}
+	return (row->count > 0 && row->count <= COLUMNS_MAX) || connect_fail(b->error, "A row must have 1 to %d columns",
+	    COLUMNS_MAX);
+}
+
+bool
+connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_record *r, struct rk_arena *a,
+    struct connect_pg_row *row, struct connect_error *e)
+{
+	struct builder b = { o, r, a, row, e };
+	struct connect_event event = { .after = r->value };
+	bool is_event = o->is_debezium && connect_event_read(r->value, &event);
+
+	if (!is_event)
+		event = (struct connect_event){ .after = r->value };
+	*row = (struct connect_pg_row){ event.op == 't' ? CONNECT_PG_TRUNCATE
+	    : event.after.value.type == CONNECT_NULL ? CONNECT_PG_DELETE : CONNECT_PG_WRITE, .table = "" };
+	if (row->action == CONNECT_PG_DELETE && !o->deletes && !o->is_debezium)
+		return connect_fail(e, "The record's value is null, but delete.enabled is false");
+	/* A tombstone follows a delete event, which has named the table. */
+	if ((row->action == CONNECT_PG_DELETE && (!o->deletes || (!is_event && strstr(o->table_format, "${source.") != NULL)))
+	    || (row->action == CONNECT_PG_TRUNCATE && !o->truncates)) {
+		row->action = CONNECT_PG_IGNORE;
+		return true;
+	}
+	if (row->action == CONNECT_PG_WRITE && event.after.value.type != CONNECT_STRUCT)
+		return connect_fail(e, "The value must be a struct with a schema, but it is %s. With JsonConverter, the producer and "
+		    "the sink need schemas.enable=true", connect_type_name(event.after.value.type));
+	if (!set_table(&b) || (row->action != CONNECT_PG_TRUNCATE && !add_key(&b, event.after.value)))
+		return false;
+	row->key_count = row->count;
+	return row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value, event.op == 'c');
+}
+
+/* --- SQL */
+
+enum item { NAME, PARAMETER, ASSIGNMENT };
+
+/* Lists the cells from first up to end that are not unchanged. Returns how many it listed. */
+static uint32_t
+put_list(struct connect_buffer *b, const struct connect_pg_row *row, uint32_t first, uint32_t end, enum item item,
+    const char *separator)
+{
+	uint32_t listed = 0;
+
+	for (uint32_t i = 0, number = 0; i < end; i++) {
+		number += !row->cells[i].is_unchanged;
+		if (i < first || row->cells[i].is_unchanged)
+			continue;
+		connect_put_text(b, listed++ == 0 ? "" : separator);
+		if (item != PARAMETER)
+			connect_pg_put_name(b, row->cells[i].column);
+		if (item != NAME) {
+			connect_put_text(b, item == PARAMETER ? "$" : " = $");
+			connect_put_int(b, number);
+		}
+	}
+	return listed;
+}
+
+static void
+put_insert(struct connect_buffer *b, const struct connect_pg_row *row, bool is_upsert)
+{
+	uint32_t updated = 0;
+
+	connect_put_format(b, "INSERT INTO %s (", row->table);
+	put_list(b, row, 0, row->count, NAME, ", ");
+	connect_put_text(b, ") VALUES (");
+	put_list(b, row, 0, row->count, PARAMETER, ", ");
+	connect_put_char(b, ')');
+	if (!is_upsert)
+		return;
+	connect_put_text(b, " ON CONFLICT (");
+	put_list(b, row, 0, row->key_count, NAME, ", ");
+	connect_put_text(b, ") DO ");
+	for (uint32_t i = row->key_count; i < row->count; i++) {
+		connect_put_text(b, updated++ == 0 ? "UPDATE SET " : ", ");
+		connect_pg_put_name(b, row->cells[i].column);
+		connect_put_text(b, " = EXCLUDED.");
+		connect_pg_put_name(b, row->cells[i].column);
+	}
+	connect_put_text(b, updated == 0 ? "NOTHING" : "");
+}
+
+void
+connect_pg_put_statement(struct connect_buffer *b, const struct connect_pg_sink_options *o,
+    const struct connect_pg_row *row)
+{
+	bool is_partial = false;
+
+	for (uint32_t i = 0; i < row->count; i++)
+		is_partial |= row->cells[i].is_unchanged;
+	if (row->action == CONNECT_PG_TRUNCATE) {
+		connect_put_format(b, "TRUNCATE %s", row->table);
+		return;
+	}
+	/* An upsert without a required column fails even if the row exists, so a partial row is an update. */
+	if (row->action == CONNECT_PG_WRITE && o->mode != CONNECT_PG_UPDATE && !is_partial) {
+		put_insert(b, row, o->mode == CONNECT_PG_UPSERT);
+		return;
+	}
+	connect_put_format(b, row->action == CONNECT_PG_DELETE ? "DELETE FROM %s" : "UPDATE %s SET ", row->table);
+	if (row->action == CONNECT_PG_WRITE && put_list(b, row, row->key_count, row->count, ASSIGNMENT, ", ") == 0)
+		put_list(b, row, 0, 1, ASSIGNMENT, "");
+	connect_put_text(b, " WHERE ");
+	put_list(b, row, 0, row->key_count, ASSIGNMENT, " AND ");
+}
+
+bool
+connect_pg_put_definition(struct connect_buffer *b, const struct connect_pg_sink_options *o,
+    const struct connect_pg_cell *cell, bool is_key, struct rk_arena *a, struct connect_error *e)
+{
+	const struct connect_schema *s = cell->datum.schema;
+	const char *type = connect_pg_column_type(s, o->is_debezium, a);
+	struct connect_buffer text = { 0 };
+
+	if (type == NULL)
+		return connect_fail(e, "The field %s is a %s, which has no column type. Flatten the record first", cell->column,
+		    connect_type_name(s->type));
+	connect_pg_put_name(b, cell->column);
+	connect_put_format(b, " %s%s", type, is_key || !s->is_optional ? " NOT NULL" : "");
+	if (s->fallback.type == CONNECT_NULL)
+		return true;
+	bool good = connect_pg_put_value(&text, (struct connect_datum){ s, s->fallback }, o->is_debezium, e);
+	connect_put_text(b, " DEFAULT ");
+	connect_pg_put_literal(b, connect_buffer_finish(&text, a));
+	return good;
+}

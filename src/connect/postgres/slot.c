@@ -1,0 +1,139 @@
+/* slot.c - the replication slot and the publication. The source never drops either. */
+#include "base/set.h"
+#include "src/connect/postgres/source.h"
+
+struct connect_pg *
+connect_pg_catalog(struct connect_pg_source *src)
+{
+	return connect_pg_is_ready(&src->catalog) || connect_pg_open(&src->catalog, &src->options.connection)
+	    ? &src->catalog : NULL;
+}
+
+bool
+connect_pg_open_replication(struct connect_pg_source *src)
+{
+	struct cmd_props parameters = { 0 };
+
+	connect_props_take(&parameters, &src->options.connection, "");
+	cmd_props_set(&parameters, "replication", "database");
+	bool good = connect_pg_open(&src->replication, &parameters)
+	    && connect_pg_execute(&src->replication, "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0");
+	cmd_props_free(&parameters);
+	return good;
+}
+
+bool
+connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot)
+{
+	const char *name = src->options.slot;
+	PGresult *r = connect_pg_catalog(src) == NULL ? NULL : connect_pg_query(&src->catalog,
+	    "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
+	    "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn "
+	    "FROM (SELECT) one LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = $1", (const char *[]){ name, NULL });
+	bool good = r != NULL;
+
+	*slot = (struct connect_pg_slot){ .exists = good && PQntuples(r) == 1 && *PQgetvalue(r, 0, 1) == 't' };
+	if (good && (PQntuples(r) != 1 || !connect_pg_lsn_parse(PQgetvalue(r, 0, 0), &slot->wal_end_lsn)))
+		good = connect_retry(src->error, "PostgreSQL did not report the end of its WAL");
+	else if (slot->exists && *PQgetvalue(r, 0, 2) != 't')
+		good = connect_fail(src->error, "The slot %s belongs to another database, or its plugin is not pgoutput. Set another "
+		    "slot.name", name);
+	else if (slot->exists && !connect_pg_lsn_parse(PQgetvalue(r, 0, 3), &slot->confirmed_lsn))
+		good = connect_retry(src->error, "The slot %s is still being created, which waits for open transactions", name);
+	PQclear(r);
+	return good;
+}
+
+bool
+connect_pg_slot_create(struct connect_pg_source *src, bool temporary, uint64_t *lsn, const char **snapshot)
+{
+	uint64_t suffix;
+
+	host_random_fill(&suffix, sizeof suffix);
+	const char *name = temporary ? connect_print(src->arena, "rookery_snapshot_%016" PRIx64, suffix) : src->options.slot;
+	rk_say(RK_INFO, "Task %s creates the replication slot %s. This waits for open transactions.", src->session->id, name);
+	if (!connect_pg_open_replication(src))
+		return false;
+	PGresult *r = connect_pg_query(&src->replication, connect_print(src->arena,
+	    "CREATE_REPLICATION_SLOT \"%s\" %s LOGICAL pgoutput EXPORT_SNAPSHOT", name, temporary ? "TEMPORARY" : ""), NULL);
+	if (r == NULL) {
+		src->error->retriable |= strcmp(src->replication.sqlstate, "42710") == 0; /* an earlier attempt has created it */
+		return connect_wrap(src->error, "Cannot create the replication slot %s", name);
+	}
+	bool good = PQntuples(r) == 1 && PQnfields(r) >= 3 && connect_pg_lsn_parse(PQgetvalue(r, 0, 1), lsn) && *lsn != 0;
+	*snapshot = good ? connect_print(src->arena, "%s", PQgetvalue(r, 0, 2)) : NULL;
+	PQclear(r);
+	return good || connect_fail(src->error, "PostgreSQL did not report the position of the new slot %s", name);
+}
+
+/* --- the publication */
+
+/* Whether the publication lists exactly these tables. */
+static bool
+has_tables(const PGresult *published, struct connect_pg_table_names tables, struct rk_arena *a)
+{
+	struct rk_set oids = rk_set_make(a, tables.count);
+	bool same = (uint32_t)PQntuples(published) == tables.count;
+
+	for (uint32_t i = 0; i < tables.count; i++)
+		rk_set_add(&oids, rk_lit(""), tables.at[i].oid);
+	for (int i = 0; same && i < PQntuples(published); i++)
+		same = rk_set_find(&oids, rk_lit(""), strtoll(PQgetvalue(published, i, 0), NULL, 10)) != NULL;
+	return same;
+}
+
+/* Leaves the buffer empty if the publication is as it should be. */
+static bool
+plan_publication(struct connect_pg_source *src, const PGresult *published, bool may_create, struct connect_buffer *sql)
+{
+	const struct connect_config *config = &src->session->connector.config;
+	const char *name = src->options.publication;
+	bool exists = PQntuples(published) > 0, is_filtered = connect_config_is(config, "publication.autocreate.mode",
+	    "filtered");
+	struct connect_pg_table_names tables = { 0 };
+
+	if (!exists && !may_create)
+		return connect_fail(src->error, "The publication %s does not exist, but the connector has an offset, so changes may "
+		    "have been missed. To start anew, stop the connector, drop its slot, and reset its offsets", name);
+	if (!exists && connect_config_is(config, "publication.autocreate.mode", "disabled"))
+		return connect_fail(src->error, "The publication %s does not exist, and publication.autocreate.mode is disabled",
+		    name);
+	if (exists && (!is_filtered || *PQgetvalue(published, 0, 1) == 't'))
+		return true;
+	if (is_filtered && !connect_pg_list_tables(src, &src->catalog, src->arena, &tables))
+		return false;
+	if (is_filtered && tables.count == 0)
+		return connect_fail(src->error, "No table matches the filters, so the publication %s would be empty. Check "
+		    "table.include.list", name);
+	if (exists && has_tables(published, tables, src->arena))
+		return true;
+	connect_put_format(sql, "%s PUBLICATION %s", exists ? "ALTER" : "CREATE", connect_pg_name(src->arena, name));
+	if (connect_config_is(config, "publication.autocreate.mode", "all_tables"))
+		connect_put_text(sql, " FOR ALL TABLES");
+	for (uint32_t i = 0; i < tables.count; i++)
+		connect_put_format(sql, "%s ONLY %s", i > 0 ? "," : exists ? " SET TABLE" : " FOR TABLE", tables.at[i].quoted);
+	if (!exists && connect_config_true(config, "publish.via.partition.root"))
+		connect_put_text(sql, " WITH (publish_via_partition_root = true)");
+	return true;
+}
+
+bool
+connect_pg_publish(struct connect_pg_source *src, bool may_create)
+{
+	struct connect_buffer b = { 0 };
+	PGresult *r = connect_pg_query(&src->catalog, "SELECT prrelid, puballtables FROM pg_catalog.pg_publication p "
+	    "LEFT JOIN pg_catalog.pg_publication_rel ON prpubid = p.oid WHERE pubname = $1",
+	    (const char *[]){ src->options.publication, NULL });
+	bool good = r != NULL && plan_publication(src, r, may_create, &b);
+	struct rk_str sql = connect_buffer_finish(&b, src->arena);
+
+	PQclear(r);
+	if (!good || sql.len == 0)
+		return good;
+	rk_say(RK_INFO, "Task %s runs: %s", src->session->id, sql.at);
+	if (connect_pg_execute(&src->catalog, sql.at))
+		return true;
+	/* Another connector may be creating the same publication. */
+	src->error->retriable |= strcmp(src->catalog.sqlstate, "42710") == 0 || strcmp(src->catalog.sqlstate, "23505") == 0;
+	return connect_wrap(src->error, "Cannot create or update the publication %s", src->options.publication);
+}

@@ -1,0 +1,189 @@
+/* snapshot.c - reads the captured tables with COPY, in one transaction. */
+#include "src/connect/postgres/source.h"
+
+enum { ROWS_PER_POLL = 500 };
+
+/* A table that TRUNCATE or ALTER TABLE has rewritten since the snapshot was taken would look empty. */
+static bool
+lock_tables(struct connect_pg_source *src)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+	struct connect_buffer sql = { 0 }, oids = { 0 };
+
+	for (uint32_t i = 0; i < s->tables.count; i++) {
+		connect_put_format(&sql, "SELECT FROM %s LIMIT 0;", s->tables.at[i].quoted);
+		connect_put_format(&oids, "%s%u", i == 0 ? "" : ",", s->tables.at[i].oid);
+	}
+	const char *list = connect_print(src->arena, "{%s}", connect_buffer_finish(&oids, src->arena).at);
+	if (!connect_pg_execute(&s->connection, connect_buffer_finish(&sql, src->arena).at)) {
+		src->error->retriable |= strcmp(s->connection.sqlstate, "42P01") == 0; /* it was dropped since */
+		return false;
+	}
+	PGresult *r = connect_pg_query(&s->connection,
+	    "WITH RECURSIVE t(oid) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid "
+	    "FROM pg_catalog.pg_inherits, t WHERE inhparent = t.oid) SELECT relname FROM pg_catalog.pg_class JOIN t "
+	    "USING (oid) "
+	    "WHERE relkind = 'r' AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)", (const char *[]){ list, NULL });
+	bool good = r != NULL && (PQntuples(r) == 0
+	    || connect_retry(src->error, "The table %s was rewritten while the snapshot started", PQgetvalue(r, 0, 0)));
+	PQclear(r);
+	return good;
+}
+
+static bool
+select_tables(struct connect_pg_source *src)
+{
+	struct connect_pg_table_names *tables = &src->snapshot.tables;
+	struct connect_pg_filter filter = { .include = src->options.snapshot_tables };
+	uint32_t kept = 0;
+	bool passes;
+
+	if (!connect_pg_list_tables(src, &src->snapshot.connection, src->arena, tables))
+		return false;
+	for (uint32_t i = 0; i < tables->count; i++) {
+		if (!connect_pg_filter_passes(filter, connect_print(src->arena, "%s.%s", tables->at[i].schema, tables->at[i].name),
+		    &passes, src->error))
+			return false;
+		if (passes)
+			tables->at[kept++] = tables->at[i];
+	}
+	tables->count = kept;
+	return true;
+}
+
+bool
+connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+	struct connect_pg_origin *origin = &src->events.origin;
+	struct connect_buffer sql = { 0 };
+
+	s->connection = (struct connect_pg){ .session = src->session, .error = src->error };
+	if (!connect_pg_open(&s->connection, &src->options.connection))
+		return false;
+	connect_put_text(&sql, "SET row_security = off;"); /* fail instead of leaving rows out */
+	connect_put_text(&sql, "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; COMMIT;"
+	    "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;");
+	if (exported != NULL) {
+		connect_put_text(&sql, "SET TRANSACTION SNAPSHOT ");
+		connect_pg_put_literal(&sql, rk_str_of(exported));
+	}
+	connect_put_text(&sql, "; SELECT CASE WHEN NOT pg_is_in_recovery() THEN txid_current() END");
+	PGresult *r = connect_pg_query(&s->connection, connect_buffer_finish(&sql, src->arena).at, NULL);
+	origin->xid = PQntuples(r) == 1 && !PQgetisnull(r, 0, 0) ? strtoll(PQgetvalue(r, 0, 0), NULL, 10) : -1;
+	origin->time_us = src->cursor.position.time_us = host_wall_ns() / 1000;
+	origin->lsn = src->cursor.position.commit_lsn;
+	PQclear(r);
+	if (r == NULL || !select_tables(src) || !lock_tables(src))
+		return connect_wrap(src->error, "Cannot start the snapshot");
+	rk_say(s->tables.count == 0 ? RK_WARN : RK_INFO, "Task %s takes a snapshot of %u tables.", src->session->id,
+	    s->tables.count);
+	return true;
+}
+
+static bool
+start_table(struct connect_pg_source *src)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+	const struct connect_pg_table_name *name = &s->tables.at[s->next++];
+	struct connect_buffer sql = { 0 };
+
+	if ((s->table = connect_pg_table_load(src, &s->connection, name, NULL)) == NULL)
+		return false;
+	connect_put_text(&sql, "COPY (SELECT ");
+	for (uint32_t i = 0; i < s->table->count; i++) {
+		connect_put_text(&sql, i == 0 ? "" : ", ");
+		if (s->table->columns[i].codec.schema != NULL)
+			connect_pg_put_name(&sql, s->table->columns[i].name);
+		else
+			connect_put_text(&sql, "NULL");
+	}
+	connect_put_format(&sql, " FROM %s) TO STDOUT", name->quoted);
+	return connect_pg_execute(&s->connection, connect_buffer_finish(&sql, &s->table->arena).at)
+	    || connect_wrap(src->error, "Cannot read the table %s", name->quoted);
+}
+
+/* following is the table of the next row, or NULL. */
+static bool
+emit_held_row(struct connect_pg_source *src, const struct connect_pg_table *following)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+	struct connect_pg_table *t = s->held_table;
+
+	if (t == NULL)
+		return true;
+	connect_context_next(&src->session->context);
+	struct connect_pg_message m = { .new = { connect_alloc(&src->session->context.arena, t->count,
+	    sizeof *m.new.values), t->count } };
+	src->events.origin.snapshot = following == NULL ? rk_lit("last") : s->is_held_first && s->is_held_in_first_table
+	    ? rk_lit("first")
+	    : following != t ? rk_lit("last_in_data_collection") : s->is_held_first ? rk_lit("first_in_data_collection")
+	    : rk_lit("true");
+	if (!connect_pg_row_read(s->held_row, s->held_len, m.new))
+		return connect_fail(src->error, "PostgreSQL sent an invalid row of %s.%s", t->schema.at, t->name.at);
+	return connect_pg_emit_change(src, t, 'r', &m, false);
+}
+
+/* Replaces the held row; table may be NULL. */
+static void
+hold(struct connect_pg_snapshot *s, struct connect_pg_table *table, char *row, int len)
+{
+	s->is_held_first = s->held_table != table;
+	s->is_held_in_first_table = s->next == 1;
+	if (s->held_table != table)
+		connect_pg_table_free(s->held_table);
+	PQfreemem(s->held_row);
+	s->held_table = table;
+	s->held_row = row;
+	s->held_len = len;
+}
+
+static void
+end_table(struct connect_pg_snapshot *s)
+{
+	if (s->table != s->held_table)
+		connect_pg_table_free(s->table);
+	s->table = NULL;
+}
+
+enum connect_poll
+connect_pg_snapshot_poll(struct connect_pg_source *src, struct connect_idle *idle)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+	char *row;
+	int len;
+
+	if (s->table == NULL && s->next == s->tables.count) {
+		if (!emit_held_row(src, NULL))
+			return CONNECT_POLL_FAILED;
+		src->cursor.position.is_snapshot_open = false;
+		return CONNECT_POLL_MORE;
+	}
+	if (s->table == NULL && !start_table(src))
+		return CONNECT_POLL_FAILED;
+	for (int i = 0; i < ROWS_PER_POLL; i++) {
+		if (!connect_pg_copy_next(&s->connection, &row, &len))
+			return CONNECT_POLL_FAILED;
+		if (len == 0) {
+			idle->watch[idle->count++] = (struct host_watch){ PQsocket(s->connection.conn), .in = true };
+			return CONNECT_POLL_IDLE;
+		}
+		if (len < 0) {
+			end_table(s);
+			break;
+		}
+		bool emitted = emit_held_row(src, s->table);
+		hold(s, s->table, row, len);
+		if (!emitted)
+			return CONNECT_POLL_FAILED;
+	}
+	return CONNECT_POLL_MORE;
+}
+
+void
+connect_pg_snapshot_end(struct connect_pg_snapshot *s)
+{
+	end_table(s);
+	hold(s, NULL, NULL, 0);
+	connect_pg_close(&s->connection);
+}

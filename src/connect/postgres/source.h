@@ -1,0 +1,159 @@
+/* source.h - what the files of the PostgreSQL source share. Functions that fail leave the cause in the session's
+ * error. */
+#ifndef CONNECT_PG_SOURCE_H
+#define CONNECT_PG_SOURCE_H
+#include "src/connect/postgres/pgoutput.h"
+#include "src/connect/postgres/postgres.h"
+#include "src/connect/postgres/resume.h"
+#include "src/connect/postgres/types.h"
+
+/* --- source_config.c */
+
+struct connect_pg_filter {
+	struct connect_patterns include, exclude;
+};
+/* An item of message.key.columns. */
+struct connect_pg_custom_key {
+	struct connect_patterns table, columns;
+};
+
+struct connect_pg_options {
+	struct cmd_props connection; /* libpq's parameters */
+	const char *prefix, *database, *slot, *publication, *heartbeat_topic, *heartbeat_query;
+	enum connect_pg_snapshot_mode snapshot_mode;
+	struct connect_pg_modes modes;
+	struct connect_pg_filter schemas, tables, columns, messages;
+	struct connect_patterns snapshot_tables;
+	struct connect_pg_custom_key *custom_keys;
+	uint32_t custom_key_count;
+	char skipped[5]; /* operations */
+	bool has_tombstones, has_headers, skips_unchanged;
+	int64_t heartbeat_ms, status_ms;
+};
+extern const struct connect_key connect_pg_source_keys[];
+/* Adds problems to the connector. The caller frees the connection's parameters. */
+void connect_pg_options_read(struct connect_pg_options *, struct connect_connector *);
+rk_must_use bool connect_pg_filter_passes(struct connect_pg_filter, const char *name, bool *passes,
+    struct connect_error *);
+
+/* --- catalog.c */
+
+struct connect_pg_column {
+	const char *name;
+	struct connect_pg_codec codec; /* without a schema if the column is left out */
+	int32_t field;                 /* its index in the row's struct, or -1 */
+};
+struct connect_pg_table {
+	struct rk_arena arena;
+	struct rk_str schema, name, topic;
+	struct connect_pg_column *columns; /* in the order of its tuples */
+	uint32_t count;
+	uint32_t *key_columns; /* one for each field of key */
+	const struct connect_schema *key, *row, *envelope; /* key is NULL without a key */
+};
+struct connect_pg_table_name {
+	uint32_t oid;
+	const char *schema, *name;
+	const char *quoted; /* both, for SQL */
+};
+struct connect_pg_table_names {
+	struct connect_pg_table_name *at;
+	uint32_t count;
+};
+
+struct connect_pg_source;
+rk_must_use bool connect_pg_is_captured(struct connect_pg_source *, const char *schema, const char *table,
+    bool *captured);
+/* The captured tables, in the order of Debezium's snapshot. */
+rk_must_use bool connect_pg_list_tables(struct connect_pg_source *, struct connect_pg *, struct rk_arena *,
+    struct connect_pg_table_names *);
+/* With a Relation message, its columns count, and the catalog only adds what the message lacks. */
+struct connect_pg_table *connect_pg_table_load(struct connect_pg_source *, struct connect_pg *,
+    const struct connect_pg_table_name *, const struct connect_pg_message *relation);
+void connect_pg_table_free(struct connect_pg_table *); /* NULL is allowed */
+
+/* --- events.c */
+
+/* The members of an event's source that change. */
+struct connect_pg_origin {
+	int64_t time_us, xid; /* xid -1: none */
+	uint64_t lsn, last_commit_lsn; /* the latter is 0 before the first commit */
+	struct rk_str snapshot;
+	struct rk_str name; /* of the replication origin; null: none */
+	uint64_t origin_lsn;
+};
+struct connect_pg_events {
+	const struct connect_schema *source, *transaction, *message_key, *message_value, *heartbeat_key, *heartbeat_value;
+	struct connect_header headers[4];
+	struct connect_pg_origin origin;
+};
+void connect_pg_events_init(struct connect_pg_source *);
+const struct connect_schema *connect_pg_envelope(struct connect_pg_source *, struct connect_pg_table *);
+/* op is r, c, u, d or t. With skip_if_single, a change that gives only one record gives none. */
+rk_must_use bool connect_pg_emit_change(struct connect_pg_source *, const struct connect_pg_table *, char op,
+    const struct connect_pg_message *, bool skip_if_single);
+rk_must_use bool connect_pg_emit_message(struct connect_pg_source *, const struct connect_pg_message *);
+rk_must_use bool connect_pg_emit_heartbeat(struct connect_pg_source *);
+
+/* --- slot.c */
+
+/* The catalog connection, which is opened again if it was lost; NULL: that failed. */
+struct connect_pg *connect_pg_catalog(struct connect_pg_source *);
+rk_must_use bool connect_pg_open_replication(struct connect_pg_source *);
+rk_must_use bool connect_pg_slot_read(struct connect_pg_source *, struct connect_pg_slot *);
+/* Creates the slot, or a temporary one. Its snapshot can be imported until the replication connection is used again. */
+rk_must_use bool connect_pg_slot_create(struct connect_pg_source *, bool temporary, uint64_t *lsn,
+    const char **snapshot);
+/* Creates or updates the publication as publication.autocreate.mode says. */
+rk_must_use bool connect_pg_publish(struct connect_pg_source *, bool may_create);
+
+/* --- snapshot.c */
+
+struct connect_pg_snapshot {
+	struct connect_pg connection;
+	struct connect_pg_table_names tables;
+	uint32_t next;                  /* table to copy */
+	struct connect_pg_table *table; /* that is being copied; NULL: none */
+	/* A row is emitted when the next one arrives, because the last ones are marked. */
+	struct connect_pg_table *held_table;
+	char *held_row;
+	int held_len;
+	bool is_held_first, is_held_in_first_table;
+};
+/* Opens the transaction, with the exported snapshot if there is one, and locks the tables. */
+rk_must_use bool connect_pg_snapshot_begin(struct connect_pg_source *, const char *exported);
+/* Clears position.is_snapshot_open after the last row. */
+enum connect_poll connect_pg_snapshot_poll(struct connect_pg_source *, struct connect_idle *);
+void connect_pg_snapshot_end(struct connect_pg_snapshot *);
+
+/* --- stream.c */
+
+rk_must_use bool connect_pg_stream_start(struct connect_pg_source *);
+enum connect_poll connect_pg_stream_poll(struct connect_pg_source *, struct connect_idle *);
+/* Tells the server the confirmed position, which is also the sign of life that it expects. */
+rk_must_use bool connect_pg_stream_report(struct connect_pg_source *);
+void connect_pg_stream_end(struct connect_pg_source *);
+
+/* --- source.c */
+
+struct connect_pg_source {
+	struct connect_session *session;
+	struct connect_error *error;
+	struct rk_arena *arena; /* lives as long as the session */
+	struct connect_pg_options options;
+	const char *partition;
+	struct connect_pg catalog, replication;
+	struct connect_pg_events events;
+	struct connect_pg_snapshot snapshot;
+	struct connect_pg_cursor cursor; /* during the snapshot, only its position is valid */
+	bool is_streaming;
+	uint64_t checkpoint_lsn; /* the commit_lsn of the last checkpoint */
+	uint64_t confirmed_lsn;  /* the commit_lsn of the last stored offset */
+	uint64_t wal_end_lsn;
+	int64_t next_status_ms, next_heartbeat_ms, next_early_commit_ms;
+	char origin_name[256];
+	struct rk_map relations;  /* stream.c */
+	size_t table_bytes;       /* of their tables */
+	struct rk_map type_names; /* catalog.c */
+};
+#endif

@@ -1,0 +1,258 @@
+/* source_config.c - the keys of Debezium's PostgreSQL connector. Its keys that only tune Java's threads, queues and
+ * timeouts have no effect, and are not listed. */
+#include "src/connect/postgres/source.h"
+#include "src/connect/transforms/debezium.h"
+
+#define PATTERNS(name, text) { name, CONNECT_KEY_LIST, .doc = text }
+const struct connect_key connect_pg_source_keys[] = {
+	{ "database.hostname", CONNECT_KEY_STRING, .doc = "The database's host.", .is_required = true },
+	{ "database.port", CONNECT_KEY_INT, "5432", .doc = "The database's port.", .least = 1 },
+	{ "database.user", CONNECT_KEY_STRING, .doc = "A role with the REPLICATION attribute.", .is_required = true },
+	{ "database.password", CONNECT_KEY_PASSWORD, .doc = "The role's password." },
+	{ "database.dbname", CONNECT_KEY_STRING, .doc = "The database to capture.", .is_required = true },
+	{ "database.sslmode", CONNECT_KEY_STRING, "prefer", .doc = "Whether to use TLS, and what to verify.",
+	    .choices = "disable, allow, prefer, require, verify-ca, verify-full" },
+	{ "database.sslrootcert", CONNECT_KEY_STRING, .doc = "A PEM file with the trusted certificate authorities." },
+	{ "database.sslcert", CONNECT_KEY_STRING, .doc = "A PEM file with the client's certificate." },
+	{ "database.sslkey", CONNECT_KEY_STRING, .doc = "A file with the client's key." },
+	{ "database.sslpassword", CONNECT_KEY_PASSWORD, .doc = "The password of that key." },
+	{ "topic.prefix", CONNECT_KEY_STRING, .doc = "The start of all topic names, and the name of the offset.",
+	    .is_required = true },
+	{ "plugin.name", CONNECT_KEY_STRING, "pgoutput", .doc = "The output plugin.", .choices = "pgoutput",
+	    .others = "decoderbufs" },
+	{ "slot.name", CONNECT_KEY_STRING, "debezium",
+	    .doc = "The replication slot. Deleting the connector does not drop it." },
+	{ "publication.name", CONNECT_KEY_STRING, "dbz_publication", .doc = "The publication." },
+	{ "publication.autocreate.mode", CONNECT_KEY_STRING, "all_tables",
+	    .choices = "all_tables, filtered, disabled, no_tables",
+	    .doc = "Which tables a new publication has. With filtered, an existing one is updated." },
+	{ "publish.via.partition.root", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "For a new publication: use the parent table's name." },
+	{ "snapshot.mode", CONNECT_KEY_STRING, "initial",
+	    .choices = "initial, always, no_data, initial_only, when_needed, never",
+	    .others = "custom, configuration_based",
+	    .doc = "When to read the tables. when_needed is initial; never is no_data." },
+	PATTERNS("snapshot.include.collection.list", "If it is set, the snapshot reads only these captured tables."),
+	PATTERNS("schema.include.list", "Expressions for the schemas to capture."),
+	PATTERNS("schema.exclude.list", "Expressions for the schemas to leave out."),
+	PATTERNS("table.include.list", "Expressions for the tables to capture, as schema.table."),
+	PATTERNS("table.exclude.list", "Expressions for the tables to leave out."),
+	PATTERNS("column.include.list", "Expressions for the columns of the value, as schema.table.column."),
+	PATTERNS("column.exclude.list", "Expressions for the columns to leave out of the value."),
+	PATTERNS("message.prefix.include.list", "Expressions for the prefixes of logical messages to capture."),
+	PATTERNS("message.prefix.exclude.list", "Expressions for the prefixes to leave out."),
+	{ "message.key.columns", CONNECT_KEY_STRING,
+	    .doc = "Keys other than the primary key: table:column,column;table:column." },
+	{ "skipped.operations", CONNECT_KEY_LIST, "t", .doc = "The operations to leave out: c, u, d, t, or none." },
+	{ "skip.messages.without.change", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "Leave out updates that change no included column." },
+	{ "tombstones.on.delete", CONNECT_KEY_BOOLEAN, "true", .doc = "Whether a tombstone follows each delete." },
+	{ "decimal.handling.mode", CONNECT_KEY_STRING, "precise", .doc = "For numeric and money.",
+	    .choices = "precise, double, string" },
+	{ "time.precision.mode", CONNECT_KEY_STRING, "adaptive", .doc = "For date, time and timestamp.",
+	    .choices = "adaptive, adaptive_time_microseconds, connect",
+	    .others = "isostring, microseconds, nanoseconds, structured" },
+	{ "binary.handling.mode", CONNECT_KEY_STRING, "bytes", .doc = "For bytea.",
+	    .choices = "bytes, base64, base64-url-safe, hex" },
+	{ "interval.handling.mode", CONNECT_KEY_STRING, "numeric", .doc = "For interval.", .choices = "numeric, string" },
+	{ "hstore.handling.mode", CONNECT_KEY_STRING, "json", .doc = "For hstore.", .choices = "json, map" },
+	{ "include.unknown.datatypes", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "Whether columns of other types are included as bytes." },
+	{ "unavailable.value.placeholder", CONNECT_KEY_STRING, CONNECT_UNAVAILABLE_VALUE,
+	    .doc = "The value of a TOASTed column that an update did not change." },
+	{ "extended.headers.enabled", CONNECT_KEY_BOOLEAN, "true",
+	    .doc = "Whether records have the __debezium.context headers." },
+	{ "heartbeat.interval.ms", CONNECT_KEY_INT, "0",
+	    .doc = "The time between heartbeat records. The slot advances without them." },
+	{ "heartbeat.action.query", CONNECT_KEY_STRING, .doc = "SQL to run with each heartbeat." },
+	{ "topic.heartbeat.prefix", CONNECT_KEY_STRING, "__debezium-heartbeat",
+	    .doc = "The start of the heartbeat topic's name." },
+	{ "status.update.interval.ms", CONNECT_KEY_INT, "10000", .doc = "The time between signs of life to the server.",
+	    .least = 1 },
+	CONNECT_UNSUPPORTED("column.mask.*", NULL),
+	CONNECT_UNSUPPORTED("column.truncate.*", NULL),
+	CONNECT_UNSUPPORTED("column.propagate.source.type", NULL),
+	CONNECT_UNSUPPORTED("datatype.propagate.source.type", NULL),
+	CONNECT_UNSUPPORTED("converters", NULL),
+	CONNECT_UNSUPPORTED("post.processors", NULL),
+	CONNECT_UNSUPPORTED("database.initial.statements", NULL),
+	CONNECT_UNSUPPORTED("database.sslfactory", NULL),
+	CONNECT_UNSUPPORTED("database.include.list", NULL),
+	CONNECT_UNSUPPORTED("database.exclude.list", NULL),
+	CONNECT_UNSUPPORTED("driver.*", NULL),
+	CONNECT_UNSUPPORTED("event.processing.failure.handling.mode", "fail"),
+	CONNECT_UNSUPPORTED("field.name.adjustment.mode", "none"),
+	CONNECT_UNSUPPORTED("schema.name.adjustment.mode", "none"),
+	CONNECT_UNSUPPORTED("flush.lsn.source", "true"),
+	CONNECT_UNSUPPORTED("lsn.flush.mode", "connector, connector_and_driver"),
+	CONNECT_UNSUPPORTED("offset.mismatch.strategy", "no_validation, trust_offset"),
+	CONNECT_UNSUPPORTED("heartbeat.topics.prefix", "__debezium-heartbeat"),
+	CONNECT_UNSUPPORTED("topic.heartbeat.name", NULL),
+	CONNECT_UNSUPPORTED("include.schema.comments", "false"),
+	CONNECT_UNSUPPORTED("money.fraction.digits", "2"),
+	CONNECT_UNSUPPORTED("notification.enabled.channels", NULL),
+	CONNECT_UNSUPPORTED("openlineage.integration.enabled", "false"),
+	CONNECT_UNSUPPORTED("provide.transaction.metadata", "false"),
+	CONNECT_UNSUPPORTED("replica.identity.autoset.values", NULL),
+	CONNECT_UNSUPPORTED("signal.data.collection", NULL),
+	CONNECT_UNSUPPORTED("signal.enabled.channels", "source"),
+	CONNECT_UNSUPPORTED("slot.drop.on.stop", "false"),
+	CONNECT_UNSUPPORTED("slot.failover", "false"),
+	CONNECT_UNSUPPORTED("slot.stream.params", NULL),
+	CONNECT_UNSUPPORTED("snapshot.query.mode", "select_all"),
+	CONNECT_UNSUPPORTED("snapshot.select.statement.overrides*", NULL),
+	CONNECT_UNSUPPORTED("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"),
+	CONNECT_UNSUPPORTED("table.ignore.builtin", "true"),
+	CONNECT_UNSUPPORTED("topic.delimiter", "."),
+	CONNECT_UNSUPPORTED("topic.naming.strategy", "io.debezium.schema.SchemaTopicNamingStrategy"),
+	CONNECT_UNSUPPORTED("xmin.fetch.interval.ms", "0"),
+	{ 0 }
+};
+
+static void
+read_connection(struct cmd_props *to, struct connect_connector *c)
+{
+	static const char *const parameters[] = { "host", "port", "user", "password", "dbname", "sslmode", "sslrootcert",
+	    "sslcert",
+		"sslkey", "sslpassword" }; /* for the first keys of the table */
+
+	for (uint32_t i = 0; i < rk_countof(parameters); i++) {
+		const char *key = connect_pg_source_keys[i].name, *value = connect_config_text(&c->config, key);
+		if (value == NULL || *value == '\0')
+			continue;
+		if (connect_has_suffix(key, "cert") || connect_has_suffix(key, "key"))
+			connect_pg_set_file(c, to, parameters[i], key, value);
+		else
+			cmd_props_set(to, parameters[i], connect_has_suffix(key, "password") ? cmd_props_get(&c->props, key) : value);
+	}
+	/* Through a Unix socket, a connector could log in as the worker's user. */
+	if (strpbrk(cmd_props_get(to, "host"), "/@,") != NULL)
+		connect_config_invalid(&c->config, &c->problems, "database.hostname", "It must be a host name or an IP address");
+}
+
+static struct connect_patterns
+read_patterns(struct connect_connector *c, const char *key, const char *list)
+{
+	struct connect_patterns p;
+	struct connect_error e;
+
+	if (!connect_patterns_new(&p, &c->arena, list, true, &e))
+		connect_config_invalid(&c->config, &c->problems, key, "%s", e.text);
+	return p;
+}
+
+static struct connect_pg_filter
+read_filter(struct connect_connector *c, const char *subject)
+{
+	const char *include = connect_print(&c->arena, "%s.include.list", subject);
+	const char *exclude = connect_print(&c->arena, "%s.exclude.list", subject);
+
+	if (connect_config_has(&c->config, include) && connect_config_has(&c->config, exclude))
+		connect_config_invalid(&c->config, &c->problems, exclude, "%s is already specified", include);
+	return (struct connect_pg_filter){ read_patterns(c, include, connect_config_text(&c->config, include)),
+		read_patterns(c, exclude, connect_config_text(&c->config, exclude)) };
+}
+
+bool
+connect_pg_filter_passes(struct connect_pg_filter f, const char *name, bool *passes, struct connect_error *e)
+{
+	if (!connect_patterns_match(f.include.count > 0 ? f.include : f.exclude, rk_str_of(name), passes, e))
+		return false;
+	*passes ^= f.include.count == 0;
+	return true;
+}
+
+static void
+read_custom_keys(struct connect_pg_options *o, struct connect_connector *c)
+{
+	static const char key[] = "message.key.columns";
+	struct connect_list items = connect_split(&c->arena, connect_config_text(&c->config, key), ';');
+
+	for (uint32_t i = 0; i < items.count; i++) {
+		struct connect_list parts = connect_split(&c->arena, items.at[i], ':');
+		if (parts.count == 2) {
+			struct connect_pg_custom_key k = { read_patterns(c, key, parts.at[0]), read_patterns(c, key, parts.at[1]) };
+			connect_append(&c->arena, o->custom_keys, o->custom_key_count) = k;
+		} else if (parts.count != 0) {
+			connect_config_invalid(&c->config, &c->problems, key, "Each item must be table:columns");
+		}
+	}
+}
+
+static void
+read_skipped(struct connect_pg_options *o, struct connect_connector *c)
+{
+	struct connect_list operations = connect_config_list(&c->config, "skipped.operations");
+
+	for (uint32_t i = 0; i < operations.count; i++) {
+		const char *op = operations.at[i];
+		if (strcmp(op, "none") != 0 && (strlen(op) != 1 || strchr("cudt", *op) == NULL))
+			connect_config_invalid(&c->config, &c->problems, "skipped.operations", "The operations are c, u, d, t and none");
+		else if (op[1] == '\0' && strchr(o->skipped, *op) == NULL)
+			o->skipped[strlen(o->skipped)] = *op;
+	}
+}
+
+static void
+check_names(const struct connect_pg_options *o, struct connect_connector *c)
+{
+	size_t len = strlen(o->slot);
+
+	if (len == 0 || len > 63 || strspn(o->slot, "abcdefghijklmnopqrstuvwxyz0123456789_") != len)
+		connect_config_invalid(&c->config, &c->problems, "slot.name",
+		    "It must have 1 to 63 lower-case letters, digits or underscores");
+	if (o->prefix[strspn(o->prefix, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")] != '\0')
+		connect_config_invalid(&c->config, &c->problems, "topic.prefix",
+		    "It may only have letters, digits, dots, underscores and hyphens");
+	if (connect_after_prefix(o->modes.placeholder.at, "hex:") != NULL)
+		connect_config_invalid(&c->config, &c->problems, "unavailable.value.placeholder", "The form hex: is not supported");
+}
+
+/* Debezium writes the name into SQL without quotes, so PostgreSQL folds it to lower case. */
+static const char *
+folded(struct rk_arena *a, const char *name)
+{
+	char *copy = (char *)connect_print(a, "%s", name);
+
+	for (char *p = copy; *p != '\0'; p++)
+		*p = *p >= 'A' && *p <= 'Z' ? (char)(*p + 'a' - 'A') : *p;
+	return copy;
+}
+
+void
+connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *c)
+{
+	static const enum connect_pg_snapshot_mode modes[] = { CONNECT_PG_INITIAL, CONNECT_PG_ALWAYS, CONNECT_PG_NO_DATA,
+		CONNECT_PG_INITIAL_ONLY, CONNECT_PG_INITIAL, CONNECT_PG_NO_DATA };
+	const struct connect_config *k = &c->config;
+
+	*o = (struct connect_pg_options){
+		.prefix = connect_config_text(k, "topic.prefix"),
+		.database = connect_config_text(k, "database.dbname"),
+		.slot = connect_config_text(k, "slot.name"),
+		.publication = folded(&c->arena, connect_config_text(k, "publication.name")),
+		.heartbeat_query = connect_config_has(k, "heartbeat.action.query")
+		    ? connect_config_text(k, "heartbeat.action.query") : NULL,
+		.snapshot_mode = modes[connect_config_choice(k, "snapshot.mode")],
+		.modes = { connect_config_choice(k, "decimal.handling.mode"), connect_config_choice(k, "time.precision.mode"),
+			connect_config_choice(k, "binary.handling.mode"), connect_config_is(k, "interval.handling.mode", "string"),
+			connect_config_is(k, "hstore.handling.mode", "map"), connect_config_true(k, "include.unknown.datatypes"),
+			rk_str_of(connect_config_text(k, "unavailable.value.placeholder")) },
+		.has_tombstones = connect_config_true(k, "tombstones.on.delete"),
+		.has_headers = connect_config_true(k, "extended.headers.enabled"),
+		.skips_unchanged = connect_config_true(k, "skip.messages.without.change"),
+		.heartbeat_ms = connect_config_int(k, "heartbeat.interval.ms"),
+		.status_ms = connect_config_int(k, "status.update.interval.ms"),
+	};
+	o->heartbeat_topic = connect_print(&c->arena, "%s.%s", connect_config_text(k, "topic.heartbeat.prefix"), o->prefix);
+	o->schemas = read_filter(c, "schema");
+	o->tables = read_filter(c, "table");
+	o->columns = read_filter(c, "column");
+	o->messages = read_filter(c, "message.prefix");
+	o->snapshot_tables = read_patterns(c, "snapshot.include.collection.list",
+	    connect_config_text(k, "snapshot.include.collection.list"));
+	read_connection(&o->connection, c);
+	read_custom_keys(o, c);
+	read_skipped(o, c);
+	check_names(o, c);
+}

@@ -1,0 +1,250 @@
+/* stream.c - follows the replication slot. */
+#include "src/connect/postgres/source.h"
+
+enum { MESSAGES_PER_POLL = 500, TABLE_BYTES_MAX = 32 << 20, EARLY_COMMIT_MS = 1000 };
+
+/* The last Relation message of a table. The table is built from it when a change needs it, and may be evicted. */
+struct relation {
+	struct rk_node node;
+	uint32_t oid;
+	bool is_captured;
+	struct connect_pg_table *table;
+	int32_t len;
+	char message[];
+};
+
+/* --- relations */
+
+static struct relation *
+find_relation(struct connect_pg_source *src, uint32_t oid)
+{
+	struct rk_node *n = rk_map_first(&src->relations, rk_hash(&oid, sizeof oid, 0));
+
+	while (n != NULL && rk_of(n, struct relation, node)->oid != oid)
+		n = rk_map_next(n);
+	return n == NULL ? NULL : rk_of(n, struct relation, node);
+}
+
+static void
+evict_table(struct connect_pg_source *src, struct relation *r)
+{
+	src->table_bytes -= r->table == NULL ? 0 : r->table->arena.used;
+	connect_pg_table_free(r->table);
+	r->table = NULL;
+}
+
+static bool
+store_relation(struct connect_pg_source *src, const struct connect_pg_message *m, struct rk_str bytes)
+{
+	struct relation *r = find_relation(src, m->relation);
+	bool is_captured;
+
+	if (!connect_pg_is_captured(src, m->schema, m->name, &is_captured))
+		return false;
+	if (r != NULL) {
+		evict_table(src, r);
+		rk_map_del(&src->relations, &r->node);
+		rk_mem_put(r);
+	}
+	bytes.len = is_captured ? bytes.len : 0;
+	r = rk_mem_get(sizeof *r + (size_t)bytes.len);
+	*r = (struct relation){ .oid = m->relation, .is_captured = is_captured, .len = bytes.len };
+	memcpy(r->message, bytes.at, (size_t)bytes.len);
+	rk_map_add(&src->relations, &r->node, rk_hash(&r->oid, sizeof r->oid, 0));
+	return true;
+}
+
+static bool
+load_table(struct connect_pg_source *src, struct relation *r)
+{
+	struct connect_pg_message m;
+
+	for (struct rk_node *n = NULL; src->table_bytes > TABLE_BYTES_MAX && (n = rk_map_walk(&src->relations, n)) != NULL;)
+		evict_table(src, rk_of(n, struct relation, node));
+	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
+	if (connect_pg_catalog(src) == NULL
+	    || (r->table = connect_pg_table_load(src, &src->catalog, &(struct connect_pg_table_name){ r->oid, m.schema,
+	    m.name, NULL }, &m)) == NULL)
+		return false;
+	src->table_bytes += r->table->arena.used;
+	return true;
+}
+
+/* --- messages */
+
+static bool
+emit_for(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_message *m, bool skip_if_single)
+{
+	struct relation *r = find_relation(src, oid);
+
+	if (r == NULL)
+		return connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
+	return !r->is_captured || ((r->table != NULL || load_table(src, r))
+	    && connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single));
+}
+
+static bool
+handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
+{
+	enum connect_pg_action action = connect_pg_cursor_change(&src->cursor, m->lsn, m->kind);
+
+	src->events.origin.lsn = m->lsn;
+	if (action == CONNECT_PG_SKIP)
+		return true;
+	if (m->kind == 'M')
+		return connect_pg_emit_message(src, m);
+	if (m->kind != 'T')
+		return emit_for(src, m->relation, m, action == CONNECT_PG_SKIP_IF_SINGLE);
+	for (uint32_t i = 0; i < m->count; i++)
+		if (!emit_for(src, m->relations[i], m, false))
+			return false;
+	return true;
+}
+
+/* A logical message outside a transaction. Its LSN is the end of its WAL record. */
+static bool
+handle_lone_message(struct connect_pg_source *src, const struct connect_pg_message *m)
+{
+	struct connect_pg_origin *o = &src->events.origin;
+
+	*o = (struct connect_pg_origin){ host_wall_ns() / 1000, -1, m->lsn, o->last_commit_lsn, rk_lit("false"),
+	    RK_STR_NULL, 0 };
+	if (!connect_pg_emit_message(src, m))
+		return false;
+	o->last_commit_lsn = m->lsn;
+	connect_pg_cursor_advance(&src->cursor, m->lsn);
+	return true;
+}
+
+/* A server that shuts down waits until all that it sent is confirmed, and asks for replies until then. */
+static bool
+handle_keepalive(struct connect_pg_source *src, const struct connect_pg_message *m)
+{
+	connect_pg_cursor_advance(&src->cursor, m->lsn);
+	if (!m->flag)
+		return true;
+	if (src->cursor.position.commit_lsn > src->confirmed_lsn && host_clock_ms() >= src->next_early_commit_ms) {
+		src->next_early_commit_ms = host_clock_ms() + EARLY_COMMIT_MS;
+		return connect_source_commit(src->session) && connect_pg_stream_report(src);
+	}
+	return connect_pg_stream_report(src);
+}
+
+static bool
+handle(struct connect_pg_source *src, struct rk_str bytes)
+{
+	struct connect_pg_origin *o = &src->events.origin;
+	bool is_inside = src->cursor.is_in_transaction;
+	struct connect_pg_message m;
+
+	connect_context_next(&src->session->context);
+	if (!connect_pg_message_read(bytes, &src->session->context.arena, &m)
+	    || (strchr("kRY", m.kind) == NULL && is_inside == (m.kind == 'B' || (m.kind == 'M' && !m.flag))))
+		return connect_fail(src->error,
+		    "PostgreSQL sent an invalid or unexpected replication message after LSN " CONNECT_PG_LSN,
+		    CONNECT_PG_LSN_PARTS(src->cursor.position.commit_lsn));
+	src->wal_end_lsn = m.lsn > src->wal_end_lsn ? m.lsn : src->wal_end_lsn;
+	switch (m.kind) {
+	case 'k': return handle_keepalive(src, &m);
+	case 'R': return store_relation(src, &m, bytes);
+	case 'Y': return true;
+	case 'B':
+		connect_pg_cursor_begin(&src->cursor, m.xid, m.time_us);
+		*o = (struct connect_pg_origin){ m.time_us, m.xid, 0, o->last_commit_lsn, rk_lit("false"), RK_STR_NULL, 0 };
+		connect_session_gauge(src->session, CONNECT_METRIC_SOURCE_LAG, rk_max(host_wall_ns() / 1000000 - m.time_us / 1000,
+		    0));
+		return true;
+	case 'O':
+		o->name = rk_str_of(rk_str_copy(src->origin_name, sizeof src->origin_name, rk_str_of(m.name)));
+		o->origin_lsn = m.origin_lsn;
+		return true;
+	case 'C':
+		connect_pg_cursor_commit(&src->cursor, m.lsn);
+		o->last_commit_lsn = m.lsn;
+		return true;
+	default: return is_inside ? handle_change(src, &m) : handle_lone_message(src, &m);
+	}
+}
+
+/* --- the connection */
+
+bool
+connect_pg_stream_start(struct connect_pg_source *src)
+{
+	struct connect_pg_position position = src->cursor.position;
+	struct connect_buffer b = { 0 };
+	struct connect_pg_slot slot;
+
+	if (!connect_pg_open_replication(src))
+		return false;
+	connect_put_format(&b, "START_REPLICATION SLOT \"%s\" LOGICAL " CONNECT_PG_LSN " (proto_version '1', "
+	    "%spublication_names '",
+	    src->options.slot, CONNECT_PG_LSN_PARTS(position.commit_lsn),
+	    PQserverVersion(src->replication.conn) >= 140000 ? "messages 'true', " : "");
+	for (const char *p = connect_pg_name(src->arena, src->options.publication); *p != '\0'; p++)
+		connect_put(&b, (char[]){ *p, *p }, *p == '\'' ? 2 : 1);
+	connect_put_text(&b, "')");
+	if (!connect_pg_execute(&src->replication, connect_buffer_finish(&b, src->arena).at))
+		return connect_wrap(src->error, "Cannot read the replication slot %s", src->options.slot);
+	/* PostgreSQL silently starts later if the slot has moved since it was checked. Now nobody else can move it. */
+	if (!connect_pg_slot_read(src, &slot))
+		return false;
+	if (slot.confirmed_lsn > position.commit_lsn)
+		return connect_retry(src->error, "Another client has advanced the replication slot %s", src->options.slot);
+	rk_say(RK_INFO, "Task %s streams from LSN " CONNECT_PG_LSN " of the slot %s.", src->session->id,
+	    CONNECT_PG_LSN_PARTS(position.commit_lsn), src->options.slot);
+	src->cursor = connect_pg_cursor_at(position);
+	src->is_streaming = true;
+	return connect_pg_stream_report(src);
+}
+
+bool
+connect_pg_stream_report(struct connect_pg_source *src)
+{
+	uint8_t status[CONNECT_PG_STATUS_BYTES];
+
+	if (!src->is_streaming)
+		return true;
+	connect_pg_status_write(status, src->confirmed_lsn, host_wall_ns() / 1000);
+	return (PQputCopyData(src->replication.conn, (const char *)status, sizeof status) >= 0
+	    && PQflush(src->replication.conn) >= 0)
+	    || connect_pg_fail(&src->replication, NULL);
+}
+
+enum connect_poll
+connect_pg_stream_poll(struct connect_pg_source *src, struct connect_idle *idle)
+{
+	char *message;
+	int len;
+
+	for (int i = 0; i < MESSAGES_PER_POLL; i++) {
+		if (!connect_pg_copy_next(&src->replication, &message, &len))
+			return CONNECT_POLL_FAILED;
+		if (len < 0) {
+			connect_retry(src->error, "PostgreSQL ended the replication stream");
+			return CONNECT_POLL_FAILED;
+		}
+		if (len == 0) {
+			connect_context_next(&src->session->context);
+			idle->watch[idle->count++] = (struct host_watch){ PQsocket(src->replication.conn), .in = true };
+			return CONNECT_POLL_IDLE;
+		}
+		bool good = handle(src, (struct rk_str){ message, len });
+		PQfreemem(message);
+		if (!good)
+			return CONNECT_POLL_FAILED;
+	}
+	return CONNECT_POLL_MORE;
+}
+
+void
+connect_pg_stream_end(struct connect_pg_source *src)
+{
+	for (struct rk_node *n = rk_map_walk(&src->relations, NULL), *next; n != NULL; n = next) {
+		next = rk_map_walk(&src->relations, n);
+		evict_table(src, rk_of(n, struct relation, node));
+		rk_mem_put(rk_of(n, struct relation, node));
+	}
+	rk_map_free(&src->relations);
+	connect_pg_close(&src->replication);
+}

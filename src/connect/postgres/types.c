@@ -1,0 +1,539 @@
+/* types.c - see types.h. */
+#include "src/connect/postgres/types.h"
+#include <math.h>
+#include "base/formats/base64.h"
+#include "base/formats/escape.h"
+#include "src/connect/data/calendar.h"
+#include "src/connect/data/number.h"
+#include "src/connect/postgres/pgoutput.h"
+
+#define DEBEZIUM "io.debezium."
+#define ZERO_UUID "00000000-0000-0000-0000-000000000000"
+
+enum family { PLAIN, BOOLEAN, BYTEA, NUMERIC, MONEY, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, INTERVAL, BITS,
+    POINT, HSTORE,
+	UNKNOWN, UNSUPPORTED };
+
+struct connect_pg_mapping {
+	const char *type;
+	enum family family;
+	enum connect_type connect_type;
+	const char *name;  /* of the schema, after DEBEZIUM */
+	const char *empty; /* the text that stands for a missing value, and for a default that is a function */
+	bool has_default, has_arrays;
+};
+
+#define TEXT(type, has_default) { type, PLAIN, CONNECT_STRING, NULL, "", has_default, true }
+#define NOT_SUPPORTED(name) { .type = name, .family = UNSUPPORTED }
+static const struct connect_pg_mapping mappings[] = {
+	{ "bool", BOOLEAN, CONNECT_BOOLEAN, NULL, "f", true, true },
+	{ "int2", PLAIN, CONNECT_INT16, NULL, "0", true, true },
+	{ "int4", PLAIN, CONNECT_INT32, NULL, "0", true, true },
+	{ "int8", PLAIN, CONNECT_INT64, NULL, "0", true, true },
+	{ "oid", PLAIN, CONNECT_INT64, NULL, "0", false, true },
+	{ "float4", PLAIN, CONNECT_FLOAT32, NULL, "0", true, true },
+	{ "float8", PLAIN, CONNECT_FLOAT64, NULL, "0", true, true },
+	TEXT("text", true), TEXT("varchar", true), TEXT("bpchar", true), TEXT("char", false), TEXT("name", false),
+	TEXT("citext", false), TEXT("inet", false), TEXT("cidr", false), TEXT("macaddr", false), TEXT("macaddr8", false),
+	TEXT("int4range", false), TEXT("int8range", false), TEXT("numrange", false), TEXT("tsrange", false),
+	TEXT("tstzrange", false), TEXT("daterange", false),
+	{ "uuid", PLAIN, CONNECT_STRING, "data.Uuid", ZERO_UUID, true, true },
+	{ "json", PLAIN, CONNECT_STRING, "data.Json", "{}", true, true },
+	{ "jsonb", PLAIN, CONNECT_STRING, "data.Json", "{}", true, true },
+	{ "xml", PLAIN, CONNECT_STRING, "data.Xml", "", true, false },
+	{ "ltree", PLAIN, CONNECT_STRING, "data.Ltree", "", false, true },
+	{ "tsvector", PLAIN, CONNECT_STRING, "data.Tsvector", "", false, false },
+	{ "bytea", BYTEA, CONNECT_BYTES, NULL, "\\x", false, true },
+	{ "numeric", NUMERIC, CONNECT_BYTES, NULL, "0", true, true },
+	{ "money", MONEY, CONNECT_BYTES, NULL, "0", false, false },
+	{ "date", DATE, CONNECT_INT32, "time.Date", "1970-01-01", true, true },
+	{ "time", TIME, CONNECT_INT64, "time.MicroTime", "00:00:00", true, true },
+	{ "timestamp", TIMESTAMP, CONNECT_INT64, "time.MicroTimestamp", "1970-01-01 00:00:00", true, true },
+	{ "timestamptz", TIMESTAMPTZ, CONNECT_STRING, "time.ZonedTimestamp", "1970-01-01 00:00:00+00", true, true },
+	{ "timetz", TIMETZ, CONNECT_STRING, "time.ZonedTime", "00:00:00+00", false, true },
+	{ "interval", INTERVAL, CONNECT_INT64, "time.MicroDuration", "PT0S", true, false },
+	{ "bit", BITS, CONNECT_BYTES, "data.Bits", "0", true, false },
+	{ "varbit", BITS, CONNECT_BYTES, "data.Bits", "0", true, false },
+	{ "point", POINT, CONNECT_STRUCT, "data.geometry.Point", "(0,0)", false, false },
+	{ "hstore", HSTORE, CONNECT_STRING, "data.Json", "", false, false },
+	NOT_SUPPORTED("geometry"), NOT_SUPPORTED("geography"), NOT_SUPPORTED("vector"), NOT_SUPPORTED("halfvec"),
+	NOT_SUPPORTED("sparsevec"),
+};
+static const struct connect_pg_mapping enum_mapping = { "", PLAIN, CONNECT_STRING, "data.Enum", "", true, true };
+static const struct connect_pg_mapping unknown_mapping = { "", UNKNOWN, CONNECT_BYTES, NULL, "", false, false };
+
+/* --- schemas */
+
+static struct connect_schema *
+named(struct rk_arena *a, enum connect_type type, const char *name)
+{
+	return name == NULL ? connect_schema_new(a, type, false)
+	    : connect_schema_named(a, type, false, connect_print(a, DEBEZIUM "%s", name), 1);
+}
+
+static void
+add_field(struct rk_arena *a, struct connect_schema *s, const char *name, enum connect_type type, bool optional)
+{
+	connect_schema_add(a, s, name, connect_schema_primitive(type, optional));
+}
+
+/* A numeric's modifier is 4 + (precision << 16 | scale), where the scale has 11 bits and a sign. */
+static int32_t
+numeric_scale(const struct connect_pg_codec *c)
+{
+	return c->mapping->family == MONEY ? 2 : (((c->modifier - 4) & 0x7ff) ^ 0x400) - 0x400;
+}
+
+static struct connect_schema *
+numeric_schema(const struct connect_pg_codec *c, struct rk_arena *a)
+{
+	struct connect_schema *s;
+
+	if (c->modes->decimals != CONNECT_PG_PRECISE)
+		return named(a, c->modes->decimals == CONNECT_PG_AS_DOUBLE ? CONNECT_FLOAT64 : CONNECT_STRING, NULL);
+	if (c->mapping->family == MONEY || c->modifier >= 4) {
+		s = connect_schema_logical(a, CONNECT_LOGICAL_DECIMAL, false, numeric_scale(c));
+		if (c->mapping->family == NUMERIC)
+			connect_schema_set_parameter(a, s, "connect.decimal.precision", connect_print(a, "%d", (c->modifier - 4) >> 16));
+		return s;
+	}
+	s = named(a, CONNECT_STRUCT, "data.VariableScaleDecimal");
+	s->doc = "Variable scaled decimal";
+	add_field(a, s, "scale", CONNECT_INT32, false);
+	add_field(a, s, "value", CONNECT_BYTES, false);
+	return s;
+}
+
+static struct connect_schema *
+temporal_schema(const struct connect_pg_codec *c, struct rk_arena *a)
+{
+	enum family family = c->mapping->family;
+	bool in_ms = c->modifier >= 0 && c->modifier <= 3;
+
+	if (c->modes->times == CONNECT_PG_CONNECT_TIME)
+		return connect_schema_logical(a, family == DATE ? CONNECT_LOGICAL_DATE
+		    : family == TIME ? CONNECT_LOGICAL_TIME : CONNECT_LOGICAL_TIMESTAMP, false, 0);
+	if (family == TIME && in_ms && c->modes->times == CONNECT_PG_ADAPTIVE)
+		return named(a, CONNECT_INT32, "time.Time");
+	return named(a, c->mapping->connect_type, family == TIMESTAMP && in_ms ? "time.Timestamp" : c->mapping->name);
+}
+
+static struct connect_schema *
+scalar_schema(const struct connect_pg_codec *c, const char *labels, struct rk_arena *a)
+{
+	const struct connect_pg_mapping *m = c->mapping;
+	struct connect_schema *s = named(a, m->connect_type, m->name);
+
+	if (m->family == NUMERIC || m->family == MONEY)
+		return numeric_schema(c, a);
+	if (m->family == DATE || m->family == TIME || m->family == TIMESTAMP)
+		return temporal_schema(c, a);
+	if ((m->family == BYTEA || m->family == UNKNOWN) && c->modes->binary != CONNECT_PG_RAW_BYTES)
+		return named(a, CONNECT_STRING, NULL);
+	if (m->family == INTERVAL && c->modes->interval_strings)
+		return named(a, CONNECT_STRING, "time.Interval");
+	if (m->family == BITS && c->modifier == 1)
+		return named(a, CONNECT_BOOLEAN, NULL);
+	if (m->family == BITS)
+		connect_schema_set_parameter(a, s, "length", connect_print(a, "%d", c->modifier < 0 ? INT32_MAX : c->modifier));
+	if (m == &enum_mapping)
+		connect_schema_set_parameter(a, s, "allowed", connect_print(a, "%s", labels));
+	if (m->family == HSTORE && c->modes->hstore_maps) {
+		s = named(a, CONNECT_MAP, NULL);
+		s->keys = connect_schema_primitive(CONNECT_STRING, false);
+		s->values = connect_schema_primitive(CONNECT_STRING, true);
+	}
+	if (m->family == POINT) {
+		s->doc = "Geometry (POINT)";
+		add_field(a, s, "x", CONNECT_FLOAT64, false);
+		add_field(a, s, "y", CONNECT_FLOAT64, false);
+		add_field(a, s, "wkb", CONNECT_BYTES, true);
+		add_field(a, s, "srid", CONNECT_INT32, true);
+	}
+	return s;
+}
+
+/* --- scalar values */
+
+struct connect_value
+connect_pg_binary(const struct connect_pg_modes *modes, struct rk_str bytes, struct rk_arena *a)
+{
+	if (modes->binary == CONNECT_PG_RAW_BYTES)
+		return connect_bytes(bytes);
+	if (modes->binary == CONNECT_PG_HEX) {
+		char *hex = connect_alloc(a, (size_t)bytes.len, 2);
+		for (int32_t i = 0; i < 2 * bytes.len; i++)
+			hex[i] = "0123456789abcdef"[(uint8_t)bytes.at[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+		return connect_string((struct rk_str){ hex, 2 * bytes.len });
+	}
+	struct rk_str text = rk_base64(bytes, a);
+	for (char *p = (char *)text.at; modes->binary == CONNECT_PG_BASE64_URL && *p != '\0'; p++)
+		*p = *p == '+' ? '-' : *p == '/' ? '_' : *p;
+	return connect_string(text);
+}
+
+static bool
+decode_bytea(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	if (!rk_str_has_prefix(text, rk_lit("\\x")) || text.len % 2 != 0)
+		return false;
+	char *bytes = connect_alloc(a, (size_t)text.len / 2, 1);
+	for (int32_t i = 2; i < text.len; i++)
+		bytes[i / 2 - 1] = (char)((uint8_t)bytes[i / 2 - 1] << 4 | ((text.at[i] & 15) + (text.at[i] > '9' ? 9 : 0)));
+	*v = connect_pg_binary(c->modes, (struct rk_str){ bytes, text.len / 2 - 1 }, a);
+	return true;
+}
+
+/* The same number with exactly so many digits after the point. A negative scale removes zeros. */
+static struct rk_str
+with_scale(struct rk_str text, int32_t scale, struct rk_arena *a)
+{
+	const char *point = memchr(text.at, '.', (size_t)text.len);
+	int32_t whole = point == NULL ? text.len : (int32_t)(point - text.at),
+	    digits = (int32_t)rk_max(text.len - whole - 1, 0);
+
+	if (digits == scale)
+		return text;
+	if (scale < 0)
+		return whole > -scale ? rk_arena_print(a, "%.*sE%d", whole + scale, text.at, -scale) : rk_arena_print(a, "0E%d",
+		    -scale);
+	return rk_arena_print(a, "%.*s.%.*s%.*d", whole, text.at, (int)rk_min(digits, scale), point == NULL ? "" : point + 1,
+	    (int)rk_max(scale - digits, 0), 0);
+}
+
+static bool
+decode_numeric(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	int special = rk_str_is(text, "NaN") ? 1 : rk_str_is(text, "Infinity") ? 2 : rk_str_is(text, "-Infinity") ? 3 : 0;
+	const struct connect_schema *s = c->scalar;
+
+	if (c->mapping->family == MONEY) { /* -$1,234.50 */
+		char *plain = connect_alloc(a, (size_t)text.len + 1, 1), *to = plain;
+		for (int32_t i = 0; i < text.len; i++)
+			if (text.at[i] != '$' && text.at[i] != ',')
+				*to++ = text.at[i];
+		text = rk_str_of(plain);
+	}
+	if (s->type == CONNECT_FLOAT64)
+		return connect_real_parse(text, CONNECT_FLOAT64, v);
+	if (special != 0) {
+		*v = s->type != CONNECT_STRING ? CONNECT_NULL_VALUE
+		    : connect_string(rk_str_of(special == 1 ? "NAN" : special == 2 ? "POSITIVE_INFINITY" : "NEGATIVE_INFINITY"));
+		return true;
+	}
+	if (c->mapping->family == MONEY || (c->modifier >= 4 && (s->type != CONNECT_STRING || numeric_scale(c) >= 0)))
+		text = with_scale(text, numeric_scale(c), a);
+	if (s->type == CONNECT_STRUCT && memchr(text.at, '.', (size_t)text.len) != NULL)
+		while (text.at[text.len - 1] == '0')
+			text.len--;
+	struct connect_value decimal;
+	if (!connect_decimal_parse(a, text, &decimal))
+		return false;
+	*v = s->type == CONNECT_STRING ? connect_string(text) : s->type == CONNECT_STRUCT ? connect_struct(a, s) : decimal;
+	if (s->type == CONNECT_STRUCT) {
+		v->items[0] = connect_integer(CONNECT_INT32, decimal.scale);
+		v->items[1] = connect_bytes(decimal.text);
+	}
+	return true;
+}
+
+static struct connect_value
+zoned_value(const struct connect_pg_codec *c, struct connect_pg_moment m, struct rk_arena *a)
+{
+	struct connect_date d = connect_date_of(m.days + connect_floor_div(m.day_us, CONNECT_PG_DAY_US));
+	int64_t day_us = connect_floor_mod(m.day_us, CONNECT_PG_DAY_US);
+	struct connect_buffer b = { 0 };
+
+	if (m.infinity != 0)
+		return connect_string(rk_str_of(m.infinity > 0 ? "infinity" : "-infinity"));
+	if (c->mapping->family == TIMESTAMPTZ)
+		connect_put_format(&b, "%s%04d-%02d-%02dT", d.year > 9999 ? "+" : d.year < 0 ? "-" : "", abs((int)d.year),
+		    d.month, d.day);
+	connect_pg_put_time(&b, day_us, c->mapping->family == TIMETZ ? 0 : c->modifier < 0 ? 6 : c->modifier);
+	connect_put_char(&b, 'Z');
+	return connect_string(connect_buffer_finish(&b, a));
+}
+
+static bool
+decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	const struct connect_schema *s = c->scalar;
+	enum family family = c->mapping->family;
+	struct connect_pg_moment m;
+
+	if (!connect_pg_moment_parse(text, &m))
+		return false;
+	bool in_us = s->type == CONNECT_INT64 && strstr(s->name, "Micro") != NULL;
+	int64_t ms = m.days * CONNECT_DAY_MS + connect_floor_div(m.day_us, 1000);
+	if (s->type == CONNECT_STRING)
+		*v = zoned_value(c, m, a);
+	else if (family == DATE && m.infinity != 0)
+		*v = connect_integer(connect_value_type(s), (m.infinity > 0 ? INT32_MAX : (int64_t)INT32_MIN)
+		    * (s->logical == CONNECT_PLAIN ? 1 : CONNECT_DAY_MS));
+	else if (m.infinity != 0)
+		*v = connect_integer(connect_value_type(s), m.infinity > 0 ? INT64_MAX : INT64_MIN);
+	else if (s->logical != CONNECT_PLAIN)
+		*v = connect_integer(CONNECT_DATE, ms);
+	else
+		*v = connect_integer(s->type, family == DATE ? m.days
+		    : in_us ? (int64_t)((uint64_t)m.days * CONNECT_PG_DAY_US + (uint64_t)m.day_us) : ms);
+	return true;
+}
+
+/* A month counts as 30.4375 days. Debezium computes in doubles, so long intervals lose their last digits. */
+static bool
+decode_interval(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	struct connect_pg_interval i;
+
+	if (!connect_pg_interval_parse(text, &i))
+		return false;
+	if (c->modes->interval_strings) {
+		struct rk_str seconds = rk_arena_print(a, "%s%" PRId64 ".%06d", i.micros < 0 ? "-" : "", imaxabs(i.micros) / 1000000,
+		    (int)(imaxabs(i.micros) % 1000000));
+		while (seconds.at[seconds.len - 1] == '0')
+			seconds.len--;
+		*v = connect_string(rk_arena_print(a, "P%" PRId64 "Y%" PRId64 "M%" PRId64 "DT%" PRId64 "H%" PRId64 "M%.*sS", i.years,
+		    i.months, i.days, i.hours, i.minutes, seconds.len - (seconds.at[seconds.len - 1] == '.'), seconds.at));
+		return true;
+	}
+	double days = (double)(i.years * 12 + i.months) * (365.25 / 12) + (double)i.days;
+	double us = ((days * 24 + (double)i.hours) * 60 + (double)i.minutes) * 60 * 1e6 + (double)i.micros;
+	*v = connect_integer(CONNECT_INT64, us >= 0x1p63 ? INT64_MAX : us <= -0x1p63 ? INT64_MIN : (int64_t)us);
+	return true;
+}
+
+/* The last digit is bit 0 of the first byte. As in Java's BitSet, zero bytes at the end are left out. */
+static struct connect_value
+bits_value(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a)
+{
+	char *bytes = connect_alloc(a, (size_t)text.len / 8 + 1, 1);
+	int32_t len = 0;
+
+	for (int32_t i = 0; i < text.len; i++)
+		if (text.at[text.len - 1 - i] == '1') {
+			bytes[i / 8] |= (char)(1 << i % 8);
+			len = i / 8 + 1;
+		}
+	return c->scalar->type == CONNECT_BOOLEAN ? connect_integer(CONNECT_BOOLEAN, len > 0)
+	    : connect_bytes((struct rk_str){ bytes, len });
+}
+
+static bool
+decode_point(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	const char *comma = memchr(text.at, ',', (size_t)text.len);
+	uint8_t *wkb = connect_alloc(a, 21, 1); /* little-endian, type 1, x, y */
+	int32_t at = comma == NULL ? 0 : (int32_t)(comma - text.at);
+
+	*v = connect_struct(a, c->scalar);
+	if (at < 1 || !connect_real_parse((struct rk_str){ text.at + 1, at - 1 }, CONNECT_FLOAT64, &v->items[0])
+	    || !connect_real_parse((struct rk_str){ comma + 1, (int32_t)rk_max(text.len - at - 2, 0) }, CONNECT_FLOAT64,
+	    &v->items[1]))
+		return false;
+	wkb[0] = wkb[1] = 1;
+	for (int i = 0; i < 2; i++)
+		rk_put64(wkb + 5 + 8 * i, __builtin_bswap64((uint64_t)v->items[i].integer));
+	v->items[2] = connect_bytes((struct rk_str){ (const char *)wkb, 21 });
+	return true;
+}
+
+/* --- arrays and hstore */
+
+/* Reads an item, in quotes or up to a delimiter, into the buffer at *to. An unquoted NULL gives the null string. */
+static struct rk_str
+take_item(struct rk_str *text, char **to)
+{
+	bool is_quoted = text->len > 0 && *text->at == '"';
+	struct rk_str item = { *to, 0 };
+	int32_t i = is_quoted;
+
+	for (; i < text->len && (is_quoted ? text->at[i] != '"' : text->at[i] != ',' && text->at[i] != '}'); i++) {
+		i += text->at[i] == '\\' && i + 1 < text->len;
+		(*to)[item.len++] = text->at[i];
+	}
+	*to += item.len;
+	*text = rk_str_from(*text, i + (is_quoted && i < text->len));
+	return !is_quoted && rk_str_is(item, "NULL") ? RK_STR_NULL : item;
+}
+
+static bool
+take_text(struct rk_str *text, struct rk_str prefix)
+{
+	bool has = rk_str_has_prefix(*text, prefix);
+
+	*text = rk_str_from(*text, has ? prefix.len : 0);
+	return has;
+}
+
+static bool
+decode_hstore(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	char *to = connect_alloc(a, (size_t)text.len, 1);
+	struct connect_value *items = NULL;
+	struct connect_buffer b = { 0 };
+	uint32_t count = 0;
+
+	for (; text.len > 0; take_text(&text, rk_lit(", "))) {
+		connect_append(a, items, count) = connect_string(take_item(&text, &to));
+		if (items[count - 1].type == CONNECT_NULL || !take_text(&text, rk_lit("=>")))
+			return false;
+		connect_append(a, items, count) = connect_string(take_item(&text, &to));
+	}
+	*v = (struct connect_value){ .type = CONNECT_MAP, .items = items, .count = count / 2 };
+	if (c->modes->hstore_maps)
+		return true;
+	connect_put_char(&b, '{');
+	for (uint32_t i = 0; i < count; i++) {
+		connect_put_text(&b, i == 0 ? "" : i % 2 == 0 ? "," : ":");
+		connect_put_json_str(&b, items[i].type == CONNECT_NULL ? RK_STR_NULL : items[i].text);
+	}
+	connect_put_char(&b, '}');
+	*v = connect_string(connect_buffer_finish(&b, a));
+	return true;
+}
+
+static bool
+decode_scalar(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	enum connect_type type = c->scalar->type;
+
+	switch (c->mapping->family) {
+	case BOOLEAN: *v = connect_integer(type, text.len > 0 && text.at[0] == 't'); return true;
+	case BYTEA: return decode_bytea(c, text, a, v);
+	case NUMERIC: case MONEY: return decode_numeric(c, text, a, v);
+	case DATE: case TIME: case TIMESTAMP: case TIMESTAMPTZ: case TIMETZ: return decode_moment(c, text, a, v);
+	case INTERVAL: return decode_interval(c, text, a, v);
+	case BITS: *v = bits_value(c, text, a); return true;
+	case POINT: return decode_point(c, text, a, v);
+	case HSTORE: return decode_hstore(c, text, a, v);
+	case UNKNOWN: *v = connect_pg_binary(c->modes, text, a); return true;
+	default:
+		*v = connect_string(text);
+		return type == CONNECT_STRING || (connect_is_real(type) ? connect_real_parse : connect_integer_parse)(text, type, v);
+	}
+}
+
+/* As in Debezium, each row of an array with more dimensions becomes a null. */
+static bool
+decode_array(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	const char *brace = memchr(text.at, '{', (size_t)text.len); /* bounds such as [0:1]= may precede it */
+	char *to = connect_alloc(a, (size_t)text.len, 1);
+
+	*v = (struct connect_value){ .type = CONNECT_ARRAY };
+	if (brace == NULL)
+		return false;
+	text = rk_str_from(text, (int32_t)(brace + 1 - text.at));
+	for (int depth = 1; depth > 0;) {
+		struct connect_value item = CONNECT_NULL_VALUE;
+		if (text.len == 0)
+			return false;
+		if (*text.at == '{' || *text.at == '}' || *text.at == ',') {
+			if (*text.at == '{' && depth == 1)
+				connect_append(a, v->items, v->count) = item;
+			depth += (*text.at == '{') - (*text.at == '}');
+			text = rk_str_from(text, 1);
+			continue;
+		}
+		struct rk_str one = take_item(&text, &to);
+		if (depth == 1 && one.len >= 0 && !decode_scalar(c, one, a, &item))
+			return false;
+		if (depth == 1)
+			connect_append(a, v->items, v->count) = item;
+	}
+	return text.len == 0;
+}
+
+/* --- missing values */
+
+/* The placeholder in the column's type; null if it has no form there. */
+static struct connect_value
+placeholder(const struct connect_pg_codec *c, struct rk_arena *a)
+{
+	struct rk_str text = c->modes->placeholder;
+	enum connect_type type = connect_value_type(c->scalar);
+	struct connect_value one = type == CONNECT_BYTES ? connect_bytes(text) : connect_string(text), all;
+
+	if (type == CONNECT_MAP) {
+		all = connect_container(a, CONNECT_MAP, 1);
+		all.items[0] = all.items[1] = one;
+		return all;
+	}
+	if (c->schema->type == CONNECT_ARRAY && (type == CONNECT_INT32 || type == CONNECT_INT64)) {
+		all = connect_container(a, CONNECT_ARRAY, (uint32_t)text.len);
+		for (int32_t i = 0; i < text.len; i++)
+			all.items[i] = connect_integer(type, (int8_t)text.at[i]);
+		return all;
+	}
+	if (type != CONNECT_STRING && type != CONNECT_BYTES)
+		return CONNECT_NULL_VALUE;
+	all = connect_container(a, CONNECT_ARRAY, 1);
+	all.items[0] = one;
+	return c->schema->type == CONNECT_ARRAY ? all : one;
+}
+
+bool
+connect_pg_decode(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	bool is_array = c->schema->type == CONNECT_ARRAY;
+
+	*v = text.len == CONNECT_PG_UNCHANGED ? placeholder(c, a) : CONNECT_NULL_VALUE;
+	if (text.len >= 0 && !(is_array ? decode_array : decode_scalar)(c, text, a, v))
+		return false;
+	if (v->type != CONNECT_NULL || c->schema->is_optional)
+		return true;
+	*v = is_array ? connect_container(a, CONNECT_ARRAY, 0) : c->schema->fallback;
+	if (v->type == CONNECT_NULL && c->mapping->family == PLAIN && c->schema->type == CONNECT_STRING)
+		*v = connect_string(rk_lit(""));
+	return v->type != CONNECT_NULL || decode_scalar(c, rk_str_of(c->mapping->empty), a, v);
+}
+
+/* The text of a default expression's value; null: it gives the schema no default. */
+static struct rk_str
+default_text(const struct connect_pg_codec *c, const char *expression, struct rk_arena *a)
+{
+	const char *word = expression + (*expression == '('), *first = strchr(expression, '\''),
+	    *last = strrchr(expression, '\'');
+	size_t len = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
+
+	if (connect_after_prefix(expression, "NULL::") != NULL)
+		return RK_STR_NULL;
+	if ((len > 0 && word[len] == '(') || connect_after_prefix(expression, "CURRENT_") != NULL
+	    || connect_after_prefix(expression, "LOCALTIME") != NULL)
+		return rk_str_of(c->mapping->empty);
+	return rk_arena_str(a, last > first ? (struct rk_str){ first + 1, (int32_t)(last - first - 1) }
+	    : rk_str_of(expression));
+}
+
+bool
+connect_pg_codec_init(struct connect_pg_codec *c, const struct connect_pg_modes *modes, struct connect_pg_type type,
+    bool optional, const char *default_expression, struct rk_arena *a)
+{
+	*c = (struct connect_pg_codec){ modes, type.labels != NULL ? &enum_mapping : &unknown_mapping, type.modifier, NULL,
+	    NULL };
+	for (uint32_t i = 0; i < rk_countof(mappings) && type.labels == NULL; i++)
+		if (strcmp(mappings[i].type, type.name) == 0)
+			c->mapping = &mappings[i];
+	if (c->mapping->family == UNSUPPORTED)
+		return false;
+	if (type.is_array && !c->mapping->has_arrays)
+		c->mapping = &unknown_mapping;
+	if (c->mapping == &unknown_mapping && !modes->includes_unknown)
+		return true;
+	struct connect_schema *s = scalar_schema(c, type.labels, a);
+	struct connect_value fallback;
+	c->scalar = s;
+	if (type.is_array && c->mapping != &unknown_mapping) {
+		s->is_optional = true;
+		s = connect_schema_new(a, CONNECT_ARRAY, false);
+		s->values = c->scalar;
+	} else if (default_expression != NULL && c->mapping->has_default && s->type != CONNECT_STRUCT) {
+		struct rk_str text = default_text(c, default_expression, a);
+		if (text.len >= 0 && decode_scalar(c, text, a, &fallback))
+			s->fallback = fallback;
+	}
+	s->is_optional = optional;
+	c->schema = s;
+	return true;
+}

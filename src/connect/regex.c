@@ -1,0 +1,147 @@
+/* regex.c - see regex.h. */
+#include "src/connect/regex.h"
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+#include "base/formats/escape.h"
+
+enum { STEPS_MAX = 1000000, HEAP_KIB_MAX = 4096 };
+
+struct connect_regex {
+	pcre2_code *code;
+	pcre2_match_data *match;
+	pcre2_match_context *limits;
+};
+
+static void *
+from_arena(size_t len, void *arena)
+{
+	return rk_arena_raw(arena, len);
+}
+
+static void
+keep(void *block, void *arena)
+{
+	(void)block, (void)arena;
+}
+
+static bool
+fail_with(struct connect_error *e, const char *what, int code)
+{
+	PCRE2_UCHAR text[200];
+
+	pcre2_get_error_message(code, text, sizeof text);
+	return connect_fail(e, "%s: %s", what, (const char *)text);
+}
+
+struct connect_regex *
+connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, struct connect_error *e)
+{
+	pcre2_general_context *memory = pcre2_general_context_create(from_arena, keep, a);
+	struct connect_regex *r = connect_new(a, struct connect_regex);
+	PCRE2_SIZE pos;
+	int error;
+
+	r->code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
+	    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | (ignore_case ? PCRE2_CASELESS : 0), &error, &pos,
+	    pcre2_compile_context_create(memory));
+	if (r->code == NULL) {
+		fail_with(e, "Invalid regex", error);
+		return NULL;
+	}
+	r->match = pcre2_match_data_create_from_pattern(r->code, memory);
+	r->limits = pcre2_match_context_create(memory);
+	pcre2_set_match_limit(r->limits, STEPS_MAX);
+	pcre2_set_heap_limit(r->limits, HEAP_KIB_MAX);
+	return r;
+}
+
+static bool
+search(struct connect_regex *r, struct rk_str text, uint32_t options, bool *found, struct connect_error *e)
+{
+	int result = pcre2_match(r->code, (PCRE2_SPTR)(text.len > 0 ? text.at : ""), (size_t)rk_max(text.len, 0), 0, options,
+	    r->match, r->limits);
+
+	*found = result >= 0;
+	return *found || result == PCRE2_ERROR_NOMATCH || fail_with(e, "The regular expression is too complex", result);
+}
+
+bool
+connect_regex_match(struct connect_regex *r, struct rk_str text, bool *matches, struct connect_error *e)
+{
+	return search(r, text, PCRE2_ANCHORED | PCRE2_ENDANCHORED, matches, e);
+}
+
+/* Reads the group reference after a dollar sign. Returns a negative number if there is no such group. */
+static int
+read_group(const struct connect_regex *r, const char **at)
+{
+	int count = (int)pcre2_get_ovector_count(r->match), group = -1;
+	const char *p = *at, *end = strchr(p, '}');
+	char name[64];
+
+	if (*p == '{' && end != NULL) {
+		*at = end + 1;
+		rk_str_copy(name, sizeof name, (struct rk_str){ p + 1, (int32_t)(end - p - 1) });
+		return pcre2_substring_number_from_name(r->code, (PCRE2_SPTR)name);
+	}
+	for (; *p >= '0' && *p <= '9' && rk_max(group, 0) * 10 + (*p - '0') < count; p++)
+		group = (int)rk_max(group, 0) * 10 + (*p - '0');
+	*at = p;
+	return group;
+}
+
+bool
+connect_regex_replace(struct connect_regex *r, struct rk_str text, const char *replacement, struct connect_buffer *b,
+    struct connect_error *e)
+{
+	const PCRE2_SIZE *span = pcre2_get_ovector_pointer(r->match);
+	bool found;
+
+	if (!search(r, text, 0, &found, e))
+		return false;
+	connect_put(b, text.at, found ? span[0] : (size_t)text.len);
+	for (const char *p = replacement; found && *p != '\0';) {
+		char c = *p++;
+		int group = c == '$' ? read_group(r, &p) : 0;
+		if (group < 0 || (c == '\\' && *p == '\0'))
+			return connect_fail(e, "The replacement %.200s has an invalid group reference or escape", replacement);
+		if (c != '$')
+			connect_put_char(b, c == '\\' ? *p++ : c);
+		else if (span[2 * group] != PCRE2_UNSET && span[2 * group] < span[2 * group + 1])
+			connect_put(b, text.at + span[2 * group], span[2 * group + 1] - span[2 * group]);
+	}
+	if (found)
+		connect_put_str(b, rk_str_from(text, (int32_t)span[1]));
+	return true;
+}
+
+bool
+connect_patterns_new(struct connect_patterns *p, struct rk_arena *a, const char *list, bool ignore_case,
+    struct connect_error *e)
+{
+	*p = (struct connect_patterns){ 0 };
+	list = list == NULL ? "" : list;
+	for (const char *end = list; *end != '\0'; list = end + 1) {
+		int depth = 0;
+		for (end = list; *end != '\0' && (*end != ',' || depth > 0); end += *end == '\\' && end[1] != '\0' ? 2 : 1)
+			depth += (strchr("([{", *end) != NULL) - (strchr(")]}", *end) != NULL);
+		struct rk_str item = rk_str_trim((struct rk_str){ list, (int32_t)(end - list) });
+		if (item.len == 0)
+			continue;
+		struct connect_regex *r = connect_regex_new(a, connect_copy(a, item), ignore_case, e);
+		if (r == NULL)
+			return false;
+		connect_append(a, p->at, p->count) = r;
+	}
+	return true;
+}
+
+bool
+connect_patterns_match(struct connect_patterns p, struct rk_str text, bool *any, struct connect_error *e)
+{
+	*any = false;
+	for (uint32_t i = 0; i < p.count && !*any; i++)
+		if (!connect_regex_match(p.at[i], text, any, e))
+			return false;
+	return true;
+}

@@ -1,0 +1,251 @@
+/* runner.c - a task's thread, its states and its retries. */
+#include "src/connect/task/runner.h"
+
+enum { BACKOFF_MIN_MS = 300, BACKOFF_MAX_MS = 10000, TRACK_AGAIN_MS = 10000, OWNER_CHECK_MS = 200 };
+
+static void
+set_state(struct connect_task *t, enum connect_task_state state, const struct connect_error *e)
+{
+	host_monitor_enter(t->monitor);
+	bool changed = t->state != state || (e != NULL && strcmp(e->text, t->error.text) != 0);
+	t->state = state;
+	if (e != NULL)
+		t->error = *e;
+	host_monitor_leave(t->monitor);
+	if (changed)
+		host_event_set(t->runtime->wakeup);
+}
+
+enum connect_task_state
+connect_task_state(struct connect_task *t, struct connect_error *e)
+{
+	host_monitor_enter(t->monitor);
+	enum connect_task_state state = t->state;
+	if (e != NULL)
+		*e = t->error;
+	host_monitor_leave(t->monitor);
+	return state;
+}
+
+static void
+drop_reference(struct connect_task *t)
+{
+	if (--t->references > 0)
+		return;
+	host_fd_close(t->wakeup);
+	host_monitor_free(t->monitor);
+	cmd_props_free(&t->props);
+	rk_arena_free(&t->tracked_arena);
+	rk_mem_put(t->name);
+	rk_mem_put(t->id);
+	rk_mem_put(t);
+}
+
+/* Once the lease has lapsed, the task never becomes the owner again. */
+static bool
+is_owner(struct connect_task *t)
+{
+	if (host_clock_ms() >= t->runtime->lease_until_ms)
+		t->is_cancelled = true;
+	return !t->is_cancelled;
+}
+
+/* Returns the longest delay before the next session. */
+static int64_t
+run_session(struct connect_task *t, bool *good, struct connect_error *e)
+{
+	struct connect_session *s = rk_new(struct connect_session);
+	int64_t delay_max_ms = 0;
+
+	*s = (struct connect_session){ .task = t, .id = t->id, .index = t->index };
+	connect_context_init(&s->context);
+	if (connect_connector_open(&s->connector, t->runtime->settings, &t->props)) {
+		delay_max_ms = connect_config_int(&s->connector.common, "errors.retry.delay.max.ms");
+		*good = (s->connector.plugin->kind == CONNECT_SOURCE ? connect_source_run : connect_sink_run)(s);
+	} else {
+		*good = connect_fail(&s->context.error, "%s", connect_connector_report(&s->connector));
+	}
+	*e = s->context.error;
+	connect_context_free(&s->context);
+	connect_connector_close(&s->connector);
+	rk_mem_put(s);
+	return rk_min(rk_max(delay_max_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
+}
+
+static void
+run(void *arg)
+{
+	struct connect_task *t = arg;
+	struct connect_error e = { .retriable = true };
+	int64_t delay_ms = 0;
+	bool good = true;
+
+	rk_say(RK_INFO, "Starting task %s.", t->id);
+	while (!t->is_stopping && is_owner(t)) {
+		int64_t started_ms = host_clock_ms(), delay_max_ms = run_session(t, &good, &e);
+		if (good || !e.retriable || t->is_stopping || !is_owner(t))
+			break;
+		delay_ms = host_clock_ms() - started_ms > BACKOFF_MAX_MS ? 0 : delay_ms;
+		delay_ms = rk_min(rk_max(2 * delay_ms, BACKOFF_MIN_MS), delay_max_ms);
+		rk_say(RK_WARN, "Task %s restarts in %" PRId64 " ms: %s", t->id, delay_ms, e.text);
+		t->metrics[CONNECT_METRIC_RETRIES]++;
+		set_state(t, CONNECT_TASK_RETRYING, &e);
+		host_fd_wait(&(struct host_watch){ t->wakeup, .in = true }, 1, host_clock_ms() + delay_ms);
+	}
+	bool failed = !good && !e.retriable;
+	if (failed)
+		rk_say(RK_ERROR, "Task %s failed, and stays stopped until it is restarted: %s", t->id, e.text);
+	else
+		rk_say(RK_INFO, "Stopped task %s.", t->id);
+	set_state(t, failed ? CONNECT_TASK_FAILED : CONNECT_TASK_STOPPED, &e);
+	drop_reference(t);
+}
+
+struct connect_task *
+connect_task_start(struct connect_runtime *runtime, const char *name, int32_t index, const struct cmd_props *props,
+    int64_t version)
+{
+	static const char *const types[] = {
+#define METRIC(id, name, type, help) type,
+#include "src/connect/task/metric.tbl"
+#undef METRIC
+	};
+	struct connect_task *t = rk_new(struct connect_task);
+
+	t->runtime = runtime;
+	t->name = rk_mem_str(name, strlen(name));
+	t->id = rk_mem_get(strlen(name) + 16);
+	sprintf(t->id, "%s-%d", name, index);
+	connect_props_take(&t->props, props, "");
+	t->index = index;
+	t->version = version;
+	t->monitor = host_monitor_new();
+	t->tracked_arena = CONNECT_ARENA;
+	t->references = 2;
+	for (int i = 0; i < CONNECT_METRICS; i++)
+		t->metrics[i] = strcmp(types[i], "gauge") == 0 ? -1 : 0;
+	if ((t->wakeup = host_event_new()) < 0 || !host_thread_spawn("task", run, t)) {
+		connect_fail(&t->error, "Cannot start the task's thread: %s", strerror(errno));
+		t->state = CONNECT_TASK_FAILED;
+		t->references = 1;
+	}
+	return t;
+}
+
+void
+connect_task_stop(struct connect_task *t)
+{
+	t->is_stopping = true;
+	host_event_set(t->wakeup);
+}
+
+void
+connect_task_release(struct connect_task *t)
+{
+	t->is_cancelled = true;
+	connect_task_stop(t);
+	drop_reference(t);
+}
+
+/* --- sessions */
+
+bool
+connect_session_is_owner(struct connect_session *s)
+{
+	return is_owner(s->task);
+}
+
+bool
+connect_session_is_stopping(struct connect_session *s)
+{
+	return s->task->is_stopping || !is_owner(s->task);
+}
+
+bool
+connect_session_wait(struct connect_session *s, struct host_watch *watch, uint32_t count, int64_t until_ms)
+{
+	struct host_watch all[HOST_WATCHES_MAX] = { { s->task->wakeup, .in = true } };
+
+	rk_assert(count < HOST_WATCHES_MAX);
+	for (uint32_t i = 0; i < count; i++)
+		all[i + 1] = watch[i];
+	host_fd_wait(all, count + 1, until_ms);
+	for (uint32_t i = 0; i < count; i++)
+		watch[i] = all[i + 1];
+	return !connect_session_is_stopping(s) || connect_retry(&s->context.error, "The task is stopping");
+}
+
+bool
+connect_session_wait_to_finish(struct connect_session *s, struct host_watch *watch, uint32_t count, int64_t until_ms)
+{
+	host_fd_wait(watch, count, rk_min(until_ms, host_clock_ms() + OWNER_CHECK_MS));
+	return is_owner(s->task) || connect_retry(&s->context.error, "The task was cancelled");
+}
+
+void
+connect_session_gauge(struct connect_session *s, enum connect_metric metric, int64_t value)
+{
+	__atomic_store_n(&s->task->metrics[metric], value, __ATOMIC_RELAXED);
+}
+
+void
+connect_session_started(struct connect_session *s)
+{
+	set_state(s->task, CONNECT_TASK_RUNNING, NULL);
+}
+
+bool
+connect_session_tolerate(struct connect_session *s, struct connect_failure f)
+{
+	struct rk_arena a = CONNECT_ARENA;
+	struct connect_config common = s->connector.common;
+	struct connect_error *e = &s->context.error;
+	const struct connect_record *r = f.record;
+
+	if (e->retriable || e->is_fatal)
+		return false;
+	common.arena = &a;
+	connect_session_count(s, CONNECT_METRIC_FAILED);
+	const char *where = r->offset < 0 ? connect_print(&a, " for topic %.*s", CONNECT_SHOWN(r->topic))
+	    : connect_print(&a, " at offset %" PRId64 " of %.*s-%d", r->offset, CONNECT_SHOWN(r->topic), r->partition);
+	if (connect_config_true(&common, "errors.log.enable"))
+		rk_say(RK_ERROR, "Task %s: a record%s failed in stage %s (%s): %s", s->id,
+		    connect_config_true(&common, "errors.log.include.messages") ? where : "", f.stage, f.class_name, e->text);
+	bool tolerated = connect_config_is(&common, "errors.tolerance", "all");
+	if (!tolerated)
+		connect_wrap(e, "The record%s failed in stage %s (%s)", where, f.stage, f.class_name);
+	rk_arena_free(&a);
+	return tolerated;
+}
+
+void
+connect_session_track(struct connect_session *s, const char *topic, int64_t now_ms)
+{
+	struct connect_task *t = s->task;
+	struct rk_arena *a = &t->tracked_arena;
+	struct connect_buffer b = { 0 };
+	struct connect_error e;
+
+	if (!t->runtime->settings->tracks_topics)
+		return;
+	if (t->tracked_ms == 0 || now_ms - t->tracked_ms > TRACK_AGAIN_MS) { /* a user may have reset the topics */
+		rk_arena_reset(a);
+		t->tracked = rk_set_make(a, 64);
+		t->tracked_ms = now_ms;
+		(void)!connect_table_sync(t->runtime->statuses, 0, &e);
+	}
+	if (rk_set_find(&t->tracked, rk_str_of(topic), 0) != NULL)
+		return;
+	rk_set_add(&t->tracked, rk_arena_str(a, rk_str_of(topic)), 0);
+	struct rk_str key = rk_arena_print(a, "status-topic-%s:connector-%s", topic, t->name);
+	if (connect_table_get(t->runtime->statuses, a, key).value.len >= 0)
+		return;
+	connect_put_text(&b, "{\"topic\":{");
+	connect_put_member_text(&b, "name", topic);
+	connect_put_member_text(&b, "connector", t->name);
+	connect_put_member_int(&b, "task", t->index);
+	connect_put_member_int(&b, "discoverTimestamp", host_wall_ns() / 1000000);
+	connect_put_text(&b, "}}");
+	if (!connect_table_put_one(t->runtime->statuses, key.at, connect_buffer_finish(&b, a), &e))
+		rk_say(RK_WARN, "Task %s cannot record that it uses the topic %s: %s", t->id, topic, e.text);
+}

@@ -1,0 +1,380 @@
+/* sink.c - a sink task's session: it consumes batches, passes them to the plugin, and commits the offsets.
+ *
+ * An offset moves from consumed to durable when the plugin and the dead-letter topic have its record, and only durable
+ * offsets are committed. A session that loses its partitions ends, so it never writes for a partition that it had. */
+#include "src/connect/task/dead_letters.h"
+
+enum { BATCH_RECORDS = 2000, BATCH_BYTES = 8 << 20, POLL_MAX_MS = 10000, METADATA_MS = 30000 };
+
+struct sink {
+	struct connect_client consumer; /* must be first */
+	struct connect_session *session;
+	struct connect_error *error;
+	struct connect_dead_letters dead_letters;
+	int wakeup; /* set by librdkafka when the consumer has something */
+	rd_kafka_message_t *batch[BATCH_RECORDS];
+	uint32_t count, batch_max;
+	size_t bytes;
+	rd_kafka_topic_partition_list_t *consumed, *durable;
+	int64_t next_commit_ms;
+	bool has_failed; /* the error is set, and the plugin must not be called again */
+	/* For topics.regex, which librdkafka would match with another syntax. */
+	struct connect_regex *regex;
+	uint64_t subscription_hash;
+	int64_t next_match_ms, match_delay_ms;
+};
+
+static struct sink *
+sink_of(struct connect_session *s)
+{
+	return s->task->loop;
+}
+
+/* --- records */
+
+static struct connect_record
+record_of(const rd_kafka_message_t *m)
+{
+	return (struct connect_record){ .topic = rk_str_of(rd_kafka_topic_name(m->rkt)), .partition = m->partition,
+		.timestamp_ms = rd_kafka_message_timestamp(m, NULL), .offset = m->offset };
+}
+
+/* As in Java, the dead-letter topic also gets the record that fails the task. */
+static bool
+reject(struct sink *k, const rd_kafka_message_t *m, const char *stage, const char *class_name)
+{
+	struct connect_record original = record_of(m);
+	struct connect_failure f = { stage, class_name, &original };
+
+	if (k->error->retriable || k->error->is_fatal || !connect_dead_letters_send(&k->dead_letters, k->session, m, f))
+		return false;
+	if (connect_session_tolerate(k->session, f))
+		return true;
+	(void)!connect_dead_letters_flush(&k->dead_letters, k->session);
+	return false;
+}
+
+bool
+connect_sink_reject(struct connect_session *s, uint32_t index)
+{
+	rk_assert(index < sink_of(s)->count);
+	return reject(sink_of(s), sink_of(s)->batch[index], "TASK_PUT", s->connector.plugin->name);
+}
+
+uint32_t
+connect_sink_index(struct connect_session *s)
+{
+	return sink_of(s)->count - 1;
+}
+
+const char *
+connect_sink_topic(struct connect_session *s)
+{
+	return rd_kafka_topic_name(sink_of(s)->batch[connect_sink_index(s)]->rkt);
+}
+
+bool
+connect_sink_owns_partitions(struct connect_session *s)
+{
+	return (connect_session_is_owner(s) && !rd_kafka_assignment_lost(sink_of(s)->consumer.handle))
+	    || connect_retry(&s->context.error, "Another task may have taken the partitions");
+}
+
+static bool
+decode(struct connect_session *s, const struct connect_converter *v, const void *bytes, size_t len,
+    struct connect_datum *d)
+{
+	return v->ops->decode(v->state, &s->context, bytes == NULL ? RK_STR_NULL : (struct rk_str){ bytes, (int32_t)len }, d);
+}
+
+static bool
+decode_headers(struct connect_session *s, const rd_kafka_message_t *m, struct connect_record *r)
+{
+	rd_kafka_headers_t *headers;
+	const char *name;
+	const void *value;
+	size_t len;
+
+	if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return true;
+	struct connect_header *all = connect_alloc(&s->context.arena, rd_kafka_header_cnt(headers), sizeof *all);
+	r->headers = all;
+	for (; rd_kafka_header_get_all(headers, r->header_count, &name, &value, &len) == RD_KAFKA_RESP_ERR_NO_ERROR;
+	    r->header_count++) {
+		all[r->header_count].name = rk_str_of(name);
+		if (!decode(s, &s->connector.header, value, len, &all[r->header_count].datum))
+			return false;
+	}
+	return true;
+}
+
+static bool
+process(struct sink *k, rd_kafka_message_t *m)
+{
+	struct connect_session *s = k->session;
+	const struct connect_connector *c = &s->connector;
+	struct connect_record r = record_of(m);
+	const char *class_name;
+
+	k->batch[k->count++] = m;
+	k->bytes += m->len + m->key_len;
+	connect_context_next(&s->context);
+	connect_session_count(s, CONNECT_METRIC_READ);
+	if (!decode(s, &c->key, m->key, m->key_len, &r.key))
+		return reject(k, m, "KEY_CONVERTER", c->key.plugin->name);
+	if (!decode(s, &c->value, m->payload, m->len, &r.value))
+		return reject(k, m, "VALUE_CONVERTER", c->value.plugin->name);
+	if (!decode_headers(s, m, &r))
+		return reject(k, m, "HEADER_CONVERTER", c->header.plugin->name);
+	if (!connect_chain_apply(&c->chain, &s->context, &r, &class_name))
+		return reject(k, m, "TRANSFORMATION", class_name);
+	if (r.is_dropped)
+		return true;
+	if (!connect_session_ops(s)->put(s, &r))
+		return reject(k, m, "TASK_PUT", c->plugin->name);
+	connect_session_count(s, CONNECT_METRIC_WRITTEN);
+	return true;
+}
+
+/* --- offsets */
+
+static void
+set_offset(rd_kafka_topic_partition_list_t *list, const char *topic, int32_t partition, int64_t offset)
+{
+	rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_find(list, topic, partition);
+
+	(p != NULL ? p : rd_kafka_topic_partition_list_add(list, topic, partition))->offset = offset;
+}
+
+static void
+clear_offsets(rd_kafka_topic_partition_list_t **list)
+{
+	rd_kafka_topic_partition_list_destroy(*list);
+	*list = rd_kafka_topic_partition_list_new(0);
+}
+
+static void
+release_batch(struct sink *k)
+{
+	while (k->count > 0)
+		rd_kafka_message_destroy(k->batch[--k->count]);
+	k->bytes = 0;
+}
+
+static bool
+end_batch(struct sink *k, bool is_durable)
+{
+	struct connect_session *s = k->session;
+
+	if (k->count == 0 && (!is_durable || k->consumed->cnt == 0))
+		return true;
+	if (!connect_sink_owns_partitions(s) || !connect_session_ops(s)->flush(s, &is_durable)
+	    || !connect_dead_letters_flush(&k->dead_letters, s))
+		return false;
+	for (uint32_t i = 0; i < k->count; i++) {
+		const rd_kafka_message_t *m = k->batch[i], *next = i + 1 < k->count ? k->batch[i + 1] : NULL;
+		if (next != NULL && next->rkt == m->rkt && next->partition == m->partition)
+			continue;
+		set_offset(k->consumed, rd_kafka_topic_name(m->rkt), m->partition, m->offset + 1);
+		connect_session_track(s, rd_kafka_topic_name(m->rkt), host_clock_ms());
+	}
+	release_batch(k);
+	connect_context_next(&s->context);
+	for (int i = 0; is_durable && i < k->consumed->cnt; i++)
+		set_offset(k->durable, k->consumed->elems[i].topic, k->consumed->elems[i].partition, k->consumed->elems[i].offset);
+	if (is_durable)
+		clear_offsets(&k->consumed);
+	return true;
+}
+
+/* A failed commit only makes the next owner repeat records. */
+static void
+commit(struct sink *k)
+{
+	k->next_commit_ms = host_clock_ms() + k->session->connector.settings->flush_interval_ms;
+	if (k->durable->cnt == 0 || rd_kafka_assignment_lost(k->consumer.handle))
+		return;
+	rd_kafka_resp_err_t code = rd_kafka_commit(k->consumer.handle, k->durable, 0);
+	if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
+		rk_say(RK_WARN, "Task %s cannot commit its offsets: %s", k->session->id, rd_kafka_err2str(code));
+		return;
+	}
+	connect_session_count(k->session, CONNECT_METRIC_COMMITS);
+	clear_offsets(&k->durable);
+}
+
+static void
+on_rebalance(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partition_list_t *partitions, void *client)
+{
+	struct sink *k = client;
+	bool assigns = code == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+
+	if (!assigns) {
+		k->has_failed = k->has_failed || !end_batch(k, true);
+		commit(k);
+		clear_offsets(&k->durable);
+	}
+	if (strcmp(rd_kafka_rebalance_protocol(handle), "COOPERATIVE") != 0)
+		rd_kafka_assign(handle, assigns ? partitions : NULL);
+	else
+		rd_kafka_error_destroy((assigns ? rd_kafka_incremental_assign : rd_kafka_incremental_unassign)(handle, partitions));
+}
+
+/* --- the consumer */
+
+static bool
+subscribe(struct sink *k, struct connect_list topics)
+{
+	rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)topics.count);
+	uint64_t hash = 0;
+
+	for (uint32_t i = 0; i < topics.count; i++)
+		if (*topics.at[i] != '\0' && *topics.at[i] != '^') {
+			rd_kafka_topic_partition_list_add(list, topics.at[i], RD_KAFKA_PARTITION_UA);
+			hash += rk_hash(topics.at[i], strlen(topics.at[i]), 0);
+		}
+	rd_kafka_resp_err_t code = hash == k->subscription_hash ? RD_KAFKA_RESP_ERR_NO_ERROR
+	    : list->cnt == 0 ? rd_kafka_unsubscribe(k->consumer.handle) : rd_kafka_subscribe(k->consumer.handle, list);
+	k->subscription_hash = hash;
+	rd_kafka_topic_partition_list_destroy(list);
+	return code == RD_KAFKA_RESP_ERR_NO_ERROR || connect_client_error(k->error, code, NULL);
+}
+
+/* Looks for new topics often at first, because a source that was created at the same time is about to create them. */
+static bool
+match_topics(struct sink *k)
+{
+	struct rk_arena a = CONNECT_ARENA;
+	struct connect_list topics = { 0 };
+	const struct rd_kafka_metadata *metadata;
+	bool good = true, matches;
+
+	k->match_delay_ms = rk_min(k->match_delay_ms * 3 / 2 + 500, METADATA_MS);
+	k->next_match_ms = host_clock_ms() + k->match_delay_ms;
+	if (rd_kafka_metadata(k->consumer.handle, 1, NULL, &metadata, 2000) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return true;
+	for (int i = 0; good && i < metadata->topic_cnt; i++) {
+		struct rk_str name = rk_str_of(metadata->topics[i].topic);
+		if ((good = connect_regex_match(k->regex, name, &matches, k->error)) && matches && !cmd_topic_internal(name))
+			connect_append(&a, topics.at, topics.count) = name.at;
+	}
+	good = good && subscribe(k, topics);
+	rd_kafka_metadata_destroy(metadata);
+	rk_arena_free(&a);
+	return good;
+}
+
+static bool
+open_consumer(struct sink *k)
+{
+	static const uint64_t one = 1;
+	struct connect_connector *c = &k->session->connector;
+	struct cmd_props *p = &k->consumer.props;
+	int64_t records;
+
+	connect_connector_client(c, "consumer", p);
+	k->batch_max = rk_str_int(rk_str_of(cmd_props_get(p, "max.poll.records")), &records)
+	    ? (uint32_t)rk_min(rk_max(records, 1), BATCH_RECORDS) : BATCH_RECORDS;
+	cmd_props_set(p, "group.id", connect_connector_group(c));
+	cmd_props_set(p, "enable.auto.commit", "false");
+	connect_props_default(p, "client.id", connect_print(&c->arena, "connector-consumer-%s", k->session->id));
+	connect_props_default(p, "auto.offset.reset", "earliest");
+	/* Next to exactly-once sources, reading aborted records would put rows into the target that were never committed. */
+	connect_props_default(p, "isolation.level", c->settings->exactly_once ? "read_committed" : "read_uncommitted");
+	connect_props_default(p, "allow.auto.create.topics", k->regex == NULL ? "true" : "false");
+	connect_props_default(p, "metadata.max.age.ms", "30000");
+	connect_props_default(p, "check.crcs", "true");
+	connect_props_default(p, "queued.max.messages.kbytes", "32768");
+	connect_props_default(p, "receive.message.max.bytes", "2147483647");
+	if ((k->wakeup = host_event_new()) < 0)
+		return connect_retry(k->error, "Cannot create an event: %s", strerror(errno));
+	if (!connect_client_open(&k->consumer, k->error))
+		return false;
+	rd_kafka_poll_set_consumer(k->consumer.handle);
+	rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(k->consumer.handle);
+	rd_kafka_queue_io_event_enable(queue, k->wakeup, &one, sizeof one);
+	rd_kafka_queue_destroy(queue);
+	return k->regex != NULL || subscribe(k, connect_config_list(&c->of_kind, "topics"));
+}
+
+/* librdkafka recovers from most errors by itself. */
+static bool
+handle_error(struct sink *k, const rd_kafka_message_t *m)
+{
+	connect_client_error(k->error, m->err, rd_kafka_message_errstr(m));
+	if (!k->error->retriable || m->err == RD_KAFKA_RESP_ERR__FATAL)
+		return connect_wrap(k->error, "Cannot read from Kafka");
+	rk_say_limited(&k->consumer.log_limit, host_clock_ms(), RK_WARN, "Task %s: %s", k->session->id, k->error->text);
+	return true;
+}
+
+static bool
+step(struct sink *k)
+{
+	bool is_idle = false;
+
+	if (host_clock_ms() >= k->next_match_ms && !match_topics(k))
+		return false;
+	host_event_clear(k->wakeup);
+	while (!is_idle && !k->has_failed && k->count < k->batch_max && k->bytes < BATCH_BYTES) {
+		rd_kafka_message_t *m = rd_kafka_consumer_poll(k->consumer.handle, 0);
+		is_idle = m == NULL;
+		if (m != NULL && (k->has_failed || m->err != RD_KAFKA_RESP_ERR_NO_ERROR)) {
+			k->has_failed = k->has_failed || !handle_error(k, m);
+			rd_kafka_message_destroy(m);
+		} else if (m != NULL) {
+			k->has_failed = !process(k, m);
+		}
+	}
+	if (k->consumer.has_failed && !k->has_failed)
+		*k->error = k->consumer.failure;
+	bool is_due = host_clock_ms() >= k->next_commit_ms;
+	if (k->has_failed || k->consumer.has_failed || !end_batch(k, is_due))
+		return false;
+	if (is_due)
+		commit(k);
+	rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(k->consumer.handle);
+	is_idle = is_idle && rd_kafka_queue_length(queue) == 0; /* a poll also returns nothing after a callback */
+	rd_kafka_queue_destroy(queue);
+	if (is_idle)
+		(void)!connect_session_wait(k->session, &(struct host_watch){ k->wakeup, .in = true }, 1,
+		    rk_min(rk_min(k->next_commit_ms, k->next_match_ms), host_clock_ms() + POLL_MAX_MS));
+	return true;
+}
+
+bool
+connect_sink_run(struct connect_session *s)
+{
+	struct connect_connector *c = &s->connector;
+	struct sink *k = rk_new(struct sink);
+
+	s->task->loop = k;
+	k->consumer = (struct connect_client){ .state.rebalance = on_rebalance, .name = s->id };
+	k->session = s;
+	k->error = &s->context.error;
+	k->wakeup = -1;
+	k->consumed = rd_kafka_topic_partition_list_new(0);
+	k->durable = rd_kafka_topic_partition_list_new(0);
+	k->next_commit_ms = host_clock_ms() + c->settings->flush_interval_ms;
+	if (connect_config_has(&c->of_kind, "topics.regex"))
+		k->regex = connect_regex_new(&c->arena, connect_config_text(&c->of_kind, "topics.regex"), false, k->error);
+	k->next_match_ms = k->regex == NULL ? INT64_MAX : 0;
+	bool good = connect_session_ops(s)->start(s) && connect_dead_letters_open(&k->dead_letters, s) && open_consumer(k);
+	if (good)
+		connect_session_started(s);
+	while (good && !connect_session_is_stopping(s))
+		good = step(k);
+	good = good && end_batch(k, true);
+	k->has_failed = true;
+	connect_session_ops(s)->stop(s);
+	release_batch(k);
+	if (k->consumer.handle != NULL)
+		rd_kafka_consumer_close(k->consumer.handle); /* this revokes the partitions, which commits the durable offsets */
+	connect_client_close(&k->consumer);
+	connect_client_close(&k->dead_letters.producer);
+	host_fd_close(k->wakeup);
+	rd_kafka_topic_partition_list_destroy(k->consumed);
+	rd_kafka_topic_partition_list_destroy(k->durable);
+	rk_mem_put(k);
+	return good;
+}

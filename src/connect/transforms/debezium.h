@@ -1,0 +1,29 @@
+/* debezium.h - Debezium's change events, for their readers: two transformations and the PostgreSQL sink. */
+#ifndef CONNECT_DEBEZIUM_H
+#define CONNECT_DEBEZIUM_H
+#include "src/connect/transforms/transform.h"
+
+/* The release whose behavior rookery follows. */
+#define CONNECT_DEBEZIUM_VERSION "3.7.1.Final"
+#define CONNECT_UNAVAILABLE_VALUE "__debezium_unavailable_value"
+
+struct connect_event {
+	struct connect_datum before, after; /* structs or null, with struct schemas */
+	char op;                            /* r, c, u, d or t */
+};
+
+/* False: the datum is not a change event. */
+static inline bool
+connect_event_read(struct connect_datum d, struct connect_event *event)
+{
+	struct connect_datum op;
+
+	if (d.value.type != CONNECT_STRUCT || !connect_has_suffix(d.value.schema->name, "Envelope")
+	    || !connect_member(d.value, "before", false, &event->before) || event->before.schema->type != CONNECT_STRUCT
+	    || !connect_member(d.value, "after", false, &event->after) || event->after.schema->type != CONNECT_STRUCT
+	    || !connect_member(d.value, "op", false, &op) || op.value.type != CONNECT_STRING || op.value.text.len != 1)
+		return false;
+	event->op = op.value.text.at[0];
+	return true;
+}
+#endif
