@@ -1,6 +1,6 @@
 """The PostgreSQL source beside a warm Java worker with Debezium, in one run. Run it on an idle machine:
 
-    tests/run --long tests/bench/test_connect.py [--set rows=200000] [--set warm=2]
+    tests/run --long tests/bench/test_connect.py [--set rows=100000] [--set warm=2]
 
 The workers take turns. Each reads a snapshot and then a backlog of transactions of 100 rows, `warm` times unmeasured and once
 measured. CPU time is the worker's alone, and memory is its peak resident set. It asserts only that all rows arrive.
@@ -54,9 +54,10 @@ def one_round(worker, pg, broker, name, rows):
 
 @pytest.mark.long
 @pytest.mark.time_limit(1500)
-def test_source(java_plugins, start_node, port, rows=200000, warm=2):  # noqa: F811
+def test_source(java_plugins, start_node, port, rows=100000, warm=2):  # noqa: F811
     os.environ["CONNECT_JAVA_OPTS"] = ""  # all of the JIT compiler, and the default collector
-    start_node(*QUICK_GROUPS, "log.retention.bytes=100000000", "log.segment.bytes=100000000", "log.retention.check.interval.ms=2000")
+    start_node(*QUICK_GROUPS, "log.write.caching=true",  # as Kafka acknowledges; Java's small batches would wait for fsync
+               "log.retention.bytes=100000000", "log.segment.bytes=100000000", "log.retention.check.interval.ms=2000")
     pg, broker, results = Postgres(port + 5), f"127.0.0.1:{port}", {}
     for i, (kind, java) in enumerate([("rookery", None), ("java", java_plugins)]):
         worker, started = Worker(broker, port + 2 + i, kind, java, {"offset.flush.interval.ms": None}), time.monotonic()

@@ -106,7 +106,8 @@ emit_lines(struct connect_session *s, struct file *f, size_t from)
 	for (size_t i = from; i < f->bytes.len; i++) {
 		if (at[i] != '\n' && (at[i] != '\r' || i + 1 == f->bytes.len))
 			continue;
-		struct connect_record r = { f->topic, -1, -1, .value = { connect_schema_primitive(CONNECT_STRING, false),
+		struct connect_record r = { f->topic, -1, host_wall_ns() / 1000000,
+			.value = { connect_schema_primitive(CONNECT_STRING, false),
 			connect_string((struct rk_str){ at + start, (int32_t)(i - start) }) } };
 		connect_context_next(&s->context);
 		if (!connect_source_emit(s, &r))

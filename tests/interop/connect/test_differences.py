@@ -50,8 +50,6 @@ DATA_DIFFERENCES = {
         "json: struct default", "json-nulls: struct default", "SetSchemaMetadata$Value;schema.name=n;schema.version=2: string",
         *(f"{chain}: optional null" for chain, inputs in data_cases.SINK_CHAINS if inputs is data_cases.MOMENTS),
         *(f"source {case}{part}" for case in ("metadata-scalar", "timestamp-cast", "timestamp-to-int64") for part in ("", ": 0"))],
-    "Not deliberate: the file source's records have no timestamp for transformations": [
-        "source has-timestamp", "source has-timestamp: 0"],
 }
 
 TRANSFORMS = "org.apache.kafka.connect.transforms."
