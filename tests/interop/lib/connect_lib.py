@@ -5,8 +5,10 @@ import os
 import re
 import shutil
 import subprocess
+import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -88,6 +90,10 @@ class Worker:
         self.process.kill()
         self.process.wait()
 
+    def peak_mib(self) -> float:
+        with open(f"/proc/{self.process.pid}/status") as f:
+            return next(int(line.split()[1]) for line in f if line.startswith("VmHWM")) / 1024
+
     def output(self) -> str:
         with open(self.log, errors="replace") as f:
             return f.read()
@@ -138,7 +144,7 @@ class Postgres:
 
     def start(self) -> None:
         settings = ["listen_addresses=127.0.0.1", "wal_level=logical", "max_replication_slots=32", "max_wal_senders=32",
-                    "fsync=off", "timezone=UTC", "dynamic_shared_memory_type=mmap"]
+                    "max_connections=200", "fsync=off", "timezone=UTC", "dynamic_shared_memory_type=mmap"]
         with open(self.data + ".log", "a") as log:
             self.process = subprocess.Popen([self.bin + "/postgres", "-D", self.data, "-p", str(self.port), "-k", "",
                                              *(f"--{s}" for s in settings)], stdout=log, stderr=log, **self.user)
@@ -158,6 +164,22 @@ class Postgres:
         done = subprocess.run(self.psql(database), input=text, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
+
+    def rows(self, table: str, database: str = "postgres", where: str = "true") -> list[dict[str, Any]]:
+        """Ordered by the first column; none if the table does not exist."""
+        if not self.sql(f"SELECT to_regclass($name${table}$name$)", database):
+            return []
+        return json.loads(self.sql(f"SELECT json_agg(r) FROM (SELECT * FROM {table} WHERE {where} ORDER BY 1) r", database) or "[]")
+
+    def streams(self) -> int:
+        """The number of clients that have caught up with their slots."""
+        return int(self.sql("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'"))
+
+    def slots_have_passed(self) -> Callable[[], bool]:
+        """A condition: all slots have confirmed everything that was written before this call."""
+        end = self.sql("SELECT pg_current_wal_insert_lsn(); COMMENT ON SCHEMA public IS 'moves the WAL on'")
+        return lambda: time.sleep(0.1) or self.sql(f"SELECT bool_and(confirmed_flush_lsn > '{end}') FROM pg_replication_slots "
+                                                   "WHERE NOT temporary") == "t"
 
     def source(self, prefix: str, **configs: Any) -> dict[str, Any]:
         """A source connector's config. Underscores in the keyword arguments stand for dots."""
@@ -206,3 +228,18 @@ def read_topic(bootstrap: str, topic: str, isolation: str = "read_committed") ->
         pairs = [pair.split(b"=", 1) for pair in re.split(rb",(?=[\w.-]+=)", headers) if pair]
         records.append(Record(int(partition), *parts, [(name.decode(), value) for name, value in pairs]))
     return records
+
+
+def payloads(bootstrap: str, topic: str) -> list[Any]:
+    return [record.payload() for record in read_topic(bootstrap, topic) if record.value is not None]
+
+
+def list_topics(bootstrap: str) -> list[str]:
+    return [topic["topic"] for topic in json.loads(subprocess.check_output(["kcat", "-b", bootstrap, "-LJ"]))["topics"]]
+
+
+def end_offset(bootstrap: str, topic: str) -> int:
+    """Of partition 0, including open transactions; 0 if it has no leader."""
+    found = subprocess.run(["kcat", "-b", bootstrap, "-Q", "-t", f"{topic}:0:-1", "-X", "isolation.level=read_uncommitted"],
+                           capture_output=True, text=True).stdout.split()
+    return max(int(found[-1]), 0) if found else 0
