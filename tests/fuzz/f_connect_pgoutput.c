@@ -86,9 +86,9 @@ read_column(const uint8_t *head, struct rk_str text, struct rk_arena *a)
 {
 	uint8_t flags = head[3];
 	struct connect_pg_modes modes = { head[4] % 3, head[4] / 3 % 3, head[4] / 9 % 4, flags & INTERVAL_STRINGS,
-		flags & HSTORE_MAPS, true, rk_lit("unavailable") };
+		flags & HSTORE_MAPS, true, rk_lit("unavailable"), "" };
 	struct connect_pg_type type = { columns[head[1] % rk_countof(columns)].name,
-		modifiers[head[2] % rk_countof(modifiers)], flags & IS_ENUM ? "a,b" : NULL, flags & IS_ARRAY };
+		modifiers[head[2] % rk_countof(modifiers)], flags & IS_ENUM ? "a,b" : NULL, flags & IS_ARRAY, false };
 	struct connect_pg_codec codec;
 	struct connect_value v;
 

@@ -102,6 +102,7 @@ resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid,
 		t->labels = kind == 'e' ? connect_print(a, "%s", PQgetvalue(r, 0, 5)) : NULL;
 		t->modifier = kind == 'd' && t->modifier < 0 ? atoi(PQgetvalue(r, 0, 3)) : t->modifier;
 		oid = kind == 'd' ? oid_at(r, 0, 2) : kind == 'b' ? oid_at(r, 0, 4) : 0;
+		t->is_domain |= kind == 'd';
 		t->is_array |= kind == 'b' && oid != 0;
 		PQclear(r);
 	}

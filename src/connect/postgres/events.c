@@ -1,5 +1,6 @@
 /* events.c - Debezium's records for changes, logical messages and heartbeats. */
 #include "src/connect/postgres/source.h"
+#include "src/connect/transforms/debezium.h"
 
 #define PACKAGE_PREFIX "io.debezium.connector.postgresql."
 
@@ -70,7 +71,7 @@ connect_pg_events_init(struct connect_pg_source *src)
 	e->source = source_schema(a);
 	e->message_key = STRUCT_OF(a, PACKAGE_PREFIX "MessageKey", 1, OPTIONAL("prefix", STRING));
 	e->message_value = STRUCT_OF(a, PACKAGE_PREFIX "MessageValue", 1, REQUIRED("op", STRING), OPTIONAL("ts_ms", INT64),
-	    { "source", .schema = e->source }, { "message", .schema = message });
+	    { "source", .schema = e->source }, { "transaction", .schema = transaction }, { "message", .schema = message });
 	e->heartbeat_key = STRUCT_OF(a, "io.debezium.connector.common.ServerNameKey", 1, REQUIRED("serverName", STRING));
 	e->heartbeat_value = STRUCT_OF(a, "io.debezium.connector.common.Heartbeat", 1, REQUIRED("ts_ms", INT64));
 	for (uint32_t i = 0; i < rk_countof(names); i++)
@@ -138,6 +139,7 @@ source_value(struct connect_pg_source *src, struct rk_str schema, struct rk_str 
 }
 
 struct image {
+	struct connect_pg_tuple tuple;
 	struct connect_value key, row; /* both are null if the change has no such tuple */
 };
 
@@ -147,7 +149,7 @@ decode_tuple(struct connect_pg_source *src, const struct connect_pg_table *t, st
 {
 	struct rk_arena *a = &src->session->context.arena;
 
-	*out = (struct image){ 0 };
+	*out = (struct image){ .tuple = tuple };
 	if (tuple.values == NULL)
 		return true;
 	if (tuple.count != t->count)
@@ -169,40 +171,65 @@ decode_tuple(struct connect_pg_source *src, const struct connect_pg_table *t, st
 
 /* --- records */
 
+struct headers {
+	struct connect_header *at;
+	uint32_t count;
+};
+
 static bool
 emit(struct connect_pg_source *src, struct rk_str topic, struct connect_datum key, struct connect_datum value,
-    const struct connect_header *extra)
+    struct headers headers)
 {
-	struct connect_record r = { topic, -1, -1, .key = key, .value = value, .headers = src->events.headers,
-		.header_count = src->options.has_headers ? rk_countof(src->events.headers) : 0 };
-	struct connect_header all[1 + rk_countof(src->events.headers)];
+	struct connect_record r = { topic, -1, -1, -1, key, value, headers.at, headers.count, false };
 
-	if (extra != NULL) {
-		all[0] = *extra;
-		memcpy(all + 1, src->events.headers, sizeof src->events.headers);
-		r.headers = all;
-		r.header_count++;
-	}
 	return connect_source_emit(src->session, &r);
+}
+
+/* The other key of a key change, if there is one; the context; and the unchanged columns that look like nulls. */
+static struct headers
+event_headers(struct connect_pg_source *src, const struct connect_pg_table *t, const struct connect_header *other_key,
+    struct connect_pg_tuple after)
+{
+	struct connect_datum yes = { connect_schema_primitive(CONNECT_BOOLEAN, false), connect_integer(CONNECT_BOOLEAN, 1) };
+	struct rk_arena *a = &src->session->context.arena;
+	struct headers all = { rk_arena_raw(a, (1 + rk_countof(src->events.headers) + after.count) * sizeof *all.at), 0 };
+
+	if (other_key != NULL)
+		all.at[all.count++] = *other_key;
+	for (uint32_t i = 0; src->options.has_headers && i < rk_countof(src->events.headers); i++)
+		all.at[all.count++] = src->events.headers[i];
+	for (uint32_t i = 0; i < after.count; i++) {
+		const struct connect_pg_column *c = &t->columns[i];
+		if (after.values[i].len != CONNECT_PG_UNCHANGED || c->field < 0)
+			continue;
+		if (connect_pg_placeholder(&c->codec, a).type == CONNECT_NULL)
+			all.at[all.count++] = (struct connect_header){ rk_arena_print(a, CONNECT_UNCHANGED_HEADER "%s", c->name), yes };
+		if (other_key != NULL)
+			rk_say_limited(&src->events.log_limit, host_clock_ms(), RK_WARN,
+			    "Task %s: a key of %s.%s changed, and the event for the new key lacks the TOASTed value of %s. "
+			    "Set REPLICA IDENTITY FULL on the table.", src->session->id, t->schema.at, t->name.at, c->name);
+	}
+	return all;
 }
 
 /* Emits an event, and the tombstone that follows a delete. */
 static bool
-emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char op, struct connect_value key,
-    struct connect_value before, struct connect_value after, const struct connect_header *extra)
+emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char op, struct image before,
+    struct image after, const struct connect_header *other_key)
 {
 	int64_t now_ns = host_wall_ns();
-	struct connect_value values[] = { before, after, source_value(src, t->schema, t->name), CONNECT_NULL_VALUE,
+	struct connect_value fields[] = { before.row, after.row, source_value(src, t->schema, t->name), CONNECT_NULL_VALUE,
 		connect_string((struct rk_str){ &op, 1 }), int64_value(now_ns / 1000000), int64_value(now_ns / 1000),
-		    int64_value(now_ns) };
-	struct connect_datum k = { key.type == CONNECT_NULL ? NULL : t->key, key };
+		int64_value(now_ns) };
+	struct connect_datum value = { t->envelope, { CONNECT_STRUCT, .items = fields, .schema = t->envelope } };
+	struct connect_datum key = { op == 't' ? NULL : t->key, op == 'd' ? before.key : after.key };
 
 	if (strchr(src->options.skipped, op) != NULL)
 		return true;
-	return emit(src, t->topic, k, (struct connect_datum){ t->envelope, { CONNECT_STRUCT, .items = values,
-	    .schema = t->envelope } },
-	    extra) && (op != 'd' || !src->options.has_tombstones || emit(src, t->topic, k, (struct connect_datum){ 0 },
-	    extra));
+	struct headers headers = event_headers(src, t, other_key, after.tuple);
+	if (!emit(src, t->topic, key, value, headers))
+		return false;
+	return op != 'd' || !src->options.has_tombstones || emit(src, t->topic, key, (struct connect_datum){ 0 }, headers);
 }
 
 /* An old tuple that lacks a key column cannot show that the key changed. */
@@ -220,8 +247,7 @@ bool
 connect_pg_emit_change(struct connect_pg_source *src, const struct connect_pg_table *t, char op,
     const struct connect_pg_message *m, bool skip_if_single)
 {
-	struct connect_value none = CONNECT_NULL_VALUE;
-	struct image old, new;
+	struct image old, new, none = { 0 };
 
 	for (uint32_t i = 0; i < m->new.count && i < m->old.count; i++)
 		if (m->new.values[i].len == CONNECT_PG_UNCHANGED && m->old.values[i].len >= 0)
@@ -229,14 +255,14 @@ connect_pg_emit_change(struct connect_pg_source *src, const struct connect_pg_ta
 	if (!decode_tuple(src, t, m->old, &old) || !decode_tuple(src, t, m->new, &new))
 		return false;
 	if (op == 'u' && has_old_key(t, m) && !connect_value_equal(old.key, new.key))
-		return emit_event(src, t, 'd', old.key, old.row, none,
+		return emit_event(src, t, 'd', old, none,
 		    &(struct connect_header){ rk_lit("__debezium.newkey"), { t->key, new.key } })
-		    && emit_event(src, t, 'c', new.key, none, new.row,
+		    && emit_event(src, t, 'c', none, new,
 		    &(struct connect_header){ rk_lit("__debezium.oldkey"), { t->key, old.key } });
 	if ((skip_if_single && (op != 'd' || !src->options.has_tombstones))
 	    || (op == 'u' && src->options.skips_unchanged && connect_value_equal(old.row, new.row)))
 		return true;
-	return emit_event(src, t, op, op == 'd' ? old.key : new.key, old.row, new.row, NULL);
+	return emit_event(src, t, op, old, new, NULL);
 }
 
 bool
@@ -247,15 +273,16 @@ connect_pg_emit_message(struct connect_pg_source *src, const struct connect_pg_m
 	struct connect_value message[] = { connect_string(rk_str_of(m->name)), connect_pg_binary(&src->options.modes,
 	    m->content, a) };
 	const struct connect_value values[] = { connect_string(rk_lit("m")), int64_value(host_wall_ns() / 1000000),
-		source_value(src, rk_lit(""), rk_lit("")), struct_value(src, e->message_value->fields[3].schema, message,
-		    sizeof message) };
+		source_value(src, rk_lit(""), rk_lit("")), CONNECT_NULL_VALUE,
+		struct_value(src, e->message_value->fields[4].schema, message, sizeof message) };
 	bool passes;
 
 	if (!connect_pg_filter_passes(src->options.messages, m->name, &passes, src->error))
 		return false;
 	return !passes || emit(src, rk_arena_print(a, "%s.message", src->options.prefix),
 	    (struct connect_datum){ e->message_key, struct_value(src, e->message_key, message, sizeof *message) },
-	    (struct connect_datum){ e->message_value, struct_value(src, e->message_value, values, sizeof values) }, NULL);
+	    (struct connect_datum){ e->message_value, struct_value(src, e->message_value, values, sizeof values) },
+	    (struct headers){ 0 });
 }
 
 bool
@@ -268,5 +295,6 @@ connect_pg_emit_heartbeat(struct connect_pg_source *src)
 	connect_context_next(&src->session->context);
 	return emit(src, rk_str_of(src->options.heartbeat_topic),
 	    (struct connect_datum){ e->heartbeat_key, struct_value(src, e->heartbeat_key, &name, sizeof name) },
-	    (struct connect_datum){ e->heartbeat_value, struct_value(src, e->heartbeat_value, &now, sizeof now) }, NULL);
+	    (struct connect_datum){ e->heartbeat_value, struct_value(src, e->heartbeat_value, &now, sizeof now) },
+	    (struct headers){ 0 });
 }

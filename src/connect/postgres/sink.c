@@ -204,8 +204,6 @@ put(struct connect_session *s, const struct connect_record *r)
 	for (const struct connect_pg_cell *c = row.cells; c < row.cells + row.count; c++) {
 		bool is_null = c->datum.value.type == CONNECT_NULL;
 		connect_buffer_clear(&k->text);
-		if (c->is_unchanged)
-			continue;
 		if (!is_null && !connect_pg_put_value(&k->text, c->datum, k->options.is_debezium, k->pg.error))
 			return connect_wrap(k->pg.error, "Column %s", c->column);
 		if (k->text.len >= 1 << 30)
@@ -225,18 +223,41 @@ put(struct connect_session *s, const struct connect_record *r)
 	return true;
 }
 
+/* A frozen or unreachable predecessor can hold the locks without a limit, because no timeout of PostgreSQL applies in
+ * the middle of a pipeline. Ending its session is safe: it has committed no offset for its open transaction. */
+static bool
+evict_predecessor(struct sink *k, const char *locks)
+{
+	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !connect_sink_owns_partitions(k->session))
+		return false;
+	PGresult *r = connect_pg_query(&k->pg,
+	    "SELECT pg_terminate_backend(pid) FROM pg_catalog.pg_locks JOIN pg_catalog.pg_database d ON d.oid = database "
+	    "WHERE datname = current_database() AND locktype = 'advisory' AND objsubid = 1 AND granted "
+	    "AND (classid::bigint << 32 | objid::bigint) = ANY ($1::bigint[])", (const char *[]){ locks, NULL });
+	PQclear(r);
+	return connect_retry(k->pg.error, "An earlier task still had an open transaction. %s",
+	    r != NULL ? "Its database session was terminated" : k->pg.error->text);
+}
+
 /* The offsets are committed after this transaction, so it must be durable whatever the role's default is. */
 static bool
 begin(struct sink *k)
 {
 	qsort(k->locks, k->lock_count, sizeof *k->locks, rk_by_i64);
 	connect_buffer_clear(&k->text);
-	connect_put_text(&k->text, "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '60s'; "
-	    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'");
 	for (uint32_t i = 0; i < k->lock_count; i++)
 		if (i == 0 || k->locks[i] != k->locks[i - 1])
-			connect_put_format(&k->text, "; SELECT pg_advisory_xact_lock(%" PRId64 ")", k->locks[i]);
-	return ensure_connection(k) && connect_pg_execute(&k->pg, finish_text(k)) && connect_sink_owns_partitions(k->session);
+			connect_put_format(&k->text, "%s%" PRId64, i == 0 ? "" : ",", k->locks[i]);
+	const char *locks = connect_print(&k->arena, "{%s}", finish_text(k));
+	const char *sql = connect_print(&k->arena,
+	    "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '60s'; SET LOCAL lock_timeout = '10s'; "
+	    "SELECT pg_advisory_xact_lock(id) FROM unnest('%s'::bigint[]) id; SET LOCAL lock_timeout TO DEFAULT; "
+	    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'", locks);
+	if (!ensure_connection(k))
+		return false;
+	if (connect_pg_execute(&k->pg, sql))
+		return connect_sink_owns_partitions(k->session);
+	return strcmp(k->pg.sqlstate, "55P03") == 0 && evict_predecessor(k, locks);
 }
 
 /* Sends the statements in one pipeline. */

@@ -36,7 +36,7 @@ bool connect_pg_is_unavailable(struct connect_value);
 struct connect_pg_cell {
 	const char *column;
 	struct connect_datum datum;
-	bool is_unchanged;
+	bool is_unchanged; /* an existing row keeps its value, and a new one gets the placeholder */
 };
 /* What a record asks for. The key's cells come first. */
 struct connect_pg_row {
@@ -48,7 +48,7 @@ struct connect_pg_row {
 rk_must_use bool connect_pg_row_of(const struct connect_pg_sink_options *, const struct connect_record *,
     struct rk_arena *,
     struct connect_pg_row *, struct connect_error *);
-/* Its parameters are the cells that are not unchanged. */
+/* Its parameters are the cells. */
 void connect_pg_put_statement(struct connect_buffer *, const struct connect_pg_sink_options *,
     const struct connect_pg_row *);
 /* A column's name, type, default and constraint. */

@@ -1,4 +1,5 @@
 /* sink_rows.c - turns a record into a row and its SQL. Names are always quoted, and values are always parameters. */
+#include "base/formats/escape.h"
 #include "src/connect/data/text.h"
 #include "src/connect/postgres/sink.h"
 #include "src/connect/transforms/debezium.h"
@@ -130,9 +131,21 @@ is_listed(const struct builder *b, struct connect_list list, struct rk_str field
 	    rk_arena_print(b->arena, "%.*s:%s", b->record->topic.len, b->record->topic.at, field.at)) >= 0);
 }
 
-/* A new row has no old value to keep, so its placeholders are stored. */
 static bool
-add_values(const struct builder *b, struct connect_value value, bool is_new)
+is_unchanged(const struct builder *b, struct rk_str field, struct connect_value v)
+{
+	struct rk_str prefix = rk_lit(CONNECT_UNCHANGED_HEADER);
+
+	for (uint32_t i = 0; i < b->record->header_count; i++) {
+		struct rk_str name = b->record->headers[i].name;
+		if (rk_str_has_prefix(name, prefix) && rk_str_eq(rk_str_from(name, prefix.len), field))
+			return true;
+	}
+	return connect_pg_is_unavailable(v);
+}
+
+static bool
+add_values(const struct builder *b, struct connect_value value)
 {
 	const struct connect_pg_sink_options *o = b->options;
 	struct connect_pg_row *row = b->row;
@@ -144,12 +157,11 @@ add_values(const struct builder *b, struct connect_value value, bool is_new)
 		add_cell(b, f->name.at, (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults
 		    || !f->schema->is_optional) });
 		struct connect_pg_cell *cell = &row->cells[row->count - 1];
-		cell->is_unchanged = !is_new && o->mode != CONNECT_PG_INSERT && connect_pg_is_unavailable(cell->datum.value);
+		cell->is_unchanged = is_unchanged(b, f->name, cell->datum.value);
+		bool is_left_out = cell->is_unchanged && o->mode == CONNECT_PG_UPDATE;
 		for (uint32_t k = 0; k < row->key_count; k++)
-			if (strcmp(row->cells[k].column, cell->column) == 0) {
-				row->count--;
-				break;
-			}
+			is_left_out |= strcmp(row->cells[k].column, cell->column) == 0;
+		row->count -= is_left_out;
 	}
 	return (row->count > 0 && row->count <= COLUMNS_MAX) || connect_fail(b->error, "A row must have 1 to %d columns",
 	    COLUMNS_MAX);
@@ -181,33 +193,26 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 	if (!set_table(&b) || (row->action != CONNECT_PG_TRUNCATE && !add_key(&b, event.after.value)))
 		return false;
 	row->key_count = row->count;
-	return row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value, event.op == 'c');
+	return row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value);
 }
 
 /* --- SQL */
 
 enum item { NAME, PARAMETER, ASSIGNMENT };
 
-/* Lists the cells from first up to end that are not unchanged. Returns how many it listed. */
-static uint32_t
+static void
 put_list(struct connect_buffer *b, const struct connect_pg_row *row, uint32_t first, uint32_t end, enum item item,
     const char *separator)
 {
-	uint32_t listed = 0;
-
-	for (uint32_t i = 0, number = 0; i < end; i++) {
-		number += !row->cells[i].is_unchanged;
-		if (i < first || row->cells[i].is_unchanged)
-			continue;
-		connect_put_text(b, listed++ == 0 ? "" : separator);
+	for (uint32_t i = first; i < end; i++) {
+		connect_put_text(b, i == first ? "" : separator);
 		if (item != PARAMETER)
 			connect_pg_put_name(b, row->cells[i].column);
 		if (item != NAME) {
 			connect_put_text(b, item == PARAMETER ? "$" : " = $");
-			connect_put_int(b, number);
+			connect_put_int(b, i + 1);
 		}
 	}
-	return listed;
 }
 
 static void
@@ -226,6 +231,8 @@ put_insert(struct connect_buffer *b, const struct connect_pg_row *row, bool is_u
 	put_list(b, row, 0, row->key_count, NAME, ", ");
 	connect_put_text(b, ") DO ");
 	for (uint32_t i = row->key_count; i < row->count; i++) {
+		if (row->cells[i].is_unchanged)
+			continue;
 		connect_put_text(b, updated++ == 0 ? "UPDATE SET " : ", ");
 		connect_pg_put_name(b, row->cells[i].column);
 		connect_put_text(b, " = EXCLUDED.");
@@ -238,22 +245,17 @@ void
 connect_pg_put_statement(struct connect_buffer *b, const struct connect_pg_sink_options *o,
     const struct connect_pg_row *row)
 {
-	bool is_partial = false;
-
-	for (uint32_t i = 0; i < row->count; i++)
-		is_partial |= row->cells[i].is_unchanged;
 	if (row->action == CONNECT_PG_TRUNCATE) {
 		connect_put_format(b, "TRUNCATE %s", row->table);
 		return;
 	}
-	/* An upsert without a required column fails even if the row exists, so a partial row is an update. */
-	if (row->action == CONNECT_PG_WRITE && o->mode != CONNECT_PG_UPDATE && !is_partial) {
+	if (row->action == CONNECT_PG_WRITE && o->mode != CONNECT_PG_UPDATE) {
 		put_insert(b, row, o->mode == CONNECT_PG_UPSERT);
 		return;
 	}
 	connect_put_format(b, row->action == CONNECT_PG_DELETE ? "DELETE FROM %s" : "UPDATE %s SET ", row->table);
-	if (row->action == CONNECT_PG_WRITE && put_list(b, row, row->key_count, row->count, ASSIGNMENT, ", ") == 0)
-		put_list(b, row, 0, 1, ASSIGNMENT, "");
+	if (row->action == CONNECT_PG_WRITE)
+		put_list(b, row, row->count > row->key_count ? row->key_count : 0, row->count, ASSIGNMENT, ", ");
 	connect_put_text(b, " WHERE ");
 	put_list(b, row, 0, row->key_count, ASSIGNMENT, " AND ");
 }

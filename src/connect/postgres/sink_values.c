@@ -25,7 +25,7 @@ static const struct logical debezium_types[] = {
 	{ "time.MicroTimestamp", CONNECT_INT64, "timestamp(6)", TIMESTAMP, 1000000 },
 	{ "time.NanoTimestamp", CONNECT_INT64, "timestamp(6)", TIMESTAMP, 1000000000 },
 	{ "time.ZonedTimestamp", CONNECT_STRING, "timestamptz(6)", AS_IS, 0 },
-	{ "time.ZonedTime", CONNECT_STRING, "timetz", AS_IS, 0 },
+	{ "time.ZonedTime", CONNECT_STRING, "timetz(6)", AS_IS, 0 },
 	{ "time.MicroDuration", CONNECT_INT64, "interval", DURATION, 0 },
 	{ "time.Interval", CONNECT_STRING, "interval", AS_IS, 0 },
 	{ "time.Year", CONNECT_INT32, "integer", AS_IS, 0 },
@@ -89,9 +89,8 @@ put_moment(struct connect_buffer *b, enum form form, int64_t n, int64_t per_seco
 	int64_t per_day = per_second * 86400, days = form == DATE ? n : connect_floor_div(n, per_day);
 	int64_t in_day = form == DATE ? 0 : form == TIME && n == per_day ? n : connect_floor_mod(n, per_day);
 	struct connect_date d = connect_date_of(days);
-	/* The limits of the types, and the values that older releases of Debezium use for infinity. */
-	bool is_infinite = form == DATE ? n >= INT32_MAX || n <= INT32_MIN : n >= 9223372036825200000
-	    || n <= -9223372036832400000;
+	bool is_infinite = form == DATE ? n >= CONNECT_PG_LAST_DAY || n <= CONNECT_PG_FIRST_DAY
+	    : n >= CONNECT_PG_LAST_MS || n <= CONNECT_PG_FIRST_MS;
 
 	if (is_infinite) {
 		connect_put_text(b, n > 0 ? "infinity" : "-infinity");
@@ -203,6 +202,9 @@ connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_d
 		put_moment(b, DATE, connect_floor_div(v.integer, CONNECT_DAY_MS), 0);
 	} else if (v.type == CONNECT_DATE) {
 		put_moment(b, d.schema->logical == CONNECT_LOGICAL_TIME ? TIME : TIMESTAMP, v.integer, 1000);
+	} else if (v.type == CONNECT_STRING && rk_str_is(v.text, CONNECT_UNAVAILABLE_VALUE)
+	    && connect_schema_is(d.schema, "io.debezium.data.Json")) {
+		connect_put_json_str(b, v.text); /* PostgreSQL parses the placeholder even if it keeps the old value */
 	} else if (v.type == CONNECT_BYTES) {
 		connect_put_text(b, "\\x");
 		for (int32_t i = 0; i < v.text.len; i++)
@@ -220,7 +222,9 @@ connect_pg_is_unavailable(struct connect_value v)
 	bool is_spelled = v.type == CONNECT_ARRAY && v.count == sizeof text - 1;
 
 	if (v.type == CONNECT_STRING || v.type == CONNECT_BYTES)
-		return rk_str_eq(v.text, rk_lit(CONNECT_UNAVAILABLE_VALUE));
+		return rk_str_eq(v.text, rk_lit(CONNECT_UNAVAILABLE_VALUE))
+		    || rk_str_eq(v.text, rk_lit("{\"" CONNECT_UNAVAILABLE_VALUE "\":\"" CONNECT_UNAVAILABLE_VALUE "\"}"))
+		    || rk_str_eq(v.text, rk_lit(CONNECT_UNAVAILABLE_UUID));
 	for (uint32_t i = 0; is_spelled && i < v.count; i++)
 		is_spelled = connect_is_integer(v.items[i].type) && v.items[i].integer == text[i];
 	return is_spelled || ((v.type == CONNECT_ARRAY || v.type == CONNECT_MAP) && v.count == 1

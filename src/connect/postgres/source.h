@@ -78,7 +78,7 @@ void connect_pg_table_free(struct connect_pg_table *); /* NULL is allowed */
 struct connect_pg_origin {
 	int64_t time_us, xid; /* xid -1: none */
 	uint64_t lsn, last_commit_lsn; /* the latter is 0 before the first commit */
-	struct rk_str snapshot;
+	struct rk_str snapshot; /* null while streaming */
 	struct rk_str name; /* of the replication origin; null: none */
 	uint64_t origin_lsn;
 };
@@ -86,6 +86,7 @@ struct connect_pg_events {
 	const struct connect_schema *source, *transaction, *message_key, *message_value, *heartbeat_key, *heartbeat_value;
 	struct connect_header headers[4];
 	struct connect_pg_origin origin;
+	struct rk_say_limit log_limit;
 };
 void connect_pg_events_init(struct connect_pg_source *);
 const struct connect_schema *connect_pg_envelope(struct connect_pg_source *, struct connect_pg_table *);

@@ -84,7 +84,7 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("field.name.adjustment.mode", "none"),
 	CONNECT_UNSUPPORTED("schema.name.adjustment.mode", "none"),
 	CONNECT_UNSUPPORTED("flush.lsn.source", "true"),
-	CONNECT_UNSUPPORTED("lsn.flush.mode", "connector, connector_and_driver"),
+	CONNECT_UNSUPPORTED("lsn.flush.mode", "connector"),
 	CONNECT_UNSUPPORTED("offset.mismatch.strategy", "no_validation, trust_offset"),
 	CONNECT_UNSUPPORTED("heartbeat.topics.prefix", "__debezium-heartbeat"),
 	CONNECT_UNSUPPORTED("topic.heartbeat.name", NULL),
@@ -101,10 +101,13 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("slot.stream.params", NULL),
 	CONNECT_UNSUPPORTED("snapshot.query.mode", "select_all"),
 	CONNECT_UNSUPPORTED("snapshot.select.statement.overrides*", NULL),
+	CONNECT_UNSUPPORTED("snapshot.tables.order.by.row.count", "disabled"),
 	CONNECT_UNSUPPORTED("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"),
 	CONNECT_UNSUPPORTED("table.ignore.builtin", "true"),
 	CONNECT_UNSUPPORTED("topic.delimiter", "."),
 	CONNECT_UNSUPPORTED("topic.naming.strategy", "io.debezium.schema.SchemaTopicNamingStrategy"),
+	CONNECT_UNSUPPORTED("transaction.metadata.factory",
+	    "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"),
 	CONNECT_UNSUPPORTED("xmin.fetch.interval.ms", "0"),
 	{ 0 }
 };
@@ -219,6 +222,19 @@ folded(struct rk_arena *a, const char *name)
 	return copy;
 }
 
+/* A UUID of version 3 without a namespace, as Java derives it from bytes. */
+static void
+derive_uuid(struct rk_str name, char text[37])
+{
+	uint8_t bytes[16];
+
+	host_md5(name, bytes);
+	bytes[6] = (bytes[6] & 0x0f) | 0x30;
+	bytes[8] = (bytes[8] & 0x3f) | 0x80;
+	for (int i = 0; i < 16; i++)
+		text += sprintf(text, i == 4 || i == 6 || i == 8 || i == 10 ? "-%02x" : "%02x", bytes[i]);
+}
+
 void
 connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *c)
 {
@@ -237,13 +253,14 @@ connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *
 		.modes = { connect_config_choice(k, "decimal.handling.mode"), connect_config_choice(k, "time.precision.mode"),
 			connect_config_choice(k, "binary.handling.mode"), connect_config_is(k, "interval.handling.mode", "string"),
 			connect_config_is(k, "hstore.handling.mode", "map"), connect_config_true(k, "include.unknown.datatypes"),
-			rk_str_of(connect_config_text(k, "unavailable.value.placeholder")) },
+			rk_str_of(connect_config_text(k, "unavailable.value.placeholder")), "" },
 		.has_tombstones = connect_config_true(k, "tombstones.on.delete"),
 		.has_headers = connect_config_true(k, "extended.headers.enabled"),
 		.skips_unchanged = connect_config_true(k, "skip.messages.without.change"),
 		.heartbeat_ms = connect_config_int(k, "heartbeat.interval.ms"),
 		.status_ms = connect_config_int(k, "status.update.interval.ms"),
 	};
+	derive_uuid(o->modes.placeholder, o->modes.placeholder_uuid);
 	o->heartbeat_topic = connect_print(&c->arena, "%s.%s", connect_config_text(k, "topic.heartbeat.prefix"), o->prefix);
 	o->schemas = read_filter(c, "schema");
 	o->tables = read_filter(c, "table");

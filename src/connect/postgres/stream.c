@@ -107,11 +107,9 @@ handle_lone_message(struct connect_pg_source *src, const struct connect_pg_messa
 {
 	struct connect_pg_origin *o = &src->events.origin;
 
-	*o = (struct connect_pg_origin){ host_wall_ns() / 1000, -1, m->lsn, o->last_commit_lsn, rk_lit("false"),
-	    RK_STR_NULL, 0 };
+	*o = (struct connect_pg_origin){ host_wall_ns() / 1000, -1, m->lsn, m->lsn, RK_STR_NULL, RK_STR_NULL, 0 };
 	if (!connect_pg_emit_message(src, m))
 		return false;
-	o->last_commit_lsn = m->lsn;
 	connect_pg_cursor_advance(&src->cursor, m->lsn);
 	return true;
 }
@@ -150,7 +148,7 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 	case 'Y': return true;
 	case 'B':
 		connect_pg_cursor_begin(&src->cursor, m.xid, m.time_us);
-		*o = (struct connect_pg_origin){ m.time_us, m.xid, 0, o->last_commit_lsn, rk_lit("false"), RK_STR_NULL, 0 };
+		*o = (struct connect_pg_origin){ m.time_us, m.xid, 0, o->last_commit_lsn, RK_STR_NULL, RK_STR_NULL, 0 };
 		connect_session_gauge(src->session, CONNECT_METRIC_SOURCE_LAG, rk_max(host_wall_ns() / 1000000 - m.time_us / 1000,
 		    0));
 		return true;

@@ -10,9 +10,10 @@
 #define DEBEZIUM "io.debezium."
 #define ZERO_UUID "00000000-0000-0000-0000-000000000000"
 
-enum family { PLAIN, BOOLEAN, BYTEA, NUMERIC, MONEY, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, INTERVAL, BITS,
-    POINT, HSTORE,
-	UNKNOWN, UNSUPPORTED };
+enum family {
+	PLAIN, BOOLEAN, BYTEA, NUMERIC, MONEY, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, INTERVAL, BITS, POINT, HSTORE,
+	UNKNOWN, UNSUPPORTED
+};
 
 struct connect_pg_mapping {
 	const char *type;
@@ -33,16 +34,17 @@ static const struct connect_pg_mapping mappings[] = {
 	{ "oid", PLAIN, CONNECT_INT64, NULL, "0", false, true },
 	{ "float4", PLAIN, CONNECT_FLOAT32, NULL, "0", true, true },
 	{ "float8", PLAIN, CONNECT_FLOAT64, NULL, "0", true, true },
-	TEXT("text", true), TEXT("varchar", true), TEXT("bpchar", true), TEXT("char", false), TEXT("name", false),
+	TEXT("text", true), TEXT("varchar", true), TEXT("bpchar", true), TEXT("char", false),
 	TEXT("citext", false), TEXT("inet", false), TEXT("cidr", false), TEXT("macaddr", false), TEXT("macaddr8", false),
 	TEXT("int4range", false), TEXT("int8range", false), TEXT("numrange", false), TEXT("tsrange", false),
 	TEXT("tstzrange", false), TEXT("daterange", false),
+	{ "name", PLAIN, CONNECT_STRING, NULL, "", false, false },
 	{ "uuid", PLAIN, CONNECT_STRING, "data.Uuid", ZERO_UUID, true, true },
 	{ "json", PLAIN, CONNECT_STRING, "data.Json", "{}", true, true },
 	{ "jsonb", PLAIN, CONNECT_STRING, "data.Json", "{}", true, true },
 	{ "xml", PLAIN, CONNECT_STRING, "data.Xml", "", true, false },
 	{ "ltree", PLAIN, CONNECT_STRING, "data.Ltree", "", false, true },
-	{ "tsvector", PLAIN, CONNECT_STRING, "data.Tsvector", "", false, false },
+	{ "tsvector", PLAIN, CONNECT_STRING, "data.Tsvector", "", false, true },
 	{ "bytea", BYTEA, CONNECT_BYTES, NULL, "\\x", false, true },
 	{ "numeric", NUMERIC, CONNECT_BYTES, NULL, "0", true, true },
 	{ "money", MONEY, CONNECT_BYTES, NULL, "0", false, false },
@@ -55,9 +57,10 @@ static const struct connect_pg_mapping mappings[] = {
 	{ "bit", BITS, CONNECT_BYTES, "data.Bits", "0", true, false },
 	{ "varbit", BITS, CONNECT_BYTES, "data.Bits", "0", true, false },
 	{ "point", POINT, CONNECT_STRUCT, "data.geometry.Point", "(0,0)", false, false },
-	{ "hstore", HSTORE, CONNECT_STRING, "data.Json", "", false, false },
+	{ "hstore", HSTORE, CONNECT_STRING, "data.Json", "", false, true },
 	NOT_SUPPORTED("geometry"), NOT_SUPPORTED("geography"), NOT_SUPPORTED("vector"), NOT_SUPPORTED("halfvec"),
-	NOT_SUPPORTED("sparsevec"),
+	NOT_SUPPORTED("sparsevec"), NOT_SUPPORTED("box"), NOT_SUPPORTED("circle"), NOT_SUPPORTED("line"),
+	NOT_SUPPORTED("lseg"), NOT_SUPPORTED("path"), NOT_SUPPORTED("polygon"),
 };
 static const struct connect_pg_mapping enum_mapping = { "", PLAIN, CONNECT_STRING, "data.Enum", "", true, true };
 static const struct connect_pg_mapping unknown_mapping = { "", UNKNOWN, CONNECT_BYTES, NULL, "", false, false };
@@ -268,10 +271,12 @@ decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 	if (s->type == CONNECT_STRING)
 		*v = zoned_value(c, m, a);
 	else if (family == DATE && m.infinity != 0)
-		*v = connect_integer(connect_value_type(s), (m.infinity > 0 ? INT32_MAX : (int64_t)INT32_MIN)
+		*v = connect_integer(connect_value_type(s), (int64_t)(m.infinity > 0 ? CONNECT_PG_LAST_DAY : CONNECT_PG_FIRST_DAY)
 		    * (s->logical == CONNECT_PLAIN ? 1 : CONNECT_DAY_MS));
+	else if (m.infinity != 0 && in_us)
+		*v = connect_integer(s->type, m.infinity > 0 ? INT64_MAX : INT64_MIN);
 	else if (m.infinity != 0)
-		*v = connect_integer(connect_value_type(s), m.infinity > 0 ? INT64_MAX : INT64_MIN);
+		*v = connect_integer(connect_value_type(s), m.infinity > 0 ? CONNECT_PG_LAST_MS : CONNECT_PG_FIRST_MS);
 	else if (s->logical != CONNECT_PLAIN)
 		*v = connect_integer(CONNECT_DATE, ms);
 	else
@@ -366,12 +371,52 @@ take_text(struct rk_str *text, struct rk_str prefix)
 	return has;
 }
 
+/* The items are keys and values in turn. */
+static struct connect_value
+hstore_value(const struct connect_pg_codec *c, struct connect_value *items, uint32_t count, struct rk_arena *a)
+{
+	struct connect_buffer b = { 0 };
+
+	if (c->modes->hstore_maps)
+		return (struct connect_value){ .type = CONNECT_MAP, .items = items, .count = count / 2 };
+	connect_put_char(&b, '{');
+	for (uint32_t i = 0; i < count; i++) {
+		connect_put_text(&b, i == 0 ? "" : i % 2 == 0 ? "," : ":");
+		connect_put_json_str(&b, items[i].type == CONNECT_NULL ? RK_STR_NULL : items[i].text);
+	}
+	connect_put_char(&b, '}');
+	return connect_string(connect_buffer_finish(&b, a));
+}
+
+/* Debezium lists the pairs in the order of a Java HashMap: by bucket, and then as they were added. */
+static struct connect_value *
+in_hash_order(const struct connect_value *items, uint32_t pairs, struct rk_arena *a)
+{
+	struct connect_value *sorted = connect_alloc(a, pairs, 2 * sizeof *sorted);
+	int64_t *order = connect_alloc(a, pairs, sizeof *order);
+	uint32_t buckets = 16;
+	uint16_t units[2];
+
+	while (pairs > buckets / 4 * 3)
+		buckets *= 2;
+	for (uint32_t i = 0; i < pairs; i++) {
+		uint32_t hash = 0;
+		for (int32_t at = 0; at < items[2 * i].text.len;)
+			for (int k = 0, count = rk_utf16_next(items[2 * i].text, &at, units); k < count; k++)
+				hash = 31 * hash + units[k];
+		order[i] = (int64_t)((hash ^ hash >> 16) % buckets) << 32 | i;
+	}
+	qsort(order, pairs, sizeof *order, rk_by_i64);
+	for (uint32_t i = 0; i < pairs; i++)
+		memcpy(&sorted[2 * i], &items[2 * (uint32_t)order[i]], 2 * sizeof *sorted);
+	return sorted;
+}
+
 static bool
 decode_hstore(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
 {
 	char *to = connect_alloc(a, (size_t)text.len, 1);
 	struct connect_value *items = NULL;
-	struct connect_buffer b = { 0 };
 	uint32_t count = 0;
 
 	for (; text.len > 0; take_text(&text, rk_lit(", "))) {
@@ -380,16 +425,7 @@ decode_hstore(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 			return false;
 		connect_append(a, items, count) = connect_string(take_item(&text, &to));
 	}
-	*v = (struct connect_value){ .type = CONNECT_MAP, .items = items, .count = count / 2 };
-	if (c->modes->hstore_maps)
-		return true;
-	connect_put_char(&b, '{');
-	for (uint32_t i = 0; i < count; i++) {
-		connect_put_text(&b, i == 0 ? "" : i % 2 == 0 ? "," : ":");
-		connect_put_json_str(&b, items[i].type == CONNECT_NULL ? RK_STR_NULL : items[i].text);
-	}
-	connect_put_char(&b, '}');
-	*v = connect_string(connect_buffer_finish(&b, a));
+	*v = hstore_value(c, in_hash_order(items, count / 2, a), count, a);
 	return true;
 }
 
@@ -447,30 +483,50 @@ decode_array(const struct connect_pg_codec *c, struct rk_str text, struct rk_are
 
 /* --- missing values */
 
-/* The placeholder in the column's type; null if it has no form there. */
+static bool
+is_one_of(const struct connect_pg_codec *c, const char *types, struct rk_arena *a)
+{
+	return connect_list_find(connect_split(a, types, ','), rk_str_of(c->mapping->type)) >= 0;
+}
+
 static struct connect_value
-placeholder(const struct connect_pg_codec *c, struct rk_arena *a)
+array_placeholder(const struct connect_pg_codec *c, struct rk_arena *a)
 {
 	struct rk_str text = c->modes->placeholder;
 	enum connect_type type = connect_value_type(c->scalar);
-	struct connect_value one = type == CONNECT_BYTES ? connect_bytes(text) : connect_string(text), all;
+	bool is_spelled = connect_is_integer(type) && is_one_of(c, "int4,int8,date", a);
+	struct connect_value all = connect_container(a, CONNECT_ARRAY, is_spelled ? (uint32_t)text.len : 1);
 
-	if (type == CONNECT_MAP) {
-		all = connect_container(a, CONNECT_MAP, 1);
-		all.items[0] = all.items[1] = one;
-		return all;
-	}
-	if (c->schema->type == CONNECT_ARRAY && (type == CONNECT_INT32 || type == CONNECT_INT64)) {
-		all = connect_container(a, CONNECT_ARRAY, (uint32_t)text.len);
+	if (is_spelled)
 		for (int32_t i = 0; i < text.len; i++)
 			all.items[i] = connect_integer(type, (int8_t)text.at[i]);
-		return all;
-	}
-	if (type != CONNECT_STRING && type != CONNECT_BYTES)
+	else if (type == CONNECT_BYTES)
+		all.items[0] = connect_bytes(text);
+	else if (is_one_of(c, "uuid", a))
+		all.items[0] = connect_string(rk_str_of(c->modes->placeholder_uuid));
+	else if (is_one_of(c, "text,varchar,bpchar,json,jsonb", a))
+		all.items[0] = connect_string(text);
+	else
 		return CONNECT_NULL_VALUE;
-	all = connect_container(a, CONNECT_ARRAY, 1);
-	all.items[0] = one;
-	return c->schema->type == CONNECT_ARRAY ? all : one;
+	return all;
+}
+
+struct connect_value
+connect_pg_placeholder(const struct connect_pg_codec *c, struct rk_arena *a)
+{
+	struct rk_str text = c->modes->placeholder;
+	enum connect_type type = connect_value_type(c->schema);
+
+	if (type == CONNECT_ARRAY)
+		return array_placeholder(c, a);
+	if (c->mapping->family == HSTORE) {
+		struct connect_value *pair = connect_alloc(a, 2, sizeof *pair);
+		pair[0] = pair[1] = connect_string(text);
+		return hstore_value(c, pair, 2, a);
+	}
+	if (c->mapping->family == BYTEA && type == CONNECT_STRING && c->modes->binary != CONNECT_PG_HEX)
+		return CONNECT_NULL_VALUE;
+	return type == CONNECT_BYTES ? connect_bytes(text) : connect_string(type == CONNECT_STRING ? text : RK_STR_NULL);
 }
 
 bool
@@ -478,7 +534,7 @@ connect_pg_decode(const struct connect_pg_codec *c, struct rk_str text, struct r
 {
 	bool is_array = c->schema->type == CONNECT_ARRAY;
 
-	*v = text.len == CONNECT_PG_UNCHANGED ? placeholder(c, a) : CONNECT_NULL_VALUE;
+	*v = text.len == CONNECT_PG_UNCHANGED ? connect_pg_placeholder(c, a) : CONNECT_NULL_VALUE;
 	if (text.len >= 0 && !(is_array ? decode_array : decode_scalar)(c, text, a, v))
 		return false;
 	if (v->type != CONNECT_NULL || c->schema->is_optional)
@@ -486,6 +542,8 @@ connect_pg_decode(const struct connect_pg_codec *c, struct rk_str text, struct r
 	*v = is_array ? connect_container(a, CONNECT_ARRAY, 0) : c->schema->fallback;
 	if (v->type == CONNECT_NULL && c->mapping->family == PLAIN && c->schema->type == CONNECT_STRING)
 		*v = connect_string(rk_lit(""));
+	if (v->type == CONNECT_NULL && c->mapping->family == TIMESTAMPTZ)
+		*v = connect_string(rk_lit("1970-01-01T00:00:00Z"));
 	return v->type != CONNECT_NULL || decode_scalar(c, rk_str_of(c->mapping->empty), a, v);
 }
 
@@ -502,8 +560,12 @@ default_text(const struct connect_pg_codec *c, const char *expression, struct rk
 	if ((len > 0 && word[len] == '(') || connect_after_prefix(expression, "CURRENT_") != NULL
 	    || connect_after_prefix(expression, "LOCALTIME") != NULL)
 		return rk_str_of(c->mapping->empty);
-	return rk_arena_str(a, last > first ? (struct rk_str){ first + 1, (int32_t)(last - first - 1) }
-	    : rk_str_of(expression));
+	if (last == first)
+		return rk_arena_str(a, rk_str_of(expression));
+	struct connect_buffer literal = { 0 };
+	for (const char *p = first + 1; p < last; p += p[0] == '\'' && p[1] == '\'' ? 2 : 1)
+		connect_put_char(&literal, *p);
+	return connect_buffer_finish(&literal, a);
 }
 
 bool
@@ -517,18 +579,16 @@ connect_pg_codec_init(struct connect_pg_codec *c, const struct connect_pg_modes 
 			c->mapping = &mappings[i];
 	if (c->mapping->family == UNSUPPORTED)
 		return false;
-	if (type.is_array && !c->mapping->has_arrays)
-		c->mapping = &unknown_mapping;
-	if (c->mapping == &unknown_mapping && !modes->includes_unknown)
+	if (c->mapping == &unknown_mapping ? !modes->includes_unknown : type.is_array && !c->mapping->has_arrays)
 		return true;
 	struct connect_schema *s = scalar_schema(c, type.labels, a);
 	struct connect_value fallback;
 	c->scalar = s;
-	if (type.is_array && c->mapping != &unknown_mapping) {
+	if (type.is_array) {
 		s->is_optional = true;
 		s = connect_schema_new(a, CONNECT_ARRAY, false);
 		s->values = c->scalar;
-	} else if (default_expression != NULL && c->mapping->has_default && s->type != CONNECT_STRUCT) {
+	} else if (default_expression != NULL && c->mapping->has_default && !type.is_domain && s->type != CONNECT_STRUCT) {
 		struct rk_str text = default_text(c, default_expression, a);
 		if (text.len >= 0 && decode_scalar(c, text, a, &fallback))
 			s->fallback = fallback;

@@ -10,6 +10,7 @@ struct connect_pg_modes {
 	enum { CONNECT_PG_RAW_BYTES, CONNECT_PG_BASE64, CONNECT_PG_BASE64_URL, CONNECT_PG_HEX } binary;
 	bool interval_strings, hstore_maps, includes_unknown;
 	struct rk_str placeholder; /* for an unchanged TOASTed value */
+	char placeholder_uuid[37]; /* the same in an array of UUIDs */
 };
 
 /* A column's type, with domains resolved. */
@@ -17,7 +18,7 @@ struct connect_pg_type {
 	const char *name; /* in pg_type; of the elements if it is an array */
 	int32_t modifier;
 	const char *labels; /* of an enum, with commas; otherwise NULL */
-	bool is_array;
+	bool is_array, is_domain;
 };
 
 struct connect_pg_codec {
@@ -36,6 +37,8 @@ rk_must_use bool connect_pg_codec_init(struct connect_pg_codec *, const struct c
  * False: the text is not of this type. */
 rk_must_use bool connect_pg_decode(const struct connect_pg_codec *, struct rk_str text, struct rk_arena *,
     struct connect_value *);
+/* What stands for an unchanged TOASTed value; null if Debezium has no placeholder for the type. */
+struct connect_value connect_pg_placeholder(const struct connect_pg_codec *, struct rk_arena *);
 /* Bytes as binary.handling.mode has them. */
 struct connect_value connect_pg_binary(const struct connect_pg_modes *, struct rk_str bytes, struct rk_arena *);
 
@@ -54,5 +57,9 @@ struct connect_pg_interval {
 rk_must_use bool connect_pg_interval_parse(struct rk_str, struct connect_pg_interval *);
 /* HH:MM:SS, and at least so many digits of the fraction. */
 void connect_pg_put_time(struct connect_buffer *, int64_t day_us, int32_t digits);
+/* Debezium's numbers for infinite dates, and for infinite timestamps in milliseconds. */
+enum { CONNECT_PG_LAST_DAY = 2146033979, CONNECT_PG_FIRST_DAY = -2147472691 };
+#define CONNECT_PG_LAST_MS INT64_C(9223372036825200000)
+#define CONNECT_PG_FIRST_MS INT64_C(-9223372036832400000)
 #define CONNECT_PG_DAY_US INT64_C(86400000000)
 #endif

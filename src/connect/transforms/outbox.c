@@ -4,7 +4,7 @@
 #include "src/connect/regex.h"
 #include "src/connect/transforms/debezium.h"
 
-enum { EXPANDED_DEPTH_MAX = 100 };
+enum { EXPANDED_DEPTH_MAX = 100, EXPANDED_NAME_MAX = 1000 };
 
 static const struct connect_key keys[] = {
 	{ "table.field.event.id", CONNECT_KEY_STRING, "id", .doc = "The column for the header id." },
@@ -14,10 +14,14 @@ static const struct connect_key keys[] = {
 	{ "table.fields.additional.placement", CONNECT_KEY_LIST, "",
 	    .doc = "More columns, each as column:header, column:envelope or column:partition, with an optional :alias." },
 	{ "table.fields.additional.error.on.missing", CONNECT_KEY_BOOLEAN, "true",
+	    .doc = "The older form of table.field.additional.missing." },
+	{ "table.field.additional.missing", CONNECT_KEY_STRING, "error", .choices = "error, ignore",
 	    .doc = "Whether a missing additional column is an error." },
 	{ "table.expand.json.payload", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether a JSON object becomes a struct." },
 	{ "table.json.payload.null.behavior", CONNECT_KEY_STRING, "ignore", .doc = "What a null in that object becomes.",
 	    .choices = "ignore, optional_bytes" },
+	{ "table.json.payload.empty.array.behavior", CONNECT_KEY_STRING, "ignore", .choices = "ignore, optional_string",
+	    .doc = "Whether an empty array in that object is left out, or becomes an array of strings." },
 	{ "table.op.invalid.behavior", CONNECT_KEY_STRING, "warn",
 	    .doc = "An update is logged and dropped, or fails the task.",
 	    .choices = "warn, error, fatal" },
@@ -42,7 +46,7 @@ struct outbox {
 	struct connect_regex *regex;
 	struct placement *placements;
 	uint32_t placement_count;
-	bool has_envelope, needs_all, expands, keeps_nulls, update_is_fatal, empty_is_tombstone;
+	bool has_envelope, needs_all, expands, keeps_nulls, keeps_empty_arrays, update_is_fatal, empty_is_tombstone;
 };
 
 static void *
@@ -59,9 +63,11 @@ create(const struct connect_config *config, struct connect_problems *problems)
 	t->timestamp = connect_config_text(config, "table.field.event.timestamp");
 	t->route_by = connect_config_text(config, "route.by.field");
 	t->replacement = connect_config_text(config, "route.topic.replacement");
-	t->needs_all = connect_config_true(config, "table.fields.additional.error.on.missing");
+	t->needs_all = connect_config_true(config, "table.fields.additional.error.on.missing")
+	    && connect_config_is(config, "table.field.additional.missing", "error");
 	t->expands = connect_config_true(config, "table.expand.json.payload");
 	t->keeps_nulls = connect_config_is(config, "table.json.payload.null.behavior", "optional_bytes");
+	t->keeps_empty_arrays = connect_config_is(config, "table.json.payload.empty.array.behavior", "optional_string");
 	t->update_is_fatal = connect_config_is(config, "table.op.invalid.behavior", "fatal");
 	t->empty_is_tombstone = connect_config_true(config, "route.tombstone.on.empty.payload");
 	if ((t->regex = connect_regex_new(config->arena, connect_config_text(config, "route.topic.regex"), false, &e)) == NULL)
@@ -102,29 +108,38 @@ inferred_type(const struct rk_json *j)
 	    : j->kind == RK_JSON_ARRAY ? CONNECT_ARRAY : CONNECT_BOOLEAN;
 }
 
-/* Widens *schema, which may be NULL, so that it also describes the value. */
+/* Extends *schema, which may be NULL, so that it also describes the value. A struct is named by its path. */
 static bool
-infer(const struct inference *in, const struct rk_json *j, const struct connect_schema **schema, int depth)
+infer(const struct inference *in, const struct rk_json *j, const char *path, const struct connect_schema **schema,
+    int depth)
 {
-	if (j->kind == RK_JSON_NULL || (j->kind == RK_JSON_ARRAY && j->count == 0))
+	if (j->kind == RK_JSON_NULL && *schema == NULL && in->outbox->keeps_nulls)
+		*schema = connect_schema_primitive(CONNECT_BYTES, true);
+	if (j->kind == RK_JSON_NULL || (j->kind == RK_JSON_ARRAY && j->count == 0 && !in->outbox->keeps_empty_arrays))
 		return true;
 	enum connect_type type = inferred_type(j);
 	if (*schema == NULL || (*schema)->type == CONNECT_BYTES)
 		*schema = connect_schema_new(in->arena, type, true);
 	struct connect_schema *s = (struct connect_schema *)*schema; /* it is still being built */
-	if (depth == EXPANDED_DEPTH_MAX || (type != s->type && rk_max(type, s->type) > CONNECT_FLOAT64))
-		return connect_fail(in->error, "The JSON payload is nested too deeply, or an array mixes types");
-	s->type = (enum connect_type)rk_max(type, s->type);
-	for (const struct rk_json *m = type == CONNECT_ARRAY ? j->first : NULL; m != NULL; m = m->next)
-		if (!infer(in, m, &s->values, depth + 1))
-			return false;
-	if (type == CONNECT_ARRAY && s->values == NULL)
-		s->values = connect_schema_primitive(CONNECT_BYTES, true);
-	for (const struct rk_json *m = type == CONNECT_STRUCT ? j->first : NULL; m != NULL; m = m->next) {
+	if (depth == EXPANDED_DEPTH_MAX || type != s->type)
+		return false;
+	if (type == CONNECT_ARRAY) {
+		if (j->count == 0 && s->values == NULL)
+			s->values = connect_schema_primitive(CONNECT_STRING, true);
+		for (const struct rk_json *m = j->first; m != NULL; m = m->next)
+			if (!infer(in, m, path, &s->values, depth + 1))
+				return false;
+		return s->values != NULL;
+	}
+	if (type != CONNECT_STRUCT)
+		return true;
+	if (s->name == NULL)
+		s->name = connect_print(in->arena, "%s", path);
+	for (const struct rk_json *m = j->first; m != NULL; m = m->next) {
 		int32_t index = connect_schema_find(s, m->name);
-		const struct connect_schema *field = index >= 0 ? s->fields[index].schema
-		    : in->outbox->keeps_nulls ? connect_schema_primitive(CONNECT_BYTES, true) : NULL;
-		if (!infer(in, m, &field, depth + 1))
+		const struct connect_schema *field = index >= 0 ? s->fields[index].schema : NULL;
+		char inner[EXPANDED_NAME_MAX];
+		if (snprintf(inner, sizeof inner, "%s.%s", path, m->name.at) < 0 || !infer(in, m, inner, &field, depth + 1))
 			return false;
 		if (index >= 0)
 			s->fields[index].schema = field;
@@ -142,7 +157,7 @@ expand(const struct outbox *t, struct connect_step *step, struct connect_datum *
 	const struct rk_json *j = connect_json_parse(step->arena, payload->value.text, step->error);
 	struct connect_datum out = { 0 };
 
-	if (j != NULL && infer(&in, j, &out.schema, 0) && out.schema != NULL
+	if (j != NULL && *payload->value.text.at == '{' && infer(&in, j, t->payload, &out.schema, 0)
 	    && connect_json_to_value((struct connect_json_options){ 0 }, step->arena, out.schema, j, &out.value, step->error))
 		*payload = out;
 }

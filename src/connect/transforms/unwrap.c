@@ -2,6 +2,8 @@
 #include "src/connect/transforms/debezium.h"
 #include "src/connect/data/text.h"
 
+enum { PREFIX_BYTES_MAX = 200 };
+
 /* In the order of the choices of delete.tombstone.handling.mode. */
 enum mode { DROP, TOMBSTONE, REWRITE, REWRITE_WITH_TOMBSTONE, DELETE_TO_TOMBSTONE };
 
@@ -30,22 +32,32 @@ struct references {
 	struct reference *at;
 	uint32_t count;
 };
+/* The rows before and after a change may have different schemas, so each has its own derived schema. */
+struct side {
+	const struct unwrap *unwrap;
+	const char *field;
+};
 struct unwrap {
 	bool keeps_deletes, rewrites, keeps_tombstones, deletes_are_tombstones;
 	struct references fields, headers;
 	const char *route_by;
+	struct side before, after;
 };
 
 static struct references
-parse_references(const struct connect_config *config, const char *key)
+parse_references(const struct connect_config *config, const char *key, struct connect_problems *problems)
 {
 	static const char *top[] = { "op", "ts_ms", "ts_us", "ts_ns" };
 	static const char *transaction[] = { "id", "total_order", "data_collection_order" };
 	struct rk_arena *a = config->arena;
 	struct connect_list items = connect_config_list(config, key);
-	const char *prefix = connect_config_text(config, connect_print(a, "%s.prefix", key));
+	const char *prefix_key = connect_print(a, "%s.prefix", key), *prefix = connect_config_text(config, prefix_key);
 	struct references all = { 0 };
 
+	if (strlen(prefix) > PREFIX_BYTES_MAX) {
+		connect_config_invalid(config, problems, prefix_key, "It may have at most %d bytes", PREFIX_BYTES_MAX);
+		return all;
+	}
 	for (uint32_t i = 0; i < items.count; i++) {
 		struct connect_list parts = connect_split(a, items.at[i], ':');
 		struct connect_list path = connect_split(a, parts.count == 0 ? NULL : parts.at[0], '.');
@@ -69,10 +81,17 @@ create(const struct connect_config *config, struct connect_problems *problems)
 	struct unwrap *t = connect_new(config->arena, struct unwrap);
 	enum mode mode = connect_config_choice(config, "delete.tombstone.handling.mode");
 
-	(void)problems;
-	*t = (struct unwrap){ mode != DROP, mode == REWRITE || mode == REWRITE_WITH_TOMBSTONE, mode == REWRITE_WITH_TOMBSTONE,
-		mode == DELETE_TO_TOMBSTONE, parse_references(config, "add.fields"), parse_references(config, "add.headers"),
-		connect_config_text(config, "route.by.field") };
+	*t = (struct unwrap){
+		.keeps_deletes = mode != DROP,
+		.rewrites = mode == REWRITE || mode == REWRITE_WITH_TOMBSTONE,
+		.keeps_tombstones = mode == REWRITE_WITH_TOMBSTONE,
+		.deletes_are_tombstones = mode == DELETE_TO_TOMBSTONE,
+		.fields = parse_references(config, "add.fields", problems),
+		.headers = parse_references(config, "add.headers", problems),
+		.route_by = connect_config_text(config, "route.by.field"),
+		.before = { t, "before" },
+		.after = { t, "after" },
+	};
 	if (!connect_config_has(config, "delete.tombstone.handling.mode")
 	    && (connect_config_has(config, "delete.handling.mode") || connect_config_has(config, "drop.tombstones"))) {
 		t->keeps_deletes = !connect_config_is(config, "delete.handling.mode", "drop");
@@ -122,11 +141,13 @@ reference_value(const struct reference *r, struct connect_value envelope)
 static const struct connect_schema *
 build_schema(const void *state, const struct connect_schema *envelope, struct rk_arena *a, struct connect_error *e)
 {
-	const struct unwrap *t = state;
-	const struct connect_schema *row = field_schema(envelope, "after"), *added;
+	const struct side *side = state;
+	const struct unwrap *t = side->unwrap;
+	const struct connect_schema *row = field_schema(envelope, side->field), *added;
 	struct connect_schema *s = connect_schema_copy(a, row);
 
 	s->is_optional = false;
+	s->fallback = CONNECT_NULL_VALUE;
 	if (t->rewrites && !connect_schema_add_checked(a, s, "__deleted", connect_schema_primitive(CONNECT_STRING, true), e))
 		return NULL;
 	for (uint32_t i = 0; i < t->fields.count; i++)
@@ -174,16 +195,16 @@ route(const struct unwrap *t, struct connect_step *step, struct connect_value ro
 static bool
 extend_row(const struct unwrap *t, struct connect_step *step, struct connect_value row, bool is_delete)
 {
-	const struct connect_schema *s = connect_step_derive(step, t, build_schema);
+	const struct connect_schema *s = connect_step_derive(step, is_delete ? &t->before : &t->after, build_schema);
 	uint32_t count = 0;
 
 	if (s == NULL)
 		return false;
 	if (s->field_count != row.schema->field_count + t->rewrites + t->fields.count)
-		return connect_fail(step->error, "The fields before and after of the change event have different schemas");
+		return connect_fail(step->error, "The row of the change event does not match its schema");
 	struct connect_value out = connect_struct(step->arena, s);
 	for (; count < row.schema->field_count; count++)
-		out.items[count] = connect_field(row, count, step->use_defaults);
+		out.items[count] = connect_field(row, count, t->rewrites && step->use_defaults);
 	if (t->rewrites)
 		out.items[count++] = connect_string(rk_str_of(is_delete ? "true" : "false"));
 	for (uint32_t i = 0; i < t->fields.count; i++)
@@ -210,10 +231,10 @@ apply(void *state, struct connect_step *step)
 		return true;
 	if (!add_headers(t, step) || !route(t, step, row))
 		return false;
-	if (is_delete ? t->rewrites : t->rewrites || t->fields.count > 0)
+	if (!is_delete || t->rewrites)
 		return extend_row(t, step, row, is_delete);
 	*step->datum = event.after;
-	if (is_delete && t->deletes_are_tombstones)
+	if (t->deletes_are_tombstones)
 		step->datum->schema = NULL;
 	return true;
 }

@@ -1,5 +1,6 @@
 /* system.c - the Connect worker's process, clocks, threads and descriptors. */
 #include <malloc.h>
+#include <openssl/evp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -84,6 +85,13 @@ void
 host_random_fill(void *to, size_t len)
 {
 	rk_assert(getrandom(to, len, 0) == (ssize_t)len);
+}
+
+void
+host_md5(struct rk_str bytes, uint8_t digest[16])
+{
+	if (!EVP_Digest(bytes.at, (size_t)bytes.len, digest, NULL, EVP_md5(), NULL))
+		memset(digest, 0, 16);
 }
 
 static int64_t

@@ -16,6 +16,7 @@ int64_t host_clock_ms(void); /* monotonic; it includes the time that the machine
 int64_t host_wall_ns(void);
 void host_sleep_ms(int64_t);
 void host_random_fill(void *, size_t len);
+void host_md5(struct rk_str, uint8_t digest[16]); /* zeros if OpenSSL forbids MD5 */
 
 /* --- threads */
 

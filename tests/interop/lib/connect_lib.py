@@ -165,6 +165,15 @@ class Postgres:
         assert done.returncode == 0, done.stderr
         return done.stdout.strip()
 
+    def session(self) -> Callable[[str], None]:
+        """A function that runs statements without output in one connection."""
+        psql = subprocess.Popen(self.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+        def run(text: str) -> None:
+            print(text, "SELECT 1;", sep="\n", file=psql.stdin, flush=True)
+            assert psql.stdout.readline() == "1\n"
+        return run
+
     def rows(self, table: str, database: str = "postgres", where: str = "true") -> list[dict[str, Any]]:
         """Ordered by the first column; none if the table does not exist."""
         if not self.sql(f"SELECT to_regclass($name${table}$name$)", database):

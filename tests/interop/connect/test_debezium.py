@@ -1,0 +1,218 @@
+"""Compares the PostgreSQL source and sink with Debezium's on a Java worker, and moves a connector between the workers."""
+import json
+import re
+import subprocess
+import threading
+import time
+
+import pytest
+
+from connect_lib import JSON, QUICK_GROUPS, Postgres, Worker, java_plugins, list_topics, payloads, read_topic  # noqa: F401
+from pg_workload import EXTENSIONS, SCHEMA, every_value, workload
+from waiting import until
+
+
+def transformed(kind, tables, options):
+    return {"table.include.list": tables, "transforms": "a,to", "transforms.a.type": "io.debezium.transforms." + kind,
+            **{"transforms.a." + key: value for key, value in options.items()}}
+
+
+def unwrapped(options):
+    return transformed("ExtractNewRecordState", "public.(items|keyless|outbox)", options) | {"skipped.operations": "none"}
+
+
+def outbox(options):
+    return transformed("outbox.EventRouter", "public.outbox", options)
+
+
+DELETES = "delete.tombstone.handling.mode"
+VARIANTS = {
+    "plain": {},
+    "strings": {"decimal.handling.mode": "string", "time.precision.mode": "connect", "binary.handling.mode": "hex",
+                "interval.handling.mode": "string", "hstore.handling.mode": "map", "skipped.operations": "none",
+                "heartbeat.interval.ms": 3600000},
+    "doubles": {"decimal.handling.mode": "double", "time.precision.mode": "adaptive_time_microseconds",
+                "binary.handling.mode": "base64", "include.unknown.datatypes": "true", "tombstones.on.delete": "false",
+                "unavailable.value.placeholder": "same", "value.converter": JSON, "value.converter.replace.null.with.default": "false"},
+    "filtered": {"table.include.list": "public.outbox,public.keyless,public.items,public.indexed", "skip.messages.without.change": "true",
+                 "column.exclude.list": "public.items.big,public.outbox.id", "message.key.columns": "public.keyless:n,id",
+                 "message.prefix.exclude.list": "outside", "extended.headers.enabled": "false"},
+    "skipping": {"table.include.list": "public.(items|outbox|toasted)", "snapshot.mode": "no_data", "skipped.operations": "d",
+                 "binary.handling.mode": "base64-url-safe"},
+    "unwrap": unwrapped({}),
+    "unwrap_drop": unwrapped({DELETES: "drop", "add.fields": "op,table,source.db:origin", "add.fields.prefix": "x_"}),
+    "unwrap_rewrite": unwrapped({DELETES: "rewrite", "add.fields": "op,snapshot", "add.headers": "op,source.table"}),
+    "unwrap_both": unwrapped({DELETES: "rewrite-with-tombstone", "add.headers": "op,db"}),
+    "unwrap_tombstone": unwrapped({DELETES: "delete-to-tombstone", "add.fields": "op", "add.headers": "op"}),
+    "outbox": outbox({}),
+    "outbox_expanded": outbox({"table.expand.json.payload": "true", "route.tombstone.on.empty.payload": "true",
+                               "table.json.payload.empty.array.behavior": "optional_string"}),
+    "outbox_envelope": outbox({"table.expand.json.payload": "true", "table.json.payload.null.behavior": "optional_bytes",
+                               "table.fields.additional.placement": "type:header:kind,type:envelope", "table.field.event.key": "id",
+                               "route.topic.replacement": "events.${routedByValue}"}),
+}
+# The reason for a deliberate difference, and the paths that differ. doc/reference/connect-differences.md lists them.
+EVENT_DIFFERENCES = {
+    "Debezium loses streamed values of the type name": r"edges/value/payload/after/c_name$",
+    "The items of every array may be NULL": r"/c_(moods|tsvectors|pairs)/items/optional$",
+    "Debezium leaves out arrays of domains, and has only nulls for arrays of bits": r"/c_(positives|bit_2_s)\b",
+    "An excluded column keeps its value and schema in the key": r"^filtered.filtered.public.outbox/key$",
+    "Headers mark unchanged values without a placeholder": r"toasted/headers/__rookery\.unchanged\.",
+    "A tombstone does not share its delete's added headers": r"^unwrap_both.*/headers/__(op|db)$",
+    "Objects with different members keep their order, and stay optional": r"^outbox_e.*uneven/value/.*/a(/items/(fields|optional))?$",
+}
+TABLE_DIFFERENCES = {
+    "A decimal without a fixed precision stays exact": r"^/columns/c_(numeric|money)$",
+    "Debezium changes bit strings, and drops the fractions of intervals": r"^/rows/c_(bit_10_|interval)$",
+}
+TIMES = ["ts_ms", "ts_us", "ts_ns"]
+
+
+def comparable(record):
+    """Without the processing times, the version and the run ID; in a snapshot also without its own time and position."""
+    value = record.value and json.loads(record.value, parse_float=lambda text: "float " + text)
+    event = value["payload"] if value and isinstance(value["payload"], dict) else {}
+    event.update({name: 0 for name in TIMES if name in event})
+    if "source" in event:
+        own = TIMES + ["txId", "lsn", "sequence"] if event["op"] == "r" else TIMES if event["source"]["txId"] is None else []
+        event["source"].update(dict.fromkeys(["version", *own]))
+    headers = {}
+    for name, text in record.headers:
+        headers.setdefault(name, []).append(None if name.endswith("runId") else text)
+    return {"key": record.key, "value": value, "headers": headers}
+
+
+def differences(a, b, path=""):
+    """Pairs of a path and a description. The fields of a schema are compared by name."""
+    if isinstance(a, list) and isinstance(b, list) and path.endswith("/fields"):
+        a, b = ({field["field"]: field for field in fields} for fields in (a, b))
+    if isinstance(a, dict) and isinstance(b, dict):
+        if [key for key in a if key in b] != [key for key in b if key in a]:
+            return [(path, f"Debezium's order is {list(a)}, and rookery's {list(b)}")]
+        return [d for key in a | b for d in differences(a.get(key, "MISSING"), b.get(key, "MISSING"), f"{path}/{key}")]
+    if isinstance(a, list) and isinstance(b, list) and len(a) == len(b):
+        return [d for x, y in zip(a, b) for d in differences(x, y, path)]
+    return [] if a == b else [(path, f"Debezium {a!r:.200}, rookery {b!r:.200}")]
+
+
+def compare(check, results, deliberate):
+    """results has the differences for each description."""
+    for what, found in results.items():
+        others = [f"\n  {path}: {text}" for path, text in sorted(found.items()) if not any(re.search(p, path) for p in deliberate.values())]
+        check(f"{what} are equal or differ deliberately", not others, "".join(others))
+    paths = [path for found in results.values() for path in found]
+    check.equal("every listed difference exists", [why for why, p in deliberate.items() if not any(re.search(p, path) for path in paths)], [])
+
+
+def start_both(broker, port, plugins):
+    return {name: Worker(broker, port + 2 + i, name, java).start() for i, (name, java) in enumerate([("java", plugins), ("ours", None)])}
+
+
+@pytest.mark.time_limit(900)
+def test_same_events(java_plugins, start_node, port, check, seed=1, steps=400):  # noqa: F811
+    start_node(*QUICK_GROUPS, "log.write.caching=true")
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql(SCHEMA + every_value(1) + "CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    workers, results = start_both(broker, port, java_plugins), {}
+    connectors = [(name, worker, variant) for name, worker in workers.items() for variant in VARIANTS]
+
+    def none_failed():
+        assert not [(name, variant, t["trace"][:3000]) for name, w, variant in connectors for t in w.tasks(variant) if t["state"] == "FAILED"]
+        time.sleep(0.5)
+        return True
+
+    for name, worker, variant in connectors:
+        worker.create(variant, pg.source(
+            variant, slot_name=f"{name}_{variant}", transforms="to", transforms_to_type="org.apache.kafka.connect.transforms.RegexRouter",
+            transforms_to_regex="(.*)", transforms_to_replacement=f"{name}.{variant}.$1") | VARIANTS[variant])
+    assert until(lambda: none_failed() and pg.streams() == len(connectors), 400)
+    workload(pg, seed, steps)
+    end = int(pg.sql("SELECT pg_current_wal_insert_lsn() - '0/0'; INSERT INTO outbox VALUES (-1, 'order'), (-2, 'order')"))
+    assert until(lambda: none_failed() and all(o and o[0]["offset"]["lsn"] > end for o in (w.offsets(v) for _, w, v in connectors)), 300)
+    for worker in workers.values():
+        worker.stop()
+    for variant in VARIANTS:
+        found, count = {}, 0
+        for topic in {t[5:] for t in list_topics(broker) if t[5:].startswith(variant + ".")}:
+            theirs, ours = ([comparable(r) for r in read_topic(broker, f"{name}.{topic}")] for name in workers)
+            if "heartbeat" in topic:  # their number depends on the clock
+                theirs, ours = theirs[:1], ours[:1]
+            found.update(differences(theirs, ours, topic) if len(theirs) == len(ours) else differences(len(theirs), len(ours), topic))
+            count += len(theirs)
+        assert count > 0
+        results[f"{variant}: {count} records"] = found
+    compare(check, results, EVENT_DIFFERENCES)
+
+
+def test_same_tables(java_plugins, start_node, port, check, seed=1):  # noqa: F811
+    """Both sinks read the same topics."""
+    start_node(*QUICK_GROUPS)
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql(SCHEMA + every_value(1) + "ALTER TABLE items REPLICA IDENTITY FULL")
+    workers, tables = start_both(broker, port, java_plugins), ["items", "typed"]
+    workers["ours"].create("in", pg.source("db", column_exclude_list=".*c_point"))  # Debezium's sink needs PostGIS for it
+    assert until(pg.streams)
+    workload(pg, seed, 200)
+    for name, worker in workers.items():
+        pg.sql(f"CREATE DATABASE {name}")
+        pg.sql(EXTENSIONS, name)
+        worker.create(name, pg.sink(name, topics=",".join("db.public." + table for table in tables)))
+
+    def content(name, table):
+        assert until(lambda: pg.rows(table, name, "id = -1") or any("trace" in t for t in workers[name].tasks(name)))
+        assert pg.rows(table, name, "id = -1"), workers[name].output()[-3000:]
+        return {"rows": pg.rows(table, name), "columns": json.loads(pg.sql(f"""
+            SELECT json_object_agg(attname, ARRAY[format_type(atttypid, atttypmod), attnotnull::text, pg_get_expr(adbin, adrelid)]
+                                   ORDER BY attnum)
+            FROM pg_attribute LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+            WHERE attrelid = '{table}'::regclass AND attnum > 0""", name))}
+
+    compare(check, {f"the copies of {table}": dict(differences(*(content(name, "db_public_" + table) for name in workers)))
+                    for table in tables}, TABLE_DIFFERENCES)
+
+
+@pytest.mark.time_limit(900)
+@pytest.mark.parametrize("exactly_once, ending", [("disabled", "stop"), ("disabled", "kill"), ("enabled", "kill")])
+def test_take_over_and_give_back(java_plugins, start_node, connect, port, check, exactly_once, ending):  # noqa: F811
+    client = connect(start_node(*QUICK_GROUPS))
+    pg, broker, done = Postgres(port + 5), f"127.0.0.1:{port}", threading.Event()
+    pg.sql("CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t (n) SELECT generate_series(1, 100)")
+    configs = {"exactly.once.source.support": exactly_once, "value.converter.schemas.enable": "false"}
+    java, ours = Worker(broker, port + 2, java=java_plugins, configs=configs), Worker(broker, port + 3, configs=configs)
+
+    def write():
+        while not done.wait(0.02):
+            pg.sql("BEGIN; INSERT INTO t (n) VALUES (1); SELECT pg_sleep(0.2); COPY t (n) FROM STDIN;\n1\n2\n3\n\\.\nCOMMIT")
+
+    def captured():
+        return [event["after"]["id"] for event in payloads(broker, "db.public.t")]
+
+    def missing():
+        return {row["id"] for row in pg.rows("t")} - set(captured())
+
+    def catches_up():
+        newest = int(pg.sql("SELECT max(id) FROM t")) + 100
+        return until(lambda: max(captured(), default=0) > newest)
+
+    def group_is_empty():
+        return not client.ask("describe_groups", 4, groups=["connect"])["groups"][0]["members"]
+
+    writers = [threading.Thread(target=write, daemon=True) for _ in range(3)]
+    java.start().create("in", pg.source("db"))
+    for writer in writers:
+        writer.start()
+    assert catches_up()
+    refused = subprocess.run(ours.command(), capture_output=True, text=True, timeout=60)
+    check("a mixed group is refused", refused.returncode == 1 and "Java workers" in refused.stderr, refused.stderr)
+    check.equal("the check finds nothing", subprocess.run(ours.command("--check")).returncode, 0)
+    for old, new in (java, ours), (ours, java):
+        getattr(old, ending)()
+        assert until(group_is_empty)
+        new.start()
+        assert catches_up(), new.output()[-3000:]
+    done.set()
+    for writer in writers:
+        writer.join()
+    check("no event is lost", until(lambda: not missing(), 30), missing())
+    ids = captured()
+    print(f"# {len(ids)} events, {len(ids) - len(set(ids))} repeated")

@@ -1,0 +1,77 @@
+"""Large snapshots, transactions and values: nothing is lost after kill -9 or a lost broker, and memory stays bounded."""
+import subprocess
+import time
+
+import pytest
+
+from connect_lib import QUICK_GROUPS, STRING, Postgres, Worker, end_offset
+from waiting import until
+
+# Each record is only the row's id, so that millions are quick to check.
+ONLY_ID = {"key.converter": STRING, "value.converter": STRING, "extended.headers.enabled": "false", "transforms": "a",
+           "transforms.a.type": "org.apache.kafka.connect.transforms.ExtractField$Value", "transforms.a.field": "after.id",
+           "transforms.a.field.syntax.version": "V2"}
+
+
+def count_ids(broker, rows):
+    """How often each id from 1 to rows is in the topic."""
+    counts = bytearray(rows)
+    with subprocess.Popen(["kcat", "-b", broker, "-Ceq", "-t", "db.public.t", "-X", "queued.min.messages=10000000"],
+                          stdout=subprocess.PIPE) as kcat:
+        for line in kcat.stdout:
+            counts[int(line) - 1] += 1
+    return counts
+
+
+@pytest.mark.time_limit(1500)
+@pytest.mark.parametrize("exactly_once", ["enabled", "disabled"])
+@pytest.mark.parametrize("phase", ["snapshot", "transaction"])
+def test_interrupted(start_node, port, check, phase, exactly_once, rows=400000):
+    node, pg, broker = start_node(*QUICK_GROUPS), Postgres(port + 5), f"127.0.0.1:{port}"
+    fill = f"INSERT INTO t SELECT generate_series(1, {rows})"
+    pg.sql("CREATE TABLE t (id int);" + (fill if phase == "snapshot" else ""))
+    # The quota keeps the source in this phase until the worker is killed.
+    quota = [node.rookery, "configs", "--bootstrap-server", broker, "--alter", "--client", "connector-producer-in-0"]
+    subprocess.run([*quota, "--add-config", f"producer_byte_rate={rows // 4}"], check=True, capture_output=True)
+    worker = Worker(broker, port + 2, configs={"exactly.once.source.support": exactly_once, "session.timeout.ms": 6000,
+                                               "heartbeat.interval.ms": 500, "offset.flush.interval.ms": 100}).start()
+    worker.create("in", pg.source("db") | ONLY_ID)
+    if phase == "transaction":
+        assert until(pg.streams)
+        pg.sql(fill)
+    assert until(lambda: end_offset(broker, "db.public.t") > rows // 8, 600), worker.output()
+    node.kill()
+    time.sleep(2)  # PostgreSQL goes on sending
+    peak = worker.peak_mib()
+    worker.kill()
+    assert node.start()
+    check("the kills came in the middle", until(lambda: end_offset(broker, "db.public.t")) < rows)
+    subprocess.run([*quota, "--delete-config", "producer_byte_rate"], check=True, capture_output=True)
+    worker.start()
+    assert until(pg.slots_have_passed(), 900), worker.output()
+    counts, peak = count_ids(broker, rows), max(peak, worker.peak_mib())
+    check.equal(f"none of {rows} rows is lost", counts.count(0), 0)
+    if exactly_once == "enabled":
+        check.equal("none is repeated", counts.count(1), rows)
+    check("memory stays below 64 MiB", peak < 64, f"{peak:.0f} MiB")
+
+
+def test_value(start_node, port, check, megabytes=100):
+    size, limit = megabytes * 1000000, megabytes * 1040000
+    start_node(*QUICK_GROUPS, f"message.max.bytes={limit}")
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql(f"CREATE DATABASE copy; CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, repeat('a', {size}))")
+    worker = Worker(broker, port + 2).start()
+    worker.create("in", pg.source("db"))
+    check("a value above the limit fails the task", "max.request.size" in worker.await_state("in", "FAILED")[0]["trace"])
+    worker.create("in", pg.source("db", producer_override_max_request_size=limit))
+    assert until(pg.streams), worker.output()
+    pg.sql(f"INSERT INTO t SELECT g, repeat(g::text, {size}) FROM generate_series(2, 5) g")
+    assert until(pg.slots_have_passed(), 300), worker.output()
+    check("the source needs less than 8 times the value", worker.peak_mib() < 8 * megabytes, f"{worker.peak_mib():.0f} MiB")
+    worker.stop()
+    worker.start().create("out", pg.sink("copy", topics="db.public.t"))
+    assert until(lambda: [o["offset"]["kafka_offset"] for o in worker.offsets("out")] == [5], 300), worker.output()
+    check("so does the sink", worker.peak_mib() < 8 * megabytes, f"{worker.peak_mib():.0f} MiB")
+    check.equal("with a higher limit, all values arrive", pg.sql("SELECT id, md5(v) FROM db_public_t ORDER BY id", "copy"),
+                pg.sql("SELECT id, md5(v) FROM t ORDER BY id"))

@@ -1,0 +1,129 @@
+"""The PostgreSQL sink on records that no source wrote: write modes, schema changes, odd names and rejected rows."""
+import json
+import subprocess
+
+import pytest
+
+from connect_lib import CONFLUENT_SINK, QUICK_GROUPS, Postgres, Worker, dotted, payloads
+from waiting import until
+
+UNCHANGED = "__debezium_unavailable_value"
+
+
+def struct(fields):
+    """JsonConverter's text for a struct. A field's value is a number, a string, or a schema with a value."""
+    if fields is None:
+        return ""
+    typed = {name: v if isinstance(v, tuple) else ({"type": "int32" if isinstance(v, int) else "string"}, v) for name, v in fields.items()}
+    return json.dumps({"schema": {"type": "struct", "fields": [{"optional": True, "field": name, **s} for name, (s, _) in typed.items()]},
+                       "payload": {name: value for name, (_, value) in typed.items()}})
+
+
+class Site:
+    def __init__(self, port):
+        self.pg, self.broker = Postgres(port + 5), f"127.0.0.1:{port}"
+        self.worker, self.counts = Worker(self.broker, port + 2, configs={"offset.flush.interval.ms": 100}).start(), {}
+
+    def send(self, topic, *records):
+        """A record is a key's id and the value's fields."""
+        subprocess.run(["kcat", "-b", self.broker, "-PZ", "-K", "\t", "-t", topic], check=True, text=True,
+                       input="".join(f"{struct({'id': key})}\t{struct(value)}\n" for key, value in records))
+        self.counts[topic] = self.counts.get(topic, 0) + len(records)
+
+    def create(self, topic, **configs):
+        self.worker.create(topic, {"connector.class": CONFLUENT_SINK, "topics": topic, "connection.user": "postgres",
+                                   "connection.url": f"jdbc:postgresql://127.0.0.1:{self.pg.port}/postgres", "pk.mode": "record_key",
+                                   "insert.mode": "upsert", **dotted(configs)})
+
+    def rows(self, topic, table=None):
+        """The table once the connector has committed all records."""
+        until(lambda: [o["offset"]["kafka_offset"] for o in self.worker.offsets(topic)] == [self.counts[topic]]
+              or any(t["state"] == "FAILED" for t in self.worker.tasks(topic)))
+        assert not any("trace" in t for t in self.worker.tasks(topic)), self.worker.tasks(topic)
+        return self.pg.rows(table or topic)
+
+
+@pytest.fixture
+def site(start_node, port):
+    start_node(*QUICK_GROUPS)
+    return Site(port)
+
+
+def test_modes(site, check):
+    site.send("upserts", (1, {"a": "x"}), (2, {"a": "y"}), (1, {"a": "z", "b": 5}), (2, None))
+    site.create("upserts", auto_create=True, auto_evolve=True, delete_enabled=True)
+    check.equal("upsert, delete and a new column", site.rows("upserts"), [{"id": 1, "a": "z", "b": 5}])
+
+    site.pg.sql("CREATE TABLE updates (id int PRIMARY KEY, a text, b int); INSERT INTO updates VALUES (1, 'old', 0)")
+    site.send("updates", (1, {"a": "new", "b": 1}), (2, {"a": "none", "b": 1}))
+    site.create("updates", insert_mode="update", fields_whitelist="a")
+    check.equal("update changes only existing rows and listed fields", site.rows("updates"), [{"id": 1, "a": "new", "b": 0}])
+
+    logical = "org.apache.kafka.connect.data."
+    site.send("inserts", (1, {"day": ({"type": "int32", "name": logical + "Date"}, 1),
+                              "at": ({"type": "int64", "name": logical + "Timestamp"}, 1500),
+                              "sum": ({"type": "bytes", "name": logical + "Decimal", "parameters": {"scale": "2"}}, "z8c=")}))
+    site.create("inserts", insert_mode="insert", pk_mode="kafka", pk_fields="t,p,o", auto_create=True)
+    check.equal("insert with Kafka's coordinates and logical types", site.rows("inserts"),
+                [{"t": "inserts", "p": 0, "o": 0, "day": "1970-01-02", "at": "1970-01-01T00:00:01.5", "sum": -123.45}])
+
+    site.send("absent", (1, {"a": "x"}))
+    site.create("absent", errors_tolerance="all")
+    check("a missing table fails the task, even with tolerance", "auto.create" in site.worker.await_state("absent", "FAILED")[0]["trace"])
+
+
+def test_unchanged_values(site, check):
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, n int, big text NOT NULL)")
+    site.send("t", (1, {"n": 1, "big": "kept"}), (1, {"n": 2, "big": UNCHANGED}), (2, {"n": 3, "big": UNCHANGED}))
+    site.create("t")
+    check.equal("a placeholder keeps the old value, and loses no new row", site.rows("t"),
+                [{"id": 1, "n": 2, "big": "kept"}, {"id": 2, "n": 3, "big": UNCHANGED}])
+
+
+def test_text_stays_text(site, check):
+    name, value = 'a" text); DROP TABLE kept; --', "\\'); DROP TABLE kept; --"
+    site.pg.sql("CREATE TABLE kept AS SELECT 1 AS n")
+    site.send("odd", (1, {name: value}), (2, {name: "$1", "%s'": ({"type": "string", "default": value}, None)}))
+    site.create("odd", auto_create=True, auto_evolve=True, table_name_format='x"; ${topic}')
+    check.equal("names, values and defaults", site.rows("odd", '"x""; odd"'),
+                [{"id": 1, name: value, "%s'": value}, {"id": 2, name: "$1", "%s'": value}])
+    check.equal("no other table changes", site.pg.rows("kept"), [{"n": 1}])
+
+
+def test_rejected_rows(site, check):
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, a varchar(3) CHECK (a <> 'bad'))")
+    values = ["one", "bad", "too long", "\0", "two"]
+    site.send("t", *((i, {"a": a}) for i, a in enumerate(values)))
+    site.create("t")
+    site.worker.await_state("t", "FAILED")
+    check("no offset passes a rejected row", all(o["offset"]["kafka_offset"] <= 1 for o in site.worker.offsets("t")))
+    site.create("t", errors_tolerance="all", errors_deadletterqueue_topic_name="dead", errors_deadletterqueue_topic_replication_factor=1)
+    site.worker.await_state("t")
+    check.equal("with tolerance the others are written", [row["a"] for row in site.rows("t")], ["one", "two"])
+    check.equal("the rejected ones are dead letters", sorted(p["a"] for p in payloads(site.broker, "dead")), sorted(values[1:4]))
+
+
+def test_stuck_predecessor(site, check):
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, a text)")
+    holder = site.pg.session()
+    holder("BEGIN; LOCK TABLE t;")
+    site.send("t", (1, {"a": "x"}))
+    site.create("t")
+    lock = until(lambda: site.pg.sql("SELECT classid::bigint << 32 | objid::bigint FROM pg_locks WHERE locktype = 'advisory'"))
+    holder(f"COMMIT; DO $$ BEGIN PERFORM pg_advisory_lock({lock}); END $$;")
+    site.send("t", (2, {"a": "y"}))
+    check("a session that keeps the partition's lock is terminated", until(lambda: len(site.pg.rows("t")) == 2))
+
+
+def test_inconsistent_event(site, check):
+    def row(schema, value, **more):
+        return {"type": "struct", "fields": [{"field": "x", **schema}], **more}, value
+
+    event = json.loads(struct({"before": row({"type": "string"}, {"x": "text"}, default={"x": ""}),
+                               "after": row({"type": "struct", "fields": [{"field": "y", "type": "int32"}]}, None), "op": "d"}))
+    event["schema"]["name"] = "t.Envelope"
+    subprocess.run(["kcat", "-b", site.broker, "-P", "-t", "t"], input=json.dumps(event), text=True, check=True)
+    site.create("t", insert_mode="insert", pk_mode="none", auto_create=True, transforms="a,b",
+                transforms_a_type="io.debezium.transforms.ExtractNewRecordState", transforms_a_delete_tombstone_handling_mode="rewrite",
+                transforms_b_type="org.apache.kafka.connect.transforms.Flatten$Value")
+    check.equal("a deleted row is unwrapped with its own schema", until(lambda: site.pg.rows("t")), [{"x": "text", "__deleted": "true"}])
