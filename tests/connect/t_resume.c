@@ -109,6 +109,7 @@ store(struct connect_pg_position p)
 {
 	connect_buffer_clear(&m.offset);
 	connect_pg_position_write(&m.offset, &p);
+	EXPECT(memmem(m.offset.at, m.offset.len, "lsn_proc", 8) == NULL); /* Debezium would skip changes */
 	if (below(2) == 0)
 		m.slot.confirmed_lsn = p.commit_lsn;
 }
@@ -116,7 +117,7 @@ store(struct connect_pg_position p)
 static void
 handle_change(struct connect_pg_cursor *c, const struct change *change)
 {
-	enum connect_pg_action action = connect_pg_cursor_change(c, change->lsn, change->kind);
+	enum connect_pg_action action = connect_pg_cursor_change(c, change->lsn);
 
 	if (action == CONNECT_PG_SKIP || (action == CONNECT_PG_SKIP_IF_SINGLE && change->records == 1))
 		return;
@@ -204,12 +205,14 @@ stop_debezium(void)
 	m.may_repeat = true;
 	m.next = c->first + (where == 0 ? 0 : where == 1 ? c->records : 1 + below(c->records));
 	m.slot.confirmed_lsn = confirmed == 0 ? FIRST_LSN : m.log[confirmed - 1].end_lsn;
-	connect_put_format(&m.offset, "{\"lsn\":%" PRIu64 ",\"txId\":%u,\"messageType\":\"%s\"", lsn, t->xid,
-	    where == 0 ? "BEGIN" : where == 1 ? "COMMIT" : type_name(c->kind));
+	/* The first heartbeat after a restart of an older release has lsn_commit in place of lsn. */
+	bool was_restarted = commit_lsn != 0 && below(4) == 0;
+	connect_put_format(&m.offset, "{\"lsn\":%" PRIu64 ",\"txId\":%u,\"messageType\":\"%s\"",
+	    was_restarted ? commit_lsn : lsn, t->xid, where == 0 ? "BEGIN" : where == 1 ? "COMMIT" : type_name(c->kind));
 	/* Without lsn_commit, a slot after lsn cannot be told from one that another client has advanced. */
-	if (commit_lsn != 0 && (lsn < m.slot.confirmed_lsn || below(3) != 0))
+	if (commit_lsn != 0 && (was_restarted || lsn < m.slot.confirmed_lsn || below(3) != 0))
 		connect_put_member_int(&m.offset, "lsn_commit", (int64_t)commit_lsn);
-	bool lags = below(4) == 0;
+	bool lags = !was_restarted && below(4) == 0;
 	connect_put_member_int(&m.offset, "lsn_proc", (int64_t)(lags ? lsn - 8 : lsn));
 	if (below(3) != 0)
 		connect_put_member_int(&m.offset, "lsn_events_processed", lags ? 1 + below(4) : c->nth);
@@ -223,8 +226,9 @@ START_TEST(own_offsets_lose_and_repeat_nothing)
 {
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
 		generate(seed);
-		store((struct connect_pg_position){ .commit_lsn = FIRST_LSN });
+		store((struct connect_pg_position){ { UINT64_MAX, 2, false }, .commit_lsn = FIRST_LSN });
 		restart_until_the_end();
+		EXPECT(stored().history.system_id == UINT64_MAX && stored().history.timeline == 2);
 	}
 }
 END_TEST
@@ -244,6 +248,8 @@ START_TEST(an_offset_after_the_end_of_the_wal_fails)
 	generate(1);
 	store((struct connect_pg_position){ .commit_lsn = m.slot.wal_end_lsn + 8 });
 	m.slot.confirmed_lsn = FIRST_LSN;
+	EXPECT(plan_with(m.slot).verdict == CONNECT_PG_OFFSET_AHEAD);
+	store((struct connect_pg_position){ .history.was_rewound = true, .commit_lsn = FIRST_LSN });
 	EXPECT(plan_with(m.slot).verdict == CONNECT_PG_OFFSET_AHEAD);
 }
 END_TEST

@@ -137,7 +137,17 @@ attribute_at(const PGresult *r, int row, struct rk_arena *a)
 		atoi(PQgetvalue(r, row, 5)) };
 }
 
-/* The catalog may be newer than the message. With the default replica identity, the message knows the primary key. */
+/* With the default replica identity, a Relation message marks the columns of the primary key. */
+static bool
+names_primary_key(const struct connect_pg_message *relation)
+{
+	for (uint32_t i = 0; relation->identity == 'd' && i < relation->count; i++)
+		if (relation->attributes[i].is_identity)
+			return true;
+	return false;
+}
+
+/* The catalog may be newer than the message, so the message's key wins. */
 static struct attribute
 attribute_of(const struct connect_pg_message *relation, uint32_t index, const PGresult *r, struct rk_arena *a)
 {
@@ -152,6 +162,8 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 	if (wire.is_identity && at.key_position == 0 && (relation->identity == 'd' || PQntuples(r) == 0)
 	    && relation->identity != 'f')
 		at = (struct attribute){ .default_expression = at.default_expression, .key_position = INT16_MAX + (int32_t)index };
+	if (!wire.is_identity && at.key_position != 0 && names_primary_key(relation))
+		at.key_position = 0;
 	at.wire = wire;
 	at.wire.name = connect_print(a, "%s", wire.name);
 	return at;
@@ -222,15 +234,15 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 		struct connect_pg_type type = { .modifier = at->wire.modifier };
 		bool included;
 		*c = (struct connect_pg_column){ at->wire.name, .field = -1 };
-		if (!connect_pg_filter_passes(src->options.columns, connect_print(a, "%s.%s", table, c->name), &included, src->error))
+		const char *name = connect_print(a, "%s.%s", table, c->name);
+		if (!connect_pg_filter_passes(src->options.columns, name, &included, src->error))
 			return false;
 		if (!included && at->key_position == 0)
 			continue;
 		if (!resolve_type(src, pg, at->wire.type, a, &type))
 			return false;
 		if (!connect_pg_codec_init(&c->codec, &src->options.modes, type, at->is_optional, at->default_expression, a))
-			return connect_fail(src->error, "The column %s.%s has the type %s, which rookery does not support. Add it to "
-			    "column.exclude.list", table, c->name, type.name);
+			return connect_fail(src->error, CONNECT_PG_UNSUPPORTED_COLUMN, name, type.name);
 		if (c->codec.schema == NULL) {
 			rk_say(RK_WARN, "Task %s leaves out the column %s.%s, whose type has no mapping. Set include.unknown.datatypes=true "
 			    "to get its text as bytes.", src->session->id, table, c->name);

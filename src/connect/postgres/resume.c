@@ -1,9 +1,6 @@
 /* resume.c - see resume.h. */
 #include "src/connect/postgres/resume.h"
 
-static const char kinds[] = "IUDTM";
-static const char *const kind_names[] = { "INSERT", "UPDATE", "DELETE", "TRUNCATE", "MESSAGE" };
-
 /* --- offsets */
 
 /* A missing or null member gives 0. */
@@ -26,10 +23,31 @@ is_snapshot_open(const struct rk_json *offset)
 	    rk_json_get(offset, "snapshot_completed") != NULL ? "snapshot_completed" : "last_snapshot_record");
 }
 
+/* The members that only rookery writes. The system ID is a string, because JSON tools round large numbers. */
+static bool
+read_own_members(const struct rk_json *offset, struct connect_pg_position *p, struct connect_error *e)
+{
+	struct rk_str system_id = rk_json_text(offset, "system_id");
+	int64_t timeline, lsn, count;
+
+	if (!read_number(offset, "timeline", &timeline, e) || !read_number(offset, "change_lsn", &lsn, e)
+	    || !read_number(offset, "change_count", &count, e))
+		return false;
+	p->history = (struct connect_pg_history){ system_id.len > 0 ? strtoull(system_id.at, NULL, 10) : 0,
+		(uint32_t)timeline, connect_json_true(offset, "wal_rewound") };
+	if (lsn != 0) {
+		p->change_lsn = (uint64_t)lsn;
+		p->change_count = (uint32_t)rk_min(count, INT32_MAX);
+		p->is_change_whole = connect_json_true(offset, "change_complete");
+	}
+	return true;
+}
+
 bool
 connect_pg_position_read(const struct rk_json *offset, struct connect_pg_position *p, struct connect_error *e)
 {
 	struct rk_str type = rk_json_text(offset, "messageType");
+	bool is_row = rk_str_is(type, "INSERT") || rk_str_is(type, "UPDATE") || rk_str_is(type, "DELETE");
 	int64_t lsn, processed, commit, count, xid;
 
 	*p = (struct connect_pg_position){ .is_snapshot_open = is_snapshot_open(offset) };
@@ -42,41 +60,43 @@ connect_pg_position_read(const struct rk_json *offset, struct connect_pg_positio
 	p->xid = (uint32_t)xid;
 	/* Before its first commit, Debezium writes the LSN of the snapshot, or that of a change. */
 	p->commit_lsn = (uint64_t)(commit != 0 ? commit : processed == 0 && type.len < 0 ? lsn : 0);
-	p->is_change_whole = connect_json_true(offset, "change_complete");
-	for (uint32_t i = 0; i < rk_countof(kind_names); i++)
-		if (rk_str_is(type, kind_names[i]) && (p->is_change_whole || strchr("IUD", kinds[i]) != NULL))
-			p->change_kind = kinds[i];
-	if (p->change_kind != 0 || p->commit_lsn == 0)
+	if (is_row || p->commit_lsn == 0)
 		p->change_lsn = (uint64_t)lsn;
-	/* A count of 0 skips nothing. Debezium's lsn_proc can lag behind lsn, and its count belongs to the former. */
-	if (p->change_kind != 0)
-		p->change_count = processed == lsn ? (uint32_t)rk_min(rk_max(count, 1), UINT32_MAX) : 1;
-	return true;
+	/* After a restart, Debezium before 3.4 replaces lsn with lsn_commit. A count of 0 skips nothing. */
+	if (is_row && processed == lsn)
+		p->change_count = (uint32_t)rk_min(rk_max(count, 1), INT32_MAX);
+	return read_own_members(offset, p, e);
 }
 
 void
 connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_position *p)
 {
-	bool is_partial = p->change_count > 0 && !p->is_snapshot_open;
-	int64_t lsn = (int64_t)(is_partial ? p->change_lsn : p->commit_lsn);
-
 	rk_assert(p->commit_lsn != 0);
 	connect_put_char(b, '{');
-	connect_put_member_int(b, "lsn", lsn);
+	connect_put_member_int(b, "lsn", (int64_t)p->commit_lsn);
 	if (p->is_snapshot_open) {
 		connect_put_text(b, ",\"snapshot\":\"INITIAL\",\"snapshot_completed\":false,\"last_snapshot_record\":false");
 	} else {
-		connect_put_member_int(b, "lsn_proc", lsn);
 		connect_put_member_int(b, "lsn_commit", (int64_t)p->commit_lsn);
-		connect_put_member_text(b, "messageType", is_partial ? kind_names[strchr(kinds, p->change_kind) - kinds] : "COMMIT");
-	}
-	if (is_partial) {
-		connect_put_member_int(b, "lsn_events_processed", p->change_count);
-		connect_put_text(b, p->is_change_whole ? ",\"change_complete\":true" : "");
+		connect_put_member_text(b, "messageType", "COMMIT");
 	}
 	connect_put_member_int(b, "txId", p->xid);
 	connect_put_member_int(b, "ts_usec", p->time_us);
-	connect_put_char(b, '}');
+	if (p->change_count > 0 && !p->is_snapshot_open) {
+		connect_put_member_int(b, "change_lsn", (int64_t)p->change_lsn);
+		connect_put_member_int(b, "change_count", p->change_count);
+		connect_put_text(b, p->is_change_whole ? ",\"change_complete\":true" : "");
+	}
+	if (p->history.system_id != 0)
+		connect_put_format(b, ",\"system_id\":\"%" PRIu64 "\",\"timeline\":%u", p->history.system_id, p->history.timeline);
+	connect_put_text(b, p->history.was_rewound ? ",\"wal_rewound\":true}" : "}");
+}
+
+/* Whatever commits before a change of the incomplete transaction also precedes that transaction. */
+uint64_t
+connect_pg_position_end(const struct connect_pg_position *p)
+{
+	return p->commit_lsn > p->change_lsn ? p->commit_lsn : p->change_lsn;
 }
 
 /* --- starting */
@@ -93,8 +113,7 @@ connect_pg_plan(enum connect_pg_snapshot_mode mode, const struct connect_pg_posi
 		plan.position.is_snapshot_open = plan.takes_snapshot;
 		return plan;
 	}
-	/* Whatever commits before a change of the incomplete transaction also precedes that transaction. */
-	uint64_t emitted_lsn = stored->commit_lsn > stored->change_lsn ? stored->commit_lsn : stored->change_lsn;
+	uint64_t emitted_lsn = connect_pg_position_end(stored);
 	plan.takes_snapshot = mode == CONNECT_PG_ALWAYS || (stored->is_snapshot_open && mode != CONNECT_PG_NO_DATA);
 	plan.position = *stored;
 	plan.position.is_snapshot_open = plan.takes_snapshot;
@@ -108,7 +127,7 @@ connect_pg_plan(enum connect_pg_snapshot_mode mode, const struct connect_pg_posi
 		plan.verdict = CONNECT_PG_SLOT_MISSING;
 	else if (slot.confirmed_lsn > emitted_lsn)
 		plan.verdict = CONNECT_PG_SLOT_AHEAD;
-	else if (emitted_lsn > slot.wal_end_lsn)
+	else if (emitted_lsn > slot.wal_end_lsn || stored->history.was_rewound)
 		plan.verdict = CONNECT_PG_OFFSET_AHEAD;
 	if (plan.position.commit_lsn < slot.confirmed_lsn)
 		plan.position.commit_lsn = slot.confirmed_lsn;
@@ -135,11 +154,11 @@ connect_pg_cursor_begin(struct connect_pg_cursor *c, uint32_t xid, int64_t time_
 }
 
 enum connect_pg_action
-connect_pg_cursor_change(struct connect_pg_cursor *c, uint64_t lsn, char kind)
+connect_pg_cursor_change(struct connect_pg_cursor *c, uint64_t lsn)
 {
 	struct connect_pg_position *p = &c->position;
 
-	rk_assert(c->is_in_transaction && kind != 0 && strchr(kinds, kind) != NULL);
+	rk_assert(c->is_in_transaction);
 	c->count = lsn == c->lsn ? c->count + 1 : 1;
 	c->lsn = lsn;
 	/* Skipping ends with the first emitted change: after a repeated one, all that follow it must be repeated too. */
@@ -148,7 +167,7 @@ connect_pg_cursor_change(struct connect_pg_cursor *c, uint64_t lsn, char kind)
 		return CONNECT_PG_SKIP;
 	bool is_last_stored = is_stored && lsn == p->change_lsn && c->count == p->change_count;
 	c->is_skipping = false;
-	*p = (struct connect_pg_position){ p->commit_lsn, false, c->time_us, c->xid, lsn, c->count, kind, true };
+	*p = (struct connect_pg_position){ p->history, p->commit_lsn, false, c->time_us, c->xid, lsn, c->count, true };
 	return is_last_stored ? CONNECT_PG_SKIP_IF_SINGLE : CONNECT_PG_EMIT;
 }
 
@@ -159,7 +178,8 @@ connect_pg_cursor_commit(struct connect_pg_cursor *c, uint64_t end_lsn)
 	c->is_in_transaction = false;
 	c->is_skipping &= c->xid != c->position.xid;
 	if (!c->is_skipping)
-		c->position = (struct connect_pg_position){ c->position.commit_lsn, .time_us = c->time_us, .xid = c->xid };
+		c->position = (struct connect_pg_position){ c->position.history, c->position.commit_lsn,
+			.time_us = c->time_us, .xid = c->xid };
 	connect_pg_cursor_advance(c, end_lsn);
 }
 

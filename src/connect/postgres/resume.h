@@ -4,13 +4,23 @@
  * share an LSN. A position is therefore the end of the last complete transaction, plus a count within the next one. The
  * stream always restarts at that end, and only that end is ever confirmed to the slot.
  *
- * Offsets have Debezium's members, so each implementation resumes from the other's. Debezium stores one offset for all
- * records of a change, so its last change may be incomplete. When in doubt, a change is repeated. */
+ * Each implementation resumes from the other's offsets. Debezium stores one offset for all records of a change, so its
+ * last change may be incomplete. When in doubt, a change is repeated. rookery never writes lsn_proc, because Debezium
+ * would then search for that change and can skip too many. It keeps the count in members of its own, and Debezium
+ * repeats the incomplete transaction. */
 #ifndef CONNECT_PG_RESUME_H
 #define CONNECT_PG_RESUME_H
 #include "src/connect/base.h"
 
+/* The WAL that LSNs refer to. Debezium's offsets do not name it. */
+struct connect_pg_history {
+	uint64_t system_id; /* 0: not known */
+	uint32_t timeline;  /* 0: not known */
+	bool was_rewound;   /* it once ended before the position, so other changes have reused those LSNs */
+};
+
 struct connect_pg_position {
+	struct connect_pg_history history;
 	uint64_t commit_lsn; /* every transaction that commits before it was emitted; 0: not known */
 	bool is_snapshot_open;
 	int64_t time_us;
@@ -18,13 +28,14 @@ struct connect_pg_position {
 	/* The last emitted change of transaction xid, if that is incomplete. */
 	uint64_t change_lsn; /* 0: none */
 	uint32_t change_count; /* among the changes with that LSN */
-	char change_kind;      /* I, U, D, T or M */
 	bool is_change_whole;  /* all its records were emitted */
 };
 
 rk_must_use bool connect_pg_position_read(const struct rk_json *offset, struct connect_pg_position *,
     struct connect_error *);
 void connect_pg_position_write(struct connect_buffer *, const struct connect_pg_position *);
+/* Everything that commits before this LSN was emitted. */
+uint64_t connect_pg_position_end(const struct connect_pg_position *);
 
 /* --- starting */
 
@@ -65,7 +76,7 @@ enum connect_pg_action {
 
 struct connect_pg_cursor connect_pg_cursor_at(struct connect_pg_position);
 void connect_pg_cursor_begin(struct connect_pg_cursor *, uint32_t xid, int64_t time_us);
-enum connect_pg_action connect_pg_cursor_change(struct connect_pg_cursor *, uint64_t lsn, char kind);
+enum connect_pg_action connect_pg_cursor_change(struct connect_pg_cursor *, uint64_t lsn);
 void connect_pg_cursor_commit(struct connect_pg_cursor *, uint64_t end_lsn);
 /* The server has sent everything that commits before the LSN. This has no effect inside a transaction. */
 void connect_pg_cursor_advance(struct connect_pg_cursor *, uint64_t lsn);

@@ -1,4 +1,4 @@
-/* slot.c - the replication slot and the publication. The source never drops either. */
+/* slot.c - the replication connection, the slot and the publication. The source drops neither of the latter. */
 #include "base/set.h"
 #include "src/connect/postgres/source.h"
 
@@ -7,6 +7,71 @@ connect_pg_catalog(struct connect_pg_source *src)
 {
 	return connect_pg_is_ready(&src->catalog) || connect_pg_open(&src->catalog, &src->options.connection)
 	    ? &src->catalog : NULL;
+}
+
+/* --- the server's history */
+
+/* A standby's timeline can change while it streams, so it counts as not known. */
+static bool
+identify(struct connect_pg_source *src, struct connect_pg_history *now, uint32_t *timeline)
+{
+	PGresult *id = connect_pg_query(&src->replication, "IDENTIFY_SYSTEM", NULL);
+	PGresult *standby = id == NULL ? NULL : connect_pg_query(&src->replication, "SELECT WHERE pg_is_in_recovery()", NULL);
+	bool good = standby != NULL;
+
+	if (good && (PQntuples(id) != 1 || PQnfields(id) < 2))
+		good = connect_fail(src->error, "PostgreSQL did not report its system identifier");
+	if (good) {
+		now->system_id = strtoull(PQgetvalue(id, 0, 0), NULL, 10);
+		*timeline = (uint32_t)strtoul(PQgetvalue(id, 0, 1), NULL, 10);
+		now->timeline = PQntuples(standby) == 0 ? *timeline : 0;
+	}
+	PQclear(id);
+	PQclear(standby);
+	return good;
+}
+
+/* Where the current timeline left an earlier one; 0 if it does not descend from that. Each line of the history has a
+ * timeline, the LSN of its end, and a reason. */
+static bool
+find_timeline_end(struct connect_pg_source *src, uint32_t current, uint32_t earlier, uint64_t *end_lsn)
+{
+	*end_lsn = 0;
+	if (current < earlier)
+		return true;
+	PGresult *r = connect_pg_query(&src->replication, connect_print(src->arena, "TIMELINE_HISTORY %u", current), NULL);
+	struct connect_list lines = connect_split(src->arena, PQntuples(r) == 1 ? PQgetvalue(r, 0, 1) : NULL, '\n');
+	for (uint32_t i = 0; i < lines.count; i++) {
+		struct connect_list parts = connect_split(src->arena, lines.at[i], '\t');
+		uint64_t lsn;
+		if (parts.count >= 2 && strtoul(parts.at[0], NULL, 10) == earlier && connect_pg_lsn_parse(parts.at[1], &lsn))
+			*end_lsn = lsn;
+	}
+	PQclear(r);
+	return r != NULL;
+}
+
+static bool
+check_history(struct connect_pg_source *src)
+{
+	struct connect_pg_position *p = &src->cursor.position;
+	struct connect_pg_history then = p->history, now = then;
+	uint64_t end_lsn = UINT64_MAX;
+	uint32_t timeline = 0;
+
+	if (!identify(src, &now, &timeline))
+		return false;
+	if (then.system_id != 0 && then.system_id != now.system_id)
+		return connect_fail(src->error, "The stored offset is from the database system %" PRIu64 ", but this one is %" PRIu64
+		    ". " CONNECT_PG_START_AGAIN, then.system_id, now.system_id);
+	if (then.timeline != 0 && then.timeline != timeline && !find_timeline_end(src, timeline, then.timeline, &end_lsn))
+		return false;
+	if (connect_pg_position_end(p) > end_lsn)
+		return connect_fail(src->error, "The database's timeline %u does not contain the stored offset (LSN " CONNECT_PG_LSN
+		    " of timeline %u). " CONNECT_PG_START_AGAIN, timeline, CONNECT_PG_LSN_PARTS(connect_pg_position_end(p)),
+		    then.timeline);
+	p->history = now;
+	return true;
 }
 
 bool
@@ -19,8 +84,10 @@ connect_pg_open_replication(struct connect_pg_source *src)
 	bool good = connect_pg_open(&src->replication, &parameters)
 	    && connect_pg_execute(&src->replication, "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0");
 	cmd_props_free(&parameters);
-	return good;
+	return good && check_history(src);
 }
+
+/* --- the slot */
 
 bool
 connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot)
@@ -52,8 +119,6 @@ connect_pg_slot_create(struct connect_pg_source *src, bool temporary, uint64_t *
 	host_random_fill(&suffix, sizeof suffix);
 	const char *name = temporary ? connect_print(src->arena, "rookery_snapshot_%016" PRIx64, suffix) : src->options.slot;
 	rk_say(RK_INFO, "Task %s creates the replication slot %s. This waits for open transactions.", src->session->id, name);
-	if (!connect_pg_open_replication(src))
-		return false;
 	PGresult *r = connect_pg_query(&src->replication, connect_print(src->arena,
 	    "CREATE_REPLICATION_SLOT \"%s\" %s LOGICAL pgoutput EXPORT_SNAPSHOT", name, temporary ? "TEMPORARY" : ""), NULL);
 	if (r == NULL) {

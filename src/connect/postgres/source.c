@@ -15,29 +15,6 @@ check(struct connect_connector *c)
 	cmd_props_free(&options.connection);
 }
 
-static void
-probe(struct connect_connector *c)
-{
-	struct connect_pg_options options;
-	struct connect_error e;
-	struct connect_pg pg = { .error = &e };
-
-	connect_pg_options_read(&options, c);
-	PGresult *r = connect_pg_open(&pg, &options.connection) ? connect_pg_query(&pg, "SHOW wal_level", NULL) : NULL;
-	if (r == NULL)
-		connect_problem(&c->problems, "database.hostname", "Error while validating connector config: %s", e.text);
-	else if (PQserverVersion(pg.conn) < 120000)
-		connect_problem(&c->problems, "database.hostname", "The connector needs PostgreSQL 12 or later.");
-	else if (options.snapshot_mode != CONNECT_PG_INITIAL_ONLY && PQntuples(r) == 1 && strcmp(PQgetvalue(r, 0, 0),
-	    "logical") != 0)
-		connect_problem(&c->problems, "database.hostname",
-		    "PostgreSQL has wal_level=%s. Run ALTER SYSTEM SET wal_level = logical, "
-		    "and restart it.", PQgetvalue(r, 0, 0));
-	PQclear(r);
-	connect_pg_close(&pg);
-	cmd_props_free(&options.connection);
-}
-
 static bool
 check_offset(struct connect_connector *c, const struct rk_json *partition, const struct rk_json *offset,
     struct connect_error *e)
@@ -52,26 +29,34 @@ check_offset(struct connect_connector *c, const struct rk_json *partition, const
 
 /* --- starting */
 
+/* The WAL will grow past the offset again, so the offset must record that it did not. A standby may only be behind. */
 static bool
-explain(struct connect_pg_source *src, const struct connect_pg_plan *plan, const struct connect_pg_position *stored,
+record_rewind(struct connect_pg_source *src)
+{
+	struct connect_pg_history *history = &src->cursor.position.history;
+
+	if (!connect_pg_open_replication(src))
+		return false;
+	if (history->timeline == 0)
+		return true;
+	history->was_rewound = true;
+	return connect_source_commit(src->session);
+}
+
+static bool
+refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, uint64_t stored_lsn,
     struct connect_pg_slot slot)
 {
-	static const char remedy[] =
-	    "Changes may have been lost, for example in a failover or a restore. To take a new snapshot, "
-	    "stop the connector, reset its offsets, and resume it";
-	uint64_t lsn = stored->commit_lsn != 0 ? stored->commit_lsn : stored->change_lsn;
-	const char *offset = connect_print(src->arena, "the stored offset (LSN " CONNECT_PG_LSN ")",
-	    CONNECT_PG_LSN_PARTS(lsn));
+	const char *rest = connect_print(src->arena, "the stored offset (LSN " CONNECT_PG_LSN "). " CONNECT_PG_START_AGAIN,
+	    CONNECT_PG_LSN_PARTS(stored_lsn));
 
 	if (plan->verdict == CONNECT_PG_SLOT_MISSING)
-		return connect_fail(src->error, "The replication slot %s does not exist, so the connector cannot resume from %s. %s",
-		    src->options.slot, offset, remedy);
+		return connect_fail(src->error, "The replication slot %s does not exist, so the connector cannot resume from %s",
+		    src->options.slot, rest);
 	if (plan->verdict == CONNECT_PG_SLOT_AHEAD)
-		return connect_fail(src->error, "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s. %s",
-		    src->options.slot,
-		    CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), offset, remedy);
-	return connect_fail(src->error, "The database's WAL ends at LSN " CONNECT_PG_LSN ", before %s. %s",
-	    CONNECT_PG_LSN_PARTS(slot.wal_end_lsn), offset, remedy);
+		return connect_fail(src->error, "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s",
+		    src->options.slot, CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), rest);
+	return record_rewind(src) && connect_fail(src->error, "The database's WAL was found to end before %s", rest);
 }
 
 /* The publication must be older than the slot, because the slot looks it up as of each change. */
@@ -81,17 +66,18 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_plan *plan, boo
 {
 	struct connect_pg_position *position = &src->cursor.position;
 	bool streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
+	/* A plain snapshot does not show a commit that waits for a standby, although that may have been streamed. */
+	bool exports = plan->creates_slot || plan->starts_at_snapshot || src->options.snapshot_mode == CONNECT_PG_ALWAYS;
 	const char *exported = NULL;
+	uint64_t start_lsn = slot.wal_end_lsn;
 
-	*position = plan->position;
 	src->wal_end_lsn = slot.wal_end_lsn;
-	if (streams && !connect_pg_publish(src, !has_offset))
+	if (streams && (!connect_pg_open_replication(src) || !connect_pg_publish(src, !has_offset)))
 		return false;
-	if (streams && (plan->creates_slot || plan->starts_at_snapshot)
-	    && !connect_pg_slot_create(src, !plan->creates_slot, &position->commit_lsn, &exported))
+	if (streams && exports && !connect_pg_slot_create(src, !plan->creates_slot, &start_lsn, &exported))
 		return false;
-	if (!streams && !has_offset)
-		position->commit_lsn = slot.wal_end_lsn;
+	if (plan->creates_slot || plan->starts_at_snapshot)
+		position->commit_lsn = start_lsn;
 	src->confirmed_lsn = plan->creates_slot ? position->commit_lsn : slot.confirmed_lsn;
 	if (plan->takes_snapshot && !connect_pg_snapshot_begin(src, exported))
 		return false;
@@ -124,8 +110,9 @@ start(struct connect_session *s)
 	if (!connect_pg_slot_read(src, &slot))
 		return false;
 	struct connect_pg_plan plan = connect_pg_plan(src->options.snapshot_mode, offset == NULL ? NULL : &stored, slot);
+	src->cursor.position = plan.position;
 	if (plan.verdict != CONNECT_PG_PROCEED)
-		return explain(src, &plan, &stored, slot);
+		return refuse(src, &plan, connect_pg_position_end(&stored), slot);
 	if (offset != NULL && !plan.takes_snapshot && rk_json_get(offset, "lsn_commit") != NULL)
 		src->events.origin.last_commit_lsn = stored.commit_lsn;
 	if (!carry_out(src, &plan, offset != NULL, slot))
@@ -249,10 +236,20 @@ committed(struct connect_session *s)
 	return connect_pg_stream_report(src);
 }
 
-static const struct connect_connector_ops ops = { "io.debezium.connector.postgresql.PostgresConnectorTask",
-    .has_one_task = true,
-	.check = check, .probe = probe, .start = start, .stop = stop, .poll = poll_database, .checkpoint = checkpoint,
-	.can_commit = can_commit, .committed = committed, .keep_alive = keep_alive, .check_offset = check_offset };
+static const struct connect_connector_ops ops = {
+	.task_class = "io.debezium.connector.postgresql.PostgresConnectorTask",
+	.has_one_task = true,
+	.check = check,
+	.probe = connect_pg_probe,
+	.start = start,
+	.stop = stop,
+	.poll = poll_database,
+	.checkpoint = checkpoint,
+	.can_commit = can_commit,
+	.committed = committed,
+	.keep_alive = keep_alive,
+	.check_offset = check_offset,
+};
 
 const struct connect_plugin connect_pg_sources[] = {
 	{ "io.debezium.connector.postgresql.PostgresConnector", CONNECT_SOURCE, connect_pg_source_keys, &ops,

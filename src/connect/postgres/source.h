@@ -36,6 +36,12 @@ void connect_pg_options_read(struct connect_pg_options *, struct connect_connect
 rk_must_use bool connect_pg_filter_passes(struct connect_pg_filter, const char *name, bool *passes,
     struct connect_error *);
 
+/* --- probe.c */
+
+void connect_pg_probe(struct connect_connector *);
+#define CONNECT_PG_UNSUPPORTED_COLUMN \
+	"The column %s has the type %s, which rookery does not support. Add it to column.exclude.list"
+
 /* --- catalog.c */
 
 struct connect_pg_column {
@@ -100,9 +106,14 @@ rk_must_use bool connect_pg_emit_heartbeat(struct connect_pg_source *);
 
 /* The catalog connection, which is opened again if it was lost; NULL: that failed. */
 struct connect_pg *connect_pg_catalog(struct connect_pg_source *);
+#define CONNECT_PG_START_AGAIN \
+	"Changes may have been lost, for example in a failover or a restore. To take a new snapshot, stop the connector, " \
+	"reset its offsets, and resume it"
+/* Fails unless the server's WAL continues the history of the cursor's position, and updates that history. */
 rk_must_use bool connect_pg_open_replication(struct connect_pg_source *);
 rk_must_use bool connect_pg_slot_read(struct connect_pg_source *, struct connect_pg_slot *);
-/* Creates the slot, or a temporary one. Its snapshot can be imported until the replication connection is used again. */
+/* Creates the slot, or a temporary one, through the open replication connection. Its snapshot can be imported until
+ * that connection is used again. */
 rk_must_use bool connect_pg_slot_create(struct connect_pg_source *, bool temporary, uint64_t *lsn,
     const char **snapshot);
 /* Creates or updates the publication as publication.autocreate.mode says. */

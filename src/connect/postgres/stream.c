@@ -86,7 +86,7 @@ emit_for(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_me
 static bool
 handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 {
-	enum connect_pg_action action = connect_pg_cursor_change(&src->cursor, m->lsn, m->kind);
+	enum connect_pg_action action = connect_pg_cursor_change(&src->cursor, m->lsn);
 
 	src->events.origin.lsn = m->lsn;
 	if (action == CONNECT_PG_SKIP)
@@ -169,12 +169,12 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 bool
 connect_pg_stream_start(struct connect_pg_source *src)
 {
-	struct connect_pg_position position = src->cursor.position;
 	struct connect_buffer b = { 0 };
 	struct connect_pg_slot slot;
 
 	if (!connect_pg_open_replication(src))
 		return false;
+	struct connect_pg_position position = src->cursor.position;
 	connect_put_format(&b, "START_REPLICATION SLOT \"%s\" LOGICAL " CONNECT_PG_LSN " (proto_version '1', "
 	    "%spublication_names '",
 	    src->options.slot, CONNECT_PG_LSN_PARTS(position.commit_lsn),

@@ -568,15 +568,27 @@ default_text(const struct connect_pg_codec *c, const char *expression, struct rk
 	return connect_buffer_finish(&literal, a);
 }
 
+static const struct connect_pg_mapping *
+mapping_of(const char *type)
+{
+	for (uint32_t i = 0; i < rk_countof(mappings); i++)
+		if (strcmp(mappings[i].type, type) == 0)
+			return &mappings[i];
+	return &unknown_mapping;
+}
+
+bool
+connect_pg_is_supported(const char *type)
+{
+	return mapping_of(type)->family != UNSUPPORTED;
+}
+
 bool
 connect_pg_codec_init(struct connect_pg_codec *c, const struct connect_pg_modes *modes, struct connect_pg_type type,
     bool optional, const char *default_expression, struct rk_arena *a)
 {
-	*c = (struct connect_pg_codec){ modes, type.labels != NULL ? &enum_mapping : &unknown_mapping, type.modifier, NULL,
-	    NULL };
-	for (uint32_t i = 0; i < rk_countof(mappings) && type.labels == NULL; i++)
-		if (strcmp(mappings[i].type, type.name) == 0)
-			c->mapping = &mappings[i];
+	*c = (struct connect_pg_codec){ modes, type.labels != NULL ? &enum_mapping : mapping_of(type.name),
+		.modifier = type.modifier };
 	if (c->mapping->family == UNSUPPORTED)
 		return false;
 	if (c->mapping == &unknown_mapping ? !modes->includes_unknown : type.is_array && !c->mapping->has_arrays)

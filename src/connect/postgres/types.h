@@ -28,7 +28,9 @@ struct connect_pg_codec {
 	const struct connect_schema *schema, *scalar; /* they differ for an array */
 };
 
-/* False: Debezium has a mapping that is not supported. A NULL schema: the column is left out, as in Debezium. The
+/* False if Debezium has a mapping for the type and rookery has none. */
+bool connect_pg_is_supported(const char *type);
+/* False: the type is not supported. A NULL schema: the column is left out, as in Debezium. The
  * default is the column's expression, or NULL. */
 rk_must_use bool connect_pg_codec_init(struct connect_pg_codec *, const struct connect_pg_modes *,
     struct connect_pg_type,

@@ -1,6 +1,8 @@
 /* offsets.c - see offsets.h. */
 #include "src/connect/task/offsets.h"
 
+enum { COPY_TIMEOUT_MS = 2000 };
+
 static int
 by_name(const void *a, const void *b)
 {
@@ -223,7 +225,7 @@ connect_offsets_stored(struct connect_offsets *o)
 {
 	struct connect_error e;
 
-	if (o->own != NULL && !write_changes(o, o->shared, 0, &e))
+	if (o->own != NULL && !write_changes(o, o->shared, COPY_TIMEOUT_MS, &e))
 		rk_say(RK_WARN, "Cannot copy the offsets of connector %s to the worker's topic: %s", o->name, e.text);
 	for (uint32_t i = 0; i < o->count; i++)
 		o->at[i].is_changed = false;

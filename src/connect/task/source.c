@@ -150,10 +150,11 @@ open_producer(struct source *src, int64_t transaction_ms)
 
 	src->producer = (struct connect_client){ .name = s->id, .delivered = on_delivery };
 	connect_connector_client(&s->connector, "producer", p);
-	src->buffer_bytes = number_of(p, "buffer.memory", BUFFER_BYTES);
+	src->buffer_bytes = rk_min(number_of(p, "buffer.memory", BUFFER_BYTES), 1 << 30);
 	src->transaction_timeout_ms = number_of(p, "transaction.timeout.ms", transaction_ms);
 	/* The session bounds the queue itself, because librdkafka never accepts a record that is larger than its limit. */
 	cmd_props_set(p, "buffer.memory", "2000000000");
+	cmd_props_set(p, "queue.buffering.max.messages", "10000000");
 	connect_props_default(p, "client.id", connect_print(a, "connector-producer-%s", s->id));
 	connect_props_default(p, "max.request.size", "1048576");
 	connect_props_default(p, "linger.ms", "100"); /* the session flushes whenever the source is idle */

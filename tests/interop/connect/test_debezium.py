@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from connect_lib import JSON, QUICK_GROUPS, Postgres, Worker, java_plugins, list_topics, payloads, read_topic  # noqa: F401
+from connect_lib import JSON, QUICK_GROUPS, Postgres, Worker, java_plugins, list_topics, payloads, read_topic, throttle_source  # noqa: F401
 from pg_workload import EXTENSIONS, SCHEMA, every_value, workload
 from waiting import until
 
@@ -216,3 +216,30 @@ def test_take_over_and_give_back(java_plugins, start_node, connect, port, check,
     check("no event is lost", until(lambda: not missing(), 30), missing())
     ids = captured()
     print(f"# {len(ids)} events, {len(ids) - len(set(ids))} repeated")
+
+
+@pytest.mark.parametrize("first", ["java", "rookery"])
+def test_switch_inside_a_copy(java_plugins, start_node, port, check, first, rows=60000):  # noqa: F811
+    """The rows of a COPY share their LSNs. The first worker stops with an offset between two of them."""
+    start_node(*QUICK_GROUPS, "log.write.caching=true")
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0)")
+    configs = {"value.converter.schemas.enable": "false", "offset.flush.interval.ms": 100, "producer.buffer.memory": 500000}
+    workers = [Worker(broker, port + 2 + i, None, java, configs) for i, java in enumerate([java_plugins, None])]
+    old, new = workers if first == "java" else reversed(workers)
+
+    def captured():
+        return {event["after"]["id"] for event in payloads(broker, "db.public.t")}
+
+    throttle_source(broker, 500000)
+    old.start().create("in", pg.source("db"))
+    assert until(pg.streams)
+    pg.sql("COPY t FROM STDIN;\n" + "".join(f"{n}\n" for n in range(1, rows)))
+    assert until(lambda: any({"change_count", "lsn_events_processed"} & set(o["offset"]) for o in old.offsets("in")))
+    old.stop()
+    check("it stopped inside the transaction", len(captured()) < rows)
+    throttle_source(broker, None)
+    new.start().create("in", pg.source("db"))
+    assert until(lambda: rows - 1 in captured()), new.output()[-3000:]
+    check.equal("no row is lost", len(captured()), rows)
+    check.equal("there is no new snapshot", sum(event["op"] == "r" for event in payloads(broker, "db.public.t")), 1)

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from connect_lib import QUICK_GROUPS, STRING, Postgres, Worker, end_offset
+from connect_lib import QUICK_GROUPS, STRING, Postgres, Worker, end_offset, throttle_source
 from waiting import until
 
 # Each record is only the row's id, so that millions are quick to check.
@@ -31,8 +31,7 @@ def test_interrupted(start_node, port, check, phase, exactly_once, rows=400000):
     fill = f"INSERT INTO t SELECT generate_series(1, {rows})"
     pg.sql("CREATE TABLE t (id int);" + (fill if phase == "snapshot" else ""))
     # The quota keeps the source in this phase until the worker is killed.
-    quota = [node.rookery, "configs", "--bootstrap-server", broker, "--alter", "--client", "connector-producer-in-0"]
-    subprocess.run([*quota, "--add-config", f"producer_byte_rate={rows // 4}"], check=True, capture_output=True)
+    throttle_source(broker, rows // 4)
     worker = Worker(broker, port + 2, configs={"exactly.once.source.support": exactly_once, "session.timeout.ms": 6000,
                                                "heartbeat.interval.ms": 500, "offset.flush.interval.ms": 100}).start()
     worker.create("in", pg.source("db") | ONLY_ID)
@@ -46,7 +45,7 @@ def test_interrupted(start_node, port, check, phase, exactly_once, rows=400000):
     worker.kill()
     assert node.start()
     check("the kills came in the middle", until(lambda: end_offset(broker, "db.public.t")) < rows)
-    subprocess.run([*quota, "--delete-config", "producer_byte_rate"], check=True, capture_output=True)
+    throttle_source(broker, None)
     worker.start()
     assert until(pg.slots_have_passed(), 900), worker.output()
     counts, peak = count_ids(broker, rows), max(peak, worker.peak_mib())
@@ -54,6 +53,17 @@ def test_interrupted(start_node, port, check, phase, exactly_once, rows=400000):
     if exactly_once == "enabled":
         check.equal("none is repeated", counts.count(1), rows)
     check("memory stays below 64 MiB", peak < 64, f"{peak:.0f} MiB")
+
+
+def test_large_buffer(start_node, port, check, rows=150000):
+    node, pg, broker = start_node(*QUICK_GROUPS), Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql(f"CREATE TABLE t AS SELECT generate_series(1, {rows}) AS id")
+    throttle_source(broker, 1000)
+    worker = Worker(broker, port + 2, None, configs={"offset.flush.interval.ms": None}).start()
+    worker.create("in", pg.source("db", producer_override_buffer_memory=1 << 27) | ONLY_ID)
+    read = f'records_read_total{{connector="in",task="0"}} {rows}'
+    assert until(lambda: read in worker.call("GET", "/metrics")[1] or "restarts" in worker.output()) and node.runs()
+    check("buffer.memory is the queue's only limit", "restarts" not in worker.output())
 
 
 def test_value(start_node, port, check, megabytes=100):

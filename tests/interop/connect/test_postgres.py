@@ -1,5 +1,12 @@
 """The PostgreSQL source, alone and with the sink behind it."""
-from connect_lib import QUICK_GROUPS, Postgres, Worker, payloads
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from connect_lib import QUICK_GROUPS, Postgres, Worker, payloads, read_topic
 from pg_workload import CHANGED_BY_SINK, EXTENSIONS, SCHEMA, TOASTED, TYPES, column, every_value, workload
 from waiting import until
 
@@ -46,3 +53,89 @@ def test_slot_faults(start_node, port, check):
     assert worker.call("POST", "/connectors/in/tasks/0/restart")[0] == 204
     check("so does a missing slot", until(lambda: "does not exist" in worker.tasks("in")[0].get("trace", "")))
     check.equal("it is not created again", pg.sql("SELECT count(*) FROM pg_replication_slots"), "0")
+
+
+@pytest.fixture
+def streaming(start_node, port):
+    """PostgreSQL, the broker's address, and a worker whose connector "in" has read the row 1 of the table t."""
+    start_node(*QUICK_GROUPS)
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql("CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL DEFAULT 7); INSERT INTO t VALUES (1)")
+    worker = Worker(broker, port + 2, configs={"offset.flush.interval.ms": 100}).start()
+    worker.create("in", pg.source("db", errors_retry_delay_max_ms=300))
+    assert until(pg.streams), worker.output()
+    return pg, broker, worker
+
+
+def promote(pg):
+    """Starts a stopped server on a new timeline."""
+    Path(pg.data, "standby.signal").touch()
+    pg.start()
+    assert pg.sql("SELECT pg_promote()") == "t"
+
+
+@pytest.mark.parametrize("how", ["promoted", "restored"])
+def test_lost_wal(streaming, check, how):
+    """The server and its slot go back to an older copy, and new changes reuse the LSNs of lost ones."""
+    pg, _, worker = streaming
+    pg.crash()
+    subprocess.run(["cp", "-a", pg.data, "older"], check=True)
+    pg.start()
+    pg.sql("INSERT INTO t SELECT generate_series(2, 1000)")
+    assert until(pg.slots_have_passed())
+    worker.stop()
+    pg.crash()
+    shutil.rmtree(pg.data)
+    shutil.move("older", pg.data)
+    if how == "promoted":
+        promote(pg)
+    else:
+        pg.start()
+        worker.start().await_state("in", "FAILED")
+        worker.stop()
+    pg.sql("INSERT INTO t SELECT generate_series(2000, 20000)")
+    trace = worker.start().await_state("in", "FAILED")[0]["trace"]
+    check("the task fails although the WAL has passed the offset", ("timeline 2" if how == "promoted" else "end before") in trace, trace)
+
+
+def test_complete_failover(streaming, check):
+    pg, broker, worker = streaming
+    worker.stop()
+    pg.sql("INSERT INTO t VALUES (2)")
+    pg.crash()
+    promote(pg)
+    pg.sql("INSERT INTO t VALUES (3)")
+    worker.start()
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("the source goes on in the new timeline", [e["after"]["id"] for e in payloads(broker, "db.public.t")], [1, 2, 3])
+    check.equal("its offset names that", worker.offsets("in")[0]["offset"]["timeline"], 2)
+
+
+def test_newer_catalog(streaming, check):
+    pg, broker, worker = streaming
+    worker.stop()
+    pg.sql("DELETE FROM t; ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, n); INSERT INTO t VALUES (2)")
+    worker.start()
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("each change has the key of its time", [json.loads(r.key)["payload"] for r in read_topic(broker, "db.public.t")],
+                [{"id": 1}] * 3 + [{"id": 2, "n": 7}])
+
+
+def test_snapshot_always(streaming, check):
+    pg, broker, worker = streaming
+    worker.call("PUT", "/connectors/in/pause")
+    worker.await_state("in", "PAUSED")
+    pg.sql("DELETE FROM t; INSERT INTO t VALUES (2)")
+    worker.create("in", pg.source("db", snapshot_mode="always"))
+    worker.call("PUT", "/connectors/in/resume")
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("a new snapshot hides no delete", [e["op"] for e in payloads(broker, "db.public.t")], ["r", "r", "d", "c"])
+
+
+def test_probe(streaming, check):
+    pg, _, worker = streaming
+    pg.sql("""CREATE DOMAIN area AS box; CREATE TABLE shapes (a area[], c circle, p point);
+              SELECT pg_create_logical_replication_slot('other', 'test_decoding')""")
+    status, body = worker.call("PUT", "/connectors/other/config", pg.source("other", column_exclude_list="public.shapes.c"))
+    check("an unsupported column and another plugin's slot are reported", status == 400 and all(
+        text in body["message"] for text in ("2 error(s)", "public.shapes.a has the type box", "not pgoutput")), body)

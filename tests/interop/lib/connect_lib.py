@@ -252,3 +252,10 @@ def end_offset(bootstrap: str, topic: str) -> int:
     found = subprocess.run(["kcat", "-b", bootstrap, "-Q", "-t", f"{topic}:0:-1", "-X", "isolation.level=read_uncommitted"],
                            capture_output=True, text=True).stdout.split()
     return max(int(found[-1]), 0) if found else 0
+
+
+def throttle_source(bootstrap: str, bytes_per_second: int | None) -> None:
+    """Sets or removes a quota for the producer of the connector "in"."""
+    change = ["--add-config", f"producer_byte_rate={bytes_per_second}"] if bytes_per_second else ["--delete-config", "producer_byte_rate"]
+    subprocess.run([ROOKERY, "configs", "--bootstrap-server", bootstrap, "--alter", "--client", "connector-producer-in-0", *change],
+                   check=True, capture_output=True)
