@@ -214,8 +214,9 @@ stop_debezium(void)
 		connect_put_member_int(&m.offset, "lsn_commit", (int64_t)commit_lsn);
 	bool lags = !was_restarted && below(4) == 0;
 	connect_put_member_int(&m.offset, "lsn_proc", (int64_t)(lags ? lsn - 8 : lsn));
+	uint32_t overcount = c->lsn == t->changes[0].lsn && c->nth > 1 ? below(3) : 0;
 	if (below(3) != 0)
-		connect_put_member_int(&m.offset, "lsn_events_processed", lags ? 1 + below(4) : c->nth);
+		connect_put_member_int(&m.offset, "lsn_events_processed", lags ? 1 + below(4) : c->nth + overcount);
 	connect_put_char(&m.offset, '}');
 	return true;
 }

@@ -159,6 +159,9 @@ connect_pg_cursor_change(struct connect_pg_cursor *c, uint64_t lsn)
 	struct connect_pg_position *p = &c->position;
 
 	rk_assert(c->is_in_transaction);
+	/* After a restart of its own, Debezium can overcount the changes that share the LSN of their BEGIN. */
+	if (c->count == 0 && lsn == p->change_lsn && !p->is_change_whole && p->change_count > 1)
+		p->change_count = 1;
 	c->count = lsn == c->lsn ? c->count + 1 : 1;
 	c->lsn = lsn;
 	/* Skipping ends with the first emitted change: after a repeated one, all that follow it must be repeated too. */

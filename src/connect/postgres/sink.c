@@ -12,6 +12,7 @@ struct statement {
 	const char **parameters;
 	int count;
 	uint32_t index; /* of its record in the batch */
+	struct statement *if_missing; /* runs if this UPDATE finds no row; may be NULL */
 };
 
 struct sink {
@@ -189,9 +190,32 @@ ensure_table(struct sink *k, struct connect_pg_row *row)
 /* --- batches */
 
 static bool
+build_statement(struct sink *k, const struct connect_pg_row *row, enum connect_pg_write_mode mode, struct statement *st)
+{
+	const char *previous = k->count > 0 ? k->statements[k->count - 1].sql : "";
+
+	st->parameters = connect_alloc(&k->arena, row->count + 1, sizeof *st->parameters);
+	for (const struct connect_pg_cell *c = row->cells; c < row->cells + row->count; c++) {
+		bool is_null = c->datum.value.type == CONNECT_NULL;
+		connect_buffer_clear(&k->text);
+		if (!is_null && !connect_pg_put_value(&k->text, c->datum, k->options.is_debezium, k->pg.error))
+			return connect_wrap(k->pg.error, "Column %s", c->column);
+		if (k->text.len >= 1 << 30)
+			return connect_fail(k->pg.error, "The value of the column %s is larger than 1 GiB", c->column);
+		st->parameters[st->count++] = is_null ? NULL : connect_copy(&k->arena, connect_buffer_str(&k->text));
+	}
+	connect_buffer_clear(&k->text);
+	connect_pg_put_statement(&k->text, mode, row);
+	struct rk_str sql = connect_buffer_str(&k->text);
+	st->sql = rk_str_is(sql, previous) ? previous : connect_copy(&k->arena, sql);
+	return true;
+}
+
+static bool
 put(struct connect_session *s, const struct connect_record *r)
 {
 	struct sink *k = s->state;
+	struct statement st = { .index = connect_sink_index(s) };
 	struct connect_pg_row row;
 
 	if (!connect_pg_row_of(&k->options, r, &s->context.arena, &row, k->pg.error)
@@ -199,21 +223,14 @@ put(struct connect_session *s, const struct connect_record *r)
 		return false;
 	if (row.action == CONNECT_PG_IGNORE)
 		return true;
-	struct statement st = { .parameters = connect_alloc(&k->arena, row.count + 1, sizeof *st.parameters),
-	    .index = connect_sink_index(s) };
-	for (const struct connect_pg_cell *c = row.cells; c < row.cells + row.count; c++) {
-		bool is_null = c->datum.value.type == CONNECT_NULL;
-		connect_buffer_clear(&k->text);
-		if (!is_null && !connect_pg_put_value(&k->text, c->datum, k->options.is_debezium, k->pg.error))
-			return connect_wrap(k->pg.error, "Column %s", c->column);
-		if (k->text.len >= 1 << 30)
-			return connect_fail(k->pg.error, "The value of the column %s is larger than 1 GiB", c->column);
-		st.parameters[st.count++] = is_null ? NULL : connect_copy(&k->arena, connect_buffer_str(&k->text));
-	}
-	connect_buffer_clear(&k->text);
-	connect_pg_put_statement(&k->text, &k->options, &row);
-	st.sql = k->count > 0 && rk_str_is(connect_buffer_str(&k->text), k->statements[k->count - 1].sql)
-	    ? k->statements[k->count - 1].sql : connect_copy(&k->arena, connect_buffer_str(&k->text));
+	/* An upsert checks a placeholder against the table's constraints even if the row exists, so it comes second. */
+	struct connect_pg_row changed = connect_pg_changed_cells(&row, &s->context.arena);
+	bool is_partial = changed.count < row.count;
+	if (is_partial && k->options.mode == CONNECT_PG_UPSERT)
+		st.if_missing = connect_new(&k->arena, struct statement);
+	if (!build_statement(k, &changed, is_partial ? CONNECT_PG_UPDATE : k->options.mode, &st)
+	    || (st.if_missing != NULL && !build_statement(k, &row, CONNECT_PG_UPSERT, st.if_missing)))
+		return false;
 	connect_append(&k->arena, k->statements, k->count) = st;
 	const char *topic = connect_sink_topic(s);
 	int64_t lock = (int64_t)(rk_hash(topic, strlen(topic), rk_hash(s->connector.name, strlen(s->connector.name),
@@ -257,16 +274,18 @@ begin(struct sink *k)
 		return false;
 	if (connect_pg_execute(&k->pg, sql))
 		return connect_sink_owns_partitions(k->session);
-	return strcmp(k->pg.sqlstate, "55P03") == 0 && evict_predecessor(k, locks);
+	bool has_timed_out = strcmp(k->pg.sqlstate, "55P03") == 0 || strcmp(k->pg.sqlstate, "57014") == 0;
+	return has_timed_out && evict_predecessor(k, locks);
 }
 
-/* Sends the statements in one pipeline. */
+/* Sends the statements in one pipeline. *has_missed tells whether an UPDATE found no row. */
 static bool
-execute(struct sink *k, const struct statement *statements, uint32_t count)
+execute(struct sink *k, const struct statement *statements, uint32_t count, bool *has_missed)
 {
 	PGconn *conn = k->pg.conn;
 	bool good = PQenterPipelineMode(conn), is_done = false;
 
+	*has_missed = false;
 	for (const struct statement *st = statements; good && st < statements + count; st++)
 		good = ((st > statements && st->sql == st[-1].sql) || PQsendPrepare(conn, "", st->sql, 0, NULL))
 		    && PQsendQueryPrepared(conn, "", st->count, st->parameters, NULL, NULL, 0);
@@ -278,6 +297,7 @@ execute(struct sink *k, const struct statement *statements, uint32_t count)
 		if (!connect_pg_next_result(&k->pg, &r))
 			return false;
 		is_done = r != NULL && PQresultStatus(r) == PGRES_PIPELINE_SYNC;
+		*has_missed |= r != NULL && strcmp(PQcmdStatus(r), "UPDATE 0") == 0;
 		if (good && r != NULL && !is_done && PQresultStatus(r) != PGRES_COMMAND_OK)
 			good = connect_pg_fail(&k->pg, r);
 	}
@@ -293,15 +313,18 @@ is_data_error(const struct connect_error *e)
 	return !e->retriable && !e->is_fatal;
 }
 
-/* Finds the records that PostgreSQL rejects, and writes the others. */
+/* Starts the batch again. It finds the records that PostgreSQL rejects or whose row is missing, and writes the rest. */
 static bool
 execute_singly(struct sink *k)
 {
 	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !begin(k) || !connect_pg_execute(&k->pg, "SAVEPOINT record"))
 		return false;
 	for (uint32_t i = 0; i < k->count; i++) {
-		bool written = execute(k, &k->statements[i], 1);
-		if (!written && (!is_data_error(k->pg.error) || !connect_sink_reject(k->session, k->statements[i].index)))
+		const struct statement *st = &k->statements[i];
+		bool has_missed, written = execute(k, st, 1, &has_missed);
+		if (written && has_missed && st->if_missing != NULL)
+			written = execute(k, st->if_missing, 1, &has_missed);
+		if (!written && (!is_data_error(k->pg.error) || !connect_sink_reject(k->session, st->index)))
 			return false;
 		if (!connect_pg_execute(&k->pg, written ? "RELEASE record; SAVEPOINT record" : "ROLLBACK TO record"))
 			return false;
@@ -310,14 +333,22 @@ execute_singly(struct sink *k)
 }
 
 static bool
+execute_batch(struct sink *k)
+{
+	bool has_missed;
+
+	if (!execute(k, k->statements, k->count, &has_missed))
+		return is_data_error(k->pg.error) && execute_singly(k);
+	return !has_missed || k->options.mode != CONNECT_PG_UPSERT || execute_singly(k);
+}
+
+static bool
 flush(struct connect_session *s, bool *is_durable)
 {
 	struct sink *k = s->state;
 
 	*is_durable = true;
-	if (k->count > 0 && !(begin(k) && (execute(k, k->statements, k->count) || (is_data_error(k->pg.error)
-	    && execute_singly(k)))
-	    && connect_pg_execute(&k->pg, "COMMIT")))
+	if (k->count > 0 && !(begin(k) && execute_batch(k) && connect_pg_execute(&k->pg, "COMMIT")))
 		return false;
 	rk_arena_reset(&k->arena);
 	connect_buffer_clear(&k->text);

@@ -7,11 +7,12 @@ enum { CONNECT_PG_DEBEZIUM_SINK, CONNECT_PG_CONFLUENT_SINK }; /* the plugins' va
 
 /* --- sink_config.c. The enums are in the order of the choices of their keys. */
 
+enum connect_pg_write_mode { CONNECT_PG_INSERT, CONNECT_PG_UPSERT, CONNECT_PG_UPDATE };
 struct connect_pg_sink_options {
 	struct cmd_props connection; /* libpq's parameters */
 	const char *search_path;     /* NULL: the role's */
 	bool is_debezium;            /* it reads change events, and knows Debezium's logical types */
-	enum { CONNECT_PG_INSERT, CONNECT_PG_UPSERT, CONNECT_PG_UPDATE } mode;
+	enum connect_pg_write_mode mode;
 	enum { CONNECT_PG_NO_KEY, CONNECT_PG_KAFKA_KEY, CONNECT_PG_RECORD_KEY, CONNECT_PG_VALUE_KEY } key_mode;
 	struct connect_list key_fields, included, excluded;
 	const char *table_format;
@@ -48,9 +49,9 @@ struct connect_pg_row {
 rk_must_use bool connect_pg_row_of(const struct connect_pg_sink_options *, const struct connect_record *,
     struct rk_arena *,
     struct connect_pg_row *, struct connect_error *);
+struct connect_pg_row connect_pg_changed_cells(const struct connect_pg_row *, struct rk_arena *);
 /* Its parameters are the cells. */
-void connect_pg_put_statement(struct connect_buffer *, const struct connect_pg_sink_options *,
-    const struct connect_pg_row *);
+void connect_pg_put_statement(struct connect_buffer *, enum connect_pg_write_mode, const struct connect_pg_row *);
 /* A column's name, type, default and constraint. */
 rk_must_use bool connect_pg_put_definition(struct connect_buffer *, const struct connect_pg_sink_options *,
     const struct connect_pg_cell *, bool is_key, struct rk_arena *, struct connect_error *);

@@ -157,11 +157,11 @@ add_values(const struct builder *b, struct connect_value value)
 		add_cell(b, f->name.at, (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults
 		    || !f->schema->is_optional) });
 		struct connect_pg_cell *cell = &row->cells[row->count - 1];
-		cell->is_unchanged = is_unchanged(b, f->name, cell->datum.value);
-		bool is_left_out = cell->is_unchanged && o->mode == CONNECT_PG_UPDATE;
+		cell->is_unchanged = o->mode != CONNECT_PG_INSERT && is_unchanged(b, f->name, cell->datum.value);
+		bool is_key = false;
 		for (uint32_t k = 0; k < row->key_count; k++)
-			is_left_out |= strcmp(row->cells[k].column, cell->column) == 0;
-		row->count -= is_left_out;
+			is_key |= strcmp(row->cells[k].column, cell->column) == 0;
+		row->count -= is_key;
 	}
 	return (row->count > 0 && row->count <= COLUMNS_MAX) || connect_fail(b->error, "A row must have 1 to %d columns",
 	    COLUMNS_MAX);
@@ -194,6 +194,18 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 		return false;
 	row->key_count = row->count;
 	return row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value);
+}
+
+struct connect_pg_row
+connect_pg_changed_cells(const struct connect_pg_row *row, struct rk_arena *a)
+{
+	struct connect_pg_row changed = { row->action, row->table, connect_alloc(a, row->count, sizeof *row->cells), 0,
+		row->key_count };
+
+	for (uint32_t i = 0; i < row->count; i++)
+		if (!row->cells[i].is_unchanged)
+			changed.cells[changed.count++] = row->cells[i];
+	return changed;
 }
 
 /* --- SQL */
@@ -242,15 +254,14 @@ put_insert(struct connect_buffer *b, const struct connect_pg_row *row, bool is_u
 }
 
 void
-connect_pg_put_statement(struct connect_buffer *b, const struct connect_pg_sink_options *o,
-    const struct connect_pg_row *row)
+connect_pg_put_statement(struct connect_buffer *b, enum connect_pg_write_mode mode, const struct connect_pg_row *row)
 {
 	if (row->action == CONNECT_PG_TRUNCATE) {
 		connect_put_format(b, "TRUNCATE %s", row->table);
 		return;
 	}
-	if (row->action == CONNECT_PG_WRITE && o->mode != CONNECT_PG_UPDATE) {
-		put_insert(b, row, o->mode == CONNECT_PG_UPSERT);
+	if (row->action == CONNECT_PG_WRITE && mode != CONNECT_PG_UPDATE) {
+		put_insert(b, row, mode == CONNECT_PG_UPSERT);
 		return;
 	}
 	connect_put_format(b, row->action == CONNECT_PG_DELETE ? "DELETE FROM %s" : "UPDATE %s SET ", row->table);

@@ -204,7 +204,7 @@ connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_d
 		put_moment(b, d.schema->logical == CONNECT_LOGICAL_TIME ? TIME : TIMESTAMP, v.integer, 1000);
 	} else if (v.type == CONNECT_STRING && rk_str_is(v.text, CONNECT_UNAVAILABLE_VALUE)
 	    && connect_schema_is(d.schema, "io.debezium.data.Json")) {
-		connect_put_json_str(b, v.text); /* PostgreSQL parses the placeholder even if it keeps the old value */
+		connect_put_json_str(b, v.text); /* the bare placeholder is not valid JSON */
 	} else if (v.type == CONNECT_BYTES) {
 		connect_put_text(b, "\\x");
 		for (int32_t i = 0; i < v.text.len; i++)

@@ -29,15 +29,19 @@ check_offset(struct connect_connector *c, const struct rk_json *partition, const
 
 /* --- starting */
 
-/* The WAL will grow past the offset again, so the offset must record that it did not. A standby may only be behind. */
+/* The WAL will grow past the offset again, so the offset must record that it did not. If the offset names no
+ * system, this may simply be the wrong server. */
 static bool
 record_rewind(struct connect_pg_source *src)
 {
 	struct connect_pg_history *history = &src->cursor.position.history;
+	bool names_system = history->system_id != 0;
 
 	if (!connect_pg_open_replication(src))
 		return false;
-	if (history->timeline == 0)
+	if (history->timeline == 0 && !history->was_rewound)
+		return connect_retry(src->error, "The standby has not replayed the WAL up to the stored offset yet");
+	if (!names_system)
 		return true;
 	history->was_rewound = true;
 	return connect_source_commit(src->session);

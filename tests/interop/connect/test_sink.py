@@ -73,7 +73,7 @@ def test_modes(site, check):
 
 
 def test_unchanged_values(site, check):
-    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, n int, big text NOT NULL)")
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, n int, big text NOT NULL, CHECK (id = 2 OR length(big) < 10))")
     site.send("t", (1, {"n": 1, "big": "kept"}), (1, {"n": 2, "big": UNCHANGED}), (2, {"n": 3, "big": UNCHANGED}))
     site.create("t")
     check.equal("a placeholder keeps the old value, and loses no new row", site.rows("t"),
@@ -103,9 +103,11 @@ def test_rejected_rows(site, check):
     check.equal("the rejected ones are dead letters", sorted(p["a"] for p in payloads(site.broker, "dead")), sorted(values[1:4]))
 
 
-def test_stuck_predecessor(site, check):
+@pytest.mark.parametrize("statement_timeout", ["0", "5s"])
+def test_stuck_predecessor(site, check, statement_timeout):
     site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, a text)")
     holder = site.pg.session()
+    site.pg.sql(f"ALTER ROLE postgres SET statement_timeout = '{statement_timeout}'")
     holder("BEGIN; LOCK TABLE t;")
     site.send("t", (1, {"a": "x"}))
     site.create("t")
