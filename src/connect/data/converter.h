@@ -36,6 +36,9 @@ rk_must_use bool connect_json_to_schema(struct rk_arena *, const struct rk_json 
     struct connect_error *);
 rk_must_use bool connect_json_to_value(struct connect_json_options, struct rk_arena *, const struct connect_schema *,
     const struct rk_json *, struct connect_value *, struct connect_error *);
+/* Reads the value for the datum's schema, as a part of the current record. All parts share one limit on expansion. */
+rk_must_use bool connect_json_to_datum(struct connect_json_options, struct connect_context *, const struct rk_json *,
+    struct connect_datum *);
 /* Parses a schema's text, once for each text. The result lives in the context's cache. */
 rk_must_use bool connect_json_cached_schema(struct connect_context *, struct rk_str text,
     const struct connect_schema **);

@@ -313,6 +313,7 @@ void
 connect_context_next(struct connect_context *c)
 {
 	rk_arena_reset(&c->arena);
+	c->expansion_bytes = 0;
 	if (c->cache.used > CACHE_BYTES_MAX)
 		clear_cache(c);
 }

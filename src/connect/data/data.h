@@ -71,6 +71,8 @@ struct connect_schema {
 	int32_t version, scale;
 	const char *name, *doc; /* NULL: none */
 	struct connect_value fallback; /* the default; null: none */
+	/* Only for the JSON reader: the expanded size of the default, and that of all defaults including the children's. */
+	size_t fallback_bytes, all_fallbacks_bytes;
 	struct connect_parameter *parameters;
 	struct connect_field *fields;
 	uint32_t parameter_count, field_count;
@@ -180,6 +182,7 @@ void connect_record_add_header(struct rk_arena *, struct connect_record *, const
 
 struct connect_context {
 	struct rk_arena arena; /* the current record */
+	size_t expansion_bytes; /* how much larger than its input the current record can be when it is written */
 	struct connect_error error;
 	/* Schemas and other results that are derived from a schema, in an arena of their own. */
 	struct rk_arena cache;

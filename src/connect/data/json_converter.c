@@ -80,7 +80,7 @@ decode(void *state, struct connect_context *c, struct rk_str bytes, struct conne
 			return false;
 		j = payload;
 	}
-	return connect_json_to_value(v->options, &c->arena, d->schema, j, &d->value, &c->error);
+	return connect_json_to_datum(v->options, c, j, d);
 }
 
 const struct connect_converter_ops connect_json_converter = { create, encode, decode };

@@ -6,16 +6,26 @@
 #include "src/connect/data/converter.h"
 #include "src/connect/data/number.h"
 
-/* A struct has a value for each field even if its object is empty, so the document's size does not bound them. */
-enum { DEPTH_MAX = 200, VALUES_BYTES_MAX = 512 << 20 };
+/* A value can be much larger than its document: a null stands for a default, a struct has the fields that its object
+ * omits, and a decimal's scale stands for zeros. The reader limits this expansion, so that no writer has to. */
+enum { DEPTH_MAX = 200, EXPANSION_BYTES_MAX = 64 << 20 };
 
 struct reader {
 	struct connect_json_options options;
 	struct rk_arena *arena;
 	struct connect_error *error;
-	size_t arena_max;
+	size_t expansion_bytes;
+	bool is_in_schema; /* its values are defaults, so all their bytes count as expansion */
 	int depth;
 };
+
+static bool
+expand(struct reader *r, size_t bytes)
+{
+	r->expansion_bytes += bytes;
+	return r->expansion_bytes <= EXPANSION_BYTES_MAX
+	    || connect_fail(r->error, "Defaults, omitted fields and decimal scales add more than 64 MiB to the record");
+}
 
 static bool
 mismatch(struct reader *r, const struct connect_schema *s, const struct rk_json *j)
@@ -40,6 +50,8 @@ read_struct(struct reader *r, const struct connect_schema *s, const struct rk_js
 	for (uint32_t i = 0; i < s->field_count; i++) {
 		const struct connect_field *f = &s->fields[i];
 		const struct rk_json *m = next != NULL && rk_str_eq(next->name, f->name) ? next : rk_json_get(j, f->name.at);
+		if (m == NULL && !expand(r, sizeof *v + (size_t)f->name.len))
+			return false;
 		if (!read_value(r, f->schema, m, &v->items[i]))
 			return connect_wrap(r->error, "Field %.200s", f->name.at);
 		next = m == NULL ? next : m->next;
@@ -142,24 +154,42 @@ read_typed(struct reader *r, const struct connect_schema *s, const struct rk_jso
 static bool
 read_value(struct reader *r, const struct connect_schema *s, const struct rk_json *j, struct connect_value *v)
 {
+	if (r->is_in_schema && j != NULL && !expand(r, sizeof *v + (size_t)(rk_max(j->name.len, 0) + rk_max(j->text.len, 0))))
+		return false;
 	if (j == NULL || j->kind == RK_JSON_NULL) {
+		/* Even without use_defaults, a transformation or a sink may put the default in. */
+		if (s != NULL && !expand(r, s->fallback_bytes))
+			return false;
 		*v = s != NULL && r->options.use_defaults ? s->fallback : CONNECT_NULL_VALUE;
 		return s == NULL || s->is_optional || v->type != CONNECT_NULL
 		    || connect_fail(r->error, "Invalid null value for required %s field", connect_type_name(s->type));
 	}
-	if (r->depth == DEPTH_MAX || r->arena->used > r->arena_max)
-		return connect_fail(r->error, "The value has more than %d levels, or needs more than 512 MiB of memory", DEPTH_MAX);
+	if (r->depth == DEPTH_MAX)
+		return connect_fail(r->error, "The value has more than %d levels", DEPTH_MAX);
 	r->depth++;
 	bool good = s == NULL ? read_schemaless(r, j, v) : read_typed(r, s, j, v);
 	r->depth--;
-	return good;
+	return good && (v->type != CONNECT_DECIMAL || expand(r, (size_t)llabs(v->scale)));
 }
 
 bool
 connect_json_to_value(struct connect_json_options options, struct rk_arena *a, const struct connect_schema *s,
     const struct rk_json *j, struct connect_value *v, struct connect_error *e)
 {
-	return read_value(&(struct reader){ options, a, e, a->used + VALUES_BYTES_MAX, 0 }, s, j, v);
+	return read_value(&(struct reader){ options, a, .error = e }, s, j, v);
+}
+
+bool
+connect_json_to_datum(struct connect_json_options options, struct connect_context *c, const struct rk_json *j,
+    struct connect_datum *d)
+{
+	struct reader r = { options, &c->arena, &c->error, .expansion_bytes = c->expansion_bytes };
+
+	/* A writer may repeat the schema for each record. */
+	if ((d->schema != NULL && !expand(&r, d->schema->all_fallbacks_bytes)) || !read_value(&r, d->schema, j, &d->value))
+		return false;
+	c->expansion_bytes = r.expansion_bytes;
+	return true;
 }
 
 /* --- schemas */
@@ -212,9 +242,11 @@ read_details(struct reader *r, const struct rk_json *j, struct connect_schema *s
 	}
 	if (fallback == NULL)
 		return true;
+	size_t before = r->expansion_bytes;
 	if (!read_value(r, s, fallback, &n))
 		return connect_wrap(r->error, "Invalid default value");
 	s->fallback = n;
+	s->fallback_bytes = r->expansion_bytes - before;
 	return true;
 }
 
@@ -233,10 +265,12 @@ read_schema(struct reader *r, const struct rk_json *j, const struct connect_sche
 	if (r->depth == DEPTH_MAX)
 		return connect_fail(r->error, "The schema has more than %d levels", DEPTH_MAX);
 	struct connect_schema *s = connect_schema_new(r->arena, type, connect_json_true(j, "optional"));
+	size_t before = r->expansion_bytes;
 	*out = s;
 	r->depth++;
 	bool good = read_children(r, j, s) && read_details(r, j, s);
 	r->depth--;
+	s->all_fallbacks_bytes = r->expansion_bytes - before;
 	return good;
 }
 
@@ -246,7 +280,7 @@ connect_json_to_schema(struct rk_arena *a, const struct rk_json *j, const struct
 {
 	*s = NULL;
 	return j == NULL || j->kind == RK_JSON_NULL
-	    || read_schema(&(struct reader){ { .use_defaults = true }, a, e, a->used + VALUES_BYTES_MAX, 0 }, j, s);
+	    || read_schema(&(struct reader){ { .use_defaults = true }, a, e, .is_in_schema = true }, j, s);
 }
 
 struct rk_str

@@ -14,7 +14,7 @@ read_datum(struct connect_context *c, struct rk_str line, const struct rk_json *
 
 	*d = (struct connect_datum){ 0 };
 	return ((schema == NULL || connect_json_cached_schema(c, connect_json_source(line, schema), &d->schema))
-	    && connect_json_to_value(options, &c->arena, d->schema, rk_json_get(j, name), &d->value, &c->error))
+	    && connect_json_to_datum(options, c, rk_json_get(j, name), d))
 	    || connect_wrap(&c->error, "Invalid %s", name);
 }
 

@@ -108,6 +108,21 @@ decode_headers(struct connect_session *s, const rd_kafka_message_t *m, struct co
 	return true;
 }
 
+static size_t
+message_bytes(const rd_kafka_message_t *m)
+{
+	size_t bytes = m->key_len + m->len, len;
+	rd_kafka_headers_t *headers;
+	const char *name;
+	const void *value;
+
+	if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return bytes;
+	for (size_t i = 0; rd_kafka_header_get_all(headers, i, &name, &value, &len) == RD_KAFKA_RESP_ERR_NO_ERROR; i++)
+		bytes += sizeof(struct connect_header) + strlen(name) + len;
+	return bytes;
+}
+
 static bool
 process(struct sink *k, rd_kafka_message_t *m)
 {
@@ -117,7 +132,7 @@ process(struct sink *k, rd_kafka_message_t *m)
 	const char *class_name;
 
 	k->batch[k->count++] = m;
-	k->bytes += m->len + m->key_len;
+	k->bytes += message_bytes(m);
 	connect_context_next(&s->context);
 	connect_session_count(s, CONNECT_METRIC_READ);
 	if (!decode(s, &c->key, m->key, m->key_len, &r.key))
@@ -130,6 +145,7 @@ process(struct sink *k, rd_kafka_message_t *m)
 		return reject(k, m, "TRANSFORMATION", class_name);
 	if (r.is_dropped)
 		return true;
+	k->bytes += s->context.expansion_bytes;
 	if (!connect_session_ops(s)->put(s, &r))
 		return reject(k, m, "TASK_PUT", c->plugin->name);
 	connect_session_count(s, CONNECT_METRIC_WRITTEN);
