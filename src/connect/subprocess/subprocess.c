@@ -10,7 +10,7 @@ struct process {
 	char last_log[LOG_LINE_MAX + 1];
 	bool has_uncovered_records; /* since the last checkpoint */
 	bool has_new_checkpoint;    /* since the last commit */
-	bool is_flushed;
+	bool awaits_flushed;
 };
 
 static bool
@@ -136,11 +136,16 @@ handle_line(struct connect_session *s, struct process *p, struct rk_str line)
 	if (is_source == (m.type == CONNECT_MESSAGE_FLUSHED))
 		return connect_fail(&s->context.error, "The connector's program sent a message of a %s", is_source ? "sink"
 		    : "source");
-	p->is_flushed = m.type == CONNECT_MESSAGE_FLUSHED;
+	if (m.type == CONNECT_MESSAGE_FLUSHED) {
+		if (!p->awaits_flushed || p->out.len > 0)
+			return connect_fail(&s->context.error, "The connector's program sent flushed without a flush request");
+		p->awaits_flushed = false;
+		return true;
+	}
 	p->has_uncovered_records = m.type == CONNECT_MESSAGE_RECORD;
 	p->has_new_checkpoint |= m.type == CONNECT_MESSAGE_CHECKPOINT;
 	return m.type == CONNECT_MESSAGE_RECORD ? connect_source_emit(s, &m.record)
-	    : p->is_flushed || connect_source_checkpoint(s, m.partition, m.offset);
+	    : connect_source_checkpoint(s, m.partition, m.offset);
 }
 
 /* With exactly-once it returns at each checkpoint, because a transaction can only end there. */
@@ -200,13 +205,11 @@ flush(struct connect_session *s, bool *is_durable)
 	struct process *p = s->state;
 	struct connect_idle idle;
 
-	p->is_flushed = false;
+	p->awaits_flushed = *is_durable;
 	if (*is_durable)
 		connect_put_text(&p->out, "{\"type\":\"flush\"}\n");
 	for (enum connect_poll result; (result = poll_program(s, &idle)) != CONNECT_POLL_FAILED;) {
-		if (p->is_flushed && (!*is_durable || p->out.len > 0))
-			return connect_fail(&s->context.error, "The connector's program sent flushed without a flush request");
-		if (p->out.len == 0 && p->is_flushed == *is_durable)
+		if (p->out.len == 0 && !p->awaits_flushed)
 			return true;
 		if (!connect_session_wait_to_finish(s, idle.watch, result == CONNECT_POLL_IDLE ? 3 : 0,
 		    result == CONNECT_POLL_IDLE ? INT64_MAX : 0))
@@ -227,4 +230,4 @@ stop(struct connect_session *s)
 }
 
 const struct connect_connector_ops connect_subprocess_ops = { .start = start, .stop = stop, .poll = poll_program,
-	.can_commit = can_commit, .committed = committed, .put = put, .flush = flush };
+	.can_commit = can_commit, .committed = committed, .put = put, .flush = flush, .watch = poll_program };

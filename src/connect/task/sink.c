@@ -325,6 +325,21 @@ handle_error(struct sink *k, const rd_kafka_message_t *m)
 }
 
 static bool
+await_records(struct sink *k)
+{
+	const struct connect_connector_ops *ops = connect_session_ops(k->session);
+	struct connect_idle idle = { .until_ms = host_clock_ms() + POLL_MAX_MS };
+	struct host_watch all[1 + rk_countof(idle.watch)] = { { k->wakeup, .in = true } };
+	enum connect_poll result = ops->watch == NULL ? CONNECT_POLL_IDLE : ops->watch(k->session, &idle);
+
+	memcpy(all + 1, idle.watch, sizeof idle.watch);
+	if (result == CONNECT_POLL_IDLE)
+		(void)!connect_session_wait(k->session, all, 1 + idle.count,
+		    rk_min(rk_min(k->next_commit_ms, k->next_match_ms), idle.until_ms));
+	return result != CONNECT_POLL_FAILED;
+}
+
+static bool
 step(struct sink *k)
 {
 	bool is_idle = false;
@@ -352,10 +367,7 @@ step(struct sink *k)
 	rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(k->consumer.handle);
 	is_idle = is_idle && rd_kafka_queue_length(queue) == 0; /* a poll also returns nothing after a callback */
 	rd_kafka_queue_destroy(queue);
-	if (is_idle)
-		(void)!connect_session_wait(k->session, &(struct host_watch){ k->wakeup, .in = true }, 1,
-		    rk_min(rk_min(k->next_commit_ms, k->next_match_ms), host_clock_ms() + POLL_MAX_MS));
-	return true;
+	return !is_idle || await_records(k);
 }
 
 bool

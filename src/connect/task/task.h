@@ -30,7 +30,7 @@ bool connect_session_is_stopping(struct connect_session *);
 /* False once another worker may run this task. Check it before an effect that must not follow a successor's. */
 bool connect_session_is_owner(struct connect_session *);
 /* Returns when a descriptor is ready, the time has come, or the task is asked to stop. It returns false in the
- * last case, with a retriable error. There may be up to three watches. */
+ * last case, with a retriable error. There may be up to four watches. */
 rk_must_use bool connect_session_wait(struct connect_session *, struct host_watch *, uint32_t count, int64_t until_ms);
 /* The same for work that a stopping task should finish: it returns false only when the task is no longer the owner. It
  * may return early. */
@@ -41,7 +41,7 @@ void connect_session_gauge(struct connect_session *, enum connect_metric, int64_
 /* --- sources */
 
 enum connect_poll { CONNECT_POLL_FAILED, CONNECT_POLL_MORE, CONNECT_POLL_IDLE };
-/* What an idle source waits for. */
+/* What an idle plugin waits for. */
 struct connect_idle {
 	struct host_watch watch[3];
 	uint32_t count;
@@ -101,5 +101,7 @@ struct connect_connector_ops {
 	/* Ends a batch. *is_durable is true if an offset commit is due: then all records must become durable. Otherwise the
 	 * plugin sets it if they are durable anyway. */
 	bool (*flush)(struct connect_session *, bool *is_durable);
+	/* Optional. Called while there are no records, to attend to the external system without waiting. */
+	enum connect_poll (*watch)(struct connect_session *, struct connect_idle *);
 };
 #endif

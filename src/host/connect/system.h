@@ -43,7 +43,7 @@ struct host_watch {
 	bool in, out;  /* what to wait for */
 	bool is_ready; /* the result; also true after an error or a hang-up */
 };
-enum { HOST_WATCHES_MAX = 4 };
+enum { HOST_WATCHES_MAX = 5 };
 void host_fd_wait(struct host_watch *, uint32_t count, int64_t until_ms);
 /* As read(2) and write(2). */
 int64_t host_fd_read(int fd, void *, size_t len);
