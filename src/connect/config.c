@@ -8,6 +8,10 @@ connect_problem(struct connect_problems *p, const char *key, const char *fmt, ..
 	struct connect_error e;
 	va_list ap;
 
+	if (p->count == CONNECT_PROBLEMS_MAX) {
+		p->omitted++;
+		return;
+	}
 	va_start(ap, fmt);
 	vsnprintf(e.text, sizeof e.text, fmt, ap);
 	va_end(ap);
@@ -147,6 +151,16 @@ check_unsupported(const struct connect_config *c, const struct connect_key *k, s
 	}
 }
 
+static uint32_t
+count_items(struct rk_str list)
+{
+	uint32_t count = 1;
+
+	for (int32_t i = 0; i < list.len; i++)
+		count += list.at[i] == ',';
+	return count;
+}
+
 static void
 check_value(const struct connect_config *c, const struct connect_key *k, struct connect_problems *p)
 {
@@ -167,6 +181,8 @@ check_value(const struct connect_config *c, const struct connect_key *k, struct 
 		connect_config_invalid(c, p, k->name, "Value must be at least %" PRId64, k->least);
 	else if (k->type == CONNECT_KEY_BOOLEAN && choice_index("true, false", value) < 0)
 		connect_config_invalid(c, p, k->name, "Expected value to be either true or false");
+	else if (k->type == CONNECT_KEY_LIST && count_items(value) > CONNECT_LIST_ITEMS_MAX)
+		connect_config_invalid(c, p, k->name, "A list may have at most %d items", CONNECT_LIST_ITEMS_MAX);
 	else if (choice_index(k->others, value) >= 0)
 		connect_problem(p, key, "%s=%.*s is not supported by rookery. The supported values are: %s", key,
 		    CONNECT_SHOWN(value), k->choices);
@@ -177,11 +193,11 @@ check_value(const struct connect_config *c, const struct connect_key *k, struct 
 bool
 connect_config_check(const struct connect_config *c, struct connect_problems *p)
 {
-	uint32_t before = p->count;
+	uint32_t before = p->count + p->omitted;
 
 	for (const struct connect_key *k = c->keys; k != NULL && k->name != NULL; k++)
 		(k->doc == NULL ? check_unsupported : check_value)(c, k, p);
-	return p->count == before;
+	return p->count + p->omitted == before;
 }
 
 /* --- properties */

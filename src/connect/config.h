@@ -9,6 +9,7 @@
 #include "src/connect/base.h"
 
 enum { CONNECT_KEYS_MAX = 2000 }; /* in one connector's config */
+enum { CONNECT_LIST_ITEMS_MAX = 20000, CONNECT_PROBLEMS_MAX = 1000 };
 
 enum connect_key_type {
 	CONNECT_KEY_STRING,
@@ -41,6 +42,7 @@ struct connect_problems {
 	struct rk_arena *arena;
 	struct connect_problem *at;
 	uint32_t count;
+	uint32_t omitted; /* those past CONNECT_PROBLEMS_MAX */
 };
 void connect_problem(struct connect_problems *, const char *key, const char *fmt, ...) rk_format(3, 4);
 

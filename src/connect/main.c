@@ -213,7 +213,7 @@ static int
 run(int argc, char **argv)
 {
 	static struct files files;
-	struct connect_problems problems = { &arena, NULL, 0 };
+	struct connect_problems problems = { .arena = &arena };
 	struct connect_error e;
 	int at = 1;
 

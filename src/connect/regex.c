@@ -8,7 +8,6 @@ enum { STEPS_MAX = 1000000, HEAP_KIB_MAX = 4096 };
 
 struct connect_regex {
 	pcre2_code *code;
-	pcre2_match_data *match;
 	pcre2_match_context *limits;
 };
 
@@ -36,11 +35,15 @@ fail_with(struct connect_error *e, const char *what, int code)
 struct connect_regex *
 connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, struct connect_error *e)
 {
-	pcre2_general_context *memory = pcre2_general_context_create(from_arena, keep, a);
-	struct connect_regex *r = connect_new(a, struct connect_regex);
 	PCRE2_SIZE pos;
 	int error;
 
+	if (a->used > CONNECT_REGEX_ARENA_MAX) {
+		connect_fail(e, "The regular expressions need too much memory");
+		return NULL;
+	}
+	pcre2_general_context *memory = pcre2_general_context_create(from_arena, keep, a);
+	struct connect_regex *r = connect_new(a, struct connect_regex);
 	r->code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
 	    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | (ignore_case ? PCRE2_CASELESS : 0), &error, &pos,
 	    pcre2_compile_context_create(memory));
@@ -48,18 +51,30 @@ connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, str
 		fail_with(e, "Invalid regex", error);
 		return NULL;
 	}
-	r->match = pcre2_match_data_create_from_pattern(r->code, memory);
 	r->limits = pcre2_match_context_create(memory);
 	pcre2_set_match_limit(r->limits, STEPS_MAX);
 	pcre2_set_heap_limit(r->limits, HEAP_KIB_MAX);
 	return r;
 }
 
+/* PCRE2 keeps its backtracking memory in the match data, so that is on the heap and serves only one match. */
+static pcre2_match_data *
+new_match(const struct connect_regex *r)
+{
+	uint32_t groups = 0;
+
+	pcre2_pattern_info(r->code, PCRE2_INFO_CAPTURECOUNT, &groups);
+	pcre2_match_data *match = pcre2_match_data_create(groups + 1, NULL);
+	rk_assert(match != NULL);
+	return match;
+}
+
 static bool
-search(struct connect_regex *r, struct rk_str text, uint32_t options, bool *found, struct connect_error *e)
+search(struct connect_regex *r, pcre2_match_data *match, struct rk_str text, uint32_t options, bool *found,
+    struct connect_error *e)
 {
 	int result = pcre2_match(r->code, (PCRE2_SPTR)(text.len > 0 ? text.at : ""), (size_t)rk_max(text.len, 0), 0, options,
-	    r->match, r->limits);
+	    match, r->limits);
 
 	*found = result >= 0;
 	return *found || result == PCRE2_ERROR_NOMATCH || fail_with(e, "The regular expression is too complex", result);
@@ -68,14 +83,18 @@ search(struct connect_regex *r, struct rk_str text, uint32_t options, bool *foun
 bool
 connect_regex_match(struct connect_regex *r, struct rk_str text, bool *matches, struct connect_error *e)
 {
-	return search(r, text, PCRE2_ANCHORED | PCRE2_ENDANCHORED, matches, e);
+	pcre2_match_data *match = new_match(r);
+	bool good = search(r, match, text, PCRE2_ANCHORED | PCRE2_ENDANCHORED, matches, e);
+
+	pcre2_match_data_free(match);
+	return good;
 }
 
 /* Reads the group reference after a dollar sign. Returns a negative number if there is no such group. */
 static int
-read_group(const struct connect_regex *r, const char **at)
+read_group(const struct connect_regex *r, pcre2_match_data *match, const char **at)
 {
-	int count = (int)pcre2_get_ovector_count(r->match), group = -1;
+	int count = (int)pcre2_get_ovector_count(match), group = -1;
 	const char *p = *at, *end = strchr(p, '}');
 	char name[64];
 
@@ -90,19 +109,19 @@ read_group(const struct connect_regex *r, const char **at)
 	return group;
 }
 
-bool
-connect_regex_replace(struct connect_regex *r, struct rk_str text, const char *replacement, struct connect_buffer *b,
-    struct connect_error *e)
+static bool
+replace(struct connect_regex *r, pcre2_match_data *match, struct rk_str text, const char *replacement,
+    struct connect_buffer *b, struct connect_error *e)
 {
-	const PCRE2_SIZE *span = pcre2_get_ovector_pointer(r->match);
+	const PCRE2_SIZE *span = pcre2_get_ovector_pointer(match);
 	bool found;
 
-	if (!search(r, text, 0, &found, e))
+	if (!search(r, match, text, 0, &found, e))
 		return false;
 	connect_put(b, text.at, found ? span[0] : (size_t)text.len);
 	for (const char *p = replacement; found && *p != '\0';) {
 		char c = *p++;
-		int group = c == '$' ? read_group(r, &p) : 0;
+		int group = c == '$' ? read_group(r, match, &p) : 0;
 		if (group < 0 || (c == '\\' && *p == '\0'))
 			return connect_fail(e, "The replacement %.200s has an invalid group reference or escape", replacement);
 		if (c != '$')
@@ -113,6 +132,17 @@ connect_regex_replace(struct connect_regex *r, struct rk_str text, const char *r
 	if (found)
 		connect_put_str(b, rk_str_from(text, (int32_t)span[1]));
 	return true;
+}
+
+bool
+connect_regex_replace(struct connect_regex *r, struct rk_str text, const char *replacement, struct connect_buffer *b,
+    struct connect_error *e)
+{
+	pcre2_match_data *match = new_match(r);
+	bool good = replace(r, match, text, replacement, b, e);
+
+	pcre2_match_data_free(match);
+	return good;
 }
 
 bool

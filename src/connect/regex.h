@@ -3,6 +3,9 @@
 #define CONNECT_REGEX_H
 #include "src/connect/base.h"
 
+/* A short pattern can compile to 64 KiB, so no pattern is added to an arena that is larger than this. */
+enum { CONNECT_REGEX_ARENA_MAX = 64 << 20 };
+
 struct connect_regex;
 struct connect_regex *connect_regex_new(struct rk_arena *, const char *pattern, bool ignore_case,
     struct connect_error *);

@@ -38,7 +38,7 @@ read_manifest(struct rk_arena *a, const char *path, struct connect_problems *pro
 {
 	struct cmd_props props = { 0 };
 	struct connect_config config = { &props, "", manifest_keys, a };
-	struct connect_problems own = { a, NULL, 0 };
+	struct connect_problems own = { .arena = a };
 	char why[500];
 
 	if (!cmd_props_load(&props, path, why, sizeof why)) {

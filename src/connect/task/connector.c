@@ -4,6 +4,8 @@
 #include "src/connect/task/task.h"
 
 enum { CREATION_GROUPS_MAX = 100 };
+/* A task compiles the patterns of a valid config again, and that must not fail. */
+enum { OPEN_BYTES_MAX = CONNECT_REGEX_ARENA_MAX / 4 };
 
 const struct connect_key connect_common_keys[] = {
 	{ "name", CONNECT_KEY_STRING, .doc = "The connector's unique name.", .is_required = true },
@@ -169,7 +171,7 @@ check_source(struct connect_connector *c)
 	if (groups.count > CREATION_GROUPS_MAX)
 		connect_config_invalid(&c->of_kind, &c->problems, "topic.creation.groups", "It may have at most 100 groups");
 	for (uint32_t i = 0; i < groups.count && i < CREATION_GROUPS_MAX; i++)
-		if (strcmp(groups.at[i], "default") != 0)
+		if (strcmp(groups.at[i], "default") != 0 && connect_list_find(groups, rk_str_of(groups.at[i])) == (int32_t)i)
 			open_creation_group(c, groups.at[i]);
 	open_creation_group(c, "default");
 }
@@ -269,6 +271,9 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
 	open_converter(c, &c->header, "header.converter");
 	connect_chain_create(&c->chain, &c->props, &c->arena, &c->problems);
 	check_overrides(c);
+	if (c->problems.count == 0 && c->arena.used > OPEN_BYTES_MAX)
+		connect_problem(&c->problems, "connector.class",
+		    "The lists and regular expressions need too much memory. The limit for a connector is 16 MiB.");
 	hide_provided(c, raw, first);
 	return c->problems.count == 0;
 }

@@ -63,9 +63,11 @@ aliases(const struct cmd_props *props, struct rk_arena *a, struct connect_proble
 		list.count = 0;
 	}
 	for (uint32_t i = 0; i < list.count; i++)
-		if (connect_list_find(list, rk_str_of(list.at[i])) != (int32_t)i)
+		if (connect_list_find(list, rk_str_of(list.at[i])) != (int32_t)i) {
 			connect_problem(problems, family, "Invalid value for configuration %s: Duplicate alias %.200s.", family,
 			    list.at[i]);
+			list.count = i;
+		}
 	return list;
 }
 
