@@ -1,5 +1,7 @@
 /* connector.c - see connector.h. */
+#include <ctype.h>
 #include "base/formats/jaas.h"
+#include "base/set.h"
 #include "src/connect/kafka/client.h"
 #include "src/connect/task/task.h"
 
@@ -210,17 +212,92 @@ check_name(struct connect_connector *c)
 		}
 }
 
-/* A message may quote a value, but what a provider supplied is a secret. */
-static void
-hide_provided(struct connect_connector *c, const struct cmd_props *raw, uint32_t first)
+/* --- secrets. A message may quote a value, but what a provider supplied is a secret. */
+
+static bool
+is_provided(const struct connect_connector *c, const char *key)
 {
-	for (struct connect_problem *p = c->problems.at + first; p < c->problems.at + c->problems.count; p++) {
-		const char *written = cmd_props_get(raw, p->key);
-		if (written != NULL && strcmp(written, cmd_props_get(&c->props, p->key)) != 0)
-			p->text = connect_print(&c->arena, "The value that the placeholder in %s stands for is invalid or not supported.",
-			    p->key);
+	const char *written = cmd_props_get(c->raw, key);
+
+	return written != NULL && strcmp(written, cmd_props_get(&c->props, key)) != 0;
+}
+
+/* A message may also quote a part of a value, such as an item of a list or the host of a URL. */
+static void
+find_secrets(struct connect_connector *c)
+{
+	static const char separators[] = " \t\r\n,;:/?&=@\"'";
+	struct rk_set seen = rk_set_make(&c->arena, 64);
+
+	for (const struct cmd_prop *p = c->raw->at; p < c->raw->at + c->raw->count; p++) {
+		if (strstr(p->value, "${") == NULL || !is_provided(c, p->key))
+			continue;
+		const char *rest = cmd_props_get(&c->props, p->key);
+		connect_append(&c->arena, c->secrets.at, c->secrets.count) = rest;
+		while (*rest != '\0') {
+			struct rk_str part = { rest, (int32_t)strcspn(rest, separators) };
+			bool is_written = memmem(p->value, strlen(p->value), part.at, (size_t)part.len) != NULL;
+			if (!is_written && !rk_set_seen(&seen, part, 0))
+				connect_append(&c->arena, c->secrets.at, c->secrets.count) = connect_copy(&c->arena, part);
+			rest += (size_t)part.len + strspn(rest + part.len, separators);
+		}
 	}
 }
+
+/* The length of the secret that starts at text[pos], or 0. A short one must be whole words; a long one may be cut. */
+static size_t
+secret_len(const struct connect_connector *c, const char *text, size_t pos)
+{
+	enum { LONG_SECRET_BYTES = 16 };
+	bool starts_word = pos == 0 || !isalnum((uint8_t)text[pos - 1]);
+	size_t longest = 0;
+
+	for (uint32_t i = 0; i < c->secrets.count; i++) {
+		const char *secret = c->secrets.at[i];
+		size_t len = 0;
+		while (secret[len] != '\0' && secret[len] == text[pos + len])
+			len++;
+		bool is_whole = starts_word && secret[len] == '\0' && !isalnum((uint8_t)text[pos + len]);
+		if (len > longest && (is_whole || len >= LONG_SECRET_BYTES))
+			longest = len;
+	}
+	return longest;
+}
+
+static const char *
+redact(struct connect_connector *c, const char *text)
+{
+	struct connect_buffer b = { 0 };
+
+	for (size_t pos = 0; text[pos] != '\0';) {
+		size_t len = secret_len(c, text, pos);
+		if (len > 0)
+			connect_put_text(&b, "[hidden]");
+		else
+			connect_put_char(&b, text[pos]);
+		pos += len > 0 ? len : 1;
+	}
+	return connect_buffer_finish(&b, &c->arena).at;
+}
+
+void
+connect_connector_redact(struct connect_connector *c, struct connect_error *e)
+{
+	rk_str_copy(e->text, sizeof e->text, rk_str_of(redact(c, e->text)));
+}
+
+static void
+hide_provided(struct connect_connector *c, uint32_t first)
+{
+	for (struct connect_problem *p = c->problems.at + first; p < c->problems.at + c->problems.count; p++) {
+		p->text = !is_provided(c, p->key) ? redact(c, p->text) : connect_print(&c->arena,
+		    "The value that the placeholder in %s stands for is invalid or not supported.", p->key);
+		if (cmd_props_get(c->raw, p->key) == NULL) /* a missing key may contain an alias */
+			p->key = redact(c, p->key);
+	}
+}
+
+/* --- life cycle */
 
 const struct connect_plugin *
 connect_connector_plugin(const struct cmd_props *props)
@@ -250,8 +327,9 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
     const struct cmd_props *raw)
 {
 	*c = (struct connect_connector){ .arena = CONNECT_ARENA, .problems.arena = &c->arena, .settings = settings,
-		.common = { &c->props, "", connect_common_keys, &c->arena }, .plugin = connect_connector_plugin(raw) };
+		.common = { &c->props, "", connect_common_keys, &c->arena }, .plugin = connect_connector_plugin(raw), .raw = raw };
 	connect_settings_provide(settings, raw, &c->props, &c->problems);
+	find_secrets(c);
 	uint32_t first = c->problems.count;
 	if (connect_config_check(&c->common, &c->problems)) {
 		check_name(c);
@@ -274,7 +352,7 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
 	if (c->problems.count == 0 && c->arena.used > OPEN_BYTES_MAX)
 		connect_problem(&c->problems, "connector.class",
 		    "The lists and regular expressions need too much memory. The limit for a connector is 16 MiB.");
-	hide_provided(c, raw, first);
+	hide_provided(c, first);
 	return c->problems.count == 0;
 }
 
@@ -283,8 +361,11 @@ connect_connector_probe(struct connect_connector *c)
 {
 	const struct connect_connector_ops *ops = c->problems.count == 0 ? c->plugin->ops : NULL;
 
-	if (ops != NULL && ops->probe != NULL)
-		ops->probe(c);
+	if (ops == NULL || ops->probe == NULL)
+		return;
+	ops->probe(c);
+	for (uint32_t i = 0; i < c->problems.count; i++)
+		c->problems.at[i].text = redact(c, c->problems.at[i].text);
 }
 
 void

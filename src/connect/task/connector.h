@@ -30,6 +30,8 @@ struct connect_connector {
 	struct connect_problems problems;
 	const struct connect_settings *settings;
 	struct cmd_props props;              /* with placeholders resolved */
+	const struct cmd_props *raw;         /* as they were written; borrowed until it is closed */
+	struct connect_list secrets;         /* the values that had placeholders, and their parts */
 	const struct connect_plugin *plugin; /* NULL: the class is missing or unknown */
 	/* The rest is usable only if there are no problems. */
 	const char *name;
@@ -48,6 +50,8 @@ bool connect_connector_open(struct connect_connector *, const struct connect_set
 void connect_connector_close(struct connect_connector *);
 /* Adds the problems that the plugin finds by connecting to its external system. */
 void connect_connector_probe(struct connect_connector *);
+/* Replaces what config providers supplied with [hidden]. The problems are already free of it. */
+void connect_connector_redact(struct connect_connector *, struct connect_error *);
 const char *connect_connector_report(struct connect_connector *); /* all problems, as Java's message has them */
 const struct connect_plugin *connect_connector_plugin(const struct cmd_props *); /* by connector.class; may be NULL */
 

@@ -62,6 +62,7 @@ run_session(struct connect_task *t, bool *good, struct connect_error *e)
 	if (connect_connector_open(&s->connector, t->runtime->settings, &t->props)) {
 		delay_max_ms = connect_config_int(&s->connector.common, "errors.retry.delay.max.ms");
 		*good = (s->connector.plugin->kind == CONNECT_SOURCE ? connect_source_run : connect_sink_run)(s);
+		connect_connector_redact(&s->connector, &s->context.error);
 	} else {
 		*good = connect_fail(&s->context.error, "%s", connect_connector_report(&s->connector));
 	}
