@@ -56,6 +56,22 @@ register_plugins(struct connect_problems *problems)
 	connect_subprocess_discover(&settings, &arena, problems);
 }
 
+static void
+check_client_configs(struct connect_problems *problems)
+{
+	static const char *const roles[] = { "producer.", "consumer.", "admin." };
+	static const char *const own[] = { "sasl.", "ssl.", "security." };
+
+	for (const struct cmd_prop *p = settings.props.at; p < settings.props.at + settings.props.count; p++) {
+		for (uint32_t i = 0; i < rk_countof(roles); i++)
+			if (connect_after_prefix(p->key, roles[i]) != NULL)
+				connect_client_check(problems, p->key, p->key + strlen(roles[i]), p->value);
+		for (uint32_t i = 0; i < rk_countof(own); i++)
+			if (connect_after_prefix(p->key, own[i]) != NULL)
+				connect_client_check(problems, p->key, p->key, p->value);
+	}
+}
+
 /* --- connector files */
 
 /* A file has properties, a JSON object of them, or the body of a request that creates a connector. */
@@ -87,21 +103,29 @@ read_connector(const char *path, struct connect_stored *s, struct connect_error 
 	return true;
 }
 
-/* Prints the connector's problems, each after the label, and returns their number. */
-static uint32_t
-print_problems(FILE *to, const char *label, const struct cmd_props *props)
+static void
+print_problems(FILE *to, const char *label, const struct connect_problems *problems)
+{
+	for (uint32_t i = 0; i < problems->count; i++) {
+		char *line = (char *)connect_print(problems->arena, "%s: %s", label, problems->at[i].text);
+		rk_mask_unprintable(line);
+		fprintf(to, "%s\n", line);
+	}
+}
+
+/* Prints the connector's problems. Only --check probes, because a worker must start while a database is down. */
+static bool
+can_run(const char *label, const struct cmd_props *props, bool only_checks)
 {
 	struct connect_connector c;
 
 	connect_connector_open(&c, &settings, props);
-	uint32_t count = c.problems.count;
-	for (uint32_t i = 0; i < count; i++) {
-		char *line = (char *)connect_print(&c.arena, "%s: %s", label, c.problems.at[i].text);
-		rk_mask_unprintable(line);
-		fprintf(to, "%s\n", line);
-	}
+	if (only_checks)
+		connect_connector_probe(&c);
+	print_problems(only_checks ? stdout : stderr, label, &c.problems);
+	bool good = c.problems.count == 0;
 	connect_connector_close(&c);
-	return count;
+	return good;
 }
 
 /* --- the check before a take-over */
@@ -117,35 +141,53 @@ config_topic_exists(struct cmd_client *c, void *exists)
 	return *(bool *)exists || c->err == RK_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
+static bool
+read_stored_names(struct connect_list *names, struct connect_error *e)
+{
+	struct connect_config config = connect_settings_config(&settings, &arena);
+	struct connect_admin admin;
+	bool exists = false;
+
+	if (!connect_config_has(&config, "bootstrap.servers") || !connect_config_has(&config, "config.storage.topic"))
+		return connect_fail(e, "bootstrap.servers or config.storage.topic is not set");
+	connect_admin_init(&admin, &settings.props);
+	bool good = connect_admin_run(&admin, config_topic_exists, &exists, 0, e);
+	connect_admin_free(&admin);
+	if (!good)
+		return false;
+	if (!exists) {
+		puts("The config topic does not exist, so there are no connectors to take over.");
+		return true;
+	}
+	worker.configs = connect_table_in_topic(&settings.props, connect_config_text(&config, "config.storage.topic"));
+	if (!connect_table_sync(worker.configs, CONNECT_ADMIN_TIMEOUT_MS, e))
+		return false;
+	*names = connect_stored_names(&worker, &arena);
+	return true;
+}
+
 static int
-check(const struct connect_stored *files, char **paths, int file_count)
+check(const struct connect_stored *files, char **paths, int file_count, bool is_worker_valid)
 {
 	struct connect_list names = { 0 };
-	struct connect_admin admin;
 	struct connect_stored s;
 	struct connect_error e;
 	uint32_t unsupported = 0;
-	bool exists = false;
+	bool is_complete = !settings.is_distributed || read_stored_names(&names, &e);
 
-	connect_admin_init(&admin, &settings.props);
-	if (settings.is_distributed && (!connect_admin_run(&admin, config_topic_exists, &exists, 0, &e)
-	    || (exists && (!connect_worker_init(&worker, &e) || !connect_table_sync(worker.configs,
-	    CONNECT_ADMIN_TIMEOUT_MS, &e)))))
-		return fail(e.text);
-	if (exists)
-		names = connect_stored_names(&worker, &arena);
-	else if (settings.is_distributed)
-		puts("The config topic does not exist, so there are no connectors to take over.");
 	for (uint32_t i = 0; i < names.count; i++) {
 		connect_stored_read(&worker, &arena, names.at[i], &s);
-		unsupported += print_problems(stdout, s.name, &s.props) > 0;
+		unsupported += !can_run(s.name, &s.props, true);
 		cmd_props_free(&s.props);
 	}
 	for (int i = 0; i < file_count; i++)
-		unsupported += print_problems(stdout, paths[i], &files[i].props) > 0;
-	printf("%u of %u connectors can run on this worker.\n", names.count + (uint32_t)file_count - unsupported,
-	    names.count + (uint32_t)file_count);
-	return unsupported > 0;
+		unsupported += !can_run(paths[i], &files[i].props, true);
+	if (!is_complete)
+		return fail(connect_print(&arena, "Cannot check the stored connectors: %s", e.text));
+	uint32_t count = names.count + (uint32_t)file_count;
+	printf("%u of %u connectors can run on this worker%s.\n", count - unsupported, count,
+	    is_worker_valid ? "" : ", once its own configuration is fixed");
+	return unsupported > 0 || !is_worker_valid;
 }
 
 /* --- running */
@@ -191,7 +233,7 @@ serve(struct files *files, char **paths)
 	uint32_t problems = 0;
 
 	for (int i = 0; i < files->count; i++) {
-		problems += print_problems(stderr, paths[i], &files->at[i].props);
+		problems += !can_run(paths[i], &files->at[i].props, false);
 		for (int k = 0; k < i && problems == 0; k++)
 			if (strcmp(files->at[k].name, files->at[i].name) == 0)
 				return fail(connect_print(&arena, "%s and %s have the same connector name.", paths[k], paths[i]));
@@ -223,19 +265,19 @@ run(int argc, char **argv)
 	at += mode == NULL ? 0 : 2;
 	if (at == argc || argv[at][0] == '-')
 		return fail("Run this program through `rookery connect`.");
-	connect_settings_load(&settings, argv[at], mode, &problems);
-	if (problems.count == 0)
-		register_plugins(&problems);
-	for (uint32_t i = 0; i < problems.count; i++)
-		rk_say(RK_ERROR, "%s: %s", argv[at], problems.at[i].text);
-	if (problems.count > 0)
+	if (!connect_settings_load(&settings, argv[at], mode, &problems))
+		return fail(connect_print(&arena, "%s: %s", argv[at], problems.at[0].text));
+	check_client_configs(&problems);
+	register_plugins(&problems);
+	print_problems(only_checks ? stdout : stderr, argv[at], &problems);
+	if (problems.count > 0 && !only_checks)
 		return 1;
 	worker.settings = &settings;
 	files = (struct files){ connect_alloc(&arena, (size_t)argc, sizeof *files.at), argc - at - 1 };
 	for (int i = 0; i < files.count; i++)
 		if (!read_connector(argv[at + 1 + i], &files.at[i], &e))
 			return fail(e.text);
-	return only_checks ? check(files.at, argv + at + 1, files.count) : serve(&files, argv + at + 1);
+	return only_checks ? check(files.at, argv + at + 1, files.count, problems.count == 0) : serve(&files, argv + at + 1);
 }
 
 int

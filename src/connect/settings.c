@@ -186,20 +186,39 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		    "file of the JAAS configuration's PropertyFileLoginModule.");
 }
 
-void
+static void
+unset_invalid(struct cmd_props *props, const struct connect_problems *p)
+{
+	struct cmd_props valid = { 0 };
+
+	for (uint32_t i = 0; i < props->count; i++) {
+		bool is_valid = p->omitted == 0;
+		for (uint32_t k = 0; k < p->count; k++)
+			is_valid &= strcmp(p->at[k].key, props->at[i].key) != 0;
+		if (is_valid)
+			cmd_props_set(&valid, props->at[i].key, props->at[i].value);
+	}
+	cmd_props_free(props);
+	*props = valid;
+}
+
+bool
 connect_settings_load(struct connect_settings *s, const char *path, const char *mode, struct connect_problems *p)
 {
 	struct cmd_props raw = { 0 };
 	char why[500];
 
 	*s = (struct connect_settings){ .arena = CONNECT_ARENA, .machine = *cmd_world() };
-	if (!cmd_props_load(&raw, path, why, sizeof why))
+	if (!cmd_props_load(&raw, path, why, sizeof why)) {
 		connect_problem(p, "", "%s", why);
+		cmd_props_free(&raw);
+		return false;
+	}
 	provide(&(struct conf_providers){ &s->machine, get_property, &raw }, &raw, &s->props, p);
 	cmd_props_free(&raw);
 	struct connect_config c = connect_settings_config(s, &s->arena);
-	if (p->count > 0 || !connect_config_check(&c, p))
-		return;
+	if (!connect_config_check(&c, p))
+		unset_invalid(&s->props, p);
 	check_mode(s, &c, mode, p);
 	s->group_id = connect_config_text(&c, "group.id");
 	s->tracks_topics = connect_config_true(&c, "topic.tracking.enable");
@@ -213,4 +232,5 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 		if (connect_after_prefix(s->props.at[i].key, "config.providers.") != NULL
 		    && connect_has_suffix(s->props.at[i].key, ".param.allowed.paths"))
 			add_paths(&s->arena, &s->provider_paths, s->props.at[i].key, s->props.at[i].value, p);
+	return true;
 }

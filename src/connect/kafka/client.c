@@ -4,12 +4,14 @@
 #include "src/host/connect/system.h"
 
 static _Thread_local char last_report[700];
+static _Thread_local bool is_checking; /* reports are not logged */
 
 void
 connect_client_report(const char *fmt, va_list ap)
 {
 	vsnprintf(last_report, sizeof last_report, fmt, ap);
-	rk_say(RK_WARN, "Client configuration: %s", last_report);
+	if (!is_checking)
+		rk_say(RK_WARN, "Client configuration: %s", last_report);
 }
 
 bool
@@ -26,6 +28,52 @@ connect_is_java_client_key(const char *key)
 	return connect_list_find((struct connect_list){ names, rk_countof(names) }, rk_str_of(key)) >= 0
 	    || connect_after_prefix(key, "ssl.keystore.") != NULL || connect_after_prefix(key, "ssl.truststore.") != NULL
 	    || connect_after_prefix(key, "sasl.oauthbearer.") != NULL;
+}
+
+/* For values that cmd_rd_conf accepts, but that fail later or are ignored: the advice. NULL: it is supported. */
+static const char *
+why_unsupported(const char *key, const char *value)
+{
+	static const char *names[] = { "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "GSSAPI", "OAUTHBEARER" };
+	struct connect_list mechanisms = { names, rk_countof(names) };
+	bool is_class = (connect_after_prefix(key, "sasl.") != NULL && connect_has_suffix(key, ".class"))
+	    || strcmp(key, "ssl.engine.factory.class") == 0 || strcmp(key, "security.providers") == 0;
+
+	if (is_class && *value != '\0' && (connect_after_prefix(value, "org.apache.kafka.common.security.") == NULL
+	    || strstr(value, "JwtBearer") != NULL || strstr(value, "Unsecured") != NULL))
+		return "It cannot load Java classes.";
+	if (strcmp(key, "sasl.mechanism") == 0 && connect_list_find(mechanisms, rk_str_of(value)) < 0)
+		return "Use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI or OAUTHBEARER.";
+	if (strcmp(key, "partition.assignment.strategy") == 0 && strcasestr(value, "Range") == NULL
+	    && strcasestr(value, "RoundRobin") == NULL && strcasestr(value, "Cooperative") == NULL)
+		return "Use RangeAssignor, RoundRobinAssignor or CooperativeStickyAssignor.";
+	if (strcmp(key, "auto.offset.reset") == 0 && connect_after_prefix(value, "by_duration") != NULL)
+		return "Use earliest, latest or none.";
+	return NULL;
+}
+
+void
+connect_client_check(struct connect_problems *p, const char *key, const char *client_key, const char *value)
+{
+	const char *advice = why_unsupported(client_key, value);
+	struct connect_client c = { 0 };
+
+	if (advice != NULL) {
+		connect_problem(p, key, "%s=%.200s is not supported by rookery. %s", key, value, advice);
+		return;
+	}
+	if (!connect_is_java_client_key(client_key))
+		return;
+	cmd_props_set(&c.props, "sasl.username", "unused"); /* so that no JAAS file is read */
+	cmd_props_set(&c.props, client_key, value);
+	is_checking = true;
+	rd_kafka_conf_t *conf = cmd_rd_conf(NULL, &c.props, &c.state);
+	is_checking = false;
+	if (conf == NULL)
+		connect_problem(p, key, "%s: %s", key, last_report);
+	else
+		rd_kafka_conf_destroy(conf);
+	connect_client_close(&c);
 }
 
 bool

@@ -28,4 +28,6 @@ void connect_client_note_failure(struct connect_client *, rd_kafka_resp_err_t, c
 void connect_client_report(const char *fmt, va_list) rk_format(1, 0);
 /* Whether Java's clients have the key. librdkafka's own keys can load libraries and run commands. */
 bool connect_is_java_client_key(const char *key);
+/* Adds a problem for the key if the value of its client config is invalid or not supported. It does not connect. */
+void connect_client_check(struct connect_problems *, const char *key, const char *client_key, const char *value);
 #endif

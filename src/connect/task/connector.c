@@ -122,6 +122,8 @@ check_override(struct connect_connector *c, const char *key, const char *client_
 		connect_problem(&c->problems, key, "%s must equal the worker's %s.", key, client_key);
 	else if (connect_has_suffix(key, ".file") || (strcmp(client_key, "sasl.jaas.config") == 0 && !is_safe_login(value)))
 		connect_problem(&c->problems, key, "%s must be valid, and must not name files or Kerberos credentials.", key);
+	else
+		connect_client_check(&c->problems, key, client_key, value);
 }
 
 static void
