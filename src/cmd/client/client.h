@@ -28,6 +28,7 @@ struct cmd_client {
 	struct ssl_ctx_st *tls; /* NULL: security.protocol is a plain one */
 	bool identifies;        /* certificates have to have the names that were dialled */
 	bool logs_in;
+	bool issuer_is_down;    /* the last login failed because the OAuth token endpoint was unavailable */
 	struct cmd_link **link; /* all of them; the first one is CMD_ANY's */
 	uint32_t links, link_cap;
 	struct cmd_broker *broker; /* as of the last cmd_client_brokers */

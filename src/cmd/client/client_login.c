@@ -22,7 +22,7 @@ static bool
 token_of(struct cmd_client *c, struct access_client *a)
 {
 	char why[600];
-	const struct host_token *t = cmd_token(&c->props, &c->arena, why, sizeof why);
+	const struct host_token *t = cmd_token(&c->props, &c->arena, &c->issuer_is_down, why, sizeof why);
 
 	if (t == NULL)
 		return cmd_client_fail(c, RK_SASL_AUTHENTICATION_FAILED, "cannot get an OAUTHBEARER token: %s", why);

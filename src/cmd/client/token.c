@@ -5,9 +5,17 @@
 
 enum { SOON_MS = 30000 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* librdkafka asks from a thread of its own */
-static struct host_token last;
-static char *last_settings; /* those that last was issued for */
+/* The token of one identity. librdkafka and the Connect worker ask from several threads. */
+struct cached {
+	struct cached *next;
+	char *settings;
+	uint32_t users;
+	pthread_mutex_t lock; /* guards the token, so a slow issuer delays no other identity */
+	struct host_token token;
+};
+
+static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER; /* guards the list and the counts of users */
+static struct cached *cache;
 
 /* A property by Java's name, or by librdkafka's. */
 static const char *
@@ -55,40 +63,88 @@ identity(const struct cmd_props *p, struct rk_arena *a)
 	return text;
 }
 
-/* The caller holds the lock. */
+/* The caller holds cache_lock. */
+static void
+remove_expired(void)
+{
+	for (struct cached **link = &cache, *c; (c = *link) != NULL;) {
+		if (c->users > 0 || c->token.ends_ms > wall_ms()) {
+			link = &c->next;
+			continue;
+		}
+		*link = c->next;
+		pthread_mutex_destroy(&c->lock);
+		host_token_free(&c->token);
+		rk_mem_put(c->settings);
+		rk_mem_put(c);
+	}
+}
+
+/* Finds or adds the entry, and locks it. */
+static struct cached *
+acquire(const char *settings)
+{
+	pthread_mutex_lock(&cache_lock);
+	remove_expired();
+	struct cached *c = cache;
+	while (c != NULL && strcmp(c->settings, settings) != 0)
+		c = c->next;
+	if (c == NULL) {
+		c = rk_new(struct cached);
+		*c = (struct cached){ .next = cache, .settings = rk_mem_str(settings, strlen(settings)) };
+		pthread_mutex_init(&c->lock, NULL);
+		cache = c;
+	}
+	c->users++;
+	pthread_mutex_unlock(&cache_lock);
+	pthread_mutex_lock(&c->lock);
+	return c;
+}
+
+static void
+release(struct cached *c)
+{
+	pthread_mutex_unlock(&c->lock);
+	pthread_mutex_lock(&cache_lock);
+	c->users--;
+	pthread_mutex_unlock(&cache_lock);
+}
+
 static bool
-refresh(const struct cmd_props *p, struct rk_arena *a, char *why, size_t why_size)
+refresh(struct host_token *t, const struct cmd_props *p, struct rk_arena *a, bool *is_outage, char *why,
+    size_t why_size)
 {
 	struct host_token_words words = {p, value, cmd_jaas(p), NULL};
-	const char *settings = identity(p, a);
 	struct host_fetch f;
 
-	if (settings == NULL) {
-		snprintf(why, why_size, "the SASL settings are too long");
+	if (t->text != NULL && t->ends_ms > wall_ms() + SOON_MS)
+		return true;
+	if (!host_token_plan(&words, a, &f, why, why_size))
 		return false;
-	}
-	if (last_settings == NULL || strcmp(settings, last_settings) != 0) {
-		host_token_free(&last);
-		rk_mem_put(last_settings);
-		last_settings = rk_mem_str(settings, strlen(settings));
-	}
-	return (last.text != NULL && last.ends_ms > wall_ms() + SOON_MS)
-	    || (host_token_plan(&words, a, &f, why, why_size) && host_token_get(&f, &last, why, why_size));
+	if (host_token_get(&f, t, why, why_size))
+		return true;
+	*is_outage = f.status != 400 && f.status != 401 && f.status != 403; /* these reject the client */
+	return false;
 }
 
 const struct host_token *
-cmd_token(const struct cmd_props *p, struct rk_arena *to, char *why, size_t why_size)
+cmd_token(const struct cmd_props *p, struct rk_arena *to, bool *is_outage, char *why, size_t why_size)
 {
 	struct host_token *copy = NULL;
 	struct rk_arena a;
 
+	*is_outage = false;
 	rk_arena_init(&a, 8 << 20);
-	snprintf(why, why_size, "out of memory");
-	pthread_mutex_lock(&lock);
-	if (refresh(p, &a, why, why_size) && (copy = rk_arena_get(to, 1, sizeof *copy)) != NULL)
-		*copy = (struct host_token){ (char *)rk_arena_str(to, rk_str_of(last.text)).at,
-			(char *)rk_arena_str(to, rk_str_of(last.user)).at, last.made_ms, last.ends_ms };
-	pthread_mutex_unlock(&lock);
+	const char *settings = identity(p, &a);
+	snprintf(why, why_size, "%s", settings == NULL ? "the SASL settings are too long" : "out of memory");
+	if (settings != NULL) {
+		struct cached *c = acquire(settings);
+		struct host_token *t = &c->token;
+		if (refresh(t, p, &a, is_outage, why, why_size) && (copy = rk_arena_get(to, 1, sizeof *copy)) != NULL)
+			*copy = (struct host_token){ (char *)rk_arena_str(to, rk_str_of(t->text)).at,
+				(char *)rk_arena_str(to, rk_str_of(t->user)).at, t->made_ms, t->ends_ms };
+		release(c);
+	}
 	rk_arena_free(&a);
 	return to->over ? NULL : copy;
 }
@@ -100,10 +156,11 @@ wanted(rd_kafka_t *rk, const char *config, void *opaque)
 	const struct cmd_rd *library = cmd_rd(s->a);
 	struct rk_arena a;
 	char why[600];
+	bool is_outage;
 
 	(void)config;
 	rk_arena_init(&a, 8 << 20);
-	const struct host_token *t = cmd_token(s->props, &a, why, sizeof why);
+	const struct host_token *t = cmd_token(s->props, &a, &is_outage, why, sizeof why);
 	if (t == NULL || library->oauthbearer_set_token(rk, t->text, t->ends_ms, t->user, NULL, 0, why, sizeof why)
 		!= RD_KAFKA_RESP_ERR_NO_ERROR)
 		library->oauthbearer_set_token_failure(rk, why);

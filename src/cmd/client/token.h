@@ -5,8 +5,10 @@
 #include "src/host/auth/token.h"
 
 /* One that is still good for a while: the last for the same settings, or a new one, which may take time. It is a
- * copy in the arena. Any thread may call this. NULL: why tells. */
-const struct host_token *cmd_token(const struct cmd_props *, struct rk_arena *, char *why, size_t why_size);
+ * copy in the arena. Any thread may call this. NULL: why tells, and *is_outage whether the issuer was unavailable,
+ * rather than the settings wrong. */
+const struct host_token *cmd_token(const struct cmd_props *, struct rk_arena *, bool *is_outage, char *why,
+    size_t why_size);
 /* The settings say that tokens are wanted. */
 bool cmd_token_wanted(const struct cmd_props *);
 /* librdkafka gets its tokens from here, whether it can ask for some itself or not: before it is made, and after. The

@@ -74,7 +74,8 @@ connect_admin_run(struct connect_admin *a, connect_attempt_fn *attempt, void *ar
 	int64_t until_ms = host_clock_ms() + timeout_ms;
 
 	for (int64_t backoff_ms = 10; !try_once(a, attempt, arg); backoff_ms = rk_min(2 * backoff_ms, BACKOFF_MAX_MS)) {
-		(connect_is_permanent(a->client.err) ? connect_fail : connect_retry)(e, "%s", a->client.why);
+		bool is_permanent = connect_is_permanent(a->client.err) && !a->client.issuer_is_down;
+		(is_permanent ? connect_fail : connect_retry)(e, "%s", a->client.why);
 		disconnect(a);
 		if (!e->retriable || host_clock_ms() + backoff_ms > until_ms)
 			return false;
