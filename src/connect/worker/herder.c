@@ -6,28 +6,43 @@ enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS
 
 /* --- the view of the config table */
 
+/* A config that was valid is not validated again, so a provider's file that is briefly missing stops no task. */
 static void
-add_known(struct connect_herder *h, const char *name)
+validate(struct connect_herder *h, struct connect_known *k, const struct connect_known *previous)
+{
+	struct connect_connector c;
+
+	if (previous != NULL && previous->stored.version == k->stored.version && previous->problem == NULL) {
+		k->tasks_max = previous->tasks_max;
+		return;
+	}
+	if (connect_connector_open(&c, h->worker->settings, &k->stored.props))
+		k->tasks_max = c.task_count;
+	else
+		k->problem = connect_print(&h->view, "%s", connect_connector_report(&c));
+	connect_connector_close(&c);
+}
+
+static void
+add_known(struct connect_herder *h, const char *name, const struct connect_known *previous)
 {
 	struct connect_worker *w = h->worker;
 	struct connect_known k = { .is_fenced = true };
-	struct connect_connector c;
 	int64_t fenced_version = -1;
 
 	if (!connect_stored_read(w, &h->view, name, &k.stored) || rk_set_seen(&h->by_name, rk_str_of(name), 0)) {
 		cmd_props_free(&k.stored.props);
 		return;
 	}
-	if (!connect_connector_open(&c, w->settings, &k.stored.props))
-		k.problem = connect_print(&h->view, "%s", connect_connector_report(&c));
-	k.plugin = c.plugin;
-	k.task_count = k.problem != NULL || k.stored.target == CONNECT_STOPPED ? 0 : c.task_count;
-	if (w->settings->exactly_once && k.task_count > 0 && k.plugin->kind == CONNECT_SOURCE) {
-		connect_json_int(connect_stored_json(w->configs, &c.arena, connect_print(&c.arena, "tasks-fencing-%s", name), NULL),
-		    "config-offset", &fenced_version);
+	validate(h, &k, previous);
+	k.plugin = connect_connector_plugin(&k.stored.props);
+	k.task_count = k.stored.target == CONNECT_STOPPED ? 0 : k.tasks_max;
+	bool is_source = k.plugin != NULL && k.plugin->kind == CONNECT_SOURCE;
+	if (w->settings->exactly_once && is_source && k.stored.target != CONNECT_STOPPED) {
+		const char *key = connect_print(&h->arena, "tasks-fencing-%s", name);
+		connect_json_int(connect_stored_json(w->configs, &h->arena, key, NULL), "config-offset", &fenced_version);
 		k.is_fenced = fenced_version == k.stored.version;
 	}
-	connect_connector_close(&c);
 	connect_append(&h->view, h->connectors, h->count) = k;
 	for (int32_t i = 0; i < k.task_count; i++) {
 		struct rk_str id = rk_arena_print(&h->view, "%s-%d", name, i);
@@ -50,14 +65,21 @@ refresh_view(struct connect_herder *h)
 			connect_logger_set(rk_json_text(connect_json_parse(&h->arena, levels.at[i].value, &e), "level"), true);
 	while (h->count > 0)
 		cmd_props_free(&h->connectors[--h->count].stored.props);
-	rk_arena_reset(&h->view);
+	struct rk_arena old_view = h->view;
+	const struct rk_set old_names = h->by_name;
+	const struct connect_known *old = h->connectors;
+	h->view = CONNECT_ARENA;
+	h->connectors = NULL;
 	h->position = position;
 	h->wanted = (struct connect_list){ 0 };
 	h->wanted_hash = 0;
 	struct connect_list names = connect_stored_names(h->worker, &h->view);
 	h->by_name = rk_set_make(&h->view, names.count);
-	for (uint32_t i = 0; i < names.count; i++)
-		add_known(h, names.at[i]);
+	for (uint32_t i = 0; i < names.count; i++) {
+		const struct rk_set_entry *entry = old == NULL ? NULL : rk_set_find(&old_names, rk_str_of(names.at[i]), 0);
+		add_known(h, names.at[i], entry == NULL ? NULL : &old[entry->index]);
+	}
+	rk_arena_free(&old_view);
 }
 
 static bool

@@ -8,8 +8,9 @@
 struct connect_known {
 	struct connect_stored stored;
 	const struct connect_plugin *plugin;
-	const char *problem; /* why it cannot run; NULL: it can */
-	int32_t task_count;  /* that should run */
+	const char *problem; /* why it cannot run on this worker; NULL: it can */
+	int32_t tasks_max;   /* that its config asks for */
+	int32_t task_count;  /* that should run, if this worker is the leader */
 	bool is_fenced;      /* with exactly-once: the tasks of earlier configs cannot write any more */
 };
 

@@ -37,6 +37,15 @@ connect_slots_are_stopping(struct connect_herder *h)
 	return false;
 }
 
+/* A config may be invalid only on this worker. Then the leader's task count applies, and an assigned task is started,
+ * so that it fails with the reason and can be restarted. */
+static bool
+has_task(const struct connect_known *c, int32_t index)
+{
+	return c != NULL && c->stored.target != CONNECT_STOPPED
+	    && index < (c->problem == NULL ? c->task_count : c->stored.task_count);
+}
+
 /* restart-task-N-0 is rookery's own record, which Java skips. Java forwards that request to the task's worker. */
 static bool
 is_restart_requested(struct connect_herder *h, struct connect_slot *s, bool has_failed)
@@ -101,7 +110,7 @@ remove_slot(struct connect_herder *h, struct connect_slot *s, bool has_lease)
 {
 	const struct connect_known *c = connect_herder_find(h, rk_str_of(s->connector));
 
-	if (has_lease && c != NULL && s->index < c->task_count)
+	if (has_lease && has_task(c, s->index))
 		connect_herder_add_status(h, c, s->index, "UNASSIGNED", NULL);
 	else if (has_lease)
 		connect_entries_add(&h->statuses, &h->arena, connect_status_key(&h->arena, s->connector, s->index), NULL);
@@ -119,7 +128,7 @@ add_slot(struct connect_herder *h, const char *id)
 	const struct connect_known *c = hyphen == NULL ? NULL
 	    : connect_herder_find(h, (struct rk_str){ id, (int32_t)(hyphen - id) });
 
-	if (c == NULL || atoi(hyphen + 1) >= c->task_count)
+	if (c == NULL || !has_task(c, atoi(hyphen + 1)))
 		return;
 	struct connect_slot *s = rk_new(struct connect_slot);
 	*s = (struct connect_slot){ .connector = rk_mem_str(id, (size_t)(hyphen - id)), .id = rk_mem_str(id, strlen(id)),
@@ -142,7 +151,7 @@ connect_slots_update(struct connect_herder *h, bool has_lease)
 		struct connect_slot *s = rk_of(link, struct connect_slot, link);
 		struct rk_set_entry *entry = rk_set_find(&assigned, rk_str_of(s->id), 0);
 		const struct connect_known *c = connect_herder_find(h, rk_str_of(s->connector));
-		c = entry != NULL && c != NULL && s->index < c->task_count ? c : NULL;
+		c = entry != NULL && has_task(c, s->index) ? c : NULL;
 		if (entry != NULL)
 			entry->value = true; /* it has a slot */
 		if (s->task != NULL)
