@@ -2,7 +2,7 @@
 #include "src/connect/worker/herder.h"
 #include "base/formats/escape.h"
 
-enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS_MS = 30000 };
+enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS_MS = 30000, FENCE_AGAIN_MS = 5000 };
 
 /* --- the view of the config table */
 
@@ -96,35 +96,129 @@ is_current(struct connect_runtime *runtime, const char *name, int64_t version, s
 	return good;
 }
 
-/* --- the leader's duties */
+/* --- fencing. Each attempt has a thread, because it uses the connector's brokers, which may be unreachable. */
 
-/* The record names the config that it is for, so a late one from a replaced leader lets no other tasks start. */
-static bool
-fence(struct connect_herder *h, const struct connect_known *c)
+struct fencing {
+	struct rk_list link;
+	struct connect_worker *worker;
+	struct connect_stored stored; /* it owns the name and the properties */
+	struct connect_error shown;   /* the last failure, for the status; its text may be empty */
+	_Atomic bool is_running;      /* while it is set, the thread owns the rest */
+	bool has_succeeded;
+	struct connect_error error;
+	int64_t retry_ms;
+};
+
+static void
+run_fencing(void *arg)
 {
-	struct connect_worker *w = h->worker;
+	struct fencing *f = arg;
+	struct connect_worker *w = f->worker;
 
-	return connect_fence_tasks(w, &c->stored, &h->error) && connect_table_put_one(w->configs,
-	    connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
-	    rk_arena_print(&h->arena, "{\"task-count\":%d,\"config-offset\":%" PRId64 "}", c->task_count,
-	    c->stored.version), &h->error);
+	f->has_succeeded = connect_fence_tasks(w, &f->stored, &f->error);
+	if (!f->has_succeeded)
+		rk_say(RK_WARN, "The tasks of the connector %s cannot start yet: %s", f->stored.name, f->error.text);
+	f->retry_ms = host_clock_ms() + (f->error.retriable ? RETRY_MS : FENCE_AGAIN_MS);
+	f->is_running = false;
+	host_event_set(w->runtime.wakeup);
 }
 
-/* The records of a connector that cannot run stay as they are. */
+/* It may be that of an earlier config, which must end first, or it could fence the new tasks. */
+static struct fencing *
+fencing_of(struct connect_herder *h, const struct connect_stored *s)
+{
+	rk_list_each(&h->fencings, link)
+		if (strcmp(rk_of(link, struct fencing, link)->stored.name, s->name) == 0)
+			return rk_of(link, struct fencing, link);
+	struct fencing *f = rk_new(struct fencing);
+	f->worker = h->worker;
+	f->stored = (struct connect_stored){ .name = rk_mem_str(s->name, strlen(s->name)), .version = s->version };
+	connect_props_take(&f->stored.props, &s->props, "");
+	rk_list_add(&h->fencings, &f->link);
+	return f;
+}
+
+static void
+remove_old_fencings(struct connect_herder *h)
+{
+	rk_list_each_safe(&h->fencings, link, next) {
+		struct fencing *f = rk_of(link, struct fencing, link);
+		const struct connect_known *c = connect_herder_find(h, rk_str_of(f->stored.name));
+		if (f->is_running || (c != NULL && !c->is_fenced && c->stored.version == f->stored.version))
+			continue;
+		rk_list_del(&f->link);
+		cmd_props_free(&f->stored.props);
+		rk_mem_put((char *)f->stored.name);
+		rk_mem_put(f);
+	}
+}
+
+/* Takes the next step, and sets *failure if an attempt has failed. False: the config topic cannot be written.
+ * The record names the config that it is for, so a late one from a replaced leader lets no other tasks start. */
+static bool
+fence(struct connect_herder *h, const struct connect_known *c, const struct connect_error **failure)
+{
+	struct fencing *f = fencing_of(h, &c->stored);
+
+	if (f->stored.version != c->stored.version)
+		return true;
+	if (!f->is_running) {
+		if (f->has_succeeded)
+			return connect_table_put_one(h->worker->configs, connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
+			    rk_arena_print(&h->arena, "{\"task-count\":%d,\"config-offset\":%" PRId64 "}", c->task_count,
+			    c->stored.version), &h->error);
+		f->shown = f->error;
+		f->is_running = host_clock_ms() >= f->retry_ms;
+		if (!f->is_running) {
+			h->next_pass_ms = rk_min(h->next_pass_ms, f->retry_ms);
+		} else if (!host_thread_spawn("fencing", run_fencing, f)) {
+			f->is_running = false;
+			connect_retry(&f->shown, "Cannot start a thread: %s", strerror(errno));
+		}
+	}
+	if (f->shown.text[0] != '\0')
+		*failure = &f->shown;
+	return true;
+}
+
+/* --- the leader's duties */
+
+/* The records of a connector that cannot run stay as they are. False: the config topic cannot be written. */
+static bool
+lead_connector(struct connect_herder *h, const struct connect_known *c)
+{
+	static const char *const states[] = { "RUNNING", "PAUSED", "STOPPED" };
+	const struct connect_error *failure = NULL;
+
+	if (c->problem != NULL) {
+		connect_herder_add_status(h, c, -1, "FAILED", c->problem);
+		return true;
+	}
+	bool good = (c->stored.task_count == c->task_count
+	    || connect_store_tasks(h->worker, &c->stored, c->task_count, &h->error))
+	    && (c->is_fenced || fence(h, c, &failure));
+	if (!good)
+		failure = &h->error;
+	if (failure != NULL && !failure->retriable)
+		connect_herder_add_status(h, c, -1, "FAILED", failure->text);
+	else if (good)
+		connect_herder_add_status(h, c, -1, states[c->stored.target],
+		    failure == NULL ? NULL : connect_print(&h->arena, "Retrying: %s", failure->text));
+	return good;
+}
+
 static bool
 lead(struct connect_herder *h)
 {
-	static const char *const states[] = { "RUNNING", "PAUSED", "STOPPED" };
 	bool good = true;
 
-	for (const struct connect_known *c = h->connectors; c < h->connectors + h->count; c++) {
-		bool is_ready = c->problem != NULL || ((c->stored.task_count == c->task_count
-		    || connect_store_tasks(h->worker, &c->stored, c->task_count, &h->error)) && (c->is_fenced || fence(h, c)));
-		const char *problem = is_ready ? c->problem : connect_print(&h->arena, "%s", h->error.text);
-		if (!is_ready && h->error.retriable)
+	remove_old_fencings(h);
+	for (uint32_t i = 0; i < h->count; i++) {
+		if (lead_connector(h, &h->connectors[i]))
+			continue;
+		if (h->error.retriable)
 			return false;
-		good &= is_ready;
-		connect_herder_add_status(h, c, -1, problem != NULL ? "FAILED" : states[c->stored.target], problem);
+		good = false;
 	}
 	struct connect_entries stored = connect_table_scan(h->worker->runtime.statuses, &h->arena, "status-connector-");
 	for (uint32_t i = 0; i < stored.count; i++)
@@ -315,6 +409,7 @@ run(void *arg)
 
 	h->worker = w;
 	h->position = -1;
+	rk_list_init(&h->fencings);
 	h->view = h->assignment = h->arena = CONNECT_ARENA;
 	bool can_run = start_up(h);
 	while (can_run && !(w->is_stopping && rk_list_empty(&w->slots))) {

@@ -30,6 +30,7 @@ struct connect_herder {
 	struct rk_arena assignment;
 	struct connect_list assigned;
 	uint64_t joined_hash; /* wanted_hash at the last rebalance */
+	struct rk_list fencings; /* the leader's, at most one for each connector */
 	/* The current pass. */
 	struct rk_arena arena;
 	struct connect_entries statuses; /* to be written */
