@@ -188,6 +188,13 @@ struct join {
 	struct connect_round *round;
 };
 
+static void
+add_all(struct rk_set *set, struct connect_list tasks)
+{
+	for (uint32_t i = 0; i < tasks.count; i++)
+		rk_set_add(set, rk_str_of(tasks.at[i]), 0);
+}
+
 static bool
 make_assignments(struct join *j, struct cmd_client *c, const struct kp_join_group_res *joined,
     struct kp_sync_group_req *req)
@@ -199,8 +206,12 @@ make_assignments(struct join *j, struct cmd_client *c, const struct kp_join_grou
 
 	if (!j->round->wanted(j->round->arg, a, &wanted, &e))
 		return cmd_client_fail(c, RK_REQUEST_TIMED_OUT, "%.500s", e.text);
-	for (uint32_t i = 0; i < count; i++)
+	j->round->live = rk_set_make(a, wanted.count);
+	add_all(&j->round->live, wanted);
+	for (uint32_t i = 0; i < count; i++) {
 		members[i] = decode_tasks(a, joined->members.at[i].metadata);
+		add_all(&j->round->live, members[i]);
+	}
 	connect_assign(a, wanted, members, count);
 	req->assignments.at = connect_alloc(a, count, sizeof *req->assignments.at);
 	req->assignments.len = (int32_t)count;

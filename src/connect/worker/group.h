@@ -25,6 +25,7 @@ struct connect_round {
 	void *arg;
 	struct connect_list assigned; /* the result */
 	bool is_leader;
+	struct rk_set live; /* for the leader: the task IDs that should run, or that a member still holds */
 };
 
 /* Starts the heartbeat thread. */

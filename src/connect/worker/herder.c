@@ -207,6 +207,16 @@ lead_connector(struct connect_herder *h, const struct connect_known *c)
 	return good;
 }
 
+static void
+remove_statuses(struct connect_herder *h, const char *prefix, const struct rk_set *kept)
+{
+	struct connect_entries stored = connect_table_scan(h->worker->runtime.statuses, &h->arena, prefix);
+
+	for (uint32_t i = 0; i < stored.count; i++)
+		if (rk_set_find(kept, rk_str_from(stored.at[i].key, (int32_t)strlen(prefix)), 0) == NULL)
+			connect_entries_add(&h->statuses, &h->arena, stored.at[i].key.at, NULL);
+}
+
 static bool
 lead(struct connect_herder *h)
 {
@@ -220,10 +230,9 @@ lead(struct connect_herder *h)
 			return false;
 		good = false;
 	}
-	struct connect_entries stored = connect_table_scan(h->worker->runtime.statuses, &h->arena, "status-connector-");
-	for (uint32_t i = 0; i < stored.count; i++)
-		if (connect_herder_find(h, rk_str_from(stored.at[i].key, (int32_t)strlen("status-connector-"))) == NULL)
-			connect_entries_add(&h->statuses, &h->arena, stored.at[i].key.at, NULL);
+	remove_statuses(h, "status-connector-", &h->by_name);
+	if (h->worker->settings->is_distributed) /* a task's owner does this itself, unless it has died */
+		remove_statuses(h, "status-task-", &h->live);
 	return good;
 }
 
@@ -260,6 +269,7 @@ rebalance(struct connect_herder *h)
 	if (!connect_group_join(&h->group, &round, &h->error))
 		return false;
 	h->assigned = round.assigned;
+	h->live = round.live;
 	h->worker->is_leader = round.is_leader;
 	for (uint32_t i = 0; i < round.held.count; i++)
 		if (connect_list_find(round.assigned, rk_str_of(round.held.at[i])) < 0)

@@ -29,6 +29,7 @@ struct connect_herder {
 
 	struct rk_arena assignment;
 	struct connect_list assigned;
+	struct rk_set live;   /* of the last round, if this worker leads a group */
 	uint64_t joined_hash; /* wanted_hash at the last rebalance */
 	struct rk_list fencings; /* the leader's, at most one for each connector */
 	/* The current pass. */
