@@ -177,9 +177,10 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		    "group.id and the config, offset and status.storage.topic for a distributed one.");
 	if (!s->is_distributed && s->exactly_once)
 		connect_config_invalid(c, p, "exactly.once.source.support", "Only a distributed worker supports it");
-	if (s->is_distributed && 2 * connect_config_int(c, "heartbeat.interval.ms") > connect_config_int(c,
-	    "session.timeout.ms"))
-		connect_config_invalid(c, p, "heartbeat.interval.ms", "It must be at most half of session.timeout.ms");
+	int64_t lease_ms = rk_min(connect_config_int(c, "session.timeout.ms"), connect_config_int(c, "rebalance.timeout.ms"));
+	if (s->is_distributed && 2 * connect_config_int(c, "heartbeat.interval.ms") > lease_ms)
+		connect_config_invalid(c, p, "heartbeat.interval.ms",
+		    "It must be at most half of session.timeout.ms and of rebalance.timeout.ms");
 	if (connect_config_has(c, "rest.extension.classes") && !connect_config_has(c, "rookery.rest.password.file"))
 		connect_problem(p, "rookery.rest.password.file",
 		    "Basic authentication needs rookery.rest.password.file: set it to the "

@@ -15,27 +15,40 @@ group_id(const struct connect_group *g)
 	return rk_str_of(g->worker->settings->group_id);
 }
 
+/* The caller holds the monitor. A lease of 0 is reserved for a worker that has never had one. */
+static void
+end_lease(struct connect_group *g)
+{
+	struct connect_runtime *r = &g->worker->runtime;
+
+	r->lease_until_ms = rk_min(r->lease_until_ms, 1);
+}
+
 static void
 set_member(struct connect_group *g, struct rk_str member, int32_t generation)
 {
 	host_monitor_enter(g->monitor);
 	rk_str_copy(g->member, sizeof g->member, member);
 	g->generation = generation;
+	g->has_synced = false;
 	if (member.len == 0)
-		g->worker->runtime.lease_until_ms = 0;
+		end_lease(g);
 	host_monitor_notify(g->monitor);
 	host_monitor_leave(g->monitor);
 }
 
-/* The caller holds the monitor. */
+/* The caller holds the monitor. Heartbeats do not keep a member in the group if it does not complete a rebalance within
+ * rebalance.timeout.ms. */
 static void
-extend_lease(struct connect_group *g, int64_t sent_ms)
+extend_lease(struct connect_group *g, int64_t sent_ms, bool is_stable)
 {
 	struct connect_runtime *r = &g->worker->runtime;
 
 	if (r->lease_until_ms <= host_clock_ms())
 		host_event_set(r->wakeup);
-	r->lease_until_ms = rk_max(r->lease_until_ms, sent_ms + g->session_ms);
+	if (is_stable)
+		g->stable_ms = rk_max(g->stable_ms, sent_ms);
+	r->lease_until_ms = rk_max(r->lease_until_ms, rk_min(sent_ms + g->session_ms, g->stable_ms + g->rebalance_ms));
 }
 
 /* --- heartbeats. They have a connection of their own, so that they go on while the herder waits for a rebalance. */
@@ -63,10 +76,10 @@ send_heartbeat(struct cmd_client *c, void *arg)
 	    || e == RK_ILLEGAL_GENERATION;
 	host_monitor_enter(g->monitor);
 	bool is_current = rk_str_is(req.member_id, g->member);
-	if (is_current && is_member)
-		extend_lease(g, sent_ms);
+	if (is_current && is_member && g->stable_ms > 0)
+		extend_lease(g, sent_ms, e == RK_OK && g->has_synced);
 	if (is_current && e == RK_UNKNOWN_MEMBER_ID)
-		g->worker->runtime.lease_until_ms = 0;
+		end_lease(g);
 	if (is_current && g->generation == req.generation_id && e != RK_OK && (is_member || is_out)) {
 		g->must_rejoin = true;
 		host_event_set(g->worker->runtime.wakeup);
@@ -248,7 +261,8 @@ join_and_sync(struct cmd_client *c, void *arg)
 		return false;
 	j->round->assigned = decode_tasks(j->round->arena, res.assignment);
 	host_monitor_enter(g->monitor);
-	extend_lease(g, sent_ms);
+	g->has_synced = true;
+	extend_lease(g, sent_ms, true);
 	host_monitor_leave(g->monitor);
 	return true;
 }

@@ -12,9 +12,11 @@ struct connect_group {
 	struct connect_admin admin; /* the herder's */
 	int32_t session_ms, heartbeat_ms, rebalance_ms;
 	_Atomic bool must_rejoin;
-	struct host_monitor *monitor; /* guards the next two, which only the herder changes */
+	struct host_monitor *monitor; /* guards the rest. Only the herder changes the member and the generation */
 	char member[300];
 	int32_t generation; /* -1: it is no member */
+	bool has_synced;    /* it has its assignment of this generation */
+	int64_t stable_ms;  /* the next rebalance did not start before this time */
 };
 
 struct connect_round {

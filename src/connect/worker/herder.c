@@ -311,7 +311,8 @@ pass(struct connect_herder *h)
 	if (!is_distributed)
 		h->assigned = h->wanted;
 	if (!has_lease && !rk_list_empty(&w->slots) && !connect_slots_are_stopping(h))
-		rk_say(RK_WARN, "Stopping all tasks, because the group has not confirmed this worker within session.timeout.ms.");
+		rk_say(RK_WARN, "Stopping all tasks, because the group has not confirmed this worker within "
+		    "session.timeout.ms or rebalance.timeout.ms.");
 	if (has_lease && w->is_leader && !w->is_stopping)
 		good &= lead(h);
 	connect_slots_update(h, has_lease);
