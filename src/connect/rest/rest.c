@@ -148,11 +148,12 @@ run_route(struct connect_call *call, const struct route *r)
 {
 	struct connect_worker *w = call->worker;
 	const char *star = r->missing == NULL ? NULL : strchr(r->missing, '*');
+	int64_t timeout_ms = r->flags & WRITES ? CONNECT_ADMIN_TIMEOUT_MS : 200;
+	bool is_stale = (r->flags & (READS | WRITES)) != 0 && !(connect_table_sync(w->configs, timeout_ms, &call->error)
+	    && connect_table_sync(w->runtime.statuses, timeout_ms, &call->error));
 
 	/* While the brokers are away, reads show what the worker knew last. */
-	if ((r->flags & (READS | WRITES)) != 0 && !(connect_table_sync(w->configs, r->flags & WRITES
-	    ? CONNECT_ADMIN_TIMEOUT_MS : 200,
-	    &call->error) && connect_table_sync(w->runtime.statuses, 200, &call->error)) && (r->flags & WRITES))
+	if (is_stale && (r->flags & WRITES))
 		return connect_call_fail(call, 500, "%s", call->error.text);
 	if (call->name != NULL && !connect_stored_read(w, call->arena, call->name, &call->stored) && star != NULL)
 		return connect_call_fail(call, 404, "%.*s%s%s", (int)(star - r->missing), r->missing, call->name, star + 1);

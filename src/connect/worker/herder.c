@@ -305,8 +305,8 @@ pass(struct connect_herder *h)
 	rk_arena_reset(&h->arena);
 	h->statuses = (struct connect_entries){ 0 };
 	h->next_pass_ms = host_clock_ms() + PASS_MS;
-	if (has_lease)
-		good = connect_table_sync(w->runtime.statuses, 0, &h->error);
+	if (has_lease && !w->is_stopping)
+		good = connect_table_sync(w->runtime.statuses, CONNECT_ADMIN_TIMEOUT_MS, &h->error);
 	refresh_view(h);
 	if (!is_distributed)
 		h->assigned = h->wanted;
