@@ -143,6 +143,14 @@ matches(struct connect_call *call, const char *pattern)
 	return *path == '\0' || strcmp(path, "/") == 0;
 }
 
+/* admin.listeners can only be unset or empty. As in Java, the empty list disables these routes. */
+static bool
+is_enabled(const struct connect_call *call, const struct route *r)
+{
+	return connect_after_prefix(r->path, "admin/") == NULL
+	    || cmd_props_get(&call->worker->settings->props, "admin.listeners") == NULL;
+}
+
 static int
 run_route(struct connect_call *call, const struct route *r)
 {
@@ -169,7 +177,7 @@ dispatch(const struct connect_rest *rest, struct connect_call *call)
 	bool has_path = false;
 
 	for (; r < routes + rk_countof(routes); r++)
-		if (matches(call, r->path) && (has_path = true) && strcmp(r->method, method) == 0)
+		if (matches(call, r->path) && is_enabled(call, r) && (has_path = true) && strcmp(r->method, method) == 0)
 			break;
 	if (r == routes + rk_countof(routes))
 		return connect_call_fail(call, has_path ? 405 : 404, has_path ? "HTTP 405 Method Not Allowed" : "HTTP 404 Not Found");
