@@ -26,6 +26,8 @@ const struct connect_key connect_worker_keys[] = {
 	{ "heartbeat.interval.ms", CONNECT_KEY_INT, "3000", .doc = "The time between heartbeats to the group.", .least = 1 },
 	{ "rebalance.timeout.ms", CONNECT_KEY_INT, "60000", .doc = "How long the group waits for a worker to rejoin.",
 	    .least = 1 },
+	{ "metadata.max.age.ms", CONNECT_KEY_LONG, "300000",
+	    .doc = "Distributed: the time between reads of the offset topic, from 1 second to 5 minutes." },
 	{ "exactly.once.source.support", CONNECT_KEY_STRING, "disabled", .choices = "disabled, preparing, enabled",
 	    .doc = "Distributed: with enabled, sources write records and offsets in transactions." },
 	{ "offset.flush.interval.ms", CONNECT_KEY_LONG, "60000", .doc = "The time between offset commits.", .least = 1 },

@@ -350,6 +350,23 @@ watch_configs(void *arg)
 	}
 }
 
+/* Compaction removes a tombstone after delete.retention.ms. A worker that missed it would keep the deleted offset. */
+static void
+follow_offsets(void *arg)
+{
+	enum { INTERVAL_MIN_MS = 1000, INTERVAL_MAX_MS = 300000 };
+	struct connect_worker *w = arg;
+	struct connect_config config = connect_settings_config(w->settings, NULL);
+	int64_t interval_ms = connect_config_int(&config, "metadata.max.age.ms");
+	struct connect_error e;
+
+	for (;;) {
+		host_sleep_ms(rk_min(rk_max(interval_ms, INTERVAL_MIN_MS), INTERVAL_MAX_MS));
+		if (!connect_table_sync(w->runtime.offsets, CONNECT_ADMIN_TIMEOUT_MS, &e))
+			rk_say(RK_WARN, "%s", e.text);
+	}
+}
+
 static bool
 prepare_topic(struct connect_herder *h, struct connect_admin *admin, const char *store)
 {
@@ -403,7 +420,8 @@ start_up(struct connect_herder *h)
 			return false;
 		rk_say(RK_WARN, "The worker cannot start yet; retrying: %s", h->error.text);
 	}
-	if (w->settings->is_distributed && !host_thread_spawn("configs", watch_configs, w))
+	if (w->settings->is_distributed
+	    && (!host_thread_spawn("configs", watch_configs, w) || !host_thread_spawn("offsets", follow_offsets, w)))
 		return connect_fail(&h->error, "Cannot start a thread: %s", strerror(errno));
 	w->is_ready = true;
 	rk_say(RK_INFO, "The %s worker %s is ready.", w->settings->is_distributed ? "distributed" : "standalone", w->id);
