@@ -103,6 +103,7 @@ on_connection(struct event_base *base, void *arg)
 	} else {
 		c->ssl = SSL_new(l->tls);
 		rk_assert(c->ssl != NULL);
+		SSL_set_read_ahead(c->ssl, 0); /* libevent would miss a request that was read with the handshake */
 		SSL_set_app_data(c->ssl, &c->certificate_error);
 		c->stream = bufferevent_openssl_socket_new(base, -1, c->ssl, BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
 	}
