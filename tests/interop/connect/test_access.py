@@ -1,0 +1,144 @@
+"""The worker's TLS and SASL, its secrets, and the limits on REST requests."""
+import http.client
+import http.server
+import json
+import os
+import socket
+import ssl
+import subprocess
+import sys
+import threading
+
+from cluster import INTEROP
+from connect_lib import FILE_SINK, Worker
+from test_worker import PROVIDER, STRINGS, append, file_source, lines, postgres_source, start_broker, values
+from waiting import until
+
+sys.path.append(f"{INTEROP}/security")
+import oauth  # noqa: E402
+
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearer"
+
+
+def make_certificate(name):
+    """Writes a self-signed certificate for 127.0.0.1 to NAME.crt, and with its key to NAME.pem."""
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-addext",
+                    "subjectAltName=IP:127.0.0.1", "-keyout", f"{name}.pem", "-out", f"{name}.crt"], check=True, capture_output=True)
+    append(f"{name}.pem", "\n".join(lines(f"{name}.crt")) + "\n")
+
+
+def prefixed(prefix, configs):
+    return {prefix + key: value for key, value in configs.items()}
+
+
+def second_listener(port, protocol):
+    """The broker's configs for a further listener on port + 3."""
+    listeners = f"PLAINTEXT://127.0.0.1:{port},{protocol}://127.0.0.1:{port + 3}"
+    return f"listeners={listeners},CONTROLLER://127.0.0.1:{port + 1}", f"advertised.listeners={listeners}", \
+        f"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,{protocol}:{protocol}"
+
+
+def test_rest_tls(start_node, port, check):
+    def get(identity):
+        context = ssl.create_default_context(cafile="server.crt")
+        if identity:
+            context.load_cert_chain(f"{identity}.pem")
+        connection = http.client.HTTPConnection("127.0.0.1", port + 3, timeout=120)
+        connection.connect()
+        # The request arrives in one segment with the end of the handshake.
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+        try:
+            connection.sock = context.wrap_socket(connection.sock, server_hostname="127.0.0.1")
+            connection.request("GET", "/connectors")
+            return connection.getresponse().status
+        except (ssl.SSLError, ConnectionError):
+            return "refused"
+
+    for name in "server", "client", "other":
+        make_certificate(name)
+    stores = {"keystore.type": "PEM", "keystore.location": "server.pem", "truststore.type": "PEM", "truststore.location": "client.crt"}
+    worker = Worker(start_broker(start_node, port), port + 2, None, configs=prefixed("listeners.https.ssl.", stores))
+    worker.configs["listeners"] += f",https://127.0.0.1:{port + 3}"
+    worker.start()
+    check.equal("a request over TLS succeeds", get(None), 200)
+    worker.stop()
+    worker.configs["listeners.https.ssl.client.auth"] = "required"
+    worker.start()
+    check.equal("only a trusted client certificate is accepted", [get(name) for name in (None, "other", "client")], ["refused", "refused", 200])
+
+
+def test_request_limits(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None).start()
+    connection = http.client.HTTPConnection("127.0.0.1", worker.port, timeout=120)
+    connection.request("POST", "/connectors", headers={"Content-Length": str((1 << 20) + 1), "Expect": "100-continue"})
+    check.equal("a body over 1 MiB is refused", connection.getresponse().status, 413)
+    tables = ",".join(rf"public\.table_number_{n}" for n in range(20000))
+    for what, change, text in (("20,000 tables reach the probe", {"table.include.list": tables}, "Error while validating"),
+                               ("a longer list is refused", {"table.include.list": tables + ",t"}, "at most 20000 items"),
+                               ("large patterns are refused", {"table.include.list": "(?:ab){5000}," * 15000}, "too much memory"),
+                               ("the number of problems is limited", {"message.key.columns": "a;" * 400000}, " 1000 error(s)")):
+        status, body = worker.call("PUT", "/connectors/c/config", postgres_source(port + 9) | change)
+        check(what, status == 400 and text in body["message"])
+    check("memory stays bounded", worker.peak_mib() < 400, worker.peak_mib())
+
+
+def test_admin_listeners(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None, configs={"admin.listeners": ""}).start()
+    check.equal("an empty list disables /admin", worker.call("GET", "/admin/loggers")[0], 404)
+
+
+def test_secrets(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None, configs=PROVIDER).start()
+    append("values", f"word=hunter2\nlist=first,hunter2\nport={port + 9}\n")
+    sink = {"connector.class": FILE_SINK, "file": "out", "errors.deadletterqueue.topic.name": "${file:values:word}"}
+    for what, config, secret in (("an alias", file_source("a") | {"transforms": "${file:values:list}"}, "hunter2"),
+                                 ("the dead-letter topic", sink | {"topics.regex": ".*"}, "hunter2"),
+                                 ("the probe's address", postgres_source("${file:values:port}"), str(port + 9))):
+        for path in "/connectors/c/config", f"/connector-plugins/{config['connector.class']}/config/validate":
+            text = json.dumps(worker.call("PUT", path, config | {"name": "c"})[1])
+            check(f"{what} is hidden in {os.path.basename(path)}", "[hidden]" in text and secret not in text)
+    worker.create("c", sink | {"topics": "t"})  # one broker is too few for the dead-letter topic
+    trace = worker.await_state("c", "FAILED")[0]["trace"]
+    check("a task's trace hides it", "[hidden]" in trace and "hunter2" not in trace, trace)
+
+
+def test_sasl_ssl(start_node, port, check):
+    make_certificate("server")
+    start_broker(start_node, port, *second_listener(port, "SASL_SSL"), "ssl.keystore.type=PEM", "sasl.enabled.mechanisms=PLAIN",
+                 "ssl.keystore.location=" + os.path.abspath("server.pem"), f'listener.name.sasl_ssl.plain.sasl.jaas.config={PLAIN} user_u="p";')
+    login = {"security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.jaas.config": f'{PLAIN} username="u" password="p";',
+             "ssl.truststore.type": "PEM", "ssl.truststore.location": "server.crt"}
+    worker = Worker(f"127.0.0.1:{port + 3}", port + 2, configs=STRINGS | login | prefixed("producer.", login) | prefixed("consumer.", login))
+    append("a", "one\n")
+    worker.start().create("a", file_source("a"))
+    worker.create("out", {"connector.class": FILE_SINK, "file": "out", "topics": "a"})
+    check("a line passes through the broker", until(lambda: lines("out") == ["one"]))
+
+
+def test_oauth(start_node, port, scratch, check):
+    def login(name, secret):
+        return {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER",
+                "sasl.oauthbearer.token.endpoint.url": f"http://127.0.0.1:{port + 4}/token",
+                "sasl.login.callback.handler.class": OAUTH + "LoginCallbackHandler",
+                "sasl.jaas.config": f'{OAUTH}LoginModule required clientId="{name}" clientSecret="{secret}";'}
+
+    oauth.openssl("genpkey", "-algorithm", "RSA", "-out", "rsa.key")
+    append("jwks.json", json.dumps({"keys": [oauth.public(scratch, "rsa")]}))
+    broker = start_broker(start_node, port, *second_listener(port, "SASL_PLAINTEXT"), "sasl.enabled.mechanisms=OAUTHBEARER",
+                          f"sasl.oauthbearer.jwks.endpoint.url=file://{scratch}/jwks.json", "sasl.oauthbearer.expected.audience=kafka",
+                          "sasl.oauthbearer.expected.issuer=https://issuer",
+                          f"listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config={OAUTH}LoginModule required;",
+                          f"listener.name.sasl_plaintext.oauthbearer.sasl.server.callback.handler.class={OAUTH}ValidatorCallbackHandler")
+    configs = STRINGS | login("worker", "worker-secret") | prefixed("producer.", login("task", "task-secret"))
+    worker = Worker(f"127.0.0.1:{port + 3}", port + 2, configs=configs).start(wait=False)
+    assert until(lambda: "cannot get an OAUTHBEARER token" in worker.output())
+    oauth.Issuer.folder = scratch
+    threading.Thread(target=http.server.ThreadingHTTPServer(("127.0.0.1", port + 4), oauth.Issuer).serve_forever, daemon=True).start()
+    check("the worker starts after an outage of the issuer", until(worker.is_healthy))
+    append("a", "one\n")
+    worker.create("a", file_source("a"))
+    assert until(lambda: values(broker, "a") and worker.offsets("a"))
+    check.equal("each identity gets one token", sorted(line.split()[1] for line in lines("asked")), ["task", "worker"])
+    wrong = Worker(f"127.0.0.1:{port + 3}", port + 5, configs=login("worker", "wrong")).start(wait=False)
+    check.equal("a wrong secret is not retried", wrong.process.wait(120), 1)
