@@ -26,6 +26,8 @@ const struct connect_key connect_worker_keys[] = {
 	{ "heartbeat.interval.ms", CONNECT_KEY_INT, "3000", .doc = "The time between heartbeats to the group.", .least = 1 },
 	{ "rebalance.timeout.ms", CONNECT_KEY_INT, "60000", .doc = "How long the group waits for a worker to rejoin.",
 	    .least = 1 },
+	{ "metadata.max.age.ms", CONNECT_KEY_LONG, "300000",
+	    .doc = "Distributed: the time between reads of the offset topic, from 1 second to 5 minutes." },
 	{ "exactly.once.source.support", CONNECT_KEY_STRING, "disabled", .choices = "disabled, preparing, enabled",
 	    .doc = "Distributed: with enabled, sources write records and offsets in transactions." },
 	{ "offset.flush.interval.ms", CONNECT_KEY_LONG, "60000", .doc = "The time between offset commits.", .least = 1 },
@@ -177,29 +179,49 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		    "group.id and the config, offset and status.storage.topic for a distributed one.");
 	if (!s->is_distributed && s->exactly_once)
 		connect_config_invalid(c, p, "exactly.once.source.support", "Only a distributed worker supports it");
-	if (s->is_distributed && 2 * connect_config_int(c, "heartbeat.interval.ms") > connect_config_int(c,
-	    "session.timeout.ms"))
-		connect_config_invalid(c, p, "heartbeat.interval.ms", "It must be at most half of session.timeout.ms");
+	int64_t lease_ms = rk_min(connect_config_int(c, "session.timeout.ms"), connect_config_int(c, "rebalance.timeout.ms"));
+	if (s->is_distributed && 2 * connect_config_int(c, "heartbeat.interval.ms") > lease_ms)
+		connect_config_invalid(c, p, "heartbeat.interval.ms",
+		    "It must be at most half of session.timeout.ms and of rebalance.timeout.ms");
 	if (connect_config_has(c, "rest.extension.classes") && !connect_config_has(c, "rookery.rest.password.file"))
 		connect_problem(p, "rookery.rest.password.file",
 		    "Basic authentication needs rookery.rest.password.file: set it to the "
 		    "file of the JAAS configuration's PropertyFileLoginModule.");
 }
 
-void
+static void
+unset_invalid(struct cmd_props *props, const struct connect_problems *p)
+{
+	struct cmd_props valid = { 0 };
+
+	for (uint32_t i = 0; i < props->count; i++) {
+		bool is_valid = p->omitted == 0;
+		for (uint32_t k = 0; k < p->count; k++)
+			is_valid &= strcmp(p->at[k].key, props->at[i].key) != 0;
+		if (is_valid)
+			cmd_props_set(&valid, props->at[i].key, props->at[i].value);
+	}
+	cmd_props_free(props);
+	*props = valid;
+}
+
+bool
 connect_settings_load(struct connect_settings *s, const char *path, const char *mode, struct connect_problems *p)
 {
 	struct cmd_props raw = { 0 };
 	char why[500];
 
 	*s = (struct connect_settings){ .arena = CONNECT_ARENA, .machine = *cmd_world() };
-	if (!cmd_props_load(&raw, path, why, sizeof why))
+	if (!cmd_props_load(&raw, path, why, sizeof why)) {
 		connect_problem(p, "", "%s", why);
+		cmd_props_free(&raw);
+		return false;
+	}
 	provide(&(struct conf_providers){ &s->machine, get_property, &raw }, &raw, &s->props, p);
 	cmd_props_free(&raw);
 	struct connect_config c = connect_settings_config(s, &s->arena);
-	if (p->count > 0 || !connect_config_check(&c, p))
-		return;
+	if (!connect_config_check(&c, p))
+		unset_invalid(&s->props, p);
 	check_mode(s, &c, mode, p);
 	s->group_id = connect_config_text(&c, "group.id");
 	s->tracks_topics = connect_config_true(&c, "topic.tracking.enable");
@@ -213,4 +235,5 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 		if (connect_after_prefix(s->props.at[i].key, "config.providers.") != NULL
 		    && connect_has_suffix(s->props.at[i].key, ".param.allowed.paths"))
 			add_paths(&s->arena, &s->provider_paths, s->props.at[i].key, s->props.at[i].value, p);
+	return true;
 }

@@ -143,16 +143,25 @@ matches(struct connect_call *call, const char *pattern)
 	return *path == '\0' || strcmp(path, "/") == 0;
 }
 
+/* admin.listeners can only be unset or empty. As in Java, the empty list disables these routes. */
+static bool
+is_enabled(const struct connect_call *call, const struct route *r)
+{
+	return connect_after_prefix(r->path, "admin/") == NULL
+	    || cmd_props_get(&call->worker->settings->props, "admin.listeners") == NULL;
+}
+
 static int
 run_route(struct connect_call *call, const struct route *r)
 {
 	struct connect_worker *w = call->worker;
 	const char *star = r->missing == NULL ? NULL : strchr(r->missing, '*');
+	int64_t timeout_ms = r->flags & WRITES ? CONNECT_ADMIN_TIMEOUT_MS : 200;
+	bool is_stale = (r->flags & (READS | WRITES)) != 0 && !(connect_table_sync(w->configs, timeout_ms, &call->error)
+	    && connect_table_sync(w->runtime.statuses, timeout_ms, &call->error));
 
 	/* While the brokers are away, reads show what the worker knew last. */
-	if ((r->flags & (READS | WRITES)) != 0 && !(connect_table_sync(w->configs, r->flags & WRITES
-	    ? CONNECT_ADMIN_TIMEOUT_MS : 200,
-	    &call->error) && connect_table_sync(w->runtime.statuses, 200, &call->error)) && (r->flags & WRITES))
+	if (is_stale && (r->flags & WRITES))
 		return connect_call_fail(call, 500, "%s", call->error.text);
 	if (call->name != NULL && !connect_stored_read(w, call->arena, call->name, &call->stored) && star != NULL)
 		return connect_call_fail(call, 404, "%.*s%s%s", (int)(star - r->missing), r->missing, call->name, star + 1);
@@ -168,7 +177,7 @@ dispatch(const struct connect_rest *rest, struct connect_call *call)
 	bool has_path = false;
 
 	for (; r < routes + rk_countof(routes); r++)
-		if (matches(call, r->path) && (has_path = true) && strcmp(r->method, method) == 0)
+		if (matches(call, r->path) && is_enabled(call, r) && (has_path = true) && strcmp(r->method, method) == 0)
 			break;
 	if (r == routes + rk_countof(routes))
 		return connect_call_fail(call, has_path ? 405 : 404, has_path ? "HTTP 405 Method Not Allowed" : "HTTP 404 Not Found");

@@ -108,6 +108,21 @@ decode_headers(struct connect_session *s, const rd_kafka_message_t *m, struct co
 	return true;
 }
 
+static size_t
+message_bytes(const rd_kafka_message_t *m)
+{
+	size_t bytes = m->key_len + m->len, len;
+	rd_kafka_headers_t *headers;
+	const char *name;
+	const void *value;
+
+	if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return bytes;
+	for (size_t i = 0; rd_kafka_header_get_all(headers, i, &name, &value, &len) == RD_KAFKA_RESP_ERR_NO_ERROR; i++)
+		bytes += sizeof(struct connect_header) + strlen(name) + len;
+	return bytes;
+}
+
 static bool
 process(struct sink *k, rd_kafka_message_t *m)
 {
@@ -117,7 +132,7 @@ process(struct sink *k, rd_kafka_message_t *m)
 	const char *class_name;
 
 	k->batch[k->count++] = m;
-	k->bytes += m->len + m->key_len;
+	k->bytes += message_bytes(m);
 	connect_context_next(&s->context);
 	connect_session_count(s, CONNECT_METRIC_READ);
 	if (!decode(s, &c->key, m->key, m->key_len, &r.key))
@@ -130,6 +145,7 @@ process(struct sink *k, rd_kafka_message_t *m)
 		return reject(k, m, "TRANSFORMATION", class_name);
 	if (r.is_dropped)
 		return true;
+	k->bytes += s->context.expansion_bytes;
 	if (!connect_session_ops(s)->put(s, &r))
 		return reject(k, m, "TASK_PUT", c->plugin->name);
 	connect_session_count(s, CONNECT_METRIC_WRITTEN);
@@ -309,6 +325,21 @@ handle_error(struct sink *k, const rd_kafka_message_t *m)
 }
 
 static bool
+await_records(struct sink *k)
+{
+	const struct connect_connector_ops *ops = connect_session_ops(k->session);
+	struct connect_idle idle = { .until_ms = host_clock_ms() + POLL_MAX_MS };
+	struct host_watch all[1 + rk_countof(idle.watch)] = { { k->wakeup, .in = true } };
+	enum connect_poll result = ops->watch == NULL ? CONNECT_POLL_IDLE : ops->watch(k->session, &idle);
+
+	memcpy(all + 1, idle.watch, sizeof idle.watch);
+	if (result == CONNECT_POLL_IDLE)
+		(void)!connect_session_wait(k->session, all, 1 + idle.count,
+		    rk_min(rk_min(k->next_commit_ms, k->next_match_ms), idle.until_ms));
+	return result != CONNECT_POLL_FAILED;
+}
+
+static bool
 step(struct sink *k)
 {
 	bool is_idle = false;
@@ -336,10 +367,7 @@ step(struct sink *k)
 	rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(k->consumer.handle);
 	is_idle = is_idle && rd_kafka_queue_length(queue) == 0; /* a poll also returns nothing after a callback */
 	rd_kafka_queue_destroy(queue);
-	if (is_idle)
-		(void)!connect_session_wait(k->session, &(struct host_watch){ k->wakeup, .in = true }, 1,
-		    rk_min(rk_min(k->next_commit_ms, k->next_match_ms), host_clock_ms() + POLL_MAX_MS));
-	return true;
+	return !is_idle || await_records(k);
 }
 
 bool

@@ -2,32 +2,47 @@
 #include "src/connect/worker/herder.h"
 #include "base/formats/escape.h"
 
-enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS_MS = 30000 };
+enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS_MS = 30000, FENCE_AGAIN_MS = 5000 };
 
 /* --- the view of the config table */
 
+/* A config that was valid is not validated again, so a provider's file that is briefly missing stops no task. */
 static void
-add_known(struct connect_herder *h, const char *name)
+validate(struct connect_herder *h, struct connect_known *k, const struct connect_known *previous)
+{
+	struct connect_connector c;
+
+	if (previous != NULL && previous->stored.version == k->stored.version && previous->problem == NULL) {
+		k->tasks_max = previous->tasks_max;
+		return;
+	}
+	if (connect_connector_open(&c, h->worker->settings, &k->stored.props))
+		k->tasks_max = c.task_count;
+	else
+		k->problem = connect_print(&h->view, "%s", connect_connector_report(&c));
+	connect_connector_close(&c);
+}
+
+static void
+add_known(struct connect_herder *h, const char *name, const struct connect_known *previous)
 {
 	struct connect_worker *w = h->worker;
 	struct connect_known k = { .is_fenced = true };
-	struct connect_connector c;
 	int64_t fenced_version = -1;
 
 	if (!connect_stored_read(w, &h->view, name, &k.stored) || rk_set_seen(&h->by_name, rk_str_of(name), 0)) {
 		cmd_props_free(&k.stored.props);
 		return;
 	}
-	if (!connect_connector_open(&c, w->settings, &k.stored.props))
-		k.problem = connect_print(&h->view, "%s", connect_connector_report(&c));
-	k.plugin = c.plugin;
-	k.task_count = k.problem != NULL || k.stored.target == CONNECT_STOPPED ? 0 : c.task_count;
-	if (w->settings->exactly_once && k.task_count > 0 && k.plugin->kind == CONNECT_SOURCE) {
-		connect_json_int(connect_stored_json(w->configs, &c.arena, connect_print(&c.arena, "tasks-fencing-%s", name), NULL),
-		    "config-offset", &fenced_version);
+	validate(h, &k, previous);
+	k.plugin = connect_connector_plugin(&k.stored.props);
+	k.task_count = k.stored.target == CONNECT_STOPPED ? 0 : k.tasks_max;
+	bool is_source = k.plugin != NULL && k.plugin->kind == CONNECT_SOURCE;
+	if (w->settings->exactly_once && is_source && k.stored.target != CONNECT_STOPPED) {
+		const char *key = connect_print(&h->arena, "tasks-fencing-%s", name);
+		connect_json_int(connect_stored_json(w->configs, &h->arena, key, NULL), "config-offset", &fenced_version);
 		k.is_fenced = fenced_version == k.stored.version;
 	}
-	connect_connector_close(&c);
 	connect_append(&h->view, h->connectors, h->count) = k;
 	for (int32_t i = 0; i < k.task_count; i++) {
 		struct rk_str id = rk_arena_print(&h->view, "%s-%d", name, i);
@@ -50,14 +65,21 @@ refresh_view(struct connect_herder *h)
 			connect_logger_set(rk_json_text(connect_json_parse(&h->arena, levels.at[i].value, &e), "level"), true);
 	while (h->count > 0)
 		cmd_props_free(&h->connectors[--h->count].stored.props);
-	rk_arena_reset(&h->view);
+	struct rk_arena old_view = h->view;
+	const struct rk_set old_names = h->by_name;
+	const struct connect_known *old = h->connectors;
+	h->view = CONNECT_ARENA;
+	h->connectors = NULL;
 	h->position = position;
 	h->wanted = (struct connect_list){ 0 };
 	h->wanted_hash = 0;
 	struct connect_list names = connect_stored_names(h->worker, &h->view);
 	h->by_name = rk_set_make(&h->view, names.count);
-	for (uint32_t i = 0; i < names.count; i++)
-		add_known(h, names.at[i]);
+	for (uint32_t i = 0; i < names.count; i++) {
+		const struct rk_set_entry *entry = old == NULL ? NULL : rk_set_find(&old_names, rk_str_of(names.at[i]), 0);
+		add_known(h, names.at[i], entry == NULL ? NULL : &old[entry->index]);
+	}
+	rk_arena_free(&old_view);
 }
 
 static bool
@@ -74,40 +96,143 @@ is_current(struct connect_runtime *runtime, const char *name, int64_t version, s
 	return good;
 }
 
-/* --- the leader's duties */
+/* --- fencing. Each attempt has a thread, because it uses the connector's brokers, which may be unreachable. */
 
-/* The record names the config that it is for, so a late one from a replaced leader lets no other tasks start. */
-static bool
-fence(struct connect_herder *h, const struct connect_known *c)
+struct fencing {
+	struct rk_list link;
+	struct connect_worker *worker;
+	struct connect_stored stored; /* it owns the name and the properties */
+	struct connect_error shown;   /* the last failure, for the status; its text may be empty */
+	_Atomic bool is_running;      /* while it is set, the thread owns the rest */
+	bool has_succeeded;
+	struct connect_error error;
+	int64_t retry_ms;
+};
+
+static void
+run_fencing(void *arg)
 {
-	struct connect_worker *w = h->worker;
+	struct fencing *f = arg;
+	struct connect_worker *w = f->worker;
 
-	return connect_fence_tasks(w, &c->stored, &h->error) && connect_table_put_one(w->configs,
-	    connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
-	    rk_arena_print(&h->arena, "{\"task-count\":%d,\"config-offset\":%" PRId64 "}", c->task_count,
-	    c->stored.version), &h->error);
+	f->has_succeeded = connect_fence_tasks(w, &f->stored, &f->error);
+	if (!f->has_succeeded)
+		rk_say(RK_WARN, "The tasks of the connector %s cannot start yet: %s", f->stored.name, f->error.text);
+	f->retry_ms = host_clock_ms() + (f->error.retriable ? RETRY_MS : FENCE_AGAIN_MS);
+	f->is_running = false;
+	host_event_set(w->runtime.wakeup);
 }
 
-/* The records of a connector that cannot run stay as they are. */
+/* It may be that of an earlier config, which must end first, or it could fence the new tasks. */
+static struct fencing *
+fencing_of(struct connect_herder *h, const struct connect_stored *s)
+{
+	rk_list_each(&h->fencings, link)
+		if (strcmp(rk_of(link, struct fencing, link)->stored.name, s->name) == 0)
+			return rk_of(link, struct fencing, link);
+	struct fencing *f = rk_new(struct fencing);
+	f->worker = h->worker;
+	f->stored = (struct connect_stored){ .name = rk_mem_str(s->name, strlen(s->name)), .version = s->version };
+	connect_props_take(&f->stored.props, &s->props, "");
+	rk_list_add(&h->fencings, &f->link);
+	return f;
+}
+
+static void
+remove_old_fencings(struct connect_herder *h)
+{
+	rk_list_each_safe(&h->fencings, link, next) {
+		struct fencing *f = rk_of(link, struct fencing, link);
+		const struct connect_known *c = connect_herder_find(h, rk_str_of(f->stored.name));
+		if (f->is_running || (c != NULL && !c->is_fenced && c->stored.version == f->stored.version))
+			continue;
+		rk_list_del(&f->link);
+		cmd_props_free(&f->stored.props);
+		rk_mem_put((char *)f->stored.name);
+		rk_mem_put(f);
+	}
+}
+
+/* Takes the next step, and sets *failure if an attempt has failed. False: the config topic cannot be written.
+ * The record names the config that it is for, so a late one from a replaced leader lets no other tasks start. */
+static bool
+fence(struct connect_herder *h, const struct connect_known *c, const struct connect_error **failure)
+{
+	struct fencing *f = fencing_of(h, &c->stored);
+
+	if (f->stored.version != c->stored.version)
+		return true;
+	if (!f->is_running) {
+		if (f->has_succeeded)
+			return connect_table_put_one(h->worker->configs, connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
+			    rk_arena_print(&h->arena, "{\"task-count\":%d,\"config-offset\":%" PRId64 "}", c->task_count,
+			    c->stored.version), &h->error);
+		f->shown = f->error;
+		f->is_running = host_clock_ms() >= f->retry_ms;
+		if (!f->is_running) {
+			h->next_pass_ms = rk_min(h->next_pass_ms, f->retry_ms);
+		} else if (!host_thread_spawn("fencing", run_fencing, f)) {
+			f->is_running = false;
+			connect_retry(&f->shown, "Cannot start a thread: %s", strerror(errno));
+		}
+	}
+	if (f->shown.text[0] != '\0')
+		*failure = &f->shown;
+	return true;
+}
+
+/* --- the leader's duties */
+
+/* The records of a connector that cannot run stay as they are. False: the config topic cannot be written. */
+static bool
+lead_connector(struct connect_herder *h, const struct connect_known *c)
+{
+	static const char *const states[] = { "RUNNING", "PAUSED", "STOPPED" };
+	const struct connect_error *failure = NULL;
+
+	if (c->problem != NULL) {
+		connect_herder_add_status(h, c, -1, "FAILED", c->problem);
+		return true;
+	}
+	bool good = (c->stored.task_count == c->task_count
+	    || connect_store_tasks(h->worker, &c->stored, c->task_count, &h->error))
+	    && (c->is_fenced || fence(h, c, &failure));
+	if (!good)
+		failure = &h->error;
+	if (failure != NULL && !failure->retriable)
+		connect_herder_add_status(h, c, -1, "FAILED", failure->text);
+	else if (good)
+		connect_herder_add_status(h, c, -1, states[c->stored.target],
+		    failure == NULL ? NULL : connect_print(&h->arena, "Retrying: %s", failure->text));
+	return good;
+}
+
+static void
+remove_statuses(struct connect_herder *h, const char *prefix, const struct rk_set *kept)
+{
+	struct connect_entries stored = connect_table_scan(h->worker->runtime.statuses, &h->arena, prefix);
+
+	for (uint32_t i = 0; i < stored.count; i++)
+		if (rk_set_find(kept, rk_str_from(stored.at[i].key, (int32_t)strlen(prefix)), 0) == NULL)
+			connect_entries_add(&h->statuses, &h->arena, stored.at[i].key.at, NULL);
+}
+
 static bool
 lead(struct connect_herder *h)
 {
-	static const char *const states[] = { "RUNNING", "PAUSED", "STOPPED" };
 	bool good = true;
 
-	for (const struct connect_known *c = h->connectors; c < h->connectors + h->count; c++) {
-		bool is_ready = c->problem != NULL || ((c->stored.task_count == c->task_count
-		    || connect_store_tasks(h->worker, &c->stored, c->task_count, &h->error)) && (c->is_fenced || fence(h, c)));
-		const char *problem = is_ready ? c->problem : connect_print(&h->arena, "%s", h->error.text);
-		if (!is_ready && h->error.retriable)
+	remove_old_fencings(h);
+	for (uint32_t i = 0; i < h->count; i++) {
+		if (lead_connector(h, &h->connectors[i]))
+			continue;
+		if (h->error.retriable)
 			return false;
-		good &= is_ready;
-		connect_herder_add_status(h, c, -1, problem != NULL ? "FAILED" : states[c->stored.target], problem);
+		good = false;
 	}
-	struct connect_entries stored = connect_table_scan(h->worker->runtime.statuses, &h->arena, "status-connector-");
-	for (uint32_t i = 0; i < stored.count; i++)
-		if (connect_herder_find(h, rk_str_from(stored.at[i].key, (int32_t)strlen("status-connector-"))) == NULL)
-			connect_entries_add(&h->statuses, &h->arena, stored.at[i].key.at, NULL);
+	remove_statuses(h, "status-connector-", &h->by_name);
+	if (h->worker->settings->is_distributed) /* a task's owner does this itself, unless it has died */
+		remove_statuses(h, "status-task-", &h->live);
 	return good;
 }
 
@@ -144,6 +269,7 @@ rebalance(struct connect_herder *h)
 	if (!connect_group_join(&h->group, &round, &h->error))
 		return false;
 	h->assigned = round.assigned;
+	h->live = round.live;
 	h->worker->is_leader = round.is_leader;
 	for (uint32_t i = 0; i < round.held.count; i++)
 		if (connect_list_find(round.assigned, rk_str_of(round.held.at[i])) < 0)
@@ -179,13 +305,14 @@ pass(struct connect_herder *h)
 	rk_arena_reset(&h->arena);
 	h->statuses = (struct connect_entries){ 0 };
 	h->next_pass_ms = host_clock_ms() + PASS_MS;
-	if (has_lease)
-		good = connect_table_sync(w->runtime.statuses, 0, &h->error);
+	if (has_lease && !w->is_stopping)
+		good = connect_table_sync(w->runtime.statuses, CONNECT_ADMIN_TIMEOUT_MS, &h->error);
 	refresh_view(h);
 	if (!is_distributed)
 		h->assigned = h->wanted;
 	if (!has_lease && !rk_list_empty(&w->slots) && !connect_slots_are_stopping(h))
-		rk_say(RK_WARN, "Stopping all tasks, because the group has not confirmed this worker within session.timeout.ms.");
+		rk_say(RK_WARN, "Stopping all tasks, because the group has not confirmed this worker within "
+		    "session.timeout.ms or rebalance.timeout.ms.");
 	if (has_lease && w->is_leader && !w->is_stopping)
 		good &= lead(h);
 	connect_slots_update(h, has_lease);
@@ -220,6 +347,23 @@ watch_configs(void *arg)
 			seen = connect_table_position(w->configs);
 			host_event_set(w->runtime.wakeup);
 		}
+	}
+}
+
+/* Compaction removes a tombstone after delete.retention.ms. A worker that missed it would keep the deleted offset. */
+static void
+follow_offsets(void *arg)
+{
+	enum { INTERVAL_MIN_MS = 1000, INTERVAL_MAX_MS = 300000 };
+	struct connect_worker *w = arg;
+	struct connect_config config = connect_settings_config(w->settings, NULL);
+	int64_t interval_ms = connect_config_int(&config, "metadata.max.age.ms");
+	struct connect_error e;
+
+	for (;;) {
+		host_sleep_ms(rk_min(rk_max(interval_ms, INTERVAL_MIN_MS), INTERVAL_MAX_MS));
+		if (!connect_table_sync(w->runtime.offsets, CONNECT_ADMIN_TIMEOUT_MS, &e))
+			rk_say(RK_WARN, "%s", e.text);
 	}
 }
 
@@ -276,7 +420,8 @@ start_up(struct connect_herder *h)
 			return false;
 		rk_say(RK_WARN, "The worker cannot start yet; retrying: %s", h->error.text);
 	}
-	if (w->settings->is_distributed && !host_thread_spawn("configs", watch_configs, w))
+	if (w->settings->is_distributed
+	    && (!host_thread_spawn("configs", watch_configs, w) || !host_thread_spawn("offsets", follow_offsets, w)))
 		return connect_fail(&h->error, "Cannot start a thread: %s", strerror(errno));
 	w->is_ready = true;
 	rk_say(RK_INFO, "The %s worker %s is ready.", w->settings->is_distributed ? "distributed" : "standalone", w->id);
@@ -293,6 +438,7 @@ run(void *arg)
 
 	h->worker = w;
 	h->position = -1;
+	rk_list_init(&h->fencings);
 	h->view = h->assignment = h->arena = CONNECT_ARENA;
 	bool can_run = start_up(h);
 	while (can_run && !(w->is_stopping && rk_list_empty(&w->slots))) {

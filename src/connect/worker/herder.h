@@ -8,8 +8,9 @@
 struct connect_known {
 	struct connect_stored stored;
 	const struct connect_plugin *plugin;
-	const char *problem; /* why it cannot run; NULL: it can */
-	int32_t task_count;  /* that should run */
+	const char *problem; /* why it cannot run on this worker; NULL: it can */
+	int32_t tasks_max;   /* that its config asks for */
+	int32_t task_count;  /* that should run, if this worker is the leader */
 	bool is_fenced;      /* with exactly-once: the tasks of earlier configs cannot write any more */
 };
 
@@ -28,7 +29,9 @@ struct connect_herder {
 
 	struct rk_arena assignment;
 	struct connect_list assigned;
+	struct rk_set live;   /* of the last round, if this worker leads a group */
 	uint64_t joined_hash; /* wanted_hash at the last rebalance */
+	struct rk_list fencings; /* the leader's, at most one for each connector */
 	/* The current pass. */
 	struct rk_arena arena;
 	struct connect_entries statuses; /* to be written */
