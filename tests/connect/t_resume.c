@@ -227,9 +227,10 @@ START_TEST(own_offsets_lose_and_repeat_nothing)
 {
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
 		generate(seed);
-		store((struct connect_pg_position){ { UINT64_MAX, 2, false }, .commit_lsn = FIRST_LSN });
+		store((struct connect_pg_position){ { UINT64_MAX, 2, 3 }, .commit_lsn = FIRST_LSN });
 		restart_until_the_end();
 		EXPECT(stored().history.system_id == UINT64_MAX && stored().history.timeline == 2);
+		EXPECT(stored().history.rewound_id == 3);
 	}
 }
 END_TEST
@@ -249,8 +250,6 @@ START_TEST(an_offset_after_the_end_of_the_wal_fails)
 	generate(1);
 	store((struct connect_pg_position){ .commit_lsn = m.slot.wal_end_lsn + 8 });
 	m.slot.confirmed_lsn = FIRST_LSN;
-	EXPECT(plan_with(m.slot).verdict == CONNECT_PG_OFFSET_AHEAD);
-	store((struct connect_pg_position){ .history.was_rewound = true, .commit_lsn = FIRST_LSN });
 	EXPECT(plan_with(m.slot).verdict == CONNECT_PG_OFFSET_AHEAD);
 }
 END_TEST

@@ -123,7 +123,7 @@ refresh(struct host_token *t, const struct cmd_props *p, struct rk_arena *a, boo
 		return false;
 	if (host_token_get(&f, t, why, why_size))
 		return true;
-	*is_outage = f.status != 400 && f.status != 401 && f.status != 403; /* these reject the client */
+	*is_outage = f.status == 0 || f.status == 408 || f.status == 429 || f.status >= 500;
 	return false;
 }
 

@@ -66,14 +66,20 @@ connect_client_check(struct connect_problems *p, const char *key, const char *cl
 		return;
 	cmd_props_set(&c.props, "sasl.username", "unused"); /* so that no JAAS file is read */
 	cmd_props_set(&c.props, client_key, value);
+	connect_client_check_all(p, key, &c);
+}
+
+void
+connect_client_check_all(struct connect_problems *p, const char *key, struct connect_client *c)
+{
 	is_checking = true;
-	rd_kafka_conf_t *conf = cmd_rd_conf(NULL, &c.props, &c.state);
+	rd_kafka_conf_t *conf = cmd_rd_conf(NULL, &c->props, &c->state);
 	is_checking = false;
 	if (conf == NULL)
 		connect_problem(p, key, "%s: %s", key, last_report);
 	else
 		rd_kafka_conf_destroy(conf);
-	connect_client_close(&c);
+	connect_client_close(c);
 }
 
 bool

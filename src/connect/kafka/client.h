@@ -30,4 +30,6 @@ void connect_client_report(const char *fmt, va_list) rk_format(1, 0);
 bool connect_is_java_client_key(const char *key);
 /* Adds a problem for the key if the value of its client config is invalid or not supported. It does not connect. */
 void connect_client_check(struct connect_problems *, const char *key, const char *client_key, const char *value);
+/* The same for all the properties of a client that is not open. It frees them. */
+void connect_client_check_all(struct connect_problems *, const char *key, struct connect_client *);
 #endif

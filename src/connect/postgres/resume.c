@@ -23,18 +23,26 @@ is_snapshot_open(const struct rk_json *offset)
 	    rk_json_get(offset, "snapshot_completed") != NULL ? "snapshot_completed" : "last_snapshot_record");
 }
 
-/* The members that only rookery writes. The system ID is a string, because JSON tools round large numbers. */
+/* It is a string, because JSON tools round large numbers. A missing one gives 0. */
+static uint64_t
+read_system_id(const struct rk_json *offset, const char *name)
+{
+	struct rk_str text = rk_json_text(offset, name);
+
+	return text.len > 0 ? strtoull(text.at, NULL, 10) : 0;
+}
+
+/* The members that only rookery writes. */
 static bool
 read_own_members(const struct rk_json *offset, struct connect_pg_position *p, struct connect_error *e)
 {
-	struct rk_str system_id = rk_json_text(offset, "system_id");
 	int64_t timeline, lsn, count;
 
 	if (!read_number(offset, "timeline", &timeline, e) || !read_number(offset, "change_lsn", &lsn, e)
 	    || !read_number(offset, "change_count", &count, e))
 		return false;
-	p->history = (struct connect_pg_history){ system_id.len > 0 ? strtoull(system_id.at, NULL, 10) : 0,
-		(uint32_t)timeline, connect_json_true(offset, "wal_rewound") };
+	p->history = (struct connect_pg_history){ read_system_id(offset, "system_id"),
+		(uint32_t)timeline, read_system_id(offset, "rewound_system_id") };
 	if (lsn != 0) {
 		p->change_lsn = (uint64_t)lsn;
 		p->change_count = (uint32_t)rk_min(count, INT32_MAX);
@@ -89,7 +97,9 @@ connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_posi
 	}
 	if (p->history.system_id != 0)
 		connect_put_format(b, ",\"system_id\":\"%" PRIu64 "\",\"timeline\":%u", p->history.system_id, p->history.timeline);
-	connect_put_text(b, p->history.was_rewound ? ",\"wal_rewound\":true}" : "}");
+	if (p->history.rewound_id != 0)
+		connect_put_format(b, ",\"rewound_system_id\":\"%" PRIu64 "\"", p->history.rewound_id);
+	connect_put_char(b, '}');
 }
 
 /* Whatever commits before a change of the incomplete transaction also precedes that transaction. */
@@ -127,7 +137,7 @@ connect_pg_plan(enum connect_pg_snapshot_mode mode, const struct connect_pg_posi
 		plan.verdict = CONNECT_PG_SLOT_MISSING;
 	else if (slot.confirmed_lsn > emitted_lsn)
 		plan.verdict = CONNECT_PG_SLOT_AHEAD;
-	else if (emitted_lsn > slot.wal_end_lsn || stored->history.was_rewound)
+	else if (emitted_lsn > slot.wal_end_lsn)
 		plan.verdict = CONNECT_PG_OFFSET_AHEAD;
 	if (plan.position.commit_lsn < slot.confirmed_lsn)
 		plan.position.commit_lsn = slot.confirmed_lsn;

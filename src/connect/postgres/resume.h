@@ -16,7 +16,8 @@
 struct connect_pg_history {
 	uint64_t system_id; /* 0: not known */
 	uint32_t timeline;  /* 0: not known */
-	bool was_rewound;   /* it once ended before the position, so other changes have reused those LSNs */
+	/* A system whose WAL once ended before the position, so that other changes have reused those LSNs; 0: none. */
+	uint64_t rewound_id;
 };
 
 struct connect_pg_position {

@@ -12,7 +12,7 @@ struct statement {
 	const char **parameters;
 	int count;
 	uint32_t index; /* of its record in the batch */
-	struct statement *if_missing; /* runs if this UPDATE finds no row; may be NULL */
+	struct statement *if_missing; /* replaces this UPDATE if it finds no row; may be NULL */
 };
 
 struct sink {
@@ -227,7 +227,7 @@ put(struct connect_session *s, const struct connect_record *r)
 	struct connect_pg_row changed = connect_pg_changed_cells(&row, &s->context.arena);
 	bool is_partial = changed.count < row.count;
 	if (is_partial && k->options.mode == CONNECT_PG_UPSERT)
-		st.if_missing = connect_new(&k->arena, struct statement);
+		st.if_missing = memcpy(connect_new(&k->arena, struct statement), &st, sizeof st);
 	if (!build_statement(k, &changed, is_partial ? CONNECT_PG_UPDATE : k->options.mode, &st)
 	    || (st.if_missing != NULL && !build_statement(k, &row, CONNECT_PG_UPSERT, st.if_missing)))
 		return false;
@@ -278,11 +278,12 @@ begin(struct sink *k)
 	return has_timed_out && evict_predecessor(k, locks);
 }
 
-/* Sends the statements in one pipeline. *has_missed tells whether an UPDATE found no row. */
+/* Sends the statements in one pipeline. *has_missed tells whether one was replaced, and so has not run yet. */
 static bool
-execute(struct sink *k, const struct statement *statements, uint32_t count, bool *has_missed)
+execute(struct sink *k, struct statement *statements, uint32_t count, bool *has_missed)
 {
 	PGconn *conn = k->pg.conn;
+	struct statement *next = statements; /* whose result is due */
 	bool good = PQenterPipelineMode(conn), is_done = false;
 
 	*has_missed = false;
@@ -297,7 +298,12 @@ execute(struct sink *k, const struct statement *statements, uint32_t count, bool
 		if (!connect_pg_next_result(&k->pg, &r))
 			return false;
 		is_done = r != NULL && PQresultStatus(r) == PGRES_PIPELINE_SYNC;
-		*has_missed |= r != NULL && strcmp(PQcmdStatus(r), "UPDATE 0") == 0;
+		/* Only the result of an executed statement has a command tag. */
+		struct statement *st = r != NULL && *PQcmdStatus(r) != '\0' && next < statements + count ? next++ : NULL;
+		if (st != NULL && st->if_missing != NULL && strcmp(PQcmdStatus(r), "UPDATE 0") == 0) {
+			*st = *st->if_missing;
+			*has_missed = true;
+		}
 		if (good && r != NULL && !is_done && PQresultStatus(r) != PGRES_COMMAND_OK)
 			good = connect_pg_fail(&k->pg, r);
 	}
@@ -313,17 +319,17 @@ is_data_error(const struct connect_error *e)
 	return !e->retriable && !e->is_fatal;
 }
 
-/* Starts the batch again. It finds the records that PostgreSQL rejects or whose row is missing, and writes the rest. */
+/* Starts the batch again. It finds the records that PostgreSQL rejects, and writes the others. */
 static bool
 execute_singly(struct sink *k)
 {
 	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !begin(k) || !connect_pg_execute(&k->pg, "SAVEPOINT record"))
 		return false;
 	for (uint32_t i = 0; i < k->count; i++) {
-		const struct statement *st = &k->statements[i];
+		struct statement *st = &k->statements[i];
 		bool has_missed, written = execute(k, st, 1, &has_missed);
-		if (written && has_missed && st->if_missing != NULL)
-			written = execute(k, st->if_missing, 1, &has_missed);
+		if (written && has_missed)
+			written = execute(k, st, 1, &has_missed);
 		if (!written && (!is_data_error(k->pg.error) || !connect_sink_reject(k->session, st->index)))
 			return false;
 		if (!connect_pg_execute(&k->pg, written ? "RELEASE record; SAVEPOINT record" : "ROLLBACK TO record"))
@@ -337,9 +343,11 @@ execute_batch(struct sink *k)
 {
 	bool has_missed;
 
-	if (!execute(k, k->statements, k->count, &has_missed))
-		return is_data_error(k->pg.error) && execute_singly(k);
-	return !has_missed || k->options.mode != CONNECT_PG_UPSERT || execute_singly(k);
+	do {
+		if (!execute(k, k->statements, k->count, &has_missed))
+			return is_data_error(k->pg.error) && execute_singly(k);
+	} while (has_missed && connect_pg_execute(&k->pg, "ROLLBACK") && begin(k));
+	return !has_missed;
 }
 
 static bool

@@ -61,6 +61,8 @@ check_history(struct connect_pg_source *src)
 
 	if (!identify(src, &now, &timeline))
 		return false;
+	if (then.rewound_id != 0 && then.rewound_id == now.system_id)
+		return connect_fail(src->error, "The database's WAL once ended before the stored offset. " CONNECT_PG_START_AGAIN);
 	if (then.system_id != 0 && then.system_id != now.system_id)
 		return connect_fail(src->error, "The stored offset is from the database system %" PRIu64 ", but this one is %" PRIu64
 		    ". " CONNECT_PG_START_AGAIN, then.system_id, now.system_id);

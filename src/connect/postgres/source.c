@@ -29,21 +29,19 @@ check_offset(struct connect_connector *c, const struct rk_json *partition, const
 
 /* --- starting */
 
-/* The WAL will grow past the offset again, so the offset must record that it did not. If the offset names no
- * system, this may simply be the wrong server. */
+/* The WAL will grow past the offset again, so the offset must record the rewind. It does not adopt this server's
+ * history, because this may simply be the wrong server. */
 static bool
 record_rewind(struct connect_pg_source *src)
 {
-	struct connect_pg_history *history = &src->cursor.position.history;
-	bool names_system = history->system_id != 0;
+	struct connect_pg_history *history = &src->cursor.position.history, stored = *history;
 
 	if (!connect_pg_open_replication(src))
 		return false;
-	if (history->timeline == 0 && !history->was_rewound)
+	if (history->timeline == 0)
 		return connect_retry(src->error, "The standby has not replayed the WAL up to the stored offset yet");
-	if (!names_system)
-		return true;
-	history->was_rewound = true;
+	stored.rewound_id = history->system_id;
+	*history = stored;
 	return connect_source_commit(src->session);
 }
 
@@ -60,7 +58,7 @@ refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, uint64
 	if (plan->verdict == CONNECT_PG_SLOT_AHEAD)
 		return connect_fail(src->error, "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s",
 		    src->options.slot, CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), rest);
-	return record_rewind(src) && connect_fail(src->error, "The database's WAL was found to end before %s", rest);
+	return record_rewind(src) && connect_fail(src->error, "The database's WAL ends before %s", rest);
 }
 
 /* The publication must be older than the slot, because the slot looks it up as of each change. */

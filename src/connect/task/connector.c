@@ -5,7 +5,7 @@
 #include "src/connect/kafka/client.h"
 #include "src/connect/task/task.h"
 
-enum { CREATION_GROUPS_MAX = 100 };
+enum { CREATION_GROUPS_MAX = 100, SECRET_PARTS_MAX = 1000 };
 /* A task compiles the patterns of a valid config again, and that must not fail. */
 enum { OPEN_BYTES_MAX = CONNECT_REGEX_ARENA_MAX / 4 };
 
@@ -230,13 +230,14 @@ find_secrets(struct connect_connector *c)
 {
 	static const char separators[] = " \t\r\n,;:/?&=@\"'";
 	struct rk_set seen = rk_set_make(&c->arena, 64);
+	uint32_t parts = 0;
 
 	for (const struct cmd_prop *p = c->raw->at; p < c->raw->at + c->raw->count; p++) {
 		if (strstr(p->value, "${") == NULL || !is_provided(c, p->key))
 			continue;
 		const char *rest = cmd_props_get(&c->props, p->key);
 		connect_append(&c->arena, c->secrets.at, c->secrets.count) = rest;
-		while (*rest != '\0') {
+		while (*rest != '\0' && parts++ < SECRET_PARTS_MAX) {
 			struct rk_str part = { rest, (int32_t)strcspn(rest, separators) };
 			bool is_written = memmem(p->value, strlen(p->value), part.at, (size_t)part.len) != NULL;
 			if (!is_written && !rk_set_seen(&seen, part, 0))
@@ -362,10 +363,16 @@ void
 connect_connector_probe(struct connect_connector *c)
 {
 	const struct connect_connector_ops *ops = c->problems.count == 0 ? c->plugin->ops : NULL;
+	struct connect_client client = { 0 };
 
-	if (ops == NULL || ops->probe == NULL)
+	if (ops == NULL)
 		return;
-	ops->probe(c);
+	/* Key stores and JAAS entries can only be checked together with the other security settings. */
+	const char *role = c->plugin->kind == CONNECT_SOURCE ? "producer" : "consumer";
+	connect_connector_client(c, role, &client.props);
+	connect_client_check_all(&c->problems, role, &client);
+	if (ops->probe != NULL)
+		ops->probe(c);
 	for (uint32_t i = 0; i < c->problems.count; i++)
 		c->problems.at[i].text = redact(c, c->problems.at[i].text);
 }

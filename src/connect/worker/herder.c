@@ -308,6 +308,7 @@ pass(struct connect_herder *h)
 	if (has_lease && !w->is_stopping)
 		good = connect_table_sync(w->runtime.statuses, CONNECT_ADMIN_TIMEOUT_MS, &h->error);
 	refresh_view(h);
+	has_lease &= host_clock_ms() < w->runtime.lease_until_ms; /* the sync may have taken long */
 	if (!is_distributed)
 		h->assigned = h->wanted;
 	if (!has_lease && !rk_list_empty(&w->slots) && !connect_slots_are_stopping(h))

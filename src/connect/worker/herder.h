@@ -1,4 +1,4 @@
-/* herder.h - the herder thread's own state. Each pass compares what runs with the config table, and mends the
+/* herder.h - the herder thread's own state. Each pass compares what runs with the config table, and corrects the
  * difference. */
 #ifndef CONNECT_HERDER_H
 #define CONNECT_HERDER_H

@@ -114,6 +114,8 @@ def test_sasl_ssl(start_node, port, check):
     worker.start().create("a", file_source("a"))
     worker.create("out", {"connector.class": FILE_SINK, "file": "out", "topics": "a"})
     check("a line passes through the broker", until(lambda: lines("out") == ["one"]))
+    status, body = worker.call("PUT", "/connectors/b/config", file_source("b") | {"producer.override.ssl.truststore.location": "absent.crt"})
+    check("validation opens the trust store", status == 400 and "absent.crt" in body["message"], body)
 
 
 def test_oauth(start_node, port, scratch, check):

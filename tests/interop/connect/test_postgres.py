@@ -95,7 +95,7 @@ def test_lost_wal(streaming, check, how):
         worker.stop()
     pg.sql("INSERT INTO t SELECT generate_series(2000, 20000)")
     trace = worker.start().await_state("in", "FAILED")[0]["trace"]
-    check("the task fails although the WAL has passed the offset", ("timeline 2" if how == "promoted" else "end before") in trace, trace)
+    check("the task fails although the WAL has passed the offset", ("timeline 2" if how == "promoted" else "once ended before") in trace, trace)
 
 
 def test_complete_failover(streaming, check):
