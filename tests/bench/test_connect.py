@@ -1,12 +1,13 @@
 """The PostgreSQL source beside a warm Java worker with Debezium, in one run. Run it on an idle machine:
 
-    tests/run --long tests/bench/test_connect.py [--set rows=100000] [--set warm=2]
+    tests/run tests/bench/test_connect.py [--set rows=200000] [--set warm=3] [--set rounds=3] [--set tuned=1]
 
-The workers take turns. Each reads a snapshot and then a backlog of transactions of 100 rows, `warm` times unmeasured and once
-measured. CPU time is the worker's alone, and memory is its peak resident set. It asserts only that all rows arrive.
+The workers take turns. In each round, one reads a snapshot, and then a backlog of transactions of 100 rows. The first `warm`
+rounds do not count, and each figure is the median of the others. CPU time is the worker's alone, and memory is its peak
+resident set. The clock runs from the first record in the topic to the last, so a connector's start does not count.
 """
 import os
-import subprocess
+import statistics
 import time
 
 import pytest
@@ -15,65 +16,94 @@ from connect_lib import QUICK_GROUPS, Postgres, Worker, java_plugins  # noqa: F4
 from waiting import until
 
 FILL = "INSERT INTO t (name, amount) SELECT 'customer ' || g, g / 100.0 FROM generate_series(1, {}) g;"
+# Java's defaults favor neither throughput nor latency. These are the usual changes; rookery gets them too.
+TUNED = {"producer.override.batch.size": 500000, "poll.interval.ms": 10}
 
 
-def cpu_seconds(pid):
-    return time.clock_gettime(~pid << 3 | 2)  # the process's CPU-time clock
+def written_bytes(pid):
+    return next(int(line.split()[1]) for line in open(f"/proc/{pid}/io") if line.startswith("write_bytes"))
 
 
-def peak_mib(pid):
-    return next(int(line.split()[1]) for line in open(f"/proc/{pid}/status") if line.startswith("VmHWM")) / 1024
+class Round:
+    """One connector on a new table, slot and topic."""
+
+    def __init__(self, worker, pg, node, client, name):
+        self.worker, self.pg, self.node, self.client, self.name, self.topic = worker, pg, node, client, name, name + ".public.t"
+        assert client.create(self.topic) == 0 and client.wait_leader(self.topic)
+        pg.sql("CREATE TABLE t (id serial PRIMARY KEY, name text, amount numeric(12,2), made timestamp DEFAULT now())")
+
+    def count(self):
+        return self.client.end(self.topic)
+
+    def measure(self, phase, first, end):
+        def sample():
+            return self.count(), time.monotonic(), self.worker.cpu_seconds(), written_bytes(self.node.server.pid)
+
+        assert until(lambda: self.count() > first), self.worker.output()[-2000:]
+        before = sample()
+        assert until(lambda: self.count() >= end, 600), self.worker.output()[-2000:]
+        rows, seconds, cpu, written = (b - a for a, b in zip(before, sample()))
+        return {f"{phase}, CPU µs/row": cpu / rows * 1e6, f"{phase}, rows/s": rows / seconds, f"{phase}, disk bytes/row": written / rows}
+
+    def await_disconnect(self):
+        assert until(lambda: self.pg.sql("SELECT count(*) FROM pg_stat_replication") == "0")
+
+    def throughput(self, rows, configs):
+        self.pg.sql(FILL.format(rows))
+        self.worker.create(self.name, self.pg.source(self.name) | configs)
+        snapshot = self.measure("snapshot", 0, rows)
+        assert until(self.pg.streams)
+        self.worker.call("PUT", f"/connectors/{self.name}/stop")
+        self.await_disconnect()
+        self.pg.sql(FILL.format(100) * (rows // 100))
+        self.worker.call("PUT", f"/connectors/{self.name}/resume")
+        return snapshot | self.measure("stream", rows, 2 * rows)
+
+    def latency(self, samples=200):
+        """From a single row's INSERT to its record's arrival at a waiting consumer."""
+        session, times = self.pg.session(), []
+        for i in range(samples):
+            time.sleep(0.007 * (1 + i % 10))
+            self.client.send_fetch(self.topic, self.count(), wait_ms=10000, min_bytes=1)
+            started = time.monotonic()
+            session(FILL.format(1))
+            self.client.answer()
+            times.append((time.monotonic() - started) * 1000)
+        return {"median latency, ms": statistics.median(times), "p99 latency, ms": statistics.quantiles(times, n=100)[98]}
+
+    def close(self):
+        self.worker.call("DELETE", f"/connectors/{self.name}")
+        self.await_disconnect()
+        self.pg.sql(f"SELECT pg_drop_replication_slot('{self.name}'); DROP TABLE t")
+        self.client.delete_topic(self.topic)
 
 
-def measure(worker, broker, topic, count, begin):
-    cpu, started = cpu_seconds(worker.process.pid), time.monotonic()
-    begin()
-    assert until(lambda: end_offset(broker, topic) >= count, 300), worker.output()[-2000:]
-    return cpu_seconds(worker.process.pid) - cpu, time.monotonic() - started
-
-
-def end_offset(broker, topic):
-    time.sleep(0.03)
-    found = subprocess.run(["kcat", "-b", broker, "-Q", "-t", f"{topic}:0:-1"], capture_output=True, text=True).stdout.split()
-    return int(found[-1]) if found else 0
-
-
-def one_round(worker, pg, broker, name, rows):
-    topic = f"{name}.public.t"
-    subprocess.run(["kcat", "-b", broker, "-L", "-t", topic, "-X", "allow.auto.create.topics=true"], capture_output=True)
-    pg.sql("DROP TABLE IF EXISTS t; CREATE TABLE t (id serial PRIMARY KEY, name text, amount numeric(12,2), "
-           "made timestamp DEFAULT now());" + FILL.format(rows))
-    snapshot = measure(worker, broker, topic, rows, lambda: worker.create(name, pg.source(name)))
-    assert until(lambda: pg.sql("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == "1")
-    worker.call("PUT", f"/connectors/{name}/stop")
-    assert until(lambda: pg.sql("SELECT count(*) FROM pg_stat_replication") == "0")
-    pg.sql(FILL.format(100) * (rows // 100))
-    stream = measure(worker, broker, topic, 2 * rows, lambda: worker.call("PUT", f"/connectors/{name}/resume"))
-    return snapshot, stream
-
-
-@pytest.mark.long
-@pytest.mark.time_limit(1500)
-def test_source(java_plugins, start_node, port, rows=100000, warm=2):  # noqa: F811
+@pytest.mark.time_limit(2400)
+def test_source(java_plugins, start_node, connect, port, check, rows=200000, warm=3, rounds=3, tuned=0):  # noqa: F811
     os.environ["CONNECT_JAVA_OPTS"] = ""  # all of the JIT compiler, and the default collector
-    start_node(*QUICK_GROUPS, "log.write.caching=true",  # as Kafka acknowledges; Java's small batches would wait for fsync
-               "log.retention.bytes=100000000", "log.segment.bytes=100000000", "log.retention.check.interval.ms=2000")
-    pg, broker, results = Postgres(port + 5), f"127.0.0.1:{port}", {}
+    # The broker acknowledges as Kafka does. Otherwise Java's small batches would each wait for an fsync.
+    node = start_node(*QUICK_GROUPS, "log.write.caching=true", "log.segment.delete.delay.ms=0")
+    pg, client, results = Postgres(port + 5), connect(node), {}
+    configs = {"offset.flush.interval.ms": None, "offset.storage.partitions": None, "status.storage.partitions": None}
     for i, (kind, java) in enumerate([("rookery", None), ("java", java_plugins)]):
-        worker, started = Worker(broker, port + 2 + i, kind, java, {"offset.flush.interval.ms": None}), time.monotonic()
-        worker.start()
-        ready, pid = time.monotonic() - started, worker.process.pid
-        for n in range(warm + 1):
-            if n > 0:
-                worker.call("DELETE", f"/connectors/{kind}{n - 1}")
-                assert until(lambda: pg.sql("SELECT count(*) FROM pg_stat_replication") == "0")
-            snapshot, stream = one_round(worker, pg, broker, f"{kind}{n}", rows)
-        time.sleep(1)
-        before = cpu_seconds(pid)
-        time.sleep(5)
-        results[kind] = {"snapshot, CPU µs/row": snapshot[0] / rows * 1e6, "stream, CPU µs/row": stream[0] / rows * 1e6,
-                         "snapshot, rows/s": rows / snapshot[1], "stream, rows/s": rows / stream[1], "memory, MiB": peak_mib(pid),
-                         "ready, s": ready, "idle CPU, %": (cpu_seconds(pid) - before) / 5 * 100}
+        started, measured = time.monotonic(), []
+        worker = Worker(f"127.0.0.1:{port}", port + 2 + i, kind, java, configs).start()
+        figures = results[kind] = {"ready, s": time.monotonic() - started}
+        for n in range(warm + rounds):
+            one = Round(worker, pg, node, client, f"{kind}{n}")
+            measured.append(one.throughput(rows, TUNED if tuned else {}))
+            if n == warm + rounds - 1:
+                figures |= one.latency() | {"idle source, CPU %": worker.cpu_percent(20)}
+            one.close()
+        figures |= {name: statistics.median(m[name] for m in measured[warm:]) for name in measured[0]}
+        figures |= {"no connector, CPU %": worker.cpu_percent(20), "memory, MiB": worker.peak_mib()}
         worker.stop()
-    for name, ours in results["rookery"].items():
-        print(f"# {name:22} rookery {ours:10.2f}  java {results['java'][name]:10.2f}  ratio {ours / results['java'][name]:.3f}")
+    ours, ratios = results["rookery"], {name: results["rookery"][name] / theirs for name, theirs in results["java"].items()}
+    for name in ours:
+        print(f"# {name:25} rookery {ours[name]:10.2f}  java {results['java'][name]:10.2f}  ratio {ratios[name]:.3f}")
+    for phase in "snapshot", "stream":
+        check(f"{phase}: at most a fifth of Java's CPU", ratios[f"{phase}, CPU µs/row"] <= 0.2)
+        check(f"{phase}: at least twice its throughput", ratios[f"{phase}, rows/s"] >= 2)
+    check("at most a tenth of its memory", ratios["memory, MiB"] <= 0.1)
+    check("ready in 0.5 s", ours["ready, s"] <= 0.5)
+    check("less than 0.1% of a core when idle", max(ours["idle source, CPU %"], ours["no connector, CPU %"]) < 0.1)

@@ -12,6 +12,7 @@ enum {
 	BUFFER_BYTES = 4 << 20, /* of unacknowledged records, unless buffer.memory is set */
 	RECORD_OVERHEAD = 300,
 	STEP_MS = 100, /* the longest wait in librdkafka */
+	LINGER_MS = 300000, /* see await_delivery */
 	POLL_TRANSACTION_MS = 100,
 	/* A snapshot is one transaction, so this is the brokers' default limit; Java's default is the fallback. */
 	LONG_TRANSACTION_MS = 900000,
@@ -34,6 +35,8 @@ struct source {
 	struct connect_buffer key, value, header;
 	int64_t unacknowledged_bytes, buffer_bytes;
 	int64_t now_ms, next_commit_ms, interval_ms;
+	int64_t next_flush_ms;
+	int backoff_ms; /* between flushes, while nothing is delivered */
 	bool exactly_once, commits_each_poll;
 	int64_t transaction_started_ms; /* 0: none is open */
 	int64_t transaction_timeout_ms;
@@ -72,6 +75,7 @@ on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *m, void *client)
 	char text[600];
 
 	(void)handle;
+	src->backoff_ms = 0;
 	src->unacknowledged_bytes -= (intptr_t)m->_private;
 	if (m->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
 		if (m->_private != NULL) /* it is no offset */
@@ -92,10 +96,32 @@ keep_waiting(struct source *src)
 	return is_healthy(src);
 }
 
+/* Sends the batches that are not full. True: all records were delivered. */
+static bool
+flush_briefly(struct source *src)
+{
+	src->next_flush_ms = host_clock_ms() + STEP_MS;
+	return rd_kafka_flush(src->producer.handle, 1) == RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* Waits a while for a delivery. True: all records were delivered.
+ *
+ * librdkafka's idempotent producer busy-waits while a batch is due and its partition has a request in flight, so a slow
+ * broker would cost a whole core. With a long linger.ms, a batch is only due during these brief flushes. */
+static bool
+await_delivery(struct source *src)
+{
+	src->backoff_ms = (int)rk_min(2 * src->backoff_ms + 1, STEP_MS);
+	if (flush_briefly(src))
+		return true;
+	rd_kafka_poll(src->producer.handle, src->backoff_ms);
+	return false;
+}
+
 static bool
 drain(struct source *src)
 {
-	while (rd_kafka_flush(src->producer.handle, STEP_MS) != RD_KAFKA_RESP_ERR_NO_ERROR)
+	while (!await_delivery(src))
 		if (!keep_waiting(src))
 			return false;
 	return is_healthy(src);
@@ -157,7 +183,7 @@ open_producer(struct source *src, int64_t transaction_ms)
 	cmd_props_set(p, "queue.buffering.max.messages", "10000000");
 	connect_props_default(p, "client.id", connect_print(a, "connector-producer-%s", s->id));
 	connect_props_default(p, "max.request.size", "1048576");
-	connect_props_default(p, "linger.ms", "100"); /* the session flushes whenever the source is idle */
+	cmd_props_set(p, "linger.ms", connect_print(a, "%" PRId64, rk_min(LINGER_MS, src->transaction_timeout_ms / 2)));
 	if (!cmd_props_true(p, "partitioner.ignore.keys", false))
 		cmd_props_set(p, "partitioner", "murmur2_random");
 	/* An offset is only stored for acknowledged records, in order, so these are not the user's to weaken. */
@@ -333,7 +359,7 @@ send_record(struct source *src, const struct connect_record *r, struct message *
 		if (waits == 0)
 			rd_kafka_poll(src->producer.handle, 10);
 		else
-			rd_kafka_flush(src->producer.handle, 10);
+			await_delivery(src);
 		if (!keep_waiting(src))
 			return false;
 	}
@@ -523,7 +549,9 @@ step(struct source *src)
 	/* While an idle source waits for acknowledgements, its next batch accumulates. */
 	bool must_flush = result == CONNECT_POLL_IDLE && src->unacknowledged_bytes > 0;
 	if (must_flush)
-		rd_kafka_flush(src->producer.handle, STEP_MS);
+		await_delivery(src);
+	else if (src->unacknowledged_bytes > 0 && src->now_ms >= src->next_flush_ms)
+		flush_briefly(src);
 	else
 		rd_kafka_poll(src->producer.handle, 0);
 	if (!is_healthy(src))

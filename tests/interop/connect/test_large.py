@@ -1,4 +1,5 @@
 """Large snapshots, transactions and values: nothing is lost after kill -9 or a lost broker, and memory stays bounded."""
+import signal
 import subprocess
 import time
 
@@ -56,14 +57,31 @@ def test_interrupted(start_node, port, check, phase, exactly_once, rows=400000):
 
 
 def test_large_buffer(start_node, port, check, rows=150000):
-    node, pg, broker = start_node(*QUICK_GROUPS), Postgres(port + 5), f"127.0.0.1:{port}"
+    start_node(*QUICK_GROUPS)
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql(f"CREATE TABLE t AS SELECT generate_series(1, {rows}) AS id")
     throttle_source(broker, 1000)
     worker = Worker(broker, port + 2, None, configs={"offset.flush.interval.ms": None}).start()
     worker.create("in", pg.source("db", producer_override_buffer_memory=1 << 27) | ONLY_ID)
     read = f'records_read_total{{connector="in",task="0"}} {rows}'
-    assert until(lambda: read in worker.call("GET", "/metrics")[1] or "restarts" in worker.output()) and node.runs()
+    assert until(lambda: read in worker.call("GET", "/metrics")[1] or "restarts" in worker.output())
     check("buffer.memory is the queue's only limit", "restarts" not in worker.output())
+
+
+def test_frozen_broker(start_node, port, check, rows=100000):
+    node, pg, broker = start_node(*QUICK_GROUPS), Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql("CREATE TABLE t AS SELECT 1 AS id")
+    worker = Worker(broker, port + 2, None).start()
+    worker.create("in", pg.source("db") | ONLY_ID)
+    assert until(pg.streams)
+    node.server.send_signal(signal.SIGSTOP)
+    before = pg.sql(f"BEGIN; INSERT INTO t SELECT generate_series(2, {rows}); SELECT pg_current_wal_insert_lsn(); COMMIT")
+    percent = worker.cpu_percent(3)
+    check("the worker does not busy-wait", percent < 20, f"{percent:.1f}% of a core")
+    check.equal("the slot stays before the rows", pg.sql(f"SELECT confirmed_flush_lsn <= '{before}' FROM pg_replication_slots"), "t")
+    node.server.send_signal(signal.SIGCONT)
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("each row arrives once", count_ids(broker, rows).count(1), rows)
 
 
 def test_value(start_node, port, check, megabytes=100):

@@ -90,6 +90,16 @@ class Worker:
         self.process.kill()
         self.process.wait()
 
+    def cpu_seconds(self) -> float:
+        return time.clock_gettime(~self.process.pid << 3 | 2)  # the process's CPU-time clock
+
+    def cpu_percent(self, seconds: float) -> float:
+        """Its share of a core over the next seconds, after two more to settle."""
+        time.sleep(2)
+        before, started = self.cpu_seconds(), time.monotonic()
+        time.sleep(seconds)
+        return (self.cpu_seconds() - before) / (time.monotonic() - started) * 100
+
     def peak_mib(self) -> float:
         with open(f"/proc/{self.process.pid}/status") as f:
             return next(int(line.split()[1]) for line in f if line.startswith("VmHWM")) / 1024
