@@ -131,7 +131,10 @@ connect_config_invalid(const struct connect_config *c, struct connect_problems *
 	vsnprintf(reason.text, sizeof reason.text, fmt, ap);
 	va_end(ap);
 	connect_problem(p, key, "Invalid value %.200s for configuration %s: %s",
-	    value == NULL ? "null" : row(c, name)->type == CONNECT_KEY_PASSWORD ? "[hidden]" : value, key, reason.text);
+	    value == NULL                                    ? "null"
+	        : row(c, name)->type == CONNECT_KEY_PASSWORD ? "[hidden]"
+	                                                     : value,
+	    key, reason.text);
 	return false;
 }
 
@@ -146,8 +149,9 @@ check_unsupported(const struct connect_config *c, const struct connect_key *k, s
 		if (rest == NULL || strncmp(rest, k->name, len) != 0 || (k->name[len] != '*' && rest[len] != '\0')
 		    || value.len == 0 || choice_index(k->fallback, value) >= 0)
 			continue;
-		connect_problem(p, key, "%s is not supported by rookery. Remove it%s%s, or keep this connector on a Java worker.",
-		    key, k->fallback == NULL ? "" : " or set it to ", k->fallback == NULL ? "" : k->fallback);
+		connect_problem(p, key,
+		    "%s is not supported by rookery. Remove it%s%s, or keep this connector on a Java worker.", key,
+		    k->fallback == NULL ? "" : " or set it to ", k->fallback == NULL ? "" : k->fallback);
 	}
 }
 

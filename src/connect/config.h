@@ -57,8 +57,8 @@ struct connect_config {
 /* Checks all values against the table, and returns true if that added no problem. */
 bool connect_config_check(const struct connect_config *, struct connect_problems *);
 /* Adds Kafka's "Invalid value" message for a key, and returns false. */
-bool connect_config_invalid(const struct connect_config *, struct connect_problems *, const char *name,
-    const char *fmt, ...) rk_format(4, 5);
+bool connect_config_invalid(const struct connect_config *, struct connect_problems *, const char *name, const char *fmt,
+    ...) rk_format(4, 5);
 
 /* The name must be in the table, and the config must have passed the check. Values are trimmed. */
 const char *connect_config_text(const struct connect_config *, const char *name); /* NULL: no value, no default */

@@ -48,8 +48,7 @@ register_plugins(struct connect_problems *problems)
 {
 	static const struct connect_plugin *const built_in[] = { connect_pg_sinks, connect_pg_sources, connect_file_connectors,
 		connect_converters, connect_cast_transforms, connect_field_transforms, connect_shape_transforms,
-		    connect_route_transforms,
-		connect_timestamp_transforms, connect_unwrap_transforms, connect_outbox_transforms };
+		connect_route_transforms, connect_timestamp_transforms, connect_unwrap_transforms, connect_outbox_transforms };
 
 	for (uint32_t i = 0; i < rk_countof(built_in); i++)
 		connect_plugins_add(built_in[i]);
@@ -92,8 +91,9 @@ read_connector(const char *path, struct connect_stored *s, struct connect_error 
 			return connect_wrap(e, "%s", path);
 		if (name.len > 0)
 			cmd_props_set(&s->props, "name", name.at);
-		s->target = rk_str_is(state, "STOPPED") ? CONNECT_STOPPED : rk_str_is(state, "PAUSED") ? CONNECT_PAUSED
-		    : CONNECT_STARTED;
+		s->target = rk_str_is(state, "STOPPED") ? CONNECT_STOPPED
+		    : rk_str_is(state, "PAUSED")        ? CONNECT_PAUSED
+		                                        : CONNECT_STARTED;
 	} else if (content.len < 0 || !cmd_props_load(&s->props, path, why, sizeof why)) {
 		return connect_fail(e, "%s", why);
 	}
@@ -136,8 +136,8 @@ config_topic_exists(struct cmd_client *c, void *exists)
 	struct connect_config config = connect_settings_config(&settings, &arena);
 	int32_t *leaders, count;
 
-	*(bool *)exists = connect_find_leaders(c, connect_config_text(&config, "config.storage.topic"), false, &leaders,
-	    &count);
+	*(bool *)exists =
+	    connect_find_leaders(c, connect_config_text(&config, "config.storage.topic"), false, &leaders, &count);
 	return *(bool *)exists || c->err == RK_UNKNOWN_TOPIC_OR_PARTITION;
 }
 

@@ -73,8 +73,8 @@ static bool
 search(struct connect_regex *r, pcre2_match_data *match, struct rk_str text, uint32_t options, bool *found,
     struct connect_error *e)
 {
-	int result = pcre2_match(r->code, (PCRE2_SPTR)(text.len > 0 ? text.at : ""), (size_t)rk_max(text.len, 0), 0, options,
-	    match, r->limits);
+	int result = pcre2_match(r->code, (PCRE2_SPTR)(text.len > 0 ? text.at : ""), (size_t)rk_max(text.len, 0), 0,
+	    options, match, r->limits);
 
 	*found = result >= 0;
 	return *found || result == PCRE2_ERROR_NOMATCH || fail_with(e, "The regular expression is too complex", result);

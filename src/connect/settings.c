@@ -167,7 +167,7 @@ static void
 check_mode(struct connect_settings *s, const struct connect_config *c, const char *mode, struct connect_problems *p)
 {
 	static const char *const needed[] = { "group.id", "config.storage.topic", "offset.storage.topic",
-	    "status.storage.topic" };
+		"status.storage.topic" };
 
 	s->is_distributed = mode != NULL ? strcmp(mode, "distributed") == 0 : connect_config_has(c, "config.storage.topic");
 	s->exactly_once = connect_config_is(c, "exactly.once.source.support", "enabled");
@@ -175,8 +175,9 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		if (!connect_config_has(c, needed[i]))
 			connect_problem(p, needed[i], "A distributed worker needs %s.", needed[i]);
 	if (!s->is_distributed && !connect_config_has(c, "offset.storage.file.filename"))
-		connect_problem(p, "offset.storage.file.filename", "Set offset.storage.file.filename for a standalone worker, or "
-		    "group.id and the config, offset and status.storage.topic for a distributed one.");
+		connect_problem(p, "offset.storage.file.filename",
+		    "Set offset.storage.file.filename for a standalone worker, or group.id and the config, offset and "
+		    "status.storage.topic for a distributed one.");
 	if (!s->is_distributed && s->exactly_once)
 		connect_config_invalid(c, p, "exactly.once.source.support", "Only a distributed worker supports it");
 	int64_t lease_ms = rk_min(connect_config_int(c, "session.timeout.ms"), connect_config_int(c, "rebalance.timeout.ms"));
@@ -185,8 +186,8 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		    "It must be at most half of session.timeout.ms and of rebalance.timeout.ms");
 	if (connect_config_has(c, "rest.extension.classes") && !connect_config_has(c, "rookery.rest.password.file"))
 		connect_problem(p, "rookery.rest.password.file",
-		    "Basic authentication needs rookery.rest.password.file: set it to the "
-		    "file of the JAAS configuration's PropertyFileLoginModule.");
+		    "Basic authentication needs rookery.rest.password.file: set it to the file of the JAAS configuration's "
+		    "PropertyFileLoginModule.");
 }
 
 static void

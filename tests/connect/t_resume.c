@@ -208,7 +208,10 @@ stop_debezium(void)
 	/* The first heartbeat after a restart of an older release has lsn_commit in place of lsn. */
 	bool was_restarted = commit_lsn != 0 && below(4) == 0;
 	connect_put_format(&m.offset, "{\"lsn\":%" PRIu64 ",\"txId\":%u,\"messageType\":\"%s\"",
-	    was_restarted ? commit_lsn : lsn, t->xid, where == 0 ? "BEGIN" : where == 1 ? "COMMIT" : type_name(c->kind));
+	    was_restarted ? commit_lsn : lsn, t->xid,
+	    where == 0       ? "BEGIN"
+	        : where == 1 ? "COMMIT"
+	                     : type_name(c->kind));
 	/* Without lsn_commit, a slot after lsn cannot be told from one that another client has advanced. */
 	if (commit_lsn != 0 && (was_restarted || lsn < m.slot.confirmed_lsn || below(3) != 0))
 		connect_put_member_int(&m.offset, "lsn_commit", (int64_t)commit_lsn);

@@ -17,8 +17,8 @@ connect_days_of(struct connect_date d)
 	int64_t since_march = d.year * 12 + d.month - 3, year = connect_floor_div(since_march, 12);
 	int64_t era = connect_floor_div(year, 400), in_era = year - era * 400;
 
-	return era * ERA_DAYS + in_era * 365 + in_era / 4 - in_era / 100 + (153 * (since_march - year * 12) + 2) / 5
-	    + d.day - 1 - EPOCH_DAYS;
+	return era * ERA_DAYS + in_era * 365 + in_era / 4 - in_era / 100 + (153 * (since_march - year * 12) + 2) / 5 + d.day
+	    - 1 - EPOCH_DAYS;
 }
 
 struct connect_date

@@ -38,8 +38,10 @@ decode_text(void *state, struct connect_context *c, struct rk_str bytes, struct 
 static int32_t
 width_of(enum connect_type type)
 {
-	return type == CONNECT_BOOLEAN ? 1 : type == CONNECT_INT16 ? 2 : type == CONNECT_INT32 || type == CONNECT_FLOAT32
-	    ? 4 : 8;
+	return type == CONNECT_BOOLEAN                         ? 1
+	    : type == CONNECT_INT16                            ? 2
+	    : type == CONNECT_INT32 || type == CONNECT_FLOAT32 ? 4
+	                                                       : 8;
 }
 
 static bool
@@ -79,7 +81,7 @@ decode_number(void *state, struct connect_context *c, struct rk_str bytes, struc
 	memcpy(padded + 8 - bytes.len, bytes.at, (size_t)bytes.len);
 	union { uint32_t bits; float real; } single = { .bits = rk_get32(padded + 4) };
 	d->value = type == CONNECT_FLOAT32 ? connect_real(type, single.real)
-	    : connect_integer(type, connect_narrow(type, (int64_t)rk_get64(padded)));
+	                                   : connect_integer(type, connect_narrow(type, (int64_t)rk_get64(padded)));
 	return true;
 }
 

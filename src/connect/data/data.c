@@ -72,8 +72,8 @@ connect_schema_primitive(enum connect_type type, bool optional)
 struct connect_schema *
 connect_schema_logical(struct rk_arena *a, enum connect_logical logical, bool optional, int32_t scale)
 {
-	struct connect_schema *s = connect_schema_named(a, logical_types[logical].type, optional,
-	    logical_types[logical].name, 1);
+	struct connect_schema *s =
+	    connect_schema_named(a, logical_types[logical].type, optional, logical_types[logical].name, 1);
 
 	if (logical == CONNECT_LOGICAL_DECIMAL) {
 		s->scale = scale;

@@ -28,8 +28,8 @@ create(const struct connect_plugin *plugin, const struct connect_config *config,
 	v->options.numeric_decimals = connect_config_is(config, "decimal.format", "NUMERIC");
 	if (!v->has_envelope || !connect_config_has(config, "schema.content"))
 		return v;
-	const struct rk_json *j = connect_json_parse(config->arena,
-	    rk_str_of(connect_config_text(config, "schema.content")), &e);
+	const struct rk_json *j =
+	    connect_json_parse(config->arena, rk_str_of(connect_config_text(config, "schema.content")), &e);
 	if (j != NULL && connect_json_to_schema(config->arena, j, &v->fixed_schema, &e))
 		return v;
 	connect_config_invalid(config, problems, "schema.content", "%s", e.text);
@@ -74,8 +74,9 @@ decode(void *state, struct connect_context *c, struct rk_str bytes, struct conne
 	if (v->has_envelope && v->fixed_schema == NULL) {
 		const struct rk_json *schema = rk_json_get(j, "schema"), *payload = rk_json_get(j, "payload");
 		if (schema == NULL || payload == NULL || j->count != 2)
-			return connect_fail(&c->error, "JsonConverter with schemas.enable requires \"schema\" and \"payload\" fields "
-			    "and no others. For plain JSON, set schemas.enable=false in the converter's configuration");
+			return connect_fail(&c->error,
+			    "JsonConverter with schemas.enable requires \"schema\" and \"payload\" fields and no others. For plain "
+			    "JSON, set schemas.enable=false in the converter's configuration");
 		if (!connect_json_cached_schema(c, connect_json_source(bytes, schema), &d->schema))
 			return false;
 		j = payload;

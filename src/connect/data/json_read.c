@@ -31,7 +31,7 @@ static bool
 mismatch(struct reader *r, const struct connect_schema *s, const struct rk_json *j)
 {
 	static const char *const kinds[] = { "null", "a boolean", "a boolean", "a number", "a string", "an array",
-	    "an object" };
+		"an object" };
 
 	return connect_fail(r->error, "The schema's type is %s, but the value is %s%s", connect_json_type_names[s->type],
 	    kinds[j->kind], j->kind == RK_JSON_NUMBER || j->kind == RK_JSON_STRING ? " that does not fit it" : "");
@@ -138,7 +138,7 @@ read_typed(struct reader *r, const struct connect_schema *s, const struct rk_jso
 	case CONNECT_ARRAY: return j->kind == RK_JSON_ARRAY ? read_array(r, s->values, j, v) : mismatch(r, s, j);
 	case CONNECT_MAP:
 		return j->kind == (s->keys->type == CONNECT_STRING ? RK_JSON_OBJECT : RK_JSON_ARRAY) ? read_map(r, s, j, v)
-		    : mismatch(r, s, j);
+		                                                                                     : mismatch(r, s, j);
 	case CONNECT_STRING: return j->kind == RK_JSON_STRING ? read_schemaless(r, j, v) : mismatch(r, s, j);
 	case CONNECT_BOOLEAN:
 		return j->kind == RK_JSON_TRUE || j->kind == RK_JSON_FALSE ? read_schemaless(r, j, v) : mismatch(r, s, j);
@@ -146,7 +146,8 @@ read_typed(struct reader *r, const struct connect_schema *s, const struct rk_jso
 	case CONNECT_FLOAT32:
 	case CONNECT_FLOAT64:
 		return ((j->kind == RK_JSON_NUMBER || (j->kind == RK_JSON_STRING && strpbrk(j->text.at, "NI") != NULL))
-		    && connect_real_parse(j->text, s->type, v)) || mismatch(r, s, j);
+		           && connect_real_parse(j->text, s->type, v))
+		    || mismatch(r, s, j);
 	default: return read_integer(s, j, v) || mismatch(r, s, j);
 	}
 }
@@ -230,7 +231,7 @@ read_details(struct reader *r, const struct rk_json *j, struct connect_schema *s
 	s->has_version = connect_json_int(j, "version", &version);
 	s->version = (int32_t)version;
 	for (const struct rk_json *p = connect_json_is(parameters, RK_JSON_OBJECT) ? parameters->first : NULL; p;
-	    p = p->next) {
+	     p = p->next) {
 		if (p->kind != RK_JSON_STRING)
 			return connect_fail(r->error, "Schema parameters must have string values");
 		connect_schema_set_parameter(r->arena, s, p->name.at, p->text.at);

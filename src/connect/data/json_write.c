@@ -5,8 +5,7 @@
 #include "src/connect/data/number.h"
 
 const char *const connect_json_type_names[CONNECT_STRUCT + 1] = { "", "int8", "int16", "int32", "int64", "float",
-    "double",
-	"boolean", "string", "bytes", "array", "map", "struct" };
+	"double", "boolean", "string", "bytes", "array", "map", "struct" };
 
 struct writer {
 	struct connect_json_options options;

@@ -80,8 +80,9 @@ connect_decimal_parse(struct rk_arena *a, struct rk_str text, struct connect_val
 		point = text.at[end] == '.' ? end : point;
 	if (end - (point >= 0) <= 0 || end > CONNECT_DECIMAL_DIGITS_MAX)
 		return false;
-	if (end < text.len && ((text.at[end] | 0x20) != 'e'
-	    || !connect_integer_parse(rk_str_from(text, end + 1), CONNECT_INT32, &exponent)))
+	if (end < text.len
+	    && ((text.at[end] | 0x20) != 'e'
+	        || !connect_integer_parse(rk_str_from(text, end + 1), CONNECT_INT32, &exponent)))
 		return false;
 	int64_t scale = (point < 0 ? 0 : end - point - 1) - exponent.integer;
 	return scale == (int32_t)scale
@@ -206,7 +207,7 @@ connect_real_parse(struct rk_str text, enum connect_type type, struct connect_va
 	if (!is_word && (magnitude.len == 0 || (!is_digit(magnitude.at[0]) && magnitude.at[0] != '.')))
 		return false;
 	char *copy = text.len < (int32_t)sizeof small ? rk_str_copy(small, sizeof small, text)
-	    : rk_mem_str(text.at, (size_t)text.len);
+	                                              : rk_mem_str(text.at, (size_t)text.len);
 	*v = connect_real(type, type == CONNECT_FLOAT32 ? strtof(copy, &end) : strtod(copy, &end));
 	int64_t rest = text.len - (end - copy);
 	bool good = end > copy && (rest == 0 || (rest == 1 && ((*end | 0x20) == 'f' || (*end | 0x20) == 'd')));

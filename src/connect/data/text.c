@@ -94,8 +94,11 @@ connect_put_header_text(struct connect_buffer *b, struct connect_value v)
 		}
 		connect_put_char(b, is_map ? '}' : ']');
 	} else if (v.type == CONNECT_DATE) {
-		connect_put_date(b, v.integer < CONNECT_DAY_MS ? TIME_PATTERN
-		    : v.integer % CONNECT_DAY_MS == 0 ? DATE_PATTERN : TIMESTAMP_PATTERN, v.integer);
+		connect_put_date(b,
+		    v.integer < CONNECT_DAY_MS            ? TIME_PATTERN
+		        : v.integer % CONNECT_DAY_MS == 0 ? DATE_PATTERN
+		                                          : TIMESTAMP_PATTERN,
+		    v.integer);
 	} else {
 		put_scalar(b, v);
 	}
@@ -118,7 +121,10 @@ guess_date(struct rk_arena *a, struct rk_str s, struct connect_datum *d)
 	if (pattern == NULL || !connect_date_parse(pattern, s, &ms))
 		return false;
 	d->schema = connect_schema_logical(a,
-	    s.len == 10 ? CONNECT_LOGICAL_DATE : s.len == 13 ? CONNECT_LOGICAL_TIME : CONNECT_LOGICAL_TIMESTAMP, false, 0);
+	    s.len == 10       ? CONNECT_LOGICAL_DATE
+	        : s.len == 13 ? CONNECT_LOGICAL_TIME
+	                      : CONNECT_LOGICAL_TIMESTAMP,
+	    false, 0);
 	d->value = connect_integer(CONNECT_DATE, ms);
 	return true;
 }
@@ -137,7 +143,7 @@ guess_number(struct rk_arena *a, struct rk_str s, struct connect_datum *d)
 	bool is_whole = plain.at[whole.len + (int32_t)strspn(plain.at + whole.len, ".0")] == '\0';
 	for (enum connect_type type = CONNECT_INT8; type <= CONNECT_FLOAT64; type++)
 		if (connect_is_integer(type) ? is_whole && connect_integer_parse(whole, type, &v)
-		    : decimal.scale != 0 && connect_real_parse(plain, type, &v) && isfinite(v.real)) {
+		                             : decimal.scale != 0 && connect_real_parse(plain, type, &v) && isfinite(v.real)) {
 			*d = primitive(v);
 			return true;
 		}
@@ -166,7 +172,8 @@ guess_tree(struct rk_arena *a, const struct rk_json *j, int depth, struct connec
 		*v = number.value;
 	} else {
 		*v = j->kind == RK_JSON_STRING ? connect_string(j->text)
-		    : j->kind == RK_JSON_NULL ? CONNECT_NULL_VALUE : connect_integer(CONNECT_BOOLEAN, j->kind == RK_JSON_TRUE);
+		    : j->kind == RK_JSON_NULL  ? CONNECT_NULL_VALUE
+		                               : connect_integer(CONNECT_BOOLEAN, j->kind == RK_JSON_TRUE);
 	}
 	return true;
 }

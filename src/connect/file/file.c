@@ -38,15 +38,15 @@ static bool
 open_file(struct connect_session *s, int (*open_path)(const char *))
 {
 	struct file *f = s->state;
-	const char *resolved = connect_allowed_path(s->connector.settings->allowed_paths, &s->context.arena, f->path,
-	    &s->context.error);
+	const char *resolved =
+	    connect_allowed_path(s->connector.settings->allowed_paths, &s->context.arena, f->path, &s->context.error);
 
 	if (resolved == NULL)
 		return false;
 	f->fd = open_path(resolved);
 	return f->fd >= 0 || (errno == ENOENT && open_path == host_path_open_reading)
-	    || connect_fail(&s->context.error, "Cannot open %s: %s", f->path, errno == EINVAL ? "it is not a regular file"
-	    : strerror(errno));
+	    || connect_fail(&s->context.error, "Cannot open %s: %s", f->path,
+	        errno == EINVAL ? "it is not a regular file" : strerror(errno));
 }
 
 static void
@@ -74,10 +74,10 @@ check_offset(struct connect_connector *c, const struct rk_json *partition, const
 	int64_t position;
 
 	(void)c;
-	return offset == NULL || (rk_json_text(partition, "filename").len >= 0 && connect_json_int(offset, "position",
-	    &position)
-	    && position >= 0) || connect_fail(e,
-	    "The partition needs a filename, and the offset a position that is not negative");
+	return offset == NULL
+	    || (rk_json_text(partition, "filename").len >= 0 && connect_json_int(offset, "position", &position)
+	        && position >= 0)
+	    || connect_fail(e, "The partition needs a filename, and the offset a position that is not negative");
 }
 
 static bool
@@ -117,8 +117,9 @@ emit_lines(struct connect_session *s, struct file *f, size_t from)
 	}
 	f->position += (int64_t)done;
 	connect_buffer_consume(&f->bytes, done);
-	return f->bytes.len <= LINE_BYTES_MAX || connect_fail(&s->context.error,
-	    "The line at byte %" PRId64 " of %s is longer than 128 MiB", f->position, f->path);
+	return f->bytes.len <= LINE_BYTES_MAX
+	    || connect_fail(&s->context.error, "The line at byte %" PRId64 " of %s is longer than 128 MiB", f->position,
+	        f->path);
 }
 
 static enum connect_poll
@@ -141,8 +142,10 @@ poll_source(struct connect_session *s, struct connect_idle *idle)
 	if (n < 0)
 		connect_retry(&s->context.error, "Cannot read %s: %s", f->path, strerror(errno));
 	else if (n == 0 && host_fd_size(f->fd) < f->position)
-		connect_fail(&s->context.error, "%s is shorter than the %" PRId64 " bytes that were read. Stop the connector and "
-		    "reset its offsets to read it anew", f->path, f->position);
+		connect_fail(&s->context.error,
+		    "%s is shorter than the %" PRId64
+		    " bytes that were read. Stop the connector and reset its offsets to read it anew",
+		    f->path, f->position);
 	else if (n == 0)
 		return CONNECT_POLL_IDLE;
 	f->bytes.len += (size_t)rk_max(n, 0);
@@ -158,8 +161,9 @@ checkpoint(struct connect_session *s)
 {
 	struct file *f = s->state;
 
-	return f->position == 0 || connect_source_checkpoint(s, rk_str_of(f->partition),
-	    rk_arena_print(&s->context.arena, "{\"position\":%" PRId64 "}", f->position));
+	return f->position == 0
+	    || connect_source_checkpoint(s, rk_str_of(f->partition),
+	        rk_arena_print(&s->context.arena, "{\"position\":%" PRId64 "}", f->position));
 }
 
 /* --- the sink */

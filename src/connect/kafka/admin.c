@@ -175,8 +175,10 @@ auto_create_topic(struct cmd_client *c, void *topic)
 {
 	if (has_leaders(c, topic, true))
 		return true;
-	return c->err == RK_UNKNOWN_TOPIC_OR_PARTITION && cmd_client_fail(c, c->err, "it does not exist. Create it, or set "
-	    "topic.creation.default.partitions and topic.creation.default.replication.factor in the connector");
+	return c->err == RK_UNKNOWN_TOPIC_OR_PARTITION
+	    && cmd_client_fail(c, c->err,
+	        "it does not exist. Create it, or set topic.creation.default.partitions and "
+	        "topic.creation.default.replication.factor in the connector");
 }
 
 bool
@@ -199,12 +201,13 @@ check_compacted(struct cmd_client *c, void *topic)
 		return false;
 	for (int32_t i = 0; i < res.results.len; i++) {
 		const struct kp_describe_configs_res_results *r = &res.results.at[i];
-		if (rk_err_of_wire(r->error_code) != RK_TOPIC_AUTHORIZATION_FAILED && !cmd_client_good(c, r->error_code,
-		    r->error_message))
+		if (rk_err_of_wire(r->error_code) != RK_TOPIC_AUTHORIZATION_FAILED
+		    && !cmd_client_good(c, r->error_code, r->error_message))
 			return false;
 		if (r->configs.len == 1 && !rk_str_is(r->configs.at[0].value, "compact"))
-			return cmd_client_fail(c, RK_INVALID_CONFIG, "it has cleanup.policy=%.*s, so records may be lost. Set "
-			    "cleanup.policy=compact", CONNECT_SHOWN(r->configs.at[0].value));
+			return cmd_client_fail(c, RK_INVALID_CONFIG,
+			    "it has cleanup.policy=%.*s, so records may be lost. Set cleanup.policy=compact",
+			    CONNECT_SHOWN(r->configs.at[0].value));
 	}
 	return true;
 }
@@ -228,8 +231,8 @@ fence(struct cmd_client *c, void *id)
 	kp_defaults(kp_api(KP_INIT_PRODUCER_ID)->req, &req);
 	req.transactional_id = rk_str_of(id);
 	req.transaction_timeout_ms = 1000;
-	return cmd_coordinator(c, 1, req.transactional_id, &node) && cmd_client_call(c, node, KP_INIT_PRODUCER_ID, &req, &res)
-	    && cmd_client_good(c, res.error_code, RK_STR_NULL);
+	return cmd_coordinator(c, 1, req.transactional_id, &node)
+	    && cmd_client_call(c, node, KP_INIT_PRODUCER_ID, &req, &res) && cmd_client_good(c, res.error_code, RK_STR_NULL);
 }
 
 bool

@@ -39,8 +39,9 @@ why_unsupported(const char *key, const char *value)
 	bool is_class = (connect_after_prefix(key, "sasl.") != NULL && connect_has_suffix(key, ".class"))
 	    || strcmp(key, "ssl.engine.factory.class") == 0 || strcmp(key, "security.providers") == 0;
 
-	if (is_class && *value != '\0' && (connect_after_prefix(value, "org.apache.kafka.common.security.") == NULL
-	    || strstr(value, "JwtBearer") != NULL || strstr(value, "Unsecured") != NULL))
+	if (is_class && *value != '\0'
+	    && (connect_after_prefix(value, "org.apache.kafka.common.security.") == NULL
+	        || strstr(value, "JwtBearer") != NULL || strstr(value, "Unsecured") != NULL))
 		return "It cannot load Java classes.";
 	if (strcmp(key, "sasl.mechanism") == 0 && connect_list_find(mechanisms, rk_str_of(value)) < 0)
 		return "Use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI or OAUTHBEARER.";
@@ -86,9 +87,9 @@ bool
 connect_client_error(struct connect_error *e, rd_kafka_resp_err_t code, const char *text)
 {
 	bool permanent = code > 0 ? connect_is_permanent(rk_err_of_wire((int16_t)code))
-	    : code == RD_KAFKA_RESP_ERR__INVALID_ARG || code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION
-	    || code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE || code == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET
-	    || code == RD_KAFKA_RESP_ERR__BAD_MSG || code == RD_KAFKA_RESP_ERR__BAD_COMPRESSION;
+	                          : code == RD_KAFKA_RESP_ERR__INVALID_ARG || code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION
+	        || code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE || code == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET
+	        || code == RD_KAFKA_RESP_ERR__BAD_MSG || code == RD_KAFKA_RESP_ERR__BAD_COMPRESSION;
 
 	return (permanent ? connect_fail : connect_retry)(e, "%s", text == NULL ? rd_kafka_err2str(code) : text);
 }

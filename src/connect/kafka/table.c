@@ -180,7 +180,7 @@ connect_table_in_file(const char *path, struct connect_error *e)
 	if (bytes == NULL && errno != ENOENT) {
 		connect_fail(e, "Cannot read %s: %s", path, why);
 	} else if (len > 0 && !connect_java_map_read((struct rk_str){ bytes, (int32_t)len }, &a, &entries)) {
-		connect_fail(e, "%s is damaged or is not an offset file. Restore it, or delete it to start all sources anew", path);
+		connect_fail(e, "%s is damaged or is not an offset file. Restore it, or delete it to start all sources again", path);
 	} else {
 		t = connect_table_in_memory();
 		t->name = rk_mem_str(path, strlen(path));
@@ -219,8 +219,8 @@ acquire(struct connect_table *t, int64_t timeout_ms, struct connect_error *e)
 	bool acquired = !t->is_busy;
 	t->is_busy = true;
 	host_monitor_leave(t->monitor);
-	return acquired || connect_retry(e, "An earlier request for the topic %s has not finished; check the brokers",
-	    t->name);
+	return acquired
+	    || connect_retry(e, "An earlier request for the topic %s has not finished; check the brokers", t->name);
 }
 
 static void

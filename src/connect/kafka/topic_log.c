@@ -94,8 +94,10 @@ read_batch(struct connect_log *log, int32_t index, const uint8_t *batch)
 	struct kp_records_iter it;
 	struct kp_record r;
 
-	if ((attributes & KP_ATTR_CODEC) != KP_NONE && kp_inflate_all(attributes & KP_ATTR_CODEC, batch + KP_BATCH_HEAD,
-	    (size_t)kp_batch_bytes(batch) - KP_BATCH_HEAD, PLAIN_BYTES_MAX, &a, &plain) != RK_OK) {
+	if ((attributes & KP_ATTR_CODEC) != KP_NONE
+	    && kp_inflate_all(attributes & KP_ATTR_CODEC, batch + KP_BATCH_HEAD,
+	           (size_t)kp_batch_bytes(batch) - KP_BATCH_HEAD, PLAIN_BYTES_MAX, &a, &plain)
+	        != RK_OK) {
 		rk_arena_free(&a);
 		return false;
 	}
@@ -142,9 +144,9 @@ read_records(struct connect_log *log, struct cmd_client *c, const struct kp_fetc
 	/* Compaction can remove the last records below the end. */
 	if (got->records.len <= 0 && got->high_watermark >= p->end)
 		p->position = rk_max(p->position, p->end);
-	return p->position > before || cmd_client_fail(c, RK_OFFSET_NOT_AVAILABLE,
-	    "partition %d returned no records at offset "
-	    "%" PRId64, got->partition_index, p->position);
+	return p->position > before
+	    || cmd_client_fail(c, RK_OFFSET_NOT_AVAILABLE, "partition %d returned no records at offset %" PRId64,
+	        got->partition_index, p->position);
 }
 
 /* --- requests */
@@ -199,7 +201,7 @@ list_offsets(struct connect_log *log, struct cmd_client *c, const int32_t *leade
 			return false;
 		if (got->partition_index >= 0 && got->partition_index < log->count)
 			*(which == LATEST ? &log->partitions[got->partition_index].end
-			    : &log->partitions[got->partition_index].position) = got->offset;
+			                  : &log->partitions[got->partition_index].position) = got->offset;
 	}
 	return true;
 }
@@ -234,8 +236,10 @@ read_partition(struct connect_log *log, struct cmd_client *c, const int32_t *lea
 	if (p->end < 0 && (!list_offsets(log, c, leaders, node, EARLIEST) || !list_offsets(log, c, leaders, node, LATEST)))
 		return false;
 	if (p->position < 0 || p->end < p->position)
-		return cmd_client_fail(c, RK_OFFSET_NOT_AVAILABLE, "partition %d ends at offset %" PRId64 ", but it was read up to "
-		    "%" PRId64 ". If the topic was re-created or truncated, restart the worker", index, p->end, p->position);
+		return cmd_client_fail(c, RK_OFFSET_NOT_AVAILABLE,
+		    "partition %d ends at offset %" PRId64 ", but it was read up to %" PRId64
+		    ". If the topic was re-created or truncated, restart the worker",
+		    index, p->end, p->position);
 	while (p->position < p->end) {
 		if (!fetch(c, node, log->topic, index, p->position, 0, &got) || !read_records(log, c, got))
 			return false;
@@ -277,7 +281,7 @@ produce(struct cmd_client *c, int32_t node, const char *name, int32_t partition,
 	struct kp_produce_req_topic_data_partition_data part = { partition, { (uint8_t *)batch.at, batch.len, NULL } };
 	struct kp_produce_req_topic_data topic = { .name = rk_str_of(name), .partition_data = { &part, 1 } };
 	struct kp_produce_req req = { RK_STR_NULL, .acks = -1, .timeout_ms = CONNECT_ADMIN_TIMEOUT_MS,
-	    .topic_data = { &topic, 1 } };
+		.topic_data = { &topic, 1 } };
 	struct kp_produce_res res;
 
 	if (node < 0)

@@ -17,10 +17,11 @@ connect_pg_is_captured(struct connect_pg_source *src, const char *schema, const 
 	char name[300];
 
 	snprintf(name, sizeof name, "%s.%s", schema, table);
-	*captured = *schema != '\0' && connect_after_prefix(schema, "pg_") == NULL && strcmp(schema, "information_schema") != 0
-	    && strcmp(table, "spatial_ref_sys") != 0;
-	return !*captured || (connect_pg_filter_passes(src->options.schemas, schema, captured, src->error)
-	    && (!*captured || connect_pg_filter_passes(src->options.tables, name, captured, src->error)));
+	*captured = *schema != '\0' && connect_after_prefix(schema, "pg_") == NULL
+	    && strcmp(schema, "information_schema") != 0 && strcmp(table, "spatial_ref_sys") != 0;
+	return !*captured
+	    || (connect_pg_filter_passes(src->options.schemas, schema, captured, src->error)
+	        && (!*captured || connect_pg_filter_passes(src->options.tables, name, captured, src->error)));
 }
 
 /* Adds the rows that are captured, were not taken yet, and match the pattern if there is one. */
@@ -50,9 +51,11 @@ connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, str
     struct connect_pg_table_names *all)
 {
 	struct connect_patterns order = src->options.tables.include;
-	PGresult *r = connect_pg_query(pg, "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\" "
+	PGresult *r = connect_pg_query(pg,
+	    "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\" "
 	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
-	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY 4", NULL);
+	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY 4",
+	    NULL);
 	bool good = r != NULL, *taken = connect_alloc(a, (size_t)PQntuples(r), sizeof *taken);
 
 	*all = (struct connect_pg_table_names){ 0 };
@@ -86,7 +89,8 @@ resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid,
 			oid = known->element;
 			continue;
 		}
-		PGresult *r = connect_pg_query(pg, "SELECT typname, typtype, typbasetype, typtypmod, CASE typcategory WHEN 'A' THEN "
+		PGresult *r = connect_pg_query(pg,
+		    "SELECT typname, typtype, typbasetype, typtypmod, CASE typcategory WHEN 'A' THEN "
 		    "typelem ELSE 0 END, (SELECT string_agg(enumlabel, ',' ORDER BY enumsortorder) FROM pg_catalog.pg_enum "
 		    "WHERE enumtypid = t.oid) FROM pg_catalog.pg_type t WHERE oid = $1",
 		    (const char *[]){ connect_print(a, "%u", oid), NULL });
@@ -196,8 +200,8 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct attrib
 static void
 build_key(struct connect_pg_table *t, const struct attribute *attributes)
 {
-	struct connect_schema *key = connect_schema_named(&t->arena, CONNECT_STRUCT, false,
-	    connect_print(&t->arena, "%s.Key", t->topic.at), 0);
+	struct connect_schema *key =
+	    connect_schema_named(&t->arena, CONNECT_STRUCT, false, connect_print(&t->arena, "%s.Key", t->topic.at), 0);
 
 	t->key_columns = connect_alloc(&t->arena, t->count, sizeof *t->key_columns);
 	for (int32_t done = 0;;) {
@@ -222,8 +226,8 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 {
 	struct rk_arena *a = &t->arena;
 	const char *table = connect_print(a, "%s.%s", t->schema.at, t->name.at);
-	struct connect_schema *row = connect_schema_named(a, CONNECT_STRUCT, true, connect_print(a, "%s.Value",
-	    t->topic.at), 0);
+	struct connect_schema *row =
+	    connect_schema_named(a, CONNECT_STRUCT, true, connect_print(a, "%s.Value", t->topic.at), 0);
 
 	if (!apply_custom_key(src, table, attributes, t->count))
 		return false;
@@ -244,8 +248,10 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 		if (!connect_pg_codec_init(&c->codec, &src->options.modes, type, at->is_optional, at->default_expression, a))
 			return connect_fail(src->error, CONNECT_PG_UNSUPPORTED_COLUMN, name, type.name);
 		if (c->codec.schema == NULL) {
-			rk_say(RK_WARN, "Task %s leaves out the column %s.%s, whose type has no mapping. Set include.unknown.datatypes=true "
-			    "to get its text as bytes.", src->session->id, table, c->name);
+			rk_say(RK_WARN,
+			    "Task %s leaves out the column %s.%s, whose type has no mapping. Set include.unknown.datatypes=true to "
+			    "get its text as bytes.",
+			    src->session->id, table, c->name);
 		} else if (included) {
 			c->field = (int32_t)row->field_count;
 			connect_schema_add(a, row, c->name, c->codec.schema);

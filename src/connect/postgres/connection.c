@@ -35,14 +35,15 @@ connect_pg_fail(struct connect_pg *pg, const PGresult *r)
 	/* Lost connections, rollbacks, exhausted resources, a slot or lock in use, shutdowns, and a demoted primary. */
 	static const char *const transient[] = { "08", "40", "53", "55006", "55P03", "57", "25006", "25P03", NULL };
 	static const char *const in_data[] = { "21", "22", "23", "54000", NULL };
-	const char *sqlstate = PQresultErrorField(r, PG_DIAG_SQLSTATE), *message = PQresultErrorField(r,
-	    PG_DIAG_MESSAGE_PRIMARY);
+	const char *sqlstate = PQresultErrorField(r, PG_DIAG_SQLSTATE),
+	           *message = PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY);
 	const char *hint = PQresultErrorField(r, PG_DIAG_MESSAGE_HINT);
 
 	message = message != NULL ? message : PQerrorMessage(pg->conn);
 	rk_str_copy(pg->sqlstate, sizeof pg->sqlstate, rk_str_of(sqlstate == NULL ? "" : sqlstate));
-	(sqlstate == NULL || has_code(sqlstate, transient) ? connect_retry : connect_fail)(pg->error, "PostgreSQL: %.*s%s%s",
-	    (int)rk_min((int64_t)strcspn(message, "\n"), 1000), message, hint == NULL ? "" : ". ", hint == NULL ? "" : hint);
+	(sqlstate == NULL || has_code(sqlstate, transient) ? connect_retry : connect_fail)(pg->error,
+	    "PostgreSQL: %.*s%s%s", (int)rk_min((int64_t)strcspn(message, "\n"), 1000), message, hint == NULL ? "" : ". ",
+	    hint == NULL ? "" : hint);
 	pg->error->is_fatal = !has_code(sqlstate, in_data);
 	return false;
 }
@@ -52,8 +53,7 @@ static bool
 fail_to_connect(struct connect_pg *pg)
 {
 	static const char *const permanent[] = { "authentication failed", "no password supplied", "does not exist",
-	    "pg_hba.conf",
-		"permission denied", "must be superuser", "not permitted to log in", "invalid ", "certificate" };
+		"pg_hba.conf", "permission denied", "must be superuser", "not permitted to log in", "invalid ", "certificate" };
 
 	connect_pg_fail(pg, NULL);
 	for (uint32_t i = 0; i < rk_countof(permanent); i++)
@@ -75,11 +75,10 @@ bool
 connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
 {
 	/* A connector must not log in with the files of the worker's user. */
-	static const char *const defaults[][2] = { { "client_encoding", "UTF8" }, { "fallback_application_name",
-	    "rookery-connect" },
-		{ "passfile", "/nonexistent" }, { "sslcert", "/nonexistent" }, { "gssencmode", "disable" },
-		    { "keepalives_idle", "30" },
-		{ "keepalives_interval", "10" }, { "keepalives_count", "3" }, { "tcp_user_timeout", "60000" } };
+	static const char *const defaults[][2] = { { "passfile", "/nonexistent" }, { "sslcert", "/nonexistent" },
+		{ "gssencmode", "disable" }, { "client_encoding", "UTF8" }, { "fallback_application_name", "rookery-connect" },
+		{ "keepalives_idle", "30" }, { "keepalives_interval", "10" }, { "keepalives_count", "3" },
+		{ "tcp_user_timeout", "60000" } };
 	const char *keys[64] = { NULL }, *values[64] = { NULL };
 	int64_t until_ms = host_clock_ms() + CONNECT_MS;
 	uint32_t count = 0;
@@ -100,8 +99,10 @@ connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
 			return false;
 	}
 	PQsetnonblocking(pg->conn, 1);
-	return connect_pg_execute(pg, "SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; "
-	    "SET bytea_output = hex; SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on");
+	return connect_pg_execute(pg,
+	    "SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; "
+	    "SET bytea_output = hex; SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = "
+	    "on");
 }
 
 void
@@ -169,8 +170,8 @@ connect_pg_query(struct connect_pg *pg, const char *sql, const char *const *para
 	while (parameters != NULL && parameters[count] != NULL)
 		count++;
 	pg->sqlstate[0] = '\0';
-	if (parameters == NULL ? PQsendQuery(pg->conn, sql) : PQsendQueryParams(pg->conn, sql, count, NULL, parameters,
-	    NULL, NULL, 0))
+	if (parameters == NULL ? PQsendQuery(pg->conn, sql)
+	                       : PQsendQueryParams(pg->conn, sql, count, NULL, parameters, NULL, NULL, 0))
 		return last_result(pg);
 	connect_pg_fail(pg, NULL);
 	return NULL;

@@ -49,8 +49,7 @@ new_run_id(struct rk_arena *a)
 
 	host_random_fill(bits, sizeof bits);
 	return connect_print(a, "%08x-%04x-7%03x-%04x-%012" PRIx64, (uint32_t)(ms >> 16), (uint16_t)ms,
-	    (uint32_t)bits[0] & 0xfff,
-	    0x8000 | ((uint32_t)(bits[0] >> 16) & 0x3fff), bits[1] >> 16);
+	    (uint32_t)bits[0] & 0xfff, 0x8000 | ((uint32_t)(bits[0] >> 16) & 0x3fff), bits[1] >> 16);
 }
 
 void
@@ -61,8 +60,7 @@ connect_pg_events_init(struct connect_pg_source *src)
 	struct rk_arena *a = src->arena;
 	const char *values[] = { src->options.prefix, "0", "postgresql", new_run_id(a) };
 	struct connect_schema *transaction = STRUCT_OF(a, "event.block", 1, REQUIRED("id", STRING),
-	    REQUIRED("total_order", INT64),
-	    REQUIRED("data_collection_order", INT64));
+	    REQUIRED("total_order", INT64), REQUIRED("data_collection_order", INT64));
 	struct connect_schema *message = STRUCT_OF(a, PACKAGE_PREFIX "Message", 1, OPTIONAL("prefix", STRING),
 	    { "content", src->options.modes.binary == CONNECT_PG_RAW_BYTES ? CONNECT_BYTES : CONNECT_STRING, true, NULL });
 
@@ -162,8 +160,8 @@ decode_tuple(struct connect_pg_source *src, const struct connect_pg_table *t, st
 		const struct connect_pg_column *c = &t->columns[i];
 		if (n < t->count && c->field < 0)
 			continue;
-		if (!connect_pg_decode(&c->codec, tuple.values[i], a, n < t->count ? &out->row.items[c->field]
-		    : &out->key.items[n - t->count]))
+		if (!connect_pg_decode(&c->codec, tuple.values[i], a,
+		        n < t->count ? &out->row.items[c->field] : &out->key.items[n - t->count]))
 			return connect_fail(src->error, "Cannot convert a value of the column %s.%s.%s", t->schema.at, t->name.at, c->name);
 	}
 	return true;
@@ -206,8 +204,9 @@ event_headers(struct connect_pg_source *src, const struct connect_pg_table *t, c
 			all.at[all.count++] = (struct connect_header){ rk_arena_print(a, CONNECT_UNCHANGED_HEADER "%s", c->name), yes };
 		if (other_key != NULL)
 			rk_say_limited(&src->events.log_limit, host_clock_ms(), RK_WARN,
-			    "Task %s: a key of %s.%s changed, and the event for the new key lacks the TOASTed value of %s. "
-			    "Set REPLICA IDENTITY FULL on the table.", src->session->id, t->schema.at, t->name.at, c->name);
+			    "Task %s: a key of %s.%s changed, and the event for the new key lacks the TOASTed value of %s. Set "
+			    "REPLICA IDENTITY FULL on the table.",
+			    src->session->id, t->schema.at, t->name.at, c->name);
 	}
 	return all;
 }
@@ -256,9 +255,9 @@ connect_pg_emit_change(struct connect_pg_source *src, const struct connect_pg_ta
 		return false;
 	if (op == 'u' && has_old_key(t, m) && !connect_value_equal(old.key, new.key))
 		return emit_event(src, t, 'd', old, none,
-		    &(struct connect_header){ rk_lit("__debezium.newkey"), { t->key, new.key } })
+		           &(struct connect_header){ rk_lit("__debezium.newkey"), { t->key, new.key } })
 		    && emit_event(src, t, 'c', none, new,
-		    &(struct connect_header){ rk_lit("__debezium.oldkey"), { t->key, old.key } });
+		        &(struct connect_header){ rk_lit("__debezium.oldkey"), { t->key, old.key } });
 	if ((skip_if_single && (op != 'd' || !src->options.has_tombstones))
 	    || (op == 'u' && src->options.skips_unchanged && connect_value_equal(old.row, new.row)))
 		return true;
@@ -270,8 +269,8 @@ connect_pg_emit_message(struct connect_pg_source *src, const struct connect_pg_m
 {
 	const struct connect_pg_events *e = &src->events;
 	struct rk_arena *a = &src->session->context.arena;
-	struct connect_value message[] = { connect_string(rk_str_of(m->name)), connect_pg_binary(&src->options.modes,
-	    m->content, a) };
+	struct connect_value message[] = { connect_string(rk_str_of(m->name)),
+		connect_pg_binary(&src->options.modes, m->content, a) };
 	const struct connect_value values[] = { connect_string(rk_lit("m")), int64_value(host_wall_ns() / 1000000),
 		source_value(src, rk_lit(""), rk_lit("")), CONNECT_NULL_VALUE,
 		struct_value(src, e->message_value->fields[4].schema, message, sizeof message) };
@@ -279,10 +278,11 @@ connect_pg_emit_message(struct connect_pg_source *src, const struct connect_pg_m
 
 	if (!connect_pg_filter_passes(src->options.messages, m->name, &passes, src->error))
 		return false;
-	return !passes || emit(src, rk_arena_print(a, "%s.message", src->options.prefix),
-	    (struct connect_datum){ e->message_key, struct_value(src, e->message_key, message, sizeof *message) },
-	    (struct connect_datum){ e->message_value, struct_value(src, e->message_value, values, sizeof values) },
-	    (struct headers){ 0 });
+	return !passes
+	    || emit(src, rk_arena_print(a, "%s.message", src->options.prefix),
+	        (struct connect_datum){ e->message_key, struct_value(src, e->message_key, message, sizeof *message) },
+	        (struct connect_datum){ e->message_value, struct_value(src, e->message_value, values, sizeof values) },
+	        (struct headers){ 0 });
 }
 
 bool
@@ -290,7 +290,7 @@ connect_pg_emit_heartbeat(struct connect_pg_source *src)
 {
 	const struct connect_pg_events *e = &src->events;
 	struct connect_value name = connect_string(rk_str_of(src->options.prefix)),
-	    now = int64_value(host_wall_ns() / 1000000);
+	                     now = int64_value(host_wall_ns() / 1000000);
 
 	connect_context_next(&src->session->context);
 	return emit(src, rk_str_of(src->options.heartbeat_topic),

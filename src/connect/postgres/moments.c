@@ -63,8 +63,9 @@ connect_pg_moment_parse(struct rk_str s, struct connect_pg_moment *m)
 		return true;
 	bool is_bc = s.len > 3 && memcmp(s.at + s.len - 3, " BC", 3) == 0;
 	s.len -= is_bc ? 3 : 0;
-	if (has_date && !(take_digits(&s, 7, &year) && take(&s, '-') && take_digits(&s, 2, &month) && take(&s, '-')
-	    && take_digits(&s, 2, &day)))
+	if (has_date
+	    && !(take_digits(&s, 7, &year) && take(&s, '-') && take_digits(&s, 2, &month) && take(&s, '-')
+	        && take_digits(&s, 2, &day)))
 		return false;
 	m->days = connect_days_of((struct connect_date){ is_bc ? 1 - year : year, (int32_t)month, (int32_t)day });
 	if (has_date && !take(&s, ' '))
@@ -94,8 +95,12 @@ connect_pg_interval_parse(struct rk_str s, struct connect_pg_interval *v)
 		if (!take_digits(&s, 10, &n))
 			return false;
 		int64_t us = take_fraction_us(&s);
-		int64_t *field = take(&s, 'Y') ? &v->years : take(&s, 'M') ? (in_time ? &v->minutes : &v->months)
-		    : take(&s, 'D') ? &v->days : take(&s, 'H') ? &v->hours : take(&s, 'S') ? &v->micros : NULL;
+		int64_t *field = take(&s, 'Y') ? &v->years
+		    : take(&s, 'M')            ? (in_time ? &v->minutes : &v->months)
+		    : take(&s, 'D')            ? &v->days
+		    : take(&s, 'H')            ? &v->hours
+		    : take(&s, 'S')            ? &v->micros
+		                               : NULL;
 		if (field == NULL)
 			return false;
 		*field = sign * (field == &v->micros ? n * 1000000 + us : n);

@@ -55,8 +55,8 @@ take_tuple(struct reader *r, struct rk_arena *a)
 	for (uint32_t i = 0; i < t.count; i++) {
 		uint64_t kind = take_number(r, 1);
 		r->is_bad |= kind != 'n' && kind != 'u' && kind != 't';
-		t.values[i] = kind == 't' ? take(r, (int64_t)take_number(r, 4)) : (struct rk_str){ NULL, kind == 'u'
-		    ? CONNECT_PG_UNCHANGED : -1 };
+		t.values[i] = kind == 't' ? take(r, (int64_t)take_number(r, 4))
+		                          : (struct rk_str){ NULL, kind == 'u' ? CONNECT_PG_UNCHANGED : -1 };
 	}
 	return t;
 }

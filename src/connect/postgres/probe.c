@@ -15,8 +15,10 @@ check_server(struct connect_pg_source *src)
 	PGresult *r = connect_pg_query(&src->catalog, "SHOW wal_level", NULL);
 	bool good = r != NULL;
 	if (PQntuples(r) == 1 && strcmp(PQgetvalue(r, 0, 0), "logical") != 0)
-		good = connect_fail(src->error, "PostgreSQL has wal_level=%s. Run ALTER SYSTEM SET wal_level = logical, and "
-		    "restart it", PQgetvalue(r, 0, 0));
+		good = connect_fail(src->error,
+		    "PostgreSQL has wal_level=%s. Run ALTER SYSTEM SET wal_level = logical, and "
+		    "restart it",
+		    PQgetvalue(r, 0, 0));
 	PQclear(r);
 	return good && (connect_pg_slot_read(src, &slot) || src->error->retriable);
 }

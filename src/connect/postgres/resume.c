@@ -19,8 +19,9 @@ is_snapshot_open(const struct rk_json *offset)
 {
 	bool in_snapshot = connect_json_true(offset, "snapshot") || rk_str_is(rk_json_text(offset, "snapshot"), "INITIAL");
 
-	return in_snapshot && !connect_json_true(offset,
-	    rk_json_get(offset, "snapshot_completed") != NULL ? "snapshot_completed" : "last_snapshot_record");
+	return in_snapshot
+	    && !connect_json_true(offset,
+	        rk_json_get(offset, "snapshot_completed") != NULL ? "snapshot_completed" : "last_snapshot_record");
 }
 
 /* It is a string, because JSON tools round large numbers. A missing one gives 0. */

@@ -55,9 +55,10 @@ ensure_connection(struct sink *k)
 		return true;
 	if (!connect_pg_open(&k->pg, &k->options.connection))
 		return false;
-	PGresult *r = k->options.search_path == NULL ? NULL : connect_pg_query(&k->pg,
-	    "SELECT set_config('search_path', $1, false)",
-	    (const char *[]){ k->options.search_path, NULL });
+	PGresult *r = k->options.search_path == NULL
+	    ? NULL
+	    : connect_pg_query(&k->pg, "SELECT set_config('search_path', $1, false)",
+	        (const char *[]){ k->options.search_path, NULL });
 	PQclear(r);
 	return k->options.search_path == NULL || r != NULL;
 }
@@ -102,8 +103,8 @@ first_unknown(struct sink *k, const struct connect_pg_row *row, uint32_t from)
 {
 	const struct rk_set_entry *table = rk_set_find(&k->tables, rk_str_of(row->table), 0);
 
-	while (table != NULL && from < row->count && rk_set_find(&k->columns, rk_str_of(row->cells[from].column),
-	    table->index) != NULL)
+	while (table != NULL && from < row->count
+	    && rk_set_find(&k->columns, rk_str_of(row->cells[from].column), table->index) != NULL)
 		from++;
 	return from;
 }
@@ -112,8 +113,10 @@ static bool
 read_columns(struct sink *k, const char *table, bool *exists)
 {
 	struct rk_arena *a = &k->known_arena;
-	PGresult *r = connect_pg_query(&k->pg, "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = to_regclass($1) "
-	    "AND attnum > 0 AND NOT attisdropped", (const char *[]){ table, NULL });
+	PGresult *r = connect_pg_query(&k->pg,
+	    "SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = to_regclass($1) "
+	    "AND attnum > 0 AND NOT attisdropped",
+	    (const char *[]){ table, NULL });
 
 	if (a->used > KNOWN_BYTES_MAX)
 		forget_tables(k);
@@ -139,8 +142,9 @@ plan_table(struct sink *k, const struct connect_pg_row *row, bool exists)
 		const struct connect_schema *s = row->cells[i].datum.schema;
 		if (exists && (!k->options.evolves || (!s->is_optional && s->fallback.type == CONNECT_NULL)))
 			return connect_fail(&c->error, "The table %s has no column %s. Add it%s", row->table, row->cells[i].column,
-			    k->options.evolves ? ": the sink cannot add a required column without a default"
-			    : k->options.is_debezium ? ", or set schema.evolution=basic" : ", or set auto.evolve=true");
+			    k->options.evolves           ? ": the sink cannot add a required column without a default"
+			        : k->options.is_debezium ? ", or set schema.evolution=basic"
+			                                 : ", or set auto.evolve=true");
 		connect_put_format(b, "%s%s", separator, exists ? "ADD COLUMN IF NOT EXISTS " : "");
 		if (!connect_pg_put_definition(b, &k->options, &row->cells[i], i < row->key_count, &c->arena, &c->error))
 			return false;
@@ -233,8 +237,9 @@ put(struct connect_session *s, const struct connect_record *r)
 		return false;
 	connect_append(&k->arena, k->statements, k->count) = st;
 	const char *topic = connect_sink_topic(s);
-	int64_t lock = (int64_t)(rk_hash(topic, strlen(topic), rk_hash(s->connector.name, strlen(s->connector.name),
-	    (uint64_t)r->partition)) >> 1);
+	int64_t lock = (int64_t)(rk_hash(topic, strlen(topic),
+	                             rk_hash(s->connector.name, strlen(s->connector.name), (uint64_t)r->partition))
+	    >> 1);
 	if (k->lock_count == 0 || k->locks[k->lock_count - 1] != lock)
 		connect_append(&k->arena, k->locks, k->lock_count) = lock;
 	return true;
@@ -250,7 +255,8 @@ evict_predecessor(struct sink *k, const char *locks)
 	PGresult *r = connect_pg_query(&k->pg,
 	    "SELECT pg_terminate_backend(pid) FROM pg_catalog.pg_locks JOIN pg_catalog.pg_database d ON d.oid = database "
 	    "WHERE datname = current_database() AND locktype = 'advisory' AND objsubid = 1 AND granted "
-	    "AND (classid::bigint << 32 | objid::bigint) = ANY ($1::bigint[])", (const char *[]){ locks, NULL });
+	    "AND (classid::bigint << 32 | objid::bigint) = ANY ($1::bigint[])",
+	    (const char *[]){ locks, NULL });
 	PQclear(r);
 	return connect_retry(k->pg.error, "An earlier task still had an open transaction. %s",
 	    r != NULL ? "Its database session was terminated" : k->pg.error->text);
@@ -269,7 +275,8 @@ begin(struct sink *k)
 	const char *sql = connect_print(&k->arena,
 	    "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '60s'; SET LOCAL lock_timeout = '10s'; "
 	    "SELECT pg_advisory_xact_lock(id) FROM unnest('%s'::bigint[]) id; SET LOCAL lock_timeout TO DEFAULT; "
-	    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'", locks);
+	    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'",
+	    locks);
 	if (!ensure_connection(k))
 		return false;
 	if (connect_pg_execute(&k->pg, sql))

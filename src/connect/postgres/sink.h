@@ -47,8 +47,7 @@ struct connect_pg_row {
 	uint32_t count, key_count;
 };
 rk_must_use bool connect_pg_row_of(const struct connect_pg_sink_options *, const struct connect_record *,
-    struct rk_arena *,
-    struct connect_pg_row *, struct connect_error *);
+    struct rk_arena *, struct connect_pg_row *, struct connect_error *);
 struct connect_pg_row connect_pg_changed_cells(const struct connect_pg_row *, struct rk_arena *);
 /* Its parameters are the cells. */
 void connect_pg_put_statement(struct connect_buffer *, enum connect_pg_write_mode, const struct connect_pg_row *);

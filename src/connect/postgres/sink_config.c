@@ -65,11 +65,10 @@ const struct connect_key connect_pg_confluent_sink_keys[] = {
 static void
 read_parameter(struct connect_pg_sink_options *o, struct connect_connector *c, const char *name, const char *value)
 {
-	static const char *same[] = { "user", "password", "sslmode", "sslpassword" }, *files[] = { "sslrootcert",
-	    "sslcert", "sslkey" };
+	static const char *same[] = { "user", "password", "sslmode", "sslpassword" },
+	                  *files[] = { "sslrootcert", "sslcert", "sslkey" };
 	static const char *harmless[] = { "stringtype", "reWriteBatchedInserts", "tcpKeepAlive", "connectTimeout",
-	    "socketTimeout",
-		"loginTimeout", "prepareThreshold", "ApplicationName", "loggerLevel" };
+		"socketTimeout", "loginTimeout", "prepareThreshold", "ApplicationName", "loggerLevel" };
 
 	if (connect_list_find((struct connect_list){ same, rk_countof(same) }, rk_str_of(name)) >= 0)
 		cmd_props_set(&o->connection, name, value);
@@ -81,8 +80,8 @@ read_parameter(struct connect_pg_sink_options *o, struct connect_connector *c, c
 		o->search_path = value;
 	else if (strcmp(name, "targetServerType") == 0 && (strcmp(value, "primary") == 0 || strcmp(value, "master") == 0))
 		cmd_props_set(&o->connection, "target_session_attrs", "read-write");
-	else if (strcmp(name, "ssl") != 0 && connect_list_find((struct connect_list){ harmless, rk_countof(harmless) },
-	    rk_str_of(name)) < 0)
+	else if (strcmp(name, "ssl") != 0
+	    && connect_list_find((struct connect_list){ harmless, rk_countof(harmless) }, rk_str_of(name)) < 0)
 		connect_problem(&c->problems, "connection.url",
 		    "The parameter %.100s of connection.url is not supported by rookery.", name);
 }
@@ -95,11 +94,11 @@ read_hosts(struct cmd_props *to, struct rk_arena *a, const char *text)
 	struct connect_buffer hosts = { 0 }, ports = { 0 };
 
 	for (uint32_t i = 0; i < addresses.count; i++) {
-		const char *host = addresses.at[i] + (*addresses.at[i] == '['), *end = host + strcspn(host, host > addresses.at[i]
-		    ? "]" : ":");
+		const char *host = addresses.at[i] + (*addresses.at[i] == '['),
+		           *end = host + strcspn(host, host > addresses.at[i] ? "]" : ":");
 		const char *port = strchr(end, ':');
-		connect_put_format(&hosts, "%s%.*s", i == 0 ? "" : ",", end > host ? (int)(end - host) : 9, end > host ? host
-		    : "localhost");
+		connect_put_format(&hosts, "%s%.*s", i == 0 ? "" : ",", end > host ? (int)(end - host) : 9,
+		    end > host ? host : "localhost");
 		connect_put_format(&ports, "%s%s", i == 0 ? "" : ",", port == NULL ? "5432" : port + 1);
 	}
 	cmd_props_set(to, "host", connect_buffer_finish(&hosts, a).at);
@@ -116,8 +115,8 @@ read_url(struct connect_pg_sink_options *o, struct connect_connector *c)
 
 	if (rest == NULL || !read_hosts(&o->connection, a, connect_print(a, "%.*s", (int)hosts, rest))) {
 		connect_problem(&c->problems, "connection.url",
-		    "connection.url must have the form jdbc:postgresql://HOST:PORT/DATABASE. "
-		    "rookery does not support other databases.");
+		    "connection.url must have the form jdbc:postgresql://HOST:PORT/DATABASE. rookery does not support other "
+		    "databases.");
 		return;
 	}
 	if (end > hosts)
@@ -139,8 +138,8 @@ read_debezium(struct connect_pg_sink_options *o, const struct connect_config *k)
 	o->key_fields = connect_config_list(k, "primary.key.fields");
 	o->truncates = connect_config_true(k, "truncate.enabled");
 	o->creates = o->evolves = connect_config_is(k, "schema.evolution", "basic");
-	o->table_format = connect_config_text(k, connect_config_has(k, "collection.name.format") ? "collection.name.format"
-	    : "table.name.format");
+	o->table_format = connect_config_text(k,
+	    connect_config_has(k, "collection.name.format") ? "collection.name.format" : "table.name.format");
 	o->keeps_case = connect_config_true(k, "quote.identifiers");
 	o->included = connect_config_list(k, "field.include.list");
 	o->excluded = connect_config_list(k, "field.exclude.list");
@@ -163,8 +162,8 @@ connect_pg_sink_options_read(struct connect_pg_sink_options *o, struct connect_c
 {
 	const struct connect_config *k = &c->config;
 	bool is_debezium = c->plugin->variant == CONNECT_PG_DEBEZIUM_SINK;
-	const char *key_mode = is_debezium ? "primary.key.mode" : "pk.mode", *user = is_debezium ? "connection.username"
-	    : "connection.user";
+	const char *key_mode = is_debezium ? "primary.key.mode" : "pk.mode",
+	           *user = is_debezium ? "connection.username" : "connection.user";
 
 	*o = (struct connect_pg_sink_options){ .is_debezium = is_debezium, .mode = connect_config_choice(k, "insert.mode"),
 		.key_mode = connect_config_choice(k, key_mode), .deletes = connect_config_true(k, "delete.enabled") };

@@ -34,14 +34,15 @@ stored_name(const struct builder *b, const char *name)
 static const char *
 put_placeholder(const struct builder *b, const char *text, struct connect_buffer *name)
 {
-	const char *end = strchr(text, '}'), *key = end == NULL ? "" : connect_print(b->arena, "%.*s", (int)(end - text),
-	    text);
+	const char *end = strchr(text, '}'),
+	           *key = end == NULL ? "" : connect_print(b->arena, "%.*s", (int)(end - text), text);
 	const char *field = b->options->is_debezium ? connect_after_prefix(key, "source.") : NULL;
 	struct connect_datum d = { NULL, connect_string(b->record->topic) };
 	size_t start = name->len;
 
-	if (strcmp(key, "topic") != 0 && (field == NULL || !connect_member(b->record->value.value, "source", false, &d)
-	    || !connect_member(d.value, field, false, &d))) {
+	if (strcmp(key, "topic") != 0
+	    && (field == NULL || !connect_member(b->record->value.value, "source", false, &d)
+	        || !connect_member(d.value, field, false, &d))) {
 		connect_fail(b->error, "The record has no value for ${%.100s} in the table's name", key);
 		return NULL;
 	}
@@ -71,8 +72,8 @@ set_table(const struct builder *b)
 		connect_pg_put_name(&name, stored_name(b, parts.at[i]));
 	}
 	b->row->table = connect_buffer_finish(&name, b->arena).at;
-	return (parts.count > 0 && parts.count <= 3) || connect_fail(b->error,
-	    "The table's name must have one to three parts");
+	return (parts.count > 0 && parts.count <= 3)
+	    || connect_fail(b->error, "The table's name must have one to three parts");
 }
 
 /* --- the cells */
@@ -127,8 +128,11 @@ add_key(const struct builder *b, struct connect_value value)
 static bool
 is_listed(const struct builder *b, struct connect_list list, struct rk_str field)
 {
-	return list.count > 0 && (connect_list_find(list, field) >= 0 || connect_list_find(list,
-	    rk_arena_print(b->arena, "%.*s:%s", b->record->topic.len, b->record->topic.at, field.at)) >= 0);
+	return list.count > 0
+	    && (connect_list_find(list, field) >= 0
+	        || connect_list_find(list,
+	               rk_arena_print(b->arena, "%.*s:%s", b->record->topic.len, b->record->topic.at, field.at))
+	            >= 0);
 }
 
 static bool
@@ -154,8 +158,8 @@ add_values(const struct builder *b, struct connect_value value)
 		const struct connect_field *f = &value.schema->fields[i];
 		if ((o->included.count > 0 && !is_listed(b, o->included, f->name)) || is_listed(b, o->excluded, f->name))
 			continue;
-		add_cell(b, f->name.at, (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults
-		    || !f->schema->is_optional) });
+		add_cell(b, f->name.at,
+		    (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults || !f->schema->is_optional) });
 		struct connect_pg_cell *cell = &row->cells[row->count - 1];
 		cell->is_unchanged = o->mode != CONNECT_PG_INSERT && is_unchanged(b, f->name, cell->datum.value);
 		bool is_key = false;
@@ -163,8 +167,8 @@ add_values(const struct builder *b, struct connect_value value)
 			is_key |= strcmp(row->cells[k].column, cell->column) == 0;
 		row->count -= is_key;
 	}
-	return (row->count > 0 && row->count <= COLUMNS_MAX) || connect_fail(b->error, "A row must have 1 to %d columns",
-	    COLUMNS_MAX);
+	return (row->count > 0 && row->count <= COLUMNS_MAX)
+	    || connect_fail(b->error, "A row must have 1 to %d columns", COLUMNS_MAX);
 }
 
 bool
@@ -177,19 +181,24 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 
 	if (!is_event)
 		event = (struct connect_event){ .after = r->value };
-	*row = (struct connect_pg_row){ event.op == 't' ? CONNECT_PG_TRUNCATE
-	    : event.after.value.type == CONNECT_NULL ? CONNECT_PG_DELETE : CONNECT_PG_WRITE, .table = "" };
+	*row = (struct connect_pg_row){ event.op == 't'  ? CONNECT_PG_TRUNCATE
+		    : event.after.value.type == CONNECT_NULL ? CONNECT_PG_DELETE
+		                                             : CONNECT_PG_WRITE,
+		.table = "" };
 	if (row->action == CONNECT_PG_DELETE && !o->deletes && !o->is_debezium)
 		return connect_fail(e, "The record's value is null, but delete.enabled is false");
 	/* A tombstone follows a delete event, which has named the table. */
-	if ((row->action == CONNECT_PG_DELETE && (!o->deletes || (!is_event && strstr(o->table_format, "${source.") != NULL)))
+	if ((row->action == CONNECT_PG_DELETE
+	        && (!o->deletes || (!is_event && strstr(o->table_format, "${source.") != NULL)))
 	    || (row->action == CONNECT_PG_TRUNCATE && !o->truncates)) {
 		row->action = CONNECT_PG_IGNORE;
 		return true;
 	}
 	if (row->action == CONNECT_PG_WRITE && event.after.value.type != CONNECT_STRUCT)
-		return connect_fail(e, "The value must be a struct with a schema, but it is %s. With JsonConverter, the producer and "
-		    "the sink need schemas.enable=true", connect_type_name(event.after.value.type));
+		return connect_fail(e,
+		    "The value must be a struct with a schema, but it is %s. With JsonConverter, the producer and the sink "
+		    "need schemas.enable=true",
+		    connect_type_name(event.after.value.type));
 	if (!set_table(&b) || (row->action != CONNECT_PG_TRUNCATE && !add_key(&b, event.after.value)))
 		return false;
 	row->key_count = row->count;

@@ -63,8 +63,7 @@ const char *
 connect_pg_column_type(const struct connect_schema *s, bool is_debezium, struct rk_arena *a)
 {
 	static const char *const plain[] = { NULL, "smallint", "smallint", "integer", "bigint", "real", "double precision",
-	    "boolean",
-		"text", "bytea", NULL, NULL, NULL };
+		"boolean", "text", "bytea", NULL, NULL, NULL };
 	const struct logical *l = logical_of(s, is_debezium);
 	int32_t precision = parameter_of(s, "connect.decimal.precision", 1000), bits = parameter_of(s, "length", 83886080);
 
@@ -76,8 +75,9 @@ connect_pg_column_type(const struct connect_schema *s, bool is_debezium, struct 
 		return s->logical == CONNECT_LOGICAL_DATE ? "date" : s->logical == CONNECT_LOGICAL_TIME ? "time" : "timestamp";
 	if (s->type == CONNECT_MAP && is_debezium)
 		return "hstore";
-	const char *item = s->type == CONNECT_ARRAY && s->values->type != CONNECT_ARRAY ? connect_pg_column_type(s->values,
-	    is_debezium, a) : NULL;
+	const char *item = s->type == CONNECT_ARRAY && s->values->type != CONNECT_ARRAY
+	    ? connect_pg_column_type(s->values, is_debezium, a)
+	    : NULL;
 	return item != NULL ? connect_print(a, "%s[]", item) : plain[s->type];
 }
 
@@ -90,15 +90,15 @@ put_moment(struct connect_buffer *b, enum form form, int64_t n, int64_t per_seco
 	int64_t in_day = form == DATE ? 0 : form == TIME && n == per_day ? n : connect_floor_mod(n, per_day);
 	struct connect_date d = connect_date_of(days);
 	bool is_infinite = form == DATE ? n >= CONNECT_PG_LAST_DAY || n <= CONNECT_PG_FIRST_DAY
-	    : n >= CONNECT_PG_LAST_MS || n <= CONNECT_PG_FIRST_MS;
+	                                : n >= CONNECT_PG_LAST_MS || n <= CONNECT_PG_FIRST_MS;
 
 	if (is_infinite) {
 		connect_put_text(b, n > 0 ? "infinity" : "-infinity");
 		return;
 	}
 	if (form != TIME)
-		connect_put_format(b, "%04" PRId64 "-%02d-%02d%s", d.year > 0 ? d.year : 1 - d.year, d.month, d.day, form == DATE
-		    ? "" : " ");
+		connect_put_format(b, "%04" PRId64 "-%02d-%02d%s", d.year > 0 ? d.year : 1 - d.year, d.month, d.day,
+		    form == DATE ? "" : " ");
 	if (form != DATE)
 		connect_pg_put_time(b, per_second > 1000000 ? in_day / 1000 : in_day * (1000000 / per_second), 0);
 	if (form != TIME && d.year <= 0)
@@ -154,8 +154,8 @@ put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, str
 		return true;
 	}
 	bool good = d.value.type == CONNECT_ARRAY || d.value.type == CONNECT_MAP
-	    ? connect_fail(e, "Nested arrays and maps cannot be written to a column") : connect_pg_put_value(&text, d,
-	    is_debezium, e);
+	    ? connect_fail(e, "Nested arrays and maps cannot be written to a column")
+	    : connect_pg_put_value(&text, d, is_debezium, e);
 	connect_put_char(b, '"');
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.at[i] == '"' || text.at[i] == '\\')
@@ -177,7 +177,7 @@ put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium
 		bool is_key = is_map && i % 2 == 0;
 		connect_put_text(b, i == 0 ? "" : is_map && !is_key ? "=>" : ",");
 		if (!put_item(b, (struct connect_datum){ is_key ? d.schema->keys : d.schema->values, d.value.items[i] },
-		    is_debezium, e))
+		        is_debezium, e))
 			return false;
 	}
 	connect_put_text(b, is_map ? "" : "}");
@@ -227,6 +227,7 @@ connect_pg_is_unavailable(struct connect_value v)
 		    || rk_str_eq(v.text, rk_lit(CONNECT_UNAVAILABLE_UUID));
 	for (uint32_t i = 0; is_spelled && i < v.count; i++)
 		is_spelled = connect_is_integer(v.items[i].type) && v.items[i].integer == text[i];
-	return is_spelled || ((v.type == CONNECT_ARRAY || v.type == CONNECT_MAP) && v.count == 1
-	    && connect_pg_is_unavailable(v.items[0]));
+	return is_spelled
+	    || ((v.type == CONNECT_ARRAY || v.type == CONNECT_MAP) && v.count == 1
+	        && connect_pg_is_unavailable(v.items[0]));
 }

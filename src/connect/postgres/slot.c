@@ -6,7 +6,8 @@ struct connect_pg *
 connect_pg_catalog(struct connect_pg_source *src)
 {
 	return connect_pg_is_ready(&src->catalog) || connect_pg_open(&src->catalog, &src->options.connection)
-	    ? &src->catalog : NULL;
+	    ? &src->catalog
+	    : NULL;
 }
 
 /* --- the server's history */
@@ -64,14 +65,17 @@ check_history(struct connect_pg_source *src)
 	if (then.rewound_id != 0 && then.rewound_id == now.system_id)
 		return connect_fail(src->error, "The database's WAL once ended before the stored offset. " CONNECT_PG_START_AGAIN);
 	if (then.system_id != 0 && then.system_id != now.system_id)
-		return connect_fail(src->error, "The stored offset is from the database system %" PRIu64 ", but this one is %" PRIu64
-		    ". " CONNECT_PG_START_AGAIN, then.system_id, now.system_id);
+		return connect_fail(src->error,
+		    "The stored offset is from the database system %" PRIu64 ", but this one is %" PRIu64
+		    ". " CONNECT_PG_START_AGAIN,
+		    then.system_id, now.system_id);
 	if (then.timeline != 0 && then.timeline != timeline && !find_timeline_end(src, timeline, then.timeline, &end_lsn))
 		return false;
 	if (connect_pg_position_end(p) > end_lsn)
-		return connect_fail(src->error, "The database's timeline %u does not contain the stored offset (LSN " CONNECT_PG_LSN
-		    " of timeline %u). " CONNECT_PG_START_AGAIN, timeline, CONNECT_PG_LSN_PARTS(connect_pg_position_end(p)),
-		    then.timeline);
+		return connect_fail(src->error,
+		    "The database's timeline %u does not contain the stored offset (LSN " CONNECT_PG_LSN
+		    " of timeline %u). " CONNECT_PG_START_AGAIN,
+		    timeline, CONNECT_PG_LSN_PARTS(connect_pg_position_end(p)), then.timeline);
 	p->history = now;
 	return true;
 }
@@ -84,7 +88,8 @@ connect_pg_open_replication(struct connect_pg_source *src)
 	connect_props_take(&parameters, &src->options.connection, "");
 	cmd_props_set(&parameters, "replication", "database");
 	bool good = connect_pg_open(&src->replication, &parameters)
-	    && connect_pg_execute(&src->replication, "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0");
+	    && connect_pg_execute(&src->replication,
+	        "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0");
 	cmd_props_free(&parameters);
 	return good && check_history(src);
 }
@@ -95,18 +100,21 @@ bool
 connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot)
 {
 	const char *name = src->options.slot;
-	PGresult *r = connect_pg_catalog(src) == NULL ? NULL : connect_pg_query(&src->catalog,
-	    "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
-	    "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn "
-	    "FROM (SELECT) one LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = $1", (const char *[]){ name, NULL });
+	PGresult *r = connect_pg_catalog(src) == NULL
+	    ? NULL
+	    : connect_pg_query(&src->catalog,
+	        "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
+	        "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn "
+	        "FROM (SELECT) one LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = $1",
+	        (const char *[]){ name, NULL });
 	bool good = r != NULL;
 
 	*slot = (struct connect_pg_slot){ .exists = good && PQntuples(r) == 1 && *PQgetvalue(r, 0, 1) == 't' };
 	if (good && (PQntuples(r) != 1 || !connect_pg_lsn_parse(PQgetvalue(r, 0, 0), &slot->wal_end_lsn)))
 		good = connect_retry(src->error, "PostgreSQL did not report the end of its WAL");
 	else if (slot->exists && *PQgetvalue(r, 0, 2) != 't')
-		good = connect_fail(src->error, "The slot %s belongs to another database, or its plugin is not pgoutput. Set another "
-		    "slot.name", name);
+		good = connect_fail(src->error,
+		    "The slot %s belongs to another database, or its plugin is not pgoutput. Set another slot.name", name);
 	else if (slot->exists && !connect_pg_lsn_parse(PQgetvalue(r, 0, 3), &slot->confirmed_lsn))
 		good = connect_retry(src->error, "The slot %s is still being created, which waits for open transactions", name);
 	PQclear(r);
@@ -121,8 +129,10 @@ connect_pg_slot_create(struct connect_pg_source *src, bool temporary, uint64_t *
 	host_random_fill(&suffix, sizeof suffix);
 	const char *name = temporary ? connect_print(src->arena, "rookery_snapshot_%016" PRIx64, suffix) : src->options.slot;
 	rk_say(RK_INFO, "Task %s creates the replication slot %s. This waits for open transactions.", src->session->id, name);
-	PGresult *r = connect_pg_query(&src->replication, connect_print(src->arena,
-	    "CREATE_REPLICATION_SLOT \"%s\" %s LOGICAL pgoutput EXPORT_SNAPSHOT", name, temporary ? "TEMPORARY" : ""), NULL);
+	PGresult *r = connect_pg_query(&src->replication,
+	    connect_print(src->arena, "CREATE_REPLICATION_SLOT \"%s\" %s LOGICAL pgoutput EXPORT_SNAPSHOT", name,
+	        temporary ? "TEMPORARY" : ""),
+	    NULL);
 	if (r == NULL) {
 		src->error->retriable |= strcmp(src->replication.sqlstate, "42710") == 0; /* an earlier attempt has created it */
 		return connect_wrap(src->error, "Cannot create the replication slot %s", name);
@@ -155,23 +165,25 @@ plan_publication(struct connect_pg_source *src, const PGresult *published, bool 
 {
 	const struct connect_config *config = &src->session->connector.config;
 	const char *name = src->options.publication;
-	bool exists = PQntuples(published) > 0, is_filtered = connect_config_is(config, "publication.autocreate.mode",
-	    "filtered");
+	bool exists = PQntuples(published) > 0,
+	     is_filtered = connect_config_is(config, "publication.autocreate.mode", "filtered");
 	struct connect_pg_table_names tables = { 0 };
 
 	if (!exists && !may_create)
-		return connect_fail(src->error, "The publication %s does not exist, but the connector has an offset, so changes may "
-		    "have been missed. To start anew, stop the connector, drop its slot, and reset its offsets", name);
-	if (!exists && connect_config_is(config, "publication.autocreate.mode", "disabled"))
-		return connect_fail(src->error, "The publication %s does not exist, and publication.autocreate.mode is disabled",
+		return connect_fail(src->error,
+		    "The publication %s does not exist, but the connector has an offset, so changes may have been missed. To "
+		    "start again, stop the connector, drop its slot, and reset its offsets",
 		    name);
+	if (!exists && connect_config_is(config, "publication.autocreate.mode", "disabled"))
+		return connect_fail(src->error,
+		    "The publication %s does not exist, and publication.autocreate.mode is disabled", name);
 	if (exists && (!is_filtered || *PQgetvalue(published, 0, 1) == 't'))
 		return true;
 	if (is_filtered && !connect_pg_list_tables(src, &src->catalog, src->arena, &tables))
 		return false;
 	if (is_filtered && tables.count == 0)
-		return connect_fail(src->error, "No table matches the filters, so the publication %s would be empty. Check "
-		    "table.include.list", name);
+		return connect_fail(src->error,
+		    "No table matches the filters, so the publication %s would be empty. Check table.include.list", name);
 	if (exists && has_tables(published, tables, src->arena))
 		return true;
 	connect_put_format(sql, "%s PUBLICATION %s", exists ? "ALTER" : "CREATE", connect_pg_name(src->arena, name));
@@ -188,7 +200,8 @@ bool
 connect_pg_publish(struct connect_pg_source *src, bool may_create)
 {
 	struct connect_buffer b = { 0 };
-	PGresult *r = connect_pg_query(&src->catalog, "SELECT prrelid, puballtables FROM pg_catalog.pg_publication p "
+	PGresult *r = connect_pg_query(&src->catalog,
+	    "SELECT prrelid, puballtables FROM pg_catalog.pg_publication p "
 	    "LEFT JOIN pg_catalog.pg_publication_rel ON prpubid = p.oid WHERE pubname = $1",
 	    (const char *[]){ src->options.publication, NULL });
 	bool good = r != NULL && plan_publication(src, r, may_create, &b);

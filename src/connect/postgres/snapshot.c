@@ -23,9 +23,11 @@ lock_tables(struct connect_pg_source *src)
 	    "WITH RECURSIVE t(oid) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid "
 	    "FROM pg_catalog.pg_inherits, t WHERE inhparent = t.oid) SELECT relname FROM pg_catalog.pg_class JOIN t "
 	    "USING (oid) "
-	    "WHERE relkind = 'r' AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)", (const char *[]){ list, NULL });
-	bool good = r != NULL && (PQntuples(r) == 0
-	    || connect_retry(src->error, "The table %s was rewritten while the snapshot started", PQgetvalue(r, 0, 0)));
+	    "WHERE relkind = 'r' AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)",
+	    (const char *[]){ list, NULL });
+	bool good = r != NULL
+	    && (PQntuples(r) == 0
+	        || connect_retry(src->error, "The table %s was rewritten while the snapshot started", PQgetvalue(r, 0, 0)));
 	PQclear(r);
 	return good;
 }
@@ -41,8 +43,8 @@ select_tables(struct connect_pg_source *src)
 	if (!connect_pg_list_tables(src, &src->snapshot.connection, src->arena, tables))
 		return false;
 	for (uint32_t i = 0; i < tables->count; i++) {
-		if (!connect_pg_filter_passes(filter, connect_print(src->arena, "%s.%s", tables->at[i].schema, tables->at[i].name),
-		    &passes, src->error))
+		if (!connect_pg_filter_passes(filter,
+		        connect_print(src->arena, "%s.%s", tables->at[i].schema, tables->at[i].name), &passes, src->error))
 			return false;
 		if (passes)
 			tables->at[kept++] = tables->at[i];
@@ -62,7 +64,8 @@ connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
 	if (!connect_pg_open(&s->connection, &src->options.connection))
 		return false;
 	connect_put_text(&sql, "SET row_security = off;"); /* fail instead of leaving rows out */
-	connect_put_text(&sql, "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; COMMIT;"
+	connect_put_text(&sql,
+	    "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; COMMIT;"
 	    "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;");
 	if (exported != NULL) {
 		connect_put_text(&sql, "SET TRANSACTION SNAPSHOT ");
@@ -113,12 +116,14 @@ emit_held_row(struct connect_pg_source *src, const struct connect_pg_table *foll
 	if (t == NULL)
 		return true;
 	connect_context_next(&src->session->context);
-	struct connect_pg_message m = { .new = { connect_alloc(&src->session->context.arena, t->count,
-	    sizeof *m.new.values), t->count } };
-	src->events.origin.snapshot = following == NULL ? rk_lit("last") : s->is_held_first && s->is_held_in_first_table
-	    ? rk_lit("first")
-	    : following != t ? rk_lit("last_in_data_collection") : s->is_held_first ? rk_lit("first_in_data_collection")
-	    : rk_lit("true");
+	struct connect_pg_message m = {
+		.new = { connect_alloc(&src->session->context.arena, t->count, sizeof *m.new.values), t->count }
+	};
+	src->events.origin.snapshot = following == NULL     ? rk_lit("last")
+	    : s->is_held_first && s->is_held_in_first_table ? rk_lit("first")
+	    : following != t                                ? rk_lit("last_in_data_collection")
+	    : s->is_held_first                              ? rk_lit("first_in_data_collection")
+	                                                    : rk_lit("true");
 	if (!connect_pg_row_read(s->held_row, s->held_len, m.new))
 		return connect_fail(src->error, "PostgreSQL sent an invalid row of %s.%s", t->schema.at, t->name.at);
 	return connect_pg_emit_change(src, t, 'r', &m, false);

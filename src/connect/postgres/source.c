@@ -53,8 +53,8 @@ refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, uint64
 	    CONNECT_PG_LSN_PARTS(stored_lsn));
 
 	if (plan->verdict == CONNECT_PG_SLOT_MISSING)
-		return connect_fail(src->error, "The replication slot %s does not exist, so the connector cannot resume from %s",
-		    src->options.slot, rest);
+		return connect_fail(src->error,
+		    "The replication slot %s does not exist, so the connector cannot resume from %s", src->options.slot, rest);
 	if (plan->verdict == CONNECT_PG_SLOT_AHEAD)
 		return connect_fail(src->error, "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s",
 		    src->options.slot, CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), rest);

@@ -116,8 +116,7 @@ static void
 read_connection(struct cmd_props *to, struct connect_connector *c)
 {
 	static const char *const parameters[] = { "host", "port", "user", "password", "dbname", "sslmode", "sslrootcert",
-	    "sslcert",
-		"sslkey", "sslpassword" }; /* for the first keys of the table */
+		"sslcert", "sslkey", "sslpassword" }; /* for the first keys of the table */
 
 	for (uint32_t i = 0; i < rk_countof(parameters); i++) {
 		const char *key = connect_pg_source_keys[i].name, *value = connect_config_text(&c->config, key);

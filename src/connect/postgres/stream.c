@@ -63,8 +63,9 @@ load_table(struct connect_pg_source *src, struct relation *r)
 		evict_table(src, rk_of(n, struct relation, node));
 	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
 	if (connect_pg_catalog(src) == NULL
-	    || (r->table = connect_pg_table_load(src, &src->catalog, &(struct connect_pg_table_name){ r->oid, m.schema,
-	    m.name, NULL }, &m)) == NULL)
+	    || (r->table = connect_pg_table_load(src, &src->catalog,
+	            &(struct connect_pg_table_name){ r->oid, m.schema, m.name, NULL }, &m))
+	        == NULL)
 		return false;
 	src->table_bytes += r->table->arena.used;
 	return true;
@@ -79,8 +80,9 @@ emit_for(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_me
 
 	if (r == NULL)
 		return connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
-	return !r->is_captured || ((r->table != NULL || load_table(src, r))
-	    && connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single));
+	return !r->is_captured
+	    || ((r->table != NULL || load_table(src, r))
+	        && connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single));
 }
 
 static bool
@@ -149,8 +151,8 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 	case 'B':
 		connect_pg_cursor_begin(&src->cursor, m.xid, m.time_us);
 		*o = (struct connect_pg_origin){ m.time_us, m.xid, 0, o->last_commit_lsn, RK_STR_NULL, RK_STR_NULL, 0 };
-		connect_session_gauge(src->session, CONNECT_METRIC_SOURCE_LAG, rk_max(host_wall_ns() / 1000000 - m.time_us / 1000,
-		    0));
+		connect_session_gauge(src->session, CONNECT_METRIC_SOURCE_LAG,
+		    rk_max(host_wall_ns() / 1000000 - m.time_us / 1000, 0));
 		return true;
 	case 'O':
 		o->name = rk_str_of(rk_str_copy(src->origin_name, sizeof src->origin_name, rk_str_of(m.name)));
@@ -175,8 +177,8 @@ connect_pg_stream_start(struct connect_pg_source *src)
 	if (!connect_pg_open_replication(src))
 		return false;
 	struct connect_pg_position position = src->cursor.position;
-	connect_put_format(&b, "START_REPLICATION SLOT \"%s\" LOGICAL " CONNECT_PG_LSN " (proto_version '1', "
-	    "%spublication_names '",
+	connect_put_format(&b,
+	    "START_REPLICATION SLOT \"%s\" LOGICAL " CONNECT_PG_LSN " (proto_version '1', %spublication_names '",
 	    src->options.slot, CONNECT_PG_LSN_PARTS(position.commit_lsn),
 	    PQserverVersion(src->replication.conn) >= 140000 ? "messages 'true', " : "");
 	for (const char *p = connect_pg_name(src->arena, src->options.publication); *p != '\0'; p++)
@@ -205,7 +207,7 @@ connect_pg_stream_report(struct connect_pg_source *src)
 		return true;
 	connect_pg_status_write(status, src->confirmed_lsn, host_wall_ns() / 1000);
 	return (PQputCopyData(src->replication.conn, (const char *)status, sizeof status) >= 0
-	    && PQflush(src->replication.conn) >= 0)
+	           && PQflush(src->replication.conn) >= 0)
 	    || connect_pg_fail(&src->replication, NULL);
 }
 

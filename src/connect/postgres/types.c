@@ -71,7 +71,7 @@ static struct connect_schema *
 named(struct rk_arena *a, enum connect_type type, const char *name)
 {
 	return name == NULL ? connect_schema_new(a, type, false)
-	    : connect_schema_named(a, type, false, connect_print(a, DEBEZIUM "%s", name), 1);
+	                    : connect_schema_named(a, type, false, connect_print(a, DEBEZIUM "%s", name), 1);
 }
 
 static void
@@ -114,8 +114,11 @@ temporal_schema(const struct connect_pg_codec *c, struct rk_arena *a)
 	bool in_ms = c->modifier >= 0 && c->modifier <= 3;
 
 	if (c->modes->times == CONNECT_PG_CONNECT_TIME)
-		return connect_schema_logical(a, family == DATE ? CONNECT_LOGICAL_DATE
-		    : family == TIME ? CONNECT_LOGICAL_TIME : CONNECT_LOGICAL_TIMESTAMP, false, 0);
+		return connect_schema_logical(a,
+		    family == DATE       ? CONNECT_LOGICAL_DATE
+		        : family == TIME ? CONNECT_LOGICAL_TIME
+		                         : CONNECT_LOGICAL_TIMESTAMP,
+		    false, 0);
 	if (family == TIME && in_ms && c->modes->times == CONNECT_PG_ADAPTIVE)
 		return named(a, CONNECT_INT32, "time.Time");
 	return named(a, c->mapping->connect_type, family == TIMESTAMP && in_ms ? "time.Timestamp" : c->mapping->name);
@@ -193,15 +196,15 @@ with_scale(struct rk_str text, int32_t scale, struct rk_arena *a)
 {
 	const char *point = memchr(text.at, '.', (size_t)text.len);
 	int32_t whole = point == NULL ? text.len : (int32_t)(point - text.at),
-	    digits = (int32_t)rk_max(text.len - whole - 1, 0);
+	        digits = (int32_t)rk_max(text.len - whole - 1, 0);
 
 	if (digits == scale)
 		return text;
 	if (scale < 0)
-		return whole > -scale ? rk_arena_print(a, "%.*sE%d", whole + scale, text.at, -scale) : rk_arena_print(a, "0E%d",
-		    -scale);
-	return rk_arena_print(a, "%.*s.%.*s%.*d", whole, text.at, (int)rk_min(digits, scale), point == NULL ? "" : point + 1,
-	    (int)rk_max(scale - digits, 0), 0);
+		return whole > -scale ? rk_arena_print(a, "%.*sE%d", whole + scale, text.at, -scale)
+		                      : rk_arena_print(a, "0E%d", -scale);
+	return rk_arena_print(a, "%.*s.%.*s%.*d", whole, text.at, (int)rk_min(digits, scale),
+	    point == NULL ? "" : point + 1, (int)rk_max(scale - digits, 0), 0);
 }
 
 static bool
@@ -221,7 +224,9 @@ decode_numeric(const struct connect_pg_codec *c, struct rk_str text, struct rk_a
 		return connect_real_parse(text, CONNECT_FLOAT64, v);
 	if (special != 0) {
 		*v = s->type != CONNECT_STRING ? CONNECT_NULL_VALUE
-		    : connect_string(rk_str_of(special == 1 ? "NAN" : special == 2 ? "POSITIVE_INFINITY" : "NEGATIVE_INFINITY"));
+		                               : connect_string(rk_str_of(special == 1 ? "NAN"
+		                                       : special == 2                  ? "POSITIVE_INFINITY"
+		                                                                       : "NEGATIVE_INFINITY"));
 		return true;
 	}
 	if (c->mapping->family == MONEY || (c->modifier >= 4 && (s->type != CONNECT_STRING || numeric_scale(c) >= 0)))
@@ -250,8 +255,11 @@ zoned_value(const struct connect_pg_codec *c, struct connect_pg_moment m, struct
 	if (m.infinity != 0)
 		return connect_string(rk_str_of(m.infinity > 0 ? "infinity" : "-infinity"));
 	if (c->mapping->family == TIMESTAMPTZ)
-		connect_put_format(&b, "%s%04d-%02d-%02dT", d.year > 9999 ? "+" : d.year < 0 ? "-" : "", abs((int)d.year),
-		    d.month, d.day);
+		connect_put_format(&b, "%s%04d-%02d-%02dT",
+		    d.year > 9999    ? "+"
+		        : d.year < 0 ? "-"
+		                     : "",
+		    abs((int)d.year), d.month, d.day);
 	connect_pg_put_time(&b, day_us, c->mapping->family == TIMETZ ? 0 : c->modifier < 0 ? 6 : c->modifier);
 	connect_put_char(&b, 'Z');
 	return connect_string(connect_buffer_finish(&b, a));
@@ -271,8 +279,9 @@ decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 	if (s->type == CONNECT_STRING)
 		*v = zoned_value(c, m, a);
 	else if (family == DATE && m.infinity != 0)
-		*v = connect_integer(connect_value_type(s), (int64_t)(m.infinity > 0 ? CONNECT_PG_LAST_DAY : CONNECT_PG_FIRST_DAY)
-		    * (s->logical == CONNECT_PLAIN ? 1 : CONNECT_DAY_MS));
+		*v = connect_integer(connect_value_type(s),
+		    (int64_t)(m.infinity > 0 ? CONNECT_PG_LAST_DAY : CONNECT_PG_FIRST_DAY)
+		        * (s->logical == CONNECT_PLAIN ? 1 : CONNECT_DAY_MS));
 	else if (m.infinity != 0 && in_us)
 		*v = connect_integer(s->type, m.infinity > 0 ? INT64_MAX : INT64_MIN);
 	else if (m.infinity != 0)
@@ -280,8 +289,10 @@ decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 	else if (s->logical != CONNECT_PLAIN)
 		*v = connect_integer(CONNECT_DATE, ms);
 	else
-		*v = connect_integer(s->type, family == DATE ? m.days
-		    : in_us ? (int64_t)((uint64_t)m.days * CONNECT_PG_DAY_US + (uint64_t)m.day_us) : ms);
+		*v = connect_integer(s->type,
+		    family == DATE ? m.days
+		        : in_us    ? (int64_t)((uint64_t)m.days * CONNECT_PG_DAY_US + (uint64_t)m.day_us)
+		                   : ms);
 	return true;
 }
 
@@ -294,12 +305,13 @@ decode_interval(const struct connect_pg_codec *c, struct rk_str text, struct rk_
 	if (!connect_pg_interval_parse(text, &i))
 		return false;
 	if (c->modes->interval_strings) {
-		struct rk_str seconds = rk_arena_print(a, "%s%" PRId64 ".%06d", i.micros < 0 ? "-" : "", imaxabs(i.micros) / 1000000,
-		    (int)(imaxabs(i.micros) % 1000000));
+		struct rk_str seconds = rk_arena_print(a, "%s%" PRId64 ".%06d", i.micros < 0 ? "-" : "",
+		    imaxabs(i.micros) / 1000000, (int)(imaxabs(i.micros) % 1000000));
 		while (seconds.at[seconds.len - 1] == '0')
 			seconds.len--;
-		*v = connect_string(rk_arena_print(a, "P%" PRId64 "Y%" PRId64 "M%" PRId64 "DT%" PRId64 "H%" PRId64 "M%.*sS", i.years,
-		    i.months, i.days, i.hours, i.minutes, seconds.len - (seconds.at[seconds.len - 1] == '.'), seconds.at));
+		*v = connect_string(
+		    rk_arena_print(a, "P%" PRId64 "Y%" PRId64 "M%" PRId64 "DT%" PRId64 "H%" PRId64 "M%.*sS", i.years, i.months,
+		        i.days, i.hours, i.minutes, seconds.len - (seconds.at[seconds.len - 1] == '.'), seconds.at));
 		return true;
 	}
 	double days = (double)(i.years * 12 + i.months) * (365.25 / 12) + (double)i.days;
@@ -321,7 +333,7 @@ bits_value(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena
 			len = i / 8 + 1;
 		}
 	return c->scalar->type == CONNECT_BOOLEAN ? connect_integer(CONNECT_BOOLEAN, len > 0)
-	    : connect_bytes((struct rk_str){ bytes, len });
+	                                          : connect_bytes((struct rk_str){ bytes, len });
 }
 
 static bool
@@ -334,7 +346,7 @@ decode_point(const struct connect_pg_codec *c, struct rk_str text, struct rk_are
 	*v = connect_struct(a, c->scalar);
 	if (at < 1 || !connect_real_parse((struct rk_str){ text.at + 1, at - 1 }, CONNECT_FLOAT64, &v->items[0])
 	    || !connect_real_parse((struct rk_str){ comma + 1, (int32_t)rk_max(text.len - at - 2, 0) }, CONNECT_FLOAT64,
-	    &v->items[1]))
+	        &v->items[1]))
 		return false;
 	wkb[0] = wkb[1] = 1;
 	for (int i = 0; i < 2; i++)
@@ -552,7 +564,7 @@ static struct rk_str
 default_text(const struct connect_pg_codec *c, const char *expression, struct rk_arena *a)
 {
 	const char *word = expression + (*expression == '('), *first = strchr(expression, '\''),
-	    *last = strrchr(expression, '\'');
+	           *last = strrchr(expression, '\'');
 	size_t len = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
 
 	if (connect_after_prefix(expression, "NULL::") != NULL)

@@ -33,8 +33,7 @@ bool connect_pg_is_supported(const char *type);
 /* False: the type is not supported. A NULL schema: the column is left out, as in Debezium. The
  * default is the column's expression, or NULL. */
 rk_must_use bool connect_pg_codec_init(struct connect_pg_codec *, const struct connect_pg_modes *,
-    struct connect_pg_type,
-    bool optional, const char *default_expression, struct rk_arena *);
+    struct connect_pg_type, bool optional, const char *default_expression, struct rk_arena *);
 /* The text may be null or CONNECT_PG_UNCHANGED. A null in a required column becomes the default or an empty value.
  * False: the text is not of this type. */
 rk_must_use bool connect_pg_decode(const struct connect_pg_codec *, struct rk_str text, struct rk_arena *,

@@ -216,16 +216,17 @@ validate(struct connect_call *call, struct cmd_props *props)
 
 	if (given != NULL && strcmp(given, call->name) != 0)
 		return connect_call_fail(call, 400,
-		    "Connector name configuration (%s) doesn't match connector name in the URL (%s)", given,
-		    call->name);
+		    "Connector name configuration (%s) doesn't match connector name in the URL (%s)", given, call->name);
 	cmd_props_set(props, "name", call->name);
 	if (props->count > CONNECT_KEYS_MAX)
 		return connect_call_fail(call, 400, "The connector configuration has more than %d keys", CONNECT_KEYS_MAX);
 	connect_connector_open(&c, call->worker->settings, props);
 	connect_connector_probe(&c);
-	int status = c.problems.count == 0 ? 0 : connect_call_fail(call, 400,
-	    "%s\nYou can also find the above list of errors at the "
-	    "endpoint `/connector-plugins/{connectorType}/config/validate`", connect_connector_report(&c));
+	int status = c.problems.count == 0 ? 0
+	                                   : connect_call_fail(call, 400,
+	                                       "%s\nYou can also find the above list of errors at the endpoint "
+	                                       "`/connector-plugins/{connectorType}/config/validate`",
+	                                       connect_connector_report(&c));
 	connect_connector_close(&c);
 	return status;
 }
@@ -238,8 +239,8 @@ location_of(struct connect_call *call)
 	connect_put_format(&b, "%s://%s/connectors/", call->exchange->is_tls ? "https" : "http",
 	    call->exchange->host != NULL ? call->exchange->host : call->worker->id);
 	for (const char *p = call->name; *p != '\0'; p++)
-		connect_put_format(&b, strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~", *p) ? "%c"
-		    : "%%%02X",
+		connect_put_format(&b,
+		    strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~", *p) ? "%c" : "%%%02X",
 		    (uint8_t)*p);
 	return connect_buffer_finish(&b, call->arena).at;
 }
@@ -376,8 +377,9 @@ connect_rest_reset_topics(struct connect_call *call)
 	struct connect_config config = connect_settings_config(call->worker->settings, call->arena);
 
 	if (!call->worker->settings->tracks_topics || !connect_config_true(&config, "topic.tracking.allow.reset"))
-		return connect_call_fail(call, 403, call->worker->settings->tracks_topics ? "Topic tracking reset is disabled."
-		    : "Topic tracking is disabled.");
+		return connect_call_fail(call, 403,
+		    call->worker->settings->tracks_topics ? "Topic tracking reset is disabled."
+		                                          : "Topic tracking is disabled.");
 	return forget_topics(call) ? 202 : connect_call_fail(call, 500, "%s", call->error.text);
 }
 
@@ -431,8 +433,8 @@ connect_rest_restart(struct connect_call *call)
 	struct connect_entries entries = { 0 };
 	struct connect_buffer b = { 0 };
 
-	connect_put_format(&b, "{\"include-tasks\":%s,\"only-failed\":%s}", tasks ? "true" : "false", only_failed ? "true"
-	    : "false");
+	connect_put_format(&b, "{\"include-tasks\":%s,\"only-failed\":%s}", tasks ? "true" : "false",
+	    only_failed ? "true" : "false");
 	connect_entries_add(&entries, call->arena, connect_print(call->arena, "restart-connector-%s", call->name), &b);
 	if (tasks || only_failed)
 		put_status(call, &call->stored, restart, tasks ? restart : NO_RESTART);
@@ -443,7 +445,7 @@ int
 connect_rest_restart_task(struct connect_call *call)
 {
 	struct connect_entry entry = { rk_arena_print(call->arena, "restart-task-%s-%d", call->name, task_number(call)),
-	    rk_lit("{}"), 0 };
+		rk_lit("{}"), 0 };
 
 	if (task_number(call) < 0 || task_number(call) >= task_count(&call->stored))
 		return connect_call_fail(call, 404, "Unknown task: %s-%s", call->name, call->item);

@@ -74,8 +74,8 @@ for_sink(struct job *j)
 
 	if (!read_sink_changes(j))
 		return connect_call_fail(j->call, 400,
-		    "A sink's partition needs kafka_topic and kafka_partition, and its offset must be "
-		    "null or have a kafka_offset that is not negative.");
+		    "A sink's partition needs kafka_topic and kafka_partition, and its offset must be null or have a "
+		    "kafka_offset that is not negative.");
 	connect_connector_admin(&j->connector, "admin", &admin);
 	bool good = connect_admin_run(&admin, use_group, j, CONNECT_ADMIN_TIMEOUT_MS, &j->call->error);
 	connect_admin_free(&admin);
@@ -160,8 +160,9 @@ run(struct connect_call *call, enum action action)
 		return connect_call_fail(call, 400, "Partitions / offsets need to be provided for an alter offsets request");
 	if (action != READ && call->stored.target != CONNECT_STOPPED)
 		return connect_call_fail(call, 400,
-		    "Connectors must be in the STOPPED state before their offsets can be modified. Stop "
-		    "it with PUT /connectors/%s/stop.", call->name);
+		    "Connectors must be in the STOPPED state before their offsets can be modified. Stop it with PUT "
+		    "/connectors/%s/stop.",
+		    call->name);
 	connect_put_text(&call->out, action == READ ? "{\"offsets\":" : "{\"message\":");
 	if (!connect_connector_open(&j.connector, call->worker->settings, &call->stored.props))
 		status = connect_call_fail(call, 400, "%s", connect_connector_report(&j.connector));
@@ -169,8 +170,8 @@ run(struct connect_call *call, enum action action)
 		status = j.connector.plugin->kind == CONNECT_SINK ? for_sink(&j) : for_source(&j);
 	connect_connector_close(&j.connector);
 	if (status == 200 && action != READ)
-		connect_put_format(&call->out, "\"The offsets for this connector have been %s successfully\"", action == RESET
-		    ? "reset" : "altered");
+		connect_put_format(&call->out, "\"The offsets for this connector have been %s successfully\"",
+		    action == RESET ? "reset" : "altered");
 	if (status == 200)
 		connect_put_char(&call->out, '}');
 	return status;

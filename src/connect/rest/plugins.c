@@ -16,7 +16,7 @@ int
 connect_rest_plugins(struct connect_call *call)
 {
 	static const char *const types[] = { "source", "sink", "converter", "header_converter", "transformation",
-	    "predicate" };
+		"predicate" };
 	bool all = connect_call_has(call, "connectorsOnly=false");
 	const struct connect_plugin *p;
 
@@ -92,8 +92,10 @@ put_result(struct connect_call *call, const struct connect_key *k, const char *g
 	put_definition(b, k, group);
 	connect_put_text(b, ",\"value\":{");
 	connect_put_member_text(b, "name", k->name);
-	connect_put_member_text(b, "value", value == NULL ? k->fallback : k->type == CONNECT_KEY_PASSWORD ? "[hidden]"
-	    : value);
+	connect_put_member_text(b, "value",
+	    value == NULL                         ? k->fallback
+	        : k->type == CONNECT_KEY_PASSWORD ? "[hidden]"
+	                                          : value);
 	connect_put_text(b, ",\"recommended_values\":[");
 	for (uint32_t i = 0; i < choices.count; i++) {
 		connect_put_comma(b);
@@ -147,7 +149,8 @@ connect_rest_validate(struct connect_call *call)
 		    call->name);
 	else if (connect_connector_plugin(&given) != p)
 		status = connect_call_fail(call, 400, "Included connector type %s does not match request type %s",
-		    cmd_props_get(&given, "connector.class") == NULL ? "null" : cmd_props_get(&given, "connector.class"), call->name);
+		    cmd_props_get(&given, "connector.class") == NULL ? "null" : cmd_props_get(&given, "connector.class"),
+		    call->name);
 	else
 		put_results(call, &given);
 	cmd_props_free(&given);

@@ -79,10 +79,10 @@ is_authenticated(const struct connect_rest *rest, struct connect_call *call)
 	const char *colon = pair.len < 0 ? NULL : strchr(pair.at, ':');
 	if (colon == NULL)
 		return false;
-	const char *password = cmd_props_get(&rest->passwords, connect_print(call->arena, "%.*s", (int)(colon - pair.at),
-	    pair.at));
-	return host_rest_same_secret(rk_str_from(pair, (int32_t)(colon + 1 - pair.at)), rk_str_of(password == NULL ? ""
-	    : password))
+	const char *password =
+	    cmd_props_get(&rest->passwords, connect_print(call->arena, "%.*s", (int)(colon - pair.at), pair.at));
+	return host_rest_same_secret(rk_str_from(pair, (int32_t)(colon + 1 - pair.at)),
+	           rk_str_of(password == NULL ? "" : password))
 	    && password != NULL && *password != '\0';
 }
 
@@ -112,8 +112,8 @@ check_access(const struct connect_rest *rest, struct connect_call *call)
 		if (connect_list_find(origins, rk_str_of(x->origin)) < 0 && connect_list_find(origins, rk_lit("*")) < 0)
 			return connect_call_fail(call, 403, "The origin of this web page is not in access.control.allow.origin.");
 		connect_call_header(call, "Access-Control-Allow-Origin", x->origin);
-		connect_call_header(call, "Access-Control-Allow-Methods", connect_config_text(&config,
-		    "access.control.allow.methods"));
+		connect_call_header(call, "Access-Control-Allow-Methods",
+		    connect_config_text(&config, "access.control.allow.methods"));
 		connect_call_header(call, "Access-Control-Allow-Headers", "Content-Type, Accept, Authorization");
 		if (strcmp(x->method, "OPTIONS") == 0)
 			return 204;
@@ -157,8 +157,9 @@ run_route(struct connect_call *call, const struct route *r)
 	struct connect_worker *w = call->worker;
 	const char *star = r->missing == NULL ? NULL : strchr(r->missing, '*');
 	int64_t timeout_ms = r->flags & WRITES ? CONNECT_ADMIN_TIMEOUT_MS : 200;
-	bool is_stale = (r->flags & (READS | WRITES)) != 0 && !(connect_table_sync(w->configs, timeout_ms, &call->error)
-	    && connect_table_sync(w->runtime.statuses, timeout_ms, &call->error));
+	bool is_stale = (r->flags & (READS | WRITES)) != 0
+	    && !(connect_table_sync(w->configs, timeout_ms, &call->error)
+	        && connect_table_sync(w->runtime.statuses, timeout_ms, &call->error));
 
 	/* While the brokers are away, reads show what the worker knew last. */
 	if (is_stale && (r->flags & WRITES))
@@ -234,8 +235,10 @@ open_listener(struct connect_rest *rest, struct rk_arena *a, const char *url, st
 	struct connect_worker *w = rest->worker;
 	struct connect_config config = connect_settings_config(w->settings, a);
 	bool is_tls = strncasecmp(url, "https://", 8) == 0;
-	const char *address = is_tls ? url + 8 : strncasecmp(url, "http://", 7) == 0 ? url + 7 : "",
-	    *colon = strrchr(address, ':');
+	const char *address = is_tls              ? url + 8
+	    : strncasecmp(url, "http://", 7) == 0 ? url + 7
+	                                          : "",
+	           *colon = strrchr(address, ':');
 	int64_t port;
 	char why[600];
 
@@ -244,21 +247,24 @@ open_listener(struct connect_rest *rest, struct rk_arena *a, const char *url, st
 		return connect_fail(e, "The listener %s must have the form http://HOST:PORT or https://HOST:PORT", url);
 	int bracket = *address == '[' && colon[-1] == ']';
 	struct host_rest_listener l = { connect_print(a, "%.*s", (int)(colon - address) - 2 * bracket, address + bracket),
-	    (uint16_t)port,
-		is_tls ? tls_value : NULL, &w->settings->props, false };
+		(uint16_t)port, is_tls ? tls_value : NULL, &w->settings->props, false };
 	if (!host_rest_listen(rest->server, &l, why, sizeof why))
 		return connect_fail(e, "Cannot listen on %s: %s. Check listeners", url, why);
 	rk_say(RK_INFO, "The REST API listens on %.*s:%d.", (int)(colon - url), url, l.port);
 	if (!l.is_loopback && !rest->needs_password)
-		rk_say(RK_WARN, "Unless TLS requires client certificates, anyone who can reach %s can read the connectors' "
-		    "passwords and "
-		    "change them. Set rookery.rest.password.file.", url);
+		rk_say(RK_WARN,
+		    "Unless TLS requires client certificates, anyone who can reach %s can read the connectors' passwords and "
+		    "change them. Set rookery.rest.password.file.",
+		    url);
 	if (w->id == NULL)
-		w->id = connect_print(a, "%s:%d", connect_config_has(&config, "rest.advertised.host.name")
-		    ? connect_config_text(&config, "rest.advertised.host.name") : *l.host == '\0' || strcmp(l.host, "0.0.0.0") == 0
-		    ? host_machine_name(a) : l.host,
-		    connect_config_has(&config, "rest.advertised.port") ? (int)connect_config_int(&config, "rest.advertised.port")
-		    : l.port);
+		w->id = connect_print(a, "%s:%d",
+		    connect_config_has(&config, "rest.advertised.host.name")
+		        ? connect_config_text(&config, "rest.advertised.host.name")
+		        : *l.host == '\0' || strcmp(l.host, "0.0.0.0") == 0 ? host_machine_name(a)
+		                                                            : l.host,
+		    connect_config_has(&config, "rest.advertised.port")
+		        ? (int)connect_config_int(&config, "rest.advertised.port")
+		        : l.port);
 	return true;
 }
 
@@ -269,11 +275,11 @@ connect_rest_open(struct connect_rest *rest, struct connect_worker *w, struct rk
 	struct connect_list urls = connect_config_list(&config, "listeners");
 	char why[500];
 
-	*rest = (struct connect_rest){ w, host_rest_new(handle, rest), connect_config_has(&config,
-	    "rookery.rest.password.file"),
-		.writes = host_monitor_new() };
-	if (rest->needs_password && !cmd_props_load(&rest->passwords, connect_config_text(&config,
-	    "rookery.rest.password.file"), why, sizeof why))
+	*rest = (struct connect_rest){ w, host_rest_new(handle, rest),
+		connect_config_has(&config, "rookery.rest.password.file"), .writes = host_monitor_new() };
+	if (rest->needs_password
+	    && !cmd_props_load(&rest->passwords, connect_config_text(&config, "rookery.rest.password.file"), why,
+	        sizeof why))
 		return connect_fail(e, "rookery.rest.password.file: %s", why);
 	for (uint32_t i = 0; i < urls.count; i++)
 		if (!open_listener(rest, a, urls.at[i], e))

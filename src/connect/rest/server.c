@@ -17,10 +17,11 @@ connect_rest_health(struct connect_call *call)
 	int64_t lease_ms = call->worker->runtime.lease_until_ms;
 	int status = !call->worker->is_ready ? 503 : lease_ms != 0 && lease_ms <= host_clock_ms() ? 500 : 200;
 
-	connect_put_text(&call->out, status == 503 ? "{\"status\":\"starting\",\"message\":\"Worker is still starting up.\"}"
-	    : status == 500 ? "{\"status\":\"unhealthy\",\"message\":\"The worker cannot reach its group, and has "
-	    "stopped its tasks.\"}"
-	    : "{\"status\":\"healthy\",\"message\":\"Worker has completed startup and is ready to handle requests.\"}");
+	connect_put_text(&call->out,
+	    status == 503 ? "{\"status\":\"starting\",\"message\":\"Worker is still starting up.\"}"
+	        : status == 500
+	        ? "{\"status\":\"unhealthy\",\"message\":\"The worker cannot reach its group, and has stopped its tasks.\"}"
+	        : "{\"status\":\"healthy\",\"message\":\"Worker has completed startup and is ready to handle requests.\"}");
 	return status;
 }
 
@@ -87,8 +88,8 @@ connect_rest_set_logger(struct connect_call *call)
 	if (!is_logger(call->name))
 		return connect_call_fail(call, 404, "Logger %s not found.", call->name);
 	if (connect_call_has(call, "scope=cluster")) {
-		struct connect_entry entry = { rk_lit("logger-cluster-root"), rk_arena_print(call->arena, "{\"level\":\"%s\"}",
-		    level.at), 0 };
+		struct connect_entry entry = { rk_lit("logger-cluster-root"),
+			rk_arena_print(call->arena, "{\"level\":\"%s\"}", level.at), 0 };
 		return connect_call_write(call, (struct connect_entries){ &entry, 1 }, 204);
 	}
 	connect_logger_set(level, true);

@@ -7,14 +7,13 @@ static const struct connect_json_options options = { .use_defaults = false };
 
 static bool
 read_datum(struct connect_context *c, struct rk_str line, const struct rk_json *j, const char *name,
-    const char *schema_name,
-    struct connect_datum *d)
+    const char *schema_name, struct connect_datum *d)
 {
 	const struct rk_json *schema = rk_json_get(j, schema_name);
 
 	*d = (struct connect_datum){ 0 };
 	return ((schema == NULL || connect_json_cached_schema(c, connect_json_source(line, schema), &d->schema))
-	    && connect_json_to_datum(options, c, rk_json_get(j, name), d))
+	           && connect_json_to_datum(options, c, rk_json_get(j, name), d))
 	    || connect_wrap(&c->error, "Invalid %s", name);
 }
 
@@ -36,10 +35,10 @@ read_record(struct connect_context *c, struct rk_str line, const struct rk_json 
 
 	if ((r->topic = rk_json_text(j, "topic")).len < 0)
 		return connect_fail(&c->error, "A record needs a topic");
-	if (!read_number(c, j, "partition", INT32_MAX, &partition) || !read_number(c, j, "timestamp", INT64_MAX,
-	    &r->timestamp_ms)
-	    || !read_datum(c, line, j, "key", "key_schema", &r->key) || !read_datum(c, line, j, "value", "value_schema",
-	    &r->value))
+	if (!read_number(c, j, "partition", INT32_MAX, &partition)
+	    || !read_number(c, j, "timestamp", INT64_MAX, &r->timestamp_ms)
+	    || !read_datum(c, line, j, "key", "key_schema", &r->key)
+	    || !read_datum(c, line, j, "value", "value_schema", &r->value))
 		return false;
 	r->partition = (int32_t)partition;
 	if (headers != NULL && (headers->kind != RK_JSON_ARRAY || headers->count > HEADERS_MAX))
@@ -50,7 +49,7 @@ read_record(struct connect_context *c, struct rk_str line, const struct rk_json 
 		if ((all[r->header_count].name = rk_json_text(h, "name")).len < 0)
 			return connect_fail(&c->error, "A header needs a name");
 		if (!connect_json_to_value(options, &c->arena, NULL, rk_json_get(h, "value"), &all[r->header_count].datum.value,
-		    &c->error))
+		        &c->error))
 			return false;
 	}
 	return true;
@@ -77,8 +76,8 @@ connect_message_read(struct connect_context *c, struct rk_str line, struct conne
 		m->type = CONNECT_MESSAGE_FLUSHED;
 	} else if (rk_str_is(type, "error")) {
 		m->type = CONNECT_MESSAGE_ERROR;
-		(connect_json_true(j, "retriable") ? connect_retry : connect_fail)(&c->error, "%s", text.len > 0 ? text.at
-		    : "no message");
+		(connect_json_true(j, "retriable") ? connect_retry : connect_fail)(&c->error, "%s",
+		    text.len > 0 ? text.at : "no message");
 	} else {
 		return connect_fail(&c->error, "The type of a message must be record, checkpoint, flushed or error");
 	}

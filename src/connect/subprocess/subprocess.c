@@ -55,8 +55,8 @@ read_log(struct connect_session *s, struct process *p)
 			break;
 		len = end == NULL ? len : (size_t)(end - line);
 		if (len > 0)
-			rk_say(RK_INFO, "Task %s: %s", s->id, rk_str_copy(p->last_log, sizeof p->last_log,
-			    (struct rk_str){ line, (int32_t)len }));
+			rk_say(RK_INFO, "Task %s: %s", s->id,
+			    rk_str_copy(p->last_log, sizeof p->last_log, (struct rk_str){ line, (int32_t)len }));
 		done += len + (end != NULL);
 	}
 	connect_buffer_consume(&p->log, done);
@@ -66,8 +66,9 @@ read_log(struct connect_session *s, struct process *p)
 static void
 write_some(struct process *p)
 {
-	int64_t n = p->out_done == p->out.len ? 0 : host_fd_write_some(p->child.input, p->out.at + p->out_done,
-	    p->out.len - p->out_done);
+	int64_t n = p->out_done == p->out.len
+	    ? 0
+	    : host_fd_write_some(p->child.input, p->out.at + p->out_done, p->out.len - p->out_done);
 
 	p->out_done = n < 0 && errno != EAGAIN ? p->out.len : p->out_done + (size_t)rk_max(n, 0);
 	if (p->out_done == p->out.len) {
@@ -91,8 +92,8 @@ static bool
 next_line(struct connect_session *s, struct process *p, struct rk_str *line)
 {
 	for (*line = RK_STR_NULL;;) {
-		const char *end = p->in_scanned == p->in.len ? NULL : memchr(p->in.at + p->in_scanned, '\n',
-		    p->in.len - p->in_scanned);
+		const char *end =
+		    p->in_scanned == p->in.len ? NULL : memchr(p->in.at + p->in_scanned, '\n', p->in.len - p->in_scanned);
 		if (end != NULL) {
 			*line = (struct rk_str){ p->in.at + p->in_done, (int32_t)(end - p->in.at - (int64_t)p->in_done) };
 			p->in_done = p->in_scanned = (size_t)(end + 1 - p->in.at);
@@ -134,8 +135,8 @@ handle_line(struct connect_session *s, struct process *p, struct rk_str line)
 	if (m.type == CONNECT_MESSAGE_ERROR)
 		return connect_wrap(&s->context.error, "The connector's program reported an error");
 	if (is_source == (m.type == CONNECT_MESSAGE_FLUSHED))
-		return connect_fail(&s->context.error, "The connector's program sent a message of a %s", is_source ? "sink"
-		    : "source");
+		return connect_fail(&s->context.error, "The connector's program sent a message of a %s",
+		    is_source ? "sink" : "source");
 	if (m.type == CONNECT_MESSAGE_FLUSHED) {
 		if (!p->awaits_flushed || p->out.len > 0)
 			return connect_fail(&s->context.error, "The connector's program sent flushed without a flush request");
@@ -145,7 +146,7 @@ handle_line(struct connect_session *s, struct process *p, struct rk_str line)
 	p->has_uncovered_records = m.type == CONNECT_MESSAGE_RECORD;
 	p->has_new_checkpoint |= m.type == CONNECT_MESSAGE_CHECKPOINT;
 	return m.type == CONNECT_MESSAGE_RECORD ? connect_source_emit(s, &m.record)
-	    : connect_source_checkpoint(s, m.partition, m.offset);
+	                                        : connect_source_checkpoint(s, m.partition, m.offset);
 }
 
 /* With exactly-once it returns at each checkpoint, because a transaction can only end there. */
@@ -212,7 +213,7 @@ flush(struct connect_session *s, bool *is_durable)
 		if (p->out.len == 0 && !p->awaits_flushed)
 			return true;
 		if (!connect_session_wait_to_finish(s, idle.watch, result == CONNECT_POLL_IDLE ? 3 : 0,
-		    result == CONNECT_POLL_IDLE ? INT64_MAX : 0))
+		        result == CONNECT_POLL_IDLE ? INT64_MAX : 0))
 			break;
 	}
 	return false;

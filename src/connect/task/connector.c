@@ -74,8 +74,9 @@ open_converter(struct connect_connector *c, struct connect_converter *v, const c
 	uint32_t kinds = 1u << CONNECT_CONVERTER | (v == &c->header ? 1u << CONNECT_HEADER_CONVERTER : 0);
 
 	if ((v->plugin = connect_plugin_find(connect_config_text(from, key), kinds)) == NULL) {
-		connect_config_invalid(from, &c->problems, key, "rookery has no such converter, and cannot load Java classes. "
-		    "Avro, Protobuf and schema registries are not supported.");
+		connect_config_invalid(from, &c->problems, key,
+		    "rookery has no such converter, and cannot load Java classes. Avro, Protobuf and schema registries are not "
+		    "supported.");
 		return;
 	}
 	struct connect_config config = { from->props, connect_print(&c->arena, "%s.", key), v->plugin->keys, &c->arena };
@@ -93,8 +94,9 @@ is_safe_login(const char *jaas)
 
 	rk_jaas_begin(&j, rk_str_of(jaas), RK_JAAS_PROPERTY);
 	while ((event = rk_jaas_next(&j)) < RK_JAAS_END)
-		if (event == RK_JAAS_OPTION && (rk_jaas_is(&j.name, "ssl.", RK_STR_NULL)
-		    || rk_jaas_is(&j.name, "", rk_lit("keyTab")) || rk_jaas_is(&j.name, "", rk_lit("principal"))))
+		if (event == RK_JAAS_OPTION
+		    && (rk_jaas_is(&j.name, "ssl.", RK_STR_NULL) || rk_jaas_is(&j.name, "", rk_lit("keyTab"))
+		        || rk_jaas_is(&j.name, "", rk_lit("principal"))))
 			return false;
 	return event == RK_JAAS_END;
 }
@@ -111,12 +113,12 @@ check_override(struct connect_connector *c, const char *key, const char *client_
 	struct connect_error e;
 
 	if (allowed != NULL && connect_list_find(connect_split(&c->arena, allowed, ','), rk_str_of(client_key)) < 0)
-		connect_problem(&c->problems, key, "The '%s' policy does not allow '%s' to be overridden in the connector "
-		    "configuration.", policy, client_key);
+		connect_problem(&c->problems, key,
+		    "The '%s' policy does not allow '%s' to be overridden in the connector configuration.", policy, client_key);
 	else if (!connect_is_java_client_key(client_key))
 		connect_problem(&c->problems, key, "%s is not a config of Kafka's clients that rookery supports.", key);
-	else if (connect_has_suffix(key, ".location") && !connect_allowed_path(c->settings->allowed_paths, &c->arena,
-	    value, &e))
+	else if (connect_has_suffix(key, ".location")
+	    && !connect_allowed_path(c->settings->allowed_paths, &c->arena, value, &e))
 		connect_problem(&c->problems, key, "%s: %s", key, e.text);
 	else if (connect_has_suffix(key, ".url") && (worker_value == NULL || strcmp(value, worker_value) != 0))
 		connect_problem(&c->problems, key, "%s must equal the worker's %s.", key, client_key);
@@ -191,11 +193,12 @@ check_sink(struct connect_connector *c)
 	struct connect_error e;
 
 	for (int i = 0; i < 2 && has_regex == connect_config_has(k, "topics"); i++)
-		connect_problem(&c->problems, connect_sink_keys[i].name, has_regex
-		    ? "topics and topics.regex are mutually exclusive options, but both are set."
-		    : "Must configure one of topics or topics.regex");
-	if (has_regex && ((regex = connect_regex_new(&c->arena, connect_config_text(k, "topics.regex"), false, &e)) == NULL
-	    || !connect_regex_match(regex, dead_letters, &loops, &e)))
+		connect_problem(&c->problems, connect_sink_keys[i].name,
+		    has_regex ? "topics and topics.regex are mutually exclusive options, but both are set."
+		              : "Must configure one of topics or topics.regex");
+	if (has_regex
+	    && ((regex = connect_regex_new(&c->arena, connect_config_text(k, "topics.regex"), false, &e)) == NULL
+	        || !connect_regex_match(regex, dead_letters, &loops, &e)))
 		connect_config_invalid(k, &c->problems, "topics.regex", "%s", e.text);
 	else if (loops && dead_letters.len > 0)
 		connect_problem(&c->problems, has_regex ? "topics.regex" : "topics",
@@ -293,8 +296,10 @@ static void
 hide_provided(struct connect_connector *c, uint32_t first)
 {
 	for (struct connect_problem *p = c->problems.at + first; p < c->problems.at + c->problems.count; p++) {
-		p->text = !is_provided(c, p->key) ? redact(c, p->text) : connect_print(&c->arena,
-		    "The value that the placeholder in %s stands for is invalid or not supported.", p->key);
+		p->text = !is_provided(c, p->key)
+		    ? redact(c, p->text)
+		    : connect_print(&c->arena, "The value that the placeholder in %s stands for is invalid or not supported.",
+		        p->key);
 		if (cmd_props_get(c->raw, p->key) == NULL) /* a missing key may contain an alias */
 			p->key = redact(c, p->key);
 	}
@@ -343,8 +348,8 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
 	if (c->plugin != NULL)
 		open_plugin(c);
 	else if (connect_config_has(&c->common, "connector.class"))
-		connect_config_invalid(&c->common, &c->problems, "connector.class", "rookery has no such connector, and cannot load "
-		    "Java classes. Keep it on a Java worker in another group.");
+		connect_config_invalid(&c->common, &c->problems, "connector.class",
+		    "rookery has no such connector, and cannot load Java classes. Keep it on a Java worker in another group.");
 	if (c->plugin != NULL && ((const struct connect_connector_ops *)c->plugin->ops)->has_one_task)
 		c->task_count = 1;
 	open_converter(c, &c->key, "key.converter");
@@ -389,8 +394,8 @@ connect_connector_report(struct connect_connector *c)
 {
 	struct connect_buffer b = { 0 };
 
-	connect_put_format(&b, "Connector configuration is invalid and contains the following %u error(s):",
-	    c->problems.count);
+	connect_put_format(&b,
+	    "Connector configuration is invalid and contains the following %u error(s):", c->problems.count);
 	for (uint32_t i = 0; i < c->problems.count; i++)
 		connect_put_format(&b, "\n%s", c->problems.at[i].text);
 	return connect_buffer_finish(&b, &c->arena).at;
@@ -450,7 +455,8 @@ apply_group(const struct connect_connector *c, const struct connect_creation_gro
 		if (key == NULL || strcmp(key, "include") == 0 || strcmp(key, "exclude") == 0)
 			continue;
 		int32_t *count = strcmp(key, "partitions") == 0 ? &t->partitions
-		    : strcmp(key, "replication.factor") == 0 ? &t->replicas : NULL;
+		    : strcmp(key, "replication.factor") == 0    ? &t->replicas
+		                                                : NULL;
 		if (count == NULL)
 			cmd_props_set(configs, key, value);
 		else if (rk_str_int(rk_str_trim(rk_str_of(value)), &n))

@@ -22,8 +22,10 @@ connect_dead_letters_open(struct connect_dead_letters *d, struct connect_session
 	if (*d->topic == '\0')
 		return true;
 	connect_connector_admin(&s->connector, "admin", &admin);
-	bool exists = connect_admin_create(&admin, &(struct connect_topic){ d->topic, 1,
-	    (int32_t)connect_config_int(config, "errors.deadletterqueue.topic.replication.factor"), NULL }, &s->context.error);
+	bool exists = connect_admin_create(&admin,
+	    &(struct connect_topic){ d->topic, 1,
+	        (int32_t)connect_config_int(config, "errors.deadletterqueue.topic.replication.factor"), NULL },
+	    &s->context.error);
 	connect_admin_free(&admin);
 	connect_connector_client(&s->connector, "producer", p);
 	connect_props_default(p, "client.id", connect_print(&s->connector.arena, "connector-dlq-producer-%s", s->id));
@@ -65,12 +67,14 @@ connect_dead_letters_send(struct connect_dead_letters *d, struct connect_session
 	if (d->producer.handle == NULL)
 		return true;
 	rd_kafka_headers_t *headers = rd_kafka_message_headers(m, &original) == RD_KAFKA_RESP_ERR_NO_ERROR
-	    ? rd_kafka_headers_copy(original) : rd_kafka_headers_new(0);
+	    ? rd_kafka_headers_copy(original)
+	    : rd_kafka_headers_new(0);
 	if (d->has_context)
 		add_context(headers, s, m, f);
 	rd_kafka_resp_err_t code = rd_kafka_producev(d->producer.handle, RD_KAFKA_V_TOPIC(d->topic),
-	    RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(m->key, m->key_len), RD_KAFKA_V_VALUE(m->payload, m->len),
-	    RD_KAFKA_V_TIMESTAMP(rk_max(rd_kafka_message_timestamp(m, NULL), 0)), RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_END);
+	    RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(m->key, m->key_len),
+	    RD_KAFKA_V_VALUE(m->payload, m->len), RD_KAFKA_V_TIMESTAMP(rk_max(rd_kafka_message_timestamp(m, NULL), 0)),
+	    RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_END);
 	if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
 		connect_session_count(s, CONNECT_METRIC_DEAD_LETTERS);
 		return true;

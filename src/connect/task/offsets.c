@@ -136,7 +136,8 @@ open_own_topic(struct connect_offsets *o, struct connect_connector *c, struct co
 
 	connect_connector_admin(c, "producer", &producer);
 	bool is_elsewhere = strcmp(cmd_props_get(&producer.props, "bootstrap.servers"),
-	    cmd_props_get(&c->settings->props, "bootstrap.servers")) != 0;
+	                        cmd_props_get(&c->settings->props, "bootstrap.servers"))
+	    != 0;
 	const char *shared = connect_config_text(&worker, "offset.storage.topic");
 	o->topic = named != NULL && *named != '\0' ? connect_copy(&o->arena, rk_str_trim(rk_str_of(named))) : shared;
 	if (strcmp(o->topic, shared) != 0 || (is_elsewhere && (o->topic != shared || c->settings->exactly_once))) {

@@ -207,7 +207,8 @@ connect_session_tolerate(struct connect_session *s, struct connect_failure f)
 		return false;
 	common.arena = &a;
 	connect_session_count(s, CONNECT_METRIC_FAILED);
-	const char *where = r->offset < 0 ? connect_print(&a, " for topic %.*s", CONNECT_SHOWN(r->topic))
+	const char *where = r->offset < 0
+	    ? connect_print(&a, " for topic %.*s", CONNECT_SHOWN(r->topic))
 	    : connect_print(&a, " at offset %" PRId64 " of %.*s-%d", r->offset, CONNECT_SHOWN(r->topic), r->partition);
 	if (connect_config_true(&common, "errors.log.enable"))
 		rk_say(RK_ERROR, "Task %s: a record%s failed in stage %s (%s): %s", s->id,

@@ -100,7 +100,7 @@ decode_headers(struct connect_session *s, const rd_kafka_message_t *m, struct co
 	struct connect_header *all = connect_alloc(&s->context.arena, rd_kafka_header_cnt(headers), sizeof *all);
 	r->headers = all;
 	for (; rd_kafka_header_get_all(headers, r->header_count, &name, &value, &len) == RD_KAFKA_RESP_ERR_NO_ERROR;
-	    r->header_count++) {
+	     r->header_count++) {
 		all[r->header_count].name = rk_str_of(name);
 		if (!decode(s, &s->connector.header, value, len, &all[r->header_count].datum))
 			return false;
@@ -250,7 +250,8 @@ subscribe(struct sink *k, struct connect_list topics)
 			hash += rk_hash(topics.at[i], strlen(topics.at[i]), 0);
 		}
 	rd_kafka_resp_err_t code = hash == k->subscription_hash ? RD_KAFKA_RESP_ERR_NO_ERROR
-	    : list->cnt == 0 ? rd_kafka_unsubscribe(k->consumer.handle) : rd_kafka_subscribe(k->consumer.handle, list);
+	    : list->cnt == 0                                    ? rd_kafka_unsubscribe(k->consumer.handle)
+	                                                        : rd_kafka_subscribe(k->consumer.handle, list);
 	k->subscription_hash = hash;
 	rd_kafka_topic_partition_list_destroy(list);
 	return code == RD_KAFKA_RESP_ERR_NO_ERROR || connect_client_error(k->error, code, NULL);
@@ -290,7 +291,8 @@ open_consumer(struct sink *k)
 
 	connect_connector_client(c, "consumer", p);
 	k->batch_max = rk_str_int(rk_str_of(cmd_props_get(p, "max.poll.records")), &records)
-	    ? (uint32_t)rk_min(rk_max(records, 1), BATCH_RECORDS) : BATCH_RECORDS;
+	    ? (uint32_t)rk_min(rk_max(records, 1), BATCH_RECORDS)
+	    : BATCH_RECORDS;
 	cmd_props_set(p, "group.id", connect_connector_group(c));
 	cmd_props_set(p, "enable.auto.commit", "false");
 	connect_props_default(p, "client.id", connect_print(&c->arena, "connector-consumer-%s", k->session->id));

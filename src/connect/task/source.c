@@ -191,8 +191,8 @@ open_producer(struct source *src, int64_t transaction_ms)
 	cmd_props_set(p, "enable.idempotence", "true");
 	cmd_props_set(p, "retries", "2147483647");
 	cmd_props_set(p, "max.in.flight.requests.per.connection", "5");
-	cmd_props_set(p, "delivery.timeout.ms", connect_print(a, "%" PRId64, src->exactly_once
-	    ? src->transaction_timeout_ms : 0));
+	cmd_props_set(p, "delivery.timeout.ms",
+	    connect_print(a, "%" PRId64, src->exactly_once ? src->transaction_timeout_ms : 0));
 	if (src->exactly_once) {
 		cmd_props_set(p, "transactional.id", connect_connector_transactional_id(&s->connector, s->index));
 		cmd_props_set(p, "transaction.timeout.ms", connect_print(a, "%" PRId64, src->transaction_timeout_ms));
@@ -215,8 +215,8 @@ start_producer(struct source *src)
 		if (code != RD_KAFKA_RESP_ERR_INVALID_TRANSACTION_TIMEOUT)
 			return false;
 		connect_client_close(&src->producer);
-		if (!open_producer(src, SHORT_TRANSACTION_MS) || !transact(src, rd_kafka_init_transactions,
-		    "initialize transactions", &code))
+		if (!open_producer(src, SHORT_TRANSACTION_MS)
+		    || !transact(src, rd_kafka_init_transactions, "initialize transactions", &code))
 			return false;
 	}
 	return t->runtime->is_current(t->runtime, t->name, t->version, src->error);
@@ -354,7 +354,7 @@ send_record(struct source *src, const struct connect_record *r, struct message *
 		connect_session_track(src->session, t->name.at, src->now_ms);
 	}
 	for (int waits = 0; src->unacknowledged_bytes > 0 && src->unacknowledged_bytes + m->bytes > src->buffer_bytes;
-	    waits++) {
+	     waits++) {
 		/* The first wait leaves batches to fill. Later ones also send those that linger. */
 		if (waits == 0)
 			rd_kafka_poll(src->producer.handle, 10);
@@ -368,8 +368,9 @@ send_record(struct source *src, const struct connect_record *r, struct message *
 	rd_kafka_resp_err_t code = produce(src, t->handle, r->partition, r->timestamp_ms, m);
 	if (!is_record_error(code) || src->producer.has_failed)
 		return code == RD_KAFKA_RESP_ERR_NO_ERROR;
-	connect_fail(src->error, "It has about %" PRId64 " bytes. Raise producer.override.max.request.size and the topic's "
-	    "max.message.bytes", m->bytes);
+	connect_fail(src->error,
+	    "It has about %" PRId64 " bytes. Raise producer.override.max.request.size and the topic's max.message.bytes",
+	    m->bytes);
 	return connect_session_tolerate(src->session, failure);
 }
 
@@ -396,11 +397,11 @@ connect_source_offset(struct connect_session *s, const char *partition)
 {
 	struct rk_arena *a = &s->connector.arena;
 	struct connect_error e;
-	struct connect_offset *entry = connect_offsets_find(&source_of(s)->offsets,
-	    connect_json_parse(a, rk_str_of(partition), &e), &e);
+	struct connect_offset *entry =
+	    connect_offsets_find(&source_of(s)->offsets, connect_json_parse(a, rk_str_of(partition), &e), &e);
 
 	return entry == NULL || entry->value == NULL ? NULL
-	    : connect_json_parse(a, rk_arena_str(a, rk_str_of(entry->value)), &e);
+	                                             : connect_json_parse(a, rk_arena_str(a, rk_str_of(entry->value)), &e);
 }
 
 void
@@ -458,7 +459,8 @@ commit_transaction(struct source *src, struct connect_entries changes)
 
 	for (uint32_t i = 0; good && i < changes.count; i++)
 		good = produce(src, topic, connect_key_partition(changes.at[i].key, partitions), -1,
-		    &(struct message){ changes.at[i].key, changes.at[i].value, NULL, 0 }) == RD_KAFKA_RESP_ERR_NO_ERROR;
+		           &(struct message){ changes.at[i].key, changes.at[i].value, NULL, 0 })
+		    == RD_KAFKA_RESP_ERR_NO_ERROR;
 	if (topic != NULL)
 		rd_kafka_topic_destroy(topic);
 	if (!good || !drain(src) || !transact(src, rd_kafka_commit_transaction, "commit the transaction", &code))
@@ -542,8 +544,10 @@ step(struct source *src)
 	src->now_ms = host_clock_ms();
 	if (src->now_ms >= commit_due_ms(src, result == CONNECT_POLL_IDLE)) {
 		if (!may_commit(src))
-			rk_say(RK_WARN, "Task %s commits between two checkpoints, because transaction.timeout.ms is nearly over. If it "
-			    "restarts before the next checkpoint, records are repeated.", s->id);
+			rk_say(RK_WARN,
+			    "Task %s commits between two checkpoints, because transaction.timeout.ms is nearly over. If it "
+			    "restarts before the next checkpoint, records are repeated.",
+			    s->id);
 		return connect_source_commit(s);
 	}
 	/* While an idle source waits for acknowledgements, its next batch accumulates. */
@@ -601,14 +605,15 @@ connect_source_run(struct connect_session *s)
 	src->error = &s->context.error;
 	src->exactly_once = s->connector.settings->exactly_once;
 	src->commits_each_poll = connect_config_is(config, "transaction.boundary", "poll");
-	src->interval_ms = src->exactly_once && !src->commits_each_poll && connect_config_has(config,
-	    "transaction.boundary.interval.ms")
+	src->interval_ms = src->exactly_once && !src->commits_each_poll
+	        && connect_config_has(config, "transaction.boundary.interval.ms")
 	    ? rk_min(rk_max(connect_config_int(config, "transaction.boundary.interval.ms"), 1), INT32_MAX)
 	    : s->connector.settings->flush_interval_ms;
 	src->now_ms = host_clock_ms();
 	src->next_commit_ms = src->now_ms + src->interval_ms;
-	bool good = start_producer(src) && connect_offsets_open(&src->offsets, &s->connector, s->task->name,
-	    s->task->runtime->offsets, src->error) && run_plugin(src);
+	bool good = start_producer(src)
+	    && connect_offsets_open(&src->offsets, &s->connector, s->task->name, s->task->runtime->offsets, src->error)
+	    && run_plugin(src);
 	abort_transaction(src);
 	for (struct rk_node *n = rk_map_walk(&src->topics, NULL); n != NULL; n = rk_map_walk(&src->topics, n))
 		rd_kafka_topic_destroy(rk_of(n, struct topic, node)->handle);

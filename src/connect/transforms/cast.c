@@ -57,10 +57,14 @@ static struct connect_value
 cast_number(struct connect_value v, enum connect_type to)
 {
 	if (connect_is_real(to))
-		return connect_real(to, v.type == CONNECT_DECIMAL ? connect_decimal_to_real(v, to) : connect_is_real(v.type) ? v.real
-		    : to == CONNECT_FLOAT32 ? (double)(float)v.integer : (double)v.integer);
+		return connect_real(to,
+		    v.type == CONNECT_DECIMAL     ? connect_decimal_to_real(v, to)
+		        : connect_is_real(v.type) ? v.real
+		        : to == CONNECT_FLOAT32   ? (double)(float)v.integer
+		                                  : (double)v.integer);
 	int64_t n = v.type == CONNECT_DECIMAL ? connect_decimal_to_int(v)
-	    : connect_is_real(v.type) ? truncate_real(v.real, to) : v.integer;
+	    : connect_is_real(v.type)         ? truncate_real(v.real, to)
+	                                      : v.integer;
 	return connect_integer(to, to == CONNECT_BOOLEAN ? n != 0 : connect_narrow(to, n));
 }
 

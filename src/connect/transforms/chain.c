@@ -37,8 +37,10 @@ create_instance(const struct cmd_props *props, struct rk_arena *a, struct connec
 	else if (in.plugin == NULL && connect_plugin_find(connect_print(a, "%s$Value", type), kinds) != NULL)
 		connect_problem(problems, key, "Invalid value %.200s for configuration %s: Append $Key or $Value.", type, key);
 	else if (in.plugin == NULL)
-		connect_problem(problems, key, "Invalid value %.200s for configuration %s: rookery has no such class, and cannot "
-		    "load Java classes. GET /connector-plugins?connectorsOnly=false lists the classes.", type, key);
+		connect_problem(problems, key,
+		    "Invalid value %.200s for configuration %s: rookery has no such class, and cannot load Java classes. GET "
+		    "/connector-plugins?connectorsOnly=false lists the classes.",
+		    type, key);
 	if (in.plugin == NULL)
 		return in;
 	struct connect_config config = { props, prefix, in.plugin->keys, a };
@@ -80,8 +82,8 @@ connect_chain_create(struct connect_chain *chain, const struct cmd_props *props,
 		{ "negate", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether the predicate is negated." },
 		{ 0 }
 	};
-	struct connect_list names = aliases(props, a, problems, "transforms"), tests = aliases(props, a, problems,
-	    "predicates");
+	struct connect_list names = aliases(props, a, problems, "transforms"),
+	                    tests = aliases(props, a, problems, "predicates");
 	struct instance *predicates = connect_alloc(a, tests.count, sizeof *predicates);
 
 	for (uint32_t i = 0; i < tests.count; i++)

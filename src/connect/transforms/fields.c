@@ -50,16 +50,18 @@ static const struct connect_schema *
 build_insert(const void *state, const struct connect_schema *in, struct rk_arena *a, struct connect_error *e)
 {
 	static const enum connect_type types[] = { CONNECT_STRING, CONNECT_INT32, CONNECT_INT64, CONNECT_INT64,
-	    CONNECT_STRING };
+		CONNECT_STRING };
 	const struct insert *t = state;
 	struct connect_schema *s = connect_schema_copy(a, in);
 
 	s->is_optional = false;
 	s->fallback = CONNECT_NULL_VALUE;
 	for (int i = 0; i < INSERTED; i++)
-		if (t->name[i] != NULL && !connect_schema_add_checked(a, s, t->name[i], i == TIMESTAMP
-		    ? connect_schema_logical(a, CONNECT_LOGICAL_TIMESTAMP, t->is_optional[i], 0)
-		    : connect_schema_primitive(types[i], t->is_optional[i]), e))
+		if (t->name[i] != NULL
+		    && !connect_schema_add_checked(a, s, t->name[i],
+		        i == TIMESTAMP ? connect_schema_logical(a, CONNECT_LOGICAL_TIMESTAMP, t->is_optional[i], 0)
+		                       : connect_schema_primitive(types[i], t->is_optional[i]),
+		        e))
 			return NULL;
 	return s;
 }
@@ -150,9 +152,9 @@ mask_value(const struct mask *t, struct connect_step *step, struct connect_value
 		return connect_fail(step->error, "Cannot mask a value of type %s", connect_type_name(type));
 	if (!connect_decimal_parse(step->arena, t->replacement, &number))
 		return connect_fail(step->error, "The replacement is not a number, so it cannot mask %s", connect_type_name(type));
-	*v = type == CONNECT_DECIMAL ? number : connect_is_real(type) ? connect_real(type, connect_decimal_to_real(number,
-	    type))
-	    : connect_integer(type, connect_narrow(type, connect_decimal_to_int(number)));
+	*v = type == CONNECT_DECIMAL ? number
+	    : connect_is_real(type)  ? connect_real(type, connect_decimal_to_real(number, type))
+	                             : connect_integer(type, connect_narrow(type, connect_decimal_to_int(number)));
 	return true;
 }
 

@@ -74,7 +74,8 @@ create(const struct connect_config *config, struct connect_problems *problems)
 		connect_config_invalid(config, problems, "route.topic.regex", "%s", e.text);
 	for (uint32_t i = 0; i < items.count; i++) {
 		struct connect_list parts = connect_split(config->arena, items.at[i], ':');
-		int32_t place = parts.count < 2 || parts.count > 3 ? -1
+		int32_t place = parts.count < 2 || parts.count > 3
+		    ? -1
 		    : connect_list_find((struct connect_list){ places, rk_countof(places) }, rk_str_of(parts.at[1]));
 		if (place < 0) {
 			connect_config_invalid(config, problems, "table.fields.additional.placement",
@@ -103,9 +104,12 @@ inferred_type(const struct rk_json *j)
 
 	if (j->kind == RK_JSON_NUMBER)
 		return connect_integer_parse(j->text, CONNECT_INT32, &v) ? CONNECT_INT32
-		    : connect_integer_parse(j->text, CONNECT_INT64, &v) ? CONNECT_INT64 : CONNECT_FLOAT64;
-	return j->kind == RK_JSON_STRING ? CONNECT_STRING : j->kind == RK_JSON_OBJECT ? CONNECT_STRUCT
-	    : j->kind == RK_JSON_ARRAY ? CONNECT_ARRAY : CONNECT_BOOLEAN;
+		    : connect_integer_parse(j->text, CONNECT_INT64, &v)  ? CONNECT_INT64
+		                                                         : CONNECT_FLOAT64;
+	return j->kind == RK_JSON_STRING ? CONNECT_STRING
+	    : j->kind == RK_JSON_OBJECT  ? CONNECT_STRUCT
+	    : j->kind == RK_JSON_ARRAY   ? CONNECT_ARRAY
+	                                 : CONNECT_BOOLEAN;
 }
 
 /* Extends *schema, which may be NULL, so that it also describes the value. A struct is named by its path. */
@@ -158,7 +162,8 @@ expand(const struct outbox *t, struct connect_step *step, struct connect_datum *
 	struct connect_datum out = { 0 };
 
 	if (j != NULL && *payload->value.text.at == '{' && infer(&in, j, t->payload, &out.schema, 0)
-	    && connect_json_to_value((struct connect_json_options){ 0 }, step->arena, out.schema, j, &out.value, step->error))
+	    && connect_json_to_value((struct connect_json_options){ 0 }, step->arena, out.schema, j, &out.value,
+	        step->error))
 		*payload = out;
 }
 
@@ -183,8 +188,10 @@ set_timestamp(const struct outbox *t, struct connect_step *step, struct connect_
 		return true;
 	if (d.value.type != CONNECT_INT64 && d.value.type != CONNECT_DATE)
 		return connect_fail(step->error, "The column of table.field.event.timestamp must be a bigint or a timestamp");
-	step->record->timestamp_ms = d.value.integer / (connect_schema_is(d.schema, "io.debezium.time.NanoTimestamp") ? 1000000
-	    : connect_schema_is(d.schema, "io.debezium.time.MicroTimestamp") ? 1000 : 1);
+	step->record->timestamp_ms = d.value.integer
+	    / (connect_schema_is(d.schema, "io.debezium.time.NanoTimestamp")         ? 1000000
+	            : connect_schema_is(d.schema, "io.debezium.time.MicroTimestamp") ? 1000
+	                                                                             : 1);
 	return true;
 }
 
@@ -194,10 +201,10 @@ place_columns(const struct outbox *t, struct connect_step *step, struct connect_
 {
 	const char *name = row.schema->name == NULL ? "" : row.schema->name, *last = strrchr(name, '.');
 	struct connect_value *items = connect_alloc(step->arena, t->placement_count + 1, sizeof *items);
-	struct connect_schema *s = connect_schema_named(step->arena, CONNECT_STRUCT, false, connect_print(step->arena,
-	    "%.*s.%.*s%s",
-	    last == NULL ? (int)strlen(name) : (int)(last - name), name, CONNECT_SHOWN(step->record->topic),
-	    last == NULL ? "" : last), 0);
+	struct connect_schema *s = connect_schema_named(step->arena, CONNECT_STRUCT, false,
+	    connect_print(step->arena, "%.*s.%.*s%s", last == NULL ? (int)strlen(name) : (int)(last - name), name,
+	        CONNECT_SHOWN(step->record->topic), last == NULL ? "" : last),
+	    0);
 	struct connect_datum d;
 
 	connect_schema_add(step->arena, s, "payload", value->schema);

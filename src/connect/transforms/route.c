@@ -138,8 +138,8 @@ create_names(const struct connect_config *config, struct connect_problems *probl
 	const struct connect_key *key = &config->keys[0];
 
 	(void)problems;
-	*names = connect_split(config->arena, connect_config_text(config, key->name), key->type == CONNECT_KEY_LIST ? ','
-	    : '\0');
+	*names = connect_split(config->arena, connect_config_text(config, key->name),
+	    key->type == CONNECT_KEY_LIST ? ',' : '\0');
 	return names;
 }
 

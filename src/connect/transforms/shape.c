@@ -139,7 +139,7 @@ apply_to_key(void *state, struct connect_step *step)
 	    || (step->datum->schema != NULL && (s = connect_step_derive(step, t, build_key)) == NULL))
 		return false;
 	struct connect_value key = s == NULL ? connect_container(step->arena, CONNECT_MAP, t->names.count)
-	    : connect_struct(step->arena, s);
+	                                     : connect_struct(step->arena, s);
 	for (uint32_t i = 0; i < t->names.count; i++) {
 		if (s == NULL)
 			key.items[2 * i] = connect_string(rk_str_of(t->names.at[i]));
@@ -222,13 +222,13 @@ flatten_schema(struct flattening *f, const struct connect_schema *in, const char
 		struct connect_schema *flat = connect_schema_like(f->arena, field, field->type);
 		flat->is_optional = optional || field->is_optional;
 		flat->fallback = field->fallback.type == CONNECT_NULL && defaults.type == CONNECT_STRUCT ? defaults.items[i]
-		    : field->fallback;
+		                                                                                         : field->fallback;
 		if (name == NULL)
 			return false;
 		if (field->type == CONNECT_MAP)
 			return connect_fail(f->error, "Flatten does not support MAP for a record with a schema (field %.200s)", name);
 		if (field->type == CONNECT_STRUCT ? !flatten_schema(f, field, name, flat->is_optional, flat->fallback)
-		    : !connect_schema_add_checked(f->arena, f->schema, name, flat, f->error))
+		                                  : !connect_schema_add_checked(f->arena, f->schema, name, flat, f->error))
 			return false;
 	}
 	return true;

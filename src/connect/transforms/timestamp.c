@@ -82,8 +82,11 @@ target_schema(const struct converter *t, struct rk_arena *a, bool optional)
 {
 	if (t->target == TO_STRING || t->target == TO_UNIX)
 		return connect_schema_new(a, t->target == TO_STRING ? CONNECT_STRING : CONNECT_INT64, optional);
-	return connect_schema_logical(a, t->target == TO_DATE ? CONNECT_LOGICAL_DATE
-	    : t->target == TO_TIME ? CONNECT_LOGICAL_TIME : CONNECT_LOGICAL_TIMESTAMP, optional, 0);
+	return connect_schema_logical(a,
+	    t->target == TO_DATE       ? CONNECT_LOGICAL_DATE
+	        : t->target == TO_TIME ? CONNECT_LOGICAL_TIME
+	                               : CONNECT_LOGICAL_TIMESTAMP,
+	    optional, 0);
 }
 
 static const struct connect_schema *

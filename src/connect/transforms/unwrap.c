@@ -64,12 +64,15 @@ parse_references(const struct connect_config *config, const char *key, struct co
 		if (path.count == 0)
 			continue;
 		struct reference r = { path.at[0], path.at[path.count - 1], NULL };
-		r.name = parts.count > 1 ? connect_print(a, "%s%s", prefix, parts.at[1])
+		r.name = parts.count > 1
+		    ? connect_print(a, "%s%s", prefix, parts.at[1])
 		    : connect_print(a, "%s%s%s%s", prefix, path.count > 1 ? r.parent : "", path.count > 1 ? "_" : "", r.field);
 		if (path.count == 1)
 			r.parent = connect_list_find((struct connect_list){ top, rk_countof(top) }, rk_str_of(r.field)) >= 0 ? NULL
-			    : connect_list_find((struct connect_list){ transaction, rk_countof(transaction) }, rk_str_of(r.field)) >= 0
-			    ? "transaction" : "source";
+			    : connect_list_find((struct connect_list){ transaction, rk_countof(transaction) }, rk_str_of(r.field))
+			        >= 0
+			    ? "transaction"
+			    : "source";
 		connect_append(a, all.at, all.count) = r;
 	}
 	return all;
@@ -114,8 +117,8 @@ static const struct connect_schema *
 reference_schema(const struct reference *r, const struct connect_schema *envelope, struct rk_arena *a,
     struct connect_error *e)
 {
-	const struct connect_schema *s = field_schema(r->parent == NULL ? envelope : field_schema(envelope, r->parent),
-	    r->field);
+	const struct connect_schema *s =
+	    field_schema(r->parent == NULL ? envelope : field_schema(envelope, r->parent), r->field);
 
 	if (s == NULL) {
 		connect_fail(e, "The change event has no field %.200s", r->field);

@@ -72,8 +72,8 @@ send_heartbeat(struct cmd_client *c, void *arg)
 	if (!cmd_coordinator(c, 0, req.group_id, &node) || !cmd_client_call(c, node, KP_HEARTBEAT, &req, &res))
 		return false;
 	enum rk_err e = rk_err_of_wire(res.error_code);
-	bool is_member = e == RK_OK || e == RK_REBALANCE_IN_PROGRESS, is_out = e == RK_UNKNOWN_MEMBER_ID
-	    || e == RK_ILLEGAL_GENERATION;
+	bool is_member = e == RK_OK || e == RK_REBALANCE_IN_PROGRESS,
+	     is_out = e == RK_UNKNOWN_MEMBER_ID || e == RK_ILLEGAL_GENERATION;
 	host_monitor_enter(g->monitor);
 	bool is_current = rk_str_is(req.member_id, g->member);
 	if (is_current && is_member && g->stable_ms > 0)
@@ -144,7 +144,7 @@ decode_tasks(struct rk_arena *a, struct rk_str bytes)
 	struct connect_error e;
 
 	for (const struct rk_json *j = rk_json_items(rk_json_get(connect_json_parse(a, bytes, &e), "tasks")); j != NULL;
-	    j = j->next)
+	     j = j->next)
 		if (j->kind == RK_JSON_STRING)
 			connect_append(a, tasks.at, tasks.count) = j->text.at;
 	return tasks;
@@ -156,8 +156,9 @@ check_response(struct connect_group *g, struct cmd_client *c, int16_t code)
 	if (rk_err_of_wire(code) == RK_UNKNOWN_MEMBER_ID)
 		set_member(g, rk_lit(""), -1);
 	if (rk_err_of_wire(code) == RK_INCONSISTENT_GROUP_PROTOCOL)
-		return cmd_client_fail(c, RK_INCONSISTENT_GROUP_PROTOCOL, "it has Java workers or consumers as members, and a mixed "
-		    "group is not supported. Stop all Java workers first, or use another group.id and other topics");
+		return cmd_client_fail(c, RK_INCONSISTENT_GROUP_PROTOCOL,
+		    "it has Java workers or consumers as members, and a mixed group is not supported. Stop all Java workers "
+		    "first, or use another group.id and other topics");
 	return cmd_client_good(c, code, RK_STR_NULL);
 }
 
@@ -172,7 +173,7 @@ send_join(struct connect_group *g, struct cmd_client *c, struct connect_list hel
 
 	if (!cmd_coordinator(c, 0, req.group_id, node)
 	    || !cmd_client_call_within(c, *node, KP_JOIN_GROUP, (int64_t)g->rebalance_ms + CONNECT_ADMIN_TIMEOUT_MS, &req,
-	    res))
+	        res))
 		return false;
 	if (rk_err_of_wire(res->error_code) != RK_MEMBER_ID_REQUIRED)
 		return check_response(g, c, res->error_code);

@@ -2,7 +2,7 @@
 #include "src/connect/worker/herder.h"
 #include "base/formats/escape.h"
 
-enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS_MS = 30000, FENCE_AGAIN_MS = 5000 };
+enum { RETRY_MS = 300, WATCH_MS = 20000, SETTLE_MS = 1000, LEAVE_MS = 2000, PASS_MS = 30000 };
 
 /* --- the view of the config table */
 
@@ -88,151 +88,12 @@ is_current(struct connect_runtime *runtime, const char *name, int64_t version, s
 	struct connect_worker *w = (struct connect_worker *)runtime;
 	struct rk_arena a = CONNECT_ARENA;
 	struct connect_stored s = { 0 };
-	bool good = connect_table_sync(w->configs, CONNECT_ADMIN_TIMEOUT_MS, e) && ((connect_stored_read(w, &a, name, &s)
-	    && s.version == version && s.target == CONNECT_STARTED) || connect_retry(e, "The connector has changed"));
+	bool good = connect_table_sync(w->configs, CONNECT_ADMIN_TIMEOUT_MS, e)
+	    && ((connect_stored_read(w, &a, name, &s) && s.version == version && s.target == CONNECT_STARTED)
+	        || connect_retry(e, "The connector has changed"));
 
 	cmd_props_free(&s.props);
 	rk_arena_free(&a);
-	return good;
-}
-
-/* --- fencing. Each attempt has a thread, because it uses the connector's brokers, which may be unreachable. */
-
-struct fencing {
-	struct rk_list link;
-	struct connect_worker *worker;
-	struct connect_stored stored; /* it owns the name and the properties */
-	struct connect_error shown;   /* the last failure, for the status; its text may be empty */
-	_Atomic bool is_running;      /* while it is set, the thread owns the rest */
-	bool has_succeeded;
-	struct connect_error error;
-	int64_t retry_ms;
-};
-
-static void
-run_fencing(void *arg)
-{
-	struct fencing *f = arg;
-	struct connect_worker *w = f->worker;
-
-	f->has_succeeded = connect_fence_tasks(w, &f->stored, &f->error);
-	if (!f->has_succeeded)
-		rk_say(RK_WARN, "The tasks of the connector %s cannot start yet: %s", f->stored.name, f->error.text);
-	f->retry_ms = host_clock_ms() + (f->error.retriable ? RETRY_MS : FENCE_AGAIN_MS);
-	f->is_running = false;
-	host_event_set(w->runtime.wakeup);
-}
-
-/* It may be that of an earlier config, which must end first, or it could fence the new tasks. */
-static struct fencing *
-fencing_of(struct connect_herder *h, const struct connect_stored *s)
-{
-	rk_list_each(&h->fencings, link)
-		if (strcmp(rk_of(link, struct fencing, link)->stored.name, s->name) == 0)
-			return rk_of(link, struct fencing, link);
-	struct fencing *f = rk_new(struct fencing);
-	f->worker = h->worker;
-	f->stored = (struct connect_stored){ .name = rk_mem_str(s->name, strlen(s->name)), .version = s->version };
-	connect_props_take(&f->stored.props, &s->props, "");
-	rk_list_add(&h->fencings, &f->link);
-	return f;
-}
-
-static void
-remove_old_fencings(struct connect_herder *h)
-{
-	rk_list_each_safe(&h->fencings, link, next) {
-		struct fencing *f = rk_of(link, struct fencing, link);
-		const struct connect_known *c = connect_herder_find(h, rk_str_of(f->stored.name));
-		if (f->is_running || (c != NULL && !c->is_fenced && c->stored.version == f->stored.version))
-			continue;
-		rk_list_del(&f->link);
-		cmd_props_free(&f->stored.props);
-		rk_mem_put((char *)f->stored.name);
-		rk_mem_put(f);
-	}
-}
-
-/* Takes the next step, and sets *failure if an attempt has failed. False: the config topic cannot be written.
- * The record names the config that it is for, so a late one from a replaced leader lets no other tasks start. */
-static bool
-fence(struct connect_herder *h, const struct connect_known *c, const struct connect_error **failure)
-{
-	struct fencing *f = fencing_of(h, &c->stored);
-
-	if (f->stored.version != c->stored.version)
-		return true;
-	if (!f->is_running) {
-		if (f->has_succeeded)
-			return connect_table_put_one(h->worker->configs, connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
-			    rk_arena_print(&h->arena, "{\"task-count\":%d,\"config-offset\":%" PRId64 "}", c->task_count,
-			    c->stored.version), &h->error);
-		f->shown = f->error;
-		f->is_running = host_clock_ms() >= f->retry_ms;
-		if (!f->is_running) {
-			h->next_pass_ms = rk_min(h->next_pass_ms, f->retry_ms);
-		} else if (!host_thread_spawn("fencing", run_fencing, f)) {
-			f->is_running = false;
-			connect_retry(&f->shown, "Cannot start a thread: %s", strerror(errno));
-		}
-	}
-	if (f->shown.text[0] != '\0')
-		*failure = &f->shown;
-	return true;
-}
-
-/* --- the leader's duties */
-
-/* The records of a connector that cannot run stay as they are. False: the config topic cannot be written. */
-static bool
-lead_connector(struct connect_herder *h, const struct connect_known *c)
-{
-	static const char *const states[] = { "RUNNING", "PAUSED", "STOPPED" };
-	const struct connect_error *failure = NULL;
-
-	if (c->problem != NULL) {
-		connect_herder_add_status(h, c, -1, "FAILED", c->problem);
-		return true;
-	}
-	bool good = (c->stored.task_count == c->task_count
-	    || connect_store_tasks(h->worker, &c->stored, c->task_count, &h->error))
-	    && (c->is_fenced || fence(h, c, &failure));
-	if (!good)
-		failure = &h->error;
-	if (failure != NULL && !failure->retriable)
-		connect_herder_add_status(h, c, -1, "FAILED", failure->text);
-	else if (good)
-		connect_herder_add_status(h, c, -1, states[c->stored.target],
-		    failure == NULL ? NULL : connect_print(&h->arena, "Retrying: %s", failure->text));
-	return good;
-}
-
-static void
-remove_statuses(struct connect_herder *h, const char *prefix, const struct rk_set *kept)
-{
-	struct connect_entries stored = connect_table_scan(h->worker->runtime.statuses, &h->arena, prefix);
-
-	for (uint32_t i = 0; i < stored.count; i++)
-		if (rk_set_find(kept, rk_str_from(stored.at[i].key, (int32_t)strlen(prefix)), 0) == NULL)
-			connect_entries_add(&h->statuses, &h->arena, stored.at[i].key.at, NULL);
-}
-
-static bool
-lead(struct connect_herder *h)
-{
-	bool good = true;
-
-	remove_old_fencings(h);
-	for (uint32_t i = 0; i < h->count; i++) {
-		if (lead_connector(h, &h->connectors[i]))
-			continue;
-		if (h->error.retriable)
-			return false;
-		good = false;
-	}
-	remove_statuses(h, "status-connector-", &h->by_name);
-	if (h->worker->settings->is_distributed) /* a task's owner does this itself, unless it has died */
-		remove_statuses(h, "status-task-", &h->live);
 	return good;
 }
 
@@ -275,8 +136,7 @@ rebalance(struct connect_herder *h)
 		if (connect_list_find(round.assigned, rk_str_of(round.held.at[i])) < 0)
 			h->group.must_rejoin = true; /* once it has stopped */
 	rk_say(RK_INFO, "Joined generation %d of the group %s%s, with %u tasks.", h->group.generation,
-	    h->worker->settings->group_id,
-	    round.is_leader ? " as its leader" : "", round.assigned.count);
+	    h->worker->settings->group_id, round.is_leader ? " as its leader" : "", round.assigned.count);
 	h->next_pass_ms = 0;
 	return connect_table_sync(h->worker->configs, CONNECT_ADMIN_TIMEOUT_MS, &h->error);
 }
@@ -289,7 +149,7 @@ write_statuses(struct connect_herder *h)
 	for (uint32_t n; rest.count > 0; rest.at += n, rest.count -= n) {
 		n = (uint32_t)rk_min(rest.count, 100);
 		if (!connect_table_put(h->worker->runtime.statuses, (struct connect_entries){ rest.at, n },
-		    CONNECT_ADMIN_TIMEOUT_MS, &h->error))
+		        CONNECT_ADMIN_TIMEOUT_MS, &h->error))
 			return false;
 	}
 	return true;
@@ -300,7 +160,7 @@ pass(struct connect_herder *h)
 {
 	struct connect_worker *w = h->worker;
 	bool is_distributed = w->settings->is_distributed, has_lease = host_clock_ms() < w->runtime.lease_until_ms,
-	    good = true;
+	     good = true;
 
 	rk_arena_reset(&h->arena);
 	h->statuses = (struct connect_entries){ 0 };
@@ -312,10 +172,11 @@ pass(struct connect_herder *h)
 	if (!is_distributed)
 		h->assigned = h->wanted;
 	if (!has_lease && !rk_list_empty(&w->slots) && !connect_slots_are_stopping(h))
-		rk_say(RK_WARN, "Stopping all tasks, because the group has not confirmed this worker within "
-		    "session.timeout.ms or rebalance.timeout.ms.");
+		rk_say(RK_WARN,
+		    "Stopping all tasks, because the group has not confirmed this worker within session.timeout.ms or "
+		    "rebalance.timeout.ms.");
 	if (has_lease && w->is_leader && !w->is_stopping)
-		good &= lead(h);
+		good &= connect_herder_lead(h);
 	connect_slots_update(h, has_lease);
 	good &= write_statuses(h);
 	if (connect_table_position(w->configs) != h->position)
@@ -381,11 +242,12 @@ prepare_topic(struct connect_herder *h, struct connect_admin *admin, const char 
 	connect_props_take(&given, config.props, connect_print(a, "%s.storage.", store));
 	for (uint32_t i = 0; i < given.count; i++)
 		if (connect_list_find(connect_split(a, "topic,partitions,replication.factor,file.filename", ','),
-		    rk_str_of(given.at[i].key)) < 0)
+		        rk_str_of(given.at[i].key))
+		    < 0)
 			cmd_props_set(&configs, given.at[i].key, given.at[i].value);
 	cmd_props_set(&configs, "cleanup.policy", "compact");
-	bool good = connect_admin_create(admin, &topic, &h->error) && connect_admin_check_compacted(admin, topic.name,
-	    &h->error);
+	bool good = connect_admin_create(admin, &topic, &h->error)
+	    && connect_admin_check_compacted(admin, topic.name, &h->error);
 	cmd_props_free(&given);
 	cmd_props_free(&configs);
 	return good;
@@ -399,14 +261,16 @@ connect_to_kafka(struct connect_herder *h)
 	struct connect_admin admin;
 
 	connect_admin_init(&admin, &w->settings->props);
-	bool good = connect_admin_cluster_id(&admin, w->cluster_id, &h->error) && (!w->settings->is_distributed
-	    || (connect_group_introduce(&h->group, &h->error) && prepare_topic(h, &admin, "config")
-	    && prepare_topic(h, &admin, "offset")
-	    && prepare_topic(h, &admin, "status") && connect_table_sync(w->configs, CONNECT_ADMIN_TIMEOUT_MS, &h->error)));
+	bool good = connect_admin_cluster_id(&admin, w->cluster_id, &h->error)
+	    && (!w->settings->is_distributed
+	        || (connect_group_introduce(&h->group, &h->error) && prepare_topic(h, &admin, "config")
+	            && prepare_topic(h, &admin, "offset") && prepare_topic(h, &admin, "status")
+	            && connect_table_sync(w->configs, CONNECT_ADMIN_TIMEOUT_MS, &h->error)));
 	connect_admin_free(&admin);
 	rk_arena_reset(&h->arena);
-	return good && (connect_table_partitions(w->configs) == 1 || connect_fail(&h->error,
-	    "The config topic must have one partition"));
+	return good
+	    && (connect_table_partitions(w->configs) == 1
+	        || connect_fail(&h->error, "The config topic must have one partition"));
 }
 
 static bool
@@ -453,8 +317,8 @@ run(void *arg)
 		int64_t lease_ms = w->runtime.lease_until_ms;
 		if (!w->is_stopping || !rk_list_empty(&w->slots))
 			host_fd_wait(&(struct host_watch){ w->runtime.wakeup, .in = true }, 1,
-			    lease_ms > host_clock_ms() ? rk_min(h->next_pass_ms, lease_ms) : rk_min(h->next_pass_ms,
-			    host_clock_ms() + RETRY_MS));
+			    lease_ms > host_clock_ms() ? rk_min(h->next_pass_ms, lease_ms)
+			                               : rk_min(h->next_pass_ms, host_clock_ms() + RETRY_MS));
 	}
 	if (!can_run && !w->is_stopping) {
 		rk_say(RK_ERROR, "%s", h->error.text);
@@ -484,7 +348,8 @@ connect_worker_init(struct connect_worker *w, struct connect_error *e)
 	rk_list_init(&w->slots);
 	for (uint32_t i = 0; i < rk_countof(tables); i++)
 		*tables[i] = s->is_distributed ? connect_table_in_topic(&s->props, connect_config_text(&config, keys[i]))
-		    : tables[i] != &w->runtime.offsets ? connect_table_in_memory()
+		    : tables[i] != &w->runtime.offsets
+		    ? connect_table_in_memory()
 		    : connect_table_in_file(connect_config_text(&config, "offset.storage.file.filename"), e);
 	rk_arena_free(&a);
 	return w->runtime.offsets != NULL;

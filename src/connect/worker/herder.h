@@ -38,6 +38,11 @@ struct connect_herder {
 	int64_t next_pass_ms;
 };
 
+/* --- leader.c */
+
+/* False: the config topic cannot be written; see the error. */
+rk_must_use bool connect_herder_lead(struct connect_herder *);
+
 /* --- slots.c */
 
 /* Starts, stops and restarts tasks, and adds their statuses. Without a lease, all tasks stop. */

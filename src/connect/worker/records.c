@@ -30,8 +30,9 @@ connect_stored_read(struct connect_worker *w, struct rk_arena *a, const char *na
 	/* A config that cannot be read counts as empty, so the connector fails instead of running with a part of it. */
 	if (config != NULL && !connect_props_from_json(&s->props, rk_json_get(config, "properties"), &e))
 		cmd_props_free(&s->props);
-	s->target = rk_str_is(state, "STOPPED") ? CONNECT_STOPPED : rk_str_is(state, "PAUSED") ? CONNECT_PAUSED
-	    : CONNECT_STARTED;
+	s->target = rk_str_is(state, "STOPPED") ? CONNECT_STOPPED
+	    : rk_str_is(state, "PAUSED")        ? CONNECT_PAUSED
+	                                        : CONNECT_STARTED;
 	if (commit_offset > s->version && connect_json_int(commit, "tasks", &count) && count >= 0)
 		s->task_count = (int32_t)rk_min(count, CONNECT_TASKS_MAX);
 	return s->version >= 0;
@@ -82,9 +83,8 @@ connect_entries_add_target(struct connect_entries *all, struct rk_arena *a, cons
 {
 	struct connect_buffer b = { 0 };
 
-	connect_put_format(&b, "{\"state\":\"%s\",\"state.v2\":\"%s\"}", target_names[target == CONNECT_STOPPED
-	    ? CONNECT_PAUSED : target],
-	    target_names[target]);
+	connect_put_format(&b, "{\"state\":\"%s\",\"state.v2\":\"%s\"}",
+	    target_names[target == CONNECT_STOPPED ? CONNECT_PAUSED : target], target_names[target]);
 	connect_entries_add(all, a, connect_print(a, "target-state-%s", name), &b);
 }
 
@@ -137,7 +137,8 @@ connect_fence_tasks(struct connect_worker *w, const struct connect_stored *s, st
 
 	connect_connector_open(&c, w->settings, &s->props);
 	c.name = s->name;
-	connect_json_int(connect_stored_json(w->configs, &c.arena, connect_print(&c.arena, "tasks-fencing-%s", s->name), NULL),
+	connect_json_int(connect_stored_json(w->configs, &c.arena, connect_print(&c.arena, "tasks-fencing-%s", s->name),
+	                     NULL),
 	    "task-count", &count);
 	connect_connector_admin(&c, "producer", &admin);
 	for (int32_t i = 0; good && i < rk_min(count, CONNECT_TASKS_MAX); i++)

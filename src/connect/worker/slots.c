@@ -15,7 +15,7 @@ connect_herder_add_status(struct connect_herder *h, const struct connect_known *
 {
 	connect_entries_add_status(&h->statuses, h->worker, &h->arena, connect_status_key(&h->arena, c->stored.name, task),
 	    (struct connect_status){ state, trace, h->worker->id, connect_plugin_version(c->plugin),
-	    rk_max(h->group.generation, 0) });
+	        rk_max(h->group.generation, 0) });
 }
 
 struct connect_list
@@ -57,8 +57,9 @@ is_restart_requested(struct connect_herder *h, struct connect_slot *s, bool has_
 
 	connect_stored_json(configs, &h->arena, connect_print(&h->arena, "restart-task-%s", s->id), &of_task);
 	s->seen_position = rk_max(since, rk_max(of_connector, of_task) + 1);
-	return of_task >= since || (of_connector >= since && connect_json_true(request, "include-tasks")
-	    && (has_failed || !connect_json_true(request, "only-failed")));
+	return of_task >= since
+	    || (of_connector >= since && connect_json_true(request, "include-tasks")
+	        && (has_failed || !connect_json_true(request, "only-failed")));
 }
 
 /* Stops the slot's task if it should not go on as it is. c is NULL if the slot is to be removed. */
@@ -68,8 +69,9 @@ retire_task(struct connect_herder *h, struct connect_slot *s, const struct conne
 	enum connect_task_state state = connect_task_state(s->task, NULL);
 	bool has_failed = state == CONNECT_TASK_FAILED, has_ended = has_failed || state == CONNECT_TASK_STOPPED;
 
-	if (s->abandon_ms == 0 && (c == NULL || c->stored.version != s->task->version || state == CONNECT_TASK_STOPPED
-	    || is_restart_requested(h, s, has_failed) || (c->stored.target != CONNECT_STARTED && !has_failed))) {
+	if (s->abandon_ms == 0
+	    && (c == NULL || c->stored.version != s->task->version || state == CONNECT_TASK_STOPPED
+	        || is_restart_requested(h, s, has_failed) || (c->stored.target != CONNECT_STARTED && !has_failed))) {
 		s->abandon_ms = host_clock_ms() + h->worker->settings->shutdown_timeout_ms;
 		connect_task_stop(s->task);
 	}
@@ -100,8 +102,9 @@ run_slot(struct connect_herder *h, struct connect_slot *s, const struct connect_
 	} else if (s->abandon_ms == 0) {
 		enum connect_task_state state = connect_task_state(s->task, &e);
 		connect_herder_add_status(h, c, s->index, state == CONNECT_TASK_FAILED ? "FAILED" : "RUNNING",
-		    state == CONNECT_TASK_FAILED ? e.text : state == CONNECT_TASK_RETRYING ? connect_print(&h->arena,
-		    "Retrying: %s", e.text) : NULL);
+		    state == CONNECT_TASK_FAILED         ? e.text
+		        : state == CONNECT_TASK_RETRYING ? connect_print(&h->arena, "Retrying: %s", e.text)
+		                                         : NULL);
 	}
 }
 
@@ -125,8 +128,8 @@ static void
 add_slot(struct connect_herder *h, const char *id)
 {
 	const char *hyphen = strrchr(id, '-');
-	const struct connect_known *c = hyphen == NULL ? NULL
-	    : connect_herder_find(h, (struct rk_str){ id, (int32_t)(hyphen - id) });
+	const struct connect_known *c =
+	    hyphen == NULL ? NULL : connect_herder_find(h, (struct rk_str){ id, (int32_t)(hyphen - id) });
 
 	if (c == NULL || !has_task(c, atoi(hyphen + 1)))
 		return;
