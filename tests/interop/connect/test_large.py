@@ -56,7 +56,8 @@ def test_interrupted(start_node, port, check, phase, exactly_once, rows=400000):
     check("memory stays below 64 MiB", peak < 64, f"{peak:.0f} MiB")
 
 
-def test_large_buffer(start_node, port, check, rows=150000):
+def test_large_buffer(start_node, port, check):
+    rows = 150000  # more than librdkafka queues by default
     start_node(*QUICK_GROUPS)
     pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql(f"CREATE TABLE t AS SELECT generate_series(1, {rows}) AS id")
@@ -68,7 +69,8 @@ def test_large_buffer(start_node, port, check, rows=150000):
     check("buffer.memory is the queue's only limit", "restarts" not in worker.output())
 
 
-def test_frozen_broker(start_node, port, check, rows=100000):
+def test_frozen_broker(start_node, port, check):
+    rows = 100000
     node, pg, broker = start_node(*QUICK_GROUPS), Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql("CREATE TABLE t AS SELECT 1 AS id")
     worker = Worker(broker, port + 2, None).start()

@@ -49,9 +49,17 @@ def test_slot_faults(start_node, port, check):
     pg.sql("INSERT INTO t VALUES (2); SELECT pg_replication_slot_advance('db', pg_current_wal_lsn())")
     worker.start()
     check("a slot ahead of the offset fails the task", "is ahead of" in worker.await_state("in", "FAILED")[0]["trace"])
+    lsn = int(pg.sql("INSERT INTO t VALUES (3); SELECT confirmed_flush_lsn - '0/0' FROM pg_replication_slots"))
+    worker.call("PUT", "/connectors/in/stop")
+    assert until(lambda: worker.tasks("in") == [])
+    assert worker.call("PATCH", "/connectors/in/offsets", {"offsets": [{"partition": {"server": "db"}, "offset": {"lsn": lsn}}]})[0] == 200
+    worker.call("PUT", "/connectors/in/resume")
+    check("it goes on from an offset that the user sets", until(lambda: [e["after"]["id"] for e in payloads(broker, "db.public.t")] == [1, 3]))
+    worker.stop()
+    assert until(lambda: pg.sql("SELECT active FROM pg_replication_slots") == "f")
     pg.sql("SELECT pg_drop_replication_slot('db')")
-    assert worker.call("POST", "/connectors/in/tasks/0/restart")[0] == 204
-    check("so does a missing slot", until(lambda: "does not exist" in worker.tasks("in")[0].get("trace", "")))
+    worker.start()
+    check("a missing slot fails the task", "does not exist" in worker.await_state("in", "FAILED")[0]["trace"])
     check.equal("it is not created again", pg.sql("SELECT count(*) FROM pg_replication_slots"), "0")
 
 
