@@ -55,7 +55,8 @@ fetch_connectors(const struct cmd_args *a, struct rk_arena *arena, struct host_f
 
 	if (!host_fetch(f)) {
 		cmd_fail(a, "%s: %s%s", f->url, f->why,
-		    f->status == 401 ? ". Set basic.auth.user.info=USER:PASSWORD in the file of --rest-config"
+		    f->status == 401 ? ". The file of --rest-config needs a correct basic.auth.user.info=USER:PASSWORD, "
+		    "without spaces after it"
 		    : f->status == 0 ? ". Check --url, and that the worker is running" : "");
 		return NULL;
 	}

@@ -7,18 +7,21 @@ static bool
 await_socket(struct connect_pg *pg, bool in, bool out, int64_t until_ms)
 {
 	struct host_watch watch = { PQsocket(pg->conn), in, out, false };
+	bool good = true;
 
 	if (pg->session == NULL)
 		until_ms = rk_min(until_ms, host_clock_ms() + CONNECT_MS);
-	while (!watch.is_ready) {
+	while (good && !watch.is_ready) {
 		if (host_clock_ms() >= until_ms)
 			return connect_retry(pg->error, "PostgreSQL did not respond within %d seconds", CONNECT_MS / 1000);
 		if (pg->session == NULL)
 			host_fd_wait(&watch, 1, until_ms);
-		else if (!(pg->finishes ? connect_session_wait_to_finish : connect_session_wait)(pg->session, &watch, 1, until_ms))
-			return false;
+		else if (pg->finishes)
+			good = connect_session_wait_to_finish(pg->session, &watch, 1, until_ms);
+		else
+			good = connect_session_wait(pg->session, &watch, 1, rk_min(until_ms, connect_source_send_pending(pg->session)));
 	}
-	return true;
+	return good;
 }
 
 static bool
@@ -61,6 +64,8 @@ fail_to_connect(struct connect_pg *pg)
 	/* After an interrupted TLS handshake libpq tries plaintext, which the server may reject. */
 	pg->error->retriable |= strstr(PQerrorMessage(pg->conn), "SSL SYSCALL error") != NULL
 	    || strstr(PQerrorMessage(pg->conn), "unexpected eof") != NULL;
+	if (!pg->error->retriable && connect_has_suffix(PQpass(pg->conn), " "))
+		connect_wrap(pg->error, "The password ends in a space, which may be a mistake");
 	return false;
 }
 

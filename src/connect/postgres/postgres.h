@@ -12,7 +12,7 @@ struct connect_pg {
 	PGconn *conn;
 	struct connect_session *session; /* NULL: a probe, whose calls time out */
 	struct connect_error *error;
-	bool finishes;     /* its calls go on while the task is stopping */
+	bool finishes;     /* a sink's: its calls go on while the task is stopping */
 	char sqlstate[6];  /* of the last error; empty if the server sent none */
 };
 

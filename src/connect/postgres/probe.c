@@ -10,17 +10,7 @@ check_server(struct connect_pg_source *src)
 
 	if (PQserverVersion(src->catalog.conn) < 120000)
 		return connect_fail(src->error, "The connector needs PostgreSQL 12 or later");
-	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
-		return true;
-	PGresult *r = connect_pg_query(&src->catalog, "SHOW wal_level", NULL);
-	bool good = r != NULL;
-	if (PQntuples(r) == 1 && strcmp(PQgetvalue(r, 0, 0), "logical") != 0)
-		good = connect_fail(src->error,
-		    "PostgreSQL has wal_level=%s. Run ALTER SYSTEM SET wal_level = logical, and "
-		    "restart it",
-		    PQgetvalue(r, 0, 0));
-	PQclear(r);
-	return good && (connect_pg_slot_read(src, &slot) || src->error->retriable);
+	return connect_pg_slot_read(src, &slot) || src->error->retriable;
 }
 
 /* Only geometric types and those of extensions can be unsupported. Arrays and domains have their base type. */

@@ -16,7 +16,8 @@
 struct connect_pg_history {
 	uint64_t system_id; /* 0: not known */
 	uint32_t timeline;  /* 0: not known */
-	/* A system whose WAL once ended before the position, so that other changes have reused those LSNs; 0: none. */
+	/* A system whose WAL once ended before the position, so that other changes have reused those LSNs; 0: none;
+	 * UINT64_MAX: there were several, so none is accepted. */
 	uint64_t rewound_id;
 };
 

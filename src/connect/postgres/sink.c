@@ -348,10 +348,12 @@ execute_singly(struct sink *k)
 static bool
 execute_batch(struct sink *k)
 {
+	struct statement *copy = connect_alloc(&k->arena, k->count, sizeof *copy); /* execute_singly needs the originals */
 	bool has_missed;
 
+	memcpy(copy, k->statements, k->count * sizeof *copy);
 	do {
-		if (!execute(k, k->statements, k->count, &has_missed))
+		if (!execute(k, copy, k->count, &has_missed))
 			return is_data_error(k->pg.error) && execute_singly(k);
 	} while (has_missed && connect_pg_execute(&k->pg, "ROLLBACK") && begin(k));
 	return !has_missed;

@@ -62,7 +62,7 @@ check_history(struct connect_pg_source *src)
 
 	if (!identify(src, &now, &timeline))
 		return false;
-	if (then.rewound_id != 0 && then.rewound_id == now.system_id)
+	if (then.rewound_id == UINT64_MAX || (then.rewound_id != 0 && then.rewound_id == now.system_id))
 		return connect_fail(src->error, "The database's WAL once ended before the stored offset. " CONNECT_PG_START_AGAIN);
 	if (then.system_id != 0 && then.system_id != now.system_id)
 		return connect_fail(src->error,
@@ -104,7 +104,8 @@ connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot
 	    ? NULL
 	    : connect_pg_query(&src->catalog,
 	        "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
-	        "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn "
+	        "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn, "
+	        "current_setting('wal_level') "
 	        "FROM (SELECT) one LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = $1",
 	        (const char *[]){ name, NULL });
 	bool good = r != NULL;
@@ -112,6 +113,9 @@ connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot
 	*slot = (struct connect_pg_slot){ .exists = good && PQntuples(r) == 1 && *PQgetvalue(r, 0, 1) == 't' };
 	if (good && (PQntuples(r) != 1 || !connect_pg_lsn_parse(PQgetvalue(r, 0, 0), &slot->wal_end_lsn)))
 		good = connect_retry(src->error, "PostgreSQL did not report the end of its WAL");
+	else if (good && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY && strcmp(PQgetvalue(r, 0, 4), "logical") != 0)
+		good = connect_fail(src->error,
+		    "PostgreSQL has wal_level=%s. Run ALTER SYSTEM SET wal_level = logical, and restart it", PQgetvalue(r, 0, 4));
 	else if (slot->exists && *PQgetvalue(r, 0, 2) != 't')
 		good = connect_fail(src->error,
 		    "The slot %s belongs to another database, or its plugin is not pgoutput. Set another slot.name", name);

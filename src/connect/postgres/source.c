@@ -32,25 +32,26 @@ check_offset(struct connect_connector *c, const struct rk_json *partition, const
 /* The WAL will grow past the offset again, so the offset must record the rewind. It does not adopt this server's
  * history, because this may simply be the wrong server. */
 static bool
-record_rewind(struct connect_pg_source *src)
+record_rewind(struct connect_pg_source *src, struct connect_pg_position stored)
 {
-	struct connect_pg_history *history = &src->cursor.position.history, stored = *history;
+	const struct connect_pg_history *server = &src->cursor.position.history;
 
 	if (!connect_pg_open_replication(src))
 		return false;
-	if (history->timeline == 0)
+	if (server->timeline == 0)
 		return connect_retry(src->error, "The standby has not replayed the WAL up to the stored offset yet");
-	stored.rewound_id = history->system_id;
-	*history = stored;
+	stored.history.rewound_id = stored.history.rewound_id == 0 ? server->system_id : UINT64_MAX;
+	stored.commit_lsn = connect_pg_position_end(&stored);
+	src->cursor.position = stored;
 	return connect_source_commit(src->session);
 }
 
 static bool
-refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, uint64_t stored_lsn,
+refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, const struct connect_pg_position *stored,
     struct connect_pg_slot slot)
 {
 	const char *rest = connect_print(src->arena, "the stored offset (LSN " CONNECT_PG_LSN "). " CONNECT_PG_START_AGAIN,
-	    CONNECT_PG_LSN_PARTS(stored_lsn));
+	    CONNECT_PG_LSN_PARTS(connect_pg_position_end(stored)));
 
 	if (plan->verdict == CONNECT_PG_SLOT_MISSING)
 		return connect_fail(src->error,
@@ -58,7 +59,7 @@ refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, uint64
 	if (plan->verdict == CONNECT_PG_SLOT_AHEAD)
 		return connect_fail(src->error, "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s",
 		    src->options.slot, CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), rest);
-	return record_rewind(src) && connect_fail(src->error, "The database's WAL ends before %s", rest);
+	return record_rewind(src, *stored) && connect_fail(src->error, "The database's WAL ends before %s", rest);
 }
 
 /* The publication must be older than the slot, because the slot looks it up as of each change. */
@@ -114,7 +115,7 @@ start(struct connect_session *s)
 	struct connect_pg_plan plan = connect_pg_plan(src->options.snapshot_mode, offset == NULL ? NULL : &stored, slot);
 	src->cursor.position = plan.position;
 	if (plan.verdict != CONNECT_PG_PROCEED)
-		return refuse(src, &plan, connect_pg_position_end(&stored), slot);
+		return refuse(src, &plan, &stored, slot);
 	if (offset != NULL && !plan.takes_snapshot && rk_json_get(offset, "lsn_commit") != NULL)
 		src->events.origin.last_commit_lsn = stored.commit_lsn;
 	if (!carry_out(src, &plan, offset != NULL, slot))

@@ -281,6 +281,10 @@ connect_rest_open(struct connect_rest *rest, struct connect_worker *w, struct rk
 	    && !cmd_props_load(&rest->passwords, connect_config_text(&config, "rookery.rest.password.file"), why,
 	        sizeof why))
 		return connect_fail(e, "rookery.rest.password.file: %s", why);
+	for (uint32_t i = 0; i < rest->passwords.count; i++)
+		if (connect_has_suffix(rest->passwords.at[i].value, " "))
+			rk_say(RK_WARN, "rookery.rest.password.file: the password of %s ends in a space, which counts as a part of it.",
+			    rest->passwords.at[i].key);
 	for (uint32_t i = 0; i < urls.count; i++)
 		if (!open_listener(rest, a, urls.at[i], e))
 			return false;

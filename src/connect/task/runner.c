@@ -195,6 +195,15 @@ connect_session_started(struct connect_session *s)
 	set_state(s->task, CONNECT_TASK_RUNNING, NULL);
 }
 
+void
+connect_session_stalled(struct connect_session *s, const char *why)
+{
+	struct connect_error e;
+
+	connect_retry(&e, "%s", why);
+	set_state(s->task, CONNECT_TASK_RETRYING, &e);
+}
+
 bool
 connect_session_tolerate(struct connect_session *s, struct connect_failure f)
 {

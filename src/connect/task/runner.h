@@ -69,6 +69,7 @@ connect_session_ops(const struct connect_session *s)
 }
 
 void connect_session_started(struct connect_session *); /* it has connected, so the task is no longer retrying */
+void connect_session_stalled(struct connect_session *, const char *why); /* for the status, until the call above */
 /* Where a record failed. */
 struct connect_failure {
 	const char *stage, *class_name; /* as in the headers of a dead letter */

@@ -13,6 +13,7 @@ enum {
 	RECORD_OVERHEAD = 300,
 	STEP_MS = 100, /* the longest wait in librdkafka */
 	LINGER_MS = 300000, /* see await_delivery */
+	STALLED_MS = 5000,
 	POLL_TRANSACTION_MS = 100,
 	/* A snapshot is one transaction, so this is the brokers' default limit; Java's default is the fallback. */
 	LONG_TRANSACTION_MS = 900000,
@@ -36,7 +37,8 @@ struct source {
 	int64_t unacknowledged_bytes, buffer_bytes;
 	int64_t now_ms, next_commit_ms, interval_ms;
 	int64_t next_flush_ms;
-	int backoff_ms; /* between flushes, while nothing is delivered */
+	int64_t waiting_since_ms; /* for a delivery; 0: it does not wait */
+	bool is_stalled;          /* the status says so */
 	bool exactly_once, commits_each_poll;
 	int64_t transaction_started_ms; /* 0: none is open */
 	int64_t transaction_timeout_ms;
@@ -75,7 +77,10 @@ on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *m, void *client)
 	char text[600];
 
 	(void)handle;
-	src->backoff_ms = 0;
+	src->waiting_since_ms = 0;
+	if (src->is_stalled)
+		connect_session_started(src->session);
+	src->is_stalled = false;
 	src->unacknowledged_bytes -= (intptr_t)m->_private;
 	if (m->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
 		if (m->_private != NULL) /* it is no offset */
@@ -111,11 +116,29 @@ flush_briefly(struct source *src)
 static bool
 await_delivery(struct source *src)
 {
-	src->backoff_ms = (int)rk_min(2 * src->backoff_ms + 1, STEP_MS);
-	if (flush_briefly(src))
+	if (flush_briefly(src)) {
+		src->waiting_since_ms = 0;
 		return true;
-	rd_kafka_poll(src->producer.handle, src->backoff_ms);
+	}
+	if (src->waiting_since_ms == 0)
+		src->waiting_since_ms = host_clock_ms();
+	int64_t waited_ms = host_clock_ms() - src->waiting_since_ms;
+	if (waited_ms > STALLED_MS) {
+		src->is_stalled = true;
+		connect_session_stalled(src->session, "Kafka does not acknowledge the records. Check the brokers");
+	}
+	rd_kafka_poll(src->producer.handle, (int)rk_min(waited_ms + 1, STEP_MS));
 	return false;
+}
+
+int64_t
+connect_source_send_pending(struct connect_session *s)
+{
+	struct source *src = source_of(s);
+
+	if (src->unacknowledged_bytes > 0 && host_clock_ms() >= src->next_flush_ms)
+		flush_briefly(src);
+	return src->unacknowledged_bytes > 0 ? src->next_flush_ms : INT64_MAX;
 }
 
 static bool
@@ -184,6 +207,7 @@ open_producer(struct source *src, int64_t transaction_ms)
 	connect_props_default(p, "client.id", connect_print(a, "connector-producer-%s", s->id));
 	connect_props_default(p, "max.request.size", "1048576");
 	cmd_props_set(p, "linger.ms", connect_print(a, "%" PRId64, rk_min(LINGER_MS, src->transaction_timeout_ms / 2)));
+	connect_props_default(p, "sticky.partitioning.linger.ms", "200"); /* its default follows linger.ms */
 	if (!cmd_props_true(p, "partitioner.ignore.keys", false))
 		cmd_props_set(p, "partitioner", "murmur2_random");
 	/* An offset is only stored for acknowledged records, in order, so these are not the user's to weaken. */
@@ -250,6 +274,7 @@ add_topic(struct source *src, struct rk_str name)
 	struct topic *t = connect_new(&c->arena, struct topic);
 
 	t->name = rk_arena_str(&c->arena, name);
+	flush_briefly(src); /* creating a topic can take seconds */
 	if (!connect_connector_create_topic(c, t->name.at, src->error))
 		return NULL;
 	if ((t->handle = rd_kafka_topic_new(src->producer.handle, t->name.at, NULL)) == NULL) {
@@ -554,10 +579,9 @@ step(struct source *src)
 	bool must_flush = result == CONNECT_POLL_IDLE && src->unacknowledged_bytes > 0;
 	if (must_flush)
 		await_delivery(src);
-	else if (src->unacknowledged_bytes > 0 && src->now_ms >= src->next_flush_ms)
-		flush_briefly(src);
 	else
 		rd_kafka_poll(src->producer.handle, 0);
+	connect_source_send_pending(s);
 	if (!is_healthy(src))
 		return false;
 	if (result == CONNECT_POLL_IDLE && !must_flush) {

@@ -54,6 +54,8 @@ const struct rk_json *connect_source_offset(struct connect_session *, const char
 void connect_source_put_offsets(struct connect_session *, struct connect_buffer *);
 /* Transforms, converts and sends a record. It blocks while too many are unacknowledged. */
 rk_must_use bool connect_source_emit(struct connect_session *, struct connect_record *);
+/* A plugin that waits within poll calls this, to send the emitted records. Returns when to call it again. */
+int64_t connect_source_send_pending(struct connect_session *);
 /* Declares that a restart from this offset would lose nothing once the records emitted so far are acknowledged. */
 rk_must_use bool connect_source_checkpoint(struct connect_session *, struct rk_str partition, struct rk_str offset);
 /* Waits for the emitted records, stores the checkpoints, and calls committed. The task also does this by itself. */

@@ -248,6 +248,8 @@ prepare_topic(struct connect_herder *h, struct connect_admin *admin, const char 
 	cmd_props_set(&configs, "cleanup.policy", "compact");
 	bool good = connect_admin_create(admin, &topic, &h->error)
 	    && connect_admin_check_compacted(admin, topic.name, &h->error);
+	if (!good && !h->error.retriable)
+		connect_wrap(&h->error, "Check %s.storage.topic and %s.storage.replication.factor", store, store);
 	cmd_props_free(&given);
 	cmd_props_free(&configs);
 	return good;

@@ -147,3 +147,18 @@ def test_probe(streaming, check):
     status, body = worker.call("PUT", "/connectors/other/config", pg.source("other", column_exclude_list="public.shapes.c"))
     check("an unsupported column and another plugin's slot are reported", status == 400 and all(
         text in body["message"] for text in ("2 error(s)", "public.shapes.a has the type box", "not pgoutput")), body)
+
+
+def test_setup_mistakes(start_node, port, check):
+    start_node(*QUICK_GROUPS)
+    pg = Postgres(port + 5)
+    pg.sql("CREATE ROLE reader LOGIN PASSWORD 'secret'")
+    pg.crash()
+    Path(pg.data, "pg_hba.conf").write_text("host all reader all scram-sha-256\nhost all all all trust\n")
+    pg.start("wal_level=replica")
+    Path("in.json").write_text(json.dumps(pg.source("db", name="in")))
+    worker = Worker(f"127.0.0.1:{port}", port + 2, None).start("in.json")
+    check("a wrong wal_level names the remedy", "ALTER SYSTEM" in worker.await_state("in", "FAILED")[0]["trace"])
+    check.equal("and leaves no publication", pg.rows("pg_publication"), [])
+    _, body = worker.call("PUT", "/connectors/in/config", pg.source("db", database_user="reader", database_password="secret "))
+    check("a space after the password is pointed out", "ends in a space" in body["message"], body)

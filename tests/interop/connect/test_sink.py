@@ -78,6 +78,10 @@ def test_unchanged_values(site, check):
     site.create("t")
     check.equal("a placeholder keeps the old value, and loses no new row", site.rows("t"),
                 [{"id": 1, "n": 2, "big": "kept"}, {"id": 2, "n": 3, "big": UNCHANGED}])
+    site.pg.sql("CREATE TABLE two (id int PRIMARY KEY, a text, b varchar(5))")
+    site.send("two", (1, {"a": UNCHANGED, "b": "first"}), (1, {"a": "second", "b": UNCHANGED}))
+    site.create("two")
+    check.equal("a row that its own batch creates is updated", site.rows("two"), [{"id": 1, "a": "second", "b": "first"}])
 
 
 def test_text_stays_text(site, check):

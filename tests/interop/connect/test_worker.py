@@ -272,3 +272,9 @@ def test_topics(start_node, port, check):
     worker.start()
     assert until(lambda: "more" in lines("out"))
     check.equal("a source resumes from its own offset topic", sorted(values(broker, "in-a")), ["in-a", "more"])
+
+
+def test_keyless_records_spread(start_node, port, check):
+    broker = start_broker(start_node, port, "num.partitions=4")
+    Worker(broker, port + 2, None, configs=STRINGS).start().create("a", file_source("a"))
+    check("they reach several partitions", until(lambda: append("a", "line\n") or len({r.partition for r in read_topic(broker, "a")}) > 1))
