@@ -95,7 +95,7 @@ read_column(const uint8_t *head, struct rk_str text, struct rk_arena *a)
 	if (strncmp(type.name, "time", 4) == 0 && type.modifier > 6) /* PostgreSQL's limit */
 		type.modifier = 6;
 	if (!connect_pg_codec_init(&codec, &modes, type, flags & IS_OPTIONAL,
-	    flags & AS_DEFAULT ? connect_copy(a, text) : NULL, a))
+	    flags & AS_DEFAULT ? connect_copy(a, text) : NULL, a) || codec.schema == NULL)
 		return;
 	if (connect_pg_decode(&codec, text, a, &v)) {
 		struct connect_buffer b = { 0 };
