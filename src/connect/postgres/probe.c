@@ -10,7 +10,7 @@ check_server(struct connect_pg_source *src)
 
 	if (PQserverVersion(src->catalog.conn) < 120000)
 		return connect_fail(src->error, "The connector needs PostgreSQL 12 or later");
-	return connect_pg_slot_read(src, &slot) || src->error->retriable;
+	return connect_pg_slot_read(src, &slot) || (src->error->retriable && !slot.is_on_standby);
 }
 
 /* Only geometric types and those of extensions can be unsupported. Arrays and domains have their base type. */

@@ -46,6 +46,7 @@ enum connect_pg_snapshot_mode { CONNECT_PG_INITIAL, CONNECT_PG_ALWAYS, CONNECT_P
 struct connect_pg_slot {
 	bool exists;
 	uint64_t confirmed_lsn, wal_end_lsn;
+	bool is_on_standby;
 };
 
 struct connect_pg_plan {

@@ -12,20 +12,26 @@ connect_pg_catalog(struct connect_pg_source *src)
 
 /* --- the server's history */
 
-/* A standby's timeline can change while it streams, so it counts as not known. */
+/* A standby's timeline can change while it streams, so an offset could not name its history. */
 static bool
-identify(struct connect_pg_source *src, struct connect_pg_history *now, uint32_t *timeline)
+await_primary(struct connect_pg_source *src)
+{
+	return connect_retry(src->error,
+	    "PostgreSQL is in recovery, and the connector streams only from a primary. Check database.hostname");
+}
+
+static bool
+identify(struct connect_pg_source *src, struct connect_pg_history *now)
 {
 	PGresult *id = connect_pg_query(&src->replication, "IDENTIFY_SYSTEM", NULL);
 	PGresult *standby = id == NULL ? NULL : connect_pg_query(&src->replication, "SELECT WHERE pg_is_in_recovery()", NULL);
-	bool good = standby != NULL;
+	bool good = standby != NULL && (PQntuples(standby) == 0 || await_primary(src));
 
 	if (good && (PQntuples(id) != 1 || PQnfields(id) < 2))
 		good = connect_fail(src->error, "PostgreSQL did not report its system identifier");
 	if (good) {
 		now->system_id = strtoull(PQgetvalue(id, 0, 0), NULL, 10);
-		*timeline = (uint32_t)strtoul(PQgetvalue(id, 0, 1), NULL, 10);
-		now->timeline = PQntuples(standby) == 0 ? *timeline : 0;
+		now->timeline = (uint32_t)strtoul(PQgetvalue(id, 0, 1), NULL, 10);
 	}
 	PQclear(id);
 	PQclear(standby);
@@ -58,9 +64,8 @@ check_history(struct connect_pg_source *src)
 	struct connect_pg_position *p = &src->cursor.position;
 	struct connect_pg_history then = p->history, now = then;
 	uint64_t end_lsn = UINT64_MAX;
-	uint32_t timeline = 0;
 
-	if (!identify(src, &now, &timeline))
+	if (!identify(src, &now))
 		return false;
 	if (then.rewound_id == UINT64_MAX || (then.rewound_id != 0 && then.rewound_id == now.system_id))
 		return connect_fail(src->error, "The database's WAL once ended before the stored offset. " CONNECT_PG_START_AGAIN);
@@ -69,13 +74,14 @@ check_history(struct connect_pg_source *src)
 		    "The stored offset is from the database system %" PRIu64 ", but this one is %" PRIu64
 		    ". " CONNECT_PG_START_AGAIN,
 		    then.system_id, now.system_id);
-	if (then.timeline != 0 && then.timeline != timeline && !find_timeline_end(src, timeline, then.timeline, &end_lsn))
+	if (then.timeline != 0 && then.timeline != now.timeline
+	    && !find_timeline_end(src, now.timeline, then.timeline, &end_lsn))
 		return false;
 	if (connect_pg_position_end(p) > end_lsn)
 		return connect_fail(src->error,
 		    "The database's timeline %u does not contain the stored offset (LSN " CONNECT_PG_LSN
 		    " of timeline %u). " CONNECT_PG_START_AGAIN,
-		    timeline, CONNECT_PG_LSN_PARTS(connect_pg_position_end(p)), then.timeline);
+		    now.timeline, CONNECT_PG_LSN_PARTS(connect_pg_position_end(p)), then.timeline);
 	p->history = now;
 	return true;
 }
@@ -105,15 +111,18 @@ connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot
 	    : connect_pg_query(&src->catalog,
 	        "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
 	        "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn, "
-	        "current_setting('wal_level') "
+	        "current_setting('wal_level'), pg_is_in_recovery() "
 	        "FROM (SELECT) one LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = $1",
 	        (const char *[]){ name, NULL });
-	bool good = r != NULL;
+	bool good = r != NULL, has_row = PQntuples(r) == 1, streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
 
-	*slot = (struct connect_pg_slot){ .exists = good && PQntuples(r) == 1 && *PQgetvalue(r, 0, 1) == 't' };
-	if (good && (PQntuples(r) != 1 || !connect_pg_lsn_parse(PQgetvalue(r, 0, 0), &slot->wal_end_lsn)))
+	*slot = (struct connect_pg_slot){ .exists = has_row && *PQgetvalue(r, 0, 1) == 't',
+		.is_on_standby = has_row && *PQgetvalue(r, 0, 5) == 't' };
+	if (streams && slot->is_on_standby)
+		good = await_primary(src);
+	else if (good && (!has_row || !connect_pg_lsn_parse(PQgetvalue(r, 0, 0), &slot->wal_end_lsn)))
 		good = connect_retry(src->error, "PostgreSQL did not report the end of its WAL");
-	else if (good && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY && strcmp(PQgetvalue(r, 0, 4), "logical") != 0)
+	else if (good && streams && strcmp(PQgetvalue(r, 0, 4), "logical") != 0)
 		good = connect_fail(src->error,
 		    "PostgreSQL has wal_level=%s. Run ALTER SYSTEM SET wal_level = logical, and restart it", PQgetvalue(r, 0, 4));
 	else if (slot->exists && *PQgetvalue(r, 0, 2) != 't')

@@ -77,6 +77,10 @@ connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
 	origin->time_us = src->cursor.position.time_us = host_wall_ns() / 1000;
 	origin->lsn = src->cursor.position.commit_lsn;
 	PQclear(r);
+	/* An exported snapshot ends with the connection that exported it. */
+	if (r == NULL && exported != NULL)
+		src->error->retriable |= strcmp(s->connection.sqlstate, "22023") == 0
+		    || strcmp(s->connection.sqlstate, "42704") == 0 || strcmp(s->connection.sqlstate, "55000") == 0;
 	if (r == NULL || !select_tables(src) || !lock_tables(src))
 		return connect_wrap(src->error, "Cannot start the snapshot");
 	rk_say(s->tables.count == 0 ? RK_WARN : RK_INFO, "Task %s takes a snapshot of %u tables.", src->session->id,

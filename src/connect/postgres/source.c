@@ -38,8 +38,6 @@ record_rewind(struct connect_pg_source *src, struct connect_pg_position stored)
 
 	if (!connect_pg_open_replication(src))
 		return false;
-	if (server->timeline == 0)
-		return connect_retry(src->error, "The standby has not replayed the WAL up to the stored offset yet");
 	stored.history.rewound_id = stored.history.rewound_id == 0 ? server->system_id : UINT64_MAX;
 	stored.commit_lsn = connect_pg_position_end(&stored);
 	src->cursor.position = stored;

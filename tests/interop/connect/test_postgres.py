@@ -75,10 +75,17 @@ def streaming(start_node, port):
     return pg, broker, worker
 
 
-def promote(pg):
-    """Starts a stopped server on a new timeline."""
+def start_standby(pg):
     Path(pg.data, "standby.signal").touch()
     pg.start()
+
+
+def awaits_primary(worker):
+    return until(lambda: any(t["state"] == "RUNNING" and "only from a primary" in t.get("trace", "") for t in worker.tasks("in")))
+
+
+def promote(pg):
+    """Moves a standby to a new timeline."""
     assert pg.sql("SELECT pg_promote()") == "t"
 
 
@@ -91,11 +98,15 @@ def test_lost_wal(streaming, check, how):
     pg.start()
     pg.sql("INSERT INTO t SELECT generate_series(2, 1000)")
     assert until(pg.slots_have_passed())
+    pg.crash()
+    start_standby(pg)
+    check("the old primary's return as a standby keeps the timeline", awaits_primary(worker) and worker.offsets("in")[0]["offset"]["timeline"] == 1)
     worker.stop()
     pg.crash()
     shutil.rmtree(pg.data)
     shutil.move("older", pg.data)
     if how == "promoted":
+        start_standby(pg)
         promote(pg)
     else:
         pg.start()
@@ -111,9 +122,11 @@ def test_complete_failover(streaming, check):
     worker.stop()
     pg.sql("INSERT INTO t VALUES (2)")
     pg.crash()
+    start_standby(pg)
+    check("the task waits for the promotion", awaits_primary(worker.start()))
+    check("validation reports a standby", "only from a primary" in worker.call("PUT", "/connectors/b/config", pg.source("b"))[1]["message"])
     promote(pg)
     pg.sql("INSERT INTO t VALUES (3)")
-    worker.start()
     assert until(pg.slots_have_passed()), worker.output()
     check.equal("the source goes on in the new timeline", [e["after"]["id"] for e in payloads(broker, "db.public.t")], [1, 2, 3])
     check.equal("its offset names that", worker.offsets("in")[0]["offset"]["timeline"], 2)
