@@ -1,7 +1,7 @@
 /* data.c - see data.h. */
 #include "src/connect/data/data.h"
 
-enum { CACHE_BYTES_MAX = 16 << 20, FIRST_DYNAMIC_ID = 100 };
+enum { CACHE_BYTES_MAX = 16 << 20, EXPANSION_BYTES_MAX = 64 << 20, FIRST_DYNAMIC_ID = 100 };
 
 static const struct {
 	const char *name;
@@ -292,6 +292,14 @@ void
 connect_context_init(struct connect_context *c)
 {
 	*c = (struct connect_context){ .arena = CONNECT_ARENA, .cache = CONNECT_ARENA };
+}
+
+bool
+connect_expand(size_t *expansion_bytes, size_t more, struct connect_error *e)
+{
+	*expansion_bytes += more;
+	return *expansion_bytes <= EXPANSION_BYTES_MAX
+	    || connect_fail(e, "Defaults, omitted fields, decimal scales and bit lengths add more than 64 MiB to the record");
 }
 
 static void

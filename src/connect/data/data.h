@@ -188,6 +188,8 @@ struct connect_context {
 	struct rk_arena cache;
 	struct rk_map cached;
 };
+/* Adds to a record's expansion_bytes, and fails above their limit. */
+rk_must_use bool connect_expand(size_t *expansion_bytes, size_t more, struct connect_error *);
 void connect_context_init(struct connect_context *);
 void connect_context_free(struct connect_context *);
 /* Frees the current record, and the cache if it is large. No pointer into either may be kept across this call. */

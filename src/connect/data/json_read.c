@@ -7,8 +7,8 @@
 #include "src/connect/data/number.h"
 
 /* A value can be much larger than its document: a null stands for a default, a struct has the fields that its object
- * omits, and a decimal's scale stands for zeros. The reader limits this expansion, so that no writer has to. */
-enum { DEPTH_MAX = 200, EXPANSION_BYTES_MAX = 64 << 20 };
+ * omits, and a decimal's scale stands for zeros. The reader limits this expansion for all writers. */
+enum { DEPTH_MAX = 200 };
 
 struct reader {
 	struct connect_json_options options;
@@ -22,9 +22,7 @@ struct reader {
 static bool
 expand(struct reader *r, size_t bytes)
 {
-	r->expansion_bytes += bytes;
-	return r->expansion_bytes <= EXPANSION_BYTES_MAX
-	    || connect_fail(r->error, "Defaults, omitted fields and decimal scales add more than 64 MiB to the record");
+	return connect_expand(&r->expansion_bytes, bytes, r->error);
 }
 
 static bool

@@ -12,6 +12,7 @@ struct statement {
 	const char **parameters;
 	int count;
 	uint32_t index; /* of its record in the batch */
+	bool is_rejected;
 	struct statement *if_missing; /* replaces this UPDATE if it finds no row; may be NULL */
 };
 
@@ -95,6 +96,59 @@ finish_text(struct sink *k)
 	return k->text.at;
 }
 
+/* --- transactions */
+
+static void
+add_lock(struct sink *k, int32_t partition)
+{
+	const char *topic = connect_sink_topic(k->session), *connector = k->session->connector.name;
+	uint64_t seed = rk_hash(connector, strlen(connector), (uint64_t)partition);
+	int64_t lock = (int64_t)(rk_hash(topic, strlen(topic), seed) >> 1);
+
+	if (k->lock_count == 0 || k->locks[k->lock_count - 1] != lock)
+		connect_append(&k->arena, k->locks, k->lock_count) = lock;
+}
+
+/* A frozen or unreachable predecessor can hold the locks without a limit, because no timeout of PostgreSQL applies in
+ * the middle of a pipeline. Ending its session is safe: it has committed no offset for its open transaction. */
+static bool
+evict_predecessor(struct sink *k, const char *locks)
+{
+	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !connect_sink_owns_partitions(k->session))
+		return false;
+	PGresult *r = connect_pg_query(&k->pg,
+	    "SELECT pg_terminate_backend(pid) FROM pg_catalog.pg_locks JOIN pg_catalog.pg_database d ON d.oid = database "
+	    "WHERE datname = current_database() AND locktype = 'advisory' AND objsubid = 1 AND granted "
+	    "AND (classid::bigint << 32 | objid::bigint) = ANY ($1::bigint[])",
+	    (const char *[]){ locks, NULL });
+	PQclear(r);
+	return connect_retry(k->pg.error, "An earlier task still had an open transaction. %s",
+	    r != NULL ? "Its database session was terminated" : k->pg.error->text);
+}
+
+/* The offsets are committed after this transaction, so it must be durable whatever the role's default is. */
+static bool
+begin(struct sink *k)
+{
+	qsort(k->locks, k->lock_count, sizeof *k->locks, rk_by_i64);
+	connect_buffer_clear(&k->text);
+	for (uint32_t i = 0; i < k->lock_count; i++)
+		if (i == 0 || k->locks[i] != k->locks[i - 1])
+			connect_put_format(&k->text, "%s%" PRId64, i == 0 ? "" : ",", k->locks[i]);
+	const char *locks = connect_print(&k->arena, "{%s}", finish_text(k));
+	const char *sql = connect_print(&k->arena,
+	    "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '60s'; SET LOCAL lock_timeout = '10s'; "
+	    "SELECT pg_advisory_xact_lock(id) FROM unnest('%s'::bigint[]) id; SET LOCAL lock_timeout TO DEFAULT; "
+	    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'",
+	    locks);
+	if (!ensure_connection(k))
+		return false;
+	if (connect_pg_execute(&k->pg, sql))
+		return connect_sink_owns_partitions(k->session);
+	bool has_timed_out = strcmp(k->pg.sqlstate, "55P03") == 0 || strcmp(k->pg.sqlstate, "57014") == 0;
+	return has_timed_out && evict_predecessor(k, locks);
+}
+
 /* --- tables */
 
 /* The first cell from this one on whose column is not known to exist, or the number of cells. */
@@ -146,7 +200,7 @@ plan_table(struct sink *k, const struct connect_pg_row *row, bool exists)
 			        : k->options.is_debezium ? ", or set schema.evolution=basic"
 			                                 : ", or set auto.evolve=true");
 		connect_put_format(b, "%s%s", separator, exists ? "ADD COLUMN IF NOT EXISTS " : "");
-		if (!connect_pg_put_definition(b, &k->options, &row->cells[i], i < row->key_count, &c->arena, &c->error))
+		if (!connect_pg_put_definition(b, &k->options, &row->cells[i], i < row->key_count, c))
 			return false;
 	}
 	for (uint32_t i = 0; !exists && i < row->key_count; i++) {
@@ -183,7 +237,9 @@ ensure_table(struct sink *k, struct connect_pg_row *row)
 	if (!plan_table(k, row, exists))
 		return false;
 	rk_say(RK_INFO, "Task %s runs: %s", k->session->id, finish_text(k));
-	if (connect_pg_execute(&k->pg, k->text.at))
+	/* A waiting ALTER TABLE blocks the table's readers, so it gives up after a while and is retried. */
+	const char *sql = connect_print(&k->session->context.arena, "SET LOCAL lock_timeout = '10s'; %s; COMMIT", k->text.at);
+	if (begin(k) && connect_pg_execute(&k->pg, sql))
 		return read_columns(k, row->table, &exists);
 	/* Another task may be creating the same table. */
 	e->retriable |= strcmp(k->pg.sqlstate, "23505") == 0 || strcmp(k->pg.sqlstate, "42P07") == 0
@@ -202,7 +258,7 @@ build_statement(struct sink *k, const struct connect_pg_row *row, enum connect_p
 	for (const struct connect_pg_cell *c = row->cells; c < row->cells + row->count; c++) {
 		bool is_null = c->datum.value.type == CONNECT_NULL;
 		connect_buffer_clear(&k->text);
-		if (!is_null && !connect_pg_put_value(&k->text, c->datum, k->options.is_debezium, k->pg.error))
+		if (!is_null && !connect_pg_put_value(&k->text, c->datum, k->options.is_debezium, &k->session->context))
 			return connect_wrap(k->pg.error, "Column %s", c->column);
 		if (k->text.len >= 1 << 30)
 			return connect_fail(k->pg.error, "The value of the column %s is larger than 1 GiB", c->column);
@@ -222,6 +278,7 @@ put(struct connect_session *s, const struct connect_record *r)
 	struct statement st = { .index = connect_sink_index(s) };
 	struct connect_pg_row row;
 
+	add_lock(k, r->partition);
 	if (!connect_pg_row_of(&k->options, r, &s->context.arena, &row, k->pg.error)
 	    || (row.action != CONNECT_PG_IGNORE && !ensure_table(k, &row)))
 		return false;
@@ -236,53 +293,7 @@ put(struct connect_session *s, const struct connect_record *r)
 	    || (st.if_missing != NULL && !build_statement(k, &row, CONNECT_PG_UPSERT, st.if_missing)))
 		return false;
 	connect_append(&k->arena, k->statements, k->count) = st;
-	const char *topic = connect_sink_topic(s);
-	int64_t lock = (int64_t)(rk_hash(topic, strlen(topic),
-	                             rk_hash(s->connector.name, strlen(s->connector.name), (uint64_t)r->partition))
-	    >> 1);
-	if (k->lock_count == 0 || k->locks[k->lock_count - 1] != lock)
-		connect_append(&k->arena, k->locks, k->lock_count) = lock;
 	return true;
-}
-
-/* A frozen or unreachable predecessor can hold the locks without a limit, because no timeout of PostgreSQL applies in
- * the middle of a pipeline. Ending its session is safe: it has committed no offset for its open transaction. */
-static bool
-evict_predecessor(struct sink *k, const char *locks)
-{
-	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !connect_sink_owns_partitions(k->session))
-		return false;
-	PGresult *r = connect_pg_query(&k->pg,
-	    "SELECT pg_terminate_backend(pid) FROM pg_catalog.pg_locks JOIN pg_catalog.pg_database d ON d.oid = database "
-	    "WHERE datname = current_database() AND locktype = 'advisory' AND objsubid = 1 AND granted "
-	    "AND (classid::bigint << 32 | objid::bigint) = ANY ($1::bigint[])",
-	    (const char *[]){ locks, NULL });
-	PQclear(r);
-	return connect_retry(k->pg.error, "An earlier task still had an open transaction. %s",
-	    r != NULL ? "Its database session was terminated" : k->pg.error->text);
-}
-
-/* The offsets are committed after this transaction, so it must be durable whatever the role's default is. */
-static bool
-begin(struct sink *k)
-{
-	qsort(k->locks, k->lock_count, sizeof *k->locks, rk_by_i64);
-	connect_buffer_clear(&k->text);
-	for (uint32_t i = 0; i < k->lock_count; i++)
-		if (i == 0 || k->locks[i] != k->locks[i - 1])
-			connect_put_format(&k->text, "%s%" PRId64, i == 0 ? "" : ",", k->locks[i]);
-	const char *locks = connect_print(&k->arena, "{%s}", finish_text(k));
-	const char *sql = connect_print(&k->arena,
-	    "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '60s'; SET LOCAL lock_timeout = '10s'; "
-	    "SELECT pg_advisory_xact_lock(id) FROM unnest('%s'::bigint[]) id; SET LOCAL lock_timeout TO DEFAULT; "
-	    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'",
-	    locks);
-	if (!ensure_connection(k))
-		return false;
-	if (connect_pg_execute(&k->pg, sql))
-		return connect_sink_owns_partitions(k->session);
-	bool has_timed_out = strcmp(k->pg.sqlstate, "55P03") == 0 || strcmp(k->pg.sqlstate, "57014") == 0;
-	return has_timed_out && evict_predecessor(k, locks);
 }
 
 /* Sends the statements in one pipeline. *has_missed tells whether one was replaced, and so has not run yet. */
@@ -328,17 +339,22 @@ is_data_error(const struct connect_error *e)
 
 /* Starts the batch again. It finds the records that PostgreSQL rejects, and writes the others. */
 static bool
-execute_singly(struct sink *k)
+execute_singly(struct sink *k, bool checks_deferred)
 {
-	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !begin(k) || !connect_pg_execute(&k->pg, "SAVEPOINT record"))
+	if (!connect_pg_execute(&k->pg, "ROLLBACK") || !begin(k)
+	    || (checks_deferred && !connect_pg_execute(&k->pg, "SET CONSTRAINTS ALL IMMEDIATE"))
+	    || !connect_pg_execute(&k->pg, "SAVEPOINT record"))
 		return false;
 	for (uint32_t i = 0; i < k->count; i++) {
-		struct statement *st = &k->statements[i];
-		bool has_missed, written = execute(k, st, 1, &has_missed);
+		struct statement st = k->statements[i];
+		if (st.is_rejected)
+			continue;
+		bool has_missed, written = execute(k, &st, 1, &has_missed);
 		if (written && has_missed)
-			written = execute(k, st, 1, &has_missed);
-		if (!written && (!is_data_error(k->pg.error) || !connect_sink_reject(k->session, st->index)))
+			written = execute(k, &st, 1, &has_missed);
+		if (!written && (!is_data_error(k->pg.error) || !connect_sink_reject(k->session, st.index)))
 			return false;
+		k->statements[i].is_rejected = !written;
 		if (!connect_pg_execute(&k->pg, written ? "RELEASE record; SAVEPOINT record" : "ROLLBACK TO record"))
 			return false;
 	}
@@ -354,9 +370,17 @@ execute_batch(struct sink *k)
 	memcpy(copy, k->statements, k->count * sizeof *copy);
 	do {
 		if (!execute(k, copy, k->count, &has_missed))
-			return is_data_error(k->pg.error) && execute_singly(k);
+			return is_data_error(k->pg.error) && execute_singly(k, false);
 	} while (has_missed && connect_pg_execute(&k->pg, "ROLLBACK") && begin(k));
 	return !has_missed;
+}
+
+/* Only the commit reports a violation of a deferred constraint. */
+static bool
+commit(struct sink *k)
+{
+	return connect_pg_execute(&k->pg, "COMMIT")
+	    || (is_data_error(k->pg.error) && execute_singly(k, true) && connect_pg_execute(&k->pg, "COMMIT"));
 }
 
 static bool
@@ -365,7 +389,7 @@ flush(struct connect_session *s, bool *is_durable)
 	struct sink *k = s->state;
 
 	*is_durable = true;
-	if (k->count > 0 && !(begin(k) && execute_batch(k) && connect_pg_execute(&k->pg, "COMMIT")))
+	if (k->count > 0 && !(begin(k) && execute_batch(k) && commit(k)))
 		return false;
 	rk_arena_reset(&k->arena);
 	connect_buffer_clear(&k->text);

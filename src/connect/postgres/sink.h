@@ -28,7 +28,7 @@ void connect_pg_sink_options_read(struct connect_pg_sink_options *, struct conne
 const char *connect_pg_column_type(const struct connect_schema *, bool is_debezium, struct rk_arena *);
 /* Appends PostgreSQL's text for a value that is not null. */
 rk_must_use bool connect_pg_put_value(struct connect_buffer *, struct connect_datum, bool is_debezium,
-    struct connect_error *);
+    struct connect_context *);
 /* Whether it is the placeholder for a TOASTed value that an update did not change. */
 bool connect_pg_is_unavailable(struct connect_value);
 
@@ -53,5 +53,5 @@ struct connect_pg_row connect_pg_changed_cells(const struct connect_pg_row *, st
 void connect_pg_put_statement(struct connect_buffer *, enum connect_pg_write_mode, const struct connect_pg_row *);
 /* A column's name, type, default and constraint. */
 rk_must_use bool connect_pg_put_definition(struct connect_buffer *, const struct connect_pg_sink_options *,
-    const struct connect_pg_cell *, bool is_key, struct rk_arena *, struct connect_error *);
+    const struct connect_pg_cell *, bool is_key, struct connect_context *);
 #endif

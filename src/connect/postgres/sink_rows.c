@@ -1,5 +1,6 @@
 /* sink_rows.c - turns a record into a row and its SQL. Names are always quoted, and values are always parameters. */
 #include "base/formats/escape.h"
+#include "base/set.h"
 #include "src/connect/data/text.h"
 #include "src/connect/postgres/sink.h"
 #include "src/connect/transforms/debezium.h"
@@ -57,6 +58,7 @@ set_table(const struct builder *b)
 {
 	struct connect_buffer name = { 0 };
 	const char *p = b->options->table_format;
+	bool has_empty_part = false;
 
 	while (p != NULL && *p != '\0')
 		if (p[0] == '$' && p[1] == '{')
@@ -68,12 +70,13 @@ set_table(const struct builder *b)
 		return false;
 	/* Of database.schema.table, the connection decides the database. */
 	for (uint32_t first = parts.count == 3, i = first; i < parts.count; i++) {
+		has_empty_part |= *parts.at[i] == '\0';
 		connect_put_text(&name, i > first ? "." : "");
 		connect_pg_put_name(&name, stored_name(b, parts.at[i]));
 	}
 	b->row->table = connect_buffer_finish(&name, b->arena).at;
-	return (parts.count > 0 && parts.count <= 3)
-	    || connect_fail(b->error, "The table's name must have one to three parts");
+	return (parts.count > 0 && parts.count <= 3 && !has_empty_part)
+	    || connect_fail(b->error, "The table's name must have one to three parts that are not empty");
 }
 
 /* --- the cells */
@@ -171,6 +174,21 @@ add_values(const struct builder *b, struct connect_value value)
 	    || connect_fail(b->error, "A row must have 1 to %d columns", COLUMNS_MAX);
 }
 
+/* PostgreSQL's errors for these do not show that the record is the cause. */
+static bool
+check_names(const struct builder *b)
+{
+	struct rk_set names = rk_set_make(b->arena, b->row->count);
+
+	for (const struct connect_pg_cell *c = b->row->cells; c < b->row->cells + b->row->count; c++) {
+		if (*c->column == '\0')
+			return connect_fail(b->error, "A field has an empty name. Rename it with ReplaceField");
+		if (rk_set_seen(&names, rk_str_of(c->column), 0))
+			return connect_fail(b->error, "Two fields map to the column %s. Rename one with ReplaceField", c->column);
+	}
+	return true;
+}
+
 bool
 connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_record *r, struct rk_arena *a,
     struct connect_pg_row *row, struct connect_error *e)
@@ -202,7 +220,7 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 	if (!set_table(&b) || (row->action != CONNECT_PG_TRUNCATE && !add_key(&b, event.after.value)))
 		return false;
 	row->key_count = row->count;
-	return row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value);
+	return (row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value)) && check_names(&b);
 }
 
 struct connect_pg_row
@@ -282,21 +300,21 @@ connect_pg_put_statement(struct connect_buffer *b, enum connect_pg_write_mode mo
 
 bool
 connect_pg_put_definition(struct connect_buffer *b, const struct connect_pg_sink_options *o,
-    const struct connect_pg_cell *cell, bool is_key, struct rk_arena *a, struct connect_error *e)
+    const struct connect_pg_cell *cell, bool is_key, struct connect_context *c)
 {
 	const struct connect_schema *s = cell->datum.schema;
-	const char *type = connect_pg_column_type(s, o->is_debezium, a);
+	const char *type = connect_pg_column_type(s, o->is_debezium, &c->arena);
 	struct connect_buffer text = { 0 };
 
 	if (type == NULL)
-		return connect_fail(e, "The field %s is a %s, which has no column type. Flatten the record first", cell->column,
-		    connect_type_name(s->type));
+		return connect_fail(&c->error, "The field %s is a %s, which has no column type. Flatten the record first",
+		    cell->column, connect_type_name(s->type));
 	connect_pg_put_name(b, cell->column);
 	connect_put_format(b, " %s%s", type, is_key || !s->is_optional ? " NOT NULL" : "");
 	if (s->fallback.type == CONNECT_NULL)
 		return true;
-	bool good = connect_pg_put_value(&text, (struct connect_datum){ s, s->fallback }, o->is_debezium, e);
+	bool good = connect_pg_put_value(&text, (struct connect_datum){ s, s->fallback }, o->is_debezium, c);
 	connect_put_text(b, " DEFAULT ");
-	connect_pg_put_literal(b, connect_buffer_finish(&text, a));
+	connect_pg_put_literal(b, connect_buffer_finish(&text, &c->arena));
 	return good;
 }

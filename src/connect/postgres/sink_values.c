@@ -1,4 +1,5 @@
 /* sink_values.c - Connect's schemas and values as PostgreSQL's types and text. */
+#include "base/formats/escape.h"
 #include "src/connect/data/calendar.h"
 #include "src/connect/data/number.h"
 #include "src/connect/data/text.h"
@@ -6,7 +7,7 @@
 #include "src/connect/postgres/types.h"
 #include "src/connect/transforms/debezium.h"
 
-enum form { AS_IS, DATE, TIME, TIMESTAMP, DURATION, BITS, VARIABLE_DECIMAL, POINT };
+enum form { AS_IS, DATE, TIME, TIMESTAMP, ZONED, DURATION, BITS, VARIABLE_DECIMAL, POINT };
 
 struct logical {
 	const char *name; /* after io.debezium. */
@@ -24,7 +25,7 @@ static const struct logical debezium_types[] = {
 	{ "time.Timestamp", CONNECT_INT64, "timestamp(6)", TIMESTAMP, 1000 },
 	{ "time.MicroTimestamp", CONNECT_INT64, "timestamp(6)", TIMESTAMP, 1000000 },
 	{ "time.NanoTimestamp", CONNECT_INT64, "timestamp(6)", TIMESTAMP, 1000000000 },
-	{ "time.ZonedTimestamp", CONNECT_STRING, "timestamptz(6)", AS_IS, 0 },
+	{ "time.ZonedTimestamp", CONNECT_STRING, "timestamptz(6)", ZONED, 0 },
 	{ "time.ZonedTime", CONNECT_STRING, "timetz(6)", AS_IS, 0 },
 	{ "time.MicroDuration", CONNECT_INT64, "interval", DURATION, 0 },
 	{ "time.Interval", CONNECT_STRING, "interval", AS_IS, 0 },
@@ -105,21 +106,49 @@ put_moment(struct connect_buffer *b, enum form form, int64_t n, int64_t per_seco
 		connect_put_text(b, " BC");
 }
 
+/* ISO 8601 gives a sign to years above 9999 and below 0, and its year 0 is 1 BC. PostgreSQL reads neither form. */
 static void
-put_bits(struct connect_buffer *b, struct connect_datum d)
+put_zoned(struct connect_buffer *b, struct rk_str text)
+{
+	const char *dash = text.len > 1 ? memchr(text.at + 1, '-', (size_t)text.len - 1) : NULL;
+	int32_t start = dash != NULL && text.at[0] == '+', end = dash == NULL ? 0 : (int32_t)(dash - text.at);
+	int64_t year;
+
+	if (end > 7 || !rk_str_int((struct rk_str){ text.at + start, end - start }, &year)) {
+		connect_put_str(b, text);
+		return;
+	}
+	connect_put_format(b, "%04" PRId64, year > 0 ? year : 1 - year);
+	connect_put_str(b, rk_str_from(text, end));
+	connect_put_text(b, year > 0 ? "" : " BC");
+}
+
+/* Before version 15, PostgreSQL reads each of these numbers as 32 bits. */
+static void
+put_duration(struct connect_buffer *b, int64_t us)
+{
+	connect_put_format(b, "PT%" PRId64 "H%" PRId64 "M%s%lld.%06lldS", us / 3600000000, us / 60000000 % 60,
+	    us < 0 ? "-" : "", llabs(us / 1000000 % 60), llabs(us % 1000000));
+}
+
+static bool
+put_bits(struct connect_buffer *b, struct connect_datum d, struct connect_context *c)
 {
 	struct rk_str bytes = d.value.text;
 	int64_t count = parameter_of(d.schema, "length", 1 << 20);
 
+	if (!connect_expand(&c->expansion_bytes, (size_t)count, &c->error))
+		return false;
 	if (count == 0) /* a varying string starts at its highest bit that is set */
 		for (count = 8 * (int64_t)bytes.len; count > 1 && !((uint8_t)bytes.at[(count - 1) / 8] >> (count - 1) % 8 & 1);)
 			count--;
 	for (int64_t i = rk_max(count, 1) - 1; i >= 0; i--)
 		connect_put_char(b, i / 8 < bytes.len && (uint8_t)bytes.at[i / 8] >> i % 8 & 1 ? '1' : '0');
+	return true;
 }
 
 static bool
-put_logical(struct connect_buffer *b, const struct logical *l, struct connect_datum d, struct connect_error *e)
+put_logical(struct connect_buffer *b, const struct logical *l, struct connect_datum d, struct connect_context *c)
 {
 	struct connect_datum first, second;
 	struct connect_value decimal;
@@ -130,13 +159,17 @@ put_logical(struct connect_buffer *b, const struct logical *l, struct connect_da
 		connect_put_format(b, "(%.17g,%.17g)", first.value.real, second.value.real);
 	} else if (l->form == VARIABLE_DECIMAL && first.value.type == CONNECT_BYTES && second.value.type == CONNECT_INT32
 	    && connect_decimal_from_bytes(first.value.text, (int32_t)second.value.integer, &decimal)) {
+		if (!connect_expand(&c->expansion_bytes, (size_t)llabs(decimal.scale), &c->error))
+			return false;
 		connect_put_decimal(b, decimal, true);
 	} else if (l->type == CONNECT_STRUCT || d.value.type != l->type) {
-		return connect_fail(e, "The value is not a valid %s", d.schema->name);
+		return connect_fail(&c->error, "The value is not a valid %s", d.schema->name);
 	} else if (l->form == BITS) {
-		put_bits(b, d);
+		return put_bits(b, d, c);
+	} else if (l->form == ZONED) {
+		put_zoned(b, d.value.text);
 	} else if (l->form == DURATION) {
-		connect_put_format(b, "%" PRId64 " microseconds", d.value.integer);
+		put_duration(b, d.value.integer);
 	} else {
 		put_moment(b, l->form, d.value.integer, l->per_second);
 	}
@@ -145,7 +178,7 @@ put_logical(struct connect_buffer *b, const struct logical *l, struct connect_da
 
 /* An item of an array or an hstore, in quotes. */
 static bool
-put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_error *e)
+put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_context *c)
 {
 	struct connect_buffer text = { 0 };
 
@@ -154,8 +187,8 @@ put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, str
 		return true;
 	}
 	bool good = d.value.type == CONNECT_ARRAY || d.value.type == CONNECT_MAP
-	    ? connect_fail(e, "Nested arrays and maps cannot be written to a column")
-	    : connect_pg_put_value(&text, d, is_debezium, e);
+	    ? connect_fail(&c->error, "Nested arrays and maps cannot be written to a column")
+	    : connect_pg_put_value(&text, d, is_debezium, c);
 	connect_put_char(b, '"');
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.at[i] == '"' || text.at[i] == '\\')
@@ -168,7 +201,7 @@ put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, str
 }
 
 static bool
-put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_error *e)
+put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_context *c)
 {
 	bool is_map = d.value.type == CONNECT_MAP;
 
@@ -177,7 +210,7 @@ put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium
 		bool is_key = is_map && i % 2 == 0;
 		connect_put_text(b, i == 0 ? "" : is_map && !is_key ? "=>" : ",");
 		if (!put_item(b, (struct connect_datum){ is_key ? d.schema->keys : d.schema->values, d.value.items[i] },
-		        is_debezium, e))
+		        is_debezium, c))
 			return false;
 	}
 	connect_put_text(b, is_map ? "" : "}");
@@ -185,19 +218,20 @@ put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium
 }
 
 bool
-connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_error *e)
+connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_context *c)
 {
 	const struct logical *l = logical_of(d.schema, is_debezium);
 	struct connect_value v = d.value;
 
-	if (l != NULL && l->form != AS_IS)
-		return put_logical(b, l, d, e);
-	if (v.type == CONNECT_STRUCT || (v.type == CONNECT_MAP && !is_debezium))
-		return connect_fail(e, "A %s cannot be written to a column. Flatten the record first", connect_type_name(v.type));
-	if (v.type == CONNECT_ARRAY || v.type == CONNECT_MAP)
-		return put_container(b, d, is_debezium, e);
 	if (v.type == CONNECT_STRING && v.text.len > 0 && memchr(v.text.at, 0, (size_t)v.text.len) != NULL)
-		return connect_fail(e, "PostgreSQL cannot store the character U+0000 in text");
+		return connect_fail(&c->error, "PostgreSQL cannot store the character U+0000 in text");
+	if (l != NULL && l->form != AS_IS)
+		return put_logical(b, l, d, c);
+	if (v.type == CONNECT_STRUCT || (v.type == CONNECT_MAP && !is_debezium))
+		return connect_fail(&c->error, "A %s cannot be written to a column. Flatten the record first",
+		    connect_type_name(v.type));
+	if (v.type == CONNECT_ARRAY || v.type == CONNECT_MAP)
+		return put_container(b, d, is_debezium, c);
 	if (v.type == CONNECT_DATE && d.schema->logical == CONNECT_LOGICAL_DATE) {
 		put_moment(b, DATE, connect_floor_div(v.integer, CONNECT_DAY_MS), 0);
 	} else if (v.type == CONNECT_DATE) {

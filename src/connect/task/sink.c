@@ -145,8 +145,9 @@ process(struct sink *k, rd_kafka_message_t *m)
 		return reject(k, m, "TRANSFORMATION", class_name);
 	if (r.is_dropped)
 		return true;
+	bool is_taken = connect_session_ops(s)->put(s, &r);
 	k->bytes += s->context.expansion_bytes;
-	if (!connect_session_ops(s)->put(s, &r))
+	if (!is_taken)
 		return reject(k, m, "TASK_PUT", c->plugin->name);
 	connect_session_count(s, CONNECT_METRIC_WRITTEN);
 	return true;

@@ -8,6 +8,7 @@ from connect_lib import CONFLUENT_SINK, QUICK_GROUPS, Postgres, Worker, dotted, 
 from waiting import until
 
 UNCHANGED = "__debezium_unavailable_value"
+TOLERANT = {"errors_tolerance": "all", "errors_deadletterqueue_topic_name": "dead", "errors_deadletterqueue_topic_replication_factor": 1}
 
 
 def struct(fields):
@@ -34,6 +35,9 @@ class Site:
         self.worker.create(topic, {"connector.class": CONFLUENT_SINK, "topics": topic, "connection.user": "postgres",
                                    "connection.url": f"jdbc:postgresql://127.0.0.1:{self.pg.port}/postgres", "pk.mode": "record_key",
                                    "insert.mode": "upsert", **dotted(configs)})
+
+    def create_debezium(self, topic, **configs):
+        self.worker.create(topic, self.pg.sink("postgres", topics=topic, **configs))
 
     def rows(self, topic, table=None):
         """The table once the connector has committed all records."""
@@ -101,24 +105,57 @@ def test_rejected_rows(site, check):
     site.create("t")
     site.worker.await_state("t", "FAILED")
     check("no offset passes a rejected row", all(o["offset"]["kafka_offset"] <= 1 for o in site.worker.offsets("t")))
-    site.create("t", errors_tolerance="all", errors_deadletterqueue_topic_name="dead", errors_deadletterqueue_topic_replication_factor=1)
+    site.create("t", **TOLERANT)
     site.worker.await_state("t")
     check.equal("with tolerance the others are written", [row["a"] for row in site.rows("t")], ["one", "two"])
     check.equal("the rejected ones are dead letters", sorted(p["a"] for p in payloads(site.broker, "dead")), sorted(values[1:4]))
 
 
-@pytest.mark.parametrize("statement_timeout", ["0", "5s"])
-def test_stuck_predecessor(site, check, statement_timeout):
+def test_deferred_constraint(site, check):
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY CHECK (id < 9), parent int REFERENCES t DEFERRABLE INITIALLY DEFERRED)")
+    site.send("t", (1, {"parent": 1}), (9, {"parent": 9}), (2, {"parent": 7}), (3, {"parent": 1}))
+    site.create("t", **TOLERANT)
+    check.equal("the other rows are written", [row["id"] for row in site.rows("t")], [1, 3])
+    check.equal("each rejected one is a dead letter once", sorted(p["parent"] for p in payloads(site.broker, "dead")), [7, 9])
+
+
+def test_unwritable_records(site, check):
+    bits = {"type": "bytes", "name": "io.debezium.data.Bits", "parameters": {"length": str(1 << 20)}}
+    decimal = {"type": "struct", "name": "io.debezium.data.VariableScaleDecimal",
+               "fields": [{"field": "scale", "type": "int32"}, {"field": "value", "type": "bytes"}]}
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, a text)")
+    bad = [{"a": ({"type": "array", "items": bits}, ["AA=="] * 100000)},
+           {"a": ({"type": "array", "items": decimal}, [{"scale": 100000, "value": "AQ=="}] * 20000)}, {"a": "x", "A": "y"}, {"": "x"}]
+    site.send("t", *enumerate(bad), *[(10, {"a": (bits, "AA==")})] * 300, (10, {"a": "good"}))
+    site.create_debezium("t", **TOLERANT)
+    check.equal("the other records are written", site.rows("t"), [{"id": 10, "a": "good"}])
+    check.equal("huge expansions and bad names are dead letters", len(payloads(site.broker, "dead")), len(bad))
+    check("memory stays bounded", site.worker.peak_mib() < 256, f"{site.worker.peak_mib():.0f} MiB")
+
+
+def test_extreme_times(site, check):
+    zoned, duration = ({"type": kind, "name": "io.debezium.time." + name} for kind, name in [("string", "ZonedTimestamp"), ("int64", "MicroDuration")])
+    cases = [("+10000-01-01T04:59:59.000000Z", "10000-01-01T04:59:59+00:00", 3600000000000001, "1000000:00:00.000001"),
+             ("-0043-03-15T12:00:00Z", "0044-03-15T12:00:00+00:00 BC", -3780500000, "-01:03:00.5"),
+             ("0000-01-01T00:00:00Z", "0001-01-01T00:00:00+00:00 BC", -1, "-00:00:00.000001"), ("-infinity", "-infinity", 0, "00:00:00")]
+    site.send("t", *((i, {"at": (zoned, case[0]), "took": (duration, case[2])}) for i, case in enumerate(cases)))
+    site.create_debezium("t")
+    check.equal("PostgreSQL reads them", [(row["at"], row["took"]) for row in site.rows("t")], [case[1::2] for case in cases])
+
+
+@pytest.mark.parametrize("statement_timeout, value", [("0", {"a": "y"}), ("5s", {"a": "y"}), ("0", {"added": "y"})],
+                         ids=["plain", "statement_timeout", "new_column"])
+def test_stuck_predecessor(site, check, statement_timeout, value):
     site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, a text)")
     holder = site.pg.session()
     site.pg.sql(f"ALTER ROLE postgres SET statement_timeout = '{statement_timeout}'")
     holder("BEGIN; LOCK TABLE t;")
     site.send("t", (1, {"a": "x"}))
-    site.create("t")
+    site.create("t", auto_evolve=True)
     lock = until(lambda: site.pg.sql("SELECT classid::bigint << 32 | objid::bigint FROM pg_locks WHERE locktype = 'advisory'"))
-    holder(f"COMMIT; DO $$ BEGIN PERFORM pg_advisory_lock({lock}); END $$;")
-    site.send("t", (2, {"a": "y"}))
-    check("a session that keeps the partition's lock is terminated", until(lambda: len(site.pg.rows("t")) == 2))
+    holder(f"COMMIT; DO $$ BEGIN PERFORM pg_advisory_lock({lock}); END $$; BEGIN; LOCK TABLE t IN ROW EXCLUSIVE MODE;")
+    site.send("t", (2, value))
+    check("a session that keeps the partition's lock is terminated", until(lambda: site.pg.sql("SELECT count(*) FROM t") == "2"))
 
 
 def test_inconsistent_event(site, check):
