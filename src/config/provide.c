@@ -229,8 +229,10 @@ next(struct rk_str text, int32_t *at, struct place *p)
 		if (to == NULL)
 			return false;
 		const char *colon = memchr(from, ':', (size_t)(to - from));
-		if (colon == NULL)
+		if (colon == NULL) {
+			*at = (int32_t)(to - text.at);
 			continue;
+		}
 		const char *second = memchr(colon + 1, ':', (size_t)(to - colon - 1));
 		const char *key = second != NULL ? second + 1 : colon + 1;
 		p->all = (struct rk_str){from - 2, (int32_t)(to + 1 - from + 2)};

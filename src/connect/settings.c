@@ -137,13 +137,22 @@ static void
 provide(const struct conf_providers *providers, const struct cmd_props *from, struct cmd_props *to,
     struct connect_problems *p)
 {
+	enum { RESOLVED_BYTES_MAX = 16 << 20 };
+	int64_t bytes = 0;
+
 	for (uint32_t i = 0; i < from->count; i++) {
+		if (bytes > RESOLVED_BYTES_MAX) {
+			cmd_props_set(to, from->at[i].key, from->at[i].value);
+			continue;
+		}
 		struct rk_arena a = { .limit = 64 << 20 };
 		struct conf_notes notes = { .arena = &a };
 		struct rk_str value = conf_provide(providers, rk_str_of(from->at[i].value), from->at[i].key, &notes);
 		struct rk_str why = notes.count > 0 ? notes.at[notes.count - 1].text : rk_lit("the value is too long");
 		if (value.len < 0)
 			connect_problem(p, from->at[i].key, "%.*s", why.len, why.at);
+		else if ((bytes += value.len) > RESOLVED_BYTES_MAX)
+			connect_problem(p, from->at[i].key, "The config is larger than 16 MiB after its placeholders are resolved.");
 		cmd_props_set(to, from->at[i].key, value.len < 0 ? from->at[i].value : value.at);
 		rk_arena_free(&a);
 	}

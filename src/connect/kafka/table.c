@@ -16,6 +16,7 @@ struct row {
 
 struct connect_table {
 	char *name; /* of the topic or the file; NULL: it is in memory */
+	struct rk_str ignored_prefix;
 	/* Only the thread that set is_busy uses these. */
 	struct connect_admin admin;
 	struct connect_log log; /* its topic is NULL for the other kinds */
@@ -45,7 +46,8 @@ set_row(struct connect_table *t, int32_t partition, struct connect_entry e)
 	struct row *old = find_row(t, e.key);
 	size_t value_len = (size_t)rk_max(e.value.len, 0);
 
-	if (old != NULL && old->partition == partition && old->entry.offset > e.offset)
+	if ((old != NULL && old->partition == partition && old->entry.offset > e.offset)
+	    || (t->ignored_prefix.len > 0 && rk_str_has_prefix(e.key, t->ignored_prefix)))
 		return;
 	struct row *r = rk_mem_get(sizeof *r + (size_t)e.key.len + value_len);
 	e.key.at = memcpy(r->bytes, e.key.at, (size_t)e.key.len);
@@ -189,6 +191,12 @@ connect_table_in_file(const char *path, struct connect_error *e)
 	rk_mem_put(bytes);
 	rk_arena_free(&a);
 	return t;
+}
+
+void
+connect_table_ignore(struct connect_table *t, const char *prefix)
+{
+	t->ignored_prefix = rk_str_of(prefix);
 }
 
 void

@@ -114,12 +114,16 @@ await_stopped_tasks(struct connect_call *call)
 	struct connect_worker *w = call->worker;
 	int64_t until_ms = host_clock_ms() + w->settings->shutdown_timeout_ms + 1000;
 
-	for (int32_t i = 0; i < CONNECT_TASKS_MAX && host_clock_ms() < until_ms;) {
+	for (int32_t i = 0; i < CONNECT_TASKS_MAX;) {
 		const char *state = connect_status_read(w, call->arena, connect_status_key(call->arena, call->name, i)).state;
 		if (state == NULL || strcmp(state, "RUNNING") != 0) {
 			i++;
 			continue;
 		}
+		if (host_clock_ms() >= until_ms && w->settings->exactly_once)
+			break;
+		if (host_clock_ms() >= until_ms)
+			return connect_retry(&call->error, "Task %d has not stopped yet. Try again when its status is gone", i);
 		host_sleep_ms(100);
 		if (!connect_table_sync(w->runtime.statuses, CONNECT_ADMIN_TIMEOUT_MS, &call->error))
 			return false;

@@ -1,6 +1,8 @@
 /* connector.c - see connector.h. */
 #include <ctype.h>
+#include "base/formats/escape.h"
 #include "base/formats/jaas.h"
+#include "base/formats/utf8.h"
 #include "base/set.h"
 #include "src/connect/kafka/client.h"
 #include "src/connect/task/task.h"
@@ -92,6 +94,8 @@ is_safe_login(const char *jaas)
 	struct rk_jaas j;
 	enum rk_jaas_event event;
 
+	if (*jaas == '"' || *jaas == '\'') /* the admin client would remove the quotes, and then read other options */
+		return false;
 	rk_jaas_begin(&j, rk_str_of(jaas), RK_JAAS_PROPERTY);
 	while ((event = rk_jaas_next(&j)) < RK_JAAS_END)
 		if (event == RK_JAAS_OPTION
@@ -209,12 +213,17 @@ static void
 check_name(struct connect_connector *c)
 {
 	c->name = cmd_props_get(&c->props, "name");
-	for (const char *p = c->name; *p != '\0'; p++)
-		if ((uint8_t)*p < ' ' || *p == 0x7f || p - c->name >= CONNECT_NAME_MAX) {
-			connect_problem(&c->problems, "name", "A name must have at most %d bytes, and no control characters.",
-			    CONNECT_NAME_MAX);
-			return;
-		}
+	struct rk_str rest = rk_str_of(c->name);
+	bool is_valid = rest.len <= CONNECT_NAME_MAX;
+	while (is_valid && rest.len > 0) {
+		uint32_t code;
+		int32_t len = rk_utf8_decode(rest, &code);
+		is_valid = len > 0 && code >= ' ' && code != 0x7f;
+		rest = rk_str_from(rest, len);
+	}
+	if (!is_valid)
+		connect_problem(&c->problems, "name", "A name must have at most %d bytes of UTF-8, and no control characters.",
+		    CONNECT_NAME_MAX);
 }
 
 /* --- secrets. A message may quote a value, but what a provider supplied is a secret. */

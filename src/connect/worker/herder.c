@@ -353,6 +353,7 @@ connect_worker_init(struct connect_worker *w, struct connect_error *e)
 		    : tables[i] != &w->runtime.offsets
 		    ? connect_table_in_memory()
 		    : connect_table_in_file(connect_config_text(&config, "offset.storage.file.filename"), e);
+	connect_table_ignore(w->configs, "task-"); /* only Java reads the task configs, and nothing deletes them */
 	rk_arena_free(&a);
 	return w->runtime.offsets != NULL;
 }

@@ -83,6 +83,36 @@ def test_request_limits(start_node, port, check):
     check("memory stays bounded", worker.peak_mib() < 400, worker.peak_mib())
 
 
+def test_placeholder_limits(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None, configs=PROVIDER).start()
+    append("values", "big=" + "x" * 900000 + "\n")
+    status, body = worker.call("PUT", "/connectors/c/config", file_source("a") | {f"k{n}": "${file:values:big}" for n in range(1900)})
+    check("a config that resolves to gigabytes is refused", status == 400 and "larger than 16 MiB" in body["message"])
+    check("memory stays bounded", worker.peak_mib() < 200, worker.peak_mib())
+    before = worker.cpu_seconds()
+    worker.create("c", file_source("a") | {"k": "${" * 500000 + "}"})
+    check("the search for placeholders is linear", worker.cpu_seconds() - before < 2, worker.cpu_seconds() - before)
+
+
+def test_task_configs_are_not_kept(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None).start()
+    for name in "abc":
+        config = {"connector.class": FILE_SINK, "file": "out", "topics": "t", "tasks.max": 200, "padding": "x" * 500000}
+        assert worker.call("POST", "/connectors", {"name": name, "config": config, "initial_state": "PAUSED"})[0] == 201
+        worker.await_state(name, "PAUSED", 200)
+        worker.call("DELETE", f"/connectors/{name}")
+    check("memory does not grow with them", worker.peak_mib() < 100, worker.peak_mib())
+
+
+def test_disguised_values(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None).start()
+    login = """"M required keyTab='other.keytab' principal='p'; //" required; //\""""
+    status, body = worker.call("PUT", "/connectors/c/config", file_source("a") | {"admin.override.sasl.jaas.config": login})
+    check("quotes do not hide a key tab", status == 400 and "must not name files" in body["message"], body)
+    check.equal("a name must be UTF-8", [worker.call("PUT", f"/connectors/caf{end}/config", file_source("a"))[0] for end in ("%E9", "%C3%A9")],
+                [400, 201])
+
+
 def test_admin_listeners(start_node, port, check):
     worker = Worker(start_broker(start_node, port), port + 2, None, configs={"admin.listeners": ""}).start()
     check.equal("an empty list disables /admin", worker.call("GET", "/admin/loggers")[0], 404)

@@ -78,6 +78,25 @@ def test_lease_in_rebalance(start_node, port, check):
     check("the task ends after rebalance.timeout.ms", until(lambda: "Stopped task out-0" in slow.output()))
 
 
+def test_reset_before_the_task_stops(start_node, port, check):
+    """The owner is frozen, but still a member. Its last commit would undo the reset."""
+    broker = start_broker(start_node, port)
+    configs = STRINGS | {"session.timeout.ms": 300000, "rebalance.timeout.ms": 300000, "heartbeat.interval.ms": 300}
+    owner = Worker(broker, port + 2, configs=configs).start()
+    append("a", "one\n")
+    owner.create("a", file_source("a"))
+    other = Worker(broker, port + 3, configs=configs | {"task.shutdown.graceful.timeout.ms": 100}).start()
+    assert until(lambda: "Joined generation" in other.output() and other.offsets("a"))
+    assert other.await_state("a")[0]["worker_id"].endswith(str(owner.port))
+    owner.process.send_signal(signal.SIGSTOP)
+    assert other.call("PUT", "/connectors/a/stop")[0] == 204
+    status, body = other.call("DELETE", "/connectors/a/offsets")
+    check("the reset is refused", status == 500 and "has not stopped" in body["message"], body)
+    owner.process.send_signal(signal.SIGCONT)
+    assert until(lambda: other.tasks("a") == [])
+    check.equal("it succeeds once the task has stopped", (other.call("DELETE", "/connectors/a/offsets")[0], other.offsets("a")), (200, []))
+
+
 def test_health_after_expulsion(start_node, port, check):
     broker = start_broker(start_node, port, "group.max.size=1")
     first = Worker(broker, port + 2, configs=QUICK).start()
