@@ -90,7 +90,7 @@ resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid,
 			continue;
 		}
 		PGresult *r = connect_pg_query(pg,
-		    "SELECT typname, typtype, typbasetype, typtypmod, CASE typcategory WHEN 'A' THEN "
+		    "SELECT typname, typtype, typbasetype, typtypmod, CASE typinput WHEN 'array_in'::regproc THEN "
 		    "typelem ELSE 0 END, (SELECT string_agg(enumlabel, ',' ORDER BY enumsortorder) FROM pg_catalog.pg_enum "
 		    "WHERE enumtypid = t.oid) FROM pg_catalog.pg_type t WHERE oid = $1",
 		    (const char *[]){ connect_print(a, "%u", oid), NULL });
@@ -136,7 +136,7 @@ static struct attribute
 attribute_at(const PGresult *r, int row, struct rk_arena *a)
 {
 	return (struct attribute){ { connect_print(a, "%s", PQgetvalue(r, row, 0)), oid_at(r, row, 1),
-	    atoi(PQgetvalue(r, row, 2)), false },
+	    atoi(PQgetvalue(r, row, 2)), false, false },
 		*PQgetvalue(r, row, 3) == 't', PQgetisnull(r, row, 4) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, 4)),
 		atoi(PQgetvalue(r, row, 5)) };
 }
@@ -151,6 +151,17 @@ names_primary_key(const struct connect_pg_message *relation)
 	return false;
 }
 
+/* The catalog's column in this place has the same type and a name that the message does not know. */
+static bool
+is_renamed(const struct connect_pg_message *relation, uint32_t index, const PGresult *r)
+{
+	bool is = (int)index < PQntuples(r) && oid_at(r, (int)index, 1) == relation->attributes[index].type;
+
+	for (uint32_t i = 0; is && i < relation->count; i++)
+		is = strcmp(relation->attributes[i].name, PQgetvalue(r, (int)index, 0)) != 0;
+	return is;
+}
+
 /* The catalog may be newer than the message, so the message's key wins. */
 static struct attribute
 attribute_of(const struct connect_pg_message *relation, uint32_t index, const PGresult *r, struct rk_arena *a)
@@ -163,11 +174,14 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 		if (strcmp(PQgetvalue(r, row, 0), wire.name) == 0)
 			at = attribute_at(r, row, a);
 	}
+	if (at.wire.name == NULL && is_renamed(relation, index, r))
+		at = attribute_at(r, (int)index, a);
 	if (wire.is_identity && at.key_position == 0 && (relation->identity == 'd' || PQntuples(r) == 0)
 	    && relation->identity != 'f')
 		at = (struct attribute){ .default_expression = at.default_expression, .key_position = INT16_MAX + (int32_t)index };
 	if (!wire.is_identity && at.key_position != 0 && names_primary_key(relation))
 		at.key_position = 0;
+	at.is_optional |= wire.has_nulls;
 	at.wire = wire;
 	at.wire.name = connect_print(a, "%s", wire.name);
 	return at;

@@ -139,6 +139,7 @@ source_value(struct connect_pg_source *src, struct rk_str schema, struct rk_str 
 struct image {
 	struct connect_pg_tuple tuple;
 	struct connect_value key, row; /* both are null if the change has no such tuple */
+	bool lacks_key;                /* the replica identity does not have all key columns */
 };
 
 static bool
@@ -183,19 +184,26 @@ emit(struct connect_pg_source *src, struct rk_str topic, struct connect_datum ke
 	return connect_source_emit(src->session, &r);
 }
 
-/* The other key of a key change, if there is one; the context; and the unchanged columns that look like nulls. */
+/* The other key of a key change, if there is one; the context; and the marks of values that PostgreSQL did not send. */
 static struct headers
 event_headers(struct connect_pg_source *src, const struct connect_pg_table *t, const struct connect_header *other_key,
-    struct connect_pg_tuple after)
+    bool lacks_key, struct connect_pg_tuple after)
 {
 	struct connect_datum yes = { connect_schema_primitive(CONNECT_BOOLEAN, false), connect_integer(CONNECT_BOOLEAN, 1) };
 	struct rk_arena *a = &src->session->context.arena;
-	struct headers all = { rk_arena_raw(a, (1 + rk_countof(src->events.headers) + after.count) * sizeof *all.at), 0 };
+	struct headers all = { rk_arena_raw(a, (2 + rk_countof(src->events.headers) + after.count) * sizeof *all.at), 0 };
 
 	if (other_key != NULL)
 		all.at[all.count++] = *other_key;
 	for (uint32_t i = 0; src->options.has_headers && i < rk_countof(src->events.headers); i++)
 		all.at[all.count++] = src->events.headers[i];
+	if (lacks_key) {
+		all.at[all.count++] = (struct connect_header){ rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), yes };
+		rk_say_limited(&src->events.log_limit, host_clock_ms(), RK_WARN,
+		    "Task %s: a delete in %s.%s has a wrong key, because the replica identity lacks a key column. Set REPLICA "
+		    "IDENTITY FULL on the table.",
+		    src->session->id, t->schema.at, t->name.at);
+	}
 	for (uint32_t i = 0; i < after.count; i++) {
 		const struct connect_pg_column *c = &t->columns[i];
 		if (after.values[i].len != CONNECT_PG_UNCHANGED || c->field < 0)
@@ -225,13 +233,12 @@ emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char
 
 	if (strchr(src->options.skipped, op) != NULL)
 		return true;
-	struct headers headers = event_headers(src, t, other_key, after.tuple);
+	struct headers headers = event_headers(src, t, other_key, op == 'd' && before.lacks_key, after.tuple);
 	if (!emit(src, t->topic, key, value, headers))
 		return false;
 	return op != 'd' || !src->options.has_tombstones || emit(src, t->topic, key, (struct connect_datum){ 0 }, headers);
 }
 
-/* An old tuple that lacks a key column cannot show that the key changed. */
 static bool
 has_old_key(const struct connect_pg_table *t, const struct connect_pg_message *m)
 {
@@ -253,7 +260,8 @@ connect_pg_emit_change(struct connect_pg_source *src, const struct connect_pg_ta
 			m->new.values[i] = m->old.values[i];
 	if (!decode_tuple(src, t, m->old, &old) || !decode_tuple(src, t, m->new, &new))
 		return false;
-	if (op == 'u' && has_old_key(t, m) && !connect_value_equal(old.key, new.key))
+	old.lacks_key = t->key != NULL && !has_old_key(t, m);
+	if (op == 'u' && !old.lacks_key && !connect_value_equal(old.key, new.key))
 		return emit_event(src, t, 'd', old, none,
 		           &(struct connect_header){ rk_lit("__debezium.newkey"), { t->key, new.key } })
 		    && emit_event(src, t, 'c', none, new,

@@ -17,6 +17,7 @@ struct connect_pg_attribute {
 	uint32_t type;
 	int32_t modifier;
 	bool is_identity; /* part of the replica identity */
+	bool has_nulls;   /* not in the message: the caller sets it if a row has shown one */
 };
 
 struct connect_pg_message {

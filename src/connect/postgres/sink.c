@@ -369,8 +369,10 @@ execute_batch(struct sink *k)
 
 	memcpy(copy, k->statements, k->count * sizeof *copy);
 	do {
-		if (!execute(k, copy, k->count, &has_missed))
-			return is_data_error(k->pg.error) && execute_singly(k, false);
+		if (execute(k, copy, k->count, &has_missed))
+			continue;
+		bool has_pending_checks = strcmp(k->pg.sqlstate, "55006") == 0; /* they prevent a TRUNCATE */
+		return (has_pending_checks || is_data_error(k->pg.error)) && execute_singly(k, has_pending_checks);
 	} while (has_missed && connect_pg_execute(&k->pg, "ROLLBACK") && begin(k));
 	return !has_missed;
 }

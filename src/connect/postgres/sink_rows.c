@@ -88,6 +88,17 @@ add_cell(const struct builder *b, const char *name, struct connect_datum d)
 }
 
 static bool
+has_header(const struct builder *b, struct rk_str prefix, struct rk_str rest)
+{
+	for (uint32_t i = 0; i < b->record->header_count; i++) {
+		struct rk_str name = b->record->headers[i].name;
+		if (rk_str_has_prefix(name, prefix) && rk_str_eq(rk_str_from(name, prefix.len), rest))
+			return true;
+	}
+	return false;
+}
+
+static bool
 add_key_fields(const struct builder *b, struct connect_value from)
 {
 	struct connect_list names = b->options->key_fields;
@@ -120,6 +131,9 @@ add_key(const struct builder *b, struct connect_value value)
 		return true;
 	if (r->key.schema == NULL || r->key.value.type == CONNECT_NULL)
 		return connect_fail(b->error, "The key mode is record_key, but the record has no key, or its key has no schema");
+	if (has_header(b, rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), rk_lit("")))
+		return connect_fail(b->error,
+		    "The source did not know the deleted row's key. Set REPLICA IDENTITY FULL on the source's table");
 	if (r->key.value.type == CONNECT_STRUCT)
 		return add_key_fields(b, r->key.value);
 	if (o->key_fields.count != 1)
@@ -139,19 +153,6 @@ is_listed(const struct builder *b, struct connect_list list, struct rk_str field
 }
 
 static bool
-is_unchanged(const struct builder *b, struct rk_str field, struct connect_value v)
-{
-	struct rk_str prefix = rk_lit(CONNECT_UNCHANGED_HEADER);
-
-	for (uint32_t i = 0; i < b->record->header_count; i++) {
-		struct rk_str name = b->record->headers[i].name;
-		if (rk_str_has_prefix(name, prefix) && rk_str_eq(rk_str_from(name, prefix.len), field))
-			return true;
-	}
-	return connect_pg_is_unavailable(v);
-}
-
-static bool
 add_values(const struct builder *b, struct connect_value value)
 {
 	const struct connect_pg_sink_options *o = b->options;
@@ -164,7 +165,8 @@ add_values(const struct builder *b, struct connect_value value)
 		add_cell(b, f->name.at,
 		    (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults || !f->schema->is_optional) });
 		struct connect_pg_cell *cell = &row->cells[row->count - 1];
-		cell->is_unchanged = o->mode != CONNECT_PG_INSERT && is_unchanged(b, f->name, cell->datum.value);
+		cell->is_unchanged = o->mode != CONNECT_PG_INSERT
+		    && (has_header(b, rk_lit(CONNECT_UNCHANGED_HEADER), f->name) || connect_pg_is_unavailable(cell->datum.value));
 		bool is_key = false;
 		for (uint32_t k = 0; k < row->key_count; k++)
 			is_key |= strcmp(row->cells[k].column, cell->column) == 0;

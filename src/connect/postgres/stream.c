@@ -55,13 +55,35 @@ store_relation(struct connect_pg_source *src, const struct connect_pg_message *m
 }
 
 static bool
-load_table(struct connect_pg_source *src, struct relation *r)
+is_null_in(const struct connect_pg_message *change, uint32_t column)
+{
+	return (column < change->new.count && change->new.values[column].len == RK_STR_NULL.len)
+	    || (column < change->old.count && !change->flag && change->old.values[column].len == RK_STR_NULL.len);
+}
+
+/* The catalog can be older or newer than a change, so a column that it calls NOT NULL may have nulls. */
+static bool
+fits(const struct connect_pg_table *t, const struct connect_pg_message *change)
+{
+	for (uint32_t i = 0; i < t->count; i++)
+		if (is_null_in(change, i) && t->columns[i].codec.schema != NULL && !t->columns[i].codec.schema->is_optional)
+			return false;
+	return true;
+}
+
+static bool
+load_table(struct connect_pg_source *src, struct relation *r, const struct connect_pg_message *change)
 {
 	struct connect_pg_message m;
 
+	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
+	for (uint32_t i = 0; i < m.count; i++) {
+		const struct connect_schema *before = r->table == NULL ? NULL : r->table->columns[i].codec.schema;
+		m.attributes[i].has_nulls = is_null_in(change, i) || (before != NULL && before->is_optional);
+	}
+	evict_table(src, r);
 	for (struct rk_node *n = NULL; src->table_bytes > TABLE_BYTES_MAX && (n = rk_map_walk(&src->relations, n)) != NULL;)
 		evict_table(src, rk_of(n, struct relation, node));
-	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
 	if (connect_pg_catalog(src) == NULL
 	    || (r->table = connect_pg_table_load(src, &src->catalog,
 	            &(struct connect_pg_table_name){ r->oid, m.schema, m.name, NULL }, &m))
@@ -81,7 +103,7 @@ emit_for(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_me
 	if (r == NULL)
 		return connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
 	return !r->is_captured
-	    || ((r->table != NULL || load_table(src, r))
+	    || (((r->table != NULL && fits(r->table, m)) || load_table(src, r, m))
 	        && connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single));
 }
 

@@ -302,6 +302,11 @@ decode_interval(const struct connect_pg_codec *c, struct rk_str text, struct rk_
 {
 	struct connect_pg_interval i;
 
+	if (rk_str_is(text, "infinity") || rk_str_is(text, "-infinity")) { /* from PostgreSQL 17 */
+		*v = c->modes->interval_strings ? connect_string(text)
+		                                : connect_integer(CONNECT_INT64, *text.at == '-' ? INT64_MIN : INT64_MAX);
+		return true;
+	}
 	if (!connect_pg_interval_parse(text, &i))
 		return false;
 	if (c->modes->interval_strings) {
@@ -563,21 +568,24 @@ connect_pg_decode(const struct connect_pg_codec *c, struct rk_str text, struct r
 static struct rk_str
 default_text(const struct connect_pg_codec *c, const char *expression, struct rk_arena *a)
 {
-	const char *word = expression + (*expression == '('), *first = strchr(expression, '\''),
-	           *last = strrchr(expression, '\'');
+	const char *word = expression + (*expression == '('), *p = expression + strspn(expression, "(B");
 	size_t len = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
 
-	if (connect_after_prefix(expression, "NULL::") != NULL)
-		return RK_STR_NULL;
 	if ((len > 0 && word[len] == '(') || connect_after_prefix(expression, "CURRENT_") != NULL
 	    || connect_after_prefix(expression, "LOCALTIME") != NULL)
 		return rk_str_of(c->mapping->empty);
-	if (last == first)
-		return rk_arena_str(a, rk_str_of(expression));
+	if (strchr(expression, '\'') == NULL) {
+		bool is_constant = (*expression >= '0' && *expression <= '9') || strcmp(expression, "true") == 0
+		    || strcmp(expression, "false") == 0;
+		return is_constant ? rk_arena_str(a, rk_str_of(expression)) : RK_STR_NULL;
+	}
+	if (*p != '\'')
+		return RK_STR_NULL;
 	struct connect_buffer literal = { 0 };
-	for (const char *p = first + 1; p < last; p += p[0] == '\'' && p[1] == '\'' ? 2 : 1)
+	for (p++; *p != '\0' && (*p != '\'' || *++p == '\''); p++)
 		connect_put_char(&literal, *p);
-	return connect_buffer_finish(&literal, a);
+	struct rk_str text = connect_buffer_finish(&literal, a);
+	return strpbrk(p, "'+-*/<>=~!@#%^&|?") == NULL ? text : RK_STR_NULL; /* only casts may follow */
 }
 
 static const struct connect_pg_mapping *

@@ -142,6 +142,61 @@ def test_newer_catalog(streaming, check):
                 [{"id": 1}] * 3 + [{"id": 2, "n": 7}])
 
 
+def test_renamed_key_column(streaming, check):
+    pg, broker, worker = streaming
+    worker.stop()
+    pg.sql("""CREATE TABLE u (a int, b int, PRIMARY KEY (a, b)); ALTER TABLE u REPLICA IDENTITY FULL; INSERT INTO u VALUES (1, 2);
+              ALTER TABLE u RENAME b TO c; ALTER TABLE u ADD d int; DELETE FROM u""")
+    worker.start()
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("an earlier change keeps its whole key", [json.loads(r.key)["payload"] for r in read_topic(broker, "db.public.u")],
+                [{"a": 1, "b": 2}] + [{"a": 1, "c": 2}] * 2)
+
+
+def test_older_catalog(streaming, check):
+    """PostgreSQL sends no new description of the table when a domain changes."""
+    pg, broker, worker = streaming
+    pg.sql("CREATE DOMAIN d AS int NOT NULL; CREATE TABLE u (a d, b d); INSERT INTO u VALUES (1, 2)")
+    assert until(pg.slots_have_passed()), worker.output()
+    pg.sql("ALTER DOMAIN d DROP NOT NULL; INSERT INTO u VALUES (NULL, 3), (4, NULL)")
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("a NULL stays null", [list(e["after"].values()) for e in payloads(broker, "db.public.u")], [[1, 2], [None, 3], [4, None]])
+
+
+def test_odd_columns(streaming, check):
+    pg, broker, worker = streaming
+    pg.sql("""CREATE SEQUENCE s; CREATE TABLE u (v int2vector, a uuid DEFAULT (current_setting('x.y', true)::json ->> 'sub')::uuid,
+                  b text DEFAULT 'n-' || nextval('s'), c text DEFAULT SESSION_USER, d bool DEFAULT 1 < 2, e varchar DEFAULT 'it''s - ok', f int DEFAULT -1);
+              INSERT INTO u VALUES ('1 2', NULL, NULL, NULL, NULL, NULL, NULL)""")
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("only constants are defaults, and a vector is left out", payloads(broker, "db.public.u")[0]["after"],
+                dict.fromkeys("abcd") | {"e": "it's - ok", "f": -1})
+
+
+def test_incomplete_key(streaming, check):
+    pg, _, worker = streaming
+    pg.sql("""CREATE DATABASE copy; CREATE TABLE u (id int PRIMARY KEY, n int NOT NULL UNIQUE);
+              ALTER TABLE u REPLICA IDENTITY USING INDEX u_n_key; INSERT INTO u VALUES (0, 1), (7, 2)""")
+    assert until(pg.slots_have_passed()), worker.output()
+    worker.create("out", pg.sink("copy", topics="db.public.u"))
+    assert until(lambda: pg.rows("db_public_u", "copy"))
+    pg.sql("DELETE FROM u WHERE id = 7")
+    check("the sink rejects the delete", "REPLICA IDENTITY FULL" in worker.await_state("out", "FAILED")[0]["trace"])
+    check.equal("no other row is deleted", len(pg.rows("db_public_u", "copy")), 2)
+
+
+def test_truncate_with_deferred_constraint(streaming, check):
+    pg, _, worker = streaming
+    pg.sql("CREATE DATABASE copy")
+    pg.sql("CREATE TABLE db_public_t (id int PRIMARY KEY REFERENCES db_public_t DEFERRABLE INITIALLY DEFERRED, n int)", "copy")
+    worker.create("in", pg.source("db", skipped_operations="none"))
+    assert until(lambda: worker.output().count("streams from") == 2)
+    pg.sql("TRUNCATE t; INSERT INTO t VALUES (2)")
+    assert until(pg.slots_have_passed()), worker.output()
+    worker.create("out", pg.sink("copy", topics="db.public.t", truncate_enabled=True))
+    check("the copy follows", until(lambda: pg.rows("db_public_t", "copy") == pg.rows("t")), worker.tasks("out"))
+
+
 def test_snapshot_always(streaming, check):
     pg, broker, worker = streaming
     worker.call("PUT", "/connectors/in/pause")
