@@ -346,6 +346,16 @@ connect_put_member_int(struct connect_buffer *b, const char *name, int64_t value
 	connect_put_int(b, value);
 }
 
+static int32_t
+line_of(struct rk_str text, int32_t pos)
+{
+	int32_t line = 1;
+
+	for (int32_t i = 0; i < pos && i < text.len; i++)
+		line += text.at[i] == '\n';
+	return line;
+}
+
 const struct rk_json *
 connect_json_parse(struct rk_arena *a, struct rk_str text, struct connect_error *e)
 {
@@ -359,7 +369,7 @@ connect_json_parse(struct rk_arena *a, struct rk_str text, struct connect_error 
 	if (a->over)
 		connect_fail(e, "The JSON document has too many values: they need more than 256 MiB of memory");
 	else if (j == NULL)
-		connect_fail(e, "Invalid JSON at byte %d: %s", pos, why);
+		connect_fail(e, "Invalid JSON in line %d, at byte %d: %s", line_of(text, pos), pos, why);
 	a->over = false;
 	return j;
 }

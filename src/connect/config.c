@@ -1,6 +1,7 @@
 /* config.c - see config.h. */
 #include "src/connect/config.h"
 #include <strings.h>
+#include "base/formats/text.h"
 
 void
 connect_problem(struct connect_problems *p, const char *key, const char *fmt, ...)
@@ -204,6 +205,32 @@ connect_config_check(const struct connect_config *c, struct connect_problems *p)
 	return p->count + p->omitted == before;
 }
 
+void
+connect_config_warn_of_typos(const struct connect_config *tables, uint32_t count, const char *label)
+{
+	enum { EDITS_MAX = 2, SHORT_NAME = 8 };
+
+	for (const struct cmd_prop *p = tables->props->at; p < tables->props->at + tables->props->count; p++) {
+		const char *prefix = NULL, *nearest = NULL;
+		uint32_t least = EDITS_MAX + 1;
+		for (const struct connect_config *c = tables; c < tables + count; c++) {
+			const char *name = connect_after_prefix(p->key, c->prefix);
+			for (const struct connect_key *k = c->keys; name != NULL && k != NULL && k->name != NULL; k++) {
+				if (llabs((long long)strlen(name) - (long long)strlen(k->name)) > EDITS_MAX)
+					continue;
+				uint32_t edits = rk_text_apart(name, k->name);
+				if (edits < least && (edits < EDITS_MAX || strlen(name) > SHORT_NAME)) {
+					least = edits;
+					prefix = c->prefix;
+					nearest = k->name;
+				}
+			}
+		}
+		if (nearest != NULL && least > 0)
+			rk_say(RK_WARN, "%s: the key %s has no effect. Did you mean %s%s?", label, p->key, prefix, nearest);
+	}
+}
+
 /* --- properties */
 
 void
@@ -297,6 +324,17 @@ connect_plugin_find(const char *name, uint32_t kinds)
 			by_alias = plugins[i];
 	}
 	return by_alias;
+}
+
+const char *
+connect_plugin_names(struct rk_arena *a, uint32_t kinds)
+{
+	struct connect_buffer b = { 0 };
+
+	for (uint32_t i = 0; i < plugin_count; i++)
+		if (kinds & 1u << plugins[i]->kind)
+			connect_put_format(&b, "%s%s", b.len == 0 ? "" : ", ", plugins[i]->name);
+	return connect_buffer_finish(&b, a).at;
 }
 
 const char *

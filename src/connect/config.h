@@ -56,6 +56,8 @@ struct connect_config {
 
 /* Checks all values against the table, and returns true if that added no problem. */
 bool connect_config_check(const struct connect_config *, struct connect_problems *);
+/* Logs the properties that are in none of the tables, but look like a misspelled key. All have the same properties. */
+void connect_config_warn_of_typos(const struct connect_config *, uint32_t count, const char *label);
 /* Adds Kafka's "Invalid value" message for a key, and returns false. */
 bool connect_config_invalid(const struct connect_config *, struct connect_problems *, const char *name, const char *fmt,
     ...) rk_format(4, 5);
@@ -104,6 +106,7 @@ const struct connect_plugin *connect_plugin_at(uint32_t index); /* NULL: past th
 /* By the full name, the simple name, or the simple name without "Connector", "Converter" and so on. kinds has a bit for
  * each acceptable kind. NULL: there is none. */
 const struct connect_plugin *connect_plugin_find(const char *name, uint32_t kinds);
+const char *connect_plugin_names(struct rk_arena *, uint32_t kinds); /* with commas */
 const char *connect_plugin_version(const struct connect_plugin *);
 #define CONNECT_CONNECTORS (1u << CONNECT_SOURCE | 1u << CONNECT_SINK)
 #endif

@@ -71,6 +71,20 @@ check_client_configs(struct connect_problems *problems)
 	}
 }
 
+static void
+warn_of_typos(const char *path)
+{
+	struct connect_config tables[] = { connect_settings_config(&settings, &arena),
+		{ &settings.props, "key.converter.", NULL, NULL }, { &settings.props, "value.converter.", NULL, NULL } };
+
+	for (uint32_t i = 1; i < rk_countof(tables); i++) {
+		const char *name = connect_config_text(tables, i == 1 ? "key.converter" : "value.converter");
+		const struct connect_plugin *converter = connect_plugin_find(name, 1u << CONNECT_CONVERTER);
+		tables[i].keys = converter == NULL ? NULL : converter->keys;
+	}
+	connect_config_warn_of_typos(tables, rk_countof(tables), path);
+}
+
 /* --- connector files */
 
 /* A file has properties, a JSON object of them, or the body of a request that creates a connector. */
@@ -124,6 +138,8 @@ can_run(const char *label, const struct cmd_props *props, bool only_checks)
 		connect_connector_probe(&c);
 	print_problems(only_checks ? stdout : stderr, label, &c.problems);
 	bool good = c.problems.count == 0;
+	if (only_checks || !good) /* otherwise its task does this */
+		connect_connector_warn(&c, label);
 	connect_connector_close(&c);
 	return good;
 }
@@ -269,6 +285,7 @@ run(int argc, char **argv)
 		return fail(connect_print(&arena, "%s: %s", argv[at], problems.at[0].text));
 	check_client_configs(&problems);
 	register_plugins(&problems);
+	warn_of_typos(argv[at]);
 	print_problems(only_checks ? stdout : stderr, argv[at], &problems);
 	if (problems.count > 0 && !only_checks)
 		return 1;

@@ -199,6 +199,19 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		    "PropertyFileLoginModule.");
 }
 
+/* These keys protect the worker, so a misspelled one must not be ignored. */
+static void
+check_own_keys(const struct cmd_props *props, struct connect_problems *p)
+{
+	for (uint32_t i = 0; i < props->count; i++) {
+		const struct connect_key *k = connect_worker_keys;
+		while (k->name != NULL && strcmp(k->name, props->at[i].key) != 0)
+			k++;
+		if (k->name == NULL && connect_after_prefix(props->at[i].key, "rookery.") != NULL)
+			connect_problem(p, props->at[i].key, "%s is not a key of the worker. Correct or remove it.", props->at[i].key);
+	}
+}
+
 static void
 unset_invalid(struct cmd_props *props, const struct connect_problems *p)
 {
@@ -233,6 +246,7 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 	if (!connect_config_check(&c, p))
 		unset_invalid(&s->props, p);
 	check_mode(s, &c, mode, p);
+	check_own_keys(&s->props, p);
 	s->group_id = connect_config_text(&c, "group.id");
 	s->tracks_topics = connect_config_true(&c, "topic.tracking.enable");
 	s->flush_interval_ms = rk_min(connect_config_int(&c, "offset.flush.interval.ms"), INT32_MAX);

@@ -13,6 +13,7 @@ from cluster import ROOKERY
 
 STATUSES = {
     "sink": {"status": {"type": "sink", "connector": {"state": "PAUSED", "worker_id": "b:1"}, "tasks": []}},
+    "stuck": {"status": {"type": "sink", "connector": {"state": "RUNNING"}, "tasks": [{"id": 0, "state": "RUNNING", "trace": "Retrying"}]}},
     "orders": {"status": {"type": "source", "connector": {"state": "RUNNING", "worker_id": "a:1"}, "tasks": [
         {"id": 0, "state": "RUNNING", "worker_id": "a:1"},
         {"id": 1, "state": "FAILED", "worker_id": "b:1", "trace": "No slot\nat all"}]}},
@@ -66,7 +67,7 @@ def test_connectors(url, scratch, check):
         return [[cell.strip() for cell in line.split("\t")[:-1]] for line in run("connectors", *args)[1].splitlines()]
 
     table = [["CONNECTOR", "TYPE", "STATE", "TASKS"], ["orders", "source", "RUNNING", "1 RUNNING, 1 FAILED"],
-             ["sink", "sink", "PAUSED", "-"]]
+             ["sink", "sink", "PAUSED", "-"], ["stuck", "sink", "RUNNING", "1 RETRYING"]]
     check.equal("--list is sorted", rows("--url", url + "/", "--list"), table)
     check.equal("no connectors", rows("--url", url + "/empty", "--list"), table[:1])
     check.equal("--describe", run("connectors", "--url", url, "--describe", "--connector", "orders"),

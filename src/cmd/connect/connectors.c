@@ -126,7 +126,7 @@ output_connector(const struct rk_json *connector)
 static void
 put_task_states(struct cmd_table *table, const struct rk_json *status)
 {
-	static const char *const states[] = { "RUNNING", "PAUSED", "RESTARTING", "UNASSIGNED", "FAILED", "OTHER" };
+	static const char *const states[] = { "RUNNING", "RETRYING", "PAUSED", "RESTARTING", "UNASSIGNED", "FAILED", "OTHER" };
 	uint32_t counts[rk_countof(states)] = { 0 };
 	char text[200] = "-";
 	int len = 0;
@@ -135,7 +135,7 @@ put_task_states(struct cmd_table *table, const struct rk_json *status)
 		uint32_t i = 0;
 		while (i + 1 < rk_countof(states) && strcmp(states[i], shown(t, "state")) != 0)
 			i++;
-		counts[i]++;
+		counts[i == 0 && rk_json_text(t, "trace").len > 0 ? 1 : i]++;
 	}
 	for (uint32_t i = 0; i < rk_countof(states); i++)
 		if (counts[i] > 0)
@@ -251,7 +251,8 @@ const struct cmd_spec cmd_connectors_spec = {
 	.summary = "Shows the connectors and tasks of a Kafka Connect cluster.",
 	.about = "Reads the states from the REST API of one worker, which may be rookery connect or a Java worker. "
 	    "The command changes nothing, and its exit status does not depend on the states.\n.PP\n"
-	    "A task of rookery connect stays RUNNING while it retries after a transient error. --describe shows that error.",
+	    "A task of rookery connect stays RUNNING while it retries after a transient error. The table of --list "
+	    "counts it as RETRYING, and --describe shows the error.",
 	.odd_usage = true,
 	.help_exit = 0,
 	.bare_exit = 1,

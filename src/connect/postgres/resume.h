@@ -47,6 +47,7 @@ struct connect_pg_slot {
 	bool exists;
 	uint64_t confirmed_lsn, wal_end_lsn;
 	bool is_on_standby;
+	int32_t active_pid; /* 0: no client uses it */
 };
 
 struct connect_pg_plan {

@@ -130,7 +130,9 @@ add_key(const struct builder *b, struct connect_value value)
 	if (o->key_mode != CONNECT_PG_RECORD_KEY)
 		return true;
 	if (r->key.schema == NULL || r->key.value.type == CONNECT_NULL)
-		return connect_fail(b->error, "The key mode is record_key, but the record has no key, or its key has no schema");
+		return connect_fail(b->error,
+		    "The key mode is record_key, but the record has no key, or its key has no schema. Give the source's table "
+		    "a primary key, or choose another key mode");
 	if (has_header(b, rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), rk_lit("")))
 		return connect_fail(b->error,
 		    "The source did not know the deleted row's key. Set REPLICA IDENTITY FULL on the source's table");

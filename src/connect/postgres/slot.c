@@ -111,13 +111,13 @@ connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot
 	    : connect_pg_query(&src->catalog,
 	        "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
 	        "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn, "
-	        "current_setting('wal_level'), pg_is_in_recovery() "
+	        "current_setting('wal_level'), pg_is_in_recovery(), active_pid "
 	        "FROM (SELECT) one LEFT JOIN pg_catalog.pg_replication_slots ON slot_name = $1",
 	        (const char *[]){ name, NULL });
 	bool good = r != NULL, has_row = PQntuples(r) == 1, streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
 
 	*slot = (struct connect_pg_slot){ .exists = has_row && *PQgetvalue(r, 0, 1) == 't',
-		.is_on_standby = has_row && *PQgetvalue(r, 0, 5) == 't' };
+		.is_on_standby = has_row && *PQgetvalue(r, 0, 5) == 't', .active_pid = has_row ? atoi(PQgetvalue(r, 0, 6)) : 0 };
 	if (streams && slot->is_on_standby)
 		good = await_primary(src);
 	else if (good && (!has_row || !connect_pg_lsn_parse(PQgetvalue(r, 0, 0), &slot->wal_end_lsn)))
@@ -158,18 +158,19 @@ connect_pg_slot_create(struct connect_pg_source *src, bool temporary, uint64_t *
 
 /* --- the publication */
 
-/* Whether the publication lists exactly these tables. */
-static bool
-has_tables(const PGresult *published, struct connect_pg_table_names tables, struct rk_arena *a)
+/* Other connectors may share the publication, and would miss changes without an error, so no table is removed. */
+static void
+keep_unpublished(struct connect_pg_table_names *tables, const PGresult *published, struct rk_arena *a)
 {
-	struct rk_set oids = rk_set_make(a, tables.count);
-	bool same = (uint32_t)PQntuples(published) == tables.count;
+	struct rk_set oids = rk_set_make(a, PQntuples(published));
+	uint32_t kept = 0;
 
-	for (uint32_t i = 0; i < tables.count; i++)
-		rk_set_add(&oids, rk_lit(""), tables.at[i].oid);
-	for (int i = 0; same && i < PQntuples(published); i++)
-		same = rk_set_find(&oids, rk_lit(""), strtoll(PQgetvalue(published, i, 0), NULL, 10)) != NULL;
-	return same;
+	for (int i = 0; i < PQntuples(published); i++)
+		rk_set_add(&oids, rk_lit(""), strtoll(PQgetvalue(published, i, 0), NULL, 10));
+	for (uint32_t i = 0; i < tables->count; i++)
+		if (rk_set_find(&oids, rk_lit(""), tables->at[i].oid) == NULL)
+			tables->at[kept++] = tables->at[i];
+	tables->count = kept;
 }
 
 /* Leaves the buffer empty if the publication is as it should be. */
@@ -197,16 +198,37 @@ plan_publication(struct connect_pg_source *src, const PGresult *published, bool 
 	if (is_filtered && tables.count == 0)
 		return connect_fail(src->error,
 		    "No table matches the filters, so the publication %s would be empty. Check table.include.list", name);
-	if (exists && has_tables(published, tables, src->arena))
+	keep_unpublished(&tables, published, src->arena);
+	if (exists && tables.count == 0)
 		return true;
 	connect_put_format(sql, "%s PUBLICATION %s", exists ? "ALTER" : "CREATE", connect_pg_name(src->arena, name));
 	if (connect_config_is(config, "publication.autocreate.mode", "all_tables"))
 		connect_put_text(sql, " FOR ALL TABLES");
 	for (uint32_t i = 0; i < tables.count; i++)
-		connect_put_format(sql, "%s ONLY %s", i > 0 ? "," : exists ? " SET TABLE" : " FOR TABLE", tables.at[i].quoted);
+		connect_put_format(sql, "%s ONLY %s", i > 0 ? "," : exists ? " ADD TABLE" : " FOR TABLE", tables.at[i].quoted);
 	if (!exists && connect_config_true(config, "publish.via.partition.root"))
 		connect_put_text(sql, " WITH (publish_via_partition_root = true)");
 	return true;
+}
+
+static bool
+warn_of_keyless_tables(struct connect_pg_source *src)
+{
+	PGresult *r = connect_pg_query(&src->catalog,
+	    "SELECT c.oid::regclass FROM pg_catalog.pg_publication_tables "
+	    "JOIN pg_catalog.pg_namespace n ON nspname = schemaname "
+	    "JOIN pg_catalog.pg_class c ON relnamespace = n.oid AND relname = tablename WHERE pubname = $1 "
+	    "AND relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid "
+	    "AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END) LIMIT 20",
+	    (const char *[]){ src->options.publication, NULL });
+
+	for (int i = 0; i < PQntuples(r); i++)
+		rk_say(RK_WARN,
+		    "Task %s: PostgreSQL now rejects updates and deletes in the published table %s. Give it a primary key or "
+		    "REPLICA IDENTITY FULL.",
+		    src->session->id, PQgetvalue(r, i, 0));
+	PQclear(r);
+	return r != NULL;
 }
 
 bool
@@ -225,7 +247,7 @@ connect_pg_publish(struct connect_pg_source *src, bool may_create)
 		return good;
 	rk_say(RK_INFO, "Task %s runs: %s", src->session->id, sql.at);
 	if (connect_pg_execute(&src->catalog, sql.at))
-		return true;
+		return warn_of_keyless_tables(src);
 	/* Another connector may be creating the same publication. */
 	src->error->retriable |= strcmp(src->catalog.sqlstate, "42710") == 0 || strcmp(src->catalog.sqlstate, "23505") == 0;
 	return connect_wrap(src->error, "Cannot create or update the publication %s", src->options.publication);

@@ -83,8 +83,8 @@ connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
 		    || strcmp(s->connection.sqlstate, "42704") == 0 || strcmp(s->connection.sqlstate, "55000") == 0;
 	if (r == NULL || !select_tables(src) || !lock_tables(src))
 		return connect_wrap(src->error, "Cannot start the snapshot");
-	rk_say(s->tables.count == 0 ? RK_WARN : RK_INFO, "Task %s takes a snapshot of %u tables.", src->session->id,
-	    s->tables.count);
+	rk_say(s->tables.count == 0 ? RK_WARN : RK_INFO, "Task %s takes a snapshot of %u tables.%s", src->session->id,
+	    s->tables.count, s->tables.count == 0 ? " The filters must match names of the form schema.table." : "");
 	return true;
 }
 

@@ -55,7 +55,8 @@ refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, const 
 		return connect_fail(src->error,
 		    "The replication slot %s does not exist, so the connector cannot resume from %s", src->options.slot, rest);
 	if (plan->verdict == CONNECT_PG_SLOT_AHEAD)
-		return connect_fail(src->error, "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s",
+		return connect_fail(src->error,
+		    "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s. No other connector may use that slot.name",
 		    src->options.slot, CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), rest);
 	return record_rewind(src, *stored) && connect_fail(src->error, "The database's WAL ends before %s", rest);
 }
@@ -110,6 +111,10 @@ start(struct connect_session *s)
 		return connect_wrap(src->error, "The stored offset is invalid");
 	if (!connect_pg_slot_read(src, &slot))
 		return false;
+	if (slot.active_pid != 0 && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY)
+		return connect_retry(src->error,
+		    "The replication slot %s is in use by PostgreSQL's process %d. Each connector needs its own slot.name",
+		    src->options.slot, slot.active_pid);
 	struct connect_pg_plan plan = connect_pg_plan(src->options.snapshot_mode, offset == NULL ? NULL : &stored, slot);
 	src->cursor.position = plan.position;
 	if (plan.verdict != CONNECT_PG_PROCEED)

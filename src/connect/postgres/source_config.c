@@ -25,7 +25,7 @@ const struct connect_key connect_pg_source_keys[] = {
 	{ "publication.name", CONNECT_KEY_STRING, "dbz_publication", .doc = "The publication." },
 	{ "publication.autocreate.mode", CONNECT_KEY_STRING, "all_tables",
 	    .choices = "all_tables, filtered, disabled, no_tables",
-	    .doc = "Which tables a new publication has. With filtered, an existing one is updated." },
+	    .doc = "Which tables a new publication has. With filtered, missing tables are added to an existing one." },
 	{ "publish.via.partition.root", CONNECT_KEY_BOOLEAN, "false",
 	    .doc = "For a new publication: use the parent table's name." },
 	{ "snapshot.mode", CONNECT_KEY_STRING, "initial",
@@ -69,6 +69,11 @@ const struct connect_key connect_pg_source_keys[] = {
 	    .doc = "The start of the heartbeat topic's name." },
 	{ "status.update.interval.ms", CONNECT_KEY_INT, "10000", .doc = "The time between signs of life to the server.",
 	    .least = 1 },
+	/* The filters of Debezium 1. */
+	CONNECT_UNSUPPORTED("schema.whitelist", NULL), CONNECT_UNSUPPORTED("schema.blacklist", NULL),
+	CONNECT_UNSUPPORTED("table.whitelist", NULL), CONNECT_UNSUPPORTED("table.blacklist", NULL),
+	CONNECT_UNSUPPORTED("column.whitelist", NULL), CONNECT_UNSUPPORTED("column.blacklist", NULL),
+
 	CONNECT_UNSUPPORTED("column.mask.*", NULL),
 	CONNECT_UNSUPPORTED("column.truncate.*", NULL),
 	CONNECT_UNSUPPORTED("column.propagate.source.type", NULL),

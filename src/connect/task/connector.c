@@ -77,8 +77,8 @@ open_converter(struct connect_connector *c, struct connect_converter *v, const c
 
 	if ((v->plugin = connect_plugin_find(connect_config_text(from, key), kinds)) == NULL) {
 		connect_config_invalid(from, &c->problems, key,
-		    "rookery has no such converter, and cannot load Java classes. Avro, Protobuf and schema registries are not "
-		    "supported.");
+		    "%srookery has no such converter, and cannot load Java classes such as those for Avro or Protobuf. It has %s.",
+		    from == &worker ? "This value is from the worker's file. " : "", connect_plugin_names(&c->arena, kinds));
 		return;
 	}
 	struct connect_config config = { from->props, connect_print(&c->arena, "%s.", key), v->plugin->keys, &c->arena };
@@ -358,7 +358,9 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
 		open_plugin(c);
 	else if (connect_config_has(&c->common, "connector.class"))
 		connect_config_invalid(&c->common, &c->problems, "connector.class",
-		    "rookery has no such connector, and cannot load Java classes. Keep it on a Java worker in another group.");
+		    "rookery has no such connector, and cannot load Java classes. Use one of %s, or keep it on a Java worker in "
+		    "another group.",
+		    connect_plugin_names(&c->arena, CONNECT_CONNECTORS));
 	if (c->plugin != NULL && ((const struct connect_connector_ops *)c->plugin->ops)->has_one_task)
 		c->task_count = 1;
 	open_converter(c, &c->key, "key.converter");
@@ -389,6 +391,18 @@ connect_connector_probe(struct connect_connector *c)
 		ops->probe(c);
 	for (uint32_t i = 0; i < c->problems.count; i++)
 		c->problems.at[i].text = redact(c, c->problems.at[i].text);
+}
+
+void
+connect_connector_warn(struct connect_connector *c, const char *label)
+{
+	const struct connect_config tables[] = { c->common, c->of_kind, c->config,
+		{ &c->props, "key.converter.", c->key.plugin == NULL ? NULL : c->key.plugin->keys, NULL },
+		{ &c->props, "value.converter.", c->value.plugin == NULL ? NULL : c->value.plugin->keys, NULL } };
+
+	/* A subprocess connector has no list of its keys. */
+	if (c->plugin != NULL && ((const struct connect_connector_ops *)c->plugin->ops)->task_class != NULL)
+		connect_config_warn_of_typos(tables, rk_countof(tables), label);
 }
 
 void

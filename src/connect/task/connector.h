@@ -50,6 +50,7 @@ bool connect_connector_open(struct connect_connector *, const struct connect_set
 void connect_connector_close(struct connect_connector *);
 /* Adds the problems of its client's key stores, and those that the plugin finds in its external system. */
 void connect_connector_probe(struct connect_connector *);
+void connect_connector_warn(struct connect_connector *, const char *label); /* logs its misspelled keys */
 /* Replaces what config providers supplied with [hidden]. The problems are already free of it. */
 void connect_connector_redact(struct connect_connector *, struct connect_error *);
 const char *connect_connector_report(struct connect_connector *); /* all problems, as Java's message has them */

@@ -60,6 +60,8 @@ run_session(struct connect_task *t, bool *good, struct connect_error *e)
 	*s = (struct connect_session){ .task = t, .id = t->id, .index = t->index };
 	connect_context_init(&s->context);
 	if (connect_connector_open(&s->connector, t->runtime->settings, &t->props)) {
+		if (t->index == 0 && t->metrics[CONNECT_METRIC_RETRIES] == 0)
+			connect_connector_warn(&s->connector, t->name);
 		delay_max_ms = connect_config_int(&s->connector.common, "errors.retry.delay.max.ms");
 		*good = (s->connector.plugin->kind == CONNECT_SOURCE ? connect_source_run : connect_sink_run)(s);
 		connect_connector_redact(&s->connector, &s->context.error);

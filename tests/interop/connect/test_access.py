@@ -3,6 +3,7 @@ import http.client
 import http.server
 import json
 import os
+import re
 import socket
 import ssl
 import subprocess
@@ -111,6 +112,16 @@ def test_disguised_values(start_node, port, check):
     check("quotes do not hide a key tab", status == 400 and "must not name files" in body["message"], body)
     check.equal("a name must be UTF-8", [worker.call("PUT", f"/connectors/caf{end}/config", file_source("a"))[0] for end in ("%E9", "%C3%A9")],
                 [400, 201])
+
+
+def test_misspelled_keys(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None, configs={"rookery.rest.passwords.file": "users"}).start(wait=False)
+    check("a misspelled key of rookery's stops the start", worker.process.wait(120) == 1
+          and "Did you mean rookery.rest.password.file?" in worker.output())
+    worker.configs |= {"rookery.rest.passwords.file": None, "value.converter.schema.enable": "false"}
+    worker.start().create("a", file_source("a") | {"task.max": 1, "max.batch.size": 5})
+    assert until(lambda: "task.max" in worker.output())
+    check.equal("the log names the others", re.findall(r"Did you mean (.*)\?", worker.output())[1:], ["value.converter.schemas.enable", "tasks.max"])
 
 
 def test_admin_listeners(start_node, port, check):

@@ -1,5 +1,6 @@
 """The PostgreSQL source, alone and with the sink behind it."""
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -206,6 +207,20 @@ def test_snapshot_always(streaming, check):
     worker.call("PUT", "/connectors/in/resume")
     assert until(pg.slots_have_passed()), worker.output()
     check.equal("a new snapshot hides no delete", [e["op"] for e in payloads(broker, "db.public.t")], ["r", "r", "d", "c"])
+
+
+def test_second_connector(streaming, check):
+    pg, broker, worker = streaming
+    pg.sql("CREATE TABLE a (id int); CREATE TABLE b (id int PRIMARY KEY)")
+    worker.create("same", pg.source("same", slot_name="db"))
+    check("a shared slot is named as the cause", until(lambda: any("own slot.name" in t.get("trace", "") for t in worker.tasks("same"))))
+    for count, name in enumerate("ab", 2):
+        worker.create(name, pg.source(name, table_include_list="public." + name, publication_name="p", publication_autocreate_mode="filtered"))
+        assert until(lambda count=count: pg.streams() == count)
+    pg.sql("INSERT INTO a VALUES (1); INSERT INTO b VALUES (1)")
+    assert until(pg.slots_have_passed())
+    check.equal("a shared publication keeps the tables of both", [len(payloads(broker, f"{n}.public.{n}")) for n in "ab"], [1, 1])
+    check.equal("the log names the table without a key", set(re.findall(r"in the published table (\w+)", worker.output())), {"a"})
 
 
 def test_probe(streaming, check):
