@@ -65,6 +65,18 @@ connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, str
 	return good;
 }
 
+const char *
+connect_pg_oid_array(struct connect_pg_table_names tables, struct rk_arena *a)
+{
+	struct connect_buffer b = { 0 };
+
+	connect_put_char(&b, '{');
+	for (uint32_t i = 0; i < tables.count; i++)
+		connect_put_format(&b, "%s%u", i == 0 ? "" : ",", tables.at[i].oid);
+	connect_put_char(&b, '}');
+	return connect_buffer_finish(&b, a).at;
+}
+
 /* --- types */
 
 /* A base type or an array of one. Domains and enums can change, so they are looked up each time. */
@@ -127,7 +139,7 @@ static const char columns_sql[] =
     "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), "
     "CASE attgenerated WHEN '' THEN pg_catalog.pg_get_expr(adbin, adrelid) END, "
     "(SELECT array_position(indkey[0:indnkeyatts - 1], attnum) FROM pg_catalog.pg_index WHERE indrelid = attrelid "
-    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1) "
+    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), attgenerated <> '' "
     "FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid "
     "LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum "
     "WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
@@ -151,11 +163,12 @@ names_primary_key(const struct connect_pg_message *relation)
 	return false;
 }
 
-/* The catalog's column in this place has the same type and a name that the message does not know. */
+/* The catalog has a key column of the same type in this place, with a name that the message does not know. */
 static bool
 is_renamed(const struct connect_pg_message *relation, uint32_t index, const PGresult *r)
 {
-	bool is = (int)index < PQntuples(r) && oid_at(r, (int)index, 1) == relation->attributes[index].type;
+	bool is = (int)index < PQntuples(r) && oid_at(r, (int)index, 1) == relation->attributes[index].type
+	    && !PQgetisnull(r, (int)index, 5);
 
 	for (uint32_t i = 0; is && i < relation->count; i++)
 		is = strcmp(relation->attributes[i].name, PQgetvalue(r, (int)index, 0)) != 0;
@@ -175,7 +188,7 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 			at = attribute_at(r, row, a);
 	}
 	if (at.wire.name == NULL && is_renamed(relation, index, r))
-		at = attribute_at(r, (int)index, a);
+		at = (struct attribute){ .key_position = attribute_at(r, (int)index, a).key_position };
 	if (wire.is_identity && at.key_position == 0 && (relation->identity == 'd' || PQntuples(r) == 0)
 	    && relation->identity != 'f')
 		at = (struct attribute){ .default_expression = at.default_expression, .key_position = INT16_MAX + (int32_t)index };
@@ -187,10 +200,27 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 	return at;
 }
 
+/* PostgreSQL does not stream generated columns. Others may have been renamed, or added to the key since. */
+static bool
+misses_key_column(const struct connect_pg_message *relation, const PGresult *r, const struct attribute *attributes)
+{
+	for (int row = 0; row < PQntuples(r); row++) {
+		int32_t position = atoi(PQgetvalue(r, row, 5));
+		bool is_missing = position != 0 && (*PQgetvalue(r, row, 6) == 't' || !names_primary_key(relation));
+		for (uint32_t i = 0; is_missing && i < relation->count; i++)
+			is_missing = attributes[i].key_position != position;
+		if (is_missing)
+			return true;
+	}
+	return false;
+}
+
 /* If message.key.columns names columns of the table, they replace its key, in the order of the expressions. */
 static bool
-apply_custom_key(struct connect_pg_source *src, const char *table, struct attribute *attributes, uint32_t count)
+apply_custom_key(struct connect_pg_source *src, const char *table, struct connect_pg_table *t,
+    struct attribute *attributes)
 {
+	uint32_t count = t->count;
 	int32_t position = 0;
 	bool matches;
 
@@ -208,6 +238,7 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct attrib
 				at->key_position = ++position;
 		}
 	}
+	t->is_key_partial &= position == 0;
 	return true;
 }
 
@@ -230,6 +261,8 @@ build_key(struct connect_pg_table *t, const struct attribute *attributes)
 		t->key_columns[key->field_count] = (uint32_t)(next - attributes);
 		if (c->codec.schema != NULL)
 			connect_schema_add(&t->arena, key, c->name, c->codec.schema);
+		else
+			t->is_key_partial = true;
 	}
 	t->key = key->field_count == 0 ? NULL : key;
 }
@@ -243,7 +276,7 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 	struct connect_schema *row =
 	    connect_schema_named(a, CONNECT_STRUCT, true, connect_print(a, "%s.Value", t->topic.at), 0);
 
-	if (!apply_custom_key(src, table, attributes, t->count))
+	if (!apply_custom_key(src, table, t, attributes))
 		return false;
 	t->columns = connect_alloc(a, t->count, sizeof *t->columns);
 	for (uint32_t i = 0; i < t->count; i++) {
@@ -310,6 +343,7 @@ connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, cons
 	struct attribute *attributes = connect_alloc(a, t->count, sizeof *attributes);
 	for (uint32_t i = 0; r != NULL && i < t->count; i++)
 		attributes[i] = relation != NULL ? attribute_of(relation, i, r, a) : attribute_at(r, (int)i, a);
+	t->is_key_partial = relation != NULL && misses_key_column(relation, r, attributes);
 	PQclear(r);
 	if (r != NULL && build_schemas(src, pg, t, attributes))
 		return t;

@@ -200,9 +200,9 @@ event_headers(struct connect_pg_source *src, const struct connect_pg_table *t, c
 	if (lacks_key) {
 		all.at[all.count++] = (struct connect_header){ rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), yes };
 		rk_say_limited(&src->events.log_limit, host_clock_ms(), RK_WARN,
-		    "Task %s: a delete in %s.%s has a wrong key, because the replica identity lacks a key column. Set REPLICA "
-		    "IDENTITY FULL on the table.",
-		    src->session->id, t->schema.at, t->name.at);
+		    "Task %s: an event of %s.%s has an incomplete key. %s", src->session->id, t->schema.at, t->name.at,
+		    t->is_key_partial ? "A key column is generated, was renamed, or has no mapping. Set message.key.columns."
+		                      : "The replica identity lacks a key column. Set REPLICA IDENTITY FULL on the table.");
 	}
 	for (uint32_t i = 0; i < after.count; i++) {
 		const struct connect_pg_column *c = &t->columns[i];
@@ -233,7 +233,8 @@ emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char
 
 	if (strchr(src->options.skipped, op) != NULL)
 		return true;
-	struct headers headers = event_headers(src, t, other_key, op == 'd' && before.lacks_key, after.tuple);
+	bool lacks_key = op != 't' && (t->is_key_partial || (op == 'd' && before.lacks_key));
+	struct headers headers = event_headers(src, t, other_key, lacks_key, after.tuple);
 	if (!emit(src, t->topic, key, value, headers))
 		return false;
 	return op != 'd' || !src->options.has_tombstones || emit(src, t->topic, key, (struct connect_datum){ 0 }, headers);

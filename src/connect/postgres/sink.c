@@ -337,6 +337,13 @@ is_data_error(const struct connect_error *e)
 	return !e->retriable && !e->is_fatal;
 }
 
+/* Checks of deferred constraints that are still due prevent a TRUNCATE. */
+static bool
+has_pending_checks(const struct sink *k)
+{
+	return strcmp(k->pg.sqlstate, "55006") == 0;
+}
+
 /* Starts the batch again. It finds the records that PostgreSQL rejects, and writes the others. */
 static bool
 execute_singly(struct sink *k, bool checks_deferred)
@@ -352,6 +359,8 @@ execute_singly(struct sink *k, bool checks_deferred)
 		bool has_missed, written = execute(k, &st, 1, &has_missed);
 		if (written && has_missed)
 			written = execute(k, &st, 1, &has_missed);
+		if (!written && !checks_deferred && has_pending_checks(k))
+			return execute_singly(k, true);
 		if (!written && (!is_data_error(k->pg.error) || !connect_sink_reject(k->session, st.index)))
 			return false;
 		k->statements[i].is_rejected = !written;
@@ -369,10 +378,8 @@ execute_batch(struct sink *k)
 
 	memcpy(copy, k->statements, k->count * sizeof *copy);
 	do {
-		if (execute(k, copy, k->count, &has_missed))
-			continue;
-		bool has_pending_checks = strcmp(k->pg.sqlstate, "55006") == 0; /* they prevent a TRUNCATE */
-		return (has_pending_checks || is_data_error(k->pg.error)) && execute_singly(k, has_pending_checks);
+		if (!execute(k, copy, k->count, &has_missed))
+			return (has_pending_checks(k) || is_data_error(k->pg.error)) && execute_singly(k, has_pending_checks(k));
 	} while (has_missed && connect_pg_execute(&k->pg, "ROLLBACK") && begin(k));
 	return !has_missed;
 }

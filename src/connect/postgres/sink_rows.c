@@ -125,17 +125,18 @@ add_key(const struct builder *b, struct connect_value value)
 	for (int i = 0; i < 3 && o->key_mode == CONNECT_PG_KAFKA_KEY; i++)
 		add_cell(b, (o->key_fields.count == 3 ? o->key_fields.at : coordinates)[i],
 		    (struct connect_datum){ connect_schema_primitive(values[i].type, false), values[i] });
+	if (o->key_mode != CONNECT_PG_RECORD_KEY && o->key_mode != CONNECT_PG_VALUE_KEY)
+		return true;
+	if (has_header(b, rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), rk_lit("")))
+		return connect_fail(b->error,
+		    "The record's key is incomplete, so it could change other rows. The source's log has the cause. To write "
+		    "it anyway, remove the header " CONNECT_INCOMPLETE_KEY_HEADER " with DropHeaders");
 	if (o->key_mode == CONNECT_PG_VALUE_KEY)
 		return add_key_fields(b, value);
-	if (o->key_mode != CONNECT_PG_RECORD_KEY)
-		return true;
 	if (r->key.schema == NULL || r->key.value.type == CONNECT_NULL)
 		return connect_fail(b->error,
 		    "The key mode is record_key, but the record has no key, or its key has no schema. Give the source's table "
 		    "a primary key, or choose another key mode");
-	if (has_header(b, rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), rk_lit("")))
-		return connect_fail(b->error,
-		    "The source did not know the deleted row's key. Set REPLICA IDENTITY FULL on the source's table");
 	if (r->key.value.type == CONNECT_STRUCT)
 		return add_key_fields(b, r->key.value);
 	if (o->key_fields.count != 1)

@@ -211,22 +211,39 @@ plan_publication(struct connect_pg_source *src, const PGresult *published, bool 
 	return true;
 }
 
-static bool
-warn_of_keyless_tables(struct connect_pg_source *src)
-{
-	PGresult *r = connect_pg_query(&src->catalog,
-	    "SELECT c.oid::regclass FROM pg_catalog.pg_publication_tables "
-	    "JOIN pg_catalog.pg_namespace n ON nspname = schemaname "
-	    "JOIN pg_catalog.pg_class c ON relnamespace = n.oid AND relname = tablename WHERE pubname = $1 "
-	    "AND relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid "
-	    "AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END) LIMIT 20",
-	    (const char *[]){ src->options.publication, NULL });
+/* Of a partitioned table, either the root or its partitions are published. */
+static const char problems_sql[] =
+    "WITH published AS (SELECT c.oid, relkind, relreplident FROM pg_catalog.pg_publication_tables "
+    "JOIN pg_catalog.pg_namespace n ON nspname = schemaname "
+    "JOIN pg_catalog.pg_class c ON relnamespace = n.oid AND relname = tablename WHERE pubname = $1), "
+    "captured AS (SELECT oid, coalesce(pg_partition_root(oid), oid::regclass) AS root FROM unnest($2::oid[]) oid) "
+    "(SELECT oid::regclass, true FROM captured c WHERE NOT EXISTS "
+    "(SELECT FROM captured JOIN published USING (oid) WHERE root = c.root) LIMIT 20) UNION ALL "
+    "(SELECT oid::regclass, false FROM published p WHERE relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS "
+    "(SELECT FROM pg_catalog.pg_index WHERE indrelid = p.oid "
+    "AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END) LIMIT 20)";
 
+/* Debezium runs with both problems, and they may be intended, so they do not fail the task. */
+static bool
+warn_of_tables(struct connect_pg_source *src)
+{
+	struct connect_pg_table_names tables;
+
+	if (!connect_pg_list_tables(src, &src->catalog, src->arena, &tables))
+		return false;
+	PGresult *r = connect_pg_query(&src->catalog, problems_sql,
+	    (const char *[]){ src->options.publication, connect_pg_oid_array(tables, src->arena), NULL });
 	for (int i = 0; i < PQntuples(r); i++)
-		rk_say(RK_WARN,
-		    "Task %s: PostgreSQL now rejects updates and deletes in the published table %s. Give it a primary key or "
-		    "REPLICA IDENTITY FULL.",
-		    src->session->id, PQgetvalue(r, i, 0));
+		if (*PQgetvalue(r, i, 1) == 't')
+			rk_say(RK_WARN,
+			    "Task %s gets no changes of the captured table %s, because the publication %s does not have it. Add it, "
+			    "or set another publication.name. A partitioned table needs publish_via_partition_root.",
+			    src->session->id, PQgetvalue(r, i, 0), src->options.publication);
+		else
+			rk_say(RK_WARN,
+			    "Task %s: PostgreSQL rejects updates and deletes in the published table %s. Give it a primary key or "
+			    "REPLICA IDENTITY FULL.",
+			    src->session->id, PQgetvalue(r, i, 0));
 	PQclear(r);
 	return r != NULL;
 }
@@ -244,10 +261,10 @@ connect_pg_publish(struct connect_pg_source *src, bool may_create)
 
 	PQclear(r);
 	if (!good || sql.len == 0)
-		return good;
+		return good && warn_of_tables(src);
 	rk_say(RK_INFO, "Task %s runs: %s", src->session->id, sql.at);
 	if (connect_pg_execute(&src->catalog, sql.at))
-		return warn_of_keyless_tables(src);
+		return warn_of_tables(src);
 	/* Another connector may be creating the same publication. */
 	src->error->retriable |= strcmp(src->catalog.sqlstate, "42710") == 0 || strcmp(src->catalog.sqlstate, "23505") == 0;
 	return connect_wrap(src->error, "Cannot create or update the publication %s", src->options.publication);

@@ -8,13 +8,10 @@ static bool
 lock_tables(struct connect_pg_source *src)
 {
 	struct connect_pg_snapshot *s = &src->snapshot;
-	struct connect_buffer sql = { 0 }, oids = { 0 };
+	struct connect_buffer sql = { 0 };
 
-	for (uint32_t i = 0; i < s->tables.count; i++) {
+	for (uint32_t i = 0; i < s->tables.count; i++)
 		connect_put_format(&sql, "SELECT FROM %s LIMIT 0;", s->tables.at[i].quoted);
-		connect_put_format(&oids, "%s%u", i == 0 ? "" : ",", s->tables.at[i].oid);
-	}
-	const char *list = connect_print(src->arena, "{%s}", connect_buffer_finish(&oids, src->arena).at);
 	if (!connect_pg_execute(&s->connection, connect_buffer_finish(&sql, src->arena).at)) {
 		src->error->retriable |= strcmp(s->connection.sqlstate, "42P01") == 0; /* it was dropped since */
 		return false;
@@ -24,7 +21,7 @@ lock_tables(struct connect_pg_source *src)
 	    "FROM pg_catalog.pg_inherits, t WHERE inhparent = t.oid) SELECT relname FROM pg_catalog.pg_class JOIN t "
 	    "USING (oid) "
 	    "WHERE relkind = 'r' AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)",
-	    (const char *[]){ list, NULL });
+	    (const char *[]){ connect_pg_oid_array(s->tables, src->arena), NULL });
 	bool good = r != NULL
 	    && (PQntuples(r) == 0
 	        || connect_retry(src->error, "The table %s was rewritten while the snapshot started", PQgetvalue(r, 0, 0)));

@@ -55,6 +55,7 @@ struct connect_pg_table {
 	struct connect_pg_column *columns; /* in the order of its tuples */
 	uint32_t count;
 	uint32_t *key_columns; /* one for each field of key */
+	bool is_key_partial;   /* key lacks a column of the table's key */
 	const struct connect_schema *key, *row, *envelope; /* key is NULL without a key */
 };
 struct connect_pg_table_name {
@@ -73,6 +74,7 @@ rk_must_use bool connect_pg_is_captured(struct connect_pg_source *, const char *
 /* The captured tables, in the order of Debezium's snapshot. */
 rk_must_use bool connect_pg_list_tables(struct connect_pg_source *, struct connect_pg *, struct rk_arena *,
     struct connect_pg_table_names *);
+const char *connect_pg_oid_array(struct connect_pg_table_names, struct rk_arena *); /* as a parameter */
 /* With a Relation message, its columns count, and the catalog only adds what the message lacks. */
 struct connect_pg_table *connect_pg_table_load(struct connect_pg_source *, struct connect_pg *,
     const struct connect_pg_table_name *, const struct connect_pg_message *relation);

@@ -9,7 +9,7 @@
 #define CONNECT_UNAVAILABLE_UUID "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
 /* With a column's name, this header of rookery's marks an unchanged TOASTed value whose type has no placeholder. */
 #define CONNECT_UNCHANGED_HEADER "__rookery.unchanged."
-/* On a delete whose key has a placeholder, because the table's replica identity lacks a key column. */
+/* On an event whose key lacks a column or its value, and so may stand for other rows. */
 #define CONNECT_INCOMPLETE_KEY_HEADER "__rookery.incomplete.key"
 
 struct connect_event {

@@ -147,11 +147,13 @@ def test_renamed_key_column(streaming, check):
     pg, broker, worker = streaming
     worker.stop()
     pg.sql("""CREATE TABLE u (a int, b int, PRIMARY KEY (a, b)); ALTER TABLE u REPLICA IDENTITY FULL; INSERT INTO u VALUES (1, 2);
-              ALTER TABLE u RENAME b TO c; ALTER TABLE u ADD d int; DELETE FROM u""")
+              ALTER TABLE u RENAME b TO c; ALTER TABLE u ADD d int; DELETE FROM u;
+              CREATE TABLE v (old int); INSERT INTO v VALUES (NULL); ALTER TABLE v DROP old, ADD new int DEFAULT 5""")
     worker.start()
     assert until(pg.slots_have_passed()), worker.output()
     check.equal("an earlier change keeps its whole key", [json.loads(r.key)["payload"] for r in read_topic(broker, "db.public.u")],
                 [{"a": 1, "b": 2}] + [{"a": 1, "c": 2}] * 2)
+    check.equal("a dropped column gets no other's default", payloads(broker, "db.public.v")[0]["after"], {"old": None})
 
 
 def test_older_catalog(streaming, check):
@@ -174,27 +176,30 @@ def test_odd_columns(streaming, check):
                 dict.fromkeys("abcd") | {"e": "it's - ok", "f": -1})
 
 
-def test_incomplete_key(streaming, check):
+@pytest.mark.parametrize("columns, change", [
+    ("a int PRIMARY KEY, b int NOT NULL UNIQUE", "ALTER TABLE u REPLICA IDENTITY USING INDEX u_b_key; DELETE FROM u WHERE b = 2"),
+    ("a int, b int, c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)", "DELETE FROM u WHERE b = 2"),
+    ("x int, a int, b int, PRIMARY KEY (a, b)",
+     "ALTER TABLE u REPLICA IDENTITY FULL; DELETE FROM u WHERE b = 2; ALTER TABLE u DROP x; ALTER TABLE u RENAME b TO c"),
+    ("a int, b int, c pg_lsn DEFAULT '0/0', PRIMARY KEY (a, c)", "")], ids=["identity", "generated", "moved", "unmapped"])
+def test_incomplete_key(streaming, check, columns, change):
     pg, _, worker = streaming
-    pg.sql("""CREATE DATABASE copy; CREATE TABLE u (id int PRIMARY KEY, n int NOT NULL UNIQUE);
-              ALTER TABLE u REPLICA IDENTITY USING INDEX u_n_key; INSERT INTO u VALUES (0, 1), (7, 2)""")
-    assert until(pg.slots_have_passed()), worker.output()
+    pg.sql(f"CREATE DATABASE copy; BEGIN; CREATE TABLE u ({columns}); INSERT INTO u (a, b) VALUES (0, 1), (7, 2); {change}; COMMIT")
     worker.create("out", pg.sink("copy", topics="db.public.u"))
-    assert until(lambda: pg.rows("db_public_u", "copy"))
-    pg.sql("DELETE FROM u WHERE id = 7")
-    check("the sink rejects the delete", "REPLICA IDENTITY FULL" in worker.await_state("out", "FAILED")[0]["trace"])
-    check.equal("no other row is deleted", len(pg.rows("db_public_u", "copy")), 2)
+    check("the sink rejects the event", "key is incomplete" in worker.await_state("out", "FAILED")[0]["trace"])
+    check("the source logs the cause", "has an incomplete key" in worker.output())
 
 
-def test_truncate_with_deferred_constraint(streaming, check):
+@pytest.mark.parametrize("rule", ["true", "id > 0"], ids=["alone", "after_a_rejected_row"])
+def test_truncate_with_deferred_constraint(streaming, check, rule):
     pg, _, worker = streaming
     pg.sql("CREATE DATABASE copy")
-    pg.sql("CREATE TABLE db_public_t (id int PRIMARY KEY REFERENCES db_public_t DEFERRABLE INITIALLY DEFERRED, n int)", "copy")
+    pg.sql(f"CREATE TABLE db_public_t (id int PRIMARY KEY CHECK ({rule}) REFERENCES db_public_t DEFERRABLE INITIALLY DEFERRED, n int)", "copy")
     worker.create("in", pg.source("db", skipped_operations="none"))
     assert until(lambda: worker.output().count("streams from") == 2)
-    pg.sql("TRUNCATE t; INSERT INTO t VALUES (2)")
+    pg.sql("INSERT INTO t VALUES (0); TRUNCATE t; INSERT INTO t VALUES (2)")
     assert until(pg.slots_have_passed()), worker.output()
-    worker.create("out", pg.sink("copy", topics="db.public.t", truncate_enabled=True))
+    worker.create("out", pg.sink("copy", topics="db.public.t", truncate_enabled=True, errors_tolerance="all"))
     check("the copy follows", until(lambda: pg.rows("db_public_t", "copy") == pg.rows("t")), worker.tasks("out"))
 
 
@@ -221,6 +226,11 @@ def test_second_connector(streaming, check):
     assert until(pg.slots_have_passed())
     check.equal("a shared publication keeps the tables of both", [len(payloads(broker, f"{n}.public.{n}")) for n in "ab"], [1, 1])
     check.equal("the log names the table without a key", set(re.findall(r"in the published table (\w+)", worker.output())), {"a"})
+    pg.sql("""CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
+              ALTER PUBLICATION p ADD TABLE parted""")
+    worker.create("all", pg.source("all", publication_name="p"))
+    assert until(lambda: pg.streams() == 4)
+    check.equal("and the captured one that is not published", re.findall(r"of the captured table (\w+)", worker.output()), ["t"])
 
 
 def test_probe(streaming, check):
