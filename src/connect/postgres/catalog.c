@@ -130,6 +130,7 @@ resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid,
 struct attribute {
 	struct connect_pg_attribute wire;
 	bool is_optional;
+	bool is_unknown; /* the catalog has no column of this name */
 	const char *default_expression;
 	int32_t key_position; /* 0: it is not in the key */
 };
@@ -139,7 +140,7 @@ static const char columns_sql[] =
     "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), "
     "CASE attgenerated WHEN '' THEN pg_catalog.pg_get_expr(adbin, adrelid) END, "
     "(SELECT array_position(indkey[0:indnkeyatts - 1], attnum) FROM pg_catalog.pg_index WHERE indrelid = attrelid "
-    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), attgenerated <> '' "
+    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), attgenerated <> '', attnum "
     "FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid "
     "LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum "
     "WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
@@ -149,8 +150,8 @@ attribute_at(const PGresult *r, int row, struct rk_arena *a)
 {
 	return (struct attribute){ { connect_print(a, "%s", PQgetvalue(r, row, 0)), oid_at(r, row, 1),
 	    atoi(PQgetvalue(r, row, 2)), false, false },
-		*PQgetvalue(r, row, 3) == 't', PQgetisnull(r, row, 4) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, 4)),
-		atoi(PQgetvalue(r, row, 5)) };
+		*PQgetvalue(r, row, 3) == 't', false,
+		PQgetisnull(r, row, 4) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, 4)), atoi(PQgetvalue(r, row, 5)) };
 }
 
 /* With the default replica identity, a Relation message marks the columns of the primary key. */
@@ -168,7 +169,7 @@ static bool
 is_renamed(const struct connect_pg_message *relation, uint32_t index, const PGresult *r)
 {
 	bool is = (int)index < PQntuples(r) && oid_at(r, (int)index, 1) == relation->attributes[index].type
-	    && !PQgetisnull(r, (int)index, 5);
+	    && !PQgetisnull(r, (int)index, 5) && oid_at(r, (int)index, 7) == index + 1;
 
 	for (uint32_t i = 0; is && i < relation->count; i++)
 		is = strcmp(relation->attributes[i].name, PQgetvalue(r, (int)index, 0)) != 0;
@@ -187,32 +188,40 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 		if (strcmp(PQgetvalue(r, row, 0), wire.name) == 0)
 			at = attribute_at(r, row, a);
 	}
-	if (at.wire.name == NULL && is_renamed(relation, index, r))
+	bool is_unknown = at.wire.name == NULL;
+	if (is_unknown && is_renamed(relation, index, r))
 		at = (struct attribute){ .key_position = attribute_at(r, (int)index, a).key_position };
 	if (wire.is_identity && at.key_position == 0 && (relation->identity == 'd' || PQntuples(r) == 0)
 	    && relation->identity != 'f')
 		at = (struct attribute){ .default_expression = at.default_expression, .key_position = INT16_MAX + (int32_t)index };
 	if (!wire.is_identity && at.key_position != 0 && names_primary_key(relation))
 		at.key_position = 0;
+	at.is_unknown = is_unknown;
 	at.is_optional |= wire.has_nulls;
 	at.wire = wire;
 	at.wire.name = connect_print(a, "%s", wire.name);
 	return at;
 }
 
-/* PostgreSQL does not stream generated columns. Others may have been renamed, or added to the key since. */
-static bool
-misses_key_column(const struct connect_pg_message *relation, const PGresult *r, const struct attribute *attributes)
+/* A key column that the message lacks is generated, has had another name, or was added since, which does no harm. */
+static const char *
+missing_key_column(const struct connect_pg_message *relation, const PGresult *r, const struct attribute *attributes,
+    struct rk_arena *a)
 {
+	bool may_be_renamed = false;
+
+	for (uint32_t i = 0; i < relation->count; i++)
+		may_be_renamed |= attributes[i].is_unknown;
+	may_be_renamed &= !names_primary_key(relation);
 	for (int row = 0; row < PQntuples(r); row++) {
 		int32_t position = atoi(PQgetvalue(r, row, 5));
-		bool is_missing = position != 0 && (*PQgetvalue(r, row, 6) == 't' || !names_primary_key(relation));
+		bool is_missing = position != 0 && (*PQgetvalue(r, row, 6) == 't' || may_be_renamed);
 		for (uint32_t i = 0; is_missing && i < relation->count; i++)
 			is_missing = attributes[i].key_position != position;
 		if (is_missing)
-			return true;
+			return connect_print(a, "%s", PQgetvalue(r, row, 0));
 	}
-	return false;
+	return NULL;
 }
 
 /* If message.key.columns names columns of the table, they replace its key, in the order of the expressions. */
@@ -222,11 +231,14 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct connec
 {
 	uint32_t count = t->count;
 	int32_t position = 0;
-	bool matches;
+	bool matches, names_missing = false;
 
 	for (uint32_t i = 0; i < src->options.custom_key_count; i++) {
 		const struct connect_pg_custom_key *k = &src->options.custom_keys[i];
 		if (!connect_patterns_match(k->table, rk_str_of(table), &matches, src->error))
+			return false;
+		if (matches && t->missing_key_column != NULL && !names_missing
+		    && !connect_patterns_match(k->columns, rk_str_of(t->missing_key_column), &names_missing, src->error))
 			return false;
 		for (uint32_t n = 0, total = matches ? k->columns.count * count : 0; n < total; n++) {
 			struct attribute *at = &attributes[n % count];
@@ -238,7 +250,8 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct connec
 				at->key_position = ++position;
 		}
 	}
-	t->is_key_partial &= position == 0;
+	if (position > 0 && !names_missing)
+		t->missing_key_column = NULL;
 	return true;
 }
 
@@ -262,7 +275,7 @@ build_key(struct connect_pg_table *t, const struct attribute *attributes)
 		if (c->codec.schema != NULL)
 			connect_schema_add(&t->arena, key, c->name, c->codec.schema);
 		else
-			t->is_key_partial = true;
+			t->missing_key_column = c->name;
 	}
 	t->key = key->field_count == 0 ? NULL : key;
 }
@@ -343,7 +356,7 @@ connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, cons
 	struct attribute *attributes = connect_alloc(a, t->count, sizeof *attributes);
 	for (uint32_t i = 0; r != NULL && i < t->count; i++)
 		attributes[i] = relation != NULL ? attribute_of(relation, i, r, a) : attribute_at(r, (int)i, a);
-	t->is_key_partial = relation != NULL && misses_key_column(relation, r, attributes);
+	t->missing_key_column = relation == NULL || r == NULL ? NULL : missing_key_column(relation, r, attributes, a);
 	PQclear(r);
 	if (r != NULL && build_schemas(src, pg, t, attributes))
 		return t;

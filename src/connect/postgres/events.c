@@ -201,8 +201,10 @@ event_headers(struct connect_pg_source *src, const struct connect_pg_table *t, c
 		all.at[all.count++] = (struct connect_header){ rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), yes };
 		rk_say_limited(&src->events.log_limit, host_clock_ms(), RK_WARN,
 		    "Task %s: an event of %s.%s has an incomplete key. %s", src->session->id, t->schema.at, t->name.at,
-		    t->is_key_partial ? "A key column is generated, was renamed, or has no mapping. Set message.key.columns."
-		                      : "The replica identity lacks a key column. Set REPLICA IDENTITY FULL on the table.");
+		    t->missing_key_column != NULL
+		        ? connect_print(a, "The column %s is generated, was renamed, or has no mapping. Name other columns in "
+		              "message.key.columns.", t->missing_key_column)
+		        : "The replica identity lacks a key column. Set REPLICA IDENTITY FULL on the table.");
 	}
 	for (uint32_t i = 0; i < after.count; i++) {
 		const struct connect_pg_column *c = &t->columns[i];
@@ -233,7 +235,7 @@ emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char
 
 	if (strchr(src->options.skipped, op) != NULL)
 		return true;
-	bool lacks_key = op != 't' && (t->is_key_partial || (op == 'd' && before.lacks_key));
+	bool lacks_key = op != 't' && (t->missing_key_column != NULL || (op == 'd' && before.lacks_key));
 	struct headers headers = event_headers(src, t, other_key, lacks_key, after.tuple);
 	if (!emit(src, t->topic, key, value, headers))
 		return false;

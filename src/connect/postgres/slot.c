@@ -220,7 +220,7 @@ static const char problems_sql[] =
     "(SELECT oid::regclass, true FROM captured c WHERE NOT EXISTS "
     "(SELECT FROM captured JOIN published USING (oid) WHERE root = c.root) LIMIT 20) UNION ALL "
     "(SELECT oid::regclass, false FROM published p WHERE relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS "
-    "(SELECT FROM pg_catalog.pg_index WHERE indrelid = p.oid "
+    "(SELECT FROM pg_catalog.pg_index WHERE indrelid = p.oid AND indimmediate "
     "AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END) LIMIT 20)";
 
 /* Debezium runs with both problems, and they may be intended, so they do not fail the task. */

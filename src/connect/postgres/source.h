@@ -55,7 +55,7 @@ struct connect_pg_table {
 	struct connect_pg_column *columns; /* in the order of its tuples */
 	uint32_t count;
 	uint32_t *key_columns; /* one for each field of key */
-	bool is_key_partial;   /* key lacks a column of the table's key */
+	const char *missing_key_column; /* one that key lacks; NULL: it is complete */
 	const struct connect_schema *key, *row, *envelope; /* key is NULL without a key */
 };
 struct connect_pg_table_name {

@@ -181,13 +181,28 @@ def test_odd_columns(streaming, check):
     ("a int, b int, c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)", "DELETE FROM u WHERE b = 2"),
     ("x int, a int, b int, PRIMARY KEY (a, b)",
      "ALTER TABLE u REPLICA IDENTITY FULL; DELETE FROM u WHERE b = 2; ALTER TABLE u DROP x; ALTER TABLE u RENAME b TO c"),
-    ("a int, b int, c pg_lsn DEFAULT '0/0', PRIMARY KEY (a, c)", "")], ids=["identity", "generated", "moved", "unmapped"])
+    ("a int, b int", "ALTER TABLE u DROP b, ADD id serial PRIMARY KEY"),
+    ("a int, b int, c pg_lsn DEFAULT '0/0', PRIMARY KEY (a, c)", "")], ids=["identity", "generated", "moved", "replaced", "unmapped"])
 def test_incomplete_key(streaming, check, columns, change):
     pg, _, worker = streaming
     pg.sql(f"CREATE DATABASE copy; BEGIN; CREATE TABLE u ({columns}); INSERT INTO u (a, b) VALUES (0, 1), (7, 2); {change}; COMMIT")
     worker.create("out", pg.sink("copy", topics="db.public.u"))
     check("the sink rejects the event", "key is incomplete" in worker.await_state("out", "FAILED")[0]["trace"])
     check("the source logs the cause", "has an incomplete key" in worker.output())
+
+
+def test_marked_keys(streaming, check):
+    pg, broker, worker = streaming
+    worker.create("in", pg.source("db", message_key_columns="public.named:a,c;public.avoided:a,b"))
+    assert until(lambda: worker.output().count("streams from") == 2)
+    generated = "(a int, b int, c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c))"
+    pg.sql(f"""BEGIN; CREATE TABLE named {generated}; CREATE TABLE avoided {generated}; CREATE TABLE widened (a int PRIMARY KEY, b int);
+               ALTER TABLE widened REPLICA IDENTITY FULL; INSERT INTO named VALUES (1, 1); INSERT INTO avoided VALUES (1, 1);
+               INSERT INTO widened VALUES (1, 1);
+               ALTER TABLE widened ADD c int DEFAULT 0, DROP CONSTRAINT widened_pkey, ADD PRIMARY KEY (c, a); COMMIT""")
+    assert until(pg.slots_have_passed()), worker.output()
+    check.equal("only a key that lacks a column of its time", [table for table in ("named", "avoided", "widened") if "__rookery.incomplete.key"
+                                                               in dict(read_topic(broker, "db.public." + table)[0].headers)], ["named"])
 
 
 @pytest.mark.parametrize("rule", ["true", "id > 0"], ids=["alone", "after_a_rejected_row"])
