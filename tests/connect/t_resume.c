@@ -78,7 +78,7 @@ generate(uint64_t seed)
 		m.log[done++] = *t;
 		*t = (struct transaction){ 0 };
 	}
-	m.slot = (struct connect_pg_slot){ true, FIRST_LSN, lsn };
+	m.slot = (struct connect_pg_slot){ .exists = true, .confirmed_lsn = FIRST_LSN, .wal_end_lsn = lsn };
 }
 
 /* --- the source */
