@@ -3,12 +3,14 @@ import json
 import re
 import shutil
 import subprocess
+import urllib.parse
 from pathlib import Path
 
 import pytest
 
 from connect_lib import QUICK_GROUPS, Postgres, Worker, payloads, read_topic
 from pg_workload import CHANGED_BY_SINK, EXTENSIONS, SCHEMA, TOASTED, TYPES, column, every_value, workload
+from test_access import make_certificate
 from waiting import until
 
 
@@ -255,6 +257,32 @@ def test_probe(streaming, check):
     status, body = worker.call("PUT", "/connectors/other/config", pg.source("other", column_exclude_list="public.shapes.c"))
     check("an unsupported column and another plugin's slot are reported", status == 400 and all(
         text in body["message"] for text in ("2 error(s)", "public.shapes.a has the type box", "not pgoutput")), body)
+
+
+def test_tls(start_node, port, check):
+    """The server accepts only client certificates."""
+    start_node(*QUICK_GROUPS)
+    pg = Postgres(port + 5)
+    pg.sql("CREATE ROLE client LOGIN SUPERUSER; CREATE DATABASE copy; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+    pg.crash()
+    for name in "server", "client":
+        make_certificate(name)
+        Path(f"{name}.pem").chmod(0o600)
+    shutil.chown("server.pem", Path(pg.data).owner())
+    Path(pg.data, "pg_hba.conf").write_text("hostssl all client all cert\nhost all postgres all trust\n")
+    here = Path.cwd()
+    pg.start("ssl=on", f"ssl_cert_file={here}/server.crt", f"ssl_key_file={here}/server.pem", f"ssl_ca_file={here}/client.crt")
+    worker = Worker(f"127.0.0.1:{port}", port + 2).start()
+    tls = {"sslmode": "verify-full", "sslrootcert": "server.crt", "sslcert": "client.crt", "sslkey": "client.pem"}
+    source = pg.source("db", database_user="client") | {"database." + key: value for key, value in tls.items()}
+    status, body = worker.call("PUT", "/connectors/in/config", source | {"database.sslrootcert": "client.crt"})
+    check("an untrusted server is refused", status == 400 and "certificate verify failed" in body["message"], body)
+    worker.create("in", source)
+    sink = pg.sink("copy", topics="db.public.t", connection_username="client")
+    worker.create("out", sink | {"connection.url": sink["connection.url"] + "?" + urllib.parse.urlencode(tls)})
+    assert until(pg.streams), worker.output()
+    pg.sql("INSERT INTO t SELECT generate_series(2, 5000)")
+    check("the snapshot and the stream are copied", until(lambda: pg.rows("db_public_t", "copy") == pg.rows("t")), worker.tasks("out"))
 
 
 def test_setup_mistakes(start_node, port, check):
