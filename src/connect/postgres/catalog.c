@@ -135,6 +135,7 @@ struct attribute {
 	int32_t key_position; /* 0: it is not in the key */
 };
 
+enum { NAME, TYPE, MODIFIER, IS_OPTIONAL, DEFAULT, KEY_POSITION, IS_GENERATED, NUMBER }; /* the query's columns */
 /* The key is the primary key, or else the index of the replica identity. */
 static const char columns_sql[] =
     "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), "
@@ -148,10 +149,11 @@ static const char columns_sql[] =
 static struct attribute
 attribute_at(const PGresult *r, int row, struct rk_arena *a)
 {
-	return (struct attribute){ { connect_print(a, "%s", PQgetvalue(r, row, 0)), oid_at(r, row, 1),
-	    atoi(PQgetvalue(r, row, 2)), false, false },
-		*PQgetvalue(r, row, 3) == 't', false,
-		PQgetisnull(r, row, 4) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, 4)), atoi(PQgetvalue(r, row, 5)) };
+	return (struct attribute){ .wire.name = connect_print(a, "%s", PQgetvalue(r, row, NAME)),
+		.wire.type = oid_at(r, row, TYPE), .wire.modifier = atoi(PQgetvalue(r, row, MODIFIER)),
+		.is_optional = *PQgetvalue(r, row, IS_OPTIONAL) == 't',
+		.default_expression = PQgetisnull(r, row, DEFAULT) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, DEFAULT)),
+		.key_position = atoi(PQgetvalue(r, row, KEY_POSITION)) };
 }
 
 /* With the default replica identity, a Relation message marks the columns of the primary key. */
@@ -168,11 +170,11 @@ names_primary_key(const struct connect_pg_message *relation)
 static bool
 is_renamed(const struct connect_pg_message *relation, uint32_t index, const PGresult *r)
 {
-	bool is = (int)index < PQntuples(r) && oid_at(r, (int)index, 1) == relation->attributes[index].type
-	    && !PQgetisnull(r, (int)index, 5) && oid_at(r, (int)index, 7) == index + 1;
+	bool is = (int)index < PQntuples(r) && oid_at(r, (int)index, TYPE) == relation->attributes[index].type
+	    && !PQgetisnull(r, (int)index, KEY_POSITION) && oid_at(r, (int)index, NUMBER) == index + 1;
 
 	for (uint32_t i = 0; is && i < relation->count; i++)
-		is = strcmp(relation->attributes[i].name, PQgetvalue(r, (int)index, 0)) != 0;
+		is = strcmp(relation->attributes[i].name, PQgetvalue(r, (int)index, NAME)) != 0;
 	return is;
 }
 
@@ -185,7 +187,7 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 
 	for (int i = 0; i < PQntuples(r) && at.wire.name == NULL; i++) {
 		int row = (i + (int)index) % PQntuples(r);
-		if (strcmp(PQgetvalue(r, row, 0), wire.name) == 0)
+		if (strcmp(PQgetvalue(r, row, NAME), wire.name) == 0)
 			at = attribute_at(r, row, a);
 	}
 	bool is_unknown = at.wire.name == NULL;
@@ -203,7 +205,7 @@ attribute_of(const struct connect_pg_message *relation, uint32_t index, const PG
 	return at;
 }
 
-/* A key column that the message lacks is generated, has had another name, or was added since, which does no harm. */
+/* A key column that the message lacks because it is generated or had another name, not because it is new. */
 static const char *
 missing_key_column(const struct connect_pg_message *relation, const PGresult *r, const struct attribute *attributes,
     struct rk_arena *a)
@@ -214,12 +216,12 @@ missing_key_column(const struct connect_pg_message *relation, const PGresult *r,
 		may_be_renamed |= attributes[i].is_unknown;
 	may_be_renamed &= !names_primary_key(relation);
 	for (int row = 0; row < PQntuples(r); row++) {
-		int32_t position = atoi(PQgetvalue(r, row, 5));
-		bool is_missing = position != 0 && (*PQgetvalue(r, row, 6) == 't' || may_be_renamed);
+		int32_t position = atoi(PQgetvalue(r, row, KEY_POSITION));
+		bool is_missing = position != 0 && (*PQgetvalue(r, row, IS_GENERATED) == 't' || may_be_renamed);
 		for (uint32_t i = 0; is_missing && i < relation->count; i++)
 			is_missing = attributes[i].key_position != position;
 		if (is_missing)
-			return connect_print(a, "%s", PQgetvalue(r, row, 0));
+			return connect_print(a, "%s", PQgetvalue(r, row, NAME));
 	}
 	return NULL;
 }
