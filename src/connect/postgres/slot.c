@@ -216,23 +216,31 @@ static const char problems_sql[] =
     "WITH published AS (SELECT c.oid, relkind, relreplident FROM pg_catalog.pg_publication_tables "
     "JOIN pg_catalog.pg_namespace n ON nspname = schemaname "
     "JOIN pg_catalog.pg_class c ON relnamespace = n.oid AND relname = tablename WHERE pubname = $1), "
-    "captured AS (SELECT oid, coalesce(pg_partition_root(oid), oid::regclass) AS root FROM unnest($2::oid[]) oid) "
-    "(SELECT oid::regclass, true FROM captured c WHERE NOT EXISTS "
-    "(SELECT FROM captured JOIN published USING (oid) WHERE root = c.root) LIMIT 20) UNION ALL "
+    "captured AS (SELECT unnest($2::oid[]) AS oid), streamed AS (SELECT oid FROM captured JOIN published USING (oid)), "
+    "lineage AS (SELECT oid, relid::oid AS ancestor FROM captured, pg_partition_ancestors(oid)) "
+    "(SELECT oid::regclass, true FROM (TABLE captured EXCEPT TABLE streamed "
+    "EXCEPT SELECT ancestor FROM lineage JOIN streamed USING (oid) "
+    "EXCEPT SELECT l.oid FROM lineage l JOIN streamed s ON s.oid = ancestor) missing LIMIT 20) UNION ALL "
     "(SELECT oid::regclass, false FROM published p WHERE relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS "
     "(SELECT FROM pg_catalog.pg_index WHERE indrelid = p.oid AND indimmediate "
     "AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END) LIMIT 20)";
 
-/* Debezium runs with both problems, and they may be intended, so they do not fail the task. */
-static bool
+/* Debezium runs with both problems, and they may be intended, so they do not fail the task. Neither does this
+ * query, which locks the published tables in newer releases of PostgreSQL. */
+static void
 warn_of_tables(struct connect_pg_source *src)
 {
 	struct connect_pg_table_names tables;
+	PGresult *r = NULL;
 
-	if (!connect_pg_list_tables(src, &src->catalog, src->arena, &tables))
-		return false;
-	PGresult *r = connect_pg_query(&src->catalog, problems_sql,
-	    (const char *[]){ src->options.publication, connect_pg_oid_array(tables, src->arena), NULL });
+	if (connect_pg_execute(&src->catalog, "SET lock_timeout = '2s'")
+	    && connect_pg_list_tables(src, &src->catalog, src->arena, &tables))
+		r = connect_pg_query(&src->catalog, problems_sql,
+		    (const char *[]){ src->options.publication, connect_pg_oid_array(tables, src->arena), NULL });
+	if (r == NULL) {
+		connect_connector_redact(&src->session->connector, src->error);
+		rk_say(RK_WARN, "Task %s cannot check its publication: %s", src->session->id, src->error->text);
+	}
 	for (int i = 0; i < PQntuples(r); i++)
 		if (*PQgetvalue(r, i, 1) == 't')
 			rk_say(RK_WARN,
@@ -245,7 +253,7 @@ warn_of_tables(struct connect_pg_source *src)
 			    "REPLICA IDENTITY FULL.",
 			    src->session->id, PQgetvalue(r, i, 0));
 	PQclear(r);
-	return r != NULL;
+	connect_pg_close(&src->catalog); /* it has that timeout */
 }
 
 bool
@@ -260,11 +268,15 @@ connect_pg_publish(struct connect_pg_source *src, bool may_create)
 	struct rk_str sql = connect_buffer_finish(&b, src->arena);
 
 	PQclear(r);
-	if (!good || sql.len == 0)
-		return good && warn_of_tables(src);
-	rk_say(RK_INFO, "Task %s runs: %s", src->session->id, sql.at);
-	if (connect_pg_execute(&src->catalog, sql.at))
-		return warn_of_tables(src);
+	if (!good)
+		return false;
+	if (sql.len > 0)
+		rk_say(may_create ? RK_INFO : RK_WARN, "Task %s runs: %s%s", src->session->id, sql.at,
+		    may_create ? "" : ". The earlier changes of these tables are not captured");
+	if (sql.len == 0 || connect_pg_execute(&src->catalog, sql.at)) {
+		warn_of_tables(src);
+		return true;
+	}
 	/* Another connector may be creating the same publication. */
 	src->error->retriable |= strcmp(src->catalog.sqlstate, "42710") == 0 || strcmp(src->catalog.sqlstate, "23505") == 0;
 	return connect_wrap(src->error, "Cannot create or update the publication %s", src->options.publication);

@@ -244,10 +244,21 @@ def test_second_connector(streaming, check):
     check.equal("a shared publication keeps the tables of both", [len(payloads(broker, f"{n}.public.{n}")) for n in "ab"], [1, 1])
     check.equal("the log names the table without a key", set(re.findall(r"in the published table (\w+)", worker.output())), {"a"})
     pg.sql("""CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
-              ALTER PUBLICATION p ADD TABLE parted""")
+              CREATE TABLE other PARTITION OF parted FOR VALUES FROM (0) TO (9); ALTER PUBLICATION p ADD TABLE part""")
     worker.create("all", pg.source("all", publication_name="p"))
     assert until(lambda: pg.streams() == 4)
-    check.equal("and the captured one that is not published", re.findall(r"of the captured table (\w+)", worker.output()), ["t"])
+    check.equal("and the captured ones that are not published", set(re.findall(r"captured table (\w+)", worker.output())), {"t", "other"})
+    worker.create("b", pg.source("b", table_include_list="public.[bt]", publication_name="p", publication_autocreate_mode="filtered"))
+    check("and one that is published late", until(lambda: '"t". The earlier changes' in worker.output()))
+
+
+def test_publication_check_fails(streaming, check):
+    pg, broker, worker = streaming
+    pg.sql("CREATE ROLE reader LOGIN REPLICATION; REVOKE SELECT ON pg_publication_tables FROM PUBLIC")
+    worker.create("in", pg.source("db", database_user="reader"))
+    assert until(lambda: "cannot check its publication" in worker.output()), worker.output()
+    pg.sql("INSERT INTO t VALUES (2)")
+    check("the task streams anyway", until(lambda: [e["after"]["id"] for e in payloads(broker, "db.public.t")] == [1, 2]))
 
 
 def test_probe(streaming, check):
