@@ -168,6 +168,7 @@ struct connect_pg_source {
 	char origin_name[256];
 	struct rk_map relations;  /* stream.c */
 	size_t table_bytes;       /* of their tables */
+	bool are_commits_stuck;   /* the last wait for one to become visible was in vain */
 	struct rk_map type_names; /* catalog.c */
 };
 #endif

@@ -1,7 +1,7 @@
 /* stream.c - follows the replication slot. */
 #include "src/connect/postgres/source.h"
 
-enum { MESSAGES_PER_POLL = 500, TABLE_BYTES_MAX = 32 << 20, EARLY_COMMIT_MS = 1000 };
+enum { MESSAGES_PER_POLL = 500, TABLE_BYTES_MAX = 32 << 20, EARLY_COMMIT_MS = 1000, VISIBLE_MS = 5000 };
 
 /* The last Relation message of a table. The table is built from it when a change needs it, and may be evicted. */
 struct relation {
@@ -71,6 +71,34 @@ fits(const struct connect_pg_table *t, const struct connect_pg_message *change)
 	return true;
 }
 
+/* The stream has only the lower 32 bits of a transaction's ID. */
+static const char invisible_sql[] =
+    "SELECT FROM txid_current_snapshot() s, txid_snapshot_xmax(s) next WHERE NOT "
+    "txid_visible_in_snapshot(next + (($1::bigint - next + 2147483648) & 4294967295) - 2147483648, s)";
+
+/* A commit is streamed before other sessions see it, so the catalog may lack its DDL. The wait has a limit, because a
+ * synchronous commit can be waiting for this very connection. PostgreSQL describes the table again after such DDL. */
+static bool
+await_visible(struct connect_pg_source *src)
+{
+	const char *xid = connect_print(&src->session->context.arena, "%u", src->cursor.xid);
+
+	for (int64_t started_ms = host_clock_ms();;) {
+		PGresult *r = connect_pg_query(&src->catalog, invisible_sql, (const char *[]){ xid, NULL });
+		int64_t waited_ms = host_clock_ms() - started_ms;
+		if (r == NULL)
+			return false;
+		bool is_visible = PQntuples(r) == 0;
+		PQclear(r);
+		src->are_commits_stuck = !is_visible && (src->are_commits_stuck || waited_ms >= VISIBLE_MS);
+		if (is_visible || src->are_commits_stuck)
+			return true;
+		int64_t until_ms = rk_min(host_clock_ms() + waited_ms / 4 + 1, connect_source_send_pending(src->session));
+		if (!connect_session_wait(src->session, NULL, 0, until_ms))
+			return false;
+	}
+}
+
 static bool
 load_table(struct connect_pg_source *src, struct relation *r, const struct connect_pg_message *change)
 {
@@ -84,7 +112,7 @@ load_table(struct connect_pg_source *src, struct relation *r, const struct conne
 	evict_table(src, r);
 	for (struct rk_node *n = NULL; src->table_bytes > TABLE_BYTES_MAX && (n = rk_map_walk(&src->relations, n)) != NULL;)
 		evict_table(src, rk_of(n, struct relation, node));
-	if (connect_pg_catalog(src) == NULL
+	if (connect_pg_catalog(src) == NULL || !await_visible(src)
 	    || (r->table = connect_pg_table_load(src, &src->catalog,
 	            &(struct connect_pg_table_name){ r->oid, m.schema, m.name, NULL }, &m))
 	        == NULL)

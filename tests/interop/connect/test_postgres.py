@@ -4,6 +4,7 @@ import re
 import shutil
 import subprocess
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -166,6 +167,29 @@ def test_older_catalog(streaming, check):
     pg.sql("ALTER DOMAIN d DROP NOT NULL; INSERT INTO u VALUES (NULL, 3), (4, NULL)")
     assert until(pg.slots_have_passed()), worker.output()
     check.equal("a NULL stays null", [list(e["after"].values()) for e in payloads(broker, "db.public.u")], [[1, 2], [None, 3], [4, None]])
+
+
+@pytest.mark.parametrize("is_brief", [True, False])
+def test_invisible_commit(streaming, check, is_brief):
+    """The commit is streamed while it waits for a standby that does not exist."""
+    pg, broker, worker = streaming
+
+    def keys():
+        return [r.key and json.loads(r.key)["payload"] for r in read_topic(broker, "db.public.u")]
+
+    pg.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()")
+    assert until(lambda: pg.sql("SHOW synchronous_standby_names") == "absent")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(pg.sql, """BEGIN; CREATE TABLE u (id int PRIMARY KEY); ALTER TABLE u REPLICA IDENTITY FULL;
+                               INSERT INTO u VALUES (1); COMMIT""")
+        has_waited = until(lambda: keys() or is_brief and pg.sql("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'SELECT FROM txid%'"))
+        pg.sql("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
+    assert has_waited, worker.output()
+    pg.sql("INSERT INTO u VALUES (2)")
+    assert until(pg.slots_have_passed()), worker.output()
+    if is_brief:
+        check.equal("the source waits for the table's key", keys()[0], {"id": 1})
+    check.equal("later transactions have the key", keys()[1], {"id": 2})
 
 
 def test_odd_columns(streaming, check):
