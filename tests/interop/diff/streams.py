@@ -177,6 +177,8 @@ def two(r):
         s.join("0", topology(sub([u]))), s.join("0", topology(sub([t]), epoch=1)), s.join("0", topology(sub([u]), epoch=-1)), s.beat("0", -1)
         for f in (["streams"], ["STREAMS"], ["consumer"]):
             s.do(f"listed {f}", "ListGroups", 5, {"StatesFilter": ["Empty"], "TypesFilter": f})
+            for answer in r.results[r.name]:  # members of earlier stories expire, so their groups' states depend on the server's speed
+                answer["body"]["Groups"] = [g for g in answer["body"]["Groups"] if g["GroupId"] == s.g.replace(r.token, "<run>")]
         s.do("described as a classic one", "DescribeGroups", 6, {"Groups": [s.g]}), s.do("described as one of consumers", "ConsumerGroupDescribe", 1, {"GroupIds": [s.g]})
         s.do("deleted", "DeleteGroups", 3, {"GroupsNames": [s.g]}), s.told(), s.written()
     s = Story(r, "an older topology", topology(sub([t]), epoch=2))
