@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 
+import isolation
 from raw import Closed, Conn
 
 INTEROP = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -62,6 +63,7 @@ class Member:
     def __init__(self, cluster, id, kind, roles="broker,controller"):
         self.cluster, self.id, self.kind, self.roles, self.server = cluster, id, kind, roles, None
         self.addr, self.link = f"{cluster.net}{id}", f"v{id}"
+        self.host = cluster.host_of(id)
         self.folder = os.path.join(cluster.folder, str(id))
         self.data, self.log = os.path.join(self.folder, "data"), os.path.join(self.folder, "log")
         self.properties, self.extra = os.path.join(self.folder, "server.properties"), []
@@ -70,8 +72,10 @@ class Member:
         open(self.log, "a").close()
         self.holder = None
         if not cluster.flat:
-            self.holder = subprocess.Popen(["unshare", "-n", "sleep", "infinity"])
+            self.holder = subprocess.Popen(["unshare", *cluster.namespaces(), "sleep", "infinity"])
             self._wire()
+        if cluster.named:
+            sh(*self.inside("hostname", self.host))
 
     def _wire(self):
         for _ in range(200):  # until unshare has unshared
@@ -85,7 +89,7 @@ class Member:
         self.ip("link", "set", "eth0", "up")
 
     def inside(self, *argv):
-        return [*(["nsenter", "-t", str(self.holder.pid), "-n", "--"] if self.holder else []), *map(str, argv)]
+        return [*(["nsenter", "-t", str(self.holder.pid), *self.cluster.namespaces(), "--"] if self.holder else []), *map(str, argv)]
 
     def ip(self, *argv):
         sh(*self.inside("ip", *argv))
@@ -108,7 +112,7 @@ class Member:
         lines = [f"process.roles={self.roles}", f"node.id={self.id}", f"listeners={','.join(listeners)}", "controller.listener.names=CONTROLLER",
                  f"log.dirs={self.data}", *self.cluster.quorum_lines(), *self.cluster.lines, *self.extra]
         if self.broker():
-            lines.append(f"advertised.listeners=PLAINTEXT://{self.addr}:{BROKER}")
+            lines.append(f"advertised.listeners=PLAINTEXT://{self.host if self.cluster.named else self.addr}:{BROKER}")
         with open(self.properties, "w") as f:
             f.write("\n".join(lines) + "\n")
 
@@ -233,10 +237,14 @@ class Member:
 
 
 class Cluster:
-    """kinds: a kind a node ("rookery", "kafka"), ids from 1. dynamic: kraft.version 1 with these as initial controllers."""
+    """kinds: a kind a node ("rookery", "kafka"), ids from 1. dynamic: kraft.version 1 with these as initial controllers.
+
+    named: each member also has its own host name, `host` (node1, node2, ...), which resolves everywhere in the test.
+    """
+    named = False
     member, admin = Member, ()  # admin: what commands need to be let in
 
-    def __init__(self, folder, kinds, roles=None, dynamic=False, lines=(), flat=False):
+    def __init__(self, folder, kinds, roles=None, dynamic=False, lines=(), flat=False, named=False):
         # A comma would split log.dirs, and the later parts would be created below the working directory.
         assert "," not in folder, f"a comma in the cluster's folder: {folder}"
         self.folder, self.dynamic, self.members, self.flat, self.moved = folder, dynamic, [], flat, {}  # moved: a port's new one
@@ -253,9 +261,26 @@ class Cluster:
             sh("ip", "link", "add", "br0", "type", "bridge")
             sh("ip", "addr", "add", "10.77.0.254/24", "dev", "br0")
             sh("ip", "link", "set", "br0", "up")
+        if named:
+            self._name_hosts()
         for i, kind in enumerate(kinds):
             self.members.append(self.member(self, i + 1, kind, (roles or {}).get(i + 1, "broker,controller")))
         self.voters = [m.id for m in self.members if m.controller()]
+
+    def _name_hosts(self):
+        assert isolation.private_mounts and not self.flat, "host names need private namespaces"
+        self.named, hosts = True, os.path.join(self.folder, "hosts")
+        with open(hosts, "w") as f:
+            f.write(f"127.0.0.1 localhost {os.uname().nodename}\n")
+            f.writelines(f"{self.net}{id} {self.host_of(id)}\n" for id in range(1, 21))
+        sh("mount", "--bind", hosts, "/etc/hosts")
+
+    def host_of(self, id):
+        return f"node{id}" if self.named else f"{self.net}{id}"
+
+    def namespaces(self):
+        """Each member's own namespaces, as options of unshare and nsenter."""
+        return ["-n", "-u"] if self.named else ["-n"]
 
     def add(self, kind, roles="broker,controller"):
         m = self.member(self, len(self.members) + 1, kind, roles)
@@ -275,14 +300,14 @@ class Cluster:
     release = None  # with whose feature levels the cluster begins; None: the newest that all know
 
     def quorum_lines(self):
-        at = ",".join(f"{self.net}{v}:{CONTROLLER}" for v in self.voters)
+        at = ",".join(f"{self.host_of(v)}:{CONTROLLER}" for v in self.voters)
         if self.dynamic:
             return ["controller.quorum.bootstrap.servers=" + at]
-        return ["controller.quorum.voters=" + ",".join(f"{v}@{self.net}{v}:{CONTROLLER}" for v in self.voters)]
+        return ["controller.quorum.voters=" + ",".join(f"{v}@{self.host_of(v)}:{CONTROLLER}" for v in self.voters)]
 
     def format(self, *members):
         """All of them at once (each of Kafka's takes seconds)."""
-        initial = ",".join(f"{v}@{self.net}{v}:{CONTROLLER}:{directory_id(v)}" for v in self.voters)
+        initial = ",".join(f"{v}@{self.host_of(v)}:{CONTROLLER}:{directory_id(v)}" for v in self.voters)
         wrong = []
 
         def one(m):

@@ -16,6 +16,7 @@ from waiting import until
 CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWNET = 0x20000, 0x20000000, 0x40000000
 PR_SET_PDEATHSIG = 1
 GRACE_SECONDS = 5  # for a stopped child's clean-up; ./dev kills a suite 10 seconds after SIGTERM
+private_mounts = "ROOKERY_ALONE" in os.environ  # whether this process has left the machine's mount namespace
 
 
 def libc(function: str, *arguments: int) -> None:
@@ -48,6 +49,7 @@ def continue_in_child() -> None:
 
 
 def enter_pid_and_mount_namespaces() -> None:
+    global private_mounts
     libc("unshare", CLONE_NEWPID | CLONE_NEWNS)
     continue_in_child()  # PID 1: when it exits, the kernel kills every other process of the namespace
     # A JVM names a file there after its PID, and prints a warning if a JVM in another namespace has the same PID.
@@ -55,6 +57,7 @@ def enter_pid_and_mount_namespaces() -> None:
     os.makedirs(jvm_files, exist_ok=True)
     for arguments in "--make-rprivate /", "-t proc proc /proc", f"-t tmpfs -o mode=755 none {jvm_files}":
         subprocess.run(["mount", *arguments.split()], check=True)
+    private_mounts = True
     continue_in_child()
 
 
