@@ -434,10 +434,10 @@ copy_marker(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	struct st_aborted kept;
 	bool useless = st_txns_marker(&c->txns, batch, &kept);
 
-	if (kp_batch_last(batch) >= c->noted_end)
-		return put(c, batch, len);
 	if (kept.first >= 0 && !push(c, &c->aborted, &kept, sizeof kept))
 		return RK_NO_MEMORY;
+	if (kp_batch_last(batch) >= c->noted_end)
+		return put(c, batch, len);
 	if (useless && horizon_over(c, batch))
 		return drop(c, batch);
 	int64_t horizon = new_horizon(c, batch, useless);

@@ -452,6 +452,34 @@ START_TEST(a_marker_above_the_high_watermark_delays_compaction_after_a_restart_o
 }
 END_TEST
 
+static uint32_t
+aborted_count(void)
+{
+	struct st_aborted *all;
+	uint32_t count;
+
+	ck_assert_int_eq(st_log_aborted(x.log, 0, st_log_end(x.log), &x.arena, &all, &count), RK_OK);
+	return count;
+}
+
+START_TEST(a_transaction_stays_aborted_when_the_key_map_fills_before_it)
+{
+	x.rules.segment_bytes = 1 << 20;
+	how.table_bytes = 64 * 24;
+	put("a", "old", KP_NONE), put("a", "committed", KP_NONE);
+	put_many("k", 80, 1, KP_NONE);
+	int64_t first = txn_put(1, 0, "a", "aborted");
+	append(marker_of(1, 0, true), 1);
+	roll();
+	compact();
+	ck_assert(told.err == RK_OK && told.end < first);
+	ck_assert_uint_eq(aborted_count(), 1);
+	compact();
+	ck_assert_uint_eq(count_of("a=committed"), 1);
+	ck_assert_uint_eq(count_of("a=aborted"), 0);
+}
+END_TEST
+
 START_TEST(an_open_transaction_bounds_the_round)
 {
 	struct st_dirty d;
@@ -895,6 +923,7 @@ main(void)
 	tcase_add_test(c, the_times_of_records_are_kept_beside_a_horizon);
 	tcase_add_test(c, aborted_records_go_and_do_not_hide_others);
 	tcase_add_loop_test(c, a_marker_above_the_high_watermark_delays_compaction_after_a_restart_or_a_move, 0, 2);
+	tcase_add_test(c, a_transaction_stays_aborted_when_the_key_map_fills_before_it);
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
