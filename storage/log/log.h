@@ -238,4 +238,6 @@ rk_must_use enum rk_err st_log_aborted(struct st_log *, int64_t offset, int64_t 
 int64_t st_log_first_open(struct st_log *);
 /* The same, counting those whose marker is at or past the high watermark: what bounds read_committed. */
 int64_t st_log_first_unstable(struct st_log *, int64_t high);
+/* Frees what that needs for markers below the high watermark. Every replica must call it as that rises. No I/O. */
+void st_log_replicated(struct st_log *, int64_t high);
 #endif

@@ -207,6 +207,13 @@ st_log_first_unstable(struct st_log *l, int64_t high)
 	return p == NULL ? -1 : st_producers_first_unstable(p, high);
 }
 
+void
+st_log_replicated(struct st_log *l, int64_t high)
+{
+	if (l->hot != NULL && l->hot->producers != NULL)
+		st_producers_replicated(l->hot->producers, high);
+}
+
 /* The cluster that made an epoch jump has aborted every transaction that it knew. After a fail-back, this log may
  * know others, whose records were deleted before they could be mirrored. No marker will end those. */
 static void

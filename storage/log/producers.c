@@ -29,6 +29,7 @@ enum {
 	MORE_EACH = 24
 };
 enum { ABORT = 0, COMMIT = 1 };
+enum { SPARE_ENTRIES = 16 }; /* an array shrinks to no less */
 
 struct ended {
 	int64_t first, last;
@@ -39,7 +40,7 @@ struct st_producers {
 	struct rk_map map;
 	uint32_t in_txn; /* producers with an open transaction: mostly 0, then nothing is walked */
 	struct ended *ended; /* transactions whose marker may not be replicated yet, by marker */
-	uint32_t ended_count, ended_cap;
+	uint32_t ended_head, ended_count, ended_cap; /* the entries before ended_head are replicated */
 	int64_t tracked_from; /* ended may lack the transactions whose markers are below this offset */
 	struct rk_charge *charge; /* may be NULL */
 };
@@ -333,6 +334,16 @@ remember(struct st_producer *p, const struct st_producer_batch *b)
 	rk_assert(p->count <= ST_BATCHES_KEPT);
 }
 
+/* Returns the memory of an array that is mostly empty. */
+static void
+shrink(void **at, uint32_t count, uint32_t *cap, size_t each)
+{
+	if (*cap / 4 <= count + SPARE_ENTRIES)
+		return;
+	*cap = 2 * count + SPARE_ENTRIES;
+	*at = rk_mem_grow(*at, *cap * each);
+}
+
 static void
 set_txn(struct st_producers *t, struct st_producer *p, int64_t first)
 {
@@ -435,28 +446,36 @@ st_producers_first_open(const struct st_producers *t)
 	return first;
 }
 
+void
+st_producers_replicated(struct st_producers *t, int64_t high)
+{
+	while (t->ended_head < t->ended_count && t->ended[t->ended_head].last < high)
+		t->ended_head++;
+	uint32_t left = t->ended_count - t->ended_head;
+	if (t->ended_head <= left) /* so that moving the rest takes amortized constant time */
+		return;
+	memmove(t->ended, t->ended + t->ended_head, left * sizeof *t->ended);
+	t->ended_head = 0;
+	t->ended_count = left;
+	shrink((void **)&t->ended, left, &t->ended_cap, sizeof *t->ended);
+}
+
 int64_t
 st_producers_first_unstable(struct st_producers *t, int64_t high)
 {
 	int64_t first = st_producers_first_open(t);
-	uint32_t kept = 0;
 
-	for (uint32_t i = 0; i < t->ended_count; i++) {
-		if (t->ended[i].last < high)
-			continue;
+	st_producers_replicated(t, high);
+	for (uint32_t i = t->ended_head; i < t->ended_count; i++)
 		if (first < 0 || t->ended[i].first < first)
 			first = t->ended[i].first;
-		t->ended[kept++] = t->ended[i];
-	}
-	rk_assert(kept <= t->ended_count);
-	t->ended_count = kept;
 	return first;
 }
 
 void
 st_producers_stable_up_to(struct st_producers *t, int64_t offset)
 {
-	for (uint32_t i = 0; i < t->ended_count; i++) {
+	for (uint32_t i = t->ended_head; i < t->ended_count; i++) {
 		if (t->ended[i].first < offset)
 			st_producers_track_from(t, t->ended[i].last + 1);
 		t->ended[i].first = rk_max(t->ended[i].first, rk_min(offset, t->ended[i].last));

@@ -76,6 +76,7 @@ int64_t st_producers_first_open(const struct st_producers *); /* -1: no open tra
 /* As first_open, but a transaction whose marker is at or past high (not yet replicated) still counts: the
  * bound of read_committed. Forgets the ended ones below high, which never moves back. */
 int64_t st_producers_first_unstable(struct st_producers *, int64_t high);
+void st_producers_replicated(struct st_producers *, int64_t high); /* only forgets them */
 /* Transactions that have ended no longer keep the first unstable offset below this one. */
 void st_producers_stable_up_to(struct st_producers *, int64_t offset);
 /* A snapshot lists only open transactions, so first_unstable takes the markers before it for replicated. It is exact

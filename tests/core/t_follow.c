@@ -1,6 +1,7 @@
 /* t_follow.c - claims about a follower and its leader: two brokers, and what passes between them. */
 #include "src/core/replication/follow_in.h"
 #include "src/core/partition/early.h"
+#include "src/core/partition/mark.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"
 
@@ -36,6 +37,30 @@ START_TEST(what_the_leader_takes_its_follower_has)
 	same(0);
 	both_pass(600);
 	ck_assert_int_eq(other("t", 0)->high, 3);
+}
+END_TEST
+
+START_TEST(a_follower_forgets_transactions_below_its_high_watermark)
+{
+	struct st_appended done;
+	struct kp_build data;
+	struct rk_arena a;
+
+	put(part("t", 0), batch_of(1, b.w.wall_ms));
+	rk_arena_init(&a, 1 << 20);
+	kp_build_start(&data, &a, 0, KP_ATTR_TXN, b.w.wall_ms);
+	kp_build_add(&data, b.w.wall_ms, rk_lit("k"), rk_lit("v"));
+	struct rk_str txn[] = { kp_build_end(&data, -1, 7, 0, 0), core_marker_batch(7, 0, 0, true, b.w.wall_ms, &a) };
+	for (uint32_t i = 0; i < rk_countof(txn); i++)
+		ck_assert_int_eq(st_log_append(part("t", 0)->log, (uint8_t *)(uintptr_t)txn[i].at, (uint32_t)txn[i].len,
+		    part("t", 0)->leader_epoch, b.w.wall_ms, &done), RK_OK);
+	rk_arena_free(&a);
+	put(part("t", 0), batch_of(1, b.w.wall_ms));
+	flow();
+	both_pass(600);
+	ck_assert_int_eq(other("t", 0)->high, 4);
+	/* With a high watermark of 0, any transaction that is still in memory counts as unstable. */
+	ck_assert_int_eq(st_log_first_unstable(other("t", 0)->log, 0), -1);
 }
 END_TEST
 
@@ -1002,7 +1027,7 @@ main(void)
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,
-	    replicas_cost_less_than_two_kibibytes,
+	    replicas_cost_less_than_two_kibibytes, a_follower_forgets_transactions_below_its_high_watermark,
 	    a_failed_checkpoint_after_a_skip_takes_the_follower_offline};
 
 	return broker_claims("core_follow", all, rk_countof(all), begin, pair_end);

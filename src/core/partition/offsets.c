@@ -280,6 +280,7 @@ core_raise_high(struct core_partition *p, int64_t offset)
 		return;
 	rk_assert(p->log != NULL && offset <= st_log_end(p->log));
 	p->high = offset;
+	st_log_replicated(p->log, offset);
 	core_wake_readers(p);
 	core_dirty(p);
 	if (p->set != NULL)
