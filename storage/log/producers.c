@@ -38,8 +38,11 @@ struct st_producers {
 	uint32_t magic;
 	bool whole; /* read together with its companion */
 	struct rk_map map;
-	uint32_t in_txn; /* producers with an open transaction: mostly 0, then nothing is walked */
-	struct ended *ended; /* transactions whose marker may not be replicated yet, by marker */
+	struct st_producer **heap; /* the producers with an open transaction: a min-heap by txn_first */
+	uint32_t in_txn, heap_cap;
+	/* Transactions whose marker may not be replicated yet. Those that lie within another one never bound the last stable
+	 * offset and are left out, so both offsets ascend. */
+	struct ended *ended;
 	uint32_t ended_head, ended_count, ended_cap; /* the entries before ended_head are replicated */
 	int64_t tracked_from; /* ended may lack the transactions whose markers are below this offset */
 	struct rk_charge *charge; /* may be NULL */
@@ -101,6 +104,7 @@ st_producers_clear(struct st_producers *t)
 			rk_mem_put(rk_of(n, struct st_producer, node));
 		}
 	rk_map_free(&t->map);
+	rk_mem_put(t->heap);
 	rk_mem_put(t->ended);
 	*t = (struct st_producers){.magic = MAGIC, .charge = t->charge};
 	resized(t);
@@ -345,11 +349,48 @@ shrink(void **at, uint32_t count, uint32_t *cap, size_t each)
 }
 
 static void
-set_txn(struct st_producers *t, struct st_producer *p, int64_t first)
+heap_set(struct st_producers *t, uint32_t at, struct st_producer *p)
 {
-	t->in_txn += (first >= 0) - (p->txn_first >= 0);
+	t->heap[at] = p;
+	p->open_at = at;
+}
+
+/* Puts the producer into the heap, which has a hole at this index. */
+static void
+heap_fill(struct st_producers *t, uint32_t at, struct st_producer *p)
+{
+	for (; at > 0 && t->heap[(at - 1) / 2]->txn_first > p->txn_first; at = (at - 1) / 2)
+		heap_set(t, at, t->heap[(at - 1) / 2]);
+	for (uint32_t child; (child = 2 * at + 1) < t->in_txn; at = child) {
+		if (child + 1 < t->in_txn && t->heap[child + 1]->txn_first < t->heap[child]->txn_first)
+			child++;
+		if (t->heap[child]->txn_first >= p->txn_first)
+			break;
+		heap_set(t, at, t->heap[child]);
+	}
+	heap_set(t, at, p);
+}
+
+/* A negative offset means no transaction. */
+static void
+open_txn(struct st_producers *t, struct st_producer *p, int64_t first)
+{
+	rk_assert(p->txn_first < 0 && t->in_txn < t->map.count);
+	if (first < 0)
+		return;
 	p->txn_first = first;
-	rk_assert(t->in_txn <= t->map.count);
+	(void)rk_mem_room((void **)&t->heap, t->in_txn, &t->heap_cap, sizeof *t->heap);
+	heap_fill(t, t->in_txn++, p);
+}
+
+static void
+close_txn(struct st_producers *t, struct st_producer *p)
+{
+	rk_assert(p->open_at < t->in_txn && t->heap[p->open_at] == p);
+	p->txn_first = -1;
+	if (p->open_at < --t->in_txn)
+		heap_fill(t, p->open_at, t->heap[t->in_txn]);
+	shrink((void **)&t->heap, t->in_txn, &t->heap_cap, sizeof *t->heap);
 }
 
 static bool
@@ -366,7 +407,9 @@ note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, siz
 	p->last_ms = kp_batch_max_ms(b);
 	if (first < 0)
 		return false;
-	set_txn(t, p, -1);
+	close_txn(t, p);
+	while (t->ended_count > t->ended_head && t->ended[t->ended_count - 1].first >= first)
+		t->ended_count--;
 	struct ended *e = rk_mem_room((void **)&t->ended, t->ended_count, &t->ended_cap, sizeof *e);
 	*e = (struct ended){first, last};
 	t->ended_count++;
@@ -396,7 +439,7 @@ st_producers_note(struct st_producers *t, const void *batch, size_t len, struct 
 	remember(p, &kept);
 	p->last_ms = kept.ms;
 	if ((kp_batch_attr(b) & KP_ATTR_TXN) != 0 && p->txn_first < 0)
-		set_txn(t, p, kp_batch_base(b));
+		open_txn(t, p, kp_batch_base(b));
 	return false;
 }
 
@@ -434,16 +477,7 @@ st_producers_forget_idle(struct st_producers *t)
 int64_t
 st_producers_first_open(const struct st_producers *t)
 {
-	int64_t first = -1;
-
-	if (t->in_txn == 0)
-		return -1;
-	for (const struct st_producer *p = st_producers_walk(t, NULL); p != NULL;
-	     p = st_producers_walk(t, p))
-		if (p->txn_first >= 0 && (first < 0 || p->txn_first < first))
-			first = p->txn_first;
-	rk_assert(first >= 0);
-	return first;
+	return t->in_txn == 0 ? -1 : t->heap[0]->txn_first;
 }
 
 void
@@ -466,9 +500,8 @@ st_producers_first_unstable(struct st_producers *t, int64_t high)
 	int64_t first = st_producers_first_open(t);
 
 	st_producers_replicated(t, high);
-	for (uint32_t i = t->ended_head; i < t->ended_count; i++)
-		if (first < 0 || t->ended[i].first < first)
-			first = t->ended[i].first;
+	if (t->ended_head < t->ended_count && (first < 0 || t->ended[t->ended_head].first < first))
+		first = t->ended[t->ended_head].first;
 	return first;
 }
 
@@ -578,7 +611,7 @@ read_one(struct st_producers *t, const uint8_t *at)
 	struct st_producer *p = add(t, id, (int16_t)rk_get16(at + 8));
 	p->last_ms = b.ms;
 	p->coordinator_epoch = (int32_t)rk_get32(at + 34);
-	set_txn(t, p, (int64_t)rk_get64(at + 38));
+	open_txn(t, p, (int64_t)rk_get64(at + 38));
 	if (b.last_offset >= 0) {
 		b.first_seq = seq_minus(b.last_seq, b.offset_delta);
 		remember(p, &b);

@@ -32,6 +32,7 @@ struct st_producer {
 	int64_t txn_first;          /* -1: no open transaction */
 	int64_t last_ms;            /* timestamp of the last batch or marker */
 	uint32_t count;             /* of batches kept, oldest first */
+	uint32_t open_at;           /* with an open transaction: its index in the table's heap */
 	struct st_producer_batch batch[ST_BATCHES_KEPT];
 };
 struct st_producers; /* opaque table */

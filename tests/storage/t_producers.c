@@ -147,6 +147,76 @@ START_TEST(a_transaction_is_open_until_its_marker)
 }
 END_TEST
 
+static void
+begin_txn(int64_t id, int64_t offset)
+{
+	st_producers_note(t, data(id, 0, 0, 1, offset, KP_ATTR_TXN), KP_BATCH_HEAD, NULL);
+}
+
+static void
+end_txn(int64_t id, int64_t offset)
+{
+	marker(id, 0, offset, false, 0);
+	st_producers_note(t, b, marker_len, NULL);
+}
+
+START_TEST(the_first_unstable_offset_is_right_in_any_order_of_markers)
+{
+	enum { IDS = 200, OFFSETS = 5000 };
+	static int64_t marker_at[OFFSETS]; /* of the transaction that begins at this offset; 0: none begins */
+	int64_t began[IDS] = { 0 }, high = 1, want = 1;
+
+	for (int64_t offset = 1; offset < OFFSETS; offset++) {
+		uint64_t draw = rk_hash(&offset, sizeof offset, 1);
+		int64_t id = (int64_t)(draw % (_i == 0 ? 3 : IDS));
+		if (began[id] == 0) {
+			begin_txn(id, began[id] = offset);
+			marker_at[offset] = INT64_MAX;
+		} else {
+			end_txn(id, marker_at[began[id]] = offset);
+			began[id] = 0;
+		}
+		if ((draw >> 20) % 10 == 0)
+			high += (int64_t)(draw >> 32) % (offset + 2 - high);
+		while (want <= offset && marker_at[want] < high)
+			want++;
+		ck_assert_int_eq(st_producers_first_unstable(t, high), want > offset ? -1 : want);
+	}
+}
+END_TEST
+
+static int64_t
+cpu_ns(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+	return now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+/* The other producers are idle, have open transactions, or have unreplicated markers. */
+START_TEST(the_first_unstable_offset_costs_no_walk_of_the_producers)
+{
+	enum { IDS = 50000, FETCHES = 1000 };
+	int64_t began_ns = cpu_ns(), sum = 0;
+
+	begin_txn(0, 1);
+	for (int64_t id = 1; id < IDS; id++) {
+		_i == 0 ? note(id, 0, 0, 1, 2 * id) : begin_txn(id, 2 * id);
+		if (_i == 2)
+			end_txn(id, 2 * id + 1);
+	}
+	int64_t filled_ns = cpu_ns();
+	for (int64_t i = IDS; i < IDS + FETCHES; i++) {
+		begin_txn(IDS, 2 * i);
+		end_txn(IDS, 2 * i + 1);
+		sum += st_producers_first_unstable(t, 0);
+	}
+	ck_assert_int_le(cpu_ns() - filled_ns, 2 * (filled_ns - began_ns));
+	ck_assert_int_eq(sum, FETCHES);
+}
+END_TEST
+
 START_TEST(idle_producers_go_but_not_from_a_transaction)
 {
 	note(7, 0, 0, 5, 100);
@@ -203,6 +273,9 @@ main(void)
 	tcase_add_test(c, sequences_go_around);
 	tcase_add_test(c, epochs_fence_and_begin_at_zero);
 	tcase_add_test(c, a_transaction_is_open_until_its_marker);
+	tcase_add_loop_test(c, the_first_unstable_offset_is_right_in_any_order_of_markers, 0, 2);
+	tcase_add_loop_test(c, the_first_unstable_offset_costs_no_walk_of_the_producers, 0, 3);
+	tcase_set_timeout(c, 60);
 	tcase_add_test(c, idle_producers_go_but_not_from_a_transaction);
 	tcase_add_test(c, a_snapshot_brings_all_five_back);
 	suite_add_tcase(s, c);
