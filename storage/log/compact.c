@@ -100,38 +100,25 @@ learn_producers(struct st_compact *c)
 	return true;
 }
 
-static int
-by_first(const void *a, const void *b)
-{
-	const struct st_aborted *x = a, *y = b;
-
-	return (x->first > y->first) - (x->first < y->first);
-}
-
 static bool
 learn_aborted(struct st_compact *c)
 {
 	struct rk_arena a;
 	struct st_aborted *some;
-	uint32_t n, cap = 0;
+	uint32_t n;
 	enum rk_err err = RK_OK;
 
 	rk_arena_init(&a, TXN_MAX);
 	for (uint32_t i = 0; err == RK_OK && i < c->log->hot->count; i++) {
 		err = st_segment_aborted(c->log, &c->log->hot->seg[i], &a, &some, &n);
-		for (uint32_t k = 0; err == RK_OK && k < n; k++) {
-			struct st_aborted *to = rk_mem_room((void **)&c->txns.all, c->txns.count, &cap, sizeof *to);
-			*to = some[k];
-			c->txns.count++;
-		}
+		for (uint32_t k = 0; err == RK_OK && k < n; k++)
+			st_txns_add(&c->txns, some[k]);
 	}
 	rk_arena_free(&a);
-	if (c->txns.count > 1)
-		qsort(c->txns.all, c->txns.count, sizeof *c->txns.all, by_first);
+	c->indexed_txns = c->txns.count;
 	return err == RK_OK;
 }
 
-/* Where reading begins: the segment of the first dirty offset. */
 static void
 rewind_to(struct st_compact *c, uint32_t source)
 {
@@ -139,6 +126,20 @@ rewind_to(struct st_compact *c, uint32_t source)
 	c->at = source;
 	c->pos = c->window.len = 0;
 	c->next_offset = c->source[source].base;
+}
+
+/* Reading begins with the segment of the first dirty offset. */
+static void
+start_noting(struct st_compact *c)
+{
+	uint32_t source = 0;
+
+	while (source + 1 < c->sources && c->source[source + 1].base <= c->first)
+		source++;
+	rewind_to(c, source);
+	st_txns_start(&c->txns);
+	c->noted_end = c->first;
+	c->full = false;
 }
 
 /* A log claims to have any epoch below its first, up to where that one begins. So epoch 0 must leave a trace if another
@@ -170,10 +171,9 @@ st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struc
 		st_compact_free(c);
 		return NULL;
 	}
-	for (uint32_t i = 0; i + 1 < c->sources && c->source[i + 1].base <= d->first; i++)
-		rewind_to(c, i + 1);
 	c->over = c->sources == 0 || d->first == d->end;
-	rk_assert(c->over || c->at < c->sources);
+	if (!c->over)
+		start_noting(c);
 	l->compact = c;
 	return c;
 }
@@ -254,8 +254,13 @@ st_compact_end(struct st_compact *c)
 {
 	struct st_compacted told = c->told;
 	struct st_log *l = c->log;
+	char path[PATH_MAX];
 
 	rk_assert(!c->busy);
+	if (l != NULL && c->txns.count > c->indexed_txns)
+		rk_say(RK_WARN, "%s: the .txnindex files lacked %" PRIu32 " aborted transaction(s), so read_committed consumers may "
+		    "have received aborted records. Compaction restores the entries from the abort markers.", st_log_path(l, path),
+		    c->txns.count - c->indexed_txns);
 	told.keys = c->keys.count;
 	if (l == NULL) {
 		told.err = told.err == RK_OK ? RK_NOT_FOUND : told.err;
@@ -407,6 +412,11 @@ turn(struct st_compact *c)
 {
 	rk_assert(c->phase != ST_SYNCING && c->at < c->sources);
 	if (c->phase == ST_NOTING && (c->full || c->at + 1 >= c->sources || c->source[c->at + 1].base >= c->limit)) {
+		if (c->txns.sorted < c->txns.count) { /* the table has keys of transactions that turned out to be aborted */
+			st_keys_clear(&c->keys);
+			start_noting(c);
+			return;
+		}
 		if (!c->full)
 			c->noted_end = rk_max(c->noted_end, c->limit);
 		if (c->noted_end == c->first) { /* not one batch's keys fit into the table */
@@ -439,7 +449,7 @@ worked(void *arg, enum rk_err err)
 		err = c->err;
 	if (err == RK_CORRUPT_MESSAGE && c->fault != ST_SOUND)
 		st_damage_suspect(c->log, c->source[c->at].base, c->pos, c->next_offset, c->fault);
-	if (err == RK_OK && ((c->phase == ST_NOTING && c->full) || c->pos >= c->from_size))
+	if (err == RK_OK && c->pos >= c->from_size)
 		turn(c);
 	answer(c, err);
 }

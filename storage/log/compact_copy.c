@@ -170,7 +170,7 @@ note(struct st_compact *c, const uint8_t *batch, uint32_t len)
 		(void)!st_txns_marker(&c->txns, batch, &kept);
 		return RK_OK;
 	}
-	if (st_txns_data(&c->txns, batch) || kp_batch_last(batch) < c->first)
+	if (st_txns_data(&c->txns, batch) || kp_batch_last(batch) < c->first || c->full)
 		return RK_OK;
 	err = records(c, batch, len, &it);
 	while (err == RK_OK && kp_records_next(&it, &r))
@@ -188,14 +188,16 @@ st_compact_note_job(void *round)
 
 	rk_assert(c->busy && c->phase == ST_NOTING);
 	while ((c->err = next(c, &batch, &len)) == RK_OK) {
-		if (kp_batch_last(batch) >= c->limit) {
+		/* With a full table, the rest of the segment is read only for the markers of open transactions. */
+		if (kp_batch_last(batch) >= c->limit || (c->full && c->txns.under.count == 0)) {
 			c->pos = c->from_size;
 			break;
 		}
 		c->err = note(c, batch, len);
-		if (c->err != RK_OK || c->full)
-			break; /* a batch that did not fit whole is not below noted_end: its keys do no harm */
-		c->noted_end = rk_max(c->noted_end, kp_batch_last(batch) + 1);
+		if (c->err != RK_OK)
+			break;
+		if (!c->full) /* a batch that did not fit whole is not below noted_end: its keys do no harm */
+			c->noted_end = rk_max(c->noted_end, kp_batch_last(batch) + 1);
 		if (!spend(c, len))
 			break;
 	}
@@ -434,6 +436,7 @@ copy_marker(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	struct st_aborted kept;
 	bool useless = st_txns_marker(&c->txns, batch, &kept);
 
+	c->changed |= kept.first >= 0 && c->txns.count > c->indexed_txns; /* the old index may lack this entry */
 	if (kept.first >= 0 && !push(c, &c->aborted, &kept, sizeof kept))
 		return RK_NO_MEMORY;
 	if (kp_batch_last(batch) >= c->noted_end)

@@ -19,27 +19,25 @@ struct st_key {
 };
 /* Room for keys, or for as many as the bytes, full to that share, allow. False: no memory. */
 rk_must_use bool st_keys_init(struct st_keys *, uint64_t keys, uint64_t bytes, double full, const uint64_t seed[2]);
+void st_keys_clear(struct st_keys *);
 void st_keys_free(struct st_keys *);
 bool st_keys_put(struct st_keys *, struct rk_str key, int64_t offset); /* false: full, and the key is not in it */
 int64_t st_keys_get(const struct st_keys *, struct rk_str key);        /* -1: not in it */
 
 /* --- which transactions are open while batches go by (compact_txn.c) */
 struct st_txns {
-	struct st_aborted *all;      /* of every segment of the round, ascending by first */
-	uint32_t count, next;
-	struct st_txn_open *under;   /* aborted ones that have begun, and producers with committed ones */
-	uint32_t opens, cap;
+	struct st_aborted *all;      /* of every segment of the round */
+	uint32_t count, cap;
+	uint32_t sorted, next;       /* the first sorted entries ascend by first; the others count from the next start */
+	struct rk_map under;         /* the open transactions, by producer */
 };
-struct st_txn_open {
-	struct st_aborted txn;       /* first -1: not an aborted one */
-	bool met;                    /* one of its batches has gone by */
-};
-void st_txns_start(struct st_txns *); /* from the first segment on again */
+void st_txns_add(struct st_txns *, struct st_aborted);
+void st_txns_start(struct st_txns *); /* begins a pass over the batches */
 void st_txns_free(struct st_txns *);
 /* A data batch goes by: true: its records were aborted. */
 bool st_txns_data(struct st_txns *, const uint8_t *batch);
 /* A marker goes by: true: nothing of its transaction was met, nobody needs it but late readers. *kept: the aborted
- * transaction that still had batches, else first -1. */
+ * transaction that still had batches, else first -1. If the indexes lacked it, it is also added. */
 bool st_txns_marker(struct st_txns *, const uint8_t *batch, struct st_aborted *kept);
 
 /* --- a round */
@@ -92,6 +90,7 @@ struct st_compact {
 	uint64_t buffer_bytes;       /* of all st_buffers: charged to the memory budget */
 	int64_t noted_end;           /* keys below it are in the table */
 	bool full;
+	uint32_t indexed_txns;       /* txns.count before any missing entry was added */
 	uint64_t budget;             /* of this slice */
 	enum rk_err err;             /* of this slice */
 	enum st_fault fault;         /* of the batch at pos */

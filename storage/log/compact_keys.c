@@ -15,9 +15,17 @@ st_keys_init(struct st_keys *k, uint64_t keys, uint64_t bytes, double full, cons
 	fit = full >= 1 ? fit : full > 0 ? (uint64_t)((double)fit * full) : 0;
 	*k = (struct st_keys){ .cap = (uint32_t)cap, .max = (uint32_t)rk_min(cap - 1, fit), .seed = { seed[0], seed[1] } };
 	k->slot = rk_mem_try(cap * sizeof *k->slot);
-	for (uint32_t i = 0; k->slot != NULL && i < k->cap; i++)
-		k->slot[i].offset = -1;
+	if (k->slot != NULL)
+		st_keys_clear(k);
 	return k->slot != NULL;
+}
+
+void
+st_keys_clear(struct st_keys *k)
+{
+	k->count = 0;
+	for (uint32_t i = 0; i < k->cap; i++)
+		k->slot[i].offset = -1;
 }
 
 void

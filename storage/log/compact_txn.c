@@ -1,41 +1,79 @@
 /* compact_txn.c - transactions while their batches go by in order.
  *
  * The aborted ones are known beforehand, from the segments' .txnindex: one is open from its first record to its
- * marker, and whatever its producer wrote between belongs to it. A transactional batch of any other producer belongs
- * to one that was committed. */
+ * marker, and whatever its producer wrote between belongs to it. Any other transaction is presumed committed until its
+ * marker is read. An abort marker then shows that the index lacks an entry, as the cleaner of earlier releases could
+ * leave it, and the entry is restored. */
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
+
+enum marker { ABORT, COMMIT, OTHER };
+
+struct open_txn {
+	struct rk_node node;
+	struct st_aborted txn; /* last -1: presumed committed */
+	bool met;              /* one of its batches has gone by */
+};
+
+void
+st_txns_add(struct st_txns *t, struct st_aborted txn)
+{
+	*(struct st_aborted *)rk_mem_room((void **)&t->all, t->count++, &t->cap, sizeof txn) = txn;
+}
+
+static int
+by_first(const void *a, const void *b)
+{
+	const struct st_aborted *x = a, *y = b;
+
+	return x->first != y->first ? rk_by_i64(&x->first, &y->first) : rk_by_i64(&x->last, &y->last);
+}
+
+static void
+close_all(struct st_txns *t)
+{
+	for (uint32_t i = 0; i < t->under.cap; i++)
+		for (struct rk_node *n = t->under.slot[i], *next; n != NULL; n = next) {
+			next = n->next;
+			rk_mem_put(rk_of(n, struct open_txn, node));
+		}
+	rk_map_free(&t->under);
+}
 
 void
 st_txns_start(struct st_txns *t)
 {
-	t->next = t->opens = 0;
+	close_all(t);
+	if (t->sorted < t->count)
+		qsort(t->all, t->count, sizeof *t->all, by_first);
+	t->sorted = t->count;
+	t->next = 0;
 }
 
 void
 st_txns_free(struct st_txns *t)
 {
+	close_all(t);
 	rk_mem_put(t->all);
-	rk_mem_put(t->under);
 	*t = (struct st_txns){ .all = NULL };
 }
 
-static struct st_txn_open *
-find(struct st_txns *t, int64_t producer)
+/* The producer's transaction at this offset. If none is open, one begins there. */
+static struct open_txn *
+txn_at(struct st_txns *t, int64_t producer, int64_t offset)
 {
-	for (uint32_t i = 0; i < t->opens; i++)
-		if (t->under[i].txn.producer_id == producer)
-			return &t->under[i];
-	return NULL;
-}
+	uint64_t hash = rk_hash(&producer, sizeof producer, 0);
+	struct rk_node *n = t->under.count == 0 ? NULL : rk_map_first(&t->under, hash);
 
-static struct st_txn_open *
-add(struct st_txns *t, struct st_aborted txn)
-{
-	struct st_txn_open *o = rk_mem_room((void **)&t->under, t->opens, &t->cap, sizeof *o);
-
-	t->opens++;
-	o->txn = txn;
+	while (n != NULL && rk_of(n, struct open_txn, node)->txn.producer_id != producer)
+		n = rk_map_next(n);
+	struct open_txn *o = n != NULL ? rk_of(n, struct open_txn, node) : rk_new(struct open_txn);
+	if (n == NULL)
+		rk_map_add(&t->under, &o->node, hash);
+	if (n == NULL || (o->txn.last >= 0 && o->txn.last < offset)) { /* an entry ends even if its marker is gone */
+		o->txn = (struct st_aborted){ .producer_id = producer, .first = offset, .last = -1 };
+		o->met = false;
+	}
 	return o;
 }
 
@@ -43,45 +81,56 @@ add(struct st_txns *t, struct st_aborted txn)
 static void
 open_up_to(struct st_txns *t, const uint8_t *batch)
 {
-	for (; t->next < t->count && t->all[t->next].first <= kp_batch_last(batch); t->next++) {
-		if (t->all[t->next].last < kp_batch_base(batch))
+	for (; t->next < t->sorted && t->all[t->next].first <= kp_batch_last(batch); t->next++) {
+		const struct st_aborted *txn = &t->all[t->next];
+		if (txn->last < kp_batch_base(batch))
 			continue; /* read from the middle on, or its marker has gone already */
-		struct st_txn_open *o = find(t, t->all[t->next].producer_id);
-		if (o == NULL)
-			add(t, t->all[t->next]);
-		else
-			*o = (struct st_txn_open){ .txn = t->all[t->next] };
+		struct open_txn *o = txn_at(t, txn->producer_id, txn->first);
+		if (o->txn.last < txn->last) /* entries of one producer overlap only in a damaged index */
+			o->txn = *txn;
 	}
-	rk_assert(t->next <= t->count);
 }
 
 bool
 st_txns_data(struct st_txns *t, const uint8_t *batch)
 {
 	open_up_to(t, batch);
-	if ((kp_batch_attr(batch) & KP_ATTR_TXN) == 0)
+	if ((kp_batch_attr(batch) & KP_ATTR_TXN) == 0 || kp_batch_producer(batch) < 0)
 		return false;
-	struct st_txn_open *o = find(t, kp_batch_producer(batch));
-	if (o == NULL)
-		o = add(t, (struct st_aborted){ .producer_id = kp_batch_producer(batch), .first = -1 });
+	struct open_txn *o = txn_at(t, kp_batch_producer(batch), kp_batch_base(batch));
 	o->met = true;
-	rk_assert(o->txn.producer_id == kp_batch_producer(batch));
-	return o->txn.first >= 0;
+	return o->txn.last >= 0;
+}
+
+static enum marker
+marker_of(const uint8_t *batch)
+{
+	struct kp_records_iter it;
+	struct kp_record r;
+
+	kp_records_start(&it, batch, NULL, 0);
+	return kp_records_next(&it, &r) && r.key.len >= 4 ? (enum marker)rk_min(rk_get16(r.key.at + 2), OTHER) : OTHER;
 }
 
 bool
 st_txns_marker(struct st_txns *t, const uint8_t *batch, struct st_aborted *kept)
 {
-	open_up_to(t, batch);
-	struct st_txn_open *o = find(t, kp_batch_producer(batch));
+	enum marker marker = marker_of(batch);
 
 	rk_assert((kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0);
+	open_up_to(t, batch);
 	*kept = (struct st_aborted){ .first = -1 };
-	if (o == NULL)
-		return true;
+	if (marker == OTHER)
+		return kp_batch_count(batch) == 0;
+	struct open_txn *o = txn_at(t, kp_batch_producer(batch), kp_batch_base(batch));
 	bool met = o->met;
-	if (met && o->txn.first >= 0)
-		*kept = o->txn;
-	*o = t->under[--t->opens];
+	if (met && marker == ABORT) {
+		*kept = o->txn; /* a restored entry has the stable offset 0, which only makes readers search further */
+		kept->last = kp_batch_last(batch);
+		if (o->txn.last < 0)
+			st_txns_add(t, *kept);
+	}
+	rk_map_del(&t->under, &o->node);
+	rk_mem_put(o);
 	return !met;
 }

@@ -480,6 +480,28 @@ START_TEST(a_transaction_stays_aborted_when_the_key_map_fills_before_it)
 }
 END_TEST
 
+/* The key map fills nowhere, before the transaction, or between its record and its marker. */
+START_TEST(an_abort_that_the_index_lacks_is_restored_from_its_marker)
+{
+	x.rules.segment_bytes = 1 << 20;
+	how.table_bytes = 64 * 24;
+	put("a", "committed", KP_NONE);
+	put_many("k", _i == 1 ? 80 : 0, 1, KP_NONE);
+	txn_put(1, 0, "a", "aborted");
+	put_many("k", _i == 2 ? 80 : 0, 1, KP_NONE);
+	append(marker_of(1, 0, true), 1);
+	roll();
+	cut_file("00000000000000000000.txnindex", 0);
+	for (int round = 0; round < 2; round++) {
+		compact();
+		ck_assert_int_eq(told.err, RK_OK);
+		ck_assert_uint_eq(count_of("a=committed"), 1);
+		ck_assert_uint_eq(aborted_count(), 1);
+	}
+	ck_assert_uint_eq(count_of("a=aborted"), 0);
+}
+END_TEST
+
 START_TEST(an_open_transaction_bounds_the_round)
 {
 	struct st_dirty d;
@@ -924,6 +946,7 @@ main(void)
 	tcase_add_test(c, aborted_records_go_and_do_not_hide_others);
 	tcase_add_loop_test(c, a_marker_above_the_high_watermark_delays_compaction_after_a_restart_or_a_move, 0, 2);
 	tcase_add_test(c, a_transaction_stays_aborted_when_the_key_map_fills_before_it);
+	tcase_add_loop_test(c, an_abort_that_the_index_lacks_is_restored_from_its_marker, 0, 3);
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
