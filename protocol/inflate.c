@@ -5,7 +5,7 @@
  *	snappy  as the Java library frames it: 82 'S' 'N' 'A' 'P' 'P' 'Y' 00 | version i32 | lowest
  *	        version i32 | then i32 length and a raw block, again and again; or one raw block and
  *	        nothing else, as librdkafka and others write it
- *	lz4     frames; written with independent blocks of 64 KiB, no checksums, no size
+ *	lz4     frames; written with independent blocks of 64 KiB (4 MiB if wide), no checksums, no size
  *	zstd    frames; a window past 128 MiB is refused, as Kafka's own reader refuses it
  *
  * What Kafka's readers overlook is overlooked here, too: bytes behind a gzip member or an lz4 frame that begin no
@@ -22,7 +22,7 @@
 #include <zstd_errors.h>
 #include "base/budget.h"
 #include "base/mem.h"
-#include "protocol/batch.h"
+#include "protocol/recompress.h"
 
 enum {
 	PIECE = 128 << 10, /* of input, between two looks at a compression's stop flag */
@@ -30,6 +30,7 @@ enum {
 	LZ4_KAFKA_DEFAULT = 9, LZ4_FIRST_SLOW = 3, LZ4_FAST_MEMORY = 32 << 10, LZ4_SLOW_MEMORY = 272 << 10,
 	/* These bound a zstd compressor to about 21 MiB. No level asks for more with an input of up to 1 MiB. */
 	ZSTD_WINDOW_LOG_MAX = 22, ZSTD_TABLE_LOG_MAX = 21,
+	LZ4_WIDE_BLOCK = 4 << 20, ZSTD_WIDE_WINDOW_LOG = 27,
 };
 
 /* One run of a codec. */
@@ -39,6 +40,7 @@ struct run {
 	size_t len, cap, max;
 	size_t charged; /* for the library */
 	const bool *stop;
+	bool wide; /* compression looks for matches as far back as the format allows */
 };
 
 /* False: the budget refuses it, and the arena says so. */
@@ -336,9 +338,10 @@ lz4_wrote(struct run *r, size_t n)
 static enum rk_err
 lz4(struct run *r, int level, const uint8_t *p, size_t len)
 {
-	LZ4F_preferences_t how = { .frameInfo = { .blockSizeID = LZ4F_max64KB, .blockMode = LZ4F_blockIndependent },
-		.compressionLevel = lz4_level(level), .autoFlush = 1 };
-	size_t room = LZ4F_compressBound(rk_min(len, PIECE), &how) + LZ4F_HEADER_SIZE_MAX;
+	LZ4F_preferences_t how = { .compressionLevel = r->wide ? LZ4_FIRST_SLOW : lz4_level(level), .autoFlush = 1,
+		.frameInfo = { .blockSizeID = r->wide ? LZ4F_max4MB : LZ4F_max64KB, .blockMode = LZ4F_blockIndependent } };
+	size_t piece = r->wide ? LZ4_WIDE_BLOCK : PIECE;
+	size_t room = LZ4F_compressBound(rk_min(len, piece), &how) + LZ4F_HEADER_SIZE_MAX;
 	LZ4F_cctx *z;
 
 	if (!charge(r, how.compressionLevel < LZ4_FIRST_SLOW ? LZ4_FAST_MEMORY : LZ4_SLOW_MEMORY)
@@ -348,7 +351,7 @@ lz4(struct run *r, int level, const uint8_t *p, size_t len)
 	if (e == RK_OK)
 		e = lz4_wrote(r, LZ4F_compressBegin(z, r->at, r->cap, &how));
 	for (size_t k; e == RK_OK && len > 0; p += k, len -= k) {
-		k = rk_min(len, PIECE);
+		k = rk_min(len, piece);
 		if ((e = reserve(r, LZ4F_compressBound(k, &how))) == RK_OK)
 			e = lz4_wrote(r, LZ4F_compressUpdate(z, r->at + r->len, r->cap - r->len, p, k, NULL));
 	}
@@ -373,10 +376,15 @@ zstd(struct run *r, int level, const uint8_t *p, size_t len)
 	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_windowLog, (int)rk_min(wanted.windowLog, ZSTD_WINDOW_LOG_MAX));
 	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_chainLog, (int)rk_min(wanted.chainLog, ZSTD_TABLE_LOG_MAX));
 	(void)ZSTD_CCtx_setParameter(z, ZSTD_c_hashLog, (int)rk_min(wanted.hashLog, ZSTD_TABLE_LOG_MAX));
+	if (r->wide) { /* the input serves as the window, and is passed in one piece */
+		(void)ZSTD_CCtx_setParameter(z, ZSTD_c_windowLog, ZSTD_WIDE_WINDOW_LOG);
+		(void)ZSTD_CCtx_setParameter(z, ZSTD_c_enableLongDistanceMatching, 1);
+		(void)ZSTD_CCtx_setParameter(z, ZSTD_c_stableInBuffer, 1);
+	}
 	(void)ZSTD_CCtx_setPledgedSrcSize(z, len);
 	for (bool done = false; !done && e == RK_OK && (e = reserve(r, ZSTD_compressBound(rk_min(len, PIECE)))) == RK_OK;) {
 		ZSTD_outBuffer out = { r->at, r->cap, r->len };
-		in.size = rk_min(len, in.pos + PIECE);
+		in.size = rk_min(len, r->wide ? len : in.pos + PIECE);
 		size_t left = ZSTD_compressStream2(z, &out, &in, in.size == len ? ZSTD_e_end : ZSTD_e_continue);
 		r->len = out.pos;
 		done = in.size == len && left == 0;
@@ -402,6 +410,19 @@ kp_deflate_within(const struct kp_deflation *how, const void *p, size_t len, str
 	case KP_CODECS: break;
 	}
 	return finish(&r, e, out);
+}
+
+enum rk_err
+kp_recompress(enum kp_codec codec, struct rk_str plain, int32_t wanted, int32_t max, struct rk_arena *a,
+    struct rk_str *out)
+{
+	struct run r = { .arena = a, .max = (size_t)max, .wide = codec == KP_LZ4 || codec == KP_ZSTD };
+	struct kp_deflation how = { .codec = codec, .level = INT_MIN, .max = r.wide ? (int32_t)rk_min(wanted, max) : max };
+	enum rk_err e = kp_deflate_within(&how, plain.at, (size_t)plain.len, a, out);
+
+	if (e != RK_MESSAGE_TOO_LARGE || !r.wide)
+		return e;
+	return finish(&r, (codec == KP_LZ4 ? lz4 : zstd)(&r, INT_MIN, (const uint8_t *)plain.at, (size_t)plain.len), out);
 }
 
 struct rk_str

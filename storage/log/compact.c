@@ -10,6 +10,7 @@
 #include "base/mem.h"
 
 enum { TXN_MAX = 256 << 20, BATCH_ROOM = 512 << 20, LANE = 7, FILES = 4, TXN_EACH = 34 };
+enum { GROUP_MAX = 1 << 30 }; /* half of the largest segment, to leave room for growth */
 static const char *const suffix[FILES] = { ".log", ".index", ".timeindex", ".txnindex" };
 
 static void sync_files(struct st_compact *);
@@ -158,7 +159,7 @@ st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struc
 
 	rk_assert(l->compact == NULL && l->hot != NULL && d->first <= d->end && d->end <= st_log_active(l)->base);
 	*c = (struct st_compact){ .log = l, .env = st_log_env(l), .rules = *r, .now_ms = now_ms, .first = d->first,
-		.limit = d->end, .noted_end = d->first, .told.end = d->first, .index_interval = l->rules->index_interval_bytes,
+		.limit = d->end, .noted_end = d->first, .told.end = d->first, .segment_max = INT32_MAX,
 		.record_max = l->rules->record_max, .last_epoch = -1, .first_kept_epoch = first_kept_epoch(&l->hot->epochs) };
 	/* A batch that exceeds this limit would be refused by the budget in every attempt. */
 	const struct rk_budget *budget = c->arena.budget = &c->env->budget;
@@ -340,14 +341,17 @@ choose_group(struct st_compact *c, uint32_t from)
 
 	c->group = from;
 	c->group_end = from + 1;
+	c->group_bytes = (uint32_t)rk_min(r->segment_bytes, GROUP_MAX);
 	while (c->group_end < c->sources) {
 		const struct st_source *s = &c->source[c->group_end];
-		int64_t end = upper(c->log, st_log_floor(c->log, s->base));
-		bytes += s->bytes;
-		if (bytes > (uint64_t)rk_min(r->segment_bytes, INT32_MAX) || end - c->source[from].base > INT32_MAX)
+		if (bytes + s->bytes > c->group_bytes || s->end - c->source[from].base > INT32_MAX)
 			break;
+		bytes += s->bytes;
 		c->group_end++;
 	}
+	/* Entries are further apart than configured if segment.index.bytes would not hold them otherwise. */
+	c->index_entries_max = (uint32_t)rk_max(rk_min(r->segment_index_bytes, INT32_MAX) / ST_TIMES - 1, 0);
+	c->index_interval = rk_max(r->index_interval_bytes, (int64_t)bytes / (c->index_entries_max + 1));
 	c->to_bytes = c->since_entry = 0;
 	c->out.len = c->offsets.len = c->times.len = c->aborted.len = 0;
 	c->max_ms = c->max_last = c->time_noted = -1;

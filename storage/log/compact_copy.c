@@ -4,11 +4,17 @@
  * looked at whole. Two questions decide what becomes of it: may it go as a whole (its transaction was aborted, its
  * marker is no longer needed), and which of its records stay. A batch of which all stays is written as it is; else a
  * new one is built with the same offsets, producer, sequence and codec. One of which nothing stays leaves
- * its header when it is its producer's last. */
+ * its header when it is its producer's last.
+ *
+ * A new batch can be larger than the old one: timestamps become relative to the delete horizon, and the producer may
+ * have compressed better. If it or its segment would exceed a limit, the round fails with RK_RECORD_LIST_TOO_LARGE.
+ * Keeping the old batch instead would let its obsolete records outlive their tombstones. */
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
+#include "protocol/recompress.h"
 
-enum { WINDOW = 1 << 20, OUT = 1 << 20, INFLATED_MAX = 128 << 20 };
+enum { WINDOW = 1 << 20, OUT = 1 << 20, INFLATED_MAX = 128 << 20, GROWTH_FREE = 1024, GROWTH_MAX = 16 << 20 };
+enum { GROUP_ABORTED_BYTES = 4 << 20 };
 
 static bool
 room(struct st_compact *c, struct st_buffer *b, uint64_t want)
@@ -241,12 +247,14 @@ put(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	uint8_t entry[ST_OFFSETS];
 	bool fits = true;
 
-	rk_assert(last >= base && last - base <= INT32_MAX);
+	rk_assert(last >= base);
+	if (last - base > INT32_MAX || len > c->segment_max - c->to_bytes)
+		return RK_RECORD_LIST_TOO_LARGE;
 	if (ms > c->max_ms) {
 		c->max_ms = ms;
 		c->max_last = last;
 	}
-	if (c->since_entry > c->index_interval) {
+	if (c->since_entry > c->index_interval && c->offsets.len / ST_OFFSETS < c->index_entries_max) {
 		rk_put32(entry, (uint32_t)(last - base));
 		rk_put32(entry + 4, c->to_bytes);
 		fits = push(c, &c->offsets, entry, sizeof entry) && put_time(c);
@@ -375,6 +383,40 @@ judge(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, str
 	return walked(&it);
 }
 
+/* Compresses the uncompressed batch *made with the codec of the batch that it replaces. */
+static enum rk_err
+compress(struct st_compact *c, const uint8_t *old, struct rk_str *made)
+{
+	enum kp_codec codec = (enum kp_codec)(kp_batch_attr(old) & KP_ATTR_CODEC);
+	struct rk_str plain = { made->at + KP_BATCH_HEAD, made->len - KP_BATCH_HEAD }, packed;
+	int32_t had = (int32_t)rk_min(kp_batch_bytes(old), INFLATED_MAX);
+
+	if (codec == KP_NONE)
+		return RK_OK;
+	if (plain.len > INFLATED_MAX) /* the next round could not read it */
+		return RK_RECORD_LIST_TOO_LARGE;
+	enum rk_err err = kp_recompress(codec, plain, had + had / 2 + GROWTH_FREE, had + GROWTH_MAX, &c->arena, &packed);
+	if (err != RK_OK)
+		return err == RK_MESSAGE_TOO_LARGE ? RK_RECORD_LIST_TOO_LARGE : err;
+	size_t len = KP_BATCH_HEAD + (size_t)packed.len;
+	uint8_t *to = packed.len <= plain.len ? (uint8_t *)(uintptr_t)made->at : rk_arena_raw(&c->arena, len);
+	if (to == NULL)
+		return RK_NO_MEMORY;
+	memmove(to, made->at, KP_BATCH_HEAD);
+	memcpy(to + KP_BATCH_HEAD, packed.at, (size_t)packed.len);
+	rk_put16(to + 21, (uint16_t)(kp_batch_attr(to) | codec));
+	kp_batch_seal(to, len);
+	*made = (struct rk_str){ (const char *)to, (int32_t)len };
+	return RK_OK;
+}
+
+/* Whether the rest of the source still fits into the new segment if the batch at pos grows by so much. */
+static bool
+may_grow(const struct st_compact *c, int64_t bytes)
+{
+	return (int64_t)c->to_bytes + (c->from_size - c->pos) + bytes <= c->segment_max;
+}
+
 /* The batch anew, of the records that stay. Its base timestamp is its horizon, or else that of the first of them. */
 static enum rk_err
 rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, int64_t horizon, int64_t first_ms)
@@ -383,7 +425,7 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, i
 	struct kp_build b;
 	bool had = (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0, go = horizon_over(c, batch);
 	bool marker = (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0;
-	int16_t attr = (int16_t)(kp_batch_attr(batch) | (horizon >= 0 ? KP_ATTR_HORIZON : 0));
+	int16_t attr = (int16_t)((kp_batch_attr(batch) & ~KP_ATTR_CODEC) | (horizon >= 0 ? KP_ATTR_HORIZON : 0));
 
 	rk_assert(!had || horizon < 0);
 	kp_build_start(&b, &c->arena, kp_batch_base(batch), attr,
@@ -396,8 +438,12 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, i
 		b.max_ms = kp_batch_max_ms(batch);
 	struct rk_str made = kp_build_end(&b, kp_batch_epoch(batch), kp_batch_producer(batch),
 	    kp_batch_producer_epoch(batch), kp_batch_sequence(batch));
-	if (made.len < 0)
-		return RK_NO_MEMORY;
+	enum rk_err err = made.len < 0 ? RK_NO_MEMORY : compress(c, batch, &made);
+	if (b.count == kp_batch_count(batch) /* only the horizon is new, and it can wait */
+	    && (err == RK_RECORD_LIST_TOO_LARGE || (err == RK_OK && !may_grow(c, made.len - kp_batch_bytes(batch)))))
+		return put(c, batch, (uint32_t)kp_batch_bytes(batch));
+	if (err != RK_OK)
+		return err;
 	c->changed = true;
 	return put(c, (const uint8_t *)made.at, (uint32_t)made.len);
 }
@@ -451,6 +497,16 @@ copy_marker(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	return err == RK_OK ? rebuild(c, batch, it, horizon, -1) : err;
 }
 
+/* The group ends earlier than planned if its output has grown, or its transaction index is large. */
+static enum rk_err
+end_source(struct st_compact *c)
+{
+	if (c->at + 1 < c->group_end
+	    && (c->to_bytes + c->source[c->at + 1].bytes > c->group_bytes || c->aborted.len > GROUP_ABORTED_BYTES))
+		c->group_end = c->at + 1;
+	return c->at + 1 < c->group_end || put_time(c) ? flush(c) : RK_NO_MEMORY;
+}
+
 void
 st_compact_copy_job(void *round)
 {
@@ -465,9 +521,7 @@ st_compact_copy_job(void *round)
 		if (c->err != RK_OK || !spend(c, len))
 			break;
 	}
-	if (c->err == RK_NOT_FOUND)
-		c->err = c->at + 1 < c->group_end || put_time(c) ? RK_OK : RK_NO_MEMORY;
-	if (c->err == RK_OK && c->pos >= c->from_size)
-		c->err = flush(c);
+	if ((c->err == RK_OK || c->err == RK_NOT_FOUND) && c->pos >= c->from_size)
+		c->err = end_source(c);
 	end_slice(c);
 }

@@ -99,7 +99,10 @@ struct st_compact {
 	struct rk_file *to;          /* pinned */
 	uint32_t to_bytes;           /* written, and in out */
 	struct st_buffer out, offsets, times, aborted;
+	uint32_t group_bytes;        /* sources are joined up to this size */
+	uint32_t segment_max;        /* to_bytes never exceeds it */
 	int64_t index_interval;
+	uint32_t index_entries_max;  /* of each index, without the closing time entry */
 	int32_t record_max;          /* as in struct st_rules */
 	uint32_t since_entry;
 	int64_t max_ms, max_last, time_noted;

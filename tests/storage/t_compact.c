@@ -1,4 +1,6 @@
 /* t_compact.c - compaction: what may go goes, what must stay stays, whatever happens between. */
+#include <lz4frame.h>
+#include <zstd.h>
 #include "tests/storage/log_help.h"
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
@@ -7,6 +9,7 @@ enum { DAY = 86400000 };
 
 static struct st_compact_rules how;
 static struct st_compacted told;
+static uint32_t segment_max; /* in place of 2 GiB; 0: no */
 
 static void
 begin(void)
@@ -16,6 +19,7 @@ begin(void)
 	x.rules.delete_old = false;
 	x.rules.segment_bytes = 4000;
 	scratch_log();
+	segment_max = 0;
 	how = (struct st_compact_rules){ .delete_retention_ms = DAY, .table_bytes = 1 << 20, .table_full = 0.9,
 		.slice_bytes = 3000, .max_lag_ms = INT64_MAX };
 }
@@ -82,6 +86,7 @@ compact(void)
 	ck_assert_int_eq(st_compact_look(x.log, &how, st_log_end(x.log), x.w.wall_ms, &d), RK_OK);
 	struct st_compact *c = st_compact_begin(x.log, &how, &d, x.w.wall_ms);
 	ck_assert_ptr_nonnull(c);
+	c->segment_max = segment_max > 0 ? segment_max : c->segment_max;
 	while (!st_compact_over(c) && !step(c))
 		;
 	told = st_compact_end(c);
@@ -681,6 +686,132 @@ START_TEST(the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp)
 }
 END_TEST
 
+/* One raw snappy block: a literal of one period, and copies with four-byte distances. */
+static size_t
+snappy_of_period(uint8_t *to, const uint8_t *p, uint32_t len, uint32_t period)
+{
+	uint8_t *at = to;
+
+	for (uint32_t n = len; n > 0; n >>= 7)
+		*at++ = (uint8_t)(n > 127 ? n | 128 : n);
+	for (uint32_t i = 0, n; i < len; i += n) {
+		n = (uint32_t)rk_min(len - i, 60);
+		bool repeats = i >= period && memcmp(p + i, p + i - period, n) == 0;
+		uint32_t distance = htole32(period);
+		*at++ = (uint8_t)((n - 1) << 2 | (repeats ? 3 : 0));
+		at = repeats ? mempcpy(at, &distance, 4) : mempcpy(at, p + i, n);
+	}
+	return (size_t)(at - to);
+}
+
+/* A batch with key a and a value of repeating noise, which only large blocks or a large window compress. */
+static struct rk_str
+put_periodic(enum kp_codec codec, uint32_t period, int32_t bytes)
+{
+	const LZ4F_preferences_t large = { .compressionLevel = 3,
+		.frameInfo = { .blockSizeID = LZ4F_max4MB, .blockMode = LZ4F_blockIndependent } };
+	size_t cap = (size_t)bytes * 2, len;
+	char *value = rk_arena_raw(&x.arena, (size_t)bytes), *to = rk_arena_raw(&x.arena, KP_BATCH_HEAD + cap);
+	struct kp_build b;
+
+	for (uint32_t i = 0; i < (uint32_t)bytes; i++)
+		value[i] = i < period ? (char)rk_hash(&i, sizeof i, 0) : value[i - period];
+	kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+	kp_build_add(&b, x.w.wall_ms, rk_lit("a"), rk_lit("1"));
+	kp_build_add(&b, x.w.wall_ms, rk_lit("large"), (struct rk_str){ value, bytes });
+	uint8_t *body = mempcpy(to, kp_build_end(&b, -1, -1, -1, -1).at, KP_BATCH_HEAD);
+	if (codec == KP_LZ4) {
+		len = LZ4F_compressFrame(body, cap, b.at + KP_BATCH_HEAD, b.len - KP_BATCH_HEAD, &large);
+	} else if (codec == KP_ZSTD) {
+		ZSTD_CCtx *z = ZSTD_createCCtx();
+		ZSTD_CCtx_setParameter(z, ZSTD_c_enableLongDistanceMatching, 1);
+		len = ZSTD_compress2(z, body, cap, b.at + KP_BATCH_HEAD, b.len - KP_BATCH_HEAD);
+		ZSTD_freeCCtx(z);
+	} else {
+		len = snappy_of_period(body, b.at + KP_BATCH_HEAD, (uint32_t)b.len - KP_BATCH_HEAD, period);
+	}
+	rk_put16(to + 21, (uint16_t)codec);
+	kp_batch_seal(to, KP_BATCH_HEAD + len);
+	append((struct rk_str){ to, (int32_t)kp_batch_bytes(to) }, 1);
+	return (struct rk_str){ value, bytes };
+}
+
+START_TEST(a_batch_with_large_blocks_or_a_large_window_keeps_its_size)
+{
+	enum kp_codec codec = (enum kp_codec)_i;
+	struct rk_str value = put_periodic(codec, codec == KP_LZ4 ? 60000 : 3 << 20, 10 << 20), plain;
+
+	put("a", "2", KP_NONE);
+	roll();
+	int64_t before = st_log_bytes(x.log);
+	compact();
+	ck_assert_int_eq(told.err, RK_OK);
+	ck_assert_int_le(st_log_bytes(x.log), before + before / 10);
+	const uint8_t *batch = first_batch();
+	size_t len = (size_t)kp_batch_bytes(batch) - KP_BATCH_HEAD;
+	ck_assert_int_eq(kp_batch_count(batch), 1);
+	ck_assert_int_eq(kp_frames_check(codec, batch + KP_BATCH_HEAD, len), RK_OK);
+	ck_assert_int_eq(kp_inflate_all(codec, batch + KP_BATCH_HEAD, len, INT32_MAX, &x.arena, &plain), RK_OK);
+	ck_assert_int_eq(memcmp(plain.at + plain.len - 1 - value.len, value.at, (size_t)value.len), 0);
+}
+END_TEST
+
+START_TEST(a_batch_or_segment_that_would_exceed_its_limit_stays_as_it_is)
+{
+	put_periodic(KP_SNAPPY, 100000, _i == 0 ? 20 << 20 : 2 << 20);
+	segment_max = _i == 0 ? 0 : 1 << 20;
+	put("a", "2", KP_NONE);
+	roll();
+	int64_t before = st_log_bytes(x.log);
+	compact();
+	ck_assert_int_eq(told.err, RK_RECORD_LIST_TOO_LARGE);
+	ck_assert_int_eq(size_of("00000000000000000000.log.cleaned"), -1);
+	scratch_crash();
+	ck_assert_int_eq(st_log_bytes(x.log), before);
+}
+END_TEST
+
+START_TEST(a_full_segment_postpones_delete_horizons)
+{
+	put("a", NULL, KP_NONE), put("b", "1", KP_NONE), put("b", "2", KP_NONE);
+	segment_max = (uint32_t)st_log_bytes(x.log);
+	for (int round = 0; round < 2; round++) {
+		x.rules.segment_bytes = 1;
+		roll();
+		compact();
+		ck_assert_int_eq(told.err, RK_OK);
+		ck_assert_int_eq((kp_batch_attr(first_batch()) & KP_ATTR_HORIZON) != 0, round);
+	}
+}
+END_TEST
+
+START_TEST(segments_that_grow_are_not_joined)
+{
+	put_periodic(KP_SNAPPY, 100000, 2 << 20);
+	put("a", "2", KP_NONE);
+	roll();
+	x.rules.segment_bytes = 1 << 20;
+	compact();
+	ck_assert_int_eq(told.err, RK_OK);
+	ck_assert_uint_eq(x.log->hot->count, 3);
+	check_indexes();
+}
+END_TEST
+
+START_TEST(the_indexes_of_joined_segments_stay_within_their_limit)
+{
+	x.rules.index_interval_bytes = 0;
+	x.rules.segment_index_bytes = 120;
+	x.rules.segment_bytes = 1 << 20;
+	put_many("k", 200, 1, KP_NONE);
+	roll();
+	compact();
+	ck_assert_uint_eq(x.log->hot->count, 2);
+	ck_assert_int_le(size_of("00000000000000000000.index"), 120);
+	check_indexes();
+}
+END_TEST
+
 START_TEST(a_record_without_a_key_goes)
 {
 	append(log_batch_of(3, 10, x.w.wall_ms), 1);
@@ -954,6 +1085,11 @@ main(void)
 	tcase_add_loop_test(c, epoch_0_leaves_a_header_only_if_epoch_1_is_skipped, 1, 3);
 	tcase_add_test(c, an_epoch_that_was_compacted_away_ends_where_the_next_begins);
 	tcase_add_test(c, the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp);
+	tcase_add_loop_test(c, a_batch_with_large_blocks_or_a_large_window_keeps_its_size, KP_LZ4, KP_ZSTD + 1);
+	tcase_add_loop_test(c, a_batch_or_segment_that_would_exceed_its_limit_stays_as_it_is, 0, 2);
+	tcase_add_test(c, a_full_segment_postpones_delete_horizons);
+	tcase_add_test(c, segments_that_grow_are_not_joined);
+	tcase_add_test(c, the_indexes_of_joined_segments_stay_within_their_limit);
 	tcase_add_test(c, a_record_without_a_key_goes);
 	tcase_add_test(c, a_record_above_the_limit_ends_the_round);
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);

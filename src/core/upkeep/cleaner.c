@@ -142,6 +142,8 @@ tell(struct core_partition *p, const struct st_compacted *t)
 	    t->err == RK_NO_MEMORY ? "Raise log.cleaner.dedupe.buffer.size or log.cleaner.io.buffer.load.factor."
 	    : t->err == RK_MESSAGE_TOO_LARGE ? "A batch exceeds 128 MiB after decompression, or needs more memory than "
 		"queued.max.request.bytes allows. Raise that limit, or delete the records."
+	    : t->err == RK_RECORD_LIST_TOO_LARGE ? "Recompression would grow a batch by more than 16 MiB, or a segment would "
+		"exceed 2 GiB or 2^31 offsets. Lower the producers' batch size or segment.bytes, and copy the records to a new topic."
 	    : t->err == RK_INVALID_RECORD ? "Raise the topic's max.decompressed.message.bytes: a record exceeds it."
 	    : t->err == RK_CORRUPT_MESSAGE
 		? "A record is corrupt. Check the disk; `rookery-dump-log --deep-iteration` shows the position."
