@@ -157,7 +157,8 @@ st_compact_begin(struct st_log *l, const struct st_compact_rules *r, const struc
 	struct st_compact *c = rk_new(struct st_compact);
 	uint64_t seed[2] = { rk_chance(st_log_env(l)), rk_chance(st_log_env(l)) };
 
-	rk_assert(l->compact == NULL && l->hot != NULL && d->first <= d->end && d->end <= st_log_active(l)->base);
+	rk_assert(l->compact == NULL && l->hot != NULL && d->first <= d->end);
+	rk_assert(d->first == d->end || d->end <= st_log_active(l)->base); /* the log may start in the active segment */
 	*c = (struct st_compact){ .log = l, .env = st_log_env(l), .rules = *r, .now_ms = now_ms, .first = d->first,
 		.limit = d->end, .noted_end = d->first, .told.end = d->first, .segment_max = INT32_MAX,
 		.record_max = l->rules->record_max, .last_epoch = -1, .first_kept_epoch = first_kept_epoch(&l->hot->epochs) };

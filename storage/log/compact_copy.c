@@ -82,6 +82,10 @@ check_offset(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	const uint8_t *after = NULL;
 	uint32_t next = c->pos + len;
 
+	if (kp_batch_last(batch) >= order.end) {
+		c->fault = ST_BAD_OFFSET;
+		return RK_CORRUPT_MESSAGE;
+	}
 	if (st_order_continues(&order, batch))
 		return RK_OK;
 	if (next + KP_BATCH_HEAD <= c->window_pos + c->window.len)
@@ -137,6 +141,18 @@ records(struct st_compact *c, const uint8_t *batch, uint32_t len, struct kp_reco
 	return RK_OK;
 }
 
+/* As kp_records_next, but offsets must ascend within the batch's range. *r is the previous record, or has offset -1. */
+static bool
+next_record(const uint8_t *batch, struct kp_records_iter *it, struct kp_record *r)
+{
+	int64_t base = kp_batch_base(batch), least = rk_max(r->offset + 1, base);
+
+	if (!kp_records_next(it, r))
+		return false;
+	it->bad = r->offset < least || r->offset > kp_batch_last(batch) || r->offset - base == INT32_MAX;
+	return !it->bad;
+}
+
 /* What a walk over records ended with. */
 static enum rk_err
 walked(const struct kp_records_iter *it)
@@ -168,7 +184,7 @@ static enum rk_err
 note(struct st_compact *c, const uint8_t *batch, uint32_t len)
 {
 	struct kp_records_iter it;
-	struct kp_record r;
+	struct kp_record r = { .offset = -1 };
 	struct st_aborted kept;
 	enum rk_err err = RK_OK;
 
@@ -179,7 +195,7 @@ note(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	if (st_txns_data(&c->txns, batch) || kp_batch_last(batch) < c->first || c->full)
 		return RK_OK;
 	err = records(c, batch, len, &it);
-	while (err == RK_OK && kp_records_next(&it, &r))
+	while (err == RK_OK && next_record(batch, &it, &r))
 		if (r.key.len >= 0 && r.offset >= c->first && !st_keys_put(&c->keys, r.key, r.offset))
 			c->full = true;
 	return err == RK_OK ? walked(&it) : err;
@@ -367,11 +383,11 @@ struct rest {
 static enum rk_err
 judge(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, struct rest *rest)
 {
-	struct kp_record r;
+	struct kp_record r = { .offset = -1 };
 	bool go = horizon_over(c, batch);
 
 	*rest = (struct rest){ .first_ms = -1 };
-	while (kp_records_next(&it, &r)) {
+	while (next_record(batch, &it, &r)) {
 		c->told.records_read++;
 		if (!stays(c, &r, go))
 			continue;
@@ -421,7 +437,7 @@ may_grow(const struct st_compact *c, int64_t bytes)
 static enum rk_err
 rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, int64_t horizon, int64_t first_ms)
 {
-	struct kp_record r;
+	struct kp_record r = { .offset = -1 };
 	struct kp_build b;
 	bool had = (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0, go = horizon_over(c, batch);
 	bool marker = (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0;
@@ -431,9 +447,11 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, i
 	kp_build_start(&b, &c->arena, kp_batch_base(batch), attr,
 	    horizon >= 0 ? horizon : had ? kp_batch_base_ms(batch) : first_ms);
 	b.last_delta = kp_batch_last_delta(batch);
-	while (kp_records_next(&it, &r))
+	while (next_record(batch, &it, &r))
 		if (marker || stays(c, &r, go))
 			kp_build_keep(&b, &r);
+	if (it.bad)
+		return walked(&it);
 	if (kp_batch_attr(batch) & KP_ATTR_APPEND_TIME)
 		b.max_ms = kp_batch_max_ms(batch);
 	struct rk_str made = kp_build_end(&b, kp_batch_epoch(batch), kp_batch_producer(batch),

@@ -408,6 +408,8 @@ note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, siz
 	if (first < 0)
 		return false;
 	close_txn(t, p);
+	if (first >= last) /* from a snapshot that does not match the log: no record precedes the marker */
+		return false;
 	while (t->ended_count > t->ended_head && t->ended[t->ended_count - 1].first >= first)
 		t->ended_count--;
 	struct ended *e = rk_mem_room((void **)&t->ended, t->ended_count, &t->ended_cap, sizeof *e);
@@ -606,7 +608,7 @@ read_one(struct st_producers *t, const uint8_t *at)
 	    .ms = (int64_t)rk_get64(at + 26)};
 	int64_t id = (int64_t)rk_get64(at);
 
-	if (id < 0 || b.offset_delta < 0 || find(t, id) != NULL)
+	if (id < 0 || b.offset_delta < 0 || (b.last_offset >= 0 && b.last_offset < b.offset_delta) || find(t, id) != NULL)
 		return false;
 	struct st_producer *p = add(t, id, (int16_t)rk_get16(at + 8));
 	p->last_ms = b.ms;

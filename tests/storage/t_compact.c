@@ -812,6 +812,37 @@ START_TEST(the_indexes_of_joined_segments_stay_within_their_limit)
 }
 END_TEST
 
+START_TEST(a_log_that_starts_in_its_active_segment_has_nothing_to_clean)
+{
+	put("a", "1", KP_NONE);
+	roll();
+	ck_assert_int_eq(st_log_set_start(x.log, 2), RK_OK);
+	compact();
+	ck_assert(told.err == RK_OK && told.read_bytes == 0);
+}
+END_TEST
+
+/* Followers and mirrors store batches without reading their records. */
+START_TEST(a_record_with_a_wrong_offset_fails_the_round)
+{
+	static const int32_t second_delta[] = { 0, -1, 2 };
+	struct kp_build b;
+
+	put("a", "1", KP_NONE);
+	kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+	kp_build_add(&b, x.w.wall_ms, rk_lit("b"), RK_STR_NULL);
+	b.next_delta = second_delta[_i];
+	kp_build_add(&b, x.w.wall_ms, rk_lit("c"), rk_lit("1"));
+	b.next_delta = 2;
+	append(kp_build_end(&b, -1, -1, -1, -1), 1);
+	roll();
+	const char *before = contents();
+	compact();
+	ck_assert_int_eq(told.err, RK_CORRUPT_MESSAGE);
+	ck_assert_str_eq(contents(), before);
+}
+END_TEST
+
 START_TEST(a_record_without_a_key_goes)
 {
 	append(log_batch_of(3, 10, x.w.wall_ms), 1);
@@ -1090,6 +1121,8 @@ main(void)
 	tcase_add_test(c, a_full_segment_postpones_delete_horizons);
 	tcase_add_test(c, segments_that_grow_are_not_joined);
 	tcase_add_test(c, the_indexes_of_joined_segments_stay_within_their_limit);
+	tcase_add_test(c, a_log_that_starts_in_its_active_segment_has_nothing_to_clean);
+	tcase_add_loop_test(c, a_record_with_a_wrong_offset_fails_the_round, 0, 3);
 	tcase_add_test(c, a_record_without_a_key_goes);
 	tcase_add_test(c, a_record_above_the_limit_ends_the_round);
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);

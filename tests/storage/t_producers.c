@@ -229,6 +229,30 @@ START_TEST(idle_producers_go_but_not_from_a_transaction)
 }
 END_TEST
 
+START_TEST(a_snapshot_with_a_batch_below_offset_0_is_corrupt)
+{
+	struct rk_str kafka, more;
+	struct rk_arena a;
+
+	rk_arena_init(&a, 1 << 20);
+	note(7, 0, 0, 5, -2);
+	st_producers_write(t, &a, &kafka, &more);
+	ck_assert_int_eq(st_producers_read(t, kafka, more), RK_CORRUPT_MESSAGE);
+	rk_arena_free(&a);
+}
+END_TEST
+
+START_TEST(a_transaction_that_begins_after_its_marker_gets_no_index_entry)
+{
+	struct st_ended e;
+
+	begin_txn(7, 100);
+	marker(7, 0, 50, true, 0);
+	ck_assert(!st_producers_note(t, b, marker_len, &e));
+	ck_assert_int_eq(st_producers_first_unstable(t, 0), -1);
+}
+END_TEST
+
 START_TEST(a_snapshot_brings_all_five_back)
 {
 	struct rk_arena a;
@@ -277,6 +301,8 @@ main(void)
 	tcase_add_loop_test(c, the_first_unstable_offset_costs_no_walk_of_the_producers, 0, 3);
 	tcase_set_timeout(c, 60);
 	tcase_add_test(c, idle_producers_go_but_not_from_a_transaction);
+	tcase_add_test(c, a_snapshot_with_a_batch_below_offset_0_is_corrupt);
+	tcase_add_test(c, a_transaction_that_begins_after_its_marker_gets_no_index_entry);
 	tcase_add_test(c, a_snapshot_brings_all_five_back);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
