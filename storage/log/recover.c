@@ -138,8 +138,10 @@ rename_all(struct st_log *l, int64_t base, const char *from_tail, const char *to
 	char from[PATH_MAX], to[PATH_MAX], a[40], b[40];
 	enum rk_err err = RK_OK;
 
-	/* The log last: while it has its old name, this is done again after a crash. */
-	for (uint32_t i = rk_countof(suffix); i-- > 0 && (err == RK_OK || err == RK_NOT_FOUND);) {
+	/* The log is renamed last: while it has its old name, this is done again after a crash. It is removed first, or a
+	 * later start could install it without its aborted transactions. */
+	for (uint32_t n = 0; n < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); n++) {
+		size_t i = remove ? n : rk_countof(suffix) - 1 - n;
 		snprintf(a, sizeof a, "%s%s", suffix[i], from_tail);
 		snprintf(b, sizeof b, "%s%s", suffix[i], to_tail);
 		if (!st_segment_path(l, base, a, from) || !st_segment_path(l, base, b, to))

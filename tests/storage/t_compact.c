@@ -978,6 +978,32 @@ START_TEST(an_unfinished_split_is_undone)
 }
 END_TEST
 
+/* The first start fails to remove one of the .swap files. By the second, the .cleaned file is gone. */
+START_TEST(an_interrupted_rollback_installs_no_segment_without_its_aborts)
+{
+	struct rk_str bytes;
+
+	txn_put(1, 0, "a", "aborted");
+	append(marker_of(1, 0, true), 1);
+	roll();
+	scratch_stop();
+	ck_assert_int_eq(rk_env_slurp(&x.w.env, file_of("00000000000000000000.log"), &x.arena, &bytes), RK_OK);
+	ck_assert_int_eq(rk_env_spill(&x.w.env, file_of("00000000000000000000.log.swap"), bytes.at, (uint32_t)bytes.len),
+	    RK_OK);
+	ck_assert_int_eq(rk_env_slurp(&x.w.env, file_of("00000000000000000000.txnindex"), &x.arena, &bytes), RK_OK);
+	ck_assert_int_eq(rk_env_spill(&x.w.env, file_of("00000000000000000000.txnindex.swap"), bytes.at, 34), RK_OK);
+	touch("00000000000000000000.index.cleaned");
+	ck_assert_int_eq(rk_dir_make(&x.w.env, file_of("00000000000000000000.timeindex.swap")), RK_OK);
+	touch("00000000000000000000.timeindex.swap/obstacle");
+	scratch_open();
+	ck_assert_int_ne(st_log_open(x.dir, rk_lit("t"), 0, false, &x.rules, &x.log), RK_OK);
+	posix_remove(file_of("00000000000000000000.timeindex.swap"));
+	(void)!rk_path_remove(&x.w.env, file_of("00000000000000000000.index.cleaned"));
+	scratch_crash();
+	ck_assert_uint_eq(aborted_count(), 1);
+}
+END_TEST
+
 START_TEST(every_name_a_crash_can_leave_is_understood)
 {
 	bool failed = true;
@@ -1130,6 +1156,7 @@ main(void)
 	tcase_add_loop_test(c, an_old_cleaned_file_does_not_undo_an_exchange, 0, 100);
 	tcase_add_loop_test(c, index_swap_files_without_their_log_are_installed_or_removed, 0, 2);
 	tcase_add_test(c, an_unfinished_split_is_undone);
+	tcase_add_test(c, an_interrupted_rollback_installs_no_segment_without_its_aborts);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
 	tcase_add_loop_test(c, a_cut_at_any_moment_of_a_round_is_for_good, 0, 20);
