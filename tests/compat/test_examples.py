@@ -22,7 +22,7 @@ from waiting import until
 # PAGE, HEADINGS as a regular expression, and the suite that runs their examples.
 SUITES = [
     ("backup|upgrade|recovery", "(?!New addresses).*", "compat/manual.py"),
-    ("recovery", "New addresses for all controllers", "e2e/test_client_health.py"),
+    ("recovery", "New addresses for all controllers", "interop/ops/test_client_health.py"),
     ("cluster", "(Prepare a new|Add a|Remove a|Grow|Convert) .*", "compat/manual.py"),
     ("cluster", r"Prepare the machines|\d\. .*", "compat/guides.py"),
     ("connect", ".*", "interop/connect/test_manual.py"),

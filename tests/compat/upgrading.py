@@ -29,7 +29,7 @@ def each_release(first=1, last=float("inf")):
     """Runs a case with each release of these formats, as a long case if it is marked "extended". The time limit allows for the build."""
     rows = [line.split() for line in (HERE / "releases").read_text().splitlines() if not line.startswith("#")]
     return pytest.mark.parametrize("release", [
-        pytest.param(Release(commit, int(number)), id=f"format{number}",
+        pytest.param(Release(commit, int(number)), id=f"format{number}-{commit[:8]}",
                      marks=[pytest.mark.time_limit(1500), *[pytest.mark.long] * ("extended" in words)])
         for commit, number, *words in rows if first <= int(number) <= last])
 

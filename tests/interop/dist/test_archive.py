@@ -12,27 +12,14 @@ from pathlib import Path
 import pytest
 
 from built import dev
+from debian_root import CACHE, cached, fill_debian, run
 from examples import ROOT, blocks
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3
 
-CACHE = Path(os.environ.get("ROOKERY_TEST_CACHE", Path.home() / ".cache/rookery-tests"))
 NOBODY = 65534
 HOME = "/home/some one"
 GLIBC = "libc.so.6", "libm.so.6", "libpthread.so.0", "libresolv.so.2"
-
-
-def run(*command):
-    return subprocess.check_output(command, text=True, stdin=subprocess.DEVNULL)
-
-
-def cached(folder, make):
-    if not folder.exists():
-        new = folder.with_name(f"{folder.name}.{os.getpid()}")
-        new.parent.mkdir(parents=True, exist_ok=True)
-        make(new)
-        new.rename(folder)
-    return folder
 
 
 def only_glibc(root, glibc=None, libgcc=None):
@@ -52,10 +39,6 @@ def fill_glibc_234(root):
                                                          "-c", "conda-forge", "sysroot_linux-64=2.34", "libgcc"))
     only_glibc(root, conda / "x86_64-conda-linux-gnu/sysroot/lib64", conda / "lib")
     assert "version 2.34" in run("chroot", root, "/lib64/libc.so.6")
-
-
-def fill_debian(root):
-    run("cp", "-a", cached(CACHE / "debian/bare", lambda new: run("debootstrap", "--variant=minbase", "bookworm", new)), root)
 
 
 @pytest.fixture(scope="session", params=[pytest.param(only_glibc, id="glibc"),

@@ -704,3 +704,15 @@ def test_healthy_under_load(start_cluster, check):
     for t in threads:
         t.join()
     check.equal("no node has a problem", [re.findall(r"^rookery_problems.* [^0]", operator_of(check, m).get("/metrics"), re.M) for m in c.members], [[]] * 3)
+
+
+def test_promtool(one, connect, check):
+    node, operator = one()
+    client = connect(node)
+    topic(client, "orders")
+    assert client.produce("orders", batch([b"one", b"two"]))[0] == 0
+    assert run("consumer-groups", *operator.connect, "--group", 'g "x"', "--reset-offsets", "--to-offset", 1, "--topic", "orders",
+               "--execute").returncode == 0
+    assert until(lambda: operator.metric("kafka_consumergroup_lag") == 1)
+    got = subprocess.run(["promtool", "check", "metrics"], input=operator.get("/metrics"), capture_output=True, text=True)
+    check.equal("promtool accepts the metrics", (got.returncode, got.stdout + got.stderr), (0, ""))
