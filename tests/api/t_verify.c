@@ -325,6 +325,21 @@ START_TEST(a_leadership_that_went_meanwhile_makes_the_answer_worthless)
 }
 END_TEST
 
+START_TEST(a_leadership_that_came_meanwhile_gets_a_retriable_error)
+{
+	replicas_are(1, 1, (const int32_t[]){ 1, 2 }, 2);
+	partition_is(1, 1, 2, (const int32_t[]){ 2 }, 1, true);
+	produce(12, 2, 0);
+	ck_assert_int_eq(asked->count, 1);
+	partition_is(1, 1, 1, (const int32_t[]){ 1 }, 1, true);
+	say(RK_OK, RK_OK);
+	settle();
+	ck_assert_int_eq(error(0), RK_OK);
+	ck_assert_int_eq(error(1), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(core_end(part("t", 1)), 0);
+}
+END_TEST
+
 START_TEST(a_topic_that_is_deleted_meanwhile_is_not_there)
 {
 	produce(11, 1, 0);
@@ -359,6 +374,7 @@ main(void)
 		while_the_last_transaction_ends_what_adds_asks_again_for_a_while, but_not_for_ever,
 		a_connection_that_dies_takes_the_question_back, who_wants_no_answer_gets_none,
 		a_leadership_that_went_meanwhile_makes_the_answer_worthless, a_topic_that_is_deleted_meanwhile_is_not_there,
+		a_leadership_that_came_meanwhile_gets_a_retriable_error,
 		one_request_is_of_one_producer, many_partitions_are_looked_at_in_several_turns };
 
 	return broker_claims("api_verify", claim, rk_countof(claim), begin, over);
