@@ -424,7 +424,7 @@ turn(struct st_compact *c)
 		}
 		if (!c->full)
 			c->noted_end = rk_max(c->noted_end, c->limit);
-		if (c->noted_end == c->first) { /* not one batch's keys fit into the table */
+		if (c->noted_end == c->first) { /* the table has no room for a key */
 			c->told.err = RK_NO_MEMORY;
 			c->over = true;
 			return;

@@ -196,8 +196,10 @@ note(struct st_compact *c, const uint8_t *batch, uint32_t len)
 		return RK_OK;
 	err = records(c, batch, len, &it);
 	while (err == RK_OK && next_record(batch, &it, &r))
-		if (r.key.len >= 0 && r.offset >= c->first && !st_keys_put(&c->keys, r.key, r.offset))
+		if (!c->full && r.key.len >= 0 && r.offset >= c->first && !st_keys_put(&c->keys, r.key, r.offset)) {
 			c->full = true;
+			c->noted_end = r.offset; /* inside the batch, which may have more keys than the whole table */
+		}
 	return err == RK_OK ? walked(&it) : err;
 }
 
@@ -218,7 +220,7 @@ st_compact_note_job(void *round)
 		c->err = note(c, batch, len);
 		if (c->err != RK_OK)
 			break;
-		if (!c->full) /* a batch that did not fit whole is not below noted_end: its keys do no harm */
+		if (!c->full)
 			c->noted_end = rk_max(c->noted_end, kp_batch_last(batch) + 1);
 		if (!spend(c, len))
 			break;

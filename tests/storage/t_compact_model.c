@@ -446,7 +446,7 @@ begin_round(int64_t min_lag_ms)
 	struct st_dirty d;
 
 	r.table_bytes = UINT64_C(1024) << below(5);
-	r.table_full = 0.2 * (double)(1 + below(5)); /* the keys of one batch always fit */
+	r.table_full = 1.0 / (double)(1u << below(6)); /* down to two keys, fewer than a batch has */
 	r.slice_bytes = UINT64_C(1) << below(20);
 	if (st_compact_look(m.log, &r, first < 0 ? m.high : rk_min(first, m.high), now_ms, &d) != RK_OK)
 		return false;

@@ -116,7 +116,7 @@ advise_uncleanable(const struct report *r)
 		cmd_doctor_on(r->d, r->host, CMD_RESTART);
 	} else if (rk_str_is(r->x->cause, "NO_MEMORY")) {
 		cmd_doctor_on(r->d, r->host, "raise log.cleaner.dedupe.buffer.size or log.cleaner.io.buffer.load.factor, which "
-		    "must allow 24 bytes for each key of a batch, or give the node more memory; " CMD_RESTART);
+		    "must allow 24 bytes for each key, or give the node more memory; " CMD_RESTART);
 	} else if (rk_str_is(r->x->cause, "CORRUPT_MESSAGE")) {
 		cmd_doctor_on(r->d, r->host, "a record in %s is damaged: follow \"Damaged records\" in doc/recovery.md, then "
 		    "restart the node", r->place);

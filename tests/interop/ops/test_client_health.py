@@ -349,12 +349,12 @@ def configure(operator, *words):
 
 
 def test_cleaner_buffer(one, connect, check):
-    node, operator = one("log.cleaner.dedupe.buffer.size=1200000", "log.cleaner.io.buffer.load.factor=0.015")
+    node, operator = one("log.cleaner.dedupe.buffer.size=1200000", "log.cleaner.io.buffer.load.factor=0.00001")  # no key fits
     compactable(connect(node))
     configure(operator, "--topic", "state", "--add-config", "cleanup.policy=compact")
     steps = operator.reports("uncleanable", r"state-0 grows without limit.* \(NO_MEMORY\)", "state-0 in .* cannot be compacted")
     words, command = steps[0]["text"].split("; ")
-    configure(operator, "--broker-defaults", "--add-config", words.split()[1] + "=2400000")
+    configure(operator, "--broker-defaults", "--add-config", f"{words.split()[1]}=2400000,{words.split()[3].rstrip(',')}=0.9")
     operator.shell(command)
     check("1,000 keys of 24 bytes fill 1% of the buffer", until(lambda: operator.metric("kafka_log_logcleaner_max_buffer_utilization_percent") == 1))
     operator.silent()
