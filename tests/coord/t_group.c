@@ -712,6 +712,49 @@ START_TEST(who_is_gone_is_not_answered)
 }
 END_TEST
 
+/* The second member waits in SyncGroup for 27 s. Sessions last 10 s. */
+static void
+slow_leader(void)
+{
+	come(&c[0]);
+	come(&c[1]);
+	pass(3000), pass(3000);
+	take(&c[0]), take(&c[1]);
+	ck_assert_int_eq(sync_group(&c[1], NULL, 0), -100);
+	for (int i = 0; i < 9; i++) {
+		pass(3000);
+		ck_assert_int_eq(beat(&c[0]), 0);
+	}
+	ck_assert(c[1].waits);
+}
+
+static void
+second_member_expires(void)
+{
+	pass(9999);
+	ck_assert_int_eq(beat(&c[0]), 0);
+	pass(2);
+	ck_assert_int_eq(group()->count, 1);
+}
+
+START_TEST(a_member_that_waits_in_sync_outlasts_its_session)
+{
+	slow_leader();
+	ck_assert_int_eq(sync_group(&c[0], (struct client *[]){ &c[0], &c[1] }, 2), -100);
+	settle();
+	ck_assert(c[1].told && rk_str_is(c[1].sync.assignment, "part 1"));
+	second_member_expires();
+}
+END_TEST
+
+START_TEST(a_session_restarts_when_a_sync_is_abandoned)
+{
+	slow_leader();
+	coord_group_forget(&c[1].ask);
+	second_member_expires();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -729,7 +772,9 @@ main(void)
 		a_static_member_is_not_replaced_without_a_record,
 		protocols_must_have_one_in_common,
 		who_makes_up_protocols_holds_nobody_up, who_says_what_cannot_be_read_may_read_anything,
-		a_lost_partition_sends_everybody_away, who_is_gone_is_not_answered };
+		a_lost_partition_sends_everybody_away, a_member_that_waits_in_sync_outlasts_its_session,
+		a_session_restarts_when_a_sync_is_abandoned,
+		who_is_gone_is_not_answered };
 
 	tcase_add_checked_fixture(t, begin, over);
 	for (size_t i = 0; i < rk_countof(all); i++)

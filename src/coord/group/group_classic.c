@@ -6,7 +6,7 @@
  * then those who did not come are out (but for static members). A new group waits group.initial.rebalance.delay.ms
  * first, and as long again while members keep coming. Completing: the leader has the members' metadata and brings
  * the assignments; they are in a record before anybody hears of them. Session timers run for everybody who is not
- * waiting in a join. */
+ * waiting in a join or a sync. */
 #include "protocol/gen/join_group.h"
 #include "protocol/gen/sync_group.h"
 #include "src/config/config.h"
@@ -229,6 +229,7 @@ coord_group_refuse_sync(struct coord_group_member *m, enum rk_err err)
 	if (a == NULL)
 		return;
 	m->sync = NULL;
+	coord_group_heard(m);
 	res = a->res;
 	res->error_code = rk_err_wire(err);
 	res->assignment = rk_lit("");
@@ -257,10 +258,12 @@ session_over(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_group_member *m = rk_of(t, struct coord_group_member, session);
 
-	(void)now_ms;
+	if (m->sync != NULL) { /* it cannot send heartbeats; the leader's timeouts limit the wait */
+		rk_timer_set(coord_group_timers(m->group), t, now_ms + rk_max(m->session_ms, ABSENT_MS));
+		return;
+	}
 	coord_rebalance_note(m->group, COORD_SESSION_TIMEOUT, m, RK_STR_NULL);
 	coord_group_refuse_join(m, RK_UNKNOWN_MEMBER_ID);
-	coord_group_refuse_sync(m, RK_UNKNOWN_MEMBER_ID);
 	coord_group_lost(m);
 }
 
@@ -355,10 +358,7 @@ coord_group_prepare(struct coord_group *g)
 			coord_member_resized(m);
 		}
 		m->synced = false;
-		if (m->sync != NULL) {
-			coord_group_refuse_sync(m, RK_REBALANCE_IN_PROGRESS);
-			coord_group_heard(m);
-		}
+		coord_group_refuse_sync(m, RK_REBALANCE_IN_PROGRESS);
 	}
 	g->first_wait = g->state == COORD_GROUP_EMPTY;
 	g->grown = false;

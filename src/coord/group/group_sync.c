@@ -333,11 +333,11 @@ coord_group_end(struct coord_group *g, enum rk_err err)
 		coord_group_drop_pending(rk_of(g->pending.next, struct coord_group_pending, link));
 	rk_list_each_safe(&g->members, l, n) {
 		struct coord_group_member *m = rk_of(l, struct coord_group_member, link);
+		if (err != RK_OK) {
+			coord_group_refuse_join(m, err);
+			coord_group_refuse_sync(m, err);
+		}
 		rk_timer_stop(coord_group_timers(g), &m->session);
-		if (err == RK_OK)
-			continue;
-		coord_group_refuse_join(m, err);
-		coord_group_refuse_sync(m, err);
 	}
 }
 
@@ -351,8 +351,10 @@ coord_group_forget(struct coord_group_asker *a)
 		m->group->joining--;
 		coord_group_heard(m);
 	}
-	if (m != NULL && m->sync == a)
+	if (m != NULL && m->sync == a) {
 		m->sync = NULL;
+		coord_group_heard(m);
+	}
 	a->member = NULL;
 	if (a->job != NULL)
 		*a->job = NULL;
