@@ -123,13 +123,41 @@ START_TEST(a_next_producer_id_outlives_the_coordinator)
 }
 END_TEST
 
+START_TEST(a_repeated_init_is_recognized_after_a_restart)
+{
+	init();
+	ck_assert_int_eq(init_as(10, 0), 0);
+	restart();
+	ck_assert_int_eq(init_as(10, 0), 0);
+	ck_assert_int_eq(inited.producer_epoch, 1);
+	init(); /* another producer */
+	restart();
+	ck_assert_int_eq(init_as(10, 0), rk_err_wire(RK_PRODUCER_FENCED));
+	ck_assert_int_eq(init_as(10, 1), rk_err_wire(RK_PRODUCER_FENCED));
+}
+END_TEST
+
+START_TEST(so_is_one_that_replaced_the_producer_id)
+{
+	nearly_used_up();
+	ck_assert_int_eq(init_as(10, COORD_TXN_EPOCH_MAX), 0);
+	for (int i = 0; i < 3; i++) {
+		restart();
+		ck_assert_int_eq(init_as(10, COORD_TXN_EPOCH_MAX), 0);
+		ck_assert(inited.producer_id == 11 && inited.producer_epoch == 0);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const claim[] = { a_second_producer_aborts_and_shuts_out_the_first,
 		under_version_1_a_fenced_epoch_is_not_raised_again, a_producer_may_go_on_with_its_id,
 		a_used_up_producer_id_is_followed_by_another, the_last_epoch_ends_a_transaction_and_its_producer_id,
-		an_epoch_that_nobody_was_given_ends_nothing, a_next_producer_id_outlives_the_coordinator };
+		an_epoch_that_nobody_was_given_ends_nothing, a_repeated_init_is_recognized_after_a_restart,
+		so_is_one_that_replaced_the_producer_id,
+		a_next_producer_id_outlives_the_coordinator };
 
 	return broker_claims("coord_txn_fence", claim, rk_countof(claim), begin, over);
 }

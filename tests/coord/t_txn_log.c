@@ -17,7 +17,7 @@ START_TEST(a_record_is_byte_equal_to_Kafkas)
 {
 	struct core_marker_part part[] = { { rk_lit("t"), 0, false }, { rk_lit("t"), 1, false } };
 	struct coord_txn_values v = { .producer_id = 0, .previous_id = 0, .next_id = -1, .timeout_ms = 60000,
-		.update_ms = 0x1a224e5bd01, .start_ms = -1, .state = COORD_TXN_EMPTY };
+		.update_ms = 0x1a224e5bd01, .start_ms = -1, .last_epoch = -1, .state = COORD_TXN_EMPTY };
 	struct kp_pair r = coord_txn_record(rk_lit("tv2"), &v, 2, &arena);
 
 	hex_is(r.key, "00000003747632");
@@ -77,7 +77,7 @@ START_TEST(a_record_is_read_as_it_was_written)
 {
 	struct core_marker_part part[] = { { rk_lit("t"), 0, false }, { rk_lit("u"), 7, false } };
 	struct coord_txn_values v = { .producer_id = 5, .previous_id = 4, .next_id = 6, .timeout_ms = 1, .update_ms = 2,
-		.start_ms = 3, .epoch = INT16_MAX, .version = 2, .state = COORD_TXN_PREPARE_ABORT };
+		.start_ms = 3, .epoch = INT16_MAX, .last_epoch = 9, .version = 2, .state = COORD_TXN_PREPARE_ABORT };
 	struct coord_txn_values w;
 	struct rk_str id;
 	bool gone;
@@ -85,7 +85,7 @@ START_TEST(a_record_is_read_as_it_was_written)
 	v.parts = coord_txn_join(NULL, part, 2);
 	struct kp_pair r = coord_txn_record(rk_lit("tv2"), &v, 1, &arena);
 	ck_assert(coord_txn_read(r.key, r.value, &arena, &id, &gone, &w) && !gone && rk_str_is(id, "tv2"));
-	ck_assert(w.producer_id == 5 && w.previous_id == 4 && w.next_id == 6 && w.epoch == INT16_MAX && w.last_epoch == -1);
+	ck_assert(w.producer_id == 5 && w.previous_id == 4 && w.next_id == 6 && w.epoch == INT16_MAX && w.last_epoch == 9);
 	ck_assert(w.state == v.state && w.version == 2 && w.start_ms == 3 && w.update_ms == 2 && w.timeout_ms == 1);
 	ck_assert(coord_txn_has(w.parts, rk_lit("u"), 7) && w.parts->count == 2);
 	rk_mem_put(w.parts);

@@ -125,6 +125,7 @@ raise_epoch(const struct coord_txn *t, bool expects, int16_t epoch, struct coord
 		}
 		RK_RARE("txn: InitProducerId is repeated");
 		*to = from(t);
+		to->previous_id = t->now.previous_id; /* it may be repeated again */
 		return RK_OK;
 	}
 	rk_assert(!used_up(t));

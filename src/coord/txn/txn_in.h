@@ -29,7 +29,7 @@ struct coord_txn_values {
 	int64_t update_ms, start_ms;  /* wall time; start of the last transaction, or -1 */
 	struct coord_txn_parts *parts; /* NULL: none */
 	int32_t timeout_ms;
-	int16_t epoch, last_epoch;    /* -1: none; the last one is not in records */
+	int16_t epoch, last_epoch;    /* -1: none; records of version 0 lack the last one */
 	int16_t version;              /* transaction.version that the client keeps to */
 	uint8_t state;               /* enum coord_txn_state */
 	bool asked;                  /* its client asked for the last end, this coordinator knows; not in records */

@@ -262,6 +262,7 @@ coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t ver
 	v.previous_producer_id = x->previous_id;
 	v.next_producer_id = x->next_id;
 	v.producer_epoch = x->epoch;
+	v.last_producer_epoch = x->last_epoch;
 	v.transaction_timeout_ms = x->timeout_ms;
 	v.transaction_status = (int8_t)x->state;
 	v.transaction_last_update_timestamp_ms = x->update_ms;
@@ -316,7 +317,7 @@ coord_txn_read(struct rk_str key, struct rk_str value, struct rk_arena *a, struc
 	*x = (struct coord_txn_values){ .producer_id = v.producer_id, .previous_id = v.previous_producer_id,
 		.next_id = v.next_producer_id, .update_ms = v.transaction_last_update_timestamp_ms,
 		.start_ms = v.transaction_start_timestamp_ms, .timeout_ms = v.transaction_timeout_ms,
-		.epoch = v.producer_epoch, .last_epoch = -1, .version = v.client_transaction_version,
+		.epoch = v.producer_epoch, .last_epoch = v.last_producer_epoch, .version = v.client_transaction_version,
 		.state = (uint8_t)v.transaction_status };
 	return take_parts(&v, a, x);
 }
