@@ -138,7 +138,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by more than 30 s"
-          action: "Check time synchronization (NTP) on that machine. Retention and transaction timeouts depend on the clock"
+          action: "Check time synchronization (NTP) on that machine. Retention and the expiry of certificates and tokens depend on the clock"
 
       # --- mirrors
       - alert: RookeryMirrorFailed

@@ -1,6 +1,7 @@
 /* inside.h - what the files of src/coord share: the coordinators of one core, and what stands beside them. */
 #ifndef COORD_INSIDE_H
 #define COORD_INSIDE_H
+#include "base/formats/clock.h"
 #include "src/config/topic.h"
 #include "src/coord/coord.h"
 #include "src/coord/events.h"

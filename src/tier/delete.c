@@ -303,10 +303,11 @@ is_replacement(const struct tier_replica *r, const struct st_remote_segment *s)
 /* Another broker's unfinished copy may finish at any moment, and a replica may then rely on it. It can go only if
  * finished segments have the same records. */
 static bool
-is_superseded(const struct tier_replica *r, const struct st_remote_segment *s)
+is_superseded(const struct tier_replica *r, struct st_catalog_entry *e)
 {
+	const struct st_remote_segment *s = &e->segment;
 	const struct conf *conf = r->tier->conf;
-	int64_t idle_ms = rk_wall(r->tier->env) - rk_max(s->event_ms, 0);
+	int64_t idle_ms = rk_age_ms(r->tier->env, &e->age, s->event_ms);
 
 	return (s->broker == conf->node_id || idle_ms / GRACE_INTERVALS >= conf->remote_log_manager_task_interval_ms)
 	    && st_remote_shared_end(s, st_log_epochs(r->at->log), st_log_end(r->at->log)) == s->end
@@ -328,13 +329,13 @@ tier_delete_garbage(struct tier_replica *r)
 		tier_schedule_later(r);
 	}
 	for (const struct rk_list *m = h->entries.next; m != &h->entries && chosen.count < BATCH; m = m->next) {
-		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
+		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		const struct st_remote_segment *s = &e->segment;
 		/* A later epoch means that this leader is deposed, and its log start says nothing about the segment. */
 		if (tier_is_copying(r, s->id) || st_epochs_last(&s->epochs) > r->at->leader_epoch)
 			continue;
 		choose(&chosen, s, s->end <= committed_start ? BELOW_START : s->state != ST_COPY_STARTED ? KEEP
-		    : e->abandoned ? ABANDONED : is_superseded(r, s) ? SUPERSEDED : KEEP);
+		    : e->abandoned ? ABANDONED : is_superseded(r, e) ? SUPERSEDED : KEEP);
 	}
 	if (chosen.count > 0 && tier_slot_take(r, SLOT_DELETE))
 		start(new_deletion(r->tier, h), &chosen, false);
@@ -415,7 +416,7 @@ sweep_missing(struct tier *t, struct st_history *h)
 static void
 sweep_deleted(struct tier *t, struct st_history *h)
 {
-	if (rk_max(rk_wall(t->env) - h->deleted_ms, 0) < t->conf->rookery_remote_topic_delete_delay_ms) {
+	if (rk_age_ms(t->env, &h->deleted_age, h->deleted_ms) < t->conf->rookery_remote_topic_delete_delay_ms) {
 		h->missing_since_ms = 0;
 		delete_history(t, h, KEEP);
 	} else if (h->count == 0 && h->swept) {

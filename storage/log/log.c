@@ -514,7 +514,7 @@ add_segment(struct st_log *l, int64_t base)
 	rk_assert(h->count == 0 || h->seg[h->count - 1].base < base);
 	st_segment_init(&s, base);
 	s.ms_known = s.offsets.known = s.times.known = true;
-	s.made_ms = rk_wall(st_log_env(l));
+	s.made_ms = rk_now(st_log_env(l));
 	enum rk_err err = st_segment_open(l, &s, true);
 	if (err == RK_OK)
 		err = rk_file_size(s.log, &size);

@@ -93,7 +93,7 @@ struct st_appended {
  * leader epoch in the bytes, rolls segments, feeds indexes, the epoch checkpoint and the producer table.
  * The caller has asked st_producers_check first. One write to the page cache per segment touched.
  * RK_NO_SPACE, RK_KAFKA_STORAGE_ERROR: nothing was appended (a partial write is cut off again; when
- * even that fails the log is broken). now_ms is wall time (segment age). */
+ * even that fails the log is broken). now_ms is monotonic (segment age, flush.ms). */
 rk_must_use enum rk_err st_log_append(struct st_log *, uint8_t *batches, uint32_t len, int32_t leader_epoch,
     int64_t now_ms, struct st_appended *);
 /* Brings in a long batch without holding up the thread: each call writes another part of it to where the next append
@@ -126,7 +126,7 @@ void st_log_sync_files(struct st_log *);
 rk_must_use enum rk_err st_log_sync_now(struct st_log *);
 /* flush.ms, for whoever keeps the clock: begins a sync when the oldest append is that old. (flush.messages is seen to
  * by the appends themselves; both only begin a sync.) */
-void st_log_flush(struct st_log *, int64_t wall_ms);
+void st_log_flush(struct st_log *, int64_t now_ms);
 /* Sets the function that hears, at the end of each round of sync: the stable end moved, or the log broke (look with
  * st_log_broken; a broken log, or one of a failed directory, begins no more rounds). It may close the log. */
 void st_log_watch(struct st_log *, void (*on_stable)(void *arg, struct st_log *), void *arg);

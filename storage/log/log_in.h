@@ -162,7 +162,7 @@ struct st_hot {
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
 	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
 	uint64_t since_snapshot;         /* bytes appended since the last one */
-	int64_t unsynced_ms;             /* wall time of the oldest append not asked to be stable; -1: none */
+	int64_t unsynced_ms;             /* time of the oldest append not asked to be stable; -1: none */
 	int64_t unsynced_from;           /* first offset of those */
 	int64_t jitter_ms;
 	uint64_t behind, uncopied;       /* bytes since the last round began; those that the journal did not take */

@@ -339,11 +339,11 @@ st_log_sync_files(struct st_log *l)
 }
 
 void
-st_log_flush(struct st_log *l, int64_t wall_ms)
+st_log_flush(struct st_log *l, int64_t now_ms)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC);
 	if (l->hot != NULL && l->hot->unsynced_ms >= 0
-	    && wall_ms - l->hot->unsynced_ms >= l->rules->flush_ms)
+	    && now_ms - l->hot->unsynced_ms >= l->rules->flush_ms)
 		st_log_sync(l);
 }
 

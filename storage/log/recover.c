@@ -283,7 +283,7 @@ add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 	}
 	s.bytes = (uint32_t)size;
 	s.padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(&s);
-	s.made_ms = rk_wall(st_log_env(l));
+	s.made_ms = rk_now(st_log_env(l));
 	if (err == RK_OK && newer_segments <= 1)
 		rk_tail_trim(s.log);
 	if (s.log != NULL)

@@ -24,7 +24,7 @@ struct st_segment {
 	bool ms_known;            /* the next two are right (an active segment's always are) */
 	int64_t max_ms, max_last; /* largest timestamp, last offset of the first batch that has it; -1, -1 */
 	int64_t first_ms;         /* largest timestamp of the first batch, -1: empty, or none */
-	int64_t made_ms;          /* wall time of its making, or of its opening */
+	int64_t made_ms;          /* when it was created or opened (monotonic) */
 	struct st_index offsets, times;
 };
 

@@ -1,6 +1,7 @@
 /* catalog.h - the remote segments of all partitions: the state that __remote_log_metadata describes. No I/O. */
 #ifndef ST_REMOTE_CATALOG_H
 #define ST_REMOTE_CATALOG_H
+#include "base/formats/clock.h"
 #include "base/list.h"
 #include "base/state/ledger.h"
 #include "storage/remote/segment.h"
@@ -10,6 +11,7 @@ enum { ST_REMOTE_SEGMENT_BYTES = 256 }; /* what an entry counts as client state 
 struct st_catalog_entry {
 	struct rk_node node;
 	struct rk_list link;
+	struct rk_age age; /* of an unfinished copy */
 	bool abandoned; /* for the broker that began the copy: it will never have a manifest */
 	struct st_remote_segment segment;
 };
@@ -29,6 +31,7 @@ struct st_history {
 	int64_t restore_start;
 	int64_t deleted_ms;    /* when the topic's deletion was recorded; 0: it was not */
 	/* The broker's, and not in snapshots. */
+	struct rk_age deleted_age;
 	int64_t missing_since_ms; /* since when the missing topic has needed work; 0: it needs none */
 	bool reported;            /* as missing without a recorded deletion */
 	bool untiered_reported;   /* as having segments although its topic is not tiered */

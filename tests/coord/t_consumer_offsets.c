@@ -81,7 +81,7 @@ START_TEST(offsets_of_topics_that_nobody_wants_expire)
 	join(&c[0]);
 	ck_assert_int_eq(commit(&c[0], 2, 9), 0);
 	for (int i = 0; i < 3; i++) { /* it lives on, and is subscribed */
-		b.w.wall_ms += keep;
+		b.w.now_ms += keep;
 		ck_assert_int_eq(beat(&c[0]), 0);
 		coord_offsets_expire(coord_shard_state(group_shard()));
 	}

@@ -471,9 +471,11 @@ START_TEST(offsets_expire_when_their_group_is_empty_for_long)
 	ck_assert_int_eq(leave(&c[0]), 0);
 	ck_assert_int_eq(leave(&c[1]), 0);
 	pass(600000), pass(600000);
-	ck_assert_int_eq(offset_of(&c[2]), 5);
-	b.w.wall_ms += 7ll * 86400000;
+	b.w.wall_ms += 30ll * 86400000;
 	pass(600001);
+	ck_assert_int_eq(offset_of(&c[2]), 5);
+	b.w.wall_ms -= 60ll * 86400000;
+	pass(7ll * 86400000);
 	ck_assert_ptr_null(group());
 	settle();
 	broker_crash();
@@ -679,7 +681,7 @@ START_TEST(who_says_what_cannot_be_read_may_read_anything)
 	pair();
 	ck_assert_int_eq(commit(&c[0], 1, 5), 0);
 	ck_assert_int_eq(delete_offset(&c[2]), rk_err_wire(RK_GROUP_SUBSCRIBED_TO_TOPIC));
-	b.w.wall_ms += 8ll * 86400000;
+	b.w.now_ms += 8ll * 86400000;
 	coord_offsets_expire(coord_shard_state(shard()));
 	ck_assert_int_eq(offset_of(&c[2]), 5);
 	ck_assert_int_eq(leave(&c[0]), 0);

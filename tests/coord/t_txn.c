@@ -320,7 +320,7 @@ START_TEST(it_is_described_and_listed)
 	ck_assert_ptr_null(coord_txn_walk(shard(), t));
 	coord_txn_list(t, &arena, &l, &since);
 	ck_assert(rk_str_is(l.transactional_id, "x") && rk_str_is(l.transaction_state, "Ongoing"));
-	ck_assert_int_eq(since, d.transaction_start_time_ms);
+	ck_assert_int_eq(b.w.now_ms - since, b.w.wall_ms - d.transaction_start_time_ms);
 }
 END_TEST
 

@@ -149,6 +149,24 @@ START_TEST(so_is_one_that_replaced_the_producer_id)
 }
 END_TEST
 
+START_TEST(timeouts_ignore_the_wall_clock)
+{
+	const int64_t month_ms = 30ll * 86400000;
+
+	init();
+	b.w.wall_ms += month_ms;
+	pass(120 * MINUTE), go();
+	ck_assert_int_eq(add(10, 0, TV2, 1), 0); /* the ID has not expired */
+	b.w.wall_ms += month_ms;
+	pass(MINUTE / 2), go();
+	state_is(COORD_TXN_ONGOING, 10, 0);
+	b.w.wall_ms -= 2 * month_ms;
+	restart(); /* the stored start is in the future */
+	pass(2 * MINUTE), go();
+	state_is(COORD_TXN_PREPARE_ABORT, 10, 1);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -157,6 +175,7 @@ main(void)
 		a_used_up_producer_id_is_followed_by_another, the_last_epoch_ends_a_transaction_and_its_producer_id,
 		an_epoch_that_nobody_was_given_ends_nothing, a_repeated_init_is_recognized_after_a_restart,
 		so_is_one_that_replaced_the_producer_id,
+		timeouts_ignore_the_wall_clock,
 		a_next_producer_id_outlives_the_coordinator };
 
 	return broker_claims("coord_txn_fence", claim, rk_countof(claim), begin, over);

@@ -185,7 +185,7 @@ append(struct rk_str batch, int32_t epoch)
 {
 	struct st_appended a;
 	ck_assert_int_eq(st_log_append(x.log, (uint8_t *)(uintptr_t)batch.at, (uint32_t)batch.len,
-			     epoch, x.w.wall_ms, &a),
+			     epoch, x.w.now_ms, &a),
 	    RK_OK);
 	return a.first;
 }

@@ -18,7 +18,7 @@ begin(void)
 static bool
 more(void)
 {
-	return st_log_fill(x.log, (const uint8_t *)longer.at, (uint32_t)longer.len, x.w.wall_ms, &ticket);
+	return st_log_fill(x.log, (const uint8_t *)longer.at, (uint32_t)longer.len, x.w.now_ms, &ticket);
 }
 
 static uint32_t

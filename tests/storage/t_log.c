@@ -1051,9 +1051,9 @@ START_TEST(flush_rules_begin_a_sync)
 	ck_assert_int_eq(st_log_stable(x.log), 30);
 	x.rules.flush_ms = 500;
 	fill(1, 1);
-	st_log_flush(x.log, x.w.wall_ms + 499);
+	st_log_flush(x.log, x.w.now_ms + 499);
 	ck_assert_uint_eq(posix_pump(&x.w), 0);
-	st_log_flush(x.log, x.w.wall_ms + 500);
+	st_log_flush(x.log, x.w.now_ms + 500);
 	posix_pump(&x.w);
 	ck_assert_int_eq(st_log_stable(x.log), 40);
 }

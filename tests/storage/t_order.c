@@ -28,7 +28,7 @@ batch_at(int64_t offset)
 static void
 copy_in(int64_t offset)
 {
-	ck_assert_int_eq(st_log_append_as_is(x.log, (const uint8_t *)batch_at(offset).at, EACH, x.w.wall_ms), RK_OK);
+	ck_assert_int_eq(st_log_append_as_is(x.log, (const uint8_t *)batch_at(offset).at, EACH, x.w.now_ms), RK_OK);
 }
 
 static void

@@ -46,7 +46,7 @@ wanted(const struct api_call *c, const req *q, const struct filters *f, const ro
 	bool state = f->states.count == 0 || rk_set_find(&f->states, r->transaction_state, 0) != NULL;
 	bool id = f->producers.count == 0 || rk_set_find(&f->producers, RK_STR_NULL, r->producer_id) != NULL;
 
-	return state && id && (q->duration_filter < 0 || c->wall_ms - since_ms > q->duration_filter);
+	return state && id && (q->duration_filter < 0 || c->now_ms - since_ms > q->duration_filter);
 }
 
 static bool

@@ -35,6 +35,7 @@ struct cmd_site {
 	struct rk_str metrics;
 	const char *no_metrics;
 	int64_t asked_ms, answered_ms;
+	int64_t sampled_ms; /* asked_ms on the monotonic clock, for rates */
 };
 
 /* A partition, with its weight. */

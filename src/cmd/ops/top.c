@@ -136,7 +136,7 @@ count_fetches(struct top *t)
 			all = all && b->fenced;
 			continue;
 		}
-		double seconds = (double)rk_max(b->asked_ms - then->asked_ms, 1) / 1000;
+		double seconds = (double)rk_max(b->sampled_ms - then->sampled_ms, 1) / 1000;
 		fetched(s, b->metrics, 1, of);
 		fetched(s, then->metrics, -1, of);
 		for (uint32_t k = 0; k < s->view.topics; of[k++] = 0)

@@ -225,14 +225,15 @@ leave(void *arg)
 static void
 close_in_time(struct job *j)
 {
-	int64_t until_ms = cmd_perf_wall_ms() + rk_max(cmd_number(j->a, "close-timeout", 30000), 0);
-	struct timespec until = {.tv_sec = until_ms / 1000, .tv_nsec = until_ms % 1000 * 1000000};
+	int64_t until_ms = rk_after(cmd_perf_us() / 1000, rk_max(cmd_number(j->a, "close-timeout", 30000), 0));
 	pthread_t thread;
 
-	if (pthread_create(&thread, NULL, leave, j) != 0)
+	if (pthread_create(&thread, NULL, leave, j) != 0) {
 		leave(j);
-	else if (pthread_timedjoin_np(thread, NULL, &until) != 0)
-		j->stuck = true;
+		return;
+	}
+	while ((j->stuck = pthread_tryjoin_np(thread, NULL) != 0) && cmd_perf_us() / 1000 < until_ms)
+		cmd_perf_sleep_us(5000);
 }
 
 static int

@@ -108,7 +108,7 @@ send_one(struct job *j, int64_t i)
 	}
 	if (at_ms >= 0) {
 		v[parts].vtype = RD_KAFKA_VTYPE_TIMESTAMP;
-		v[parts++].u.i64 = at_ms + cmd_perf_wall_ms() - j->began_ms;
+		v[parts++].u.i64 = at_ms + cmd_perf_us() / 1000 - j->began_ms;
 	}
 	j->sent++;
 	for (;;) {
@@ -173,7 +173,7 @@ produce(struct job *j)
 static void
 say_end(const struct job *j)
 {
-	int64_t took_ms = rk_max(cmd_perf_wall_ms() - j->began_ms, 1);
+	int64_t took_ms = rk_max(cmd_perf_us() / 1000 - j->began_ms, 1);
 	char rate[40];
 
 	cmd_event_bare("shutdown_complete");
@@ -200,7 +200,7 @@ check(const struct cmd_args *a)
 static int
 run(struct cmd_args *a)
 {
-	struct job j = {.a = a, .topic = cmd_text(a, "topic"), .began_ms = cmd_perf_wall_ms()};
+	struct job j = {.a = a, .topic = cmd_text(a, "topic"), .began_ms = cmd_perf_us() / 1000};
 	int rc = check(a);
 
 	if (rc != 0)

@@ -54,7 +54,7 @@ struct coord_pattern {            /* a regular expression that members are subsc
 	struct rk_str text;
 	struct rk_str *topic;         /* the topics it matches, sorted; one allocation with their bytes */
 	int32_t topics;
-	int64_t ms;                   /* wall time when they were found */
+	int64_t ms;                   /* when they were found */
 	int64_t bytes;                /* its part of the group's charge */
 	int32_t users;                /* members that are subscribed by it */
 	uint64_t seen;                /* core's topics_changed when they were found; 0: not in this life */
@@ -64,7 +64,7 @@ struct coord_consumers {          /* what a group of this kind has more */
 	struct coord_group *group;
 	int32_t epoch, target_epoch;
 	int64_t hash;                 /* of the topics that members are subscribed to, as they were */
-	int64_t target_ms;            /* wall time when the target was made; 0: never */
+	int64_t target_ms;            /* when the target was made; RK_LONG_AGO: never */
 	struct rk_map by_id;
 	struct rk_list members;
 	int32_t count;

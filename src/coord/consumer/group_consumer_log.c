@@ -457,6 +457,7 @@ coord_consumers_of(struct coord_group *g)
 	g->consumers = rk_new(struct coord_consumers);
 	g->consumers->group = g;
 	g->consumers->epoch = g->consumers->target_epoch = 1; /* as Kafka begins: nothing is known, and assigned */
+	g->consumers->target_ms = RK_LONG_AGO;
 	rk_list_init(&g->consumers->members);
 	rk_list_init(&g->consumers->patterns);
 	coord_group_resize(g, &g->consumers->bytes, own_bytes(g->consumers));
@@ -556,11 +557,11 @@ apply_target_epoch(struct coord_groups *home, struct rk_str name, struct rk_str 
 	if (value.len < 0) {
 		k = taken(home, name, false);
 		if (k != NULL)
-			k->target_epoch = 1, k->target_ms = 0;
+			k->target_epoch = 1, k->target_ms = RK_LONG_AGO;
 	} else if (coord_group_value(home, &kp_consumer_group_target_assignment_metadata_value_d, value, a, &v)) {
 		k = taken(home, name, true);
 		k->target_epoch = v.assignment_epoch;
-		k->target_ms = v.assignment_timestamp;
+		k->target_ms = rk_instant_of(home->all->env, v.assignment_timestamp);
 	}
 }
 
@@ -668,7 +669,7 @@ apply_pattern(struct coord_groups *home, struct rk_str name, struct rk_str text,
 	rk_mem_put(p->topic);
 	p->topic = rk_mem_get(bytes + 1);
 	p->topics = rk_max(v.topics.len, 0);
-	p->ms = v.timestamp;
+	p->ms = rk_instant_of(home->all->env, v.timestamp);
 	char *to = (char *)(p->topic + p->topics);
 	for (int32_t i = 0; i < p->topics; i++) {
 		p->topic[i] = (struct rk_str){ to, v.topics.at[i].len };

@@ -523,14 +523,14 @@ void
 coord_turn_refresh(struct coord_turn *t)
 {
 	struct core *c = t->group->home->core;
-	int64_t wall = rk_wall(core_env(c)), most = core_settings(c)->group_consumer_regex_refresh_interval_ms;
+	int64_t now = rk_now(core_env(c)), most = core_settings(c)->group_consumer_regex_refresh_interval_ms;
 	int64_t until_ns = 0;
 
 	rk_list_each(&t->k->patterns, l) {
 		struct coord_pattern *p = rk_of(l, struct coord_pattern, link);
 		struct rk_str *topic;
 		int32_t n, i = 0;
-		if (wall - p->ms < (p->seen == core_topics_changed(c) ? most : REFRESH_MS) || t->pattern.len >= 0 || !lives(t, p))
+		if (now - p->ms < (p->seen == core_topics_changed(c) ? most : REFRESH_MS) || t->pattern.len >= 0 || !lives(t, p))
 			continue;
 		if (until_ns == 0)
 			until_ns = rk_now_ns(core_env(c)) + REFRESH_NS;
@@ -541,7 +541,7 @@ coord_turn_refresh(struct coord_turn *t)
 			i++;
 		if (n == p->topics && i == n) {
 			p->seen = core_topics_changed(c);
-			p->ms = wall;
+			p->ms = now;
 		}
 		if (n < 0 || (n == p->topics && i == n) || (n > p->topics && is_too_large(t, p->text, n, NULL))
 		    || !has_room(t, coord_pattern_bytes(p->text, topic, n) - p->bytes))
@@ -550,7 +550,7 @@ coord_turn_refresh(struct coord_turn *t)
 		t->pattern_topic = topic;
 		t->pattern_topics = n;
 		t->bump = true;
-		coord_turn_put(t, coord_consumer_pattern_record(t->group, p->text, topic, n, wall, t->arena));
+		coord_turn_put(t, coord_consumer_pattern_record(t->group, p->text, topic, n, rk_wall(core_env(c)), t->arena));
 	}
 }
 
@@ -638,10 +638,10 @@ void
 coord_turn_target(struct coord_turn *t)
 {
 	struct coord_group_times times = coord_group_times(t->group->home->all, t->group->name);
-	int64_t wall = rk_wall(t->group->home->all->env);
+	struct rk_env *env = t->group->home->all->env;
 	int32_t members, most = t->k->count + 1;
 
-	if (t->epoch <= t->k->target_epoch || (t->k->target_ms > 0 && wall - t->k->target_ms < times.assignment_ms)
+	if (t->epoch <= t->k->target_epoch || rk_now(env) - t->k->target_ms < times.assignment_ms
 	    || coord_group_is_postponed(t->group))
 		return;
 	struct coord_assign_member *m = rk_arena_get(t->arena, (size_t)most, sizeof *m);
@@ -668,7 +668,7 @@ coord_turn_target(struct coord_turn *t)
 			t->target = m[i].gets;
 	}
 	t->target_epoch = t->epoch;
-	coord_turn_put(t, coord_consumer_target_epoch_record(t->group, t->epoch, wall, t->arena));
+	coord_turn_put(t, coord_consumer_target_epoch_record(t->group, t->epoch, rk_wall(env), t->arena));
 }
 
 /* --- reconciliation */

@@ -56,7 +56,7 @@ coord_group_make(struct coord_groups *home, struct rk_str name, enum coord_group
 
 	rk_assert(coord_group_get(home, name) == NULL && name.len >= 0);
 	*g = (struct coord_group){ .home = home, .kind = kind, .protocol_type = RK_STR_NULL, .protocol = RK_STR_NULL,
-		.timer = { .at_ms = INT64_MAX, .fire = fire }, .state_ms = rk_wall(home->all->env) };
+		.timer = { .at_ms = INT64_MAX, .fire = fire }, .state_ms = rk_now(home->all->env) };
 	coord_group_set(&g->name, name);
 	rk_list_init(&g->members);
 	rk_list_init(&g->pending);
@@ -151,7 +151,7 @@ coord_group_state_set(struct coord_group *g, enum coord_group_state s)
 {
 	rk_assert(g->home != NULL && s <= COORD_GROUP_STABLE);
 	g->state = s;
-	g->state_ms = rk_wall(g->home->all->env);
+	g->state_ms = rk_now(g->home->all->env);
 }
 
 void
@@ -191,7 +191,7 @@ coord_group_record(const struct coord_group *g, struct rk_arena *a)
 	v.generation = g->generation;
 	v.protocol = g->protocol;
 	v.leader = g->leader == NULL ? RK_STR_NULL : g->leader->id;
-	v.current_state_timestamp = g->state_ms;
+	v.current_state_timestamp = rk_date_of(g->home->all->env, g->state_ms);
 	v.members.at = rk_arena_get(a, (size_t)g->count + 1, sizeof *v.members.at);
 	if (v.members.at == NULL)
 		return (struct kp_pair){ RK_STR_NULL, RK_STR_NULL };

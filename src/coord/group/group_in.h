@@ -51,7 +51,8 @@ struct coord_offset {
 	struct rk_node node;          /* in the group's offsets, by topic and partition */
 	struct rk_str topic, metadata; /* behind the struct */
 	int32_t partition, leader_epoch;
-	int64_t offset, commit_ms, expire_ms; /* expire_ms -1: by offsets.retention.minutes */
+	int64_t offset, commit_date_ms;
+	int64_t commit_ms, keep_ms;   /* monotonic; its own retention, or -1 for offsets.retention.minutes */
 	int64_t record;               /* where in the log it is written: the later one counts */
 	uint64_t commits;             /* it and those before it, as far as this coordinator has seen them */
 	struct coord_open *txn;       /* the transaction it is of, not decided; else NULL */
@@ -93,7 +94,7 @@ struct coord_group {
 	int32_t count, pendings;      /* of each */
 	int32_t joining;              /* members whose join waits */
 	struct rk_timer timer;        /* of the rebalance: its first wait, its end, or the wait for syncs */
-	int64_t state_ms;             /* wall time of the last change of state, as records have it */
+	int64_t state_ms;             /* when the state last changed */
 	int32_t delay_left_ms;        /* what may still be waited at the beginning */
 	struct coord_known known;     /* the protocols that its members know */
 	struct coord_rebalance *rebalance; /* its causes, for the log (rebalance.c); NULL: none is in progress */
@@ -133,7 +134,7 @@ struct coord_ways {
 	    int32_t index);
 	enum rk_err (*may_fetch)(const struct coord_group *, struct rk_str id, int32_t epoch);
 	bool (*subscribed)(struct coord_subscribed *, struct rk_str topic); /* is somebody in it? */
-	/* Since when an offset is of no use to it (wall time); -1: it is. */
+	/* Since when an offset is of no use to it; INT64_MAX: it is in use. */
 	int64_t (*idle_ms)(struct coord_subscribed *, const struct coord_offset *);
 	/* Tombstones of the group itself, when nobody is in it; at most 4. NULL: offsets are all that it is. */
 	int (*tombstones)(const struct coord_group *, struct kp_pair *, struct rk_arena *);

@@ -106,7 +106,7 @@ offset(struct walk *w, struct coord_offset *o)
 	double ms = trail == NULL ? RK_NONE : (double)coord_trail_age(trail, o->offset, w->now_ms);
 	int64_t deleted = coord_offset_deleted_unread(o);
 	if (deleted > 0 && trail != NULL) /* the records' age is gone with them: count from the last commit */
-		ms = larger(ms, (double)rk_wall(core_env(w->core)) - (double)o->commit_ms + o->unchanged_s * 1000.0);
+		ms = larger(ms, (double)w->now_ms - (double)o->commit_ms + o->unchanged_s * 1000.0);
 	struct rk_str topic = rk_sheet_text(s, o->topic), index = rk_sheet_number(s, o->partition);
 	w->all->unknown += trail == NULL;
 	w->group->lag = larger(w->group->lag, lag);
@@ -116,7 +116,7 @@ offset(struct walk *w, struct coord_offset *o)
 	if (trail != NULL)
 		*rk_sheet_row(s, offset, w->name, topic, index) = (struct rk_offset_row){ .offset = (double)o->offset,
 			.lag = lag, .lag_s = ms / 1000, .lag_ms = ms, .commits = (double)o->commits,
-			.commit_ms = (double)o->commit_ms, .deleted = deleted > 0 ? (double)deleted : RK_NONE };
+			.commit_ms = (double)o->commit_date_ms, .deleted = deleted > 0 ? (double)deleted : RK_NONE };
 }
 
 /* The lag of a share group is what the share coordinators and the leaders told after the scrape before. */

@@ -262,8 +262,9 @@ coord_offset_apply(struct coord_groups *home, const struct coord_entry *e)
 			struct coord_offset *o = make(g, k.topic, k.partition, v.metadata);
 			o->offset = v.offset;
 			o->leader_epoch = v.leader_epoch;
-			o->commit_ms = v.commit_timestamp;
-			o->expire_ms = v.expire_timestamp;
+			o->commit_date_ms = v.commit_timestamp;
+			o->commit_ms = rk_instant_of(home->all->env, rk_max(v.commit_timestamp, 1));
+			o->keep_ms = v.expire_timestamp < 0 ? -1 : rk_max(v.expire_timestamp - rk_max(v.commit_timestamp, 1), 0);
 			/* A record without an ID means the topic of now, not a later one of that name. */
 			const struct core_topic *t = rk_uuid_zero(v.topic_id) ? core_topic_named(home->core, k.topic) : NULL;
 			o->topic_id = t != NULL ? t->id : v.topic_id;
@@ -721,30 +722,27 @@ coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk
 
 /* --- expiry */
 static bool
-over(struct coord_subscribed *s, const struct coord_offset *o, int64_t wall_ms)
+over(struct coord_subscribed *s, const struct coord_offset *o, int64_t now_ms)
 {
 	const struct coord_group *g = s->group;
 	int64_t keep = (int64_t)g->home->all->conf->offsets_retention_minutes * MINUTE_MS;
 
 	if (g->undecided.count > 0 && coord_offset_get(&g->undecided, o->topic, o->partition) != NULL)
 		return false; /* a transaction is about to say more of it */
-	if (o->expire_ms >= 0)
-		return wall_ms >= o->expire_ms;
-	if (wall_ms - o->commit_ms < keep)
-		return false;
-	int64_t since = coord_ways(g)->idle_ms(s, o);
-	return since >= 0 && wall_ms - since >= keep;
+	if (o->keep_ms >= 0)
+		return now_ms - o->commit_ms >= o->keep_ms;
+	return o->commit_ms <= now_ms - keep && coord_ways(g)->idle_ms(s, o) <= now_ms - keep;
 }
 
 static void
-expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t wall_ms)
+expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms)
 {
 	struct rk_arena a;
 	uint32_t gone = 0;
 	int32_t n = 0;
 
 	for (struct coord_offset *o = next(&g->offsets, NULL); o != NULL; o = next(&g->offsets, o))
-		gone += over(s, o, wall_ms);
+		gone += over(s, o, now_ms);
 	if (coord_group_nothing(g)) {
 		coord_group_drop(g);
 		return;
@@ -756,7 +754,7 @@ expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t wall_ms)
 	rk_arena_init(&a, ARENA_MAX);
 	struct kp_pair *r = rk_arena_get(&a, gone + 4, sizeof *r);
 	for (struct coord_offset *o = next(&g->offsets, NULL); r != NULL && o != NULL; o = next(&g->offsets, o))
-		if (over(s, o, wall_ms))
+		if (over(s, o, now_ms))
 			r[n++] = (struct kp_pair){ key_of(g, o->topic, o->partition, &a), RK_STR_NULL };
 	if (r != NULL && whole && coord_ways(g)->tombstones != NULL)
 		n += coord_ways(g)->tombstones(g, &r[n], &a);
@@ -772,7 +770,7 @@ expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t wall_ms)
 void
 coord_offsets_expire(struct coord_groups *home)
 {
-	int64_t wall = rk_wall(home->all->env);
+	int64_t now_ms = rk_now(home->all->env);
 	struct coord_group *after;
 
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
@@ -781,7 +779,7 @@ coord_offsets_expire(struct coord_groups *home)
 		struct coord_subscribed subscribed;
 		coord_subscribed_begin(&subscribed, g);
 		if (!coord_ways(g)->apart)
-			expire_group(g, &subscribed, wall);
+			expire_group(g, &subscribed, now_ms);
 		coord_subscribed_end(&subscribed);
 	}
 }

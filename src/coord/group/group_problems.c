@@ -169,7 +169,7 @@ coord_group_progress(struct coord_shard *s, struct rk_str group, struct rk_arena
     struct kp_describe_problems_res *res)
 {
 	const struct coord_group *g = coord_group_get(coord_shard_state(s), group);
-	int64_t wall_ms = rk_wall(coord_shard_all(s)->env);
+	int64_t now_ms = rk_now(coord_shard_all(s)->env);
 	int32_t most = g == NULL ? 0 : (int32_t)rk_min(g->offsets.count, OFFSETS_MAX);
 	uint64_t place = 0;
 
@@ -180,6 +180,6 @@ coord_group_progress(struct coord_shard *s, struct rk_str group, struct rk_arena
 		place = rk_map_place(n) + 1;
 		res->offsets.at[res->offsets.len++] = (struct kp_describe_problems_res_offsets){
 			.topic = rk_arena_str(a, o->topic), .partition = o->partition,
-			.unchanged_ms = rk_max(wall_ms - rk_max(o->commit_ms, 0), 0) + o->unchanged_s * (int64_t)1000 };
+			.unchanged_ms = now_ms - o->commit_ms + o->unchanged_s * (int64_t)1000 };
 	}
 }

@@ -298,7 +298,7 @@ coord_group_take_members(struct coord_group *g, const struct kp_group_metadata_v
 	g->kind = COORD_GROUP_CLASSIC;
 	g->generation = v->generation;
 	g->state = v->members.len > 0 ? COORD_GROUP_STABLE : COORD_GROUP_EMPTY;
-	g->state_ms = v->current_state_timestamp;
+	g->state_ms = rk_instant_of(g->home->all->env, v->current_state_timestamp);
 	coord_group_set(&g->protocol_type, v->protocol_type.len > 0 ? v->protocol_type : RK_STR_NULL);
 	coord_group_set(&g->protocol, v->protocol);
 	coord_group_resized(g);

@@ -23,7 +23,7 @@ classic_idle(struct coord_subscribed *s, const struct coord_offset *o)
 		return rk_max(o->commit_ms, g->state_ms);
 	/* At work: what nobody is subscribed to any more. */
 	return rk_str_is(g->protocol_type, "consumer") && g->state == COORD_GROUP_STABLE
-	    && !coord_subscribed_classic(s, o->topic) ? o->commit_ms : -1;
+	    && !coord_subscribed_classic(s, o->topic) ? o->commit_ms : INT64_MAX;
 }
 
 static int
@@ -36,7 +36,7 @@ classic_tombstones(const struct coord_group *g, struct kp_pair *r, struct rk_are
 static int64_t
 simple_idle(struct coord_subscribed *s, const struct coord_offset *o)
 {
-	return s->group->count == 0 ? o->commit_ms : -1;
+	return s->group->count == 0 ? o->commit_ms : INT64_MAX;
 }
 
 /* --- the consumer protocol, and that of Streams */
@@ -49,7 +49,7 @@ consumer_may_commit(struct coord_group *g, const struct kp_offset_commit_req *q,
 static int64_t
 unread_idle(struct coord_subscribed *s, const struct coord_offset *o)
 {
-	return coord_ways(s->group)->subscribed(s, o->topic) ? -1 : o->commit_ms;
+	return coord_ways(s->group)->subscribed(s, o->topic) ? INT64_MAX : o->commit_ms;
 }
 
 /* --- kinds that have no classic members, or no offsets */

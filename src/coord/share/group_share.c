@@ -249,7 +249,6 @@ put_target_epoch(struct turn *t, int64_t wall_ms)
 {
 	struct kp_share_group_target_assignment_metadata_value v = { t->epoch, wall_ms };
 
-	rk_assert(wall_ms >= 0);
 	rk_assert(t->epoch >= t->k->epoch);
 	t->target_epoch = t->epoch;
 	put(t, COORD_SHARERS_TARGET_EPOCH, RK_STR_NULL, &kp_share_group_target_assignment_metadata_value_d, &v);
@@ -301,16 +300,15 @@ retarget(struct turn *t)
 {
 	if (t->epoch <= t->target_epoch || coord_group_is_postponed(t->k->group))
 		return;
-	int64_t wall_ms = rk_wall(t->k->group->home->all->env), since = wall_ms - t->k->target_ms;
 	rk_assert(t->conf.assignment_ms >= 0);
-	if (t->k->target_ms > 0 && since >= 0 && since < t->conf.assignment_ms)
+	if (t->now_ms - t->k->target_ms < t->conf.assignment_ms)
 		return;
 	look(t);
 	if (!assign(t)) {
 		coord_group_postpone(t->k->group);
 		return;
 	}
-	put_target_epoch(t, wall_ms);
+	put_target_epoch(t, rk_wall(core_env(t->core)));
 	rk_assert(t->epoch == t->target_epoch);
 }
 

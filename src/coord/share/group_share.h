@@ -47,7 +47,7 @@ struct coord_sharers {            /* what a group of this kind has more */
 	struct coord_group *group;
 	int32_t epoch, target_epoch;
 	int64_t hash;                 /* of the topics that members are subscribed to, as they were */
-	int64_t target_ms;            /* wall time when the target was made; 0: never */
+	int64_t target_ms;            /* when the target was made; RK_LONG_AGO: never */
 	struct rk_map by_id;
 	struct rk_list members;
 	int32_t count;

@@ -254,7 +254,7 @@ coord_sharers_of(struct coord_group *g)
 	g->sharers = rk_new(struct coord_sharers);
 	/* As Kafka begins: nobody is in, and that is assigned. */
 	*g->sharers = (struct coord_sharers){ .group = g, .epoch = 1, .target_epoch = 1, .look_ms = INT64_MIN,
-		.pause_ms = INT64_MIN };
+		.pause_ms = INT64_MIN, .target_ms = RK_LONG_AGO };
 	rk_list_init(&g->sharers->members);
 	rk_list_init(&g->sharers->jobs);
 	resized(g->sharers, NULL);
@@ -427,7 +427,7 @@ apply_value(struct coord_sharers *k, int16_t type, struct rk_str id, struct rk_s
 		k->hash = v->epoch.metadata_hash;
 	} else if (type == COORD_SHARERS_TARGET_EPOCH) {
 		k->target_epoch = v->target_epoch.assignment_epoch;
-		k->target_ms = v->target_epoch.assignment_timestamp;
+		k->target_ms = rk_instant_of(k->group->home->all->env, v->target_epoch.assignment_timestamp);
 	} else {
 		apply_states(k, &v->states, a);
 	}
@@ -452,7 +452,7 @@ apply_tombstone(struct coord_group *g, int16_t type, struct rk_str id)
 		set_states(k, (struct coord_share_states){ none, none, none }, false);
 	} else if (type == COORD_SHARERS_TARGET_EPOCH) {
 		k->target_epoch = 1;
-		k->target_ms = 0;
+		k->target_ms = RK_LONG_AGO;
 	} else if (m != NULL && type == COORD_SHARERS_MEMBER) {
 		drop_member(m);
 	} else if (m != NULL && type == COORD_SHARERS_TARGET) {

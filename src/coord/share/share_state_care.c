@@ -52,7 +52,7 @@ static void
 chill(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_share_home *h = rk_of(t, struct coord_share_home, chill);
-	int64_t wall_ms = rk_wall(h->all->env), idle_ms = h->all->conf->share_coordinator_cold_partition_snapshot_interval_ms;
+	int64_t idle_ms = h->all->conf->share_coordinator_cold_partition_snapshot_interval_ms;
 	struct batch b = { .count = 0 };
 	bool more = false;
 
@@ -63,10 +63,10 @@ chill(struct rk_timer *t, int64_t now_ms)
 	rk_list_each(&h->by_age, m) {
 		const struct coord_share_kept *x = rk_of(m, struct coord_share_kept, age);
 		struct coord_share_record r = x->now;
-		if (r.written_ms > wall_ms - idle_ms && r.written_ms <= wall_ms) /* one from the future counts as old */
+		if (now_ms - x->snapshot_ms < idle_ms)
 			break;
 		r.snapshot_epoch = (int32_t)((uint32_t)r.snapshot_epoch + 1);
-		r.written_ms = wall_ms;
+		r.written_ms = rk_wall(h->all->env);
 		more = !add(&b, coord_share_snapshot(&x->key, &r, &b.arena));
 		if (more)
 			break;

@@ -21,6 +21,7 @@ struct coord_share_kept { /* one key */
 	int32_t room;                    /* for so many of them */
 	int32_t leader_fence, state_fence; /* the highest epochs of any record: lower ones are refused */
 	int32_t updates;                 /* since it was last due for a snapshot */
+	int64_t snapshot_ms;             /* when its last snapshot was written, on the monotonic clock */
 	int64_t offset;                  /* of its last snapshot: the log is needed from there on */
 };
 

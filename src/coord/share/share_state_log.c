@@ -51,6 +51,7 @@ make(struct coord_share_home *h, const struct coord_share_key *k, int64_t offset
 	x->now.state.start = -1;
 	x->leader_fence = x->state_fence = INT32_MIN;
 	x->offset = offset;
+	x->snapshot_ms = RK_LONG_AGO;
 	rk_map_add(&h->keys, &x->node, hash(k));
 	rk_list_add(&h->by_age, &x->age);
 	h->warm++;
@@ -127,6 +128,7 @@ apply_snapshot(struct coord_share_home *h, struct coord_share_kept *x, const str
 		x->updates = 0;
 	rk_assert(e->offset >= x->offset);
 	x->offset = e->offset;
+	x->snapshot_ms = rk_instant_of(h->all->env, v.write_timestamp);
 	rk_list_del(&x->age);
 	rk_list_add(&h->by_age, &x->age);
 	return !h->scratch.over;

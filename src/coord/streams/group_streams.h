@@ -52,7 +52,7 @@ struct coord_streams {            /* what a group of this kind has more */
 	struct rk_str epochs;         /* the value of record 17; null: there is none yet */
 	int32_t epoch, validated;     /* out of that: the group's, and that of the topology when it was ready, else -1 */
 	int32_t target_epoch;
-	int64_t target_ms;            /* wall time when the target was made; 0: never */
+	int64_t target_ms;            /* when the target was made; RK_LONG_AGO: never */
 	struct coord_topology *topology; /* NULL: its record has not been seen */
 	struct rk_map by_id;
 	struct rk_list members;

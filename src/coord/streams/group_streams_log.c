@@ -314,7 +314,7 @@ coord_streams_of(struct coord_group *g)
 	g->streams = rk_new(struct coord_streams);
 	/* As Kafka begins: nothing is known, and assigned. */
 	*g->streams = (struct coord_streams){ .group = g, .epochs = RK_STR_NULL, .epoch = 1, .validated = -1,
-		.target_epoch = 1, .delay.at_ms = INT64_MAX, .ender = RK_STR_NULL, .drawing = RK_STR_NULL };
+		.target_epoch = 1, .target_ms = RK_LONG_AGO, .delay.at_ms = INT64_MAX, .ender = RK_STR_NULL, .drawing = RK_STR_NULL };
 	rk_list_init(&g->streams->members);
 	coord_streams_resized(g->streams, NULL);
 	return g->streams;
@@ -433,7 +433,7 @@ apply_target_epoch(struct coord_streams *k, struct rk_str id, struct rk_str valu
 	if (!coord_group_value(k->group->home, &kp_streams_group_target_assignment_metadata_value_d, value, a, &v))
 		return;
 	k->target_epoch = v.assignment_epoch;
-	k->target_ms = v.assignment_timestamp;
+	k->target_ms = rk_instant_of(k->group->home->all->env, v.assignment_timestamp);
 }
 
 static void
@@ -520,7 +520,7 @@ apply_tombstone(struct coord_group *g, int16_t type, struct rk_str id)
 		k->topology = NULL;
 	} else if (type == COORD_STREAMS_TARGET_EPOCH) {
 		k->target_epoch = 1;
-		k->target_ms = 0;
+		k->target_ms = RK_LONG_AGO;
 	} else if (m != NULL && type == COORD_STREAMS_MEMBER) {
 		drop_member(m);
 	} else if (m != NULL && type == COORD_STREAMS_TARGET) {

@@ -50,7 +50,6 @@ put_target_epoch(struct coord_streams_turn *t, int64_t ms)
 {
 	struct kp_streams_group_target_assignment_metadata_value v = { t->epochs.epoch, ms };
 
-	rk_assert(ms >= 0);
 	t->target_epoch = t->epochs.epoch;
 	put(t, &kp_streams_group_target_assignment_metadata_value_d, RK_STR_NULL, &v);
 }
@@ -290,7 +289,7 @@ assign(struct coord_streams_turn *t, struct coord_task_member *m, int32_t member
 void
 coord_streams_target(struct coord_streams_turn *t)
 {
-	int64_t wall = rk_wall(t->group->home->all->env);
+	struct rk_env *env = t->group->home->all->env;
 
 	rk_assert(t->topology != NULL && t->waits == COORD_WAITS_NOT);
 	if (t->k->delay.at_ms != INT64_MAX || (t->k->count == 0 && t->conf.delay_ms > 0)) {
@@ -299,7 +298,7 @@ coord_streams_target(struct coord_streams_turn *t)
 	}
 	if (t->epochs.epoch <= t->target_epoch || coord_group_is_postponed(t->group))
 		return;
-	if (t->k->target_ms > 0 && t->conf.assignment_ms > 0 && wall - t->k->target_ms < t->conf.assignment_ms) {
+	if (rk_now(env) - t->k->target_ms < t->conf.assignment_ms) {
 		t->waits = COORD_WAITS_FOR_INTERVAL;
 		return;
 	}
@@ -322,7 +321,7 @@ coord_streams_target(struct coord_streams_turn *t)
 		if (x == NULL)
 			t->target = m[i].gets;
 	}
-	put_target_epoch(t, wall);
+	put_target_epoch(t, rk_wall(env));
 	rk_assert(t->target_epoch > t->k->target_epoch);
 }
 

@@ -88,7 +88,7 @@ void
 coord_txn_release_if_idle(struct coord_txn *t)
 {
 	if (t->now.state != COORD_TXN_ONGOING && t->move == NULL
-	    && rk_wall(t->home->all->env) - t->now.update_ms >= RK_IDLE_MS)
+	    && rk_now(t->home->all->env) - t->now.updated_at_ms >= RK_IDLE_MS)
 		rk_charge_reserve(&t->charge, least_reserve(t->id));
 }
 
@@ -111,7 +111,7 @@ coord_txn_make(struct coord_txns *home, struct rk_str id)
 	if (id.len > 0)
 		memcpy(t + 1, id.at, (size_t)id.len);
 	t->now = (struct coord_txn_values){ .producer_id = -1, .previous_id = -1, .next_id = -1, .start_ms = -1, .epoch = -1,
-		.last_epoch = -1, .update_ms = rk_wall(home->all->env) };
+		.last_epoch = -1, .started_at_ms = RK_LONG_AGO, .updated_at_ms = rk_now(home->all->env) };
 	rk_list_init(&t->link);
 	rk_map_add(&home->by_id, &t->node, hash(id));
 	coord_shard_count(home->shard, id, 1);
@@ -199,6 +199,8 @@ apply(void *state, const struct coord_entry *e)
 		struct coord_txn *t = coord_txn_get(home, id);
 		if (!gone) {
 			t = t != NULL ? t : coord_txn_make(home, id);
+			v.updated_at_ms = rk_instant_of(home->all->env, v.update_ms);
+			v.started_at_ms = rk_instant_of(home->all->env, v.start_ms);
 			coord_txn_become(t, &v);
 			if (v.state == COORD_TXN_ONGOING)
 				rk_charge_loaded(&t->charge);
@@ -603,21 +605,21 @@ coord_txn_list(const struct coord_txn *t, struct rk_arena *a, struct kp_list_tra
 	o->transactional_id = rk_arena_str(a, t->id);
 	o->producer_id = t->now.producer_id;
 	o->transaction_state = rk_str_of(coord_txn_state_name(t));
-	*since_ms = t->now.start_ms;
+	*since_ms = t->now.started_at_ms;
 }
 
 void
 coord_txn_metrics(const struct coord *k, struct rk_sheet *sheet)
 {
 	struct coord_all *all = coord_all_of(k);
-	int64_t wall_ms = rk_wall(all->env), oldest_ms = 0;
+	int64_t now_ms = rk_now(all->env), oldest_ms = 0;
 	uint64_t ids = 0;
 
 	for (struct coord_shard *s = coord_walk(k, NULL, NULL); s != NULL; s = coord_walk(k, s, NULL)) {
 		const struct coord_txns *home = coord_shard_state(s);
 		ids += home->by_id.count;
 		rk_list_each(&home->ongoing, m)
-			oldest_ms = rk_max(oldest_ms, wall_ms - rk_of(m, struct coord_txn, link)->now.start_ms);
+			oldest_ms = rk_max(oldest_ms, now_ms - rk_of(m, struct coord_txn, link)->now.started_at_ms);
 	}
 	*rk_sheet_one(sheet, txns) = (struct rk_txns_row){ .ids = (double)ids, .oldest_ms = (double)oldest_ms,
 		.timeouts = (double)all->txn_timeouts, .load_ms = rk_times_mean(coord_loads(k)),

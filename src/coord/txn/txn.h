@@ -74,7 +74,7 @@ bool coord_txn_end(struct coord_shard *, struct coord_txn_asker *, const struct 
 void coord_txn_describe(struct coord_shard *, struct rk_str id, struct rk_arena *,
     struct kp_describe_transactions_res_transaction_states *);
 /* Walks a shard's transactional ids for ListTransactions: NULL first, NULL at the end. *since_ms: when its last
- * transaction began (wall time); -1: it had none since it was initialised. */
+ * transaction began (monotonic); RK_LONG_AGO: it had none since it was initialised. */
 struct coord_txn *coord_txn_walk(struct coord_shard *, struct coord_txn *);
 void coord_txn_list(const struct coord_txn *, struct rk_arena *, struct kp_list_transactions_res_transaction_states *,
     int64_t *since_ms);

@@ -9,6 +9,20 @@
 #include "base/logging/rare.h"
 #include "src/coord/txn/txn_in.h"
 
+static void
+stamp(const struct coord_txn *t, struct coord_txn_values *v)
+{
+	v->update_ms = rk_wall(t->home->all->env);
+	v->updated_at_ms = rk_now(t->home->all->env);
+}
+
+static void
+begin_transaction(struct coord_txn_values *v)
+{
+	v->start_ms = v->update_ms;
+	v->started_at_ms = v->updated_at_ms;
+}
+
 /* The values as they are, for a transition that begins now. */
 static struct coord_txn_values
 from(const struct coord_txn *t)
@@ -17,7 +31,7 @@ from(const struct coord_txn *t)
 
 	rk_assert(t->move == NULL && v.state < COORD_TXN_STATES);
 	v.previous_id = v.producer_id;
-	v.update_ms = rk_wall(t->home->all->env);
+	stamp(t, &v);
 	return v;
 }
 
@@ -74,7 +88,7 @@ prepare(const struct coord_txn *t, bool commit, int16_t version, bool nothing_in
 	}
 	if (nothing_in_it) {
 		RK_RARE("txn: an empty transaction is aborted");
-		to->start_ms = to->update_ms;
+		begin_transaction(to);
 	}
 	return RK_OK;
 }
@@ -103,7 +117,7 @@ coord_txn_decide_complete(const struct coord_txn *t, struct coord_txn_values *to
 	rk_assert(prepared(t));
 	*to = t->now;
 	to->previous_id = to->producer_id;
-	to->update_ms = rk_wall(t->home->all->env);
+	stamp(t, to);
 	to->state = t->now.state == COORD_TXN_PREPARE_COMMIT ? COORD_TXN_COMPLETE_COMMIT : COORD_TXN_COMPLETE_ABORT;
 	if (to->version >= COORD_TXN_V2 && to->next_id >= 0) {
 		to->producer_id = to->next_id;
@@ -174,6 +188,7 @@ coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int16_t ep
 	to->state = COORD_TXN_EMPTY;
 	to->timeout_ms = timeout_ms;
 	to->start_ms = -1;
+	to->started_at_ms = RK_LONG_AGO;
 	to->parts = NULL;
 	return RK_OK;
 }
@@ -204,7 +219,7 @@ coord_txn_decide_add(const struct coord_txn *t, int64_t producer_id, int16_t epo
 	if (to->parts == NULL)
 		return RK_UNKNOWN_SERVER_ERROR;
 	if (t->now.state != COORD_TXN_ONGOING)
-		to->start_ms = to->update_ms;
+		begin_transaction(to);
 	to->state = COORD_TXN_ONGOING;
 	to->version = version;
 	return RK_OK;

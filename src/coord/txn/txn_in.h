@@ -26,7 +26,8 @@ struct coord_txn_parts {
 struct coord_txn_values {
 	int64_t producer_id;
 	int64_t previous_id, next_id; /* before, and after, the epochs of one were used up; -1 */
-	int64_t update_ms, start_ms;  /* wall time; start of the last transaction, or -1 */
+	int64_t update_ms, start_ms;  /* dates, for records and responses; start of the last transaction, or -1 */
+	int64_t updated_at_ms, started_at_ms; /* the same on the monotonic clock, for timeouts */
 	struct coord_txn_parts *parts; /* NULL: none */
 	int32_t timeout_ms;
 	int16_t epoch, last_epoch;    /* -1: none; records of version 0 lack the last one */

@@ -410,14 +410,12 @@ static void
 fire_late(struct rk_timer *timer, int64_t now_ms)
 {
 	struct coord_txns *home = rk_of(timer, struct coord_txns, late);
-	int64_t wall = rk_wall(home->all->env);
 
-	(void)now_ms;
 	rk_list_each_safe(&home->ongoing, m, next) {
 		struct coord_txn *t = rk_of(m, struct coord_txn, link);
 		struct coord_txn_values to;
 		rk_assert(t->now.state == COORD_TXN_ONGOING);
-		if (t->move != NULL || t->now.start_ms + t->now.timeout_ms >= wall)
+		if (t->move != NULL || t->now.started_at_ms + t->now.timeout_ms >= now_ms)
 			continue;
 		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
 			continue;
@@ -456,22 +454,20 @@ expired(struct coord_write *w, enum rk_err err)
 }
 
 static bool
-unused(const struct coord_txn *t, int64_t wall_ms)
+unused(const struct coord_txn *t, int64_t now_ms)
 {
 	return t->move == NULL
 	    && (t->now.state == COORD_TXN_EMPTY || t->now.state == COORD_TXN_COMPLETE_COMMIT
 		|| t->now.state == COORD_TXN_COMPLETE_ABORT)
-	    && t->now.update_ms <= wall_ms - t->home->all->conf->transactional_id_expiration_ms;
+	    && t->now.updated_at_ms <= now_ms - t->home->all->conf->transactional_id_expiration_ms;
 }
 
 static void
 fire_expiry(struct rk_timer *timer, int64_t now_ms)
 {
 	struct coord_txns *home = rk_of(timer, struct coord_txns, expiry);
-	int64_t wall = rk_wall(home->all->env);
 	struct rk_arena a;
 
-	(void)now_ms;
 	coord_txn_watch(home);
 	if (home->expiring != NULL)
 		return;
@@ -482,7 +478,7 @@ fire_expiry(struct rk_timer *timer, int64_t now_ms)
 	for (struct coord_txn *t = coord_txn_next(home, NULL); r != NULL && t != NULL && e->count < EXPIRE_AT_ONCE;
 	     t = coord_txn_next(home, t)) {
 		coord_txn_release_if_idle(t);
-		if (unused(t, wall)) {
+		if (unused(t, now_ms)) {
 			r[e->count] = coord_txn_tombstone(t->id, &a);
 			e->txn[e->count++] = t;
 		}

@@ -237,7 +237,7 @@ take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
 		err = st_log_truncate(m->log, kp_batch_base(at));
 	}
 	if (err == RK_OK)
-		err = st_log_append_as_is(m->log, at, (uint32_t)batches.len, rk_wall(core_of(m->p)->env));
+		err = st_log_append_as_is(m->log, at, (uint32_t)batches.len, rk_now(core_of(m->p)->env));
 	if (err == RK_OK)
 		err = st_log_set_start(m->log, rk_min(st_log_start(from), st_log_end(m->log)));
 	st_log_replicated(m->log, m->p->high);

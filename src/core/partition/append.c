@@ -138,7 +138,7 @@ take_in(struct core_partition *p, struct core_append *a)
 		st_log_filled(log, a->fill);
 	if (err == RK_OK)
 		err =
-		    st_log_append(log, a->at, (uint32_t)a->len, p->leader_epoch, a->wall_ms, &done);
+		    st_log_append(log, a->at, (uint32_t)a->len, p->leader_epoch, rk_now(core_of(p)->env), &done);
 	a->err = err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_KAFKA_STORAGE_ERROR : err;
 	if (err == RK_NO_SPACE)
 		core_dirs_tick(c); /* what waits to be removed need not wait */
@@ -195,7 +195,7 @@ core_fill(struct core_partition *p, struct core_early *e)
 	if ((a->len <= core_early_bytes && !e->write_ahead) || a->len <= KP_BATCH_HEAD
 	    || core_log_for_write(p, &log) != RK_OK)
 		return false;
-	return st_log_fill(log, a->at, (uint32_t)a->len, a->wall_ms, &a->fill);
+	return st_log_fill(log, a->at, (uint32_t)a->len, rk_now(core_of(p)->env), &a->fill);
 }
 
 void

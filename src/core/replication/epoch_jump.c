@@ -39,7 +39,7 @@ abort_some(struct core_partition *p, int32_t epoch, const char *which)
 	rk_arena_init(&a, SIZE_MAX);
 	uint8_t *markers = rk_arena_raw(&a, MARKERS_MAX * MARKER_BYTES);
 	uint32_t len = markers == NULL ? 0 : build_markers(st_log_producers(p->log), rk_wall(c->env), markers, &a);
-	enum rk_err err = len == 0 ? RK_NO_MEMORY : st_log_append(p->log, markers, len, epoch, rk_wall(c->env), &done);
+	enum rk_err err = len == 0 ? RK_NO_MEMORY : st_log_append(p->log, markers, len, epoch, rk_now(c->env), &done);
 	rk_arena_free(&a);
 	st_log_begin_epoch(p->log, p->leader_epoch);
 	if (err != RK_OK) {

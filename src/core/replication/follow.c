@@ -435,7 +435,7 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 	if (kp_batch_base(at) < before) /* its start is raised again by what else the leader says */
 		err = core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = kp_batch_base(at), .quiet = true });
 	if (err == RK_OK)
-		err = st_log_append_as_is(log, at, (uint32_t)n, rk_wall(core_of(p)->env));
+		err = st_log_append_as_is(log, at, (uint32_t)n, rk_now(core_of(p)->env));
 	if (err != RK_OK) {
 		if (p->log != NULL)
 			core_advance(p);

@@ -63,7 +63,7 @@ core_mirror_append(struct core_partition *p, const uint8_t *batches, uint32_t le
 		records += (uint64_t)kp_batch_count(b);
 	}
 	int64_t from = st_log_end(log);
-	err = st_log_append_as_is(log, batches, len, rk_wall(c->env));
+	err = st_log_append_as_is(log, batches, len, rk_now(c->env));
 	if (err == RK_NO_SPACE)
 		core_dirs_tick(c);
 	if (err == RK_OK)

@@ -1,4 +1,5 @@
 /* scrub.c - schedules and throttles the background scrub: see scrub.h. */
+#include "base/formats/clock.h"
 #include "base/mem.h"
 #include "src/core/upkeep/scrub_in.h"
 #include "src/meta/image.h"
@@ -49,7 +50,7 @@ next_pass_ms(const struct core_scrub *s)
 		return s->earliest_ms;
 	if (s->pass_wall_ms < 0)
 		return rk_max(s->earliest_ms, c->started_ms + rk_min(interval_ms, FIRST_PASS_MS));
-	int64_t age_ms = rk_max(0, rk_wall(c->env) - s->pass_wall_ms);
+	int64_t age_ms = rk_now(c->env) - s->pass_ms;
 	return rk_max(s->earliest_ms, rk_after(rk_now(c->env), rk_max(0, interval_ms - age_ms)));
 }
 
@@ -139,6 +140,7 @@ continue_pass(struct core_scrub *s)
 	if (!s->passing) {
 		s->passing = true;
 		s->pass_wall_ms = rk_wall(s->core->env);
+		s->pass_ms = rk_now(s->core->env);
 		s->cursor = (struct core_scrub_place){ .index = 0 };
 	}
 	struct st_log *log = usable_log(core_scrub_partition(s->core, &s->cursor));
@@ -277,6 +279,7 @@ core_scrub_start(struct core *c)
 	s->earliest_ms = s->paid_ms + RESUME_MS;
 	core_scrub_load(s);
 	s->pass_wall_ms = rk_min(s->pass_wall_ms, rk_wall(c->env));
+	s->pass_ms = rk_instant_of(c->env, s->pass_wall_ms);
 	core_scrub_schedule(c);
 }
 

@@ -42,6 +42,7 @@ struct core_scrub {
 	bool started;
 	int64_t earliest_ms;               /* no pass begins or resumes before this */
 	int64_t pass_wall_ms;              /* when the latest pass began; -1: never */
+	int64_t pass_ms;                   /* the same on the monotonic clock */
 	bool passing;
 	struct core_scrub_place cursor;    /* of the pass */
 	int64_t cursor_end;                /* the log's end when the cursor reached it; -1: not known yet */

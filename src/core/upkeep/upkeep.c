@@ -207,7 +207,6 @@ fire_flush(struct rk_timer *timer, int64_t now_ms)
 {
 	struct core *c = rk_of(timer, struct core, flush_timer);
 
-	(void)now_ms;
 	rk_assert(c->magic == CORE_MAGIC);
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL;
 	     t = core_topics_walk(c, t))
@@ -215,7 +214,7 @@ fire_flush(struct rk_timer *timer, int64_t now_ms)
 			struct core_partition *p = t->partition[i];
 			if (p != NULL && p->log != NULL
 			    && st_log_stable(p->log) < st_log_end(p->log)) {
-				st_log_flush(p->log, rk_wall(c->env));
+				st_log_flush(p->log, now_ms);
 				core_flush_in(c, rk_max(t->conf->flush_ms, 1)); /* what came since is younger */
 			}
 		}

@@ -1,0 +1,37 @@
+/* clock.h - conversions between dates, which are stored, and instants of the monotonic clock, which measure time.
+ *
+ * Convert a stored date once, when it is read. A later jump of the wall clock then changes no timeout. */
+#ifndef RK_CLOCK_H
+#define RK_CLOCK_H
+#include "base/env.h"
+
+/* An instant before all others. Subtracting it from another does not overflow. */
+#define RK_LONG_AGO (INT64_MIN / 4)
+
+/* The instant of a past event; it may be negative. A future date counts as now, and 0 or less as RK_LONG_AGO. */
+static inline int64_t
+rk_instant_of(struct rk_env *e, int64_t date_ms)
+{
+	return date_ms <= 0 ? RK_LONG_AGO : rk_now(e) - rk_max(rk_wall(e) - date_ms, 0);
+}
+
+/* The date of an instant by the wall clock as it is now; -1 for RK_LONG_AGO. */
+static inline int64_t
+rk_date_of(struct rk_env *e, int64_t instant_ms)
+{
+	return rk_max(rk_wall(e) - (rk_now(e) - instant_ms), -1);
+}
+
+/* For a date that is loaded by code without a clock: it is converted at its first use. Starts zeroed. */
+struct rk_age {
+	int64_t date_ms, instant_ms;
+};
+
+static inline int64_t
+rk_age_ms(struct rk_env *e, struct rk_age *age, int64_t date_ms)
+{
+	if (date_ms != age->date_ms || date_ms == 0)
+		*age = (struct rk_age){ date_ms, rk_instant_of(e, date_ms) };
+	return rk_now(e) - age->instant_ms;
+}
+#endif
