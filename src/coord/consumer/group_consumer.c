@@ -67,11 +67,17 @@ coord_consumer_watch(struct coord_consumer *m)
 void
 coord_consumers_start(struct coord_group *g)
 {
-	if (g->consumers == NULL)
+	struct coord_consumers *k = g->consumers;
+
+	if (k == NULL)
 		return;
-	rk_list_each(&g->consumers->members, l) {
-		coord_consumer_alive(rk_of(l, struct coord_consumer, link));
-		coord_consumer_watch(rk_of(l, struct coord_consumer, link));
+	/* Records from an earlier life of the group, whose tombstones were missed, can have higher epochs. */
+	k->epoch = rk_max(k->epoch, k->target_epoch);
+	rk_list_each(&k->members, l) {
+		struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
+		k->epoch = rk_max(k->epoch, m->at.epoch);
+		coord_consumer_alive(m);
+		coord_consumer_watch(m);
 	}
 }
 

@@ -515,6 +515,8 @@ taken(struct coord_groups *home, struct rk_str name, bool value)
 		return g == NULL ? NULL : g->consumers;
 	if (g == NULL)
 		g = coord_group_make(home, name, COORD_GROUP_CONSUMER);
+	if (!home->own && g->kind == COORD_GROUP_CLASSIC) /* this replica has missed its tombstone */
+		coord_group_end_classic(g);
 	coord_streams_free(g);
 	coord_sharers_free(g);
 	g->kind = COORD_GROUP_CONSUMER;
@@ -543,7 +545,7 @@ apply_epoch(struct coord_groups *home, struct rk_str name, struct rk_str value, 
 		group_over(home, coord_group_get(home, name));
 	} else if (coord_group_value(home, &kp_consumer_group_metadata_value_d, value, a, &v)) {
 		struct coord_consumers *k = taken(home, name, true);
-		k->epoch = v.epoch;
+		k->epoch = rk_max(v.epoch, 0);
 		k->hash = v.metadata_hash;
 	}
 }
@@ -560,7 +562,7 @@ apply_target_epoch(struct coord_groups *home, struct rk_str name, struct rk_str 
 			k->target_epoch = 1, k->target_ms = RK_LONG_AGO;
 	} else if (coord_group_value(home, &kp_consumer_group_target_assignment_metadata_value_d, value, a, &v)) {
 		k = taken(home, name, true);
-		k->target_epoch = v.assignment_epoch;
+		k->target_epoch = rk_max(v.assignment_epoch, 0);
 		k->target_ms = rk_instant_of(home->all->env, v.assignment_timestamp);
 	}
 }
@@ -572,11 +574,13 @@ apply_member(struct coord_groups *home, struct rk_str name, struct rk_str id, st
 	struct coord_consumers *k;
 	struct coord_consumer *m;
 
-	if (value.len < 0) {
+	if (value.len < 0 || id.len == 0) { /* no request can name an empty ID */
 		k = taken(home, name, false);
 		if (k != NULL && (m = coord_consumer_get(k, id)) != NULL)
 			drop_member(m);
 	} else if (coord_group_value(home, &kp_consumer_group_member_metadata_value_d, value, a, &v)) {
+		if (v.classic_member_metadata != NULL && v.classic_member_metadata->supported_protocols.len == 0)
+			v.classic_member_metadata = NULL;
 		set_says(member_of(taken(home, name, true), id), &v);
 	}
 }

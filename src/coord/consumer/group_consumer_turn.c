@@ -74,6 +74,10 @@ coord_turn_admit(struct coord_turn *t, struct rk_str *why)
 {
 	const struct coord_consumer *old = t->old != NULL ? t->old : t->gone;
 
+	if (!coord_group_has_epochs(&t->k->epoch, &t->k->target_epoch, t->k->count, why))
+		return RK_COORDINATOR_NOT_AVAILABLE;
+	t->epoch = t->k->epoch;
+	t->target_epoch = t->k->target_epoch;
 	if (grows_too_large(t, why))
 		return RK_GROUP_MAX_SIZE_REACHED;
 	t->growth = rk_max(coord_consumer_growth(t->k, old, t->id, &t->says), 0);
@@ -569,8 +573,7 @@ coord_turn_epoch(struct coord_turn *t)
 	}
 	if (!rise)
 		return;
-	rk_assert(t->epoch < INT32_MAX);
-	t->epoch++;
+	t->epoch += t->epoch < INT32_MAX;
 	coord_turn_put(t, coord_consumer_epoch_record(t->group, t->epoch, hash, t->arena));
 }
 

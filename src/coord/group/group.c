@@ -140,6 +140,16 @@ coord_group_size(const struct coord_group *g)
 	    + (g->streams == NULL ? 0 : g->streams->count) + (g->sharers == NULL ? 0 : g->sharers->count);
 }
 
+bool
+coord_group_has_epochs(int32_t *epoch, int32_t *target_epoch, int32_t members, struct rk_str *why)
+{
+	if (*epoch == INT32_MAX && members == 0)
+		*epoch = *target_epoch = 1;
+	if (*epoch == INT32_MAX && why != NULL)
+		*why = rk_lit("The group epoch is at its maximum. It restarts when the members' sessions have expired. Retry.");
+	return *epoch < INT32_MAX;
+}
+
 const char *
 coord_group_state_name(const struct coord_group *g)
 {
@@ -294,13 +304,13 @@ apply_group(struct coord_groups *home, struct rk_str key, struct rk_str value, s
 	if (home->own)
 		return;
 	if (value.len < 0) {
-		while (g != NULL && !rk_list_empty(&g->members)) /* only when it loads: it became one of consumers */
-			coord_group_remove(rk_of(g->members.next, struct coord_group_member, link));
+		if (g != NULL)
+			coord_group_end_classic(g);
 		if (g != NULL && g->kind == COORD_GROUP_CLASSIC)
 			g->kind = COORD_GROUP_SIMPLE;
 		/* One with the side of another kind is about to become one of those, or is one. */
 		if (g != NULL && g->consumers == NULL && g->streams == NULL && g->sharers == NULL && g->offsets.count == 0
-		    && g->undecided.count == 0 && g->pendings == 0)
+		    && g->undecided.count == 0)
 			coord_group_drop(g);
 		return;
 	}

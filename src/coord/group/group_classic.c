@@ -16,6 +16,7 @@
 #include "src/coord/group/subscribed.h"
 
 enum { FIRST_JOIN_MS = 300000 }; /* a new member may take so long to come back with its first join answered */
+enum { ID_PREFIX_MAX = INT16_MAX - 37 }; /* a member ID, with its UUID, must fit a string */
 enum { ABSENT_MS = 100 };        /* static members that are away are looked for no more often, whatever they said */
 
 static void completed(struct rk_timer *, int64_t);
@@ -485,7 +486,7 @@ completed(struct rk_timer *t, int64_t now_ms)
 		rk_timer_set(coord_group_timers(g), &g->timer, now_ms + rk_max(longest(g), ABSENT_MS));
 		return;
 	}
-	g->generation++;
+	g->generation = g->generation == INT32_MAX ? 1 : g->generation + 1;
 	if (g->count == 0) {
 		now_empty(g);
 		return;
@@ -558,7 +559,8 @@ new_id(struct coord_group *g, struct coord_group_asker *a, const struct kp_join_
 	const uint8_t *b = u.id;
 
 	return rk_arena_print(a->arena,
-	    "%.*s-%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x", (int)rk_max(front.len, 0),
+	    "%.*s-%02x%02x%02x%02x-%02x%02x-%02x%02x-%02x%02x-%02x%02x%02x%02x%02x%02x",
+	    (int)rk_min(rk_max(front.len, 0), ID_PREFIX_MAX),
 	    front.len > 0 ? front.at : "", b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7], b[8], b[9], b[10], b[11], b[12],
 	    b[13], b[14], b[15]);
 }
@@ -719,6 +721,7 @@ coord_group_end_classic(struct coord_group *g)
 	}
 	coord_group_set(&g->protocol, RK_STR_NULL);
 	coord_group_set(&g->protocol_type, RK_STR_NULL);
+	coord_group_resized(g);
 	g->leader = NULL;
 	g->state = COORD_GROUP_EMPTY;
 	g->generation = 0;

@@ -164,6 +164,8 @@ const char *coord_group_state_name(const struct coord_group *);
 /* What a member said with the protocol that the group has chosen; empty when it said nothing. */
 struct rk_str coord_group_metadata(const struct coord_group *, const struct coord_group_member *);
 int32_t coord_group_size(const struct coord_group *); /* members, of either protocol, and ids given out */
+/* Whether the group epoch can still rise. If not, members can only leave, and the epochs restart once all have left. */
+bool coord_group_has_epochs(int32_t *epoch, int32_t *target_epoch, int32_t members, struct rk_str *why);
 /* The record of the group as it is; assignments are the members'. Key and value in the arena. */
 struct kp_pair coord_group_record(const struct coord_group *, struct rk_arena *);
 struct kp_pair coord_group_record_of(struct rk_str name, const struct kp_group_metadata_value *, struct rk_arena *);

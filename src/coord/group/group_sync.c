@@ -296,14 +296,15 @@ coord_group_take_members(struct coord_group *g, const struct kp_group_metadata_v
 	while (!rk_list_empty(&g->members))
 		coord_group_remove(rk_of(g->members.next, struct coord_group_member, link));
 	g->kind = COORD_GROUP_CLASSIC;
-	g->generation = v->generation;
-	g->state = v->members.len > 0 ? COORD_GROUP_STABLE : COORD_GROUP_EMPTY;
+	g->generation = rk_max(v->generation, 0);
 	g->state_ms = rk_instant_of(g->home->all->env, v->current_state_timestamp);
 	coord_group_set(&g->protocol_type, v->protocol_type.len > 0 ? v->protocol_type : RK_STR_NULL);
-	coord_group_set(&g->protocol, v->protocol);
+	coord_group_set(&g->protocol, v->protocol.len < 0 && v->members.len > 0 ? rk_lit("") : v->protocol);
 	coord_group_resized(g);
 	for (int32_t i = 0; i < v->members.len; i++) {
 		const struct kp_group_metadata_value_members *in = &v->members.at[i];
+		if (in->member_id.len == 0 || coord_group_member(g, in->member_id) != NULL)
+			continue; /* no request could name it */
 		struct coord_group_member *m = coord_group_add_member(g, in->member_id, in->group_instance_id, in->client_id,
 		    in->client_host);
 		struct kp_join_group_req_protocols p = { v->protocol, in->subscription };
@@ -316,6 +317,7 @@ coord_group_take_members(struct coord_group *g, const struct kp_group_metadata_v
 		if (rk_str_eq(in->member_id, v->leader))
 			g->leader = m;
 	}
+	g->state = g->count > 0 ? COORD_GROUP_STABLE : COORD_GROUP_EMPTY;
 }
 
 void

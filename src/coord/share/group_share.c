@@ -188,8 +188,8 @@ static void
 raise_epoch(struct turn *t)
 {
 	rk_assert(t->looked && t->epoch == t->k->epoch);
-	rk_assert(t->epoch < INT32_MAX);
-	struct kp_share_group_metadata_value v = { ++t->epoch, t->hash };
+	t->epoch += t->epoch < INT32_MAX;
+	struct kp_share_group_metadata_value v = { t->epoch, t->hash };
 	put(t, COORD_SHARERS_EPOCH, RK_STR_NULL, &kp_share_group_metadata_value_d, &v);
 }
 
@@ -389,6 +389,7 @@ coord_sharers_start(struct coord_group *g)
 		return;
 	rk_assert(g->kind == COORD_GROUP_SHARE);
 	rk_assert(rk_list_empty(&g->sharers->jobs));
+	g->sharers->epoch = rk_max(g->sharers->epoch, g->sharers->target_epoch);
 	rk_list_each(&g->sharers->members, l)
 		alive(rk_of(l, struct coord_sharer, link), rk_now(g->home->all->env),
 		    coord_share_conf(g->home->all, g->name).session_ms);
@@ -590,6 +591,8 @@ coord_sharers_heartbeat(struct coord_shard *s, struct coord_group_asker *a, cons
 		res->member_epoch = LEFT;
 		if ((err = remove_member(m, false, a->arena, &a->put)) == RK_OK)
 			return true;
+	} else if (err == RK_OK && !coord_group_has_epochs(&k->epoch, &k->target_epoch, k->count, &why)) {
+		err = RK_COORDINATOR_NOT_AVAILABLE;
 	} else if (err == RK_OK) {
 		begin(&t, k, q->member_id, m, a->arena);
 		if ((err = stay(&t, a, q, res, &why)) == RK_OK)

@@ -423,10 +423,10 @@ apply_value(struct coord_sharers *k, int16_t type, struct rk_str id, struct rk_s
 		m->epoch = v->at.member_epoch;
 		m->previous = v->at.previous_member_epoch;
 	} else if (type == COORD_SHARERS_EPOCH) {
-		k->epoch = v->epoch.epoch;
+		k->epoch = rk_max(v->epoch.epoch, 0);
 		k->hash = v->epoch.metadata_hash;
 	} else if (type == COORD_SHARERS_TARGET_EPOCH) {
-		k->target_epoch = v->target_epoch.assignment_epoch;
+		k->target_epoch = rk_max(v->target_epoch.assignment_epoch, 0);
 		k->target_ms = rk_instant_of(k->group->home->all->env, v->target_epoch.assignment_timestamp);
 	} else {
 		apply_states(k, &v->states, a);

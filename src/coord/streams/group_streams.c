@@ -108,6 +108,8 @@ coord_streams_start(struct coord_group *g)
 	if (g->streams == NULL)
 		return;
 	rk_assert(g->kind == COORD_GROUP_STREAMS);
+	g->streams->epoch = rk_max(g->streams->epoch, g->streams->target_epoch);
+	g->streams->loaded_overlap = coord_streams_overlap(g->streams);
 	rk_list_each(&g->streams->members, l) {
 		alive(rk_of(l, struct coord_streamer, link), coord_streams_conf(g).session_ms);
 		watch(rk_of(l, struct coord_streamer, link));
@@ -208,6 +210,9 @@ enter(struct beat *b, struct coord_groups *home, struct rk_str *why)
 		    g->count > 0 ? " with members: it can become a streams group when they have all left" : ", not a streams group");
 	if (g == NULL)
 		g = coord_group_make(home, b->q->group_id, COORD_GROUP_SIMPLE);
+	if (g->streams != NULL && b->q->member_epoch >= 0
+	    && !coord_group_has_epochs(&g->streams->epoch, &g->streams->target_epoch, g->streams->count, why))
+		return RK_COORDINATOR_NOT_AVAILABLE;
 	coord_streams_begin(&b->t, g, a);
 	if (!b->fresh && g->kind != COORD_GROUP_STREAMS)
 		coord_streams_put(&b->t, coord_group_tombstone(g, a));

@@ -52,6 +52,7 @@ struct coord_streams {            /* what a group of this kind has more */
 	struct rk_str epochs;         /* the value of record 17; null: there is none yet */
 	int32_t epoch, validated;     /* out of that: the group's, and that of the topology when it was ready, else -1 */
 	int32_t target_epoch;
+	bool loaded_overlap;          /* the log gave an active task to two members, as after a missed tombstone */
 	int64_t target_ms;            /* when the target was made; RK_LONG_AGO: never */
 	struct coord_topology *topology; /* NULL: its record has not been seen */
 	struct rk_map by_id;
@@ -72,6 +73,7 @@ struct coord_streams {            /* what a group of this kind has more */
 
 /* --- group_streams_log.c: the state, its records */
 struct coord_streams *coord_streams_of(struct coord_group *); /* made when there is none */
+bool coord_streams_overlap(const struct coord_streams *); /* some task is active twice */
 void coord_streams_free(struct coord_group *);
 struct coord_streamer *coord_streamer_get(const struct coord_streams *, struct rk_str id); /* of which it is known */
 struct coord_streamer *coord_streamer_static(const struct coord_streams *, struct rk_str instance);

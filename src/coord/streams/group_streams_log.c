@@ -90,7 +90,6 @@ void
 coord_streams_stand(const struct coord_streams *k, struct rk_arena *a, coord_streams_epochs *e)
 {
 	read_again(&kp_streams_group_metadata_value_d, k->epochs, a, e);
-	rk_assert(a->over || k->epochs.len < 0 || e->epoch == k->epoch);
 	e->epoch = k->epoch;
 }
 
@@ -350,6 +349,17 @@ coord_streams_free(struct coord_group *g)
 	rk_mem_put(k);
 }
 
+bool
+coord_streams_overlap(const struct coord_streams *k)
+{
+	for (struct rk_node *n = NULL; (n = rk_map_walk(&k->holds, n)) != NULL;)
+		if (rk_of(n, struct coord_hold, node)->role == COORD_ACTIVE)
+			for (struct rk_node *other = rk_map_next(n); other != NULL; other = rk_map_next(other))
+				if (rk_of(other, struct coord_hold, node)->role == COORD_ACTIVE)
+					return true;
+	return false;
+}
+
 void
 coord_streams_check(const struct coord_group *g, bool dear)
 {
@@ -368,13 +378,12 @@ coord_streams_check(const struct coord_group *g, bool dear)
 		for (int32_t i = 0; i < m->holds; i++) {
 			const struct coord_hold *h = &m->hold[i];
 			rk_assert(h->member == m && coord_task_number(h->task) < k->subs);
-			for (struct rk_node *n = rk_map_next(&h->node); n != NULL; n = rk_map_next(n)) /* one works on a task */
-				rk_assert(h->role != COORD_ACTIVE || rk_of(n, struct coord_hold, node)->role != COORD_ACTIVE);
 		}
 		holds += (uint64_t)m->holds;
 		members++;
 	}
 	rk_assert(members == k->count && holds == k->holds.count);
+	rk_assert(k->loaded_overlap || !coord_streams_overlap(k));
 }
 
 /* --- applying. The group of a record with a value: it is made when there is none. */
@@ -399,7 +408,7 @@ apply_epochs(struct coord_streams *k, struct rk_str id, struct rk_str value, str
 	if (!coord_group_value(k->group->home, &kp_streams_group_metadata_value_d, value, a, &v))
 		return;
 	coord_group_set(&k->epochs, value);
-	k->epoch = v.epoch;
+	k->epoch = rk_max(v.epoch, 0);
 	k->validated = v.validated_topology_epoch;
 }
 
@@ -432,7 +441,7 @@ apply_target_epoch(struct coord_streams *k, struct rk_str id, struct rk_str valu
 	rk_assert(id.len < 0);
 	if (!coord_group_value(k->group->home, &kp_streams_group_target_assignment_metadata_value_d, value, a, &v))
 		return;
-	k->target_epoch = v.assignment_epoch;
+	k->target_epoch = rk_max(v.assignment_epoch, 0);
 	k->target_ms = rk_instant_of(k->group->home->all->env, v.assignment_timestamp);
 }
 
@@ -467,7 +476,8 @@ apply_at(struct coord_streams *k, struct rk_str id, struct rk_str value, struct 
 	rk_assert(k->group->kind == COORD_GROUP_STREAMS);
 	if (!coord_group_value(k->group->home, &kp_streams_group_current_member_assignment_value_d, value, a, &v))
 		return;
-	struct coord_tasks_at at = { .epoch = v.member_epoch, .previous = v.previous_member_epoch, .state = v.state };
+	struct coord_tasks_at at = { .epoch = rk_max(v.member_epoch, COORD_STREAMER_AWAY),
+		.previous = v.previous_member_epoch, .state = v.state };
 	COORD_RUNS_TAKE(at.has.role[COORD_ACTIVE], k, v.active_tasks, true, a, SINCE(v.active_tasks));
 	COORD_RUNS_TAKE(at.has.role[COORD_STANDBY], k, v.standby_tasks, true, a, 0);
 	COORD_RUNS_TAKE(at.has.role[COORD_WARMUP], k, v.warmup_tasks, true, a, 0);

@@ -117,8 +117,7 @@ static void
 rise(struct coord_streams_turn *t)
 {
 	rk_assert(t->epochs.epoch == t->k->epoch);
-	rk_assert(t->epochs.epoch < INT32_MAX);
-	t->epochs.epoch++;
+	t->epochs.epoch += t->epochs.epoch < INT32_MAX;
 	coord_streams_put_epochs(t);
 }
 

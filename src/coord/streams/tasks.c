@@ -130,7 +130,7 @@ coord_tasks_step(struct coord_tasks_at *at, const struct coord_tasks_way *w, str
 		at->leaves.role[r] = revokes ? s.leaves.role[r] : none;
 	}
 	at->previous = at->epoch;
-	at->epoch = revokes ? at->epoch + unrevoked : w->target_epoch;
+	at->epoch = revokes ? at->epoch + (unrevoked && at->epoch < INT32_MAX) : w->target_epoch;
 	at->state = revokes ? COORD_TASKS_UNREVOKED : s.waits ? COORD_TASKS_UNRELEASED : COORD_TASKS_STABLE;
 	rk_assert(a->over || coord_parts_within(at->has.role[COORD_ACTIVE], active));
 }
