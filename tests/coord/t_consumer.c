@@ -525,6 +525,68 @@ START_TEST(a_lost_coordinator_tells_who_waits)
 }
 END_TEST
 
+START_TEST(the_assignment_interval_ignores_the_wall_clock)
+{
+	join(&c[0]);
+	b.w.wall_ms += 3600000;
+	join(&c[1]);
+	ck_assert_int_lt(state()->target_epoch, state()->epoch);
+	b.w.wall_ms -= 2 * 3600000;
+	pass(1000);
+	beats(3);
+	ck_assert_int_gt(count(&c[1]), 0);
+}
+END_TEST
+
+START_TEST(a_stored_assignment_time_in_the_future_counts_as_now)
+{
+	join(&c[0]);
+	b.w.wall_ms -= 3600000;
+	broker_crash();
+	pass(1), pass(1);
+	join(&c[1]);
+	pass(1000);
+	beats(3);
+	ck_assert_int_gt(count(&c[1]), 0);
+}
+END_TEST
+
+/* The next coordinator loads this record. */
+static void
+store(struct kp_pair record)
+{
+	ck_assert_int_eq(coord_shard_write(group_shard(), &record, 1, -1, -1, NULL), RK_OK);
+	settle();
+	broker_crash();
+	pass(1), pass(1);
+}
+
+START_TEST(a_missed_tombstone_leaves_no_classic_member)
+{
+	struct kp_group_metadata_value_members old = { .member_id = rk_lit("old"), .session_timeout = 10000 };
+	struct kp_group_metadata_value classic = { .protocol_type = rk_lit("consumer"), .members = { &old, 1 } };
+
+	store(coord_group_record_of(rk_lit("g"), &classic, &b.arena));
+	store(coord_consumer_epoch_record(group(), 5, 0, &b.arena));
+	join(&c[0]);
+	ck_assert_int_eq(c[0].epoch, 6);
+	ck_assert_int_eq(coord_group_size(group()), 1);
+}
+END_TEST
+
+START_TEST(exhausted_epochs_restart_when_the_members_are_gone)
+{
+	join(&c[0]);
+	store(coord_consumer_epoch_record(group(), INT32_MAX, 0, &b.arena));
+	ck_assert_int_eq(send_beat(&c[1], 0, true), refusal(RK_COORDINATOR_NOT_AVAILABLE));
+	pass(t_conf->group_consumer_session_timeout_ms + 1);
+	memset(c[0].reads, 0, sizeof c[0].reads); /* expired */
+	join(&c[1]);
+	ck_assert(c[1].epoch == 2 && count(&c[1]) > 0);
+	survives();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -541,7 +603,12 @@ main(void)
 		a_static_member_comes_back_to_its_regular_expression,
 		a_regular_expression_that_was_never_matched_is_now,
 		regular_expressions_are_res, a_new_coordinator_knows_it_all, whatever_happens_no_partition_has_two_readers,
-		what_an_answer_that_never_left_said_is_said_again, too_many_are_too_many, a_lost_coordinator_tells_who_waits };
+		what_an_answer_that_never_left_said_is_said_again, too_many_are_too_many,
+		the_assignment_interval_ignores_the_wall_clock,
+		a_stored_assignment_time_in_the_future_counts_as_now,
+		a_missed_tombstone_leaves_no_classic_member,
+		exhausted_epochs_restart_when_the_members_are_gone,
+		a_lost_coordinator_tells_who_waits };
 
 	return broker_claims("coord_consumer", claim, rk_countof(claim), group_begin, group_over);
 }

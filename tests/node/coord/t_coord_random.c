@@ -47,6 +47,10 @@ static const int16_t other_apis[] = { KP_LEAVE_GROUP, KP_DESCRIBE_GROUPS, KP_LIS
 	KP_READ_SHARE_GROUP_STATE_SUMMARY, KP_DESCRIBE_SHARE_GROUP_OFFSETS, KP_ALTER_SHARE_GROUP_OFFSETS,
 	KP_DELETE_SHARE_GROUP_OFFSETS, KP_STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE, KP_DESCRIBE_PROBLEMS };
 
+/* One for each run. Small batches make the coordinators' writes fail. */
+static const char *const settings[] = { "offsets.retention.check.interval.ms=20000", "message.max.bytes=400",
+	"group.streams.initial.rebalance.delay.ms=0", "share.coordinator.snapshot.update.records.per.snapshot=1" };
+
 static struct coord_random r;
 static const struct focus *focus;
 static struct client {
@@ -172,7 +176,7 @@ append(int topic, struct kp_pair record)
 	struct core_append a = { .at = (uint8_t *)(uintptr_t)batch.at, .len = batch.len, .acks = -1, .own = true,
 		.arena = r.arena, .wall_ms = one_wall_ms() };
 	core_append(partition_of(topic), &a);
-	ck_assert_int_eq(a.err, RK_OK);
+	ck_assert(a.err == RK_OK || a.err == RK_MESSAGE_TOO_LARGE);
 }
 
 static struct kp_pair
@@ -242,7 +246,7 @@ start(int seed)
 
 	rk_wary = true;
 	one_seed = (uint64_t)seed;
-	ck_assert(one_start_with(discard, "offsets.retention.check.interval.ms=20000", &(const char *){ NULL }));
+	ck_assert(one_start_with(discard, settings[one_seed % rk_countof(settings)], &(const char *){ NULL }));
 	r = (struct coord_random){ .arena = one_arena(), .wall_ms = one_wall_ms() };
 	sim_seed(&r.dice, one_seed);
 	focus = &focuses[one_seed % rk_countof(focuses)];
