@@ -4,6 +4,7 @@
 #include "src/cmd/cmd.h"
 #include "src/host/host.h"
 #include "src/host/disk/regular.h"
+#include "src/host/net/resolve.h"
 
 enum { LARGEST = 1 << 20 };
 
@@ -68,7 +69,8 @@ cmd_world(void)
 {
 	static char folder[PATH_MAX];
 	static const struct conf_world here = {
-	    .folder = folder, .variable = variable, .file = file, .exists = exists, .matches = matches};
+	    .folder = folder, .variable = variable, .file = file, .exists = exists, .matches = matches,
+	    .network = &host_network};
 
 	if (getcwd(folder, sizeof folder) == NULL || folder[0] != '/') {
 		rk_say(RK_WARN,

@@ -96,11 +96,13 @@ const char *conf_security_name(enum conf_security);
 struct conf_listener {
 	const char *name; /* normalized to upper case */
 	const char *host; /* without brackets; "" is every address */
-	const char *advertised_host; /* "" when the host is to be found out; NULL: not advertised */
+	const char *advertised_host; /* may be a wildcard until conf_choose_advertised; NULL: not advertised */
 	int32_t port, advertised_port;
 	enum conf_security protocol;
 	bool is_controller;   /* named in controller.listener.names */
 	bool is_inter_broker; /* brokers replicate through this one */
+	bool chosen;             /* conf_choose_advertised has replaced a wildcard */
+	int32_t configured_port; /* with chosen: the advertised port before that */
 };
 struct conf_voter {
 	const char *host;
@@ -129,6 +131,7 @@ struct conf_world {
 	bool (*exists)(void *arg, const char *path);
 	/* Does Java's expression match the whole text? *why other than null: it is none. */
 	bool (*matches)(void *arg, const char *pattern, const char *text, struct rk_arena *, struct rk_str *why);
+	const struct conf_network *network; /* addresses.h; NULL: no names are resolved */
 };
 /* Who finds the values of placeholders: config.providers and its keys, by name. */
 struct conf_providers {

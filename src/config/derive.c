@@ -46,7 +46,7 @@ static int
 protocol_of(struct rk_str name)
 {
 	for (size_t i = 0; i < rk_countof(protocols); i++)
-		if (rk_str_is(name, protocols[i]))
+		if (name.len == (int32_t)strlen(protocols[i]) && strncasecmp(name.at, protocols[i], (size_t)name.len) == 0)
 			return (int)i;
 	return -1;
 }
@@ -106,6 +106,13 @@ endpoint(const char *text, struct endpoint *e)
 	return host_port(rk_str_of(sep + 3), e);
 }
 
+/* Kafka ignores a listener name before a controller's address. */
+static bool
+controller_address(const char *text, struct endpoint *e)
+{
+	return endpoint(text, e) || host_port(rk_str_of(text), e);
+}
+
 static int
 family(const char *host)
 {
@@ -124,11 +131,7 @@ secured(struct conf_list names)
 		const char *end = strstr(names.at[i], "://");
 		struct rk_str n = {names.at[i],
 		    (int32_t)(end != NULL ? (size_t)(end - names.at[i]) : strlen(names.at[i]))};
-		char upper[128];
-		rk_str_copy(upper, sizeof upper, n);
-		for (char *p = upper; *p != '\0'; p++)
-			*p = (char)toupper((unsigned char)*p);
-		if (protocol_of(rk_str_of(upper)) > CONF_PLAINTEXT)
+		if (protocol_of(n) > CONF_PLAINTEXT)
 			return true;
 	}
 	return false;
@@ -353,7 +356,7 @@ advertise(struct conf *c, struct conf_notes *n)
 			return false;
 		}
 		struct conf_listener *l = listener_named(c, e.name);
-		if (l == NULL && c->is_broker) {
+		if (l == NULL && c->is_broker && !name_in(c->controller_listener_names, keep(c, e.name, true))) {
 			unknown_advertised(c, n);
 			return false;
 		}
@@ -367,7 +370,7 @@ advertise(struct conf *c, struct conf_notes *n)
 			return false;
 		}
 		l->advertised_host = keep(c, e.host, false);
-		l->advertised_port = e.port;
+		l->advertised_port = e.port != 0 ? e.port : l->port;
 	}
 	/* Without the key every listener is advertised; a controller's own one is in any case. */
 	for (uint32_t i = 0; i < c->listener_count; i++) {
@@ -492,7 +495,7 @@ parse_voters(struct conf *c, struct conf_notes *n)
 			    digits.at);
 			return false;
 		}
-		if (!host_port(rk_str_of(at + 1), &e)) {
+		if (!controller_address(at + 1, &e)) {
 			conf_say(n, RK_ERROR, NULL,
 			    "Failed to parse host name from entry %s for the configuration "
 			    "controller.quorum.voters. %s",
@@ -504,8 +507,11 @@ parse_voters(struct conf *c, struct conf_notes *n)
 			    "controller.quorum.voters has more than %d entries", CONF_VOTERS);
 			return false;
 		}
-		c->voter[c->voter_count++] =
-		    (struct conf_voter){keep(c, e.host, false), (int32_t)id, e.port};
+		uint32_t place = 0; /* as in Kafka, the last entry for an ID counts */
+		while (place < c->voter_count && c->voter[place].id != id)
+			place++;
+		c->voter_count += place == c->voter_count;
+		c->voter[place] = (struct conf_voter){keep(c, e.host, false), (int32_t)id, e.port};
 	}
 	return true;
 }
@@ -517,7 +523,7 @@ parse_bootstrap(struct conf *c, struct conf_notes *n)
 
 	for (uint32_t i = 0; i < c->controller_quorum_bootstrap_servers.count; i++) {
 		const char *text = c->controller_quorum_bootstrap_servers.at[i];
-		if (!host_port(rk_str_of(text), &e) || c->bootstrap_count == CONF_VOTERS) {
+		if (!controller_address(text, &e) || c->bootstrap_count == CONF_VOTERS) {
 			conf_say(n, RK_ERROR, NULL,
 			    "Failed to parse host name from %s for the configuration "
 			    "controller.quorum.bootstrap.servers. Each entry should be in the "

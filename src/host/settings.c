@@ -1,8 +1,21 @@
 /* settings.c - from server.properties' words to the host's. */
 #include "src/config/config.h"
+#include "src/host/net/resolve.h"
 #include "src/host/world.h"
 
 enum { TUNED_BYTES = 102400 }; /* Kafka's default for socket buffers */
+
+/* In Java, 0.0.0.0 accepts IPv6 too. Here it does so only if the listener would be unreachable otherwise. */
+static const char *
+bind_host(const struct conf *c, const struct conf_listener *l)
+{
+	if (strcmp(l->host, "0.0.0.0") != 0 || l->advertised_host == NULL)
+		return l->host;
+	for (const struct conf_listener *other = c->listener; other < c->listener + c->listener_count; other++)
+		if (other != l && other->port == l->port)
+			return l->host;
+	return host_needs_ipv6(l->advertised_host) ? "" : l->host;
+}
 
 /* Kafka's default would switch the kernel's tuning off, which costs throughput on a fast network: only a
  * value that somebody chose is passed on. */
@@ -71,7 +84,7 @@ host_settings_of(struct host_settings *s, struct conf *c)
 		.conf = c,
 	} };
 	for (uint32_t i = 0; i < c->listener_count; i++)
-		s->listen[i] = (struct host_listen){ .host = c->listener[i].host,
+		s->listen[i] = (struct host_listen){ .host = bind_host(c, &c->listener[i]),
 			.port = (uint16_t)c->listener[i].port, .index = i };
 	return http_listeners("rookery.http.listeners", c->rookery_http_listeners, s->http, s->http_host)
 	    && http_listeners("rookery.page.https", c->rookery_page_https, s->https, s->https_host);

@@ -31,8 +31,11 @@ controllers(struct api_call *c, struct kp_describe_cluster_res *res)
 			continue;
 		struct kp_describe_cluster_res_brokers *o = &res->brokers.at[res->brokers.len++];
 		o->broker_id = r.controller_id;
-		o->host = r.end_points.at[0].host;
-		o->port = r.end_points.at[0].port;
+		int32_t at = r.end_points.len - 1; /* the request's listener, or else the first */
+		while (at > 0 && !rk_str_eq(r.end_points.at[at].name, rk_str_of(c->listener)))
+			at--;
+		o->host = r.end_points.at[at].host;
+		o->port = r.end_points.at[at].port;
 		o->rack = RK_STR_NULL;
 	}
 	return c->arena.over ? API_CLOSE : API_NOW;

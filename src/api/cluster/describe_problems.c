@@ -16,7 +16,8 @@ is_visible(struct api_call *c, const struct core_problem *x)
 {
 	struct rk_str name = rk_str_of(x->name);
 
-	if (x->kind == CORE_CONTROLLER_CLONED || x->kind == CORE_VOTER_MOVED)
+	if (x->kind == CORE_CONTROLLER_CLONED || x->kind == CORE_VOTER_MOVED || x->kind == CORE_CONTROLLER_ADDRESS
+	    || x->kind == CORE_BROKER_ADDRESS)
 		return true;
 	if (name.len == (int32_t)sizeof x->name - 1) /* it may have been cut, so ACLs cannot be matched */
 		return api_is_super_user(c);

@@ -3,10 +3,13 @@
 #include "protocol/gen/add_raft_voter.h"
 #include "protocol/gen/describe_quorum.h"
 #include "protocol/gen/remove_raft_voter.h"
+#include <ctype.h>
 #include <unistd.h>
 #include "src/cmd/bootstrap.h"
 #include "src/cmd/client/view.h"
+#include "src/cmd/conf.h"
 #include "src/cmd/json_out.h"
+#include "src/config/network/addresses.h"
 
 enum { ACT_DESCRIBE, ACT_ADD, ACT_REMOVE };
 static const struct cmd_act acts[] = {
@@ -322,7 +325,7 @@ listener(struct cmd_client *c, const char *name, struct kp_add_raft_voter_req_li
 		for (uint32_t k = 0; k < n; k++) {
 			char *slash = strstr(at[k], "://"), *colon = strrchr(at[k], ':');
 			if (slash == NULL || colon == slash || strlen(name) != (size_t)(slash - at[k])
-			    || strncmp(at[k], name, strlen(name)) != 0)
+			    || strncasecmp(at[k], name, strlen(name)) != 0)
 				continue;
 			l->name = rk_str_of(name);
 			l->host = (struct rk_str){slash + 3, (int32_t)(colon - slash - 3)};
@@ -348,6 +351,9 @@ own_listeners(struct cmd_client *c, struct kp_add_raft_voter_req *req)
 		return cmd_say("controller.listener.names was not found. " VALID);
 	n = cmd_split(&c->arena, names, ',', &name);
 	req->listeners.at = rk_arena_get(&c->arena, n, sizeof *req->listeners.at);
+	for (uint32_t i = 0; i < n; i++)
+		for (char *p = name[i]; *p != '\0'; p++)
+			*p = (char)toupper((unsigned char)*p);
 	for (uint32_t i = 0; i < n; i++)
 		if (!listener(c, name[i], &req->listeners.at[req->listeners.len++]))
 			return cmd_say("Cannot find information about controller listener name: %s",
@@ -400,6 +406,24 @@ own_identity(struct cmd_client *c, struct kp_add_raft_voter_req *req)
 	return rc != 0 ? rc : own_listeners(c, req);
 }
 
+/* Kafka's tool sends localhost or 0.0.0.0 for a wildcard, which a leader on another machine takes for itself. */
+static void
+replace_wildcards(const char *path, struct rk_arena *arena, struct kp_add_raft_voter_req *req)
+{
+	struct conf_notes notes = {.arena = arena};
+	struct conf *conf = cmd_conf_read(path, NULL, 0, &notes);
+
+	if (conf != NULL && notes.errors == 0 && conf_has_remote_controller(conf)) {
+		conf_choose_advertised(conf, NULL);
+		for (int32_t i = 0; i < req->listeners.len; i++) {
+			const struct conf_listener *l = conf_controller_listener(conf, (uint32_t)i);
+			if (l != NULL && l->chosen)
+				req->listeners.at[i].host = rk_arena_str(arena, rk_str_of(l->advertised_host));
+		}
+	}
+	conf_free(conf);
+}
+
 static int
 add_one(const struct cmd_args *a, struct cmd_client *c)
 {
@@ -413,6 +437,7 @@ add_one(const struct cmd_args *a, struct cmd_client *c)
 	req.timeout_ms = 60000;
 	if ((rc = own_identity(c, &req)) != 0)
 		return rc;
+	replace_wildcards(cmd_text(a, "command-config"), &c->arena, &req);
 	if (!cmd_given(a, "dry-run")
 	    && (!cmd_client_call(c, CMD_DECIDER, KP_ADD_RAFT_VOTER, &req, &res)
 		|| !cmd_client_good(c, res.error_code, res.error_message)))

@@ -231,6 +231,12 @@ cmd_doctor_has_problem(const struct cmd_doctor *d, const char *kind, int32_t nod
 	return false;
 }
 
+static bool
+is_for_triage(struct rk_str kind)
+{
+	return rk_str_is(kind, "voter_moved") || rk_str_is(kind, "controller_address") || rk_str_is(kind, "broker_address");
+}
+
 void
 cmd_doctor_problems(struct cmd_doctor *d)
 {
@@ -243,7 +249,7 @@ cmd_doctor_problems(struct cmd_doctor *d)
 		if (p->problems == NULL)
 			cmd_some_add(d->arena, &blind, rk_str_of(p->address), -1);
 		for (int32_t i = 0; p->problems != NULL && i < p->problems->problems.len; i++)
-			if (!rk_str_is(p->problems->problems.at[i].kind, "voter_moved")) /* the triage reports it */
+			if (!is_for_triage(p->problems->problems.at[i].kind))
 				report(d, p, &p->problems->problems.at[i]);
 	}
 	if (blind.count > 0)

@@ -28,6 +28,7 @@ struct judge {
 	int64_t deadline_ms; /* for a connection */
 	int64_t patience_ms; /* for a process; at least the quorum's own fetch timeout */
 	int64_t limit_ms;
+	bool wrong_address;  /* a controller's address is at fault, and not the network */
 	bool waiting;        /* some question is still open */
 };
 
@@ -262,6 +263,26 @@ report_moved(struct judge *j)
 	return true;
 }
 
+/* Nodes report the peers that run, but cannot be reached at their addresses. This host may well reach them. */
+static void
+judge_addresses(struct judge *j, const struct cmd_probe *p)
+{
+	for (int32_t i = 0; p->problems != NULL && i < p->problems->problems.len; i++) {
+		const struct kp_describe_problems_res_problems *x = &p->problems->problems.at[i];
+		bool controller = rk_str_is(x->kind, "controller_address");
+		if (!controller && !rk_str_is(x->kind, "broker_address"))
+			continue;
+		const char *name = TEXT(j, "%.*s", x->name.len, x->name.at);
+		struct cmd_cause *c = add_cause(j, controller ? "quorum" : "brokers", TEXT(j, "address of %s", name),
+		    TEXT(j, "%.*s", x->text.len, x->text.at));
+		add_step(c, TEXT(j, "the host of %s", name), TEXT(j, "in listeners and advertised.listeners of " CMD_PROPERTIES
+		    ", give the %s listener an address that every node can resolve and reach%s. If the address is correct, check "
+		    "DNS and firewalls", controller ? "controller" : "inter-broker",
+		    controller ? ". A static quorum needs it in controller.quorum.voters too" : ""));
+		j->wrong_address = j->wrong_address || controller;
+	}
+}
+
 static void
 report_leaderless(struct judge *j)
 {
@@ -276,9 +297,17 @@ report_leaderless(struct judge *j)
 	for (uint32_t i = 0; i < j->voters; i++)
 		if (!is_reachable(j, &j->voter[i]))
 			add_voter_step(j, c, &j->voter[i]);
+	for (const struct cmd_voter *v = j->voter; v < j->voter + j->voters; v++) {
+		const struct cmd_probe *p = voter_probe(j, v);
+		if (!j->t->controllers || p == NULL || p->why == NULL || shows_life(p) || !has_responded(j, v->id))
+			continue;
+		add_step(c, "each node", TEXT(j, "correct the address of voter %d in controller.quorum.voters or its "
+		    "advertised.listeners: it is running, but not at %s (%s)", v->id, p->address, silence(j, p)));
+		j->wrong_address = true;
+	}
 	if (j->voters == 0)
 		add_step(c, "each controller that is down", CMD_RESTART);
-	else if (up > j->voters / 2)
+	else if (up > j->voters / 2 && !j->wrong_address)
 		add_step(c, "the hosts of the voters", "check that the nodes reach each other's controller listener "
 		    "(firewalls, DNS, TLS), and read their logs");
 	if (j->voters > 0 && !j->exact)
@@ -529,7 +558,7 @@ judge_responding(struct judge *j, const listed_broker *b, const struct cmd_probe
 			    : TEXT(j, "it leads to broker %d", p->id));
 		return;
 	}
-	if (j->t->quorum != CMD_QUORUM_LED || is_in_touch(j, id))
+	if (j->t->quorum != CMD_QUORUM_LED || is_in_touch(j, id) || j->wrong_address)
 		return;
 	if (j->t->now_ms < j->patience_ms || !is_missed(j, id)) {
 		wait_if(j, j->t->now_ms < j->limit_ms);
@@ -595,6 +624,9 @@ judge_cluster(struct judge *j)
 	judge_quorum(j);
 	if (t->quorum == CMD_QUORUM_PENDING && t->now_ms < j->patience_ms)
 		return;
+	for (const struct cmd_probe *p = t->probe; p < t->probe + t->probes; p++)
+		if (!cmd_probes_separate(p, j->primary))
+			judge_addresses(j, p);
 	/* Disks and certificates may explain a missing leader, unless most voters are gone anyway. */
 	if (t->quorum == CMD_QUORUM_LEADERLESS && count_reachable(j) <= j->voters / 2)
 		report_leaderless(j);

@@ -163,14 +163,19 @@ describe_log_dirs(struct child *k)
 		send_response(k, KP_DESCRIBE_LOG_DIRS, &res, 0);
 }
 
+/* The response also identifies a controller that has never registered, because its quorum has never had a leader. */
 static void
-describe_problems(struct child *k)
+describe_problems(struct child *k, bool unidentified)
 {
 	struct kp_describe_problems_req req = {.group_id = RK_STR_NULL};
 	struct kp_describe_problems_res res;
 
-	if (cmd_client_call(&k->c, CMD_ANY, KP_DESCRIBE_PROBLEMS, &req, &res) && res.error_code == 0)
-		send_response(k, KP_DESCRIBE_PROBLEMS, &res, rk_max(res.time_ms, 0) - cmd_perf_wall_ms());
+	if (!cmd_client_call(&k->c, CMD_ANY, KP_DESCRIBE_PROBLEMS, &req, &res) || res.error_code != 0)
+		return;
+	send_response(k, KP_DESCRIBE_PROBLEMS, &res, rk_max(res.time_ms, 0) - cmd_perf_wall_ms());
+	struct kp_describe_cluster_res_brokers self = {.broker_id = res.node_id, .port = -1};
+	if (unidentified)
+		(void)identify(k, &(struct kp_describe_cluster_res){.brokers = {&self, 1}}, false);
 }
 
 /* A broker holds the request while it knows no leader, and may have forwarded it to a leader that is gone. So the
@@ -218,12 +223,11 @@ query_kafka(struct child *k)
 	if (listed)
 		send_response(k, KP_DESCRIBE_CLUSTER, &cluster, 0);
 	send_text(k, RESPONDED, latency_ms, NULL);
-	if (listed && !identify(k, &cluster, true))
-		(void)identify(k, &cluster, false);
+	bool unidentified = listed && !identify(k, &cluster, true) && !identify(k, &cluster, false);
 	if (!controller && !k->c.silent)
 		describe_log_dirs(k);
 	if (!k->c.silent)
-		describe_problems(k);
+		describe_problems(k, unidentified);
 	send_text(k, DESCRIBED, 0, NULL);
 	poll_quorum(k, latency_ms);
 }

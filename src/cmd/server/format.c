@@ -1,6 +1,7 @@
 /* format.c - rookery storage format: checks first, everything; then directory by directory. */
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
+#include "src/config/network/addresses.h"
 #include "storage/dir/dir.h"
 #include <sys/stat.h>
 
@@ -84,9 +85,9 @@ features(struct cmd_format *f)
 static const struct conf_listener *
 controller_listener(const struct cmd_format *f)
 {
-	for (uint32_t i = 0; i < f->conf->listener_count; i++)
-		if (f->conf->listener[i].is_controller)
-			return &f->conf->listener[i];
+	for (uint32_t i = 0; i < f->conf->controller_listener_names.count; i++)
+		if (conf_controller_listener(f->conf, i) != NULL)
+			return conf_controller_listener(f->conf, i);
 	return NULL;
 }
 
@@ -173,19 +174,12 @@ initial_controllers(struct cmd_format *f, const char *list, const char *listener
 static int
 standalone(struct cmd_format *f, const struct conf_listener *l)
 {
-	char *name = rk_arena_get(&f->arena, 256, 1);
-	const char *host = l->advertised_host != NULL && l->advertised_host[0] != '\0'
-			       ? l->advertised_host
-			       : l->host;
-	int32_t port = l->advertised_port > 0 ? l->advertised_port : l->port;
-
 	f->voters.voters.at = rk_arena_get(&f->arena, 1, sizeof *f->voters.voters.at);
-	if (name == NULL || f->voters.voters.at == NULL)
+	if (f->voters.voters.at == NULL)
 		return SAID("out of memory\n");
-	if (host[0] == '\0' && gethostname(name, 255) == 0)
-		host = name;
-	return !add_voter(
-	    f, f->conf->node_id, rk_str_of(host), (uint16_t)port, rk_env_uuid(cmd_env()), l->name);
+	conf_choose_advertised(f->conf, NULL);
+	return !add_voter(f, f->conf->node_id, rk_str_of(l->advertised_host), (uint16_t)l->advertised_port,
+	    rk_env_uuid(cmd_env()), l->name);
 }
 
 static int

@@ -4,12 +4,7 @@
  * because the first controller of a growing cluster is formatted in this way too. */
 #include "src/cmd/server/format.h"
 #include "src/cmd/server/server.h"
-
-static bool
-is_loopback(const char *host)
-{
-	return strcasecmp(host, "localhost") == 0 || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
-}
+#include "src/config/network/addresses.h"
 
 /* Compares names without resolving them. */
 static bool
@@ -22,7 +17,7 @@ is_this_node(const struct conf *c, const struct conf_voter *server)
 		bool port = server->port == l->port || server->port == l->advertised_port;
 		bool host = strcasecmp(server->host, l->host) == 0 || strcasecmp(server->host, machine) == 0
 		    || (l->advertised_host != NULL && strcasecmp(server->host, l->advertised_host) == 0)
-		    || (is_loopback(server->host) && (l->host[0] == '\0' || strcasecmp(server->host, "localhost") == 0
+		    || (conf_host_is_loopback(server->host) && (l->host[0] == '\0' || strcasecmp(server->host, "localhost") == 0
 			|| strcasecmp(l->host, "localhost") == 0));
 		if (l->is_controller && port && host)
 			return true;

@@ -10,6 +10,7 @@
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/policies.h"
 #include "src/cmd/server/server_store.h"
+#include "src/config/network/addresses.h"
 #include "src/host/auth/gss.h"
 #include "src/host/host.h"
 #include "src/host/log_writer.h"
@@ -121,10 +122,12 @@ started(void *arg, struct host_world *w)
 	const struct conf *c = s->conf;
 
 	for (uint32_t i = 0; i < c->listener_count; i++) {
-		const struct conf_listener *l = &c->listener[i];
+		struct conf_listener *l = &s->conf->listener[i];
 		char advertised[300] = "";
+		if (l->advertised_port == 0)
+			l->advertised_port = l->configured_port = host_port(w, i);
 		if (l->advertised_host != NULL && l->advertised_host[0] != '\0'
-		    && (strcmp(l->advertised_host, l->host) != 0 || l->advertised_port != l->port))
+		    && (strcmp(l->advertised_host, l->host) != 0 || l->advertised_port != host_port(w, i)))
 			snprintf(advertised, sizeof advertised, ", advertised as %.255s:%d", l->advertised_host, l->advertised_port);
 		rk_say(RK_INFO, "listening: %s://%s:%d (%s%s)%s", l->name, l->host, host_port(w, i),
 		    conf_security_name(l->protocol), l->is_controller ? ", controllers" : "", advertised);
@@ -155,6 +158,26 @@ banner(struct cmd_server *s)
 	rk_say(RK_INFO, "directories: %s", dirs);
 }
 
+/* A chosen host is useless if the certificate is only for the machine's own name. */
+static void
+advertise_certified_name(struct conf *c, const struct host_secured *tls)
+{
+	const char *name = c->world->network->host_name();
+
+	for (struct conf_listener *l = c->listener; l < c->listener + c->listener_count; l++) {
+		const char *verify = conf_listener_value(c, l, NULL, "ssl.endpoint.identification.algorithm");
+		if (!l->chosen || tls->dials || strcmp(l->name, tls->listener) != 0
+		    || (l->is_controller && verify != NULL && verify[0] == '\0')
+		    || host_own_named(tls, l->advertised_host) || !host_own_named(tls, name))
+			continue;
+		rk_say(RK_INFO, "Listener %s advertises %s instead of %s, to match its certificate.", l->name, name,
+		    l->advertised_host);
+		l->advertised_host = name;
+		l->advertised_port = l->configured_port;
+		l->chosen = false;
+	}
+}
+
 static int
 serve(struct cmd_server *s)
 {
@@ -167,6 +190,8 @@ serve(struct cmd_server *s)
 		host_settings_free(&h);
 		return 1;
 	}
+	for (uint32_t i = 0; i < h.secure.count; i++)
+		advertise_certified_name(s->conf, &h.secure.at[i]);
 	h.options.reload = s->dev_dir[0] == 0 ? reload : NULL; /* a throw-away node ends with its terminal */
 	h.options.reload_arg = s;
 	h.options.started = started;
@@ -224,19 +249,6 @@ background(void)
 	return 0;
 }
 
-/* A listener on every address is advertised under this machine's name, as Kafka does it. */
-static void
-name_listeners(struct conf *c)
-{
-	static char name[256];
-
-	if (gethostname(name, sizeof name - 1) != 0)
-		return;
-	for (uint32_t i = 0; i < c->listener_count; i++)
-		if (c->listener[i].advertised_host != NULL && c->listener[i].advertised_host[0] == '\0')
-			c->listener[i].advertised_host = name;
-}
-
 /* With --env new directories are formatted, when all else is known to be right. */
 static int
 check(struct cmd_server *s, bool test)
@@ -274,7 +286,6 @@ with_conf(struct cmd_server *s)
 	s->conf = cmd_server_conf(s, &notes);
 	if (s->conf == NULL)
 		return 1;
-	name_listeners(s->conf);
 	bool test = cmd_given(s->a, "test");
 	bool runs = !test && !cmd_given(s->a, "print-config");
 	if (runs && !cmd_given(s->a, "daemon")) /* a daemon logs to a file */
@@ -290,6 +301,7 @@ with_conf(struct cmd_server *s)
 	}
 	if (cmd_given(s->a, "print-config"))
 		return print_config(s->conf);
+	conf_choose_advertised(s->conf, NULL);
 	force_journal_switches();
 	bool store_valid = cmd_server_store_valid(s->conf);
 	rc = store_valid ? check(s, test) : 1;

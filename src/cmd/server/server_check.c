@@ -9,6 +9,7 @@
 #include "src/cmd/posix.h"
 #include "src/cmd/server/encoding.h"
 #include "src/cmd/server/server.h"
+#include "src/config/network/addresses.h"
 #include "src/host/host.h"
 #include "src/node/broker/broker.h"
 #include "storage/text.h"
@@ -275,6 +276,16 @@ cmd_server_check_node(const struct conf *c)
 	return check_all_access(c) | check_quorum(c);
 }
 
+/* Only a warning, because the node's decision depends on its metadata log. */
+static void
+check_reachable(const struct conf *c)
+{
+	char why[1000];
+
+	if (!conf_voter_reachable(c, c->voter, c->voter_count, false, why, sizeof why))
+		rk_say(RK_WARN, "%s A new node does not start with this configuration.", why);
+}
+
 int
 cmd_server_check_machine(struct cmd_server *s)
 {
@@ -284,6 +295,7 @@ cmd_server_check_machine(struct cmd_server *s)
 	rc |= cmd_server_check_rules(s->conf, &s->arena);
 	rc |= !node_tickets_look(cmd_env(), s->conf);
 	check_strangers(s->conf);
+	check_reachable(s->conf);
 	cmd_encoding_warn(s->path, s->conf);
 	check_limits();
 	return rc;

@@ -82,6 +82,10 @@ node_ask_init(struct node_ask *a, node_answered *done)
 bool node_ask_busy(const struct node_ask *);
 bool node_link_open(const struct node_link *);         /* a connection is up */
 bool node_link_refused(const struct node_link *);      /* the last try was refused: no process listens there */
+/* The last failure lies with the address: its name does not resolve, it has no route, or no process listens there. */
+bool node_link_finds_nobody(const struct node_link *);
+/* True if the link's address can only mean this node's own listener, which advertises this host and port. */
+bool node_link_is_to_self(const struct node_link *, const char *host, int32_t port);
 const char *node_link_why(const struct node_link *);   /* the last failure, for people; "" */
 const char *node_link_address(const struct node_link *); /* "host:port" */
 /* The version a request of this key would go in now; -1: none, or not known before a connection was up. */

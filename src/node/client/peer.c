@@ -14,6 +14,7 @@
 #include "protocol/mirror.h"
 #include "src/node/client/guest.h"
 #include "src/node/inside.h"
+#include "src/config/network/addresses.h"
 #include "src/node/client/client.h"
 #include "src/node/client/remote.h"
 
@@ -914,6 +915,25 @@ bool
 node_link_refused(const struct node_link *l)
 {
 	return l->refused;
+}
+
+bool
+node_link_finds_nobody(const struct node_link *l)
+{
+	static const char *const causes[] = { "connection refused", "no such host", "no route to host", "name resolution",
+		"DNS lookup", "No address" };
+
+	for (size_t i = 0; i < rk_countof(causes); i++)
+		if (strstr(l->why, causes[i]) != NULL)
+			return true;
+	return false;
+}
+
+bool
+node_link_is_to_self(const struct node_link *l, const char *host, int32_t port)
+{
+	return l->port == port && (strcmp(l->host, host) == 0 || conf_host_is_wildcard(l->host)
+	    || (conf_host_is_loopback(l->host) && !conf_host_is_loopback(host)));
 }
 
 const char *

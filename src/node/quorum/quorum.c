@@ -47,7 +47,7 @@ node_quorum_leader(const struct node *n, int32_t *id, const char **host, uint16_
 		ends = &r->self.ends;
 	else if (ends == NULL && (v = raft_voter_by_id(r, r->vote.leader)) != NULL)
 		ends = &v->ends;
-	const struct raft_end *e = node_wire_end(ends, q->wire.listener);
+	const struct raft_end *e = node_address_of(q, r->vote.leader, ends);
 	if (e == NULL)
 		return false;
 	*id = r->vote.leader;
@@ -550,10 +550,10 @@ begin(struct node *n, struct rk_arena *a)
 	for (uint32_t i = 0; i < info->epochs; i++)
 		epoch[i] = (struct raft_epoch){ info->epoch[i].epoch, info->epoch[i].start };
 	s.epoch = epoch;
+	if (!node_voters_find(n->env, n->conf, q->log, q->folder, a, &s) || !node_address_choose(n, &s))
+		return false;
 	node_voters_self(n->conf, own_directory(n), &s.self);
 	conf_of(q, n->conf, &s.self.ends, &s.conf);
-	if (!node_voters_find(n->env, n->conf, q->log, q->folder, a, &s))
-		return false;
 	q->stored_leader = s.vote.leader;
 	q->stored_epoch = s.vote.epoch;
 	raft_init(&q->raft, &s);

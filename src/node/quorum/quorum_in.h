@@ -94,6 +94,11 @@ struct node_quorum {
 		struct raft_end former;
 	} moved[RAFT_VOTERS_MAX];
 	uint32_t moves;
+	struct quorum_route { /* which of the leader's two addresses is used (quorum_address.c) */
+		int32_t epoch;
+		bool use_listed;          /* the voter set's, not the announced one */
+		bool tried, worked;       /* a fetch has ended in this epoch; the last one reached the leader */
+	} route;
 	/* what the rest of the node was last told */
 	int32_t told_leader, told_epoch;
 	int32_t stored_leader, stored_epoch; /* as read from the log at startup */
@@ -151,6 +156,18 @@ void node_snap_freeze(struct node *);
 void node_snap_flushed(struct node *);              /* what is durable now lets older files go */
 bool node_snap_load(struct node *, struct raft_snap); /* the image starts over */
 void node_snap_free(struct node *);
+
+/* --- quorum_address.c */
+/* Settles this node's advertised address, given the voter sets. False: the node must not start, which is logged. */
+bool node_address_choose(struct node *, const struct raft_start *);
+/* Where to contact a node for which raft has these endpoints; NULL: unknown. */
+const struct raft_end *node_address_of(const struct node_quorum *, int32_t id, const struct raft_ends *);
+/* After a fetch that was sent in this epoch, to the voter set's address if listed. True: it failed, but
+ * the leader's other address has not been tried. */
+bool node_address_note_fetch(struct node_quorum *, int32_t id, int32_t epoch, bool listed, bool reached);
+/* After a request to a voter. failure says what is wrong with the address; NULL: the voter has responded. */
+void node_address_note_result(struct node *, int32_t id, const char *address, const char *failure);
+void node_address_note_running(struct node *, int32_t id); /* a message from that node has arrived */
 
 /* --- quorum_moved.c */
 void node_moved_begin(struct node *); /* after raft_init */

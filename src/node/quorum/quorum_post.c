@@ -33,6 +33,8 @@ struct letter {
 	struct peer *peer;
 	enum raft_kind kind;
 	uint64_t call;
+	int32_t epoch;
+	bool listed;               /* it goes to the address in the voter set */
 	struct node_wire_api api;
 	const void *req;
 	struct rk_arena arena;
@@ -56,7 +58,7 @@ place_of(struct node *n, const struct raft_msg *m, struct raft_end *own)
 	struct node_quorum *q = n->quorum;
 
 	if (m->to > RAFT_BOOTSTRAP)
-		return node_moved_address(n, m->to, node_wire_end(m->at, q->wire.listener), own);
+		return node_moved_address(n, m->to, node_address_of(q, m->to, m->at), own);
 	uint32_t i = (uint32_t)(RAFT_BOOTSTRAP - m->to);
 	if (i >= q->bootstraps)
 		return NULL;
@@ -161,6 +163,38 @@ letter_free(struct letter *l)
 
 /* --- answers to requests of ours */
 
+static bool
+leads_here(const struct letter *l)
+{
+	const struct node_quorum *q = l->node->quorum;
+	const struct raft_end *own = node_wire_end(&q->raft.self.ends, q->wire.listener);
+
+	return own != NULL && node_link_is_to_self(link_of(l), own->host, own->port);
+}
+
+/* response is NULL if the request failed. True: the failure says nothing about the peer, which has another address. */
+static bool
+note_address(const struct letter *l, const struct raft_msg *response)
+{
+	const struct node_link *link = link_of(l);
+	int32_t id = l->peer->id;
+	/* Also true for a leader that is resigning, or a voter with a new disk. */
+	bool misdirected = response != NULL && (response->err == RK_INCONSISTENT_CLUSTER_ID
+	    || response->err == RK_INVALID_VOTER_KEY
+	    || (response->err == RK_NOT_LEADER_OR_FOLLOWER && response->leader == id));
+
+	if (l->kind == RAFT_FETCH && response != NULL && response->err == RK_OK) /* perhaps as a bootstrap server */
+		node_address_note_running(l->node, response->leader);
+	if (id < 0)
+		return false;
+	if (response != NULL && (response->err != RK_INVALID_VOTER_KEY || leads_here(l)))
+		node_address_note_result(l->node, id, node_link_address(link), misdirected ? "another node responds there" : NULL);
+	else if (response == NULL && node_link_finds_nobody(link))
+		node_address_note_result(l->node, id, node_link_address(link), node_link_why(link));
+	return l->kind == RAFT_FETCH
+	    && node_address_note_fetch(l->node->quorum, id, l->epoch, l->listed, response != NULL && !misdirected);
+}
+
 static void
 answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 {
@@ -186,6 +220,8 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 		    "formatted for cluster %s. Check controller.quorum.bootstrap.servers, controller.quorum.voters and "
 		    "log.dirs.", node_link_address(link_of(l)), n->cluster_id);
 	node_quorum_note_contact(n, l->peer->id, heard && m.err != RK_INCONSISTENT_CLUSTER_ID);
+	if (note_address(l, heard ? &m : NULL))
+		refused = false;
 	m.call = call;
 	if (heard) {
 		q->slice = mem->records;
@@ -210,6 +246,8 @@ write_request(struct node *n, const struct raft_msg *m)
 	l->need = q->need;
 	l->kind = m->kind;
 	l->call = m->call;
+	l->epoch = m->epoch;
+	l->listed = q->route.use_listed || m->at != &q->raft.leader_ends;
 	l->api = node_wire_api(m);
 	node_ask_init(&l->ask, answered);
 	rk_arena_init(&l->arena, ANSWER_BYTES);
@@ -351,6 +389,8 @@ node_post_asked(struct api_call *api, const void *req, void *res)
 	}
 	*c = (struct called){ .node = n, .api = api, .number = ++q->post.calls, .kind = kind };
 	m.call = c->number;
+	if (kind == RAFT_BEGIN || kind == RAFT_VOTE || kind == RAFT_FETCH)
+		node_address_note_running(n, kind == RAFT_BEGIN ? m.leader : m.from.id);
 	rk_list_add(&q->post.called, &c->link);
 	api->wait = c;
 	api->abandon = abandoned;

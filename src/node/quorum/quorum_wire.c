@@ -150,7 +150,7 @@ const struct raft_end *
 node_wire_end(const struct raft_ends *e, const char *listener)
 {
 	for (uint32_t i = 0; e != NULL && i < e->count; i++)
-		if (strcmp(e->end[i].name, listener) == 0)
+		if (strcasecmp(e->end[i].name, listener) == 0)
 			return &e->end[i];
 	return e != NULL && e->count > 0 ? &e->end[0] : NULL;
 }
@@ -619,7 +619,7 @@ static bool
 has_listener(const struct raft_ends *e, const char *name)
 {
 	for (uint32_t i = 0; i < e->count; i++)
-		if (strcmp(e->end[i].name, name) == 0)
+		if (strcasecmp(e->end[i].name, name) == 0)
 			return true;
 	return false;
 }

@@ -2,11 +2,12 @@
  *
  * A control record's key is {version i16 = 0, type i16}; its value a message in flexible encoding whose
  * first field is its own version. */
+#include <ctype.h>
 #include "src/node/quorum/voters.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/gen/control_records.h"
-#include "src/config/config.h"
+#include "src/config/network/addresses.h"
 
 enum { LEADER_CHANGE = 2, KRAFT_VERSION = 5, VOTERS = 6, CHANGES_MAX = 4096 };
 
@@ -105,16 +106,14 @@ void
 node_voters_self(const struct conf *c, struct rk_uuid dir, struct raft_voter *v)
 {
 	*v = (struct raft_voter){ .key = { c->node_id, dir }, .min_version = 0, .max_version = 1 };
-	for (uint32_t i = 0; i < c->listener_count && v->ends.count < RAFT_ENDS_MAX; i++) {
-		const struct conf_listener *l = &c->listener[i];
+	for (uint32_t i = 0; i < c->controller_listener_names.count && v->ends.count < RAFT_ENDS_MAX; i++) {
+		const struct conf_listener *l = conf_controller_listener(c, i);
 		struct raft_end *e = &v->ends.end[v->ends.count];
-		if (!l->is_controller)
+		if (l == NULL)
 			continue;
-		bool told = l->advertised_host != NULL && l->advertised_host[0] != '\0';
-		const char *host = told ? l->advertised_host : l->host;
 		snprintf(e->name, sizeof e->name, "%s", l->name);
-		snprintf(e->host, sizeof e->host, "%s", host);
-		e->port = (uint16_t)(told && l->advertised_port > 0 ? l->advertised_port : l->port);
+		snprintf(e->host, sizeof e->host, "%s", l->advertised_host);
+		e->port = (uint16_t)l->advertised_port;
 		v->ends.count++;
 	}
 }
@@ -273,6 +272,8 @@ from_config(const struct conf *c, struct found *f)
 		to->ends.end[0].port = (uint16_t)c->voter[i].port;
 		if (c->controller_listener_names.count > 0)
 			snprintf(to->ends.end[0].name, sizeof to->ends.end[0].name, "%s", c->controller_listener_names.at[0]);
+		for (char *p = to->ends.end[0].name; *p != '\0'; p++)
+			*p = (char)toupper((unsigned char)*p);
 	}
 	f->at[f->count++] = (struct raft_change){ .offset = -1, .version = 0, .voters = v };
 }

@@ -1,0 +1,10 @@
+/* resolve.h - this machine's names and addresses. These calls block, so they are for startup only. */
+#ifndef HOST_RESOLVE_H
+#define HOST_RESOLVE_H
+#include "src/config/network/addresses.h"
+
+extern const struct conf_network host_network;
+
+/* True if peers can reach this machine at the host only over IPv6. */
+bool host_needs_ipv6(const char *host);
+#endif
