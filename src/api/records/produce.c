@@ -161,6 +161,14 @@ unfit(const struct core_partition *p, const struct api_verdict *v)
 	return v->guard != 0 && v->leader_epoch != p->leader_epoch ? RK_NOT_LEADER_OR_FOLLOWER : RK_OK;
 }
 
+/* The batch has come to need a verification while the request waited, for example because this broker became the
+ * leader. A retry gets one, whereas INVALID_TXN_STATE is fatal for the producer. */
+static bool
+lacks_verification(const struct core_append *a)
+{
+	return a->err == RK_INVALID_TXN_STATE && a->guard == 0 && a->transactional && core_transactional(a->at, a->len);
+}
+
 static uint64_t
 place_of(const struct api_call *c, const topic_in *t, int32_t partition)
 {
@@ -217,10 +225,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	core_counts(c->shared->core)->produce_requests++;
 	a.admin = admin(c);
 	api_tenant_append(c, p, &a);
-	/* The batch has come to need a verification while the request waited, for example because this broker became the
-	 * leader. The retry gets one, whereas INVALID_TXN_STATE is fatal for the producer. */
-	if (a.err == RK_INVALID_TXN_STATE && a.guard == 0 && a.transactional && core_transactional(a.at, a.len))
-		a.err = RK_NOT_LEADER_OR_FOLLOWER;
+	a.err = lacks_verification(&a) ? RK_NOT_LEADER_OR_FOLLOWER : a.err;
 	o->error_code = rk_err_wire(a.err);
 	o->base_offset = a.base_offset;
 	o->log_append_time_ms = a.append_ms;
