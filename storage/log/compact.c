@@ -83,6 +83,15 @@ by_id(const void *a, const void *b)
 	return (x > y) - (x < y);
 }
 
+static int64_t
+last_below(const struct st_producer *p, int64_t offset)
+{
+	for (uint32_t i = p->count; i-- > 0;)
+		if (p->batch[i].last_offset < offset)
+			return p->batch[i].last_offset;
+	return -1;
+}
+
 static bool
 learn_producers(struct st_compact *c)
 {
@@ -95,7 +104,7 @@ learn_producers(struct st_compact *c)
 		return false;
 	for (const struct st_producer *p = st_producers_walk(all, NULL); p != NULL; p = st_producers_walk(all, p))
 		c->last[c->lasts++] = (struct st_last){ p->id, p->count > 0 ? p->batch[p->count - 1].last_offset : -1,
-			p->epoch };
+			p->epoch, last_below(p, rk_max(c->rules.high, c->limit)) };
 	if (c->lasts > 1)
 		qsort(c->last, c->lasts, sizeof *c->last, by_id);
 	return true;

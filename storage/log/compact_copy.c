@@ -179,6 +179,14 @@ end_slice(struct st_compact *c)
 	rk_arena_reset(&c->arena);
 }
 
+static struct st_last *
+producer_of(const struct st_compact *c, const uint8_t *batch)
+{
+	int64_t id = kp_batch_producer(batch);
+
+	return bsearch(&id, c->last, c->lasts, sizeof *c->last, rk_by_i64); /* the ID is the first member */
+}
+
 /* --- noting keys */
 static enum rk_err
 note(struct st_compact *c, const uint8_t *batch, uint32_t len)
@@ -192,6 +200,9 @@ note(struct st_compact *c, const uint8_t *batch, uint32_t len)
 		(void)!st_txns_marker(&c->txns, batch, &kept);
 		return RK_OK;
 	}
+	struct st_last *producer = producer_of(c, batch);
+	if (producer != NULL)
+		producer->committed = rk_max(producer->committed, kp_batch_last(batch));
 	if (st_txns_data(&c->txns, batch) || kp_batch_last(batch) < c->first || c->full)
 		return RK_OK;
 	err = records(c, batch, len, &it);
@@ -288,21 +299,13 @@ put(struct st_compact *c, const uint8_t *batch, uint32_t len)
 static bool
 is_last_of_producer(const struct st_compact *c, const uint8_t *batch)
 {
-	int64_t id = kp_batch_producer(batch);
-	uint32_t low = 0, high = c->lasts;
+	const struct st_last *p = producer_of(c, batch);
 
-	while (low < high) {
-		uint32_t mid = low + (high - low) / 2;
-		if (c->last[mid].id < id)
-			low = mid + 1;
-		else
-			high = mid;
-	}
-	if (id < 0 || low == c->lasts || c->last[low].id != id)
+	if (p == NULL)
 		return false;
-	if (c->last[low].last >= 0)
-		return kp_batch_last(batch) == c->last[low].last;
-	return (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0 && kp_batch_producer_epoch(batch) == c->last[low].epoch;
+	if (kp_batch_attr(batch) & KP_ATTR_CONTROL)
+		return p->last < 0 && kp_batch_producer_epoch(batch) == p->epoch;
+	return p->last >= 0 && kp_batch_last(batch) >= p->committed;
 }
 
 static bool

@@ -44,6 +44,9 @@ bool st_txns_marker(struct st_txns *, const uint8_t *batch, struct st_aborted *k
 struct st_last { /* a producer, and where its last batch ends; -1: it has none, its marker is what is known of it */
 	int64_t id, last;
 	int16_t epoch;
+	/* Where its latest batch that is known to be committed ends, or -1. A truncation can make any batch from there on
+	 * its last one. */
+	int64_t committed;
 };
 
 struct st_source { /* one segment of the round */

@@ -559,6 +559,23 @@ START_TEST(a_producers_last_batch_leaves_its_header)
 }
 END_TEST
 
+/* With five uncommitted batches, the producer state no longer tells which one is the last committed. */
+START_TEST(a_producers_last_committed_batch_leaves_its_header)
+{
+	for (int32_t i = 0; i < 3; i++)
+		append(log_batch_from(77, 0, i, 1, x.w.wall_ms, 0), 1);
+	roll();
+	how.high = st_log_end(x.log);
+	for (int32_t i = 0; i < _i; i++)
+		append(log_batch_from(77, 0, 3 + i, 1, x.w.wall_ms, 0), 1);
+	compact();
+	cut_file("00000000000000000003.snapshot", 5);
+	ck_assert_int_eq(st_log_truncate(x.log, how.high), RK_OK);
+	const struct st_producer *p = st_producers_get(st_log_producers(x.log), 77);
+	ck_assert(p != NULL && p->count == 1 && p->batch[0].last_seq == 2);
+}
+END_TEST
+
 START_TEST(the_batch_that_ends_at_the_high_watermark_leaves_its_header)
 {
 	put("a", NULL, KP_NONE), put("b", NULL, KP_NONE);
@@ -1137,6 +1154,7 @@ main(void)
 	tcase_add_loop_test(c, an_abort_that_the_index_lacks_is_restored_from_its_marker, 0, 3);
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
+	tcase_add_loop_test(c, a_producers_last_committed_batch_leaves_its_header, 4, 6);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
 	tcase_add_test(c, the_first_batch_of_a_leader_epoch_leaves_its_header);
 	tcase_add_loop_test(c, epoch_0_leaves_a_header_only_if_epoch_1_is_skipped, 1, 3);
