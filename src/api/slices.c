@@ -1,8 +1,9 @@
 /* slices.c - see slices.h. */
 #include "src/api/slices.h"
+#include "base/limits/limit.h"
 #include "src/api/tenant.h"
 
-enum { STEPS_MAX = 512, BYTES_MAX = 1 << 20, PAUSE_MS = 1 };
+enum { BYTES_MAX = 1 << 20, PAUSE_MS = 1 };
 
 static struct kp_any *
 list_of(const struct api_slices *s)
@@ -119,7 +120,7 @@ static enum api_fate
 run_slice(struct api_slices *s)
 {
 	struct api_call *c = s->call;
-	int32_t steps = (int32_t)rk_min(s->count - s->next, STEPS_MAX), before = s->next;
+	int32_t steps = rk_limit_clamp(RESPONSE_SLICE_ITEMS, s->count - s->next), before = s->next;
 
 	s->end = s->next + steps;
 	*list_of(s) = (struct kp_any){ rk_arena_get(&c->arena, (size_t)steps, s->encoded.list->sub->size), 0 };

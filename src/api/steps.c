@@ -1,22 +1,23 @@
 /* steps.c - see steps.h. */
 #include "src/api/steps.h"
+#include "base/limits/limit.h"
 #include "src/api/tenant.h"
 #include "src/core/core.h"
 
 /* Steps that touch files take a hundred times as long as others, so a turn is limited by time too. The clock is not
  * read for the first steps, which are all that most requests have. */
-enum { STEPS_MAX = 512, UNTIMED_STEPS = 4, TURN_NS = 5000000, PAUSE_MS = 1 };
+enum { UNTIMED_STEPS = 4, TURN_NS = 5000000, PAUSE_MS = 1 };
 
 bool
 api_steps_more(struct api_steps *s)
 {
 	rk_assert(!s->paused);
-	if (s->count++ < UNTIMED_STEPS)
+	if (s->count++ < rk_min(UNTIMED_STEPS, rk_limit(REQUEST_STEPS)))
 		return true;
 	int64_t now_ns = rk_now_ns(s->call->shared->env);
 	if (s->count == UNTIMED_STEPS + 1)
 		s->began_ns = now_ns;
-	return s->count <= STEPS_MAX && now_ns - s->began_ns < TURN_NS;
+	return !rk_limit_exceeded(REQUEST_STEPS, s->count) && now_ns - s->began_ns < TURN_NS;
 }
 
 static void

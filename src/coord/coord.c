@@ -6,11 +6,12 @@
  * by a shard itself needs an active one. A log that cannot be read, or a batch in it that is damaged, leaves the
  * shard failed: COORDINATOR_NOT_AVAILABLE, until leadership moves or the node starts anew. */
 #include "src/coord/inside.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/wary.h"
 #include "src/core/observers.h"
 
-enum { TURN_BYTES = 1 << 20, INFLATED_MAX = 64 << 20, ARENA_MAX = 256 << 20, SHARD_MAGIC = 0x73686172,
+enum { INFLATED_MAX = 64 << 20, ARENA_MAX = 256 << 20, SHARD_MAGIC = 0x73686172,
 	ALL_MAGIC = 0x636f6f72 };
 
 enum phase { WAITING, REPLAYING, ACTIVE, FAILED };
@@ -125,7 +126,7 @@ replay_some(struct coord_shard *s)
 		return true;
 	rk_arena_init(&a, ARENA_MAX);
 	rk_arena_init(&one, ARENA_MAX);
-	if (st_log_load(log, s->applied, st_log_end(log), TURN_BYTES, &a, &got) != RK_OK)
+	if (st_log_load(log, s->applied, st_log_end(log), (uint32_t)rk_limit(COORDINATOR_LOAD_BYTES), &a, &got) != RK_OK)
 		fail(s, "the log cannot be read");
 	else if (got.len == 0) /* compaction left nothing up to the end */
 		s->applied = st_log_end(log);
@@ -139,7 +140,7 @@ replay_some(struct coord_shard *s)
 	}
 	rk_arena_free(&one);
 	rk_arena_free(&a);
-	return s->phase == REPLAYING && s->applied >= st_log_end(log);
+	return s->phase == REPLAYING && !rk_limit_count(COORDINATOR_LOAD_BYTES, s->applied < st_log_end(log));
 }
 
 /* A log can hold state that it deletes further on. Shards that load together could each be at such a peak, so above a

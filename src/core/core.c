@@ -1,5 +1,6 @@
 /* core.c - the broker follows the metadata: what it holds at start, what each committed record
  * changes, how it stops. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/core/buffers.h"
 #include "src/core/broker.h"
@@ -271,7 +272,7 @@ closed_cleanly(const struct core_partition *p)
 static void
 recover(struct core *c)
 {
-	struct core_partition *group[ST_OPEN_AT_ONCE];
+	struct core_partition *group[RK_DEFAULT_RECOVERED_LOGS];
 	struct st_log *log;
 	uint32_t done = 0, count = 0;
 	int64_t said_ms = rk_now(c->env);
@@ -289,7 +290,7 @@ recover(struct core *c)
 			done++;
 			if (p->log == NULL && !p->broken)
 				group[count++] = p;
-			if (count < ST_OPEN_AT_ONCE)
+			if (!rk_limit_reached(RECOVERED_LOGS, count))
 				continue;
 			core_open_together(group, count);
 			count = 0;

@@ -190,7 +190,7 @@ uint32_t core_visit(struct core *);
 /* The partition's log, opened when it is cold. A partition never written: RK_OK and *log NULL.
  * RK_KAFKA_STORAGE_ERROR: it cannot be opened. */
 rk_must_use enum rk_err core_open(struct core_partition *, struct st_log **log);
-/* For the start: the same for up to ST_OPEN_AT_ONCE partitions whose folders are not open yet. Reuses the array. */
+/* For the start: the same for up to RECOVERED_LOGS partitions whose folders are not open yet. Reuses the array. */
 void core_open_together(struct core_partition **, uint32_t count);
 /* What is known without a log too: an empty one starts and ends at 0. */
 int64_t core_start(struct core_partition *);

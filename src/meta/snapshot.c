@@ -10,13 +10,14 @@
 #include "src/meta/own_configs.h"
 #include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
+#include "base/limits/limit.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "storage/metadata/map.h"
 #include "protocol/gen/control_records.h"
 
-enum { HEADER = 3, FOOTER = 4, KRAFT_VERSION = 5, VOTERS = 6, CHUNK_BYTES = 1 << 20, ARENA_MAX = 64 << 20 };
+enum { HEADER = 3, FOOTER = 4, KRAFT_VERSION = 5, VOTERS = 6, ARENA_MAX = 64 << 20 };
 
 struct out {
 	struct rk_env *env;
@@ -76,7 +77,7 @@ add(struct out *o, int16_t type, const void *record)
 		return;
 	}
 	kp_build_add(&o->build, o->now_ms, RK_STR_NULL, value);
-	if (o->build.len >= CHUNK_BYTES) {
+	if (rk_limit_reached(SNAPSHOT_BATCH_BYTES, o->build.len)) {
 		finish(o);
 		begin(o, 0);
 	}

@@ -1,11 +1,12 @@
 /* align.c - the three requests that precede fetching. They work in the same way with every source from Kafka 2.1 on. */
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/mirror/inside.h"
 
-enum { PARTITIONS_MAX = 5000, CONSUMER = -1, READ_COMMITTED = 1, SLICE_MS = 50, CLUSTER_ID_SHOWN = 64 };
+enum { CONSUMER = -1, READ_COMMITTED = 1, SLICE_MS = 50, CLUSTER_ID_SHOWN = 64 };
 
 struct asked { /* sorted by topic */
 	struct mirror_partition **at;
@@ -97,7 +98,7 @@ epoch_request(const struct asked *a)
 struct mirror_request
 mirror_align_request(struct mirror_fetcher *f, enum mirror_phase step)
 {
-	uint32_t count = (uint32_t)rk_min(rk_list_count(&f->phase[step]), PARTITIONS_MAX);
+	uint32_t count = (uint32_t)rk_limit_clamp(MIRROR_ALIGN_PARTITIONS, rk_list_count(&f->phase[step]));
 	struct asked a = { .at = rk_arena_get(&f->arena, count, sizeof *a.at), .count = count, .arena = &f->arena };
 
 	if (a.at == NULL)
@@ -157,7 +158,7 @@ on_metadata(struct mirror_fetcher *f, const struct kp_metadata_res *res)
 		return;
 	}
 	m->set->transport.source_learn(m->source, res);
-	for (int32_t i = 0; i < rk_min(res->topics.len, PARTITIONS_MAX); i++)
+	for (int32_t i = 0; i < rk_min(res->topics.len, RK_DEFAULT_MIRROR_ALIGN_PARTITIONS); i++)
 		on_topic_metadata(f, &res->topics.at[i]);
 }
 

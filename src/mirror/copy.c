@@ -1,4 +1,5 @@
 /* copy.c - verifies the batches of a fetch response, and appends them. */
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
@@ -9,8 +10,8 @@
 
 /* A partition is held until its records are committed once it is this far ahead. That bounds the unsynced bytes, and
  * lets the followers catch up often enough to stay in the ISR. */
-enum { AHEAD_BYTES = 64 << 20, AHEAD_MS = 2000 };
-enum { SLICE_BYTES = 1 << 20, APPEND_COST = 8 << 10, VISIT_COST = 256 };
+enum { AHEAD_MS = 2000 };
+enum { APPEND_COST = 8 << 10, VISIT_COST = 256 };
 
 typedef struct kp_fetch_res_responses_partitions part_res;
 
@@ -168,7 +169,7 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 	enum mirror_problem problem = MIRROR_NO_PROBLEM;
 	bool usable = true;
 
-	while (len < rk_min(left, SLICE_BYTES)) {
+	while (len < rk_limit_clamp(MIRROR_SLICE_BYTES, left)) {
 		problem = check_batch(p, &order, first + len, left - len, o->high_watermark);
 		usable = problem == MIRROR_NO_PROBLEM
 		    && (kp_batch_base(first + len) == order.next || hole_confirmed(p, order.next, first + len, left - len));
@@ -259,7 +260,8 @@ end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
 	if (o->records.len > 0 || end >= o->high_watermark)
 		mirror_clear_problem(p);
 	follow_log_start(p);
-	if (p->at->high < end && (p->bytes - p->committed_bytes > AHEAD_BYTES || now_ms - p->committed_ms > ahead_ms
+	if (p->at->high < end && (rk_limit_exceeded(MIRROR_UNCOMMITTED_BYTES, p->bytes - p->committed_bytes)
+	    || now_ms - p->committed_ms > ahead_ms
 	    || p->source_start > p->at->high)) {
 		RK_RARE("mirror: copying waits for the followers");
 		p->fetcher->held_ms = now_ms;
@@ -299,7 +301,7 @@ mirror_copy_slice(struct mirror_fetcher *f)
 			struct mirror_partition *p = f->response_by_id ? mirror_find_by_id(f, PHASE_FETCH, t->topic_id, o->partition_index)
 			    : mirror_find_by_name(f, PHASE_FETCH, t->topic, o->partition_index);
 			int32_t left = o->records.len - f->pos;
-			if (cost >= SLICE_BYTES || (p != NULL && copy_partition(p, o, &f->pos)))
+			if (rk_limit_reached(MIRROR_SLICE_BYTES, cost) || (p != NULL && copy_partition(p, o, &f->pos)))
 				return true;
 			cost += left > 0 ? (int64_t)left + APPEND_COST : VISIT_COST;
 			f->response_has_records |= left > 0;

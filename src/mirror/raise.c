@@ -1,10 +1,11 @@
 /* raise.c - has the controller raise leader epochs, and record the one failure that a new leader could not find again.
  * A request is repeated until its result arrives in the metadata. */
+#include "base/limits/limit.h"
 #include "protocol/gen/update_mirror_topics.h"
 #include "protocol/mirror.h"
 #include "src/mirror/inside.h"
 
-enum { PARTITIONS_MAX = 1000, PATIENCE_MS = 5000 };
+enum { PATIENCE_MS = 5000 };
 
 typedef struct kp_update_mirror_topics_req_topics topic_req;
 
@@ -37,7 +38,7 @@ mirror_record_failure(struct mirror_partition *p)
 static struct kp_update_mirror_topics_req *
 build(struct mirror *m, struct rk_arena *a)
 {
-	uint32_t count = (uint32_t)rk_min(rk_list_count(&m->fencing), PARTITIONS_MAX);
+	uint32_t count = (uint32_t)rk_limit_clamp(MIRROR_RAISE_PARTITIONS, rk_list_count(&m->fencing));
 	struct kp_update_mirror_topics_req *q = rk_arena_get(a, 1, sizeof *q);
 	struct rk_str name = rk_arena_str(a, rk_str_of(m->name));
 	topic_req *topics = rk_arena_get(a, count, sizeof *topics);

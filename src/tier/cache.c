@@ -1,10 +1,11 @@
 /* cache.c - the cached segments: their manifests, sections and transaction indexes. See cache.h. */
 #include "src/tier/cache.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "base/wary.h"
 
 #define OLD_FOLDER "remote-log-index-cache" /* in which earlier releases kept blocks as files */
-enum { SEGMENTS_MAX = 4096, SECTIONS_PER_BLOCK = 16, INDEX_ENTRY = 8, INDEX_READS_PER_READER = 4 };
+enum { SECTIONS_PER_BLOCK = 16, INDEX_ENTRY = 8, INDEX_READS_PER_READER = 4 };
 
 uint32_t tier_block_bytes = 4 << 20;
 
@@ -31,7 +32,7 @@ tier_cache_memory_full(const struct tier_cache *c)
 bool
 tier_cache_full(const struct tier_cache *c)
 {
-	return c->by_id.count > SEGMENTS_MAX || tier_cache_memory_full(c);
+	return rk_limit_exceeded(TIER_CACHED_SEGMENTS, c->by_id.count) || tier_cache_memory_full(c);
 }
 
 /* --- Eviction */

@@ -1,5 +1,6 @@
 /* consumer.c - keeps the catalog up to date. Every partition (shard) of __remote_log_metadata is read at its leader:
  * from the local log, or with a consumer's Fetch request. */
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/keys.h"
@@ -7,7 +8,7 @@
 #include "src/tier/cache.h"
 #include "src/tier/owner.h"
 
-enum { RETRY_MS = 250, FETCH_WAIT_MS = 500, READ_BYTES = 256 << 10, FETCH_VERSION = 13, EARLIEST = -2 };
+enum { RETRY_MS = 250, FETCH_WAIT_MS = 500, FETCH_VERSION = 13, EARLIEST = -2 };
 enum { REREAD_MS = 5000 };
 
 struct shard {
@@ -175,12 +176,13 @@ read_local(struct tier_consumer *c, uint32_t index, int64_t *budget)
 		return RK_OK;
 	}
 	rk_arena_init(&a, TIER_ARENA_MAX);
-	enum rk_err err = at->next < p->high ? st_log_load(log, at->next, p->high, READ_BYTES, &a, &batches) : RK_OK;
+	enum rk_err err = at->next < p->high
+	    ? st_log_load(log, at->next, p->high, (uint32_t)rk_limit(TIER_CATALOG_READ_BYTES), &a, &batches) : RK_OK;
 	if (err == RK_OK)
 		err = consume(c, index, batches, p->high);
 	rk_arena_free(&a);
 	*budget -= batches.len;
-	if (err == RK_OK && at->next < p->high && batches.len > 0)
+	if (err == RK_OK && rk_limit_count(TIER_CATALOG_READ_BYTES, at->next < p->high && batches.len > 0))
 		tier_arm(t, &c->timer, 1);
 	else if (err == RK_OK)
 		core_wait_fetch(p, &c->shard[index].wait);
@@ -278,7 +280,7 @@ build_fetch(struct fetcher *f, int64_t now_ms)
 	f->topic = (struct kp_fetch_req_topics){ .topic_id = catalog->topic_id, .partitions.at = f->partition };
 	f->fetch.topics.at = &f->topic;
 	f->fetch.topics.len = f->fetch.min_bytes = 1;
-	f->fetch.max_bytes = 4 * READ_BYTES;
+	f->fetch.max_bytes = 4 * rk_limit(TIER_CATALOG_READ_BYTES);
 	f->fetch.max_wait_ms = FETCH_WAIT_MS;
 	f->fetch.rack_id = rk_lit("");
 	for (uint32_t i = 0; i < c->shards; i++) {
@@ -289,7 +291,8 @@ build_fetch(struct fetcher *f, int64_t now_ms)
 		f->fetch.max_wait_ms *= s->loaded;
 		f->partition[f->topic.partitions.len++] = (struct kp_fetch_req_topics_partitions){ .partition = (int32_t)i,
 			.current_leader_epoch = s->leader_epoch, .fetch_offset = catalog->position[i].next,
-			.last_fetched_epoch = catalog->position[i].epoch, .log_start_offset = -1, .partition_max_bytes = READ_BYTES };
+			.last_fetched_epoch = catalog->position[i].epoch, .log_start_offset = -1,
+		.partition_max_bytes = rk_limit(TIER_CATALOG_READ_BYTES) };
 	}
 }
 
@@ -396,7 +399,7 @@ poll_shards(struct rk_timer *timer, int64_t now_ms)
 {
 	struct tier_consumer *c = rk_of(timer, struct tier_consumer, timer);
 	struct tier *t = c->tier;
-	int64_t budget = READ_BYTES;
+	int64_t budget = rk_limit(TIER_CATALOG_READ_BYTES);
 	enum rk_err err;
 
 	if (!tier_running(t) || tier_catalog_frozen(t)) {

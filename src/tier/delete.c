@@ -3,12 +3,13 @@
  * Objects are deleted only while the catalog says DELETE_SEGMENT_STARTED. Everything is derived from the catalog, so
  * any broker can finish a deletion that another has begun. doc/internals/tiering.md lists the evidence for each
  * reason. */
+#include "base/limits/limit.h"
 #include "base/logging/logger.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/owner.h"
 
-enum { BATCH = 16, GRACE_INTERVALS = 10 };
+enum { GRACE_INTERVALS = 10 };
 
 enum reason { KEEP, RESUMED, BELOW_START, ABANDONED, SUPERSEDED, TOPIC_DELETED, DISABLED, REASONS };
 static const char *const reason_text[REASONS] = {
@@ -21,8 +22,8 @@ static const char *const reason_text[REASONS] = {
 };
 
 struct choice {
-	const struct st_remote_segment *segment[BATCH];
-	enum reason reason[BATCH];
+	const struct st_remote_segment *segment[RK_DEFAULT_TIER_REMOTE_DELETIONS];
+	enum reason reason[RK_DEFAULT_TIER_REMOTE_DELETIONS];
 	uint32_t count;
 };
 
@@ -42,7 +43,7 @@ struct deletion {
 		struct st_remote_op *op;
 		enum reason reason;
 		bool deleted;
-	} target[BATCH];
+	} target[RK_DEFAULT_TIER_REMOTE_DELETIONS];
 };
 
 static void sweep_history(struct tier *, struct st_history *);
@@ -89,7 +90,7 @@ finish(void *arg, bool ok)
 static void
 record_finish(struct deletion *d)
 {
-	const struct st_remote_segment *deleted[BATCH];
+	const struct st_remote_segment *deleted[RK_DEFAULT_TIER_REMOTE_DELETIONS];
 	uint32_t count = 0;
 
 	for (uint32_t i = 0; i < d->count; i++)
@@ -247,7 +248,7 @@ new_deletion(struct tier *t, const struct st_history *h)
 static void
 start(struct deletion *d, const struct choice *c, bool untiered)
 {
-	const struct st_remote_segment *unrecorded[BATCH];
+	const struct st_remote_segment *unrecorded[RK_DEFAULT_TIER_REMOTE_DELETIONS];
 	uint32_t count = 0;
 
 	rk_assert(d->tier->writable && (c->count > 0) != (d->reason != KEEP));
@@ -328,7 +329,8 @@ tier_delete_garbage(struct tier_replica *r)
 		RK_RARE("tier: a deletion waits for the followers' log start");
 		tier_schedule_later(r);
 	}
-	for (const struct rk_list *m = h->entries.next; m != &h->entries && chosen.count < BATCH; m = m->next) {
+	for (const struct rk_list *m = h->entries.next;
+	    m != &h->entries && !rk_limit_reached(TIER_REMOTE_DELETIONS, chosen.count); m = m->next) {
 		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		const struct st_remote_segment *s = &e->segment;
 		/* A later epoch means that this leader is deposed, and its log start says nothing about the segment. */
@@ -362,7 +364,8 @@ delete_history(struct tier *t, struct st_history *h, enum reason reason)
 
 	if (!t->writable || h->seen_offset > tier_metadata_offset(t))
 		return;
-	for (const struct rk_list *m = h->entries.next; m != &h->entries && chosen.count < BATCH; m = m->next)
+	for (const struct rk_list *m = h->entries.next;
+	    m != &h->entries && !rk_limit_reached(TIER_REMOTE_DELETIONS, chosen.count); m = m->next)
 		choose(&chosen, &rk_of(m, struct st_catalog_entry, link)->segment, reason);
 	if (chosen.count == 0 && (reason == KEEP || h->swept))
 		return;

@@ -4,9 +4,10 @@
  * measured without the time in which it waits for the store. A fast reader gets large blocks and a second's worth of
  * read-ahead. A slow one gets blocks of an eighth of what it has read, so little is wasted if it stops. If all readers
  * together want more than half of the cache, each gets proportionally less, and none evicts another's unread blocks. */
+#include "base/limits/limit.h"
 #include "src/tier/cache.h"
 
-enum { READERS_MAX = 16384, PARTITION_READERS_MAX = 64, EXPIRE_MS = 1000, FORGET_MS = 60000 };
+enum { EXPIRE_MS = 1000, FORGET_MS = 60000 };
 enum { AHEAD_MS = 1000, AHEAD_BLOCKS = 12 };
 enum { AHEAD_FACTOR = 16 }; /* read-ahead is at most so many times what was read */
 enum { WASTE_FRACTION = 8 };
@@ -95,9 +96,9 @@ find_or_add(struct tier_readers *all, uint64_t hash, int64_t offset, struct rk_l
 	}
 	if (nearest != NULL)
 		return nearest;
-	if (count >= PARTITION_READERS_MAX) {
+	if (rk_limit_reached(TIER_PARTITION_READERS, count)) {
 		forget(all, oldest);
-	} else if (all->by_partition.count >= READERS_MAX) {
+	} else if (rk_limit_reached(TIER_READERS, all->by_partition.count)) {
 		rk_ledger_count_overflow(ledger, RK_STATE_REMOTE_READERS);
 		forget(all, rk_of(all->all.next, struct tier_reader, lru));
 	}

@@ -1,10 +1,11 @@
 /* retention.c - total retention raises the leader's log start; local retention deletes copied segments. */
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/problems.h"
 #include "src/tier/inside.h"
 
-enum { SAME_AS_TOTAL = -2, DELETIONS_PER_TASK = 8 };
+enum { SAME_AS_TOTAL = -2 };
 
 int64_t
 tier_local_limit(int64_t local, int64_t total)
@@ -184,7 +185,7 @@ tier_trim_local(struct tier_replica *r)
 			tier_schedule_later(r);
 			break;
 		}
-		if (++deleted == DELETIONS_PER_TASK) {
+		if (rk_limit_reached(TIER_LOCAL_DELETIONS, ++deleted)) {
 			tier_schedule(r);
 			break;
 		}

@@ -2,10 +2,11 @@
  *
  * A task compares a replica with the catalog and starts what is missing. It runs every
  * remote.log.manager.task.interval.ms, and whenever either of the two has changed. */
+#include "base/limits/limit.h"
 #include "src/tier/cache.h"
 #include "src/tier/owner.h"
 
-enum { SLICE_TASKS = 64, SLICE_NS = 1000000 };
+enum { SLICE_NS = 1000000 };
 
 void
 tier_arm(struct tier *t, struct rk_timer *timer, int64_t within_ms)
@@ -160,7 +161,7 @@ run_due(struct rk_timer *timer, int64_t now_ms)
 
 	if (!tier_running(t))
 		return;
-	for (int n = 0; n < SLICE_TASKS && rk_now_ns(t->env) < until_ns; n++) {
+	for (int n = 0; !rk_limit_reached(TIER_TASKS, n) && rk_now_ns(t->env) < until_ns; n++) {
 		bool sweeps = t->sweeping && tier_slot_available(t, SLOT_DELETE);
 		if (sweeps)
 			tier_sweep(t);

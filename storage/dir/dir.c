@@ -10,9 +10,10 @@
 #include "storage/dir/deletion.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 
-enum { POINTS_MAX = 64 << 20, HEAD_ROOM = 32, REMOVE_AT_ONCE = 64, SAVE_PAUSE_MS = 100 };
+enum { POINTS_MAX = 64 << 20, HEAD_ROOM = 32, SAVE_PAUSE_MS = 100 };
 #define MARKER ".kafka_cleanshutdown"
 
 static const char *const point_name[] = {"recovery-point-offset-checkpoint",
@@ -891,7 +892,7 @@ remove_due(struct st_dir *d, int64_t now_ms)
 {
 	bool hurry = !rk_list_empty(&checked(d)->waiting) && st_dir_hurries(d);
 
-	for (uint32_t i = 0; i < REMOVE_AT_ONCE && !rk_list_empty(&d->waiting); i++) {
+	for (uint32_t i = 0; !rk_list_empty(&d->waiting) && !rk_limit_reached(FILE_REMOVALS, i); i++) {
 		struct waiting *w = rk_of(d->waiting.next, struct waiting, in);
 		if (w->due_ms > now_ms && !hurry)
 			return w->due_ms;

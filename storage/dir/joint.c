@@ -1,10 +1,10 @@
 /* joint.c - see joint.h. */
 #include "storage/log/log_in.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 
 enum { LINGER_DIVISOR = 4, LINGER_MAX_MS = 25 }; /* the next joint round waits for this part of the last one's time */
 enum { PATIENCE_MS = 500 }; /* after that, a joint round no longer delays logs that are not part of it */
-enum { SHARE_MAX = 4 << 20 }; /* a log with more unsynced bytes has its own round, or all members would wait for them */
 
 uint32_t st_journal_switch_after;
 
@@ -159,7 +159,7 @@ start_waiting(struct st_joint *j, int64_t now_ms)
 			rk_list_add(&j->waiting, &l->hot->joint.in);
 			continue;
 		}
-		st_log_start_round(l, joint && st_joint_bypasses(l) && l->hot->uncopied <= SHARE_MAX);
+		st_log_start_round(l, joint && st_joint_bypasses(l) && !rk_limit_exceeded(JOINT_SYNC_BYTES, l->hot->uncopied));
 		if (l->sync == NULL && l->on_stable != NULL) {
 			RK_RARE("journal: a log broke or was synced while it waited for a joint round");
 			called = true;

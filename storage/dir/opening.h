@@ -3,8 +3,6 @@
 #define ST_OPENING_H
 #include "storage/log/log.h"
 
-enum { ST_OPEN_AT_ONCE = 128 }; /* a useful count; each log holds a few more files until all are open */
-
 struct st_opening { /* the arguments and the results of st_log_open */
 	struct st_dir *dir;
 	struct rk_str topic;

@@ -1,10 +1,9 @@
 /* resume.c - counts the bytes that a start would read, and decides when resume points are taken. See resume.h. */
 #include "storage/log/log_in.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 
 enum {
-	AT_ONCE = 4,          /* rounds that are started only for their points */
-	LOOK_AT_ONCE = 64,    /* logs that one call examines for that */
 	ENTRY_COST = 256,     /* a line of the recovery points takes as much CPU time as this many bytes of points */
 	COST_MAX = 4 << 20,   /* the limit grows in proportion if one save costs more */
 	FAR_DIVISOR = 48,     /* a log with more than this share of the limit gets a point after each timed checkpoint */
@@ -234,8 +233,8 @@ next_lagger(struct st_resume_dir *r)
 static void
 ask_largest(struct st_resume_dir *r, uint64_t wanted)
 {
-	for (int64_t i = rk_min(r->laggers, LOOK_AT_ONCE); i > 0; i--) {
-		if (r->laggers == 0 || r->rounds >= AT_ONCE || r->ready + r->taken >= wanted)
+	for (int64_t i = rk_limit_clamp(RESUME_CANDIDATES, r->laggers); i > 0; i--) {
+		if (r->laggers == 0 || rk_limit_reached(RESUME_SYNCS, r->rounds) || r->ready + r->taken >= wanted)
 			return;
 		struct st_resume_log *x = next_lagger(r);
 		if (!x->asked && x->lag >= r->lag / r->laggers / 2) {
@@ -250,7 +249,7 @@ ask_far_behind(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
 
-	while (r->rounds < AT_ONCE && (r->unexamined = (uint32_t)rk_min(r->unexamined, r->laggers)) > 0) {
+	while (!rk_limit_reached(RESUME_SYNCS, r->rounds) && (r->unexamined = (uint32_t)rk_min(r->unexamined, r->laggers)) > 0) {
 		struct st_resume_log *x = next_lagger(r);
 		r->unexamined--;
 		if (!x->asked && x->lag > limit_of(d) / FAR_DIVISOR && !x->log->rules->cached) {

@@ -201,7 +201,7 @@ check_up_to_recovery_point(struct st_log *l, struct st_segment *s)
 	enum rk_err err = RK_OK;
 
 	st_scan_begin(&scan, s, last->pos + last->len, last->end, true);
-	scan.width = READ_BYTES; /* the recovery point is usually near */
+	scan.width = (uint32_t)rk_min(scan.width, READ_BYTES); /* the recovery point is usually near */
 	scan.order.end = s == st_log_active(l) ? l->entry->recovery : s[1].base;
 	while (err == RK_OK && scan.next < l->entry->recovery)
 		err = st_scan_next(&scan);

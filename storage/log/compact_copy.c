@@ -10,10 +10,11 @@
  * have compressed better. If it or its segment would exceed a limit, the round fails with RK_RECORD_LIST_TOO_LARGE.
  * Keeping the old batch instead would let its obsolete records outlive their tombstones. */
 #include "storage/log/compact_in.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "protocol/recompress.h"
 
-enum { WINDOW = 1 << 20, OUT = 1 << 20, INFLATED_MAX = 128 << 20, GROWTH_FREE = 1024, GROWTH_MAX = 16 << 20 };
+enum { INFLATED_MAX = 128 << 20, GROWTH_FREE = 1024, GROWTH_MAX = 16 << 20 };
 enum { GROUP_ABORTED_BYTES = 4 << 20 };
 
 static bool
@@ -56,7 +57,8 @@ fill(struct st_compact *c, uint32_t need)
 
 	if (c->window.len > 0 && c->pos >= c->window_pos && skip + (uint64_t)need <= c->window.len)
 		return RK_OK;
-	uint32_t n = (uint32_t)rk_min(rk_max(need, WINDOW), c->from_size - c->pos);
+	uint32_t n = (uint32_t)rk_min(rk_max(need, rk_limit_clamp(CLEANER_READ_BYTES, c->from_size - c->pos)),
+	    c->from_size - c->pos);
 	c->window.len = 0;
 	if (need > n)
 		return RK_CORRUPT_MESSAGE;
@@ -133,7 +135,7 @@ records(struct st_compact *c, const uint8_t *batch, uint32_t len, struct kp_reco
 		enum rk_err err = kp_inflate_all(codec, plain.at, (size_t)plain.len, INFLATED_MAX, &c->arena, &plain);
 		if (err != RK_OK)
 			return err;
-		if (plain.len > WINDOW) /* its compressed size says too little about the work */
+		if (rk_limit_exceeded(CLEANER_READ_BYTES, plain.len)) /* its compressed size says too little about the work */
 			c->budget -= rk_min(c->budget, (uint64_t)plain.len);
 	}
 	kp_records_start(it, batch, codec == KP_NONE ? NULL : (const uint8_t *)plain.at, (size_t)plain.len);
@@ -167,7 +169,7 @@ spend(struct st_compact *c, uint32_t len)
 	c->next_offset = kp_batch_last(c->window.at + (c->pos - c->window_pos)) + 1;
 	c->pos += len;
 	c->budget -= rk_min(c->budget, len);
-	return c->budget > 0;
+	return !rk_limit_count(CLEANER_JOB_BYTES, c->budget == 0);
 }
 
 /* Frees the last batch's memory, and tells a lack of memory that may pass from one that will not. */
@@ -293,7 +295,7 @@ put(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	if (!fits || !push(c, &c->out, batch, len))
 		return RK_NO_MEMORY;
 	c->to_bytes += len;
-	return c->out.len >= OUT ? flush(c) : RK_OK;
+	return rk_limit_reached(CLEANER_WRITE_BYTES, c->out.len) ? flush(c) : RK_OK;
 }
 
 static bool

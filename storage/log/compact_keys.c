@@ -1,5 +1,6 @@
 /* compact_keys.c - the table of keys: open addressing, no removal. */
 #include "storage/log/compact_in.h"
+#include "base/logging/rare.h"
 #include "base/mem.h"
 
 enum { LEAST = 64 };
@@ -54,8 +55,10 @@ st_keys_put(struct st_keys *k, struct rk_str key, int64_t offset)
 	struct st_key *s = place(k, key, hash);
 
 	rk_assert(offset >= 0);
-	if (s->offset < 0 && k->count >= k->max)
+	if (s->offset < 0 && k->count >= k->max) {
+		RK_RARE("cleaner: the key map is full");
 		return false;
+	}
 	k->count += s->offset < 0;
 	*s = (struct st_key){ { hash[0], hash[1] }, rk_max(offset, s->offset) };
 	return true;

@@ -3,12 +3,13 @@
  * Indexes and headers lead to one batch, and its records are looked at. That may mean to inflate tens of
  * megabytes, so a search that may not hold up its thread (struct st_search) leaves it to its caller: it says what
  * is to be opened, and begins anew when that is done. */
+#include "base/limits/limit.h"
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
 
 /* A batch that inflates to more than PLAIN_MAX is not opened to find a time in it. A search that may not wait
- * walks over AT_ONCE bytes of records itself, and opens SEGMENTS anew before it lets others go on. */
-enum { BATCH_MAX = 256 << 20, PLAIN_MAX = 64 << 20, AT_ONCE = 64 << 10, SEGMENTS = 32 };
+ * walks over TIME_LOOKUP_BYTES bytes of records itself, and opens SEGMENTS anew before it lets others go on. */
+enum { BATCH_MAX = 256 << 20, PLAIN_MAX = 64 << 20, SEGMENTS = 32 };
 
 /* What the caller hears: an odd batch is not the disk's fault. */
 static enum rk_err
@@ -129,7 +130,7 @@ in_batch(struct st_log *l, struct st_segment *s, uint32_t pos, uint32_t len, int
 	if (err != RK_OK)
 		return err == RK_NOT_FOUND ? RK_KAFKA_STORAGE_ERROR : err;
 	o.file = s->log;
-	if (k != NULL && (len > AT_ONCE || (kp_batch_attr(head) & KP_ATTR_CODEC) != KP_NONE))
+	if (k != NULL && (rk_limit_exceeded(TIME_LOOKUP_BYTES, len) || (kp_batch_attr(head) & KP_ATTR_CODEC) != KP_NONE))
 		return have_opened(k, &o);
 	look_into(&o, false);
 	if (o.err == RK_OK)

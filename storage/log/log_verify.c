@@ -12,11 +12,12 @@
  * checkpoints get their names after a successful sync, and the journal bypasses the page cache. */
 #include "storage/log/log_in.h"
 #include "base/device.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
 
 enum { LANE = 0x766572, LONG_BYTES = 4 << 20 }; /* long jobs share one worker, and short ones do not wait for them */
-enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20, PINNED_MAX = 64 };
+enum { WINDOW_MIN = 64 << 10, WINDOW_MAX = 4 << 20 };
 
 struct range {
 	int64_t segment;
@@ -317,7 +318,7 @@ void
 st_verify_recovered(const struct st_recovery *all, uint32_t count)
 {
 	struct st_verify **of = rk_mem_get(count * sizeof(struct st_verify *));
-	struct comparison pinned[PINNED_MAX];
+	struct comparison pinned[RK_DEFAULT_VERIFIED_FILES];
 	uint32_t n = 0;
 
 	for (uint32_t i = 0; i < count; i++) {
@@ -327,7 +328,7 @@ st_verify_recovered(const struct st_recovery *all, uint32_t count)
 		v->err = plan(all[i].log, v);
 		for (uint32_t k = 0; v->err == RK_OK && k < v->count && (v->err = rk_file_pin(v->part[k].file)) == RK_OK; k++) {
 			pinned[n++] = (struct comparison){.part = &v->part[k], .of = v};
-			if (n == PINNED_MAX) {
+			if (rk_limit_reached(VERIFIED_FILES, n)) {
 				run_comparisons(pinned, n);
 				n = 0;
 			}

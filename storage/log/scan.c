@@ -4,12 +4,12 @@
  * window passes through it in pieces. Without, only headers matter: batches larger than the window
  * are stepped over. */
 #include "storage/log/segment.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "protocol/old_message.h"
 
 enum {
-	WINDOW = 1 << 20,
 	HEADERS = 1 << 16,
 	LEAST = KP_BATCH_HEAD - KP_BATCH_LOG_OVERHEAD,
 	CRC_AT = 17,
@@ -32,7 +32,7 @@ st_scan_begin(struct st_scan *s, struct st_segment *g, uint32_t pos, int64_t nex
 	    .check = check,
 	    .next = rk_max(next, g->base),
 	    .base = g->base,
-	    .width = check ? WINDOW : HEADERS};
+	    .width = check ? (uint32_t)rk_limit(RECOVERY_WINDOW_BYTES) : HEADERS};
 	s->order = (struct st_order){.next = s->next, .end = INT64_MAX, .epoch = -1, .end_epoch = -1, .cautious = check};
 	s->window = rk_mem_grow(NULL, width(s));
 }
@@ -89,6 +89,7 @@ crc_in_pieces(struct st_scan *s, const uint8_t *h, uint32_t len, uint32_t *crc)
 	uint32_t pos = s->pos + KP_BATCH_HEAD, end = s->pos + len;
 
 	rk_assert(len > width(s) && end <= s->size);
+	rk_limit_count(RECOVERY_WINDOW_BYTES, !s->in_job);
 	*crc = rk_crc32c(0, h + CRC_FROM, KP_BATCH_HEAD - CRC_FROM);
 	while (pos < end) {
 		uint32_t n = (uint32_t)rk_min(width(s), end - pos);

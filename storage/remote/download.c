@@ -1,11 +1,10 @@
 /* download.c - reads and verifies a remote segment's manifest, indexes and batches. */
 #include "base/direct/buffer.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 #include "storage/remote/verify.h"
-
-enum { JOB_BYTES = 1 << 20 }; /* verified by one job, so that other threads do not wait long for the processor */
 
 static void
 get(struct st_remote_op *op, void *to, uint32_t pos, uint32_t len, st_op_step *next)
@@ -194,7 +193,7 @@ static void
 piece_job(struct st_remote_op *op)
 {
 	struct download *d = rk_of(op, struct download, op);
-	uint32_t len = (uint32_t)rk_min(d->unverified, JOB_BYTES);
+	uint32_t len = (uint32_t)rk_limit_clamp(DOWNLOAD_VERIFY_BYTES, d->unverified);
 
 	accept_bytes(d, (uint8_t *)op->request.data + (op->request.count - d->unverified), len);
 	d->unverified -= len;

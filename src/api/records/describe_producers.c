@@ -1,5 +1,6 @@
 /* describe_producers.c - key 61: the idempotent and transactional producers a partition knows
  * (KIP-664). Each replica answers for itself: kafka-transactions find-hanging --broker-id asks followers. */
+#include "base/limits/limit.h"
 #include "protocol/gen/describe_producers.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
@@ -9,8 +10,6 @@
 
 typedef struct kp_describe_producers_res_topics_partitions part_out;
 typedef struct kp_describe_producers_res_topics_partitions_active_producers active;
-
-enum { SLICE_PRODUCERS = 20000 }; /* a topic with more continues in another entry of the response */
 
 struct walk {
 	struct api_steps steps; /* first the cold logs are opened, and then the response is built in slices */
@@ -74,7 +73,7 @@ describe(struct api_call *c, struct walk *w, struct kp_describe_producers_res_to
 
 	o->name = in->name;
 	o->partitions.at = rk_arena_get(&c->arena, (size_t)(n - w->index), sizeof *o->partitions.at);
-	for (; w->index < n && *producers < SLICE_PRODUCERS && !c->arena.over; w->index++) {
+	for (; w->index < n && !rk_limit_reached(DESCRIBED_PRODUCERS, *producers) && !c->arena.over; w->index++) {
 		part_out *part = &o->partitions.at[o->partitions.len++];
 		one(c, may, in->name, in->partition_indexes.at[w->index], part);
 		*producers += part->active_producers.len;
@@ -93,7 +92,7 @@ fill_slice(struct api_slices *s)
 	struct walk *w = s->arg;
 	int64_t producers = 0;
 
-	for (; api_slices_more(s) && producers < SLICE_PRODUCERS; s->next++) {
+	for (; api_slices_more(s) && !rk_limit_reached(DESCRIBED_PRODUCERS, producers); s->next++) {
 		describe(s->call, w, &res->topics.at[res->topics.len++], &producers);
 		s->count = s->next + 1 + q->topics.len - w->topic;
 	}

@@ -1,6 +1,7 @@
 /* early.c - see early.h. The loop checks only what is cheap. The rest of a request is one task (base/compute), which
  * returns after each slice of batches, so that its time is charged and other owners get their turns. */
 #include "src/api/records/early.h"
+#include "base/limits/limit.h"
 #include "src/api/account.h"
 #include "src/api/steps.h"
 #include "src/api/tenant.h"
@@ -10,8 +11,6 @@ enum {
 	LOOP_EFFORT = 64 << 10,  /* for one request */
 	LOOP_NS = 2000000, LOOP_PERIOD_MS = 10, /* for all requests together */
 	SLICE_EFFORT = 4 << 20,
-	BULK_BYTES = 2 << 20,    /* a request with more records is checked by a worker */
-	HUGE_BYTES = 8 << 20,    /* and with more than this, it is written in parts */
 	PART_BYTES = 256 << 10,
 	BATCH_BYTES = 16 << 10,  /* a batch counts as this much at least, because it may create or open a log */
 	GROWTH_MAX = 32 << 20,   /* no further batch is checked once a request has grown by this much */
@@ -63,7 +62,7 @@ conclude_checks(struct api_early *e)
 			core_early_refuse(e->at[i], why);
 		bytes += a != NULL && a->err == RK_OK ? a->len : 0;
 	}
-	for (uint32_t i = 0; i < e->count && bytes > HUGE_BYTES; i++)
+	for (uint32_t i = 0; i < e->count && rk_limit_exceeded(PRODUCE_HUGE_BYTES, bytes); i++)
 		if (e->at[i] != NULL)
 			e->at[i]->write_ahead = true;
 	e->next = 0;
@@ -290,7 +289,7 @@ api_early(struct api_early *e, struct api_call *c, const struct kp_produce_req *
 	for (int32_t i = 0; i < q->topic_data.len; i++)
 		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, e->count++)
 			bytes += q->topic_data.at[i].partition_data.at[k].records.len;
-	needs.bulk = bytes > BULK_BYTES;
+	needs.bulk = rk_limit_exceeded(PRODUCE_BULK_BYTES, bytes);
 	uint32_t n = 0;
 	for (int32_t i = 0; i < q->topic_data.len; i++)
 		for (int32_t k = 0; k < q->topic_data.at[i].partition_data.len; k++, n++) {

@@ -4,6 +4,7 @@
  * that want one come after the others, one after the other, and the call waits while a worker is busy for it. So a
  * request holds one batch in memory at most, and others are served between its partitions. Searches in tiered
  * partitions mostly wait for the store, so several of them run at once. */
+#include "base/limits/limit.h"
 #include "protocol/gen/list_offsets.h"
 #include "src/api/account.h"
 #include "src/api/fold.h"
@@ -32,7 +33,6 @@ enum {
 enum { DEBUGGING_REPLICA = -2 }; /* the replica ID with which followers respond too */
 
 /* So many are searched in one turn, when nothing has to be waited for. */
-enum { AT_ONCE = 64, TIERED_AT_ONCE = 16 };
 enum { LOCAL_MS = 30000 }; /* the least time for local searches, which a quota may pause */
 
 struct timed { /* a partition of which the offset of a time is wanted */
@@ -218,9 +218,9 @@ search_on(struct search *s)
 	struct st_stamp at;
 
 	for (uint32_t n = 0; s->next < s->count; n++) {
-		if (s->running[0] > 0 || s->running[1] == TIERED_AT_ONCE)
+		if (s->running[0] > 0 || rk_limit_reached(REMOTE_OFFSET_LOOKUPS, s->running[1]))
 			return false;
-		if (n == AT_ONCE) {
+		if (rk_limit_reached(OFFSET_LOOKUPS, n)) {
 			rk_timer_set(s->call->shared->timers, &s->timer, rk_now(s->call->shared->env) + 1);
 			return false;
 		}

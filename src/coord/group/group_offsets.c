@@ -12,12 +12,13 @@
 #include "src/config/config.h"
 #include "src/coord/consumer/group_consumer.h"
 #include "src/core/partition/mark.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/coord/group/mirrored.h"
 #include "src/coord/group/rebalance.h"
 #include "src/coord/group/group_problems.h"
 
-enum { OFFSET_COMMIT = 1, VALUE_MAX = 4, ARENA_MAX = 64 << 20, MINUTE_MS = 60000, GONE_AT_ONCE = 1000,
+enum { OFFSET_COMMIT = 1, VALUE_MAX = 4, ARENA_MAX = 64 << 20, MINUTE_MS = 60000,
 	TXN_ABORTABLE = 4, TXN_TELLS_EPOCHS = 6 /* versions of TxnOffsetCommit */ };
 
 struct coord_open { /* a producer's transaction, with what it has committed in this shard; never empty */
@@ -818,7 +819,8 @@ add_gone(const struct coord_group *g, struct rk_arena *a, struct kp_pair *r, boo
 	int32_t n = 0;
 
 	for (size_t i = 0; i < rk_countof(maps); i++)
-		for (const struct coord_offset *o = NULL; n < GONE_AT_ONCE && (o = next(maps[i], o)) != NULL;) {
+		for (const struct coord_offset *o = NULL;
+		    (o = next(maps[i], o)) != NULL && !rk_limit_reached(OFFSET_TOMBSTONES, n);) {
 			if (!coord_offset_gone(o))
 				continue;
 			if (has_successor(&g->offsets, o) || has_successor(&g->undecided, o)) {
@@ -829,7 +831,7 @@ add_gone(const struct coord_group *g, struct rk_arena *a, struct kp_pair *r, boo
 				r[n] = (struct kp_pair){ key_of(g, o->topic, o->partition, a), RK_STR_NULL };
 			n++;
 		}
-	rk_assert(n <= GONE_AT_ONCE);
+	rk_assert(n <= RK_DEFAULT_OFFSET_TOMBSTONES);
 	return n;
 }
 
@@ -845,7 +847,7 @@ coord_offsets_forget_gone(struct coord_group *g)
 	while (err == RK_OK && (n = add_gone(g, NULL, NULL, &waits)) > 0) {
 		rk_arena_init(&a, ARENA_MAX);
 		struct kp_pair *r = rk_arena_get(&a, (size_t)n, sizeof *r);
-		rk_assert(r != NULL && n <= GONE_AT_ONCE);
+		rk_assert(r != NULL && n <= RK_DEFAULT_OFFSET_TOMBSTONES);
 		n = add_gone(g, &a, r, &waits);
 		g->home->all->sweep_effort += COORD_WRITE_EFFORT + n * COORD_TOMBSTONE_EFFORT;
 		err = coord_group_write(g->home, r, n, NULL);

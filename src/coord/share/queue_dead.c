@@ -4,11 +4,12 @@
  * at all. A queue has one batch of letters under way. As in Kafka that is best effort: what cannot be sent is archived
  * all the same, counted and said. Records that are copied are read here, without waiting for the disk, and opened on a
  * worker. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/coord/share/queue_in.h"
 #include "storage/log/walk.h"
 
-enum { RECORDS_MAX = 2048, BYTES_MAX = 1 << 20 }; /* of one batch of letters, and of what is read for it */
+enum { RECORDS_MAX = 2048 }; /* of one batch of letters, and of what is read for it */
 enum { PLAIN_MAX = 64 << 20, ARENA_MAX = 512 << 20, LANE = 0x646c71 };
 enum { HEADERS = 6, RECORD_BYTES = 32, HEADER_BYTES = 6 }; /* what lengths and the like take at most */
 
@@ -113,7 +114,7 @@ put(struct coord_letter *l, struct kp_build *b, const struct coord_share_run *of
 		r = NULL;
 		copy = 0;
 	}
-	if (b->count > 0 && (int64_t)b->len + bytes + copy > rk_min(l->most, BYTES_MAX))
+	if (b->count > 0 && (int64_t)b->len + bytes + copy > rk_min(l->most, rk_limit(DEAD_LETTER_BYTES)))
 		return false;
 	kp_build_add_with(b, l->wall_ms, r == NULL ? RK_STR_NULL : r->key, r == NULL ? RK_STR_NULL : r->value, header,
 	    HEADERS);
@@ -250,7 +251,7 @@ gather(struct coord_letter *l, struct st_log *log)
 	struct st_walk w;
 
 	st_walk_begin(&w, log, l->queue->at->high, coord_queue_patient(l->queue));
-	for (int32_t i = 0; i < l->ranges && err == RK_OK && bytes < BYTES_MAX;) {
+	for (int32_t i = 0; i < l->ranges && err == RK_OK && !rk_limit_reached(DEAD_LETTER_BYTES, bytes);) {
 		at = rk_max(at, l->range[i].first);
 		if (at > l->range[i].last) {
 			i++;
@@ -270,7 +271,7 @@ gather(struct coord_letter *l, struct st_log *log)
 	coord_queue_walked(l->queue, bytes > 0 ? RK_OK : err);
 	if (err == RK_NOT_AT_HAND && bytes == 0)
 		return false;
-	if (err == RK_NOT_AT_HAND || bytes >= BYTES_MAX)
+	if (err == RK_NOT_AT_HAND || rk_limit_reached(DEAD_LETTER_BYTES, bytes))
 		end_before(l, at);
 	return true;
 }

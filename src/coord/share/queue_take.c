@@ -5,10 +5,10 @@
  *
  * Records that came back too often may be poison. From half the limit on they travel without others, fewer with each
  * delivery, and the last time alone: so a bad one takes few good ones with it. */
+#include "base/limits/limit.h"
 #include "src/coord/share/queue_in.h"
 #include "storage/log/walk.h"
 
-enum { BATCHES_MAX = 8192 };  /* that one pick looks at */
 enum { ABORTS_AHEAD = 4096 }; /* offsets */
 enum { FEW_RUNS = 16 };
 enum { MISSES_MAX = 20, COLD_MS = 100, ARENA_MAX = 256 << 20 };
@@ -289,7 +289,7 @@ coord_seat_pick(struct coord_seat *s, struct coord_pick *k)
 	k->count = k->ranges = 0;
 	rk_arena_init(&p.aborts.arena, ARENA_MAX);
 	st_walk_begin(&p.walk, q->at->log, rk_max(limit_of(q, &p.conf), 0), coord_queue_patient(q));
-	for (uint32_t n = 0; err == RK_OK && !p.full && n < BATCHES_MAX; n++)
+	for (uint32_t n = 0; err == RK_OK && !p.full && !rk_limit_reached(SHARE_FETCH_BATCHES, n); n++)
 		err = step(&p);
 	st_walk_end(&p.walk, p.next);
 	rk_arena_free(&p.aborts.arena);

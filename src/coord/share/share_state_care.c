@@ -2,12 +2,13 @@
  * cuts off the log below the oldest snapshot that counts, and forgets the keys of topics that are gone.
  *
  * A shard with nothing of that to do has no timer. */
+#include "base/limits/limit.h"
 #include "src/coord/share/share_state_in.h"
 
-enum { BATCH_RECORDS = 200, BATCH_BYTES = 128 << 10, AGAIN_MS = 1000, SWEEP_BATCHES = 10 };
+enum { BATCH_BYTES = 128 << 10, AGAIN_MS = 1000, SWEEP_BATCHES = 10 };
 
 struct batch {
-	struct kp_pair record[BATCH_RECORDS];
+	struct kp_pair record[RK_DEFAULT_SHARE_SNAPSHOT_RECORDS];
 	int32_t count;
 	size_t bytes;
 	struct rk_arena arena;
@@ -19,8 +20,9 @@ add(struct batch *b, struct kp_pair r)
 {
 	size_t bytes = (size_t)rk_max(r.key.len, 0) + (size_t)rk_max(r.value.len, 0);
 
-	rk_assert(b->count <= BATCH_RECORDS);
-	if (b->arena.over || b->count == BATCH_RECORDS || (b->count > 0 && b->bytes + bytes > BATCH_BYTES))
+	rk_assert(b->count <= RK_DEFAULT_SHARE_SNAPSHOT_RECORDS);
+	if (b->arena.over || rk_limit_reached(SHARE_SNAPSHOT_RECORDS, b->count)
+	    || (b->count > 0 && b->bytes + bytes > BATCH_BYTES))
 		return false;
 	rk_assert(r.key.len > 0);
 	b->record[b->count++] = r;

@@ -11,6 +11,7 @@
  *
  * Copying goes in small steps between the other events, with the next step's pages asked for ahead. */
 #include "src/core/inside.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
@@ -18,7 +19,7 @@
 #include "src/core/dirs/promised.h"
 #include "storage/dir/pledge.h"
 
-enum { STEP = 512 << 10, SYNC_EVERY = 32 << 20, AHEAD = 64 << 20, LAST = 1 << 20, AGAIN_MS = 1000 };
+enum { AGAIN_MS = 1000 };
 
 struct core_move {
 	struct rk_list in;        /* in core->moves */
@@ -259,15 +260,16 @@ copy(struct core_move *m, struct st_log *from, int64_t *copied)
 		return RK_OK;
 	rk_arena_init(&a, 0);
 	a.limit = (size_t)INT32_MAX;
-	enum rk_err err = st_log_load(from, at, end, STEP, &a, &batches);
+	enum rk_err err = st_log_load(from, at, end, (uint32_t)rk_limit(MOVE_STEP_BYTES), &a, &batches);
 	if (err == RK_OK && batches.len > 0)
 		err = take_in(m, from, batches);
 	else if (err == RK_OK) /* compaction left nothing up to the end */
 		err = st_log_leap(m->log, end);
+	rk_limit_count(MOVE_STEP_BYTES, err == RK_OK && st_log_end(m->log) < end);
 	*copied = rk_max(batches.len, 1);
 	rk_arena_free(&a);
 	if (err == RK_OK)
-		st_log_soon(from, st_log_end(m->log), 2 * STEP);
+		st_log_soon(from, st_log_end(m->log), 2 * RK_DEFAULT_MOVE_STEP_BYTES);
 	return err;
 }
 
@@ -341,7 +343,8 @@ finish(struct core_move *m, struct st_log *old)
 	}
 	if (p->told != m->dir && p->told != CORE_DIR_UNTOLD)
 		return RK_OK; /* core_told looks again */
-	if (st_log_bytes_between(m->log, st_log_stable(m->log), st_log_end(m->log)) > LAST) {
+	if (rk_limit_exceeded(MOVE_FINAL_SYNC_BYTES,
+	    st_log_bytes_between(m->log, st_log_stable(m->log), st_log_end(m->log)))) {
 		st_log_sync(m->log);
 		return RK_OK;
 	}
@@ -378,7 +381,7 @@ step(struct core *c, struct core_move *m)
 	enum rk_err err = core_open(p, &from);
 	if (err == RK_OK && from != NULL)
 		err = ready(m, from);
-	if (err == RK_OK && from != NULL && m->since_sync >= AHEAD) {
+	if (err == RK_OK && from != NULL && rk_limit_reached(MOVE_SYNC_BYTES, m->since_sync / 2)) {
 		if (st_log_stable(m->log) < st_log_end(m->log))
 			return false; /* the disk is behind: its answer wakes us */
 		m->since_sync = 0;
@@ -394,7 +397,7 @@ step(struct core *c, struct core_move *m)
 		return true;
 	}
 	m->since_sync += copied;
-	if (err == RK_OK && copied > 0 && m->since_sync % SYNC_EVERY < copied)
+	if (err == RK_OK && copied > 0 && m->since_sync % rk_limit(MOVE_SYNC_BYTES) < copied)
 		st_log_sync(m->log);
 	if (err == RK_OK && rate < INT64_MAX) {
 		c->moves_rest_ms = rk_max(c->moves_rest_ms, now) + copied * 1000 / rate;

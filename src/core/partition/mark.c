@@ -3,6 +3,7 @@
  * A marker is a batch of one record, as Kafka writes it: attributes 0x30, no sequence, key (i16 version 0, i16 type:
  * 0 abort, 1 commit), value (i16 version 0, i32 coordinator epoch). */
 #include "src/core/partition/mark.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "protocol/gen/write_txn_markers.h"
@@ -13,7 +14,7 @@
 #include "src/core/replication/mirror.h"
 #include "storage/dir/charge.h"
 
-enum { KEY_BYTES = 4, VALUE_BYTES = 6, GUARDS_MAX = 4096, VERSION_2 = 2, MARKED_MAX = 4096, BUCKETS = 64 };
+enum { KEY_BYTES = 4, VALUE_BYTES = 6, GUARDS_MAX = 4096, VERSION_2 = 2, BUCKETS = 64 };
 
 typedef struct kp_write_txn_markers_req_markers marker_in;
 typedef struct kp_write_txn_markers_res_markers marker_out;
@@ -227,7 +228,7 @@ note(struct core_partition *p, const marker_in *in, int64_t need)
 	rk_assert(p->leads && need > p->high);
 	if (p->marked == NULL)
 		p->marked = rk_new(struct core_marked);
-	else if (p->marked->count >= MARKED_MAX)
+	else if (rk_limit_reached(PENDING_MARKERS, p->marked->count))
 		return;
 	struct core_marked *k = p->marked;
 	*(struct marked *)rk_mem_room((void **)&k->at, k->count, &k->cap, sizeof *k->at) = (struct marked){
@@ -235,7 +236,7 @@ note(struct core_partition *p, const marker_in *in, int64_t need)
 		.epoch = in->producer_epoch, .commit = in->transaction_result };
 	rk_assert(k->count == 0 || k->at[k->count - 1].need < need);
 	add_to_bucket(k, k->count++);
-	rk_assert(k->count <= MARKED_MAX);
+	rk_assert(k->count <= RK_DEFAULT_PENDING_MARKERS);
 }
 
 /* Appends one marker to one partition. RK_OK and *need past the high watermark: it is not committed yet. */

@@ -3,6 +3,7 @@
  * The high watermark of a partition that this node leads alone is the stable end of its log
  * (write.caching=false), or the log's end (write.caching=true); with other replicas see replica.h. offsets.c assigns
  * it. A log that is opened anew begins with what is on the disk, which is stable. */
+#include "base/limits/limit.h"
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/feed.h"
@@ -134,10 +135,10 @@ open_found(struct core_partition *p)
 void
 core_open_together(struct core_partition **all, uint32_t count)
 {
-	struct st_opening opening[ST_OPEN_AT_ONCE] = {0};
+	struct st_opening opening[RK_DEFAULT_RECOVERED_LOGS] = {0};
 	uint32_t writable = 0;
 
-	rk_assert(count <= ST_OPEN_AT_ONCE);
+	rk_assert(count <= RK_DEFAULT_RECOVERED_LOGS);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct core_partition *p = all[i];
 		const struct core *c = core_of(p);

@@ -1,21 +1,22 @@
 /* epoch_jump.c - see epoch_jump.h. */
 #include "src/core/replication/epoch_jump.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/core/inside.h"
 #include "src/core/partition/mark.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
 
-enum { SLICE_MS = 10, SLICE_PARTITIONS = 1000, RETRY_MS = 200, MARKERS_MAX = 1024, MARKER_BYTES = 128 };
+enum { SLICE_MS = 10, RETRY_MS = 200, MARKER_BYTES = 128 };
 
-/* Builds abort markers for up to MARKERS_MAX open transactions, end to end. */
+/* Builds abort markers for up to EPOCH_JUMP_MARKERS open transactions, end to end. */
 static uint32_t
 build_markers(const struct st_producers *all, int64_t wall_ms, uint8_t *to, struct rk_arena *a)
 {
 	const struct st_producer *s = NULL;
 	uint32_t len = 0;
 
-	for (uint32_t count = 0; count < MARKERS_MAX && (s = st_producers_walk(all, s)) != NULL;) {
+	for (uint32_t count = 0; !rk_limit_reached(EPOCH_JUMP_MARKERS, count) && (s = st_producers_walk(all, s)) != NULL;) {
 		if (s->txn_first < 0)
 			continue;
 		struct rk_str marker = core_marker_batch(s->id, s->epoch, rk_max(s->coordinator_epoch, 0), false, wall_ms, a);
@@ -37,7 +38,7 @@ abort_some(struct core_partition *p, int32_t epoch, const char *which)
 	struct rk_arena a;
 
 	rk_arena_init(&a, SIZE_MAX);
-	uint8_t *markers = rk_arena_raw(&a, MARKERS_MAX * MARKER_BYTES);
+	uint8_t *markers = rk_arena_raw(&a, RK_DEFAULT_EPOCH_JUMP_MARKERS * MARKER_BYTES);
 	uint32_t len = markers == NULL ? 0 : build_markers(st_log_producers(p->log), rk_wall(c->env), markers, &a);
 	enum rk_err err = len == 0 ? RK_NO_MEMORY : st_log_append(p->log, markers, len, epoch, rk_now(c->env), &done);
 	rk_arena_free(&a);
@@ -104,7 +105,7 @@ prepare_some(struct rk_timer *timer, int64_t now_ms)
 
 	if (c->stopping)
 		return;
-	for (uint32_t n = 0; n < SLICE_PARTITIONS && !rk_list_empty(&c->jumps); n++) {
+	for (uint32_t n = 0; !rk_list_empty(&c->jumps) && !rk_limit_reached(EPOCH_JUMP_PARTITIONS, n); n++) {
 		struct core_partition *p = rk_of(c->jumps.next, struct core_partition, jump);
 		bool done = p->broken || (core_check_leader(p, -1) == RK_OK && core_jump_prepare(p) == RK_OK);
 		rk_list_del(&p->jump);

@@ -1,4 +1,5 @@
 /* source.c - one leader's session as its follower keeps it: what is named, what is forgotten, what comes next. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
@@ -341,12 +342,11 @@ core_source_fetched(struct core_source *s, enum rk_err err, const struct kp_fetc
 }
 
 /* --- where the leader's logs begin and end */
-enum { LISTED_MAX = 10000 }; /* with their topics, these are within a leader's limit of entries */
 
 void
 core_source_list(struct core_source *s, struct rk_arena *a, struct kp_list_offsets_req *q)
 {
-	uint32_t n = (uint32_t)rk_min(rk_list_count(&s->asking), LISTED_MAX);
+	uint32_t n = (uint32_t)rk_limit_clamp(FOLLOWER_OFFSET_QUERIES, rk_list_count(&s->asking));
 	struct kp_list_offsets_req_topics_partitions *o = rk_arena_get(a, (size_t)n + 1, sizeof *o);
 
 	rk_assert(!s->busy && n > 0);

@@ -9,9 +9,10 @@
  * markers the cleaner removes before they are copied. */
 #include "src/core/inside.h"
 #include "src/core/dirs/promised.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 
-enum { SLICE_BYTES = 4 << 20, KEY_BYTES = 24, LOOKS = 64, LOOKS_MS = 1 };
+enum { KEY_BYTES = 24, LOOKS_MS = 1 };
 
 static void next_step(struct core *);
 
@@ -26,7 +27,7 @@ rules_of(const struct core_partition *p, struct st_compact_rules *r)
 	    .delete_retention_ms = core_conf(p)->delete_retention_ms,
 	    .table_bytes = (uint64_t)rk_max(conf->log_cleaner_dedupe_buffer_size, KEY_BYTES),
 	    .table_full = conf->log_cleaner_io_buffer_load_factor,
-	    .slice_bytes = SLICE_BYTES,
+	    .slice_bytes = (uint32_t)rk_limit(CLEANER_JOB_BYTES),
 	    .high = p->high,
 	};
 }
@@ -92,7 +93,7 @@ static bool
 sweep(struct core *c)
 {
 	struct core_cleaner *k = &c->cleaner;
-	uint32_t seen = 0, todo = LOOKS;
+	uint32_t seen = 0, examined = 0;
 
 	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; t->rules.compact && i < t->partitions; i++) {
@@ -103,7 +104,7 @@ sweep(struct core *c)
 				continue;
 			k->any = true;
 			consider(k, t->partition[i]);
-			if (--todo == 0)
+			if (rk_limit_reached(CLEANER_CANDIDATES, ++examined))
 				return false;
 		}
 	return true;

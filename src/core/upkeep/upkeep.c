@@ -1,12 +1,13 @@
 /* upkeep.c - what is done now and then: checkpoints, retention, the expiration of producers, deleted folders,
  * flush.ms. Each has a timer that runs only while there is something for it to do. */
+#include "base/limits/limit.h"
 #include "src/core/inside.h"
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
 
-enum { CLEAN_STEP = 256, CLEAN_STEP_MS = 50, CLEAN_STEP_NS = 10000000, ALL_MS = 60000 };
+enum { CLEAN_STEP_MS = 50, CLEAN_STEP_NS = 10000000, ALL_MS = 60000 };
 
 static void
 complain(struct core *c, uint32_t dir, enum rk_err err)
@@ -121,7 +122,7 @@ visit_some(struct core *c, uint32_t *done, uint32_t most, void (*visit)(struct c
 				continue;
 			if (todo == most)
 				until_ns = rk_now_ns(c->env) + CLEAN_STEP_NS;
-			else if (todo == 0 || rk_now_ns(c->env) > until_ns)
+			else if (rk_limit_count(RETENTION_PARTITIONS, todo == 0) || rk_now_ns(c->env) > until_ns)
 				return now_ms + CLEAN_STEP_MS;
 			todo--;
 			visit(c, p);
@@ -150,7 +151,8 @@ static void
 fire_clean(struct rk_timer *timer, int64_t now_ms)
 {
 	struct core *c = rk_of(timer, struct core, clean_timer);
-	int64_t at = visit_some(c, &c->cleaned, CLEAN_STEP, clean_one, now_ms, c->conf->log_retention_check_interval_ms);
+	int64_t at = visit_some(c, &c->cleaned, (uint32_t)rk_limit(RETENTION_PARTITIONS), clean_one, now_ms,
+	    c->conf->log_retention_check_interval_ms);
 
 	if (at != INT64_MAX)
 		rk_timer_set(c->timers, timer, at);

@@ -1,6 +1,7 @@
 /* offsets.c - commits the source's group offsets in this cluster, where they differ.
  *
  * The requests are marked as the mirror's, and the group coordinator has the last word (src/coord/group/mirrored.h). */
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "protocol/gen/alter_share_group_offsets.h"
 #include "protocol/gen/offset_commit.h"
@@ -8,7 +9,7 @@
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
-enum { COMMIT_BYTES_MAX = 256 << 10, RECORD_BYTES = 100 }; /* a commit must fit in one record batch */
+enum { RECORD_BYTES = 100 };
 
 static int32_t
 coordinator_of(struct sync_round *r, struct sync_group *g)
@@ -182,7 +183,7 @@ commit_group(struct sync_round *r, struct sync_group *g)
 		g->commits += request == NULL;
 		request = (g->share ? add_share_commit : add_commit)(r, g, request, o, c);
 		bytes += RECORD_BYTES + g->name.len + t->name.len + c.metadata.len;
-		if (bytes >= COMMIT_BYTES_MAX) {
+		if (rk_limit_reached(MIRROR_COMMIT_BYTES, bytes)) {
 			request = NULL;
 			bytes = 0;
 		}

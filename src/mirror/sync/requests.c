@@ -2,6 +2,7 @@
  *
  * Each peer has a queue and a window of pipelined requests. Nothing is retried: after a failure the peer is left out
  * for the rest of the round, so that it costs one timeout at most. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/mirror/sync/round.h"
 
@@ -166,7 +167,8 @@ mirror_sync_batch(struct sync_round *r, enum sync_side side, int32_t broker, con
 {
 	struct peer *p = peer_of(r->mirror, side, broker);
 
-	if (p->batch == NULL || p->batch->api != api || p->batch->items + items > limit) {
+	if (p->batch == NULL || p->batch->api != api || p->batch->items + items > limit
+	    || rk_limit_exceeded(MIRROR_REQUEST_ITEMS, p->batch->items + items)) {
 		const struct kp_desc *desc = kp_api(api->key)->req;
 		p->batch = enqueue(r, p, api, mirror_sync_alloc(r, kp_desc_size(desc)), NULL);
 		kp_defaults(desc, p->batch->body);

@@ -4,6 +4,7 @@
  * The core keeps what is to be told (core_misplaced); here it goes to the controller, many at a time, one request after
  * the other, again when it failed, and once more when no record of it has come for a while. A directory that
  * fails is in the next heartbeat, which goes at once. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/gen/assign_replicas_to_dirs.h"
@@ -13,7 +14,7 @@
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 
-enum { MOST = 2250, FIRST_PAUSE_MS = 100, LAST_PAUSE_MS = 10000, ASK_MS = 30000, FORGOTTEN_MS = 5000 };
+enum { FIRST_PAUSE_MS = 100, LAST_PAUSE_MS = 10000, ASK_MS = 30000, FORGOTTEN_MS = 5000 };
 
 typedef struct kp_assign_replicas_to_dirs_req_directories dir_in;
 typedef struct kp_assign_replicas_to_dirs_req_directories_topics topic_in;
@@ -86,9 +87,9 @@ ask(struct node_dirs *d)
 	uint32_t count = 0;
 
 	rk_arena_reset(&d->words);
-	struct told *at = rk_arena_get(&d->words, MOST, sizeof *at);
+	struct told *at = rk_arena_get(&d->words, RK_DEFAULT_DIRECTORY_ASSIGNMENTS, sizeof *at);
 	rk_assert(at != NULL);
-	while (count < MOST && (p = core_misplaced_take(n->core, &dir)) != NULL)
+	while (!rk_limit_reached(DIRECTORY_ASSIGNMENTS, count) && (p = core_misplaced_take(n->core, &dir)) != NULL)
 		at[count++] = (struct told){ .dir = dir, .topic = p->topic->id, .index = p->index };
 	qsort(at, count, sizeof *at, in_order);
 	kp_defaults(&kp_assign_replicas_to_dirs_req_d, &d->req);

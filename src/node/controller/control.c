@@ -4,6 +4,7 @@
  * batch for the log. Nothing is planned while a batch is under way: readers keep seeing the image as of
  * the last commit, and a lost leadership only has to abort the transaction. The answer leaves when the
  * quorum has the batch on stable storage and this node has taken it in. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "protocol/gen/keys.h"
@@ -13,7 +14,6 @@
 
 enum {
 	BATCH_BYTES = 4 << 20, /* no further request past it: Raft takes batches of 8 MiB */
-	BATCH_RECORDS = 500,   /* nor past this: a batch is planned in one turn of the loop, and applied in one */
 	GROW_BYTES = 8 << 20,
 	SHRINK_BYTES = 1 << 20
 };
@@ -162,7 +162,8 @@ node_control_run(struct node *n)
 	c->plan.cluster_id = n->cluster_id;
 	c->plan.sessions = node_sessions_of(n);
 	c->plan.quorum = node_quorum_meta(n);
-	while (!rk_list_empty(&c->waiting) && c->plan.bytes < BATCH_BYTES && c->plan.count < BATCH_RECORDS) {
+	while (!rk_list_empty(&c->waiting) && c->plan.bytes < BATCH_BYTES
+	    && !rk_limit_reached(CONTROLLER_BATCH_RECORDS, c->plan.count)) {
 		struct node_errand *e = rk_of(c->waiting.next, struct node_errand, link);
 		rk_list_del(&e->link);
 		int64_t resume_ms = e->resume_ms == NULL ? 0 : e->resume_ms(e);

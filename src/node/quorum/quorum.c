@@ -9,6 +9,7 @@
  * Nobody is called from between two steps of raft: what its orders bring about (answers that leave, records that are
  * applied, a leadership that is lost) comes after the last one. */
 #include "base/device.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -16,7 +17,7 @@
 #include "src/node/quorum/quorum_in.h"
 #include "src/node/quorum/voters.h"
 
-enum { READ_BYTES = 1 << 20, STEPS_MAX = 1000, LANE = 1, HAND_OVER_MS = 1000 };
+enum { STEPS_MAX = 1000, LANE = 1, HAND_OVER_MS = 1000 };
 
 bool
 node_quorum_leads(const struct node *n)
@@ -121,7 +122,7 @@ apply_some(struct node *n, int64_t high)
 	struct rk_str got;
 
 	rk_arena_init(&a, SIZE_MAX);
-	enum rk_err err = st_mlog_read(q->log, q->applied, high, READ_BYTES, &a, &got);
+	enum rk_err err = st_mlog_read(q->log, q->applied, high, (uint32_t)rk_limit(METADATA_APPLY_BYTES), &a, &got);
 	if (err == RK_OK && got.len > 0)
 		err = meta_apply(n->image, (const uint8_t *)got.at, (uint32_t)got.len, n->quorum_listener->on_record, n);
 	if (err == RK_OK && got.len > 0) {
@@ -130,6 +131,7 @@ apply_some(struct node *n, int64_t high)
 		meta_view_begin(n->image, &v);
 		q->applied = meta_applied(&v, &epoch);
 		meta_view_end(&v);
+		rk_limit_count(METADATA_APPLY_BYTES, q->applied < high);
 		for (int32_t at = 0; at < got.len; at += (int32_t)kp_batch_bytes(got.at + at))
 			q->applied_ms = kp_batch_max_ms(got.at + at);
 	}

@@ -1,4 +1,5 @@
 /* ledger.c - the node's ledger of client state (base/state/ledger.h): its total, and the tenants that own the state. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/access/usage/series.h"
 #include "src/coord/consumer/regex.h"
@@ -12,7 +13,7 @@
 #include "src/tier/tier.h"
 #include "storage/dir/charge.h"
 
-enum { CHARGES_PER_TURN = 2000, FIRST_WARNING_MS = 60000, WARNING_INTERVAL_MS = 600000 };
+enum { FIRST_WARNING_MS = 60000, WARNING_INTERVAL_MS = 600000 };
 
 struct node_ledger {
 	struct rk_ledger ledger;
@@ -67,7 +68,7 @@ assign_some(struct rk_timer *timer, int64_t now_ms)
 {
 	struct node_ledger *l = rk_of(timer, struct node_ledger, assign);
 
-	if (rk_ledger_assign(&l->ledger, CHARGES_PER_TURN))
+	if (rk_limit_count(LEDGER_CHARGES, rk_ledger_assign(&l->ledger, (uint32_t)rk_limit(LEDGER_CHARGES))))
 		rk_timer_set(&l->node->timers, timer, now_ms + 1);
 }
 

@@ -9,9 +9,6 @@
 
 struct rk_sheet;
 
-/* Requests of one connection that may be under way at once, and the bytes of them past which no further one
- * is read: only writes go ahead of an answer (serve.c), so that one sync serves several of them. */
-enum { NODE_CALLS_MAX = 64, NODE_AHEAD_BYTES = 4 << 20 };
 enum { NODE_CALL_BYTES = 5 << 10 }; /* charged to the memory budget for a call and its arena's first block */
 
 struct node_conn {

@@ -6,6 +6,7 @@
  * holds back what is behind it until then. A request that is not Produce waits until the ones
  * before it are answered. Requests to the share coordinator, which are decided at once, go ahead as Produce does.
  * Memory per connection: the frames it sent, their arenas, nothing else. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/keys.h"
@@ -614,7 +615,8 @@ node_serve_read_on(struct node_conn *c)
 		if (c->closing || c->held != NULL)
 			return;
 	}
-	if (c->count == 0 || (c->count < NODE_CALLS_MAX && c->bytes < NODE_AHEAD_BYTES && !rk_list_empty(&c->calls)
+	if (c->count == 0 || (!rk_limit_reached(PIPELINE_REQUESTS, c->count)
+	    && !rk_limit_reached(PIPELINE_BYTES, c->bytes) && !rk_list_empty(&c->calls)
 	    && only_writes(c) && (c->conn->exempt || !rk_budget_full(&c->node->env->budget)))) {
 		c->reading = true;
 		rk_conn_resume(c->conn);

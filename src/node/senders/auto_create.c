@@ -10,6 +10,7 @@
  * In each mode, a topic is in at most one request. The modes are independent, so a client's error never blocks the
  * broker. Topics in flight are limited, and the oldest cached errors make room for new ones. A tenant has a share of
  * each mode's topics, in which its cached errors count too. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/set.h"
 #include "base/state/ledger.h"
@@ -27,7 +28,7 @@
 #include "storage/remote/segment.h"
 
 enum mode { AS_BROKER, AS_CLIENT, MODES };
-enum { REQUEST_TOPICS_MAX = 1000, ERRORS_MAX = 10000, ERROR_BYTES_MAX = 500, NAME_BYTES_MAX = 249 };
+enum { ERRORS_MAX = 10000, ERROR_BYTES_MAX = 500, NAME_BYTES_MAX = 249 };
 enum { TIMEOUT_MS = 30000, ARENA_MAX = 64 << 20, MIN_VERSION = 2, MAX_VERSION = 7 };
 static const int32_t in_flight_max[MODES] = { [AS_BROKER] = 1000, [AS_CLIENT] = 10000 };
 static const enum rk_state_kind kinds[MODES] = { RK_STATE_AUTO_TOPICS, RK_STATE_STREAMS_TOPICS };
@@ -329,7 +330,7 @@ node_auto_create_as_client(struct api_call *call, struct kp_create_topics_req *q
 
 	rk_assert(q->topics.len > 0 && error_ttl_ms >= 0);
 	expire_errors(n);
-	for (int32_t i = 0; i < q->topics.len && kept < REQUEST_TOPICS_MAX; i++)
+	for (int32_t i = 0; i < q->topics.len && !rk_limit_reached(AUTO_CREATED_TOPICS, kept); i++)
 		if (find_topic(n, AS_CLIENT, q->topics.at[i].name) == NULL && has_room(n, AS_CLIENT, q->topics.at[i].name, kept))
 			q->topics.at[kept++] = q->topics.at[i];
 	q->topics.len = kept;

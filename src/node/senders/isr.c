@@ -1,5 +1,6 @@
 /* isr.c - what this broker's leaders wish of the controller: AlterPartition, all wishes in one request, one at a
  * time (src/core/replication/replica.h). */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/gen/alter_partition.h"
@@ -11,7 +12,7 @@
 #include "src/node/quorum/quorum.h"
 #include "src/node/senders/senders.h"
 
-enum { ARENA_MAX = 64 << 20, WISHES_MAX = 10000, AGAIN_MS = 100, EPOCHS_LEVEL = 10, TIMEOUT_MS = 30000 };
+enum { ARENA_MAX = 64 << 20, AGAIN_MS = 100, EPOCHS_LEVEL = 10, TIMEOUT_MS = 30000 };
 
 typedef struct kp_alter_partition_req_topics topic_in;
 typedef struct kp_alter_partition_req_topics_partitions part_in;
@@ -53,9 +54,10 @@ build(struct node_isr *x)
 {
 	struct kp_alter_partition_req *q = &x->req;
 	struct core_isr_wish *wish;
-	uint32_t n = core_isr_take(x->node->core, &x->arena, WISHES_MAX, &wish);
+	uint32_t n = core_isr_take(x->node->core, &x->arena, (uint32_t)rk_limit(ISR_PROPOSALS), &wish);
 	part_in *o = rk_arena_get(&x->arena, (size_t)n + 1, sizeof *o);
 
+	rk_limit_reached(ISR_PROPOSALS, n);
 	kp_defaults(&kp_alter_partition_req_d, q);
 	q->broker_id = x->node->conf->node_id;
 	q->broker_epoch = x->node->shared.broker_epoch;

@@ -4,6 +4,7 @@
  * group of items. Queues take turns, and exist only while they have items. A batch is formed at the moment when it can
  * be sent, so it includes everything that arrived while the previous request was in flight. */
 #include "src/node/senders/sender.h"
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/set.h"
 #include "src/node/inside.h"
@@ -11,8 +12,6 @@
 
 /* Forming a batch skips at most this many items with duplicate keys, so that it does not scan a long queue. */
 enum { SKIPS_MAX = 2000 };
-/* One flush routes at most this many items. A local coordinator executes them at once. */
-enum { ROUTES_MAX = 1024 };
 
 struct node_destination {
 	struct rk_list link; /* in sender->destinations */
@@ -260,7 +259,8 @@ form_batch(struct node_destination *d)
 
 	struct rk_set keys = rk_set_make(&b->arena, 0);
 	struct node_item *next = first_item(&q->items);
-	while (next != NULL && b->count < kind->batch_max && skips < SKIPS_MAX) {
+	while (next != NULL && b->count < kind->batch_max && !rk_limit_reached(SENDER_BATCH_ITEMS, b->count)
+	    && skips < SKIPS_MAX) {
 		struct node_item *item = next;
 		next = item->link.next == &q->items ? NULL : rk_of(item->link.next, struct node_item, link);
 		if (kind->unique_key != NULL && rk_set_seen(&keys, kind->unique_key(item), 0)) {
@@ -372,7 +372,7 @@ node_sender_flush(struct node_sender *s)
 	/* `due` takes over the list, so items that the callbacks schedule wait for the next flush. */
 	rk_list_add(&s->ready, &due);
 	rk_list_del(&s->ready);
-	for (int i = 0; i < ROUTES_MAX && !rk_list_empty(&due); i++)
+	for (int i = 0; !rk_list_empty(&due) && !rk_limit_reached(SENDER_ROUTES, i); i++)
 		s->kind->route(hold(first_item(&due)));
 	if (!rk_list_empty(&due))
 		postpone(s, &due);
