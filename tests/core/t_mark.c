@@ -1,4 +1,5 @@
 /* t_mark.c - claims about markers, and about batches that must be verified before they are appended. */
+#include "base/limits/limit.h"
 #include "protocol/gen/write_txn_markers.h"
 #include "src/core/partition/mark.h"
 #include "tests/core/replica_help.h"
@@ -280,6 +281,24 @@ START_TEST(a_marker_that_waits_and_comes_again_is_not_appended_again)
 }
 END_TEST
 
+START_TEST(committed_markers_leave_room_for_one_that_waits)
+{
+	rk_limit(PENDING_MARKERS) = 2;
+	topic_of("both", 4, 1, pair, 2);
+	target = "both";
+	for (int32_t i = 0; i < 3; i++) {
+		flow();
+		ck_assert_int_eq(add(7, 0, i, false, ask(7, 0, i, false)), RK_OK);
+		ck_assert(mark_as("both", 7, 0, COMMIT, 0, 1));
+		core_marks_forget(&marks);
+	}
+	ck_assert(mark_as("both", 7, 0, COMMIT, 0, 1));
+	core_marks_forget(&marks);
+	rk_limit(PENDING_MARKERS) = RK_DEFAULT_PENDING_MARKERS;
+	ck_assert_int_eq(core_end(part("both", 0)), 6);
+}
+END_TEST
+
 START_TEST(a_repeated_marker_does_not_end_the_next_transaction)
 {
 	struct core_partition *p = part("t", 0);
@@ -523,7 +542,7 @@ main(void)
 		with_version_2_a_marker_is_an_epoch_above_its_data, a_marker_of_nobody_is_an_error, a_marker_waits_for_the_replicas,
 		replicas_that_do_not_come_make_it_time_out, a_coordinator_is_told_soon_that_a_marker_waits,
 		a_marker_that_waits_and_comes_again_is_not_appended_again, what_differs_from_a_marker_that_waits_is_another,
-		a_waiting_copy_does_not_stand_for_the_next_transactions_marker,
+		a_waiting_copy_does_not_stand_for_the_next_transactions_marker, committed_markers_leave_room_for_one_that_waits,
 		a_repeated_marker_does_not_end_the_next_transaction, whoever_forgets_it_is_not_told,
 		a_followers_producers_end_their_transaction_with_the_leaders,
 		the_first_batch_of_a_transaction_wants_a_guard_the_next_ones_none,

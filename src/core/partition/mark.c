@@ -226,6 +226,8 @@ static void
 note(struct core_partition *p, const marker_in *in, int64_t need)
 {
 	rk_assert(p->leads && need > p->high);
+	if (p->marked != NULL)
+		forget_committed(p);
 	if (p->marked == NULL)
 		p->marked = rk_new(struct core_marked);
 	else if (rk_limit_reached(PENDING_MARKERS, p->marked->count))
