@@ -249,7 +249,8 @@ ask_far_behind(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
 
-	while (!rk_limit_reached(RESUME_SYNCS, r->rounds) && (r->unexamined = (uint32_t)rk_min(r->unexamined, r->laggers)) > 0) {
+	while (!rk_limit_reached(RESUME_SYNCS, r->rounds)
+	    && (r->unexamined = (uint32_t)rk_min(r->unexamined, r->laggers)) > 0) {
 		struct st_resume_log *x = next_lagger(r);
 		r->unexamined--;
 		if (!x->asked && x->lag > limit_of(d) / FAR_DIVISOR && !x->log->rules->cached) {

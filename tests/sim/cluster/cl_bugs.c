@@ -104,6 +104,8 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 3, 1, "although it has lagged" },
 	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 2, 1,
 	    "is sufficient and healthy" },
+	/* for soak/soak.c */
+	[CL_BUG_LEAK] = { "followers that remember every transaction", "--soak", 6, CL_EACH_TXN, "keeps growing" },
 };
 
 void
@@ -249,6 +251,16 @@ enum rk_err __real_core_unverified(struct core_partition *, const struct core_in
 enum rk_err __wrap_core_unverified(struct core_partition *, const struct core_intent *, uint64_t *guard);
 enum rk_err __real_core_verified(struct core_partition *, const struct core_intent *, uint64_t guard);
 enum rk_err __wrap_core_verified(struct core_partition *, const struct core_intent *, uint64_t guard);
+
+void __real_st_log_replicated(struct st_log *, int64_t high);
+void __wrap_st_log_replicated(struct st_log *, int64_t high);
+
+void
+__wrap_st_log_replicated(struct st_log *l, int64_t high)
+{
+	if (planted != CL_BUG_LEAK)
+		__real_st_log_replicated(l, high);
+}
 
 static void (*real_mark)(void *, struct core_marker *);
 

@@ -11,14 +11,14 @@ enum cl_bug { CL_NO_BUG, CL_BUG_VOTE, CL_BUG_ACK, CL_BUG_ISR, CL_BUG_HIGH, CL_BU
 	CL_BUG_TIER_STALE, CL_BUG_TIER_LINEAGE, CL_BUG_TIER_ABORTED, CL_BUG_TIER_SHORT, CL_BUG_TIER_HOLE,
 	CL_BUG_POLICY_REASSIGN, CL_BUG_POLICY_TOTALS,
 	CL_BUG_RACKS_COUNT, CL_BUG_RACKS_ELR, CL_BUG_TENANT_REPORT, CL_BUG_LAGGING, CL_BUG_OUTSIDER,
-	CL_BUG_TIER_ABSENT, CL_BUG_TIER_RESTART, CL_BUG_HANG_LEASE, CL_BUG_HANG_LAST, CL_BUGS };
+	CL_BUG_TIER_ABSENT, CL_BUG_TIER_RESTART, CL_BUG_HANG_LEASE, CL_BUG_HANG_LAST, CL_BUG_LEAK, CL_BUGS };
 void cl_bug_plant(struct cl *, enum cl_bug);
 bool cl_bug_is(enum cl_bug); /* planted now */
 
 struct cl_bug_row {
 	const char *name;
 	const char *flags;   /* the modes of cluster_sim */
-	uint64_t seed;       /* that finds it */
+	uint64_t seed;       /* where the search starts; a seed that finds the bug only saves time */
 	uint64_t step;       /* only multiples of this have the clients that it needs */
 	const char *message; /* a part of the failure that shows it */
 };

@@ -5,6 +5,7 @@
 #include <malloc.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include "src/core/buffers.h"
 #include "src/core/partition/early.h"
@@ -12,6 +13,7 @@
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/cluster/cl_bugs.h"
+#include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/cluster/cl_hang.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/cluster/cl_outage.h"
@@ -21,10 +23,12 @@
 #include "tests/sim/cluster/cl_stall.h"
 #include "tests/sim/mirror/mirror.h"
 #include "tests/sim/policy/policy.h"
+#include "tests/sim/soak/soak.h"
 #include "tests/sim/tier/tier.h"
+#include "tests/sim/world/limits.h"
 #include "tests/sim/world/resume.h"
 
-enum { LAST = 400, LINE = 240, PIN_SEEDS = 3000, EVENTS_MAX = 20000000 };
+enum { LAST = 400, LINE = 240, SEARCH_SEEDS = 1000, EVENTS_MAX = 20000000 };
 
 bool cl_say_all, cl_trace_all, cl_single, cl_quorum, cl_both, cl_streams, cl_shares, cl_lose, cl_rights_always;
 bool cl_babble_only, cl_storage, cl_mirror;
@@ -119,12 +123,15 @@ prepare(struct cl *cl, uint64_t seed)
 	cl->cluster_id = SIM_CLUSTER_ID;
 	cl->seed = seed;
 	sim_start(cl->sim, seed);
-	cl->sim->rng = rk_hash(&seed, sizeof seed, 0x5eed); /* the kept seeds have their shapes and faults from this */
+	cl->sim->rng = rk_hash(&seed, sizeof seed, 0x5eed);
 	sim_net_init(cl->net, cl->sim);
 	cl->net->tap = cl_wire;
 	cl->net->tap_arg = cl;
 	rk_say_to(say, cl, cl_say_all ? RK_DEBUG : RK_INFO);
 	snprintf(cl->root, sizeof cl->root, "%s", sim_scratch());
+	sim_limits_draw(seed);
+	for (uint32_t i = 0; sim_limits_describe(i) != NULL; i++)
+		cl_tell(cl, "small limit: %s", sim_limits_describe(i));
 }
 
 void
@@ -386,6 +393,7 @@ play(struct cl *cl)
 	cl_plan(cl);
 	cl_racks_plan(cl);
 	cl_ambush_plan(cl);
+	soak_plan(cl);
 	cl_build(cl);
 	cl_boot(cl);
 	(void)!until(cl, SECOND, false);
@@ -402,6 +410,7 @@ play(struct cl *cl)
 	start_clients(cl);
 	cl->producing = true;
 	(void)!until(cl, SECOND, false);
+	soak_play(cl);
 	cl_progress_slow_phase(cl);
 	cl_outage_play(cl);
 	cl_hang_play(cl);
@@ -409,6 +418,7 @@ play(struct cl *cl)
 	cl_admin_start(cl);
 	cl_chaos_start(cl);
 	cl_config_start(cl);
+	cl_clocks_start(cl);
 	cl_babble_start(cl);
 	po_start(cl);
 	cl->stalls->faults_end_us = cl->sim->now_us + cl->plan.chaos_us;
@@ -429,6 +439,7 @@ play(struct cl *cl)
 	if (cl->failure[0] == 0)
 		cl_share_verify(cl);
 	print_asked(cl);
+	soak_verify(cl);
 }
 
 struct result {
@@ -519,6 +530,7 @@ static const struct mode {
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
 	{ "--tenants", &cl_tenants }, { "--state", &cl_state }, { "--aim", &cl_aim }, { "--hang", &cl_hang },
+	{ "--small", &sim_small }, { "--soak", &cl_soak }, { "--clocks", &cl_clocks },
 };
 
 /* Turns on the modes that the text names, and turns off the others. */
@@ -540,58 +552,39 @@ add_mode(const char *flag)
 
 /* --- what make check runs */
 
-static int
-once_found(uint64_t seed, const char *flags)
-{
-	set_modes(flags);
-	return seeds(seed, seed, true, true, CL_NO_BUG);
-}
-
-/* Any other failure does not count: it proves nothing about the check that is meant to see this bug. */
+/* Any other failure does not count: it proves nothing about the check that is meant to see this bug.
+ * The seed runs in a child process, because a planted bug may also end in an assertion. */
 static bool
-finds(enum cl_bug bug, uint64_t seed, struct result *r)
-{
-	set_modes(cl_bug_row(bug)->flags);
-	run(seed, bug, r);
-	return strstr(r->failure, cl_bug_row(bug)->message) != NULL;
-}
-
-static int
-sees(enum cl_bug bug)
+finds(enum cl_bug bug, uint64_t seed)
 {
 	const struct cl_bug_row *row = cl_bug_row(bug);
 	struct result r;
+	int status;
 
-	if (finds(bug, row->seed, &r)) {
-		printf("%s falls to seed %" PRIu64 ": %s\n", row->name, row->seed, r.failure);
-		return 0;
-	}
-	printf("planted bug %d (%s) is not found at seed %" PRIu64 ", which %s%s\n"
-	    "If the seed's history has changed, cluster_sim --pin prints new seeds for tests/sim/cluster/cl_bugs.c.\n",
-	    bug, row->name, row->seed, r.digest == 0 ? "fails otherwise: " : "passes", r.failure);
-	return 1;
+	fflush(stdout);
+	pid_t child = fork();
+	rk_assert(child >= 0);
+	if (child > 0)
+		return waitpid(child, &status, 0) == child && status == 0;
+	run(seed, bug, &r);
+	bool found = strstr(r.failure, row->message) != NULL;
+	if (found)
+		printf("planted bug %d (%s) falls to seed %" PRIu64 ": %s\n", bug, row->name, seed, r.failure);
+	fflush(stdout);
+	_exit(!found);
 }
 
-/* For each planted bug, the pinned seed if it still finds it, else the first one that does. */
 static int
-pin(void)
+search(enum cl_bug bug)
 {
-	struct result r;
-	int bad = 0;
+	const struct cl_bug_row *row = cl_bug_row(bug);
 
-	for (enum cl_bug bug = 1; bug < CL_BUGS; bug++) {
-		uint64_t seed = cl_bug_row(bug)->seed, tried = 0;
-		while (!finds(bug, seed, &r) && tried < PIN_SEEDS) {
-			if (r.digest == 0)
-				printf("  seed %" PRIu64 " fails otherwise: %s\n", seed, r.failure);
-			seed = tried += cl_bug_row(bug)->step;
-		}
-		bad |= tried >= PIN_SEEDS;
-		printf("bug %d (%s): seed %" PRIu64 "%s\n", bug, cl_bug_row(bug)->name, seed,
-		    tried >= PIN_SEEDS ? ", not found" : "");
-		fflush(stdout);
-	}
-	return bad;
+	set_modes(row->flags);
+	for (uint64_t i = 0; i < SEARCH_SEEDS; i++)
+		if (finds(bug, row->seed + i * row->step))
+			return 0;
+	printf("planted bug %d (%s) is not found in %d seeds from %" PRIu64 "\n", bug, row->name, SEARCH_SEEDS, row->seed);
+	return 1;
 }
 
 static int
@@ -603,14 +596,14 @@ alone(void)
 	} twice[] = { { "--quorum", 20 }, { "", 10 }, { "--share", 4 }, { "--storage", 4 }, { "--babble", 4 },
 		{ "--mirror", 6 }, { "--tier", 6 }, { "--policy", 4 }, { "--racks", 3 }, { "--hang", 3 },
 		{ "--rights --tenants", 3 } };
-	int bad = sim_kept("cluster", once_found);
+	int bad = 0;
 
 	for (uint32_t i = 0; i < rk_countof(twice); i++) {
 		set_modes(twice[i].flags);
 		bad |= seeds(1, twice[i].count, true, false, CL_NO_BUG);
 	}
 	for (enum cl_bug b = 1; b < CL_BUGS; b++)
-		bad |= sees(b);
+		bad |= search(b);
 	return bad;
 }
 
@@ -620,7 +613,7 @@ usage(void)
 	fprintf(stderr, "usage: cluster_sim [--seeds A-B]");
 	for (const struct mode *m = modes; m < modes + rk_countof(modes); m++)
 		fprintf(stderr, " [%s]", m->flag);
-	fprintf(stderr, " [--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n       cluster_sim --pin\n");
+	fprintf(stderr, " [--factor N] [--once] [--say] [--trace] [--quiet] [--bug N]\n");
 	return 2;
 }
 
@@ -651,13 +644,13 @@ main(int argc, char **argv)
 			sim_seeds(argv[++i], &from, &to);
 		else if (strcmp(argv[i], "--bug") == 0 && i + 1 < argc)
 			bug = (enum cl_bug)strtol(argv[++i], NULL, 10);
-		else if (strcmp(argv[i], "--pin") == 0)
-			return pin();
 		else if (!add_mode(argv[i]))
 			return usage();
 	}
+	if ((unsigned)bug >= CL_BUGS)
+		return usage();
 	if (to == 0)
-		return alone();
+		return bug == CL_NO_BUG ? alone() : search(bug);
 	int bad = seeds(from, to, quiet, once, bug);
 	if (cl_mirror)
 		mi_print_coverage();

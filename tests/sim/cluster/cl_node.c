@@ -9,6 +9,7 @@
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_racks.h"
+#include "tests/sim/world/limits.h"
 
 enum { CLIENTS_PORT = 9092, QUORUM_PORT = 9093 };
 
@@ -284,7 +285,7 @@ configure(struct cl_node *n)
 	struct cl_plan *p = &n->cl->plan;
 	struct rk_arena *a = &n->conf_arena;
 	struct conf_notes notes = { .arena = a };
-	const char *at[100];
+	const char *at[100 + SIM_LIMIT_CONFIGS_MAX];
 	char voters[160] = "", servers[160] = "", users[40] = "";
 	uint32_t k = 0;
 
@@ -339,6 +340,7 @@ configure(struct cl_node *n)
 	k = pair(a, at, k, "controller.socket.timeout.ms=%d", p->controller_timeout_ms);
 	k = pair(a, at, k, "controller.quorum.election.timeout.ms=%d", p->election_ms);
 	k = protect(a, at, k, p);
+	k += sim_limits_configs(at + k);
 	for (const char *const *line = n->cl->settings; line != NULL && *line != NULL; line++)
 		at[k++] = *line;
 	rk_assert(k <= rk_countof(at));

@@ -7,7 +7,7 @@
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/policy/policy.h"
 
-/* The gate and the planted bugs rely on the histories of the first seeds. */
+/* The searches for planted bugs use the first seeds, whose clients should not be refused. */
 enum { PINNED_SEEDS = 1000, SEED_STREAM = 451, SEEDS_ONE_IN = 8, CHANGES_ONE_IN = 25 };
 
 bool cl_state;

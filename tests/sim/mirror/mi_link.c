@@ -1,9 +1,11 @@
 /* mi_link.c - faults of single messages of a mirror. The linker calls these wrappers (sim.am). See mirror.h. */
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/offset_for_leader_epoch.h"
 #include "protocol/gen/update_mirror_topics.h"
 #include "src/meta/meta.h"
 #include "src/mirror/inside.h"
 #include "tests/sim/mirror/mirror.h"
+#include "tests/sim/world/stream.h"
 
 __typeof__(mirror_on_response) __real_mirror_on_response, __wrap_mirror_on_response;
 __typeof__(mirror_raise_epoch) __real_mirror_raise_epoch, __wrap_mirror_raise_epoch;
@@ -32,13 +34,17 @@ flip_bit(const struct kp_fetch_res *res)
 	}
 }
 
-/* A batch is damaged in transit, or the source has evicted the fetch session. */
+/* A batch is damaged in transit, the source has evicted the fetch session, or a response omits its partitions. */
 bool
 __wrap_mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
 {
 	struct kp_fetch_res evicted = { .error_code = rk_err_wire(RK_FETCH_SESSION_ID_NOT_FOUND) };
 	struct mirror_response changed = *r;
+	struct kp_offset_for_leader_epoch_res empty = { 0 };
+	struct sim own = sim_stream((uint64_t)mi.sim->now_us, "omitted partitions");
 
+	if (r->body != NULL && f->step == PHASE_COMPARE && mi.faults && mi.plan.link_faults && sim_chance(&own, 50000))
+		changed.body = &empty;
 	if (r->body != NULL && f->step == PHASE_FETCH && strikes(mi.plan.link_faults, 2)) {
 		if (f->session_epoch > 0 && mi_percent(50))
 			changed.body = &evicted;

@@ -10,6 +10,7 @@
 #include "protocol/gen/keys.h"
 #include "src/node/inside.h"
 #include "tests/sim/clients/babble.h"
+#include "tests/sim/world/limits.h"
 #include "tests/sim/world/one.h"
 #include "tests/sim/world/whole.h"
 
@@ -204,6 +205,7 @@ run(uint64_t seed)
 	memset(topic, 0, sizeof topic);
 	rk_arena_init(&arena, SIZE_MAX);
 	one_seed = seed;
+	sim_limits_draw(seed);
 	one_dirs = 1 + seed % 2;
 	rk_assert(one_start_with(said, "group.streams.topology.description.plugin.class="
 	    "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin", &why));

@@ -7,6 +7,7 @@
  * lacks such a record after damage reports a loss, and saves the stable records that follow the damage; when the disk
  * rests, every watcher has heard of everything. */
 #include "storage/dir/pledge.h"
+#include "tests/sim/world/limits.h"
 #include "tests/sim/world/resume.h"
 #include "tests/storage/journal_help.h"
 
@@ -201,6 +202,7 @@ history(uint64_t seed, bool direct)
 		shelf_use_buffers(sim_buffers_of(seed));
 		st_journal_switch_after = sim_switch_after(seed);
 	}
+	sim_limits_draw(seed);
 	sim_resume_limits_of(direct ? seed : 0);
 	faulty = seed % 3 == 0;
 	older_damage = direct;

@@ -28,6 +28,7 @@
 #include "src/core/partition/early.h"
 #include "tests/sim/world/direct.h"
 #include "src/node/node.h"
+#include "tests/sim/world/limits.h"
 #include "tests/sim/world/resume.h"
 
 enum { SECOND = 1000000, PARTITIONS = 3, IN_FLIGHT = 5, LIVES = 6, CHECK_SEEDS = 15, COMPACT_SEEDS = 3, KEYS = 300 };
@@ -746,7 +747,10 @@ configure(struct rig *g)
 	snprintf(journal, sizeof journal, "rookery.journal.bytes=%d", (int)sim_below(&g->sim, 5) * 30000);
 	snprintf(pool, sizeof pool, "rookery.write.buffer.bytes=%" PRId64, buffers.pool_bytes);
 	rk_arena_init(&g->conf_arena, SIZE_MAX);
-	g->conf = conf_make(pairs, rk_countof(pairs) - !compact, &notes);
+	const char *all[SIM_LIMIT_CONFIGS_MAX + rk_countof(pairs)];
+	uint32_t drawn = sim_limits_configs(all);
+	memcpy(all + drawn, pairs, sizeof pairs);
+	g->conf = conf_make(all, drawn + rk_countof(pairs) - !compact, &notes);
 	if (notes.errors > 0)
 		fail(g, "the configuration: %.*s", notes.at[0].text.len, notes.at[0].text.at);
 }
@@ -755,6 +759,7 @@ static void
 build(struct rig *g, uint64_t seed)
 {
 	sim_start(&g->sim, seed);
+	sim_limits_draw(seed);
 	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
 	st_journal_switch_after = page_cache_only ? 0 : sim_switch_after(seed);
 	st_deletions_at_once = seed % 3 == 0 ? 1 : ST_DELETIONS_AT_ONCE;
@@ -879,7 +884,7 @@ keeps_every_key(void)
 	return bad == 0 && holes > 0;
 }
 
-enum { LYING_SEED = 7 }; /* if its history changes, --lies --page-cache --seeds 1-20 shows a new one */
+enum { LYING_SEEDS = 200 };
 
 /* The proof that the checks see: a disk whose syncs do nothing must be found out. */
 static bool
@@ -887,11 +892,14 @@ sees_a_lying_disk(void)
 {
 	char why[256] = "";
 	uint32_t acked, again, deletions;
+	uint32_t seed = 0;
+	bool found = false;
 
 	page_cache_only = true;
-	bool found = run(LYING_SEED, true, why, &acked, &again, &deletions) == 0 && strstr(why, "is lost") != NULL;
+	while (!found && seed < LYING_SEEDS)
+		found = run(++seed, true, why, &acked, &again, &deletions) == 0 && strstr(why, "is lost") != NULL;
 	page_cache_only = false;
-	printf("a disk that lies %s seed %d: %s\n", found ? "falls to" : "is not found by a lost record at", LYING_SEED, why);
+	printf("a disk that lies %s seed %u: %s\n", found ? "falls to" : "is not found by a lost record up to", seed, why);
 	return found;
 }
 

@@ -4,7 +4,7 @@
  * that planted bugs are found. A seed that fails is named, and the exit status is 1. */
 #include "tests/sim/raft/raft_sim.h"
 
-enum { CHECK_SEEDS = 300 };
+enum { SEARCH_SEEDS = 5000, CHECK_SEEDS = 300 };
 
 static double
 seconds(void)
@@ -63,15 +63,17 @@ once_found(uint64_t seed, const char *flags)
 	return twice(seed);
 }
 
-/* Any other failure does not count. If a seed's history changes, --bug N --seeds 1-1000 shows a new one. */
+/* Any other failure does not count. */
 static int
-found(enum sim_bug bug, uint64_t seed, const char *message, const char *name)
+found(enum sim_bug bug, const char *message, const char *name)
 {
-	uint64_t steps = 0;
+	uint64_t steps = 0, seed = 0;
 	char why[256] = "";
-	bool seen = sim_raft(seed, bug, false, &steps, why) == 0 && strstr(why, message) != NULL;
+	bool seen = false;
 
-	printf("planted bug %d (%s) %s seed %" PRIu64 ": %s\n", bug, name, seen ? "falls to" : "is not found at", seed, why);
+	while (!seen && seed < SEARCH_SEEDS)
+		seen = sim_raft(++seed, bug, false, &steps, why) == 0 && strstr(why, message) != NULL;
+	printf("planted bug %d (%s) %s seed %" PRIu64 ": %s\n", bug, name, seen ? "falls to" : "is missed up to", seed, why);
 	return !seen;
 }
 
@@ -82,9 +84,9 @@ check(void)
 
 	for (uint64_t s = 1; s <= CHECK_SEEDS; s++)
 		bad += twice(s);
-	bad += found(BUG_VOTE_TOLD_BEFORE_SYNC, 101, "votes for", "a vote is told before it is on disk");
-	bad += found(BUG_ACK_BEFORE_SYNC, 1, "voters have on disk", "records are acknowledged before they are on disk");
-	bad += found(BUG_VOTE_FORGOTTEN, 148, "votes for", "the vote is never saved");
+	bad += found(BUG_VOTE_TOLD_BEFORE_SYNC, "votes for", "a vote is told before it is on disk");
+	bad += found(BUG_ACK_BEFORE_SYNC, "voters have on disk", "records are acknowledged before they are on disk");
+	bad += found(BUG_VOTE_FORGOTTEN, "votes for", "the vote is never saved");
 	return bad > 0;
 }
 

@@ -4,6 +4,7 @@
 #include "src/core/replication/tiering.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "src/tier/inside.h"
 #include "storage/log/log_in.h"
 #include "storage/remote/op.h"
 #include "tests/sim/tier/ti_owner.h"
@@ -383,7 +384,7 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 		ti_mirror_evict(p, core_of(p)->node_id, end);
 	if (l != NULL && l->replacing && p->leads) { /* it has just removed its records */
 		ti_restore_fail_disk(&ti.cl->node[core_of(p)->node_id - 1]);
-		if (ti.cl->chaos && ti_percent(50))
+		if ((ti.cl->chaos || tier_restore_unfinished(p->tier) != NULL) && ti_percent(50))
 			return RK_NO_DESCRIPTOR; /* as st_log_rebuild does before its first change */
 	}
 	bool looks_lost = p->isr == 1 && core_start(p) == core_end(p) && core_end(p) < end;

@@ -1,0 +1,47 @@
+/* cl_clocks.c - wall clocks step backward and forward. They stay wrong after the faults, so a timeout that depends on
+ * them keeps the cluster from converging. */
+#include "tests/sim/cluster/cl_clocks.h"
+#include "tests/sim/world/stream.h"
+
+/* Two clocks differ by less than an hour, which is the least that topics allow for a record's timestamp. */
+enum { ERROR_MAX_MS = 25 * 60 * 1000, SEEDS_ONE_IN = 6 };
+
+bool cl_clocks;
+static struct sim stream;
+static int64_t error_ms[CL_NODES];
+
+static void
+set_error(struct cl *cl, uint32_t index, int64_t ms)
+{
+	cl_tell(cl, "the wall clock of node %d steps by %" PRId64 " ms", cl->node[index].id, ms - error_ms[index]);
+	cl->node[index].w.wall_ms += ms - error_ms[index];
+	error_ms[index] = ms;
+}
+
+/* The checkers read the internal topics within the compaction lag. Where those are compacted, no clock may get ahead of
+ * a record's timestamp, so all of them step back together. */
+static void
+step(void *arg, bool lost)
+{
+	struct cl *cl = arg;
+
+	if (lost || !cl->chaos)
+		return;
+	int64_t size_ms = sim_below(&stream, sim_chance(&stream, 300000) ? 10000 : ERROR_MAX_MS);
+	uint32_t index = (uint32_t)sim_below(&stream, cl->nodes);
+	if (cl->plan.compacts || cl->plan.config_gap_us > 0)
+		for (uint32_t i = 0; i < cl->nodes; i++)
+			set_error(cl, i, rk_max(error_ms[i] - size_ms / 4, -ERROR_MAX_MS));
+	else
+		set_error(cl, index, sim_chance(&stream, 500000) ? size_ms : -size_ms);
+	cl_after(cl, sim_below(&stream, 6 * SECOND), step, cl);
+}
+
+void
+cl_clocks_start(struct cl *cl)
+{
+	stream = sim_stream(cl->seed, "clocks");
+	memset(error_ms, 0, sizeof error_ms);
+	if (sim_below(&stream, SEEDS_ONE_IN) == 0 || cl_clocks)
+		cl_after(cl, sim_below(&stream, 3 * SECOND), step, cl);
+}

@@ -1,0 +1,8 @@
+/* cl_clocks.h - steps of the nodes' wall clocks. */
+#ifndef SIM_CL_CLOCKS_H
+#define SIM_CL_CLOCKS_H
+#include "tests/sim/cluster/cluster.h"
+
+extern bool cl_clocks;             /* every seed has them */
+void cl_clocks_start(struct cl *); /* with the other faults */
+#endif
