@@ -29,7 +29,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "grants an ISR that was wished for in" },
 	[CL_BUG_COMPLETE] = { "a transaction complete before its markers are written", "--page-cache", 3, CL_EACH_TXN,
 	    "is on the stable storage of 0 nodes in" },
-	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "--page-cache", 9, CL_EACH_TXN,
+	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "--page-cache", 48, CL_EACH_TXN,
 	    "is said to be complete" },
 	[CL_BUG_VERIFY] = { "a partition that is not verified", "--page-cache", 408, CL_EACH_TXN,
 	    "is given, of a transaction" },
@@ -99,7 +99,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "wrong sums for a tenant" },
 	/* cl_hang.c */
 	[CL_BUG_HANG_LEASE] = { "a broker that ignores its short lease", "--hang", 3, 1, "while it holds its lease" },
-	[CL_BUG_HANG_LAST] = { "an early fencing of any silent broker", "--hang", 4, 1, "has a last in-sync replica" },
+	[CL_BUG_HANG_LAST] = { "an early fencing of any silent broker", "--hang", 25, 1, "has a last in-sync replica" },
 	/* for cl_progress.c */
 	[CL_BUG_LAGGING] = { "a lagging follower that stays in the ISR", "", 3, 1, "although it has lagged" },
 	[CL_BUG_OUTSIDER] = { "a high watermark that waits for a replica outside the ISR", "", 2, 1,

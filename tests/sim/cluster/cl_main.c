@@ -90,6 +90,9 @@ say(void *arg, enum rk_level level, const char *line)
 		keep(cl, text);
 	if (cl_say_all && !cl_trace_all)
 		printf("%10.4f %s\n", (double)cl->sim->now_us / 1e6, text);
+	/* This repair would hide a bug that drops the entries. Without lost files or unclean elections, none is needed. */
+	if (strstr(line, ".txnindex files lacked") != NULL && !cl_mirror && !cl_tier && cl->losses == 0)
+		cl_fail(cl, "the cleaner had to restore aborted transactions: %.200s", line);
 }
 
 static void
