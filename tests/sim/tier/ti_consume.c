@@ -183,8 +183,11 @@ on_listed(struct cl_ask *a, const void *res)
 	struct ti_reader *r = a->arg;
 	const struct kp_list_offsets_res *all = res;
 
-	if (all != NULL && all->topics.at[0].partitions.at[0].error_code == 0 && asked_leader(r))
-		check_lookup(r, all->topics.at[0].partitions.at);
+	for (int32_t i = 0; all != NULL && i < all->topics.at[0].partitions.len; i++) {
+		const struct kp_list_offsets_res_topics_partitions *p = &all->topics.at[0].partitions.at[i];
+		if (p->partition_index == r->log->part->index && p->error_code == 0 && asked_leader(r))
+			check_lookup(r, p);
+	}
 	cl_after(ti.cl, 1 + ti_below(200 * MS), act, r);
 }
 
