@@ -272,6 +272,10 @@ st_compact_end(struct st_compact *c)
 		rk_say(RK_WARN, "%s: the .txnindex files lacked %" PRIu32 " aborted transaction(s), so read_committed consumers may "
 		    "have received aborted records. Compaction restores the entries from the abort markers.", st_log_path(l, path),
 		    c->txns.count - c->indexed_txns);
+	if (l != NULL && c->txns.uncertain > 0)
+		rk_say(RK_WARN, "%s: the outcome of %" PRIu32 " transaction(s) is unknown, because a commit marker or a .txnindex "
+		    "entry is missing. Their records still count as committed. One begins at offset %" PRId64 ": check its keys, "
+		    "and write them again.", st_log_path(l, path), c->txns.uncertain, c->txns.uncertain_offset);
 	told.keys = c->keys.count;
 	if (l == NULL) {
 		told.err = told.err == RK_OK ? RK_NOT_FOUND : told.err;
@@ -333,9 +337,11 @@ answer(struct st_compact *c, enum rk_err err)
 	c->busy = false;
 	c->done = NULL;
 	if (err != RK_OK) {
-		forget_new(c);
+		let_go(&c->to);
 		if (c->log != NULL && unswap(c) != RK_OK)
 			st_log_break(c->log, "an unfinished compaction could not be rolled back", err);
+		else
+			forget_new(c); /* last: the .cleaned files tell recovery that the .swap files are unfinished */
 		c->told.err = err;
 		c->over = true;
 	}

@@ -143,15 +143,21 @@ records(struct st_compact *c, const uint8_t *batch, uint32_t len, struct kp_reco
 	return RK_OK;
 }
 
-/* As kp_records_next, but offsets must ascend within the batch's range. *r is the previous record, or has offset -1. */
+/* As kp_records_next, but offsets ascend within the batch's range. Produce does not check offset deltas, so a wrong
+ * one becomes the nearest that leaves room for the other records. In a batch as it was produced, that is the record's
+ * index. *r is the previous record, or has offset -1. *renumbered, unless NULL, is set if the offset was corrected. */
 static bool
-next_record(const uint8_t *batch, struct kp_records_iter *it, struct kp_record *r)
+next_record(const uint8_t *batch, struct kp_records_iter *it, struct kp_record *r, bool *renumbered)
 {
 	int64_t base = kp_batch_base(batch), least = rk_max(r->offset + 1, base);
 
 	if (!kp_records_next(it, r))
 		return false;
-	it->bad = r->offset < least || r->offset > kp_batch_last(batch) || r->offset - base == INT32_MAX;
+	int64_t most = kp_batch_last(batch) - it->left, offset = rk_min(rk_max(r->offset, least), most);
+	if (renumbered != NULL && offset != r->offset)
+		*renumbered = true;
+	r->offset = offset;
+	it->bad = least > most || offset - base >= INT32_MAX;
 	return !it->bad;
 }
 
@@ -208,7 +214,7 @@ note(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	if (st_txns_data(&c->txns, batch) || kp_batch_last(batch) < c->first || c->full)
 		return RK_OK;
 	err = records(c, batch, len, &it);
-	while (err == RK_OK && next_record(batch, &it, &r))
+	while (err == RK_OK && next_record(batch, &it, &r, NULL))
 		if (!c->full && r.key.len >= 0 && r.offset >= c->first && !st_keys_put(&c->keys, r.key, r.offset)) {
 			c->full = true;
 			c->noted_end = r.offset; /* inside the batch, which may have more keys than the whole table */
@@ -384,6 +390,7 @@ stays(struct st_compact *c, const struct kp_record *r, bool tombstones_go)
 struct rest {
 	int32_t count;
 	bool tombstone;              /* there is one among them */
+	bool renumbered;             /* a stored offset is wrong, so consumers may skip records */
 	int64_t first_ms;            /* timestamp of the first */
 };
 
@@ -394,7 +401,7 @@ judge(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, str
 	bool go = horizon_over(c, batch);
 
 	*rest = (struct rest){ .first_ms = -1 };
-	while (next_record(batch, &it, &r)) {
+	while (next_record(batch, &it, &r, &rest->renumbered)) {
 		c->told.records_read++;
 		if (!stays(c, &r, go))
 			continue;
@@ -442,8 +449,9 @@ may_grow(const struct st_compact *c, int64_t bytes)
 
 /* The batch anew, of the records that stay. Its base timestamp is its horizon, or else that of the first of them. */
 static enum rk_err
-rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, int64_t horizon, int64_t first_ms)
+rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter start, int64_t horizon, int64_t first_ms)
 {
+	struct kp_records_iter it = start;
 	struct kp_record r = { .offset = -1 };
 	struct kp_build b;
 	bool had = (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0, go = horizon_over(c, batch);
@@ -454,7 +462,7 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, i
 	kp_build_start(&b, &c->arena, kp_batch_base(batch), attr,
 	    horizon >= 0 ? horizon : had ? kp_batch_base_ms(batch) : first_ms);
 	b.last_delta = kp_batch_last_delta(batch);
-	while (next_record(batch, &it, &r))
+	while (next_record(batch, &it, &r, NULL))
 		if (marker || stays(c, &r, go))
 			kp_build_keep(&b, &r);
 	if (it.bad)
@@ -464,9 +472,13 @@ rebuild(struct st_compact *c, const uint8_t *batch, struct kp_records_iter it, i
 	struct rk_str made = kp_build_end(&b, kp_batch_epoch(batch), kp_batch_producer(batch),
 	    kp_batch_producer_epoch(batch), kp_batch_sequence(batch));
 	enum rk_err err = made.len < 0 ? RK_NO_MEMORY : compress(c, batch, &made);
-	if (b.count == kp_batch_count(batch) /* only the horizon is new, and it can wait */
-	    && (err == RK_RECORD_LIST_TOO_LARGE || (err == RK_OK && !may_grow(c, made.len - kp_batch_bytes(batch)))))
-		return put(c, batch, (uint32_t)kp_batch_bytes(batch));
+	if (err == RK_RECORD_LIST_TOO_LARGE || (err == RK_OK && !may_grow(c, made.len - kp_batch_bytes(batch)))) {
+		/* Only the removal of records cannot wait for a later round. */
+		if (b.count == kp_batch_count(batch))
+			return put(c, batch, (uint32_t)kp_batch_bytes(batch));
+		if (horizon >= 0)
+			return rebuild(c, batch, start, -1, first_ms);
+	}
 	if (err != RK_OK)
 		return err;
 	c->changed = true;
@@ -496,7 +508,7 @@ copy_data(struct st_compact *c, const uint8_t *batch, uint32_t len)
 	if (rest.count == 0)
 		return drop(c, batch);
 	int64_t horizon = new_horizon(c, batch, rest.tombstone && kp_batch_last(batch) < c->noted_end);
-	if (rest.count == kp_batch_count(batch) && horizon < 0)
+	if (rest.count == kp_batch_count(batch) && horizon < 0 && !rest.renumbered)
 		return put(c, batch, len);
 	return rebuild(c, batch, it, horizon, rest.first_ms);
 }

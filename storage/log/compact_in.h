@@ -30,6 +30,9 @@ struct st_txns {
 	uint32_t count, cap;
 	uint32_t sorted, next;       /* the first sorted entries ascend by first; the others count from the next start */
 	struct rk_map under;         /* the open transactions, by producer */
+	int64_t run_start, run_end;  /* the latest offsets of this pass among which no marker can be missing */
+	uint32_t uncertain;          /* abort markers of this pass that may or may not apply to earlier records */
+	int64_t uncertain_offset;    /* of the first such record before the latest of them */
 };
 void st_txns_add(struct st_txns *, struct st_aborted);
 void st_txns_start(struct st_txns *); /* begins a pass over the batches */
@@ -37,7 +40,7 @@ void st_txns_free(struct st_txns *);
 /* A data batch goes by: true: its records were aborted. */
 bool st_txns_data(struct st_txns *, const uint8_t *batch);
 /* A marker goes by: true: nothing of its transaction was met, nobody needs it but late readers. *kept: the aborted
- * transaction that still had batches, else first -1. If the indexes lacked it, it is also added. */
+ * transaction that still had batches, else first -1. If the indexes lacked it and the log proves it, it is added. */
 bool st_txns_marker(struct st_txns *, const uint8_t *batch, struct st_aborted *kept);
 
 /* --- a round */

@@ -3,7 +3,8 @@
  * The aborted ones are known beforehand, from the segments' .txnindex: one is open from its first record to its
  * marker, and whatever its producer wrote between belongs to it. Any other transaction is presumed committed until its
  * marker is read. An abort marker then shows that the index lacks an entry, as the cleaner of earlier releases could
- * leave it, and the entry is restored. */
+ * leave it, and the entry is restored. It covers only batches that no gap separates from the marker: a gap may
+ * have held a commit marker. Producer epochs prove nothing more, because several transactions can share one. */
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
 
@@ -13,6 +14,8 @@ struct open_txn {
 	struct rk_node node;
 	struct st_aborted txn; /* last -1: presumed committed */
 	bool met;              /* one of its batches has gone by */
+	int64_t first_data;    /* base offset of its first batch with records; -1: none */
+	int64_t run_first;     /* base offset of its first batch in the current run; below run_start: none */
 };
 
 void
@@ -47,7 +50,8 @@ st_txns_start(struct st_txns *t)
 	if (t->sorted < t->count)
 		qsort(t->all, t->count, sizeof *t->all, by_first);
 	t->sorted = t->count;
-	t->next = 0;
+	t->next = t->uncertain = 0;
+	t->run_start = t->run_end = 0;
 }
 
 void
@@ -73,6 +77,7 @@ txn_at(struct st_txns *t, int64_t producer, int64_t offset)
 	if (n == NULL || (o->txn.last >= 0 && o->txn.last < offset)) { /* an entry ends even if its marker is gone */
 		o->txn = (struct st_aborted){ .producer_id = producer, .first = offset, .last = -1 };
 		o->met = false;
+		o->first_data = o->run_first = -1;
 	}
 	return o;
 }
@@ -91,14 +96,30 @@ open_up_to(struct st_txns *t, const uint8_t *batch)
 	}
 }
 
+/* A run ends at an offset gap, and at an empty batch that may once have been a marker. */
+static void
+extend_run(struct st_txns *t, const uint8_t *batch)
+{
+	if (kp_batch_base(batch) != t->run_end)
+		t->run_start = kp_batch_base(batch);
+	t->run_end = kp_batch_last(batch) + 1;
+	if (kp_batch_count(batch) == 0 && (kp_batch_producer(batch) < 0 || (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0))
+		t->run_start = t->run_end;
+}
+
 bool
 st_txns_data(struct st_txns *t, const uint8_t *batch)
 {
+	extend_run(t, batch);
 	open_up_to(t, batch);
 	if ((kp_batch_attr(batch) & KP_ATTR_TXN) == 0 || kp_batch_producer(batch) < 0)
 		return false;
 	struct open_txn *o = txn_at(t, kp_batch_producer(batch), kp_batch_base(batch));
 	o->met = true;
+	if (o->run_first < t->run_start)
+		o->run_first = kp_batch_base(batch);
+	if (o->first_data < 0 && kp_batch_count(batch) > 0)
+		o->first_data = kp_batch_base(batch);
 	return o->txn.last >= 0;
 }
 
@@ -112,24 +133,42 @@ marker_of(const uint8_t *batch)
 	return kp_records_next(&it, &r) && r.key.len >= 4 ? (enum marker)rk_min(rk_get16(r.key.at + 2), OTHER) : OTHER;
 }
 
+/* The entry for the abort marker at this offset, or first -1. One restored by a pass from the middle of the log
+ * may have begun too late. A restored entry has the stable offset 0, which only makes readers search further. */
+static struct st_aborted
+abort_entry(struct st_txns *t, const struct open_txn *o, int64_t marker)
+{
+	struct st_aborted txn = o->txn;
+	bool known = txn.last >= 0;
+
+	txn.first = rk_min(known ? txn.first : INT64_MAX, o->run_first >= t->run_start ? o->run_first : INT64_MAX);
+	txn.last = marker;
+	if (o->first_data >= 0 && o->first_data < txn.first) {
+		t->uncertain++;
+		t->uncertain_offset = o->first_data;
+	}
+	if (txn.first == INT64_MAX)
+		txn.first = -1;
+	else if (!known)
+		st_txns_add(t, txn);
+	return txn;
+}
+
 bool
 st_txns_marker(struct st_txns *t, const uint8_t *batch, struct st_aborted *kept)
 {
 	enum marker marker = marker_of(batch);
 
 	rk_assert((kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0);
+	extend_run(t, batch);
 	open_up_to(t, batch);
 	*kept = (struct st_aborted){ .first = -1 };
 	if (marker == OTHER)
 		return kp_batch_count(batch) == 0;
 	struct open_txn *o = txn_at(t, kp_batch_producer(batch), kp_batch_base(batch));
 	bool met = o->met;
-	if (met && marker == ABORT) {
-		*kept = o->txn; /* a restored entry has the stable offset 0, which only makes readers search further */
-		kept->last = kp_batch_last(batch);
-		if (o->txn.last < 0)
-			st_txns_add(t, *kept);
-	}
+	if (met && marker == ABORT)
+		*kept = abort_entry(t, o, kp_batch_last(batch));
 	rk_map_del(&t->under, &o->node);
 	rk_mem_put(o);
 	return !met;

@@ -27,7 +27,7 @@
 #include "base/logging/rare.h"
 #include "protocol/batch.h"
 
-enum { PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, NEWEST = 16 };
+enum { PROGRESS_MS = 3000, ASK_EVERY = 256, BLOCK = 65536, NEWEST = 16, TXN_EACH = 34 };
 
 struct listing {
 	struct st_log *log;
@@ -211,9 +211,29 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
 }
 
-/* Index .swap files without a .log.swap. If a .cleaned file shows an unfinished copy, they describe that copy.
- * Otherwise Kafka, which renames the log first, was interrupted: the aborted transactions are needed, and the other
- * indexes are rebuilt. */
+/* The offset of the last marker that a transaction index lists, or -1. */
+static enum rk_err
+last_abort(struct st_log *l, const char *path, int64_t *offset)
+{
+	char entry[TXN_EACH];
+	struct rk_file *f;
+	uint64_t size = 0;
+	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_READ, &f);
+
+	*offset = -1;
+	if (err != RK_OK)
+		return err;
+	err = rk_file_size(f, &size);
+	if (err == RK_OK && size >= TXN_EACH
+	    && (err = rk_file_read(f, (size / TXN_EACH - 1) * TXN_EACH, entry, sizeof entry)) == RK_OK)
+		*offset = st_aborted_read(entry).last;
+	rk_file_drop(f);
+	return err;
+}
+
+/* Index .swap files without a .log.swap. They describe an unfinished copy if there is a .cleaned file, or if they reach
+ * into the next segment. Otherwise Kafka, which renames the log first, was interrupted: the aborted transactions are
+ * needed, and the other indexes are rebuilt. */
 static enum rk_err
 settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
 {
@@ -225,8 +245,10 @@ settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
 	enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &f);
 	if (err == RK_OK)
 		rk_file_drop(f);
-	if (err == RK_NOT_FOUND && base < x->cleaned && x->count > 0
-	    && bsearch(&base, x->base, x->count, sizeof base, rk_by_i64) != NULL)
+	const int64_t *segment = x->count > 0 ? bsearch(&base, x->base, x->count, sizeof base, rk_by_i64) : NULL;
+	int64_t last;
+	if (err == RK_NOT_FOUND && base < x->cleaned && segment != NULL && (err = last_abort(l, from, &last)) == RK_OK
+	    && (segment + 1 == x->base + x->count || last < segment[1]))
 		err = rk_path_rename(st_log_env(l), from, to);
 	return err == RK_OK || err == RK_NOT_FOUND ? rename_all(l, base, ".swap", "", true) : err;
 }

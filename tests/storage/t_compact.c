@@ -507,6 +507,49 @@ START_TEST(an_abort_that_the_index_lacks_is_restored_from_its_marker)
 }
 END_TEST
 
+START_TEST(a_restored_abort_begins_in_a_segment_that_is_already_clean)
+{
+	txn_put(1, 0, "a", "aborted");
+	roll();
+	compact();
+	txn_put(1, 1, "b", "aborted");
+	append(marker_of(1, 0, true), 1);
+	roll();
+	cut_file("00000000000000000001.txnindex", 0);
+	compact();
+	roll();
+	compact();
+	ck_assert_uint_eq(count_of("aborted"), 0);
+}
+END_TEST
+
+/* The segment with the commit marker is lost. The aborted transaction has no record here, or has lost its entry. */
+START_TEST(no_abort_is_restored_across_a_gap)
+{
+	txn_put(1, 0, "a", "committed");
+	roll();
+	append(marker_of(1, 0, false), 1);
+	roll();
+	if (_i == 1)
+		txn_put(1, 1, "a", "aborted");
+	append(marker_of(1, 0, true), 1);
+	roll();
+	scratch_stop();
+	posix_remove(file_of("00000000000000000001.log"));
+	if (_i == 1)
+		cut_file("00000000000000000003.txnindex", 0);
+	scratch_start();
+	for (int round = 0; round < 2; round++) {
+		compact();
+		ck_assert_int_eq(told.err, RK_OK);
+		ck_assert_uint_eq(count_of("a=committed"), 1);
+		ck_assert_uint_eq(count_of("a=aborted"), 0);
+		ck_assert_uint_eq(aborted_count(), (uint32_t)_i);
+		roll();
+	}
+}
+END_TEST
+
 START_TEST(an_open_transaction_bounds_the_round)
 {
 	struct st_dirty d;
@@ -802,6 +845,24 @@ START_TEST(a_full_segment_postpones_delete_horizons)
 }
 END_TEST
 
+START_TEST(a_full_segment_loses_obsolete_records_without_gaining_a_horizon)
+{
+	struct kp_build b;
+
+	kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+	for (char key = 'a'; key <= 'z'; key++)
+		kp_build_add(&b, x.w.wall_ms, (struct rk_str){ &key, 1 }, RK_STR_NULL);
+	append(kp_build_end(&b, -1, -1, -1, -1), 1);
+	put("a", "1", KP_NONE);
+	segment_max = (uint32_t)st_log_bytes(x.log);
+	roll();
+	compact();
+	ck_assert_int_eq(told.err, RK_OK);
+	ck_assert_uint_eq(count_of("=null"), 25);
+	ck_assert_int_eq(kp_batch_attr(first_batch()) & KP_ATTR_HORIZON, 0);
+}
+END_TEST
+
 START_TEST(segments_that_grow_are_not_joined)
 {
 	put_periodic(KP_SNAPPY, 100000, 2 << 20);
@@ -839,24 +900,32 @@ START_TEST(a_log_that_starts_in_its_active_segment_has_nothing_to_clean)
 }
 END_TEST
 
-/* Followers and mirrors store batches without reading their records. */
-START_TEST(a_record_with_a_wrong_offset_fails_the_round)
+/* Produce does not check offset deltas. In the odd cases the key map holds one key, so rounds end inside the batch. */
+START_TEST(records_with_wrong_offset_deltas_get_the_offsets_that_were_acknowledged)
 {
-	static const int32_t second_delta[] = { 0, -1, 2 };
+	static const int32_t deltas[][3] = { { 0, 0, 0 }, { 0, 5, 6 }, { 2, 1, 0 }, { 0, -1, 2 } };
+	static const char *const keys[] = { "a", "b", "c" };
+	bool thinned = _i & 2;
 	struct kp_build b;
 
-	put("a", "1", KP_NONE);
+	how.table_bytes = 64 * 24;
+	how.table_full = _i & 1 ? 0.02 : 0.9;
+	put("c", "old", KP_NONE);
 	kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
-	kp_build_add(&b, x.w.wall_ms, rk_lit("b"), RK_STR_NULL);
-	b.next_delta = second_delta[_i];
-	kp_build_add(&b, x.w.wall_ms, rk_lit("c"), rk_lit("1"));
-	b.next_delta = 2;
+	for (int i = 0; i < 3; i++) {
+		b.next_delta = deltas[_i / 4][i];
+		kp_build_add(&b, x.w.wall_ms, rk_str_of(keys[i]), rk_lit("1"));
+	}
+	b.next_delta = 3;
 	append(kp_build_end(&b, -1, -1, -1, -1), 1);
+	put(thinned ? "b" : "d", "2", KP_NONE);
 	roll();
-	const char *before = contents();
-	compact();
-	ck_assert_int_eq(told.err, RK_CORRUPT_MESSAGE);
-	ck_assert_str_eq(contents(), before);
+	for (int round = 0; round < 5; round++) {
+		compact();
+		ck_assert_int_eq(told.err, RK_OK);
+	}
+	ck_assert_str_eq(contents(),
+	    thinned ? "a=1@1 c=1@3 b=2@4 active=record@5 " : "a=1@1 b=1@2 c=1@3 d=2@4 active=record@5 ");
 }
 END_TEST
 
@@ -1021,6 +1090,45 @@ START_TEST(an_interrupted_rollback_installs_no_segment_without_its_aborts)
 }
 END_TEST
 
+START_TEST(a_failed_round_keeps_its_cleaned_files_until_its_swap_files_are_gone)
+{
+	put("a", "1", KP_NONE);
+	roll();
+	txn_put(1, 0, "a", "aborted");
+	append(marker_of(1, 0, true), 1);
+	roll();
+	ck_assert_int_eq(rk_dir_make(&x.w.env, file_of("00000000000000000000.timeindex.swap")), RK_OK);
+	touch("00000000000000000000.timeindex.swap/obstacle");
+	compact();
+	ck_assert_int_gt(size_of("00000000000000000000.txnindex.swap"), 0);
+	ck_assert_int_gt(size_of("00000000000000000000.log.cleaned"), 0);
+	posix_remove(file_of("00000000000000000000.timeindex.swap"));
+	scratch_crash();
+	ck_assert_uint_eq(aborted_count(), 1);
+}
+END_TEST
+
+START_TEST(a_lone_txnindex_swap_is_installed_only_if_it_fits_its_segment)
+{
+	static const char *const swap[] = { "00000000000000000000.txnindex.swap", "00000000000000000001.txnindex.swap" };
+	struct rk_str bytes;
+
+	txn_put(1, 0, "a", "aborted");
+	sync_all();
+	ck_assert_int_eq(st_log_roll(x.log, 1), RK_OK);
+	append(marker_of(1, 0, true), 1);
+	roll();
+	scratch_stop();
+	ck_assert_int_eq(rk_env_slurp(&x.w.env, file_of("00000000000000000001.txnindex"), &x.arena, &bytes), RK_OK);
+	ck_assert_int_eq(rk_env_spill(&x.w.env, file_of(swap[_i]), bytes.at, (uint32_t)bytes.len), RK_OK);
+	if (_i == 1)
+		posix_remove(file_of("00000000000000000001.txnindex"));
+	scratch_start();
+	ck_assert_uint_eq(aborted_count(), 1);
+	ck_assert_int_eq(size_of(swap[_i]), -1);
+}
+END_TEST
+
 START_TEST(every_name_a_crash_can_leave_is_understood)
 {
 	bool failed = true;
@@ -1152,6 +1260,8 @@ main(void)
 	tcase_add_loop_test(c, a_marker_above_the_high_watermark_delays_compaction_after_a_restart_or_a_move, 0, 2);
 	tcase_add_test(c, a_transaction_stays_aborted_when_the_key_map_fills_before_it);
 	tcase_add_loop_test(c, an_abort_that_the_index_lacks_is_restored_from_its_marker, 0, 3);
+	tcase_add_test(c, a_restored_abort_begins_in_a_segment_that_is_already_clean);
+	tcase_add_loop_test(c, no_abort_is_restored_across_a_gap, 0, 2);
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
 	tcase_add_loop_test(c, a_producers_last_committed_batch_leaves_its_header, 4, 6);
@@ -1163,10 +1273,11 @@ main(void)
 	tcase_add_loop_test(c, a_batch_with_large_blocks_or_a_large_window_keeps_its_size, KP_LZ4, KP_ZSTD + 1);
 	tcase_add_loop_test(c, a_batch_or_segment_that_would_exceed_its_limit_stays_as_it_is, 0, 2);
 	tcase_add_test(c, a_full_segment_postpones_delete_horizons);
+	tcase_add_test(c, a_full_segment_loses_obsolete_records_without_gaining_a_horizon);
 	tcase_add_test(c, segments_that_grow_are_not_joined);
 	tcase_add_test(c, the_indexes_of_joined_segments_stay_within_their_limit);
 	tcase_add_test(c, a_log_that_starts_in_its_active_segment_has_nothing_to_clean);
-	tcase_add_loop_test(c, a_record_with_a_wrong_offset_fails_the_round, 0, 3);
+	tcase_add_loop_test(c, records_with_wrong_offset_deltas_get_the_offsets_that_were_acknowledged, 0, 16);
 	tcase_add_test(c, a_record_without_a_key_goes);
 	tcase_add_test(c, a_record_above_the_limit_ends_the_round);
 	tcase_add_test(c, a_crash_at_any_step_loses_nothing);
@@ -1175,6 +1286,8 @@ main(void)
 	tcase_add_loop_test(c, index_swap_files_without_their_log_are_installed_or_removed, 0, 2);
 	tcase_add_test(c, an_unfinished_split_is_undone);
 	tcase_add_test(c, an_interrupted_rollback_installs_no_segment_without_its_aborts);
+	tcase_add_test(c, a_failed_round_keeps_its_cleaned_files_until_its_swap_files_are_gone);
+	tcase_add_loop_test(c, a_lone_txnindex_swap_is_installed_only_if_it_fits_its_segment, 0, 2);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
 	tcase_add_loop_test(c, a_cut_at_any_moment_of_a_round_is_for_good, 0, 20);
