@@ -24,6 +24,7 @@ soak_plan(struct cl *cl)
 	p->admin = p->isr_stalls = 0;
 	p->config_gap_us = 0;
 	p->slow_phase = p->down_phase = p->babbles = p->keyed = p->compacts = p->again = p->deletes = false;
+	p->rights = p->open = false; /* the ACL index keeps up to 1,000 deleted entries, which is more than a run deletes */
 	p->segment_bytes = 1 << 30;
 	p->chaos_us = SOAK_PERIODS * PERIOD; /* the producers spread their batches over it */
 	cl->settings = settings;
