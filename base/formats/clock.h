@@ -1,6 +1,6 @@
 /* clock.h - conversions between dates, which are stored, and instants of the monotonic clock, which measure time.
  *
- * Convert a stored date once, when it is read. A later jump of the wall clock then changes no timeout. */
+ * Convert a stored date once, when it is read. A later jump of the wall clock then shortens no timeout. */
 #ifndef RK_CLOCK_H
 #define RK_CLOCK_H
 #include "base/env.h"
@@ -22,16 +22,26 @@ rk_date_of(struct rk_env *e, int64_t instant_ms)
 	return rk_max(rk_wall(e) - (rk_now(e) - instant_ms), -1);
 }
 
+/* The wall clock may have been ahead when date_ms was converted to instant_ms. Use this before deleting anything: an
+ * event counts as older than loaded_ms only as far as the wall clock still agrees. */
+static inline int64_t
+rk_confirmed_instant(struct rk_env *e, int64_t instant_ms, int64_t date_ms, int64_t loaded_ms)
+{
+	int64_t by_date_ms = rk_min(rk_instant_of(e, date_ms), loaded_ms);
+
+	return rk_max(instant_ms, by_date_ms);
+}
+
 /* For a date that is loaded by code without a clock: it is converted at its first use. Starts zeroed. */
 struct rk_age {
-	int64_t date_ms, instant_ms;
+	int64_t date_ms, instant_ms, loaded_ms;
 };
 
 static inline int64_t
 rk_age_ms(struct rk_env *e, struct rk_age *age, int64_t date_ms)
 {
 	if (date_ms != age->date_ms || date_ms == 0)
-		*age = (struct rk_age){ date_ms, rk_instant_of(e, date_ms) };
-	return rk_now(e) - age->instant_ms;
+		*age = (struct rk_age){ date_ms, rk_instant_of(e, date_ms), rk_now(e) };
+	return rk_now(e) - rk_confirmed_instant(e, age->instant_ms, date_ms, age->loaded_ms);
 }
 #endif

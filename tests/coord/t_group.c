@@ -485,6 +485,51 @@ START_TEST(offsets_expire_when_their_group_is_empty_for_long)
 }
 END_TEST
 
+static void
+load_with_clock_ahead(int64_t ahead_ms, int64_t correction_ms)
+{
+	settle();
+	b.w.wall_ms += ahead_ms;
+	broker_crash();
+	settle();
+	pass(1), pass(1);
+	b.w.wall_ms -= correction_ms;
+	pass(600001);
+}
+
+START_TEST(offsets_survive_a_wrong_clock_during_the_load)
+{
+	const int64_t day_ms = 86400000;
+
+	ck_assert_int_eq(commit(&c[0], -1, 5), 0);
+	load_with_clock_ahead(8 * day_ms, 8 * day_ms);
+	ck_assert_int_eq(offset_of(&c[2]), 5);
+	load_with_clock_ahead(8 * day_ms, 100 * day_ms); /* the commit is now in the future */
+	ck_assert_int_eq(offset_of(&c[2]), 5);
+	pass(7 * day_ms);
+	ck_assert_ptr_null(group());
+}
+END_TEST
+
+START_TEST(so_do_old_offsets_of_a_group_that_just_became_empty)
+{
+	const int64_t day_ms = 86400000;
+
+	pair();
+	ck_assert_int_eq(commit(&c[0], 1, 5), 0);
+	b.w.wall_ms += 6 * day_ms; /* within the retention of the fixture's log */
+	ck_assert_int_eq(leave(&c[0]), 0);
+	ck_assert_int_eq(leave(&c[1]), 0);
+	pass(600000), pass(600000); /* the rebalance ends, and the empty group is stored */
+	load_with_clock_ahead(8 * day_ms, 8 * day_ms);
+	pass(2 * day_ms);
+	ck_assert_int_eq(offset_of(&c[2]), 5);
+	b.w.wall_ms += 6 * day_ms; /* now both clocks agree */
+	pass(600001);
+	ck_assert_ptr_null(group());
+}
+END_TEST
+
 START_TEST(a_deleted_group_stays_deleted)
 {
 	ck_assert_int_eq(commit(&c[0], -1, 4), 0);
@@ -768,6 +813,7 @@ main(void)
 		the_last_who_leaves_leaves_an_empty_group, the_first_join_stores_an_empty_group, a_group_survives_its_coordinator,
 		commits_are_for_members_of_this_generation, a_consumer_without_a_group_commits_too,
 		offsets_expire_when_their_group_is_empty_for_long, a_deleted_group_stays_deleted,
+		offsets_survive_a_wrong_clock_during_the_load, so_do_old_offsets_of_a_group_that_just_became_empty,
 		a_static_member_that_restarts_before_revoking_causes_a_rebalance,
 		a_static_member_that_keeps_its_partitions_causes_none,
 		a_static_member_comes_back_without_a_rebalance, a_static_member_without_time_to_join_holds_nobody_up,

@@ -167,6 +167,55 @@ START_TEST(timeouts_ignore_the_wall_clock)
 }
 END_TEST
 
+START_TEST(an_id_survives_a_wrong_clock_during_the_load)
+{
+	const int64_t ahead_ms = 8ll * 86400000;
+
+	init();
+	b.w.wall_ms += ahead_ms;
+	restart();
+	b.w.wall_ms -= ahead_ms;
+	pass(120 * MINUTE), go();
+	ck_assert_ptr_nonnull(txn());
+	b.w.wall_ms -= 10 * ahead_ms;
+	pass(ahead_ms), go();
+	ck_assert_ptr_null(txn());
+}
+END_TEST
+
+START_TEST(the_stored_start_follows_a_clock_correction)
+{
+	init();
+	ck_assert_int_eq(add(10, 0, TV2, 1), 0);
+	int64_t start_ms = txn()->now.start_ms + 60 * MINUTE;
+	b.w.wall_ms += 60 * MINUTE;
+	ck_assert_int_eq(add(10, 0, TV2, 2), 0);
+	restart();
+	ck_assert_int_eq(txn()->now.start_ms, start_ms);
+	b.w.wall_ms += 60 * MINUTE;
+	restart();
+	b.w.wall_ms -= 60 * MINUTE;
+	pass(MINUTE / 2), go();
+	state_is(COORD_TXN_ONGOING, 10, 0);
+}
+END_TEST
+
+/* The grace period of a deleted topic uses rk_age_ms. */
+START_TEST(an_age_survives_a_wrong_clock_at_its_first_use)
+{
+	struct rk_age age = { 0 };
+	int64_t date_ms = b.w.wall_ms - MINUTE;
+
+	b.w.wall_ms += 60 * MINUTE;
+	ck_assert_int_eq(rk_age_ms(&b.w.env, &age, date_ms), 61 * MINUTE);
+	b.w.wall_ms -= 60 * MINUTE;
+	ck_assert_int_eq(rk_age_ms(&b.w.env, &age, date_ms), MINUTE);
+	b.w.wall_ms -= 60 * MINUTE;
+	b.w.now_ms += 5 * MINUTE;
+	ck_assert_int_eq(rk_age_ms(&b.w.env, &age, date_ms), 5 * MINUTE);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -175,7 +224,8 @@ main(void)
 		a_used_up_producer_id_is_followed_by_another, the_last_epoch_ends_a_transaction_and_its_producer_id,
 		an_epoch_that_nobody_was_given_ends_nothing, a_repeated_init_is_recognized_after_a_restart,
 		so_is_one_that_replaced_the_producer_id,
-		timeouts_ignore_the_wall_clock,
+		timeouts_ignore_the_wall_clock, an_id_survives_a_wrong_clock_during_the_load,
+		the_stored_start_follows_a_clock_correction, an_age_survives_a_wrong_clock_at_its_first_use,
 		a_next_producer_id_outlives_the_coordinator };
 
 	return broker_claims("coord_txn_fence", claim, rk_countof(claim), begin, over);

@@ -162,6 +162,13 @@ coord_group_state_set(struct coord_group *g, enum coord_group_state s)
 	rk_assert(g->home != NULL && s <= COORD_GROUP_STABLE);
 	g->state = s;
 	g->state_ms = rk_now(g->home->all->env);
+	g->state_date_ms = 0;
+}
+
+int64_t
+coord_group_state_since(const struct coord_group *g)
+{
+	return rk_confirmed_instant(g->home->all->env, g->state_ms, g->state_date_ms, g->home->loaded_ms);
 }
 
 void
@@ -201,7 +208,7 @@ coord_group_record(const struct coord_group *g, struct rk_arena *a)
 	v.generation = g->generation;
 	v.protocol = g->protocol;
 	v.leader = g->leader == NULL ? RK_STR_NULL : g->leader->id;
-	v.current_state_timestamp = rk_date_of(g->home->all->env, g->state_ms);
+	v.current_state_timestamp = rk_date_of(g->home->all->env, coord_group_state_since(g));
 	v.members.at = rk_arena_get(a, (size_t)g->count + 1, sizeof *v.members.at);
 	if (v.members.at == NULL)
 		return (struct kp_pair){ RK_STR_NULL, RK_STR_NULL };
@@ -422,6 +429,7 @@ make(struct coord_shard *s)
 	home->shard = s;
 	home->core = coord_shard_core(s);
 	home->all = coord_shard_all(s);
+	home->loaded_ms = rk_now(home->all->env);
 	rk_list_init(&home->assigning);
 	home->expiry = (struct rk_timer){ .at_ms = INT64_MAX, .fire = fire_expiry };
 	home->gone = (struct rk_timer){ .at_ms = INT64_MAX, .fire = fire_gone };

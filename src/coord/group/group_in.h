@@ -78,6 +78,7 @@ struct coord_groups {             /* a shard's state */
 	struct coord_group *last;     /* what the last record was about; NULL: it is gone */
 	uint64_t offsets;
 	bool own;                     /* a record is applied that the groups in memory have given: they know */
+	int64_t loaded_ms;            /* when the shard began to load */
 };
 
 struct coord_group {
@@ -95,6 +96,7 @@ struct coord_group {
 	int32_t joining;              /* members whose join waits */
 	struct rk_timer timer;        /* of the rebalance: its first wait, its end, or the wait for syncs */
 	int64_t state_ms;             /* when the state last changed */
+	int64_t state_date_ms;        /* the stored date that state_ms was converted from, or 0 */
 	int32_t delay_left_ms;        /* what may still be waited at the beginning */
 	struct coord_known known;     /* the protocols that its members know */
 	struct coord_rebalance *rebalance; /* its causes, for the log (rebalance.c); NULL: none is in progress */
@@ -185,6 +187,7 @@ rk_must_use enum rk_err coord_group_write(struct coord_groups *, const struct kp
 rk_must_use enum rk_err coord_group_write_in(struct coord_groups *, const struct kp_pair *, int32_t count,
     const struct coord_group_txn *txn, struct coord_write *);
 void coord_group_answer(struct coord_group_asker *); /* calls done */
+int64_t coord_group_state_since(const struct coord_group *); /* state_ms, confirmed by both clocks */
 void coord_group_state_set(struct coord_group *, enum coord_group_state);
 
 /* --- group_memory.c. A group's charge is the sum of its parts. A part that changes remembers what it has added. */

@@ -730,9 +730,10 @@ over(struct coord_subscribed *s, const struct coord_offset *o, int64_t now_ms)
 
 	if (g->undecided.count > 0 && coord_offset_get(&g->undecided, o->topic, o->partition) != NULL)
 		return false; /* a transaction is about to say more of it */
+	int64_t commit_ms = rk_confirmed_instant(g->home->all->env, o->commit_ms, o->commit_date_ms, g->home->loaded_ms);
 	if (o->keep_ms >= 0)
-		return now_ms - o->commit_ms >= o->keep_ms;
-	return o->commit_ms <= now_ms - keep && coord_ways(g)->idle_ms(s, o) <= now_ms - keep;
+		return now_ms - commit_ms >= o->keep_ms;
+	return commit_ms <= now_ms - keep && coord_ways(g)->idle_ms(s, o) <= now_ms - keep;
 }
 
 static void

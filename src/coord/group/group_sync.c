@@ -298,6 +298,7 @@ coord_group_take_members(struct coord_group *g, const struct kp_group_metadata_v
 	g->kind = COORD_GROUP_CLASSIC;
 	g->generation = rk_max(v->generation, 0);
 	g->state_ms = rk_instant_of(g->home->all->env, v->current_state_timestamp);
+	g->state_date_ms = v->current_state_timestamp;
 	coord_group_set(&g->protocol_type, v->protocol_type.len > 0 ? v->protocol_type : RK_STR_NULL);
 	coord_group_set(&g->protocol, v->protocol.len < 0 && v->members.len > 0 ? rk_lit("") : v->protocol);
 	coord_group_resized(g);

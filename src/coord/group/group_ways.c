@@ -20,7 +20,7 @@ classic_idle(struct coord_subscribed *s, const struct coord_offset *o)
 	const struct coord_group *g = s->group;
 
 	if (g->count == 0)
-		return rk_max(o->commit_ms, g->state_ms);
+		return rk_max(o->commit_ms, coord_group_state_since(g));
 	/* At work: what nobody is subscribed to any more. */
 	return rk_str_is(g->protocol_type, "consumer") && g->state == COORD_GROUP_STABLE
 	    && !coord_subscribed_classic(s, o->topic) ? o->commit_ms : INT64_MAX;

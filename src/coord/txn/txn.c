@@ -177,6 +177,7 @@ make(struct coord_shard *s)
 	x->shard = s;
 	x->core = coord_shard_core(s);
 	x->all = coord_shard_all(s);
+	x->loaded_ms = rk_now(x->all->env);
 	rk_list_init(&x->ongoing);
 	rk_list_init(&x->refused);
 	coord_txn_timers_init(x);

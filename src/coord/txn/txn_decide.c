@@ -9,11 +9,20 @@
 #include "base/logging/rare.h"
 #include "src/coord/txn/txn_in.h"
 
+enum { CLOCK_JUMP_MS = 1000 };
+
 static void
 stamp(const struct coord_txn *t, struct coord_txn_values *v)
 {
 	v->update_ms = rk_wall(t->home->all->env);
 	v->updated_at_ms = rk_now(t->home->all->env);
+	if (v->start_ms <= 0)
+		return;
+	/* The next coordinator times the transaction from its stored start, so that must follow a clock correction. */
+	v->started_at_ms = rk_confirmed_instant(t->home->all->env, v->started_at_ms, v->start_ms, t->home->loaded_ms);
+	int64_t start_ms = rk_date_of(t->home->all->env, v->started_at_ms);
+	if (v->start_ms < start_ms - CLOCK_JUMP_MS || v->start_ms > start_ms + CLOCK_JUMP_MS)
+		v->start_ms = start_ms;
 }
 
 static void

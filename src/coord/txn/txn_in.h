@@ -47,6 +47,7 @@ struct coord_txns {               /* a shard's state */
 	struct rk_timer late, expiry;
 	bool own;                     /* a record is applied that the memory has given: it knows */
 	struct coord_txn_expiry *expiring;
+	int64_t loaded_ms;            /* when the shard began to load */
 };
 
 struct coord_txn {

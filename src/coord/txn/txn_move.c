@@ -416,7 +416,8 @@ fire_late(struct rk_timer *timer, int64_t now_ms)
 		struct coord_txn *t = rk_of(m, struct coord_txn, link);
 		struct coord_txn_values to;
 		rk_assert(t->now.state == COORD_TXN_ONGOING);
-		if (t->move != NULL || t->now.started_at_ms + t->now.timeout_ms >= now_ms)
+		int64_t started_ms = rk_confirmed_instant(home->all->env, t->now.started_at_ms, t->now.start_ms, home->loaded_ms);
+		if (t->move != NULL || started_ms + t->now.timeout_ms >= now_ms)
 			continue;
 		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
 			continue;
@@ -460,7 +461,8 @@ unused(const struct coord_txn *t, int64_t now_ms)
 	return t->move == NULL
 	    && (t->now.state == COORD_TXN_EMPTY || t->now.state == COORD_TXN_COMPLETE_COMMIT
 		|| t->now.state == COORD_TXN_COMPLETE_ABORT)
-	    && t->now.updated_at_ms <= now_ms - t->home->all->conf->transactional_id_expiration_ms;
+	    && rk_confirmed_instant(t->home->all->env, t->now.updated_at_ms, t->now.update_ms, t->home->loaded_ms)
+		<= now_ms - t->home->all->conf->transactional_id_expiration_ms;
 }
 
 static void
