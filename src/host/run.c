@@ -1,5 +1,6 @@
 /* run.c - one server process: listeners, node, signals, the end. */
 #include "src/config/remote/tiering.h"
+#include "src/host/net/resolve.h"
 #include "src/host/objects/store.h"
 #include "src/host/world.h"
 
@@ -43,6 +44,32 @@ host_quit(struct host_world *w)
 	node_stop(w->node, node_stopped, w);
 }
 
+/* An advertised port of 0 stands for the bound port. */
+static void
+advertise_bound_ports(struct host_world *w)
+{
+	for (uint32_t i = 0; w->opt.conf != NULL && i < w->opt.conf->listener_count; i++) {
+		struct conf_listener *l = &w->opt.conf->listener[i];
+		if (l->advertised_port == 0)
+			l->advertised_port = host_port(w, i);
+		if (l->configured_port == 0)
+			l->configured_port = host_port(w, i);
+	}
+}
+
+/* The node may have found its advertised host in the metadata log, and that host may need IPv6. */
+static bool
+rebind_for_ipv6(struct host_world *w)
+{
+	const struct conf *c = w->opt.conf;
+
+	for (uint32_t i = 0; c != NULL && i < c->listener_count; i++)
+		if (c->listener[i].chosen && c->listener[i].is_controller && w->opt.listen[i].host[0] != '\0'
+		    && host_bind_address(c, &c->listener[i])[0] == '\0' && !host_listen_widen(w, i))
+			return false;
+	return true;
+}
+
 /* Listeners are bound before the node starts, so that a taken port is noticed before anything is
  * recovered or written, and opened after. */
 static bool
@@ -56,6 +83,7 @@ start(struct host_world *w)
 	host_signals_open(w);
 	if (!host_listen_bind(w))
 		return false;
+	advertise_bound_ports(w);
 	w->called = true;
 	host_notify_start(w);
 	if (w->opt.conf != NULL && conf_tiers(w->opt.conf) && !host_store_open(w, w->opt.conf))
@@ -65,7 +93,7 @@ start(struct host_world *w)
 	host_tokens_open(w);
 	host_gate_open(w);
 	node_addresses(w->node, &host_rates_new(w)->told);
-	if (!host_http_open(w) || !host_listen_open(w))
+	if (!rebind_for_ipv6(w) || !host_http_open(w) || !host_listen_open(w))
 		return false;
 	if (w->opt.started != NULL)
 		w->opt.started(w->opt.started_arg, w);

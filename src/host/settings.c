@@ -6,8 +6,8 @@
 enum { TUNED_BYTES = 102400 }; /* Kafka's default for socket buffers */
 
 /* In Java, 0.0.0.0 accepts IPv6 too. Here it does so only if the listener would be unreachable otherwise. */
-static const char *
-bind_host(const struct conf *c, const struct conf_listener *l)
+const char *
+host_bind_address(const struct conf *c, const struct conf_listener *l)
 {
 	if (strcmp(l->host, "0.0.0.0") != 0 || l->advertised_host == NULL)
 		return l->host;
@@ -84,7 +84,7 @@ host_settings_of(struct host_settings *s, struct conf *c)
 		.conf = c,
 	} };
 	for (uint32_t i = 0; i < c->listener_count; i++)
-		s->listen[i] = (struct host_listen){ .host = bind_host(c, &c->listener[i]),
+		s->listen[i] = (struct host_listen){ .host = host_bind_address(c, &c->listener[i]),
 			.port = (uint16_t)c->listener[i].port, .index = i };
 	return http_listeners("rookery.http.listeners", c->rookery_http_listeners, s->http, s->http_host)
 	    && http_listeners("rookery.page.https", c->rookery_page_https, s->https, s->https_host);

@@ -537,6 +537,8 @@ void host_tokens_close(struct host_world *); /* after the workers and the node *
 /* Binds all listeners of the options; says why not. */
 rk_must_use bool host_listen_bind(struct host_world *);
 rk_must_use bool host_listen_open(struct host_world *); /* listens and accepts */
+/* Binds options.listen[place] to all addresses instead. Only before host_listen_open. */
+rk_must_use bool host_listen_widen(struct host_world *, uint32_t place);
 void host_listen_go_on(struct host_world *);            /* those whose rest is over */
 void host_listen_close(struct host_world *);
 

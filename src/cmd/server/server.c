@@ -122,10 +122,8 @@ started(void *arg, struct host_world *w)
 	const struct conf *c = s->conf;
 
 	for (uint32_t i = 0; i < c->listener_count; i++) {
-		struct conf_listener *l = &s->conf->listener[i];
+		const struct conf_listener *l = &c->listener[i];
 		char advertised[300] = "";
-		if (l->advertised_port == 0)
-			l->advertised_port = l->configured_port = host_port(w, i);
 		if (l->advertised_host != NULL && l->advertised_host[0] != '\0'
 		    && (strcmp(l->advertised_host, l->host) != 0 || l->advertised_port != host_port(w, i)))
 			snprintf(advertised, sizeof advertised, ", advertised as %.255s:%d", l->advertised_host, l->advertised_port);
@@ -158,17 +156,20 @@ banner(struct cmd_server *s)
 	rk_say(RK_INFO, "directories: %s", dirs);
 }
 
-/* A chosen host is useless if the certificate is only for the machine's own name. */
+/* A chosen host is useless if the certificate is only for the machine's short or canonical name. */
 static void
 advertise_certified_name(struct conf *c, const struct host_secured *tls)
 {
-	const char *name = c->world->network->host_name();
+	const struct conf_network *network = c->world->network;
 
 	for (struct conf_listener *l = c->listener; l < c->listener + c->listener_count; l++) {
 		const char *verify = conf_listener_value(c, l, NULL, "ssl.endpoint.identification.algorithm");
 		if (!l->chosen || tls->dials || strcmp(l->name, tls->listener) != 0
 		    || (l->is_controller && verify != NULL && verify[0] == '\0')
-		    || host_own_named(tls, l->advertised_host) || !host_own_named(tls, name))
+		    || host_own_named(tls, l->advertised_host))
+			continue;
+		const char *name = host_own_named(tls, network->host_name()) ? network->host_name() : network->canonical_name();
+		if (!host_own_named(tls, name))
 			continue;
 		rk_say(RK_INFO, "Listener %s advertises %s instead of %s, to match its certificate.", l->name, name,
 		    l->advertised_host);

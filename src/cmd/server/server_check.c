@@ -281,9 +281,10 @@ static void
 check_reachable(const struct conf *c)
 {
 	char why[1000];
+	enum conf_reachability reach = conf_voter_reachable(c, c->voter, c->voter_count, false, why, sizeof why);
 
-	if (!conf_voter_reachable(c, c->voter, c->voter_count, false, why, sizeof why))
-		rk_say(RK_WARN, "%s A new node does not start with this configuration.", why);
+	if (reach != CONF_REACHABLE)
+		rk_say(RK_WARN, "%s%s", why, reach == CONF_UNREACHABLE ? " A new node does not start with this configuration." : "");
 }
 
 int

@@ -98,18 +98,54 @@ shares_domain(const char *host, const char *canonical)
 	return found != NULL && (found[strlen(domain)] == '\0' || found[strlen(domain)] == '.');
 }
 
-/* The canonical name can be a local invention, such as node1.localdomain. It counts if the quorum uses its domain. */
+/* The voters, followed by the bootstrap servers; NULL after the last. */
+static const struct conf_voter *
+quorum_entry(const struct conf *c, uint32_t i)
+{
+	if (i < c->voter_count)
+		return &c->voter[i];
+	return i - c->voter_count < c->bootstrap_count ? &c->bootstrap[i - c->voter_count] : NULL;
+}
+
+/* An unresolved name counts, because a pod's name appears only after its start. */
+static bool
+may_have_other_machines(const struct conf *c)
+{
+	const struct conf_voter *v;
+
+	for (uint32_t i = 0; (v = quorum_entry(c, i)) != NULL; i++) {
+		enum conf_location where = v->id == c->node_id ? CONF_LOCAL : locate(c, v->host);
+		if (where == CONF_REMOTE || where == CONF_UNRESOLVED)
+			return true;
+	}
+	return false;
+}
+
+/* The canonical name can be a local invention, such as node1.localdomain. It counts if the quorum uses its domain, or
+ * if it has an address that other machines can use and the quorum does not know this one by its short name. */
 static const char *
 machine_name(const struct conf *c)
 {
 	const struct conf_network *network = c->world->network;
+	const struct conf_voter *v;
+	bool short_is_listed = false;
 
-	for (uint32_t i = 0; i < c->voter_count + c->bootstrap_count; i++) {
-		const char *host = i < c->voter_count ? c->voter[i].host : c->bootstrap[i - c->voter_count].host;
-		if (!is_numeric(host) && strchr(host, '.') != NULL && shares_domain(host, network->canonical_name()))
+	for (uint32_t i = 0; (v = quorum_entry(c, i)) != NULL; i++) {
+		if (!is_numeric(v->host) && strchr(v->host, '.') != NULL && shares_domain(v->host, network->canonical_name()))
 			return network->canonical_name();
+		short_is_listed = short_is_listed || strcasecmp(v->host, network->host_name()) == 0;
 	}
+	if (!short_is_listed && may_have_other_machines(c) && strcasestr(network->canonical_name(), ".localdomain") == NULL
+	    && locate(c, network->canonical_name()) == CONF_LOCAL)
+		return network->canonical_name();
 	return network->host_name();
+}
+
+static bool
+is_machine_name(const struct conf *c, const char *host)
+{
+	return strcasecmp(host, c->world->network->host_name()) == 0
+	    || strcasecmp(host, c->world->network->canonical_name()) == 0;
 }
 
 /* A single bootstrap server may be a name or a virtual IP address that stands for all controllers. */
@@ -134,16 +170,25 @@ choose_for_controller(const struct conf *c, struct conf_listener *l, const char 
 		l->advertised_port = l == first ? own->port : l->advertised_port;
 		return own->host;
 	}
-	if (stored_host != NULL && names_this_machine(c, stored_host))
+	bool has_stored = stored_host != NULL && is_routable(stored_host);
+	enum conf_location stored = has_stored ? locate(c, stored_host) : CONF_REMOTE;
+	bool stored_is_here = stored == CONF_LOCAL || stored == CONF_LOOPBACK;
+	/* The machine's name may have been stored as a last choice, so configured entries come before it. */
+	if (stored_is_here && !is_machine_name(c, stored_host))
 		return stored_host;
 	if (own != NULL && names_this_machine(c, own->host))
 		return own->host;
 	const char *host = own_bootstrap_host(c, (first != NULL ? first : l)->port);
 	if (host != NULL)
 		return host;
+	if (stored_is_here)
+		return stored_host;
+	/* A failed lookup is no evidence of a move, unless the configuration puts the whole quorum on this machine. */
+	if (stored == CONF_UNRESOLVED && ((own != NULL && is_routable(own->host)) || may_have_other_machines(c)))
+		return stored_host;
 	/* A quorum on one machine needs no resolvable name. */
 	host = own != NULL ? own->host : c->bootstrap[0].host;
-	if (l->host[0] != '\0' && !is_routable(host) && !names_this_machine(c, machine_name(c)))
+	if (l->host[0] != '\0' && !is_routable(host) && !may_have_other_machines(c) && !names_this_machine(c, machine_name(c)))
 		return conf_host_is_loopback(host) ? host : "localhost";
 	return machine_name(c);
 }
@@ -192,16 +237,16 @@ entry_is_own(const struct conf *c, const struct conf_voter *voter, uint32_t coun
 	return true;
 }
 
-bool
+enum conf_reachability
 conf_voter_reachable(const struct conf *c, const struct conf_voter *voter, uint32_t count, bool dynamic, char *why,
     size_t size)
 {
 	const struct conf_listener *l = conf_controller_listener(c, 0);
 
 	if (l == NULL || count < 2 || own_entry(c, voter, count) == NULL)
-		return true;
+		return CONF_REACHABLE;
 	if (!dynamic && !entry_is_own(c, voter, count, why, size))
-		return false;
+		return CONF_UNREACHABLE;
 	/* A loopback listener that is advertised under another address has a proxy in front of it. */
 	bool binds_loopback = !conf_host_is_wildcard(l->host) && strcmp(l->host, l->advertised_host) == 0
 	    && l->port == l->advertised_port && locate(c, l->host) == CONF_LOOPBACK;
@@ -209,13 +254,19 @@ conf_voter_reachable(const struct conf *c, const struct conf_voter *voter, uint3
 	const struct conf_voter *remote = binds_loopback || advertises_loopback ? remote_entry(c, voter, count) : NULL;
 
 	if (remote != NULL && binds_loopback)
-		snprintf(why, size, "listeners binds %s to %s, which %s, so voter %d at %s cannot connect to it. Use %s://:%d "
-		    "in listeners to accept connections on all addresses.", l->name, l->host, conf_host_is_loopback(l->host)
+		snprintf(why, size, "listeners binds %s to %s, which %s, so voter %d at %s cannot connect to it directly. "
+		    "Use %s://:%d in listeners to accept connections on all addresses.", l->name, l->host,
+		    conf_host_is_loopback(l->host)
 		    ? "is a loopback address" : "resolves to a loopback address on this machine (see /etc/hosts)", remote->id,
 		    remote->host, l->name, l->port);
 	else if (remote != NULL)
 		snprintf(why, size, "advertised.listeners gives %s the loopback address %s, so voter %d at %s cannot connect to "
 		    "it. Advertise an address of this machine that the other nodes can reach.", l->name, l->advertised_host,
 		    remote->id, remote->host);
-	return remote == NULL;
+	if (remote == NULL)
+		return CONF_REACHABLE;
+	/* A proxy may listen at the voter's entry. But a dynamic quorum replaces the entry with the advertised address. */
+	const struct conf_voter *own = own_entry(c, voter, count);
+	bool elsewhere = strcasecmp(own->host, l->host) != 0 || own->port != l->port;
+	return !advertises_loopback && is_routable(own->host) && elsewhere ? CONF_NEEDS_PROXY : CONF_UNREACHABLE;
 }

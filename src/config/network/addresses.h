@@ -9,6 +9,8 @@
 /* What the addresses of a host are to this machine. If they differ, the later value counts. */
 enum conf_location { CONF_UNRESOLVED, CONF_LOOPBACK, CONF_LOCAL, CONF_REMOTE };
 
+enum conf_reachability { CONF_REACHABLE, CONF_NEEDS_PROXY, CONF_UNREACHABLE };
+
 struct conf_network {
 	enum conf_location (*locate)(const char *host);
 	const char *(*host_name)(void);
@@ -26,7 +28,7 @@ bool conf_has_remote_controller(const struct conf *);
 /* Chooses an advertised host for each listener that has a wildcard instead. stored_host is this node's host among the
  * voters of a dynamic quorum, or NULL. A later call replaces the choices of an earlier one. */
 void conf_choose_advertised(struct conf *, const char *stored_host);
-/* False if the other voters certainly cannot reach this one. why then has the key and the fix. */
-bool conf_voter_reachable(const struct conf *, const struct conf_voter *, uint32_t count, bool dynamic, char *why,
-    size_t size);
+/* Whether the other voters can reach this one. Unless CONF_REACHABLE, why has the key and the fix. */
+enum conf_reachability conf_voter_reachable(const struct conf *, const struct conf_voter *, uint32_t count,
+    bool dynamic, char *why, size_t size);
 #endif

@@ -205,21 +205,45 @@ host_listen_go_on(struct host_world *w)
 	}
 }
 
-bool
-host_listen_bind(struct host_world *w)
+static bool
+bind_listener(struct host_world *w, uint32_t place, const struct host_listen *at)
 {
 	struct host_sockets s;
 
-	w->listener = rk_mem_get(w->opt.listen_count * HOST_ADDRESSES * sizeof *w->listener);
-	for (uint32_t i = 0; i < w->opt.listen_count; i++) {
-		if (!host_bind(&w->opt.listen[i], w->opt.receive_bytes, &s))
-			return false;
-		for (uint32_t k = 0; k < s.count; k++)
-			w->listener[w->listeners++] = (struct host_listener){ .world = w, .fd = s.fd[k], .place = i,
-				.index = w->opt.listen[i].index, .port = s.port, .paused = true, .held = -1,
-				.line = w->opt.listen[i].line != NULL ? w->opt.listen[i].line : &host_plain };
-	}
+	if (!host_bind(at, w->opt.receive_bytes, &s))
+		return false;
+	for (uint32_t k = 0; k < s.count; k++)
+		w->listener[w->listeners++] = (struct host_listener){ .world = w, .fd = s.fd[k], .place = place, .index = at->index,
+			.port = s.port, .paused = true, .held = -1, .line = at->line != NULL ? at->line : &host_plain };
 	return true;
+}
+
+bool
+host_listen_bind(struct host_world *w)
+{
+	w->listener = rk_mem_get(w->opt.listen_count * HOST_ADDRESSES * sizeof *w->listener);
+	for (uint32_t i = 0; i < w->opt.listen_count; i++)
+		if (!bind_listener(w, i, &w->opt.listen[i]))
+			return false;
+	return true;
+}
+
+bool
+host_listen_widen(struct host_world *w, uint32_t place)
+{
+	struct host_listen all = w->opt.listen[place];
+	uint32_t kept = 0;
+
+	all.host = "";
+	all.port = host_port(w, place);
+	for (uint32_t i = 0; i < w->listeners; i++) {
+		if (w->listener[i].place == place)
+			close(w->listener[i].fd);
+		else
+			w->listener[kept++] = w->listener[i];
+	}
+	w->listeners = kept;
+	return bind_listener(w, place, &all);
 }
 
 bool

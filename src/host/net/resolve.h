@@ -7,4 +7,6 @@ extern const struct conf_network host_network;
 
 /* True if peers can reach this machine at the host only over IPv6. */
 bool host_needs_ipv6(const char *host);
+/* The host that a listener binds, given what it advertises now (settings.c). */
+const char *host_bind_address(const struct conf *, const struct conf_listener *);
 #endif

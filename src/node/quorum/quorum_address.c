@@ -35,11 +35,15 @@ node_address_choose(struct node *n, const struct raft_start *s)
 		if (dynamic && set->voter[i].key.id == n->conf->node_id)
 			conf_choose_advertised(n->conf, e->host);
 	}
-	if (count == 0 || conf_voter_reachable(n->conf, voter, count, dynamic, why, sizeof why))
+	if (count == 0)
+		return true;
+	enum conf_reachability reach = conf_voter_reachable(n->conf, voter, count, dynamic, why, sizeof why);
+	if (reach == CONF_REACHABLE)
 		return true;
 	/* An unreachable voter can still follow a leader. One that has done so keeps starting. */
-	rk_say(s->log_end > 0 ? RK_WARN : RK_FATAL, "%s", why);
-	return s->log_end > 0;
+	bool starts = reach == CONF_NEEDS_PROXY || s->log_end > 0;
+	rk_say(starts ? RK_WARN : RK_FATAL, "%s", why);
+	return starts;
 }
 
 /* --- the leader's two addresses */

@@ -58,6 +58,7 @@ VARIANTS = {
     "zeros-auto-join": Shape(ZEROS, quorum="auto-join", hostname="debian"),
     "empty-add-controller": Shape(EMPTY, voter="{ip}:9093", quorum="add-controller", hostname="private"),
     "pod-unadvertised": Shape(EMPTY, "", "{fqdn}:9093", hostname="pod"),
+    "separate-statefulsets": Shape(EMPTY, "", hostname="pod", isolated=True),
     "ipv6-wildcard": Shape("PLAINTEXT://[::]:9092,CONTROLLER://[::]:9093", ""),
     "ipv6-zeros": Shape(ZEROS, "PLAINTEXT://[{ip6}]:9092,CONTROLLER://[{ip6}]:9093", "[{ip6}]:9093"),
     "advertised-localhost": Shape(EMPTY, "PLAINTEXT://{name}:9092,CONTROLLER://localhost:9093"),

@@ -100,6 +100,13 @@ def test_initial_address_is_kept(scratch, seconds=90):
     fail_over(cluster, seconds)
 
 
+def test_stored_ipv6_address(ipv6, scratch, seconds=90):
+    """Nodes 2 and 3 learn only from their metadata logs that 0.0.0.0 has to accept IPv6."""
+    cluster = Hosts(scratch, Shape(ZEROS, voter="[{ip6}]:9093", quorum="initial", lines=("controller.quorum.bootstrap.servers=node1:9093",)))
+    form(cluster, seconds)
+    fail_over(cluster, seconds)
+
+
 def test_unresolvable_leader(scratch, seconds=90):
     """Followers and brokers fall back to controller.quorum.voters, as they must for a Kafka leader."""
     cluster = Hosts(scratch, Shape(EMPTY, "PLAINTEXT://{name}:9092,CONTROLLER://box{id}:9093", hostname="private"))
@@ -133,20 +140,35 @@ def test_free_port(scratch):
     assert until(brokers) == {1: ("node1", port)}
 
 
+def test_controller_advertises_port_zero(scratch, seconds=90):
+    cluster = Hosts(scratch, Shape(EMPTY, "PLAINTEXT://{name}:9092,CONTROLLER://{name}:0", quorum="initial"))
+    form(cluster, seconds)
+    fail_over(cluster, seconds)
+
+
+def test_certificate_for_canonical_name(scratch):
+    assert_certified(scratch, Shape(EMPTY, "", hostname="pod"), "pod1", "pod1.brokers.test")
+
+
 def test_certificate_for_short_name(scratch):
-    sh("sh", "-c", "openssl req -x509 -newkey ed25519 -nodes -subj /CN=pod1 -addext subjectAltName=DNS:pod1 -keyout key -out cert"
+    assert_certified(scratch, SHAPES["pod-unadvertised"], "pod1.brokers.test", "pod1")
+
+
+def assert_certified(scratch, shape, chosen, certified):
+    sh("sh", "-c", f"openssl req -x509 -newkey ed25519 -nodes -subj /CN={certified} -addext subjectAltName=DNS:{certified} -keyout key -out cert"
        " && cat key cert > store")
     lines = ("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL", "ssl.keystore.type=PEM",
              f"ssl.keystore.location={scratch}/store")
-    cluster = Hosts(scratch, replace(SHAPES["pod-unadvertised"], listeners=EMPTY + ",SSL://:9094", lines=lines), ["rookery"])
+    cluster = Hosts(scratch, replace(shape, listeners=EMPTY + ",SSL://:9094", lines=lines), ["rookery"])
     cluster.format()
     assert cluster.start(), cluster.logs()
-    assert until(lambda: re.search("registered.*PLAINTEXT://pod1.brokers.test:9092.*SSL://pod1:9094", cluster[1].words())), cluster.logs()
+    assert until(lambda: re.search(f"registered.*PLAINTEXT://{chosen}:9092.*SSL://{certified}:9094", cluster[1].words())), cluster.logs()
 
 
 REFUSED = {
     "own-name-is-loopback": (Shape(BY_NAME, hostname="debian"), "listeners binds CONTROLLER to node1.*/etc/hosts.*Use CONTROLLER://:9093"),
-    "bound-to-localhost": (Shape("PLAINTEXT://:9092,CONTROLLER://localhost:9093"), "listeners binds CONTROLLER to localhost.*Use CONTROLLER://:9093"),
+    "bound-to-localhost": (Shape("PLAINTEXT://:9092,CONTROLLER://localhost:9093", quorum="initial"),
+                           "listeners binds CONTROLLER to localhost.*Use CONTROLLER://:9093"),
     "dynamic-localhost": (replace(SHAPES["advertised-localhost"], quorum="initial"), "advertised.listeners gives CONTROLLER the loopback.*Advertise"),
     "broker-port": (Shape(ZEROS, voter="{name}:9092"), "controller.quorum.voters has port 9092.*Use port 9093"),
     "same-address": (Shape(ZEROS, voter="localhost:9093"), "controller.quorum.voters has the same address for nodes 1 and 2"),
@@ -163,8 +185,19 @@ def test_refused(scratch, name, seconds=90):
         assert node.server.wait(seconds) == 1 and re.search(message, node.words()), node.words()
 
 
-def test_member_is_only_warned(scratch, seconds=90):
+def test_possible_proxy_is_only_warned(scratch, seconds=90):
+    """A sidecar may forward the address in controller.quorum.voters to the loopback listener."""
+    shape, message = REFUSED["bound-to-localhost"]
     cluster = Hosts(scratch, SHAPES["bound-to-name"])
+    cluster[1].shape = replace(shape, quorum="static")
+    cluster.format()
+    cluster[1].start()
+    assert until(lambda: "listening: CONTROLLER" in cluster[1].words(), seconds), cluster[1].words()
+    assert re.search(message, cluster[1].words())
+
+
+def test_member_is_only_warned(scratch, seconds=90):
+    cluster = Hosts(scratch, replace(SHAPES["bound-to-name"], quorum="initial"))
     form(cluster, seconds)
     node = cluster[cluster.active().id % 3 + 1]
     node.term()
