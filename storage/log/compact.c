@@ -246,6 +246,8 @@ st_compact_free(struct st_compact *c)
 		c->log->compact = NULL;
 	let_go(&c->from);
 	let_go(&c->to);
+	for (uint32_t i = 0; i < c->parts; i++)
+		rk_file_drop(c->part[i]);
 	st_keys_free(&c->keys);
 	st_txns_free(&c->txns);
 	rk_arena_free(&c->arena);
