@@ -11,13 +11,12 @@
  * Who wants to add a partition meanwhile would be told CONCURRENT_TRANSACTIONS, and come again some twenty
  * milliseconds later. It waits here instead, for a short time, and all who wait are added by one record. */
 #include "src/coord/txn/txn_in.h"
-#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "protocol/batch.h"
 #include "src/config/config.h"
 
-enum { RECORD_MAX = 64 << 20, AGAIN_MS = 100, PATIENCE_MS = 200 };
+enum { RECORD_MAX = 64 << 20, AGAIN_MS = 100, EXPIRE_AT_ONCE = 1000, PATIENCE_MS = 200 };
 
 struct coord_txn_move {
 	struct coord_txn *txn;
@@ -433,7 +432,7 @@ struct coord_txn_expiry {
 	struct coord_write put;
 	struct coord_txns *home;
 	int32_t count;
-	struct coord_txn *txn[RK_DEFAULT_TRANSACTION_TOMBSTONES];
+	struct coord_txn *txn[EXPIRE_AT_ONCE];
 };
 
 static void
@@ -441,7 +440,7 @@ expired(struct coord_write *w, enum rk_err err)
 {
 	struct coord_txn_expiry *e = rk_of(w, struct coord_txn_expiry, put);
 	struct coord_txns *home = e->home;
-	bool more = rk_limit_reached(TRANSACTION_TOMBSTONES, e->count);
+	bool more = e->count == EXPIRE_AT_ONCE;
 
 	rk_assert(home->expiring == e);
 	home->expiring = NULL;
@@ -476,10 +475,9 @@ fire_expiry(struct rk_timer *timer, int64_t now_ms)
 		return;
 	rk_arena_init(&a, RECORD_MAX);
 	struct coord_txn_expiry *e = rk_new(struct coord_txn_expiry);
-	struct kp_pair *r = rk_arena_get(&a, RK_DEFAULT_TRANSACTION_TOMBSTONES, sizeof *r);
+	struct kp_pair *r = rk_arena_get(&a, EXPIRE_AT_ONCE, sizeof *r);
 	*e = (struct coord_txn_expiry){ .put.done = expired, .home = home };
-	for (struct coord_txn *t = coord_txn_next(home, NULL);
-	    r != NULL && t != NULL && !rk_limit_reached(TRANSACTION_TOMBSTONES, e->count);
+	for (struct coord_txn *t = coord_txn_next(home, NULL); r != NULL && t != NULL && e->count < EXPIRE_AT_ONCE;
 	     t = coord_txn_next(home, t)) {
 		coord_txn_release_if_idle(t);
 		if (unused(t, now_ms)) {
@@ -487,7 +485,7 @@ fire_expiry(struct rk_timer *timer, int64_t now_ms)
 			e->txn[e->count++] = t;
 		}
 	}
-	rk_assert(e->count <= RK_DEFAULT_TRANSACTION_TOMBSTONES);
+	rk_assert(e->count <= EXPIRE_AT_ONCE);
 	home->own = true;
 	bool written = e->count > 0 && !a.over && coord_shard_write(home->shard, r, e->count, -1, -1, &e->put) == RK_OK;
 	home->own = false;
