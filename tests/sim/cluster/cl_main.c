@@ -77,6 +77,14 @@ cl_fail(struct cl *cl, const char *fmt, ...)
 	cl_tell(cl, "FAILS: %.200s", cl->failure);
 }
 
+/* A node stops if that snapshot does not fit on its full disk (doc/reference/known-issues.md). */
+static void
+note_unwritten_snapshot(struct cl *cl, const char *line)
+{
+	if (cl_running != NULL && cl_running->full && strstr(line, "quorum leader cannot be written (NO_SPACE)") != NULL)
+		cl->node[cl_running - cl->node].spoilt = true;
+}
+
 static void
 say(void *arg, enum rk_level level, const char *line)
 {
@@ -85,6 +93,7 @@ say(void *arg, enum rk_level level, const char *line)
 
 	if (level == RK_ERROR)
 		cl_nodes_on_error(cl);
+	note_unwritten_snapshot(cl, line);
 	snprintf(text, sizeof text, "    node %d says (%d): %.180s", cl_running != NULL ? cl_running->id : 0, level, line);
 	if (level >= RK_INFO || cl_say_all)
 		keep(cl, text);
