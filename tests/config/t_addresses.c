@@ -27,6 +27,9 @@ static const struct example {
 	{ CONTROLLER VOTERS "1@here:9093", "box.test", CONF_LOCAL, "box.test", "here" },
 	{ CONTROLLER BOOTSTRAP "remote:9093", "box.test", CONF_LOCAL, "box", "box" },
 	{ CONTROLLER BOOTSTRAP "remote:9093", "box", CONF_LOCAL, "remote2", "box" },
+	/* A renamed controller, with and without working DNS */
+	{ CONTROLLER BOOTSTRAP "remote:9093", "box", CONF_LOCAL, "unknown", "box" },
+	{ CONTROLLER BOOTSTRAP "unknown2:9093", "box", CONF_LOCAL, "unknown", "unknown" },
 	/* A single container that gets a new name at each start */
 	{ CONTROLLER BOOTSTRAP "localhost:9093", "box", CONF_LOCAL, "unknown", "box" },
 	{ CONTROLLER BOOTSTRAP "here:9093", "box", CONF_LOCAL, "unknown", "box" },

@@ -159,6 +159,20 @@ own_bootstrap_host(const struct conf *c, int32_t port)
 	return NULL;
 }
 
+/* For a name that does not resolve: the bootstrap servers do not list it, and their names show that DNS works. */
+static bool
+is_former_name(const struct conf *c, const char *host)
+{
+	bool dns_works = false;
+
+	for (const struct conf_voter *b = c->bootstrap; b < c->bootstrap + c->bootstrap_count; b++) {
+		if (strcasecmp(b->host, host) == 0)
+			return false;
+		dns_works = dns_works || (!is_numeric(b->host) && locate(c, b->host) >= CONF_LOCAL);
+	}
+	return dns_works;
+}
+
 /* A static quorum's entry is right even behind NAT. A dynamic quorum's are outdated once the node has moved. */
 static const char *
 choose_for_controller(const struct conf *c, struct conf_listener *l, const char *stored_host)
@@ -184,7 +198,8 @@ choose_for_controller(const struct conf *c, struct conf_listener *l, const char 
 	if (stored_is_here)
 		return stored_host;
 	/* A failed lookup is no evidence of a move, unless the configuration puts the whole quorum on this machine. */
-	if (stored == CONF_UNRESOLVED && ((own != NULL && is_routable(own->host)) || may_have_other_machines(c)))
+	if (stored == CONF_UNRESOLVED && !is_former_name(c, stored_host)
+	    && ((own != NULL && is_routable(own->host)) || may_have_other_machines(c)))
 		return stored_host;
 	/* A quorum on one machine needs no resolvable name. */
 	host = own != NULL ? own->host : c->bootstrap[0].host;
