@@ -32,7 +32,6 @@ enum {
 
 enum { DEBUGGING_REPLICA = -2 }; /* the replica ID with which followers respond too */
 
-/* So many are searched in one turn, when nothing has to be waited for. */
 enum { LOCAL_MS = 30000 }; /* the least time for local searches, which a quota may pause */
 
 struct timed { /* a partition of which the offset of a time is wanted */
