@@ -66,5 +66,5 @@ def forgotten_commits(committed, resumed):
     return wrong
 
 
-def accepted_twice(accepted):
-    return [record for record, count in collections.Counter(event[:3] for event in accepted).items() if count > 1]
+def repeated(events):
+    return [record for record, count in collections.Counter(event[:3] for event in events).items() if count > 1]

@@ -25,7 +25,8 @@ from waiting import until
 
 STREAMS = "events", "metrics", "archive"
 COMPACTED = "orders", "counts"
-GROUPS = {"classic": ["events"], "consumer": ["metrics", "archive"], "share": ["jobs"]}
+# The classic group reads the quiet partitions. A consumer group that is empty for a moment loses its old offsets, as in Kafka.
+GROUPS = {"classic": ["events", "archive"], "consumer": ["metrics"], "share": ["jobs"]}
 INTERNAL = "__consumer_offsets", "__transaction_state", "__share_group_state"
 FAULTS = {
     "rolling restart": Production.rolling_restart,
@@ -168,6 +169,7 @@ class Rehearsal:
         ids = [t["transactional_id"] for node in nodes for t in node.ask("list_transactions", 0)["transaction_states"]]
         producers = [sum(len(p["active_producers"]) for p in node.ask("describe_producers", 0, topics=[
             {"name": "visits", "partition_indexes": range(self.topics["visits"][0])}])["topics"][0]["partitions"]) for node in nodes]
+        assert all(producers) and all(any("visitor" in name for name in names) for names in (groups, ids)), "recent visitors are not listed"
         self.turnover = {
             "compactions": min(node.words(all=True).count("Compacted ") for node in nodes),
             "metadata snapshots": min(node.words(all=True).count("Metadata snapshot at") for node in nodes),
@@ -186,8 +188,10 @@ class Rehearsal:
             self.none(f"the {kind} group has read every record and nothing else", audit.absent(written, read) + audit.absent(read, written))
         assert of("committed", *STREAMS) and of("resumed", *STREAMS) and of("accepted", "jobs") and all(of("aborted", t) for t in COMPACTED)
         self.none("no confirmed commit was forgotten", audit.forgotten_commits(of("committed", *STREAMS), of("resumed", *STREAMS)))
-        self.none("the share group has accepted no record twice", audit.accepted_twice(of("accepted", "jobs")))
-        self.none("each order was counted exactly once", audit.differences(audit.table(of("written", "counts")), audit.counted(of("written", "orders"))))
+        self.none("the share group has accepted no record twice", audit.repeated(of("accepted", "jobs")))
+        written, read = of("written", "orders"), of("read", "orders")
+        self.none("each committed order was read exactly once", audit.absent(written, read) + audit.absent(read, written) + audit.repeated(read))
+        self.none("each order was counted exactly once", audit.differences(audit.table(of("written", "counts")), audit.counted(written)))
 
     def partitions(self, topics):
         return [TopicPartition(topic, p, OFFSET_BEGINNING) for topic in topics for p in range(self.topics[topic][0])]
@@ -217,18 +221,25 @@ class Rehearsal:
             self.none(f"{node.host} serves what was written to {topic}, and nothing else", missing + audit.absent(served, written))
             if topic != "archive":
                 self.check(f"{node.host} has removed old records of {topic}", len(served) < len(written), f"{len(served)} of {len(written)} remain")
-        for protocol in "classic", "consumer":
-            response = until(lambda: not (r := node.ask("offset_fetch", 7, group_id="app-" + protocol, topics=None))["error_code"] and r)
-            stored = {(t["name"], p["partition_index"]): p["committed_offset"] for t in response["topics"] for p in t["partitions"]}
-            ends = {p: events[-1].offset + 1 for p, events in audit.by_partition(self.history.of("written", *GROUPS[protocol])).items()}
-            self.none(f"{node.host} has the offsets of the {protocol} group", audit.differences(stored, ends))
+        stored = {}
+        for group in "app-classic", "app-consumer":
+            response = until(lambda: not (r := node.ask("offset_fetch", 7, group_id=group, topics=None))["error_code"] and r)
+            stored.update({(t["name"], p["partition_index"]): p["committed_offset"] for t in response["topics"] for p in t["partitions"]})
+        self.none(f"{node.host} has the committed offsets", audit.differences(stored, self.ends))
         self.check.equal(f"{node.host} knows exactly the topics that were not deleted",
                          {t["name"] for t in node.ask("metadata", 12, topics=None)["topics"]}, set(self.cluster.topics))
+
+    def has_committed_everything(self):
+        self.run_until(time.monotonic() + 1)
+        self.history.update()
+        return self.ends.items() <= {(e[:2], e.offset) for kind in ("committed", "resumed") for e in self.history.of(kind, *STREAMS)}
 
     def judge(self):
         self.stop_clients("writer")
         self.await_applications()
         self.stop_clients("counter")
+        self.ends = {p: events[-1].offset + 1 for p, events in audit.by_partition(self.history.of("written", *STREAMS)).items()}
+        assert until(self.has_committed_everything), "the groups do not commit their last offsets"
         for node in self.cluster.members:
             self.check_replica(node)
         self.stop_clients("reader")  # only now, because the offsets of an empty group expire

@@ -34,7 +34,7 @@ def test_compaction():
 def test_groups():
     assert not audit.forgotten_commits([event(5, at=1)], [event(0, at=1.2), event(5, at=2)])
     assert audit.forgotten_commits([event(5, at=1)], [event(4, at=2)])
-    assert not audit.accepted_twice(LOG) and audit.accepted_twice([*LOG, event(1, at=9)])
+    assert not audit.repeated(LOG) and audit.repeated([*LOG, event(1, at=9)])
 
 
 def test_growth():
