@@ -30,6 +30,8 @@ static const struct example {
 	/* A renamed controller, with and without working DNS */
 	{ CONTROLLER BOOTSTRAP "remote:9093", "box", CONF_LOCAL, "unknown", "box" },
 	{ CONTROLLER BOOTSTRAP "unknown2:9093", "box", CONF_LOCAL, "unknown", "unknown" },
+	{ CONTROLLER BOOTSTRAP "box:9094,unknown2:9093", "box", CONF_LOCAL, "unknown", "unknown" },
+	{ CONTROLLER BOOTSTRAP "remote:9093", "box", CONF_LOOPBACK, "unknown", "unknown" },
 	/* A single container that gets a new name at each start */
 	{ CONTROLLER BOOTSTRAP "localhost:9093", "box", CONF_LOCAL, "unknown", "box" },
 	{ CONTROLLER BOOTSTRAP "here:9093", "box", CONF_LOCAL, "unknown", "box" },

@@ -159,7 +159,8 @@ own_bootstrap_host(const struct conf *c, int32_t port)
 	return NULL;
 }
 
-/* For a name that does not resolve: the bootstrap servers do not list it, and their names show that DNS works. */
+/* For a name that does not resolve: the bootstrap servers do not list it, their names show that DNS works, and the
+ * machine has a usable name to replace it. */
 static bool
 is_former_name(const struct conf *c, const char *host)
 {
@@ -168,9 +169,9 @@ is_former_name(const struct conf *c, const char *host)
 	for (const struct conf_voter *b = c->bootstrap; b < c->bootstrap + c->bootstrap_count; b++) {
 		if (strcasecmp(b->host, host) == 0)
 			return false;
-		dns_works = dns_works || (!is_numeric(b->host) && locate(c, b->host) >= CONF_LOCAL);
+		dns_works = dns_works || (!is_numeric(b->host) && locate(c, b->host) == CONF_REMOTE);
 	}
-	return dns_works;
+	return dns_works && locate(c, machine_name(c)) == CONF_LOCAL;
 }
 
 /* A static quorum's entry is right even behind NAT. A dynamic quorum's are outdated once the node has moved. */
