@@ -200,6 +200,19 @@ START_TEST(the_stored_start_follows_a_clock_correction)
 }
 END_TEST
 
+START_TEST(the_stored_start_does_not_follow_a_clock_backward)
+{
+	init();
+	ck_assert_int_eq(add(10, 0, TV2, 1), 0);
+	b.w.wall_ms -= 60 * MINUTE;
+	ck_assert_int_eq(add(10, 0, TV2, 2), 0);
+	b.w.wall_ms += 60 * MINUTE;
+	restart();
+	pass(MINUTE / 2), go();
+	state_is(COORD_TXN_ONGOING, 10, 0);
+}
+END_TEST
+
 /* The grace period of a deleted topic uses rk_age_ms. */
 START_TEST(an_age_survives_a_wrong_clock_at_its_first_use)
 {
@@ -225,6 +238,7 @@ main(void)
 		an_epoch_that_nobody_was_given_ends_nothing, a_repeated_init_is_recognized_after_a_restart,
 		so_is_one_that_replaced_the_producer_id,
 		timeouts_ignore_the_wall_clock, an_id_survives_a_wrong_clock_during_the_load,
+		the_stored_start_does_not_follow_a_clock_backward,
 		the_stored_start_follows_a_clock_correction, an_age_survives_a_wrong_clock_at_its_first_use,
 		a_next_producer_id_outlives_the_coordinator };
 

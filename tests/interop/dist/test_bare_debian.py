@@ -70,22 +70,24 @@ def check_run(check, machine, command, first_message):
 
 def check_test(check, machine, command):
     """Each test program and script counts as one check here. Root may skip only what the gate allows."""
-    process, line = machine.start(command), ""
+    process, line, skips = machine.start(command), "", 0
     for line in map(str.rstrip, process.stdout):
         if result := re.fullmatch(r"(PASS|FAIL|ERROR|SKIP): (.*)", line):
             check(result[2], result[1] == "PASS")
         elif machine.user == "root" and (skip := re.fullmatch(r"skip (.*?) \((.*)\)", line)):
             check.skip(*skip.groups())
+            skips += 1
         else:
             print("#", line)
     check("./dev test passes", process.wait() == 0 and re.fullmatch(r"[1-9]\d* passed, 0 failed, \d+ skipped", line), line)
+    if machine.user == "root":
+        check("each skip has its reason", line.endswith(f" {skips} skipped"))
 
 
 @pytest.mark.time_limit(3600)
 @pytest.mark.parametrize("user", ["root", pytest.param("sudoer", marks=pytest.mark.long)])
 def test_readme(check, scratch, user):
-    if not isolation.namespaces_allowed():
-        pytest.skip("a chroot needs root and a mount namespace")
+    assert isolation.namespaces_allowed(), "this needs root and namespaces; it cannot be skipped, because it runs the gate's unit tests"
     machine = Machine(Path(scratch, "root"), user)
     two_commands, first_message = blocks("README", "Run it", "sh")[:2]
     dev_run, dev_test = two_commands.splitlines()

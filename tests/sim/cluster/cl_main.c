@@ -79,10 +79,12 @@ cl_fail(struct cl *cl, const char *fmt, ...)
 
 /* A node stops if that snapshot does not fit on its full disk (doc/reference/known-issues.md). */
 static void
-note_unwritten_snapshot(struct cl *cl, const char *line)
+note_unwritten_snapshot(const char *line)
 {
-	if (cl_running != NULL && cl_running->full && strstr(line, "quorum leader cannot be written (NO_SPACE)") != NULL)
-		cl->node[cl_running - cl->node].spoilt = true;
+	const struct cl_node *n = cl_running;
+
+	if (n != NULL && n->full && strstr(line, "quorum leader cannot be") != NULL && strstr(line, "(NO_SPACE)") != NULL)
+		n->cl->node[n - n->cl->node].spoilt = true;
 }
 
 static void
@@ -93,7 +95,7 @@ say(void *arg, enum rk_level level, const char *line)
 
 	if (level == RK_ERROR)
 		cl_nodes_on_error(cl);
-	note_unwritten_snapshot(cl, line);
+	note_unwritten_snapshot(line);
 	snprintf(text, sizeof text, "    node %d says (%d): %.180s", cl_running != NULL ? cl_running->id : 0, level, line);
 	if (level >= RK_INFO || cl_say_all)
 		keep(cl, text);
@@ -569,6 +571,7 @@ add_mode(const char *flag)
 static bool
 finds(enum cl_bug bug, uint64_t seed)
 {
+	enum { NOT_FOUND = 3 }; /* a sanitizer exits with 1 */
 	const struct cl_bug_row *row = cl_bug_row(bug);
 	struct result r;
 	int status;
@@ -576,14 +579,18 @@ finds(enum cl_bug bug, uint64_t seed)
 	fflush(stdout);
 	pid_t child = fork();
 	rk_assert(child >= 0);
-	if (child > 0)
-		return waitpid(child, &status, 0) == child && status == 0;
+	if (child > 0) {
+		pid_t ended = waitpid(child, &status, 0);
+		rk_assert(ended == child);
+		rk_assert(status == 0 || (WIFEXITED(status) ? WEXITSTATUS(status) == NOT_FOUND : WTERMSIG(status) == SIGABRT));
+		return status == 0;
+	}
 	run(seed, bug, &r);
 	bool found = strstr(r.failure, row->message) != NULL;
 	if (found)
 		printf("planted bug %d (%s) falls to seed %" PRIu64 ": %s\n", bug, row->name, seed, r.failure);
 	fflush(stdout);
-	_exit(!found);
+	_exit(found ? 0 : NOT_FOUND);
 }
 
 static int
