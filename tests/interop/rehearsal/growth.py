@@ -10,7 +10,8 @@ from production import HTTP
 
 PARTS = 4
 # A resource keeps growing if each quarter of the steady phase exceeds the one before by more than (amount, share of its level).
-NOISE = {"memory, MB": (1, 0), "heap, MB": (0.1, 0),
+# The heap varies by 0.3 MB on its plateau, and gains about 1 MB in the minutes after a restart.
+NOISE = {"memory, MB": (1, 0), "heap, MB": (0.25, 0),
          "descriptors": (2, 0.01), "sockets": (2, 0), "files": (10, 0.01), "CPU per record, µs": (0, 0.05)}
 
 
