@@ -192,11 +192,12 @@ START_TEST(the_stored_start_follows_a_clock_correction)
 	ck_assert_int_eq(add(10, 0, TV2, 2), 0);
 	restart();
 	ck_assert_int_eq(txn()->now.start_ms, start_ms);
-	b.w.wall_ms += 60 * MINUTE;
+	pass(MINUTE * 3 / 4), go();
 	restart();
-	b.w.wall_ms -= 60 * MINUTE;
-	pass(MINUTE / 2), go();
 	state_is(COORD_TXN_ONGOING, 10, 0);
+	b.w.wall_ms -= 60 * MINUTE; /* this does not restart the timeout of the loaded transaction */
+	pass(MINUTE / 2), go();
+	ck_assert_int_ne(txn()->now.state, COORD_TXN_ONGOING);
 }
 END_TEST
 

@@ -19,7 +19,6 @@ stamp(const struct coord_txn *t, struct coord_txn_values *v)
 	if (v->start_ms <= 0)
 		return;
 	/* The next coordinator times the transaction from its stored start, so that must follow a clock correction. */
-	v->started_at_ms = rk_confirmed_instant(t->home->all->env, v->started_at_ms, v->start_ms, t->home->loaded_ms);
 	int64_t start_ms = rk_date_of(t->home->all->env, v->started_at_ms);
 	if (v->start_ms < start_ms - CLOCK_JUMP_MS) /* never backward, which could abort it early */
 		v->start_ms = start_ms;

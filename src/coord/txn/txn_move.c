@@ -415,8 +415,7 @@ fire_late(struct rk_timer *timer, int64_t now_ms)
 		struct coord_txn *t = rk_of(m, struct coord_txn, link);
 		struct coord_txn_values to;
 		rk_assert(t->now.state == COORD_TXN_ONGOING);
-		int64_t started_ms = rk_confirmed_instant(home->all->env, t->now.started_at_ms, t->now.start_ms, home->loaded_ms);
-		if (t->move != NULL || started_ms + t->now.timeout_ms >= now_ms)
+		if (t->move != NULL || t->now.started_at_ms + t->now.timeout_ms >= now_ms)
 			continue;
 		if (coord_txn_decide_fence(t, &to) != RK_OK || coord_txn_start(t, &to, NULL, RK_OK) != RK_OK)
 			continue;
