@@ -86,8 +86,10 @@ fill_value(struct coord_random *r, const struct kp_field *f, int16_t version, bo
 		*(struct rk_str *)to = text(r, f, nullable);
 	else if (f->type == KP_T_BYTES)
 		*(struct rk_str *)to = embedded(r, f);
+	else if (f->type == KP_T_UUID && is_odd(r))
+		*(struct rk_uuid *)to = (struct rk_uuid){ { (uint8_t)BELOW(2) } };
 	else if (f->type == KP_T_UUID)
-		*(struct rk_uuid *)to = is_odd(r) ? (struct rk_uuid){ { (uint8_t)BELOW(2) } } : r->topic[BELOW(4) == 0];
+		*(struct rk_uuid *)to = r->topic[BELOW(4) == 0];
 	else if (f->type == KP_T_BOOL)
 		*(bool *)to = BELOW(4) == 0;
 	else if (kp_type_size(f) == 1)
