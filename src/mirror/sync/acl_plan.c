@@ -261,6 +261,9 @@ copy_selected(struct work *w, struct sync_acl *s)
 		return;
 	}
 	struct sync_acl **first = overlapping(p, &p->mirrored, &s->acl);
+	/* Its group may be found only after the local ACL that it was copied from has been revoked. */
+	if (*first == NULL && s->acl.kind == ACCESS_GROUP && s->acl.permission == ACCESS_ALLOW && is_covered_here(p, &s->acl))
+		mirror_sync_acl_append(p->arena, &p->covered, (struct sync_acl){ .acl = s->acl });
 	for (struct sync_acl **r = first; *r != NULL && !exhausted(p); r++)
 		want(w, limited(s->acl, &(*r)->acl));
 	bool complete = !is_wide(&s->acl) && (*first != NULL || *overlapping(p, &p->stopped, &s->acl) != NULL);
