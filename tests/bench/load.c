@@ -501,7 +501,7 @@ first(void)
 	uint32_t n, at = 4 + 4 + 2 + (uint32_t)strlen(topic_of) + 4 + 4;
 
 	fsize = size;
-	while (now_us() - start < 30000000) {
+	while (now_us() - start < 280000000) {
 		int fd = dial(false);
 		if (fd >= 0) {
 			buf = req;

@@ -17,40 +17,55 @@ varint(uint8_t *to, int64_t v)
 	return n;
 }
 
+/* Writes a record up to its value, and returns that length. The value and a zero byte must follow. */
+static inline size_t
+begin_record(uint8_t *to, int index, size_t value_len)
+{
+	uint8_t fields[16] = { 0 }; /* attributes and timestamp delta */
+	uint32_t n = 2;
+
+	n += varint(fields + n, index);
+	n += varint(fields + n, -1);
+	n += varint(fields + n, (int64_t)value_len);
+	uint32_t prefix = varint(to, (int64_t)(n + value_len + 1));
+	memcpy(to + prefix, fields, n);
+	return prefix + n;
+}
+
+/* Writes the header of a batch whose records are in place. Without idempotence, producer_id and sequence are -1. */
+static inline void
+seal_batch(uint8_t *b, size_t size, int count, int64_t producer_id, int32_t sequence)
+{
+	uint64_t ms = (uint64_t)time(NULL) * 1000;
+
+	memset(b, 0, HEAD);
+	rk_put32(b + 8, (uint32_t)(size - 12));
+	b[16] = 2;
+	rk_put32(b + 23, (uint32_t)(count - 1));
+	rk_put64(b + 27, ms);
+	rk_put64(b + 35, ms);
+	rk_put64(b + 43, (uint64_t)producer_id);
+	rk_put16(b + 51, producer_id < 0 ? 0xffff : 0);
+	rk_put32(b + 53, (uint32_t)sequence);
+	rk_put32(b + 57, (uint32_t)count);
+	rk_put32(b + 17, rk_crc32c(0, b + 21, size - 21));
+}
+
 /* A batch of records of that size, about bytes long in all; the caller may change it and reseal. */
 static inline size_t
 make_batch(uint8_t *b, size_t bytes, size_t record)
 {
 	size_t at = HEAD;
 	int count = 0;
-	int64_t ms = (int64_t)time(NULL) * 1000;
 	do {
-		uint8_t h[16], tail[8];
-		uint32_t n = 0;
-		h[n++] = 0;
-		n += varint(h + n, 0);
-		n += varint(h + n, count);
-		n += varint(h + n, -1);
-		n += varint(h + n, (int64_t)record);
-		uint32_t m = varint(tail, (int64_t)(n + record + 1));
-		memcpy(b + at, tail, m);
-		memcpy(b + at + m, h, n);
-		at += m + n;
+		at += begin_record(b + at, count, record);
 		for (size_t i = 0; i < record; i++)
 			b[at + i] = (uint8_t)(i * 31 + (size_t)count * 7 + (i >> 5) * 131);
 		at += record;
 		b[at++] = 0;
 		count++;
 	} while (at + record + 16 < bytes);
-	memset(b, 0, HEAD);
-	rk_put32(b + 8, (uint32_t)(at - 12));
-	b[16] = 2;
-	rk_put32(b + 23, (uint32_t)(count - 1));
-	rk_put64(b + 27, (uint64_t)ms);
-	rk_put64(b + 35, (uint64_t)ms);
-	memset(b + 43, 0xff, 14);
-	rk_put32(b + 57, (uint32_t)count);
-	rk_put32(b + 17, rk_crc32c(0, b + 21, at - 21));
+	seal_batch(b, at, count, -1, -1);
 	return at;
 }
 

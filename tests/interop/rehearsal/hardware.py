@@ -18,7 +18,7 @@ def compiled(name, *options):
 
 def start_model(name, *arguments):
     """Like hardware, a model should not wait for a CPU."""
-    subprocess.Popen(["nice", "-n", "-15", compiled(name), *map(str, arguments)], stdin=subprocess.DEVNULL)
+    return subprocess.Popen(["nice", "-n", "-15", compiled(name), *map(str, arguments)], stdin=subprocess.DEVNULL)
 
 
 class CloudVolume(Disk):
@@ -29,7 +29,7 @@ class CloudVolume(Disk):
         self.at, self.image, self.control = at, at + ".device/disk", Path(at + ".device/control")
         os.makedirs(at)
         self.control.parent.mkdir()
-        start_model("volume", self.control.parent, gigabytes)
+        self.model = start_model("volume", self.control.parent, gigabytes)
         assert until(self.control.exists, 30), "the volume's FUSE server did not start"
         sh(*self.MKFS[fs].split(), self.image)
         self.mount()
@@ -47,6 +47,19 @@ class CloudVolume(Disk):
     def written(self):
         """The bytes and the billed operations written so far."""
         return [int(n) for n in self.control.read_text().split()[:2]]
+
+    def operations(self):
+        """The billed reads and writes so far."""
+        return sum(int(n) for n in self.control.read_text().split()[1::2])
+
+    def close(self):
+        """Discards the data and frees its memory."""
+        self.limit(0, 0, 0)
+        self.cut()
+        self.umount()
+        sh("umount", "--lazy", self.control.parent)
+        self.model.kill()
+        self.model.wait()
 
 
 def delay_between(cluster, microseconds):
