@@ -71,12 +71,12 @@ rk_file_sync(struct rk_file *f, rk_done *done, void *arg)
 }
 
 void
-rk_file_sync_jointly(struct rk_file *f, rk_done *done, void *arg)
+rk_file_sync_jointly(struct rk_file *f, bool background, rk_done *done, void *arg)
 {
 	if (f->tail != NULL || f->env->world->file_sync_jointly == NULL)
 		rk_file_sync(f, done, arg);
 	else
-		f->env->world->file_sync_jointly(f, done, arg);
+		f->env->world->file_sync_jointly(f, background, done, arg);
 }
 
 enum rk_err

@@ -88,9 +88,9 @@ struct rk_world {
 	/* fdatasync on a worker; done with RK_OK means: all that was written before the call is on
 	 * stable storage. Any other answer: nothing is known, and the page cache is not to be trusted. */
 	void (*file_sync)(struct rk_file *, rk_done *, void *arg);
-	/* The same for a file that keeps growing and is synced with others, again and again. It may wait for those that
-	 * are asked for at the same time, to write fewer bytes, and reserve space until rk_tail_trim. NULL: file_sync. */
-	void (*file_sync_jointly)(struct rk_file *, rk_done *, void *arg);
+	/* The same for files that are synced together: it may wait for the others, to share a commit of the file system.
+	 * Background syncs form a group of their own, and only a few of them use the disk at a time. NULL: file_sync. */
+	void (*file_sync_jointly)(struct rk_file *, bool background, rk_done *, void *arg);
 	enum rk_err (*file_sync_wait)(struct rk_file *); /* waits */
 	/* Writes past the page cache, without waiting; done with RK_OK means: they are on stable storage. pos, len and the
 	 * address are multiples of RK_BLOCK, and the bytes stay as they are until then. */
@@ -182,8 +182,6 @@ struct rk_world {
 	void (*file_bring)(struct rk_file *, uint64_t pos, uint32_t len, rk_done *done, void *arg);
 	/* Moves the bytes on: asks for the file's pages soon, on a worker. Only a hint. */
 	void (*file_warm)(struct rk_file *, uint64_t pos, uint32_t len);
-	/* Starts to write the latest appends to the disk, so that a later sync has less to do. Only a hint; may be NULL. */
-	void (*file_write_back)(struct rk_file *);
 };
 
 /* What a read in haste would have waited for. */
@@ -241,7 +239,6 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_conn_open(e, to, host, port) ((e)->world->conn_open(e, to, host, port))
 #define rk_conn_peer(c) ((c)->env->world->conn_peer(c))
 #define rk_file_warm(f, pos, len) ((f)->env->world->file_warm(f, pos, len))
-#define rk_file_write_back(f) ((f)->env->world->file_write_back != NULL ? (f)->env->world->file_write_back(f) : (void)0)
 #define rk_work(e, lane, fn, done, arg) ((e)->world->work(e, lane, fn, done, arg))
 /* As file_read; in haste also RK_NOT_AT_HAND. */
 rk_must_use enum rk_err rk_file_read(struct rk_file *, uint64_t pos, void *to, uint32_t len);
@@ -251,7 +248,7 @@ enum rk_err rk_file_write(struct rk_file *, uint64_t pos, const void *, uint32_t
 enum rk_err rk_file_truncate(struct rk_file *, uint64_t len);
 enum rk_err rk_file_reserve(struct rk_file *, uint64_t len);
 void rk_file_sync(struct rk_file *, rk_done *, void *arg);
-void rk_file_sync_jointly(struct rk_file *, rk_done *, void *arg);
+void rk_file_sync_jointly(struct rk_file *, bool background, rk_done *, void *arg);
 enum rk_err rk_file_sync_wait(struct rk_file *);
 enum rk_err rk_file_pin(struct rk_file *); /* also RK_REQUEST_TIMED_OUT: a direct write is slow */
 /* Calls fn, as a job, for each of the count arguments of that size, in any order or at the same time. Waits. */

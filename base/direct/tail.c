@@ -103,12 +103,12 @@ block_start(const struct rk_tail *t, uint64_t pos)
 	return pos - pos % t->block;
 }
 
-/* Returns written buffers to the pool, except those that readers may still ask for. */
+/* Returns written buffers to the pool, except those that readers or the journal may still ask for. */
 static void
 recycle(struct rk_tail *t)
 {
 	uint32_t size = t->pool->limits.buffer;
-	uint32_t keep = rk_now(t->pool->env) < t->wanted_ms ? rk_tail_pool_window(t->pool) : 0;
+	uint32_t keep = rk_now(t->pool->env) < t->wanted_ms ? rk_tail_pool_window(t->pool) : size;
 
 	for (uint64_t next; (next = t->start - t->start % size + size) <= t->written && next + keep <= t->end;) {
 		rk_buffer_drop(t->slot[slot_of(t, t->start)]);

@@ -776,11 +776,10 @@ static void
 ask_last_sync(struct core_partition *p)
 {
 	rk_assert(!p->last_sync);
-	if (p->log == NULL || st_log_broken(p->log) || st_log_stable(p->log) == st_log_end(p->log))
+	if (p->log == NULL || !st_log_prepare_close(p->log))
 		return;
 	p->last_sync = true;
 	core_of(p)->stop_left++;
-	st_log_sync_files(p->log);
 }
 
 static void
@@ -871,6 +870,7 @@ core_stop(struct core *c, int64_t broker_epoch, rk_done *done, void *arg)
 	core_feed_sessions_wake_all(c);
 	if (c->loaded)
 		each_partition(c, ask_last_sync);
+	core_flush(c);
 	if (c->stop_left == 0)
 		rk_timer_set(c->timers, &c->stop_timer, rk_now(c->env));
 }

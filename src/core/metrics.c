@@ -173,8 +173,7 @@ begin(struct core *c, struct rk_sheet *s)
 	for (uint32_t d = 0; d < c->dirs; d++) {
 		struct rk_str path = rk_sheet_text(s, rk_str_of(st_dir_path(c->dir[d])));
 		w->uncleanable[d] = rk_sheet_row(s, uncleanable, path);
-		*rk_sheet_row(s, journal, path) = (struct rk_journal_row){ .bypassed = st_dir_bypasses_journal(c->dir[d]),
-			.switches = (double)st_dir_journal_switches(c->dir[d]) };
+		*rk_sheet_row(s, journal, path) = (struct rk_journal_row){ 0 };
 	}
 	if (w->flows)
 		flows(c, s, rk_lit(""), &c->counts, &c->flows);

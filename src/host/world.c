@@ -131,7 +131,6 @@ const struct rk_world host_world_calls = {
 	.conn_open = host_conn_open,
 	.remote = &host_remote_calls,
 	.file_warm = host_file_warm,
-	.file_write_back = host_writeback_request,
 	.cold = host_cold,
 	.file_bring = host_file_bring,
 	.gss_begin = host_gss_begin,
@@ -302,8 +301,11 @@ host_open(const struct host_options *o)
 	rk_list_init(&w->files.warm);
 	rk_list_init(&w->syncing);
 	for (uint32_t i = 0; i < HOST_DISKS; i++) {
-		rk_list_init(&w->sync_queue[i].waiting);
-		rk_list_init(&w->sync_queue[i].written);
+		for (uint32_t k = 0; k < 2; k++) {
+			w->sync_queue[i][k].background = k == 1;
+			rk_list_init(&w->sync_queue[i][k].waiting);
+			rk_list_init(&w->sync_queue[i][k].written);
+		}
 	}
 	host_look_at_clocks(w);
 	w->born_ms = w->wall_ms;

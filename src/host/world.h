@@ -119,7 +119,6 @@ void host_name_lose(struct rk_map *, const char *path);
 /* The latest run of appends whose writeback has not been started (writeback.c). */
 struct host_unsynced {
 	uint64_t from, to;
-	int64_t since_ms;
 	struct rk_list link; /* in its disk's queue, or in none */
 };
 
@@ -149,8 +148,6 @@ struct host_file {
 	uint8_t disk;  /* whose workers sync it; 0: those of everybody */
 	bool dirty;    /* written since the last good sync: closed only when nothing else is left */
 	bool overallocated; /* it may have blocks beyond its end */
-	bool growing;       /* its last sync was a joint one, so it keeps them */
-	uint64_t reserved;  /* joint syncs reserve more when it has grown beyond this size */
 	uint32_t syncs;     /* in progress */
 	bool broken;   /* a sync failed: what the disk has is unknown for good */
 };
@@ -166,6 +163,7 @@ struct host_files {
 
 /* The syncs of one disk. Only those that its workers have pin a descriptor. */
 struct host_sync_queue {
+	bool background;
 	uint32_t started;
 	struct rk_list waiting; /* oldest first */
 	uint32_t writing;       /* joint syncs whose data is not written yet */
@@ -206,7 +204,7 @@ enum rk_err host_file_write(struct rk_file *, uint64_t pos, const void *, uint32
 enum rk_err host_file_truncate(struct rk_file *, uint64_t len);
 enum rk_err host_file_reserve(struct rk_file *, uint64_t len);
 void host_file_sync(struct rk_file *, rk_done *, void *arg);
-void host_file_sync_jointly(struct rk_file *, rk_done *, void *arg);
+void host_file_sync_jointly(struct rk_file *, bool background, rk_done *, void *arg);
 enum rk_err host_file_sync_wait(struct rk_file *);
 void host_file_keep(struct rk_file *, uint64_t pos, const void *, uint32_t len, rk_done *, void *arg);
 enum rk_err host_file_pin_for_jobs(struct rk_file *);
@@ -399,7 +397,8 @@ struct host_world {
 	struct host_writeback *writeback[HOST_DISKS]; /* likewise */
 	struct host_freeing *freeing[HOST_DISKS];     /* likewise */
 	struct host_uring *uring;           /* NULL: not needed yet */
-	struct host_sync_queue sync_queue[HOST_DISKS]; /* likewise */
+	struct host_sync_queue sync_queue[HOST_DISKS][2]; /* likewise; the second is for background syncs */
+	struct host_pool *journal_worker[HOST_DISKS];
 	struct rk_list syncing;             /* oldest first */
 	int64_t slow_ms;                    /* no slow one is said before */
 	struct host_files files;

@@ -342,24 +342,29 @@ take_marker(struct st_dir *d, struct st_dir_opened *o)
 	return err == RK_OK ? rk_dir_sync(d->env, d->path) : err;
 }
 
+static struct st_dir *
+new_dir(struct rk_env *env, const char *path)
+{
+	struct st_dir *d = rk_new(struct st_dir);
+	struct rk_list *lists[] = {&d->syncs, &d->waiting, &d->deletions, &d->futures, &d->keeps, &d->brings,
+	    &d->commit.review, &d->commit.journal, &d->commit.syncs, &d->checkpoint.changed};
+
+	d->magic = ST_DIR_MAGIC;
+	d->env = env;
+	d->path = rk_mem_str(path, strlen(path));
+	for (size_t i = 0; i < rk_countof(lists); i++)
+		rk_list_init(lists[i]);
+	return d;
+}
+
 enum rk_err
 st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, struct st_dir **out,
     struct st_dir_opened *o)
 {
-	struct st_dir *d = rk_new(struct st_dir);
+	struct st_dir *d = new_dir(env, path);
 
 	*out = NULL;
-	d->magic = ST_DIR_MAGIC;
-	d->env = env;
 	d->id = meta->directory_id;
-	d->path = rk_mem_str(path, strlen(path));
-	rk_list_init(&d->syncs);
-	rk_list_init(&d->joint.waiting);
-	rk_list_init(&d->waiting);
-	rk_list_init(&d->deletions);
-	rk_list_init(&d->futures);
-	rk_list_init(&d->keeps);
-	rk_list_init(&d->brings);
 	enum rk_err err = rk_path_writable(env, path);
 	if (err == RK_OK)
 		err = take_marker(d, o);
@@ -396,18 +401,8 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 struct st_dir *
 st_dir_offline(struct rk_env *env, const char *path)
 {
-	struct st_dir *d = rk_new(struct st_dir);
+	struct st_dir *d = new_dir(env, path);
 
-	d->magic = ST_DIR_MAGIC;
-	d->env = env;
-	d->path = rk_mem_str(path, strlen(path));
-	rk_list_init(&d->syncs);
-	rk_list_init(&d->joint.waiting);
-	rk_list_init(&d->waiting);
-	rk_list_init(&d->deletions);
-	rk_list_init(&d->futures);
-	rk_list_init(&d->keeps);
-	rk_list_init(&d->brings);
 	st_dir_fail(d, "it cannot be read");
 	return d;
 }
@@ -683,7 +678,6 @@ st_dir_save_later(struct st_dir *d)
 	     n = rk_map_walk(&d->parts, n))
 		if (rk_of(n, struct st_entry, node)->log != NULL)
 			st_log_keep_start(rk_of(n, struct st_entry, node)->log);
-	st_resume_catch_up(d);
 	if (d->later[ST_RECOVERY_POINT] == NULL)
 		return st_dir_save_points_later(d);
 	d->resume.due = true;
@@ -973,6 +967,7 @@ st_dir_close(struct st_dir *d)
 	st_starts_forget(d, false);
 	st_points_forget(d, false);
 	st_resume_forget(d, false);
+	st_redo_forget(d);
 	st_journal_close(d, false);
 	for (uint32_t i = 0; i < d->parts.cap; i++)
 		for (struct rk_node *n = d->parts.slot[i], *next; n != NULL; n = next) {
@@ -982,7 +977,7 @@ st_dir_close(struct st_dir *d)
 			rk_mem_put(rk_of(n, struct st_entry, node)->tail);
 			rk_mem_put(rk_of(n, struct st_entry, node));
 		}
-	rk_assert(d->resume.point_bytes == 0 && d->resume.laggers == 0 && d->resume.rounds == 0);
+	rk_assert(d->resume.point_bytes == 0 && d->checkpoint.count == 0 && d->checkpoint.unfinished == 0);
 	rk_map_free(&d->parts);
 	rk_mem_put(d->path);
 	d->magic = 0;

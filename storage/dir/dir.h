@@ -36,17 +36,11 @@ rk_must_use enum rk_err st_dir_open(struct rk_env *, const char *path, const str
     struct st_dir_opened *);
 /* One that cannot be opened, beside others that can: it is failed, holds nothing, and has no id. */
 struct st_dir *st_dir_offline(struct rk_env *, const char *path);
-/* Short appends may go through a journal of about so many bytes (journal.h), which is begun when a log has had
- * st_journal_after short rounds of sync in a row. 0, as without this call: there is none. Before a log is opened. */
+/* Short appends go through a journal that grows to about so many bytes (storage/commit/journal.h). 0, as without this
+ * call: there is none. Before a log is opened. */
 void st_dir_journal(struct st_dir *, uint32_t bytes);
-enum { ST_JOURNAL_AFTER = 8 };
-extern uint32_t st_journal_after; /* others than the default are for simulators, whose histories are short */
-/* For tests: the directory switches between its journal and joint rounds after so many appends. 0: it measures. */
-extern uint32_t st_journal_switch_after;
-bool st_dir_bypasses_journal(const struct st_dir *); /* because the disk's bandwidth is the limit (bypass.h) */
-uint64_t st_dir_journal_switches(const struct st_dir *); /* how often that has changed */
-/* Writes what the journal has gathered, or starts the syncs that wait for each other. Does not wait. To be called at
- * the end of each round of events, and no later than the time that it returns. */
+/* Starts the journal write, the syncs and the checkpoint step that are due. To be called at the end of each round of
+ * events, and no later than the time that it returns. */
 int64_t st_dir_flush(struct st_dir *);
 const char *st_dir_path(const struct st_dir *);
 struct rk_uuid st_dir_id(const struct st_dir *);

@@ -109,7 +109,8 @@ begin(const struct st_opening *o, struct st_recovery *r)
 		st_log_recover(r, rk_max(0, e->recovery));
 		return;
 	}
-	l->end = l->stable = l->synced = e->recovery;
+	l->end = e->recovery;
+	st_durable_open(l, l->end, l->end);
 	r->err = start_of(l);
 	l->start = rk_min(l->start, l->end);
 }

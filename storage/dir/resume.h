@@ -5,10 +5,9 @@
  * 64 MiB old. Completing these files costs too much to do for a thousand logs every second. A *resume point* holds what
  * they lack, as of an offset at or below the recovery point, and one file has the points of a whole directory.
  *
- * A sync round takes the point when it begins, and carries the indexes if they have grown. When the round is over, the
- * point replaces the one in the log's entry. The directory counts the bytes that no point on disk covers. Near the
- * limit, every log's next round takes a point. At the limit, rounds are started for the logs with the most bytes. When
- * the new points cover three quarters of the limit, the recovery points are written, and then the resume points.
+ * The checkpoint's round (storage/commit/checkpoint.h) takes the point when it begins, and carries the indexes if they
+ * have grown. When the round is over, the point replaces the one in the log's entry. From time to time the recovery
+ * points are written, and then the resume points.
  *
  * A point is never evidence. It is used only at or below the recovery point, and only if the segment's batch and the
  * index entries that it names are there, and the batches up to the recovery point are intact. Otherwise recovery reads
@@ -33,14 +32,10 @@
 
 #define ST_RESUME_FILE "rookery-resume-points"
 
-/* The limit. A start reads these bytes at most three times, and appends continue while the points are saved. */
-enum { ST_RESUME_BYTES = 48 << 20 };
-/* A byte with write.caching counts this much less, because only the limit causes its sync. */
-enum { ST_RESUME_CACHED = 16 };
 /* A directory's points hold producers up to this size in all. Further logs rely on their snapshots. */
-enum { ST_RESUME_PRODUCER_BYTES = 8 << 20 };
-/* Others than those defaults are for simulators, whose histories are short. */
-extern uint64_t st_resume_bytes, st_resume_producer_bytes;
+enum { ST_RESUME_PRODUCER_BYTES = 32 << 20 };
+/* Other values are for simulators, whose histories are short. */
+extern uint64_t st_resume_producer_bytes;
 
 struct st_dir;
 struct st_entry;
@@ -54,12 +49,7 @@ struct st_resume_point { /* in the format of the file */
 
 /* The part of a hot log. */
 struct st_resume_log {
-	struct rk_list in;            /* in the directory's lagging, while lag > 0 */
-	struct st_log *log;
-	uint64_t lag, taken;          /* bytes that no point covers; those that the round's point will */
-	uint64_t cycle;               /* of the directory, when a point was last taken */
-	bool asked, taking;           /* the next round takes a point; the one under way has */
-	struct st_resume_point *next; /* that point; NULL: there is none */
+	struct st_resume_point *next; /* the point of the round in progress; NULL: there is none */
 	struct st_last_batch {
 		int64_t segment, end;
 		uint32_t pos, len, crc;
@@ -69,12 +59,6 @@ struct st_resume_log {
 
 /* The part of a directory. */
 struct st_resume_dir {
-	struct rk_list lagging;        /* of st_resume_log */
-	uint32_t laggers, rounds;      /* logs in that list; rounds with a point that are asked for or under way */
-	uint32_t unexamined;           /* of those logs, by st_resume_catch_up */
-	uint64_t lag, taken;           /* sums over the logs */
-	uint64_t ready;                /* bytes that the entries' points cover, and the file does not */
-	uint64_t cycle;                /* counts the writes of the file */
 	uint64_t point_bytes;          /* of all points in memory */
 	int64_t retry_ms;              /* no write begins before */
 	struct st_resume_write *saving; /* the write under way */
@@ -82,19 +66,14 @@ struct st_resume_dir {
 	bool present, stale;           /* the file may exist; it may have a point that must not be used */
 };
 
-/* --- resume.c: when points are taken and saved */
-/* So many more bytes of the log would be read after a crash. Without a point, the active segment counts too. */
-void st_resume_count(struct st_log *, uint64_t bytes);
-void st_resume_round_begins(struct st_log *); /* before the round collects its files */
-void st_resume_round_over(struct st_log *);   /* it went well */
+/* --- resume.c */
+void st_resume_round_begins(struct st_log *); /* before the checkpoint's round collects its files */
+bool st_resume_round_over(struct st_log *);   /* it went well. False: call again after the round that follows */
 void st_resume_settled(struct st_log *);      /* the log's files are complete and synced */
-void st_resume_leave(struct st_log *);        /* the log becomes cold, or is freed */
 /* Drops the entry's points that lie beyond offset. */
 void st_resume_cut(struct st_dir *, struct st_entry *, int64_t offset);
 /* The segment's indexes are about to be rewritten. Points from there on are dropped, also on disk. May wait. */
 void st_resume_distrust(struct st_log *, const struct st_segment *);
-void st_resume_catch_up(struct st_dir *); /* asks for points from all logs that are far behind, and has them saved */
-void st_resume_flush(struct st_dir *);    /* starts the rounds and the write that are due */
 
 /* --- resume_file.c */
 void st_resume_load(struct st_dir *);       /* once the entries have their recovery points. Waits */

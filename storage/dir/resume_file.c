@@ -1,8 +1,10 @@
 /* resume_file.c - reads, writes and removes a directory's file of resume points. See resume.h.
  *
- * The text is taken together with the recovery points. Once those have their name, it is synced and renamed, and then
- * the directory is synced, so that the bound also holds after a power failure. */
+ * The text is taken together with the recovery points. Once those have their name, it is written and synced in slices,
+ * because megabytes at once would delay the journal. It is then renamed, and the directory is synced, so that the bound
+ * also holds after a power failure. */
 #include "storage/log/log_in.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
 
@@ -11,7 +13,8 @@ enum { FORMAT = 1, HEAD = 24, ITEM_HEAD = 9, FILE_MAX = 1 << 30 };
 struct st_resume_write {
 	struct st_dir *dir;   /* NULL: closed meanwhile */
 	struct rk_file *file; /* the new file, and after its rename the directory */
-	uint64_t covers;      /* what was ready when it began */
+	uint8_t *text;
+	uint32_t len, written;
 	bool syncing, renamed;
 	bool cancelled;       /* it may have a point that must not be used */
 };
@@ -57,8 +60,6 @@ st_resume_load(struct st_dir *d)
 	struct rk_arena a;
 	struct rk_str text;
 
-	rk_list_init(&d->resume.lagging);
-	d->resume.cycle = 1;
 	rk_arena_init(&a, FILE_MAX);
 	enum rk_err err = path_of(d, "", path) ? rk_env_slurp(d->env, path, &a, &text) : RK_NOT_FOUND;
 	const uint8_t *p = err == RK_OK && text.len >= HEAD ? (const uint8_t *)text.at : NULL;
@@ -142,6 +143,7 @@ free_write(struct st_resume_write *w)
 {
 	if (w->file != NULL)
 		rk_file_drop(w->file);
+	rk_mem_put(w->text);
 	rk_mem_put(w);
 }
 
@@ -154,7 +156,6 @@ finish(struct st_resume_write *w, enum rk_err err)
 	rk_assert(d->resume.saving == w);
 	d->resume.saving = NULL;
 	if (!w->renamed) {
-		d->resume.ready += w->covers;
 		d->resume.changed = d->resume.due = true;
 		if (path_of(d, ".new", path)) /* a full disk needs its space */
 			(void)!rk_path_remove(d->env, path);
@@ -173,32 +174,26 @@ st_resume_write_begin(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
 	char path[PATH_MAX];
-	uint32_t len = 0;
 
 	rk_assert(!r->stale && !d->failed);
 	if (r->saving != NULL)
 		return;
-	uint64_t covers = r->ready;
-	r->ready = 0;
-	r->due &= r->rounds > 0;
-	r->cycle++;
+	d->checkpoint.saved_bytes = d->checkpoint.bytes;
+	r->due = false;
 	if (!r->changed)
 		return;
 	r->changed = false;
 	struct st_resume_write *w = r->saving = rk_new(struct st_resume_write);
-	*w = (struct st_resume_write){.dir = d, .covers = covers};
-	uint8_t *text = path_of(d, ".new", path) ? text_of(d, &len) : NULL;
-	enum rk_err err = text == NULL ? RK_NO_MEMORY : rk_file_open(d->env, path, RK_OPEN_CREATE, &w->file);
+	w->dir = d;
+	w->text = path_of(d, ".new", path) ? text_of(d, &w->len) : NULL;
+	enum rk_err err = w->text == NULL ? RK_NO_MEMORY : rk_file_open(d->env, path, RK_OPEN_CREATE, &w->file);
 	if (err == RK_OK)
 		err = rk_file_truncate(w->file, 0);
-	if (err == RK_OK)
-		err = rk_file_write(w->file, 0, text, len);
-	rk_mem_put(text);
 	if (err != RK_OK)
 		finish(w, err);
 }
 
-/* The text is on the disk, or its name is. */
+/* What was written of the text is on the disk, or its name is. */
 static void
 synced(void *arg, enum rk_err err)
 {
@@ -209,6 +204,14 @@ synced(void *arg, enum rk_err err)
 	if (d == NULL) {
 		free_write(w);
 		return;
+	}
+	if (err == RK_OK && !w->cancelled && !d->failed && w->written < w->len) {
+		uint32_t len = (uint32_t)rk_limit_clamp(RESUME_SLICE_BYTES, w->len - w->written);
+		if ((err = rk_file_write(w->file, w->written, w->text + w->written, len)) == RK_OK) {
+			w->written += len;
+			rk_file_sync(w->file, synced, w);
+			return;
+		}
 	}
 	if (w->cancelled && !w->renamed)
 		RK_RARE("resume: a write is cancelled");
@@ -235,10 +238,7 @@ st_resume_write_continue(struct st_dir *d, enum rk_err recovery_points)
 	if (w == NULL || w->syncing)
 		return;
 	w->syncing = true;
-	if (recovery_points == RK_OK)
-		rk_file_sync(w->file, synced, w);
-	else
-		finish(w, recovery_points);
+	synced(w, recovery_points);
 }
 
 void

@@ -180,17 +180,17 @@ st_log_set_topic_id(struct st_log *l, struct rk_uuid id)
 }
 
 /* --- hot and cold */
-static struct st_hot *
-new_hot(void)
+static void
+make_hot(struct st_log *l)
 {
-	struct st_hot *h = rk_new(struct st_hot);
+	struct st_hot *h = l->hot = rk_new(struct st_hot);
 
-	rk_list_init(&h->joint.in);
+	st_commit_enter(l);
+	rk_list_init(&h->checkpoint.in);
 	h->epochs_safe = INT64_MAX;
 	h->unsynced_ms = h->contiguous = -1;
 	for (uint32_t i = 0; i < ST_STRAYS; i++)
 		h->stray[i] = -1;
-	return h;
 }
 
 static void
@@ -204,11 +204,12 @@ free_hot(struct st_log *l)
 	for (uint32_t i = 0; i < h->count; i++)
 		st_segment_close(&h->seg[i]);
 	rk_mem_put(h->seg);
-	rk_list_del(&h->joint.in);
+	st_commit_leave(l);
+	st_checkpoint_leave(l);
 	st_verify_forget(l);
 	st_epochs_free(&h->epochs);
 	st_producers_free(h->producers);
-	st_resume_leave(l);
+	st_resume_free(l->dir, &h->resume.next);
 	rk_mem_put(h);
 	l->hot = NULL;
 }
@@ -224,7 +225,7 @@ st_log_warm(struct st_log *l)
 		return RK_OK;
 	if (l->broken)
 		return RK_KAFKA_STORAGE_ERROR;
-	l->hot = new_hot();
+	make_hot(l);
 	l->hot->settled = true;
 	enum rk_err err = st_log_scan(l, l->stable);
 	if (err == RK_OK && l->end == end) {
@@ -239,7 +240,7 @@ st_log_warm(struct st_log *l)
 	free_hot(l);
 	l->end = end;
 	l->start = start;
-	l->stable = l->synced = end;
+	st_durable_open(l, end, end);
 	l->broken = err != RK_NO_DESCRIPTOR && err != RK_NO_SPACE; /* those pass: the next who asks tries again */
 	return RK_KAFKA_STORAGE_ERROR;
 }
@@ -251,7 +252,7 @@ st_log_cool(struct st_log *l)
 
 	if (h == NULL)
 		return true;
-	if (l->broken || l->sync != NULL || l->compact != NULL || l->dir->failed)
+	if (l->broken || l->sync != NULL || h->commit.wanted || l->compact != NULL || l->dir->failed)
 		return false;
 	if (!h->settled && !h->settling && st_log_settle(l) != RK_OK)
 		return false;
@@ -285,7 +286,8 @@ st_log_new(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, b
 	rk_list_init(&l->brings);
 	l->begun = -1;
 	l->last_epoch = ST_EPOCH_UNREAD;
-	l->hot = hot ? new_hot() : NULL;
+	if (hot)
+		make_hot(l);
 	e->log = l;
 	return l;
 }
@@ -296,8 +298,7 @@ st_log_free(struct st_log *l)
 	if (l == NULL)
 		return;
 	rk_assert(l->magic == ST_LOG_MAGIC && l->entry->log == l);
-	if (l->sync != NULL)
-		l->sync->log = NULL;
+	st_round_abandon(l);
 	rk_list_del(&l->keeps);
 	st_journal_leave(l, false);
 	st_log_bring_over(l);
@@ -533,7 +534,7 @@ add_segment(struct st_log *l, int64_t base)
 		/* A name without a segment would be taken for one by the next start. */
 		if (s.log != NULL && st_segment_path(l, base, ".log", path))
 			(void)!st_dir_unlink(l->dir, path);
-		h->folder_dirty = true;
+		h->folder_dirty = h->commit.must_sync = true;
 		st_segment_close(&s);
 		return err;
 	}
@@ -542,7 +543,7 @@ add_segment(struct st_log *l, int64_t base)
 	*to = s;
 	h->count++;
 	st_log_count_roll(l);
-	h->folder_dirty = true;
+	h->folder_dirty = h->commit.must_sync = true;
 	int64_t jitter = rk_min(l->rules->segment_jitter_ms, l->rules->segment_ms);
 	h->jitter_ms = jitter > 0 ? (int64_t)(rk_chance(st_log_env(l)) % (uint64_t)jitter) : 0;
 	rk_assert(h->count <= h->cap && h->jitter_ms >= 0);

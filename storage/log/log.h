@@ -59,6 +59,10 @@ rk_must_use enum rk_err st_log_open(struct st_dir *, struct rk_str topic, int32_
  * cold, and syncs all of that (waits; st_log_cool does the same without waiting, and leaves nothing to do here).
  * The log is freed. */
 rk_must_use enum rk_err st_log_close(struct st_log *);
+/* Has those files written and synced in the background, together with other logs'. False: there is nothing to do.
+ * Otherwise the watcher is called until the log is broken or st_log_is_quiet. */
+bool st_log_prepare_close(struct st_log *);
+bool st_log_is_quiet(const struct st_log *);
 void st_log_free(struct st_log *); /* frees without a write: as a crash would */
 /* Lets go of memory and files of a log not used for a while: true when it is cold. Else false: it asked for a sync
  * of what has to be written first; try again later. Any use makes it warm again. */

@@ -30,7 +30,7 @@ cut_excess(struct st_log *l)
 
 	if (err == RK_OK)
 		err = rk_file_truncate(s->log, s->bytes);
-	st_journal_pass(l);
+	s->dirty = l->hot->commit.must_sync = true;
 	l->hot->excess = err == RK_NO_SPACE;
 	return l->hot->excess ? RK_OK : err;
 }
@@ -180,7 +180,7 @@ write_all(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 		if (err == RK_OK)
 			err = note_all(l, p, n);
 		if (err == RK_OK)
-			st_journal_note(l, p, n, first);
+			st_commit_appended(l, p, n, first);
 		p += n;
 		len -= n;
 	}
@@ -233,7 +233,7 @@ append(struct st_log *l, const uint8_t *p, uint32_t len, int64_t now_ms)
 		st_dir_refused(l->dir);
 	if (err != RK_OK)
 		return err;
-	st_resume_count(l, len);
+	st_checkpoint_count(l, len);
 	h->since_snapshot += len;
 	/* Bounds the replay after a truncation or without a resume point; a failure only makes that longer. */
 	if (h->since_snapshot > SNAPSHOT_EVERY && st_log_snapshot(l) != RK_OK)
@@ -341,8 +341,6 @@ st_log_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, ui
 	}
 	l->hot->fill.done = done + n;
 	s->dirty = true;
-	if (l->hot->fill.done == len) /* a request can have a hundred such batches, which are all synced at once */
-		rk_file_write_back(s->log);
 	return l->hot->fill.done < len;
 }
 

@@ -88,14 +88,11 @@ lower(struct st_log *l, int64_t offset)
 	st_log_cut_begins(l);
 	st_log_unfill(l);
 	l->hot->aborted_end = INT64_MAX; /* until the producers are reloaded, the lines that go leave no open transaction */
-	l->stable = rk_min(l->stable, offset);
-	l->synced = rk_min(l->synced, offset);
+	st_durable_truncate(l, offset);
 	l->end = rk_min(l->end, offset);
 	l->cached_end = rk_min(l->cached_end, offset);
 	l->start = rk_min(l->start, offset);
 	st_outdated_lower(l);
-	if (l->sync != NULL)
-		l->sync->target = rk_min(l->sync->target, offset);
 	l->begun = -1;
 	st_log_unsettle(l);
 	st_log_forget_recent(l);
@@ -150,7 +147,7 @@ finish(struct st_log *l, enum rk_err err)
 	}
 	l->hot->aborted_end = rk_min(l->hot->aborted_end, l->end);
 	st_log_cut_ends(l);
-	st_resume_count(l, 0);
+	st_checkpoint_count(l, 0);
 	st_log_check(l);
 	return RK_OK;
 }
@@ -289,7 +286,8 @@ st_log_may_have_marker(struct st_log *l, int64_t offset, bool *found)
 static enum rk_err
 begin_anew(struct st_log *l, int64_t offset, enum rk_err err)
 {
-	l->end = l->stable = l->synced = offset;
+	l->end = offset;
+	st_durable_open(l, offset, offset);
 	l->last_epoch = st_epochs_last(&l->hot->epochs);
 	if (err == RK_OK)
 		err = st_with_reserve(l->dir, st_log_grow(l, offset));

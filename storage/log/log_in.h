@@ -8,9 +8,8 @@
  * into place when all of them are done. Only then the stable end moves. So below st_log_stable hold: the
  * bytes, the names that lead to them, and, below the recovery point, the epochs as well.
  *
- * Short appends are stable sooner than that, by the directory's journal (journal.h). The files' own rounds follow at
- * leisure; recovery points and compaction go by those (synced). When the disk's bandwidth is the limit, the journal is
- * bypassed, and the logs start their rounds together (joint.h).
+ * Short appends are durable sooner than that, through the directory's journal. The files' own rounds then follow with
+ * the checkpoint, and recovery points and compaction go by those. See storage/commit.
  *
  * Rebuilt, not synced: the active segment's indexes, and producer snapshots between rolls. A start after
  * a crash makes them anew from the resume point (resume.h), or else from the recovery point and the last good
@@ -21,8 +20,10 @@
 #include "storage/dir/dir.h"
 #include "storage/dir/charge.h"
 #include "storage/log/epochs.h"
-#include "storage/dir/joint.h"
-#include "storage/dir/journal.h"
+#include "storage/commit/checkpoint.h"
+#include "storage/commit/commit.h"
+#include "storage/commit/durable.h"
+#include "storage/recovery/redo.h"
 #include "storage/dir/resume.h"
 #include "storage/log/segment.h"
 #include "storage/tiered/tiered.h"
@@ -93,14 +94,14 @@ struct st_dir {
 	struct rk_list keeps;            /* of st_log: whose start the next round is to keep (starts.c) */
 	struct st_starts *starts;        /* that round, under way */
 	struct st_later *later[2];       /* recovery points and high watermarks under way (points.c) */
-	struct st_journal *journal;      /* NULL: not begun */
-	struct st_joint joint;
+	struct st_journal *journal;      /* NULL: it is disabled */
+	struct st_commit_dir commit;
+	struct st_checkpoint_dir checkpoint;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
-	uint32_t journal_half;           /* bytes; 0: there is to be none */
+	uint32_t journal_bytes;          /* its greatest size */
 	struct st_suspicion suspicion;   /* damage.h */
 	struct rk_say_limit damage_lines;
 	struct st_resume_dir resume;
-	int64_t journal_ms;              /* it is not begun before */
 };
 
 /* Where a recent batch is: what spares the tail's readers a look at the file. */
@@ -127,10 +128,7 @@ struct st_sync {
 	bool epochs;                     /* carries the epoch checkpoint's text */
 	bool named;                      /* carries the folder with the checkpoint's new name */
 	bool settles;                    /* carries all that a close would write */
-	bool joint;                      /* part of a joint round */
-	int64_t began_ms;
-	uint64_t half;                   /* of the journal when it began */
-	uint64_t uncopied, deferred;     /* of st_hot, when it began */
+	enum st_round kind;
 	struct st_verify *verify;        /* its comparison with the device, on a worker; NULL: none */
 	struct rk_file *file[];
 };
@@ -165,13 +163,8 @@ struct st_hot {
 	int64_t unsynced_ms;             /* time of the oldest append not asked to be stable; -1: none */
 	int64_t unsynced_from;           /* first offset of those */
 	int64_t jitter_ms;
-	uint64_t behind, uncopied;       /* bytes since the last round began; those that the journal did not take */
-	uint64_t deferred;               /* those that it took, and that only the next round writes to the segment */
-	struct {
-		struct rk_list in;       /* in the directory's, while it waits for a joint round */
-		struct st_log *log;
-	} joint;
-	uint32_t short_rounds;           /* in a row: after st_journal_after of them the journal is used */
+	struct st_commit_log commit;
+	struct st_checkpoint_log checkpoint;
 	struct {                         /* a long batch that comes in part by part (log_append.c) */
 		uint64_t ticket;         /* 0: there is none */
 		uint32_t len, done;
@@ -394,8 +387,14 @@ struct st_recovery {
 	enum rk_err err;     /* later steps skip the log unless this is RK_OK */
 };
 
-/* --- log_sync.c */
-void st_log_start_round(struct st_log *, bool joint); /* unless the log is broken or has nothing to sync */
+/* --- storage/commit/round.c */
+static inline bool
+st_round_commits(const struct st_sync *r)
+{
+	return r->kind == ST_ROUND_COMMIT || r->kind == ST_ROUND_TAG;
+}
+void st_round_abandon(struct st_log *); /* the log is freed; its round in progress, if any, ends without it */
+void st_log_start_round(struct st_log *, enum st_round); /* unless the log is broken or has nothing to sync */
 void st_logs_sync_recovered(struct st_recovery *, uint32_t count); /* st_log_sync_wait for those that need it */
 rk_must_use enum rk_err st_log_sync_wait(struct st_log *); /* all of it, before it returns */
 /* Writes indexes and snapshot; the next sync of either kind then leaves nothing to do at close. */

@@ -1,8 +1,7 @@
 /* log_tail.c - when a log's appends go through write buffers (base/direct/tail.h) instead of the page cache.
  *
  * Only the active segment has a tail, and only while the log is busy, every acknowledgement waits for a sync, and no
- * reader lags behind the buffers or has gone silent. Anything else ends the tail and delays the next one. So do joint
- * rounds (joint.h): a sync takes three writes with a tail, and one without. */
+ * reader lags behind the buffers or has gone silent. Anything else ends the tail and delays the next one. */
 #include "storage/log/log_in.h"
 #include "base/direct/tail.h"
 
@@ -126,7 +125,7 @@ st_tail_append(struct st_log *l, const uint8_t *batches, uint32_t len)
 	if (st_log_env(l)->tails == NULL)
 		return RK_NOT_FOUND;
 	sample_fan_out(l, len);
-	bool unwanted = is_awaited(l) || st_joint_bypasses(l);
+	bool unwanted = is_awaited(l);
 	if (s->log->tail == NULL && !unwanted)
 		begin_if_useful(l, s, len);
 	else if (s->log->tail != NULL && unwanted)

@@ -52,6 +52,7 @@ struct check {
 	bool replays;   /* the producers are those of the resume point, and get each batch */
 	int32_t replayed_epoch;
 	bool cut, needs_sync;
+	bool redone;      /* the journal's copies reach the end of the last segment that was checked */
 	bool saved;       /* the journal's records beyond the log's end */
 	bool interrupted; /* the last process ended during a truncation */
 	int64_t orphan;   /* base of a last segment that is known to be missing; -1: none */
@@ -769,7 +770,7 @@ check_segment(struct check *c, uint32_t at)
 		st_pledge_break(l->dir, "a write failed before the last shutdown");
 	for (uint32_t i = 0; err == RK_OK && i < c->tags.count; i++)
 		if (c->tags.at[i].segment == s->base)
-			err = st_redo_segment(l, s, c->tags.at[i].number, pos);
+			err = st_redo_segment(l, s, c->tags.at[i].number, pos, &c->redone);
 	if (err == RK_OK)
 		err = check_batches(c, at, pos, next);
 	s = &l->hot->seg[at];
@@ -988,6 +989,22 @@ rewrite_last_block(struct st_segment *s)
 	return err == RK_OK ? rk_file_write(s->log, s->bytes - 1, &last, 1) : err;
 }
 
+/* A log that ends with a copy is durable as it is: all records before a copy were durable when it was written. It is
+ * served without a sync, and the journal keeps its copies until the checkpoint has synced it. */
+static bool
+stays_in_journal(struct check *c)
+{
+	struct st_log *l = c->log;
+
+	if (!c->redone || c->cut || c->tags.count != 1 || c->tags.at->segment != st_log_active(l)->base
+	    || l->end <= c->recovery_point || l->entry->origin != NULL || l->dir->losses > 0 || !l->dir->redo->continuable
+	    || !st_verify_can_wait(l) || !st_journal_adopt(l, c->tags.at[0], &l->dir->redo->ring))
+		return false;
+	RK_RARE("recovery: a log is served without a sync");
+	c->tags.count = 0;
+	return true;
+}
+
 /* Checked is not yet stable: what a killed process left may be in the page cache only. Where that is all
  * that was promised (write.caching) the start does not wait for it. */
 static enum rk_err
@@ -999,7 +1016,8 @@ make_stable(struct check *c, const struct st_epochs *had)
 	enum rk_err err = RK_OK;
 
 	rk_assert(l->start <= l->end);
-	st_resume_count(l, (uint64_t)c->done);
+	if (l->end != c->recovery_point || (uint64_t)c->done >= st_cycle_bytes / ST_CYCLE_LOGS)
+		st_checkpoint_count(l, 0);
 	if (c->tags.count > 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
 		rk_tail_trim(st_log_active(l)->log);
 	/* Once from below what was checked, for the aborted transactions; and, when that was from a
@@ -1011,17 +1029,18 @@ make_stable(struct check *c, const struct st_epochs *had)
 		err = st_log_load_producers(l, rk_min(known, l->end), known);
 	if (err == RK_OK && c->producers && !c->replays && !l->hot->all_known)
 		err = st_log_load_producers(l, l->end, INT64_MAX);
-	if (err == RK_OK && c->producers && !(c->replays && c->from > st_log_active(l)->base)) {
+	bool journaled = err == RK_OK && stays_in_journal(c);
+	if (err == RK_OK && c->producers && !journaled && !(c->replays && c->from > st_log_active(l)->base)) {
 		err = st_log_settle(l);
 		if (err == RK_NO_SPACE)
 			err = RK_OK; /* its files can be written later, or made anew again */
 	}
 	l->hot->epochs_dirty = false;
 	l->hot->epochs_safe = INT64_MAX;
-	bool async = l->rules->cached && !c->cut && c->tags.count == 0
-		     && (l->end == c->recovery_point || st_verify_can_wait(l));
+	bool async = journaled
+	    || (l->rules->cached && !c->cut && c->tags.count == 0 && (l->end == c->recovery_point || st_verify_can_wait(l)));
 	if (err == RK_OK && !same_epochs(had, &l->hot->epochs)) {
-		l->hot->epochs_dirty = async; /* with the sync that begins below */
+		l->hot->epochs_dirty = async; /* with the next round */
 		if (async)
 			l->hot->epochs_safe = rk_max(0, c->from);
 		else
@@ -1030,10 +1049,15 @@ make_stable(struct check *c, const struct st_epochs *had)
 	bool lags = c->cut || c->producers || l->end != c->recovery_point || l->hot->folder_dirty
 		    || l->hot->epochs_dirty;
 	/* Nor are names: a process that was killed may have made them without coming to their sync. */
-	l->hot->folder_dirty = l->hot->root_dirty = true;
+	l->hot->folder_dirty = true;
+	if (journaled) {
+		st_durable_open(l, c->recovery_point, l->end);
+		return RK_OK;
+	}
+	l->hot->root_dirty = l->hot->commit.must_sync = true;
 	if (err == RK_OK && lags && async) {
 		RK_RARE("recovery: the start does not wait for cached records");
-		l->stable = l->synced = rk_min(c->recovery_point, l->end);
+		st_durable_synced(l, rk_min(c->recovery_point, l->end));
 		st_log_sync_files(l); /* the stable end follows when the disk has it */
 		return RK_OK;
 	}
@@ -1041,7 +1065,7 @@ make_stable(struct check *c, const struct st_epochs *had)
 	if (c->needs_sync)
 		return RK_OK;
 	/* What was checked stays dirty: the round that moves the recovery point carries its other files. */
-	l->stable = l->synced = l->end;
+	st_durable_open(l, l->end, l->end);
 	return err;
 }
 
@@ -1075,7 +1099,7 @@ scan_folder(struct check *c, bool verify)
 		if (verify)
 			err = make_stable(c, &had);
 		else
-			l->stable = l->synced = l->end;
+			st_durable_open(l, l->end, l->end);
 	}
 	st_epochs_free(&had);
 	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));

@@ -22,7 +22,10 @@ say(void *arg, enum rk_level level, const char *line)
 void
 shelf_flush(void)
 {
-	shelf.w.env.world->wake(&shelf.w.env, st_dir_flush(shelf.dir));
+	int64_t due_ms = st_dir_flush(shelf.dir);
+
+	/* Otherwise shelf_rest would always end with a checkpoint. */
+	shelf.w.env.world->wake(&shelf.w.env, due_ms <= rk_now(&shelf.w.env) ? due_ms : INT64_MAX);
 }
 
 static void
@@ -170,8 +173,6 @@ shelf_begin(uint64_t seed, uint32_t journal_bytes)
 	shelf.rules = (struct st_rules){ .segment_bytes = 1 << 30, .segment_ms = INT64_MAX / 2,
 		.segment_index_bytes = 1 << 20, .index_interval_bytes = 4096, .retention_bytes = -1, .retention_ms = -1,
 		.flush_messages = INT64_MAX, .flush_ms = INT64_MAX };
-	st_journal_after = 1;
-	st_journal_switch_after = 0;
 	rk_say_to(say, NULL, RK_INFO);
 	rk_arena_init(&shelf.arena, SIZE_MAX);
 	sim_start(&shelf.sim, seed);

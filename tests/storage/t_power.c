@@ -504,8 +504,6 @@ history(uint64_t seed, bool direct)
 	restless = seed % 5 < 2;
 	fickle = seed % 7 < 4;
 	damaging = !faulty && seed % 4 == 1;
-	st_journal_after = 1;
-	st_journal_switch_after = direct ? sim_switch_after(seed) : 0;
 	sim_resume_limits_of(direct ? seed : 0);
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);

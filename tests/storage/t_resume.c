@@ -8,7 +8,7 @@
 #include "tests/claim.h"
 #include "tests/sim/world/world.h"
 
-enum { SCALE = 64, LIMIT = ST_RESUME_BYTES / SCALE, JOURNAL = (32 << 20) / SCALE, BOUND = (256 << 20) / SCALE };
+enum { SCALE = 64, LIMIT = ST_CYCLE_BYTES / SCALE, JOURNAL = (32 << 20) / SCALE, BOUND = (256 << 20) / SCALE };
 enum { LOGS_MAX = 100, VALUE_MAX = 16 << 10, PRODUCER = 7 };
 #define RESUME_PATH "/d/" ST_RESUME_FILE
 
@@ -214,7 +214,7 @@ begin(void)
 	g = (struct rig){.value_bytes = 500, .rules = {.segment_bytes = 1 << 30, .segment_ms = INT64_MAX / 2,
 	    .segment_index_bytes = 10 << 20, .index_interval_bytes = 4096, .retention_bytes = -1, .retention_ms = -1,
 	    .flush_messages = INT64_MAX, .flush_ms = INT64_MAX}};
-	st_resume_bytes = LIMIT;
+	st_cycle_bytes = LIMIT;
 	rk_say_to(say, NULL, RK_INFO);
 	sim_start(&g.sim, 1);
 	g.disk = sim_disk_new(&g.sim);
@@ -279,7 +279,7 @@ END_TEST
 START_TEST(recovery_points_alone_would_not_keep_the_bound)
 {
 	g.same_time = true;
-	st_resume_bytes = INT32_MAX;
+	st_cycle_bytes = INT32_MAX;
 	make_logs(3);
 	produce(3, BOUND);
 	ck_assert_int_eq(st_dir_save(g.dir), RK_OK);
@@ -307,7 +307,7 @@ START_TEST(a_busy_log_causes_few_syncs_and_none_of_quiet_logs)
 	uint64_t syncs[2];
 
 	for (uint32_t bounded = 0; bounded < 2; bounded++, end(), begin()) {
-		st_resume_bytes = bounded ? LIMIT : INT32_MAX;
+		st_cycle_bytes = bounded ? LIMIT : INT32_MAX;
 		make_logs(LOGS_MAX);
 		produce(LOGS_MAX, 600 * LOGS_MAX * (ST_JOURNAL_AFTER + 2));
 		produce(1, 2 * JOURNAL);
@@ -327,7 +327,7 @@ END_TEST
 START_TEST(logs_that_are_idle_since_a_clean_stop_cost_little)
 {
 	g.same_time = true;
-	st_resume_bytes = INT32_MAX;
+	st_cycle_bytes = INT32_MAX;
 	make_logs(10);
 	produce(10, BOUND);
 	for (uint32_t i = 0; i < g.logs; i++) {

@@ -261,22 +261,6 @@ check(struct cmd_server *s, bool test)
 	return cmd_server_check_machine(s) || cmd_server_format(s, !test) || (!test && cmd_server_check(s, false));
 }
 
-/* For tests: see st_journal_switch_after. With 0, the journal stays on however slow the machine is. */
-static void
-force_journal_switches(void)
-{
-	const char *appends = getenv("ROOKERY_JOURNAL_SWITCH");
-
-	if (appends == NULL)
-		return;
-	st_journal_switch_after = (uint32_t)strtoul(appends, NULL, 10);
-	if (st_journal_switch_after == 0)
-		st_journal_switch_after = UINT32_MAX;
-	else
-		rk_say(RK_WARN, "ROOKERY_JOURNAL_SWITCH is set: the journal is turned off or on after every %" PRIu32 " appends",
-		    st_journal_switch_after);
-}
-
 /* Everything up to the node itself; with -t and --print-config there is no more. */
 static int
 with_conf(struct cmd_server *s)
@@ -303,7 +287,6 @@ with_conf(struct cmd_server *s)
 	if (cmd_given(s->a, "print-config"))
 		return print_config(s->conf);
 	conf_choose_advertised(s->conf, NULL);
-	force_journal_switches();
 	bool store_valid = cmd_server_store_valid(s->conf);
 	rc = store_valid ? check(s, test) : 1;
 	if (test && store_valid && !cmd_server_store_works(s->conf, s->cluster_id) && rc == 0) {

@@ -12,7 +12,7 @@
 #include "src/node/broker/broker.h"
 #include "src/node/quorum/quorum.h"
 #include "storage/dir/dir.h"
-#include "storage/dir/journal.h"
+#include "storage/commit/ring.h"
 #include <fcntl.h>
 #include <ftw.h>
 #include <pwd.h>

@@ -363,6 +363,6 @@ core_advance(struct core_partition *p)
 	core_lows_look(p);
 	if (p->broken)
 		core_fail_acks(p, RK_KAFKA_STORAGE_ERROR);
-	if (c->stopping && c->stop_left > 0 && (p->broken || st_log_stable(log) == st_log_end(log)))
+	if (c->stopping && c->stop_left > 0 && (p->broken || st_log_is_quiet(log)))
 		core_stop_step(p);
 }

@@ -131,10 +131,6 @@ host_files_close_idle(struct host_world *w)
 		struct host_file *f = rk_of(m, struct host_file, lru);
 		if (w->now_ms - f->used_ms < HOST_COLD_MS)
 			break;
-		if (f->growing) {
-			f->growing = false;
-			host_file_release(f);
-		}
 		if (f->pins == 0 && !f->dirty) {
 			close_fd(f);
 			continue;
@@ -185,6 +181,8 @@ open_fd(struct host_file *f, int flags)
 	}
 	if (error != 0)
 		return host_file_fail(f, error, "open");
+	if (f->how == RK_OPEN_WRITE || f->how == RK_OPEN_CREATE) /* or each read after an append would change the inode */
+		(void)fcntl(f->fd, F_SETFL, O_NOATIME);
 	if (f->how == RK_OPEN_BLOCKS) /* where the file system cannot, they go through the page cache */
 		f->blocks->in_place = fcntl(f->fd, F_SETFL, O_DIRECT) == 0 && host_uring_accepts(f->fd);
 	w->files.open++;

@@ -6,10 +6,8 @@
  *
  * A joint sync visits a worker twice. The first visit only writes the file's data. The fdatasync calls follow when all
  * files of the disk have got that far, so the first one commits the metadata of all. */
-#include <linux/magic.h>
 #include <stdatomic.h>
 #include <sys/uio.h>
-#include <sys/vfs.h>
 #include "src/config/config.h"
 #include "src/host/disk/parallel.h"
 #include "src/host/disk/sync.h"
@@ -27,9 +25,8 @@ enum {
 	PAUSE_MS = 2000,        /* above that, workers write for this long */
 	PAUSE_DOUBLINGS = 5,    /* while the lateness returns as soon as a pause is over */
 	ZERO_AHEAD = 256 << 10,
-	ZEROS_LANE = 0x7a65726f,
 };
-enum { RESERVE_SYNCS = 512, RESERVE_MIN = 2 << 20, RESERVE_MAX = 32 << 20 };
+enum { BACKGROUND_SYNCS = 4 }; /* at a time, because a journal write waits behind their data */
 
 static struct host_world *
 world_of(struct host_file *f)
@@ -87,10 +84,7 @@ struct sync {
 	uint32_t zeros; /* written after it */
 	struct host_uring_write submitted;
 	bool data_only; /* the first visit of a joint sync */
-	struct {
-		uint64_t pos, len; /* len 0: nothing */
-		uint32_t files;    /* that share the free space */
-	} reserve;
+	struct host_sync_queue *queue;
 };
 
 /* What is only read may be a folder: fdatasync owes nobody its names, and some file systems cannot sync one. */
@@ -120,29 +114,12 @@ write_blocks(const struct sync *s)
 	return host_fd_write(s->fd, s->pos, s->from, s->len);
 }
 
-/* Without reserved space, each sync on ext4 also commits a block bitmap, a group descriptor and a new extent. XFS
- * reserves by itself. Each file takes a small part of the free space, and a failure is harmless. */
-static void
-reserve_ahead(struct sync *s)
-{
-	struct statfs fs;
-
-	if (fstatfs(s->fd, &fs) != 0 || fs.f_type != EXT4_SUPER_MAGIC)
-		return;
-	uint64_t len = (uint64_t)rk_min(s->reserve.len, fs.f_bavail * (uint64_t)fs.f_bsize / 2 / s->reserve.files);
-	s->reserve.len = (uint64_t)rk_max(len, RESERVE_MIN); /* the next attempt is after this much */
-	if (len >= RESERVE_MIN)
-		(void)!fallocate(s->fd, FALLOC_FL_KEEP_SIZE, (off_t)s->reserve.pos, (off_t)len);
-}
-
 /* This consumes a writeback error, so its error is the sync's. Where the call is missing, fdatasync writes. */
 static int
 write_data(struct sync *s)
 {
 	unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
-	if (s->reserve.len > 0)
-		reserve_ahead(s);
 	return sync_file_range(s->fd, 0, 0, flags) == 0 || errno == ENOSYS ? 0 : errno;
 }
 
@@ -299,21 +276,9 @@ may_start(const struct host_world *w, const struct host_sync_queue *q)
 {
 	uint32_t disks = 1 + (w->opt.conf == NULL ? 0 : w->opt.conf->dirs.count);
 
+	if (q->background)
+		return q->started < BACKGROUND_SYNCS;
 	return q->started < rk_max(w->files.max / 4 / disks, MIN_STARTED);
-}
-
-static void
-plan_reserve(struct sync *s)
-{
-	struct host_file *f = s->file;
-	uint64_t len = (f->unsynced.to - f->unsynced.from) * RESERVE_SYNCS;
-
-	if (!f->growing || f->unsynced.to <= f->reserved || len < RESERVE_MIN)
-		return;
-	s->reserve.pos = f->unsynced.from;
-	s->reserve.len = (uint64_t)rk_min(len, RESERVE_MAX);
-	s->reserve.files = world_of(f)->files.all;
-	f->overallocated = true;
 }
 
 /* The file may lose its descriptor until the second visit, and still counts as unsynced. */
@@ -322,8 +287,6 @@ await_others(struct sync *s, struct host_sync_queue *q)
 {
 	struct host_file *f = s->file;
 
-	if (s->reserve.len > 0)
-		f->reserved = s->reserve.pos + s->reserve.len;
 	f->dirty = true;
 	f->syncs--;
 	host_file_unpin(f);
@@ -340,13 +303,11 @@ start(struct sync *s, bool waited)
 	struct host_file *f = s->file;
 	char path[PATH_MAX];
 
-	if (s->data_only)
-		plan_reserve(s);
 	pin_descriptor(s);
 	if (waited && s->task.err == RK_NOT_FOUND && !host_name_path(f->name, path))
 		s->task.err = judge(f, 0); /* it was removed meanwhile, so nothing is left to sync */
 	s->task.done = file_synced;
-	world_of(f)->sync_queue[f->disk].started++;
+	s->queue->started++;
 	host_pool_give(host_disk_workers(f), &s->task);
 }
 
@@ -355,7 +316,7 @@ file_synced(void *arg, enum rk_err err)
 {
 	struct sync *s = arg;
 	struct host_world *w = world_of(s->file);
-	struct host_sync_queue *q = &w->sync_queue[s->file->disk];
+	struct host_sync_queue *q = s->queue;
 	bool half_done = s->data_only && s->fd >= 0 && s->error == 0;
 
 	q->started--;
@@ -381,13 +342,13 @@ file_synced(void *arg, enum rk_err err)
 }
 
 static void
-queue_sync(struct rk_file *file, bool joint, rk_done *done, void *arg)
+queue_sync(struct rk_file *file, bool joint, bool background, rk_done *done, void *arg)
 {
 	struct sync *s = new_sync(file, done, arg);
 	struct host_world *w = world_of(s->file);
-	struct host_sync_queue *q = &w->sync_queue[s->file->disk];
+	struct host_sync_queue *q = s->queue = &w->sync_queue[s->file->disk][background];
 
-	s->file->growing = s->data_only = joint;
+	s->data_only = joint;
 	q->writing += joint;
 	if (may_start(w, q))
 		start(s, false);
@@ -398,25 +359,37 @@ queue_sync(struct rk_file *file, bool joint, rk_done *done, void *arg)
 void
 host_file_sync(struct rk_file *file, rk_done *done, void *arg)
 {
-	queue_sync(file, false, done, arg);
+	queue_sync(file, false, false, done, arg);
 }
 
 void
-host_file_sync_jointly(struct rk_file *file, rk_done *done, void *arg)
+host_file_sync_jointly(struct rk_file *file, bool background, rk_done *done, void *arg)
 {
-	queue_sync(file, true, done, arg);
+	queue_sync(file, true, background, done, arg);
 }
 
 /* The first write to a reserved block also changes the file's metadata, which takes a second trip to the disk. A write
- * that enters the blank part therefore fills the following blocks with zeros, and the next writes are overwrites. */
+ * that enters the blank part therefore fills the following blocks with zeros, and the next writes are overwrites.
+ * Long writes do without: their disk may have no bandwidth to spare. */
 static uint32_t
-zeros_after(struct host_blocks *b, uint64_t end)
+zeros_after(struct host_blocks *b, uint64_t end, uint32_t len)
 {
 	if (end <= b->blank_from)
 		return 0;
 	uint64_t to = (uint64_t)rk_min((end + ZERO_AHEAD - 1) / ZERO_AHEAD * ZERO_AHEAD, b->blank_to / RK_BLOCK * RK_BLOCK);
-	b->blank_from = b->in_place ? (uint64_t)rk_max(to, end) : end;
+	b->blank_from = b->in_place && len < ZERO_AHEAD / 4 ? (uint64_t)rk_max(to, end) : end;
 	return (uint32_t)(b->blank_from - end);
+}
+
+/* Many partitions wait for a journal write, so it must not wait for a thread. */
+static struct host_pool *
+journal_worker(struct host_file *f)
+{
+	struct host_world *w = world_of(f);
+
+	if (w->journal_worker[f->disk] == NULL && !w->ending)
+		w->journal_worker[f->disk] = host_pool_sized(&w->pool, 1);
+	return w->journal_worker[f->disk] == NULL || w->ending ? host_disk_workers(f) : w->journal_worker[f->disk];
 }
 
 static void
@@ -460,16 +433,13 @@ host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 
 	rk_assert(s->file->how == RK_OPEN_BLOCKS && (pos | len | (uintptr_t)from) % RK_BLOCK == 0);
 	pin_descriptor(s);
-	s->task.urgent = true; /* many partitions wait for it, and a thousand new logs can queue syncs for seconds */
 	s->from = from;
 	s->pos = pos;
 	s->len = len;
-	s->zeros = zeros_after(s->file->blocks, pos + len);
+	s->zeros = zeros_after(s->file->blocks, pos + len, len);
 	s->file->blocks->zeroing += s->zeros > 0;
-	if (s->file->blocks->zeroing > 0) /* zeros must not overwrite a later write */
-		s->task.lane = ZEROS_LANE;
 	if (!submit(s))
-		host_pool_give(host_disk_workers(s->file), &s->task);
+		host_pool_give(journal_worker(s->file), &s->task);
 }
 
 static void

@@ -178,10 +178,9 @@ host_file_release(struct host_file *f)
 	struct statfs fs;
 	struct stat st;
 
-	if (!f->overallocated || f->growing || f->name->direct || f->syncs > 0 || f->fd < 0 || f->broken)
+	if (!f->overallocated || f->name->direct || f->syncs > 0 || f->fd < 0 || f->broken)
 		return;
 	f->overallocated = false;
-	f->reserved = 0;
 	if (fstatfs(f->fd, &fs) != 0 || fstat(f->fd, &st) != 0)
 		return;
 	if (fs.f_type == EXT4_SUPER_MAGIC)
@@ -198,7 +197,6 @@ trim(struct rk_file *file)
 	struct host_file *f = host_file_of(file);
 	struct stat st;
 
-	f->growing = false;
 	f->overallocated |= f->fd >= 0 && fstat(f->fd, &st) == 0 && st.st_blocks * 512 > st.st_size + (1 << 20);
 	host_file_release(f);
 }

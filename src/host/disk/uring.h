@@ -6,7 +6,7 @@
 #define HOST_URING_H
 #include "src/host/world.h"
 
-#define HOST_JOURNAL_FILE "rookery-journal" /* ST_JOURNAL_FILE of storage/dir/journal.h */
+#define HOST_JOURNAL_FILE "rookery-journal" /* ST_JOURNAL_FILE of storage/commit/ring.h */
 enum { HOST_URING_DEPTH = 64 }; /* writes in progress */
 
 /* The caller embeds it, and keeps it, the descriptor and the bytes unchanged until done is called. */

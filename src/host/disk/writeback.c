@@ -1,21 +1,18 @@
-/* writeback.c - paced writeback: see writeback.h.
+/* writeback.c - see writeback.h.
  *
- * Each disk has a queue of files that are due, and at most one step on a worker, so a hung disk takes one thread and no
- * memory. Appends earn credit for twice their size, and steps spend it. Many slow partitions that become due together
- * are therefore written one after another, not in a burst. There is no timer: what remains when the appends stop is
- * left to the kernel.
+ * A file is due when its appends pass a boundary. Each disk has a queue of such files, and at most one step on a worker,
+ * so a hung disk takes one thread and no memory.
  *
- * Pacing pauses during a flood of appends. The page cache absorbs a short flood faster than the disk could, and in a
+ * Writeback pauses during a flood of appends. The page cache absorbs a short flood faster than the disk could, and in a
  * long one the kernel soon writes continuously by itself. */
 #include "src/host/disk/sync.h"
 #include "src/host/disk/writeback.h"
 
-enum { UNIT = HOST_WRITEBACK_UNIT, STEP = HOST_WRITEBACK_STEP, STEP_MAX = 2 * STEP };
+enum { STEP = HOST_WRITEBACK_STEP };
 enum { WINDOW_MS = 100, PAUSE_MS = 1000 };
 
 struct host_writeback {
 	struct rk_list due; /* struct host_file by unsynced.link, oldest first */
-	int64_t credit_bytes;
 	int64_t window_ms, window_bytes; /* when the current window began, and what was appended in it */
 	int64_t paused_until_ms;
 	struct host_task task;
@@ -33,37 +30,43 @@ run_step(void *arg)
 	(void)sync_file_range(b->fd, (off64_t)b->pos, (off64_t)b->len, SYNC_FILE_RANGE_WRITE);
 }
 
+/* The last boundary at or below the file's end, or 0. Boundaries differ between files, so that logs with equal rates do
+ * not become due together. */
+static uint64_t
+boundary(const struct host_file *f)
+{
+	uint64_t phase = (uint64_t)f->fd * 37 * RK_BLOCK % STEP;
+
+	return (uint64_t)rk_max(0, (int64_t)((f->unsynced.to + phase) / STEP * STEP) - (int64_t)phase);
+}
+
+static void start_step(struct host_world *, struct host_writeback *);
+
 static void
 step_done(void *arg, enum rk_err err)
 {
 	struct host_writeback *b = arg;
+	struct host_world *w = host_of(b->file->file.env);
 
 	(void)err;
 	host_file_unpin(b->file);
 	host_file_drop(&b->file->file);
 	b->file = NULL;
-}
-
-static uint64_t
-whole_units(const struct host_unsynced *u)
-{
-	return u->to / UNIT * UNIT - u->from / UNIT * UNIT;
+	start_step(w, b);
 }
 
 static void
 start_step(struct host_world *w, struct host_writeback *b)
 {
-	struct host_file *f = rk_of(b->due.next, struct host_file, unsynced.link);
+	if (b->file != NULL || rk_list_empty(&b->due) || w->ending || w->now_ms < b->paused_until_ms)
+		return;
+	struct host_file *f = b->file = rk_of(b->due.next, struct host_file, unsynced.link);
 	struct host_unsynced *u = &f->unsynced;
-
-	rk_assert(b->file == NULL && whole_units(u) > 0);
-	b->file = f;
+	rk_assert(boundary(f) > u->from);
 	b->fd = f->fd;
-	b->pos = u->from / UNIT * UNIT;
-	b->len = (uint64_t)rk_min(whole_units(u), STEP_MAX);
-	b->credit_bytes = rk_max(b->credit_bytes - (int64_t)b->len, -STEP_MAX);
-	u->from = b->pos + b->len;
-	u->since_ms = w->now_ms;
+	b->pos = u->from;
+	b->len = boundary(f) - u->from;
+	u->from += b->len;
 	rk_list_del(&u->link);
 	host_file_hold(&f->file);
 	host_file_pin(f);
@@ -72,15 +75,8 @@ start_step(struct host_world *w, struct host_writeback *b)
 	host_pool_give(host_disk_workers(f), &b->task);
 }
 
-static bool
-is_due(const struct host_world *w, const struct host_unsynced *u)
-{
-	return whole_units(u) >= STEP
-	    || (u->to - u->from >= UNIT && w->now_ms - u->since_ms >= HOST_WRITEBACK_AGE_MS);
-}
-
-static bool
-is_flooded(struct host_writeback *b, int64_t now_ms, uint32_t len)
+static void
+count_append(struct host_writeback *b, int64_t now_ms, uint32_t len)
 {
 	if (now_ms - b->window_ms >= WINDOW_MS) {
 		b->window_ms = now_ms;
@@ -89,7 +85,6 @@ is_flooded(struct host_writeback *b, int64_t now_ms, uint32_t len)
 	b->window_bytes += len;
 	if (b->window_bytes > HOST_WRITEBACK_FLOOD)
 		b->paused_until_ms = now_ms + PAUSE_MS;
-	return now_ms < b->paused_until_ms;
 }
 
 static void
@@ -102,46 +97,25 @@ make_due(struct host_world *w, struct host_file *f)
 	rk_list_add(&w->writeback[f->disk]->due, &f->unsynced.link);
 }
 
+/* After a gap, the first step is left alone, because a long batch's header is written last. If the disk had that page
+ * with the header missing, a torn sync would look like damage. */
 void
 host_writeback_note(struct host_file *f, uint64_t pos, uint32_t len)
 {
 	struct host_world *w = host_of(f->file.env);
 	struct host_unsynced *u = &f->unsynced;
 
-	if (pos != u->to || u->from == u->to) {
+	if (pos != u->to) {
 		rk_list_del(&u->link);
-		u->from = pos;
-		u->since_ms = w->now_ms;
+		u->from = pos + STEP;
 	}
 	u->to = pos + len;
-	if (w->ending)
-		return;
-	if (rk_list_empty(&u->link) && is_due(w, u))
+	if (rk_list_empty(&u->link) && boundary(f) >= u->from + STEP / 2 && !w->ending)
 		make_due(w, f);
-	struct host_writeback *b = w->writeback[f->disk];
-	if (b == NULL || is_flooded(b, w->now_ms, len))
-		return;
-	b->credit_bytes = rk_min(b->credit_bytes + 2 * (int64_t)len, STEP);
-	if (b->file == NULL && b->credit_bytes > 0 && !rk_list_empty(&b->due))
-		start_step(w, b);
-}
-
-/* The first unit is left alone, because a batch's header is written last. If the disk had that page with the header
- * missing, a torn sync would look like damage. */
-void
-host_writeback_request(struct rk_file *file)
-{
-	struct host_file *f = rk_of(file, struct host_file, file);
-	struct host_world *w = host_of(file->env);
-	struct host_unsynced *u = &f->unsynced;
-
-	if (w->ending || !rk_list_empty(&u->link) || whole_units(u) <= UNIT)
-		return;
-	u->from = u->from / UNIT * UNIT + UNIT;
-	make_due(w, f);
-	struct host_writeback *b = w->writeback[f->disk];
-	if (b->file == NULL && w->now_ms >= b->paused_until_ms)
-		start_step(w, b);
+	if (w->writeback[f->disk] != NULL) {
+		count_append(w->writeback[f->disk], w->now_ms, len);
+		start_step(w, w->writeback[f->disk]);
+	}
 }
 
 void

@@ -6,7 +6,7 @@
  * A loss destroys one copy of acknowledged records. The node is "empty-handed" until it is back in every ISR, and
  * meanwhile no other copy is put at risk: no cluster survives the loss of all copies. */
 #include "src/node/inside.h"
-#include "storage/dir/journal.h"
+#include "storage/recovery/redo.h"
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "tests/sim/cluster/cl_progress.h"
 

@@ -3,7 +3,7 @@
  *
  * Every acknowledgement and every replica fetch leads to a look, so folder listings, batch positions and the journal's
  * contents are cached. The disk's version numbers say when a cached entry is stale. */
-#include "storage/dir/journal.h"
+#include "storage/recovery/redo.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { INDEXES = 128, JOURNAL_BLOCKS = 64 };
@@ -92,7 +92,7 @@ by_base(const void *a, const void *b)
 	return x->base < y->base ? -1 : x->base > y->base;
 }
 
-/* --- the journal, read by its description (storage/dir/journal.h) and not by the node's code */
+/* --- the journal, read by its description (storage/commit/ring.h) and not by the node's code */
 
 static void
 add_copy(struct copies *to, struct copy c)

@@ -160,8 +160,6 @@ cl_build(struct cl *cl)
 	sim_format_txn_level = cl->plan.txn_level;
 	sim_format_streams = cl->plan.threads > 0 || cl->plan.babbles;
 	sim_format_share = cl->plan.share.workers > 0 || cl->plan.babbles;
-	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
-	st_journal_switch_after = page_cache_only ? 0 : sim_switch_after(seed);
 	st_deletions_at_once = seed % 3 == 0 ? 1 : ST_DELETIONS_AT_ONCE;
 	core_early_bytes = seed % 4 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	cl->buffers = sim_buffers_of(seed);

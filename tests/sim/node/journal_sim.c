@@ -13,7 +13,7 @@
 
 enum { STEPS = 600 };
 static bool faulty, older_damage;
-static uint64_t direct_writes, switches, set_aside;
+static uint64_t direct_writes, unsynced_starts, set_aside;
 static uint64_t cuts, saved; /* of the power; records that the journal alone had then */
 
 static int64_t
@@ -53,6 +53,8 @@ start(void)
 	shelf.starts_full = faulty && below(10) == 0;
 	rk_assert(shelf_start() == 0);
 	shelf.starts_full = false;
+	for (int i = 0; i < SHELF_LOGS; i++)
+		unsynced_starts += shelf.at[i].log->copies != NULL;
 	rk_assert(shelf.said[0] == '\0');
 	rk_assert(faulty || shelf.dir->torn || !st_pledge_broken(shelf.dir));
 	give_pledge();
@@ -63,12 +65,11 @@ static void
 die(bool power)
 {
 	cuts += power;
-	switches += st_dir_journal_switches(shelf.dir);
 	for (int i = 0; power && i < SHELF_LOGS; i++)
 		saved += (uint64_t)rk_max(0, shelf.at[i].told - shelf.at[i].log->synced);
 	shelf_die(power);
 	sim_disk_evict(shelf.disk, (uint32_t)below(3) * 400000);
-	if (st_resume_bytes != ST_RESUME_BYTES && below(10) == 0) /* that may only cost time */
+	if (st_cycle_bytes != ST_CYCLE_BYTES && below(10) == 0) /* that may only cost time */
 		(void)sim_disk_flip(shelf.disk, "/d/" ST_RESUME_FILE, (uint64_t)below(1000));
 	if (below(4) == 0)
 		shelf.journal_bytes = (uint32_t)below(18) * 8192;
@@ -200,7 +201,6 @@ history(uint64_t seed, bool direct)
 	shelf_begin(seed, (uint32_t)(1 + seed % 17) * 8192);
 	if (direct) {
 		shelf_use_buffers(sim_buffers_of(seed));
-		st_journal_switch_after = sim_switch_after(seed);
 	}
 	sim_limits_draw(seed);
 	sim_resume_limits_of(direct ? seed : 0);
@@ -253,8 +253,8 @@ main(int argc, char **argv)
 		history(21691, false); /* a write torn behind its secret made an old one look new, and the journal damaged */
 		history(59412, false); /* a segment that a truncation had removed came back, behind a hole in a compacted log */
 	}
-	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64 " switches of the journal, %" PRIu64
+	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64 " logs served without a sync, %" PRIu64
 	    " records came back from the journal, %" PRIu64 " were set aside after damage, none was lost\n",
-	    cuts, direct_writes, switches, saved, set_aside);
-	return ((saved == 0 || direct_writes == 0 || switches == 0) && to - from > 10) || (set_aside == 0 && to - from > 250);
+	    cuts, direct_writes, unsynced_starts, saved, set_aside);
+	return ((saved == 0 || direct_writes == 0 || unsynced_starts == 0) && to - from > 10) || (set_aside == 0 && to - from > 250);
 }

@@ -760,8 +760,6 @@ build(struct rig *g, uint64_t seed)
 {
 	sim_start(&g->sim, seed);
 	sim_limits_draw(seed);
-	st_journal_after = seed % 7 == 0 ? ST_JOURNAL_AFTER : 1;
-	st_journal_switch_after = page_cache_only ? 0 : sim_switch_after(seed);
 	st_deletions_at_once = seed % 3 == 0 ? 1 : ST_DELETIONS_AT_ONCE;
 	core_early_bytes = seed % 5 == 0 ? 0 : CORE_EARLY_BYTES; /* 0: every batch is treated as a long one */
 	rk_say_to(say, g, RK_INFO);

@@ -150,14 +150,6 @@ const struct rk_direct sim_direct_calls = {
 	.end = end,
 };
 
-uint32_t
-sim_switch_after(uint64_t seed)
-{
-	struct sim dice = { .rng = rk_hash(&seed, sizeof seed, 0x5317) };
-
-	return sim_below(&dice, 5) < 3 ? 0 : 1 + (uint32_t)sim_below(&dice, 4 << sim_below(&dice, 4));
-}
-
 struct sim_buffers
 sim_buffers_of(uint64_t seed)
 {

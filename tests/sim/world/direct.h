@@ -16,8 +16,6 @@ struct sim_buffers {
 
 /* Three seeds in four have direct writes. This draws nothing from the seed's history. */
 struct sim_buffers sim_buffers_of(uint64_t seed);
-/* For st_journal_switch_after: two seeds in five switch, after 1 to 32 appends. It draws nothing either. */
-uint32_t sim_switch_after(uint64_t seed);
 
 extern const struct rk_direct sim_direct_calls;
 #endif

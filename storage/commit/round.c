@@ -1,4 +1,4 @@
-/* log_sync.c - group commit: rounds of fdatasync that move the stable end.
+/* round.c - one log's rounds of fdatasync that move the stable end.
  *
  * One round at a time and log. A round names the files that were written since the last one began,
  * asks for all of them at once, and when the last has answered the stable end moves to where the
@@ -7,7 +7,6 @@
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "base/device.h"
-#include "base/logging/rare.h"
 #include "base/mem.h"
 
 enum { STATE_MAX = 256 << 20 };
@@ -204,6 +203,44 @@ sync_failed(struct st_log *l, enum rk_err err)
 		st_pledge_break(l->dir, "acknowledged records could not be written");
 }
 
+/* The tag goes when its segment will get no more copies. */
+static void
+release_copies(struct st_log *l, const struct st_sync *r)
+{
+	if (l->copies == NULL || !st_journal_round_over(l) || (l->copies->segment == st_log_active(l)->base && !r->settles))
+		return;
+	enum rk_err err = st_journal_untag(l);
+	if (err != RK_OK)
+		st_log_break(l, "a file could not be removed", err);
+	l->hot->folder_dirty = l->again = true;
+}
+
+static void
+files_synced(struct st_log *l, const struct st_sync *r)
+{
+	struct st_hot *h = l->hot;
+
+	st_durable_synced(l, rk_min(r->target, l->end));
+	round_epochs(l, r);
+	if (h->checkpoint.state == ST_CHECKPOINT_SYNCING && st_resume_round_over(l))
+		st_checkpoint_end(l);
+	release_copies(l, r);
+	if (r->settles) {
+		h->settled = h->settling && r->target == l->end; /* a write or a cut has cleared it */
+		h->settling = false;
+	}
+}
+
+void
+st_round_abandon(struct st_log *l)
+{
+	if (l->sync == NULL)
+		return;
+	l->dir->commit.rounds -= st_round_commits(l->sync);
+	l->sync->log = NULL;
+	l->sync = NULL;
+}
+
 static void
 finish_round(struct st_sync *r)
 {
@@ -215,27 +252,16 @@ finish_round(struct st_sync *r)
 		rk_file_drop(r->file[i]);
 	if (l != NULL) {
 		rk_assert(l->magic == ST_LOG_MAGIC && l->sync == r);
-		l->sync = NULL;
-		if (r->err != RK_OK && r->joint)
-			RK_RARE("journal: a sync of a joint round fails");
+		st_round_abandon(l);
 		if (r->err != RK_OK)
 			sync_failed(l, r->err);
-		if (!st_log_broken(l)) {
-			l->synced = rk_max(l->synced, rk_min(r->target, l->end));
-			l->stable = rk_max(l->stable, l->synced);
-			round_epochs(l, r);
-			st_resume_round_over(l);
-			st_journal_round_over(l, r);
-			st_joint_round_over(l->dir, r);
-			if (r->settles) {
-				l->hot->settled = l->hot->settling && r->target == l->end; /* a write or a cut has cleared it */
-				l->hot->settling = false;
-			}
-		}
+		if (!st_log_broken(l) && r->kind != ST_ROUND_TAG)
+			files_synced(l, r);
+		st_commit_review(l);
 		bool more = l->again;
 		l->again = false;
 		if (more)
-			st_log_start_round(l, false);
+			st_log_start_round(l, ST_ROUND_PLAIN);
 	}
 	rk_mem_put(r);
 	/* Last, for the watcher may close the log. */
@@ -251,7 +277,7 @@ synced(void *arg, enum rk_err err)
 	rk_assert(r->left > 0);
 	if (r->err == RK_OK)
 		r->err = err;
-	if (r->left == 1 && r->err == RK_OK && st_verify_begin(r, synced))
+	if (r->left == 1 && r->err == RK_OK && r->kind != ST_ROUND_TAG && st_verify_begin(r, synced))
 		return;
 	if (--r->left == 0)
 		finish_round(r);
@@ -264,21 +290,58 @@ clean(const struct st_log *l)
 
 	rk_assert(h != NULL && h->count > 0);
 	return l->synced == l->end && !h->folder_dirty && !h->root_dirty && !h->epochs_dirty
-	       && !h->settling && !h->resume.asked && !h->seg[h->count - 1].dirty;
+	       && !h->settling && h->checkpoint.state != ST_CHECKPOINT_DUE && !h->seg[h->count - 1].dirty;
+}
+
+/* A sync of all files takes the place of the journal for everything that waits. */
+static void
+take_waiting(struct st_log *l)
+{
+	l->hot->commit.bytes = 0;
+	l->hot->commit.must_sync = false;
+}
+
+/* Fills in what the round will have achieved, and lists its files. */
+static enum rk_err
+plan_round(struct st_log *l, struct st_sync *r, struct list *x)
+{
+	struct st_hot *h = l->hot;
+	char path[PATH_MAX];
+
+	if (r->kind == ST_ROUND_TAG && take_path(l, x, st_log_path(l, path)) == RK_OK) {
+		h->folder_dirty = h->epochs_named;
+		return RK_OK;
+	}
+	r->kind = r->kind == ST_ROUND_TAG ? ST_ROUND_COMMIT : r->kind;
+	if (r->kind == ST_ROUND_COMMIT)
+		take_waiting(l);
+	if (st_checkpoint_begin(l))
+		st_resume_round_begins(l);
+	st_journal_round_begins(l);
+	enum rk_err err = take_all(l, x, &r->epochs);
+	r->target = l->end;
+	r->named = h->epochs_named && h->folder_dirty;
+	r->settles = h->settling;
+	h->folder_dirty = h->root_dirty = false;
+	h->unsynced_ms = -1;
+	h->unsynced_from = l->end;
+	return err;
 }
 
 void
-st_log_start_round(struct st_log *l, bool joint)
+st_log_start_round(struct st_log *l, enum st_round kind)
 {
-	struct st_hot *h = l->hot;
+	struct st_sync plan = {.log = l, .dir = l->dir, .kind = kind};
 	struct list x = {0};
-	bool epochs;
 
-	rk_assert(l->sync == NULL && h != NULL);
-	if (st_log_broken(l) || clean(l))
+	rk_assert(l->sync == NULL && l->hot != NULL);
+	if (st_log_broken(l))
 		return;
-	st_resume_round_begins(l);
-	enum rk_err err = take_all(l, &x, &epochs);
+	if (clean(l)) {
+		take_waiting(l);
+		return;
+	}
+	enum rk_err err = plan_round(l, &plan, &x);
 	if (err != RK_OK) {
 		for (uint32_t i = 0; i < x.count; i++)
 			rk_file_drop(x.at[i]);
@@ -288,29 +351,18 @@ st_log_start_round(struct st_log *l, bool joint)
 	}
 	rk_assert(x.count > 0);
 	struct st_sync *r = rk_mem_get(sizeof *r + x.count * sizeof r->file[0]);
-	rk_assert(l->end >= l->stable);
-	r->log = l;
-	r->dir = l->dir;
-	r->target = l->end;
+	*r = plan;
 	r->left = r->count = x.count;
-	r->epochs = epochs;
-	r->named = h->epochs_named && h->folder_dirty;
-	r->settles = h->settling;
-	r->joint = joint;
-	st_journal_round_begins(l, r);
 	memcpy(r->file, x.at, x.count * sizeof r->file[0]);
 	rk_mem_put(x.at);
 	rk_list_add(&l->dir->syncs, &r->in_dir);
 	l->sync = r;
-	rk_list_del(&h->joint.in);
-	h->folder_dirty = h->root_dirty = false;
-	h->unsynced_ms = -1;
-	h->unsynced_from = l->end;
+	l->dir->commit.rounds += st_round_commits(r);
 	for (uint32_t i = 0; i < r->count; i++) {
-		if (joint && !r->settles && r->file[i] == st_log_active(l)->log)
-			rk_file_sync_jointly(r->file[i], synced, r);
-		else
+		if (kind == ST_ROUND_PLAIN)
 			rk_file_sync(r->file[i], synced, r);
+		else
+			rk_file_sync_jointly(r->file[i], kind == ST_ROUND_CHECKPOINT, synced, r);
 	}
 }
 
@@ -318,12 +370,12 @@ void
 st_log_sync(struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC && l->synced <= l->stable);
-	if (l->hot == NULL || st_log_broken(l) || st_journal_covers(l))
+	if (l->hot == NULL || st_log_broken(l))
 		return;
-	if (!st_joint_bypasses(l))
+	if (!st_commit_uses_queues(l))
 		st_log_sync_files(l);
-	else if (!clean(l))
-		st_joint_wait(l);
+	else if (l->stable < l->end || l->hot->commit.must_sync)
+		st_commit_request(l);
 }
 
 void
@@ -335,7 +387,7 @@ st_log_sync_files(struct st_log *l)
 	if (l->sync != NULL)
 		l->again = true;
 	else
-		st_log_start_round(l, false);
+		st_log_start_round(l, ST_ROUND_PLAIN);
 }
 
 void
@@ -370,6 +422,8 @@ st_log_settle(struct st_log *l)
 static enum rk_err
 finish_wait(struct st_log *l, bool epochs, enum rk_err err)
 {
+	char path[PATH_MAX];
+
 	if (err == RK_OK)
 		err = st_verify_now(l);
 	if (err == RK_OK && (epochs || l->hot->epochs_named || l->hot->epochs_safe != INT64_MAX))
@@ -378,12 +432,18 @@ finish_wait(struct st_log *l, bool epochs, enum rk_err err)
 		sync_failed(l, err);
 		return err;
 	}
+	if (st_log_broken(l))
+		return RK_KAFKA_STORAGE_ERROR;
 	l->hot->folder_dirty = l->hot->root_dirty = false;
 	l->hot->settled |= l->hot->settling;
 	l->hot->settling = false;
-	l->stable = l->synced = l->end;
+	st_durable_synced(l, l->end);
+	take_waiting(l);
+	st_commit_review(l);
 	rk_assert(l->start <= l->end);
-	if ((err = st_journal_untag(l)) != RK_OK)
+	if (l->copies != NULL && (err = st_journal_untag(l)) == RK_OK)
+		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+	if (err != RK_OK)
 		st_log_break(l, "a file could not be removed", err);
 	return err;
 }

@@ -1,145 +1,12 @@
-/* journal_redo.c - after a crash: what the journal has goes back into the segments. See journal.h.
+/* redo.c - see redo.h.
  *
- * The journal is read when the first tag is met, every block of it: a copy is right whatever its age, so their order
- * does not matter, and damage hides nothing but itself. Copies are written even where the segment seems to have them:
- * after a failed sync the page cache shows what the disk has not. */
+ * Copies are written even where the segment seems to have them: after a failed sync, the page cache shows what the disk
+ * does not have. */
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
 #include "protocol/batch.h"
-
-struct copy {
-	uint64_t tag, at; /* at: of its batches in the journal */
-	uint32_t pos, len;
-};
-
-struct st_redo {
-	struct rk_file *file; /* NULL: there is none */
-	struct copy *copy;    /* by tag and position */
-	uint32_t copies, copy_cap;
-	uint64_t *number;     /* of the whole writes */
-	uint32_t writes, write_cap;
-	uint64_t secret, size;
-	uint64_t last, oldest; /* the last write, and from which one on it says that they count */
-	uint8_t *bytes;        /* room for one write */
-};
-
-void
-st_redo_forget(struct st_dir *d)
-{
-	struct st_redo *r = d->redo;
-
-	if (r == NULL)
-		return;
-	rk_assert(r->copies <= r->copy_cap && r->writes <= r->write_cap);
-	if (r->file != NULL)
-		rk_file_drop(r->file);
-	rk_mem_put(r->bytes);
-	rk_mem_put(r->copy);
-	rk_mem_put(r->number);
-	rk_mem_put(r);
-	d->redo = NULL;
-}
-
-/* --- reading the journal */
-
-/* The write of len bytes that was read from at. */
-static void
-take_write(struct st_redo *r, uint64_t at, uint32_t len)
-{
-	uint64_t number = rk_get64(r->bytes + 16);
-
-	rk_assert(len >= ST_WRITE_HEAD && len <= ST_WRITE_MAX);
-	rk_assert(at + len <= r->size);
-	*(uint64_t *)rk_mem_room((void **)&r->number, r->writes++, &r->write_cap, sizeof number) = number;
-	if (number > r->last) {
-		r->last = number;
-		r->oldest = rk_get64(r->bytes + 24);
-	}
-	for (uint32_t in = ST_WRITE_HEAD; len - in >= ST_COPY_HEAD;) {
-		const uint8_t *p = r->bytes + in;
-		struct copy c = {rk_get64(p), at + in + ST_COPY_HEAD, rk_get32(p + 8), rk_get32(p + 12)};
-		if (c.len > len - in - ST_COPY_HEAD || c.pos > INT32_MAX - c.len)
-			return;
-		*(struct copy *)rk_mem_room((void **)&r->copy, r->copies++, &r->copy_cap, sizeof c) = c;
-		in += ST_COPY_HEAD + c.len;
-	}
-}
-
-static enum rk_err
-read_writes(struct st_redo *r)
-{
-	rk_assert(r->file != NULL && r->writes == 0);
-	for (uint64_t at = RK_BLOCK; at + ST_WRITE_HEAD <= r->size; at += RK_BLOCK) {
-		enum rk_err err = rk_file_read(r->file, at, r->bytes, ST_WRITE_HEAD);
-		if (err != RK_OK)
-			return err;
-		uint32_t len = rk_get32(r->bytes + 12);
-		if (rk_get64(r->bytes) != r->secret || len < ST_WRITE_HEAD || len > ST_WRITE_MAX || at + len > r->size)
-			continue;
-		if ((err = rk_file_read(r->file, at, r->bytes, len)) != RK_OK)
-			return err;
-		if (rk_get32(r->bytes + 8) != st_journal_crc(r->bytes, len)) {
-			RK_RARE("journal: a write is torn or partly overwritten");
-			continue;
-		}
-		take_write(r, at, len);
-		at += (len - 1) / RK_BLOCK * RK_BLOCK;
-	}
-	return RK_OK;
-}
-
-/* A write begins when the one before it is stable: only the last can be torn. */
-static bool
-whole(const struct st_redo *r)
-{
-	uint64_t counting = 0;
-
-	for (uint32_t i = 0; i < r->writes; i++)
-		counting += r->number[i] >= r->oldest;
-	rk_assert(counting <= r->writes);
-	return r->writes == 0 || counting == r->last - r->oldest + 1;
-}
-
-/* *wrong: what is, as the end of a sentence; what can be used of the file has been read all the same. */
-static enum rk_err
-read_file(struct st_dir *d, struct st_redo *r, const char *path, const char **wrong)
-{
-	uint8_t h[ST_JOURNAL_HEAD];
-	enum rk_err err = rk_file_open(d->env, path, RK_OPEN_READ, &r->file);
-
-	rk_assert(*wrong == NULL && r->copies == 0);
-	if (err == RK_OK)
-		err = rk_file_size(r->file, &r->size);
-	if (err == RK_OK)
-		err = rk_file_read(r->file, 0, h, sizeof h);
-	if (err == RK_NOT_FOUND)
-		*wrong = "is missing or empty";
-	else if (err != RK_OK)
-		return err;
-	else if (rk_get32(h) != rk_crc32c(0, h + 4, sizeof h - 4))
-		*wrong = "has a corrupt header";
-	else if (rk_get32(h + 4) != ST_JOURNAL_VERSION)
-		*wrong = "was written by a later release";
-	else if (memcmp(h + 8, d->id.id, sizeof d->id.id) != 0)
-		*wrong = "belongs to another directory";
-	if (*wrong != NULL)
-		return RK_OK;
-	r->secret = rk_get64(h + 24);
-	err = read_writes(r);
-	if (err == RK_OK)
-		*wrong = r->size < rk_get64(h + 32) ? "is truncated" : whole(r) ? NULL : "has a corrupt entry";
-	return err;
-}
-
-static int
-by_place(const void *a, const void *b)
-{
-	const struct copy *x = a, *y = b;
-
-	return x->tag != y->tag ? (x->tag > y->tag) - (x->tag < y->tag) : (x->pos > y->pos) - (x->pos < y->pos);
-}
 
 static enum rk_err
 load(struct st_dir *d)
@@ -147,18 +14,9 @@ load(struct st_dir *d)
 	const char *wrong = NULL;
 	char path[PATH_MAX];
 
-	rk_assert(d->magic == ST_DIR_MAGIC && d->redo == NULL);
-	struct st_redo *r = d->redo = rk_new(struct st_redo);
-	r->bytes = rk_mem_grow(NULL, ST_WRITE_MAX);
-	enum rk_err err = st_journal_path(d, path) ? read_file(d, r, path, &wrong) : RK_KAFKA_STORAGE_ERROR;
-	if (err != RK_OK) {
-		st_redo_forget(d);
-		return err == RK_NOT_FOUND ? RK_KAFKA_STORAGE_ERROR : err;
-	}
-	if (r->copies > 1)
-		qsort(r->copy, r->copies, sizeof r->copy[0], by_place);
-	if (wrong == NULL)
-		return RK_OK;
+	enum rk_err err = st_journal_path(d, path) ? st_ring_read(d, path, &wrong) : RK_KAFKA_STORAGE_ERROR;
+	if (err != RK_OK || wrong == NULL)
+		return err;
 	rk_say(RK_ERROR, "The journal %s %s, and the last shutdown was unclean. This directory's "
 	    "replicas may have lost their newest records, which are replicated again if another broker has them. Check the "
 	    "disk. Copy a log directory only while its node is stopped.", path, wrong);
@@ -208,7 +66,7 @@ replaced(struct st_segment *s, uint32_t pos, const uint8_t *batch, bool *is)
 
 /* *pos: behind the batches that are known to be whole. RK_NOT_FOUND: this copy does not continue them. */
 static enum rk_err
-redo(struct st_redo *r, const struct copy *c, struct st_segment *s, uint32_t *pos)
+redo(struct st_redo *r, const struct st_redo_copy *c, struct st_segment *s, uint32_t *pos)
 {
 	enum rk_err err = rk_file_read(r->file, c->at, r->bytes, c->len);
 
@@ -261,11 +119,11 @@ st_redo_load(struct st_log *l)
 }
 
 enum rk_err
-st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos)
+st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t pos, bool *to_end)
 {
 	enum rk_err err = st_redo_load(l);
 	struct st_redo *r = journal_dir(l)->redo;
-	uint32_t bytes = s->bytes;
+	uint32_t bytes = s->bytes, from = pos;
 
 	rk_assert(s->log != NULL && pos <= s->bytes);
 	if (err != RK_OK)
@@ -274,6 +132,7 @@ st_redo_segment(struct st_log *l, struct st_segment *s, uint64_t tag, uint32_t p
 		if (r->copy[i].len > 0 && r->copy[i].pos + r->copy[i].len > pos)
 			err = redo(r, &r->copy[i], s, &pos);
 	rk_assert(pos <= s->bytes);
+	*to_end = err == RK_OK && pos > from && pos == s->bytes;
 	if (s->bytes > bytes)
 		RK_RARE("journal: the replay extends a segment");
 	if (err == RK_NOT_FOUND)
@@ -298,7 +157,7 @@ st_redo_durable(const struct st_log *l, const struct st_tags *t)
 
 /* The copies of one tag that end beyond a position. Marks among them have no bytes. */
 struct remainder {
-	const struct copy *first, *end;
+	const struct st_redo_copy *first, *end;
 	uint64_t bytes;
 	uint64_t digest; /* of the tag, and of where each copy belongs */
 };
@@ -309,7 +168,7 @@ remainder_of(const struct st_redo *r, uint64_t tag, uint32_t pos)
 	struct remainder rest = { .digest = tag };
 
 	for (uint32_t i = first_copy(r, tag); i < r->copies && r->copy[i].tag == tag; i++) {
-		const struct copy *c = &r->copy[i];
+		const struct st_redo_copy *c = &r->copy[i];
 		uint64_t extent = (uint64_t)c->pos << 32 | c->len;
 		if (c->len == 0 || c->pos + c->len <= pos)
 			continue;
@@ -331,7 +190,7 @@ write_remainder(struct st_log *l, struct remainder rest, struct rk_file *to)
 	if (err == RK_OK && rk_space_of(st_log_env(l), l->dir->path, &space) == RK_OK
 	    && space.free_bytes < (int64_t)rest.bytes - (int64_t)had)
 		return RK_NO_SPACE;
-	for (const struct copy *c = rest.first; err == RK_OK && c < rest.end; pos += c++->len)
+	for (const struct st_redo_copy *c = rest.first; err == RK_OK && c < rest.end; pos += c++->len)
 		if (c->len > 0 && (err = rk_file_read(r->file, c->at, r->bytes, c->len)) == RK_OK)
 			err = rk_file_write(to, pos, r->bytes, c->len);
 	return err == RK_OK ? rk_file_sync_wait(to) : err;

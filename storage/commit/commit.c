@@ -1,0 +1,165 @@
+/* commit.c - serves the queues at the end of each event loop iteration. See commit.h. */
+#include "storage/log/log_in.h"
+#include "storage/commit/mode.h"
+#include "base/limits/limit.h"
+
+static bool
+is_large(const struct st_log *l)
+{
+	return rk_limit_reached(JOURNAL_SKIP_BYTES, l->hot->commit.bytes);
+}
+
+static enum st_write_mode
+mode_of(const struct st_log *l)
+{
+	const struct st_commit_log *c = &l->hot->commit;
+	bool tagged = l->copies != NULL && l->copies->segment == st_log_active(l)->base;
+
+	return st_write_mode((struct st_write_state){
+	    .copyable = c->bytes > 0 && c->copyable && !c->must_sync && !c->closing && (tagged || l->copies == NULL)
+		&& st_journal_accepts(l->dir, c->bytes),
+	    .large = is_large(l),
+	    .tagged = tagged,
+	    .in_round = l->sync != NULL,
+	    .committing = l->sync != NULL && st_round_commits(l->sync) });
+}
+
+static bool
+needs_work(const struct st_log *l)
+{
+	const struct st_commit_log *c = &l->hot->commit;
+
+	return c->wanted && !st_log_broken(l) && (c->must_sync || c->closing || (c->bytes > 0 && l->stable < l->end));
+}
+
+static struct rk_list *
+queue_for(const struct st_log *l)
+{
+	enum st_write_mode mode = needs_work(l) ? mode_of(l) : ST_WRITE_WAIT;
+
+	return mode == ST_WRITE_WAIT ? NULL : mode == ST_WRITE_JOURNAL ? &l->dir->commit.journal : &l->dir->commit.syncs;
+}
+
+/* Returns whether a watcher was called, which may have closed or appended to any log. */
+static bool
+review(struct st_log *l)
+{
+	struct st_commit_log *c = &l->hot->commit;
+
+	rk_list_del(&c->review);
+	st_commit_enqueue(l, queue_for(l));
+	if (l->hot->checkpoint.state == ST_CHECKPOINT_DUE && l->sync == NULL && c->queue != &l->dir->commit.syncs)
+		st_log_start_round(l, ST_ROUND_CHECKPOINT);
+	if (!c->wanted || needs_work(l))
+		return false;
+	c->wanted = false;
+	if (l->on_stable == NULL || (l->stable < l->end && !st_log_broken(l))) /* the write in progress will call it */
+		return false;
+	l->on_stable(l->on_stable_arg, l);
+	return true;
+}
+
+/* The first log that still belongs in the queue; NULL: there is none. */
+static struct st_log *
+first_of(struct rk_list *queue)
+{
+	while (!rk_list_empty(queue)) {
+		struct st_log *l = rk_of(queue->next, struct st_commit_log, in_queue)->log;
+		if (queue_for(l) == queue)
+			return l;
+		st_commit_enqueue(l, NULL);
+		st_commit_review(l);
+	}
+	return NULL;
+}
+
+static void
+serve_journal(struct st_dir *d)
+{
+	if (d->journal == NULL || st_ring_busy(&d->journal->ring))
+		return;
+	for (struct st_log *l; (l = first_of(&d->commit.journal)) != NULL && st_journal_has_room(l);) {
+		struct st_commit_log *c = &l->hot->commit;
+		st_commit_enqueue(l, NULL);
+		if (st_journal_copy(l)) {
+			c->bytes = 0;
+			c->wanted = false;
+		} else {
+			c->copyable = false;
+			st_commit_review(l);
+		}
+	}
+	st_journal_write(d);
+}
+
+/* A new or rolled segment needs a sync anyway, so its tag costs nothing more. */
+static void
+start_round(struct st_log *l)
+{
+	struct st_commit_log *c = &l->hot->commit;
+	bool only_tag = mode_of(l) == ST_WRITE_TAG;
+
+	if (c->closing && !l->hot->settled && !l->hot->settling)
+		(void)!st_log_settle(l); /* st_log_close tries again, and reports the error */
+	else if (l->copies == NULL && l->stable < l->end && !is_large(l) && st_journal_accepts(l->dir, c->bytes))
+		st_journal_tag(l);
+	c->closing = false;
+	st_log_start_round(l, only_tag && l->copies != NULL ? ST_ROUND_TAG : ST_ROUND_COMMIT);
+	if (l->sync == NULL)
+		st_commit_review(l);
+	else if (l->sync->kind == ST_ROUND_COMMIT)
+		c->wanted = false;
+}
+
+static void
+serve_syncs(struct st_dir *d)
+{
+	bool wants_journal = false;
+
+	if (d->commit.rounds > 0)
+		return;
+	for (struct st_log *l; (l = first_of(&d->commit.syncs)) != NULL && !rk_limit_reached(SYNCED_LOGS, d->commit.rounds);) {
+		wants_journal |= l->stable < l->end && !l->hot->commit.closing && !is_large(l);
+		st_commit_enqueue(l, NULL);
+		start_round(l);
+	}
+	if (wants_journal)
+		st_journal_open(d);
+}
+
+int64_t
+st_dir_flush(struct st_dir *d)
+{
+	struct rk_list *logs = &d->commit.review;
+	bool called = false;
+	int64_t due_ms;
+
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	st_redo_forget(d);
+	do {
+		while (!rk_list_empty(logs))
+			called |= review(rk_of(logs->next, struct st_commit_log, review)->log);
+		serve_journal(d);
+		serve_syncs(d);
+		due_ms = st_checkpoint_step(d);
+	} while (!rk_list_empty(logs));
+	if (st_checkpoint_should_save(d) && st_dir_save_points_later(d) != RK_OK)
+		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
+	return called ? rk_now(d->env) : due_ms;
+}
+
+bool
+st_log_prepare_close(struct st_log *l)
+{
+	if (l->hot == NULL || st_log_broken(l) || (l->hot->settled && l->sync == NULL && l->stable == l->end))
+		return false;
+	l->hot->commit.closing = true;
+	st_commit_request(l);
+	return true;
+}
+
+bool
+st_log_is_quiet(const struct st_log *l)
+{
+	return l->stable == l->end && l->sync == NULL && (l->hot == NULL || !l->hot->commit.closing);
+}

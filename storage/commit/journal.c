@@ -1,0 +1,255 @@
+/* journal.c - see journal.h. */
+#include "storage/log/log_in.h"
+#include "base/mem.h"
+
+bool
+st_tag_path(const struct st_log *l, int64_t segment, uint64_t tag, char to[PATH_MAX])
+{
+	char suffix[32];
+
+	rk_assert(segment >= 0);
+	snprintf(suffix, sizeof suffix, ".%016" PRIx64 ST_TAG_SUFFIX, tag);
+	return st_segment_path(l, segment, suffix, to);
+}
+
+static void
+free_journal(struct st_journal *j)
+{
+	rk_assert(rk_list_empty(&j->in_frame));
+	st_ring_free(&j->ring);
+	rk_mem_put(j);
+}
+
+/* --- copies */
+
+bool
+st_journal_accepts(const struct st_dir *d, uint64_t bytes)
+{
+	return d->journal != NULL && d->journal->ring.state == ST_RING_OPEN
+	    && bytes + 2 * ST_COPY_HEAD <= st_ring_payload_max(&d->journal->ring);
+}
+
+bool
+st_journal_has_room(struct st_log *l)
+{
+	return st_ring_make_room(&l->dir->journal->ring, (uint32_t)l->hot->commit.bytes + 2 * ST_COPY_HEAD);
+}
+
+static void
+add_entry(struct st_ring *r, uint64_t tag, uint32_t pos, uint32_t len)
+{
+	rk_put64(r->frame.bytes + r->len, tag);
+	rk_put32(r->frame.bytes + r->len + 8, pos);
+	rk_put32(r->frame.bytes + r->len + 12, len);
+	r->len += ST_COPY_HEAD + len;
+}
+
+/* The CRC shows whether the page cache still has the bytes: it may drop a page whose writeback has failed. */
+bool
+st_journal_copy(struct st_log *l)
+{
+	struct st_journal *j = l->dir->journal;
+	const struct st_commit_log *waiting = &l->hot->commit;
+	const struct st_segment *s = st_log_active(l);
+	struct st_copies *c = l->copies;
+	uint8_t *to = j->ring.frame.bytes + j->ring.len + 2 * ST_COPY_HEAD;
+	uint32_t len = (uint32_t)waiting->bytes;
+
+	rk_assert(c->segment == s->base && len <= s->bytes && rk_list_empty(&c->in_frame));
+	rk_assert(s->base <= waiting->from && waiting->from <= l->stable);
+	if (s->log == NULL || rk_file_read(s->log, s->bytes - len, to, len) != RK_OK || rk_crc32c(0, to, len) != waiting->crc)
+		return false;
+	add_entry(&j->ring, c->tag, (uint32_t)(l->stable - s->base), 0);
+	add_entry(&j->ring, c->tag, s->bytes - len, len);
+	c->from = waiting->from;
+	c->to = l->end;
+	rk_list_add(&j->in_frame, &c->in_frame);
+	if (c->zone == ST_NO_ZONE)
+		c->zone = st_ring_pin_current(&j->ring);
+	st_checkpoint_count(l, 0);
+	return true;
+}
+
+/* Each watcher may close its log, or append to any. */
+static void
+on_written(void *arg, enum rk_err err)
+{
+	struct st_journal *j = arg;
+
+	if (j->ring.dir == NULL) {
+		free_journal(j);
+		return;
+	}
+	if (err != RK_OK)
+		rk_say(RK_WARN, "%s/" ST_JOURNAL_FILE " could not be written (%s). No data is lost. Until the node is restarted, "
+		    "each partition in this directory is fsynced separately, which is slower. Check the disk.", j->ring.dir->path,
+		    rk_err_text(err));
+	while (!rk_list_empty(&j->in_frame)) {
+		struct st_copies *c = rk_of(j->in_frame.next, struct st_copies, in_frame);
+		struct st_log *l = c->log;
+		rk_list_del(&c->in_frame);
+		if (err == RK_OK) {
+			st_durable_journaled(l, c->from, c->to);
+		} else {
+			l->hot->commit.must_sync = true;
+			st_commit_request(l);
+		}
+		if (l->on_stable != NULL)
+			l->on_stable(l->on_stable_arg, l);
+	}
+	st_ring_written(&j->ring, err, on_written, j);
+}
+
+void
+st_journal_write(struct st_dir *d)
+{
+	d->checkpoint.bytes += st_ring_write(&d->journal->ring, on_written, d->journal);
+}
+
+void
+st_journal_round_begins(struct st_log *l)
+{
+	struct st_copies *c = l->copies;
+
+	if (c == NULL)
+		return;
+	rk_assert(c->syncing_zone == ST_NO_ZONE);
+	c->syncing_zone = c->zone;
+	c->zone = ST_NO_ZONE;
+}
+
+bool
+st_journal_round_over(struct st_log *l)
+{
+	struct st_copies *c = l->copies;
+
+	st_ring_unpin(&l->dir->journal->ring, &c->syncing_zone);
+	if (l->synced >= c->to)
+		st_ring_unpin(&l->dir->journal->ring, &c->zone);
+	rk_assert((l->synced >= c->to) == (c->zone == ST_NO_ZONE));
+	return c->zone == ST_NO_ZONE;
+}
+
+/* --- tags */
+
+static struct st_copies *
+new_copies(struct st_log *l, struct st_tag tag)
+{
+	struct st_copies *c = rk_new(struct st_copies);
+
+	rk_assert(l->copies == NULL && l->sync == NULL && tag.segment == st_log_active(l)->base);
+	*c = (struct st_copies){ .log = l, .tag = tag.number, .segment = tag.segment, .zone = ST_NO_ZONE,
+		.syncing_zone = ST_NO_ZONE };
+	rk_list_init(&c->in_frame);
+	return c;
+}
+
+void
+st_journal_tag(struct st_log *l)
+{
+	struct st_tag tag = { st_log_active(l)->base, rk_chance(st_log_env(l)) };
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (!st_tag_path(l, tag.segment, tag.number, path) || rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) != RK_OK)
+		return;
+	rk_file_drop(f);
+	l->hot->folder_dirty = true;
+	l->copies = new_copies(l, tag);
+}
+
+bool
+st_journal_adopt(struct st_log *l, struct st_tag tag, const struct st_ring_position *at)
+{
+	if (l->dir->journal == NULL || !st_ring_continue(&l->dir->journal->ring, at))
+		return false;
+	l->copies = new_copies(l, tag);
+	l->copies->to = l->end;
+	l->copies->zone = st_ring_pin_oldest(&l->dir->journal->ring);
+	st_checkpoint_count(l, 0);
+	return true;
+}
+
+void
+st_journal_leave(struct st_log *l, bool deleted)
+{
+	struct st_copies *c = l->copies;
+
+	if (c == NULL)
+		return;
+	struct st_ring *ring = &l->dir->journal->ring;
+	if (!deleted && (c->zone != ST_NO_ZONE || c->syncing_zone != ST_NO_ZONE))
+		ring->state = ST_RING_HALTED;
+	st_ring_unpin(ring, &c->zone);
+	st_ring_unpin(ring, &c->syncing_zone);
+	rk_list_del(&c->in_frame);
+	rk_mem_put(c);
+	l->copies = NULL;
+}
+
+enum rk_err
+st_journal_untag(struct st_log *l)
+{
+	const struct st_copies *c = l->copies;
+	char path[PATH_MAX];
+
+	rk_assert(l->synced >= rk_min(c->to, l->end));
+	enum rk_err err = st_tag_path(l, c->segment, c->tag, path) ? st_dir_unlink(l->dir, path) : RK_KAFKA_STORAGE_ERROR;
+	if (!rk_list_empty(&c->in_frame)) /* that write will not call the watcher any more */
+		st_commit_request(l);
+	st_journal_leave(l, true);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+/* --- the file */
+
+/* Such a log may need what the file has. */
+static bool
+has_unrecovered_log(const struct st_dir *d)
+{
+	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL;
+	     n = rk_map_walk(&d->parts, n))
+		if (rk_of(n, struct st_entry, node)->left && rk_of(n, struct st_entry, node)->found)
+			return true;
+	return false;
+}
+
+void
+st_dir_journal(struct st_dir *d, uint32_t bytes)
+{
+	char path[PATH_MAX];
+
+	rk_assert(d->magic == ST_DIR_MAGIC && d->journal == NULL);
+	d->journal_bytes = bytes;
+	if (bytes > 0) {
+		d->journal = rk_new(struct st_journal);
+		d->journal->ring.dir = d;
+		rk_list_init(&d->journal->in_frame);
+	} else if (!has_unrecovered_log(d) && st_journal_path(d, path) && rk_path_remove(d->env, path) == RK_OK) {
+		(void)st_replay_reserve_release(d);
+	}
+}
+
+void
+st_journal_open(struct st_dir *d)
+{
+	struct st_journal *j = d->journal;
+
+	if (j == NULL || j->ring.state != ST_RING_CLOSED || d->failed || rk_now(d->env) < j->retry_ms)
+		return;
+	j->retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
+	if (!has_unrecovered_log(d))
+		st_ring_open(&j->ring, on_written, j);
+}
+
+void
+st_journal_close(struct st_dir *d, bool crash)
+{
+	struct st_journal *j = d->journal;
+
+	d->journal = NULL;
+	if (j != NULL && st_ring_busy(&j->ring) && !crash)
+		j->ring.dir = NULL;
+	else if (j != NULL)
+		free_journal(j);
+}

@@ -1,0 +1,301 @@
+/* ring.c - see ring.h. */
+#include "storage/log/log_in.h"
+#include "base/logging/rare.h"
+#include "base/mem.h"
+
+enum {
+	ZONE_BYTES = 4 << 20, /* or a quarter of a smaller journal */
+	SPARE = 8,            /* the file grows while this many times its size is free */
+	ZONES_MIN = 2,
+};
+
+bool
+st_journal_path(const struct st_dir *d, char to[PATH_MAX])
+{
+	int n = snprintf(to, PATH_MAX, "%s/" ST_JOURNAL_FILE, d->path);
+
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	return n > 0 && n < PATH_MAX;
+}
+
+/* --- sizes */
+
+static uint32_t
+zone_bytes_of(const struct st_dir *d)
+{
+	return (uint32_t)rk_max(rk_min(d->journal_bytes / 4, ZONE_BYTES) / RK_BLOCK, 2) * RK_BLOCK;
+}
+
+static uint32_t
+configured_zones(const struct st_dir *d)
+{
+	return (uint32_t)rk_max(d->journal_bytes / zone_bytes_of(d), ZONES_MIN);
+}
+
+static uint32_t
+affordable_zones(const struct st_dir *d)
+{
+	struct rk_space space;
+
+	if (rk_space_of(d->env, d->path, &space) != RK_OK)
+		return 0;
+	return (uint32_t)rk_min(configured_zones(d), space.free_bytes / SPARE / zone_bytes_of(d));
+}
+
+static uint64_t
+zone_pos(const struct st_ring *r, uint32_t zone)
+{
+	return ST_ZONES_AT + (uint64_t)zone * zone_bytes_of(r->dir);
+}
+
+uint64_t
+st_ring_capacity(const struct st_ring *r)
+{
+	return r->state == ST_RING_OPEN ? (uint64_t)r->zones_max * r->at.zone_bytes : 0;
+}
+
+uint32_t
+st_ring_payload_max(const struct st_ring *r)
+{
+	return (uint32_t)rk_min(zone_bytes_of(r->dir) - RK_BLOCK, ST_WRITE_MAX) - ST_WRITE_HEAD;
+}
+
+/* --- writes */
+
+static uint32_t
+start_write(struct st_ring *r, uint64_t pos, uint32_t len, rk_done *done, void *arg)
+{
+	uint32_t padded = (len + RK_BLOCK - 1) / RK_BLOCK * RK_BLOCK;
+
+	rk_assert(!r->writing && padded <= ST_WRITE_HEAD + st_ring_payload_max(r));
+	rk_assert(pos + padded <= zone_pos(r, r->at.zones));
+	memset(r->frame.bytes + len, 0, padded - len);
+	r->writing = true;
+	r->len = ST_WRITE_HEAD;
+	rk_file_keep(r->file, pos, r->frame.bytes, padded, done, arg);
+	return padded;
+}
+
+static void
+write_header(struct st_ring *r, uint64_t pos, rk_done *done, void *arg)
+{
+	uint8_t *p = r->frame.bytes;
+
+	rk_put32(p + 4, ST_JOURNAL_VERSION);
+	memcpy(p + 8, r->dir->id.id, sizeof r->dir->id.id);
+	rk_put64(p + 24, r->at.secret);
+	rk_put64(p + 32, zone_pos(r, r->at.zones));
+	rk_put32(p, rk_crc32c(0, p + 4, ST_JOURNAL_HEAD - 4));
+	rk_put32(p + ST_JOURNAL_HEAD, r->at.zone_bytes);
+	rk_put32(p + ST_ZONED_HEAD - 4, rk_crc32c(0, p, ST_ZONED_HEAD - 4));
+	r->zones_noted = r->at.zones;
+	(void)start_write(r, pos, ST_ZONED_HEAD, done, arg);
+}
+
+/* Always the first frame of a zone, so the zones that begin below it are not needed. */
+static uint64_t
+oldest_needed(const struct st_ring_position *at)
+{
+	uint64_t oldest = at->zone[at->current].first;
+
+	for (uint32_t i = 0; i < at->zones; i++)
+		if (at->zone[i].pins > 0 && at->zone[i].first < oldest)
+			oldest = at->zone[i].first;
+	rk_assert(oldest >= at->oldest);
+	return oldest;
+}
+
+uint32_t
+st_ring_write(struct st_ring *r, rk_done *done, void *arg)
+{
+	struct st_ring_position *at = &r->at;
+	uint8_t *p = r->frame.bytes;
+	uint32_t len = r->len;
+
+	if (r->state != ST_RING_OPEN || (len == ST_WRITE_HEAD && (!r->full || oldest_needed(at) == at->oldest)))
+		return 0;
+	if (len == ST_WRITE_HEAD)
+		RK_RARE("journal: an empty frame frees a zone");
+	r->full = false;
+	r->declaring = oldest_needed(at);
+	rk_put64(p, at->secret);
+	rk_put32(p + 12, len);
+	rk_put64(p + 16, ++at->last);
+	rk_put64(p + 24, r->declaring);
+	rk_put32(p + 8, st_journal_crc(p, len));
+	uint32_t padded = start_write(r, zone_pos(r, at->current) + at->used, len, done, arg);
+	at->used += padded;
+	rk_assert(at->used <= at->zone_bytes);
+	return padded - len;
+}
+
+/* A new size is noted after a frame has made it durable. Otherwise a power failure would look like a truncation. */
+void
+st_ring_written(struct st_ring *r, enum rk_err err, rk_done *done, void *arg)
+{
+	rk_assert(r->writing);
+	r->writing = false;
+	r->state = err == RK_OK && r->state != ST_RING_HALTED ? ST_RING_OPEN : ST_RING_HALTED;
+	if (r->state != ST_RING_OPEN)
+		return;
+	r->at.oldest = r->declaring;
+	if (r->zones_noted < r->at.zones)
+		write_header(r, RK_BLOCK, done, arg);
+}
+
+/* --- zones */
+
+static bool
+grow(struct st_ring *r)
+{
+	uint64_t size = zone_pos(r, r->at.zones + 1);
+
+	r->zones_max = (uint32_t)rk_max(affordable_zones(r->dir), r->at.zones);
+	if (r->at.zones == r->zones_max)
+		return false;
+	if (st_replay_reserve_hold(r->dir, size) && rk_file_reserve(r->file, size) == RK_OK) {
+		RK_RARE("journal: the file grows");
+		r->at.zones++;
+		return true;
+	}
+	r->zones_max = r->at.zones;
+	(void)st_replay_reserve_hold(r->dir, zone_pos(r, r->at.zones));
+	return false;
+}
+
+/* Takes the first free zone, so that a light load keeps to a few. */
+static bool
+next_zone(struct st_ring *r)
+{
+	struct st_ring_position *at = &r->at;
+	uint32_t i = 0;
+
+	while (i < at->zones && at->zone[i].first >= at->oldest)
+		i++;
+	r->full = i == at->zones && (r->full || !grow(r));
+	if (r->full)
+		return false;
+	rk_assert(i != at->current && at->zone[i].pins == 0);
+	at->zone[i].first = at->last + 1;
+	at->current = i;
+	at->used = 0;
+	return true;
+}
+
+bool
+st_ring_make_room(struct st_ring *r, uint32_t bytes)
+{
+	rk_assert(r->state == ST_RING_OPEN && !r->writing && bytes <= st_ring_payload_max(r));
+	if (r->len + bytes <= ST_WRITE_MAX && r->at.used + r->len + bytes + RK_BLOCK <= r->at.zone_bytes)
+		return true;
+	return r->len == ST_WRITE_HEAD && next_zone(r);
+}
+
+int32_t
+st_ring_pin_current(struct st_ring *r)
+{
+	r->at.zone[r->at.current].pins++;
+	return (int32_t)r->at.current;
+}
+
+int32_t
+st_ring_pin_oldest(struct st_ring *r)
+{
+	uint32_t i = 0;
+
+	while (i < r->at.zones && r->at.zone[i].first != r->at.oldest)
+		i++;
+	rk_assert(i < r->at.zones);
+	r->at.zone[i].pins++;
+	return (int32_t)i;
+}
+
+void
+st_ring_unpin(struct st_ring *r, int32_t *zone)
+{
+	if (*zone == ST_NO_ZONE)
+		return;
+	rk_assert(r->at.zone[*zone].pins > 0);
+	r->at.zone[*zone].pins--;
+	*zone = ST_NO_ZONE;
+}
+
+/* --- opening */
+
+static void
+set_position(struct st_ring *r, struct st_ring_position at)
+{
+	r->at = at;
+	r->at.zone = rk_mem_get(configured_zones(r->dir) * sizeof *at.zone);
+	r->declaring = at.oldest;
+	r->len = ST_WRITE_HEAD;
+}
+
+bool
+st_ring_continue(struct st_ring *r, const struct st_ring_position *at)
+{
+	if (r->state != ST_RING_CLOSED || at->zone_bytes != zone_bytes_of(r->dir) || at->zones < ZONES_MIN
+	    || at->zones > configured_zones(r->dir))
+		return false;
+	if (r->at.zone == NULL) {
+		set_position(r, *at);
+		memcpy(r->at.zone, at->zone, at->zones * sizeof *at->zone);
+	}
+	return r->at.secret == at->secret && r->at.last == at->last;
+}
+
+/* A new ring keeps the zones that the file has, because blocks that were written before are the fast ones. Returns
+ * their number, or 0. */
+static uint32_t
+resize_file(struct st_ring *r)
+{
+	uint64_t had = 0;
+
+	if (rk_file_size(r->file, &had) != RK_OK)
+		return 0;
+	int64_t present = ((int64_t)had - ST_ZONES_AT) / zone_bytes_of(r->dir);
+	uint32_t zones = (uint32_t)rk_max(rk_min(present, r->zones_max), ZONES_MIN);
+	return had == zone_pos(r, zones) || rk_file_reserve(r->file, zone_pos(r, zones)) == RK_OK ? zones : 0;
+}
+
+void
+st_ring_open(struct st_ring *r, rk_done *done, void *arg)
+{
+	struct st_dir *d = r->dir;
+	bool continues = r->at.zone != NULL;
+	char path[PATH_MAX];
+
+	rk_assert(r->state == ST_RING_CLOSED && r->file == NULL);
+	r->zones_max = affordable_zones(d);
+	if (r->zones_max >= ZONES_MIN && r->frame.bytes == NULL)
+		r->frame = rk_io_memory_new(d->env, ST_WRITE_HEAD + st_ring_payload_max(r));
+	if (r->zones_max < ZONES_MIN || r->frame.bytes == NULL || !st_journal_path(d, path)
+	    || rk_file_open(d->env, path, RK_OPEN_BLOCKS, &r->file) != RK_OK)
+		return;
+	uint32_t zones = continues ? r->at.zones : resize_file(r);
+	r->zones_max = (uint32_t)rk_max(r->zones_max, zones);
+	if (zones == 0 || !st_replay_reserve_hold(d, zone_pos(r, zones))) {
+		rk_file_drop(r->file);
+		r->file = NULL;
+	} else if (continues) {
+		RK_RARE("journal: the ring continues after a crash");
+		r->state = ST_RING_OPEN;
+	} else if (rk_dir_sync(d->env, d->path) != RK_OK) { /* a tag without the journal's name would count as a loss */
+		r->state = ST_RING_HALTED;
+	} else {
+		set_position(r, (struct st_ring_position){ .secret = rk_chance(d->env) | 1, .oldest = 1, .zones = zones,
+		    .zone_bytes = zone_bytes_of(d) });
+		r->at.zone[0].first = 1;
+		r->state = ST_RING_OPENING;
+		write_header(r, 0, done, arg);
+	}
+}
+
+void
+st_ring_free(struct st_ring *r)
+{
+	if (r->file != NULL)
+		rk_file_drop(r->file);
+	rk_mem_put(r->frame.heap);
+	rk_mem_put(r->at.zone);
+}

@@ -1,0 +1,49 @@
+/* redo.h - after a crash, writes the journal's copies back into the segments. Not for other layers. */
+#ifndef ST_REDO_H
+#define ST_REDO_H
+#include "storage/commit/journal.h"
+
+#define ST_SAVED_SUFFIX ".journal.cut"
+
+struct st_segment;
+
+struct st_redo_copy { /* or a mark */
+	uint64_t tag, at; /* at: the position of its batches in the journal */
+	uint32_t pos, len;
+};
+
+/* What a start has read of a directory's journal. */
+struct st_redo {
+	struct rk_file *file;      /* NULL: there is none */
+	struct st_redo_copy *copy; /* by tag and position */
+	uint32_t copies, copy_cap;
+	uint8_t *bytes;            /* room for one frame */
+	struct st_ring_position ring;
+	bool continuable;          /* the ring is intact and on the device, and `copy` has only the needed frames */
+};
+
+/* --- ring_read.c */
+/* Sets dir->redo. *wrong: what is wrong with the file, as the end of a sentence, or NULL; its intact frames are read all
+ * the same. Errors are the disk's. Waits. */
+rk_must_use enum rk_err st_ring_read(struct st_dir *, const char *path, const char **wrong);
+void st_redo_forget(struct st_dir *); /* frees it; the journal is read again when it is needed */
+
+/* --- redo.c */
+struct st_tags { /* of one folder */
+	struct st_tag *at;
+	uint32_t count, cap;
+};
+void st_tags_listed(struct st_tags *, int64_t segment, const char *rest); /* of a file's name, which may be a tag's */
+rk_must_use enum rk_err st_tags_remove(struct st_log *, const struct st_tags *); /* the log is synced. Durable; waits */
+rk_must_use enum rk_err st_tags_unlink(struct st_log *, const struct st_tags *); /* the caller syncs the folder */
+/* Reads the log's journal, unless that is done. One that is missing or damaged is logged, and breaks the pledge. */
+rk_must_use enum rk_err st_redo_load(struct st_log *);
+/* Writes the tag's copies into the segment, as far as they continue its batches from pos on. *to_end: all of them did,
+ * and the last one ends the file. Waits. */
+rk_must_use enum rk_err st_redo_segment(struct st_log *, struct st_segment *, uint64_t tag, uint32_t pos, bool *to_end);
+/* Once the journal is read: the highest offset that the marks of these tags declare durable; 0: there is no mark. */
+int64_t st_redo_durable(const struct st_log *, const struct st_tags *);
+/* The log has lost its records from this position on. Saves the journal's copies of them durably, for each tag in
+ * a file of its own (aside.h). Waits. */
+rk_must_use enum rk_err st_redo_save(struct st_log *, const struct st_tags *, int64_t segment, uint32_t pos);
+#endif
