@@ -561,9 +561,6 @@ st_log_grow(struct st_log *l, int64_t base)
 		err = st_gaps_before_roll(l, base);
 	if (err == RK_OK)
 		err = add_segment(l, base);
-	/* Without room for the file's new name the gap is still safe: it lies below the recovery point, or is too wide. */
-	if (err == RK_OK && base > l->end)
-		(void)!st_gaps_allow(l, base);
 	return err;
 }
 

@@ -34,7 +34,6 @@ prepare(struct st_log *l, int64_t offset)
 	return st_dir_lower(l->dir, l->entry, offset);
 }
 
-/* The file is never synced, because it matters only if the machine keeps running. */
 static enum rk_err
 create_cut_marker(struct st_log *l)
 {
@@ -77,6 +76,16 @@ st_log_cut_ends(struct st_log *l)
 	l->hot->cutting = false;
 }
 
+/* If a power failure kept the shorter segment and lost the marker, recovery would report a loss of records. */
+static enum rk_err
+persist_cut_marker(struct st_log *l)
+{
+	char path[PATH_MAX];
+	enum rk_err err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+
+	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_OK : err;
+}
+
 /* The log ends at offset from now on, as far as anybody can see. */
 static enum rk_err
 lower(struct st_log *l, int64_t offset)
@@ -86,6 +95,8 @@ lower(struct st_log *l, int64_t offset)
 	if (err == RK_OK)
 		err = st_verify_now(l);
 	st_log_cut_begins(l);
+	if (err == RK_OK && offset < l->stable)
+		err = persist_cut_marker(l);
 	st_log_unfill(l);
 	l->hot->aborted_end = INT64_MAX; /* until the producers are reloaded, the lines that go leave no open transaction */
 	l->stable = rk_min(l->stable, offset);

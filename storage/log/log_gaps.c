@@ -51,8 +51,16 @@ enum rk_err
 st_gaps_before_roll(struct st_log *l, int64_t base)
 {
 	rk_assert(base >= l->end);
-	enum rk_err err = l->hot->contiguous < 0 ? move_marker(l, st_log_active(l)->base) : RK_OK;
-	return err == RK_OK && base > l->end ? st_log_sync_wait(l) : err;
+	enum rk_err err = st_gaps_lower(l); /* an earlier roll may have failed after it had raised the marker */
+	if (err == RK_OK && l->hot->contiguous < 0)
+		err = move_marker(l, st_log_active(l)->base);
+	if (err != RK_OK || base == l->end)
+		return err;
+	/* The marker precedes the segment, or a crash between the two would be reported as a loss. Without room for its
+	 * new name the gap is still safe: it will lie below the recovery point, or is too wide. */
+	if ((err = st_log_sync_wait(l)) == RK_OK)
+		(void)!move_marker(l, base);
+	return err;
 }
 
 enum rk_err

@@ -198,6 +198,30 @@ st_segment_finish(struct st_log *l, struct st_segment *s)
 	return err;
 }
 
+/* A start trusts the time index of a closed segment, so a rebuilt one gets its name only when it is complete and
+ * durable. Until then it has a name that every start removes. */
+static void
+begin_times_draft(struct st_log *l, struct st_segment *s)
+{
+	char path[PATH_MAX];
+
+	drop_times(l, s);
+	if (!st_segment_path(l, s->base, ".timeindex.draft.deleted", path))
+		return;
+	if (st_index_open(&s->times, st_log_env(l), path, true) != RK_OK || rk_file_truncate(s->times.file, 0) != RK_OK)
+		drop_times(l, s);
+}
+
+static void
+install_times_draft(struct st_log *l, struct st_segment *s)
+{
+	char path[PATH_MAX];
+
+	if (rk_file_sync_wait(s->times.file) != RK_OK || !st_segment_path(l, s->base, ".timeindex", path)
+	    || rk_file_rename(s->times.file, path) != RK_OK)
+		drop_times(l, s);
+}
+
 /* Reads the whole segment's headers and makes both indexes from them. */
 static enum rk_err
 make_indexes(struct st_log *l, struct st_segment *s)
@@ -218,6 +242,8 @@ make_indexes(struct st_log *l, struct st_segment *s)
 	s->max_ms = s->max_last = s->first_ms = -1;
 	s->since_entry = 0;
 	rk_assert(st_index_count(&s->offsets) == 0 && st_index_count(&s->times) == 0);
+	if (s != st_log_active(l))
+		begin_times_draft(l, s);
 	st_scan_begin(&scan, s, 0, s->base, false);
 	scan.order.end = s == st_log_active(l) ? INT64_MAX : s[1].base;
 	while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
@@ -230,9 +256,8 @@ make_indexes(struct st_log *l, struct st_segment *s)
 		    l->dir->path, l->entry->topic, l->entry->partition, s->base, scan.at);
 	st_scan_end(&scan);
 	err = st_segment_finish(l, s);
-	/* No round of sync carries a closed segment again, and a start believes its time index. */
-	if (err == RK_OK && s != st_log_active(l) && rk_file_sync_wait(s->times.file) != RK_OK)
-		drop_times(l, s);
+	if (err == RK_OK && s != st_log_active(l))
+		install_times_draft(l, s);
 	return err == RK_NO_SPACE ? RK_OK : err; /* without indexes it is only read more slowly */
 }
 

@@ -423,6 +423,7 @@ START_TEST(a_truncation_that_was_not_synced_is_durable_before_the_next_append)
 	checkpoint();
 	fill(5);
 	sync_all();
+	sim_disk_faults(disk)->only = FOLDER "00000000000000000000.log";
 	sim_disk_faults(disk)->sync_eio = ALWAYS;
 	ck_assert_int_ne(st_log_truncate(lg, 2), RK_OK);
 	kill_and_start();
