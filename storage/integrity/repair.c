@@ -115,6 +115,7 @@ remove_indexes(struct st_log *l, struct st_segment *s)
 		if (err != RK_OK && err != RK_NOT_FOUND)
 			return err;
 	}
+	/* Sync kept: our readers rebuild a stale index that a reordered rename leaves, but Kafka would trust it. */
 	return rk_dir_sync(st_log_env(l), st_log_path(l, path));
 }
 

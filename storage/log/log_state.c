@@ -446,6 +446,7 @@ prune(struct st_log *l, struct offsets *o)
 			l->hot->stray[i + ST_STRAYS - o->count] = o->at[i];
 		else if (!is_base(l, o->at[i]))
 			st_log_remove_snapshot(l, o->at[i]);
+	/* Sync kept: new records may reach the disk before the next folder sync, and make a stale snapshot look valid. */
 	return o->count == had ? RK_OK : rk_dir_sync(st_log_env(l), st_log_path(l, path));
 }
 

@@ -102,6 +102,7 @@ copy_durably(int from, const char *path)
 
 	for (off_t at = 0; good && at < st.st_size;)
 		good = sendfile(to, from, &at, (size_t)(st.st_size - at)) > 0;
+	/* Sync kept: the copy replaces the metadata log. This runs only on btrfs, outside the simulated disk. */
 	good = good && fchmod(to, st.st_mode & 0777) == 0 && fsync(to) == 0;
 	if (to >= 0)
 		close(to);

@@ -339,7 +339,9 @@ st_kafkas_set_aside(struct st_mlog *log, const char *folder)
 	}
 	rk_mem_put(all.at);
 	if (err == RK_OK)
+		/* Sync kept: POSIX requires both folders of a rename to be synced. On the simulated disk, either will do. */
 		err = rk_dir_sync(log->env, kept);
+	/* Sync kept: the source folder of those renames. */
 	return err == RK_OK ? rk_dir_sync(log->env, folder) : err;
 }
 

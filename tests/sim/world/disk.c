@@ -26,6 +26,7 @@ struct sim_inode {
 	uint32_t dirty_from, dirty_to; /* no page outside is dirty */
 	uint64_t rewritten;      /* stamp of the last change that was no append; 0: it is durable */
 	bool folder;
+	struct sim_inode *copy;  /* during sim_disk_copy */
 };
 
 struct name {
@@ -59,6 +60,8 @@ struct sim_disk {
 	uint64_t stamp;
 	uint32_t crashes;
 };
+
+bool sim_syncs_ignored;
 
 static bool below(const char *path, const char *folder);
 
@@ -334,12 +337,14 @@ uint64_t
 sim_sync_begin(struct sim_disk *d, struct sim_inode *i)
 {
 	(void)i;
-	return d->stamp;
+	return sim_syncs_ignored ? 0 : d->stamp;
 }
 
 enum rk_err
 sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 {
+	if (begun == 0 && !i->folder)
+		return RK_OK;
 	if (i->folder) {
 		const char *path = sim_inode_path(d, i);
 		return path == NULL ? RK_OK : sync_folder(d, path, begun);
@@ -429,9 +434,16 @@ fall(struct sim_disk *d, struct page *p)
 }
 
 static void
-crash_inode(struct sim_disk *d, struct sim_inode *i)
+crash_inode(struct sim_disk *d, struct sim_inode *i, enum sim_data data)
 {
-	if (i->resized != 0) {
+	for (uint32_t k = 0; data != SIM_DATA_TORN && k < i->pages; k++) {
+		if (data == SIM_DATA_KEPT && i->page[k].first != 0)
+			settle(&i->page[k]);
+		i->page[k].first = 0;
+	}
+	if (data == SIM_DATA_KEPT)
+		i->safe_size = i->size;
+	if (data == SIM_DATA_TORN && i->resized != 0) {
 		uint64_t lo = i->size < i->safe_size ? i->size : i->safe_size;
 		uint64_t hi = i->size < i->safe_size ? i->safe_size : i->size;
 		int64_t how = sim_below(d->sim, 3);
@@ -762,7 +774,7 @@ sim_disk_writable(struct sim_disk *d, const char *path)
 enum rk_err
 sim_disk_syncdir(struct sim_disk *d, const char *path)
 {
-	return find(&d->now, path) == NULL ? RK_NOT_FOUND : sync_folder(d, path, d->stamp);
+	return find(&d->now, path) == NULL ? RK_NOT_FOUND : sync_folder(d, path, sim_sync_begin(d, NULL));
 }
 
 enum rk_err
@@ -878,9 +890,21 @@ sim_disk_crash(struct sim_disk *d)
 {
 	uint32_t keep = (uint32_t)sim_below(d->sim, (int64_t)d->changes + 1);
 
+	sim_disk_crash_with(d, 0, keep, SIM_DATA_TORN);
+}
+
+uint32_t
+sim_disk_unsynced_names(const struct sim_disk *d)
+{
+	return d->changes;
+}
+
+void
+sim_disk_crash_with(struct sim_disk *d, uint32_t first, uint32_t end, enum sim_data data)
+{
 	d->crashes++;
 	for (uint32_t i = 0; i < d->changes; i++)
-		finish(d, &d->journal[i], i < keep);
+		finish(d, &d->journal[i], i >= first && i < end);
 	d->changes = 0;
 	clear(&d->now);
 	for (uint32_t i = 0; i < d->durable.count; i++)
@@ -892,8 +916,55 @@ sim_disk_crash(struct sim_disk *d)
 	qsort(d->now.at, d->now.count, sizeof *d->now.at, by_name);
 	for (uint32_t i = 0; i < d->now.count; i++) {
 		d->now.hint[d->now.at[i].hash % HINTS] = i;
-		crash_inode(d, d->now.at[i].inode);
+		crash_inode(d, d->now.at[i].inode, data);
 	}
+}
+
+static void *
+duplicate(const void *from, size_t len)
+{
+	return from == NULL || len == 0 ? NULL : memcpy(rk_mem_get(len), from, len);
+}
+
+static struct sim_inode *
+copy_inode(struct sim_inode *from)
+{
+	if (from->copy != NULL)
+		return from->copy;
+	struct sim_inode *i = duplicate(from, sizeof *from);
+	i->refs = 0;
+	i->cap = i->pages;
+	i->page = duplicate(from->page, i->pages * sizeof *i->page);
+	for (uint32_t k = 0; k < i->pages; k++) {
+		i->page[k].cached = duplicate(i->page[k].cached, SIM_PAGE);
+		i->page[k].safe = duplicate(i->page[k].safe, SIM_PAGE);
+	}
+	return from->copy = i;
+}
+
+struct sim_disk *
+sim_disk_copy(const struct sim_disk *from, struct sim *s)
+{
+	struct sim_disk *d = sim_disk_new(s);
+
+	d->stamp = from->stamp;
+	d->crashes = from->crashes;
+	for (uint32_t i = 0; i < from->now.count; i++)
+		put_in(&d->now, from->now.at[i].path, copy_inode(from->now.at[i].inode));
+	for (uint32_t i = 0; i < from->durable.count; i++)
+		put_in(&d->durable, from->durable.at[i].path, copy_inode(from->durable.at[i].inode));
+	for (uint32_t i = 0; i < from->changes; i++) {
+		const struct change *c = &from->journal[i];
+		record(d, c->what, c->path, c->to, copy_inode(c->inode));
+		d->journal[i].obsolete = c->obsolete;
+	}
+	for (uint32_t i = 0; i < from->now.count; i++)
+		from->now.at[i].inode->copy = NULL;
+	for (uint32_t i = 0; i < from->durable.count; i++)
+		from->durable.at[i].inode->copy = NULL;
+	for (uint32_t i = 0; i < from->changes; i++)
+		from->journal[i].inode->copy = NULL;
+	return d;
 }
 
 void

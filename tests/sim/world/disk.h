@@ -37,6 +37,12 @@ struct sim_disk *sim_disk_new(struct sim *);
 void sim_disk_free(struct sim_disk *);
 struct sim_faults *sim_disk_faults(struct sim_disk *); /* to be changed at will */
 void sim_disk_crash(struct sim_disk *);
+/* A power failure with a chosen outcome. Of the unsynced folder changes, those from first to end survive. */
+enum sim_data { SIM_DATA_LOST, SIM_DATA_KEPT, SIM_DATA_TORN }; /* unsynced pages and lengths; TORN: by chance */
+void sim_disk_crash_with(struct sim_disk *, uint32_t first, uint32_t end, enum sim_data);
+uint32_t sim_disk_unsynced_names(const struct sim_disk *);
+struct sim_disk *sim_disk_copy(const struct sim_disk *, struct sim *); /* with its page cache, without its faults */
+extern bool sim_syncs_ignored; /* for tools/syncs: a sync that begins now succeeds without any effect */
 /* Memory pressure: each page that a failed sync left clean and unwritten is dropped with this probability. */
 void sim_disk_evict(struct sim_disk *, uint32_t in_a_million);
 uint32_t sim_disk_crashes(const struct sim_disk *); /* so many there were */

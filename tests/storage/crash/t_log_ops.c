@@ -1,0 +1,286 @@
+/* t_log_ops.c - crashes during the operations that change a log's segments. */
+#include "tests/storage/crash/crash.h"
+#include "storage/integrity/aside.h"
+#include "storage/log/compact.h"
+#include "storage/tiered/tiered.h"
+
+SCENARIO(create_and_append)
+{
+	crash_prepare(m, 0);
+	crash_create(m);
+	crash_produce(m, 2);
+}
+
+SCENARIO(roll_in_a_new_epoch)
+{
+	crash_prepare(m, 11);
+	crash_append(m, 1);
+	m->model.epoch++;
+	crash_produce(m, 2);
+}
+
+SCENARIO(roll_preallocated)
+{
+	crash_prepare(m, 12);
+	m->model.rules.preallocate = true;
+	crash_append(m, 4);
+	crash_produce(m, 1);
+}
+
+/* Kafka would take the lost end of a segment for the work of the cleaner. */
+SCENARIO(roll_a_compacted_log)
+{
+	crash_prepare(m, 3);
+	m->model.rules.compact = true;
+	crash_append(m, 2);
+	m->model.end_min = 4;
+}
+
+SCENARIO(roll_for_an_upload)
+{
+	crash_prepare(m, 2);
+	crash_append(m, 1);
+	st_log_roll_active(m->log);
+	crash_settle(m);
+	crash_ends_at(m, 3);
+}
+
+SCENARIO(flush_by_count_and_age)
+{
+	crash_prepare(m, 13);
+	m->model.rules.flush_messages = 2;
+	crash_append(m, 2);
+	crash_settle(m);
+	crash_ends_at(m, 15);
+	m->model.rules.flush_ms = 1;
+	crash_append(m, 1);
+	st_log_flush(m->log, rk_now(m->env) + 2);
+	crash_settle(m);
+	crash_ends_at(m, 16);
+}
+
+static void
+truncate_to(struct machine *m, int64_t offset)
+{
+	m->model.end_min = offset;
+	MUST(m, st_log_truncate(m->log, offset));
+	crash_ends_at(m, offset);
+}
+
+SCENARIO(truncate_in_the_active_segment)
+{
+	crash_prepare(m, 16);
+	truncate_to(m, 14);
+	crash_produce(m, 1);
+}
+
+SCENARIO(truncate_below_the_checkpoint)
+{
+	crash_prepare(m, 15);
+	MUST(m, st_dir_save(m->dir));
+	truncate_to(m, 6);
+	crash_produce(m, 3);
+}
+
+SCENARIO(truncate_a_compacted_log)
+{
+	crash_prepare_compacted(m, 10);
+	truncate_to(m, 2);
+}
+
+static void
+restart_at(struct machine *m, int64_t offset, bool aside)
+{
+	int64_t bytes;
+
+	m->model.end_min = 0;
+	m->model.start_max = m->model.end_max = offset;
+	MUST(m, aside ? st_log_restart_aside(m->log, offset, &bytes) : st_log_restart(m->log, offset));
+	m->model.start_min = offset;
+	crash_ends_at(m, offset);
+	crash_produce(m, 1);
+}
+
+SCENARIO(restart_at_an_offset)
+{
+	crash_prepare(m, 11);
+	restart_at(m, 30, false);
+}
+
+static void
+preserve(struct machine *m, int64_t first, int64_t end)
+{
+	for (int64_t offset = first; offset < end; offset++)
+		m->model.record[offset].preserved = true;
+}
+
+SCENARIO(set_aside_everything)
+{
+	crash_prepare(m, 11);
+	preserve(m, 0, 11);
+	restart_at(m, 30, true);
+}
+
+static void
+set_aside_from(struct machine *m, int64_t offset)
+{
+	int64_t bytes;
+
+	crash_prepare(m, 15);
+	preserve(m, offset, 15);
+	crash_append(m, 1);
+	m->model.end_min = offset;
+	MUST(m, st_log_truncate_aside(m->log, offset, &bytes));
+	preserve(m, offset, 16);
+	crash_ends_at(m, offset);
+}
+
+SCENARIO(set_aside_segments)
+{
+	set_aside_from(m, 6);
+}
+
+SCENARIO(set_aside_a_tail)
+{
+	set_aside_from(m, 13);
+}
+
+SCENARIO(set_aside_in_a_compacted_log)
+{
+	int64_t bytes;
+
+	crash_prepare_compacted(m, 10);
+	preserve(m, 2, 10);
+	m->model.end_min = 2;
+	m->model.reorders = m->model.may_report_loss = true; /* a rename may overtake the marker of the truncation */
+	MUST(m, st_log_truncate_aside(m->log, 2, &bytes));
+}
+
+SCENARIO(leap_over_a_gap)
+{
+	crash_prepare(m, 10);
+	crash_append(m, 1);
+	m->model.end_max = 20;
+	MUST(m, st_log_leap(m->log, 20));
+	crash_ends_at(m, 20);
+	crash_produce(m, 1);
+}
+
+SCENARIO(retention_deletes_every_segment)
+{
+	crash_prepare(m, 11);
+	m->model.rules.delete_old = true;
+	m->model.rules.retention_ms = 1;
+	m->model.start_max = 11;
+	for (int pass = 0; pass < 2; pass++) {
+		(void)st_log_clean(m->log, 11, rk_wall(m->env));
+		crash_settle(m);
+	}
+	REQUIRE(m, st_log_start(m->log) == 11);
+	(void)st_dir_tick(m->dir, rk_now(m->env));
+	crash_produce(m, 1);
+}
+
+static void
+step_done(void *arg, enum rk_err err)
+{
+	*(enum rk_err *)arg = err;
+}
+
+/* Merges the first three segments, in which only the last record of each key stays. */
+static struct st_compact *
+begin_compaction(struct machine *m)
+{
+	static const struct st_compact_rules rules = { .max_lag_ms = INT64_MAX, .table_bytes = 4096, .table_full = 0.9,
+		.slice_bytes = 1 << 20, .high = 15 };
+	struct st_dirty dirty;
+
+	crash_prepare(m, 15);
+	MUST(m, st_log_sync_now(m->log));
+	m->model.rules.compact = true;
+	m->model.rules.segment_bytes = 4000;
+	MUST(m, st_compact_look(m->log, &rules, 15, rk_wall(m->env), &dirty));
+	for (int64_t offset = 0; offset < dirty.end - CRASH_KEYS; offset++)
+		m->model.record[offset].removable = true;
+	return st_compact_begin(m->log, &rules, &dirty, rk_wall(m->env));
+}
+
+SCENARIO(compact_segments)
+{
+	struct st_compact *c = begin_compaction(m);
+
+	m->model.reorders = true;
+	while (!st_compact_over(c)) {
+		enum rk_err err = RK_REQUEST_TIMED_OUT;
+		st_compact_step(c, step_done, &err);
+		crash_settle(m);
+		MUST(m, err);
+	}
+	REQUIRE(m, st_compact_end(c).records_kept == CRASH_KEYS);
+	m->model.reorders = false;
+	crash_produce(m, 1);
+}
+
+SCENARIO(abandon_a_compaction)
+{
+	struct st_compact *c = begin_compaction(m);
+
+	m->world.no_folders = true; /* it fails when its .swap files are ready */
+	for (enum rk_err err = RK_OK; err == RK_OK; crash_settle(m))
+		st_compact_step(c, step_done, &err);
+	REQUIRE(m, st_compact_end(c).err != RK_OK);
+	for (int offset = 0; offset < CRASH_OFFSETS; offset++)
+		m->model.record[offset].removable = false;
+}
+
+SCENARIO(tiered_log_drops_a_local_segment)
+{
+	crash_prepare(m, 3);
+	m->model.rules.tiered = m->model.rules.maybe_tiered = true;
+	MUST(m, st_dir_save(m->dir));
+	crash_append(m, 2);
+	REQUIRE(m, !st_log_delete_first(m->log));
+	crash_settle(m);
+	MUST(m, rk_path_remove(m->env, "/d/t-0/00000000000000000004.snapshot"));
+	REQUIRE(m, st_log_delete_first(m->log));
+	truncate_to(m, 4);
+}
+
+SCENARIO(tiered_log_is_rebuilt)
+{
+	struct st_producers *producers = st_producers_new();
+	struct st_epochs epochs = { 0 };
+	struct rk_str snapshot, more;
+
+	crash_prepare(m, 3);
+	m->model.rules.tiered = m->model.rules.maybe_tiered = true;
+	m->model.record[29].epoch = ++m->model.epoch;
+	struct rk_str last = crash_batch(m, 29);
+	(void)st_producers_note(producers, last.at, (size_t)last.len, NULL);
+	st_producers_write(producers, &m->arena, &snapshot, &more);
+	st_producers_free(producers);
+	st_epochs_begin(&epochs, m->model.epoch, 20);
+	for (int offset = 0; offset < 3; offset++)
+		m->model.record[offset].removable = true;
+	m->model.end_min = 0;
+	m->model.start_max = 20;
+	m->model.end_max = 30;
+	m->model.reorders = true;
+	MUST(m, st_log_rebuild(m->log, 20, 30, &epochs, snapshot));
+	st_epochs_free(&epochs);
+	m->model.start_min = 20;
+	crash_ends_at(m, 30);
+}
+
+int
+main(void)
+{
+	const TTest *all[] = { create_and_append, roll_in_a_new_epoch, roll_preallocated, roll_a_compacted_log,
+		roll_for_an_upload, flush_by_count_and_age, truncate_in_the_active_segment,
+		truncate_below_the_checkpoint, truncate_a_compacted_log, restart_at_an_offset, set_aside_everything,
+		set_aside_segments, set_aside_a_tail, set_aside_in_a_compacted_log, leap_over_a_gap,
+		retention_deletes_every_segment, compact_segments, abandon_a_compaction,
+		tiered_log_drops_a_local_segment, tiered_log_is_rebuilt };
+
+	return claims("log_ops", all, rk_countof(all), NULL, NULL);
+}
