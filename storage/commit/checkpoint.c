@@ -70,7 +70,7 @@ oldest(const struct st_checkpoint_dir *c)
 	return rk_of(c->changed.next, struct st_hot, checkpoint.in);
 }
 
-/* A step is due after its share of the cycle, or when the oldest log has waited for a whole cycle. */
+/* A step is due after its share of the cycle, or when the oldest log is overdue. */
 static struct st_progress
 next_step(const struct st_dir *d, uint32_t logs)
 {
@@ -78,7 +78,7 @@ next_step(const struct st_dir *d, uint32_t logs)
 	struct st_progress since = oldest(c)->checkpoint.since;
 	uint64_t cycle = cycle_bytes(d);
 
-	return (struct st_progress){ (uint64_t)rk_min(c->step.bytes + cycle * logs / c->count, since.bytes + cycle),
+	return (struct st_progress){ (uint64_t)rk_min(c->step.bytes + cycle * logs / c->count, since.bytes + cycle * 3 / 2),
 		rk_min(c->step.ms + (int64_t)ST_CYCLE_MS * logs / c->count, since.ms + ST_CYCLE_MS) };
 }
 
