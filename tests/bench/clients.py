@@ -8,7 +8,7 @@ import struct
 
 import raw
 from cluster import ROOKERY, sh
-from nodes import TLS_PORT, wait_for
+from nodes import SASL_PORT, TLS_PORT, wait_for
 
 RECORD = 1024
 
@@ -38,6 +38,20 @@ def write_to_all(server, topics, partitions):
         return not pending
     with server.connect() as conn:
         wait_for("every partition to take a write", attempt, 0.05)
+
+
+def login(server, user):
+    """A connection to a server that has the settings of nodes.with_users."""
+    conn = server.connect(SASL_PORT)
+    conn.ask("sasl_handshake", 1, mechanism="PLAIN")
+    if conn.ask("sasl_authenticate", 0, auth_bytes=f"\0{user}\0secret".encode())["error_code"]:
+        raise RuntimeError(f"{user} cannot authenticate")
+    return conn
+
+
+def await_coordinator(conn, key, key_type):
+    """key_type is 0 for a group and 1 for a transactional ID."""
+    wait_for("a coordinator", lambda: not conn.ask("find_coordinator", 1, key=key, key_type=key_type)["error_code"], 0.1)
 
 
 @functools.cache

@@ -1,5 +1,6 @@
 """machine.py - reads the CPU time and memory of processes, and brings the machine to rest."""
 import contextlib
+import ctypes
 import glob
 import os
 import re
@@ -48,6 +49,13 @@ def resident_mb(pid):
         return int(re.search(r"VmRSS:\s+(\d+)", f.read())[1]) / 1024
 
 
+def write_back():
+    """Syncs the working directory's file system."""
+    with tempfile.TemporaryFile(dir=".") as f:
+        if ctypes.CDLL(None, use_errno=True).syncfs(f.fileno()):
+            raise OSError(ctypes.get_errno(), "syncfs failed")
+
+
 def await_idle_disk():
     """A disk can stay busy long after a sync. Waits up to 20 s for 0.3 s of quick syncs."""
     began = quick_since = time.monotonic()
@@ -65,6 +73,6 @@ def rest(memory):
 
     A virtual machine returns free memory to its host, and getting it back costs more than anything measured here.
     After this, the page cache takes recently used pages, as it does on a machine that has run for a while."""
-    os.sync()
+    write_back()
     await_idle_disk()
     return len(b"x" * int(memory))

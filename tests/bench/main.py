@@ -56,7 +56,7 @@ def make_parser():
     parser = argparse.ArgumentParser(prog="./dev bench", description=__doc__)
     settings = {"type": setting, "action": "append", "default": [], "metavar": "KEY=VALUE"}
     add = parser.add_argument
-    add("names", nargs="*", metavar="WORKLOAD", default=["headline"], help="a workload, a group, or a pattern (default: headline)")
+    add("names", nargs="*", metavar="WORKLOAD", help="a workload, a group, a pattern, or readme (default: headline)")
     add("--list", action="store_true", help="print the table of workloads")
     add("--servers", **some_of(*KINDS), default="rookery,kafka", help="caching is rookery with write.caching (default: %(default)s)")
     add("--baseline", metavar="BUILD", type=os.path.abspath, help="also measure the rookery in this build directory")
@@ -72,6 +72,7 @@ def make_parser():
     add("--fs", **some_of("ext4", "xfs"))
     add("--skew", **some_of("rank", "even"))
     add("--codec", **some_of("none", "gzip", "snappy", "lz4", "zstd"))
+    add("--case", **settings, help="run only the cases with this value of any other parameter, such as greedy=bombs")
     add = parser.add_argument_group("workloads on the gp3 model").add_argument
     add("--warm-mb", type=positive(int), metavar="MB", help="send this much before the measurement (default: 3 s of load)")
     add("--speed", type=positive(float), default=1, help="0.5 runs the volume and the load at half speed, and converts the figures back")
@@ -82,19 +83,23 @@ def make_parser():
 
 def select(parser, options):
     selected = {}
-    for name in options.names:
-        found = {w.name: w for w in WORKLOADS if fnmatch.fnmatch(w.name, name) or w.group == name}
+    for name in options.names or ["*" if options.list else "headline"]:
+        found = {w.name: w for w in WORKLOADS if fnmatch.fnmatch(w.name, name) or w.group == name or (name == "readme" and w.readme)}
         if not found:
             parser.error(f"no workload matches '{name}': see --list")
         selected |= found
+    return selected.values()
+
+
+def runnable(parser, options, workloads):
     if options.baseline:
         options.servers.append("baseline")
     if "baseline" in options.servers and not os.access(f"{options.baseline}/rookery", os.X_OK):
         parser.error("--baseline must name a build directory with the program rookery")
     if not os.access(f"{BUILD}/tests/bench/producers", os.X_OK):
         parser.error(f"the load generators are missing: run make -C {BUILD} bench-programs")
-    return [w for w in selected.values() if set(w.kinds) & set(options.servers)] or parser.error(
-        "these workloads run on none of the --servers")
+    return [w for w in workloads if set(w.kinds) & set(options.servers) and w.cases(options)] or parser.error(
+        "these workloads run on none of the --servers, or have no such --case")
 
 
 def isolate(workloads, kinds):
@@ -131,13 +136,15 @@ def main():
         importlib.import_module(f"workloads.{path.stem}")
     parser = make_parser()
     options = parser.parse_intermixed_args()
-    if options.list:
-        for w in WORKLOADS:
-            print(f"{w.group:11} {w.name:26} {w.title}", *(f"[{k}={','.join(map(str, v))}]" for k, v in w.parameters.items()))
-        return
     workloads = select(parser, options)
+    if options.list:
+        for w in workloads:
+            print(f"{w.group:12} {w.name:18} {w.title}", *(f"[{k}={','.join(map(str, v))}]" for k, v in w.parameters.items()))
+        return
+    workloads = runnable(parser, options, workloads)
     if ISOLATED not in os.environ:
         isolate(workloads, options.servers)
+    os.environ.pop("ROOKERY_PROFILE", None)
     sh("ip", "link", "set", "lo", "up")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)

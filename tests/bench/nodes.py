@@ -12,12 +12,13 @@ import time
 from pathlib import Path
 
 import raw
+import schema
 from cluster import INTEROP, KAFKA, ROOKERY, libs, sh
 from hardware import CloudVolume
 from machine import compiler_threads, process_cpu, resident_mb, unfreed_bytes
 
 BUILD = os.path.dirname(ROOKERY)
-PORT, CONTROLLER_PORT, TLS_PORT = 9092, 9093, 9094
+PORT, CONTROLLER_PORT, TLS_PORT, SASL_PORT = 9092, 9093, 9094, 9096
 PATIENCE_S, VOLUME_GB = 300, 100
 networks = itertools.cycle(range(1, 255))
 
@@ -28,6 +29,22 @@ def wait_for(what, condition, interval=0.01):
         if time.monotonic() > deadline:
             raise RuntimeError(f"waited {PATIENCE_S} s for {what}")
         time.sleep(interval)
+
+
+def with_listener(name, protocol, address, advertised=None):
+    """The settings that add one listener."""
+    plain = f"PLAINTEXT://{{host}}:{PORT}"
+    return (f"listeners={plain},CONTROLLER://{{host}}:{CONTROLLER_PORT},{name}://{address}",
+            f"advertised.listeners={plain},{name}://{advertised or address}",
+            f"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,{name}:{protocol}")
+
+
+def with_users(*users):
+    """The settings for an authorizer and PLAIN logins with the password "secret". Anonymous clients are super users."""
+    return (*with_listener("USERS", "SASL_PLAINTEXT", f"{{host}}:{SASL_PORT}"), "sasl.enabled.mechanisms=PLAIN",
+            "listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
+            + " ".join(f"user_{user}=secret" for user in users) + ";",
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 
 
 class Node:
@@ -52,7 +69,7 @@ class Node:
             self.process = subprocess.Popen([*argv, self.config], stdout=log, stderr=log, env=os.environ | self.server.env)
 
     def connect(self, port=PORT):
-        return raw.Conn(port, PATIENCE_S, host=self.host)
+        return schema.Client(port, PATIENCE_S, host=self.host)
 
     def ready(self):
         if self.process.poll() is not None:
@@ -86,17 +103,19 @@ class Server:
             raise
 
     def defaults(self, tls):
-        listeners, count = f"PLAINTEXT://{{host}}:{PORT}" + f",SSL://{{host}}:{TLS_PORT}" * tls, len(self.nodes)
+        listeners, count = f"PLAINTEXT://{{host}}:{PORT}", len(self.nodes)
         yield from ("process.roles=broker,controller", "controller.listener.names=CONTROLLER", f"advertised.listeners={listeners}",
                     f"listeners={listeners},CONTROLLER://{{host}}:{CONTROLLER_PORT}", "auto.create.topics.enable=false",
-                    "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL",
                     "controller.quorum.voters=" + ",".join(f"{n.id}@{n.host}:{CONTROLLER_PORT}" for n in self.nodes),
                     f"offsets.topic.replication.factor={count}", f"min.insync.replicas={min(count, 2)}",
-                    "group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=200", "log.retention.check.interval.ms=5000")
+                    "group.initial.rebalance.delay.ms=0", "log.initial.task.delay.ms=0",
+                    "log.segment.delete.delay.ms=200", "log.retention.check.interval.ms=5000")
         for topic in "transaction.state.log", "share.coordinator.state.topic":
             yield from (f"{topic}.replication.factor={count}", f"{topic}.min.isr=1")
-        yield from {"caching": ["log.write.caching=true"], "kafka": ["log.initial.task.delay.ms=0"]}.get(self.kind, [])
+        if self.kind == "caching":
+            yield "log.write.caching=true"
         if tls:
+            yield from with_listener("SSL", "SSL", f"{{host}}:{TLS_PORT}")
             yield from self.make_certificate()
 
     def make_certificate(self):
@@ -146,6 +165,7 @@ class Server:
             code = c.create(topic, configs=[config.split("=", 1) for config in configs], assigned=assigned)
             if code or not c.wait_leader(topic, partitions, PATIENCE_S, count):
                 raise RuntimeError(f"cannot create {topic}: {raw.name(code)}")
+        return topic
 
     def delete(self, topic):
         """Waits for the files to go, so that the next turn does not pay for it."""

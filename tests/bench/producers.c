@@ -2,15 +2,16 @@
  *
  *	producers run HOST:PORT TOPIC conns=32 parts=1 skewed=1 smallest=1024 largest=16384 request=1000000 tick_ms=1000
  *
- * Records arrive at each producer as a Poisson process. Their sizes are log-uniform, and their partitions are uniform or,
- * if skewed, chosen in proportion to 1/rank. A producer does not linger, and has up to five requests in flight. Records that
- * had to wait share a request of up to `request` bytes, with one batch for each partition.
+ * Records arrive at each producer as a Poisson process. Their sizes are log-uniform, and their partitions are
+ * uniform or, if skewed, chosen in proportion to 1/rank. A producer does not linger, and has up to five requests in
+ * flight. Records that had to wait share a request of up to `request` bytes, with one batch for each partition.
  *
- * Each line on standard input sets the total rate in bytes a second, and drops the unsent records. At the end of the input,
- * the program waits for its responses and exits. An error from the server ends it with status 1.
+ * Each line on standard input sets the total rate in bytes a second, and drops the unsent records. At the end of
+ * the input, the program waits for its responses and exits. An error from the server ends it with status 1.
  *
- * Each tick prints one line: the acknowledged bytes, the age of the oldest unacknowledged record, and a histogram of
- * LATENCY:RECORDS pairs. Times are microseconds since a record's arrival, so a stall counts for every record that it delays. */
+ * Each tick prints one line: the acknowledged bytes, the age of the oldest unacknowledged record, and a histogram
+ * of LATENCY:RECORDS pairs. Times are microseconds since a record's arrival, so a stall counts for every record
+ * that it delays. */
 #include <math.h>
 #include <sys/prctl.h>
 #include "tests/bench/records.h"

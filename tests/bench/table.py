@@ -45,6 +45,7 @@ class Workload:
     env: dict = field(default_factory=dict)
     tls: bool = False
     fresh: bool = False  # Each turn needs a new server.
+    readme: bool = False  # It has a row in the README's table for the machine's own disk.
     repeat: int = 3
     warm_seconds: int = 0  # Kafka first repeats the workload for at most this long,
     calm_turns: int = 1  # or until it has hardly compiled in so many turns in a row.
@@ -61,7 +62,8 @@ class Workload:
     def cases(self, options):
         """The option of a parameter's name replaces its values."""
         values = [getattr(options, name, None) or default for name, default in self.parameters.items()]
-        return [dict(zip(self.parameters, case)) for case in itertools.product(*values)]
+        cases = (dict(zip(self.parameters, case)) for case in itertools.product(*values))
+        return [case for case in cases if set(options.case) <= {f"{key}={value}" for key, value in case.items()}]
 
 
 def workload(*columns, **more):

@@ -2,14 +2,13 @@
 import contextlib
 import functools
 import itertools
-import os
 import resource
 import subprocess
 import time
 import traceback
 
 from clients import pairs
-from machine import machine_cpu, resident_mb, rest
+from machine import machine_cpu, resident_mb, rest, write_back
 from nodes import BUILD, PATIENCE_S, Server
 from report import FAILED, note
 from table import PARTS
@@ -106,12 +105,17 @@ class Turn(contextlib.ExitStack):
         if settle:
             self.rest(writes)
         else:
-            os.sync()
+            write_back()
         before = machine_cpu() - self.foreign_cpu()
         results = self.cost(load)
         if not self.warming:
-            os.sync()
+            write_back()
         return results | {"machine": machine_cpu() - self.foreign_cpu() - before}
+
+    def idle_percent(self, seconds):
+        """The share of a core that a node takes in the next seconds."""
+        results = self.cost(lambda: time.sleep(self.seconds(seconds)))
+        return 100 * results["cpu"] / results["elapsed"] / len(self.server.nodes)
 
     def warm_up(self, step, seconds, calm_steps=1):
         """On Kafka, repeats step() until the compiler's share in its results is small, or the time is up."""

@@ -50,7 +50,7 @@ STAND_INS = [
     ("kubernetes", "Docker Compose", "interop/containers/compose"),
 ]
 # These examples are the commands of tests and benchmarks.
-TESTS = [("compatibility", "Kafka's own tests", "interop/upstream/test_upstream.py"), ("performance", ".*", "bench/goals.py")]
+TESTS = [("compatibility", "Kafka's own tests", "interop/upstream/test_upstream.py"), ("performance", ".*", "bench/test_bench.py")]
 
 
 def test_every_section_has_a_suite(check):

@@ -15,6 +15,7 @@ from table import GB, MIB, NO_SLOWER, OURS, Figure, Goal, throughput, workload
 GP3_MB_S, GP3_LATENCY_MS, GP3_IOPS = 125, 1, 3000
 SLOW_MB_S = 20
 STEADY_MB = 600  # More than the journal holds.
+RESERVED_MB = 5000  # The most memory that the model allocates in advance.
 ONE_CASE = {"fs": ["ext4"], "skew": ["rank"], "partitions": [1000], "rate": [40]}
 WRITTEN = Figure("bytes written per byte", "", lambda r: r["written"] / r["bytes"] if r["bytes"] else None)
 OPERATIONS = Figure("volume operations", "1/s", "operations_s")
@@ -33,11 +34,13 @@ def model_seconds(t, action):
     return (time.monotonic() - began) * t.options.speed
 
 
-def prepare(t, partitions):
+def prepare(t, partitions, expected_mb=0):
     """The partitions get their files before the volume gets its limits."""
     t.topic = t.new_topic(partitions)
     write_to_all(t.server, [t.topic], partitions)
     sh("sync", "-f", t.server.volume.at)
+    if expected_mb:
+        t.server.volume.reserve(min(expected_mb + (t.options.warm_mb or 0) + t.count(STEADY_MB), RESERVED_MB))
     limit(t)
 
 
@@ -45,8 +48,11 @@ def start_load(t, partitions, skew, rate, warm_mb=0):
     load = OpenLoop(t, partitions, skew)
     load.offer(rate)
     t.warm_up(lambda: load.run(3, "compiling"), 90, calm_steps=2)
-    if t.kind == "kafka":
-        load.offer(rate)  # The backlog of a cold JVM does not count.
+    if t.kind == "kafka":  # The backlog of a cold JVM does not count.
+        load.offer(0)
+        while load.run(1, "draining")["max"] > 0:
+            pass
+        load.offer(rate)
     sent = load.run(t.count(3), "warm-up")["bytes"]
     while sent < 1e6 * (t.options.warm_mb or warm_mb * t.options.scale):
         sent += load.run(1, "warm-up")["bytes"]
@@ -67,14 +73,14 @@ def idle_write_ms(t):
           (throughput(), Figure("share of the offered rate", "", "share", (Goal(0.98, at_least=True),)),
            Figure("p50", "ms", "p50"), Figure("p99", "ms", "p99", (Goal(40), Goal(1, "kafka")), either=True),
            Figure("maximum", "ms", "max"), Figure("idle write, p50", "ms", "idle"),
-           Figure("p50 ÷ idle write", "", lambda r: r["p50"] / r["idle"], (Goal(4),)),
+           Figure("p50 ÷ idle write", "", lambda r: r["idle"] and r["p50"] / r["idle"], (Goal(4),)),
            Figure("CPU", "s/GB", lambda r: r["cpu"] / r["bytes"] * GB if r["bytes"] else None, (Goal(0.35, "kafka"),)),
            WRITTEN, OPERATIONS, MEMORY,
            Figure("load generator and model", "cores", lambda r: (r["load_cpu"] + r["model_cpu"]) / r["elapsed"])),
           parameters=ONE_CASE | {"partitions": [10, 100, 1000, 4000]}, repeat=1)
 def headline(t, partitions, skew, rate):
-    prepare(t, partitions)
-    idle = idle_write_ms(t)
+    prepare(t, partitions, rate * (t.seconds(12) + 3))
+    idle = None if t.kind == "kafka" else idle_write_ms(t)
     results = start_load(t, partitions, skew, rate).run(t.seconds(12), "measured")
     return results | {"idle": idle, "share": results["mb_s"] / rate}
 
@@ -86,7 +92,7 @@ def headline(t, partitions, skew, rate):
           OURS, parameters=ONE_CASE | {"partitions": [10, 1000], "rate": [50]}, repeat=1)
 def best(t, partitions, skew, rate):
     """Raises the rate by a fifth until the server falls behind. Kafka would only fill the page cache."""
-    prepare(t, partitions)
+    prepare(t, partitions, GP3_MB_S * t.seconds(8) * 4)
     load, steps = start_load(t, partitions, skew, rate, STEADY_MB), []
     while True:
         steps.append(load.run(t.seconds(8), f"at {rate:.0f}"))
@@ -106,7 +112,7 @@ def best(t, partitions, skew, rate):
            Figure("until latency is normal", "s", "recovery", (Goal(10),)), MEMORY), parameters=ONE_CASE, repeat=1)
 def slowdown(t, partitions, skew, rate):
     """Normal is a p99 within 40 ms or twice the earlier one, for three seconds in a row. The producers drop nothing."""
-    prepare(t, partitions)
+    prepare(t, partitions, rate * t.count(25))
     load = start_load(t, partitions, skew, rate)
     before = load.run(t.count(5), "before")["p99"]
     limit(t, slowdown=10)

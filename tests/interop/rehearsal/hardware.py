@@ -44,6 +44,11 @@ class CloudVolume(Disk):
     def limit(self, mb_per_s, latency_ms, iops):
         self.control.write_text(f"{mb_per_s} {latency_ms} {iops}")
 
+    def reserve(self, mib):
+        """Allocates the memory for that much new data, in steps between which the device works."""
+        for step in range(0, int(mib), 128):
+            self.control.write_text(f"reserve {step + 128}")
+
     def written(self):
         """The bytes and the billed operations written so far."""
         return [int(n) for n in self.control.read_text().split()[:2]]

@@ -3,7 +3,8 @@
  * A FUSE file system with two files. `disk` is kept in memory. Its reads and writes pass two token buckets (bytes and
  * operations) in arrival order, and then take a fixed latency, during which they overlap. As on an EBS SSD volume, an
  * operation has at most 256 KiB, and adjacent requests merge. Flushes are free. A bucket holds ten latencies of credit.
- * Write "MB_PER_S LATENCY_MS IOPS" to `control` to set the limits (0: none). Read it for the counts. */
+ * Write "MB_PER_S LATENCY_MS IOPS" to `control` to set the limits (0: none). Read it for the counts.
+ * Write "reserve MIB" to allocate the memory for that much new data now: page faults are most of the model's CPU. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -61,6 +62,16 @@ transfer(char *p, uint64_t pos, uint32_t len, int writes)
 		else if (*at != 0)
 			memcpy(block, p, n);
 	}
+}
+
+static void
+reserve(uint64_t len)
+{
+	uint64_t start = (uint64_t)(used + 1) * BLOCK, end = fmin(start + len, size + BLOCK);
+
+	madvise(store + start, end - start, MADV_HUGEPAGE);
+	for (uint64_t pos = start; pos < end; pos += BLOCK)
+		store[pos] = 0;
 }
 
 static void
@@ -143,10 +154,13 @@ serve(struct fuse_in_header *h)
 			break;
 		}
 		data[w->size] = '\0';
-		if (sscanf(data, "%lf %lf %lf", &mb_per_s, &latency_ms, &iops) == 3)
-			REPLY(fuse_write_out, .size = w->size);
-		else
+		if (sscanf(data, "reserve %d", &n) == 1 && n >= 0) {
+			reserve((uint64_t)n << 20);
+		} else if (sscanf(data, "%lf %lf %lf", &mb_per_s, &latency_ms, &iops) != 3) {
 			reply(h->unique, EINVAL, NULL, 0);
+			break;
+		}
+		REPLY(fuse_write_out, .size = w->size);
 		break;
 	case FUSE_FORGET:
 	case FUSE_BATCH_FORGET:

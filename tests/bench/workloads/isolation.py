@@ -1,38 +1,25 @@
-#!/usr/bin/env python3
-"""tenant_isolation.py: a tenant's p99 for a small produce, alone and beside a tenant that does the worst within its limits.
+"""A tenant's p99 for a small produce, alone and beside a tenant that does the worst within its limits.
 
-Each kind of load gets a new node, and both tenants have the limits of the example in doc/multi-tenancy.md. The quiet tenant
-sends 100 bytes with acks=all at a fixed rate, to an ordinary topic and to one that recompresses on a worker. Latency runs from
-the intended send time. "turn" is the event loop's longest iteration in CPU time, which can include several requests.
-"stolen" is the CPU time that the host of a virtual machine took away meanwhile, which delays both tenants.
-
-The exit status is 1 if a p99 rises by more than 50 ms (MISSED), or one of those requests fails (FAILED). It is also 1 if a load
-is not what it claims to be (INVALID): it got an unexpected error, or one of its requests was never served.
+Both tenants have the limits of the example in doc/multi-tenancy.md. The quiet tenant sends 100 bytes with acks=all at a fixed
+rate, to an ordinary topic and to one that recompresses on a worker. Latency runs from the intended send time. A case fails if
+one of those requests fails, or if the load got an unexpected error or one of its requests was never served.
 
 To add a kind of load, write a function with @kind. It prepares the node, and returns the greedy tenant's Load."""
-import argparse
-import contextlib
 import functools
 import itertools
 import multiprocessing
 import os
-import re
-import struct
-import sys
-import tempfile
 import threading
 import time
-from pathlib import Path
 from typing import NamedTuple
-from unittest import mock
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "interop/lib"))
-import raw  # noqa: E402
-import schema  # noqa: E402
-from cluster import INTEROP, ROOKERY, sh  # noqa: E402
-from greedy import (LIMITS, MIB, TenantNode, gzip_batch, hard_to_compress, produce, produced, search, searched,  # noqa: E402
-                    zstd_bomb, zstd_level)
-from waiting import until  # noqa: E402
+import raw
+import schema
+from clients import login
+from greedy import LIMITS, MIB, gzip_batch, hard_to_compress, produce, produced, search, searched, zstd_bomb, zstd_level
+from nodes import with_users
+from table import OURS, Figure, Goal, workload
+from waiting import until
 
 GOAL_MS, RATE = 50, 100
 TOPIC, CLOSED = 2, -2
@@ -77,48 +64,52 @@ def kind(function):
     return function
 
 
+def new_topic(node, name, configs="", partitions=1):
+    return node.create(name, partitions, *configs.split())
+
+
 def with_files(node, topic, partitions):
-    with raw.Conn(node.port, timeout=60) as c:
+    with node.connect() as c:
         c.call(*produce(topic, zstd_bomb(1), partitions))
     return topic
 
 
 @kind
 def small_batches(node):
-    topic = with_files(node, node.topic("greedy.t", zstd_level(22), 560), 560)
+    topic = with_files(node, new_topic(node, "greedy.t", zstd_level(22), 560), 560)
     return Load([produce(topic, raw.batch([hard_to_compress(16000)]), 560)], 4)
 
 
 @kind
 def large_batches(node):
-    return Load([produce(node.topic("greedy.t", zstd_level(22)), gzip_batch(hard_to_compress(4 * MIB)))], 16)
+    return Load([produce(new_topic(node, "greedy.t", zstd_level(22)), gzip_batch(hard_to_compress(4 * MIB)))], 16)
 
 
 @kind
 def many_connections(node):
-    return Load([produce(node.topic("greedy.t", zstd_level(3)), gzip_batch(hard_to_compress(60000)))], 500)
+    return Load([produce(new_topic(node, "greedy.t", zstd_level(3)), gzip_batch(hard_to_compress(60000)))], 500)
 
 
 @kind
 def bombs(node):
-    return Load([produce(node.topic("greedy.t", "cleanup.policy=compact"), zstd_bomb(60 * MIB))], 32, reconnect=True)
+    return Load([produce(new_topic(node, "greedy.t", "cleanup.policy=compact"), zstd_bomb(60 * MIB))], 32, reconnect=True)
 
 
 @kind
 def reconnections(node):
-    return Load([produce(node.topic("greedy.t", "cleanup.policy=compact"), zstd_bomb(60000))], 32, reconnect=True)
+    return Load([produce(new_topic(node, "greedy.t", "cleanup.policy=compact"), zstd_bomb(60000))], 32, reconnect=True)
 
 
 @kind
 def expansion(node):
-    topic = with_files(node, node.topic("greedy.t", "compression.type=uncompressed retention.bytes=1", 32), 32)
+    topic = with_files(node, new_topic(node, "greedy.t", "compression.type=uncompressed retention.bytes=1", 32), 32)
     return Load([produce(topic, zstd_bomb(1000000), 32)], 4)
 
 
 @kind
 def searches(node):
-    topic = node.topic("greedy.t", partitions=32)
-    with raw.Conn(node.port) as c:
+    topic = new_topic(node, "greedy.t", partitions=32)
+    with node.connect() as c:
         c.call(*produce(topic, zstd_bomb(60 * MIB), 32))
     return Load([search(topic, 2)], 32)
 
@@ -126,20 +117,20 @@ def searches(node):
 @kind
 def compaction(node):
     """Each batch is in a segment of its own, because their timestamps are more than segment.ms apart."""
-    topic = node.topic("greedy.t", "cleanup.policy=compact segment.ms=600000 min.cleanable.dirty.ratio=0")
+    topic = new_topic(node, "greedy.t", "cleanup.policy=compact segment.ms=600000 min.cleanable.dirty.ratio=0")
     times = iter(range(1, 1 << 40, 700000))
     return Load([lambda: produce(topic, zstd_bomb(60 * MIB, os.urandom(8), next(times)))], 1)
 
 
 @kind
 def refused_records(node):
-    topic = node.topic("greedy.t", "cleanup.policy=compact", 7)
+    topic = new_topic(node, "greedy.t", "cleanup.policy=compact", 7)
     return Load([produce(topic, raw.batch([b""] * 100000), 7)], 4, codes={INVALID_RECORD})
 
 
 @kind
 def huge_requests(node):
-    topic = with_files(node, node.topic("greedy.t", partitions=100), 100)
+    topic = with_files(node, new_topic(node, "greedy.t", partitions=100), 100)
     return Load([produce(topic, raw.batch([os.urandom(1000000)]), 100)], 2, reconnect=True)
 
 
@@ -159,7 +150,7 @@ def commit(group, topic, metadata, partitions):
 
 def prepare(node, *requests):
     """Repeats each request as the super user until it succeeds."""
-    with raw.Conn(node.port, timeout=60) as c:
+    with node.connect() as c:
         for one in requests:
             assert until(lambda: RESULTS[one[0]](c.call(*one)) == {0}, 30), f"API {one[0]} fails"
 
@@ -220,7 +211,7 @@ def regexes(node):
 
 @kind
 def commits(node):
-    topic = node.topic("greedy.t", partitions=1000)
+    topic = new_topic(node, "greedy.t", partitions=1000)
     with_coordinator(node, topic)
     return Load([commit("greedy.g", topic, "m" * 900, 1000)], 8, reconnect=True)
 
@@ -228,14 +219,14 @@ def commits(node):
 @kind
 def fetches(node):
     """A throttled connection counts until its throttle time ends, so reconnecting can reach --max-connections."""
-    topic = with_files(node, node.topic("greedy.t", partitions=1000), 1000)
+    topic = with_files(node, new_topic(node, "greedy.t", partitions=1000), 1000)
     partitions = [dict(partition=i, partition_max_bytes=MIB) for i in range(1000)]
     return Load([request("fetch", 12, topics=[dict(topic=topic, partitions=partitions)])], 16, refusals={CLOSED}, reconnect=True)
 
 
 @kind
 def long_lists(node):
-    topic, names = node.topic("greedy.t"), [f"greedy.{i}" for i in range(49000)]
+    topic, names = new_topic(node, "greedy.t"), [f"greedy.{i}" for i in range(49000)]
     with_coordinator(node, topic)
     return Load([request("metadata", 9, topics=[dict(name=x) for x in names], allow_auto_topic_creation=False),
                  request("find_coordinator", 4, coordinator_keys=names),
@@ -270,7 +261,7 @@ def run_load(node, load, ready, tally):
         start.wait()
         for i, one in itertools.cycle(enumerate(load.requests)):
             try:
-                c = c or node.login("greedy")
+                c = c or login(node, "greedy")
                 call = one() if callable(one) else one
                 codes = RESULTS[call[0]](c.call(*call))
             except (OSError, raw.Closed):
@@ -282,17 +273,17 @@ def run_load(node, load, ready, tally):
 
     start = threading.Event()
     for _ in range(load.connections):
-        threading.Thread(target=repeat, args=(node.login("greedy"),), daemon=True).start()
+        threading.Thread(target=repeat, args=(login(node, "greedy"),), daemon=True).start()
     ready.set()
     start.set()
     threading.Event().wait()
 
 
 def probe(node, topic, seconds, results):
-    """Reports (p99, maximum) in ms, or None after an error. A request that is never sent counts as late, too."""
+    """Reports the p99 in ms, or None after an error. A request that is never sent counts as late, too."""
     request, latencies = produce(topic, raw.batch([bytes(100)])), []
     try:
-        with node.login("quiet") as c:
+        with login(node, "quiet") as c:
             began = time.monotonic()
             for due in (began + i / RATE for i in range(int(seconds * RATE))):
                 time.sleep(max(0, due - time.monotonic()))
@@ -302,7 +293,7 @@ def probe(node, topic, seconds, results):
     except (OSError, raw.Closed):
         return results.send(None)
     latencies.sort()
-    results.send((latencies[len(latencies) * 99 // 100], latencies[-1]))
+    results.send(latencies[len(latencies) * 99 // 100])
 
 
 def measure(node, seconds):
@@ -312,78 +303,28 @@ def measure(node, seconds):
     return [results.recv() for results, _ in pipes]
 
 
-def start_node(folder, port, limits):
-    """With the library that measures the turns of its event loop."""
-    sh("cc", "-D_GNU_SOURCE", "-O2", "-shared", "-fPIC", "-o", f"{folder}/probe.so", f"{INTEROP}/wire/turns_probe.c", "-ldl")
-    Path(folder, "turns").write_bytes(bytes(16))
-    with mock.patch.dict(os.environ, LD_PRELOAD=f"{folder}/probe.so", TURNS_FILE=f"{folder}/turns"):
-        return TenantNode(ROOKERY, folder, port, limits, "log.cleaner.backoff.ms=100\n"
-                          "transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1")
-
-
-def longest_turn_ms(node):
-    """Since the last call."""
-    with open(f"{node.folder}/turns", "r+b", buffering=0) as f:
-        ns, = struct.unpack("q", f.read(8))
-        os.pwrite(f.fileno(), bytes(8), 0)
-    return ns / 1e6
-
-
-def stolen_ms():
-    with open("/proc/stat") as f:
-        return int(f.readline().split()[8]) * 1000 // os.sysconf("SC_CLK_TCK")
-
-
-def run_kind(name, node, seconds, may_reconnect):
-    """Prints one row. True: the goal holds."""
+@workload("A quiet tenant beside a greedy one",
+          (Figure("p99 alone", "ms", "alone"), Figure("p99 beside it", "ms", "beside"), Figure("the largest rise", "ms", "rise", (Goal(GOAL_MS),)),
+           Figure("event loop's CPU", "cores", lambda r: r["loop"] / r["elapsed"]), Figure("CPU", "cores", lambda r: r["cpu"] / r["elapsed"])),
+          OURS, parameters={"greedy": list(KINDS)}, settings=(*with_users("greedy", "quiet"), "log.cleaner.backoff.ms=100"), fresh=True, repeat=1)
+def tenant_isolation(t, greedy):
+    node = t.server
+    for name in "greedy", "quiet":
+        node.admin("tenants", "--create", "--tenant", name, "--user", name, *LIMITS.split())
     for topic, configs in PROBES.items():
-        with_files(node, node.topic(topic, configs), 1)
-    load = KINDS[name](node)
-    load = load._replace(reconnect=load.reconnect and may_reconnect)
-    os.sync()
-    alone = measure(node, seconds / 5)
-    ready, tally = processes.Event(), Tally(load)
-    greedy = processes.Process(target=run_load, args=(node, load, ready, tally), daemon=True)
-    longest_turn_ms(node)
-    greedy.start()
-    try:
-        assert ready.wait(60), "the greedy tenant could not connect"
-        before, began, stolen = node.cpu_seconds(), time.monotonic(), stolen_ms()
-        beside = measure(node, seconds)
-        stolen = stolen_ms() - stolen
-        loop, total = (100 * (b - a) / (time.monotonic() - began) for a, b in zip(before, node.cpu_seconds()))
-        until(lambda: all(tally.served) or tally.unexpected.value, 35)  # some requests take longer than the measurement
-    finally:
-        greedy.kill()
-    if None in alone + beside:
-        print(f"{name:18}FAILED: a request of the quiet tenant got an error", flush=True)
-        return False
-    flaw = tally.flaw()
-    verdict = f"INVALID: {flaw}" if flaw else "ok" if all(b[0] - a[0] <= GOAL_MS for a, b in zip(alone, beside)) else "MISSED"
-    print(f"{name:18}" + "".join(f"{a[0]:8.1f}{b[0]:8.1f}{b[1]:8.1f}" for a, b in zip(alone, beside))
-          + f"{sum(tally.served):9}{tally.refused.value:8}{loop:7.0f}{total:6.0f}{longest_turn_ms(node):6.0f}"
-          + f"{node.peak_mib():7.0f}{stolen:8}  {verdict}", flush=True)
-    return verdict == "ok"
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", default="", help="a regular expression for the kinds: " + ", ".join(KINDS))
-    parser.add_argument("--seconds", type=float, default=15, help="beside each load; a fifth of that alone (default: 15)")
-    parser.add_argument("--limits", default=LIMITS, help="other options for `rookery tenants --create`; '' for no limits")
-    parser.add_argument("--no-reconnect", action="store_true", help="the greedy tenant does not reconnect to evade throttling")
-    parser.add_argument("--port", type=int, default=24330, help="the first of three ports")
-    args = parser.parse_args()
-    print(f"{'':18}{'plain topic, ms':>24}{'recompressing topic, ms':>24}{'greedy tenant':>17}{'CPU, %':>13}{'turn':>6}{'peak':>7}{'stolen':>8}")
-    print(f"{'load':18}" + f"{'alone':>8}{'p99':>8}{'max':>8}" * 2 + f"{'served':>9}{'refused':>8}{'loop':>7}{'all':>6}{'ms':>6}{'MiB':>7}"
-          + f"{'ms':>8}")
-    results = []
-    for name in filter(re.compile(args.only).search, KINDS):
-        with tempfile.TemporaryDirectory(dir=os.environ.get("BENCH_DIR")) as folder, contextlib.ExitStack() as stack:
-            stack.callback(TenantNode.kill_all)
-            results.append(run_kind(name, start_node(folder, args.port, args.limits), args.seconds, not args.no_reconnect))
-    return 0 if all(results) else 1
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        with_files(node, new_topic(node, topic, configs), 1)
+    load = KINDS[greedy](node)
+    t.rest(writes=False)
+    alone, ready, tally = measure(node, t.seconds(15) / 5), processes.Event(), Tally(load)
+    process = processes.Process(target=run_load, args=(node, load, ready, tally), daemon=True)
+    process.start()
+    t.callback(process.kill)
+    if not ready.wait(60):
+        raise RuntimeError("the greedy tenant could not connect")
+    results = t.cost(lambda: {"probes": measure(node, t.seconds(15))})
+    until(lambda: all(tally.served) or tally.unexpected.value, 35)  # some requests take longer than the measurement
+    if None in alone + results["probes"]:
+        raise RuntimeError("a request of the quiet tenant got an error")
+    if flaw := tally.flaw():
+        raise RuntimeError(f"the load is invalid: {flaw}")
+    return results | {"alone": max(alone), "beside": max(results["probes"]), "rise": max(b - a for a, b in zip(alone, results["probes"]))}

@@ -1,20 +1,19 @@
-"""The PostgreSQL source beside a warm Java worker with Debezium, in one run. Run it on an idle machine:
+"""The PostgreSQL source. The kafka column is a Java worker with Debezium.
 
-    tests/run tests/bench/test_connect.py [--set rows=200000] [--set warm=3] [--set rounds=3] [--set tuned=1]
-
-The workers take turns. In each round, one reads a snapshot, and then a backlog of transactions of 100 rows. The first `warm`
-rounds do not count, and each figure is the median of the others. CPU time is the worker's alone, and memory is its peak
-resident set. The clock runs from the first record in the topic to the last, so a connector's start does not count.
-"""
+In each round, the worker reads a snapshot, and then a backlog of transactions of 100 rows. Three rounds warm it up, and each
+figure is the median of three more. CPU time is the worker's alone, and memory is its peak resident set. The clock runs from
+the first record in the topic to the last, so a connector's start does not count."""
+import contextlib
 import os
 import statistics
 import time
 
-import pytest
-
-from connect_lib import QUICK_GROUPS, Postgres, Worker, java_plugins  # noqa: F401
+from cluster import INTEROP, sh
+from connect_lib import QUICK_GROUPS, Postgres, Worker
+from table import Figure, Goal, workload
 from waiting import until
 
+WORKER_PORT, POSTGRES_PORT = 8083, 5432
 FILL = "INSERT INTO t (name, amount) SELECT 'customer ' || g, g / 100.0 FROM generate_series(1, {}) g;"
 # Java's defaults favor neither throughput nor latency. These are the usual changes; rookery gets them too.
 TUNED = {"producer.override.batch.size": 500000, "poll.interval.ms": 10}
@@ -37,7 +36,7 @@ class Round:
 
     def measure(self, phase, first, end):
         def sample():
-            return self.count(), time.monotonic(), self.worker.cpu_seconds(), written_bytes(self.node.server.pid)
+            return self.count(), time.monotonic(), self.worker.cpu_seconds(), written_bytes(self.node.process.pid)
 
         assert until(lambda: self.count() > first), self.worker.output()[-2000:]
         before = sample()
@@ -78,32 +77,42 @@ class Round:
         self.client.delete_topic(self.topic)
 
 
-@pytest.mark.time_limit(2400)
-def test_source(java_plugins, start_node, connect, port, check, rows=200000, warm=3, rounds=3, tuned=0):  # noqa: F811
+def java_plugins():
+    return sh(f"{INTEROP}/kafka/connect-plugins").strip()
+
+
+def figure(name, *goals):
+    return Figure(name, "", name, goals)
+
+
+def phase_figures(phase):
+    return (figure(f"{phase}, CPU µs/row", Goal(0.2, "kafka")), figure(f"{phase}, rows/s", Goal(2, "kafka", at_least=True)),
+            figure(f"{phase}, disk bytes/row"))
+
+
+@workload("The PostgreSQL source; the kafka column is Debezium",
+          (*phase_figures("snapshot"), *phase_figures("stream"), figure("median latency, ms"), figure("p99 latency, ms"),
+           figure("memory, MiB", Goal(0.1, "kafka")), figure("ready, s", Goal(0.5)), figure("idle source, CPU %", Goal(0.1)),
+           figure("no connector, CPU %", Goal(0.1))), ("rookery", "kafka"), parameters={"worker": ["default", "tuned"]}, nodes=0, repeat=1,
+          download=lambda kinds: "kafka" in kinds and java_plugins())
+def postgres_source(t, worker):
     os.environ["CONNECT_JAVA_OPTS"] = ""  # all of the JIT compiler, and the default collector
     # The broker acknowledges as Kafka does. Otherwise Java's small batches would each wait for an fsync.
-    node = start_node(*QUICK_GROUPS, "log.write.caching=true", "log.segment.delete.delay.ms=0")
-    pg, client, results = Postgres(port + 5), connect(node), {}
+    broker = t.start(*QUICK_GROUPS, kind="caching")
+    os.chmod(".", 0o711)  # PostgreSQL runs as another user.
+    t.enter_context(contextlib.chdir(broker.folder))
+    pg, client, rounds, measured = Postgres(POSTGRES_PORT), t.enter_context(broker.connect()), t.count(3), []
+    t.callback(pg.crash)
     configs = {"offset.flush.interval.ms": None, "offset.storage.partitions": None, "status.storage.partitions": None}
-    for i, (kind, java) in enumerate([("rookery", None), ("java", java_plugins)]):
-        started, measured = time.monotonic(), []
-        worker = Worker(f"127.0.0.1:{port}", port + 2 + i, kind, java, configs).start()
-        figures = results[kind] = {"ready, s": time.monotonic() - started}
-        for n in range(warm + rounds):
-            one = Round(worker, pg, node, client, f"{kind}{n}")
-            measured.append(one.throughput(rows, TUNED if tuned else {}))
-            if n == warm + rounds - 1:
-                figures |= one.latency() | {"idle source, CPU %": worker.cpu_percent(20)}
-            one.close()
-        figures |= {name: statistics.median(m[name] for m in measured[warm:]) for name in measured[0]}
-        figures |= {"no connector, CPU %": worker.cpu_percent(20), "memory, MiB": worker.peak_mib()}
-        worker.stop()
-    ours, ratios = results["rookery"], {name: results["rookery"][name] / theirs for name, theirs in results["java"].items()}
-    for name in ours:
-        print(f"# {name:25} rookery {ours[name]:10.2f}  java {results['java'][name]:10.2f}  ratio {ratios[name]:.3f}")
-    for phase in "snapshot", "stream":
-        check(f"{phase}: at most a fifth of Java's CPU", ratios[f"{phase}, CPU µs/row"] <= 0.2)
-        check(f"{phase}: at least twice its throughput", ratios[f"{phase}, rows/s"] >= 2)
-    check("at most a tenth of its memory", ratios["memory, MiB"] <= 0.1)
-    check("ready in 0.5 s", ours["ready, s"] <= 0.5)
-    check("less than 0.1% of a core when idle", max(ours["idle source, CPU %"], ours["no connector, CPU %"]) < 0.1)
+    plugins, began = java_plugins() if t.kind == "kafka" else None, time.monotonic()
+    process = Worker(broker.address, WORKER_PORT, t.kind, plugins, configs).start()
+    t.callback(process.stop)
+    results = {"ready, s": time.monotonic() - began}
+    for n in range(2 * rounds):
+        one = Round(process, pg, broker.node, client, t.new_name())
+        measured.append(one.throughput(100 * max(200, t.count(2000)), TUNED if worker == "tuned" else {}))
+        if n == 2 * rounds - 1:
+            results |= one.latency(max(2, t.count(200))) | {"idle source, CPU %": process.cpu_percent(t.seconds(20))}
+        one.close()
+    results |= {name: statistics.median(m[name] for m in measured[rounds:]) for name in measured[0]}
+    return results | {"no connector, CPU %": process.cpu_percent(t.seconds(20)), "memory, MiB": process.peak_mib()}
