@@ -19,7 +19,7 @@
  *
  * The copying is done by jobs on a worker, some MiB at a time; between two of them the owner may look, throttle, or
  * end the round. A crash at any moment leaves the old segments or the new ones: files are written as .cleaned, synced,
- * renamed to .swap, and then to their names; the next start finishes or forgets that (recover.c). */
+ * renamed to .swap, and then to their names; the next start finishes or forgets that (recovery/listing.c). */
 #ifndef ST_COMPACT_H
 #define ST_COMPACT_H
 #include "storage/log/log.h"

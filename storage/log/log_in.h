@@ -427,7 +427,7 @@ rk_must_use enum rk_err st_log_read_remote(struct st_log *, int64_t offset, int6
     bool at_least_one, struct rk_out *);
 int64_t st_log_remote_read_end(struct st_log *, int64_t offset, uint64_t bytes);
 
-/* --- log_verify.c */
+/* --- storage/recovery/device.c */
 /* Recovery is about to check this segment, and has checked this batch of it. */
 void st_verify_segment(struct st_log *, const struct st_segment *, int64_t recovery_point);
 void st_verify_batch(struct st_log *, const struct st_scan *);
@@ -453,7 +453,7 @@ rk_must_use enum rk_err st_gaps_allow(struct st_log *, int64_t base);
 rk_must_use enum rk_err st_gaps_lower(struct st_log *);      /* segments have gone from the end */
 bool st_gaps_allowed(const struct st_log *, int64_t base);   /* a gap before this segment is no loss */
 
-/* --- recover.c */
+/* --- storage/recovery/recover.c */
 /* Both fill an empty hot from the folder. The first believes the files of a log that was closed with that end. */
 rk_must_use enum rk_err st_log_scan(struct st_log *, int64_t end);
 void st_log_recover(struct st_recovery *, int64_t recovery_point); /* checks and cuts all from there on */

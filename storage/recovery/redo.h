@@ -23,7 +23,7 @@ struct st_redo {
 };
 
 /* --- ring_read.c */
-/* Sets dir->redo. *wrong: what is wrong with the file, as the end of a sentence, or NULL; its intact frames are read all
+/* Sets dir->redo. *wrong: what is wrong with the file, as a clause, or NULL; its intact frames are read all
  * the same. Errors are the disk's. Waits. */
 rk_must_use enum rk_err st_ring_read(struct st_dir *, const char *path, const char **wrong);
 void st_redo_forget(struct st_dir *); /* frees it; the journal is read again when it is needed */

@@ -1,11 +1,17 @@
-/* tear.c - see tear.h. */
-#include "storage/log/tear.h"
+/* evidence.c - collects the inputs of verdict.h. These functions only read. */
+#include "storage/recovery/steps.h"
 #include "base/mem.h"
-#include "base/logging/rare.h"
 #include "protocol/batch.h"
 
 enum { LOOK_BEHIND = 16 << 20, CHUNK = 65536, PAGE = 4096, BLANK = 4 };
 enum { OFFSET_BYTES = 8, MAGIC_AT = 16, CRC_AT = 17, CRC_FROM = 21 };
+
+struct tear {
+	struct st_log *log;  /* its end is the offset after the last valid batch */
+	struct st_segment *segment;
+	uint32_t pos;        /* of the first invalid byte, or the size of a segment that is too short */
+	uint32_t intact_pos; /* of the next intact batch in the segment; 0: there is none */
+};
 
 /* The first position from pos on where a batch can begin, as far as the window shows. */
 static uint32_t
@@ -19,7 +25,7 @@ next_magic(const struct st_scan *s, uint32_t pos)
 }
 
 static uint32_t
-next_intact(const struct st_tear *t)
+next_intact(const struct tear *t)
 {
 	struct st_scan scan;
 	uint32_t end = (uint32_t)rk_min(t->segment->bytes, (int64_t)t->pos + LOOK_BEHIND), found = 0;
@@ -35,7 +41,7 @@ next_intact(const struct st_tear *t)
 }
 
 static bool
-read_header(const struct st_tear *t, uint8_t head[KP_BATCH_HEAD])
+read_header(const struct tear *t, uint8_t head[KP_BATCH_HEAD])
 {
 	return t->segment->bytes - t->pos >= KP_BATCH_HEAD
 	    && rk_file_read(t->segment->log, t->pos, head, KP_BATCH_HEAD) == RK_OK;
@@ -52,23 +58,9 @@ zeros_at(struct st_segment *s, int64_t pos, uint32_t len)
 	return rk_file_read(s->log, (uint64_t)pos, bytes, len) == RK_OK && memcmp(bytes, blank, len) == 0;
 }
 
-struct st_tear
-st_tear_examine(struct st_log *l, uint32_t segment, uint32_t pos, enum rk_err why)
-{
-	struct st_tear t = {.log = l, .segment = &l->hot->seg[segment], .pos = pos, .why = why};
-
-	rk_assert(segment < l->hot->count && pos <= t.segment->bytes);
-	rk_assert(why == RK_TRUNCATED || why == RK_CORRUPT_MESSAGE);
-	if (t.segment->bytes - pos <= KP_BATCH_HEAD)
-		return t;
-	t.intact_pos = next_intact(&t);
-	t.headless = segment + 1 == l->hot->count && t.intact_pos == 0 && zeros_at(t.segment, pos, KP_BATCH_HEAD);
-	return t;
-}
-
 /* Where the invalid batch ends by its own header; without a usable one, where the header ends. */
 static int64_t
-batch_end(const struct st_tear *t)
+batch_end(const struct tear *t)
 {
 	uint8_t head[KP_BATCH_HEAD];
 	bool usable = read_header(t, head) && kp_batch_magic(head) == 2 && kp_batch_bytes(head) > KP_BATCH_HEAD;
@@ -78,7 +70,7 @@ batch_end(const struct st_tear *t)
 
 /* The CRC does not cover the length. If it matches the rest of the file, the batch is whole and its length is wrong. */
 static bool
-only_length_is_wrong(const struct st_tear *t)
+only_length_is_wrong(const struct tear *t)
 {
 	uint8_t head[KP_BATCH_HEAD];
 	uint32_t crc = 0, size = t->segment->bytes;
@@ -99,7 +91,7 @@ only_length_is_wrong(const struct st_tear *t)
 /* Whether a page of the batch ends in zeros, as one does whose last contents never reached the disk. No intact batch
  * can follow in such a page, except for the leading zeros of its base offset. */
 static bool
-page_is_unwritten(const struct st_tear *t)
+page_is_unwritten(const struct tear *t)
 {
 	int64_t end = batch_end(t);
 
@@ -115,41 +107,71 @@ page_is_unwritten(const struct st_tear *t)
 
 /* Earlier releases left no marker, but the size that they preallocated is usually still the configured one. */
 static bool
-ends_in_preallocation(const struct st_tear *t)
+ends_in_preallocation(const struct tear *t)
 {
 	return (t->log->hot->preallocated || t->segment->bytes == t->log->rules->segment_bytes)
 	    && st_segment_only_zeros(t->segment, (uint32_t)batch_end(t) - BLANK);
 }
 
-static const char *
-damage_after_kill(const struct st_tear *t)
+struct st_invalid_bytes
+st_evidence_of_bytes(struct st_log *l, uint32_t at, uint32_t pos, enum rk_err why, uint32_t *intact_pos)
 {
-	if (t->intact_pos > 0 || st_log_active(t->log)->base > t->log->end) {
-		RK_RARE("recovery: damage before intact data, without a reboot");
-		return "a log is corrupt before its end, and there was no power failure";
+	struct st_segment *s = &l->hot->seg[at];
+	struct tear t = {.log = l, .segment = s, .pos = pos};
+	struct st_invalid_bytes b = {.short_file = why == RK_TRUNCATED, .last_segment = at + 1 == l->hot->count,
+	    .block_aligned = s->bytes % RK_BLOCK == 0, .segment_follows = st_log_active(l)->base > l->end};
+
+	rk_assert(at < l->hot->count && pos <= s->bytes);
+	rk_assert(why == RK_TRUNCATED || why == RK_CORRUPT_MESSAGE);
+	if (s->bytes - pos > KP_BATCH_HEAD) {
+		t.intact_pos = next_intact(&t);
+		b.intact_follows = t.intact_pos > 0;
+		b.headless = b.last_segment && !b.intact_follows && zeros_at(s, pos, KP_BATCH_HEAD);
+		b.body_written = b.headless && !zeros_at(s, (int64_t)pos + KP_BATCH_HEAD, 1);
 	}
-	if (t->why == RK_TRUNCATED)
-		return NULL;
-	/* The records of a long batch are written first, and never begin with a zero. */
-	if ((t->headless && !zeros_at(t->segment, (int64_t)t->pos + KP_BATCH_HEAD, 1)) || ends_in_preallocation(t))
-		return NULL;
-	RK_RARE("recovery: damage in the last batch, without a reboot");
-	return "the end of a log is corrupt, and there was no power failure";
+	if (b.short_file)
+		b.crc_matches = only_length_is_wrong(&t);
+	else if (l->dir->torn)
+		b.page_unwritten = page_is_unwritten(&t);
+	else
+		b.in_preallocation = ends_in_preallocation(&t);
+	b.only_zeros = b.last_segment && st_segment_only_zeros(s, pos);
+	*intact_pos = t.intact_pos;
+	return b;
 }
 
-const char *
-st_tear_damage(const struct st_tear *t)
+struct st_evidence
+st_evidence_of_end(const struct st_check *c)
 {
-	if (t->why == RK_TRUNCATED && (t->intact_pos > 0 || only_length_is_wrong(t))) {
-		RK_RARE("recovery: a batch has a damaged length");
-		return "a batch has a corrupt length";
-	}
-	if (!t->log->dir->torn)
-		return damage_after_kill(t);
-	if (t->why == RK_TRUNCATED || t->headless || page_is_unwritten(t)) {
-		RK_RARE("recovery: a power failure tore a log");
-		return NULL;
-	}
-	RK_RARE("recovery: damage that no power failure explains");
-	return "a log is corrupt in a way that a power failure does not explain";
+	const struct st_log *l = c->log;
+
+	return (struct st_evidence){.end = l->end, .recovery_point = c->recovery_point, .high_watermark = l->entry->high,
+	    .journal_mark = st_redo_durable(l, &c->tags), .segment_missing = c->orphan >= 0, .truncating = c->interrupted,
+	    .power_failed = l->dir->torn};
+}
+
+struct st_gap_evidence
+st_evidence_of_gap(const struct st_check *c, uint32_t at)
+{
+	const struct st_log *l = c->log;
+	const struct st_segment *s = &l->hot->seg[at];
+
+	rk_assert(at > 0 && at < l->hot->count);
+	return (struct st_gap_evidence){.previous_base = s[-1].base, .end = l->end, .base = s->base,
+	    .recovery_point = c->recovery_point, .gap_allowed = st_gaps_allowed(l, s->base)};
+}
+
+struct st_sync_evidence
+st_evidence_for_sync(const struct st_check *c)
+{
+	struct st_log *l = c->log;
+	const struct st_dir *d = l->dir;
+	struct st_sync_evidence e = {.end = l->end, .recovery_point = c->recovery_point, .tags = c->tags.count,
+	    .truncated = c->cut, .write_caching = l->rules->cached, .verify_can_wait = true,
+	    .ends_with_copy = c->redone && c->tags.count > 0 && c->tags.at->segment == st_log_active(l)->base,
+	    .journal_usable = l->entry->origin == NULL && d->losses == 0 && d->redo != NULL && d->redo->continuable};
+
+	/* This costs a read for each segment, so it is skipped where it cannot change the verdict. */
+	e.verify_can_wait = st_verdict_sync(&e) != ST_SYNC_NOW && st_verify_can_wait(l);
+	return e;
 }

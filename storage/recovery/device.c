@@ -1,4 +1,4 @@
-/* log_verify.c - after a crash, checks that the device holds what recovery found in the page cache.
+/* device.c - after a crash, checks that the device holds what recovery found in the page cache.
  *
  * If a writeback failed in the last process and the machine was not rebooted, recovery reads a whole log that the
  * device does not have (base/device.h). No marker could tell: that process may have been killed before it saw the

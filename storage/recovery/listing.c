@@ -1,0 +1,336 @@
+/* listing.c - lists a log's segments, and resolves the files of an interrupted compaction or deletion.
+ *
+ * Leftovers, as Kafka treats them: .deleted and .cleaned files go away; .swap files are a finished
+ * compaction that was not put in place yet: that is done first (unless a .cleaned file shows that
+ * it was not finished, and the original segment is still there). */
+#include "storage/recovery/steps.h"
+#include "storage/text.h"
+#include "base/direct/tail.h"
+#include "base/mem.h"
+#include "base/logging/rare.h"
+
+enum { NEWEST = 16, TXN_EACH = 34 };
+
+static const char *const suffix[] = {".log", ".index", ".timeindex", ".txnindex"};
+
+struct listing {
+	struct st_log *log;
+	int64_t *base; /* of .log files, then sorted */
+	uint32_t count, cap;
+	int64_t *swap; /* of .log.swap files */
+	uint32_t swaps, swap_cap;
+	int64_t cleaned; /* least base of a .cleaned file, INT64_MAX: none */
+	int64_t *index_swap; /* of the other .swap files; a base may repeat */
+	uint32_t index_swaps, index_swap_cap;
+	int64_t companion; /* highest base of an index or a tag; -1: none */
+	struct st_tags *tags;
+};
+
+static void
+push(int64_t **at, uint32_t *count, uint32_t *cap, int64_t v)
+{
+	*(int64_t *)rk_mem_room((void **)at, *count, cap, sizeof v) = v;
+	(*count)++;
+}
+
+static bool
+ends(const char *name, const char *tail)
+{
+	size_t n = strlen(name), t = strlen(tail);
+
+	return n > t && strcmp(name + n - t, tail) == 0;
+}
+
+static void
+listed(void *arg, const char *name, bool is_dir)
+{
+	struct listing *x = arg;
+	char path[PATH_MAX];
+	int64_t base;
+	const char *kind = st_text_offset_name(name, &base);
+
+	if (is_dir || kind == NULL)
+		return;
+	if (ends(name, ".deleted") || ends(name, ".cleaned")) {
+		if (ends(name, ".cleaned"))
+			x->cleaned = rk_min(x->cleaned, base);
+		if (st_log_file(x->log, name, path))
+			st_dir_remove_later(x->log->dir, path, false, 0);
+	} else if (strcmp(kind, ".log.swap") == 0) {
+		push(&x->swap, &x->swaps, &x->swap_cap, base);
+	} else if (ends(name, ".swap")) {
+		push(&x->index_swap, &x->index_swaps, &x->index_swap_cap, base);
+	} else if (strcmp(kind, ".log") == 0) {
+		push(&x->base, &x->count, &x->cap, base);
+	} else if (strcmp(kind, ST_CUTTING_SUFFIX) == 0) {
+		x->log->hot->cutting = true;
+	} else if (strcmp(kind, ST_PREALLOCATED_SUFFIX) == 0) {
+		x->log->hot->preallocated = true;
+	} else {
+		if (ends(name, "index") || ends(name, ST_TAG_SUFFIX))
+			x->companion = rk_max(x->companion, base);
+		st_tags_listed(x->tags, base, kind);
+		st_gaps_listed(x->log, base, kind);
+	}
+}
+
+static void
+forget(struct listing *x)
+{
+	rk_mem_put(x->base);
+	rk_mem_put(x->swap);
+	rk_mem_put(x->index_swap);
+	*x = (struct listing){.log = x->log, .cleaned = INT64_MAX, .companion = -1, .tags = x->tags};
+}
+
+static enum rk_err
+list(struct listing *x)
+{
+	char path[PATH_MAX];
+
+	forget(x);
+	x->tags->count = 0;
+	enum rk_err err = rk_dir_list(st_log_env(x->log), st_log_path(x->log, path), listed, x);
+	if (x->count > 1)
+		qsort(x->base, x->count, sizeof x->base[0], rk_by_i64);
+	return err;
+}
+
+/* Renames the files of a base from one kind to another; those that are not there stay so. */
+static enum rk_err
+rename_all(struct st_log *l, int64_t base, const char *from_tail, const char *to_tail, bool remove)
+{
+	char from[PATH_MAX], to[PATH_MAX], a[40], b[40];
+	enum rk_err err = RK_OK;
+
+	/* The log is renamed last: while it has its old name, this is done again after a crash. It is removed first, or a
+	 * later start could install it without its aborted transactions. */
+	for (uint32_t n = 0; n < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); n++) {
+		size_t i = remove ? n : rk_countof(suffix) - 1 - n;
+		snprintf(a, sizeof a, "%s%s", suffix[i], from_tail);
+		snprintf(b, sizeof b, "%s%s", suffix[i], to_tail);
+		if (!st_segment_path(l, base, a, from) || !st_segment_path(l, base, b, to))
+			return RK_KAFKA_STORAGE_ERROR;
+		err = remove ? rk_path_remove(st_log_env(l), from)
+			     : rk_path_rename(st_log_env(l), from, to);
+	}
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+/* The offset behind the last record of a .log or .log.swap file. */
+static enum rk_err
+file_end(struct st_log *l, int64_t base, const char *kind, int64_t *end)
+{
+	struct st_segment s;
+	struct st_scan scan;
+	char path[PATH_MAX];
+	uint64_t size = 0;
+
+	st_segment_init(&s, base);
+	if (!st_segment_path(l, base, kind, path))
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_READ, &s.log);
+	if (err == RK_OK)
+		err = rk_file_size(s.log, &size);
+	if (err != RK_OK) {
+		st_segment_close(&s);
+		return err;
+	}
+	s.bytes = (uint32_t)rk_min((int64_t)size, INT32_MAX);
+	st_scan_begin(&scan, &s, 0, base, false);
+	while ((err = st_scan_next(&scan)) == RK_OK)
+		;
+	*end = scan.next;
+	st_scan_end(&scan);
+	st_segment_close(&s);
+	rk_assert(*end >= base);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+/* A .cleaned file may be left from an earlier round. Once the original is gone, the swap file is the only copy. */
+static enum rk_err
+swap_is_unfinished(struct st_log *l, const struct listing *x, int64_t base, bool *unfinished)
+{
+	uint32_t n = x->count;
+	int64_t end = INT64_MAX;
+
+	*unfinished = false;
+	while (n > 0 && x->base[n - 1] > base)
+		n--;
+	if (base < x->cleaned || n == 0)
+		return RK_OK;
+	enum rk_err err = x->base[n - 1] == base ? RK_OK : file_end(l, x->base[n - 1], ".log", &end);
+	*unfinished = end > base;
+	return err == RK_CORRUPT_MESSAGE ? RK_OK : err; /* the damage is found again when that segment is read */
+}
+
+static enum rk_err
+put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
+{
+	int64_t end;
+	enum rk_err err = file_end(l, base, ".log.swap", &end);
+
+	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
+		if (x->base[i] >= base && x->base[i] < end)
+			err = rename_all(l, x->base[i], "", ".deleted", false);
+	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
+}
+
+/* The offset of the last marker that a transaction index lists, or -1. */
+static enum rk_err
+last_abort(struct st_log *l, const char *path, int64_t *offset)
+{
+	char entry[TXN_EACH];
+	struct rk_file *f;
+	uint64_t size = 0;
+	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_READ, &f);
+
+	*offset = -1;
+	if (err != RK_OK)
+		return err;
+	err = rk_file_size(f, &size);
+	if (err == RK_OK && size >= TXN_EACH
+	    && (err = rk_file_read(f, (size / TXN_EACH - 1) * TXN_EACH, entry, sizeof entry)) == RK_OK)
+		*offset = st_aborted_read(entry).last;
+	rk_file_drop(f);
+	return err;
+}
+
+/* Index .swap files without a .log.swap. They describe an unfinished copy if there is a .cleaned file, or if they reach
+ * into the next segment. Otherwise Kafka, which renames the log first, was interrupted: the aborted transactions are
+ * needed, and the other indexes are rebuilt. */
+static enum rk_err
+settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
+{
+	char from[PATH_MAX], to[PATH_MAX];
+	struct rk_file *f;
+
+	if (!st_segment_path(l, base, ".txnindex.swap", from) || !st_segment_path(l, base, ".txnindex", to))
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &f);
+	if (err == RK_OK)
+		rk_file_drop(f);
+	const int64_t *segment = x->count > 0 ? bsearch(&base, x->base, x->count, sizeof base, rk_by_i64) : NULL;
+	int64_t last;
+	if (err == RK_NOT_FOUND && base < x->cleaned && segment != NULL && (err = last_abort(l, from, &last)) == RK_OK
+	    && (segment + 1 == x->base + x->count || last < segment[1]))
+		err = rk_path_rename(st_log_env(l), from, to);
+	return err == RK_OK || err == RK_NOT_FOUND ? rename_all(l, base, ".swap", "", true) : err;
+}
+
+static enum rk_err
+put_swaps_in_place(struct st_log *l, struct listing *x)
+{
+	enum rk_err err = RK_OK;
+	char path[PATH_MAX];
+	bool unfinished;
+
+	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
+		if ((err = swap_is_unfinished(l, x, x->swap[i], &unfinished)) == RK_OK && unfinished) {
+			err = rename_all(l, x->swap[i], ".swap", "", true);
+			x->swap[i] = -1;
+		}
+	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
+		if (x->swap[i] >= 0)
+			err = put_swap_in_place(l, x, x->swap[i]);
+	for (uint32_t i = 0; err == RK_OK && i < x->index_swaps; i++)
+		err = settle_index_swaps(l, x, x->index_swap[i]);
+	rk_say(RK_INFO, "%s: an interrupted compaction was %s", st_log_path(l, path),
+	    err == RK_OK ? "completed" : "left unfinished, because a file cannot be read");
+	RK_RARE("recovery: a compaction was interrupted");
+	l->hot->folder_dirty = true;
+	return err == RK_OK ? list(x) : err;
+}
+
+/* Earlier releases left the zeros in a segment if preallocate was switched off while it was active. To spare a long log
+ * a read from each segment, older ones are examined only if their size looks like a value of segment.bytes. */
+static bool
+may_be_padded(uint64_t size, uint32_t newer_segments)
+{
+	return newer_segments < NEWEST || size % 1000 == 0 || size % 1024 == 0 || size == INT32_MAX;
+}
+
+static enum rk_err
+add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
+{
+	struct st_segment s;
+	uint64_t size = 0;
+	char path[PATH_MAX];
+
+	st_segment_init(&s, base);
+	enum rk_err err = st_segment_open(l, &s, false);
+	if (err == RK_OK)
+		err = rk_file_size(s.log, &size);
+	if (err == RK_OK && size > INT32_MAX) {
+		rk_say(RK_ERROR,
+		    "%s/%020" PRId64 ".log has %" PRIu64 " bytes, but a segment must be smaller than 2 GiB. To continue without its "
+		    "records, move the file out of the log directory.", st_log_path(l, path), base, size);
+		err = RK_CORRUPT_MESSAGE;
+	}
+	s.bytes = (uint32_t)size;
+	s.padded = err == RK_OK && newer_segments > 0 && may_be_padded(size, newer_segments) && st_segment_ends_in_zeros(&s);
+	s.made_ms = rk_now(st_log_env(l));
+	if (err == RK_OK && newer_segments <= 1)
+		rk_tail_trim(s.log);
+	if (s.log != NULL)
+		rk_file_drop(s.log);
+	s.log = NULL;
+	struct st_segment *to =
+	    rk_mem_room((void **)&l->hot->seg, l->hot->count, &l->hot->cap, sizeof *to);
+	*to = s;
+	l->hot->count++;
+	st_log_count_segments(l);
+	return err;
+}
+
+enum rk_err
+st_recovery_list(struct st_check *c)
+{
+	struct st_log *l = c->log;
+	struct listing x = {.log = l, .tags = &c->tags};
+	enum rk_err err = list(&x);
+
+	if (err == RK_OK && (x.swaps > 0 || x.index_swaps > 0))
+		err = put_swaps_in_place(l, &x);
+	for (uint32_t i = 0; err == RK_OK && i < x.count; i++)
+		err = add_segment(l, x.base[i], x.count - i - 1);
+	c->orphan = x.count == 0 || x.companion > x.base[x.count - 1] ? x.companion : -1;
+	if (x.count == 0 && !l->dir->torn && l->entry->tail == NULL) /* a move may have been creating its future log */
+		c->orphan = rk_max(c->orphan, l->start);
+	forget(&x);
+	if (err == RK_OK && l->hot->count == 0)
+		err = st_log_grow(l, l->start);
+	rk_assert(err != RK_OK || l->hot->count > 0);
+	return err;
+}
+
+struct orphans {
+	int64_t above, *base;
+	uint32_t count, cap;
+};
+
+static void
+note_orphan(void *arg, const char *name, bool is_dir)
+{
+	struct orphans *o = arg;
+	int64_t base;
+
+	if (!is_dir && st_text_offset_name(name, &base) != NULL && base > o->above && ends(name, "index"))
+		push(&o->base, &o->count, &o->cap, base);
+}
+
+/* Removes the indexes of all segments after the last one that exists. */
+enum rk_err
+st_recovery_remove_orphans(struct st_log *l)
+{
+	struct orphans o = {.above = st_log_active(l)->base};
+	char path[PATH_MAX];
+	enum rk_err err = rk_dir_list(st_log_env(l), st_log_path(l, path), note_orphan, &o);
+
+	for (uint32_t i = 0; i < o.count; i++)
+		for (uint32_t k = 1; k < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); k++)
+			if (st_segment_path(l, o.base[i], suffix[k], path))
+				err = st_dir_unlink(l->dir, path);
+	rk_mem_put(o.base);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
