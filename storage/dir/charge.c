@@ -86,3 +86,11 @@ st_log_forget_rolls(struct st_log *l)
 	if (l->counted != NULL)
 		l->counted->rolls_paid_ms = 0;
 }
+
+void
+st_log_new_producers(struct st_log *l)
+{
+	st_log_open_charges(l);
+	l->hot->producers = st_producers_new();
+	st_producers_charge(l->hot->producers, &l->counted->charge);
+}

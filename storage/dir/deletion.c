@@ -15,17 +15,6 @@ struct st_deletion {
 
 uint32_t st_deletions_at_once = ST_DELETIONS_AT_ONCE;
 
-bool
-st_folder_retired_path(struct st_dir *d, struct rk_str head, const char *index, const char *kind, char path[PATH_MAX])
-{
-	char tail[ST_FOLDER_NAME_MAX + 1];
-	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
-	int n = snprintf(tail, sizeof tail, "%s.%016" PRIx64 "%016" PRIx64 "-%s", index, high, low, kind);
-
-	return n <= ST_FOLDER_NAME_MAX && snprintf(path, PATH_MAX, "%s/%.*s%s", d->path,
-	    (int)rk_min(head.len, ST_FOLDER_NAME_MAX - n), head.at, tail) < PATH_MAX;
-}
-
 enum rk_err
 st_folder_rename_deleted(struct st_dir *d, const struct st_entry *e, int64_t delay_ms, int64_t bytes)
 {

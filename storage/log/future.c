@@ -48,13 +48,6 @@ st_log_create_future(struct st_dir *d, struct rk_str topic, int32_t partition, s
 	return err;
 }
 
-bool
-st_log_is_future(const struct st_log *l)
-{
-	rk_assert(l->magic == ST_LOG_MAGIC);
-	return l->entry->tail != NULL;
-}
-
 enum rk_err
 st_log_promote(struct st_log *l)
 {

@@ -21,20 +21,6 @@ recent(struct st_log *l, const struct st_segment *s, const uint8_t *b, uint32_t 
 		.len = len};
 }
 
-/* Cuts off what lies behind the last batch. On btrfs that needs a free block; without one it is put off. */
-static enum rk_err
-cut_excess(struct st_log *l)
-{
-	struct st_segment *s = st_log_active(l);
-	enum rk_err err = st_segment_open(l, s, false);
-
-	if (err == RK_OK)
-		err = rk_file_truncate(s->log, s->bytes);
-	s->dirty = l->hot->commit.must_sync = true;
-	l->hot->excess = err == RK_NO_SPACE;
-	return l->hot->excess ? RK_OK : err;
-}
-
 /* A failed write leaves nothing behind, or excess, or the log is broken. Of a batch that was filled in only the head is
  * missing. */
 static enum rk_err
@@ -51,7 +37,7 @@ write_out(struct st_log *l, struct st_segment *s, const uint8_t *p, uint32_t len
 	memset(&l->hot->fill, 0, sizeof l->hot->fill);
 	if (err == RK_OK)
 		return RK_OK;
-	enum rk_err cut = cut_excess(l);
+	enum rk_err cut = st_log_cut_excess(l);
 	if (err != RK_NO_SPACE || cut != RK_OK)
 		st_log_break(l, "records could not be written", err != RK_NO_SPACE ? err : cut);
 	return err;
@@ -272,24 +258,6 @@ st_log_append(struct st_log *l, uint8_t *batches, uint32_t len, int32_t leader_e
 	err = append(l, batches, len, now_ms);
 	rk_assert(err != RK_OK || l->end == out->last + 1);
 	return err;
-}
-
-/* --- long batches, part by part
- *
- * The parts lie behind the last batch, where nobody reads. Their head is missing until the append, and is a hole until
- * then: a start after a crash finds zeros there and cuts them off. */
-void
-st_log_unfill(struct st_log *l)
-{
-	struct st_hot *h = l->hot;
-	bool any = h->fill.ticket != 0 || h->excess;
-
-	memset(&h->fill, 0, sizeof h->fill);
-	if (!any || st_log_broken(l))
-		return;
-	enum rk_err err = cut_excess(l);
-	if (err != RK_OK)
-		st_log_break(l, "a partially written batch could not be rolled back", err);
 }
 
 /* Makes the place for it. */

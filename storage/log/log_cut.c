@@ -34,48 +34,6 @@ prepare(struct st_log *l, int64_t offset)
 	return st_dir_lower(l->dir, l->entry, offset);
 }
 
-static enum rk_err
-create_cut_marker(struct st_log *l)
-{
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	if (l->hot->cutting)
-		return RK_OK;
-	if (!st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
-	if (err == RK_OK)
-		rk_file_drop(f);
-	l->hot->cutting = err == RK_OK;
-	return err;
-}
-
-/* Without room the cut goes ahead. */
-void
-st_log_cut_begins(struct st_log *l)
-{
-	(void)!create_cut_marker(l);
-}
-
-enum rk_err
-st_log_restart_begins(struct st_log *l)
-{
-	enum rk_err err = st_with_reserve(l->dir, create_cut_marker(l));
-
-	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? err : RK_OK; /* a failing disk breaks the log later */
-}
-
-void
-st_log_cut_ends(struct st_log *l)
-{
-	char path[PATH_MAX];
-
-	if (l->hot->cutting && st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
-		(void)!st_dir_unlink(l->dir, path); /* if it stays, one more start takes the log for truncated */
-	l->hot->cutting = false;
-}
-
 /* If a power failure kept the shorter segment and lost the marker, recovery would report a loss of records. */
 static enum rk_err
 persist_cut_marker(struct st_log *l)

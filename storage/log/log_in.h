@@ -236,10 +236,36 @@ struct st_log {
 	struct st_hot *hot;              /* NULL: cold */
 };
 
-/* --- dir.c */
+static inline struct st_dir *
+st_dir_checked(const struct st_dir *d)
+{
+	rk_assert(d != NULL && d->magic == ST_DIR_MAGIC);
+	return (struct st_dir *)(uintptr_t)d;
+}
+
+/* --- paths.c */
+bool st_dir_file(const struct st_dir *, const char *name, char to[PATH_MAX]);
+bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
+/* The path of a file of the log; false: too long. */
+bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
+
+/* --- failure.c */
+/* No more writes: says why, once, and tells the watcher from the next round on. */
+void st_log_break(struct st_log *, const char *why, enum rk_err);
+
+/* --- removal.c */
+int64_t st_removals_run(struct st_dir *, int64_t now_ms); /* returns when to call it again */
+void st_removals_forget(struct st_dir *);                 /* the directory is closed */
+
+/* --- entries.c */
+struct st_entry **st_dir_sorted(struct st_dir *, uint32_t *count); /* by name; the caller frees the array */
 struct st_entry *st_dir_entry(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
 void st_dir_forget(struct st_dir *, struct st_entry *); /* frees the entry; its lines go with the next save */
 void st_dir_drop_lines(struct st_dir *, struct st_entry *); /* the same, but the entry stays */
+
+/* --- checkpoints.c */
+/* Reads a checkpoint into the entries. A corrupt file clears *clean, and is no error. */
+rk_must_use enum rk_err st_points_read(struct st_dir *, enum st_point, bool *clean);
 /* Writes the cleaner's checkpoint anew. Waits. */
 rk_must_use enum rk_err st_dir_save_cleaned(struct st_dir *);
 /* Begins a background write of the recovery points and the resume points. None is under way. */
@@ -247,7 +273,6 @@ rk_must_use enum rk_err st_dir_save_points_later(struct st_dir *);
 /* Lowers a partition's recovery point on disk to offset, durably, when it stands above. Drops later resume points. */
 rk_must_use enum rk_err st_dir_lower(struct st_dir *, struct st_entry *, int64_t offset);
 
-bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
 /* The whole text, ready to be written; null: it is too long. st_points_drop frees it without a write. */
 struct rk_str st_points_text(struct st_points *);
 void st_points_drop(struct st_points *);
@@ -328,13 +353,14 @@ st_log_unsettle(struct st_log *l)
 {
 	l->hot->settled = l->hot->settling = false;
 }
-/* The path of a file of the log; false: too long. */
-bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
+
+/* --- log_warm.c */
+void st_log_make_hot(struct st_log *); /* without segments */
+void st_log_free_hot(struct st_log *);
 /* Makes a cold log hot. RK_KAFKA_STORAGE_ERROR: its files cannot be read; it is broken then, and it has been said. */
 rk_must_use enum rk_err st_log_warm(struct st_log *);
-void st_log_check(const struct st_log *); /* what must hold between any two calls */
-/* No more writes: says why, once, and tells the watcher from the next round on. */
-void st_log_break(struct st_log *, const char *why, enum rk_err);
+
+/* --- log_segments.c */
 /* While the active segment is preallocated, the folder has an empty file with this suffix. It tells recovery that zeros
  * at the segment's end are no damage, whatever the config is by then. */
 #define ST_PREALLOCATED_SUFFIX ".preallocated"
@@ -344,10 +370,24 @@ rk_must_use enum rk_err st_log_grow(struct st_log *, int64_t base);
 rk_must_use enum rk_err st_log_roll(struct st_log *, int64_t base);
 /* Renames a segment's files to .deleted and has them removed later; takes it out of the row. */
 rk_must_use enum rk_err st_log_drop_segment(struct st_log *, uint32_t at);
+/* From before records are cut off until that is durable, the folder has an empty file with this suffix. A start that
+ * finds it syncs the log first: otherwise a power cut could bring the old records back among the new ones. */
+#define ST_CUTTING_SUFFIX ".truncating"
+void st_log_cut_begins(struct st_log *);
+void st_log_cut_ends(struct st_log *);
+/* The same before all segments are replaced. That has to wait for room: without the file, a start would report a folder
+ * without segments as a loss. */
+rk_must_use enum rk_err st_log_restart_begins(struct st_log *);
+
+/* --- log_info.c */
+void st_log_check(const struct st_log *); /* what must hold between any two calls */
 uint32_t st_log_floor(const struct st_log *, int64_t offset); /* the segment with the largest base <= offset, or 0 */
 /* Offset below which a start after a crash has nothing to read. */
 int64_t st_log_recovery_point(const struct st_log *);
 void st_log_forget_recent(struct st_log *);
+
+/* --- segment_trim.c */
+rk_must_use enum rk_err st_log_cut_excess(struct st_log *);
 /* The active segment ends where its last batch does: what was written behind it for st_log_fill, or by a failed
  * append, goes. If hot->excess is set afterwards the disk is too full for that, and nothing may be appended. */
 void st_log_unfill(struct st_log *);
@@ -367,7 +407,7 @@ rk_must_use enum rk_err st_log_load_producers(struct st_log *, int64_t from, int
 rk_must_use enum rk_err st_log_replay_batch(struct st_log *, uint32_t seg, const struct st_scan *, int32_t *epoch,
     int64_t txn_from);
 rk_must_use enum rk_err st_log_prune_snapshots(struct st_log *); /* after that, in place of st_log_load_producers */
-void st_log_new_producers(struct st_log *); /* an empty table that keeps the charge */
+void st_log_new_producers(struct st_log *); /* charge.c: an empty table that keeps the charge */
 /* Tells the producers' table of a batch of this segment, of which got bytes are there; with note_aborts, an
  * abort goes to the segment's .txnindex. */
 rk_must_use enum rk_err st_log_note_producer(struct st_log *, uint32_t seg, const uint8_t *batch, uint32_t got,
@@ -409,14 +449,6 @@ bool st_tail_in_use(const struct st_log *);
 void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consumer or follower reads there */
 
 /* --- log_cut.c */
-/* From before records are cut off until that is durable, the folder has an empty file with this suffix. A start that
- * finds it syncs the log first: otherwise a power cut could bring the old records back among the new ones. */
-#define ST_CUTTING_SUFFIX ".truncating"
-void st_log_cut_begins(struct st_log *);
-void st_log_cut_ends(struct st_log *);
-/* The same before all segments are replaced. That has to wait for room: without the file, a start would report a folder
- * without segments as a loss. */
-rk_must_use enum rk_err st_log_restart_begins(struct st_log *);
 /* After st_log_restart_begins, an empty log continues at offset with these epochs, and keeps its start. After an error
  * it is broken. */
 rk_must_use enum rk_err st_log_skip_to(struct st_log *, int64_t offset, const struct st_epochs *);

@@ -27,16 +27,6 @@ st_segment_close(struct st_segment *s)
 	st_index_close(&s->times);
 }
 
-bool
-st_segment_path(const struct st_log *l, int64_t base, const char *suffix, char to[PATH_MAX])
-{
-	char name[64];
-
-	rk_assert(base >= 0 && strlen(suffix) < 40);
-	snprintf(name, sizeof name, "%020" PRId64 "%s", base, suffix);
-	return st_log_file(l, name, to);
-}
-
 /* To the callers, RK_NOT_FOUND would mean that the segment has no such record, and they would go on to the next one. */
 static enum rk_err
 unless_lost(struct st_log *l, const struct st_segment *s, enum rk_err err)
@@ -659,4 +649,11 @@ st_segment_cut_aborted(struct st_log *l, struct st_segment *s, int64_t offset)
 	s->txn_dirty = true; /* a process that was killed may have cut it in the page cache alone */
 	rk_file_drop(f);
 	return err;
+}
+
+struct st_aborted
+st_aborted_read(const char *entry)
+{
+	return (struct st_aborted){ (int64_t)rk_get64(entry + 2), (int64_t)rk_get64(entry + 10),
+		(int64_t)rk_get64(entry + 18), (int64_t)rk_get64(entry + 26) };
 }

@@ -1,4 +1,4 @@
-/* segment_trim.c - removes the zeros that preallocation leaves behind a segment's last batch.
+/* segment_trim.c - removes what preallocation or an unfinished append leaves behind a segment's last batch.
  *
  * The file tells whether it was preallocated: the topic's config may have changed after it was made. */
 #include "storage/log/log_in.h"
@@ -65,4 +65,36 @@ st_segment_unpad(struct st_log *l, struct st_segment *s, int64_t end)
 	/* Not synced: if the zeros come back, they are removed again. */
 	s->bytes = pos;
 	return rk_file_truncate(s->log, pos);
+}
+
+/* Cuts off what lies behind the last batch. On btrfs that needs a free block; without one it is put off. */
+enum rk_err
+st_log_cut_excess(struct st_log *l)
+{
+	struct st_segment *s = st_log_active(l);
+	enum rk_err err = st_segment_open(l, s, false);
+
+	if (err == RK_OK)
+		err = rk_file_truncate(s->log, s->bytes);
+	s->dirty = l->hot->commit.must_sync = true;
+	l->hot->excess = err == RK_NO_SPACE;
+	return l->hot->excess ? RK_OK : err;
+}
+
+/* --- long batches, part by part
+ *
+ * The parts lie behind the last batch, where nobody reads. Their head is missing until the append, and is a hole until
+ * then: a start after a crash finds zeros there and cuts them off. */
+void
+st_log_unfill(struct st_log *l)
+{
+	struct st_hot *h = l->hot;
+	bool any = h->fill.ticket != 0 || h->excess;
+
+	memset(&h->fill, 0, sizeof h->fill);
+	if (!any || st_log_broken(l))
+		return;
+	enum rk_err err = st_log_cut_excess(l);
+	if (err != RK_OK)
+		st_log_break(l, "a partially written batch could not be rolled back", err);
 }

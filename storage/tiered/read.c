@@ -31,13 +31,6 @@ st_batches_up_to(const struct st_batch_end *batch, uint32_t count, int64_t offse
 	return low;
 }
 
-struct st_aborted
-st_aborted_read(const char *entry)
-{
-	return (struct st_aborted){ (int64_t)rk_get64(entry + 2), (int64_t)rk_get64(entry + 10),
-		(int64_t)rk_get64(entry + 18), (int64_t)rk_get64(entry + 26) };
-}
-
 enum rk_err
 st_log_locate(struct st_log *l, int64_t offset, struct st_remote_run *run)
 {

@@ -1,0 +1,66 @@
+/* paths.c - the paths of the files in a log directory. No I/O. */
+#include "storage/log/log_in.h"
+#include "storage/dir/deletion.h"
+
+static const char *const point_name[] = {"recovery-point-offset-checkpoint",
+    "replication-offset-checkpoint", "log-start-offset-checkpoint", "cleaner-offset-checkpoint"};
+
+const char *
+st_dir_path(const struct st_dir *d)
+{
+	return st_dir_checked(d)->path;
+}
+
+bool
+st_dir_file(const struct st_dir *d, const char *name, char to[PATH_MAX])
+{
+	int n = snprintf(to, PATH_MAX, "%s/%s", d->path, name);
+
+	return n > 0 && n < PATH_MAX;
+}
+
+bool
+st_dir_point_path(const struct st_dir *d, enum st_point kind, char to[PATH_MAX])
+{
+	rk_assert(kind <= ST_CLEANER);
+	return st_dir_file(st_dir_checked(d), point_name[kind], to);
+}
+
+bool
+st_log_file(const struct st_log *l, const char *name, char to[PATH_MAX])
+{
+	int n = snprintf(to, PATH_MAX, "%s/%s-%" PRId32 "%s%s%s", l->dir->path, l->entry->topic,
+	    l->entry->partition, l->entry->tail == NULL ? "" : l->entry->tail, name[0] == '\0' ? "" : "/", name);
+
+	rk_assert(l->magic == ST_LOG_MAGIC);
+	return n > 0 && n < PATH_MAX;
+}
+
+const char *
+st_log_path(const struct st_log *l, char to[PATH_MAX])
+{
+	if (!st_log_file(l, "", to))
+		to[0] = '\0';
+	return to;
+}
+
+bool
+st_segment_path(const struct st_log *l, int64_t base, const char *suffix, char to[PATH_MAX])
+{
+	char name[64];
+
+	rk_assert(base >= 0 && strlen(suffix) < 40);
+	snprintf(name, sizeof name, "%020" PRId64 "%s", base, suffix);
+	return st_log_file(l, name, to);
+}
+
+bool
+st_folder_retired_path(struct st_dir *d, struct rk_str head, const char *index, const char *kind, char path[PATH_MAX])
+{
+	char tail[ST_FOLDER_NAME_MAX + 1];
+	uint64_t high = rk_chance(d->env), low = rk_chance(d->env);
+	int n = snprintf(tail, sizeof tail, "%s.%016" PRIx64 "%016" PRIx64 "-%s", index, high, low, kind);
+
+	return n <= ST_FOLDER_NAME_MAX && snprintf(path, PATH_MAX, "%s/%.*s%s", d->path,
+	    (int)rk_min(head.len, ST_FOLDER_NAME_MAX - n), head.at, tail) < PATH_MAX;
+}

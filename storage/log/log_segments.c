@@ -1,0 +1,215 @@
+/* log_segments.c - adds, rolls and drops segments, and keeps the markers that describe them to recovery. */
+#include "storage/log/log_in.h"
+#include "base/mem.h"
+
+/* Errors are ignored: without the file, a crash is reported as a loss at worst. */
+static void
+mark_preallocated(struct st_log *l, bool preallocated)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (l->hot->preallocated == preallocated || !st_segment_path(l, 0, ST_PREALLOCATED_SUFFIX, path))
+		return;
+	if (!preallocated) {
+		l->hot->preallocated = rk_path_remove(st_log_env(l), path) != RK_OK;
+	} else if (rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) == RK_OK) {
+		rk_file_drop(f);
+		l->hot->preallocated = true;
+	}
+}
+
+/* A log that has lost all its segments to a restart does without, because it would otherwise fail its directory. */
+static enum rk_err
+preallocate(const struct st_log *l, struct rk_file *segment)
+{
+	enum rk_err err = rk_file_reserve(segment, (uint64_t)l->rules->segment_bytes);
+
+	return err == RK_NO_SPACE && l->hot->count == 0 && l->hot->cutting ? rk_file_truncate(segment, 0) : err;
+}
+
+static enum rk_err
+add_segment(struct st_log *l, int64_t base)
+{
+	struct st_hot *h = l->hot;
+	struct st_segment s;
+	uint64_t size = 0;
+	char path[PATH_MAX];
+
+	rk_assert(h->count == 0 || h->seg[h->count - 1].base < base);
+	st_segment_init(&s, base);
+	s.ms_known = s.offsets.known = s.times.known = true;
+	s.made_ms = rk_now(st_log_env(l));
+	enum rk_err err = st_segment_open(l, &s, true);
+	if (err == RK_OK)
+		err = rk_file_size(s.log, &size);
+	if (err == RK_OK && size > 0)
+		err = rk_file_truncate(s.log, 0);
+	/* A crash while an earlier segment of this name was dropped may have left its indexes. */
+	if (err == RK_OK)
+		err = st_segment_cut_aborted(l, &s, base);
+	if (err == RK_OK)
+		err = st_segment_remove_indexes(l, &s);
+	if (err == RK_OK)
+		mark_preallocated(l, l->rules->preallocate);
+	if (err == RK_OK && l->rules->preallocate)
+		err = preallocate(l, s.log);
+	if (err != RK_OK) {
+		/* A name without a segment would be taken for one by the next start. */
+		if (s.log != NULL && st_segment_path(l, base, ".log", path))
+			(void)!st_dir_unlink(l->dir, path);
+		h->folder_dirty = h->commit.must_sync = true;
+		st_segment_close(&s);
+		return err;
+	}
+	s.dirty = true;
+	struct st_segment *to = rk_mem_room((void **)&h->seg, h->count, &h->cap, sizeof *to);
+	*to = s;
+	h->count++;
+	st_log_count_roll(l);
+	h->folder_dirty = h->commit.must_sync = true;
+	int64_t jitter = rk_min(l->rules->segment_jitter_ms, l->rules->segment_ms);
+	h->jitter_ms = jitter > 0 ? (int64_t)(rk_chance(st_log_env(l)) % (uint64_t)jitter) : 0;
+	rk_assert(h->count <= h->cap && h->jitter_ms >= 0);
+	return RK_OK;
+}
+
+enum rk_err
+st_log_grow(struct st_log *l, int64_t base)
+{
+	if (l->hot->count == 0)
+		return add_segment(l, base);
+	enum rk_err err = st_tail_before_roll(l, true);
+	if (err == RK_OK)
+		err = st_segment_trim(l, st_log_active(l));
+	if (err == RK_OK)
+		err = st_gaps_before_roll(l, base);
+	if (err == RK_OK)
+		err = add_segment(l, base);
+	return err;
+}
+
+/* Gives back what only a growing segment needs; an index that could not be completed is read anew.
+ */
+static void
+stop_growing(struct st_index *x)
+{
+	if (x->waiting > 0) {
+		st_index_close(x);
+		return;
+	}
+	rk_mem_put(x->pending);
+	x->pending = NULL;
+	rk_assert(x->waiting == 0 && x->pending == NULL);
+}
+
+enum rk_err
+st_log_roll(struct st_log *l, int64_t base)
+{
+	struct st_segment *s = st_log_active(l);
+	char path[PATH_MAX];
+
+	rk_assert(s->bytes > 0 && base >= l->end);
+	st_log_unfill(l);
+	if (l->hot->excess)
+		return RK_NO_SPACE;
+	/* Kafka and earlier releases take every hole in a compacted log for the cleaner's: no end may be lost there. */
+	enum rk_err err = l->rules->compact ? st_log_sync_wait(l) : RK_OK;
+	if (err != RK_OK)
+		return err;
+	err = st_segment_finish(l, s);
+	if (err != RK_OK)
+		rk_say(RK_WARN,
+		    "%s: the indexes of segment %020" PRId64
+		    " could not be completed (%s); reads of it will be slower",
+		    st_log_path(l, path), s->base, rk_err_text(err));
+	err = st_log_snapshot(l);
+	if (err != RK_OK)
+		return err;
+	s->dirty = s->closing = true;
+	err = st_log_grow(l, base);
+	if (err != RK_OK)
+		return err;
+	s = &l->hot->seg[l->hot->count - 2];
+	stop_growing(&s->offsets);
+	stop_growing(&s->times);
+	rk_assert(st_log_active(l)->base == base && st_log_active(l)->bytes == 0);
+	return RK_OK;
+}
+
+enum rk_err
+st_log_drop_segment(struct st_log *l, uint32_t at)
+{
+	static const char *const suffix[] = {".log", ".index", ".timeindex", ".txnindex"};
+	struct st_segment *s = &l->hot->seg[at];
+	char from[PATH_MAX], to[PATH_MAX], gone[32];
+
+	rk_assert(at < l->hot->count);
+	st_damage_forget(l, s->base, s->base);
+	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
+		snprintf(gone, sizeof gone, "%s.deleted", suffix[i]);
+		if (!st_segment_path(l, s->base, suffix[i], from)
+		    || !st_segment_path(l, s->base, gone, to))
+			return RK_KAFKA_STORAGE_ERROR;
+		enum rk_err err = i == 0 && s->log != NULL
+				      ? rk_file_rename(s->log, to)
+				      : rk_path_rename(st_log_env(l), from, to);
+		if (err == RK_OK)
+			st_dir_remove_records_later(l->dir, to, false, l->rules->file_delete_delay_ms, l->entry->topic,
+			    i == 0 ? s->bytes : 0);
+		else if (err == RK_NO_SPACE) /* no room for the longer name */
+			err = st_dir_unlink(l->dir, from);
+		/* An index that outlives its segment is emptied when that name is used again. */
+		if (err != RK_OK && err != RK_NOT_FOUND && (i == 0 || err != RK_NO_SPACE))
+			return err;
+	}
+	st_log_remove_snapshot(l, s->base);
+	st_segment_close(s);
+	l->hot->count--;
+	st_log_count_segments(l);
+	memmove(s, s + 1, (l->hot->count - at) * sizeof *s);
+	l->hot->folder_dirty = true;
+	return RK_OK;
+}
+
+static enum rk_err
+create_cut_marker(struct st_log *l)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (l->hot->cutting)
+		return RK_OK;
+	if (!st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
+		return RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
+	if (err == RK_OK)
+		rk_file_drop(f);
+	l->hot->cutting = err == RK_OK;
+	return err;
+}
+
+/* Without room the cut goes ahead. */
+void
+st_log_cut_begins(struct st_log *l)
+{
+	(void)!create_cut_marker(l);
+}
+
+enum rk_err
+st_log_restart_begins(struct st_log *l)
+{
+	enum rk_err err = st_with_reserve(l->dir, create_cut_marker(l));
+
+	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? err : RK_OK; /* a failing disk breaks the log later */
+}
+
+void
+st_log_cut_ends(struct st_log *l)
+{
+	char path[PATH_MAX];
+
+	if (l->hot->cutting && st_segment_path(l, 0, ST_CUTTING_SUFFIX, path))
+		(void)!st_dir_unlink(l->dir, path); /* if it stays, one more start takes the log for truncated */
+	l->hot->cutting = false;
+}
