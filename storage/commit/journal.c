@@ -151,10 +151,9 @@ st_journal_tag(struct st_log *l)
 	char path[PATH_MAX];
 	struct rk_file *f;
 
-	if (!st_tag_path(l, tag.segment, tag.number, path) || rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f) != RK_OK)
+	if (!st_tag_path(l, tag.segment, tag.number, path) || st_durable_create(l, path, &f) != RK_OK)
 		return;
 	rk_file_drop(f);
-	l->hot->folder_dirty = true;
 	l->copies = new_copies(l, tag);
 }
 
@@ -194,7 +193,7 @@ st_journal_untag(struct st_log *l)
 	char path[PATH_MAX];
 
 	rk_assert(l->synced >= rk_min(c->to, l->end));
-	enum rk_err err = st_tag_path(l, c->segment, c->tag, path) ? st_dir_unlink(l->dir, path) : RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = st_tag_path(l, c->segment, c->tag, path) ? st_durable_remove(l, path) : RK_KAFKA_STORAGE_ERROR;
 	if (!rk_list_empty(&c->in_frame)) /* that write will not call the watcher any more */
 		st_commit_request(l);
 	st_journal_leave(l, true);

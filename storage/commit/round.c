@@ -81,7 +81,7 @@ take_segment(struct st_log *l, struct list *x, struct st_segment *s)
 		take_held(x, s->times.file);
 	if (s->txn_dirty && st_segment_path(l, s->base, ".txnindex", path))
 		err = take_path(l, x, path);
-	s->dirty = s->closing = s->txn_dirty = false;
+	st_durable_take_segment(s);
 	return err;
 }
 
@@ -159,7 +159,7 @@ take_all(struct st_log *l, struct list *x, bool *epochs)
 	if (err == RK_OK && h->folder_dirty)
 		err = take_folder(l, x, st_log_path(l, path));
 	if (err == RK_OK && x->count == 0) { /* a round has an answer to wait for */
-		st_log_active(l)->dirty = true;
+		st_durable_written(st_log_active(l), ST_FILE_RECORDS);
 		err = take_segment(l, x, st_log_active(l));
 	}
 	return err;
@@ -179,7 +179,7 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 	if (!r->epochs || !st_log_file(l, "leader-epoch-checkpoint.tmp", from)
 	    || !st_log_file(l, "leader-epoch-checkpoint", to))
 		return;
-	enum rk_err err = rk_path_rename(st_log_env(l), from, to);
+	enum rk_err err = st_durable_rename(l, NULL, from, to);
 	if (err == RK_NOT_FOUND)
 		return; /* a truncation has written a newer one meanwhile */
 	if (err == RK_NO_SPACE) {
@@ -190,7 +190,7 @@ round_epochs(struct st_log *l, const struct st_sync *r)
 		st_log_break(l, "the leader epoch checkpoint could not be written", err);
 		return;
 	}
-	h->epochs_named = h->folder_dirty = true;
+	h->epochs_named = true;
 	l->again = true;
 }
 
@@ -212,7 +212,7 @@ release_copies(struct st_log *l, const struct st_sync *r)
 	enum rk_err err = st_journal_untag(l);
 	if (err != RK_OK)
 		st_log_break(l, "a file could not be removed", err);
-	l->hot->folder_dirty = l->again = true;
+	l->again = true;
 }
 
 static void
@@ -309,7 +309,7 @@ plan_round(struct st_log *l, struct st_sync *r, struct list *x)
 	char path[PATH_MAX];
 
 	if (r->kind == ST_ROUND_TAG && take_path(l, x, st_log_path(l, path)) == RK_OK) {
-		h->folder_dirty = h->epochs_named;
+		st_durable_take_tag(l);
 		return RK_OK;
 	}
 	r->kind = r->kind == ST_ROUND_TAG ? ST_ROUND_COMMIT : r->kind;
@@ -322,7 +322,7 @@ plan_round(struct st_log *l, struct st_sync *r, struct list *x)
 	r->target = l->end;
 	r->named = h->epochs_named && h->folder_dirty;
 	r->settles = h->settling;
-	h->folder_dirty = h->root_dirty = false;
+	st_durable_take_names(l);
 	h->unsynced_ms = -1;
 	h->unsynced_from = l->end;
 	return err;
@@ -413,7 +413,7 @@ st_log_settle(struct st_log *l)
 		err = st_log_snapshot(l);
 	if (err != RK_OK)
 		return err;
-	s->dirty = s->closing = true;
+	st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
 	l->hot->settling = true;
 	return RK_OK;
 }
@@ -434,7 +434,6 @@ finish_wait(struct st_log *l, bool epochs, enum rk_err err)
 	}
 	if (st_log_broken(l))
 		return RK_KAFKA_STORAGE_ERROR;
-	l->hot->folder_dirty = l->hot->root_dirty = false;
 	l->hot->settled |= l->hot->settling;
 	l->hot->settling = false;
 	st_durable_synced(l, l->end);
@@ -443,6 +442,7 @@ finish_wait(struct st_log *l, bool epochs, enum rk_err err)
 	rk_assert(l->start <= l->end);
 	if (l->copies != NULL && (err = st_journal_untag(l)) == RK_OK)
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
+	st_durable_take_names(l);
 	if (err != RK_OK)
 		st_log_break(l, "a file could not be removed", err);
 	return err;

@@ -33,7 +33,7 @@ st_resume_round_begins(struct st_log *l)
 	if (s == NULL || (x->next = st_resume_make(l, s, producers_fit(l))) == NULL)
 		return;
 	if (s->offsets.synced < s->offsets.written || s->times.synced < s->times.written)
-		s->dirty = s->closing = true;
+		st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
 	s->offsets.synced = s->offsets.written;
 	s->times.synced = s->times.written;
 }

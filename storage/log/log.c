@@ -174,7 +174,7 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 		return err;
 	}
 	st_log_new_producers(l);
-	l->hot->folder_dirty = l->hot->root_dirty = true;
+	st_durable_folder_added(l);
 	l->last_epoch = -1;
 	e->found = true;
 	st_outdated_lower(l);

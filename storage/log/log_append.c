@@ -68,7 +68,7 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		at += n;
 	}
 	rk_assert(l->end > s->base && s->bytes >= len);
-	s->dirty = true;
+	st_durable_written(s, ST_FILE_RECORDS);
 	/* A missing line of the aborted transactions would serve aborted records: no further. On a full
 	 * disk the marker is taken back. */
 	if (err != RK_OK && err != RK_NO_SPACE)
@@ -308,7 +308,7 @@ st_log_fill(struct st_log *l, const uint8_t *b, uint32_t len, int64_t now_ms, ui
 		return false;
 	}
 	l->hot->fill.done = done + n;
-	s->dirty = true;
+	st_durable_written(s, ST_FILE_RECORDS);
 	return l->hot->fill.done < len;
 }
 

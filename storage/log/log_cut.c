@@ -15,7 +15,7 @@ reload_producers(struct st_log *l)
 	enum rk_err err = st_log_load_producers(l, l->end, INT64_MAX);
 
 	rk_assert(l->hot != NULL && l->hot->count > 0);
-	l->hot->folder_dirty = true;
+	st_durable_names_changed(l);
 	return err;
 }
 
@@ -95,7 +95,7 @@ cut_row(struct st_log *l, uint32_t at, uint32_t pos, int64_t offset)
 	struct st_segment *s = st_log_active(l);
 	if (err == RK_OK)
 		err = st_with_reserve(l->dir, st_segment_cut(l, s, pos, offset));
-	s->dirty = s->closing = true;
+	st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
 	return err;
 }
 

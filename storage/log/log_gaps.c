@@ -30,13 +30,12 @@ move_marker(struct st_log *l, int64_t offset)
 	if (!st_segment_path(l, offset, SUFFIX, to))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (h->contiguous >= 0 && st_segment_path(l, h->contiguous, SUFFIX, from))
-		err = rk_path_rename(st_log_env(l), from, to);
-	if (err == RK_NOT_FOUND && (err = rk_file_open(st_log_env(l), to, RK_OPEN_CREATE, &f)) == RK_OK)
+		err = st_durable_rename(l, NULL, from, to);
+	if (err == RK_NOT_FOUND && (err = st_durable_create(l, to, &f)) == RK_OK)
 		rk_file_drop(f);
 	if (err != RK_OK)
 		return err;
 	h->contiguous = offset;
-	h->folder_dirty = true;
 	return RK_OK;
 }
 
@@ -75,9 +74,8 @@ st_gaps_lower(struct st_log *l)
 	if (err != RK_NO_SPACE || !st_segment_path(l, l->hot->contiguous, SUFFIX, path))
 		return err;
 	/* No room for the new name. The next roll creates the file again. */
-	if ((err = st_dir_unlink(l->dir, path)) == RK_OK)
+	if ((err = st_durable_remove(l, path)) == RK_OK)
 		l->hot->contiguous = -1;
-	l->hot->folder_dirty = true;
 	return err;
 }
 

@@ -58,16 +58,16 @@ add_segment(struct st_log *l, int64_t base)
 		/* A name without a segment would be taken for one by the next start. */
 		if (s.log != NULL && st_segment_path(l, base, ".log", path))
 			(void)!st_dir_unlink(l->dir, path);
-		h->folder_dirty = h->commit.must_sync = true;
+		st_durable_segment_added(l);
 		st_segment_close(&s);
 		return err;
 	}
-	s.dirty = true;
+	st_durable_written(&s, ST_FILE_RECORDS);
 	struct st_segment *to = rk_mem_room((void **)&h->seg, h->count, &h->cap, sizeof *to);
 	*to = s;
 	h->count++;
 	st_log_count_roll(l);
-	h->folder_dirty = h->commit.must_sync = true;
+	st_durable_segment_added(l);
 	int64_t jitter = rk_min(l->rules->segment_jitter_ms, l->rules->segment_ms);
 	h->jitter_ms = jitter > 0 ? (int64_t)(rk_chance(st_log_env(l)) % (uint64_t)jitter) : 0;
 	rk_assert(h->count <= h->cap && h->jitter_ms >= 0);
@@ -126,7 +126,7 @@ st_log_roll(struct st_log *l, int64_t base)
 	err = st_log_snapshot(l);
 	if (err != RK_OK)
 		return err;
-	s->dirty = s->closing = true;
+	st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
 	err = st_log_grow(l, base);
 	if (err != RK_OK)
 		return err;
@@ -151,14 +151,12 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 		if (!st_segment_path(l, s->base, suffix[i], from)
 		    || !st_segment_path(l, s->base, gone, to))
 			return RK_KAFKA_STORAGE_ERROR;
-		enum rk_err err = i == 0 && s->log != NULL
-				      ? rk_file_rename(s->log, to)
-				      : rk_path_rename(st_log_env(l), from, to);
+		enum rk_err err = st_durable_rename(l, i == 0 ? s->log : NULL, from, to);
 		if (err == RK_OK)
 			st_dir_remove_records_later(l->dir, to, false, l->rules->file_delete_delay_ms, l->entry->topic,
 			    i == 0 ? s->bytes : 0);
 		else if (err == RK_NO_SPACE) /* no room for the longer name */
-			err = st_dir_unlink(l->dir, from);
+			err = st_durable_remove(l, from);
 		/* An index that outlives its segment is emptied when that name is used again. */
 		if (err != RK_OK && err != RK_NOT_FOUND && (i == 0 || err != RK_NO_SPACE))
 			return err;
@@ -168,7 +166,6 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 	l->hot->count--;
 	st_log_count_segments(l);
 	memmove(s, s + 1, (l->hot->count - at) * sizeof *s);
-	l->hot->folder_dirty = true;
 	return RK_OK;
 }
 

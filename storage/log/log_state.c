@@ -117,14 +117,13 @@ write_file(struct st_log *l, int64_t offset, const char *suffix, struct rk_str b
 	rk_assert(offset >= 0 && bytes.len > 0);
 	if (!st_segment_path(l, offset, suffix, path))
 		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &f);
+	enum rk_err err = st_durable_create(l, path, &f);
 	if (err != RK_OK)
 		return err;
 	err = rk_file_truncate(f, 0);
 	if (err == RK_OK)
 		err = rk_file_write(f, 0, bytes.at, (uint32_t)bytes.len);
 	rk_file_drop(f);
-	l->hot->folder_dirty = true;
 	return err;
 }
 

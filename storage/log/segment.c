@@ -80,7 +80,7 @@ index_file(struct st_log *l, struct st_segment *s, struct st_index *x)
 	if (!st_segment_path(l, s->base, suffix_of(x), path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_index_open(x, st_log_env(l), path, true);
-	l->hot->folder_dirty = true;
+	st_durable_names_changed(l);
 	if (err == RK_OK && x->written == 0)
 		err = rk_file_size(x->file, &size);
 	if (err == RK_OK && x->written == 0 && size > 0)
@@ -167,8 +167,7 @@ drop_times(struct st_log *l, struct st_segment *s)
 	st_index_close(&s->times);
 	s->times.known = true;
 	if (st_segment_path(l, s->base, ".timeindex", path))
-		(void)!st_dir_unlink(l->dir, path);
-	l->hot->folder_dirty = true;
+		(void)!st_durable_remove(l, path);
 }
 
 enum rk_err
@@ -580,8 +579,9 @@ st_segment_abort(struct st_log *l, struct st_segment *s, const struct st_aborted
 	if (err == RK_OK)
 		err = rk_file_write(f, size - size % TXN_EACH, entry, sizeof entry);
 	rk_file_drop(f);
-	s->txn_dirty = true;
-	l->hot->folder_dirty |= err == RK_OK && size == 0;
+	st_durable_written(s, ST_FILE_ABORTS);
+	if (err == RK_OK && size == 0)
+		st_durable_names_changed(l);
 	return err;
 }
 
@@ -646,7 +646,7 @@ st_segment_cut_aborted(struct st_log *l, struct st_segment *s, int64_t offset)
 	err = rk_file_size(f, &size);
 	if (err == RK_OK && size != (uint64_t)keep * TXN_EACH)
 		err = rk_file_truncate(f, (uint64_t)keep * TXN_EACH);
-	s->txn_dirty = true; /* a process that was killed may have cut it in the page cache alone */
+	st_durable_written(s, ST_FILE_ABORTS); /* a killed process may have cut it in the page cache alone */
 	rk_file_drop(f);
 	return err;
 }

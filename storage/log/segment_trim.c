@@ -19,7 +19,7 @@ st_segment_trim(struct st_log *l, struct st_segment *s)
 		rk_tail_trim(s->log);
 	if (err != RK_OK || size <= s->bytes)
 		return err;
-	s->dirty = true;
+	st_durable_written(s, ST_FILE_RECORDS);
 	return rk_file_truncate(s->log, s->bytes);
 }
 
@@ -76,7 +76,7 @@ st_log_cut_excess(struct st_log *l)
 
 	if (err == RK_OK)
 		err = rk_file_truncate(s->log, s->bytes);
-	s->dirty = l->hot->commit.must_sync = true;
+	st_durable_tail_removed(l);
 	l->hot->excess = err == RK_NO_SPACE;
 	return l->hot->excess ? RK_OK : err;
 }

@@ -227,12 +227,12 @@ st_recovery_make_durable(struct st_check *c, const struct st_epochs *had)
 	bool lags = c->cut || c->producers || l->end != c->recovery_point || l->hot->folder_dirty
 		    || l->hot->epochs_dirty;
 	/* Nor are names: a process that was killed may have made them without coming to their sync. */
-	l->hot->folder_dirty = true;
+	st_durable_names_changed(l);
 	if (journaled) {
 		st_durable_open(l, c->recovery_point, l->end);
 		return RK_OK;
 	}
-	l->hot->root_dirty = l->hot->commit.must_sync = true;
+	st_durable_folder_added(l);
 	if (err == RK_OK && lags && async) {
 		RK_RARE("recovery: the start does not wait for cached records");
 		st_durable_synced(l, rk_min(c->recovery_point, l->end));

@@ -152,7 +152,7 @@ st_recovery_check_segment(struct st_check *c, uint32_t at)
 	if (err == RK_OK)
 		err = check_batches(c, at, pos, next);
 	s = &l->hot->seg[at];
-	s->dirty = s->closing = true;
+	st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
 	if (err == RK_OK && anew && (!harmless || l->end < c->recovery_point))
 		err = st_segment_remove_indexes(l, s);
 	if (err != RK_OK || at + 1 == l->hot->count)

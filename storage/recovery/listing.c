@@ -238,7 +238,7 @@ put_swaps_in_place(struct st_log *l, struct listing *x)
 	rk_say(RK_INFO, "%s: an interrupted compaction was %s", st_log_path(l, path),
 	    err == RK_OK ? "completed" : "left unfinished, because a file cannot be read");
 	RK_RARE("recovery: a compaction was interrupted");
-	l->hot->folder_dirty = true;
+	st_durable_names_changed(l);
 	return err == RK_OK ? list(x) : err;
 }
 
