@@ -1,6 +1,7 @@
 /* checkpoints.c - reads and writes Kafka's four offset checkpoints.
  *
- * Each is a small text ("0\n<count>\n<topic> <partition> <offset>\n"...) that is replaced as a whole. */
+ * Each is a small text ("0\n<count>\n<topic> <partition> <offset>\n"...) that is replaced as a whole. A blocking
+ * write cancels a background write of the same file, whose text is older. */
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
@@ -116,8 +117,9 @@ st_points_add(struct st_points *p, struct rk_str topic, int32_t partition, int64
 		e->recovery = offset;
 }
 
-struct rk_str
-st_points_text(struct st_points *p)
+/* The null string if the text is too long. */
+static struct rk_str
+text_of(struct st_points *p)
 {
 	char head[HEAD_ROOM + 1];
 	int n = snprintf(head, sizeof head, "0\n%" PRId64 "\n", p->count);
@@ -130,8 +132,8 @@ st_points_text(struct st_points *p)
 	return (struct rk_str){from, (int32_t)(p->len - HEAD_ROOM) + n};
 }
 
-void
-st_points_drop(struct st_points *p)
+static void
+free_points(struct st_points *p)
 {
 	rk_assert(p->len >= HEAD_ROOM);
 	rk_mem_put(p->text);
@@ -143,17 +145,60 @@ st_points_end(struct st_points *p)
 {
 	char path[PATH_MAX];
 	struct st_dir *d = p->dir;
-	struct rk_str text = st_points_text(p);
+	struct rk_str text = text_of(p);
 	enum rk_err err =
 	    text.len > 0 && st_dir_point_path(d, p->kind, path) ? RK_OK : RK_KAFKA_STORAGE_ERROR;
 
-	st_points_overtake(d, p->kind);
+	if (p->kind < rk_countof(d->later) && d->later[p->kind] != NULL)
+		d->later[p->kind]->cancelled = true;
 	if (err == RK_OK)
 		err = rk_env_spill(d->env, path, text.at, (uint32_t)text.len);
 	if (err == RK_KAFKA_STORAGE_ERROR)
 		st_dir_fail(d, "a checkpoint file could not be written");
-	st_points_drop(p);
+	free_points(p);
 	return err;
+}
+
+enum rk_err
+st_points_draft(struct st_points *p, struct st_replace *r)
+{
+	struct rk_str text = text_of(p);
+	enum rk_err err =
+	    text.len > 0 && st_dir_point_path(p->dir, p->kind, r->path) ? st_replace_open(r) : RK_KAFKA_STORAGE_ERROR;
+
+	if (err == RK_OK)
+		err = rk_file_write(r->file, 0, text.at, (uint32_t)text.len);
+	free_points(p);
+	return err;
+}
+
+static void
+replaced(struct st_replace *r, enum rk_err err)
+{
+	enum st_point kind = r == r->dir->later[ST_RECOVERY_POINT] ? ST_RECOVERY_POINT : ST_HIGH_WATERMARK;
+
+	r->dir->later[kind] = NULL;
+	if (kind == ST_RECOVERY_POINT)
+		st_resume_write_continue(r->dir, err);
+}
+
+/* The folder is not synced: losing this write costs time at the next start, but no records. */
+enum rk_err
+st_points_later(struct st_dir *d, enum st_point kind, struct st_points *p)
+{
+	rk_assert(kind == p->kind && kind < rk_countof(d->later) && d->later[kind] == NULL);
+	struct st_replace *r = d->later[kind] = rk_new(struct st_replace);
+	*r = (struct st_replace){.dir = d, .done = replaced};
+	enum rk_err err = st_points_draft(p, r);
+	st_replace_run(r, err);
+	return err;
+}
+
+bool
+st_points_busy(const struct st_dir *d)
+{
+	rk_assert(d->magic == ST_DIR_MAGIC);
+	return d->later[ST_HIGH_WATERMARK] != NULL;
 }
 
 /* What one of the two checkpoints should say of a partition, -1: nothing. */
@@ -180,7 +225,7 @@ save_one(struct st_dir *d, enum st_point kind, struct st_entry **all, uint32_t c
 	}
 	uint64_t now = rk_hash(p->text + HEAD_ROOM, p->len - HEAD_ROOM, 1 + (uint64_t)p->count);
 	if (now == *saved) {
-		st_points_drop(p); /* the file says so already, maybe of an earlier log of that name */
+		free_points(p); /* the file says so already, maybe of an earlier log of that name */
 	} else {
 		/* Before the file changes, so that a failure leaves no entry that says less than the disk
 		 * may. */
@@ -193,7 +238,8 @@ save_one(struct st_dir *d, enum st_point kind, struct st_entry **all, uint32_t c
 		if (err != RK_OK)
 			return err;
 		*saved = now;
-		d->saves += kind == ST_LOG_START;
+		if (kind == ST_LOG_START && d->starts != NULL)
+			d->starts->cancelled = true;
 	}
 	for (uint32_t i = 0; i < count; i++)
 		*(kind == ST_LOG_START ? &all[i]->start : &all[i]->recovery) =
@@ -258,7 +304,8 @@ st_dir_save(struct st_dir *d)
 enum rk_err
 st_dir_save_points_later(struct st_dir *d)
 {
-	enum rk_err err = st_dir_checked(d)->failed || d->stale || d->cleaned_stale ? st_dir_save(d) : st_resume_remove_stale(d);
+	enum rk_err err =
+	    st_dir_checked(d)->failed || d->stale || d->cleaned_stale ? st_dir_save(d) : st_resume_remove_stale(d);
 
 	if (err != RK_OK)
 		return err;

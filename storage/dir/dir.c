@@ -95,7 +95,7 @@ static struct st_dir *
 new_dir(struct rk_env *env, const char *path)
 {
 	struct st_dir *d = rk_new(struct st_dir);
-	struct rk_list *lists[] = {&d->syncs, &d->waiting, &d->deletions, &d->futures, &d->keeps, &d->brings,
+	struct rk_list *lists[] = {&d->syncs, &d->waiting, &d->deletions, &d->futures, &d->keeps, &d->keeping, &d->brings,
 	    &d->commit.review, &d->commit.journal, &d->commit.syncs, &d->checkpoint.changed};
 
 	d->magic = ST_DIR_MAGIC;
@@ -223,6 +223,16 @@ st_dir_tick(struct st_dir *d, int64_t now_ms)
 	return d->leftovers > 0 && !d->failed ? rk_min(next_ms, now_ms + ST_FULL_RETRY_MS) : next_ms;
 }
 
+static void
+forget_writes(struct st_dir *d, bool crash)
+{
+	rk_assert(rk_list_empty(&d->keeps) && rk_list_empty(&d->keeping));
+	st_replace_forget(&d->starts, crash);
+	st_replace_forget(&d->later[ST_RECOVERY_POINT], crash);
+	st_replace_forget(&d->later[ST_HIGH_WATERMARK], crash);
+	st_replace_forget(&d->resume.saving, crash);
+}
+
 void
 st_dir_free(struct st_dir *d)
 {
@@ -235,9 +245,7 @@ st_dir_free(struct st_dir *d)
 			rk_file_drop(s->file[i]);
 		rk_mem_put(s);
 	}
-	st_starts_forget(d, true);
-	st_points_forget(d, true);
-	st_resume_forget(d, true);
+	forget_writes(d, true);
 	st_journal_close(d, true);
 	st_brings_free(d);
 	st_dir_close(d);
@@ -251,9 +259,7 @@ st_dir_close(struct st_dir *d)
 	/* Rounds of sync still under way are freed when they come back. */
 	rk_list_del(&d->syncs);
 	rk_list_del(&d->brings);
-	st_starts_forget(d, false);
-	st_points_forget(d, false);
-	st_resume_forget(d, false);
+	forget_writes(d, false);
 	st_redo_forget(d);
 	st_journal_close(d, false);
 	for (uint32_t i = 0; i < d->parts.cap; i++)

@@ -61,7 +61,7 @@ struct st_resume_log {
 struct st_resume_dir {
 	uint64_t point_bytes;          /* of all points in memory */
 	int64_t retry_ms;              /* no write begins before */
-	struct st_resume_write *saving; /* the write under way */
+	struct st_replace *saving;     /* the write under way */
 	bool changed, due;             /* the file lacks a point; it is to be written without waiting for the limit */
 	bool present, stale;           /* the file may exist; it may have a point that must not be used */
 };
@@ -84,7 +84,6 @@ void st_resume_write_begin(struct st_dir *);
 void st_resume_write_continue(struct st_dir *, enum rk_err recovery_points);
 /* At a clean stop, after st_dir_save. No write follows. A failure only costs time after a crash. Waits. */
 void st_resume_write_last(struct st_dir *);
-void st_resume_forget(struct st_dir *, bool crash); /* the directory is closed; crash: nobody will call back */
 
 /* --- resume_point.c */
 /* The batch with this header is the last one of the segment so far. */

@@ -4,20 +4,10 @@
  * because megabytes at once would delay the journal. It is then renamed, and the directory is synced, so that the bound
  * also holds after a power failure. */
 #include "storage/log/log_in.h"
-#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
 
 enum { FORMAT = 1, HEAD = 24, ITEM_HEAD = 9, FILE_MAX = 1 << 30 };
-
-struct st_resume_write {
-	struct st_dir *dir;   /* NULL: closed meanwhile */
-	struct rk_file *file; /* the new file, and after its rename the directory */
-	uint8_t *text;
-	uint32_t len, written;
-	bool syncing, renamed;
-	bool cancelled;       /* it may have a point that must not be used */
-};
 
 static bool
 path_of(const struct st_dir *d, const char *suffix, char to[PATH_MAX])
@@ -82,8 +72,10 @@ st_resume_invalidate(struct st_dir *d)
 
 	if (!r->present && r->saving == NULL)
 		return;
-	if (r->saving != NULL)
+	if (r->saving != NULL && !r->saving->cancelled) {
 		r->saving->cancelled = true;
+		r->present |= r->saving->renamed;
+	}
 	r->stale = r->present;
 	r->changed = r->due = true;
 }
@@ -139,23 +131,17 @@ text_of(const struct st_dir *d, uint32_t *len)
 }
 
 static void
-free_write(struct st_resume_write *w)
-{
-	if (w->file != NULL)
-		rk_file_drop(w->file);
-	rk_mem_put(w->text);
-	rk_mem_put(w);
-}
-
-static void
-finish(struct st_resume_write *w, enum rk_err err)
+finish(struct st_replace *w, enum rk_err err)
 {
 	struct st_dir *d = w->dir;
 	char path[PATH_MAX];
 
 	rk_assert(d->resume.saving == w);
 	d->resume.saving = NULL;
+	d->resume.present |= w->renamed && !w->cancelled;
 	if (!w->renamed) {
+		if (w->cancelled)
+			RK_RARE("resume: a write is cancelled");
 		d->resume.changed = d->resume.due = true;
 		if (path_of(d, ".new", path)) /* a full disk needs its space */
 			(void)!rk_path_remove(d->env, path);
@@ -164,16 +150,12 @@ finish(struct st_resume_write *w, enum rk_err err)
 		RK_RARE("resume: the file cannot be written");
 		d->resume.retry_ms = rk_max(d->resume.retry_ms, rk_now(d->env) + ST_FULL_RETRY_MS);
 	}
-	if (err == RK_KAFKA_STORAGE_ERROR)
-		st_dir_fail(d, "a checkpoint file could not be written");
-	free_write(w);
 }
 
 void
 st_resume_write_begin(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
-	char path[PATH_MAX];
 
 	rk_assert(!r->stale && !d->failed);
 	if (r->saving != NULL)
@@ -183,62 +165,21 @@ st_resume_write_begin(struct st_dir *d)
 	if (!r->changed)
 		return;
 	r->changed = false;
-	struct st_resume_write *w = r->saving = rk_new(struct st_resume_write);
-	w->dir = d;
-	w->text = path_of(d, ".new", path) ? text_of(d, &w->len) : NULL;
-	enum rk_err err = w->text == NULL ? RK_NO_MEMORY : rk_file_open(d->env, path, RK_OPEN_CREATE, &w->file);
-	if (err == RK_OK)
-		err = rk_file_truncate(w->file, 0);
+	struct st_replace *w = r->saving = rk_new(struct st_replace);
+	*w = (struct st_replace){.dir = d, .done = finish, .sync_folder = true};
+	w->text = path_of(d, "", w->path) ? text_of(d, &w->len) : NULL;
+	enum rk_err err = w->text == NULL ? RK_NO_MEMORY : st_replace_open(w);
 	if (err != RK_OK)
-		finish(w, err);
-}
-
-/* What was written of the text is on the disk, or its name is. */
-static void
-synced(void *arg, enum rk_err err)
-{
-	struct st_resume_write *w = arg;
-	struct st_dir *d = w->dir;
-	char path[PATH_MAX];
-
-	if (d == NULL) {
-		free_write(w);
-		return;
-	}
-	if (err == RK_OK && !w->cancelled && !d->failed && w->written < w->len) {
-		uint32_t len = (uint32_t)rk_limit_clamp(RESUME_SLICE_BYTES, w->len - w->written);
-		if ((err = rk_file_write(w->file, w->written, w->text + w->written, len)) == RK_OK) {
-			w->written += len;
-			rk_file_sync(w->file, synced, w);
-			return;
-		}
-	}
-	if (w->cancelled && !w->renamed)
-		RK_RARE("resume: a write is cancelled");
-	if (err != RK_OK || w->renamed || w->cancelled || d->failed || !path_of(d, "", path)
-	    || (err = rk_file_rename(w->file, path)) != RK_OK) {
-		finish(w, err);
-		return;
-	}
-	w->renamed = d->resume.present = true;
-	rk_file_drop(w->file);
-	if (rk_file_open(d->env, d->path, RK_OPEN_READ, &w->file) == RK_OK) {
-		rk_file_sync(w->file, synced, w);
-		return;
-	}
-	w->file = NULL;
-	finish(w, RK_OK);
+		st_replace_run(w, err);
 }
 
 void
 st_resume_write_continue(struct st_dir *d, enum rk_err recovery_points)
 {
-	struct st_resume_write *w = d->resume.saving;
+	struct st_replace *w = d->resume.saving;
 
-	if (w == NULL || w->syncing)
-		return;
-	w->syncing = true;
-	synced(w, recovery_points);
+	if (w != NULL && !w->running)
+		st_replace_run(w, recovery_points);
 }
 
 void
@@ -258,16 +199,4 @@ st_resume_write_last(struct st_dir *d)
 	r->present = true;
 	r->changed = text == NULL || rk_env_spill(d->env, path, text, len) != RK_OK;
 	rk_mem_put(text);
-}
-
-void
-st_resume_forget(struct st_dir *d, bool crash)
-{
-	struct st_resume_write *w = d->resume.saving;
-
-	d->resume.saving = NULL;
-	if (w != NULL && w->syncing && !crash)
-		w->dir = NULL;
-	else if (w != NULL)
-		free_write(w);
 }

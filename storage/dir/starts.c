@@ -8,14 +8,6 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 
-struct st_starts {
-	struct st_dir *dir;  /* NULL: closed meanwhile */
-	struct rk_list logs; /* of st_log: those that it serves */
-	struct rk_file *file;
-	uint64_t saves;      /* of the directory when it began */
-	bool renamed;
-};
-
 int64_t
 st_log_start_kept(const struct st_log *l)
 {
@@ -57,58 +49,27 @@ tell(struct st_dir *d, struct rk_list *logs, bool kept, bool again)
 }
 
 static void
-finish(struct st_starts *r, enum rk_err err)
+replaced(struct st_replace *r, enum rk_err err)
 {
 	struct st_dir *d = r->dir;
+	struct rk_list served; /* a watcher may begin the next round */
 
-	rk_assert(d == NULL || d->magic == ST_DIR_MAGIC);
-	if (r->file != NULL)
-		rk_file_drop(r->file);
-	if (d != NULL) {
-		rk_assert(d->magic == ST_DIR_MAGIC && d->starts == r);
-		d->starts = NULL;
-		d->starts_unsure |= err != RK_OK && r->renamed;
-		if (err != RK_OK && err != RK_NO_SPACE && err != RK_NO_DESCRIPTOR)
-			st_dir_fail(d, "a checkpoint file could not be written");
-		tell(d, &r->logs, err == RK_OK && r->saves == d->saves, err == RK_OK);
-		st_dir_keep_starts(d);
+	rk_list_init(&served);
+	rk_list_each_safe(&d->keeping, m, n) {
+		rk_list_del(m);
+		rk_list_add(&served, m);
 	}
-	rk_assert(rk_list_empty(&r->logs));
-	rk_mem_put(r);
-}
-
-/* The text is on the disk, or its name is. */
-static void
-synced(void *arg, enum rk_err err)
-{
-	struct st_starts *r = arg;
-	struct st_dir *d = r->dir;
-	char to[PATH_MAX];
-
-	if (d != NULL && d->failed && err == RK_OK)
-		err = RK_KAFKA_STORAGE_ERROR;
-	if (err != RK_OK || d == NULL || r->renamed || r->saves != d->saves) {
-		finish(r, err);
-		return;
-	}
-	r->renamed = true;
-	err = st_dir_point_path(d, ST_LOG_START, to) ? st_with_reserve(d, rk_file_rename(r->file, to))
-						     : RK_KAFKA_STORAGE_ERROR;
-	rk_file_drop(r->file);
-	r->file = NULL;
-	if (err == RK_OK && rk_file_open(d->env, d->path, RK_OPEN_READ, &r->file) != RK_OK) {
-		r->file = NULL;
-		err = rk_dir_sync(d->env, d->path); /* it waits, then */
-	}
-	if (r->file != NULL)
-		rk_file_sync(r->file, synced, r);
-	else
-		finish(r, err);
+	d->starts = NULL;
+	d->starts_unsure |= err != RK_OK && r->renamed;
+	if (err != RK_OK && err != RK_NO_SPACE && err != RK_NO_DESCRIPTOR)
+		st_dir_fail(d, "a checkpoint file could not be written");
+	tell(d, &served, err == RK_OK && !r->cancelled, err == RK_OK);
+	st_dir_keep_starts(d);
 }
 
 /* Writes the text beside the checkpoint. */
 static enum rk_err
-write_text(struct st_dir *d, struct rk_file **file)
+write_text(struct st_dir *d)
 {
 	struct st_points *p = st_points_begin(d, ST_LOG_START);
 
@@ -119,7 +80,7 @@ write_text(struct st_dir *d, struct rk_file **file)
 		if (start >= 0)
 			st_points_add(p, (struct rk_str){e->topic, e->topic_len}, e->partition, start);
 	}
-	return st_points_beside(d, ST_LOG_START, p, file);
+	return st_points_draft(p, d->starts);
 }
 
 void
@@ -128,44 +89,15 @@ st_dir_keep_starts(struct st_dir *d)
 	rk_assert(d->magic == ST_DIR_MAGIC);
 	if (rk_list_empty(&d->keeps) || d->starts != NULL)
 		return;
-	struct st_starts *r = rk_new(struct st_starts);
-	r->dir = d;
-	r->saves = d->saves;
-	rk_list_init(&r->logs);
-	d->starts = r;
-	enum rk_err err = d->failed ? RK_KAFKA_STORAGE_ERROR : write_text(d, &r->file);
-	if (err == RK_NO_SPACE && st_dir_spare(d)) {
-		if (r->file != NULL)
-			rk_file_drop(r->file);
-		err = write_text(d, &r->file);
-	}
+	d->starts = rk_new(struct st_replace);
+	*d->starts = (struct st_replace){.dir = d, .done = replaced, .sync_folder = true, .use_reserve = true};
+	enum rk_err err = d->failed ? RK_KAFKA_STORAGE_ERROR : st_with_reserve(d, write_text(d));
 	while (!rk_list_empty(&d->keeps)) {
 		struct st_log *l = rk_of(d->keeps.next, struct st_log, keeps);
 		l->keeps_start = l->start;
 		rk_list_del(&l->keeps);
-		rk_list_add(&r->logs, &l->keeps);
+		rk_list_add(&d->keeping, &l->keeps);
 	}
 	d->saved[1] = 0; /* whatever happens, the disk may say something else now */
-	if (err == RK_OK)
-		rk_file_sync(r->file, synced, r);
-	else
-		finish(r, err);
-}
-
-void
-st_starts_forget(struct st_dir *d, bool crash)
-{
-	struct st_starts *r = d->starts;
-
-	rk_assert(rk_list_empty(&d->keeps));
-	if (r == NULL)
-		return;
-	rk_assert(rk_list_empty(&r->logs));
-	r->dir = NULL;
-	d->starts = NULL;
-	if (!crash)
-		return;
-	if (r->file != NULL)
-		rk_file_drop(r->file);
-	rk_mem_put(r);
+	st_replace_run(d->starts, err);
 }

@@ -24,6 +24,7 @@
 #include "storage/commit/commit.h"
 #include "storage/commit/durable.h"
 #include "storage/recovery/redo.h"
+#include "storage/dir/replace.h"
 #include "storage/dir/resume.h"
 #include "storage/log/segment.h"
 #include "storage/tiered/tiered.h"
@@ -90,10 +91,10 @@ struct st_dir {
 	int64_t freed_ms, probe_ms;      /* when a file was last removed while tight (0: never); the next probe for room */
 	uint32_t leftovers;              /* entries that are leftovers */
 	int64_t refused_ms;              /* when a record last found no room; -1: never */
-	uint64_t saves;                  /* how often the one of log starts was, by st_dir_save */
 	struct rk_list keeps;            /* of st_log: whose start the next round is to keep (starts.c) */
-	struct st_starts *starts;        /* that round, under way */
-	struct st_later *later[2];       /* recovery points and high watermarks under way (points.c) */
+	struct st_replace *starts;       /* that round, under way */
+	struct rk_list keeping;          /* of st_log: those that it serves */
+	struct st_replace *later[2];     /* recovery points and high watermarks under way (checkpoints.c) */
 	struct st_journal *journal;      /* NULL: it is disabled */
 	struct st_commit_dir commit;
 	struct st_checkpoint_dir checkpoint;
@@ -273,17 +274,10 @@ rk_must_use enum rk_err st_dir_save_points_later(struct st_dir *);
 /* Lowers a partition's recovery point on disk to offset, durably, when it stands above. Drops later resume points. */
 rk_must_use enum rk_err st_dir_lower(struct st_dir *, struct st_entry *, int64_t offset);
 
-/* The whole text, ready to be written; null: it is too long. st_points_drop frees it without a write. */
-struct rk_str st_points_text(struct st_points *);
-void st_points_drop(struct st_points *);
+/* Opens the replacement of the checkpoint, writes the lines to it, and frees them. */
+rk_must_use enum rk_err st_points_draft(struct st_points *, struct st_replace *);
 /* The log begins earlier than the disk may say: that is put right, durably. */
 rk_must_use enum rk_err st_dir_lower_start(struct st_dir *, struct st_entry *);
-
-/* --- points.c */
-/* Writes the text beside its checkpoint, and frees it. *file, unless it is NULL, is the caller's, whatever it says. */
-rk_must_use enum rk_err st_points_beside(struct st_dir *, enum st_point, struct st_points *, struct rk_file **file);
-void st_points_overtake(struct st_dir *, enum st_point); /* a newer one is written */
-void st_points_forget(struct st_dir *, bool crash);
 
 /* --- outdated.c */
 /* Before a truncation below the high watermark on disk, which a start would take for a loss. Waits. */
@@ -322,9 +316,6 @@ void st_deletions_forget(struct st_dir *);                   /* the directory is
 rk_must_use enum rk_err st_leftover_add(struct st_dir *, struct st_entry *, enum st_leftover);
 rk_must_use enum rk_err st_leftover_clear(struct st_dir *, struct st_entry *); /* RK_OK: the entry is freed */
 void st_leftovers_retry(struct st_dir *);
-
-/* --- starts.c */
-void st_starts_forget(struct st_dir *, bool crash); /* the directory is closed; crash: nobody will call back */
 
 /* --- future.c */
 void st_future_listed(struct st_dir *, const char *name); /* a -future folder, met while the directory is listed */
