@@ -11,9 +11,12 @@
  * What Kafka's readers overlook is overlooked here, too: bytes behind a gzip member or an lz4 frame that begin no
  * other, fewer than four behind snappy's blocks, and the versions that snappy's head tells.
  *
- * The output is one buffer that grows in the arena. The libraries' own memory is charged to the arena's budget while
- * they run: through allocator callbacks for gzip and zstd, and as an upper bound for lz4 and snappy, which have none.
- * zstd decompresses straight into the output, so it needs no window, whatever a frame declares. */
+ * The output is one buffer in the arena, which grows or is emptied into a sink. The libraries' own memory is charged to
+ * the arena's budget while they run: through allocator callbacks for gzip and zstd compression, and otherwise as an
+ * upper bound. zstd decompresses straight into the output, so it needs no window, whatever a frame declares. Only a
+ * stream that is longer than its window gets one.
+ *
+ * Decompression contexts are cached for all threads. No result or charge depends on what the cache holds. */
 #define ZSTD_STATIC_LINKING_ONLY
 #include <lz4frame.h>
 #include <snappy-c.h>
@@ -23,6 +26,7 @@
 #include "base/budget.h"
 #include "base/mem.h"
 #include "protocol/recompress.h"
+#include "protocol/scan.h"
 
 enum {
 	PIECE = 128 << 10, /* of input, between two looks at a compression's stop flag */
@@ -31,13 +35,18 @@ enum {
 	/* These bound a zstd compressor to about 21 MiB. No level asks for more with an input of up to 1 MiB. */
 	ZSTD_WINDOW_LOG_MAX = 22, ZSTD_TABLE_LOG_MAX = 21,
 	LZ4_WIDE_BLOCK = 4 << 20, ZSTD_WIDE_WINDOW_LOG = 27,
+	GUNZIP_MEMORY = 40 << 10,
+	ZSTD_ONE_PASS_BYTES = 2 << 20, /* a stream of this size is not worth a window */
+	CACHE_SLOTS = 8,               /* for each codec */
+	LZ4_CACHED_BYTES = 1 << 20,    /* after more output, a context may have too much resident memory to keep */
 };
 
 /* One run of a codec. */
 struct run {
 	struct rk_arena *arena;
 	uint8_t *at; /* the output */
-	size_t len, cap, max;
+	size_t len, cap, max; /* max falls by what the sink has consumed */
+	const struct kp_sink *sink;
 	size_t charged; /* for the library */
 	const bool *stop;
 	bool wide; /* compression looks for matches as far back as the format allows */
@@ -88,6 +97,18 @@ resize(struct run *r, size_t cap)
 	return r->at == NULL ? RK_NO_MEMORY : RK_OK;
 }
 
+static enum rk_err
+flush(struct run *r)
+{
+	size_t len = r->len;
+
+	if (len > r->max)
+		return RK_MESSAGE_TOO_LARGE;
+	r->max -= len;
+	r->len = 0;
+	return len == 0 || r->sink->consume(r->sink->arg, r->at, len) ? RK_OK : RK_INVALID_RECORD;
+}
+
 /* Makes room for n more bytes of output. The last ones may lie above max. */
 static enum rk_err
 reserve(struct run *r, size_t n)
@@ -96,8 +117,9 @@ reserve(struct run *r, size_t n)
 		return RK_MESSAGE_TOO_LARGE;
 	if (r->stop != NULL && __atomic_load_n(r->stop, __ATOMIC_RELAXED))
 		return RK_REQUEST_TIMED_OUT;
-	if (r->at != NULL && r->cap - r->len >= n)
-		return RK_OK;
+	enum rk_err e = r->sink != NULL ? flush(r) : RK_OK;
+	if (e != RK_OK || (r->at != NULL && r->cap - r->len >= n))
+		return e;
 	return resize(r, rk_max(rk_min(rk_arena_next_size(r->cap), r->max + 1), r->len + n));
 }
 
@@ -126,35 +148,80 @@ copy(struct run *r, const uint8_t *p, size_t len)
 
 /* --- decompression */
 
+static void *cache[KP_CODECS][CACHE_SLOTS];
+
+/* NULL: there is none. */
+static void *
+take_context(enum kp_codec codec)
+{
+	void *context = NULL;
+
+	for (int i = 0; i < CACHE_SLOTS && context == NULL; i++)
+		context = __atomic_exchange_n(&cache[codec][i], NULL, __ATOMIC_ACQUIRE);
+	return context;
+}
+
+/* False: the cache is full. */
+static bool
+keep_context(enum kp_codec codec, void *context)
+{
+	for (int i = 0; i < CACHE_SLOTS; i++) {
+		void *empty = NULL;
+		if (__atomic_compare_exchange_n(&cache[codec][i], &empty, context, false, __ATOMIC_RELEASE, __ATOMIC_RELAXED))
+			return true;
+	}
+	return false;
+}
+
 /* A first size for the output, where the format does not tell. */
 static size_t
 guess(const struct run *r, size_t len)
 {
-	return rk_min(4 * len + 1024, r->max + 1);
+	return rk_min(r->sink != NULL ? PIECE : 4 * len + 1024, r->max + 1);
+}
+
+static z_stream *
+gunzip_context(void)
+{
+	z_stream *z = take_context(KP_GZIP);
+
+	if (z != NULL) {
+		(void)inflateReset(z);
+		return z;
+	}
+	z = rk_new(z_stream);
+	if (inflateInit2(z, 15 + 16) == Z_OK)
+		return z;
+	rk_mem_put(z);
+	return NULL;
 }
 
 static enum rk_err
 gunzip(struct run *r, const uint8_t *p, size_t len)
 {
-	z_stream z = { .next_in = (Bytef *)(uintptr_t)p, .avail_in = (uInt)len, .zalloc = zlib_alloc,
-		.zfree = library_free, .opaque = r };
+	z_stream *z = charge(r, GUNZIP_MEMORY) ? gunzip_context() : NULL;
 	int got = Z_OK;
 
-	if (inflateInit2(&z, 15 + 16) != Z_OK)
+	if (z == NULL)
 		return RK_NO_MEMORY;
+	z->next_in = (Bytef *)(uintptr_t)p;
+	z->avail_in = (uInt)len;
 	enum rk_err e = reserve(r, guess(r, len));
-	while (e == RK_OK && !(got == Z_STREAM_END && (z.avail_in < 2 || z.next_in[0] != 0x1f || z.next_in[1] != 0x8b))
+	while (e == RK_OK && !(got == Z_STREAM_END && (z->avail_in < 2 || z->next_in[0] != 0x1f || z->next_in[1] != 0x8b))
 	    && (e = reserve(r, 1)) == RK_OK) {
 		if (got == Z_STREAM_END)
-			(void)inflateReset(&z);
-		z.next_out = r->at + r->len;
-		z.avail_out = (uInt)(r->cap - r->len);
-		got = inflate(&z, Z_NO_FLUSH);
-		r->len = r->cap - z.avail_out;
+			(void)inflateReset(z);
+		z->next_out = r->at + r->len;
+		z->avail_out = (uInt)(r->cap - r->len);
+		got = inflate(z, Z_NO_FLUSH);
+		r->len = r->cap - z->avail_out;
 		if (got != Z_OK && got != Z_STREAM_END) /* Z_BUF_ERROR: the input ended too early */
 			e = got == Z_MEM_ERROR ? RK_NO_MEMORY : RK_CORRUPT_MESSAGE;
 	}
-	(void)inflateEnd(&z);
+	if (!keep_context(KP_GZIP, z)) {
+		(void)inflateEnd(z);
+		rk_mem_put(z);
+	}
 	return e;
 }
 
@@ -210,10 +277,12 @@ static enum rk_err
 unlz4(struct run *r, const uint8_t *p, size_t len)
 {
 	static const uint8_t magic[] = { 4, 0x22, 0x4d, 0x18 };
-	LZ4F_dctx *z;
-	size_t more = 1;
+	size_t more = 1, total = 0;
 
-	if (!charge_lz4_frame(r, p, len) || LZ4F_isError(LZ4F_createDecompressionContext(&z, LZ4F_VERSION)))
+	if (!charge_lz4_frame(r, p, len))
+		return RK_NO_MEMORY;
+	LZ4F_dctx *z = take_context(KP_LZ4);
+	if (z == NULL && LZ4F_isError(LZ4F_createDecompressionContext(&z, LZ4F_VERSION)))
 		return RK_NO_MEMORY;
 	enum rk_err e = reserve(r, guess(r, len));
 	while (e == RK_OK && (more != 0 || (len >= sizeof magic && memcmp(p, magic, sizeof magic) == 0))) {
@@ -224,25 +293,63 @@ unlz4(struct run *r, const uint8_t *p, size_t len)
 		if (LZ4F_isError(more) || (in == 0 && out == 0 && more != 0))
 			e = RK_CORRUPT_MESSAGE;
 		r->len += out;
+		total += out;
 		p += in;
 		len -= in;
 	}
-	(void)LZ4F_freeDecompressionContext(z);
+	if (e != RK_OK || total > LZ4_CACHED_BYTES || !keep_context(KP_LZ4, z)) /* only a frame's end resets it fully */
+		(void)LZ4F_freeDecompressionContext(z);
+	return e;
+}
+
+/* The largest window that any of the frames declares. */
+static size_t
+zstd_window(const uint8_t *p, size_t len)
+{
+	ZSTD_frameHeader header;
+	size_t window = 0;
+
+	for (size_t n; len > 0 && ZSTD_getFrameHeader(&header, p, len) == 0; p += n, len -= n) {
+		window = rk_max(window, header.windowSize);
+		if (ZSTD_isError(n = ZSTD_findFrameCompressedSize(p, len)))
+			break;
+	}
+	return window;
+}
+
+/* The context is not cached, because it keeps its window. */
+static enum rk_err
+unzstd_windowed(struct run *r, const uint8_t *p, size_t len, size_t window)
+{
+	ZSTD_DCtx *z = resize(r, PIECE) == RK_OK && charge(r, ZSTD_estimateDStreamSize(window)) ? ZSTD_createDCtx() : NULL;
+	ZSTD_inBuffer in = { p, len, 0 };
+	enum rk_err e = z == NULL ? RK_NO_MEMORY : RK_OK;
+
+	for (size_t more = 1; e == RK_OK && (more != 0 || in.pos < len) && (e = reserve(r, 1)) == RK_OK;) {
+		ZSTD_outBuffer out = { r->at, r->cap, 0 };
+		more = ZSTD_decompressStream(z, &out, &in);
+		r->len = out.pos;
+		if (ZSTD_isError(more) || (more != 0 && in.pos == len && out.pos == 0))
+			e = RK_CORRUPT_MESSAGE;
+	}
+	(void)ZSTD_freeDCtx(z);
 	return e;
 }
 
 /* Frames need not declare their size, and the bound from their block count can be far too high. So an attempt that runs
  * out of room starts again with four times as much. */
 static enum rk_err
-unzstd(struct run *r, const uint8_t *p, size_t len)
+unzstd_whole(struct run *r, const uint8_t *p, size_t len, size_t max)
 {
-	if (kp_frames_check(KP_ZSTD, p, len) == RK_CORRUPT_MESSAGE)
-		return RK_CORRUPT_MESSAGE;
 	uint64_t bound = ZSTD_decompressBound(p, len);
-	size_t most = bound < r->max ? (size_t)bound : r->max, cap = rk_min(most, 32 * len + PIECE), n = 0;
-	ZSTD_DCtx *z = ZSTD_createDCtx_advanced((ZSTD_customMem){ library_alloc, library_free, r });
-	enum rk_err e = z == NULL ? RK_NO_MEMORY : RK_OK;
+	size_t most = bound < max ? (size_t)bound : max, cap = rk_min(most, 32 * len + PIECE), n = 0;
+	enum rk_err e = RK_OK;
 
+	if (!charge(r, ZSTD_estimateDCtxSize()))
+		return RK_NO_MEMORY;
+	ZSTD_DCtx *z = take_context(KP_ZSTD);
+	if (z == NULL && (z = ZSTD_createDCtx()) == NULL)
+		return RK_NO_MEMORY;
 	while (e == RK_OK && (e = resize(r, cap + 1)) == RK_OK
 	    && ZSTD_isError(n = ZSTD_decompressDCtx(z, r->at, cap, p, len))) {
 		if (ZSTD_getErrorCode(n) != ZSTD_error_dstSize_tooSmall || cap == bound)
@@ -252,27 +359,56 @@ unzstd(struct run *r, const uint8_t *p, size_t len)
 		cap = rk_min(4 * cap, most);
 	}
 	r->len = e == RK_OK ? n : 0;
-	(void)ZSTD_freeDCtx(z);
+	if (!keep_context(KP_ZSTD, z))
+		(void)ZSTD_freeDCtx(z);
 	return e;
+}
+
+static enum rk_err
+unzstd(struct run *r, const uint8_t *p, size_t len)
+{
+	if (kp_frames_check(KP_ZSTD, p, len) == RK_CORRUPT_MESSAGE)
+		return RK_CORRUPT_MESSAGE;
+	size_t window = r->sink == NULL ? r->max : (size_t)rk_max(zstd_window(p, len), ZSTD_ONE_PASS_BYTES);
+	enum rk_err e = unzstd_whole(r, p, len, rk_min(window, r->max));
+
+	return e == RK_MESSAGE_TOO_LARGE && window < r->max ? unzstd_windowed(r, p, len, window) : e;
+}
+
+static enum rk_err
+decompress(struct run *r, enum kp_codec codec, const void *p, size_t len)
+{
+	if (len > INT32_MAX || (len == 0 && codec != KP_NONE))
+		return RK_CORRUPT_MESSAGE;
+	switch (codec) {
+	case KP_NONE: return copy(r, p, len);
+	case KP_GZIP: return gunzip(r, p, len);
+	case KP_SNAPPY: return unsnappy(r, p, len);
+	case KP_LZ4: return unlz4(r, p, len);
+	case KP_ZSTD: return unzstd(r, p, len);
+	case KP_CODECS: break;
+	}
+	return RK_CORRUPT_MESSAGE;
 }
 
 enum rk_err
 kp_inflate_all(enum kp_codec codec, const void *p, size_t len, uint64_t max, struct rk_arena *a, struct rk_str *plain)
 {
 	struct run r = { .arena = a, .max = max < INT32_MAX ? (size_t)max : INT32_MAX };
-	enum rk_err e = RK_CORRUPT_MESSAGE;
 
-	if (len > INT32_MAX || (len == 0 && codec != KP_NONE))
-		return finish(&r, e, plain);
-	switch (codec) {
-	case KP_NONE: e = copy(&r, p, len); break;
-	case KP_GZIP: e = gunzip(&r, p, len); break;
-	case KP_SNAPPY: e = unsnappy(&r, p, len); break;
-	case KP_LZ4: e = unlz4(&r, p, len); break;
-	case KP_ZSTD: e = unzstd(&r, p, len); break;
-	case KP_CODECS: break;
-	}
-	return finish(&r, e, plain);
+	return finish(&r, decompress(&r, codec, p, len), plain);
+}
+
+enum rk_err
+kp_inflate_stream(enum kp_codec codec, const void *p, size_t len, int32_t max, struct rk_arena *a,
+    const struct kp_sink *sink)
+{
+	struct run r = { .arena = a, .max = (size_t)max, .sink = sink, .stop = sink->stop };
+	struct rk_str empty;
+
+	rk_assert(max >= 0);
+	enum rk_err e = decompress(&r, codec, p, len);
+	return finish(&r, e == RK_OK ? flush(&r) : e, &empty);
 }
 
 /* --- compression, a piece at a time */

@@ -158,7 +158,7 @@ struct api_call {
 	int64_t now_ms, wall_ms;     /* when it arrived */
 	uint32_t frame_bytes;        /* the size of the request */
 	bool too_long;               /* it has too many list entries, and is refused without its handler (limits.h) */
-	bool crc_verified;           /* a network thread has checked the CRC of all its record batches */
+	const struct core_prescan *prescan; /* of its record batches, by a network thread; NULL: none */
 	bool gone;                   /* the connection died while it waited: finish it all the same */
 	bool waited;                 /* its handler returned API_LATER */
 	bool used_workers;           /* their time may have put its caller above a quota (account.h) */

@@ -285,7 +285,7 @@ struct core_append {
 	uint64_t place;     /* a hash of topic and partition as the request names them */
 	struct rk_arena *arena;
 	int64_t wall_ms;
-	bool crc_verified; /* the batch's CRC is known to be correct */
+	const struct core_prescanned *prescanned; /* NULL: no network thread has checked the batch */
 	bool checked;  /* before (early.h): what is below says with what result */
 	uint64_t fill; /* of core_fill; 0: all of it is still to be written */
 	/* out */

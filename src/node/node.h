@@ -27,9 +27,11 @@ void node_opened(struct node *, struct rk_conn *, uint32_t listener);
 /* A whole frame without its size. The memory, from rk_mem_try, is the node's from here; it is freed when
  * the answer has left. */
 void node_frame(struct node *, struct rk_conn *, void *frame, uint32_t len);
-/* True if the frame is a Produce request in which each partition has one batch with a correct CRC. False says nothing.
- * Any thread may call it. The result goes to node_frame in the connection's frame_verified. */
-bool node_verify_checksums(const uint8_t *frame, uint32_t len);
+/* Validates the batches of a Produce request ahead of node_frame, on any thread. True: the frame is reallocated with
+ * the results after its end, and the connection's frame_verified must tell node_frame so. With NODE_PRESCAN_ROOM spare
+ * bytes, a frame with a few batches does not move. The budget may be NULL. */
+enum { NODE_PRESCAN_ROOM = 256 };
+bool node_prescan(uint8_t **frame, uint32_t len, bool decompress, struct rk_budget *);
 /* One rk_conn_send's pieces have all left. */
 void node_sent(struct node *, struct rk_conn *);
 /* Bytes of the memory budget that the requests and responses of an accepted connection hold. */

@@ -268,7 +268,7 @@ START_TEST(a_compressed_record_has_a_limit_of_its_own)
 	}
 	config_is("t", "max.decompressed.message.bytes", "1");
 	ck_assert_int_eq(give(record_of(5000, KP_NONE)).err, RK_OK);
-	/* More than is ever inflated here: refused for the limit's sake, and at the default not looked into. */
+	/* More than is ever held in memory: it is streamed. */
 	struct rk_str bomb = record_of(65 << 20, KP_ZSTD);
 	ck_assert_int_eq(give(bomb).err, RK_INVALID_RECORD);
 	config_is("t", "max.decompressed.message.bytes", "2147483639");

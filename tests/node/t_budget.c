@@ -299,14 +299,14 @@ START_TEST(a_request_that_would_pass_the_ceiling_is_closed_and_a_small_one_is_se
 }
 END_TEST
 
-/* Four mebibytes in a small gzip batch. */
+/* Four mebibytes in a small zstd batch, which needs a window of two. */
 static enum rk_err
 produce_compressed(void)
 {
 	struct rk_str value = { rk_arena_get(one_arena(), 4, MIB), 4 * MIB };
 	struct kp_build b;
 
-	kp_build_start(&b, one_arena(), 0, KP_GZIP, one_wall_ms());
+	kp_build_start(&b, one_arena(), 0, KP_ZSTD, one_wall_ms());
 	kp_build_add(&b, one_wall_ms(), rk_lit("key"), value);
 	struct rk_str bytes = kp_build_end(&b, -1, -1, -1, -1);
 	struct kp_produce_req_topic_data_partition_data part = { 0, { (uint8_t *)(uintptr_t)bytes.at, bytes.len, NULL } };

@@ -246,7 +246,7 @@ early(struct api_call *c, const struct kp_produce_req *q, int32_t topic, int32_t
 	const struct kp_produce_req_topic_data_partition_data *in = &t->partition_data.at[k];
 	const struct kp_records *r = &in->records;
 	struct core_append a = {.at = r->at, .len = r->len, .acks = q->acks, .arena = &c->arena, .wall_ms = c->wall_ms,
-	    .crc_verified = c->crc_verified};
+	    .prescanned = core_prescan_find(c->prescan, r->at)};
 	struct core_partition *p;
 	struct core_early e, *kept;
 

@@ -187,7 +187,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 	    .acks = q->acks,
 	    .arena = &c->arena,
 	    .wall_ms = c->wall_ms,
-	    .crc_verified = c->crc_verified};
+	    .prescanned = core_prescan_find(c->prescan, in->records.at)};
 	struct core_partition *p;
 
 	if (early != NULL)

@@ -1,20 +1,17 @@
 /* check.c - is a produced batch fit to be appended? Kafka's checks, in Kafka's order, with its
  * errors.
  *
- * An uncompressed batch's records are walked (some ten nanoseconds each): lengths, headers,
- * timestamps, keys. A compressed batch is opened only when a config of the topic demands it: keys
- * of a compacted topic, message.timestamp.before.max.ms, max.decompressed.message.bytes, another
- * compression.type, or a batch header that says that a record lies past
- * message.timestamp.after.max.ms. Else its frames must be
- * such that Kafka's clients read them (protocol/frames.c); what is in them is between the producer
- * and its consumers (Apache Kafka always inflates: doc/compatibility). */
+ * The records are scanned once (protocol/scan.h), here or on a network thread, and the topic's configs are applied to
+ * the summary. Only a batch that breaks a rule is scanned again, to list the records at fault. */
 #include "src/core/partition/early.h"
 #include "src/core/inside.h"
 
 enum {
 	RECORD_MIN = 14,
 	UP_TO_MAGIC = 17,
-	INFLATED_MAX = 64 << 20,
+	INFLATED_MAX = 64 << 20,     /* of records that recompression or compaction holds in memory */
+	STREAMED_MAX = 1 << 30,      /* of other records: it bounds the time */
+	USUAL_RATIO = 4,             /* of compression: the loop does not start what it is unlikely to finish */
 	ROOM_MAX = 3 * INFLATED_MAX, /* the records, and what is made of them */
 	EFFORT_MIN = 2 << 10,        /* of a batch: a codec takes microseconds to set up */
 	SLOW_EFFORT = 64,            /* of a byte at a slow compression level */
@@ -24,66 +21,6 @@ enum {
 	MAX_MS_AT = 35,
 	ATTR_AT = 21
 };
-
-/* What a walk over a batch's records found. */
-struct walk {
-	const uint8_t *p, *end;
-	int32_t max;                /* bytes of a record, at most */
-	int64_t ms;                 /* delta of the current record */
-	int32_t key_len, value_len; /* its own; -1: null */
-};
-
-static inline bool
-varint(const uint8_t **p, const uint8_t *end, int32_t *v)
-{
-	if (*p < end && **p < 0x80) {
-		uint32_t u = *(*p)++;
-		*v = (int32_t)(u >> 1) ^ -(int32_t)(u & 1);
-		return true;
-	}
-	return kp_varint(p, end, v);
-}
-
-/* Skips a length-prefixed field; least: the smallest length it may have. */
-static inline bool
-skip(const uint8_t **p, const uint8_t *end, int32_t least, int32_t *len)
-{
-	if (!varint(p, end, len) || *len < least || *len > end - *p)
-		return false;
-	if (*len > 0)
-		*p += *len;
-	return true;
-}
-
-/* Steps over one record; false: the bytes are not one, or it is too large. */
-static bool
-step(struct walk *w)
-{
-	int32_t len, delta, headers;
-	const uint8_t *p = w->p;
-
-	if (!varint(&p, w->end, &len) || len < 1 || len > w->end - p || len > w->max)
-		return false;
-	const uint8_t *end = p + len;
-	p++; /* attributes: none are defined */
-	if (p < end && *p < 0x80) {
-		w->ms = (int64_t)(*p >> 1) ^ -(int64_t)(*p & 1);
-		p++;
-	} else if (!kp_varlong(&p, end, &w->ms)) {
-		return false;
-	}
-	if (!varint(&p, end, &delta) || !skip(&p, end, -1, &w->key_len))
-		return false;
-	if (!skip(&p, end, -1, &w->value_len) || !varint(&p, end, &headers) || headers < 0
-	    || headers > end - p)
-		return false;
-	for (int32_t i = 0; i < headers; i++)
-		if (!skip(&p, end, 0, &len) || !skip(&p, end, -1, &len))
-			return false;
-	rk_assert(p <= end && end <= w->end);
-	w->p = p;
-	return p == end;
-}
 
 static void
 record_error(struct core_append *a, int32_t listed_max, int32_t index, const char *message)
@@ -121,7 +58,6 @@ refuse(struct core_append *a, enum rk_err first, int32_t refused)
 /* The rules that one walk over a batch's records holds them to. */
 struct rules {
 	int64_t earliest, latest; /* bounds of a timestamp under CreateTime */
-	int64_t flagged_ms;       /* of every record of a batch that claims log append time */
 	int32_t listed_max;       /* refused records that get a message */
 	bool compact, create, flagged;
 };
@@ -136,7 +72,6 @@ rules_for(const struct core_fit *fit, const struct core_append *a)
 	return (struct rules){
 	    .earliest = now - f->message_timestamp_before_max_ms,
 	    .latest = after > INT64_MAX - now ? INT64_MAX : now + after,
-	    .flagged_ms = kp_batch_max_ms(a->at),
 	    .listed_max = (int32_t)rk_min(kp_batch_count(a->at),
 		a->arena->used > LARGE_REQUEST_BYTES ? ERRORS_SUMMARIZED : ERRORS_MAX),
 	    .compact = (f->cleanup_policy & CONF_COMPACT) != 0 && !a->own,
@@ -147,9 +82,10 @@ rules_for(const struct core_fit *fit, const struct core_append *a)
 
 /* What is wrong with one record; RK_OK: nothing. */
 static enum rk_err
-judge(const struct core_fit *fit, struct core_append *a, const struct rules *r, const struct walk *w,
-    int64_t ms, int32_t i)
+judge(const struct core_fit *fit, struct core_append *a, const struct rules *r, const struct kp_scanned_record *w)
 {
+	int64_t ms = w->ms;
+	int32_t i = w->index;
 	bool listed = a->errors < r->listed_max;
 
 	if (r->compact && w->key_len < 0) {
@@ -184,38 +120,15 @@ judge(const struct core_fit *fit, struct core_append *a, const struct rules *r, 
 	return RK_OK;
 }
 
-/* Walks all records; *max_ms becomes their largest timestamp. */
-static void
-walk_records(
-    const struct core_fit *fit, struct core_append *a, const uint8_t *at, size_t len, int64_t *max_ms)
+/* Whether judge accepts every record. */
+static bool
+meets_rules(const struct core_fit *fit, const struct core_append *a, const struct kp_summary *s)
 {
 	struct rules r = rules_for(fit, a);
-	int64_t base_ms = kp_batch_base_ms(a->at);
-	int32_t count = kp_batch_count(a->at);
-	bool plain = (kp_batch_attr(a->at) & KP_ATTR_CODEC) == KP_NONE;
-	struct walk w = {.p = at,
-	    .end = at + len,
-	    .max = plain ? INT32_MAX : fit->conf->max_decompressed_message_bytes};
-	enum rk_err first = RK_OK;
-	int32_t refused = 0;
 
-	*max_ms = -1;
-	for (int32_t i = 0; i < count; i++) {
-		if (!step(&w)) {
-			a->err = RK_INVALID_RECORD;
-			return;
-		}
-		int64_t ms = r.flagged ? r.flagged_ms : base_ms + w.ms;
-		if (ms > *max_ms)
-			*max_ms = ms;
-		enum rk_err err = judge(fit, a, &r, &w, ms, i);
-		first = first == RK_OK ? err : first;
-		refused += err != RK_OK;
-	}
-	if (w.p != w.end)
-		a->err = RK_INVALID_RECORD; /* bytes behind the last record */
-	else if (first != RK_OK)
-		refuse(a, first, refused);
+	if (r.compact && s->has_null_key)
+		return false;
+	return r.create ? a->own || (s->min_ms >= r.earliest && s->max_ms <= r.latest) : !r.flagged;
 }
 
 /* The codec the topic wants a batch of this codec to have. */
@@ -303,31 +216,27 @@ limits_records(const struct conf_topic *f)
 	return f->max_decompressed_message_bytes < RECORD_MAX;
 }
 
+static enum kp_codec
+codec_of(const struct core_append *a)
+{
+	return kp_batch_attr(a->at) & KP_ATTR_CODEC;
+}
+
 /* Must the records of this compressed batch be looked at? */
 static bool
-must_open(const struct conf_topic *f, const struct core_append *a)
+must_open(const struct core_fit *fit, const struct core_append *a)
 {
+	const struct conf_topic *f = fit->conf;
+
 	if (a->own)
 		return false;
-	if ((f->cleanup_policy & CONF_COMPACT) != 0 || limits_records(f))
+	if (fit->validate_compressed || (f->cleanup_policy & CONF_COMPACT) != 0 || limits_records(f))
 		return true;
 	if (f->message_timestamp_type != CONF_CREATE_TIME)
 		return (kp_batch_attr(a->at) & KP_ATTR_APPEND_TIME)
 		       != 0; /* to be refused record by record */
 	return f->message_timestamp_before_max_ms != INT64_MAX
 	       || kp_batch_max_ms(a->at) - a->wall_ms > f->message_timestamp_after_max_ms;
-}
-
-/* What Kafka's decompressor throws has no error of its own. */
-static enum rk_err
-readable(enum kp_codec codec, struct rk_str payload)
-{
-	enum rk_err err = codec >= KP_CODECS ? RK_CORRUPT_MESSAGE
-			  : codec == KP_NONE ? RK_OK
-					     : kp_frames_check(codec, payload.at, (size_t)payload.len);
-
-	rk_assert(payload.len >= 0);
-	return err == RK_CORRUPT_MESSAGE ? RK_UNKNOWN_SERVER_ERROR : err;
 }
 
 static bool
@@ -338,55 +247,193 @@ recompresses_slowly(const struct conf_topic *f, enum kp_codec has)
 	return want != has && !kp_deflate_is_fast(want, level_of(f, want));
 }
 
-/* Replaces *records by their decompressed form. */
-static enum rk_err
-decompress(const struct core_fit *fit, enum kp_codec codec, struct rk_str *records, struct rk_arena *room)
+/* NULL: no network thread has scanned the records. */
+static const struct kp_summary *
+known_summary(const struct core_append *a)
 {
-	struct core_effort *effort = fit->effort;
-	int64_t max = effort->on_loop ? effort->left : INFLATED_MAX;
-	enum rk_err err = kp_inflate_all(codec, records->at, (size_t)records->len, (uint64_t)max, room, records);
+	return a->prescanned != NULL && a->prescanned->has_summary ? &a->prescanned->summary : NULL;
+}
 
+static int32_t
+decompressed_max(const struct core_fit *fit, const struct core_append *a)
+{
+	bool in_memory = (fit->conf->cleanup_policy & CONF_COMPACT) != 0 || wanted(fit->conf, codec_of(a)) != codec_of(a);
+
+	return fit->effort->on_loop ? (int32_t)rk_max(fit->effort->left, 0) : in_memory ? INFLATED_MAX : STREAMED_MAX;
+}
+
+/* Turns an error of decompression or of a scan into Kafka's, which has no code for a failure of its decompressor. */
+static void
+reject(const struct core_fit *fit, struct core_append *a, enum rk_err err)
+{
+	a->err = err;
+	if (err == RK_MESSAGE_TOO_LARGE && fit->effort->on_loop) {
+		a->err = RK_NOT_AT_HAND;
+	} else if (err == RK_MESSAGE_TOO_LARGE) {
+		a->err = limits_records(fit->conf) ? RK_INVALID_RECORD : RK_UNKNOWN_SERVER_ERROR;
+		a->message = rk_arena_print(a->arena, "The batch is too large to decompress: this topic takes at most %d MiB. "
+		    "Send smaller batches.", decompressed_max(fit, a) >> 20);
+	} else if (err == RK_NO_MEMORY) {
+		a->err = RK_REQUEST_TIMED_OUT; /* producers retry this error */
+		a->message = rk_lit("The broker's memory budget has no room to validate or recompress the batch. Retry, send "
+		    "smaller batches, or raise queued.max.request.bytes.");
+	} else if (err == RK_CORRUPT_MESSAGE) {
+		a->err = RK_UNKNOWN_SERVER_ERROR;
+		a->message = rk_arena_print(a->arena, "The batch has a correct CRC, but its %s data cannot be decompressed. "
+		    "Check the producer's client library.", kp_codec_name(codec_of(a)));
+	} else if (err == RK_INVALID_RECORD) {
+		a->message = rk_arena_print(a->arena, "The batch does not consist of the %d well-formed records that its "
+		    "header announces. Check the producer's client library.", kp_batch_count(a->at));
+	}
+	if (codec_of(a) != KP_NONE)
+		fit->effort->left = 0; /* how far decompression got is not known */
+}
+
+/* plain: the decompressed records, or null. False: the batch is rejected. */
+static bool
+scan(const struct core_fit *fit, struct core_append *a, struct rk_str plain, struct kp_scan *s)
+{
+	enum rk_err err;
+
+	s->batch = a->at;
+	if (plain.len >= 0) {
+		kp_scan_begin(s);
+		err = kp_scan_chunk(s, (const uint8_t *)plain.at, (size_t)plain.len) && kp_scan_end(s) ? RK_OK : RK_INVALID_RECORD;
+	} else {
+		s->max_bytes = decompressed_max(fit, a);
+		s->stop = fit->effort->stop;
+		s->budget = a->arena->budget;
+		err = kp_scan_batch(s);
+	}
+	if (err != RK_OK)
+		reject(fit, a, err);
+	return err == RK_OK;
+}
+
+struct listing {
+	struct kp_scan scan;
+	const struct core_fit *fit;
+	struct core_append *append;
+	struct rules rules;
+	enum rk_err first;
+	int32_t refused;
+};
+
+static void
+list_record(struct kp_scan *s, const struct kp_scanned_record *record)
+{
+	struct listing *l = rk_of(s, struct listing, scan);
+	enum rk_err err = judge(l->fit, l->append, &l->rules, record);
+
+	l->first = l->first == RK_OK ? err : l->first;
+	l->refused += err != RK_OK;
+}
+
+static void
+apply_rules(const struct core_fit *fit, struct core_append *a, struct rk_str plain, const struct kp_summary *s)
+{
+	if (codec_of(a) != KP_NONE && s->record_bytes_max > fit->conf->max_decompressed_message_bytes) {
+		a->err = RK_INVALID_RECORD;
+	} else if (!meets_rules(fit, a, s)) {
+		struct listing l = {.scan.visit = list_record, .fit = fit, .append = a, .rules = rules_for(fit, a)};
+		if (scan(fit, a, plain, &l.scan))
+			refuse(a, l.first, l.refused);
+	}
+}
+
+/* Returns the summary of the records, unless it sets a->err. */
+static struct kp_summary
+validate(const struct core_fit *fit, struct core_append *a, struct rk_str plain)
+{
+	struct kp_scan s = {0};
+
+	if (known_summary(a) != NULL)
+		s.summary = *known_summary(a);
+	if (known_summary(a) != NULL || scan(fit, a, plain, &s))
+		apply_rules(fit, a, plain, &s.summary);
+	return s.summary;
+}
+
+/* The same records with the offset deltas 0, 1, 2, ...; null: out of memory. */
+static struct rk_str
+renumber(const uint8_t *batch, struct rk_str plain, struct rk_arena *room)
+{
+	const uint8_t *p = (const uint8_t *)plain.at, *end = p + plain.len;
+	int32_t count = kp_batch_count(batch), len, delta;
+	uint8_t *out = rk_arena_raw(room, (size_t)plain.len + 5 * (size_t)count), *to = out, index[10];
+	int64_t ms;
+
+	for (int32_t i = 0; i < count && out != NULL; i++) {
+		bool ok = kp_varint(&p, end, &len);
+		const uint8_t *record = p++;
+		ok = ok && kp_varlong(&p, end, &ms);
+		size_t before = (size_t)(p - record), index_len = kp_put_varlong(index, i);
+		ok = ok && kp_varint(&p, end, &delta);
+		rk_assert(ok); /* they were scanned */
+		size_t after = (size_t)(record + len - p);
+		to += kp_put_varlong(to, (int64_t)(before + index_len + after));
+		memcpy(to, record, before);
+		memcpy(to += before, index, index_len);
+		memcpy(to += index_len, p, after);
+		to += after;
+		p += after;
+	}
+	return out == NULL ? RK_STR_NULL : (struct rk_str){(char *)out, (int32_t)(to - out)};
+}
+
+/* Validates the batch, and gives it the topic's codec. */
+static struct kp_summary
+convert(const struct core_fit *fit, struct core_append *a, enum kp_codec want)
+{
+	struct rk_str plain = {(char *)a->at + KP_BATCH_HEAD, a->len - KP_BATCH_HEAD};
+	struct kp_summary s = {0};
+	struct rk_arena room; /* of its own: a batch that inflates without end must not cost the answer */
+
+	rk_arena_init(&room, ROOM_MAX);
+	room.budget = a->arena->budget;
+	enum rk_err err = codec_of(a) == KP_NONE ? RK_OK
+	    : kp_inflate_all(codec_of(a), plain.at, (size_t)plain.len, (uint64_t)decompressed_max(fit, a), &room, &plain);
 	if (err == RK_OK)
-		return RK_OK;
-	effort->left = 0; /* how far it got is not known */
-	if (err == RK_MESSAGE_TOO_LARGE && effort->on_loop)
-		return RK_NOT_AT_HAND;
-	/* What no limit of the topic's explains has no error of its own. */
-	return err == RK_MESSAGE_TOO_LARGE && limits_records(fit->conf) ? RK_INVALID_RECORD : RK_UNKNOWN_SERVER_ERROR;
+		s = validate(fit, a, plain);
+	else
+		reject(fit, a, err);
+	if (a->err == RK_OK && s.misnumbered && (plain = renumber(a->at, plain, &room)).len < 0)
+		a->err = RK_UNKNOWN_SERVER_ERROR;
+	if (a->err == RK_OK)
+		recompress(fit, a, want, plain, &room);
+	if (room.refused)
+		reject(fit, a, RK_NO_MEMORY);
+	rk_arena_free(&room);
+	return s;
 }
 
 static void
 check_records(const struct core_fit *fit, struct core_append *a)
 {
-	enum kp_codec has = kp_batch_attr(a->at) & KP_ATTR_CODEC,
-		      want = a->own ? has : wanted(fit->conf, has);
-	struct rk_str plain = {(char *)a->at + KP_BATCH_HEAD, a->len - KP_BATCH_HEAD};
-	int64_t max_ms = kp_batch_max_ms(a->at);
+	enum kp_codec has = codec_of(a), want = a->own ? has : wanted(fit->conf, has);
+	struct kp_summary s = {.max_ms = kp_batch_max_ms(a->at)};
+	int64_t bytes = rk_max(a->len, EFFORT_MIN);
+	enum rk_err err = has == KP_NONE || known_summary(a) != NULL ? RK_OK
+	    : kp_frames_check(has, a->at + KP_BATCH_HEAD, (size_t)a->len - KP_BATCH_HEAD);
 
-	a->err = readable(has, plain);
-	if (a->err != RK_OK)
-		return;
-	bool opened = has != KP_NONE && (want != has || must_open(fit->conf, a));
-	struct rk_arena
-	    room; /* of its own: a batch that inflates without end must not cost the answer */
-	rk_arena_init(&room, ROOM_MAX);
-	room.budget = a->arena->budget;
-	if (opened)
-		a->err = decompress(fit, has, &plain, &room);
-	int64_t bytes = rk_max(rk_max(a->len, plain.len), EFFORT_MIN);
+	if (err != RK_OK)
+		reject(fit, a, err);
+	else if (want != has)
+		s = convert(fit, a, want);
+	else if (has == KP_NONE || must_open(fit, a))
+		s = validate(fit, a, RK_STR_NULL);
+	bytes = rk_max(bytes, s.bytes);
 	fit->effort->left -= want != has && recompresses_slowly(fit->conf, has) ? SLOW_EFFORT * bytes : bytes;
-	if (a->err == RK_OK && (has == KP_NONE || opened))
-		walk_records(fit, a, (const uint8_t *)plain.at, (size_t)plain.len, &max_ms);
-	if (a->err == RK_OK && want != has)
-		recompress(fit, a, want, plain, &room);
-	if (room.refused || (a->arena->refused && a->err != RK_OK)) {
-		a->err = RK_REQUEST_TIMED_OUT; /* producers retry this error */
-		a->message = rk_lit("The broker's memory budget has no room to validate or recompress the batch. Retry, send "
-		    "smaller batches, or raise queued.max.request.bytes.");
+	/* Kafka stores an uncompressed batch with any offset deltas. */
+	if (a->err == RK_OK && s.misnumbered && has != KP_NONE && want == has && fit->validate_compressed) {
+		a->err = RK_UNKNOWN_SERVER_ERROR;
+		a->message = rk_lit("The offset deltas of the batch's records do not count up from 0. Check the producer's "
+		    "client library.");
 	}
-	rk_arena_free(&room);
 	if (a->err == RK_OK)
-		stamp(fit, a, max_ms);
+		stamp(fit, a, s.max_ms);
+	else if (a->arena->refused)
+		reject(fit, a, RK_NO_MEMORY);
 }
 
 /* The header's own consistency, as far as a client's batch must have it. */
@@ -462,7 +509,7 @@ check(const struct core_fit *fit, struct core_append *a)
 	else if (a->len > f->max_message_bytes && !a->own)
 		a->err = RK_MESSAGE_TOO_LARGE;
 	else if (a->len < KP_BATCH_HEAD
-		 || (!a->crc_verified && rk_crc32c(0, a->at + ATTR_AT, (size_t)a->len - ATTR_AT) != kp_batch_crc(a->at)))
+		 || (a->prescanned == NULL && rk_crc32c(0, a->at + ATTR_AT, (size_t)a->len - ATTR_AT) != kp_batch_crc(a->at)))
 		a->err = RK_CORRUPT_MESSAGE;
 	else if (!a->own && (kp_batch_attr(a->at) & KP_ATTR_CODEC) >= KP_CODECS)
 		a->err = RK_UNKNOWN_SERVER_ERROR;
@@ -484,6 +531,7 @@ fit_for(const struct core_partition *p)
 	return (struct core_fit){.conf = core_conf(p),
 	    .topic = p->topic->name,
 	    .partition = p->index,
+	    .validate_compressed = core_settings(core_of(p))->rookery_validate_compressed_batches,
 	    .segment_bytes = p->topic->rules.segment_bytes};
 }
 
@@ -520,12 +568,14 @@ core_filling(const struct core_partition *p, const struct core_append *a)
 bool
 core_needs_codec(const struct core_partition *p, const struct core_append *a)
 {
-	const struct conf_topic *f = core_conf(p);
-
 	if (a->len < KP_BATCH_HEAD)
 		return false;
-	enum kp_codec has = kp_batch_attr(a->at) & KP_ATTR_CODEC;
-	return wanted(f, has) != has || (has != KP_NONE && must_open(f, a));
+	if (wanted(core_conf(p), codec_of(a)) != codec_of(a))
+		return true;
+	if (codec_of(a) == KP_NONE)
+		return false;
+	struct core_fit fit = fit_for(p);
+	return must_open(&fit, a) && (known_summary(a) == NULL || !meets_rules(&fit, a, known_summary(a)));
 }
 
 bool
@@ -547,8 +597,9 @@ core_early_check(struct core_early *e, struct core_effort *effort)
 	struct core_append *a = &e->append;
 
 	rk_assert(!a->checked);
-	if (effort->on_loop && (a->len > rk_min(core_early_bytes, effort->left)
-	    || recompresses_slowly(&e->conf, kp_batch_attr(a->at) & KP_ATTR_CODEC)))
+	int64_t expected_bytes = (int64_t)a->len * (codec_of(a) == KP_NONE ? 1 : USUAL_RATIO);
+	if (effort->on_loop
+	    && (a->len > core_early_bytes || expected_bytes > effort->left || recompresses_slowly(&e->conf, codec_of(a))))
 		return false;
 	core_unchecked(a);
 	e->fit.conf = &e->conf;

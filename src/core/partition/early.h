@@ -4,6 +4,7 @@
 #define CORE_EARLY_H
 #include "src/config/config.h"
 #include "src/core/core.h"
+#include "src/core/partition/prescan.h"
 
 /* A batch of more bytes is long: of more than topics take by default. The simulator makes it less. */
 enum { CORE_EARLY_BYTES = 17 << 16 };
@@ -20,6 +21,7 @@ struct core_fit { /* what a batch must be fit for */
 	struct rk_str topic;
 	int64_t segment_bytes;
 	int32_t partition;
+	bool validate_compressed; /* even if no config of the topic requires it */
 	struct core_effort *effort;
 };
 struct core_early {
@@ -28,7 +30,7 @@ struct core_early {
 	struct conf_topic conf;    /* as it was when the batch came */
 	bool write_ahead;          /* core_fill writes it even if it is short */
 };
-/* Whether the topic's configs require the batch to be decompressed or compressed. */
+/* Whether the batch still has to be decompressed or compressed. */
 bool core_needs_codec(const struct core_partition *, const struct core_append *);
 /* True: it is such a batch (whole: core_only_batch), or has to wait for one, and e has all that the checks take.
  * always: a batch of any kind counts. */

@@ -392,7 +392,7 @@ take(struct host_conn *c, const uint8_t *p, uint32_t n, uint8_t **whole, uint32_
 	uint32_t want = rk_get32(p), have = (uint32_t)rk_min(want, n - 4);
 	if (have < want && !host_budget_admits(c, want))
 		return 0;
-	uint8_t *frame = rk_mem_try(want);
+	uint8_t *frame = rk_mem_try(want + (world_of(c)->porter != NULL ? NODE_PRESCAN_ROOM : 0));
 	if (frame == NULL) {
 		if (have < want && c->conn.remote != NULL)
 			rk_budget_add_remote(world_of(c)->budget.total, -(int64_t)want);

@@ -1,5 +1,6 @@
 /* porter.c - one thread that moves bytes: see porter.h. */
 #include "src/host/net/porter.h"
+#include "src/config/config.h"
 
 enum { AHEAD_FRAMES = 32, AHEAD_BYTES = 1 << 20 };
 
@@ -16,9 +17,10 @@ void
 host_porter_frame(struct host_conn *c, uint8_t *frame, uint32_t len)
 {
 	struct host_loan *l = c->conn.node;
-	bool verified = !c->conn.ours && node_verify_checksums(frame, len);
+	struct host_world *w = host_of(c->conn.env);
+	bool verified = !c->conn.ours && node_prescan(&frame, len, w->porter->decompresses, w->budget.total);
 
-	host_budget_add(host_of(c->conn.env), len);
+	host_budget_add(w, len);
 	l->bytes += len;
 	c->paused = ++l->frames == AHEAD_FRAMES || l->bytes >= AHEAD_BYTES;
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
@@ -154,6 +156,7 @@ host_porter_start(struct host_world *core, uint32_t number)
 	p->world.budget.total = core->budget.total;
 	p->world.opt.request_max_bytes = core->opt.request_max_bytes;
 	p->world.no_cachestat = core->no_cachestat;
+	p->decompresses = core->opt.conf != NULL && core->opt.conf->rookery_validate_compressed_batches;
 	atomic_init(&p->timed, core->env.timed);
 	if (!to || !from || !descriptors_left(p->to.bell) || !host_loop_open(&p->world)
 	    || !listen_to(&p->told, p->world.base, &p->to) || !listen_to(&p->heard, core->base, &p->from)

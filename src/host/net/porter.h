@@ -34,6 +34,7 @@ enum host_word {
 struct host_porter {
 	struct host_ring to, from;
 	atomic_bool timed; /* as in the core's rk_env */
+	bool decompresses; /* rookery.validate.compressed.batches */
 	/* the core's */
 	pthread_t thread;
 	struct event heard;

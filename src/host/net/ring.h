@@ -13,7 +13,7 @@ struct host_message {
 	struct host_loan *loan;
 	void *with;
 	int64_t took_ns;
-	bool verified; /* of a frame: the result of node_verify_checksums */
+	bool verified; /* of a frame: the result of node_prescan */
 };
 
 struct host_ring {

@@ -20,6 +20,7 @@
 #include "src/api/tenant.h"
 #include "src/coord/share/queue.h"
 #include "src/api/records/early.h"
+#include "src/core/partition/prescan.h"
 #include "src/node/auth/auth.h"
 #include "src/node/broker/broker.h"
 #include "src/node/client/client.h"
@@ -751,7 +752,7 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	k->conn = c;
 	k->frame = frame;
 	k->len = k->api.frame_bytes = len;
-	k->api.crc_verified = conn->frame_verified;
+	k->api.prescan = conn->frame_verified ? (void *)((char *)frame + core_prescan_pos(len)) : NULL;
 	k->timing.arrived_ms = now_ms;
 	rk_budget_add(&n->env->budget, len);
 	k->api.arena.exempt = conn->exempt;

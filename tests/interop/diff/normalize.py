@@ -81,6 +81,8 @@ class Normalizer:
         return n
 
     def string(self, field, text):
+        if field == "ErrorMessage" and text.endswith("Check the producer's client library."):
+            return None  # Kafka gives no reason for a malformed batch
         if field in ("ErrorMessage", "BatchIndexErrorMessage"):
             self.messages.append(text.replace(self.token, "<run>"))
             return "<msg>"

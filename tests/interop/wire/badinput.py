@@ -256,7 +256,7 @@ def batches():
 
 
 def bombs(neighbour):
-    """Produced where nothing must be opened, searched by time, and where the topic's own codec demands opening."""
+    """Produced to a topic that only validates them, and to topics that recompress them. None contains valid records."""
     made = {"gzip": (1, gzip_bomb(960 * MIB)), "snappy": (2, snappy_bomb(20 * MIB)), "lz4": (3, lz4_bomb(240 * MIB)),
             "zstd": (4, zstd_bomb(4096 * MIB)), "snappy that claims 4 GiB": (2, b"\xff\xff\xff\xff\x0f\0\0" + b"\xfe\1\0" * 10)}
     with Conn(opt.port) as c:
@@ -273,14 +273,7 @@ def bombs(neighbour):
                     start = time.time()
                     code, _, message = c.produce(topic, b)
                     what = f"{n}, {len(b)} bytes, to {topic}: {raw.name(code)} {message or ''} after {time.time() - start:.2f} s"
-                    if code == 0:
-                        for at in (int(time.time() * 1000) - 60000, 1):  # who looks for a time must open it
-                            try:
-                                c.end(topic, at=at)
-                            except AssertionError as e:
-                                what += f", by time {e}"
-                        what += f", searched after {time.time() - start:.2f} s"
-                    check(f"a bomb of {what}", topic == "bombs" or code != 0 or topic.endswith(n))
+                    check(f"a bomb of {what}", code != 0)
             except (Closed, TimeoutError) as e:
                 no(f"a bomb of {n} to {topic}: {e}")
             if opt.pid and not alive():

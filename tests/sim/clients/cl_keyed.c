@@ -336,7 +336,7 @@ write_one(struct cl_keyed *k)
 	if (w->tombstone && sim_chance(cl->sim, 500000)) /* its value lies in a segment that a move may have copied */
 		w->key = (int32_t)sim_below(cl->sim, w->key + 1);
 	rk_arena_reset(&cl->arena);
-	kp_build_start(&b, &cl->arena, 0, in_txn ? KP_ATTR_TXN : 0, ms);
+	kp_build_start(&b, &cl->arena, 0, (int16_t)((in_txn ? KP_ATTR_TXN : 0) | number % KP_CODECS), ms);
 	kp_build_add_with(&b, ms, (struct rk_str){ (const char *)&w->key, sizeof w->key },
 	    w->tombstone ? RK_STR_NULL : (struct rk_str){ value, sizeof value }, &header, 1);
 	struct rk_str bytes = in_txn ? kp_build_end(&b, -1, k->producer, k->epoch, k->sequence++)

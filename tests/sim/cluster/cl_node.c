@@ -33,7 +33,7 @@ h_opened(void *n, struct rk_conn *c, uint32_t listener)
 static void
 h_frame(void *n, struct rk_conn *c, void *frame, uint32_t len)
 {
-	node_frame(inner(n), c, frame, len);
+	sim_node_frame(inner(n), c, frame, len);
 }
 
 static void

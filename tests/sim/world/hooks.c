@@ -9,10 +9,14 @@ h_opened(void *n, struct rk_conn *c, uint32_t listener)
 	node_opened(n, c, listener);
 }
 
-static void
-h_frame(void *n, struct rk_conn *c, void *frame, uint32_t len)
+void
+sim_node_frame(void *n, struct rk_conn *c, void *frame, uint32_t len)
 {
-	node_frame(n, c, frame, len);
+	uint8_t *bytes = frame;
+
+	c->frame_verified = !c->ours && len % 2 == 0 && node_prescan(&bytes, len, true, &c->env->budget);
+	node_frame(n, c, bytes, len);
+	c->frame_verified = false;
 }
 
 static void
@@ -39,4 +43,4 @@ h_flush(void *n)
 	node_flush(n);
 }
 
-const struct sim_hooks sim_node_hooks = { h_opened, h_frame, h_sent, h_gone, h_tick, h_flush, NULL };
+const struct sim_hooks sim_node_hooks = { h_opened, sim_node_frame, h_sent, h_gone, h_tick, h_flush, NULL };

@@ -40,4 +40,6 @@ struct sim_known {
 void sim_known_add(struct sim_known *, uint64_t hash, uint32_t number);
 bool sim_known_find(const struct sim_known *, uint64_t hash, uint32_t *number);
 void sim_known_free(struct sim_known *);
+/* As node_frame. Half of the requests are validated first, as on a network thread. */
+void sim_node_frame(void *node, struct rk_conn *, void *frame, uint32_t len);
 #endif
