@@ -8,6 +8,7 @@
 #include "base/sheet.h"
 #include "base/wary.h"
 #include "protocol/gen/create_topics.h"
+#include "protocol/gen/offset_commit.h"
 #include "protocol/gen/keys.h"
 #include "src/coord/consumer/group_consumer.h"
 #include "src/coord/share/group_share.h"
@@ -59,6 +60,7 @@ static struct client {
 	bool waiting;
 } clients[CLIENTS];
 static uint64_t digest; /* of the responses without dates */
+static bool default_retention; /* OffsetCommit sets no retention time of its own, which would be stored as a date */
 
 static void
 discard(void *arg, enum rk_level level, const char *line)
@@ -156,7 +158,10 @@ send_request(void)
 	head.client_id = BELOW(100) < r.odd_percent ? rk_arena_print(r.arena, "%*s", INT16_MAX, "app") : rk_lit("app");
 	rk_out_init(&out, r.arena);
 	kp_head_write(&head, &out);
-	kp_write(api->req, head.version, random_message(&r, api->req, head.version), &out);
+	void *request = random_message(&r, api->req, head.version);
+	if (default_retention && api->key == KP_OFFSET_COMMIT)
+		((struct kp_offset_commit_req *)request)->retention_time_ms = -1;
+	kp_write(api->req, head.version, request, &out);
 	struct rk_str frame = rk_out_flat(&out, r.arena);
 	c->api = api->key;
 	c->waiting = true;
@@ -251,6 +256,7 @@ start(int seed)
 	sim_seed(&r.dice, one_seed);
 	focus = &focuses[one_seed % rk_countof(focuses)];
 	digest = 0;
+	default_retention = false;
 	for (int i = 0; i < CLIENTS; i++)
 		clients[i] = (struct client){ .sim = { .answer = on_response, .closed = on_close } };
 	for (size_t i = 0; i < rk_countof(topics); i++)
@@ -321,6 +327,7 @@ static uint64_t
 run_with_jumps(int seed, int64_t jump_ms)
 {
 	start(seed);
+	default_retention = true;
 	for (int i = 0; i < 3 * REQUESTS; i++) {
 		if (i == REQUESTS)
 			restart();

@@ -137,7 +137,6 @@ prepare(struct cl *cl, uint64_t seed)
 	cl->cluster_id = SIM_CLUSTER_ID;
 	cl->seed = seed;
 	sim_start(cl->sim, seed);
-	cl->sim->rng = rk_hash(&seed, sizeof seed, 0x5eed);
 	sim_net_init(cl->net, cl->sim);
 	cl->net->tap = cl_wire;
 	cl->net->tap_arg = cl;

@@ -49,6 +49,7 @@ struct op { /* one produced batch */
 
 struct rig {
 	struct sim sim;
+	struct sim workload; /* the client's generator */
 	struct sim_world w;
 	struct sim_disk *disk;
 	struct sim_mdisk *mdisk;
@@ -182,11 +183,11 @@ static void
 produce_one(struct rig *g)
 {
 	struct op *op = rk_mem_room((void **)&g->op, g->ops, &g->op_cap, sizeof *op);
-	int32_t p = (int32_t)sim_below(&g->sim, PARTITIONS), count = 1 + (int32_t)sim_below(&g->sim, 5);
+	int32_t p = (int32_t)sim_below(&g->workload, PARTITIONS), count = 1 + (int32_t)sim_below(&g->workload, 5);
 
 	for (int i = 0; i < PARTITIONS && g->producer >= 0 && g->stuck[p]; i++)
 		p = (p + 1) % PARTITIONS;
-	*op = (struct op){ p, count, g->seq[p], -1, rk_wall(&g->w.env), sim_random(&g->sim), 0 };
+	*op = (struct op){ p, count, g->seq[p], -1, rk_wall(&g->w.env), sim_random(&g->workload), 0 };
 	g->seq[p] += count;
 	send_op(g, g->ops++);
 }
@@ -226,16 +227,16 @@ static void
 delete_some(struct rig *g)
 {
 	struct kp_delete_records_req q;
-	struct kp_delete_records_req_topics_partitions part = { .partition_index = (int32_t)sim_below(&g->sim, PARTITIONS) };
+	struct kp_delete_records_req_topics_partitions part = { .partition_index = (int32_t)sim_below(&g->workload, PARTITIONS) };
 	struct kp_delete_records_req_topics topic = { .name = rk_lit("t"), .partitions = { &part, 1 } };
 	int32_t p = part.partition_index;
-	int64_t to = -1, steps = sim_below(&g->sim, 20);
+	int64_t to = -1, steps = sim_below(&g->workload, 20);
 
 	for (uint32_t i = 0; i < g->ops && steps >= 0; i++) {
 		const struct op *op = &g->op[i];
 		if (op->partition != p || op->base < g->gone[p])
 			continue;
-		to = op->base + sim_below(&g->sim, op->count + 1);
+		to = op->base + sim_below(&g->workload, op->count + 1);
 		steps--;
 	}
 	if (to < g->gone[p] || to <= 0 || g->deleting[p] || g->client.link == NULL)
@@ -655,9 +656,9 @@ static void
 move_one(struct rig *g)
 {
 	struct kp_alter_replica_log_dirs_req q;
-	int32_t partition = (int32_t)sim_below(&g->sim, PARTITIONS);
+	int32_t partition = (int32_t)sim_below(&g->workload, PARTITIONS);
 	struct kp_alter_replica_log_dirs_req_dirs_topics topic = { .name = rk_lit("t"), .partitions = { &partition, 1 } };
-	struct kp_alter_replica_log_dirs_req_dirs dir = { .path = rk_str_of(g->dir[sim_below(&g->sim, g->dirs)]),
+	struct kp_alter_replica_log_dirs_req_dirs dir = { .path = rk_str_of(g->dir[sim_below(&g->workload, g->dirs)]),
 		.topics = { &topic, 1 } };
 
 	kp_defaults(&kp_alter_replica_log_dirs_req_d, &q);
@@ -770,6 +771,7 @@ build(struct rig *g, uint64_t seed)
 	g->dirs = 1 + (seed % 3 == 0);
 	for (uint32_t i = 0; i < g->dirs; i++)
 		snprintf(g->dir[i], sizeof g->dir[i], "%s/data%u", g->root, i);
+	g->workload = sim_fork(&g->sim);
 	g->disk = sim_disk_new(&g->sim);
 	g->mdisk = sim_mdisk_new();
 	g->client = (struct sim_client){ .answer = c_answer, .closed = c_closed };
@@ -861,16 +863,6 @@ seeds(uint64_t from, uint64_t to, bool quiet)
 	return bad;
 }
 
-static int
-once_found(uint64_t seed, const char *flags)
-{
-	compact = strstr(flags, "--compact") != NULL;
-	page_cache_only = strstr(flags, "--page-cache") != NULL;
-	int bad = seeds(seed, seed, true);
-	compact = page_cache_only = false;
-	return bad;
-}
-
 /* A compacted topic. */
 static bool
 keeps_every_key(void)
@@ -929,6 +921,5 @@ main(int argc, char **argv)
 		}
 	}
 	alone &= !compact;
-	return (alone && sim_kept("node", once_found)) || seeds(from, to, quiet || alone)
-	       || (alone && (!keeps_every_key() || !sees_a_lying_disk()));
+	return seeds(from, to, quiet || alone) || (alone && (!keeps_every_key() || !sees_a_lying_disk()));
 }

@@ -289,8 +289,8 @@ static bool
 run(uint64_t seed)
 {
 	failure[0] = 0;
+	one_seed = seed;
 	one_start(quiet);
-	one_sim()->rng += seed * 2;
 	fill();
 	begin();
 	for (int p = 0; p < PERIODS && failure[0] == 0; p++) {

@@ -360,6 +360,9 @@ sim_raft(uint64_t seed, enum sim_bug bug, bool trace, uint64_t *steps, char fail
 	q->bug = bug;
 	q->trace = trace;
 	sim_start(&q->sim, seed);
+	q->workload = sim_fork(&q->sim);
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		q->random[i] = sim_fork(&q->sim);
 	choose(q);
 	build(q);
 	plan(q);

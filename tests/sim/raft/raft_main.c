@@ -1,6 +1,6 @@
 /* raft_main.c - raft_sim [--seeds A-B] [--bug N] [--trace] [--quiet]
  *
- * Without arguments: what `make check` wants of it: the kept seeds, 300 others run twice each, and the proof
+ * Without arguments: what `make check` wants of it: 300 seeds run twice each, and the proof
  * that planted bugs are found. A seed that fails is named, and the exit status is 1. */
 #include "tests/sim/raft/raft_sim.h"
 
@@ -56,13 +56,6 @@ twice(uint64_t seed)
 	return a == 0 || a != b;
 }
 
-static int
-once_found(uint64_t seed, const char *flags)
-{
-	rk_assert(flags[0] == '\0');
-	return twice(seed);
-}
-
 /* Any other failure does not count. */
 static int
 found(enum sim_bug bug, const char *message, const char *name)
@@ -80,7 +73,7 @@ found(enum sim_bug bug, const char *message, const char *name)
 static int
 check(void)
 {
-	int bad = sim_kept("raft", once_found);
+	int bad = 0;
 
 	for (uint64_t s = 1; s <= CHECK_SEEDS; s++)
 		bad += twice(s);

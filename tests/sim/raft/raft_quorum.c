@@ -7,6 +7,12 @@
 #include "base/mem.h"
 #include "protocol/batch.h"
 
+static struct sim *
+random_of(const struct member *n)
+{
+	return &n->q->random[n - n->q->member];
+}
+
 enum { BATCH_MAX = 1024, CHANGES_MAX = 256 };
 
 static int64_t
@@ -365,11 +371,11 @@ work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 	struct member *n = rk_of(e, struct member, env);
 	struct quorum *q = n->q;
 	struct job *j = rk_new(struct job);
-	int64_t us = 20 + sim_below(&q->sim, q->calm ? 2000 : q->fate.disk_us);
+	int64_t us = 20 + sim_below(random_of(n), q->calm ? 2000 : q->fate.disk_us);
 
 	(void)lane;
-	if (!q->calm && sim_chance(&q->sim, q->fate.stall))
-		us += sim_below(&q->sim, 3000000);
+	if (!q->calm && sim_chance(random_of(n), q->fate.stall))
+		us += sim_below(random_of(n), 3000000);
 	*j = (struct job){ n, fn, done, arg };
 	rk_assert(n->job == NULL);
 	n->job = j;
@@ -495,7 +501,7 @@ freeze(struct member *n, struct raft_snap id)
 	l->q = n->q;
 	l->from = n->id;
 	l->m.snap = id;
-	sim_at(&n->q->sim, n->q->sim.now_us + 500 + sim_below(&n->q->sim, 20000), &n->life, installed, l);
+	sim_at(&n->q->sim, n->q->sim.now_us + 500 + sim_below(random_of(n), 20000), &n->life, installed, l);
 }
 
 static void
@@ -555,8 +561,8 @@ obey(struct member *n)
 		write_letter(n, &t->msg[i]);
 	release(n);
 	wake(n, t->wake_ms);
-	if (t->save && !n->q->calm && sim_chance(&n->q->sim, n->q->fate.cruel))
-		sim_at(&n->q->sim, n->q->sim.now_us + sim_below(&n->q->sim, n->q->fate.disk_us), &n->life, cruelly, n);
+	if (t->save && !n->q->calm && sim_chance(random_of(n), n->q->fate.cruel))
+		sim_at(&n->q->sim, n->q->sim.now_us + sim_below(random_of(n), n->q->fate.disk_us), &n->life, cruelly, n);
 	if (t->stopped)
 		sim_at(&n->q->sim, n->q->sim.now_us, &n->life, stopping, n);
 }
@@ -604,8 +610,8 @@ sim_client_append(struct member *n)
 	if (!n->up || !raft_leads(n->r) || q->failure[0] != 0)
 		return false;
 	int64_t base = n->r->log_end;
-	int32_t count = (int32_t)sim_below(&q->sim, 3) + 1;
-	uint32_t len = KP_BATCH_HEAD + 9 + (uint32_t)sim_below(&q->sim, 60);
+	int32_t count = (int32_t)sim_below(&q->workload, 3) + 1;
+	uint32_t len = KP_BATCH_HEAD + 9 + (uint32_t)sim_below(&q->workload, 60);
 	memset(b, 0, sizeof b);
 	seal(b, len, base, count, n->r->vote.epoch, false);
 	b[KP_BATCH_HEAD] = 'D';
@@ -689,7 +695,7 @@ init_raft(struct member *n)
 	const struct st_mlog_info *i = st_mlog_info(n->ml);
 	struct quorum *q = n->q;
 	struct raft_epoch *e = rk_mem_get((i->epochs + 1) * sizeof *e);
-	struct raft_start s = { .self = sim_voter(n), .can_vote = !n->broker, .seed = sim_random(&q->sim),
+	struct raft_start s = { .self = sim_voter(n), .can_vote = !n->broker, .seed = sim_random(random_of(n)),
 		.now_ms = local_ms(n), .log_start = i->start, .log_end = i->end, .epoch = e, .epochs = i->epochs,
 		.snap = { i->snap.end, i->snap.epoch }, .base = { i->base.end, i->base.epoch },
 		.vote = { i->vote.epoch, i->vote.leader, { i->vote.voted, i->vote.voted_dir } }, .change = change };
@@ -729,7 +735,7 @@ sim_member_crash(struct member *n)
 		return;
 	if (n->q->trace)
 		printf("%" PRId64 " %u crashes\n", n->q->sim.now_us, n->id);
-	if (n->job != NULL && sim_chance(&n->q->sim, n->q->fate.torn))
+	if (n->job != NULL && sim_chance(random_of(n), n->q->fate.torn))
 		n->job->fn(n->job->arg);
 	n->job = NULL;
 	n->up = false;

@@ -89,6 +89,7 @@ struct fate { /* a seed's mix of faults; in a million, or microseconds, 0 never 
 
 struct quorum {
 	struct sim sim;
+	struct sim workload, random[MEMBERS_MAX]; /* generators: for appends, and for each member's timers and disk */
 	uint64_t seed, steps, op;
 	enum sim_bug bug;
 	bool trace, calm, static_voters, auto_join;

@@ -106,12 +106,12 @@ submit(struct rk_file *f, uint64_t pos, const struct rk_str *span, uint32_t coun
 	}
 	rk_assert(pos == sim_inode_size(w->file->inode) && pos + w->len <= sim_inode_reserved(w->file->inode));
 	w->hash = hash_of(w);
-	w->slow = sim_chance(sim, world->direct_trouble);
+	w->slow = sim_chance(&world->random, world->direct_trouble);
 	w->file->writing = w;
-	write_to(w, (uint32_t)rk_min(w->len, rk_max(0, sim_below(sim, 3 * (int64_t)w->len) - w->len)));
-	if (w->err == RK_OK && sim_chance(sim, world->direct_trouble))
+	write_to(w, (uint32_t)rk_min(w->len, rk_max(0, sim_below(&world->random, 3 * (int64_t)w->len) - w->len)));
+	if (w->err == RK_OK && sim_chance(&world->random, world->direct_trouble))
 		w->err = RK_NOT_FOUND;
-	int64_t due_us = sim->now_us + 10 + sim_below(sim, world->disk_us * (w->slow ? 20 : 1));
+	int64_t due_us = sim->now_us + 10 + sim_below(&world->random, world->disk_us * (w->slow ? 20 : 1));
 	if (w->slow && world->disk_us > SIM_DISK_US)
 		world->stuck_until_us = rk_max(world->stuck_until_us, due_us);
 	sim_at(sim, due_us, &world->life, on_due, w);
@@ -124,7 +124,7 @@ wait_for_write(struct rk_file *f, bool patient)
 
 	if (w->slow && !patient)
 		return RK_REQUEST_TIMED_OUT;
-	if (w->written == 0 && w->err == RK_OK && sim_chance(w->world->sim, 500000))
+	if (w->written == 0 && w->err == RK_OK && sim_chance(&w->world->random, 500000))
 		w->err = RK_NOT_FOUND;
 	return complete(w);
 }

@@ -52,7 +52,7 @@ struct change {
 };
 
 struct sim_disk {
-	struct sim *sim;
+	struct sim random;
 	struct sim_faults faults;
 	struct names now, durable;
 	struct change *journal;
@@ -88,7 +88,7 @@ in_scope(const char *folder, const char *path)
 static bool
 strikes(struct sim_disk *d, uint32_t in_a_million, const char *path, const struct sim_inode *i)
 {
-	return sim_chance(d->sim, in_a_million)
+	return sim_chance(&d->random, in_a_million)
 	    && (d->faults.only == NULL || in_scope(d->faults.only, path != NULL ? path : sim_inode_path(d, i)));
 }
 
@@ -276,7 +276,7 @@ sim_inode_write(struct sim_disk *d, struct sim_inode *i, uint64_t pos, const voi
 	rk_assert(!i->folder);
 	bool bad = strikes(d, d->faults.write_eio, NULL, i), no_room = full(d, i, pos + len);
 	if (bad || no_room) /* a part of it may be there all the same */
-		len = no_room ? 0 : (uint32_t)sim_below(d->sim, len);
+		len = no_room ? 0 : (uint32_t)sim_below(&d->random, len);
 	if (!no_room)
 		put(d, i, pos, from, len);
 	return no_room ? RK_NO_SPACE : bad ? RK_KAFKA_STORAGE_ERROR : RK_OK;
@@ -350,7 +350,7 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 		return path == NULL ? RK_OK : sync_folder(d, path, begun);
 	}
 	enum rk_err err = sync_fault(d, NULL, i);
-	bool bad = err != RK_OK, lies = sim_chance(d->sim, d->faults.sync_lies);
+	bool bad = err != RK_OK, lies = sim_chance(&d->random, d->faults.sync_lies);
 
 	if (i->rewritten != 0)
 		i->version = ++d->stamp;
@@ -363,7 +363,7 @@ sim_sync_end(struct sim_disk *d, struct sim_inode *i, uint64_t begun)
 			continue;
 		if (p->unwritten)
 			i->version = ++d->stamp;
-		if (bad && sim_chance(d->sim, 750000))
+		if (bad && sim_chance(&d->random, 750000))
 			p->unwritten = true;
 		else if (!lies)
 			settle(p);
@@ -402,7 +402,7 @@ void
 sim_inode_evict(struct sim_disk *d, struct sim_inode *i, uint32_t in_a_million)
 {
 	for (uint32_t k = 0; k < i->pages && (uint64_t)k * SIM_PAGE < i->size; k++)
-		if (i->page[k].unwritten && i->page[k].first == 0 && sim_chance(d->sim, in_a_million)) {
+		if (i->page[k].unwritten && i->page[k].first == 0 && sim_chance(&d->random, in_a_million)) {
 			reload(&i->page[k]);
 			/* The kernel clears what it reads behind the end of the file. */
 			if (k == i->size / SIM_PAGE && i->page[k].cached != NULL)
@@ -422,13 +422,13 @@ sim_disk_evict(struct sim_disk *d, uint32_t in_a_million)
 static void
 fall(struct sim_disk *d, struct page *p)
 {
-	if (p->first != 0 && p->cached != NULL && sim_chance(d->sim, d->faults.torn)) {
-		uint32_t n = sim_chance(d->sim, 500000) ? SIM_PAGE : (uint32_t)sim_below(d->sim, SIM_PAGE);
+	if (p->first != 0 && p->cached != NULL && sim_chance(&d->random, d->faults.torn)) {
+		uint32_t n = sim_chance(&d->random, 500000) ? SIM_PAGE : (uint32_t)sim_below(&d->random, SIM_PAGE);
 		if (p->safe == NULL)
 			p->safe = rk_mem_get(SIM_PAGE);
 		memcpy(p->safe, p->cached, n);
-		if (n > 0 && sim_chance(d->sim, d->faults.flip))
-			p->safe[sim_below(d->sim, n)] ^= 1u << sim_below(d->sim, 8);
+		if (n > 0 && sim_chance(&d->random, d->faults.flip))
+			p->safe[sim_below(&d->random, n)] ^= 1u << sim_below(&d->random, 8);
 	}
 	reload(p);
 }
@@ -446,11 +446,11 @@ crash_inode(struct sim_disk *d, struct sim_inode *i, enum sim_data data)
 	if (data == SIM_DATA_TORN && i->resized != 0) {
 		uint64_t lo = i->size < i->safe_size ? i->size : i->safe_size;
 		uint64_t hi = i->size < i->safe_size ? i->safe_size : i->size;
-		int64_t how = sim_below(d->sim, 3);
+		int64_t how = sim_below(&d->random, 3);
 		if (how == 0 || i->size < i->safe_size)
 			i->safe_size = how == 0 ? i->size : i->safe_size;
 		else if (how == 1)
-			i->safe_size = lo + (uint64_t)sim_below(d->sim, (int64_t)(hi - lo) + 1);
+			i->safe_size = lo + (uint64_t)sim_below(&d->random, (int64_t)(hi - lo) + 1);
 	}
 	for (uint32_t k = 0; k < i->pages; k++)
 		fall(d, &i->page[k]);
@@ -829,7 +829,7 @@ sim_disk_new(struct sim *s)
 	struct sim_disk *d = rk_new(struct sim_disk);
 	struct sim_inode *root = rk_new(struct sim_inode);
 
-	d->sim = s;
+	d->random = sim_fork(s);
 	d->faults.torn = 500000;
 	root->folder = true;
 	put_in(&d->now, "/", root);
@@ -888,7 +888,7 @@ sim_disk_crashes(const struct sim_disk *d)
 void
 sim_disk_crash(struct sim_disk *d)
 {
-	uint32_t keep = (uint32_t)sim_below(d->sim, (int64_t)d->changes + 1);
+	uint32_t keep = (uint32_t)sim_below(&d->random, (int64_t)d->changes + 1);
 
 	sim_disk_crash_with(d, 0, keep, SIM_DATA_TORN);
 }

@@ -19,31 +19,37 @@ sim_seed(struct sim *s, uint64_t seed)
 {
 	rk_wary = true;
 	*s = (struct sim){ .rng = seed, .digest = seed };
-	/* The generator's state is a counter. Mixing the seed gives neighbouring seeds unrelated streams. */
-	s->rng = sim_random(s);
 }
 
-/* splitmix64 */
-uint64_t
-sim_random(struct sim *s)
-{
-	uint64_t z = s->rng += 0x9e3779b97f4a7c15u;
+#define GAMMA UINT64_C(0x9e3779b97f4a7c15)
 
+/* The output function of splitmix64. */
+static uint64_t
+mix(uint64_t z)
+{
 	z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9u;
 	z = (z ^ z >> 27) * 0x94d049bb133111ebu;
 	return z ^ z >> 31;
 }
 
-int64_t
-sim_below(struct sim *s, int64_t below)
+/* The key depends only on the file's name, so that every build folder gives the same histories. */
+static void
+register_source(struct sim_source *source)
 {
-	return below <= 1 ? 0 : (int64_t)(sim_random(s) % (uint64_t)below);
+	static uint32_t count;
+	const char *name = strrchr(source->path, '/'), *extra = getenv("ROOKERY_EXTRA_DRAWS");
+
+	rk_assert(count < SIM_SOURCES);
+	source->index = count++;
+	source->key = mix(rk_hash(name, strlen(name), 0)) + (extra != NULL ? strtoull(extra, NULL, 10) : 0) * GAMMA;
 }
 
-bool
-sim_chance(struct sim *s, uint32_t in_a_million)
+uint64_t
+sim_draw(struct sim *s, struct sim_source *source)
 {
-	return in_a_million > 0 && sim_random(s) % 1000000 < in_a_million;
+	if (source->key == 0)
+		register_source(source);
+	return mix(mix(s->rng) + source->key + s->draws[source->index]++ * GAMMA);
 }
 
 void
@@ -117,33 +123,6 @@ sim_end(struct sim *s)
 	rk_mem_put(s->heap);
 	s->heap = NULL;
 	s->cap = 0;
-}
-
-int
-sim_kept(const char *of, int (*seed)(uint64_t, const char *flags))
-{
-	const char *top = getenv("srcdir");
-	char path[512], line[512];
-	int bad = 0;
-
-	snprintf(path, sizeof path, "%s/tests/sim/seeds/%s", top != NULL ? top : ".", of);
-	FILE *f = fopen(path, "r");
-	if (f == NULL) {
-		printf("cannot read %s\n", path);
-		return 1;
-	}
-	while (fgets(line, sizeof line, f) != NULL) {
-		char *flags, *end;
-		uint64_t number = strtoull(line, &flags, 10);
-		if (flags == line)
-			continue;
-		for (end = flags; strncmp(end, " --", 3) == 0;)
-			end += 1 + strcspn(end + 1, " \n");
-		*end = '\0';
-		bad |= seed(number, flags);
-	}
-	fclose(f);
-	return bad;
 }
 
 static void

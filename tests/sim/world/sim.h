@@ -16,9 +16,13 @@ struct sim_event {
 	void *arg;
 };
 
+enum { SIM_SOURCES = 128 };
+
 struct sim {
 	int64_t now_us;
-	uint64_t rng, digest, events, number;
+	uint64_t rng;                /* the key of its random streams */
+	uint32_t draws[SIM_SOURCES]; /* the position in each of them */
+	uint64_t digest, events, number;
 	struct sim_event *heap;
 	uint32_t count, cap;
 };
@@ -32,16 +36,46 @@ void sim_at(struct sim *, int64_t at_us, const uint32_t *life, sim_fn *, void *a
  * unless that is INT64_MAX). */
 bool sim_run(struct sim *, int64_t until_us);
 
-uint64_t sim_random(struct sim *);
-int64_t sim_below(struct sim *, int64_t below);      /* 0 when below <= 1 */
-bool sim_chance(struct sim *, uint32_t in_a_million);
+/* Each source file draws from its own stream of a generator, so a new draw in one workload or fault shifts no other.
+ * ROOKERY_EXTRA_DRAWS=N skips the first N numbers of every stream, which exposes checks that depend on one history. */
+struct sim_source {
+	const char *path;
+	uint64_t key; /* 0: it has not drawn yet */
+	uint32_t index;
+};
+uint64_t sim_draw(struct sim *, struct sim_source *);
+
+static inline uint64_t
+sim_random(struct sim *s)
+{
+	static struct sim_source source = { .path = "/" __BASE_FILE__ };
+
+	return sim_draw(s, &source);
+}
+
+static inline int64_t
+sim_below(struct sim *s, int64_t below)
+{
+	return below <= 1 ? 0 : (int64_t)(sim_random(s) % (uint64_t)below);
+}
+
+static inline bool
+sim_chance(struct sim *s, uint32_t in_a_million)
+{
+	return in_a_million > 0 && sim_random(s) % 1000000 < in_a_million;
+}
+
+/* An independent generator, for one node, disk or client. It has no clock and no events. */
+static inline struct sim
+sim_fork(struct sim *s)
+{
+	return (struct sim){ .rng = sim_random(s) };
+}
+
 /* Mixes what happened into the digest. */
 void sim_note(struct sim *, uint64_t a, uint64_t b);
 
 /* --- seeds */
-/* Runs the seeds of tests/sim/seeds/OF: a seed at the start of a line, the flags that it needs ("--share"), then what
- * it once found. 0: each gave 0. */
-int sim_kept(const char *of, int (*seed)(uint64_t, const char *flags));
 /* "A-B" or "A": the first seed and the last one. From then on a seed that dies of a signal says its number,
  * and the process reports its rare branches when it exits (rare.h). */
 void sim_seeds(const char *text, uint64_t *from, uint64_t *to);

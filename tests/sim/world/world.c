@@ -54,7 +54,7 @@ wall_ms(struct rk_env *e)
 static uint64_t
 chance(struct rk_env *e)
 {
-	return sim_random(of(e)->sim);
+	return sim_random(&of(e)->entropy);
 }
 
 static void woken(void *arg, bool lost);
@@ -216,7 +216,7 @@ sync_after(struct rk_file *file, enum rk_err err, rk_done *done, void *arg)
 
 	file_hold(file);
 	*s = (struct sync){ w, sim_file_of(file), sim_sync_begin(w->disk, sim_file_of(file)->inode), done, arg, err };
-	sim_at(w->sim, w->sim->now_us + 10 + sim_below(w->sim, w->disk_us), &w->life, synced, s);
+	sim_at(w->sim, w->sim->now_us + 10 + sim_below(&w->random, w->disk_us), &w->life, synced, s);
 }
 
 static void
@@ -368,7 +368,7 @@ cold(struct rk_env *e, struct rk_file *file, uint64_t pos, uint32_t len)
 	(void)file;
 	(void)pos;
 	(void)len;
-	return sim_chance(of(e)->sim, 50000);
+	return sim_chance(&of(e)->random, 50000);
 }
 
 /* --- work */
@@ -429,7 +429,7 @@ work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 {
 	struct sim_world *w = of(e);
 	struct sim_job *j = rk_new(struct sim_job), **last = &w->jobs;
-	int64_t at_us = w->sim->now_us + 5 + sim_below(w->sim, w->work_us);
+	int64_t at_us = w->sim->now_us + 5 + sim_below(&w->random, w->work_us);
 
 	*j = (struct sim_job){ .w = w, .lane = lane, .fn = fn, .done = done, .arg = arg };
 	while (*last != NULL)
@@ -470,6 +470,8 @@ sim_world_init(struct sim_world *w, struct sim *s, struct sim_disk *d, struct si
 		.clock_ms = 100000, .wall_ms = 1790000000000, .disk_us = SIM_DISK_US, .work_us = 3000, .net_us = 1000,
 		.direct_trouble = SIM_DIRECT_TROUBLE, .env.compute_share = 2,
 		.wake_us = INT64_MAX, .armed_us = INT64_MAX };
+	w->random = sim_fork(s);
+	w->entropy = sim_fork(s);
 }
 
 void
@@ -488,7 +490,7 @@ end_jobs(struct sim_world *w)
 		bool behind = false;
 		for (struct sim_job *k = w->jobs; k != j; k = k->next)
 			behind |= j->lane != 0 && k->lane == j->lane && !k->ran;
-		j->ran = !behind && sim_chance(w->sim, 500000);
+		j->ran = !behind && sim_chance(&w->random, 500000);
 		if (j->ran)
 			j->fn(j->arg);
 	}

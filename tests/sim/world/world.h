@@ -28,6 +28,7 @@ struct sim_job;
 struct sim_world {
 	struct rk_env env;
 	struct sim *sim;
+	struct sim random, entropy;     /* this node's generators: for delays and faults, and for rk_chance */
 	struct sim_disk *disk;
 	struct sim_mdisk *mdisk;        /* what st_mlog_open opens in this world */
 	const struct sim_hooks *hooks;
