@@ -322,6 +322,7 @@ st_log_skip_to(struct st_log *l, int64_t offset, const struct st_epochs *epochs)
 	rk_assert(l->hot->count == 1 && l->start == l->end && l->end < offset);
 	enum rk_err err = st_log_drop_segment(l, 0);
 	if (err == RK_OK)
+		/* Sync kept: a file system that reorders folder changes must not leave the old segment beside the new one. */
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
 	for (uint32_t i = 0; i < epochs->count; i++)
 		st_epochs_begin(&l->hot->epochs, epochs->at[i].epoch, epochs->at[i].start);

@@ -113,6 +113,15 @@ page_is_unwritten(const struct st_tear *t)
 	return false;
 }
 
+/* A truncation clears the rest of its last page. If that write is torn, zeros begin exactly at the batch. */
+static bool
+truncation_is_torn(const struct st_tear *t)
+{
+	uint32_t len = t->log->end > 0 ? OFFSET_BYTES : OFFSET_BYTES + sizeof(int32_t); /* offset 0 proves nothing */
+
+	return t->log->hot->cutting && zeros_at(t->segment, t->pos, len);
+}
+
 /* Earlier releases left no marker, but the size that they preallocated is usually still the configured one. */
 static bool
 ends_in_preallocation(const struct st_tear *t)
@@ -146,7 +155,7 @@ st_tear_damage(const struct st_tear *t)
 	}
 	if (!t->log->dir->torn)
 		return damage_after_kill(t);
-	if (t->why == RK_TRUNCATED || t->headless || page_is_unwritten(t)) {
+	if (t->why == RK_TRUNCATED || t->headless || page_is_unwritten(t) || truncation_is_torn(t)) {
 		RK_RARE("recovery: a power failure tore a log");
 		return NULL;
 	}

@@ -82,6 +82,21 @@ SCENARIO(truncate_below_the_checkpoint)
 	crash_produce(m, 3);
 }
 
+/* The power fails while the file system clears the page in which the segment will end. */
+SCENARIO(truncate_with_a_torn_page)
+{
+	crash_prepare(m, 4);
+	MUST(m, st_log_sync_now(m->log));
+	m->armed = false;
+	crash_kill(m);
+	MUST(m, rk_env_spill(m->env, "/d/t-0/00000000000000000000.truncating", "", 0));
+	REQUIRE(m, sim_disk_zero(m->world.disk, "/d/t-0/00000000000000000000.log", (uint64_t)crash_batch(m, 0).len, 100));
+	sim_disk_crash(m->world.disk);
+	m->model.end_min = 1;
+	m->armed = true;
+	crash_recover(m);
+}
+
 SCENARIO(truncate_a_compacted_log)
 {
 	crash_prepare_compacted(m, 10);
@@ -277,10 +292,10 @@ main(void)
 {
 	const TTest *all[] = { create_and_append, roll_in_a_new_epoch, roll_preallocated, roll_a_compacted_log,
 		roll_for_an_upload, flush_by_count_and_age, truncate_in_the_active_segment,
-		truncate_below_the_checkpoint, truncate_a_compacted_log, restart_at_an_offset, set_aside_everything,
-		set_aside_segments, set_aside_a_tail, set_aside_in_a_compacted_log, leap_over_a_gap,
-		retention_deletes_every_segment, compact_segments, abandon_a_compaction,
-		tiered_log_drops_a_local_segment, tiered_log_is_rebuilt };
+		truncate_below_the_checkpoint, truncate_with_a_torn_page, truncate_a_compacted_log,
+		restart_at_an_offset, set_aside_everything, set_aside_segments, set_aside_a_tail,
+		set_aside_in_a_compacted_log, leap_over_a_gap, retention_deletes_every_segment, compact_segments,
+		abandon_a_compaction, tiered_log_drops_a_local_segment, tiered_log_is_rebuilt };
 
 	return claims("log_ops", all, rk_countof(all), NULL, NULL);
 }
