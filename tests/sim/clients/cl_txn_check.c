@@ -221,6 +221,7 @@ struct ends {
 	struct cl *cl;
 	const char *name;
 	uint32_t count;
+	int64_t records, end; /* the cleaner has removed the difference: small indexes roll segments in any plan */
 };
 
 static bool
@@ -235,6 +236,8 @@ count_ends(void *arg, const struct cl_batch *b)
 		struct coord_txn_values v = { .producer_id = -1 };
 		struct rk_str name;
 		bool gone;
+		x->records++;
+		x->end = r.offset + 1;
 		if (coord_txn_read(r.key, r.value, &x->cl->arena, &name, &gone, &v) && !gone && rk_str_is(name, x->name))
 			x->count += v.state == COORD_TXN_PREPARE_COMMIT || v.state == COORD_TXN_PREPARE_ABORT;
 		rk_mem_put(v.parts);
@@ -250,11 +253,11 @@ cl_txn_ended(struct cl *cl, const struct cl_tid *t, uint32_t ends)
 
 	rk_arena_reset(&cl->arena);
 	for (uint32_t i = 0; i < cl->nodes; i++) {
-		struct ends x = { cl, t->name, 0 };
+		struct ends x = { .cl = cl, .name = t->name };
 		if (!cl->node[i].broker)
 			continue;
 		(void)cl_look(&cl->node[i], &cl->inner[0].part[part], 0, !cl->plan.switches, count_ends, &x);
-		safe += x.count >= ends || cl->node[i].empty_handed;
+		safe += x.count + (x.end - x.records) >= ends || cl->node[i].empty_handed;
 	}
 	if (safe < cl->plan.min_isr)
 		cl_fail(cl, "an end of %s is granted, and of %u decisions all are on the stable storage of %d nodes", t->name, ends,
