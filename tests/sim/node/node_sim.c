@@ -227,7 +227,9 @@ static void
 delete_some(struct rig *g)
 {
 	struct kp_delete_records_req q;
-	struct kp_delete_records_req_topics_partitions part = { .partition_index = (int32_t)sim_below(&g->workload, PARTITIONS) };
+	struct kp_delete_records_req_topics_partitions part = {
+		.partition_index = (int32_t)sim_below(&g->workload, PARTITIONS)
+	};
 	struct kp_delete_records_req_topics topic = { .name = rk_lit("t"), .partitions = { &part, 1 } };
 	int32_t p = part.partition_index;
 	int64_t to = -1, steps = sim_below(&g->workload, 20);
