@@ -74,7 +74,7 @@ def test_overload(trouble, volume, start_node_on, port, check):
         producers.offer(mb_s)
         volume.limit(*limits)
         return [producers.next_p99_ms() for _ in range(seconds)]
-    node = start_node_on(volume, f"queued.max.request.bytes={BUDGET_MIB << 20}")
+    node = start_node_on(volume, f"queued.max.request.bytes={BUDGET_MIB << 20}", f"socket.request.max.bytes={4 << 20}")
     create(port, "load", PARTITIONS)
     with Conn(port) as c:
         assert c.create("audited", AUDITED_PARTITIONS) == 0 and c.wait_leader("audited", AUDITED_PARTITIONS)
