@@ -105,6 +105,15 @@ page_is_unwritten(const struct tear *t)
 	return false;
 }
 
+/* A truncation clears the rest of its last page. If that write is torn, zeros begin exactly at the batch. */
+static bool
+truncation_is_torn(const struct tear *t)
+{
+	uint32_t len = t->log->end > 0 ? OFFSET_BYTES : OFFSET_BYTES + sizeof(int32_t); /* offset 0 proves nothing */
+
+	return t->log->hot->cutting && zeros_at(t->segment, t->pos, len);
+}
+
 /* Earlier releases left no marker, but the size that they preallocated is usually still the configured one. */
 static bool
 ends_in_preallocation(const struct tear *t)
@@ -132,7 +141,7 @@ st_evidence_of_bytes(struct st_log *l, uint32_t at, uint32_t pos, enum rk_err wh
 	if (b.short_file)
 		b.crc_matches = only_length_is_wrong(&t);
 	else if (l->dir->torn)
-		b.page_unwritten = page_is_unwritten(&t);
+		b.page_unwritten = page_is_unwritten(&t) || truncation_is_torn(&t);
 	else
 		b.in_preallocation = ends_in_preallocation(&t);
 	b.only_zeros = b.last_segment && st_segment_only_zeros(s, pos);

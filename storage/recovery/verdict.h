@@ -22,7 +22,7 @@ struct st_invalid_bytes {
 	bool headless;         /* the log ends with a batch whose header is all zeros */
 	bool body_written;     /* and the first byte after that header is not zero */
 	bool crc_matches;      /* of a short file: the batch's CRC matches the rest of the file */
-	bool page_unwritten;   /* of a corrupt batch after a power failure: one of its pages ends in zeros */
+	bool page_unwritten;   /* of a corrupt batch after a power failure: a torn write explains the zeros in a page */
 	bool in_preallocation; /* of a corrupt batch otherwise: it ends in the segment's preallocated zeros */
 };
 
