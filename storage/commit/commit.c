@@ -4,9 +4,15 @@
 #include "base/limits/limit.h"
 
 static bool
+is_behind(const struct st_dir *d)
+{
+	return rk_now(d->env) < d->commit.behind_until_ms;
+}
+
+static bool
 is_large(const struct st_log *l)
 {
-	return rk_limit_reached(JOURNAL_SKIP_BYTES, l->hot->commit.bytes);
+	return rk_limit_reached(JOURNAL_SKIP_BYTES, l->hot->commit.bytes / (is_behind(l->dir) ? 1 : ST_SKIP_FACTOR));
 }
 
 static enum st_write_mode
@@ -67,17 +73,16 @@ first_of(struct rk_list *queue)
 		struct st_log *l = rk_of(queue->next, struct st_commit_log, in_queue)->log;
 		if (queue_for(l) == queue)
 			return l;
-		st_commit_enqueue(l, NULL);
+		st_commit_enqueue(l, queue_for(l));
 		st_commit_review(l);
 	}
 	return NULL;
 }
 
-static void
+/* Returns the size of the write. */
+static int64_t
 serve_journal(struct st_dir *d)
 {
-	if (d->journal == NULL || st_ring_busy(&d->journal->ring))
-		return;
 	for (struct st_log *l; (l = first_of(&d->commit.journal)) != NULL && st_journal_has_room(l);) {
 		struct st_commit_log *c = &l->hot->commit;
 		st_commit_enqueue(l, NULL);
@@ -89,7 +94,9 @@ serve_journal(struct st_dir *d)
 			st_commit_review(l);
 		}
 	}
+	uint32_t bytes = d->journal->ring.len;
 	st_journal_write(d);
+	return bytes;
 }
 
 /* A new or rolled segment needs a sync anyway, so its tag costs nothing more. */
@@ -116,8 +123,6 @@ serve_syncs(struct st_dir *d)
 {
 	bool wants_journal = false;
 
-	if (d->commit.rounds > 0)
-		return;
 	for (struct st_log *l; (l = first_of(&d->commit.syncs)) != NULL && !rk_limit_reached(SYNCED_LOGS, d->commit.rounds);) {
 		wants_journal |= l->stable < l->end && !l->hot->commit.closing && !is_large(l);
 		st_commit_enqueue(l, NULL);
@@ -125,6 +130,50 @@ serve_syncs(struct st_dir *d)
 	}
 	if (wants_journal)
 		st_journal_open(d);
+}
+
+static bool
+is_writing(const struct st_dir *d)
+{
+	return d->journal != NULL && st_ring_busy(&d->journal->ring);
+}
+
+static void
+note_end(struct st_commit_dir *c, int64_t *began_ms, int64_t now_ms)
+{
+	if (*began_ms > 0 && now_ms - *began_ms >= ST_BEHIND_MS) {
+		c->behind_until_ms = rk_max(c->behind_until_ms, now_ms + 2 * rk_min(now_ms - *began_ms, 10 * ST_BEHIND_MS));
+		c->resume_ms = now_ms + ST_GATHER_MS;
+	}
+	*began_ms = 0;
+}
+
+/* While the disk is behind, the queues wait for each other and for the producers that were just answered, so that more
+ * logs have enough bytes to skip the journal. Returns when to be called again. */
+static int64_t
+serve(struct st_dir *d)
+{
+	struct st_commit_dir *c = &d->commit;
+	int64_t now_ms = rk_now(d->env);
+	bool writing = is_writing(d), syncing = c->rounds > 0;
+
+	if (!writing)
+		note_end(c, &c->write_ms, now_ms);
+	if (!syncing)
+		note_end(c, &c->sync_ms, now_ms);
+	int64_t due_ms = writing || syncing ? c->behind_until_ms : c->resume_ms;
+	if (now_ms < due_ms && !c->overflow)
+		return rk_list_empty(&c->journal) && rk_list_empty(&c->syncs) ? INT64_MAX : due_ms;
+	if (!writing && d->journal != NULL) {
+		/* A short write that is slow shows latency, not a lack of bandwidth. */
+		c->write_ms = serve_journal(d) >= rk_limit(JOURNAL_SKIP_BYTES) ? now_ms : 0;
+		c->overflow = !rk_list_empty(&c->journal);
+	}
+	if (!syncing) {
+		serve_syncs(d);
+		c->sync_ms = c->rounds > 0 && is_behind(d) ? now_ms : 0;
+	}
+	return INT64_MAX;
 }
 
 int64_t
@@ -139,9 +188,8 @@ st_dir_flush(struct st_dir *d)
 	do {
 		while (!rk_list_empty(logs))
 			called |= review(rk_of(logs->next, struct st_commit_log, review)->log);
-		serve_journal(d);
-		serve_syncs(d);
-		due_ms = st_checkpoint_step(d);
+		int64_t commit_ms = serve(d), checkpoint_ms = st_checkpoint_step(d);
+		due_ms = rk_min(commit_ms, checkpoint_ms);
 	} while (!rk_list_empty(logs));
 	if (st_checkpoint_should_save(d) && st_dir_save_points_later(d) != RK_OK)
 		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;

@@ -36,6 +36,10 @@ struct st_commit_dir {
 	struct rk_list review;          /* logs whose queue may have to change */
 	struct rk_list journal, syncs;  /* the queues */
 	uint32_t rounds;                /* of the group in progress */
+	int64_t write_ms, sync_ms;      /* when the journal write and that group began; 0: not timed */
+	int64_t behind_until_ms;        /* mode.h */
+	int64_t resume_ms;              /* neither begins before */
+	bool overflow;                  /* the last journal write had no room for the whole queue */
 };
 
 /* --- queue.c */

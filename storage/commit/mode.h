@@ -2,6 +2,14 @@
 #ifndef ST_MODE_H
 #define ST_MODE_H
 
+/* Skipping the journal saves bandwidth, and costs operations, CPU time and latency. A log skips it with
+ * JOURNAL_SKIP_BYTES (limit.tbl) while the disk is behind, and otherwise only with several times as much. */
+enum {
+	ST_BEHIND_MS = 10, /* after a commit that takes this long, the disk counts as behind for twice that commit's time */
+	ST_GATHER_MS = 2,  /* and the next one waits this long */
+	ST_SKIP_FACTOR = 4,
+};
+
 enum st_write_mode {
 	ST_WRITE_JOURNAL, /* copy them to the journal */
 	ST_WRITE_TAG,     /* the same, after a round that makes a new tag durable */
@@ -11,7 +19,7 @@ enum st_write_mode {
 
 struct st_write_state {
 	bool copyable;   /* the journal works, they fit in one frame, and no file has another change that they need */
-	bool large;      /* writing them twice costs more than a sync: JOURNAL_SKIP_BYTES in limit.tbl */
+	bool large;      /* they are enough to skip the journal */
 	bool tagged;     /* the active segment has a tag */
 	bool in_round;   /* the log is being synced */
 	bool committing; /* earlier records or the tag depend on that round */

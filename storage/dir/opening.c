@@ -32,7 +32,7 @@ prefetch_file(const struct prefetch *p, int64_t segment, const char *name, uint6
 		p->world->job_prefetch(path, pos, len);
 }
 
-/* With a recovery point and no resume point, only the indexes tell where recovery begins. */
+/* With a recovery point and no resume point, only the indexes tell where recovery begins. A short log has none. */
 static void
 prefetch_log(void *arg)
 {
@@ -43,10 +43,10 @@ prefetch_log(void *arg)
 		return;
 	prefetch_file(p, -1, "leader-epoch-checkpoint", 0, RK_BLOCK);
 	prefetch_file(p, -1, "partition.metadata", 0, RK_BLOCK);
-	if (e->resume == NULL && e->recovery <= 0)
-		prefetch_file(p, 0, ".log", 0, p->bytes);
-	if (e->resume == NULL)
+	if (e->resume == NULL) {
+		prefetch_file(p, 0, ".log", 0, e->recovery <= 0 ? p->bytes : ST_CYCLE_BYTES / ST_CYCLE_LOGS);
 		return;
+	}
 	struct st_resume_place place = st_resume_place(e->resume);
 	prefetch_file(p, place.segment, ".index", place.index_pos[0], ST_OFFSETS);
 	prefetch_file(p, place.segment, ".timeindex", place.index_pos[1], ST_TIMES);
