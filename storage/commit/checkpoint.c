@@ -45,6 +45,18 @@ st_checkpoint_begin(struct st_log *l)
 	return true;
 }
 
+bool
+st_checkpoint_catch_up(struct st_log *l)
+{
+	struct st_checkpoint_log *x = &l->hot->checkpoint;
+
+	if (x->state != ST_CHECKPOINT_IDLE || rk_list_empty(&x->in)
+	    || l->dir->checkpoint.bytes < x->since.bytes + cycle_bytes(l->dir))
+		return false;
+	st_checkpoint_leave(l);
+	return true;
+}
+
 void
 st_checkpoint_end(struct st_log *l)
 {
@@ -70,16 +82,19 @@ oldest(const struct st_checkpoint_dir *c)
 	return rk_of(c->changed.next, struct st_hot, checkpoint.in);
 }
 
-/* A step is due after its share of the cycle, or when the oldest log is overdue. */
+/* A step is due after its share of the cycle, or when the oldest log is overdue. The time that is shared
+ * ends with the newest log's cycle, so that steps do not slow down as logs become idle. */
 static struct st_progress
 next_step(const struct st_dir *d, uint32_t logs)
 {
 	const struct st_checkpoint_dir *c = &d->checkpoint;
 	struct st_progress since = oldest(c)->checkpoint.since;
 	uint64_t cycle = cycle_bytes(d);
+	int64_t newest_ms = rk_of(c->changed.prev, struct st_checkpoint_log, in)->since.ms;
+	int64_t cycle_ms = ST_CYCLE_MS - rk_max(0, c->step.ms - newest_ms);
 
 	return (struct st_progress){ (uint64_t)rk_min(c->step.bytes + cycle * logs / c->count, since.bytes + cycle * 3 / 2),
-		rk_min(c->step.ms + (int64_t)ST_CYCLE_MS * logs / c->count, since.ms + ST_CYCLE_MS) };
+		rk_min(c->step.ms + cycle_ms * logs / c->count, since.ms + ST_CYCLE_MS) };
 }
 
 int64_t
@@ -112,7 +127,7 @@ st_checkpoint_should_save(const struct st_dir *d)
 	uint64_t unsaved = d->checkpoint.bytes - d->checkpoint.saved_bytes;
 	uint64_t cost = SAVE_COST * (r->point_bytes + (uint64_t)d->parts.count * LINE_BYTES);
 
-	if (!r->due && (!r->changed || unsaved < st_cycle_bytes || unsaved / st_cycle_bytes < cost / ST_CYCLE_BYTES))
+	if (!r->due && (!r->changed || unsaved < st_cycle_bytes / 2 || unsaved / st_cycle_bytes < cost / ST_CYCLE_BYTES))
 		return false;
 	/* The reserve of a full disk is for deletions, and after one of those st_dir_tick saves first. */
 	return !d->failed && !d->tight && !(d->save_due && d->stale) && r->saving == NULL

@@ -47,6 +47,8 @@ void st_checkpoint_count(struct st_log *, uint64_t bytes); /* the log has change
 /* A round of all the log's files begins. True: it is the one that the checkpoint waits for, until st_checkpoint_end. */
 bool st_checkpoint_begin(struct st_log *);
 void st_checkpoint_end(struct st_log *);
+/* Call for any other such round. True: the steps are a cycle behind, and this round takes the place of the log's. */
+bool st_checkpoint_catch_up(struct st_log *);
 void st_checkpoint_leave(struct st_log *); /* the log becomes cold, or is freed */
 /* Makes the next logs due, if it is time. Returns when to be called again. */
 int64_t st_checkpoint_step(struct st_dir *);

@@ -222,7 +222,7 @@ files_synced(struct st_log *l, const struct st_sync *r)
 
 	st_durable_synced(l, rk_min(r->target, l->end));
 	round_epochs(l, r);
-	if (h->checkpoint.state == ST_CHECKPOINT_SYNCING && st_resume_round_over(l))
+	if (st_resume_round_over(l) && h->checkpoint.state == ST_CHECKPOINT_SYNCING)
 		st_checkpoint_end(l);
 	release_copies(l, r);
 	if (r->settles) {
@@ -315,7 +315,7 @@ plan_round(struct st_log *l, struct st_sync *r, struct list *x)
 	r->kind = r->kind == ST_ROUND_TAG ? ST_ROUND_COMMIT : r->kind;
 	if (r->kind == ST_ROUND_COMMIT)
 		take_waiting(l);
-	if (st_checkpoint_begin(l))
+	if (st_checkpoint_begin(l) || st_checkpoint_catch_up(l))
 		st_resume_round_begins(l);
 	st_journal_round_begins(l);
 	enum rk_err err = take_all(l, x, &r->epochs);

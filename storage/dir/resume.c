@@ -29,7 +29,8 @@ st_resume_round_begins(struct st_log *l)
 	struct st_resume_log *x = &l->hot->resume;
 	struct st_segment *s = st_resume_last_segment(l);
 
-	rk_assert(l->sync == NULL && x->next == NULL);
+	rk_assert(l->sync == NULL);
+	st_resume_free(l->dir, &x->next);
 	if (s == NULL || (x->next = st_resume_make(l, s, producers_fit(l))) == NULL)
 		return;
 	if (s->offsets.synced < s->offsets.written || s->times.synced < s->times.written)

@@ -196,7 +196,7 @@ st_recovery_make_durable(struct st_check *c, const struct st_epochs *had)
 
 	rk_assert(l->start <= l->end);
 	if (l->end != c->recovery_point || (uint64_t)c->done >= st_cycle_bytes / ST_CYCLE_LOGS)
-		st_checkpoint_count(l, 0);
+		st_checkpoint_count(l, (uint64_t)c->done); /* or each start of a crash loop would read more */
 	if (c->tags.count > 0 && st_log_active(l)->log != NULL) /* XFS has allocated ahead of the journal's replay */
 		rk_tail_trim(st_log_active(l)->log);
 	/* Once from below what was checked, for the aborted transactions; and, when that was from a

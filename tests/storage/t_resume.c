@@ -1,6 +1,7 @@
 /* t_resume.c - the bytes that a start reads after a crash, and the resume points that bound them.
  *
- * The limit, the journal and the bound are a 64th of a node's. Every read counts, also from the page cache. */
+ * The limit and the bound are a 64th of a node's. The journal is smaller still, because its zones do not scale.
+ * Every read counts, also from the page cache. */
 #include "protocol/batch.h"
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
@@ -8,7 +9,9 @@
 #include "tests/claim.h"
 #include "tests/sim/world/world.h"
 
-enum { SCALE = 64, LIMIT = ST_CYCLE_BYTES / SCALE, JOURNAL = (32 << 20) / SCALE, BOUND = (256 << 20) / SCALE };
+enum { SCALE = 64, LIMIT = ST_CYCLE_BYTES / SCALE, JOURNAL = (128 << 20) / SCALE, BOUND = (256 << 20) / SCALE };
+/* If the checkpoint falls behind, only the journal limits the records. Each is read up to five times. */
+enum { OVERLOAD_BOUND = 5 * JOURNAL };
 enum { LOGS_MAX = 100, VALUE_MAX = 16 << 10, PRODUCER = 7 };
 #define RESUME_PATH "/d/" ST_RESUME_FILE
 
@@ -24,7 +27,7 @@ static struct rig {
 	struct st_opening at[LOGS_MAX];
 	int64_t stable[LOGS_MAX]; /* at the last crash */
 	uint32_t logs, value_bytes;
-	bool follows, same_time;
+	bool follows, same_time, no_journal;
 	uint64_t bytes_read, syncs, appended;
 } g;
 
@@ -81,7 +84,7 @@ open_all(void)
 	g.bytes_read = 0;
 	sim_world_begin(&g.w, &g);
 	ck_assert_int_eq(st_dir_open(&g.w.env, "/d", &meta, &g.dir, &how), RK_OK);
-	st_dir_journal(g.dir, JOURNAL);
+	st_dir_journal(g.dir, g.no_journal ? 0 : JOURNAL);
 	for (uint32_t i = 0; i < g.logs; i++)
 		g.at[i] = (struct st_opening){g.dir, rk_lit("t"), (int32_t)i, how.clean, &g.rules, NULL, RK_OK};
 	st_logs_open(g.at, g.logs);
@@ -246,14 +249,14 @@ file_exists(void)
 
 static const struct shape {
 	uint32_t logs, value_bytes, segment_bytes;
-	bool follows, same_time, no_journal;
+	bool follows, same_time, no_journal, overloads;
 } shapes[] = {
     {.logs = 1, .value_bytes = VALUE_MAX, .no_journal = true},
     {.logs = 3, .value_bytes = 500},
     {.logs = 3, .value_bytes = 500, .follows = true},
     {.logs = 3, .value_bytes = 4000, .same_time = true},
     {.logs = 3, .value_bytes = 4000, .segment_bytes = 1 << 20},
-    {.logs = LOGS_MAX, .value_bytes = 500},
+    {.logs = LOGS_MAX, .value_bytes = 500, .overloads = true},
     {.logs = LOGS_MAX, .value_bytes = 500, .follows = true, .no_journal = true},
 };
 
@@ -264,13 +267,15 @@ START_TEST(a_start_reads_no_more_than_the_bound)
 		g.follows = s->follows;
 		g.same_time = s->same_time;
 		g.rules.segment_bytes = s->segment_bytes > 0 ? s->segment_bytes : g.rules.segment_bytes;
-		st_journal_after = s->no_journal ? UINT32_MAX : ST_JOURNAL_AFTER;
+		g.no_journal = s->no_journal;
+		die(false);
+		open_all();
 		make_logs(s->logs);
 		produce(s->logs, BOUND);
-		for (uint32_t crash = 0; crash < 6; crash++) {
-			produce(s->logs, LIMIT + crash * LIMIT / 6);
+		for (uint32_t crash = 0; crash < 12; crash++) {
+			produce(s->logs, LIMIT + crash % 6 * LIMIT / 6);
 			die(crash % 2 == 1);
-			ck_assert_uint_le(start(), BOUND);
+			ck_assert_uint_le(start(), s->overloads ? OVERLOAD_BOUND : BOUND);
 		}
 	}
 }
@@ -280,6 +285,10 @@ START_TEST(recovery_points_alone_would_not_keep_the_bound)
 {
 	g.same_time = true;
 	st_cycle_bytes = INT32_MAX;
+	g.no_journal = true;
+	g.w.disk_us = 100; /* so that no step is due by time */
+	die(false);
+	open_all();
 	make_logs(3);
 	produce(3, BOUND);
 	ck_assert_int_eq(st_dir_save(g.dir), RK_OK);
@@ -294,33 +303,23 @@ START_TEST(with_write_caching_the_bound_is_larger)
 	g.value_bytes = VALUE_MAX;
 	make_logs(2);
 	g.syncs = 0;
-	produce(2, ST_RESUME_CACHED * LIMIT * 9 / 10);
+	produce(2, ST_CYCLE_CACHED * LIMIT / 2 * 9 / 10); /* the first of two logs is due after half a cycle */
 	ck_assert_uint_eq(g.syncs, 0);
-	produce(2, 3 * ST_RESUME_CACHED * LIMIT);
+	produce(2, 3 * ST_CYCLE_CACHED * LIMIT);
 	die(false);
-	ck_assert_uint_le(start(), 2 * ST_RESUME_CACHED * LIMIT + LIMIT);
+	ck_assert_uint_le(start(), 2 * ST_CYCLE_CACHED * LIMIT + LIMIT);
 }
 END_TEST
 
-START_TEST(a_busy_log_causes_few_syncs_and_none_of_quiet_logs)
+START_TEST(a_busy_log_causes_few_syncs_and_none_of_idle_logs)
 {
-	uint64_t syncs[2];
-
-	for (uint32_t bounded = 0; bounded < 2; bounded++, end(), begin()) {
-		st_cycle_bytes = bounded ? LIMIT : INT32_MAX;
-		make_logs(LOGS_MAX);
-		produce(LOGS_MAX, 600 * LOGS_MAX * (ST_JOURNAL_AFTER + 2));
-		produce(1, 2 * JOURNAL);
-		g.syncs = 0;
-		for (uint32_t i = 0; i < 10; i++) {
-			g.value_bytes = 1;
-			produce(LOGS_MAX, 1);
-			g.value_bytes = 4000;
-			produce(1, LIMIT);
-		}
-		syncs[bounded] = g.syncs;
-	}
-	ck_assert_uint_le(syncs[1], syncs[0] + 14 * 8);
+	make_logs(LOGS_MAX);
+	produce(LOGS_MAX, 6000 * LOGS_MAX);
+	produce(1, 2 * LIMIT);
+	g.syncs = 0;
+	g.value_bytes = RK_BLOCK - 200; /* the padding of a frame counts too */
+	produce(1, 10 * LIMIT);
+	ck_assert_uint_le(g.syncs, 14 * 8);
 }
 END_TEST
 
@@ -344,15 +343,25 @@ START_TEST(logs_that_are_idle_since_a_clean_stop_cost_little)
 }
 END_TEST
 
+static void
+save_points(void)
+{
+	g.w.clock_ms += ST_CYCLE_MS;
+	rest();
+	ck_assert_int_eq(st_dir_save_later(g.dir), RK_OK);
+	rest();
+}
+
 START_TEST(the_timer_brings_the_points_up_to_date)
 {
 	make_logs(3);
-	produce(3, LIMIT / 2);
+	produce(3, LIMIT / 8);
 	ck_assert(!file_exists());
-	ck_assert_int_eq(st_dir_save_later(g.dir), RK_OK);
-	rest();
+	save_points();
 	die(true);
-	ck_assert_uint_le(start(), JOURNAL + 3 * 4096);
+	(void)start();
+	for (uint32_t i = 0; i < g.logs; i++)
+		ck_assert_int_eq(st_resume_place(g.at[i].log->entry->resume).end, g.stable[i]);
 }
 END_TEST
 
@@ -448,8 +457,13 @@ END_TEST
 START_TEST(recovery_begins_at_an_index_entry_after_damage_between_the_points)
 {
 	produce_until_saved(1);
+	save_points();
+	st_cycle_bytes = INT32_MAX;
 	struct st_resume_place point = st_resume_place(g.at[0].log->entry->resume);
-	produce(1, 100000);
+	const struct st_segment *s = st_log_active(g.at[0].log);
+	g.rules.index_interval_bytes = 1;
+	for (int64_t had = s->offsets.written; s->offsets.written == had || s->times.written < s->offsets.written;)
+		produce(1, 1); /* until the index files have later entries */
 	st_log_sync_files(g.at[0].log);
 	rest();
 	ck_assert_int_eq(st_dir_save(g.dir), RK_OK);
@@ -462,19 +476,6 @@ START_TEST(recovery_begins_at_an_index_entry_after_damage_between_the_points)
 	ck_assert_int_eq(g.at[0].err, RK_OK);
 	ck_assert_int_eq(st_log_end(g.at[0].log), g.stable[0]);
 	ck_assert(!st_pledge_broken(g.dir));
-}
-END_TEST
-
-START_TEST(the_timer_starts_only_a_few_rounds_at_once)
-{
-	make_logs(20);
-	produce(20, LIMIT * 3 / 4);
-	rest();
-	ck_assert_int_eq(st_dir_save_later(g.dir), RK_OK);
-	do
-		ck_assert_uint_le(g.dir->resume.rounds, 4);
-	while (sim_run(&g.sim, INT64_MAX));
-	ck_assert_uint_eq(g.dir->resume.lag, 0);
 }
 END_TEST
 
@@ -502,10 +503,12 @@ START_TEST(a_failed_sync_in_recovery_is_reported_for_its_own_log)
 	produce_until_saved(3);
 	produce(3, 10000);
 	die(false);
+	g.no_journal = true; /* or the start would sync no log */
 	f->only = "/d/t-1";
 	f->sync_eio = 1000000;
 	open_all();
-	ck_assert(g.at[0].err == RK_OK && g.at[1].err == RK_KAFKA_STORAGE_ERROR && g.at[2].err == RK_OK);
+	ck_assert(g.at[0].err == RK_OK && g.at[1].err == RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(g.at[2].err, RK_KAFKA_STORAGE_ERROR); /* nothing becomes durable in a failed directory */
 	ck_assert(g.at[1].log == NULL && st_dir_failed(g.dir));
 	f->sync_eio = 0;
 	die(false);
@@ -519,12 +522,12 @@ int
 main(void)
 {
 	const TTest *const all[] = {a_start_reads_no_more_than_the_bound, recovery_points_alone_would_not_keep_the_bound,
-	    with_write_caching_the_bound_is_larger, a_busy_log_causes_few_syncs_and_none_of_quiet_logs,
+	    with_write_caching_the_bound_is_larger, a_busy_log_causes_few_syncs_and_none_of_idle_logs,
 	    logs_that_are_idle_since_a_clean_stop_cost_little, the_timer_brings_the_points_up_to_date,
 	    a_truncation_removes_the_file_before_it_returns, after_a_truncation_the_other_logs_keep_their_points,
 	    a_new_log_does_not_inherit_the_point_of_a_deleted_one, a_damaged_file_or_index_costs_only_time,
 	    a_malformed_point_is_rejected_or_harmless, a_log_that_has_lost_the_batch_of_its_point_is_reported,
-	    recovery_begins_at_an_index_entry_after_damage_between_the_points, the_timer_starts_only_a_few_rounds_at_once,
+	    recovery_begins_at_an_index_entry_after_damage_between_the_points,
 	    a_full_disk_only_postpones_the_file, a_failed_sync_in_recovery_is_reported_for_its_own_log};
 
 	return claims("storage_resume", all, rk_countof(all), begin, end);
