@@ -88,7 +88,7 @@ broker_close(struct broker *x)
 	x->stopped = false;
 	core_stop(x->core, 7, stopped, x);
 	for (int i = 0; i < 10 && !x->stopped; i++) {
-		posix_pump(&x->w);
+		broker_settle(x);
 		rk_timers_run(&x->timers, x->w.now_ms);
 	}
 	ck_assert(x->stopped);

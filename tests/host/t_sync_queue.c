@@ -1,9 +1,5 @@
 /* t_sync_queue.c - more syncs at once than there are descriptors. */
-#include <linux/magic.h>
 #include <stdatomic.h>
-#include <sys/stat.h>
-#include <sys/vfs.h>
-#include "base/direct/tail.h"
 #include "tests/host/disk_help.h"
 
 enum { DESCRIPTORS = 32, FILES = 200 };
@@ -128,15 +124,15 @@ START_TEST(the_inode_of_a_closed_file_stays_in_memory_until_its_sync)
 END_TEST
 
 static void
-sync_jointly(int count, uint32_t bytes)
+sync_jointly(bool background)
 {
-	static const char zeros[1 << 14];
+	static const char zeros[FILES];
 
-	for (int i = 0; i < count; i++) {
+	for (int i = 0; i < FILES; i++) {
 		ck_assert_int_eq(rk_file_open(e, path_of(i), RK_OPEN_CREATE, &file[i]), RK_OK);
-		ck_assert_int_eq(rk_file_write(file[i], 0, zeros, bytes + (uint32_t)i), RK_OK);
+		ck_assert_int_eq(rk_file_write(file[i], 0, zeros, (uint32_t)i + 1), RK_OK);
 		result[i] = PENDING;
-		rk_file_sync_jointly(file[i], store, &result[i]);
+		rk_file_sync_jointly(file[i], background, store, &result[i]);
 		ck_assert_uint_le(w->files.open, w->files.max);
 	}
 }
@@ -150,7 +146,7 @@ START_TEST(joint_syncs_write_all_data_before_the_first_fdatasync)
 	calls = writes = 0;
 	failing_size = 101;
 	failing_write_size = 51;
-	sync_jointly(FILES, 1);
+	sync_jointly(_i == 1);
 	for (int i = 0; i < FILES; i++)
 		ck_assert_int_eq(await(&result[i]), i == 50 || i == 100 ? RK_KAFKA_STORAGE_ERROR : RK_OK);
 	ck_assert_int_eq(writes_before_sync, FILES);
@@ -163,37 +159,28 @@ START_TEST(joint_syncs_write_all_data_before_the_first_fdatasync)
 }
 END_TEST
 
-static bool
-has_reserve(void)
+START_TEST(background_syncs_are_limited_and_delay_no_others)
 {
-	struct stat st;
+	struct rk_file *folder;
+	int plain = PENDING, joint = PENDING;
 
-	ck_assert_int_eq(stat(path_of(0), &st), 0);
-	ck_assert_int_eq(st.st_size, 1 << 14);
-	return st.st_blocks * 512 > 1 << 20;
-}
-
-START_TEST(the_space_that_a_joint_sync_reserves_is_released)
-{
-	struct statfs fs;
-
-	ck_assert_int_eq(statfs(dir, &fs), 0);
-	failing_size = failing_write_size = 0;
-	sync_jointly(1, 1 << 14);
-	ck_assert_int_eq(await(&result[0]), RK_OK);
-	ck_assert_int_eq(has_reserve(), fs.f_type == EXT4_SUPER_MAGIC);
-	result[0] = PENDING;
-	if (_i == 0) {
-		rk_tail_trim(file[0]);
-	} else if (_i == 1) {
-		w->now_ms += HOST_COLD_MS;
-		host_files_close_idle(w);
-	} else {
-		rk_file_sync(file[0], store, &result[0]);
-		ck_assert_int_eq(await(&result[0]), RK_OK);
+	writes = failing_size = failing_write_size = 0;
+	hung = true;
+	sync_jointly(true);
+	while (w->sync_queue[0][1].writing > 0)
+		host_round(w, 10);
+	ck_assert_uint_gt(host_pool_queued(&w->pool), 0);
+	ck_assert_uint_lt(host_pool_queued(&w->pool), w->pool.threads_max);
+	ck_assert_int_eq(rk_file_open(e, dir, RK_OPEN_READ, &folder), RK_OK); /* synced with fsync, which does not hang */
+	rk_file_sync(folder, store, &plain);
+	rk_file_sync_jointly(folder, false, store, &joint);
+	ck_assert(await(&plain) == RK_OK && await(&joint) == RK_OK);
+	rk_file_drop(folder);
+	hung = false;
+	for (int i = 0; i < FILES; i++) {
+		ck_assert_int_eq(await(&result[i]), RK_OK);
+		rk_file_drop(file[i]);
 	}
-	ck_assert(!has_reserve());
-	rk_file_drop(file[0]);
 }
 END_TEST
 
@@ -213,30 +200,19 @@ START_TEST(another_disk_does_not_wait)
 }
 END_TEST
 
-static void
-count_finished(void *arg, enum rk_err err)
-{
-	int *count = arg;
-
-	ck_assert_int_eq(err, RK_OK);
-	*count = 0;
-	for (int i = 0; i < FILES; i++)
-		*count += result[i] != PENDING;
-}
-
 START_TEST(a_journal_write_overtakes_the_queued_syncs)
 {
 	static _Alignas(RK_BLOCK) char block[RK_BLOCK];
 	struct rk_file *journal;
-	int finished_before = PENDING;
+	int written = PENDING;
 
 	ck_assert_uint_le(w->pool.threads, 1);
 	w->pool.threads_max = 1;
 	ck_assert_int_eq(rk_file_open(e, in("journal"), RK_OPEN_BLOCKS, &journal), RK_OK);
 	sync_all();
-	rk_file_keep(journal, 0, block, RK_BLOCK, count_finished, &finished_before);
+	rk_file_keep(journal, 0, block, RK_BLOCK, store, &written);
+	ck_assert_int_eq(await(&written), RK_OK);
 	hung = false;
-	ck_assert_int_le(await(&finished_before), 1); /* the one that was running */
 	rk_file_drop(journal);
 }
 END_TEST
@@ -256,7 +232,7 @@ START_TEST(shutdown_frees_the_joint_syncs)
 {
 	w->files.max = DESCRIPTORS;
 	failing_size = failing_write_size = 0;
-	sync_jointly(FILES, 1);
+	sync_jointly(_i == 1);
 	for (int i = 0; i < FILES; i++)
 		rk_file_drop(file[i]);
 	host_stop_workers(w);
@@ -275,9 +251,9 @@ main(void)
 	tcase_add_test(t, every_file_is_synced_within_the_limit);
 	tcase_add_test(t, a_waiting_file_may_be_renamed_or_removed_but_not_lost);
 	tcase_add_test(t, the_inode_of_a_closed_file_stays_in_memory_until_its_sync);
-	tcase_add_test(t, joint_syncs_write_all_data_before_the_first_fdatasync);
-	tcase_add_loop_test(t, the_space_that_a_joint_sync_reserves_is_released, 0, 3);
-	tcase_add_test(t, shutdown_frees_the_joint_syncs);
+	tcase_add_loop_test(t, joint_syncs_write_all_data_before_the_first_fdatasync, 0, 2);
+	tcase_add_test(t, background_syncs_are_limited_and_delay_no_others);
+	tcase_add_loop_test(t, shutdown_frees_the_joint_syncs, 0, 2);
 	tcase_add_test(t, another_disk_does_not_wait);
 	tcase_add_test(t, a_journal_write_overtakes_the_queued_syncs);
 	tcase_add_test(t, shutdown_frees_the_waiting_syncs);

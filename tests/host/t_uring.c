@@ -25,18 +25,24 @@ open_journal(void)
 	return f;
 }
 
+static uint32_t
+worker_writes(void)
+{
+	return w->journal_worker[0] == NULL ? 0 : host_pool_queued(w->journal_worker[0]);
+}
+
 /* Starts a write as if the disk had just been fast. True: it went to io_uring. */
 static bool
 start(struct rk_file *f, uint32_t block, uint32_t count, char fill)
 {
-	uint32_t queued = host_pool_queued(&w->pool);
+	uint32_t queued = worker_writes();
 
 	host_file_of(f)->blocks->fast_until_ms = INT64_MAX;
 	memset(bytes + block, fill, count * RK_BLOCK);
 	result[block] = PENDING;
 	rk_file_keep(f, block * RK_BLOCK, bytes + block, count * RK_BLOCK, store, &result[block]);
 	ck_assert_int_eq(result[block], PENDING);
-	return host_pool_queued(&w->pool) == queued;
+	return worker_writes() == queued;
 }
 
 static struct rk_file *
@@ -180,7 +186,7 @@ START_TEST(a_slow_write_sends_the_next_to_a_worker)
 	ck_assert_int_eq(await(&result[0]), RK_OK);
 	result[0] = PENDING;
 	rk_file_keep(f, 0, bytes, RK_BLOCK, store, &result[0]);
-	ck_assert_uint_eq(host_pool_queued(&w->pool), 1);
+	ck_assert_uint_eq(worker_writes(), 1);
 	ck_assert_int_eq(await(&result[0]), RK_OK);
 	rk_file_drop(f);
 }

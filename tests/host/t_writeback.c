@@ -1,9 +1,9 @@
-/* t_writeback.c - paced writeback: which ranges are handed to the kernel, and when. */
+/* t_writeback.c - early writeback: which ranges are handed to the kernel, and when. */
 #include <stdatomic.h>
 #include "src/host/disk/writeback.h"
 #include "tests/host/disk_help.h"
 
-enum { UNIT = HOST_WRITEBACK_UNIT, STEP = HOST_WRITEBACK_STEP, BATCH = 16001, CALLS_MAX = 256 };
+enum { STEP = HOST_WRITEBACK_STEP, BATCH = 16001, CALLS_MAX = 256 };
 
 static struct {
 	int fd;
@@ -76,12 +76,14 @@ sync_of(struct rk_file *f)
 START_TEST(appends_are_written_back_in_whole_steps)
 {
 	struct rk_file *f = make("log");
-	int64_t size = append(f, 5 * STEP + STEP / 2);
+	int64_t size = append(f, 5 * STEP);
 
-	ck_assert_int_eq(calls, 5);
+	ck_assert_int_gt(calls, 1);
+	ck_assert_int_gt(call[calls - 1].to, size - STEP);
 	for (int i = 0; i < calls; i++) {
-		ck_assert_int_eq(call[i].from, i * STEP);
-		ck_assert_int_eq(call[i].to, (i + 1) * STEP);
+		ck_assert_int_eq(call[i].from, i == 0 ? 0 : call[i - 1].to);
+		ck_assert_int_eq(call[i].to, call[0].to + i * STEP);
+		ck_assert_int_eq(call[i].to % RK_BLOCK, 0);
 		ck_assert_int_le(call[i].to, size);
 		ck_assert_uint_eq(call[i].flags, SYNC_FILE_RANGE_WRITE);
 	}
@@ -95,7 +97,7 @@ START_TEST(a_file_that_is_synced_is_not_paced)
 	struct rk_file *f = make("log");
 
 	for (int i = 0; i < 6; i++) {
-		append(f, STEP / 2);
+		append(f, STEP / 2 - BATCH);
 		ck_assert_int_eq(sync_of(f), RK_OK);
 	}
 	ck_assert_int_eq(calls, 0);
@@ -103,20 +105,16 @@ START_TEST(a_file_that_is_synced_is_not_paced)
 }
 END_TEST
 
-START_TEST(a_request_makes_a_small_file_due)
+START_TEST(the_page_of_a_missing_batch_header_is_left_alone)
 {
-	struct rk_file *f = make("log"), *tiny = make("tiny");
+	struct rk_file *f = make("log");
+	int64_t header_end = append(f, 1) + 61;
 
-	append(f, 4 * UNIT);
-	append(tiny, UNIT);
-	rk_file_write_back(tiny);
-	rk_file_write_back(f);
-	rk_file_write_back(f);
-	settle();
-	ck_assert_int_eq(calls, 1);
-	ck_assert(call[0].fd == host_file_of(f)->fd && call[0].from == UNIT && call[0].to == 4 * UNIT);
+	ck_assert_int_eq(rk_file_write(f, (uint64_t)header_end, "x", 1), RK_OK);
+	append(f, 3 * STEP);
+	ck_assert_int_gt(calls, 0);
+	ck_assert_int_ge(call[0].from, header_end + RK_BLOCK);
 	rk_file_drop(f);
-	rk_file_drop(tiny);
 }
 END_TEST
 
@@ -124,17 +122,18 @@ START_TEST(pacing_follows_a_truncation)
 {
 	struct rk_file *f = make("log");
 
-	append(f, 2 * STEP + STEP / 2);
-	ck_assert_int_eq(rk_file_truncate(f, UNIT + 1), RK_OK);
-	append(f, STEP);
-	ck_assert_int_eq(calls, 3);
-	ck_assert_int_eq(call[2].from, UNIT);
-	ck_assert_int_eq(call[2].to, UNIT + STEP);
+	append(f, 6 * STEP);
+	ck_assert_int_eq(rk_file_truncate(f, BATCH), RK_OK);
+	calls = 0;
+	int64_t size = append(f, 3 * STEP);
+	ck_assert_int_gt(calls, 0);
+	ck_assert_int_le(call[0].from, BATCH + STEP);
+	ck_assert(call[calls - 1].to > size - STEP && call[calls - 1].to <= size);
 	rk_file_drop(f);
 }
 END_TEST
 
-START_TEST(slow_files_that_are_due_together_are_spread_out)
+START_TEST(files_with_equal_rates_are_not_due_together)
 {
 	enum { FILES = 40 };
 	struct rk_file *f[FILES];
@@ -143,21 +142,16 @@ START_TEST(slow_files_that_are_due_together_are_spread_out)
 	for (int i = 0; i < FILES; i++) {
 		snprintf(name, sizeof name, "log%d", i);
 		f[i] = make(name);
-		append(f[i], 4 * UNIT);
 	}
-	clock_ms += HOST_WRITEBACK_AGE_MS;
-	for (int i = 0; i < FILES; i++)
-		append(f[i], 1);
-	ck_assert_int_gt(calls, 0);
-	ck_assert_int_le((calls - 1) * 4 * UNIT, 2 * FILES * BATCH);
-	for (int round = 0; round < 12; round++)
+	for (int round = 0; round <= 2 * STEP / BATCH; round++) {
+		int before = calls;
 		for (int i = 0; i < FILES; i++)
 			append(f[i], 1);
-	ck_assert_int_ge(calls, FILES);
-	for (int i = 0; i < FILES; i++) {
-		ck_assert_int_eq(call[i].fd, host_file_of(f[i])->fd);
-		rk_file_drop(f[i]);
+		ck_assert_int_le(calls - before, FILES / 4);
 	}
+	ck_assert_int_ge(calls, FILES);
+	for (int i = 0; i < FILES; i++)
+		rk_file_drop(f[i]);
 }
 END_TEST
 
@@ -166,7 +160,7 @@ START_TEST(a_flood_pauses_pacing)
 	struct rk_file *f = make("log");
 
 	batch_ms = 0;
-	append(f, HOST_WRITEBACK_FLOOD + STEP + UNIT);
+	append(f, HOST_WRITEBACK_FLOOD + 2 * STEP);
 	int before = calls;
 	append(f, 3 * STEP);
 	ck_assert_int_eq(calls, before);
@@ -191,15 +185,14 @@ START_TEST(a_hung_disk_takes_one_worker)
 	rk_file_drop(first);
 	rk_file_drop(dropped);
 	ck_assert_uint_eq(host_files_shed(w, 100), 2); /* not the one that the worker uses */
-	append(last, 2 * STEP);
+	int64_t size = append(last, 2 * STEP);
 	ck_assert_int_eq(sync_of(closed), RK_OK);
 	hung = false;
 	settle();
 	ck_assert_uint_eq(w->files.all, 2);
-	append(last, 1);
 	ck_assert_int_eq(calls, 2);
 	ck_assert_int_eq(call[1].fd, host_file_of(last)->fd);
-	ck_assert_int_eq(call[1].to, 2 * STEP);
+	ck_assert_int_gt(call[1].to, size - STEP);
 	rk_file_drop(closed);
 	rk_file_drop(last);
 }
@@ -210,8 +203,8 @@ START_TEST(a_refused_step_harms_nothing)
 	struct rk_file *f = make("log");
 
 	failure = ENOSYS;
-	append(f, 2 * STEP);
-	ck_assert_int_eq(calls, 2);
+	append(f, 3 * STEP);
+	ck_assert_int_ge(calls, 2);
 	ck_assert_int_eq(sync_of(f), RK_OK);
 	rk_file_drop(f);
 }
@@ -240,9 +233,9 @@ main(void)
 
 	tcase_add_test(t, appends_are_written_back_in_whole_steps);
 	tcase_add_test(t, a_file_that_is_synced_is_not_paced);
-	tcase_add_test(t, a_request_makes_a_small_file_due);
+	tcase_add_test(t, the_page_of_a_missing_batch_header_is_left_alone);
 	tcase_add_test(t, pacing_follows_a_truncation);
-	tcase_add_test(t, slow_files_that_are_due_together_are_spread_out);
+	tcase_add_test(t, files_with_equal_rates_are_not_due_together);
 	tcase_add_test(t, a_flood_pauses_pacing);
 	tcase_add_test(t, a_hung_disk_takes_one_worker);
 	tcase_add_test(t, a_refused_step_harms_nothing);

@@ -1,16 +1,28 @@
 /* t_journal.c - what the journal promises, case by case; tests/sim/journal_sim has the random histories. */
 #include <check.h>
+#include "base/limits/limit.h"
 #include "storage/dir/pledge.h"
 #include "tests/storage/journal_help.h"
 
-enum { BYTES = 256 << 10, JOINED = 3, COPIED = 10, ALL = JOINED + COPIED };
+enum { BYTES = 4 << 20, JOINED = 3, COPIED = 10, ALL = JOINED + COPIED };
+enum { LARGE = RK_DEFAULT_JOURNAL_SKIP_BYTES };
 
-/* The last COPIED records of each log are in the journal alone, one write a round. */
+static uint64_t fifth_copies_pos; /* in the journal */
+
+/* The first JOINED records of each log are only in its segment, and the other COPIED only in the journal. */
 static void
 begin(void)
 {
 	shelf_begin(1, BYTES);
-	shelf_rounds(ALL);
+	for (int i = 0; i < JOINED * SHELF_LOGS; i++, shelf_rest()) {
+		ck_assert_int_eq(shelf_append(i % SHELF_LOGS, 100), RK_OK);
+		st_log_sync_files(shelf.at[i % SHELF_LOGS].log);
+	}
+	st_journal_open(shelf.dir);
+	shelf_rest();
+	shelf_rounds(4);
+	fifth_copies_pos = ST_ZONES_AT + shelf.dir->journal->ring.at.used;
+	shelf_rounds(COPIED - 4);
 }
 
 static struct rk_file *
@@ -57,7 +69,7 @@ START_TEST(short_appends_outlive_the_power_without_a_sync_of_their_segment)
 	ck_assert_int_eq(shelf_start(), 0);
 	ck_assert_str_eq(shelf.said, "");
 	ck_assert(!st_pledge_broken(shelf.dir));
-	ck_assert_int_eq(files(ST_TAG_SUFFIX), 0);
+	ck_assert_int_eq(files(ST_TAG_SUFFIX), _i == 0 ? SHELF_LOGS : 0);
 }
 END_TEST
 
@@ -127,11 +139,11 @@ START_TEST(its_room_is_used_again)
 {
 	uint32_t copied = 0;
 
-	for (int i = 0; i < 500; i++) {
+	for (int i = 0; i < 2000; i++) {
 		shelf_rounds(1);
 		copied += shelf.at[0].log->synced < shelf.at[0].told;
 	}
-	ck_assert_uint_gt(copied, 450);
+	ck_assert_uint_gt(copied, 1800);
 	shelf_die(true);
 	ck_assert_int_eq(shelf_start(), 0);
 	ck_assert_str_eq(shelf.said, "");
@@ -140,7 +152,7 @@ END_TEST
 
 START_TEST(a_long_batch_goes_to_its_segment_alone)
 {
-	ck_assert_int_eq(shelf_append(0, 200000), RK_OK);
+	ck_assert_int_eq(shelf_append(0, LARGE), RK_OK);
 	shelf_rest();
 	ck_assert_int_eq(st_log_recovery_point(shelf.at[0].log), ALL + 1);
 	ck_assert_int_eq(st_log_recovery_point(shelf.at[1].log), JOINED);
@@ -208,8 +220,8 @@ START_TEST(a_journal_that_is_not_whole_is_said)
 	struct rk_file *f = file_at(SHELF_JOURNAL);
 	shelf.meta.directory_id.id[1] = how == 1;
 	ck_assert(how != 0 || rk_path_remove(&shelf.w.env, SHELF_JOURNAL) == RK_OK);
-	ck_assert(how != 2 || rk_file_truncate(f, 5 * RK_BLOCK) == RK_OK);
-	ck_assert(how < 3 || sim_disk_flip(shelf.disk, SHELF_JOURNAL, 8 * (how == 3 ? 5 * RK_BLOCK + 100 : 30)));
+	ck_assert(how != 2 || rk_file_truncate(f, fifth_copies_pos) == RK_OK);
+	ck_assert(how < 3 || sim_disk_flip(shelf.disk, SHELF_JOURNAL, 8 * (how == 3 ? fifth_copies_pos + 100 : 30)));
 	rk_file_drop(f);
 	ck_assert_int_eq(shelf_start(), power * SHELF_LOGS * hurts[how].lost);
 	ck_assert_ptr_nonnull(strstr(shelf.said, hurts[how].says));
@@ -283,26 +295,18 @@ START_TEST(a_checkpoint_that_is_under_way_does_not_undo_a_truncation)
 }
 END_TEST
 
-/* The next append is the first that bypasses the journal, or the first that uses it again. */
-static void
-switch_with_append(int log)
-{
-	st_journal_switch_after = 1;
-	ck_assert_int_eq(shelf_append(log, 100), RK_OK);
-	st_journal_switch_after = UINT32_MAX;
-}
-
 static bool
 is_syncing(int log)
 {
 	return shelf.at[log].log->sync != NULL;
 }
 
-START_TEST(records_from_before_and_after_a_switch_outlive_the_power)
+START_TEST(alternating_large_and_small_appends_survive_a_power_failure)
 {
 	for (int i = 0; i <= _i; i++) {
-		switch_with_append(0);
-		shelf_rounds(3);
+		for (int k = 0; k < SHELF_LOGS; k++)
+			ck_assert_int_eq(shelf_append(k, i % 2 == 0 ? LARGE : 100), RK_OK);
+		shelf_rest();
 		for (int k = 0; k < SHELF_LOGS; k++) {
 			ck_assert_int_eq(shelf.at[k].told, shelf.at[k].end);
 			ck_assert_int_eq(shelf.at[k].log->synced == shelf.at[k].end, i % 2 == 0);
@@ -314,96 +318,36 @@ START_TEST(records_from_before_and_after_a_switch_outlive_the_power)
 }
 END_TEST
 
-START_TEST(a_joint_round_waits_for_the_last_one_and_for_its_producers)
+START_TEST(a_group_of_syncs_delays_the_next_group_but_not_the_journal)
 {
-	shelf.w.disk_us = 400000;
-	switch_with_append(0);
-	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
+	ck_assert(shelf_append(0, LARGE) == RK_OK && shelf_append(1, LARGE) == RK_OK);
 	shelf_flush();
-	ck_assert_int_eq(shelf_append(2, 100), RK_OK);
+	ck_assert(shelf_append(2, LARGE) == RK_OK && shelf_append(3, 100) == RK_OK);
+	shelf_flush();
+	ck_assert(is_syncing(0) && is_syncing(1) && st_ring_busy(&shelf.dir->journal->ring));
 	while (is_syncing(0) || is_syncing(1)) {
 		ck_assert(!is_syncing(2));
 		ck_assert(sim_run(&shelf.sim, INT64_MAX));
 	}
-	for (int i = 0; i < _i; i++) {
-		ck_assert(!is_syncing(2));
-		ck_assert_int_eq(shelf_append(i, 100), RK_OK);
-		shelf_flush();
+	shelf_rest();
+	ck_assert_int_eq(shelf.at[2].told, ALL + 1);
+}
+END_TEST
+
+START_TEST(a_log_may_be_deleted_at_any_stage_of_a_commit)
+{
+	int deleted = _i / 2; /* log 0 is being written, log 1 is queued, and log 2 is not queued yet */
+
+	for (int k = 0; k < SHELF_LOGS; k++) {
+		ck_assert_int_eq(shelf_append(k, _i % 2 == 0 ? LARGE : 100), RK_OK);
+		if (k < 2)
+			shelf_flush();
 	}
-	ck_assert_int_eq(is_syncing(2), _i == 2);
-	while (!is_syncing(2) && sim_run(&shelf.sim, shelf.sim.now_us + 30000))
-		;
-	ck_assert(is_syncing(2));
-}
-END_TEST
-
-START_TEST(a_long_joint_round_delays_other_logs_for_half_a_second)
-{
-	shelf.w.disk_us = 1000000000;
-	switch_with_append(0);
-	shelf_flush();
-	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
-	int64_t began_us = shelf.sim.now_us;
-	shelf_flush();
-	while (!is_syncing(1))
-		ck_assert(sim_run(&shelf.sim, INT64_MAX));
-	ck_assert(is_syncing(0) && !shelf.at[1].log->sync->joint);
-	ck_assert_int_eq((shelf.sim.now_us - began_us + 50000) / 100000, 5);
-}
-END_TEST
-
-START_TEST(a_log_with_a_backlog_has_its_own_round)
-{
-	shelf.rules.segment_bytes = 1 << 30;
-	switch_with_append(0);
-	for (int i = 0; i < 300; i++)
-		ck_assert_int_eq(shelf_append(1, 16000), RK_OK);
-	shelf_flush();
-	ck_assert(shelf.at[0].log->sync->joint && !shelf.at[1].log->sync->joint);
-}
-END_TEST
-
-START_TEST(rounds_of_a_backlog_are_measured)
-{
-	shelf.w.disk_us = 100000;
-	switch_with_append(0);
+	ck_assert_int_eq(st_log_delete(shelf.at[deleted].log), RK_OK);
+	shelf_make(deleted);
 	shelf_rest();
-	for (int i = 0; i < 2 * 300; i++)
-		ck_assert_int_eq(shelf_append(i % 2, 16000), RK_OK);
-	shelf_flush();
-	shelf.dir->joint.sample = (struct st_sample){ 0 };
-	int64_t began_us = shelf.sim.now_us;
-	shelf_rest();
-	ck_assert_int_le(shelf.dir->joint.sample.write_ms, (shelf.sim.now_us - began_us) / 1000 + 1);
-	ck_assert_int_eq(shelf.dir->joint.sample.writes, 1);
-	ck_assert_int_gt(shelf.dir->joint.sample.write_bytes, 300 * 16000);
-}
-END_TEST
-
-START_TEST(a_log_may_go_while_it_waits_for_a_joint_round)
-{
-	switch_with_append(0);
-	ck_assert_int_eq(shelf_append(1, 100), RK_OK);
-	ck_assert_int_eq(st_log_delete(shelf.at[0].log), RK_OK);
-	shelf_make(0);
-	shelf_rest();
-	ck_assert_int_eq(shelf.at[1].told, ALL + 1);
-}
-END_TEST
-
-START_TEST(a_slow_disk_makes_the_directory_try_joint_rounds)
-{
-	shelf_die(false);
-	shelf.journal_bytes = 8 * BYTES;
-	ck_assert_int_eq(shelf_start(), 0);
-	shelf.w.disk_us = 100000;
-	for (int i = 0; i < 200 && !st_dir_bypasses_journal(shelf.dir); i++, shelf_rest())
-		for (int k = 0; k < SHELF_LOGS; k++)
-			ck_assert_int_eq(shelf_append(k, _i == 0 ? 100 : 16000), RK_OK);
-	ck_assert_int_eq(st_dir_bypasses_journal(shelf.dir), _i == 1);
-	for (int i = 0; i < 3; i++, shelf_rest())
-		shelf.sim.now_us += 1000000;
-	ck_assert(!st_dir_bypasses_journal(shelf.dir));
+	for (int k = 0; k < SHELF_LOGS; k++)
+		ck_assert_int_eq(shelf.at[k].told, k == deleted ? 0 : ALL + 1);
 }
 END_TEST
 
@@ -431,13 +375,9 @@ main(void)
 	tcase_add_test(t, pages_that_a_failed_sync_left_in_the_cache_are_written_again);
 	tcase_add_test(t, a_log_that_could_not_be_opened_keeps_its_copies);
 	tcase_add_loop_test(t, a_checkpoint_that_is_under_way_does_not_undo_a_truncation, 0, 2);
-	tcase_add_loop_test(t, records_from_before_and_after_a_switch_outlive_the_power, 0, 4);
-	tcase_add_loop_test(t, a_joint_round_waits_for_the_last_one_and_for_its_producers, 0, 3);
-	tcase_add_test(t, a_long_joint_round_delays_other_logs_for_half_a_second);
-	tcase_add_test(t, a_log_with_a_backlog_has_its_own_round);
-	tcase_add_test(t, rounds_of_a_backlog_are_measured);
-	tcase_add_test(t, a_log_may_go_while_it_waits_for_a_joint_round);
-	tcase_add_loop_test(t, a_slow_disk_makes_the_directory_try_joint_rounds, 0, 2);
+	tcase_add_loop_test(t, alternating_large_and_small_appends_survive_a_power_failure, 0, 4);
+	tcase_add_test(t, a_group_of_syncs_delays_the_next_group_but_not_the_journal);
+	tcase_add_loop_test(t, a_log_may_be_deleted_at_any_stage_of_a_commit, 0, 6);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
