@@ -68,12 +68,12 @@ def whole():
 
 def spoil(path):
     with open(path, "r+b") as f:
-        f.seek(50 * 4096 + 500)
+        f.seek(52 * 4096 + 500)
         f.write(b"damage")
 
 
 def hurts():
-    for n, (words, least, hurt) in enumerate((("is missing", 1, os.remove), ("is truncated", 50, lambda p: os.truncate(p, 50 * 4096)),
+    for n, (words, least, hurt) in enumerate((("is missing", 1, os.remove), ("is truncated", 50, lambda p: os.truncate(p, 52 * 4096)),
                                               ("belongs to another directory", 1, lambda p: shutil.copy(os.path.join(folder, "other"), p)),
                                               ("has a corrupt entry", 50, spoil))):
         with running(f"hurt{n}") as (node, disk):

@@ -140,26 +140,11 @@ def start_busy(n):
     before = {m: bulk.direct_bytes(HTTP, m.addr) for m in cluster.members if m.kind == "rookery"}
     assert cluster.create(ledger.topic, 1, min_insync_replicas=2, segment_bytes=8000000) == 0
     assert cluster.in_sync([ledger.topic], seconds=60)
-    load = bulk.Load(ledger, lambda p: leader_of(p, ledger.topic).conn(8), [0], bulk.MIXED, pause=0.01)
-    if not switches_before(n):
-        check(f"cut {n}: every rookery node writes a busy partition directly",
-              until(lambda: all(bulk.direct_bytes(HTTP, m.addr) > was for m, was in before.items()), 60))
+    sizes, in_flight = (bulk.ALTERNATING, 1) if n % 3 == 1 else (bulk.MIXED, IN_FLIGHT)
+    load = bulk.Load(ledger, lambda p: leader_of(p, ledger.topic).conn(8), [0], sizes, in_flight=in_flight, pause=0.01)
+    check(f"cut {n}: every rookery node writes a busy partition directly",
+          until(lambda: all(bulk.direct_bytes(HTTP, m.addr) > was for m, was in before.items()), 60))
     return load
-
-
-def switches_before(n):
-    """Whether the nodes keep turning their journals off and on before this cut."""
-    return n % 3 == 1
-
-
-def prepare_start(n):
-    os.environ["ROOKERY_JOURNAL_SWITCH"] = "37" if switches_before(n) else "0"
-
-
-def await_switches(n):
-    before = {m: bulk.switches(HTTP, m.addr) for m in cluster.members if m.kind == "rookery"}
-    check(f"cut {n}: the write path of every rookery node switches back and forth",
-          until(lambda: all(bulk.switches(HTTP, m.addr) >= was + 10 for m, was in before.items()), 60))
 
 
 def check_busy(n, ledger):
@@ -178,8 +163,6 @@ def one_cut(disks, n, known, totals, last):
     threads = [Stream(i, f"r{n}", acked) for i in range(PARTITIONS)] + [Reader(i, tops[i], seen) for i in range(PARTITIONS)]
     for t in threads:
         t.start()
-    if busy and switches_before(n):
-        await_switches(n)
     time.sleep(0.5 + 1.5 * rng.random())
     away = leader_of(0) if n % 2 else None  # it comes back later than the others
     for d in disks:
@@ -195,7 +178,6 @@ def one_cut(disks, n, known, totals, last):
     for d in disks:
         d.umount()
         d.mount()
-    prepare_start(n + 1)
     began = time.monotonic()
     if away and n % 4 == 3:  # not only its process is gone: nobody answers at its address
         away.cut()
@@ -236,7 +218,6 @@ def main():
         m.data = os.path.join(d.at, "data")
         m.extra.append(f"rookery.http.listeners={m.addr}:{HTTP}")
     cluster.format()
-    prepare_start(0)
     try:
         if not check("three nodes start", cluster.start(90)):
             for m in cluster.members:

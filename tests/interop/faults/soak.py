@@ -17,7 +17,6 @@ from raw import Closed, Conn, batch
 from waiting import until
 
 rookery, folder, seconds, longest = sys.argv[1], sys.argv[2], float(sys.argv[3]), float(sys.argv[4])
-os.environ["ROOKERY_JOURNAL_SWITCH"] = "0"  # On a busy machine, joint rounds could replace direct writes.
 PLAIN, TLS, HTTP, PARTITIONS, LIVES_A_TOPIC = 9092, 9094, 9095, 4, 3
 LONG = [(bytes([n]) * size, batch([bytes([n]) * size])) for n, size in enumerate((20000, 20000, 70000, 300000))]
 SETTINGS = f"""listeners=PLAINTEXT://127.0.0.1:{PLAIN},CONTROLLER://127.0.0.1:{PLAIN + 1},SSL://127.0.0.1:{TLS}

@@ -106,9 +106,8 @@ class Case:
 
 
 @pytest.fixture
-def new_case(loop_device, scratch, check, monkeypatch):
+def new_case(loop_device, scratch, check):
     """new_case(name): a Case whose checks begin with that name."""
-    monkeypatch.setenv("ROOKERY_JOURNAL_SWITCH", "0")  # On a busy machine, joint rounds could replace direct writes.
     return lambda name: Case(name, check, scratch)
 
 

@@ -107,20 +107,15 @@ def wrong(expected, found):
     return [(k, v[:20], found.get(k, b"nothing")[:20]) for k, v in expected.items() if found.get(k) != v]
 
 
-def start_busy(check, port, n, switching):
-    """A new topic under enough load for the direct write path; returns once that is in use.
-
-    A switching node gives up its write buffers again and again, so the switches are awaited instead."""
+def start_busy(check, port, n, alternating):
+    """A new topic under enough load for the direct write path; returns once that is in use."""
     ledger, before = bulk.Ledger(f"busy-{n}"), bulk.direct_bytes(HTTP)
     with Conn(port) as c:
         assert c.create(ledger.topic, 1, [("segment.bytes", "8000000")]) == 0 and c.wait_leader(ledger.topic)
-    load = bulk.Load(ledger, lambda _: Conn(port, 60), [0], bulk.SMALL if n % 2 else bulk.MIXED, consume=True)
-    if switching:
-        was = bulk.switches(HTTP)
-        check(f"round {n}: the write path switches back and forth", until(lambda: bulk.switches(HTTP) >= was + 20))
-    else:
-        check(f"round {n}: a busy partition is written directly",
-              until(lambda: bulk.direct_bytes(HTTP) > before + bulk.MIB))
+    sizes = bulk.ALTERNATING if alternating else bulk.SMALL if n % 2 else bulk.MIXED
+    load = bulk.Load(ledger, lambda _: Conn(port, 60), [0], sizes, consume=True, in_flight=1 if alternating else IN_FLIGHT)
+    check(f"round {n}: a busy partition is written directly",
+          until(lambda: bulk.direct_bytes(HTTP) > before + bulk.MIB and len(ledger.promised) >= 50))
     return load
 
 
@@ -133,13 +128,8 @@ def check_busy(check, port, n, ledger):
         assert c.delete_topic(ledger.topic) == 0
 
 
-@pytest.fixture(params=[False, True], ids=["journal", "switching"])
-def switching(request, monkeypatch):
-    monkeypatch.setenv("ROOKERY_JOURNAL_SWITCH", "61" if request.param else "0")
-    return request.param
-
-
-def test_stream(switching, disk, node, port, check, rounds=2):
+@pytest.mark.parametrize("alternating", [False, True], ids=["journal", "alternating"])
+def test_stream(alternating, disk, node, port, check, rounds=2):
     known, careless = {}, {}  # what must be there for ever; what page-cache acknowledgements promised
     with Conn(port) as c:
         check("the topics are made", c.create("cut", PARTITIONS) == 0
@@ -155,7 +145,7 @@ def test_stream(switching, disk, node, port, check, rounds=2):
         rng = random.Random(n)
         enough = rng.randrange(2000, 10000)
         until(lambda: len(acked) >= enough and seen and late)
-        busy = start_busy(check, port, n, switching)
+        busy = start_busy(check, port, n, alternating)
         fresh = f"fresh-{n}"
         with Conn(port) as c:
             made = c.create(fresh, 2)

@@ -17,6 +17,7 @@ from raw import Closed
 
 # Sizes of values. They are odd, so that batches end anywhere in a block.
 SMALL, LARGE, MIXED = (301, 5003, 16411), (1048001,), (301, 5003, 16411, 16411, 70001, 300007)
+ALTERNATING = (301, 5003, 600011)  # With one in flight, the journal takes the short ones, and the long one is synced.
 MIB = 1 << 20
 SERIAL, HEAD = struct.Struct(">IQx"), 21  # a batch's last bytes: value size, serial number, no headers
 serials = itertools.count()
@@ -34,11 +35,6 @@ def metric(name: str, port: int, host: str = "127.0.0.1") -> float:
 def direct_bytes(port, host="127.0.0.1"):
     """How much the node has written to segments with O_DIRECT since it started."""
     return metric("rookery_host_direct_written_bytes_total", port, host)
-
-
-def switches(port: int, host: str = "127.0.0.1") -> float:
-    """How often the node has begun or stopped bypassing its journal since it started."""
-    return metric("rookery_logdirectory_journal_switches_total", port, host)
 
 
 @functools.cache

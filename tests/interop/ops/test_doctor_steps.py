@@ -83,7 +83,8 @@ def test_full_disk_with_tiering(namespace, scratch, check):
     client, large = site.leader("orders"), batch([b"x" * 500000])
     for _ in range(120):
         assert until(lambda: client.produce("orders", large)[0] == 0)
-    assert until(lambda: shutil.disk_usage("site").used > 125 << 20)  # the journal and its reserve, of 32 MiB each, are allocated later
+    assert client.produce("orders", batch([b"short"]))[0] == 0
+    assert until(lambda: shutil.disk_usage("site").used > 77 << 20)  # a short append allocates the journal and its reserve, of 8 MiB each
     sh("mount", "-o", f"remount,size={shutil.disk_usage('site').used + 5000000}", f"{scratch}/site")
     cure(operator_of(check, site[1]), "disks", "of broker 1 has .* free", "local.retention.bytes")
     check.equal("the remote history is kept", client.end("orders", at=-2), 0)
