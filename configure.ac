@@ -30,11 +30,7 @@ AC_ARG_WITH([gssapi], AS_HELP_STRING([--with-gssapi], [logins by Kerberos; defau
 AS_IF([test "x$with_gssapi" != xno],
   [PKG_CHECK_MODULES([GSSAPI], [krb5-gssapi], [AC_DEFINE([HAVE_GSSAPI], [1], [Logins by Kerberos.])],
     [AS_IF([test "x$with_gssapi" != xauto], [AC_MSG_ERROR([--with-gssapi wants MIT's Kerberos: libkrb5-dev])])])])
-AC_ARG_WITH([liburing], AS_HELP_STRING([--with-liburing], [journal writes through io_uring; default: if installed]),
-  [], [with_liburing=auto])
-AS_IF([test "x$with_liburing" != xno],
-  [PKG_CHECK_MODULES([URING], [liburing >= 2.2], [URING_CFLAGS="$URING_CFLAGS -DHAVE_LIBURING"],
-    [AS_IF([test "x$with_liburing" != xauto], [AC_MSG_ERROR([--with-liburing needs liburing-dev 2.2 or later])])])])
+AC_ARG_WITH([liburing], AS_HELP_STRING([--with-liburing], [has no effect]))
 AC_CHECK_HEADER([snappy-c.h], [], [AC_MSG_ERROR([libsnappy-dev is needed])])
 AC_CHECK_HEADER([lmdb.h], [], [AC_MSG_ERROR([liblmdb-dev is needed])])
 # storage/metadata/mdb.c checks LMDB's files page by page, and knows the format of 0.9 only.

@@ -15,7 +15,6 @@
 #include "src/host/auth/gss.h"
 #include "src/host/disk/parallel.h"
 #include "src/host/disk/freeing.h"
-#include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
 #include "src/host/net/porter.h"
 
@@ -341,7 +340,6 @@ host_stop_workers(struct host_world *w)
 	w->ending = true;
 	event_del(&w->pool_io);
 	rk_compute_interrupt(&w->env);
-	host_uring_close(w);
 	host_pool_stop(&w->pool);
 	host_writeback_close(w);
 }

@@ -125,10 +125,6 @@ struct host_unsynced {
 /* The state of a file of RK_OPEN_BLOCKS (sync.c). */
 struct host_blocks {
 	uint64_t blank_from, blank_to; /* reserved by this handle, and never written */
-	int64_t fast_until_ms;         /* the disk has just completed a write quickly */
-	int64_t paused_until_ms;       /* io_uring has been late too often */
-	uint32_t lateness, doublings;  /* of that pause */
-	uint32_t zeroing;              /* writes in progress that append zeros */
 	bool in_place;                 /* O_DIRECT works, and overwrites allocate nothing: ext4 or XFS */
 };
 
@@ -396,7 +392,6 @@ struct host_world {
 	struct host_pool *disk[HOST_DISKS]; /* beside it, by host_file.disk; NULL: not needed yet */
 	struct host_writeback *writeback[HOST_DISKS]; /* likewise */
 	struct host_freeing *freeing[HOST_DISKS];     /* likewise */
-	struct host_uring *uring;           /* NULL: not needed yet */
 	struct host_sync_queue sync_queue[HOST_DISKS][2]; /* likewise; the second is for background syncs */
 	struct host_pool *journal_worker[HOST_DISKS];
 	struct rk_list syncing;             /* oldest first */

@@ -7,7 +7,7 @@
 #include <sys/vfs.h>
 #include "src/config/config.h"
 #include "src/host/disk/freeing.h"
-#include "src/host/disk/uring.h"
+#include "src/host/disk/journal_file.h"
 
 enum rk_err
 host_dir_make(struct rk_env *e, const char *path)
@@ -125,7 +125,7 @@ host_path_lock(struct rk_env *e, const char *path)
 	}
 	*(int *)rk_mem_room((void **)&w->lock, w->locks, &w->lock_cap, sizeof *w->lock) = fd;
 	w->locks++;
-	host_uring_await_previous(w, path);
+	host_journal_await_previous(path);
 	return RK_OK;
 }
 

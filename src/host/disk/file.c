@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include "src/host/disk/freeing.h"
-#include "src/host/disk/uring.h"
+#include "src/host/disk/journal_file.h"
 #include "src/host/disk/writeback.h"
 
 enum rk_err
@@ -184,7 +184,7 @@ open_fd(struct host_file *f, int flags)
 	if (f->how == RK_OPEN_WRITE || f->how == RK_OPEN_CREATE) /* or each read after an append would change the inode */
 		(void)fcntl(f->fd, F_SETFL, O_NOATIME);
 	if (f->how == RK_OPEN_BLOCKS) /* where the file system cannot, they go through the page cache */
-		f->blocks->in_place = fcntl(f->fd, F_SETFL, O_DIRECT) == 0 && host_uring_accepts(f->fd);
+		f->blocks->in_place = fcntl(f->fd, F_SETFL, O_DIRECT) == 0 && host_overwrites_in_place(f->fd);
 	w->files.open++;
 	warmest(f);
 	return RK_OK;

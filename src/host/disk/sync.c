@@ -11,21 +11,10 @@
 #include "src/config/config.h"
 #include "src/host/disk/parallel.h"
 #include "src/host/disk/sync.h"
-#include "src/host/disk/uring.h"
 #include "src/host/disk/writeback.h"
 
 enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000, MIN_STARTED = 4 };
-enum {
-	SUBMIT_MAX = 128 << 10, /* a longer write is not worth the core thread's time for pinning its pages */
-	FAST_MS = 5,            /* a disk that completes a write within this time */
-	TRUST_MS = 100,         /* is assumed to have room in its request queue for this long */
-	LATE_MS = 2,            /* a submitted write that takes longer */
-	LATE_COST = 8,          /* outweighs this many that do not */
-	LATENESS_MAX = 2 * LATE_COST,
-	PAUSE_MS = 2000,        /* above that, workers write for this long */
-	PAUSE_DOUBLINGS = 5,    /* while the lateness returns as soon as a pause is over */
-	ZERO_AHEAD = 256 << 10,
-};
+enum { ZERO_AHEAD = 256 << 10 };
 enum { BACKGROUND_SYNCS = 4 }; /* at a time, because a journal write waits behind their data */
 
 static struct host_world *
@@ -65,7 +54,7 @@ host_disk_workers(struct host_file *f)
 
 enum stage { QUEUED, RUNNING, FINISHED };
 
-/* One sync or durable write on its way through a worker or io_uring. */
+/* One sync or durable write on its way through a worker. */
 struct sync {
 	struct host_task task;
 	struct rk_list in; /* in world.syncing */
@@ -82,7 +71,6 @@ struct sync {
 	uint64_t pos;
 	uint32_t len;
 	uint32_t zeros; /* written after it */
-	struct host_uring_write submitted;
 	bool data_only; /* the first visit of a joint sync */
 	struct host_sync_queue *queue;
 };
@@ -190,26 +178,6 @@ report_end(const struct sync *s, enum rk_err err)
 	w->slow_ms = w->now_ms + SLOW_MS;
 }
 
-/* A kernel thread finishes a write that was submitted through io_uring. When every CPU is busy it waits milliseconds
- * for one, which the workers with their short time slices do not. Each new attempt costs a few late writes, enough to
- * raise the p99 of a quiet producer, so the pauses grow. */
-static void
-note_speed(const struct sync *s, enum rk_err err)
-{
-	struct host_blocks *b = s->file->blocks;
-	int64_t now_ms = world_of(s->file)->now_ms, took_ms = now_ms - s->since_ms;
-
-	if (s->submitted.done != NULL)
-		b->lateness = (uint32_t)rk_max(0, (int64_t)b->lateness + (took_ms > LATE_MS ? LATE_COST : -1));
-	if (b->lateness > LATENESS_MAX) {
-		b->lateness = 0;
-		bool again = b->paused_until_ms > 0 && now_ms - b->paused_until_ms < PAUSE_MS;
-		b->doublings = again ? (uint32_t)rk_min(b->doublings + 1, PAUSE_DOUBLINGS) : 0;
-		b->paused_until_ms = now_ms + (PAUSE_MS << b->doublings);
-	}
-	b->fast_until_ms = err == RK_OK && took_ms <= FAST_MS && now_ms >= b->paused_until_ms ? now_ms + TRUST_MS : 0;
-}
-
 static void
 synced(void *arg, enum rk_err err)
 {
@@ -224,10 +192,6 @@ synced(void *arg, enum rk_err err)
 		host_file_release(f);
 	} else {
 		err = s->task.err;
-	}
-	if (s->from != NULL) {
-		note_speed(s, err);
-		f->blocks->zeroing -= s->zeros > 0;
 	}
 	if (s->reported)
 		report_end(s, err);
@@ -392,40 +356,6 @@ journal_worker(struct host_file *f)
 	return w->journal_worker[f->disk] == NULL || w->ending ? host_disk_workers(f) : w->journal_worker[f->disk];
 }
 
-static void
-submitted_done(struct host_uring_write *op, int error)
-{
-	struct sync *s = rk_of(op, struct sync, submitted);
-
-	s->running_ms = 0;
-	if (error == EAGAIN) {
-		host_pool_give(host_disk_workers(s->file), &s->task);
-		return;
-	}
-	s->error = error;
-	synced(s, RK_OK);
-}
-
-/* Submission waits if the device's request queue is full, even with RWF_NOWAIT. The core thread therefore submits only
- * to a disk that has just been fast, and leaves a slow, hung or long unused disk to the workers. That also keeps the
- * rare wait short in which the device finishes during submission and the kernel flushes its cache at once. */
-static bool
-submit(struct sync *s)
-{
-	struct host_world *w = world_of(s->file);
-	const struct host_blocks *b = s->file->blocks;
-
-	if (s->fd < 0 || s->error != 0 || s->len == 0 || s->len > SUBMIT_MAX || !b->in_place || b->zeroing > 0
-	    || w->now_ms >= b->fast_until_ms)
-		return false;
-	s->submitted = (struct host_uring_write){ .fd = s->fd, .pos = s->pos, .from = s->from, .len = s->len,
-		.done = submitted_done };
-	if (!host_uring_submit(w, &s->submitted))
-		return false;
-	s->running_ms = w->now_ms;
-	return true;
-}
-
 void
 host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t len, rk_done *done, void *arg)
 {
@@ -437,9 +367,7 @@ host_file_keep(struct rk_file *file, uint64_t pos, const void *from, uint32_t le
 	s->pos = pos;
 	s->len = len;
 	s->zeros = zeros_after(s->file->blocks, pos + len, len);
-	s->file->blocks->zeroing += s->zeros > 0;
-	if (!submit(s))
-		host_pool_give(journal_worker(s->file), &s->task);
+	host_pool_give(journal_worker(s->file), &s->task);
 }
 
 static void
