@@ -9,7 +9,7 @@ enum {
 	MIN_BUFFERS = 4, /* of the pool for each tail */
 };
 
-const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 1 << 20,
+const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 256 << 10,
 	.min_direct = 64 << 10, .keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
 
 struct rk_tail_pool {
@@ -17,7 +17,6 @@ struct rk_tail_pool {
 	struct rk_tail_limits limits;
 	struct rk_list tails;
 	uint32_t tail_count;
-	uint32_t writes; /* in progress */
 	struct rk_buffers *buffers;
 	int64_t due_ms;
 };
@@ -31,7 +30,6 @@ struct rk_tail {
 	uint64_t start, end; /* the bytes in the buffers */
 	uint64_t written;    /* the bytes before it are in the file */
 	uint64_t writing;    /* the end of the direct write in progress; 0: none */
-	int64_t write_ms;    /* when the last one started */
 	uint64_t reserved, max_size;
 	uint64_t period_start; /* end at the last tick */
 	bool young;            /* it began after the last tick */
@@ -50,18 +48,10 @@ struct rk_tail {
 
 /* --- buffers */
 
-/* Whether more than so many eighths of the buffers are in use. */
 static bool
-is_fuller(const struct rk_tail_pool *p, uint32_t eighths)
+is_nearly_full(const struct rk_tail_pool *p)
 {
-	return (uint64_t)p->buffers->used * 8 > (uint64_t)p->buffers->capacity * eighths;
-}
-
-/* A tail's even share of the given fraction of the pool. */
-static uint32_t
-share(const struct rk_tail_pool *p, uint32_t divisor, uint32_t most)
-{
-	return (uint32_t)rk_min(most, (int64_t)p->buffers->capacity * p->limits.buffer / divisor / rk_max(p->tail_count, 1));
+	return (uint64_t)p->buffers->used * 8 > (uint64_t)p->buffers->capacity * 7;
 }
 
 static uint32_t
@@ -191,7 +181,6 @@ write_over(struct rk_tail *t, enum rk_err err)
 	else
 		note_error(t, err == RK_KAFKA_STORAGE_ERROR ? err : RK_OK);
 	t->writing = 0;
-	t->pool->writes--;
 }
 
 static bool
@@ -211,19 +200,6 @@ reserve(struct rk_tail *t)
 
 static void on_written(void *, enum rk_err);
 
-/* Nobody waits for these bytes, but journal writes would wait behind them. So they go in small writes while the rate
- * allows it, and one file after the other. */
-static bool
-is_ripe(const struct rk_tail *t, uint64_t bytes)
-{
-	const struct rk_tail_pool *p = t->pool;
-	uint32_t batch = share(p, MIN_BUFFERS, p->limits.batch);
-
-	if (p->writes > 0)
-		return bytes >= batch + batch / 2;
-	return bytes >= batch || (bytes >= batch / 8 && rk_now(p->env) - t->write_ms >= p->limits.period_ms / 25);
-}
-
 /* A block that was begun in the page cache is completed there, so that a direct write never has to wait for it. */
 static void
 write_if_due(struct rk_tail *t, bool urgent)
@@ -232,15 +208,14 @@ write_if_due(struct rk_tail *t, bool urgent)
 	struct rk_str span[RK_DIRECT_SPANS];
 	uint32_t count = 0, len;
 
-	if (t->writing != 0 || t->retiring || pos >= end || !(urgent || is_ripe(t, end - pos)) || !write_cached(t, pos))
+	if (t->writing != 0 || t->retiring || pos >= end || (!urgent && end - pos < t->pool->limits.batch)
+	    || !write_cached(t, pos))
 		return;
 	for (t->writing = pos; t->writing < end && count < RK_DIRECT_SPANS; t->writing += len) {
 		span[count].at = (const char *)span_at(t, t->writing, end, &len);
 		span[count++].len = (int32_t)len;
 	}
 	rk_assert(t->writing <= t->reserved);
-	t->write_ms = rk_now(t->pool->env);
-	t->pool->writes++;
 	t->file->env->world->direct->submit(t->file, pos, span, count, on_written, t);
 }
 
@@ -269,7 +244,7 @@ on_written(void *arg, enum rk_err err)
 
 	write_over(t, err);
 	recycle(t);
-	t->retiring |= t->end - t->written > t->pool->limits.reserve / 2 || is_fuller(t->pool, 7);
+	t->retiring |= t->end - t->written > t->pool->limits.reserve / 2 || is_nearly_full(t->pool);
 	advance(t);
 }
 
@@ -284,8 +259,9 @@ rk_tail_begin(struct rk_tail_pool *p, struct rk_file *f, uint64_t size, uint64_t
 	uint32_t block;
 
 	rk_assert(f->tail == NULL && f->env == p->env);
-	if ((p->tail_count + 1) * MIN_BUFFERS > p->buffers->capacity || is_fuller(p, 6) || size + p->limits.batch > max_size
-	    || world->file_size(f, &actual) != RK_OK || actual != size || (block = world->direct->begin(f)) == 0)
+	if ((p->tail_count + 1) * MIN_BUFFERS > p->buffers->capacity || is_nearly_full(p)
+	    || size + p->limits.batch > max_size || world->file_size(f, &actual) != RK_OK || actual != size
+	    || (block = world->direct->begin(f)) == 0)
 		return false;
 	struct rk_tail *t = f->tail = rk_new(struct rk_tail);
 	*t = (struct rk_tail){ .pool = p, .file = f, .block = block, .start = size, .written = size, .end = size,
@@ -447,7 +423,9 @@ rk_tail_pool_limits(const struct rk_tail_pool *p)
 uint32_t
 rk_tail_pool_window(const struct rk_tail_pool *p)
 {
-	return share(p, 2, p->limits.keep);
+	int64_t half = (int64_t)p->buffers->capacity * p->limits.buffer / 2;
+
+	return (uint32_t)rk_min(p->limits.keep, half / rk_max(p->tail_count, 1));
 }
 
 int64_t

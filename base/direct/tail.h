@@ -40,7 +40,7 @@ struct rk_direct {
 struct rk_tail_limits {
 	uint32_t buffer;     /* size of one buffer, a power of two */
 	uint32_t slab;       /* buffers are allocated this much at a time */
-	uint32_t batch;      /* a direct write starts at this many unwritten bytes */
+	uint32_t batch;      /* a direct write starts at this many unwritten bytes; journal writes wait behind it */
 	uint32_t min_direct; /* a sync of fewer unwritten bytes goes through the page cache */
 	uint32_t keep;       /* how far back written bytes stay in the buffers while the file has readers */
 	uint32_t reserve;    /* how far ahead disk space is reserved */

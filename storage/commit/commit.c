@@ -142,7 +142,7 @@ static void
 note_end(struct st_commit_dir *c, int64_t *began_ms, int64_t now_ms)
 {
 	if (*began_ms > 0 && now_ms - *began_ms >= ST_BEHIND_MS) {
-		c->behind_until_ms = rk_max(c->behind_until_ms, now_ms + 2 * rk_min(now_ms - *began_ms, 10 * ST_BEHIND_MS));
+		c->behind_until_ms = now_ms + ST_BEHIND_FOR_MS;
 		c->resume_ms = now_ms + ST_GATHER_MS;
 	}
 	*began_ms = 0;

@@ -5,8 +5,9 @@
 /* Skipping the journal saves bandwidth, and costs operations, CPU time and latency. A log skips it with
  * JOURNAL_SKIP_BYTES (limit.tbl) while the disk is behind, and otherwise only with several times as much. */
 enum {
-	ST_BEHIND_MS = 10, /* after a commit that takes this long, the disk counts as behind for twice that commit's time */
-	ST_GATHER_MS = 2,  /* and the next one waits this long */
+	ST_BEHIND_MS = 10,     /* after a commit that takes this long, */
+	ST_BEHIND_FOR_MS = 40, /* the disk counts as behind for this long, */
+	ST_GATHER_MS = 2,      /* and the next commit waits this long */
 	ST_SKIP_FACTOR = 4,
 };
 

@@ -9,7 +9,7 @@
 #include "src/host/disk/writeback.h"
 
 enum { STEP = HOST_WRITEBACK_STEP };
-enum { WINDOW_MS = 100, PAUSE_MS = 1000 };
+enum { WINDOW_MS = 100 };
 
 struct host_writeback {
 	struct rk_list due; /* struct host_file by unsynced.link, oldest first */
@@ -84,7 +84,7 @@ count_append(struct host_writeback *b, int64_t now_ms, uint32_t len)
 	}
 	b->window_bytes += len;
 	if (b->window_bytes > HOST_WRITEBACK_FLOOD)
-		b->paused_until_ms = now_ms + PAUSE_MS;
+		b->paused_until_ms = b->window_ms + 2 * WINDOW_MS;
 }
 
 static void
