@@ -2,7 +2,8 @@
  *
  * A lane is a queue of its own: while one of its jobs is running or waits in run, the others wait in the
  * lane. Threads are started as they are needed, never more than threads_max, and stay. A job goes to the one that has
- * rested least: a steady stream of them finds its caches warm, and its processor awake. */
+ * rested least: a steady stream of them finds its caches warm, and its processor awake. For a burst of jobs, the event
+ * loop wakes one worker, which wakes the others. */
 #include <pthread.h>
 #include <signal.h>
 #include <sys/eventfd.h>
@@ -73,6 +74,21 @@ finish(struct host_pool *p, struct host_task *t)
 	return first;
 }
 
+/* With the lock. Workers that are no longer needed stay asleep. */
+static void
+wake_others(struct host_pool *p)
+{
+	while (!rk_list_empty(&p->to_wake)) {
+		struct host_worker *x = rk_of(p->to_wake.next, struct host_worker, idle);
+		rk_list_del(&x->idle);
+		if (rk_list_empty(&p->run))
+			rk_list_add(&p->idle, &x->idle);
+		else
+			pthread_cond_signal(&x->woken);
+	}
+	p->waking = NULL;
+}
+
 static void *
 worker(void *arg)
 {
@@ -81,6 +97,8 @@ worker(void *arg)
 
 	pthread_mutex_lock(&p->lock);
 	while (!p->stopping) {
+		if (p->waking == me)
+			wake_others(p);
 		if (rk_list_empty(&p->run)) {
 			if (rk_list_empty(&me->idle))
 				rk_list_add(&p->idle, &me->idle);
@@ -147,6 +165,7 @@ begin(struct host_pool *p, uint32_t threads, int wake_fd)
 	*p = (struct host_pool){ .threads_max = threads, .wake_fd = wake_fd };
 	pthread_mutex_init(&p->lock, NULL);
 	rk_list_init(&p->idle);
+	rk_list_init(&p->to_wake);
 	rk_list_init(&p->run);
 	rk_list_init(&p->finished);
 	p->worker = rk_mem_get(threads * sizeof *p->worker);
@@ -226,8 +245,13 @@ host_pool_give(struct host_pool *p, struct host_task *t)
 	struct host_worker *x = rk_list_empty(&p->idle) ? NULL : rk_of(p->idle.prev, struct host_worker, idle);
 	if (x != NULL)
 		rk_list_del(&x->idle);
+	bool first = x != NULL && p->waking == NULL;
+	if (first)
+		p->waking = x;
+	else if (x != NULL)
+		rk_list_add(&p->to_wake, &x->idle);
 	pthread_mutex_unlock(&p->lock);
-	if (x != NULL)
+	if (first)
 		pthread_cond_signal(&x->woken);
 }
 

@@ -49,12 +49,14 @@ struct host_worker {
 	struct host_pool *pool;
 	pthread_t thread;
 	pthread_cond_t woken;
-	struct rk_list idle; /* in pool.idle, or in none */
+	struct rk_list idle; /* in pool.idle, in pool.to_wake, or in none */
 };
 
 struct host_pool {
 	pthread_mutex_t lock; /* guards everything below, up to the threads */
 	struct rk_list idle;  /* workers; the last has rested least */
+	struct host_worker *waking; /* signalled, and not running yet; NULL: none is */
+	struct rk_list to_wake;     /* workers that it will signal */
 	struct rk_list run, finished;
 	struct rk_map lanes; /* the lanes that have a job running or in run */
 	bool stopping;
@@ -384,6 +386,7 @@ struct host_crew { /* crew.c */
 	uint64_t lent_ever;
 	struct rk_rate busy;  /* their processor time, for the metrics */
 	bool forced;
+	bool keeps; /* forced, and busy connections stay lent */
 	int64_t looked_ms, core_ms, idle_ms; /* the last look; the core's CPU time then, and idle time (-1: not asked) */
 	int64_t reviewed_ms, all_ms;         /* the last review; the CPU time of core and porters then */
 };

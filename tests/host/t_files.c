@@ -412,6 +412,36 @@ START_TEST(jobs_of_a_lane_run_one_after_the_other)
 END_TEST
 
 static void
+meet(void *barrier)
+{
+	pthread_barrier_wait(barrier);
+}
+
+static void
+met(void *barrier, enum rk_err err)
+{
+	(void)barrier;
+	finished += err == RK_OK;
+}
+
+START_TEST(a_burst_of_jobs_wakes_a_worker_for_each)
+{
+	pthread_barrier_t barrier;
+	int workers = (int)w->pool.threads_max;
+
+	pthread_barrier_init(&barrier, NULL, (unsigned)workers);
+	for (int burst = 0; burst < 50; burst++, finished = 0) {
+		for (int i = 0; i < workers; i++)
+			rk_work(e, 0, meet, met, &barrier);
+		for (int i = 0; i < 1000 && finished < workers; i++)
+			host_round(w, 10);
+		ck_assert_int_eq(finished, workers);
+	}
+	pthread_barrier_destroy(&barrier);
+}
+END_TEST
+
+static void
 read_policy(void *arg)
 {
 	((struct job *)arg)->number = sched_getscheduler(0);
@@ -572,6 +602,7 @@ main(void)
 	tcase_add_test(t, the_age_of_a_sync_excludes_its_time_in_the_queue);
 	tcase_add_test(t, a_folder_is_synced_where_it_can_be);
 	tcase_add_test(t, planned_faults_strike_when_planned);
+	tcase_add_test(t, a_burst_of_jobs_wakes_a_worker_for_each);
 	tcase_add_test(t, jobs_of_a_lane_run_one_after_the_other);
 	tcase_add_test(t, only_jobs_for_objects_run_in_the_background);
 	tcase_add_test(t, the_loop_ends_with_jobs_under_way);

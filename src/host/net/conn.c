@@ -371,7 +371,7 @@ deliver(struct host_conn *c, uint8_t *frame, uint32_t len)
 		return;
 	}
 	host_coalesce_request(c, len);
-	host_crew_offer(c);
+	host_crew_offer(c, len);
 	if (len > HOST_SMALL_FRAME)
 		c->account.proven = true;
 	c->paused = true;

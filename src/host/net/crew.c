@@ -5,12 +5,14 @@
  * They come back when the core could do all of the work again, and each one when it falls silent.
  *
  * ROOKERY_THREADS=N in the environment is for tests: N porters whatever the configuration and the machine say, every
- * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4. */
+ * connection is lent as soon as it can be, and called back at each look. With "any" each start draws its N, 0 to 4.
+ * With "N,keep", for benchmarks, only idle connections are called back. */
 #include "src/config/config.h"
 #include "src/host/cgroup.h"
 #include "src/host/net/porter.h"
 
 enum { LOOK_MS = 100, REVIEW_MS = 1000, SILENT_MS = 3000 };
+enum { BULK_FRAME = 2048 };
 enum { BUSY = 85, FREE = 30, CALM = 70 }; /* percent of one processor */
 
 void
@@ -21,6 +23,7 @@ host_crew_open(struct host_world *w)
 
 	rk_list_init(&c->loans);
 	c->forced = forced != NULL && forced[0] != '\0';
+	c->keeps = c->forced && strstr(forced, ",keep") != NULL;
 	int most = host_processors("") - 1;
 	if (c->forced)
 		most = strcmp(forced, "any") == 0 ? (int)(host_world_calls.chance(&w->env) % 5) : atoi(forced);
@@ -53,20 +56,21 @@ choose(struct host_world *w)
 	return best;
 }
 
-/* An outgoing connection qualifies once it has received a large frame, as a replica fetcher's does. The others carry
- * small control requests, which a hand-off would only delay. */
+/* An outgoing connection qualifies when it receives records, as a replica fetcher's does. The others carry small
+ * control requests, which a hand-off would only delay. */
 static bool
-may_lend(const struct host_conn *c)
+may_lend(const struct host_conn *c, uint32_t len)
 {
-	return (c->conn.frame_max == 0 || c->conn.remote != NULL) && (!c->conn.ours || c->account.proven);
+	return (c->conn.frame_max == 0 || c->conn.remote != NULL)
+	    && (!c->conn.ours || c->account.proven || len > BULK_FRAME);
 }
 
 void
-host_crew_offer(struct host_conn *c)
+host_crew_offer(struct host_conn *c, uint32_t len)
 {
 	struct host_world *w = host_of(c->conn.env);
 
-	if ((w->crew.lends == 0 && !w->crew.forced) || c->loan != NULL || !may_lend(c) || c->half
+	if ((w->crew.lends == 0 && !w->crew.forced) || c->loan != NULL || !may_lend(c, len) || c->half
 	    || c->head != NULL || c->ahead != NULL || host_budget_tight(&w->budget))
 		return;
 	struct host_porter *p = choose(w);
@@ -148,7 +152,7 @@ review(struct host_world *w)
 	bool calm = c->lends == 0 && (all_ms - c->all_ms) * 100 < CALM * (w->now_ms - c->reviewed_ms);
 	rk_list_each(&c->loans, m) {
 		struct host_loan *l = rk_of(m, struct host_loan, in);
-		if (c->forced || calm || surplus || !l->used)
+		if ((c->forced ? !c->keeps : calm) || surplus || !l->used)
 			host_loan_recall(l->conn);
 		l->used = false;
 	}
@@ -167,7 +171,7 @@ look(struct host_world *w)
 	c->idle_ms = idle;
 	c->core_ms = core;
 	c->looked_ms = w->now_ms;
-	if (c->forced || w->now_ms - c->reviewed_ms >= REVIEW_MS)
+	if ((c->forced && !c->keeps) || w->now_ms - c->reviewed_ms >= REVIEW_MS)
 		review(w);
 }
 

@@ -28,11 +28,12 @@ host_porter_frame(struct host_conn *c, uint8_t *frame, uint32_t len)
 		.verified = verified });
 }
 
+/* The core only frees a request that was sent, which can wait for the response or for the core's next look. */
 void
 host_porter_sent(struct host_conn *c, uint32_t answers)
 {
 	(void)rk_work_for(c->conn.env, &c->conn.took_ns);
-	tell(c, (struct host_message){ .what = HOST_SENT, .count = answers });
+	tell(c, (struct host_message){ .what = HOST_SENT, .count = answers, .can_wait = c->conn.ours });
 }
 
 static void

@@ -80,7 +80,7 @@ void host_loans_hear(struct host_porter *);                     /* all that it h
 
 /* --- crew.c: how many there are, and who is lent when */
 void host_crew_open(struct host_world *);
-void host_crew_offer(struct host_conn *);  /* it has a frame for the node: it may be lent now */
+void host_crew_offer(struct host_conn *, uint32_t len); /* it has a frame for the node: it may be lent now */
 void host_crew_hear(struct host_world *);  /* before a pass */
 void host_crew_wake(struct host_world *);  /* after one */
 bool host_crew_sleep(struct host_world *); /* false: there is something to hear */

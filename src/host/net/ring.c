@@ -42,7 +42,7 @@ host_ring_put(struct host_ring *r, struct host_message m)
 	if (count == STRETCH)
 		r->last = s->next = rk_new(struct host_stretch);
 	atomic_store_explicit(&s->count, count, memory_order_release);
-	r->news = true;
+	r->news |= !m.can_wait;
 }
 
 void

@@ -13,6 +13,7 @@ struct host_message {
 	struct host_loan *loan;
 	void *with;
 	int64_t took_ns;
+	bool can_wait; /* it does not wake the reader */
 	bool verified; /* of a frame: the result of node_prescan */
 };
 
