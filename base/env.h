@@ -42,7 +42,7 @@ struct rk_conn {
 	bool refused;        /* nobody listens there: the process is not running */
 	bool tls_failed;     /* in node_gone of one to another cluster: TLS was the cause */
 	bool exempt;         /* set by the node: the peer is another node, so the memory budget never delays or closes it */
-	bool frame_verified; /* during node_frame: node_verify_checksums was true for that frame */
+	bool frame_verified; /* during node_frame: node_prescan was true for that frame */
 };
 
 typedef void rk_done(void *arg, enum rk_err);

@@ -34,17 +34,6 @@ lane_of(struct host_pool *p, uint32_t id)
 	return n == NULL ? NULL : rk_of(n, struct lane, node);
 }
 
-/* With the lock. */
-static void
-enqueue(struct host_pool *p, struct host_task *t)
-{
-	struct rk_list *before = t->urgent ? p->run.next : &p->run;
-
-	while (before != &p->run && rk_of(before, struct host_task, link)->urgent)
-		before = before->next;
-	rk_list_add(before, &t->link);
-}
-
 /* With the lock: the lane's next job may run, or the lane is forgotten. */
 static void
 pass_lane_on(struct host_pool *p, uint32_t id)
@@ -59,7 +48,7 @@ pass_lane_on(struct host_pool *p, uint32_t id)
 	}
 	struct rk_list *next = l->waiting.next;
 	rk_list_del(next);
-	enqueue(p, rk_of(next, struct host_task, link));
+	rk_list_add(&p->run, next);
 }
 
 /* With the lock. True: the loop is to be woken. */
@@ -239,7 +228,7 @@ host_pool_give(struct host_pool *p, struct host_task *t)
 		rk_list_init(&l->waiting);
 		rk_map_add(&p->lanes, &l->node, l->id * 0x9e3779b97f4a7c15u >> 7);
 	}
-	enqueue(p, t);
+	rk_list_add(&p->run, &t->link);
 	if (rk_list_empty(&p->idle) && p->threads < p->threads_max)
 		hire(p);
 	struct host_worker *x = rk_list_empty(&p->idle) ? NULL : rk_of(p->idle.prev, struct host_worker, idle);

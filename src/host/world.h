@@ -38,7 +38,6 @@ enum {
 struct host_task {
 	struct rk_list link;
 	uint32_t lane;
-	bool urgent;   /* it overtakes the queued tasks that are not, except those of its lane */
 	rk_job *fn;    /* on a worker */
 	rk_done *done; /* in the loop */
 	void *arg;

@@ -56,7 +56,7 @@ def retention(t, rate):
 
 @workload("TLS, network threads, one producer and one consumer; sizes are uncompressed",
           (Figure("event loops' share of the CPU", "", lambda r: r["loop"] / r["cpu"], (Goal(0.333),)), cpu_per_gb()[0], throughput()), OURS,
-          parameters={"partitions": [100], "codec": ["zstd"], "rate": [30]}, tls=True, env={"ROOKERY_THREADS": "2"}, **THREE)
+          parameters={"partitions": [100], "codec": ["zstd"], "rate": [30]}, tls=True, env={"ROOKERY_THREADS": "2,keep"}, **THREE)
 def loop_share(t, partitions, codec, rate):
     def produce(size):
         return perf_produce(t.server, t.topic, size, f"compression.type={codec}", "batch.size=65536", "linger.ms=5",
