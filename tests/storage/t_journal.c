@@ -1,11 +1,12 @@
 /* t_journal.c - what the journal promises, case by case; tests/sim/journal_sim has the random histories. */
 #include <check.h>
 #include "base/limits/limit.h"
+#include "storage/commit/mode.h"
 #include "storage/dir/pledge.h"
 #include "tests/storage/journal_help.h"
 
 enum { BYTES = 4 << 20, JOINED = 3, COPIED = 10, ALL = JOINED + COPIED };
-enum { LARGE = RK_DEFAULT_JOURNAL_SKIP_BYTES };
+enum { LARGE = ST_SKIP_FACTOR * RK_DEFAULT_JOURNAL_SKIP_BYTES };
 
 static uint64_t fifth_copies_pos; /* in the journal */
 
@@ -325,7 +326,7 @@ START_TEST(a_group_of_syncs_delays_the_next_group_but_not_the_journal)
 	ck_assert(shelf_append(2, LARGE) == RK_OK && shelf_append(3, 100) == RK_OK);
 	shelf_flush();
 	ck_assert(is_syncing(0) && is_syncing(1) && st_ring_busy(&shelf.dir->journal->ring));
-	while (is_syncing(0) || is_syncing(1)) {
+	while (shelf.at[0].told == ALL || shelf.at[1].told == ALL) { /* a checkpoint may follow their commit */
 		ck_assert(!is_syncing(2));
 		ck_assert(sim_run(&shelf.sim, INT64_MAX));
 	}

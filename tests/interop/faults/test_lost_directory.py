@@ -273,7 +273,7 @@ def test_zeroed(p):
     """After kill -9, a block in the middle of a log reads as zeros."""
     p.create("zeroed")
     for _ in range(4):
-        p.produce(4000)  # too large for the journal, which would restore the block
+        p.produce(12000)  # too large for the journal, which would restore the block
     p.one.kill()
     with open(os.path.join(p.folders(p.dirs[0])[0], f"{0:020}.log"), "r+b") as f:
         f.seek(2 * BLOCK)
