@@ -53,6 +53,8 @@ review(struct st_log *l)
 	struct st_commit_log *c = &l->hot->commit;
 
 	rk_list_del(&c->review);
+	if (c->wanted && l->copies != NULL) /* it is from before a crash if the ring is closed */
+		st_journal_open(l->dir);
 	st_commit_enqueue(l, queue_for(l));
 	if (l->hot->checkpoint.state == ST_CHECKPOINT_DUE && l->sync == NULL && c->queue != &l->dir->commit.syncs)
 		st_log_start_round(l, ST_ROUND_CHECKPOINT);
@@ -99,7 +101,7 @@ serve_journal(struct st_dir *d)
 	return bytes;
 }
 
-/* A new or rolled segment needs a sync anyway, so its tag costs nothing more. */
+/* A new log needs a sync anyway, so its tag costs nothing more. */
 static void
 start_round(struct st_log *l)
 {
@@ -110,6 +112,8 @@ start_round(struct st_log *l)
 		(void)!st_log_settle(l); /* st_log_close tries again, and reports the error */
 	else if (l->copies == NULL && l->stable < l->end && !is_large(l) && st_journal_accepts(l->dir, c->bytes))
 		st_journal_tag(l);
+	if (c->closing && l->hot->settling)
+		st_checkpoint_leave(l);
 	c->closing = false;
 	st_log_start_round(l, only_tag && l->copies != NULL ? ST_ROUND_TAG : ST_ROUND_COMMIT);
 	if (l->sync == NULL)
@@ -135,7 +139,7 @@ serve_syncs(struct st_dir *d)
 static bool
 is_writing(const struct st_dir *d)
 {
-	return d->journal != NULL && st_ring_busy(&d->journal->ring);
+	return d->journal != NULL && d->journal->ring.writing;
 }
 
 static void
@@ -184,7 +188,8 @@ st_dir_flush(struct st_dir *d)
 	int64_t due_ms;
 
 	rk_assert(d->magic == ST_DIR_MAGIC);
-	st_redo_forget(d);
+	if (d->redo != NULL && (rk_now(d->env) >= d->redo->needed_until_ms || st_journal_accepts(d, 0)))
+		st_redo_forget(d);
 	do {
 		while (!rk_list_empty(logs))
 			called |= review(rk_of(logs->next, struct st_commit_log, review)->log);

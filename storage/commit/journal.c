@@ -177,7 +177,8 @@ st_journal_leave(struct st_log *l, bool deleted)
 	if (c == NULL)
 		return;
 	struct st_ring *ring = &l->dir->journal->ring;
-	if (!deleted && (c->zone != ST_NO_ZONE || c->syncing_zone != ST_NO_ZONE))
+	/* A closed ring stays closed until the log is recovered again. */
+	if (!deleted && ring->state != ST_RING_CLOSED && (c->zone != ST_NO_ZONE || c->syncing_zone != ST_NO_ZONE))
 		ring->state = ST_RING_HALTED;
 	st_ring_unpin(ring, &c->zone);
 	st_ring_unpin(ring, &c->syncing_zone);
@@ -247,7 +248,7 @@ st_journal_close(struct st_dir *d, bool crash)
 	struct st_journal *j = d->journal;
 
 	d->journal = NULL;
-	if (j != NULL && st_ring_busy(&j->ring) && !crash)
+	if (j != NULL && j->ring.writing && !crash)
 		j->ring.dir = NULL;
 	else if (j != NULL)
 		free_journal(j);

@@ -358,11 +358,13 @@ st_log_start_round(struct st_log *l, enum st_round kind)
 	rk_list_add(&l->dir->syncs, &r->in_dir);
 	l->sync = r;
 	l->dir->commit.rounds += st_round_commits(r);
+	/* Without a tag, the log's next commit would wait for the whole step. */
+	bool background = kind == ST_ROUND_CHECKPOINT && l->copies != NULL;
 	for (uint32_t i = 0; i < r->count; i++) {
-		if (kind == ST_ROUND_PLAIN)
+		if (!background && !st_round_commits(r))
 			rk_file_sync(r->file[i], synced, r);
 		else
-			rk_file_sync_jointly(r->file[i], kind == ST_ROUND_CHECKPOINT, synced, r);
+			rk_file_sync_jointly(r->file[i], background, synced, r);
 	}
 }
 
@@ -436,6 +438,8 @@ finish_wait(struct st_log *l, bool epochs, enum rk_err err)
 		return RK_KAFKA_STORAGE_ERROR;
 	l->hot->settled |= l->hot->settling;
 	l->hot->settling = false;
+	if (l->stable < l->end && l->on_stable != NULL && st_commit_uses_queues(l)) /* st_log_sync will find nothing to do */
+		st_commit_request(l);
 	st_durable_synced(l, l->end);
 	take_waiting(l);
 	st_commit_review(l);

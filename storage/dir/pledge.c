@@ -190,6 +190,15 @@ st_pledge_may_be_torn(struct st_dir *d)
 }
 
 bool
+st_pledge_shows_reboot(struct st_dir *d)
+{
+	struct pledge p;
+
+	return load(d, &p) == RK_OK && strcmp(boot(d), "-") != 0 && strcmp(p.at[p.count - 1].boot, "-") != 0
+	    && other_boot(d, &p.at[p.count - 1]);
+}
+
+bool
 st_pledge_holds(struct st_dir *d, struct rk_uuid process, bool *rebooted)
 {
 	struct pledge p;

@@ -29,6 +29,7 @@
 /* False only if the file shows that the machine has kept running since every log was last known to be whole. For
  * st_dir_open, before the file is replaced. Waits. */
 bool st_pledge_may_be_torn(struct st_dir *);
+bool st_pledge_shows_reboot(struct st_dir *); /* likewise: true only if the file shows a restart of the machine */
 /* It vouches for all that process had promised. *rebooted is set if the machine was restarted since. Waits. */
 bool st_pledge_holds(struct st_dir *, struct rk_uuid process, bool *rebooted);
 /* The last one, if it only asks; else zero. Waits. */

@@ -66,6 +66,7 @@ struct st_dir {
 	bool was_clean;                  /* at open: its recovery points were the ends of the logs */
 	bool pledge_broken;              /* pledge.h */
 	bool torn;                       /* pledge.h: a power failure may have torn the logs that are not recovered yet */
+	bool rebooted;                   /* pledge.h: the page cache has nothing of the last process */
 	bool pledge_missing;             /* pledge.h */
 	int64_t pledge_retry_ms;         /* when st_pledge_restore tries next */
 	uint32_t losses;                 /* calls of st_pledge_break */

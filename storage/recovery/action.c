@@ -230,6 +230,8 @@ st_recovery_make_durable(struct st_check *c, const struct st_epochs *had)
 	st_durable_names_changed(l);
 	if (journaled) {
 		st_durable_open(l, c->recovery_point, l->end);
+		if (!l->dir->rebooted) /* a killed process may have shortened the file in the page cache only */
+			st_durable_tail_removed(l);
 		return RK_OK;
 	}
 	st_durable_folder_added(l);

@@ -8,6 +8,8 @@
 #include "base/logging/rare.h"
 #include "protocol/batch.h"
 
+enum { KEEP_MS = 60000 };
+
 static enum rk_err
 load(struct st_dir *d)
 {
@@ -115,7 +117,12 @@ first_copy(const struct st_redo *r, uint64_t tag)
 enum rk_err
 st_redo_load(struct st_log *l)
 {
-	return journal_dir(l)->redo == NULL ? load(journal_dir(l)) : RK_OK;
+	struct st_dir *d = journal_dir(l);
+	enum rk_err err = d->redo == NULL ? load(d) : RK_OK;
+
+	if (d->redo != NULL && l->entry->retry_ms != 0)
+		d->redo->needed_until_ms = rk_now(d->env) + KEEP_MS;
+	return err;
 }
 
 enum rk_err

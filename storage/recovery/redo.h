@@ -19,6 +19,7 @@ struct st_redo {
 	uint32_t copies, copy_cap;
 	uint8_t *bytes;            /* room for one frame */
 	struct st_ring_position ring;
+	int64_t needed_until_ms;   /* logs that a full disk has postponed are recovered one by one */
 	bool continuable;          /* the ring is intact and on the device, and `copy` has only the needed frames */
 };
 

@@ -59,18 +59,21 @@ host_file_fault(struct host_file *f, enum host_fault what)
 }
 
 /* Linux keeps a writeback error in the inode, and forgets it when it evicts the inode of a closed file. A later sync
- * would then succeed. A mapping prevents the eviction without using a descriptor. */
+ * would then succeed. A mapping prevents the eviction without using a descriptor. Without one, the error
+ * must be collected now. */
 static void
 hold_inode(struct host_file *f)
 {
 	enum { MAPPINGS_MAX = 30000 }; /* under half of the default vm.max_map_count */
 	struct host_files *files = &world_of(f)->files;
 
-	if (f->mapping != NULL || files->mappings == MAPPINGS_MAX)
+	if (f->mapping != NULL)
 		return;
-	void *mapping = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE, f->fd, 0);
-	if (mapping == MAP_FAILED)
+	void *mapping = files->mappings == MAPPINGS_MAX ? MAP_FAILED : mmap(NULL, 1, PROT_NONE, MAP_PRIVATE, f->fd, 0);
+	if (mapping == MAP_FAILED) {
+		f->broken |= f->how != RK_OPEN_READ && fdatasync(f->fd) != 0;
 		return;
+	}
 	f->mapping = mapping;
 	files->mappings++;
 }
@@ -101,15 +104,18 @@ close_fd(struct host_file *f)
 }
 
 static uint32_t
-shed(struct host_files *fs, uint32_t n, bool dirty)
+shed(struct host_files *fs, uint32_t n, bool dirty_too)
 {
-	uint32_t got = 0;
+	enum { PASSED_MAX = 64 }; /* under load, nearly every file is dirty */
+	uint32_t got = 0, passed = 0;
 
 	rk_list_each_safe(&fs->warm, m, next) {
 		struct host_file *f = rk_of(m, struct host_file, lru);
-		if (got == n)
+		if (got == n || passed == PASSED_MAX)
 			break;
-		if (f->pins == 0 && f->dirty == dirty) {
+		if (f->dirty && !dirty_too) {
+			passed++;
+		} else if (f->pins == 0) {
 			close_fd(f);
 			got++;
 		}

@@ -108,7 +108,8 @@ write_data(struct sync *s)
 {
 	unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
-	return sync_file_range(s->fd, 0, 0, flags) == 0 || errno == ENOSYS ? 0 : errno;
+	int error = sync_file_range(s->fd, 0, 0, flags) == 0 ? 0 : errno;
+	return error == ENOSYS || error == EINVAL || error == EOPNOTSUPP || error == ESPIPE || error == EPERM ? 0 : error;
 }
 
 static void

@@ -1,7 +1,7 @@
 /* writeback.c - see writeback.h.
  *
- * A file is due when its appends pass a boundary. Each disk has a queue of such files, and at most one step on a worker,
- * so a hung disk takes one thread and no memory.
+ * A file is due when its appends pass a boundary. Each disk has a queue of such files, and at most one step on a
+ * worker, so a hung disk takes one thread and no memory.
  *
  * Writeback pauses during a flood of appends. The page cache absorbs a short flood faster than the disk could, and in a
  * long one the kernel soon writes continuously by itself. */

@@ -256,5 +256,6 @@ main(int argc, char **argv)
 	printf("%" PRIu64 " power cuts, %" PRIu64 " direct writes, %" PRIu64 " logs served without a sync, %" PRIu64
 	    " records came back from the journal, %" PRIu64 " were set aside after damage, none was lost\n",
 	    cuts, direct_writes, unsynced_starts, saved, set_aside);
-	return ((saved == 0 || direct_writes == 0 || unsynced_starts == 0) && to - from > 10) || (set_aside == 0 && to - from > 250);
+	return ((saved == 0 || direct_writes == 0 || unsynced_starts == 0) && to - from > 10)
+	    || (set_aside == 0 && to - from > 250);
 }
