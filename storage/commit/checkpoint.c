@@ -1,8 +1,9 @@
 /* checkpoint.c - see checkpoint.h. */
 #include "storage/log/log_in.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 
-enum { SAVE_COST = 16, LINE_BYTES = 256 }; /* a save follows this many times its size; a log's line counts this much */
+enum { SAVE_COST = 32, LINE_BYTES = 256 }; /* a save follows this many times its size; a log's line counts this much */
 
 uint64_t st_cycle_bytes = ST_CYCLE_BYTES;
 
@@ -104,7 +105,7 @@ st_checkpoint_step(struct st_dir *d)
 
 	if (c->count == 0 || c->unfinished > 0 || d->failed)
 		return INT64_MAX;
-	uint32_t logs = (c->count + ST_CYCLE_STEPS - 1) / ST_CYCLE_STEPS;
+	uint32_t logs = (uint32_t)rk_limit_clamp(SYNCED_LOGS, (c->count + ST_CYCLE_STEPS - 1) / ST_CYCLE_STEPS);
 	struct st_progress now = progress_of(d), due = next_step(d, logs);
 	if (d->journal != NULL && d->journal->ring.full && !rk_list_empty(&d->commit.journal))
 		RK_RARE("journal: appends wait for the checkpoint");

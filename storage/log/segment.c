@@ -113,6 +113,10 @@ put(struct st_log *l, struct st_segment *s, struct st_index *x, const uint8_t *e
 	rk_assert(x->waiting <= ST_INDEX_PENDING);
 	if (x->waiting == ST_INDEX_PENDING && index_file(l, s, x) != RK_OK)
 		return;
+	/* Otherwise partitions with equal rates would all have indexes to sync in the same cycle of the checkpoint. */
+	if (x->written == 0 && x->waiting == ST_INDEX_PENDING - (uint32_t)l->entry->partition % ST_INDEX_PENDING
+	    && index_file(l, s, x) == RK_OK && st_index_flush(x) != RK_OK)
+		return;
 	st_index_put(x, entry);
 }
 

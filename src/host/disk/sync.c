@@ -15,7 +15,7 @@
 
 enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000, MIN_STARTED = 4 };
 enum { ZERO_AHEAD = 256 << 10 };
-enum { BACKGROUND_SYNCS = 4 }; /* at a time, because a journal write waits behind their data */
+enum { BACKGROUND_WRITES = 3 }; /* at a time, because a journal write waits behind them */
 
 static struct host_world *
 world_of(struct host_file *f)
@@ -72,6 +72,7 @@ struct sync {
 	uint32_t len;
 	uint32_t zeros; /* written after it */
 	bool data_only; /* the first visit of a joint sync */
+	bool repeated;  /* that visit */
 	struct host_sync_queue *queue;
 };
 
@@ -241,8 +242,8 @@ may_start(const struct host_world *w, const struct host_sync_queue *q)
 {
 	uint32_t disks = 1 + (w->opt.conf == NULL ? 0 : w->opt.conf->dirs.count);
 
-	if (q->background)
-		return q->started < BACKGROUND_SYNCS;
+	if (q->background && q->writing > 0)
+		return q->started < BACKGROUND_WRITES;
 	return q->started < rk_max(w->files.max / 4 / disks, MIN_STARTED);
 }
 
@@ -276,6 +277,23 @@ start(struct sync *s, bool waited)
 	host_pool_give(host_disk_workers(f), &s->task);
 }
 
+/* A background group takes so long that some files have grown again. Each would need a commit of its own, and on ext4
+ * each commit writes the inodes of all files that were appended to. */
+static void
+write_again(struct host_sync_queue *q)
+{
+	rk_list_each_safe(&q->written, m, next) {
+		struct sync *s = rk_of(m, struct sync, task.link);
+		if (!s->repeated && s->file->unsynced.from != s->file->unsynced.to) {
+			s->data_only = true;
+			q->writing++;
+			rk_list_del(m);
+			rk_list_add(&q->waiting, m);
+		}
+		s->repeated = true;
+	}
+}
+
 static void
 file_synced(void *arg, enum rk_err err)
 {
@@ -289,6 +307,8 @@ file_synced(void *arg, enum rk_err err)
 	s->data_only = false;
 	if (half_done)
 		await_others(s, q);
+	if (q->background && q->writing == 0 && !w->ending)
+		write_again(q);
 	while ((q->writing == 0 || w->ending) && !rk_list_empty(&q->written)) {
 		struct rk_list *m = q->written.next;
 		rk_list_del(m);
