@@ -198,7 +198,8 @@ st_dir_flush(struct st_dir *d)
 	} while (!rk_list_empty(logs));
 	if (st_checkpoint_should_save(d) && st_dir_save_points_later(d) != RK_OK)
 		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
-	return called ? rk_now(d->env) : due_ms;
+	int64_t slice_ms = st_resume_write_more(d);
+	return called ? rk_now(d->env) : rk_min(due_ms, slice_ms);
 }
 
 bool

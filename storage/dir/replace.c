@@ -1,6 +1,5 @@
 /* replace.c - see replace.h. */
 #include "storage/log/log_in.h"
-#include "base/limits/limit.h"
 #include "base/mem.h"
 
 static void
@@ -19,7 +18,6 @@ finish(struct st_replace *r, enum rk_err err)
 		st_dir_fail(r->dir, "a checkpoint file could not be written");
 	if (r->dir != NULL)
 		r->done(r, err);
-	rk_mem_put(r->text);
 	rk_mem_put(r);
 }
 
@@ -61,10 +59,6 @@ step(void *arg, enum rk_err err)
 		err = RK_KAFKA_STORAGE_ERROR;
 	if (err != RK_OK || r->renamed || r->cancelled) {
 		close_file(r);
-	} else if (r->written < r->len) {
-		uint32_t len = (uint32_t)rk_limit_clamp(RESUME_SLICE_BYTES, r->len - r->written);
-		err = rk_file_write(r->file, r->written, r->text + r->written, len);
-		r->written += len;
 	} else if (r->running) {
 		err = install(r);
 	}

@@ -10,18 +10,15 @@ struct st_replace {
 	struct st_dir *dir;
 	char path[PATH_MAX];
 	void (*done)(struct st_replace *, enum rk_err);
-	uint8_t *text;    /* optional, from the heap: written in synced slices, so that it does not delay the journal */
-	uint32_t len;
 	bool sync_folder; /* the new name is durable before done is called */
 	bool use_reserve; /* for the rename */
 	bool cancelled;   /* may be set at any time: the text is outdated, and gets no rename any more */
 
 	struct rk_file *file; /* the new file, and after its rename the directory */
-	uint32_t written;
 	bool running, renamed;
 };
 
-/* Creates the new file, empty. The caller writes a short text to it directly. May be repeated. */
+/* Creates the new file, empty. The caller writes the text to it. May be repeated. */
 rk_must_use enum rk_err st_replace_open(struct st_replace *);
 void st_replace_run(struct st_replace *, enum rk_err); /* with an error, it only calls done, at once */
 /* The directory is closed: done is not called. crash: no sync will complete either. Accepts and leaves NULL. */

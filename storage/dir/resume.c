@@ -93,8 +93,11 @@ st_resume_cut(struct st_dir *d, struct st_entry *e, int64_t offset)
 		RK_RARE("resume: a log is truncated while a round takes its point");
 		st_resume_free(d, &x->next);
 	}
-	if (e->resume != NULL && st_resume_place(e->resume).end > offset)
-		st_resume_free(d, &e->resume);
+	if (e->resume == NULL || st_resume_place(e->resume).end <= offset)
+		return;
+	st_resume_free(d, &e->resume);
+	if (d->resume.saving != NULL && d->resume.cursor.state != ST_RESUME_COVERED) /* it may have the point already */
+		d->resume.saving->cancelled = true;
 }
 
 void

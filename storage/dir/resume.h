@@ -57,11 +57,20 @@ struct st_resume_log {
 	} last;
 };
 
+/* How far the new file has come. COVERED: the recovery points were taken after its last slice. */
+struct st_resume_cursor {
+	enum { ST_RESUME_WRITING, ST_RESUME_WRITTEN, ST_RESUME_COVERED } state;
+	uint64_t place, pos; /* in the directory's entries, and in the file */
+	uint32_t crc;
+	int64_t due_ms;
+};
+
 /* The part of a directory. */
 struct st_resume_dir {
 	uint64_t point_bytes;          /* of all points in memory */
 	int64_t retry_ms;              /* no write begins before */
 	struct st_replace *saving;     /* the write under way */
+	struct st_resume_cursor cursor;
 	bool changed, due;             /* the file lacks a point; it is to be written without waiting for the limit */
 	bool present, stale;           /* the file may exist; it may have a point that must not be used */
 };
@@ -82,6 +91,7 @@ rk_must_use enum rk_err st_resume_remove_stale(struct st_dir *); /* durable; wai
 /* Around the background write of the recovery points, which the file must not overtake. */
 void st_resume_write_begin(struct st_dir *);
 void st_resume_write_continue(struct st_dir *, enum rk_err recovery_points);
+int64_t st_resume_write_more(struct st_dir *); /* writes the next slice if it is due. Returns when to be called again */
 /* At a clean stop, after st_dir_save. No write follows. A failure only costs time after a crash. Waits. */
 void st_resume_write_last(struct st_dir *);
 

@@ -1,13 +1,14 @@
 /* resume_file.c - reads, writes and removes a directory's file of resume points. See resume.h.
  *
- * The text is taken together with the recovery points. Once those have their name, it is written and synced in slices,
- * because megabytes at once would delay the journal. It is then renamed, and the directory is synced, so that the bound
- * also holds after a power failure. */
+ * The points are written in slices with pauses, because megabytes at once would delay the journal. The recovery points
+ * are taken after the last slice. Once those have their name, the file is synced and renamed, and then the directory is
+ * synced, so that the bound also holds after a power failure. */
 #include "storage/log/log_in.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
 
-enum { FORMAT = 1, HEAD = 24, ITEM_HEAD = 9, FILE_MAX = 1 << 30 };
+enum { FORMAT = 1, HEAD = 24, ITEM_HEAD = 9, FILE_MAX = 1 << 30, SLICE_PAUSE_MS = 50 };
 
 static bool
 path_of(const struct st_dir *d, const char *suffix, char to[PATH_MAX])
@@ -99,34 +100,43 @@ st_resume_remove_stale(struct st_dir *d)
 
 /* --- writing */
 
-/* From the heap. NULL: there is no memory for it. */
 static uint8_t *
-text_of(const struct st_dir *d, uint32_t *len)
+extend(uint8_t **text, uint32_t *len, uint32_t *cap, uint32_t bytes)
 {
-	uint64_t room = HEAD + d->resume.point_bytes + (uint64_t)d->parts.count * (ITEM_HEAD + ST_NAME_MAX);
-	uint8_t *text = room < FILE_MAX ? rk_mem_try(room) : NULL;
+	if (*len + bytes > *cap)
+		*text = rk_mem_grow(*text, *cap = 2 * (*len + bytes));
+	*len += bytes;
+	return *text + *len - bytes;
+}
 
-	if (text == NULL)
-		return NULL;
-	uint8_t *at = text + HEAD;
-	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL;
-	     n = rk_map_walk(&d->parts, n)) {
+/* The next part of the file, from the heap: a slice, or all. The CRC in its header is right only if it is the last. */
+static uint8_t *
+next_text(const struct st_dir *d, struct st_resume_cursor *c, bool all, uint32_t *len)
+{
+	struct rk_node *n = NULL;
+	uint32_t cap = HEAD, crc_from = c->pos == 0 ? 4 : 0;
+	uint8_t *text = rk_mem_get(cap);
+
+	*len = c->pos == 0 ? HEAD : 0;
+	rk_put32(text + 4, FORMAT);
+	memcpy(text + 8, d->id.id, sizeof d->id.id);
+	while (d->parts.count > 0 && c->place < UINT64_MAX && (n = rk_map_from(&d->parts, c->place)) != NULL
+	    && (all || !rk_limit_reached(RESUME_SLICE_BYTES, *len))) {
 		const struct st_entry *e = rk_of(n, struct st_entry, node);
+		c->place = rk_map_place(n) + (rk_map_place(n) < UINT64_MAX);
 		if (e->resume == NULL)
 			continue;
+		uint8_t *at = extend(&text, len, &cap, ITEM_HEAD + e->topic_len + e->resume->len);
 		at[0] = e->topic_len;
 		memcpy(at + 1, e->topic, e->topic_len);
 		rk_put32(at + 1 + e->topic_len, (uint32_t)e->partition);
 		rk_put32(at + 5 + e->topic_len, e->resume->len);
-		at += ITEM_HEAD + e->topic_len;
-		memcpy(at, e->resume->bytes, e->resume->len);
-		at += e->resume->len;
+		memcpy(at + ITEM_HEAD + e->topic_len, e->resume->bytes, e->resume->len);
 	}
-	*len = (uint32_t)(at - text);
-	rk_assert(*len <= room);
-	rk_put32(text + 4, FORMAT);
-	memcpy(text + 8, d->id.id, sizeof d->id.id);
-	rk_put32(text, rk_crc32c(0, text + 4, *len - 4));
+	c->state = n == NULL ? ST_RESUME_WRITTEN : ST_RESUME_WRITING;
+	c->crc = rk_crc32c(c->crc, text + crc_from, *len - crc_from);
+	if (c->pos == 0)
+		rk_put32(text, c->crc);
 	return text;
 }
 
@@ -152,25 +162,62 @@ finish(struct st_replace *w, enum rk_err err)
 	}
 }
 
+static enum rk_err
+write_slice(struct st_dir *d)
+{
+	struct st_resume_cursor *c = &d->resume.cursor;
+	uint32_t len;
+	uint8_t *text = next_text(d, c, false, &len);
+	enum rk_err err = len == 0 ? RK_OK : rk_file_write(d->resume.saving->file, c->pos, text, len);
+
+	if (err == RK_OK && c->pos > 0 && c->state == ST_RESUME_WRITTEN) {
+		rk_put32(text, c->crc);
+		err = rk_file_write(d->resume.saving->file, 0, text, 4);
+	}
+	rk_mem_put(text);
+	c->pos += len;
+	c->due_ms = rk_now(d->env) + SLICE_PAUSE_MS;
+	return err;
+}
+
+int64_t
+st_resume_write_more(struct st_dir *d)
+{
+	struct st_resume_dir *r = &d->resume;
+
+	if (r->saving == NULL || r->cursor.state != ST_RESUME_WRITING)
+		return INT64_MAX;
+	if (rk_now(d->env) < r->cursor.due_ms)
+		return r->cursor.due_ms;
+	bool ends = r->saving->cancelled || d->failed;
+	enum rk_err err = ends ? RK_OK : d->tight ? RK_NO_SPACE : write_slice(d);
+	if (ends || err != RK_OK)
+		st_replace_run(r->saving, err);
+	r->due |= r->cursor.state == ST_RESUME_WRITTEN;
+	return r->cursor.due_ms; /* also after the last slice, for the recovery points */
+}
+
 void
 st_resume_write_begin(struct st_dir *d)
 {
 	struct st_resume_dir *r = &d->resume;
 
 	rk_assert(!r->stale && !d->failed);
-	if (r->saving != NULL)
+	if (r->saving != NULL && r->cursor.state != ST_RESUME_WRITTEN)
 		return;
-	d->checkpoint.saved_bytes = d->checkpoint.bytes;
 	r->due = false;
-	if (!r->changed)
-		return;
-	r->changed = false;
-	struct st_replace *w = r->saving = rk_new(struct st_replace);
-	*w = (struct st_replace){.dir = d, .done = finish, .sync_folder = true};
-	w->text = path_of(d, "", w->path) ? text_of(d, &w->len) : NULL;
-	enum rk_err err = w->text == NULL ? RK_NO_MEMORY : st_replace_open(w);
-	if (err != RK_OK)
-		st_replace_run(w, err);
+	if (r->saving == NULL && r->changed) {
+		d->checkpoint.saved_bytes = d->checkpoint.bytes;
+		r->changed = false;
+		r->cursor = (struct st_resume_cursor){0};
+		struct st_replace *w = r->saving = rk_new(struct st_replace);
+		*w = (struct st_replace){.dir = d, .done = finish, .sync_folder = true};
+		enum rk_err err = path_of(d, "", w->path) ? st_replace_open(w) : RK_NO_MEMORY;
+		if (err != RK_OK || (err = write_slice(d)) != RK_OK)
+			st_replace_run(w, err);
+	}
+	if (r->cursor.state == ST_RESUME_WRITTEN)
+		r->cursor.state = ST_RESUME_COVERED;
 }
 
 void
@@ -178,7 +225,7 @@ st_resume_write_continue(struct st_dir *d, enum rk_err recovery_points)
 {
 	struct st_replace *w = d->resume.saving;
 
-	if (w != NULL && !w->running)
+	if (w != NULL && !w->running && d->resume.cursor.state == ST_RESUME_COVERED)
 		st_replace_run(w, recovery_points);
 }
 
@@ -195,7 +242,7 @@ st_resume_write_last(struct st_dir *d)
 		return;
 	if (r->saving != NULL)
 		r->saving->cancelled = true;
-	uint8_t *text = path_of(d, "", path) ? text_of(d, &len) : NULL;
+	uint8_t *text = path_of(d, "", path) ? next_text(d, &(struct st_resume_cursor){0}, true, &len) : NULL;
 	r->present = true;
 	r->changed = text == NULL || rk_env_spill(d->env, path, text, len) != RK_OK;
 	rk_mem_put(text);
