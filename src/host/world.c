@@ -15,6 +15,7 @@
 #include "src/host/auth/gss.h"
 #include "src/host/disk/parallel.h"
 #include "src/host/disk/freeing.h"
+#include "src/host/disk/inodes.h"
 #include "src/host/disk/writeback.h"
 #include "src/host/net/porter.h"
 
@@ -342,6 +343,7 @@ host_stop_workers(struct host_world *w)
 	rk_compute_interrupt(&w->env);
 	host_pool_stop(&w->pool);
 	host_writeback_close(w);
+	host_inodes_close(w);
 }
 
 void

@@ -144,6 +144,7 @@ struct host_file {
 	uint8_t how;   /* enum rk_open */
 	uint8_t disk;  /* whose workers sync it; 0: those of everybody */
 	bool dirty;    /* written since the last good sync: closed only when nothing else is left */
+	bool linked;   /* by inodes.h, and not synced since */
 	bool overallocated; /* it may have blocks beyond its end */
 	uint32_t syncs;     /* in progress */
 	bool broken;   /* a sync failed: what the disk has is unknown for good */
@@ -396,6 +397,7 @@ struct host_world {
 	struct host_freeing *freeing[HOST_DISKS];     /* likewise */
 	struct host_sync_queue sync_queue[HOST_DISKS][2]; /* likewise; the second is for background syncs */
 	struct host_pool *journal_worker[HOST_DISKS];
+	struct host_inodes *inodes[HOST_DISKS];
 	struct rk_list syncing;             /* oldest first */
 	int64_t slow_ms;                    /* no slow one is said before */
 	struct host_files files;

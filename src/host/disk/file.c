@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <sys/uio.h>
 #include "src/host/disk/freeing.h"
+#include "src/host/disk/inodes.h"
 #include "src/host/disk/journal_file.h"
 #include "src/host/disk/writeback.h"
 
@@ -175,6 +176,8 @@ open_fd(struct host_file *f, int flags)
 
 	if (!host_name_path(f->name, path))
 		return RK_NOT_FOUND;
+	if (error == 0 && (flags & O_CREAT) != 0)
+		f->linked = host_inodes_link(w, f->disk, path);
 	if (w->files.open >= w->files.max)
 		host_files_shed(w, w->files.open - w->files.max + 1);
 	while (error == 0) {
@@ -185,6 +188,8 @@ open_fd(struct host_file *f, int flags)
 		if (error == EINTR || ((error == EMFILE || error == ENFILE) && host_files_shed(w, 8) > 0))
 			error = 0;
 	}
+	if (error != 0 && f->linked && (flags & O_CREAT) != 0)
+		(void)unlink(path);
 	if (error != 0)
 		return host_file_fail(f, error, "open");
 	if (f->how == RK_OPEN_WRITE || f->how == RK_OPEN_CREATE) /* or each read after an append would change the inode */

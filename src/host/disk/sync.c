@@ -72,17 +72,20 @@ struct sync {
 	uint32_t len;
 	uint32_t zeros; /* written after it */
 	bool data_only; /* the first visit of a joint sync */
+	bool linked;    /* the file's, when the sync was asked for */
 	bool repeated;  /* that visit */
 	struct host_sync_queue *queue;
 };
 
 /* What is only read may be a folder: fdatasync owes nobody its names, and some file systems cannot sync one. */
 static int
-sync_fd(int fd, bool only_read)
+sync_fd(int fd, const struct host_file *f, bool linked)
 {
+	bool only_read = f->how == RK_OPEN_READ;
 	int n;
+
 	do
-		n = only_read ? fsync(fd) : fdatasync(fd);
+		n = only_read || linked ? fsync(fd) : fdatasync(fd);
 	while (n != 0 && errno == EINTR);
 	return n == 0 || (only_read && errno == EINVAL) ? 0 : errno;
 }
@@ -131,7 +134,7 @@ run_sync(void *arg)
 	if (s->fd >= 0 && s->error == 0 && s->data_only)
 		s->error = write_data(s);
 	else if (s->fd >= 0 && s->error == 0)
-		s->error = s->from != NULL ? write_blocks(s) : sync_fd(s->fd, s->file->how == RK_OPEN_READ);
+		s->error = s->from != NULL ? write_blocks(s) : sync_fd(s->fd, s->file, s->linked);
 	s->running_ms = 0;
 	atomic_store(&s->stage, FINISHED);
 }
@@ -161,6 +164,7 @@ judge(struct host_file *f, int error)
 {
 	if (error == 0 && f->broken)
 		error = EIO;
+	f->linked = false;
 	if (error == 0)
 		return RK_OK;
 	f->broken = true;
@@ -212,7 +216,7 @@ new_sync(struct rk_file *file, rk_done *done, void *arg)
 	struct host_file *f = host_file_of(file);
 	struct sync *s = rk_new(struct sync);
 
-	*s = (struct sync){ .file = f, .done = done, .arg = arg, .fd = -1 };
+	*s = (struct sync){ .file = f, .done = done, .arg = arg, .fd = -1, .linked = f->linked };
 	s->task = (struct host_task){ .fn = run_sync, .done = synced, .arg = s };
 	s->error = host_file_fault(f, HOST_FAULT_FSYNC);
 	rk_list_init(&s->task.link);
@@ -429,7 +433,7 @@ host_file_sync_wait(struct rk_file *file)
 		return err;
 	f->dirty = false;
 	if (error == 0)
-		error = sync_fd(f->fd, f->how == RK_OPEN_READ);
+		error = sync_fd(f->fd, f, f->linked);
 	err = judge(f, error != 0 ? error : error_of_workers(f));
 	host_file_release(f);
 	if (!world_of(f)->serving)
@@ -448,7 +452,7 @@ run_waited(void *arg)
 	struct waited *s = arg;
 
 	if (s->file != NULL && (s->error = host_fault_wait(s->error)) == 0)
-		s->error = sync_fd(s->file->fd, s->file->how == RK_OPEN_READ);
+		s->error = sync_fd(s->file->fd, s->file, s->file->linked);
 }
 
 void

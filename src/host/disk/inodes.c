@@ -1,0 +1,62 @@
+/* inodes.c - see inodes.h. After any failure, the caller creates the file in the usual way. */
+#include <linux/magic.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include "src/host/disk/inodes.h"
+
+struct host_inodes {
+	int fd[HOST_INODE_BATCH];
+	uint32_t count;
+};
+
+static void
+allocate(struct host_world *w, struct host_inodes *spare, const char *path)
+{
+	char folder[PATH_MAX];
+	struct statfs fs;
+
+	snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(path, '/') - path), path);
+	if (statfs(folder, &fs) != 0 || fs.f_type != EXT4_SUPER_MAGIC)
+		return;
+	while (spare->count < rk_min(HOST_INODE_BATCH, w->files.max / HOST_DISKS)) {
+		int fd = open(folder, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0644);
+		if (fd < 0)
+			return;
+		spare->fd[spare->count++] = fd;
+		w->files.open++;
+	}
+}
+
+bool
+host_inodes_link(struct host_world *w, uint8_t disk, const char *path)
+{
+	const char *suffix = strrchr(path, '.');
+	char from[40];
+
+	if (w->files.all < HOST_INODE_FILES || suffix == NULL || strcmp(suffix, ".log") != 0)
+		return false;
+	if (w->inodes[disk] == NULL)
+		w->inodes[disk] = rk_new(struct host_inodes);
+	struct host_inodes *spare = w->inodes[disk];
+	if (spare->count == 0)
+		allocate(w, spare, path);
+	if (spare->count == 0)
+		return false;
+	int fd = spare->fd[--spare->count];
+	snprintf(from, sizeof from, "/proc/self/fd/%d", fd);
+	bool linked = futimens(fd, NULL) == 0 && linkat(AT_FDCWD, from, AT_FDCWD, path, AT_SYMLINK_FOLLOW) == 0;
+	close(fd);
+	w->files.open--;
+	return linked;
+}
+
+void
+host_inodes_close(struct host_world *w)
+{
+	for (uint32_t i = 0; i < HOST_DISKS; i++) {
+		for (struct host_inodes *spare = w->inodes[i]; spare != NULL && spare->count > 0; w->files.open--)
+			close(spare->fd[--spare->count]);
+		rk_mem_put(w->inodes[i]);
+		w->inodes[i] = NULL;
+	}
+}
