@@ -304,6 +304,7 @@ struct host_conn {
 	bool read_on_write : 1, send_on_read : 1; /* the line waits for the other direction */
 	bool blocked : 1, corked : 1, closing : 1, dead : 1;
 	bool heavy : 1;   /* what it is sent takes more than one turn */
+	bool to_controller : 1;
 	bool cooling : 1; /* it was blocked since warm_to was found out */
 	struct host_ip *ip;     /* NULL: ours */
 	struct host_dial *dial; /* ours, and not open yet */

@@ -60,6 +60,7 @@ take_small(struct st_log *l, struct list *x, const char *path)
 static enum rk_err
 take_folder(struct st_log *l, struct list *x, const char *path)
 {
+	/* Sync kept: it replaces the background sync of the folder when no descriptor is free. */
 	return take_path(l, x, path) == RK_OK ? RK_OK : rk_dir_sync(st_log_env(l), path);
 }
 
@@ -358,8 +359,8 @@ st_log_start_round(struct st_log *l, enum st_round kind)
 	rk_list_add(&l->dir->syncs, &r->in_dir);
 	l->sync = r;
 	l->dir->commit.rounds += st_round_commits(r);
-	/* Without a tag, the log's next commit would wait for the whole step. */
-	bool background = kind == ST_ROUND_CHECKPOINT && l->copies != NULL;
+	/* Otherwise the next commit of a log that does not use the journal would wait for the whole step. */
+	bool background = kind == ST_ROUND_CHECKPOINT && l->copies != NULL && l->copies->syncing_zone != ST_NO_ZONE;
 	for (uint32_t i = 0; i < r->count; i++) {
 		if (!background && !st_round_commits(r))
 			rk_file_sync(r->file[i], synced, r);

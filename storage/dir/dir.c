@@ -118,7 +118,7 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	if (err == RK_OK)
 		err = take_marker(d, o);
 	d->torn = err != RK_OK || st_pledge_may_be_torn(d);
-	d->rebooted = err == RK_OK && st_pledge_shows_reboot(d);
+	d->rebooted = err == RK_OK && !o->clean && st_pledge_shows_reboot(d);
 	for (enum st_point k = ST_RECOVERY_POINT; err == RK_OK && k <= ST_LOG_START; k++)
 		err = st_points_read(d, k, &o->clean);
 	if (err == RK_OK)

@@ -130,6 +130,7 @@ remove_tags(struct st_recovery *all, uint32_t count)
 		if (rk_file_open(st_log_env(r->log), st_log_path(r->log, path), RK_OPEN_READ, &folder[folders]) == RK_OK)
 			owner[folders++] = i;
 		else
+			/* Sync kept: it replaces the parallel sync below when no descriptor is free. */
 			r->err = rk_dir_sync(st_log_env(r->log), path);
 	}
 	rk_files_sync_wait(folder, result, folders);

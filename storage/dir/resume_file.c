@@ -91,6 +91,7 @@ st_resume_remove_stale(struct st_dir *d)
 	RK_RARE("resume: the file is removed");
 	enum rk_err err = path_of(d, "", path) ? st_dir_unlink(d, path) : RK_NOT_FOUND;
 	if (err == RK_OK || err == RK_NOT_FOUND)
+		/* Sync kept: before indexes are rebuilt, no checkpoint follows whose sync would cover the removal. */
 		err = rk_dir_sync(d->env, d->path);
 	if (err == RK_KAFKA_STORAGE_ERROR)
 		st_dir_fail(d, "a checkpoint file could not be removed");

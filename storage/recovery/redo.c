@@ -223,6 +223,7 @@ save_tag(struct st_log *l, const struct st_tag *tag, uint32_t pos)
 	err = write_remainder(l, rest, to);
 	rk_file_drop(to);
 	if (err == RK_OK)
+		/* Sync kept: a file system that reorders folder changes must not lose this name and the tag. */
 		err = rk_dir_sync(st_log_env(l), st_log_path(l, folder));
 	if (err == RK_OK)
 		rk_say(RK_WARN, "%s has the journal's records that follow the damage. `rookery-dump-log --files` shows them, and "
@@ -273,5 +274,6 @@ st_tags_remove(struct st_log *l, const struct st_tags *t)
 	enum rk_err err = st_tags_unlink(l, t);
 	char path[PATH_MAX];
 
+	/* Sync kept: a tag that Kafka has left in place must not return after its segment has changed. */
 	return err == RK_OK && t->count > 0 ? rk_dir_sync(st_log_env(l), st_log_path(l, path)) : err;
 }

@@ -21,11 +21,11 @@ create(const char *name, uint32_t other_files)
 
 START_TEST(only_the_segments_of_a_node_with_many_files_use_a_batch)
 {
-	rk_file_drop(create("0.log", 0));
-	rk_file_drop(create("0.index", HOST_INODE_FILES));
+	host_file_drop(create("0.log", 0));
+	host_file_drop(create("0.index", HOST_INODE_FILES));
 	ck_assert_uint_eq(w->files.open, 0);
-	rk_file_drop(create("1.log", HOST_INODE_FILES));
-	rk_file_drop(create("2.log", HOST_INODE_FILES));
+	host_file_drop(create("1.log", HOST_INODE_FILES));
+	host_file_drop(create("2.log", HOST_INODE_FILES));
 	ck_assert_uint_eq(w->files.open, HOST_INODE_BATCH - 2);
 	host_inodes_close(w);
 	ck_assert_uint_eq(w->files.open, 0);
@@ -36,13 +36,15 @@ START_TEST(an_existing_segment_keeps_its_contents)
 {
 	struct rk_file *f = create("0.log", HOST_INODE_FILES);
 	struct stat st;
+	int result = PENDING;
 
 	ck_assert(host_file_of(f)->linked);
 	ck_assert_int_eq(rk_file_write(f, 0, "abc", 3), RK_OK);
-	ck_assert_int_eq(rk_file_sync_wait(f), RK_OK);
+	rk_file_sync(f, store, &result);
+	ck_assert_int_eq(await(&result), RK_OK);
 	ck_assert(!host_file_of(f)->linked);
 	rk_file_drop(f);
-	rk_file_drop(create("0.log", HOST_INODE_FILES));
+	host_file_drop(create("0.log", HOST_INODE_FILES));
 	ck_assert_int_eq(stat(in("0.log"), &st), 0);
 	ck_assert(st.st_size == 3 && st.st_nlink == 1);
 }

@@ -167,10 +167,10 @@ START_TEST(background_syncs_are_limited_and_delay_no_others)
 	writes = failing_size = failing_write_size = 0;
 	hung = true;
 	sync_jointly(true);
+	ck_assert_uint_lt(host_pool_queued(&w->pool), w->pool.threads_max);
 	while (w->sync_queue[0][1].writing > 0)
 		host_round(w, 10);
 	ck_assert_uint_gt(host_pool_queued(&w->pool), 0);
-	ck_assert_uint_lt(host_pool_queued(&w->pool), w->pool.threads_max);
 	ck_assert_int_eq(rk_file_open(e, dir, RK_OPEN_READ, &folder), RK_OK); /* synced with fsync, which does not hang */
 	rk_file_sync(folder, store, &plain);
 	rk_file_sync_jointly(folder, false, store, &joint);

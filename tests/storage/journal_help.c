@@ -25,7 +25,7 @@ shelf_flush(void)
 	int64_t due_ms = st_dir_flush(shelf.dir);
 
 	/* Otherwise shelf_rest would always end with a checkpoint. */
-	shelf.w.env.world->wake(&shelf.w.env, due_ms <= rk_now(&shelf.w.env) ? due_ms : INT64_MAX);
+	shelf.w.env.world->wake(&shelf.w.env, due_ms <= rk_now(&shelf.w.env) + 100 ? due_ms : INT64_MAX);
 }
 
 static void

@@ -325,7 +325,7 @@ START_TEST(a_group_of_syncs_delays_the_next_group_but_not_the_journal)
 	shelf_flush();
 	ck_assert(shelf_append(2, LARGE) == RK_OK && shelf_append(3, 100) == RK_OK);
 	shelf_flush();
-	ck_assert(is_syncing(0) && is_syncing(1) && st_ring_busy(&shelf.dir->journal->ring));
+	ck_assert(is_syncing(0) && is_syncing(1) && shelf.dir->journal->ring.writing);
 	while (shelf.at[0].told == ALL || shelf.at[1].told == ALL) { /* a checkpoint may follow their commit */
 		ck_assert(!is_syncing(2));
 		ck_assert(sim_run(&shelf.sim, INT64_MAX));

@@ -1,4 +1,6 @@
 /* t_ring.c - the journal's ring: when it is used, how it fills and grows, and how a start reads and continues it. */
+#include "base/limits/limit.h"
+#include "storage/commit/mode.h"
 #include "storage/dir/pledge.h"
 #include "tests/claim.h"
 #include "tests/storage/disk_spy.h"
@@ -61,6 +63,7 @@ fill(void)
 static void
 restart_without_loss(bool power)
 {
+	ck_assert_int_eq(st_pledge_give(shelf.dir, (struct rk_uuid){ { 0 } }, (struct rk_uuid){ { 1 } }, false), RK_OK);
 	shelf_die(power);
 	spy_reset();
 	ck_assert_int_eq(shelf_start(), 0);
@@ -276,6 +279,50 @@ START_TEST(records_that_read_back_differently_are_synced_and_not_copied)
 }
 END_TEST
 
+/* The last process may have removed bytes after the last batch, in the page cache only. */
+START_TEST(without_a_reboot_the_first_append_syncs_a_recovered_log)
+{
+	for (int power = 0; power < 2; power++) {
+		restart_without_loss(power);
+		shelf_rounds(1);
+		ck_assert_uint_eq(spy.foreground, power ? 0 : SHELF_LOGS);
+		shelf_rounds(1);
+	}
+}
+END_TEST
+
+START_TEST(a_blocking_sync_reaches_the_watcher)
+{
+	struct shelved *s = &shelf.at[0];
+	struct st_appended a;
+
+	struct rk_str batch = s->batch[0];
+	ck_assert_int_eq(st_log_append(s->log, (uint8_t *)(uintptr_t)batch.at, (uint32_t)batch.len, 0, 0, &a), RK_OK);
+	ck_assert_int_eq(st_log_sync_now(s->log), RK_OK);
+	st_log_sync(s->log);
+	shelf_rest();
+	ck_assert_int_eq(s->told, s->end + 1);
+}
+END_TEST
+
+START_TEST(a_medium_append_skips_the_journal_only_while_the_disk_is_behind)
+{
+	shelf_end();
+	shelf_begin(1, 16 * BYTES);
+	shelf_rounds(3);
+	shelf.w.disk_us = 100;
+	for (int i = 0; i < 4; i++) {
+		ck_assert_int_eq(shelf_append(0, RK_DEFAULT_JOURNAL_SKIP_BYTES), RK_OK);
+		shelf_flush();
+		shelf.w.clock_ms += i == 1 ? ST_BEHIND_MS : 0;
+		shelf_rest();
+		ck_assert(all_durable());
+		ck_assert_int_eq(shelf.at[0].log->synced == shelf.at[0].end, i == 2);
+		shelf.w.clock_ms += i == 2 ? ST_BEHIND_FOR_MS : ST_GATHER_MS;
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -286,7 +333,9 @@ main(void)
 		a_start_reads_only_the_needed_zones, a_start_syncs_only_the_logs_that_do_not_end_with_a_copy,
 		the_ring_continues_over_repeated_crashes, a_full_ring_continues_too,
 		the_ring_does_not_continue_after_a_failed_last_write, the_ring_does_not_continue_with_another_size,
-		records_that_read_back_differently_are_synced_and_not_copied };
+		records_that_read_back_differently_are_synced_and_not_copied,
+		without_a_reboot_the_first_append_syncs_a_recovered_log, a_blocking_sync_reaches_the_watcher,
+		a_medium_append_skips_the_journal_only_while_the_disk_is_behind };
 
 	return claims("ring", all, rk_countof(all), begin, shelf_end);
 }

@@ -14,7 +14,7 @@
 #include "src/host/disk/writeback.h"
 
 enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000, MIN_STARTED = 4 };
-enum { ZERO_AHEAD = 256 << 10 };
+enum { ZERO_AHEAD = 256 << 10, BACKGROUND_LANE = 0x62670000 };
 enum { BACKGROUND_WRITES = 3 }; /* at a time, because a journal write waits behind them */
 
 static struct host_world *
@@ -240,7 +240,8 @@ pin_descriptor(struct sync *s)
 	host_writeback_forget(f);
 }
 
-/* Syncs may pin a quarter of the descriptors for files. Each disk has its own share, which a hung disk cannot take. */
+/* Syncs may pin a quarter of the descriptors for files, and background syncs another. Each disk has its own shares,
+ * which a hung disk cannot take. */
 static bool
 may_start(const struct host_world *w, const struct host_sync_queue *q)
 {
@@ -277,6 +278,8 @@ start(struct sync *s, bool waited)
 	if (waited && s->task.err == RK_NOT_FOUND && !host_name_path(f->name, path))
 		s->task.err = judge(f, 0); /* it was removed meanwhile, so nothing is left to sync */
 	s->task.done = file_synced;
+	if (s->queue->background && !s->data_only) /* all start at once, and must leave workers for the other syncs */
+		s->task.lane = BACKGROUND_LANE + s->queue->started % (uint32_t)rk_max(1, world_of(f)->pool.threads_max * 3 / 4);
 	s->queue->started++;
 	host_pool_give(host_disk_workers(f), &s->task);
 }

@@ -62,7 +62,7 @@ static bool
 may_lend(const struct host_conn *c, uint32_t len)
 {
 	return (c->conn.frame_max == 0 || c->conn.remote != NULL)
-	    && (!c->conn.ours || c->account.proven || len > BULK_FRAME);
+	    && (!c->conn.ours || c->account.proven || (len > BULK_FRAME && !c->to_controller));
 }
 
 void

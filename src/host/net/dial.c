@@ -243,8 +243,10 @@ struct rk_conn *
 host_conn_open(struct rk_env *e, enum rk_to to, const char *host, uint16_t port)
 {
 	const struct host_line *line = to == RK_TO_KNOCK ? &host_knock : host_of(e)->opt.line[to];
+	struct rk_conn *conn = host_conn_open_remote(e, NULL, line != NULL ? line : &host_plain, -1, host, port);
 
-	return host_conn_open_remote(e, NULL, line != NULL ? line : &host_plain, -1, host, port);
+	rk_of(conn, struct host_conn, conn)->to_controller = to == RK_TO_CONTROLLER;
+	return conn;
 }
 
 struct rk_conn *
