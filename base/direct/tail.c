@@ -9,7 +9,7 @@ enum {
 	MIN_BUFFERS = 4, /* of the pool for each tail */
 };
 
-const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 256 << 10,
+const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 512 << 10,
 	.min_direct = 64 << 10, .keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
 
 struct rk_tail_pool {

@@ -1,5 +1,6 @@
 /* ring.c - see ring.h. */
 #include "storage/log/log_in.h"
+#include "base/direct/tail.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
 
@@ -163,6 +164,22 @@ grow(struct st_ring *r)
 	return false;
 }
 
+/* Direct writes from a huge page cost less CPU time. A directory that never fills a zone does without that memory. */
+static void
+use_huge_page(struct st_ring *r)
+{
+	struct rk_env *env = r->dir->env;
+
+	if (r->frame.heap == NULL || r->at.zone_bytes < ZONE_BYTES || env->world->direct == NULL
+	    || env->world->direct->page_new == NULL)
+		return;
+	struct rk_io_memory page = rk_io_memory_new(env, RK_HUGE_PAGE);
+	if (page.bytes != NULL) {
+		rk_io_memory_free(env, r->frame);
+		r->frame = page;
+	}
+}
+
 /* Takes the first free zone, so that a light load keeps to a few. */
 static bool
 next_zone(struct st_ring *r)
@@ -179,6 +196,7 @@ next_zone(struct st_ring *r)
 	at->zone[i].first = at->last + 1;
 	at->current = i;
 	at->used = 0;
+	use_huge_page(r);
 	return true;
 }
 
@@ -294,8 +312,8 @@ st_ring_open(struct st_ring *r, rk_done *done, void *arg)
 void
 st_ring_free(struct st_ring *r)
 {
+	rk_io_memory_free(r->file == NULL ? r->dir->env : r->file->env, r->frame);
 	if (r->file != NULL)
 		rk_file_drop(r->file);
-	rk_mem_put(r->frame.heap);
 	rk_mem_put(r->at.zone);
 }
