@@ -285,9 +285,11 @@ st_ring_open(struct st_ring *r, rk_done *done, void *arg)
 
 	rk_assert(r->state == ST_RING_CLOSED && r->file == NULL);
 	r->zones_max = affordable_zones(d);
-	if (r->zones_max >= ZONES_MIN && r->frame.bytes == NULL)
+	if (r->zones_max < (zone_bytes_of(d) == ZONE_BYTES ? 2 : 1) * ZONES_MIN) /* a tiny disk has no megabytes to spare */
+		return;
+	if (r->frame.bytes == NULL)
 		r->frame = rk_io_memory_new(d->env, ST_WRITE_HEAD + st_ring_payload_max(r));
-	if (r->zones_max < ZONES_MIN || r->frame.bytes == NULL || !st_journal_path(d, path)
+	if (r->frame.bytes == NULL || !st_journal_path(d, path)
 	    || rk_file_open(d->env, path, RK_OPEN_BLOCKS, &r->file) != RK_OK)
 		return;
 	uint32_t zones = continues ? r->at.zones : resize_file(r);

@@ -244,7 +244,7 @@ def test_failed_directory(start_node, check, call, op):
     assert node.start(fault=fault), node.words()
     with Conn(node.port) as c:
         c.wait_leader("t")
-    known, code = fill(node, "t", 100, known=known)
+    known, code = fill(node, "t", 100, size=200000, known=known)  # Smaller ones would only sync the journal.
     check(f"{name}: Produce is refused", code in (56, GONE), raw.name(code))
     check(f"{name}: the log names the file", node.said(op, "t-0/") is not None)
     ended(check, node, name)
@@ -275,7 +275,7 @@ def test_one_of_two(start_node, scratch, check, call, op):
     assert node.start(fault=fault), node.words()
     with Conn(node.port) as c:
         c.wait_leader("t")
-    known, code = fill(node, "t", 100, known=known)
+    known, code = fill(node, "t", 100, size=200000, known=known)  # Smaller ones would only sync the journal.
     check(f"{name}: Produce is refused", code == 56, raw.name(code))
     check(f"{name}: the log names the file", node.said(op, "t-0/") is not None)
     check(f"{name}: the log says what is offline", node.said("1 partitions in", "are offline", seconds=5) is not None)

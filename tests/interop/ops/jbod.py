@@ -227,7 +227,7 @@ def fails():
     good = sorted(p for p in at if at[p][0][0] != "d3")
     check("they are spread over the directories", bad and good, str(at))
     c[1].term()
-    os.environ["ROOKERY_FAULT"] = "fsync:eio:/d3/t-:after=3"
+    os.environ["ROOKERY_FAULT"] = "fsync:eio:/d3/t-:after=3,fsync:eio:/d3/rookery-journal"
     c[1].start(30)
     del os.environ["ROOKERY_FAULT"]
     end = time.time() + 30
