@@ -61,7 +61,7 @@ st_log_floor(const struct st_log *l, int64_t offset)
 {
 	uint32_t lo = 0, hi = l->hot->count;
 
-	rk_assert(l->hot != NULL && offset >= 0);
+	rk_assert(offset >= 0);
 	rk_assert(hi > 0);
 	if (l->hot->seg[hi - 1].base <= offset)
 		return hi - 1;

@@ -54,9 +54,12 @@ void
 host_inodes_close(struct host_world *w)
 {
 	for (uint32_t i = 0; i < HOST_DISKS; i++) {
-		for (struct host_inodes *spare = w->inodes[i]; spare != NULL && spare->count > 0; w->files.open--)
+		struct host_inodes *spare = w->inodes[i];
+		if (spare == NULL)
+			continue;
+		for (; spare->count > 0; w->files.open--)
 			close(spare->fd[--spare->count]);
-		rk_mem_put(w->inodes[i]);
+		rk_mem_put(spare);
 		w->inodes[i] = NULL;
 	}
 }
