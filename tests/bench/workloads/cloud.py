@@ -77,6 +77,7 @@ def idle_write_ms(t):
            Figure("CPU", "s/GB", lambda r: r["cpu"] / r["bytes"] * GB if r["bytes"] else None, (Goal(0.35, "kafka"),)),
            WRITTEN, OPERATIONS, MEMORY,
            Figure("load generator and model", "cores", lambda r: (r["load_cpu"] + r["model_cpu"]) / r["elapsed"])),
+          settings=("log.retention.check.interval.ms=300000",),  # The default. Each check closes the idle logs.
           parameters=ONE_CASE | {"partitions": [10, 100, 1000, 4000]}, repeat=1)
 def headline(t, partitions, skew, rate):
     prepare(t, partitions, rate * (t.seconds(12) + 3))
