@@ -31,8 +31,9 @@ st_resume_round_begins(struct st_log *l)
 
 	rk_assert(l->sync == NULL);
 	st_resume_free(l->dir, &x->next);
-	if (s == NULL || (x->next = st_resume_make(l, s, producers_fit(l))) == NULL)
+	if (s == NULL)
 		return;
+	x->next = st_resume_make(l, s, producers_fit(l));
 	if (s->offsets.synced < s->offsets.written || s->times.synced < s->times.written)
 		st_durable_written(s, ST_FILE_RECORDS | ST_FILE_INDEXES);
 	s->offsets.synced = s->offsets.written;
@@ -77,7 +78,7 @@ st_resume_settled(struct st_log *l)
 	if (s == NULL || s->rebuilt || (had == NULL && s->bytes <= rk_min(TINY, st_cycle_bytes / 8)))
 		return;
 	struct st_resume_point *p = st_resume_make(l, s, false);
-	if (p != NULL && (had == NULL || had->len != p->len || memcmp(had->bytes, p->bytes, p->len) != 0))
+	if (had == NULL || had->len != p->len || memcmp(had->bytes, p->bytes, p->len) != 0)
 		replace_point(l, &p);
 	st_resume_free(l->dir, &p);
 }

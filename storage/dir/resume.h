@@ -23,7 +23,7 @@
  *	    u32 bytes since the last index entry, i64 largest timestamp, i64 last offset of the batch that has it
  *	    for .index, then .timeindex: u32 entries that are durable in the file, u32 further entries
  *	    u32 length of the producers' snapshot (0: the log's own snapshots are needed), u32 length of its companion
- *	    for .index, then .timeindex: the last durable entry if there is one, and the further entries
+ *	    for .index, then .timeindex: the last durable entry if there is one, and the further entries (or a sample)
  *	    the snapshot and its companion, as in their files */
 #ifndef ST_RESUME_H
 #define ST_RESUME_H
@@ -100,7 +100,7 @@ void st_resume_write_last(struct st_dir *);
 void st_resume_note(struct st_log *, const struct st_segment *, const uint8_t *head, uint32_t pos);
 /* The segment with the log's last batch; NULL: no point can be made now. */
 struct st_segment *st_resume_last_segment(const struct st_log *);
-/* A point at the end of that segment, valid once it and its indexes are synced. NULL: an index cannot be read. */
+/* A point at the end of that segment, valid once it and its indexes are synced. Reads no file. */
 struct st_resume_point *st_resume_make(struct st_log *, struct st_segment *, bool with_producers);
 struct st_resume_point *st_resume_copy(struct st_dir *, const uint8_t *bytes, uint32_t len); /* NULL: it is malformed */
 void st_resume_free(struct st_dir *, struct st_resume_point **);                             /* and sets it to NULL */

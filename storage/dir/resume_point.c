@@ -1,5 +1,6 @@
 /* resume_point.c - makes a resume point from a log, and continues a log's recovery from one. See resume.h. */
 #include "storage/log/log_in.h"
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
@@ -90,6 +91,20 @@ st_resume_last_segment(const struct st_log *l)
 	return known && last->len > 0 && last->segment == s->base && last->pos + last->len == s->bytes ? s : NULL;
 }
 
+/* If more entries are buffered than a point holds, it takes them at even distances, up to the last one. */
+static void
+copy_tail(const struct st_index *x, struct tail t, uint8_t *point)
+{
+	uint8_t *to = point + t.end;
+
+	for (uint32_t k = t.further; k > 0; k--) {
+		to -= x->width;
+		memcpy(to, st_index_cached(x, t.durable + k * x->waiting / t.further - 1), x->width);
+	}
+	if (t.durable > 0)
+		memcpy(point + t.at, st_index_cached(x, t.durable - 1), x->width);
+}
+
 struct st_resume_point *
 st_resume_make(struct st_log *l, struct st_segment *s, bool with_producers)
 {
@@ -98,7 +113,6 @@ st_resume_make(struct st_log *l, struct st_segment *s, bool with_producers)
 	struct rk_str snapshot = RK_STR_NULL, companion = RK_STR_NULL;
 	uint8_t head[HEAD];
 	struct rk_arena a;
-	enum rk_err err = RK_OK;
 
 	rk_assert(s == st_resume_last_segment(l) && last->end <= l->end);
 	rk_arena_init(&a, STATE_MAX);
@@ -115,25 +129,20 @@ st_resume_make(struct st_log *l, struct st_segment *s, bool with_producers)
 	rk_put64(head + MAX_LAST, (uint64_t)s->max_last);
 	for (uint32_t i = 0; i < rk_countof(index); i++) {
 		rk_put32(head + COUNTS + 8 * i, index[i]->written);
-		rk_put32(head + COUNTS + 8 * i + 4, index[i]->waiting);
+		rk_put32(head + COUNTS + 8 * i + 4, (uint32_t)rk_limit_clamp(RESUME_INDEX_ENTRIES, index[i]->waiting));
 	}
 	rk_put32(head + SNAPSHOT, snapshot_len);
 	rk_put32(head + COMPANION, companion_len);
 	uint32_t producers_at = (uint32_t)tail_of(head, 1).end;
 	struct st_resume_point *p = new_point(l->dir, producers_at + snapshot_len + companion_len);
 	memcpy(p->bytes, head, sizeof head);
-	for (uint32_t i = 0; i < rk_countof(index); i++) {
-		struct tail t = tail_of(head, i);
-		for (uint32_t k = 0; err == RK_OK && k < t.count; k++)
-			err = st_index_get(index[i], st_index_count(index[i]) - t.count + k, p->bytes + t.at + k * kind[i].width);
-	}
+	for (uint32_t i = 0; i < rk_countof(index); i++)
+		copy_tail(index[i], tail_of(head, i), p->bytes);
 	if (snapshot_len > 0)
 		memcpy(p->bytes + producers_at, snapshot.at, snapshot_len);
 	if (companion_len > 0)
 		memcpy(p->bytes + producers_at + snapshot_len, companion.at, companion_len);
 	rk_arena_free(&a);
-	if (err != RK_OK)
-		st_resume_free(l->dir, &p);
 	return p;
 }
 
@@ -158,7 +167,7 @@ tail_is_sound(const uint8_t *point, uint32_t index, int64_t offsets)
 struct st_resume_point *
 st_resume_copy(struct st_dir *d, const uint8_t *bytes, uint32_t len)
 {
-	if (len < HEAD || tail_of(bytes, 0).further > ST_INDEX_PENDING || tail_of(bytes, 1).further > ST_INDEX_PENDING
+	if (len < HEAD || rk_max(tail_of(bytes, 0).further, tail_of(bytes, 1).further) > RK_DEFAULT_RESUME_INDEX_ENTRIES
 	    || tail_of(bytes, 1).end + rk_get32(bytes + SNAPSHOT) + rk_get32(bytes + COMPANION) != len)
 		return NULL;
 	int64_t end = (int64_t)rk_get64(bytes + END), segment = (int64_t)rk_get64(bytes + SEGMENT);

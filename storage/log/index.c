@@ -2,7 +2,7 @@
 #include "storage/log/index.h"
 #include "base/mem.h"
 
-enum { BLOCK = 4096 };
+enum { BLOCK = 4096, GROW_ENTRIES = 32 };
 
 void
 st_index_init(struct st_index *x, uint8_t width)
@@ -52,14 +52,13 @@ void
 st_index_put(struct st_index *x, const uint8_t *entry)
 {
 	rk_assert(st_index_count(x) == 0 || st_index_key(x, entry) > st_index_key(x, x->last));
-	if (x->waiting == ST_INDEX_PENDING && st_index_flush(x) != RK_OK)
-		return;
-	if (x->pending == NULL)
-		x->pending = rk_mem_get((size_t)ST_INDEX_PENDING * x->width);
+	if (x->waiting % GROW_ENTRIES == 0)
+		x->pending = rk_mem_grow(x->pending, (size_t)(x->waiting + GROW_ENTRIES) * x->width);
+	if (x->waiting == 0)
+		memcpy(x->last_written, x->last, x->width);
 	memcpy(x->pending + (size_t)x->waiting * x->width, entry, x->width);
 	memcpy(x->last, entry, x->width);
 	x->waiting++;
-	rk_assert(x->waiting <= ST_INDEX_PENDING);
 }
 
 /* What could not be written is forgotten, and the file cut to whole entries, so that it stays an
@@ -74,27 +73,33 @@ st_index_flush(struct st_index *x)
 	rk_assert(x->file != NULL && x->known);
 	enum rk_err err = rk_file_write(x->file, pos, x->pending, x->waiting * x->width);
 	if (err == RK_OK) {
-		rk_assert(x->waiting <= ST_INDEX_PENDING);
 		x->written += x->waiting;
 		x->waiting = 0;
 		return RK_OK;
 	}
 	x->waiting = 0;
+	memcpy(x->last, x->last_written, x->width);
 	enum rk_err cut = rk_file_truncate(x->file, pos);
-	if (cut == RK_OK && x->written > 0)
-		cut = rk_file_read(x->file, pos - x->width, x->last, x->width);
 	return cut == RK_OK ? err : cut;
+}
+
+const uint8_t *
+st_index_cached(const struct st_index *x, uint32_t i)
+{
+	rk_assert(i + 1 >= x->written && i < st_index_count(x));
+	if (i >= x->written)
+		return x->pending + (size_t)(i - x->written) * x->width;
+	return x->waiting > 0 ? x->last_written : x->last;
 }
 
 enum rk_err
 st_index_get(struct st_index *x, uint32_t i, uint8_t *entry)
 {
 	rk_assert(i < st_index_count(x));
-	if (i >= x->written) {
-		memcpy(entry, x->pending + (size_t)(i - x->written) * x->width, x->width);
-		return RK_OK;
-	}
-	return rk_file_read(x->file, (uint64_t)i * x->width, entry, x->width);
+	if (i + 1 < x->written)
+		return rk_file_read(x->file, (uint64_t)i * x->width, entry, x->width);
+	memcpy(entry, st_index_cached(x, i), x->width);
+	return RK_OK;
 }
 
 /* Of entries lo..hi-1, all in the file and few, how many have a key <= key. */
@@ -155,10 +160,14 @@ st_index_floor(struct st_index *x, int64_t key, uint8_t *entry, uint32_t *i)
 enum rk_err
 st_index_cut(struct st_index *x, uint32_t count)
 {
-	enum rk_err err = RK_OK;
+	uint8_t last[ST_TIMES] = {0};
 
 	if (count >= st_index_count(x))
 		return RK_OK;
+	enum rk_err err = count > 0 ? st_index_get(x, count - 1, last) : RK_OK;
+	if (err != RK_OK)
+		return err;
+	memcpy(x->last, last, x->width);
 	if (count < x->written) {
 		rk_assert(x->file != NULL);
 		err = rk_file_truncate(x->file, (uint64_t)count * x->width);
@@ -169,8 +178,6 @@ st_index_cut(struct st_index *x, uint32_t count)
 		x->waiting = count - x->written;
 	}
 	rk_assert(st_index_count(x) == count);
-	if (err == RK_OK && count > 0)
-		err = st_index_get(x, count - 1, x->last);
 	return err;
 }
 

@@ -2,6 +2,7 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 #include "base/direct/tail.h"
+#include "base/limits/limit.h"
 #include "protocol/batch.h"
 
 enum { TXN_EACH = 34, TXN_MAX = 64 << 20 };
@@ -107,17 +108,23 @@ st_segment_remove_indexes(struct st_log *l, struct st_segment *s)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
+/* The first write of an index comes early, by an amount that differs between logs. Otherwise logs with equal rates
+ * would all have indexes to sync in the same cycle of the checkpoint. */
+static bool
+buffer_is_full(const struct st_log *l, const struct st_index *x)
+{
+	const struct st_entry *e = l->entry;
+	uint32_t early = x->written > 0 ? 0 : rk_crc32c((uint32_t)e->partition, e->topic, strlen(e->topic));
+
+	return rk_limit_reached(INDEX_BUFFER_ENTRIES, x->waiting + early % (uint32_t)rk_limit(INDEX_BUFFER_ENTRIES));
+}
+
+/* A failed write loses entries, which only makes searches read more. */
 static void
 put(struct st_log *l, struct st_segment *s, struct st_index *x, const uint8_t *entry)
 {
-	rk_assert(x->waiting <= ST_INDEX_PENDING);
-	if (x->waiting == ST_INDEX_PENDING && index_file(l, s, x) != RK_OK)
-		return;
-	/* Otherwise partitions with equal rates would all have indexes to sync in the same cycle of the checkpoint. */
-	if (x->written == 0 && x->waiting == ST_INDEX_PENDING - (uint32_t)l->entry->partition % ST_INDEX_PENDING
-	    && index_file(l, s, x) == RK_OK && st_index_flush(x) != RK_OK)
-		return;
-	st_index_put(x, entry);
+	if (!buffer_is_full(l, x) || (index_file(l, s, x) == RK_OK && st_index_flush(x) == RK_OK))
+		st_index_put(x, entry);
 }
 
 /* A time entry is added only when the largest timestamp grew since the last one. */

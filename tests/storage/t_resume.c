@@ -2,6 +2,7 @@
  *
  * The limit and the bound are a 64th of a node's. The journal is smaller still, because its zones do not scale.
  * Every read counts, also from the page cache. */
+#include "base/limits/limit.h"
 #include "protocol/batch.h"
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
@@ -422,6 +423,29 @@ START_TEST(a_damaged_file_or_index_costs_only_time)
 }
 END_TEST
 
+START_TEST(a_point_reads_no_file_and_samples_the_buffered_index_entries)
+{
+	g.rules.index_interval_bytes = 1;
+	make_logs(1);
+	struct st_log *l = g.at[0].log;
+	struct st_segment *s = st_log_active(l);
+	for (int i = 0; i < 2 * RK_DEFAULT_INDEX_BUFFER_ENTRIES; i++) {
+		append(0);
+		g.bytes_read = 0;
+		struct st_resume_point *p = st_resume_make(l, s, false), *copy = st_resume_copy(g.dir, p->bytes, p->len);
+		ck_assert(g.bytes_read == 0 && copy != NULL);
+		ck_assert(i == 0 || memcmp(p->bytes + p->len - ST_TIMES, s->times.last, ST_TIMES) == 0);
+		st_resume_free(g.dir, &p);
+		st_resume_free(g.dir, &copy);
+	}
+	for (int crash = 0; crash < 6; crash++) {
+		produce(1, 2 * LIMIT);
+		die(crash % 2 == 1);
+		(void)start();
+	}
+}
+END_TEST
+
 START_TEST(a_malformed_point_is_rejected_or_harmless)
 {
 	uint8_t bytes[4096];
@@ -527,6 +551,7 @@ main(void)
 	    a_truncation_removes_the_file_before_it_returns, after_a_truncation_the_other_logs_keep_their_points,
 	    a_new_log_does_not_inherit_the_point_of_a_deleted_one, a_damaged_file_or_index_costs_only_time,
 	    a_malformed_point_is_rejected_or_harmless, a_log_that_has_lost_the_batch_of_its_point_is_reported,
+	    a_point_reads_no_file_and_samples_the_buffered_index_entries,
 	    recovery_begins_at_an_index_entry_after_damage_between_the_points,
 	    a_full_disk_only_postpones_the_file, a_failed_sync_in_recovery_is_reported_for_its_own_log};
 
