@@ -12,21 +12,24 @@ create(const char *name, uint32_t other_files)
 {
 	struct rk_file *f;
 
-	w->files.max = HOST_INODE_BATCH * HOST_DISKS;
+	w->files.max = HOST_INODE_BATCH * 16;
 	w->files.all += other_files;
 	ck_assert_int_eq(rk_file_open(e, in(name), RK_OPEN_CREATE, &f), RK_OK);
 	w->files.all -= other_files;
 	return f;
 }
 
-START_TEST(only_the_segments_of_a_node_with_many_files_use_a_batch)
+START_TEST(segments_and_indexes_of_a_node_with_many_files_use_a_batch_each)
 {
 	host_file_drop(create("0.log", 0));
-	host_file_drop(create("0.index", HOST_INODE_FILES));
+	host_file_drop(create("0.snapshot", HOST_INODE_BATCH));
 	ck_assert_uint_eq(w->files.open, 0);
-	host_file_drop(create("1.log", HOST_INODE_FILES));
-	host_file_drop(create("2.log", HOST_INODE_FILES));
+	host_file_drop(create("1.log", HOST_INODE_BATCH));
+	host_file_drop(create("2.log", HOST_INODE_BATCH));
 	ck_assert_uint_eq(w->files.open, HOST_INODE_BATCH - 2);
+	host_file_drop(create("1.index", HOST_INODE_BATCH));
+	host_file_drop(create("1.timeindex", HOST_INODE_BATCH));
+	ck_assert_uint_eq(w->files.open, 2 * (HOST_INODE_BATCH - 2));
 	host_inodes_close(w);
 	ck_assert_uint_eq(w->files.open, 0);
 }
@@ -34,7 +37,7 @@ END_TEST
 
 START_TEST(an_existing_segment_keeps_its_contents)
 {
-	struct rk_file *f = create("0.log", HOST_INODE_FILES);
+	struct rk_file *f = create("0.log", HOST_INODE_BATCH);
 	struct stat st;
 	int result = PENDING;
 
@@ -44,7 +47,7 @@ START_TEST(an_existing_segment_keeps_its_contents)
 	ck_assert_int_eq(await(&result), RK_OK);
 	ck_assert(!host_file_of(f)->linked);
 	rk_file_drop(f);
-	host_file_drop(create("0.log", HOST_INODE_FILES));
+	host_file_drop(create("0.log", HOST_INODE_BATCH));
 	ck_assert_int_eq(stat(in("0.log"), &st), 0);
 	ck_assert(st.st_size == 3 && st.st_nlink == 1);
 }
@@ -61,7 +64,7 @@ main(void)
 	}
 	Suite *s = suite_create("host_inodes");
 	TCase *t = add_case(s, "batches");
-	tcase_add_test(t, only_the_segments_of_a_node_with_many_files_use_a_batch);
+	tcase_add_test(t, segments_and_indexes_of_a_node_with_many_files_use_a_batch_each);
 	tcase_add_test(t, an_existing_segment_keeps_its_contents);
 	return !passes(s);
 }

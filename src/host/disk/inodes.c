@@ -2,23 +2,41 @@
 #include <linux/magic.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
+#include "src/config/config.h"
 #include "src/host/disk/inodes.h"
 
+enum kind { SEGMENT, INDEX, OTHER };
+
 struct host_inodes {
-	int fd[HOST_INODE_BATCH];
-	uint32_t count;
+	struct batch {
+		int fd[HOST_INODE_BATCH];
+		uint32_t count;
+	} of[OTHER];
 };
 
+static enum kind
+kind_of(const char *path)
+{
+	const char *suffix = strrchr(path, '.');
+
+	if (suffix == NULL)
+		return OTHER;
+	if (strcmp(suffix, ".log") == 0)
+		return SEGMENT;
+	return strcmp(suffix, ".index") == 0 || strcmp(suffix, ".timeindex") == 0 ? INDEX : OTHER;
+}
+
 static void
-allocate(struct host_world *w, struct host_inodes *spare, const char *path)
+allocate(struct host_world *w, struct batch *spare, const char *path)
 {
 	char folder[PATH_MAX];
 	struct statfs fs;
+	uint32_t disks = (uint32_t)rk_max(1, w->opt.conf == NULL ? 0 : w->opt.conf->dirs.count);
 
 	snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(path, '/') - path), path);
-	if (statfs(folder, &fs) != 0 || fs.f_type != EXT4_SUPER_MAGIC)
+	if (statfs(folder, &fs) != 0 || (fs.f_type != EXT4_SUPER_MAGIC && fs.f_type != XFS_SUPER_MAGIC))
 		return;
-	while (spare->count < rk_min(HOST_INODE_BATCH, w->files.max / HOST_DISKS)) {
+	while (spare->count < rk_min(HOST_INODE_BATCH, w->files.max / 8 / OTHER / disks)) {
 		int fd = open(folder, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0644);
 		if (fd < 0)
 			return;
@@ -30,14 +48,14 @@ allocate(struct host_world *w, struct host_inodes *spare, const char *path)
 bool
 host_inodes_link(struct host_world *w, uint8_t disk, const char *path)
 {
-	const char *suffix = strrchr(path, '.');
+	enum kind kind = kind_of(path);
 	char from[40];
 
-	if (w->files.all < HOST_INODE_FILES || suffix == NULL || strcmp(suffix, ".log") != 0)
+	if (w->files.all < HOST_INODE_BATCH || kind == OTHER)
 		return false;
 	if (w->inodes[disk] == NULL)
 		w->inodes[disk] = rk_new(struct host_inodes);
-	struct host_inodes *spare = w->inodes[disk];
+	struct batch *spare = &w->inodes[disk]->of[kind];
 	if (spare->count == 0)
 		allocate(w, spare, path);
 	if (spare->count == 0)
@@ -57,8 +75,9 @@ host_inodes_close(struct host_world *w)
 		struct host_inodes *spare = w->inodes[i];
 		if (spare == NULL)
 			continue;
-		for (; spare->count > 0; w->files.open--)
-			close(spare->fd[--spare->count]);
+		for (struct batch *b = spare->of; b < spare->of + OTHER; b++)
+			for (; b->count > 0; w->files.open--)
+				close(b->fd[--b->count]);
 		rk_mem_put(spare);
 		w->inodes[i] = NULL;
 	}
