@@ -180,6 +180,23 @@ st_log_news(struct st_log *l)
 	return news;
 }
 
+/* --- appends */
+bool
+st_log_end_is_cold(const struct st_log *l)
+{
+	struct rk_env *e = st_log_env(l);
+	const struct st_segment *s = l->hot == NULL || st_log_broken(l) ? NULL : st_log_active(l);
+
+	return s != NULL && !s->dirty && s->log != NULL && s->bytes % RK_BLOCK != 0 && !st_tail_in_use(l)
+	    && e->world->cold != NULL && e->world->cold(e, s->log, s->bytes - 1, 1);
+}
+
+void
+st_log_prefetch_end(const struct st_log *l)
+{
+	rk_file_warm(st_log_active(l)->log, st_log_active(l)->bytes - 1, 1);
+}
+
 /* --- the end of a log */
 void
 st_log_bring_over(struct st_log *l)

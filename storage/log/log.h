@@ -100,6 +100,9 @@ struct st_appended {
  * even that fails the log is broken). now_ms is monotonic (segment age, flush.ms). */
 rk_must_use enum rk_err st_log_append(struct st_log *, uint8_t *batches, uint32_t len, int32_t leader_epoch,
     int64_t now_ms, struct st_appended *);
+/* True: an append would now wait for the disk, because Linux has evicted the page in which the log ends. */
+bool st_log_end_is_cold(const struct st_log *);
+void st_log_prefetch_end(const struct st_log *); /* then: reads that page in the background */
 /* Brings in a long batch without holding up the thread: each call writes another part of it to where the next append
  * goes, and answers whether there is more to do. *ticket begins as 0. Nothing is appended: that is st_log_append's,
  * which has little left to write when st_log_filled came right before it. Then, or when it is not to be appended after

@@ -405,6 +405,29 @@ START_TEST(acks_1_and_0_do_not_wait)
 }
 END_TEST
 
+START_TEST(a_request_waits_for_an_evicted_page_but_not_without_end)
+{
+	for (uint32_t stays_cold = 0; stays_cold < 2; stays_cold++) {
+		put(part("t", 1), batch_of(3, b.w.wall_ms));
+		st_log_sync_files(part("t", 1)->log);
+		settle();
+		int64_t end = core_end(part("t", 1));
+		b.w.cold = true;
+		rk_arena_free(&other.arena);
+		produce_of(&other, 1);
+		finished = 0;
+		ck_assert_int_eq(api_produce(&other, &pq, &pres), API_LATER);
+		pass(1);
+		ck_assert(other.first && core_end(part("t", 1)) == end);
+		b.w.cold = stays_cold;
+		for (uint32_t ms = 0; ms < (stays_cold ? 1000 : 1); ms++)
+			pass(1);
+		ck_assert_uint_eq(finished, 1);
+		ck_assert_int_eq(answered(1)->base_offset, end);
+	}
+}
+END_TEST
+
 /* 40 MB of zeros in a few kilobytes, for a topic that has keys looked at. */
 static struct rk_str
 bomb(void)
@@ -990,6 +1013,7 @@ main(void)
 	    a_session_forgets_no_partition_that_a_waiting_fetch_uses,
 	    the_cache_of_sessions_has_its_size,
 	    acks_all_is_answered_once_when_every_partition_is_stable, acks_1_and_0_do_not_wait,
+	    a_request_waits_for_an_evicted_page_but_not_without_end,
 	    a_worker_opens_what_is_large_inside, who_leaves_while_a_worker_checks_has_produced,
 	    the_loop_has_one_allowance_for_all_batches_of_a_request, a_slow_level_never_runs_on_the_loop,
 	    a_config_that_changes_during_the_wait_brings_no_codec_to_the_loop,

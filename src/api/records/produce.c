@@ -31,6 +31,7 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
 enum { SYNC_MS = 1000 };
 /* Batches that were written ahead are appended quickly, but the first sync of each log takes time after the turn. */
 enum { FILLED_MAX = 64 };
+enum { COLD_PAUSES_MAX = 200 }; /* of one request; then its appends wait for the disk on the event loop */
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement */
@@ -47,6 +48,7 @@ struct produce {
 	struct kp_records *absent; /* by number: batches for partitions that were unknown on arrival; NULL: there are none */
 	struct api_steps steps;
 	int32_t topic, index, number; /* the next batch: its topic, its place in that and in the whole request */
+	int32_t cold_pauses, prefetched; /* prefetched: the number of the last batch with a cold log, plus one */
 	struct api_verify verify;
 	struct api_early early;
 };
@@ -451,6 +453,25 @@ any_error(const struct kp_produce_res *res)
 	return false;
 }
 
+/* Whether the next append has to read from the disk first. Then only this connection waits, and not the whole node. */
+static bool
+awaits_prefetch(struct produce *w, const topic_in *t)
+{
+	const struct api_call *c = w->call;
+	const part_in *in = &t->partition_data.at[w->index];
+	struct core_partition *p;
+
+	if (w->cold_pauses == COLD_PAUSES_MAX || in->records.len <= 0
+	    || core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p) != RK_OK
+	    || !p->leads || p->log == NULL || !st_log_end_is_cold(p->log))
+		return false;
+	if (w->prefetched <= w->number)
+		st_log_prefetch_end(p->log);
+	w->prefetched = w->number + 1;
+	w->cold_pauses++;
+	return true;
+}
+
 static enum api_fate
 append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *res, struct produce *w)
 {
@@ -458,7 +479,7 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 
 	for (; w->topic < q->topic_data.len; w->topic++, w->index = 0)
 		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
-			if (filled == FILLED_MAX || !api_steps_more(&w->steps))
+			if (filled == FILLED_MAX || !api_steps_more(&w->steps) || awaits_prefetch(w, &q->topic_data.at[w->topic]))
 				return api_steps_pause(&w->steps);
 			int32_t i = w->topic, k = w->index++, n = w->number++;
 			part_out *o = &res->responses.at[i].partition_responses.at[k];
