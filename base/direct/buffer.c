@@ -3,14 +3,12 @@
 #include "base/mem.h"
 #include "base/direct/tail.h"
 
-enum { IDLE_CALLS = 3 };
-
 struct rk_slab {
 	struct rk_list in_pool;
 	struct rk_buffers *pool;
 	struct rk_io_memory memory;
 	uint32_t used; /* buffers */
-	uint32_t idle; /* calls of rk_buffers_shrink since it was last used */
+	bool idle;     /* unused since the last rk_buffers_shrink */
 	struct rk_buffer buffer[];
 };
 
@@ -107,8 +105,10 @@ rk_buffers_shrink(struct rk_buffers *p)
 {
 	rk_list_each_safe(&p->slabs, m, next) {
 		struct rk_slab *s = rk_of(m, struct rk_slab, in_pool);
-		if (s->used == 0 && ++s->idle == IDLE_CALLS)
+		if (s->idle)
 			free_slab(s);
+		else
+			s->idle = s->used == 0;
 	}
 }
 
@@ -122,7 +122,7 @@ rk_buffer_take(struct rk_buffers *p)
 	rk_list_del(&b->in_spare);
 	b->refs = 1;
 	b->slab->used++;
-	b->slab->idle = 0;
+	b->slab->idle = false;
 	p->used++;
 	return b;
 }

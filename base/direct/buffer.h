@@ -34,7 +34,7 @@ struct rk_buffers {
 /* Up to capacity buffers of size bytes. They are allocated a slab at a time, and charged to the memory budget. */
 struct rk_buffers *rk_buffers_new(struct rk_env *, uint32_t capacity, uint32_t size, uint32_t slab_bytes);
 void rk_buffers_free(struct rk_buffers *);   /* now, or when the last buffer is dropped */
-void rk_buffers_shrink(struct rk_buffers *); /* frees the slabs that were not used since a few calls ago */
+void rk_buffers_shrink(struct rk_buffers *); /* frees the slabs that were not used since the last call */
 struct rk_buffer *rk_buffer_take(struct rk_buffers *); /* with one count; NULL: all are in use */
 void rk_buffer_drop(struct rk_buffer *);
 void rk_buffer_hold(struct rk_buffer *);

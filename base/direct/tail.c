@@ -10,7 +10,7 @@ enum {
 };
 
 const struct rk_tail_limits rk_tail_defaults = { .buffer = 256 << 10, .slab = RK_HUGE_PAGE, .batch = 512 << 10,
-	.min_direct = 64 << 10, .keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
+	.keep = 8 << 20, .reserve = 32 << 20, .busy = 512 << 10, .period_ms = 1000 };
 
 struct rk_tail_pool {
 	struct rk_env *env;
@@ -223,10 +223,8 @@ write_if_due(struct rk_tail *t, bool urgent)
 static void
 advance(struct rk_tail *t)
 {
-	uint64_t little = (uint64_t)rk_max(t->pool->limits.min_direct, 2 * t->block);
-
 	rk_assert(t->writing == 0);
-	if (t->sync.done != NULL && t->sync.end < t->written + little && write_cached(t, t->sync.end))
+	if (t->sync.done != NULL && t->sync.end < t->written + 2 * t->block && write_cached(t, t->sync.end))
 		start_sync(t);
 	recycle(t);
 	t->retiring = t->retiring || !reserve(t);

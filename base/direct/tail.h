@@ -15,6 +15,7 @@
 #include "base/env.h"
 
 enum { RK_DIRECT_SPANS = 32 };
+enum { RK_SPARE_DISK = 8 }; /* disk space is taken in advance only while this many times as much is free */
 
 /* The world's part. Between begin and end, nothing else changes the file while a write is in progress. */
 struct rk_direct {
@@ -41,7 +42,6 @@ struct rk_tail_limits {
 	uint32_t buffer;     /* size of one buffer, a power of two */
 	uint32_t slab;       /* buffers are allocated this much at a time */
 	uint32_t batch;      /* a direct write starts at this many unwritten bytes; journal writes wait behind it */
-	uint32_t min_direct; /* a sync of fewer unwritten bytes goes through the page cache */
 	uint32_t keep;       /* how far back written bytes stay in the buffers while the file has readers */
 	uint32_t reserve;    /* how far ahead disk space is reserved */
 	uint32_t busy;       /* a tail is worthwhile from this many bytes in a period on */

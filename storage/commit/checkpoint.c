@@ -19,7 +19,7 @@ cycle_bytes(const struct st_dir *d)
 	uint64_t bytes = st_cycle_bytes * (uint64_t)rk_max(d->checkpoint.count, ST_CYCLE_LOGS) / ST_CYCLE_LOGS;
 	uint64_t capacity = d->journal == NULL ? 0 : st_ring_capacity(&d->journal->ring);
 
-	return (uint64_t)rk_min(bytes, capacity > 0 ? capacity / 2 : ST_CYCLE_MAX_BYTES);
+	return capacity > 0 ? (uint64_t)rk_min(bytes, capacity / 2) : bytes;
 }
 
 void

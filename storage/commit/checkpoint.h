@@ -13,8 +13,7 @@ struct st_log;
 
 enum {
 	ST_CYCLE_BYTES = 48 << 20,      /* the shortest cycle */
-	ST_CYCLE_LOGS = 192,            /* with more changed logs it grows in proportion, by 256 KiB for each */
-	ST_CYCLE_MAX_BYTES = 256 << 20, /* up to half of the journal, or this without one */
+	ST_CYCLE_LOGS = 192,            /* with more changed logs it grows in proportion, up to half of the journal */
 	ST_CYCLE_MS = 25000,            /* after 30 s, Linux would write all pages in one burst */
 	ST_CYCLE_STEPS = 32,            /* each costs a commit of the file system */
 	ST_CYCLE_CACHED = 16, /* a byte with write.caching counts this much less, because no response waits for its sync */

@@ -6,7 +6,6 @@
 
 enum {
 	ZONE_BYTES = 4 << 20, /* or a quarter of a smaller journal */
-	SPARE = 8,            /* the file grows while this many times its size is free */
 	ZONES_MIN = 2,
 };
 
@@ -40,7 +39,7 @@ affordable_zones(const struct st_dir *d)
 
 	if (rk_space_of(d->env, d->path, &space) != RK_OK)
 		return 0;
-	return (uint32_t)rk_min(configured_zones(d), space.free_bytes / SPARE / zone_bytes_of(d));
+	return (uint32_t)rk_min(configured_zones(d), space.free_bytes / RK_SPARE_DISK / zone_bytes_of(d));
 }
 
 static uint64_t

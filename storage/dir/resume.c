@@ -2,10 +2,7 @@
 #include "storage/log/log_in.h"
 #include "base/logging/rare.h"
 
-enum {
-	PRODUCER_BYTES = 160, /* in a point, at most */
-	TINY = 16 << 10,      /* a closed log with a shorter last segment is recovered as quickly without a point */
-};
+enum { PRODUCER_BYTES = 160 }; /* in a point, at most */
 
 uint64_t st_resume_producer_bytes = ST_RESUME_PRODUCER_BYTES;
 
@@ -75,7 +72,7 @@ st_resume_settled(struct st_log *l)
 	struct st_segment *s = st_resume_last_segment(l);
 
 	rk_assert(l->hot->settled && st_log_recovery_point(l) == l->end);
-	if (s == NULL || s->rebuilt || (had == NULL && s->bytes <= rk_min(TINY, st_cycle_bytes / 8)))
+	if (s == NULL || s->rebuilt)
 		return;
 	struct st_resume_point *p = st_resume_make(l, s, false);
 	if (had == NULL || had->len != p->len || memcmp(had->bytes, p->bytes, p->len) != 0)

@@ -415,12 +415,14 @@ START_TEST(a_request_waits_for_an_evicted_page_but_not_without_end)
 		b.w.cold = true;
 		rk_arena_free(&other.arena);
 		produce_of(&other, 1);
+		other.req = &pq;
+		other.res = &pres;
 		finished = 0;
 		ck_assert_int_eq(api_produce(&other, &pq, &pres), API_LATER);
 		pass(1);
 		ck_assert(other.first && core_end(part("t", 1)) == end);
 		b.w.cold = stays_cold;
-		for (uint32_t ms = 0; ms < (stays_cold ? 1000 : 1); ms++)
+		for (uint32_t ms = 0; ms < (stays_cold ? 2000 : 1); ms++)
 			pass(1);
 		ck_assert_uint_eq(finished, 1);
 		ck_assert_int_eq(answered(1)->base_offset, end);

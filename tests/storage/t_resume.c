@@ -414,6 +414,7 @@ START_TEST(a_damaged_file_or_index_costs_only_time)
 	    "/d/t-0/00000000000000000000.timeindex"};
 
 	for (uint32_t i = 0; i < 2 * rk_countof(damaged); i++, end(), begin()) {
+		g.rules.index_interval_bytes = 1; /* so that the indexes have files */
 		produce_until_saved(1);
 		die(false);
 		ck_assert(i % 2 == 0 ? sim_disk_zero(g.disk, damaged[i / 2], 48, UINT32_MAX)

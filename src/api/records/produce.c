@@ -31,7 +31,6 @@ typedef struct kp_produce_res_responses_partition_responses_record_errors record
 enum { SYNC_MS = 1000 };
 /* Batches that were written ahead are appended quickly, but the first sync of each log takes time after the turn. */
 enum { FILLED_MAX = 64 };
-enum { COLD_PAUSES_MAX = 200 }; /* of one request; then its appends wait for the disk on the event loop */
 
 struct produce;
 struct part { /* one partition that waits for its acknowledgement */
@@ -453,7 +452,8 @@ any_error(const struct kp_produce_res *res)
 	return false;
 }
 
-/* Whether the next append has to read from the disk first. Then only this connection waits, and not the whole node. */
+/* Whether the next append has to read from the disk first. Then only this connection waits, and not the whole node.
+ * A pause takes a millisecond. If the pages do not come or do not stay, the appends read them after all. */
 static bool
 awaits_prefetch(struct produce *w, const topic_in *t)
 {
@@ -461,7 +461,7 @@ awaits_prefetch(struct produce *w, const topic_in *t)
 	const part_in *in = &t->partition_data.at[w->index];
 	struct core_partition *p;
 
-	if (w->cold_pauses == COLD_PAUSES_MAX || in->records.len <= 0
+	if (w->cold_pauses == SYNC_MS || in->records.len <= 0
 	    || core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p) != RK_OK
 	    || !p->leads || p->log == NULL || !st_log_end_is_cold(p->log))
 		return false;

@@ -13,7 +13,7 @@
 #include "src/host/disk/sync.h"
 #include "src/host/disk/writeback.h"
 
-enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000, MIN_STARTED = 4 };
+enum { SLOW_MS = 5000, LONGEST_PAUSE_MS = 300000 };
 enum { ZERO_AHEAD = 256 << 10, BACKGROUND_LANE = 0x62670000 };
 enum { BACKGROUND_WRITES = 3 }; /* at a time, because a journal write waits behind them */
 
@@ -249,7 +249,7 @@ may_start(const struct host_world *w, const struct host_sync_queue *q)
 
 	if (q->background && q->writing > 0)
 		return q->started < BACKGROUND_WRITES;
-	return q->started < rk_max(w->files.max / 4 / disks, MIN_STARTED);
+	return q->started < rk_max(w->files.max / 4 / disks, 1);
 }
 
 /* The file may lose its descriptor until the second visit, and still counts as unsynced. */
@@ -463,7 +463,7 @@ host_files_sync_wait(struct rk_file *const *files, enum rk_err *results, uint32_
 {
 	struct host_world *w = host_of(files[0]->env);
 	struct waited all[128];
-	uint32_t most = (uint32_t)rk_min(rk_max(w->files.max / 4, MIN_STARTED), rk_countof(all));
+	uint32_t most = (uint32_t)rk_min(rk_max(w->files.max / 4, 1), rk_countof(all));
 
 	for (uint32_t n; count > 0; count -= n, files += n, results += n) {
 		n = (uint32_t)rk_min(count, most);

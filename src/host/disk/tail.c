@@ -14,10 +14,7 @@
 #include "base/direct/tail.h"
 #include "src/host/disk/sync.h"
 
-enum {
-	PATIENCE_MS = 1000, /* the core thread waits for a write only until it is this old */
-	SPARE_DISK = 8,     /* space is reserved only while this many times as much is free */
-};
+enum { PATIENCE_MS = 1000 }; /* the core thread waits for a write only until it is this old */
 
 enum stage { QUEUED, RUNNING, FINISHED, CANCELLED };
 
@@ -76,7 +73,7 @@ reserve(struct rk_file *file, uint64_t pos, uint64_t len)
 	struct statvfs fs;
 
 	rk_assert(t->write == NULL);
-	if (fstatvfs(t->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize / SPARE_DISK < len)
+	if (fstatvfs(t->fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize / RK_SPARE_DISK < len)
 		return false;
 	host_file_of(file)->overallocated = true; /* a call that fails may have allocated a part */
 	return fallocate(t->fd, FALLOC_FL_KEEP_SIZE, (off_t)pos, (off_t)len) == 0;

@@ -160,7 +160,6 @@ sim_buffers_of(uint64_t seed)
 	b.pool_bytes = (int64_t)size << (2 + 2 * sim_below(&dice, 6));
 	b.limits.slab = size << sim_below(&dice, 3);
 	b.limits.batch = block << sim_below(&dice, 3);
-	b.limits.min_direct = block * (uint32_t)sim_below(&dice, 3);
 	b.limits.keep = (uint32_t)sim_below(&dice, 200 * (int64_t)size);
 	b.limits.reserve = 2048U << sim_below(&dice, 5);
 	b.limits.busy = (uint32_t)sim_below(&dice, 2) * 200;
