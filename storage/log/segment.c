@@ -128,18 +128,16 @@ put(struct st_log *l, struct st_segment *s, struct st_index *x, const uint8_t *e
 }
 
 /* A time entry is added only when the largest timestamp grew since the last one. */
-static void
-put_time(struct st_log *l, struct st_segment *s)
+static bool
+next_time_entry(const struct st_segment *s, uint8_t entry[ST_TIMES])
 {
-	uint8_t entry[ST_TIMES];
-
 	if (s->max_ms < 0
 	    || (st_index_count(&s->times) > 0
 		&& s->max_ms <= st_index_key(&s->times, s->times.last)))
-		return;
+		return false;
 	rk_put64(entry, (uint64_t)s->max_ms);
 	rk_put32(entry + 8, (uint32_t)(s->max_last - s->base));
-	put(l, s, &s->times, entry);
+	return true;
 }
 
 void
@@ -147,7 +145,7 @@ st_segment_note(
     struct st_log *l, struct st_segment *s, const uint8_t *batch, uint32_t pos, uint32_t len)
 {
 	int64_t ms = kp_batch_max_ms(batch), last = kp_batch_last(batch);
-	uint8_t entry[ST_OFFSETS];
+	uint8_t entry[ST_TIMES];
 
 	rk_assert(len > 0 && pos <= INT32_MAX);
 	rk_assert(last >= s->base && last - s->base <= INT32_MAX && s->ms_known);
@@ -161,7 +159,8 @@ st_segment_note(
 		rk_put32(entry, (uint32_t)(last - s->base));
 		rk_put32(entry + 4, pos);
 		put(l, s, &s->offsets, entry);
-		put_time(l, s);
+		if (next_time_entry(s, entry))
+			put(l, s, &s->times, entry);
 		s->since_entry = 0;
 	}
 	s->since_entry += len;
@@ -184,8 +183,11 @@ drop_times(struct st_log *l, struct st_segment *s)
 enum rk_err
 st_segment_finish(struct st_log *l, struct st_segment *s)
 {
+	uint8_t entry[ST_TIMES];
+
 	rk_assert(s->ms_known);
-	put_time(l, s);
+	if (next_time_entry(s, entry))
+		st_index_put(&s->times, entry);
 	enum rk_err err = index_file(l, s, &s->offsets);
 	if (err == RK_OK)
 		err = index_file(l, s, &s->times);
@@ -538,10 +540,36 @@ st_segment_tail(struct st_log *l, struct st_segment *s, int64_t *end)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
+/* After a resume point or a full disk, the time index lacks entries. Any batch after its last one can then have the
+ * largest timestamp. Damaged batches are left to their readers. */
+static enum rk_err
+find_max_time(struct st_log *l, struct st_segment *s)
+{
+	struct st_scan scan;
+	uint32_t pos;
+	int64_t last;
+
+	if (st_index_count(&s->times) == 0) /* st_segment_tail has read all batches */
+		return RK_OK;
+	enum rk_err err = near(l, s, s->base + (int32_t)rk_get32(s->times.last + 8), &pos, &last);
+	if (err != RK_OK)
+		return err;
+	st_scan_begin(&scan, s, pos, s->base, false);
+	while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan))) {
+		int64_t ms = err == RK_OK ? kp_batch_max_ms(scan.batch) : INT64_MIN;
+		if (ms > s->max_ms || (ms == s->max_ms && kp_batch_last(scan.batch) < s->max_last)) {
+			s->max_ms = ms;
+			s->max_last = kp_batch_last(scan.batch);
+		}
+	}
+	st_scan_end(&scan);
+	return err == RK_KAFKA_STORAGE_ERROR ? err : RK_OK;
+}
+
 enum rk_err
 st_segment_cut(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t offset)
 {
-	int64_t end;
+	int64_t end, max_ms = s->max_ms, max_last = s->ms_known ? s->max_last : offset;
 
 	rk_assert(pos <= s->bytes && offset >= s->base);
 	st_damage_cancel_scrub(l, s->base, s->base);
@@ -560,6 +588,12 @@ st_segment_cut(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t off
 	s->bytes = pos;
 	err = st_segment_tail(l, s, &end);
 	rk_assert(s->bytes == pos);
+	if (max_last < offset && max_ms >= s->max_ms) {
+		s->max_ms = max_ms;
+		s->max_last = max_last;
+	} else if (err == RK_OK) {
+		err = find_max_time(l, s);
+	}
 	return err == RK_OK ? st_segment_cut_aborted(l, s, offset) : err;
 }
 

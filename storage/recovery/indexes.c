@@ -120,7 +120,7 @@ st_recovery_seek(
 		err = cut_to_times(s);
 	if (err == RK_OK)
 		err = behind_last(l, s, pos, next);
-	if (err == RK_OK && m > 0) {
+	if (err == RK_OK) {
 		s->max_ms = st_index_key(&s->times, s->times.last);
 		s->max_last = s->base + (int32_t)rk_get32(s->times.last + 8);
 	}

@@ -6,6 +6,7 @@
  * t_power SEED runs one, loudly. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "base/limits/limit.h"
 #include "protocol/batch.h"
 #include "tests/sim/world/direct.h"
 #include "tests/sim/world/resume.h"
@@ -505,6 +506,8 @@ history(uint64_t seed, bool direct)
 	fickle = seed % 7 < 4;
 	damaging = !faulty && seed % 4 == 1;
 	sim_resume_limits_of(direct ? seed : 0);
+	rk_limit(INDEX_BUFFER_ENTRIES) = direct ? 2 << seed % 11 % 6 : 64; /* a history is too short for the real limits */
+	rk_limit(RESUME_INDEX_ENTRIES) = direct ? 1 << seed % 13 % 4 : 64;
 	lg = NULL;
 	memset(in_txn, 0, sizeof in_txn);
 	memset(sequence, 0, sizeof sequence);

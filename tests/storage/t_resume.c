@@ -28,7 +28,7 @@ static struct rig {
 	struct st_opening at[LOGS_MAX];
 	int64_t stable[LOGS_MAX]; /* at the last crash */
 	uint32_t logs, value_bytes;
-	bool follows, same_time, no_journal;
+	bool follows, same_time, unordered, no_journal;
 	uint64_t bytes_read, syncs, appended;
 } g;
 
@@ -113,7 +113,7 @@ static struct rk_str
 batch_at(struct rk_arena *a, int64_t offset)
 {
 	static char value[VALUE_MAX];
-	int64_t ms = g.same_time ? 1000 : 1000 + offset;
+	int64_t ms = g.same_time || (g.unordered && offset % 3 != 0) ? 1000 : 1000 + offset;
 	struct kp_build b;
 
 	memset(value, 'v', g.value_bytes);
@@ -447,6 +447,49 @@ START_TEST(a_point_reads_no_file_and_samples_the_buffered_index_entries)
 }
 END_TEST
 
+START_TEST(a_truncation_among_sampled_entries_keeps_the_largest_timestamp)
+{
+	struct st_stamp stamp;
+
+	g.unordered = true;
+	g.value_bytes = 5000;
+	make_logs(1);
+	while (st_log_active(g.at[0].log)->times.waiting < 4 * RK_DEFAULT_RESUME_INDEX_ENTRIES)
+		produce(1, 1);
+	save_points();
+	die(false);
+	open_all();
+	rest();
+	for (int64_t end = g.stable[0] - 1; end > g.stable[0] - 500; end--) {
+		int64_t newest = (end - 1) / 3 * 3;
+		ck_assert_int_eq(st_log_truncate(g.at[0].log, end), RK_OK);
+		ck_assert_int_eq(st_log_find_time(g.at[0].log, 1000 + newest, end, &stamp), RK_OK);
+		ck_assert_int_eq(stamp.offset, newest);
+	}
+}
+END_TEST
+
+static enum rk_err
+no_space_for_times(struct rk_file *f, uint64_t pos, const void *from, uint32_t len)
+{
+	return f == st_log_active(g.at[0].log)->times.file ? RK_NO_SPACE : g.plain->file_write(f, pos, from, len);
+}
+
+START_TEST(a_time_index_that_lacks_its_closing_entry_is_removed)
+{
+	g.rules.index_interval_bytes = 1;
+	make_logs(1);
+	struct st_segment *s = st_log_active(g.at[0].log);
+	while (s->times.waiting < RK_DEFAULT_INDEX_BUFFER_ENTRIES)
+		append(0);
+	g.rules.index_interval_bytes = 1 << 20;
+	append(0);
+	g.counting.file_write = no_space_for_times;
+	ck_assert_int_eq(st_segment_finish(g.at[0].log, s), RK_NO_SPACE);
+	ck_assert_int_eq(sim_disk_writable(g.disk, "/d/t-0/00000000000000000000.timeindex"), RK_NOT_FOUND);
+}
+END_TEST
+
 START_TEST(a_malformed_point_is_rejected_or_harmless)
 {
 	uint8_t bytes[4096];
@@ -553,6 +596,8 @@ main(void)
 	    a_new_log_does_not_inherit_the_point_of_a_deleted_one, a_damaged_file_or_index_costs_only_time,
 	    a_malformed_point_is_rejected_or_harmless, a_log_that_has_lost_the_batch_of_its_point_is_reported,
 	    a_point_reads_no_file_and_samples_the_buffered_index_entries,
+	    a_truncation_among_sampled_entries_keeps_the_largest_timestamp,
+	    a_time_index_that_lacks_its_closing_entry_is_removed,
 	    recovery_begins_at_an_index_entry_after_damage_between_the_points,
 	    a_full_disk_only_postpones_the_file, a_failed_sync_in_recovery_is_reported_for_its_own_log};
 
