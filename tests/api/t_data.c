@@ -427,6 +427,12 @@ START_TEST(a_request_waits_for_an_evicted_page_but_not_without_end)
 		ck_assert_uint_eq(finished, 1);
 		ck_assert_int_eq(answered(1)->base_offset, end);
 	}
+	st_log_sync_files(part("t", 1)->log);
+	settle();
+	ck_assert(st_log_end_is_cold(part("t", 1)->log));
+	rk_arena_free(&other.arena);
+	produce_of(&other, 0);
+	ck_assert_int_eq(api_produce(&other, &pq, &pres), API_SILENT);
 }
 END_TEST
 

@@ -47,7 +47,8 @@ struct produce {
 	struct kp_records *absent; /* by number: batches for partitions that were unknown on arrival; NULL: there are none */
 	struct api_steps steps;
 	int32_t topic, index, number; /* the next batch: its topic, its place in that and in the whole request */
-	int32_t cold_pauses, prefetched; /* prefetched: the number of the last batch with a cold log, plus one */
+	int32_t prefetched;           /* the reads for the batches below this number have been started */
+	int64_t began_ms;
 	struct api_verify verify;
 	struct api_early early;
 };
@@ -452,23 +453,46 @@ any_error(const struct kp_produce_res *res)
 	return false;
 }
 
-/* Whether the next append has to read from the disk first. Then only this connection waits, and not the whole node.
- * A pause takes a millisecond. If the pages do not come or do not stay, the appends read them after all. */
-static bool
-awaits_prefetch(struct produce *w, const topic_in *t)
+/* The log of a batch, if appending to it would first read from the disk; else NULL. */
+static struct st_log *
+cold_log(const struct api_call *c, const topic_in *t, int32_t index)
 {
-	const struct api_call *c = w->call;
-	const part_in *in = &t->partition_data.at[w->index];
+	const part_in *in = &t->partition_data.at[index];
 	struct core_partition *p;
 
-	if (w->cold_pauses == SYNC_MS || in->records.len <= 0
-	    || core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p) != RK_OK
-	    || !p->leads || p->log == NULL || !st_log_end_is_cold(p->log))
+	if (in->records.len <= 0
+	    || core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, in->index, &p) != RK_OK)
+		return NULL;
+	return p->leads && p->log != NULL && st_log_end_is_cold(p->log) ? p->log : NULL;
+}
+
+/* Starts the reads for as many of the next batches as a turn allows. */
+static void
+prefetch(struct produce *w, const struct kp_produce_req *q)
+{
+	struct api_steps turn = { .call = w->call };
+
+	w->prefetched = w->number;
+	for (int32_t i = w->topic, k = w->index; i < q->topic_data.len; i++, k = 0)
+		for (; k < q->topic_data.at[i].partition_data.len; k++, w->prefetched++) {
+			if (!api_steps_more(&turn))
+				return;
+			const struct st_log *log = cold_log(w->call, &q->topic_data.at[i], k);
+			if (log != NULL)
+				st_log_prefetch_end(log);
+		}
+}
+
+/* True: the next append needs a read, for which only this connection should wait, and not the whole node. That does not
+ * suit acks=0, because a reset of the connection would drop the requests behind this one. */
+static bool
+awaits_prefetch(struct produce *w, const struct kp_produce_req *q)
+{
+	if (q->acks == 0 || w->call->now_ms - w->began_ms >= SYNC_MS
+	    || cold_log(w->call, &q->topic_data.at[w->topic], w->index) == NULL)
 		return false;
 	if (w->prefetched <= w->number)
-		st_log_prefetch_end(p->log);
-	w->prefetched = w->number + 1;
-	w->cold_pauses++;
+		prefetch(w, q);
 	return true;
 }
 
@@ -479,7 +503,7 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 
 	for (; w->topic < q->topic_data.len; w->topic++, w->index = 0)
 		while (w->index < q->topic_data.at[w->topic].partition_data.len) {
-			if (filled == FILLED_MAX || !api_steps_more(&w->steps) || awaits_prefetch(w, &q->topic_data.at[w->topic]))
+			if (filled == FILLED_MAX || !api_steps_more(&w->steps) || awaits_prefetch(w, q))
 				return api_steps_pause(&w->steps);
 			int32_t i = w->topic, k = w->index++, n = w->number++;
 			part_out *o = &res->responses.at[i].partition_responses.at[k];
@@ -602,6 +626,7 @@ api_produce(struct api_call *c, const struct kp_produce_req *q, struct kp_produc
 	if (!known && !fail_absent(w, q, res, parts))
 		return API_CLOSE;
 	w->left = 1;
+	w->began_ms = c->now_ms;
 	w->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
 	w->steps = (struct api_steps){ .call = c, .resume = append_more, .cancel = abandoned };
 	w->verify.done = verified;
