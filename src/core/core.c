@@ -183,6 +183,7 @@ take_topic(struct core *c, const struct meta_view *view, const struct meta_topic
 	for (int32_t i = 0; i < m->partitions; i++) {
 		if (meta_partition(view, m->id, i, arena, &r))
 			take_partition(t, view, &r);
+		rk_assert(!arena->over); /* a partition that was not read would become a stray */
 		rk_arena_reset(arena);
 	}
 	take_mirror_state(t, view, false);

@@ -87,9 +87,7 @@ on_bus_error(int sig, siginfo_t *info, void *context)
 	put("FATAL ");
 	put(path);
 	put(" is damaged, or its disk is failing: a part of the file cannot be read. ");
-	if (strstr(path, "/image/") != NULL)
-		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
-	else if (strstr(path, "/log.mdb") != NULL)
+	if (strstr(path, "/log.mdb") != NULL)
 		put("Do not just delete the file: it holds this node's vote. If the quorum has other voters, replace the node "
 		    "(doc/recovery.md, \"Lost node\"), but keep the old directory: it may hold the only replica of some partitions. "
 		    "If this node is the only voter, restore the directory from a backup.\n");
@@ -114,7 +112,11 @@ hide_line(const char *text, const void *stack, const void *data)
 {
 	uintptr_t from, to;
 
-	if (!hex(&text, &from) || *text++ != '-' || !hex(&text, &to) || strchr(text, '/') != NULL)
+	if (!hex(&text, &from) || *text++ != '-' || !hex(&text, &to))
+		return;
+	if (strstr(text, " /memfd:") != NULL) /* the metadata image has credentials, and would be dumped like the heap */
+		hide(from, to);
+	if (strchr(text, '/') != NULL)
 		return;
 	if (strings >= from && strings < to)
 		explicit_bzero((void *)strings, to - strings);

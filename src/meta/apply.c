@@ -17,7 +17,7 @@ static enum rk_err
 bad(const struct meta_apply *ap, const char *why)
 {
 	if (st_failed(ap->txn))
-		return RK_KAFKA_STORAGE_ERROR; /* it is the disk, not the record: the commit says so */
+		return RK_KAFKA_STORAGE_ERROR; /* a write has failed, and the record is not at fault */
 	rk_say(RK_ERROR, "Cannot apply the metadata record at offset %" PRId64 ": it %s. The metadata log is corrupt, or was "
 	    "not written by a controller.", ap->offset, why);
 	return RK_CORRUPT_MESSAGE;

@@ -24,13 +24,6 @@ meta_open(const char *path, struct meta_image **out, bool *fresh)
 	return RK_OK;
 }
 
-int64_t
-meta_room(const struct meta_image *im)
-{
-	rk_assert(im->magic == META_IMAGE_MAGIC);
-	return st_tables_room(im->tables);
-}
-
 enum rk_err
 meta_mark_clean(struct meta_image *im)
 {

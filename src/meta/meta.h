@@ -69,10 +69,9 @@ struct kp_voters_record;
 /* --- the image */
 /* Opens path (a folder of its own). fresh: it is empty and must be fed from a snapshot and the log. */
 rk_must_use enum rk_err meta_open(const char *path, struct meta_image **, bool *fresh);
-/* Syncs the image, so that the next meta_open keeps it unless it changes again. It stays open. An error is logged. */
+/* Saves the image, so that the next meta_open keeps it unless it changes again. It stays open. An error is logged. */
 enum rk_err meta_mark_clean(struct meta_image *);
 void meta_free(struct meta_image *); /* writes nothing */
-int64_t meta_room(const struct meta_image *); /* bytes that it can grow by on a full disk */
 
 /* What one looks through: the last commit, or a plan's own unfinished state. */
 struct meta_view {

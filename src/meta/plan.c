@@ -7,7 +7,6 @@
 #include "src/config/topic.h"
 #include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
-#include "storage/metadata/map.h"
 
 enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20, GROUP_BYTES = 3 << 20 };
 
@@ -105,9 +104,9 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 	p->bytes += (uint64_t)value.len;
 	meta_policy_on_record(p, type, record);
 	enum rk_err err = meta_apply_record(&ap, &r, value);
-	/* A record that we planned speaks of what exists, unless the disk let us down. */
+	/* A record that we planned speaks of what exists, unless a write has failed. */
 	rk_assert(err == RK_OK || err == RK_NO_MEMORY || st_failed(p->view.txn));
-	if (err != RK_OK || st_out_of_memory(p->view.txn))
+	if (err != RK_OK || st_failed(p->view.txn))
 		p->arena->over = true;
 	if (type == KP_FEATURE_LEVEL_RECORD || type == KP_END_TRANSACTION_RECORD)
 		learn_version(p);
@@ -168,6 +167,8 @@ meta_plan_batch(struct meta_plan *p, int32_t leader_epoch, int64_t now_ms)
 	uint32_t to = 0;
 
 	rk_assert(p->view.txn == p->top);
+	if (st_failed(p->top)) /* its reads found nothing, so its records and responses are wrong */
+		p->arena->over = true;
 	while (to < p->count && !p->arena->over) {
 		struct rk_str next = one_batch(p, to, &to, leader_epoch, now_ms);
 		if (all.len < 0 || next.len < 0) {

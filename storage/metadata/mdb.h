@@ -17,6 +17,8 @@ extern const char st_mdb_unmapped[];
  * file that have their blocks. Where a file system cannot do it, nothing happens. */
 enum { ST_MDB_SPARE = 4 << 20 };
 void st_mdb_spare(int fd, int64_t used, int64_t *have);
+/* True if the file exists and has fewer than so many bytes of those blocks left. */
+bool st_mdb_spare_below(const char *folder, const char *name, int64_t bytes);
 
 /* Creates the file, unless it exists, so that it is overwritten in place. Otherwise btrfs needs a free block for every
  * page that is written again, whatever the file has ahead. Errors are left for LMDB to meet. */
@@ -24,8 +26,4 @@ void st_mdb_create(const char *path);
 /* Replaces a file on btrfs that was not created so (by an earlier release, or from a backup) with a copy that is, if
  * there is room. Nobody has it open, and the caller syncs the folder before the file is written. Waits. */
 void st_mdb_convert(const char *folder, const char *name);
-
-/* On a nearly full disk, makes the file an empty database that keeps its blocks, for freed blocks might not be had
- * again. False: there is room or no such file, or it failed. */
-bool st_mdb_empty_in_place(const char *path);
 #endif

@@ -1,4 +1,4 @@
-/* mdb_room.c - keeps LMDB's files writable on a full disk. See mdb.h.
+/* mdb_room.c - keeps the metadata log's LMDB file writable on a full disk. See mdb.h.
  *
  * This file does its own I/O, as LMDB does; it is built without the poison. */
 #include <linux/fs.h>
@@ -6,15 +6,9 @@
 #include <sys/ioctl.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/vfs.h>
 #include "storage/metadata/mdb.h"
-#include "base/mem.h"
 
-/* Offsets in a meta page; mdb.c describes the format. */
-enum { PAGE_FLAGS = 10, MAGIC = 16, FORMAT = 20, FREE_TREE = 40, MAIN_TREE = 88, TREE_FLAGS = 4, TREE_ROOT = 40,
-	LAST_PAGE = 136 };
-enum { META_PAGE = 8, INTEGER_KEYS = 8, PAGE_MAX = 32768 };
 enum { EXTENT_BYTES = 64 << 10 }; /* of a file's blocks, so many may be the file system's own map of it */
 
 void
@@ -44,43 +38,14 @@ st_mdb_spare(int fd, int64_t used, int64_t *have)
 		*have = rk_max(*have, (int64_t)st.st_blocks * 512 - EXTENT_BYTES);
 }
 
-static bool
-write_empty_meta(int fd)
-{
-	const uint32_t page_bytes = (uint32_t)rk_min(sysconf(_SC_PAGESIZE), PAGE_MAX), magic = 0xbeefc0de;
-	uint8_t *pages = rk_mem_get(2 * (size_t)page_bytes);
-
-	for (uint8_t number = 0; number < 2; number++) {
-		uint8_t *p = pages + (size_t)number * page_bytes;
-		p[0] = number;
-		p[PAGE_FLAGS] = META_PAGE;
-		memcpy(p + MAGIC, &magic, sizeof magic);
-		p[FORMAT] = 1;
-		memcpy(p + FREE_TREE, &page_bytes, sizeof page_bytes);
-		p[FREE_TREE + TREE_FLAGS] = INTEGER_KEYS;
-		memset(p + FREE_TREE + TREE_ROOT, 0xff, 8);
-		memset(p + MAIN_TREE + TREE_ROOT, 0xff, 8);
-		p[LAST_PAGE] = 1;
-	}
-	bool written = pwrite(fd, pages, 2 * (size_t)page_bytes, 0) == 2 * (ssize_t)page_bytes;
-	rk_mem_put(pages);
-	return written;
-}
-
 bool
-st_mdb_empty_in_place(const char *path)
+st_mdb_spare_below(const char *folder, const char *name, int64_t bytes)
 {
-	struct statvfs disk;
+	char path[PATH_MAX];
 	struct stat st;
-	int fd = open(path, O_RDWR | O_CLOEXEC);
 
-	if (fd < 0)
-		return false;
-	bool scarce = fstat(fd, &st) == 0 && fstatvfs(fd, &disk) == 0 && disk.f_blocks > 0
-	    && (int64_t)(disk.f_bavail * disk.f_frsize) < st.st_size + 4 * ST_MDB_SPARE;
-	bool emptied = scarce && write_empty_meta(fd);
-	close(fd);
-	return emptied;
+	return snprintf(path, sizeof path, "%s/%s", folder, name) < PATH_MAX && stat(path, &st) == 0
+	    && (int64_t)st.st_blocks * 512 - EXTENT_BYTES - st.st_size < bytes;
 }
 
 static bool

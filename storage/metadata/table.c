@@ -1,16 +1,11 @@
-/* table.c - the metadata image's tables: LMDB, never synced while open, thrown away when in doubt.
+/* table.c - the metadata image's tables: LMDB on a file in memory.
  *
- *	PATH/data.mdb    LMDB's pages
- *	PATH/clean       the mark: "size N txn M", written after everything was synced at a clean close
+ * LMDB has no checksums and trusts every page that it maps. A page of a file on disk can change between any two reads,
+ * because the kernel may evict it and read it again. So LMDB never sees the disk: it works on a memfd, which
+ * table_file.c saves at a clean shutdown, and verifies while it loads it.
  *
- * The mark names the size and the last transaction of the data it vouches for, so that a file which was
- * cut short or put in its place by hand is not trusted. Without a mark that fits, the folder's files
- * are removed and the image is fed anew. The first write transaction after an open removes the mark and
- * syncs the folder before it touches a page: a crash later finds no mark.
- *
- * LMDB runs without its lock file: it writes to that file through a mapping, which is SIGBUS on a full disk. One thread
- * uses the tables, so the only thing lost is the list of readers. LMDB then keeps the last two commits whole, and a
- * reader must not be used once it is older (usable asserts it).
+ * LMDB runs without its lock file. One thread uses the tables, so the only thing lost is the list of readers. LMDB then
+ * keeps the last two commits whole, and a reader must not be used once it is older (usable asserts it).
  *
  * The map grows, and callers do not notice. mdb_env_set_mapsize would move it from under the readers and the open write
  * transaction, and leaves no map at all when it fails. So the file is opened once more with a larger map, which is safe
@@ -20,12 +15,13 @@
  *
  * This file does its own I/O, as LMDB beneath it does; it is built without the poison. */
 #include "storage/metadata/map.h"
-#include "storage/metadata/mdb.h"
 #include "storage/metadata/table.h"
+#include "storage/metadata/table_file.h"
 #include "storage/metadata/table_redo.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include <lmdb.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 enum { TABLES_MAX = 64, SPARE_MAX = 64, KEY_MAX = 511, DEPTH_MAX = 16 };
@@ -57,16 +53,16 @@ struct st_txn {
 struct st_tables {
 	uint32_t magic;
 	char path[PATH_MAX];
+	int memory_fd;        /* the file that LMDB works on */
 	struct map *map;      /* the newest; NULL while it is closed */
 	struct map *outgrown; /* those that the open write transaction has filled */
 	struct st_redo redo;  /* its changes */
 	uint32_t count;
 	struct st_txn *spare; /* readers that were reset and wait to be renewed */
 	uint32_t spares;
-	bool marked;          /* the mark is (or may be) there */
+	bool marked;          /* the marker of the saved copy is (or may be) there */
 	bool writing;
 	uint64_t commits;     /* of top write transactions */
-	int64_t used_bytes, have_bytes; /* see st_mdb_spare */
 };
 
 enum { TABLES_MAGIC = 0x7ab1e500, TXN_MAGIC = 0x7ab1e501 };
@@ -101,106 +97,13 @@ failed(const struct st_tables *t, const char *what, int rc)
 	    rc == ENOSPC || rc == EDQUOT ? "Nothing is lost: free some space on that disk, then start the node again."
 	    : rc == ENOMEM ? ST_MAP_ADVICE
 	    : rc == EMFILE || rc == ENFILE ? "The file is not damaged. Raise the limit on open files (ulimit -n)."
+	    : rc == EFBIG ? "The file is not damaged. Raise the limit on file size (ulimit -f)."
+	    : access("/proc/self/fd", F_OK) != 0 ? "Mount /proc, then start the node again."
 	    : "You can remove the image: it is rebuilt from the newest snapshot and the metadata log.");
 	return err_of(rc);
 }
 
-/* --- the mark */
-
-static bool
-place(const struct st_tables *t, const char *name, char to[PATH_MAX])
-{
-	return (size_t)snprintf(to, PATH_MAX, "%s/%s", t->path, name) < PATH_MAX;
-}
-
-static int
-sync_folder(const struct st_tables *t)
-{
-	int fd = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int rc = fd < 0 || fsync(fd) != 0 ? errno : 0;
-
-	if (fd >= 0)
-		close(fd);
-	return rc;
-}
-
-/* Says what the mark of the data as it stands would be; false when there is no data. */
-static bool
-mark_of(const struct st_tables *t, char to[80])
-{
-	char path[PATH_MAX];
-	struct stat st;
-	MDB_envinfo info = { 0 };
-
-	if (!place(t, "data.mdb", path) || stat(path, &st) != 0)
-		return false;
-	if (t->map != NULL && mdb_env_info(t->map->env, &info) != 0)
-		return false;
-	snprintf(to, 80, "size %lld txn %zu\n", (long long)st.st_size, info.me_last_txnid);
-	return true;
-}
-
-static void
-mark_read(const struct st_tables *t, char to[80])
-{
-	char path[PATH_MAX];
-	int fd = place(t, "clean", path) ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-	ssize_t n = fd < 0 ? 0 : read(fd, to, 79);
-
-	if (fd >= 0)
-		close(fd);
-	to[n > 0 ? n : 0] = '\0';
-}
-
-static int
-mark_set(const struct st_tables *t)
-{
-	char path[PATH_MAX], text[80];
-
-	if (!mark_of(t, text) || !place(t, "clean", path))
-		return EIO;
-	int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-	size_t len = strlen(text);
-	bool done = fd >= 0 && write(fd, text, len) == (ssize_t)len && fsync(fd) == 0;
-	int rc = done ? 0 : errno != 0 ? errno : EIO;
-	if (fd >= 0)
-		close(fd);
-	return rc != 0 ? rc : sync_folder(t);
-}
-
-static int
-mark_clear(struct st_tables *t)
-{
-	char path[PATH_MAX];
-
-	if (!place(t, "clean", path))
-		return EIO;
-	if (unlink(path) != 0 && errno != ENOENT)
-		return errno;
-	int rc = sync_folder(t);
-	if (rc == 0)
-		t->marked = false;
-	return rc;
-}
-
 /* --- opening */
-
-/* Leaves an empty data.mdb and no mark. Earlier releases made a lock.mdb. */
-static int
-throw_away(struct st_tables *t)
-{
-	char path[PATH_MAX];
-
-	if (place(t, "lock.mdb", path))
-		unlink(path);
-	int rc = place(t, "clean", path) && access(path, F_OK) == 0 ? mark_clear(t) : 0;
-	if (rc != 0 || !place(t, "data.mdb", path) || st_mdb_empty_in_place(path))
-		return rc;
-	if (unlink(path) != 0 && errno != ENOENT)
-		return errno;
-	st_mdb_create(path);
-	return 0;
-}
 
 static void
 map_drop(struct map *m)
@@ -219,13 +122,15 @@ with_room(size_t bytes)
 	return (bytes + MAP_STEP - 1) / MAP_STEP * MAP_STEP + MAP_STEP;
 }
 
-/* The size is always given: the file's header has the largest that was ever used, 64 GiB by earlier releases. */
+/* The size is always given: the file's header has the largest that was ever used. */
 static int
 map_open(const struct st_tables *t, size_t bytes, struct map **out)
 {
 	struct map *m = rk_new(struct map);
+	char path[32];
 	int rc = mdb_env_create(&m->env);
 
+	snprintf(path, sizeof path, "/proc/self/fd/%d", t->memory_fd);
 	m->holders = 1;
 	m->bytes = bytes;
 	if (rc == 0)
@@ -233,23 +138,12 @@ map_open(const struct st_tables *t, size_t bytes, struct map **out)
 	if (rc == 0)
 		rc = mdb_env_set_maxdbs(m->env, TABLES_MAX);
 	if (rc == 0)
-		rc = mdb_env_open(m->env, t->path,
-		    MDB_NOSYNC | MDB_NOMETASYNC | MDB_NOLOCK | MDB_NORDAHEAD | MDB_NOMEMINIT, 0644);
+		rc = mdb_env_open(m->env, path, MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOLOCK | MDB_NOMEMINIT, 0600);
 	if (rc == 0)
 		*out = m;
 	else
 		map_drop(m);
 	return rc;
-}
-
-static int
-open_first_map(struct st_tables *t, bool empty)
-{
-	char path[PATH_MAX];
-	struct stat st;
-	size_t used = !empty && place(t, "data.mdb", path) && stat(path, &st) == 0 ? (size_t)st.st_size : 0;
-
-	return map_open(t, st_map_bytes(with_room(used)), &t->map);
 }
 
 static int
@@ -271,47 +165,64 @@ open_tables(const struct st_tables *t, struct map *m, bool create)
 	return rc;
 }
 
-/* Opens what a fitting mark vouches for; ENOENT: there is none. After an error it is closed again. */
+/* After an error there is no map. */
 static int
-open_marked(struct st_tables *t)
+open_first_map(struct st_tables *t)
 {
-	char want[80], have[80];
-	int rc = 0;
+	struct stat st;
 
-	mark_read(t, have);
-	if (have[0] == '\0' || !mark_of(t, want))
-		return ENOENT;
-	t->marked = true;
-	if (strncmp(want, have, strcspn(have, "t")) != 0) /* the size, before LMDB maps the file */
-		rc = MDB_CORRUPTED;
-	if (rc == 0)
-		rc = open_first_map(t, false);
-	if (rc == 0 && (!mark_of(t, want) || strcmp(want, have) != 0))
-		rc = MDB_CORRUPTED;
-	if (rc == 0)
-		rc = open_tables(t, t->map, false);
-	if (rc != 0 && t->map != NULL)
+	if (fstat(t->memory_fd, &st) != 0)
+		return errno;
+	int rc = map_open(t, st_map_bytes(with_room((size_t)st.st_size)), &t->map);
+	if (rc == 0 && (rc = open_tables(t, t->map, st.st_size == 0)) != 0) {
 		map_drop(t->map);
-	if (rc != 0) {
 		t->map = NULL;
-		t->marked = false;
 	}
 	return rc;
 }
 
-static enum rk_err
-open_fresh(struct st_tables *t)
+/* A marker that stays describes an intact older copy, which the log brings up to date. So a failure stops no write. */
+static void
+unmark(struct st_tables *t)
 {
-	int rc = throw_away(t);
+	int rc = t->marked ? st_table_file_unmark(t->path) : 0;
 
-	if (rc == 0)
-		rc = open_first_map(t, true);
-	if (rc == 0)
-		rc = open_tables(t, t->map, true);
-	return rc == 0 ? RK_OK : failed(t, "created", rc);
+	t->marked = false;
+	if (rc != 0)
+		rk_say(RK_WARN, "Failed to remove %s/clean: %s. Check the disk and the folder's permissions.", t->path,
+		    mdb_strerror(rc));
 }
 
-static void spare(struct st_tables *);
+static void
+log_rebuild(const struct st_tables *t, int rc)
+{
+	if (rc == ST_FILE_NO_CHECKSUM)
+		rk_say(RK_INFO, "The metadata image %s was saved by an earlier release and has no checksum. Rebuilding it from "
+		    "the newest snapshot and the metadata log.", t->path);
+	else if (rc != ST_FILE_UNMARKED)
+		rk_say(RK_WARN, "The metadata image %s is damaged (%s). Rebuilding it from the newest snapshot and the metadata "
+		    "log; no action is needed.", t->path,
+		    rc == ST_FILE_MISMATCH ? "data.mdb does not match its checksum" : mdb_strerror(rc));
+}
+
+/* Opens the saved copy, or else empty tables. */
+static enum rk_err
+load(struct st_tables *t, bool *fresh)
+{
+	int rc = st_table_file_load(t->path, t->memory_fd);
+
+	t->marked = rc != ST_FILE_UNMARKED;
+	if (rc == 0 && (rc = open_first_map(t)) == 0)
+		return RK_OK;
+	if (err_of(rc) == RK_NO_MEMORY || rc == EFBIG)
+		return failed(t, "opened", rc);
+	int created = ftruncate(t->memory_fd, 0) != 0 ? errno : open_first_map(t);
+	if (created != 0)
+		return failed(t, "created", created);
+	log_rebuild(t, rc);
+	*fresh = true;
+	return RK_OK;
+}
 
 enum rk_err
 st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *fresh)
@@ -326,24 +237,13 @@ st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *f
 		rk_mem_put(t);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	enum rk_err err = RK_OK;
-	if (mkdir(path, 0755) != 0 && errno != EEXIST)
-		err = failed(t, "created", errno);
-	int rc = err == RK_OK ? open_marked(t) : 0;
-	if (err_of(rc) == RK_NO_MEMORY) {
-		err = failed(t, "opened", rc);
-	} else if (rc != 0) {
-		if (rc != ENOENT)
-			rk_say(RK_WARN, "The metadata image %s is damaged (%s). Rebuilding it from the newest snapshot and the metadata "
-			    "log; no action is needed.", path, mdb_strerror(rc));
-		*fresh = true;
-		err = open_fresh(t);
-	}
+	t->memory_fd = memfd_create("metadata-image", MFD_CLOEXEC);
+	bool ready = t->memory_fd >= 0 && (mkdir(path, 0755) == 0 || errno == EEXIST);
+	enum rk_err err = ready ? load(t, fresh) : failed(t, "created", errno);
 	if (err != RK_OK) {
 		st_tables_free(t);
 		return err;
 	}
-	spare(t);
 	*out = t;
 	return RK_OK;
 }
@@ -369,35 +269,36 @@ drop_spares(struct st_tables *t)
 	rk_assert(t->spare == NULL);
 }
 
+/* The bytes up to the end of the last page in use, and the number of the last commit. */
+static size_t
+used_bytes(const struct st_tables *t, size_t *txn)
+{
+	MDB_envinfo info = { 0 };
+	MDB_stat page = { 0 };
+	bool known = mdb_env_info(t->map->env, &info) == 0 && mdb_env_stat(t->map->env, &page) == 0;
+
+	rk_assert(known);
+	*txn = info.me_last_txnid;
+	return (info.me_last_pgno + 1) * page.ms_psize;
+}
+
 enum rk_err
 st_tables_mark_clean(struct st_tables *t)
 {
-	char path[PATH_MAX];
-	struct stat st;
-	MDB_stat page;
-	MDB_envinfo info;
+	size_t txn;
 
 	rk_assert(t->magic == TABLES_MAGIC && !t->writing);
-	drop_spares(t);
-	int rc = 0;
-	if (!t->marked) {
-		/* Pages that were given back before they were written may leave the file shorter than LMDB counts. */
-		rc = mdb_env_stat(t->map->env, &page);
-		if (rc == 0)
-			rc = mdb_env_info(t->map->env, &info);
-		if (rc == 0 && place(t, "data.mdb", path) && stat(path, &st) == 0) {
-			off_t full = (off_t)(info.me_last_pgno + 1) * (off_t)page.ms_psize;
-			if (st.st_size < full && truncate(path, full) != 0)
-				rc = errno;
-		}
-		if (rc == 0)
-			rc = mdb_env_sync(t->map->env, 1);
-		if (rc == 0) {
-			t->marked = true; /* a failure can leave the mark behind, too */
-			rc = mark_set(t);
-		}
+	unmark(t);
+	/* Pages that were given back before they were written may leave the file shorter than LMDB counts. */
+	int rc = ftruncate(t->memory_fd, (off_t)used_bytes(t, &txn)) != 0 ? errno : 0;
+	if (rc == 0) {
+		t->marked = true; /* a failure can leave the marker behind, too */
+		rc = st_table_file_save(t->path, t->memory_fd, txn);
 	}
-	return rc == 0 ? RK_OK : failed(t, "closed cleanly", rc);
+	if (rc != 0)
+		rk_say(RK_WARN, "The metadata image %s cannot be saved: %s. Nothing is lost: the next start rebuilds it from the "
+		    "newest snapshot and the metadata log.", t->path, mdb_strerror(rc));
+	return err_of(rc);
 }
 
 /* Releases what was kept for the write transaction. */
@@ -423,24 +324,19 @@ st_tables_free(struct st_tables *t)
 	end_outgrown(t);
 	if (t->map != NULL)
 		map_drop(t->map);
+	if (t->memory_fd >= 0)
+		close(t->memory_fd);
 	t->magic = 0;
 	rk_mem_put(t);
 }
 
 /* --- growing */
 
-/* Opens the file once more. ESTALE: its name now leads elsewhere, and LMDB would create or read another file. */
+/* Opens the file once more. */
 static int
 open_larger(const struct st_tables *t, size_t bytes, struct map **out)
 {
-	char path[PATH_MAX];
-	struct stat named, opened;
-	mdb_filehandle_t fd;
-
 	rk_assert(bytes > t->map->bytes);
-	if (!place(t, "data.mdb", path) || stat(path, &named) != 0 || mdb_env_get_fd(t->map->env, &fd) != 0
-	    || fstat(fd, &opened) != 0 || named.st_dev != opened.st_dev || named.st_ino != opened.st_ino)
-		return ESTALE;
 	int rc = map_open(t, bytes, out);
 	if (rc == 0 && (rc = open_tables(t, *out, false)) != 0)
 		map_drop(*out);
@@ -459,7 +355,7 @@ adopt(struct st_tables *t, struct map *m)
 static void
 grow_ahead(struct st_tables *t)
 {
-	size_t used = (size_t)t->used_bytes;
+	size_t txn, used = used_bytes(t, &txn);
 	struct map *m;
 
 	if (t->map->bytes >= 2 * used + MAP_STEP)
@@ -549,8 +445,7 @@ st_write_begin(struct st_tables *t, struct st_txn *parent)
 	if (parent == NULL) {
 		rk_assert(!t->writing);
 		t->writing = true;
-		if (t->marked)
-			x->error = mark_clear(t);
+		unmark(t);
 	} else {
 		rk_assert(parent->magic == TXN_MAGIC && !parent->reader);
 		x->error = parent->error;
@@ -572,27 +467,6 @@ write_end(struct st_txn *x)
 	rk_mem_put(x);
 }
 
-static void
-spare(struct st_tables *t)
-{
-	MDB_env *env = t->map->env;
-	MDB_envinfo info;
-	MDB_stat page;
-	mdb_filehandle_t fd;
-
-	if (mdb_env_info(env, &info) != 0 || mdb_env_stat(env, &page) != 0 || mdb_env_get_fd(env, &fd) != 0)
-		return;
-	t->used_bytes = (int64_t)(info.me_last_pgno + 1) * page.ms_psize;
-	st_mdb_spare(fd, t->used_bytes, &t->have_bytes);
-}
-
-int64_t
-st_tables_room(const struct st_tables *t)
-{
-	rk_assert(t->magic == TABLES_MAGIC && t->used_bytes >= 0);
-	return rk_max(0, t->have_bytes - t->used_bytes);
-}
-
 /* A top transaction also needs pages for the list of those that it has freed. */
 static int
 commit(struct st_txn *x)
@@ -601,7 +475,7 @@ commit(struct st_txn *x)
 		int rc = mdb_txn_commit(x->txn);
 		x->txn = NULL; /* LMDB has ended it either way */
 		if (rc != MDB_MAP_FULL || (rc = outgrow(x, x->tables->redo.len)) != 0)
-			return rc;
+			return rc == ENOSPC ? ENOMEM : rc; /* the file is in memory */
 	}
 }
 
@@ -618,10 +492,8 @@ st_write_commit(struct st_txn *x)
 	if (rc != 0 && x->parent != NULL && x->parent->error == 0)
 		x->parent->error = rc; /* the parent lacks what it was told */
 	enum rk_err err = rc == 0 ? RK_OK : failed(x->tables, "written", rc);
-	if (rc == 0 && x->parent == NULL) {
+	if (rc == 0 && x->parent == NULL)
 		x->tables->commits++;
-		spare(x->tables);
-	}
 	write_end(x);
 	return err;
 }
@@ -632,7 +504,7 @@ st_write_abort(struct st_txn *x)
 	rk_assert(x->magic == TXN_MAGIC && !x->reader);
 	if (x->txn != NULL)
 		mdb_txn_abort(x->txn);
-	if (st_out_of_memory(x))
+	if (st_failed(x))
 		(void)failed(x->tables, "written", x->error);
 	x->tables->redo.len = x->redo_pos;
 	write_end(x);
@@ -690,7 +562,20 @@ str(MDB_val v)
 	return (struct rk_str){ v.mv_data, (int32_t)v.mv_size };
 }
 
-/* Reads answer nothing once the transaction is broken; its commit says why. */
+/* Takes LMDB's result of a read. No read touches the disk, so an error means that the process is out of memory or its
+ * memory is corrupt. The caller would take false for a missing row. */
+static bool
+found(int rc)
+{
+	char why[256];
+
+	if (rc == 0 || rc == MDB_NOTFOUND)
+		return rc == 0;
+	snprintf(why, sizeof why, "the metadata image in memory cannot be read (%s); restart the node", mdb_strerror(rc));
+	rk_die(__FILE__, __LINE__, why);
+}
+
+/* False after a failed write; the commit says why. */
 static bool
 usable(struct st_txn *x, uint32_t table)
 {
@@ -720,14 +605,10 @@ st_get(struct st_txn *x, uint32_t table, struct rk_str key, struct rk_str *value
 
 	rk_assert(key.len > 0 && key.len <= KEY_MAX);
 	*value = RK_STR_NULL;
-	if (!usable(x, table))
+	if (!usable(x, table) || !found(mdb_get(x->txn, x->map->table[table], &k, &v)))
 		return false;
-	int rc = mdb_get(x->txn, x->map->table[table], &k, &v);
-	if (rc == 0)
-		*value = str(v);
-	else if (rc != MDB_NOTFOUND)
-		x->error = rc;
-	return rc == 0;
+	*value = str(v);
+	return true;
 }
 
 /* Records a change and makes it. Returns the number of rows that it removed. */
@@ -744,7 +625,7 @@ change(struct st_txn *x, enum st_redo_kind kind, uint32_t table, struct rk_str k
 	int rc = st_redo_add(redo, kind, table, key, value) ? 0 : ENOMEM;
 	while (rc == 0 && (rc = st_redo_run(redo, pos, redo->len, x->txn, x->map->table, &deleted)) == MDB_MAP_FULL)
 		rc = outgrow(x, pos);
-	x->error = rc;
+	x->error = rc == ENOSPC ? ENOMEM : rc;
 	return rc == 0 ? deleted : 0;
 }
 
@@ -773,10 +654,7 @@ st_count(struct st_txn *x, uint32_t table)
 {
 	MDB_stat s;
 
-	if (!usable(x, table))
-		return 0;
-	x->error = mdb_stat(x->txn, x->map->table[table], &s);
-	return x->error == 0 ? s.ms_entries : 0;
+	return usable(x, table) && found(mdb_stat(x->txn, x->map->table[table], &s)) ? s.ms_entries : 0;
 }
 
 /* --- cursors */
@@ -806,11 +684,8 @@ settle(struct st_cursor *c, int rc, MDB_val k, MDB_val v)
 	struct walk *w = c->own;
 
 	rk_assert(w != NULL && c->txn->magic == TXN_MAGIC);
-	if (rc != 0) {
-		if (rc != MDB_NOTFOUND)
-			c->txn->error = rc;
+	if (!found(rc))
 		return false;
-	}
 	if (!c->txn->reader) {
 		rk_assert(k.mv_size <= KEY_MAX);
 		w->key_len = k.mv_size;

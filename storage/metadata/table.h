@@ -1,9 +1,9 @@
 /* table.h - ordered tables with nested transactions, for the metadata image: LMDB behind a narrow door.
  *
  * Keys and values are bytes; keys are ordered by memcmp. One write transaction at a time, with children;
- * read transactions see the last commit. A commit is not synced: the image can be rebuilt, so it carries
- * a mark that is set at a clean shutdown and cleared, durably, by the next write. An image
- * without the mark is thrown away at open (RK_NOT_FOUND semantics: *fresh is true). */
+ * read transactions see the last commit. The tables are in memory, and a commit writes nothing to the disk.
+ * A clean shutdown saves a copy with a checksum and a marker, and the next write removes the marker durably.
+ * Without a marked and intact copy, the tables open empty. */
 #ifndef ST_TABLE_H
 #define ST_TABLE_H
 #include "base/env.h"
@@ -14,25 +14,23 @@ struct st_txn;
 /* Opens or makes the environment at path (a folder of its own) with tables 0..count-1. One that is not
  * whole is said and remade: *fresh. An error means the folder cannot be used at all; it has been said. */
 rk_must_use enum rk_err st_tables_open(const char *path, uint32_t count, struct st_tables **, bool *fresh);
-/* Syncs the tables and marks them clean. They stay open, and the next write removes the mark. An error is logged. */
+/* Saves the tables durably. They stay open, and the next write removes the marker. An error is logged. */
 rk_must_use enum rk_err st_tables_mark_clean(struct st_tables *);
 void st_tables_free(struct st_tables *); /* writes nothing */
-
-/* So many bytes can be written although the disk is full: it was seen to after the last commit. */
-int64_t st_tables_room(const struct st_tables *);
 
 /* Transactions. parent NULL: the one top write transaction. Readers of the core's thread go through
  * st_read_begin, any number, cheap (a renewed handle). */
 struct st_txn *st_write_begin(struct st_tables *, struct st_txn *parent);
-rk_must_use enum rk_err st_write_commit(struct st_txn *); /* RK_NO_SPACE, RK_KAFKA_STORAGE_ERROR: nothing happened */
+rk_must_use enum rk_err st_write_commit(struct st_txn *); /* after an error, nothing has changed */
 void st_write_abort(struct st_txn *);
 struct st_txn *st_read_begin(struct st_tables *);
 void st_read_end(struct st_txn *);
 
-/* Something failed in it (the disk is full, say): reads find nothing now, and the commit will say what. */
+/* A write has failed in it, usually for lack of memory: reads find nothing now, and the commit returns the error.
+ * Never true of a reader: a failed read ends the process. */
 bool st_failed(const struct st_txn *);
 
-/* Keys have 1..511 bytes. Once something failed, reads find nothing, and the commit says what it was.
+/* Keys have 1..511 bytes. After a failed write, reads find nothing, and the commit says what it was.
  * The value stays valid until the transaction ends or, in a write transaction, until the next write. */
 bool st_get(struct st_txn *, uint32_t table, struct rk_str key, struct rk_str *value);
 void st_put(struct st_txn *, uint32_t table, struct rk_str key, struct rk_str value); /* errors stick: see commit */

@@ -281,39 +281,6 @@ START_TEST(an_image_that_cannot_be_mapped_is_kept)
 }
 END_TEST
 
-START_TEST(the_map_size_of_earlier_releases_is_ignored)
-{
-	enum { MAP_SIZE_POS = 32 }; /* in each of the two meta pages */
-	uint64_t earlier = (uint64_t)64 << 30;
-	bool fresh;
-
-	commit_rows(0, 5);
-	ck_assert_int_eq(meta_mark_clean(t_image), RK_OK);
-	meta_free(t_image);
-	int fd = open(rk_arena_print(&t_arena, "%s/data.mdb", t_dir).at, O_WRONLY);
-	for (off_t page = 0; page < 2; page++)
-		ck_assert_int_eq(pwrite(fd, &earlier, 8, page * rk_min(sysconf(_SC_PAGESIZE), 32768) + MAP_SIZE_POS), 8);
-	close(fd);
-	mapping_max = 256 * MIB;
-	ck_assert_int_eq(meta_open(t_dir, &t_image, &fresh), RK_OK);
-	ck_assert(!fresh);
-	commit_rows(5, MANY);
-	expect_rows(0, MANY);
-}
-END_TEST
-
-START_TEST(a_removed_file_is_not_replaced_by_an_empty_one)
-{
-	const char *path = rk_arena_print(&t_arena, "%s/data.mdb", t_dir).at;
-	struct st_txn *x = st_write_begin(t_image->tables, NULL);
-
-	ck_assert_int_eq(unlink(path), 0);
-	put_rows(x, 0, MANY);
-	ck_assert_int_eq(st_write_commit(x), RK_KAFKA_STORAGE_ERROR);
-	ck_assert_int_ne(access(path, F_OK), 0);
-}
-END_TEST
-
 /* --- plans, replays and snapshots */
 
 static void
@@ -368,6 +335,18 @@ START_TEST(a_plan_without_address_space_yields_no_batch)
 	meta_plan_abort(&t_plan);
 	expect_advice();
 	t_bootstrap();
+}
+END_TEST
+
+START_TEST(a_plan_whose_reads_fail_yields_no_responses)
+{
+	mapping_max = FIRST_MAP_BYTES;
+	t_begin();
+	put_rows(t_plan.view.txn, 0, MANY);
+	meta_plan_leave(&t_plan, true);
+	ck_assert_int_lt(meta_plan_batch(&t_plan, 1, 1000).len, 0);
+	ck_assert(t_arena.over);
+	meta_plan_abort(&t_plan);
 }
 END_TEST
 
@@ -483,8 +462,8 @@ main(void)
 	const TTest *all[] = { the_map_grows_between_transactions, nested_transactions_and_readers_outlive_growth,
 		a_cursor_keeps_its_place, a_cursor_goes_on_after_a_deleted_row, a_commit_may_be_what_fills_the_map,
 		scarce_address_space_is_taken_in_small_steps, a_child_without_address_space_leaves_its_parent_whole,
-		an_image_that_cannot_be_mapped_is_kept, the_map_size_of_earlier_releases_is_ignored,
-		a_removed_file_is_not_replaced_by_an_empty_one, a_plan_without_address_space_yields_no_batch,
+		an_image_that_cannot_be_mapped_is_kept, a_plan_whose_reads_fail_yields_no_responses,
+		a_plan_without_address_space_yields_no_batch,
 		a_plan_and_its_replay_outgrow_the_map, a_snapshot_outgrows_the_map,
 		a_log_without_address_space_keeps_what_it_flushed, a_log_that_has_lost_its_map_reports_it,
 		a_command_reads_a_log_that_outgrows_its_map, a_lack_of_descriptors_is_not_called_damage };

@@ -1,7 +1,9 @@
 /* t_table.c - claims about storage/metadata/table.c. */
 #include "storage/metadata/table.h"
+#include "base/say.h"
 #include <check.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 
 static char dir[] = "/tmp/t_table.XXXXXX";
 static struct st_tables *t;
@@ -199,6 +201,32 @@ START_TEST(a_damaged_file_is_remade)
 }
 END_TEST
 
+static void
+exit_on_failed_read(const char *text)
+{
+	_exit(strstr(text, "cannot be read") == NULL);
+}
+
+/* LMDB refuses to read in a transaction that has an open child. */
+START_TEST(a_failed_read_ends_the_process)
+{
+	struct st_cursor c;
+	int status;
+
+	set("a", "1");
+	pid_t pid = fork();
+	if (pid == 0) {
+		struct st_txn *x = st_write_begin(t, NULL);
+		(void)st_write_begin(t, x);
+		rk_die_to(exit_on_failed_read);
+		(void)(_i == 0 ? has(x, "a", "1") : _i == 1 ? st_count(x, 0) : st_cursor_begin(&c, x, 0, rk_lit(""), rk_lit("")));
+		_exit(1);
+	}
+	ck_assert_int_eq(waitpid(pid, &status, 0), pid);
+	ck_assert_int_eq(status, 0);
+}
+END_TEST
+
 START_TEST(readers_are_cheap_and_many)
 {
 	struct st_txn *x[200];
@@ -226,6 +254,7 @@ main(void)
 	tcase_add_test(c, a_clean_close_keeps_everything);
 	tcase_add_loop_test(c, a_crash_after_a_write_throws_it_away, 0, 2);
 	tcase_add_loop_test(c, a_damaged_file_is_remade, 0, 4);
+	tcase_add_loop_test(c, a_failed_read_ends_the_process, 0, 3);
 	tcase_add_test(c, readers_are_cheap_and_many);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

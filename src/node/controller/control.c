@@ -11,11 +11,13 @@
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/metadata/mdb.h"
 
 enum {
 	BATCH_BYTES = 4 << 20, /* no further request past it: Raft takes batches of 8 MiB */
 	GROW_BYTES = 8 << 20,
-	SHRINK_BYTES = 1 << 20
+	SHRINK_BYTES = 1 << 20,
+	COMMIT_BYTES = 128 << 10 /* the pages that a commit of the log copies, besides those for its records */
 };
 
 static void resume_later(struct rk_timer *, int64_t now_ms);
@@ -81,18 +83,18 @@ node_errand_recall(struct node *n, struct node_errand *e)
 	return true;
 }
 
-/* A log or an image that cannot be written ends the node: what would bring it there is refused while reading,
- * and making room, still works: for that, and for what nobody asks for, both have blocks ahead
- * (storage/metadata/mdb.h). */
+/* A log that cannot be written stops the node, so requests are refused before the disk is full. Removals and the
+ * controller's own records can still use the log's preallocated blocks (storage/metadata/mdb.h). */
 bool
-node_control_scarce(struct node *n, bool removal)
+node_control_scarce(struct node *n, bool removal, uint64_t batch_bytes)
 {
+	char folder[PATH_MAX];
 	struct rk_space s;
 
-	if (removal && meta_room(n->image) >= SHRINK_BYTES)
+	if (rk_space_of(n->env, n->conf->metadata_dir, &s) != RK_OK || s.free_bytes >= (removal ? SHRINK_BYTES : GROW_BYTES))
 		return false;
-	return rk_space_of(n->env, n->conf->metadata_dir, &s) == RK_OK
-	    && s.free_bytes < (removal ? SHRINK_BYTES : GROW_BYTES);
+	return !removal || !node_metadata_folder(n, folder)
+	    || st_mdb_spare_below(folder, "log.mdb", COMMIT_BYTES + 2 * (int64_t)batch_bytes);
 }
 
 static void
@@ -225,7 +227,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 		return;
 	int64_t began_ns = rk_now_ns(n->env);
 	if (meta_plan_commit(&c->plan, c->end_offset, kp_batch_epoch(c->batch.at)) != RK_OK) {
-		node_fail(n, "the metadata image cannot be written (check the disk of metadata.log.dir)");
+		node_fail(n, "the metadata image cannot be written (check the memory limits)");
 		c->batch = RK_STR_NULL; /* its plan is over */
 		answer(n, RK_KAFKA_STORAGE_ERROR);
 		return;

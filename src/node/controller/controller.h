@@ -49,7 +49,7 @@ void node_errand_later(struct node *, struct node_errand *); /* from its done: o
 /* Takes it back: true, done will not be called; false: it is in a batch under way, done will be. */
 bool node_errand_recall(struct node *, struct node_errand *);
 /* Too little space is left where the metadata is for it to grow (or, removal, even to shrink). */
-bool node_control_scarce(struct node *, bool removal);
+bool node_control_scarce(struct node *, bool removal, uint64_t batch_bytes);
 void node_control_run(struct node *);                         /* plans what waits, when it may */
 /* The high watermark reached high: when it covers the batch under way it is taken in, and *applied moves. */
 void node_control_committed(struct node *, int64_t high, int64_t *applied);

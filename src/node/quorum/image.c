@@ -34,7 +34,6 @@ node_image_open(struct node *n)
 		return false;
 	}
 	st_mdb_convert(folder, "log.mdb");
-	st_mdb_convert(path, "data.mdb");
 	if (meta_open(path, &n->image, &fresh) != RK_OK)
 		return false;
 	n->shared.image = n->image;

@@ -258,7 +258,7 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	p->may = NULL; /* the plan goes on with others' requests */
 	p->changes = NULL;
 	rk_assert(fate == API_NOW);
-	if (p->bytes == bytes || !node_control_scarce(n, frees(k->api.head.key)))
+	if (p->bytes == bytes || !node_control_scarce(n, frees(k->api.head.key), p->bytes))
 		return;
 	rk_say_limited(&n->full_disk, rk_now(n->env), RK_ERROR, "Rejected the %s request from %s: the disk of %s is "
 	    "full. Free space there; deleting topics and records, and shortening retention, still work.",

@@ -538,6 +538,8 @@ def test_metadata(prepared, ending, check):
              ("log.mdb, every page", "log.mdb", lambda n: range(n)), ("log.mdb, data pages", "log.mdb", lambda n: range(2, n)),
              ("image, both meta pages", "image/data.mdb", lambda n: (0, 1)), ("image, data pages", "image/data.mdb", lambda n: range(2, n)))
     for what, file, which in cases:
+        if file.startswith("image/") and ending == "killed":  # only a clean stop writes it
+            continue
         node, known = prepared(f"lmdb-{what.replace(' ', '').replace(',', '').replace('.', '')}")
         if not os.path.exists(os.path.join(node.data, "__cluster_metadata-0", file)):
             check(f"damaged {what}: {file} exists", False, ", ".join(os.listdir(os.path.join(node.data, "__cluster_metadata-0"))))

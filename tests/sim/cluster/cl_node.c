@@ -5,7 +5,6 @@
 #include "src/node/inside.h"
 #include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
-#include "storage/metadata/mdb.h"
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_racks.h"
@@ -71,16 +70,6 @@ h_reached(void *n, struct rk_conn *c)
 }
 
 static const struct sim_hooks hooks = { h_opened, h_frame, h_sent, h_gone, h_tick, h_flush, h_reached };
-
-/* The image lies in a real scratch folder, which never fills up. Reserving space there would cost 5% of the time. */
-void __wrap_st_mdb_spare(int fd, int64_t used, int64_t *have);
-
-void
-__wrap_st_mdb_spare(int fd, int64_t used, int64_t *have)
-{
-	(void)fd;
-	*have = used + ST_MDB_SPARE;
-}
 
 /* A run derives the same few keys at every login, for 3% of its time. */
 void __real_rk_pbkdf2(enum rk_digest, struct rk_str password, struct rk_str salt, int32_t iterations, uint8_t *out);

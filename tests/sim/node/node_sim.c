@@ -8,7 +8,7 @@
  * also deletes records: what it was told is deleted never comes back, and nothing else goes.
  * With --compact the topic is a compacted one of 300 keys and small segments, whose cleaner never rests: after
  * every death the last acknowledged record of each key is there, or a newer one, each at the offset of its answer.
- * Metadata's tables are LMDB's own files in a real scratch folder; all else is the world's. */
+ * The saved metadata image is in a real scratch folder, and gets bits flipped; all else is the world's. */
 #include "storage/dir/deletion.h"
 #include "tests/sim/world/mlog_sim.h"
 #include "tests/sim/world/whole.h"
@@ -653,6 +653,27 @@ die(struct rig *g, bool power)
 	sim_mdisk_fail(g->mdisk, 0, RK_OK); /* the next life has a good disk */
 }
 
+/* In half of the calls, flips a bit in each page of the saved image, near the end, where LMDB puts the first rows. */
+static void
+damage_image(const struct rig *g, uint64_t seed, int call)
+{
+	enum { PAGE = 4096, ROWS_BYTES = 128 };
+	uint64_t draw = rk_hash(&call, sizeof call, seed);
+	char path[160];
+	uint8_t page[PAGE];
+
+	snprintf(path, sizeof path, "%s/__cluster_metadata-0/image/data.mdb", g->dir[0]);
+	int fd = draw % 2 == 0 ? open(path, O_RDWR) : -1;
+	if (fd < 0)
+		return;
+	for (off_t pos = 0; pread(fd, page, PAGE, pos) == PAGE; pos += PAGE) {
+		draw = rk_hash(&draw, sizeof draw, seed);
+		page[PAGE - 1 - draw / 8 % ROWS_BYTES] ^= (uint8_t)(1u << draw % 8);
+		rk_assert(pwrite(fd, page, PAGE, pos) == PAGE);
+	}
+	close(fd);
+}
+
 /* A partition is to lie in one of the directories, wherever it is now: on its way, back, or there already. */
 static void
 move_one(struct rig *g)
@@ -817,7 +838,9 @@ run(uint64_t seed, bool lies, char failure[256], uint32_t *acked, uint32_t *agai
 	if (g->failure[0] == 0 && seed % 2 == 0)
 		become_idempotent(g);
 	for (int life = 0; life < LIVES && g->failure[0] == 0; life++) {
+		damage_image(g, seed, 2 * life);
 		live(g);
+		damage_image(g, seed, 2 * life + 1);
 		if (g->failure[0] == 0 && start(g))
 			verify(g);
 		if (g->failure[0] == 0 && g->producer >= 0) {
