@@ -2,7 +2,8 @@
  *
  * LMDB has no checksums and trusts every page that it maps. A page of a file on disk can change between any two reads,
  * because the kernel may evict it and read it again. So LMDB never sees the disk: it works on a memfd, which
- * table_file.c saves at a clean shutdown, and verifies while it loads it.
+ * table_file.c saves at a clean shutdown, and verifies while it loads it. The exception is a work file in the image's
+ * folder, which replaces the memfd if that is unavailable or would exceed its share of the memory.
  *
  * LMDB runs without its lock file. One thread uses the tables, so the only thing lost is the list of readers. LMDB then
  * keeps the last two commits whole, and a reader must not be used once it is older (usable asserts it).
@@ -15,6 +16,7 @@
  *
  * This file does its own I/O, as LMDB beneath it does; it is built without the poison. */
 #include "storage/metadata/map.h"
+#include "storage/metadata/mdb.h"
 #include "storage/metadata/table.h"
 #include "storage/metadata/table_file.h"
 #include "storage/metadata/table_redo.h"
@@ -23,15 +25,22 @@
 #include <lmdb.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 enum { TABLES_MAX = 64, SPARE_MAX = 64, KEY_MAX = 511, DEPTH_MAX = 16 };
 enum { MAP_STEP = 4 << 20 }; /* the least room in a new map; sizes are multiples of it, and so of any page size */
+enum { MEMORY_MIN = 32 << 20 };
+
+static size_t memory_max = INT64_MAX; /* the largest map of a memfd */
 
 /* One opening of the file. */
 struct map {
 	MDB_env *env;
 	size_t bytes;
 	MDB_dbi table[TABLES_MAX];
+	int fd;             /* LMDB's own */
+	bool on_disk;       /* it is the work file */
+	int64_t have_bytes; /* see st_mdb_spare */
 	uint32_t holders;   /* the tables while it is their newest, each reader, and an outgrown transaction */
 	MDB_txn *outgrown;  /* the top write transaction that filled it */
 	struct map *next;   /* among those that have one */
@@ -52,8 +61,7 @@ struct st_txn {
 
 struct st_tables {
 	uint32_t magic;
-	char path[PATH_MAX];
-	int memory_fd;        /* the file that LMDB works on */
+	char path[PATH_MAX], work_path[PATH_MAX];
 	struct map *map;      /* the newest; NULL while it is closed */
 	struct map *outgrown; /* those that the open write transaction has filled */
 	struct st_redo redo;  /* its changes */
@@ -98,7 +106,6 @@ failed(const struct st_tables *t, const char *what, int rc)
 	    : rc == ENOMEM ? ST_MAP_ADVICE
 	    : rc == EMFILE || rc == ENFILE ? "The file is not damaged. Raise the limit on open files (ulimit -n)."
 	    : rc == EFBIG ? "The file is not damaged. Raise the limit on file size (ulimit -f)."
-	    : access("/proc/self/fd", F_OK) != 0 ? "Mount /proc, then start the node again."
 	    : "You can remove the image: it is rebuilt from the newest snapshot and the metadata log.");
 	return err_of(rc);
 }
@@ -122,15 +129,71 @@ with_room(size_t bytes)
 	return (bytes + MAP_STEP - 1) / MAP_STEP * MAP_STEP + MAP_STEP;
 }
 
+void
+st_tables_limit_memory(int64_t bytes)
+{
+	memory_max = bytes > 0 ? (size_t)rk_max(bytes, MEMORY_MIN) / MAP_STEP * MAP_STEP : INT64_MAX;
+}
+
+/* LMDB opens files only by name, and a memfd has one only in /proc. Returns -1 after an error. */
+static int
+create_memory_file(void)
+{
+	char path[32];
+	int fd = memfd_create("metadata-image", MFD_CLOEXEC);
+
+	if (fd < 0)
+		return -1;
+	snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+	int named = open(path, O_RDWR | O_CLOEXEC);
+	close(fd);
+	return named;
+}
+
+static int
+create_work_file(const struct st_tables *t)
+{
+	st_mdb_create(t->work_path);
+	return open(t->work_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+}
+
+static bool
+disk_has_room(const struct st_tables *t, size_t bytes)
+{
+	struct statvfs disk;
+
+	return statvfs(t->path, &disk) == 0 && disk.f_bavail * disk.f_frsize >= bytes + 4 * (size_t)ST_MDB_SPARE;
+}
+
+static void
+log_work_file(const struct st_tables *t, bool too_large)
+{
+	rk_say(RK_WARN, "The metadata image is kept in %s, where disk damage is not detected, because %s", t->work_path,
+	    too_large ? "it exceeds its share of the memory. Give the node more memory."
+	    : "a file in memory cannot be opened. Mount /proc and allow memfd_create(2).");
+}
+
+static bool
+names_file(const char *path, int fd)
+{
+	struct stat named, opened;
+
+	return stat(path, &named) == 0 && fstat(fd, &opened) == 0 && named.st_dev == opened.st_dev
+	    && named.st_ino == opened.st_ino;
+}
+
 /* The size is always given: the file's header has the largest that was ever used. */
 static int
-map_open(const struct st_tables *t, size_t bytes, struct map **out)
+map_open(const struct st_tables *t, int fd, bool on_disk, size_t bytes, struct map **out)
 {
+	if (on_disk && !names_file(t->work_path, fd)) /* LMDB would create or read another file */
+		return ESTALE;
 	struct map *m = rk_new(struct map);
 	char path[32];
 	int rc = mdb_env_create(&m->env);
 
-	snprintf(path, sizeof path, "/proc/self/fd/%d", t->memory_fd);
+	snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+	m->on_disk = on_disk;
 	m->holders = 1;
 	m->bytes = bytes;
 	if (rc == 0)
@@ -138,7 +201,10 @@ map_open(const struct st_tables *t, size_t bytes, struct map **out)
 	if (rc == 0)
 		rc = mdb_env_set_maxdbs(m->env, TABLES_MAX);
 	if (rc == 0)
-		rc = mdb_env_open(m->env, path, MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOLOCK | MDB_NOMEMINIT, 0600);
+		rc = mdb_env_open(m->env, on_disk ? t->work_path : path,
+		    MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOLOCK | MDB_NORDAHEAD | MDB_NOMEMINIT, 0600);
+	if (rc == 0)
+		rc = mdb_env_get_fd(m->env, &m->fd);
 	if (rc == 0)
 		*out = m;
 	else
@@ -167,13 +233,16 @@ open_tables(const struct st_tables *t, struct map *m, bool create)
 
 /* After an error there is no map. */
 static int
-open_first_map(struct st_tables *t)
+open_first_map(struct st_tables *t, int fd, bool on_disk)
 {
 	struct stat st;
 
-	if (fstat(t->memory_fd, &st) != 0)
+	if (fstat(fd, &st) != 0)
 		return errno;
-	int rc = map_open(t, st_map_bytes(with_room((size_t)st.st_size)), &t->map);
+	size_t least = with_room((size_t)st.st_size), bytes = st_map_bytes(least);
+	if (!on_disk && bytes > memory_max)
+		bytes = rk_max(least, memory_max);
+	int rc = map_open(t, fd, on_disk, bytes, &t->map);
 	if (rc == 0 && (rc = open_tables(t, t->map, st.st_size == 0)) != 0) {
 		map_drop(t->map);
 		t->map = NULL;
@@ -207,21 +276,43 @@ log_rebuild(const struct st_tables *t, int rc)
 
 /* Opens the saved copy, or else empty tables. */
 static enum rk_err
-load(struct st_tables *t, bool *fresh)
+load(struct st_tables *t, int fd, bool on_disk, bool *fresh)
 {
-	int rc = st_table_file_load(t->path, t->memory_fd);
+	int rc = st_table_file_load(t->path, fd);
 
 	t->marked = rc != ST_FILE_UNMARKED;
-	if (rc == 0 && (rc = open_first_map(t)) == 0)
+	if (rc == 0 && (rc = open_first_map(t, fd, on_disk)) == 0)
 		return RK_OK;
-	if (err_of(rc) == RK_NO_MEMORY || rc == EFBIG)
+	if (err_of(rc) == RK_NO_MEMORY || err_of(rc) == RK_NO_SPACE || rc == EFBIG)
 		return failed(t, "opened", rc);
-	int created = ftruncate(t->memory_fd, 0) != 0 ? errno : open_first_map(t);
+	int created = ftruncate(fd, 0) != 0 ? errno : open_first_map(t, fd, on_disk);
 	if (created != 0)
 		return failed(t, "created", created);
 	log_rebuild(t, rc);
 	*fresh = true;
 	return RK_OK;
+}
+
+/* Chooses between the memory and the work file. A full disk has no room for a second copy of a large image. */
+static enum rk_err
+open_file(struct st_tables *t, bool *fresh)
+{
+	if (mkdir(t->path, 0755) != 0 && errno != EEXIST)
+		return failed(t, "created", errno);
+	unlink(t->work_path); /* a crash leaves it */
+	size_t saved = st_table_file_bytes(t->path);
+	bool too_large = saved > memory_max && disk_has_room(t, saved);
+	int fd = too_large ? -1 : create_memory_file();
+	bool on_disk = fd < 0;
+	if (on_disk && (fd = create_work_file(t)) < 0)
+		return failed(t, "created", errno);
+	enum rk_err err = load(t, fd, on_disk, fresh);
+	close(fd);
+	if (on_disk && err == RK_OK)
+		log_work_file(t, too_large);
+	else if (on_disk)
+		unlink(t->work_path);
+	return err;
 }
 
 enum rk_err
@@ -233,13 +324,12 @@ st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *f
 	struct st_tables *t = rk_new(struct st_tables);
 	t->magic = TABLES_MAGIC;
 	t->count = count;
-	if ((size_t)snprintf(t->path, sizeof t->path, "%s", path) >= sizeof t->path) {
+	snprintf(t->path, sizeof t->path, "%s", path);
+	if ((size_t)snprintf(t->work_path, sizeof t->work_path, "%s/work.mdb", path) >= sizeof t->work_path) {
 		rk_mem_put(t);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	t->memory_fd = memfd_create("metadata-image", MFD_CLOEXEC);
-	bool ready = t->memory_fd >= 0 && (mkdir(path, 0755) == 0 || errno == EEXIST);
-	enum rk_err err = ready ? load(t, fresh) : failed(t, "created", errno);
+	enum rk_err err = open_file(t, fresh);
 	if (err != RK_OK) {
 		st_tables_free(t);
 		return err;
@@ -290,10 +380,10 @@ st_tables_mark_clean(struct st_tables *t)
 	rk_assert(t->magic == TABLES_MAGIC && !t->writing);
 	unmark(t);
 	/* Pages that were given back before they were written may leave the file shorter than LMDB counts. */
-	int rc = ftruncate(t->memory_fd, (off_t)used_bytes(t, &txn)) != 0 ? errno : 0;
+	int rc = ftruncate(t->map->fd, (off_t)used_bytes(t, &txn)) != 0 ? errno : 0;
 	if (rc == 0) {
 		t->marked = true; /* a failure can leave the marker behind, too */
-		rc = st_table_file_save(t->path, t->memory_fd, txn);
+		rc = st_table_file_save(t->path, t->map->fd, txn);
 	}
 	if (rc != 0)
 		rk_say(RK_WARN, "The metadata image %s cannot be saved: %s. Nothing is lost: the next start rebuilds it from the "
@@ -322,22 +412,38 @@ st_tables_free(struct st_tables *t)
 	rk_assert(t->magic == TABLES_MAGIC);
 	drop_spares(t);
 	end_outgrown(t);
+	if (t->map != NULL && t->map->on_disk)
+		unlink(t->work_path);
 	if (t->map != NULL)
 		map_drop(t->map);
-	if (t->memory_fd >= 0)
-		close(t->memory_fd);
 	t->magic = 0;
 	rk_mem_put(t);
 }
 
 /* --- growing */
 
-/* Opens the file once more. */
+/* Opens a copy of the last commit in the work file. */
+static bool
+open_on_disk(const struct st_tables *t, size_t bytes, struct map **out)
+{
+	int fd = disk_has_room(t, 2 * t->map->bytes) ? create_work_file(t) : -1;
+
+	if (fd < 0)
+		return false;
+	bool opened = st_table_file_copy(t->map->fd, fd) == 0 && map_open(t, fd, true, bytes, out) == 0;
+	close(fd);
+	if (!opened)
+		unlink(t->work_path);
+	return opened;
+}
+
+/* Opens the file once more. Beyond memory_max, it stays in memory only if the disk cannot take it. */
 static int
 open_larger(const struct st_tables *t, size_t bytes, struct map **out)
 {
 	rk_assert(bytes > t->map->bytes);
-	int rc = map_open(t, bytes, out);
+	bool moved = !t->map->on_disk && bytes > memory_max && open_on_disk(t, bytes, out);
+	int rc = moved ? 0 : map_open(t, t->map->fd, t->map->on_disk, bytes, out);
 	if (rc == 0 && (rc = open_tables(t, *out, false)) != 0)
 		map_drop(*out);
 	return rc;
@@ -346,6 +452,8 @@ open_larger(const struct st_tables *t, size_t bytes, struct map **out)
 static void
 adopt(struct st_tables *t, struct map *m)
 {
+	if (m->on_disk && !t->map->on_disk)
+		log_work_file(t, true);
 	drop_spares(t);
 	map_drop(t->map);
 	t->map = m;
@@ -361,7 +469,9 @@ grow_ahead(struct st_tables *t)
 	if (t->map->bytes >= 2 * used + MAP_STEP)
 		return;
 	size_t least = with_room(used), bytes = st_map_bytes(least);
-	if (bytes > least && open_larger(t, bytes, &m) == 0)
+	if (!t->map->on_disk)
+		bytes = rk_min(bytes, memory_max);
+	if (bytes > least && bytes > t->map->bytes && open_larger(t, bytes, &m) == 0)
 		adopt(t, m);
 }
 
@@ -395,7 +505,8 @@ outgrow(struct st_txn *x, size_t end)
 		depth++;
 	rk_assert(depth < DEPTH_MAX && x->map == t->map);
 	for (size_t bytes = t->map->bytes;;) {
-		bytes = st_map_bytes(with_room(bytes + bytes / 4));
+		size_t larger = st_map_bytes(with_room(bytes + bytes / 4));
+		bytes = bytes < memory_max ? (size_t)rk_min(larger, memory_max) : larger;
 		if ((rc = open_larger(t, bytes, &m)) != 0)
 			return rc;
 		if ((rc = repeat(x, end, m, txns)) == 0)
@@ -467,6 +578,22 @@ write_end(struct st_txn *x)
 	rk_mem_put(x);
 }
 
+static int
+write_error(const struct st_txn *x, int rc)
+{
+	return rc == ENOSPC && !x->map->on_disk ? ENOMEM : rc;
+}
+
+static void
+on_commit(struct st_tables *t)
+{
+	size_t txn;
+
+	t->commits++;
+	if (t->map->on_disk)
+		st_mdb_spare(t->map->fd, (int64_t)used_bytes(t, &txn), &t->map->have_bytes);
+}
+
 /* A top transaction also needs pages for the list of those that it has freed. */
 static int
 commit(struct st_txn *x)
@@ -475,7 +602,7 @@ commit(struct st_txn *x)
 		int rc = mdb_txn_commit(x->txn);
 		x->txn = NULL; /* LMDB has ended it either way */
 		if (rc != MDB_MAP_FULL || (rc = outgrow(x, x->tables->redo.len)) != 0)
-			return rc == ENOSPC ? ENOMEM : rc; /* the file is in memory */
+			return write_error(x, rc);
 	}
 }
 
@@ -493,7 +620,7 @@ st_write_commit(struct st_txn *x)
 		x->parent->error = rc; /* the parent lacks what it was told */
 	enum rk_err err = rc == 0 ? RK_OK : failed(x->tables, "written", rc);
 	if (rc == 0 && x->parent == NULL)
-		x->tables->commits++;
+		on_commit(x->tables);
 	write_end(x);
 	return err;
 }
@@ -562,8 +689,8 @@ str(MDB_val v)
 	return (struct rk_str){ v.mv_data, (int32_t)v.mv_size };
 }
 
-/* Takes LMDB's result of a read. No read touches the disk, so an error means that the process is out of memory or its
- * memory is corrupt. The caller would take false for a missing row. */
+/* Takes LMDB's result of a read. An error means that the process is out of memory, or that its memory or the work
+ * file is corrupt. The caller would take false for a missing row. */
 static bool
 found(int rc)
 {
@@ -571,7 +698,7 @@ found(int rc)
 
 	if (rc == 0 || rc == MDB_NOTFOUND)
 		return rc == 0;
-	snprintf(why, sizeof why, "the metadata image in memory cannot be read (%s); restart the node", mdb_strerror(rc));
+	snprintf(why, sizeof why, "the metadata image cannot be read (%s); restart the node", mdb_strerror(rc));
 	rk_die(__FILE__, __LINE__, why);
 }
 
@@ -625,7 +752,7 @@ change(struct st_txn *x, enum st_redo_kind kind, uint32_t table, struct rk_str k
 	int rc = st_redo_add(redo, kind, table, key, value) ? 0 : ENOMEM;
 	while (rc == 0 && (rc = st_redo_run(redo, pos, redo->len, x->txn, x->map->table, &deleted)) == MDB_MAP_FULL)
 		rc = outgrow(x, pos);
-	x->error = rc == ENOSPC ? ENOMEM : rc;
+	x->error = write_error(x, rc);
 	return rc == 0 ? deleted : 0;
 }
 

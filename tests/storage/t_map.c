@@ -4,6 +4,7 @@
  * with RLIMIT_AS. tests/e2e/address-space uses the real limit. */
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -31,6 +32,16 @@ mmap(void *at, size_t bytes, int protection, int flags, int fd, off_t pos)
 	return (void *)syscall(SYS_mmap, at, bytes, protection, flags, fd, pos);
 }
 
+/* 1: the call is refused. 2: the file cannot be opened by name, as without /proc. */
+static int memfd_fault;
+
+int
+memfd_create(const char *name, unsigned flags)
+{
+	errno = EPERM;
+	return memfd_fault == 0 ? (int)syscall(SYS_memfd_create, name, flags) : memfd_fault == 1 ? -1 : open("/", O_RDONLY);
+}
+
 static void
 sink(void *arg, enum rk_level level, const char *line)
 {
@@ -43,6 +54,8 @@ static void
 start(void)
 {
 	mapping_max = largest_file_map = 0;
+	memfd_fault = 0;
+	st_tables_limit_memory(0);
 	said[0] = '\0';
 	rk_say_to(sink, NULL, RK_WARN);
 	t_start();
@@ -281,6 +294,67 @@ START_TEST(an_image_that_cannot_be_mapped_is_kept)
 }
 END_TEST
 
+static const char *
+work_path(void)
+{
+	return rk_arena_print(&t_arena, "%s/work.mdb", t_dir).at;
+}
+
+START_TEST(a_work_file_replaces_an_unavailable_memfd)
+{
+	commit_rows(0, 5);
+	for (memfd_fault = 1; memfd_fault <= 2; memfd_fault++) {
+		reopen_image();
+		expect_rows(0, 5);
+		ck_assert_int_eq(access(work_path(), F_OK), 0);
+	}
+	ck_assert_ptr_nonnull(strstr(said, "Mount /proc"));
+	commit_rows(5, MANY);
+	memfd_fault = 0;
+	reopen_image();
+	expect_rows(0, MANY);
+	ck_assert_int_ne(access(work_path(), F_OK), 0);
+}
+END_TEST
+
+START_TEST(an_image_beyond_its_memory_moves_to_a_work_file)
+{
+	st_tables_limit_memory(32 * MIB);
+	commit_rows(0, MANY / 2);
+	ck_assert_int_ne(access(work_path(), F_OK), 0);
+	struct st_txn *reader = st_read_begin(t_image->tables);
+	commit_rows(MANY / 2, MANY);
+	st_read_end(reader);
+	ck_assert_ptr_nonnull(strstr(said, "more memory"));
+	ck_assert_int_eq(access(work_path(), F_OK), 0);
+	expect_rows(0, MANY);
+	reopen_image();
+	ck_assert_int_eq(access(work_path(), F_OK), 0);
+	expect_rows(0, MANY);
+}
+END_TEST
+
+START_TEST(an_image_stays_in_memory_if_the_disk_refuses_it)
+{
+	st_tables_limit_memory(32 * MIB);
+	ck_assert_int_eq(mkdir(work_path(), 0755), 0);
+	commit_rows(0, MANY);
+	expect_rows(0, MANY);
+}
+END_TEST
+
+START_TEST(a_removed_file_is_not_replaced_by_an_empty_one)
+{
+	memfd_fault = 1;
+	reopen_image();
+	struct st_txn *x = st_write_begin(t_image->tables, NULL);
+	ck_assert_int_eq(unlink(work_path()), 0);
+	put_rows(x, 0, MANY);
+	ck_assert_int_eq(st_write_commit(x), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_ne(access(work_path(), F_OK), 0);
+}
+END_TEST
+
 /* --- plans, replays and snapshots */
 
 static void
@@ -463,7 +537,9 @@ main(void)
 		a_cursor_keeps_its_place, a_cursor_goes_on_after_a_deleted_row, a_commit_may_be_what_fills_the_map,
 		scarce_address_space_is_taken_in_small_steps, a_child_without_address_space_leaves_its_parent_whole,
 		an_image_that_cannot_be_mapped_is_kept, a_plan_whose_reads_fail_yields_no_responses,
-		a_plan_without_address_space_yields_no_batch,
+		a_plan_without_address_space_yields_no_batch, a_work_file_replaces_an_unavailable_memfd,
+		an_image_beyond_its_memory_moves_to_a_work_file, an_image_stays_in_memory_if_the_disk_refuses_it,
+		a_removed_file_is_not_replaced_by_an_empty_one,
 		a_plan_and_its_replay_outgrow_the_map, a_snapshot_outgrows_the_map,
 		a_log_without_address_space_keeps_what_it_flushed, a_log_that_has_lost_its_map_reports_it,
 		a_command_reads_a_log_that_outgrows_its_map, a_lack_of_descriptors_is_not_called_damage };

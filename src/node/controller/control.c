@@ -227,7 +227,7 @@ node_control_committed(struct node *n, int64_t high, int64_t *applied)
 		return;
 	int64_t began_ns = rk_now_ns(n->env);
 	if (meta_plan_commit(&c->plan, c->end_offset, kp_batch_epoch(c->batch.at)) != RK_OK) {
-		node_fail(n, "the metadata image cannot be written (check the memory limits)");
+		node_fail(n, "the metadata image cannot be written (see the previous error)");
 		c->batch = RK_STR_NULL; /* its plan is over */
 		answer(n, RK_KAFKA_STORAGE_ERROR);
 		return;

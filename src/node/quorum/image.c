@@ -2,6 +2,7 @@
 #include "base/say.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/metadata/map.h"
 #include "storage/metadata/mdb.h"
 
 bool
@@ -34,6 +35,7 @@ node_image_open(struct node *n)
 		return false;
 	}
 	st_mdb_convert(folder, "log.mdb");
+	st_tables_limit_memory(n->env->memory_bytes / 8);
 	if (meta_open(path, &n->image, &fresh) != RK_OK)
 		return false;
 	n->shared.image = n->image;
