@@ -87,8 +87,8 @@ on_bus_error(int sig, siginfo_t *info, void *context)
 	put("FATAL ");
 	put(path);
 	put(" is damaged, or its disk is failing: a part of the file cannot be read. ");
-	if (strstr(path, "/work.mdb") != NULL)
-		put("Start the node again: the image is rebuilt from the newest snapshot and the metadata log.\n");
+	if (strstr(path, "/image/") != NULL)
+		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
 	else if (strstr(path, "/log.mdb") != NULL)
 		put("Do not just delete the file: it holds this node's vote. If the quorum has other voters, replace the node "
 		    "(doc/recovery.md, \"Lost node\"), but keep the old directory: it may hold the only replica of some partitions. "

@@ -5,6 +5,7 @@
 #include "protocol/desc.h"
 #include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
+#include "storage/metadata/table_file.h"
 
 enum rk_err
 meta_open(const char *path, struct meta_image **out, bool *fresh)
@@ -500,6 +501,14 @@ meta_applied(const struct meta_view *v, int32_t *epoch)
 	if (epoch != NULL)
 		*epoch = found ? (int32_t)rk_get32(row.at + 8) : 0;
 	return found ? (int64_t)rk_get64(row.at) : 0;
+}
+
+int64_t
+meta_unverified_applied(const char *path)
+{
+	char row[12];
+
+	return st_table_file_unverified_row(path, META_NODE, "applied", row, sizeof row) ? (int64_t)rk_get64(row) : 0;
 }
 
 void

@@ -59,6 +59,9 @@ struct meta_image {
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
 
+/* meta_applied of the image that an earlier release saved at path, or 0. meta_open does not load such an image. */
+int64_t meta_unverified_applied(const char *path);
+
 /* Keys are built in place; len is right for any key LMDB takes. */
 struct meta_key {
 	int32_t len;

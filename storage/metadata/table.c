@@ -69,6 +69,7 @@ struct st_tables {
 	struct st_txn *spare; /* readers that were reset and wait to be renewed */
 	uint32_t spares;
 	bool marked;          /* the marker of the saved copy is (or may be) there */
+	bool rebuilt;         /* that copy was not loaded; it stays marked until a commit, in case the rebuild fails */
 	bool writing;
 	uint64_t commits;     /* of top write transactions */
 };
@@ -256,7 +257,7 @@ unmark(struct st_tables *t)
 {
 	int rc = t->marked ? st_table_file_unmark(t->path) : 0;
 
-	t->marked = false;
+	t->marked = t->rebuilt = false;
 	if (rc != 0)
 		rk_say(RK_WARN, "Failed to remove %s/clean: %s. Check the disk and the folder's permissions.", t->path,
 		    mdb_strerror(rc));
@@ -289,7 +290,7 @@ load(struct st_tables *t, int fd, bool on_disk, bool *fresh)
 	if (created != 0)
 		return failed(t, "created", created);
 	log_rebuild(t, rc);
-	*fresh = true;
+	*fresh = t->rebuilt = true;
 	return RK_OK;
 }
 
@@ -556,7 +557,8 @@ st_write_begin(struct st_tables *t, struct st_txn *parent)
 	if (parent == NULL) {
 		rk_assert(!t->writing);
 		t->writing = true;
-		unmark(t);
+		if (!t->rebuilt)
+			unmark(t);
 	} else {
 		rk_assert(parent->magic == TXN_MAGIC && !parent->reader);
 		x->error = parent->error;
@@ -590,6 +592,7 @@ on_commit(struct st_tables *t)
 	size_t txn;
 
 	t->commits++;
+	unmark(t);
 	if (t->map->on_disk)
 		st_mdb_spare(t->map->fd, (int64_t)used_bytes(t, &txn), &t->map->have_bytes);
 }

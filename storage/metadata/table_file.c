@@ -1,7 +1,9 @@
 /* table_file.c - saves and loads the image's tables. See table_file.h.
  *
  * This file does its own I/O, as LMDB does; it is built without the poison. */
+#include <lmdb.h>
 #include <sys/stat.h>
+#include "storage/metadata/mdb.h"
 #include "storage/metadata/table_file.h"
 #include "base/mem.h"
 #include "base/str.h"
@@ -136,6 +138,51 @@ st_table_file_bytes(const char *folder)
 	bool saved = read_marker(dir, marker, &len) == 0 && fstatat(dir, "data.mdb", &st, 0) == 0;
 	close(dir);
 	return saved ? (size_t)st.st_size : 0;
+}
+
+/* The size of an earlier release's marked copy, if LMDB can read it without a crash. Otherwise 0. */
+static size_t
+unverified_bytes(const char *folder)
+{
+	char marker[MARKER_BYTES];
+	struct stat st;
+	size_t len;
+	int dir = open_folder(folder);
+
+	if (dir < 0)
+		return 0;
+	int fd = read_marker(dir, marker, &len) == ST_FILE_NO_CHECKSUM ? openat(dir, "data.mdb", O_RDONLY | O_CLOEXEC) : -1;
+	close(dir);
+	if (fd < 0)
+		return 0;
+	bool sound = fstat(fd, &st) == 0 && st_mdb_damage(fd) == NULL;
+	close(fd);
+	return sound ? (size_t)st.st_size : 0;
+}
+
+bool
+st_table_file_unverified_row(const char *folder, uint32_t table, const char *key, void *value, size_t len)
+{
+	MDB_val k = { strlen(key), (void *)(uintptr_t)key }, v = { 0 };
+	size_t bytes = unverified_bytes(folder);
+	MDB_txn *txn = NULL;
+	MDB_env *env;
+	MDB_dbi dbi;
+	char name[12];
+
+	if (bytes == 0 || mdb_env_create(&env) != 0)
+		return false;
+	snprintf(name, sizeof name, "%u", table);
+	/* The map size in the file's header can be 64 GiB. */
+	bool found = mdb_env_set_mapsize(env, bytes) == 0 && mdb_env_set_maxdbs(env, 1) == 0
+	    && mdb_env_open(env, folder, MDB_RDONLY | MDB_NOLOCK, 0) == 0 && mdb_txn_begin(env, NULL, MDB_RDONLY, &txn) == 0
+	    && mdb_dbi_open(txn, name, 0, &dbi) == 0 && mdb_get(txn, dbi, &k, &v) == 0 && v.mv_size == len;
+	if (found)
+		memcpy(value, v.mv_data, len);
+	if (txn != NULL)
+		mdb_txn_abort(txn);
+	mdb_env_close(env);
+	return found;
 }
 
 /* --- saving */

@@ -236,6 +236,21 @@ START_TEST(an_image_of_an_earlier_release_is_rebuilt_without_a_warning)
 }
 END_TEST
 
+START_TEST(a_failed_rebuild_leaves_the_image_to_the_earlier_release)
+{
+	bool fresh;
+
+	restore(marker_path, (struct rk_str){ marker.at, (int32_t)strnlen(marker.at, (size_t)marker.len) });
+	meta_free(t_image);
+	ck_assert_int_eq(meta_open(t_dir, &t_image, &fresh), RK_OK);
+	ck_assert_int_ne(meta_snapshot_load(t_image, (const uint8_t *)"damaged", 7, 1, 1), RK_OK);
+	ck_assert_int_eq(access(marker_path, F_OK), 0);
+	ck_assert_int_gt(meta_unverified_applied(t_dir), 0);
+	ck_assert_int_eq(st_write_commit(st_write_begin(t_image->tables, NULL)), RK_OK);
+	ck_assert_int_ne(access(marker_path, F_OK), 0);
+}
+END_TEST
+
 START_TEST(a_marker_that_cannot_be_removed_hides_no_row)
 {
 	struct meta_topic topic;
@@ -268,7 +283,7 @@ main(void)
 	const TTest *all[] = { damage_while_stopped_is_found, every_bit_of_the_marker_is_verified,
 		damage_while_running_has_no_effect, a_folder_removed_while_running_is_made_again,
 		an_image_of_an_earlier_release_is_rebuilt_without_a_warning, a_marker_that_cannot_be_removed_hides_no_row,
-		a_failed_save_leaves_no_files };
+		a_failed_save_leaves_no_files, a_failed_rebuild_leaves_the_image_to_the_earlier_release };
 
 	return claims("image damage", all, rk_countof(all), start, stop);
 }

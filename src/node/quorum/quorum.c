@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
+#include "src/meta/image.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/quorum/quorum_in.h"
 #include "src/node/quorum/voters.h"
@@ -484,11 +485,14 @@ feed_image(struct node *n)
 	meta_view_begin(n->image, &v);
 	q->applied = meta_applied(&v, &epoch);
 	meta_view_end(&v);
-	if (q->applied > info->end) {
+	char path[sizeof q->folder + sizeof "/image"];
+	snprintf(path, sizeof path, "%s/image", q->folder);
+	int64_t saved = q->applied > 0 ? q->applied : meta_unverified_applied(path);
+	if (saved > info->end) {
 		rk_say(RK_FATAL, "The metadata image is at offset %" PRId64 ", but the log in %s ends at %" PRId64 ": the log was "
 		    "replaced or lost. The image may be the only copy of the newer metadata, so restore the log if you can. "
 		    "To continue with the older metadata, move %s/image elsewhere: it is rebuilt from the log.",
-		    q->applied, q->folder, info->end, q->folder);
+		    saved, q->folder, info->end, q->folder);
 		return false;
 	}
 	return q->applied >= info->start || snap.end == 0 || node_snap_load(n, snap);

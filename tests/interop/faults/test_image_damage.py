@@ -88,3 +88,25 @@ def test_damage(start_node, scratch, check, damage, when):
           any(b"wide" in s and b"retention.ms\x03-1" in s for s in written) and not any(b"retention.ms\x03-0" in s for s in written))
     assert node.start(), node.words()
     check(f"{case}: all is intact after a crash", intact(node))
+
+
+@pytest.mark.parametrize("release", ["this", "an earlier"])
+def test_older_log(start_node, check, release):
+    node = start_node()
+    log, marker = (Path(node.data, "__cluster_metadata-0", name) for name in ("log.mdb", "image/clean"))
+    assert node.stop() == 0
+    older = log.read_bytes()
+    assert node.start(), node.words()
+    with Conn(node.port) as c:
+        assert c.create("ledger", 1, [("retention.ms", "-1")]) == 0 and c.wait_leader("ledger")
+        assert c.produce("ledger", batch([b"kept"]))[0] == 0
+    assert node.stop() == 0
+    if release != "this":
+        marker.write_bytes(marker.read_bytes().partition(b"\0")[0])
+    newer = log.read_bytes()
+    log.write_bytes(older)
+    for _ in range(2):
+        assert not node.start() and "replaced or lost" in node.words(), node.words()
+    log.write_bytes(newer)
+    assert node.start(), node.words()
+    check(f"an image of {release} release stops the start with an older log, and nothing is lost", intact(node))
