@@ -191,6 +191,16 @@ struct rk_lack {
 	uint32_t len;
 };
 
+/* The wall clocks of other nodes, for rk_expiry_date (formats/clock.h). */
+struct rk_peer_clocks {
+	enum {
+		RK_PEER_CLOCKS_NONE,    /* no other node can report its clock */
+		RK_PEER_CLOCKS_AWAITED, /* none has responded yet */
+		RK_PEER_CLOCKS_KNOWN,
+	} state;
+	int64_t low_ms, high_ms; /* their lower and upper median, minus rk_now */
+};
+
 struct rk_env {
 	const struct rk_world *world;
 	/* Set: we are in haste. rk_file_read then answers RK_NOT_AT_HAND instead of waiting for the disk, and says
@@ -205,6 +215,7 @@ struct rk_env {
 	struct rk_ledger *ledger;  /* of client state (state/ledger.h), set by the node; NULL: none */
 	struct rk_tail_pool *tails; /* the broker's write buffers (direct/tail.h); NULL: none */
 	struct rk_objects *objects; /* for tiered storage (objects.h), set before the node starts; NULL: none */
+	struct rk_peer_clocks peer_clocks; /* set by the node */
 };
 
 /* What the core's thread does from now on is done for whoever has their time counted in *took_ns, until the next call;

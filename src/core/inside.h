@@ -88,7 +88,7 @@ struct core {
 	struct core_flows flows;
 	uint64_t converted;    /* records that were compressed anew */
 	int64_t started_ms;
-	int64_t expiry_wall_ms; /* when the last check for expired producers began; 0: there was none */
+	int64_t expiry_wall_ms; /* when the last check for expired producers began; 0: none did, or expiry was paused */
 	uint32_t expiry_done;  /* partitions that the running check has looked at */
 	int64_t all_points_ms; /* when all checkpoints were last written */
 	bool points_soon;      /* the timer stands for what is dirty now */

@@ -3,6 +3,7 @@
  * The log keeps whose a token is and how long it is good. Its secret, the HMAC, is in no record: every node makes it
  * of the token's id and delegation.token.secret.key. Who renews or ends a token shows the HMAC, so that the token is
  * looked for by trying all of them: about a microsecond each. */
+#include "base/formats/clock.h"
 #include "base/formats/escape.h"
 #include "base/digest.h"
 #include "protocol/gen/create_delegation_token.h"
@@ -270,7 +271,7 @@ static uint32_t
 forget_some(struct meta_plan *p, struct rk_str principal, uint32_t limit)
 {
 	struct rk_str *id = rk_arena_get(p->arena, limit, sizeof *id);
-	int64_t now = rk_wall(p->env);
+	int64_t now = rk_expiry_date(p->env);
 	struct meta_tokens w;
 	uint32_t n = 0;
 

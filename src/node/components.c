@@ -61,6 +61,8 @@ static const struct component components[] = {
 	{ "controller channel", .on_open = node_desk_open, .on_close = node_desk_free },
 	{ "liveness", .on_open = node_liveness_open, .on_record = node_liveness_on_record,
 	    .on_snapshot = node_liveness_on_snapshot, .on_close = node_liveness_close },
+	{ "peer clocks", .on_open = node_clocks_open, .on_record = node_clocks_on_record,
+	    .on_snapshot = node_clocks_on_snapshot, .on_close = node_clocks_close },
 	{ "broker sessions", .on_open = node_sessions_open, .on_close = node_sessions_free },
 	{ "active controller", .on_open = node_active_open, .on_record = node_active_heard,
 	    .end_of_turn = node_active_turn, .on_close = node_active_free },

@@ -26,6 +26,7 @@ struct node {
 	struct node_desk *desk;
 	struct node_sessions *sessions;
 	struct node_pings *liveness;
+	struct node_clocks *clocks;
 	struct node_active *active;
 	struct node_producer_ids *producer_ids;
 	struct node_auto_create *auto_create; /* NULL until its first use */

@@ -3,6 +3,7 @@
  * The scrub finds the damaged ranges and repairs them from other replicas. A range that no other replica has is moved
  * to a .cut file, so that the rest of the segment can be copied. While another replica may have it, copying waits: that
  * replica would delete its intact segment as soon as the store had one with the same offsets. */
+#include "base/formats/clock.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/upkeep/scrub.h"
 #include "src/tier/inside.h"
@@ -40,7 +41,7 @@ expire(struct tier_replica *r, struct st_local_segment s, int64_t written_ms)
 		return false;
 	if (rules->retention_bytes >= 0 && st_log_bytes_from(p->log, s.end, NULL) >= rules->retention_bytes)
 		reason = "the log exceeded retention.bytes";
-	else if (rules->retention_ms >= 0 && written_ms < rk_wall(r->tier->env) - rules->retention_ms)
+	else if (rules->retention_ms >= 0 && written_ms < rk_expiry_date(r->tier->env) - rules->retention_ms)
 		reason = "the earlier records are older than retention.ms";
 	else
 		return false;

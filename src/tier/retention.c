@@ -1,4 +1,5 @@
 /* retention.c - total retention raises the leader's log start; local retention deletes copied segments. */
+#include "base/formats/clock.h"
 #include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
@@ -48,7 +49,7 @@ retained_start(const struct tier_replica *r, const char **reason)
 	const struct core_partition *p = r->at;
 	const struct st_rules *rules = &p->topic->rules;
 	const struct tier_chain *c = &r->chain;
-	int64_t start = tier_readable_start(r), now = rk_wall(r->tier->env);
+	int64_t start = tier_readable_start(r), now = rk_expiry_date(r->tier->env);
 
 	*reason = "remote storage no longer has the earlier records";
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
@@ -74,7 +75,7 @@ tier_retained_start(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
 	const struct st_rules *rules = &p->topic->rules;
-	int64_t start = retained_start(r, &(const char *){ NULL }), now = rk_wall(r->tier->env);
+	int64_t start = retained_start(r, &(const char *){ NULL }), now = rk_expiry_date(r->tier->env);
 
 	if (r->tier->stats.owner != TIER_OWNER_OTHER || !rules->delete_old || start < r->chain.copied_end)
 		return start;
@@ -175,7 +176,7 @@ tier_trim_local(struct tier_replica *r)
 			tier_schedule_later(r);
 			break;
 		}
-		bool due = local_expiry_ms(p, s) <= rk_wall(r->tier->env);
+		bool due = local_expiry_ms(p, s) <= rk_expiry_date(r->tier->env);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);
 		if (s.active || !due || !tier_sync(r) || !tier_copy_is_proved(r, s.end))

@@ -396,7 +396,7 @@ look(struct st_log *l)
 	rk_assert(l->hot != NULL && l->hot->count > 0);
 	l->looked = st_segment_times(l, &l->hot->seg[0]) == RK_OK;
 	l->oldest_ms = l->hot->seg[0].bytes > 0 || l->hot->count > 1 ? st_segment_written_ms(l, &l->hot->seg[0]) : -1;
-	l->oldest_end = l->hot->count > 1 ? upper(l, 0) : INT64_MAX;
+	l->oldest_end = l->hot->seg[0].bytes > 0 || l->hot->count > 1 ? upper(l, 0) : INT64_MAX;
 	l->bytes = st_log_bytes(l);
 }
 

@@ -1,5 +1,6 @@
 /* offsets.c - see offsets.h. */
 #include "src/core/partition/offsets.h"
+#include "base/formats/clock.h"
 #include "base/logging/rare.h"
 #include "src/core/events.h"
 #include "src/core/inside.h"
@@ -234,25 +235,9 @@ start_raised(struct core_partition *p)
 		core_feeds_moved(p->set, false);
 }
 
-bool
-core_raise_start(struct core_partition *p, int64_t offset, enum core_segments segments)
-{
-	offset = rk_min(offset, p->high);
-	if (p->log == NULL || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
-		return false;
-	rk_assert(st_log_start(p->log) == offset);
-	start_raised(p);
-	if (segments == CORE_DELETE_SEGMENTS) {
-		core_apply_retention(p, 0);
-	} else {
-		st_log_keep_start(p->log);
-		core_wake_readers(p); /* they may wait for remote records that are gone now */
-	}
-	return true;
-}
-
-void
-core_apply_retention(struct core_partition *p, int64_t wall_ms)
+/* With wall_ms 0, retention.ms is ignored. */
+static void
+delete_segments(struct core_partition *p, int64_t wall_ms)
 {
 	struct core *c = core_of(p);
 	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
@@ -270,6 +255,34 @@ core_apply_retention(struct core_partition *p, int64_t wall_ms)
 	rk_assert(st_log_start(p->log) >= start);
 	start_raised(p);
 	core_dirs_tick(c);
+}
+
+bool
+core_raise_start(struct core_partition *p, int64_t offset, enum core_segments segments)
+{
+	offset = rk_min(offset, p->high);
+	if (p->log == NULL || offset <= st_log_start(p->log) || st_log_set_start(p->log, offset) != RK_OK)
+		return false;
+	rk_assert(st_log_start(p->log) == offset);
+	start_raised(p);
+	if (segments == CORE_DELETE_SEGMENTS) {
+		delete_segments(p, 0);
+	} else {
+		st_log_keep_start(p->log);
+		core_wake_readers(p); /* they may wait for remote records that are gone now */
+	}
+	return true;
+}
+
+/* A follower learns of expired records from its leader's log start. A replica without a leader must still be able to
+ * free its disk, but it may lead next, so its own clock is not enough. */
+void
+core_apply_retention(struct core_partition *p)
+{
+	struct rk_env *env = core_of(p)->env;
+	bool expires = p->leads || p->replicas <= 1 || (p->leader < 0 && env->peer_clocks.state == RK_PEER_CLOCKS_KNOWN);
+
+	delete_segments(p, expires ? rk_expiry_date(env) : 0);
 }
 
 /* --- the high watermark */

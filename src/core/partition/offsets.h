@@ -43,9 +43,9 @@ enum core_segments {
 };
 /* Raises the log start, at most to the high watermark. False: it is unchanged. */
 bool core_raise_start(struct core_partition *, int64_t offset, enum core_segments);
-/* Deletes the segments below the log start and those that retention does not keep, which can raise the log start. With
- * wall_ms 0, retention.ms is ignored. */
-void core_apply_retention(struct core_partition *, int64_t wall_ms);
+/* Deletes the segments below the log start and those that retention does not keep, which can raise the log start.
+ * retention.ms does not apply on a follower, or while expiry is paused (rk_expiry_date). */
+void core_apply_retention(struct core_partition *);
 
 /* Raises the high watermark to offset, which is at most the log end; a lower offset is ignored. Acknowledges the
  * produce requests that waited for it. */

@@ -22,7 +22,7 @@ heard_stable(void *arg, struct st_log *log)
 	rk_assert(core_of(p)->magic == CORE_MAGIC);
 	core_advance(p);
 	if (p->log != NULL && st_log_cleans(p->log))
-		core_apply_retention(p, rk_wall(core_of(p)->env));
+		core_apply_retention(p);
 	if (p->log == NULL || !st_log_news(p->log))
 		return;
 	p->moved = true; /* readers that were told to wait for the disk */

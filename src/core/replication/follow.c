@@ -486,8 +486,11 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		core_source_name(f->source, f);
 		return;
 	}
-	if (o->records.len > 0 && !copy(f, o->records.at, o->records.len))
+	if (o->records.len > 0 && !copy(f, o->records.at, o->records.len)) {
+		if (f->source != NULL) /* on a full disk, this makes room for the next attempt */
+			raise_start(f, o->log_start_offset);
 		return;
+	}
 	f->tries = 0;
 	core_raise_high(p, rk_min(o->high_watermark, core_end(p)));
 	raise_start(f, o->log_start_offset);

@@ -9,6 +9,7 @@
  * markers the cleaner removes before they are copied. */
 #include "src/core/inside.h"
 #include "src/core/dirs/promised.h"
+#include "base/formats/clock.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
 
@@ -57,16 +58,16 @@ due(const struct core_partition *p, const struct st_dirty *d, double ratio, int6
 	return ratio > f->min_cleanable_dirty_ratio;
 }
 
-/* How dirty it is; false: it cannot be told. */
+/* How dirty it is; false: it cannot be told, or expiry is paused. */
 static bool
-look(struct core_partition *p, struct st_compact_rules *rules, struct st_dirty *d)
+look(struct core_partition *p, int64_t date_ms, struct st_compact_rules *rules, struct st_dirty *d)
 {
 	struct st_log *log;
 	int64_t stable = core_stable(p);
 
 	rules_of(p, rules);
-	return stable >= 0 && core_open(p, &log) == RK_OK && log != NULL
-	       && st_compact_look(log, rules, rk_min(stable, p->high), rk_wall(core_of(p)->env), d) == RK_OK;
+	return date_ms > 0 && stable >= 0 && core_open(p, &log) == RK_OK && log != NULL
+	       && st_compact_look(log, rules, rk_min(stable, p->high), date_ms, d) == RK_OK;
 }
 
 static void
@@ -74,12 +75,13 @@ consider(struct core_cleaner *k, struct core_partition *p)
 {
 	struct st_compact_rules rules;
 	struct st_dirty d;
+	int64_t date_ms = rk_expiry_date(core_of(p)->env);
 
-	if (!look(p, &rules, &d))
+	if (!look(p, date_ms, &rules, &d))
 		return;
 	double all = (double)d.clean_bytes + (double)d.dirty_bytes,
 	       ratio = all > 0 ? (double)d.dirty_bytes / all : 0;
-	if (!due(p, &d, ratio, rk_wall(core_of(p)->env)))
+	if (!due(p, &d, ratio, date_ms))
 		p->cleaned_seen = st_log_end(p->log);
 	else if (k->best == NULL || ratio > k->best_ratio) {
 		rk_assert(d.dirty_bytes > 0);
@@ -273,11 +275,12 @@ begin_round(struct core *c, struct core_partition *p)
 	struct core_cleaner *k = &c->cleaner;
 	struct st_compact_rules rules;
 	struct st_dirty d;
+	int64_t date_ms = rk_expiry_date(c->env);
 
 	rk_assert(k->round == NULL && !k->busy);
-	if (p->move != NULL || !look(p, &rules, &d))
+	if (p->move != NULL || !look(p, date_ms, &rules, &d))
 		return;
-	k->round = st_compact_begin(p->log, &rules, &d, rk_wall(c->env));
+	k->round = st_compact_begin(p->log, &rules, &d, date_ms);
 	if (k->round == NULL) {
 		struct st_compacted none = {.err = RK_NO_MEMORY};
 		tell(p, &none);
@@ -286,7 +289,7 @@ begin_round(struct core *c, struct core_partition *p)
 	rk_timer_stop(c->timers, &k->timer); /* the sweep may have armed it, and it must not fire during a step */
 	k->at = p;
 	k->began_ms = rk_now(c->env);
-	k->delay_ms = d.oldest_ms < 0 ? 0 : rk_max(rk_max(rk_wall(c->env) - d.oldest_ms, 0) - rules.max_lag_ms, 0);
+	k->delay_ms = d.oldest_ms < 0 ? 0 : rk_max(rk_max(date_ms - d.oldest_ms, 0) - rules.max_lag_ms, 0);
 	k->rest_ms = (double)rk_now(c->env);
 	k->rate = throttle(c);
 	k->charged = 0;

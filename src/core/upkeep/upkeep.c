@@ -1,5 +1,6 @@
 /* upkeep.c - what is done now and then: checkpoints, retention, the expiration of producers, deleted folders,
  * flush.ms. Each has a timer that runs only while there is something for it to do. */
+#include "base/formats/clock.h"
 #include "base/limits/limit.h"
 #include "src/core/inside.h"
 #include "src/core/partition/mark.h"
@@ -137,9 +138,10 @@ clean_one(struct core *c, struct core_partition *p)
 {
 	struct st_log *log;
 
+	(void)c;
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
-	core_apply_retention(p, rk_wall(c->env));
+	core_apply_retention(p);
 	/* A closed log forgets the transactions whose markers are above the high watermark. A waiting fetch would
 	 * open all its logs again in one turn, to build its response. */
 	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && rk_list_empty(&p->fetches))
@@ -163,7 +165,7 @@ static void
 expire_one(struct core *c, struct core_partition *p)
 {
 	core_guards_expire(p, rk_now(c->env), c->conf->producer_id_expiration_ms);
-	if (p->log != NULL && !p->broken)
+	if (p->log != NULL && !p->broken && c->expiry_wall_ms > 0)
 		st_log_expire_producers(p->log, c->expiry_wall_ms, c->conf->producer_id_expiration_ms);
 }
 
@@ -173,7 +175,7 @@ fire_expiry(struct rk_timer *timer, int64_t now_ms)
 	struct core *c = rk_of(timer, struct core, expiry_timer);
 
 	if (c->expiry_done == 0)
-		c->expiry_wall_ms = rk_wall(c->env);
+		c->expiry_wall_ms = rk_expiry_date(c->env);
 	int64_t at = visit_some(c, &c->expiry_done, UINT32_MAX, expire_one, now_ms,
 	    c->conf->producer_id_expiration_check_interval_ms);
 	if (at != INT64_MAX)

@@ -32,6 +32,7 @@ must_wait(const struct api_call *a)
 	case KP_METADATA:
 	case KP_FIND_COORDINATOR:
 	case KP_DESCRIBE_CLUSTER:
+	case KP_DESCRIBE_CLOCK:
 		return false;
 	case KP_FETCH:
 		return (a->head.version >= 15 ? fetch->replica_state.replica_id : fetch->replica_id) < 0;

@@ -62,6 +62,12 @@ void node_share_close(struct node *); /* as node_txn_close, after the client con
 void node_tenant_storage_start(struct node *, void (*after_scan)(struct node *));
 void node_tenant_storage_stop(struct node *);
 
+/* --- clocks.c */
+bool node_clocks_open(struct node *);
+void node_clocks_on_record(struct node *, int16_t type, const void *record);
+void node_clocks_on_snapshot(struct node *);
+void node_clocks_close(struct node *);
+
 /* --- lag.c */
 bool node_lag_open(struct node *);
 void node_lag_close(struct node *); /* as node_txn_close */

@@ -1,5 +1,6 @@
 /* cl_clocks.c - wall clocks step backward and forward. They stay wrong after the faults, so a timeout that depends on
- * them keeps the cluster from converging. */
+ * them keeps the cluster from converging. In other seeds, one node's clock jumps a year ahead, which must delete
+ * nothing. */
 #include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/world/stream.h"
 
@@ -37,11 +38,37 @@ step(void *arg, bool lost)
 	cl_after(cl, sim_below(&stream, 6 * SECOND), step, cl);
 }
 
+bool
+cl_clocks_jump(const struct cl *cl)
+{
+	struct sim s = sim_stream(cl->seed, "clock jumps");
+
+	return cl->plan.controllers >= 3 && cl->settings == NULL && sim_below(&s, cl_clocks ? 2 : SEEDS_ONE_IN) == 0;
+}
+
+/* A jump lasts for one retention check or for many, and across restarts. It ends with the other faults. */
+static void
+jump(void *arg, bool lost)
+{
+	struct cl_node *n = arg;
+
+	if (lost)
+		return;
+	uint32_t index = (uint32_t)(n - n->cl->node);
+	set_error(n->cl, index, n->cl->chaos && error_ms[index] == 0 ? INT64_C(365) * 24 * 3600 * 1000 : 0);
+	if (n->cl->chaos)
+		cl_after(n->cl, sim_below(&stream, sim_chance(&stream, 500000) ? 2 * SECOND : 10 * SECOND), jump, n);
+}
+
 void
 cl_clocks_start(struct cl *cl)
 {
 	stream = sim_stream(cl->seed, "clocks");
 	memset(error_ms, 0, sizeof error_ms);
-	if (sim_below(&stream, SEEDS_ONE_IN) == 0 || cl_clocks)
+	if (cl_clocks_jump(cl)) {
+		struct cl_node *n = &cl->node[sim_below(&stream, cl->nodes)];
+		cl_after(cl, sim_below(&stream, 3 * SECOND), jump, n);
+	} else if (sim_below(&stream, SEEDS_ONE_IN) == 0 || cl_clocks) {
 		cl_after(cl, sim_below(&stream, 3 * SECOND), step, cl);
+	}
 }

@@ -5,4 +5,5 @@
 
 extern bool cl_clocks;             /* every seed has them */
 void cl_clocks_start(struct cl *); /* with the other faults */
+bool cl_clocks_jump(const struct cl *); /* in this seed, one clock jumps a year ahead */
 #endif

@@ -5,6 +5,7 @@
 #include "src/node/inside.h"
 #include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
+#include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_racks.h"
@@ -256,6 +257,10 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 		k = pair(a, at, k, "log.segment.bytes=1048576");
 	if (changes && sim_chance(cl->sim, 500000))
 		k = pair(a, at, k, "log.preallocate=true");
+	if (cl_babble_only || cl_clocks_jump(cl)) {
+		k = pair(a, at, k, "log.retention.check.interval.ms=2000");
+		k = pair(a, at, k, "log.initial.task.delay.ms=1000");
+	}
 	if (p->fault[CL_DAMAGE] > 0)
 		k = pair(a, at, k, "rookery.scrub.interval.ms=3000");
 	if (changes && p->switches)
@@ -313,8 +318,6 @@ configure(struct cl_node *n)
 		k = pair(a, at, k, "transaction.remove.expired.transaction.cleanup.interval.ms=200");
 		k = pair(a, at, k, "producer.id.expiration.ms=2000");
 		k = pair(a, at, k, "producer.id.expiration.check.interval.ms=1000");
-		k = pair(a, at, k, "log.retention.check.interval.ms=2000");
-		k = pair(a, at, k, "log.initial.task.delay.ms=1000");
 	}
 	k = pair(a, at, k, "min.insync.replicas=%d", p->min_isr);
 	k = pair(a, at, k, "metadata.log.max.record.bytes.between.snapshots=%d", p->snapshot_bytes);

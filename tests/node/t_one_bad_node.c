@@ -1,0 +1,165 @@
+/* t_one_bad_node.c - an accident on one of three simulated nodes deletes no committed record. */
+#include "base/formats/clock.h"
+#include "protocol/gen/create_topics.h"
+#include "protocol/gen/keys.h"
+#include "protocol/gen/produce.h"
+#include "src/core/core.h"
+#include "src/node/inside.h"
+#include "tests/claim.h"
+#include "tests/node/logged_cluster.h"
+#include "tests/sim/world/whole.h"
+
+#define YEAR_MS (INT64_C(365) * 24 * 3600 * 1000)
+enum { CHECK_MS = 5000, FIRST_CHECK_MS = 30000, RECORDS = 10 };
+
+static struct core_partition *
+replica(int32_t id)
+{
+	return core_topic_named(cluster_node(id)->core, rk_lit("t"))->partition[0];
+}
+
+static int32_t
+leader(void)
+{
+	return replica(cluster_controller())->leader;
+}
+
+static void
+produce(int batches)
+{
+	for (int i = 0; i < batches; i++) {
+		struct rk_str bytes = sim_batch_make(&(struct sim_batch){ .seed = 1, .count = RECORDS, .value_max = 100, .seq = -1,
+		    .ms = rk_wall(&cluster_world(leader())->env), .producer = -1, .epoch = -1 }, cluster_arena());
+		struct kp_produce_req_topic_data_partition_data part = { .records.at = (uint8_t *)(uintptr_t)bytes.at,
+			.records.len = bytes.len };
+		struct kp_produce_req_topic_data topic = { .name = rk_lit("t"), .partition_data = { &part, 1 } };
+		const struct kp_produce_res *res = cluster_ask(leader(), KP_PRODUCE, 12, &(struct kp_produce_req){
+		    .transactional_id = RK_STR_NULL, .acks = -1, .timeout_ms = 30000, .topic_data = { &topic, 1 } });
+		ck_assert_int_eq(res->responses.at[0].partition_responses.at[0].error_code, 0);
+	}
+}
+
+static void
+create_topic(const char *retention_ms)
+{
+	struct kp_create_topics_req_topics_configs config = { rk_lit("retention.ms"), rk_str_of(retention_ms) };
+	struct kp_create_topics_req_topics t = { .name = rk_lit("t"), .num_partitions = 1, .replication_factor = NODES,
+		.configs = { &config, 1 } };
+	const struct kp_create_topics_res *res = cluster_ask(cluster_controller(), KP_CREATE_TOPICS, 7,
+	    &(struct kp_create_topics_req){ .topics = { &t, 1 }, .timeout_ms = 30000 });
+
+	ck_assert_int_eq(res->topics.at[0].error_code, 0);
+	cluster_pass(FIRST_CHECK_MS);
+	produce(1);
+}
+
+static void
+expect_logs(int64_t start, int64_t end)
+{
+	for (int32_t id = 1; id <= NODES; id++) {
+		ck_assert_int_eq(core_start(replica(id)), start);
+		ck_assert_int_eq(core_end(replica(id)), end);
+		ck_assert((core_bytes(replica(id)) == 0) == (start == end));
+	}
+}
+
+START_TEST(a_jump_for_one_check_deletes_nothing)
+{
+	create_topic("86400000");
+	for (int32_t id = 1; id <= NODES; id++) {
+		cluster_world(id)->wall_ms += YEAR_MS;
+		cluster_pass(CHECK_MS + 100);
+		cluster_world(id)->wall_ms -= YEAR_MS;
+		cluster_pass(3 * CHECK_MS);
+		expect_logs(0, RECORDS);
+	}
+}
+END_TEST
+
+START_TEST(a_start_with_a_wrong_clock_deletes_nothing)
+{
+	create_topic("86400000");
+	int32_t id = leader();
+	cluster_kill(id);
+	cluster_world(id)->wall_ms += YEAR_MS;
+	cluster_isolate(id, true);
+	cluster_restart(id, "log.initial.task.delay.ms=0");
+	cluster_pass(3 * CHECK_MS);
+	ck_assert_int_eq(rk_expiry_date(&cluster_world(id)->env), 0);
+	cluster_isolate(id, false);
+	cluster_pass(6 * CHECK_MS);
+	expect_logs(0, RECORDS);
+}
+END_TEST
+
+START_TEST(a_leader_pauses_expiry_until_its_clock_is_corrected)
+{
+	create_topic("10000");
+	struct rk_env *env = &cluster_world(leader())->env;
+	int64_t date_ms = rk_wall(env);
+	cluster_world(leader())->wall_ms += YEAR_MS;
+	/* A committed offset that a coordinator loads now is not a year old. */
+	ck_assert_int_eq(rk_confirmed_instant(env, rk_instant_of(env, date_ms), date_ms, rk_now(env)), rk_now(env));
+	cluster_pass(6 * CHECK_MS);
+	expect_logs(0, RECORDS);
+	ck_assert_uint_eq(log_count(leader(), RK_WARN, "The clock of this node is 3153* s ahead of"), 1);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_WARN, "clock"), 1);
+	cluster_world(leader())->wall_ms -= YEAR_MS;
+	cluster_pass(3 * CHECK_MS);
+	expect_logs(RECORDS, RECORDS);
+	ck_assert_uint_eq(log_count(leader(), RK_INFO, "retention and compaction have resumed"), 1);
+}
+END_TEST
+
+START_TEST(a_small_skew_expires_nothing_early)
+{
+	create_topic("40000");
+	cluster_world(leader())->wall_ms += RK_CLOCK_SKEW_MAX_MS / 2;
+	cluster_pass(39000);
+	expect_logs(0, RECORDS);
+	cluster_pass(3 * CHECK_MS);
+	expect_logs(RECORDS, RECORDS);
+}
+END_TEST
+
+START_TEST(a_follower_with_a_slow_clock_delays_no_expiry)
+{
+	create_topic("20000");
+	cluster_world(leader() % NODES + 1)->wall_ms -= YEAR_MS;
+	cluster_pass(20000 + 3 * CHECK_MS);
+	expect_logs(RECORDS, RECORDS);
+}
+END_TEST
+
+START_TEST(a_jump_of_all_clocks_is_believed)
+{
+	create_topic("86400000");
+	for (int32_t id = 1; id <= NODES; id++)
+		cluster_world(id)->wall_ms += YEAR_MS;
+	cluster_pass(5 * CHECK_MS);
+	expect_logs(RECORDS, RECORDS);
+}
+END_TEST
+
+START_TEST(an_isolated_node_remembers_the_other_clocks)
+{
+	struct rk_env *env = &cluster_world(1)->env;
+
+	cluster_isolate(1, true);
+	cluster_pass(90000);
+	ck_assert_int_gt(rk_expiry_date(env), rk_wall(env) - 5000);
+	cluster_world(1)->wall_ms += YEAR_MS;
+	ck_assert_int_eq(rk_expiry_date(env), 0);
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *const all[] = { a_jump_for_one_check_deletes_nothing, a_start_with_a_wrong_clock_deletes_nothing,
+		a_leader_pauses_expiry_until_its_clock_is_corrected, a_small_skew_expires_nothing_early,
+		a_follower_with_a_slow_clock_delays_no_expiry, a_jump_of_all_clocks_is_believed,
+		an_isolated_node_remembers_the_other_clocks };
+
+	return claims("one bad node", all, rk_countof(all), cluster_start, cluster_stop);
+}
