@@ -25,6 +25,19 @@ same_epochs(const struct st_log *l, const struct st_patch *patch)
 	return true;
 }
 
+/* If both replicas have a batch with the same epoch and the checkpoint differs, the checkpoint is the damaged part. */
+static enum rk_err
+confirm_epochs(struct st_log *l, const struct st_patch *patch)
+{
+	for (uint32_t at = 0; at < patch->len; at += (uint32_t)kp_batch_bytes(patch->batches + at)) {
+		int64_t last = kp_batch_last(patch->batches + at);
+		int32_t epoch = kp_batch_epoch(patch->batches + at);
+		if (st_epochs_at(&l->hot->epochs, last) != epoch)
+			return st_log_confirm_epoch(l, last + 1, epoch, epoch);
+	}
+	return RK_OK;
+}
+
 /* The offset after the patch if it has no holes; otherwise -1. */
 static int64_t
 dense_end(const struct st_damage *d, const struct st_patch *patch)
@@ -199,6 +212,8 @@ st_log_repair(struct st_log *l, const struct st_damage *wanted, struct st_patch 
 		return err;
 	if (patch.complete && patch.len > d->len)
 		select_batch(s, d, &patch);
+	if ((err = confirm_epochs(l, &patch)) != RK_OK)
+		return err;
 	if (!fits(l, s, d, &patch))
 		return RK_INVALID_RECORD;
 	if (!d->set_aside && d->fault != ST_UNREADABLE && (err = st_aside_copy(l, s, d->pos, d->pos + d->len, path)) != RK_OK)

@@ -226,6 +226,9 @@ int32_t st_log_epoch_at(struct st_log *, int64_t offset);      /* -1: unknown */
 /* The largest epoch not above the asked one and where it ends (the next one's start, or the log end);
  * when there is none, -1 and the start of the first epoch or -1. RK_KAFKA_STORAGE_ERROR: its files cannot be read. */
 rk_must_use enum rk_err st_log_epoch_end(struct st_log *, int32_t asked, int32_t *epoch, int64_t *end);
+/* The caller has evidence that the batch that ends at end has an epoch from min to max. If that batch agrees and the
+ * checkpoint does not, the checkpoint is rebuilt. Blocks on I/O. After an error, the checkpoint may still be wrong. */
+rk_must_use enum rk_err st_log_confirm_epoch(struct st_log *, int64_t end, int32_t min, int32_t max);
 
 /* --- idempotent and transactional producers of this log */
 struct st_producers *st_log_producers(struct st_log *); /* loads a cold log's; NULL: its files cannot be read */

@@ -160,6 +160,8 @@ struct st_hot {
 	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
 	int64_t aborted_end;             /* the offset after the latest marker that was written to a .txnindex */
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
+	int64_t epochs_trusted;          /* from this offset on, the epochs come from the batches and not from the file */
+	int64_t epochs_checked;          /* the offset of the latest st_log_check_epochs that passed; -1: none */
 	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
 	uint64_t since_snapshot;         /* bytes appended since the last one */
 	int64_t unsynced_ms;             /* time of the oldest append not asked to be stable; -1: none */
@@ -250,6 +252,14 @@ bool st_dir_file(const struct st_dir *, const char *name, char to[PATH_MAX]);
 bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
 /* The path of a file of the log; false: too long. */
 bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
+
+/* --- epochs_check.c */
+struct st_epoch_claim { /* as for st_log_confirm_epoch */
+	int32_t min, max;
+};
+/* Compares the epochs with the batches on both sides of offset, and rebuilds them if they are wrong. The claim is
+ * about the batch that ends there, or NULL. Blocks on I/O. After an error, the epochs may still be wrong. */
+rk_must_use enum rk_err st_log_check_epochs(struct st_log *, int64_t offset, const struct st_epoch_claim *);
 
 /* --- failure.c */
 /* No more writes: says why, once, and tells the watcher from the next round on. */

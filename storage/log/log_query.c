@@ -33,11 +33,12 @@ st_log_record_epoch(struct st_log *l)
 		l->last_epoch = st_epochs_last(&l->hot->epochs);
 		return l->last_epoch;
 	}
-	/* A cold log stays cold: its one small file says it. */
+	/* A cold log stays cold: its one small file says it. If that is wrong, the leader reports a divergence, and the
+	 * epochs are checked before any truncation. */
 	enum rk_err err = st_log_load_epochs(l, &e);
 	if (err == RK_OK || err == RK_NOT_FOUND) {
 		st_epochs_cut_end(&e, l->end);
-		if (err == RK_OK || l->start == l->end)
+		if (e.count > 0 || l->start == l->end)
 			l->last_epoch = st_epochs_last(&e);
 	}
 	st_epochs_free(&e);
@@ -63,14 +64,26 @@ st_log_epoch_end(struct st_log *l, int32_t asked, int32_t *epoch, int64_t *end)
 
 	*epoch = -1;
 	*end = -1;
-	if (last >= 0 && asked >= last) {
+	/* A later epoch than the checkpoint's last may mean that the checkpoint is outdated. */
+	if (last >= 0 && (asked == last || (asked > last && l->begun >= 0))) {
 		*epoch = last;
 		*end = l->end;
 	} else if ((err = st_log_warm(l)) == RK_OK) {
 		st_epochs_end(&l->hot->epochs, asked, l->end, epoch, end);
+		err = st_log_check_epochs(l, *end < 0 ? l->end : *end, NULL);
+		st_epochs_end(&l->hot->epochs, asked, l->end, epoch, end); /* they may have been rebuilt */
 	}
 	rk_assert(*end <= l->end);
 	return err;
+}
+
+enum rk_err
+st_log_confirm_epoch(struct st_log *l, int64_t end, int32_t min, int32_t max)
+{
+	if (end <= l->start || end > l->end)
+		return RK_OK;
+	enum rk_err err = st_log_warm(l);
+	return err == RK_OK ? st_log_check_epochs(l, end, &(struct st_epoch_claim){ min, max }) : err;
 }
 
 struct st_producers *

@@ -25,8 +25,8 @@ st_log_load_epochs(struct st_log *l, struct st_epochs *e)
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, STATE_MAX);
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, &a, &text);
-	if (err == RK_OK)
-		err = st_epochs_read(e, text);
+	if (err == RK_OK) /* a file that was shortened inside its last number would still parse */
+		err = text.len > 0 && text.at[text.len - 1] != '\n' ? RK_CORRUPT_MESSAGE : st_epochs_read(e, text);
 	rk_arena_free(&a);
 	rk_assert(err == RK_OK || e->count == 0);
 	return err;

@@ -168,31 +168,44 @@ st_recovery_check_segment(struct st_check *c, uint32_t at)
 	return err;
 }
 
-/* From the headers of all batches, when the checkpoint is not there or is no checkpoint. */
-enum rk_err
-st_recovery_rebuild_epochs(struct st_log *l)
+static enum rk_err
+collect_epochs(struct st_log *l, uint32_t at, struct st_epochs *epochs)
 {
+	struct st_segment *s = &l->hot->seg[at];
 	struct st_scan scan;
-	char path[PATH_MAX];
+	enum rk_err err = st_segment_open(l, s, false);
 
-	rk_say(RK_INFO,
-	    "%s/leader-epoch-checkpoint is missing or corrupt. Rebuilding it from the records.",
-	    st_log_path(l, path));
+	if (err != RK_OK)
+		return err;
+	st_scan_begin(&scan, s, 0, s->base, false);
+	set_adjacent_epochs(l, at, st_epochs_last(epochs), &scan);
+	while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
+		if (scan.fault == ST_SOUND && kp_batch_epoch(scan.batch) >= 0)
+			st_epochs_begin(epochs, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
+	st_scan_end(&scan);
+	return err == RK_KAFKA_STORAGE_ERROR || err == RK_NO_DESCRIPTOR ? err : RK_OK;
+}
+
+enum rk_err
+st_recovery_rebuild_epochs(struct st_log *l, const char *fault)
+{
+	struct st_hot *h = l->hot;
+	struct st_epochs found = { 0 };
+	char path[PATH_MAX];
+	enum rk_err err = RK_OK;
+
+	rk_say(RK_INFO, "%s/leader-epoch-checkpoint %s. Rebuilding it from the records.", st_log_path(l, path), fault);
 	RK_RARE("recovery: leader epochs are rebuilt from the batches");
-	l->hot->epochs.count = 0;
-	for (uint32_t i = 0; i < l->hot->count; i++) {
-		struct st_segment *s = &l->hot->seg[i];
-		enum rk_err err = st_segment_open(l, s, false);
-		if (err != RK_OK)
-			return err;
-		st_scan_begin(&scan, s, 0, s->base, false);
-		set_adjacent_epochs(l, i, st_epochs_last(&l->hot->epochs), &scan);
-		while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan)))
-			if (scan.fault == ST_SOUND)
-				st_log_note_epoch(l, kp_batch_epoch(scan.batch), kp_batch_base(scan.batch));
-		st_scan_end(&scan);
-		if (err == RK_KAFKA_STORAGE_ERROR || err == RK_NO_DESCRIPTOR)
-			return err;
+	for (uint32_t i = 0; err == RK_OK && i < h->count; i++)
+		err = collect_epochs(l, i, &found);
+	st_epochs_free(err == RK_OK ? &h->epochs : &found);
+	if (err != RK_OK)
+		return err;
+	h->epochs = found;
+	h->epochs_trusted = 0;
+	if (found.count > 0) {
+		h->epochs_dirty = true;
+		h->epochs_safe = rk_min(h->epochs_safe, found.at[0].start);
 	}
 	return RK_OK;
 }

@@ -77,7 +77,11 @@ load_epochs(struct st_log *l)
 		empty &= l->hot->seg[i].bytes == 0;
 	if (err == RK_NOT_FOUND && empty)
 		return RK_OK;
-	return err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE ? st_recovery_rebuild_epochs(l) : err;
+	l->hot->epochs_trusted = INT64_MAX;
+	l->hot->epochs_checked = -1;
+	if (err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE)
+		return st_recovery_rebuild_epochs(l, "is missing or corrupt");
+	return err;
 }
 
 static enum rk_err
@@ -175,11 +179,16 @@ scan_folder(struct st_check *c, bool verify)
 		st_epochs_cut_end(&l->hot->epochs, l->end);
 		st_epochs_cut_start(&l->hot->epochs, l->start);
 		l->last_epoch = st_epochs_last(&l->hot->epochs);
-		if (verify)
-			err = st_recovery_make_durable(c, &had);
-		else
-			st_durable_open(l, l->end, l->end);
+		err = st_recovery_check_epochs(l);
 	}
+	/* With an outdated checkpoint, an epoch only seems to begin where recovery began to read. */
+	if (err == RK_OK && c->from > l->start && c->from < l->end
+	    && st_epochs_at(&had, c->from) != st_epochs_at(&l->hot->epochs, c->from))
+		err = st_log_check_epochs(l, c->from, NULL);
+	if (err == RK_OK && verify)
+		err = st_recovery_make_durable(c, &had);
+	else if (err == RK_OK)
+		st_durable_open(l, l->end, l->end);
 	st_epochs_free(&had);
 	rk_assert(err != RK_OK || (l->start <= l->end && l->hot->count > 0));
 	return err;

@@ -43,7 +43,11 @@ rk_must_use enum rk_err st_recovery_seek(struct st_log *, struct st_segment *, i
 /* --- batches.c */
 /* Replays the journal into a segment, validates its batches and rebuilds its indexes. May truncate the log. */
 rk_must_use enum rk_err st_recovery_check_segment(struct st_check *, uint32_t at);
-rk_must_use enum rk_err st_recovery_rebuild_epochs(struct st_log *);
+/* Reads all batch headers. fault describes the checkpoint, for the log. An error leaves the epochs unchanged. */
+rk_must_use enum rk_err st_recovery_rebuild_epochs(struct st_log *, const char *fault);
+
+/* --- epochs_check.c */
+rk_must_use enum rk_err st_recovery_check_epochs(struct st_log *); /* st_log_check_epochs for both ends of the log */
 
 /* --- evidence.c */
 struct st_evidence st_evidence_of_end(const struct st_check *);

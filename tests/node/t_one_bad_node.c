@@ -43,8 +43,9 @@ static void
 create_topic(const char *retention_ms)
 {
 	struct kp_create_topics_req_topics_configs config = { rk_lit("retention.ms"), rk_str_of(retention_ms) };
-	struct kp_create_topics_req_topics t = { .name = rk_lit("t"), .num_partitions = 1, .replication_factor = NODES,
-		.configs = { &config, 1 } };
+	struct kp_create_topics_req_topics_assignments replicas = { .broker_ids = { (int32_t[]){ 1, 2, 3 }, NODES } };
+	struct kp_create_topics_req_topics t = { .name = rk_lit("t"), .num_partitions = -1, .replication_factor = -1,
+		.assignments = { &replicas, 1 }, .configs = { &config, 1 } };
 	const struct kp_create_topics_res *res = cluster_ask(cluster_controller(), KP_CREATE_TOPICS, 7,
 	    &(struct kp_create_topics_req){ .topics = { &t, 1 }, .timeout_ms = 30000 });
 
@@ -153,6 +154,64 @@ START_TEST(an_isolated_node_remembers_the_other_clocks)
 }
 END_TEST
 
+/* --- leader-epoch-checkpoint */
+
+static void
+restart_after_failover(int32_t id)
+{
+	cluster_kill(id);
+	cluster_pass(3000);
+	cluster_restart(id, NULL);
+	cluster_pass(4000);
+	ck_assert_int_eq(replica(leader())->isr, NODES);
+}
+
+/* The right one has the epochs 0, 1 and 2, from the offsets 0, 30 and 60. NULL: the file is removed. */
+static const char *const checkpoints[] = { NULL, "", "0\n3\n0 0\n1 30\n2 6",
+	"0\n2\n0 0\n1 30\n", "0\n3\n0 0\n1 30\n66 60\n", "0\n3\n0 0\n1 30\n3 60\n", "0\n1\n2 60\n" };
+enum { WHILE_IDLE, AFTER_CLEAN_STOP, AFTER_CRASH, MOMENTS, CHECKPOINT_CASES = 2 * MOMENTS * rk_countof(checkpoints) };
+
+/* Node 2 has the wrong file, and leads next. If the last epoch has one batch, that batch might be the damaged part. */
+START_TEST(a_wrong_epoch_checkpoint_truncates_nothing)
+{
+	const char *text = checkpoints[_i / (2 * MOMENTS)];
+	int moment = _i % MOMENTS, last_batches = _i / MOMENTS % 2 == 0 ? 3 : 1;
+	struct rk_env *env = &cluster_world(2)->env;
+	const char *path = rk_arena_print(cluster_arena(), "%s/data/t-0/leader-epoch-checkpoint", cluster_world(2)->real).at;
+	struct rk_str rebuilt;
+
+	create_topic("-1");
+	produce(2);
+	restart_after_failover(1);
+	produce(3);
+	restart_after_failover(2);
+	produce(last_batches);
+	cluster_pass(70000); /* until the log is closed, and the recovery point is at its end */
+	log_clear();
+	if (moment == AFTER_CLEAN_STOP) {
+		cluster_shut_down(2);
+		ck_assert_int_ge(log_await(ANY_NODE, "The test's node stopped", 20000), 0);
+	}
+	if (moment != WHILE_IDLE)
+		cluster_kill(2);
+	ck_assert_int_eq(text == NULL ? rk_path_remove(env, path) : rk_env_spill(env, path, text, (uint32_t)strlen(text)),
+	    RK_OK);
+	if (moment != WHILE_IDLE)
+		cluster_restart(2, NULL);
+	cluster_pass(5000);
+	restart_after_failover(1);
+	ck_assert_int_eq(leader(), 2);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "t-0*runcat") + log_count(ANY_NODE, RK_INFO, "runcat*t-0"), 0);
+	produce(1);
+	cluster_pass(1000);
+	expect_logs(0, (7 + last_batches) * RECORDS);
+	cluster_shut_down(2);
+	ck_assert_int_ge(log_await(ANY_NODE, "The test's node stopped", 20000), 0);
+	ck_assert_int_eq(rk_env_slurp(env, path, cluster_arena(), &rebuilt), RK_OK);
+	ck_assert(rk_str_has_prefix(rebuilt, rk_lit("0\n4\n0 0\n1 30\n2 60\n")));
+}
+END_TEST
+
 int
 main(void)
 {
@@ -160,6 +219,18 @@ main(void)
 		a_leader_pauses_expiry_until_its_clock_is_corrected, a_small_skew_expires_nothing_early,
 		a_follower_with_a_slow_clock_delays_no_expiry, a_jump_of_all_clocks_is_believed,
 		an_isolated_node_remembers_the_other_clocks };
+	Suite *s = suite_create("one bad node");
+	TCase *t = tcase_create("one bad node");
 
-	return claims("one bad node", all, rk_countof(all), cluster_start, cluster_stop);
+	tcase_add_checked_fixture(t, cluster_start, cluster_stop);
+	tcase_set_timeout(t, 60);
+	for (size_t i = 0; i < rk_countof(all); i++)
+		tcase_add_test(t, all[i]);
+	tcase_add_loop_test(t, a_wrong_epoch_checkpoint_truncates_nothing, 0, CHECKPOINT_CASES);
+	suite_add_tcase(s, t);
+	SRunner *runner = srunner_create(s);
+	srunner_run_all(runner, CK_NORMAL);
+	int failed = srunner_ntests_failed(runner);
+	srunner_free(runner);
+	return failed != 0;
 }

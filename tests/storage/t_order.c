@@ -258,6 +258,43 @@ START_TEST(recovery_does_not_adopt_a_damaged_epoch)
 }
 END_TEST
 
+/* The last epoch is right, so only the lookup of an earlier one can notice. */
+START_TEST(the_end_of_an_epoch_is_checked_against_the_batches)
+{
+	static const char *const wrong[] = { "0\n2\n3 0\n5 620\n", "0\n3\n3 0\n4 200\n5 620\n", "0\n3\n3 0\n4 601\n5 620\n",
+		"0\n3\n3 0\n4 610\n5 620\n", "0\n3\n1 0\n4 600\n5 620\n", "0\n1\n5 0\n" };
+	char path[PATH_MAX];
+	int32_t epoch;
+	int64_t end;
+
+	for (int64_t offset = END; offset < END + 40; offset += 2) {
+		uint8_t *batch = (uint8_t *)(uintptr_t)batch_at(offset).at;
+		batch[EPOCH_LOW] = offset < END + 20 ? 4 : 5;
+		ck_assert_int_eq(st_log_append_as_is(x.log, batch, EACH, x.w.now_ms), RK_OK);
+	}
+	sync_all();
+	ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
+	scratch_stop();
+	ck_assert_int_eq(rk_env_spill(&x.w.env, path, wrong[_i], (uint32_t)strlen(wrong[_i])), RK_OK);
+	scratch_start();
+	st_log_begin_epoch(x.log, 9);
+	ck_assert_int_eq(st_log_epoch_end(x.log, EPOCH, &epoch, &end), RK_OK);
+	ck_assert(epoch == EPOCH && end == END);
+	ck_assert_int_eq(st_log_last_epoch(x.log), 9);
+	restart();
+	ck_assert_int_eq(st_log_epoch_at(x.log, END), 4);
+}
+END_TEST
+
+START_TEST(one_damaged_batch_does_not_replace_the_checkpoint)
+{
+	scratch_stop();
+	spoil("00000000000000000400.log", (PER_SEGMENT - 1) * EACH + EPOCH_LOW, 4);
+	scratch_start();
+	ck_assert_int_eq(st_log_epoch_at(x.log, END - 1), EPOCH);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -278,6 +315,8 @@ main(void)
 	tcase_add_loop_test(t, recovery_cuts_before_a_raised_base_offset, 0, 2);
 	tcase_add_test(t, the_recovery_point_bounds_the_last_batch);
 	tcase_add_loop_test(t, recovery_does_not_adopt_a_damaged_epoch, 0, 14);
+	tcase_add_loop_test(t, the_end_of_an_epoch_is_checked_against_the_batches, 0, 6);
+	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

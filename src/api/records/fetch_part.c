@@ -14,6 +14,10 @@ api_fetch_place(struct core_partition *p, int64_t offset, int32_t last_epoch, st
 	at->start = view.start;
 	at->end = view.end;
 	enum rk_err err = core_reconcile_fetch(&view, p->leader_epoch, offset, last_epoch, &at->epoch, &at->epoch_end);
+	/* If this log has the fetcher's last batch after all, its leader epoch checkpoint is wrong. */
+	if (err == RK_OK && at->epoch_end >= 0 && at->log != NULL
+	    && (err = st_log_confirm_epoch(at->log, offset, last_epoch, last_epoch)) == RK_OK)
+		err = core_reconcile_fetch(&view, p->leader_epoch, offset, last_epoch, &at->epoch, &at->epoch_end);
 	return err == RK_OK || err == RK_OFFSET_OUT_OF_RANGE ? err : RK_KAFKA_STORAGE_ERROR;
 }
 

@@ -282,6 +282,25 @@ carry_out(struct core_follow *f, struct core_reconcile_decision d)
 	return done;
 }
 
+/* The fetch carried the last epoch of the checkpoint. If that was wrong, the leader's objection says nothing about the
+ * records. The last batch outweighs the checkpoint if its epoch is possible.
+ * False: the partition is paused, or fetches again. */
+static bool
+fetched_with_right_epoch(struct core_follow *f)
+{
+	struct core_partition *p = f->partition;
+
+	if (core_start(p) == core_end(p))
+		return true;
+	enum rk_err err = st_log_confirm_epoch(p->log, core_end(p), 0, p->leader_epoch);
+	if (err != RK_OK)
+		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
+	if (st_log_last_epoch(p->log) == f->told_last_epoch)
+		return true;
+	core_source_name(f->source, f);
+	return false;
+}
+
 static void
 diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 {
@@ -293,6 +312,8 @@ diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *
 		pause_for(f, FIRST_PAUSE_MS);
 		return;
 	}
+	if (!fetched_with_right_epoch(f))
+		return;
 	int64_t end = st_log_end(p->log);
 	int32_t last_epoch = st_log_last_epoch(p->log);
 	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
@@ -463,7 +484,8 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (err == RK_OK)
 		err = core_open(p, &log);
 	if (err == RK_OFFSET_OUT_OF_RANGE) {
-		(void)carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_OUT_OF_RANGE }));
+		if (fetched_with_right_epoch(f))
+			(void)carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_OUT_OF_RANGE }));
 		return;
 	}
 	if (err == RK_OFFSET_MOVED_TO_TIERED_STORAGE && p->tier != NULL)

@@ -33,6 +33,7 @@ struct core_follow {
 	int64_t leader_end;         /* as ListOffsets said */
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
+	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
 	int32_t start_epoch;        /* the leader epoch in which the log start needs no comparison with the leader's */
 	int32_t tail_epoch;         /* the same for the uncommitted records and the leader's log start */
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;

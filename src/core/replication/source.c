@@ -152,6 +152,7 @@ name_one(struct core_follow *f, part_in *o)
 		core_follow_pause(f, err);
 	if (err != RK_OK || f->source == NULL || core_follow_checks_start(f))
 		return false;
+	f->told_last_epoch = epoch;
 	*o = (part_in){.partition = p->index,
 	    .current_leader_epoch = p->leader_epoch,
 	    .last_fetched_epoch = epoch,

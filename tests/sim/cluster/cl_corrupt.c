@@ -15,6 +15,7 @@
 #include "src/node/inside.h"
 #include "storage/dir/pledge.h"
 #include "storage/log/log_in.h"
+#include "tests/sim/world/stream.h"
 
 enum { TEXT_MAX = 1 << 16, SECTOR = 512, LENGTH_AT = 8, MAGIC_AT = 16, TRIES = 20 };
 enum kind { FLIP, FLIP_LENGTH, ZERO_BLOCK, ZERO_TAIL, SHORTEN, REMOVE, KINDS };
@@ -258,6 +259,45 @@ cl_corrupt(struct cl_node *n)
 	}
 }
 
+struct epochs_damage {
+	struct sim stream;
+	uint32_t candidates;
+	uint64_t size;
+	char path[PATH_MAX];
+};
+
+static void
+choose_epochs(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	struct epochs_damage *d = arg;
+
+	(void)inode;
+	if (size == 0 || strcmp(strrchr(path, '/'), "/leader-epoch-checkpoint") != 0
+	    || sim_below(&d->stream, ++d->candidates) > 0)
+		return;
+	d->size = size;
+	snprintf(d->path, sizeof d->path, "%s", path);
+}
+
+/* On one node of a seed, a leader epoch checkpoint is emptied or shortened, or a digit changes. A lower entry count
+ * reads as an older file. This excuses no loss. The batches of a tiered log do not have all its epochs. */
+static void
+damage_epochs(struct cl_node *n)
+{
+	struct cl *cl = n->cl;
+	struct sim victim = sim_stream(cl->seed, "epoch checkpoints");
+	struct epochs_damage d = { .stream = sim_stream(cl->seed ^ (uint64_t)n->lives << 40, "epoch damage") };
+
+	if (!cl->chaos || cl_tier || cl->plan.factor < 3 || n != &cl->node[sim_below(&victim, cl->nodes)])
+		return;
+	sim_disk_each(n->disk, false, n->data, choose_epochs, &d);
+	if (d.candidates == 0)
+		return;
+	uint64_t pos = (uint64_t)sim_below(&d.stream, (int64_t)d.size), kind = (uint64_t)sim_below(&d.stream, 5);
+	if (kind < 3 ? sim_disk_flip(n->disk, d.path, pos * 8 + kind) : sim_disk_shorten(n->disk, d.path, kind == 3 ? pos : 0))
+		cl_tell(cl, "node %d: %s is %s", n->id, d.path, kind < 3 ? "changed" : "shortened");
+}
+
 /* A power failure before the recovery takes the evidence away: the boot, and a checkpoint whose name was not durable.
  * That is a documented limit, so the damage is turned into a loss that is always detected. */
 void
@@ -266,6 +306,7 @@ cl_corrupt_before_start(struct cl_node *n)
 	struct cl_corruption *c = &n->corrupt;
 	char folder[160], attic[200];
 
+	damage_epochs(n);
 	if (c->part == NULL || c->hidden || c->boot == sim_disk_crashes(n->disk))
 		return;
 	if (has_folder(n, n->data, c->part, folder) || has_folder(n, n->second, c->part, folder)) {
