@@ -133,6 +133,17 @@ raft_on_versions_reply(struct raft *r, const struct raft_msg *m)
 	rk_assert(r->op.stage == RAFT_OP_COMMITTING);
 }
 
+/* A voter that has not fetched may be abstaining. If the rest needs its vote, no leader may ever repair it. */
+bool
+raft_can_spare(const struct raft *r, struct raft_key voter)
+{
+	uint32_t counted = 0;
+
+	for (const struct raft_replica *q = r->replica; q < r->replica + r->replicas; q++)
+		counted += q->voter && q->key.id != voter.id && (q->fetch_ms >= 0 || raft_fits(q->key, r->self.key));
+	return 2 * counted >= raft_set_now(r)->voters.count;
+}
+
 void
 raft_on_remove(struct raft *r, const struct raft_msg *m)
 {
@@ -147,6 +158,8 @@ raft_on_remove(struct raft *r, const struct raft_msg *m)
 		e = RK_INVALID_REQUEST;
 	if (e == RK_OK && (place < 0 || v.count == 1)) /* the last one cannot go */
 		e = RK_VOTER_NOT_FOUND;
+	if (e == RK_OK && !raft_can_spare(r, m->voter))
+		e = RK_REQUEST_TIMED_OUT;
 	if (e != RK_OK) {
 		raft_reply(r, RAFT_REMOVE, m->call, e);
 		return;

@@ -5,19 +5,20 @@
  * are fetched in slices, frozen, and the log starts over behind it. */
 #include "raft/in.h"
 
-enum { MAX_WAIT_MS = 500 };
+enum { MAX_WAIT_MS = 500, REPAIR_WAIT_MS = 20 };
 
-static void
-fetch(struct raft *r, int32_t to)
+void
+raft_fetch(struct raft *r, int32_t to)
 {
 	struct raft_msg *m = raft_ask(r, RAFT_FETCH, to);
 
 	m->offset = r->log_end;
 	m->last_epoch = raft_last_epoch(r);
 	m->hw = r->hw_known ? r->hw : -1;
-	m->max_wait_ms = MAX_WAIT_MS;
+	/* In a repair, an empty response shows the leader's end. The first fetch that counts should follow soon. */
+	m->max_wait_ms = !raft_abstains(r) ? MAX_WAIT_MS : r->caught_up ? REPAIR_WAIT_MS : 0;
 	m->max_bytes = r->conf.fetch_max_bytes;
-	rk_assert(!r->can_vote || r->flushed_end == r->log_end);
+	rk_assert(!raft_acknowledges(r) || r->flushed_end == r->log_end);
 	rk_assert(m->last_epoch <= m->epoch && r->role != RAFT_LEADER);
 }
 
@@ -38,8 +39,8 @@ static bool
 fetching(const struct raft *r)
 {
 	rk_assert(r->peers <= RAFT_PEERS_MAX);
-	for (uint32_t i = 0; i < r->peers; i++)
-		if (r->peer[i].call != 0 && (r->peer[i].kind == RAFT_FETCH || r->peer[i].kind == RAFT_SNAPSHOT))
+	for (const struct raft_peer *p = r->peer; p < r->peer + r->peers; p++)
+		if (p->call != 0 && !p->probing && (p->kind == RAFT_FETCH || p->kind == RAFT_SNAPSHOT))
 			return true;
 	return false;
 }
@@ -64,14 +65,14 @@ raft_fetch_anywhere(struct raft *r)
 	uint32_t n = places(r);
 
 	rk_assert(r->role == RAFT_UNATTACHED || r->role == RAFT_FOLLOWER);
-	if (n == 0 || fetching(r) || (r->can_vote && r->flushed_end < r->log_end))
+	if (n == 0 || fetching(r) || (raft_acknowledges(r) && r->flushed_end < r->log_end))
 		return;
 	r->rng = r->rng * 6364136223846793005u + 1442695040888963407u;
 	uint32_t first = (uint32_t)(r->rng >> 33) % n;
 	for (uint32_t i = 0; i < n; i++) {
 		int32_t id = place_id(r, (first + i) % n);
 		if (id != r->self.key.id && raft_ready(r, id)) {
-			fetch(r, id);
+			raft_fetch(r, id);
 			return;
 		}
 	}
@@ -81,6 +82,7 @@ void
 raft_poll_follower(struct raft *r)
 {
 	rk_assert(r->role == RAFT_FOLLOWER && r->vote.leader >= 0 && r->vote.leader != r->self.key.id);
+	raft_poll_repair(r);
 	if (raft_may_stand(r) && r->now_ms >= r->deadline_ms) {
 		raft_to_prospective(r);
 		return;
@@ -92,8 +94,8 @@ raft_poll_follower(struct raft *r)
 			raft_fetch_anywhere(r); /* it is in a pause: somebody else may know a newer leader */
 	} else if (r->down.end > 0) {
 		fetch_slice(r);
-	} else if (!r->can_vote || r->flushed_end == r->log_end) {
-		fetch(r, r->vote.leader);
+	} else if (!raft_acknowledges(r) || r->flushed_end == r->log_end) {
+		raft_fetch(r, r->vote.leader);
 	}
 }
 
@@ -201,6 +203,7 @@ agreed(struct raft *r, const struct raft_msg *m)
 	int64_t hw = r->hw;
 
 	rk_assert(m->err == RK_OK && m->epoch == r->vote.epoch);
+	r->caught_up |= m->len == 0 && (m->got == NULL || m->got->runs == 0) && m->hw <= r->log_end;
 	if (m->got != NULL)
 		take(r, m->got);
 	if (m->hw >= 0) {
@@ -217,6 +220,10 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 
 	if (p == NULL)
 		return;
+	if (p->probing) {
+		raft_on_probe_reply(r, p, m);
+		return;
+	}
 	if (m->err != RK_OK)
 		raft_backoff(r, p);
 	if (raft_common(r, m) || m->err != RK_OK || r->role != RAFT_FOLLOWER)
@@ -283,9 +290,12 @@ raft_on_installed(struct raft *r, const struct raft_event *e)
 	if (!asked)
 		return;
 	rk_assert(!fetching(r) && r->down_pos > 0);
-	raft_restart(r, e->snap, &e->change);
+	if (e->kind == RAFT_INSTALLED)
+		raft_restart(r, e->snap, &e->change);
+	else /* the leader may send the same bytes again */
+		raft_peer(r, r->vote.leader)->backoff_ms = r->now_ms + r->conf.fetch_timeout_ms / 2;
 	r->down = (struct raft_snap){ 0, 0 };
 	r->down_whole = false;
 	r->deadline_ms = raft_fetch_deadline(r);
-	rk_assert(r->log_end == e->snap.end && r->hw == r->log_end);
+	rk_assert(e->kind == RAFT_REJECTED || (r->log_end == e->snap.end && r->hw == r->log_end));
 }

@@ -71,10 +71,17 @@ struct raft_replica *raft_replica(struct raft *, struct raft_key);
 void raft_on_fetch_reply(struct raft *, const struct raft_msg *);
 void raft_on_snapshot_reply(struct raft *, const struct raft_msg *);
 void raft_on_installed(struct raft *, const struct raft_event *);
+void raft_fetch(struct raft *, int32_t to);
 void raft_fetch_anywhere(struct raft *);
 void raft_poll_follower(struct raft *);
 void raft_refused(struct raft *, int32_t id);
 void raft_on_silent(struct raft *, int32_t epoch);
+
+/* repair.c: a controller that has lost its log */
+bool raft_acknowledges(const struct raft *); /* its fetches can count toward a commit */
+void raft_note_history(struct raft *);       /* the quorum has had a leader */
+void raft_on_probe_reply(struct raft *, struct raft_peer *, const struct raft_msg *);
+void raft_poll_repair(struct raft *);
 
 /* change.c: voters come and go */
 void raft_on_add(struct raft *, const struct raft_msg *);

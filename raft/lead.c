@@ -129,6 +129,7 @@ raft_lead(struct raft *r)
 	r->granted = r->refused = 0;
 	r->silent = -1;
 	r->role = RAFT_LEADER;
+	r->standing = RAFT_WHOLE;
 	r->vote.leader = r->self.key.id;
 	r->leader_ends.count = 0;
 	r->hw_known = false;

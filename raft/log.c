@@ -97,6 +97,8 @@ raft_may_stand(const struct raft *r)
 {
 	const struct raft_set *now = raft_set_now(r);
 
+	if (raft_abstains(r))
+		return false;
 	if (raft_is_voter(r))
 		return true;
 	return r->can_vote && r->sets > 1 && now->offset >= r->hw && now->voters.count > 0

@@ -60,9 +60,11 @@ raft_ask(struct raft *r, enum raft_kind kind, int32_t to)
 	rk_assert(to != r->self.key.id);
 	p->call = m->call = ++r->calls;
 	p->kind = kind;
+	p->probing = false;
 	p->until_ms = r->now_ms + r->conf.request_ms;
 	m->to = to;
-	m->from = r->self.key;
+	if (!r->can_vote || raft_acknowledges(r) || (kind != RAFT_FETCH && kind != RAFT_SNAPSHOT))
+		m->from = r->self.key;
 	if (to >= 0 && to == r->vote.leader && r->leader_ends.count > 0)
 		m->at = &r->leader_ends;
 	else if (v != NULL)

@@ -90,6 +90,7 @@ raft_init(struct raft *r, const struct raft_start *s)
 	r->stop_ms = INT64_MAX;
 	r->dead_epoch = r->silent = -1;
 	r->vote = r->saved = s->vote;
+	r->standing = r->saved_standing = s->standing;
 	r->op.stage = RAFT_OP_NONE;
 	rk_assert(s->self.key.id >= 0 && !rk_uuid_zero(s->self.key.dir));
 	rk_assert(s->conf.bootstraps <= RAFT_BOOTSTRAPS_MAX && s->conf.election_ms > 0);
@@ -212,7 +213,8 @@ on_event(struct raft *r, const struct raft_event *e)
 		on_flushed(r, e);
 		break;
 	case RAFT_SNAPPED:
-		rk_assert(e->snap.end <= r->hw && e->snap.end > 0);
+		rk_assert(e->snap.end <= r->log_end && e->snap.end > 0);
+		r->hw = rk_max(r->hw, e->snap.end); /* the image may remember more commits than this process */
 		if (e->snap.end > r->snap.end)
 			r->snap = e->snap;
 		break;
@@ -221,6 +223,7 @@ on_event(struct raft *r, const struct raft_event *e)
 		r->todo->flush = true;
 		break;
 	case RAFT_INSTALLED:
+	case RAFT_REJECTED:
 		raft_on_installed(r, e);
 		break;
 	case RAFT_UPGRADE:
@@ -332,7 +335,9 @@ end_todo(struct raft *r, struct raft_todo *t)
 {
 	const struct raft_vote *a = &r->vote, *b = &r->saved;
 
-	t->save = a->epoch != b->epoch || a->leader != b->leader || !raft_same(a->voted, b->voted);
+	t->save = a->epoch != b->epoch || a->leader != b->leader || !raft_same(a->voted, b->voted)
+	    || r->standing != r->saved_standing;
+	t->standing = r->saved_standing = r->standing;
 	t->flush |= t->save;
 	t->vote = r->saved = r->vote;
 	t->hw = r->hw;
@@ -357,6 +362,7 @@ check(const struct raft *r)
 	rk_assert(raft_last_epoch(r) <= r->vote.epoch);
 	rk_assert(r->snap.end <= r->hw || r->snap.end <= r->log_end);
 	rk_assert(r->role != RAFT_LEADER || r->vote.leader == r->self.key.id);
+	rk_assert(r->role != RAFT_LEADER || r->standing == RAFT_WHOLE);
 	rk_assert(r->role != RAFT_LEADER || r->log_end > r->epoch_start);
 	rk_assert(r->role != RAFT_CANDIDATE || raft_same(r->vote.voted, r->self.key));
 	rk_assert(r->role != RAFT_FOLLOWER || (r->vote.leader >= 0 && r->vote.leader != r->self.key.id));

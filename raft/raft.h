@@ -79,6 +79,13 @@ struct raft_vote { /* what must survive: the election state */
 	struct raft_key voted; /* id -1: nobody */
 };
 
+/* Whether a controller remembers all its votes and acknowledgements (repair.c). The numbers are stored. */
+enum raft_standing {
+	RAFT_WHOLE,
+	RAFT_NEW,        /* its log is empty, and it knows of no leader so far */
+	RAFT_ABSTAINING, /* it counts for no election and no commit until it has copied the leader's log */
+};
+
 /* What the log was when a flush began. */
 struct raft_mark {
 	int64_t end;
@@ -133,7 +140,7 @@ struct raft_msg {
 	 * we send without err: size and bytes of snap from offset on are the caller's to fill in, or 98, 99. */
 	bool records;
 	uint64_t handle;                /* SNAPSHOT reply we get: the caller's word for the bytes */
-	uint32_t len;                   /* and how many they are */
+	uint32_t len;                   /* and how many they are; FETCH reply we get: with incomplete batches */
 	int64_t size;                   /* of the whole snapshot */
 	const struct raft_key *preferred; /* END: PreferredCandidates */
 	uint32_t preferred_count;
@@ -153,7 +160,7 @@ enum raft_event_kind {
 	RAFT_GONE,      /* who asked with this call no longer listens */
 	RAFT_APPENDED,  /* the leader appended batches of its own epoch: the log now ends at end */
 	RAFT_FLUSHED,   /* what mark names is durable */
-	RAFT_SNAPPED,   /* the node froze a snapshot of its own: snap, end <= hw */
+	RAFT_SNAPPED,   /* the node froze a snapshot of its own: snap, of committed records */
 	RAFT_TRIMMED,   /* the log now starts behind snap */
 	RAFT_INSTALLED, /* the downloaded snapshot snap is frozen; change tells its voters and version */
 	RAFT_UPGRADE,   /* finalise kraft.version (version); answered like a voter change, kind RAFT_UPDATE */
@@ -161,6 +168,7 @@ enum raft_event_kind {
 	RAFT_SHUTDOWN,  /* stop within timeout_ms: leadership is handed over; see todo.stopped */
 	RAFT_SILENT,    /* the leader of epoch has not been heard for a while, by other means than fetches */
 	RAFT_HINT,      /* a voter has said, outside of raft's messages, that leader leads epoch */
+	RAFT_REJECTED,  /* the downloaded snapshot snap is damaged, and was discarded */
 	RAFT_EVENTS
 };
 
@@ -172,7 +180,7 @@ struct raft_event {
 	bool refused;               /* FAILED: nobody listens there, the process is not running */
 	int64_t end;                /* APPENDED */
 	struct raft_mark mark;      /* FLUSHED */
-	struct raft_snap snap;      /* SNAPPED, TRIMMED, INSTALLED */
+	struct raft_snap snap;      /* SNAPPED, TRIMMED, INSTALLED, REJECTED */
 	struct raft_change change;  /* INSTALLED */
 	int16_t version;            /* UPGRADE */
 	int64_t timeout_ms;         /* SHUTDOWN */
@@ -185,6 +193,7 @@ struct raft_todo {
 	bool save;               /* 1. stage the election state; it must be durable before any message of
 				  * this and later todos leaves */
 	struct raft_vote vote;
+	enum raft_standing standing;
 	bool reset;              /* 2. stage: drop the whole log, restart it behind snap */
 	struct raft_snap snap;
 	bool cut;                /* 3. stage: forget the log from this offset on */
@@ -205,7 +214,7 @@ struct raft_todo {
 	struct raft_snap snap_part;
 	uint64_t slice_handle;
 	int64_t slice_pos;
-	bool freeze;             /* the download is complete: sync, rename, then RAFT_INSTALLED */
+	bool freeze;             /* the download is complete: sync, verify, rename, then RAFT_INSTALLED */
 	bool flush;              /* 7. make what is staged durable; then RAFT_FLUSHED */
 	int64_t hw;              /* 8. apply up to here */
 	uint32_t count;          /* 9. send */
@@ -234,6 +243,8 @@ struct raft_peer { /* a connection with at most one request under way */
 	uint64_t call;       /* 0: none under way */
 	int64_t until_ms;    /* when it is given up */
 	int64_t backoff_ms;  /* not before */
+	bool probing;        /* the last request only asked for its epoch */
+	bool confirmed;      /* it has responded to a probe with no later epoch */
 };
 
 struct raft_replica { /* the leader's count of one */
@@ -275,6 +286,7 @@ struct raft {
 	struct raft_conf conf;
 	/* What is durable, or on its way there. */
 	struct raft_vote vote, saved;
+	enum raft_standing standing, saved_standing;
 	/* The log. */
 	int64_t log_start, log_end, flushed_end, hw;
 	bool hw_known;           /* in this epoch, by this leader */
@@ -293,6 +305,7 @@ struct raft {
 	uint32_t dead;               /* Candidate: whose process is not running */
 	bool lost;                   /* Candidate: it cannot win any more, and the next try has its moment */
 	bool has_fetched, updated;
+	bool caught_up;              /* Follower: a fetch has reached the end of this leader's log */
 	bool leader_dead;            /* Follower: the leader's process is not running, or is silent */
 	bool leader_left;            /* Follower: the leader has said that it leaves (EndQuorumEpoch) */
 	int32_t dead_epoch;          /* the last epoch whose leader was found dead so */
@@ -326,6 +339,7 @@ struct raft_start {
 	int64_t log_start, log_end;
 	struct raft_snap snap, base;
 	struct raft_vote vote;              /* all zero but leader and voted.id -1 when there was none */
+	enum raft_standing standing;
 	const struct raft_epoch *epoch;
 	uint32_t epochs;
 	const struct raft_change *change;   /* ascending; the first: static voters, 0-0 checkpoint or snapshot */
@@ -343,6 +357,9 @@ bool raft_leads(const struct raft *);                  /* the node may append, w
  * RK_REQUEST_TIMED_OUT (not now), RK_NOT_LEADER_OR_FOLLOWER. */
 enum rk_err raft_may_upgrade(const struct raft *, int16_t version);
 bool raft_is_voter(const struct raft *);
+bool raft_abstains(const struct raft *);
+/* A leader's only: without that voter, a majority of the rest has been counted in this epoch. */
+bool raft_can_spare(const struct raft *, struct raft_key);
 const char *raft_role_name(enum raft_role);
 const struct raft_set *raft_set_now(const struct raft *);          /* in force, committed or not */
 const struct raft_voter *raft_voter_by_id(const struct raft *, int32_t id);

@@ -89,7 +89,7 @@ raft_to_follower(struct raft *r, int32_t epoch, int32_t leader, const struct raf
 	enter(r, RAFT_FOLLOWER);
 	r->vote.leader = leader;
 	r->leader_ends = *ends;
-	r->has_fetched = r->updated = r->leader_dead = r->leader_left = false;
+	r->has_fetched = r->caught_up = r->updated = r->leader_dead = r->leader_left = false;
 	r->silent = -1;
 	r->update_ms = r->now_ms + r->conf.fetch_timeout_ms;
 	r->slack_ms = raft_chance(r, r->conf.election_ms / 4);
@@ -174,6 +174,8 @@ raft_heard(struct raft *r, int32_t epoch, int32_t leader, const struct raft_ends
 {
 	const struct raft_voter *v = leader >= 0 ? raft_voter_by_id(r, leader) : NULL;
 
+	if (leader >= 0)
+		raft_note_history(r);
 	if (leader == r->self.key.id && (r->vote.leader != leader || epoch > r->vote.epoch))
 		leader = -1; /* somebody takes an older life of this node for the leader */
 	if (ends == NULL || ends->count == 0)
@@ -231,6 +233,8 @@ grants(const struct raft *r, const struct raft_msg *m)
 	    && !r->leader_left;
 
 	rk_assert(m->pre || r->vote.voted.id >= 0 || r->role != RAFT_CANDIDATE);
+	if (raft_abstains(r))
+		return false;
 	if (m->pre)
 		return fresh && r->role != RAFT_LEADER && !loyal;
 	if (r->role != RAFT_UNATTACHED && r->role != RAFT_PROSPECTIVE)
@@ -256,10 +260,14 @@ judge_vote(struct raft *r, const struct raft_msg *m, bool *granted)
 		raft_to_unattached(r, m->epoch, -1);
 	if (m->voter.id >= 0 && !raft_fits(m->voter, r->self.key))
 		return RK_INVALID_VOTER_KEY;
+	if (m->offset > 0)
+		raft_note_history(r);
 	*granted = grants(r, m);
 	rk_assert(!*granted || m->pre || r->vote.voted.id < 0 || r->vote.voted.id == m->from.id);
-	if (*granted && !m->pre)
+	if (*granted && !m->pre) {
 		r->vote.voted = m->from;
+		r->standing = r->standing == RAFT_NEW ? RAFT_WHOLE : r->standing;
+	}
 	rk_assert(r->vote.epoch == m->epoch);
 	return RK_OK;
 }
@@ -354,7 +362,10 @@ raft_poll_nominee(struct raft *r)
 		raft_broken(r, "the metadata quorum's leader epoch has reached its maximum");
 		return;
 	}
-	count_votes(r);
+	if (raft_abstains(r))
+		raft_to_unattached(r, r->vote.epoch, r->vote.leader);
+	else
+		count_votes(r);
 	if (r->role != role)
 		return;
 	if (r->now_ms >= r->deadline_ms) {

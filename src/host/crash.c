@@ -90,8 +90,7 @@ on_bus_error(int sig, siginfo_t *info, void *context)
 	if (strstr(path, "/image/") != NULL)
 		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
 	else if (strstr(path, "/log.mdb") != NULL)
-		put("Do not just delete the file: it holds this node's vote. If the quorum has other voters, replace the node "
-		    "(doc/recovery.md, \"Lost node\"), but keep the old directory: it may hold the only replica of some partitions. "
+		put("If the quorum has other voters, move the file elsewhere and start this node: it then copies their log. "
 		    "If this node is the only voter, restore the directory from a backup.\n");
 	else
 		put("Check the disk, and restore the file from a backup.\n");

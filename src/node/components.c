@@ -54,6 +54,7 @@ static const struct component components[] = {
 
 	/* Storage. The log directories are checked and locked before anything is written. */
 	{ "log directories", .on_open = node_disks_open, .on_close = node_disks_free },
+	{ "metadata log", .on_open = node_log_open, .on_close = node_log_close }, /* may set the image aside */
 	{ "metadata image", .on_open = node_image_open, .on_close = node_image_free },
 	{ "core", .on_open = node_core_open, .on_close = node_core_close },
 

@@ -56,6 +56,7 @@ struct node {
 	struct st_dir_opened *dir_opened;
 	uint32_t dirs;
 	char cluster_id[64];
+	struct st_mlog *metadata_log;
 	struct node_found *kafkas; /* what the start found of Apache Kafka's metadata log */
 	int64_t previous_epoch;   /* the broker epoch at the last clean shutdown, or -1 */
 	uint32_t opened;          /* rows of the component table whose open was called (components.c) */

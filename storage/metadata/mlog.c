@@ -12,14 +12,14 @@
  * read back; a finished transaction moves solid up over the view's entries that were part of it.
  *
  * Blobs, all big-endian. state: version u8 = 1, start i64, epoch i32, leader i32, voted i32, voted
- * directory 16 bytes, snapshot end i64, epoch i32, base end i64, epoch i32. lists: count u32, then
+ * directory 16 bytes, snapshot end i64, epoch i32, base end i64, epoch i32, standing u8. lists: count u32, then
  * {epoch i32, start i64} each; count u32, then control offsets i64 each. */
 #include "storage/metadata/mlog.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 
-enum { MAGIC = 0x6d6c6f67, STATE_VERSION = 1, STATE_BYTES = 61 };
+enum { MAGIC = 0x6d6c6f67 };
 
 struct entry {
 	int64_t base, end;
@@ -40,7 +40,6 @@ struct stage {
 	uint32_t op_cap;
 	struct waiter *waiter;
 	uint32_t waiters, waiter_cap;
-	int64_t end;     /* the log's end when it was submitted */
 	enum rk_err err; /* the worker's answer */
 	struct stage *lost; /* the failed one before */
 };
@@ -196,9 +195,9 @@ take(const uint8_t **p, uint32_t bytes)
 static void
 pack_state(const struct st_mlog_info *i, struct st_mlog_tx *tx)
 {
-	uint8_t *p = tx->state = rk_mem_get(STATE_BYTES);
+	uint8_t *p = tx->state = rk_mem_get(ST_MLOG_STATE_BYTES);
 
-	p = put(p, STATE_VERSION, 1);
+	p = put(p, ST_MLOG_STATE_VERSION, 1);
 	p = put(p, (uint64_t)i->start, 8);
 	p = put(p, (uint32_t)i->vote.epoch, 4);
 	p = put(p, (uint32_t)i->vote.leader, 4);
@@ -208,8 +207,9 @@ pack_state(const struct st_mlog_info *i, struct st_mlog_tx *tx)
 	p = put(p, (uint32_t)i->snap.epoch, 4);
 	p = put(p, (uint64_t)i->base.end, 8);
 	p = put(p, (uint32_t)i->base.epoch, 4);
+	p = put(p, i->standing, 1);
 	tx->state_len = (uint32_t)(p - tx->state);
-	rk_assert(tx->state_len == STATE_BYTES);
+	rk_assert(tx->state_len == ST_MLOG_STATE_BYTES);
 }
 
 static void
@@ -232,7 +232,7 @@ pack_lists(const struct st_mlog_info *i, struct st_mlog_tx *tx)
 static bool
 unpack_state(struct st_mlog_info *i, const uint8_t *p, uint32_t len)
 {
-	if (len != STATE_BYTES || take(&p, 1) != STATE_VERSION)
+	if (len != ST_MLOG_STATE_BYTES || take(&p, 1) != ST_MLOG_STATE_VERSION)
 		return false;
 	i->start = (int64_t)take(&p, 8);
 	i->vote.epoch = (int32_t)take(&p, 4);
@@ -244,6 +244,7 @@ unpack_state(struct st_mlog_info *i, const uint8_t *p, uint32_t len)
 	i->snap.epoch = (int32_t)take(&p, 4);
 	i->base.end = (int64_t)take(&p, 8);
 	i->base.epoch = (int32_t)take(&p, 4);
+	i->standing = (uint8_t)take(&p, 1);
 	return i->start >= 0 && i->vote.epoch >= 0 && i->snap.end >= i->base.end
 	    && i->base.end == i->start;
 }
@@ -301,6 +302,7 @@ st_mlog_init(struct st_mlog *ml, const void *state, uint32_t state_len, const vo
 		sane = unpack_lists(f, lists, lists_len);
 	sane = sane && (f->info.epochs > 0) == (f->info.end > f->info.start);
 	f->lists_changed = f->state_changed = state == NULL; /* a new log is written with its first flush */
+	f->info.blank = state == NULL;
 	f->solid = f->info.flushed_end = f->info.end;
 	if (!sane) {
 		st_mlog_fini(ml);
@@ -531,6 +533,18 @@ st_mlog_save(struct st_mlog *ml, const struct st_mlog_vote *v)
 }
 
 enum rk_err
+st_mlog_set_standing(struct st_mlog *ml, uint8_t standing)
+{
+	struct st_mlog_front *f = front(ml);
+
+	if (f->err != RK_OK)
+		return f->err;
+	f->info.standing = standing;
+	f->state_changed = true;
+	return RK_OK;
+}
+
+enum rk_err
 st_mlog_snapshot(struct st_mlog *ml, struct st_mlog_snap snap)
 {
 	struct st_mlog_front *f = front(ml);
@@ -622,6 +636,7 @@ seal(struct st_mlog_front *f)
 	f->under_way = s;
 	f->next = stage_new(f);
 	s->err = f->err;
+	s->tx.end = f->info.end;
 	if (f->state_changed)
 		pack_state(&f->info, &s->tx);
 	if (f->lists_changed)
@@ -669,6 +684,22 @@ st_mlog_flush(struct st_mlog *ml, rk_done *done, void *arg)
 }
 
 /* --- reading */
+
+int32_t
+st_mlog_epoch_at(const struct st_mlog *ml, int64_t offset)
+{
+	const struct st_mlog_front *f = front(ml);
+	uint32_t lo = 0, hi = f->info.epochs;
+
+	while (lo < hi) {
+		uint32_t mid = lo + (hi - lo) / 2;
+		if (f->epoch[mid].start > offset)
+			hi = mid;
+		else
+			lo = mid + 1;
+	}
+	return lo > 0 ? f->epoch[lo - 1].epoch : -1;
+}
 
 /* The view's entry that holds offset: its entries are contiguous and ascend. */
 static uint32_t

@@ -43,6 +43,8 @@ struct st_mlog_info {
 	int64_t start, end;          /* offsets [start, end) are here */
 	int64_t flushed_end;         /* offsets below are durable, unless cut and written anew since */
 	struct st_mlog_vote vote;
+	uint8_t standing;            /* enum raft_standing; 0 after an earlier release has written the log */
+	bool blank;                  /* nothing had ever been flushed when it was opened */
 	struct st_mlog_snap snap;    /* the newest one */
 	struct st_mlog_snap base;    /* the one the log starts behind; end 0 when start is 0 */
 	const struct st_mlog_epoch *epoch; /* every leader epoch with a batch in the log */
@@ -52,8 +54,8 @@ struct st_mlog_info {
 };
 
 /* Opens or creates DIR/log.mdb (the folder must exist). Waits for the disk. Jobs go to this lane of
- * rk_work, which must be the log's own. RK_KAFKA_STORAGE_ERROR: cannot be opened, or is damaged where
- * LMDB can tell, or was written by a newer rookery; why and the way out has been said. */
+ * rk_work, which must be the log's own. RK_KAFKA_STORAGE_ERROR: cannot be opened, or was written by a newer
+ * rookery. RK_CORRUPT_MESSAGE: it is damaged. Both are logged. Batches are verified when they are read. */
 rk_must_use enum rk_err st_mlog_open(struct rk_env *, const char *dir, uint32_t lane, struct st_mlog **);
 /* Frees all without writing: what was not flushed is gone, as in a crash. Not while a flush is under
  * way (st_mlog_busy), unless the world has already forgotten its job (the simulator's crash). */
@@ -76,6 +78,7 @@ rk_must_use enum rk_err st_mlog_trim(struct st_mlog *, struct st_mlog_snap base)
 /* Forgets all; the log is empty behind this snapshot, which becomes the newest and the base. */
 rk_must_use enum rk_err st_mlog_reset(struct st_mlog *, struct st_mlog_snap);
 rk_must_use enum rk_err st_mlog_save(struct st_mlog *, const struct st_mlog_vote *);
+rk_must_use enum rk_err st_mlog_set_standing(struct st_mlog *, uint8_t standing);
 /* A snapshot file with this id is complete and synced. Ids never go back (those are ignored). The file of
  * an older one may be removed only when a flush that was asked for after this is done: a crash before it
  * brings the older id back. */
@@ -90,12 +93,13 @@ rk_must_use enum rk_err st_mlog_flush_wait(struct st_mlog *);
 /* Whole batches from the one that holds offset on, while their base is below limit: at least one if there
  * is one, then as many as fit into max_bytes (maybe fewer: ask again). In the arena, contiguous. len 0:
  * offset is the end, or not below limit. RK_OFFSET_OUT_OF_RANGE: offset < start or > end.
- * RK_NO_MEMORY: the arena is over. RK_KAFKA_STORAGE_ERROR: damaged; it has been said. */
+ * RK_NO_MEMORY: the arena is over. RK_CORRUPT_MESSAGE: damaged. RK_KAFKA_STORAGE_ERROR: unreadable. Both are logged. */
 rk_must_use enum rk_err st_mlog_read(struct st_mlog *, int64_t offset, int64_t limit,
     uint32_t max_bytes, struct rk_arena *, struct rk_str *out);
 
 /* --- for bodies only: what stands below the staging */
 
+enum { ST_MLOG_STATE_VERSION = 1, ST_MLOG_STATE_BYTES = 62 }; /* the version is the first byte, the standing the last */
 enum st_mlog_kind { ST_MLOG_PUT, ST_MLOG_CUT, ST_MLOG_TRIM };
 struct st_mlog_op {
 	enum st_mlog_kind kind;
@@ -110,6 +114,7 @@ struct st_mlog_tx {
 	uint32_t count;
 	uint8_t *state, *lists; /* lists NULL: unchanged */
 	uint32_t state_len, lists_len;
+	int64_t end; /* of the log afterwards */
 };
 
 struct st_mlog_body {
@@ -138,4 +143,6 @@ struct st_mlog {
 rk_must_use enum rk_err st_mlog_init(struct st_mlog *, const void *state, uint32_t state_len,
     const void *lists, uint32_t lists_len, int64_t end);
 void st_mlog_fini(struct st_mlog *);
+/* The leader epoch that the batch at this offset must have; -1 below the start. A batch's CRC does not cover it. */
+int32_t st_mlog_epoch_at(const struct st_mlog *, int64_t offset);
 #endif

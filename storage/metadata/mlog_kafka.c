@@ -296,6 +296,8 @@ st_kafkas_take(struct st_mlog *log, const char *folder, const struct st_kafkas *
 	if (err == RK_OK && found->vote.epoch >= info->vote.epoch)
 		err = st_mlog_save(log, &found->vote);
 	if (err == RK_OK)
+		err = st_mlog_set_standing(log, 0);
+	if (err == RK_OK)
 		err = st_mlog_flush_wait(log);
 	rk_assert(err != RK_OK || info->flushed_end == again.end);
 	return err;

@@ -4,6 +4,11 @@
  * "state" and "lists", the blobs of mlog.c. Every commit is synced (no MDB_NOSYNC, no MDB_NOMETASYNC), so a
  * crash leaves the last committed transaction.
  *
+ * LMDB has no checksums, so every commit also writes "check" in "meta", big-endian: LMDB's transaction ID u64, the
+ * log's end i64, the CRC-32C of "state" u32 and of "lists" u32, the standing u8, and the CRC-32C of all that u32.
+ * Earlier releases ignore it, and expect "state" without the standing. A "check" of an older transaction therefore
+ * means that one of them has written since. A batch is verified by its CRC, its key, its neighbor and the epoch list.
+ *
  * Only the worker writes; the core reads in transactions of its own and copies out.
  * The map may only be replaced when no transaction is open: a worker that runs out of map ends its
  * transaction and says so, and the core ends its reader and grows the map.
@@ -17,11 +22,14 @@
 #include "storage/metadata/map.h"
 #include "storage/metadata/mdb.h"
 #include "storage/metadata/mlog.h"
+#include "storage/metadata/mlog_file.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 
 enum { MAP_MIN_BYTES = 16 << 20, MAP_STEP_BYTES = 4 << 20, READ_TRIES = 100 };
+enum { STORED_STATE_BYTES = ST_MLOG_STATE_BYTES - 1 };
+enum { CHECK_END = 8, CHECK_STATE = 16, CHECK_LISTS = 20, CHECK_STANDING = 24, CHECK_CRC = 25, CHECK_BYTES = 29 };
 
 struct lmdb {
 	struct st_mlog ml;
@@ -30,7 +38,8 @@ struct lmdb {
 	MDB_txn *before; /* the core's reader while a commit is under way; NULL: none */
 	size_t map_bytes; /* 0: the map was lost in an attempt to replace it */
 	int64_t have_bytes; /* the worker's: see st_mdb_spare */
-	const char *why; /* what st_mdb_damage saw */
+	uint8_t check[CHECK_BYTES]; /* the worker's: the value of "check" */
+	const char *why; /* the damage that was found at opening */
 	char path[];
 };
 
@@ -52,17 +61,21 @@ complain(const struct lmdb *l, const char *doing, int rc)
 		rk_say(RK_ERROR, "Metadata log %s: error while %s: %s. %s", l->path, doing, mdb_strerror(rc), ST_MAP_ADVICE);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	if (rc == EIO || rc == EACCES || rc == EROFS || rc == EPERM || rc == ENOENT || rc == EAGAIN) {
+	if (rc == ENOTSUP) {
+		rk_say(RK_ERROR, "Metadata log %s has a format that this release does not know. Run the release that wrote it.",
+		    l->path);
+		return RK_KAFKA_STORAGE_ERROR;
+	}
+	if (rc > 0) { /* an errno, which says nothing about the contents */
 		rk_say(RK_ERROR, "Metadata log %s: error while %s: %s. Check the disk and the file's permissions, then restart this "
 		    "node.", l->path, doing, mdb_strerror(rc));
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	rk_say(RK_ERROR, "Metadata log %s is damaged: error while %s: %s. Do not just delete the file: it holds this node's "
-	    "vote. If the quorum has other voters, replace the node (doc/recovery.md, \"Lost node\"), but keep the old "
-	    "directory: it may hold the only replica of some partitions. If this node is the only voter, restore the "
-	    "directory from a backup.",
-	    l->path, doing, l->why != NULL ? l->why : mdb_strerror(rc));
-	return RK_KAFKA_STORAGE_ERROR;
+	rk_say(RK_ERROR, "Metadata log %s is damaged: error while %s: %s. Check the disk. If the quorum has other voters, "
+	    "this node copies their log when it starts. If this node is the only voter, restore the directory from a backup "
+	    "(doc/recovery.md, \"Lost or damaged metadata log\").", l->path, doing,
+	    l->why != NULL ? l->why : rc == MDB_CORRUPTED ? "a batch or a page fails verification" : mdb_strerror(rc));
+	return RK_CORRUPT_MESSAGE;
 }
 
 static MDB_val
@@ -132,6 +145,21 @@ put_blob(struct lmdb *l, MDB_txn *t, const char *name, uint8_t *at, uint32_t len
 }
 
 static int
+put_check(struct lmdb *l, MDB_txn *t, const struct st_mlog_tx *tx)
+{
+	rk_put64(l->check, mdb_txn_id(t));
+	rk_put64(l->check + CHECK_END, (uint64_t)tx->end);
+	if (tx->state != NULL) {
+		rk_put32(l->check + CHECK_STATE, rk_crc32c(0, tx->state, STORED_STATE_BYTES));
+		l->check[CHECK_STANDING] = tx->state[STORED_STATE_BYTES];
+	}
+	if (tx->lists != NULL)
+		rk_put32(l->check + CHECK_LISTS, rk_crc32c(0, tx->lists, tx->lists_len));
+	rk_put32(l->check + CHECK_CRC, rk_crc32c(0, l->check, CHECK_CRC));
+	return put_blob(l, t, "check", l->check, CHECK_BYTES);
+}
+
+static int
 carry_out(struct lmdb *l, MDB_txn *t, const struct st_mlog_tx *tx)
 {
 	int rc = 0;
@@ -146,10 +174,10 @@ carry_out(struct lmdb *l, MDB_txn *t, const struct st_mlog_tx *tx)
 			rc = drop(l, t, 0, o->offset);
 	}
 	if (rc == 0)
-		rc = put_blob(l, t, "state", tx->state, tx->state_len);
+		rc = put_blob(l, t, "state", tx->state, STORED_STATE_BYTES);
 	if (rc == 0)
 		rc = put_blob(l, t, "lists", tx->lists, tx->lists_len);
-	return rc;
+	return rc == 0 ? put_check(l, t, tx) : rc;
 }
 
 static void
@@ -295,6 +323,20 @@ gather(MDB_cursor *c, int64_t offset, int64_t limit, uint32_t max_bytes, struct 
 	return rc;
 }
 
+/* The batches begin with the one that holds offset, have no gap, and have the epochs that they were appended with. */
+static bool
+in_sequence(const struct st_mlog *ml, int64_t offset, struct rk_str batches)
+{
+	int64_t next = rk_min(kp_batch_base(batches.at), offset);
+
+	for (const char *b = batches.at; b < batches.at + batches.len; b += kp_batch_bytes(b)) {
+		if (kp_batch_base(b) != next || kp_batch_epoch(b) != st_mlog_epoch_at(ml, kp_batch_last(b)))
+			return false;
+		next = kp_batch_last(b) + 1;
+	}
+	return true;
+}
+
 /* Another process has committed so often that it may have reused this reader's pages. */
 static bool
 overtaken(const struct lmdb *l, MDB_txn *t)
@@ -328,6 +370,8 @@ lmdb_get(struct st_mlog *ml, int64_t offset, int64_t limit, uint32_t max_bytes, 
 	}
 	if (again)
 		rc = EAGAIN;
+	if (rc == 0 && !in_sequence(ml, offset, *out))
+		rc = MDB_CORRUPTED;
 	if (rc == ENOMEM)
 		return RK_NO_MEMORY;
 	return rc == 0 ? RK_OK : complain(l, "reading a batch", rc);
@@ -348,23 +392,6 @@ static const struct st_mlog_body body = { lmdb_commit, lmdb_grow, lmdb_get, lmdb
 
 /* --- opening */
 
-/* LMDB maps the file and trusts every page: what it would crash on is looked for first. */
-static int
-check_pages(struct lmdb *l)
-{
-	mdb_filehandle_t fd;
-	MDB_envinfo info;
-	int rc = mdb_env_get_fd(l->env, &fd);
-
-	if (rc == 0)
-		rc = mdb_env_info(l->env, &info);
-	if (rc != 0)
-		return rc;
-	l->map_bytes = info.me_mapsize;
-	l->why = st_mdb_damage(fd);
-	return l->why == NULL ? 0 : l->why == st_mdb_unmapped ? ENOMEM : MDB_CORRUPTED;
-}
-
 /* What only shows while running: LMDB gives up, and the operator should know on what. */
 static void
 on_assert(MDB_env *env, const char *what)
@@ -379,8 +406,12 @@ static int
 open_env(struct lmdb *l)
 {
 	struct stat file;
-	int rc = mdb_env_create(&l->env);
+	MDB_envinfo info;
 
+	/* LMDB maps the file and trusts every page: what it would crash on is looked for first. */
+	if ((l->why = st_mlog_file_damage(l->path)) != NULL)
+		return l->why == st_mdb_unmapped ? ENOMEM : MDB_CORRUPTED;
+	int rc = mdb_env_create(&l->env);
 	if (rc != 0)
 		return rc;
 	st_mdb_create(l->path);
@@ -397,7 +428,21 @@ open_env(struct lmdb *l)
 		rc = mdb_env_set_userctx(l->env, l);
 	if (rc == 0)
 		rc = mdb_env_set_assert(l->env, on_assert);
-	return rc == 0 ? check_pages(l) : rc;
+	if (rc == 0 && (rc = mdb_env_info(l->env, &info)) == 0)
+		l->map_bytes = info.me_mapsize;
+	return rc;
+}
+
+/* Only the file's first transaction creates tables: later, a missing one is damage. */
+static int
+open_table(MDB_txn *t, const char *name, MDB_dbi *table)
+{
+	unsigned flags = 0;
+	int rc = mdb_dbi_open(t, name, mdb_txn_id(t) == 1 ? MDB_CREATE : 0, table);
+
+	if (rc == 0)
+		rc = mdb_dbi_flags(t, *table, &flags);
+	return flags == 0 ? rc : MDB_CORRUPTED;
 }
 
 static int
@@ -408,9 +453,9 @@ open_tables(struct lmdb *l)
 
 	if (rc != 0)
 		return rc;
-	rc = mdb_dbi_open(t, "log", MDB_CREATE, &l->log);
+	rc = open_table(t, "log", &l->log);
 	if (rc == 0)
-		rc = mdb_dbi_open(t, "meta", MDB_CREATE, &l->meta);
+		rc = open_table(t, "meta", &l->meta);
 	if (rc == 0)
 		return mdb_txn_commit(t);
 	mdb_txn_abort(t);
@@ -449,6 +494,48 @@ last_end(struct lmdb *l, MDB_txn *t, int64_t *end)
 	return rc == MDB_NOTFOUND ? 0 : rc;
 }
 
+/* Compares the blobs and the last batch's end (-1: none) with "check", and prepares l->check for the next commit. */
+static int
+verify(struct lmdb *l, MDB_txn *t, MDB_val state, MDB_val lists, int64_t end)
+{
+	MDB_val check;
+	MDB_stat table;
+	int rc = blob(l, t, "check", &check);
+
+	if (rc != 0 || (rc = mdb_stat(t, l->meta, &table)) != 0)
+		return rc;
+	if (state.mv_size == 0 || lists.mv_size == 0) /* the first flush, which is the second transaction, writes both */
+		return mdb_txn_id(t) == 1 && table.ms_entries == 0 ? 0 : MDB_CORRUPTED;
+	rk_put32(l->check + CHECK_STATE, rk_crc32c(0, state.mv_data, state.mv_size));
+	rk_put32(l->check + CHECK_LISTS, rk_crc32c(0, lists.mv_data, lists.mv_size));
+	const uint8_t *c = check.mv_data;
+	if (c == NULL)
+		return table.ms_entries == 2 ? 0 : MDB_CORRUPTED;
+	if (check.mv_size != CHECK_BYTES || rk_get32(c + CHECK_CRC) != rk_crc32c(0, c, CHECK_CRC))
+		return MDB_CORRUPTED;
+	if (rk_get64(c) != mdb_txn_id(t))
+		return 0;
+	l->check[CHECK_STANDING] = c[CHECK_STANDING];
+	return memcmp(c + CHECK_STATE, l->check + CHECK_STATE, CHECK_STANDING - CHECK_STATE) == 0
+	    && (end < 0 || end == (int64_t)rk_get64(c + CHECK_END)) ? 0 : MDB_CORRUPTED;
+}
+
+static int
+init_front(struct lmdb *l, MDB_val state, MDB_val lists, int64_t end)
+{
+	uint8_t whole[ST_MLOG_STATE_BYTES] = { [STORED_STATE_BYTES] = l->check[CHECK_STANDING] };
+
+	if (state.mv_size > 0) {
+		if (*(const uint8_t *)state.mv_data > ST_MLOG_STATE_VERSION)
+			return ENOTSUP;
+		if (state.mv_size != STORED_STATE_BYTES)
+			return MDB_INVALID;
+		memcpy(whole, state.mv_data, STORED_STATE_BYTES);
+	}
+	return st_mlog_init(&l->ml, state.mv_size > 0 ? whole : NULL, sizeof whole, lists.mv_data, (uint32_t)lists.mv_size,
+	    end) == RK_OK ? 0 : MDB_INVALID;
+}
+
 static int
 load(struct lmdb *l)
 {
@@ -464,9 +551,10 @@ load(struct lmdb *l)
 		rc = blob(l, t, "lists", &lists);
 	if (rc == 0)
 		rc = last_end(l, t, &end);
-	if (rc == 0 && st_mlog_init(&l->ml, state.mv_data, (uint32_t)state.mv_size, lists.mv_data,
-	    (uint32_t)lists.mv_size, end) != RK_OK)
-		rc = MDB_INVALID;
+	if (rc == 0 && (rc = verify(l, t, state, lists, end)) == MDB_CORRUPTED)
+		l->why = "the election state or the log's bounds do not match their checksum";
+	if (rc == 0)
+		rc = init_front(l, state, lists, end);
 	mdb_txn_abort(t);
 	return rc;
 }

@@ -1127,6 +1127,40 @@ START_TEST(who_stops_does_not_wait_for_the_dead)
 }
 END_TEST
 
+START_TEST(a_new_voter_takes_part_only_in_a_first_election)
+{
+	for (int64_t offset = 0; offset < 2; offset++) {
+		fresh(1, &three);
+		r.standing = r.saved_standing = RAFT_NEW;
+		struct raft_msg m = vote_from(2, 3, false);
+		m.offset = offset;
+		recv_msg(m);
+		ck_assert(answered(99)->granted == (offset == 0));
+		ck_assert(t.save && t.standing == (offset == 0 ? RAFT_WHOLE : RAFT_ABSTAINING));
+	}
+	at(r.deadline_ms);
+	ck_assert_int_eq(r.role, RAFT_UNATTACHED);
+}
+END_TEST
+
+START_TEST(a_repair_needs_the_whole_log_and_the_other_voters_epochs)
+{
+	for (int32_t epoch = 5; epoch <= 6; epoch++) {
+		follow();
+		r.standing = r.saved_standing = RAFT_ABSTAINING;
+		got(sent(RAFT_FETCH, 2), 0, 10, 5, 10);
+		ck_assert(sent(RAFT_FETCH, 2)->from.id == -1 && sent(RAFT_FETCH, 3) == NULL);
+		got(sent(RAFT_FETCH, 2), 10, 10, 5, 10);
+		ck_assert(raft_abstains(&r));
+		struct raft_msg m = reply_to(sent(RAFT_FETCH, 3));
+		m.epoch = epoch;
+		m.err = epoch == 5 ? RK_NOT_LEADER_OR_FOLLOWER : RK_FENCED_LEADER_EPOCH;
+		recv_msg(m);
+		ck_assert(t.save && t.standing == (epoch == 5 ? RAFT_WHOLE : RAFT_ABSTAINING) && r.vote.epoch == epoch);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -1160,6 +1194,7 @@ main(void)
 		a_controller_that_may_joins_by_itself, a_leader_describes_who_has_what,
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
+		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");

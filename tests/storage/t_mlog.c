@@ -2,6 +2,7 @@
  *
  * Every test runs twice. The world here is a queue of jobs that pump() runs; a crash forgets the queue. */
 #include <check.h>
+#include <lmdb.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include "storage/metadata/mlog.h"
@@ -572,7 +573,7 @@ hurt(long from, long to, int byte)
 static void
 is_an_error_with_a_way_out(void)
 {
-	ck_assert_int_eq(reopen_err(), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(reopen_err(), RK_CORRUPT_MESSAGE);
 	ck_assert_msg(strstr(last_line, dir) != NULL, "%s", last_line);
 	ck_assert_msg(strstr(last_line, "damaged") != NULL, "%s", last_line);
 	ck_assert_msg(strstr(last_line, "backup") != NULL, "%s", last_line);
@@ -735,6 +736,136 @@ START_TEST(no_damage_is_a_crash)
 }
 END_TEST
 
+/* A hash of all that the log tells; 0: it reports an error. */
+static uint64_t
+digest_of_file(void)
+{
+	struct rk_str s;
+
+	if (reopen_err() != RK_OK)
+		return 0;
+	const struct st_mlog_info *i = st_mlog_info(ml);
+	int64_t facts[] = { i->start, i->end, i->snap.end, i->snap.epoch, i->base.epoch, i->standing, i->epochs };
+	uint64_t h = rk_hash(facts, sizeof facts, rk_hash(&i->vote, sizeof i->vote, 1));
+	for (uint32_t k = 0; k < i->controls; k++)
+		h = rk_hash(&i->control[k], sizeof i->control[k], h);
+	for (uint32_t k = 0; k < i->epochs; k++)
+		h = rk_hash(&i->epoch[k].start, sizeof i->epoch[k].start, h + (uint64_t)i->epoch[k].epoch);
+	for (int64_t at = i->start; h != 0 && at < i->end; rk_arena_reset(&arena)) {
+		if (st_mlog_read(ml, at, INT64_MAX, 500, &arena, &s) != RK_OK)
+			h = 0;
+		for (const char *p = s.at; h != 0 && p < s.at + s.len; p += kp_batch_bytes(p)) {
+			h = rk_hash(p, (size_t)kp_batch_bytes(p), h);
+			at = kp_batch_last(p) + 1;
+		}
+	}
+	st_mlog_close(ml);
+	ml = NULL;
+	return h;
+}
+
+/* Returns the file, open. Every commit changes the vote, so an older one cannot pass for the last. */
+static int
+write_history(int32_t epochs)
+{
+	static uint8_t b[6000];
+	char path[128];
+
+	setup(LMDB);
+	for (int32_t epoch = 1; epoch <= epochs; epoch++) {
+		int64_t end = st_mlog_info(ml)->end;
+		ck_assert_int_eq(st_mlog_append(ml, b, batch(b, end, 2, epoch, epoch == 3 ? 5000 : 20, true)), RK_OK);
+		fill(end + 2, end + 60, epoch);
+		ck_assert_int_eq(st_mlog_save(ml, &(struct st_mlog_vote){ epoch, 2, 3, { { 9 } } }), RK_OK);
+		ck_assert_int_eq(st_mlog_set_standing(ml, 2), RK_OK);
+		ck_assert_int_eq(st_mlog_trim(ml, (struct st_mlog_snap){ 20, 1 }), RK_OK);
+		flush();
+	}
+	st_mlog_close(ml);
+	snprintf(path, sizeof path, "%s/log.mdb", dir);
+	return open(path, O_RDWR);
+}
+
+/* True if the flip was reported. */
+static bool
+read_with_flip(int fd, uint64_t bit, uint64_t good)
+{
+	uint8_t byte, flipped;
+
+	rk_assert(pread(fd, &byte, 1, (off_t)(bit / 8)) == 1);
+	flipped = byte ^ (uint8_t)(1u << bit % 8);
+	rk_assert(pwrite(fd, &flipped, 1, (off_t)(bit / 8)) == 1);
+	uint64_t got = digest_of_file();
+	if (got != good && (got != 0 || strstr(last_line, "is damaged") == NULL))
+		ck_abort_msg("bit %d of byte %" PRIu64 ": %s", (int)(bit % 8), bit / 8, got != 0 ? "wrong contents" : last_line);
+	rk_assert(pwrite(fd, &byte, 1, (off_t)(bit / 8)) == 1);
+	return got == 0;
+}
+
+/* With EVERY_BIT in the environment, it flips each bit of the file in turn. */
+START_TEST(a_thousand_random_flips_give_no_wrong_record_and_no_wrong_vote)
+{
+	int fd = write_history(4 + _i);
+	uint64_t good = digest_of_file(), bits = 8 * (uint64_t)lseek(fd, 0, SEEK_END), rng = (uint64_t)_i + 1, reported = 0;
+	bool every = getenv("EVERY_BIT") != NULL;
+
+	ck_assert_uint_ne(good, 0);
+	for (uint64_t k = 0; k < (every ? bits : 1000); k++) {
+		rng = rng * 6364136223846793005u + 1442695040888963407u;
+		reported += read_with_flip(fd, every ? k : (rng >> 33) % bits, good);
+	}
+	ck_assert_uint_gt(reported, 0);
+	close(fd);
+	teardown();
+}
+END_TEST
+
+/* Random flips rarely hit these few bytes: LMDB's two headers, and the entries of the table "meta". */
+START_TEST(no_flip_in_the_headers_or_the_election_state_goes_unnoticed)
+{
+	static char file[1 << 20];
+	int fd = write_history(4 + _i);
+	uint64_t good = digest_of_file(), len = (uint64_t)read(fd, file, sizeof file), page = (uint64_t)getpagesize();
+
+	for (uint64_t pos = 0; pos + 128 < len; pos++) {
+		bool key = !memcmp(file + pos, "state", 5) || !memcmp(file + pos, "check", 5) || !memcmp(file + pos, "lists", 5);
+		for (uint64_t bit = 0; bit < 8u * (pos == 0 || pos == page ? 152 : key ? 40 : 0); bit++)
+			read_with_flip(fd, 8 * pos + bit, good);
+	}
+	close(fd);
+	teardown();
+}
+END_TEST
+
+/* Such a release leaves "check" as it is (0), or has never had it (1). */
+START_TEST(a_vote_that_an_earlier_release_stored_is_not_damage)
+{
+	MDB_val state = { 5, "state" }, check = { 5, "check" }, v;
+	MDB_env *file;
+	MDB_txn *t;
+	MDB_dbi meta;
+	uint8_t blob[61];
+	char path[128];
+
+	close(write_history(4));
+	snprintf(path, sizeof path, "%s/log.mdb", dir);
+	ck_assert(mdb_env_create(&file) == 0 && mdb_env_set_maxdbs(file, 2) == 0);
+	ck_assert(mdb_env_open(file, path, MDB_NOSUBDIR | MDB_NOLOCK, 0644) == 0 && mdb_txn_begin(file, NULL, 0, &t) == 0);
+	ck_assert(mdb_dbi_open(t, "meta", 0, &meta) == 0 && mdb_get(t, meta, &state, &v) == 0 && v.mv_size == sizeof blob);
+	v.mv_data = memcpy(blob, v.mv_data, sizeof blob);
+	rk_put32(blob + 9, 77);
+	ck_assert(mdb_put(t, meta, &state, &v, 0) == 0 && (_i == 0 || mdb_del(t, meta, &check, NULL) == 0));
+	ck_assert(mdb_txn_commit(t) == 0);
+	mdb_env_close(file);
+	reopen();
+	fill(240, 250, 4);
+	flush();
+	crash();
+	ck_assert(st_mlog_info(ml)->vote.epoch == 77 && st_mlog_info(ml)->standing == 0 && st_mlog_info(ml)->end == 250);
+	teardown();
+}
+END_TEST
+
 int
 main(void)
 {
@@ -757,6 +888,9 @@ main(void)
 	tcase_add_test(t, a_damaged_head_is_said_to_be_damaged);
 	tcase_add_test(t, a_damaged_last_batch_is_said_to_be_damaged);
 	tcase_add_loop_test(t, no_damage_is_a_crash, 0, 3);
+	tcase_add_loop_test(t, a_thousand_random_flips_give_no_wrong_record_and_no_wrong_vote, 0, 2);
+	tcase_add_loop_test(t, no_flip_in_the_headers_or_the_election_state_goes_unnoticed, 0, 4);
+	tcase_add_loop_test(t, a_vote_that_an_earlier_release_stored_is_not_damage, 0, 2);
 	tcase_set_timeout(t, 60);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);

@@ -43,5 +43,6 @@ int cmd_format_run(struct cmd_format *);
 /* Prints a warning if --standalone was given and the configuration suggests a cluster of several nodes. */
 void cmd_format_warn_standalone(const struct cmd_format *);
 int cmd_storage_inspect(struct cmd_format *);
+int cmd_storage_accept_metadata_loss(struct cmd_format *);
 int cmd_storage_give_back(struct cmd_format *);
 #endif

@@ -41,7 +41,7 @@ int cmd_server_check_node(const struct conf *);
 struct node_disks;
 /* Whether a node can start on what is in its formatted directories; if not, logs why. Without thorough it leaves out
  * what the node checks itself. Writes nothing. */
-bool cmd_storage_check(struct node_disks *, bool thorough);
+bool cmd_storage_check(const struct conf *, struct node_disks *, bool thorough);
 
 struct host_secure;
 /* What is odd about certificates, logins and super users, a line each. */

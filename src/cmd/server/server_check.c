@@ -154,7 +154,7 @@ check_dirs(struct cmd_server *s, bool thorough)
 		check_room(meta, thorough);
 	for (uint32_t i = 0; i < c->dirs.count; i++)
 		check_room(c->dirs.at[i], thorough);
-	int rc = !cmd_storage_check(&d, thorough);
+	int rc = !cmd_storage_check(c, &d, thorough);
 	for (uint32_t i = 0; thorough && i < c->dirs.count; i++)
 		rc |= check_partitions(c, c->dirs.at[i]);
 	return rc;

@@ -10,7 +10,7 @@
 #include "src/cmd/json_out.h"
 #include <sys/stat.h>
 
-enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK };
+enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK, ACT_ACCEPT_METADATA };
 enum {
 	IN_FORMAT = 1 << ACT_FORMAT,
 	IN_INFO = 1 << ACT_INFO,
@@ -30,11 +30,14 @@ static const struct cmd_act acts[] = {
         "Changes nothing."},
     {"give-back", "Convert the metadata log of a stopped node back to Apache Kafka's format, so that Kafka can start "
         "on its directories."},
+    {"accept-metadata-loss", "Let a stopped controller vote although it has lost its metadata log. Use it only if "
+        "too few voters are left to elect a leader: metadata that only the lost logs had is lost."},
     {NULL, NULL},
 };
 
 static const struct cmd_opt opts[] = {
-    {"config", CMD_TEXT, CMD_REQUIRED, 'c', IN_FORMAT | IN_INFO | 1 << ACT_INSPECT | 1 << ACT_GIVE_BACK, "CONFIG", NULL,
+    {"config", CMD_TEXT, CMD_REQUIRED, 'c',
+	IN_FORMAT | IN_INFO | 1 << ACT_INSPECT | 1 << ACT_GIVE_BACK | 1 << ACT_ACCEPT_METADATA, "CONFIG", NULL,
 	"The node's server.properties."},
     {"cluster-id", CMD_TEXT, CMD_REQUIRED, 't', IN_FORMAT, "CLUSTER_ID", NULL,
 	"The cluster ID, which must be the same on all nodes. random-uuid generates one."},
@@ -385,6 +388,8 @@ run(struct cmd_args *a)
 		rc = cmd_storage_inspect(f);
 	if (a->act == ACT_GIVE_BACK)
 		rc = cmd_storage_give_back(f);
+	if (a->act == ACT_ACCEPT_METADATA)
+		rc = cmd_storage_accept_metadata_loss(f);
 	if (a->act == ACT_UUID)
 		printf("%s\n", rk_uuid_text(rk_env_uuid(cmd_env()), id));
 	conf_free(f->conf);

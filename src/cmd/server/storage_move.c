@@ -1,4 +1,5 @@
-/* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/migration.md). */
+/* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/migration.md).
+ * Also accept-metadata-loss, the other action that changes the metadata log of a stopped node. */
 #include "src/cmd/server/encoding.h"
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
@@ -112,7 +113,7 @@ log_old_format(void *arg, const char *folder)
 }
 
 static const char *
-test_refusal(struct cmd_format *f, struct node_disks *d)
+test_refusal(struct cmd_format *f, const struct conf *conf, struct node_disks *d)
 {
 	const char *folder = in(f, d->metadata, METADATA), *used = first_in_use(f, d);
 	struct raft_start s = { .changes = 0 };
@@ -125,16 +126,16 @@ test_refusal(struct cmd_format *f, struct node_disks *d)
 	if (used != NULL || !has(f, folder, "log.mdb"))
 		return used;
 	node_takeover_old_formats(cmd_env(), d->dirs, log_old_format, NULL);
-	return read_ours(f, folder, &end, &epoch, &s);
+	return node_log_would_copy(cmd_env(), conf, folder) ? NULL : read_ours(f, folder, &end, &epoch, &s);
 }
 
 bool
-cmd_storage_check(struct node_disks *d, bool thorough)
+cmd_storage_check(const struct conf *conf, struct node_disks *d, bool thorough)
 {
 	struct cmd_format f = { .conf = NULL };
 
 	rk_arena_init(&f.arena, 64 << 20);
-	const char *why = !first_start_fits(&f, d) ? d->why : thorough ? test_refusal(&f, d) : NULL;
+	const char *why = !first_start_fits(&f, d) ? d->why : thorough ? test_refusal(&f, conf, d) : NULL;
 	if (why != NULL)
 		rk_say(RK_ERROR, "%s", why);
 	rk_arena_free(&f.arena);
@@ -199,8 +200,12 @@ inspect_ours(struct cmd_format *f, const char *folder)
 	struct raft_start s = { .changes = 0 };
 	int64_t end = -1;
 	int32_t epoch;
-	const char *why = read_ours(f, folder, &end, &epoch, &s), *obstacle = end < 0 ? NULL : mirror_obstacle(f, folder);
 
+	if (f->conf != NULL && node_log_would_copy(cmd_env(), f->conf, folder)) {
+		printf("The metadata is damaged. At startup, the node sets it aside and copies it from the quorum leader.\n");
+		return true;
+	}
+	const char *why = read_ours(f, folder, &end, &epoch, &s), *obstacle = end < 0 ? NULL : mirror_obstacle(f, folder);
 	if (end >= 0)
 		printf("The metadata log is in rookery's format, up to offset %" PRId64 " in epoch %" PRId32 ". "
 		    "rookery-storage give-back %s%s\n", end, epoch, obstacle == NULL ? "" : "would refuse it: ",
@@ -397,6 +402,19 @@ drop_directory_ids(struct cmd_format *f, const char *folder)
 	return err;
 }
 
+/* The folder's owner, if root runs this command and is not that owner; else NULL. */
+static const char *
+owner_if_root(struct cmd_format *f, const char *folder)
+{
+	struct stat st;
+
+	if (stat(folder, &st) != 0 || st.st_uid == geteuid() || geteuid() != 0)
+		return NULL;
+	/* cppcheck-suppress getpwuidCalled ; this command has one thread */
+	const struct passwd *owner = getpwuid(st.st_uid);
+	return owner != NULL ? owner->pw_name : rk_arena_print(&f->arena, "user %u", (unsigned)st.st_uid).at;
+}
+
 int
 cmd_storage_give_back(struct cmd_format *f)
 {
@@ -407,16 +425,12 @@ cmd_storage_give_back(struct cmd_format *f)
 	const char *folder = in(f, f->conf->metadata_dir, METADATA);
 	bool ours = has(f, folder, "log.mdb");
 	struct node_disks d = node_disks_of(f->conf);
-	struct stat st;
+	const char *owner = owner_if_root(f, folder);
 	if (!node_disks_fit(cmd_env(), &d))
 		return cmd_fail(f->args, "%s", d.why);
-	if (stat(folder, &st) == 0 && st.st_uid != geteuid() && geteuid() == 0) {
-		/* cppcheck-suppress getpwuidCalled ; this command has one thread */
-		const struct passwd *owner = getpwuid(st.st_uid);
+	if (owner != NULL)
 		return cmd_fail(f->args,
-		    "Apache Kafka cannot write to files that root creates: run this command as %s, the owner of %s.",
-		    owner != NULL ? owner->pw_name : rk_arena_print(&f->arena, "user %u", (unsigned)st.st_uid).at, folder);
-	}
+		    "Apache Kafka cannot write to files that root creates: run this command as %s, the owner of %s.", owner, folder);
 	for (uint32_t i = 0, dirs = cmd_format_dirs(f, &dir); i < dirs; i++) {
 		if (in_use(f, dir[i], true))
 			return cmd_fail(f->args, "A node is running on %s: stop it first.", dir[i]);
@@ -439,5 +453,34 @@ cmd_storage_give_back(struct cmd_format *f)
 		    rk_err_text(err));
 	printf("%s is in Apache Kafka's format%s: start Kafka with the same properties.\n",
 	    folder, ours ? " now" : " already");
+	return 0;
+}
+
+/* --- accept-metadata-loss */
+
+int
+cmd_storage_accept_metadata_loss(struct cmd_format *f)
+{
+	int64_t end;
+
+	if (!cmd_format_config(f, cmd_text(f->args, "config")))
+		return 1;
+	struct node_disks d = node_disks_of(f->conf);
+	const char *folder = in(f, d.metadata, METADATA), *owner = owner_if_root(f, d.metadata);
+	if (!f->conf->is_controller)
+		return cmd_fail(f->args, "This node is not a controller. It copies the metadata log when it starts.");
+	if (!node_disks_fit(cmd_env(), &d))
+		return cmd_fail(f->args, "%s", d.why);
+	if (owner != NULL)
+		return cmd_fail(f->args, "The node cannot write to files that root creates: run this command as %s, the owner "
+		    "of %s.", owner, d.metadata);
+	if (in_use(f, d.metadata, true))
+		return cmd_fail(f->args, "A node is running on %s: stop it first.", d.metadata);
+	if (st_kafkas_there(cmd_env(), folder))
+		return cmd_fail(f->args, "%s holds a metadata log of Apache Kafka, which the node imports when it starts.", folder);
+	enum rk_err err = node_log_accept_loss(cmd_env(), folder, &end);
+	if (err != RK_OK)
+		return cmd_fail(f->args, "Cannot write to %s (%s). Check the disk, and try again.", folder, rk_err_text(err));
+	printf("Node %" PRId32 " will vote with a metadata log that ends at offset %" PRId64 ".\n", f->conf->node_id, end);
 	return 0;
 }

@@ -3,7 +3,6 @@
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "storage/metadata/map.h"
-#include "storage/metadata/mdb.h"
 
 bool
 node_metadata_folder(const struct node *n, char folder[PATH_MAX])
@@ -34,7 +33,6 @@ node_image_open(struct node *n)
 		    path, root);
 		return false;
 	}
-	st_mdb_convert(folder, "log.mdb");
 	st_tables_limit_memory(n->env->memory_bytes / 8);
 	if (meta_open(path, &n->image, &fresh) != RK_OK)
 		return false;

@@ -8,7 +8,6 @@
  *
  * Nobody is called from between two steps of raft: what its orders bring about (answers that leave, records that are
  * applied, a leadership that is lost) comes after the last one. */
-#include "base/device.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/say.h"
@@ -18,7 +17,7 @@
 #include "src/node/quorum/quorum_in.h"
 #include "src/node/quorum/voters.h"
 
-enum { STEPS_MAX = 1000, LANE = 1, HAND_OVER_MS = 1000 };
+enum { STEPS_MAX = 1000, HAND_OVER_MS = 1000 };
 
 bool
 node_quorum_leads(const struct node *n)
@@ -304,6 +303,7 @@ carry(struct node *n)
 	if (t->save) {
 		struct st_mlog_vote v = { t->vote.epoch, t->vote.leader, t->vote.voted.id, t->vote.voted.dir };
 		log_or_fail(n, st_mlog_save(q->log, &v));
+		log_or_fail(n, st_mlog_set_standing(q->log, (uint8_t)t->standing));
 		q->need = q->flushes + 1;
 	}
 	if (t->reset)
@@ -491,6 +491,7 @@ feed_image(struct node *n)
 	if (saved > info->end) {
 		rk_say(RK_FATAL, "The metadata image is at offset %" PRId64 ", but the log in %s ends at %" PRId64 ": the log was "
 		    "replaced or lost. The image may be the only copy of the newer metadata, so restore the log if you can. "
+		    "If the quorum has other voters, move log.mdb elsewhere: this node then copies their log. "
 		    "To continue with the older metadata, move %s/image elsewhere: it is rebuilt from the log.",
 		    saved, q->folder, info->end, q->folder);
 		return false;
@@ -549,6 +550,7 @@ begin(struct node *n, struct rk_arena *a)
 		.snap = { info->snap.end, info->snap.epoch },
 		.base = { info->base.end, info->base.epoch },
 		.vote = { info->vote.epoch, info->vote.leader, { info->vote.voted, info->vote.voted_dir } },
+		.standing = (enum raft_standing)info->standing,
 		.epochs = info->epochs,
 	};
 	struct raft_epoch *epoch = rk_arena_get(a, info->epochs + 1, sizeof *epoch);
@@ -574,21 +576,6 @@ begin(struct node *n, struct rk_arena *a)
 	return true;
 }
 
-/* A commit whose sync failed in the last process may have left pages that only the page cache has. */
-static enum rk_err
-repair_log(struct node *n, const char *folder)
-{
-	char path[PATH_MAX];
-
-	if (snprintf(path, sizeof path, "%s/log.mdb", folder) >= (int)sizeof path)
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_path_repair(n->env, path);
-	if (err != RK_OK)
-		rk_say(RK_FATAL, "The metadata log %s could not be checked against the disk (%s). Keep the file; free space "
-		    "or repair the disk, then restart this node.", path, rk_err_text(err));
-	return err;
-}
-
 static enum rk_err
 open_in(struct node *n, const char *folder)
 {
@@ -605,11 +592,7 @@ open_in(struct node *n, const char *folder)
 		n->conf->controller_listener_names.count > 0 ? n->conf->controller_listener_names.at[0] : "" };
 	node_post_init(n);
 	snprintf(q->folder, sizeof q->folder, "%s", folder);
-	enum rk_err err = repair_log(n, folder);
-	if (err == RK_OK)
-		err = st_mlog_open(n->env, folder, LANE, &q->log);
-	if (err != RK_OK)
-		return err;
+	q->log = n->metadata_log;
 	if (!node_takeover(q->log, folder, n->conf->is_controller, n->kafkas))
 		return RK_KAFKA_STORAGE_ERROR;
 	node_snap_find(n);
@@ -658,8 +641,6 @@ node_quorum_free(struct node *n)
 	node_post_free(n);
 	node_snap_free(n);
 	rk_timer_stop(&n->timers, &q->timer);
-	if (q->log != NULL && !st_mlog_busy(q->log))
-		st_mlog_close(q->log);
 	rk_mem_put(q);
 	n->quorum = NULL;
 }

@@ -2,6 +2,7 @@
 #ifndef NODE_QUORUM_H
 #define NODE_QUORUM_H
 #include "src/api/api.h"
+#include "src/node/quorum/log_open.h"
 #include "src/node/quorum/takeover.h"
 #include "src/node/quorum/voters.h"
 
@@ -30,7 +31,7 @@ struct node_seen { /* a broker, as the image has it */
 	bool fenced;
 	struct rk_uuid incarnation;
 };
-rk_must_use bool node_image_open(struct node *); /* also creates the metadata folder */
+rk_must_use bool node_image_open(struct node *);
 void node_image_free(struct node *);
 /* Writes the path of __cluster_metadata-0. False: it is too long, which has been logged. */
 rk_must_use bool node_metadata_folder(const struct node *, char folder[PATH_MAX]);

@@ -64,6 +64,20 @@ log_voters(struct node_quorum *q)
 	q->events.voters_hash = hash;
 }
 
+static void
+log_standing(struct node_quorum *q)
+{
+	if (q->events.abstains == raft_abstains(&q->raft))
+		return;
+	q->events.abstains = raft_abstains(&q->raft);
+	if (q->events.abstains)
+		rk_log(RK_LOGGER_QUORUM, RK_INFO, NULL, "This controller's metadata log is new, but the quorum is not. It does not "
+		    "vote until it has copied the leader's log and reached the other voters.");
+	else
+		rk_log(RK_LOGGER_QUORUM, RK_INFO, NULL, "This controller has copied the metadata log up to offset %" PRId64
+		    ", and no longer abstains from elections.", q->raft.log_end);
+}
+
 void
 node_quorum_observe(struct node *n, bool leader_changed)
 {
@@ -80,6 +94,7 @@ node_quorum_observe(struct node *n, bool leader_changed)
 		c->why_lost = NULL;
 	}
 	log_voters(q);
+	log_standing(q);
 }
 
 int64_t
@@ -120,13 +135,16 @@ node_quorum_describe_reach(const struct node *n, char *to, size_t size)
 	const struct node_quorum *q = n->quorum;
 	const struct raft_voters *v = &raft_set_now(&q->raft)->voters;
 	struct node_quorum_status s = node_quorum_status(n);
-	char list[1000] = "";
+	char list[900] = "";
+	const char *abstains = !raft_abstains(&q->raft) ? "" : " This controller does not vote, because it lacks the metadata "
+	    "log. Start the other voters. If their logs are lost too, see rookery-storage accept-metadata-loss "
+	    "(doc/recovery.md).";
 
 	if (v->count == 0) {
 		for (uint32_t i = 0; i < q->bootstraps; i++)
 			add_failure(n, list, sizeof list, RAFT_BOOTSTRAP - (int32_t)i, q->bootstrap[i].host,
 			    (uint16_t)q->bootstrap[i].port);
-		snprintf(to, size, "none of controller.quorum.bootstrap.servers has named one: %s.", list);
+		snprintf(to, size, "none of controller.quorum.bootstrap.servers has named one: %s.%s", list, abstains);
 		return;
 	}
 	for (uint32_t i = 0; i < v->count; i++) {
@@ -134,6 +152,7 @@ node_quorum_describe_reach(const struct node *n, char *to, size_t size)
 		if (s.voter[i].reach != NODE_REACHABLE)
 			add_failure(n, list, sizeof list, s.voter[i].id, end == NULL ? "" : end->host, end == NULL ? 0 : end->port);
 	}
-	snprintf(to, size, "%u of %u voters %s reachable from this node.%s%s%s", (unsigned)s.reachable, v->count,
-	    s.reachable == 1 ? "is" : "are", list[0] != '\0' ? " Unreachable: " : "", list, list[0] != '\0' ? "." : "");
+	snprintf(to, size, "%u of %u voters %s reachable from this node.%s%s%s%s", (unsigned)s.reachable, v->count,
+	    s.reachable == 1 ? "is" : "are", list[0] != '\0' ? " Unreachable: " : "", list, list[0] != '\0' ? "." : "",
+	    abstains);
 }

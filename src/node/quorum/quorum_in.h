@@ -59,6 +59,7 @@ struct quorum_events { /* quorum_events.c */
 	const char *why_lost;  /* NULL: it still leads, or the reason is unknown */
 	int64_t voters_offset; /* of the last committed voter set */
 	uint64_t voters_hash;  /* of its IDs; 0: none was committed yet */
+	bool abstains;
 };
 
 struct node_quorum {
@@ -86,6 +87,11 @@ struct node_quorum {
 	uint64_t bytes_in, records_in; /* taken in since the start */
 	int64_t snapshot_ms;        /* when it was made, or the start */
 	struct quorum_download down;
+	struct quorum_damage {      /* a follower needs a snapshot or a batch that cannot be read */
+		bool found;
+		int64_t since_ms;
+		struct rk_say_limit supplied, received;
+	} damage;
 	/* where bootstrap server i is */
 	struct conf_voter bootstrap[RAFT_BOOTSTRAPS_MAX];
 	uint32_t bootstraps;
@@ -149,6 +155,7 @@ void node_post_free(struct node *);
 void node_snap_path(const struct node_quorum *, struct raft_snap, char path[PATH_MAX]);
 void node_snap_find(struct node *);                 /* at start: which there are */
 void node_snap_if_due(struct node *);
+void node_snap_replace(struct node *);              /* a new snapshot is to replace all others, and the log before it */
 /* The bytes of a SNAPSHOT answer; sets size, or err. */
 struct rk_str node_snap_read(struct node *, struct raft_msg *, struct rk_arena *);
 void node_snap_keep(struct node *, const struct raft_todo *, struct rk_str slice);

@@ -276,9 +276,16 @@ write_answer(struct node *n, const struct raft_msg *m)
 	if (c == NULL)
 		return; /* an errand of this node's own, or its asker is gone */
 	rk_assert(c->letter == NULL);
-	if (a.kind == RAFT_FETCH && a.records
-	    && st_mlog_read(q->log, a.offset, INT64_MAX, (uint32_t)rk_max(a.max_bytes, 1), &c->api->arena, &bytes) != RK_OK)
+	enum rk_err err = a.kind != RAFT_FETCH || !a.records ? RK_OK
+	    : st_mlog_read(q->log, a.offset, INT64_MAX, (uint32_t)rk_max(a.max_bytes, 1), &c->api->arena, &bytes);
+	if (err != RK_OK) {
 		a.err = RK_UNKNOWN_SERVER_ERROR;
+		bytes = RK_STR_NULL;
+	}
+	if (err == RK_CORRUPT_MESSAGE && a.offset < q->applied)
+		node_snap_replace(n);
+	else if (err == RK_CORRUPT_MESSAGE)
+		node_fail(n, "the metadata log is damaged");
 	if (a.kind == RAFT_SNAPSHOT && a.err == RK_OK)
 		bytes = node_snap_read(n, &a, &c->api->arena);
 	a.kind = c->kind;

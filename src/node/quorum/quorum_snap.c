@@ -4,9 +4,11 @@
  * and the log before the next, never the newest. A file is removed only when the flush that makes its successor
  * known is done: a crash between would leave a log that names a file that is gone.
  *
- * A download is a file END-EPOCH.checkpoint.part that grows slice by slice; whole, it is synced and renamed, and raft
- * starts the log over behind it. The image follows when that is durable: it must never be ahead of the log on
- * disk. */
+ * A download is a file END-EPOCH.checkpoint.part that grows slice by slice; whole, it is synced, verified and
+ * renamed, and raft starts the log over behind it. The image follows when that is durable: it must never be ahead
+ * of the log on disk.
+ *
+ * A leader verifies a snapshot whenever a download begins. It replaces a damaged one from its image, or resigns. */
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -227,7 +229,7 @@ make(struct node *n)
 {
 	struct node_quorum *q = n->quorum;
 	const struct raft_set *set = raft_set_at(&q->raft, q->applied);
-	bool trim = q->todo.snapshot;
+	bool trim = q->todo.snapshot || q->damage.found;
 	struct raft_snap snap;
 	char path[PATH_MAX];
 	struct meta_view v;
@@ -253,6 +255,7 @@ make(struct node *n)
 	}
 	if (st_mlog_snapshot(q->log, (struct st_mlog_snap){ snap.end, snap.epoch }) != RK_OK)
 		return;
+	q->damage.found = false;
 	add(n, snap);
 	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_SNAPPED, .snap = snap });
 	q->flush_wanted = true;
@@ -261,10 +264,41 @@ make(struct node *n)
 }
 
 void
+node_snap_replace(struct node *n)
+{
+	struct node_quorum *q = n->quorum;
+
+	if (q->damage.found)
+		return;
+	q->damage.found = q->snapshot_wanted = true;
+	q->damage.since_ms = rk_now(n->env);
+}
+
+/* The follower that waits may be needed for the next commit, so the new snapshot can have the damaged one's ID. */
+static void
+replace_or_resign(struct node *n)
+{
+	struct node_quorum *q = n->quorum;
+	bool late = rk_now(n->env) - q->damage.since_ms >= q->raft.conf.fetch_timeout_ms;
+
+	if (late && raft_leads(&q->raft) && raft_set_now(&q->raft)->voters.count > 1) {
+		rk_say(RK_WARN, "This node resigns as the quorum leader, because it could not replace its damaged metadata "
+		    "with a new snapshot in time.");
+		node_quorum_step(n, &(struct raft_event){ .kind = RAFT_RESIGN });
+	}
+	if (q->snapshot_wanted && !n->failed && !n->quorum_listener->has_batch(n) && q->jump.end == 0
+	    && q->applied >= rk_max(q->raft.snap.end, 1))
+		make(n);
+	q->damage.found &= !late; /* the next request finds it again */
+}
+
+void
 node_snap_if_due(struct node *n)
 {
 	struct node_quorum *q = n->quorum;
 
+	if (q->damage.found)
+		replace_or_resign(n);
 	if (q->bytes_since > 0 && ((int64_t)q->bytes_since >= n->conf->metadata_log_max_record_bytes_between_snapshots
 	    || (n->conf->metadata_log_max_snapshot_interval_ms > 0
 	    && rk_now(n->env) - q->snapshot_ms >= n->conf->metadata_log_max_snapshot_interval_ms)))
@@ -277,6 +311,23 @@ node_snap_if_due(struct node *n)
 
 /* --- serving */
 
+static bool
+can_supply(struct node *n, const struct raft_msg *m, const char *path)
+{
+	struct node_quorum *q = n->quorum;
+	bool newest = m->snap.end == q->raft.snap.end && m->snap.epoch == q->raft.snap.epoch;
+
+	if (q->damage.found || (!newest && find(q, m->snap) == NULL))
+		return false;
+	enum rk_err err = m->offset == 0 ? node_snapshot_verify(n->env, path) : RK_OK;
+	if (err != RK_OK && newest) {
+		rk_say_limited(&q->damage.supplied, rk_now(n->env), RK_ERROR, "The metadata snapshot %s cannot be read (%s), so "
+		    "it is not sent to other nodes. Writing a new one. Check the disk.", path, rk_err_name(err));
+		node_snap_replace(n);
+	}
+	return err == RK_OK;
+}
+
 struct rk_str
 node_snap_read(struct node *n, struct raft_msg *m, struct rk_arena *a)
 {
@@ -287,7 +338,7 @@ node_snap_read(struct node *n, struct raft_msg *m, struct rk_arena *a)
 	char path[PATH_MAX];
 
 	node_snap_path(q, m->snap, path);
-	if (find(q, m->snap) == NULL || rk_file_open(n->env, path, RK_OPEN_READ, &f) != RK_OK) {
+	if (!can_supply(n, m, path) || rk_file_open(n->env, path, RK_OPEN_READ, &f) != RK_OK) {
 		m->err = RK_SNAPSHOT_NOT_FOUND;
 		return got;
 	}
@@ -350,57 +401,53 @@ node_snap_keep(struct node *n, const struct raft_todo *t, struct rk_str slice)
 		give_up(n, "written", err);
 }
 
-/* Reads whose voters it has, tells raft, and raft starts the log over. */
-static void
-installed(struct node *n, struct raft_snap id)
-{
-	struct node_quorum *q = n->quorum;
-	struct raft_change c;
-	struct rk_arena a;
-	struct rk_str bytes;
-	char path[PATH_MAX];
-
-	rk_arena_init(&a, SIZE_MAX);
-	node_snap_path(q, id, path);
-	enum rk_err err = rk_env_slurp(n->env, path, &a, &bytes);
-	if (err == RK_OK && !node_voters_of(bytes, &a, &c))
-		err = RK_CORRUPT_MESSAGE;
-	if (err != RK_OK) {
-		give_up(n, "read back", err);
-	} else {
-		if (c.voters == NULL)
-			c.version = -1; /* static voters: those of the config go on */
-		node_quorum_step(n, &(struct raft_event){ .kind = RAFT_INSTALLED, .snap = id, .change = c });
-	}
-	rk_arena_free(&a);
-}
-
 struct freezing {
 	struct node *node;
-	struct rk_file *file;
-	struct raft_snap id;
+	struct quorum_download down;
 };
 
+static void
+reject(struct node *n, struct raft_snap id, const char *part)
+{
+	rk_say_limited(&n->quorum->damage.received, rk_now(n->env), RK_WARN, "The metadata snapshot %" PRId64 "-%" PRId32
+	    " from the quorum leader is damaged. Discarded it; retrying. If this continues, stop the leader, node %" PRId32
+	    ", and check its disk.", id.end, id.epoch, n->quorum->raft.vote.leader);
+	(void)!rk_path_remove(n->env, part);
+	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_REJECTED, .snap = id });
+}
+
+/* Only a verified download gets a snapshot's name. Raft then learns its voters, and starts the log over. */
 static void
 synced(void *arg, enum rk_err err)
 {
 	struct freezing *f = arg;
 	struct node *n = f->node;
-	struct raft_snap id = f->id;
-	char path[PATH_MAX];
+	struct raft_event e = { .kind = RAFT_INSTALLED, .snap = f->down.id };
+	char part[PATH_MAX], path[PATH_MAX];
+	struct rk_arena a;
+	struct rk_str bytes;
 
-	rk_assert(f->file != NULL && id.end > 0);
-	node_snap_path(n->quorum, id, path);
+	rk_assert(f->down.file != NULL && e.snap.end > 0);
+	rk_arena_init(&a, SIZE_MAX);
+	part_path(n->quorum, &f->down, part);
+	node_snap_path(n->quorum, e.snap, path);
 	if (err == RK_OK)
-		err = rk_file_rename(f->file, path);
+		err = node_snapshot_read(n->env, part, &a, &bytes);
+	if (err == RK_OK)
+		err = node_voters_of(bytes, &a, &e.change) ? rk_file_rename(f->down.file, path) : RK_CORRUPT_MESSAGE;
 	if (err == RK_OK)
 		err = rk_dir_sync(n->env, n->quorum->folder);
-	rk_file_drop(f->file);
+	rk_file_drop(f->down.file);
 	rk_mem_put(f);
-	if (err != RK_OK)
-		give_up(n, "kept", err);
+	if (e.change.voters == NULL)
+		e.change.version = -1; /* static voters: those of the config go on */
+	if (err == RK_OK)
+		node_quorum_step(n, &e);
+	else if (err == RK_CORRUPT_MESSAGE)
+		reject(n, e.snap, part);
 	else
-		installed(n, id);
+		give_up(n, "kept", err);
+	rk_arena_free(&a);
 }
 
 void
@@ -413,9 +460,9 @@ node_snap_freeze(struct node *n)
 		return;
 	rk_assert(d->file != NULL);
 	f = rk_new(struct freezing);
-	*f = (struct freezing){ n, d->file, d->id };
+	*f = (struct freezing){ n, *d };
 	d->file = NULL;
-	rk_file_sync(f->file, synced, f);
+	rk_file_sync(f->down.file, synced, f);
 }
 
 /* --- the image from a snapshot */
@@ -430,7 +477,7 @@ node_snap_load(struct node *n, struct raft_snap snap)
 
 	rk_arena_init(&a, SIZE_MAX);
 	node_snap_path(q, snap, path);
-	enum rk_err err = rk_env_slurp(n->env, path, &a, &bytes);
+	enum rk_err err = node_snapshot_read(n->env, path, &a, &bytes);
 	if (err == RK_OK)
 		err = meta_snapshot_load(n->image, (const uint8_t *)bytes.at, (uint32_t)bytes.len, snap.end, snap.epoch);
 	rk_arena_free(&a);

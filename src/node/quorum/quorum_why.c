@@ -86,6 +86,10 @@ why_not_remove(const struct node_quorum *q, const struct kp_remove_raft_voter_re
 	case RK_UNSUPPORTED_VERSION:
 		return rk_arena_print(a, "Cluster doesn't support removing voter because the kraft.version feature is %d",
 		    set->version);
+	case RK_REQUEST_TIMED_OUT:
+		return !raft_leads(&q->raft) || raft_can_spare(&q->raft, (struct raft_key){ .id = r->voter_id })
+		    || raft_voter_by_id(&q->raft, r->voter_id) == NULL ? RK_STR_NULL
+		    : rk_lit("Too few of the remaining voters have fetched from the leader to form a majority. Start them first.");
 	default:
 		return RK_STR_NULL;
 	}

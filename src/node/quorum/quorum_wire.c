@@ -469,6 +469,7 @@ fetch_heard(const struct node_wire *w, const struct kp_fetch_res *r, struct rk_a
 		return false;
 	if (m->err == RK_OK && p->records.len > 0) {
 		mem->records = (struct rk_str){ (const char *)p->records.at, p->records.len };
+		m->len = (uint32_t)p->records.len;
 		if (!batches(mem->records, a, &mem->got))
 			return false;
 		m->got = mem->got.runs > 0 ? &mem->got : NULL;

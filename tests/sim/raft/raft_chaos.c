@@ -106,7 +106,7 @@ change(void *arg, bool lost)
 		for (uint32_t i = 0; i < v->count; i++)
 			if (v->voter[i].key.id == m.voter.id && rk_uuid_eq(v->voter[i].key.dir, m.voter.dir))
 				m.kind = RAFT_REMOVE;
-		if (m.kind == RAFT_ADD || raft_set_now(leader->r)->voters.count > 1)
+		if (m.kind == RAFT_ADD || raft_set_now(leader->r)->voters.count > (q->fate.lose_us > 0 ? 3 : 1))
 			sim_feed(leader, (struct raft_event){ .kind = RAFT_RECV, .msg = &m });
 	}
 	sim_at(&q->sim, soon(q, q->fate.change_us), NULL, change, q);
@@ -156,6 +156,32 @@ stop(void *arg, bool lost)
 	sim_at(&q->sim, soon(q, q->fate.stop_us), NULL, stop, q);
 }
 
+/* One loss at a time: every controller has been repaired, and has received the log at least once. */
+static bool
+all_whole(struct quorum *q)
+{
+	for (struct member *n = q->member; n < q->member + q->members; n++)
+		if (!n->broker && sim_stored_standing(n) != RAFT_WHOLE)
+			return false;
+	return true;
+}
+
+static void
+lose_log(void *arg, bool lost)
+{
+	struct quorum *q = arg;
+
+	if (lost || q->calm)
+		return;
+	struct member *n = sim_chance(&q->sim, 300000) ? some_leader(q) : somebody(q);
+	if (n != NULL && n->losses < LOSSES_MAX && all_whole(q)) {
+		if (n->up)
+			sim_member_falls(n);
+		sim_member_lose_log(n, sim_chance(&q->sim, 500000));
+	}
+	sim_at(&q->sim, soon(q, q->fate.lose_us), NULL, lose_log, q);
+}
+
 /* One disk a run: what more would cost the quorum is beyond Raft's promise. */
 static void
 wipe(void *arg, bool lost)
@@ -165,7 +191,7 @@ wipe(void *arg, bool lost)
 	if (lost || q->calm || q->wiped)
 		return;
 	struct member *n = somebody(q);
-	if (!n->broker && q->voters >= 3) {
+	if (!n->broker && q->voters >= 3 && all_whole(q)) {
 		if (n->up)
 			sim_member_falls(n);
 		sim_member_wipe(n);
@@ -221,6 +247,7 @@ choose(struct quorum *q)
 	f->stop_us = maybe(q, 400000, SECOND, 10 * SECOND);
 	f->wipe_us = maybe(q, q->auto_join && !q->static_voters && f->change_us == 0 ? 300000 : 0, SECOND, 15 * SECOND);
 	f->upgrade_us = maybe(q, q->static_voters ? 400000 : 0, SECOND, 10 * SECOND);
+	f->lose_us = maybe(q, q->voters >= 3 && f->wipe_us == 0 ? 500000 : 0, SECOND / 2, 8 * SECOND);
 	f->chaos_us = 10 * SECOND + sim_below(&q->sim, 50 * SECOND);
 }
 
@@ -232,7 +259,7 @@ plan(struct quorum *q)
 		sim_fn *fn;
 	} all[] = { { q->fate.crash_us, crash }, { q->fate.cut_us, cut }, { q->fate.append_us, append },
 		{ q->fate.change_us, change }, { q->fate.snap_us, snapshot }, { q->fate.stop_us, stop },
-		{ q->fate.wipe_us, wipe }, { q->fate.upgrade_us, upgrade } };
+		{ q->fate.wipe_us, wipe }, { q->fate.upgrade_us, upgrade }, { q->fate.lose_us, lose_log } };
 
 	for (uint32_t i = 0; i < rk_countof(all); i++)
 		if (all[i].mean_us > 0)
@@ -278,6 +305,8 @@ raze(struct quorum *q)
 		n->job = NULL;
 		sim_member_crash(n);
 		sim_mdisk_free(n->disk);
+		while (n->losses > 0)
+			sim_mdisk_free(n->lost[--n->losses]);
 		rk_mem_put(n->r);
 		rk_mem_put(n->todo);
 		rk_mem_put(n->out);
@@ -309,7 +338,7 @@ healed(struct quorum *q, int64_t goal)
 		return false;
 	for (uint32_t i = 0; i < q->members; i++) {
 		const struct raft *r = q->member[i].r;
-		if (r->hw != leader->r->hw || r->log_end != r->hw || r->vote.epoch != leader->r->vote.epoch)
+		if (r->hw != leader->r->hw || r->log_end != r->hw || r->vote.epoch != leader->r->vote.epoch || raft_abstains(r))
 			return false;
 	}
 	return true;

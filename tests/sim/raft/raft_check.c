@@ -45,6 +45,16 @@ sim_voters_below(const struct quorum *q, int64_t end)
 	return sim_signature(&q->first);
 }
 
+static bool
+has_stored(const struct member *n, const struct committed *c)
+{
+	bool has = sim_mdisk_has(n->disk, c->end - 1, c->epoch);
+
+	for (uint32_t i = 0; i < n->losses; i++)
+		has |= sim_mdisk_has(n->lost[i], c->end - 1, c->epoch);
+	return has;
+}
+
 /* Who says it first must be the leader, and a majority of the voters in force must have it on disk. */
 static void
 durable(struct member *n, const struct committed *c)
@@ -62,7 +72,7 @@ durable(struct member *n, const struct committed *c)
 			if (raft_set_now(n->r)->voters.voter[i].key.id == (int32_t)k
 			    && (rk_uuid_zero(v->voter[i].key.dir)
 				|| rk_uuid_eq(v->voter[i].key.dir, sim_key(&q->member[k]).dir)))
-				have += sim_mdisk_has(q->member[k].disk, c->end - 1, c->epoch);
+				have += has_stored(&q->member[k], c);
 			else if (raft_set_now(n->r)->voters.voter[i].key.id == (int32_t)k)
 				have++; /* it had, before its disk was replaced */
 	if (have < v->count / 2 + 1)
@@ -175,13 +185,24 @@ sim_check_vote(struct member *n, int32_t epoch, int32_t candidate)
 	*b = (struct ballot){ n->id, n->incarnation, epoch, candidate };
 }
 
-/* A voter's fetch acknowledges everything before its offset. */
+/* A vote for itself is counted only by the member, so it is lost with the log. Its votes for others still bind it. */
+void
+sim_forget_candidacies(struct member *n)
+{
+	struct quorum *q = n->q;
+
+	for (uint32_t i = q->ballots; i-- > 0;)
+		if (q->ballot[i].member == n->id && q->ballot[i].candidate == (int32_t)n->id)
+			q->ballot[i] = q->ballot[--q->ballots];
+}
+
+/* A fetch with a replica ID acknowledges everything before its offset. */
 static void
 check_fetches(struct member *n)
 {
 	for (uint32_t i = 0; i < n->todo->count && n->r->can_vote && n->q->bug != BUG_ACK_BEFORE_SYNC; i++) {
 		const struct raft_msg *m = &n->todo->msg[i];
-		if (m->kind == RAFT_FETCH && !m->reply && m->offset > 0
+		if (m->kind == RAFT_FETCH && !m->reply && m->from.id >= 0 && m->offset > 0
 		    && !sim_mdisk_has(n->disk, m->offset - 1, m->last_epoch))
 			sim_fail(n->q, "member %u fetches from %" PRId64 " before its disk has the earlier records", n->id,
 			    m->offset);

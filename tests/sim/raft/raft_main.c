@@ -80,6 +80,7 @@ check(void)
 	bad += found(BUG_VOTE_TOLD_BEFORE_SYNC, "votes for", "a vote is told before it is on disk");
 	bad += found(BUG_ACK_BEFORE_SYNC, "voters have on disk", "records are acknowledged before they are on disk");
 	bad += found(BUG_VOTE_FORGOTTEN, "votes for", "the vote is never saved");
+	bad += found(BUG_LOSS_IGNORED, "lacks what was committed", "a voter that has lost its log votes");
 	return bad > 0;
 }
 

@@ -464,6 +464,8 @@ change_log(struct member *n, const struct raft_todo *t)
 		struct st_mlog_vote v = { t->vote.epoch, t->vote.leader, t->vote.voted.id, t->vote.voted.dir };
 		must(n, st_mlog_save(n->ml, &v));
 	}
+	if (t->save)
+		must(n, st_mlog_set_standing(n->ml, (uint8_t)t->standing));
 	if (t->reset) {
 		must(n, st_mlog_reset(n->ml, (struct st_mlog_snap){ t->snap.end, t->snap.epoch }));
 		sim_check_reset(n, t->snap);
@@ -483,7 +485,9 @@ installed(void *arg, bool lost)
 	struct member *n = &l->q->member[l->from];
 	const struct frozen *f = sim_frozen(l->q, l->m.snap);
 
-	if (!lost) {
+	if (!lost && !n->q->calm && sim_chance(random_of(n), n->q->fate.loss)) {
+		sim_feed(n, (struct raft_event){ .kind = RAFT_REJECTED, .snap = l->m.snap });
+	} else if (!lost) {
 		rk_assert(f != NULL);
 		rk_assert(n->snaps < SNAPS_MAX);
 		n->snap[n->snaps++] = f->id;
@@ -702,6 +706,7 @@ init_raft(struct member *n)
 
 	for (uint32_t k = 0; k < i->epochs; k++)
 		e[k] = (struct raft_epoch){ i->epoch[k].epoch, i->epoch[k].start };
+	s.standing = (enum raft_standing)i->standing;
 	s.conf = RAFT_CONF_DEFAULT;
 	s.conf.fetch_max_bytes = 400;
 	s.conf.snapshot_max_bytes = 1000;
@@ -712,12 +717,33 @@ init_raft(struct member *n)
 	rk_mem_put(e);
 }
 
+static void
+store_standing(struct member *n, enum raft_standing standing)
+{
+	must(n, st_mlog_set_standing(n->ml, n->broker || n->q->bug == BUG_LOSS_IGNORED ? RAFT_WHOLE : (uint8_t)standing));
+	must(n, st_mlog_flush_wait(n->ml));
+}
+
+/* What a crash would leave. An empty log counts as RAFT_NEW, whatever it has voted for. */
+enum raft_standing
+sim_stored_standing(struct member *n)
+{
+	struct st_mlog *ml;
+
+	must(n, sim_mlog_open(&n->env, n->disk, 1, &ml));
+	enum raft_standing standing = st_mlog_info(ml)->end == 0 ? RAFT_NEW : (enum raft_standing)st_mlog_info(ml)->standing;
+	st_mlog_close(ml);
+	return standing;
+}
+
 void
 sim_member_start(struct member *n)
 {
 	rk_assert(!n->up);
 	must(n, sim_mlog_open(&n->env, n->disk, 1, &n->ml));
 	n->env.world = &world;
+	if (st_mlog_info(n->ml)->blank)
+		store_standing(n, RAFT_NEW);
 	n->up = true;
 	n->flush_started = n->flush_done = n->save_need = 0;
 	n->wake_us = INT64_MAX;
@@ -757,4 +783,21 @@ sim_member_wipe(struct member *n)
 	n->incarnation++;
 	n->snaps = 0;
 	n->initial = false;
+}
+
+/* The log is gone, but the member keeps its identity. noticed: other files show that it has run before. */
+void
+sim_member_lose_log(struct member *n, bool noticed)
+{
+	rk_assert(!n->up && n->losses < LOSSES_MAX);
+	if (n->q->trace)
+		printf("%" PRId64 " %u loses its log\n", n->q->sim.now_us, n->id);
+	n->lost[n->losses++] = n->disk;
+	n->disk = sim_mdisk_new();
+	n->snaps = 0;
+	sim_forget_candidacies(n);
+	must(n, sim_mlog_open(&n->env, n->disk, 1, &n->ml));
+	store_standing(n, noticed ? RAFT_ABSTAINING : RAFT_NEW);
+	st_mlog_close(n->ml);
+	n->ml = NULL;
 }

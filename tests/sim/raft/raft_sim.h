@@ -9,10 +9,10 @@
 #include "tests/sim/world/sim.h"
 #include "tests/sim/world/mlog_sim.h"
 
-enum { MEMBERS_MAX = 8, SNAPS_MAX = 64, SNAP_BYTES = 2500, EPOCHS_MAX = 4096, ADMIN = 200 };
+enum { MEMBERS_MAX = 8, SNAPS_MAX = 64, SNAP_BYTES = 2500, EPOCHS_MAX = 4096, ADMIN = 200, LOSSES_MAX = 8 };
 
 /* Bugs that are planted to see the checkers find them. */
-enum sim_bug { BUG_NONE, BUG_VOTE_TOLD_BEFORE_SYNC, BUG_ACK_BEFORE_SYNC, BUG_VOTE_FORGOTTEN, BUGS };
+enum sim_bug { BUG_NONE, BUG_VOTE_TOLD_BEFORE_SYNC, BUG_ACK_BEFORE_SYNC, BUG_VOTE_FORGOTTEN, BUG_LOSS_IGNORED, BUGS };
 
 struct quorum;
 
@@ -47,6 +47,8 @@ struct member {
 	struct raft_todo *todo;
 	struct st_mlog *ml;
 	struct sim_mdisk *disk;
+	struct sim_mdisk *lost[LOSSES_MAX]; /* its earlier logs, whose acknowledgements may still be counted */
+	uint32_t losses;
 	struct raft_snap snap[SNAPS_MAX];
 	uint32_t snaps;
 	struct raft_ends ends;
@@ -83,7 +85,7 @@ struct ballot {
 struct fate { /* a seed's mix of faults; in a million, or microseconds, 0 never */
 	uint32_t loss, twice, stall, torn, cruel; /* cruel: a crash while a vote is on its way to the disk */
 	int64_t delay_us, disk_us;
-	int64_t crash_us, cut_us, append_us, change_us, snap_us, stop_us, wipe_us, upgrade_us;
+	int64_t crash_us, cut_us, append_us, change_us, snap_us, stop_us, wipe_us, upgrade_us, lose_us;
 	int64_t chaos_us;
 };
 
@@ -113,6 +115,8 @@ struct quorum {
 void sim_member_start(struct member *);
 void sim_member_crash(struct member *);
 void sim_member_wipe(struct member *);
+void sim_member_lose_log(struct member *, bool noticed);
+enum raft_standing sim_stored_standing(struct member *);
 void sim_feed(struct member *, struct raft_event);
 bool sim_client_append(struct member *);
 void sim_take_snapshot(struct member *, bool trim);
@@ -126,6 +130,7 @@ const struct frozen *sim_frozen(const struct quorum *, struct raft_snap);
 void sim_fail(struct quorum *, const char *fmt, ...) rk_format(2, 3);
 void sim_check_step(struct member *);
 void sim_check_vote(struct member *, int32_t epoch, int32_t candidate);
+void sim_forget_candidacies(struct member *);
 void sim_check_reset(struct member *, struct raft_snap);
 int64_t sim_committed_end(const struct quorum *);
 uint64_t sim_voters_below(const struct quorum *, int64_t end);
