@@ -221,3 +221,17 @@ def test_damaged_snapshot_at_startup(start_cluster, damage):
     c[1].start()
     says(c[1], REPAIRED)
     has_topic(c, "precious")
+
+
+@pytest.mark.long
+def test_kafka_repairs_a_voter(kafka_libs, start_cluster):
+    c = start_cluster(["kafka", "kafka", "rookery"], roles={1: "controller", 2: "controller"}, dynamic=True, flat=True, lines=OFTEN)
+    assert c.create("precious", replicas=1) == 0
+    assert c.create("filler", 400, 1) == 0  # enough for a snapshot
+    c[3].kill()
+    LOSSES["removed"](c[3])
+    c[3].start()
+    says(c[3], REPAIRED)
+    assert "Fetching the metadata snapshot" in c[3].words()
+    c.active().kill()
+    assert c.create("later", replicas=1) == 0 and c.state("precious")["precious"]
