@@ -96,6 +96,8 @@ verify_newest_snapshot(struct st_mlog *log, const char *folder)
 
 struct contents {
 	bool barred;
+	bool formatted;    /* it has the snapshot that rookery-storage format writes */
+	bool used;         /* it is a log directory with partitions */
 	char derived[64];  /* the image or one of the snapshots; empty: there is none */
 	int64_t last_lost; /* the highest N of the folders lost-N */
 };
@@ -108,6 +110,8 @@ note_name(void *arg, const char *name, bool is_dir)
 	int64_t number;
 
 	c->barred |= strcmp(name, ST_KAFKAS_BAR) == 0;
+	c->formatted |= strcmp(name, FIRST_SNAPSHOT) == 0;
+	c->used |= is_dir && node_takeover_partition(name);
 	if (is_dir ? strcmp(name, "image") == 0 : snapshot && strcmp(name, FIRST_SNAPSHOT) != 0)
 		rk_str_copy(c->derived, sizeof c->derived, rk_str_of(name));
 	if (strncmp(name, "lost-", 5) == 0 && rk_str_int(rk_str_of(name + 5), &number) && number < INT64_MAX)
@@ -192,6 +196,19 @@ open_verified(struct rk_env *env, const char *folder, bool read_all, struct st_m
 	return err;
 }
 
+/* For a blank log. RK_CORRUPT_MESSAGE: the whole folder was removed from a log directory that has been used. */
+static enum rk_err
+verify_new_folder(struct rk_env *env, const char *root, const char *folder)
+{
+	struct contents c;
+	enum rk_err err = list(env, folder, &c);
+
+	if (err != RK_OK || c.formatted || (err = list(env, root, &c)) != RK_OK || !c.used)
+		return err;
+	rk_say(RK_ERROR, "The metadata directory %s is missing or empty, although this node has run before.", folder);
+	return RK_CORRUPT_MESSAGE;
+}
+
 static enum rk_err
 store_standing(struct st_mlog *log, enum raft_standing standing)
 {
@@ -263,6 +280,8 @@ node_log_open(struct node *n)
 	enum rk_err err = rk_dir_make(n->env, folder);
 	if (err == RK_OK)
 		err = open_verified(n->env, folder, peers, &n->metadata_log);
+	if (err == RK_OK && controller && peers && st_mlog_info(n->metadata_log)->blank)
+		err = verify_new_folder(n->env, n->conf->metadata_dir, folder);
 	bool lost = err == RK_CORRUPT_MESSAGE;
 	if (lost && !peers) {
 		rk_say(RK_FATAL, "This node knows no other controller to copy the metadata log from. If there are any, list them "
@@ -272,8 +291,9 @@ node_log_open(struct node *n)
 	}
 	if (lost)
 		err = start_over(n->env, folder, controller, &n->metadata_log);
+	enum raft_standing formatted = n->conf->rookery_quorum_new_voter_abstains ? RAFT_NEW : RAFT_WHOLE;
 	if (err == RK_OK && st_mlog_info(n->metadata_log)->blank)
-		err = store_standing(n->metadata_log, !controller ? RAFT_WHOLE : lost ? RAFT_ABSTAINING : RAFT_NEW);
+		err = store_standing(n->metadata_log, !controller ? RAFT_WHOLE : lost ? RAFT_ABSTAINING : formatted);
 	if (err != RK_OK)
 		rk_say(RK_FATAL, "The metadata log in %s cannot be opened (%s). Check the permissions, the free space and the disk.",
 		    folder, rk_err_text(err));

@@ -13,6 +13,7 @@ PATIENCE = 60
 ELECTIONS_S = 5  # two election timeouts at their longest, and a start
 REPAIRED = "no longer abstains"
 OFTEN = ["metadata.log.max.record.bytes.between.snapshots=20000", "metadata.max.retention.bytes=1"]
+NEW_ABSTAINS = ["rookery.quorum.new.voter.abstains=true"]
 both_quorums = pytest.mark.parametrize("dynamic", [False, True], ids=["static", "dynamic"])
 
 
@@ -57,6 +58,11 @@ def replace_disk(m):
     m.cluster.format(m)
 
 
+def remove_folder(m):
+    Path(m.data, "precious-0").mkdir(exist_ok=True)  # as the partition's first record does
+    shutil.rmtree(folder(m))
+
+
 def accept_loss(m):
     return subprocess.run(m.command("storage", "accept-metadata-loss", "-c", m.properties), capture_output=True, text=True)
 
@@ -68,14 +74,14 @@ def write_snapshot(c, m):
     assert until(lambda: b"precious" in newest_snapshot(m).read_bytes(), PATIENCE)
 
 
-LOSSES = {"disk": replace_disk, "removed": lambda m: (folder(m) / "log.mdb").unlink(),
+LOSSES = {"disk": replace_disk, "removed": lambda m: (folder(m) / "log.mdb").unlink(), "folder": remove_folder,
           "emptied": lambda m: (folder(m) / "log.mdb").write_bytes(b""), "flipped": lambda m: flip(folder(m) / "log.mdb", b"precious")}
 DAMAGES = {"flipped": lambda path: flip(path, b"precious"), "shortened": keep_first_batch, "removed": Path.unlink}
 
 
-@pytest.mark.parametrize("dynamic, loss", [(False, "disk"), (False, "emptied"), (True, "removed"), (True, "flipped")])
+@pytest.mark.parametrize("dynamic, loss", [(False, "disk"), (False, "emptied"), (False, "folder"), (True, "removed"), (True, "flipped")])
 def test_lagging_voter_is_not_elected(start_cluster, dynamic, loss):
-    c = start_cluster(dynamic=dynamic, flat=True)
+    c = start_cluster(dynamic=dynamic, flat=True, lines=NEW_ABSTAINS if loss == "disk" else [])
     complete, victim, lagging = c.members
     assert lagging.term() == 0
     assert c.create("precious", replicas=2) == 0
@@ -95,7 +101,7 @@ def test_lagging_voter_is_not_elected(start_cluster, dynamic, loss):
 
 @both_quorums
 def test_majority_forms_a_new_cluster(namespace, scratch, dynamic):
-    c = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic, flat=True)
+    c = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic, flat=True, lines=NEW_ABSTAINS)
     c.format()
     c[1].start(), c[2].start()
     assert c.create("first", replicas=2) == 0
@@ -106,15 +112,35 @@ def test_majority_forms_a_new_cluster(namespace, scratch, dynamic):
 
 
 @both_quorums
-def test_operator_accepts_a_lost_majority(start_cluster, dynamic):
-    c = start_cluster(dynamic=dynamic, flat=True)
+def test_new_voter_starts_while_another_is_down(namespace, scratch, dynamic):
+    c = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic, flat=True)
+    c.format()
+    c[1].start(), c[2].start()
+    assert c.create("first", replicas=2) == 0
+    c[2].kill(), c[3].start()
+    assert c.create("second", replicas=1) == 0
+
+
+def test_new_voter_replaces_one_of_two(start_cluster):
+    c = start_cluster(["rookery"] * 2, flat=True)
+    assert c.create("precious", replicas=2) == 0
+    c[1].kill(), c[2].kill()
+    replace_disk(c[2])
+    c[1].start(), c[2].start()
+    has_topic(c, "precious")
+
+
+@both_quorums
+@pytest.mark.parametrize("abstains", [False, True], ids=["default", "abstains"])
+def test_lost_majority_is_rebuilt(start_cluster, dynamic, abstains):
+    c = start_cluster(dynamic=dynamic, flat=True, lines=NEW_ABSTAINS if abstains else [])
     assert c.create("precious") == 0
     has_topic(c, "precious")
     assert "stop it first" in accept_loss(c[2]).stderr
     for m in c.members:
         m.kill()
     replace_disk(c[2]), replace_disk(c[3])
-    assert accept_loss(c[2]).returncode == 0
+    assert not abstains or accept_loss(c[2]).returncode == 0
     c[1].start(), c[2].start()
     assert c.active(PATIENCE) is c[1]
     c[3].start()
