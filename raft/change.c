@@ -144,6 +144,21 @@ raft_can_spare(const struct raft *r, struct raft_key voter)
 	return 2 * counted >= raft_set_now(r)->voters.count;
 }
 
+static void
+remove_if_spare(struct raft *r)
+{
+	struct raft_voters v = raft_set_now(r)->voters;
+	int32_t place = raft_place(&v, r->op.voter.key);
+
+	rk_assert(place >= 0 && v.count > 1);
+	if (!raft_can_spare(r, r->op.voter.key))
+		return;
+	memmove(&v.voter[place], &v.voter[place + 1], (v.count - (uint32_t)place - 1) * sizeof *v.voter);
+	v.count--;
+	write_voters(r, &v, -1);
+	rk_assert(raft_set_now(r)->voters.count == v.count && r->op.stage == RAFT_OP_COMMITTING);
+}
+
 void
 raft_on_remove(struct raft *r, const struct raft_msg *m)
 {
@@ -158,18 +173,13 @@ raft_on_remove(struct raft *r, const struct raft_msg *m)
 		e = RK_INVALID_REQUEST;
 	if (e == RK_OK && (place < 0 || v.count == 1)) /* the last one cannot go */
 		e = RK_VOTER_NOT_FOUND;
-	if (e == RK_OK && !raft_can_spare(r, m->voter))
-		e = RK_REQUEST_TIMED_OUT;
 	if (e != RK_OK) {
 		raft_reply(r, RAFT_REMOVE, m->call, e);
 		return;
 	}
 	start_op(r, m, r->conf.request_ms);
-	rk_assert((uint32_t)place < v.count && v.count > 1);
-	memmove(&v.voter[place], &v.voter[place + 1], (v.count - (uint32_t)place - 1) * sizeof *v.voter);
-	v.count--;
-	write_voters(r, &v, -1);
-	rk_assert(raft_set_now(r)->voters.count == v.count && r->op.stage == RAFT_OP_COMMITTING);
+	r->op.stage = RAFT_OP_ASKING; /* it waits for the fetches that its commit would need anyway */
+	remove_if_spare(r);
 }
 
 /* At kraft.version 0 the voters are in the config, so what a voter says of itself is only remembered, for
@@ -300,6 +310,8 @@ raft_op_tick(struct raft *r)
 			raft_reply(r, r->op.kind, r->op.call, RK_REQUEST_TIMED_OUT);
 			r->op.call = 0;
 		}
+	} else if (r->op.stage == RAFT_OP_ASKING && r->op.kind == RAFT_REMOVE) {
+		remove_if_spare(r);
 	} else if (r->op.stage == RAFT_OP_ASKING && r->op.ask == 0 && raft_ready(r, r->op.voter.key.id)) {
 		struct raft_msg *m = raft_ask(r, RAFT_VERSIONS, r->op.voter.key.id);
 		m->ends = m->at = &r->op.voter.ends;

@@ -270,6 +270,7 @@ raft_on_fetch(struct raft *r, const struct raft_msg *m)
 	struct raft_spot spot = raft_look(r, m->offset, m->last_epoch);
 	if (spot.is == RAFT_SPOT_VALID) {
 		heard_from(r, m->from, m->offset);
+		raft_op_tick(r); /* a removal that waited for this fetch comes first: a step commits with one voter set */
 		raft_advance(r);
 	}
 	rk_assert(r->parked_count <= RAFT_PARKED_MAX);

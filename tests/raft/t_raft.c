@@ -701,6 +701,27 @@ START_TEST(a_removed_leader_resigns_when_its_removal_is_committed)
 }
 END_TEST
 
+START_TEST(a_removal_waits_for_the_remaining_voters)
+{
+	for (int late = 0; late < 2; late++) {
+		lead();
+		flushed();
+		recv_msg(fetch_from(2, 3, 1));
+		recv_msg((struct raft_msg){ .kind = RAFT_REMOVE, .call = 600, .voter = key(2) });
+		ck_assert(!t.control && answered(600) == NULL);
+		if (late) {
+			at(now + r.conf.request_ms);
+			ck_assert_int_eq(answered(600)->err, RK_REQUEST_TIMED_OUT);
+		}
+		recv_msg(fetch_from(3, 3, 1));
+		ck_assert_uint_eq(raft_set_now(&r)->voters.count, late ? 3 : 2);
+		flushed();
+		recv_msg(fetch_from(3, r.log_end, 1));
+		ck_assert(late || answered(600)->err == RK_OK);
+	}
+}
+END_TEST
+
 START_TEST(a_cut_brings_the_old_voters_back)
 {
 	follow();
@@ -1195,6 +1216,7 @@ main(void)
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
+		a_removal_waits_for_the_remaining_voters,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");
