@@ -19,6 +19,7 @@ enum { BRANCH = 1, LEAF = 2, OVERFLOW = 4, DIRTY = 16 };
 enum { BIG = 1, SUB = 2 };
 static const uint32_t magic = 0xbeefc0de;
 const char st_mdb_unmapped[] = "there is not enough address space to validate it";
+const char st_mdb_unreadable[] = "fstat or mmap failed";
 
 struct walk {
 	const uint8_t *file;
@@ -223,12 +224,12 @@ st_mdb_damage(int fd)
 	struct stat st;
 
 	if (fstat(fd, &st) != 0)
-		return "fstat failed";
+		return st_mdb_unreadable;
 	if (st.st_size < 2 * 512)
 		return "the file is truncated";
 	void *file = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	if (file == MAP_FAILED)
-		return errno == ENOMEM ? st_mdb_unmapped : "mmap failed";
+		return errno == ENOMEM ? st_mdb_unmapped : st_mdb_unreadable;
 	const char *why = walk(file, (uint64_t)st.st_size);
 	munmap(file, (size_t)st.st_size);
 	return why;

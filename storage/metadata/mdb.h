@@ -8,9 +8,9 @@ bool st_mdb_supported(const char **version);
 /* Walks every page that the newest commit reaches, and the list of free pages, without LMDB: each page is where
  * and what it says, points only into the file, and is reached once. Touches the pages' heads and nodes, not
  * the values behind them. Nobody may write meanwhile. NULL: sound; else what is not, or st_mdb_unmapped if
- * there was no address space for the check. */
+ * there was no address space for the check, or st_mdb_unreadable after another error. */
 const char *st_mdb_damage(int fd);
-extern const char st_mdb_unmapped[];
+extern const char st_mdb_unmapped[], st_mdb_unreadable[];
 
 /* Keeps blocks behind the last page in use, so that a full disk ends no node: what it must write down without being
  * asked, and deletions, find room there. used: bytes of the pages in use; have: the caller's, 0 at first: bytes of the

@@ -7,7 +7,8 @@
 #include "storage/metadata/mdb.h"
 
 enum { PAGE_LOWER = 12, NODE_HEAD = 8, DEPTH_MAX = 32 };
-enum { PAGE_BYTES = 40, FREE_FLAGS = 44, FREE_DEPTH = 46, FREE_ROOT = 80, MAIN_FLAGS = 92, TRANSACTION = 144 };
+enum { PAGE_BYTES = 40, FREE_FLAGS = 44, FREE_DEPTH = 46, FREE_ROOT = 80, MAIN_FLAGS = 92 };
+enum { TREES = 40, TREES_BYTES = 96, TRANSACTION = 144 };
 enum { KEY_FLAGS = 0x7e, INTEGER_KEYS = 8 };
 
 /* 0 if it cannot be read. */
@@ -36,11 +37,28 @@ last_free_key(int fd, uint64_t meta_pos, uint64_t page_bytes)
 	return key;
 }
 
+static uint64_t
+newer_meta_pos(int fd, uint64_t page_bytes)
+{
+	return number(fd, page_bytes + TRANSACTION, 8) > number(fd, TRANSACTION, 8) ? page_bytes : 0;
+}
+
+void
+st_mlog_file_undo_header(int fd)
+{
+	uint64_t page_bytes = number(fd, PAGE_BYTES, 4), newer = newer_meta_pos(fd, page_bytes), older = page_bytes - newer;
+	uint64_t id = number(fd, newer + TRANSACTION, 8);
+	char trees[TREES_BYTES];
+
+	if (id > 0 && number(fd, older + TRANSACTION, 8) == id - 1 && last_free_key(fd, older, page_bytes) == id + 1
+	    && pread(fd, trees, sizeof trees, (off_t)(newer + TREES)) == TREES_BYTES)
+		(void)!pwrite(fd, trees, sizeof trees, (off_t)(older + TREES));
+}
+
 static const char *
 header_damage(int fd)
 {
-	uint64_t page_bytes = number(fd, PAGE_BYTES, 4);
-	uint64_t newer = number(fd, page_bytes + TRANSACTION, 8) > number(fd, TRANSACTION, 8) ? page_bytes : 0;
+	uint64_t page_bytes = number(fd, PAGE_BYTES, 4), newer = newer_meta_pos(fd, page_bytes);
 	uint64_t id = number(fd, newer + TRANSACTION, 8), older = page_bytes - newer;
 
 	if (number(fd, newer + PAGE_BYTES, 4) != page_bytes || number(fd, newer + MAIN_FLAGS, 2) != 0

@@ -195,6 +195,7 @@ static enum rk_err
 lmdb_commit(struct st_mlog *ml, const struct st_mlog_tx *tx)
 {
 	struct lmdb *l = of(ml);
+	mdb_filehandle_t fd;
 	MDB_txn *t;
 	int rc = mdb_txn_begin(l->env, NULL, 0, &t);
 
@@ -209,6 +210,8 @@ lmdb_commit(struct st_mlog *ml, const struct st_mlog_tx *tx)
 		return RK_NO_MEMORY;
 	if (rc == 0)
 		spare(l);
+	else if (rc > 0 && mdb_env_get_fd(l->env, &fd) == 0)
+		st_mlog_file_undo_header(fd);
 	return rc == 0 ? RK_OK : complain(l, "committing", rc);
 }
 
@@ -410,7 +413,7 @@ open_env(struct lmdb *l)
 
 	/* LMDB maps the file and trusts every page: what it would crash on is looked for first. */
 	if ((l->why = st_mlog_file_damage(l->path)) != NULL)
-		return l->why == st_mdb_unmapped ? ENOMEM : MDB_CORRUPTED;
+		return l->why == st_mdb_unmapped ? ENOMEM : l->why == st_mdb_unreadable ? EIO : MDB_CORRUPTED;
 	int rc = mdb_env_create(&l->env);
 	if (rc != 0)
 		return rc;

@@ -837,6 +837,29 @@ START_TEST(no_flip_in_the_headers_or_the_election_state_goes_unnoticed)
 }
 END_TEST
 
+/* LMDB writes its header through a descriptor with O_DSYNC. */
+START_TEST(a_failed_write_of_the_header_is_not_damage)
+{
+	close(write_history(4 + _i));
+	reopen();
+	int64_t end = st_mlog_info(ml)->end;
+	int read_only = open("/dev/null", O_RDONLY);
+	for (int fd = 3; fd < 256; fd++)
+		if (fcntl(fd, F_GETFL) >= 0 && (fcntl(fd, F_GETFL) & O_DSYNC) != 0)
+			ck_assert_int_eq(dup2(read_only, fd), fd);
+	close(read_only);
+	fill(end, end + 10, 9);
+	ck_assert_int_eq(st_mlog_flush_wait(ml), RK_KAFKA_STORAGE_ERROR);
+	crash();
+	ck_assert_int_eq(st_mlog_info(ml)->end, end);
+	fill(end, end + 10, 9);
+	flush();
+	crash();
+	ck_assert_int_eq(st_mlog_info(ml)->end, end + 10);
+	teardown();
+}
+END_TEST
+
 /* Such a release leaves "check" as it is (0), or has never had it (1). */
 START_TEST(a_vote_that_an_earlier_release_stored_is_not_damage)
 {
@@ -891,6 +914,7 @@ main(void)
 	tcase_add_loop_test(t, a_thousand_random_flips_give_no_wrong_record_and_no_wrong_vote, 0, 2);
 	tcase_add_loop_test(t, no_flip_in_the_headers_or_the_election_state_goes_unnoticed, 0, 4);
 	tcase_add_loop_test(t, a_vote_that_an_earlier_release_stored_is_not_damage, 0, 2);
+	tcase_add_loop_test(t, a_failed_write_of_the_header_is_not_damage, 0, 2);
 	tcase_set_timeout(t, 60);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
