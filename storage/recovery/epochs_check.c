@@ -36,18 +36,19 @@ find_start(struct st_log *l, struct st_segment *s, int64_t offset, uint32_t *pos
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
-/* Fills in the neighbors that this segment has. Unlike st_segment_find, it does not judge batches by the checkpoint. */
+/* Fills in the neighbors that this segment has. Unlike st_segment_find, it does not judge batches by the checkpoint.
+ * A batch that overlaps the next batch or segment has damaged offsets, so one more header is read. */
 static enum rk_err
 read_segment(struct st_log *l, struct st_segment *s, int64_t offset, struct neighbors *n)
 {
 	uint8_t window[RK_BLOCK];
 	uint32_t pos, width, from = 0, have = 0;
-	int64_t next = s->base;
+	int64_t next = s->base, end = s == st_log_active(l) ? l->end : s[1].base;
 	enum rk_err err = find_start(l, s, offset, &pos, &width);
 
 	if (err != RK_OK || (err = st_segment_open(l, s, false)) != RK_OK)
 		return err;
-	while (pos != s->bytes && next <= offset) {
+	while (pos != s->bytes) {
 		if ((int64_t)pos + KP_BATCH_HEAD > s->bytes)
 			return RK_CORRUPT_MESSAGE;
 		if (pos + KP_BATCH_HEAD > from + have) {
@@ -58,8 +59,10 @@ read_segment(struct st_log *l, struct st_segment *s, int64_t offset, struct neig
 		}
 		const uint8_t *head = window + (pos - from);
 		if (!st_order_is_header(head, s->bytes - pos) || kp_batch_base(head) < next
-		    || kp_batch_base(head) >= l->end - kp_batch_last_delta(head))
+		    || kp_batch_base(head) >= end - kp_batch_last_delta(head))
 			return RK_CORRUPT_MESSAGE;
+		if (n->after.base >= s->base && n->after.base < end)
+			break;
 		next = kp_batch_last(head) + 1;
 		*(next <= offset ? &n->before : &n->after) = (struct batch){ kp_batch_base(head), next, kp_batch_epoch(head) };
 		pos += (uint32_t)kp_batch_bytes(head);
@@ -106,6 +109,9 @@ examine(struct st_log *l, int64_t offset, const struct st_epoch_claim *claim, en
 	if (err != RK_OK)
 		return err;
 	enum finding before = compare(l, n.before), after = compare(l, n.after);
+	/* A lower epoch replaces the entries before it, as when a folder was copied into a new cluster. */
+	if (after == MATCHES && n.after.epoch >= 0 && n.after.epoch < n.before.epoch)
+		before = MATCHES;
 	*found = before > after ? before : after;
 	if (*found != DOUBTFUL)
 		return RK_OK;

@@ -9,7 +9,7 @@
 
 /* Three segments of 100 batches of two records. A batch has 256 bytes. */
 enum { EACH = 256, PER_SEGMENT = 100, BATCHES = 300, END = 2 * BATCHES, EPOCH = 3 };
-enum { BASE_HIGH = 1, BASE_MIDDLE = 6, BASE_LOW = 7, LENGTH_MIDDLE = 10, EPOCH_LOW = 15 };
+enum { BASE_HIGH = 1, BASE_MIDDLE = 6, BASE_LOW = 7, LENGTH_MIDDLE = 10, EPOCH_LOW = 15, LAST_DELTA_LOW = 26 };
 
 static struct rk_str
 batch_at(int64_t offset)
@@ -295,6 +295,49 @@ START_TEST(one_damaged_batch_does_not_replace_the_checkpoint)
 }
 END_TEST
 
+static void
+copy_in_epoch(int64_t from, int64_t end, uint8_t epoch)
+{
+	for (int64_t offset = from; offset < end; offset += 2) {
+		uint8_t *batch = (uint8_t *)(uintptr_t)batch_at(offset).at;
+		batch[EPOCH_LOW] = epoch;
+		ck_assert_int_eq(st_log_append_as_is(x.log, batch, EACH, x.w.now_ms), RK_OK);
+	}
+	sync_all();
+}
+
+/* The last batch of an epoch seems to reach into the next one, at the end of a segment or inside one. */
+START_TEST(a_damaged_last_offset_does_not_replace_the_checkpoint)
+{
+	int64_t boundary = END + 2 * _i, end;
+	int32_t epoch;
+
+	copy_in_epoch(END, boundary, EPOCH);
+	copy_in_epoch(boundary, 2 * END, EPOCH + 1);
+	scratch_stop();
+	spoil(_i == 0 ? "00000000000000000400.log" : "00000000000000000600.log",
+	    (boundary / 2 - 1) % PER_SEGMENT * EACH + LAST_DELTA_LOW, 8);
+	scratch_start();
+	ck_assert_int_eq(st_log_epoch_end(x.log, EPOCH, &epoch, &end), RK_OK);
+	ck_assert_int_eq(end, boundary);
+}
+END_TEST
+
+/* Kafka writes such a file after a folder was copied into a new cluster. */
+START_TEST(a_log_whose_epochs_began_again_keeps_its_checkpoint)
+{
+	static const char text[] = "0\n1\n0 600\n";
+	char path[PATH_MAX];
+
+	copy_in_epoch(END, END + 2, 0);
+	ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
+	scratch_stop();
+	ck_assert_int_eq(rk_env_spill(&x.w.env, path, text, sizeof text - 1), RK_OK);
+	scratch_start();
+	ck_assert_int_eq(st_log_epoch_at(x.log, END), 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -317,6 +360,8 @@ main(void)
 	tcase_add_loop_test(t, recovery_does_not_adopt_a_damaged_epoch, 0, 14);
 	tcase_add_loop_test(t, the_end_of_an_epoch_is_checked_against_the_batches, 0, 6);
 	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
+	tcase_add_loop_test(t, a_damaged_last_offset_does_not_replace_the_checkpoint, 0, 3);
+	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
