@@ -546,6 +546,7 @@ static enum rk_err
 find_max_time(struct st_log *l, struct st_segment *s)
 {
 	struct st_scan scan;
+	uint8_t head[KP_BATCH_HEAD];
 	uint32_t pos;
 	int64_t last;
 
@@ -554,6 +555,9 @@ find_max_time(struct st_log *l, struct st_segment *s)
 	enum rk_err err = near(l, s, s->base + (int32_t)rk_get32(s->times.last + 8), &pos, &last);
 	if (err != RK_OK)
 		return err;
+	if ((int64_t)pos + KP_BATCH_HEAD > s->bytes || rk_file_read(s->log, pos, head, sizeof head) != RK_OK
+	    || !st_order_is_header(head, s->bytes - pos) || kp_batch_base(head) > last)
+		pos = 0; /* there is no index entry, or it is damaged */
 	st_scan_begin(&scan, s, pos, s->base, false);
 	while ((err = st_scan_next(&scan)) == RK_OK || (err == RK_CORRUPT_MESSAGE && st_scan_skip(&scan))) {
 		int64_t ms = err == RK_OK ? kp_batch_max_ms(scan.batch) : INT64_MIN;

@@ -338,6 +338,23 @@ START_TEST(a_log_whose_epochs_began_again_keeps_its_checkpoint)
 }
 END_TEST
 
+/* The search for the largest remaining timestamp begins at the first index entry. */
+START_TEST(a_truncation_survives_a_damaged_index_entry)
+{
+	copy_in_epoch(END, END + 40, EPOCH);
+	for (int64_t offset = END + 40; offset < END + 160; offset += 2) {
+		uint8_t *old = (uint8_t *)(uintptr_t)batch_at(0).at;
+		rk_put64(old, (uint64_t)offset);
+		ck_assert_int_eq(st_log_append_as_is(x.log, old, EACH, x.w.now_ms), RK_OK);
+	}
+	copy_in_epoch(END + 160, END + 162, EPOCH);
+	scratch_stop();
+	spoil("00000000000000000600.index", 4, 1);
+	scratch_start();
+	ck_assert_int_eq(st_log_truncate(x.log, END + 160), RK_OK);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -362,6 +379,7 @@ main(void)
 	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
 	tcase_add_loop_test(t, a_damaged_last_offset_does_not_replace_the_checkpoint, 0, 3);
 	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
+	tcase_add_test(t, a_truncation_survives_a_damaged_index_entry);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);
