@@ -5,6 +5,7 @@
 #include "protocol/gen/produce.h"
 #include "src/core/core.h"
 #include "src/node/inside.h"
+#include "storage/tiered/tiered.h"
 #include "tests/claim.h"
 #include "tests/node/logged_cluster.h"
 #include "tests/sim/world/whole.h"
@@ -154,6 +155,32 @@ START_TEST(an_isolated_node_remembers_the_other_clocks)
 }
 END_TEST
 
+/* The follower is behind the leader's log start, and has no space for the files that a restart of its log needs. */
+START_TEST(a_follower_on_a_full_disk_deletes_what_the_leader_has_expired)
+{
+	struct sim_faults *faults = sim_disk_faults(cluster_world(3)->disk);
+
+	create_topic("40000");
+	cluster_pass(1000);
+	st_log_roll_active(replica(3)->log);
+	produce(1);
+	cluster_pass(1000);
+	int64_t bytes = core_bytes(replica(3));
+	cluster_isolate(3, true);
+	cluster_pass(10000);
+	produce(1);
+	cluster_pass(40000 + 2 * CHECK_MS);
+	faults->space_bytes = 1;
+	faults->names_need_space = true;
+	cluster_isolate(3, false);
+	cluster_pass(8 * CHECK_MS);
+	ck_assert_int_lt(core_bytes(replica(3)), bytes);
+	faults->space_bytes = 0;
+	cluster_pass(4 * CHECK_MS);
+	expect_logs(3 * RECORDS, 3 * RECORDS);
+}
+END_TEST
+
 /* --- leader-epoch-checkpoint */
 
 static void
@@ -218,7 +245,7 @@ main(void)
 	const TTest *const all[] = { a_jump_for_one_check_deletes_nothing, a_start_with_a_wrong_clock_deletes_nothing,
 		a_leader_pauses_expiry_until_its_clock_is_corrected, a_small_skew_expires_nothing_early,
 		a_follower_with_a_slow_clock_delays_no_expiry, a_jump_of_all_clocks_is_believed,
-		an_isolated_node_remembers_the_other_clocks };
+		an_isolated_node_remembers_the_other_clocks, a_follower_on_a_full_disk_deletes_what_the_leader_has_expired };
 	Suite *s = suite_create("one bad node");
 	TCase *t = tcase_create("one bad node");
 

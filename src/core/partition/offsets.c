@@ -155,6 +155,8 @@ skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside
 	rk_assert(r->offset >= end && !p->leads);
 	if (deleted_on_purpose(p)) {
 		err = st_log_restart(p->log, r->offset);
+		if (err == RK_NO_SPACE) /* makes room for the next attempt, since a follower does not apply retention.ms */
+			(void)core_raise_start(p, end, CORE_DELETE_SEGMENTS);
 	} else {
 		err = st_log_restart_aside(p->log, r->offset, aside_bytes);
 		if (err != RK_OK)
