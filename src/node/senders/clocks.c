@@ -16,6 +16,7 @@ enum {
 	PAUSED_INTERVAL_MS = 1000,
 	TIMEOUT_MS = 5000,
 	STALE_MS = 30000, /* a response no longer counts when another peer has responded so much later */
+	REFUSAL_MS = 30000, /* peers that stay silent while the quorum works do not accept this node's requests */
 	SILENCE_WARNING_MS = 60000,
 	WARNING_INTERVAL_MS = 600000,
 	BROKERS_MAX = 4, /* besides the voters */
@@ -42,6 +43,8 @@ struct node_clocks {
 	struct peer peer[PEERS_MAX];
 	int64_t unpaused_ms; /* when expiry was last seen to run, or the node started */
 	int64_t warned_ms;   /* RK_LONG_AGO: no pause is reported */
+	int64_t refused_ms;  /* since when the quorum works and no peer has responded */
+	bool refused;        /* that has lasted REFUSAL_MS, and no clock was read since */
 };
 
 struct selection {
@@ -52,7 +55,7 @@ struct selection {
 /* --- the result */
 
 static void
-publish(const struct node_clocks *c)
+publish(struct node_clocks *c)
 {
 	int64_t offset_ms[PEERS_MAX], latest_ms = RK_LONG_AGO;
 	uint32_t in_state[PEER_READ + 1] = { 0 }, count = 0;
@@ -69,11 +72,29 @@ publish(const struct node_clocks *c)
 	if (count > 0) {
 		qsort(offset_ms, count, sizeof offset_ms[0], rk_by_i64);
 		*to = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, offset_ms[(count - 1) / 2], offset_ms[count / 2] };
-	} else if (in_state[PEER_UNUSED] == PEERS_MAX || (in_state[PEER_UNSUPPORTED] > 0 && in_state[PEER_NEW] == 0)) {
+		c->refused = false;
+	} else if (c->refused || in_state[PEER_UNUSED] == PEERS_MAX
+	    || (in_state[PEER_UNSUPPORTED] > 0 && in_state[PEER_NEW] == 0)) {
 		to->state = RK_PEER_CLOCKS_NONE;
 	} else {
 		to->state = RK_PEER_CLOCKS_AWAITED;
 	}
+}
+
+/* A cluster can work although ACLs, listeners or connection limits block these requests. Its disks must not fill. */
+static void
+detect_refusal(struct node_clocks *c, int64_t now_ms)
+{
+	const struct node *n = c->node;
+
+	if (n->env->peer_clocks.state != RK_PEER_CLOCKS_AWAITED || !n->ready || node_quorum_status(n).stale)
+		c->refused_ms = now_ms;
+	if (now_ms - c->refused_ms < REFUSAL_MS)
+		return;
+	c->refused = true;
+	rk_say(RK_WARN, "No other node responds to the DescribeClock requests of this node, so retention and compaction "
+	    "rely on its own clock. Check that it can connect to the controllers and brokers, and that they allow it "
+	    "ClusterAction.");
 }
 
 static void
@@ -215,7 +236,11 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 	if (n->stopping || n->failed)
 		return;
 	s.count = s.voters = node_quorum_voters(n, s.at);
-	if (s.voters == 0) { /* a dynamic quorum that this node has not found yet */
+	/* With controller.quorum.bootstrap.servers, a broker never learns the voters of a static quorum. */
+	if (s.voters == 0 && node_quorum_leader(n, &s.at[0].id, &s.at[0].host, &s.at[0].port))
+		s.count = s.voters = 1;
+	if (s.voters == 0) {
+		c->refused_ms = now_ms;
 		rk_timer_set(&n->timers, t, now_ms + PAUSED_INTERVAL_MS);
 		return;
 	}
@@ -231,6 +256,7 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 		if (p != NULL && !node_ask_busy(&p->ask))
 			send_request(p, &s.at[i]);
 	}
+	detect_refusal(c, now_ms);
 	publish(c);
 	report(c, now_ms);
 	if (s.count > 1 || s.at[0].id != self)
@@ -244,7 +270,7 @@ node_clocks_on_snapshot(struct node *n)
 {
 	if (n->clocks->timer.at_ms != INT64_MAX)
 		return;
-	n->clocks->unpaused_ms = rk_now(n->env);
+	n->clocks->unpaused_ms = n->clocks->refused_ms = rk_now(n->env);
 	rk_timer_set(&n->timers, &n->clocks->timer, rk_now(n->env));
 }
 
