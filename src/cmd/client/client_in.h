@@ -3,11 +3,12 @@
 #ifndef CMD_CLIENT_IN_H
 #define CMD_CLIENT_IN_H
 #include "protocol/gen/keys.h"
+#include "protocol/mirror.h"
 #include "src/access/authn/sasl.h"
 #include "src/cmd/client/client.h"
 #include "src/cmd/client/wire.h"
 
-enum { CMD_KEYS = KP_DESCRIBE_PROBLEMS + 1 }; /* above the highest API key */
+enum { CMD_KEYS = KP_PRIVATE_KEY_MIN + KP_PRIVATE_KEYS }; /* above the highest API key */
 
 struct cmd_link {
 	struct cmd_wire wire;
