@@ -283,7 +283,8 @@ carry_out(struct core_follow *f, struct core_reconcile_decision d)
 }
 
 /* The fetch carried the last epoch of the checkpoint. If that was wrong, the leader's objection says nothing about the
- * records. The last batch outweighs the checkpoint if its epoch is possible.
+ * records. One batch outweighs the checkpoint only if it is committed, or the checkpoint's epoch is impossible.
+ * Otherwise a flipped bit could give a divergent batch the leader's epoch.
  * False: the partition is paused, or fetches again. */
 static bool
 fetched_with_right_epoch(struct core_follow *f)
@@ -292,7 +293,8 @@ fetched_with_right_epoch(struct core_follow *f)
 
 	if (core_start(p) == core_end(p))
 		return true;
-	enum rk_err err = st_log_confirm_epoch(p->log, core_end(p), 0, p->leader_epoch);
+	bool batch_wins = p->high >= core_end(p) || f->told_last_epoch > p->leader_epoch;
+	enum rk_err err = st_log_confirm_epoch(p->log, core_end(p), 0, batch_wins ? p->leader_epoch : -1);
 	if (err != RK_OK)
 		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
 	if (st_log_last_epoch(p->log) == f->told_last_epoch)
