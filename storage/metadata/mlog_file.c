@@ -82,7 +82,9 @@ st_mlog_file_damage(const char *path)
 		return NULL;
 	if (fstat(fd, &st) != 0 || st.st_size > 0) {
 		why = st_mdb_damage(fd);
-		why = why != NULL ? why : header_damage(fd);
+		errno = 0;
+		if (why == NULL && (why = header_damage(fd)) != NULL && errno == EIO)
+			why = st_mdb_unreadable;
 	}
 	close(fd);
 	return why;

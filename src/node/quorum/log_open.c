@@ -87,6 +87,8 @@ verify_newest_snapshot(struct st_mlog *log, const char *folder)
 		return RK_OK;
 	enum rk_err err = JOIN(path, "%s/%020" PRId64 "-%010" PRId32 ".checkpoint", folder, id.end, id.epoch)
 	    ? node_snapshot_verify(log->env, path) : RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_NOT_FOUND && st_mlog_info(log)->start == 0) /* the log has all that the snapshot had */
+		return RK_OK;
 	if (err != RK_OK)
 		rk_say(RK_ERROR, "The metadata snapshot %s cannot be read (%s). Check the disk.", path, rk_err_name(err));
 	return err == RK_NOT_FOUND ? RK_CORRUPT_MESSAGE : err;

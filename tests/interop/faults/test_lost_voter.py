@@ -192,6 +192,17 @@ def test_leader_replaces_a_damaged_snapshot(start_cluster, damage):
     assert "Writing a new one" in leader.words() and "Discarded it" not in receiver.words()
 
 
+def test_complete_logs_need_no_snapshot(start_cluster):
+    c = start_cluster(dynamic=True, flat=True, lines=OFTEN[:1])
+    write_snapshot(c, c[1])
+    assert until(lambda: all(b"precious" in newest_snapshot(m).read_bytes() for m in c.members), PATIENCE)
+    for m in c.members:
+        m.kill()
+        newest_snapshot(m).unlink()
+    assert c.start()
+    has_topic(c, "precious")
+
+
 def test_leader_resigns_if_it_cannot_write_a_snapshot(start_cluster):
     c = start_cluster(flat=True, lines=OFTEN)
     leader = c.active()
