@@ -129,6 +129,21 @@ START_TEST(what_cannot_be_sent_is_archived_all_the_same)
 }
 END_TEST
 
+START_TEST(a_rejected_timestamp_loses_no_letter)
+{
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "0-0");
+	post_err = RK_INVALID_TIMESTAMP;
+	is(ack(&m[0], "0:j"), "ok");
+	later(1000);
+	ck_assert(posts > 0 && posts < 10);
+	post_err = RK_OK;
+	later(1000);
+	ck_assert_int_eq(metric("dead_letters_lost_total"), 0);
+	ck_assert_int_eq(metric("dead_letters_total"), 1);
+}
+END_TEST
+
 START_TEST(a_missing_topic_is_made_where_that_is_allowed)
 {
 	group_config_is("errors.deadletterqueue.topic.name", "dlq.new");
@@ -204,6 +219,7 @@ main(void)
 		a_record_that_is_gone_or_too_long_goes_without_key_and_value,
 		batches_of_letters_are_no_longer_than_their_topic_takes,
 		what_cannot_be_sent_is_archived_all_the_same,
+		a_rejected_timestamp_loses_no_letter,
 		a_missing_topic_is_made_where_that_is_allowed,
 		share_version_one_has_no_dead_letters,
 		a_queue_may_end_under_its_post,

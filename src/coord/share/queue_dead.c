@@ -166,16 +166,27 @@ over(struct coord_letter *l, const char *why)
 }
 
 static void
-posted(struct coord_share_post *p, enum rk_err err)
-{
-	over(rk_of(p, struct coord_letter, post), err == RK_OK ? NULL : rk_err_name(err));
-}
-
-static void
 retry_later(struct coord_queue *q)
 {
 	coord_queue_walked(q, RK_NOT_AT_HAND);
 	coord_letter_forget(q);
+}
+
+/* A wrong clock on either broker must not lose the letters. The next attempt has a new timestamp. */
+static void
+posted(struct coord_share_post *p, enum rk_err err)
+{
+	struct coord_letter *l = rk_of(p, struct coord_letter, post);
+	struct coord_queues *h = l->queue->home;
+
+	if (err != RK_INVALID_TIMESTAMP) {
+		over(l, err == RK_OK ? NULL : rk_err_name(err));
+		return;
+	}
+	rk_say_limited(&h->odd_letters, rk_now(h->all->env), RK_WARN, "The dead-letter topic \"%.*s\" rejects this broker's "
+	    "timestamps, so share group %.200s keeps its records and retries. Check the brokers' clocks and the topic's "
+	    "message.timestamp.* limits.", (int)rk_min(p->topic.len, 250), p->topic.at, l->queue->name->text.at);
+	retry_later(l->queue);
 }
 
 static void
