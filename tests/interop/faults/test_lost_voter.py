@@ -67,10 +67,14 @@ def accept_loss(m):
     return subprocess.run(m.command("storage", "accept-metadata-loss", "-c", m.properties), capture_output=True, text=True)
 
 
+def fill_log(c, topic):
+    assert c.create(topic, 100, 1, leader_replication_throttled_replicas=",".join(f"{i}:9" for i in range(4000))) == 0
+
+
 def write_snapshot(c, m):
     """Afterwards the newest snapshot of m has the topic "precious", and no other one is due."""
     assert c.create("precious", replicas=len(c.members)) == 0
-    assert c.create("filler", 100, 1, leader_replication_throttled_replicas=",".join(f"{i}:9" for i in range(4000))) == 0
+    fill_log(c, "filler")
     assert until(lambda: b"precious" in newest_snapshot(m).read_bytes(), PATIENCE)
 
 
@@ -252,6 +256,9 @@ def test_leader_replaces_a_damaged_batch_with_a_snapshot(start_cluster):
 def test_damaged_snapshot_at_startup(start_cluster, damage):
     c = start_cluster(dynamic=True, flat=True, lines=OFTEN)
     write_snapshot(c, c[1])
+    first = newest_snapshot(c[1])
+    fill_log(c, "more")
+    assert until(lambda: not first.exists(), PATIENCE), "the log is trimmed, so it needs the next snapshot"
     assert c[1].term() == 0
     DAMAGES[damage](newest_snapshot(c[1]))
     sh(*c[1].command("server", "-t", c[1].properties))

@@ -94,6 +94,12 @@ guarded_bytes(const struct cl *cl)
 	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
 		struct core_partition *p = core_partition(core_topic_named(n->node->core, rk_lit(CL_GUARDED)), 0);
 		sum += p == NULL || p->log == NULL ? 0 : st_log_bytes(p->log);
+		for (uint32_t d = 0; d < n->node->dirs; d++) { /* deleted segments count until their files are removed */
+			struct rk_str topic;
+			uint64_t place = 0;
+			for (int64_t bytes; (bytes = st_dir_next_deleted(n->node->dir[d], &place, &topic)) >= 0;)
+				sum += rk_str_is(topic, CL_GUARDED) ? bytes : 0;
+		}
 	}
 	return sum;
 }
