@@ -271,9 +271,9 @@ def test_credentials(client, check):
     check.equal("a provider class selects its source", client(*at, provider, **env, **variables)(PUT), "ok")
     roles.broken = error(500, "InternalError", SECRET_KEY)
     mentions(check, "a failing source", client(*at, **env)(PUT), "denied", "HTTP 500 InternalError")
-    time.sleep(1.1)
     roles.seen.clear()
-    check.equal("old keys stay in use meanwhile", (c(PUT), c(PUT), len(roles.seen)), ("ok", "ok", 1))
+    until(lambda: results.add(c(PUT)) or roles.seen, 30)
+    check.equal("old keys stay in use meanwhile", (results, c(PUT), len(roles.seen)), ({"ok"}, "ok", 1))
 
 
 def test_profiles(scratch, client, check):
