@@ -110,3 +110,46 @@ st_inventory_each(struct st_dir *d, st_inventory_fn *fn, void *arg)
 	rk_mem_put(all.at);
 	return err;
 }
+
+static bool
+elsewhere_path(const struct st_dir *d, struct rk_uuid topic_id, int32_t partition, char to[PATH_MAX])
+{
+	char entry[PATH_MAX];
+
+	return path_of(d, topic_id, partition, entry) && snprintf(to, PATH_MAX, "%s.elsewhere", entry) < PATH_MAX;
+}
+
+static enum rk_err
+open_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, enum rk_open how)
+{
+	char path[PATH_MAX];
+	struct rk_file *f;
+
+	if (!elsewhere_path(d, topic_id, partition, path))
+		return RK_NOT_FOUND;
+	enum rk_err err = rk_file_open(d->env, path, how, &f);
+	if (err == RK_OK)
+		rk_file_drop(f);
+	return err;
+}
+
+bool
+st_inventory_add_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+{
+	return open_elsewhere(d, topic_id, partition, RK_OPEN_CREATE) == RK_OK;
+}
+
+bool
+st_inventory_is_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+{
+	return open_elsewhere(d, topic_id, partition, RK_OPEN_READ) != RK_NOT_FOUND;
+}
+
+void
+st_inventory_remove_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
+{
+	char path[PATH_MAX];
+
+	if (elsewhere_path(d, topic_id, partition, path))
+		(void)!rk_path_remove(d->env, path);
+}

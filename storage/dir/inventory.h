@@ -25,4 +25,10 @@ bool st_inventory_moved(struct st_dir *from, struct st_dir *to, struct rk_str to
 /* Calls fn for every entry; fn may add and remove entries. On an error it calls fn for none. Waits. */
 typedef void st_inventory_fn(void *arg, struct rk_uuid topic_id, int32_t partition);
 rk_must_use enum rk_err st_inventory_each(struct st_dir *, st_inventory_fn *fn, void *arg);
+
+/* The destination of a cancelled move keeps the entry's name with ".elsewhere" until the replica is removed. It is no
+ * entry, and only shows that the replica has a folder in some directory. The caller syncs the directory. */
+bool st_inventory_add_elsewhere(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
+bool st_inventory_is_elsewhere(struct st_dir *, struct rk_uuid topic_id, int32_t partition); /* true after an error */
+void st_inventory_remove_elsewhere(struct st_dir *, struct rk_uuid topic_id, int32_t partition);
 #endif

@@ -477,6 +477,29 @@ START_TEST(what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew)
 }
 END_TEST
 
+START_TEST(a_cancelled_move_does_not_hide_a_source_that_is_unreadable)
+{
+	write_to(part("t", 0), 5);
+	ck_assert_int_eq(move(second), RK_OK);
+	turns(3);
+	told(8);
+	turns(3);
+	ck_assert_int_eq(move(b.path), RK_OK);
+	turns(3);
+	ck_assert_int_eq(move(second), RK_OK);
+	told(st_dir_id(dirs[0]).id[0]); /* the assignment was already on its way */
+	ck_assert(part("t", 0)->told == 0 && part("t", 0)->dir == 1);
+	crash();
+	ck_assert(!st_pledge_broken(dirs[0]));
+	unreadable = true;
+	crash();
+	ck_assert(part("t", 0)->offline && !part("t", 1)->offline);
+	unreadable = false;
+	crash();
+	ck_assert_int_eq(core_end(part("t", 0)), 50);
+}
+END_TEST
+
 START_TEST(a_move_to_a_directory_that_fails_is_given_up)
 {
 	struct core_partition *p = part("t", 0);
@@ -1184,6 +1207,7 @@ main(void)
 	    a_mirror_that_restarts_its_log_empties_the_copy_too,
 	    a_directory_that_fails_takes_its_partitions_and_no_others,
 	    what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew,
+	    a_cancelled_move_does_not_hide_a_source_that_is_unreadable,
 	    a_move_to_a_directory_that_fails_is_given_up, a_throttle_is_kept,
 	    a_new_replica_is_created_where_an_earlier_request_wanted_it,
 	    a_new_replica_avoids_a_requested_directory_that_has_failed,

@@ -17,6 +17,7 @@
 #include "src/core/partition/offsets.h"
 #include "storage/dir/deletion.h"
 #include "src/core/dirs/promised.h"
+#include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
 
 enum { AGAIN_MS = 1000 };
@@ -103,6 +104,30 @@ core_move_drop(struct core_partition *p)
 	core_place(p);
 	core_dirs_tick(c);
 	core_cleaner_soon(c);
+}
+
+static bool
+note_elsewhere(const struct core_partition *p, struct st_dir *d)
+{
+	if (!st_inventory_add_elsewhere(d, p->topic->id, p->index))
+		return false;
+	if (rk_dir_sync(core_of(p)->env, st_dir_path(d)) != RK_OK)
+		st_dir_fail(d, "fsync failed after a move was cancelled");
+	return true;
+}
+
+/* For a partition that stays. The metadata may name the destination for a while yet. A start that cannot read the
+ * source must then still know that the replica has records. */
+static void
+cancel(struct core_move *m)
+{
+	struct core_partition *p = m->p;
+	struct st_dir *d = core_of(p)->dir[m->dir];
+	bool failed = (m->near || p->told == m->dir) && !note_elsewhere(p, d);
+
+	core_move_drop(p);
+	if (failed) /* a full disk may have room now */
+		(void)note_elsewhere(p, d);
 }
 
 /* A directory has failed: what was copied there is lost. What was copied from there stays for the next start. */
@@ -285,7 +310,7 @@ give_up(struct core_move *m, enum rk_err err)
 	rk_say(RK_ERROR, "Failed to move %s-%d from %s to %s (%s). The replica stays in its log directory. Check both disks, "
 	    "then request the move again.", p->topic->name.at, p->index, st_dir_path(c->dir[p->dir]),
 	    st_dir_path(c->dir[m->dir]), rk_err_name(err));
-	core_move_drop(p);
+	cancel(m);
 }
 
 /* The partition lies in the other directory from here on. */
@@ -634,7 +659,7 @@ core_move(struct core *c, struct rk_str topic, int32_t index, struct rk_str path
 	if (p->dir != d && conf_cordoned(c->conf, st_dir_path(c->dir[d])))
 		return RK_INVALID_REPLICA_ASSIGNMENT;
 	if (p->move != NULL && p->move->dir != d)
-		core_move_drop(p);
+		cancel(p->move);
 	if (p->dir == d || p->move != NULL)
 		return RK_OK;
 	if (c->dirs_lost > 0)

@@ -9,6 +9,7 @@
  * replica in a failed directory, until a later process reports its real directory. */
 #include "src/core/dirs/promised.h"
 #include "base/logging/rare.h"
+#include "storage/dir/inventory.h"
 
 static const struct rk_uuid lost_dir = {.id[15] = 2}; /* DirectoryId.LOST */
 
@@ -219,8 +220,17 @@ core_dirs_look(struct core *c)
 			lose(c, d);
 }
 
-/* The metadata names a directory that is none of those that are here, and one of ours could not be opened: that must
- * be it. Making the partition anew, empty, would lose what it has there. */
+/* The metadata names none of the readable directories, or the destination of a cancelled move. */
+static bool
+is_elsewhere(const struct core *c, const struct core_partition *p)
+{
+	if (p->told < c->dirs)
+		return st_inventory_is_elsewhere(c->dir[p->told], p->topic->id, p->index);
+	return p->told == CORE_DIR_OTHER || p->told == CORE_DIR_LOST;
+}
+
+/* If one of our directories could not be opened, such a replica must be in it.
+ * Making the partition anew, empty, would lose what it has there. */
 void
 core_missing_look(struct core *c)
 {
@@ -232,8 +242,7 @@ core_missing_look(struct core *c)
 	for (struct core_topic *t = missing ? core_topics_walk(c, NULL) : NULL; t != NULL; t = core_topics_walk(c, t))
 		for (uint32_t i = 0; i < t->partitions; i++) {
 			struct core_partition *p = t->partition[i];
-			if (p == NULL || p->found || p->log != NULL || p->offline
-			    || (p->told != CORE_DIR_OTHER && p->told != CORE_DIR_LOST))
+			if (p == NULL || p->found || p->log != NULL || p->offline || !is_elsewhere(c, p))
 				continue;
 			take_offline(p);
 			count++;

@@ -183,9 +183,14 @@ keep_former_end(const struct core_partition *p)
 void
 core_inventory_forget(const struct core_partition *p)
 {
-	for (uint32_t d = 0; d < core_of(p)->dirs; d++)
-		if (st_dir_take_missing(core_of(p)->dir[d], p->topic->name, p->index) >= 0)
-			core_dirs_tick(core_of(p)); /* writes the checkpoint */
+	struct core *c = core_of(p);
+
+	for (uint32_t d = 0; d < c->dirs; d++) {
+		if (c->dirs > 1 && (has_folder(p) || p->offline))
+			st_inventory_remove_elsewhere(c->dir[d], p->topic->id, p->index);
+		if (st_dir_take_missing(c->dir[d], p->topic->name, p->index) >= 0)
+			core_dirs_tick(c); /* writes the checkpoint */
+	}
 }
 
 void
