@@ -1,12 +1,12 @@
 """Records expire on every replica of a cluster whose other nodes cannot report their clocks."""
 import time
-from pathlib import Path
 
 import pytest
 
 import cluster
 from raw import batch
 from upgrading import NOW, Release, becomes
+from waiting import LivePath
 
 BEFORE_DESCRIBE_CLOCK = Release("f0e676478c195142df7d4387dc6611cc66b5b404", 6)
 
@@ -27,6 +27,6 @@ def test_retention_among_earlier_releases(namespace, scratch, check, monkeypatch
                 assert c.create(topic, configs=[("retention.ms", "60000")], assigned=[replicas]) == 0 and nodes.in_sync([topic])
                 assert c.produce(topic, batch([b"expired"], now=int(time.time() - 3600) * 1000))[0] == 0
             becomes(check, f"{topic}: every replica deletes the segment",
-                    lambda: [int(f.stem) for f in Path(scratch).rglob(f"{topic}-0/*.log")], [1, 1, 1])
+                    lambda: [int(f.stem) for f in LivePath(scratch).glob(f"**/{topic}-0/*.log")], [1, 1, 1])
     finally:
         nodes.term()

@@ -11,7 +11,7 @@ from raw import batch
 from tiered_site import METADATA, TIERED, Site, records
 from tiers import BROKER, alter
 from upgrading import NOW, becomes, consume, each_release, run, setup, use
-from waiting import until
+from waiting import LivePath, until
 
 CLAIMS, RESTORE_POINTS = 4, 5  # the first formats with them; with claims, the objects of a deleted topic stay for a while
 DELAY = "rookery.remote.topic.delete.delay.ms"
@@ -21,7 +21,7 @@ BULK_PARTITIONS, BULK_END = 4, 1300  # 520 segments; a catalog snapshot needs 1,
 def keys(site, prefix):
     if site.s3:
         return site.s3.keys("p/" + prefix)
-    return sorted(str(path) for path in site.store.glob(f"p/{prefix}*/*/*"))
+    return sorted(str(path) for path in LivePath(site.store).glob(f"p/{prefix}*/*/*"))
 
 
 def bases(site, topic):

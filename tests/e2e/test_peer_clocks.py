@@ -13,7 +13,7 @@ def expires(member, seconds):
     with member.conn(30) as conn:
         assert conn.create("t", configs=[("retention.ms", "60000")], assigned=[[member.id]]) == 0
         assert until(lambda: conn.produce("t", batch([b"expired"], now=int(time.time() - 3600) * 1000))[0] == 0, 20)
-    return until(lambda: [int(f.stem) for f in Path(member.data).rglob("t-0/*.log")] == [1], seconds)
+    return until(lambda: [int(f.stem) for f in Path(member.data).glob("t-0/*.log")] == [1], seconds)
 
 
 def test_static_quorum_through_bootstrap_servers(start_cluster, check):

@@ -12,11 +12,11 @@ from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from raw import batch
 from tiered_site import METADATA, Site
 from tiers import LOCAL, alter, list_offset
-from waiting import until
+from waiting import LivePath, until
 
 OTHER_ID = "BBBBBBBBBBBBBBBBBBBBBA"
 TRANSACTIONAL = 16
-store = Path("store")
+store = LivePath("store")
 needs_old_build = pytest.mark.skipif("ROOKERY_OLD_BUILD" not in os.environ, reason="ROOKERY_OLD_BUILD is not set")
 
 
