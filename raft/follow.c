@@ -113,7 +113,7 @@ raft_refused(struct raft *r, int32_t id)
 			continue;
 		if (r->role == RAFT_RESIGNED) /* one less to hand over to */
 			r->refused |= 1u << i;
-		if (r->role == RAFT_CANDIDATE)
+		if (r->role == RAFT_CANDIDATE || r->role == RAFT_PROSPECTIVE)
 			r->dead |= 1u << i;
 	}
 	if (r->role != RAFT_FOLLOWER || id != r->vote.leader || r->leader_dead
@@ -232,6 +232,7 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 		return;
 	rk_assert(m->epoch == r->vote.epoch && !r->down_whole);
 	r->has_fetched = true;
+	r->yield_until_ms = INT64_MIN;
 	r->leader_dead = false;
 	r->silent = -1;
 	/* The last answers may come after a farewell, and nobody stands before what they brought is taken. */

@@ -87,7 +87,7 @@ raft_init(struct raft *r, const struct raft_start *s)
 	r->conf = s->conf;
 	r->rng = s->seed;
 	r->now_ms = s->now_ms;
-	r->stop_ms = INT64_MAX;
+	r->stop_ms = r->yield_until_ms = INT64_MAX;
 	r->dead_epoch = r->silent = -1;
 	r->vote = r->saved = s->vote;
 	r->standing = r->saved_standing = s->standing;

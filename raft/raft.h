@@ -302,8 +302,9 @@ struct raft {
 	uint64_t rng, calls;
 	struct raft_ends leader_ends;
 	uint32_t granted, refused;   /* bits by place in the voter set; Resigned: granted = acknowledged */
-	uint32_t dead;               /* Candidate: whose process is not running */
+	uint32_t dead;               /* Prospective, Candidate: whose process is not running */
 	bool lost;                   /* Candidate: it cannot win any more, and the next try has its moment */
+	int64_t yield_until_ms;      /* see awaits_longer_log. INT64_MAX: not begun */
 	bool has_fetched, updated;
 	bool caught_up;              /* Follower: a fetch has reached the end of this leader's log */
 	bool leader_dead;            /* Follower: the leader's process is not running, or is silent */

@@ -301,6 +301,22 @@ lose(struct raft *r)
 	rk_assert(r->role == RAFT_FOLLOWER || r->role == RAFT_UNATTACHED);
 }
 
+/* A voter that was restored from an older copy of its disk cannot know it, and forms a majority with a voter that was
+ * down. So in its first election after a start, a node with a majority of pre-votes waits briefly for the other
+ * responses. A voter that refuses may have a longer log, and gets the time to stand itself. */
+static bool
+awaits_longer_log(struct raft *r, uint32_t voters)
+{
+	if (r->yield_until_ms == INT64_MAX)
+		r->yield_until_ms = r->now_ms + r->conf.fetch_timeout_ms + 2 * (int64_t)r->conf.election_ms;
+	if (r->log_end == 0 || r->now_ms >= r->yield_until_ms)
+		return false;
+	if (r->refused != 0)
+		return true;
+	r->deadline_ms = rk_min(r->deadline_ms, r->now_ms + r->conf.election_ms / 4);
+	return (uint32_t)__builtin_popcount(r->granted | r->dead) < voters && r->now_ms < r->deadline_ms;
+}
+
 static void
 count_votes(struct raft *r)
 {
@@ -310,13 +326,14 @@ count_votes(struct raft *r)
 	rk_assert((r->granted & r->refused) == 0);
 	rk_assert(r->role == RAFT_PROSPECTIVE || r->role == RAFT_CANDIDATE);
 	if ((uint32_t)__builtin_popcount(r->granted) >= need) {
-		if (r->role == RAFT_PROSPECTIVE)
-			to_candidate(r);
-		else
+		if (r->role == RAFT_CANDIDATE)
 			raft_lead(r);
+		else if (!awaits_longer_log(r, n))
+			to_candidate(r);
 	} else if (r->role == RAFT_PROSPECTIVE && n - (uint32_t)__builtin_popcount(r->refused) < need) {
 		lose(r);
-	} else if (!r->lost && r->dead != 0 && n - (uint32_t)__builtin_popcount(r->refused | r->dead) < need) {
+	} else if (r->role == RAFT_CANDIDATE && !r->lost && r->dead != 0
+	    && n - (uint32_t)__builtin_popcount(r->refused | r->dead) < need) {
 		/* The dead do not vote, and the living voted otherwise: two stood at once. Not both again. */
 		r->lost = true;
 		r->deadline_ms = rk_min(r->deadline_ms, r->now_ms + raft_chance(r, r->conf.election_ms / 5));

@@ -1117,6 +1117,46 @@ START_TEST(who_alone_cannot_reach_the_leader_asks_once)
 }
 END_TEST
 
+/* Node 1 has restarted with a log, and has the pre-vote of node 2. Returns node 3's refusal, not yet delivered. */
+static struct raft_msg
+restart_with_majority(void)
+{
+	struct raft_change c = { -1, 1, &three };
+	struct raft_epoch epoch = { .epoch = 1, .start = 0 };
+	struct raft_start s = node(1, &three, &c);
+
+	s.log_end = 10;
+	s.epoch = &epoch;
+	s.epochs = 1;
+	raft_init(&r, &s);
+	at(r.deadline_ms);
+	struct raft_msg refusal = reply_to(sent(RAFT_VOTE, 3));
+	grant(RAFT_PROSPECTIVE, 2);
+	ck_assert_int_eq(r.role, RAFT_PROSPECTIVE);
+	return refusal;
+}
+
+START_TEST(the_first_election_after_a_start_waits_for_a_longer_log)
+{
+	struct raft_msg third = restart_with_majority();
+	third.granted = true;
+	recv_msg(third);
+	ck_assert_int_eq(r.role, RAFT_CANDIDATE);
+
+	restart_with_majority(); /* node 3 is silent */
+	at(now + r.conf.election_ms / 4);
+	ck_assert_int_eq(r.role, RAFT_CANDIDATE);
+
+	recv_msg(restart_with_majority());
+	int64_t until_ms = now + r.conf.fetch_timeout_ms + 2 * r.conf.election_ms;
+	at(r.deadline_ms);
+	ck_assert_int_eq(r.role, RAFT_UNATTACHED);
+	at(until_ms); /* node 3 has not stood */
+	grant(RAFT_PROSPECTIVE, 2);
+	ck_assert_int_eq(r.role, RAFT_CANDIDATE);
+}
+END_TEST
+
 START_TEST(a_vote_split_between_the_living_is_soon_over)
 {
 	fresh(1, &three);
@@ -1216,7 +1256,7 @@ main(void)
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
-		a_removal_waits_for_the_remaining_voters,
+		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");

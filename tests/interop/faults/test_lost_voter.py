@@ -103,6 +103,28 @@ def test_lagging_voter_is_not_elected(start_cluster, dynamic, loss):
     assert c.create("later", replicas=1) == 0, "the repaired voter counts again"
 
 
+def test_restored_voter_does_not_elect_a_lagging_one(start_cluster):
+    c = start_cluster(flat=True)
+    complete, victim, lagging = c.members
+    assert lagging.term() == 0
+    victim.pause()
+    shutil.copytree(victim.data, "older")
+    victim.resume()
+    assert c.create("precious", replicas=2) == 0
+    complete.kill(), victim.kill()
+    shutil.rmtree(victim.data)
+    shutil.move("older", victim.data)
+    complete.configure("controller.quorum.election.timeout.ms=3000")  # so that the others stand first
+    complete.start()
+    assert until(lambda: f":{CONTROLLER}" in sh("ss", "-Hltn"), PATIENCE)
+    with complete.conn(PATIENCE, CONTROLLER) as conn:
+        conn.api_versions()
+    for m in victim, lagging:
+        m.configure("controller.quorum.fetch.timeout.ms=20000")
+        m.start()
+    has_topic(c, "precious")
+
+
 @both_quorums
 def test_majority_forms_a_new_cluster(namespace, scratch, dynamic):
     c = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic, flat=True, lines=NEW_ABSTAINS)
