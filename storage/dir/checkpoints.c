@@ -1,13 +1,17 @@
 /* checkpoints.c - reads and writes Kafka's four offset checkpoints.
  *
  * Each is a small text ("0\n<count>\n<topic> <partition> <offset>\n"...) that is replaced as a whole. A blocking
- * write cancels a background write of the same file, whose text is older. */
+ * write cancels a background write of the same file, whose text is older.
+ *
+ * Kafka's format has no checksum, and one changed digit of a log start would delete records on all replicas. So the
+ * first entry ends in the CRC-32C of all entries, written as blanks: a space, then a space or a tab for each bit. Kafka
+ * and earlier releases ignore these blanks, and write the file without them. */
 #include "storage/log/log_in.h"
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/mem.h"
 
-enum { POINTS_MAX = 64 << 20, HEAD_ROOM = 32 };
+enum { POINTS_MAX = 64 << 20, CRC_BLANKS = 33, HEAD_ROOM = 32 + CRC_BLANKS };
 
 struct st_points {
 	struct st_dir *dir;
@@ -18,6 +22,32 @@ struct st_points {
 	bool over;
 };
 
+static void
+crc_as_blanks(uint32_t crc, char to[CRC_BLANKS])
+{
+	to[0] = ' ';
+	for (int i = 1; i < CRC_BLANKS; i++, crc >>= 1)
+		to[i] = crc & 1 ? '\t' : ' ';
+}
+
+/* True also without a checksum. A file has one if its first entry has half as many blanks as a checksum. */
+static bool
+checksum_holds(struct rk_str entries)
+{
+	struct rk_str rest = entries, line = {entries.at, 0};
+	char expected[CRC_BLANKS];
+	int32_t blanks = 0;
+
+	(void)st_text_line(&rest, &line);
+	for (int32_t i = 0; i < line.len; i++)
+		blanks += line.at[i] == ' ' || line.at[i] == '\t';
+	if (blanks < CRC_BLANKS / 2 || line.len < CRC_BLANKS)
+		return blanks < CRC_BLANKS / 2;
+	size_t first = (size_t)line.len - CRC_BLANKS, later = (size_t)(entries.len - line.len);
+	crc_as_blanks(rk_crc32c(rk_crc32c(0, line.at, first), line.at + line.len, later), expected);
+	return memcmp(line.at + first, expected, CRC_BLANKS) == 0;
+}
+
 static bool
 read_lines(struct st_dir *d, enum st_point kind, struct rk_str rest)
 {
@@ -26,7 +56,7 @@ read_lines(struct st_dir *d, enum st_point kind, struct rk_str rest)
 
 	if (rest.len == 0)
 		return true;
-	if (!st_text_head(&rest, &count))
+	if (!st_text_head(&rest, &count) || !checksum_holds(rest))
 		return false;
 	for (int64_t i = 0; i < count; i++) {
 		if (!st_text_line(&rest, &line) || !st_text_word(&line, &topic)
@@ -45,7 +75,7 @@ read_lines(struct st_dir *d, enum st_point kind, struct rk_str rest)
 		else
 			d->cleaned_stale = true;
 	}
-	return true;
+	return !st_text_line(&rest, &line) || line.len == 0;
 }
 
 enum rk_err
@@ -66,7 +96,7 @@ st_points_read(struct st_dir *d, enum st_point kind, bool *clean)
 		    "The checkpoint file %s is corrupt and is ignored. Logs are checked from their beginning.",
 		    path);
 		*clean = false;
-		if (kind == ST_RECOVERY_POINT || kind == ST_HIGH_WATERMARK) /* it may have shown that a log is too short */
+		if (kind != ST_CLEANER) /* it may have shown that a log is too short, or that records are deleted */
 			st_pledge_break(d, "a checkpoint file is corrupt");
 	}
 	rk_arena_free(&a);
@@ -117,19 +147,26 @@ st_points_add(struct st_points *p, struct rk_str topic, int32_t partition, int64
 		e->recovery = offset;
 }
 
-/* The null string if the text is too long. */
+/* Call it once. Returns the null string if the text is too long. */
 static struct rk_str
 text_of(struct st_points *p)
 {
 	char head[HEAD_ROOM + 1];
 	int n = snprintf(head, sizeof head, "0\n%" PRId64 "\n", p->count);
 
-	rk_assert(n > 0 && n <= HEAD_ROOM);
+	rk_assert(n > 0 && n <= HEAD_ROOM - CRC_BLANKS);
 	if (p->len >= POINTS_MAX)
 		return RK_STR_NULL;
-	char *from = p->text + HEAD_ROOM - n;
+	char *from = p->text + HEAD_ROOM;
+	if (p->count > 0) {
+		size_t first = strcspn(from, "\n");
+		uint32_t crc = rk_crc32c(0, from, p->len - HEAD_ROOM);
+		from = memmove(from - CRC_BLANKS, from, first);
+		crc_as_blanks(crc, from + first);
+	}
+	from -= n;
 	memcpy(from, head, (size_t)n);
-	return (struct rk_str){from, (int32_t)(p->len - HEAD_ROOM) + n};
+	return (struct rk_str){from, (int32_t)(p->text + p->len - from)};
 }
 
 static void

@@ -146,7 +146,37 @@ START_TEST(points_are_written_as_kafka_reads_them)
 	rk_arena_init(&a, 4096);
 	ck_assert_int_eq(
 	    rk_env_slurp(&x.w.env, in_root("replication-offset-checkpoint"), &a, &text), RK_OK);
-	ck_assert(rk_str_is(text, "0\n2\nt 3 1234567890123\n__consumer_offsets 49 0\n"));
+	ck_assert_mem_eq(text.at, "0\n2\nt 3 1234567890123 ", 22);
+	ck_assert_str_eq(text.at + 22 + strspn(text.at + 22, " \t"), "\n__consumer_offsets 49 0\n");
+	rk_arena_free(&a);
+}
+END_TEST
+
+START_TEST(no_flipped_bit_gives_a_wrong_log_start)
+{
+	struct rk_arena a;
+	struct rk_str text;
+	struct st_points *p = st_points_begin(x.dir, ST_LOG_START);
+	char copy[128];
+
+	ck_assert_int_eq(mkdir(in_root("a-0"), 0755), 0);
+	st_points_add(p, _i ? rk_lit("b") : rk_lit("a"), 0, _i ? 500 : 130);
+	st_points_add(p, _i ? rk_lit("a") : rk_lit("b"), 0, _i ? 130 : 500);
+	ck_assert_int_eq(st_points_end(p), RK_OK);
+	rk_arena_init(&a, 4096);
+	ck_assert_int_eq(rk_env_slurp(&x.w.env, in_root("log-start-offset-checkpoint"), &a, &text), RK_OK);
+	reopen();
+	ck_assert_ptr_nonnull(strstr(seen, ":130"));
+	char *intact = strdup(seen);
+	for (int32_t bit = 0; bit < 8 * text.len; bit++) {
+		memcpy(copy, text.at, (size_t)text.len);
+		copy[bit / 8] ^= (char)(1 << bit % 8);
+		ck_assert_int_eq(rk_env_spill(&x.w.env, in_root("log-start-offset-checkpoint"), copy, (uint32_t)text.len), RK_OK);
+		put(".kafka_cleanshutdown", "");
+		reopen();
+		ck_assert_msg(strcmp(seen, intact) == 0 || (!x.how.clean && strcmp(seen, "a/0:-1:-1:-1 ") == 0), "%d: %s", bit, seen);
+	}
+	free(intact);
 	rk_arena_free(&a);
 }
 END_TEST
@@ -270,6 +300,7 @@ main(void)
 	tcase_add_test(c, a_folder_with_the_longest_name_becomes_a_stray);
 	tcase_add_test(c, a_spoilt_checkpoint_makes_a_start_unclean);
 	tcase_add_test(c, points_are_written_as_kafka_reads_them);
+	tcase_add_loop_test(c, no_flipped_bit_gives_a_wrong_log_start, 0, 2);
 	tcase_add_test(c, an_unchanged_checkpoint_is_not_written_again);
 	tcase_add_test(c, a_new_log_inherits_no_line_of_a_deleted_one);
 	tcase_add_loop_test(c, nor_a_start_that_was_on_its_way_to_the_disk, 0, 2);
