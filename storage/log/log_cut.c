@@ -370,7 +370,9 @@ outlived(struct st_log *l, int64_t over, int64_t now_ms, enum st_retention_rule 
 	*rule = ST_RETENTION_MS;
 	if (r->tiered && l->start < s->base) /* the remote range would go too, and may have later timestamps */
 		return false;
-	return r->retention_ms >= 0 && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
+	if (r->retention_ms < 0 || now_ms - st_segment_written_ms(l, s) <= r->retention_ms)
+		return false;
+	return st_segment_confirm_times(l, s) == RK_OK && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
 }
 
 /* A cold log does not grow, so what was seen when it was last looked at still tells whether to look

@@ -150,8 +150,13 @@ near(struct st_log *l, struct st_segment *s, int64_t ms, int64_t from, uint32_t 
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)
 		err = st_index_floor(&s->times, ms - 1, entry, &i);
-	if (err == RK_OK)
+	if (err == RK_OK) {
+		bool rebuilt = s->rebuilt;
 		offset += (int32_t)rk_get32(entry + 8);
+		err = st_segment_check_time(l, s, offset, st_index_key(&s->times, entry));
+		if (s->rebuilt != rebuilt || offset < s->base || offset > s->max_last)
+			offset = s->base; /* the entry may be damaged */
+	}
 	if (err == RK_OK || err == RK_NOT_FOUND)
 		err = st_segment_find(l, s, rk_max(offset, from), pos, &len);
 	return err;
@@ -195,9 +200,9 @@ in_segment(struct st_log *l, struct st_segment *s, int64_t ms, int64_t from, str
 static enum rk_err
 times(struct st_log *l, struct st_segment *s, struct st_search *k)
 {
-	if (k != NULL && !s->ms_known && k->segments++ == SEGMENTS)
+	if (k != NULL && !s->ms_confirmed && s->bytes > 0 && k->segments++ == SEGMENTS)
 		return RK_NOT_AT_HAND;
-	return st_segment_times(l, s);
+	return st_segment_confirm_times(l, s);
 }
 
 static enum rk_err

@@ -5,7 +5,7 @@
 #include "base/limits/limit.h"
 #include "protocol/batch.h"
 
-enum { TXN_EACH = 34, TXN_MAX = 64 << 20 };
+enum { TXN_EACH = 34, TXN_MAX = 64 << 20, MODIFIED_SLACK_MS = 1000 };
 
 void
 st_segment_init(struct st_segment *s, int64_t base)
@@ -328,17 +328,56 @@ st_segment_times(struct st_log *l, struct st_segment *s)
 	return RK_OK;
 }
 
-int64_t
-st_segment_written_ms(struct st_log *l, struct st_segment *s)
+/* -1: unknown. */
+static int64_t
+modified_ms(struct st_log *l, const struct st_segment *s)
 {
 	struct rk_env *e = st_log_env(l);
 	char path[PATH_MAX];
 
+	if (e->world->path_changed_ms == NULL || !st_segment_path(l, s->base, ".log", path))
+		return -1;
+	return e->world->path_changed_ms(e, path);
+}
+
+enum rk_err
+st_segment_check_time(struct st_log *l, struct st_segment *s, int64_t offset, int64_t ms)
+{
+	uint8_t head[KP_BATCH_HEAD];
+	uint32_t pos, len;
+	enum rk_err err = st_segment_find(l, s, rk_max(offset, s->base), &pos, &len);
+
+	if (err == RK_OK)
+		err = rk_file_read(s->log, pos, head, sizeof head);
+	if (err == RK_OK && kp_batch_max_ms(head) > ms && !s->rebuilt)
+		return rebuild(l, s);
+	/* An unreadable batch contradicts nothing, and must not stop retention. */
+	return err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_KAFKA_STORAGE_ERROR ? RK_OK : err;
+}
+
+/* Usually the file's modification time agrees, and nothing is read. Otherwise the batch of the last entry shows a
+ * changed entry, and the segment's last batch shows missing entries. */
+enum rk_err
+st_segment_confirm_times(struct st_log *l, struct st_segment *s)
+{
+	enum rk_err err = st_segment_times(l, s);
+
+	if (err != RK_OK || s->ms_confirmed || s->bytes == 0)
+		return err;
+	int64_t modified = modified_ms(l, s), end = s == st_log_active(l) ? l->end : s[1].base;
+	if ((modified < 0 || modified - MODIFIED_SLACK_MS > s->max_ms)
+	    && (err = st_segment_check_time(l, s, s->max_last, s->max_ms)) == RK_OK)
+		err = st_segment_check_time(l, s, end - 1, s->max_ms);
+	s->ms_confirmed = err == RK_OK;
+	return err;
+}
+
+int64_t
+st_segment_written_ms(struct st_log *l, struct st_segment *s)
+{
 	if (st_segment_times(l, s) != RK_OK)
 		return INT64_MAX;
-	int64_t ms = s->max_ms;
-	if (ms < 0 && e->world->path_changed_ms != NULL && st_segment_path(l, s->base, ".log", path))
-		ms = e->world->path_changed_ms(e, path);
+	int64_t ms = s->max_ms >= 0 ? s->max_ms : modified_ms(l, s);
 	return ms < 0 ? INT64_MAX : ms;
 }
 

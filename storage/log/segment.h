@@ -21,6 +21,7 @@ struct st_segment {
 	bool txn_none;            /* there is no .txnindex: it was looked for */
 	bool padded;              /* found with zeros at its end, which may be from preallocation */
 	bool rebuilt;             /* its indexes were made anew since it was opened */
+	bool ms_confirmed;        /* by st_segment_confirm_times */
 	bool ms_known;            /* the next two are right (an active segment's always are) */
 	int64_t max_ms, max_last; /* largest timestamp, last offset of the first batch that has it; -1, -1 */
 	int64_t first_ms;         /* largest timestamp of the first batch, -1: empty, or none */
@@ -50,6 +51,11 @@ rk_must_use enum rk_err st_segment_below(struct st_log *, struct st_segment *, i
     uint32_t *pos, int64_t *end);
 /* Makes max_ms and max_last right. */
 rk_must_use enum rk_err st_segment_times(struct st_log *, struct st_segment *);
+/* The same, and rebuilds a time index that the batches show to end too early. Call it before records are deleted or
+ * skipped because of max_ms. */
+rk_must_use enum rk_err st_segment_confirm_times(struct st_log *, struct st_segment *);
+/* Rebuilds the indexes if the batch of that offset is later than ms. Returns RK_OK in either case. */
+rk_must_use enum rk_err st_segment_check_time(struct st_log *, struct st_segment *, int64_t offset, int64_t ms);
 /* The time that retention counts from: the largest timestamp, or else the file's modification time. INT64_MAX:
  * unknown. */
 int64_t st_segment_written_ms(struct st_log *, struct st_segment *);

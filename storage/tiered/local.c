@@ -36,7 +36,9 @@ st_log_segment_at(const struct st_log *l, int64_t offset)
 int64_t
 st_log_segment_ms(struct st_log *l, int64_t offset)
 {
-	return st_segment_written_ms(l, &l->hot->seg[st_log_floor(l, offset)]);
+	struct st_segment *s = &l->hot->seg[st_log_floor(l, offset)];
+
+	return st_segment_confirm_times(l, s) == RK_OK ? st_segment_written_ms(l, s) : INT64_MAX;
 }
 
 bool

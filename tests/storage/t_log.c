@@ -549,6 +549,33 @@ START_TEST(a_segment_without_timestamps_expires_by_its_modification_time)
 }
 END_TEST
 
+START_TEST(a_damaged_time_index_neither_expires_nor_hides_records)
+{
+	enum { BASE_MS = 1 << 24, STEP_MS = 1000, COUNT = 20 };
+	static const char times[] = "00000000000000000000.timeindex";
+	struct st_stamp found;
+
+	for (int64_t i = 0; i < COUNT; i++)
+		append(log_batch_of(1, 5000, BASE_MS + i * STEP_MS), 1);
+	ck_assert_int_eq(st_log_roll(x.log, COUNT), RK_OK);
+	append(log_batch_of(1, 100, BASE_MS + COUNT * STEP_MS), 1);
+	sync_all();
+	scratch_stop();
+	if (_i % 3 == 0)
+		cut_file(times, ST_TIMES);
+	else /* the last entry, or the middle one, loses BASE_MS */
+		spoil(times, _i % 3 == 1 ? 4 - ST_TIMES : 9 * ST_TIMES + 4, 1);
+	scratch_start();
+	x.rules.retention_ms = 5 * STEP_MS;
+	if (_i >= 3)
+		ck_assert_int_eq(st_log_clean(x.log, COUNT + 1, BASE_MS + COUNT * STEP_MS), 0);
+	for (int64_t i = 0; i < COUNT; i++) {
+		ck_assert_int_eq(st_log_find_time(x.log, BASE_MS + i * STEP_MS, COUNT + 1, &found), RK_OK);
+		ck_assert_int_eq(found.offset, i);
+	}
+}
+END_TEST
+
 START_TEST(retention_by_time_and_size_removes_whole_segments)
 {
 	x.rules.segment_bytes = 5000;
@@ -1096,6 +1123,7 @@ main(void)
 	tcase_add_test(c, a_follower_takes_offsets_as_they_come);
 	tcase_add_test(c, a_segment_without_timestamps_expires_by_its_modification_time);
 	tcase_add_test(c, retention_by_time_and_size_removes_whole_segments);
+	tcase_add_loop_test(c, a_damaged_time_index_neither_expires_nor_hides_records, 0, 6);
 	tcase_add_test(c, deleted_records_are_out_of_range);
 	tcase_add_test(c, what_is_not_at_hand_is_there_the_next_time);
 	tcase_add_test(c, all_that_was_deleted_is_freed);

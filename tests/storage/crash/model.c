@@ -225,6 +225,10 @@ check_record(struct machine *m, int64_t offset)
 	if (m->model.rules.tiered && st_log_is_remote(m->log, offset))
 		return;
 	REQUIRE(m, serves(m, m->log, offset, r->epoch));
+	/* The lookup would repair a short time index, but Kafka and earlier releases trust it. */
+	struct st_segment *s = &m->log->hot->seg[st_log_floor(m->log, offset)];
+	MUST(m, st_segment_times(m->log, s));
+	REQUIRE(m, s->max_ms >= ms);
 	MUST(m, st_log_find_time(m->log, ms, end, &stamp));
 	REQUIRE(m, stamp.offset == offset);
 }
