@@ -68,12 +68,18 @@ st_text_offset_name(const char *name, int64_t *offset)
 bool
 st_text_is_written(const char *name)
 {
-	static const char *const written[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot", ".batches"};
+	enum { ROOT, LOG, METADATA };
+	enum { WRITTEN, REPLACED, OTHER };
+	static const char *const written[] = {
+#define ST_FILE(kind, place, pattern, access, effect) (place) == LOG && (access) == WRITTEN ? (pattern) : NULL,
+#include "storage/file.tbl"
+#undef ST_FILE
+	};
 	int64_t base;
 	const char *kind = st_text_offset_name(name, &base);
 
 	for (uint32_t i = 0; kind != NULL && i < rk_countof(written); i++)
-		if (strcmp(kind, written[i]) == 0)
+		if (written[i] != NULL && strcmp(kind, written[i] + 1) == 0) /* after the "*" */
 			return true;
 	return strcmp(name, "leader-epoch-checkpoint.tmp") == 0;
 }

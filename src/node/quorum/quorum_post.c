@@ -217,8 +217,8 @@ answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 	if (heard && m.err == RK_INCONSISTENT_CLUSTER_ID)
 		rk_say_limited(&q->post.foreign, rk_now(n->env), RK_WARN, "Cluster ID mismatch "
 		    "(INCONSISTENT_CLUSTER_ID): controller %s belongs to another cluster; this node's directories were "
-		    "formatted for cluster %s. Check controller.quorum.bootstrap.servers, controller.quorum.voters and "
-		    "log.dirs.", node_link_address(link_of(l)), n->cluster_id);
+		    "formatted for cluster %s. Check controller.quorum.bootstrap.servers, controller.quorum.voters, "
+		    "log.dirs, and cluster.id in meta.properties.", node_link_address(link_of(l)), n->cluster_id);
 	node_quorum_note_contact(n, l->peer->id, heard && m.err != RK_INCONSISTENT_CLUSTER_ID);
 	if (note_address(l, heard ? &m : NULL))
 		refused = false;
