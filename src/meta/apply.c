@@ -4,6 +4,7 @@
  * or a peer may still be wrong, so whatever speaks of what is not there is RK_CORRUPT_MESSAGE, and
  * nothing of its batch is applied. */
 #include "src/meta/image.h"
+#include "src/meta/configs.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
@@ -743,6 +744,8 @@ apply_batch(struct meta_apply *ap, const uint8_t *batch, struct rk_arena *copy)
 		enum rk_err err = meta_unframe(kr.value, copy, &r);
 		if (err == RK_OK)
 			err = meta_apply_record(ap, &r, kr.value);
+		if (err == RK_OK)
+			meta_delete_retention_note(ap->txn, &r, kp_batch_max_ms(batch));
 		rk_arena_reset(copy);
 		if (err != RK_OK)
 			return err;

@@ -1,4 +1,4 @@
-/* configs.h - the checks of a config change that the receiving node makes itself, without records or a controller. */
+/* configs.h - the checks of a config change that the receiving node makes itself, and the date of one config. */
 #ifndef META_CONFIGS_H
 #define META_CONFIGS_H
 #include "protocol/gen/incremental_alter_configs.h"
@@ -17,4 +17,11 @@ void meta_check_loggers(struct meta_plan *, const struct kp_incremental_alter_co
  * that the requester may alter the cluster's configs. */
 struct rk_str meta_broker_refuses_alter(struct meta_plan *, const struct kp_alter_configs_req *);
 struct rk_str meta_broker_refuses_incremental(struct meta_plan *, const struct kp_incremental_alter_configs_req *);
+
+/* Since when no topic's delete.retention.ms has changed: the date of the last such record, or of a later snapshot that
+ * was loaded; or 0. A follower needs it to rule out that its leader compacted with a lower value meanwhile. */
+int64_t meta_delete_retention_since_ms(struct meta_image *);
+/* For src/meta: a record of this date is being applied. NULL stands for a snapshot, which can hide any change. */
+struct meta_record;
+void meta_delete_retention_note(struct st_txn *, const struct meta_record *, int64_t date_ms);
 #endif

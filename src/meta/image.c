@@ -1,5 +1,6 @@
 /* image.c - the image opened, and looked through. */
 #include "src/meta/image.h"
+#include "src/meta/configs.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/desc.h"
@@ -564,4 +565,39 @@ meta_directory_online(const struct rk_uuid *dirs, int32_t count, struct rk_uuid 
 	if (meta_directory_reserved(dir) && dir.id[15] <= LOST)
 		return dir.id[15] != LOST;
 	return count == 0 || meta_has_uuid(dirs, count, dir);
+}
+
+/* --- the last change of delete.retention.ms (configs.h) */
+
+static bool
+changes_retention(const struct meta_record *r)
+{
+	const struct kp_config_record *c = r->msg;
+
+	return r->type == KP_CONFIG_RECORD
+	    && (rk_str_is(c->name, "delete.retention.ms") || rk_str_is(c->name, "log.cleaner.delete.retention.ms"));
+}
+
+void
+meta_delete_retention_note(struct st_txn *txn, const struct meta_record *r, int64_t date_ms)
+{
+	char value[8];
+
+	if (r != NULL && !changes_retention(r))
+		return;
+	rk_put64(value, (uint64_t)date_ms);
+	st_put(txn, META_NODE, rk_lit("delete.retention"), (struct rk_str){ value, sizeof value });
+}
+
+int64_t
+meta_delete_retention_since_ms(struct meta_image *im)
+{
+	struct meta_view v;
+	struct rk_str value;
+
+	meta_view_begin(im, &v);
+	bool found = st_get(v.txn, META_NODE, rk_lit("delete.retention"), &value);
+	int64_t date_ms = found ? (int64_t)rk_get64(value.at) : 0;
+	meta_view_end(&v);
+	return date_ms;
 }

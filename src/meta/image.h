@@ -24,7 +24,7 @@
  * broker finds what it may lead. A part of a key that is too long for LMDB, or holds a zero byte, is cut
  * and ends in its hash; the value has it whole.
  * NODE's words: "applied" (offset i64, epoch i32), "producer" (next id i64), "open" (there is a metadata
- * transaction open), "topics" and so on are not kept: LMDB counts. */
+ * transaction open), "delete.retention" (date i64); "topics" and so on are not kept: LMDB counts. */
 #ifndef META_IMAGE_H
 #define META_IMAGE_H
 #include "base/say.h"

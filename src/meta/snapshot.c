@@ -7,6 +7,7 @@
  *
  * Offsets count from 0 in the file itself; the leader epoch of every batch is the snapshot's. */
 #include "src/meta/image.h"
+#include "src/meta/configs.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
@@ -293,6 +294,7 @@ load(struct meta_apply *ap, const uint8_t *p, uint32_t len)
 			break;
 		if ((kp_batch_attr(p + at) & KP_ATTR_CONTROL) != 0)
 			continue;
+		meta_delete_retention_note(ap->txn, NULL, kp_batch_max_ms(p + at));
 		kp_records_start(&it, p + at, NULL, 0);
 		while (err == RK_OK && kp_records_next(&it, &kr)) {
 			rk_arena_reset(&copy);

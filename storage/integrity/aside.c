@@ -20,14 +20,14 @@ st_aside_is_name(const char *name)
 static enum rk_err
 unused_path(const struct st_log *l, int64_t base, int64_t pos, char to[PATH_MAX])
 {
-	char place[16] = "", number[16] = "", suffix[40];
+	char place[16] = "", number[16] = "", suffix[80];
 
 	rk_assert(pos >= -1 && pos <= INT32_MAX);
 	if (pos >= 0)
 		snprintf(place, sizeof place, ".%" PRId32, (int32_t)pos);
 	for (uint32_t n = 2; n < UINT32_MAX; n++) {
 		struct rk_file *taken;
-		snprintf(suffix, sizeof suffix, ".log%s%s.cut", place, number);
+		snprintf(suffix, sizeof suffix, ".log%s%s.cut", l->aside_tag != NULL ? l->aside_tag : place, number);
 		if (!st_segment_path(l, base, suffix, to))
 			break;
 		enum rk_err err = rk_file_open(st_log_env(l), to, RK_OPEN_READ, &taken);

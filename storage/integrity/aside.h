@@ -7,7 +7,7 @@
  *	<base>.<hex>.journal.cut   the journal's records that follow damage (journal.h)
  *
  * If one of the first two names is taken, -2, -3, ... is inserted before .cut. The node never overwrites or deletes
- * these files, and Apache Kafka ignores them. */
+ * these files, and Apache Kafka ignores them. stale.h has a fourth, temporary kind. */
 #ifndef ST_ASIDE_H
 #define ST_ASIDE_H
 #include "storage/log/log.h"

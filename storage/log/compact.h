@@ -34,6 +34,8 @@ struct st_compact_rules {
 	double table_full;           /* how full it may get, of 1 */
 	uint64_t slice_bytes;        /* about so much is read and written by one job */
 	int64_t high;                /* the high watermark */
+	bool replicated;             /* then tombstones and markers stay in the dirty range, and from needed_from on */
+	int64_t needed_from;
 };
 
 /* What a round would find. Offsets from first to end are dirty and may be cleaned; end is a segment's beginning. As in

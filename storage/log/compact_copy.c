@@ -366,9 +366,13 @@ drop(struct st_compact *c, const uint8_t *batch)
 }
 
 /* --- which records stay */
+/* A dirty batch can have the horizon of another replica's cleaner. If one round removed both a record and its
+ * tombstone, a follower that began to copy during that round could get only the record. */
 static bool
 horizon_over(const struct st_compact *c, const uint8_t *batch)
 {
+	if (c->rules.replicated && kp_batch_last(batch) >= rk_min(c->first, c->rules.needed_from))
+		return false;
 	return (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0 && c->now_ms >= kp_batch_base_ms(batch);
 }
 

@@ -234,6 +234,7 @@ struct st_log {
 	struct st_damage *damage;        /* known damaged ranges, ascending */
 	uint32_t damage_count;
 	bool sets_aside;                 /* during a cut: dropped segments become .cut files (aside.h) */
+	const char *aside_tag;           /* a part of their names (stale.h), or NULL */
 	int64_t first_base;              /* of the first segment while the log is cold, if that is above start */
 	const struct st_remote_reader *reader; /* NULL: none */
 	void *reader_arg;

@@ -5,8 +5,10 @@
 #include "src/core/events.h"
 #include "src/core/inside.h"
 #include "src/core/replication/feed.h"
+#include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
+#include "storage/integrity/stale.h"
 
 static void
 check_offsets(const struct core_partition *p)
@@ -91,7 +93,7 @@ report_truncated_aside(struct core_partition *p, int64_t offset, int64_t end)
 	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
 }
 
-/* The functions of the four kinds change only the log. A leader's caller writes its own log line. */
+/* The functions of the kinds change only the log. A leader's caller writes its own log line. */
 static enum rk_err
 truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
@@ -182,6 +184,21 @@ rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 	return st_log_rebuild(p->log, r->remote_start, r->offset, r->epochs, r->producers);
 }
 
+static enum rk_err
+recopy_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+{
+	int64_t end = st_log_end(p->log);
+	bool keeps = p->isr < 2 || p->follow->electable;
+	enum rk_err err = keeps ? st_stale_restart(p->log, r->offset, aside_bytes) : st_log_restart(p->log, r->offset);
+
+	if (err == RK_OK)
+		rk_say(RK_WARN, "%s-%d: the leader (broker %d) has compacted its log beyond offset %" PRId64 ", where this replica "
+		    "ended, and may have removed tombstones or transaction markers (delete.retention.ms). Copying the log again "
+		    "from offset %" PRId64 ".%s", p->topic->name.at, p->index, p->leader, end, r->offset,
+		    keeps ? " The former log is saved in *.stale-*.cut files; see doc/recovery.md." : "");
+	return err;
+}
+
 /* The log no longer continues what its readers have seen. The followers fetch anew, and find the difference. */
 static void
 reset_leader(struct core_partition *p)
@@ -196,7 +213,7 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 {
 	static enum rk_err (*const change[])(struct core_partition *, const struct core_rewind *, int64_t *) = {
 		[CORE_TRUNCATE] = truncate_log, [CORE_RESTART] = restart_log, [CORE_SKIP_AHEAD] = skip_ahead,
-		[CORE_REBUILD] = rebuild_log };
+		[CORE_REBUILD] = rebuild_log, [CORE_RECOPY] = recopy_log };
 	struct core *c = core_of(p);
 	struct st_log *log;
 	int64_t aside_bytes = 0;

@@ -22,6 +22,9 @@ enum core_rewind_kind {
 	CORE_SKIP_AHEAD,
 	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage. */
 	CORE_REBUILD,
+	/* Empties the log of a follower that compaction may have passed. Unless two other replicas are in sync, the records
+	 * are set aside until they have been copied again (storage/integrity/stale.h). */
+	CORE_RECOPY,
 };
 struct core_rewind {
 	enum core_rewind_kind kind;

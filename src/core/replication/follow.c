@@ -147,8 +147,11 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
+	bool was_electable = f->electable;
 	f->electable = core_among(r->isr.at, r->isr.len, self)
 	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
+	if (f->electable && !was_electable)
+		core_recopy_rejoined(p);
 	if (p->tier != NULL)
 		core_of(p)->tiering->followed(p, f->electable, -1);
 	if (p->log != NULL) /* an epoch that this node began and never used is no epoch of its records */
@@ -345,6 +348,7 @@ raise_start(struct core_follow *f, int64_t start)
 bool
 core_follow_checks_start(struct core_follow *f)
 {
+	core_recopy_fetching(f->partition);
 	return !carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DUE }));
 }
 
@@ -428,11 +432,31 @@ fit(const struct core_partition *p, const uint8_t *at, int32_t len, enum rk_err 
 	return n;
 }
 
-/* Copies the records; false: the follow has gone to another state. */
+/* True: compaction may have passed this replica, so the first len bytes of the records must not be appended. */
 static bool
-copy(struct core_follow *f, const uint8_t *at, int32_t len)
+was_passed(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o, int32_t len)
 {
 	struct core_partition *p = f->partition;
+	enum core_recopy_verdict verdict = core_recopy_judge(p, o->records.at, len, o->high_watermark);
+
+	if (verdict == CORE_RECOPY_APPEND)
+		return false;
+	if (verdict == CORE_RECOPY_WAIT || cut_enough(core_of(p))) {
+		pause_for(f, 10 * FIRST_PAUSE_MS);
+	} else if (rewind_log(f, CORE_RECOPY, rk_max(o->log_start_offset, 0))) {
+		core_recopy_restarted(p);
+		core_source_name(f->source, f);
+	}
+	return true;
+}
+
+/* Copies the records; false: the follow has gone to another state, or its log was restarted. */
+static bool
+copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
+{
+	struct core_partition *p = f->partition;
+	const uint8_t *at = o->records.at;
+	int32_t len = o->records.len;
 	struct st_log *log;
 	enum rk_err why;
 	int32_t n = fit(p, at, len, &why);
@@ -453,6 +477,8 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 			core_follow_pause(f, why == RK_OK ? RK_CORRUPT_MESSAGE : why);
 		return len <= 0;
 	}
+	if (was_passed(f, o, n))
+		return false;
 	enum rk_err err = core_log_for_write(p, &log);
 	int64_t before = err == RK_OK ? st_log_end(log) : 0;
 	if (kp_batch_base(at) < before) /* its start is raised again by what else the leader says */
@@ -466,6 +492,7 @@ copy(struct core_follow *f, const uint8_t *at, int32_t len)
 		return false;
 	}
 	rk_assert(st_log_end(log) > before);
+	core_recopy_appended(p, o->high_watermark);
 	core_count_followed(p, (uint64_t)n);
 	core_dirty(p);
 	want_stable(f);
@@ -510,7 +537,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		core_source_name(f->source, f);
 		return;
 	}
-	if (o->records.len > 0 && !copy(f, o->records.at, o->records.len)) {
+	if (o->records.len > 0 && !copy(f, o)) {
 		if (f->source != NULL) /* on a full disk, this makes room for the next attempt */
 			raise_start(f, o->log_start_offset);
 		return;

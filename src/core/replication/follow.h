@@ -14,6 +14,7 @@
 #ifndef CORE_FOLLOW_H
 #define CORE_FOLLOW_H
 #include "src/core/core.h"
+#include "src/core/replication/recopy.h"
 
 struct kp_fetch_req;
 struct kp_fetch_res;
@@ -26,6 +27,7 @@ struct core_follow {
 	struct core_source *source; /* NULL: there is no leader to follow, or its log is broken */
 	struct rk_list all;         /* in the source's order */
 	struct rk_list due;         /* in the source's changed, paused or asking, or a ring of its own */
+	struct core_recopy recopy;
 	int64_t resume_ms;
 	int64_t sync_to;            /* the source waits until so much is on stable storage; -1: it does not */
 	int64_t told_start;         /* the log start the leader was told */

@@ -37,6 +37,9 @@ struct core_follower {
 	int64_t fetch_end;  /* the leader's log end at that time */
 	int64_t seen_ms;    /* when its session last fetched, with or without naming the partition */
 	int64_t caught_ms;  /* the latest time at which it had all of the leader's records */
+	/* For the cleaner (recopy.h). */
+	int64_t progress_ms; /* when end last changed */
+	bool catching_up;    /* end was then below the high watermark or the start of the leader epoch */
 };
 
 enum core_isr_phase {

@@ -24,8 +24,11 @@ core_set_fetched(struct core_partition *p, int32_t replica, int64_t broker_epoch
 	bool further = f->end != offset;
 	core_set_step(p->set, &(struct core_isr_event){ .kind = CORE_ISR_FETCH, .follower = f, .epoch = broker_epoch,
 	    .offset = offset, .start = log_start, .at_ms = before_ms });
-	if (further)
+	if (further) {
+		f->progress_ms = rk_now(core_of(p)->env);
+		f->catching_up = offset < rk_max(p->high, p->set->epoch_start);
 		core_advance(p);
+	}
 	core_lows_look(p);
 	return RK_OK;
 }

@@ -9,6 +9,7 @@
  * markers the cleaner removes before they are copied. */
 #include "src/core/inside.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/replication/recopy.h"
 #include "base/formats/clock.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
@@ -30,6 +31,8 @@ rules_of(const struct core_partition *p, struct st_compact_rules *r)
 	    .table_full = conf->log_cleaner_io_buffer_load_factor,
 	    .slice_bytes = (uint32_t)rk_limit(CLEANER_JOB_BYTES),
 	    .high = p->high,
+	    .replicated = p->replicas > 1,
+	    .needed_from = core_recopy_needed_from(p),
 	};
 }
 

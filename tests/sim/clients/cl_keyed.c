@@ -9,8 +9,7 @@
  *	a record has one offset, and an offset has one record
  *	the last record of each key is the last acknowledged one, or a later one
  *
- * Tombstones and markers expire at once only if the topic has a single replica. A follower that lags by more than
- * delete.retention.ms misses them, in Kafka too. */
+ * Tombstones and markers expire at once, so compaction passes any replica that is away for a moment. */
 #include "protocol/gen/alter_replica_log_dirs.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"
@@ -109,11 +108,10 @@ static void
 create(struct cl_keyed *k)
 {
 	struct cl *cl = k->client.cl;
-	bool sole = cl->plan.keyed_factor == 1;
 	struct kp_create_topics_req_topics_configs config[] = { { rk_lit("cleanup.policy"), rk_lit("compact") },
 		{ rk_lit("internal.segment.bytes"), rk_lit("1024") }, { rk_lit("min.compaction.lag.ms"), rk_lit("0") },
 		{ rk_lit("min.cleanable.dirty.ratio"), rk_lit("0.01") },
-		{ rk_lit("delete.retention.ms"), sole ? rk_lit("0") : rk_lit("3600000") } };
+		{ rk_lit("delete.retention.ms"), rk_lit("0") } };
 	struct kp_create_topics_req_topics t = { .name = rk_lit(CL_KEYED_TOPIC), .num_partitions = 1,
 		.replication_factor = cl->plan.keyed_factor, .configs = { config, rk_countof(config) } };
 	struct kp_create_topics_req q = { .topics = { &t, 1 }, .timeout_ms = 5000 };
@@ -429,7 +427,7 @@ end_read(struct cl_keyed *k, int32_t node)
 		k->stale_reads = 0;
 		k->verified += !cl->producing && k->reader == k->verified;
 		next(k, CHOOSE, MS);
-	} else if (cl->plan.keyed_factor == 1 && ++k->stale_reads < STALE_READS) {
+	} else if (++k->stale_reads < STALE_READS) {
 		begin_read(k, k->reader);
 	} else {
 		const struct write *w = &k->write[number];

@@ -55,6 +55,7 @@ static const struct key {
 	{ "compression.zstd.level", ANY_TOPIC, "1 3" },
 	{ "errors.deadletterqueue.group.enable", KEYED, "true false" },
 	{ "cleanup.policy", KEYED, "compact compact delete compact,delete" },
+	{ "delete.retention.ms", KEYED, "0 0 2000 86400000" },
 	{ "compression.type", KEYED, "producer uncompressed lz4 snappy gzip zstd" },
 	{ "min.compaction.lag.ms", KEYED, "0 500" },
 	{ "max.compaction.lag.ms", KEYED, "1000 " FOREVER },

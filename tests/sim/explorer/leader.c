@@ -13,7 +13,7 @@ struct real {
 
 /* A reminder for most additions to isr.h. */
 _Static_assert(sizeof(struct core_isr) == 24, "add the new field to load and store");
-_Static_assert(sizeof(struct core_follower) == 104, "add the new field to load and store");
+_Static_assert(sizeof(struct core_follower) == 120, "add the new field to load and store");
 
 static uint8_t
 place_of(uint8_t leader, uint8_t follower)

@@ -1,0 +1,42 @@
+/* recopy.h - a follower that compaction may have passed copies the log again.
+ *
+ * A gap is an offset that the leader's batches skip. It may have held a tombstone or a transaction marker for a record
+ * that the follower has. So the follower appends across a gap only in two cases:
+ *
+ *  - It is copying from an empty log, in one leader epoch and without a long pause. The leader's cleaner keeps the
+ *    tombstones and markers ahead of such a follower.
+ *  - Its last record is so recent that no later tombstone or marker can have expired.
+ *
+ * The decision precedes the append, so every log on disk is valid, and nothing has to survive a crash. */
+#ifndef CORE_RECOPY_H
+#define CORE_RECOPY_H
+#include "src/core/core.h"
+
+/* --- the follower. Starts zeroed. */
+struct core_recopy {
+	int64_t began_ms, progress_ms; /* of the copy: its first fetch, and its latest append */
+	int64_t wait_until_ms;         /* the end of CORE_RECOPY_WAIT; 0: it has not begun */
+	int32_t epoch;                 /* the leader epoch of the copy */
+	uint8_t restarts;              /* since the replica was last in sync */
+	bool copying : 1;
+	bool reached_high : 1;         /* the copy has reached a high watermark of the leader */
+	bool warned : 1;
+	bool released : 1;             /* the folder was searched for a former log (storage/integrity/stale.h) */
+};
+
+enum core_recopy_verdict {
+	CORE_RECOPY_APPEND,
+	CORE_RECOPY_WAIT,    /* for metadata or the peers' clocks: fetch the same records again later */
+	CORE_RECOPY_RESTART, /* core_rewind with CORE_RECOPY */
+};
+
+void core_recopy_fetching(struct core_partition *); /* the partition is about to be named in a fetch */
+/* Judges whole, verified batches of a response with that high watermark. May block on I/O if they have a gap. */
+enum core_recopy_verdict core_recopy_judge(struct core_partition *, const uint8_t *batches, int32_t len, int64_t high);
+void core_recopy_appended(struct core_partition *, int64_t high);
+void core_recopy_restarted(struct core_partition *);
+void core_recopy_rejoined(struct core_partition *); /* the replica has become electable */
+
+/* --- the leader: the lowest offset of a follower that is catching up, or INT64_MAX. */
+int64_t core_recopy_needed_from(const struct core_partition *);
+#endif
