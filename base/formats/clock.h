@@ -46,6 +46,16 @@ rk_expiry_date(struct rk_env *e)
 	return date_ms - rk_max(skew_ms, 0);
 }
 
+/* How far this node's clock is behind most of its peers, or 0 if they agree. Add it to a stored date from which other
+ * nodes compute an expiry. */
+static inline int64_t
+rk_clock_behind_ms(struct rk_env *e)
+{
+	int64_t behind_ms = -rk_clock_skew_ms(e, rk_wall(e));
+
+	return behind_ms > RK_CLOCK_SKEW_MAX_MS ? behind_ms : 0;
+}
+
 /* The wall clock may have been ahead when date_ms was converted to instant_ms. Use this before deleting anything: an
  * event counts as older than loaded_ms only as far as rk_expiry_date still agrees. */
 static inline int64_t

@@ -497,6 +497,18 @@ load_with_clock_ahead(int64_t ahead_ms, int64_t correction_ms)
 	pass(600001);
 }
 
+START_TEST(offsets_survive_a_slow_clock_during_the_commit)
+{
+	int64_t behind_ms = 8 * INT64_C(86400000), peers_ms = b.w.wall_ms + behind_ms - b.w.now_ms;
+
+	b.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, peers_ms, peers_ms };
+	config_is("__consumer_offsets", "retention.ms", "-1");
+	ck_assert_int_eq(commit(&c[0], -1, 5), 0);
+	load_with_clock_ahead(behind_ms, 0);
+	ck_assert_int_eq(offset_of(&c[2]), 5);
+}
+END_TEST
+
 START_TEST(offsets_survive_a_wrong_clock_during_the_load)
 {
 	const int64_t day_ms = 86400000;
@@ -813,6 +825,7 @@ main(void)
 		the_last_who_leaves_leaves_an_empty_group, the_first_join_stores_an_empty_group, a_group_survives_its_coordinator,
 		commits_are_for_members_of_this_generation, a_consumer_without_a_group_commits_too,
 		offsets_expire_when_their_group_is_empty_for_long, a_deleted_group_stays_deleted,
+		offsets_survive_a_slow_clock_during_the_commit,
 		offsets_survive_a_wrong_clock_during_the_load, so_do_old_offsets_of_a_group_that_just_became_empty,
 		a_static_member_that_restarts_before_revoking_causes_a_rebalance,
 		a_static_member_that_keeps_its_partitions_causes_none,

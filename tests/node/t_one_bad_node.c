@@ -41,9 +41,9 @@ produce(int batches)
 }
 
 static void
-create_topic(const char *retention_ms)
+create_topic_with(const char *name, const char *value)
 {
-	struct kp_create_topics_req_topics_configs config = { rk_lit("retention.ms"), rk_str_of(retention_ms) };
+	struct kp_create_topics_req_topics_configs config = { rk_str_of(name), rk_str_of(value) };
 	struct kp_create_topics_req_topics_assignments replicas = { .broker_ids = { (int32_t[]){ 1, 2, 3 }, NODES } };
 	struct kp_create_topics_req_topics t = { .name = rk_lit("t"), .num_partitions = -1, .replication_factor = -1,
 		.assignments = { &replicas, 1 }, .configs = { &config, 1 } };
@@ -53,6 +53,12 @@ create_topic(const char *retention_ms)
 	ck_assert_int_eq(res->topics.at[0].error_code, 0);
 	cluster_pass(FIRST_CHECK_MS);
 	produce(1);
+}
+
+static void
+create_topic(const char *retention_ms)
+{
+	create_topic_with("retention.ms", retention_ms);
 }
 
 static void
@@ -130,6 +136,20 @@ START_TEST(a_follower_with_a_slow_clock_delays_no_expiry)
 	cluster_world(leader() % NODES + 1)->wall_ms -= YEAR_MS;
 	cluster_pass(20000 + 3 * CHECK_MS);
 	expect_logs(RECORDS, RECORDS);
+}
+END_TEST
+
+START_TEST(a_leader_with_a_slow_clock_writes_no_old_append_time)
+{
+	struct st_stamp newest;
+
+	create_topic_with("message.timestamp.type", "LogAppendTime");
+	cluster_pass(60000);
+	int64_t date_ms = rk_wall(&cluster_world(leader())->env);
+	cluster_world(leader())->wall_ms -= YEAR_MS;
+	produce(1);
+	ck_assert_int_eq(st_log_find_max_time(replica(leader())->log, &newest), RK_OK);
+	ck_assert_int_lt(llabs(newest.ms - date_ms), 5000);
 }
 END_TEST
 
@@ -245,6 +265,7 @@ main(void)
 	const TTest *const all[] = { a_jump_for_one_check_deletes_nothing, a_start_with_a_wrong_clock_deletes_nothing,
 		a_leader_pauses_expiry_until_its_clock_is_corrected, a_small_skew_expires_nothing_early,
 		a_follower_with_a_slow_clock_delays_no_expiry, a_jump_of_all_clocks_is_believed,
+		a_leader_with_a_slow_clock_writes_no_old_append_time,
 		an_isolated_node_remembers_the_other_clocks, a_follower_on_a_full_disk_deletes_what_the_leader_has_expired };
 	Suite *s = suite_create("one bad node");
 	TCase *t = tcase_create("one bad node");

@@ -821,7 +821,7 @@ classic_record(struct coord_turn *t, const struct stayer *s, int32_t n, bool res
 	v.generation = t->epoch;
 	v.protocol = common_protocol(s, n);
 	v.leader = rests ? s[0].id : RK_STR_NULL;
-	v.current_state_timestamp = rk_wall(g->home->all->env);
+	v.current_state_timestamp = rk_wall(g->home->all->env) + rk_clock_behind_ms(g->home->all->env);
 	v.members.at = rk_arena_get(t->arena, (size_t)n, sizeof *v.members.at);
 	for (int32_t i = 0; v.members.at != NULL && i < n; i++) {
 		struct rk_str bytes = metadata_of(s[i].says, v.protocol);

@@ -208,7 +208,8 @@ coord_group_record(const struct coord_group *g, struct rk_arena *a)
 	v.generation = g->generation;
 	v.protocol = g->protocol;
 	v.leader = g->leader == NULL ? RK_STR_NULL : g->leader->id;
-	v.current_state_timestamp = rk_date_of(g->home->all->env, coord_group_state_since(g));
+	v.current_state_timestamp = rk_date_of(g->home->all->env,
+	    coord_group_state_since(g) + rk_clock_behind_ms(g->home->all->env));
 	v.members.at = rk_arena_get(a, (size_t)g->count + 1, sizeof *v.members.at);
 	if (v.members.at == NULL)
 		return (struct kp_pair){ RK_STR_NULL, RK_STR_NULL };

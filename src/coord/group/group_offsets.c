@@ -393,7 +393,7 @@ add_offset(struct commit *x, const struct coord_group *g, struct rk_str topic, s
 	v.offset = p->committed_offset;
 	v.leader_epoch = p->committed_leader_epoch;
 	v.metadata = p->committed_metadata.len < 0 ? rk_lit("") : p->committed_metadata;
-	v.commit_timestamp = rk_wall(x->home->all->env);
+	v.commit_timestamp = rk_wall(x->home->all->env) + rk_clock_behind_ms(x->home->all->env);
 	v.expire_timestamp = expire_ms;
 	v.topic_id = id;
 	v.mirrored = x->mirrored;
@@ -480,7 +480,7 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 	if (fresh)
 		g = coord_group_make(home, q->group_id, COORD_GROUP_SIMPLE);
 	int64_t expire = txn == NULL && a->version <= 4 && q->retention_time_ms >= 0
-	    ? rk_after(rk_wall(home->all->env), q->retention_time_ms) : -1;
+	    ? rk_after(rk_wall(home->all->env) + rk_clock_behind_ms(home->all->env), q->retention_time_ms) : -1;
 	for (int32_t i = 0; i < q->topics.len; i++)
 		commit_topic(&x, g, a, &q->topics.at[i], &res->topics.at[i], expire);
 	a->put.done = committed;

@@ -4,6 +4,7 @@
  * The records are scanned once (protocol/scan.h), here or on a network thread, and the topic's configs are applied to
  * the summary. Only a batch that breaks a rule is scanned again, to list the records at fault. */
 #include "src/core/partition/early.h"
+#include "base/formats/clock.h"
 #include "src/core/inside.h"
 
 enum {
@@ -198,8 +199,8 @@ stamp(const struct core_fit *fit, struct core_append *a, int64_t max_ms)
 	uint8_t *b = a->at;
 
 	if (fit->conf->message_timestamp_type == CONF_LOG_APPEND_TIME) {
-		kp_batch_append_time(b, a->wall_ms);
-		a->append_ms = a->wall_ms;
+		a->append_ms = a->wall_ms + fit->behind_ms;
+		kp_batch_append_time(b, a->append_ms);
 		return;
 	}
 	bool flagged = (kp_batch_attr(b) & KP_ATTR_APPEND_TIME) != 0;
@@ -528,7 +529,11 @@ check(const struct core_fit *fit, struct core_append *a)
 static struct core_fit
 fit_for(const struct core_partition *p)
 {
+	/* Of two nodes, either may have the wrong clock. */
+	bool corrects = core_conf(p)->message_timestamp_type == CONF_LOG_APPEND_TIME && p->replicas >= 3;
+
 	return (struct core_fit){.conf = core_conf(p),
+	    .behind_ms = corrects ? rk_clock_behind_ms(core_of(p)->env) : 0,
 	    .topic = p->topic->name,
 	    .partition = p->index,
 	    .validate_compressed = core_settings(core_of(p))->rookery_validate_compressed_batches,

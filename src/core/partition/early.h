@@ -20,6 +20,7 @@ struct core_fit { /* what a batch must be fit for */
 	const struct conf_topic *conf;
 	struct rk_str topic;
 	int64_t segment_bytes;
+	int64_t behind_ms; /* corrects LogAppendTime */
 	int32_t partition;
 	bool validate_compressed; /* even if no config of the topic requires it */
 	struct core_effort *effort;
