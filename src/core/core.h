@@ -98,6 +98,7 @@ struct core_partition {
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
 	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */
+	bool was_in_sync : 1;  /* this process has been in the ISR under a leader (log_report.h) */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */

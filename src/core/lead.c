@@ -112,6 +112,8 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->replicas = (int16_t)r->replicas.len;
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;
+	/* Until the broker has registered, the ISR is that of its previous process. */
+	p->was_in_sync |= c->loaded && !c->cut_off && r->leader >= 0 && core_among(r->isr.at, r->isr.len, c->node_id);
 }
 
 void

@@ -1,6 +1,7 @@
 /* change.c - plans a change of a partition: collects the rules for election/election.h, and writes its result as a
  * PartitionChangeRecord. */
 #include "src/meta/election/election.h"
+#include "src/meta/election/reports.h"
 #include "src/meta/racks/racks.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
@@ -87,6 +88,18 @@ loses_racks(const struct meta_election_rules *rules, const int32_t *current, int
     int32_t targets)
 {
 	return meta_loses_racks(work_of(rules)->plan, work_of(rules)->topic, current, currents, target, targets);
+}
+
+static const struct meta_log_report *
+log_of(const struct meta_election_rules *rules, const struct meta_candidate *broker)
+{
+	return meta_reports_get(work_of(rules)->plan, work_of(rules)->old, broker);
+}
+
+static void
+on_verdict(const struct meta_election_rules *rules, const struct meta_verdict *v)
+{
+	meta_reports_on_verdict(work_of(rules)->plan, work_of(rules)->topic, work_of(rules)->old, v);
 }
 
 /* --- what differs goes into the record */
@@ -176,7 +189,8 @@ meta_plan_change(struct meta_plan *p, struct rk_str topic, const struct kp_parti
 		    .elr = p->version >= META_MV_ELR && meta_plan_feature(p, "eligible.leader.replicas.version") > 0,
 		    .unclean = how->election == META_AS_CONFIGURED && meta_unclean_allowed(p, topic),
 		    .shrink_bumps = p->version < META_MV_QUIET_SHRINK,
-		    .under_min_racks = under_min_racks, .has_rack_elr = has_rack_elr, .loses_racks = loses_racks } };
+		    .under_min_racks = under_min_racks, .has_rack_elr = has_rack_elr, .loses_racks = loses_racks,
+		    .log_of = log_of, .on_verdict = on_verdict } };
 	enum meta_outcome outcome = meta_decide_change(&w.rules, old, how, p->work, &w.now);
 
 	if (outcome == META_NO_ROOM) {

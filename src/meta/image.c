@@ -1,6 +1,7 @@
 /* image.c - the image opened, and looked through. */
 #include "src/meta/image.h"
 #include "src/meta/configs.h"
+#include "src/meta/election/reports.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/desc.h"
@@ -42,6 +43,7 @@ meta_free(struct meta_image *im)
 	st_tables_free(im->tables);
 	meta_policy_forget(im);
 	meta_acl_index_drop(im);
+	meta_reports_free(im);
 	rk_arena_free(&im->scratch);
 	meta_previous_clear(&im->previous);
 	im->magic = 0;

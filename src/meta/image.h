@@ -55,6 +55,7 @@ struct meta_image {
 	uint64_t policy_stamp;              /* conf->changes + 1 when they were loaded; 0: they must be loaded again */
 	struct meta_tenants *tenants;       /* policy/cache.h; NULL: not loaded */
 	struct meta_acl_index *acl_index;   /* acl/index.h; NULL: not built */
+	struct meta_log_reports *log_reports; /* election/reports.h; NULL: none */
 	uint64_t policy_refusals, policy_warnings;
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
@@ -143,6 +144,7 @@ struct meta_candidate {
 	const struct rk_uuid *dirs; /* those that are online; none: it has not said */
 	int32_t dir_count;
 	bool can_mirror;
+	bool reports_logs; /* it has registered META_ELECTION_FEATURE */
 	bool sure; /* the active controller has just heard of it: no doubt that it runs */
 };
 struct meta_candidates {

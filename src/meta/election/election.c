@@ -16,6 +16,10 @@
  * Where the leader may be as dead as it was, it stays: when every node loses power at once, each partition is then led
  * as soon as any of its ISR is back, and not only when its last leader is.
  *
+ * Its disk may have been rolled back, though. So if all replicas report their logs, a partition that has a leader never
+ * keeps a restarted broker in its ISR: either the broker leaves, or the leader does. Every election but a failover
+ * within such an ISR then goes through compare.h.
+ *
  * A replica that is taken away is not eligible any more: should it ever come back, it comes back empty. (Kafka 4.3
  * leaves it in the ELR.) */
 #include "src/meta/election/election.h"
@@ -28,6 +32,8 @@ struct work {
 	struct rk_arena *arena;
 	struct kp_partition_record now; /* what it will be */
 	bool unclean, unclean_won;
+	bool compared; /* the verdict is set */
+	struct meta_verdict verdict;
 };
 
 bool
@@ -246,7 +252,7 @@ choose(const struct work *w)
 }
 
 static int32_t
-elect(struct work *w)
+elect_by_metadata(struct work *w)
 {
 	const struct kp_partition_record *o = w->old, *n = &w->now;
 	int32_t leader = choose(w);
@@ -272,6 +278,78 @@ elect(struct work *w)
 	return META_NO_LEADER;
 }
 
+static bool
+compares_logs(const struct work *w)
+{
+	for (int32_t i = 0; i < w->now.replicas.len; i++) {
+		const struct meta_candidate *c = meta_candidate(w->how->brokers, w->now.replicas.at[i]);
+		if (c != NULL && !c->reports_logs)
+			return false;
+	}
+	return w->now.replicas.len > 1;
+}
+
+static const struct meta_log_report *
+log_of(const struct work *w, int32_t id)
+{
+	return w->old->leader < 0 && live(w, id) ? w->rules->log_of(w->rules, meta_candidate(w->how->brokers, id)) : NULL;
+}
+
+static int32_t
+elect_by_logs(struct work *w, int32_t first_id)
+{
+	const struct kp_partition_record *o = w->old, *n = &w->now;
+	struct meta_contender *all = rk_arena_get(w->arena, (size_t)n->replicas.len, sizeof *all), *first = NULL;
+	int32_t count = 0;
+
+	for (int32_t i = 0; all != NULL && i < n->replicas.len; i++) {
+		int32_t id = n->replicas.at[i];
+		bool in_isr = meta_has(n->isr.at, n->isr.len, id);
+		if (meta_candidate(w->how->brokers, id) == NULL)
+			continue;
+		if (id == first_id)
+			first = &all[count];
+		all[count++] = (struct meta_contender){ .id = id, .live = live(w, id), .log = log_of(w, id),
+			.electable = in_isr || meta_has(n->eligible_leader_replicas.at, n->eligible_leader_replicas.len, id),
+			.led = w->rules->elr ? meta_has(o->last_known_elr.at, o->last_known_elr.len, id) : in_isr };
+	}
+	if (first == NULL)
+		return META_NO_LEADER;
+	w->compared = true;
+	w->verdict = meta_compare_logs(all, count, first,
+	    w->how->election == META_UNCLEAN ? META_AWAIT_NONE : w->unclean ? META_AWAIT_LIVE : META_AWAIT_ALL);
+	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. */
+	for (int32_t i = 0; i < count; i++)
+		w->unclean_won |= all[i].id == w->verdict.leader && !all[i].electable && w->verdict.lacking >= 0;
+	w->unclean_won &= w->verdict.leader >= 0;
+	return w->verdict.leader;
+}
+
+static int32_t
+elect(struct work *w)
+{
+	int32_t leader = elect_by_metadata(w);
+	struct meta_ids elr;
+
+	if (leader < 0 || (w->old->leader >= 0 && meta_has(w->now.isr.at, w->now.isr.len, leader)) || !compares_logs(w))
+		return leader;
+	leader = elect_by_logs(w, leader);
+	if (leader >= 0 && sift(w, w->now.eligible_leader_replicas.at, w->now.eligible_leader_replicas.len,
+	    &w->verdict.lacking, 1, false, &elr))
+		SET(eligible_leader_replicas, elr);
+	return leader;
+}
+
+/* After a comparison, a replica stays in the ISR only if it is known to have all committed records. */
+static bool
+is_complete(const struct work *w, int32_t id)
+{
+	if (!w->compared || id == w->now.leader)
+		return true;
+	const struct meta_log_report *log = log_of(w, id), *leader = log_of(w, w->now.leader);
+	return log != NULL && (log->trust == META_LOG_IN_SYNC || (leader != NULL && meta_log_covers(log, leader)));
+}
+
 /* The last ISR of a partition that nobody led: who is not there would hold up its new leader. */
 static bool
 keep_live(struct work *w)
@@ -279,7 +357,7 @@ keep_live(struct work *w)
 	struct meta_ids isr = { rk_arena_get(w->arena, (size_t)w->now.isr.len, sizeof *isr.at), 0 };
 
 	for (int32_t i = 0; isr.at != NULL && i < w->now.isr.len; i++)
-		if (live(w, w->now.isr.at[i]))
+		if (live(w, w->now.isr.at[i]) && is_complete(w, w->now.isr.at[i]))
 			isr.at[isr.len++] = w->now.isr.at[i];
 	rk_assert(isr.at == NULL || meta_has(isr.at, isr.len, w->now.leader));
 	SET(isr, isr);
@@ -339,6 +417,15 @@ remember(struct work *w)
 	return true;
 }
 
+/* The partition loses its leader, and every member of the ISR stays electable. */
+static bool
+depose(struct work *w)
+{
+	w->now.leader = META_NO_LEADER;
+	w->now.isr.len = 0;
+	return work_elr(w) && remember(w);
+}
+
 #undef SET
 
 /* The same leader begins a new epoch when a replica is taken away, so that nobody fetches as one any more. */
@@ -377,12 +464,19 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 
 	rk_assert(old->replicas.len > 0);
 	*now = *old;
-	/* Who has lost nothing stays in the ISR where the leader, too, may be about to come back, or never will.
+	/* Who has lost nothing stays electable where the leader, too, may be about to come back, or never will.
 	 * But it may return in another rack, and the ISR could then commit records that the ELR lacks. */
 	if (how->registers && !how->gone_unclean && old->leader >= 0 && old->leader != how->gone && !sure(&w, old->leader)
 	    && !rules->has_rack_elr(rules, old)) {
-		RK_RARE("election: a restarted follower stayed in the ISR");
-		return META_SAME_EPOCH;
+		RK_RARE("election: a follower restarted while its leader was in doubt");
+		if (!compares_logs(&w))
+			return META_SAME_EPOCH;
+		if (!meta_has_successor(how->brokers, old, how->gone)) {
+			if (!depose(&w))
+				return META_NO_ROOM;
+			*now = w.now;
+			return META_NEW_EPOCH;
+		}
 	}
 	/* The only replica comes back itself, and nobody else could have led meanwhile: it goes on leading. */
 	if (old->replicas.len == 1 && how->gone == old->replicas.at[0] && how->registers && old->leader == how->gone)
@@ -392,6 +486,8 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 	meta_check_partition(&w.now);
 	rk_assert(!rules->elr || w.now.eligible_leader_replicas.len == 0 || !enough(&w));
 	count_rare(&w);
+	if (w.compared && rules->on_verdict != NULL)
+		rules->on_verdict(rules, &w.verdict);
 	*now = w.now;
 	return now->leader != old->leader || bumps(&w) ? META_NEW_EPOCH : META_SAME_EPOCH;
 }

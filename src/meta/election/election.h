@@ -4,6 +4,7 @@
  * and write the results. tests/sim/explorer runs them through every history of a small cluster. */
 #ifndef META_ELECTION_H
 #define META_ELECTION_H
+#include "src/meta/election/compare.h"
 #include "src/meta/image.h"
 
 enum { META_RECOVERED, META_RECOVERING }; /* leader_recovery_state */
@@ -19,6 +20,9 @@ struct meta_election_rules {
 	bool (*has_rack_elr)(const struct meta_election_rules *, const struct kp_partition_record *);
 	bool (*loses_racks)(const struct meta_election_rules *, const int32_t *current, int32_t currents,
 	    const int32_t *target, int32_t targets);
+	/* The broker's report in the partition's current leader epoch, or NULL. */
+	const struct meta_log_report *(*log_of)(const struct meta_election_rules *, const struct meta_candidate *);
+	void (*on_verdict)(const struct meta_election_rules *, const struct meta_verdict *); /* called last; may be NULL */
 };
 
 enum meta_outcome {

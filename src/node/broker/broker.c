@@ -26,8 +26,10 @@ node_broker_arm(struct node_broker *b, int64_t in_ms)
 void
 node_broker_pledge(struct node_broker *b, bool asks)
 {
-	if (!b->pledged)
-		b->previous_epoch = node_pledge_renew(b->node, b->previous_epoch, asks);
+	if (b->pledged)
+		return;
+	b->replaced_epoch = node_broker_own(b)->epoch;
+	b->previous_epoch = node_pledge_renew(b->node, b->previous_epoch, asks);
 	b->pledged = true;
 }
 

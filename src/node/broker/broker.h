@@ -30,6 +30,13 @@ void node_pledge_restore(struct node *);
 /* The logs were looked at since, and something that was promised is not there. */
 bool node_pledge_broken(const struct node *);
 
+/* --- log_ends.c: ReportLogEnds, for the elections of leaderless partitions */
+bool node_log_ends_open(struct node *);
+void node_log_ends_on_record(struct node *, int16_t type, const void *record);
+void node_log_ends_on_snapshot(struct node *);
+void node_log_ends_end_of_turn(struct node *);
+void node_log_ends_close(struct node *);
+
 /* --- disks.c */
 /* Opens log.dirs and sets node->previous_epoch. False: the node cannot start, which has been logged. */
 rk_must_use bool node_disks_open(struct node *);

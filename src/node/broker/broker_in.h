@@ -18,6 +18,8 @@ struct node_broker {
 	int64_t seen_at;
 	int64_t previous_epoch;   /* of a life that lost nothing, or this life's registration before; -1: it may have */
 	bool pledged;             /* that is known (pledge.c) */
+	int64_t replaced_epoch;   /* of the registration that the image had then; -1: none */
+	struct node_log_ends *log_ends;
 	enum phase phase;
 	bool served;              /* it has been IN in this life */
 	struct rk_arena words, reg_words; /* the arrays of what is asked */

@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "protocol/gen/broker_registration.h"
 #include "protocol/gen/controller_registration.h"
+#include "src/meta/election/compare.h"
 #include "src/core/problems.h"
 #include "src/meta/mirror.h"
 #include "src/node/client/client.h"
@@ -37,19 +38,25 @@ struct node_controller {
 		}                                                                                     \
 	} while (0)
 
-/* The supported features, and after them the one that is only registered. */
+static const struct meta_supported never_finalized[] = {
+	{ META_MIRROR_FEATURE, 0, META_MIRROR_KEEPS_HISTORY },
+	{ META_ELECTION_FEATURE, 0, 1 },
+};
+
+/* The supported features, and after them those that are only registered. */
 static const struct meta_supported *
 feature(int32_t index)
 {
-	static const struct meta_supported mirroring = { META_MIRROR_FEATURE, 0, META_MIRROR_KEEPS_HISTORY };
+	uint32_t i = (uint32_t)index;
 
-	return (uint32_t)index < meta_supported_count ? &meta_supported[index] : &mirroring;
+	return i < meta_supported_count ? &meta_supported[i] : &never_finalized[i - meta_supported_count];
 }
 
 #define FEATURES(q, arena)                                                                            \
 	do {                                                                                          \
-		(q)->features.at = rk_arena_get(arena, meta_supported_count + 1, sizeof *(q)->features.at); \
-		(q)->features.len = (q)->features.at == NULL ? 0 : (int32_t)meta_supported_count + 1; \
+		size_t count_ = meta_supported_count + rk_countof(never_finalized);                   \
+		(q)->features.at = rk_arena_get(arena, count_, sizeof *(q)->features.at);             \
+		(q)->features.len = (q)->features.at == NULL ? 0 : (int32_t)count_;                   \
 		for (int32_t i_ = 0; i_ < (q)->features.len; i_++) {                                  \
 			(q)->features.at[i_].name = rk_str_of(feature(i_)->name);                     \
 			(q)->features.at[i_].min_supported_version = feature(i_)->min;                \

@@ -6,6 +6,7 @@ every record. Then broker 2 starts, and every acknowledged record must be there.
 """
 import glob
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -119,16 +120,18 @@ class Pair:
                    {i: f"{len(found[i])} of {len(self.acked[i])}" for i in found})
 
     def one_returns_first(self, leads):
-        """Broker 1 is down. leads: whether it must be elected from the ELR; None: either is right."""
+        """Broker 1 is down. leads: whether it must be electable from the ELR; None: either is right."""
         self.one_is_out()
         assert self.two.term() == 0
         self.start(self.one)
         wait("broker 1 is listed", lambda: self.listed(self.one))
-        leaders = [leader for _, leader, _, _ in self.partitions(self.one)]
+        # After a crash, the election itself first waits for the log of broker 2.
+        state = sh(ROOKERY, "topics", "--bootstrap-server", f"{self.one.addr}:9092", "--describe", "--topic", self.topic)
+        eligible = len(re.findall(r"\t(Leader|Elr): 1\b", state))
         if leads:
-            self.check("broker 1 has lost nothing and leads", leaders == [1] * PARTITIONS, leaders)
+            self.check("broker 1 has lost nothing and may lead", eligible == PARTITIONS, state)
         elif leads is not None:
-            self.check("broker 1 has lost records and does not lead", 1 not in leaders, leaders)
+            self.check("broker 1 has lost records and may not lead", eligible == 0, state)
         self.start(self.two)
         self.check_records("when both are back")
 

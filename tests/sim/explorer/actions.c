@@ -29,18 +29,19 @@ static const struct {
 	{ ex_deliver_response, FREE, 1, FOLLOWER },
 	{ ex_deliver_late_fetch, FREE, 1, ANY },
 	{ ex_unfence, FREE, 1, ANY },
-	{ ex_elect_waiting, FREE, 1, CONTROLLER },
+	{ ex_elect_waiting, FREE, EX_REPORT_VARIANTS, CONTROLLER },
 	{ ex_fence, EX_FENCING, SURE, ANY },
 	{ ex_fence_early, EX_FALSE_ALARM, EX_BROKERS, ANY },
 	{ ex_crash, EX_CRASH, 2 * SURE, ANY },
 	{ ex_lose_disk, EX_LOST_DISK, SURE, ANY },
+	{ ex_roll_back, EX_ROLLBACK, EX_RECORDS_MAX * SURE, ANY },
 	{ ex_set_min_isr, EX_CONFIG, EX_BROKERS, CONTROLLER },
 	{ ex_override_min_isr, EX_CONFIG, EX_BROKERS, LEADER },
 	{ ex_switch_elr, EX_CONFIG, 1, CONTROLLER },
 	{ ex_delete_records, EX_DELETION, EX_RECORDS_MAX, LEADER },
 	{ ex_lag, EX_LAG, 1, LEADER },
 	{ ex_elect_preferred, EX_PREFERRED, 1, CONTROLLER },
-	{ ex_elect_unclean, EX_UNCLEAN, 1, CONTROLLER },
+	{ ex_elect_unclean, EX_UNCLEAN, EX_OVERDUE, CONTROLLER },
 	{ ex_send_proposal, EX_DELAY, 1, LEADER },
 	{ ex_delay_response, EX_DELAY, 1, FOLLOWER },
 	{ ex_abandon_fetch, EX_DELAY, 1, FOLLOWER },
@@ -112,6 +113,8 @@ ex_actions(const struct ex_state *s, struct ex_action *to)
 
 	for (uint8_t kind = 0; kind < rk_countof(table); kind++) {
 		uint8_t fault = table[kind].fault;
+		if (table[kind].step == ex_elect_waiting && s->history[0].leader != EX_NOBODY)
+			continue;
 		if (fault != FREE && !ex_may_happen(s, fault))
 			continue;
 		for (uint8_t b = 0; b < ex_scope->brokers; b++) {
@@ -193,7 +196,8 @@ renumber_partition_epochs(struct ex_state *s, uint8_t entries)
 static void
 forget_follower_state(struct ex_state *s)
 {
-	static const enum ex_fault elects[] = { EX_FENCING, EX_FALSE_ALARM, EX_CRASH, EX_LOST_DISK, EX_PREFERRED };
+	static const enum ex_fault elects[] = { EX_FENCING, EX_FALSE_ALARM, EX_CRASH, EX_LOST_DISK, EX_ROLLBACK,
+		EX_PREFERRED };
 	bool may_elect = s->history[0].leader == EX_NOBODY;
 
 	if (s->deleted != 0 || ex_may_happen(s, EX_DELETION))
@@ -204,6 +208,8 @@ forget_follower_state(struct ex_state *s)
 		struct ex_broker *k = &s->broker[b];
 		k->start_verified = k->electable = false;
 		k->tail_verified = true;
+		if (!may_elect)
+			k->trust = EX_IN_SYNC;
 		if (!may_elect && !ex_leads(s, b) && b != s->history[0].leader && k->leader_epoch == s->history[0].leader_epoch)
 			k->log.high = 0;
 	}

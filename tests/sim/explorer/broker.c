@@ -7,12 +7,18 @@ is_electable(const struct ex_metadata *d, uint8_t b)
 	return (ex_isr_bits(d->isr) | d->elr) >> b & 1;
 }
 
+static bool
+is_in_sync(const struct ex_metadata *d, uint8_t b)
+{
+	return d->leader != EX_NOBODY && ex_isr_bits(d->isr) >> b & 1;
+}
+
 bool
 ex_ignores(const struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 {
 	const struct ex_broker *k = &s->broker[b];
 
-	if (ex_leads(s, b) || k->leader_epoch != d->leader_epoch)
+	if (ex_leads(s, b) || k->leader_epoch != d->leader_epoch || (k->trust != EX_IN_SYNC && is_in_sync(d, b)))
 		return false;
 	return k->electable == is_electable(d, b) || !(s->deleted != 0 || ex_may_happen(s, EX_DELETION));
 }
@@ -29,6 +35,8 @@ ex_take_metadata(struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 		k->delayed = (struct ex_response){ 0 };
 		k->start_verified = k->tail_verified = k->diverged = k->next = 0;
 	}
+	if (is_in_sync(d, b))
+		k->trust = EX_IN_SYNC;
 	k->leader = d->leader;
 	k->leader_epoch = d->leader_epoch;
 	k->electable = d->leader != b && is_electable(d, b);

@@ -20,6 +20,23 @@ has_committed(const struct ex_state *s, const struct ex_log *log, uint8_t below)
 	return true;
 }
 
+/* The leader needs every committed record that any replica still has. */
+void
+ex_check_election(struct ex_state *s, bool complete)
+{
+	const struct ex_log *log = &s->broker[s->history[0].leader].log;
+	bool accident = false;
+
+	for (uint8_t b = 0; b < EX_BROKERS; b++) {
+		accident |= s->broker[b].damaged;
+		for (uint8_t end = 1; complete && s->promised.since_epoch == 0 && end <= s->promised.committed; end++)
+			if (has_committed(s, &s->broker[b].log, end) && !has_committed(s, log, end))
+				ex_fail("an election drops a committed record that a replica has");
+	}
+	if (accident && (!complete || log->end < s->promised.committed || !has_committed(s, log, s->promised.committed)))
+		ex_promises_reset(s);
+}
+
 /* Notes what this leader may tell producers, consumers and DeleteRecords. */
 static void
 note_promises(struct ex_state *s, uint8_t b)
@@ -49,7 +66,7 @@ ex_check(struct ex_state *s)
 {
 	const struct ex_promises *p = &s->promised;
 	const struct ex_metadata *d = &s->history[0];
-	uint8_t isr = ex_isr_bits(d->isr);
+	uint8_t isr = ex_isr_bits(d->isr), elr = d->elr;
 
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
 		if (ex_leads(s, b) && s->broker[b].leader_epoch >= p->since_epoch)
@@ -57,7 +74,13 @@ ex_check(struct ex_state *s)
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		const struct ex_log *log = &s->broker[b].log;
 		rk_assert(log->start <= log->high && log->high <= log->end);
-		if ((isr | d->elr) >> b & 1 && (log->synced < p->committed || !has_committed(s, log, p->committed)))
+		if (d->leader != EX_NOBODY && isr >> b & 1)
+			s->broker[b].damaged = false;
+		if (s->broker[b].damaged && !ex_scope->mixed) {
+			isr &= (uint8_t)~(1 << b); /* ex_check_election covers it */
+			elr &= (uint8_t)~(1 << b);
+		}
+		if ((isr | elr) >> b & 1 && (log->synced < p->committed || !has_committed(s, log, p->committed)))
 			ex_fail("an electable replica lacks a committed record");
 		if (isr >> b & 1 && log->kept_start < p->low)
 			ex_fail("an in-sync replica could bring deleted records back");
@@ -94,6 +117,21 @@ is_active(const struct ex_state *s, uint8_t b)
 	return s->history[0].active >> b & 1;
 }
 
+/* The brokers, as bits, of which any one must suffice for an election. One whose loss shows needs all others. */
+static uint8_t
+due_candidates(const struct ex_state *s)
+{
+	const struct ex_metadata *d = &s->history[0];
+	uint8_t isr = ex_isr_bits(d->isr), due = isr != 0 ? isr : d->elr;
+
+	if (d->active == (1 << EX_BROKERS) - 1)
+		return due == 0 && d->elr_enabled ? (uint8_t)(1 << d->last_leader) : due;
+	for (uint8_t b = 0; b < EX_BROKERS && !ex_scope->mixed; b++)
+		if (s->broker[b].trust == EX_LOST || (s->broker[b].damaged && d->active != 1 << b))
+			due &= (uint8_t)~(1 << b);
+	return due;
+}
+
 /* Fenced brokers stay down. */
 static bool
 has_recovered(const struct ex_state *s)
@@ -102,7 +140,7 @@ has_recovered(const struct ex_state *s)
 	uint8_t isr = ex_isr_bits(d->isr);
 
 	if (d->leader == EX_NOBODY)
-		return ((isr != 0 ? isr : d->elr) & d->active) == 0;
+		return (due_candidates(s) & d->active) == 0;
 	const struct ex_broker *k = &s->broker[d->leader];
 	int live = __builtin_popcount(d->active);
 	if (k->unseen > 0)
@@ -127,20 +165,28 @@ attempt(struct ex_state *s, ex_step *action, uint8_t b, uint8_t variant)
 		*s = next;
 }
 
-bool
-ex_settle(struct ex_state *s)
+static void
+catch_up(struct ex_state *s)
 {
-	if (has_recovered(s))
-		return false;
-	(void)ex_elect_waiting(s, 0, 0); /* also beyond the scope's leader epochs */
-	uint8_t leader = s->history[0].leader;
-	if (leader == EX_NOBODY)
-		return true;
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
 		if (is_active(s, b)) {
 			(void)ex_apply_metadata(s, b, 0);
 			(void)ex_sync(s, b, 0);
 		}
+}
+
+bool
+ex_settle(struct ex_state *s)
+{
+	if (has_recovered(s))
+		return false;
+	if (s->history[0].leader == EX_NOBODY)
+		catch_up(s);
+	(void)ex_elect_waiting(s, 0, s->history[0].active | EX_OVERDUE); /* also beyond the scope's leader epochs */
+	uint8_t leader = s->history[0].leader;
+	if (leader == EX_NOBODY)
+		return true;
+	catch_up(s);
 	(void)ex_lag(s, leader, 0);
 	for (int i = 0; i < 2 * EX_BROKERS; i++)
 		if (is_active(s, (uint8_t)(i / 2)))

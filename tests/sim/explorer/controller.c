@@ -29,7 +29,7 @@ load(struct image *m, const struct ex_metadata *d, uint8_t sure)
 		if (d->elr >> b & 1)
 			m->elr[r->eligible_leader_replicas.len++] = b;
 		m->candidate[b] = (struct meta_candidate){ .id = b, .state = d->active >> b & 1 ? META_ACTIVE : META_FENCED,
-			.epoch = d->broker_epoch[b], .sure = b == sure };
+			.epoch = d->broker_epoch[b], .sure = b == sure, .reports_logs = !ex_scope->mixed };
 	}
 }
 
@@ -55,12 +55,53 @@ no_racks(const struct meta_election_rules *rules, const struct kp_partition_reco
 	return false;
 }
 
+/* The reports for the election in progress. At other times there are none. */
+static struct {
+	uint8_t arrived; /* brokers, as bits */
+	struct meta_log_report log[EX_BROKERS];
+	bool forced, complete;
+} reports;
+
+static const struct meta_log_report *
+log_of(const struct meta_election_rules *rules, const struct meta_candidate *broker)
+{
+	(void)rules;
+	return reports.arrived >> broker->id & 1 ? &reports.log[broker->id] : NULL;
+}
+
+static void
+on_verdict(const struct meta_election_rules *rules, const struct meta_verdict *v)
+{
+	(void)rules;
+	reports.complete = v->missing < 0;
+}
+
+/* As core_log_report. False: the broker cannot have sent one. */
+static bool
+report(const struct ex_state *s, uint8_t b, bool overdue)
+{
+	static const enum meta_log_trust trust[] = { META_LOG_IN_SYNC, META_LOG_CRASHED, META_LOG_LOST };
+	const struct ex_metadata *d = &s->history[0];
+	const struct ex_broker *k = &s->broker[b];
+	struct meta_log_report *r = &reports.log[b];
+
+	*r = (struct meta_log_report){ .trust = trust[k->trust], .high = k->log.high, .end = k->log.end, .overdue = overdue };
+	for (int offset = k->log.end - 1; offset >= k->log.start; offset--) {
+		int32_t epoch = s->epoch_of[k->log.record[offset] - 1];
+		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
+		r->epoch[r->epochs - 1] = (struct meta_log_epoch){ epoch, offset };
+	}
+	ex_trace("    with the report of broker %d%s\n", b, overdue ? ", which is overdue" : "");
+	return d->active >> b & 1 && k->leader_epoch == d->leader_epoch
+	    && (k->log.synced == k->log.end || (ex_isr_bits(d->isr) | d->elr) >> b & 1);
+}
+
 static void
 decide(struct ex_metadata *d, struct meta_change how, uint8_t sure)
 {
 	static struct rk_arena arena = { .limit = 1 << 20 };
 	struct meta_election_rules rules = { .min_isr = d->min_isr, .elr = d->elr_enabled, .under_min_racks = no_racks,
-		.has_rack_elr = no_racks };
+		.has_rack_elr = no_racks, .log_of = log_of, .on_verdict = on_verdict };
 	struct ex_metadata before = *d;
 	struct kp_partition_record now;
 	struct image m;
@@ -90,10 +131,13 @@ commit(struct ex_state *s, const struct ex_metadata *d)
 	if (d->leader == EX_NOBODY || d->leader_epoch == old.leader_epoch)
 		return true;
 	bool from_isr = ex_isr_bits(old.isr) >> d->leader & 1;
-	if (!from_isr && !(old.elr >> d->leader & 1)) {
+	if (old.leader == EX_NOBODY && !ex_scope->mixed)
+		ex_check_election(s, reports.complete && !reports.forced);
+	if (!from_isr && !(old.elr >> d->leader & 1) && (reports.forced || ex_scope->mixed)) {
 		ex_trace("    (an unclean election)\n");
 		ex_promises_reset(s);
-	} else if (!from_isr) { /* DeleteRecords does not wait for a fenced replica in the ELR */
+	} else if (!from_isr || s->broker[d->leader].damaged) {
+		/* DeleteRecords does not wait for a fenced replica in the ELR */
 		s->promised.low = 0;
 		s->promised.low_epoch = d->leader_epoch;
 	}
@@ -165,12 +209,12 @@ restart(struct ex_state *s, uint8_t b, struct ex_log log, bool lost, uint8_t sur
 	d.broker_epoch[b]++;
 	if (!commit(s, &d))
 		return false;
-	if (lost && !d.elr_enabled && ex_isr_bits(d.isr) == 1 << b) {
+	if (lost && ex_scope->mixed && !d.elr_enabled && ex_isr_bits(d.isr) == 1 << b) {
 		ex_trace("    (without the ELR, the last member of the ISR stays in it)\n");
 		ex_promises_reset(s);
 	}
 	*k = (struct ex_broker){ .log = log, .broker_epoch = d.broker_epoch[b], .own_min_isr = k->own_min_isr,
-		.leader = EX_NOBODY };
+		.leader = EX_NOBODY, .trust = lost ? EX_LOST : EX_CRASHED, .damaged = k->damaged || lost };
 	s->assigning &= (uint8_t)~(1 << b);
 	ex_take_metadata(s, b, &d);
 	return true;
@@ -200,13 +244,37 @@ ex_lose_disk(struct ex_state *s, uint8_t b, uint8_t sure)
 	return sure != b && restart(s, b, (struct ex_log){ 0 }, true, sure);
 }
 
+bool
+ex_roll_back(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_log log = s->broker[b].log;
+	uint8_t end = variant / (EX_NOBODY + 1), sure = variant % (EX_NOBODY + 1);
+
+	if (end >= log.end || end < log.kept_start || sure == b)
+		return false;
+	ex_trace("broker %d restarts from a disk snapshot that ends at offset %d, and registers\n", b, end);
+	memset(&log.record[end], 0, EX_RECORDS_MAX - end);
+	log.synced = log.end = end;
+	log.high = log.start = log.kept_start;
+	s->broker[b].damaged = true;
+	return restart(s, b, log, false, sure);
+}
+
 static bool
-elect(struct ex_state *s, enum meta_election how)
+elect(struct ex_state *s, enum meta_election how, uint8_t variant)
 {
 	struct ex_metadata d = s->history[0];
 
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		if (variant >> b & 1 && !report(s, b, variant >= EX_OVERDUE))
+			return false;
+	reports.arrived = variant % EX_OVERDUE;
+	reports.forced = how == META_UNCLEAN;
 	decide(&d, (struct meta_change){ .election = how, .gone = -1, .back = -1 }, EX_NOBODY);
-	return d.leader != s->history[0].leader && commit(s, &d);
+	bool elected = d.leader != s->history[0].leader && commit(s, &d);
+	reports.arrived = 0;
+	reports.forced = false;
+	return elected;
 }
 
 bool
@@ -215,16 +283,15 @@ ex_elect_preferred(struct ex_state *s, uint8_t b, uint8_t variant)
 	(void)b;
 	(void)variant;
 	ex_trace("an operator elects the preferred leader\n");
-	return s->history[0].leader != 0 && elect(s, META_PREFERRED);
+	return s->history[0].leader != 0 && elect(s, META_PREFERRED, 0);
 }
 
 bool
 ex_elect_unclean(struct ex_state *s, uint8_t b, uint8_t variant)
 {
 	(void)b;
-	(void)variant;
 	ex_trace("an operator forces an election\n");
-	return s->history[0].leader == EX_NOBODY && elect(s, META_UNCLEAN);
+	return s->history[0].leader == EX_NOBODY && elect(s, META_UNCLEAN, variant);
 }
 
 /* The controller does this for leaderless partitions once it has heard from more brokers. */
@@ -232,11 +299,10 @@ bool
 ex_elect_waiting(struct ex_state *s, uint8_t b, uint8_t variant)
 {
 	(void)b;
-	(void)variant;
 	if (s->history[0].leader != EX_NOBODY)
 		return false;
 	ex_trace("the controller looks for a leader\n");
-	return elect(s, META_AS_CONFIGURED);
+	return elect(s, META_AS_CONFIGURED, variant);
 }
 
 /* As src/meta/elr.c, it empties the ELR of a partition that has a leader. */

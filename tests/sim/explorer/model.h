@@ -17,6 +17,7 @@ enum ex_fault {
 	EX_FENCING,   /* a broker's session expires; its process keeps running */
 	EX_CRASH,     /* a broker restarts with its disk, with or without its unsynced records */
 	EX_LOST_DISK, /* a broker restarts empty */
+	EX_ROLLBACK,  /* a broker restarts without its last records, and cannot tell */
 	EX_CONFIG,    /* min.insync.replicas changes for the cluster or for one broker, or the ELR is switched */
 	EX_DELETION,  /* DeleteRecords */
 	EX_LAG,       /* replica.lag.time.max.ms passes */
@@ -39,6 +40,7 @@ struct ex_scope {
 	uint8_t min_isr;         /* initial values, as bits */
 	uint8_t isr_size;        /* likewise */
 	bool without_elr;        /* also start without the ELR */
+	bool mixed;              /* the brokers do not report their logs, as those of Kafka and earlier releases */
 };
 
 struct ex_metadata {
@@ -97,6 +99,8 @@ struct ex_response {
 struct ex_broker {
 	struct ex_log log;
 	uint8_t broker_epoch;
+	enum __attribute__((packed)) { EX_IN_SYNC, EX_CRASHED, EX_LOST } trust; /* as enum meta_log_trust */
+	uint8_t damaged;     /* for the checker: it has lost records, and has not been in an ISR with a leader since */
 	uint8_t unseen;      /* entries of the metadata history that it has not applied */
 	uint8_t own_min_isr; /* overrides the cluster's; 0: none */
 	uint8_t leader, leader_epoch;
@@ -164,6 +168,9 @@ void ex_normalize(struct ex_state *);
 void ex_print(const struct ex_state *);
 
 /* --- controller.c */
+/* The variant of ex_elect_waiting has a bit for each broker whose report has arrived, and EX_OVERDUE. */
+enum { EX_OVERDUE = 1 << EX_BROKERS, EX_REPORT_VARIANTS = 2 * EX_OVERDUE };
+ex_step ex_roll_back;
 ex_step ex_fence, ex_fence_early, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean,
     ex_set_min_isr, ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 
@@ -199,6 +206,8 @@ void ex_log_view(struct ex_log_view *, const struct ex_state *, uint8_t broker);
 void ex_check(struct ex_state *); /* also notes new promises */
 void ex_check_prefix(struct ex_state *, uint8_t leader, uint8_t follower);
 void ex_promises_reset(struct ex_state *);
+/* After an election that compared logs. complete: it did not give up waiting for a replica. */
+void ex_check_election(struct ex_state *, bool complete);
 /* One round without faults. False: the partition has recovered as far as its live brokers allow. */
 bool ex_settle(struct ex_state *);
 

@@ -1,0 +1,49 @@
+/* log_report.c - describes a replica for an election: see log_report.h. */
+#include "src/core/replication/log_report.h"
+#include "src/core/dirs/promised.h"
+#include "src/core/inside.h"
+#include "src/core/replication/follow.h"
+
+/* Each epoch's end is checked against the batches, so that a damaged checkpoint decides no election. */
+static bool
+read_epochs(struct st_log *log, struct meta_log_report *r)
+{
+	int64_t start = st_log_start(log), end = r->end, earlier_end;
+	int32_t epoch, earlier;
+
+	if (start < end && st_log_epoch_end(log, INT32_MAX, &epoch, &earlier_end) != RK_OK)
+		return false;
+	for (; start < end && r->epochs < META_REPORT_EPOCHS; epoch = earlier, end = earlier_end) {
+		earlier = -1;
+		if (epoch > 0 && st_log_epoch_end(log, epoch - 1, &earlier, &earlier_end) != RK_OK)
+			return false;
+		earlier_end = earlier < 0 ? start : rk_max(start, rk_min(earlier_end, end));
+		if (earlier_end < end)
+			r->epoch[r->epochs++] = (struct meta_log_epoch){ epoch, earlier_end };
+	}
+	return true;
+}
+
+bool
+core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct meta_log_report *r)
+{
+	struct st_log *log;
+	/* A mirror's leader truncates committed records, so a longer log is no better. It copies again what it lacks. */
+	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
+
+	rk_assert(p->leader < 0 && p->follow != NULL);
+	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_IN_SYNC : at_start };
+	if (p->offline || core_open(p, &log) != RK_OK)
+		return false;
+	if (log == NULL)
+		return true;
+	/* Only the ISR and the ELR are known to have the committed records on disk. */
+	if (!p->follow->electable && st_log_stable(log) < st_log_end(log) && !core_may_cache(p)) {
+		p->unsynced = true;
+		core_touch(p);
+		return false;
+	}
+	r->end = st_log_end(log);
+	r->high = p->high;
+	return read_epochs(log, r);
+}

@@ -1,0 +1,168 @@
+/* compare.c - chooses a leader by comparing the replicas' logs: see compare.h. */
+#include "src/meta/election/compare.h"
+
+/* --- two logs */
+
+static int64_t
+epoch_end(const struct meta_log_report *log, int32_t index)
+{
+	return index == 0 ? log->end : log->epoch[index - 1].start;
+}
+
+/* The offset from which the log has records that the other one is not known to have. */
+static int64_t
+differs_from(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	int64_t start = log->epochs == 0 ? log->end : log->epoch[log->epochs - 1].start;
+
+	for (int32_t i = 0; i < log->epochs; i++)
+		for (int32_t k = 0; k < other->epochs; k++)
+			if (log->epoch[i].epoch == other->epoch[k].epoch)
+				return rk_max(start, rk_min(epoch_end(log, i), epoch_end(other, k)));
+	return other->epochs == 0 ? rk_max(start, other->end) : start;
+}
+
+bool
+meta_log_covers(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return log->end >= other->end && differs_from(other, log) >= other->end;
+}
+
+static bool
+commits_more(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return log->high > rk_min(differs_from(log, other), other->end);
+}
+
+/* A later epoch alone proves nothing: unlike in Raft, a leader commits the records of earlier epochs without one of its
+ * own, while a deposed leader may keep uncommitted records of an epoch in between. */
+static bool
+is_better(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	if (meta_log_covers(other, log))
+		return false;
+	if (meta_log_covers(log, other))
+		return true;
+	if (commits_more(log, other) != commits_more(other, log))
+		return commits_more(log, other);
+	return log->epoch[0].epoch > other->epoch[0].epoch;
+}
+
+/* A replica that is not electable may be on a branch that was dropped. It replaces a candidate only if it continues the
+ * candidate's log, or has committed records of a later epoch. */
+static bool
+supersedes(const struct meta_log_report *log, const struct meta_log_report *candidate)
+{
+	if (!is_better(log, candidate))
+		return false;
+	if (candidate->trust == META_LOG_CLEAN && !commits_more(log, candidate))
+		return false;
+	if (candidate->epochs == 0)
+		return candidate->end == 0 || log->high > candidate->end;
+	return log->epochs > 0 && (meta_log_covers(log, candidate)
+	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_more(log, candidate)));
+}
+
+/* --- the election */
+
+struct election {
+	const struct meta_contender *begin, *end, *first;
+};
+
+/* The best report among the replicas with the same claim as the first: electable, the last leader, or none. */
+static const struct meta_contender *
+best_candidate(const struct election *e)
+{
+	const struct meta_contender *best = e->first->log != NULL ? e->first : NULL;
+
+	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
+		if (c->log == NULL || (e->first->electable ? !c->electable : e->first->led))
+			continue;
+		bool resumes = c->led && c->log->trust == META_LOG_IN_SYNC;
+		if (best == NULL || is_better(c->log, best->log) || (resumes && !is_better(best->log, c->log)))
+			best = c;
+	}
+	return best;
+}
+
+/* One accident cannot affect two replicas, nor roll back a running process. */
+static bool
+is_confirmed(const struct election *e)
+{
+	int32_t witnesses = 0;
+
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		if (c->electable && c->log != NULL && c->log->trust != META_LOG_LOST)
+			witnesses += c->log->trust == META_LOG_IN_SYNC ? 2 : 1;
+	return witnesses >= 2;
+}
+
+static const struct meta_contender *
+best_successor(const struct election *e, const struct meta_contender *candidate)
+{
+	const struct meta_contender *best = candidate;
+
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		if (c->log != NULL && supersedes(c->log, candidate->log) && is_better(c->log, best->log))
+			best = c;
+	return best;
+}
+
+/* A last leader that is not fenced is always awaited, because its lease may still hold. */
+static int32_t
+awaited(const struct election *e, bool live, bool absent)
+{
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		if (c->log == NULL && (c->live ? live || c->led : absent))
+			return c->id;
+	return -1;
+}
+
+/* True if a candidate that may have lost records evidently has: another log is better, or it is empty and alone. */
+static bool
+has_lost(const struct election *e, const struct meta_contender *candidate, const struct meta_contender *best)
+{
+	int32_t reports = 0;
+
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		reports += c->log != NULL;
+	return best != candidate || (candidate->log->end == 0 && reports == 1);
+}
+
+static int32_t
+lacking(const struct election *e, const struct meta_log_report *best)
+{
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		if ((c->electable || c == e->first) && c->log != NULL && c->log->trust != META_LOG_IN_SYNC
+		    && commits_more(best, c->log))
+			return c->id;
+	return -1;
+}
+
+struct meta_verdict
+meta_compare_logs(const struct meta_contender *all, int32_t count, const struct meta_contender *first,
+    enum meta_await await)
+{
+	const struct election e = { all, all + count, first };
+	const struct meta_contender *candidate = best_candidate(&e);
+	struct meta_verdict v = { -1, -1, -1 };
+
+	rk_assert(first->live);
+	if (candidate == NULL) {
+		v.leader = await == META_AWAIT_NONE ? first->id : -1;
+		return v;
+	}
+	bool confirmed = is_confirmed(&e), intact = candidate->electable && candidate->log->trust != META_LOG_LOST;
+	bool doubtful = await == META_AWAIT_ALL && !confirmed && !(intact && candidate->log->trust == META_LOG_CLEAN);
+	const struct meta_contender *best = confirmed ? candidate : best_successor(&e, candidate);
+	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed, doubtful);
+
+	if (missing >= 0 && !candidate->log->overdue)
+		return v;
+	v.missing = missing;
+	if (missing >= 0 && doubtful && (intact ? commits_more(best->log, candidate->log) : has_lost(&e, candidate, best)))
+		return v;
+	v.leader = best->id;
+	v.lacking = lacking(&e, best->log);
+	return v;
+}

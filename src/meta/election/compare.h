@@ -1,0 +1,54 @@
+/* compare.h - chooses a leader by comparing the replicas' logs (doc/internals/controller.md, "Comparing logs").
+ *
+ * The ISR and the ELR say which replicas should have every committed record. A broker whose disk was rolled back cannot
+ * tell that it has not. These functions are pure. */
+#ifndef META_COMPARE_H
+#define META_COMPARE_H
+
+#define META_ELECTION_FEATURE "rookery.election.version" /* registered by brokers that report logs; never finalized */
+
+/* What a broker knows about its replica. ReportLogEnds carries these numbers. */
+enum meta_log_trust {
+	META_LOG_LOST,    /* the broker has registered as one that may have lost records */
+	META_LOG_CRASHED, /* it found no loss after a crash, which is also how a disk snapshot looks */
+	META_LOG_CLEAN,   /* it started after a clean shutdown */
+	META_LOG_IN_SYNC, /* the running process has been in the ISR under a leader */
+};
+
+enum { META_REPORT_EPOCHS = 4 };
+
+struct meta_log_report {
+	enum meta_log_trust trust;
+	int32_t epochs; /* 0: the log has no records */
+	int64_t high, end;
+	struct meta_log_epoch {
+		int32_t epoch;
+		int64_t start; /* not below the log start */
+	} epoch[META_REPORT_EPOCHS]; /* the last leader epochs that have records, the newest first */
+	bool overdue; /* set by the controller: this replica has waited long enough for the others */
+};
+
+struct meta_contender {
+	int32_t id;
+	bool live;      /* it could be elected now */
+	bool electable; /* in the ISR or the ELR */
+	bool led;       /* it may have been the last leader */
+	const struct meta_log_report *log; /* NULL: it is not live, or has not reported */
+};
+
+/* Whose reports an election may wait for. */
+enum meta_await { META_AWAIT_NONE, META_AWAIT_LIVE, META_AWAIT_ALL };
+
+struct meta_verdict {
+	int32_t leader;  /* -1: the election waits */
+	int32_t lacking; /* a replica that would have been electable, but lacks committed records; or -1 */
+	int32_t missing; /* the replica that was or is awaited beyond the time limit; or -1 */
+};
+
+/* The contenders are the registered replicas. first is the one that the metadata alone would elect. */
+struct meta_verdict meta_compare_logs(const struct meta_contender *, int32_t count, const struct meta_contender *first,
+    enum meta_await);
+
+/* True if the log has every record that the other one has not deleted. */
+bool meta_log_covers(const struct meta_log_report *, const struct meta_log_report *other);
+#endif

@@ -1,0 +1,53 @@
+/* report_log_ends.c - ReportLogEnds: stores a broker's reports, and plans the elections that they allow. */
+#include "protocol/gen/report_log_ends.h"
+#include "src/meta/election/reports.h"
+#include "src/meta/image.h"
+
+/* False: no log can look like this. */
+static bool
+parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report *log)
+{
+	struct meta_log_epoch later = { INT32_MAX, in->end_offset };
+
+	if (in->trust < META_LOG_LOST || in->trust > META_LOG_IN_SYNC || in->epochs.len > META_REPORT_EPOCHS
+	    || in->high_watermark < 0 || in->high_watermark > in->end_offset)
+		return false;
+	*log = (struct meta_log_report){ .trust = (enum meta_log_trust)in->trust, .high = in->high_watermark,
+		.end = in->end_offset };
+	for (int32_t i = 0; i < in->epochs.len; i++) {
+		struct meta_log_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset };
+		if (e.epoch > later.epoch || e.start >= later.start || e.start < 0)
+			return false;
+		log->epoch[log->epochs++] = later = e;
+	}
+	return true;
+}
+
+void
+meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q, struct kp_report_log_ends_res *res)
+{
+	struct meta_candidates all = meta_candidates(p);
+	const struct meta_candidate *broker = meta_candidate(&all, q->broker_id);
+	struct meta_change how = { .brokers = &all, .gone = -1, .back = -1 };
+	struct kp_partition_record r;
+	struct meta_log_report log;
+
+	if (broker == NULL || broker->epoch != q->broker_epoch) {
+		res->error_code = rk_err_wire(RK_STALE_BROKER_EPOCH);
+		return;
+	}
+	if (q->partitions.len > META_RECORDS_MAX) {
+		res->error_code = rk_err_wire(RK_INVALID_REQUEST);
+		return;
+	}
+	for (int32_t i = 0; i < q->partitions.len; i++, rk_arena_reset(p->work)) {
+		const struct kp_report_log_ends_req_partitions *in = &q->partitions.at[i];
+		if (!parse(in, &log)) {
+			res->error_code = rk_err_wire(RK_INVALID_REQUEST);
+		} else if (meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r) && r.leader < 0
+		    && r.leader_epoch == in->leader_epoch && meta_has(r.replicas.at, r.replicas.len, broker->id)) {
+			meta_reports_put(p, &r, broker, &log);
+			meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &how);
+		}
+	}
+}

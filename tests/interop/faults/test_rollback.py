@@ -1,0 +1,106 @@
+"""A broker with a rolled-back or new disk returns first, and the other replicas keep their records.
+
+Three brokers and a controller. Broker 1 has the accident. It leads partition 0 and follows partition 1.
+"""
+import os
+
+import pytest
+
+from cluster import sh
+from disk_image import Disk
+from raw import Closed, batch
+from waiting import until
+
+PATIENCE = 90
+VALUES = [str(n).encode() for n in range(100)]
+
+
+def wait(what, condition):
+    def attempt():
+        try:
+            return condition()
+        except (OSError, Closed, AssertionError):
+            return False
+    assert until(attempt, PATIENCE), f"waited in vain until {what}"
+
+
+@pytest.fixture
+def disk(loop_device, namespace, scratch):
+    return Disk(scratch, "disk", 100)
+
+
+@pytest.fixture
+def cluster(disk, start_cluster):
+    def prepare(cluster):
+        cluster[1].data = os.path.join(disk.at, "data")
+    return start_cluster(["rookery"] * 4, prepare, roles={1: "broker", 2: "broker", 3: "broker", 4: "controller"}, flat=True,
+                         lines=["auto.leader.rebalance.enable=false", "broker.session.timeout.ms=60000"])
+
+
+def partitions(member):
+    with member.conn() as c:
+        return c.metadata("t")[1]["t"][1]
+
+
+def create(cluster, min_isr):
+    assert cluster.create("t", assigned=[[1, 2, 3], [2, 1, 3]], min_insync_replicas=min_isr) == 0
+    assert cluster.in_sync(["t"], 3, PATIENCE)
+
+
+def produce(cluster, values):
+    for index, leader, _, _ in partitions(cluster[1]):
+        with cluster[leader].conn(PATIENCE) as c:
+            assert c.produce("t", batch(values), index)[0] == 0
+
+
+def start(*members):
+    for member in members:
+        member.start()
+        wait(f"broker {member.id} serves", lambda m=member: "ready in" in m.words())
+
+
+def check_records(cluster, check):
+    def read():
+        for index, leader, _, isr in partitions(cluster[3]):
+            assert leader > 0 and len(isr) == 3
+            with cluster[leader].conn() as c:
+                c.end("t", index)  # refused until a new leader knows its high watermark
+                found[index] = [value for _, value in c.read_all("t", index)]
+        return True
+    found = {}
+    wait("all replicas are in sync", read)
+    check.check("all replicas have all records", found == {0: VALUES, 1: VALUES}, str([len(v) for v in found.values()]))
+
+
+def test_snapshot(cluster, disk, check):
+    """The whole cluster crashes, and broker 1 is restored from a snapshot of its running disk."""
+    create(cluster, 2)
+    produce(cluster, VALUES[:10])
+    sh("fsfreeze", "--freeze", disk.at)
+    try:
+        sh("cp", "--sparse=always", disk.image, disk.image + ".snapshot")
+    finally:
+        sh("fsfreeze", "--unfreeze", disk.at)
+    produce(cluster, VALUES[10:])
+    for member in reversed(cluster.members):
+        member.kill()
+    disk.umount()
+    os.replace(disk.image + ".snapshot", disk.image)
+    disk.mount()
+    cluster[4].start()
+    start(*cluster.brokers())
+    assert "no acknowledged records were lost" in cluster[1].words()
+    check_records(cluster, check)
+
+
+def test_new_disk(cluster, check):
+    """With min.insync.replicas=1, only the last leader is eligible."""
+    create(cluster, 1)
+    produce(cluster, VALUES)
+    assert cluster[2].term() == 0 and cluster[3].term() == 0
+    wait("broker 1 is alone in the ISR", lambda: all(isr == [1] for *_, isr in partitions(cluster[1])))
+    cluster[1].kill()
+    os.rename(cluster[1].data, cluster[1].data + ".lost")
+    cluster.format(cluster[1])
+    start(*cluster.brokers())
+    check_records(cluster, check)
