@@ -117,6 +117,17 @@ is_active(const struct ex_state *s, uint8_t b)
 	return s->history[0].active >> b & 1;
 }
 
+static bool
+loss_shows(const struct ex_state *s, uint8_t b)
+{
+	const struct ex_broker *k = &s->broker[b];
+
+	for (uint8_t other = 0; other < EX_BROKERS && k->trust == EX_CRASHED; other++)
+		if (is_active(s, other) && s->broker[other].log.high > k->log.end)
+			return true;
+	return k->trust == EX_LOST;
+}
+
 /* The brokers, as bits, of which any one must suffice for an election. One whose loss shows needs all others. */
 static uint8_t
 due_candidates(const struct ex_state *s)
@@ -127,7 +138,7 @@ due_candidates(const struct ex_state *s)
 	if (d->active == (1 << EX_BROKERS) - 1)
 		return due == 0 && d->elr_enabled ? (uint8_t)(1 << d->last_leader) : due;
 	for (uint8_t b = 0; b < EX_BROKERS && !ex_scope->mixed; b++)
-		if (s->broker[b].trust == EX_LOST || (s->broker[b].damaged && d->active != 1 << b))
+		if (loss_shows(s, b))
 			due &= (uint8_t)~(1 << b);
 	return due;
 }
