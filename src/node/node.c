@@ -168,7 +168,7 @@ close_down(struct node *n)
 	n->stopping = true;
 	n->stop_timer.fire = stop_late;
 	rk_timer_set(&n->timers, &n->stop_timer, rk_now(n->env) + STOP_WITHIN_MS);
-	core_stop(n->core, n->shared.broker_epoch, core_stopped, n);
+	core_stop(n->core, node_clean_shutdown_epoch(n), core_stopped, n);
 }
 
 /* The controller has approved the shutdown, or it needs no approval. */

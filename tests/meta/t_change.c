@@ -12,6 +12,8 @@
 #include "protocol/gen/controller_registration.h"
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
+#include "protocol/gen/report_log_ends.h"
+#include "src/meta/election/reports.h"
 #include "src/meta/mirror.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/racks/racks.h"
@@ -631,6 +633,55 @@ START_TEST(another_min_insync_replicas_leaves_an_offline_partition_its_candidate
 }
 END_TEST
 
+/* --- ReportLogEnds, which Kafka does not have */
+
+static enum rk_err
+report(int32_t broker, int64_t broker_epoch, int32_t leader_epoch, int64_t end)
+{
+	struct kp_report_log_ends_req_partitions part = { .topic_id = id_of("t"), .leader_epoch = leader_epoch,
+		.trust = META_LOG_CRASHED, .end_offset = end,
+		.epochs = { &(struct kp_report_log_ends_req_partitions_epochs){ 0 }, 1 } };
+	struct kp_report_log_ends_res res = { 0 };
+
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, broker_epoch, { &part, 1 } }, &res);
+	return rk_err_of_wire(res.error_code);
+}
+
+static void
+register_reporting(int32_t id, int64_t broker_epoch)
+{
+	struct kp_register_broker_record_features feature = { rk_lit(META_ELECTION_FEATURE), 0, 1 };
+	struct kp_register_broker_record b;
+
+	ck_assert(meta_broker(&t_plan.view, id, &t_arena, &b));
+	b.features.at = &feature;
+	b.features.len = 1;
+	b.fenced = false;
+	b.broker_epoch = broker_epoch;
+	meta_plan_add(&t_plan, KP_REGISTER_BROKER_RECORD, &b);
+}
+
+START_TEST(only_current_and_valid_log_reports_elect)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "2");
+	meta_fence_broker(&t_plan, 2);
+	meta_fence_broker(&t_plan, 1);
+	register_reporting(1, 100);
+	register_reporting(2, 200);
+	ck_assert_int_eq(report(1, 100, 1, 5), RK_OK);
+	ck_assert_int_eq(report(2, 199, 1, 9), RK_STALE_BROKER_EPOCH);
+	ck_assert_int_eq(report(2, 200, 1, -9), RK_INVALID_REQUEST);
+	ck_assert_int_eq(report(2, 200, 0, 9), RK_OK);
+	ck_assert_int_eq(report(3, epoch(3), 1, 9), RK_OK);
+	register_reporting(1, 101);
+	ck_assert_int_eq(report(2, 200, 1, 9), RK_OK);
+	ck_assert_int_eq(now("t", 0).leader, -1);
+	ck_assert_int_eq(report(1, 101, 1, 5), RK_OK);
+	ck_assert_int_eq(now("t", 0).leader, 2);
+	ck_assert_int_eq(now("t", 0).leader_recovery_state, RECOVERED);
+}
+END_TEST
+
 /* --- min.insync.racks */
 
 /* Rewrites a registration. Only rookery's brokers have the mirroring feature. */
@@ -812,6 +863,7 @@ main(void)
 	tcase_add_test(c, fewer_required_racks_clear_only_the_elrs_that_can_fall_behind);
 	tcase_add_test(c, a_restarted_broker_cannot_bring_a_new_rack_into_the_isr);
 	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
+	tcase_add_test(c, only_current_and_valid_log_reports_elect);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

@@ -11,6 +11,7 @@ static const struct lists_rule general[] = {
 	{ "*_mirror.patterns", "t.*", "t#" }, { "*_mirror.exclude", "none", "t#" }, { "alter_mirror.topic_ids", "null", "t#" },
 	{ "describe_mirrors.topics", "t#", NULL }, { "*.mirror_replaces", "none", "-1" },
 	{ "update_mirror_topics.acls", "none", NULL },
+	{ "report_log_ends.*.end_offset", "10", NULL }, { "report_log_ends.*.start_offset", "0", NULL },
 
 	{ "create_topics.topics.name", "new@", "t#" }, { "create_topics.*.assignments", "none", NULL },
 	{ "create_partitions.*.assignments", "null", NULL }, { "create_partitions.validate_only", "1", NULL },

@@ -32,7 +32,7 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
 
 	rk_assert(p->leader < 0 && p->follow != NULL);
-	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_IN_SYNC : at_start };
+	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start };
 	if (p->offline || core_open(p, &log) != RK_OK)
 		return false;
 	if (log == NULL)
@@ -45,5 +45,17 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	}
 	r->end = st_log_end(log);
 	r->high = p->high;
-	return read_epochs(log, r);
+	return (p->follow->electable && r->trust == META_LOG_TRUSTED) || read_epochs(log, r);
+}
+
+bool
+core_has_unconfirmed_replica(struct core *c)
+{
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+		for (uint32_t i = 0; i < t->partitions; i++) {
+			const struct core_partition *p = t->partition[i];
+			if (p != NULL && p->replicas > 1 && p->follow != NULL && p->follow->electable && !p->was_in_sync)
+				return true;
+		}
+	return false;
 }

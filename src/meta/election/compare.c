@@ -55,8 +55,6 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 {
 	if (!is_better(log, candidate))
 		return false;
-	if (candidate->trust == META_LOG_CLEAN && !commits_more(log, candidate))
-		return false;
 	if (candidate->epochs == 0)
 		return candidate->end == 0 || log->high > candidate->end;
 	return log->epochs > 0 && (meta_log_covers(log, candidate)
@@ -69,6 +67,23 @@ struct election {
 	const struct meta_contender *begin, *end, *first;
 };
 
+static bool
+is_trusted(const struct meta_contender *c)
+{
+	return c->electable && c->log->trust == META_LOG_TRUSTED;
+}
+
+/* A trusted replica reports no epochs. Only a high watermark beyond its end can count against it. */
+static bool
+precedes(const struct meta_contender *c, const struct meta_contender *other)
+{
+	if (!is_trusted(c) && !is_trusted(other))
+		return is_better(c->log, other->log);
+	if (c->log->high > other->log->end || other->log->high > c->log->end)
+		return c->log->high > other->log->end;
+	return is_trusted(c) && (!is_trusted(other) || (c->led && !other->led));
+}
+
 /* The best report among the replicas with the same claim as the first: electable, the last leader, or none. */
 static const struct meta_contender *
 best_candidate(const struct election *e)
@@ -78,14 +93,13 @@ best_candidate(const struct election *e)
 	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
 		if (c->log == NULL || (e->first->electable ? !c->electable : e->first->led))
 			continue;
-		bool resumes = c->led && c->log->trust == META_LOG_IN_SYNC;
-		if (best == NULL || is_better(c->log, best->log) || (resumes && !is_better(best->log, c->log)))
+		if (best == NULL || precedes(c, best))
 			best = c;
 	}
 	return best;
 }
 
-/* One accident cannot affect two replicas, nor roll back a running process. */
+/* One accident cannot affect two replicas, and a disk snapshot never looks trusted. */
 static bool
 is_confirmed(const struct election *e)
 {
@@ -93,7 +107,7 @@ is_confirmed(const struct election *e)
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
 		if (c->electable && c->log != NULL && c->log->trust != META_LOG_LOST)
-			witnesses += c->log->trust == META_LOG_IN_SYNC ? 2 : 1;
+			witnesses += is_trusted(c) ? 2 : 1;
 	return witnesses >= 2;
 }
 
@@ -133,8 +147,7 @@ static int32_t
 lacking(const struct election *e, const struct meta_log_report *best)
 {
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if ((c->electable || c == e->first) && c->log != NULL && c->log->trust != META_LOG_IN_SYNC
-		    && commits_more(best, c->log))
+		if ((c->electable || c == e->first) && c->log != NULL && !is_trusted(c) && commits_more(best, c->log))
 			return c->id;
 	return -1;
 }
@@ -153,7 +166,7 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 		return v;
 	}
 	bool confirmed = is_confirmed(&e), intact = candidate->electable && candidate->log->trust != META_LOG_LOST;
-	bool doubtful = await == META_AWAIT_ALL && !confirmed && !(intact && candidate->log->trust == META_LOG_CLEAN);
+	bool doubtful = await == META_AWAIT_ALL && !confirmed;
 	const struct meta_contender *best = confirmed ? candidate : best_successor(&e, candidate);
 	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed, doubtful);
 

@@ -11,15 +11,14 @@
 enum meta_log_trust {
 	META_LOG_LOST,    /* the broker has registered as one that may have lost records */
 	META_LOG_CRASHED, /* it found no loss after a crash, which is also how a disk snapshot looks */
-	META_LOG_CLEAN,   /* it started after a clean shutdown */
-	META_LOG_IN_SYNC, /* the running process has been in the ISR under a leader */
+	META_LOG_TRUSTED, /* it started after a clean shutdown, or has since been in the ISR under a leader */
 };
 
 enum { META_REPORT_EPOCHS = 4 };
 
 struct meta_log_report {
 	enum meta_log_trust trust;
-	int32_t epochs; /* 0: the log has no records */
+	int32_t epochs; /* 0: the log has no records, or is trusted and electable */
 	int64_t high, end;
 	struct meta_log_epoch {
 		int32_t epoch;

@@ -347,7 +347,9 @@ is_complete(const struct work *w, int32_t id)
 	if (!w->compared || id == w->now.leader)
 		return true;
 	const struct meta_log_report *log = log_of(w, id), *leader = log_of(w, w->now.leader);
-	return log != NULL && (log->trust == META_LOG_IN_SYNC || (leader != NULL && meta_log_covers(log, leader)));
+	if (log == NULL || log->trust == META_LOG_TRUSTED)
+		return log != NULL;
+	return leader != NULL && (leader->epochs > 0 || leader->end == 0) && meta_log_covers(log, leader);
 }
 
 /* The last ISR of a partition that nobody led: who is not there would hold up its new leader. */

@@ -9,7 +9,7 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 {
 	struct meta_log_epoch later = { INT32_MAX, in->end_offset };
 
-	if (in->trust < META_LOG_LOST || in->trust > META_LOG_IN_SYNC || in->epochs.len > META_REPORT_EPOCHS
+	if (in->trust < META_LOG_LOST || in->trust > META_LOG_TRUSTED || in->epochs.len > META_REPORT_EPOCHS
 	    || in->high_watermark < 0 || in->high_watermark > in->end_offset)
 		return false;
 	*log = (struct meta_log_report){ .trust = (enum meta_log_trust)in->trust, .high = in->high_watermark,

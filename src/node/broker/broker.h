@@ -36,6 +36,9 @@ void node_log_ends_on_record(struct node *, int16_t type, const void *record);
 void node_log_ends_on_snapshot(struct node *);
 void node_log_ends_end_of_turn(struct node *);
 void node_log_ends_close(struct node *);
+/* The broker epoch for the clean shutdown marker. It is -1 while a log may still be rolled back, so that a restart
+ * does not make that log trusted. */
+int64_t node_clean_shutdown_epoch(struct node *);
 
 /* --- disks.c */
 /* Opens log.dirs and sets node->previous_epoch. False: the node cannot start, which has been logged. */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/report_log_ends.h"
+#include "src/core/replication/follow.h"
 #include "src/core/replication/log_report.h"
 #include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
@@ -14,6 +15,7 @@ enum {
 	BUILD_MS = 20,         /* opening logs blocks the event loop */
 	FIRST_PAUSE_MS = 20,
 	PAUSE_MAX_MS = 500,
+	DEFER_MS = 2000,
 	TIMEOUT_MS = 5000,
 	ARENA_MAX = 16 << 20,
 };
@@ -30,6 +32,7 @@ struct node_log_ends {
 	bool found;     /* the round has met a leaderless partition */
 	bool changed;   /* a partition may have lost its leader since the round began */
 	int64_t pause_ms;
+	int64_t first_round_ms;
 };
 
 static enum meta_log_trust
@@ -37,15 +40,27 @@ trust_at_start(const struct node *n)
 {
 	if (n->broker->previous_epoch < 0 || n->broker->previous_epoch < n->broker->replaced_epoch)
 		return META_LOG_LOST;
-	return n->previous_epoch >= 0 ? META_LOG_CLEAN : META_LOG_CRASHED;
+	return n->previous_epoch >= 0 ? META_LOG_TRUSTED : META_LOG_CRASHED;
+}
+
+int64_t
+node_clean_shutdown_epoch(struct node *n)
+{
+	if (n->shared.broker_epoch < 0 || trust_at_start(n) == META_LOG_TRUSTED)
+		return n->shared.broker_epoch;
+	return !n->logs_loaded || core_has_unconfirmed_replica(n->core) ? -1 : n->shared.broker_epoch;
 }
 
 static void
 add_partition(struct node_log_ends *x, struct core_partition *p)
 {
+	enum meta_log_trust trust = trust_at_start(x->node);
 	struct meta_log_report log;
 
-	if (!core_log_report(p, trust_at_start(x->node), &log))
+	/* A clean start of the cluster should read no records, and the electable replicas do not need this report then. */
+	if (trust == META_LOG_TRUSTED && !p->follow->electable && rk_now(x->node->env) - x->first_round_ms < DEFER_MS)
+		return;
+	if (!core_log_report(p, trust, &log))
 		return;
 	if (x->request.partitions.at == NULL)
 		x->request.partitions.at = rk_arena_get(&x->arena, PARTITIONS_MAX, sizeof *x->request.partitions.at);
@@ -111,7 +126,7 @@ send_request(struct rk_timer *t, int64_t now_ms)
 {
 	struct node_log_ends *x = rk_of(t, struct node_log_ends, timer);
 
-	(void)now_ms;
+	x->first_round_ms = rk_min(x->first_round_ms, now_ms);
 	if (x->node->stopping || x->node->failed)
 		return;
 	if (!x->in_round) {
@@ -160,6 +175,7 @@ node_log_ends_open(struct node *n)
 
 	x->node = n;
 	x->changed = true;
+	x->first_round_ms = INT64_MAX;
 	x->timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = send_request };
 	node_ask_init(&x->ask, on_response);
 	rk_arena_init(&x->arena, ARENA_MAX);

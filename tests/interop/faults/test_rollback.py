@@ -88,8 +88,10 @@ def test_snapshot(cluster, disk, check):
     os.replace(disk.image + ".snapshot", disk.image)
     disk.mount()
     cluster[4].start()
-    start(*cluster.brokers())
+    start(cluster[1])
     assert "no acknowledged records were lost" in cluster[1].words()
+    assert cluster[1].term() == 0  # a clean restart must not hide the rollback
+    start(*cluster.brokers())
     check_records(cluster, check)
 
 

@@ -80,7 +80,7 @@ on_verdict(const struct meta_election_rules *rules, const struct meta_verdict *v
 static bool
 report(const struct ex_state *s, uint8_t b, bool overdue)
 {
-	static const enum meta_log_trust trust[] = { META_LOG_IN_SYNC, META_LOG_CRASHED, META_LOG_LOST };
+	static const enum meta_log_trust trust[] = { META_LOG_TRUSTED, META_LOG_CRASHED, META_LOG_LOST };
 	const struct ex_metadata *d = &s->history[0];
 	const struct ex_broker *k = &s->broker[b];
 	struct meta_log_report *r = &reports.log[b];
@@ -91,6 +91,8 @@ report(const struct ex_state *s, uint8_t b, bool overdue)
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
 		r->epoch[r->epochs - 1] = (struct meta_log_epoch){ epoch, offset };
 	}
+	if (k->trust == EX_IN_SYNC && (ex_isr_bits(d->isr) | d->elr) >> b & 1)
+		r->epochs = 0;
 	ex_trace("    with the report of broker %d%s\n", b, overdue ? ", which is overdue" : "");
 	return d->active >> b & 1 && k->leader_epoch == d->leader_epoch
 	    && (k->log.synced == k->log.end || (ex_isr_bits(d->isr) | d->elr) >> b & 1);
