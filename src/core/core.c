@@ -17,10 +17,14 @@
 #include "storage/dir/deletion.h"
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
+#include "src/core/dirs/incomplete.h"
+#include "storage/dir/seglist.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
+enum { REPLACING_MS = 50 }; /* of one turn of the event loop: each replaced replica waits for the disk */
 
 static void stop_now(struct rk_timer *, int64_t now_ms);
+static void fire_refill(struct rk_timer *, int64_t now_ms);
 
 static void
 only_flush(struct rk_timer *timer, int64_t now_ms)
@@ -49,6 +53,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	rk_list_init(&c->touched);
 	c->stop_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = stop_now};
 	c->sync_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = only_flush};
+	c->refill_timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = fire_refill};
 	core_upkeep_init(c);
 	core_buffers_open(c);
 	core_cleaner_init(c);
@@ -75,7 +80,11 @@ forget_log(struct core_partition *p)
 	struct st_log *log;
 	enum rk_err err = core_open(p, &log);
 
-	if (err == RK_NO_SPACE) { /* it could not be recovered, and deleting it is what makes room */
+	if (p->incomplete) { /* its folder may be gone */
+		st_log_abandon(log);
+		p->log = log = NULL;
+	}
+	if (err == RK_NO_SPACE || p->incomplete) { /* it could not be recovered, and deleting it is what makes room */
 		(void)!st_dir_discard(core_of(p)->dir[p->dir], p->topic->name, p->index);
 		core_dirs_tick(core_of(p));
 	}
@@ -154,7 +163,52 @@ take_partition(struct core_topic *t, const struct meta_view *view, const struct 
 	core_told(p, r);
 	core_racks_on_partition(p, view, r);
 	core_lead(p, r);
+	core_refill_soon(p);
 	rk_assert(p->mine && p->partition_epoch == r->partition_epoch);
+}
+
+/* Puts an empty replica in the place of an incomplete one (incomplete.h). */
+static void
+replace_partition(struct core_partition *p, const struct meta_view *view, const struct kp_partition_record *r)
+{
+	struct core_topic *t = p->topic;
+	uint8_t dir = p->dir;
+
+	core_cleaner_forget(p);
+	core_move_drop(p);
+	core_lead_over(p, RK_NOT_LEADER_OR_FOLLOWER);
+	core_incomplete_set_aside(p);
+	core_cached_soon(t->core);
+	core_partition_free(p);
+	p = core_partition_make(t, r->partition_id);
+	p->mine = p->refilling = true;
+	core_lies_in(p, dir);
+	take_partition(t, view, r);
+}
+
+static void
+fire_refill(struct rk_timer *timer, int64_t now_ms)
+{
+	struct core *c = rk_of(timer, struct core, refill_timer);
+	struct kp_partition_record r;
+	struct meta_view view;
+	struct rk_arena arena;
+
+	rk_arena_init(&arena, ARENA_MAX);
+	meta_view_begin(c->image, &view);
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+		for (uint32_t i = 0; i < t->partitions; i++) {
+			struct core_partition *p = t->partition[i];
+			if (p == NULL || !(p->incomplete || p->refilling) || st_dir_failed(c->dir[p->dir]))
+				continue;
+			core_refill_soon(p);
+			rk_arena_reset(&arena);
+			if (meta_partition(&view, t->id, p->index, &arena, &r) && r.partition_epoch == p->partition_epoch
+			    && core_incomplete_step(p, &r) && rk_now(c->env) - now_ms < REPLACING_MS)
+				replace_partition(p, &view, &r);
+		}
+	meta_view_end(&view);
+	rk_arena_free(&arena);
 }
 
 /* A topic becomes read-only before its partitions get their new leader epochs, and writable after that. */
@@ -384,6 +438,9 @@ core_load(struct core *c, struct meta_image *image)
 	core_missing_look(c);
 	core_inventory_check(c, view);
 	core_missing_look(c); /* again, for the partitions whose folder that has set aside */
+	for (uint32_t d = 0; d < c->dirs; d++)
+		st_seglist_enable(c->dir[d]);
+	core_incomplete_look(c);
 	recover(c);
 	core_cached_load(c);
 	core_configured(c, view);

@@ -93,6 +93,9 @@ struct core_partition {
 	bool offline : 1;      /* its directory has failed, or was not there at start */
 	bool writable : 1;     /* core_check_writable has passed */
 	bool unwritable : 1;   /* offline because its folder may not be written; the controller is told (place.c) */
+	bool incomplete : 1;   /* files of its log are missing (incomplete.h) */
+	bool refilling : 1;    /* it replaces an incomplete replica, and must not be elected yet */
+	bool caught_up : 1;    /* it has reached a leader's high watermark as a follower */
 	bool last_sync : 1;    /* core_stop waits for its last sync */
 	bool uncleanable : 1;  /* compacting it failed in this life */
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */

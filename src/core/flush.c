@@ -5,6 +5,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/upkeep/scrub.h"
+#include "src/core/dirs/incomplete.h"
 
 /* What must hold of a partition when a round of events is over. A log that broke may stand in the middle of a
  * change. */
@@ -23,6 +24,8 @@ void
 core_flush(struct core *c)
 {
 	rk_assert(c->magic == CORE_MAGIC);
+	if (c->loaded && !c->stopping)
+		core_incomplete_look(c);
 	core_dirs_look(c);
 	while (
 	    !rk_list_empty(&c->touched)) { /* every partition leaves the list with its wishes met */

@@ -78,6 +78,8 @@ struct core {
 	struct rk_timer buffers_timer;
 	struct rk_timer sync_timer;  /* only causes a core_flush, for syncs that a directory holds back */
 	struct rk_timer dir_timer;   /* deletes files whose delay is over */
+	struct rk_timer refill_timer; /* incomplete.h; runs only while a replica is being replaced */
+	uint32_t probed;             /* partitions whose files the current round has looked for */
 	uint64_t topics_changed;   /* rises when topics and their partitions come and go */
 	uint64_t hashes_changed;   /* rises when a topic's hash (topic_hash.h) may be another */
 	struct meta_image *image;  /* since core_load */

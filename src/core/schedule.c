@@ -1,6 +1,9 @@
 /* schedule.c - requests for later work. These functions only set timers, so any file may call them at any moment. The
  * timers' handlers are in upkeep/, dirs/move.c and core.c. */
 #include "src/core/inside.h"
+#include "src/core/dirs/incomplete.h"
+
+enum { REFILL_MS = 200 };
 
 void
 core_dirty(struct core_partition *p)
@@ -67,6 +70,15 @@ core_move_soon(struct core_partition *p)
 
 	if (p->move != NULL && c->loaded && !c->stopping && c->move_timer.at_ms == INT64_MAX)
 		rk_timer_set(c->timers, &c->move_timer, rk_now(c->env));
+}
+
+void
+core_refill_soon(struct core_partition *p)
+{
+	struct core *c = core_of(p);
+
+	if ((p->refilling || (p->incomplete && p->replicas > 1)) && !c->stopping && c->refill_timer.at_ms == INT64_MAX)
+		rk_timer_set(c->timers, &c->refill_timer, rk_now(c->env) + REFILL_MS);
 }
 
 void

@@ -2,6 +2,7 @@
 #include "storage/log/log_in.h"
 #include "storage/commit/mode.h"
 #include "base/limits/limit.h"
+#include "storage/dir/seglist_in.h"
 
 static bool
 is_behind(const struct st_dir *d)
@@ -198,8 +199,8 @@ st_dir_flush(struct st_dir *d)
 	} while (!rk_list_empty(logs));
 	if (st_checkpoint_should_save(d) && st_dir_save_points_later(d) != RK_OK)
 		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
-	int64_t slice_ms = st_resume_write_more(d);
-	return called ? rk_now(d->env) : rk_min(due_ms, slice_ms);
+	int64_t slice_ms = st_resume_write_more(d), seglist_ms = st_seglist_flush(d);
+	return called ? rk_now(d->env) : rk_min(due_ms, rk_min(slice_ms, seglist_ms));
 }
 
 bool

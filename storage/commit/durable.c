@@ -1,5 +1,6 @@
 /* durable.c - see durable.h. */
 #include "storage/log/log_in.h"
+#include "storage/dir/seglist_in.h"
 
 static bool
 has_failed(const struct st_log *l)
@@ -21,6 +22,8 @@ st_durable_synced(struct st_log *l, int64_t offset)
 	rk_assert(offset <= l->end);
 	if (has_failed(l))
 		return;
+	if (offset > l->synced && l->synced <= st_log_active(l)->base)
+		st_seglist_soon(l->dir); /* a new segment */
 	l->synced = rk_max(l->synced, offset);
 	l->stable = rk_max(l->stable, offset);
 }

@@ -10,6 +10,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/text.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 enum { POINTS_MAX = 64 << 20, CRC_BLANKS = 33, HEAD_ROOM = 32 + CRC_BLANKS };
 
@@ -328,6 +329,7 @@ st_dir_save(struct st_dir *d)
 		err = st_dir_save_cleaned(d);
 	if (err != RK_OK || !changed(d))
 		return err;
+	st_seglist_soon(d);
 	struct st_entry **all = st_dir_sorted(d, &count);
 	err = save_one(d, ST_RECOVERY_POINT, all, count);
 	if (err == RK_OK)
@@ -346,6 +348,7 @@ st_dir_save_points_later(struct st_dir *d)
 
 	if (err != RK_OK)
 		return err;
+	st_seglist_soon(d);
 	st_resume_write_begin(d);
 	if (d->failed)
 		return RK_KAFKA_STORAGE_ERROR;

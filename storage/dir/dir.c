@@ -3,6 +3,7 @@
 #include "storage/dir/deletion.h"
 #include "storage/dir/pledge.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 enum { SAVE_PAUSE_MS = 100 };
 #define MARKER ".kafka_cleanshutdown"
@@ -103,6 +104,7 @@ new_dir(struct rk_env *env, const char *path)
 	d->path = rk_mem_str(path, strlen(path));
 	for (size_t i = 0; i < rk_countof(lists); i++)
 		rk_list_init(lists[i]);
+	st_seglist_new(d);
 	return d;
 }
 
@@ -117,6 +119,7 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	enum rk_err err = rk_path_writable(env, path);
 	if (err == RK_OK)
 		err = take_marker(d, o);
+	struct st_dir_opened marker = err == RK_OK ? *o : (struct st_dir_opened){0};
 	d->torn = err != RK_OK || st_pledge_may_be_torn(d);
 	d->rebooted = err == RK_OK && !o->clean && st_pledge_shows_reboot(d);
 	for (enum st_point k = ST_RECOVERY_POINT; err == RK_OK && k <= ST_LOG_START; k++)
@@ -131,6 +134,8 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 	bool whole = true; /* without it more is compacted than must be; that is all */
 	if (err == RK_OK)
 		err = st_points_read(d, ST_CLEANER, &whole);
+	if (err == RK_OK)
+		err = st_seglist_open(d, &marker);
 	if (err != RK_OK) {
 		rk_say(RK_ERROR, "Log directory %s cannot be opened: %s. %s", path, rk_err_text(err),
 		    err == RK_NO_SPACE ? "Nothing is lost: free some space outside that directory, then start the node again."
@@ -155,6 +160,16 @@ st_dir_offline(struct rk_env *env, const char *path)
 
 	st_dir_fail(d, "it cannot be read");
 	return d;
+}
+
+enum rk_err
+st_dir_accept_loss(struct rk_env *env, const char *path, enum st_accept accept, st_accepted_fn *fn, void *arg)
+{
+	struct st_dir *d = new_dir(env, path);
+	enum rk_err err = st_seglist_accept(d, accept, fn, arg);
+
+	st_dir_close(d);
+	return err;
 }
 
 enum rk_err
@@ -190,6 +205,7 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 	if (err != RK_OK)
 		return err;
 	st_resume_write_last(d);
+	st_seglist_stop(d, broker_epoch);
 	int n = snprintf(
 	    text, sizeof text, "{\"version\":0,\"brokerEpoch\":%" PRId64 "}", broker_epoch);
 	rk_assert(n > 0 && (size_t)n < sizeof text);
@@ -232,6 +248,7 @@ forget_writes(struct st_dir *d, bool crash)
 	st_replace_forget(&d->later[ST_RECOVERY_POINT], crash);
 	st_replace_forget(&d->later[ST_HIGH_WATERMARK], crash);
 	st_replace_forget(&d->resume.saving, crash);
+	st_replace_forget(&d->seglist->saving, crash);
 }
 
 void
@@ -263,6 +280,7 @@ st_dir_close(struct st_dir *d)
 	forget_writes(d, false);
 	st_redo_forget(d);
 	st_journal_close(d, false);
+	st_seglist_free(d);
 	for (uint32_t i = 0; i < d->parts.cap; i++)
 		for (struct rk_node *n = d->parts.slot[i], *next; n != NULL; n = next) {
 			next = n->next;

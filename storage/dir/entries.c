@@ -4,6 +4,7 @@
  * that an unchanged one is not written again, and a truncation knows whether to lower the recovery point first. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 static uint64_t
 hash(struct rk_str topic, int32_t partition)
@@ -43,6 +44,7 @@ st_dir_drop_lines(struct st_dir *d, struct st_entry *e)
 	d->save_due |= e->recovery > 0;
 	d->cleaned_stale |= e->cleaned >= 0;
 	d->highs_stale |= e->high > 0;
+	st_seglist_forget(d, e);
 	st_resume_cut(d, e, 0);
 	if (e->recovery > 0)
 		st_resume_invalidate(d);

@@ -2,6 +2,7 @@
 #include "storage/dir/inventory.h"
 #include "base/mem.h"
 #include "storage/log/log_in.h"
+#include "storage/dir/seglist_in.h"
 
 #define PREFIX ".rookery-log."
 
@@ -87,7 +88,8 @@ listed(void *arg, const char *name, bool is_dir)
 	struct rk_uuid topic_id;
 	int64_t partition = -1;
 
-	if (is_dir || strncmp(name, PREFIX, sizeof PREFIX - 1) != 0)
+	if (is_dir || strncmp(name, PREFIX, sizeof PREFIX - 1) != 0
+	    || strncmp(name, ST_SEAL_PREFIX, sizeof ST_SEAL_PREFIX - 1) == 0)
 		return;
 	const char *id = name + sizeof PREFIX - 1, *dot = strchr(id, '.');
 	if (dot == NULL || !rk_uuid_parse((struct rk_str){id, (int32_t)(dot - id)}, &topic_id)

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "storage/dir/deletion.h"
 #include "storage/integrity/aside.h"
+#include "storage/dir/seglist_in.h"
 
 #define ID_FILE "partition.metadata"
 
@@ -72,8 +73,10 @@ static enum rk_err
 remove_in_place(struct st_dir *d, const char *folder)
 {
 	struct files all = {0};
-	enum rk_err err = rk_dir_list(d->env, folder, collect, &all);
+	enum rk_err err = st_seglist_settle(d);
 
+	if (err == RK_OK)
+		err = rk_dir_list(d->env, folder, collect, &all);
 	if (all.count > 1)
 		qsort(all.name, all.count, sizeof *all.name, removal_order);
 	for (uint32_t i = 0; i < all.count; i++) {

@@ -8,6 +8,7 @@
 #include "storage/text.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 /* --- prefetching */
 
@@ -90,6 +91,8 @@ start_of(struct st_log *l)
 	if (l->start >= 0 && !l->rules->maybe_tiered)
 		return RK_OK;
 	enum rk_err err = rk_dir_list(l->dir->env, st_log_path(l, path), least_base, &least);
+	if (l->entry->expected != NULL && l->entry->expected->count > 0) /* that segment may have been removed */
+		least = rk_min(least, l->entry->expected->at[0].base);
 	/* Without any segment, its first use fails. Until then, no record must count as remote or deleted. */
 	l->first_base = rk_min(least < INT64_MAX ? least : rk_max(l->start, 0), l->end);
 	l->start = rk_max(l->start, l->rules->tiered ? 0 : l->first_base);
@@ -101,7 +104,7 @@ begin(const struct st_opening *o, struct st_recovery *r)
 {
 	struct st_entry *e = st_dir_entry(o->dir, o->topic, o->partition, false);
 	/* A clean stop speaks only for the logs that it recorded, not for a folder that was put there afterwards. */
-	bool clean = o->clean && e->origin == NULL && e->recovery >= 0;
+	bool clean = o->clean && e->origin == NULL && e->recovery >= 0 && !st_entry_gives_up(e);
 	struct st_log *l = r->log = st_log_new(o->dir, e, o->rules, !clean);
 
 	if (!clean) {
@@ -169,6 +172,8 @@ finish(struct st_log *l)
 	/* Records behind the start were lost with the power (write.caching): those that take their offsets are not deleted. */
 	if (err == RK_OK && e->start > l->start)
 		err = st_dir_lower_start(l->dir, e);
+	if (err == RK_OK && st_entry_gives_up(e))
+		err = st_accepted_finish(l);
 	if (err != RK_OK)
 		return err;
 	e->left = false;
@@ -241,6 +246,8 @@ st_logs_open(struct st_opening *all, uint32_t count)
 	for (uint32_t i = 0; i < count; i++) {
 		struct st_entry *e = st_dir_entry(all[i].dir, all[i].topic, all[i].partition, false);
 		all[i].err = e == NULL || !e->found ? RK_NOT_FOUND : is_postponed(all[i].dir, e) ? RK_NO_SPACE : RK_OK;
+		if (all[i].err == RK_OK && !st_seglist_may_open(e))
+			all[i].err = RK_KAFKA_STORAGE_ERROR;
 		tried[i] = all[i].err == RK_OK ? e : NULL;
 	}
 	open_together(all, count);

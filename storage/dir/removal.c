@@ -3,6 +3,9 @@
 #include "storage/integrity/aside.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
+
+enum { SEGLIST_WAIT_MS = 20 };
 
 /* The deleted segments of one topic name that are still on the disk. */
 struct deleted_topic {
@@ -173,6 +176,8 @@ st_removals_run(struct st_dir *d, int64_t now_ms)
 		struct waiting *w = rk_of(d->waiting.next, struct waiting, in);
 		if (w->due_ms > now_ms && !hurry)
 			return w->due_ms;
+		if (st_seglist_needs(d, w->path))
+			return d->failed ? INT64_MAX : now_ms + (d->seglist->saving != NULL ? SEGLIST_WAIT_MS : ST_FULL_RETRY_MS);
 		enum rk_err err =
 		    w->is_dir ? remove_folder(d, w->path) : st_dir_unlink(d, w->path);
 		if (err == RK_NO_SPACE)

@@ -148,6 +148,8 @@ rewrite(struct st_log *l, struct st_segment *s, const struct st_damage *d, const
 	if (err == RK_OK) /* a gap before the next segment must outlive that checkpoint; remove_indexes syncs the name */
 		err = st_gaps_allow(l, s[1].base);
 	if (err == RK_OK)
+		err = st_seglist_retract(l, s->base);
+	if (err == RK_OK)
 		err = rk_file_open(st_log_env(l), draft, RK_OPEN_CREATE, &file);
 	if (err != RK_OK)
 		return err;

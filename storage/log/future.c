@@ -6,6 +6,7 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 #include "storage/dir/deletion.h"
+#include "storage/dir/seglist_in.h"
 
 enum { HEX = 32 };
 #define FUTURE "-future"
@@ -72,6 +73,7 @@ st_log_promote(struct st_log *l)
 		return err;
 	}
 	rk_mem_put(tail);
+	st_seglist_soon(l->dir);
 	err = rk_dir_sync(st_log_env(l), l->dir->path);
 	if (err != RK_OK)
 		st_log_break(l, "fsync of the directory failed", err);
@@ -119,6 +121,8 @@ st_dir_discard(struct st_dir *d, struct rk_str topic, int32_t partition)
 	rk_assert(e->log == NULL);
 	snprintf(name, sizeof name, "%s-%" PRId32 "%s", e->topic, e->partition, e->tail == NULL ? "" : e->tail);
 	enum rk_err err = set_aside(d, name);
+	if (err == RK_NOT_FOUND) /* someone has removed it */
+		err = RK_OK;
 	if (err == RK_OK)
 		st_dir_forget(d, e);
 	else if (err == RK_NO_SPACE)

@@ -1,6 +1,7 @@
 /* log.c - the lifecycle of a log: creation, its topic ID, closing and deletion. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 enum { ID_TEXT = 128 };
 
@@ -159,6 +160,8 @@ st_log_make(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_
 	err = d->stale || d->cleaned_stale ? st_dir_save(d) : RK_OK;
 	if (err == RK_OK)
 		err = st_outdated_save_highs(d);
+	if (err == RK_OK && d->seglist->lists_deleted)
+		err = st_seglist_settle(d);
 	e = st_dir_entry(d, topic, partition, true);
 	e->tail = tail;
 	struct st_log *l = st_log_new(d, e, rules, true);
@@ -209,6 +212,7 @@ st_log_close(struct st_log *l)
 		l->entry->start = l->start;
 		l->entry->recovery = st_log_recovery_point(l);
 		rk_assert(l->entry->recovery == l->end); /* a clean start takes it for the end */
+		st_seglist_record(l);
 	}
 	st_log_free(l);
 	return err;
@@ -221,6 +225,13 @@ st_log_free_deleted(struct st_log *l)
 	st_journal_leave(l, true);
 	st_tail_abandon(l);
 	st_log_free(l);
+}
+
+void
+st_log_abandon(struct st_log *l)
+{
+	if (l != NULL)
+		st_log_free_deleted(l);
 }
 
 enum rk_err

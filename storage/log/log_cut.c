@@ -7,6 +7,7 @@
 #include "storage/log/log_in.h"
 #include "storage/log/retention.h"
 #include "storage/integrity/aside.h"
+#include "storage/dir/seglist_in.h"
 
 /* Snapshots past the end tell of batches that are no more. */
 static enum rk_err
@@ -26,6 +27,8 @@ prepare(struct st_log *l, int64_t offset)
 {
 	enum rk_err err = st_outdated_before_cut(l, offset);
 
+	if (err == RK_OK)
+		err = st_seglist_cut(l, offset);
 	if (err != RK_OK || l->entry->recovery <= offset)
 		return err;
 	l->hot->epochs_safe = rk_min(l->hot->epochs_safe, offset);

@@ -7,6 +7,7 @@
  * roll, raised before a gap is made on purpose, and lowered when the log is cut. Kafka ignores it. */
 #include "storage/log/log_in.h"
 #include "storage/text.h"
+#include "storage/dir/seglist_in.h"
 
 #define SUFFIX ".contiguous"
 
@@ -156,6 +157,8 @@ st_dirs_keep_gaps(struct st_dir *const *dirs, const struct st_dir_opened *opened
 
 	for (uint32_t i = 0; i < count; i++) {
 		struct rk_map *parts = &dirs[i]->parts;
+		if (err == RK_OK && of_kafka)
+			err = st_seglist_discard(dirs[i]);
 		for (struct rk_node *n = parts->count > 0 ? rk_map_walk(parts, NULL) : NULL; n != NULL && err == RK_OK;
 		     n = rk_map_walk(parts, n)) {
 			const struct st_entry *e = rk_of(n, struct st_entry, node);

@@ -47,6 +47,7 @@ struct st_entry {
 	struct st_dir *origin;           /* moved here by hand after a crash: that directory's journal has its records */
 	struct st_deletion *deletion;    /* the folder waits for its rename (deletion.h); else NULL */
 	struct st_resume_point *resume;  /* the newest, which may not be on disk yet; NULL: none */
+	struct st_expected *expected;    /* its part of the segment list (seglist.h); NULL: none */
 	enum st_leftover leftover;
 	int32_t partition;
 	bool found;                      /* the folder was there at open */
@@ -104,6 +105,7 @@ struct st_dir {
 	struct st_suspicion suspicion;   /* damage.h */
 	struct rk_say_limit damage_lines;
 	struct st_resume_dir resume;
+	struct st_seglist *seglist;
 };
 
 /* Where a recent batch is: what spares the tail's readers a look at the file. */
@@ -297,6 +299,10 @@ rk_must_use enum rk_err st_outdated_before_cut(struct st_log *, int64_t offset);
 rk_must_use enum rk_err st_outdated_save_highs(struct st_dir *); /* if they are stale. Waits */
 void st_outdated_lower(struct st_log *); /* the log is new or may have become shorter; writes nothing */
 rk_must_use enum rk_err st_outdated_save(struct st_log *); /* waits */
+
+/* --- seglist.c */
+/* Before a segment is replaced without a .deleted file. May block on I/O. */
+rk_must_use enum rk_err st_seglist_retract(struct st_log *, int64_t base);
 
 /* --- reserve.c */
 void st_reserve_open(struct st_dir *);

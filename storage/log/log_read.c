@@ -5,6 +5,7 @@
  * pages) and a look at the headers behind the place it names. */
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
+#include "storage/dir/seglist_in.h"
 
 /* The batch that holds offset, or the first behind it, among the recent ones. */
 bool
@@ -83,7 +84,7 @@ judge(struct st_log *l, int64_t offset, int64_t limit)
 	/* After a failed sync the page cache may hold what the disk never will. */
 	if (st_log_broken(l) && offset > l->stable)
 		return RK_KAFKA_STORAGE_ERROR;
-	return RK_OK;
+	return st_seglist_lacks(l, offset, offset) ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 
 static enum rk_err
@@ -100,6 +101,8 @@ slice(struct st_log *l, int64_t offset, int64_t limit, struct st_place *p, uint3
 	enum rk_err err = st_log_warm(l);
 	if (err == RK_OK)
 		err = st_log_place(l, offset, p);
+	if (err == RK_OK && st_seglist_lacks(l, offset, l->hot->seg[p->seg].base))
+		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK)
 		err = end_in(l, p, limit, &end);
 	if (err == RK_OK && l->damage_count > 0)
@@ -294,6 +297,8 @@ st_log_aborted(struct st_log *l, int64_t offset, int64_t limit, struct rk_arena 
 
 	*out = NULL;
 	*count = 0;
+	if (st_seglist_lacks_aborts(l, offset))
+		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK && st_log_is_remote(l, offset))
 		return l->reader == NULL ? RK_KAFKA_STORAGE_ERROR : l->reader->aborted(l->reader_arg, offset, limit, a, out, count);
 	/* A failed write or sync may have lost lines, and their transactions would pass for committed. */

@@ -1,6 +1,7 @@
 /* log_segments.c - adds, rolls and drops segments, and keeps the markers that describe them to recovery. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 /* Errors are ignored: without the file, a crash is reported as a loss at worst. */
 static void
@@ -146,6 +147,8 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 
 	rk_assert(at < l->hot->count);
 	st_damage_forget(l, s->base, s->base);
+	st_seglist_before_drop(l, s->base);
+	st_seglist_drop(l, s->base);
 	for (uint32_t i = 0; i < rk_countof(suffix); i++) {
 		snprintf(gone, sizeof gone, "%s.deleted", suffix[i]);
 		if (!st_segment_path(l, s->base, suffix[i], from)
@@ -155,7 +158,7 @@ st_log_drop_segment(struct st_log *l, uint32_t at)
 		if (err == RK_OK)
 			st_dir_remove_records_later(l->dir, to, false, l->rules->file_delete_delay_ms, l->entry->topic,
 			    i == 0 ? s->bytes : 0);
-		else if (err == RK_NO_SPACE) /* no room for the longer name */
+		else if (err == RK_NO_SPACE && (err = st_seglist_settle(l->dir)) == RK_OK) /* no room for the longer name */
 			err = st_durable_remove(l, from);
 		/* An index that outlives its segment is emptied when that name is used again. */
 		if (err != RK_OK && err != RK_NOT_FOUND && (i == 0 || err != RK_NO_SPACE))

@@ -4,6 +4,7 @@
 #include "base/direct/tail.h"
 #include "base/limits/limit.h"
 #include "protocol/batch.h"
+#include "storage/dir/seglist_in.h"
 
 enum { TXN_EACH = 34, TXN_MAX = 64 << 20, MODIFIED_SLACK_MS = 1000 };
 
@@ -687,6 +688,8 @@ st_segment_aborted(struct st_log *l, struct st_segment *s, struct rk_arena *a,
 	if (!st_segment_path(l, s->base, ".txnindex", path))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_env_slurp(st_log_env(l), path, a, &text);
+	if ((err == RK_OK || err == RK_NOT_FOUND) && !st_seglist_aborts_match(l, s->base, err == RK_OK ? text : RK_STR_NULL))
+		return RK_KAFKA_STORAGE_ERROR;
 	s->txn_none = err == RK_NOT_FOUND;
 	if (err != RK_OK)
 		return s->txn_none ? RK_OK : err;

@@ -7,6 +7,7 @@
 #include "storage/integrity/aside.h"
 #include "base/direct/tail.h"
 #include "base/logging/rare.h"
+#include "storage/dir/seglist_in.h"
 
 /* Sets aside what was not torn but damaged: the segment's tail, and the segments behind it. */
 static enum rk_err
@@ -120,6 +121,8 @@ st_recovery_truncate(struct st_check *c, uint32_t at, uint32_t pos, enum rk_err 
 		declare_loss(l, v.cause);
 	if (err == RK_OK && v.outcome == ST_LOST)
 		err = save_journaled(c, s, pos);
+	if (err == RK_OK)
+		err = st_seglist_cut(l, l->end);
 	if (err != RK_OK)
 		return err;
 	st_log_cut_begins(l);

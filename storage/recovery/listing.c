@@ -8,6 +8,8 @@
 #include "base/direct/tail.h"
 #include "base/mem.h"
 #include "base/logging/rare.h"
+#include "storage/dir/seglist_in.h"
+#include "storage/integrity/aside.h"
 
 enum { NEWEST = 16, TXN_EACH = 34 };
 
@@ -171,6 +173,11 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 	enum rk_err err = file_end(l, base, ".log.swap", &end);
 
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
+		if (x->base[i] > base && x->base[i] < end)
+			st_seglist_drop(l, x->base[i]);
+	if (err == RK_OK)
+		err = st_seglist_retract(l, base);
+	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
 		if (x->base[i] >= base && x->base[i] < end)
 			err = rename_all(l, x->base[i], "", ".deleted", false);
 	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
@@ -283,6 +290,51 @@ add_segment(struct st_log *l, int64_t base, uint32_t newer_segments)
 	return err;
 }
 
+/* Removes the part of a batch in which a shortened segment ends. */
+static enum rk_err
+trim(struct st_log *l, struct st_segment *s)
+{
+	struct st_scan scan;
+	char copy[PATH_MAX];
+	enum rk_err err = st_segment_open(l, s, false);
+
+	if (err != RK_OK)
+		return err;
+	st_scan_begin(&scan, s, 0, s->base, false);
+	while ((err = st_scan_next(&scan)) == RK_OK)
+		;
+	uint32_t pos = scan.at;
+	st_scan_end(&scan);
+	if (err == RK_CORRUPT_MESSAGE) /* a power failure has torn this truncation, or there is other damage */
+		err = st_aside_copy(l, s, pos, s->bytes, copy);
+	if (err != RK_OK && err != RK_TRUNCATED)
+		return err == RK_NOT_FOUND ? RK_OK : err;
+	s->bytes = pos;
+	return rk_file_truncate(s->log, pos);
+}
+
+/* After an accepted loss, the missing offsets become gaps, as after compaction. */
+static enum rk_err
+allow_missing(struct st_log *l)
+{
+	const struct st_expected *x = l->entry->expected;
+	enum rk_err err = RK_OK;
+
+	st_resume_cut(l->dir, l->entry, 0);
+	for (const struct st_expected_segment *lost = x->at; err == RK_OK && lost < x->at + x->count; lost++) {
+		struct st_segment *s = &l->hot->seg[st_log_floor(l, lost->base)], gone;
+		if (!lost->lacks_records || lost->base >= st_log_active(l)->base) /* recovery handles the log's end */
+			continue;
+		st_segment_init(&gone, lost->base);
+		err = st_segment_remove_indexes(l, s->base == lost->base ? s : &gone);
+		if (err == RK_OK && s->base == lost->base && (err = trim(l, s)) == RK_OK)
+			err = rk_file_sync_wait(s->log);
+		if (err == RK_OK && s->base <= lost->base)
+			err = st_gaps_allow(l, s[1].base);
+	}
+	return err;
+}
+
 enum rk_err
 st_recovery_list(struct st_check *c)
 {
@@ -300,6 +352,8 @@ st_recovery_list(struct st_check *c)
 	forget(&x);
 	if (err == RK_OK && l->hot->count == 0)
 		err = st_log_grow(l, l->start);
+	if (err == RK_OK && st_entry_gives_up(l->entry))
+		err = allow_missing(l);
 	rk_assert(err != RK_OK || l->hot->count > 0);
 	return err;
 }

@@ -13,6 +13,7 @@
 #include "storage/recovery/steps.h"
 #include "base/direct/tail.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 /* The first count segments are taken as they are, but for zeros between their last batch and the next segment. */
 static enum rk_err
@@ -109,7 +110,8 @@ check_all(struct st_check *c)
 	}
 	/* Begun, and given up for want of space: the one before it went on. */
 	for (uint32_t i = l->hot->count; err == RK_OK && i-- > 1;)
-		if (l->hot->seg[i].bytes == 0 && l->hot->seg[i].base < l->end)
+		if (l->hot->seg[i].bytes == 0 && l->hot->seg[i].base < l->end
+		    && !st_seglist_lacks(l, l->hot->seg[i].base, l->hot->seg[i].base))
 			err = st_log_drop_segment(l, i);
 	if (err == RK_OK)
 		err = st_recovery_check_end(c);
@@ -161,13 +163,18 @@ scan_folder(struct st_check *c, bool verify)
 
 	c->cut = c->interrupted = l->hot->cutting;
 	if (err == RK_OK) {
-		l->start = rk_max(l->start, l->rules->tiered ? 0 : l->hot->seg[0].base);
+		int64_t first = l->hot->seg[0].base;
+		if (st_entry_is_incomplete(l->entry))
+			first = rk_min(first, l->entry->expected->at[0].base);
+		l->start = rk_max(l->start, l->rules->tiered ? 0 : first);
 		err = load_epochs(l);
 	}
 	if (err == RK_OK && verify && st_log_load_epochs(l, &had) != RK_OK)
 		had.count = 0;
 	if (err == RK_OK)
 		err = verify ? check_all(c) : believe(l, c->recovery_point);
+	if (err == RK_OK && verify)
+		err = st_seglist_cut(l, l->end);
 	if (err == RK_OK && verify && l->end < c->recovery_point)
 		err = drop_derived(c);
 	if (err == RK_OK && verify && l->hot->cutting)

@@ -477,6 +477,19 @@ START_TEST(what_lies_in_a_directory_that_cannot_be_read_is_not_made_anew)
 }
 END_TEST
 
+/* t-0 is offline, although the metadata names a working directory. With a second replica, it must not stay leader. */
+static void
+is_reported_lost(void)
+{
+	struct core_partition *p = part("t", 0);
+	struct rk_uuid dir;
+
+	p->replicas = 2;
+	core_place(p);
+	ck_assert_ptr_eq(core_misplaced_take(b.core, &dir), p);
+	ck_assert(rk_uuid_eq(dir, (struct rk_uuid){.id[15] = 2}));
+}
+
 START_TEST(a_cancelled_move_does_not_hide_a_source_that_is_unreadable)
 {
 	write_to(part("t", 0), 5);
@@ -494,6 +507,7 @@ START_TEST(a_cancelled_move_does_not_hide_a_source_that_is_unreadable)
 	unreadable = true;
 	crash();
 	ck_assert(part("t", 0)->offline && !part("t", 1)->offline);
+	is_reported_lost();
 	unreadable = false;
 	crash();
 	ck_assert_int_eq(core_end(part("t", 0)), 50);
@@ -809,6 +823,8 @@ source_unreadable_for_one_start(void)
 	turns(3);
 	ck_assert(part("t", 0)->offline);
 	ck_assert_int_eq(folders(b.path, "-future"), 1);
+	if (part("t", 0)->told == 0)
+		is_reported_lost();
 	unreadable = false;
 	crash();
 	told(9);

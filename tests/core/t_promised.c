@@ -4,6 +4,7 @@
  * Node 1 (b) and node 2 (o) are replica_help's pair. A reboot is a new boot ID; the files stay as they are. */
 #include "storage/dir/pledge.h"
 #include "tests/core/replica_help.h"
+#include "storage/dir/seglist.h"
 
 static const struct rk_uuid process = {{1}}, next_process = {{2}}, none;
 static const int32_t both[] = {1, 2}, only_1[] = {1}, only_2[] = {2};
@@ -301,6 +302,7 @@ START_TEST(a_high_watermark_does_not_outlive_records_lost_in_a_crash)
 	commit_thirty();
 	snprintf(path, sizeof path, "%s/t-0/00000000000000000000.log", b.path);
 	ck_assert_int_eq(truncate(path, st_log_bytes(part("t", 0)->log) / 3), 0);
+	ck_assert_int_eq(st_seglist_discard(b.dir), RK_OK); /* as if the records were too recent for it */
 	broker_crash();
 	ck_assert_int_eq(core_end(part("t", 0)), 10);
 	ck_assert_int_eq(high_after_uncommitted_records(), 10);

@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import time
 from pathlib import Path
 
@@ -128,12 +129,13 @@ def test_files(check):
         site.fill(topic, 0, 45)
         assert offloaded(site, topic, 40) and site.leader(topic).delete_records(topic, {0: start})[0] == (0, start)
     remove_folders(site, "t-0/*.log", "t-0/*index")
-    assert site.start() and until(lambda: "so they were modified. Restart the node" in site[1].words(), 20)
+    assert site.start() and until(lambda: "accept-log-loss" in site[1].words(), 20)
     site.term()
+    subprocess.run(site[1].command("storage", "accept-log-loss", "-c", site[1].properties), check=True, capture_output=True)
     assert site.start() and serving(site, "t", "expired")
     check.equal("the log continues from the store", site.read("t"), records(15, 40))
     check.equal("an expired log keeps its end", [site.leader(t).produce(t, batch([b"x"]))[:2] for t in ("t", "expired")], [(0, 40), (0, 45)])
-    remove_folders(site, "t-0/*.log", "t-0/*index", METADATA + "-*", "rookery-remote-metadata")
+    remove_folders(site, "t-0/*.log", "t-0/*index", METADATA + "-*", "rookery-remote-metadata", "rookery-segments")
     assert site.start() and until(lambda: "Restart the node" in site[1].words() or serving(site, "t"), 20)
     site.term()
     assert site.start() and serving(site, "t")
@@ -352,6 +354,7 @@ def test_hole(check):
     site[1].term()
     for path in Path(site[1].data, "t-0").glob(f"{20:020}.*"):
         path.unlink()
+    Path(site[1].data, "rookery-segments").unlink()  # or the replica would be replaced
     assert site[1].start(60) and site.in_sync(["t"], 2)
     assert site.run("leader-election", "--election-type", "preferred", "--topic", "t", "--partition", "0").returncode == 0
     configure(site, "t", "remote.log.copy.disable=false,local.retention.bytes=1")

@@ -537,7 +537,7 @@ count_folder(void *arg, const char *name, bool is_dir)
 {
 	struct folders *n = arg;
 
-	n->listed += strncmp(name, ".rookery-log.", strlen(".rookery-log.")) == 0;
+	n->listed += strncmp(name, ".rookery-log.", strlen(".rookery-log.")) == 0 && strstr(name, ".segments") == NULL;
 	if (is_dir && strncmp(name, "t-", 2) == 0)
 		++*(strstr(name, "-delete") != NULL ? &n->deleted : strstr(name, "-stray") != NULL ? &n->strays : &n->named);
 }

@@ -10,6 +10,7 @@
 #include "storage/log/log_in.h"
 #include "tests/sim/world/resume.h"
 #include "tests/sim/world/world.h"
+#include "storage/dir/seglist.h"
 
 enum { SEEDS = 100, STEPS = 400, PRODUCERS = 5, TRANSACTIONAL = 4, KEYS = 400, BATCH_MAX = 12, VALUE_MAX = 100 };
 enum { OFFSETS = (STEPS + 2 * PRODUCERS) * BATCH_MAX, NONE = -1 };
@@ -299,6 +300,8 @@ open_dir(void)
 
 	sim_world_begin(&m.w, &m);
 	MUST(st_dir_open(&m.w.env, "/d", &meta, &m.dir, &how));
+	rk_assert(!st_seglist_take_alarm(m.dir));
+	st_seglist_enable(m.dir);
 }
 
 /* --- actions */

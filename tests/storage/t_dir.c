@@ -277,7 +277,7 @@ START_TEST(ten_thousand_cold_logs_are_small_and_quick)
 	int64_t took = ms() - from;
 	size_t each = (mallinfo2().uordblks - before) / MANY;
 	snprintf(name, sizeof name, "%d ms, %d bytes each", (int)took, (int)each);
-	ck_assert_uint_eq(x.w.opens, opens + 8); /* the marker, the pledge, the reserve, four checkpoints, the resume points */
+	ck_assert_uint_eq(x.w.opens, opens + 9); /* marker, pledge, reserve, four checkpoints, resume points, segment list */
 	ck_assert_msg(each < 512, "%s", name);
 	assert_faster(took, 1000);
 	if (getenv("TALK") != NULL)

@@ -11,6 +11,7 @@
 #include "tests/sim/world/direct.h"
 #include "tests/sim/world/resume.h"
 #include "tests/sim/world/world.h"
+#include "storage/dir/seglist.h"
 
 enum { SEEDS = 150, STEPS = 250, BATCHES = 4096 };
 
@@ -25,6 +26,7 @@ static struct sim_world w;
 static struct sim_buffers buffers;
 static struct st_dir *dir;
 static struct st_dir_opened how;
+static bool shortened; /* a segment, since the last start */
 static struct st_log *lg;
 static struct st_rules rules;
 static struct rk_arena arena;
@@ -315,6 +317,12 @@ start(void)
 	if (faulty && below(3) == 0)
 		sim_disk_faults(disk)->space_bytes = sim_disk_used(disk) + below(1000);
 	must(st_dir_open(&w.env, "/d", &meta, &dir, &how));
+	if (st_seglist_take_alarm(dir)) {
+		rk_assert(shortened);
+		st_seglist_give_up(dir, rk_lit("t"), 0);
+	}
+	shortened = false;
+	st_seglist_enable(dir);
 	st_dir_journal(dir, below(4) == 0 ? 0 : (uint32_t)below(100000));
 	enum rk_err err = st_log_open(dir, rk_lit("t"), 0, how.clean, &rules, &lg);
 	if (err == RK_NO_SPACE && faulty) { /* then not now */
@@ -369,6 +377,7 @@ damaged(void)
 	rk_assert(st_segment_path(lg, s->base, ".log", path));
 	must(rk_file_open(&w.env, path, RK_OPEN_WRITE, &f));
 	must(rk_file_truncate(f, bytes));
+	shortened = true;
 	must(rk_file_sync_wait(f));
 	rk_file_drop(f);
 	die();

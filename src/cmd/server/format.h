@@ -44,5 +44,6 @@ int cmd_format_run(struct cmd_format *);
 void cmd_format_warn_standalone(const struct cmd_format *);
 int cmd_storage_inspect(struct cmd_format *);
 int cmd_storage_accept_metadata_loss(struct cmd_format *);
+int cmd_storage_accept_log_loss(struct cmd_format *);
 int cmd_storage_give_back(struct cmd_format *);
 #endif

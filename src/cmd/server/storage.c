@@ -10,7 +10,8 @@
 #include "src/cmd/json_out.h"
 #include <sys/stat.h>
 
-enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK, ACT_ACCEPT_METADATA };
+enum { ACT_INFO, ACT_FORMAT, ACT_MAPPING, ACT_DEPENDENCIES, ACT_UUID, ACT_INSPECT, ACT_GIVE_BACK, ACT_ACCEPT_METADATA,
+	ACT_ACCEPT_LOG };
 enum {
 	IN_FORMAT = 1 << ACT_FORMAT,
 	IN_INFO = 1 << ACT_INFO,
@@ -32,13 +33,18 @@ static const struct cmd_act acts[] = {
         "on its directories."},
     {"accept-metadata-loss", "Let a stopped controller vote although it has lost its metadata log. Use it only if "
         "too few voters are left to elect a leader: metadata that only the lost logs had is lost."},
+    {"accept-log-loss", "Let the partitions of a stopped broker continue without their missing segments. Those "
+        "records are lost. Partitions that have other replicas are repaired from them instead."},
     {NULL, NULL},
 };
 
 static const struct cmd_opt opts[] = {
     {"config", CMD_TEXT, CMD_REQUIRED, 'c',
-	IN_FORMAT | IN_INFO | 1 << ACT_INSPECT | 1 << ACT_GIVE_BACK | 1 << ACT_ACCEPT_METADATA, "CONFIG", NULL,
-	"The node's server.properties."},
+	IN_FORMAT | IN_INFO | 1 << ACT_INSPECT | 1 << ACT_GIVE_BACK | 1 << ACT_ACCEPT_METADATA | 1 << ACT_ACCEPT_LOG,
+	"CONFIG", NULL, "The node's server.properties."},
+    {"include-replicated", CMD_FLAG, 0, 0, 1 << ACT_ACCEPT_LOG, NULL, NULL,
+	"Also accept the loss in replicated partitions that no other broker leads. The other replicas can then lose those "
+	"records too."},
     {"cluster-id", CMD_TEXT, CMD_REQUIRED, 't', IN_FORMAT, "CLUSTER_ID", NULL,
 	"The cluster ID, which must be the same on all nodes. random-uuid generates one."},
     {"add-scram", CMD_TEXT, CMD_REPEAT, 'S', IN_FORMAT, "ADD_SCRAM", NULL,
@@ -390,6 +396,8 @@ run(struct cmd_args *a)
 		rc = cmd_storage_give_back(f);
 	if (a->act == ACT_ACCEPT_METADATA)
 		rc = cmd_storage_accept_metadata_loss(f);
+	if (a->act == ACT_ACCEPT_LOG)
+		rc = cmd_storage_accept_log_loss(f);
 	if (a->act == ACT_UUID)
 		printf("%s\n", rk_uuid_text(rk_env_uuid(cmd_env()), id));
 	conf_free(f->conf);

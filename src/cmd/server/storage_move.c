@@ -1,5 +1,5 @@
 /* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/migration.md).
- * Also accept-metadata-loss, the other action that changes the metadata log of a stopped node. */
+ * Also accept-metadata-loss and accept-log-loss, the other actions that change the files of a stopped node. */
 #include "src/cmd/server/encoding.h"
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
@@ -14,6 +14,7 @@
 #include "src/node/quorum/quorum.h"
 #include "storage/dir/dir.h"
 #include "storage/commit/ring.h"
+#include "storage/dir/seglist.h"
 #include <fcntl.h>
 #include <ftw.h>
 #include <pwd.h>
@@ -483,4 +484,48 @@ cmd_storage_accept_metadata_loss(struct cmd_format *f)
 		return cmd_fail(f->args, "Cannot write to %s (%s). Check the disk, and try again.", folder, rk_err_text(err));
 	printf("Node %" PRId32 " will vote with a metadata log that ends at offset %" PRId64 ".\n", f->conf->node_id, end);
 	return 0;
+}
+
+/* --- accept-log-loss */
+
+static void
+print_incomplete(void *count, const char *topic, int32_t partition, const struct st_missing *missing)
+{
+	printf("%s-%" PRId32 ": %s\n", topic, partition, missing->text);
+	++*(uint32_t *)count;
+}
+
+int
+cmd_storage_accept_log_loss(struct cmd_format *f)
+{
+	bool any = cmd_given(f->args, "include-replicated");
+	uint32_t count = 0;
+
+	if (!cmd_format_config(f, cmd_text(f->args, "config")))
+		return 1;
+	struct node_disks d = node_disks_of(f->conf);
+	if (!node_disks_fit(cmd_env(), &d))
+		return cmd_fail(f->args, "%s", d.why);
+	for (uint32_t i = 0; i < d.dirs.count; i++) {
+		const char *dir = d.dirs.at[i], *owner = owner_if_root(f, dir);
+		if (owner != NULL)
+			return cmd_fail(f->args, "The node cannot write to files that root creates: run this command as %s, the owner "
+			    "of %s.", owner, dir);
+		if (in_use(f, dir, true))
+			return cmd_fail(f->args, "A node is running on %s: stop it first.", dir);
+	}
+	int status = 0;
+	for (uint32_t i = 0; i < d.dirs.count; i++) {
+		enum rk_err err = st_dir_accept_loss(cmd_env(), d.dirs.at[i], any ? ST_ACCEPT_ANY : ST_ACCEPT_UNREPLICATED,
+		    print_incomplete, &count);
+		if (err != RK_OK)
+			status = cmd_fail(f->args, "Cannot update %s (%s). Check the disk and its free space, and try again.", d.dirs.at[i],
+			    rk_err_text(err));
+	}
+	if (status == 0 && count == 0)
+		printf("No segment is missing. Nothing was changed.\n");
+	else if (status == 0)
+		printf("At the next start, these partitions continue without the missing records, unless %s.\n",
+		    any ? "another broker leads them" : "they have other replicas");
+	return status;
 }

@@ -5,8 +5,8 @@
  * core->misplaced until the node has told it (src/node/broker/dirs.c); while that request is under way, and until the
  * record comes, it stands in core->placing.
  *
- * A single replica that cannot be written is reported in the "lost" directory. The controller then treats it like a
- * replica in a failed directory, until a later process reports its real directory. */
+ * A replica that is offline or incomplete in a working directory is reported in the "lost" directory. The controller
+ * then treats it like a replica in a failed directory, until its real directory is reported. */
 #include "src/core/dirs/promised.h"
 #include "base/logging/rare.h"
 #include "storage/dir/inventory.h"
@@ -65,6 +65,15 @@ core_wanted_dir(const struct core_partition *p)
 	return moving < CORE_DIRS_MAX ? moving : p->dir;
 }
 
+/* An unreadable directory stays in the metadata: it takes the replica offline too, and shows where it is. */
+static bool
+is_lost(const struct core_partition *p)
+{
+	return p->unwritable || p->incomplete || p->refilling
+	    || (p->offline && (p->told < core_of(p)->dirs ? !st_dir_failed(core_of(p)->dir[p->told])
+		: p->told == CORE_DIR_NONE && !st_dir_failed(core_of(p)->dir[p->dir])));
+}
+
 /* The controller takes a replica offline only if it knows that the replica is in the failed directory. */
 static bool
 must_tell(const struct core_partition *p, uint8_t want)
@@ -73,7 +82,7 @@ must_tell(const struct core_partition *p, uint8_t want)
 
 	if (st_dir_failed(d))
 		return p->told == CORE_DIR_NONE && want == p->dir && !rk_uuid_zero(st_dir_id(d));
-	if (p->unwritable) /* no other replica can take over from a single one */
+	if (is_lost(p)) /* no other replica can take over from a single one */
 		return core_of(p)->has_directories && p->told != CORE_DIR_LOST && p->replicas > 1;
 	if (p->unassign && core_of(p)->has_directories)
 		return !p->offline;
@@ -124,7 +133,7 @@ core_misplaced_take(struct core *c, struct rk_uuid *dir)
 	rk_list_add(&c->placing, &p->place);
 	uint8_t want = core_wanted_dir(p);
 	*dir = p->unassign && p->told == want ? (struct rk_uuid){ 0 } : st_dir_id(c->dir[want]);
-	if (p->unwritable)
+	if (is_lost(p))
 		*dir = lost_dir;
 	return p;
 }

@@ -228,6 +228,7 @@ adopt(struct core_partition *p)
 	    "offline on this broker. Free some space or repair the disk, then restart the node.", p->topic->name.at,
 	    p->index, st_dir_path(d), rk_err_text(err));
 	p->broken = p->offline = true;
+	core_place(p);
 	return false;
 }
 
@@ -249,6 +250,8 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 			if (p->found && !p->offline && p->visit != k.done)
 				check_identity(&k, p);
 			keep_former_end(p);
+			if (p->offline)
+				core_place(p);
 			if (p->offline || p->visit == k.done)
 				continue;
 			if (!has_folder(p))

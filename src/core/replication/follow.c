@@ -548,6 +548,7 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 	if (p->tier != NULL)
 		core_of(p)->tiering->followed(p, f->electable, o->high_watermark);
 	f->lag = rk_max(0, o->high_watermark - core_end(p));
+	p->caught_up |= f->lag == 0;
 	if (core_throttled_follower(p, f->lag == 0))
 		pause_for(f, core_throttle_ms(core_of(p)));
 	else if (core_end(p) != end || core_start(p) != start || f->keeps)

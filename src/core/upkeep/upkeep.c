@@ -7,6 +7,8 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/dirs/incomplete.h"
+#include "storage/dir/seglist.h"
 
 enum { CLEAN_STEP_MS = 50, CLEAN_STEP_NS = 10000000, ALL_MS = 60000 };
 
@@ -91,6 +93,7 @@ fire_points(struct rk_timer *timer, int64_t now_ms)
 
 	rk_assert(c->magic == CORE_MAGIC && c->loaded);
 	c->points_soon = false;
+	core_incomplete_probe(c);
 	bool all = now_ms - c->all_points_ms >= ALL_MS, taken = true;
 	for (uint32_t d = 0; d < c->dirs; d++)
 		taken = write_later(c, d, all) && taken;
@@ -142,6 +145,7 @@ clean_one(struct core *c, struct core_partition *p)
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
 	core_apply_retention(p);
+	(void)st_seglist_probe(log);
 	/* A closed log forgets the transactions whose markers are above the high watermark. A waiting fetch would
 	 * open all its logs again in one turn, to build its response. */
 	if (st_log_end(log) == p->end_seen && p->high == p->end_seen && rk_list_empty(&p->fetches))
@@ -243,5 +247,6 @@ core_upkeep_stop(struct core *c)
 	rk_timer_stop(c->timers, &c->clean_timer);
 	rk_timer_stop(c->timers, &c->expiry_timer);
 	rk_timer_stop(c->timers, &c->dir_timer);
+	rk_timer_stop(c->timers, &c->refill_timer);
 	rk_timer_stop(c->timers, &c->flush_timer);
 }

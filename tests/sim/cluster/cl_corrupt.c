@@ -9,7 +9,8 @@
  *	after a clean stop                      a missing or shortened last segment, when the log is first used
  *	after a clean stop and a manual move    the same, at the next start
  *
- * cl_damage.c damages the segments below the recovery point, for the scrub. */
+ * The segment list is lost too, because it would hide that evidence. With --segments it stays, and any segment that it
+ * lists is removed or shortened. cl_damage.c damages the segments below the recovery point, for the scrub. */
 #include "tests/sim/cluster/cl_corrupt.h"
 #include "src/core/inside.h"
 #include "src/node/inside.h"
@@ -239,6 +240,15 @@ move_by_hand(const struct replica *r)
 	return true;
 }
 
+static void
+lose_segment_list(const struct replica *r)
+{
+	char path[200];
+
+	snprintf(path, sizeof path, "%s/rookery-segments", r->dir);
+	(void)sim_disk_shorten(r->node->disk, path, 0);
+}
+
 void
 cl_corrupt(struct cl_node *n)
 {
@@ -252,12 +262,72 @@ cl_corrupt(struct cl_node *n)
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
 		bool moved = move_by_hand(&r);
+		lose_segment_list(&r);
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
 			.boot = sim_disk_crashes(n->disk), .hidden = r.clean && !moved,
 			.tear_from = rk_max(r.high, r.recovery_point), .tear_below = r.killed ? 0 : r.target.segment };
 		return;
 	}
 }
+
+/* --- removed segments */
+
+bool cl_segments;
+
+/* Chooses a segment above the log start from the directory's list. Its size is the listed one. */
+static bool
+choose_listed(struct replica *r)
+{
+	enum { CLEAN_AT = 5, HEADER = 18, LOG = 10, SEGMENT = 48, END_AT = 8, BYTES_AT = 32 };
+	int64_t start = checkpoint(r, "log-start-offset-checkpoint");
+	bool clean = read_text(r, ".kafka_cleanshutdown") != NULL;
+	const char *file = read_text(r, "rookery-segments");
+
+	if (file == NULL || file[0] == 0 || file[CLEAN_AT] != clean) /* emptied, or the shutdown was interrupted */
+		return false;
+	for (const char *p = file + HEADER; p[0] != 0;) {
+		struct rk_str topic = { p + LOG, (uint8_t)p[0] };
+		bool same = rk_str_is(topic, r->part->topic->name) && (int32_t)rk_get32(p + 2) == r->part->index;
+		uint32_t count = rk_get32(p + 6);
+		for (p += LOG + topic.len; count-- > 0; p += SEGMENT)
+			if (same && (int64_t)rk_get64(p + END_AT) > start && sim_below(r->node->cl->sim, ++r->candidates) == 0)
+				r->target = (struct target){ .segment = (int64_t)rk_get64(p), .size = rk_get32(p + BYTES_AT) };
+	}
+	return r->candidates > 0;
+}
+
+static bool
+has_file(const struct replica *r, const char *suffix, char path[200])
+{
+	snprintf(path, 200, "%s/%020" PRId64 "%s", r->folder, r->target.segment, suffix);
+	return sim_disk_writable(r->node->disk, path) != RK_NOT_FOUND;
+}
+
+static void
+remove_segment(struct cl_node *n)
+{
+	struct cl *cl = n->cl;
+	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
+	struct replica r = { .node = n, .part = &t->part[sim_below(cl->sim, t->parts)] };
+	char path[200], attic[200];
+
+	r.dir = has_folder(n, n->data, r.part, r.folder) ? n->data : n->second;
+	if (!has_folder(n, r.dir, r.part, r.folder) || !choose_listed(&r) || has_file(&r, ".log.deleted", path)
+	    || has_file(&r, ".log.swap", path) || !has_file(&r, ".log", path))
+		return;
+	bool removes = sim_chance(cl->sim, 600000);
+	snprintf(attic, sizeof attic, "%s/segment-%u", n->root, n->lives);
+	if (removes)
+		(void)sim_disk_move(n->disk, path, attic);
+	else
+		(void)sim_disk_shorten(n->disk, path, (uint64_t)sim_below(cl->sim, (int64_t)r.target.size));
+	cl_tell(cl, "node %d: %s is %s", n->id, path, removes ? "removed" : "shortened");
+	if (!n->empty_handed)
+		cl_disk_lose(n, CL_LOSS_NONE);
+	n->loss = CL_LOSS_NONE;
+}
+
+/* --- leader epoch checkpoints */
 
 struct epochs_damage {
 	struct sim stream;
@@ -307,6 +377,9 @@ cl_corrupt_before_start(struct cl_node *n)
 	char folder[160], attic[200];
 
 	damage_epochs(n);
+	if (cl_segments && n->broker && n->cl->chaos && n->cl->plan.topics > 0
+	    && (n->loss > CL_LOSS_CACHE || cl_may_lose(n->cl)))
+		remove_segment(n);
 	if (c->part == NULL || c->hidden || c->boot == sim_disk_crashes(n->disk))
 		return;
 	if (has_folder(n, n->data, c->part, folder) || has_folder(n, n->second, c->part, folder)) {

@@ -4,6 +4,7 @@
 #include "tests/sim/cluster/cluster.h"
 
 /* --- cl_corrupt.c */
+extern bool cl_segments; /* most losses are removed or shortened segments */
 /* Damages one log of a node that is down, if one has a place where the damage can be detected. */
 void cl_corrupt(struct cl_node *);
 void cl_corrupt_before_start(struct cl_node *);

@@ -27,6 +27,7 @@
 #include "tests/sim/tier/tier.h"
 #include "tests/sim/world/limits.h"
 #include "tests/sim/world/resume.h"
+#include "tests/sim/cluster/cl_corrupt.h"
 
 enum { LAST = 400, LINE = 240, SEARCH_SEEDS = 1000, EVENTS_MAX = 20000000 };
 
@@ -101,6 +102,9 @@ say(void *arg, enum rk_level level, const char *line)
 		keep(cl, text);
 	if (cl_say_all && !cl_trace_all)
 		printf("%10.4f %s\n", (double)cl->sim->now_us / 1e6, text);
+	if ((strstr(line, " is incomplete: ") != NULL || strstr(line, ".txnindex is missing") != NULL)
+	    && (cl_running == NULL || !cl_running->empty_handed))
+		cl_fail(cl, "a false alarm: %.200s", line);
 	/* This repair would hide a bug that drops the entries. Without lost files or unclean elections, none is needed. */
 	if (strstr(line, ".txnindex files lacked") != NULL && !cl_mirror && !cl_tier && cl->losses == 0)
 		cl_fail(cl, "the cleaner had to restore aborted transactions: %.200s", line);
@@ -538,6 +542,7 @@ static const struct mode {
 } modes[] = {
 	{ "--single", &cl_single }, { "--quorum", &cl_quorum }, { "--both", &cl_both }, { "--streams", &cl_streams },
 	{ "--share", &cl_shares }, { "--rights", &cl_rights_always }, { "--lose", &cl_lose }, { "--storage", &cl_storage },
+	{ "--segments", &cl_segments },
 	{ "--babble", &cl_babble_only }, { "--outage", &cl_outage }, { "--page-cache", &page_cache_only },
 	{ "--mirror", &cl_mirror }, { "--tier", &cl_tier }, { "--policy", &cl_policy }, { "--racks", &cl_racks },
 	{ "--tenants", &cl_tenants }, { "--state", &cl_state }, { "--aim", &cl_aim }, { "--hang", &cl_hang },

@@ -106,6 +106,8 @@ say(void *arg, enum rk_level level, const char *line)
 		if (f->read_eio + f->write_eio + f->sync_eio == 0 && f->space_bytes == 0)
 			fail(g, "on a sound disk: %s", line);
 	}
+	if (strstr(line, " is incomplete: ") != NULL || strstr(line, ".txnindex is missing") != NULL)
+		fail(g, "a false alarm: %s", line);
 	/* The worst moment for the power to go. */
 	if (strstr(line, "Metadata snapshot at") != NULL && g->producing && sim_chance(&g->sim, 300000))
 		g->doomed = true;

@@ -4,6 +4,7 @@
 #include "storage/dir/pledge.h"
 #include "storage/integrity/aside.h"
 #include "storage/tiered/tiered.h"
+#include "storage/dir/seglist_in.h"
 
 enum { VALUE_BYTES = 150, PRODUCER = 7, NEIGHBOR_RECORDS = 12 };
 
@@ -87,6 +88,8 @@ open_dir(struct machine *m)
 {
 	MUST(m, st_dir_open(m->env, "/d", &crash_meta, &m->dir, &m->opened));
 	st_dir_journal(m->dir, m->journal_bytes);
+	if (!m->model.unlisted)
+		st_seglist_enable(m->dir);
 }
 
 /* A kill between the folder and its first segment leaves what a removal of all files would, which counts as a loss. */
@@ -107,6 +110,7 @@ crash_prepare(struct machine *m, int count)
 	x->rules.segment_bytes = 1000;
 	x->epoch = 1;
 	x->may_be_absent = true;
+	x->unlisted |= count == 0;
 	MUST(m, st_meta_write(m->env, "/d", &crash_meta));
 	open_dir(m);
 	st_pledge_set_dirs(m->dir, 1);
@@ -123,6 +127,10 @@ crash_prepare(struct machine *m, int count)
 		crash_produce(m, count / 2);
 		x->epoch++;
 		crash_produce(m, count - count / 2);
+	}
+	if (!x->unlisted) {
+		st_seglist_record(m->log);
+		MUST(m, st_seglist_write(m->dir));
 	}
 	m->armed = true;
 }
@@ -256,9 +264,14 @@ static void
 recover_logs(struct machine *m)
 {
 	struct model *x = &m->model;
+	struct st_missing missing;
 	bool rebooted = false;
 
 	open_dir(m);
+	if (st_seglist_missing(m->dir, CRASH_TOPIC, 0, &missing)) {
+		REQUIRE(m, x->may_be_incomplete);
+		st_seglist_give_up(m->dir, CRASH_TOPIC, 0);
+	}
 	enum rk_err err = st_log_open(m->dir, CRASH_TOPIC, 0, m->opened.clean, &x->rules, &m->log);
 	REQUIRE(m, err == RK_OK || (err == RK_NOT_FOUND && x->may_be_absent));
 	MUST(m, st_log_open(m->dir, CRASH_TOPIC, 1, m->opened.clean, &default_rules, &m->neighbor));

@@ -141,11 +141,35 @@ SCENARIO(recovery_finds_a_segment_missing)
 	prepare_checkpointed(m);
 	crash_kill(m);
 	REQUIRE(m, sim_disk_move(m->world.disk, "/d/t-0/00000000000000000012.log", "/lost"));
+	m->model.may_be_incomplete = true;
 	m->model.end_min = 12;
 	m->model.loss_below = 14;
 	m->model.may_report_loss = true;
 	crash_recover(m);
 	crash_produce(m, 1);
+}
+
+static void
+check_gap_is_skipped(struct machine *m)
+{
+	struct rk_str got;
+
+	MUST(m, st_log_load(m->log, 5, st_log_end(m->log), 1, &m->arena, &got));
+	REQUIRE(m, rk_str_eq(got, crash_batch(m, 8)));
+}
+
+SCENARIO(accept_a_shortened_segment)
+{
+	prepare_checkpointed(m);
+	crash_kill(m);
+	REQUIRE(m, sim_disk_shorten(m->world.disk, SEGMENT ".log", (uint64_t)crash_batch(m, 4).len + 100));
+	for (int offset = 5; offset < 8; offset++)
+		m->model.record[offset].removable = true;
+	m->model.may_be_incomplete = true;
+	m->model.check = check_gap_is_skipped;
+	crash_recover(m);
+	m->model.may_be_incomplete = false;
+	crash_point(m);
 }
 
 static void
@@ -187,7 +211,7 @@ main(void)
 {
 	const TTest *all[] = { repair_in_place, repair_by_rewriting, repair_an_unsynced_segment,
 		rebuild_lost_indexes, recovery_sets_damage_aside, recovery_finds_a_segment_missing, declare_a_loss,
-		declare_on_a_full_disk, withdraw_after_a_failed_sync };
+		declare_on_a_full_disk, withdraw_after_a_failed_sync, accept_a_shortened_segment };
 
 	return claims("damage", all, rk_countof(all), NULL, NULL);
 }

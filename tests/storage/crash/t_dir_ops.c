@@ -237,6 +237,12 @@ SCENARIO(adopt_a_folder_that_kafka_compacted)
 	m->armed = true;
 }
 
+SCENARIO(stop_cleanly_without_a_segment_list)
+{
+	m->model.unlisted = true;
+	run_stop_cleanly_and_start(m);
+}
+
 int
 main(void)
 {
@@ -244,7 +250,7 @@ main(void)
 		recover_from_a_kill, recover_cached_records, close_an_idle_log, write_checkpoints,
 		adopt_restored_checkpoints, delete_records, delete_and_create_again, delete_on_a_full_disk,
 		move_into_the_directory, move_out_of_the_directory, assign_a_topic_id,
-		adopt_a_folder_that_kafka_compacted };
+		adopt_a_folder_that_kafka_compacted, stop_cleanly_without_a_segment_list };
 
 	return claims("dir_ops", all, rk_countof(all), NULL, NULL);
 }

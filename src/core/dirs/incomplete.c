@@ -1,0 +1,166 @@
+/* incomplete.c - see incomplete.h. */
+#include "src/core/dirs/incomplete.h"
+#include "base/logging/rare.h"
+#include "src/core/dirs/promised.h"
+#include "storage/dir/seglist.h"
+#include "storage/dir/pledge.h"
+
+enum { PROBED_FILES = 512 }; /* in one call */
+
+static bool
+another_leads(const struct core_partition *p)
+{
+	return p->leader >= 0 && !p->leads;
+}
+
+static bool
+may_give_up(const struct core_partition *p, const struct st_missing *m)
+{
+	if (core_of(p)->loaded || p->log != NULL)
+		return false;
+	return p->replicas <= 1 ? !m->records || m->accepted != ST_ACCEPT_NONE
+				: m->accepted == ST_ACCEPT_ANY && !another_leads(p);
+}
+
+static void
+give_up(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
+{
+	struct st_log *log;
+
+	rk_say(RK_WARN, "%s/%s-%d: %s. %s", st_dir_path(d), p->topic->name.at, p->index, m->text,
+	    m->records ? "The loss was accepted, and the log continues without those records."
+		       : "Rebuilding it from the log's records.");
+	if (m->records)
+		st_pledge_break(d, "a log is incomplete");
+	st_seglist_give_up(d, p->topic->name, p->index);
+	(void)!core_open(p, &log);
+}
+
+static void
+keep_read_only(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
+{
+	struct st_log *log;
+
+	rk_say(RK_ERROR, "%s/%s-%d is incomplete: %s. The partition has no other replica, and %s. %s", st_dir_path(d),
+	    p->topic->name.at, p->index, m->text, m->readable || p->log != NULL ? "rejects writes" : "is offline",
+	    m->records ? "Stop the node. Then put the files back, or run rookery-storage accept-log-loss -c SERVER.PROPERTIES "
+	    "to continue without those records." : "Restart the node to rebuild that file.");
+	if (m->readable)
+		(void)!core_open(p, &log);
+}
+
+static void
+withdraw(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
+{
+	rk_say(RK_ERROR, "%s/%s-%d is incomplete: %s. This replica is offline until another broker leads the partition, "
+	    "and is then replicated again. If no complete replica is left, see \"Missing segments\" in doc/recovery.md.",
+	    st_dir_path(d), p->topic->name.at, p->index, m->text);
+	st_pledge_break(d, "a log is incomplete");
+	p->offline = true;
+	if (core_of(p)->loaded && !core_of(p)->has_directories) /* this metadata.version cannot mark a single replica */
+		st_dir_fail(d, "a log is incomplete");
+}
+
+static void
+examine(struct core_partition *p)
+{
+	struct st_dir *d = core_of(p)->dir[p->dir];
+	struct st_missing m;
+
+	if (p->incomplete || p->offline || !st_seglist_missing(d, p->topic->name, p->index, &m))
+		return;
+	if (may_give_up(p, &m)) {
+		give_up(p, d, &m);
+		return;
+	}
+	if (p->replicas > 1)
+		withdraw(p, d, &m);
+	else
+		keep_read_only(p, d, &m);
+	p->broken = p->incomplete = true;
+	p->unsynced = false;
+	core_move_drop(p);
+	core_problem_replica(p, CORE_REPLICA_FAILED, RK_KAFKA_STORAGE_ERROR,
+	    "rejects writes on this broker, because files of its log are missing");
+	rk_list_del(&p->place);
+	core_place(p);
+	core_advance(p);
+	core_wake_all(p, RK_KAFKA_STORAGE_ERROR);
+	core_refill_soon(p);
+}
+
+void
+core_incomplete_look(struct core *c)
+{
+	bool alarm = false;
+
+	for (uint32_t d = 0; d < c->dirs; d++)
+		alarm |= st_seglist_take_alarm(c->dir[d]);
+	for (struct core_topic *t = alarm ? core_topics_walk(c, NULL) : NULL; t != NULL; t = core_topics_walk(c, t))
+		for (uint32_t i = 0; i < t->partitions; i++)
+			if (t->partition[i] != NULL)
+				examine(t->partition[i]);
+}
+
+void
+core_incomplete_probe(struct core *c)
+{
+	uint32_t seen = 0, files = 0;
+
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+		for (uint32_t i = 0; i < t->partitions; i++) {
+			struct core_partition *p = t->partition[i];
+			if (p == NULL || p->log == NULL || seen++ < c->probed)
+				continue;
+			if (files >= PROBED_FILES)
+				return;
+			files += st_seglist_probe(p->log);
+			c->probed++;
+		}
+	c->probed = 0;
+}
+
+bool
+core_incomplete_step(struct core_partition *p, const struct kp_partition_record *r)
+{
+	struct core *c = core_of(p);
+	bool in_isr = core_among(r->isr.at, r->isr.len, c->node_id);
+	bool in_elr = core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, c->node_id);
+
+	if (!p->incomplete) {
+		/* Without a leader, it must be a candidate for an unclean election like any follower that lags. */
+		p->refilling = in_elr || !(p->caught_up || p->leads || (p->leader < 0 && !in_isr));
+		if (!p->refilling) {
+			rk_list_del(&p->place);
+			core_place(p);
+		}
+		return false;
+	}
+	if (c->cut_off || !another_leads(p) || (c->has_directories && p->told != CORE_DIR_LOST))
+		return false;
+	if (in_isr && c->has_directories && rk_list_empty(&p->place)) /* the leader has added it again, after an old fetch */
+		rk_list_add(&c->misplaced, &p->place);
+	if (in_isr)
+		return false;
+	if (in_elr)
+		st_pledge_break(c->dir[p->dir], "an incomplete replica is replaced");
+	return true;
+}
+
+void
+core_incomplete_set_aside(struct core_partition *p)
+{
+	struct core *c = core_of(p);
+	struct st_dir *d = c->dir[p->dir];
+
+	RK_RARE("inventory: an incomplete replica is replaced");
+	rk_say(RK_WARN, "Replicating %s-%d again from broker %d. The incomplete folder in %s is renamed to end in -stray; "
+	    "delete it when this broker is back in the ISR.", p->topic->name.at, p->index, p->leader, st_dir_path(d));
+	st_log_abandon(p->log);
+	p->log = NULL;
+	p->found = false;
+	core_inventory_remove(p, p->dir);
+	if (st_dir_stray(d, p->topic->name, p->index) != RK_OK)
+		st_dir_fail(d, "an incomplete partition folder could not be renamed");
+	core_dirs_tick(c);
+}

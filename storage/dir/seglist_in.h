@@ -1,0 +1,100 @@
+/* seglist_in.h - the state of the segment list (seglist.h), and the calls that keep it true. Not for other layers. */
+#ifndef ST_SEGLIST_IN_H
+#define ST_SEGLIST_IN_H
+#include "storage/dir/seglist.h"
+#include "storage/log/log_in.h"
+
+#define ST_SEAL_PREFIX ".rookery-log.segmentsAAAAAAAAAAAAAA."
+
+struct st_expected_segment {
+	int64_t base, end;             /* the offsets below end are durable */
+	int64_t aborts_end;            /* the offset after the last listed abort marker */
+	int64_t aborts_seen;           /* the .txnindex has no further marker below this offset */
+	uint32_t bytes;                /* the file has at least this size */
+	uint32_t original_bytes;       /* of the .log.deleted file that was compacted into it; 0: there was none */
+	uint32_t aborts_len, aborts_crc; /* of the beginning of the .txnindex */
+	bool lacks_records, lacks_aborts; /* not stored */
+};
+
+struct st_expected {
+	struct st_expected_segment *at; /* ascending */
+	uint32_t count, cap, next_probe;
+	int64_t dropped_base; /* the highest one that has left the list since the last write */
+	uint64_t dropped_at;  /* the count of removals then */
+	enum st_accept accepted;
+	bool incomplete, giving_up, cut_failed; /* not stored */
+};
+
+struct st_seglist {
+	struct st_replace *saving;
+	int64_t seal, saving_seal; /* -1: there is none */
+	int64_t due_ms;            /* of the next background write; INT64_MAX: none is needed */
+	int64_t broker_epoch;      /* with clean */
+	uint64_t removals, saving_removals, saved_removals; /* counts what was taken out of the list */
+	uint32_t bytes;            /* of the last write */
+	uint32_t overtaken;        /* consecutive background writes that were outdated when they ended */
+	bool enabled, alarm;
+	bool exists;               /* the disk may have a segment list */
+	bool clean;                /* it belongs to a clean shutdown marker */
+	bool changed;              /* since the last write began */
+	bool lists_deleted;        /* the file may list a log that was deleted */
+	bool write_failed;
+};
+
+static inline struct st_entry *
+st_entry_after(struct st_dir *d, struct st_entry *e)
+{
+	struct rk_node *n = d->parts.count == 0 ? NULL : rk_map_walk(&d->parts, e == NULL ? NULL : &e->node);
+
+	return n == NULL ? NULL : rk_of(n, struct st_entry, node);
+}
+
+static inline bool
+st_entry_is_incomplete(const struct st_entry *e)
+{
+	return e->expected != NULL && e->expected->incomplete && !e->expected->giving_up;
+}
+
+static inline bool
+st_entry_gives_up(const struct st_entry *e)
+{
+	return e->expected != NULL && e->expected->giving_up;
+}
+
+/* --- seglist_file.c */
+void st_seglist_new(struct st_dir *);
+void st_seglist_free(struct st_dir *);
+void st_seglist_soon(struct st_dir *);                        /* there may be more to record */
+void st_seglist_forget(struct st_dir *, struct st_entry *);   /* the log leaves the list */
+void st_seglist_removed(struct st_dir *);                     /* something else has left the list */
+typedef struct st_entry *st_entry_fn(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
+/* Loads the file into the entries, unless it is to be ignored. marker: what the start found; NULL: not compared. */
+rk_must_use enum rk_err st_seglist_read(struct st_dir *, const struct st_dir_opened *marker, st_entry_fn *);
+void st_seglist_write_later(struct st_dir *);
+/* These block on I/O. After the second, the disk lists nothing that has left the list in memory. */
+rk_must_use enum rk_err st_seglist_write(struct st_dir *);
+rk_must_use enum rk_err st_seglist_settle(struct st_dir *);
+
+/* --- seglist.c */
+uint32_t st_expected_find(const struct st_expected *, int64_t base); /* the first one at or above base, or count */
+void st_seglist_record(struct st_log *);             /* adds what is durable */
+int64_t st_seglist_flush(struct st_dir *);           /* returns when to call it again */
+void st_seglist_drop(struct st_log *, int64_t base); /* before the segment is renamed to .deleted */
+/* Before that. Blocks on I/O if the rename would replace a .deleted file that the segment list on disk still needs. */
+void st_seglist_before_drop(struct st_log *, int64_t base);
+rk_must_use enum rk_err st_seglist_cut(struct st_log *, int64_t offset); /* before a truncation; may block on I/O */
+bool st_seglist_needs(struct st_dir *, const char *deleted_path); /* true: remove that file a little later */
+void st_seglist_stop(struct st_dir *, int64_t broker_epoch);      /* before the clean shutdown marker */
+
+/* --- seglist_check.c */
+rk_must_use enum rk_err st_seglist_open(struct st_dir *, const struct st_dir_opened *marker);
+rk_must_use enum rk_err st_seglist_accept(struct st_dir *, enum st_accept, st_accepted_fn *, void *arg);
+bool st_seglist_may_open(const struct st_entry *);
+bool st_seglist_may_load(struct st_log *); /* looks for all files of a cold log */
+bool st_seglist_aborts_match(struct st_log *, int64_t base, struct rk_str txnindex);
+bool st_seglist_lacks(const struct st_log *, int64_t first, int64_t last); /* a record in that range, inclusive */
+bool st_seglist_lacks_aborts(const struct st_log *, int64_t from);
+
+/* --- storage/recovery/accepted.c, for a log whose entry gives up */
+rk_must_use enum rk_err st_accepted_finish(struct st_log *); /* after its recovery */
+#endif

@@ -1,0 +1,388 @@
+/* t_incomplete.c - missing segments are noticed, and nothing else is taken for them.
+ *
+ * The log t-0 has SEGMENTS segments of RECORDS offsets, each with an aborted transaction. */
+#include <glob.h>
+#include "src/core/partition/offsets.h"
+#include "storage/dir/seglist_in.h"
+#include "storage/dir/pledge.h"
+#include "tests/core/core_help.h"
+
+enum { SEGMENTS = 5, RECORDS = 10, END = SEGMENTS * RECORDS };
+static const int32_t all[] = {1, 2, 3}, others[] = {2, 3};
+static const struct rk_uuid lost_dir = {.id[15] = 2};
+
+static struct core_partition *
+t0(void)
+{
+	return part("t", 0);
+}
+
+static const char *
+path_of(const char *name)
+{
+	char *path = rk_arena_raw(&b.arena, PATH_MAX);
+
+	snprintf(path, PATH_MAX, "%s/%s", b.path, name);
+	return path;
+}
+
+static const char *
+segment(int base, const char *suffix)
+{
+	char name[64];
+
+	snprintf(name, sizeof name, "t-0/%020d%s", base, suffix);
+	return path_of(name);
+}
+
+/* The first path that matches; NULL: none. */
+static const char *
+find(const char *pattern)
+{
+	glob_t g;
+	const char *path =
+	    glob(path_of(pattern), 0, NULL, &g) == 0 ? rk_arena_str(&b.arena, rk_str_of(g.gl_pathv[0])).at : NULL;
+
+	globfree(&g);
+	return path;
+}
+
+static void
+flip(const char *path, long pos)
+{
+	FILE *f = fopen(path, "r+");
+
+	ck_assert(f != NULL && fseek(f, pos, SEEK_SET) == 0);
+	int byte = fgetc(f);
+	ck_assert(fseek(f, pos, SEEK_SET) == 0 && fputc(byte ^ 1, f) != EOF && fclose(f) == 0);
+}
+
+static void
+append_transactional(int64_t producer, bool abort)
+{
+	struct st_appended appended;
+	struct kp_build w;
+
+	kp_build_start(&w, &b.arena, 0, KP_ATTR_TXN | (abort ? KP_ATTR_CONTROL : 0), b.w.wall_ms);
+	kp_build_add(&w, b.w.wall_ms, rk_lit("\0\0\0\0"), rk_lit("\0\0\0\0\0\0"));
+	struct rk_str batch = kp_build_end(&w, -1, producer, 0, abort ? -1 : 0);
+	ck_assert_int_eq(st_log_append(t0()->log, (uint8_t *)(uintptr_t)batch.at, (uint32_t)batch.len, 0, 0, &appended),
+	    RK_OK);
+}
+
+static enum rk_err
+produce(int count)
+{
+	enum rk_err err = put(t0(), batch_of(count, b.w.wall_ms)).err;
+
+	settle();
+	return err;
+}
+
+static void
+begin(void)
+{
+	broker_begin();
+	topic_is("t", 1, 1);
+	for (int i = 0; i < SEGMENTS; i++) {
+		if (i > 0)
+			st_log_roll_active(t0()->log);
+		ck_assert_int_eq(produce(RECORDS - 3), RK_OK);
+		append_transactional(i, false);
+		append_transactional(i, true);
+		ck_assert_int_eq(produce(1), RK_OK);
+	}
+	ck_assert_int_eq(st_log_sync_now(t0()->log), RK_OK);
+	ck_assert_int_eq(core_points_write(b.core), RK_OK);
+	pass(1000);
+	pass(1000);
+}
+
+static void
+go_down(bool crash)
+{
+	if (!crash) {
+		broker_stop();
+		return;
+	}
+	posix_forget(&b.w);
+	core_free(b.core);
+	st_dir_free(b.dir);
+}
+
+/* The base offset of the batch that a read returns; -1: it fails. */
+static int64_t
+read_at(int64_t offset)
+{
+	struct st_log *log;
+	struct rk_str got;
+
+	if (core_open(t0(), &log) != RK_OK || st_log_load(log, offset, st_log_end(log), 1, &b.arena, &got) != RK_OK)
+		return -1;
+	return kp_batch_base((const uint8_t *)got.at);
+}
+
+static void
+count_log(void *count, const char *topic, int32_t partition, const struct st_missing *missing)
+{
+	ck_assert(strcmp(topic, "t") == 0 && partition == 0 && missing->records);
+	++*(int *)count;
+}
+
+static void
+accept_loss(enum st_accept how)
+{
+	int count = 0;
+
+	ck_assert_int_eq(st_dir_accept_loss(&b.w.env, b.path, how, count_log, &count), RK_OK);
+	ck_assert_int_eq(count, 1);
+}
+
+/* --- one replica */
+
+START_TEST(an_only_replica_waits_for_the_operator)
+{
+	int base = _i % 3 * 2 * RECORDS, kind = _i / 3 % 3;
+	bool crash = _i / 9 == 1, last = base == END - RECORDS;
+
+	go_down(crash);
+	ck_assert_int_eq(kind == 0 ? unlink(segment(base, ".log")) : truncate(segment(base, ".log"), kind == 1 ? 0 : 70), 0);
+	for (int i = 0; i < 2; i++) {
+		broker_start();
+		ck_assert_int_eq(produce(1), RK_KAFKA_STORAGE_ERROR);
+		ck_assert_int_eq(read_at(base), -1);
+		ck_assert_int_eq(read_at(RECORDS), last ? -1 : RECORDS);
+		ck_assert_int_eq(core_start(t0()), 0);
+		pass(1000);
+		go_down(crash);
+	}
+	accept_loss(ST_ACCEPT_UNREPLICATED);
+	for (int i = 0; i < 2; i++) {
+		broker_start();
+		ck_assert_int_eq(produce(1), RK_OK);
+		ck_assert_int_eq(core_end(t0()), (last ? base : END) + i + 1);
+		ck_assert_int_eq(read_at(rk_max(base, core_start(t0()))), last ? base : base + RECORDS);
+		go_down(crash);
+	}
+	broker_start();
+}
+END_TEST
+
+START_TEST(a_file_that_is_put_back_ends_the_alarm)
+{
+	ck_assert_int_eq(rename(segment(0, ".log"), path_of("saved")), 0);
+	broker_crash();
+	ck_assert(t0()->incomplete);
+	broker_stop();
+	ck_assert_int_eq(rename(path_of("saved"), segment(0, ".log")), 0);
+	broker_start();
+	ck_assert_int_eq(read_at(0), 0);
+	ck_assert_int_eq(produce(1), RK_OK);
+}
+END_TEST
+
+START_TEST(aborted_transactions_are_rebuilt)
+{
+	const char *path = segment(_i % 3 * 2 * RECORDS, ".txnindex");
+	struct st_aborted *aborted;
+	uint32_t count;
+
+	if (_i / 3 % 3 == 0)
+		flip(path, 9);
+	else
+		ck_assert_int_eq(_i / 3 % 3 == 1 ? unlink(path) : truncate(path, 20), 0);
+	ck_assert_int_ne(st_log_aborted(t0()->log, 0, END, &b.arena, &aborted, &count), RK_OK);
+	go_down(_i / 9 == 1);
+	broker_start();
+	ck_assert_int_eq(produce(1), RK_OK);
+	ck_assert_int_eq(st_log_aborted(t0()->log, 0, END, &b.arena, &aborted, &count), RK_OK);
+	ck_assert_int_eq(count, SEGMENTS);
+	for (int i = 0; i < SEGMENTS; i++)
+		ck_assert(aborted[i].producer_id == i && aborted[i].first == (i + 1) * RECORDS - 3);
+}
+END_TEST
+
+START_TEST(a_running_broker_notices_a_removal)
+{
+	if (_i == 3) { /* the log is not loaded */
+		broker_stop();
+		broker_start();
+	}
+	if (_i == 4)
+		posix_remove(path_of("t-0"));
+	else
+		ck_assert_int_eq(unlink(segment(_i % 3 * 2 * RECORDS, ".log")), 0);
+	(void)produce(1);
+	pass(CORE_POINTS_MS);
+	ck_assert_int_eq(produce(1), RK_KAFKA_STORAGE_ERROR);
+	ck_assert_int_eq(core_start(t0()), 0);
+	topic_gone(1);
+	ck_assert(!is_there("t-0") && !st_dir_failed(b.dir));
+}
+END_TEST
+
+START_TEST(the_original_of_a_compacted_segment_explains_no_loss)
+{
+	config_is("t", "file.delete.delay.ms", "3600000");
+	config_is("t", "cleanup.policy", "compact");
+	for (int i = 0; i < 100; i++)
+		pass(1000);
+	ck_assert_int_eq(access(segment(0, ".log.deleted"), F_OK), 0);
+	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
+	broker_crash();
+	ck_assert(t0()->incomplete);
+}
+END_TEST
+
+/* --- no false alarm */
+
+static void
+delete_records(void)
+{
+	ck_assert_int_eq(st_log_set_start(t0()->log, 2 * RECORDS), RK_OK);
+	core_apply_retention(t0());
+}
+
+START_TEST(a_deleted_segment_stays_until_the_seglist_is_written)
+{
+	config_is("t", "file.delete.delay.ms", "0");
+	delete_records();
+	(void)st_dir_tick(b.dir, b.w.now_ms);
+	for (int i = 0; i < _i; i++)
+		pass(20);
+	ck_assert(_i < 3 || find("t-0/*.deleted") == NULL);
+	broker_crash();
+	ck_assert_int_eq(produce(1), RK_OK);
+}
+END_TEST
+
+enum { OLDER_COPY, OLDER_COPY_AND_SEAL, FLIPPED, EMPTIED, SEAL_REMOVED, MARKER_REMOVED, MARKER_REPLACED, KAFKA,
+	DOUBTS };
+
+START_TEST(a_doubtful_seglist_is_ignored_and_rebuilt)
+{
+	const char *seglist = path_of("rookery-segments"), *seal = find(ST_SEAL_PREFIX "*");
+	const char *marker = path_of(".kafka_cleanshutdown");
+
+	ck_assert_int_eq(link(seglist, path_of("older")), 0);
+	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
+	if (_i == KAFKA)
+		ck_assert_int_eq(st_seglist_discard(b.dir), RK_OK);
+	go_down(_i != MARKER_REMOVED && _i != MARKER_REPLACED);
+	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
+	if (_i <= OLDER_COPY_AND_SEAL)
+		ck_assert_int_eq(rename(path_of("older"), seglist), 0);
+	if (_i == OLDER_COPY_AND_SEAL || _i == EMPTIED || _i == MARKER_REPLACED)
+		ck_assert_int_eq(rk_env_spill(&b.w.env, _i == EMPTIED ? seglist : _i == MARKER_REPLACED ? marker : seal, "", 0),
+		    RK_OK);
+	if (_i == FLIPPED)
+		flip(seglist, 40);
+	if (_i == SEAL_REMOVED || _i == MARKER_REMOVED)
+		ck_assert_int_eq(unlink(_i == SEAL_REMOVED ? find(ST_SEAL_PREFIX "*") : marker), 0);
+	broker_start();
+	ck_assert_int_eq(produce(1), RK_OK);
+	broker_stop();
+	ck_assert_int_eq(unlink(segment(RECORDS, ".log")), 0);
+	broker_start();
+	ck_assert(t0()->incomplete);
+}
+END_TEST
+
+/* --- several replicas */
+
+/* The controller records the directory that the broker reports. */
+static struct rk_uuid
+assign_directory(void)
+{
+	struct rk_uuid dirs[3] = {{{0}}, {{10}}, {{11}}};
+	struct kp_partition_change_record r;
+
+	ck_assert_ptr_eq(core_misplaced_take(b.core, dirs), t0());
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = t0()->topic->id;
+	r.partition_id = 0;
+	r.directories.at = dirs;
+	r.directories.len = 3;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+	return dirs[0];
+}
+
+static void
+set_eligible(bool eligible)
+{
+	struct kp_partition_change_record r;
+	int32_t self = 1;
+
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = t0()->topic->id;
+	r.partition_id = 0;
+	r.eligible_leader_replicas.at = &self;
+	r.eligible_leader_replicas.len = eligible;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+}
+
+START_TEST(a_replica_is_replaced_only_under_another_leader)
+{
+	replicas_are(1, 0, all, 3);
+	broker_stop();
+	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
+	accept_loss(ST_ACCEPT_UNREPLICATED);
+	broker_start();
+	ck_assert(t0()->offline && st_pledge_broken(b.dir));
+	ck_assert(rk_uuid_eq(assign_directory(), lost_dir));
+	partition_is(1, 0, -1, others, 0, true);
+	set_eligible(true);
+	pass(1000);
+	broker_crash();
+	ck_assert(t0()->offline && is_there("t-0"));
+	ck_assert_int_eq(st_pledge_give(b.dir, (struct rk_uuid){{0}}, (struct rk_uuid){{1}}, false), RK_OK);
+
+	partition_is(1, 0, 2, others, 1, true);
+	pass(1000);
+	ck_assert(!t0()->broken && core_end(t0()) == 0 && find("t-0.*-stray/*40.log") != NULL);
+	ck_assert(st_pledge_broken(b.dir));
+	t0()->caught_up = true;
+	pass(1000);
+	ck_assert(!core_misplaced(b.core));
+	set_eligible(false);
+	pass(1000);
+	ck_assert(rk_uuid_eq(assign_directory(), st_dir_id(b.dir)));
+}
+END_TEST
+
+START_TEST(a_replicated_loss_is_accepted_only_without_another_leader)
+{
+	replicas_are(1, 0, all, 3);
+	partition_is(1, 0, _i == 0 ? -1 : 2, others, _i, true);
+	broker_stop();
+	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
+	accept_loss(ST_ACCEPT_ANY);
+	broker_start();
+	ck_assert_int_eq(t0()->incomplete, _i);
+}
+END_TEST
+
+int
+main(void)
+{
+	Suite *s = suite_create("incomplete");
+	TCase *c = tcase_create("incomplete");
+
+	tcase_set_timeout(c, 60);
+	tcase_add_checked_fixture(c, begin, broker_end);
+	tcase_add_loop_test(c, an_only_replica_waits_for_the_operator, 0, 18);
+	tcase_add_test(c, a_file_that_is_put_back_ends_the_alarm);
+	tcase_add_loop_test(c, aborted_transactions_are_rebuilt, 0, 18);
+	tcase_add_loop_test(c, a_running_broker_notices_a_removal, 0, 5);
+	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
+	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
+	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
+	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
+	tcase_add_loop_test(c, a_replicated_loss_is_accepted_only_without_another_leader, 0, 2);
+	suite_add_tcase(s, c);
+	SRunner *r = srunner_create(s);
+	srunner_run_all(r, CK_NORMAL);
+	int failed = srunner_ntests_failed(r);
+	srunner_free(r);
+	return failed != 0;
+}
