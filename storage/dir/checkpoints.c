@@ -317,6 +317,24 @@ st_dir_save_cleaned(struct st_dir *d)
 	return err;
 }
 
+/* The segment list has a second copy of the log starts, which must never exceed the checkpoint's. */
+static enum rk_err
+lower_listed_starts(struct st_dir *d, struct st_entry **all, uint32_t count)
+{
+	bool lowered = false;
+
+	for (uint32_t i = 0; i < count; i++)
+		lowered |= all[i]->expected != NULL && all[i]->expected->start > rk_max(point_of(all[i], ST_LOG_START), 0);
+	if (!lowered)
+		return RK_OK;
+	st_seglist_removed(d);
+	enum rk_err err = st_seglist_settle(d);
+	for (uint32_t i = 0; err == RK_OK && i < count; i++)
+		if (all[i]->expected != NULL)
+			all[i]->expected->start = rk_min(all[i]->expected->start, point_of(all[i], ST_LOG_START));
+	return err;
+}
+
 enum rk_err
 st_dir_save(struct st_dir *d)
 {
@@ -332,6 +350,8 @@ st_dir_save(struct st_dir *d)
 	st_seglist_soon(d);
 	struct st_entry **all = st_dir_sorted(d, &count);
 	err = save_one(d, ST_RECOVERY_POINT, all, count);
+	if (err == RK_OK)
+		err = lower_listed_starts(d, all, count);
 	if (err == RK_OK)
 		err = save_one(d, ST_LOG_START, all, count);
 	d->stale &= err != RK_OK; /* both files may have a line of a deleted log */

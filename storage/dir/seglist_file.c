@@ -3,7 +3,7 @@
  * All numbers are big-endian:
  *
  *	header   u32 CRC-32C of the rest, u8 version, u8 clean, i64 broker epoch, u32 the seal before this write
- *	log      u8 name length, u8 accepted, i32 partition, u32 segments, the topic's name
+ *	log      u8 name length, u8 accepted, i32 partition, u32 segments, i64 log start offset, the topic's name
  *	segment  i64 base, i64 end, i64 aborts_end, i64 aborts_seen, u32 bytes, u32 aborts_len, u32 aborts_crc,
  *	         u32 original_bytes
  *
@@ -15,7 +15,7 @@
 #include "base/mem.h"
 
 #define FILE_NAME "rookery-segments"
-enum { FORMAT = 1, HEADER = 18, LOG = 10, SEGMENT = 48, FILE_MAX = 1 << 30 };
+enum { FORMAT = 1, HEADER = 18, LOG = 18, SEGMENT = 48, FILE_MAX = 1 << 30 };
 enum { DELAY_MS = 500, BYTES_PER_MS = 100 }; /* a large segment list is written less often */
 
 void
@@ -163,7 +163,7 @@ decode_logs(struct st_dir *d, const char *p, const char *end, st_entry_fn *entry
 			return false;
 		e->expected = rk_new(struct st_expected);
 		*e->expected = (struct st_expected){.at = rk_mem_get(count * sizeof(struct st_expected_segment)), .count = count,
-		    .cap = count, .accepted = (enum st_accept)accepted};
+		    .cap = count, .start = (int64_t)rk_get64(p + 10), .accepted = (enum st_accept)accepted};
 		if (!decode_segments(e->expected, topic.at + topic.len))
 			return false;
 		p += len;
@@ -223,12 +223,15 @@ log_len(const struct st_entry *e)
 static void
 encode_log(const struct st_entry *e, uint8_t *p)
 {
-	const struct st_expected *x = e->expected;
+	struct st_expected *x = e->expected;
+	int64_t start = e->log != NULL ? rk_min(e->start, e->log->start) : e->start;
 
+	x->start = rk_max(x->start, start);
 	p[0] = e->topic_len;
 	p[1] = (uint8_t)x->accepted;
 	rk_put32(p + 2, (uint32_t)e->partition);
 	rk_put32(p + 6, x->count);
+	rk_put64(p + 10, (uint64_t)start);
 	memcpy(p + LOG, e->topic, e->topic_len);
 	p += LOG + e->topic_len;
 	for (const struct st_expected_segment *s = x->at; s < x->at + x->count; s++, p += SEGMENT) {

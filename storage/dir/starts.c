@@ -7,6 +7,7 @@
  * while a round is under way is newer, and on the disk when it returns: then the round has nothing left to rename. */
 #include "storage/log/log_in.h"
 #include "base/mem.h"
+#include "storage/dir/seglist_in.h"
 
 int64_t
 st_log_start_kept(const struct st_log *l)
@@ -63,6 +64,8 @@ replaced(struct st_replace *r, enum rk_err err)
 	d->starts_unsure |= err != RK_OK && r->renamed;
 	if (err != RK_OK && err != RK_NO_SPACE && err != RK_NO_DESCRIPTOR)
 		st_dir_fail(d, "a checkpoint file could not be written");
+	d->seglist->changed = true; /* it has a copy of the log starts */
+	st_seglist_soon(d);
 	tell(d, &served, err == RK_OK && !r->cancelled, err == RK_OK);
 	st_dir_keep_starts(d);
 }

@@ -725,6 +725,8 @@ crash_before_start_checkpoint(void)
 	both_pass(1500); /* its first segment begins at 5 */
 	snprintf(path, sizeof path, "%s/log-start-offset-checkpoint", o.path);
 	ck_assert(unlink(path) == 0 || errno == ENOENT);
+	snprintf(path, sizeof path, "%s/rookery-segments", o.path);
+	ck_assert_int_eq(remove(path), 0);
 	other_crash();
 	ck_assert_int_eq(core_start(other("t", 0)), 5);
 	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 0);
@@ -940,6 +942,8 @@ START_TEST(a_folder_that_cannot_be_listed_stops_no_source)
 	ck_assert_int_eq(core_end(other("u", 4)), 3);
 	other_stop();
 	snprintf(path, sizeof path, "%s/log-start-offset-checkpoint", o.path);
+	ck_assert_int_eq(remove(path), 0);
+	snprintf(path, sizeof path, "%s/rookery-segments", o.path);
 	ck_assert_int_eq(remove(path), 0);
 	o.w.fail_list = "u-1";
 	other_start();

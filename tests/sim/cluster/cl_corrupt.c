@@ -278,7 +278,7 @@ bool cl_segments;
 static bool
 choose_listed(struct replica *r)
 {
-	enum { CLEAN_AT = 5, HEADER = 18, LOG = 10, SEGMENT = 48, END_AT = 8, BYTES_AT = 32 };
+	enum { CLEAN_AT = 5, HEADER = 18, LOG = 18, SEGMENT = 48, END_AT = 8, BYTES_AT = 32 };
 	int64_t start = checkpoint(r, "log-start-offset-checkpoint");
 	bool clean = read_text(r, ".kafka_cleanshutdown") != NULL;
 	const char *file = read_text(r, "rookery-segments");
