@@ -2,6 +2,7 @@
 import os
 import runpy
 import time
+from pathlib import Path
 
 import ways
 from cluster import BROKER, CONTROLLER, ROOKERY, Cluster, Member, sh
@@ -67,7 +68,7 @@ class Production(Cluster):
     def __init__(self, fs, topics):
         """Starts the cluster in the working directory. topics: {name: (partitions, configs)}"""
         super().__init__(os.path.abspath("hosts"), ["rookery"] * 3, named=True)
-        self.topics = list(topics)
+        self.topics, self.removed = list(topics), []
         delay_between(self, 450)
         sh(ROOKERY, "security", "init", "kafka", "--hosts", ",".join(m.host for m in self.members))
         for node in self.members:
@@ -131,6 +132,15 @@ class Production(Cluster):
         node.kill()
         time.sleep(3)
         node.start()
+
+    def remove_files(self, node):
+        """Someone frees space on a stopped node: the metadata log and the largest segments of the archive."""
+        assert node.term(180) == 0, node.words()[-2000:]
+        segments = sorted(Path(node.data).glob("archive-*/*.log"), key=os.path.getsize)[-3:]
+        for path in *segments, Path(node.data, "__cluster_metadata-0/log.mdb"):
+            path.unlink()
+            self.removed.append(path)
+        assert node.start(300), node.words()[-2000:]
 
     def power_failure(self, *nodes):
         """The hosts lose their page cache, and close no connection."""

@@ -32,6 +32,7 @@ FAULTS = {
     "rolling restart": Production.rolling_restart,
     "kill -9, active controller": Production.kill_controller,
     "power failure, one node": lambda cluster: cluster.power_failure(random.choice(cluster.members)),
+    "removed files, one node": lambda cluster: cluster.remove_files(random.choice(cluster.members)),
 }
 
 
@@ -247,8 +248,10 @@ class Rehearsal:
         self.trends = [(host, *trend) for host, samples in self.samples.items()
                        for trend in growth.trends(samples, self.history.of("written", *STREAMS))]
         self.none("no resource keeps growing", [trend[:3] for trend in self.trends if trend[3]])
-        self.none("no node has logged an error", [line for node in self.cluster.members
-                                                  for line in re.findall(r"^\[.*?\] (?:ERROR|FATAL) .*", node.words(all=True), re.M)])
+        errors = [line for node in self.cluster.members for line in re.findall(r"^\[.*?\] (?:ERROR|FATAL) .*", node.words(all=True), re.M)]
+        reports = {path: [x for x in errors if path.parent.name in x and path.name in x] for path in self.cluster.removed}
+        self.none("each removed file was reported", [path for path, lines in reports.items() if not lines])
+        self.none("no node has logged another error", sorted(set(errors).difference(*reports.values())))
 
 
 @pytest.mark.time_limit(7 * 86400)  # every wait has its own limit
