@@ -44,15 +44,21 @@ raise_alarm(struct st_dir *d, struct st_entry *e)
 	e->expected->incomplete = true;
 }
 
-static void
-check_segment(struct st_dir *d, struct st_entry *e, struct st_expected_segment *s, bool read_aborts)
+static bool
+mark_missing(struct st_dir *d, const struct st_entry *e, struct st_expected_segment *s, bool read_aborts)
 {
 	if (s->end <= e->start) /* its records are deleted */
-		return;
+		return false;
 	s->lacks_records |= differs(d, e, s->base, ".log", s->bytes, NULL);
 	s->lacks_aborts |=
 	    s->aborts_len > 0 && differs(d, e, s->base, ".txnindex", s->aborts_len, read_aborts ? &s->aborts_crc : NULL);
-	if (s->lacks_records || s->lacks_aborts)
+	return s->lacks_records || s->lacks_aborts;
+}
+
+static void
+check_segment(struct st_dir *d, struct st_entry *e, struct st_expected_segment *s)
+{
+	if (mark_missing(d, e, s, false))
 		raise_alarm(d, e);
 }
 
@@ -88,7 +94,13 @@ check_log(struct st_dir *d, struct st_entry *e)
 			s.aborts_end = s.aborts_seen = s.aborts_len = s.aborts_crc = 0;
 			st_seglist_removed(d);
 		}
-		check_segment(d, e, &s, true);
+		if (mark_missing(d, e, &s, true)) {
+			if (!differs(d, e, s.base, ".log.swap", 0, NULL)) { /* a clean shutdown does not sync a compaction's renames */
+				st_seglist_removed(d);
+				continue;
+			}
+			raise_alarm(d, e);
+		}
 		x->at[kept++] = s;
 	}
 	x->count = kept;
@@ -252,7 +264,7 @@ static void
 check_all(struct st_log *l)
 {
 	for (uint32_t i = 0; l->entry->expected != NULL && i < l->entry->expected->count; i++)
-		check_segment(l->dir, l->entry, &l->entry->expected->at[i], false);
+		check_segment(l->dir, l->entry, &l->entry->expected->at[i]);
 }
 
 bool
@@ -272,9 +284,9 @@ st_seglist_probe(struct st_log *l)
 	if (l->hot == NULL || l->broken || l->dir->failed || x == NULL || x->count == 0 || x->incomplete)
 		return 0;
 	uint32_t others = (uint32_t)rk_min(x->count - 1, PROBES);
-	check_segment(l->dir, l->entry, &x->at[x->count - 1], false);
+	check_segment(l->dir, l->entry, &x->at[x->count - 1]);
 	for (uint32_t i = 0; i < others; i++)
-		check_segment(l->dir, l->entry, &x->at[x->next_probe++ % (x->count - 1)], false);
+		check_segment(l->dir, l->entry, &x->at[x->next_probe++ % (x->count - 1)]);
 	if (x->incomplete)
 		check_all(l);
 	return others + 1;

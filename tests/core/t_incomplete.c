@@ -256,6 +256,19 @@ START_TEST(a_deleted_segment_stays_until_the_seglist_is_written)
 }
 END_TEST
 
+/* The .swap file is the listed segment, and the original, which is shorter, is back. */
+START_TEST(a_power_failure_undoes_a_swap_after_a_clean_stop)
+{
+	broker_stop();
+	ck_assert_int_eq(rename(segment(0, ".log"), segment(0, ".log.swap")), 0);
+	ck_assert_int_eq(rename(segment(0, ".txnindex"), segment(0, ".txnindex.swap")), 0);
+	ck_assert_int_eq(rk_env_spill(&b.w.env, segment(0, ".log"), "", 0), RK_OK);
+	broker_start();
+	ck_assert_int_eq(produce(1), RK_OK);
+	ck_assert_int_eq(read_at(0), 0);
+}
+END_TEST
+
 enum { OLDER_COPY, OLDER_COPY_AND_SEAL, FLIPPED, EMPTIED, SEAL_REMOVED, MARKER_REMOVED, MARKER_REPLACED, KAFKA,
 	DOUBTS };
 
@@ -376,6 +389,7 @@ main(void)
 	tcase_add_loop_test(c, a_running_broker_notices_a_removal, 0, 5);
 	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
 	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
+	tcase_add_test(c, a_power_failure_undoes_a_swap_after_a_clean_stop);
 	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
 	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
 	tcase_add_loop_test(c, a_replicated_loss_is_accepted_only_without_another_leader, 0, 2);
