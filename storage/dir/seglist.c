@@ -213,6 +213,21 @@ st_seglist_cut(struct st_log *l, int64_t offset)
 	return err;
 }
 
+/* True if the segment list on disk is known to have lost every dropped segment of the log that has this file. */
+static bool
+drops_are_saved(struct st_dir *d, const char *path)
+{
+	const char *folder = path + strlen(d->path) + 1, *end = strrchr(path, '/'), *dash = strrchr(path, '-');
+	int64_t partition;
+
+	if (dash == NULL || dash <= folder || dash > end || dash - folder > ST_NAME_MAX
+	    || !rk_str_int((struct rk_str){dash + 1, (int32_t)(end - dash - 1)}, &partition))
+		return false;
+	const struct st_entry *e = st_dir_entry(d, (struct rk_str){folder, (int32_t)(dash - folder)}, (int32_t)partition, false);
+	return e != NULL && e->expected != NULL && e->expected->dropped_at > 0
+	    && e->expected->dropped_at <= d->seglist->saved_removals;
+}
+
 /* Blocks only if the disk is full, or if segments are deleted faster than the background writes end. */
 bool
 st_seglist_needs(struct st_dir *d, const char *deleted_path)
@@ -222,7 +237,7 @@ st_seglist_needs(struct st_dir *d, const char *deleted_path)
 	size_t len = strlen(deleted_path);
 
 	if (!m->exists || m->saved_removals == m->removals || len < sizeof suffix
-	    || strcmp(deleted_path + len - (sizeof suffix - 1), suffix) != 0)
+	    || strcmp(deleted_path + len - (sizeof suffix - 1), suffix) != 0 || drops_are_saved(d, deleted_path))
 		return false;
 	if (d->failed || d->tight || m->write_failed || m->overtaken >= OVERTAKEN_MAX)
 		return st_seglist_settle(d) != RK_OK;

@@ -256,6 +256,19 @@ START_TEST(a_deleted_segment_stays_until_the_seglist_is_written)
 }
 END_TEST
 
+START_TEST(a_deleted_segment_does_not_wait_for_other_logs)
+{
+	config_is("t", "file.delete.delay.ms", "3000");
+	delete_records();
+	pass(1000);
+	pass(1000);
+	ck_assert(find("t-0/*.log.deleted") != NULL);
+	st_seglist_removed(b.dir); /* as retention in another log does */
+	(void)st_dir_tick(b.dir, b.w.now_ms + 1000);
+	ck_assert(find("t-0/*.log.deleted") == NULL && b.dir->seglist->saving == NULL);
+}
+END_TEST
+
 /* The .swap file is the listed segment, and the original, which is shorter, is back. */
 START_TEST(a_power_failure_undoes_a_swap_after_a_clean_stop)
 {
@@ -389,6 +402,7 @@ main(void)
 	tcase_add_loop_test(c, a_running_broker_notices_a_removal, 0, 5);
 	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
 	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
+	tcase_add_test(c, a_deleted_segment_does_not_wait_for_other_logs);
 	tcase_add_test(c, a_power_failure_undoes_a_swap_after_a_clean_stop);
 	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
 	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
