@@ -388,6 +388,22 @@ START_TEST(a_replicated_loss_is_accepted_only_without_another_leader)
 }
 END_TEST
 
+START_TEST(a_replica_without_a_leader_rebuilds_its_aborted_transactions)
+{
+	struct st_aborted *aborted;
+	uint32_t count;
+
+	replicas_are(1, 0, all, 3);
+	partition_is(1, 0, -1, others, 0, true);
+	broker_stop();
+	ck_assert_int_eq(unlink(segment(RECORDS, ".txnindex")), 0);
+	broker_start();
+	ck_assert(!t0()->offline);
+	ck_assert_int_eq(st_log_aborted(t0()->log, 0, END, &b.arena, &aborted, &count), RK_OK);
+	ck_assert_int_eq(count, SEGMENTS);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -407,6 +423,7 @@ main(void)
 	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
 	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
 	tcase_add_loop_test(c, a_replicated_loss_is_accepted_only_without_another_leader, 0, 2);
+	tcase_add_test(c, a_replica_without_a_leader_rebuilds_its_aborted_transactions);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -18,8 +18,9 @@ may_give_up(const struct core_partition *p, const struct st_missing *m)
 {
 	if (core_of(p)->loaded || p->log != NULL)
 		return false;
-	return p->replicas <= 1 ? !m->records || m->accepted != ST_ACCEPT_NONE
-				: m->accepted == ST_ACCEPT_ANY && !another_leads(p);
+	if (!m->records && (p->replicas <= 1 || p->leader < 0))
+		return true;
+	return p->replicas <= 1 ? m->accepted != ST_ACCEPT_NONE : m->accepted == ST_ACCEPT_ANY && !another_leads(p);
 }
 
 static void
@@ -53,7 +54,7 @@ static void
 withdraw(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
 {
 	rk_say(RK_ERROR, "%s/%s-%d is incomplete: %s. This replica is offline until another broker leads the partition, "
-	    "and is then replicated again. If no complete replica is left, see \"Missing segments\" in doc/recovery.md.",
+	    "and is then replicated again. If the partition has no leader, see \"Missing segments\" in doc/recovery.md.",
 	    st_dir_path(d), p->topic->name.at, p->index, m->text);
 	st_pledge_break(d, "a log is incomplete");
 	p->offline = true;
