@@ -205,14 +205,15 @@ describe(const struct st_entry *e)
 		count++;
 	}
 	m.records = count > 0;
+	const char *later = count > 0 && x->at[x->count - 1].lacks_records ? ", and possibly later ones" : "";
 	if (count == 0)
 		snprintf(m.text, sizeof m.text, "%020" PRId64 ".txnindex is missing or corrupt", first_index);
 	else if (count == 1)
-		snprintf(m.text, sizeof m.text, "%020" PRId64 ".log is missing or too short (offsets %" PRId64 " to %" PRId64 ")",
-		    first, first, end - 1);
+		snprintf(m.text, sizeof m.text, "%020" PRId64 ".log is missing or too short (offsets %" PRId64 " to %" PRId64 "%s)",
+		    first, first, end - 1, later);
 	else
 		snprintf(m.text, sizeof m.text, "%" PRIu32 " segments from %020" PRId64 ".log on are missing or too short (between "
-		    "offsets %" PRId64 " and %" PRId64 ")", count, first, first, end - 1);
+		    "offsets %" PRId64 " and %" PRId64 "%s)", count, first, first, end - 1, later);
 	return m;
 }
 

@@ -126,6 +126,7 @@ static void
 count_log(void *count, const char *topic, int32_t partition, const struct st_missing *missing)
 {
 	ck_assert(strcmp(topic, "t") == 0 && partition == 0 && missing->records);
+	ck_assert((strstr(missing->text, "possibly later") != NULL) == (strstr(missing->text, "40.log") != NULL));
 	++*(int *)count;
 }
 
