@@ -223,7 +223,8 @@ drops_are_saved(struct st_dir *d, const char *path)
 	if (dash == NULL || dash <= folder || dash > end || dash - folder > ST_NAME_MAX
 	    || !rk_str_int((struct rk_str){dash + 1, (int32_t)(end - dash - 1)}, &partition))
 		return false;
-	const struct st_entry *e = st_dir_entry(d, (struct rk_str){folder, (int32_t)(dash - folder)}, (int32_t)partition, false);
+	struct rk_str topic = {folder, (int32_t)(dash - folder)};
+	const struct st_entry *e = st_dir_entry(d, topic, (int32_t)partition, false);
 	return e != NULL && e->expected != NULL && e->expected->dropped_at > 0
 	    && e->expected->dropped_at <= d->seglist->saved_removals;
 }
