@@ -77,6 +77,16 @@ may_be_replaced(struct st_dir *d, const struct st_entry *e, const struct st_expe
 	return !is_original;
 }
 
+/* Recovery rewrites the entries from the recovery point on. Those before it must have been checked. */
+static void
+forget_aborts(struct st_dir *d, struct st_expected_segment *s)
+{
+	if (s->aborts_len == 0)
+		return;
+	s->aborts_end = s->aborts_seen = s->aborts_len = s->aborts_crc = 0;
+	st_seglist_removed(d);
+}
+
 static void
 check_log(struct st_dir *d, struct st_entry *e)
 {
@@ -90,10 +100,8 @@ check_log(struct st_dir *d, struct st_entry *e)
 			st_seglist_removed(d);
 			continue;
 		}
-		if (s.aborts_len > 0 && s.aborts_end > e->recovery) { /* recovery rewrites them */
-			s.aborts_end = s.aborts_seen = s.aborts_len = s.aborts_crc = 0;
-			st_seglist_removed(d);
-		}
+		if (s.base >= e->recovery)
+			forget_aborts(d, &s);
 		if (mark_missing(d, e, &s, true)) {
 			if (!differs(d, e, s.base, ".log.swap", 0, NULL)) { /* a clean shutdown does not sync a compaction's renames */
 				st_seglist_removed(d);
@@ -101,6 +109,8 @@ check_log(struct st_dir *d, struct st_entry *e)
 			}
 			raise_alarm(d, e);
 		}
+		if (s.aborts_end > e->recovery && !s.lacks_aborts)
+			forget_aborts(d, &s);
 		x->at[kept++] = s;
 	}
 	x->count = kept;

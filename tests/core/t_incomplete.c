@@ -203,6 +203,27 @@ START_TEST(aborted_transactions_are_rebuilt)
 }
 END_TEST
 
+START_TEST(aborts_on_both_sides_of_the_recovery_point_are_checked)
+{
+	static const char checkpoint[] = "0\n1\nt 0 50\n";
+	struct st_aborted *aborted;
+	uint32_t count;
+
+	append_transactional(SEGMENTS, false);
+	append_transactional(SEGMENTS, true);
+	ck_assert_int_eq(produce(1), RK_OK);
+	go_down(false);
+	broker_start();
+	go_down(true);
+	ck_assert_int_eq(
+	    rk_env_spill(&b.w.env, path_of("recovery-point-offset-checkpoint"), checkpoint, sizeof checkpoint - 1), RK_OK);
+	ck_assert_int_eq(unlink(segment(END - RECORDS, ".txnindex")), 0);
+	broker_start();
+	ck_assert_int_eq(st_log_aborted(t0()->log, 0, END + 3, &b.arena, &aborted, &count), RK_OK);
+	ck_assert_int_eq(count, SEGMENTS + 1);
+}
+END_TEST
+
 START_TEST(a_running_broker_notices_a_removal)
 {
 	if (_i == 3) { /* the log is not loaded */
@@ -416,6 +437,7 @@ main(void)
 	tcase_add_loop_test(c, an_only_replica_waits_for_the_operator, 0, 18);
 	tcase_add_test(c, a_file_that_is_put_back_ends_the_alarm);
 	tcase_add_loop_test(c, aborted_transactions_are_rebuilt, 0, 18);
+	tcase_add_test(c, aborts_on_both_sides_of_the_recovery_point_are_checked);
 	tcase_add_loop_test(c, a_running_broker_notices_a_removal, 0, 5);
 	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
 	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
