@@ -23,6 +23,14 @@ def test_static_quorum_through_bootstrap_servers(start_cluster, check):
     check("a broker that does not know the voters deletes expired records", expires(c[2], 20))
 
 
+def test_only_peer_is_fenced(start_cluster, check):
+    c = start_cluster(["rookery"] * 2, lambda c: c[1].configure(*PROMPT), roles={1: "broker,controller", 2: "broker"}, flat=True)
+    assert c.term() == [0, 0] and c[1].start(60)
+    check("a sole voter does not trust its clock while the other broker is down", not expires(c[1], 3))
+    c[2].start()
+    check("the records expire when that broker is back", until(lambda: not Path(c[1].data, "t-0", f"{0:020}.log").exists()))
+
+
 def test_only_peer_refuses(start_cluster, check):
     def prepare(c):
         c[1].configure(*PROMPT)

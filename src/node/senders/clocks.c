@@ -17,6 +17,7 @@ enum {
 	TIMEOUT_MS = 5000,
 	STALE_MS = 30000, /* a response no longer counts when another peer has responded so much later */
 	REFUSAL_MS = 30000, /* peers that stay silent while the quorum works do not accept this node's requests */
+	ALONE_MS = 3600000, /* the same if all of them are fenced; they may never return */
 	SILENCE_WARNING_MS = 60000,
 	WARNING_INTERVAL_MS = 600000,
 	BROKERS_MAX = 4, /* besides the voters */
@@ -44,7 +45,8 @@ struct node_clocks {
 	int64_t unpaused_ms; /* when expiry was last seen to run, or the node started */
 	int64_t warned_ms;   /* RK_LONG_AGO: no pause is reported */
 	int64_t refused_ms;  /* since when the quorum works and no peer has responded */
-	bool refused;        /* that has lasted REFUSAL_MS, and no clock was read since */
+	bool refused;        /* that has lasted too long, and no clock was read since */
+	bool alone;          /* the last round found no other voter, and no unfenced broker */
 };
 
 struct selection {
@@ -83,13 +85,13 @@ publish(struct node_clocks *c)
 
 /* A cluster can work although ACLs, listeners or connection limits block these requests. Its disks must not fill. */
 static void
-detect_refusal(struct node_clocks *c, int64_t now_ms)
+detect_refusal(struct node_clocks *c, int64_t now_ms, int64_t limit_ms)
 {
 	const struct node *n = c->node;
 
 	if (n->env->peer_clocks.state != RK_PEER_CLOCKS_AWAITED || !n->ready || node_quorum_status(n).stale)
 		c->refused_ms = now_ms;
-	if (now_ms - c->refused_ms < REFUSAL_MS)
+	if (now_ms - c->refused_ms < limit_ms)
 		return;
 	c->refused = true;
 	rk_say(RK_WARN, "No other node responds to the DescribeClock requests of this node, so retention and compaction "
@@ -205,9 +207,9 @@ index_of(const struct selection *s, int32_t id)
 	return i;
 }
 
-/* Adds unfenced brokers with IDs in that range. */
+/* Adds the fenced or the unfenced brokers with IDs in that range. */
 static void
-select_brokers(struct node *n, struct selection *s, int64_t from, int64_t end)
+select_brokers(struct node *n, struct selection *s, int64_t from, int64_t end, bool fenced)
 {
 	struct kp_register_broker_record b;
 	struct meta_view v;
@@ -216,7 +218,7 @@ select_brokers(struct node *n, struct selection *s, int64_t from, int64_t end)
 	rk_arena_init(&a, 1u << 20);
 	meta_view_begin(n->image, &v);
 	while (s->count < s->voters + BROKERS_MAX && meta_broker_next(&v, from, &a, &b) && b.broker_id < end) {
-		if (!b.fenced && index_of(s, b.broker_id) == s->count)
+		if (b.fenced == fenced && index_of(s, b.broker_id) == s->count)
 			s->at[s->count++].id = b.broker_id;
 		from = (int64_t)b.broker_id + 1;
 		rk_arena_reset(&a);
@@ -245,9 +247,15 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 		return;
 	}
 	if (n->conf->is_broker) {
-		select_brokers(n, &s, (int64_t)self + 1, INT64_MAX);
-		select_brokers(n, &s, 0, self);
+		select_brokers(n, &s, (int64_t)self + 1, INT64_MAX, false);
+		select_brokers(n, &s, 0, self, false);
 	}
+	bool alone = s.count == 1 && s.at[0].id == self;
+	if (alone && n->conf->is_broker) /* they have replicas, which would follow this node's deletions */
+		select_brokers(n, &s, 0, INT64_MAX, true);
+	if (alone != c->alone)
+		c->refused_ms = now_ms;
+	c->alone = alone;
 	for (struct peer *p = c->peer; p < c->peer + PEERS_MAX; p++)
 		if (index_of(&s, p->id) == s.count || p->voter != (index_of(&s, p->id) < s.voters))
 			drop_peer(p);
@@ -256,7 +264,7 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 		if (p != NULL && !node_ask_busy(&p->ask))
 			send_request(p, &s.at[i]);
 	}
-	detect_refusal(c, now_ms);
+	detect_refusal(c, now_ms, alone ? ALONE_MS : REFUSAL_MS);
 	publish(c);
 	report(c, now_ms);
 	if (s.count > 1 || s.at[0].id != self)
