@@ -46,7 +46,7 @@ void
 cl_load_on_fault(struct cl *cl)
 {
 	cl->last_fault_us = cl->sim->now_us;
-	if (cl->plan.topics == 0 || ti.dropping || ti.restoring) /* there is no topic that may be written to */
+	if (cl->plan.topics == 0 || (cl_tier && !cl->producing)) /* no topic, or a phase that is meant to have no writes */
 		return;
 	faults++;
 	faults_under_load += cl->sim->now_us < cl->loaded_until_us || has_pending_batch(cl);

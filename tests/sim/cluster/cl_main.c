@@ -425,6 +425,8 @@ play(struct cl *cl)
 	start_clients(cl);
 	cl->producing = true;
 	(void)!until(cl, SECOND, false);
+	if (cl->plan.producers > 0 && cl->producer[0].id < 0) /* under faults, it might never get its ID */
+		(void)!until(cl, 10 * SECOND, cl->producer[0].id >= 0);
 	soak_play(cl);
 	cl_progress_slow_phase(cl);
 	cl_outage_play(cl);

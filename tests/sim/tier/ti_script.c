@@ -363,12 +363,10 @@ static void
 disturb_restore(struct cl *cl)
 {
 	ti.covered[TI_RESTORE_FAULTS]++;
-	ti.restoring = true;
 	cl_chaos_start(cl);
 	for (int64_t n = 2 + ti_below(25); n > 0 && run_for(POLL); n--)
 		(void)ti_restore_ended();
 	cl_heal(cl);
-	ti.restoring = false;
 }
 
 /* The operator repeats the command after the faults. An attempt without faults must be confirmed, unless an earlier

@@ -168,7 +168,6 @@ struct ti {
 	int64_t slow_until_us;    /* when the last slow request to the store ends */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	int64_t dropped_us;       /* when that began */
-	bool restoring;           /* a restore runs under faults, and the producers must stay stopped */
 	char why[256];            /* what the script is waiting for */
 	int64_t evicted_end[CL_NODES][CL_TOPICS][CL_PARTS]; /* --mirror: the highest local start so far */
 	uint64_t covered[TI_COVERS];
