@@ -341,6 +341,13 @@ modified_ms(struct st_log *l, const struct st_segment *s)
 	return e->world->path_changed_ms(e, path);
 }
 
+/* An unreadable batch contradicts nothing, and must not stop retention. */
+static enum rk_err
+ignore_unreadable(enum rk_err err)
+{
+	return err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_KAFKA_STORAGE_ERROR ? RK_OK : err;
+}
+
 enum rk_err
 st_segment_check_time(struct st_log *l, struct st_segment *s, int64_t offset, int64_t ms)
 {
@@ -352,8 +359,18 @@ st_segment_check_time(struct st_log *l, struct st_segment *s, int64_t offset, in
 		err = rk_file_read(s->log, pos, head, sizeof head);
 	if (err == RK_OK && kp_batch_max_ms(head) > ms && !s->rebuilt)
 		return rebuild(l, s);
-	/* An unreadable batch contradicts nothing, and must not stop retention. */
-	return err == RK_NOT_FOUND || err == RK_CORRUPT_MESSAGE || err == RK_KAFKA_STORAGE_ERROR ? RK_OK : err;
+	return ignore_unreadable(err);
+}
+
+/* After compaction, the last batch can end before the next segment begins. */
+static enum rk_err
+check_last_time(struct st_log *l, struct st_segment *s)
+{
+	int64_t end = s == st_log_active(l) ? l->end : s[1].base;
+	uint32_t pos;
+	enum rk_err err = st_segment_below(l, s, rk_max(end, s->base), &pos, &end);
+
+	return err == RK_OK ? st_segment_check_time(l, s, end - 1, s->max_ms) : ignore_unreadable(err);
 }
 
 /* Usually the file's modification time agrees, and nothing is read. Otherwise the batch of the last entry shows a
@@ -365,10 +382,10 @@ st_segment_confirm_times(struct st_log *l, struct st_segment *s)
 
 	if (err != RK_OK || s->ms_confirmed || s->bytes == 0)
 		return err;
-	int64_t modified = modified_ms(l, s), end = s == st_log_active(l) ? l->end : s[1].base;
+	int64_t modified = modified_ms(l, s);
 	if ((modified < 0 || modified - MODIFIED_SLACK_MS > s->max_ms)
 	    && (err = st_segment_check_time(l, s, s->max_last, s->max_ms)) == RK_OK)
-		err = st_segment_check_time(l, s, end - 1, s->max_ms);
+		err = check_last_time(l, s);
 	s->ms_confirmed = err == RK_OK;
 	return err;
 }

@@ -576,6 +576,27 @@ START_TEST(a_damaged_time_index_neither_expires_nor_hides_records)
 }
 END_TEST
 
+START_TEST(a_shortened_time_index_expires_no_segment_that_ends_before_a_gap)
+{
+	enum { STEP_MS = 1000, COUNT = 20 };
+	int64_t beyond = INT64_C(1) << 32; /* begins a segment */
+
+	for (int64_t i = 0; i <= COUNT; i++) {
+		struct rk_str b = log_batch_of(1, 5000, i * STEP_MS);
+		uint8_t *p = (uint8_t *)(uintptr_t)b.at;
+		kp_batch_set_base(p, i < COUNT ? i : beyond);
+		kp_batch_set_epoch(p, 1);
+		ck_assert_int_eq(st_log_append_as_is(x.log, p, (uint32_t)b.len, 0), RK_OK);
+	}
+	sync_all();
+	scratch_stop();
+	cut_file("00000000000000000000.timeindex", ST_TIMES);
+	scratch_start();
+	x.rules.retention_ms = 5 * STEP_MS;
+	ck_assert_int_eq(st_log_clean(x.log, beyond + 1, COUNT * STEP_MS), 0);
+}
+END_TEST
+
 START_TEST(retention_by_time_and_size_removes_whole_segments)
 {
 	x.rules.segment_bytes = 5000;
@@ -1124,6 +1145,7 @@ main(void)
 	tcase_add_test(c, a_segment_without_timestamps_expires_by_its_modification_time);
 	tcase_add_test(c, retention_by_time_and_size_removes_whole_segments);
 	tcase_add_loop_test(c, a_damaged_time_index_neither_expires_nor_hides_records, 0, 6);
+	tcase_add_test(c, a_shortened_time_index_expires_no_segment_that_ends_before_a_gap);
 	tcase_add_test(c, deleted_records_are_out_of_range);
 	tcase_add_test(c, what_is_not_at_hand_is_there_the_next_time);
 	tcase_add_test(c, all_that_was_deleted_is_freed);
