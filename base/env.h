@@ -198,6 +198,7 @@ struct rk_peer_clocks {
 		RK_PEER_CLOCKS_AWAITED, /* none has responded yet */
 		RK_PEER_CLOCKS_KNOWN,
 	} state;
+	uint32_t count;          /* of the clocks that are known */
 	int64_t low_ms, high_ms; /* their lower and upper median, minus rk_now */
 };
 

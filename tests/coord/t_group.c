@@ -501,7 +501,7 @@ START_TEST(offsets_survive_a_slow_clock_during_the_commit)
 {
 	int64_t behind_ms = 8 * INT64_C(86400000), peers_ms = b.w.wall_ms + behind_ms - b.w.now_ms;
 
-	b.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, peers_ms, peers_ms };
+	b.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, 2, peers_ms, peers_ms };
 	config_is("__consumer_offsets", "retention.ms", "-1");
 	ck_assert_int_eq(commit(&c[0], -1, 5), 0);
 	load_with_clock_ahead(behind_ms, 0);

@@ -199,7 +199,7 @@ START_TEST(a_clock_that_stood_still_hides_no_absence)
 {
 	be_away(2 * DAY);
 	o.w.wall_ms -= 2 * DAY;
-	o.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, b.w.wall_ms - o.w.now_ms,
+	o.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, 2, b.w.wall_ms - o.w.now_ms,
 		b.w.wall_ms - o.w.now_ms };
 	catches_up(1);
 }

@@ -153,6 +153,21 @@ START_TEST(a_leader_with_a_slow_clock_writes_no_old_append_time)
 }
 END_TEST
 
+START_TEST(a_leader_takes_no_append_time_from_its_only_peer)
+{
+	struct st_stamp newest;
+
+	create_topic_with("message.timestamp.type", "LogAppendTime");
+	cluster_kill(3);
+	cluster_world(2)->wall_ms += YEAR_MS;
+	cluster_pass(60000);
+	ck_assert_int_eq(leader(), 1);
+	produce(1);
+	ck_assert_int_eq(st_log_find_max_time(replica(1)->log, &newest), RK_OK);
+	ck_assert_int_lt(llabs(newest.ms - rk_wall(&cluster_world(1)->env)), 5000);
+}
+END_TEST
+
 START_TEST(a_jump_of_all_clocks_is_believed)
 {
 	create_topic("86400000");
@@ -265,7 +280,7 @@ main(void)
 	const TTest *const all[] = { a_jump_for_one_check_deletes_nothing, a_start_with_a_wrong_clock_deletes_nothing,
 		a_leader_pauses_expiry_until_its_clock_is_corrected, a_small_skew_expires_nothing_early,
 		a_follower_with_a_slow_clock_delays_no_expiry, a_jump_of_all_clocks_is_believed,
-		a_leader_with_a_slow_clock_writes_no_old_append_time,
+		a_leader_with_a_slow_clock_writes_no_old_append_time, a_leader_takes_no_append_time_from_its_only_peer,
 		an_isolated_node_remembers_the_other_clocks, a_follower_on_a_full_disk_deletes_what_the_leader_has_expired };
 	Suite *s = suite_create("one bad node");
 	TCase *t = tcase_create("one bad node");

@@ -530,7 +530,8 @@ static struct core_fit
 fit_for(const struct core_partition *p)
 {
 	/* Of two nodes, either may have the wrong clock. */
-	bool corrects = core_conf(p)->message_timestamp_type == CONF_LOG_APPEND_TIME && p->replicas >= 3;
+	bool corrects = core_conf(p)->message_timestamp_type == CONF_LOG_APPEND_TIME
+	    && core_of(p)->env->peer_clocks.count >= 2;
 
 	return (struct core_fit){.conf = core_conf(p),
 	    .behind_ms = corrects ? rk_clock_behind_ms(core_of(p)->env) : 0,

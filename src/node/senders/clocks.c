@@ -73,7 +73,7 @@ publish(struct node_clocks *c)
 			offset_ms[count++] = p->offset_ms;
 	if (count > 0) {
 		qsort(offset_ms, count, sizeof offset_ms[0], rk_by_i64);
-		*to = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, offset_ms[(count - 1) / 2], offset_ms[count / 2] };
+		*to = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, count, offset_ms[(count - 1) / 2], offset_ms[count / 2] };
 		c->refused = false;
 	} else if (c->refused || in_state[PEER_UNUSED] == PEERS_MAX
 	    || (in_state[PEER_UNSUPPORTED] > 0 && in_state[PEER_NEW] == 0)) {
