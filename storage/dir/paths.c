@@ -47,9 +47,9 @@ st_log_path(const struct st_log *l, char to[PATH_MAX])
 bool
 st_segment_path(const struct st_log *l, int64_t base, const char *suffix, char to[PATH_MAX])
 {
-	char name[64];
+	char name[100];
 
-	rk_assert(base >= 0 && strlen(suffix) < 40);
+	rk_assert(base >= 0 && strlen(suffix) < 80);
 	snprintf(name, sizeof name, "%020" PRId64 "%s", base, suffix);
 	return st_log_file(l, name, to);
 }

@@ -7,8 +7,7 @@
 
 struct listing {
 	struct stale_file {
-		int64_t base, end;
-		int32_t epoch;
+		int64_t base, end, epoch;
 		char suffix[64];
 	} *at;
 	uint32_t count, cap;
@@ -22,7 +21,7 @@ listed(void *arg, const char *name, bool is_dir)
 	const char *suffix = st_text_offset_name(name, &f.base);
 
 	if (is_dir || suffix == NULL || !st_aside_is_name(name)
-	    || sscanf(suffix, ".log.stale-%18" SCNd64 "-%9" SCNd32, &f.end, &f.epoch) != 2
+	    || sscanf(suffix, ".log.stale-%18" SCNd64 "-%10" SCNd64, &f.end, &f.epoch) != 2
 	    || (size_t)snprintf(f.suffix, sizeof f.suffix, "%s", suffix) >= sizeof f.suffix)
 		return;
 	*(struct stale_file *)rk_mem_room((void **)&all->at, all->count++, &all->cap, sizeof f) = f;
@@ -81,7 +80,8 @@ st_stale_restart(struct st_log *l, int64_t offset, int64_t *bytes)
 	*bytes = 0;
 	if (epoch == ST_EPOCH_UNREAD)
 		return RK_KAFKA_STORAGE_ERROR;
-	(void)st_stale_release(l);
+	if (l->rules->compact) /* otherwise the gaps may be a loss on the leader */
+		(void)st_stale_release(l);
 	if (is_covered(l, epoch))
 		return st_log_restart(l, offset);
 	snprintf(tag, sizeof tag, ".stale-%" PRId64 "-%" PRId64, l->end, rk_max(epoch, 0));

@@ -1,5 +1,6 @@
 /* t_recopy.c - a follower that compaction may have passed copies the log again. Broker 1 leads, and 2 follows. */
 #include <glob.h>
+#include "src/core/replication/mirror.h"
 #include "storage/integrity/stale.h"
 #include "tests/core/replica_help.h"
 
@@ -307,6 +308,92 @@ START_TEST(but_not_for_one_that_has_stalled)
 }
 END_TEST
 
+/* A batch with an old timestamp. */
+static struct rk_str
+batch_at(int64_t offset, int32_t epoch)
+{
+	struct rk_str batch = batch_of(1, b.w.wall_ms - 2 * DAY);
+
+	kp_batch_set_base((uint8_t *)(uintptr_t)batch.at, offset);
+	kp_batch_set_epoch((uint8_t *)(uintptr_t)batch.at, epoch);
+	return batch;
+}
+
+START_TEST(a_mirrors_follower_outside_the_isr_copies_only_once)
+{
+	struct meta_mirror_topic mirror = { .state = META_MIRROR_MIRRORING };
+	struct core_partition *p = part("t", 0);
+
+	config_is("t", "delete.retention.ms", "0");
+	be_away(0);
+	broker_is(2, true);
+	core_mirror_set(p->topic, &mirror);
+	core_mirror_set(other("t", 0)->topic, &mirror);
+	partition_is(1, 0, 1, only_1, 1, true);
+	catches_up(1);
+	for (int i = 1; i <= 9; i++) {
+		struct rk_str batch = batch_at(core_end(p) + 1, p->leader_epoch - 1);
+		ck_assert_int_eq(core_mirror_append(p, (const uint8_t *)batch.at, (uint32_t)batch.len), RK_OK);
+		settle();
+		if (i % 3 == 0)
+			both_pass(1000);
+	}
+	catches_up(1);
+	ck_assert_int_eq(core_recopy_needed_from(p), core_end(p));
+}
+END_TEST
+
+/* A new leader's high watermark is still below the gap. */
+START_TEST(a_stopped_mirror_is_judged_like_any_topic)
+{
+	be_away(2 * DAY);
+	struct core_partition *p = other("t", 0);
+	struct rk_str batch = batch_at(9, p->leader_epoch);
+	(void)all_of(p);
+	core_mirror_set(p->topic, &(struct meta_mirror_topic){ .state = META_MIRROR_STOPPED });
+	ck_assert_int_eq(core_recopy_judge(p, (const uint8_t *)batch.at, batch.len, 0), CORE_RECOPY_RESTART);
+}
+END_TEST
+
+/* The gaps may be a loss on the leader. */
+START_TEST(without_compaction_the_former_log_is_never_deleted)
+{
+	be_away(2 * DAY);
+	config_is("t", "cleanup.policy", "delete");
+	partition_is(1, 0, 1, not_2, 2, false);
+	catches_up(1);
+	ck_assert_uint_eq(saved_files(), 1);
+}
+END_TEST
+
+START_TEST(not_by_a_second_copy_either)
+{
+	char path[PATH_MAX];
+	int64_t bytes;
+
+	be_away(2 * DAY);
+	config_is("t", "cleanup.policy", "delete");
+	catches_up(1);
+	snprintf(path, sizeof path, "%s/t-0/00000000000000000000.log.stale-4-0.cut", o.path);
+	ck_assert_int_eq(access(path, F_OK), 0);
+	ck_assert_int_eq(st_stale_restart(other("t", 0)->log, 0, &bytes), RK_OK);
+	ck_assert_int_eq(access(path, F_OK), 0);
+}
+END_TEST
+
+START_TEST(the_name_of_a_saved_log_holds_large_offsets_and_epochs)
+{
+	struct rk_str batch = batch_at(INT64_C(1) << 56, 2000000000);
+	struct st_log *log = other("t", 0)->log;
+	int64_t bytes;
+
+	ck_assert_int_eq(st_log_append_as_is(log, (const uint8_t *)batch.at, (uint32_t)batch.len, 0), RK_OK);
+	ck_assert_int_eq(st_stale_restart(log, 0, &bytes), RK_OK);
+	ck_assert_int_eq(st_log_append_as_is(log, (const uint8_t *)batch.at, (uint32_t)batch.len, 0), RK_OK);
+	ck_assert_uint_eq(st_stale_release(log), 2);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -316,7 +403,10 @@ main(void)
 		a_future_timestamp_hides_no_absence, a_replica_keeps_its_log_until_it_knows_that_it_is_not_electable,
 		the_second_copy_is_saved_until_the_replica_is_in_sync, a_third_copy_is_not_saved,
 		the_saved_log_outlives_an_unclean_election, an_interrupted_copy_begins_again_and_saves_no_more_files,
-		the_leader_keeps_tombstones_for_a_copy, but_not_for_one_that_has_stalled };
+		the_leader_keeps_tombstones_for_a_copy, but_not_for_one_that_has_stalled,
+		a_mirrors_follower_outside_the_isr_copies_only_once, a_stopped_mirror_is_judged_like_any_topic,
+		without_compaction_the_former_log_is_never_deleted, not_by_a_second_copy_either,
+		the_name_of_a_saved_log_holds_large_offsets_and_epochs };
 
 	return broker_claims("core_recopy", all, rk_countof(all), begin, pair_end);
 }

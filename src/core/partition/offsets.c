@@ -188,7 +188,7 @@ static enum rk_err
 recopy_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
 	int64_t end = st_log_end(p->log);
-	bool keeps = p->isr < 2 || p->follow->electable;
+	bool keeps = p->isr < 2 || p->follow->electable || !p->topic->rules.compact;
 	enum rk_err err = keeps ? st_stale_restart(p->log, r->offset, aside_bytes) : st_log_restart(p->log, r->offset);
 
 	if (err == RK_OK)

@@ -22,8 +22,8 @@ enum core_rewind_kind {
 	CORE_SKIP_AHEAD,
 	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage. */
 	CORE_REBUILD,
-	/* Empties the log of a follower that compaction may have passed. Unless two other replicas are in sync, the records
-	 * are set aside until they have been copied again (storage/integrity/stale.h). */
+	/* Empties the log of a follower that compaction may have passed. The records are set aside, unless the topic is
+	 * compacted and two other replicas are in sync (storage/integrity/stale.h). */
 	CORE_RECOPY,
 };
 struct core_rewind {

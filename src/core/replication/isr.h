@@ -39,7 +39,7 @@ struct core_follower {
 	int64_t caught_ms;  /* the latest time at which it had all of the leader's records */
 	/* For the cleaner (recopy.h). */
 	int64_t progress_ms; /* when end last changed */
-	bool catching_up;    /* end was then below the high watermark or the start of the leader epoch */
+	bool catching_up;    /* end was then below the high watermark or the start of the leader epoch; always in a mirror */
 };
 
 enum core_isr_phase {

@@ -26,7 +26,7 @@ core_set_fetched(struct core_partition *p, int32_t replica, int64_t broker_epoch
 	    .offset = offset, .start = log_start, .at_ms = before_ms });
 	if (further) {
 		f->progress_ms = rk_now(core_of(p)->env);
-		f->catching_up = offset < rk_max(p->high, p->set->epoch_start);
+		f->catching_up = offset < rk_max(p->high, p->set->epoch_start) || p->topic->mirror != NULL;
 		core_advance(p);
 	}
 	core_lows_look(p);

@@ -97,7 +97,8 @@ core_recopy_appended(struct core_partition *p, int64_t high)
 	r->copying = copy_continues(p);
 	r->progress_ms = rk_now(core_of(p)->env);
 	r->wait_until_ms = 0;
-	r->reached_high |= st_log_end(p->log) >= high;
+	/* A mirror's leader keeps appending gaps, so it waits for followers at its high watermark too. */
+	r->reached_high |= st_log_end(p->log) >= high && p->topic->mirror == NULL;
 	if (p->follow->electable && st_log_end(p->log) >= high)
 		core_recopy_rejoined(p);
 }
@@ -148,7 +149,7 @@ static bool
 is_from_cleaner(struct core_partition *p, int64_t gap, int64_t high)
 {
 	return gap < high
-	    || (!p->follow->electable && p->topic->mirror == NULL && st_log_last_epoch(p->log) < p->leader_epoch);
+	    || (!p->follow->electable && !core_read_only(p) && st_log_last_epoch(p->log) < p->leader_epoch);
 }
 
 /* Whatever the gap held was appended after this log's last record. The record's timestamp is the producer's, and the
