@@ -9,11 +9,18 @@ epoch_end(const struct meta_log_report *log, int32_t index)
 	return index == 0 ? log->end : log->epoch[index - 1].start;
 }
 
+/* The report says nothing about earlier offsets. */
+static int64_t
+reported_from(const struct meta_log_report *log)
+{
+	return epoch_end(log, log->epochs);
+}
+
 /* The offset from which the log has records that the other one is not known to have. */
 static int64_t
 differs_from(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	int64_t start = log->epochs == 0 ? log->end : log->epoch[log->epochs - 1].start;
+	int64_t start = reported_from(log);
 
 	for (int32_t i = 0; i < log->epochs; i++)
 		for (int32_t k = 0; k < other->epochs; k++)
@@ -31,7 +38,18 @@ meta_log_covers(const struct meta_log_report *log, const struct meta_log_report 
 static bool
 commits_more(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	return log->high > rk_min(differs_from(log, other), other->end);
+	return log->high > rk_max(reported_from(other), rk_min(differs_from(log, other), other->end));
+}
+
+/* True if a committed record lies beyond the other log's end or last epoch. A difference in earlier epochs is weaker
+ * evidence: a replica that copied a compacted log does not know all of them. */
+static bool
+commits_beyond(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	for (int32_t i = 0; i < log->epochs; i++)
+		if (log->epoch[i].epoch > other->epoch[0].epoch && log->high > log->epoch[i].start)
+			return true;
+	return log->high > other->end;
 }
 
 /* A later epoch alone proves nothing: unlike in Raft, a leader commits the records of earlier epochs without one of its
@@ -58,7 +76,7 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 	if (candidate->epochs == 0)
 		return candidate->end == 0 || log->high > candidate->end;
 	return log->epochs > 0 && (meta_log_covers(log, candidate)
-	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_more(log, candidate)));
+	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_beyond(log, candidate)));
 }
 
 /* --- the election */
@@ -81,7 +99,10 @@ precedes(const struct meta_contender *c, const struct meta_contender *other)
 		return is_better(c->log, other->log);
 	if (c->log->high > other->log->end || other->log->high > c->log->end)
 		return c->log->high > other->log->end;
-	return is_trusted(c) && (!is_trusted(other) || (c->led && !other->led));
+	if (is_trusted(c) != is_trusted(other))
+		return is_trusted(c);
+	/* Without the ELR, the last leader is not recorded. The longest log has its acks=1 records. */
+	return c->led && (!other->led || c->log->end > other->log->end);
 }
 
 /* The best report among the replicas with the same claim as the first: electable, the last leader, or none. */
