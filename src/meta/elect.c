@@ -198,7 +198,7 @@ meta_balance(struct meta_plan *p, uint32_t limit)
 		if (meta_topic_of(&p->view, at[i].topic, &t))
 			(void)elect(&g, rk_arena_str(p->arena, t.name), at[i].partition, &why);
 	}
-	return n == limit;
+	return n == limit && g.planned > 0; /* elections that wait would be tried again without a pause */
 }
 
 bool

@@ -682,6 +682,18 @@ START_TEST(only_current_and_valid_log_reports_elect)
 }
 END_TEST
 
+START_TEST(balancing_does_not_spin_on_elections_that_wait)
+{
+	have("t", IDS(1, 2), 5, "min.insync.replicas", "2");
+	meta_fence_broker(&t_plan, 2);
+	meta_fence_broker(&t_plan, 1);
+	register_reporting(1, 100);
+	register_reporting(2, 200);
+	ck_assert(!meta_balance(&t_plan, 3));
+	ck_assert_int_eq(now("t", 0).leader, -1);
+}
+END_TEST
+
 /* --- min.insync.racks */
 
 /* Rewrites a registration. Only rookery's brokers have the mirroring feature. */
@@ -864,6 +876,7 @@ main(void)
 	tcase_add_test(c, a_restarted_broker_cannot_bring_a_new_rack_into_the_isr);
 	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
+	tcase_add_test(c, balancing_does_not_spin_on_elections_that_wait);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);
