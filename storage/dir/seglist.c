@@ -1,4 +1,4 @@
-/* seglist.c - keeps the segment list's list in step with the logs. See seglist.h. */
+/* seglist.c - keeps the segment list in step with the logs. See seglist.h. */
 #include "storage/dir/seglist_in.h"
 #include "base/mem.h"
 
