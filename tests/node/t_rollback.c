@@ -105,6 +105,31 @@ START_TEST(an_absent_replica_delays_elections_for_one_session)
 }
 END_TEST
 
+START_TEST(elections_after_a_clean_start_open_no_log)
+{
+	int32_t leaderless = 0;
+
+	create_topic(NODES, "3");
+	for (int32_t id = 1; id <= NODES; id++) {
+		log_clear();
+		cluster_shut_down(id);
+		ck_assert_int_ge(log_await(ANY_NODE, "The test's node stopped", 3 * SETTLE_MS), 0);
+		cluster_kill(id);
+	}
+	for (int32_t id = 1; id <= NODES; id++)
+		cluster_restart(id, NULL);
+	for (int32_t ms = 0; ms < SETTLE_MS; ms++, cluster_pass(1))
+		for (int32_t id = 1; id <= NODES; id++)
+			if (cluster_node(id)->ready && replica(id, 0)->leader < 0) {
+				ck_assert_ptr_null(replica(id, 0)->log);
+				leaderless++;
+			}
+	ck_assert_int_gt(leaderless, 0);
+	produce();
+	ck_assert_int_eq(core_end(replica(1, 0)), 2 * RECORDS);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -115,6 +140,7 @@ main(void)
 	tcase_set_timeout(t, 120);
 	tcase_add_loop_test(t, a_restart_of_all_nodes_keeps_all_records, 0, 2 * NODES * NODES);
 	tcase_add_test(t, an_absent_replica_delays_elections_for_one_session);
+	tcase_add_test(t, elections_after_a_clean_start_open_no_log);
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

@@ -24,6 +24,21 @@ read_epochs(struct st_log *log, struct meta_log_report *r)
 	return true;
 }
 
+/* A log that has not been opened since a clean shutdown ends at its recovery point. */
+static bool
+read_checkpoints(const struct core_partition *p, struct meta_log_report *r)
+{
+	const struct core *c = core_of(p);
+	struct st_found found;
+
+	if (!p->found || p->broken || p->offline || !c->clean[p->dir]
+	    || !st_dir_lookup(c->dir[p->dir], p->topic->name, p->index, &found) || found.recovery_point < 0)
+		return false;
+	r->end = found.recovery_point;
+	r->high = rk_min(p->high, r->end);
+	return true;
+}
+
 bool
 core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct meta_log_report *r)
 {
@@ -33,6 +48,9 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 
 	rk_assert(p->leader < 0 && p->follow != NULL);
 	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start };
+	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED;
+	if (offsets_only && read_checkpoints(p, r))
+		return true;
 	if (p->offline || core_open(p, &log) != RK_OK)
 		return false;
 	if (log == NULL)
@@ -45,7 +63,7 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	}
 	r->end = st_log_end(log);
 	r->high = p->high;
-	return (p->follow->electable && r->trust == META_LOG_TRUSTED) || read_epochs(log, r);
+	return offsets_only || read_epochs(log, r);
 }
 
 bool
