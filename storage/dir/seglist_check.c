@@ -93,7 +93,8 @@ check_log(struct st_dir *d, struct st_entry *e)
 	struct st_expected *x = e->expected;
 	uint32_t kept = 0;
 
-	e->start = rk_max(e->start, x->start); /* the checkpoint may be lost, or an older copy */
+	x->start_added = rk_max(e->start, x->start) - e->start; /* the checkpoint may be lost, or an older copy */
+	e->start += x->start_added;
 	for (uint32_t i = 0; i < x->count; i++) {
 		struct st_expected_segment s = x->at[i];
 		if (!d->seglist->clean && may_be_replaced(d, e, &s)) {

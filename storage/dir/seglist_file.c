@@ -356,6 +356,9 @@ st_seglist_settle(struct st_dir *d)
 enum rk_err
 st_seglist_discard(struct st_dir *d)
 {
+	for (struct st_entry *e = st_entry_after(d, NULL); e != NULL; e = st_entry_after(d, e))
+		if (e->expected != NULL)
+			e->start -= e->expected->start_added;
 	forget_all(d);
 	return st_seglist_settle(d);
 }

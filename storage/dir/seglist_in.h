@@ -20,6 +20,7 @@ struct st_expected {
 	struct st_expected_segment *at; /* ascending */
 	uint32_t count, cap, next_probe;
 	int64_t start;        /* the highest log start offset that the file may have */
+	int64_t start_added;  /* at startup, to the checkpoint's log start offset */
 	int64_t dropped_base; /* the highest one that has left the list since the last write */
 	uint64_t dropped_at;  /* the count of removals then */
 	enum st_accept accepted;

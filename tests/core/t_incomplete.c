@@ -304,6 +304,48 @@ START_TEST(a_power_failure_undoes_a_swap_after_a_clean_stop)
 }
 END_TEST
 
+static void
+list_log_start(int64_t offset)
+{
+	ck_assert_int_eq(st_log_set_start(t0()->log, offset), RK_OK);
+	ck_assert_int_eq(st_dir_save(b.dir), RK_OK);
+	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
+}
+
+/* Kafka's checkpoint has no line for a topic that it has created again. */
+START_TEST(the_listed_log_start_does_not_apply_after_kafka)
+{
+	struct st_meta meta = {0};
+	struct st_dir_opened opened;
+	struct st_found found;
+	struct st_dir *d;
+	bool kafka = _i == 1;
+
+	list_log_start(RECORDS + 1);
+	go_down(true);
+	ck_assert_int_eq(rk_env_spill(&b.w.env, path_of("log-start-offset-checkpoint"), "0\n0\n", 4), RK_OK);
+	ck_assert_int_eq(st_dir_open(&b.w.env, b.path, &meta, &d, &opened), RK_OK);
+	ck_assert_int_eq(st_dirs_keep_gaps(&d, &opened, 1, kafka), RK_OK);
+	ck_assert(st_dir_lookup(d, rk_lit("t"), 0, &found));
+	ck_assert_int_eq(found.start, kafka ? -1 : RECORDS + 1);
+	st_dir_free(d);
+	broker_start();
+}
+END_TEST
+
+START_TEST(a_truncation_lowers_the_listed_log_start)
+{
+	list_log_start(3 * RECORDS);
+	ck_assert_int_eq(st_log_truncate(t0()->log, RECORDS), RK_OK);
+	append_transactional(SEGMENTS, false);
+	ck_assert_int_eq(st_log_sync_now(t0()->log), RK_OK);
+	go_down(true);
+	broker_start();
+	ck_assert_int_eq(core_start(t0()), RECORDS);
+	ck_assert_int_eq(read_at(RECORDS), RECORDS);
+}
+END_TEST
+
 enum { OLDER_COPY, OLDER_COPY_AND_SEAL, FLIPPED, EMPTIED, SEAL_REMOVED, MARKER_REMOVED, MARKER_REPLACED, KAFKA,
 	DOUBTS };
 
@@ -443,6 +485,8 @@ main(void)
 	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
 	tcase_add_test(c, a_deleted_segment_does_not_wait_for_other_logs);
 	tcase_add_test(c, a_power_failure_undoes_a_swap_after_a_clean_stop);
+	tcase_add_loop_test(c, the_listed_log_start_does_not_apply_after_kafka, 0, 2);
+	tcase_add_test(c, a_truncation_lowers_the_listed_log_start);
 	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
 	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
 	tcase_add_loop_test(c, a_replicated_loss_is_accepted_only_without_another_leader, 0, 2);
