@@ -682,6 +682,27 @@ START_TEST(only_current_and_valid_log_reports_elect)
 }
 END_TEST
 
+/* It may have acknowledged records that no other replica has. */
+START_TEST(only_an_operator_replaces_an_offline_last_leader)
+{
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "1");
+	for (int32_t id = 3; id >= 1; id--)
+		meta_fence_broker(&t_plan, id);
+	struct meta_candidates brokers = meta_candidates(&t_plan);
+	meta_plan_change_all(&t_plan, 1,
+	    &(struct meta_change){ .brokers = &brokers, .gone = 1, .gone_unclean = true, .registers = true, .back = -1 });
+	for (int32_t id = 1; id <= 3; id++)
+		register_reporting(id, 100);
+	ck_assert_int_eq(assign(1, 2, "t", 0), RK_OK);
+	ck_assert_int_eq(report(2, 100, 1, 5), RK_OK);
+	ck_assert_int_eq(report(3, 100, 1, 9), RK_OK);
+	struct kp_partition_record p = now("t", 0);
+	ck_assert(p.leader == -1 && p.isr.len <= 0 && p.eligible_leader_replicas.len <= 0);
+	ck_assert_int_eq(elect("t", 0, 1), RK_OK);
+	ck_assert_int_eq(now("t", 0).leader, 3);
+}
+END_TEST
+
 START_TEST(balancing_does_not_spin_on_elections_that_wait)
 {
 	have("t", IDS(1, 2), 5, "min.insync.replicas", "2");
@@ -876,6 +897,7 @@ main(void)
 	tcase_add_test(c, a_restarted_broker_cannot_bring_a_new_rack_into_the_isr);
 	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
+	tcase_add_test(c, only_an_operator_replaces_an_offline_last_leader);
 	tcase_add_test(c, balancing_does_not_spin_on_elections_that_wait);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);
 	suite_add_tcase(s, c);

@@ -39,6 +39,8 @@ static const struct {
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 50, 60, { 4, 50 }) }, { DOWN } } },
 	{ "another replica continues the only member's log", WAITS, 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 2, 7 }, { 0, 0 }) }, { DOWN } } },
+	{ "the same although it has missed a deletion", WAITS, 1, 1,
+	    { { ELR, LOG(CRASHED, 5, 5, { 0, 3 }) }, { LOG(CRASHED, 5, 9, { 0, 0 }) }, { DOWN } } },
 	{ "another replica proves the loss", WAITS, WAITS, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 7, 7, { 0, 0 }) }, { ELR, DOWN } } },
 	{ "uncommitted records of a later epoch", WAITS, 0, 0,
