@@ -445,6 +445,17 @@ delete(struct cl *cl, bool all)
 	cl_ask(&cl->rights->client, cl_some_broker(cl), KP_DELETE_ACLS, 3, &q, TIMEOUT, deleted, cl)->number = all;
 }
 
+/* With --policy, the cluster's log.retention.bytes can delete records before they are read. */
+static void
+skip_deleted(struct cl *cl, const struct cl_node *n)
+{
+	struct core_topic *t = n->state == CL_UP ? core_topic_named(n->node->core, rk_lit(CL_GUARDED)) : NULL;
+	struct core_partition *p = t != NULL ? core_partition(t, 0) : NULL;
+
+	if (cl_policy && p != NULL && p->log != NULL)
+		cl->rights->at = rk_max(cl->rights->at, core_start(p));
+}
+
 static void
 got(struct cl_ask *a, const void *res)
 {
@@ -454,6 +465,8 @@ got(struct cl_ask *a, const void *res)
 	const struct kp_fetch_res_responses_partitions *p = f == NULL || f->responses.len != 1 ? NULL
 	    : &f->responses.at[0].partitions.at[0];
 
+	if (p != NULL && p->error_code == rk_err_wire(RK_OFFSET_OUT_OF_RANGE))
+		skip_deleted(cl, &cl->node[a->node]);
 	r->node = p != NULL && p->error_code == 0 ? a->node : -1;
 	if (r->node >= 0) {
 		r->at = cl_rights_read(cl, &p->records, r->at);
