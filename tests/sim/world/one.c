@@ -231,7 +231,8 @@ one_again(bool power)
 		sim_disk_crash(g.disk);
 		sim_mdisk_crash(g.mdisk);
 	}
-	return live();
+	/* The restart can be faster than the network, which has yet to close the clients' connections. */
+	return live() && until(ONE_SECOND, !one_connected(ONE_BROKER) && !one_connected(ONE_CONTROLLER));
 }
 
 void
