@@ -418,6 +418,25 @@ def unwritable():
     c.has_all("the ownership is repaired")
 
 
+def missing_segments():
+    c = Nodes(1)
+    m = c[1]
+    c.format()
+    assert c.start() and c.create("orders", 1, 1, internal_segment_bytes=100) == 0
+    for _ in range(3):
+        c.order(1)
+    m.term()
+    os.remove(f"{m.data}/orders-0/{0:020}.log")
+    assert m.activate()
+    check("the broker names a missing segment", until(lambda: f"orders-0 is incomplete: {0:020}.log" in m.words()))
+    m.term()
+    m.types(page["Missing segments"][0])
+    assert m.activate()
+    c.order(1)
+    with m.conn() as k:
+        check("the only replica goes on with the other records", [x[0] for x in k.read_all("orders", offset=1)] == [1, 2, 3])
+
+
 def rebuild(c, steps):
     c[1].types(steps[0])
     for m in c.members[3:]:
@@ -463,7 +482,8 @@ def site():
 
 
 SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "scaling": [(brokers,), (voters,), (one_to_three,)],
-          "recovery": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (set_aside,), (unwritable,), (majority, True), (majority, False), (site,)]}
+          "recovery": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (set_aside,), (unwritable,),
+                       (missing_segments,), (majority, True), (majority, False), (site,)]}
 page, variables, clusters, only = chapters(PAGE), {}, [], os.environ.get("SCENES")
 page.pop("New addresses for all controllers", None)  # test_client_health.py runs it
 unused = {id(b) for blocks in page.values() for b in blocks}
