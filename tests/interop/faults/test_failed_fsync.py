@@ -10,12 +10,14 @@ import fcntl
 import mmap
 import os
 import struct
+import subprocess
 
 import pytest
 
 import raw
 from disk_image import Disk, run
 from raw import Closed, Conn, batch
+from waiting import until
 
 libc = ctypes.CDLL(None, use_errno=True)
 SYNC_FILE_RANGE_WRITE, FS_IOC_FIEMAP, FIEMAP_EXTENT_UNWRITTEN = 2, 0xc020660b, 0x800
@@ -62,9 +64,13 @@ class ThinDisk(Disk):
         run("fallocate", "-l", str(os.path.getsize(self.image)), self.image)
         for start, length in free_extents(self.at) + unwritten_extents(path):
             run("fallocate", "--punch-hole", "-o", str(start), "-l", str(length), self.image)
+        assert until(self.shrink_pool, 30)
+
+    def shrink_pool(self):
+        """Fails if the node has written a block since the measurement."""
         space = os.statvfs(self.pool)
         used = (space.f_blocks - space.f_bfree) * space.f_frsize
-        run("mount", "-o", f"remount,size={used}", self.pool)
+        return subprocess.run(["mount", "-o", f"remount,size={used}", self.pool], capture_output=True).returncode == 0
 
     def extend(self):
         run("mount", "-o", "remount,size=400m", self.pool)
@@ -102,6 +108,11 @@ class Run:
             return False
         return True
 
+    def exhaust(self, path):
+        """Lets the background write after the first records pass, so that the next failed write is to this file."""
+        assert until(lambda: os.path.exists(os.path.join(self.node.data, "rookery-segments")))
+        self.disk.exhaust(path)
+
     def restart(self, what):
         self.node.kill()
         good = self.node.start()
@@ -134,7 +145,7 @@ def start(fs, scratch, start_node_on, check):
 
 def fail_a_produce(r):
     assert r.produce(5, 1000)
-    r.disk.exhaust(r.segment)
+    r.exhaust(r.segment)
     r.check("the record whose fsync fails is not acknowledged", not r.produce(1, 300000))
     r.check("the node exits and names the file", r.node.status(10) == 1 and r.node.said("sync", "t-0/"), r.node.words()[-400:])
 
@@ -186,7 +197,7 @@ def test_unnoticed(start):
 def test_metadata(start, port):
     r = start("the metadata log", with_metadata=True)
     assert r.produce(5, 1000)
-    r.disk.exhaust(os.path.join(r.node.data, "__cluster_metadata-0", "log.mdb"))
+    r.exhaust(os.path.join(r.node.data, "__cluster_metadata-0", "log.mdb"))
     try:
         with Conn(port) as c:
             code = c.create("refused", 2000)
