@@ -183,6 +183,22 @@ START_TEST(an_id_survives_a_wrong_clock_during_the_load)
 }
 END_TEST
 
+START_TEST(a_transaction_survives_a_wrong_clock_during_the_load)
+{
+	int64_t peers_ms = b.w.wall_ms - b.w.now_ms;
+
+	init();
+	ck_assert_int_eq(add(10, 0, TV2, 1), 0);
+	b.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, 2, peers_ms, peers_ms };
+	b.w.wall_ms += 60 * MINUTE;
+	restart();
+	pass(MINUTE / 2), go();
+	state_is(COORD_TXN_ONGOING, 10, 0);
+	pass(MINUTE), go();
+	ck_assert_int_ne(txn()->now.state, COORD_TXN_ONGOING);
+}
+END_TEST
+
 START_TEST(the_stored_start_follows_a_clock_correction)
 {
 	init();
@@ -238,6 +254,7 @@ main(void)
 		a_used_up_producer_id_is_followed_by_another, the_last_epoch_ends_a_transaction_and_its_producer_id,
 		an_epoch_that_nobody_was_given_ends_nothing, a_repeated_init_is_recognized_after_a_restart,
 		so_is_one_that_replaced_the_producer_id,
+		a_transaction_survives_a_wrong_clock_during_the_load,
 		timeouts_ignore_the_wall_clock, an_id_survives_a_wrong_clock_during_the_load,
 		the_stored_start_does_not_follow_a_clock_backward,
 		the_stored_start_follows_a_clock_correction, an_age_survives_a_wrong_clock_at_its_first_use,

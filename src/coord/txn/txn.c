@@ -201,7 +201,9 @@ apply(void *state, const struct coord_entry *e)
 		if (!gone) {
 			t = t != NULL ? t : coord_txn_make(home, id);
 			v.updated_at_ms = rk_instant_of(home->all->env, v.update_ms);
-			v.started_at_ms = rk_instant_of(home->all->env, v.start_ms);
+			/* If the peers do not confirm this node's clock, the timeout starts again. */
+			v.started_at_ms = rk_confirmed_instant(home->all->env, rk_instant_of(home->all->env, v.start_ms), v.start_ms,
+			    rk_now(home->all->env));
 			coord_txn_become(t, &v);
 			if (v.state == COORD_TXN_ONGOING)
 				rk_charge_loaded(&t->charge);
