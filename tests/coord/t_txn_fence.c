@@ -199,6 +199,21 @@ START_TEST(a_transaction_survives_a_wrong_clock_during_the_load)
 }
 END_TEST
 
+START_TEST(a_slow_clock_stores_the_date_of_its_peers)
+{
+	int64_t peers_ms = rk_wall(&b.w.env) - rk_now(&b.w.env);
+
+	b.w.env.peer_clocks = (struct rk_peer_clocks){ RK_PEER_CLOCKS_KNOWN, 2, peers_ms, peers_ms };
+	b.w.wall_ms -= 60 * MINUTE;
+	init();
+	ck_assert_int_eq(add(10, 0, TV2, 1), 0);
+	b.w.wall_ms += 60 * MINUTE;
+	restart();
+	pass(MINUTE / 2), go();
+	state_is(COORD_TXN_ONGOING, 10, 0);
+}
+END_TEST
+
 START_TEST(the_stored_start_follows_a_clock_correction)
 {
 	init();
@@ -257,6 +272,7 @@ main(void)
 		a_transaction_survives_a_wrong_clock_during_the_load,
 		timeouts_ignore_the_wall_clock, an_id_survives_a_wrong_clock_during_the_load,
 		the_stored_start_does_not_follow_a_clock_backward,
+		a_slow_clock_stores_the_date_of_its_peers,
 		the_stored_start_follows_a_clock_correction, an_age_survives_a_wrong_clock_at_its_first_use,
 		a_next_producer_id_outlives_the_coordinator };
 

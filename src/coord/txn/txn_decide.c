@@ -14,12 +14,14 @@ enum { CLOCK_JUMP_MS = 1000 };
 static void
 stamp(const struct coord_txn *t, struct coord_txn_values *v)
 {
-	v->update_ms = rk_wall(t->home->all->env);
+	int64_t behind_ms = rk_clock_behind_ms(t->home->all->env);
+
+	v->update_ms = rk_wall(t->home->all->env) + behind_ms;
 	v->updated_at_ms = rk_now(t->home->all->env);
 	if (v->start_ms <= 0)
 		return;
 	/* The next coordinator times the transaction from its stored start, so that must follow a clock correction. */
-	int64_t start_ms = rk_date_of(t->home->all->env, v->started_at_ms);
+	int64_t start_ms = rk_date_of(t->home->all->env, v->started_at_ms) + behind_ms;
 	if (v->start_ms < start_ms - CLOCK_JUMP_MS) /* never backward, which could abort it early */
 		v->start_ms = start_ms;
 }
