@@ -170,7 +170,8 @@ static void
 log_work_file(const struct st_tables *t, bool too_large)
 {
 	rk_say(RK_WARN, "The metadata image is kept in %s, where disk damage is not detected, because %s", t->work_path,
-	    too_large ? "it exceeds its share of the memory. Give the node more memory."
+	    too_large ? "it exceeds its share of the memory. Give the node more memory, or raise "
+	    "rookery.image.max.memory.bytes."
 	    : "a file in memory cannot be opened. Mount /proc and allow memfd_create(2).");
 }
 

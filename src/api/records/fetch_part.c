@@ -1,5 +1,7 @@
 /* fetch_part.c - one partition's answer to a Fetch: see fetch_part.h. */
 #include "src/api/records/fetch_part.h"
+#include "src/config/config.h"
+#include "storage/integrity/read_check.h"
 
 typedef struct kp_fetch_res_responses topic_out;
 typedef struct kp_fetch_res_responses_partitions part_out;
@@ -43,7 +45,8 @@ api_fetch_read(struct api_call *c, struct st_log *log, int64_t offset, int64_t l
 	if (out == NULL || offset >= limit || (max <= 0 && !at_least_one))
 		return RK_OK;
 	rk_out_init(out, &c->arena);
-	enum rk_err err = st_log_read(log, offset, limit, (uint32_t)rk_max(max, 0), at_least_one, out);
+	enum rk_err err = (c->shared->conf->rookery_fetch_check_crcs ? st_log_read_checked : st_log_read)(log, offset, limit,
+	    (uint32_t)rk_max(max, 0), at_least_one, out);
 	rk_assert(err == RK_OK || out->count == 0);
 	if (out->bytes > 0)
 		o->records.out = out;

@@ -33,7 +33,8 @@ node_image_open(struct node *n)
 		    path, root);
 		return false;
 	}
-	st_tables_limit_memory(n->env->memory_bytes / 8);
+	int64_t memory_max = n->conf->rookery_image_max_memory_bytes;
+	st_tables_limit_memory(memory_max >= 0 ? memory_max : n->env->memory_bytes / 8);
 	if (meta_open(path, &n->image, &fresh) != RK_OK)
 		return false;
 	n->shared.image = n->image;

@@ -1,0 +1,104 @@
+"""A wrong clock, leader epoch checkpoint or batch on one of three nodes deletes and falsifies no record."""
+import glob
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from damage_site import PATIENCE, ask, expect, read_committed, retried
+from raw import batch
+from waiting import until
+
+VALUES = [b"%d" % n for n in range(20)]
+LINES = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "auto.leader.rebalance.enable=false"]
+
+
+def lead(c, topic):
+    """Waits until the first replica leads and all are in sync."""
+    def attempt():
+        ask(c[2], "elect_leaders", 1, topic_partitions=None, timeout_ms=5000)
+        expect("leader and ISR", [(p[1] == p[2][0], len(p[3])) for p in c.state(topic).get(topic, [])], [(True, 3)])
+    retried(attempt)
+
+
+def produce(member, topic, values):
+    with member.conn(PATIENCE) as conn:
+        for value in values:
+            retried(lambda v=value: expect("producing", conn.produce(topic, batch([v], now=int(time.time() * 1000)))[0], 0))
+
+
+def all_have(c, topic, values):
+    for member in c.members:
+        retried(lambda m=member: expect(f"{topic} on node {m.id}", list(read_committed(m, topic, 0)), list(enumerate(values))))
+
+
+@pytest.mark.parametrize("replicas", [[1, 2, 3], [2, 1, 3]], ids=["leader", "follower"])
+def test_clock_a_year_ahead(start_cluster, scratch, replicas):
+    libraries, offset = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1"), Path(scratch, "offset")
+    if not libraries:
+        pytest.skip("faketime is not installed")
+
+    def prepare(c):
+        argv = ["env", f"LD_PRELOAD={libraries[0]}", f"FAKETIME_TIMESTAMP_FILE={offset}", "FAKETIME_NO_CACHE=1",
+                "FAKETIME_DONT_FAKE_MONOTONIC=1", "NO_FAKE_STAT=1", *c[1].argv()]
+        c[1].argv = lambda: argv
+
+    def set_clock(text):
+        offset.with_suffix(".new").write_text(text)
+        offset.with_suffix(".new").replace(offset)
+    set_clock("+0")
+    c = start_cluster(prepare=prepare, flat=True, lines=LINES)
+    assert c.create("t", assigned=[replicas]) == 0
+    assert c.create("probe", assigned=[[1]], retention_bytes=1, segment_bytes=1 << 20) == 0
+    lead(c, "t")
+    produce(c[replicas[0]], "t", VALUES)
+    all_have(c, "t", VALUES)
+    set_clock("+1y")
+    for start in 0, 2:  # two deletions by size enclose a whole retention check
+        produce(c[1], "probe", [bytes(600_000)] * 2)
+        assert until(lambda s=start: not Path(c[1].data, "probe-0", f"{s:020}.log").exists(), PATIENCE)
+    assert f"{time.gmtime(time.time() + 365 * 86400).tm_year}-" in c[1].words(), "the clock has not changed"
+    set_clock("+0")
+    assert Path(c[1].data, "t-0", f"{0:020}.log").exists()
+    all_have(c, "t", VALUES)
+
+
+def test_empty_leader_epoch_checkpoint(start_cluster):
+    c = start_cluster(flat=True, lines=LINES)
+    assert c.create("t", assigned=[[1, 2, 3]]) == 0
+    lead(c, "t")
+    produce(c[1], "t", VALUES[:10])
+    assert c[1].term() == 0 and c[1].start(PATIENCE)
+    lead(c, "t")
+    produce(c[1], "t", VALUES[10:])
+    all_have(c, "t", VALUES)
+    assert [member.term() for member in reversed(c.members)] == [0, 0, 0]
+    Path(c[1].data, "t-0", "leader-epoch-checkpoint").write_bytes(b"")
+    for member in c.members:
+        member.start()
+    lead(c, "t")
+    produce(c[1], "t", [b"more"])
+    all_have(c, "t", [*VALUES, b"more"])
+    assert not [line for member in c.members for line in member.words().splitlines() if "t-0" in line and "runcat" in line]
+
+
+@pytest.mark.parametrize("position", [6, 67], ids=["base offset", "value"])
+def test_checked_fetch_serves_no_damaged_batch(start_cluster, position):
+    c = start_cluster(flat=True, lines=[*LINES, "rookery.fetch.check.crcs=true"])
+    assert c.create("t", assigned=[[1, 2, 3]]) == 0
+    lead(c, "t")
+    produce(c[1], "t", VALUES)
+    with open(Path(c[1].data, "t-0", f"{0:020}.log"), "r+b", buffering=0) as segment:
+        intact, at = segment.read(), 5 * len(batch(VALUES[:1])) + position
+        os.pwrite(segment.fileno(), bytes([intact[at] ^ 1]), at)
+        os.fsync(segment.fileno())
+        os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def repaired():
+        response = ask(c[1], "fetch", 11, topics=[{"topic": "t", "partitions": [{"partition_max_bytes": 1 << 20}]}])
+        served = response["responses"][0]["partitions"][0]["records"] or b""
+        assert intact.startswith(served)
+        return served == intact
+    assert until(repaired, PATIENCE), c[1].words()
+    assert "is corrupt near" in c[1].words()
