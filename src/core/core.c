@@ -18,6 +18,7 @@
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
 #include "src/core/dirs/incomplete.h"
+#include "src/core/replication/recopy.h"
 #include "storage/dir/seglist.h"
 
 enum { TOPIC_CONFIGS = 2, BROKER_CONFIGS = 4, GROUP_CONFIGS = 32, ARENA_MAX = 64 << 20 };
@@ -173,6 +174,7 @@ replace_partition(struct core_partition *p, const struct meta_view *view, const 
 {
 	struct core_topic *t = p->topic;
 	uint8_t dir = p->dir;
+	int64_t high = p->high;
 
 	core_cleaner_forget(p);
 	core_move_drop(p);
@@ -184,6 +186,7 @@ replace_partition(struct core_partition *p, const struct meta_view *view, const 
 	p->mine = p->refilling = true;
 	core_lies_in(p, dir);
 	take_partition(t, view, r);
+	core_recopy_replaces(p, high);
 }
 
 static void

@@ -58,6 +58,19 @@ st_stale_release(struct st_log *l)
 	return deleted;
 }
 
+int64_t
+st_stale_end(struct st_log *l)
+{
+	struct listing all = list_files(l);
+	int64_t end = 0;
+
+	for (uint32_t i = 0; i < all.count; i++)
+		if (all.at[i].epoch >= st_log_record_epoch(l))
+			end = rk_max(end, all.at[i].end);
+	rk_mem_put(all.at);
+	return end;
+}
+
 /* Whether the log is an unfinished copy of one that is set aside. The first segment is always renamed last. */
 static bool
 is_covered(struct st_log *l, int32_t epoch)

@@ -11,6 +11,8 @@
 rk_must_use enum rk_err st_stale_restart(struct st_log *, int64_t offset, int64_t *bytes);
 /* Deletes the files that the log's durable records have replaced, and returns their number. */
 uint32_t st_stale_release(struct st_log *);
+/* The largest end offset of the saved logs, except those from before the log's last leader epoch; 0: there is none. */
+int64_t st_stale_end(struct st_log *);
 /* The largest timestamp of the last segment that has records; -1: unknown. */
 int64_t st_stale_last_timestamp(struct st_log *);
 #endif

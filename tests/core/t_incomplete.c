@@ -3,6 +3,7 @@
  * The log t-0 has SEGMENTS segments of RECORDS offsets, each with an aborted transaction. */
 #include <glob.h>
 #include "src/core/partition/offsets.h"
+#include "src/core/replication/log_report.h"
 #include "storage/dir/seglist_in.h"
 #include "storage/dir/pledge.h"
 #include "tests/core/core_help.h"
@@ -440,6 +441,48 @@ START_TEST(a_replica_is_replaced_only_under_another_leader)
 }
 END_TEST
 
+START_TEST(an_incomplete_replica_reports_its_end_if_that_is_certain)
+{
+	bool crash = _i % 2 == 1, last = _i / 2 == 1;
+	struct meta_log_report r;
+
+	ck_assert_int_eq(produce(1), RK_OK); /* in no checkpoint yet */
+	replicas_are(1, 0, all, 3);
+	partition_is(1, 0, -1, others, 0, true);
+	go_down(crash);
+	ck_assert_int_eq(unlink(segment(last ? END - RECORDS : RECORDS, ".log")), 0);
+	broker_start();
+	ck_assert(!core_log_report(t0(), META_LOG_LOST, &r));
+	ck_assert(rk_uuid_eq(assign_directory(), lost_dir));
+	for (int i = 0; i < 2; i++) {
+		ck_assert_int_eq(core_log_report(t0(), META_LOG_LOST, &r), !(crash && last));
+		ck_assert((crash && last) || (r.incomplete && r.end == END + 1 && r.epoch[0].epoch == 0));
+		go_down(crash);
+		broker_start();
+	}
+	int64_t high = t0()->high;
+	partition_is(1, 0, 2, others, 1, true);
+	pass(1000);
+	partition_is(1, 0, -1, others, 0, true);
+	ck_assert(core_log_report(t0(), META_LOG_LOST, &r));
+	ck_assert(!r.incomplete && r.end == 0 && r.former_high == high && high >= END);
+}
+END_TEST
+
+START_TEST(a_start_that_retention_bytes_explains_is_no_deletion)
+{
+	int64_t start = RECORDS + _i % 2;
+	struct meta_log_report r;
+
+	config_is("t", "retention.bytes", _i < 2 ? "1000000" : "-1");
+	ck_assert(core_raise_start(t0(), start, CORE_DELETE_SEGMENTS));
+	replicas_are(1, 0, all, 3);
+	partition_is(1, 0, -1, others, 0, true);
+	ck_assert(core_log_report(t0(), META_LOG_CRASHED, &r));
+	ck_assert(r.start == start && r.deleted == (_i == 0 ? 0 : start));
+}
+END_TEST
+
 START_TEST(a_replicated_loss_is_accepted_only_without_another_leader)
 {
 	replicas_are(1, 0, all, 3);
@@ -489,6 +532,8 @@ main(void)
 	tcase_add_test(c, a_truncation_lowers_the_listed_log_start);
 	tcase_add_loop_test(c, a_doubtful_seglist_is_ignored_and_rebuilt, 0, DOUBTS);
 	tcase_add_test(c, a_replica_is_replaced_only_under_another_leader);
+	tcase_add_loop_test(c, an_incomplete_replica_reports_its_end_if_that_is_certain, 0, 4);
+	tcase_add_loop_test(c, a_start_that_retention_bytes_explains_is_no_deletion, 0, 3);
 	tcase_add_loop_test(c, a_replicated_loss_is_accepted_only_without_another_leader, 0, 2);
 	tcase_add_test(c, a_replica_without_a_leader_rebuilds_its_aborted_transactions);
 	suite_add_tcase(s, c);

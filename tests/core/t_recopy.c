@@ -1,5 +1,6 @@
 /* t_recopy.c - a follower that compaction may have passed copies the log again. Broker 1 leads, and 2 follows. */
 #include <glob.h>
+#include "src/core/replication/log_report.h"
 #include "src/core/replication/mirror.h"
 #include "storage/integrity/stale.h"
 #include "tests/core/replica_help.h"
@@ -262,6 +263,32 @@ START_TEST(the_saved_log_outlives_an_unclean_election)
 }
 END_TEST
 
+static struct meta_log_report
+report_without_leader(void)
+{
+	struct meta_log_report r;
+
+	partition_is(1, 0, -1, only_1, 1, true);
+	both_pass(100);
+	ck_assert(core_log_report(other("t", 0), META_LOG_TRUSTED, &r));
+	return r;
+}
+
+START_TEST(a_partial_copy_reports_what_the_replica_had)
+{
+	be_away(2 * DAY);
+	begin_copy();
+	for (int i = 0; i < 2; i++) {
+		struct meta_log_report r = report_without_leader();
+		ck_assert(r.end < 4 && r.former_high == 4 && r.trust == META_LOG_LOST);
+		other_crash();
+	}
+	partition_is(1, 0, 1, only_1, 1, true);
+	catches_up(2);
+	ck_assert_int_eq(report_without_leader().former_high, 0);
+}
+END_TEST
+
 START_TEST(an_interrupted_copy_begins_again_and_saves_no_more_files)
 {
 	be_away(2 * DAY);
@@ -406,7 +433,7 @@ main(void)
 		the_leader_keeps_tombstones_for_a_copy, but_not_for_one_that_has_stalled,
 		a_mirrors_follower_outside_the_isr_copies_only_once, a_stopped_mirror_is_judged_like_any_topic,
 		without_compaction_the_former_log_is_never_deleted, not_by_a_second_copy_either,
-		the_name_of_a_saved_log_holds_large_offsets_and_epochs };
+		the_name_of_a_saved_log_holds_large_offsets_and_epochs, a_partial_copy_reports_what_the_replica_had };
 
 	return broker_claims("core_recopy", all, rk_countof(all), begin, pair_end);
 }

@@ -11,6 +11,13 @@ enum { REPLICAS = 3, WAITS = -1 };
 		.epoch = { __VA_ARGS__ } }
 #define EMPTY(how, at) \
 	.live = true, .log = &(const struct meta_log_report){ .trust = META_LOG_##how, .high = at, .end = at }
+/* A log of one epoch, with further fields. */
+#define REPORT(how, epoch_, start_, high_, end_, ...)                                                            \
+	.log = &(const struct meta_log_report){ .trust = META_LOG_##how, .start = start_, .high = high_, .end = end_, \
+		.epochs = 1, .epoch = { { epoch_, start_ } }, __VA_ARGS__ }
+#define FROM(how, start, high, end) .live = true, REPORT(how, 0, start, high, end, .deleted = start)
+#define COPY(end, former) .live = true, REPORT(LOST, 0, 0, end, end, .former_high = former)
+#define INCOMPLETE(epoch, start, end) REPORT(LOST, epoch, start, end, end, .deleted = start, .incomplete = true)
 #define ELR .electable = true
 #define LED .led = true
 #define SILENT .live = true
@@ -39,8 +46,35 @@ static const struct {
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 50, 60, { 4, 50 }) }, { DOWN } } },
 	{ "another replica continues the only member's log", WAITS, 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 2, 7 }, { 0, 0 }) }, { DOWN } } },
-	{ "the same although it has missed a deletion", WAITS, 1, 1,
-	    { { ELR, LOG(CRASHED, 5, 5, { 0, 3 }) }, { LOG(CRASHED, 5, 9, { 0, 0 }) }, { DOWN } } },
+	{ "the same although retention.bytes has left it more", WAITS, 1, 1,
+	    { { ELR, SILENT, REPORT(CRASHED, 0, 3, 5, 5, .deleted = 0) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
+	{ "but not if it has missed a deletion", WAITS, 0, 0,
+	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
+	{ "unless its records are committed", 1, 1, 1,
+	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(CRASHED, 0, 6, 9) }, { EMPTY(TRUSTED, 0) } } },
+	{ "or the candidate has lost records", 1, 1, 1,
+	    { { LED, FROM(LOST, 3, 5, 5) }, { FROM(CRASHED, 0, 5, 9) }, { EMPTY(TRUSTED, 0) } } },
+	{ "a snapshot from before a deletion", 1, 1, 1,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { FROM(TRUSTED, 3, 5, 5) }, { FROM(TRUSTED, 3, 4, 4) } } },
+	{ "a later start on one replica only", 0, 0, 0,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(TRUSTED, 0, 5, 5) } } },
+	{ "a live replica may confirm that start", WAITS, 0, 0,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 3, 5, 5) }, { SILENT } } },
+	{ "a new disk and a partial copy", WAITS, WAITS, 1,
+	    { { LED, EMPTY(LOST, 0) }, { COPY(3, 9) }, { FROM(TRUSTED, 0, 2, 2) } } },
+	{ "a snapshot and a partial copy", WAITS, WAITS, 0, { { ELR, FROM(CRASHED, 0, 5, 5) }, { COPY(3, 9) }, { DOWN } } },
+	{ "the replica with the records returns", 2, 2, 2,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { COPY(3, 9) }, { FROM(CRASHED, 0, 5, 9) } } },
+	{ "incomplete, and a peer has everything", 2, 2, 2,
+	    { { LED, INCOMPLETE(0, 0, 9) }, { FROM(TRUSTED, 0, 8, 8) }, { FROM(CRASHED, 0, 0, 9) } } },
+	{ "the same with a replica down", WAITS, 1, WAITS,
+	    { { LED, INCOMPLETE(0, 0, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { DOWN } } },
+	{ "incomplete and rolled back", WAITS, WAITS, WAITS,
+	    { { LED, INCOMPLETE(0, 0, 5) }, { FROM(TRUSTED, 0, 9, 9) }, { DOWN } } },
+	{ "incomplete, and the peers are on other branches", WAITS, WAITS, WAITS,
+	    { { LED, INCOMPLETE(1, 0, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { LOG(TRUSTED, 5, 9, { 2, 8 }, { 1, 0 }) } } },
+	{ "incomplete, and the peers have missed a deletion or are empty", WAITS, WAITS, WAITS,
+	    { { LED, INCOMPLETE(0, 3, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { EMPTY(TRUSTED, 10) } } },
 	{ "another replica proves the loss", WAITS, WAITS, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 7, 7, { 0, 0 }) }, { ELR, DOWN } } },
 	{ "uncommitted records of a later epoch", WAITS, 0, 0,
@@ -84,6 +118,8 @@ elected(const struct meta_contender *replica, bool overdue, enum meta_await awai
 		log[i].overdue = overdue;
 		all[i].log = &log[i];
 	}
+	if (!all[0].live)
+		return meta_replace_incomplete(all, REPLICAS, &all[0]).leader;
 	return meta_compare_logs(all, REPLICAS, &all[0], await).leader;
 }
 

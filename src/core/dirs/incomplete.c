@@ -53,10 +53,14 @@ keep_read_only(struct core_partition *p, struct st_dir *d, const struct st_missi
 static void
 withdraw(struct core_partition *p, struct st_dir *d, const struct st_missing *m)
 {
+	struct st_log *log;
+
 	rk_say(RK_ERROR, "%s/%s-%d is incomplete: %s. This replica is offline until another broker leads the partition, "
 	    "and is then replicated again. If the partition has no leader, see \"Missing segments\" in doc/recovery.md.",
 	    st_dir_path(d), p->topic->name.at, p->index, m->text);
 	st_pledge_break(d, "a log is incomplete");
+	if (m->readable && !core_of(p)->loaded && !core_of(p)->clean[p->dir] && !another_leads(p))
+		(void)!core_open(p, &log); /* recovery finds its end, which the election needs */
 	p->offline = true;
 	if (core_of(p)->loaded && !core_of(p)->has_directories) /* this metadata.version cannot mark a single replica */
 		st_dir_fail(d, "a log is incomplete");

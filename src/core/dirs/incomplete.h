@@ -3,7 +3,7 @@
  * A partition's only replica becomes read-only until an operator accepts the loss. Any other is replaced:
  *
  *	1. It goes offline, and is reported in the LOST directory. The controller takes it out of the ISR, and does not
- *	   elect it.
+ *	   elect it. If nobody leads, it reports where its log ended, so that a replica with all its records is elected.
  *	2. When another broker leads, its folder is renamed as a stray, and an empty replica follows that leader.
  *	3. The real directory is reported when the new replica has caught up and is not in the ELR.
  *

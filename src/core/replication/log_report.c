@@ -3,6 +3,7 @@
 #include "src/core/dirs/promised.h"
 #include "src/core/inside.h"
 #include "src/core/replication/follow.h"
+#include "storage/dir/extent.h"
 
 /* Each epoch's end is checked against the batches, so that a damaged checkpoint decides no election. */
 static bool
@@ -39,6 +40,31 @@ read_checkpoints(const struct core_partition *p, struct meta_log_report *r)
 	return true;
 }
 
+/* Every replica applies retention.bytes by itself, to whole segments. */
+static void
+set_start(const struct core_partition *p, int64_t start, struct meta_log_report *r)
+{
+	const struct st_rules *rules = &p->topic->rules;
+
+	r->start = start;
+	if (!rules->delete_old || rules->retention_bytes < 0 || (!p->incomplete && st_log_was_trimmed(p->log)))
+		r->deleted = start;
+}
+
+/* The metadata must show the replica as offline first, because an earlier controller ignores the flag. */
+static bool
+report_incomplete(const struct core_partition *p, struct meta_log_report *r)
+{
+	struct st_extent had;
+
+	if (p->told != CORE_DIR_LOST || !st_extent_read(core_of(p)->dir[p->dir], p->topic->name, p->index, &had))
+		return false;
+	*r = (struct meta_log_report){ .trust = META_LOG_LOST, .incomplete = true, .high = rk_min(p->high, had.end),
+		.end = had.end, .epochs = 1, .epoch = { { had.epoch, had.end - 1 } } };
+	set_start(p, had.start, r);
+	return true;
+}
+
 bool
 core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct meta_log_report *r)
 {
@@ -47,12 +73,19 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
 
 	rk_assert(p->leader < 0 && p->follow != NULL);
-	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start };
+	if (p->incomplete)
+		return report_incomplete(p, r);
+	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
 	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED;
 	if (offsets_only && read_checkpoints(p, r))
 		return true;
 	if (p->offline || core_open(p, &log) != RK_OK)
 		return false;
+	r->former_high = core_recopy_former_high(p);
+	if (r->former_high > 0) { /* a partial copy confirms nothing */
+		r->trust = META_LOG_LOST;
+		offsets_only = false;
+	}
 	if (log == NULL)
 		return true;
 	/* Only the ISR and the ELR are known to have the committed records on disk. */
@@ -63,7 +96,10 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	}
 	r->end = st_log_end(log);
 	r->high = p->high;
-	return offsets_only || read_epochs(log, r);
+	if (offsets_only)
+		return true;
+	set_start(p, st_log_start(log), r);
+	return read_epochs(log, r);
 }
 
 bool

@@ -108,7 +108,8 @@ core_recopy_restarted(struct core_partition *p)
 {
 	struct core_recopy *r = &p->follow->recopy;
 
-	*r = (struct core_recopy){ .restarts = (uint8_t)rk_min(r->restarts + 1, DOUBLINGS_MAX) };
+	*r = (struct core_recopy){ .restarts = (uint8_t)rk_min(r->restarts + 1, DOUBLINGS_MAX),
+		.former_high = r->former_high, .former_known = r->former_known };
 }
 
 void
@@ -116,7 +117,27 @@ core_recopy_rejoined(struct core_partition *p)
 {
 	p->follow->recopy.copying = false;
 	p->follow->recopy.restarts = 0;
+	p->follow->recopy.former_high = 0;
+	p->follow->recopy.former_known = true;
 	release_former_log(p);
+}
+
+void
+core_recopy_replaces(struct core_partition *p, int64_t high)
+{
+	p->follow->recopy.former_high = rk_max(p->follow->recopy.former_high, high);
+}
+
+/* A saved log ends before a gap from compaction, so all of it was committed. A mirror truncates committed records. */
+int64_t
+core_recopy_former_high(struct core_partition *p)
+{
+	struct core_recopy *r = &p->follow->recopy;
+
+	if (!r->former_known && p->log != NULL)
+		core_recopy_replaces(p, st_stale_end(p->log));
+	r->former_known = true;
+	return r->former_high > core_end(p) && !core_read_only(p) ? r->former_high : 0;
 }
 
 /* --- gaps */
@@ -199,5 +220,8 @@ core_recopy_judge(struct core_partition *p, const uint8_t *batches, int32_t len,
 	if (is_recent(p, &s))
 		return CORE_RECOPY_APPEND;
 	RK_RARE("follower: compaction may have passed it");
-	return waits(p) ? CORE_RECOPY_WAIT : CORE_RECOPY_RESTART;
+	if (waits(p))
+		return CORE_RECOPY_WAIT;
+	core_recopy_replaces(p, st_log_end(p->log));
+	return CORE_RECOPY_RESTART;
 }

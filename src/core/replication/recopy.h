@@ -16,11 +16,13 @@
 struct core_recopy {
 	int64_t began_ms, progress_ms; /* of the copy: its first fetch, and its latest append */
 	int64_t wait_until_ms;         /* the end of CORE_RECOPY_WAIT; 0: it has not begun */
+	int64_t former_high;           /* the log that the copy replaces was committed up to here; 0: there is none */
 	int32_t epoch;                 /* the leader epoch of the copy */
 	uint8_t restarts;              /* since the replica was last in sync */
 	bool copying : 1;
 	bool reached_high : 1;         /* the copy has reached a high watermark of the leader */
 	bool warned : 1;
+	bool former_known : 1;         /* no saved log of an earlier process can raise former_high */
 	bool released : 1;             /* the folder was searched for a former log (storage/integrity/stale.h) */
 };
 
@@ -36,6 +38,9 @@ enum core_recopy_verdict core_recopy_judge(struct core_partition *, const uint8_
 void core_recopy_appended(struct core_partition *, int64_t high);
 void core_recopy_restarted(struct core_partition *);
 void core_recopy_rejoined(struct core_partition *); /* the replica has become electable */
+void core_recopy_replaces(struct core_partition *, int64_t high); /* the former log was committed up to that offset */
+/* For an election, with the log open: that offset if the copy has not reached it, else 0. May block on I/O. */
+int64_t core_recopy_former_high(struct core_partition *);
 
 /* --- the leader: the lowest offset of a follower that is catching up, or INT64_MAX. */
 int64_t core_recopy_needed_from(const struct core_partition *);

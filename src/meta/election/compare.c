@@ -79,6 +79,13 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_beyond(log, candidate)));
 }
 
+/* A replica that took part in a later commit would know of the deletion, so its further records do not count. */
+static bool
+missed_deletion(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return log->start >= 0 && log->start < other->deleted && !commits_beyond(log, other);
+}
+
 /* --- the election */
 
 struct election {
@@ -132,15 +139,47 @@ is_confirmed(const struct election *e)
 	return witnesses >= 2;
 }
 
+/* intact: a log that has every committed record unless its disk was rolled back; or NULL. */
 static const struct meta_contender *
-best_successor(const struct election *e, const struct meta_contender *candidate)
+best_successor(const struct election *e, const struct meta_contender *candidate, const struct meta_log_report *intact)
 {
 	const struct meta_contender *best = candidate;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if (c->log != NULL && supersedes(c->log, candidate->log) && is_better(c->log, best->log))
+		if (c->live && c->log != NULL && supersedes(c->log, candidate->log) && is_better(c->log, best->log)
+		    && (intact == NULL || !missed_deletion(c->log, intact)))
 			best = c;
 	return best;
+}
+
+/* Among equal logs, the one with the latest start that so many replicas have reached. The others delete their records
+ * below a leader's start, so one witness is not enough to elect. */
+static const struct meta_contender *
+latest_start(const struct election *e, const struct meta_contender *best, int32_t witnesses_min)
+{
+	if (is_trusted(best) || best->log->start < 0)
+		return best;
+	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
+		int32_t witnesses = 0;
+		if (c->log == NULL || c->log->deleted <= best->log->start || c->log->end != best->log->end
+		    || !meta_log_covers(c->log, best->log))
+			continue;
+		for (const struct meta_contender *w = e->begin; w < e->end; w++)
+			witnesses += w->log != NULL && w->log->start >= c->log->start;
+		if (witnesses >= witnesses_min)
+			best = c;
+	}
+	return best;
+}
+
+/* A replica whose former log had committed records beyond that log's end; or -1. */
+static int32_t
+had_more(const struct election *e, const struct meta_log_report *log)
+{
+	for (const struct meta_contender *c = e->begin; c < e->end; c++)
+		if (c->log != NULL && c->log->former_high > log->end)
+			return c->id;
+	return -1;
 }
 
 /* A last leader that is not fenced is always awaited, because its lease may still hold. */
@@ -179,7 +218,7 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 {
 	const struct election e = { all, all + count, first };
 	const struct meta_contender *candidate = best_candidate(&e);
-	struct meta_verdict v = { -1, -1, -1 };
+	struct meta_verdict v = { -1, -1, -1, -1 };
 
 	rk_assert(first->live);
 	if (candidate == NULL) {
@@ -188,15 +227,45 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 	}
 	bool confirmed = is_confirmed(&e), intact = candidate->electable && candidate->log->trust != META_LOG_LOST;
 	bool doubtful = await == META_AWAIT_ALL && !confirmed;
-	const struct meta_contender *best = confirmed ? candidate : best_successor(&e, candidate);
-	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed, doubtful);
+	const struct meta_contender *best =
+	    confirmed ? candidate : best_successor(&e, candidate, intact ? candidate->log : NULL);
+	bool disputed = latest_start(&e, best, 1) != latest_start(&e, best, 2);
+	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed || disputed, doubtful);
 
 	if (missing >= 0 && !candidate->log->overdue)
 		return v;
 	v.missing = missing;
 	if (missing >= 0 && doubtful && (intact ? commits_more(best->log, candidate->log) : has_lost(&e, candidate, best)))
 		return v;
-	v.leader = best->id;
+	if (doubtful && (v.copying = had_more(&e, best->log)) >= 0)
+		return v;
+	v.leader = latest_start(&e, best, 2)->id;
 	v.lacking = lacking(&e, best->log);
+	return v;
+}
+
+/* The incomplete replica may have lost more than it knows, so the others are awaited and compared as after a crash. */
+struct meta_verdict
+meta_replace_incomplete(const struct meta_contender *all, int32_t count, const struct meta_contender *incomplete)
+{
+	const struct election e = { all, all + count, incomplete };
+	const struct meta_log_report *had = incomplete->log;
+	const struct meta_contender *best = NULL;
+	struct meta_verdict v = { -1, -1, -1, -1 };
+	int32_t missing = awaited(&e, true, true);
+
+	rk_assert(!incomplete->live && had->incomplete);
+	for (const struct meta_contender *c = e.begin; c < e.end; c++)
+		if (c->live && c->log != NULL && c->log->epochs > 0 && meta_log_covers(c->log, had)
+		    && !missed_deletion(c->log, had) && (best == NULL || is_better(c->log, best->log)))
+			best = c;
+	if (best == NULL || (missing >= 0 && !had->overdue))
+		return v;
+	best = best_successor(&e, best, had);
+	v.missing = missing;
+	if ((missing >= 0 && commits_beyond(best->log, had)) || (v.copying = had_more(&e, best->log)) >= 0)
+		return v;
+	v.leader = best->id;
+	v.lacking = incomplete->id;
 	return v;
 }

@@ -20,6 +20,10 @@ struct meta_log_report {
 	enum meta_log_trust trust;
 	int32_t epochs; /* 0: the log has no records, or is trusted and electable */
 	int64_t high, end;
+	int64_t start;       /* the log start offset; -1: not reported */
+	int64_t deleted;     /* the same, or 0 if this replica's own retention may have raised it */
+	int64_t former_high; /* if above end: the log is a partial copy, and replaces one that was committed up to here */
+	bool incomplete;     /* the replica lacks segments, and is offline. The report describes the last record that it had */
 	struct meta_log_epoch {
 		int32_t epoch;
 		int64_t start; /* not below the log start */
@@ -32,7 +36,7 @@ struct meta_contender {
 	bool live;      /* it could be elected now */
 	bool electable; /* in the ISR or the ELR */
 	bool led;       /* it may have been the last leader */
-	const struct meta_log_report *log; /* NULL: it is not live, or has not reported */
+	const struct meta_log_report *log; /* NULL: it has not reported, or is neither live nor being replaced */
 };
 
 /* Whose reports an election may wait for. */
@@ -42,11 +46,16 @@ struct meta_verdict {
 	int32_t leader;  /* -1: the election waits */
 	int32_t lacking; /* a replica that would have been electable, but lacks committed records; or -1 */
 	int32_t missing; /* the replica that was or is awaited beyond the time limit; or -1 */
+	int32_t copying; /* the election waits because no log has all that this replica had before its copy; or -1 */
 };
 
 /* The contenders are the registered replicas. first is the one that the metadata alone would elect. */
 struct meta_verdict meta_compare_logs(const struct meta_contender *, int32_t count, const struct meta_contender *first,
     enum meta_await);
+
+/* For a partition whose only candidate is incomplete: elects a replica that has every record that the candidate had. */
+struct meta_verdict meta_replace_incomplete(const struct meta_contender *, int32_t count,
+    const struct meta_contender *incomplete);
 
 /* True if the log has every record that the other one has not deleted. */
 bool meta_log_covers(const struct meta_log_report *, const struct meta_log_report *other);

@@ -289,10 +289,34 @@ compares_logs(const struct work *w)
 	return w->now.replicas.len > 1;
 }
 
+/* The only member of the ISR and the ELR, or the last known leader if both are empty; else -1. */
+static int32_t
+only_candidate(const struct work *w)
+{
+	const struct kp_partition_record *n = &w->now;
+	int64_t members = rk_max(n->isr.len, 0) + rk_max(n->eligible_leader_replicas.len, 0);
+
+	if (members == 1)
+		return n->isr.len == 1 ? n->isr.at[0] : n->eligible_leader_replicas.at[0];
+	return members == 0 && w->rules->elr && n->last_known_elr.len == 1 ? n->last_known_elr.at[0] : -1;
+}
+
+/* The report of an incomplete replica, or else that of a live one. */
+static const struct meta_log_report *
+report_of(const struct work *w, int32_t id, bool incomplete)
+{
+	const struct meta_candidate *c = meta_candidate(w->how->brokers, id);
+
+	if (w->old->leader >= 0 || c == NULL || id == w->how->gone || live(w, id) == incomplete)
+		return NULL;
+	const struct meta_log_report *log = w->rules->log_of(w->rules, c);
+	return log != NULL && log->incomplete == incomplete ? log : NULL;
+}
+
 static const struct meta_log_report *
 log_of(const struct work *w, int32_t id)
 {
-	return w->old->leader < 0 && live(w, id) ? w->rules->log_of(w->rules, meta_candidate(w->how->brokers, id)) : NULL;
+	return report_of(w, id, false);
 }
 
 static int32_t
@@ -316,6 +340,11 @@ elect_by_logs(struct work *w, int32_t first_id)
 	if (first == NULL)
 		return META_NO_LEADER;
 	w->compared = true;
+	if (!first->live) {
+		first->log = report_of(w, first_id, true);
+		w->verdict = meta_replace_incomplete(all, count, first);
+		return w->verdict.leader;
+	}
 	w->verdict = meta_compare_logs(all, count, first,
 	    w->how->election == META_UNCLEAN ? META_AWAIT_NONE : w->unclean ? META_AWAIT_LIVE : META_AWAIT_ALL);
 	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. */
@@ -331,6 +360,8 @@ elect(struct work *w)
 	int32_t leader = elect_by_metadata(w);
 	struct meta_ids elr;
 
+	if (leader < 0 && compares_logs(w) && report_of(w, only_candidate(w), true) != NULL)
+		leader = only_candidate(w);
 	if (leader < 0 || (w->old->leader >= 0 && meta_has(w->now.isr.at, w->now.isr.len, leader)) || !compares_logs(w))
 		return leader;
 	leader = elect_by_logs(w, leader);

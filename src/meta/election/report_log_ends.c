@@ -10,10 +10,12 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 	struct meta_log_epoch later = { INT32_MAX, in->end_offset };
 
 	if (in->trust < META_LOG_LOST || in->trust > META_LOG_TRUSTED || in->epochs.len > META_REPORT_EPOCHS
-	    || in->high_watermark < 0 || in->high_watermark > in->end_offset)
+	    || in->high_watermark < 0 || in->high_watermark > in->end_offset || in->log_start > in->end_offset
+	    || in->deleted_below > rk_max(in->log_start, 0) || (in->incomplete && in->epochs.len <= 0))
 		return false;
 	*log = (struct meta_log_report){ .trust = (enum meta_log_trust)in->trust, .high = in->high_watermark,
-		.end = in->end_offset };
+		.end = in->end_offset, .start = in->log_start, .deleted = in->deleted_below, .former_high = in->former_high,
+		.incomplete = in->incomplete };
 	for (int32_t i = 0; i < in->epochs.len; i++) {
 		struct meta_log_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset };
 		if (e.epoch > later.epoch || e.start >= later.start || e.start < 0)

@@ -117,6 +117,11 @@ meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const st
 		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: a replica has lost "
 		    "records that broker %d may still have. Start that broker, or accept the loss with rookery-leader-election "
 		    "--election-type unclean.", (int)topic.len, topic.at, r->partition_id, v->missing);
+	else if (v->copying >= 0)
+		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: no replica has all committed "
+		    "records that broker %d had before it began to copy the log again. Look for them in its .cut files or -stray "
+		    "folder (doc/recovery.md), and accept the loss with rookery-leader-election --election-type unclean.",
+		    (int)topic.len, topic.at, r->partition_id, v->copying);
 	for (int32_t i = 0; v->leader >= 0 && i < r->replicas.len; i++)
 		drop(all, find(all, r, r->replicas.at[i]));
 }

@@ -31,6 +31,7 @@ struct node_log_ends {
 	bool in_round;
 	bool found;     /* the round has met a leaderless partition */
 	bool changed;   /* a partition may have lost its leader since the round began */
+	bool unsupported; /* by the last controller: requests are empty until one accepts them */
 	int64_t pause_ms;
 	int64_t first_round_ms;
 };
@@ -73,7 +74,8 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 	}
 	x->request.partitions.at[x->request.partitions.len++] = (struct kp_report_log_ends_req_partitions){
 		.topic_id = p->topic->id, .partition_index = p->index, .leader_epoch = p->leader_epoch, .trust = (int8_t)log.trust,
-		.high_watermark = log.high, .end_offset = log.end, .epochs = { epoch, log.epochs } };
+		.high_watermark = log.high, .end_offset = log.end, .epochs = { epoch, log.epochs }, .log_start = log.start,
+		.deleted_below = log.deleted, .former_high = log.former_high, .incomplete = log.incomplete };
 }
 
 /* True if the round has further partitions. */
@@ -91,6 +93,8 @@ build_request(struct node_log_ends *x)
 			if (p == NULL || p->leader >= 0 || p->replicas < 2)
 				continue;
 			x->found = true;
+			if (x->unsupported)
+				return false;
 			add_partition(x, p);
 			if (x->request.partitions.len == PARTITIONS_MAX || rk_now_ns(n->env) >= until_ns)
 				return true;
@@ -116,8 +120,13 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 
 	(void)response;
 	(void)version;
-	if (err == RK_UNSUPPORTED_VERSION) /* Kafka and earlier releases elect without reports */
+	if (err == RK_UNSUPPORTED_VERSION) { /* Kafka and earlier releases elect without reports */
+		x->unsupported = true;
 		x->in_round = false;
+	} else if (err == RK_OK && x->unsupported) {
+		x->unsupported = false;
+		x->changed = true;
+	}
 	schedule_next(x);
 }
 
@@ -135,7 +144,7 @@ send_request(struct rk_timer *t, int64_t now_ms)
 		x->found = x->changed = false;
 	}
 	x->in_round = build_request(x);
-	if (x->request.partitions.len > 0)
+	if (x->request.partitions.len > 0 || (x->unsupported && x->found))
 		node_desk_ask(x->node, &x->ask, KP_REPORT_LOG_ENDS, 0, 0, &x->request, TIMEOUT_MS);
 	else
 		schedule_next(x);

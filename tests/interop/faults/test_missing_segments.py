@@ -37,8 +37,8 @@ def segments(m):
 
 def fill(c):
     """Broker 1 leads."""
-    assert c.create("t", assigned=[[m.id for m in c.members]], segment_bytes=1 << 20, retention_ms=-1) == 0
-    assert c.in_sync(["t"], len(c.members), PATIENCE)
+    assert c.create("t", assigned=[[m.id for m in c.brokers()]], segment_bytes=1 << 20, retention_ms=-1) == 0
+    assert c.in_sync(["t"], len(c.brokers()), PATIENCE)
     for value in VALUES:
         assert produce(c[1], value) == 0
     assert len(segments(c[1])) == len(VALUES)
@@ -55,7 +55,7 @@ def leads_with_all_records(c, m):
     assert eventually(elected), m.words()
     with m.conn(PATIENCE) as conn:
         assert conn.read_all("t")[:len(VALUES)] == list(enumerate(VALUES))
-    assert all(segments(other)[0].name == f"{0:020}.log" for other in c.members)
+    assert all(segments(other)[0].name == f"{0:020}.log" for other in c.brokers())
 
 
 @pytest.mark.parametrize("removed", [slice(0, 2), slice(2, 3)], ids=["oldest", "middle"])
@@ -67,6 +67,18 @@ def test_replica_is_repaired(start_cluster, removed):
         path.unlink()
     assert c[1].start(PATIENCE)
     leads_with_all_records(c, c[1])
+
+
+def test_broker_that_was_stopped_last_is_repaired(start_cluster):
+    c = start_cluster(roles={1: "broker", 2: "broker", 3: "controller"}, flat=True,
+                      lines=["min.insync.replicas=1", "broker.heartbeat.interval.ms=500"])
+    fill(c)
+    assert c[2].term() == 0 and c[1].term() == 0
+    for path in segments(c[1])[::2]:
+        path.unlink()
+    assert c[2].start(PATIENCE) and c[1].start(PATIENCE)
+    leads_with_all_records(c, c[1])
+    assert "broker 1 lacks committed records, so broker 2 is elected" in c[3].words()
 
 
 def test_folder_is_removed_under_the_leader(start_cluster):
