@@ -4,6 +4,7 @@
  * or a peer may still be wrong, so whatever speaks of what is not there is RK_CORRUPT_MESSAGE, and
  * nothing of its batch is applied. */
 #include "src/meta/image.h"
+#include "src/meta/election/dispute.h"
 #include "src/meta/configs.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -401,7 +402,14 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 	if (r->leader != META_NO_CHANGE) {
 		now.leader = r->leader;
 		now.leader_epoch++;
+		struct meta_ids implied = meta_implied_overruled(&old, &now);
+		now.overruled.at = implied.at;
+		now.overruled.len = implied.len;
+		TAKE(overruled);
+		TAKE(uncompared);
 	}
+	if (!meta_prune_disputes(&now, ap->scratch))
+		return RK_NO_MEMORY;
 	now.partition_epoch++;
 	rk_assert(now.leader_epoch >= old.leader_epoch && now.partition_epoch > old.partition_epoch);
 	meta_previous_partition(&ap->image->previous, ap->offset, &old);

@@ -534,6 +534,12 @@ meta_transaction_open(struct st_txn *x)
 }
 
 bool
+meta_reassigning(const struct kp_partition_record *p)
+{
+	return p->adding_replicas.len > 0 || p->removing_replicas.len > 0;
+}
+
+bool
 meta_has(const int32_t *at, int32_t len, int32_t id)
 {
 	for (int32_t i = 0; i < len; i++)

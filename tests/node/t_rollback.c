@@ -1,5 +1,6 @@
 /* t_rollback.c - one of three simulated nodes returns with an older copy of its log directory. */
 #include "protocol/gen/create_topics.h"
+#include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
 #include "src/core/core.h"
@@ -130,6 +131,83 @@ START_TEST(elections_after_a_clean_start_open_no_log)
 }
 END_TEST
 
+/* --- disputes */
+
+/* Only node 2 has the second batch, and it is down. Node 1 has lost it, and node 3 never had it. */
+static void
+roll_back_beside_a_lagging_node(const char *min_isr, const char *setting)
+{
+	struct sim_world *world = cluster_world(1);
+
+	create_topic(NODES, min_isr);
+	cluster_kill(3);
+	cluster_pass(SETTLE_MS);
+	struct sim_disk *snapshot = sim_disk_copy(world->disk, world->sim);
+	produce();
+	cluster_pass(SETTLE_MS);
+	kill_all();
+	sim_disk_free(world->disk);
+	world->disk = snapshot;
+	cluster_restart(1, setting);
+	cluster_restart(3, setting);
+	cluster_pass(2 * SETTLE_MS);
+}
+
+static void
+return_and_expect(int64_t end, bool truncates)
+{
+	cluster_restart(2, NULL);
+	cluster_pass(SETTLE_MS);
+	for (int32_t i = 0; i < NODES * NODES; i++) {
+		ck_assert_int_eq(replica(i % NODES + 1, i / NODES)->high, end);
+		ck_assert_int_eq(replica(i % NODES + 1, i / NODES)->isr, NODES);
+	}
+	ck_assert_uint_eq(log_count(2, RK_ERROR, "below the high watermark"), truncates ? NODES : 0);
+}
+
+static void
+crash_again(void)
+{
+	kill_all();
+	cluster_restart(1, NULL);
+	cluster_restart(3, NULL);
+	cluster_pass(2 * SETTLE_MS);
+}
+
+START_TEST(a_leader_gives_way_to_a_late_replica)
+{
+	roll_back_beside_a_lagging_node(_i % 2 ? "1" : "2", NULL);
+	if (_i >= 2)
+		crash_again();
+	ck_assert_int_eq(replica(1, 0)->isr, 2);
+	return_and_expect(2 * RECORDS, false);
+}
+END_TEST
+
+START_TEST(a_leader_with_committed_records_of_its_own_stays)
+{
+	roll_back_beside_a_lagging_node("2", NULL);
+	produce();
+	produce();
+	return_and_expect(3 * RECORDS, true);
+	ck_assert_uint_eq(log_count(2, RK_WARN, "repeat the election"), 0);
+}
+END_TEST
+
+START_TEST(an_unlimited_wait_ends_with_the_replica_or_an_operator)
+{
+	roll_back_beside_a_lagging_node("2", "rookery.election.wait.ms=-1");
+	ck_assert_int_eq(replica(1, 0)->leader, -1);
+	ck_assert_uint_gt(log_count(ANY_NODE, RK_WARN, "waits for its other replicas"), 0);
+	if (_i > 0)
+		(void)cluster_ask(1, KP_ELECT_LEADERS, 2,
+		    &(struct kp_elect_leaders_req){ .election_type = 1, .topic_partitions.len = -1, .timeout_ms = 30000 });
+	if (_i > 1)
+		crash_again();
+	return_and_expect(_i > 0 ? RECORDS : 2 * RECORDS, _i > 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -141,6 +219,9 @@ main(void)
 	tcase_add_loop_test(t, a_restart_of_all_nodes_keeps_all_records, 0, 2 * NODES * NODES);
 	tcase_add_test(t, an_absent_replica_delays_elections_for_one_session);
 	tcase_add_test(t, elections_after_a_clean_start_open_no_log);
+	tcase_add_loop_test(t, a_leader_gives_way_to_a_late_replica, 0, 4);
+	tcase_add_test(t, a_leader_with_committed_records_of_its_own_stays);
+	tcase_add_loop_test(t, an_unlimited_wait_ends_with_the_replica_or_an_operator, 0, 3);
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

@@ -9,7 +9,7 @@
 #include "src/core/replication/throttle.h"
 #include "storage/log/order.h"
 
-enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
+enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, DISPUTE_PAUSE_MS = 500 };
 
 /* --- states */
 static void
@@ -147,6 +147,9 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
+	f->provisional = r->uncompared.len > 0;
+	f->uncompared = core_among(r->uncompared.at, r->uncompared.len, self);
+	f->disputes = false;
 	bool was_electable = f->electable;
 	f->electable = core_among(r->isr.at, r->isr.len, self)
 	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
@@ -212,12 +215,55 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 	pause_for(f, rk_max(rk_min(ms, c->conf->replica_fetch_backoff_ms), FIRST_PAUSE_MS));
 }
 
+/* --- disputes */
+/* A mirror's source and a tiered topic's store also hold a branch, which a comparison of replicas does not see. */
+bool
+core_follow_disputable(const struct core_partition *p)
+{
+	return p->topic->mirror == NULL && !p->topic->rules.tiered;
+}
+
+static void
+dispute(struct core_follow *f)
+{
+	struct core_partition *p = f->partition;
+	struct core *c = core_of(p);
+
+	if (!f->disputes)
+		rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d was elected while this replica was "
+		    "away, and lacks committed records below offset %" PRId64 ". Keeping them, and asking the controller to "
+		    "repeat the election.", p->topic->name.at, p->index, p->leader, p->high);
+	c->new_disputes |= !f->disputes;
+	f->disputes = true;
+	pause_for(f, DISPUTE_PAUSE_MS);
+}
+
+bool
+core_follow_take_disputes(struct core *c)
+{
+	bool any = c->new_disputes;
+
+	c->new_disputes = false;
+	return any;
+}
+
+void
+core_follow_concede(struct core *c, struct rk_uuid topic, int32_t index, int32_t leader_epoch)
+{
+	struct core_topic *t = core_topic_of(c, topic);
+	struct core_partition *p = t != NULL && (uint32_t)index < t->partitions ? t->partition[index] : NULL;
+
+	if (p != NULL && p->follow != NULL && p->leader_epoch == leader_epoch)
+		p->follow->uncompared = p->follow->disputes = false;
+}
+
 /* --- cutting back */
 /* False: it failed, and the partition is paused. */
 static bool
 rewind_log(struct core_follow *f, enum core_rewind_kind kind, int64_t offset)
 {
 	rk_assert(!f->partition->leads);
+	f->disputes = false;
 	enum rk_err err = core_rewind(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
 
 	if (err != RK_OK)
@@ -244,7 +290,7 @@ decide(const struct core_follow *f, struct core_reconcile_event e)
 	struct core_partition *p = f->partition;
 	struct core_replica_view r = { .log = core_log_view(p), .high = p->high, .electable = f->electable,
 		.mirror = p->topic->mirror != NULL, .start_verified = f->start_epoch == p->leader_epoch,
-		.tail_verified = f->tail_epoch == p->leader_epoch };
+		.tail_verified = f->tail_epoch == p->leader_epoch, .may_dispute = f->uncompared && core_follow_disputable(p) };
 
 	return core_reconcile(&r, &e);
 }
@@ -272,6 +318,9 @@ carry_out(struct core_follow *f, struct core_reconcile_decision d)
 		return false;
 	case CORE_LOG_ASK_START:
 		f->leader_end = d.offset;
+		return false;
+	case CORE_LOG_DISPUTE:
+		dispute(f);
 		return false;
 	case CORE_LOG_UNREADABLE:
 		core_advance(f->partition);
@@ -322,7 +371,8 @@ diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *
 	int64_t end = st_log_end(p->log);
 	int32_t last_epoch = st_log_last_epoch(p->log);
 	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
-	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset });
+	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset,
+	    .leader_high = o->high_watermark });
 	if (!carry_out(f, d))
 		return;
 	if (d.action == CORE_LOG_TRUNCATE && st_log_end(p->log) == end && st_log_last_epoch(p->log) == last_epoch)

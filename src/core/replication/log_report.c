@@ -72,11 +72,12 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	/* A mirror's leader truncates committed records, so a longer log is no better. It copies again what it lacks. */
 	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
 
-	rk_assert(p->leader < 0 && p->follow != NULL);
+	rk_assert(p->follow != NULL && (p->leader < 0 || p->follow->disputes));
 	if (p->incomplete)
 		return report_incomplete(p, r);
 	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
-	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED;
+	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED && !p->follow->provisional;
+	r->disputable = !offsets_only && core_follow_disputable(p);
 	if (offsets_only && read_checkpoints(p, r))
 		return true;
 	if (p->offline || core_open(p, &log) != RK_OK)

@@ -86,6 +86,18 @@ missed_deletion(const struct meta_log_report *log, const struct meta_log_report 
 	return log->start >= 0 && log->start < other->deleted && !commits_beyond(log, other);
 }
 
+int64_t
+meta_log_differs_from(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return differs_from(log, other);
+}
+
+bool
+meta_log_is_better(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return is_better(log, other);
+}
+
 /* --- the election */
 
 struct election {

@@ -28,6 +28,7 @@ struct meta_log_report {
 		int32_t epoch;
 		int64_t start; /* not below the log start */
 	} epoch[META_REPORT_EPOCHS]; /* the last leader epochs that have records, the newest first */
+	bool disputable; /* the epochs are not left out, and the topic is neither tiered nor a mirror (dispute.h) */
 	bool overdue; /* set by the controller: this replica has waited long enough for the others */
 };
 
@@ -59,4 +60,7 @@ struct meta_verdict meta_replace_incomplete(const struct meta_contender *, int32
 
 /* True if the log has every record that the other one has not deleted. */
 bool meta_log_covers(const struct meta_log_report *, const struct meta_log_report *other);
+/* The offset from which the log has records that the other one is not known to have. */
+int64_t meta_log_differs_from(const struct meta_log_report *, const struct meta_log_report *other);
+bool meta_log_is_better(const struct meta_log_report *, const struct meta_log_report *other);
 #endif

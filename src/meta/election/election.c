@@ -24,6 +24,7 @@
  * leaves it in the ELR.) */
 #include "src/meta/election/election.h"
 #include "base/logging/rare.h"
+#include "src/meta/election/dispute.h"
 
 struct work {
 	const struct meta_election_rules *rules;
@@ -35,12 +36,6 @@ struct work {
 	bool compared; /* the verdict is set */
 	struct meta_verdict verdict;
 };
-
-bool
-meta_reassigning(const struct kp_partition_record *p)
-{
-	return p->adding_replicas.len > 0 || p->removing_replicas.len > 0;
-}
 
 /* No doubt that it runs: the active controller has just heard of it. */
 static bool
@@ -319,6 +314,34 @@ log_of(const struct work *w, int32_t id)
 	return report_of(w, id, false);
 }
 
+/* Gives the replicas that missed an earlier election their say, and notes those that miss this one. */
+static void
+review_verdict(struct work *w, const struct meta_contender *all, int32_t count)
+{
+	if (!w->unclean)
+		w->unclean_won |= meta_settle_dispute(w->old, all, count, &w->verdict);
+	if (w->verdict.leader < 0)
+		return;
+	if (w->how->election == META_UNCLEAN || (w->unclean && w->unclean_won))
+		SET(overruled, w->now.replicas);
+	if (w->unclean)
+		w->now.uncompared.len = 0;
+	else if (!meta_note_uncompared(&w->now, all, count, &w->verdict, w->arena))
+		w->verdict.leader = META_NO_LEADER;
+}
+
+/* True if an unclean election has dropped this replica's branch, and the candidate still has the one that it chose. */
+static bool
+is_dropped(const struct work *w, int32_t id, int32_t candidate)
+{
+	const struct kp_partition_record *n = &w->now;
+	const struct meta_log_report *log = log_of(w, candidate);
+
+	return !w->unclean && log != NULL && log->trust != META_LOG_LOST && meta_has(n->overruled.at, n->overruled.len, id)
+	    && !meta_has(n->overruled.at, n->overruled.len, candidate)
+	    && !meta_has(n->eligible_leader_replicas.at, n->eligible_leader_replicas.len, id);
+}
+
 static int32_t
 elect_by_logs(struct work *w, int32_t first_id)
 {
@@ -329,7 +352,7 @@ elect_by_logs(struct work *w, int32_t first_id)
 	for (int32_t i = 0; all != NULL && i < n->replicas.len; i++) {
 		int32_t id = n->replicas.at[i];
 		bool in_isr = meta_has(n->isr.at, n->isr.len, id);
-		if (meta_candidate(w->how->brokers, id) == NULL)
+		if (meta_candidate(w->how->brokers, id) == NULL || is_dropped(w, id, first_id))
 			continue;
 		if (id == first_id)
 			first = &all[count];
@@ -343,10 +366,12 @@ elect_by_logs(struct work *w, int32_t first_id)
 	if (!first->live) {
 		first->log = report_of(w, first_id, true);
 		w->verdict = meta_replace_incomplete(all, count, first);
+		review_verdict(w, all, count);
 		return w->verdict.leader;
 	}
 	w->verdict = meta_compare_logs(all, count, first,
 	    w->how->election == META_UNCLEAN ? META_AWAIT_NONE : w->unclean ? META_AWAIT_LIVE : META_AWAIT_ALL);
+	review_verdict(w, all, count);
 	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. */
 	for (int32_t i = 0; i < count; i++)
 		w->unclean_won |= all[i].id == w->verdict.leader && !all[i].electable && w->verdict.lacking >= 0;
@@ -459,6 +484,39 @@ depose(struct work *w)
 	return work_elr(w) && remember(w);
 }
 
+/* A dispute that no comparison can settle ends with a new leader epoch, in which the follower truncates. */
+static enum meta_outcome
+dispute(struct work *w, int32_t id, struct kp_partition_record *now)
+{
+	const struct kp_partition_record *o = w->old;
+	struct meta_ids others;
+
+	rk_assert(o->leader >= 0);
+	if (meta_candidate(w->how->brokers, id)->state != META_ACTIVE)
+		return META_SAME_EPOCH;
+	if (meta_has(o->uncompared.at, o->uncompared.len, id) && live(w, id) && compares_logs(w) && !w->unclean) {
+		if (!depose(w))
+			return META_NO_ROOM;
+	} else {
+		if (!sift(w, o->uncompared.at, o->uncompared.len, &id, 1, false, &others))
+			return META_NO_ROOM;
+		SET(uncompared, others);
+	}
+	*now = w->now;
+	return META_NEW_EPOCH;
+}
+
+/* Without a comparison, the record has only Kafka's fields. */
+static void
+note_plain_election(struct work *w)
+{
+	struct meta_ids overruled = meta_implied_overruled(w->old, &w->now);
+
+	SET(overruled, overruled);
+	if (w->now.uncompared.len > 0 && !compares_logs(w))
+		w->now.uncompared.len = 0;
+}
+
 #undef SET
 
 /* The same leader begins a new epoch when a replica is taken away, so that nobody fetches as one any more. */
@@ -497,6 +555,8 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 
 	rk_assert(old->replicas.len > 0);
 	*now = *old;
+	if (how->disputer != NULL)
+		return dispute(&w, *how->disputer, now);
 	/* Who has lost nothing stays electable where the leader, too, may be about to come back, or never will.
 	 * But it may return in another rack, and the ISR could then commit records that the ELR lacks. */
 	if (how->registers && !how->gone_unclean && old->leader >= 0 && old->leader != how->gone && !sure(&w, old->leader)
@@ -516,6 +576,8 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 		return META_NEW_EPOCH;
 	if (!take_targets(&w) || !complete(&w) || !work_elr(&w) || !crown(&w, elect(&w)) || !remember(&w))
 		return META_NO_ROOM;
+	if (!w.compared)
+		note_plain_election(&w);
 	meta_check_partition(&w.now);
 	rk_assert(!rules->elr || w.now.eligible_leader_replicas.len == 0 || !enough(&w));
 	count_rare(&w);

@@ -22,7 +22,20 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 			return false;
 		log->epoch[log->epochs++] = later = e;
 	}
+	log->disputable = in->disputable;
 	return true;
+}
+
+static void
+plan_dispute(struct meta_plan *p, const struct kp_report_log_ends_req_partitions *in, int32_t broker,
+    struct meta_change how)
+{
+	struct kp_partition_record r;
+
+	how.disputer = &broker;
+	if (meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r) && r.leader >= 0
+	    && r.leader_epoch == in->leader_epoch && meta_has(r.replicas.at, r.replicas.len, broker))
+		meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &how);
 }
 
 void
@@ -34,6 +47,7 @@ meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q
 	struct kp_partition_record r;
 	struct meta_log_report log;
 
+	res->settles_disputes = true;
 	if (broker == NULL || broker->epoch != q->broker_epoch) {
 		res->error_code = rk_err_wire(RK_STALE_BROKER_EPOCH);
 		return;
@@ -46,6 +60,8 @@ meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q
 		const struct kp_report_log_ends_req_partitions *in = &q->partitions.at[i];
 		if (!parse(in, &log)) {
 			res->error_code = rk_err_wire(RK_INVALID_REQUEST);
+		} else if (in->disputes) {
+			plan_dispute(p, in, broker->id, how);
 		} else if (meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r) && r.leader < 0
 		    && r.leader_epoch == in->leader_epoch && meta_has(r.replicas.at, r.replicas.len, broker->id)) {
 			meta_reports_put(p, &r, broker, &log);

@@ -82,7 +82,8 @@ meta_reports_put(const struct meta_plan *p, const struct kp_partition_record *r,
 	*e = (struct entry){ .key = { r->topic_id, r->partition_id, broker->id }, .leader_epoch = r->leader_epoch,
 		.broker_epoch = broker->epoch, .first_ms = is_valid(old, r, broker) ? old->first_ms : now_ms, .last_ms = now_ms,
 		.log = *log };
-	e->log.overdue = now_ms - e->first_ms >= p->conf->broker_session_timeout_ms;
+	e->log.overdue = p->conf->rookery_election_wait_ms >= 0
+	    && now_ms - e->first_ms >= rk_max(p->conf->rookery_election_wait_ms, p->conf->broker_session_timeout_ms);
 	drop(all, old);
 	expire(all, now_ms - EXPIRY_MS);
 	rk_map_add(&all->map, &e->node, rk_hash(&e->key, sizeof e->key, 0));
@@ -95,6 +96,19 @@ meta_reports_get(const struct meta_plan *p, const struct kp_partition_record *r,
 	const struct entry *e = find(p->image->log_reports, r, broker->id);
 
 	return is_valid(e, r, broker) ? &e->log : NULL;
+}
+
+/* True if only rookery.election.wait.ms keeps a report from being overdue. */
+static bool
+has_waited_long(const struct meta_plan *p, const struct kp_partition_record *r)
+{
+	for (int32_t i = 0; i < r->replicas.len; i++) {
+		const struct entry *e = find(p->image->log_reports, r, r->replicas.at[i]);
+		if (e != NULL && e->leader_epoch == r->leader_epoch && !e->log.overdue
+		    && e->last_ms - e->first_ms >= p->conf->broker_session_timeout_ms)
+			return true;
+	}
+	return false;
 }
 
 void
@@ -111,7 +125,7 @@ meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const st
 		    (int)topic.len, topic.at, r->partition_id, v->lacking, v->leader, v->lacking);
 	if (v->missing >= 0 && v->leader >= 0)
 		rk_say_limited(&all->unconfirmed_lines, rk_now(p->env), RK_INFO, "%.*s-%d: electing broker %d without comparing its "
-		    "log with that of broker %d, which has not reported within broker.session.timeout.ms.",
+		    "log with that of broker %d, which has not reported in time (rookery.election.wait.ms).",
 		    (int)topic.len, topic.at, r->partition_id, v->leader, v->missing);
 	else if (v->missing >= 0)
 		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: a replica has lost "
@@ -122,6 +136,10 @@ meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const st
 		    "records that broker %d had before it began to copy the log again. Look for them in its .cut files or -stray "
 		    "folder (doc/recovery.md), and accept the loss with rookery-leader-election --election-type unclean.",
 		    (int)topic.len, topic.at, r->partition_id, v->copying);
+	else if (v->leader < 0 && has_waited_long(p, r))
+		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the election waits for its "
+		    "other replicas (rookery.election.wait.ms). Start their brokers, or end the wait with rookery-leader-election "
+		    "--election-type unclean.", (int)topic.len, topic.at, r->partition_id);
 	for (int32_t i = 0; v->leader >= 0 && i < r->replicas.len; i++)
 		drop(all, find(all, r, r->replicas.at[i]));
 }

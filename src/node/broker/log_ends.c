@@ -31,7 +31,7 @@ struct node_log_ends {
 	bool in_round;
 	bool found;     /* the round has met a leaderless partition */
 	bool changed;   /* a partition may have lost its leader since the round began */
-	bool unsupported; /* by the last controller: requests are empty until one accepts them */
+	bool unsupported; /* by the last controller: requests have only disputes until one accepts them */
 	int64_t pause_ms;
 	int64_t first_round_ms;
 };
@@ -73,6 +73,7 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 		epoch[i].start_offset = log.epoch[i].start;
 	}
 	x->request.partitions.at[x->request.partitions.len++] = (struct kp_report_log_ends_req_partitions){
+		.disputable = log.disputable, .disputes = p->leader >= 0,
 		.topic_id = p->topic->id, .partition_index = p->index, .leader_epoch = p->leader_epoch, .trust = (int8_t)log.trust,
 		.high_watermark = log.high, .end_offset = log.end, .epochs = { epoch, log.epochs }, .log_start = log.start,
 		.deleted_below = log.deleted, .former_high = log.former_high, .incomplete = log.incomplete };
@@ -90,12 +91,11 @@ build_request(struct node_log_ends *x)
 	for (uint64_t next = x->place; (t = core_topic_from(n->core, &next)) != NULL; x->place = next, x->index = 0)
 		while (x->index < t->partitions) {
 			struct core_partition *p = t->partition[x->index++];
-			if (p == NULL || p->leader >= 0 || p->replicas < 2)
+			if (p == NULL || p->replicas < 2 || (p->leader >= 0 && (p->follow == NULL || !p->follow->disputes)))
 				continue;
 			x->found = true;
-			if (x->unsupported)
-				return false;
-			add_partition(x, p);
+			if (!x->unsupported || p->leader >= 0)
+				add_partition(x, p);
 			if (x->request.partitions.len == PARTITIONS_MAX || rk_now_ns(n->env) >= until_ns)
 				return true;
 		}
@@ -114,15 +114,26 @@ schedule_next(struct node_log_ends *x)
 }
 
 static void
+concede_disputes(struct node_log_ends *x)
+{
+	for (int32_t i = 0; i < x->request.partitions.len; i++) {
+		const struct kp_report_log_ends_req_partitions *sent = &x->request.partitions.at[i];
+		if (sent->disputes)
+			core_follow_concede(x->node->core, sent->topic_id, sent->partition_index, sent->leader_epoch);
+	}
+}
+
+static void
 on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t version)
 {
 	struct node_log_ends *x = rk_of(ask, struct node_log_ends, ask);
+	const struct kp_report_log_ends_res *res = response;
 
-	(void)response;
 	(void)version;
+	if (err == RK_UNSUPPORTED_VERSION || (err == RK_OK && res->error_code == 0 && !res->settles_disputes))
+		concede_disputes(x);
 	if (err == RK_UNSUPPORTED_VERSION) { /* Kafka and earlier releases elect without reports */
 		x->unsupported = true;
-		x->in_round = false;
 	} else if (err == RK_OK && x->unsupported) {
 		x->unsupported = false;
 		x->changed = true;
@@ -155,6 +166,8 @@ node_log_ends_end_of_turn(struct node *n)
 {
 	struct node_log_ends *x = n->broker->log_ends;
 
+	if (n->ready && core_follow_take_disputes(n->core))
+		x->changed = true;
 	if (x->changed && n->ready && !n->stopping && !n->failed && !x->in_round && !node_ask_busy(&x->ask))
 		rk_timer_set(&n->timers, &x->timer, rk_min(x->timer.at_ms, rk_now(n->env)));
 }

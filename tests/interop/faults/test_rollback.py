@@ -12,6 +12,8 @@ from raw import Closed, batch
 from waiting import until
 
 PATIENCE = 90
+SHORT_WAITS = ["broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500",
+               "replica.high.watermark.checkpoint.interval.ms=200"]
 VALUES = [str(n).encode() for n in range(100)]
 
 
@@ -30,11 +32,13 @@ def disk(loop_device, namespace, scratch):
 
 
 @pytest.fixture
-def cluster(disk, start_cluster):
+def cluster(request, disk, start_cluster):
+    timeouts = getattr(request, "param", ["broker.session.timeout.ms=60000"])
+
     def prepare(cluster):
         cluster[1].data = os.path.join(disk.at, "data")
     return start_cluster(["rookery"] * 4, prepare, roles={1: "broker", 2: "broker", 3: "broker", 4: "controller"}, flat=True,
-                         lines=["auto.leader.rebalance.enable=false", "broker.session.timeout.ms=60000"])
+                         lines=["auto.leader.rebalance.enable=false", *timeouts])
 
 
 def partitions(member):
@@ -72,7 +76,12 @@ def check_records(cluster, check):
     check.check("all replicas have all records", found == {0: VALUES, 1: VALUES}, str([len(v) for v in found.values()]))
 
 
-def test_snapshot(cluster, disk, check):
+def has_checkpointed(member):
+    with open(os.path.join(member.data, "replication-offset-checkpoint")) as f:
+        return {f"t {index} {len(VALUES)}" for index in (0, 1)} <= {line.strip() for line in f}
+
+
+def restore_snapshot(cluster, disk, checkpointed=False):
     """The whole cluster crashes, and broker 1 is restored from a snapshot of its running disk."""
     create(cluster, 2)
     produce(cluster, VALUES[:10])
@@ -82,6 +91,8 @@ def test_snapshot(cluster, disk, check):
     finally:
         sh("fsfreeze", "--unfreeze", disk.at)
     produce(cluster, VALUES[10:])
+    if checkpointed:
+        wait("the high watermarks are on disk", lambda: all(map(has_checkpointed, cluster.brokers())))
     for member in reversed(cluster.members):
         member.kill()
     disk.umount()
@@ -90,8 +101,28 @@ def test_snapshot(cluster, disk, check):
     cluster[4].start()
     start(cluster[1])
     assert "no acknowledged records were lost" in cluster[1].words()
+
+
+def test_snapshot(cluster, disk, check):
+    restore_snapshot(cluster, disk)
     assert cluster[1].term() == 0  # a clean restart must not hide the rollback
     start(*cluster.brokers())
+    check_records(cluster, check)
+
+
+@pytest.mark.parametrize("cluster", [SHORT_WAITS], indirect=True, ids=["short-waits"])
+def test_leader_gives_way(cluster, disk, check):
+    """The others return only after broker 1 was elected, has taken uncommitted records, and the controller has restarted."""
+    restore_snapshot(cluster, disk, checkpointed=True)
+    wait("broker 1 leads", lambda: all(leader == 1 for _, leader, _, _ in partitions(cluster[1])))
+
+    def append():
+        with cluster[1].conn(PATIENCE) as c:
+            return c.produce("t", batch([b"uncommitted"]), 0, acks=1)[0] == 0
+    wait("broker 1 takes a record", append)
+    cluster[4].kill()
+    cluster[4].start()
+    start(cluster[2], cluster[3])
     check_records(cluster, check)
 
 

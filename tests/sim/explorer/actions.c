@@ -28,6 +28,7 @@ static const struct {
 	{ ex_deliver_assignment, FREE, 1, ANY },
 	{ ex_deliver_response, FREE, 1, FOLLOWER },
 	{ ex_deliver_late_fetch, FREE, 1, ANY },
+	{ ex_dispute, FREE, 1, FOLLOWER },
 	{ ex_unfence, FREE, 1, ANY },
 	{ ex_elect_waiting, FREE, EX_REPORT_VARIANTS, CONTROLLER },
 	{ ex_fence, EX_FENCING, SURE, ANY },
@@ -198,10 +199,11 @@ forget_follower_state(struct ex_state *s)
 {
 	static const enum ex_fault elects[] = { EX_FENCING, EX_FALSE_ALARM, EX_CRASH, EX_LOST_DISK, EX_ROLLBACK,
 		EX_PREFERRED };
-	bool may_elect = s->history[0].leader == EX_NOBODY;
+	bool may_elect = s->history[0].leader == EX_NOBODY || s->history[0].uncompared != 0;
 
 	if (s->deleted != 0 || ex_may_happen(s, EX_DELETION))
 		return;
+	may_elect |= s->promised.since_epoch > 0 && ex_scope->each[EX_ROLLBACK] > 0; /* for ex_check_truncation */
 	for (size_t i = 0; i < rk_countof(elects); i++)
 		may_elect |= ex_may_happen(s, elects[i]);
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {

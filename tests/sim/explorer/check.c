@@ -20,21 +20,42 @@ has_committed(const struct ex_state *s, const struct ex_log *log, uint8_t below)
 	return true;
 }
 
-/* The leader needs every committed record that any replica still has. */
+/* A follower gives up a record below its high watermark only for another one that was, or may have been, committed. */
+void
+ex_check_truncation(const struct ex_state *s, uint8_t follower, uint8_t offset)
+{
+	const struct ex_broker *k = &s->broker[follower];
+
+	if (offset >= k->log.high || ex_scope->mixed || s->forced_out >> follower & 1 || s->deleted != 0)
+		return;
+	bool committed = s->promised.committed > offset || s->broker[k->leader].log.high > offset;
+	if (!committed && !(s->high_unknown && s->epoch_of[s->records - 1] > 0))
+		ex_fail("a follower drops a committed record although the leader could give way");
+}
+
+/* The leader needs every committed record that any replica still has. If the election has stopped waiting,
+ * ex_check_truncation protects the records of the absent replicas instead. */
 void
 ex_check_election(struct ex_state *s, bool complete)
 {
-	const struct ex_log *log = &s->broker[s->history[0].leader].log;
+	const struct ex_metadata *d = &s->history[0];
+	const struct ex_log *log = &s->broker[d->leader].log;
 	bool accident = false;
 
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		accident |= s->broker[b].damaged;
+		if (s->forced_out >> b & 1)
+			continue;
 		for (uint8_t end = 1; complete && s->promised.since_epoch == 0 && end <= s->promised.committed; end++)
 			if (has_committed(s, &s->broker[b].log, end) && !has_committed(s, log, end))
 				ex_fail("an election drops a committed record that a replica has");
 	}
-	if (accident && (!complete || log->end < s->promised.committed || !has_committed(s, log, s->promised.committed)))
+	if (accident && (!complete || s->forced_out != 0 || log->end < s->promised.committed
+	    || !has_committed(s, log, s->promised.committed)))
 		ex_promises_reset(s);
+	/* The replica that led without a comparison can still be in the ELR, and the new leader can then dispute it. */
+	for (uint8_t b = 0; b < EX_BROKERS && s->promised.since_epoch > 0 && d->uncompared >> d->leader & 1; b++)
+		s->broker[b].damaged |= d->elr >> b & 1;
 }
 
 /* Notes what this leader may tell producers, consumers and DeleteRecords. */
@@ -68,6 +89,8 @@ ex_check(struct ex_state *s)
 	const struct ex_metadata *d = &s->history[0];
 	uint8_t isr = ex_isr_bits(d->isr), elr = d->elr;
 
+	if (d->leader != EX_NOBODY)
+		s->forced_out &= (uint8_t)~isr;
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
 		if (ex_leads(s, b) && s->broker[b].leader_epoch >= p->since_epoch)
 			note_promises(s, b);
@@ -191,6 +214,8 @@ ex_settle(struct ex_state *s)
 {
 	if (has_recovered(s))
 		return false;
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		(void)ex_dispute(s, b, 0);
 	if (s->history[0].leader == EX_NOBODY)
 		catch_up(s);
 	(void)ex_elect_waiting(s, 0, s->history[0].active | EX_OVERDUE); /* also beyond the scope's leader epochs */

@@ -1,4 +1,5 @@
 /* controller.c - the controller's actions. election.h decides; this file does what its callers in src/meta do. */
+#include "src/meta/election/dispute.h"
 #include "src/meta/election/election.h"
 #include "tests/sim/explorer/model.h"
 
@@ -6,6 +7,7 @@
 struct image {
 	struct kp_partition_record record;
 	int32_t replicas[EX_BROKERS], isr[EX_BROKERS], elr[EX_BROKERS], last_leader;
+	int32_t uncompared[EX_BROKERS], overruled[EX_BROKERS];
 	struct meta_candidate candidate[EX_BROKERS];
 	struct meta_candidates brokers;
 };
@@ -21,6 +23,8 @@ load(struct image *m, const struct ex_metadata *d, uint8_t sure)
 		.leader_recovery_state = (int8_t)d->recovering, .replicas = { m->replicas, EX_BROKERS }, .isr = { m->isr, 0 },
 		.eligible_leader_replicas = { m->elr, 0 }, .last_known_elr = { &m->last_leader, d->last_leader != EX_NOBODY } };
 	m->last_leader = d->last_leader;
+	r->uncompared.at = m->uncompared;
+	r->overruled.at = m->overruled;
 	m->brokers = (struct meta_candidates){ m->candidate, EX_BROKERS };
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		m->replicas[b] = b;
@@ -28,6 +32,10 @@ load(struct image *m, const struct ex_metadata *d, uint8_t sure)
 			m->isr[r->isr.len++] = d->isr[b];
 		if (d->elr >> b & 1)
 			m->elr[r->eligible_leader_replicas.len++] = b;
+		if (d->uncompared >> b & 1)
+			m->uncompared[r->uncompared.len++] = b;
+		if (d->overruled >> b & 1)
+			m->overruled[r->overruled.len++] = b;
 		m->candidate[b] = (struct meta_candidate){ .id = b, .state = d->active >> b & 1 ? META_ACTIVE : META_FENCED,
 			.epoch = d->broker_epoch[b], .sure = b == sure, .reports_logs = !ex_scope->mixed };
 	}
@@ -39,8 +47,13 @@ store(struct ex_metadata *d, const struct kp_partition_record *r)
 	d->leader = r->leader < 0 ? EX_NOBODY : (uint8_t)r->leader;
 	d->recovering = (uint8_t)r->leader_recovery_state;
 	d->last_leader = r->last_known_elr.len > 0 ? (uint8_t)r->last_known_elr.at[0] : EX_NOBODY;
-	d->elr = 0;
+	d->elr = d->uncompared = d->overruled = 0;
 	for (int32_t i = 0; i < EX_BROKERS; i++) {
+		/* A broker that never runs never disputes, and no list matters unless logs are compared. */
+		if (i < ex_scope->brokers && meta_has(r->uncompared.at, r->uncompared.len, i))
+			d->uncompared |= (uint8_t)(1 << i);
+		if (!ex_scope->mixed && meta_has(r->overruled.at, r->overruled.len, i))
+			d->overruled |= (uint8_t)(1 << i);
 		d->isr[i] = i < r->isr.len ? (uint8_t)r->isr.at[i] : EX_NOBODY;
 		if (i < r->eligible_leader_replicas.len)
 			d->elr |= (uint8_t)(1 << r->eligible_leader_replicas.at[i]);
@@ -91,7 +104,8 @@ report(const struct ex_state *s, uint8_t b, bool overdue)
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
 		r->epoch[r->epochs - 1] = (struct meta_log_epoch){ epoch, offset };
 	}
-	if (k->trust == EX_IN_SYNC && (ex_isr_bits(d->isr) | d->elr) >> b & 1)
+	r->disputable = k->trust != EX_IN_SYNC || !((ex_isr_bits(d->isr) | d->elr) >> b & 1) || d->uncompared != 0;
+	if (!r->disputable)
 		r->epochs = 0;
 	ex_trace("    with the report of broker %d%s\n", b, overdue ? ", which is overdue" : "");
 	return d->active >> b & 1 && k->leader_epoch == d->leader_epoch
@@ -111,7 +125,8 @@ decide(struct ex_metadata *d, struct meta_change how, uint8_t sure)
 	load(&m, d, sure);
 	how.brokers = &m.brokers;
 	enum meta_outcome outcome = meta_decide_change(&rules, &m.record, &how, &arena, &now);
-	rk_assert(outcome != META_NO_ROOM);
+	bool pruned = meta_prune_disputes(&now, &arena);
+	rk_assert(outcome != META_NO_ROOM && pruned);
 	store(d, &now);
 	rk_arena_reset(&arena);
 	d->leader_epoch += outcome == META_NEW_EPOCH;
@@ -132,6 +147,9 @@ commit(struct ex_state *s, const struct ex_metadata *d)
 		s->broker[b].unseen = (uint8_t)rk_min(s->broker[b].unseen + 1, ex_scope->history);
 	if (d->leader == EX_NOBODY || d->leader_epoch == old.leader_epoch)
 		return true;
+	if (reports.forced)
+		s->forced_out = (uint8_t)((1 << ex_scope->brokers) - 1);
+	s->high_unknown |= (old.uncompared & d->uncompared) != 0;
 	bool from_isr = ex_isr_bits(old.isr) >> d->leader & 1;
 	if (old.leader == EX_NOBODY && !ex_scope->mixed)
 		ex_check_election(s, reports.complete && !reports.forced);
@@ -152,6 +170,14 @@ in_isr(const struct ex_metadata *d, uint8_t b)
 	return ex_isr_bits(d->isr) >> b & 1;
 }
 
+static void
+note_leader_loss(struct ex_state *s, uint8_t b)
+{
+	const struct ex_metadata *d = &s->history[0];
+
+	s->high_unknown |= d->uncompared != 0 && (in_isr(d, b) || d->last_leader == b);
+}
+
 bool
 ex_fence(struct ex_state *s, uint8_t b, uint8_t sure)
 {
@@ -160,6 +186,7 @@ ex_fence(struct ex_state *s, uint8_t b, uint8_t sure)
 	if (!(d.active >> b & 1) || sure == b)
 		return false;
 	ex_trace("the controller fences broker %d\n", b);
+	note_leader_loss(s, b);
 	if (in_isr(&d, b))
 		decide(&d, (struct meta_change){ .gone = b, .back = -1 }, sure);
 	d.active &= (uint8_t)~(1 << b);
@@ -205,6 +232,7 @@ restart(struct ex_state *s, uint8_t b, struct ex_log log, bool lost, uint8_t sur
 	struct ex_metadata d = s->history[0];
 
 	ex_abandon_request(s, b);
+	note_leader_loss(s, b);
 	if (in_isr(&d, b) || (lost && d.elr >> b & 1))
 		decide(&d, (struct meta_change){ .gone = b, .gone_unclean = lost, .registers = true, .back = -1 }, sure);
 	d.active &= (uint8_t)~(1 << b);
@@ -305,6 +333,21 @@ ex_elect_waiting(struct ex_state *s, uint8_t b, uint8_t variant)
 		return false;
 	ex_trace("the controller looks for a leader\n");
 	return elect(s, META_AS_CONFIGURED, variant);
+}
+
+bool
+ex_dispute(struct ex_state *s, uint8_t b, uint8_t variant)
+{
+	struct ex_metadata d = s->history[0];
+
+	(void)variant;
+	if (!s->broker[b].disputes || s->broker[b].leader_epoch != d.leader_epoch)
+		return false;
+	ex_trace("the dispute of broker %d reaches the controller\n", b);
+	decide(&d, (struct meta_change){ .gone = -1, .back = -1, .disputer = &(int32_t){ b } }, EX_NOBODY);
+	if (d.leader == EX_NOBODY && s->forced_out >> b & 1)
+		ex_fail("a replica disputes an unclean election");
+	return commit(s, &d);
 }
 
 /* As src/meta/elr.c, it empties the ELR of a partition that has a leader. */

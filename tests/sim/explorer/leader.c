@@ -382,6 +382,7 @@ ex_serve(struct ex_state *s, const struct ex_fetch *q, uint8_t max, struct ex_re
 		r->kind = CORE_FETCH_DIVERGED;
 		r->epoch = (uint8_t)epoch;
 		r->offset = (uint8_t)end;
+		r->high = k->log.high > end ? (uint8_t)(end + 1) : 0; /* only this comparison matters */
 		return true;
 	}
 	struct ex_follower *f = &k->as_leader.follower[place_of(q->to, q->from)];

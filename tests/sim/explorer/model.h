@@ -47,6 +47,7 @@ struct ex_metadata {
 	uint8_t leader, leader_epoch, partition_epoch, recovering;
 	uint8_t isr[EX_BROKERS];  /* in order, filled up with EX_NOBODY */
 	uint8_t elr, active;      /* brokers, as bits */
+	uint8_t uncompared, overruled; /* likewise */
 	uint8_t last_leader;
 	uint8_t broker_epoch[EX_BROKERS];
 	uint8_t min_isr, elr_enabled;
@@ -107,6 +108,7 @@ struct ex_broker {
 	struct ex_leader as_leader;
 	/* As a follower. */
 	uint8_t electable, start_verified, tail_verified;
+	uint8_t uncompared, disputes;
 	uint8_t diverged; /* for the checker: since its last accepted fetch, it was told of a divergence at a log start */
 	uint8_t next; /* the kind of its next request; 0: a fetch */
 	struct ex_response delayed;
@@ -129,6 +131,8 @@ struct ex_state {
 	uint8_t records, epoch_of[EX_RECORDS_MAX];
 	struct ex_promises promised;
 	uint8_t deleted;                            /* records that a leader has deleted, as bits */
+	uint8_t forced_out;   /* for the checker: brokers, as bits, that have not been in sync since an unclean election */
+	uint8_t high_unknown; /* for the checker: an uncompared replica has missed a failure or a further election */
 	uint8_t leaders, used[EX_FAULTS];
 };
 
@@ -170,7 +174,7 @@ void ex_print(const struct ex_state *);
 /* --- controller.c */
 /* The variant of ex_elect_waiting has a bit for each broker whose report has arrived, and EX_OVERDUE. */
 enum { EX_OVERDUE = 1 << EX_BROKERS, EX_REPORT_VARIANTS = 2 * EX_OVERDUE };
-ex_step ex_roll_back;
+ex_step ex_roll_back, ex_dispute;
 ex_step ex_fence, ex_fence_early, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean,
     ex_set_min_isr, ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 
@@ -205,6 +209,7 @@ void ex_log_view(struct ex_log_view *, const struct ex_state *, uint8_t broker);
 /* --- check.c */
 void ex_check(struct ex_state *); /* also notes new promises */
 void ex_check_prefix(struct ex_state *, uint8_t leader, uint8_t follower);
+void ex_check_truncation(const struct ex_state *, uint8_t follower, uint8_t offset);
 void ex_promises_reset(struct ex_state *);
 /* After an election that compared logs. complete: it did not give up waiting for a replica. */
 void ex_check_election(struct ex_state *, bool complete);
