@@ -33,7 +33,7 @@ crc_as_blanks(uint32_t crc, char to[CRC_BLANKS])
 
 /* True also without a checksum. A file has one if its first entry has half as many blanks as a checksum. */
 static bool
-checksum_holds(struct rk_str entries)
+checksum_holds(struct rk_str entries, bool *absent)
 {
 	struct rk_str rest = entries, line = {entries.at, 0};
 	char expected[CRC_BLANKS];
@@ -42,8 +42,9 @@ checksum_holds(struct rk_str entries)
 	(void)st_text_line(&rest, &line);
 	for (int32_t i = 0; i < line.len; i++)
 		blanks += line.at[i] == ' ' || line.at[i] == '\t';
-	if (blanks < CRC_BLANKS / 2 || line.len < CRC_BLANKS)
-		return blanks < CRC_BLANKS / 2;
+	*absent = blanks < CRC_BLANKS / 2;
+	if (*absent || line.len < CRC_BLANKS)
+		return *absent;
 	size_t first = (size_t)line.len - CRC_BLANKS, later = (size_t)(entries.len - line.len);
 	crc_as_blanks(rk_crc32c(rk_crc32c(0, line.at, first), line.at + line.len, later), expected);
 	return memcmp(line.at + first, expected, CRC_BLANKS) == 0;
@@ -54,11 +55,13 @@ read_lines(struct st_dir *d, enum st_point kind, struct rk_str rest)
 {
 	struct rk_str line, topic;
 	int64_t count, partition, offset;
+	bool no_checksum;
 
 	if (rest.len == 0)
 		return true;
-	if (!st_text_head(&rest, &count) || !checksum_holds(rest))
+	if (!st_text_head(&rest, &count) || !checksum_holds(rest, &no_checksum))
 		return false;
+	d->seglist->foreign |= no_checksum && count > 0 && kind != ST_CLEANER; /* a shutdown rewrites the others */
 	for (int64_t i = 0; i < count; i++) {
 		if (!st_text_line(&rest, &line) || !st_text_word(&line, &topic)
 		    || topic.len > ST_NAME_MAX || !st_text_int(&line, 0, &partition)
@@ -97,7 +100,8 @@ st_points_read(struct st_dir *d, enum st_point kind, bool *clean)
 		    "The checkpoint file %s is corrupt and is ignored. Logs are checked from their beginning.",
 		    path);
 		*clean = false;
-		if (kind != ST_CLEANER) /* it may have shown that a log is too short, or that records are deleted */
+		/* It may have shown that a log is too short, or that records are deleted. */
+		if (kind != ST_CLEANER && !d->seglist->read_only)
 			st_pledge_break(d, "a checkpoint file is corrupt");
 	}
 	rk_arena_free(&a);

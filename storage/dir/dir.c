@@ -62,12 +62,9 @@ listed(void *arg, const char *name, bool is_dir)
 	}
 }
 
-/* The marker must be gone, durably, before anything is written: it vouches for what was there
- * before. */
 static enum rk_err
-take_marker(struct st_dir *d, struct st_dir_opened *o)
+read_marker(struct st_dir *d, struct st_dir_opened *o, char path[PATH_MAX])
 {
-	char path[PATH_MAX];
 	struct rk_arena a;
 	struct rk_str text;
 
@@ -77,18 +74,27 @@ take_marker(struct st_dir *d, struct st_dir_opened *o)
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, 65536);
 	enum rk_err err = rk_env_slurp(d->env, path, &a, &text);
-	if (err == RK_NOT_FOUND) {
-		rk_arena_free(&a);
-		return RK_OK;
-	}
 	if (err == RK_OK) {
 		o->clean = true;
 		const char *at = strstr(text.at, "\"brokerEpoch\":");
 		if (at != NULL)
 			o->broker_epoch = strtoll(at + strlen("\"brokerEpoch\":"), NULL, 10);
-		err = st_dir_unlink(d, path);
 	}
 	rk_arena_free(&a);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+/* The marker must be gone, durably, before anything is written: it vouches for what was there
+ * before. */
+static enum rk_err
+take_marker(struct st_dir *d, struct st_dir_opened *o)
+{
+	char path[PATH_MAX];
+	enum rk_err err = read_marker(d, o, path);
+
+	if (err != RK_OK || !o->clean)
+		return err;
+	err = st_dir_unlink(d, path);
 	return err == RK_OK ? rk_dir_sync(d->env, d->path) : err;
 }
 
@@ -144,6 +150,8 @@ st_dir_open(struct rk_env *env, const char *path, const struct st_meta *meta, st
 		return err;
 	}
 	st_resume_load(d);
+	d->seglist->exact_starts = o->clean;
+	o->clean &= !d->seglist->lost; /* only recovery can show that the same accident has spared the end of each log */
 	d->was_clean = o->clean;
 	/* What was not stopped cleanly is not clean before somebody has looked at it. */
 	for (struct rk_node *x = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL;
@@ -166,8 +174,16 @@ enum rk_err
 st_dir_accept_loss(struct rk_env *env, const char *path, enum st_accept accept, st_accepted_fn *fn, void *arg)
 {
 	struct st_dir *d = new_dir(env, path);
-	enum rk_err err = st_seglist_accept(d, accept, fn, arg);
+	struct st_dir_opened marker;
+	char marker_path[PATH_MAX];
+	bool whole = true;
+	enum rk_err err = read_marker(d, &marker, marker_path);
 
+	d->seglist->read_only = accept == ST_ACCEPT_NONE;
+	for (enum st_point k = ST_RECOVERY_POINT; err == RK_OK && k <= ST_LOG_START; k++)
+		err = st_points_read(d, k, &whole);
+	if (err == RK_OK)
+		err = st_seglist_accept(d, &marker, accept, fn, arg);
 	st_dir_close(d);
 	return err;
 }

@@ -26,18 +26,18 @@ path_of(const struct st_dir *d, struct rk_uuid topic_id, int32_t partition, char
 	return !d->failed && n > 0 && n < PATH_MAX;
 }
 
+static enum rk_err
+open_entry(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, enum rk_open how)
+{
+	char path[PATH_MAX];
+
+	return path_of(d, topic_id, partition, path) ? st_dir_try_open(d, path, how) : RK_KAFKA_STORAGE_ERROR;
+}
+
 enum rk_err
 st_inventory_add(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
 {
-	char path[PATH_MAX];
-	struct rk_file *f = NULL;
-
-	if (!path_of(d, topic_id, partition, path))
-		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_file_open(d->env, path, RK_OPEN_CREATE, &f);
-	if (err == RK_OK)
-		rk_file_drop(f);
-	return err;
+	return open_entry(d, topic_id, partition, RK_OPEN_CREATE);
 }
 
 /* An entry that cannot be removed is removed by the next start, or makes that start report a loss that did not
@@ -54,13 +54,7 @@ st_inventory_remove(struct st_dir *d, struct rk_uuid topic_id, int32_t partition
 bool
 st_inventory_has(struct st_dir *d, struct rk_uuid topic_id, int32_t partition)
 {
-	char path[PATH_MAX];
-	struct rk_file *f;
-
-	if (!path_of(d, topic_id, partition, path) || rk_file_open(d->env, path, RK_OPEN_READ, &f) != RK_OK)
-		return false;
-	rk_file_drop(f);
-	return true;
+	return open_entry(d, topic_id, partition, RK_OPEN_READ) == RK_OK;
 }
 
 bool
@@ -68,17 +62,11 @@ st_inventory_moved(struct st_dir *from, struct st_dir *to, struct rk_str topic, 
     int32_t partition)
 {
 	struct st_entry *e = st_dir_entry(to, topic, partition, false);
-	char path[PATH_MAX];
-	struct rk_file *f;
 
-	if (e == NULL || !path_of(to, topic_id, partition, path))
+	if (e == NULL || open_entry(to, topic_id, partition, RK_OPEN_READ) != RK_NOT_FOUND)
 		return false;
-	enum rk_err err = rk_file_open(to->env, path, RK_OPEN_READ, &f);
-	if (err == RK_OK)
-		rk_file_drop(f);
-	if (err == RK_NOT_FOUND)
-		e->origin = from;
-	return err == RK_NOT_FOUND;
+	e->origin = from;
+	return true;
 }
 
 static void
@@ -125,14 +113,8 @@ static enum rk_err
 open_elsewhere(struct st_dir *d, struct rk_uuid topic_id, int32_t partition, enum rk_open how)
 {
 	char path[PATH_MAX];
-	struct rk_file *f;
 
-	if (!elsewhere_path(d, topic_id, partition, path))
-		return RK_NOT_FOUND;
-	enum rk_err err = rk_file_open(d->env, path, how, &f);
-	if (err == RK_OK)
-		rk_file_drop(f);
-	return err;
+	return elsewhere_path(d, topic_id, partition, path) ? st_dir_try_open(d, path, how) : RK_NOT_FOUND;
 }
 
 bool

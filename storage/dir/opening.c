@@ -5,7 +5,6 @@
  * the state of other logs to the disk, so every log is complete or freed by then. */
 #include "storage/dir/opening.h"
 #include "storage/log/log_in.h"
-#include "storage/text.h"
 #include "base/logging/rare.h"
 #include "base/mem.h"
 #include "storage/dir/seglist_in.h"
@@ -70,33 +69,19 @@ st_logs_prefetch(const struct st_opening *all, uint32_t count)
 
 /* --- the steps */
 
-static void
-least_base(void *arg, const char *name, bool is_dir)
-{
-	int64_t *least = arg, base;
-	const char *kind = st_text_offset_name(name, &base);
-
-	if (!is_dir && kind != NULL && strcmp(kind, ".log") == 0 && base < *least)
-		*least = base;
-}
-
 /* Kafka's checkpoint of log starts has no line for a log that starts where its first segment does. */
 static enum rk_err
 start_of(struct st_log *l)
 {
-	char path[PATH_MAX];
-	int64_t least = INT64_MAX;
-
 	l->start = l->entry->start;
 	if (l->start >= 0 && !l->rules->maybe_tiered)
 		return RK_OK;
-	enum rk_err err = rk_dir_list(l->dir->env, st_log_path(l, path), least_base, &least);
-	if (l->entry->expected != NULL && l->entry->expected->count > 0) /* that segment may have been removed */
-		least = rk_min(least, l->entry->expected->at[0].base);
+	struct st_bases bases = st_entry_bases(l->dir, l->entry);
+	int64_t least = st_entry_first_base(l->entry, bases.first);
 	/* Without any segment, its first use fails. Until then, no record must count as remote or deleted. */
 	l->first_base = rk_min(least < INT64_MAX ? least : rk_max(l->start, 0), l->end);
 	l->start = rk_max(l->start, l->rules->tiered ? 0 : l->first_base);
-	return err;
+	return bases.err;
 }
 
 static void

@@ -1,5 +1,6 @@
 /* paths.c - the paths of the files in a log directory. No I/O. */
-#include "storage/log/log_in.h"
+#include "storage/dir/seglist_in.h"
+#include "storage/text.h"
 #include "storage/dir/deletion.h"
 
 static const char *const point_name[] = {"recovery-point-offset-checkpoint",
@@ -63,4 +64,57 @@ st_folder_retired_path(struct st_dir *d, struct rk_str head, const char *index, 
 
 	return n <= ST_FOLDER_NAME_MAX && snprintf(path, PATH_MAX, "%s/%.*s%s", d->path,
 	    (int)rk_min(head.len, ST_FOLDER_NAME_MAX - n), head.at, tail) < PATH_MAX;
+}
+
+enum rk_err
+st_dir_try_open(const struct st_dir *d, const char *path, enum rk_open how)
+{
+	struct rk_file *f;
+	enum rk_err err = rk_file_open(d->env, path, how, &f);
+
+	if (err == RK_OK)
+		rk_file_drop(f);
+	return err;
+}
+
+/* --- the folder of a log that need not be open */
+
+bool
+st_entry_segment_path(const struct st_dir *d, const struct st_entry *e, int64_t base, const char *suffix,
+    char to[PATH_MAX])
+{
+	return snprintf(to, PATH_MAX, "%s/%s-%" PRId32 "/%020" PRId64 "%s", d->path, e->topic, e->partition, base, suffix)
+	    < PATH_MAX;
+}
+
+enum rk_err
+st_entry_list(const struct st_dir *d, const struct st_entry *e, void (*fn)(void *, const char *, bool), void *arg)
+{
+	char path[PATH_MAX];
+	int len = snprintf(path, sizeof path, "%s/%s-%" PRId32 "%s", d->path, e->topic, e->partition,
+	    e->tail == NULL ? "" : e->tail);
+
+	return len < PATH_MAX ? rk_dir_list(d->env, path, fn, arg) : RK_KAFKA_STORAGE_ERROR;
+}
+
+static void
+note_base(void *arg, const char *name, bool is_dir)
+{
+	struct st_bases *bases = arg;
+	int64_t base;
+	const char *suffix = st_text_offset_name(name, &base);
+
+	if (is_dir || suffix == NULL || strcmp(suffix, ".log") != 0)
+		return;
+	bases->first = rk_min(bases->first, base);
+	bases->last = rk_max(bases->last, base);
+}
+
+struct st_bases
+st_entry_bases(const struct st_dir *d, const struct st_entry *e)
+{
+	struct st_bases bases = {.first = INT64_MAX, .last = -1};
+
+	bases.err = st_entry_list(d, e, note_base, &bases);
+	return bases;
 }

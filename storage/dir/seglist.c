@@ -8,7 +8,9 @@ void
 st_seglist_enable(struct st_dir *d)
 {
 	d->seglist->enabled = true;
-	if (!d->was_clean && d->parts.count > 0)
+	if (d->seglist->inferred) /* the evidence does not survive a crash, and accept-log-loss reads only the list */
+		(void)!st_with_reserve(d, st_seglist_write(d));
+	if (d->seglist->changed || (!d->was_clean && d->parts.count > 0))
 		st_seglist_soon(d);
 }
 
@@ -29,8 +31,8 @@ st_expected_find(const struct st_expected *x, int64_t base)
 
 /* --- additions */
 
-static struct st_expected_segment *
-find_or_add(struct st_entry *e, int64_t base)
+struct st_expected_segment *
+st_expected_add(struct st_entry *e, int64_t base)
 {
 	if (e->expected == NULL)
 		e->expected = rk_new(struct st_expected);
@@ -59,7 +61,7 @@ add_aborts(struct st_expected_segment *x, struct rk_file *f, int64_t limit)
 		uint32_t len = (uint32_t)rk_min(size - x->aborts_len, sizeof entries);
 		err = rk_file_read(f, x->aborts_len, entries, len);
 		for (uint32_t pos = 0; err == RK_OK && pos + ST_ABORTED_BYTES <= len; pos += ST_ABORTED_BYTES) {
-			int64_t marker = (int64_t)rk_get64(entries + pos + 18);
+			int64_t marker = st_aborted_read(entries + pos).last;
 			if (marker >= limit || marker < rk_max(x->aborts_end, rk_max(x->base, 1)))
 				return RK_OK;
 			x->aborts_crc = rk_crc32c(x->aborts_crc, entries + pos, ST_ABORTED_BYTES);
@@ -120,8 +122,8 @@ st_seglist_record(struct st_log *l)
 		int64_t end = i + 1 < h->count ? s[1].base : l->end;
 		if (s->bytes == 0)
 			continue;
-		struct st_expected_segment *x = find_or_add(l->entry, s->base);
-		uint32_t bytes = end <= l->synced ? s->bytes : x->bytes;
+		struct st_expected_segment *x = st_expected_add(l->entry, s->base);
+		uint32_t bytes = end <= l->synced ? s->bytes : (uint32_t)rk_max(x->bytes, 1);
 		if (x->bytes != bytes)
 			x->original_bytes = l->rules->compact && end < l->synced ? original_bytes(l, s) : 0;
 		end = rk_max(x->end, rk_min(end, l->synced));

@@ -6,8 +6,8 @@
  *	retention, compaction     <base>.log.deleted explains the change, and stays until the segment list is rewritten
  *	truncation, repair, a     the segment list is rewritten first; on a full disk it is removed instead
  *	new log of the same name
- *	other software, an older  the segment list is ignored (seglist_file.c)
- *	copy, damage to the file
+ *	other software, an older  the segment list is ignored (seglist_file.c), and rebuilt from other evidence
+ *	copy, damage to the file  (seglist_adopt.c)
  *
  * A log that lacks something is incomplete. It stays so, also over restarts, until its files are back, its folder is
  * set aside, or the loss is accepted. Its start offset does not change, and reads of the missing offsets fail. */
@@ -24,6 +24,9 @@ struct st_missing {
 	char text[256]; /* names the first file and the offsets */
 };
 
+/* At startup, before the log is opened and st_seglist_enable is called: lists it if it is not listed. Blocks on I/O. */
+struct st_rules;
+void st_seglist_adopt(struct st_dir *, struct rk_str topic, int32_t partition, const struct st_rules *);
 /* From now on the directory's logs are recorded. An existing segment list is honored without this call too. */
 void st_seglist_enable(struct st_dir *);
 /* False: the log is not known to be incomplete. No I/O. */
@@ -37,7 +40,8 @@ void st_log_abandon(struct st_log *); /* frees a log whose folder is about to be
 /* Apache Kafka has used the directory: forgets the segment list, durably. Before a log is opened. Blocks on I/O. */
 rk_must_use enum rk_err st_seglist_discard(struct st_dir *);
 
-/* For the directory of a stopped node: records the operator's decision for each incomplete log, and calls fn for it. */
+/* For the directory of a stopped node: records the operator's decision for each incomplete log, and calls fn for it.
+ * With ST_ACCEPT_NONE, nothing is written. */
 typedef void st_accepted_fn(void *arg, const char *topic, int32_t partition, const struct st_missing *);
 rk_must_use enum rk_err st_dir_accept_loss(struct rk_env *, const char *path, enum st_accept, st_accepted_fn *fn,
     void *arg);

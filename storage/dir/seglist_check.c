@@ -6,13 +6,6 @@
 
 enum { CHUNK = 16384, PROBES = 16 };
 
-static bool
-path_of(const struct st_dir *d, const struct st_entry *e, int64_t base, const char *suffix, char to[PATH_MAX])
-{
-	return snprintf(to, PATH_MAX, "%s/%s-%" PRId32 "/%020" PRId64 "%s", d->path, e->topic, e->partition, base, suffix)
-	    < PATH_MAX;
-}
-
 /* True if the file is absent or shorter than len, or if those bytes have another CRC. crc NULL: nothing is read. */
 static bool
 differs(struct st_dir *d, const struct st_entry *e, int64_t base, const char *suffix, uint32_t len, const uint32_t *crc)
@@ -22,7 +15,7 @@ differs(struct st_dir *d, const struct st_entry *e, int64_t base, const char *su
 	uint64_t size = 0;
 	uint32_t sum = 0;
 
-	if (!path_of(d, e, base, suffix, path))
+	if (!st_entry_segment_path(d, e, base, suffix, path))
 		return false;
 	enum rk_err err = rk_file_open(d->env, path, RK_OPEN_READ, &f);
 	if (err != RK_OK)
@@ -88,7 +81,7 @@ forget_aborts(struct st_dir *d, struct st_expected_segment *s)
 }
 
 static void
-check_log(struct st_dir *d, struct st_entry *e)
+check_log(struct st_dir *d, struct st_entry *e, bool clean)
 {
 	struct st_expected *x = e->expected;
 	uint32_t kept = 0;
@@ -97,7 +90,8 @@ check_log(struct st_dir *d, struct st_entry *e)
 	e->start += x->start_added;
 	for (uint32_t i = 0; i < x->count; i++) {
 		struct st_expected_segment s = x->at[i];
-		if (!d->seglist->clean && may_be_replaced(d, e, &s)) {
+		if (s.bytes == ST_UNKNOWN_SEGMENTS ? st_entry_bases(d, e).first <= s.base /* they were put back */
+						   : !clean && may_be_replaced(d, e, &s)) {
 			st_seglist_removed(d);
 			continue;
 		}
@@ -131,22 +125,27 @@ prefetch_log(void *arg)
 	const struct st_expected *x = p->entry->expected;
 	char path[PATH_MAX];
 
+	if (x == NULL) { /* the lookup reads the folder, whether or not it has this file */
+		if (st_entry_segment_path(p->dir, p->entry, 0, ".log", path))
+			p->dir->env->world->job_prefetch(path, 0, 0);
+		return;
+	}
 	for (const struct st_expected_segment *s = x->at; s < x->at + x->count; s++) {
-		if (path_of(p->dir, p->entry, s->base, ".log", path))
+		if (st_entry_segment_path(p->dir, p->entry, s->base, ".log", path))
 			p->dir->env->world->job_prefetch(path, 0, 0); /* only the inode */
-		if (s->aborts_len > 0 && path_of(p->dir, p->entry, s->base, ".txnindex", path))
+		if (s->aborts_len > 0 && st_entry_segment_path(p->dir, p->entry, s->base, ".txnindex", path))
 			p->dir->env->world->job_prefetch(path, 0, s->aborts_len);
 	}
 }
 
 static void
-prefetch(struct st_dir *d)
+prefetch(struct st_dir *d, bool clean)
 {
 	struct prefetch *jobs = rk_mem_get((d->parts.count + 1) * sizeof *jobs);
 	uint32_t count = 0;
 
 	for (struct st_entry *e = st_entry_after(d, NULL); e != NULL; e = st_entry_after(d, e))
-		if (e->expected != NULL)
+		if (e->expected != NULL || st_seglist_adopts(d, e, clean))
 			jobs[count++] = (struct prefetch){d, e};
 	if (count > 1 && d->env->world->job_prefetch != NULL)
 		rk_work_wait(d->env, prefetch_log, jobs, sizeof *jobs, count);
@@ -159,14 +158,15 @@ st_seglist_open(struct st_dir *d, const struct st_dir_opened *marker)
 	struct st_seglist *m = d->seglist;
 	enum rk_err err = st_seglist_read(d, marker, st_dir_entry);
 
+	if (err == RK_OK)
+		prefetch(d, marker->clean);
 	if (err != RK_OK || !m->exists)
 		return err;
-	prefetch(d);
 	for (struct st_entry *e = st_entry_after(d, NULL); e != NULL; e = st_entry_after(d, e))
 		if (!e->found || e->tail != NULL) /* the inventory shows a missing folder */
 			st_seglist_forget(d, e);
 		else if (e->expected != NULL)
-			check_log(d, e);
+			check_log(d, e, marker->clean);
 	/* The file must not name a marker that is gone. After kill -9, its last rename may not be durable. */
 	bool was_clean = m->clean;
 	m->clean = false;
@@ -219,6 +219,9 @@ describe(const struct st_entry *e)
 	const char *later = count > 0 && x->at[x->count - 1].lacks_records ? ", and possibly later ones" : "";
 	if (count == 0)
 		snprintf(m.text, sizeof m.text, "%020" PRId64 ".txnindex is missing or corrupt", first_index);
+	else if (x->at[0].lacks_records && x->at[0].bytes == ST_UNKNOWN_SEGMENTS)
+		snprintf(m.text, sizeof m.text, "the segments before %020" PRId64 ".log%s are missing (between offsets %" PRId64
+		    " and %" PRId64 ")", x->at[0].end, count > 1 ? " and some later ones" : "", first, end - 1);
 	else if (count == 1)
 		snprintf(m.text, sizeof m.text, "%020" PRId64 ".log is missing or too short (offsets %" PRId64 " to %" PRId64 "%s)",
 		    first, first, end - 1, later);
@@ -293,6 +296,7 @@ st_seglist_probe(struct st_log *l)
 {
 	struct st_expected *x = l->entry->expected;
 
+	st_seglist_probe_file(l->dir);
 	if (l->hot == NULL || l->broken || l->dir->failed || x == NULL || x->count == 0 || x->incomplete)
 		return 0;
 	uint32_t others = (uint32_t)rk_min(x->count - 1, PROBES);
@@ -332,20 +336,22 @@ st_seglist_give_up(struct st_dir *d, struct rk_str topic, int32_t partition)
 }
 
 enum rk_err
-st_seglist_accept(struct st_dir *d, enum st_accept accept, st_accepted_fn *fn, void *arg)
+st_seglist_accept(struct st_dir *d, const struct st_dir_opened *marker, enum st_accept accept, st_accepted_fn *fn,
+    void *arg)
 {
-	enum rk_err err = st_seglist_read(d, NULL, st_dir_entry);
+	enum rk_err err = st_seglist_read(d, marker, st_dir_entry);
 
 	for (struct st_entry *e = st_entry_after(d, NULL); err == RK_OK && e != NULL; e = st_entry_after(d, e)) {
 		if (e->expected == NULL)
 			continue;
-		e->recovery = INT64_MAX; /* the checkpoints were not read */
-		check_log(d, e);
-		if (!e->expected->incomplete)
+		e->recovery = INT64_MAX; /* no recovery follows, so all aborted transactions stay listed */
+		check_log(d, e, marker->clean);
+		/* A folder may have been deleted or moved on purpose. */
+		if (!e->expected->incomplete || (d->seglist->read_only && st_entry_bases(d, e).err == RK_NOT_FOUND))
 			continue;
 		e->expected->accepted = accept;
 		struct st_missing missing = describe(e);
 		fn(arg, e->topic, e->partition, &missing);
 	}
-	return err == RK_OK && d->seglist->alarm ? st_seglist_write(d) : err;
+	return err == RK_OK && d->seglist->alarm && !d->seglist->read_only ? st_seglist_write(d) : err;
 }

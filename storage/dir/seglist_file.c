@@ -10,12 +10,14 @@
  * The seal is one empty file, whose name ends in 31 bits of the CRC after each write. An older list does not match
  * it. The name is that of an inventory entry (inventory.h) of no topic, so an earlier release removes it before it
  * opens a log. Releases without an inventory, and Kafka, remove or replace the clean shutdown marker, which the header
- * describes. */
+ * describes. An accident can remove either file too, so the list of a clean shutdown needs only one of them, unless the
+ * checkpoints or the segments show that other software has run. */
 #include "storage/dir/seglist_in.h"
 #include "base/mem.h"
 
 #define FILE_NAME "rookery-segments"
-enum { FORMAT = 1, HEADER = 18, LOG = 18, SEGMENT = 48, FILE_MAX = 1 << 30 };
+enum { FORMAT = 1, HEADER = 18, LOG = 18, SEGMENT = 48, FILE_MAX = 1 << 30, PROBE_MS = 5000 };
+enum { NEW_SEALS = 1 << 12 }; /* until a list has been written, the seal is below this */
 enum { DELAY_MS = 500, BYTES_PER_MS = 100 }; /* a large segment list is written less often */
 
 void
@@ -59,6 +61,7 @@ forget_all(struct st_dir *d)
 {
 	for (struct st_entry *e = st_entry_after(d, NULL); e != NULL; e = st_entry_after(d, e))
 		st_seglist_forget(d, e);
+	d->seglist->usable = false;
 }
 
 void
@@ -110,7 +113,7 @@ find_seal(struct st_dir *d)
 	enum rk_err err = rk_dir_list(d->env, d->path, note_seal, &all);
 
 	d->seglist->seal = all.count == 1 ? all.at[0] : -1;
-	for (uint32_t i = 0; all.count > 1 && i < all.count; i++)
+	for (uint32_t i = 0; all.count > 1 && !d->seglist->read_only && i < all.count; i++)
 		if (seal_path(d, all.at[i], path))
 			(void)!rk_path_remove(d->env, path);
 	rk_mem_put(all.at);
@@ -121,12 +124,13 @@ find_seal(struct st_dir *d)
 static enum rk_err
 create_seal(struct st_dir *d)
 {
-	int64_t seal = d->seglist->seal >= 0 ? d->seglist->seal : (int64_t)(rk_chance(d->env) & INT32_MAX);
+	int64_t seal = d->seglist->seal >= 0 ? d->seglist->seal : (int64_t)(rk_chance(d->env) % NEW_SEALS);
 	char path[PATH_MAX];
 	struct rk_file *f;
 	enum rk_err err = seal_path(d, seal, path) ? rk_file_open(d->env, path, RK_OPEN_CREATE, &f) : RK_KAFKA_STORAGE_ERROR;
 
 	if (err == RK_OK) {
+		(void)!rk_file_truncate(f, 0); /* renews its modification time, so that a cleanup of old files spares it */
 		rk_file_drop(f);
 		d->seglist->seal = seal;
 	}
@@ -166,9 +170,21 @@ decode_logs(struct st_dir *d, const char *p, const char *end, st_entry_fn *entry
 		    .cap = count, .start = (int64_t)rk_get64(p + 10), .accepted = (enum st_accept)accepted};
 		if (!decode_segments(e->expected, topic.at + topic.len))
 			return false;
+		d->seglist->usable = true;
 		p += len;
 	}
 	return p == end;
+}
+
+/* True if other software has written a checkpoint, or begun a segment, since the clean shutdown. */
+static bool
+used_since(struct st_dir *d)
+{
+	bool used = d->seglist->foreign;
+
+	for (struct st_entry *e = st_entry_after(d, NULL); e != NULL && !used; e = st_entry_after(d, e))
+		used = e->recovery >= 0 && e->tail == NULL && st_entry_bases(d, e).last > e->recovery;
+	return used;
 }
 
 /* Returns why the file is ignored, or NULL. */
@@ -177,14 +193,17 @@ decode(struct st_dir *d, struct rk_str file, const struct st_dir_opened *marker,
 {
 	struct st_seglist *m = d->seglist;
 
-	if (file.len < HEADER || rk_get32(file.at) != rk_crc32c(0, file.at + 4, (size_t)file.len - 4))
+	m->lost = file.len < HEADER || rk_get32(file.at) != rk_crc32c(0, file.at + 4, (size_t)file.len - 4);
+	if (m->lost)
 		return "is corrupt";
 	if (file.at[4] != FORMAT)
 		return "is from a later release";
 	m->clean = file.at[5] != 0;
 	m->broker_epoch = (int64_t)rk_get64(file.at + 6);
-	if ((m->seal != seal_of(file.at) && m->seal != rk_get32(file.at + 14))
-	    || (marker != NULL && (marker->clean != m->clean || (m->clean && marker->broker_epoch != m->broker_epoch))))
+	bool sealed = m->seal == seal_of(file.at) || m->seal == rk_get32(file.at + 14);
+	bool marked = marker->clean == m->clean && (!m->clean || marker->broker_epoch == m->broker_epoch);
+	bool one_is_left = m->clean && (sealed || (marked && m->seal < 0));
+	if (!(sealed && marked) && (!one_is_left || used_since(d)))
 		return "is not from the last use of the directory";
 	return decode_logs(d, file.at + HEADER, file.at + file.len, entry) ? NULL : "is corrupt";
 }
@@ -202,14 +221,31 @@ st_seglist_read(struct st_dir *d, const struct st_dir_opened *marker, st_entry_f
 	rk_arena_init(&a, FILE_MAX);
 	err = rk_env_slurp(d->env, path, &a, &file);
 	d->seglist->exists = err != RK_NOT_FOUND;
-	const char *why = err == RK_OK ? decode(d, file, marker, entry) : NULL;
+	d->seglist->lost = err == RK_NOT_FOUND && d->seglist->seal >= NEW_SEALS;
+	const char *why = err == RK_OK ? decode(d, file, marker, entry) : d->seglist->lost ? "is missing" : NULL;
 	rk_arena_free(&a);
 	if (why != NULL) {
-		rk_say(RK_INFO, "%s %s, so the logs are not checked for missing segments this time. It will be rebuilt.", path, why);
+		rk_say(RK_INFO, "%s %s, so missing segments can go unnoticed this time. It will be rebuilt.", path, why);
 		forget_all(d);
 		st_seglist_removed(d);
 	}
 	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+void
+st_seglist_probe_file(struct st_dir *d)
+{
+	struct st_seglist *m = d->seglist;
+	char path[PATH_MAX];
+
+	if (!m->exists || d->failed || rk_now(d->env) < m->probe_ms)
+		return;
+	m->probe_ms = rk_now(d->env) + PROBE_MS;
+	if ((st_dir_file(d, FILE_NAME, path) && st_dir_try_open(d, path, RK_OPEN_READ) == RK_NOT_FOUND)
+	    || (seal_path(d, m->seal, path) && st_dir_try_open(d, path, RK_OPEN_READ) == RK_NOT_FOUND)) {
+		m->changed = true;
+		st_seglist_soon(d);
+	}
 }
 
 /* --- writing */
@@ -329,12 +365,17 @@ st_seglist_write(struct st_dir *d)
 	return err;
 }
 
+/* The seal goes first, because a seal without a list shows an accident. */
 static enum rk_err
 remove_file(struct st_dir *d)
 {
 	char path[PATH_MAX];
-	enum rk_err err = st_dir_file(d, FILE_NAME, path) ? st_dir_unlink(d, path) : RK_KAFKA_STORAGE_ERROR;
+	enum rk_err err = d->seglist->seal >= 0 && seal_path(d, d->seglist->seal, path) ? st_dir_unlink(d, path) : RK_OK;
 
+	if (err != RK_OK && err != RK_NOT_FOUND)
+		return err;
+	d->seglist->seal = -1;
+	err = st_dir_file(d, FILE_NAME, path) ? st_dir_unlink(d, path) : RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK || err == RK_NOT_FOUND)
 		/* Sync kept: the change that follows is in another folder, and could reach the disk first. */
 		err = rk_dir_sync(d->env, d->path);

@@ -5,6 +5,7 @@
 #include "storage/log/log_in.h"
 
 #define ST_SEAL_PREFIX ".rookery-log.segmentsAAAAAAAAAAAAAA."
+#define ST_UNKNOWN_SEGMENTS UINT32_MAX /* in place of a size: the oldest segments are missing, and were never listed */
 
 struct st_expected_segment {
 	int64_t base, end;             /* the offsets below end are durable */
@@ -31,6 +32,7 @@ struct st_seglist {
 	struct st_replace *saving;
 	int64_t seal, saving_seal; /* -1: there is none */
 	int64_t due_ms;            /* of the next background write; INT64_MAX: none is needed */
+	int64_t probe_ms;          /* when st_seglist_probe next looks for the file itself */
 	int64_t broker_epoch;      /* with clean */
 	uint64_t removals, saving_removals, saved_removals; /* counts what was taken out of the list */
 	uint32_t bytes;            /* of the last write */
@@ -41,6 +43,13 @@ struct st_seglist {
 	bool changed;              /* since the last write began */
 	bool lists_deleted;        /* the file may list a log that was deleted */
 	bool write_failed;
+	bool read_only;            /* a command inspects the directory */
+	/* What the start found: */
+	bool foreign;              /* a checkpoint has no checksum, so other software wrote it */
+	bool exact_starts;         /* the checkpoints are those of a clean shutdown */
+	bool usable;               /* the file is accepted, and lists a log */
+	bool lost;                 /* the file is corrupt, or only its seal is left */
+	bool inferred;             /* other evidence shows a missing segment */
 };
 
 static inline struct st_entry *
@@ -63,6 +72,34 @@ st_entry_gives_up(const struct st_entry *e)
 	return e->expected != NULL && e->expected->giving_up;
 }
 
+/* The offset at which the log begins if its first file has this base. The listed one may have been removed. */
+static inline int64_t
+st_entry_first_base(const struct st_entry *e, int64_t base)
+{
+	return e->expected != NULL && e->expected->count > 0 ? rk_min(base, e->expected->at[0].base) : base;
+}
+
+/* True if st_seglist_adopt has to list the folder. */
+static inline bool
+st_seglist_adopts(const struct st_dir *d, const struct st_entry *e, bool clean)
+{
+	return e->found && e->tail == NULL && e->log == NULL && e->expected == NULL
+	    && (clean ? e->recovery > rk_max(e->start, 0) : !d->seglist->usable);
+}
+
+/* --- paths.c */
+enum rk_err st_dir_try_open(const struct st_dir *, const char *path, enum rk_open); /* and closes it */
+/* For a log that need not be open. */
+bool st_entry_segment_path(const struct st_dir *, const struct st_entry *, int64_t base, const char *suffix,
+    char to[PATH_MAX]);
+rk_must_use enum rk_err st_entry_list(const struct st_dir *, const struct st_entry *,
+    void (*fn)(void *arg, const char *name, bool is_dir), void *arg);
+struct st_bases {
+	int64_t first, last; /* of the .log files; INT64_MAX and -1 if there is none */
+	enum rk_err err;
+};
+struct st_bases st_entry_bases(const struct st_dir *, const struct st_entry *);
+
 /* --- seglist_file.c */
 void st_seglist_new(struct st_dir *);
 void st_seglist_free(struct st_dir *);
@@ -70,8 +107,9 @@ void st_seglist_soon(struct st_dir *);                        /* there may be mo
 void st_seglist_forget(struct st_dir *, struct st_entry *);   /* the log leaves the list */
 void st_seglist_removed(struct st_dir *);                     /* something else has left the list */
 typedef struct st_entry *st_entry_fn(struct st_dir *, struct rk_str topic, int32_t partition, bool make);
-/* Loads the file into the entries, unless it is to be ignored. marker: what the start found; NULL: not compared. */
+/* Loads the file into the entries, unless it is to be ignored. marker: what the start found. */
 rk_must_use enum rk_err st_seglist_read(struct st_dir *, const struct st_dir_opened *marker, st_entry_fn *);
+void st_seglist_probe_file(struct st_dir *); /* has it written again if it was removed */
 void st_seglist_write_later(struct st_dir *);
 /* These block on I/O. After the second, the disk lists nothing that has left the list in memory. */
 rk_must_use enum rk_err st_seglist_write(struct st_dir *);
@@ -79,6 +117,7 @@ rk_must_use enum rk_err st_seglist_settle(struct st_dir *);
 
 /* --- seglist.c */
 uint32_t st_expected_find(const struct st_expected *, int64_t base); /* the first one at or above base, or count */
+struct st_expected_segment *st_expected_add(struct st_entry *, int64_t base); /* or finds it */
 void st_seglist_record(struct st_log *);             /* adds what is durable */
 int64_t st_seglist_flush(struct st_dir *);           /* returns when to call it again */
 void st_seglist_drop(struct st_log *, int64_t base); /* before the segment is renamed to .deleted */
@@ -90,7 +129,8 @@ void st_seglist_stop(struct st_dir *, int64_t broker_epoch);      /* before the 
 
 /* --- seglist_check.c */
 rk_must_use enum rk_err st_seglist_open(struct st_dir *, const struct st_dir_opened *marker);
-rk_must_use enum rk_err st_seglist_accept(struct st_dir *, enum st_accept, st_accepted_fn *, void *arg);
+rk_must_use enum rk_err st_seglist_accept(struct st_dir *, const struct st_dir_opened *marker, enum st_accept,
+    st_accepted_fn *, void *arg);
 bool st_seglist_may_open(const struct st_entry *);
 bool st_seglist_may_load(struct st_log *); /* looks for all files of a cold log */
 bool st_seglist_aborts_match(struct st_log *, int64_t base, struct rk_str txnindex);

@@ -165,7 +165,7 @@ scan_folder(struct st_check *c, bool verify)
 	if (err == RK_OK) {
 		int64_t first = l->hot->seg[0].base;
 		if (st_entry_is_incomplete(l->entry))
-			first = rk_min(first, l->entry->expected->at[0].base);
+			first = st_entry_first_base(l->entry, first);
 		l->start = rk_max(l->start, l->rules->tiered ? 0 : first);
 		err = load_epochs(l);
 	}

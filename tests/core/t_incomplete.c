@@ -2,6 +2,8 @@
  *
  * The log t-0 has SEGMENTS segments of RECORDS offsets, each with an aborted transaction. */
 #include <glob.h>
+#include <sys/stat.h>
+#include <utime.h>
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/log_report.h"
 #include "storage/dir/seglist_in.h"
@@ -257,7 +259,164 @@ START_TEST(the_original_of_a_compacted_segment_explains_no_loss)
 }
 END_TEST
 
+/* --- the same accident takes other files */
+
+static void
+remove_all(const char *pattern)
+{
+	ck_assert_ptr_nonnull(find(pattern));
+	for (const char *path; (path = find(pattern)) != NULL;)
+		ck_assert_int_eq(unlink(path), 0);
+}
+
+static void
+remove_segment(int base)
+{
+	remove_all(segment(base, ".*") + strlen(b.path) + 1);
+}
+
+/* Without a checksum, as other software writes a checkpoint. */
+static void
+write_file(const char *name, const char *text)
+{
+	ck_assert_int_eq(rk_env_spill(&b.w.env, path_of(name), text, (uint32_t)strlen(text)), RK_OK);
+}
+
+/* As before an upgrade. */
+static void
+remove_list_and_seal(void)
+{
+	remove_all("rookery-segments");
+	remove_all(ST_SEAL_PREFIX "*");
+}
+
+START_TEST(the_marker_or_the_seal_is_enough)
+{
+	broker_stop();
+	remove_segment(RECORDS);
+	remove_all(_i == 0 ? ST_SEAL_PREFIX "*" : ".kafka_cleanshutdown");
+	if (_i == 2)
+		write_file(".kafka_cleanshutdown", "");
+	broker_start();
+	ck_assert(t0()->incomplete);
+}
+END_TEST
+
+START_TEST(a_loss_is_noticed_without_the_list)
+{
+	bool crash = _i >= 3, keeps_indexes = _i % 5 > 0;
+	int base = _i == 2 || _i == 4 ? RECORDS : 0;
+
+	go_down(crash);
+	for (int i = base; i < base + 2 * RECORDS; i += RECORDS)
+		if (keeps_indexes)
+			ck_assert_int_eq(unlink(segment(i, ".log")), 0);
+		else
+			remove_segment(i);
+	remove_all("rookery-segments");
+	for (int i = 0; i < 2; i++) {
+		broker_start();
+		ck_assert(t0()->incomplete);
+		ck_assert_int_eq(read_at(base + RECORDS), -1);
+		ck_assert_int_eq(read_at(3 * RECORDS), 3 * RECORDS);
+		ck_assert_int_eq(core_start(t0()), 0);
+		go_down(i == 0);
+	}
+	accept_loss(ST_ACCEPT_UNREPLICATED);
+	broker_start();
+	ck_assert_int_eq(produce(1), RK_OK);
+	ck_assert_int_eq(core_end(t0()), END + 1);
+}
+END_TEST
+
+START_TEST(an_unlisted_file_that_is_put_back_ends_the_alarm)
+{
+	ck_assert_int_eq(st_log_set_start(t0()->log, 3), RK_OK);
+	broker_stop();
+	remove_list_and_seal();
+	ck_assert_int_eq(rename(segment(0, ".log"), path_of("saved")), 0);
+	broker_start();
+	ck_assert(t0()->incomplete);
+	broker_stop();
+	ck_assert_int_eq(rename(path_of("saved"), segment(0, ".log")), 0);
+	broker_start();
+	ck_assert_int_eq(produce(1), RK_OK);
+	ck_assert_int_eq(core_start(t0()), 3);
+}
+END_TEST
+
+START_TEST(a_lost_end_is_reported_at_startup_without_the_list)
+{
+	broker_stop();
+	remove_segment(END - RECORDS);
+	remove_all("rookery-segments");
+	broker_start();
+	ck_assert(st_pledge_broken(b.dir));
+}
+END_TEST
+
+START_TEST(a_log_is_listed_before_its_first_use)
+{
+	broker_stop();
+	remove_list_and_seal();
+	broker_start();
+	pass(1000);
+	ck_assert(t0()->log == NULL || t0()->log->hot == NULL);
+	go_down(true);
+	remove_segment(RECORDS);
+	broker_start();
+	ck_assert(t0()->incomplete);
+}
+END_TEST
+
+START_TEST(a_running_broker_restores_the_list)
+{
+	const char *pattern = _i == 0 ? "rookery-segments" : ST_SEAL_PREFIX "*";
+
+	for (int i = 0; i < 20; i++)
+		pass(60000);
+	remove_all(pattern);
+	for (int i = 0; i < 10; i++)
+		pass(60000);
+	ck_assert_ptr_nonnull(find(pattern));
+}
+END_TEST
+
+START_TEST(the_seal_is_as_new_as_the_list)
+{
+	struct stat st;
+
+	ck_assert_int_eq(utime(find(ST_SEAL_PREFIX "*"), &(struct utimbuf){0}), 0);
+	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
+	ck_assert(stat(find(ST_SEAL_PREFIX "*"), &st) == 0 && st.st_mtime > 0);
+}
+END_TEST
+
 /* --- no false alarm */
+
+enum { NO_START, LATE_CHECKPOINT, INTERRUPTED_DELETION, OLD_ORPHAN, ORPHAN_INSIDE, COMPACTED, INNOCENT };
+
+START_TEST(what_other_software_leaves_is_no_loss)
+{
+	go_down(_i == LATE_CHECKPOINT || _i == INTERRUPTED_DELETION);
+	remove_list_and_seal();
+	if (_i == NO_START || _i == LATE_CHECKPOINT)
+		remove_segment(0);
+	if (_i == NO_START || _i == OLD_ORPHAN)
+		write_file("log-start-offset-checkpoint", _i == NO_START ? "0\n0\n" : "0\n1\nt 0 10\n");
+	if (_i == INTERRUPTED_DELETION)
+		ck_assert_int_eq(rename(segment(0, ".log"), segment(0, ".log.deleted")), 0);
+	if (_i == OLD_ORPHAN || _i == COMPACTED)
+		ck_assert_int_eq(unlink(segment(_i == COMPACTED ? RECORDS : 0, ".log")), 0);
+	if (_i == ORPHAN_INSIDE)
+		write_file("t-0/00000000000000000017.index", "");
+	if (_i == COMPACTED)
+		write_file("cleaner-offset-checkpoint", "0\n1\nt 0 40\n");
+	broker_start();
+	ck_assert_int_eq(produce(1), RK_OK);
+	ck_assert(!st_pledge_broken(b.dir));
+}
+END_TEST
 
 static void
 delete_records(void)
@@ -275,6 +434,19 @@ START_TEST(a_deleted_segment_stays_until_the_seglist_is_written)
 		pass(20);
 	ck_assert(_i < 3 || find("t-0/*.deleted") == NULL);
 	broker_crash();
+	ck_assert_int_eq(produce(1), RK_OK);
+}
+END_TEST
+
+START_TEST(recent_retention_is_no_loss_without_the_list)
+{
+	config_is("t", "file.delete.delay.ms", _i == 0 ? "0" : "60000");
+	delete_records();
+	for (int i = 0; i < _i * _i * 20 + 2; i++)
+		pass(1000);
+	go_down(true);
+	remove_all("rookery-segments");
+	broker_start();
 	ck_assert_int_eq(produce(1), RK_OK);
 }
 END_TEST
@@ -348,19 +520,24 @@ START_TEST(a_truncation_lowers_the_listed_log_start)
 END_TEST
 
 enum { OLDER_COPY, OLDER_COPY_AND_SEAL, FLIPPED, EMPTIED, SEAL_REMOVED, MARKER_REMOVED, MARKER_REPLACED, KAFKA,
-	DOUBTS };
+	ROLLED, DOUBTS };
 
 START_TEST(a_doubtful_seglist_is_ignored_and_rebuilt)
 {
 	const char *seglist = path_of("rookery-segments"), *seal = find(ST_SEAL_PREFIX "*");
 	const char *marker = path_of(".kafka_cleanshutdown");
 
+	config_is("t", "file.delete.delay.ms", "0");
 	ck_assert_int_eq(link(seglist, path_of("older")), 0);
 	ck_assert_int_eq(st_seglist_write(b.dir), RK_OK);
 	if (_i == KAFKA)
 		ck_assert_int_eq(st_seglist_discard(b.dir), RK_OK);
-	go_down(_i != MARKER_REMOVED && _i != MARKER_REPLACED);
-	ck_assert_int_eq(unlink(segment(0, ".log")), 0);
+	go_down(_i != MARKER_REMOVED && _i != MARKER_REPLACED && _i != ROLLED);
+	remove_segment(0);
+	if (_i == MARKER_REMOVED || _i == MARKER_REPLACED)
+		write_file("log-start-offset-checkpoint", "0\n1\nt 0 10\n");
+	if (_i == ROLLED)
+		write_file("t-0/00000000000000000051.log", "");
 	if (_i <= OLDER_COPY_AND_SEAL)
 		ck_assert_int_eq(rename(path_of("older"), seglist), 0);
 	if (_i == OLDER_COPY_AND_SEAL || _i == EMPTIED || _i == MARKER_REPLACED)
@@ -368,7 +545,7 @@ START_TEST(a_doubtful_seglist_is_ignored_and_rebuilt)
 		    RK_OK);
 	if (_i == FLIPPED)
 		flip(seglist, 40);
-	if (_i == SEAL_REMOVED || _i == MARKER_REMOVED)
+	if (_i == SEAL_REMOVED || _i == MARKER_REMOVED || _i == ROLLED)
 		ck_assert_int_eq(unlink(_i == SEAL_REMOVED ? find(ST_SEAL_PREFIX "*") : marker), 0);
 	broker_start();
 	ck_assert_int_eq(produce(1), RK_OK);
@@ -525,7 +702,16 @@ main(void)
 	tcase_add_test(c, aborts_on_both_sides_of_the_recovery_point_are_checked);
 	tcase_add_loop_test(c, a_running_broker_notices_a_removal, 0, 5);
 	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
+	tcase_add_loop_test(c, the_marker_or_the_seal_is_enough, 0, 3);
+	tcase_add_loop_test(c, a_loss_is_noticed_without_the_list, 0, 6);
+	tcase_add_test(c, an_unlisted_file_that_is_put_back_ends_the_alarm);
+	tcase_add_test(c, a_lost_end_is_reported_at_startup_without_the_list);
+	tcase_add_test(c, a_log_is_listed_before_its_first_use);
+	tcase_add_loop_test(c, a_running_broker_restores_the_list, 0, 2);
+	tcase_add_test(c, the_seal_is_as_new_as_the_list);
+	tcase_add_loop_test(c, what_other_software_leaves_is_no_loss, 0, INNOCENT);
 	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
+	tcase_add_loop_test(c, recent_retention_is_no_loss_without_the_list, 0, 3);
 	tcase_add_test(c, a_deleted_segment_does_not_wait_for_other_logs);
 	tcase_add_test(c, a_power_failure_undoes_a_swap_after_a_clean_stop);
 	tcase_add_loop_test(c, the_listed_log_start_does_not_apply_after_kafka, 0, 2);

@@ -250,6 +250,24 @@ inspect_metadata(struct cmd_format *f, struct node_disks *d)
 	return true;
 }
 
+static void
+print_missing(void *dir, const char *topic, int32_t partition, const struct st_missing *missing)
+{
+	printf("Warning: %s/%s-%" PRId32 " is incomplete: %s. %s\n", *(const char **)dir, topic, partition, missing->text,
+	    missing->accepted != ST_ACCEPT_NONE ? "accept-log-loss has been run for it."
+						: "See \"Missing segments\" in doc/recovery.md.");
+}
+
+static void
+inspect_segments(const char *dir)
+{
+	enum rk_err err = st_dir_accept_loss(cmd_env(), dir, ST_ACCEPT_NONE, print_missing, &dir);
+
+	if (err != RK_OK)
+		printf("Warning: %s cannot be checked for missing segments (%s). Check the disk and the permissions.\n", dir,
+		    rk_err_text(err));
+}
+
 /* That a node runs is said last: all else may be asked before it is stopped. */
 static bool
 inspect_disks(struct cmd_format *f, struct node_disks *d)
@@ -265,6 +283,8 @@ inspect_disks(struct cmd_format *f, struct node_disks *d)
 		printf("%s: %" PRIu32 " partitions, which stay as they are%s.\n", dir, partitions_in(dir), runs ? ""
 		    : has(f, dir, ".kafka_cleanshutdown") ? "; clean shutdown"
 		    : "; unclean shutdown, so log recovery runs at startup");
+		if (!runs && !st_kafkas_there(cmd_env(), in(f, d->metadata, METADATA)))
+			inspect_segments(dir);
 	}
 	return inspect_metadata(f, d) && (used == NULL || refuse(used));
 }

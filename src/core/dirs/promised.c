@@ -5,6 +5,7 @@
 #include "src/core/partition/offsets.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
+#include "storage/dir/seglist.h"
 
 struct check {
 	struct core *core;
@@ -252,6 +253,8 @@ core_inventory_check(struct core *c, const struct meta_view *view)
 			keep_former_end(p);
 			if (p->offline)
 				core_place(p);
+			else if (p->found)
+				st_seglist_adopt(c->dir[p->dir], t->name, p->index, &t->rules);
 			if (p->offline || p->visit == k.done)
 				continue;
 			if (!has_folder(p))

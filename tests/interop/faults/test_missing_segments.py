@@ -35,6 +35,15 @@ def segments(m):
     return sorted(Path(m.data, "t-0").glob("*.log"))
 
 
+def inspect(m):
+    def files():
+        return {path: path.stat().st_mtime_ns for path in Path(m.data).iterdir() if path.is_file()}
+    before = files()
+    report = subprocess.run(m.command("storage", "inspect", "-c", m.properties), capture_output=True, text=True, check=True).stdout
+    assert files() == before
+    return report
+
+
 def fill(c):
     """Broker 1 leads."""
     assert c.create("t", assigned=[[m.id for m in c.brokers()]], segment_bytes=1 << 20, retention_ms=-1) == 0
@@ -81,6 +90,17 @@ def test_broker_that_was_stopped_last_is_repaired(start_cluster):
     assert "broker 1 lacks committed records, so broker 2 is elected" in c[3].words()
 
 
+def test_oldest_segments_are_removed_with_the_list(start_cluster):
+    c = start_cluster(flat=True, lines=["broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500"])
+    fill(c)
+    assert c[1].term() == 0
+    for pattern in "rookery-segments", ".rookery-log.segments*", f"t-0/{0:020}.*", f"t-0/{1:020}.*":
+        for path in list(Path(c[1].data).glob(pattern)):
+            path.unlink()
+    assert c[1].start(PATIENCE)
+    leads_with_all_records(c, c[1])
+
+
 def test_folder_is_removed_under_the_leader(start_cluster):
     c = start_cluster(flat=True)
     fill(c)
@@ -96,8 +116,10 @@ def test_only_replica_continues_after_the_command(start_cluster):
     accept = m.command("storage", "accept-log-loss", "-c", m.properties)
     fill(c)
     assert m.term() == 0
+    assert "incomplete" not in inspect(m)
     for path in segments(m)[0:3:2]:
         path.unlink()
+    assert "t-0 is incomplete: 2 segments" in inspect(m)
     assert m.start(PATIENCE) and eventually(lambda: fetch(m, 1)[0] == 0)
     assert [fetch(m, offset)[0] for offset in range(5)] == [STORAGE_ERROR, 0, STORAGE_ERROR, 0, 0]
     assert produce(m, b"more") == STORAGE_ERROR and "accept-log-loss" in m.words()

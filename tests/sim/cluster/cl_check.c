@@ -82,7 +82,7 @@ must_survive_kill(struct cl *cl, struct cl_node *n, const struct core_partition 
 {
 	const struct cl_op *op = cl_op_of(cl, cl_batch_hash(a->at));
 
-	if (op == NULL || cl_disk_excused(n, op->part) || cl_is_damaged(n, op->part, a->base_offset)
+	if (op == NULL || cl_disk_excused(n) || cl_is_damaged(n, op->part, a->base_offset)
 	    || cl_look_has(n, op->part, a->base_offset, op->hash, false))
 		return;
 	cl_fail(cl, "%s-%d: what node %d acknowledges at %" PRId64 " with acks=1 would not survive kill -9", p->topic->name.at,
@@ -201,7 +201,7 @@ has_stored(struct cl_node *n, const struct cl_part *p, int64_t base, uint64_t ha
 static void
 must_hold(struct cl *cl, struct cl_part *p, int64_t base, uint64_t hash, int32_t id, const char *whose)
 {
-	if (id < 1 || id > (int32_t)cl->nodes || cl_disk_excused(&cl->node[id - 1], p))
+	if (id < 1 || id > (int32_t)cl->nodes || cl_disk_excused(&cl->node[id - 1]))
 		return;
 	if (!has_stored(&cl->node[id - 1], p, base, hash) && (cl->may_drop == NULL || !cl->may_drop(cl, p, base)))
 		cl_fail(cl, "%s-%d: what was acknowledged at %" PRId64 " is not on the disk of node %d, which is in the %s",
@@ -212,7 +212,7 @@ must_hold(struct cl *cl, struct cl_part *p, int64_t base, uint64_t hash, int32_t
 static bool
 may_have_lost(const struct cl_node *n, const struct cl_op *op)
 {
-	return n->empty_handed && (cl_disk_excused(n, op->part) || op - n->cl->op < n->rejoined_ops);
+	return n->empty_handed && (cl_disk_excused(n) || op - n->cl->op < n->rejoined_ops);
 }
 
 /* At the moment the answer leaves: it is on enough disks, or was on one that is lost and is missed by nobody yet: the
@@ -468,7 +468,7 @@ cl_watch(struct cl *cl)
 	if (n != NULL)
 		tell_brokers(cl, n);
 	for (struct cl_node *m = cl->node; m < cl->node + cl->nodes && n != NULL; m++) {
-		if (cl_disk_excused(m, NULL))
+		if (cl_disk_excused(m))
 			m->rejoined_ops = cl->ops;
 		m->rejoined |= m->state == CL_UP && node_ready(m->node);
 		if ((m->empty_handed || m->doubted) && back_again(cl, n, m))

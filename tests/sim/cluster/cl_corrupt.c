@@ -6,8 +6,7 @@
  *	below the checkpointed high watermark   every kind, except the removal of the oldest of several segments
  *	after kill -9                           flipped bits and zeros, unless the zeros can be preallocated space
  *	after a power failure                   a flipped bit in a page that has an intact batch behind it
- *	after a clean stop                      a missing or shortened last segment, when the log is first used
- *	after a clean stop and a manual move    the same, at the next start
+ *	after a clean stop                      a missing or shortened last segment, also in a folder that is moved by hand
  *
  * The segment list is lost too, because it would hide that evidence. With --segments it stays, and any segment that it
  * lists is removed or shortened. cl_damage.c damages the segments below the recovery point, for the scrub. */
@@ -225,19 +224,17 @@ damage(struct replica *r, enum kind kind)
 }
 
 /* An operator moves the damaged folder to the other log directory. */
-static bool
+static void
 move_by_hand(const struct replica *r)
 {
 	struct cl_node *n = r->node;
 	char to[160];
 
 	if (!r->clean || n->second[0] == '\0' || n->unlisted != NULL)
-		return false;
+		return;
 	(void)has_folder(n, r->dir == n->data ? n->second : n->data, r->part, to);
-	if (!sim_disk_move(n->disk, r->folder, to))
-		return false;
-	cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
-	return true;
+	if (sim_disk_move(n->disk, r->folder, to))
+		cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
 }
 
 static void
@@ -261,10 +258,10 @@ cl_corrupt(struct cl_node *n)
 			.first_segment = INT64_MAX };
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
-		bool moved = move_by_hand(&r);
+		move_by_hand(&r);
 		lose_segment_list(&r);
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
-			.boot = sim_disk_crashes(n->disk), .hidden = r.clean && !moved,
+			.boot = sim_disk_crashes(n->disk),
 			.tear_from = rk_max(r.high, r.recovery_point), .tear_below = r.killed ? 0 : r.target.segment };
 		return;
 	}
@@ -315,7 +312,7 @@ remove_segment(struct cl_node *n)
 	if (!has_folder(n, r.dir, r.part, r.folder) || !choose_listed(&r) || has_file(&r, ".log.deleted", path)
 	    || has_file(&r, ".log.swap", path) || !has_file(&r, ".log", path))
 		return;
-	bool removes = sim_chance(cl->sim, 600000);
+	bool removes = sim_chance(cl->sim, 600000) || r.target.size == 0;
 	snprintf(attic, sizeof attic, "%s/segment-%u", n->root, n->lives);
 	if (removes)
 		(void)sim_disk_move(n->disk, path, attic);
@@ -380,7 +377,7 @@ cl_corrupt_before_start(struct cl_node *n)
 	if (cl_segments && n->broker && n->cl->chaos && n->cl->plan.topics > 0
 	    && (n->loss > CL_LOSS_CACHE || cl_may_lose(n->cl)))
 		remove_segment(n);
-	if (c->part == NULL || c->hidden || c->boot == sim_disk_crashes(n->disk))
+	if (c->part == NULL || c->boot == sim_disk_crashes(n->disk))
 		return;
 	if (has_folder(n, n->data, c->part, folder) || has_folder(n, n->second, c->part, folder)) {
 		cl_tell(n->cl, "node %d loses the damaged %s", n->id, folder);
@@ -400,8 +397,6 @@ cl_corrupt_check(struct cl_node *n)
 		return;
 	struct core *core = n->node->core;
 	struct core_partition *p = core_partition(core_topic_named(core, rk_str_of(c->part->topic->name)), c->part->index);
-	if (c->hidden && p != NULL && core->clean[p->dir])
-		return;
 	for (uint32_t d = 0; d < n->node->dirs; d++)
 		losses += st_pledge_losses(n->node->dir[d]);
 	if (losses == 0 && p != NULL && p->log != NULL

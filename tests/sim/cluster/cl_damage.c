@@ -1,7 +1,8 @@
-/* cl_damage.c - a batch of a closed segment is damaged, and the scrub must repair it. See cluster.h.
+/* cl_damage.c - a synced batch is damaged, and the scrub must repair it. See cluster.h.
  *
  * A bit flips, or some of the batch's records read as zeros. In half of the cases the node is down meanwhile. The
- * segment lies below the recovery point. Recovery reads it only if it ends exactly there, and then truncates the log.
+ * batch lies below the recovery point. Recovery reads it only if it is close to that point, and then truncates the log.
+ * Damage to the last segment is followed by a clean shutdown, after which no start reads it.
  * One batch is damaged at a time, and meanwhile no other copy is put at risk. Fetches do not check CRCs, so consumers
  * may be sent that batch. cl_corrupt.c damages the rest of a log. */
 #include "src/core/inside.h"
@@ -15,6 +16,7 @@ struct search {
 	struct sim *sim;
 	int64_t recovery_point;
 	int64_t base, newest; /* of the segment that was chosen; of the last one below the recovery point */
+	bool in_newest;
 	uint32_t candidates;
 	const struct sim_inode *inode;
 	char path[PATH_MAX];
@@ -63,7 +65,8 @@ choose_segment(void *arg, const char *path, struct sim_inode *inode, uint64_t si
 {
 	struct search *s = arg;
 
-	if (base_of(path) < 0 || base_of(path) >= s->newest || size == 0 || sim_below(s->sim, ++s->candidates) > 0)
+	bool fits = s->in_newest ? base_of(path) == s->newest : base_of(path) < s->newest;
+	if (base_of(path) < 0 || !fits || size == 0 || sim_below(s->sim, ++s->candidates) > 0)
 		return;
 	s->base = base_of(path);
 	s->inode = inode;
@@ -85,6 +88,8 @@ choose_batch(void *arg, const struct cl_batch *b)
 
 	if (!sim_inode_peek(c->search->inode, true, c->next_pos, head, sizeof head) || memcmp(head, b->at, sizeof head) != 0)
 		return false; /* it is in the next segment */
+	if (b->base + b->count > rk_min(c->search->recovery_point, c->search->part->acked_end))
+		return false;
 	if (sim_below(c->search->sim, ++c->candidates) == 0) {
 		c->damage.base = b->base;
 		c->damage.end = b->base + b->count;
@@ -96,11 +101,11 @@ choose_batch(void *arg, const struct cl_batch *b)
 	return true;
 }
 
-/* No node reads a closed segment as it ends, so the damage might as well have come afterwards. */
+/* No node reads its records as it ends, so the damage might as well have come afterwards. */
 static void
-take_down(struct cl_node *n)
+take_down(struct cl_node *n, bool cleanly)
 {
-	int64_t how = sim_below(n->cl->sim, 6);
+	int64_t how = cleanly ? 0 : sim_below(n->cl->sim, 6);
 
 	if (how >= 3)
 		return;
@@ -158,7 +163,9 @@ cl_damage(struct cl_node *n)
 	snprintf(folder, sizeof folder, "%s/%s-%d", dir, t->name, s.part->index);
 	sim_disk_each(n->disk, true, dir, read_checkpoint, &s);
 	/* Recovery reads the end of the segment before the point, and truncates at damage. No replica could repair that. */
-	s.recovery_point -= cl_tier && cl_partition_record(cl, s.part, &r) && r.replicas.len == 1;
+	bool single = cl_tier && cl_partition_record(cl, s.part, &r) && r.replicas.len == 1;
+	s.recovery_point -= single;
+	s.in_newest = !single && sim_chance(cl->sim, 300000);
 	sim_disk_each(n->disk, false, folder, find_newest, &s);
 	sim_disk_each(n->disk, false, folder, choose_segment, &s);
 	struct choice c = { .damage = { .node = n, .part = s.part }, .search = &s };
@@ -176,7 +183,7 @@ cl_damage(struct cl_node *n)
 	cl->damage.damaged_hash = hash_in_segment(&cl->damage);
 	cl_tell(cl, "node %d: %s in the batch at position %" PRIu64 " (offset %" PRId64 ") of %s", n->id,
 	    zeros ? "records read as zeros" : "a bit flips", c.pos, c.damage.base, s.path);
-	take_down(n);
+	take_down(n, s.in_newest);
 }
 
 /* After such a truncation the later batches are gone too. The broker must leave the ISR and ELR before it serves. */

@@ -326,18 +326,6 @@ lose(struct cl_node *n)
 	n->loss = CL_LOSS_NONE;
 }
 
-/* After the faults, nothing else would restart a node that finds the damage only when it uses the log. */
-static void
-restart_damaged(void *arg, bool lost)
-{
-	struct cl_node *n = arg;
-
-	if (lost || !n->spoilt || n->state != CL_UP)
-		return;
-	cl_node_die(n, false);
-	cl_restart_within(n, SECOND);
-}
-
 void
 cl_disk_before_start(struct cl_node *n)
 {
@@ -365,12 +353,6 @@ cl_disk_before_start(struct cl_node *n)
 	if (sim_chance(cl->sim, 300000))
 		sim_disk_evict(n->disk, HALF);
 	n->spoilt = n->failing || f->unreadable != NULL || n->unmounted != NULL;
-	if (n->corrupt.part != NULL && n->corrupt.hidden) {
-		n->spoilt = true;
-		n->rejoined = false;
-		if (!cl->chaos)
-			cl_after(cl, 2 * SECOND, restart_damaged, n);
-	}
 }
 
 void
@@ -389,9 +371,7 @@ cl_disk_check(struct cl_node *n)
 }
 
 bool
-cl_disk_excused(const struct cl_node *n, const struct cl_part *p)
+cl_disk_excused(const struct cl_node *n)
 {
-	bool hidden = n->corrupt.part != NULL && n->corrupt.hidden && (p == NULL || p == n->corrupt.part);
-
-	return n->empty_handed && (!n->rejoined || n->unmounted != NULL || hidden);
+	return n->empty_handed && (!n->rejoined || n->unmounted != NULL);
 }

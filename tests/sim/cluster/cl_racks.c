@@ -113,7 +113,7 @@ check_commit(struct cl_node *leader, const struct cl_part *p, int64_t high)
 	int min = minimum(leader, p->topic->name);
 	unsigned racks = 0;
 
-	if (min == 1 || cl_disk_excused(leader, p))
+	if (min == 1 || cl_disk_excused(leader))
 		return;
 	(void)cl_look(leader, p, high - 1, false, take_first, &last);
 	meta_view_begin(leader->node->image, &v);

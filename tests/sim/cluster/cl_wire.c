@@ -187,8 +187,6 @@ kept_to(struct cl *cl, uint32_t place, int32_t to, struct rk_uuid topic, const s
 		struct cl_part *part = &cl->topic[t].part[p->partition];
 		if (part->topic->compacted || p->fetch_offset <= part->deleted)
 			continue;
-		if (n->corrupt.part == part && n->corrupt.hidden) /* shortened after a clean shutdown: doc/limitations.md */
-			continue;
 		if (p->fetch_offset == cl->damage.end && cl_is_damaged(n, part, cl->damage.base))
 			continue;
 		if (part->led.count > 0 && part->led.at[part->led.count - 1].epoch > p->current_leader_epoch)

@@ -67,7 +67,6 @@ struct cl_corruption { /* cl_corrupt.c: damage that no recovery has seen yet */
 	const struct cl_part *part; /* NULL: there is none */
 	int64_t offset;             /* of the first damaged batch */
 	uint32_t boot;              /* sim_disk_crashes at that time */
-	bool hidden;                /* by a clean shutdown */
 	int64_t tear_from, tear_below; /* a power failure may have torn the log here, so that recovery stops earlier */
 };
 
@@ -592,8 +591,8 @@ bool cl_may_lose(const struct cl *);
 enum cl_loss cl_some_loss(struct cl_node *);
 void cl_disk_lose(struct cl_node *, enum cl_loss); /* the node is down or stopping */
 void cl_disk_before_start(struct cl_node *);
-/* The node may lack records while the metadata still lists it in an ISR or ELR. NULL: in any partition. */
-bool cl_disk_excused(const struct cl_node *, const struct cl_part *);
+/* The node may lack records while the metadata still lists it in an ISR or ELR. */
+bool cl_disk_excused(const struct cl_node *);
 
 /* cl_damage.c */
 void cl_damage(struct cl_node *);

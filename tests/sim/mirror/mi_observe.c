@@ -63,11 +63,9 @@ find_divergence(void *arg, const struct cl_batch *found)
 
 /* As cl_disk_excused, which notices only up to 100 ms later that the node has registered again. */
 static bool
-may_lack_records(const struct cl_node *n, const struct cl_part *part, const struct core_partition *p)
+may_lack_records(const struct cl_node *n, const struct core_partition *p)
 {
-	bool hidden = n->corrupt.part == part && n->corrupt.hidden;
-
-	return cl_disk_excused(n, part) && (!node_ready(n->node) || (n->unmounted != NULL && p->log == NULL) || hidden);
+	return cl_disk_excused(n) && (!node_ready(n->node) || (n->unmounted != NULL && p->log == NULL));
 }
 
 /* The leader has missed a restart after a gap, and has batches that the model has passed over. */
@@ -91,7 +89,7 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 	if (p->leader_epoch == l->epoch && s.shared_end >= l->high && !l->unsynced && !missed_restart(l, p))
 		return;
 	bool commits = p->log != NULL && p->high > l->high; /* the model must not add batches to an outdated path */
-	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || may_lack_records(n, l->part, p)
+	if (!commits && (p->found || p->offline || core_stopping(n->node->core) || may_lack_records(n, p)
 	    || core_check_leader(p, -1) != RK_OK))
 		return;
 	bool compares = (p->leader_epoch > l->epoch || l->unsynced) && p->log != NULL && (l->unclean || l->may_truncate);

@@ -144,7 +144,7 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	bool unclean = (l->unclean_leaders >> n->id & 1) != 0;
 	bool readable = !p->offline || (unclean && p->log != NULL); /* followers truncate to a failed log too */
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && readable && !core_stopping(n->node->core)
-	    && (unclean || !cl_disk_excused(n, NULL)) && core_check_leader(p, -1) == RK_OK;
+	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
 
 	if (p->leads)
 		l->led_epoch[n->id - 1] = p->leader_epoch;

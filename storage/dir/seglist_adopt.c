@@ -1,0 +1,182 @@
+/* seglist_adopt.c - adds a log to the segment list at startup, from the names of its files. See seglist.h.
+ *
+ * Sizes follow when the log is loaded. If the directory had no usable list, these signs show a missing segment:
+ *
+ *	before the first one   a lower log start offset that is current, or an orphaned index at or above the log start
+ *	between two            an orphaned index exactly where the records end, in a log that was never compacted */
+#include "storage/dir/seglist_in.h"
+#include "storage/text.h"
+#include "base/mem.h"
+
+enum { CHECKPOINT_MS = 60000 }; /* the broker saves the log start offsets that often */
+enum kind { SEGMENT, DELETED, ORPHAN }; /* of the files with one base offset, the lowest kind counts */
+
+struct file {
+	int64_t base;
+	enum kind kind;
+};
+
+struct folder {
+	struct file *at;
+	uint32_t count, cap;
+	bool unfinished; /* a compaction or a truncation */
+};
+
+static void
+note_file(void *arg, const char *name, bool is_dir)
+{
+	struct folder *all = arg;
+	struct file f;
+	const char *suffix = st_text_offset_name(name, &f.base);
+
+	if (is_dir || suffix == NULL)
+		return;
+	all->unfinished |= strstr(suffix, ".swap") != NULL || strcmp(suffix, ST_CUTTING_SUFFIX) == 0;
+	if (strcmp(suffix, ".log") == 0)
+		f.kind = SEGMENT;
+	else if (strstr(suffix, ".deleted") != NULL)
+		f.kind = DELETED;
+	else if (strcmp(suffix, ".index") == 0) /* a deletion takes it right after the segment */
+		f.kind = ORPHAN;
+	else
+		return;
+	*(struct file *)rk_mem_room((void **)&all->at, all->count, &all->cap, sizeof f) = f;
+	all->count++;
+}
+
+static int
+by_base(const void *a, const void *b)
+{
+	const struct file *x = a, *y = b;
+
+	return x->base != y->base ? rk_by_i64(&x->base, &y->base) : (int)x->kind - (int)y->kind;
+}
+
+/* Leaves one file for each base offset, in ascending order, up to the last segment. */
+static void
+sort_files(struct folder *all)
+{
+	uint32_t kept = 0;
+
+	if (all->count > 1)
+		qsort(all->at, all->count, sizeof *all->at, by_base);
+	for (uint32_t i = 0; i < all->count; i++)
+		if (kept == 0 || all->at[kept - 1].base != all->at[i].base)
+			all->at[kept++] = all->at[i];
+	while (kept > 0 && all->at[kept - 1].kind != SEGMENT)
+		kept--;
+	all->count = kept;
+}
+
+/* Reads the segment's batch headers. False after an error. */
+static bool
+ends_at(struct st_dir *d, const struct st_entry *e, int64_t base, int64_t end)
+{
+	struct st_segment s;
+	struct st_scan scan;
+	char path[PATH_MAX];
+	uint64_t size = 0;
+
+	st_segment_init(&s, base);
+	if (!st_entry_segment_path(d, e, base, ".log", path) || rk_file_open(d->env, path, RK_OPEN_READ, &s.log) != RK_OK)
+		return false;
+	enum rk_err err = rk_file_size(s.log, &size);
+	s.bytes = (uint32_t)rk_min(size, INT32_MAX);
+	st_scan_begin(&scan, &s, 0, base, false);
+	while (err == RK_OK)
+		err = st_scan_next(&scan);
+	bool ends = err == RK_NOT_FOUND && scan.next == end;
+	st_scan_end(&scan);
+	st_segment_close(&s);
+	return ends;
+}
+
+/* Retention deletes segments before the checkpoint has the new log start, but their .deleted files normally outlast
+ * that. Only a directory that has lost its list relies on this, so an upgrade raises no false alarm. */
+static bool
+start_is_current(const struct st_dir *d, const struct st_rules *rules, bool has_deleted)
+{
+	const struct st_seglist *m = d->seglist;
+
+	return m->exact_starts
+	    || (m->lost && !m->foreign && !has_deleted && rules->file_delete_delay_ms >= CHECKPOINT_MS && !st_dir_hurries(d));
+}
+
+/* Drops the files before the first segment. Returns the offset at which the log should begin. */
+static int64_t
+take_oldest(const struct st_dir *d, const struct st_entry *e, const struct st_rules *rules, struct folder *all)
+{
+	uint32_t first = 0, lost;
+	bool has_deleted = false;
+
+	for (; all->at[first].kind != SEGMENT; first++)
+		has_deleted |= all->at[first].kind == DELETED;
+	for (lost = first; lost > 0 && all->at[lost - 1].kind == ORPHAN && all->at[lost - 1].base >= e->start; lost--)
+		;
+	int64_t start = all->at[lost].base;
+	if (e->start >= 0 && e->start < start && !rules->maybe_tiered && start_is_current(d, rules, has_deleted))
+		start = e->start;
+	memmove(all->at, all->at + first, (all->count -= first) * sizeof *all->at);
+	return d->seglist->usable || rules->tiered ? all->at[0].base : start;
+}
+
+/* Keeps the segments, and the orphans that show a missing one. True if there is such an orphan. */
+static bool
+find_gaps(struct st_dir *d, const struct st_entry *e, const struct st_rules *rules, struct folder *all)
+{
+	bool contiguous = !d->seglist->usable && !rules->compact && e->cleaned <= 0, found = false;
+	uint32_t kept = 1;
+
+	for (uint32_t i = 1; i < all->count; i++) {
+		struct file f = all->at[i], before = all->at[kept - 1];
+		bool missing = contiguous && f.kind == ORPHAN && f.base >= e->start && f.base < e->recovery
+		    && (before.kind == ORPHAN || ends_at(d, e, before.base, f.base));
+		if (missing || f.kind == SEGMENT)
+			all->at[kept++] = f;
+		found |= missing;
+	}
+	all->count = kept;
+	return found;
+}
+
+static void
+add(struct st_dir *d, struct st_entry *e, int64_t base, int64_t end, uint32_t missing_bytes)
+{
+	*st_expected_add(e, base) =
+	    (struct st_expected_segment){.base = base, .end = end, .bytes = missing_bytes, .lacks_records = missing_bytes > 0};
+	e->expected->incomplete |= missing_bytes > 0;
+	d->seglist->alarm |= missing_bytes > 0;
+	d->seglist->inferred |= missing_bytes > 0;
+	d->seglist->changed = true;
+}
+
+static void
+adopt(struct st_dir *d, struct st_entry *e, const struct st_rules *rules, struct folder *all)
+{
+	int64_t start = take_oldest(d, e, rules, all);
+	bool has_gaps = find_gaps(d, e, rules, all);
+
+	if (start < all->at[0].base)
+		add(d, e, start, all->at[0].base, ST_UNKNOWN_SEGMENTS);
+	else if (!has_gaps && !d->was_clean) /* it is listed after its recovery */
+		return;
+	for (uint32_t i = 0; i < all->count && all->at[i].base < e->recovery; i++)
+		add(d, e, all->at[i].base, i + 1 < all->count ? rk_min(all->at[i + 1].base, e->recovery) : e->recovery,
+		    all->at[i].kind == ORPHAN);
+}
+
+void
+st_seglist_adopt(struct st_dir *d, struct rk_str topic, int32_t partition, const struct st_rules *rules)
+{
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+	struct folder all = {0};
+
+	if (d->failed || e == NULL || !st_seglist_adopts(d, e, d->was_clean))
+		return;
+	if (st_entry_list(d, e, note_file, &all) == RK_OK && !all.unfinished) {
+		sort_files(&all);
+		if (all.count > 0) /* recovery reports a missing end */
+			adopt(d, e, rules, &all);
+	}
+	rk_mem_put(all.at);
+}
