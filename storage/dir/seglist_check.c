@@ -172,7 +172,7 @@ st_seglist_open(struct st_dir *d, const struct st_dir_opened *marker)
 	m->clean = false;
 	if (m->removals == 0 && st_seglist_write(d) == RK_OK)
 		return RK_OK;
-	bool urgent = m->removals > 0 || was_clean;
+	bool urgent = !m->lost && (m->removals > 0 || was_clean); /* a corrupt file is evidence until the logs are adopted */
 	st_seglist_removed(d);
 	m->lists_deleted = true;
 	err = urgent ? st_seglist_settle(d) : RK_OK;

@@ -329,6 +329,21 @@ START_TEST(a_loss_is_noticed_without_the_list)
 }
 END_TEST
 
+/* A broker loads its logs only when it has reached the controller. */
+START_TEST(a_corrupt_list_counts_until_the_logs_are_loaded)
+{
+	struct st_meta meta = {.directory_id = st_dir_id(b.dir)};
+
+	broker_stop();
+	remove_segment(0);
+	flip(path_of("rookery-segments"), 40);
+	ck_assert_int_eq(st_dir_open(&b.w.env, b.path, &meta, &b.dir, &b.how), RK_OK);
+	st_dir_free(b.dir);
+	broker_start();
+	ck_assert(t0()->incomplete);
+}
+END_TEST
+
 START_TEST(an_unlisted_file_that_is_put_back_ends_the_alarm)
 {
 	ck_assert_int_eq(st_log_set_start(t0()->log, 3), RK_OK);
@@ -704,6 +719,7 @@ main(void)
 	tcase_add_test(c, the_original_of_a_compacted_segment_explains_no_loss);
 	tcase_add_loop_test(c, the_marker_or_the_seal_is_enough, 0, 3);
 	tcase_add_loop_test(c, a_loss_is_noticed_without_the_list, 0, 6);
+	tcase_add_test(c, a_corrupt_list_counts_until_the_logs_are_loaded);
 	tcase_add_test(c, an_unlisted_file_that_is_put_back_ends_the_alarm);
 	tcase_add_test(c, a_lost_end_is_reported_at_startup_without_the_list);
 	tcase_add_test(c, a_log_is_listed_before_its_first_use);
