@@ -145,6 +145,7 @@ struct st_hot {
 	struct st_producers *producers;
 	struct st_recent recent[ST_RECENT];
 	struct st_brought brought[ST_BROUGHT];
+	int64_t ready_after;             /* one more than the offset whose batch is in memory (read_check.c); 0: none */
 	uint32_t brought_count;          /* ever */
 	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */

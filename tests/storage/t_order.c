@@ -1,5 +1,6 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
 #include "storage/integrity/damage.h"
+#include "storage/integrity/read_check.h"
 #include "storage/log/compact.h"
 #include "storage/log/walk.h"
 #include "tests/storage/log_help.h"
@@ -89,6 +90,41 @@ START_TEST(a_fetch_refuses_a_damaged_header_and_serves_the_rest)
 		x.dir = NULL;
 		spoil(SECOND, batch * EACH + bit / 8, (uint8_t)(1 << bit % 8));
 	}
+}
+END_TEST
+
+static enum rk_err
+read_checked(int64_t offset)
+{
+	struct rk_out out;
+
+	rk_out_init(&out, &x.arena);
+	enum rk_err err = st_log_read_checked(x.log, offset, END, 2 * EACH, true, &out);
+	ck_assert((err == RK_OK) == (out.bytes >= EACH));
+	rk_out_drop(&out);
+	return err;
+}
+
+/* The batch moves by one offset, so it still contains the one that is fetched. */
+START_TEST(a_checked_read_does_not_trust_a_remembered_position)
+{
+	int64_t base = _i / 2 == 0 ? END - 2 : END - 6, raised = _i % 2, damaged = raised ? base + 1 : base - 1;
+
+	ck_assert_int_eq(read_checked(base + raised), RK_OK);
+	spoil("00000000000000000400.log", (base - 400) / 2 * EACH + BASE_LOW, (uint8_t)(base ^ damaged));
+	ck_assert_int_eq(read_checked(base + raised), RK_KAFKA_STORAGE_ERROR);
+}
+END_TEST
+
+START_TEST(a_checked_read_waits_for_one_prefetch)
+{
+	x.w.cold = true;
+	ck_assert_int_eq(read_checked(END - 6), RK_NOT_AT_HAND);
+	ck_assert(!st_log_ready_to_check(x.log, END - 6));
+	posix_pump(&x.w);
+	ck_assert(st_log_news(x.log));
+	x.w.brought = 0; /* as after a read error or an eviction */
+	ck_assert_int_eq(read_checked(END - 6), RK_OK);
 }
 END_TEST
 
@@ -364,6 +400,8 @@ main(void)
 	tcase_add_checked_fixture(t, begin, scratch_end);
 	tcase_set_timeout(t, 60);
 	tcase_add_loop_test(t, a_fetch_refuses_a_damaged_header_and_serves_the_rest, 0, 4);
+	tcase_add_loop_test(t, a_checked_read_does_not_trust_a_remembered_position, 0, 4);
+	tcase_add_test(t, a_checked_read_waits_for_one_prefetch);
 	tcase_add_test(t, a_length_that_spans_the_next_batches_is_not_taken_for_a_hole);
 	tcase_add_test(t, a_rebuilt_index_reaches_past_a_damaged_base_offset);
 	tcase_add_loop_test(t, a_log_opens_with_a_damaged_base_offset_after_its_last_index_entry, 0, 2);

@@ -349,7 +349,7 @@ look(struct fetch *f, struct want *w)
 		f->remote |= w->comes;
 		return !w->comes;
 	}
-	w->comes = !st_log_at_hand(at.log, w->offset);
+	w->comes = !api_fetch_ready(f->call, at.log, w->offset);
 	if (w->comes)
 		return false;
 	w->have = f->min_bytes <= 1

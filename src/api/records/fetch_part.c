@@ -36,6 +36,12 @@ api_fetch_blank(part_out *o, int32_t index)
 	o->preferred_read_replica = -1;
 }
 
+bool
+api_fetch_ready(const struct api_call *c, struct st_log *log, int64_t offset)
+{
+	return c->shared->conf->rookery_fetch_check_crcs ? st_log_ready_to_check(log, offset) : st_log_at_hand(log, offset);
+}
+
 enum rk_err
 api_fetch_read(struct api_call *c, struct st_log *log, int64_t offset, int64_t limit, int64_t max, bool at_least_one,
     part_out *o)

@@ -21,6 +21,8 @@ rk_must_use enum rk_err api_fetch_place(struct core_partition *, int64_t offset,
     struct api_fetch_place *);
 /* An answer before there is anything to say. */
 void api_fetch_blank(struct kp_fetch_res_responses_partitions *, int32_t index);
+/* False: the records are being prefetched, and the partition's readers are woken afterwards. */
+bool api_fetch_ready(const struct api_call *, struct st_log *, int64_t offset);
 /* Names the records from offset up to limit: at most max bytes, but one whole batch when at_least_one. */
 rk_must_use enum rk_err api_fetch_read(struct api_call *, struct st_log *, int64_t offset, int64_t limit, int64_t max,
     bool at_least_one, struct kp_fetch_res_responses_partitions *);

@@ -62,7 +62,7 @@ look(struct replica_fetch *r, struct core_feed *f)
 	if (l.err != RK_OK || l.from.epoch >= 0)
 		return NOW;
 	if (l.records && !core_throttled_leader(f->at, f->session->replica)) {
-		if (!st_log_at_hand(l.from.log, f->offset))
+		if (!api_fetch_ready(r->call, l.from.log, f->offset))
 			return KEPT;
 		r->have += r->min_bytes <= 1 ? 1
 					     : rk_min(st_log_bytes_between(l.from.log, f->offset, l.from.end), f->max_bytes);
