@@ -1,4 +1,4 @@
-/* paths.c - the paths of the files in a log directory. No I/O. */
+/* paths.c - the paths of the files in a log directory, and lookups of them. */
 #include "storage/dir/seglist_in.h"
 #include "storage/text.h"
 #include "storage/dir/deletion.h"
