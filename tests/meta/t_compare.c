@@ -2,7 +2,8 @@
 #include "src/meta/election/compare.h"
 #include "tests/claim.h"
 
-enum { REPLICAS = 3, WAITS = -1 };
+enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7 };
+enum wait { AT_ONCE, OVERDUE, STRICT };
 
 /* Each epoch is { epoch, start }, the newest first. */
 #define LOG(how, high_, end_, ...)                                                                      \
@@ -48,12 +49,8 @@ static const struct {
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 2, 7 }, { 0, 0 }) }, { DOWN } } },
 	{ "the same although retention.bytes has left it more", WAITS, 1, 1,
 	    { { ELR, SILENT, REPORT(CRASHED, 0, 3, 5, 5, .deleted = 0) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
-	{ "but not if it has missed a deletion", WAITS, 0, 0,
+	{ "the same although it has missed a deletion", WAITS, 1, 1,
 	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
-	{ "unless its records are committed", 1, 1, 1,
-	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(CRASHED, 0, 6, 9) }, { EMPTY(TRUSTED, 0) } } },
-	{ "or the candidate has lost records", 1, 1, 1,
-	    { { LED, FROM(LOST, 3, 5, 5) }, { FROM(CRASHED, 0, 5, 9) }, { EMPTY(TRUSTED, 0) } } },
 	{ "a snapshot from before a deletion", 1, 1, 1,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { FROM(TRUSTED, 3, 5, 5) }, { FROM(TRUSTED, 3, 4, 4) } } },
 	{ "a later start on one replica only", 0, 0, 0,
@@ -103,8 +100,31 @@ static const struct {
 	{ "a lost page cache", WAITS, 0, 0, { { LED, LOG(LOST, 5, 5, { 0, 0 }) }, { DOWN }, { DOWN } } },
 };
 
+/* A log that leaves epoch 0 at offset 5. */
+#define FORK(epoch, high, end) LOG(CRASHED, high, end, { epoch, 5 }, { 0, 0 })
+#define TRUNK LOG(CRASHED, 5, 5, { 0, 0 })
+
+static const struct {
+	const char *name;
+	int32_t leader;
+	struct meta_contender replica[REPLICAS];
+} strict_cases[] = {
+	{ "either branch may be committed", WAITS, { { ELR, FORK(2, 5, 9) }, { ELR, FORK(1, 5, 8) }, { DOWN } } },
+	{ "the third replica shows which", 1, { { ELR, FORK(2, 5, 9) }, { ELR, FORK(1, 5, 8) }, { FORK(1, 6, 6) } } },
+	{ "the last leader's branch", 1, { { ELR, FORK(2, 5, 9) }, { ELR, FORK(LAST_EPOCH, 5, 8) }, { DOWN } } },
+	{ "the same outside the ELR", 1, { { ELR, FORK(2, 5, 9) }, { FORK(LAST_EPOCH, 5, 8) }, { TRUNK } } },
+	{ "a committed branch of an earlier epoch", 1, { { ELR, FORK(2, 5, 9) }, { FORK(1, 6, 8) }, { TRUNK } } },
+	{ "the same with an old high watermark", WAITS, { { ELR, FORK(2, 5, 9) }, { FORK(1, 5, 8) }, { TRUNK } } },
+	{ "two members agree", 0, { { ELR, FORK(1, 5, 9) }, { ELR, FORK(1, 5, 8) }, { FORK(2, 5, 9) } } },
+	{ "an expired log may be a snapshot", 1, { { ELR, EMPTY(CRASHED, 5) }, { FORK(1, 5, 8) }, { TRUNK } } },
+	{ "or hide a fork", WAITS, { { ELR, EMPTY(CRASHED, 6) }, { FORK(1, 5, 8) }, { TRUNK } } },
+	{ "replicas that lag", 0, { { ELR, LOG(CRASHED, 5, 9, { 1, 5 }) }, { TRUNK }, { EMPTY(LOST, 0) } } },
+	{ "an offline replica needs a leader", 0, { { ELR, TRUNK }, { .offline = true }, { TRUNK } } },
+	{ "but may have what a new disk lacks", WAITS, { { LED, EMPTY(LOST, 0) }, { .offline = true }, { TRUNK } } },
+};
+
 static int32_t
-elected(const struct meta_contender *replica, bool overdue, enum meta_await await)
+elected(const struct meta_contender *replica, enum wait wait, enum meta_await await)
 {
 	struct meta_contender all[REPLICAS];
 	struct meta_log_report log[REPLICAS];
@@ -115,7 +135,9 @@ elected(const struct meta_contender *replica, bool overdue, enum meta_await awai
 		if (all[i].log == NULL)
 			continue;
 		log[i] = *all[i].log;
-		log[i].overdue = overdue;
+		log[i].overdue = wait == OVERDUE;
+		log[i].strict = wait == STRICT;
+		log[i].current = log[i].epoch[0].epoch == LAST_EPOCH;
 		all[i].log = &log[i];
 	}
 	if (!all[0].live)
@@ -125,9 +147,18 @@ elected(const struct meta_contender *replica, bool overdue, enum meta_await awai
 
 START_TEST(the_best_log_is_elected)
 {
-	ck_assert_msg(elected(cases[_i].replica, false, META_AWAIT_ALL) == cases[_i].at_once, "%s", cases[_i].name);
-	ck_assert_msg(elected(cases[_i].replica, true, META_AWAIT_ALL) == cases[_i].overdue, "%s", cases[_i].name);
-	ck_assert_msg(elected(cases[_i].replica, false, META_AWAIT_NONE) == cases[_i].forced, "%s", cases[_i].name);
+	ck_assert_msg(elected(cases[_i].replica, AT_ONCE, META_AWAIT_ALL) == cases[_i].at_once, "%s", cases[_i].name);
+	ck_assert_msg(elected(cases[_i].replica, OVERDUE, META_AWAIT_ALL) == cases[_i].overdue, "%s", cases[_i].name);
+	ck_assert_msg(elected(cases[_i].replica, AT_ONCE, META_AWAIT_NONE) == cases[_i].forced, "%s", cases[_i].name);
+}
+END_TEST
+
+START_TEST(an_unlimited_wait_does_not_guess)
+{
+	const struct meta_contender *replica = strict_cases[_i].replica;
+
+	ck_assert_msg(elected(replica, STRICT, META_AWAIT_ALL) == strict_cases[_i].leader, "%s", strict_cases[_i].name);
+	ck_assert_int_ne(elected(replica, STRICT, META_AWAIT_NONE), WAITS);
 }
 END_TEST
 
@@ -138,6 +169,7 @@ main(void)
 	TCase *t = tcase_create("compare");
 
 	tcase_add_loop_test(t, the_best_log_is_elected, 0, (int)rk_countof(cases));
+	tcase_add_loop_test(t, an_unlimited_wait_does_not_guess, 0, (int)rk_countof(strict_cases));
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

@@ -79,7 +79,7 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 	    || (log->epoch[0].epoch > candidate->epoch[0].epoch && commits_beyond(log, candidate)));
 }
 
-/* A replica that took part in a later commit would know of the deletion, so its further records do not count. */
+/* This may only make an election wait: the further records may be committed, and the other start may be damaged. */
 static bool
 missed_deletion(const struct meta_log_report *log, const struct meta_log_report *other)
 {
@@ -151,15 +151,13 @@ is_confirmed(const struct election *e)
 	return witnesses >= 2;
 }
 
-/* intact: a log that has every committed record unless its disk was rolled back; or NULL. */
 static const struct meta_contender *
-best_successor(const struct election *e, const struct meta_contender *candidate, const struct meta_log_report *intact)
+best_successor(const struct election *e, const struct meta_contender *candidate)
 {
 	const struct meta_contender *best = candidate;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if (c->live && c->log != NULL && supersedes(c->log, candidate->log) && is_better(c->log, best->log)
-		    && (intact == NULL || !missed_deletion(c->log, intact)))
+		if (c->live && c->log != NULL && supersedes(c->log, candidate->log) && is_better(c->log, best->log))
 			best = c;
 	return best;
 }
@@ -194,12 +192,54 @@ had_more(const struct election *e, const struct meta_log_report *log)
 	return -1;
 }
 
+/* True if the log has every committed record of the other one. After a fork, at most one branch has any, and the last
+ * leader was on that branch. */
+static bool
+has_commits_of(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	if (log->high >= other->end || meta_log_covers(log, other))
+		return true;
+	return !meta_log_covers(other, log) && (log->current || (commits_more(log, other) && !commits_more(other, log)));
+}
+
+/* A third log can supply the proof. Of two members that confirm each other, one has all committed records. */
+static bool
+has_all_commits(const struct election *e, const struct meta_log_report *log)
+{
+	bool confirmed = is_confirmed(e);
+
+	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
+		bool proven = c->log == NULL || (confirmed && !c->electable);
+		for (const struct meta_contender *w = e->begin; w < e->end && !proven; w++)
+			proven = w->log != NULL && has_commits_of(log, w->log) && has_commits_of(w->log, c->log);
+		if (!proven)
+			return false;
+	}
+	return true;
+}
+
+/* NULL: any choice would be a guess. An empty log replaces no other, because its start may be damaged. */
+static const struct meta_contender *
+proven_best(const struct election *e, const struct meta_contender *best)
+{
+	if (is_trusted(best) || has_all_commits(e, best->log))
+		return best;
+	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
+		if (c->log == NULL || c->log->epochs == 0 || commits_more(best->log, c->log))
+			continue;
+		bool hidden_fork = best->log->epochs == 0 && c->log->high < best->log->end && !c->log->current;
+		if (!hidden_fork && has_all_commits(e, c->log))
+			return c;
+	}
+	return NULL;
+}
+
 /* A last leader that is not fenced is always awaited, because its lease may still hold. */
 static int32_t
-awaited(const struct election *e, bool live, bool absent)
+awaited(const struct election *e, bool live, bool absent, bool offline)
 {
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if (c->log == NULL && (c->live ? live || c->led : absent))
+		if (c->log == NULL && (c->live ? live || c->led : absent && (offline || !c->offline)))
 			return c->id;
 	return -1;
 }
@@ -230,7 +270,7 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 {
 	const struct election e = { all, all + count, first };
 	const struct meta_contender *candidate = best_candidate(&e);
-	struct meta_verdict v = { -1, -1, -1, -1 };
+	struct meta_verdict v = { -1, -1, -1, -1, false };
 
 	rk_assert(first->live);
 	if (candidate == NULL) {
@@ -239,16 +279,21 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 	}
 	bool confirmed = is_confirmed(&e), intact = candidate->electable && candidate->log->trust != META_LOG_LOST;
 	bool doubtful = await == META_AWAIT_ALL && !confirmed;
-	const struct meta_contender *best =
-	    confirmed ? candidate : best_successor(&e, candidate, intact ? candidate->log : NULL);
+	const struct meta_contender *best = confirmed ? candidate : best_successor(&e, candidate);
 	bool disputed = latest_start(&e, best, 1) != latest_start(&e, best, 2);
-	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed || disputed, doubtful);
+	bool strict = await == META_AWAIT_ALL && candidate->log->strict;
+	/* An offline replica has had the accident, so the candidate has not. Its repair needs a leader. */
+	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed || disputed, doubtful, !(strict && intact));
 
 	if (missing >= 0 && !candidate->log->overdue)
 		return v;
 	v.missing = missing;
 	if (missing >= 0 && doubtful && (intact ? commits_more(best->log, candidate->log) : has_lost(&e, candidate, best)))
 		return v;
+	if (strict && (best = proven_best(&e, best)) == NULL) {
+		v.undecided = true;
+		return v;
+	}
 	if (doubtful && (v.copying = had_more(&e, best->log)) >= 0)
 		return v;
 	v.leader = latest_start(&e, best, 2)->id;
@@ -263,8 +308,8 @@ meta_replace_incomplete(const struct meta_contender *all, int32_t count, const s
 	const struct election e = { all, all + count, incomplete };
 	const struct meta_log_report *had = incomplete->log;
 	const struct meta_contender *best = NULL;
-	struct meta_verdict v = { -1, -1, -1, -1 };
-	int32_t missing = awaited(&e, true, true);
+	struct meta_verdict v = { -1, -1, -1, -1, false };
+	int32_t missing = awaited(&e, true, true, true);
 
 	rk_assert(!incomplete->live && had->incomplete);
 	for (const struct meta_contender *c = e.begin; c < e.end; c++)
@@ -273,7 +318,7 @@ meta_replace_incomplete(const struct meta_contender *all, int32_t count, const s
 			best = c;
 	if (best == NULL || (missing >= 0 && !had->overdue))
 		return v;
-	best = best_successor(&e, best, had);
+	best = best_successor(&e, best);
 	v.missing = missing;
 	if ((missing >= 0 && commits_beyond(best->log, had)) || (v.copying = had_more(&e, best->log)) >= 0)
 		return v;

@@ -30,11 +30,14 @@ struct meta_log_report {
 	} epoch[META_REPORT_EPOCHS]; /* the last leader epochs that have records, the newest first */
 	bool disputable; /* the epochs are not left out, and the topic is neither tiered nor a mirror (dispute.h) */
 	bool overdue; /* set by the controller: this replica has waited long enough for the others */
+	bool strict;  /* likewise: rookery.election.wait.ms is -1 */
+	bool current; /* likewise: the log has records of the partition's last leader */
 };
 
 struct meta_contender {
 	int32_t id;
 	bool live;      /* it could be elected now */
+	bool offline;   /* its broker is active, but its disk or its files have failed */
 	bool electable; /* in the ISR or the ELR */
 	bool led;       /* it may have been the last leader */
 	const struct meta_log_report *log; /* NULL: it has not reported, or is neither live nor being replaced */
@@ -48,6 +51,7 @@ struct meta_verdict {
 	int32_t lacking; /* a replica that would have been electable, but lacks committed records; or -1 */
 	int32_t missing; /* the replica that was or is awaited beyond the time limit; or -1 */
 	int32_t copying; /* the election waits because no log has all that this replica had before its copy; or -1 */
+	bool undecided;  /* the election waits because the logs differ, and none is known to have all committed records */
 };
 
 /* The contenders are the registered replicas. first is the one that the metadata alone would elect. */

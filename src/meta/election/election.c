@@ -352,11 +352,14 @@ elect_by_logs(struct work *w, int32_t first_id)
 	for (int32_t i = 0; all != NULL && i < n->replicas.len; i++) {
 		int32_t id = n->replicas.at[i];
 		bool in_isr = meta_has(n->isr.at, n->isr.len, id);
-		if (meta_candidate(w->how->brokers, id) == NULL || is_dropped(w, id, first_id))
+		const struct meta_candidate *broker = meta_candidate(w->how->brokers, id);
+		if (broker == NULL || is_dropped(w, id, first_id))
 			continue;
 		if (id == first_id)
 			first = &all[count];
 		all[count++] = (struct meta_contender){ .id = id, .live = live(w, id), .log = log_of(w, id),
+			.offline = broker->state == META_ACTIVE && id != w->how->gone && !live(w, id)
+			    && meta_has(o->replicas.at, o->replicas.len, id),
 			.electable = in_isr || meta_has(n->eligible_leader_replicas.at, n->eligible_leader_replicas.len, id),
 			.led = w->rules->elr ? meta_has(o->last_known_elr.at, o->last_known_elr.len, id) : in_isr };
 	}

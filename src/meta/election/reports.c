@@ -82,7 +82,9 @@ meta_reports_put(const struct meta_plan *p, const struct kp_partition_record *r,
 	*e = (struct entry){ .key = { r->topic_id, r->partition_id, broker->id }, .leader_epoch = r->leader_epoch,
 		.broker_epoch = broker->epoch, .first_ms = is_valid(old, r, broker) ? old->first_ms : now_ms, .last_ms = now_ms,
 		.log = *log };
-	e->log.overdue = p->conf->rookery_election_wait_ms >= 0
+	e->log.strict = p->conf->rookery_election_wait_ms < 0;
+	e->log.current = log->epochs > 0 && log->epoch[0].epoch == r->leader_epoch - 1;
+	e->log.overdue = !e->log.strict
 	    && now_ms - e->first_ms >= rk_max(p->conf->rookery_election_wait_ms, p->conf->broker_session_timeout_ms);
 	drop(all, old);
 	expire(all, now_ms - EXPIRY_MS);
@@ -136,6 +138,11 @@ meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const st
 		    "records that broker %d had before it began to copy the log again. Look for them in its .cut files or -stray "
 		    "folder (doc/recovery.md), and accept the loss with rookery-leader-election --election-type unclean.",
 		    (int)topic.len, topic.at, r->partition_id, v->copying);
+	else if (v->undecided && has_waited_long(p, r))
+		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the logs of its replicas "
+		    "differ, and none is known to have all committed records (rookery.election.wait.ms). Start all its brokers. If "
+		    "that does not help, stop any whose disk was restored, and run rookery-leader-election --election-type unclean.",
+		    (int)topic.len, topic.at, r->partition_id);
 	else if (v->leader < 0 && has_waited_long(p, r))
 		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the election waits for its "
 		    "other replicas (rookery.election.wait.ms). Start their brokers, or end the wait with rookery-leader-election "

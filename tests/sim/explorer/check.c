@@ -26,6 +26,8 @@ ex_check_truncation(const struct ex_state *s, uint8_t follower, uint8_t offset)
 {
 	const struct ex_broker *k = &s->broker[follower];
 
+	if (ex_scope->strict && offset < k->log.high)
+		ex_fail("a follower drops a committed record although elections wait");
 	if (offset >= k->log.high || ex_scope->mixed || s->forced_out >> follower & 1 || s->deleted != 0)
 		return;
 	bool committed = s->promised.committed > offset || s->broker[k->leader].log.high > offset;
@@ -42,6 +44,7 @@ ex_check_election(struct ex_state *s, bool complete)
 	const struct ex_log *log = &s->broker[d->leader].log;
 	bool accident = false;
 
+	rk_assert(!ex_scope->strict || (complete && d->uncompared == 0));
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		accident |= s->broker[b].damaged;
 		if (s->forced_out >> b & 1)
@@ -151,6 +154,17 @@ loss_shows(const struct ex_state *s, uint8_t b)
 	return k->trust == EX_LOST;
 }
 
+static bool
+has_fork(const struct ex_state *s)
+{
+	for (uint8_t b = 0; b < EX_BROKERS; b++) {
+		const struct ex_log *log = &s->broker[b].log, *next = &s->broker[(b + 1) % EX_BROKERS].log;
+		if (memcmp(log->record, next->record, (size_t)rk_min(log->end, next->end)) != 0)
+			return true;
+	}
+	return false;
+}
+
 /* The brokers, as bits, of which any one must suffice for an election. One whose loss shows needs all others. */
 static uint8_t
 due_candidates(const struct ex_state *s)
@@ -158,6 +172,8 @@ due_candidates(const struct ex_state *s)
 	const struct ex_metadata *d = &s->history[0];
 	uint8_t isr = ex_isr_bits(d->isr), due = isr != 0 ? isr : d->elr;
 
+	if (ex_scope->strict && (d->active != (1 << EX_BROKERS) - 1 || has_fork(s)))
+		return 0;
 	if (d->active == (1 << EX_BROKERS) - 1)
 		return due == 0 && d->elr_enabled ? (uint8_t)(1 << d->last_leader) : due;
 	for (uint8_t b = 0; b < EX_BROKERS && !ex_scope->mixed; b++)

@@ -104,6 +104,9 @@ report(const struct ex_state *s, uint8_t b, bool overdue)
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
 		r->epoch[r->epochs - 1] = (struct meta_log_epoch){ epoch, offset };
 	}
+	r->strict = ex_scope->strict;
+	r->overdue &= !r->strict;
+	r->current = r->epochs > 0 && r->epoch[0].epoch == d->leader_epoch - 1;
 	r->disputable = k->trust != EX_IN_SYNC || !((ex_isr_bits(d->isr) | d->elr) >> b & 1) || d->uncompared != 0;
 	if (!r->disputable)
 		r->epochs = 0;

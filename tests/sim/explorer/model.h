@@ -41,6 +41,7 @@ struct ex_scope {
 	uint8_t isr_size;        /* likewise */
 	bool without_elr;        /* also start without the ELR */
 	bool mixed;              /* the brokers do not report their logs, as those of Kafka and earlier releases */
+	bool strict;             /* rookery.election.wait.ms is -1 */
 };
 
 struct ex_metadata {
