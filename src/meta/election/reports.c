@@ -141,7 +141,7 @@ meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const st
 	else if (v->undecided && has_waited_long(p, r))
 		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the logs of its replicas "
 		    "differ, and none is known to have all committed records (rookery.election.wait.ms). Start all its brokers. If "
-		    "that does not help, stop any whose disk was restored, and run rookery-leader-election --election-type unclean.",
+		    "that does not help, see \"Records that a replica set aside\" in doc/recovery.md.",
 		    (int)topic.len, topic.at, r->partition_id);
 	else if (v->leader < 0 && has_waited_long(p, r))
 		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the election waits for its "
