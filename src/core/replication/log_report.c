@@ -4,6 +4,7 @@
 #include "src/core/inside.h"
 #include "src/core/replication/follow.h"
 #include "storage/dir/extent.h"
+#include "storage/integrity/aside.h"
 
 /* Each epoch's end is checked against the batches, so that a damaged checkpoint decides no election. */
 static bool
