@@ -3,7 +3,7 @@
 #include "protocol/gen/keys.h"
 #include "src/core/lease.h"
 #include "src/node/inside.h"
-#include "src/node/liveness/liveness.h"
+#include "src/node/liveness/liveness_in.h"
 #include "tests/claim.h"
 #include "tests/node/logged_cluster.h"
 
@@ -80,6 +80,18 @@ START_TEST(an_isolated_controller_is_replaced_and_fenced)
 	ck_assert_uint_eq(leases_expired(), 1);
 	cluster_isolate(id, false);
 	ck_assert_int_ge(log_await(id, "Reconnected to the active controller", 8000), 0);
+}
+END_TEST
+
+START_TEST(a_ping_from_before_a_voter_change_does_not_count)
+{
+	struct node *controller = cluster_node(cluster_controller());
+
+	create_topic("t", 3);
+	freeze(follower(), 20000);
+	cluster_pass(NODE_PING_MS);
+	controller->liveness->voters--; /* its next round finds one more */
+	ck_assert_int_ge(log_await(ANY_NODE, LATE, 20000), 6000);
 }
 END_TEST
 
@@ -183,6 +195,7 @@ main(void)
 {
 	const TTest *const all[] = { a_frozen_broker_is_fenced_after_its_short_lease,
 		an_isolated_controller_is_replaced_and_fenced, a_last_in_sync_replica_has_its_whole_session,
+	    a_ping_from_before_a_voter_change_does_not_count,
 		a_process_that_has_not_registered_is_no_successor,
 		false_alarms_double_the_lease_and_calm_halves_it, a_stall_of_all_nodes_fences_nobody, slow_disks_expire_no_lease,
 		controllers_that_have_exited_expire_no_short_lease, a_timeout_that_the_operator_has_set_is_respected };

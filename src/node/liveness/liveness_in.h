@@ -55,7 +55,7 @@ void node_liveness_wake(struct node_pings *); /* begins a round, unless one is s
 /* witness.c */
 void node_witness_init(struct node_pings *);
 void node_witness_free(struct node_pings *);
-void node_witness_begin_round(struct node_pings *);
+void node_witness_begin_round(struct node_pings *, bool voters_changed);
 void node_witness_note_peers(struct node_pings *, const struct kp_ping_req *);
 /* Counts the response of the voter in that slot to a ping of the current round. */
 void node_witness_count(struct node_pings *, uint32_t slot, const struct kp_ping_res *);

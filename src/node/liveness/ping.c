@@ -164,10 +164,13 @@ add_voter(struct node_pings *l, const struct node_voter_address *v)
 
 /* --- a round */
 
-static void
+/* True if the voters have changed since the previous round. */
+static bool
 update_voters(struct node_pings *l)
 {
 	struct node_voter_address voter[NODE_VOTERS_MAX];
+	uint32_t former = l->voters;
+	bool voted = l->votes, dropped = false;
 
 	l->voters = node_quorum_voters(l->node, voter);
 	l->votes = false;
@@ -175,6 +178,7 @@ update_voters(struct node_pings *l)
 		bool stays = false;
 		for (uint32_t i = 0; i < l->voters; i++)
 			stays |= voter[i].id == p->id;
+		dropped |= !stays && p->id >= 0;
 		if (!stays)
 			drop_voter(p);
 	}
@@ -187,6 +191,7 @@ update_voters(struct node_pings *l)
 		else if (v->host != NULL)
 			node_link_to(p->link, v->host, v->port);
 	}
+	return former > 0 && (dropped || former != l->voters || voted != l->votes);
 }
 
 static bool
@@ -242,7 +247,7 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 	bool others = false;
 
 	l->round_ms = now_ms;
-	update_voters(l);
+	bool voters_changed = update_voters(l);
 	update_mode(l, now_ms);
 	struct kp_ping_req req = { .cluster_id = rk_str_of(n->cluster_id), .node_id = n->conf->node_id,
 		.incarnation_id = n->broker_incarnation, .lease_ms = node_liveness_lease_ms(n),
@@ -256,7 +261,7 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 	}
 	update_lease(l);
 	node_witness_note_peers(l, &req);
-	node_witness_begin_round(l);
+	node_witness_begin_round(l, voters_changed);
 	if (others || l->watched.count > 0)
 		rk_timer_set(&n->timers, t, now_ms + (l->enabled ? NODE_PING_MS : DISABLED_PING_MS));
 }

@@ -182,12 +182,16 @@ vote(struct node_pings *l, struct watched *w, uint32_t bit)
 }
 
 void
-node_witness_begin_round(struct node_pings *l)
+node_witness_begin_round(struct node_pings *l, bool voters_changed)
 {
 	check_stall(l, l->round_ms);
 	rk_list_each_safe(&l->watch_list, m, next) {
 		struct watched *w = rk_of(m, struct watched, link);
 		w->votes = 0;
+		if (voters_changed) { /* it may count on other voters now, so only its next ping makes it watched again */
+			w->lease_ms = 0;
+			promise(w, l->round_ms);
+		}
 		if (l->round_ms - w->pinged_ms > NODE_FORGET_MS)
 			forget(l, w);
 		else if (l->enabled && w->promised_ms <= l->round_ms && node_leads(l->node))
