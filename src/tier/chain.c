@@ -56,8 +56,8 @@ add_link(struct tier_chain *c, const struct st_remote_segment *s, int64_t to)
 	c->count++;
 }
 
-void
-tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
+static void
+build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
 {
 	struct st_epochs recovered = { 0 };
 
@@ -94,6 +94,36 @@ tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct 
 			next = i;
 	}
 	st_epochs_free(&recovered);
+}
+
+/* The last entry whose epoch begins earlier in a finished segment, or 0. The entries before it are from an outdated
+ * leader-epoch-checkpoint, which recovery has continued from the local records. */
+static uint32_t
+first_reliable_epoch(const struct tier_chain_key *key, const struct st_history *h, const struct st_epochs *epochs)
+{
+	uint32_t first = 0;
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int32_t last = st_epochs_last(&s->epochs);
+		if (s->state != ST_COPY_FINISHED || s->end <= key->start || st_epochs_at(epochs, s->end - 1) >= last)
+			continue;
+		for (uint32_t i = first + 1; i < epochs->count && epochs->at[i].start <= key->local_start; i++)
+			if (epochs->at[i].epoch == last)
+				first = i;
+	}
+	return first;
+}
+
+void
+tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
+{
+	build(c, h, epochs);
+	if (h == NULL || tier_chain_covered(c, c->key.start, c->key.local_start) >= c->key.local_start)
+		return;
+	uint32_t first = first_reliable_epoch(&c->key, h, epochs);
+	if (first > 0)
+		build(c, h, &(struct st_epochs){ .at = epochs->at + first, .count = epochs->count - first });
 }
 
 const struct tier_chain *

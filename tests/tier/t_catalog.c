@@ -141,6 +141,15 @@ START_TEST(a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart)
 }
 END_TEST
 
+START_TEST(remote_segments_correct_an_outdated_epoch_checkpoint)
+{
+	(void)copied(0, 14, EPOCHS({ 0, 0 }, { 2, 11 }));
+	(void)copied(14, 21, EPOCHS({ 2, 14 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 21 })), "0-14@2 14-21@2 21");
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 3, 21 })), "0-11@2 21"); /* another history */
+}
+END_TEST
+
 START_TEST(invalid_records_are_skipped)
 {
 	(void)started(10, 10, EPOCHS({ 0, 0 }));
@@ -307,6 +316,7 @@ main(void)
 		a_segment_never_returns_to_an_earlier_state,
 		a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart,
 		invalid_records_are_skipped,
+	    remote_segments_correct_an_outdated_epoch_checkpoint,
 		a_snapshot_is_loaded_whole_or_not_at_all,
 		only_recent_claims_that_are_not_revoked_count,
 		a_deletion_counts_from_its_first_record_until_the_topic_is_seen_again,
