@@ -14,6 +14,7 @@
 enum { INFLATED_MAX = 64 << 20, ARENA_MAX = 256 << 20, SHARD_MAGIC = 0x73686172,
 	ALL_MAGIC = 0x636f6f72 };
 
+enum { RELOAD_MS = 2000 };
 enum phase { WAITING, REPLAYING, ACTIVE, FAILED };
 
 struct coord_shard {
@@ -28,6 +29,7 @@ struct coord_shard {
 	struct rk_list decided; /* in all's: to be checked when this round is over */
 	int64_t began_ms;
 	uint64_t records;
+	int64_t unreadable_end; /* one more than the offset whose batch was last logged as unreadable */
 	bool unread;            /* the record that is being applied could not be read */
 };
 
@@ -104,6 +106,17 @@ fail(struct coord_shard *s, const char *why)
 	s->phase = FAILED;
 }
 
+/* Nothing of the batch has been applied, so the replay continues when the scrub has repaired it. */
+static void
+fail_until_repaired(struct coord_shard *s, const char *why)
+{
+	if (s->unreadable_end != s->applied + 1)
+		fail(s, why);
+	s->unreadable_end = s->applied + 1;
+	s->phase = FAILED;
+	rk_timer_set(s->coord->all->timers, &s->turn, rk_now(s->coord->all->env) + RELOAD_MS);
+}
+
 /* Applies up to a turn's worth; true: the end is reached. */
 static bool
 replay_some(struct coord_shard *s)
@@ -127,14 +140,14 @@ replay_some(struct coord_shard *s)
 	rk_arena_init(&a, ARENA_MAX);
 	rk_arena_init(&one, ARENA_MAX);
 	if (st_log_load(log, s->applied, st_log_end(log), (uint32_t)rk_limit(COORDINATOR_LOAD_BYTES), &a, &got) != RK_OK)
-		fail(s, "the log cannot be read");
+		fail_until_repaired(s, "the log cannot be read");
 	else if (got.len == 0) /* compaction left nothing up to the end */
 		s->applied = st_log_end(log);
 	for (int32_t at = 0; at < got.len && s->phase == REPLAYING; at += (int32_t)kp_batch_bytes(got.at + at)) {
 		const uint8_t *b = (const uint8_t *)got.at + at;
 		rk_arena_reset(&one);
 		if (kp_batch_check(b, (size_t)(got.len - at)) != RK_OK)
-			fail(s, "a batch is corrupt");
+			fail_until_repaired(s, "a batch is corrupt");
 		else if (kp_batch_last(b) >= s->applied && !apply_batch(s, b, &one))
 			fail(s, s->unread ? "a record is corrupt, or was written by a newer release" : "a record is corrupt");
 	}
@@ -167,7 +180,8 @@ turn(struct rk_timer *t, int64_t now_ms)
 {
 	struct coord_shard *s = rk_of(t, struct coord_shard, turn);
 
-	rk_assert(s->magic == SHARD_MAGIC && s->phase == REPLAYING);
+	rk_assert(s->magic == SHARD_MAGIC && (s->phase == REPLAYING || s->phase == FAILED));
+	s->phase = REPLAYING;
 	if (must_yield(s)) {
 		rk_timer_set(s->coord->all->timers, t, now_ms + 1);
 	} else if (replay_some(s)) {

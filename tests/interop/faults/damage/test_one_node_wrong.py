@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from damage_site import PATIENCE, ask, expect, read_committed, retried
+from damage_site import PATIENCE, ask, expect, good, read_committed, retried
 from raw import batch
 from waiting import until
 
@@ -102,3 +102,22 @@ def test_checked_fetch_serves_no_damaged_batch(start_cluster, position):
         return served == intact
     assert until(repaired, PATIENCE), c[1].words()
     assert "is corrupt near" in c[1].words()
+
+
+def test_coordinator_loads_after_the_repair(start_cluster):
+    c = start_cluster(flat=True, lines=[*LINES, "offsets.topic.num.partitions=1"])
+
+    def group_request(api, version, **topic):
+        response = ask(member, api, version, group_id="g", topics=[{"name": "t", **topic}])
+        return good((response["topics"] or good(response))[0]["partitions"][0])
+    assert c.create("t") == 0
+    member = c[retried(lambda: good(ask(c[1], "find_coordinator", 2, key="g")))["node_id"]]
+    for offset in range(100):
+        retried(lambda o=offset: group_request("offset_commit", 7, partitions=[{"committed_offset": o}]))
+    assert member.term() == 0
+    with open(Path(member.data, "__consumer_offsets-0", f"{0:020}.log"), "r+b") as segment:
+        os.pwrite(segment.fileno(), b"\1", 6)  # the first base offset
+    assert member.start(PATIENCE)
+    lead(c, "__consumer_offsets")
+    assert retried(lambda: group_request("offset_fetch", 5, partition_indexes=[0]))["committed_offset"] == 99
+    assert "Failed to load the coordinator state" in member.words()
