@@ -4,7 +4,7 @@
  *
  * The log is replayed from its start to its end, which only transaction markers can move meanwhile: what is appended
  * by a shard itself needs an active one. A log that cannot be read, or a batch in it that is damaged, leaves the
- * shard failed: COORDINATOR_NOT_AVAILABLE, until leadership moves or the node starts anew. */
+ * shard failed: COORDINATOR_NOT_AVAILABLE, until the batch is repaired, leadership moves or the node restarts. */
 #include "src/coord/inside.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"

@@ -122,8 +122,16 @@ tier_chain_build(struct tier_chain *c, const struct st_history *h, const struct 
 	if (h == NULL || tier_chain_covered(c, c->key.start, c->key.local_start) >= c->key.local_start)
 		return;
 	uint32_t first = first_reliable_epoch(&c->key, h, epochs);
-	if (first > 0)
-		build(c, h, &(struct st_epochs){ .at = epochs->at + first, .count = epochs->count - first });
+	if (first == 0)
+		return;
+	struct st_epochs all = { 0 }, later = { .at = epochs->at + first, .count = epochs->count - first };
+	struct tier_chain_key key = c->key;
+	key.start = rk_max(key.start, epochs->at[first - 1].start);
+	for (uint32_t i = 0; i < first; i++)
+		st_epochs_begin(&all, epochs->at[i].epoch, epochs->at[i].start);
+	recover_epochs(&key, h, &later, &all);
+	build(c, h, &all);
+	st_epochs_free(&all);
 }
 
 const struct tier_chain *

@@ -150,6 +150,23 @@ START_TEST(remote_segments_correct_an_outdated_epoch_checkpoint)
 }
 END_TEST
 
+START_TEST(a_corrected_checkpoint_keeps_the_records_before_a_hole)
+{
+	(void)copied(0, 10, EPOCHS({ 0, 0 }));
+	(void)copied(14, 21, EPOCHS({ 2, 14 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 21 })), "0-10@0 14-21@2 21");
+}
+END_TEST
+
+START_TEST(a_corrected_checkpoint_still_excludes_abandoned_records)
+{
+	(void)copied(0, 10, EPOCHS({ 0, 0 }));
+	(void)copied(5, 12, EPOCHS({ 1, 5 }));
+	(void)copied(10, 21, EPOCHS({ 2, 10 }, { 4, 15 }));
+	ck_assert_str_eq(chain_of(0, 21, 21, EPOCHS({ 0, 0 }, { 2, 10 }, { 4, 21 })), "0-10@0 10-21@4 21");
+}
+END_TEST
+
 START_TEST(invalid_records_are_skipped)
 {
 	(void)started(10, 10, EPOCHS({ 0, 0 }));
@@ -316,6 +333,7 @@ main(void)
 		a_segment_never_returns_to_an_earlier_state,
 		a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart,
 		invalid_records_are_skipped,
+	    a_corrected_checkpoint_keeps_the_records_before_a_hole, a_corrected_checkpoint_still_excludes_abandoned_records,
 	    remote_segments_correct_an_outdated_epoch_checkpoint,
 		a_snapshot_is_loaded_whole_or_not_at_all,
 		only_recent_claims_that_are_not_revoked_count,
