@@ -224,17 +224,19 @@ damage(struct replica *r, enum kind kind)
 }
 
 /* An operator moves the damaged folder to the other log directory. */
-static void
+static bool
 move_by_hand(const struct replica *r)
 {
 	struct cl_node *n = r->node;
 	char to[160];
 
 	if (!r->clean || n->second[0] == '\0' || n->unlisted != NULL)
-		return;
+		return false;
 	(void)has_folder(n, r->dir == n->data ? n->second : n->data, r->part, to);
-	if (sim_disk_move(n->disk, r->folder, to))
-		cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
+	if (!sim_disk_move(n->disk, r->folder, to))
+		return false;
+	cl_tell(n->cl, "node %d: %s is moved to %s", n->id, r->folder, to);
+	return true;
 }
 
 static void
@@ -258,8 +260,8 @@ cl_corrupt(struct cl_node *n)
 			.first_segment = INT64_MAX };
 		if (!find_target(&r) || !damage(&r, (enum kind)sim_below(cl->sim, KINDS)))
 			continue;
-		move_by_hand(&r);
-		lose_segment_list(&r);
+		if (!move_by_hand(&r)) /* without the list, the move would count as one after a crash */
+			lose_segment_list(&r);
 		n->corrupt = (struct cl_corruption){ .part = r.part, .offset = r.target.offset,
 			.boot = sim_disk_crashes(n->disk),
 			.tear_from = rk_max(r.high, r.recovery_point), .tear_below = r.killed ? 0 : r.target.segment };
