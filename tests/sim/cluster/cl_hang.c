@@ -136,9 +136,12 @@ mend(struct cl *cl)
 static bool
 is_needed(struct cl *cl, const struct cl_node *victim)
 {
+	const struct cl_node *informed = cl_best_informed(cl);
 	struct meta_view v;
 
-	meta_view_begin(cl_best_informed(cl)->node->image, &v);
+	if (informed == NULL) /* only the victim had applied the newest records; the caller asks again */
+		return false;
+	meta_view_begin(informed->node->image, &v);
 	bool needed = is_last_in_sync(&v, victim->id);
 	meta_view_end(&v);
 	return needed;
@@ -163,7 +166,8 @@ hang(struct cl *cl, struct cl_node *victim)
 		cl_outage_run(cl, STEP);
 		needed |= is_needed(cl, victim);
 	}
-	if (!needed && !node_broker_seen(cl_best_informed(cl)->node, victim->id).fenced)
+	const struct cl_node *informed = cl_best_informed(cl);
+	if (!needed && (informed == NULL || !node_broker_seen(informed->node, victim->id).fenced))
 		cl_fail(cl, "node %d hangs, but is not fenced after %" PRId64 " ms", victim->id, within_us / MS);
 	cl_outage_run(cl, down_us - within_us);
 	mend(cl);
