@@ -392,6 +392,7 @@ raft_step(struct raft *r, const struct raft_event *e, struct raft_todo *t)
 	r->todo = t;
 	if (r->fault == NULL)
 		on_event(r, e);
+	raft_note_log_end(r);
 	if (r->fault == NULL)
 		poll(r);
 	end_todo(r, t);

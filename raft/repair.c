@@ -18,7 +18,7 @@ raft_abstains(const struct raft *r)
 bool
 raft_acknowledges(const struct raft *r)
 {
-	return r->can_vote && r->standing == RAFT_WHOLE && r->disk != RAFT_DISK_HUNG;
+	return r->can_vote && (r->standing == RAFT_WHOLE || r->standing == RAFT_EMPTIED) && r->disk != RAFT_DISK_HUNG;
 }
 
 void
@@ -26,6 +26,16 @@ raft_note_history(struct raft *r)
 {
 	if (r->standing == RAFT_NEW)
 		r->standing = RAFT_ABSTAINING;
+}
+
+/* An empty log would let this voter form a new cluster with a NEW one. The standing is stored with the log's change. */
+void
+raft_note_log_end(struct raft *r)
+{
+	if (r->can_vote && r->standing == RAFT_WHOLE && r->todo->cut && r->log_end == 0)
+		r->standing = RAFT_EMPTIED;
+	else if (r->standing == RAFT_EMPTIED && r->log_end > 0)
+		r->standing = RAFT_WHOLE;
 }
 
 /* A probe is a Fetch to a voter that does not lead: every version of Kafka responds with its epoch. */

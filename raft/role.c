@@ -233,7 +233,7 @@ grants(const struct raft *r, const struct raft_msg *m)
 	    && !r->leader_left;
 
 	rk_assert(m->pre || r->vote.voted.id >= 0 || r->role != RAFT_CANDIDATE);
-	if (raft_abstains(r))
+	if (raft_abstains(r) || (r->standing == RAFT_EMPTIED && m->offset == 0))
 		return false;
 	if (m->pre)
 		return fresh && r->role != RAFT_LEADER && !loyal;
@@ -315,7 +315,7 @@ raft_on_disk(struct raft *r, enum raft_disk disk)
 		raft_to_unattached(r, r->vote.epoch, -1);
 }
 
-/* A voter that was restored from an older copy of its disk cannot know it, and forms a majority with a voter that was
+/* A voter with a new disk or an older copy of its disk cannot know that, and forms a majority with a voter that was
  * down. So in its first election after a start, a node with a majority of pre-votes waits briefly for the other
  * responses. A voter that refuses may have a longer log, and gets the time to stand itself. */
 static bool
@@ -323,7 +323,7 @@ awaits_longer_log(struct raft *r, uint32_t voters)
 {
 	if (r->yield_until_ms == INT64_MAX)
 		r->yield_until_ms = r->now_ms + r->conf.fetch_timeout_ms + 2 * (int64_t)r->conf.election_ms;
-	if (r->log_end == 0 || r->now_ms >= r->yield_until_ms)
+	if (r->now_ms >= r->yield_until_ms)
 		return false;
 	if (r->refused != 0)
 		return true;

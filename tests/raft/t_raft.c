@@ -127,6 +127,8 @@ grant(enum raft_role role, int32_t from)
 	struct raft_msg m = reply_to(q);
 	m.granted = true;
 	recv_msg(m);
+	if (r.role == RAFT_PROSPECTIVE && r.log_end == 0) /* the third voter does not respond */
+		at(r.deadline_ms);
 }
 
 /* Node 1 of three becomes leader of epoch 1; its log is [0, 3): LeaderChange, KRaftVersion, Voters. */
@@ -1182,6 +1184,19 @@ START_TEST(the_first_election_after_a_start_waits_for_a_longer_log)
 }
 END_TEST
 
+START_TEST(two_empty_logs_wait_for_a_voter_that_refuses)
+{
+	fresh(1, &three);
+	at(r.deadline_ms);
+	struct raft_msg yes = reply_to(sent(RAFT_VOTE, 2)), no = reply_to(sent(RAFT_VOTE, 3));
+	yes.granted = true;
+	recv_msg(yes);
+	recv_msg(no);
+	at(r.deadline_ms);
+	ck_assert(r.role == RAFT_UNATTACHED && r.vote.epoch == 0);
+}
+END_TEST
+
 START_TEST(a_vote_split_between_the_living_is_soon_over)
 {
 	fresh(1, &three);
@@ -1226,6 +1241,33 @@ START_TEST(a_new_voter_takes_part_only_in_a_first_election)
 	}
 	at(r.deadline_ms);
 	ck_assert_int_eq(r.role, RAFT_UNATTACHED);
+}
+END_TEST
+
+START_TEST(a_voter_whose_log_was_truncated_to_nothing_forms_no_new_cluster)
+{
+	lead();
+	recv_msg((struct raft_msg){ .kind = RAFT_BEGIN, .call = 9, .epoch = 5, .leader = 2, .voter = r.self.key });
+	if (sent(RAFT_FETCH, 2) == NULL)
+		flushed();
+	struct raft_msg m = reply_to(sent(RAFT_FETCH, 2));
+	m.diverging = (struct raft_snap){ 0, 0 };
+	recv_msg(m);
+	ck_assert(t.cut && t.cut_to == 0 && t.save && t.standing == RAFT_EMPTIED);
+	flushed();
+	at(r.deadline_ms);
+	ck_assert_int_ne(r.role, RAFT_PROSPECTIVE);
+	recv_msg(vote_from(3, 6, false));
+	ck_assert(!answered(99)->granted);
+	m = vote_from(2, 6, false);
+	m.offset = 10;
+	m.last_epoch = 5;
+	recv_msg(m);
+	ck_assert(answered(99)->granted);
+	recv_msg((struct raft_msg){ .kind = RAFT_BEGIN, .call = 9, .epoch = 6, .leader = 2, .voter = r.self.key });
+	ck_assert_int_eq(sent(RAFT_FETCH, 2)->from.id, 1);
+	got(sent(RAFT_FETCH, 2), 0, 10, 5, 0);
+	ck_assert(t.take && t.save && t.standing == RAFT_WHOLE);
 }
 END_TEST
 
@@ -1283,6 +1325,7 @@ main(void)
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
+		a_voter_whose_log_was_truncated_to_nothing_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");
