@@ -246,6 +246,7 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 		start_download(r, m->snap);
 	else
 		agreed(r, m);
+	raft_note_records(r);
 	/* Nothing came of it: do not ask again without a breath. */
 	if (r->peers > 0 && (m->diverging.epoch >= 0 || m->snap.end > 0) && !r->todo->cut && r->down.end == 0)
 		raft_backoff(r, p);

@@ -81,7 +81,7 @@ void raft_on_silent(struct raft *, int32_t epoch);
 /* repair.c: a controller that has lost its log */
 bool raft_acknowledges(const struct raft *); /* its fetches can count toward a commit */
 void raft_note_history(struct raft *);       /* the quorum has had a leader */
-void raft_note_log_end(struct raft *);       /* after every event */
+void raft_note_records(struct raft *);       /* the sender of a message has records */
 void raft_on_probe_reply(struct raft *, struct raft_peer *, const struct raft_msg *);
 void raft_poll_repair(struct raft *);
 

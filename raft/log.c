@@ -97,7 +97,7 @@ raft_may_stand(const struct raft *r)
 {
 	const struct raft_set *s = raft_set_now(r);
 
-	if (raft_abstains(r) || r->standing == RAFT_EMPTIED || r->disk != RAFT_DISK_OK)
+	if (raft_abstains(r) || r->standing == RAFT_EMPTY || r->disk != RAFT_DISK_OK)
 		return false;
 	if (raft_is_voter(r))
 		return true;

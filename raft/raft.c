@@ -392,7 +392,8 @@ raft_step(struct raft *r, const struct raft_event *e, struct raft_todo *t)
 	r->todo = t;
 	if (r->fault == NULL)
 		on_event(r, e);
-	raft_note_log_end(r);
+	if (r->standing == RAFT_EMPTY && r->log_end > 0) /* stored in one transaction with the records */
+		r->standing = RAFT_WHOLE;
 	if (r->fault == NULL)
 		poll(r);
 	end_todo(r, t);

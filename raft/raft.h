@@ -85,7 +85,7 @@ enum raft_standing {
 	RAFT_WHOLE,
 	RAFT_NEW,        /* its log is empty, and it knows of no leader so far */
 	RAFT_ABSTAINING, /* it counts for no election and no commit until it has copied the leader's log */
-	RAFT_EMPTIED,    /* whole, but a leader has truncated its entire log: it takes no part in a first election */
+	RAFT_EMPTY,      /* whole and without records, but another node has some: it takes no part in a first election */
 };
 
 /* The caller reports trouble with a voter's disk only while the other voters can do without it. */

@@ -18,7 +18,7 @@ raft_abstains(const struct raft *r)
 bool
 raft_acknowledges(const struct raft *r)
 {
-	return r->can_vote && (r->standing == RAFT_WHOLE || r->standing == RAFT_EMPTIED) && r->disk != RAFT_DISK_HUNG;
+	return r->can_vote && (r->standing == RAFT_WHOLE || r->standing == RAFT_EMPTY) && r->disk != RAFT_DISK_HUNG;
 }
 
 void
@@ -28,14 +28,13 @@ raft_note_history(struct raft *r)
 		r->standing = RAFT_ABSTAINING;
 }
 
-/* An empty log would let this voter form a new cluster with a NEW one. The standing is stored with the log's change. */
+/* Only a node's own word counts. A rumor of a leader could outlive all logs, and then undo accept-metadata-loss. */
 void
-raft_note_log_end(struct raft *r)
+raft_note_records(struct raft *r)
 {
-	if (r->can_vote && r->standing == RAFT_WHOLE && r->todo->cut && r->log_end == 0)
-		r->standing = RAFT_EMPTIED;
-	else if (r->standing == RAFT_EMPTIED && r->log_end > 0)
-		r->standing = RAFT_WHOLE;
+	raft_note_history(r);
+	if (r->can_vote && r->standing == RAFT_WHOLE && r->log_end == 0)
+		r->standing = RAFT_EMPTY;
 }
 
 /* A probe is a Fetch to a voter that does not lead: every version of Kafka responds with its epoch. */

@@ -233,7 +233,7 @@ grants(const struct raft *r, const struct raft_msg *m)
 	    && !r->leader_left;
 
 	rk_assert(m->pre || r->vote.voted.id >= 0 || r->role != RAFT_CANDIDATE);
-	if (raft_abstains(r) || (r->standing == RAFT_EMPTIED && m->offset == 0))
+	if (raft_abstains(r) || (r->standing == RAFT_EMPTY && m->offset == 0))
 		return false;
 	if (m->pre)
 		return fresh && r->role != RAFT_LEADER && !loyal;
@@ -261,7 +261,7 @@ judge_vote(struct raft *r, const struct raft_msg *m, bool *granted)
 	if (m->voter.id >= 0 && !raft_fits(m->voter, r->self.key))
 		return RK_INVALID_VOTER_KEY;
 	if (m->offset > 0)
-		raft_note_history(r);
+		raft_note_records(r);
 	*granted = grants(r, m);
 	rk_assert(!*granted || m->pre || r->vote.voted.id < 0 || r->vote.voted.id == m->from.id);
 	if (*granted && !m->pre) {
@@ -321,8 +321,11 @@ raft_on_disk(struct raft *r, enum raft_disk disk)
 static bool
 awaits_longer_log(struct raft *r, uint32_t voters)
 {
-	if (r->yield_until_ms == INT64_MAX)
-		r->yield_until_ms = r->now_ms + r->conf.fetch_timeout_ms + 2 * (int64_t)r->conf.election_ms;
+	int64_t yield_ms = r->conf.fetch_timeout_ms + 2 * (int64_t)r->conf.election_ms;
+
+	/* While its log is empty, a node waits again in an election long after the first. */
+	if (r->yield_until_ms == INT64_MAX || (r->log_end == 0 && r->yield_until_ms < r->now_ms - yield_ms))
+		r->yield_until_ms = r->now_ms + yield_ms;
 	if (r->now_ms >= r->yield_until_ms)
 		return false;
 	if (r->refused != 0)
@@ -393,7 +396,7 @@ raft_poll_nominee(struct raft *r)
 		raft_broken(r, "the metadata quorum's leader epoch has reached its maximum");
 		return;
 	}
-	if (raft_abstains(r))
+	if (raft_abstains(r) || r->standing == RAFT_EMPTY)
 		raft_to_unattached(r, r->vote.epoch, r->vote.leader);
 	else
 		count_votes(r);
@@ -438,6 +441,7 @@ follow_it(struct raft *r, const struct raft_msg *m)
 		return RK_FENCED_LEADER_EPOCH;
 	if (m->leader < 0 || m->epoch < 0)
 		return RK_INVALID_REQUEST;
+	raft_note_records(r);
 	return raft_heard(r, m->epoch, m->leader, m->leader_ends) ? RK_OK : RK_INVALID_REQUEST;
 }
 

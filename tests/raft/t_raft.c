@@ -153,6 +153,31 @@ follow(void)
 	ck_assert_int_eq(answered(9)->err, RK_OK);
 }
 
+/* The same with a log of [0, 10), and no response from the leader yet. */
+static void
+follow_with_records(void)
+{
+	struct raft_change c = { -1, 1, &three };
+	struct raft_start s = node(1, &three, &c);
+
+	s.log_end = 10;
+	s.epoch = &(struct raft_epoch){ .epoch = 1, .start = 0 };
+	s.epochs = 1;
+	raft_init(&r, &s);
+	recv_msg((struct raft_msg){ .kind = RAFT_BEGIN, .call = 9, .epoch = 5, .leader = 2, .voter = r.self.key });
+}
+
+/* From node 3, which has that log too. */
+static struct raft_msg
+current_prevote(void)
+{
+	struct raft_msg m = vote_from(3, 5, true);
+
+	m.offset = 10;
+	m.last_epoch = 1;
+	return m;
+}
+
 static void
 got(const struct raft_msg *fetch, int64_t base, int64_t end, int32_t epoch, int64_t hw)
 {
@@ -305,12 +330,12 @@ END_TEST
 
 START_TEST(a_follower_that_has_fetched_refuses_prevotes)
 {
-	follow();
+	follow_with_records();
 	struct raft_msg f = *sent(RAFT_FETCH, 2);
-	recv_msg(vote_from(3, 5, true));
+	recv_msg(current_prevote());
 	ck_assert(answered(99)->granted);
-	got(&f, 0, 4, 5, 2);
-	struct raft_msg v = vote_from(3, 5, true);
+	got(&f, 10, 14, 5, 2);
+	struct raft_msg v = current_prevote();
 	v.offset = 100;
 	v.last_epoch = 5;
 	recv_msg(v);
@@ -450,17 +475,17 @@ END_TEST
 START_TEST(end_of_epoch_lets_the_first_candidate_stand_at_once)
 {
 	struct raft_key order[3] = { key(3), key(1), key(4) };
-	follow();
+	follow_with_records();
 	struct raft_msg m = { .kind = RAFT_END, .call = 9, .epoch = 5, .leader = 2, .preferred = order,
 		.preferred_count = 3 };
 	recv_msg(m);
 	ck_assert_int_eq(r.role, RAFT_FOLLOWER);
 	ck_assert_int_eq(r.deadline_ms - now, 250); /* (1000 >> 2) << 0 */
-	follow();
+	follow_with_records();
 	order[0] = key(1);
 	recv_msg(m);
 	ck_assert_int_eq(r.role, RAFT_PROSPECTIVE);
-	follow();
+	follow_with_records();
 	m.preferred_count = 0;
 	recv_msg(m);
 	ck_assert_int_eq(r.deadline_ms - now, 1000);
@@ -1084,8 +1109,8 @@ refused(const struct raft_msg *q)
 
 START_TEST(a_leader_whose_process_is_gone_is_not_waited_for)
 {
-	follow();
-	got(sent(RAFT_FETCH, 2), 0, 0, 5, -1);
+	follow_with_records();
+	got(sent(RAFT_FETCH, 2), 10, 10, 5, -1);
 	step((struct raft_event){ .kind = RAFT_FAILED, .call = sent(RAFT_FETCH, 2)->call });
 	ck_assert_int_gt(r.deadline_ms, now + 1900); /* it broke: that may be the network */
 	struct raft_msg m = reply_to(sent(RAFT_FETCH, 3));
@@ -1095,7 +1120,7 @@ START_TEST(a_leader_whose_process_is_gone_is_not_waited_for)
 	at(now + r.conf.retry_ms);
 	refused(sent(RAFT_FETCH, 2));
 	ck_assert_int_lt(r.deadline_ms, now + 100 + 1);
-	recv_msg(vote_from(3, 5, true));
+	recv_msg(current_prevote());
 	ck_assert(answered(99)->granted);
 	at(r.deadline_ms);
 	ck_assert_int_eq(r.role, RAFT_PROSPECTIVE);
@@ -1105,8 +1130,8 @@ END_TEST
 
 START_TEST(a_silent_leader_is_replaced_without_the_fetch_timeout)
 {
-	follow();
-	got(sent(RAFT_FETCH, 2), 0, 0, 5, -1);
+	follow_with_records();
+	got(sent(RAFT_FETCH, 2), 10, 10, 5, -1);
 	step((struct raft_event){ .kind = RAFT_SILENT, .epoch = 4 });
 	ck_assert_int_gt(r.deadline_ms, now + 1900); /* that was about an earlier leader */
 	step((struct raft_event){ .kind = RAFT_SILENT, .epoch = 5 });
@@ -1132,8 +1157,8 @@ END_TEST
 
 START_TEST(who_alone_cannot_reach_the_leader_asks_once)
 {
-	follow();
-	got(sent(RAFT_FETCH, 2), 0, 0, 5, -1);
+	follow_with_records();
+	got(sent(RAFT_FETCH, 2), 10, 10, 5, -1);
 	refused(sent(RAFT_FETCH, 2));
 	at(r.deadline_ms);
 	ck_assert_int_eq(r.role, RAFT_PROSPECTIVE);
@@ -1244,16 +1269,17 @@ START_TEST(a_new_voter_takes_part_only_in_a_first_election)
 }
 END_TEST
 
-START_TEST(a_voter_whose_log_was_truncated_to_nothing_forms_no_new_cluster)
+START_TEST(an_empty_voter_that_knows_of_records_forms_no_new_cluster)
 {
+	follow();
+	ck_assert(t.save && t.standing == RAFT_EMPTY);
 	lead();
 	recv_msg((struct raft_msg){ .kind = RAFT_BEGIN, .call = 9, .epoch = 5, .leader = 2, .voter = r.self.key });
-	if (sent(RAFT_FETCH, 2) == NULL)
-		flushed();
+	flushed();
 	struct raft_msg m = reply_to(sent(RAFT_FETCH, 2));
 	m.diverging = (struct raft_snap){ 0, 0 };
 	recv_msg(m);
-	ck_assert(t.cut && t.cut_to == 0 && t.save && t.standing == RAFT_EMPTIED);
+	ck_assert(t.cut && t.cut_to == 0 && t.save && t.standing == RAFT_EMPTY);
 	flushed();
 	at(r.deadline_ms);
 	ck_assert_int_ne(r.role, RAFT_PROSPECTIVE);
@@ -1325,7 +1351,7 @@ main(void)
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
-		a_voter_whose_log_was_truncated_to_nothing_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,
+		an_empty_voter_that_knows_of_records_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");

@@ -136,7 +136,8 @@ node_quorum_describe_reach(const struct node *n, char *to, size_t size)
 	const struct raft_voters *v = &raft_set_now(&q->raft)->voters;
 	struct node_quorum_status s = node_quorum_status(n);
 	char list[900] = "";
-	const char *abstains = !raft_abstains(&q->raft) ? "" : " This controller does not vote, because it lacks the metadata "
+	bool lacks_log = raft_abstains(&q->raft) || q->raft.standing == RAFT_EMPTY;
+	const char *abstains = !lacks_log ? "" : " This controller does not vote, because it lacks the metadata "
 	    "log. Start the other voters. If their logs are lost too, see rookery-storage accept-metadata-loss "
 	    "(doc/recovery.md).";
 

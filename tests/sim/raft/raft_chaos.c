@@ -169,13 +169,15 @@ stop(void *arg, bool lost)
 	sim_at(&q->sim, soon(q, q->fate.stop_us), NULL, stop, q);
 }
 
-/* One loss at a time: every controller has been repaired, and has received the log at least once. */
+/* One loss at a time: every controller has been repaired, and has records or knows of the committed ones. */
 static bool
 all_whole(struct quorum *q)
 {
-	for (struct member *n = q->member; n < q->member + q->members; n++)
-		if (!n->broker && sim_stored_standing(n) != RAFT_WHOLE)
+	for (struct member *n = q->member; n < q->member + q->members; n++) {
+		enum raft_standing standing = n->broker ? RAFT_WHOLE : sim_stored_standing(n);
+		if (standing != RAFT_WHOLE && (standing != RAFT_EMPTY || sim_committed_end(q) == 0))
 			return false;
+	}
 	return true;
 }
 

@@ -724,14 +724,16 @@ store_standing(struct member *n, enum raft_standing standing)
 	must(n, st_mlog_flush_wait(n->ml));
 }
 
-/* What a crash would leave. An empty log counts as RAFT_NEW, whatever it has voted for. */
+/* What a crash would leave. An empty log that never heard from a leader counts as RAFT_NEW, whatever it has voted for. */
 enum raft_standing
 sim_stored_standing(struct member *n)
 {
 	struct st_mlog *ml;
 
 	must(n, sim_mlog_open(&n->env, n->disk, 1, &ml));
-	enum raft_standing standing = st_mlog_info(ml)->end == 0 ? RAFT_NEW : (enum raft_standing)st_mlog_info(ml)->standing;
+	enum raft_standing standing = (enum raft_standing)st_mlog_info(ml)->standing;
+	if (standing == RAFT_WHOLE && st_mlog_info(ml)->end == 0)
+		standing = RAFT_NEW;
 	st_mlog_close(ml);
 	return standing;
 }
