@@ -160,6 +160,8 @@ on_crash(int sig)
 	uint32_t n = 0;
 	char c;
 
+	if (sig != SIGABRT) /* whoever aborts has said why */
+		put("FATAL The process has crashed. Start it again, and report this with its core dump if there is one.\n");
 	empty_registers();
 	while (fd >= 0 && read(fd, &c, 1) == 1)
 		if (c == '\n') {
