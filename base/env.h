@@ -68,6 +68,9 @@ struct rk_world {
 	int64_t (*now_ns)(struct rk_env *);
 	/* Asks for node_tick no later than at_ms (monotonic); replaces the earlier wish. */
 	void (*wake)(struct rk_env *, int64_t at_ms);
+	/* Unless this is called again within timeout_ms, the broker's clients are disconnected until it is. 0 cancels that.
+	 * NULL: in this world the loop never blocks. */
+	void (*watchdog)(struct rk_env *, int32_t timeout_ms);
 
 	/* --- files. RK_KAFKA_STORAGE_ERROR for EIO and its like, RK_NO_SPACE for ENOSPC/EDQUOT,
 	 * RK_NO_DESCRIPTOR for EMFILE/ENFILE (a later try may go well), RK_NOT_FOUND. */

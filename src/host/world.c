@@ -18,6 +18,7 @@
 #include "src/host/disk/inodes.h"
 #include "src/host/disk/writeback.h"
 #include "src/host/net/porter.h"
+#include "src/host/net/watchdog.h"
 
 enum { RESERVED_FDS = 64, HTTP_CONNS = 256, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
 
@@ -87,6 +88,7 @@ const struct rk_world host_world_calls = {
 	.chance = chance,
 	.now_ns = now_ns,
 	.wake = wake,
+	.watchdog = host_watchdog_set,
 	.file_open = host_file_open,
 	.file_hold = host_file_hold,
 	.file_drop = host_file_drop,

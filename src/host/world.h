@@ -428,6 +428,8 @@ struct host_world {
 	int64_t path_ms;   /* when connections of ours with bytes under way are looked at */
 	int64_t accept_ms; /* some listener rests until then; 0: none does */
 	struct host_gate *gate;
+	struct host_watchdog *watchdog; /* NULL until it is first set */
+	int highest_accepted_fd;        /* atomic: the watchdog reads it */
 	struct host_handshake_queue handshakes;
 	struct host_rates *rates;
 	bool called; /* the node was called since its last flush */

@@ -9,6 +9,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 #include "src/config/config.h"
+#include "src/host/net/watchdog.h"
 #include "src/host/world.h"
 #include "src/node/health.h"
 
@@ -82,6 +83,8 @@ welcome(struct host_listener *l, int fd, const struct sockaddr_storage *from)
 
 	if (peer[0] == '[')
 		addr = (struct rk_str){ peer + 1, addr.len - 2 };
+	if (fd > w->highest_accepted_fd)
+		__atomic_store_n(&w->highest_accepted_fd, fd, __ATOMIC_RELAXED);
 	w->accepted++;
 	d->accepted++;
 	int64_t silent_ms = host_rates_come(w, d->side, addr);
@@ -276,6 +279,7 @@ host_listen_open(struct host_world *w)
 void
 host_listen_close(struct host_world *w)
 {
+	host_watchdog_stop(w);
 	for (uint32_t i = 0; i < w->listeners; i++) {
 		struct host_listener *l = &w->listener[i];
 		if (!l->paused)

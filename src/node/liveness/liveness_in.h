@@ -40,6 +40,7 @@ struct node_pings {
 	uint32_t voters;        /* in that round */
 	bool votes;             /* this node was one of them */
 	int64_t lease_end_ms;
+	int64_t replicates_until_ms; /* for the watchdog */
 	uint8_t backoff;        /* how often the lease has been doubled */
 	int64_t backoff_ms;     /* when that last changed */
 

@@ -10,6 +10,7 @@
 enum {
 	DISABLED_PING_MS = 2000, /* between rounds that only ask whether the voters take part */
 	TIMEOUT_MS = 2000,
+	FAILOVER_MS = 1250,      /* from the end of a lease until the other brokers know the new leaders */
 	BACKOFF_MAX = 3,         /* at this level the lease would exceed the broker's session, so it asks for none */
 	CALM_MS = 300000,        /* without a false alarm for so long, the lease is halved */
 };
@@ -277,6 +278,19 @@ add_peer(void *request, int32_t broker, int64_t age_ms)
 		req->peers.at[req->peers.len++] = (struct kp_ping_req_peers){ broker, (int32_t)age_ms };
 }
 
+/* A broker that replicates with others is replaced soon after its lease. If its loop blocks, its clients should leave. */
+static void
+set_watchdog(struct node_pings *l, const struct kp_ping_req *req)
+{
+	struct rk_env *env = l->node->env;
+
+	if (req->peers.len > 0) /* the first round after a shorter stall has none */
+		l->replicates_until_ms = l->round_ms + l->node->conf->broker_session_timeout_ms;
+	bool replaceable = req->lease_ms > 0 && l->round_ms < l->replicates_until_ms && l->lease_end_ms != INT64_MAX;
+	if (env->world->watchdog != NULL)
+		env->world->watchdog(env, replaceable ? req->lease_ms + FAILOVER_MS : 0);
+}
+
 static void
 begin_round(struct rk_timer *t, int64_t now_ms)
 {
@@ -303,6 +317,7 @@ begin_round(struct rk_timer *t, int64_t now_ms)
 			send_ping(p, &req);
 	}
 	update_lease(l);
+	set_watchdog(l, &req);
 	node_witness_note_peers(l, &req);
 	node_witness_begin_round(l, voters_changed);
 	node_census_note(l, &req);

@@ -1,5 +1,5 @@
 /* hang.c - for LD_PRELOAD. Syncs and synchronous writes below a folder wait while the symlink $HANG_LINK names it.
- * Unlike ROOKERY_FAULT, this also reaches LMDB. */
+ * Unlike ROOKERY_FAULT, this also reaches LMDB. While $HANG_ALL exists, buffered writes wait too. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <limits.h>
@@ -39,7 +39,7 @@ fdatasync(int fd)
 ssize_t
 pwritev(int fd, const struct iovec *pieces, int count, off_t pos)
 {
-	if ((fcntl(fd, F_GETFL) & (O_DSYNC | O_DIRECT)) != 0)
+	if ((fcntl(fd, F_GETFL) & (O_DSYNC | O_DIRECT)) != 0 || access(getenv("HANG_ALL"), F_OK) == 0)
 		await_disk(fd);
 	return pwritev2(fd, pieces, count, pos, 0);
 }

@@ -31,7 +31,7 @@ class Site:
                     os.makedirs(folder)
                     sh("mount", "-t", "tmpfs", "-o", "size=512m", "tmpfs", folder)
                 node.extra = ["log.dirs=" + ",".join(node.dirs)]
-                node.argv = ["env", "LD_PRELOAD=" + library, "HANG_LINK=" + node.hang, *node.argv()].copy
+                node.argv = ["env", "LD_PRELOAD=" + library, "HANG_LINK=" + node.hang, f"HANG_ALL={node.hang}-all", *node.argv()].copy
 
         self.cluster = start_cluster(prepare=prepare, lines=["replica.lag.time.max.ms=600000"])
         assert self.cluster.create("t", assigned=[[(p + k) % 3 + 1 for k in range(3)] for p in range(PARTITIONS)]) == 0
@@ -86,6 +86,17 @@ def test_hung_disk_of_the_active_controller(site):
     site.expect_handover(victim, partitions_in(victim.dirs[0]))
     with site.other.conn(GUARD) as client:
         assert until(lambda: client.create("new", replicas=2) in (0, 36), GUARD)
+
+
+def test_hung_disk_blocks_the_event_loop(site):
+    victim = site.controller
+    Path(victim.hang + "-all").touch()
+    os.symlink(victim.data, victim.hang)
+    site.expect_handover(victim, set(range(PARTITIONS)))
+    os.remove(victim.hang)
+    assert until(lambda: "clients were disconnected" in victim.words(), GUARD)
+    assert site.cluster.in_sync(["t"])
+    site.write()
 
 
 def test_full_disk_of_the_active_controller(site):
