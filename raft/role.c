@@ -441,7 +441,8 @@ follow_it(struct raft *r, const struct raft_msg *m)
 		return RK_FENCED_LEADER_EPOCH;
 	if (m->leader < 0 || m->epoch < 0)
 		return RK_INVALID_REQUEST;
-	raft_note_records(r);
+	if (m->kind == RAFT_BEGIN) /* a leader that crashed before its first record still resigns */
+		raft_note_records(r);
 	return raft_heard(r, m->epoch, m->leader, m->leader_ends) ? RK_OK : RK_INVALID_REQUEST;
 }
 
