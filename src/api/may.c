@@ -163,5 +163,5 @@ api_guard(struct api_call *c)
 	c->plan->may = api_free(c) ? NULL : asks;
 	c->plan->changes = c->shared->node->changes == NULL || c->own ? NULL : changes;
 	c->plan->asker = c;
-	c->plan->limited = !c->own && api_caller_tenant(c) != NULL;
+	c->plan->piece_changes = !c->own && api_caller_tenant(c) != NULL ? META_PIECE_CHANGES : 0;
 }

@@ -12,7 +12,8 @@
 #include "src/meta/acl/index.h"
 #include "src/meta/policy/cache.h"
 
-/* A user, a client id, an ip; more than Kafka has words for, and no more than a key has room for. */
+/* Changing a partition, or removing a replica with its directory, takes about as long as applying this many bytes. */
+enum { PARTITION_COST = 96, REPLICA_REMOVAL_COST = 768 };
 enum { REPLICAS_MAX = 32767 };
 
 static enum rk_err
@@ -295,6 +296,7 @@ set_lists(struct meta_apply *ap, const struct kp_partition_record *old, const st
 	const struct kp_partition_record *any = now != NULL ? now : old;
 	struct meta_key k = meta_partition_key(any->topic_id, any->partition_id);
 
+	ap->cost += old != NULL && now != NULL && now->replicas.len < old->replicas.len ? REPLICA_REMOVAL_COST : PARTITION_COST;
 	set_members(ap, old, now);
 	set_list(ap, META_MOVING, &k, moving(old), moving(now));
 	set_list(ap, META_UNPREFERRED, &k, unpreferred(old), unpreferred(now));
@@ -764,16 +766,16 @@ apply_batch(struct meta_apply *ap, const uint8_t *batch, struct rk_arena *copy)
 }
 
 static enum rk_err
-apply_batches(struct meta_apply *ap, const uint8_t *batches, uint32_t len)
+apply_batches(struct meta_apply *ap, const uint8_t *batches, uint32_t *len, int64_t max_cost)
 {
 	struct rk_arena copy;
 	enum rk_err err = RK_OK;
 	uint32_t at = 0;
 
 	rk_arena_init(&copy, 64u << 20);
-	while (at < len && err == RK_OK) {
+	while (at < *len && err == RK_OK && (at == 0 || ap->cost < max_cost)) {
 		const uint8_t *b = batches + at;
-		err = kp_batch_check(b, len - at);
+		err = kp_batch_check(b, *len - at);
 		if (err == RK_OK && (kp_batch_attr(b) & KP_ATTR_CODEC) != 0)
 			err = bad(ap, "is in a compressed batch");
 		if (err != RK_OK)
@@ -784,7 +786,9 @@ apply_batches(struct meta_apply *ap, const uint8_t *batches, uint32_t len)
 		if (err == RK_OK)
 			meta_set_applied(ap->txn, kp_batch_last(b) + 1, kp_batch_epoch(b));
 		at += (uint32_t)kp_batch_bytes(b);
+		ap->cost += kp_batch_bytes(b);
 	}
+	*len = at;
 	rk_arena_free(&copy);
 	return err == RK_TRUNCATED ? RK_CORRUPT_MESSAGE : err;
 }
@@ -792,15 +796,23 @@ apply_batches(struct meta_apply *ap, const uint8_t *batches, uint32_t len)
 enum rk_err
 meta_apply(struct meta_image *im, const uint8_t *batches, uint32_t len, meta_heard *heard, void *arg)
 {
+	return meta_apply_some(im, batches, &len, &(int64_t){ 0 }, INT64_MAX, heard, arg);
+}
+
+enum rk_err
+meta_apply_some(struct meta_image *im, const uint8_t *batches, uint32_t *len, int64_t *cost, int64_t max_cost,
+    meta_heard *heard, void *arg)
+{
 	struct rk_arena all;
 
 	rk_assert(im->magic == META_IMAGE_MAGIC && !im->planning);
-	if (len == 0)
+	if (*len == 0)
 		return RK_OK;
 	meta_previous_clear(&im->previous);
 	meta_policy_forget(im);
 	struct meta_apply ap = { .image = im, .txn = st_write_begin(im->tables, NULL), .scratch = &im->scratch };
-	enum rk_err err = apply_batches(&ap, batches, len);
+	enum rk_err err = apply_batches(&ap, batches, len, max_cost - *cost);
+	*cost += ap.cost;
 	if (err != RK_OK) {
 		st_write_abort(ap.txn);
 		return err;
@@ -809,7 +821,7 @@ meta_apply(struct meta_image *im, const uint8_t *batches, uint32_t len, meta_hea
 	err = st_write_commit(ap.txn);
 	if (err == RK_OK && heard != NULL) {
 		rk_arena_init(&all, 256u << 20);
-		err = meta_each(batches, len, &all, heard, arg);
+		err = meta_each(batches, *len, &all, heard, arg);
 		rk_arena_free(&all);
 	}
 	return err;

@@ -36,6 +36,22 @@ fence(struct meta_plan *p, const struct kp_register_broker_record *b)
 	change_registration(p, b, 1, 0);
 }
 
+/* After an outage of the whole cluster, every broker returns while no partition has a leader. Each tries only its own. */
+static void
+elect_with(struct meta_plan *p, int32_t broker, const struct meta_change *how)
+{
+	struct kp_partition_record r;
+	struct meta_place_of *at;
+	uint32_t count = meta_places(p, META_NO_LEADER, META_LEADER, UINT32_MAX, &at), own = 0;
+
+	for (uint32_t i = 0; i < count; i++, rk_arena_reset(p->work))
+		if (meta_partition(&p->view, at[i].topic, at[i].partition, p->work, &r)
+		    && meta_has(r.replicas.at, r.replicas.len, broker))
+			at[own++] = at[i];
+	p->examined += count - own;
+	meta_plan_change_each(p, at, own, how);
+}
+
 static void
 unfence(struct meta_plan *p, const struct kp_register_broker_record *b)
 {
@@ -43,16 +59,16 @@ unfence(struct meta_plan *p, const struct kp_register_broker_record *b)
 	struct meta_change how = { .brokers = &all, .gone = -1, .back = b->broker_id };
 
 	change_registration(p, b, -1, 0);
-	meta_plan_change_all(p, META_NO_LEADER, &how);
+	elect_with(p, b->broker_id, &how);
 }
 
 void
-meta_elect_waiting(struct meta_plan *p)
+meta_elect_waiting(struct meta_plan *p, int32_t broker)
 {
 	struct meta_candidates all = meta_candidates(p);
 	struct meta_change how = { .brokers = &all, .gone = -1, .back = -1 };
 
-	meta_plan_change_all(p, META_NO_LEADER, &how);
+	elect_with(p, broker, &how);
 }
 
 static bool

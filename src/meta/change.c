@@ -271,6 +271,7 @@ meta_plan_change_each(struct meta_plan *p, const struct meta_place_of *at, uint3
 	struct kp_partition_record r;
 	struct meta_topic t;
 
+	p->examined += count;
 	for (uint32_t i = 0; i < count && !p->arena->over; i++, rk_arena_reset(p->work))
 		if (meta_partition(&p->view, at[i].topic, at[i].partition, p->work, &r) &&
 		    meta_topic_of(&p->view, at[i].topic, &t))
@@ -281,7 +282,7 @@ void
 meta_plan_change_all(struct meta_plan *p, int32_t broker, const struct meta_change *how)
 {
 	struct meta_place_of *at;
-	uint8_t bits = broker < 0 ? META_LEADER : how->gone_unclean || how->eligible ? META_ISR | META_ELR : META_ISR;
+	uint8_t bits = how->gone_unclean || how->eligible ? META_ISR | META_ELR : META_ISR;
 	uint32_t n = meta_places(p, broker, bits, UINT32_MAX, &at);
 
 	meta_plan_change_each(p, at, n, how);

@@ -683,7 +683,7 @@ admit_changes(struct resource *r, bool validate_only)
 {
 	uint32_t records = 0;
 
-	for (uint32_t i = 0; r->p->limited && !validate_only && i < r->count; i++)
+	for (uint32_t i = 0; r->p->piece_changes > 0 && !validate_only && i < r->count; i++)
 		records += needs_record(r, &r->change[i]);
 	return meta_plan_admit(r->p, records, &r->why) ? RK_OK : RK_OPERATION_NOT_ATTEMPTED;
 }

@@ -105,6 +105,7 @@ struct meta_apply {
 	struct st_txn *txn;
 	struct rk_arena *scratch; /* reset after each record */
 	int64_t offset;           /* of the record */
+	int64_t cost;             /* see meta_apply_some */
 	bool now;                 /* not held back, even in an open metadata transaction */
 };
 /* Applies one record; value is its frame when the caller has it (it may have to be held back), or null.
@@ -215,8 +216,7 @@ uint32_t meta_places_from(struct meta_plan *, int32_t broker, uint8_t bits, stru
 /* Each of them that is still there, changed so. */
 void meta_plan_change_each(struct meta_plan *, const struct meta_place_of *, uint32_t count,
     const struct meta_change *);
-/* Every partition in whose ISR the broker is (gone_unclean or eligible: or in whose ELR), changed so. Under broker
- * META_NO_LEADER are those without a leader. */
+/* Every partition in whose ISR the broker is (gone_unclean or eligible: or in whose ELR), changed so. */
 void meta_plan_change_all(struct meta_plan *, int32_t broker, const struct meta_change *);
 
 /* --- brokers.c: a change of the broker's registration that changes nothing yet */

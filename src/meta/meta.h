@@ -250,6 +250,10 @@ typedef void meta_heard(void *arg, int16_t type, int16_t version, const void *re
  * metadata; nothing is applied. An unknown record type is an error that names it. */
 rk_must_use enum rk_err meta_apply(struct meta_image *, const uint8_t *batches, uint32_t len,
     meta_heard *, void *arg);
+/* The same, but stops after the batch with which *cost reaches max_cost, and sets *len to the bytes applied. The cost
+ * is the bytes, plus an amount for each partition: one small record can remove thousands. */
+rk_must_use enum rk_err meta_apply_some(struct meta_image *, const uint8_t *batches, uint32_t *len, int64_t *cost,
+    int64_t max_cost, meta_heard *, void *arg);
 /* Decodes without applying. */
 rk_must_use enum rk_err meta_each(const uint8_t *batches, uint32_t len, struct rk_arena *,
     meta_heard *, void *arg);
@@ -304,7 +308,9 @@ struct meta_plan {
 	bool (*changes)(void *asker, int32_t partitions);
 	void *asker;
 	bool super_user;         /* the asker is one; set by the handlers that need it, and read only if may is set */
-	bool limited;            /* the asker is a tenant's member: see meta_plan_admit */
+	uint32_t examined;       /* partitions considered for a change in this batch */
+	bool resumable;          /* the node can plan the rest of this request after the commit */
+	uint32_t piece_changes;  /* see meta_plan_admit; 0: the request is planned as a whole */
 	uint32_t admitted;       /* changes of this request so far */
 	struct conf_defaults_cache *defaults;
 	struct rk_arena *scratch;
@@ -327,11 +333,12 @@ meta_changes(const struct meta_plan *p, int32_t partitions)
 {
 	return p->changes == NULL || p->changes(p->asker, partitions);
 }
-/* Every node applies a batch in one turn of its loop. So a limited request makes at most META_LIMITED_CHANGES changes
+/* Every node applies a batch in one turn of its loop. So a request in pieces makes at most piece_changes changes
  * at a time, or else one topic's. A config is one change, and a topic or partition three. False: this topic and all
  * later ones get RK_OPERATION_NOT_ATTEMPTED and *why, and the node plans them again after the commit. */
-enum { META_LIMITED_CHANGES = 3000 };
+enum { META_PIECE_CHANGES = 3000 };
 rk_must_use bool meta_plan_admit(struct meta_plan *, uint32_t changes, struct rk_str *why);
+void meta_plan_in_pieces(struct meta_plan *, uint32_t topics); /* if it is resumable; a tenant's request always is */
 /* Begins the batch's top transaction; there can be only one. */
 void meta_plan_begin(struct meta_plan *, struct meta_image *, struct rk_env *, const struct conf *, struct rk_arena *,
     int64_t base_offset);
@@ -370,9 +377,9 @@ void meta_register_broker(struct meta_plan *, int16_t version, const struct kp_b
     struct kp_broker_registration_res *);
 void meta_broker_heartbeat(struct meta_plan *, int16_t version, const struct kp_broker_heartbeat_req *,
     struct kp_broker_heartbeat_res *);
-/* Partitions without a leader get one, if there is anybody: called when an unfenced broker is heard of that a new
+/* Its partitions without a leader get one, if there is anybody: called when an unfenced broker is heard of that a new
  * controller was not sure of. */
-void meta_elect_waiting(struct meta_plan *);
+void meta_elect_waiting(struct meta_plan *, int32_t broker);
 /* The broker's session has run out: leaderships move, it is fenced. Nothing when it is fenced already. */
 void meta_fence_broker(struct meta_plan *, int32_t id);
 struct meta_place_of {

@@ -42,8 +42,8 @@ meta_plan_enter(struct meta_plan *p)
 {
 	rk_assert(p->view.txn == p->top && p->top != NULL);
 	p->mark = p->count;
-	p->limited = false;
-	p->admitted = 0;
+	p->resumable = false;
+	p->piece_changes = p->admitted = 0;
 	meta_policy_on_request(p->image);
 	p->view.txn = st_write_begin(p->image->tables, p->top);
 }
@@ -112,11 +112,19 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 		learn_version(p);
 }
 
+/* Each piece looks at all remaining topics. Larger pieces for a long list keep the total time linear. */
+void
+meta_plan_in_pieces(struct meta_plan *p, uint32_t topics)
+{
+	if (p->resumable && p->piece_changes == 0)
+		p->piece_changes = (uint32_t)rk_max(topics, META_PIECE_CHANGES);
+}
+
 bool
 meta_plan_admit(struct meta_plan *p, uint32_t changes, struct rk_str *why)
 {
-	if (p->limited && p->admitted > 0 && (uint64_t)p->admitted + changes > META_LIMITED_CHANGES) {
-		p->admitted = META_LIMITED_CHANGES + 1;
+	if (p->piece_changes > 0 && p->admitted > 0 && (uint64_t)p->admitted + changes > p->piece_changes) {
+		p->admitted = p->piece_changes + 1;
 		*why = RK_STR_NULL;
 		return false;
 	}

@@ -459,8 +459,8 @@ any_asked(const struct names *names)
 	return false;
 }
 
-static bool
-too_many(const struct making *m, const struct names *names)
+static int64_t
+partitions_asked(const struct making *m, const struct names *names)
 {
 	int64_t all = 0;
 
@@ -475,7 +475,7 @@ too_many(const struct making *m, const struct names *names)
 		else if (t->num_partitions > 0)
 			all += t->num_partitions;
 	}
-	return all > META_RECORDS_MAX;
+	return all;
 }
 
 /* Behind the others: the names that came twice, in the order of Kafka's HashSet, the metadata's own topic, and what the
@@ -513,8 +513,13 @@ answer_excluded(struct making *m, const struct names *names)
 static void
 create(struct making *m, const struct names *names, struct planned *d)
 {
+	int64_t records = partitions_asked(m, names);
 	uint32_t n = 0;
 
+	for (uint32_t i = 0; i < names->count; i++)
+		records += 1 + rk_max(m->q->topics.at[i].configs.len, 0);
+	if (records <= META_RECORDS_MAX) /* otherwise it may have to be refused as a whole */
+		meta_plan_in_pieces(m->p, names->count);
 	for (uint32_t i = 0; i < names->count; i++) {
 		if (names->times[i] != 1 || rk_str_is(names->name[i], METADATA_TOPIC) || barred(names, i))
 			continue;
@@ -556,7 +561,7 @@ meta_create_topics(struct meta_plan *p, int16_t version, const struct kp_create_
 	m.brokers = meta_candidates(p);
 	if (q->timeout_ms <= 0 && any_asked(&names)) /* Kafka's queue gives such a request up before it begins */
 		refuse(&m, RK_REQUEST_TIMED_OUT, RK_STR_NULL);
-	else if (too_many(&m, &names))
+	else if (partitions_asked(&m, &names) > META_RECORDS_MAX)
 		refuse(&m, RK_POLICY_VIOLATION, rk_lit(TOO_MANY_PARTITIONS));
 	else
 		create(&m, &names, d);
@@ -768,6 +773,7 @@ meta_delete_topics(struct meta_plan *p, int16_t version, const struct kp_delete_
 		else
 			told(&d, name, *id, RK_INVALID_REQUEST, rk_lit("You may not specify both topic name and topic id."));
 	}
+	meta_plan_in_pieces(p, n);
 	delete_these(&d, &names, &ids);
 }
 
@@ -912,6 +918,7 @@ meta_create_partitions(struct meta_plan *p, int16_t version, const struct kp_cre
 	uint32_t *from = rk_arena_get(p->arena, n, sizeof *from);
 
 	(void)version;
+	meta_plan_in_pieces(p, n);
 	res->results.at = rk_arena_get(p->arena, n, sizeof *res->results.at);
 	res->results.len = 0;
 	if (order == NULL || names.name == NULL || pick == NULL || from == NULL || res->results.at == NULL)

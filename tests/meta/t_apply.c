@@ -263,6 +263,32 @@ START_TEST(ten_thousand_partitions_are_applied_at_once)
 }
 END_TEST
 
+START_TEST(a_small_batch_that_removes_many_partitions_ends_a_step)
+{
+	uint8_t both[400];
+	int64_t cost = 0;
+
+	topic("t", id);
+	for (int32_t i = 0; i < 100; i++)
+		partition(i, &(int32_t){ 1 }, 1);
+	ck_assert_int_eq(apply(NULL, NULL), RK_OK);
+	say(KP_REMOVE_TOPIC_RECORD, 0, &(struct kp_remove_topic_record){ .topic_id = id });
+	struct rk_str first = batch();
+	kp_build_start(&build, &t_arena, next, 0, 1000);
+	topic("t", id);
+	struct rk_str second = batch();
+	memcpy(both, first.at, (size_t)first.len);
+	memcpy(both + first.len, second.at, (size_t)second.len);
+	uint32_t len = (uint32_t)(first.len + second.len);
+	ck_assert_int_eq(meta_apply_some(t_image, both, &len, &cost, 1000, NULL, NULL), RK_OK);
+	ck_assert(len == (uint32_t)first.len && cost > 1000);
+	struct meta_view v;
+	meta_view_begin(t_image, &v);
+	ck_assert_int_eq(meta_applied(&v, &(int32_t){ 0 }), next - 1);
+	meta_view_end(&v);
+}
+END_TEST
+
 START_TEST(long_names_have_rows_too)
 {
 	char name[600];
@@ -330,6 +356,7 @@ main(void)
 	tcase_add_test(c, a_bad_record_leaves_the_image_as_it_was);
 	tcase_add_test(c, no_bytes_crash_it);
 	tcase_add_test(c, ten_thousand_partitions_are_applied_at_once);
+	tcase_add_test(c, a_small_batch_that_removes_many_partitions_ends_a_step);
 	tcase_add_test(c, long_names_have_rows_too);
 	tcase_add_test(c, every_record_kept_for_later_has_a_row);
 	suite_add_tcase(s, c);

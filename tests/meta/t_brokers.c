@@ -401,7 +401,10 @@ START_TEST(a_partition_that_waits_is_led_by_who_is_heard_of_again)
 	comes_whole(1); /* and dies before it is unfenced, while 2 was there all the time */
 	ck_assert_int_eq(partition("a").leader, META_NO_LEADER);
 	surely = 2;
-	meta_elect_waiting(&t_plan);
+	uint32_t examined = t_plan.examined;
+	meta_elect_waiting(&t_plan, 3); /* not a replica */
+	ck_assert(t_plan.examined == examined + 1 && partition("a").leader == META_NO_LEADER);
+	meta_elect_waiting(&t_plan, 2);
 	ck_assert_int_eq(partition("a").leader, 2);
 }
 END_TEST

@@ -712,6 +712,38 @@ START_TEST(the_pieces_take_a_turn_each_and_go_on_when_the_client_leaves)
 }
 END_TEST
 
+START_TEST(anyones_topics_are_created_and_deleted_in_pieces)
+{
+	struct kp_create_topics_req create = many_topics();
+	struct kp_delete_topics_req delete = { .timeout_ms = 1000 };
+
+	rk_wary = false;
+	ARRAY(delete.topic_names, TOPICS);
+	for (int32_t i = 0; i < TOPICS; i++)
+		delete.topic_names.at[i] = create.topics.at[i].name;
+	sim_client_ask(&other, KP_CREATE_TOPICS, 4, 1, &create);
+	sim_client_ask(&other, KP_DELETE_TOPICS, 1, 2, &delete);
+	for (int64_t count = 1, changes = 0; changes < 2 * TOPICS; count = core_topics_count(one_core())) {
+		ck_assert(sim_run(one_sim(), INT64_MAX));
+		int64_t change = llabs(core_topics_count(one_core()) - count);
+		ck_assert_int_le(change, FIRST_PIECE);
+		changes += change;
+	}
+}
+END_TEST
+
+START_TEST(too_many_records_are_still_refused_as_a_whole)
+{
+	struct kp_create_topics_req create = many_topics();
+
+	for (int32_t i = 0; i < TOPICS; i++)
+		create.topics.at[i].num_partitions = 6;
+	const struct kp_create_topics_res *r = one_ask(ONE_BROKER, KP_CREATE_TOPICS, 7, &create);
+	EXPECT(r->topics.at[0].error_code, RK_POLICY_VIOLATION);
+	ck_assert_uint_eq(core_topics_count(one_core()), 1);
+}
+END_TEST
+
 START_TEST(committed_pieces_are_audited_when_leadership_is_lost)
 {
 	struct kp_create_topics_req create = many_topics();
@@ -851,6 +883,7 @@ main(void)
 		a_new_topic_inherits_no_offset_that_was_stored_without_a_topic_id,
 		a_late_tombstone_spares_the_pending_offset_of_a_new_topic,
 		committed_pieces_are_audited_when_leadership_is_lost,
+		anyones_topics_are_created_and_deleted_in_pieces, too_many_records_are_still_refused_as_a_whole,
 		invalid_mentions_do_not_displace_a_topic_that_is_postponed_twice,
 		only_a_new_streams_group_is_refused_for_its_tasks,
 		a_request_for_markers_creates_only_a_few_logs, logs_stay_open_while_a_fetch_waits_for_them,

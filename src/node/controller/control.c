@@ -167,7 +167,7 @@ node_control_run(struct node *n)
 	c->plan.sessions = node_sessions_of(n);
 	c->plan.quorum = node_quorum_meta(n);
 	while (!rk_list_empty(&c->waiting) && c->plan.bytes < BATCH_BYTES
-	    && !rk_limit_reached(CONTROLLER_BATCH_RECORDS, c->plan.count)) {
+	    && !rk_limit_reached(CONTROLLER_BATCH_RECORDS, rk_max(c->plan.count, c->plan.examined))) {
 		struct node_errand *e = rk_of(c->waiting.next, struct node_errand, link);
 		rk_list_del(&e->link);
 		int64_t resume_ms = e->resume_ms == NULL ? 0 : e->resume_ms(e);
@@ -192,6 +192,8 @@ node_control_run(struct node *n)
 		int64_t began_ns = rk_now_ns(n->env);
 		meta_plan_abort(&c->plan);
 		share_time(n, began_ns);
+		if (!rk_list_empty(&c->waiting)) /* no commit will bring about the next turn */
+			rk_timer_set(&n->timers, &c->later_timer, rk_now(n->env));
 		answer(n, over ? RK_NO_MEMORY : RK_OK);
 		return;
 	}

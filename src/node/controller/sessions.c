@@ -336,8 +336,10 @@ tick(struct rk_timer *t, int64_t now_ms)
 static void
 plan_back(struct node_errand *e, struct meta_plan *p)
 {
-	rk_of(e, struct session, back)->shed = false;
-	meta_elect_waiting(p);
+	struct session *s = rk_of(e, struct session, back);
+
+	s->shed = false;
+	meta_elect_waiting(p, s->id);
 }
 
 static void

@@ -124,16 +124,17 @@ apply_some(struct node *n, int64_t high)
 
 	rk_arena_init(&a, SIZE_MAX);
 	enum rk_err err = st_mlog_read(q->log, q->applied, high, (uint32_t)rk_limit(METADATA_APPLY_BYTES), &a, &got);
+	uint32_t len = (uint32_t)got.len;
 	if (err == RK_OK && got.len > 0)
-		err = meta_apply(n->image, (const uint8_t *)got.at, (uint32_t)got.len, n->quorum_listener->on_record, n);
+		err = meta_apply_some(n->image, (const uint8_t *)got.at, &len, &q->turn_bytes, rk_limit(METADATA_APPLY_BYTES),
+		    n->quorum_listener->on_record, n);
 	if (err == RK_OK && got.len > 0) {
 		struct meta_view v;
 		int32_t epoch;
 		meta_view_begin(n->image, &v);
 		q->applied = meta_applied(&v, &epoch);
 		meta_view_end(&v);
-		q->turn_bytes += got.len;
-		for (int32_t at = 0; at < got.len; at += (int32_t)kp_batch_bytes(got.at + at))
+		for (uint32_t at = 0; at < len; at += (uint32_t)kp_batch_bytes(got.at + at))
 			q->applied_ms = kp_batch_max_ms(got.at + at);
 	}
 	rk_arena_free(&a);
@@ -200,14 +201,15 @@ node_quorum_flush(struct node *n)
 	if (q == NULL || n->failed || !q->began)
 		return;
 	node_snap_turn(n);
+	node_post_resume(n);
 	upgrade_if_asked(n);
 	while (node_post_send(n)) {
 		n->quorum_listener->next_batch(n);
 		upgrade_if_asked(n);
 	}
-	if (q->apply_paused && !n->failed) /* any step continues it */
+	if ((q->apply_paused || !rk_list_empty(&q->post.postponed)) && !n->failed) /* the next turn continues */
 		rk_timer_set(&n->timers, &q->timer, rk_now(n->env));
-	q->turn_bytes = 0;
+	q->turn_bytes = q->post.served_bytes = 0;
 	if (!q->flush_wanted || n->failed || q->closing)
 		return;
 	q->flush_wanted = false;

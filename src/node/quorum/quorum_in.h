@@ -32,6 +32,8 @@ struct quorum_post {
 	struct rk_list held;   /* letters in the order raft wrote them; each leaves when its flush is done */
 	struct rk_list asked;  /* requests of ours under way */
 	struct rk_list called; /* peers' requests that raft has not answered */
+	struct rk_list postponed; /* observers' fetches that raft receives again in a later turn */
+	int64_t served_bytes;     /* in this turn */
 	struct rk_list peers;
 	uint64_t calls;
 	struct rk_say_limit foreign;
@@ -68,7 +70,7 @@ struct node_quorum {
 	struct quorum_watch watch;
 	int64_t applied, high;      /* the image has all below applied, and may have all below high */
 	bool applying;
-	int64_t turn_bytes;         /* applied in this turn */
+	int64_t turn_bytes;         /* the cost of what this turn has applied */
 	bool apply_paused;          /* they have reached their limit */
 	struct rk_str slice;        /* the bytes of the answer that is being heard */
 	int64_t slice_total;        /* the size of the snapshot that they belong to */
@@ -151,6 +153,7 @@ void node_quorum_observe(struct node *, bool leader_changed); /* after each step
 const char *node_post_failure(const struct node *, int32_t id, const char *address);
 void node_post_init(struct node *);
 void node_post_write(struct node *, const struct raft_msg *); /* puts a message of the todo with the held ones */
+void node_post_resume(struct node *);                         /* postponed fetches, as far as the turn allows */
 bool node_post_send(struct node *);                           /* those that may leave; true: something left */
 void node_post_free(struct node *);
 

@@ -6,6 +6,7 @@
  *
  * What a request of ours is answered becomes raft's event as it comes in. What raft no longer waits for it
  * overlooks by itself. */
+#include "base/limits/limit.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/gen/keys.h"
@@ -47,6 +48,7 @@ struct called {
 	struct api_call *api;
 	uint64_t number;
 	enum raft_kind kind;
+	struct raft_msg request;
 	struct letter *letter;     /* the answer, held; NULL: not yet */
 };
 
@@ -282,6 +284,12 @@ write_answer(struct node *n, const struct raft_msg *m)
 	if (c == NULL)
 		return; /* an errand of this node's own, or its asker is gone */
 	rk_assert(c->letter == NULL);
+	if (a.kind == RAFT_FETCH && a.records && raft_voter_by_id(&q->raft, c->request.from.id) == NULL
+	    && rk_limit_reached(METADATA_SERVED_BYTES, q->post.served_bytes)) {
+		rk_list_del(&c->link);
+		rk_list_add(&q->post.postponed, &c->link);
+		return;
+	}
 	enum rk_err err = a.kind != RAFT_FETCH || !a.records ? RK_OK
 	    : st_mlog_read(q->log, a.offset, INT64_MAX, (uint32_t)rk_max(a.max_bytes, 1), &c->api->arena, &bytes);
 	if (err != RK_OK) {
@@ -294,6 +302,7 @@ write_answer(struct node *n, const struct raft_msg *m)
 		node_fail(n, "the metadata log is damaged");
 	if (a.kind == RAFT_SNAPSHOT && a.err == RK_OK && !node_snap_read(n, &a, &c->api->arena, &bytes))
 		return;
+	q->post.served_bytes += rk_max(bytes.len, 0);
 	a.kind = c->kind;
 	node_wire_answer(&a, c->api->head.version, c->api->listener, c->api->req, bytes, c->api->res, &c->api->arena);
 	node_quorum_why(q, &a, c->api->req, c->api->res, &c->api->arena);
@@ -402,6 +411,7 @@ node_post_asked(struct api_call *api, const void *req, void *res)
 	}
 	*c = (struct called){ .node = n, .api = api, .number = ++q->post.calls, .kind = kind };
 	m.call = c->number;
+	c->request = m;
 	if (kind == RAFT_BEGIN || kind == RAFT_VOTE || kind == RAFT_FETCH)
 		node_address_note_running(n, kind == RAFT_BEGIN ? m.leader : m.from.id);
 	rk_list_add(&q->post.called, &c->link);
@@ -409,6 +419,22 @@ node_post_asked(struct api_call *api, const void *req, void *res)
 	api->abandon = abandoned;
 	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_RECV, .msg = &m });
 	return API_LATER;
+}
+
+/* To raft, this is a request that the network has delayed. The first one is always served, so none starves. */
+void
+node_post_resume(struct node *n)
+{
+	struct quorum_post *p = &n->quorum->post;
+
+	p->served_bytes = 0;
+	while (!rk_list_empty(&p->postponed) && !n->failed && !rk_limit_reached(METADATA_SERVED_BYTES, p->served_bytes)) {
+		struct called *c = rk_of(p->postponed.next, struct called, link);
+		struct raft_msg m = c->request;
+		rk_list_del(&c->link);
+		rk_list_add(&p->called, &c->link);
+		node_quorum_step(n, &(struct raft_event){ .kind = RAFT_RECV, .msg = &m });
+	}
 }
 
 void
@@ -419,6 +445,7 @@ node_post_init(struct node *n)
 	rk_list_init(&p->held);
 	rk_list_init(&p->asked);
 	rk_list_init(&p->called);
+	rk_list_init(&p->postponed);
 	rk_list_init(&p->peers);
 }
 
@@ -442,6 +469,8 @@ node_post_free(struct node *n)
 	drop_all(&p->asked);
 	while (!rk_list_empty(&p->called))
 		rk_list_del(p->called.next);
+	while (!rk_list_empty(&p->postponed))
+		rk_list_del(p->postponed.next);
 	while (!rk_list_empty(&p->peers))
 		peer_free(rk_of(p->peers.next, struct peer, link));
 }

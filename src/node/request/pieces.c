@@ -1,4 +1,4 @@
-/* pieces.c - a tenant's request for the controller is planned and committed in pieces.
+/* pieces.c - a large request for the controller is planned and committed in pieces.
  *
  * The plan postpones the topics that exceed meta_plan_admit's limit, with RK_OPERATION_NOT_ATTEMPTED. After the commit
  * these are planned as a request of their own, until none is left. The client gets one response, in the order of the
@@ -158,24 +158,43 @@ begin(struct api_call *c, const struct shape *s)
 	return p;
 }
 
-/* From the last result on: a DeleteTopics response lists invalid mentions of a topic before its real result. */
+/* Leaves in c->res only the results that this piece has decided, so that the call's memory stays linear.
+ * From the last result on: a DeleteTopics response lists invalid mentions of a topic before its real result. */
+static void
+keep_decided(struct api_call *c, struct node_pieces *p, const struct shape *s)
+{
+	const struct list *l = &s->results;
+	struct kp_any *results = list_in(c->res, l);
+	int32_t first = results->len;
+
+	memset(p->merged, 0, (size_t)list_in(p->response, l)->len * sizeof *p->merged);
+	for (int32_t i = results->len; i-- > 0;) {
+		char *e = entry(c->res, l, i), *result = postponed_result(p, s, e, l);
+		if (result == NULL)
+			continue;
+		bool *merged = &p->merged[(result - entry(p->response, l, 0)) / l->size];
+		if (!*merged && !is_postponed(e, l))
+			memmove(entry(c->res, l, --first), e, (size_t)l->size);
+		*merged = true;
+	}
+	if (first < results->len)
+		results->at = entry(c->res, l, first);
+	results->len -= first;
+}
+
 static void
 merge(struct api_call *c, struct node_pieces *p, const struct shape *s)
 {
 	const struct list *l = &s->results;
-	void *piece = copy_response(c);
 
+	keep_decided(c, p, s);
+	void *piece = copy_response(c);
 	if (piece == NULL) /* the call ends with this batch, and is still audited */
 		piece = c->res;
-	memset(p->merged, 0, (size_t)list_in(p->response, l)->len * sizeof *p->merged);
-	for (int32_t i = list_in(piece, l)->len; i-- > 0;) {
+	for (int32_t i = 0; i < list_in(piece, l)->len; i++) {
 		char *result = postponed_result(p, s, entry(piece, l, i), l);
-		if (result == NULL)
-			continue;
-		bool *merged = &p->merged[(result - entry(p->response, l, 0)) / l->size];
-		if (!*merged)
+		if (result != NULL)
 			memcpy(result, entry(piece, l, i), (size_t)l->size);
-		*merged = true;
 	}
 }
 

@@ -249,6 +249,7 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	struct node *n = k->node;
 	uint64_t bytes = p->bytes;
 
+	p->resumable = true;
 	k->api.plan = p;
 	k->api.view = p->view;
 	if (k->pieces != NULL)
