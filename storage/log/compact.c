@@ -524,7 +524,9 @@ spill(struct st_compact *c, const char *kind, const struct st_buffer *b)
 	return err;
 }
 
-/* The aborted transactions that were met, as lines of a .txnindex. One that a broken-off round has left goes. */
+/* The aborted transactions that were met, as lines of a .txnindex. One that a broken-off round has left goes.
+ * If there are none, an empty file replaces the old segment's. After a crash in the exchange, recovery could not tell
+ * the old file from a new one, and its lines would hide committed records once their markers are gone. */
 static enum rk_err
 spill_aborted(struct st_compact *c)
 {
@@ -540,7 +542,8 @@ spill_aborted(struct st_compact *c)
 		rk_put64(p + 18, (uint64_t)t[i].last);
 		rk_put64(p + 26, (uint64_t)t[i].stable);
 	}
-	enum rk_err err = n > 0 ? spill(c, ".txnindex", &lines) : remove_new(c, ".txnindex", ".cleaned");
+	bool replaces = !c->log->hot->seg[st_log_floor(c->log, c->source[c->group].base)].txn_none;
+	enum rk_err err = n > 0 || replaces ? spill(c, ".txnindex", &lines) : remove_new(c, ".txnindex", ".cleaned");
 	if (err == RK_OK)
 		err = remove_new(c, ".txnindex", ".swap");
 	rk_mem_put(lines.at);
@@ -595,6 +598,8 @@ exchange(struct st_compact *c)
 		st_log_break(l, "the compacted segments could not be swapped in", err);
 		return err;
 	}
+	if (c->aborted.len == 0)
+		(void)!remove_new(c, ".txnindex", ""); /* see spill_aborted */
 	st_segment_init(&s, c->source[c->group].base);
 	s.log = c->to;
 	s.bytes = c->to_bytes;

@@ -1108,6 +1108,27 @@ START_TEST(a_failed_round_keeps_its_cleaned_files_until_its_swap_files_are_gone)
 }
 END_TEST
 
+/* The crash comes after the old .log has gone, and before its .txnindex has. */
+START_TEST(an_interrupted_exchange_keeps_no_abort_whose_marker_is_gone)
+{
+	txn_put(1, 0, "a", "aborted");
+	append(marker_of(1, 0, true), 1);
+	txn_put(1, 1, "b", "committed");
+	append(marker_of(1, 0, false), 1);
+	roll();
+	compact();
+	ck_assert_uint_eq(aborted_count(), 1);
+	posix_remove(file_of("00000000000000000000.timeindex.deleted"));
+	ck_assert_int_eq(rk_dir_make(&x.w.env, file_of("00000000000000000000.timeindex.deleted")), RK_OK);
+	roll();
+	compact();
+	ck_assert(st_log_broken(x.log));
+	posix_remove(file_of("00000000000000000000.timeindex.deleted"));
+	scratch_crash();
+	ck_assert_uint_eq(aborted_count(), 0);
+}
+END_TEST
+
 START_TEST(a_lone_txnindex_swap_is_installed_only_if_it_fits_its_segment)
 {
 	static const char *const swap[] = { "00000000000000000000.txnindex.swap", "00000000000000000001.txnindex.swap" };
@@ -1287,6 +1308,7 @@ main(void)
 	tcase_add_test(c, an_unfinished_split_is_undone);
 	tcase_add_test(c, an_interrupted_rollback_installs_no_segment_without_its_aborts);
 	tcase_add_test(c, a_failed_round_keeps_its_cleaned_files_until_its_swap_files_are_gone);
+	tcase_add_test(c, an_interrupted_exchange_keeps_no_abort_whose_marker_is_gone);
 	tcase_add_loop_test(c, a_lone_txnindex_swap_is_installed_only_if_it_fits_its_segment, 0, 2);
 	tcase_add_test(c, every_name_a_crash_can_leave_is_understood);
 	tcase_add_test(c, a_log_that_goes_away_takes_its_round_with_it);
