@@ -150,7 +150,15 @@ cl_damage(struct cl_node *n)
 {
 	struct cl *cl = n->cl;
 	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
-	struct search s = { .part = &t->part[sim_below(cl->sim, t->parts)], .sim = cl->sim };
+
+	cl_damage_partition(n, &t->part[sim_below(cl->sim, t->parts)]);
+}
+
+void
+cl_damage_partition(struct cl_node *n, struct cl_part *part)
+{
+	struct cl *cl = n->cl;
+	struct search s = { .part = part, .sim = cl->sim };
 	const char *dir = n->second[0] != 0 && sim_chance(cl->sim, 500000) ? n->second : n->data;
 	struct kp_partition_record r;
 	char folder[160];
@@ -160,7 +168,7 @@ cl_damage(struct cl_node *n)
 	/* A node writes its recovery points only once a minute, which is longer than a run. */
 	if (n->state == CL_UP && node_ready(n->node) && core_points_write(n->node->core) != RK_OK)
 		return;
-	snprintf(folder, sizeof folder, "%s/%s-%d", dir, t->name, s.part->index);
+	snprintf(folder, sizeof folder, "%s/%s-%d", dir, part->topic->name, s.part->index);
 	sim_disk_each(n->disk, true, dir, read_checkpoint, &s);
 	/* Recovery reads the end of the segment before the point, and truncates at damage. No replica could repair that. */
 	bool single = cl_tier && cl_partition_record(cl, s.part, &r) && r.replicas.len == 1;

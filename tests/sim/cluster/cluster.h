@@ -597,6 +597,7 @@ bool cl_disk_excused(const struct cl_node *);
 /* cl_damage.c */
 void cl_damage(struct cl_node *);
 bool cl_is_damaged(const struct cl_node *, const struct cl_part *, int64_t base);
+void cl_damage_partition(struct cl_node *, struct cl_part *);
 bool cl_damage_repaired(struct cl *, char why[256]);
 
 /* cl_config.c, cl_keyed.c, cl_babble.c: all harmless when the plan has no such client */

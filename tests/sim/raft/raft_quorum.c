@@ -724,7 +724,7 @@ store_standing(struct member *n, enum raft_standing standing)
 	must(n, st_mlog_flush_wait(n->ml));
 }
 
-/* What a crash would leave. An empty log that never heard from a leader counts as RAFT_NEW, whatever it has voted for. */
+/* What a crash would leave. An empty log that never heard from a leader counts as RAFT_NEW. */
 enum raft_standing
 sim_stored_standing(struct member *n)
 {

@@ -66,7 +66,7 @@ ti_damage_only_replica(void)
 		ti_alter(l->part->topic->name, "remote.log.copy.disable=true local.retention.bytes=-2 local.retention.ms=-2 "
 		    "retention.bytes=-1 internal.segment.bytes=4096");
 	else if (s.copy_lag_segments >= CLOSED_SEGMENTS)
-		cl_damage(&ti.cl->node[l->leader - 1]);
+		cl_damage_partition(&ti.cl->node[l->leader - 1], l->part);
 	ti_note_damage();
 	return ti.cl->damage.node != NULL || ti_waiting("%s has no closed segment on a single replica", l->name);
 }
