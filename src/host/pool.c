@@ -5,7 +5,6 @@
  * rested least: a steady stream of them finds its caches warm, and its processor awake. For a burst of jobs, the event
  * loop wakes one worker, which wakes the others. */
 #include <pthread.h>
-#include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -14,7 +13,7 @@
 #include "src/host/cgroup.h"
 #include "src/host/world.h"
 
-enum { STACK = 256 * 1024, BACKGROUND_SLICE_NS = 200000, COMPUTE_SLICE_NS = 5000000 };
+enum { BACKGROUND_SLICE_NS = 200000, COMPUTE_SLICE_NS = 5000000 };
 
 static _Thread_local bool in_background;
 
@@ -110,23 +109,6 @@ worker(void *arg)
 	}
 	pthread_mutex_unlock(&p->lock);
 	return NULL;
-}
-
-bool
-host_thread_start(pthread_t *thread, void *(*fn)(void *), void *arg)
-{
-	pthread_attr_t attr;
-	sigset_t all, old;
-
-	pthread_attr_init(&attr);
-	pthread_attr_setstacksize(&attr, STACK);
-	sigfillset(&all);
-	sigdelset(&all, HOST_STAND_STILL);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	bool good = pthread_create(thread, &attr, fn, arg) == 0;
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
-	pthread_attr_destroy(&attr);
-	return good;
 }
 
 /* With the lock. A thread that cannot be had is no misfortune as long as there is another. */

@@ -295,8 +295,9 @@ set_lists(struct meta_apply *ap, const struct kp_partition_record *old, const st
 {
 	const struct kp_partition_record *any = now != NULL ? now : old;
 	struct meta_key k = meta_partition_key(any->topic_id, any->partition_id);
+	bool shrinks = old != NULL && now != NULL && now->replicas.len < old->replicas.len;
 
-	ap->cost += old != NULL && now != NULL && now->replicas.len < old->replicas.len ? REPLICA_REMOVAL_COST : PARTITION_COST;
+	ap->cost += shrinks ? REPLICA_REMOVAL_COST : PARTITION_COST;
 	set_members(ap, old, now);
 	set_list(ap, META_MOVING, &k, moving(old), moving(now));
 	set_list(ap, META_UNPREFERRED, &k, unpreferred(old), unpreferred(now));

@@ -36,7 +36,7 @@ fence(struct meta_plan *p, const struct kp_register_broker_record *b)
 	change_registration(p, b, 1, 0);
 }
 
-/* After an outage of the whole cluster, every broker returns while no partition has a leader. Each tries only its own. */
+/* After an outage of all nodes, every broker returns while no partition has a leader. Each tries only its own. */
 static void
 elect_with(struct meta_plan *p, int32_t broker, const struct meta_change *how)
 {

@@ -70,7 +70,7 @@ await_tick(struct host_watchdog *d)
 	until.tv_nsec += TICK_MS * 1000000L;
 	until.tv_sec += until.tv_nsec / 1000000000;
 	until.tv_nsec %= 1000000000;
-	while (!d->stopping && pthread_cond_timedwait(&d->changed, &d->lock, &until) == 0)
+	while (!d->stopping && pthread_cond_clockwait(&d->changed, &d->lock, CLOCK_MONOTONIC, &until) == 0)
 		;
 	return !d->stopping;
 }
@@ -108,7 +108,6 @@ static struct host_watchdog *
 start(struct host_world *w)
 {
 	struct host_watchdog *d = rk_new(struct host_watchdog);
-	pthread_condattr_t monotonic;
 
 	d->highest_fd = &w->highest_accepted_fd;
 	d->listener = rk_mem_get(w->listeners * sizeof *d->listener);
@@ -116,10 +115,7 @@ start(struct host_world *w)
 		if (w->gate->door[l->index].side == HOST_BROKER)
 			d->listener[d->listeners++] = (struct watched_listener){ l->fd, l->port };
 	pthread_mutex_init(&d->lock, NULL);
-	pthread_condattr_init(&monotonic);
-	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-	pthread_cond_init(&d->changed, &monotonic);
-	pthread_condattr_destroy(&monotonic);
+	pthread_cond_init(&d->changed, NULL);
 	if (host_thread_start(&d->thread, watch, d))
 		return d;
 	destroy(d);

@@ -278,7 +278,7 @@ add_peer(void *request, int32_t broker, int64_t age_ms)
 		req->peers.at[req->peers.len++] = (struct kp_ping_req_peers){ broker, (int32_t)age_ms };
 }
 
-/* A broker that replicates with others is replaced soon after its lease. If its loop blocks, its clients should leave. */
+/* A broker that replicates with others is replaced soon after its lease. If its loop blocks, clients should leave. */
 static void
 set_watchdog(struct node_pings *l, const struct kp_ping_req *req)
 {

@@ -1,0 +1,23 @@
+/* thread.c - starts a thread with a small stack and with signals blocked. */
+#include <pthread.h>
+#include <signal.h>
+#include "src/host/world.h"
+
+enum { STACK = 256 * 1024 };
+
+bool
+host_thread_start(pthread_t *thread, void *(*fn)(void *), void *arg)
+{
+	pthread_attr_t attr;
+	sigset_t all, old;
+
+	pthread_attr_init(&attr);
+	pthread_attr_setstacksize(&attr, STACK);
+	sigfillset(&all);
+	sigdelset(&all, HOST_STAND_STILL);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	bool good = pthread_create(thread, &attr, fn, arg) == 0;
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	pthread_attr_destroy(&attr);
+	return good;
+}
