@@ -1,7 +1,7 @@
 /* compact.c - a round of compaction, seen from the loop: what is dirty, which job is next, the exchange.
  *
  *	step: [open, pin] -> job on a worker -> [unpin] ... -> a group is copied: its indexes are written, its files and the
- *	      folder synced beside the loop -> .swap, old ones .deleted, new ones in place -> the next group
+ *	      folder synced beside the loop -> .swap, old ones .deleted, new ones in place and synced -> the next group
  *
  * A group is as many neighbouring segments as fit into one by their present sizes. Between the syncs of the .cleaned
  * files and the first old file's new name stands a sync of the folder that has the .swap names: so whatever a crash
@@ -629,20 +629,36 @@ next_group(struct st_compact *c)
 }
 
 static void
-folder_synced(void *arg, enum rk_err err)
+group_finished(void *arg, enum rk_err err)
 {
 	struct st_compact *c = arg;
 
-	rk_assert(c->busy && c->parts == 1);
 	rk_file_drop(c->part[0]);
 	c->parts = 0;
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
 	if (err == RK_OK)
-		err = exchange(c);
-	if (err == RK_OK)
 		next_group(c);
 	answer(c, err);
+}
+
+static void
+folder_synced(void *arg, enum rk_err err)
+{
+	struct st_compact *c = arg;
+
+	rk_assert(c->busy && c->parts == 1);
+	if (c->log == NULL)
+		err = RK_NOT_FOUND;
+	if (err == RK_OK)
+		err = exchange(c);
+	if (err != RK_OK) {
+		group_finished(c, err);
+		return;
+	}
+	/* Sync kept: beside a leftover .cleaned file, recovery rolls back the exchange, which the cleaner's checkpoint must
+	 * not outlive. t_compact_model notices that, but the crash tests have no such file. */
+	rk_file_sync(c->part[0], group_finished, c);
 }
 
 static void

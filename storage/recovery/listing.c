@@ -166,6 +166,37 @@ swap_is_unfinished(struct st_log *l, const struct listing *x, int64_t base, bool
 	return err == RK_CORRUPT_MESSAGE ? RK_OK : err; /* the damage is found again when that segment is read */
 }
 
+struct orphans {
+	int64_t above, below, *base;
+	uint32_t count, cap;
+};
+
+static void
+note_orphan(void *arg, const char *name, bool is_dir)
+{
+	struct orphans *o = arg;
+	int64_t base;
+
+	if (!is_dir && st_text_offset_name(name, &base) != NULL && base > o->above && base < o->below
+	    && ends(name, "index"))
+		push(&o->base, &o->count, &o->cap, base);
+}
+
+static enum rk_err
+remove_indexes_between(struct st_log *l, int64_t above, int64_t below)
+{
+	struct orphans o = {.above = above, .below = below};
+	char path[PATH_MAX];
+	enum rk_err err = rk_dir_list(st_log_env(l), st_log_path(l, path), note_orphan, &o);
+
+	for (uint32_t i = 0; i < o.count; i++)
+		for (uint32_t k = 1; k < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); k++)
+			if (st_segment_path(l, o.base[i], suffix[k], path))
+				err = st_dir_unlink(l->dir, path);
+	rk_mem_put(o.base);
+	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
 static enum rk_err
 put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 {
@@ -178,8 +209,10 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 	if (err == RK_OK)
 		err = st_seglist_retract(l, base);
 	for (uint32_t i = 0; err == RK_OK && i < x->count; i++)
-		if (x->base[i] >= base && x->base[i] < end)
+		if (x->base[i] == base || (x->base[i] > base && x->base[i] < end))
 			err = rename_all(l, x->base[i], "", ".deleted", false);
+	if (err == RK_OK) /* of a source whose .log was renamed just before the crash: they would look like a lost segment */
+		err = remove_indexes_between(l, base, end);
 	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
 }
 
@@ -391,33 +424,9 @@ st_recovery_list(struct st_check *c)
 	return err;
 }
 
-struct orphans {
-	int64_t above, *base;
-	uint32_t count, cap;
-};
-
-static void
-note_orphan(void *arg, const char *name, bool is_dir)
-{
-	struct orphans *o = arg;
-	int64_t base;
-
-	if (!is_dir && st_text_offset_name(name, &base) != NULL && base > o->above && ends(name, "index"))
-		push(&o->base, &o->count, &o->cap, base);
-}
-
 /* Removes the indexes of all segments after the last one that exists. */
 enum rk_err
 st_recovery_remove_orphans(struct st_log *l)
 {
-	struct orphans o = {.above = st_log_active(l)->base};
-	char path[PATH_MAX];
-	enum rk_err err = rk_dir_list(st_log_env(l), st_log_path(l, path), note_orphan, &o);
-
-	for (uint32_t i = 0; i < o.count; i++)
-		for (uint32_t k = 1; k < rk_countof(suffix) && (err == RK_OK || err == RK_NOT_FOUND); k++)
-			if (st_segment_path(l, o.base[i], suffix[k], path))
-				err = st_dir_unlink(l->dir, path);
-	rk_mem_put(o.base);
-	return err == RK_NOT_FOUND ? RK_OK : err;
+	return remove_indexes_between(l, st_log_active(l)->base, INT64_MAX);
 }

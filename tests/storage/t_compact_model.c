@@ -506,6 +506,17 @@ clean(void)
 	end_fault();
 }
 
+/* A round that a truncation has ended leaves such a file. Recovery then rolls back any unsynced exchange. */
+static void
+clean_beside_leftover(void)
+{
+	run_round(INT64_MAX);
+	MUST(rk_env_spill(&m.w.env, "/d/t-0/00000000000000000001.index.cleaned", "", 0));
+	if (!st_log_broken(m.log) && begin_round(0))
+		run_round(INT64_MAX);
+	restart();
+}
+
 static void
 step(void)
 {
@@ -514,9 +525,9 @@ step(void)
 		int64_t weight; /* of 400 */
 		void (*run)(void);
 		const char *name;
-	} actions[] = { ACTION(160, produce), ACTION(85, end_txn), ACTION(60, clean), ACTION(35, commit), ACTION(8, sync_log),
+	} actions[] = { ACTION(160, produce), ACTION(85, end_txn), ACTION(58, clean), ACTION(35, commit), ACTION(8, sync_log),
 		ACTION(15, pass_time), ACTION(15, check), ACTION(7, restart), ACTION(5, configure), ACTION(5, truncate_log),
-		ACTION(4, end_round), ACTION(1, delete_records) };
+		ACTION(4, end_round), ACTION(2, clean_beside_leftover), ACTION(1, delete_records) };
 	uint32_t i = 0;
 
 	for (int64_t draw = below(400); draw >= actions[i].weight; i++)
