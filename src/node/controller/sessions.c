@@ -368,10 +368,10 @@ node_sessions_beat(struct api_call *c, const struct kp_broker_heartbeat_req *q)
 	struct session *s = find(n, q->broker_id, true);
 	struct kp_register_broker_record b;
 
+	bool first = !s->known || s->dialled || (s->conn == NULL && c->node != NULL); /* elections passed it over */
 	s->heard_ms = rk_now(n->env);
 	s->offset = q->current_metadata_offset;
 	s->conn = c->gone ? NULL : c->node; /* it may have waited for its turn longer than its connection lived */
-	bool first = !s->known;
 	s->known = true;
 	s->dead = s->dialled = s->spared = false;
 	s->wants_fence = q->want_fence && meta_broker(&c->plan->view, s->id, c->plan->arena, &b) && !b.fenced;

@@ -286,7 +286,8 @@ set_watchdog(struct node_pings *l, const struct kp_ping_req *req)
 
 	if (req->peers.len > 0) /* the first round after a shorter stall has none */
 		l->replicates_until_ms = l->round_ms + l->node->conf->broker_session_timeout_ms;
-	bool replaceable = req->lease_ms > 0 && l->round_ms < l->replicates_until_ms && l->lease_end_ms != INT64_MAX;
+	bool replaceable = req->lease_ms > 0 && l->round_ms < l->replicates_until_ms && l->lease_end_ms != INT64_MAX
+	    && (!l->votes || l->voters > 2);
 	if (env->world->watchdog != NULL)
 		env->world->watchdog(env, replaceable ? req->lease_ms + FAILOVER_MS : 0);
 }
