@@ -562,7 +562,7 @@ rename_one(struct st_compact *c, const char *kind, const char *from_tail, const 
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = st_with_reserve(c->log->dir,
 	    strcmp(kind, ".log") == 0 ? rk_file_rename(c->to, to) : rk_path_rename(st_log_env(c->log), from, to));
-	return err == RK_NOT_FOUND && strcmp(kind, ".txnindex") == 0 ? RK_OK : err;
+	return err == RK_NOT_FOUND && strcmp(kind, ".txnindex") == 0 && c->aborted.len == 0 ? RK_OK : err;
 }
 
 static enum rk_err
@@ -637,9 +637,21 @@ group_finished(void *arg, enum rk_err err)
 	c->parts = 0;
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
-	if (err == RK_OK)
+	else if (err != RK_OK) /* a later sync could succeed without these names */
+		st_log_break(c->log, "the folder could not be synced after a compaction", err);
+	else
 		next_group(c);
 	answer(c, err);
+}
+
+/* part[0] is the folder. */
+static void
+finish_group(struct st_compact *c)
+{
+	c->parts = 1;
+	/* Sync kept: beside a leftover .cleaned file, recovery rolls back an exchange, which the cleaner's checkpoint must
+	 * not outlive. t_compact_model notices that, but the crash tests have no such file. */
+	rk_file_sync(c->part[0], group_finished, c);
 }
 
 static void
@@ -650,15 +662,13 @@ folder_synced(void *arg, enum rk_err err)
 	rk_assert(c->busy && c->parts == 1);
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
-	if (err == RK_OK)
-		err = exchange(c);
-	if (err != RK_OK) {
-		group_finished(c, err);
+	if (err == RK_OK && (err = exchange(c)) == RK_OK) {
+		finish_group(c);
 		return;
 	}
-	/* Sync kept: beside a leftover .cleaned file, recovery rolls back the exchange, which the cleaner's checkpoint must
-	 * not outlive. t_compact_model notices that, but the crash tests have no such file. */
-	rk_file_sync(c->part[0], group_finished, c);
+	rk_file_drop(c->part[0]);
+	c->parts = 0;
+	answer(c, err);
 }
 
 static void
@@ -702,14 +712,22 @@ static void
 unchanged(void *arg, enum rk_err err)
 {
 	struct st_compact *c = arg;
+	char path[PATH_MAX];
 
 	rk_assert(c->busy && c->phase == ST_SYNCING);
-	(void)err;
-	if (c->log != NULL) {
-		forget_new(c);
-		next_group(c);
+	if (c->log == NULL) {
+		answer(c, RK_NOT_FOUND);
+		return;
 	}
-	answer(c, c->log == NULL ? RK_NOT_FOUND : RK_OK);
+	forget_new(c);
+	if (c->group_end < c->sources) {
+		next_group(c);
+		answer(c, RK_OK);
+	} else if ((err = rk_file_open(c->env, st_log_path(c->log, path), RK_OPEN_READ, &c->part[0])) == RK_OK) {
+		finish_group(c); /* a process that was killed before its sync may have done the work */
+	} else {
+		answer(c, err);
+	}
 }
 
 static void

@@ -197,6 +197,20 @@ remove_indexes_between(struct st_log *l, int64_t above, int64_t below)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
+/* The first base of a segment or swap file from this offset on, or else the offset. */
+static int64_t
+next_base(const struct listing *x, int64_t from)
+{
+	int64_t next = INT64_MAX;
+
+	for (uint32_t i = 0; i < x->count + x->swaps; i++) {
+		int64_t base = i < x->count ? x->base[i] : x->swap[i - x->count];
+		if (base >= from)
+			next = rk_min(next, base);
+	}
+	return next == INT64_MAX ? from : next;
+}
+
 static enum rk_err
 put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 {
@@ -212,7 +226,7 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 		if (x->base[i] == base || (x->base[i] > base && x->base[i] < end))
 			err = rename_all(l, x->base[i], "", ".deleted", false);
 	if (err == RK_OK) /* of a source whose .log was renamed just before the crash: they would look like a lost segment */
-		err = remove_indexes_between(l, base, end);
+		err = remove_indexes_between(l, base, next_base(x, rk_max(end, base + 1)));
 	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
 }
 
@@ -261,9 +275,11 @@ settle_index_swaps(struct st_log *l, const struct listing *x, int64_t base)
 static enum rk_err
 put_swaps_in_place(struct st_log *l, struct listing *x)
 {
-	enum rk_err err = RK_OK;
 	char path[PATH_MAX];
 	bool unfinished;
+	/* Sync kept: after a kill, the .swap names must be durable before the sources go. The simulated disk keeps the
+	 * changes of a folder in order, so it cannot show that. */
+	enum rk_err err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
 
 	for (uint32_t i = 0; err == RK_OK && i < x->swaps; i++)
 		if ((err = swap_is_unfinished(l, x, x->swap[i], &unfinished)) == RK_OK && unfinished) {
