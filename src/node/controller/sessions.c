@@ -354,6 +354,7 @@ come_back(struct node_errand *e, enum rk_err err)
 static void
 heard_first(struct session *s)
 {
+	s->shed |= s->coming && s->back.planned; /* too early for this heartbeat, so the next one tries again */
 	if (s->coming || !s->node->sessions->leads || !unfenced(s->node, s->id))
 		return;
 	s->coming = true;
@@ -368,7 +369,8 @@ node_sessions_beat(struct api_call *c, const struct kp_broker_heartbeat_req *q)
 	struct session *s = find(n, q->broker_id, true);
 	struct kp_register_broker_record b;
 
-	bool first = !s->known || s->dialled || (s->conn == NULL && c->node != NULL); /* elections passed it over */
+	/* Elections have passed it over in these cases. */
+	bool first = !s->known || s->dialled || expired(s) || (s->conn == NULL && c->node != NULL);
 	s->heard_ms = rk_now(n->env);
 	s->offset = q->current_metadata_offset;
 	s->conn = c->gone ? NULL : c->node; /* it may have waited for its turn longer than its connection lived */
