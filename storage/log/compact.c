@@ -637,10 +637,10 @@ group_finished(void *arg, enum rk_err err)
 	c->parts = 0;
 	if (c->log == NULL)
 		err = RK_NOT_FOUND;
-	else if (err != RK_OK) /* a later sync could succeed without these names */
-		st_log_break(c->log, "the folder could not be synced after a compaction", err);
-	else
+	else if (err == RK_OK)
 		next_group(c);
+	else if (err != RK_NO_DESCRIPTOR) /* a later sync could succeed without these names */
+		st_log_break(c->log, "the folder could not be synced after a compaction", err);
 	answer(c, err);
 }
 

@@ -226,7 +226,7 @@ put_swap_in_place(struct st_log *l, const struct listing *x, int64_t base)
 		if (x->base[i] == base || (x->base[i] > base && x->base[i] < end))
 			err = rename_all(l, x->base[i], "", ".deleted", false);
 	if (err == RK_OK) /* of a source whose .log was renamed just before the crash: they would look like a lost segment */
-		err = remove_indexes_between(l, base, next_base(x, rk_max(end, base + 1)));
+		err = remove_indexes_between(l, base, st_entry_is_incomplete(l->entry) ? end : next_base(x, rk_max(end, base + 1)));
 	return err == RK_OK ? rename_all(l, base, ".swap", "", false) : err;
 }
 
