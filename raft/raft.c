@@ -243,7 +243,9 @@ on_event(struct raft *r, const struct raft_event *e)
 		raft_on_silent(r, e->epoch);
 		break;
 	case RAFT_HINT:
-		if (e->epoch > r->vote.epoch && raft_voter_by_id(r, e->leader) != NULL) /* a hint has no address */
+		/* A hint has no address. It may also name a first leader that then crashes before it has stored anything, and
+		 * new voters would wait for its log forever. */
+		if (e->epoch > r->vote.epoch && raft_voter_by_id(r, e->leader) != NULL && r->log_end > 0)
 			raft_heard(r, e->epoch, e->leader, NULL);
 		break;
 	case RAFT_DISK:

@@ -1146,7 +1146,10 @@ END_TEST
 
 START_TEST(a_hint_leads_only_to_a_later_epoch)
 {
-	follow();
+	fresh(1, &three);
+	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 1, .leader = 3 });
+	ck_assert_int_eq(r.vote.leader, -1); /* its log is empty */
+	follow_with_records();
 	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 5, .leader = 3 });
 	ck_assert_int_eq(r.vote.leader, 2);
 	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 6, .leader = 3 });
