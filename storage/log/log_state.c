@@ -276,13 +276,16 @@ replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 		enum rk_err err = st_segment_find(l, s, offset, &pos, &len);
 		if (err == RK_NOT_FOUND)
 			continue;
-		if (err == RK_OK)
+		/* A lookup also refuses a batch whose epoch differs from the checkpoint. A scan accepts its intact records. */
+		bool refused = err == RK_CORRUPT_MESSAGE;
+		if (err == RK_OK || refused)
 			err = st_segment_open(l, s, false);
 		if (err != RK_OK)
 			return err;
-		st_scan_begin(&scan, s, pos, 0, false);
+		st_scan_begin(&scan, s, refused ? 0 : pos, refused ? s->base : 0, refused);
 		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK)
-			err = st_log_replay_batch(l, i, &scan, &epoch, txn_from);
+			if (kp_batch_last(scan.batch) >= offset)
+				err = st_log_replay_batch(l, i, &scan, &epoch, txn_from);
 		st_scan_end(&scan);
 		if (err != RK_NOT_FOUND)
 			return err;

@@ -1,4 +1,5 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
+#include "storage/log/log_in.h"
 #include "storage/integrity/damage.h"
 #include "storage/integrity/read_check.h"
 #include "storage/log/compact.h"
@@ -294,6 +295,14 @@ START_TEST(recovery_does_not_adopt_a_damaged_epoch)
 }
 END_TEST
 
+START_TEST(producers_are_replayed_from_a_batch_with_a_doubtful_epoch)
+{
+	spoil(SECOND, EPOCH_LOW, 64);
+	ck_assert_int_eq(st_log_load_producers(x.log, 2 * PER_SEGMENT, INT64_MAX), RK_OK);
+	ck_assert_int_eq(fetch(2 * PER_SEGMENT), -1);
+}
+END_TEST
+
 /* The last epoch is right, so only the lookup of an earlier one can notice. */
 START_TEST(the_end_of_an_epoch_is_checked_against_the_batches)
 {
@@ -412,6 +421,7 @@ main(void)
 	tcase_add_loop_test(t, the_cleaner_stops_at_a_damaged_base_offset, 0, 2);
 	tcase_add_loop_test(t, recovery_cuts_before_a_raised_base_offset, 0, 2);
 	tcase_add_test(t, the_recovery_point_bounds_the_last_batch);
+	tcase_add_test(t, producers_are_replayed_from_a_batch_with_a_doubtful_epoch);
 	tcase_add_loop_test(t, recovery_does_not_adopt_a_damaged_epoch, 0, 14);
 	tcase_add_loop_test(t, the_end_of_an_epoch_is_checked_against_the_batches, 0, 6);
 	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
