@@ -98,7 +98,7 @@ clean_up(struct meta_plan *p, const struct kp_broker_registration_req *q, const 
 
 	if (!clean && old->broker_epoch >= 0)
 		RK_RARE("controller: a broker registers after it may have lost records");
-	if (clean && all.count == 1)
+	if (clean && !q->crashed && all.count == 1)
 		return;
 	meta_plan_change_all(p, q->broker_id, &how);
 }

@@ -33,6 +33,7 @@ struct node {
 	struct node_controller *controller;
 	struct rk_uuid incarnation; /* of this process */
 	struct rk_uuid broker_incarnation; /* the same, unless it goes on under another name (pledge.c) */
+	bool crashed_intact;               /* it registers with its previous epoch, although it did not stop cleanly */
 	struct node_dirs *dirs_told;
 	struct node_health *health;
 	struct node_follow *follow; /* NULL: no partitions are followed here */

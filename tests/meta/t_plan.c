@@ -507,10 +507,12 @@ beat(int32_t id, bool fence, bool stop_it)
 	return r;
 }
 
+static bool crashed;
+
 static int64_t
 return_of(int32_t id, int64_t previous)
 {
-	struct kp_broker_registration_req q = { .broker_id = id, .previous_broker_epoch = previous };
+	struct kp_broker_registration_req q = { .broker_id = id, .previous_broker_epoch = previous, .crashed = crashed };
 	struct kp_broker_registration_res r = { 0 };
 	struct kp_broker_registration_req_features f[16];
 	struct rk_uuid dir = { { 9, 9, 9 } };
@@ -542,6 +544,10 @@ START_TEST(a_clean_stop_of_the_only_broker_changes_no_partition)
 	ck_assert_uint_eq(t_plan.count, 2);
 	ck_assert_int_eq(partition("a", 0).leader, 1);
 	ck_assert_int_eq(partition("a", 0).leader_epoch, 0);
+	crashed = true;
+	return_of(1, now);
+	crashed = false;
+	ck_assert_int_eq(partition("a", 0).leader_epoch, 1);
 }
 END_TEST
 

@@ -18,7 +18,8 @@
  * is used for anything else the directories note that it is not to be had again.
  *
  * The only broker of a cluster does not say so: nobody could take over from it, and its partitions are to get a new
- * leader epoch, which after a clean stop they do not. */
+ * leader epoch, which after a clean stop they do not. The others may be unregistered meanwhile, so the request also
+ * mentions the crash. */
 #include "src/node/broker/broker.h"
 #include "base/logging/rare.h"
 #include "src/node/inside.h"
@@ -97,6 +98,7 @@ node_pledge_renew(struct node *n, int64_t clean, bool asks)
 		rk_say(RK_INFO, "The last shutdown was unclean, but no acknowledged records were lost%s.",
 		    rebooted ? "" : " (the machine did not reboot)");
 		previous = last.epoch;
+		n->crashed_intact = true;
 	}
 	struct rk_uuid before = holds && asks && previous >= 0 ? asker(n, last.incarnation) : none;
 	if (!rk_uuid_zero(before)) {

@@ -82,6 +82,7 @@ node_say_broker(struct node *n, int64_t previous_epoch, struct kp_broker_registr
 	q->cluster_id = rk_str_of(n->cluster_id);
 	q->incarnation_id = n->broker_incarnation;
 	q->previous_broker_epoch = previous_epoch;
+	q->crashed = n->crashed_intact;
 	q->rack = rk_str_of(n->conf->broker_rack);
 	LISTENERS(n, q, a, false);
 	FEATURES(q, a);
