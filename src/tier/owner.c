@@ -336,6 +336,38 @@ decide(struct tier_claimant *c, bool catalog_is_current)
 	}
 }
 
+/* Segments alone are no evidence, because Kafka leaves no mark in its store. */
+static bool
+has_used_a_store(const struct st_catalog *catalog)
+{
+	const struct rk_map *all = &catalog->histories;
+
+	for (struct rk_node *n = rk_map_walk(all, NULL); n != NULL && catalog->claims > 0; n = rk_map_walk(all, n))
+		if (st_history_has_state(rk_of(n, struct st_history, node), ST_COPY_FINISHED))
+			return true;
+	return false;
+}
+
+/* A wrong bucket, prefix or mount point looks like a new one. Its correction would lose what was copied there. */
+static void
+on_no_owner(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+
+	t->stats.owner = TIER_OWNER_UNKNOWN;
+	if (c->seen.generation == 0 && !tier_loaded(t, NULL)) {
+		probe_soon(c);
+	} else if (c->seen.generation == 0 && has_used_a_store(&t->catalog)) {
+		refuse(c);
+		t->stats.unmarked_store = true;
+		tier_report(t, NULL, RK_OBJECT_REJECTED, "This cluster has remote segments, but the key prefix in remote storage %s "
+		    "shows no sign of it, so this broker copies and deletes nothing. Check the bucket or mount point, and "
+		    "rsm.config.key.prefix. If they are right, run rookery tiered-storage --take-ownership.", t->env->objects->name);
+	} else {
+		c->op = st_remote_put(t->remote, ST_REMOTE_OWNER, rk_str_of(t->cluster_id), on_stored, c);
+	}
+}
+
 /* Back-offs count these, so the probes between two task intervals are left out. */
 static void
 count_probe(struct tier_claimant *c)
@@ -361,9 +393,9 @@ on_probe(void *arg, struct st_remote_result *result)
 		return;
 	t->readable = result->cause == RK_OBJECT_OK;
 	t->writable &= t->readable;
+	t->stats.unmarked_store &= !t->readable;
 	if (result->cause == RK_OBJECT_MISSING) {
-		t->stats.owner = TIER_OWNER_UNKNOWN;
-		c->op = st_remote_put(t->remote, ST_REMOTE_OWNER, rk_str_of(t->cluster_id), on_stored, c);
+		on_no_owner(c);
 		return;
 	}
 	if (result->cause != RK_OBJECT_OK) {

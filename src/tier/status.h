@@ -46,6 +46,7 @@ struct tier_stats {
 	uint32_t segments;                              /* of the whole cluster */
 	bool loaded;
 	enum tier_owner owner;
+	bool unmarked_store; /* with TIER_OWNER_OTHER: nobody owns the prefix, and this cluster's segments may be elsewhere */
 	const char *problem; /* as above */
 };
 struct tier_stats tier_stats(const struct tier *);

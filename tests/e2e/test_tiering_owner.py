@@ -78,6 +78,33 @@ def test_snapshot(check):
     eventually(check, "the owner removes its earlier claims", lambda: len(list(store.glob("p/rookery/claims/*/*"))), 1)
 
 
+def test_mistyped_prefix(check):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+
+    def restart(prefix):
+        site.term()
+        site[1].configure("rsm.config.key.prefix=" + prefix)
+        start(site)
+    restart("typo/")
+    site.fill("t", 25, 55)
+    logs(check, "the broker says what is wrong", site, "shows no sign of it")
+    says(check, "so does the doctor", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "correct the bucket")
+    time.sleep(SETTLE)
+    check.equal("nothing is written there", list(store.glob("typo/*")), [])
+    restart("p/")
+    fill(site, "t", 55, 65)
+    check.equal("all records are served after the correction", site.read("t"), records(0, 65))
+    site.term()
+    shutil.copytree(store / "p", store / "moved", ignore=shutil.ignore_patterns("rookery"))
+    site[1].configure("rsm.config.key.prefix=moved/")
+    start(site)
+    says(check, "the operator can confirm a prefix", tool(site, "--take-ownership"), 0, "now owns")
+    fill(site, "t", 65, 75)
+    check.equal("which is then used", site.read("t"), records(0, 75))
+
+
 def test_twin(check):
     """Two clusters that were formatted with the same ID."""
     site = start_site()

@@ -134,6 +134,8 @@ def test_missing(check):
     assert until(renewed_often, 30)
     site[1].term()
     site[1].configure("rsm.config.key.prefix=wrong/")
+    (store / "wrong/rookery").mkdir(parents=True)
+    (store / "wrong/rookery/owner").write_text((store / "p/rookery/owner").read_text())  # or it would not use that prefix at all
     assert site[1].start(60) and site.in_sync(["elsewhere"], 1)
     configure(site, "elsewhere", "local.retention.bytes=1")
     assert until(lambda: "keeping a local segment" in site[1].words(), 20)

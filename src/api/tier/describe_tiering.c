@@ -48,6 +48,7 @@ api_describe_tiering(struct api_call *c, const struct kp_describe_tiering_req *q
 	struct rk_set wanted = rk_set_make(&c->arena, q->topics.len);
 	res->store = rk_str_of(c->shared->env->objects->name);
 	res->key_prefix = rk_str_of(conf_remote_prefix(c->shared->conf));
+	res->unmarked_store = stats.unmarked_store;
 	res->other_owner = stats.owner == TIER_OWNER_OTHER;
 	res->ownership = stats.owner == TIER_OWNER_SELF;
 	res->problem = rk_arena_str(&c->arena, rk_str_of(stats.problem));

@@ -38,7 +38,8 @@ describe(struct cmd_tiering *t, struct cmd_client *c, int32_t broker, int64_t ti
 	for (int32_t i = 0; i < res.topics.len; i++)
 		add_topic(t, broker, &res.topics.at[i]);
 	return (struct cmd_tiering_broker){broker, RK_OK, keep(t, res.store),
-	    res.key_prefix.len < 0 ? "" : keep(t, res.key_prefix), keep(t, res.problem), res.other_owner, res.ownership};
+	    res.key_prefix.len < 0 ? "" : keep(t, res.key_prefix), keep(t, res.problem), res.other_owner, res.ownership,
+	    res.unmarked_store};
 }
 
 static int

@@ -11,6 +11,7 @@ struct cmd_tiering_broker {
 	const char *problem;        /* a recent failure, or that of the request; otherwise NULL */
 	bool other_owner;
 	int8_t ownership; /* 1: its cluster owns the key prefix; 0: it does not, or not yet; -1: it is too old to tell */
+	bool unmarked_store;
 };
 
 struct cmd_tiering_partition {
