@@ -654,11 +654,22 @@ heard_broker_config(struct core *c, const struct meta_view *view, const struct k
 	core_reconfigure(c, view);
 }
 
+/* Their retention depends on their mirror's definition. */
+static void
+configure_mirror_topics(struct core *c, const struct meta_view *view)
+{
+	for (struct core_topic *t = core_topics_walk(c, NULL); t != NULL; t = core_topics_walk(c, t))
+		if (t->mirror != NULL)
+			core_topic_configure(t, view);
+}
+
 static void
 heard_config(struct core *c, const struct meta_view *view, const struct kp_config_record *r)
 {
 	if (r->resource_type == BROKER_CONFIGS) {
 		heard_broker_config(c, view, r);
+		if (meta_mirror_changes_retention(r))
+			configure_mirror_topics(c, view);
 		return;
 	}
 	if (r->resource_type == GROUP_CONFIGS && c->above != NULL && c->above->group_configured != NULL)
@@ -778,8 +789,10 @@ core_heard(struct core *c, const struct meta_view *view, int16_t type, const voi
 	}
 	case KP_CLIENT_QUOTA_RECORD: {
 		struct rk_uuid id;
-		if (meta_mirror_changes_topic(type, record, &id))
-			heard_mirror_state(core_topic_of(c, id), view);
+		struct core_topic *t = meta_mirror_changes_topic(type, record, &id) ? core_topic_of(c, id) : NULL;
+		if (t != NULL)
+			core_topic_configure(t, view); /* its retention depends on the state */
+		heard_mirror_state(t, view);
 		break;
 	}
 	case KP_PARTITION_RECORD: {

@@ -50,6 +50,7 @@ struct core_topic {
 	struct core_partition **partition; /* by index; NULL: not known (yet) */
 	uint32_t partitions;
 	struct meta_mirror_topic *mirror;  /* NULL: it belongs to no mirror */
+	int64_t mirror_changed_ms;         /* when this process last set that; 0: never */
 	struct core_counts counts;
 	struct core_counts metered; /* what of them src/node/request/meter.c has seen */
 	struct core_flows flows;

@@ -106,6 +106,11 @@ struct core {
 	struct core_cursor clean_cursor; /* of retention */
 	uint32_t visit;        /* see core_visit */
 	bool loaded, stopping;
+	struct core_mirror_limits { /* topic_config.c's last result, because a mirror has many topics */
+		char mirror[CONF_MIRROR_NAME_MAX + 1];
+		int64_t metadata_offset;
+		struct meta_mirror_retention at_source;
+	} mirror_limits;
 	bool configs_outdated; /* offsets.h */
 	bool cut_off;          /* not registered yet: clients are not served */
 	struct core_lease lease;

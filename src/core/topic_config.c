@@ -26,6 +26,27 @@ rules_of(struct st_rules *r, const struct conf_topic *f)
 	};
 }
 
+/* A mirror topic's copy of a limit may be outdated, so it deletes only what its source has deleted. */
+static void
+leave_retention_to_source(struct core_topic *t, const struct meta_view *view)
+{
+	struct core_mirror_limits *last = &t->core->mirror_limits;
+	struct meta_mirror_topic m;
+
+	if (!meta_mirror_topic(view, t->id, &m) || !meta_mirror_read_only(m.state) || t->conf->mirror_keep_history)
+		return;
+	int64_t offset = meta_applied(view, &(int32_t){ 0 });
+	if (offset != last->metadata_offset || strcmp(m.mirror, last->mirror) != 0) {
+		memcpy(last->mirror, m.mirror, sizeof last->mirror);
+		last->metadata_offset = offset;
+		last->at_source = meta_mirror_source_retention(view, rk_str_of(m.mirror));
+	}
+	if (last->at_source.ms)
+		t->rules.retention_ms = -1;
+	if (last->at_source.bytes)
+		t->rules.retention_bytes = -1;
+}
+
 void
 core_topic_configure(struct core_topic *t, const struct meta_view *view)
 {
@@ -56,6 +77,7 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 		conf_pool_drop(&c->pool, old);
 	core_tiering_before_rules(t);
 	rules_of(&t->rules, t->conf);
+	leave_retention_to_source(t, view);
 	core_tiering_configured(t, view);
 	for (uint32_t i = 0; i < t->partitions; i++)
 		if (t->partition[i] != NULL)

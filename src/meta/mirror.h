@@ -65,6 +65,12 @@ bool meta_mirror_conf(const struct meta_view *, struct rk_str name, struct rk_ar
  * the name, the values, the patterns, and whether the changes need a super user. */
 rk_must_use enum rk_err meta_mirror_conf_with(const struct meta_view *, struct rk_str name, const struct conf_pair *,
     uint32_t count, bool super_user, struct rk_arena *, struct conf_mirror *, struct rk_str *why);
+/* The limits that the source applies for a mirror, which copies them and follows the source's log start. */
+struct meta_mirror_retention {
+	bool ms, bytes;
+};
+struct meta_mirror_retention meta_mirror_source_retention(const struct meta_view *, struct rk_str mirror);
+bool meta_mirror_changes_retention(const struct kp_config_record *); /* it can change that result */
 /* The broker that syncs the mirror's topics, configs, offsets and ACLs; -1: none. Depends only on the image. */
 int32_t meta_mirror_coordinator(const struct meta_view *, struct rk_str name);
 

@@ -156,6 +156,13 @@ hole_confirmed(struct mirror_partition *p, int64_t from, const uint8_t *b, int32
 	return true;
 }
 
+static void
+follow_log_start(struct mirror_partition *p)
+{
+	if (mirror_follows_start(p))
+		core_mirror_raise_start(p->at, p->source_start);
+}
+
 /* Appends about a slice from *pos on, and moves *pos. A batch that is incomplete or in doubt counts only if it is the
  * first; otherwise it is the first of the next fetch. False: the partition has left FETCH. */
 static bool
@@ -186,18 +193,13 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 	}
 	*pos = usable ? *pos + len : o->records.len;
 	enum rk_err err = len == 0 ? RK_OK : core_mirror_append(at, first, (uint32_t)len);
+	if (err == RK_NO_SPACE) /* nothing else frees a full disk */
+		follow_log_start(p);
 	if (err != RK_OK)
 		mirror_fail_storage(p, err);
 	else
 		p->bytes += (uint64_t)len;
 	return err == RK_OK;
-}
-
-static void
-follow_log_start(struct mirror_partition *p)
-{
-	if (mirror_follows_start(p))
-		core_mirror_raise_start(p->at, p->source_start);
 }
 
 /* Runs inside the core, so the log is left alone until the timer. */

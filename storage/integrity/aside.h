@@ -20,7 +20,7 @@ rk_must_use enum rk_err st_log_restart_aside(struct st_log *, int64_t offset, in
 /* True if the log start lies inside a segment, which only DeleteRecords causes. */
 bool st_log_was_trimmed(struct st_log *);
 /* True if every record is older than retention.ms. */
-bool st_log_expired(struct st_log *, int64_t wall_ms);
+bool st_log_expired(struct st_log *, int64_t retention_ms, int64_t wall_ms);
 
 /* --- for storage */
 struct st_segment;

@@ -64,13 +64,13 @@ st_log_was_trimmed(struct st_log *l)
 }
 
 bool
-st_log_expired(struct st_log *l, int64_t wall_ms)
+st_log_expired(struct st_log *l, int64_t retention_ms, int64_t wall_ms)
 {
-	if (l->rules->retention_ms < 0 || st_log_warm(l) != RK_OK)
+	if (retention_ms < 0 || st_log_warm(l) != RK_OK)
 		return false;
 	for (uint32_t i = l->hot->count; i-- > 0;) {
 		struct st_segment *s = &l->hot->seg[i];
-		if (s->bytes > 0 && st_segment_written_ms(l, s) >= wall_ms - l->rules->retention_ms)
+		if (s->bytes > 0 && st_segment_written_ms(l, s) >= wall_ms - retention_ms)
 			return false;
 	}
 	return true;

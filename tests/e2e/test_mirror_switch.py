@@ -207,7 +207,7 @@ def test_beginning(east, west, check):
                    "5 older records exist only at the source")
     check.says("unless the loss is accepted", m("--stop", "--planned", "--accept-loss"), 0, "lacks 5 older records")
     create(east, "expired", 5, 2 * DAY_MS, retention_ms=DAY_MS)
-    m = Mirror("expired", east, west).start()
+    m = Mirror("expired", east, west, "sync.log.start.enabled=false").start()  # so that west applies the retention
     assert until(lambda: west.c.end("expired", at=EARLIEST) == 5, 30) and east.c.end("expired", at=EARLIEST) == 0
     check.says("records that have expired at the source too are not missed", m("--stop", "--planned"), 0)
 

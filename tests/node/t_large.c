@@ -226,7 +226,7 @@ START_TEST(slices_wait_for_the_coordinator)
 	ck_assert(one_ask(ONE_BROKER, KP_OFFSET_COMMIT, 8, &commit) != NULL);
 	ARRAY(q.groups, GROUPS);
 	for (int32_t i = 0; i < GROUPS; i++)
-		q.groups.at[i] = (typeof(*q.groups.at)){ rk_lit("g"), RK_STR_NULL, -1, { NULL, -1 } };
+		q.groups.at[i] = (typeof(*q.groups.at)){ rk_lit("g"), RK_STR_NULL, -1, { NULL, -1 }, false };
 	for (int i = 0; i < 200; i++)
 		sim_client_ask(&other, KP_OFFSET_COMMIT, 8, i, &commit);
 	const struct kp_offset_fetch_res *r = one_ask(ONE_BROKER, KP_OFFSET_FETCH, 8, &q);

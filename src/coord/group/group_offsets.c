@@ -400,7 +400,7 @@ add_offset(struct commit *x, const struct coord_group *g, struct rk_str topic, s
 	/* An expiry of its own can be told in version 1 alone. */
 	int16_t version = expire_ms >= 0 ? 1 : VALUE_MAX;
 	x->record[x->records++] = (struct kp_pair){ key_of(g, topic, p->partition_index, a),
-		coord_bytes(version, &kp_offset_commit_value_d, version, &v, a) };
+		x->mirrored && v.offset < 0 ? RK_STR_NULL : coord_bytes(version, &kp_offset_commit_value_d, version, &v, a) };
 }
 
 static void
@@ -583,6 +583,7 @@ coord_group_fetch(struct coord_shard *s, struct coord_group_asker *a, const stru
 		if (err != RK_OK)
 			return false;
 	}
+	res->only_mirrored = q->for_mirror && g != NULL && coord_only_mirrored(g);
 	if (q->topics.len < 0) {
 		fill_everything(g, require_stable, a->arena, res);
 	} else {
@@ -731,6 +732,8 @@ over(struct coord_subscribed *s, const struct coord_offset *o, int64_t now_ms)
 	if (g->undecided.count > 0 && coord_offset_get(&g->undecided, o->topic, o->partition) != NULL)
 		return false; /* a transaction is about to say more of it */
 	int64_t commit_ms = rk_confirmed_instant(g->home->all->env, o->commit_ms, o->commit_date_ms, g->home->loaded_ms);
+	if (o->mirrored)
+		commit_ms = rk_max(commit_ms, coord_mirrored_until_ms(g, o->topic_id, now_ms));
 	if (o->keep_ms >= 0)
 		return now_ms - commit_ms >= o->keep_ms;
 	return commit_ms <= now_ms - keep && coord_ways(g)->idle_ms(s, o) <= now_ms - keep;

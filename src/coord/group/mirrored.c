@@ -12,6 +12,28 @@ coord_mirroring(struct core *core, struct rk_uuid topic)
 	return t != NULL && t->mirror != NULL && t->mirror->state == META_MIRROR_MIRRORING;
 }
 
+bool
+coord_only_mirrored(const struct coord_group *g)
+{
+	if (g->offsets.count == 0 || g->undecided.count > 0 || coord_group_size(g) > 0)
+		return false;
+	for (struct rk_node *n = rk_map_walk(&g->offsets, NULL); n != NULL; n = rk_map_walk(&g->offsets, n))
+		if (!rk_of(n, struct coord_offset, node)->mirrored)
+			return false;
+	return true;
+}
+
+/* The time of a stop is not stored, so a new coordinator begins to count again. */
+int64_t
+coord_mirrored_until_ms(const struct coord_group *g, struct rk_uuid topic, int64_t now_ms)
+{
+	const struct core_topic *t = core_topic_of(g->home->core, topic);
+
+	if (t != NULL && t->mirror != NULL && meta_mirror_read_only(t->mirror->state))
+		return now_ms;
+	return t == NULL ? g->home->loaded_ms : rk_max(g->home->loaded_ms, t->mirror_changed_ms);
+}
+
 /* An offset from before a fail-back, or from a stop that was undone, can point into records that were dropped, so it is
  * not protected. */
 static bool

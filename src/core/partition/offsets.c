@@ -139,10 +139,11 @@ static bool
 deleted_on_purpose(struct core_partition *p)
 {
 	const struct st_rules *rules = &p->topic->rules;
+	const struct conf_topic *conf = p->topic->conf; /* a mirror's rules lack the limits that its source applies */
 
-	if ((rules->delete_old && rules->retention_bytes >= 0) || st_log_was_trimmed(p->log))
+	if ((rules->delete_old && conf->retention_bytes >= 0) || st_log_was_trimmed(p->log))
 		return true;
-	if (rules->delete_old && st_log_expired(p->log, rk_wall(core_of(p)->env)))
+	if (rules->delete_old && st_log_expired(p->log, conf->retention_ms, rk_wall(core_of(p)->env)))
 		return true;
 	return st_log_start(p->log) == st_log_end(p->log);
 }

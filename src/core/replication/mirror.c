@@ -1,15 +1,18 @@
 /* mirror.c - see mirror.h. */
 #include "src/core/replication/mirror.h"
+#include "base/formats/clock.h"
 #include "base/mem.h"
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/replica.h"
+#include "storage/integrity/aside.h"
 
 void
 core_mirror_set(struct core_topic *t, const struct meta_mirror_topic *m)
 {
 	if (t->mirror == NULL && m->state == META_MIRROR_NONE)
 		return;
+	t->mirror_changed_ms = rk_now(t->core->env);
 	rk_mem_put(t->mirror);
 	t->mirror = m->state == META_MIRROR_NONE ? NULL : memcpy(rk_new(struct meta_mirror_topic), m, sizeof *m);
 	for (uint32_t i = 0; i < t->partitions; i++) {
@@ -115,6 +118,13 @@ core_mirror_raise_start(struct core_partition *p, int64_t offset)
 	rk_assert(p->leads && core_read_only(p));
 	if (!p->broken)
 		(void)core_raise_start(p, offset, CORE_DELETE_SEGMENTS);
+}
+
+bool
+core_mirror_expired(struct core_partition *p)
+{
+	return p->log != NULL && !p->broken && p->topic->rules.delete_old && !p->topic->rules.tiered
+	    && st_log_expired(p->log, core_conf(p)->retention_ms, rk_expiry_date(core_of(p)->env));
 }
 
 bool

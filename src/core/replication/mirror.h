@@ -18,6 +18,7 @@ rk_must_use enum rk_err core_mirror_restart(struct core_partition *, int64_t off
 rk_must_use enum rk_err core_mirror_discard(struct core_partition *, int64_t offset);
 /* Raises the log start, at most to the high watermark. */
 void core_mirror_raise_start(struct core_partition *, int64_t offset);
+bool core_mirror_expired(struct core_partition *); /* all its records are local, and older than retention.ms */
 
 /* True if every in-sync replica has fetched at the log's end in this leader epoch, and that end is committed. */
 bool core_fully_replicated(struct core_partition *);

@@ -31,6 +31,43 @@ is_copied(struct meta_plan *p, struct rk_str mirror, struct rk_str key)
 	return copied;
 }
 
+/* A definition that cannot be read does not show that the mirror has limits of its own. */
+struct meta_mirror_retention
+meta_mirror_source_retention(const struct meta_view *v, struct rk_str mirror)
+{
+	struct meta_mirror_retention applies = { true, true };
+	struct meta_patterns excluded = { 0 };
+	struct conf_mirror conf;
+	struct rk_arena a;
+	struct rk_str why;
+
+	rk_arena_init(&a, 64u << 20);
+	if (meta_mirror_conf(v, mirror, &a, &conf, &why)
+	    && meta_patterns_add_list(&excluded, conf.topic_properties_exclude, &a, &why)) {
+		bool follows = conf.sync_log_start_enabled && conf.sync_topic_configs_enabled
+		    && !meta_patterns_match(&excluded, rk_lit("cleanup.policy"));
+		applies.ms = follows && !meta_patterns_match(&excluded, rk_lit("retention.ms"));
+		applies.bytes = follows && !meta_patterns_match(&excluded, rk_lit("retention.bytes"));
+	}
+	meta_patterns_free(&excluded);
+	rk_arena_free(&a);
+	return applies;
+}
+
+bool
+meta_mirror_changes_retention(const struct kp_config_record *r)
+{
+	static const char *const keys[] = { "sync.log.start.enabled", "sync.topic.configs.enabled",
+		"topic.properties.exclude" };
+
+	for (size_t i = 0; i < rk_countof(keys) && meta_mirror_changes_conf(KP_CONFIG_RECORD, r); i++) {
+		int32_t len = (int32_t)strlen(keys[i]);
+		if (r->name.len > len && memcmp(r->name.at + r->name.len - len, keys[i], (size_t)len) == 0)
+			return true;
+	}
+	return false;
+}
+
 enum rk_err
 meta_mirror_check_config(struct meta_plan *p, struct rk_str topic, struct conf_pair change, struct rk_str *why)
 {

@@ -9,12 +9,6 @@ enum {
 	PATIENCE = 4,           /* rounds in which transient errors are retried without a report */
 };
 
-void
-mirror_sync_wake(struct sync_mirror *m, int64_t delay_ms)
-{
-	rk_timer_set(m->node->timers, &m->timer, rk_after(rk_now(m->node->env), delay_ms));
-}
-
 static void
 free_mirror(struct sync_mirror *m)
 {

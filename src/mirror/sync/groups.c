@@ -1,6 +1,7 @@
 /* groups.c - lists the source's groups, and reads their offsets in either cluster.
  *
  * The broker that lists a group is its coordinator, so no FindCoordinator is needed. */
+#include "base/formats/escape.h"
 #include "protocol/gen/describe_share_group_offsets.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/offset_fetch.h"
@@ -16,6 +17,38 @@ mirror_sync_group(struct sync_round *r, struct rk_str name)
 	return e == NULL ? NULL : &r->groups.at[e->value];
 }
 
+struct sync_group *
+mirror_sync_group_add(struct sync_round *r, struct rk_str name)
+{
+	struct sync_group *g = SYNC_ADD(r, r->groups);
+
+	g->name = mirror_sync_copy(r, name);
+	rk_set_add(&r->group_names, g->name, 0)->value = (uint32_t)r->groups.len - 1;
+	return g;
+}
+
+bool
+mirror_sync_selects_group(struct sync_round *r, struct rk_str name)
+{
+	return name.len > 0 && mirror_sync_patterns_match(&r->group_include, name)
+	    && !mirror_sync_patterns_match(&r->group_exclude, name);
+}
+
+struct sync_topic *
+mirror_sync_offsets_topic(struct sync_round *r, enum sync_side side, struct rk_str name)
+{
+	if (side == SYNC_LOCAL && !rk_str_has_prefix(name, r->conf->topic_prefix))
+		return NULL;
+	if (side == SYNC_LOCAL)
+		name = rk_str_from(name, r->conf->topic_prefix.len);
+	struct sync_topic *t = mirror_sync_topic(r, name);
+	if (t == NULL && r->mode == SYNC_PERIODIC_OFFSETS)
+		t = mirror_sync_topic_add(r, name);
+	if (t == NULL || !t->ours || t->state.state != META_MIRROR_MIRRORING || (r->mode == KP_SYNC_CUTOVER && !t->reported))
+		return NULL;
+	return t;
+}
+
 static void
 on_list(struct sync_round *r, void *arg, const void *request, const void *response)
 {
@@ -27,14 +60,12 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 		    "list the groups", rk_err_of_wire(res->error_code));
 	r->sees_groups |= res->groups.len > 0;
 	SYNC_EACH(from, res->groups) {
-		if (r->arena.over || from->group_id.len == 0 || mirror_sync_group(r, from->group_id) != NULL
-		    || !mirror_sync_patterns_match(&r->group_include, from->group_id)
-		    || mirror_sync_patterns_match(&r->group_exclude, from->group_id))
+		if (r->arena.over || mirror_sync_group(r, from->group_id) != NULL || !mirror_sync_selects_group(r, from->group_id))
 			continue;
-		struct sync_group g = { .name = mirror_sync_copy(r, from->group_id), .broker = r->responder,
-			.state = mirror_sync_copy(r, from->group_state), .share = rk_str_is(from->protocol_type, "share") };
-		rk_set_add(&r->group_names, g.name, 0)->value = (uint32_t)r->groups.len;
-		*SYNC_ADD(r, r->groups) = g;
+		struct sync_group *g = mirror_sync_group_add(r, from->group_id);
+		g->broker = r->responder;
+		g->state = mirror_sync_copy(r, from->group_state);
+		g->share = rk_str_is(from->protocol_type, "share");
 	}
 }
 
@@ -110,10 +141,8 @@ take_source(struct sync_round *r, struct sync_group *g)
 	}
 	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
 		const struct sync_row *row = &r->rows.at[i];
-		struct sync_topic *t = mirror_sync_topic(r, row->topic);
-		if (t == NULL && r->mode == SYNC_PERIODIC_OFFSETS)
-			t = mirror_sync_topic_add(r, row->topic);
-		if (t == NULL || !t->ours || t->state.state != META_MIRROR_MIRRORING || (r->mode == KP_SYNC_CUTOVER && !t->reported))
+		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_SOURCE, row->topic);
+		if (t == NULL)
 			continue;
 		g->relevant = true;
 		if (row->error != 0) {
@@ -124,6 +153,7 @@ take_source(struct sync_round *r, struct sync_group *g)
 		o.source.metadata = mirror_sync_copy(r, o.source.metadata);
 		*SYNC_ADD(r, g->offsets) = o;
 	}
+	g->all_read = !g->failed && !r->arena.over;
 	if (g->offsets.len > 0)
 		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
 }
@@ -148,10 +178,29 @@ confirm_source(struct sync_round *r, const struct sync_group *g)
 	}
 }
 
+/* Adds the local offsets that the source lacks, with a source offset of -1. */
 static void
-take_local(struct sync_round *r, struct sync_group *g)
+add_dropped(struct sync_round *r, struct sync_group *g)
+{
+	const struct sync_group source = *g;
+	const struct sync_commit none = { -1, -1, rk_lit("") };
+
+	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
+		const struct sync_row *row = &r->rows.at[i];
+		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, row->topic);
+		if (t != NULL && row->error == 0 && offset_of(&source, t, row) == NULL)
+			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, .source = none, .local = none };
+	}
+	if (g->offsets.len > source.offsets.len)
+		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
+}
+
+static void
+take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 {
 	g->compared = true;
+	if (only_mirrored && g->all_read)
+		add_dropped(r, g);
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
 		struct sync_offset *o = offset_of(g, mirror_sync_local_topic(r, row->topic), row);
@@ -164,7 +213,7 @@ take_local(struct sync_round *r, struct sync_group *g)
 }
 
 static void
-take_rows(struct sync_round *r, struct rk_str name, int16_t error)
+take_rows(struct sync_round *r, struct rk_str name, int16_t error, bool only_mirrored)
 {
 	struct sync_group *g = mirror_sync_group(r, name);
 	enum rk_err err = rk_err_of_wire(error);
@@ -172,7 +221,7 @@ take_rows(struct sync_round *r, struct rk_str name, int16_t error)
 	if (g != NULL && err != RK_OK && err != RK_GROUP_ID_NOT_FOUND)
 		fail_group(r, g, err);
 	else if (g != NULL && r->queried == SYNC_LOCAL)
-		take_local(r, g);
+		take_local(r, g, only_mirrored);
 	else if (g != NULL && !g->fetched)
 		take_source(r, g);
 	else if (g != NULL)
@@ -191,7 +240,7 @@ on_one_group(struct sync_round *r, void *arg, const void *request, const void *r
 		SYNC_EACH(p, t->partitions)
 			add_row(r, (struct sync_row){ t->name, p->partition_index, p->error_code,
 			    .commit = { p->committed_offset, p->committed_leader_epoch, p->metadata } });
-	take_rows(r, q->group_id, res->error_code);
+	take_rows(r, q->group_id, res->error_code, false);
 }
 
 static void
@@ -205,7 +254,7 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 			SYNC_EACH(p, t->partitions)
 				add_row(r, (struct sync_row){ t->name, p->partition_index, p->error_code,
 				    .commit = { p->committed_offset, p->committed_leader_epoch, p->metadata } });
-		take_rows(r, g->group_id, g->error_code);
+		take_rows(r, g->group_id, g->error_code, g->only_mirrored);
 	}
 }
 
@@ -220,7 +269,7 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 			SYNC_EACH(p, t->partitions)
 				add_row(r, (struct sync_row){ t->topic_name, p->partition_index, p->error_code,
 				    { p->start_offset, -1, RK_STR_NULL }, { p->lag, p->leader_epoch } });
-		take_rows(r, g->group_id, g->error_code);
+		take_rows(r, g->group_id, g->error_code, false);
 	}
 }
 
@@ -243,7 +292,7 @@ mirror_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broke
 	if (side == SYNC_LOCAL || mirror_sync_supports(r, broker, &batched)) {
 		q = mirror_sync_batch(r, side, broker, &batched, 1, GROUPS_PER_REQUEST);
 		*SYNC_ADD(r, q->groups) = (struct kp_offset_fetch_req_groups){ .group_id = g->name, .member_id = RK_STR_NULL,
-			.member_epoch = -1, .topics.len = -1 };
+			.member_epoch = -1, .topics.len = -1, .for_mirror = side == SYNC_LOCAL };
 	} else {
 		q = mirror_sync_batch(r, side, broker, &single, 1, 1);
 		q->group_id = g->name;

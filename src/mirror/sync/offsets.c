@@ -36,7 +36,8 @@ mirror_sync_read_local_offsets(struct sync_round *r)
 {
 	for (int share = 0; share < 2; share++)
 		SYNC_EACH(g, r->groups)
-			if (g->share == share && g->offsets.len > 0 && (g->local_broker = coordinator_of(r, g)) >= 0)
+			if (g->share == share && (g->offsets.len > 0 || (g->has_copies && g->all_read))
+			    && (g->local_broker = coordinator_of(r, g)) >= 0)
 				mirror_sync_fetch_group(r, SYNC_LOCAL, g->local_broker, g);
 }
 

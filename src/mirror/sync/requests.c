@@ -122,6 +122,12 @@ pump(struct sync_round *r, struct peer *p)
 }
 
 void
+mirror_sync_wake(struct sync_mirror *m, int64_t delay_ms)
+{
+	rk_timer_set(m->node->timers, &m->timer, rk_after(rk_now(m->node->env), delay_ms));
+}
+
+void
 mirror_sync_on_response(struct sync_request *q, enum rk_err err, const void *response)
 {
 	struct sync_round *r = q->round;

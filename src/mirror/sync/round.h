@@ -86,6 +86,7 @@ struct sync_mirror {
 	struct sync_names groups;     /* those with offsets of mirrored topics, if ACLs are copied */
 	int64_t acls_held_until_ms;   /* 0: none is held */
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
+	uint64_t searched_generation; /* in which dropped.c last looked for groups */
 	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
 	bool users_denied;   /* the source refused to list its SCRAM users */
 	bool memory_refused; /* the node's memory budget ended the last round */
@@ -211,11 +212,18 @@ struct sync_group {
 	bool share;
 	bool fetched, compared; /* the source's offsets are known; so are the local ones */
 	bool relevant;          /* it has offsets of a mirrored topic */
+	bool all_read;          /* offsets has all those of the source */
+	bool has_copies;        /* dropped.c has found offsets here that the source may have deleted */
 	bool clamped, failed;   /* an offset was lowered; one was not written */
 	bool has_members_here;  /* and therefore refused the source's offsets */
 	int32_t commits;        /* requests without a response */
 	uint64_t fingerprint;
 	SYNC_LIST(struct sync_offset) offsets;
+};
+
+struct sync_idle_group { /* of this cluster */
+	struct rk_str name;
+	int32_t broker;
 };
 
 struct sync_round {
@@ -254,6 +262,7 @@ struct sync_round {
 	SYNC_LIST(struct sync_topic *) topic_index;
 	struct rk_set topic_names, group_names, users;
 	SYNC_LIST(struct sync_group) groups;
+	SYNC_LIST(struct sync_idle_group) idle_groups;
 	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
 	int32_t row_count, groups_synced;
 	uint64_t generation;
@@ -271,7 +280,6 @@ mirror_sync_state(const struct mirror_sync_node *n)
 void mirror_sync_reconcile(struct mirror_sync *, const struct meta_view *);
 struct sync_mirror *mirror_sync_find(const struct mirror_sync *, struct rk_str name);
 struct sync_mirror *mirror_sync_mirror_new(struct mirror_sync *, struct rk_str name, const struct conf_mirror *);
-void mirror_sync_wake(struct sync_mirror *, int64_t delay_ms);
 
 /* --- serve.c */
 void mirror_sync_respond(struct sync_waiter *, const struct sync_round *);
@@ -281,6 +289,8 @@ void mirror_sync_dismiss(struct sync_waiter *, enum rk_err, const char *message)
 void mirror_sync_round_start(struct sync_mirror *, int mode, struct sync_waiter *);
 bool mirror_sync_round_advance(struct sync_round *); /* true: it is over */
 void mirror_sync_round_free(struct sync_mirror *);   /* cancels its requests; harmless without a round */
+
+/* --- memory.c */
 /* These never fail. Beyond a memory limit, arena.over is set and the round ends after the current step. */
 void *mirror_sync_alloc(struct sync_round *, size_t bytes);
 void *mirror_sync_grow(struct sync_round *, void *at, int32_t len, size_t each);
@@ -318,6 +328,7 @@ void mirror_sync_send(struct sync_round *, enum sync_side, int32_t broker, const
 /* The broker's open request of this step, or a new one with defaults if that would exceed limit items. */
 void *mirror_sync_batch(struct sync_round *, enum sync_side, int32_t broker, const struct sync_api *, int32_t items,
     int32_t limit);
+void mirror_sync_wake(struct sync_mirror *, int64_t delay_ms);
 void mirror_sync_flush(struct sync_round *);
 bool mirror_sync_supports(struct sync_round *, int32_t source_broker, const struct sync_api *);
 void mirror_sync_drop_server(struct sync_round *); /* closes the connection to mirror->server */
@@ -386,6 +397,10 @@ void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const 
 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);
+struct sync_group *mirror_sync_group_add(struct sync_round *, struct rk_str name); /* may move the others */
+bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
+/* By its name in that cluster. NULL: this round does not sync its offsets. */
+struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- shares.c */

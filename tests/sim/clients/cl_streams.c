@@ -213,7 +213,7 @@ static void
 place(struct cl_thread *m)
 {
 	struct kp_offset_fetch_req_groups_topics t = { .name = rk_lit("t0"), .partition_indexes = { &m->asks, 1 } };
-	struct kp_offset_fetch_req_groups g = { rk_lit(GROUP), rk_str_of(m->id), m->epoch, { &t, 1 } };
+	struct kp_offset_fetch_req_groups g = { rk_lit(GROUP), rk_str_of(m->id), m->epoch, { &t, 1 }, false };
 	struct kp_offset_fetch_req q = { .groups = { &g, 1 } };
 
 	ask(m, m->node, KP_OFFSET_FETCH, 9, &q, placed)->number = m->client.cl->app.acked[m->asks];

@@ -1,0 +1,134 @@
+/* dropped.c - finds the groups that have copied offsets here, but none at the source any more.
+ *
+ * A missing name in ListGroups proves nothing, so such a group's coordinator at the source is asked for its offsets.
+ * groups.c then compares them as any others, and offsets.c deletes those that the source lacks. */
+#include "protocol/gen/find_coordinator.h"
+#include "protocol/gen/list_groups.h"
+#include "protocol/gen/offset_fetch.h"
+#include "src/mirror/sync/round.h"
+
+enum { LIST, READ_COPIES, LOCATE, READ_SOURCE }; /* the passes */
+enum { GROUPS_PER_REQUEST = 100 };
+
+static void
+on_list(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_list_groups_res *res = response;
+
+	(void)arg, (void)request;
+	if (res->error_code != 0)
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, mirror_sync_print(r, "broker %" PRId32, r->responder),
+		    "list the groups in this cluster", rk_err_of_wire(res->error_code));
+	SYNC_EACH(from, res->groups) {
+		const struct sync_group *g = mirror_sync_group(r, from->group_id);
+		if (!r->arena.over && (g == NULL || (g->all_read && !g->relevant)) && !rk_str_is(from->protocol_type, "share")
+		    && mirror_sync_selects_group(r, from->group_id))
+			*SYNC_ADD(r, r->idle_groups) = (struct sync_idle_group){ mirror_sync_copy(r, from->group_id), r->responder };
+	}
+}
+
+static void
+list_idle_groups(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_LIST_GROUPS, 4, -1, 1, false, on_list };
+	struct rk_str name = rk_lit("__consumer_offsets");
+	const struct core_topic *t = core_topic_named(r->node->core, name);
+
+	for (uint32_t i = 0; t != NULL && i < t->partitions; i++) {
+		int32_t leader = mirror_sync_leadership(r, t->id, (int32_t)i).leader;
+		if (leader < 0) {
+			mirror_sync_error(r, KP_PROBLEM_OFFSETS, name, "list the groups in this cluster", RK_COORDINATOR_NOT_AVAILABLE);
+			continue;
+		}
+		struct kp_list_groups_req *q = mirror_sync_batch(r, SYNC_LOCAL, leader, &api, 0, 1);
+		if (q->states_filter.len == 0)
+			*SYNC_ADD(r, q->states_filter) = rk_lit("Empty");
+	}
+}
+
+static void
+on_copies(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_offset_fetch_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(from, res->groups) {
+		bool copied = false;
+		if (from->error_code != 0)
+			mirror_sync_error(r, KP_PROBLEM_OFFSETS, from->group_id, "read the group's offsets in this cluster",
+			    rk_err_of_wire(from->error_code));
+		SYNC_EACH(t, from->topics)
+			copied |= from->only_mirrored && mirror_sync_offsets_topic(r, SYNC_LOCAL, t->name) != NULL;
+		if (!copied || r->arena.over)
+			continue;
+		struct sync_group *g = mirror_sync_group(r, from->group_id);
+		if (g == NULL) {
+			g = mirror_sync_group_add(r, from->group_id);
+			g->broker = -1;
+		}
+		g->has_copies = !g->share;
+	}
+}
+
+static void
+read_copies(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_OFFSET_FETCH, 8, 9, 32, false, on_copies };
+
+	SYNC_EACH(g, r->idle_groups) {
+		struct kp_offset_fetch_req *q = mirror_sync_batch(r, SYNC_LOCAL, g->broker, &api, 1, GROUPS_PER_REQUEST);
+		*SYNC_ADD(r, q->groups) = (struct kp_offset_fetch_req_groups){ .group_id = g->name, .member_id = RK_STR_NULL,
+			.member_epoch = -1, .topics.len = -1, .for_mirror = true };
+	}
+}
+
+static void
+on_coordinator(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_find_coordinator_res *res = response;
+	enum rk_err err = rk_err_of_wire(res->error_code);
+	struct sync_group *g = arg;
+
+	(void)request;
+	if (err == RK_OK)
+		g->broker = res->node_id;
+	else if (err == RK_GROUP_AUTHORIZATION_FAILED) /* its rights may have been removed together with it */
+		mirror_sync_warning(r, KP_PROBLEM_OFFSETS, g->name, "The source no longer lets the mirror describe this group, so "
+		    "its offsets here may be outdated. Grant Describe on it there, or delete the group here.");
+	else
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "find the group's coordinator at the source", err);
+	g->fetched = g->failed = err != RK_OK;
+	if (g->failed) /* the next round tries again, which also keeps the problem in the report */
+		r->mirror->searched_generation = 0;
+}
+
+static void
+locate(struct sync_round *r, struct sync_group *g)
+{
+	static const struct sync_api api = { KP_FIND_COORDINATOR, 0, 3, 256, false, on_coordinator };
+	struct kp_find_coordinator_req *q = SYNC_NEW(r, struct kp_find_coordinator_req);
+
+	q->key = g->name;
+	mirror_sync_send(r, SYNC_SOURCE, r->mirror->server, &api, q, g);
+}
+
+/* Periodic rounds do this only when they compare all groups. */
+void
+mirror_sync_find_dropped(struct sync_round *r)
+{
+	if (r->pass == LIST) {
+		if (!r->conf->sync_group_offsets_enabled
+		    || (r->mode == SYNC_PERIODIC_OFFSETS && r->generation == r->mirror->searched_generation))
+			return;
+		r->mirror->searched_generation = r->generation;
+		list_idle_groups(r);
+	} else if (r->pass == READ_COPIES) {
+		read_copies(r);
+	}
+	SYNC_EACH(g, r->groups)
+		if (r->pass == LOCATE && g->has_copies && !g->fetched)
+			locate(r, g);
+		else if (r->pass == READ_SOURCE && g->has_copies && !g->fetched && g->broker >= 0)
+			mirror_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
+	r->again = r->pass == LIST || (r->pass < READ_SOURCE && r->idle_groups.len > 0);
+}
