@@ -33,7 +33,7 @@ leave_retention_to_source(struct core_topic *t, const struct meta_view *view)
 	struct core_mirror_limits *last = &t->core->mirror_limits;
 	struct meta_mirror_topic m;
 
-	if (!meta_mirror_topic(view, t->id, &m) || !meta_mirror_read_only(m.state) || t->conf->mirror_keep_history)
+	if (!meta_mirror_topic(view, t->id, &m) || !meta_mirror_read_only(m.state))
 		return;
 	int64_t offset = meta_applied(view, &(int32_t){ 0 });
 	if (offset != last->metadata_offset || strcmp(m.mirror, last->mirror) != 0) {
@@ -41,6 +41,8 @@ leave_retention_to_source(struct core_topic *t, const struct meta_view *view)
 		last->metadata_offset = offset;
 		last->at_source = meta_mirror_source_retention(view, rk_str_of(m.mirror));
 	}
+	if (m.state == META_MIRROR_MIRRORING && (!last->at_source.follows_start || t->conf->mirror_keep_history))
+		return; /* nothing else would delete its records */
 	if (last->at_source.ms)
 		t->rules.retention_ms = -1;
 	if (last->at_source.bytes)

@@ -65,9 +65,9 @@ bool meta_mirror_conf(const struct meta_view *, struct rk_str name, struct rk_ar
  * the name, the values, the patterns, and whether the changes need a super user. */
 rk_must_use enum rk_err meta_mirror_conf_with(const struct meta_view *, struct rk_str name, const struct conf_pair *,
     uint32_t count, bool super_user, struct rk_arena *, struct conf_mirror *, struct rk_str *why);
-/* The limits that the source applies for a mirror, which copies them and follows the source's log start. */
+/* The retention limits that a mirror copies, and whether it follows the source's log start. */
 struct meta_mirror_retention {
-	bool ms, bytes;
+	bool ms, bytes, follows_start;
 };
 struct meta_mirror_retention meta_mirror_source_retention(const struct meta_view *, struct rk_str mirror);
 bool meta_mirror_changes_retention(const struct kp_config_record *); /* it can change that result */

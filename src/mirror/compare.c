@@ -230,7 +230,7 @@ skip_deleted(struct mirror_partition *p)
 	bool keep = p->verify_last || (!p->fetched && start < end);
 
 	rk_assert(mirror_follows_start(p) && end < p->source_start);
-	if (!keep || core_mirror_expired(p->at)) /* or every long pause would leave a second copy on the disk */
+	if (!keep || (!p->verify_last && core_mirror_expired(p->at))) /* or a long pause would double the disk use */
 		core_mirror_raise_start(p->at, end);
 	if (core_start(p->at) > start) { /* followers that learn this first do not set their records aside */
 		rk_say(RK_INFO, "Mirror %s: deleted offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted.",

@@ -10,7 +10,7 @@
 
 /* A partition is held until its records are committed once it is this far ahead. That bounds the unsynced bytes, and
  * lets the followers catch up often enough to stay in the ISR. */
-enum { AHEAD_MS = 2000 };
+enum { AHEAD_MS = 2000, HELD_MAX_MS = 300000 };
 enum { APPEND_COST = 8 << 10, VISIT_COST = 256 };
 
 typedef struct kp_fetch_res_responses_partitions part_res;
@@ -269,6 +269,8 @@ end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
 		p->fetcher->held_ms = now_ms;
 		mirror_enter(p, p->fetcher, PHASE_HELD);
 		p->committed.need = end;
+		/* A follower with a full disk frees it only if this leader still learns of the source's deletions. */
+		rk_timer_set(p->mirror->set->timers, &p->timer, now_ms + HELD_MAX_MS);
 		core_wait_acks(p->at, &p->committed);
 	} else if (o->records.len > 0) {
 		mirror_session_update(p);

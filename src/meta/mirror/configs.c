@@ -35,7 +35,7 @@ is_copied(struct meta_plan *p, struct rk_str mirror, struct rk_str key)
 struct meta_mirror_retention
 meta_mirror_source_retention(const struct meta_view *v, struct rk_str mirror)
 {
-	struct meta_mirror_retention applies = { true, true };
+	struct meta_mirror_retention applies = { true, true, true };
 	struct meta_patterns excluded = { 0 };
 	struct conf_mirror conf;
 	struct rk_arena a;
@@ -44,10 +44,10 @@ meta_mirror_source_retention(const struct meta_view *v, struct rk_str mirror)
 	rk_arena_init(&a, 64u << 20);
 	if (meta_mirror_conf(v, mirror, &a, &conf, &why)
 	    && meta_patterns_add_list(&excluded, conf.topic_properties_exclude, &a, &why)) {
-		bool follows = conf.sync_log_start_enabled && conf.sync_topic_configs_enabled
-		    && !meta_patterns_match(&excluded, rk_lit("cleanup.policy"));
-		applies.ms = follows && !meta_patterns_match(&excluded, rk_lit("retention.ms"));
-		applies.bytes = follows && !meta_patterns_match(&excluded, rk_lit("retention.bytes"));
+		applies.follows_start = conf.sync_log_start_enabled;
+		bool copies = conf.sync_topic_configs_enabled && !meta_patterns_match(&excluded, rk_lit("cleanup.policy"));
+		applies.ms = copies && !meta_patterns_match(&excluded, rk_lit("retention.ms"));
+		applies.bytes = copies && !meta_patterns_match(&excluded, rk_lit("retention.bytes"));
 	}
 	meta_patterns_free(&excluded);
 	rk_arena_free(&a);

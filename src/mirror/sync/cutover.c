@@ -278,7 +278,7 @@ void
 mirror_sync_cutover_recheck(struct sync_round *r)
 {
 	SYNC_EACH(g, r->groups) {
-		if (g->offsets.len > 0 && g->state.len > 0)
+		if (g->relevant && g->state.len > 0)
 			check_state(r, g->name, g->state);
 		if (g->has_members_here)
 			check_refused(r, g);

@@ -213,6 +213,8 @@ mirror_sync_count_groups(struct sync_round *r)
 			*SYNC_ADD(r, synced) = g->fingerprint | g->relevant;
 	}
 	mirror_sync_memo_keep(&r->mirror->synced_groups, synced);
+	if (r->incomplete[r->phase])
+		r->mirror->searched_generation = 0;
 	if (r->mode != KP_SYNC_CUTOVER)
 		r->mirror->groups_synced = r->groups_synced;
 }
