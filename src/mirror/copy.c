@@ -221,6 +221,8 @@ void
 mirror_release(struct mirror_partition *p)
 {
 	follow_log_start(p);
+	if (p->at->high < core_end(p->at)) /* the wait has timed out: even an idle source must respond, to renew it */
+		p->answered = false;
 	mirror_enter(p, p->fetcher, PHASE_FETCH);
 }
 
