@@ -152,6 +152,8 @@ leave(struct meta_plan *p, const struct kp_register_broker_record *b)
 		change_registration(p, b, 0, 1);
 	if (hands_over)
 		meta_plan_change_all(p, b->broker_id, &how);
+	p->divisible_from = before; /* the next heartbeat completes them */
+	p->divisible_end = p->count;
 	if (p->count > before && p->sessions != NULL)
 		*p->sessions->leaving(p->sessions, b->broker_id) = p->base_offset + p->count - 1;
 	if (leads(p, b->broker_id) || !taken_over(p, b->broker_id))

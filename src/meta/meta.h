@@ -309,6 +309,7 @@ struct meta_plan {
 	void *asker;
 	bool super_user;         /* the asker is one; set by the handlers that need it, and read only if may is set */
 	uint32_t examined;       /* partitions considered for a change in this batch */
+	uint32_t divisible_from, divisible_end; /* these records may be committed in part, so they get small batches */
 	bool resumable;          /* the node can plan the rest of this request after the commit */
 	uint32_t piece_changes;  /* see meta_plan_admit; 0: the request is planned as a whole */
 	uint32_t admitted;       /* changes of this request so far */

@@ -146,11 +146,15 @@ meta_plan_group_end(struct meta_plan *p)
 	p->group = 0;
 }
 
+enum { DIVISIBLE_RECORDS = 1000 }; /* every node applies a batch in one turn */
+
 static bool
 fits(const struct meta_plan *p, uint32_t from, uint32_t next, int64_t bytes)
 {
 	if (p->joined[next])
 		return bytes < BATCH_BYTES + GROUP_BYTES;
+	if (next > p->divisible_from && next < p->divisible_end && next - from >= DIVISIBLE_RECORDS)
+		return false;
 	return next - from < META_RECORDS_MAX && bytes < BATCH_BYTES;
 }
 

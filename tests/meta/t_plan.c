@@ -551,6 +551,17 @@ START_TEST(a_clean_stop_of_the_only_broker_changes_no_partition)
 }
 END_TEST
 
+START_TEST(a_controlled_shutdown_has_small_batches)
+{
+	have("a", 2500);
+	beat(1, false, true);
+	ck_assert_uint_gt(t_plan.count, 2500);
+	t_commit();
+	ck_assert_int_eq(kp_batch_count(t_batch.at), 1000);
+	t_begin();
+}
+END_TEST
+
 START_TEST(an_unclean_stop_begins_a_new_epoch_with_the_same_leader)
 {
 	have("a", 4);
@@ -706,6 +717,7 @@ main(void)
 	tcase_add_test(c, a_broker_whose_directories_are_cordoned_is_not_chosen_by_hand);
 	tcase_add_test(c, java_orders_names_as_its_hash_set_does);
 	tcase_add_test(c, a_clean_stop_of_the_only_broker_changes_no_partition);
+	tcase_add_test(c, a_controlled_shutdown_has_small_batches);
 	tcase_add_test(c, an_unclean_stop_begins_a_new_epoch_with_the_same_leader);
 	tcase_add_test(c, a_controlled_shutdown_of_the_only_replica_keeps_it_eligible);
 	tcase_add_test(c, a_fenced_leader_is_followed_by_the_next_in_the_isr);

@@ -313,6 +313,8 @@ node_broker_heard(struct node *n, int16_t type, const void *record)
 	const struct kp_broker_registration_change_record *r = record;
 
 	if (type == KP_BROKER_REGISTRATION_CHANGE_RECORD && r->in_controlled_shutdown != 0 && !node_broker_needless(n->broker))
+		n->broker->handover_end = node_quorum_end(n);
+	if (node_quorum_applied(n) < n->broker->handover_end) /* its batches may take several turns */
 		n->broker->beat_again = true;
 }
 

@@ -33,6 +33,7 @@ struct node_broker {
 	struct rk_timer lease;
 	struct rk_timer amend_again;
 	bool beat_again;          /* something changed while one was under way */
+	int64_t handover_end; /* the metadata log's end when another broker began to shut down */
 	bool cut_off;             /* the lease is over */
 	int64_t lost_ms;          /* the last contact with a controller before that */
 	bool amended;             /* and the registration was told again since the session last lapsed */
