@@ -67,6 +67,7 @@ meta_plan_leave(struct meta_plan *p, bool keep)
 		for (uint32_t i = p->mark; i < p->count; i++)
 			p->bytes -= (uint64_t)(p->value[i].len > 0 ? p->value[i].len : 0);
 		p->count = p->mark;
+		p->divisible_end = (uint32_t)rk_min(p->divisible_end, p->mark);
 	}
 	p->view.txn = p->top;
 	learn_version(p);
