@@ -57,8 +57,14 @@ static void
 reject_new_clients(const struct host_watchdog *d)
 {
 	for (uint32_t i = 0; i < d->listeners; i++)
-		for (int n = 0, fd; n < ACCEPTS_PER_TICK && (fd = accept4(d->listener[i].fd, NULL, NULL, SOCK_CLOEXEC)) >= 0; n++)
+		for (int n = 0; n < ACCEPTS_PER_TICK; n++) {
+			struct sockaddr from = { 0 };
+			socklen_t len = sizeof from;
+			int fd = accept4(d->listener[i].fd, &from, &len, SOCK_CLOEXEC);
+			if (fd < 0)
+				break;
 			close(fd);
+		}
 }
 
 static bool
