@@ -79,6 +79,23 @@ add_link(struct tier_chain *c, const struct st_remote_segment *s, int64_t to)
 	c->count++;
 }
 
+int64_t
+tier_replaced_end(const struct st_history *h, const struct rk_list *first, const struct st_remote_segment *s,
+    const struct tier_chain_key *key, const struct st_epochs *epochs)
+{
+	int64_t end = rk_max(s->start, key->start);
+
+	for (const struct rk_list *m = first; m != &h->entries && end < s->end; m = m->next) {
+		const struct st_remote_segment *other = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (other->start > end)
+			break;
+		if (other->state == ST_COPY_FINISHED && other->event_ms > s->event_ms && other->end > end
+		    && st_remote_shared_end(other, epochs, key->end) == other->end)
+			end = other->end;
+	}
+	return end;
+}
+
 static void
 build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
 {

@@ -3,16 +3,6 @@
 #include "src/core/partition/offsets.h"
 #include "src/tier/inside.h"
 
-static struct tier_idle_key
-key_of(const struct tier_replica *r)
-{
-	const struct st_history *h = tier_history(r);
-	const struct core_partition *p = r->at;
-
-	return (struct tier_idle_key){ h == NULL ? 0 : (int64_t)h->version, st_log_start(p->log), st_log_local_start(p->log),
-		st_log_end(p->log), p->high, p->topic->partitions, p->dir };
-}
-
 static bool
 leader_has_work(const struct tier_replica *r)
 {
@@ -32,17 +22,6 @@ tier_note_idle(struct tier_replica *r)
 	if ((r->at->leads && leader_has_work(r)) || tier_needs_recovery(r) || core_configs_outdated(r->tier->core)
 	    || !tier_status(r->at, &r->idle.status))
 		return;
-	r->idle.key = key_of(r);
+	r->idle.key = tier_idle_key(r);
 	r->idle.until_ms = tier_retention_due_ms(r);
-}
-
-bool
-tier_is_idle(const struct tier_replica *r)
-{
-	const struct st_log *log = r->at->log;
-
-	if (log == NULL || !st_log_is_closed(log) || rk_wall(r->tier->env) >= r->idle.until_ms)
-		return false;
-	struct tier_idle_key key = key_of(r);
-	return memcmp(&key, &r->idle.key, sizeof key) == 0;
 }

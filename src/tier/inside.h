@@ -161,11 +161,13 @@ tier_history(const struct tier_replica *r)
 	return st_catalog_history(&r->tier->catalog, r->at->topic->id, r->at->index);
 }
 
-/* --- tier.c */
+/* --- schedule.c */
 void tier_arm(struct tier *, struct rk_timer *, int64_t within_ms); /* never postpones it */
 void tier_schedule(struct tier_replica *);                          /* runs its task; NULL is allowed */
 void tier_schedule_later(struct tier_replica *);
 void tier_schedule_all(struct tier *);
+struct tier_idle_key tier_idle_key(const struct tier_replica *);
+bool tier_is_idle(const struct tier_replica *); /* its log is closed, and a task would do nothing */
 struct tier_replica *tier_replica_of(struct tier *, const struct st_remote_partition *);
 bool tier_slot_take(struct tier_replica *, enum tier_slot); /* false: its task runs when one is available */
 void tier_slot_release(struct tier *, enum tier_slot);
@@ -173,8 +175,7 @@ int64_t tier_metadata_offset(const struct tier *);
 bool tier_path(const struct tier *, const char *name, char to[PATH_MAX]); /* in the first online log directory */
 
 /* --- idle.c */
-void tier_note_idle(struct tier_replica *);     /* at the end of a complete task */
-bool tier_is_idle(const struct tier_replica *); /* its log is closed, and a task would do nothing */
+void tier_note_idle(struct tier_replica *); /* at the end of a complete task */
 
 /* --- limits.c */
 bool tier_may_start(const struct tier *, uint32_t running, int64_t max); /* another operation of one kind */
@@ -183,7 +184,7 @@ int64_t tier_downloads_max(const struct tier *);
 int64_t tier_index_bytes_max(const struct tier *); /* the cache's memory, without its blocks */
 int64_t tier_cache_bytes_max(const struct tier *); /* its blocks */
 
-/* --- status.c. The replica may be NULL. */
+/* --- report.c. The replica may be NULL. */
 void tier_count(struct tier *, struct tier_replica *, enum tier_activity, bool ok, uint64_t bytes);
 /* Counts, remembers and logs a failure. RK_OBJECT_OK: it is not the store's. */
 void tier_report(struct tier *, struct tier_replica *, enum rk_object_cause, const char *fmt, ...) rk_format(4, 5);
@@ -220,6 +221,9 @@ void tier_snapshot_free(struct tier *);
 
 /* --- chain.c */
 const struct tier_chain *tier_chain(struct tier_replica *); /* NULL: there is no readable log */
+/* Up to where newer whole segments of the lineage have the segment's offsets. No entry before first overlaps it. */
+int64_t tier_replaced_end(const struct st_history *, const struct rk_list *first, const struct st_remote_segment *,
+    const struct tier_chain_key *, const struct st_epochs *);
 
 /* --- The parts of a replica's task: copy.c, retention.c, delete.c, bucket.c, rebuild.c, recover.c */
 void tier_copy(struct tier_replica *);
@@ -276,9 +280,6 @@ bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);
 bool tier_copy_is_proved(struct tier_replica *, int64_t end); /* for the local offsets below it; or begins the proof */
 void tier_check_cancel(struct tier_replica *);
 int64_t tier_next_to_copy(struct tier_replica *); /* an offset that has no copy, or a damaged one */
-/* Up to where newer whole segments of the lineage have the segment's offsets. No entry before first overlaps it. */
-int64_t tier_replaced_end(const struct st_history *, const struct rk_list *first, const struct st_remote_segment *,
-    const struct tier_chain_key *, const struct st_epochs *);
 
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);

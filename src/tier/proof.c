@@ -126,23 +126,6 @@ tier_copy_is_proved(struct tier_replica *r, int64_t end)
 	return false;
 }
 
-int64_t
-tier_replaced_end(const struct st_history *h, const struct rk_list *first, const struct st_remote_segment *s,
-    const struct tier_chain_key *key, const struct st_epochs *epochs)
-{
-	int64_t end = rk_max(s->start, key->start);
-
-	for (const struct rk_list *m = first; m != &h->entries && end < s->end; m = m->next) {
-		const struct st_remote_segment *other = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (other->start > end)
-			break;
-		if (other->state == ST_COPY_FINISHED && other->event_ms > s->event_ms && other->end > end
-		    && st_remote_shared_end(other, epochs, key->end) == other->end)
-			end = other->end;
-	}
-	return end;
-}
-
 /* A new replica must prove the segment that has records on both sides of the leader's local start. So the leader proves
  * it too while a replica is out of sync, although no local deletion may be due. */
 static void
