@@ -81,6 +81,7 @@ struct core_partition {
 	int32_t index;
 	int32_t leader; /* node id; -1: none */
 	int32_t leader_epoch, partition_epoch;
+	int32_t restore_epoch, unclean_epoch; /* the latest leader epochs in which a new history may have begun; or 0 */
 	int16_t replicas, isr; /* counts */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found : 1;        /* its folder was there at start and has not been opened yet */
@@ -100,6 +101,7 @@ struct core_partition {
 	bool last_sync : 1;    /* core_stop waits for its last sync */
 	bool uncleanable : 1;  /* compacting it failed in this life */
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
+	bool branching : 1;    /* src/tier has not recorded the leader's new history, so the log must not become empty */
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
 	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */
 	bool was_in_sync : 1;  /* this process has been in the ISR under a leader (log_report.h) */

@@ -109,6 +109,8 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->preferred = r->replicas.len > 0 && r->replicas.at[0] == r->leader;
 	p->leader_epoch = r->leader_epoch;
 	p->partition_epoch = r->partition_epoch;
+	p->restore_epoch = r->restore_epoch;
+	p->unclean_epoch = r->unclean_epoch;
 	p->replicas = (int16_t)r->replicas.len;
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;

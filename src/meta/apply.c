@@ -407,6 +407,8 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 	if (r->leader != META_NO_CHANGE) {
 		now.leader = r->leader;
 		now.leader_epoch++;
+		if (now.leader >= 0 && now.leader_recovery_state != 0)
+			now.unclean_epoch = now.leader_epoch;
 		struct meta_ids implied = meta_implied_overruled(&old, &now);
 		now.overruled.at = implied.at;
 		now.overruled.len = implied.len;

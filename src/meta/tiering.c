@@ -72,8 +72,10 @@ raise_epoch(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk
 	    || (meta_mirror_topic(&p->view, topic.id, &mirror) && meta_mirror_read_only(mirror.state)))
 		return RK_INVALID_REQUEST;
 	*why = RK_STR_NULL;
-	if (!q->validate_only && r.leader_epoch == q->source_epoch && r.leader_epoch < INT32_MAX)
-		meta_mirror_plan_epoch(p, &r, r.leader_epoch + 1);
+	if (!q->validate_only && r.leader_epoch == q->source_epoch && r.leader_epoch < INT32_MAX) {
+		r.restore_epoch = r.leader_epoch + 1;
+		meta_mirror_plan_epoch(p, &r, r.restore_epoch);
+	}
 	return RK_OK;
 }
 

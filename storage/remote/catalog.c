@@ -106,6 +106,7 @@ st_catalog_forget(struct st_catalog *c, struct st_history *h)
 		remove_entry(c, h, rk_of(m, struct st_catalog_entry, link));
 	rk_charge_close(&h->charge);
 	rk_map_del(&c->histories, &h->node);
+	rk_mem_put(h->branch);
 	rk_mem_put(h);
 }
 
@@ -193,6 +194,21 @@ apply_mark(struct st_history *h, const struct st_remote_record *r)
 	}
 }
 
+/* A record may arrive late. It is void once a later leader has synced, or its own writer has recorded another. */
+static void
+apply_branch(struct st_catalog *c, struct st_history *h, const struct st_remote_record *r)
+{
+	struct st_branch *b = r->stamp.metadata_offset < h->fence ? NULL : st_branch_parse(r->segment.custom);
+
+	if (b == NULL || (h->branch != NULL && b->generation <= h->branch->generation)) {
+		rk_mem_put(b);
+		return;
+	}
+	rk_mem_put(h->branch);
+	h->branch = b;
+	h->version = ++c->version;
+}
+
 void
 st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 {
@@ -210,6 +226,8 @@ st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 		h->fence = rk_max(h->fence, r->stamp.metadata_offset);
 	h->seen_offset = rk_max(h->seen_offset, h->fence);
 	h->restore_start = rk_max(h->restore_start, r->stamp.restore_start);
+	if (rk_uuid_zero(s->id))
+		apply_branch(c, h, r);
 	if (s->state == ST_COPY_STARTED) {
 		st_catalog_add_entry(c, h, s);
 		return;

@@ -4,7 +4,7 @@
 #include "base/formats/clock.h"
 #include "base/list.h"
 #include "base/state/ledger.h"
-#include "storage/remote/segment.h"
+#include "storage/remote/branch.h"
 
 enum { ST_REMOTE_SEGMENT_BYTES = 256 }; /* what an entry counts as client state */
 
@@ -30,6 +30,7 @@ struct st_history {
 	int64_t seen_offset;   /* a metadata offset at which the topic existed; 0: none is known */
 	int64_t restore_start;
 	int64_t deleted_ms;    /* when the topic's deletion was recorded; 0: it was not */
+	struct st_branch *branch; /* the current history; NULL: the first one */
 	/* The broker's, and not in snapshots. */
 	struct rk_age deleted_age;
 	int64_t missing_since_ms; /* since when the missing topic has needed work; 0: it needs none */

@@ -3,13 +3,13 @@
  *	snapshot   CRC-32C of the rest, version, topic ID, count, (next, epoch)..., count, claim..., count,
  *	           history...
  *	claim      generation, token
- *	history    name, topic ID, index, end, deleted_end, fence, seen_offset, restore_start, deleted_ms, count,
+ *	history    name, topic ID, branch, index, end, deleted_end, fence, seen_offset, restore_start, deleted_ms, count,
  *	           segment...
  *	segment    ID, start, end, max_ms, event_ms, broker, bytes, state, txn_empty, log_start, custom, count,
  *	           (epoch, start)... */
 #include "storage/remote/catalog.h"
 
-enum { FORMAT = 3, CRC_BYTES = 4, VARINT_MAX = 10 };
+enum { FORMAT = 4, CRC_BYTES = 4, VARINT_MAX = 10 };
 
 static void
 put(struct rk_out *out, int64_t value)
@@ -55,6 +55,8 @@ put_history(struct rk_out *out, const struct st_history *h)
 
 	put_bytes(out, h->partition.topic.at, h->partition.topic.len);
 	put_bytes(out, h->partition.topic_id.id, sizeof h->partition.topic_id);
+	struct rk_str branch = h->branch == NULL ? RK_STR_NULL : st_branch_write(h->branch, out->arena);
+	put_bytes(out, branch.at, branch.len);
 	for (size_t i = 0; i < rk_countof(field); i++)
 		put(out, field[i]);
 }
@@ -196,11 +198,13 @@ get_history(struct cursor *in, struct st_catalog *c)
 	struct st_remote_segment s = { .partition.topic = get_bytes(in) };
 
 	s.partition.topic_id = get_id(in);
+	struct rk_str branch = get_bytes(in);
 	s.partition.index = (int32_t)get(in, 0, INT32_MAX);
 	in->bad |= !st_remote_name_valid(s.partition.topic);
 	if (in->bad)
 		return;
 	struct st_history *h = st_catalog_add_history(c, &s.partition);
+	h->branch = h->branch ?: st_branch_parse(branch);
 	int64_t *const field[] = { &h->end, &h->deleted_end, &h->fence, &h->seen_offset, &h->restore_start,
 		&h->deleted_ms };
 	for (size_t i = 0; i < rk_countof(field); i++)

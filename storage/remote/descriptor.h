@@ -10,6 +10,7 @@ struct st_descriptor {
 	struct rk_str topic;
 	int64_t partitions, replication_factor, leader_epoch, log_start, written_ms;
 	const struct rk_json *configs; /* an object of strings */
+	const struct rk_json *history; /* for st_branch_read; or NULL */
 };
 /* The value of its field "crc32c", which covers the two numbers that can delete records. Earlier releases lack it. */
 uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);

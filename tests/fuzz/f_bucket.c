@@ -2,6 +2,7 @@
  * because the command deletes objects by the keys that it derives again. */
 #include "src/cmd/tier/parse.h"
 #include "base/mem.h"
+#include "storage/remote/branch.h"
 #include "storage/remote/claims.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -48,6 +49,12 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		rk_assert(st_restore_point_parse(st_restore_point_write(&point, &a), &a, &again) == NULL);
 		rk_assert(memcmp(&point, &again, sizeof point) == 0);
 	}
+	struct st_branch *branch = st_branch_parse((struct rk_str){ text, (int32_t)n });
+	rk_arena_reset(&a);
+	struct st_branch *copy = branch == NULL ? NULL : st_branch_parse(st_branch_write(branch, &a));
+	rk_assert(branch == NULL || (copy != NULL && copy->epochs == branch->epochs));
+	rk_mem_put(copy);
+	rk_mem_put(branch);
 	rk_arena_free(&a);
 	rk_mem_put(text);
 	return 0;
@@ -59,6 +66,9 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	static const char *const samples[] = { "rookery/BBBBBBBBBBBBBBBBBBBBBA/12.json",
 		"rookery/BBBBBBBBBBBBBBBBBBBBBA/0.restored.json",
 		"{\"version\":1,\"leaderEpoch\":3,\"lastEpoch\":0,\"endOffset\":40,\"copiedMs\":1,\"crc32c\":1489189927}",
+		("{\"leaderEpoch\":3,\"generation\":1,\"logStartOffset\":0,\"endOffset\":40,\"continuedEpoch\":0,"
+		"\"continuedOffset\":40,\"restoreEpoch\":3,\"restoreLastEpoch\":0,\"restoreEndOffset\":40,\"restoreCopiedMs\":1,"
+		"\"restoreSegment\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"epochs\":[[0,0]],\"crc32c\":3447963891}"),
 		"a-b-BBBBBBBBBBBBBBBBBBBBBA/10/09223372036854775807-BBBBBBBBB-_BBBBBBBBBBA.rsm-manifest",
 		"t-BBBBBBBBBBBBBBBBBBBBBA/0/00000000000000000010-BBBBBBBBBBBBBBBBBBBBBQ.log",
 		"rookery/claims/0000000000/00000000000000000007-BBBBBBBBBBBBBBBBBBBBBQ-00000000000000000120-4294967295.firm",

@@ -380,6 +380,34 @@ removes(int32_t epoch, int64_t end, int64_t event_ms)
 	    &(struct st_remote_segment){ .end = end, .event_ms = event_ms, .epochs = EPOCHS({ epoch, 0 }) });
 }
 
+static int64_t
+record_branch(int64_t generation, int64_t metadata_offset)
+{
+	const struct st_branch b = { .leader_epoch = 5, .generation = generation, .end = 17, .epochs = 2,
+		.epoch = { { 1, 4 }, { 3, 15 } } };
+
+	record((struct st_remote_segment){ .partition = partition, .custom = st_branch_write(&b, &arena) }, ST_DELETE_FINISHED,
+	    metadata_offset, false);
+	ck_assert(st_catalog_load(&catalog, st_catalog_save(&catalog, &arena)));
+	return st_catalog_history(&catalog, partition.topic_id, 0)->branch->generation;
+}
+
+START_TEST(a_late_branch_is_void_and_the_current_one_bounds_every_epoch)
+{
+	const int64_t end[] = { 4, 15, 0, 17, 0, INT64_MAX };
+
+	ck_assert_int_eq(record_branch(2, 10), 2);
+	ck_assert_int_eq(record_branch(1, 10), 2);
+	ck_assert_int_eq(record_branch(3, 9), 2);
+	ck_assert_int_eq(record_branch(3, 10), 3);
+	const struct st_branch *b = st_catalog_history(&catalog, partition.topic_id, 0)->branch;
+	for (int32_t epoch = 0; epoch <= 5; epoch++)
+		ck_assert_int_eq(st_branch_epoch_end(b, epoch), end[epoch]);
+	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10 }, { 2, 20 }));
+	ck_assert(st_branch_tip(b, &s).epoch == 1 && st_branch_tip(b, &s).end == 15);
+}
+END_TEST
+
 START_TEST(a_restore_point_removes_only_newer_segments_from_before_the_restore)
 {
 	ck_assert(removes(4, 10, 1000) && removes(2, 41, 1000));
@@ -408,6 +436,7 @@ main(void)
 		another_lineage_counts_only_up_to_the_divergence,
 		lost_epochs_are_recovered_from_the_segments,
 		the_verifier_finds_every_flipped_bit_in_pieces_of_any_size,
+		a_late_branch_is_void_and_the_current_one_bounds_every_epoch,
 		a_restore_point_removes_only_newer_segments_from_before_the_restore,
 	};
 

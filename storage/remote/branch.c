@@ -1,0 +1,152 @@
+/* branch.c - see branch.h. */
+#include "storage/remote/branch.h"
+#include "base/mem.h"
+
+enum { TEXT_MAX = 8192, ARENA_MAX = 1 << 20 };
+#define OFFSET_MAX (INT64_MAX / 2)
+
+void
+st_branch_inherit(struct st_branch *b, struct st_epoch e)
+{
+	struct st_epoch last = b->epochs > 0 ? b->epoch[b->epochs - 1] : (struct st_epoch){ -1, -1 };
+
+	if (e.epoch <= last.epoch || e.start <= last.start || e.epoch >= b->leader_epoch || e.start >= b->end)
+		return;
+	if (b->epochs == ST_BRANCH_EPOCHS)
+		memmove(b->epoch, b->epoch + 1, --b->epochs * sizeof e);
+	b->epoch[b->epochs++] = e;
+}
+
+int64_t
+st_branch_epoch_end(const struct st_branch *b, int32_t epoch)
+{
+	if (b == NULL || epoch >= b->leader_epoch)
+		return INT64_MAX;
+	int64_t end = b->end;
+	for (uint32_t i = b->epochs; i-- > 0; end = b->epoch[i].start)
+		if (b->epoch[i].epoch <= epoch)
+			return b->epoch[i].epoch == epoch ? end : 0;
+	return end;
+}
+
+struct st_tip
+st_branch_tip(const struct st_branch *b, const struct st_remote_segment *s)
+{
+	int64_t end = s->end;
+
+	for (uint32_t i = s->epochs.count; i-- > 0; end = s->epochs.at[i].start) {
+		struct st_epoch e = s->epochs.at[i];
+		int64_t shared = rk_min(end, st_branch_epoch_end(b, e.epoch));
+		if (shared > rk_max(e.start, s->start))
+			return (struct st_tip){ e.epoch, shared };
+	}
+	return (struct st_tip){ -1, s->start };
+}
+
+/* --- The text */
+
+static const struct field {
+	const char *name;
+	size_t at;
+	int64_t max;
+} fields[] = {
+	{ "leaderEpoch", offsetof(struct st_branch, leader_epoch), INT32_MAX },
+	{ "generation", offsetof(struct st_branch, generation), OFFSET_MAX },
+	{ "logStartOffset", offsetof(struct st_branch, log_start), OFFSET_MAX },
+	{ "endOffset", offsetof(struct st_branch, end), OFFSET_MAX },
+	{ "continuedEpoch", offsetof(struct st_branch, continued_epoch), INT32_MAX },
+	{ "continuedOffset", offsetof(struct st_branch, continued_end), OFFSET_MAX },
+	{ "restoreEpoch", offsetof(struct st_branch, restore.leader_epoch), INT32_MAX },
+	{ "restoreLastEpoch", offsetof(struct st_branch, restore.last_epoch), INT32_MAX },
+	{ "restoreEndOffset", offsetof(struct st_branch, restore.end), OFFSET_MAX },
+	{ "restoreCopiedMs", offsetof(struct st_branch, restore.copied_ms), INT64_MAX },
+};
+
+static int64_t
+value_of(const struct st_branch *b, const struct field *f)
+{
+	int64_t value;
+
+	memcpy(&value, (const char *)b + f->at, sizeof value);
+	return value;
+}
+
+static uint32_t
+crc_add(uint32_t crc, int64_t value)
+{
+	uint8_t bytes[sizeof value];
+
+	rk_put64(bytes, (uint64_t)value);
+	return rk_crc32c(crc, bytes, sizeof bytes);
+}
+
+static uint32_t
+crc_of(const struct st_branch *b)
+{
+	uint32_t crc = rk_crc32c(0, b->segment.id, sizeof b->segment.id);
+
+	for (size_t i = 0; i < rk_countof(fields); i++)
+		crc = crc_add(crc, value_of(b, &fields[i]));
+	for (uint32_t i = 0; i < b->epochs; i++)
+		crc = crc_add(crc_add(crc, b->epoch[i].epoch), b->epoch[i].start);
+	return crc;
+}
+
+struct rk_str
+st_branch_write(const struct st_branch *b, struct rk_arena *a)
+{
+	char id[RK_UUID_TEXT];
+	struct rk_out out;
+
+	rk_out_init(&out, a);
+	for (size_t i = 0; i < rk_countof(fields); i++)
+		rk_out_print(&out, "%s\"%s\":%" PRId64, i == 0 ? "{" : ",", fields[i].name, value_of(b, &fields[i]));
+	rk_out_print(&out, ",\"restoreSegment\":\"%s\",\"epochs\":[", rk_uuid_text(b->segment, id));
+	for (uint32_t i = 0; i < b->epochs; i++)
+		rk_out_print(&out, "%s[%d,%" PRId64 "]", i == 0 ? "" : ",", b->epoch[i].epoch, b->epoch[i].start);
+	rk_out_print(&out, "],\"crc32c\":%u}", crc_of(b));
+	return rk_out_flat(&out, a);
+}
+
+static bool
+number(const struct rk_json *json, int64_t max, int64_t *to)
+{
+	return rk_json_int(json, to) && *to >= 0 && *to <= max;
+}
+
+bool
+st_branch_read(const struct rk_json *json, struct st_branch *b)
+{
+	const struct st_restore_point *p = &b->restore;
+	int64_t value, start;
+
+	*b = (struct st_branch){ 0 };
+	for (const struct field *f = fields; f < fields + rk_countof(fields); f++) {
+		if (!number(rk_json_get(json, f->name), f->max, &value))
+			return false;
+		memcpy((char *)b + f->at, &value, sizeof value);
+	}
+	for (const struct rk_json *e = rk_json_items(rk_json_get(json, "epochs")); e != NULL; e = e->next) {
+		if (rk_json_item_count(e) != 2 || !number(e->first, INT32_MAX, &value) || !number(e->first->next, OFFSET_MAX, &start))
+			return false;
+		st_branch_inherit(b, (struct st_epoch){ (int32_t)value, start });
+	}
+	return rk_uuid_parse(rk_json_text(json, "restoreSegment"), &b->segment) && b->log_start <= b->end
+	    && (p->leader_epoch == 0 || (p->last_epoch < p->leader_epoch && p->leader_epoch <= b->leader_epoch && p->end > 0))
+	    && number(rk_json_get(json, "crc32c"), UINT32_MAX, &value) && value == crc_of(b);
+}
+
+struct st_branch *
+st_branch_parse(struct rk_str text)
+{
+	struct st_branch b;
+	struct rk_arena a;
+	const char *why;
+
+	if (text.len <= 0 || text.len > TEXT_MAX)
+		return NULL;
+	rk_arena_init(&a, ARENA_MAX);
+	bool ok = st_branch_read(rk_json_read(text, &a, &why), &b);
+	rk_arena_free(&a);
+	return ok ? memcpy(rk_mem_get(sizeof b), &b, sizeof b) : NULL;
+}
