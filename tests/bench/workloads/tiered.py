@@ -138,17 +138,8 @@ def pin(processes, cores):
                 os.sched_setaffinity(int(thread), cores)
 
 
-@workload("A local producer's p99",
-          (Figure("alone", "ms", "alone"), Figure("during a copy", "ms", "copy", (NO_WORSE,)), Figure("during a history read", "ms", "read", (NO_WORSE,))),
-          OURS, **TIERED)
-def tiered_latency(t):
+def start_apart(t):
     """The store and the consumer would run on other machines, so they get the first core to themselves."""
-    def p99_during(action):
-        producer = t.spawn("paced", "produce", parts=1, batch=RECORD, ms=3600000, rate=2000 * RECORD)
-        pin([producer.pid], others)
-        action()
-        producer.send_signal(signal.SIGUSR1)
-        return t.finish(producer)["p99_us"] / 1000
     first, *others = sorted(os.sched_getaffinity(0))
     if not others:
         raise RuntimeError("this workload needs two cores")
@@ -157,10 +148,47 @@ def tiered_latency(t):
     t.callback(pin, [os.getpid()], [first, *others])
     pin([os.getpid(), store.process.pid], [first])
     pin(t.server.pids(), others)
+    return store, others
+
+
+def p99_during(t, action, cores):
+    producer = t.spawn("paced", "produce", parts=1, batch=RECORD, ms=3600000, rate=2000 * RECORD)
+    pin([producer.pid], cores)
+    action()
+    producer.send_signal(signal.SIGUSR1)
+    return t.finish(producer)["p99_us"] / 1000
+
+
+def uptime():
+    """Seconds on a clock, and the idle seconds of all cores, including waits for a disk."""
+    idle, waiting = Path("/proc/stat").read_text().split()[4:6]
+    return time.monotonic(), (int(idle) + int(waiting)) / os.sysconf("SC_CLK_TCK")
+
+
+@workload("A local producer's p99",
+          (Figure("alone", "ms", "alone"), Figure("during a copy", "ms", "copy", (NO_WORSE,)), Figure("during a history read", "ms", "read", (NO_WORSE,))),
+          OURS, **TIERED)
+def tiered_latency(t):
+    store, others = start_apart(t)
     backlog = Backlog(t, store)
-    results = {"alone": min(p99_during(lambda: time.sleep(1)) for _ in range(t.count(4))), "copy": p99_during(backlog.copy)}
+    results = {"alone": min(p99_during(t, lambda: time.sleep(1), others) for _ in range(t.count(4))), "copy": p99_during(t, backlog.copy, others)}
     backlog.evict()
-    return results | {"read": p99_during(backlog.read)}
+    return results | {"read": p99_during(t, backlog.read, others)}
+
+
+@workload("A local producer's p99 while a consumer reads history at a limited rate",
+          (Figure("alone", "ms", "alone"), Figure("during the read", "ms", "read"), Figure("ratio", "", lambda r: r["read"] / r["alone"], (Goal(3),)),
+           Figure("idle during the read", "cores", "idle", (Goal(1, at_least=True),))), OURS, parameters={"mb_per_s": [100]}, **TIERED)
+def tiered_reader(t, mb_per_s):
+    store, others = start_apart(t)
+    backlog = Backlog(t, store)
+    backlog.copy()
+    backlog.evict()
+    alone = p99_during(t, lambda: time.sleep(backlog.bytes / mb_per_s / 1e6), others)
+    before = uptime()
+    read = p99_during(t, lambda: backlog.read(rate=mb_per_s * 1000000), others)
+    elapsed, idle = (b - a for a, b in zip(before, uptime()))
+    return {"alone": alone, "read": read, "idle": idle / elapsed}
 
 
 def tier_many(t, partitions, each):
