@@ -103,6 +103,17 @@ def burst(topics):
         producer.flush()
 
 
+def bulk(topic, name, mebibytes):
+    """Writes that much to the first partition, at 16 MiB/s."""
+    producer = Producer(config(enable_idempotence=True))
+    for n in range(mebibytes * 8):
+        producer.produce(topic, random.randbytes(1 << 17), f"{name}:{n}", 0,
+                         on_delivery=lambda *result: note("written", delivered(*result), time.monotonic()))
+        producer.poll(0)
+        time.sleep(1 / 128)
+    producer.flush()
+
+
 def order():
     """Writes the input of Counter.java in transactions. It aborts some, and deletes some of the even keys."""
     producer = Producer(config(transactional_id="app-orders", transaction_timeout_ms=300000, compression_type="zstd"))

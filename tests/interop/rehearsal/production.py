@@ -9,6 +9,7 @@ from pathlib import Path
 import ways
 from cluster import BROKER, CONTROLLER, ROOKERY, Cluster, Member, sh
 from hardware import CloudVolume, compiled, delay_between
+from minio import Minio
 from schema import Client, encode, errors
 from sites import Result
 from waiting import until
@@ -32,8 +33,9 @@ SCALED = {
     **{f"group.{kind}.{bound}session.timeout.ms": 10000 for kind in ("consumer", "share") for bound in ("", "min.")},
     **{f"group.{kind}.{bound}heartbeat.interval.ms": 1000 for kind in ("consumer", "share") for bound in ("", "min.")},
     "offsets.topic.num.partitions": 6, "transaction.state.log.num.partitions": 6, "share.coordinator.state.topic.num.partitions": 6,
+    "remote.log.manager.task.interval.ms": 2000, "rlmm.config.remote.log.metadata.topic.num.partitions": 6,
     "leader.imbalance.check.interval.seconds": 5, "auto.create.topics.enable": "false",
-    "rookery.http.listeners": f"0.0.0.0:{HTTP}", "rookery.logging.levels": "storage=DEBUG",  # a line for each compaction
+    "rookery.logging.levels": "storage=DEBUG",  # a line for each compaction
 }
 
 
@@ -43,13 +45,13 @@ def client_config(user):
 
 
 class Host(Member):
-    def install(self, fs, gigabytes):
+    def install(self, fs, gigabytes, lines):
         self.home = os.path.abspath(f"kafka/{self.host}")
         self.volume = CloudVolume(self.data, fs, gigabytes)
         self.volume.limit(*GP3)
         os.symlink(self.data, self.home + "/data")
         with open(self.home + "/server.properties", "a") as properties:
-            properties.writelines(f"{key}={value}\n" for key, value in SCALED.items())
+            properties.writelines(line + "\n" for line in lines)
         sh(*self.inside("env", "-C", self.home, f"ROOKERY={ROOKERY}", "sh", "format.sh"))
         sh(*self.inside("env", "-C", self.home, ROOKERY, "server", "-t", "server.properties"))
 
@@ -67,14 +69,17 @@ class Host(Member):
 class Production(Cluster):
     member = Host
 
-    def __init__(self, fs, gigabytes, topics):
-        """Starts the cluster in the working directory. topics: {name: (partitions, configs)}"""
+    def __init__(self, fs, gigabytes, topics, settings, store):
+        """Starts the cluster in the working directory. topics: {name: (partitions, configs)}. store: directory or minio"""
         super().__init__(os.path.abspath("hosts"), ["rookery"] * 3, named=True)
         self.topics, self.removed, self.full_disk_log = list(topics), [], ""
         delay_between(self, 450)
         sh(ROOKERY, "security", "init", "kafka", "--hosts", ",".join(m.host for m in self.members))
+        os.mkdir("bucket")
+        lines = (Minio(os.path.abspath("bucket"), host=self.net + "254").start().settings() if store == "minio"
+                 else ["remote.log.storage.system.enable=true", "rsm.config.storage.root=" + os.path.abspath("bucket")])
         for node in self.members:
-            node.install(fs, gigabytes)
+            node.install(fs, gigabytes, [*lines, f"rookery.http.listeners=0.0.0.0:{HTTP}", *(f"{k}={v}" for k, v in settings.items())])
         ca = os.path.abspath("kafka/ca.pem")
         ways.tell(os.path.abspath("ways"), {BROKER: {"ca": ca, "login": ["SCRAM-SHA-512", "admin", client_config("admin")["sasl.password"]]},
                                             CONTROLLER: {"ca": ca, "key": self[1].home + "/node.pem"}})
@@ -93,6 +98,7 @@ class Production(Cluster):
     def must(self, *words):
         result = self.run(*words)
         assert result.status == 0, result
+        return result.out
 
     def await_recovery(self):
         """Every partition has three in-sync replicas and its preferred leader."""

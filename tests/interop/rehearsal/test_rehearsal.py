@@ -20,14 +20,18 @@ import summary
 from client_process import java_command
 from hardware import round_trip_ms
 from history import History, event_of
-from production import EXPIRY_S, RETENTION_S, Production
+from production import EXPIRY_S, RETENTION_S, SCALED, Production
+from standby import Standby
 from waiting import until
 
-STREAMS = "events", "metrics", "archive"
+STREAMS = "events", "metrics", "archive", "history"
+PERMANENT = "archive", "history"
+MIRRORED = "history", "orders", "visits"
+TIERED = {"remote_storage_enable": "true", "local_retention_bytes": 1}
 COMPACTED = "orders", "counts"
 # The classic group reads the quiet partitions. A consumer group that is empty for a moment loses its old offsets, as in Kafka.
-GROUPS = {"classic": ["events", "archive"], "consumer": ["metrics"], "share": ["jobs"]}
-INTERNAL = "__consumer_offsets", "__transaction_state", "__share_group_state"
+GROUPS = {"classic": ["events", "archive", "history"], "consumer": ["metrics"], "share": ["jobs"]}
+INTERNAL = "__consumer_offsets", "__transaction_state", "__share_group_state", "__remote_log_metadata"
 FAULTS = {
     "crowd of clients": Production.crowd,
     "rolling restart": Production.rolling_restart,
@@ -44,15 +48,32 @@ def topics_of(partitions):
     busy = max(1, partitions // 5)
     return {"events": (busy, {}), "metrics": (busy, {}),
             "archive": (partitions - 2 * busy, {"retention_ms": -1, "segment_ms": 1 << 40, "segment_bytes": 1 << 30}),
+            "history": (6, {**TIERED, "retention_ms": -1}),
             "orders": (6, {"cleanup_policy": "compact", "min_compaction_lag_ms": RETENTION_S * 1000}),  # the counter needs every order
-            "counts": (24, {"cleanup_policy": "compact"}), "jobs": (6, {}), "visits": (3, {})}
+            "counts": (24, {"cleanup_policy": "compact"}), "jobs": (6, {}), "visits": (3, TIERED)}
+
+
+def committed_offsets(node, group):
+    response = until(lambda: not (r := node.ask("offset_fetch", 7, group_id=group, topics=None))["error_code"] and r)
+    return {(t["name"], p["partition_index"]): p["committed_offset"] for t in response["topics"] for p in t["partitions"]}
+
+
+def tiering(cluster, column):
+    """The sum of a column over the partitions of the topic `history`."""
+    header, *rows = map(str.split, cluster.must("tiered-storage", "--describe", "--topics", "history").splitlines())
+    return sum(int(row[header.index(column)]) for row in rows if row[:1] == ["history"])
 
 
 class Rehearsal:
-    def __init__(self, check, partitions, fs, gigabytes=4):
-        self.check, self.topics = check, topics_of(partitions)
-        self.streams = {name: self.topics[name][0] for name in STREAMS}
-        self.cluster = Production(fs, gigabytes, self.topics)
+    def __init__(self, check, topics, fs, gigabytes=4, settings=SCALED, store="directory"):
+        self.check, self.topics = check, topics
+        self.streams = {name: topics[name][0] for name in STREAMS if name in topics}
+        self.mirrored = [name for name in MIRRORED if name in topics]
+        self.cluster = Production(fs, gigabytes, topics, settings, store)
+        self.standby = Standby(self.cluster, self.mirrored, settings)
+        self.standby.must("configs", "--alter", "--topic", "history", "--add-config", "remote.storage.enable=true,local.retention.bytes=1")
+        self.nodes = [*self.cluster.members, self.standby]
+        os.mkdir("clients")
         self.history, self.clients, self.phases = History(), {}, []
         self.samples = {node.host: [] for node in self.cluster.members}
 
@@ -70,7 +91,6 @@ class Rehearsal:
         return self.spawn(name, [sys.executable, "-u", applications.__file__, function, *map(json.dumps, arguments)])
 
     def start_clients(self, rate, kafka_libs):
-        os.mkdir("clients")
         self.cluster.must("configs", "--alter", "--group", "app-share", "--add-config", "share.auto.offset.reset=earliest")
         self.spawn("counter", [*java_command(self.cluster, kafka_libs, "clients", "Counter"), "kafka/app/client.properties"])
         for member, lifetime in (1, 1e9), (2, 25):
@@ -101,7 +121,7 @@ class Rehearsal:
         while True:
             for name, process in self.clients.items():
                 assert process.poll() is None, self.failure_of(name)
-            for node in self.cluster.members:
+            for node in self.nodes:
                 assert node.runs(), f"{node.host} has exited: {node.words()[-2000:]}"
             if (left := end - time.monotonic()) <= 0:
                 return
@@ -143,6 +163,9 @@ class Rehearsal:
         for number, (name, fault) in enumerate(FAULTS.items(), 1):
             self.run_until(start + seconds * 0.2 * number / len(FAULTS))
             self.suffer(name, fault)
+        with self.phase("kill -9, standby"):
+            self.standby.crash()
+            self.standby.await_mirroring()
         # A restarted node opens a log's files and buffers when it needs them. For quiet partitions, that would look like a leak.
         with self.phase("burst to all partitions"):
             self.start("burst", "burst", self.streams)
@@ -177,6 +200,8 @@ class Rehearsal:
         self.turnover = {
             "compactions": min(node.words(all=True).count("Compacted ") for node in nodes),
             "metadata snapshots": min(node.words(all=True).count("Metadata snapshot at") for node in nodes),
+            "remote segments": min(tiering(site, "RemoteSegments") for site in (self.cluster, self.standby)),
+            "offsets that are only remote": min(tiering(site, "LocalStart") for site in (self.cluster, self.standby)),
             "expired groups": visitors - sum("visitor" in name for name in groups),
             "expired transactional IDs": visitors - sum("visitor" in name for name in ids),
             "expired producer IDs": visitors - max(producers),
@@ -200,11 +225,11 @@ class Rehearsal:
     def partitions(self, topics):
         return [TopicPartition(topic, p, OFFSET_BEGINNING) for topic in topics for p in range(self.topics[topic][0])]
 
-    def read_everything(self):
+    def read_everything(self, topics, **where):
         consumer = Consumer(applications.config(group_id="app-audit", enable_auto_commit=False, enable_partition_eof=True, check_crcs=True,
-                                                isolation_level="read_committed", auto_offset_reset="error", fetch_queue_backoff_ms=10))
-        consumer.assign(self.partitions(self.topics))
-        unfinished, served = {(p.topic, p.partition) for p in consumer.assignment()}, {topic: [] for topic in self.topics}
+                                                isolation_level="read_committed", auto_offset_reset="error", fetch_queue_backoff_ms=10, **where))
+        consumer.assign(self.partitions(topics))
+        unfinished, served = {(p.topic, p.partition) for p in consumer.assignment()}, {topic: [] for topic in topics}
         while unfinished:
             message = consumer.poll(120)
             assert message is not None, f"these partitions cannot be read to their end: {sorted(unfinished)[:5]}"
@@ -216,22 +241,33 @@ class Rehearsal:
         consumer.close()
         return served
 
-    def check_replica(self, node):
-        self.cluster.lead_everything(node)
-        for topic, served in self.read_everything().items():
+    def check_records(self, node, topics, **where):
+        for topic, served in self.read_everything(topics, **where).items():
             written = self.history.of("written", topic)
             missing = (audit.differences(audit.table(served), audit.table(written)) if topic in COMPACTED
-                       else audit.lost(written, served, 0 if topic == "archive" else self.expired_before))
+                       else audit.lost(written, served, 0 if topic in PERMANENT else self.expired_before))
             self.none(f"{node.host} serves what was written to {topic}, and nothing else", missing + audit.absent(served, written))
-            if topic != "archive":
+            if topic not in PERMANENT:
                 self.check(f"{node.host} has removed old records of {topic}", len(served) < len(written), f"{len(served)} of {len(written)} remain")
-        stored = {}
-        for group in "app-classic", "app-consumer":
-            response = until(lambda: not (r := node.ask("offset_fetch", 7, group_id=group, topics=None))["error_code"] and r)
-            stored.update({(t["name"], p["partition_index"]): p["committed_offset"] for t in response["topics"] for p in t["partitions"]})
+
+    def check_replica(self, node):
+        self.cluster.lead_everything(node)
+        self.check_records(node, self.topics)
+        stored = committed_offsets(node, "app-classic") | committed_offsets(node, "app-consumer")
         self.none(f"{node.host} has the committed offsets", audit.differences(stored, self.ends))
         self.check.equal(f"{node.host} knows exactly the topics that were not deleted",
                          {t["name"] for t in node.ask("metadata", 12, topics=None)["topics"]}, set(self.cluster.topics))
+
+    def switch_to_standby(self):
+        self.standby.mirror("--stop", "--planned", "--topics", ".*")
+        self.check_records(self.standby, self.mirrored, bootstrap_servers=self.standby.address, security_protocol="PLAINTEXT")
+
+    def check_logs(self):
+        errors = [line for node in self.nodes for line in re.findall(r"^\[.*?\] (?:ERROR|FATAL) .*", node.words(all=True), re.M)]
+        errors = [x for x in errors if not (x in self.cluster.full_disk_log and re.search("No space left|NO_SPACE|is full", x))]
+        reports = {path: [x for x in errors if path.parent.name in x and path.name in x] for path in self.cluster.removed}
+        self.none("each removed file was reported", [path for path, lines in reports.items() if not lines])
+        self.none("no node has logged another error", sorted(set(errors).difference(*reports.values())))
 
     def has_committed_everything(self):
         self.run_until(time.monotonic() + 1)
@@ -247,15 +283,14 @@ class Rehearsal:
         for node in self.cluster.members:
             self.check_replica(node)
         self.stop_clients("reader")  # only now, because the offsets of an empty group expire
+        self.switch_to_standby()
+        self.none("the standby has the committed offsets", audit.differences(
+            committed_offsets(self.standby, "app-classic"), {p: end for p, end in self.ends.items() if p[0] in MIRRORED}))
         self.check_history()
         self.trends = [(host, *trend) for host, samples in self.samples.items()
                        for trend in growth.trends(samples, self.history.of("written", *STREAMS))]
         self.none("no resource keeps growing", [trend[:3] for trend in self.trends if trend[3]])
-        errors = [line for node in self.cluster.members for line in re.findall(r"^\[.*?\] (?:ERROR|FATAL) .*", node.words(all=True), re.M)]
-        errors = [x for x in errors if not (x in self.cluster.full_disk_log and re.search("No space left|NO_SPACE|is full", x))]
-        reports = {path: [x for x in errors if path.parent.name in x and path.name in x] for path in self.cluster.removed}
-        self.none("each removed file was reported", [path for path, lines in reports.items() if not lines])
-        self.none("no node has logged another error", sorted(set(errors).difference(*reports.values())))
+        self.check_logs()
 
 
 needs_devices = pytest.mark.skipif(not all(map(os.path.exists, ("/dev/fuse", "/dev/net/tun", "/dev/loop-control"))),
@@ -267,7 +302,7 @@ needs_devices = pytest.mark.skipif(not all(map(os.path.exists, ("/dev/fuse", "/d
 @pytest.mark.time_limit(7 * 86400)
 def test_no_false_alarm(kafka_libs, namespace, check, minutes=30.0, busy_loops=2):
     """Without faults, a busy machine moves no leader and raises no finding."""
-    rehearsal = Rehearsal(check, 1000, "ext4", gigabytes=200)  # the doctor would rightly forecast that small volumes fill up
+    rehearsal = Rehearsal(check, topics_of(1000), "ext4", gigabytes=200)  # the doctor would rightly forecast that small volumes fill up
     cluster, findings = rehearsal.cluster, []
     # Visitors abandon their groups, so the doctor would rightly report the records that expire unread.
     cluster.must("configs", "--alter", "--topic", "visits", "--add-config", "retention.ms=-1")
@@ -288,10 +323,35 @@ def test_no_false_alarm(kafka_libs, namespace, check, minutes=30.0, busy_loops=2
 
 
 @needs_devices
+@pytest.mark.long
+@pytest.mark.time_limit(3600)
+def test_default_settings(namespace, check, store="minio"):
+    """A tiered, mirrored partition with the default intervals and segments of 1 GiB."""
+    rehearsal = Rehearsal(check, {"history": (1, TIERED)}, "ext4", settings={}, store=store)
+    cluster, standby = rehearsal.cluster, rehearsal.standby
+    for round_, node in enumerate(cluster.members[:2], 1):
+        cluster.lead_everything(node)
+        rehearsal.start(f"writer-{round_}", "bulk", "history", f"round{round_}", 1100)
+        assert until(lambda: tiering(cluster, "CopyLagBytes") or tiering(cluster, "RemoteSegments") == round_ or time.sleep(0.5), 600)
+        cluster.power_failure(node)
+        standby.crash()
+        rehearsal.stop_clients("writer")
+        assert cluster.whole(300) and cluster.in_sync(cluster.topics)
+        for name, site in ("the cluster", cluster), (standby.host, standby):
+            check(f"{name} has {round_} GiB only in the store", until(
+                lambda: tiering(site, "LocalStart") > round_ * 8000 or time.sleep(2), 900), site.must("tiered-storage", "--describe"))
+    for node in cluster.members:
+        cluster.lead_everything(node)
+        rehearsal.check_records(node, ["history"])
+    rehearsal.switch_to_standby()
+    rehearsal.check_logs()
+
+
+@needs_devices
 @pytest.mark.time_limit(7 * 86400)  # every wait has its own limit
-def test_rehearsal(kafka_libs, namespace, check, minutes=3.0, partitions=1000, rate=250, fs="ext4"):
+def test_rehearsal(kafka_libs, namespace, check, minutes=3.0, partitions=1000, rate=250, fs="ext4", store="directory"):
     gc.disable()  # the history has millions of objects and no cycles
-    rehearsal = Rehearsal(check, partitions, fs)
+    rehearsal = Rehearsal(check, topics_of(partitions), fs, store=store)
     round_trip = round_trip_ms(*rehearsal.cluster.members[:2])
     check("the hosts are apart", round_trip > 0.9, f"{round_trip:.2f} ms")
     finished = False
