@@ -214,7 +214,7 @@ tier_chain(struct tier_replica *r)
 		r->chain.key = key;
 		tier_chain_build(&r->chain, h, epochs);
 	}
-	if (r->tier->metadata_lost) /* the segment that contradicts the epochs may be missing */
+	if (r->chain.uploaders_start > 0 && tier_metadata_lost(r)) /* a contradicting segment may be missing */
 		r->chain.uploaders_start = 0;
 	return &r->chain;
 }

@@ -6,10 +6,12 @@
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
 #include "src/tier/cache.h"
+#include "src/tier/checkpoint.h"
 #include "src/tier/owner.h"
+#include "storage/remote/notes.h"
 
-enum { RETRY_MS = 250, FETCH_WAIT_MS = 500, FETCH_VERSION = 13, EARLIEST = -2 };
-enum { REREAD_MS = 5000 };
+enum { RETRY_MS = 250, FETCH_WAIT_MS = 500, FETCH_VERSION = 13, EARLIEST = -2, LATEST = -1 };
+enum { REREAD_MS = 5000, ALL_SHARDS = INT32_MAX };
 
 struct shard {
 	struct core_wait wait; /* for the local log */
@@ -17,7 +19,11 @@ struct shard {
 	int32_t leader, leader_epoch;
 	int64_t retry_ms;
 	struct fetcher *fetcher; /* whose response counts for it */
-	bool loaded, out_of_range;
+	int64_t lookup;          /* EARLIEST or LATEST, if the leader must be asked for that offset; otherwise 0 */
+	int64_t reread_ms;       /* a log whose leader epochs go back diverges on every reading, so they are spaced out */
+	bool loaded;
+	struct tier_write *noting; /* its loss */
+	struct tier_checkpoint checkpoint;
 };
 
 struct fetcher { /* one request to one leader */
@@ -37,8 +43,7 @@ struct tier_consumer {
 	struct tier_creation *creation;
 	struct shard *shard;
 	uint32_t shards, loaded, first; /* first: rotates, so that no shard starves */
-	bool leaders_stale, diverged;
-	int64_t reread_ms; /* a log whose leader epochs go back diverges on every reading, so they are spaced out */
+	bool leaders_stale;
 	struct rk_list fetchers;
 	struct rk_timer timer;
 };
@@ -48,8 +53,7 @@ tier_loaded(const struct tier *t, const struct st_remote_partition *p)
 {
 	const struct tier_consumer *c = t->consumer;
 
-	return c->shards > 0 && !c->diverged
-	    && (p == NULL ? c->loaded == c->shards : c->shard[st_remote_shard(p, c->shards)].loaded);
+	return c->shards > 0 && (p == NULL ? c->loaded == c->shards : c->shard[st_remote_shard(p, c->shards)].loaded);
 }
 
 int32_t
@@ -70,11 +74,28 @@ tier_leaders_changed(struct tier *t, const struct rk_uuid *topic)
 }
 
 static void
+search_again(struct tier *t, uint32_t index)
+{
+	rk_list_each(&t->replicas, m) {
+		struct tier_replica *r = rk_of(m, struct tier_replica, link);
+		const struct st_remote_partition id = tier_partition(r);
+		if (index == ALL_SHARDS || st_remote_shard(&id, t->catalog.shards) == index) {
+			tier_recover_cancel(r);
+			r->idle.until_ms = 0;
+		}
+	}
+}
+
+static void
 on_applied(void *arg, const struct st_remote_record *record)
 {
 	struct tier *t = arg;
 
 	t->unsaved_records++;
+	if (record->stamp.restated && record->stamp.mark != ST_MARK_CLAIM)
+		return;
+	if (st_note_read(&record->segment).kind == ST_NOTE_LOSS)
+		search_again(t, st_remote_shard(&record->segment.partition, t->catalog.shards));
 	if (record->segment.state == ST_DELETE_FINISHED)
 		tier_cache_forget(t->cache, record->segment.id);
 	if (rk_uuid_zero(record->segment.id))
@@ -96,6 +117,42 @@ back_off(struct tier_consumer *c, uint32_t index, enum rk_err err)
 		    "Check that broker's log, and that brokers may read the topic.", index, c->shard[index].leader, rk_err_name(err));
 }
 
+static void
+on_loss_noted(void *shard, bool ok)
+{
+	((struct st_catalog_shard *)shard)->loss_unrecorded = !ok;
+}
+
+/* The note tells the other brokers, and this one after a restart. */
+static void
+note_loss(struct tier_consumer *c, uint32_t index)
+{
+	struct st_catalog *catalog = &c->tier->catalog;
+	char bytes[ST_NOTE_BYTES];
+
+	if (!catalog->shard[index].loss_unrecorded || c->shard[index].noting != NULL)
+		return;
+	const struct st_remote_segment *note = &(struct st_remote_segment){
+		.partition = st_catalog_shard_partition(catalog, index),
+		.custom = st_note_write((struct st_note){ .kind = ST_NOTE_LOSS }, bytes) };
+	tier_write_stamped(c->tier, &c->shard[index].noting, &note, 1, ST_DELETE_FINISHED, ST_SHARD_STAMP, on_loss_noted,
+	    &catalog->shard[index]);
+}
+
+static void
+set_loaded(struct tier_consumer *c, uint32_t index)
+{
+	struct tier *t = c->tier;
+
+	rk_assert(!c->shard[index].loaded && t->catalog.shard[index].gap_end == 0);
+	c->shard[index].loaded = true;
+	if (++c->loaded == c->shards)
+		rk_say(RK_INFO, "Loaded the metadata of %u remote segments.", t->catalog.entries.count);
+	note_loss(c, index);
+	tier_schedule_all(t);
+	tier_arm(t, &t->read_timer, 0);
+}
+
 static enum rk_err
 consume(struct tier_consumer *c, uint32_t index, struct rk_str batches, int64_t high_watermark)
 {
@@ -106,43 +163,57 @@ consume(struct tier_consumer *c, uint32_t index, struct rk_str batches, int64_t 
 	if (t->catalog.invalid_records != invalid)
 		tier_report(t, NULL, RK_OBJECT_OK, "Skipped invalid records in " ST_REMOTE_TOPIC "-%u before offset %" PRId64
 		    ". Only brokers may write to this topic.", index, t->catalog.position[index].next);
-	if (!c->shard[index].loaded && t->catalog.position[index].next >= high_watermark) {
-		c->shard[index].loaded = true;
-		if (++c->loaded == c->shards)
-			rk_say(RK_INFO, "Loaded the metadata of %u remote segments.", t->catalog.entries.count);
-		tier_schedule_all(t);
-		tier_arm(t, &t->read_timer, 0);
-	}
+	if (c->shard[index].loaded || t->catalog.position[index].next < high_watermark)
+		return err;
+	if (t->catalog.shard[index].gap_end > 0) /* a new leader's high watermark may lie inside the checkpoint */
+		c->shard[index].lookup = LATEST;
+	else
+		set_loaded(c, index);
 	return err;
-}
-
-static void
-search_again(struct tier *t)
-{
-	rk_list_each(&t->replicas, m)
-		tier_recover_cancel(rk_of(m, struct tier_replica, link));
 }
 
 /* The position is not in the leader's log. */
 static void
 reposition(struct tier_consumer *c, uint32_t index, int64_t log_start)
 {
-	struct st_catalog_position *at = &c->tier->catalog.position[index];
+	struct tier *t = c->tier;
+	struct shard *s = &c->shard[index];
+	int64_t position = t->catalog.position[index].next;
 
-	c->shard[index].out_of_range = false;
-	tier_arm(c->tier, &c->timer, 1);
-	c->tier->metadata_lost = true;
-	search_again(c->tier);
-	if (log_start > at->next) {
-		rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so older segments are recovered from the "
-		    "store. Keep the topic's retention unlimited on Kafka brokers.", index, log_start);
-		*at = (struct st_catalog_position){ log_start, -1 };
-		return;
+	if (log_start > position) {
+		RK_RARE("tier: a broker continues at a checkpoint");
+	} else {
+		rk_say(RK_ERROR, ST_REMOTE_TOPIC "-%u has lost records below offset %" PRId64 ". Reading the topic again. "
+		    "Missing segments are recovered from the store; confirm that with rookery tiered-storage --check.", index,
+		    position);
+		t->catalog.shard[index].loss_unrecorded = true;
+		s->retry_ms = s->reread_ms;
+		s->reread_ms = rk_max(s->reread_ms, rk_now(t->env)) + REREAD_MS;
 	}
-	rk_say(RK_ERROR, ST_REMOTE_TOPIC "-%u has lost records below offset %" PRId64 ". Reading the topic again. "
-	    "Missing segments are recovered from the store; confirm that with rookery tiered-storage --check.", index,
-	    at->next);
-	c->diverged = true;
+	c->loaded -= s->loaded;
+	s->loaded = false;
+	s->lookup = 0;
+	tier_write_cancel(&s->noting);
+	tier_checkpoint_cancel(&s->checkpoint);
+	st_catalog_restart_shard(&t->catalog, index, rk_max(log_start, 0));
+	search_again(t, index);
+	tier_arm(t, &c->timer, 1);
+}
+
+/* If no checkpoint before this committed end covers the skipped records, something else has deleted them. */
+static void
+check_gap(struct tier_consumer *c, uint32_t index, int64_t end)
+{
+	struct st_catalog_shard *s = &c->tier->catalog.shard[index];
+
+	c->shard[index].lookup = 0;
+	if (s->gap_end == 0 || c->tier->catalog.position[index].next < end)
+		return;
+	rk_say(RK_WARN, ST_REMOTE_TOPIC "-%u starts at offset %" PRId64 ", so older segments are recovered from the "
+	    "store. Keep the topic's retention unlimited on Kafka brokers.", index, s->gap_end);
+	s->gap_end = 0;
+	s->loss_unrecorded = true;
+	set_loaded(c, index);
 }
 
 /* --- Local shards */
@@ -175,6 +246,7 @@ read_local(struct tier_consumer *c, uint32_t index, int64_t *budget)
 		reposition(c, index, core_start(p));
 		return RK_OK;
 	}
+	int64_t high = p->high; /* an append below can raise it */
 	rk_arena_init(&a, TIER_ARENA_MAX);
 	enum rk_err err = at->next < p->high
 	    ? st_log_load(log, at->next, p->high, (uint32_t)rk_limit(TIER_CATALOG_READ_BYTES), &a, &batches) : RK_OK;
@@ -182,8 +254,14 @@ read_local(struct tier_consumer *c, uint32_t index, int64_t *budget)
 		err = consume(c, index, batches, p->high);
 	rk_arena_free(&a);
 	*budget -= batches.len;
-	if (err == RK_OK && rk_limit_count(TIER_CATALOG_READ_BYTES, at->next < p->high && batches.len > 0))
+	if (err == RK_OK && !core_end_unknown(p))
+		check_gap(c, index, high);
+	if (err == RK_OK && c->shard[index].loaded)
+		tier_checkpoint_continue(t, index, &c->shard[index].checkpoint);
+	if (err == RK_OK && rk_limit_count(TIER_CATALOG_READ_BYTES, at->next < p->high && (batches.len > 0 || p->high > high)))
 		tier_arm(t, &c->timer, 1);
+	else if (err == RK_OK && !c->shard[index].loaded)
+		tier_arm(t, &c->timer, RETRY_MS);
 	else if (err == RK_OK)
 		core_wait_fetch(p, &c->shard[index].wait);
 	return err;
@@ -220,7 +298,7 @@ take_fetched(struct fetcher *f, const struct kp_fetch_res *res)
 		if (!claim(f, o->partition_index) || tier_catalog_frozen(c->tier)) /* it is fetched again */
 			continue;
 		if (err == RK_OFFSET_OUT_OF_RANGE)
-			c->shard[index].out_of_range = true;
+			c->shard[index].lookup = EARLIEST;
 		else if (err == RK_OK && o->diverging_epoch.end_offset >= 0)
 			reposition(c, index, -1);
 		else if (err != RK_OK || (err = consume(c, index, (struct rk_str){ (const char *)o->records.at, o->records.len },
@@ -235,8 +313,12 @@ take_listed(struct fetcher *f, const struct kp_list_offsets_res *res)
 	if (res->topics.len != 1 || res->topics.at[0].partitions.len != 1)
 		return;
 	const struct kp_list_offsets_res_topics_partitions *o = res->topics.at[0].partitions.at;
-	if (o->error_code == 0 && claim(f, o->partition_index))
+	if (o->error_code != 0 || !claim(f, o->partition_index) || tier_catalog_frozen(f->consumer->tier))
+		return;
+	if (f->list_partition.timestamp == EARLIEST)
 		reposition(f->consumer, (uint32_t)o->partition_index, o->offset);
+	else
+		check_gap(f->consumer, (uint32_t)o->partition_index, o->offset);
 }
 
 static void
@@ -261,7 +343,7 @@ build_list(struct fetcher *f, uint32_t index)
 {
 	f->consumer->shard[index].fetcher = f;
 	f->list_partition = (struct kp_list_offsets_req_topics_partitions){ .partition_index = (int32_t)index,
-		.current_leader_epoch = f->consumer->shard[index].leader_epoch, .timestamp = EARLIEST };
+		.current_leader_epoch = f->consumer->shard[index].leader_epoch, .timestamp = f->consumer->shard[index].lookup };
 	f->list_topic = (struct kp_list_offsets_req_topics){ .name = rk_lit(ST_REMOTE_TOPIC),
 		.partitions = { &f->list_partition, 1 } };
 	f->list = (struct kp_list_offsets_req){ .replica_id = -1, .topics = { &f->list_topic, 1 } };
@@ -310,7 +392,7 @@ fetch_from(struct tier_consumer *c, int32_t broker, int64_t now_ms)
 		NULL };
 	rk_list_add(&c->fetchers, &f->link);
 	while (lost < c->shards
-	    && (c->shard[lost].leader != broker || !c->shard[lost].out_of_range || c->shard[lost].retry_ms > now_ms))
+	    && (c->shard[lost].leader != broker || c->shard[lost].lookup == 0 || c->shard[lost].retry_ms > now_ms))
 		lost++;
 	if (lost < c->shards)
 		build_list(f, lost);
@@ -327,8 +409,11 @@ reset_shards(struct tier_consumer *c, uint32_t count)
 {
 	rk_list_each_safe(&c->fetchers, m, next)
 		free_fetcher(rk_of(m, struct fetcher, link));
-	for (uint32_t i = 0; i < c->shards; i++)
+	for (uint32_t i = 0; i < c->shards; i++) {
 		core_unwait(&c->shard[i].wait);
+		tier_write_cancel(&c->shard[i].noting);
+		tier_checkpoint_cancel(&c->shard[i].checkpoint);
+	}
 	rk_mem_put(c->shard);
 	c->shard = count == 0 ? NULL : rk_mem_get(count * sizeof *c->shard);
 	c->shards = count;
@@ -358,7 +443,7 @@ read_leaders(struct tier_consumer *c)
 		s->leader = record.leader;
 		s->leader_epoch = record.leader_epoch;
 		s->fetcher = NULL;
-		s->out_of_range = false;
+		s->lookup = 0;
 	}
 	meta_view_end(&view);
 	rk_arena_free(&a);
@@ -377,19 +462,13 @@ follow_topic(struct tier_consumer *c)
 		tier_arm(t, &c->timer, TIER_SOON_MS);
 		return;
 	}
-	bool other = c->diverged || !rk_uuid_eq(topic->id, t->catalog.topic_id) || topic->partitions != t->catalog.shards;
+	bool other = !rk_uuid_eq(topic->id, t->catalog.topic_id) || topic->partitions != t->catalog.shards;
 	if (other) {
 		st_catalog_reset(&t->catalog, topic->id, topic->partitions);
-		search_again(t);
+		search_again(t, ALL_SHARDS);
 	}
 	if (other || c->shards == 0)
 		reset_shards(c, topic->partitions);
-	if (c->diverged) {
-		for (uint32_t i = 0; i < c->shards; i++)
-			c->shard[i].retry_ms = c->reread_ms;
-		c->reread_ms = rk_max(c->reread_ms, rk_now(t->env)) + REREAD_MS;
-	}
-	c->diverged = false;
 	if (c->leaders_stale)
 		read_leaders(c);
 }
@@ -422,6 +501,16 @@ poll_shards(struct rk_timer *timer, int64_t now_ms)
 	}
 	if (tier_loaded(t, NULL))
 		tier_snapshot_save(t);
+}
+
+void
+tier_consumer_round(struct tier_consumer *c)
+{
+	for (uint32_t i = 0; i < c->shards; i++)
+		if (c->shard[i].loaded) {
+			note_loss(c, i);
+			tier_checkpoint_round(c->tier, i, &c->shard[i].checkpoint);
+		}
 }
 
 struct tier_consumer *

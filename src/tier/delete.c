@@ -212,7 +212,8 @@ on_ownership(void *arg, struct st_remote_result *result)
 	struct deletion *d = arg;
 
 	d->op = NULL;
-	if (!succeeded(d, result) || !tier_running(d->tier) || !tier_owns(d->tier, &d->ownership))
+	if (!succeeded(d, result) || !tier_running(d->tier) || !tier_loaded(d->tier, &d->partition)
+	    || !tier_owns(d->tier, &d->ownership))
 		finish(d, false);
 	else if (d->count > 0)
 		delete_objects(d);

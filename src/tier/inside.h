@@ -88,6 +88,7 @@ struct tier_replica {
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	bool found_damage;       /* except unusable ones */
+	bool audited;            /* this leader has listed all segments since the loss of metadata */
 	struct tier_rebuild *rebuild;
 	uint64_t rebuild_after;  /* as copy_after */
 	struct tier_resume resume;
@@ -123,7 +124,6 @@ struct tier {
 	struct rk_map writes; /* by token */
 	struct tier_snapshot *snapshot;
 	uint64_t unsaved_records;
-	bool metadata_lost; /* this process has found records of the topic missing */
 
 	struct tier_claimant *claimant;
 	struct tier_removals *removals;
@@ -153,6 +153,15 @@ static inline struct st_remote_partition
 tier_partition(const struct tier_replica *r)
 {
 	return (struct st_remote_partition){ r->at->topic->name, r->at->topic->id, r->at->index };
+}
+
+/* Its shard has lost records, and no leader has shown since that the catalog has all of the partition's segments. */
+static inline bool
+tier_metadata_lost(const struct tier_replica *r)
+{
+	const struct st_remote_partition id = tier_partition(r);
+
+	return st_catalog_may_lack(&r->tier->catalog, &id);
 }
 
 static inline struct st_history *
@@ -193,6 +202,7 @@ bool tier_quota_exceeded(struct tier *, enum tier_activity);
 /* --- consumer.c reads __remote_log_metadata; topic.c creates it */
 struct tier_consumer *tier_consumer_new(struct tier *);
 void tier_consumer_free(struct tier_consumer *);
+void tier_consumer_round(struct tier_consumer *); /* in each task interval */
 bool tier_loaded(const struct tier *, const struct st_remote_partition *); /* NULL: all of it */
 int32_t tier_shard_leader(const struct tier *, uint32_t shard);            /* -1: none */
 struct tier_creation *tier_topic_create(struct tier *, struct tier_creation *); /* the previous result, or NULL */
@@ -246,6 +256,7 @@ void tier_rebuild(struct tier_replica *);
 void tier_rebuild_leader(struct tier_replica *, const struct st_remote_segment *, int64_t log_start);
 void tier_rebuild_cancel(struct tier_replica *);
 bool tier_needs_recovery(const struct tier_replica *); /* the store may have the records of a hole in its chain */
+bool tier_search_due(const struct tier_replica *);     /* for that or any other reason */
 void tier_recover(struct tier_replica *);
 bool tier_recover_everything(struct tier_replica *); /* for a synced leader without records; true: it is done */
 void tier_recover_cancel(struct tier_replica *);

@@ -5,10 +5,13 @@
  * not been deleted. */
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
+#include "storage/remote/notes.h"
 
 struct tier_recovery {
 	struct tier_replica *replica;
 	int64_t end; /* of the remote range, when the search began; or TIER_EVERYTHING */
+	bool audits; /* it lists all segments, to end the doubt that a loss of metadata has left */
+	bool found_other; /* an unrecorded segment of another history */
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
 	uint32_t next, count, recovered;
@@ -39,6 +42,7 @@ tier_recover_cancel(struct tier_replica *r)
 	if (r->recovery != NULL)
 		end_recovery(r->recovery);
 	r->searched_end = 0;
+	r->audited = false;
 }
 
 /* After a failure, the search begins again when the store has responded to a probe. */
@@ -118,6 +122,8 @@ on_described(void *arg, struct st_remote_result *result)
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
 		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
 	if (s == NULL || !fills_hole(v, s)) {
+		v->found_other |= s != NULL && s->end > r->chain.key.start
+		    && st_remote_shared_end(s, st_log_epochs(r->at->log), st_log_end(r->at->log)) < s->end;
 		examine_next(v);
 		return;
 	}
@@ -148,12 +154,39 @@ on_page(void *arg, struct st_remote_result *result)
 }
 
 static void
+on_audited(void *arg, bool ok)
+{
+	struct tier_recovery *v = arg;
+
+	v->replica->audited |= v->audits && ok;
+	tier_schedule(v->replica);
+	end_recovery(v);
+}
+
+static void
+end_search(struct tier_recovery *v)
+{
+	struct tier_replica *r = v->replica;
+	const struct tier_chain *c = v->audits && !v->found_other && !r->found_damage ? tier_chain(r) : NULL;
+	char bytes[ST_NOTE_BYTES];
+
+	r->searched_end = v->end;
+	if (c == NULL || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
+		on_audited(v, true);
+		return;
+	}
+	const struct st_remote_segment *note = &(struct st_remote_segment){ .partition = tier_partition(r),
+		.custom = st_note_write((struct st_note){ .kind = ST_NOTE_COMPLETE }, bytes) };
+	tier_write(r->tier, &v->writing, &note, 1, ST_DELETE_FINISHED, false, on_audited, v);
+}
+
+static void
 examine_next(struct tier_recovery *v)
 {
 	struct tier_replica *r = v->replica;
 	const struct st_remote_partition id = tier_partition(r);
 
-	while (v->next < v->count && v->page[v->next].start < v->end) {
+	while (v->next < v->count && (v->audits || v->page[v->next].start < v->end)) {
 		const struct st_listed_segment *listed = &v->page[v->next++];
 		const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
 		if (e != NULL && e->segment.state != ST_COPY_STARTED)
@@ -170,9 +203,7 @@ examine_next(struct tier_recovery *v)
 	if (v->recovered > 0)
 		rk_say(RK_WARN, "%s-%d: recovered %u remote segments that " ST_REMOTE_TOPIC " lacked. Keep that topic's retention "
 		    "unlimited on Kafka brokers, and never elect its leaders uncleanly.", id.topic.at, id.index, v->recovered);
-	r->searched_end = v->end;
-	end_recovery(v);
-	tier_schedule(r);
+	end_search(v);
 }
 
 bool
@@ -182,6 +213,18 @@ tier_needs_recovery(const struct tier_replica *r)
 	int64_t from = rk_max(c->key.start, r->searched_end);
 
 	return tier_chain_covered(c, from, c->key.local_start) < c->key.local_start;
+}
+
+static bool
+needs_audit(const struct tier_replica *r)
+{
+	return r->at->leads && !r->audited && r->tier->writable && tier_metadata_lost(r);
+}
+
+bool
+tier_search_due(const struct tier_replica *r)
+{
+	return tier_needs_recovery(r) || needs_audit(r);
 }
 
 static void
@@ -195,13 +238,14 @@ begin(struct tier_replica *r, int64_t end)
 	v->replica = r;
 	r->found_damage = false;
 	v->end = end;
+	v->audits = end != TIER_EVERYTHING && needs_audit(r);
 	v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
 }
 
 void
 tier_recover(struct tier_replica *r)
 {
-	if (r->recovery == NULL && r->tier->probes >= r->recover_after && tier_needs_recovery(r))
+	if (r->recovery == NULL && r->tier->probes >= r->recover_after && tier_search_due(r))
 		begin(r, r->chain.key.local_start);
 }
 

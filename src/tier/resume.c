@@ -22,9 +22,10 @@ struct tier_descriptor {
 };
 
 static bool
-suspects_loss(const struct tier *t)
+suspects_loss(const struct tier_replica *r)
 {
-	bool lost = t->metadata_lost;
+	const struct tier *t = r->tier;
+	bool lost = tier_metadata_lost(r);
 
 	for (uint32_t i = 0; i < core_dirs(t->core); i++)
 		lost |= st_pledge_losses(core_dir(t->core, i)) > 0;
@@ -46,7 +47,7 @@ may_be_lost(const struct tier_replica *r)
 
 	if (p->leader_epoch == 0 || is_vouched_for(r) || (p->log != NULL ? st_log_end(p->log) : p->high) > 0)
 		return false;
-	return p->topic->mirror == NULL || (!core_read_only(p) && (r->resume.shortened || suspects_loss(r->tier)));
+	return p->topic->mirror == NULL || (!core_read_only(p) && (r->resume.shortened || suspects_loss(r)));
 }
 
 /* A log that has lost its files keeps its log start, and then looks like one whose records have all expired. Opens no
@@ -101,7 +102,7 @@ tier_resume_before_rewind(struct tier_replica *r, int64_t offset)
 static bool
 is_complete(const struct tier_replica *r)
 {
-	return r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch && !suspects_loss(r->tier);
+	return r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch && !suspects_loss(r);
 }
 
 void
@@ -312,7 +313,7 @@ has_lost_files(const struct tier_replica *r)
 	const struct st_history *h = tier_history(r);
 
 	return may_have_lost_files(r)
-	    && (suspects_loss(r->tier) || (h != NULL && has_segment_above(h, r->at->leader_epoch - 1, core_end(r->at))));
+	    && (suspects_loss(r) || (h != NULL && has_segment_above(h, r->at->leader_epoch - 1, core_end(r->at))));
 }
 
 void

@@ -23,7 +23,7 @@ tier_readable_start(const struct tier_replica *r)
 	const struct st_history *h = tier_history(r);
 	int64_t start = rk_max(c->key.start, c->uploaders_start), local = c->key.local_start;
 	int64_t deleted_end = h == NULL ? 0 : h->deleted_end;
-	bool suspect = r->tier->metadata_lost || r->found_damage;
+	bool suspect = tier_metadata_lost(r) || r->found_damage;
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);

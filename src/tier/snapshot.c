@@ -34,6 +34,7 @@ tier_snapshot_load(struct tier *t)
 	    && !st_catalog_load(&t->catalog, bytes)) {
 		RK_RARE("tier: the catalog's snapshot is incomplete");
 		rk_say(RK_INFO, "%s is incomplete, or from another release. Reading all of " ST_REMOTE_TOPIC " instead.", path);
+		(void)!rk_path_remove(t->env, path); /* after a downgrade, it could be older than the topic's log start */
 	}
 	rk_arena_free(&a);
 }

@@ -109,6 +109,7 @@ run_round(struct rk_timer *timer, int64_t now_ms)
 	tier_arm(t, timer, t->conf->remote_log_manager_task_interval_ms);
 	tier_cache_expire(t->cache);
 	tier_removals_expire(t);
+	tier_consumer_round(t->consumer);
 	tier_probe(t);
 	tier_schedule_all(t);
 }

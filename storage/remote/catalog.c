@@ -1,6 +1,7 @@
 /* catalog.c - see catalog.h. */
 #include "storage/remote/catalog.h"
 #include "base/mem.h"
+#include "storage/remote/notes.h"
 
 enum { BATCH_MAX = 64 << 20, CLAIM_GENERATIONS = 8 };
 
@@ -50,6 +51,8 @@ st_catalog_add_history(struct st_catalog *c, const struct st_remote_partition *p
 	h->partition = *p;
 	h->partition.topic.at = memcpy(h + 1, p->topic.at, (size_t)p->topic.len);
 	h->version = ++c->version;
+	h->shard = &c->shard[st_remote_shard(p, c->shards)];
+	h->shard->items++;
 	rk_list_init(&h->entries);
 	rk_charge_open(&h->charge, c->ledger, RK_STATE_SEGMENTS, h->partition.topic);
 	rk_map_add(&c->histories, &h->node, hash(p->topic_id, p->index));
@@ -82,6 +85,7 @@ st_catalog_add_entry(struct st_catalog *c, struct st_history *h, const struct st
 	rk_list_add(before, &e->link);
 	rk_map_add(&c->entries, &e->node, hash(s->id, 0));
 	h->count++;
+	h->shard->items++;
 	rk_charge_add(&h->charge, ST_REMOTE_SEGMENT_BYTES, 0);
 	h->end = rk_max(h->end, s->end);
 	h->version = ++c->version;
@@ -96,6 +100,7 @@ remove_entry(struct st_catalog *c, struct st_history *h, struct st_catalog_entry
 	set_custom(&e->segment, RK_STR_NULL);
 	rk_mem_put(e);
 	h->count--;
+	h->shard->items--;
 	rk_charge_add(&h->charge, -ST_REMOTE_SEGMENT_BYTES, 0);
 }
 
@@ -104,6 +109,7 @@ st_catalog_forget(struct st_catalog *c, struct st_history *h)
 {
 	rk_list_each_safe(&h->entries, m, next)
 		remove_entry(c, h, rk_of(m, struct st_catalog_entry, link));
+	h->shard->items--;
 	rk_charge_close(&h->charge);
 	rk_map_del(&c->histories, &h->node);
 	rk_mem_put(h->branch);
@@ -120,11 +126,85 @@ st_catalog_reset(struct st_catalog *c, struct rk_uuid topic_id, uint32_t shards)
 	rk_map_free(&c->histories);
 	rk_map_free(&c->entries);
 	rk_mem_put(c->position);
+	rk_mem_put(c->shard);
 	rk_mem_put(c->claim);
 	*c = (struct st_catalog){ .ledger = c->ledger, .topic_id = topic_id, .shards = shards, .version = c->version,
-		.position = shards == 0 ? NULL : rk_mem_get(shards * sizeof *c->position) };
+		.position = shards == 0 ? NULL : rk_mem_get(shards * sizeof *c->position),
+		.shard = shards == 0 ? NULL : rk_mem_get(shards * sizeof *c->shard) };
 	for (uint32_t i = 0; i < shards; i++)
 		c->position[i].epoch = -1;
+}
+
+/* --- Shards */
+
+struct st_remote_partition
+st_catalog_shard_partition(const struct st_catalog *c, uint32_t shard)
+{
+	struct st_remote_partition p = st_catalog_claims_partition(c);
+
+	rk_assert(shard < c->shards);
+	while (st_remote_shard(&p, c->shards) != shard)
+		p.index++;
+	return p;
+}
+
+void
+st_catalog_restart_shard(struct st_catalog *c, uint32_t shard, int64_t offset)
+{
+	const struct st_remote_partition claims = st_catalog_claims_partition(c);
+	struct st_catalog_shard *s = &c->shard[shard];
+	struct st_history **all = rk_mem_get((c->histories.count + 1) * sizeof *all);
+	uint32_t count = 0;
+
+	for (struct rk_node *n = rk_map_walk(&c->histories, NULL); n != NULL; n = rk_map_walk(&c->histories, n))
+		if (rk_of(n, struct st_history, node)->shard == s)
+			all[count++] = rk_of(n, struct st_history, node);
+	while (count > 0)
+		st_catalog_forget(c, all[--count]);
+	rk_mem_put(all);
+	rk_assert(s->items == 0);
+	if (st_remote_shard(&claims, c->shards) == shard)
+		c->claims = 0;
+	*s = (struct st_catalog_shard){ .gap_end = offset, .loss_unrecorded = s->loss_unrecorded };
+	c->position[shard] = (struct st_catalog_position){ offset, -1 };
+	c->version++;
+}
+
+bool
+st_catalog_may_lack(const struct st_catalog *c, const struct st_remote_partition *p)
+{
+	const struct st_history *h = st_catalog_history(c, p->topic_id, p->index);
+
+	if (c->shards == 0)
+		return false;
+	const struct st_catalog_shard *s = h != NULL ? h->shard : &c->shard[st_remote_shard(p, c->shards)];
+	return s->loss_unrecorded || (s->lost && (h == NULL || !h->complete));
+}
+
+static void
+set_complete(struct st_catalog *c, struct st_history *h, bool complete)
+{
+	if (h->complete != complete)
+		h->version = ++c->version;
+	h->complete = complete;
+}
+
+static void
+apply_shard_note(struct st_catalog *c, struct st_catalog_shard *s, struct st_note note, int64_t offset)
+{
+	int64_t start = note.number[ST_CHECKPOINT_START];
+
+	if (note.kind == ST_NOTE_CHECKPOINT && s->gap_end <= start && start <= offset) {
+		s->gap_end = 0;
+		s->checkpoint_start = start;
+		s->checkpoint_end = offset + 1;
+		s->lost |= note.number[ST_CHECKPOINT_LOST] != 0;
+	} else if (note.kind == ST_NOTE_LOSS) {
+		s->lost = true;
+		for (struct rk_node *n = rk_map_walk(&c->histories, NULL); n != NULL; n = rk_map_walk(&c->histories, n))
+			if (rk_of(n, struct st_history, node)->shard == s)
+				set_complete(c, rk_of(n, struct st_history, node), false);
+	}
 }
 
 /* --- Claims */
@@ -169,6 +249,10 @@ apply_claim(struct st_catalog *c, const struct st_remote_record *r)
 {
 	uint32_t kept = 0;
 
+	/* An unfinished checkpoint must not change the order. */
+	if (r->stamp.restated && c->shards > 0 && st_catalog_has_claim(c, r->segment.id)
+	    && c->shard[st_remote_shard(&r->segment.partition, c->shards)].gap_end == 0)
+		return;
 	for (uint32_t i = 0; i < c->claims; i++)
 		if (!rk_uuid_eq(c->claim[i].token, r->segment.id) && c->claim[i].generation > r->stamp.generation - CLAIM_GENERATIONS)
 			c->claim[kept++] = c->claim[i];
@@ -209,6 +293,41 @@ apply_branch(struct st_catalog *c, struct st_history *h, const struct st_remote_
 	h->version = ++c->version;
 }
 
+static void
+apply_barrier(struct st_catalog *c, struct st_history *h, const struct st_remote_record *r)
+{
+	struct st_note note = st_note_read(&r->segment);
+
+	apply_branch(c, h, r);
+	(void)st_restore_request_read(r, &h->request);
+	if (note.kind == ST_NOTE_COMPLETE)
+		set_complete(c, h, true);
+	if (note.kind != ST_NOTE_SUMMARY)
+		return;
+	if (h->shard->gap_end > 0) { /* its record may have been void; the right one follows */
+		rk_mem_put(h->branch);
+		h->branch = NULL;
+		h->version = ++c->version;
+	}
+	h->end = rk_max(h->end, note.number[ST_SUMMARY_END]);
+	h->deleted_end = note.number[ST_SUMMARY_DELETED_END];
+	h->seen_offset = rk_max(h->seen_offset, note.number[ST_SUMMARY_SEEN_OFFSET]);
+	set_complete(c, h, note.number[ST_SUMMARY_COMPLETE] != 0);
+}
+
+/* After a gap the fence was unknown, so a void record may have changed the entry. */
+static void
+apply_start(struct st_catalog *c, struct st_history *h, const struct st_remote_record *r)
+{
+	struct st_catalog_entry *e = r->stamp.restated && h->shard->gap_end > 0 ? st_catalog_entry(c, r->segment.id) : NULL;
+	struct st_remote_segment s = r->segment;
+
+	if (e != NULL && e->segment.partition.topic.at == h->partition.topic.at)
+		remove_entry(c, h, e);
+	s.state = r->stamp.state;
+	st_catalog_add_entry(c, h, &s);
+}
+
 void
 st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 {
@@ -227,9 +346,9 @@ st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 	h->seen_offset = rk_max(h->seen_offset, h->fence);
 	h->restore_start = rk_max(h->restore_start, r->stamp.restore_start);
 	if (rk_uuid_zero(s->id))
-		apply_branch(c, h, r);
+		apply_barrier(c, h, r);
 	if (s->state == ST_COPY_STARTED) {
-		st_catalog_add_entry(c, h, s);
+		apply_start(c, h, r);
 		return;
 	}
 	struct st_catalog_entry *e = st_catalog_entry(c, s->id);
@@ -247,7 +366,7 @@ st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 }
 
 static enum rk_err
-consume_batch(struct st_catalog *c, int64_t from, const char *batch, struct rk_arena *a, st_catalog_applied *applied,
+consume_batch(struct st_catalog *c, uint32_t shard, const char *batch, struct rk_arena *a, st_catalog_applied *applied,
     void *arg)
 {
 	enum kp_codec codec = (enum kp_codec)(kp_batch_attr(batch) & KP_ATTR_CODEC);
@@ -263,11 +382,12 @@ consume_batch(struct st_catalog *c, int64_t from, const char *batch, struct rk_a
 		return RK_CORRUPT_MESSAGE;
 	kp_records_start(&it, batch, (const uint8_t *)plain.at, (size_t)plain.len);
 	while (kp_records_next(&it, &record)) {
-		enum rk_err err = record.offset < from ? RK_NOT_FOUND : st_remote_record_read(&record, a, &r);
+		enum rk_err err = record.offset < c->position[shard].next ? RK_NOT_FOUND : st_remote_record_read(&record, a, &r);
 		c->invalid_records += err == RK_CORRUPT_MESSAGE;
 		if (err != RK_OK)
 			continue;
 		st_catalog_apply(c, &r);
+		apply_shard_note(c, &c->shard[shard], st_note_read(&r.segment), record.offset);
 		if (applied != NULL)
 			applied(arg, &r);
 	}
@@ -288,7 +408,7 @@ st_catalog_consume(struct st_catalog *c, uint32_t shard, struct rk_str batches, 
 		err = kp_batch_base(batch) > INT64_MAX / 2 ? RK_CORRUPT_MESSAGE : kp_batch_check(batch, (size_t)(batches.len - pos));
 		if (err == RK_OK && kp_batch_last(batch) < at->next)
 			continue;
-		if (err != RK_OK || (err = consume_batch(c, at->next, batch, &a, applied, arg)) != RK_OK)
+		if (err != RK_OK || (err = consume_batch(c, shard, batch, &a, applied, arg)) != RK_OK)
 			break;
 		*at = (struct st_catalog_position){ kp_batch_last(batch) + 1, kp_batch_epoch(batch) };
 		rk_arena_reset(&a);

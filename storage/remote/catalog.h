@@ -16,12 +16,22 @@ struct st_catalog_entry {
 	struct st_remote_segment segment;
 };
 
-/* One partition's segments, of every lineage. */
+/* One partition of __remote_log_metadata. */
+struct st_catalog_shard {
+	uint32_t items;  /* its histories and entries */
+	int64_t gap_end; /* the records below it were skipped, and no checkpoint has replaced them yet; or 0 */
+	int64_t checkpoint_start, checkpoint_end; /* of the latest complete one; or 0 */
+	bool lost;            /* a note says that it has lost records */
+	bool loss_unrecorded; /* this broker has yet to write such a note */
+};
+
+/* One partition's segments, of every lineage. Snapshots and checkpoints (restate.h) must keep all that records set. */
 struct st_history {
 	struct rk_node node;
 	struct st_remote_partition partition; /* the name is zero-terminated */
 	struct rk_list entries;               /* ascending by start offset */
 	uint32_t count;
+	struct st_catalog_shard *shard;
 	struct rk_charge charge;
 	uint64_t version;      /* changes with the entries, and never repeats in a catalog */
 	int64_t end;           /* no segment has ended above it */
@@ -31,6 +41,8 @@ struct st_history {
 	int64_t restore_start;
 	int64_t deleted_ms;    /* when the topic's deletion was recorded; 0: it was not */
 	struct st_branch *branch; /* the current history; NULL: the first one */
+	bool complete;         /* it is known to lack no segment, although its shard has lost records */
+	struct st_restore_request request; /* the latest */
 	/* The broker's, and not in snapshots. */
 	struct rk_age deleted_age;
 	int64_t missing_since_ms; /* since when the missing topic has needed work; 0: it needs none */
@@ -55,6 +67,7 @@ struct st_catalog { /* all zero: empty, and without a topic */
 	struct rk_ledger *ledger; /* counts the entries; may be NULL */
 	struct rk_uuid topic_id;
 	struct st_catalog_position *position;
+	struct st_catalog_shard *shard;
 	uint32_t shards;
 	struct rk_map histories, entries;
 	uint64_t version;
@@ -69,6 +82,12 @@ struct st_history *st_catalog_history(const struct st_catalog *, struct rk_uuid 
 struct st_catalog_entry *st_catalog_entry(const struct st_catalog *, struct rk_uuid segment_id);
 bool st_history_has_state(const struct st_history *, enum st_remote_state); /* in any segment */
 void st_catalog_forget(struct st_catalog *, struct st_history *);
+/* Forgets what the shard's records have said, because those that are skipped may contradict it. */
+void st_catalog_restart_shard(struct st_catalog *, uint32_t shard, int64_t offset);
+bool st_catalog_may_lack(const struct st_catalog *, const struct st_remote_partition *); /* after a noticed loss */
+/* A note about a shard names this partition, and has the stamp of an empty claim, so that it creates no history. */
+struct st_remote_partition st_catalog_shard_partition(const struct st_catalog *, uint32_t shard);
+#define ST_SHARD_STAMP ((struct st_remote_stamp){ .untiered = true, .mark = ST_MARK_CLAIM })
 
 struct st_remote_partition st_catalog_claims_partition(const struct st_catalog *); /* what the records of claims name */
 bool st_catalog_has_claim(const struct st_catalog *, struct rk_uuid token);

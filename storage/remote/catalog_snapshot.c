@@ -1,15 +1,15 @@
 /* catalog_snapshot.c - a catalog as bytes. Numbers are zigzag varints, and strings have their length in front.
  *
- *	snapshot   CRC-32C of the rest, version, topic ID, count, (next, epoch)..., count, claim..., count,
- *	           history...
+ *	snapshot   CRC-32C of the rest, version, topic ID, count, shard..., count, claim..., count, history...
+ *	shard      next, epoch, gap_end, checkpoint_start, checkpoint_end, lost, loss_unrecorded
  *	claim      generation, token
- *	history    name, topic ID, branch, index, end, deleted_end, fence, seen_offset, restore_start, deleted_ms, count,
- *	           segment...
+ *	history    name, topic ID, branch, index, end, deleted_end, fence, seen_offset, restore_start, deleted_ms,
+ *	           complete, restore request, count, segment...
  *	segment    ID, start, end, max_ms, event_ms, broker, bytes, state, txn_empty, log_start, custom, count,
  *	           (epoch, start)... */
 #include "storage/remote/catalog.h"
 
-enum { FORMAT = 4, CRC_BYTES = 4, VARINT_MAX = 10 };
+enum { FORMAT = 5, CRC_BYTES = 4, VARINT_MAX = 10 };
 
 static void
 put(struct rk_out *out, int64_t value)
@@ -51,7 +51,8 @@ static void
 put_history(struct rk_out *out, const struct st_history *h)
 {
 	const int64_t field[] = { h->partition.index, h->end, h->deleted_end, h->fence, h->seen_offset, h->restore_start,
-		h->deleted_ms, h->count };
+		h->deleted_ms, h->complete };
+	char request[ST_RESTORE_REQUEST_BYTES];
 
 	put_bytes(out, h->partition.topic.at, h->partition.topic.len);
 	put_bytes(out, h->partition.topic_id.id, sizeof h->partition.topic_id);
@@ -59,6 +60,9 @@ put_history(struct rk_out *out, const struct st_history *h)
 	put_bytes(out, branch.at, branch.len);
 	for (size_t i = 0; i < rk_countof(field); i++)
 		put(out, field[i]);
+	put_bytes(out, st_restore_request_write(&h->request, request).at,
+	    rk_uuid_zero(h->request.segment) ? 0 : sizeof request);
+	put(out, h->count);
 }
 
 void
@@ -75,6 +79,11 @@ st_catalog_save_begin(struct st_catalog_writer *w, const struct st_catalog *c, s
 	for (uint32_t i = 0; i < c->shards; i++) {
 		put(out, c->position[i].next);
 		put(out, c->position[i].epoch);
+		put(out, c->shard[i].gap_end);
+		put(out, c->shard[i].checkpoint_start);
+		put(out, c->shard[i].checkpoint_end);
+		put(out, c->shard[i].lost);
+		put(out, c->shard[i].loss_unrecorded);
 	}
 	put(out, c->claims);
 	for (uint32_t i = 0; i < c->claims; i++) {
@@ -200,7 +209,7 @@ get_history(struct cursor *in, struct st_catalog *c)
 	s.partition.topic_id = get_id(in);
 	struct rk_str branch = get_bytes(in);
 	s.partition.index = (int32_t)get(in, 0, INT32_MAX);
-	in->bad |= !st_remote_name_valid(s.partition.topic);
+	in->bad |= !st_remote_name_valid(s.partition.topic) || c->shards == 0;
 	if (in->bad)
 		return;
 	struct st_history *h = st_catalog_add_history(c, &s.partition);
@@ -209,6 +218,8 @@ get_history(struct cursor *in, struct st_catalog *c)
 		&h->deleted_ms };
 	for (size_t i = 0; i < rk_countof(field); i++)
 		*field[i] = get(in, 0, INT64_MAX);
+	h->complete = get(in, 0, 1);
+	(void)st_restore_request_read(&(struct st_remote_record){ .segment.custom = get_bytes(in) }, &h->request);
 	for (uint32_t left = get_count(in); left > 0 && get_segment(in, &s); left--)
 		st_catalog_add_entry(c, h, &s);
 	st_epochs_free(&s.epochs);
@@ -229,6 +240,11 @@ st_catalog_load(struct st_catalog *c, struct rk_str all)
 	for (uint32_t i = 0; i < c->shards; i++) {
 		c->position[i].next = get(&in, 0, INT64_MAX);
 		c->position[i].epoch = (int32_t)get(&in, INT32_MIN, INT32_MAX);
+		c->shard[i].gap_end = get(&in, 0, INT64_MAX);
+		c->shard[i].checkpoint_start = get(&in, 0, INT64_MAX);
+		c->shard[i].checkpoint_end = get(&in, 0, INT64_MAX);
+		c->shard[i].lost = get(&in, 0, 1);
+		c->shard[i].loss_unrecorded = get(&in, 0, 1);
 	}
 	for (uint32_t left = get_count(&in); left > 0 && !in.bad; left--) {
 		int64_t generation = get(&in, 1, INT64_MAX);

@@ -5,6 +5,7 @@
 
 #define STAMP_KEY "rookery"
 #define LOG_START_KEY "rookery.log.start"
+#define RESTATED_KEY "rookery.restated"
 enum { FRAME_VERSION = 1, FRAME_BYTES = 3, TYPE_SEGMENT = 0, TYPE_UPDATE = 1, STAMP_BYTES = 25, MARKED_BYTES = 34 };
 
 typedef struct kp_remote_log_segment_metadata_record segment_record;
@@ -111,8 +112,8 @@ st_remote_record_add(struct kp_build *b, const struct st_remote_record *r)
 	static const char unstamped[STAMP_BYTES];
 	const struct st_remote_segment *s = &r->segment;
 	const uint8_t frame[FRAME_BYTES] = { FRAME_VERSION, s->state == ST_COPY_STARTED ? TYPE_SEGMENT : TYPE_UPDATE, 0 };
-	char stamp[MARKED_BYTES], log_start[sizeof s->log_start];
-	struct kp_pair header[2];
+	char stamp[MARKED_BYTES], log_start[sizeof s->log_start], state = (char)r->stamp.state;
+	struct kp_pair header[3];
 	int32_t headers = 0;
 	struct rk_out out;
 
@@ -137,6 +138,8 @@ st_remote_record_add(struct kp_build *b, const struct st_remote_record *r)
 	rk_put64(log_start, (uint64_t)s->log_start);
 	if (s->state == ST_COPY_STARTED && s->log_start > 0)
 		header[headers++] = (struct kp_pair){ rk_lit(LOG_START_KEY), { log_start, sizeof log_start } };
+	if (r->stamp.restated)
+		header[headers++] = (struct kp_pair){ rk_lit(RESTATED_KEY), { &state, 1 } };
 	kp_build_add_with(b, b->base_ms, RK_STR_NULL, rk_out_flat(&out, b->arena), header, headers);
 }
 
@@ -183,7 +186,7 @@ read_stamp(struct rk_str header)
 
 	return (struct st_remote_stamp){ (int64_t)rk_get64(header.at), rk_get64(header.at + 8),
 		(int64_t)rk_get64(header.at + 16), header.at[24] != 0, marked ? (enum st_remote_mark)header.at[25] : ST_MARK_NONE,
-		marked ? (int64_t)rk_get64(header.at + 26) : 0 };
+		marked ? (int64_t)rk_get64(header.at + 26) : 0, false, ST_COPY_STARTED };
 }
 
 enum rk_err
@@ -201,11 +204,15 @@ st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_re
 		return RK_CORRUPT_MESSAGE;
 	r->stamp = (struct st_remote_stamp){ 0 };
 	while (kp_record_header(record, &key, &header))
-		if (rk_str_is(key, STAMP_KEY) && header.len >= STAMP_BYTES)
+		if (rk_str_is(key, STAMP_KEY) && header.len >= STAMP_BYTES) {
 			r->stamp = read_stamp(header);
-		else if (rk_str_is(key, LOG_START_KEY) && header.len == sizeof r->segment.log_start
-		    && rk_get64(header.at) < (uint64_t)r->segment.end)
+		} else if (rk_str_is(key, LOG_START_KEY) && header.len == sizeof r->segment.log_start
+		    && rk_get64(header.at) < (uint64_t)r->segment.end) {
 			r->segment.log_start = (int64_t)rk_get64(header.at);
+		} else if (rk_str_is(key, RESTATED_KEY) && header.len >= 1 && (uint8_t)header.at[0] < ST_DELETE_FINISHED) {
+			r->stamp.restated = true;
+			r->stamp.state = (enum st_remote_state)header.at[0];
+		}
 	return r->stamp.restore_start < INT64_MAX / 2 && r->stamp.generation >= 0 ? RK_OK : RK_CORRUPT_MESSAGE;
 }
 
@@ -214,17 +221,26 @@ st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_re
 enum { REQUEST_ID = sizeof REQUEST_TAG - 1, REQUEST_EPOCH = REQUEST_ID + 16, REQUEST_END = REQUEST_EPOCH + 4,
 	REQUEST_START = REQUEST_END + 8, REQUEST_BYTES = REQUEST_START + 8 };
 
-void
-st_restore_request_add(struct kp_build *b, const struct st_remote_partition *p, const struct st_restore_request *q)
-{
-	char bytes[REQUEST_BYTES] = REQUEST_TAG;
+_Static_assert((int)REQUEST_BYTES == ST_RESTORE_REQUEST_BYTES, "the size of a restore request");
 
+struct rk_str
+st_restore_request_write(const struct st_restore_request *q, char bytes[ST_RESTORE_REQUEST_BYTES])
+{
+	memcpy(bytes, REQUEST_TAG, REQUEST_ID);
 	memcpy(bytes + REQUEST_ID, q->segment.id, sizeof q->segment.id);
 	rk_put32(bytes + REQUEST_EPOCH, (uint32_t)q->leader_epoch);
 	rk_put64(bytes + REQUEST_END, (uint64_t)q->log_end);
 	rk_put64(bytes + REQUEST_START, (uint64_t)q->log_start);
+	return (struct rk_str){ bytes, REQUEST_BYTES };
+}
+
+void
+st_restore_request_add(struct kp_build *b, const struct st_remote_partition *p, const struct st_restore_request *q)
+{
+	char bytes[REQUEST_BYTES];
+
 	st_remote_record_add(b, &(struct st_remote_record){ .segment = { .partition = *p, .state = ST_DELETE_FINISHED,
-	    .event_ms = b->base_ms, .custom = { bytes, REQUEST_BYTES } } });
+	    .event_ms = b->base_ms, .custom = st_restore_request_write(q, bytes) } });
 }
 
 bool

@@ -5,6 +5,9 @@
 #include "storage/log/epochs.h"
 
 #define ST_REMOTE_TOPIC "__remote_log_metadata"
+/* Brokers register this feature, which is never finalized. Its version rises whenever a checkpoint has more state. */
+#define ST_REMOTE_FEATURE "rookery.tiering.version"
+#define ST_REMOTE_FEATURE_VERSION 1
 /* Only a producer whose client ID begins with this may write to the topic. Kafka's brokers use it too. */
 #define ST_REMOTE_CLIENT_ID "__remote_log_metadata_client"
 
@@ -60,6 +63,8 @@ struct st_remote_stamp {
 	bool untiered;           /* the writer saw the topic deleted, or its tiering disabled */
 	enum st_remote_mark mark;
 	int64_t generation; /* of a claim */
+	bool restated;      /* the record is part of a checkpoint (restate.h) */
+	enum st_remote_state state; /* that a restated segment has reached */
 };
 
 /* Except in the state ST_COPY_STARTED, only partition, id, event_ms, custom and broker are stored. A barrier changes
@@ -82,6 +87,8 @@ struct st_restore_request {
 	int64_t log_end;
 	int64_t log_start; /* of the restored log, unless the current one starts later */
 };
+enum { ST_RESTORE_REQUEST_BYTES = 44 };
+struct rk_str st_restore_request_write(const struct st_restore_request *, char to[ST_RESTORE_REQUEST_BYTES]);
 void st_restore_request_add(struct kp_build *, const struct st_remote_partition *, const struct st_restore_request *);
 bool st_restore_request_read(const struct st_remote_record *, struct st_restore_request *); /* false: it is none */
 

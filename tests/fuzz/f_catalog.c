@@ -2,6 +2,7 @@
  * CRCs are corrected first. Whatever is accepted survives a snapshot and yields an ascending chain. */
 #include "base/mem.h"
 #include "src/tier/chain.h"
+#include "storage/remote/restate.h"
 #include "storage/remote/verify.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -54,6 +55,16 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	return 0;
 }
 
+static struct rk_str checkpoint;
+
+static bool
+keep_checkpoint(struct st_restate_sink *sink, struct rk_str batch)
+{
+	(void)sink;
+	checkpoint = batch;
+	return true;
+}
+
 size_t
 fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 {
@@ -62,6 +73,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	struct rk_arena a;
 
 	rk_arena_init(&a, 1 << 30);
+	st_catalog_reset(&c, c.topic_id, 1);
 	kp_build_start(&b, &a, 0, 0, 1);
 	for (uint8_t id = 1; id < 6; id++) {
 		uint64_t x = fuzz_draw(&seed);
@@ -74,6 +86,12 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 		}
 	}
 	struct rk_str all = fuzz_draw(&seed) % 2 ? kp_build_end(&b, 0, -1, -1, -1) : st_catalog_save(&c, &a);
+	if (fuzz_draw(&seed) % 3 == 0) {
+		struct st_restatement *w = st_restate_begin(&c, 0);
+		(void)st_restate_step(w, UINT32_MAX, &(struct st_restate_sink){ keep_checkpoint, &a, 1, SIZE_MAX });
+		rk_mem_put(w);
+		all = checkpoint;
+	}
 	rk_assert((size_t)all.len <= size);
 	memcpy(to, all.at, (size_t)all.len);
 	st_catalog_reset(&c, c.topic_id, 0);

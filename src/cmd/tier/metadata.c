@@ -5,11 +5,12 @@
 #include "src/cmd/client/view.h"
 #include "src/cmd/tier/session.h"
 
+#define READING "reading " ST_REMOTE_TOPIC
 enum { FETCH_BYTES = 8 << 20, ACKS_ALL = -1, PRODUCE_MS = 10000, EARLIEST = -2, LATEST = -1, PAGE = 2000 };
 
 struct shard_request {
 	uint32_t shard;
-	bool repeated;
+	bool repeated, out_of_range;
 	int64_t offset; /* ListOffsets: the timestamp, and then the result */
 	struct rk_str batch;
 };
@@ -106,6 +107,9 @@ fetch(struct cmd_tier *s, void *arg)
 	if (res.responses.len != 1 || res.responses.at[0].partitions.len != 1)
 		return malformed(&s->client);
 	const struct kp_fetch_res_responses_partitions *got = res.responses.at[0].partitions.at;
+	r->out_of_range = rk_err_of_wire(got->error_code) == RK_OFFSET_OUT_OF_RANGE;
+	if (r->out_of_range)
+		return true;
 	if (!succeeded(&s->client, got->error_code, "Read"))
 		return false;
 	struct rk_str batches = {(const char *)got->records.at, got->records.len};
@@ -116,21 +120,39 @@ fetch(struct cmd_tier *s, void *arg)
 	    "its partition %u returns no records at offset %" PRId64, r->shard, from);
 }
 
+/* The leader may delete the records before a checkpoint at any time. The end is listed after the start, so that it lies
+ * after that checkpoint. */
+static bool
+read_shard(struct cmd_tier *s, uint32_t shard)
+{
+	const struct st_catalog_position *at = &s->catalog.position[shard];
+	struct shard_request fetched = {0};
+
+	do {
+		struct shard_request start = {.shard = shard, .offset = EARLIEST}, end = {.shard = shard, .offset = LATEST};
+		if (!cmd_tier_retry(s, READING, list_offset, &start) || !cmd_tier_retry(s, READING, list_offset, &end))
+			return false;
+		if (at->next < start.offset)
+			st_catalog_restart_shard(&s->catalog, shard, start.offset);
+		else if (fetched.out_of_range)
+			return cmd_tier_fail(s, ST_REMOTE_TOPIC "-%u has changed while it was read; run the command again", shard);
+		for (fetched.out_of_range = false; at->next < end.offset && !fetched.out_of_range;) {
+			fetched = (struct shard_request){.shard = shard};
+			if (!cmd_tier_retry(s, READING, fetch, &fetched))
+				return false;
+		}
+	} while (fetched.out_of_range);
+	return true;
+}
+
 bool
 cmd_tier_read_metadata(struct cmd_tier *s)
 {
-	const char *doing = "reading " ST_REMOTE_TOPIC;
-
-	if (!cmd_tier_retry(s, doing, find_leaders, NULL))
+	if (!cmd_tier_retry(s, READING, find_leaders, NULL))
 		return false;
 	for (uint32_t i = 0; i < s->catalog.shards; i++) {
-		struct shard_request start = {.shard = i, .offset = EARLIEST}, end = {.shard = i, .offset = LATEST};
-		struct st_catalog_position *at = &s->catalog.position[i];
-		if (!cmd_tier_retry(s, doing, list_offset, &start) || !cmd_tier_retry(s, doing, list_offset, &end))
+		if (!read_shard(s, i))
 			return false;
-		for (at->next = rk_max(at->next, start.offset); at->next < end.offset;)
-			if (!cmd_tier_retry(s, doing, fetch, &(struct shard_request){.shard = i}))
-				return false;
 		cmd_tier_progress(s, "Segments read from the metadata", s->catalog.entries.count);
 	}
 	return true;

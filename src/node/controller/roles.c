@@ -9,6 +9,7 @@
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/remote/segment.h"
 
 enum { AGAIN_MS = 100, RECLAIM_MS = 5000, CLONE_LASTS_MS = 60000 };
 
@@ -41,6 +42,7 @@ struct node_controller {
 static const struct meta_supported never_finalized[] = {
 	{ META_MIRROR_FEATURE, 0, META_MIRROR_KEEPS_HISTORY },
 	{ META_ELECTION_FEATURE, 0, 1 },
+	{ ST_REMOTE_FEATURE, 0, ST_REMOTE_FEATURE_VERSION },
 };
 
 /* The supported features, and after them those that are only registered. */

@@ -8,7 +8,7 @@ from cluster import ROOKERY, sh
 from history import BASE_MS, History, begin, start
 from minio import Minio
 from node import Report
-from raw import string
+from raw import batch, string
 from tiers import EARLIEST, LATEST, LOCAL, METADATA, array, compact, list_offset
 from waiting import until
 
@@ -142,6 +142,22 @@ def become(kind, topics):
         topic.await_tiering()
 
 
+def shrink_metadata():
+    """Kafka must then find every segment in a checkpoint."""
+    c = cluster[1].client
+    shards, topic = c.metadata(METADATA)[1][METADATA][1], "churn"
+    partitions = range(12 * len(shards))
+    assert cluster.create(topic, assigned=[[1] for _ in partitions], remote_storage_enable="true", internal_segment_bytes=100,
+                          local_retention_bytes=1, retention_bytes=200) == 0
+
+    def shrunk():
+        for i in partitions:
+            c.produce(topic, batch([b"x"]), i)
+        return all(c.end(METADATA, i, EARLIEST) > 0 for i in range(len(shards)))
+    report.check("rookery deletes the obsolete metadata", until(shrunk, 180))
+    assert c.delete_topic(topic) == 0
+
+
 def settings(name):
     return [f"rsm.config.{line}" for line in ("key.prefix=site/", *FORMATS[name])]
 
@@ -161,6 +177,8 @@ for name, following in zip(names, names[1:] + names[-1:]):
     assign(METADATA, cluster[1])
     assert cluster[2].term() == 0
     become("rookery", topics)
+    if name == names[0]:
+        shrink_metadata()
     for member in cluster.members:
         member.configure(*settings(following))
     become("kafka", topics)

@@ -1,6 +1,8 @@
-/* ti_metadata.c - __remote_log_metadata loses records, without a trace in its offsets. See tier.h. */
-#include "storage/remote/catalog.h"
-#include "tests/sim/tier/tier.h"
+/* ti_metadata.c - __remote_log_metadata loses records, without a trace in its offsets; the checks of its checkpoints.
+ * See tier.h. */
+#include "src/node/inside.h"
+#include "src/tier/inside.h"
+#include "tests/sim/tier/ti_owner.h"
 
 enum { SPLIT_MS = 10000 };
 
@@ -34,4 +36,61 @@ bool
 __wrap_st_catalog_load(struct st_catalog *c, struct rk_str bytes)
 {
 	return __real_st_catalog_load(c, ti.lost_until_ms > 0 ? rk_lit("") : bytes);
+}
+
+/* --- checkpoints */
+
+static uint64_t
+digest_of(const struct st_history *h)
+{
+	const int64_t field[] = { h->end, h->deleted_end, h->fence, h->deleted_ms,
+		h->branch == NULL ? 0 : h->branch->generation };
+	uint64_t sum = rk_hash(field, sizeof field, 0);
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		sum += rk_hash(&s->id, sizeof s->id, (uint64_t)(s->state + 4 * (s->log_start + s->event_ms)));
+	}
+	return sum;
+}
+
+/* Brokers at the same position have the same catalog, wherever they have begun to read. */
+void
+ti_check_catalog(const struct cl_node *n)
+{
+	const struct tier *t = n->node->shared.tier;
+
+	if (t == NULL || t->catalog.shards == 0 || ti.lost_until_ms > 0 || ti.verifying)
+		return;
+	ti_each_log(l) {
+		const struct st_remote_partition id = { .topic_id = l->part->topic->id, .index = l->part->index };
+		const struct st_history *h = st_catalog_history(&t->catalog, id.topic_id, id.index);
+		int64_t key[] = { l->part->number, t->catalog.position[st_remote_shard(&id, t->catalog.shards)].next };
+		if (!tier_loaded(t, &id) || rk_uuid_zero(id.topic_id) || l->compared[n->id - 1] == key[1])
+			continue;
+		l->compared[n->id - 1] = key[1];
+		void *digest = (void *)(uintptr_t)(h == NULL || h->end == 0 ? 1 : digest_of(h) | 1);
+		const void *first = ti_table_find(&ti.catalogs, rk_hash(key, sizeof key, 0));
+		if (first != NULL && first != digest)
+			ti_fail(l, "node %d has another catalog at offset %" PRId64 " of the remote metadata", n->id, key[1]);
+		if (st_catalog_may_lack(&t->catalog, &id))
+			ti_fail(l, "node %d takes intact remote metadata for lost", n->id);
+		ti_table_add(&ti.catalogs, rk_hash(key, sizeof key, 0), digest);
+	}
+}
+
+bool
+ti_metadata_is_bounded(void)
+{
+	for (const struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++) {
+		const struct tier *t = n->broker && n->state == CL_UP ? n->node->shared.tier : NULL;
+		for (uint32_t i = 0; t != NULL && i < t->catalog.shards; i++) {
+			struct core_partition *p = core_partition(core_topic_of(t->core, t->catalog.topic_id), (int32_t)i);
+			int64_t records = p == NULL || p->log == NULL ? 0 : core_end(p) - core_start(p);
+			if (records > 8 * t->catalog.shard[i].items + 2 * (t->catalog.claims + tier_snapshot_records) + 10)
+				return ti_waiting("node %d keeps %" PRId64 " records of remote metadata for %u segments and partitions",
+				    n->id, records, t->catalog.shard[i].items);
+		}
+	}
+	return true;
 }

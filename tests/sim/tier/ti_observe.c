@@ -237,6 +237,7 @@ ti_observe(struct cl_node *n)
 		observe_elections(n);
 	if (!n->broker || ti.dropping)
 		return;
+	ti_check_catalog(n);
 	if (ti.cl->damage.node == n)
 		ti_note_damage();
 	for (uint32_t t = 0; t < ti.cl->plan.topics; t++) {

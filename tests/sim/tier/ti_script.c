@@ -435,7 +435,7 @@ ti_play(struct cl *cl)
 	verify_share_group(cl);
 	cl_tell(cl, "the final pass begins");
 	ti.verifying = true;
-	if (!await(ti_replicas_verified))
+	if (!await(ti_replicas_verified) || !await(ti_metadata_is_bounded))
 		return;
 	if (ti.plan.drops_topics)
 		drop_topics(cl);

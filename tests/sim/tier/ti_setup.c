@@ -166,6 +166,8 @@ ti_release(void)
 	ti_clones_release();
 	rk_mem_put(ti.objects.at);
 	rk_mem_put(ti.batches.at);
+	rk_mem_put(ti.catalogs.at);
+	sim_known_free(&ti.catalogs.index);
 	sim_known_free(&ti.objects.index);
 	sim_known_free(&ti.batches.index);
 	rk_arena_free(&ti.arena);

@@ -108,6 +108,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	const struct ti_batch *restored_last; /* the survivor of the latest confirmed restore */
 	int32_t restored_epoch;               /* in which that happened; 0: there was none */
 	int64_t restored_us;    /* the operator has then given up the other histories; 0: never */
+	int64_t compared[CL_NODES]; /* the position at which each node's catalog was last checked */
 	uint32_t verified;      /* replicas that the final pass has read */
 };
 struct ti_topic {
@@ -148,7 +149,7 @@ struct ti {
 	struct ti_plan plan;
 	struct rk_arena arena; /* lasts for the run */
 	const char *settings[TI_SETTINGS + 1];
-	struct ti_table objects, batches;
+	struct ti_table objects, batches, catalogs;
 	struct ti_endpoint endpoint[CL_NODES];
 	bool ignores_checksums; /* the store does */
 	uint32_t store_faults; /* one bit for each kind that this seed has */
@@ -269,6 +270,8 @@ void ti_readers_start(void);
 bool ti_replicas_verified(void);
 
 /* ti_metadata.c */
+void ti_check_catalog(const struct cl_node *);
+bool ti_metadata_is_bounded(void);
 void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
 
 /* ti_folder.c */
