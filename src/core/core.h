@@ -82,6 +82,7 @@ struct core_partition {
 	int32_t leader; /* node id; -1: none */
 	int32_t leader_epoch, partition_epoch;
 	int32_t restore_epoch, unclean_epoch; /* the latest leader epochs in which a new history may have begun; or 0 */
+	int32_t min_epoch; /* the leader epoch that its records need (rollback.h) */
 	int16_t replicas, isr; /* counts */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found : 1;        /* its folder was there at start and has not been opened yet */
@@ -105,6 +106,7 @@ struct core_partition {
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
 	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */
 	bool was_in_sync : 1;  /* this process has been in the ISR under a leader (log_report.h) */
+	bool epoch_conceded : 1; /* the controller cannot raise this leader epoch (rollback.h) */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */

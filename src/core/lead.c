@@ -107,6 +107,7 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->leads = leads;
 	p->leader = r->leader;
 	p->preferred = r->replicas.len > 0 && r->replicas.at[0] == r->leader;
+	p->epoch_conceded &= p->leader_epoch == r->leader_epoch;
 	p->leader_epoch = r->leader_epoch;
 	p->partition_epoch = r->partition_epoch;
 	p->restore_epoch = r->restore_epoch;

@@ -87,3 +87,13 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 	rk_assert(t->conf != NULL && t->rules.segment_bytes > 0);
 	rk_assert(t->rules.retention_bytes >= -1 && t->rules.retention_ms >= -1);
 }
+
+void
+core_tiering_release(struct core_topic *t)
+{
+	struct meta_view view;
+
+	meta_view_begin(core_image(t->core), &view);
+	core_topic_configure(t, &view);
+	meta_view_end(&view);
+}

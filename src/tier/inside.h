@@ -72,6 +72,7 @@ struct tier_replica {
 	struct rk_list link, due, reading, slot[SLOTS]; /* in the tier's lists */
 	int64_t since; /* a metadata offset after its latest config change or election as leader; -1: not taken yet */
 	struct tier_chain chain;
+	uint64_t epochs_version; /* of its history, when that was last compared with the leader epoch */
 	struct tier_idle idle;
 	struct tier_write *barrier;
 	struct tier_copy *copy;
@@ -127,6 +128,7 @@ struct tier {
 
 	struct tier_claimant *claimant;
 	struct tier_removals *removals;
+	struct rk_map tiered_topics; /* held.c */
 	uint64_t probes; /* that have succeeded */
 	bool readable;   /* the latest one did */
 	bool writable;   /* and it has shown that this cluster owns the key prefix */

@@ -6,6 +6,7 @@
  * the store is available. */
 #include "base/formats/escape.h"
 #include "src/core/broker.h"
+#include "src/core/replication/rollback.h"
 #include "src/tier/owner.h"
 
 enum { OWNER_SHOWN = 64 };
@@ -447,6 +448,10 @@ on_timer(struct rk_timer *timer, int64_t now_ms)
 void
 tier_claimant_on_record(struct tier *t, const struct st_remote_record *r)
 {
+	const struct tier_replica *taken = r->stamp.mark == ST_MARK_REWOUND ? tier_replica_of(t, &r->segment.partition) : NULL;
+
+	if (taken != NULL && r->stamp.generation > 0 && r->stamp.generation <= INT32_MAX)
+		(void)core_require_epoch(taken->at, (int32_t)r->stamp.generation);
 	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0)
 		probe_soon(t->claimant);
 	t->claimant->segments_changed |= r->segment.state == ST_COPY_FINISHED;

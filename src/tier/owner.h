@@ -10,6 +10,12 @@ void tier_claimant_free(struct tier_claimant *);
 void tier_claimant_on_record(struct tier *, const struct st_remote_record *); /* the catalog has applied it */
 bool tier_owns(const struct tier *, const struct st_ownership *);             /* as it was just read */
 
+/* --- held.c */
+void tier_held_load(struct tier *);
+void tier_held_free(struct tier *);
+bool tier_holds(struct core_tiering *, const struct core_topic *);
+void tier_held_review(struct tier *); /* every task interval; may remove replicas */
+
 /* --- removals.c */
 enum tier_removal { TIER_REMOVED, TIER_SEARCHING, TIER_NOT_FOUND };
 struct tier_removals *tier_removals_new(struct tier *);

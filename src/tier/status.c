@@ -53,6 +53,8 @@ tier_status(struct core_partition *p, struct tier_status *s)
 		s->highest_tiered = h->end - 1;
 	if (r->tier->stats.owner != TIER_OWNER_SELF && p->leads)
 		s->retained_start = tier_retained_start(r);
+	if (s->retained_start >= 0 && !p->topic->conf->remote_storage_enable && p->topic->conf->remote_log_delete_on_disable)
+		s->retained_start = s->local_start; /* an owner would release the held topic */
 	s->remote_bytes = chain->bytes;
 	s->remote_segments = chain->count;
 	s->delete_lag_bytes = chain->garbage_bytes;

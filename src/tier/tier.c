@@ -4,8 +4,25 @@
  * remote.log.manager.task.interval.ms, and whenever either of the two has changed. */
 #include "base/limits/limit.h"
 #include "base/sched/sched.h"
+#include "src/core/replication/rollback.h"
 #include "src/tier/cache.h"
 #include "src/tier/owner.h"
+
+/* A leader with an epoch below its segments' was replaced, or else the cluster metadata was rolled back. */
+static bool
+is_outdated(struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+
+	if (r->at->leads && h != NULL && h->version != r->epochs_version) {
+		int32_t highest = 0;
+		rk_list_each(&h->entries, m)
+			highest = (int32_t)rk_max(highest, st_epochs_last(&rk_of(m, struct st_catalog_entry, link)->segment.epochs));
+		r->epochs_version = h->version;
+		(void)core_require_epoch(r->at, highest);
+	}
+	return core_require_log_epoch(r->at);
+}
 
 static void
 run_task(struct tier_replica *r)
@@ -19,7 +36,7 @@ run_task(struct tier_replica *r)
 	r->idle.until_ms = 0;
 	if (r->since < 0)
 		r->since = tier_metadata_offset(r->tier);
-	if (core_open(p, &log) != RK_OK || p->broken)
+	if (core_open(p, &log) != RK_OK || p->broken || is_outdated(r))
 		return;
 	tier_restore_requested(r);
 	if (p->restoring)
@@ -110,6 +127,7 @@ run_round(struct rk_timer *timer, int64_t now_ms)
 	tier_cache_expire(t->cache);
 	tier_removals_expire(t);
 	tier_consumer_round(t->consumer);
+	tier_held_review(t);
 	tier_probe(t);
 	tier_schedule_all(t);
 }
@@ -249,6 +267,8 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 	t->consumer = tier_consumer_new(t);
 	t->claimant = tier_claimant_new(t);
 	t->removals = tier_removals_new(t);
+	t->hooks.holds = tier_holds;
+	tier_held_load(t);
 	tier_reads_init(t);
 	core_tiering_attach(core, &t->hooks);
 	core_observe(core, CORE_OBSERVER_TIER, &observer, t);
@@ -285,6 +305,7 @@ tier_free(struct tier *t)
 	tier_seeks_free(t);
 	tier_deletions_free(t);
 	tier_claimant_free(t->claimant);
+	tier_held_free(t);
 	tier_removals_free(t->removals);
 	tier_cache_free(t->cache);
 	tier_consumer_free(t->consumer);

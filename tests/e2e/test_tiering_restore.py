@@ -57,33 +57,6 @@ def test_key(check):
     check.equal("with all its segments", (segments("t"), site.read("t")), (before, records(0, 40)))
 
 
-def test_untiered(check):
-    """The cluster metadata returns to a state before a topic was tiered."""
-    site = start_site()
-    metadata = Path(site[1].data, "__cluster_metadata-0")
-    assert site.create("t", 1, 1, **{"internal.segment.bytes": TIERED["internal.segment.bytes"]}) == 0
-    site.term()
-    saved = copy_of(metadata)
-    start(site)
-    configure(site, "t", "remote.storage.enable=true local.retention.bytes=1")
-    fill(site, "t", 0, 45)
-    time.sleep(0.5)  # the owner renews its claim
-    before = segments("t")
-    site.term()
-    shutil.rmtree(metadata)
-    saved.rename(metadata)
-    start(site)
-    logs(check, "the new log start is logged", site, "t-0: the log starts at offset 40, its first local record, because the topic does not")
-    says(check, "a takeover is refused", tool(site, "--take-ownership"), 1, "t-0: LOSS: its remote segments .4.*new cluster", "--accept-loss")
-    configure(site, "t", "remote.storage.enable=true")
-    says(check, "also with tiering enabled again", tool(site, "--take-ownership"), 1, "t-0: LOSS: the store has the offsets 0 to 39.*new cluster")
-    check.equal("nothing is deleted", segments("t"), before)
-    site.term()
-    new = start_site(name="new", cluster_id=OTHER_ID)
-    says(check, "a new cluster restores the topic", tool(new, "--restore", "--take-ownership"), 0, "Topics restored: 1")
-    check.equal("with its records", new.read("t"), records(0, 40))
-
-
 def one_history():
     site = start_site()
     site.add_topic("t")

@@ -1,6 +1,7 @@
 /* fetch_part.c - one partition's answer to a Fetch: see fetch_part.h. */
 #include "src/api/records/fetch_part.h"
 #include "src/config/config.h"
+#include "src/core/replication/rollback.h"
 #include "storage/integrity/read_check.h"
 
 typedef struct kp_fetch_res_responses topic_out;
@@ -12,6 +13,8 @@ api_fetch_place(struct core_partition *p, int64_t offset, int32_t last_epoch, st
 	*at = (struct api_fetch_place){.epoch = -1, .epoch_end = -1};
 	if (core_open(p, &at->log) != RK_OK)
 		return RK_KAFKA_STORAGE_ERROR;
+	if (last_epoch > p->leader_epoch && core_require_log_epoch(p))
+		return RK_NOT_LEADER_OR_FOLLOWER;
 	struct core_log_view view = core_log_view(p);
 	at->start = view.start;
 	at->end = view.end;

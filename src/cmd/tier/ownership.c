@@ -3,8 +3,10 @@
 #include "src/cmd/tier/inventory.h"
 #include "src/config/config.h"
 #include "src/host/host.h"
+#include "src/meta/election/raise.h"
 
 enum { WAIT_MARGIN_MS = 2000, POLLS = 10, DESCRIBE_MS = 15000, RECORD_ARENA = 1 << 20 };
+enum { RAISE_POLLS = 50, RAISE_POLL_MS = 200 };
 
 static void
 on_ownership(void *arg, struct st_remote_result *r)
@@ -174,6 +176,43 @@ rewind_fences(struct cmd_tier *s)
 	return true;
 }
 
+/* Asks for a leader epoch above the store's, unless the leader has one. */
+static bool
+needs_raise(struct cmd_tier *s, const struct cmd_stored_partition *p, bool ask)
+{
+	const struct st_remote_partition id = cmd_inventory_id(p);
+	const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, &id);
+	int32_t min_epoch = (int32_t)rk_min(p->topic->leader_epoch + INT64_C(1), INT32_MAX);
+
+	if (leader == NULL || !meta_epoch_raisable(leader->leader_epoch, min_epoch))
+		return false;
+	return !ask || cmd_tier_write_mark(s, &id, (struct rk_uuid){{0}},
+	    (struct st_remote_stamp){.mark = ST_MARK_REWOUND, .generation = min_epoch});
+}
+
+/* This cluster's records become a later history than any in the store. A mirror topic keeps its epochs, and so does
+ * every topic under Kafka's controller or with an earlier release. */
+static bool
+raise_epochs(struct cmd_tier *s, const struct cmd_inventory *v)
+{
+	uint32_t waiting = 0;
+
+	for (int i = 0; i < RAISE_POLLS; i++) {
+		waiting = 0;
+		for (const struct cmd_stored_topic *t = v->topics; t != NULL; t = t->next)
+			for (const struct cmd_stored_partition *p = t->partitions; p != NULL && !s->failed; p = p->next)
+				waiting += needs_raise(s, p, i == 0);
+		if (waiting == 0 || s->failed)
+			return !s->failed;
+		nanosleep(&(struct timespec){0, RAISE_POLL_MS * 1000000}, NULL);
+		if (!cmd_tier_refresh(s))
+			return false;
+	}
+	cmd_say("Partitions whose leader epoch is not above the former owner's: %u. Raising it needs brokers and controllers "
+	    "of this release, and a topic that no mirror writes.", waiting);
+	return true;
+}
+
 /* Where the store has no claim for this cluster ID, the brokers make the first. */
 static bool
 claim(struct cmd_tier *s)
@@ -205,7 +244,7 @@ take_over(struct cmd_tier *s, struct cmd_inventory *v)
 		return cmd_tier_fail(s, "this cluster did not take the key prefix. Fix the losses above, or add --accept-loss.");
 	if (cmd_given(s->args, "dry-run"))
 		return true;
-	if (!owner_is_stopped(s) || !cmd_takeover_discard(v) || !claim(s)
+	if (!owner_is_stopped(s) || !cmd_takeover_discard(v) || !raise_epochs(s, v) || !claim(s)
 	    || !await_brokers(s, "waiting for the brokers", all_own) || !cmd_tier_owns(s, &owns))
 		return false;
 	if (!owns)

@@ -10,6 +10,7 @@
 #include "src/core/partition/missed.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
+#include "src/core/replication/rollback.h"
 
 static enum rk_err
 may_append(const struct core_partition *p, const struct core_append *a)
@@ -134,6 +135,8 @@ take_in(struct core_partition *p, struct core_append *a)
 		err = RK_POLICY_VIOLATION;
 		a->message = rk_ledger_refusal(c->env->ledger, a->arena);
 	}
+	if (err == RK_OK && core_require_log_epoch(p))
+		err = RK_NOT_LEADER_OR_FOLLOWER;
 	if (err == RK_OK)
 		st_log_filled(log, a->fill);
 	if (err == RK_OK)

@@ -10,6 +10,7 @@
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
+#include "src/core/replication/rollback.h"
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
 
@@ -281,6 +282,8 @@ core_epoch_end(struct core_partition *p, int32_t asked, int32_t *epoch, int64_t 
 
 	*epoch = -1;
 	*end = -1;
+	if (asked > p->leader_epoch && core_require_log_epoch(p))
+		return RK_NOT_LEADER_OR_FOLLOWER;
 	if (asked == -1 || asked > p->leader_epoch)
 		return RK_OK;
 	if (core_open(p, &log) != RK_OK)

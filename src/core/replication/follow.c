@@ -6,6 +6,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
 #include "storage/log/order.h"
 
@@ -365,6 +366,10 @@ fetched_with_right_epoch(struct core_follow *f)
 	enum rk_err err = st_log_confirm_epoch(p->log, core_end(p), 0, batch_wins ? p->leader_epoch : -1);
 	if (err != RK_OK)
 		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
+	if (core_require_log_epoch(p)) {
+		core_follow_pause(f, RK_UNKNOWN_LEADER_EPOCH);
+		return false;
+	}
 	if (st_log_last_epoch(p->log) == f->told_last_epoch)
 		return true;
 	core_source_name(f->source, f);

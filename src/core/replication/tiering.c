@@ -13,9 +13,19 @@ core_tiering_attach(struct core *c, struct core_tiering *tiering)
 	c->tiering = tiering;
 }
 
+static bool
+is_held(const struct core_topic *t)
+{
+	struct core_tiering *tiering = t->core->tiering;
+
+	return tiering != NULL && tiering->holds(tiering, t);
+}
+
 void
 core_tiering_before_rules(struct core_topic *t)
 {
+	if (is_held(t))
+		return;
 	/* Retention has not saved the start of an untiered log. After a crash, what it deleted would count as remote. */
 	for (uint32_t i = 0; !t->rules.tiered && t->conf->remote_storage_enable && i < t->partitions; i++)
 		if (t->partition[i] != NULL && t->partition[i]->log != NULL)
@@ -36,12 +46,15 @@ core_tiering_configured(struct core_topic *t, const struct meta_view *view)
 {
 	struct core_tiering *tiering = t->core->tiering;
 	struct meta_topic metadata;
+	bool held = is_held(t);
 
 	/* In a cluster that never had a store the config has no effect. A broker that lacks its store keeps the log start. */
-	t->rules.tiered = t->conf->remote_storage_enable && !t->internal && !rk_str_is(t->name, ST_REMOTE_TOPIC)
+	t->rules.tiered = (t->conf->remote_storage_enable || held) && !t->internal && !rk_str_is(t->name, ST_REMOTE_TOPIC)
 	    && (tiering != NULL || meta_topic_named(view, rk_lit(ST_REMOTE_TOPIC), &metadata));
 	t->rules.maybe_tiered = t->rules.tiered || tiering != NULL || t->conf->remote_log_delete_on_disable;
-	t->rules.uploads = t->rules.tiered && tiering != NULL && !t->conf->remote_log_copy_disable;
+	t->rules.uploads = t->rules.tiered && tiering != NULL && !t->conf->remote_log_copy_disable && !held;
+	if (held)
+		t->rules.retention_ms = t->rules.retention_bytes = -1;
 }
 
 int64_t

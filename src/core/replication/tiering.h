@@ -11,9 +11,12 @@ struct core_tiering {
 	void (*offset_moved)(struct core_partition *); /* its leader has the next records only in remote storage */
 	/* A follower has a new partition record (high is -1), or a fetch response with its leader's high watermark. */
 	void (*followed)(struct core_partition *, bool electable, int64_t high);
+	/* The topic has a new config. True: it stays tiered, although that lacks remote.storage.enable=true. */
+	bool (*holds)(struct core_tiering *, const struct core_topic *);
 	struct st_remote_reader reader;                /* its argument is the partition */
 };
 void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */
+void core_tiering_release(struct core_topic *);                 /* it is no longer held */
 
 /* The log start that no crash and no clean election can undo. */
 int64_t core_committed_start(const struct core_partition *);

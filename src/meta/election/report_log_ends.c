@@ -1,5 +1,7 @@
 /* report_log_ends.c - ReportLogEnds: stores a broker's reports, and plans the elections that they allow. */
+#include "base/logging/rare.h"
 #include "protocol/gen/report_log_ends.h"
+#include "src/meta/election/raise.h"
 #include "src/meta/election/reports.h"
 #include "src/meta/image.h"
 
@@ -38,6 +40,32 @@ plan_dispute(struct meta_plan *p, const struct kp_report_log_ends_req_partitions
 		meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &how);
 }
 
+/* A broker whose metadata merely lags changes nothing, and neither does a repeated request. */
+static void
+plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
+{
+	struct kp_partition_record r;
+	struct meta_topic topic;
+	bool logged = false;
+
+	for (int32_t i = 0; i < q->outdated.len; i++, rk_arena_reset(p->work)) {
+		const struct kp_report_log_ends_req_outdated *in = &q->outdated.at[i];
+		if (!meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r)
+		    || !meta_has(r.replicas.at, r.replicas.len, q->broker_id) || !meta_epoch_raisable(r.leader_epoch, in->min_epoch))
+			continue;
+		RK_RARE("controller: a leader epoch that has gone back is raised");
+		if (meta_topic_of(&p->view, in->topic_id, &topic))
+			rk_say(logged ? RK_DEBUG : RK_WARN, "%.*s-%d: raising the leader epoch from %d to %d, because broker %d knows "
+			    "records of a later epoch. If the cluster metadata was restored from a backup, repeat the later changes of "
+			    "topics, configs and ACLs.", (int)topic.name.len, topic.name.at, r.partition_id, r.leader_epoch,
+			    in->min_epoch + META_RAISE_MARGIN, q->broker_id);
+		logged = true;
+		r.leader_epoch = in->min_epoch + META_RAISE_MARGIN;
+		r.partition_epoch += r.partition_epoch < INT32_MAX;
+		meta_plan_add(p, KP_PARTITION_RECORD, &r);
+	}
+}
+
 void
 meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q, struct kp_report_log_ends_res *res)
 {
@@ -47,15 +75,16 @@ meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q
 	struct kp_partition_record r;
 	struct meta_log_report log;
 
-	res->settles_disputes = true;
+	res->settles_disputes = res->raises_epochs = true;
 	if (broker == NULL || broker->epoch != q->broker_epoch) {
 		res->error_code = rk_err_wire(RK_STALE_BROKER_EPOCH);
 		return;
 	}
-	if (q->partitions.len > META_RECORDS_MAX) {
+	if (q->partitions.len + (int64_t)q->outdated.len > META_RECORDS_MAX) {
 		res->error_code = rk_err_wire(RK_INVALID_REQUEST);
 		return;
 	}
+	plan_raises(p, q);
 	for (int32_t i = 0; i < q->partitions.len; i++, rk_arena_reset(p->work)) {
 		const struct kp_report_log_ends_req_partitions *in = &q->partitions.at[i];
 		if (!parse(in, &log)) {

@@ -1,12 +1,14 @@
 /* log_ends.c - reports this broker's replicas of leaderless partitions to the controller (src/meta/election/compare.h).
  *
  * A round visits every partition, in as many requests as it takes. Rounds repeat while a partition has no leader, which
- * covers lost requests and new controllers, and lets the controller's waits end without a timer. */
+ * covers lost requests and new controllers, and lets the controller's waits end without a timer.
+ * They also name the partitions whose leader epoch has gone back (src/core/replication/rollback.h). */
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/report_log_ends.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/log_report.h"
+#include "src/core/replication/rollback.h"
 #include "src/node/broker/broker.h"
 #include "src/node/broker/broker_in.h"
 
@@ -63,6 +65,8 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 		return;
 	if (!core_log_report(p, trust, &log))
 		return;
+	if (log.epochs > 0 && log.epoch[0].epoch > p->leader_epoch)
+		(void)core_require_log_epoch(p);
 	if (x->request.partitions.at == NULL)
 		x->request.partitions.at = rk_arena_get(&x->arena, PARTITIONS_MAX, sizeof *x->request.partitions.at);
 	struct kp_report_log_ends_req_partitions_epochs *epoch = rk_arena_get(&x->arena, META_REPORT_EPOCHS, sizeof *epoch);
@@ -79,6 +83,22 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 		.deleted_below = log.deleted, .former_high = log.former_high, .incomplete = log.incomplete };
 }
 
+static void
+add_outdated(struct node_log_ends *x, const struct core_partition *p)
+{
+	if (x->request.outdated.at == NULL)
+		x->request.outdated.at = rk_arena_get(&x->arena, PARTITIONS_MAX, sizeof *x->request.outdated.at);
+	if (!x->arena.over)
+		x->request.outdated.at[x->request.outdated.len++] = (struct kp_report_log_ends_req_outdated){
+			.topic_id = p->topic->id, .partition_index = p->index, .min_epoch = p->min_epoch };
+}
+
+static bool
+needs_election(const struct core_partition *p)
+{
+	return p->replicas > 1 && (p->leader < 0 || (p->follow != NULL && p->follow->disputes));
+}
+
 /* True if the round has further partitions. */
 static bool
 build_request(struct node_log_ends *x)
@@ -91,12 +111,14 @@ build_request(struct node_log_ends *x)
 	for (uint64_t next = x->place; (t = core_topic_from(n->core, &next)) != NULL; x->place = next, x->index = 0)
 		while (x->index < t->partitions) {
 			struct core_partition *p = t->partition[x->index++];
-			if (p == NULL || p->replicas < 2 || (p->leader >= 0 && (p->follow == NULL || !p->follow->disputes)))
+			if (p == NULL || (!needs_election(p) && !core_epoch_outdated(p)))
 				continue;
 			x->found = true;
-			if (!x->unsupported || p->leader >= 0)
+			if (needs_election(p) && (!x->unsupported || p->leader >= 0))
 				add_partition(x, p);
-			if (x->request.partitions.len == PARTITIONS_MAX || rk_now_ns(n->env) >= until_ns)
+			if (core_epoch_outdated(p))
+				add_outdated(x, p);
+			if (x->request.partitions.len + x->request.outdated.len >= PARTITIONS_MAX || rk_now_ns(n->env) >= until_ns)
 				return true;
 		}
 	return false;
@@ -124,6 +146,17 @@ concede_disputes(struct node_log_ends *x)
 }
 
 static void
+concede_epochs(struct node_log_ends *x)
+{
+	for (int32_t i = 0; i < x->request.outdated.len; i++) {
+		const struct kp_report_log_ends_req_outdated *sent = &x->request.outdated.at[i];
+		struct core_partition *p = core_partition(core_topic_of(x->node->core, sent->topic_id), sent->partition_index);
+		if (p != NULL && core_epoch_outdated(p))
+			core_concede_epoch(p);
+	}
+}
+
+static void
 on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t version)
 {
 	struct node_log_ends *x = rk_of(ask, struct node_log_ends, ask);
@@ -132,6 +165,8 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 	(void)version;
 	if (err == RK_UNSUPPORTED_VERSION || (err == RK_OK && res->error_code == 0 && !res->settles_disputes))
 		concede_disputes(x);
+	if (err == RK_UNSUPPORTED_VERSION || (err == RK_OK && res->error_code == 0 && !res->raises_epochs))
+		concede_epochs(x);
 	if (err == RK_UNSUPPORTED_VERSION) { /* Kafka and earlier releases elect without reports */
 		x->unsupported = true;
 	} else if (err == RK_OK && x->unsupported) {
@@ -155,7 +190,7 @@ send_request(struct rk_timer *t, int64_t now_ms)
 		x->found = x->changed = false;
 	}
 	x->in_round = build_request(x);
-	if (x->request.partitions.len > 0 || (x->unsupported && x->found))
+	if (x->request.partitions.len > 0 || x->request.outdated.len > 0 || (x->unsupported && x->found))
 		node_desk_ask(x->node, &x->ask, KP_REPORT_LOG_ENDS, 0, 0, &x->request, TIMEOUT_MS);
 	else
 		schedule_next(x);

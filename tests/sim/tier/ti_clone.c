@@ -8,6 +8,7 @@
 #include "protocol/gen/incremental_alter_configs.h"
 #include "src/node/inside.h"
 #include "src/tier/owner.h"
+#include "storage/log/log_in.h"
 #include "tests/sim/tier/ti_owner.h"
 
 enum { BESIDE, ROLLED_BACK, CLONES };
@@ -25,7 +26,7 @@ struct backup { /* of all nodes at one moment, as by snapshots of their disks */
 	struct sim_mdisk *mdisk[CL_NODES];
 	bool lacks_data[CL_NODES], lacks_second[CL_NODES]; /* the directory was removed from log.dirs */
 	int64_t generation; /* of the last claim in the store */
-	bool has_topics;
+	bool untiered;      /* it has the topics, and they are not tiered yet */
 };
 
 struct clone {
@@ -39,7 +40,6 @@ struct clone {
 	} endpoint[CL_NODES];
 	const char *settings[TI_SETTINGS + 1];
 	bool stopped, may_write;
-	bool stale_epoch; /* a leader of __remote_log_metadata has an epoch below its log's (doc/limitations.md) */
 	uint32_t refused; /* one bit for each node ID that has found another owner */
 };
 
@@ -151,6 +151,13 @@ cancel_request(struct rk_objects *objects, struct rk_object_request *r)
 	store->cancel(store, r);
 }
 
+static struct core_partition *
+replica_of(const struct cl_node *n, const struct ti_log *l)
+{
+	return n->broker && n->state == CL_UP
+	    ? core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index) : NULL;
+}
+
 static void
 observe(struct cl_node *n)
 {
@@ -161,12 +168,22 @@ observe(struct cl_node *n)
 		return;
 	if (t->stats.owner == TIER_OWNER_OTHER)
 		c->refused |= 1u << n->id;
-	const struct core_topic *topic = core_topic_named(t->core, rk_lit(ST_REMOTE_TOPIC));
-	for (uint32_t i = 0; c == clones[ROLLED_BACK] && topic != NULL && i < topic->partitions; i++) {
-		const struct core_partition *p = topic->partition[i];
-		const struct st_epochs *epochs = p != NULL && p->leads && p->log != NULL ? st_log_epochs(p->log) : NULL;
-		c->stale_epoch |= epochs != NULL && epochs->count > 0 && st_epochs_last(epochs) > p->leader_epoch;
-	}
+	if (c == clones[ROLLED_BACK])
+		ti_each_log(l) {
+			const struct core_partition *p = replica_of(n, l);
+			if (p != NULL && p->log != NULL && st_log_start(p->log) > ti_required_start(l))
+				ti_fail(l, "after a rollback, node %d starts its log at %" PRId64 ", but offset %" PRId64 " must be kept",
+				    n->id, st_log_start(p->log), ti_required_start(l));
+		}
+}
+
+void
+ti_check_clone_append(struct st_log *log, int32_t epoch)
+{
+	const struct st_epochs *epochs = ti_in_clone(st_log_env(log)) ? st_log_epochs(log) : NULL;
+
+	if (epochs != NULL && epoch < st_epochs_last(epochs))
+		cl_fail(ti.cl, "a clone appends to %s in epoch %d, after epoch %d", log->entry->topic, epoch, st_epochs_last(epochs));
 }
 
 static struct clone *
@@ -223,7 +240,7 @@ is_refused(void)
 	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
 
 	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
-		if (n->broker && (c->refused >> n->id & 1) == 0 && !c->stale_epoch)
+		if (n->broker && (c->refused >> n->id & 1) == 0)
 			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
 	return true;
 }
@@ -308,12 +325,12 @@ topics_exist(void)
 bool
 ti_back_up_untiered(void)
 {
-	if (!ti.plan.rolls_back || ti_percent(50))
+	if (!ti.plan.rolls_back || ti_percent(30))
 		return true;
 	if (!ti_await(topics_exist))
 		return false;
 	save(&earliest);
-	earliest.has_topics = true;
+	earliest.untiered = true;
 	return true;
 }
 
@@ -322,6 +339,8 @@ ti_back_up(void)
 {
 	if (ti.plan.clones && ti_percent(65))
 		save(&early);
+	if (ti.plan.rolls_back && ti_percent(35))
+		save(&earliest);
 }
 
 /* An outdated clone is refused whatever happens to the original. A current one relies on the original's objection. */
@@ -351,10 +370,36 @@ ti_start_clone(void)
 	return ti_await(original_owns);
 }
 
+/* What the operator does about the LOSS lines of --take-ownership, and about a held topic. */
+static bool
+configs_repeated(void)
+{
+	struct clone *c = clones[ROLLED_BACK];
+	struct kp_incremental_alter_configs_req_resources_configs configs[] = {
+		{ .name = rk_lit("retention.ms"), .value = rk_lit("-1") },
+		{ .name = rk_lit("retention.bytes"), .value = rk_lit("-1") },
+		{ .name = rk_lit("remote.storage.enable"), .value = rk_lit("true") } };
+
+	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
+		ti_each_log(l) {
+			if (n->state != CL_UP)
+				return ti_waiting("node %d of the clone is down", n->id);
+			const struct core_partition *p = replica_of(n, l);
+			if (p == NULL || (p->topic->conf->retention_ms < 0 && p->topic->conf->retention_bytes < 0))
+				continue;
+			struct kp_incremental_alter_configs_req_resources r = { .resource_type = TOPIC_RESOURCE,
+				.resource_name = rk_str_of(l->part->topic->name), .configs = { configs, 2 + ti_percent(50) } };
+			cl_ask(&c->operator, cl_some_broker(&c->cl), KP_INCREMENTAL_ALTER_CONFIGS, 1,
+			    &(struct kp_incremental_alter_configs_req){ .resources = { &r, 1 } }, TI_TIMEOUT, ignore, NULL);
+			return ti_waiting("%s keeps its former retention", l->name);
+		}
+	return true;
+}
+
 static bool
 successor_owns(void)
 {
-	return clones[ROLLED_BACK]->stale_epoch || ti_owns(&clones[ROLLED_BACK]->cl);
+	return ti_owns(&clones[ROLLED_BACK]->cl);
 }
 
 /* Nothing has announced a loss, so every batch that a replica has left to the store must still be there. */
@@ -382,21 +427,19 @@ ti_roll_back(void)
 	}
 	save(&current);
 	struct clone *c = start_clone(ROLLED_BACK, &current, &earliest);
-	if (!ti_await(is_refused))
+	if (!ti_await(is_refused) || !ti_await(configs_repeated))
 		return;
 	disturb(c);
 	ti_run_for(ti_below(4 * SECOND));
-	c->may_write = !c->stale_epoch;
-	if (c->may_write)
-		ti_take_ownership(&c->cl);
+	c->may_write = true;
+	ti_take_ownership(&c->cl);
 	for (int64_t n = ti_below(6); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
 		disturb(c);
 	cl_heal(&c->cl);
-	if (ti_await(successor_owns) && ti_run_for(c->may_write ? 25 * SECOND : 4 * SECOND))
+	if (ti_await(successor_owns) && ti_run_for(25 * SECOND))
 		check_store();
 	ti.covered[TI_ROLLED_BACK]++;
-	ti.covered[TI_UNTIERED] += earliest.has_topics;
-	ti.covered[TI_SUCCEEDED] += !c->stale_epoch;
+	ti.covered[TI_UNTIERED] += earliest.untiered;
 }
 
 void

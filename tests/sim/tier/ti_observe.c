@@ -246,7 +246,7 @@ ti_observe(struct cl_node *n)
 			continue;
 		observe_retention(&ti.topic[t], n, topic->conf->retention_ms);
 		if (!core_stopping(n->node->core) && !node_failed(n->node))
-			observe_topic(&ti.topic[t], n, topic->rules.tiered);
+			observe_topic(&ti.topic[t], n, topic->conf->remote_storage_enable);
 		for (uint32_t i = 0; i < topic->partitions && i < TI_PARTS; i++) {
 			struct core_partition *p = topic->partition[i];
 			struct ti_log *l = &ti.log[t][i];
@@ -279,6 +279,7 @@ __wrap_st_log_append(struct st_log *log, uint8_t *batches, uint32_t len, int32_t
     struct st_appended *result)
 {
 	int64_t end = st_log_end(log);
+	ti_check_clone_append(log, epoch);
 	enum rk_err err = __real_st_log_append(log, batches, len, epoch, now_ms, result);
 	const struct core_topic *topic = rk_of((struct st_rules *)(uintptr_t)log->rules, struct core_topic, rules);
 

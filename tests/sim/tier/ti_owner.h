@@ -20,6 +20,7 @@ bool ti_back_up_metadata(void); /* before the topics exist */
 bool ti_back_up_untiered(void); /* before they are tiered */
 void ti_back_up(void);          /* before the faults */
 bool ti_start_clone(void);      /* once converged. True: it has run, and the cluster must converge again */
+void ti_check_clone_append(struct st_log *, int32_t epoch); /* before any append of a leader */
 void ti_roll_back(void);        /* at the end */
 bool ti_in_clone(const struct rk_env *);
 void ti_clones_after_event(void);

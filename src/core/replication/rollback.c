@@ -1,0 +1,44 @@
+/* rollback.c - see rollback.h. */
+#include "src/core/replication/rollback.h"
+#include "src/core/inside.h"
+#include "src/meta/election/raise.h"
+
+/* A mirror raises its own epochs. A raise must not look like an epoch jump, which aborts transactions: no checksum
+ * covers the epoch of a batch. */
+bool
+core_require_epoch(struct core_partition *p, int32_t min_epoch)
+{
+	struct core *c = core_of(p);
+
+	if (min_epoch <= rk_max(p->leader_epoch, p->min_epoch) || p->epoch_conceded || core_read_only(p)
+	    || !meta_epoch_raisable(p->leader_epoch, min_epoch))
+		return core_epoch_outdated(p);
+	p->min_epoch = min_epoch;
+	c->new_disputes = true;
+	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_INFO, "%s-%d: its leader epoch is %d on this broker, but its "
+	    "records need epoch %d. Writes wait for the controller.", p->topic->name.at, p->index, p->leader_epoch, min_epoch);
+	return true;
+}
+
+/* Another replica may have further records of the log's last epoch, so that one must not be used again either. */
+bool
+core_require_log_epoch(struct core_partition *p)
+{
+	const struct st_epochs *epochs = p->log == NULL ? NULL : st_log_epochs(p->log);
+	int32_t last = epochs == NULL ? -1 : st_epochs_last(epochs);
+
+	return last > p->leader_epoch && last < INT32_MAX ? core_require_epoch(p, last + 1) : core_epoch_outdated(p);
+}
+
+void
+core_concede_epoch(struct core_partition *p)
+{
+	struct core *c = core_of(p);
+
+	rk_say_limited(&c->isr_lines, rk_now(c->env), RK_WARN, "%s-%d: continuing in leader epoch %d instead of %d, because "
+	    "the controller is Apache Kafka or an earlier release, and cannot raise it. If the cluster metadata was rolled "
+	    "back, stop the producers and upgrade the controllers.", p->topic->name.at, p->index, p->leader_epoch,
+	    p->min_epoch);
+	p->min_epoch = 0;
+	p->epoch_conceded = true;
+}

@@ -1,0 +1,20 @@
+/* rollback.h - keeps a leader epoch from going back (doc/internals/replication.md#rolled-back-metadata).
+ *
+ * A partition is outdated while its leader epoch is below one that its records have. Its leader then appends nothing,
+ * and its followers truncate nothing, until the metadata has caught up or the controller has raised the epoch. */
+#ifndef CORE_ROLLBACK_H
+#define CORE_ROLLBACK_H
+#include "src/core/core.h"
+
+static inline bool
+core_epoch_outdated(const struct core_partition *p)
+{
+	return p->leader_epoch < p->min_epoch;
+}
+
+/* These two return core_epoch_outdated. The second loads the epochs of an open log, and opens none. */
+bool core_require_epoch(struct core_partition *, int32_t min_epoch);
+bool core_require_log_epoch(struct core_partition *);
+/* The controller cannot raise epochs, so the partition goes on in its present one, as in Kafka. */
+void core_concede_epoch(struct core_partition *);
+#endif

@@ -1,0 +1,88 @@
+"""The cluster metadata returns to an earlier state, and the logs do not."""
+import shutil
+from pathlib import Path
+
+import pytest
+
+from cluster import sh
+from raw import batch
+from tiered_site import METADATA, TIERED, records
+from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, tool
+from tiers import EARLIEST
+from waiting import until
+
+pytestmark = pytest.mark.usefixtures("namespace")
+
+
+def start(site, *topics):
+    assert site.start() and site.in_sync([METADATA, *topics], len(site.members))
+
+
+def back_up(site, *topics):
+    site.term()
+    for m in site.members:
+        sh("cp", "-a", "--sparse=always", Path(m.data, "__cluster_metadata-0"), f"backup{m.id}")
+    start(site, *topics)
+
+
+def roll_back(site, *topics):
+    site.term()
+    for m in site.members:
+        shutil.rmtree(Path(m.data, "__cluster_metadata-0"))
+        shutil.move(f"backup{m.id}", Path(m.data, "__cluster_metadata-0"))
+    start(site, *topics)
+
+
+def produce(site, topic, at):
+    """Returns the record's leader epoch."""
+    def attempt():
+        with site.leader(topic) as c:
+            return c.produce(topic, batch([records(at, at + 1)[0][1]]))[:2] == (0, at) and until(lambda: c.fetch(topic, at)[2], 20)
+    return int.from_bytes(until(attempt, 30)[12:16], "big")
+
+
+@pytest.mark.parametrize("count", [1, pytest.param(3, marks=pytest.mark.long)])
+def test_epochs(check, count):
+    site, topics = start_site(count), ("t", "plain")
+    site.add_topic("t")
+    assert site.create("plain", 1, count) == 0
+    back_up(site, *topics)
+    for _ in range(3):
+        for m in site.members:
+            m.kill()
+        start(site, *topics)
+    fill(site, "t", 0, 25)
+    site.fill("plain", 0, 25)
+    before = {topic: produce(site, topic, 25) for topic in topics}
+    roll_back(site, *topics)
+    for topic in topics:
+        check(f"{topic}: the next record has a later epoch", produce(site, topic, 26) > before[topic])
+    says(check, "the operator takes the prefix", tool(site, "--take-ownership"), 0, "now owns")
+    fill(site, "t", 27, 45)
+    check.equal("all records are served", [site.read(topic) for topic in topics], [records(0, 45), records(0, 27)])
+
+
+def test_untiered(check):
+    """The topics were not tiered then, and one would have had its remote records deleted."""
+    site, topics = start_site(), {"kept": "false", "unwanted": "false", "disabled": "true"}
+    for topic, deletes in topics.items():
+        assert site.create(topic, 1, 1, **{"internal.segment.bytes": TIERED["internal.segment.bytes"], "remote.log.delete.on.disable": deletes}) == 0
+    back_up(site, *topics)
+    for topic in topics:
+        configure(site, topic, "remote.storage.enable=true local.retention.bytes=1")
+        fill(site, topic, 0, 25)
+    roll_back(site, *topics)
+    assert [site.read(topic) for topic in topics] == [records(0, 25)] * 3
+    logs(check, "the broker says what to do", site, "Set that config again")
+    says(check, "a takeover names the loss", tool(site, "--take-ownership"), 1, "disabled-0: LOSS: offsets 0 to 19")
+    configure(site, "disabled", "remote.storage.enable=true")
+    says(check, "which the config avoids", tool(site, "--take-ownership"), 0, "now owns")
+    eventually(check, "the doctor reports the others",
+               lambda: "remote.storage.enable=true" in site.run("cluster", "doctor", "--only", "tiering", "--sample", "0").stdout, True)
+    site[1].kill()
+    start(site, *topics)
+    configure(site, "unwanted", "remote.log.delete.on.disable=true")
+    eventually(check, "remote records go on request", lambda: (offset(site, "unwanted", EARLIEST), segments("unwanted")), (20, []))
+    configure(site, "kept", "remote.storage.enable=true local.retention.bytes=1")
+    fill(site, "kept", 25, 45)
+    check.equal("the others stay", [site.read("kept"), site.read("disabled")], [records(0, 45), records(0, 25)])
