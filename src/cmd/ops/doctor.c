@@ -153,8 +153,9 @@ sample(struct cmd_doctor *d, struct cmd_triage *t, struct cmd_survey *s, const s
 		cmd_survey_metrics(s);
 	if (d->wanted & 1u << CMD_CHECK_groups)
 		cmd_survey_groups(s, previous != NULL || cmd_number(d->a, "sample", SAMPLE_S) == 0 ? CMD_DOCTOR_IDLE_MAX : 0);
-	if (d->wanted & (1u << CMD_CHECK_mirrors | 1u << CMD_CHECK_transactions | 1u << CMD_CHECK_rules))
-		cmd_doctor_sample_mirrors(s, d->wanted & 1u << CMD_CHECK_mirrors);
+	bool mirror_states = d->wanted & (1u << CMD_CHECK_mirrors | 1u << CMD_CHECK_disks);
+	if (mirror_states || d->wanted & (1u << CMD_CHECK_transactions | 1u << CMD_CHECK_rules))
+		cmd_doctor_sample_mirrors(s, mirror_states);
 	if (d->wanted & 1u << CMD_CHECK_tiering)
 		cmd_doctor_sample_tiering(s);
 	return true;

@@ -49,6 +49,7 @@ bool cmd_doctor_has_problem(const struct cmd_doctor *, const char *kind, int32_t
 /* Adds the mirrors to a survey. A cluster that does not support mirroring has none. */
 void cmd_doctor_sample_mirrors(struct cmd_survey *, bool partitions);
 bool cmd_doctor_is_mirrored(const struct cmd_survey *, struct rk_str topic); /* and not stopped */
+bool cmd_doctor_mirror_stalls(const struct cmd_survey *, struct rk_str topic, int32_t partition); /* paused or broken */
 /* After cmd_survey_configs. A cluster without tiered storage gets no request. */
 void cmd_doctor_sample_tiering(struct cmd_survey *);
 bool cmd_doctor_is_tiered(const struct cmd_survey *, const struct cmd_topic *);

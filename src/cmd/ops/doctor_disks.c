@@ -70,7 +70,7 @@ shorten(struct cmd_doctor *d, const struct cmd_disk *k, const struct share *of, 
 
 	for (uint32_t i = 0; i < s->view.topics; i++)
 		if (of[i].replicas > 0 && deletes(s, &s->view.topic[i]) && !cmd_topic_internal(s->view.topic[i].name)
-		    && !rk_str_is(s->view.topic[i].name, ST_REMOTE_TOPIC)
+		    && !rk_str_is(s->view.topic[i].name, ST_REMOTE_TOPIC) && !cmd_doctor_is_mirrored(s, s->view.topic[i].name)
 		    && (most == NULL || of[i].size + of[i].growth > most->size + most->growth))
 			most = &of[i];
 	if (most == NULL)
@@ -101,6 +101,8 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 	const struct cmd_site *b = cmd_survey_site(s, k->broker);
 	const char *dir = rk_shell_word(d->arena, k->dir);
 	struct share all = {0};
+	struct cmd_some stalled = {0};
+	int64_t stalled_bytes = 0;
 	char left[24], total[24], rate[24];
 
 	memset(of, 0, s->view.topics * sizeof *of);
@@ -110,6 +112,10 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 		if (l != NULL) {
 			add(&of[l->topic - s->view.topic], s, p, l);
 			add(&all, s, p, l);
+		}
+		if (p->size > 0 && cmd_doctor_mirror_stalls(s, p->topic, p->partition)) {
+			cmd_some_add(d->arena, &stalled, p->topic, p->partition);
+			stalled_bytes += rk_min(p->size, INT64_MAX - stalled_bytes);
 		}
 	}
 	if (k->err != RK_OK) {
@@ -125,7 +131,8 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 		return;
 	}
 	bool fills = all.growth > (double)k->free_bytes;
-	if (!fills && k->free_bytes >= k->total_bytes / 10)
+	/* A stalled mirror frees nothing, and copies its backlog when it continues. */
+	if (!fills && k->free_bytes >= k->total_bytes / (stalled.count > 0 ? 5 : 10))
 		return;
 	cmd_doctor_found(d, "%s of broker %d has %s of %s free%s", dir, b->id, cmd_bytes(k->free_bytes, left),
 	    cmd_bytes(k->total_bytes, total),
@@ -133,6 +140,9 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 	    ", and at %s/s it will be full in about %s", cmd_bytes((int64_t)all.rate, rate),
 			      soon(d, (double)k->free_bytes / all.rate)).at);
 	cmd_doctor_on(d, b->host, "enlarge the file system of %s, or add a directory to log.dirs", dir);
+	if (stalled.count > 0)
+		cmd_doctor_on(d, rk_lit("this cluster"), "resume, repair or stop the mirrors of these partitions, which hold %s and "
+		    "do not follow their source's deletions: %s", cmd_bytes(stalled_bytes, total), cmd_some_text(d->arena, &stalled));
 	shorten(d, k, of, &all);
 }
 

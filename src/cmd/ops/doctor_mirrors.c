@@ -40,6 +40,20 @@ cmd_doctor_is_mirrored(const struct cmd_survey *s, struct rk_str topic)
 	return false;
 }
 
+bool
+cmd_doctor_mirror_stalls(const struct cmd_survey *s, struct rk_str topic, int32_t partition)
+{
+	for (int32_t i = 0; i < s->mirrors.count; i++) {
+		const struct cmd_mirror_topic *t = cmd_mirror_topic(&s->mirrors.at[i], topic);
+		if (t == NULL || partition < 0 || partition >= t->partition_count)
+			continue;
+		const status *p = &t->partitions[partition].status;
+		return rk_str_is(p->state, "PAUSED") || rk_str_is(p->state, "FAILED")
+		    || (rk_str_is(p->state, "RETRYING") && !rk_str_is(p->problem, "storage_error"));
+	}
+	return false;
+}
+
 /* --- partitions */
 
 static bool
@@ -54,7 +68,7 @@ static bool
 needs_attention(const struct cmd_doctor *d, const status *p, const status *before)
 {
 	if (rk_str_is(p->state, "MIRRORING"))
-		return p->lag_ms > cmd_number(d->a, "stuck", 0) * 1000;
+		return p->problem.len > 0 || p->lag_ms > cmd_number(d->a, "stuck", 0) * 1000;
 	if (is_waiting(p))
 		return before != NULL && is_waiting(before);
 	return !rk_str_is(p->state, "STOPPED");
@@ -136,7 +150,8 @@ suggest_for_wait(struct cmd_doctor *d, const status *p)
 	else if (p->problem.len > 0)
 		cmd_doctor_on(d, rk_lit("the affected cluster"), "correct this cause; the mirror then continues by itself");
 	else if (rk_str_is(p->state, "LOG_ALIGNMENT"))
-		cmd_doctor_on(d, rk_lit("the source cluster"), "check that the partitions have leaders that respond");
+		cmd_doctor_on(d, rk_lit("both clusters"), "check that the source's leaders respond, and that the replicas here are "
+		    "in sync");
 	else
 		cmd_doctor_on(d, rk_lit("this cluster"), "check that it has an active controller, and that the replicas are in sync");
 }
@@ -171,6 +186,9 @@ report(struct cmd_doctor *d, const struct cmd_mirror *m, const struct finding *f
 		cmd_doctor_found(d, "mirror %s is paused for %s, and the source's retention may delete records that are not "
 		    "copied yet", mirror, where);
 		cmd_doctor_mend(d, "cluster-mirrors --resume %s", selection(d, mirror, f));
+	} else if (rk_str_is(p->problem, "hanging_transaction")) {
+		cmd_doctor_found(d, "mirror %s has a hanging transaction in %s%s", mirror, where, cause);
+		cmd_doctor_on(d, rk_lit("the source cluster"), "run that command; the mirror copies the marker");
 	} else if (rk_str_is(p->state, "MIRRORING")) {
 		report_lag(d, m, mirror, f);
 	} else if (is_waiting(p)) {
