@@ -184,8 +184,10 @@ on_starts(struct mirror_fetcher *f, const struct kp_list_offsets_res *res, int64
 		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++) {
 			const struct kp_list_offsets_res_topics_partitions *o = &res->topics.at[i].partitions.at[k];
 			struct mirror_partition *p = mirror_find_by_name(f, PHASE_ASKED, res->topics.at[i].name, o->partition_index);
-			if (may_handle(p, o->error_code, began_ns))
-				mirror_on_offset(p, o->offset);
+			if (!may_handle(p, o->error_code, began_ns))
+				continue;
+			p->start_epoch = o->leader_epoch; /* the start is looked up last */
+			mirror_on_offset(p, o->offset);
 		}
 }
 

@@ -13,13 +13,6 @@ last_epoch(const struct mirror_partition *p)
 }
 
 void
-mirror_fail_recreated(struct mirror_partition *p, const char *evidence)
-{
-	mirror_fail(p, MIRROR_TOPIC_RECREATED, "The source topic was deleted and created again: %s. The records here are "
-	    "kept. Stop the topic to keep them, or delete it to copy the new topic.", evidence);
-}
-
-void
 mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t leader, int32_t epoch)
 {
 	bool identified = !rk_uuid_zero(topic_id) && !rk_uuid_zero(p->source_id);
@@ -29,7 +22,8 @@ mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t le
 		if (p->tries < MIRROR_QUIET_TRIES) /* a broker may still report the topic's predecessor */
 			mirror_retry(p);
 		else
-			mirror_fail_recreated(p, "its topic ID has changed");
+			mirror_fail(p, MIRROR_TOPIC_RECREATED, "The source topic was deleted and created again: its topic ID has changed. "
+			    "The records here are kept. Stop the topic to keep them, or delete it to copy the new topic.");
 	} else if (leader < 0 || epoch < 0) {
 		RK_RARE("mirror: the source partition has no leader");
 		mirror_fail_source(p, rk_err_wire(RK_LEADER_NOT_AVAILABLE));
@@ -38,7 +32,7 @@ mirror_on_leader(struct mirror_partition *p, struct rk_uuid topic_id, int32_t le
 		    "with a consumer and a producer instead.", epoch);
 	} else if (p->fetcher->broker == leader) {
 		p->source_epoch = epoch;
-		p->verify_last = !identified;
+		p->anonymous = !identified;
 		mirror_enter(p, p->fetcher, PHASE_FIND_START);
 	} else if (p->fetcher->broker != MIRROR_ANY_BROKER) {
 		RK_RARE("mirror: the source's leader has moved");
@@ -101,11 +95,12 @@ mirror_on_start(struct mirror_partition *p, int64_t offset)
 	} else if (undoing_stop(p)) {
 		p->source_start = offset;
 		drop_own_records(p);
-	} else if (p->verify_last && p->tries >= STALE_TRIES) {
-		mirror_fail_recreated(p, "its leader epoch has gone back");
+	} else if (p->anonymous && p->tries >= STALE_TRIES) {
+		mirror_fail_replaced(p, "its leader epoch has gone back");
 	} else {
 		mirror_fail(p, MIRROR_SOURCE_ERROR, "The source's leader epoch is %" PRId32 ", but records of epoch %" PRId32 " were "
-		    "already copied. If this lasts, check whether the source lost its metadata.", p->source_epoch, last_epoch(p));
+		    "already copied. If this lasts, check whether the source lost its metadata or was restored from a backup.",
+		    p->source_epoch, last_epoch(p));
 	}
 }
 
@@ -138,8 +133,38 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 	return err;
 }
 
+static void
+start_over(struct mirror_partition *p, const char *cause)
+{
+	int64_t start = core_start(p->at), end = core_end(p->at);
+	char path[PATH_MAX];
+
+	p->needs_epoch = p->truncated = true;
+	enum rk_err err = core_mirror_restart(p->at, p->source_start);
+	if (err != RK_OK) {
+		mirror_fail_storage(p, err);
+		return;
+	}
+	rk_say(RK_WARN, "Mirror %s: dropped offsets %" PRId64 " to %" PRId64 " of %s-%d, as --accept-loss allows, because %s. "
+	    "Copying begins again at offset %" PRId64 ". The records are saved in %s/*.cut; see doc/recovery.md.",
+	    p->mirror->name, start, end - 1, p->at->topic->name.at, p->at->index, cause, p->source_start,
+	    st_log_path(p->at->log, path));
+	p->source_offset = -1;
+	mirror_enter(p, p->fetcher, PHASE_COMPARE);
+}
+
+void
+mirror_on_incomparable(struct mirror_partition *p, const char *cause)
+{
+	if (p->accept_holes)
+		start_over(p, "the logs cannot be compared");
+	else
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The logs cannot be compared: %s. The records here are kept. Stop the topic "
+		    "to keep them, or use --recover --accept-loss to set them all aside and follow the source.", cause);
+}
+
 /* Truncating a marker reopens its transaction, but only on the replicas that have not compacted its records away. A
- * leader that has done so would never abort it. False: the partition has failed, or retries. */
+ * leader that has done so would never abort it. False: the partition has failed, retries, or starts over. */
 static bool
 keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 {
@@ -153,11 +178,13 @@ keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 		err = st_log_may_have_marker(p->at->log, cut, &marker);
 	if (err != RK_OK)
 		mirror_fail_storage(p, err);
+	else if (marker && p->accept_loss)
+		start_over(p, "a compacted log cannot be truncated at a transaction marker");
 	else if (marker)
 		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied. "
-		    "They cannot be truncated, even with --accept-loss, because they may end a transaction whose records compaction "
-		    "has removed. The records here are kept. Stop the topic to keep them, or delete it here to copy it again.",
-		    shared, core_end(p->at) - 1);
+		    "They cannot be truncated, because they may end a transaction whose records compaction has removed. The records "
+		    "here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them all aside and copy the "
+		    "partition again.", shared, core_end(p->at) - 1);
 	return err == RK_OK && !marker;
 }
 
@@ -166,7 +193,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 {
 	int64_t end = core_end(p->at);
 	/* Without topic IDs, a divergence may also be a new topic of the same name. */
-	bool follows = p->mirror->conf.mirror_unclean_leader_election_enable && !p->verify_last;
+	bool follows = p->mirror->conf.mirror_unclean_leader_election_enable && !p->anonymous;
 	bool undoing = undoing_stop(p);
 	/* A fail-back has announced only the first divergence. In an idle log, a later one looks the same. */
 	bool announced = failing_back(p) && !p->at->topic->mirror->aligned;
@@ -176,7 +203,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 
 	/* Followers could not tell the source's new records in that epoch from the old ones. */
 	if (p->source_epoch <= last_epoch(p) && !undoing) {
-		mirror_fail_recreated(p, "its log has shrunk within one leader epoch");
+		mirror_fail_replaced(p, "its log has shrunk within one leader epoch");
 		return;
 	}
 	if (!keeps_transactions_closed(p, shared))
@@ -186,7 +213,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 		mirror_fail(p, MIRROR_DIVERGED, "The source no longer has offsets %" PRId64 " to %" PRId64 " as they were copied, "
 		    "probably after an unclean leader election%s. The records here are kept. Stop the topic to keep them, or use "
 		    "--recover --accept-loss to set them aside and follow the source.", shared, end - 1,
-		    p->verify_last ? ", or because the topic was created again" : "");
+		    p->anonymous ? ", or because the topic was created again" : "");
 		return;
 	}
 	if (!p->accept_loss && st_log_is_remote(p->at->log, shared) && rk_min(p->source_start, shared) > core_start(p->at)) {
@@ -205,7 +232,7 @@ diverged(struct mirror_partition *p, int64_t shared)
 	}
 	shared = incomparable ? core_start(p->at) : shared;
 	RK_RARE("mirror: diverged records are dropped");
-	p->needs_epoch = true; /* so that consumers validate their positions */
+	p->needs_epoch = p->truncated = true; /* so that consumers validate their positions */
 	enum rk_err err = incomparable ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
@@ -227,10 +254,10 @@ static bool
 skip_deleted(struct mirror_partition *p)
 {
 	int64_t start = core_start(p->at), end = core_end(p->at);
-	bool keep = p->verify_last || (!p->fetched && start < end);
+	bool keep = p->anonymous || (!p->fetched && start < end);
 
 	rk_assert(mirror_follows_start(p) && end < p->source_start);
-	if (!keep || (!p->verify_last && core_mirror_expired(p->at))) /* or a long pause would double the disk use */
+	if (!keep || (!p->anonymous && core_mirror_expired(p->at))) /* or a long pause would double the disk use */
 		core_mirror_raise_start(p->at, end);
 	if (core_start(p->at) > start) { /* followers that learn this first do not set their records aside */
 		rk_say(RK_INFO, "Mirror %s: deleted offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted.",
@@ -285,6 +312,13 @@ cross_gap(struct mirror_partition *p)
 	return err == RK_OK;
 }
 
+/* An earlier leader may have emptied a compacted log. A replica that met the new copy would keep a part of its own. */
+static bool
+waits_for_replicas(struct mirror_partition *p)
+{
+	return (p->truncated || (p->at->topic->rules.compact && core_start(p->at) == core_end(p->at))) && !mirror_followed(p);
+}
+
 void
 mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 {
@@ -292,7 +326,7 @@ mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 	enum rk_err err = RK_OK;
 
 	if (end < 0 || epoch < 0) /* a log in an old message format has no epochs */
-		p->verify_last = true;
+		p->anonymous = true;
 	else
 		err = shared_end(p, epoch, end, &shared);
 	if (err != RK_OK) {
@@ -306,9 +340,16 @@ mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 	if (!mirror_begin(p) || (p->source_start > core_end(p->at) && !cross_gap(p)))
 		return;
 	p->accept_loss = false;
-	p->verify_last = p->verify_last && rk_max(core_start(p->at), p->source_start) < core_end(p->at);
-	if (p->needs_epoch || p->leader_epoch <= p->source_epoch)
+	core_mirror_compared(p->at);
+	if (p->needs_epoch || p->leader_epoch <= p->source_epoch) {
 		mirror_raise_epoch(p);
-	else
+	} else if (waits_for_replicas(p)) {
+		if (p->problem != MIRROR_NO_PROBLEM)
+			mirror_clear_problem(p);
+		mirror_retry(p);
+	} else {
+		p->truncated = false;
+		mirror_verify_begin(p);
 		mirror_enter(p, p->fetcher, PHASE_FETCH);
+	}
 }

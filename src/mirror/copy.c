@@ -5,7 +5,6 @@
 #include "protocol/old_message.h"
 #include "src/config/topic.h"
 #include "src/mirror/inside.h"
-#include "storage/tiered/tiered.h"
 #include "storage/log/order.h"
 
 /* A partition is held until its records are committed once it is this far ahead. That bounds the unsynced bytes, and
@@ -14,12 +13,6 @@ enum { AHEAD_MS = 2000, HELD_MAX_MS = 300000 };
 enum { APPEND_COST = 8 << 10, VISIT_COST = 256 };
 
 typedef struct kp_fetch_res_responses_partitions part_res;
-
-static bool
-is_compacted(const uint8_t *batch)
-{
-	return kp_batch_count(batch) <= kp_batch_last_delta(batch) || (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0;
-}
 
 /* The source keeps a tombstone or a transaction marker for delete.retention.ms after it has removed the records before
  * it. A log that has been behind for longer may have those records, and never get what cancels them. */
@@ -72,66 +65,25 @@ reject(struct mirror_partition *p, enum mirror_problem problem, const uint8_t *b
 		    "records after offset %" PRId64 ", so tombstones or transaction markers may be lost. The records here are kept. "
 		    "Delete the topic here to copy it again, or continue with --recover --accept-loss.", end);
 	} else {
-		RK_RARE("mirror: the source sends a damaged batch");
-		mirror_fail(p, problem, "The source sent a damaged batch at offset %" PRId64 ". It is fetched again. If this lasts, "
-		    "check the disk of the source's leader.", end);
+		mirror_fail_corrupt(p, end);
 	}
-}
-
-/* For a source without topic IDs: its batch that covers this log's last offset must be the one that was copied. */
-static bool
-verify_last(struct mirror_partition *p, const uint8_t *b)
-{
-	int64_t end = core_end(p->at);
-	struct rk_str own = RK_STR_NULL;
-	struct rk_arena a;
-
-	rk_arena_init(&a, MIRROR_ARENA_MAX);
-	enum rk_err err = core_start(p->at) == end || st_log_is_remote(p->at->log, end - 1) ? RK_OK
-	    : st_log_load(p->at->log, end - 1, end, 1, &a, &own);
-	bool same = kp_batch_last(b) == end - 1;
-	if (err == RK_OK && own.len >= KP_BATCH_HEAD)
-		same = same && kp_batch_base(own.at) == kp_batch_base(b) && kp_batch_producer(own.at) == kp_batch_producer(b)
-		       && (kp_batch_crc(own.at) == kp_batch_crc(b) || is_compacted(b) || is_compacted((const uint8_t *)own.at));
-	rk_arena_free(&a);
-	if (err != RK_OK)
-		mirror_fail_storage(p, err);
-	else if (!same)
-		mirror_fail_recreated(p, "it has another batch at the last offset that was copied");
-	return err == RK_OK && same;
 }
 
 /* Handles a first batch that begins before the log's end. False: nothing of this response can be used. */
 static bool
-handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len, int32_t *pos)
+handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len)
 {
 	int64_t end = core_end(p->at);
-	bool verify = p->verify_last;
 
-	if (verify && p->fetcher->response_has_records && kp_batch_shape(b, (size_t)len) == RK_TRUNCATED) {
-		mirror_session_update(p);
-		return false;
-	}
-	p->verify_last = false;
 	if (len < KP_BATCH_HEAD || kp_batch_base(b) >= end || kp_batch_base(b) < 0 || kp_batch_check(b, (size_t)len) != RK_OK)
 		return true;
-	if (verify) {
-		*pos = (int32_t)kp_batch_bytes(b);
-		return verify_last(p, b);
-	}
 	bool has_records = core_start(p->at) < end;
 	if (kp_batch_last(b) < end || (has_records && p->source_start < end))
 		return true;
-	if (has_records && !p->accept_holes) {
-		mirror_fail(p, MIRROR_RETENTION_PASSED, "The logs differ at offset %" PRId64 ", and the source deleted the offsets "
-		    "below it. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
-		    "all aside and follow the source.", end);
+	if (has_records) {
+		mirror_on_incomparable(p, "they differ at this log's end, and the source has deleted the offsets below it");
 		return false;
 	}
-	if (has_records)
-		rk_say(RK_WARN, "Mirror %s: dropping the offsets below %" PRId64 " of %s-%d, which differ from the source's, as "
-		    "--accept-loss allows. The records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
-		    p->at->topic->name.at, p->at->index);
 	RK_RARE("mirror: the source's log starts inside a batch");
 	/* The source's log starts inside this batch. The start here follows when the batch is committed. */
 	enum rk_err err = core_mirror_restart(p->at, kp_batch_base(b));
@@ -195,10 +147,12 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 	enum rk_err err = len == 0 ? RK_OK : core_mirror_append(at, first, (uint32_t)len);
 	if (err == RK_NO_SPACE) /* nothing else frees a full disk */
 		follow_log_start(p);
-	if (err != RK_OK)
+	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
-	else
+	} else if (len > 0) {
 		p->bytes += (uint64_t)len;
+		mirror_clear_problem(p);
+	}
 	return err == RK_OK;
 }
 
@@ -242,7 +196,7 @@ begin_partition(struct mirror_partition *p, const part_res *o, int32_t *pos, int
 	/* A start after the log's end is a gap, which must not delete what this log has. */
 	if (o->log_start_offset <= core_end(p->at))
 		p->source_start = rk_max(p->source_start, o->log_start_offset);
-	if (o->records.len > 0 ? !handle_overlap(p, o->records.at, o->records.len, pos) : p->verify_last)
+	if (p->probe >= 0 ? !mirror_verify(p, o, pos) : !handle_overlap(p, o->records.at, o->records.len))
 		return false;
 	mirror_lag_refresh(p);
 	mirror_lag_update(p, o->high_watermark, now_ms);
@@ -261,7 +215,8 @@ end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
 
 	p->answered = p->fetched = true;
 	mirror_lag_update(p, o->high_watermark, now_ms);
-	if (o->records.len > 0 || end >= o->high_watermark)
+	mirror_hanging_update(p, o, now_ms);
+	if (end >= o->high_watermark)
 		mirror_clear_problem(p);
 	follow_log_start(p);
 	if (p->at->high < end && (rk_limit_exceeded(MIRROR_UNCOMMITTED_BYTES, p->bytes - p->committed_bytes)

@@ -15,6 +15,7 @@
 #include "src/mirror/status.h"
 
 struct kp_fetch_res;
+struct kp_fetch_res_responses_partitions;
 
 #define MIRROR_OFFSET_MAX (INT64_C(1) << 62)
 enum { MIRROR_ARENA_MAX = 256 << 20, MIRROR_FETCHERS_MAX = 2048, MIRROR_FETCH_BY_ID = 13 /* the version */ };
@@ -35,7 +36,14 @@ enum mirror_phase {
 	PHASE_IDLE,       /* pending, paused or failed */
 };
 
+struct mirror_hanging {
+	int64_t offset; /* of the transaction's first record; -1: there is none */
+	int64_t since_ms;
+	char *message;  /* NULL: it is not reported yet */
+};
+
 struct mirror_partition {
+	struct core_mirror_leader core; /* first, because the core reads it */
 	struct core_partition *at;
 	struct mirror *mirror;
 	struct mirror_fetcher *fetcher; /* NULL in the phases outside a fetcher */
@@ -48,7 +56,9 @@ struct mirror_partition {
 	struct rk_uuid source_id;
 	int32_t leader_epoch;           /* the partition's own, when it was last seen */
 	int32_t source_epoch;           /* the source's leader epoch; -1: unknown */
+	int32_t start_epoch;            /* the epoch at the source's log start; -1: unknown */
 	int64_t source_start, source_offset;
+	int64_t probe;                  /* the copied offset that is fetched again, for verify.c; -1: none */
 	int64_t lookup;                 /* the timestamp of the next ListOffsets */
 	int64_t first_offset;           /* what start.position means at the source; -1: it was not looked up */
 	uint64_t skipped;               /* offsets that the source deleted before they were copied */
@@ -64,13 +74,18 @@ struct mirror_partition {
 	uint64_t bytes, committed_bytes; /* copied so far, and by that time */
 	enum mirror_problem problem;
 	char *message;
+	struct mirror_hanging hanging;
 	uint8_t tries;
 	bool logged;        /* the problem */
 	bool in_session;    /* the source's fetch session has it */
 	bool answered;      /* the source has responded to a fetch since the comparison */
 	bool fetched;       /* the same, at any time since this broker began to mirror the partition */
 	bool caught_up;     /* with source_offset */
-	bool verify_last;   /* the next fetch repeats the last batch, to compare it */
+	bool anonymous;     /* the source has no topic IDs or no epochs, so it may be a new topic of the same name */
+	bool probe_due;     /* the source has committed the probe's offset */
+	bool differed;      /* the last verification failed, and is repeated */
+	bool truncated;     /* by this leader; nothing is copied until the replicas have followed */
+	bool followed;      /* see mirror_followed */
 	bool accept_loss;   /* until the next comparison has passed */
 	bool accept_holes;  /* until it has caught up */
 	bool needs_epoch;   /* nothing more is copied in this leader epoch */
@@ -153,6 +168,8 @@ void mirror_retry(struct mirror_partition *);
 void mirror_fail(struct mirror_partition *, enum mirror_problem, const char *format, ...) rk_format(3, 4);
 void mirror_fail_source(struct mirror_partition *, int16_t error_code);
 void mirror_fail_storage(struct mirror_partition *, enum rk_err);
+void mirror_fail_corrupt(struct mirror_partition *, int64_t offset);
+void mirror_fail_replaced(struct mirror_partition *, const char *evidence); /* the same epochs have other records */
 void mirror_clear_problem(struct mirror_partition *);
 /* Opens the log. False: it cannot be changed now, and the partition retries. */
 bool mirror_writable(struct mirror_partition *);
@@ -187,11 +204,20 @@ bool mirror_begin(struct mirror_partition *); /* moves a new log to first_offset
 
 /* --- compare.c: what their responses mean for one partition */
 void mirror_on_leader(struct mirror_partition *, struct rk_uuid topic_id, int32_t leader, int32_t epoch);
-void mirror_fail_recreated(struct mirror_partition *, const char *evidence);
+void mirror_on_incomparable(struct mirror_partition *, const char *cause); /* fails, or starts over with consent */
 bool mirror_follows_start(const struct mirror_partition *); /* records that the source deletes are deleted here too */
 void mirror_on_start(struct mirror_partition *, int64_t offset);
 int32_t mirror_epoch_to_compare(const struct mirror_partition *);
 void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);
+
+/* --- verify.c */
+void mirror_verify_begin(struct mirror_partition *);
+/* Takes the response to a probe. True: the source continues this log, and its new records begin at *pos. */
+bool mirror_verify(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int32_t *pos);
+
+/* --- hanging.c */
+void mirror_hanging_update(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int64_t now_ms);
+void mirror_hanging_report(struct mirror_partition *, int64_t now_ms); /* periodic */
 
 /* --- session.c: incremental fetches */
 void mirror_session_reset(struct mirror_fetcher *);
@@ -209,6 +235,8 @@ void mirror_release(struct mirror_partition *); /* from HELD */
 
 /* --- status.c */
 bool mirror_problem_final(enum mirror_problem);
+/* No election can undo a truncation of this leader or an earlier one. */
+bool mirror_followed(struct mirror_partition *);
 /* Brings contact_ms and complete_ms up to date: an incremental fetch confirms the partitions that it leaves out. */
 void mirror_lag_refresh(struct mirror_partition *);
 void mirror_lag_update(struct mirror_partition *, int64_t source_offset, int64_t now_ms);

@@ -132,7 +132,8 @@ static void
 check_progress(struct mirror_partition *p)
 {
 	int64_t end = core_end(p->at);
-	bool behind = p->answered && end < p->source_offset, stalled = behind && end == p->checked_end;
+	bool behind = p->probe >= 0 ? p->probe_due : p->answered && end < p->source_offset;
+	bool stalled = behind && end == p->checked_end;
 	uint8_t before = p->slowness;
 
 	p->checked_end = end;
@@ -142,12 +143,15 @@ check_progress(struct mirror_partition *p)
 	else if (p->answered)
 		p->slowness = behind && p->slowness > 0 ? p->slowness - 1 : 0;
 	p->fetcher->slowness = (uint8_t)rk_max(p->fetcher->slowness, p->slowness);
-	if (p->stalled_checks == STALLED_CHECKS_MAX) {
+	if (p->probe >= 0 && p->at->topic->rules.compact && p->stalled_checks >= SLOWNESS_MAX) {
+		p->probe = -1; /* the source's log ends in a gap; a compacted topic is not tiered */
+		mirror_enter(p, p->fetcher, PHASE_FETCH);
+	} else if (p->stalled_checks == STALLED_CHECKS_MAX) {
 		p->stalled_checks = 0;
 		p->tries = (uint8_t)rk_max(p->tries, MIRROR_QUIET_TRIES); /* so that it is logged */
 		mirror_fail(p, MIRROR_SOURCE_ERROR, "The source has offsets up to %" PRId64 ", but returns no records at offset %"
 		    PRId64 ". If they are in tiered storage, check the source's store and its remote.fetch.max.wait.ms.",
-		    p->source_offset - 1, end);
+		    rk_max(p->source_offset, end) - 1, p->probe >= 0 ? p->probe : end);
 	} else if (p->slowness != before) {
 		mirror_session_update(p);
 	}
@@ -165,6 +169,7 @@ mirror_pace_progress(struct mirror_fetcher *f, int64_t now_ms)
 	for (uint32_t n = rk_list_count(fetching); n > 0; n--) { /* a check can move its partition to the end, or away */
 		struct mirror_partition *p = rk_of(l, struct mirror_partition, in_phase);
 		l = l->next;
+		mirror_hanging_report(p, now_ms);
 		check_progress(p);
 	}
 }

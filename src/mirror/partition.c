@@ -217,6 +217,23 @@ mirror_fail_storage(struct mirror_partition *p, enum rk_err err)
 	    rk_err_name(err));
 }
 
+void
+mirror_fail_corrupt(struct mirror_partition *p, int64_t offset)
+{
+	RK_RARE("mirror: the source sends a damaged batch");
+	mirror_fail(p, MIRROR_CORRUPT_BATCH, "The source sent a damaged batch at offset %" PRId64 ". It is fetched again. If "
+	    "this lasts, check the disk of the source's leader.", offset);
+}
+
+/* No consent overrides this. Followers and consumers compare only epochs, so they would mix the two histories. */
+void
+mirror_fail_replaced(struct mirror_partition *p, const char *evidence)
+{
+	mirror_fail(p, MIRROR_TOPIC_RECREATED, "The source topic was %srestored from a backup: %s. The records here are kept. "
+	    "Stop the topic to keep them, or delete it here to copy it again.",
+	    p->anonymous ? "deleted and created again, or " : "", evidence);
+}
+
 /* --- leadership */
 
 static struct mirror_partition *
@@ -226,7 +243,8 @@ new_partition(struct mirror_set *s, struct core_partition *at)
 
 	*p = (struct mirror_partition){ .at = at, .mirror = mirror_get(s, at->topic->mirror->mirror), .phase = PHASE_IDLE,
 		.timer = { .at_ms = INT64_MAX, .fire = on_timer }, .committed.wake = mirror_on_committed,
-		.source_id = at->topic->mirror->source_id, .leader_epoch = -1, .source_epoch = -1, .source_offset = -1 };
+		.source_id = at->topic->mirror->source_id, .leader_epoch = -1, .source_epoch = -1, .source_offset = -1,
+		.probe = -1, .hanging.offset = -1 };
 	rk_list_init(&p->in_phase);
 	rk_list_init(&p->changed);
 	rk_list_init(&p->committed.link);
@@ -247,6 +265,7 @@ mirror_partition_free(struct mirror_partition *p)
 	rk_list_del(&p->in_mirror);
 	p->at->mirror = NULL;
 	rk_mem_put(p->message);
+	rk_mem_put(p->hanging.message);
 	rk_mem_put(p);
 	if (rk_list_empty(&m->partitions))
 		mirror_set_reconfigure(m->set);
@@ -267,7 +286,7 @@ update(void *set, struct core_partition *at)
 	p = at->mirror != NULL ? at->mirror : new_partition(set, at);
 	bool restart = p->leader_epoch != at->leader_epoch;
 	if (restart)
-		p->needs_epoch = false;
+		p->needs_epoch = p->followed = p->core.compared = false;
 	p->leader_epoch = at->leader_epoch;
 	/* The permission is used up by moving on to another epoch. */
 	if (t->accept_loss_epoch > 0 && t->accept_loss_epoch == at->leader_epoch && !p->needs_epoch)

@@ -92,7 +92,7 @@ add_changed(struct mirror_fetcher *f, struct kp_fetch_req *q)
 		previous = p->at->topic;
 		q->topics.at[q->topics.len - 1].partitions.len++;
 		*o = (struct kp_fetch_req_topics_partitions){ .partition = p->at->index, .current_leader_epoch = p->source_epoch,
-			.fetch_offset = core_end(p->at) - p->verify_last, .last_fetched_epoch = -1, .log_start_offset = -1,
+			.fetch_offset = p->probe >= 0 ? p->probe : core_end(p->at), .last_fetched_epoch = -1, .log_start_offset = -1,
 			.partition_max_bytes = mirror_partition_fetch_bytes(p), .high_watermark = INT64_MAX };
 		if (!p->in_session && !p->answered)
 			q->max_wait_ms = 0; /* its lag is known sooner */

@@ -75,10 +75,18 @@ mirror_lag_update(struct mirror_partition *p, int64_t source_offset, int64_t now
 	p->contact_ms = now_ms;
 }
 
+bool
+mirror_followed(struct mirror_partition *p)
+{
+	/* In the epoch of a truncation, a follower's fetch may be from before it. */
+	p->followed = !p->needs_epoch && (p->followed || core_mirror_followed(p->at));
+	return p->followed;
+}
+
 static enum mirror_state
 state_of(const struct core_partition *at)
 {
-	const struct mirror_partition *p = at->mirror;
+	struct mirror_partition *p = at->mirror;
 
 	if (!core_read_only(at))
 		return core_jump_scheduled(at) ? MIRROR_STOPPING : MIRROR_STOPPED;
@@ -90,7 +98,9 @@ state_of(const struct core_partition *at)
 		return MIRROR_LOG_ALIGNMENT;
 	if (p->problem != MIRROR_NO_PROBLEM)
 		return MIRROR_RETRYING;
-	return p->phase == PHASE_FENCE ? MIRROR_EPOCH_FENCING : p->answered ? MIRROR_MIRRORING : MIRROR_LOG_ALIGNMENT;
+	if (p->phase == PHASE_FENCE)
+		return MIRROR_EPOCH_FENCING;
+	return p->answered && mirror_followed(p) ? MIRROR_MIRRORING : MIRROR_LOG_ALIGNMENT;
 }
 
 void
@@ -106,6 +116,10 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 		return;
 	s->problem = p->problem;
 	s->message = p->message;
+	if (s->state == MIRROR_MIRRORING && p->hanging.message != NULL) {
+		s->problem = MIRROR_HANGING_TRANSACTION;
+		s->message = p->hanging.message;
+	}
 	s->bytes = p->bytes;
 	s->skipped = p->skipped;
 	if (p->source_offset < 0)

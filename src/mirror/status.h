@@ -5,7 +5,7 @@
 
 enum mirror_state {
 	MIRROR_PENDING,
-	MIRROR_LOG_ALIGNMENT, /* finding the source's leader, and comparing the logs */
+	MIRROR_LOG_ALIGNMENT, /* comparing the log with the source's, and the electable replicas' logs with it */
 	MIRROR_EPOCH_FENCING, /* waiting for the controller to raise the leader epoch */
 	MIRROR_MIRRORING,
 	MIRROR_RETRYING,      /* it has a problem that is not final */

@@ -91,7 +91,7 @@ serve_metadata(struct connection *c, const struct kp_metadata_req *q)
 static void
 serve_start(struct connection *c, const struct kp_list_offsets_req *q)
 {
-	struct kp_list_offsets_res_topics_partitions p = { .offset = source.start,
+	struct kp_list_offsets_res_topics_partitions p = { .offset = source.start, .leader_epoch = source.start_epoch,
 		.error_code = epoch_error(q->topics.at->partitions.at->current_leader_epoch) };
 	struct kp_list_offsets_res_topics t = { rk_lit("t"), { &p, 1 } };
 	int64_t timestamp = q->topics.at->partitions.at->timestamp;
@@ -144,7 +144,8 @@ serve_fetch(struct connection *c, const struct kp_fetch_req *q)
 {
 	const struct kp_fetch_req_topics_partitions *in = q->topics.at->partitions.at;
 	struct kp_fetch_res_responses_partitions p = { .error_code = epoch_error(in->current_leader_epoch),
-		.high_watermark = source.end, .log_start_offset = source.start, .preferred_read_replica = -1 };
+		.high_watermark = source.end, .last_stable_offset = source.stable, .log_start_offset = source.start,
+		.preferred_read_replica = -1 };
 	struct kp_fetch_res_responses t = { rk_lit("t"), q->topics.at->topic_id, { &p, 1 } };
 
 	rk_assert(q->replica_id == -1 && q->isolation_level == 0);

@@ -11,8 +11,8 @@ enum { SOURCE_BATCHES_MAX = 512 };
 extern struct source {
 	const char *cluster_id;
 	struct rk_uuid topic_id; /* zero: it behaves as Kafka 2.1 */
-	int32_t epoch;
-	int64_t start, end;
+	int32_t epoch, start_epoch;
+	int64_t start, stable, end;
 	struct rk_str batch[SOURCE_BATCHES_MAX];
 	int32_t batches;
 	enum rk_err fetch_error;

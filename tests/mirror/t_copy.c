@@ -445,7 +445,7 @@ START_TEST(a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged)
 	add(1);
 	source.start = 3;
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
-	assert_fails(MIRROR_RETENTION_PASSED, "differ at offset 3", 3);
+	assert_fails(MIRROR_RETENTION_PASSED, "differ at this log's end", 3);
 	mirror_accept_loss();
 	assert_equal_to_source();
 }
@@ -479,13 +479,20 @@ mirror_a_marker(const char *policy, bool commit, bool removed)
 	assert_equal_to_source();
 }
 
-START_TEST(a_compacted_topic_cannot_accept_the_loss_of_a_marker)
+static void
+assert_is_copied_again(void)
+{
+	assert_fails(MIRROR_DIVERGED, "cannot be truncated", 7);
+	mirror_accept_loss();
+	assert_equal_to_source();
+	ck_assert(is_there("t-0/00000000000000000000.log.cut"));
+}
+
+START_TEST(a_compacted_topic_that_loses_a_marker_is_copied_again)
 {
 	mirror_a_marker("compact", false, false);
 	elect_uncleanly(2);
-	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
-	mirror_accept_loss();
-	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+	assert_is_copied_again();
 }
 END_TEST
 
@@ -494,7 +501,7 @@ START_TEST(a_compacted_topic_does_not_follow_an_election_that_lost_a_marker)
 	setting_is("mirror.unclean.leader.election.enable", "true");
 	mirror_a_marker("compact", true, false);
 	elect_uncleanly(1);
-	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+	assert_is_copied_again();
 }
 END_TEST
 
@@ -502,8 +509,7 @@ START_TEST(a_gap_of_compaction_counts_as_a_marker)
 {
 	mirror_a_marker("compact", false, true);
 	elect_uncleanly(1);
-	mirror_accept_loss();
-	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+	assert_is_copied_again();
 }
 END_TEST
 
@@ -511,8 +517,7 @@ START_TEST(so_does_a_gap_just_below_the_divergence)
 {
 	mirror_a_marker("compact", false, true);
 	elect_uncleanly(2);
-	mirror_accept_loss();
-	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+	assert_is_copied_again();
 }
 END_TEST
 
@@ -522,8 +527,7 @@ START_TEST(and_a_gap_that_reaches_down_to_the_sources_start)
 	mirror_a_marker("compact", false, true);
 	source.start = 4;
 	elect_uncleanly(2);
-	mirror_accept_loss();
-	assert_fails(MIRROR_DIVERGED, "delete it here", 7);
+	assert_is_copied_again();
 }
 END_TEST
 
@@ -618,7 +622,7 @@ main(void)
 		a_fail_back_keeps_no_records_that_the_source_cannot_confirm,
 		a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged,
 		a_loss_within_one_epoch_cannot_be_accepted,
-		a_compacted_topic_cannot_accept_the_loss_of_a_marker,
+		a_compacted_topic_that_loses_a_marker_is_copied_again,
 		a_compacted_topic_does_not_follow_an_election_that_lost_a_marker,
 		a_gap_of_compaction_counts_as_a_marker,
 		so_does_a_gap_just_below_the_divergence,

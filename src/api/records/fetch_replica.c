@@ -8,6 +8,7 @@
 #include "src/config/config.h"
 #include "src/core/replication/feed.h"
 #include "src/core/lease.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
 #include "src/core/replication/throttle.h"
 
@@ -48,6 +49,10 @@ judge(struct core_feed *f, struct look *l)
 		l->err = f->leader_epoch >= 0 ? RK_UNKNOWN_LEADER_EPOCH : RK_NOT_LEADER_OR_FOLLOWER;
 	if (l->err == RK_OK)
 		l->err = api_fetch_place(p, f->offset, f->last_epoch, &l->from);
+	if (l->err == RK_OK && core_mirror_incomparable(p, f->offset, f->last_epoch)) {
+		l->from.epoch = f->last_epoch;
+		l->from.epoch_end = l->from.start;
+	}
 	if (l->err == RK_OK && l->from.epoch < 0 && l->from.log != NULL && st_log_is_remote(l->from.log, f->offset))
 		l->err = RK_OFFSET_MOVED_TO_TIERED_STORAGE;
 	l->records = l->err == RK_OK && l->from.epoch < 0 && f->offset < l->from.end;

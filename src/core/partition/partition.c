@@ -9,6 +9,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
 #include "src/core/replication/rollback.h"
 #include "storage/dir/opening.h"
@@ -339,7 +340,8 @@ advance_high(struct core_partition *p)
 	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 && !p->under_min_racks ? own : p->high;
 
 	rk_assert(p->leads && log != NULL);
-	core_raise_high(p, to);
+	if (to > p->high && !core_mirror_holds_high(p))
+		core_raise_high(p, to);
 }
 
 void

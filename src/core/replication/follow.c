@@ -376,6 +376,20 @@ fetched_with_right_epoch(struct core_follow *f)
 	return false;
 }
 
+/* A mirror's leader copies a compacted log again instead of truncating a marker, and waits for the electable replicas
+ * only. Another replica may have missed that, and compacted earlier records because of those that it must drop. */
+static bool
+may_have_missed_restart(const struct core_follow *f, int64_t cut)
+{
+	struct core_partition *p = f->partition;
+	bool marker = true;
+
+	if (p->topic->mirror == NULL || !p->topic->rules.compact || f->electable || cut <= st_log_start(p->log)
+	    || (!core_read_only(p) && st_log_last_epoch(p->log) >= p->topic->mirror->boundary_epoch))
+		return false;
+	return cut < p->high || (cut < p->opened_end && (st_log_may_have_marker(p->log, cut, &marker) != RK_OK || marker));
+}
+
 static void
 diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 {
@@ -394,6 +408,8 @@ diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *
 	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
 	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset,
 	    .leader_high = o->high_watermark });
+	if (d.action == CORE_LOG_TRUNCATE && may_have_missed_restart(f, d.offset))
+		d = (struct core_reconcile_decision){ .action = CORE_LOG_START_OVER, .offset = rk_max(o->log_start_offset, 0) };
 	if (!carry_out(f, d))
 		return;
 	if (d.action == CORE_LOG_TRUNCATE && st_log_end(p->log) == end && st_log_last_epoch(p->log) == last_epoch)

@@ -141,3 +141,37 @@ core_fully_replicated(struct core_partition *p)
 	}
 	return true;
 }
+
+bool
+core_mirror_followed(struct core_partition *p)
+{
+	int64_t start = core_start(p);
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++) {
+		const struct core_follower *f = &p->set->isr.follower[i];
+		/* A fetch at the log start compares nothing. */
+		if (core_isr_electable(f) && (f->end < 0 || (f->end <= start && f->start < f->end)))
+			return false;
+	}
+	return true;
+}
+
+void
+core_mirror_compared(struct core_partition *p)
+{
+	struct core_mirror_leader *leader = (void *)p->mirror;
+
+	leader->compared = true;
+	core_advance(p);
+}
+
+bool
+core_mirror_incomparable(struct core_partition *p, int64_t fetch_offset, int32_t last_epoch)
+{
+	int32_t epoch;
+	int64_t end;
+
+	return p->topic->mirror != NULL && p->topic->rules.compact && p->log != NULL && last_epoch >= 0
+	    && fetch_offset > st_log_start(p->log) && st_log_epoch_end(p->log, last_epoch, &epoch, &end) == RK_OK && epoch < 0
+	    && end > st_log_start(p->log);
+}

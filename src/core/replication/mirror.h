@@ -7,6 +7,11 @@
 #define CORE_MIRROR_H
 #include "src/core/core.h"
 
+/* The first member of struct mirror_partition. */
+struct core_mirror_leader {
+	bool compared; /* with the source's log, in this leader epoch */
+};
+
 /* These need core_check_leader to pass. After an error the log is usable, unless the partition is broken. */
 /* Appends whole, verified batches whose epochs are below the partition's. */
 rk_must_use enum rk_err core_mirror_append(struct core_partition *, const uint8_t *batches, uint32_t len);
@@ -22,8 +27,24 @@ bool core_mirror_expired(struct core_partition *); /* all its records are local,
 
 /* True if every in-sync replica has fetched at the log's end in this leader epoch, and that end is committed. */
 bool core_fully_replicated(struct core_partition *);
+/* True if every replica that could be elected has shown, in this leader epoch, that it has no record which this log
+ * lacks. Until then, an election can undo a truncation. */
+bool core_mirror_followed(struct core_partition *);
+void core_mirror_compared(struct core_partition *); /* the source has all of this log's epochs */
+/* True if a follower's log ends in a gap before this log's first epoch, so that its records cannot be compared. */
+bool core_mirror_incomparable(struct core_partition *, int64_t fetch_offset, int32_t last_epoch);
 
 /* --- for src/core */
+/* The log may end with records that an undone stop drops. They must be neither committed nor acknowledged. */
+static inline bool
+core_mirror_holds_high(const struct core_partition *p)
+{
+	const struct core_mirror_leader *leader = (const void *)p->mirror;
+
+	return core_read_only(p) && p->topic->mirror->undo_epoch > 0 && (leader == NULL || !leader->compared)
+	    && st_log_record_epoch(p->log) >= p->topic->mirror->undo_epoch;
+}
+
 void core_mirror_set(struct core_topic *, const struct meta_mirror_topic *);
 struct rk_str core_mirror_refusal(const struct core_partition *, struct rk_arena *);
 #endif

@@ -178,7 +178,7 @@ act(void *arg, bool lost)
 		s->rewound = true;
 	}
 	if (mi.verifying && (l = unverified(s, &id)) != NULL) {
-		fetch(l, id, FINAL_PASS | (mi_may_hang(l) ? 0 : READ_COMMITTED));
+		fetch(l, id, FINAL_PASS | READ_COMMITTED);
 	} else if (!mi.verifying && s->era > 0 && (l = mi_some_log(s)) != NULL && mi_leader(&s->consumer, l) >= 0) {
 		int32_t replicas = s->consumer.at[l->topic][l->part->index].replicas;
 		id = s->consumer.at[l->topic][l->part->index].replica[sim_below(mi.sim, replicas)];

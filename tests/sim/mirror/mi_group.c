@@ -201,8 +201,6 @@ mi_offsets_settled(struct mi_site *s)
 			continue;
 		if (has == UNREAD)
 			return mi_waiting("%s: the group's offset cannot be read", l->name);
-		if (mi_stays_diverged(l)) /* the source's offsets name other records, and are not synced */
-			continue;
 		if (s->mirrors && mi_is_mirrored(l->topic) && wanted >= 0 && has != wanted && has != l->peer->offset.read
 		    && (has < wanted || has > l->part->deleted))
 			return mi_waiting("%s: the group has offset %" PRId64 ", but %" PRId64 " at the source", l->name, has, wanted);

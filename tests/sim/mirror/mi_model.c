@@ -104,48 +104,6 @@ mi_first_open(const struct mi_log *l)
 	return NULL;
 }
 
-static bool
-may_end_transaction(const struct mi_batch *b)
-{
-	return b->write == NULL || mi_compactable(b);
-}
-
-/* A truncation also drops a gap just below the first diverged batch. */
-bool
-mi_stays_diverged(const struct mi_log *l)
-{
-	for (uint32_t i = l->count; l->refused && i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)
-		if (may_end_transaction(l->path[i - 1]) || (i > 1 && may_end_transaction(l->path[i - 2])))
-			return true;
-	return false;
-}
-
-/* An unclean election here has lost a marker, and the other cluster had deleted the transaction's records before its
- * stop, which therefore did not abort it. */
-static bool
-has_unknown_transaction(const struct mi_log *l)
-{
-	bool lost_records = l->unclean && l->cut_epoch >= 0;
-
-	for (uint32_t i = 0; lost_records && i < l->count && l->path[i]->end <= l->peer->part->deleted; i++)
-		if (l->path[i]->origin == l && mi_outcome(l, l->path[i]) == MI_OPEN)
-			return true;
-	return false;
-}
-
-bool
-mi_may_hang(const struct mi_log *l)
-{
-	if (l->site->mirrors && has_unknown_transaction(l))
-		return true;
-	if (l->site->mirrors && l->count > 0
-	    && (l->unchecked > 0 || (mi_incomparable(l, l->peer->high) && !mi_has(l->peer, l->path[l->count - 1]))))
-		return true;
-	if (l->site->mirrors && mi_is_mirrored(l->topic))
-		l = l->peer;
-	return l->unclean && (l->site->era == 0 || !mi_is_mirrored(l->topic));
-}
-
 static void
 note_abort(const struct mi_batch *marker)
 {
@@ -184,7 +142,7 @@ mi_allow_deletion(struct mi_log *l, int64_t offset)
 void
 mi_accept_loss(struct mi_log *l)
 {
-	l->may_truncate = l->may_skip = true;
+	l->may_truncate = l->may_skip = l->accepted_loss = true;
 	mi_allow_deletion(l, l->peer->part->deleted);
 }
 
@@ -197,6 +155,9 @@ drop_last(struct mi_log *l)
 	mi_check_announced(l, b);
 	while (p->count > 0 && p->seen[p->count - 1].base >= b->base)
 		p->count--;
+	const struct cl_damage *damage = &l->site->cl->damage;
+	if (damage->part == p && damage->base == b->base && damage->hash == cl_batch_hash(b->bytes) && !mi_has(l->peer, b))
+		l->site->dropped_damage = damage->hash;
 	p->acked_end = mi_end(l);
 	l->cut_epoch = l->epoch;
 }
@@ -207,11 +168,11 @@ mi_truncate(struct mi_log *l, int64_t offset)
 	const struct cl *cl = l->site->cl;
 	bool recopies = false; /* a truncation into the remote range empties a tiered log */
 
-	if (mi_end(l) > offset)
-		l->truncated = l->path[l->count - 1];
+	recopies = l->part->topic->compacted && l->accepted_loss && !l->filled;
 	cl_tell(l->site->cl, "%s: truncated from %" PRId64 " to %" PRId64, l->name, l->high, offset);
 	for (; mi_end(l) > offset; drop_last(l)) {
-		const struct mi_batch *b = l->path[l->count - 1];
+		struct mi_batch *b = l->path[l->count - 1];
+		b->dropped[l->site->index] = l->may_truncate && !mi_has(l->peer, b);
 		recopies |= !mi_has(l->peer, b) && cl->off_disk != NULL && cl->off_disk(&cl->node[l->leader - 1], l->part, b->base);
 		if (l->may_truncate && (recopies || !mi_has(l->peer, b) || b->base < l->peer->part->deleted || mi_compactable(b)))
 			mi.covered[MI_DROPPED]++;
@@ -236,42 +197,17 @@ push(struct mi_log *l, struct mi_batch *b)
 	*(struct mi_batch **)rk_mem_room((void **)&l->path, l->count++, &l->cap, sizeof b) = b;
 }
 
+static bool
+keeps_deleted_records(const struct mi_log *l)
+{
+	return !mi.plan.follows_start || l->keeps_history;
+}
+
 /* A source whose log starts exactly at the mirror's end has nothing left to compare with. */
 bool
 mi_incomparable(const struct mi_log *l, int64_t next)
 {
-	return next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
-}
-
-/* True if the leader's damaged batch is one that a truncation has dropped. */
-static bool
-damage_was_dropped(const struct mi_log *l)
-{
-	const struct cl *cl = l->site->cl;
-	const struct mi_batch *b = l->truncated;
-	const struct st_hot *h = l->scanned->hot;
-
-	if (cl->damage.node != l->scanned_node || cl->damage.part != l->part || h == NULL)
-		return false;
-	while (b != NULL && b->base > cl->damage.base)
-		b = b->parent;
-	return b != NULL && !mi_has(l->peer, b) && st_epochs_at(&h->epochs, b->base) == kp_batch_epoch(b->bytes);
-}
-
-/* A leader that has missed a truncation can have the dropped records where the model does not read them: in remote
- * storage, or behind a damaged batch. */
-static bool
-returns_unseen(const struct mi_log *l, int64_t offset)
-{
-	const struct cl *cl = l->site->cl;
-
-	if (l->cut_epoch < 0 || l->scanned == NULL || offset >= l->highest)
-		return false;
-	if (offset >= cl->damage.base && damage_was_dropped(l))
-		return true;
-	/* A deletion that fails may have removed the file. */
-	return cl->off_disk != NULL && (st_log_is_remote(l->scanned, offset)
-	    || (st_log_broken(l->scanned) && cl->off_disk(l->scanned_node, l->part, offset)));
+	return keeps_deleted_records(l) && next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
 }
 
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */
@@ -290,42 +226,21 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	skip_through(l, b->parent);
 	if (mi_compactable(b))
 		mi.covered[MI_COMPACTED]++;
-	else if ((b->base >= l->part->deleted && !(b->held[l->site->index] && returns_unseen(l, b->base)))
+	else if (b->base >= l->part->deleted
 	    || (l->filled && !l->may_skip && !b->held[l->site->index] && b->end > l->unchecked))
 		mi_fail(l, "silent gap: the batch at offset %" PRId64 " was skipped", b->base);
 	push(l, b);
 }
 
-/* The truncated batch that ends at offset, if the leader still has it there; or NULL. */
-static struct mi_batch *
-returning_batch(const struct mi_log *l, int64_t offset)
-{
-	struct mi_batch *b = l->truncated;
-
-	while (b != NULL && b->end > offset)
-		b = b->parent;
-	if (b == NULL || b->end != offset || b->end <= mi_end(l) || !returns_unseen(l, b->base))
-		return NULL;
-	const struct st_hot *h = l->scanned->hot;
-	return h != NULL && st_epochs_at(&h->epochs, b->base) == kp_batch_epoch(b->bytes) ? b : NULL;
-}
-
 void
 mi_advance(struct mi_log *l, int64_t offset)
 {
-	struct mi_batch *returning = returning_batch(l, offset);
 	uint32_t i = l->peer->count;
 	/* After a truncation, a hole that compaction left may lie on either branch. The next copy shows which. */
 	bool ambiguous = l->part->topic->compacted && rk_max(l->cut_epoch, l->peer->cut_epoch) >= 0
 	    && offset > l->part->deleted;
-	/* A leader that has missed the truncation is back on its own branch, with its log start inside the next batch. */
-	ambiguous |= l->cut_epoch >= 0 && offset <= l->part->deleted && l->count > 0
-	    && l->path[l->count - 1]->origin == l && !mi_has(l->peer, l->path[l->count - 1]);
-	ambiguous |= offset > l->part->deleted && offset <= l->highest && returns_unseen(l, offset - 1);
 
-	if (returning != NULL) {
-		skip_through(l, returning);
-	} else if (!ambiguous && offset > rk_max(mi_end(l), l->high)) {
+	if (!ambiguous && offset > rk_max(mi_end(l), l->high)) {
 		while (i > 0 && l->peer->path[i - 1]->end > offset)
 			i--;
 		if (i > 0 && l->peer->path[i - 1]->end > mi_end(l))
@@ -377,7 +292,7 @@ check_before_stop(const struct mi_log *l, const struct mi_batch *b)
 {
 	bool adopting = mi.plan.races && l->topic == 0 && l->site->index == 1 && !l->site->confirmed[0];
 
-	if (l->site->undid_stop && (b->write == NULL || !b->write->too_early)) /* appended before the stop was undone */
+	if (l->still_stopped && (b->write == NULL || !b->write->too_early))
 		return;
 	if (adopting && (b->parent == NULL || b->parent->origin == l))
 		mi.not_adopted = true;
@@ -456,29 +371,13 @@ follows_hidden_divergence(const struct mi_log *l, const struct mi_batch *b)
 	    && first->base <= l->peer->part->deleted;
 }
 
-/* A source replica that was copied after a compaction knows no leader epoch before its first batch. It reports that
- * batch as the place of a divergence, and the mirror keeps what it has below. */
-static bool
-follows_late_divergence(const struct mi_log *l, const struct mi_batch *b)
-{
-	if (l->cut_epoch < 0 || l->count == 0 || b->origin == l || mi_has(l->peer, l->path[l->count - 1]))
-		return false;
-	bool hole = false;
-	for (b = b->parent; b != NULL && b->end > l->peer->part->deleted; b = b->parent, hole = true)
-		if (!mi_compactable(b) || mi_has(l, b))
-			return false;
-	return hole && l->peer->part->deleted > 0;
-}
-
 void
 mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 {
 	struct mi_batch *b = mi_identify(l, bytes);
 
-	if (kp_batch_base(bytes) < mi_end(l) && l->may_skip && mi_end(l) <= l->part->deleted) {
-		l->started_over = true; /* and appended in the same round */
-		mi_truncate(l, kp_batch_base(bytes));
-	}
+	if (kp_batch_base(bytes) < mi_end(l) && l->may_skip && mi_end(l) <= l->part->deleted)
+		mi_truncate(l, kp_batch_base(bytes)); /* it has started over, and appended in the same round */
 	if (kp_batch_base(bytes) < mi_end(l))
 		mi_fail(l, "the batch at offset %" PRId64 " overlaps committed records", kp_batch_base(bytes));
 	if (b == NULL && (b = add_original(l, bytes)) == NULL)
@@ -488,7 +387,9 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 		    l->name, b->base, b->end - 1, b->origin->name, kp_batch_epoch(bytes), kp_batch_producer(bytes),
 		    kp_batch_attr(bytes));
 	mi_compare(l, b, bytes);
-	if (follows_hidden_divergence(l, b) || follows_late_divergence(l, b)) {
+	if (b->dropped[l->site->index] && !mi_has(l->peer, b) && !l->unclean)
+		mi_fail(l, "the dropped batch at offset %" PRId64 " has returned", b->base);
+	if (keeps_deleted_records(l) && follows_hidden_divergence(l, b)) {
 		mi_allow_deletion(l, l->unchecked = mi_end(l));
 		mi.covered[MI_INCOMPARABLE]++;
 	}
@@ -500,8 +401,7 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 	mi.covered[MI_COPIED] += b->origin != l;
 	mi.covered[MI_NEW_PARTITION] += b->origin != l && !l->filled && l->part->index >= (int32_t)l->site->cl->plan.parts;
 	push(l, b);
-	if (!b->held[l->site->index]) /* otherwise a leader that missed a truncation has brought it back */
-		expect_durable(l, b);
+	expect_durable(l, b);
 	b->held[l->site->index] = l->filled = true;
 	b->emptied[l->site->index] = kp_batch_producer(bytes) < 0;
 }

@@ -2,6 +2,7 @@
  *
  * It runs after each round of a node's events, so the model has every committed batch before a client or the other
  * cluster can receive it. It never opens a log or reads through the node. */
+#include "src/mirror/inside.h"
 #include "src/node/inside.h"
 #include "storage/log/log_in.h"
 #include "tests/sim/mirror/mirror.h"
@@ -32,26 +33,13 @@ commit_batch(void *arg, const struct cl_batch *b)
 	return !mi_failed();
 }
 
-/* A leader that has restarted at the source's log start cannot tell its followers whether they differ before its first
- * batch, if compaction has left a gap there. */
-static bool
-precedes_first_copy(const struct mi_log *l, const struct mi_batch *b)
-{
-	if (b == NULL || !b->held[l->site->index] || !l->started_over || !l->part->topic->compacted)
-		return false;
-	for (uint32_t i = 0; i < l->count && l->path[i]->base < b->end; i++)
-		if (l->path[i]->end > l->part->deleted && (l->path[i]->held[l->site->index] || !mi_compactable(l->path[i])))
-			return false;
-	return true;
-}
-
 static bool
 find_divergence(void *arg, const struct cl_batch *found)
 {
 	struct scan *s = arg;
 	const struct mi_batch *b = mi_identify(s->log, found->at);
 
-	if ((b != NULL && mi_has(s->log, b)) || precedes_first_copy(s->log, b))
+	if (b != NULL && mi_has(s->log, b))
 		return true;
 	if (found->base >= mi_end(s->log))
 		return false;
@@ -78,9 +66,17 @@ missed_restart(const struct mi_log *l, const struct core_partition *p)
 	    && st_log_start(p->log) < last->end && !mi_compactable(last);
 }
 
+/* Like an append, a truncation enters the model when it is committed. */
+static bool
+is_truncation_committed(struct core_partition *p, int64_t shared_end)
+{
+	return p->log == NULL || p->high > rk_max(shared_end, st_log_start(p->log))
+	    || (core_mirror_followed(p) && (p->mirror == NULL || !p->mirror->needs_epoch));
+}
+
 /* The latest leader has all committed records, unless mi_truncate finds a reason why not. */
 static void
-check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p)
+check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 {
 	struct scan s = { l, p, p->log != NULL ? st_log_end(p->log) : 0 };
 
@@ -110,11 +106,14 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 			mi_truncate(l, mi_end(l));
 		return;
 	}
+	if (l->may_truncate && !(l->unclean_leaders >> n->id & 1) && !is_truncation_committed(p, s.shared_end)) {
+		l->unsynced = true;
+		return;
+	}
 	if (l->may_truncate && p->log != NULL && st_log_start(p->log) >= s.shared_end) { /* it starts over, empty */
 		if (l->keeps_history && !l->may_skip && l->count > 0 && mi_has(l->peer, l->path[0]))
 			mi_fail(l, "the fail-back has dropped the older records without consent");
 		l->filled = false;
-		l->started_over = true;
 		mi_allow_deletion(l, l->peer->part->deleted);
 		for (uint32_t i = l->count; i > 0 && !mi_has(l->peer, l->path[i - 1]); i--)
 			s.shared_end = rk_min(s.shared_end, l->path[i - 1]->base);
@@ -123,11 +122,13 @@ check_leader(struct mi_log *l, struct cl_node *n, const struct core_partition *p
 }
 
 static void
-observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partition *p)
+observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 {
 	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
+	bool was_read_only = l->read_only_at[n->id - 1];
 
 	l->led_by[n->id - 1] = p->leads;
+	l->read_only_at[n->id - 1] = core_read_only(p);
 	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */
 		l->snapshot_end[n->id - 1] = rk_max(l->snapshot_end[n->id - 1], st_producers_tracked_from(p->log->hot->producers));
 	if (p->log != NULL) {
@@ -141,11 +142,9 @@ observe_partition(struct mi_log *l, struct cl_node *n, const struct core_partiti
 	if (p->log == NULL || p->high <= l->high || p->leader_epoch < l->cut_epoch)
 		return;
 	if (p->leads || (led && l->leader == n->id)) {
-		l->scanned_node = n;
-		l->scanned = p->log;
+		l->still_stopped = l->site->undid_stop && (!core_read_only(p) || !was_read_only);
 		scan(n, &(struct scan){ l, p, 0 }, mi_end(l), commit_batch);
 		mi_advance(l, p->high);
-		l->scanned = NULL;
 	}
 }
 
@@ -172,7 +171,7 @@ mi_observe(struct cl_node *n)
 		struct cl_topic *topic = &n->cl->topic[t];
 		struct core_topic *known = core_topic_named(n->node->core, rk_str_of(topic->name));
 		for (int32_t i = 0; known != NULL && i < (int32_t)known->partitions && i < MI_PARTS; i++) {
-			const struct core_partition *p = known->partition[i];
+			struct core_partition *p = known->partition[i];
 			if (p == NULL)
 				continue;
 			topic->parts = rk_max(topic->parts, i + 1);

@@ -312,17 +312,14 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 	if (rk_str_is(p->problem, "corrupt_batch") && l->peer->part->damaged_on == 0 && !mi.garbled)
 		mi_fail(l, "corrupt_batch without its cause: %.*s", TEXT(p->message));
 	mi.covered[MI_CORRUPT] += rk_str_is(p->problem, "corrupt_batch");
+	if (rk_str_is(p->problem, "hanging_transaction"))
+		mi_abort_at_source(l, rk_arena_str(&mi.response, p->message).at);
 	if (!rk_str_is(p->state, "FAILED"))
 		return false;
 	if (rk_str_is(p->problem, "diverged") && l->part->topic->compacted && (l->peer->cut_epoch >= 0 || l->mirror_epoch > 0)
-	    && strstr(rk_arena_str(&mi.response, p->message).at, "cannot be truncated") != NULL) {
-		mi.covered[MI_NOT_TRUNCATED] += !l->refused;
-		l->refused = true;
-		return mi.faults; /* the operator tries anyway, for a while */
-	}
-	bool missed_fail_back = l->may_truncate && l->cut_epoch >= 0 && l->count > 0 && l->path[l->count - 1]->origin == l
-	    && !mi_has(l->peer, l->path[l->count - 1]);
-	if (rk_str_is(p->problem, "diverged") && (missed_fail_back || (l->peer->unclean && l->peer->cut_epoch >= 0)))
+	    && strstr(rk_arena_str(&mi.response, p->message).at, "cannot be truncated") != NULL)
+		mi.covered[MI_NOT_TRUNCATED]++;
+	else if (rk_str_is(p->problem, "diverged") && l->peer->unclean && l->peer->cut_epoch >= 0)
 		mi.covered[MI_DIVERGED]++;
 	else if (rk_str_is(p->problem, "retention_passed") && source_deleted_too_much(l, p->log_end_offset))
 		mi.covered[MI_RETENTION]++;

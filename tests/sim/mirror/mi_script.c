@@ -45,6 +45,8 @@ mi_retry(void)
 	for (struct mi_site *s = mi.site; s < mi.site + MI_SITES; s++)
 		if (s->mirrors || s->stopping)
 			mi_monitor(s);
+	if (!mi.faults)
+		mi_abort_after_unclean_election(&mi.site[0]);
 	mi_acls_step();
 	mi_release_refused();
 	mi_check_deleted();
@@ -80,7 +82,7 @@ has_copied(const struct mi_log *l, int64_t offset)
 		return true;
 	bool diverged = l->count > 0 && !mi_has(l->peer, l->path[l->count - 1]);
 	/* The path keeps its old branch until the first copy after a permitted restart. */
-	bool restarted = diverged && l->may_skip && mi_end(l) < l->start && l->start <= l->part->deleted;
+	bool restarted = diverged && l->may_skip && mi_end(l) <= l->start && l->start <= l->part->deleted;
 	if (diverged && !restarted)
 		return mi_waiting("%s has records below %" PRId64 " that the source lacks", l->name, mi_end(l));
 	for (uint32_t i = restarted ? 0 : l->count; i < l->peer->count && l->peer->path[i]->end <= offset; i++)
@@ -93,7 +95,7 @@ static bool
 reached_goals(struct mi_site *s)
 {
 	mi_each_log(l, s)
-		if (!mi_stays_diverged(l) && !has_copied(l, l->goal))
+		if (!has_copied(l, l->goal))
 			return false;
 	return true;
 }
@@ -115,31 +117,18 @@ all_stopped(struct mi_site *s)
 	return true;
 }
 
-/* Undoing a stop can drop the damaged batch. The final pass still reads every replica. */
-static void
-forget_dropped_damage(const struct mi_log *l)
-{
-	struct cl_damage *d = &l->site->cl->damage;
-
-	if (d->node == NULL || d->part != l->part || !l->site->undid_stop)
-		return;
-	for (uint32_t i = 0; i < l->count; i++)
-		if (l->path[i]->base == d->base && cl_batch_hash(l->path[i]->bytes) == d->hash)
-			return;
-	d->node = NULL;
-}
-
 static bool
 settled(struct mi_site *s)
 {
 	mi_each_log(l, s) {
 		const struct mi_batch *open = mi_first_open(l);
-		forget_dropped_damage(l);
-		if (s->mirrors && !mi_stays_diverged(l) && !has_copied(l, INT64_MAX))
+		if (s->mirrors && !has_copied(l, INT64_MAX))
 			return false;
-		if (open != NULL && !mi_may_hang(l))
+		if (open != NULL)
 			return mi_waiting("%s: the transaction at offset %" PRId64 " stays open", l->name, open->base);
 	}
+	if (s->cl->damage.hash == s->dropped_damage) /* the final pass shows that no replica has it */
+		s->cl->damage.node = NULL;
 	return mi_producers_idle(s) && cl_damage_repaired(s->cl, mi.why) && cl_settled(s->cl, mi.why);
 }
 
@@ -245,21 +234,9 @@ copy(struct mi_site *s)
 	}
 }
 
-static bool
-any_stays_diverged(struct mi_site *s)
-{
-	mi_each_log(l, s)
-		if (mi_stays_diverged(l))
-			return true;
-	return false;
-}
-
-/* False: only an emergency stop is possible. */
-static bool
+static void
 cut_over(struct mi_site *s)
 {
-	bool caught_up = false;
-
 	s->peer->active = false;
 	mi.resume = true;
 	s->peer->freezing = mi.plan.freezes;
@@ -270,20 +247,15 @@ cut_over(struct mi_site *s)
 			i--;
 		l->goal = i > 0 ? l->peer->path[i - 1]->end : 0;
 	}
-	mi_await(mi_match_partitions(s->peer)
-	    && ((caught_up = mi_sync(s, KP_SYNC_CUTOVER, KP_VERDICT_CAUGHT_UP)) || any_stays_diverged(s)));
-	if (!caught_up)
-		return false;
+	mi_await(mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_CUTOVER, KP_VERDICT_CAUGHT_UP));
 	s->peer->frozen = s->peer->freezing;
 	s->peer->freezing = false;
 	mi.covered[MI_READ_ONLY] += s->peer->frozen;
 	mi_each_log(l, s)
 		if (!has_copied(l, l->goal))
 			mi_fail(l, "reported as caught up, but %s", mi.why);
-		else if (mi_is_mirrored(l->topic) && !mi_may_hang(l) && mi_first_open(l) != NULL
-		    && mi_first_open(l)->base < l->goal)
+		else if (mi_is_mirrored(l->topic) && mi_first_open(l) != NULL && mi_first_open(l)->base < l->goal)
 			mi_fail(l, "reported as caught up with an open transaction");
-	return true;
 }
 
 static bool
@@ -304,7 +276,9 @@ stop(struct mi_site *s, bool false_alarm)
 	bool planned = !false_alarm && mi_percent(45) && !(mi.plan.unclean && mi.plan.transactions && s->index == 1);
 	bool source_lost = !planned && mi_percent(50);
 
-	planned = planned && !mi.plan.starts_late && cut_over(s);
+	planned = planned && !mi.plan.starts_late;
+	if (planned)
+		cut_over(s);
 	for (uint32_t i = 0; i < source->nodes && source_lost; i++)
 		mi_take_down(&source->node[i], INT64_MAX);
 	mi_faults_for(sim_below(mi.sim, 3 * SECOND));

@@ -53,6 +53,7 @@ struct mi_batch { /* a committed batch */
 	uint32_t era;            /* of the origin's site */
 	struct mi_write *write;  /* NULL: a transaction marker */
 	bool held[MI_SITES];     /* it has been committed there */
+	bool dropped[MI_SITES];  /* a committed truncation has removed it there, because the peer lacks it */
 	bool emptied[MI_SITES];  /* it arrived there compacted, without records or a producer */
 	bool aborted;            /* at either site */
 	bool charged;            /* it was dropped, and counted against the announcement */
@@ -72,7 +73,6 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	char name[32];
 	struct mi_batch **path; /* includes batches that were deleted or compacted before they could be copied */
 	uint32_t count, cap;
-	struct mi_batch *truncated; /* the end of the path before its latest truncation; or NULL */
 	int64_t high, highest;  /* the high watermark; its maximum, which differs after a truncation */
 	int64_t start;          /* the latest leader's log start offset */
 	int64_t unchecked;      /* records below may differ from the source's; see mi_incomparable */
@@ -80,21 +80,19 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t cut_epoch;      /* of the latest truncation; -1: there was none */
 	int32_t mirror_epoch;   /* records in lower epochs were written before the fail-back; 0: there was none */
-	bool led_by[CL_NODES];
-	bool unsynced;                      /* the latest leader has batches below high that are not compared yet */
+	bool led_by[CL_NODES], read_only_at[CL_NODES]; /* in the node's previous round */
+	bool unsynced;                      /* the latest leader has unsynced batches below high, or is truncating */
 	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
 	int64_t replica_end[CL_NODES];  /* as last seen */
 	bool has_truncated[CL_NODES];
-	const struct st_log *scanned;       /* the log whose commits the model is reading, or NULL */
-	const struct cl_node *scanned_node;
 	bool filled;            /* it has held a batch, and has not started over since */
 	bool unclean;           /* an unclean election was requested */
 	uint32_t unclean_leaders; /* one bit for each node ID that was elected uncleanly, until another one leads */
 	int32_t unclean_epoch;  /* the latest in which such a leader had not recovered yet */
 	bool may_truncate;      /* it may drop batches that the source lacks */
-	bool started_over;      /* a leader has dropped all records, and continued at the source's log start */
 	bool may_skip;          /* it may skip batches that the source has deleted */
-	bool refused;           /* its leader has reported that it cannot be truncated */
+	bool accepted_loss;     /* the operator has sent --recover --accept-loss */
+	bool still_stopped;     /* the leader that commits has not learned that the stop is undone */
 	bool reported_stopped;
 	bool keeps_history;     /* the peer's deletions do not apply here without accept_loss */
 	int64_t position, goal; /* of the consumer; the end that the operator waits for */
@@ -133,6 +131,7 @@ struct mi_site {
 	bool accepts_loss, undoes_stop; /* in the operator's SyncMirror requests */
 	bool needs_consent;             /* a response has announced a loss */
 	bool undid_stop;
+	uint64_t dropped_damage;        /* the hash of a damaged batch that is no longer in the committed log */
 	bool has_plan, undo_refused;    /* of the fail-back or the undone stop */
 	int64_t announced[MI_TOPICS], announced_older[MI_TOPICS]; /* the highest in any plan */
 	int64_t dropped[MI_TOPICS];     /* acknowledged records of this site that the peer lacks */
@@ -263,6 +262,10 @@ void mi_take_down(struct cl_node *, int64_t until_us);
 void mi_controller_outage(struct cl *, int64_t at_most_us); /* longer than a broker session by at most so much */
 void mi_unclean_election(struct mi_site *); /* blocks */
 
+/* mi_hanging.c */
+void mi_abort_at_source(struct mi_log *, const char *advice); /* as the mirror's report says */
+void mi_abort_after_unclean_election(struct mi_site *);
+
 /* mi_model.c */
 enum mi_outcome { MI_OPEN, MI_COMMITTED, MI_ABORTED };
 void mi_register(struct mi_write *);
@@ -272,8 +275,6 @@ int64_t mi_end(const struct mi_log *);
 enum mi_outcome mi_marker_type(const uint8_t *batch);
 enum mi_outcome mi_outcome(const struct mi_log *, const struct mi_batch *);
 const struct mi_batch *mi_first_open(const struct mi_log *);
-bool mi_stays_diverged(const struct mi_log *); /* a truncation was refused, and the model confirms the reason */
-bool mi_may_hang(const struct mi_log *); /* a divergence may have lost a marker, and no stop has followed */
 bool mi_incomparable(const struct mi_log *, int64_t next_offset);
 void mi_commit(struct mi_log *, const uint8_t *batch, int32_t leader_epoch);
 void mi_advance(struct mi_log *, int64_t offset); /* the log continues there, after a gap if need be */

@@ -1,0 +1,138 @@
+/* verify.c - compares the last copied batch with the source's, after the leader epochs have shown no divergence.
+ *
+ * A source that was restored from a backup, or a new topic without an ID, uses the same epochs for other records. So
+ * the first fetch begins at the last copied offset. If compaction has removed that at the source, further fetches go
+ * back in growing steps. */
+#include "protocol/batch.h"
+#include "protocol/gen/fetch.h"
+#include "src/mirror/inside.h"
+#include "storage/tiered/tiered.h"
+
+enum { STEP_FACTOR = 16 };
+
+void
+mirror_verify_begin(struct mirror_partition *p)
+{
+	int64_t end = core_end(p->at);
+
+	p->probe = rk_max(core_start(p->at), p->source_start) < end ? end - 1 : -1;
+	p->probe_due = false;
+}
+
+static bool
+is_compacted(const uint8_t *batch)
+{
+	return kp_batch_count(batch) <= kp_batch_last_delta(batch) || (kp_batch_attr(batch) & KP_ATTR_HORIZON) != 0;
+}
+
+/* The cleaner leaves such a batch to mark the start of a leader epoch. */
+static bool
+is_placeholder(const uint8_t *batch)
+{
+	return kp_batch_count(batch) == 0 && kp_batch_producer(batch) < 0;
+}
+
+static bool
+same_batch(const uint8_t *a, const uint8_t *b)
+{
+	if (kp_batch_base(a) != kp_batch_base(b) || kp_batch_last(a) != kp_batch_last(b))
+		return false;
+	return kp_batch_crc(a) == kp_batch_crc(b) || ((is_compacted(a) || is_compacted(b))
+	    && kp_batch_producer(a) == kp_batch_producer(b) && kp_batch_sequence(a) == kp_batch_sequence(b));
+}
+
+/* Without an intact local copy of the source's batch b, only its offsets and its epoch can be checked. */
+static enum rk_err
+compare_batch(struct core_partition *at, const uint8_t *b, bool *same)
+{
+	int64_t last = kp_batch_last(b), end = core_end(at);
+	struct rk_str loaded;
+	struct rk_arena a;
+
+	*same = last < end && kp_batch_epoch(b) <= st_log_record_epoch(at->log);
+	if (last >= end || last < core_start(at) || st_log_is_remote(at->log, last) || is_placeholder(b))
+		return RK_OK;
+	rk_arena_init(&a, MIRROR_ARENA_MAX);
+	enum rk_err err = st_log_load(at->log, last, end, 1, &a, &loaded);
+	const uint8_t *own = (const uint8_t *)loaded.at;
+	if (err == RK_OK && loaded.len >= KP_BATCH_HEAD && kp_batch_base(own) <= last && !is_placeholder(own))
+		*same = same_batch(own, b) || (*same && kp_batch_check(own, (size_t)loaded.len) != RK_OK);
+	rk_arena_free(&a);
+	return err == RK_CORRUPT_MESSAGE ? RK_OK : err;
+}
+
+/* No CRC covers a batch's base offset and epoch, so a difference must be seen twice. False: the partition retries. */
+static bool
+is_confirmed(struct mirror_partition *p)
+{
+	p->differed = !p->differed;
+	if (p->differed)
+		mirror_retry(p);
+	return !p->differed;
+}
+
+static bool
+on_batch(struct mirror_partition *p, const uint8_t *b)
+{
+	bool same;
+	enum rk_err err = compare_batch(p->at, b, &same);
+
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else if (!same && kp_batch_check(b, (size_t)kp_batch_bytes(b)) != RK_OK)
+		mirror_fail_corrupt(p, p->probe);
+	else if (!same && is_confirmed(p))
+		mirror_fail_replaced(p, "it has another batch at an offset that was copied");
+	return err == RK_OK && same;
+}
+
+/* The source has no record from the probe to this log's end. If it has no earlier one either, the comparison of epochs
+ * counts only if the source knows one of this log's. A replica that was copied after a compaction does not, and reports
+ * that every earlier epoch ends at its first batch. */
+static bool
+on_hole(struct mirror_partition *p, const uint8_t *next)
+{
+	int64_t end = core_end(p->at), distance = end - p->probe;
+
+	if (p->probe > p->source_start) {
+		p->probe = distance > (end - p->source_start) / STEP_FACTOR ? p->source_start : end - distance * STEP_FACTOR;
+		mirror_session_update(p);
+		return false;
+	}
+	if ((p->start_epoch >= 0 ? p->start_epoch : kp_batch_epoch(next)) <= st_log_record_epoch(p->at->log))
+		return true;
+	if (is_confirmed(p))
+		mirror_on_incomparable(p, "compaction has removed all records that the source could share with this log");
+	return false;
+}
+
+bool
+mirror_verify(struct mirror_partition *p, const struct kp_fetch_res_responses_partitions *o, int32_t *pos)
+{
+	const uint8_t *last = NULL;
+	enum rk_err shape = RK_TRUNCATED;
+	int32_t at = 0;
+
+	rk_assert(p->probe >= 0 && *pos == 0);
+	p->probe_due = o->high_watermark > p->probe;
+	if (o->records.len <= 0)
+		return false;
+	while (at < o->records.len && (shape = kp_batch_shape(o->records.at + at, (size_t)(o->records.len - at))) == RK_OK
+	    && (uint64_t)kp_batch_base(o->records.at + at) < (uint64_t)core_end(p->at)) {
+		last = o->records.at + at;
+		at += (int32_t)kp_batch_bytes(last);
+	}
+	if (last == NULL && shape != RK_OK) { /* only the first batch of the whole response is sure to be complete */
+		if (shape == RK_TRUNCATED && p->fetcher->response_has_records)
+			mirror_session_update(p);
+		else
+			mirror_fail_corrupt(p, p->probe);
+		return false;
+	}
+	if (!(last != NULL ? on_batch(p, last) : on_hole(p, o->records.at)))
+		return false;
+	p->probe = -1;
+	p->differed = false;
+	*pos = at;
+	return true;
+}

@@ -1,0 +1,106 @@
+"""A mirror whose source is restored from a backup, and one whose own disk fills."""
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from cluster import ROOKERY, sh
+from mirror_lib import becomes, running_site, succeeds
+from raw import batch
+from sites import Result
+from waiting import until
+
+EARLIEST, LARGE = -2, bytes(900000)
+
+
+@pytest.fixture
+def east(namespace, scratch, check):
+    with running_site(check, scratch, "east", 1, []) as site:
+        assert site.c.create("t", 1, [("segment.bytes", "1048576"), ("file.delete.delay.ms", "0")]) == 0 and site.c.wait_leader("t")
+        yield site
+
+
+@pytest.fixture
+def west(east, scratch, check):
+    """It mirrors t to a small disk, which is mounted in this case's own namespace."""
+    disk = Path(scratch, "disk")
+    disk.mkdir()
+    sh("mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", str(disk))
+    settings = [f"log.dirs={disk}/data", f"metadata.log.dir={scratch}/metadata"]
+    with running_site(check, scratch, "west", 2, settings) as site:
+        site.disk = disk
+        Path("mirror.properties").write_text(f"bootstrap.servers={east[1].addr}:9092\nfetch.backoff.ms=100")
+        succeeds(site.mirrors("--mirror", "m", "--create", "--mirror-config", "mirror.properties"))
+        succeeds(act(site, "--start"))
+        yield site
+
+
+def act(west, *words):
+    return west.mirrors("--mirror", "m", "--topics", "t", *words)
+
+
+def produce(site, value, count):
+    for _ in range(count):
+        assert until(lambda: site.c.produce("t", batch([value]))[0] == 0, 30)
+
+
+def state(west):
+    p = west.partitions("m")["t", 0]
+    return p["state"], p.get("problem")
+
+
+def restart(site, meanwhile):
+    assert site.term() == [0]
+    meanwhile(site[1].data)
+    assert site.start()
+    site.c = site[1].conn(90)
+    assert site.c.wait_leader("t")
+
+
+def fill(west, free_part):
+    disk = os.statvfs(west.disk)
+    with open(west.disk / "filler", "wb") as f:
+        os.posix_fallocate(f.fileno(), 0, int(disk.f_bavail - disk.f_blocks * free_part) * disk.f_frsize)
+
+
+def test_restored_source(east, west, check):
+    produce(east, b"shared", 3)
+    restart(east, lambda data: sh("cp", "-a", data, "backup"))
+    produce(east, b"lost", 3)
+    assert until(lambda: west.c.end("t") == 6, 30)
+    succeeds(act(west, "--pause"))
+    restart(east, lambda data: (shutil.rmtree(data), shutil.move("backup", data)))
+    produce(east, b"other", 5)
+    act(west, "--resume")
+    becomes(check, "the partition fails", lambda: state(west), ("FAILED", "topic_recreated"))
+    check("the log names the cause", "restored from a backup" in west[1].words())
+    act(west, "--recover", "--accept-loss")
+    check.equal("the histories are not mixed, even with consent", west.c.end("t"), 6)
+    succeeds(west.run("topics", "--delete", "--topic", "t"))
+    succeeds(act(west, "--start"))
+    becomes(check, "the deleted topic is copied again", lambda: west.c.end("t"), 8)
+
+
+def test_stalled_mirror_is_reported_before_the_disk_is_full(east, west, check):
+    def doctor():
+        return Result(ROOKERY, "cluster", "doctor", "--bootstrap-server", f"{west[1].addr}:9092", "--only", "disks", "--sample", "0")
+    produce(east, LARGE, 4)
+    assert until(lambda: west.c.end("t") == 4, 30)
+    fill(west, 0.15)
+    check("a running mirror is no finding", doctor().has(0))
+    succeeds(act(west, "--pause"))
+    check("a paused one is", until(lambda: doctor().has(1, "do not follow their source's deletions: t-0"), 30))
+    succeeds(act(west, "--resume"))
+    succeeds(east.run("topics", "--delete", "--topic", "t"))
+    check("and so is a broken one", until(lambda: doctor().has(1, "do not follow their source's deletions: t-0"), 30))
+
+
+def test_full_leader_follows_deletions(east, west, check):
+    produce(east, LARGE, 40)
+    assert until(lambda: west.c.end("t") == 40, 60)
+    fill(west, 0)
+    produce(east, LARGE, 10)
+    becomes(check, "the full disk is reported", lambda: state(west), ("RETRYING", "storage_error"))
+    east.c.delete_records("t", {0: 39})
+    becomes(check, "the source's deletion makes room", lambda: (west.c.end("t", at=EARLIEST), west.c.end("t")), (39, 50))

@@ -1,0 +1,212 @@
+/* t_history.c - histories that leader epochs do not tell apart, the replicas after a truncation, and full disks. */
+#include "src/core/partition/mark.h"
+#include "src/core/replication/replica.h"
+#include "tests/mirror/source.h"
+
+static void
+add(int32_t batches)
+{
+	while (batches-- > 0)
+		source_add(batch_with(2, b.w.wall_ms, 0, "key"));
+}
+
+static void
+assert_is(enum mirror_state state, enum mirror_problem problem, int64_t end)
+{
+	ck_assert_pstr_eq(mirror_problem_name(status().problem), mirror_problem_name(problem));
+	ck_assert_str_eq(mirror_state_name(status().state), mirror_state_name(state));
+	ck_assert_int_eq(status().log_end, end);
+}
+
+static void
+reconnect(void)
+{
+	source.connection++;
+	run_ms(3000);
+}
+
+static void
+add_follower(void)
+{
+	broker_is(2, false);
+	replicas_are(1, 0, (const int32_t[]){ 1, 2 }, 2);
+	partition_is(1, 0, 1, (const int32_t[]){ 1, 2 }, 2, false);
+}
+
+static void
+follower_fetches(void)
+{
+	ck_assert_int_eq(core_set_fetched(part("t", 0), 2, 102, status().log_end, status().log_start, 0), RK_OK);
+	run_ms(2000);
+}
+
+START_TEST(no_consent_mixes_a_restored_source_with_the_copy)
+{
+	setting_is("mirror.unclean.leader.election.enable", "true");
+	add(3);
+	mirror_start();
+	source_truncate(1);
+	add(4);
+	reconnect();
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 6);
+	mirror_accept_loss();
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 6);
+}
+END_TEST
+
+START_TEST(an_earlier_batch_is_compared_if_compaction_has_removed_the_last)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(30);
+	mirror_start();
+	source_truncate(1);
+	add(31);
+	while (source.batches > 4)
+		source_remove(2);
+	reconnect();
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 60);
+}
+END_TEST
+
+static void
+compact_all_copied_batches(bool keeps_epochs)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(2);
+	mirror_start();
+	source.epoch = 1;
+	add(2);
+	source_remove(0);
+	source_remove(0);
+	source.start_epoch = keeps_epochs ? 0 : -1;
+	reconnect();
+}
+
+START_TEST(the_epochs_suffice_if_compaction_has_removed_all_copied_batches)
+{
+	compact_all_copied_batches(true);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 8);
+}
+END_TEST
+
+START_TEST(without_those_epochs_the_operator_decides)
+{
+	compact_all_copied_batches(false);
+	assert_is(MIRROR_FAILED, MIRROR_RETENTION_PASSED, 4);
+	mirror_accept_loss();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 8);
+	ck_assert(is_there("t-0/00000000000000000000.log.cut"));
+}
+END_TEST
+
+START_TEST(a_source_whose_log_ends_in_a_gap_is_followed)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(2);
+	mirror_start();
+	source_remove(1);
+	reconnect();
+	run_ms(15000);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 4);
+}
+END_TEST
+
+START_TEST(a_truncation_is_complete_when_the_electable_replicas_have_followed)
+{
+	add_follower();
+	add(3);
+	mirror_start();
+	follower_fetches();
+	source_truncate(1);
+	source.epoch++;
+	add(4);
+	mirror_accept_loss();
+	run_ms(5000);
+	assert_is(MIRROR_LOG_ALIGNMENT, MIRROR_NO_PROBLEM, 2);
+	mirror_restart(false);
+	run_ms(1000);
+	ck_assert_int_eq(status().state, MIRROR_LOG_ALIGNMENT);
+	follower_fetches();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 10);
+}
+END_TEST
+
+START_TEST(records_of_an_undone_stop_are_not_committed)
+{
+	add_follower();
+	add(1);
+	mirror_start();
+	follower_fetches();
+	mirror_stop();
+	ck_assert_int_eq(put(part("t", 0), batch_of(3, 0)).err, RK_OK);
+	source.down = true;
+	mirror_is((struct meta_mirror_topic){ .undo_epoch = part("t", 0)->topic->mirror->boundary_epoch }, 0);
+	follower_fetches();
+	ck_assert_int_eq(status().high_watermark, 2);
+}
+END_TEST
+
+START_TEST(the_sources_records_are_committed_when_it_passes_the_undone_boundary)
+{
+	source.epoch = 2000;
+	add(1);
+	mirror_is((struct meta_mirror_topic){ .undo_epoch = 1100 }, 0);
+	run_ms(500);
+	ck_assert_int_eq(status().high_watermark, 2);
+}
+END_TEST
+
+START_TEST(a_transaction_that_only_the_copy_has_open_is_reported)
+{
+	struct kp_build w;
+
+	kp_build_start(&w, &b.arena, 0, KP_ATTR_TXN, b.w.wall_ms);
+	kp_build_add(&w, b.w.wall_ms, RK_STR_NULL, rk_lit("value"));
+	source_add(kp_build_end(&w, -1, 7, 3, 0));
+	mirror_start();
+	run_ms(35000);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 1);
+	source.stable = source.end;
+	run_ms(35000);
+	assert_is(MIRROR_MIRRORING, MIRROR_HANGING_TRANSACTION, 1);
+	ck_assert_ptr_nonnull(strstr(status().message, "--topic t --partition 0 --producer-id 7 --producer-epoch 3"));
+	source_add(core_marker_batch(7, 3, 0, false, b.w.wall_ms, &b.arena));
+	run_ms(500);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 2);
+}
+END_TEST
+
+/* A follower with a full disk needs that to make room. */
+START_TEST(a_leader_that_waits_for_a_follower_still_follows_deletions)
+{
+	add_follower();
+	add(2);
+	mirror_start();
+	follower_fetches();
+	add(1);
+	run_ms(5000);
+	for (source.start = 2; source.start <= 4; source.start += 2) {
+		run_ms(305000);
+		ck_assert_int_eq(status().log_start, source.start);
+	}
+}
+END_TEST
+
+int
+main(void)
+{
+	const TTest *all[] = {
+		no_consent_mixes_a_restored_source_with_the_copy,
+		an_earlier_batch_is_compared_if_compaction_has_removed_the_last,
+		the_epochs_suffice_if_compaction_has_removed_all_copied_batches,
+		without_those_epochs_the_operator_decides,
+		a_source_whose_log_ends_in_a_gap_is_followed,
+		a_truncation_is_complete_when_the_electable_replicas_have_followed,
+		records_of_an_undone_stop_are_not_committed,
+		the_sources_records_are_committed_when_it_passes_the_undone_boundary,
+		a_transaction_that_only_the_copy_has_open_is_reported,
+		a_leader_that_waits_for_a_follower_still_follows_deletions,
+	};
+
+	return broker_claims("mirror history", all, rk_countof(all), source_begin, source_end);
+}
