@@ -114,6 +114,8 @@ add_registration(struct meta_plan *p, const struct kp_broker_registration_req *q
 	r.incarnation_id = q->incarnation_id;
 	r.broker_epoch = epoch;
 	r.rack = q->rack;
+	r.file_retention_ms = q->file_retention_ms;
+	r.file_retention_bytes = q->file_retention_bytes;
 	r.fenced = same == NULL || same->fenced;
 	r.in_controlled_shutdown = same != NULL && same->in_controlled_shutdown;
 	r.end_points.at = rk_arena_get(p->arena, (size_t)rk_max(q->listeners.len, 0), sizeof *r.end_points.at);

@@ -34,7 +34,7 @@ static bool
 expire(struct tier_replica *r, struct st_local_segment s, int64_t written_ms)
 {
 	struct core_partition *p = r->at;
-	const struct st_rules *rules = &p->topic->rules;
+	const struct st_rules shared = tier_retention_rules(r), *rules = &shared;
 	const char *reason;
 
 	if (!rules->delete_old || st_log_start(p->log) < s.start)

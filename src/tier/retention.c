@@ -48,7 +48,7 @@ static int64_t
 retained_start(const struct tier_replica *r, const char **reason)
 {
 	const struct core_partition *p = r->at;
-	const struct st_rules *rules = &p->topic->rules;
+	const struct st_rules shared = tier_retention_rules(r), *rules = &shared;
 	const struct tier_chain *c = &r->chain;
 	int64_t start = tier_readable_start(r), now = rk_expiry_date(r->tier->env);
 

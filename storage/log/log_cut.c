@@ -367,12 +367,12 @@ outlived(struct st_log *l, int64_t over, int64_t now_ms, enum st_retention_rule 
 		return true;
 	if (!r->delete_old || r->uploads)
 		return false;
+	if (r->tiered && l->start < s->base) /* the remote range would go too, which only its leader may decide */
+		return false;
 	*rule = ST_RETENTION_BYTES;
 	if (r->retention_bytes >= 0 && over >= s->bytes && s->bytes > 0)
 		return true;
 	*rule = ST_RETENTION_MS;
-	if (r->tiered && l->start < s->base) /* the remote range would go too, and may have later timestamps */
-		return false;
 	if (r->retention_ms < 0 || now_ms - st_segment_written_ms(l, s) <= r->retention_ms)
 		return false;
 	return st_segment_confirm_times(l, s) == RK_OK && now_ms - st_segment_written_ms(l, s) > r->retention_ms;

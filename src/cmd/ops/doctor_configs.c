@@ -121,15 +121,31 @@ all_topics(struct cmd_doctor *d, const struct all *all)
 
 /* --- brokers */
 
+/* What a broker without log.retention.ms applies. Null: it has not responded. */
+static struct rk_str
+derived_retention_ms(struct cmd_doctor *d, const struct cmd_site *b)
+{
+	struct cmd_setting hours = cmd_site_config(b, "log.retention.hours");
+	int64_t minutes = cmd_setting_number(cmd_site_config(b, "log.retention.minutes"), cmd_setting_number(hours, 0) * 60);
+
+	return hours.value.len < 0 ? RK_STR_NULL : rk_arena_print(d->arena, "%" PRId64, rk_max(minutes * 60000, -1));
+}
+
 /* What most brokers have; among equals what the first one has. Null: nobody tells. */
 static struct rk_str
-usual(const struct cmd_survey *s, const char *key, struct rk_str *of)
+usual(struct cmd_doctor *d, const char *key, struct rk_str *of)
 {
+	const struct cmd_survey *s = d->now;
 	struct rk_str best = RK_STR_NULL;
-	uint32_t most = 0;
+	uint32_t most = 0, set = 0;
 
-	for (uint32_t i = 0; i < s->sites; i++)
+	for (uint32_t i = 0; i < s->sites; i++) {
 		of[i] = cmd_site_config(&s->site[i], key).value;
+		set += of[i].len >= 0;
+	}
+	for (uint32_t i = 0; set > 0 && i < s->sites && strcmp(key, "log.retention.ms") == 0; i++)
+		if (of[i].len < 0)
+			of[i] = derived_retention_ms(d, &s->site[i]);
 	for (uint32_t i = 0; i < s->sites; i++) {
 		uint32_t n = 0;
 		for (uint32_t k = 0; k < s->sites && of[i].len >= 0; k++)
@@ -152,7 +168,7 @@ differences(struct cmd_doctor *d)
 	struct rk_str *of = rk_arena_get(d->arena, s->sites, sizeof *of);
 
 	for (uint32_t k = 0; k < rk_countof(keys); k++) {
-		struct rk_str most = usual(s, keys[k], of);
+		struct rk_str most = usual(d, keys[k], of);
 		for (uint32_t i = 0; i < s->sites; i++) {
 			const struct cmd_site *b = &s->site[i];
 			if (of[i].len < 0 || rk_str_eq(of[i], most))

@@ -174,10 +174,19 @@ lineage_end(const struct cmd_plan_partition *p, const struct st_remote_segment *
 	return st_remote_shared_end(s, epochs, end);
 }
 
+/* Negative: there is none. */
+static int64_t
+retention_limit(const struct cmd_plan *plan, const char *key)
+{
+	int64_t limit;
+
+	return rk_str_int(rk_str_trim(find_config(&plan->request, rk_str_of(key))->value), &limit) ? limit : -1;
+}
+
 static void
 choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expired_before_ms)
 {
-	int64_t bytes = 0, expired_end = 0;
+	int64_t max_bytes = retention_limit(plan, "retention.bytes"), first_bytes = 0, bytes = 0, expired_end = 0;
 	uint32_t segments = 0;
 
 	p->start = p->end = rk_max(p->stored->log_start, 0);
@@ -194,12 +203,17 @@ choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expi
 			expired_end = end;
 		p->end = end;
 		bytes += s->bytes;
+		if (segments == 1)
+			first_bytes = s->bytes;
 	}
 	printf("  partition %d: start offset %" PRId64 ", end offset %" PRId64 ", segments %u, bytes %" PRId64 "\n",
 	    p->stored->index, p->start, p->end, segments, bytes);
 	if (expired_end > p->start)
 		loss(plan, p, "retention.ms would delete the offsets below %" PRId64 " from the store at once; "
 		    "--config retention.ms=-1 keeps them", expired_end);
+	if (segments > 0 && max_bytes >= 0 && bytes - first_bytes >= max_bytes)
+		loss(plan, p, "retention.bytes would delete up to %" PRId64 " bytes from the store at once; "
+		    "--config retention.bytes=-1 keeps them", bytes - max_bytes);
 }
 
 static void
@@ -230,7 +244,6 @@ cmd_plan_complete(struct cmd_inventory *v, struct cmd_plan *plan)
 	const struct cmd_stored_topic *t = plan->topic;
 	bool described = t->newest.configs != NULL;
 	int64_t factor = cmd_number(v->session->args, "replication-factor", described ? t->newest.replication_factor : -1);
-	int64_t retention_ms;
 	char id[RK_UUID_TEXT];
 
 	plan->request = (struct kp_restore_topic_req){.name = t->name, .topic_id = t->id, .num_partitions = t->partition_count,
@@ -241,8 +254,8 @@ cmd_plan_complete(struct cmd_inventory *v, struct cmd_plan *plan)
 		puts("  The store has no configs or log start offsets for it, and it may have had more partitions.");
 	if (!choose_configs(v, plan))
 		return false;
-	bool expires = rk_str_int(rk_str_trim(find_config(&plan->request, rk_lit("retention.ms"))->value), &retention_ms)
-	    && retention_ms >= 0;
+	int64_t retention_ms = retention_limit(plan, "retention.ms");
+	bool expires = retention_ms >= 0;
 	for (uint32_t i = 0; i < plan->count; i++) {
 		choose_offsets(plan, &plan->partitions[i], expires ? rk_wall(host_env(v->session->world)) - retention_ms : INT64_MIN);
 		report_damage(plan, &plan->partitions[i]);

@@ -321,6 +321,14 @@ core_check_replica(const struct core_partition *p, int32_t client_epoch)
 	return err == RK_NOT_LEADER_OR_FOLLOWER && p->mine && !p->leads ? RK_OK : err;
 }
 
+/* The log may have been lost, and without its store this broker cannot look for a history to continue. */
+static bool
+needs_store(const struct core_partition *p)
+{
+	return p->topic->rules.tiered && core_of(p)->tiering == NULL && p->leader_epoch > 0 && p->isr == 1
+	    && (p->log != NULL ? st_log_end(p->log) : p->high) == 0;
+}
+
 enum rk_err
 core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 {
@@ -329,7 +337,7 @@ core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 	if (client_epoch != -1 && client_epoch > p->leader_epoch)
 		return RK_UNKNOWN_LEADER_EPOCH;
 	rk_assert(client_epoch == -1 || client_epoch == p->leader_epoch);
-	return p->leads && !p->restoring ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
+	return p->leads && !p->restoring && !needs_store(p) ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
 }
 
 static void

@@ -86,6 +86,12 @@ node_say_broker(struct node *n, int64_t previous_epoch, struct kp_broker_registr
 	q->previous_broker_epoch = previous_epoch;
 	q->crashed = n->crashed_intact;
 	q->rack = rk_str_of(n->conf->broker_rack);
+	if (n->conf->remote_log_storage_system_enable) {
+		struct conf_topic file;
+		conf_topic_defaults_with(n->conf, NULL, 0, &file);
+		q->file_retention_ms = file.retention_ms;
+		q->file_retention_bytes = file.retention_bytes;
+	}
 	LISTENERS(n, q, a, false);
 	FEATURES(q, a);
 	q->log_dirs.at = rk_arena_get(a, n->dirs, sizeof *q->log_dirs.at);

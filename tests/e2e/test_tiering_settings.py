@@ -1,0 +1,79 @@
+"""One broker's file, or a default that is meant for other topics, deletes no history."""
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+
+from raw import batch, record
+from tiered_site import METADATA, TIERED, records
+from tiering_lib import OTHER_ID, Second, configure, eventually, fill, offset, says, start_site, tool
+from tiers import BROKER, EARLIEST, LATEST, LOCAL
+from waiting import until
+
+pytestmark = pytest.mark.usefixtures("namespace")
+PROMPT = "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0", "log.cleaner.backoff.ms=100"
+STORE, NO_STORE = "remote.log.storage.system.enable=true", "remote.log.storage.system.enable=false"
+NOT_LEADER = 6
+
+
+def restart(site, node, *lines):
+    node.term()
+    node.configure(*lines)
+    assert node.start(60) and site.in_sync(["t", METADATA], len(site.members))
+
+
+@pytest.mark.parametrize("limit", ["log.retention.ms=1", "log.retention.bytes=1000"])
+def test_one_file(check, limit):
+    site = start_site(3, lines=PROMPT)
+    assert site.create("t", -1, -1, [[1, 2, 3]], **TIERED) == 0 and site.in_sync(["t"])
+    fill(site, "t", 0, 45)
+    restart(site, site[2], NO_STORE, limit)
+    fill(site, "t", 45, 85)
+    time.sleep(0.5)
+    restart(site, site[2], limit)
+    restart(site, site[1], limit)
+    assert until(lambda: site.state("t")["t"][0][1] == 2)
+    site.fill("t", 85, 105)
+    assert until(lambda: offset(site, "t", LOCAL) >= 95)
+    check.equal("the longest retention among the replicas applies", site.read("t"), records(0, 105))
+    says(check, "the doctor names the difference", site.run("cluster", "doctor", "--sample", "0"), 1, limit.split("=")[0])
+    restart(site, site[3], limit)
+    eventually(check, "the limit applies once all files have it", lambda: offset(site, "t", EARLIEST) >= 80, True)
+
+
+def test_compacting_default(check):
+    site = start_site(lines=PROMPT)
+    site.add_topic("t")
+    configure(site, "t", "local.retention.bytes")
+    assert site.create("plain", 1, 1, internal_segment_bytes=1750) == 0 and site.in_sync(["plain"], 1)
+    with site.leader("t") as c:
+        for topic in ["t", "plain"] * 45:
+            assert c.produce(topic, batch([b""], payload=record(0, b"x" * 99, b"key")))[0] == 0
+        configure(site, "", "log.cleanup.policy=compact", kind=BROKER)
+        assert until(lambda: len(c.read_all("plain")) < 45)
+        time.sleep(0.5)
+        check.equal("a tiered topic is not compacted", len(c.read_all("t")), 45)
+
+
+def test_lost_log_without_store(check):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    site.term()
+    shutil.rmtree(Path(site[1].data, "t-0"))
+    restart(site, site[1], NO_STORE)
+    with site[1].conn() as c:
+        check.equal("no record reuses offset 0", c.produce("t", batch([b"x"]))[0], NOT_LEADER)
+    says(check, "the doctor names the cause", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "no remote storage")
+    restart(site, site[1], STORE)
+    eventually(check, "the log continues from the store", lambda: offset(site, "t", LATEST), 20)
+
+
+def test_restore_with_size_limit(check):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    site.term()
+    says(check, "the plan names the loss", tool(Second(site, cluster_id=OTHER_ID), "--restore", "--take-ownership", "--config", "retention.bytes=1000"),
+         1, "LOSS: retention.bytes")
