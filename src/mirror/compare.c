@@ -188,6 +188,23 @@ keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 	return err == RK_OK && !marker;
 }
 
+/* False: the partition has failed, or retries. */
+static bool
+drop_records(struct mirror_partition *p, int64_t shared, bool all)
+{
+	enum rk_err err = all ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
+
+	if (err == RK_NOT_AT_HAND)
+		mirror_retry(p);
+	else if (err == RK_NOT_FOUND)
+		mirror_fail(p, MIRROR_STORAGE, "The log cannot be truncated at offset %" PRId64 ", because the records before it "
+		    "are missing or damaged in remote storage. Run rookery tiered-storage --check. If they are lost, stop the "
+		    "topic, or delete it here to copy it again.", shared);
+	else if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	return err == RK_OK;
+}
+
 static void
 diverged(struct mirror_partition *p, int64_t shared)
 {
@@ -216,12 +233,6 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    p->anonymous ? ", or because the topic was created again" : "");
 		return;
 	}
-	if (!p->accept_loss && st_log_is_remote(p->at->log, shared) && rk_min(p->source_start, shared) > core_start(p->at)) {
-		mirror_fail(p, MIRROR_DIVERGED, "The source differs from offset %" PRId64 " on, which is in remote storage here, so "
-		    "the partition must be copied again. That would lose the records before the source's start offset %" PRId64
-		    ". Stop the topic to keep them, or use --recover --accept-loss.", shared, p->source_start);
-		return;
-	}
 	/* The source reports no divergence below its log start, so the earlier records may differ too. */
 	bool incomparable = !undoing && core_start(p->at) < shared && shared <= p->source_start;
 	if (incomparable && !p->accept_loss) {
@@ -233,11 +244,8 @@ diverged(struct mirror_partition *p, int64_t shared)
 	shared = incomparable ? core_start(p->at) : shared;
 	RK_RARE("mirror: diverged records are dropped");
 	p->needs_epoch = p->truncated = true; /* so that consumers validate their positions */
-	enum rk_err err = incomparable ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
-	if (err != RK_OK) {
-		mirror_fail_storage(p, err);
+	if (!drop_records(p, shared, incomparable))
 		return;
-	}
 	rk_say(RK_WARN, "Mirror %s: dropped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source does not have, as "
 	    "%s allows. The records are saved in %s/*.cut; see doc/recovery.md.", p->mirror->name,
 	    rk_min(shared, core_end(p->at)), end - 1, p->at->topic->name.at, p->at->index, consent,

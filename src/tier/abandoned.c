@@ -110,7 +110,7 @@ refusal(struct tier_replica *r, const struct st_catalog_entry *e)
 static bool
 begin_restore(struct tier_replica *r, const struct st_remote_segment *s, int64_t log_start)
 {
-	tier_rebuild_leader(r, s, rk_max(log_start, core_start(r->at)));
+	tier_rebuild_leader(r, s, rk_max(log_start, core_start(r->at)), s->end);
 	if (r->rebuild == NULL)
 		return false;
 	r->at->restoring = true;
@@ -145,7 +145,6 @@ tier_restore_finish(struct tier_replica *r)
 		r->resume.unfinished = (struct st_restore_request){ 0 };
 		tier_schedule(r);
 	} else if (s != NULL) {
-		RK_RARE("tier: a leader retries an unfinished restore");
 		(void)begin_restore(r, s, r->resume.unfinished.log_start);
 	} else {
 		tier_report(r->tier, r, RK_OBJECT_MISSING, "the segment of an unfinished restore is gone, so the partition is "

@@ -50,13 +50,7 @@ struct tier_resume {
 	struct st_remote_op *saving;       /* the point */
 	bool must_abort;                   /* the log's open transactions have lost their markers */
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
-	bool shortened;                    /* it dropped committed records while electable, and has not caught up since */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
-	struct tier_emptied {              /* where a mirror's truncation should have left this follower's log */
-		int64_t end;               /* 0: it has caught up since */
-		int32_t epoch;             /* of the offset before that */
-		int64_t damaged_end;       /* of the segment that it has last found unusable as a leader */
-	} emptied;
 };
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
@@ -90,6 +84,7 @@ struct tier_replica {
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	bool found_damage;       /* except unusable ones */
 	bool audited;            /* this leader has listed all segments since the loss of metadata */
+	struct tier_rewind *rewind;
 	struct tier_rebuild *rebuild;
 	uint64_t rebuild_after;  /* as copy_after */
 	struct tier_resume resume;
@@ -258,7 +253,8 @@ void tier_probe(struct tier *);
 void tier_describe(struct tier_replica *);
 void tier_describe_cancel(struct tier_replica *);
 void tier_rebuild(struct tier_replica *);
-void tier_rebuild_leader(struct tier_replica *, const struct st_remote_segment *, int64_t log_start);
+void tier_rebuild_ask(struct tier_replica *); /* for tier_rewind_on_offsets; needs neither the catalog nor the store */
+void tier_rebuild_leader(struct tier_replica *, const struct st_remote_segment *, int64_t log_start, int64_t end);
 void tier_rebuild_cancel(struct tier_replica *);
 bool tier_needs_recovery(const struct tier_replica *); /* the store may have the records of a hole in its chain */
 bool tier_search_due(const struct tier_replica *);     /* for that or any other reason */
@@ -270,10 +266,9 @@ void tier_recover_cancel(struct tier_replica *);
 void tier_resume_on_role(struct tier_replica *); /* decides whether a new leader may serve at once */
 void tier_resume(struct tier_replica *);         /* the task of a leader that may not */
 void tier_resume_on_followed(struct core_partition *, bool electable, int64_t high);
-void tier_resume_before_rewind(struct tier_replica *, int64_t offset);
 enum rk_err tier_resume_empty(struct tier_replica *, int64_t end); /* gives up the history below end */
 void tier_resume_cancel(struct tier_replica *);
-enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_segment *, int64_t log_start,
+enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_segment *, int64_t log_start, int64_t end,
     const struct st_epochs *, struct rk_str producers);
 struct tier_abandoned tier_abandoned(struct tier_replica *);
 void tier_on_restore_request(struct tier_replica *, const struct st_remote_record *); /* any record; r may be NULL */
@@ -283,9 +278,20 @@ const struct st_remote_segment *tier_restore_unfinished(const struct tier_replic
 void tier_restore_finish(struct tier_replica *); /* tries the unfinished restore again */
 bool tier_restore_unsaved(const struct tier_replica *); /* the log is replaced, and its restore point is due */
 void tier_restore_save(struct tier_replica *);
-void tier_emptied_before_rewind(struct tier_replica *, int64_t offset);
-bool tier_is_emptied(const struct tier_replica *); /* the log still lacks records that the truncation has kept */
-void tier_emptied_restore(struct tier_replica *);
+
+/* --- replay.c */
+/* For a synced replica, and the history that has these epochs from log_start to end. The result is that of
+ * st_remote_replay, and done may cancel the replay. NULL: the catalog lacks some of the necessary offsets. */
+struct tier_replay *tier_replay(struct tier_replica *, const struct st_epochs *, int64_t log_start, int64_t end,
+    st_remote_done *done, void *arg);
+void tier_replay_cancel(struct tier_replay **); /* also frees one that is done; it may be NULL */
+
+/* --- rewind.c */
+enum rk_err tier_rewind_prepare(struct core_partition *, struct core_rewind *, bool asks_leader);
+void tier_rewind(struct tier_replica *); /* a part of its task */
+void tier_rewind_cancel(struct tier_replica *);
+bool tier_rewind_replaces(const struct tier_replica *); /* the log has diverged, and a rebuild may replace it */
+bool tier_rewind_on_offsets(struct tier_replica *, int64_t log_start, int64_t local_start); /* true: one must */
 
 /* --- damage.c */
 void tier_damage_found(struct tier_replica *, int64_t segment);

@@ -1,8 +1,7 @@
 /* resume.c - a leader continues its log from the remote history, and serves nobody until it has.
  *
- * That happens in four cases: its log was lost, its topic is being restored into a new cluster, the operator has
- * requested an abandoned history (abandoned.c), or a mirror's truncation has emptied its log (emptied.c). rebuild.c
- * downloads the state at the end of the chosen segment. */
+ * That happens in three cases: its log was lost, its topic is being restored into a new cluster, or the operator has
+ * requested an abandoned history (abandoned.c). rebuild.c downloads the state at the end of the chosen segment. */
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/epoch_jump.h"
@@ -32,11 +31,11 @@ suspects_loss(const struct tier_replica *r)
 	return lost;
 }
 
-/* Another in-sync replica vouches for the log, unless this one has stayed in the ISR without its committed records. */
+/* Another in-sync replica vouches for the log. */
 static bool
 is_vouched_for(const struct tier_replica *r)
 {
-	return r->at->isr > 1 && !r->resume.shortened;
+	return r->at->isr > 1;
 }
 
 /* A log that never had a record looks like one that was lost. A mirror also empties logs on purpose. Opens no log. */
@@ -47,7 +46,7 @@ may_be_lost(const struct tier_replica *r)
 
 	if (p->leader_epoch == 0 || is_vouched_for(r) || (p->log != NULL ? st_log_end(p->log) : p->high) > 0)
 		return false;
-	return p->topic->mirror == NULL || (!core_read_only(p) && (r->resume.shortened || suspects_loss(r)));
+	return p->topic->mirror == NULL || (!core_read_only(p) && suspects_loss(r));
 }
 
 /* A log that has lost its files keeps its log start, and then looks like one whose records have all expired. Opens no
@@ -59,7 +58,7 @@ may_have_lost_files(const struct tier_replica *r)
 
 	if (p->leader_epoch == 0 || is_vouched_for(r) || p->broken)
 		return false;
-	if (p->topic->mirror != NULL && (core_read_only(p) || !r->resume.shortened))
+	if (p->topic->mirror != NULL)
 		return false;
 	return p->log == NULL ? p->high > 0 : st_log_end(p->log) > 0 && st_log_start(p->log) == st_log_end(p->log);
 }
@@ -79,22 +78,9 @@ tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
 	if (high < 0)
 		return;
 	resume->caught_up = core_end(p) >= high;
-	resume->shortened &= !resume->caught_up;
 	if (resume->caught_up) {
 		resume->unfinished = (struct st_restore_request){ 0 };
-		resume->emptied.end = 0;
 	}
-}
-
-/* A restore makes electable followers truncate or rebuild their logs, which can leave them empty for a while. */
-void
-tier_resume_before_rewind(struct tier_replica *r, int64_t offset)
-{
-	if (r->at->leads || core_read_only(r->at) || r->resume.clean_epoch == 0
-	    || rk_max(offset, core_start(r->at)) >= r->at->high)
-		return;
-	r->resume.shortened = true;
-	r->resume.caught_up = false;
 }
 
 /* Its previous leader has confirmed its log in this process, and it was then elected cleanly. Being in the ISR is not
@@ -115,10 +101,7 @@ tier_resume_on_role(struct tier_replica *r)
 	r->resume.replaced = false;
 	r->resume.point = (struct st_restore_point){ 0 };
 	p->restoring = p->leads && (r->resume.must_abort || !rk_uuid_zero(r->resume.unfinished.segment) || may_be_restored(p)
-	    || tier_is_emptied(r) || ((may_be_lost(r) || may_have_lost_files(r)) && !is_complete(r)));
-	r->resume.shortened &= !p->leads || p->restoring;
-	if (p->leads && !p->restoring)
-		r->resume.emptied.end = 0;
+	    || ((may_be_lost(r) || may_have_lost_files(r)) && !is_complete(r)));
 }
 
 void
@@ -230,8 +213,6 @@ serve(struct tier_replica *r)
 {
 	rk_assert(!r->resume.must_abort && rk_uuid_zero(r->resume.unfinished.segment) && r->rebuild == NULL);
 	r->at->restoring = false;
-	r->resume.shortened = false;
-	r->resume.emptied.end = 0;
 	tier_resume_cancel(r);
 	bool searched = r->searched_end == TIER_EVERYTHING;
 	tier_recover_cancel(r);
@@ -247,7 +228,7 @@ continue_after(struct tier_replica *r, const struct st_remote_segment *s, int64_
 
 	rk_assert(core_start(p) == core_end(p));
 	if (s != NULL && s->end > start)
-		tier_rebuild_leader(r, s, start);
+		tier_rebuild_leader(r, s, start, s->end);
 	else if (start <= core_end(p) || core_rebuild(p, start, start, &none, RK_STR_NULL) == RK_OK)
 		serve(r);
 }
@@ -330,8 +311,6 @@ tier_resume(struct tier_replica *r)
 		tier_restore_finish(r);
 	} else if (r->resume.must_abort) {
 		abort_transactions(r);
-	} else if (tier_is_emptied(r)) {
-		tier_emptied_restore(r);
 	} else if (core_start(p) < core_end(p)) {
 		serve(r);
 	} else if (!lost && !may_be_restored(p)) {
@@ -347,20 +326,6 @@ tier_resume(struct tier_replica *r)
 }
 
 /* --- Installing it */
-
-static enum rk_err
-set_records_aside(struct core_partition *p)
-{
-	int64_t start = core_start(p), end = core_end(p);
-	char path[PATH_MAX];
-	enum rk_err err = core_rewind(p, (struct core_rewind){ .kind = CORE_RESTART, .offset = start });
-
-	if (err == RK_OK)
-		rk_say(RK_WARN, "%s-%d: removed the offsets %" PRId64 " to %" PRId64 " from the log, because the operator restores "
-		    "an abandoned history. The local records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at,
-		    p->index, start, end - 1, st_log_path(p->log, path));
-	return err;
-}
 
 enum rk_err
 tier_resume_empty(struct tier_replica *r, int64_t end)
@@ -383,38 +348,27 @@ tier_resume_empty(struct tier_replica *r, int64_t end)
 	return RK_OK;
 }
 
-/* A crash during the rebuild can leave an empty log at its new start. Only a restored topic's leader would try again
- * from there, so any other log keeps its start until the rebuild is over. */
 enum rk_err
-tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, int64_t start,
+tier_resume_install(struct tier_replica *r, const struct st_remote_segment *s, int64_t start, int64_t end,
     const struct st_epochs *epochs, struct rk_str producers)
 {
 	struct core_partition *p = r->at;
 	bool jumps = st_epoch_jumps(st_epochs_last(&s->epochs), p->leader_epoch), requested = r->resume.replaced_end > 0;
-	bool emptied = !requested && tier_is_emptied(r);
 
 	rk_assert(p->leads && p->restoring && st_epochs_last(&s->epochs) < p->leader_epoch);
-	rk_assert(requested || emptied || core_start(p) == core_end(p));
-	int64_t former_end = core_end(p);
-	enum rk_err err = requested && core_start(p) < former_end ? set_records_aside(p) : RK_OK;
-	/* If the leader served this shorter log, its followers would also drop the records that the histories share. */
-	if (core_end(p) < former_end)
-		r->resume.unfinished = (struct st_restore_request){ .segment = s->id, .leader_epoch = p->leader_epoch,
-		    .log_start = start };
+	rk_assert(requested || core_start(p) == core_end(p));
+	int64_t former_start = core_start(p), former_end = core_end(p);
+	char path[PATH_MAX];
+	enum rk_err err = core_rebuild(p, start, end, epochs, producers);
 	if (err != RK_OK)
 		return err;
-	err = core_rebuild(p, jumps ? start : core_start(p), s->end, epochs, producers);
-	if (p->log == NULL || p->broken || st_log_end(p->log) != s->end)
-		return err;
-	(void)core_raise_start(p, start, CORE_KEEP_SEGMENTS);
 	r->resume.unfinished = (struct st_restore_request){ 0 };
 	r->resume.replaced = s->end == r->resume.replaced_end;
 	r->resume.must_abort = !jumps; /* after a jump, the core aborts them */
-	r->resume.emptied.end = 0;
-	if (emptied) {
-		rk_say(RK_WARN, "%s-%d: this leader had not fetched its records again after the mirror's truncation, so it continues "
-		    "from remote storage at offset %" PRId64 ". Truncated records below that offset have returned.",
-		    p->topic->name.at, p->index, s->end);
+	if (former_start < former_end) {
+		rk_say(RK_WARN, "%s-%d: removed the offsets %" PRId64 " to %" PRId64 " from the log, because the operator restores "
+		    "an abandoned history. The local records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at,
+		    p->index, former_start, former_end - 1, st_log_path(p->log, path));
 	} else if (!jumps && !requested) {
 		RK_RARE("tier: a leader without a log continues from the store");
 		rk_say(RK_WARN, "%s-%d: this leader had no log, so it continues from remote storage at offset %" PRId64 ". Later "

@@ -44,6 +44,7 @@ run_task(struct tier_replica *r)
 	if (p->restoring || !tier_loaded(r->tier, &id))
 		return;
 	tier_restore_save(r);
+	tier_rewind(r);
 	if (r->offset_moved)
 		tier_rebuild(r);
 	if (r->tier->readable && tier_chain(r) != NULL)
@@ -157,6 +158,7 @@ reset_replica(struct tier *t, struct core_partition *p, bool configured)
 		r->since = -1;
 	if (!p->leads || !p->topic->rules.uploads)
 		tier_copy_cancel(r);
+	tier_rewind_cancel(r);
 	tier_rebuild_cancel(r);
 	tier_describe_cancel(r);
 	tier_check_cancel(r);
@@ -178,6 +180,7 @@ remove_replica(struct core_partition *p)
 		tier_arm(r->tier, &r->tier->round_timer, TIER_SOON_MS);
 	}
 	tier_copy_cancel(r);
+	tier_rewind_cancel(r);
 	tier_rebuild_cancel(r);
 	tier_describe_cancel(r);
 	tier_check_cancel(r);
@@ -228,19 +231,26 @@ static void
 before_rewind(void *tier, struct core_partition *p, int64_t offset)
 {
 	(void)tier;
-	if (p->tier == NULL)
-		return;
-	tier_seeks_outdate(p->tier);
-	tier_resume_before_rewind(p->tier, offset);
-	tier_emptied_before_rewind(p->tier, offset);
+	(void)offset;
+	if (p->tier != NULL)
+		tier_seeks_outdate(p->tier);
+}
+
+static void
+on_rewind(void *tier, struct core_partition *p)
+{
+	(void)tier;
+	if (p->tier != NULL)
+		tier_rewind_cancel(p->tier);
 }
 
 static const struct core_observer observer = { .on_leader = on_role, .on_follower = on_role, .on_config = on_config,
-	.before_rewind = before_rewind, .on_remove = on_remove };
+	.before_rewind = before_rewind, .on_rewind = on_rewind, .on_remove = on_remove };
 
 static void
 on_offset_moved(struct core_partition *p)
 {
+	tier_rewind_cancel(p->tier); /* the leader has accepted the log */
 	p->tier->offset_moved = true;
 	tier_schedule(p->tier);
 }
@@ -269,6 +279,7 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 	t->removals = tier_removals_new(t);
 	t->hooks.holds = tier_holds;
 	tier_held_load(t);
+	t->hooks.prepare_rewind = tier_rewind_prepare;
 	tier_reads_init(t);
 	core_tiering_attach(core, &t->hooks);
 	core_observe(core, CORE_OBSERVER_TIER, &observer, t);

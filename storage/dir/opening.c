@@ -8,6 +8,7 @@
 #include "base/logging/rare.h"
 #include "base/mem.h"
 #include "storage/dir/seglist_in.h"
+#include "storage/integrity/rebuild.h"
 
 /* --- prefetching */
 
@@ -157,6 +158,8 @@ finish(struct st_log *l)
 	/* Records behind the start were lost with the power (write.caching): those that take their offsets are not deleted. */
 	if (err == RK_OK && e->start > l->start)
 		err = st_dir_lower_start(l->dir, e);
+	if (err == RK_OK && l->hot != NULL && l->hot->rebuilt)
+		err = st_rebuild_finish(l);
 	if (err == RK_OK && st_entry_gives_up(e))
 		err = st_accepted_finish(l);
 	if (err != RK_OK)

@@ -8,6 +8,7 @@
 #include "storage/log/retention.h"
 #include "storage/integrity/aside.h"
 #include "storage/dir/seglist_in.h"
+#include "storage/integrity/rebuild.h"
 
 /* Snapshots past the end tell of batches that are no more. */
 static enum rk_err
@@ -273,19 +274,50 @@ begin_anew(struct st_log *l, int64_t offset, enum rk_err err)
 	return finish(l, err);
 }
 
-enum rk_err
-st_log_skip_to(struct st_log *l, int64_t offset, const struct st_epochs *epochs)
+/* The steps after the commit. If one fails, the log is broken, and recovery completes them. */
+static enum rk_err
+replace_segments(struct st_log *l, const struct st_rebuild *b, int64_t lowest)
 {
-	char path[PATH_MAX];
+	enum rk_err err = lower(l, lowest);
 
-	rk_assert(l->hot->count == 1 && l->start == l->end && l->end < offset);
-	enum rk_err err = st_log_drop_segment(l, 0);
 	if (err == RK_OK)
-		/* Sync kept: a file system that reorders folder changes must not leave the old segment beside the new one. */
-		err = rk_dir_sync(st_log_env(l), st_log_path(l, path));
-	for (uint32_t i = 0; i < epochs->count; i++)
-		st_epochs_begin(&l->hot->epochs, epochs->at[i].epoch, epochs->at[i].start);
-	return begin_anew(l, offset, err);
+		err = st_log_drop_snapshots(l);
+	while (err == RK_OK && l->hot->count > 0) {
+		struct st_segment *s = st_log_active(l);
+		if (l->sets_aside && s->bytes > 0 && (err = st_aside_segment(l, s)) == RK_OK)
+			st_segment_close(s);
+		if (err == RK_OK)
+			err = st_log_drop_segment(l, l->hot->count - 1);
+	}
+	if (err == RK_OK)
+		err = st_rebuild_install(l, b->end);
+	l->start = b->start;
+	l->hot->epochs.count = 0;
+	for (uint32_t i = 0; i < b->epochs->count; i++)
+		st_epochs_begin(&l->hot->epochs, b->epochs->at[i].epoch, b->epochs->at[i].start);
+	l->incomplete |= err != RK_OK && l->hot->count > 0; /* the old segments do not have these offsets */
+	if ((err = begin_anew(l, b->end, err)) == RK_OK && (err = st_rebuild_finish(l)) != RK_OK)
+		st_log_break(l, "the log could not be rebuilt", err);
+	return err;
+}
+
+enum rk_err
+st_log_replace(struct st_log *l, const struct st_rebuild *b)
+{
+	enum rk_err err = st_log_broken(l) ? RK_KAFKA_STORAGE_ERROR : st_log_warm(l);
+
+	if (err == RK_OK) /* recovery does not replay the journal into the records that it sets aside */
+		err = st_log_sync_wait(l);
+	if (err != RK_OK)
+		return err;
+	if ((err = st_compact_cut(l)) != RK_OK)
+		return finish(l, err);
+	int64_t lowest = rk_min(b->start, l->hot->seg[0].base);
+	if ((err = prepare(l, lowest)) == RK_OK)
+		err = st_log_restart_begins(l);
+	if (err == RK_OK && (err = st_rebuild_commit(l, b)) != RK_OK && !st_log_broken(l))
+		st_log_cut_ends(l);
+	return err == RK_OK ? replace_segments(l, b, lowest) : err;
 }
 
 enum rk_err

@@ -151,6 +151,7 @@ struct st_hot {
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
 	bool excess;                     /* a full disk kept bytes behind the last batch from being cut off */
 	bool preallocated;               /* the folder has the file with ST_PREALLOCATED_SUFFIX */
+	bool rebuilt;                    /* the folder has the marker of storage/integrity/rebuild.h */
 	bool cutting;                    /* the folder has the file of st_log_cut_begins */
 	bool epochs_dirty;               /* the checkpoint's text is behind */
 	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
@@ -160,6 +161,7 @@ struct st_hot {
 	bool settling;                   /* the round under way, if nothing comes between, makes it so */
 	struct st_unverified *unverified; /* what the next sync compares with the device; NULL: nothing */
 	struct st_resume_log resume;
+	int64_t rebuilt_start;           /* in the name of a rebuild's marker */
 	int64_t contiguous;              /* no gap between segments was made above it; -1: not known */
 	int64_t aborted_end;             /* the offset after the latest marker that was written to a .txnindex */
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
@@ -424,6 +426,8 @@ void st_log_new_producers(struct st_log *); /* charge.c: an empty table that kee
  * abort goes to the segment's .txnindex. */
 rk_must_use enum rk_err st_log_note_producer(struct st_log *, uint32_t seg, const uint8_t *batch, uint32_t got,
     bool note_aborts);
+/* For the first batch after an epoch jump: clears the table if all its open transactions lie below the log start. */
+void st_forget_deleted_transactions(struct st_producers *, int64_t log_start, const uint8_t *batch);
 enum rk_err st_log_remove_snapshot(struct st_log *, int64_t offset); /* RK_OK also when there is none */
 rk_must_use enum rk_err st_log_drop_snapshots(struct st_log *); /* all */
 /* The producer snapshot at a segment's base offset. A missing or damaged one is rebuilt, which blocks on I/O. */
@@ -459,11 +463,6 @@ rk_must_use enum rk_err st_tail_before_roll(struct st_log *, bool patient);
 void st_tail_abandon(struct st_log *); /* before a deleted or broken log is freed: does not wait for the disk */
 bool st_tail_in_use(const struct st_log *);
 void st_tail_note_read(struct st_log *, uint32_t seg, uint32_t pos); /* a consumer or follower reads there */
-
-/* --- log_cut.c */
-/* After st_log_restart_begins, an empty log continues at offset with these epochs, and keeps its start. After an error
- * it is broken. */
-rk_must_use enum rk_err st_log_skip_to(struct st_log *, int64_t offset, const struct st_epochs *);
 
 /* --- storage/tiered/read.c, for offsets in the remote range */
 rk_must_use enum rk_err st_log_locate(struct st_log *, int64_t offset, struct st_remote_run *);

@@ -74,16 +74,13 @@ st_log_note_epoch(struct st_log *l, int32_t epoch, int64_t offset)
 /* --- producers */
 /* The cluster that made an epoch jump has aborted every transaction that it knew. After a fail-back, this log may
  * know others, whose records were deleted before they could be mirrored. No marker will end those. */
-static void
-forget_deleted_transactions(struct st_log *l, const uint8_t *batch)
+void
+st_forget_deleted_transactions(struct st_producers *t, int64_t log_start, const uint8_t *batch)
 {
-	struct st_producers *t = l->hot->producers;
-	int32_t previous = st_epochs_at(&l->hot->epochs, kp_batch_base(batch) - 1);
-
-	if (t == NULL || previous < 0 || !st_epoch_jumps(previous, kp_batch_epoch(batch)) || st_producers_first_open(t) < 0)
+	if (t == NULL || st_producers_first_open(t) < 0)
 		return;
 	for (const struct st_producer *p = NULL; (p = st_producers_walk(t, p)) != NULL;)
-		if (p->txn_first >= 0 && (p->count == 0 || p->batch[p->count - 1].last_offset >= st_log_start(l)))
+		if (p->txn_first >= 0 && (p->count == 0 || p->batch[p->count - 1].last_offset >= log_start))
 			return;
 	st_producers_clear(t);
 	st_producers_track_from(t, kp_batch_base(batch));
@@ -95,9 +92,11 @@ st_log_note_producer(
 {
 	struct st_producers *t = l->hot->producers;
 	struct st_ended e;
+	int32_t epoch = kp_batch_epoch(batch);
+	int32_t previous = epoch < ST_EPOCH_JUMP ? -1 : st_epochs_at(&l->hot->epochs, kp_batch_base(batch) - 1);
 
-	if (kp_batch_epoch(batch) >= ST_EPOCH_JUMP)
-		forget_deleted_transactions(l, batch);
+	if (previous >= 0 && st_epoch_jumps(previous, epoch))
+		st_forget_deleted_transactions(t, st_log_start(l), batch);
 	if (kp_batch_producer(batch) < 0)
 		return RK_OK;
 	rk_assert(t != NULL && seg < l->hot->count);

@@ -10,6 +10,7 @@
 #include "base/logging/rare.h"
 #include "storage/dir/seglist_in.h"
 #include "storage/integrity/aside.h"
+#include "storage/integrity/rebuild.h"
 
 enum { NEWEST = 16, TXN_EACH = 34 };
 
@@ -26,6 +27,7 @@ struct listing {
 	uint32_t index_swaps, index_swap_cap;
 	int64_t companion; /* highest base of an index or a tag; -1: none */
 	struct st_tags *tags;
+	struct st_rebuild rebuild; /* its end is 0: none was interrupted */
 };
 
 static void
@@ -51,7 +53,7 @@ listed(void *arg, const char *name, bool is_dir)
 	int64_t base;
 	const char *kind = st_text_offset_name(name, &base);
 
-	if (is_dir || kind == NULL)
+	if (is_dir || kind == NULL || st_rebuild_marker(name, &x->rebuild))
 		return;
 	if (ends(name, ".deleted") || ends(name, ".cleaned")) {
 		if (ends(name, ".cleaned"))
@@ -415,6 +417,22 @@ set_aside_restored(struct st_log *l, struct listing *x)
 	return err;
 }
 
+/* No clean shutdown follows an interrupted rebuild, so the marker in such a folder is not this log's. */
+static enum rk_err
+complete_rebuild(struct st_check *c, struct listing *x)
+{
+	struct st_log *l = c->log;
+
+	if (!c->recovers)
+		return st_rebuild_remove_marker(l, x->rebuild.start, x->rebuild.end);
+	l->start = l->hot->rebuilt_start = x->rebuild.start;
+	l->hot->rebuilt = true;
+	enum rk_err err = st_log_restart_begins(l);
+	if (err == RK_OK)
+		err = st_rebuild_recover(l, x->rebuild.end);
+	return err == RK_OK ? list(x) : err;
+}
+
 enum rk_err
 st_recovery_list(struct st_check *c)
 {
@@ -422,6 +440,9 @@ st_recovery_list(struct st_check *c)
 	struct listing x = {.log = l, .tags = &c->tags};
 	enum rk_err err = list(&x);
 
+	if (err == RK_OK && x.rebuild.end > 0)
+		err = complete_rebuild(c, &x);
+	int64_t base = l->hot->rebuilt ? x.rebuild.end : l->start;
 	if (err == RK_OK && (x.swaps > 0 || x.index_swaps > 0))
 		err = put_swaps_in_place(l, &x);
 	if (err == RK_OK)
@@ -433,7 +454,7 @@ st_recovery_list(struct st_check *c)
 		c->orphan = rk_max(c->orphan, l->start);
 	forget(&x);
 	if (err == RK_OK && l->hot->count == 0)
-		err = st_log_grow(l, l->start);
+		err = st_log_grow(l, base);
 	if (err == RK_OK && st_entry_gives_up(l->entry))
 		err = allow_missing(l);
 	rk_assert(err != RK_OK || l->hot->count > 0);

@@ -218,7 +218,7 @@ st_log_scan(struct st_log *l, int64_t end)
 void
 st_log_recover(struct st_recovery *r, int64_t recovery_point)
 {
-	struct st_check c = {.log = r->log, .recovery_point = recovery_point, .from = -1};
+	struct st_check c = {.log = r->log, .recovery_point = recovery_point, .from = -1, .recovers = true};
 
 	r->err = scan_folder(&c, true);
 	r->tags = c.tags;

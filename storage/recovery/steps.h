@@ -13,6 +13,7 @@ struct st_check {
 	bool producers; /* a batch of a producer was among them */
 	bool replays;   /* the producers are those of the resume point, and get each batch */
 	int32_t replayed_epoch;
+	bool recovers;  /* the log was not closed cleanly */
 	bool cut, needs_sync;
 	bool redone;      /* the journal's copies reach the end of the last segment that was checked */
 	bool saved;       /* the journal's records beyond the log's end */

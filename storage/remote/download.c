@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
+#include "storage/remote/replay.h"
 #include "storage/remote/verify.h"
 
 static void
@@ -132,6 +133,7 @@ struct download {
 	uint32_t received, batch_cap;
 	uint32_t unverified; /* the last bytes of the current request */
 	bool contiguous;
+	bool replayed; /* the later batches do not matter */
 	/* If the segment is transformed: */
 	struct st_manifest *manifest;
 	uint32_t chunk, chunk_end; /* those of the current request */
@@ -145,8 +147,12 @@ note_batch(void *arg, const uint8_t *head, uint32_t pos)
 	struct download *d = arg;
 	struct st_remote_result *r = &d->op.result;
 
-	if (d->contiguous && d->verifier.gaps)
+	if (d->replayed || (d->contiguous && d->verifier.gaps))
 		return;
+	if (d->op.replay != NULL) {
+		d->replayed = !st_replay_batch(d->op.replay, head, (uint32_t)rk_min(d->verifier.have, sizeof d->verifier.head));
+		r->batches = r->batches > 0; /* only the first and the latest are kept */
+	}
 	struct st_batch_end *b = rk_mem_room((void **)&r->batch, r->batches, &d->batch_cap, sizeof *b);
 	*b = (struct st_batch_end){ (uint32_t)(kp_batch_last(head) + 1 - d->op.segment->start),
 		pos + (uint32_t)kp_batch_bytes(head) };
@@ -180,6 +186,8 @@ accept_bytes(struct download *d, const uint8_t *bytes, uint32_t len)
 		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the offsets from position %u on differ from the index", d->range.pos);
 		return;
 	}
+	if (d->replayed)
+		return;
 	if (r->batches > 0)
 		r->damaged_pos = d->range.pos + (uint32_t)rk_min(r->batch[r->batches - 1].pos, d->range.len - 1);
 	if (d->contiguous && v->gaps)
@@ -197,7 +205,7 @@ piece_job(struct st_remote_op *op)
 
 	accept_bytes(d, (uint8_t *)op->request.data + (op->request.count - d->unverified), len);
 	d->unverified -= len;
-	if (d->unverified == 0)
+	if (d->unverified == 0 && !d->replayed)
 		expect_all(op);
 }
 
@@ -209,7 +217,7 @@ chunks_job(struct st_remote_op *op)
 
 	if (m->encrypted && !unwrap_key(op, &m->envelope))
 		return;
-	for (uint32_t i = d->chunk; i < d->chunk_end && op->result.cause == RK_OBJECT_OK; i++) {
+	for (uint32_t i = d->chunk; i < d->chunk_end && op->result.cause == RK_OBJECT_OK && !d->replayed; i++) {
 		if (m->chunk_end[i] - op->request.pos > op->request.count) {
 			expect_all(op);
 			return;
@@ -273,7 +281,9 @@ next_piece(struct st_remote_op *op)
 	struct download *d = rk_of(op, struct download, op);
 	uint32_t left = d->range.len - d->received;
 
-	if (left == 0)
+	if (op->replay != NULL && (left == 0 || d->replayed))
+		st_op_work(op, st_replay_finish, NULL);
+	else if (left == 0)
 		st_op_finish(op);
 	else if (d->unverified > 0)
 		st_op_work(op, piece_job, next_piece);
@@ -307,4 +317,14 @@ st_remote_download(struct st_remote *r, const struct st_remote_segment *s, const
 		prepare_chunks(d, m);
 	next_piece(&d->op);
 	return &d->op;
+}
+
+struct st_remote_op *
+st_remote_replay(struct st_remote *r, const struct st_remote_segment *s, const struct st_manifest *m,
+    const struct st_replay_range *range, st_remote_done *done, void *arg)
+{
+	struct st_remote_op *op = st_remote_download(r, s, m, (struct st_remote_range){ .len = s->bytes }, NULL, done, arg);
+
+	op->replay = st_replay_new(range); /* its first job follows a response */
+	return op;
 }

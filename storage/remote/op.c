@@ -2,6 +2,7 @@
 #include "storage/remote/op.h"
 #include "base/direct/buffer.h"
 #include "base/mem.h"
+#include "storage/remote/replay.h"
 
 enum { ARENA_MAX = 1 << 30, OWN_OBJECT_MAX = 1 << 20 };
 enum { GROWTH_BYTES = 3 << 20, GROWTH_DIVISOR = 128 }; /* bound what compression and encryption add to a segment */
@@ -66,6 +67,7 @@ free_op(struct st_remote_op *op)
 	rk_arena_free(&op->arena);
 	rk_mem_put(op->result.manifest);
 	rk_mem_put(op->result.batch);
+	st_replay_free(op->replay);
 	rk_mem_put(op->segment);
 	rk_mem_put(op);
 }

@@ -35,6 +35,7 @@ struct st_remote_op { /* the first member of each operation's struct */
 	struct rk_file *file;              /* held and pinned, or NULL */
 	struct rk_buffer *target;          /* of a download: held, or NULL */
 	uint8_t *buffer;                   /* of st_op_buffer, or NULL */
+	struct st_replay *replay;          /* of st_remote_replay, or NULL */
 	struct rk_arena arena;
 	struct rk_object_request request;
 	struct st_put put;

@@ -60,6 +60,7 @@ struct st_remote_result {
 	struct st_batch_end *batch;   /* download: relative to the segment's start offset and to the range */
 	uint32_t batches;
 	uint64_t downloaded_bytes;    /* download, also a failed one: as they are stored */
+	int64_t replayed_end;         /* replay.h */
 	int64_t damaged_offset;       /* upload: the local segment is damaged there; otherwise -1 */
 	uint32_t damaged_pos;         /* also of a download with RK_OBJECT_CORRUPT: within its range */
 	const struct st_listed_segment *listed; /* list: ascending by start offset */

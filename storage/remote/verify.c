@@ -45,6 +45,8 @@ st_verifier_feed(struct st_verifier *v, const void *bytes, uint32_t len)
 			memcpy(v->head + v->have, at, n);
 		else
 			v->crc = rk_crc32c(v->crc, at, n);
+		if (!in_header && v->have < sizeof v->head && (kp_batch_attr(v->head) & KP_ATTR_CONTROL) != 0)
+			memcpy(v->head + v->have, at, (size_t)rk_min(n, sizeof v->head - v->have));
 		v->have += n;
 		at += n;
 		len -= n;

@@ -14,7 +14,7 @@ struct st_verifier {
 	int64_t first, next; /* the offsets of the batches before pos */
 	bool gaps;           /* offsets are missing between them */
 	uint32_t have, crc;  /* of the current batch */
-	uint8_t head[KP_BATCH_HEAD];
+	uint8_t head[128];   /* its header; of a control batch, also the marker */
 };
 
 void st_verifier_feed(struct st_verifier *, const void *, uint32_t len);

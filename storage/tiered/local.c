@@ -1,6 +1,7 @@
 /* local.c - the local part of a tiered log: exporting and deleting segments, and starting above a remote range. */
 #include "base/direct/tail.h"
 #include "storage/log/log_in.h"
+#include "storage/integrity/rebuild.h"
 
 enum { STATE_MAX = 512 << 20 };
 
@@ -138,26 +139,6 @@ st_log_export(struct st_log *l, int64_t offset, struct rk_arena *a, struct st_ex
 	return err == RK_OK ? rk_file_open(st_log_env(l), path, RK_OPEN_READ, &to->file) : err;
 }
 
-/* Recovery ignores epochs and snapshots beyond the log's end, so these files take effect with the new segment. */
-static enum rk_err
-write_state(struct st_log *l, int64_t end, const struct st_epochs *epochs, struct rk_str producers)
-{
-	char snapshot[PATH_MAX], checkpoint[PATH_MAX];
-	struct rk_arena a;
-
-	if (!st_segment_path(l, end, ".snapshot", snapshot) || !st_log_file(l, "leader-epoch-checkpoint", checkpoint))
-		return RK_KAFKA_STORAGE_ERROR;
-	rk_arena_init(&a, STATE_MAX);
-	struct rk_str text = st_epochs_write(epochs, &a);
-	enum rk_err err = a.over ? RK_NO_MEMORY : rk_env_spill(st_log_env(l), checkpoint, text.at, (uint32_t)text.len);
-	rk_arena_free(&a);
-	if (err == RK_OK)
-		err = rk_env_spill(st_log_env(l), snapshot, producers.at, (uint32_t)producers.len);
-	if (err != RK_OK)
-		st_log_remove_snapshot(l, end);
-	return err;
-}
-
 enum rk_err
 st_log_rebuild(struct st_log *l, int64_t start, int64_t end, const struct st_epochs *given, struct rk_str producers)
 {
@@ -171,14 +152,18 @@ st_log_rebuild(struct st_log *l, int64_t start, int64_t end, const struct st_epo
 		st_epochs_begin(&epochs, given->at[i].epoch, given->at[i].start);
 	st_epochs_cut_start(&epochs, start);
 	if (err == RK_OK)
-		err = st_log_restart(l, start);
-	if (err == RK_OK)
-		err = st_log_restart_begins(l);
-	if (err == RK_OK && (err = write_state(l, end, &epochs, producers)) != RK_OK)
-		st_log_cut_ends(l);
-	if (err == RK_OK)
-		err = st_log_skip_to(l, end, &epochs);
+		err = st_log_replace(l, &(struct st_rebuild){ start, end, &epochs, producers });
 	st_epochs_free(&epochs);
+	return err;
+}
+
+enum rk_err
+st_log_rebuild_aside(struct st_log *l, const struct st_rebuild *b, int64_t *bytes)
+{
+	*bytes = st_log_bytes(l);
+	l->sets_aside = true;
+	enum rk_err err = st_log_rebuild(l, b->start, b->end, b->epochs, b->producers);
+	l->sets_aside = false;
 	return err;
 }
 

@@ -1,8 +1,8 @@
 /* tiered.h - a log whose oldest records are only in remote storage.
  *
  * With rules->tiered, the log start may lie below the first segment. The offsets in between are the remote range. The
- * log keeps their leader epochs, and its read functions pass them on to a struct st_remote_reader. A truncation into
- * the remote range empties the log at its start offset. */
+ * log keeps their leader epochs, and its read functions pass them on to a struct st_remote_reader. st_log_truncate
+ * into the remote range empties the log at its start offset; only st_log_rebuild can end it there. */
 #ifndef ST_TIERED_H
 #define ST_TIERED_H
 #include "storage/log/epochs.h"
@@ -37,8 +37,8 @@ struct st_export {
 };
 rk_must_use enum rk_err st_log_export(struct st_log *, int64_t offset, struct rk_arena *, struct st_export *);
 
-/* Replaces the log with one whose remote range is start to end, and that has no local records. A crash leaves a prefix
- * of the old log, an empty log or the new one. RK_CORRUPT_MESSAGE: producers is no snapshot. Blocks on I/O. */
+/* Replaces the log with one whose remote range is start to end, and that has no local records. A crash leaves the old
+ * log or the new one. RK_CORRUPT_MESSAGE: producers is no snapshot. Blocks on I/O. */
 rk_must_use enum rk_err st_log_rebuild(struct st_log *, int64_t start, int64_t end, const struct st_epochs *,
     struct rk_str producers);
 /* Empties the log, so that the local records of another one can be appended to it. Blocks on I/O. */

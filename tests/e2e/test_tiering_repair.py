@@ -257,28 +257,25 @@ def diverged(nodes, **configs):
 
 
 def test_unfinished(check):
-    """--restore --partition fails after it has removed the log."""
+    """--restore --partition fails on the leader's disk."""
     site, leader, follower = diverged(2)
     configure(site, "t", "retention.bytes=3000")
     eventually(check, "the plan names the restored records that would expire",
                lambda: "LOSS: the offsets 0 to 19 of the restored log would expire" in tool(site, *RESTORE, "--dry-run").stdout, True)
     configure(site, "t", "retention.bytes=-1")
-    obstacle = Path(leader.data, "t-0", f"{40:020}.snapshot.tmp")
+    obstacle = Path(leader.data, "t-0", "rebuild-epochs.tmp.tmp")
     obstacle.mkdir()
-    says(check, "a restore fails after it has removed the records", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
-    check.equal("the leader does not serve its empty log", leader.conn().produce("t", batch([b"x"]))[0], NOT_LEADER)
-    check.equal("the follower keeps its records", list(Path(follower.data).glob("t-0/*.cut")), [])
-    got = tool(site, *RESTORE, "--timeout", "1")
-    check.equal("a repeated command waits, and plans no other history", (got.returncode, "LOSS" in got.stdout), (1, False))
+    says(check, "a restore fails", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
+    check.equal("both replicas keep their records", [p for m in (leader, follower) for p in Path(m.data).glob("t-0/*.cut")], [])
     obstacle.rmdir()
-    eventually(check, "the leader finishes the restore", lambda: len(list(store.glob("p/rookery/*/0.restored.json"))), 1)
+    says(check, "a repeated command succeeds", tool(site, *RESTORE), 0, "t-0 is restored")
     check.equal("with the requested history", site.read("t"), records(0, 40))
 
 
 def test_repeated(check):
     """--restore --partition is run again when both histories are abandoned."""
     site, leader, _ = diverged(2)
-    Path(leader.data, "t-0", f"{40:020}.snapshot.tmp").mkdir()
+    Path(leader.data, "t-0", "rebuild-epochs.tmp.tmp").mkdir()
     says(check, "the restore fails", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
     replace_log(site, 1)
     assert site.in_sync([METADATA], 2) and serving(site, "t")

@@ -191,7 +191,7 @@ START_TEST(an_export_rebuilds_a_missing_producer_snapshot)
 }
 END_TEST
 
-START_TEST(an_interrupted_rebuild_leaves_a_consistent_log)
+START_TEST(an_interrupted_rebuild_leaves_the_old_log_or_the_new)
 {
 	uint32_t outcomes = 0;
 
@@ -212,7 +212,7 @@ START_TEST(an_interrupted_rebuild_leaves_a_consistent_log)
 		expect(0, err == RK_OK || end > 5 ? 20 : 0, end);
 		outcomes |= 1u << end;
 	}
-	ck_assert_uint_eq(outcomes, 1u << 0 | 1u << 5 | 1u << 20);
+	ck_assert_uint_eq(outcomes, 1u << 5 | 1u << 20);
 }
 END_TEST
 
@@ -271,7 +271,7 @@ main(void)
 		a_truncation_never_raises_the_log_start,
 		disabling_while_the_node_is_down_raises_the_log_start,
 		an_export_rebuilds_a_missing_producer_snapshot,
-		an_interrupted_rebuild_leaves_a_consistent_log,
+		an_interrupted_rebuild_leaves_the_old_log_or_the_new,
 		retention_without_copying_leaves_no_hole_after_a_crash,
 		a_segment_stays_if_the_new_start_cannot_be_saved,
 		an_old_local_segment_does_not_expire_the_remote_range,

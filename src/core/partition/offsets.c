@@ -9,6 +9,7 @@
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
+#include "storage/integrity/rebuild.h"
 
 static void
 check_offsets(const struct core_partition *p)
@@ -93,6 +94,15 @@ report_truncated_aside(struct core_partition *p, int64_t offset, int64_t end)
 	    p->topic->name.at, p->index, p->leader, end, offset, p->high, st_log_path(p->log, path));
 }
 
+static enum rk_err
+truncate_aside(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
+{
+	if (r->producers.at == NULL || r->offset <= st_log_start(p->log))
+		return st_log_truncate_aside(p->log, r->offset, aside_bytes);
+	const struct st_rebuild b = { st_log_start(p->log), r->offset, st_log_epochs(p->log), r->producers };
+	return b.epochs == NULL ? RK_KAFKA_STORAGE_ERROR : st_log_rebuild_aside(p->log, &b, aside_bytes);
+}
+
 /* The functions of the kinds change only the log. A leader's caller writes its own log line. */
 static enum rk_err
 truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
@@ -101,14 +111,14 @@ truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *asi
 	enum rk_err err;
 
 	if (p->leads)
-		return st_log_truncate_aside(p->log, r->offset, aside_bytes);
+		return truncate_aside(p, r, aside_bytes);
 	if (rk_max(r->offset, st_log_start(p->log)) >= rk_min(committed, end)) {
 		err = st_log_truncate(p->log, r->offset);
 		if (err == RK_OK && r->offset < end && !r->quiet)
 			core_log_truncated(p, end);
 		return err;
 	}
-	err = st_log_truncate_aside(p->log, r->offset, aside_bytes);
+	err = truncate_aside(p, r, aside_bytes);
 	if (err != RK_OK)
 		return postponed(p, r->offset, err);
 	report_truncated_aside(p, r->offset, end);
@@ -175,14 +185,37 @@ skip_ahead(struct core_partition *p, const struct core_rewind *r, int64_t *aside
 	return RK_OK;
 }
 
+/* True unless the new history has the local records, or has probably deleted them on purpose. */
+static bool
+rebuild_drops_records(struct core_partition *p, const struct core_rewind *r)
+{
+	int64_t end = st_log_end(p->log);
+
+	if (st_log_local_start(p->log) == end)
+		return false;
+	if (p->leads || end <= r->remote_start)
+		return p->leads || !deleted_on_purpose(p);
+	return end > r->offset || st_epochs_at(r->epochs, end - 1) != st_log_record_epoch(p->log);
+}
+
 static enum rk_err
 rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *aside_bytes)
 {
-	(void)aside_bytes;
+	const struct st_rebuild b = { r->remote_start, r->offset, r->epochs, r->producers };
+	int64_t first = st_log_local_start(p->log), end = st_log_end(p->log);
+	char path[PATH_MAX];
+
 	rk_assert(r->remote_start <= r->offset);
 	if (r->remote_start == r->offset)
 		return st_log_restart(p->log, r->offset);
-	return st_log_rebuild(p->log, r->remote_start, r->offset, r->epochs, r->producers);
+	if (!rebuild_drops_records(p, r))
+		return st_log_rebuild(p->log, b.start, b.end, b.epochs, b.producers);
+	enum rk_err err = st_log_rebuild_aside(p->log, &b, aside_bytes);
+	if (err == RK_OK && !p->leads)
+		rk_say(RK_WARN, "%s-%d: the leader (broker %d) has another history than this replica. The local offsets %" PRId64
+		    " to %" PRId64 " are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader, first,
+		    end - 1, st_log_path(p->log, path));
+	return err;
 }
 
 static enum rk_err
@@ -243,6 +276,27 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 	core_dirs_tick(c);
 	core_advance(p);
 	return err == RK_OK && p->broken ? RK_KAFKA_STORAGE_ERROR : err; /* a checkpoint may have failed the directory */
+}
+
+bool
+core_cuts_remote(const struct core_partition *p, int64_t offset)
+{
+	return p->log != NULL && offset > st_log_start(p->log) && st_log_is_remote(p->log, offset);
+}
+
+enum rk_err
+core_rewind_tiered(struct core_partition *p, struct core_rewind r)
+{
+	bool electable = !p->leads && p->follow->electable, remote = r.kind == CORE_TRUNCATE && core_cuts_remote(p, r.offset);
+	bool drops_committed = r.kind == CORE_TRUNCATE ? r.offset < rk_max(p->high, p->opened_end) : r.kind != CORE_RECOPY;
+	bool asks_leader = electable && drops_committed && core_start(p) < core_end(p);
+	enum rk_err err = remote ? RK_NOT_FOUND : RK_OK;
+
+	if (p->tier != NULL && !p->broken && (remote || asks_leader))
+		err = core_of(p)->tiering->prepare_rewind(p, &r, asks_leader);
+	if (err == RK_NOT_FOUND && !p->leads && !electable) /* it empties its log, and copies the leader's again */
+		err = RK_OK;
+	return err == RK_OK ? core_rewind(p, r) : err;
 }
 
 /* --- the log start */

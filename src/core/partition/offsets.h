@@ -20,7 +20,8 @@ enum core_rewind_kind {
 	/* The same for a follower whose leader's log starts at offset, at or after this log's end. Records that the
 	 * leader has probably deleted on purpose are not set aside. */
 	CORE_SKIP_AHEAD,
-	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage. */
+	/* Deletes all local records. The offsets from remote_start to offset, if any, are in remote storage; the records
+	 * are then set aside if they belong to another history. */
 	CORE_REBUILD,
 	/* Empties the log of a follower that compaction may have passed. The records are set aside, unless the topic is
 	 * compacted and two other replicas are in sync (storage/integrity/stale.h). */
@@ -33,12 +34,16 @@ struct core_rewind {
 	/* CORE_REBUILD: as for st_log_rebuild */
 	int64_t remote_start;
 	const struct st_epochs *epochs;
-	struct rk_str producers;
+	struct rk_str producers; /* also for CORE_TRUNCATE in the remote range, which otherwise empties the log */
 };
 /* For a follower, or for a leader that is read-only or being restored. Such a leader's waiters fail, and its followers
  * must fetch anew. Creates the log if it was never written. After an error the log is a prefix of what it was, or
  * empty, or the partition is broken; a follower may then have lost its fetcher. Blocks on I/O. */
 rk_must_use enum rk_err core_rewind(struct core_partition *, struct core_rewind);
+/* core_rewind for a log that has diverged, and may be tiered. These errors leave it unchanged. RK_NOT_AT_HAND: src/tier
+ * prepares the change, so ask again. RK_NOT_FOUND: the store lacks the records before the offset. */
+rk_must_use enum rk_err core_rewind_tiered(struct core_partition *, struct core_rewind);
+bool core_cuts_remote(const struct core_partition *, int64_t offset); /* it has remote records on both sides */
 
 enum core_segments {
 	CORE_DELETE_SEGMENTS, /* those below the new log start, now */

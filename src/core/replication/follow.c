@@ -281,9 +281,11 @@ rewind_log(struct core_follow *f, enum core_rewind_kind kind, int64_t offset)
 {
 	rk_assert(!f->partition->leads);
 	f->disputes = false;
-	enum rk_err err = core_rewind(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
+	enum rk_err err = core_rewind_tiered(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
 
-	if (err != RK_OK)
+	if (err == RK_NOT_AT_HAND)
+		pause_for(f, 10 * FIRST_PAUSE_MS);
+	else if (err != RK_OK)
 		core_follow_pause(f, err);
 	else if (kind != CORE_TRUNCATE)
 		want_kept(f);

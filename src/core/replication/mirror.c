@@ -90,7 +90,7 @@ core_mirror_truncate(struct core_partition *p, int64_t offset)
 		return err;
 	offset = rk_max(offset, lowest);
 	enum core_rewind_kind kind = offset <= core_start(p) ? CORE_RESTART : CORE_TRUNCATE;
-	return core_rewind(p, (struct core_rewind){ .kind = kind, .offset = offset });
+	return core_rewind_tiered(p, (struct core_rewind){ .kind = kind, .offset = offset });
 }
 
 enum rk_err

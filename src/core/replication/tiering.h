@@ -4,6 +4,7 @@
 #include "src/core/core.h"
 #include "storage/tiered/tiered.h"
 
+struct core_rewind;
 struct st_damage;
 
 /* How the core reaches remote records; observers.h has the partitions' changes. These must not touch the log. */
@@ -13,6 +14,8 @@ struct core_tiering {
 	void (*followed)(struct core_partition *, bool electable, int64_t high);
 	/* The topic has a new config. True: it stays tiered, although that lacks remote.storage.enable=true. */
 	bool (*holds)(struct core_tiering *, const struct core_topic *);
+	/* For core_rewind_tiered, with its errors. May lower the offset, and add the producers there. */
+	enum rk_err (*prepare_rewind)(struct core_partition *, struct core_rewind *, bool asks_leader);
 	struct st_remote_reader reader;                /* its argument is the partition */
 };
 void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */

@@ -191,7 +191,7 @@ mi_unclean_election(struct mi_site *s)
 	for (int64_t end_us = mi.sim->now_us + 8 * SECOND; mi.sim->now_us < end_us && mi_end(l->peer) <= shared_end
 	    && mi_retry();)
 		continue;
-	if (mi.plan.empties)
+	if (mi.plan.offloads)
 		mi_await_remote(l->peer, shared_end);
 	bool hides = mi.plan.deletes && mi_percent(70);
 	if (hides) {

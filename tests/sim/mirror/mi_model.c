@@ -165,15 +165,12 @@ drop_last(struct mi_log *l)
 void
 mi_truncate(struct mi_log *l, int64_t offset)
 {
-	const struct cl *cl = l->site->cl;
-	bool recopies = false; /* a truncation into the remote range empties a tiered log */
+	bool recopies = l->part->topic->compacted && l->accepted_loss && !l->filled;
 
-	recopies = l->part->topic->compacted && l->accepted_loss && !l->filled;
 	cl_tell(l->site->cl, "%s: truncated from %" PRId64 " to %" PRId64, l->name, l->high, offset);
 	for (; mi_end(l) > offset; drop_last(l)) {
 		struct mi_batch *b = l->path[l->count - 1];
 		b->dropped[l->site->index] = l->may_truncate && !mi_has(l->peer, b);
-		recopies |= !mi_has(l->peer, b) && cl->off_disk != NULL && cl->off_disk(&cl->node[l->leader - 1], l->part, b->base);
 		if (l->may_truncate && (recopies || !mi_has(l->peer, b) || b->base < l->peer->part->deleted || mi_compactable(b)))
 			mi.covered[MI_DROPPED]++;
 		else if (l->unclean_leaders >> l->leader & 1)

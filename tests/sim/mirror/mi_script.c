@@ -222,11 +222,6 @@ copy(struct mi_site *s)
 	}
 	if (mi.plan.unclean && s->index == 1)
 		mi_unclean_election(s->peer);
-	if (mi.plan.empties && s->index == 1) { /* no faults until every replica has followed the election */
-		mi_await(cl_settled(s->peer->cl, mi.why));
-		catch_up(s);
-		mi_await(cl_settled(s->cl, mi.why));
-	}
 	run_with_faults(5 * SECOND);
 	if (mi_percent(30)) {
 		mi.resume = true;

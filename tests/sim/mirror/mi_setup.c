@@ -31,7 +31,7 @@ plan_scenario(struct mi_plan *p)
 	p->link_faults = mi_percent(50);
 	p->outages = mi_percent(15);
 	p->stop_crashes = mi_percent(65);
-	mi_emptied_plan(p);
+	mi_offload_plan(p);
 	mi_switch_plan(p);
 }
 
@@ -44,7 +44,7 @@ plan_layout(struct cl_plan *p, bool source)
 	int64_t which = source && mi_percent(mi.plan.fails_back ? 30 : 55) ? 0 : sim_below(mi.sim, rk_countof(layouts));
 	bool unclean = source && mi.plan.unclean; /* one broker must commit records without the other */
 
-	which = unclean || (mi.plan.empties && which == 0) ? 1 : which;
+	which = unclean || (mi.plan.offloads && which == 0) ? 1 : which;
 	p->controllers = layouts[which].controllers;
 	p->combined = layouts[which].brokers == 0;
 	p->brokers = p->combined ? p->controllers : layouts[which].brokers;

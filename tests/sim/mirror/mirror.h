@@ -27,8 +27,9 @@ struct mi_plan {
 	bool churn;          /* the administrators' short-lived topics are mirrored too, without checks */
 	bool follows_start, follows_unclean; /* sync.log.start.enabled, mirror.unclean.leader.election.enable */
 	bool unequal, false_alarm, freezes;  /* see mi_switch.c */
-	bool empties;                        /* see mi_emptied.c */
+	bool offloads;                       /* see mi_offload.c */
 	bool link_faults, outages, stop_crashes;
+	uint32_t truncations;     /* that mi_offload.c has seen */
 };
 
 /* --- the model. A partition's batches form a tree, which branches at unclean elections and emergency stops. */
@@ -160,8 +161,8 @@ struct mi {
 	int64_t faults_until_us;
 	int64_t race_us;          /* when a producer writes to the topic that is being adopted; 0: it has */
 	uint32_t stop_crashes;    /* left for this stop */
+	uint32_t truncations;     /* that mi_offload.c has seen */
 	bool faults, resume, verifying;
-	bool deposed;             /* mi_emptied.c has crashed a leader */
 	bool garbled;             /* a batch was damaged on its way to a mirror */
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
 	bool not_failed_back;     /* the last topic was refused, because it is compacted */
@@ -249,8 +250,8 @@ void mi_check_final(const struct mi_write *);
 void mi_delete_stopped_topic(struct mi_site *); /* blocks */
 void mi_check_deleted(void);
 
-/* mi_emptied.c */
-void mi_emptied_plan(struct mi_plan *);
+/* mi_offload.c */
+void mi_offload_plan(struct mi_plan *);
 /* Blocks until no follower has the offset locally, or gives up. Then ends the faults. */
 void mi_await_remote(const struct mi_log *, int64_t offset);
 

@@ -26,7 +26,7 @@ change_configs(void *arg, bool lost)
 	if (lost)
 		return;
 	const struct cl_node *n = &ti.cl->node[cl_some_broker(ti.cl)];
-	bool varies = ti.cl->chaos && !cl_aim; /* mi_emptied.c needs a short local retention */
+	bool varies = ti.cl->chaos && !cl_aim; /* mi_offload.c needs a short local retention */
 
 	for (uint32_t t = 0; t < ti.cl->plan.topics && n->state == CL_UP; t++) {
 		const struct core_topic *topic = core_topic_named(n->node->core, rk_str_of(ti.cl->topic[t].name));

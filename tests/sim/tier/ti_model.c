@@ -283,12 +283,8 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 	 * (doc/reference/known-issues.md). */
 	bool looked_lost = l->unclean_epoch > 0 && l->rebuilt_epoch == l->epoch && l->rebuilt_as_lost
 	    && ti_required_start(l) == ti_end(l);
-	/* A follower that the restore has emptied forgets that in a restart. The operator then repeats the restore. */
-	const struct core_partition *p = ti_replica(l, l->leader);
-	bool forgot = ti.process[l->leader - 1].started_us > l->restored_us && p->log != NULL
-	    && st_log_start(p->log) == st_log_end(p->log);
 	if ((!unclean && !looked_lost)
-	    || (l->unconfirmed && !forgot && rk_max(l->path[kept]->base, ti_required_start(l)) < l->shared_end))
+	    || (l->unconfirmed && rk_max(l->path[kept]->base, ti_required_start(l)) < l->shared_end))
 		ti_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, l->path[kept]->base);
 	cl_tell(ti.cl, "%s: the election loses offsets %" PRId64 " to %" PRId64, l->name, l->path[kept]->base, ti_end(l) - 1);
 	ti.covered[TI_UNCLEAN]++;

@@ -384,7 +384,7 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 		evict(p, last);
 	if (cl_mirror)
 		ti_mirror_evict(p, core_of(p)->node_id, end);
-	if (l != NULL && l->replacing && p->leads) { /* it has just removed its records */
+	if (l != NULL && l->replacing && p->leads) {
 		ti_restore_fail_disk(&ti.cl->node[core_of(p)->node_id - 1]);
 		if ((ti.cl->chaos || tier_restore_unfinished(p->tier) != NULL) && ti_percent(50))
 			return RK_NO_DESCRIPTOR; /* as st_log_rebuild does before its first change */

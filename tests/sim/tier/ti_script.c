@@ -332,31 +332,10 @@ damage_only_replica(struct cl *cl)
 	return converge();
 }
 
-/* An unconfirmed restore can leave a leader without local records whose log ends inside a remote segment. No follower
- * can start from that segment, until the operator repeats the command (doc/reference/known-issues.md). */
-static bool
-strands_followers(const struct ti_log *l)
-{
-	const struct core_partition *p = ti_replica(l, l->leader);
-
-	if (!l->unconfirmed || p == NULL || !p->leads || p->isr == p->replicas || p->log == NULL)
-		return false;
-	const struct tier_chain *c = tier_chain(p->tier);
-	const struct tier_link *last = c == NULL || c->count == 0 ? NULL : &c->link[c->count - 1];
-	return last != NULL && last->to == st_log_local_start(p->log) && last->to == st_log_end(p->log)
-	    && last->to < last->segment->end && !ti_on_path(l->survivor);
-}
-
-static int64_t restore_healed_us;
-
 static bool
 restore_settled(void)
 {
-	bool stranded = false;
-
-	ti_each_log(l)
-		stranded |= ti.cl->sim->now_us > restore_healed_us + PATIENCE / 2 && strands_followers(l);
-	return ti_restore_ended() && nodes_awake() && (converged() || stranded);
+	return ti_restore_ended() && nodes_awake() && converged();
 }
 
 static void
@@ -383,7 +362,6 @@ restore_abandoned(struct ti_log *l)
 		bool faults = ti_percent(70);
 		if (faults)
 			disturb_restore(ti.cl);
-		restore_healed_us = ti.cl->sim->now_us;
 		if (!await(restore_settled))
 			return false;
 		if (!faults && l->unconfirmed && l->leader == leader)

@@ -261,6 +261,14 @@ SCENARIO(tiered_log_drops_a_local_segment)
 	truncate_to(m, 4);
 }
 
+static void
+is_old_or_rebuilt(struct machine *m)
+{
+	int64_t start = st_log_start(m->log), end = st_log_end(m->log);
+
+	REQUIRE(m, (start == 0 && end >= 3 && end < 20) || (start == 20 && end >= 30));
+}
+
 SCENARIO(tiered_log_is_rebuilt)
 {
 	struct st_producers *producers = st_producers_new();
@@ -277,7 +285,7 @@ SCENARIO(tiered_log_is_rebuilt)
 	st_epochs_begin(&epochs, m->model.epoch, 20);
 	for (int offset = 0; offset < 3; offset++)
 		m->model.record[offset].removable = true;
-	m->model.end_min = 0;
+	m->model.check = is_old_or_rebuilt;
 	m->model.start_max = 20;
 	m->model.end_max = 30;
 	m->model.reorders = true;

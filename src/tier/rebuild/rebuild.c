@@ -3,7 +3,10 @@
  * A follower does so when its leader has the next records only in remote storage. It takes the earliest segment that
  * reaches the leader's local log and whose last epoch the leader confirms. With KIP-1023 it goes on to later segments.
  * Records below the leader's local start were proved before their deletion. The follower proves all others that it
- * skips, because as a leader it could not copy them again. For a leader, resume.c chooses the segment. */
+ * skips, because as a leader it could not copy them again. If there is no such segment, the leader's history may leave
+ * one in its middle. The follower then starts exactly at the leader's local start (replay.c).
+ *
+ * For a leader, resume.c chooses the segment. */
 #include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -14,7 +17,9 @@ enum { EARLIEST = -2, EARLIEST_LOCAL = -4, EARLIEST_PENDING_UPLOAD = -6, WHY_MAX
 
 struct tier_rebuild {
 	struct tier_replica *replica;
-	enum tier_slot slot;
+	enum tier_slot slot;               /* SLOTS: it only asks for the leader's offsets */
+	bool inside;                       /* the log will end at local_start, inside the segment */
+	struct tier_replay *replay;
 	int64_t log_start, local_start;    /* the leader's */
 	int64_t target;                    /* a follower skips no further segment once it has reached this offset */
 	struct st_remote_segment *segment; /* being examined or installed */
@@ -48,7 +53,9 @@ tier_rebuild_cancel(struct tier_replica *r)
 	rk_mem_put(b->manifest);
 	rk_mem_put(b->segment);
 	rk_mem_put(b->skipped);
-	tier_slot_release(r->tier, b->slot);
+	tier_replay_cancel(&b->replay);
+	if (b->slot != SLOTS)
+		tier_slot_release(r->tier, b->slot);
 	rk_mem_put(b);
 	r->rebuild = NULL;
 }
@@ -67,6 +74,12 @@ begin(struct tier_replica *r)
 	return r->rebuild;
 }
 
+static int64_t
+new_end(const struct tier_rebuild *b)
+{
+	return b->inside ? b->local_start : b->segment->end;
+}
+
 static void
 fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 {
@@ -74,8 +87,6 @@ fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 
 	tier_count(r->tier, r, TIER_REBUILD, false, 0);
 	tier_report(r->tier, r, cause, "failed to start this replica from remote storage (%s). Retrying.", why);
-	if (r->at->leads && (cause == RK_OBJECT_CORRUPT || cause == RK_OBJECT_MISSING))
-		r->resume.emptied.damaged_end = b->segment->end;
 	tier_rebuild_cancel(r);
 	if (r->resume.replaced_end > 0 && !r->resume.replaced && rk_uuid_zero(r->resume.unfinished.segment)) {
 		/* The request has failed and changed nothing, so the leader serves its log. */
@@ -94,6 +105,7 @@ reject_segment(struct tier_rebuild *b, enum rk_object_cause cause, const char *w
 		fail(b, cause, why);
 		return;
 	}
+	tier_replay_cancel(&b->replay);
 	b->cause = cause;
 	snprintf(b->why, sizeof b->why, "%s", why);
 	st_epochs_free(&b->epochs);
@@ -123,9 +135,10 @@ on_producers(void *arg, struct st_remote_result *result)
 	if (!downloaded(b, result))
 		return;
 	if (tier_running(r->tier) && tier_synced(r) && e != NULL && e->segment.state == ST_COPY_FINISHED
-	    && (r->at->leads ? !core_read_only(r->at) || tier_is_emptied(r) : core_end(r->at) < b->local_start)) {
-		enum rk_err err = r->at->leads ? tier_resume_install(r, b->segment, b->log_start, &b->epochs, result->bytes)
-		    : core_rebuild(r->at, b->log_start, b->segment->end, &b->epochs, result->bytes);
+	    && (r->at->leads ? !core_read_only(r->at) : core_end(r->at) < b->local_start || tier_rewind_replaces(r))) {
+		enum rk_err err = r->at->leads
+		    ? tier_resume_install(r, b->segment, b->log_start, new_end(b), &b->epochs, result->bytes)
+		    : core_rebuild(r->at, b->log_start, new_end(b), &b->epochs, result->bytes);
 		if (err != RK_OK) {
 			fail(b, err == RK_CORRUPT_MESSAGE ? RK_OBJECT_CORRUPT : RK_OBJECT_LOCAL,
 			    err == RK_CORRUPT_MESSAGE ? "a segment's producer snapshot is damaged" : rk_err_name(err));
@@ -141,6 +154,16 @@ on_producers(void *arg, struct st_remote_result *result)
 	tier_schedule(r);
 }
 
+static void
+on_replayed(void *arg, struct st_remote_result *result)
+{
+	struct tier_rebuild *b = arg;
+
+	if (result->cause == RK_OBJECT_CORRUPT) /* a replay may download the whole segment */
+		b->replica->rebuild_after = b->replica->tier->probes + 1;
+	on_producers(b, result);
+}
+
 /* Kafka's objects have no checksums, so the epochs are compared with those in the metadata. */
 static void
 on_epochs(void *arg, struct st_remote_result *result)
@@ -153,8 +176,10 @@ on_epochs(void *arg, struct st_remote_result *result)
 	if (st_epochs_read(&b->epochs, result->bytes) != RK_OK
 	    || rk_max(st_epochs_at(&b->epochs, s->end - 1), 0) != st_epochs_last(&s->epochs))
 		reject_segment(b, RK_OBJECT_CORRUPT, "a segment's leader epochs are damaged");
-	else
+	else if (!b->inside)
 		b->op = st_remote_read_index(b->replica->tier->remote, s, b->manifest, ST_INDEX_PRODUCERS, on_producers, b);
+	else if ((b->replay = tier_replay(b->replica, &b->epochs, b->log_start, b->local_start, on_replayed, b)) == NULL)
+		reject_segment(b, RK_OBJECT_MISSING, "no remote segment has the preceding records");
 }
 
 static void
@@ -260,8 +285,10 @@ on_checked(struct tier_call *call, enum rk_err err, const void *response)
 	if (o == NULL || o->error_code != 0) {
 		RK_RARE("tier: the leader does not confirm a segment's epoch");
 		tier_rebuild_cancel(b->replica);
-	} else if (o->leader_epoch != b->check_partition.leader_epoch || o->end_offset < b->segment->end) {
+	} else if (o->leader_epoch != b->check_partition.leader_epoch || o->end_offset < new_end(b)) {
 		check_next_segment(b);
+	} else if (b->inside) {
+		b->op = st_remote_read_manifest(b->replica->tier->remote, b->segment, on_manifest, b);
 	} else if (b->segment->end > b->local_start) {
 		b->op = st_remote_prove(b->replica->tier->remote, b->segment, on_proved, b);
 	} else {
@@ -269,19 +296,34 @@ on_checked(struct tier_call *call, enum rk_err err, const void *response)
 	}
 }
 
+static const struct st_remote_segment *
+next_segment(const struct tier_rebuild *b)
+{
+	const struct st_history *h = tier_history(b->replica);
+	const struct st_remote_segment *best = NULL;
+	int64_t from = b->skipped != NULL ? b->skipped->end : b->local_start;
+	int64_t max_start = from - b->inside, min_end = from + (b->skipped != NULL || b->inside);
+
+	for (const struct rk_list *m = h == NULL ? NULL : h->entries.next; h != NULL && m != &h->entries; m = m->next) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && s->start <= max_start && s->end >= min_end
+		    && (b->segment == NULL || precedes(b->segment, s)) && (best == NULL || precedes(s, best)))
+			best = s;
+	}
+	return best;
+}
+
 static void
 check_next_segment(struct tier_rebuild *b)
 {
 	const struct core_partition *p = b->replica->at;
-	const struct st_history *h = tier_history(b->replica);
-	const struct st_remote_segment *best = NULL;
-	int64_t from = b->skipped != NULL ? b->skipped->end : b->local_start, min_end = from + (b->skipped != NULL);
+	const struct st_remote_segment *best = next_segment(b);
 
-	for (const struct rk_list *m = h == NULL ? NULL : h->entries.next; h != NULL && m != &h->entries; m = m->next) {
-		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (s->state == ST_COPY_FINISHED && s->start <= from && s->end >= min_end
-		    && (b->segment == NULL || precedes(b->segment, s)) && (best == NULL || precedes(s, best)))
-			best = s;
+	if (best == NULL && b->skipped == NULL && !b->inside) {
+		rk_mem_put(b->segment);
+		b->segment = NULL;
+		b->inside = true;
+		best = next_segment(b);
 	}
 	if (best == NULL) {
 		if (b->skipped != NULL)
@@ -293,7 +335,7 @@ check_next_segment(struct tier_rebuild *b)
 	rk_mem_put(b->segment);
 	b->segment = st_remote_segment_copy(best);
 	b->check_partition = (struct kp_offset_for_leader_epoch_req_topics_partitions){ .partition = p->index,
-		.current_leader_epoch = p->leader_epoch, .leader_epoch = st_epochs_last(&best->epochs) };
+		.current_leader_epoch = p->leader_epoch, .leader_epoch = st_epochs_at(&best->epochs, new_end(b) - 1) };
 	b->check_topic = (struct kp_offset_for_leader_epoch_req_topics){ .topic = p->topic->name,
 		.partitions = { &b->check_partition, 1 } };
 	b->check = (struct kp_offset_for_leader_epoch_req){ .replica_id = b->list.replica_id,
@@ -302,6 +344,22 @@ check_next_segment(struct tier_rebuild *b)
 }
 
 static void list_offset(struct tier_rebuild *, int64_t timestamp);
+
+static void
+on_offsets(struct tier_rebuild *b)
+{
+	struct tier_replica *r = b->replica;
+	bool needed = tier_rewind_replaces(r) ? tier_rewind_on_offsets(r, b->log_start, b->local_start)
+	    : b->slot != SLOTS && b->log_start < b->local_start;
+
+	if (needed && b->slot != SLOTS) {
+		check_next_segment(b);
+		return;
+	}
+	tier_rebuild_cancel(r);
+	r->offset_moved = needed;
+	tier_schedule(r);
+}
 
 static void
 on_listed(struct tier_call *call, enum rk_err err, const void *response)
@@ -313,6 +371,11 @@ on_listed(struct tier_call *call, enum rk_err err, const void *response)
 	    ? res->topics.at[0].partitions.at : NULL;
 	int64_t offset = o != NULL && o->error_code == 0 ? o->offset : -1, asked = b->list_partition.timestamp;
 
+	if (o != NULL && b->slot == SLOTS && o->error_code == rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED)) {
+		b->local_start = 0; /* a Kafka leader requires Describe for ListOffsets, but not for Fetch */
+		on_offsets(b);
+		return;
+	}
 	if (o != NULL && asked != EARLIEST_PENDING_UPLOAD && refused(b, "ListOffsets", o->error_code))
 		return;
 	if (asked == EARLIEST_PENDING_UPLOAD) {
@@ -323,12 +386,12 @@ on_listed(struct tier_call *call, enum rk_err err, const void *response)
 	} else if (offset >= 0 && asked == EARLIEST_LOCAL) {
 		b->local_start = offset;
 		list_offset(b, EARLIEST);
-	} else if (offset < 0 || offset >= b->local_start) {
+	} else if (offset < 0) {
 		RK_RARE("tier: a rebuild gets no usable offsets from the leader");
 		tier_rebuild_cancel(b->replica);
 	} else {
 		b->log_start = offset;
-		check_next_segment(b);
+		on_offsets(b);
 	}
 }
 
@@ -355,17 +418,32 @@ tier_rebuild(struct tier_replica *r)
 		list_offset(r->rebuild, skips_tiered ? EARLIEST_PENDING_UPLOAD : EARLIEST_LOCAL); /* KIP-1023 */
 }
 
+void
+tier_rebuild_ask(struct tier_replica *r)
+{
+	if (r->offset_moved) {
+		tier_schedule(r);
+	} else if (r->rebuild == NULL && tier_running(r->tier)) {
+		r->rebuild = rk_new(struct tier_rebuild);
+		r->rebuild->replica = r;
+		r->rebuild->slot = SLOTS;
+		list_offset(r->rebuild, EARLIEST_LOCAL);
+	}
+}
+
 /* --- A leader */
 
 void
-tier_rebuild_leader(struct tier_replica *r, const struct st_remote_segment *s, int64_t log_start)
+tier_rebuild_leader(struct tier_replica *r, const struct st_remote_segment *s, int64_t log_start, int64_t end)
 {
 	struct tier_rebuild *b = begin(r);
 
-	rk_assert(r->at->leads && log_start < s->end);
+	rk_assert(r->at->leads && log_start < end && s->start < end && end <= s->end);
 	if (b == NULL)
 		return;
 	b->log_start = log_start;
+	b->local_start = end;
+	b->inside = end < s->end;
 	b->segment = st_remote_segment_copy(s);
 	b->op = st_remote_read_manifest(r->tier->remote, s, on_manifest, b);
 }
