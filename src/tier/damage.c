@@ -6,6 +6,7 @@
 #include "base/formats/clock.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/upkeep/scrub.h"
+#include "src/core/upkeep/shared_retention.h"
 #include "src/tier/inside.h"
 #include "storage/integrity/damage.h"
 
@@ -34,7 +35,7 @@ static bool
 expire(struct tier_replica *r, struct st_local_segment s, int64_t written_ms)
 {
 	struct core_partition *p = r->at;
-	const struct st_rules shared = tier_retention_rules(r), *rules = &shared;
+	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
 	const char *reason;
 
 	if (!rules->delete_old || st_log_start(p->log) < s.start)

@@ -1,6 +1,7 @@
 /* idle.c - lets an idle log stay closed. Opening it scans its folder, so a task that leaves no work behind notes what
  * it has seen. While that holds, periodic tasks are skipped and the status is served from the note. */
 #include "src/core/partition/offsets.h"
+#include "src/core/upkeep/shared_retention.h"
 #include "src/tier/inside.h"
 
 static bool
@@ -11,7 +12,7 @@ leader_has_work(const struct tier_replica *r)
 
 	return tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start || tier_restore_unsaved(r)
 	    || c->key.start < c->uploaders_start
-	    || tier_retention_rules(r).retention_bytes != r->at->topic->rules.retention_bytes /* until the files agree */
+	    || core_retention_is_shorter(r->at) /* until the brokers agree */
 	    || (r->at->topic->rules.uploads && !st_log_segment_at(r->at->log, c->copied_end).active)
 	    || (h != NULL && (h->count != c->count || r->describing != NULL || r->described_start != c->key.start
 		|| r->described_partitions != r->at->topic->partitions));

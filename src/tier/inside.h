@@ -183,9 +183,6 @@ bool tier_path(const struct tier *, const char *name, char to[PATH_MAX]); /* in 
 /* --- idle.c */
 void tier_note_idle(struct tier_replica *); /* at the end of a complete task */
 
-/* --- rules.c */
-struct st_rules tier_retention_rules(const struct tier_replica *); /* of a leader */
-
 /* --- limits.c */
 bool tier_may_start(const struct tier *, uint32_t running, int64_t max); /* another operation of one kind */
 bool tier_slot_available(const struct tier *, enum tier_slot);

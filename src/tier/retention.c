@@ -4,6 +4,7 @@
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/problems.h"
+#include "src/core/upkeep/shared_retention.h"
 #include "src/tier/inside.h"
 
 enum { SAME_AS_TOTAL = -2 };
@@ -48,7 +49,7 @@ static int64_t
 retained_start(const struct tier_replica *r, const char **reason)
 {
 	const struct core_partition *p = r->at;
-	const struct st_rules shared = tier_retention_rules(r), *rules = &shared;
+	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
 	const struct tier_chain *c = &r->chain;
 	int64_t start = tier_readable_start(r), now = rk_expiry_date(r->tier->env);
 
@@ -76,7 +77,7 @@ int64_t
 tier_retained_start(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
-	const struct st_rules *rules = &p->topic->rules;
+	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
 	int64_t start = retained_start(r, &(const char *){ NULL }), now = rk_expiry_date(r->tier->env);
 
 	if (r->tier->stats.owner != TIER_OWNER_OTHER || !rules->delete_old || start < r->chain.copied_end)

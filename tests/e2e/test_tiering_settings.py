@@ -42,6 +42,21 @@ def test_one_file(check, limit):
     eventually(check, "the limit applies once all files have it", lambda: offset(site, "t", EARLIEST) >= 80, True)
 
 
+def test_one_override(check):
+    """The leader's limit applies neither to the copied records nor, without copying, to the local ones."""
+    site = start_site(3, lines=PROMPT)
+    for topic, paused in ("t", "false"), ("paused", "true"):
+        assert site.create(topic, -1, -1, [[1, 2, 3]], remote_storage_enable="true", remote_log_copy_disable=paused, internal_segment_bytes=1750) == 0
+        assert site.in_sync([topic])
+        site.fill(topic, 0, 45)
+    assert site.run("configs", "--alter", "--broker", "1", "--add-config", "log.retention.bytes=1000").returncode == 0
+    assert until(lambda: offset(site, "t", LOCAL) >= 30)
+    time.sleep(0.5)
+    check.equal("nothing expires", [offset(site, topic, EARLIEST) for topic in ("t", "paused")], [0, 0])
+    configure(site, "", "log.retention.bytes=1000", kind=BROKER)
+    eventually(check, "a default for all applies", lambda: [offset(site, topic, EARLIEST) for topic in ("t", "paused")], [30, 30])
+
+
 def test_compacting_default(check):
     site = start_site(lines=PROMPT)
     site.add_topic("t")

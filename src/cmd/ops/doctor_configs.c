@@ -141,7 +141,7 @@ usual(struct cmd_doctor *d, const char *key, struct rk_str *of)
 
 	for (uint32_t i = 0; i < s->sites; i++) {
 		of[i] = cmd_site_config(&s->site[i], key).value;
-		set += of[i].len >= 0;
+		set += of[i].len >= 0 || cmd_site_config(&s->site[i], "log.retention.minutes").value.len >= 0;
 	}
 	for (uint32_t i = 0; set > 0 && i < s->sites && strcmp(key, "log.retention.ms") == 0; i++)
 		if (of[i].len < 0)

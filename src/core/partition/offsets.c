@@ -7,6 +7,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
+#include "src/core/upkeep/shared_retention.h"
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
 #include "storage/integrity/rebuild.h"
@@ -320,7 +321,8 @@ delete_segments(struct core_partition *p, int64_t wall_ms)
 		return;
 	check_offsets(p);
 	int64_t start = st_log_start(p->log);
-	int64_t limit = c->configs_outdated ? rk_min(start, p->high) : p->high;
+	bool disputed = p->topic->rules.tiered && !p->topic->rules.uploads && core_retention_is_shorter(p);
+	int64_t limit = c->configs_outdated || disputed ? rk_min(start, p->high) : p->high;
 	int64_t freed = st_log_apply_retention(p->log, limit, wall_ms, deleted);
 	core_log_deleted_segments(p, deleted);
 	int64_t oldest_end, oldest_ms = st_log_oldest_ms(p->log, &oldest_end);

@@ -326,7 +326,7 @@ static bool
 needs_store(const struct core_partition *p)
 {
 	return p->topic->rules.tiered && core_of(p)->tiering == NULL && p->leader_epoch > 0 && p->isr == 1
-	    && (p->log != NULL ? st_log_end(p->log) : p->high) == 0;
+	    && (p->log != NULL ? st_log_end(p->log) == st_log_start(p->log) : p->high == 0);
 }
 
 enum rk_err

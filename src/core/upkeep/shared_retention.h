@@ -1,0 +1,11 @@
+/* shared_retention.h - the retention of a tiered partition, whose replicas share one remote history.
+ *
+ * A limit that the topic does not set can differ between brokers. The longest among the replicas applies, so that one
+ * broker with a wrong default does not delete the history when it becomes the leader. */
+#ifndef CORE_SHARED_RETENTION_H
+#define CORE_SHARED_RETENTION_H
+#include "src/core/core.h"
+
+struct st_rules core_shared_retention(const struct core_partition *);
+bool core_retention_is_shorter(const struct core_partition *); /* on this broker than on another replica */
+#endif
