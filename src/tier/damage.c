@@ -38,7 +38,7 @@ expire(struct tier_replica *r, struct st_local_segment s, int64_t written_ms)
 	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
 	const char *reason;
 
-	if (!rules->delete_old || st_log_start(p->log) < s.start)
+	if (!rules->delete_old || core_configs_outdated(r->tier->core) || st_log_start(p->log) < s.start)
 		return false;
 	if (rules->retention_bytes >= 0 && st_log_bytes_from(p->log, s.end, NULL) >= rules->retention_bytes)
 		reason = "the log exceeded retention.bytes";

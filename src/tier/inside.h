@@ -57,6 +57,8 @@ struct tier_proof { /* of the copy that the next local deletion depends on */
 	struct rk_uuid segment;
 	uint32_t failures;  /* that have found it damaged or missing */
 	uint32_t doublings; /* of the delay, since the last success */
+	bool intact;        /* the latest result, which counts if the store has a claim of this generation */
+	int64_t generation;
 	int64_t retry_ms;
 };
 
@@ -75,7 +77,7 @@ struct tier_replica {
 	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
 	int64_t damaged_ms;      /* when that first happened */
 	struct st_remote_op *checking;
-	struct st_ownership *ownership;    /* that checking reads, after it has found an object missing */
+	struct st_ownership *ownership;    /* that checking reads, after the copy */
 	int64_t checked_end, checking_end; /* the copies of the local offsets below it are proved intact */
 	int64_t checked_until_ms;          /* when that proof expires; 0: there is none */
 	struct tier_proof proof;

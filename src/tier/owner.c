@@ -8,8 +8,9 @@
 #include "src/core/broker.h"
 #include "src/core/replication/rollback.h"
 #include "src/tier/owner.h"
+#include "storage/remote/known_claims.h"
 
-enum { OWNER_SHOWN = 64 };
+enum { OWNER_SHOWN = 64, FIRST_CLAIM_WAIT_MS = 10000 };
 
 struct tier_claimant {
 	struct tier *tier;
@@ -17,6 +18,11 @@ struct tier_claimant {
 	struct tier_write *writing;
 	struct rk_timer timer;
 	struct st_ownership seen;
+	int64_t expected;         /* generation, when the probe began; -1: the catalog was not loaded then */
+	struct st_known_claims known;
+	bool known_changed;       /* since their last save began */
+	bool awaits_save;         /* of these, before it stores the pending claim */
+	int64_t pending_ms;
 	struct st_claim pending;  /* recorded, and perhaps not stored yet */
 	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
 	int64_t accepted_ms;
@@ -27,6 +33,7 @@ struct tier_claimant {
 	bool incumbent;           /* this process has been an owner, so it was not started from a copy */
 	bool refused;             /* it has found another owner */
 	bool periodic;            /* a task interval has begun since the last successful probe */
+	bool key_checked;         /* its key pair has not replaced another with the same ID */
 	bool announced;           /* the log says that the store is available */
 };
 
@@ -45,6 +52,18 @@ probe_soon(struct tier_claimant *c)
 }
 
 /* --- Whose claim it is */
+
+static bool
+is_recorded(const struct tier_claimant *c, struct rk_uuid token)
+{
+	return st_catalog_has_claim(&c->tier->catalog, token) || st_catalog_has_claim(&c->known.catalog, token);
+}
+
+int64_t
+tier_expected_generation(const struct tier *t)
+{
+	return rk_max(st_claims_expected(&t->catalog), st_claims_expected(&t->claimant->known.catalog));
+}
 
 /* The CRC of the metadata batch before the offset, which covers the batch's timestamp. 0: the log lacks it. */
 static uint32_t
@@ -69,7 +88,7 @@ judge(const struct tier_claimant *c, const struct st_claim *claim)
 		return OURS;
 	bool ahead = claim->metadata_offset > tier_metadata_offset(t);
 	uint32_t crc = ahead || claim->metadata_crc == 0 ? 0 : metadata_crc(t, claim->metadata_offset);
-	if (!st_catalog_has_claim(&t->catalog, claim->token) && !rk_uuid_eq(claim->token, c->accepted))
+	if (!is_recorded(c, claim->token) && !rk_uuid_eq(claim->token, c->accepted))
 		return crc != 0 && crc == claim->metadata_crc && st_catalog_first_claim(&t->catalog) > claim->generation
 		    ? OURS : OTHER_COPY;
 	if (crc != 0 && crc != claim->metadata_crc)
@@ -91,6 +110,58 @@ judge_seen(const struct tier_claimant *c)
 	enum verdict v = judge(c, &c->seen.firm);
 
 	return v != OURS || c->incumbent ? v : judge(c, &c->seen.tentative);
+}
+
+/* --- The newest segment */
+
+static const struct st_remote_segment *
+newest_segment(const struct tier *t)
+{
+	const struct st_remote_segment *newest = NULL;
+	const struct rk_map *all = &t->catalog.histories;
+
+	for (struct rk_node *n = rk_map_walk(all, NULL); n != NULL; n = rk_map_walk(all, n)) {
+		const struct st_history *h = rk_of(n, struct st_history, node);
+		for (const struct rk_list *m = h->entries.prev; h->deleted_ms == 0 && m != &h->entries; m = m->prev) {
+			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+			if (s->state != ST_COPY_FINISHED)
+				continue;
+			newest = newest == NULL || s->event_ms > newest->event_ms ? s : newest;
+			break;
+		}
+	}
+	return newest;
+}
+
+/* No config could decrypt the segments of two key pairs with one ID. */
+static void
+on_key_checked(void *arg, struct st_remote_result *result)
+{
+	struct tier_claimant *c = arg;
+	const char *id = conf_rsm(c->tier->conf, "encryption.key.pair.id");
+	bool undecrypted = result->cause == RK_OBJECT_DENIED && result->manifest != NULL;
+
+	c->op = NULL;
+	c->key_checked = undecrypted ? strcmp(result->manifest->envelope.key_id, id) != 0
+	    : result->cause == RK_OBJECT_OK || result->cause == RK_OBJECT_MISSING || result->cause == RK_OBJECT_CORRUPT;
+	if (c->key_checked)
+		tier_arm(c->tier, &c->timer, 1);
+	else
+		tier_report(c->tier, NULL, result->cause, "This broker copies and deletes nothing, because it cannot read the "
+		    "newest remote segment (%s).%s", result->why, undecrypted ? " A new key pair needs a new ID." : "");
+}
+
+static void
+check_key(struct tier_claimant *c)
+{
+	const struct st_remote_segment *s = newest_segment(c->tier);
+
+	if (s != NULL) {
+		c->op = st_remote_read_manifest(c->tier->remote, s, on_key_checked, c);
+	} else {
+		c->key_checked = tier_loaded(c->tier, NULL);
+		probe_soon(c);
+	}
 }
 
 /* --- Claiming */
@@ -126,14 +197,61 @@ on_stored(void *arg, struct st_remote_result *result)
 }
 
 static void
+save_known(struct tier_claimant *c)
+{
+	struct core *core = c->tier->core;
+
+	for (uint32_t i = 0; i < core_dirs(core) && c->known_changed && c->known.saving == NULL; i++)
+		if (!st_dir_failed(core_dir(core, i))) {
+			c->known_changed = false;
+			st_known_claims_save(&c->known, core_dir(core, i));
+		}
+}
+
+/* The brokers of a new cluster may have different stores, so the first record decides which one gets a claim. */
+static bool
+yields_first_claim(const struct tier_claimant *c)
+{
+	const struct tier *t = c->tier;
+
+	return c->pending.generation == 1 && (tier_expected_generation(t) > 0
+	    || (!rk_uuid_eq(t->catalog.claim[0].token, c->pending.token)
+		&& rk_now(t->env) - c->pending_ms < FIRST_CLAIM_WAIT_MS));
+}
+
+static void
+put_pending(struct tier_claimant *c)
+{
+	c->awaits_save = false;
+	c->op = st_remote_put_claim(c->tier->remote, c->tier->cluster_id, &c->pending, on_stored, c);
+}
+
+/* A full disk needs the store more than ever, so a failure stops no claim. */
+static void
+on_known_saved(struct st_known_claims *known, bool ok)
+{
+	struct tier_claimant *c = rk_of(known, struct tier_claimant, known);
+
+	c->known_changed |= !ok;
+	if (ok && tier_running(c->tier))
+		save_known(c);
+	if (c->awaits_save && known->saving == NULL && tier_running(c->tier))
+		put_pending(c);
+}
+
+static void
 store_claim(void *arg, bool recorded)
 {
 	struct tier_claimant *c = arg;
 
-	if (recorded && st_catalog_has_claim(&c->tier->catalog, c->pending.token))
-		c->op = st_remote_put_claim(c->tier->remote, c->tier->cluster_id, &c->pending, on_stored, c);
-	else
+	if (!recorded || !st_catalog_has_claim(&c->tier->catalog, c->pending.token) || yields_first_claim(c)) {
 		probe_soon(c);
+		return;
+	}
+	save_known(c);
+	c->awaits_save = c->known.saving != NULL;
+	if (!c->awaits_save)
+		put_pending(c);
 }
 
 /* A store that denies writes must not cost a record for each attempt. */
@@ -150,6 +268,7 @@ make_claim(struct tier_claimant *c, bool firm)
 	}
 	c->pending = (struct st_claim){ c->seen.generation + 1, st_claim_token(rk_env_uuid(t->env), interval_ms(t)), offset,
 		metadata_crc(t, offset), firm };
+	c->pending_ms = rk_now(t->env);
 	record(c, ST_MARK_CLAIM, &c->pending, store_claim);
 }
 
@@ -186,7 +305,7 @@ start_up(struct tier_claimant *c)
 	struct tier *t = c->tier;
 	int64_t wait_ms = rk_max(st_claim_wait_ms(&c->seen.firm, interval_ms(t)), TIER_SOON_MS);
 
-	t->writable = false;
+	t->writable = t->stats.unmarked_store = false;
 	t->stats.owner = TIER_OWNER_UNKNOWN;
 	if (c->seen.tentative.generation == 0) {
 		make_claim(c, c->seen.firm.generation == 0);
@@ -217,7 +336,8 @@ keep_ownership(struct tier_claimant *c)
 	if (t->stats.owner != TIER_OWNER_SELF) /* idle replicas have not applied their retention either */
 		rk_list_each(&t->replicas, m)
 			tier_schedule(rk_of(m, struct tier_replica, link));
-	t->writable = true;
+	t->writable = c->key_checked;
+	t->stats.unmarked_store = false;
 	t->stats.owner = TIER_OWNER_SELF;
 	if (!c->announced)
 		rk_say(RK_INFO, "Remote storage %s is available.", t->env->objects->name);
@@ -230,6 +350,8 @@ keep_ownership(struct tier_claimant *c)
 	if (c->seen.tentative.generation > 0 || !st_catalog_has_claim(&t->catalog, c->seen.firm.token)
 	    || (changed && rk_now(t->env) - c->accepted_ms >= interval_ms(t)))
 		make_claim(c, true);
+	else if (!c->key_checked)
+		check_key(c);
 	else
 		remove_obsolete(c);
 }
@@ -239,7 +361,7 @@ keep_ownership(struct tier_claimant *c)
 static void
 refuse(struct tier_claimant *c)
 {
-	c->tier->writable = false;
+	c->tier->writable = c->tier->stats.unmarked_store = false;
 	c->tier->stats.owner = TIER_OWNER_OTHER;
 	c->refused = true;
 	c->announced = false;
@@ -257,6 +379,19 @@ refuse_other_cluster(struct tier_claimant *c)
 	tier_report(t, NULL, RK_OBJECT_REJECTED, "The key prefix in remote storage %s belongs to cluster %s, so this "
 	    "cluster (%s) copies and deletes nothing. Give each cluster its own rsm.config.key.prefix. If the other cluster "
 	    "is gone, run rookery tiered-storage --take-ownership.", t->env->objects->name, shown, t->cluster_id);
+}
+
+static void
+refuse_store(struct tier_claimant *c, bool marked)
+{
+	struct tier *t = c->tier;
+
+	refuse(c);
+	t->stats.unmarked_store = true;
+	tier_report(t, NULL, RK_OBJECT_REJECTED, "This cluster has used a store, but the key prefix in remote storage %s "
+	    "shows %s of it, so this broker copies and deletes nothing. Check the bucket or mount point, and "
+	    "rsm.config.key.prefix. If they are right, run rookery tiered-storage --take-ownership.", t->env->objects->name,
+	    marked ? "only an earlier state" : "no sign");
 }
 
 static void
@@ -279,11 +414,19 @@ refuse_copy(struct tier_claimant *c, enum verdict v)
 	    v == OTHER_COPY ? "another copy of this cluster: this one was restored from a backup, has lost metadata, or "
 	    "shares its cluster ID with another cluster"
 	    : "a later state of this cluster: the cluster metadata was rolled back, or this broker lags behind the quorum");
-	if (v == ROLLED_BACK && st_catalog_has_claim(&t->catalog, c->seen.firm.token))
+	if (v == ROLLED_BACK && is_recorded(c, c->seen.firm.token))
 		record(c, ST_MARK_REVOKE, &c->seen.firm, on_revoked);
 }
 
 /* --- Probing */
+
+static bool
+claims_loaded(const struct tier *t)
+{
+	const struct st_remote_partition claims = st_catalog_claims_partition(&t->catalog);
+
+	return tier_loaded(t, &claims);
+}
 
 static void decide(struct tier_claimant *, bool catalog_is_current);
 
@@ -312,12 +455,45 @@ accept_firm(struct tier_claimant *c)
 }
 
 static void
+on_newest_found(void *arg, struct st_remote_result *result)
+{
+	struct tier_claimant *c = arg;
+
+	c->op = NULL;
+	if (!tier_running(c->tier))
+		return;
+	if (result->cause == RK_OBJECT_MISSING)
+		refuse_store(c, true);
+	else if (result->manifest != NULL || result->cause == RK_OBJECT_CORRUPT)
+		start_up(c);
+	else
+		store_failed(c->tier, result);
+}
+
+/* If the store lacks a recorded claim, that PUT has failed, or this is a copy of the store from just before it. */
+static void
+confirm_store(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	uint32_t later = 0;
+
+	for (uint32_t i = 0; i < t->catalog.claims; i++)
+		later += t->catalog.claim[i].generation > c->seen.firm.generation;
+	const struct st_remote_segment *s = later > c->seen.tentatives ? newest_segment(t) : NULL;
+	if (later > c->seen.tentatives && !tier_loaded(t, NULL))
+		probe_soon(c);
+	else if (s != NULL)
+		c->op = st_remote_read_manifest(t->remote, s, on_newest_found, c);
+	else
+		start_up(c);
+}
+
+static void
 decide(struct tier_claimant *c, bool catalog_is_current)
 {
 	struct tier *t = c->tier;
-	const struct st_remote_partition claims = st_catalog_claims_partition(&t->catalog);
 
-	if (!tier_loaded(t, &claims)) {
+	if (!claims_loaded(t)) {
 		t->writable = false;
 		probe_soon(c);
 		return;
@@ -325,10 +501,12 @@ decide(struct tier_claimant *c, bool catalog_is_current)
 	if (c->seen.firm.generation > 0 && judge(c, &c->seen.firm) == OURS)
 		accept_firm(c);
 	enum verdict v = judge_seen(c);
-	if (v == OURS && c->incumbent && c->seen.firm.generation > 0) {
+	if (v == OURS && c->incumbent && c->seen.firm.generation == 1) {
+		make_claim(c, true); /* its record shows every broker that a store is in use */
+	} else if (v == OURS && c->incumbent && c->seen.firm.generation > 0) {
 		keep_ownership(c);
 	} else if (v == OURS) {
-		start_up(c);
+		confirm_store(c);
 	} else if (catalog_is_current || t->stats.owner == TIER_OWNER_OTHER) {
 		refuse_copy(c, v);
 	} else { /* another broker of this cluster may have recorded the claim a moment ago */
@@ -337,36 +515,33 @@ decide(struct tier_claimant *c, bool catalog_is_current)
 	}
 }
 
-/* Segments alone are no evidence, because Kafka leaves no mark in its store. */
-static bool
-has_used_a_store(const struct st_catalog *catalog)
-{
-	const struct rk_map *all = &catalog->histories;
-
-	for (struct rk_node *n = rk_map_walk(all, NULL); n != NULL && catalog->claims > 0; n = rk_map_walk(all, n))
-		if (st_history_has_state(rk_of(n, struct st_history, node), ST_COPY_FINISHED))
-			return true;
-	return false;
-}
-
-/* A wrong bucket, prefix or mount point looks like a new one. Its correction would lose what was copied there. */
 static void
 on_no_owner(struct tier_claimant *c)
 {
 	struct tier *t = c->tier;
 
 	t->stats.owner = TIER_OWNER_UNKNOWN;
-	if (c->seen.generation == 0 && !tier_loaded(t, NULL)) {
-		probe_soon(c);
-	} else if (c->seen.generation == 0 && has_used_a_store(&t->catalog)) {
-		refuse(c);
-		t->stats.unmarked_store = true;
-		tier_report(t, NULL, RK_OBJECT_REJECTED, "This cluster has remote segments, but the key prefix in remote storage %s "
-		    "shows no sign of it, so this broker copies and deletes nothing. Check the bucket or mount point, and "
-		    "rsm.config.key.prefix. If they are right, run rookery tiered-storage --take-ownership.", t->env->objects->name);
-	} else {
-		c->op = st_remote_put(t->remote, ST_REMOTE_OWNER, rk_str_of(t->cluster_id), on_stored, c);
+	c->op = st_remote_put(t->remote, ST_REMOTE_OWNER, rk_str_of(t->cluster_id), on_stored, c);
+}
+
+/* False: it may be a wrong bucket, prefix or mount point, whose correction would lose what was copied there. A new
+ * claim without the owner object may have gone to a mount point just after the unmount. */
+static bool
+is_right_store(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	bool marked = c->seen.generation > 0
+	    && (c->seen.owner[0] != '\0' || (c->seen.firm.generation > 0 && rk_uuid_eq(c->seen.firm.token, c->accepted)));
+
+	if (c->expected == 0 || (c->expected > 0 && marked && c->seen.generation >= c->expected))
+		return true;
+	t->readable = t->writable = false;
+	if (c->expected < 0) {
+		tier_arm(t, &c->timer, claims_loaded(t) ? 1 : rk_min(interval_ms(t), TIER_SOON_MS));
+		return false;
 	}
+	refuse_store(c, marked);
+	return false;
 }
 
 /* Back-offs count these, so the probes between two task intervals are left out. */
@@ -394,7 +569,9 @@ on_probe(void *arg, struct st_remote_result *result)
 		return;
 	t->readable = result->cause == RK_OBJECT_OK;
 	t->writable &= t->readable;
-	t->stats.unmarked_store &= !t->readable;
+	bool may_be_ours = result->cause == RK_OBJECT_MISSING || (t->readable && strcmp(c->seen.owner, t->cluster_id) == 0);
+	if (may_be_ours && !is_right_store(c))
+		return;
 	if (result->cause == RK_OBJECT_MISSING) {
 		on_no_owner(c);
 		return;
@@ -422,8 +599,12 @@ probe(struct tier_claimant *c)
 
 	if (c->broker_epoch == INT64_MAX && self != NULL)
 		c->broker_epoch = self->epoch;
-	if (c->op == NULL && c->writing == NULL)
-		c->op = st_remote_read_ownership(t->remote, t->cluster_id, &c->seen, on_probe, c);
+	save_known(c);
+	if (c->op != NULL || c->writing != NULL)
+		return;
+	c->awaits_save = false;
+	c->expected = claims_loaded(t) ? tier_expected_generation(t) : -1;
+	c->op = st_remote_read_ownership(t->remote, t->cluster_id, &c->seen, on_probe, c);
 }
 
 void
@@ -452,8 +633,11 @@ tier_claimant_on_record(struct tier *t, const struct st_remote_record *r)
 
 	if (taken != NULL && r->stamp.generation > 0 && r->stamp.generation <= INT32_MAX)
 		(void)core_require_epoch(taken->at, (int32_t)r->stamp.generation);
-	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0)
+	if ((r->stamp.mark == ST_MARK_CLAIM || r->stamp.mark == ST_MARK_REVOKE) && r->stamp.generation > 0) {
+		st_catalog_apply(&t->claimant->known.catalog, r);
+		t->claimant->known_changed = true;
 		probe_soon(t->claimant);
+	}
 	t->claimant->segments_changed |= r->segment.state == ST_COPY_FINISHED;
 }
 
@@ -469,7 +653,11 @@ tier_claimant_new(struct tier *t)
 	struct tier_claimant *c = rk_new(struct tier_claimant);
 
 	*c = (struct tier_claimant){ .tier = t, .timer = TIER_TIMER(on_timer), .broker_epoch = INT64_MAX,
-		.changed_offset = -1 };
+		.changed_offset = -1, .known.saved = on_known_saved,
+		.key_checked = conf_rsm_number(t->conf, "encryption.enabled") != 1 };
+	for (uint32_t i = 0; i < core_dirs(t->core); i++)
+		if (!st_dir_failed(core_dir(t->core, i)))
+			st_known_claims_load(&c->known, t->env, st_dir_path(core_dir(t->core, i)));
 	return c;
 }
 
@@ -479,5 +667,6 @@ tier_claimant_free(struct tier_claimant *c)
 	st_remote_cancel(&c->op);
 	tier_write_cancel(&c->writing);
 	rk_timer_stop(c->tier->timers, &c->timer);
+	st_known_claims_free(&c->known);
 	rk_mem_put(c);
 }

@@ -9,6 +9,7 @@ struct tier_claimant *tier_claimant_new(struct tier *);
 void tier_claimant_free(struct tier_claimant *);
 void tier_claimant_on_record(struct tier *, const struct st_remote_record *); /* the catalog has applied it */
 bool tier_owns(const struct tier *, const struct st_ownership *);             /* as it was just read */
+int64_t tier_expected_generation(const struct tier *); /* a later listing of the right store has reached it */
 
 /* --- held.c */
 void tier_held_load(struct tier *);

@@ -55,45 +55,45 @@ count_failure(struct tier_replica *r)
 		tier_schedule(r);
 }
 
-/* A broker claims a wrong bucket too if that is empty, but begins there with the first generation. A claim is recorded
- * before it is stored, so the catalog may be one generation ahead of the right bucket. */
-static bool
-is_right_bucket(const struct tier *t, const struct st_ownership *o)
+static void
+accept_proof(struct tier_replica *r)
 {
-	for (uint32_t i = 0; i < t->catalog.claims; i++)
-		if (t->catalog.claim[i].generation - 1 > o->generation)
-			return false;
-	return tier_owns(t, o);
+	r->checked_end = r->checking_end;
+	r->checked_until_ms = rk_after(rk_now(r->tier->env), PROOF_LIFETIME_MS);
+	r->proof = (struct tier_proof){ 0 };
+	tier_schedule(r);
 }
 
 static void
 on_ownership(void *arg, struct st_remote_result *result)
 {
 	struct tier_replica *r = arg;
+	bool right_store = result->cause == RK_OBJECT_OK && tier_running(r->tier)
+	    && strcmp(r->ownership->owner, r->tier->cluster_id) == 0 && r->ownership->generation >= r->proof.generation;
 
-	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && is_right_bucket(r->tier, r->ownership))
-		count_failure(r);
 	end_check(r);
+	if (right_store && r->proof.intact)
+		accept_proof(r);
+	else if (right_store)
+		count_failure(r);
 }
 
+/* A file system may have been unmounted since the last probe, and the copy have gone to its mount point. */
 static void
 on_proved(void *arg, struct st_remote_result *result)
 {
 	struct tier_replica *r = arg;
 
-	if (result->cause == RK_OBJECT_MISSING && r->at->leads && tier_running(r->tier)) {
+	r->proof.intact = result->cause == RK_OBJECT_OK;
+	if ((r->proof.intact || result->cause == RK_OBJECT_MISSING) && tier_running(r->tier)) {
+		r->proof.generation = tier_expected_generation(r->tier);
 		r->ownership = rk_new(struct st_ownership);
 		r->checking = st_remote_read_ownership(r->tier->remote, r->tier->cluster_id, r->ownership, on_ownership, r);
 	} else {
 		end_check(r);
 	}
-	if (result->cause == RK_OBJECT_OK) {
-		r->checked_end = r->checking_end;
-		r->checked_until_ms = rk_after(rk_now(r->tier->env), PROOF_LIFETIME_MS);
-		r->proof = (struct tier_proof){ 0 };
-		tier_schedule(r);
+	if (r->proof.intact)
 		return;
-	}
 	if (result->cause == RK_OBJECT_CORRUPT)
 		count_failure(r);
 	if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {

@@ -92,6 +92,7 @@ add_claim(struct st_ownership *o, const struct st_claim *c)
 		set_aside(o, &o->tentative);
 	}
 	*(c->firm ? &o->firm : &o->tentative) = *c;
+	o->tentatives = c->firm ? 0 : o->tentatives + (c->generation > o->firm.generation);
 	o->generation = c->generation;
 }
 

@@ -26,7 +26,8 @@ struct st_ownership {
 	struct st_claim tentative; /* the last one, if it follows firm */
 	struct st_claim obsolete[ST_OBSOLETE_CLAIMS]; /* some of those before firm */
 	uint32_t obsolete_count;
-	int64_t generation; /* the highest */
+	uint32_t tentatives; /* of a later generation than firm */
+	int64_t generation;  /* the highest */
 };
 
 /* A broker's token begins with its task interval, because it notices another claim only that often. */

@@ -126,19 +126,13 @@ def test_missing(check):
         check.equal(f"{topic}: a segment that lacks objects is copied again", offset(site, topic, LOCAL) == 10 and site.read(topic), records(0, 15))
     got = tool(site, "--check")
     check.equal("--check calls them replaced", (got.returncode, len(re.findall("^replaced ", got.stdout, re.M)), "delete-records" in got.stdout), (0, 4, False))
-
-    def renewed_often():
-        configure(site, "all", "retention.bytes=-1")
-        configure(site, "all", "retention.bytes")
-        return any(int(path.name[:20]) >= 12 for path in store.glob("p/rookery/claims/*/*.firm"))
-    assert until(renewed_often, 30)
     site[1].term()
     site[1].configure("rsm.config.key.prefix=wrong/")
     (store / "wrong/rookery").mkdir(parents=True)
-    (store / "wrong/rookery/owner").write_text((store / "p/rookery/owner").read_text())  # or it would not use that prefix at all
+    (store / "wrong/rookery/owner").write_text((store / "p/rookery/owner").read_text())
     assert site[1].start(60) and site.in_sync(["elsewhere"], 1)
     configure(site, "elsewhere", "local.retention.bytes=1")
-    assert until(lambda: "keeping a local segment" in site[1].words(), 20)
+    assert until(lambda: "shows no sign of it" in site[1].words(), 20)
     until(lambda: offset(site, "elsewhere", LOCAL) > 0, 1.5)
     check.equal("but not to another prefix", (offset(site, "elsewhere", LOCAL), list(store.glob("wrong/elsewhere-*/0/*"))), (0, []))
 

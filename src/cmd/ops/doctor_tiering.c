@@ -59,14 +59,14 @@ check_broker(struct cmd_doctor *d, const struct cmd_tiering_broker *b, const str
 			return;
 		cmd_doctor_found(d, "broker %d has no remote storage, although topics are tiered", b->id);
 		cmd_doctor_on(d, host, "set remote.log.storage.system.enable=true and the rsm.config keys; " CMD_RESTART);
+	} else if (b->unmarked_store) {
+		cmd_doctor_found(d, "broker %d copies nothing, because the key prefix \"%s\" in %s shows no sign of this cluster, "
+		    "or only an earlier state", b->id, b->prefix, b->store);
+		cmd_doctor_on(d, host, "correct the bucket, the mount point or rsm.config.key.prefix; " CMD_RESTART);
 	} else if (strcmp(b->store, first->store) != 0 || strcmp(b->prefix, first->prefix) != 0) {
 		cmd_doctor_found(d, "broker %d uses %s with the key prefix \"%s\", but broker %d uses %s with \"%s\"", b->id,
 		    b->store, b->prefix, first->id, first->store, first->prefix);
 		cmd_doctor_on(d, rk_lit("all brokers"), "use the same rsm.config keys");
-	} else if (b->unmarked_store) {
-		cmd_doctor_found(d, "broker %d copies nothing, because the key prefix \"%s\" in %s shows no sign of this cluster, "
-		    "which has remote segments", b->id, b->prefix, b->store);
-		cmd_doctor_on(d, host, "correct the bucket, the mount point or rsm.config.key.prefix; " CMD_RESTART);
 	} else if (b->other_owner) {
 		if (!cmd_doctor_once(d, "other owner"))
 			return;

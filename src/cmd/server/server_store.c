@@ -5,7 +5,8 @@
 #include "src/config/remote/tiering.h"
 #include "src/host/objects/store.h"
 #include "src/node/tier/tier.h"
-#include "storage/remote/remote.h"
+#include "storage/remote/claims.h"
+#include "storage/remote/known_claims.h"
 
 bool
 cmd_server_store_valid(const struct conf *c)
@@ -36,13 +37,14 @@ succeeds(struct host_world *w, struct rk_object_request *q)
 }
 
 static bool
-check_owner(struct host_world *w, const char *prefix, const char *cluster_id)
+check_owner(struct host_world *w, const char *prefix, const char *cluster_id, bool *found)
 {
 	char key[ST_REMOTE_KEY], text[64];
 	struct rk_object_request get = { .verb = RK_OBJECT_GET, .key = key, .data = text, .len = sizeof text };
 
 	snprintf(key, sizeof key, "%s" ST_REMOTE_OWNER, prefix);
-	if (host_store_wait(w, &get) != RK_OBJECT_OK)
+	*found = host_store_wait(w, &get) == RK_OBJECT_OK;
+	if (!*found)
 		return get.cause == RK_OBJECT_MISSING || failed(w, &get, get.why);
 	struct rk_str owner = rk_str_trim((struct rk_str){ text, (int32_t)get.count });
 	if (cluster_id[0] == '\0' || rk_str_is(owner, cluster_id))
@@ -51,6 +53,36 @@ check_owner(struct host_world *w, const char *prefix, const char *cluster_id)
 	    "rsm.config.key.prefix; if that cluster is gone, restore its topics or delete the object %s",
 	    host_env(w)->objects->name, owner.len, owner.at, key);
 	return false;
+}
+
+/* As in the broker (src/tier/owner.c). The keys of claims sort by generation. */
+static bool
+check_claims(struct host_world *w, const struct conf *c, const char *cluster_id)
+{
+	char name[ST_REMOTE_KEY], folder[2 * ST_REMOTE_KEY], after[2 * ST_REMOTE_KEY];
+	struct rk_object_request list = { .verb = RK_OBJECT_LIST, .key = folder, .after = after };
+	struct st_known_claims known = { 0 };
+	bool has_owner;
+
+	if (!check_owner(w, conf_remote_prefix(c), cluster_id, &has_owner))
+		return false;
+	for (uint32_t i = 0; i < c->dirs.count; i++)
+		st_known_claims_load(&known, host_env(w), c->dirs.at[i]);
+	const struct st_claim expected = { .generation = st_claims_expected(&known.catalog) };
+	st_known_claims_free(&known);
+	if (expected.generation == 0 || cluster_id[0] == '\0')
+		return true;
+	st_claim_name(cluster_id, &expected, name);
+	snprintf(after, sizeof after, "%s%.*s", conf_remote_prefix(c), (int)strcspn(name, "-"), name);
+	strrchr(memcpy(folder, after, sizeof folder), '/')[1] = '\0';
+	if (has_owner && !succeeds(w, &list))
+		return false;
+	if (list.count == 0)
+		rk_say(RK_ERROR, "object store %s: this cluster has used a store, but the key prefix \"%s\" shows no sign of it, or "
+		    "only an earlier state, so nothing would be copied. Check the bucket or mount point, and rsm.config.key.prefix. "
+		    "If they are right, start the node and run rookery tiered-storage --take-ownership",
+		    host_env(w)->objects->name, conf_remote_prefix(c));
+	return list.count > 0;
 }
 
 static bool
@@ -102,7 +134,7 @@ cmd_server_store_works(const struct conf *c, const char *cluster_id)
 		return !conf_tiers(c);
 	bool ok = host_store_open(w, c) && check_access(w, conf_remote_prefix(c))
 	    && check_large_object(w, conf_remote_prefix(c))
-	    && check_owner(w, conf_remote_prefix(c), cluster_id);
+	    && check_claims(w, c, cluster_id);
 	if (ok)
 		rk_say(RK_INFO, "object store %s: a test object was written, read, listed and deleted", host_env(w)->objects->name);
 	host_store_close(w);

@@ -4,6 +4,7 @@
 #include "src/config/config.h"
 #include "src/host/host.h"
 #include "src/meta/election/raise.h"
+#include "storage/remote/known_claims.h"
 
 enum { WAIT_MARGIN_MS = 2000, POLLS = 10, DESCRIBE_MS = 15000, RECORD_ARENA = 1 << 20 };
 enum { RAISE_POLLS = 50, RAISE_POLL_MS = 200 };
@@ -78,6 +79,18 @@ all_own(struct cmd_tier *s, void *arg)
 	return true;
 }
 
+bool
+cmd_tier_is_unmarked(const struct cmd_tier *s)
+{
+	bool reported = false, owned = false;
+
+	for (uint32_t i = 0; i < s->tiering.broker_count; i++) {
+		reported |= s->tiering.brokers[i].unmarked_store;
+		owned |= s->tiering.brokers[i].ownership == 1;
+	}
+	return reported && (!owned || s->ownership.generation < st_claims_expected(&s->catalog));
+}
+
 /* A broker's report may be a task interval old, so the claim is checked too. Older brokers make no claims. */
 bool
 cmd_tier_owns(struct cmd_tier *s, bool *owns)
@@ -89,7 +102,7 @@ cmd_tier_owns(struct cmd_tier *s, bool *owns)
 		return false;
 	for (uint32_t i = 0; i < s->tiering.broker_count; i++)
 		confirmed |= s->tiering.brokers[i].ownership == 1;
-	*owns = strcmp(s->owner, s->cluster_id) == 0
+	*owns = strcmp(s->owner, s->cluster_id) == 0 && !cmd_tier_is_unmarked(s)
 	    && (s->ownership.firm.generation == 0
 		|| (confirmed && st_catalog_has_claim(&s->catalog, s->ownership.firm.token)));
 	return true;
@@ -98,7 +111,7 @@ cmd_tier_owns(struct cmd_tier *s, bool *owns)
 const char *
 cmd_tier_other_owner(const struct cmd_tier *s, char to[CMD_TIER_WHY])
 {
-	if (s->owner[0] == '\0')
+	if (s->owner[0] == '\0' || cmd_tier_is_unmarked(s))
 		return "no cluster";
 	if (strcmp(s->owner, s->cluster_id) == 0)
 		return "another copy, or a later state, of this cluster";
@@ -213,7 +226,7 @@ raise_epochs(struct cmd_tier *s, const struct cmd_inventory *v)
 	return true;
 }
 
-/* Where the store has no claim for this cluster ID, the brokers make the first. */
+/* A new cluster's brokers make its first claim. A new store skips a generation, which outdates the former one. */
 static bool
 claim(struct cmd_tier *s)
 {
@@ -223,9 +236,11 @@ claim(struct cmd_tier *s)
 		return false;
 	if (strcmp(s->owner, s->cluster_id) != 0 && cmd_tier_begin(s))
 		st_remote_put(s->remote, ST_REMOTE_OWNER, rk_str_of(s->cluster_id), cmd_tier_changed, s);
-	if (!cmd_tier_drain(s) || s->ownership.generation == 0)
+	int64_t highest = rk_max(s->ownership.generation, st_claims_highest(&s->catalog));
+	if (!cmd_tier_drain(s) || (highest == 0 && !cmd_tier_is_unmarked(s)))
 		return !s->failed;
-	const struct st_claim firm = {s->ownership.generation + 1, rk_env_uuid(host_env(s->world)), 0, 0, true};
+	highest += cmd_tier_is_unmarked(s) || s->ownership.generation < st_claims_expected(&s->catalog);
+	const struct st_claim firm = {highest + 1, rk_env_uuid(host_env(s->world)), 0, 0, true};
 	return cmd_tier_write_mark(s, &claims, firm.token,
 	    (struct st_remote_stamp){.untiered = true, .mark = ST_MARK_CLAIM, .generation = firm.generation})
 	    && put_claim(s, s->cluster_id, &firm);
@@ -238,6 +253,11 @@ take_over(struct cmd_tier *s, struct cmd_inventory *v)
 	char text[CMD_TIER_WHY];
 	bool owns, loses;
 
+	bool moves = s->ownership.generation < st_claims_expected(&s->catalog);
+	for (const struct cmd_tiering_broker *b = s->tiering.brokers; b < s->tiering.brokers + s->tiering.broker_count; b++)
+		if (moves && b->ownership == 1)
+			return cmd_tier_fail(s, "broker %d owns another store, with the key prefix \"%s\" in %s. Give all brokers and this "
+			    "command the same bucket, mount point and rsm.config.key.prefix.", b->id, b->prefix, b->store);
 	if (!cmd_takeover_report(v, &loses))
 		return false;
 	if (loses && !cmd_given(s->args, "accept-loss"))

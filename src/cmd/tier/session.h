@@ -82,6 +82,7 @@ rk_must_use bool cmd_tier_drain(struct cmd_tier *); /* waits for all operations,
 rk_must_use bool cmd_tier_read_owner(struct cmd_tier *);
 rk_must_use bool cmd_tier_owns(struct cmd_tier *, bool *owns); /* also updates tiering and the catalog */
 const char *cmd_tier_other_owner(const struct cmd_tier *, char to[CMD_TIER_WHY]); /* for messages, if it does not */
+bool cmd_tier_is_unmarked(const struct cmd_tier *); /* the store lacks this cluster's latest claims */
 rk_must_use bool cmd_tier_write_mark(struct cmd_tier *, const struct st_remote_partition *, struct rk_uuid segment,
     struct st_remote_stamp);
 rk_must_use bool cmd_tier_take_over(struct cmd_tier *); /* prints the losses first; obeys --dry-run and --accept-loss */

@@ -221,22 +221,25 @@ report_topic(struct cmd_inventory *v, const struct cmd_stored_topic *t)
 
 /* --- From the cluster's side, because the store may have no object of a partition */
 
-static void
+/* True: they may be in the store that this one would replace. */
+static bool
 report_missing(const struct cmd_tier *s, const struct cmd_tiering_partition *p, struct rk_set *complete)
 {
 	const struct st_history *h = st_catalog_history(&s->catalog, p->topic_id, p->status.partition_index);
 	struct range remote = {0}, local = {0};
 
 	if (h == NULL)
-		return;
+		return false;
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *g = &rk_of(m, struct st_catalog_entry, link)->segment;
 		if (g->state == ST_COPY_FINISHED && g->end > p->status.log_start_offset
 		    && rk_set_find(complete, rk_set_id(&g->id), 0) == NULL)
 			extend(g->end > p->status.local_start_offset ? &local : &remote, g);
 	}
-	print_range(&h->partition, "NOTE", remote, "are no longer in the store, and cannot be read");
+	bool loses = remote.count > 0 && cmd_tier_is_unmarked(s);
+	print_range(&h->partition, loses ? "LOSS" : "NOTE", remote, "are no longer in the store, and cannot be read");
 	print_range(&h->partition, "NOTE", local, "are no longer in the store. The local segments are the only copy");
+	return loses;
 }
 
 static bool
@@ -264,7 +267,7 @@ report_leaders(struct cmd_inventory *v)
 				if (cmd_inventory_complete(g->bytes) && st_catalog_entry(&s->catalog, g->segment.id) != NULL)
 					(void)rk_set_add(&complete, rk_set_id(&g->segment.id), 0);
 	for (const struct cmd_tiering_partition *p = s->tiering.at; p < s->tiering.at + s->tiering.count; p++) {
-		report_missing(s, p, &complete);
+		loses |= report_missing(s, p, &complete);
 		loses |= report_local(p);
 	}
 	return loses;

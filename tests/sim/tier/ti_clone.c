@@ -358,6 +358,8 @@ ti_start_clone(void)
 	ti.covered[outdated ? TI_CLONE_OUTDATED : TI_CLONE_CURRENT]++;
 	if (outdated)
 		cl_chaos_start(ti.cl);
+	else if (ti_percent(50)) /* one broker is enough to object */
+		ti_store_fail(TI_DOWN, ~(1u << cl_some_broker(ti.cl)), 100, ti_below(10 * SECOND));
 	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
 		ti_percent(25) ? disturb(c) : abuse(c);
 	cl_heal(&c->cl);
@@ -417,7 +419,6 @@ ti_roll_back(void)
 {
 	if (!ti.plan.rolls_back)
 		return;
-	ti_stop_taking_ownership();
 	if (!ti_run_for(4 * SECOND)) /* so that the last claim is from after the topics' creation */
 		return;
 	for (struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++) {

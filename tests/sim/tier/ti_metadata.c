@@ -35,7 +35,8 @@ __wrap_st_remote_record_read(struct kp_record *record, struct rk_arena *a, struc
 bool
 __wrap_st_catalog_load(struct st_catalog *c, struct rk_str bytes)
 {
-	return __real_st_catalog_load(c, ti.lost_until_ms > 0 ? rk_lit("") : bytes);
+	return __real_st_catalog_load(c, bytes) && (ti.lost_until_ms == 0 || c->shards == 0 /* only claims */
+	    || __real_st_catalog_load(c, rk_lit("")));
 }
 
 /* --- checkpoints */

@@ -292,8 +292,6 @@ lose_state(struct cl *cl)
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;
-	if (ti.plan.loses_metadata)
-		ti_take_ownership(cl); /* the lost records may include the last claim */
 	ti_producers_resume();
 	cl_chaos_start(cl);
 	ti_store_fail(ti_percent(50) ? TI_THROTTLING : TI_GARBLING, UINT32_MAX, 20, 8 * SECOND);

@@ -1,0 +1,91 @@
+/* known_claims.c - see known_claims.h. */
+#include "storage/remote/known_claims.h"
+#include "base/mem.h"
+#include "storage/dir/replace.h"
+
+#define PATH "%s/rookery-remote-claims"
+enum { ARENA_MAX = 1 << 20 };
+
+struct saving {
+	struct st_replace replace; /* first, because it frees itself */
+	struct st_known_claims *known;
+};
+
+int64_t
+st_claims_highest(const struct st_catalog *c)
+{
+	int64_t highest = 0;
+
+	for (uint32_t i = 0; i < c->claims; i++)
+		highest = rk_max(highest, c->claim[i].generation);
+	return highest;
+}
+
+/* A claim is recorded before it is stored, and its writer has seen the generation before it. The last record counts,
+ * because earlier releases began again with 1 in a new prefix. */
+int64_t
+st_claims_expected(const struct st_catalog *c)
+{
+	return st_claims_highest(c) <= 1 ? 0 : rk_max(c->claim[c->claims - 1].generation - 1, 1);
+}
+
+static void
+clear(struct st_catalog *c)
+{
+	st_catalog_reset(c, c->topic_id, 0);
+}
+
+void
+st_known_claims_load(struct st_known_claims *k, struct rk_env *env, const char *dir)
+{
+	struct st_catalog found = { 0 };
+	char path[PATH_MAX];
+	struct rk_str bytes;
+	struct rk_arena a;
+
+	rk_arena_init(&a, ARENA_MAX);
+	if (snprintf(path, sizeof path, PATH, dir) < PATH_MAX && rk_env_slurp(env, path, &a, &bytes) == RK_OK
+	    && st_catalog_load(&found, bytes) && st_claims_highest(&found) > st_claims_highest(&k->catalog)) {
+		clear(&k->catalog);
+		for (uint32_t i = 0; i < found.claims; i++)
+			st_catalog_add_claim(&k->catalog, found.claim[i]);
+	}
+	clear(&found);
+	rk_arena_free(&a);
+}
+
+static void
+on_replaced(struct st_replace *r, enum rk_err err)
+{
+	struct st_known_claims *k = rk_of(r, struct saving, replace)->known;
+
+	k->saving = NULL;
+	k->saved(k, err == RK_OK);
+}
+
+void
+st_known_claims_save(struct st_known_claims *k, struct st_dir *d)
+{
+	struct saving *s = rk_new(struct saving);
+	struct st_replace *r = &s->replace;
+	enum rk_err err = RK_NO_MEMORY;
+	struct rk_arena a;
+
+	rk_assert(k->saving == NULL && k->catalog.entries.count == 0);
+	*s = (struct saving){ { .dir = d, .done = on_replaced, .sync_folder = true }, k };
+	k->saving = r;
+	rk_arena_init(&a, ARENA_MAX);
+	struct rk_str bytes = st_catalog_save(&k->catalog, &a);
+	if (bytes.len > 0 && snprintf(r->path, sizeof r->path, PATH, st_dir_path(d)) < PATH_MAX
+	    && (err = st_replace_open(r)) == RK_OK)
+		err = rk_file_write(r->file, 0, bytes.at, (uint32_t)bytes.len);
+	rk_arena_free(&a);
+	st_replace_run(r, err);
+}
+
+void
+st_known_claims_free(struct st_known_claims *k)
+{
+	st_replace_forget(&k->saving, true);
+	clear(&k->catalog);
+}
