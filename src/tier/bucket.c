@@ -29,7 +29,13 @@ descriptor(const struct tier_replica *r, struct rk_arena *a)
 	}
 	meta_configs_end(&it);
 	meta_view_end(&view);
-	rk_json_put(&json, "}}\n");
+	rk_json_put(&json, "}");
+	struct rk_str history = tier_branch(r) == NULL ? RK_STR_NULL : st_branch_write(tier_branch(r), a);
+	if (history.len > 0) {
+		rk_json_put(&json, ",\"history\":");
+		rk_out_put(&out, history.at, (uint32_t)history.len);
+	}
+	rk_json_put(&json, "}\n");
 	return rk_out_flat(&out, a);
 }
 

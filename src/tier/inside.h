@@ -7,6 +7,7 @@
 #include "src/core/observers.h"
 #include "src/core/replication/tiering.h"
 #include "src/tier/chain.h"
+#include "src/tier/history/state.h"
 #include "src/tier/status.h"
 #include "src/tier/tier.h"
 #include "storage/remote/catalog.h"
@@ -39,18 +40,21 @@ struct tier_idle {
 	struct tier_status status;
 };
 
-struct tier_resume {
+struct tier_resume { /* src/tier/history */
+	enum tier_state state;
 	struct tier_descriptor *descriptor;
+	struct tier_write *recording;      /* a branch */
 	struct st_restore_request request; /* its segment is zero: there is none */
-	/* It has removed records, but not installed this segment yet; or zero. A follower keeps it until it catches up. */
-	struct st_restore_request unfinished;
-	int64_t replaced_end;              /* of the requested segment, once this leader works on it; otherwise 0 */
-	bool replaced;                     /* the log continues there */
-	struct st_restore_point point;     /* of that request, until it is in the store; otherwise zero */
-	struct st_remote_op *saving;       /* the point */
-	bool must_abort;                   /* the log's open transactions have lost their markers */
-	bool caught_up;                    /* as a follower in this process, at its latest fetch */
+	struct st_branch *chosen;          /* by an accepted request, until it is recorded */
+	int32_t accepted_epoch;            /* of that request; a controller of an earlier release does not announce it */
+	int64_t restored_end;              /* of the restore that this leader has decided or taken over; or 0 */
+	struct st_remote_op *saving;       /* a restore point */
+	int64_t saving_epoch, saved_epoch; /* of that point, and of the one in the store */
+	int64_t overdue_ms;                /* see struct tier_facts; 0: no task has run in this epoch */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
+	bool caught_up;                    /* as a follower in this process, at its latest fetch */
+	bool examined;                     /* partial is known */
+	bool complete, partial, unusable;  /* as in struct tier_facts */
 };
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
@@ -261,22 +265,19 @@ void tier_recover(struct tier_replica *);
 bool tier_recover_everything(struct tier_replica *); /* for a synced leader without records; true: it is done */
 void tier_recover_cancel(struct tier_replica *);
 
-/* --- resume.c, abandoned.c */
+/* --- history/ */
 void tier_resume_on_role(struct tier_replica *); /* decides whether a new leader may serve at once */
-void tier_resume(struct tier_replica *);         /* the task of a leader that may not */
+void tier_resume(struct tier_replica *);         /* the first part of every task */
 void tier_resume_on_followed(struct core_partition *, bool electable, int64_t high);
-enum rk_err tier_resume_empty(struct tier_replica *, int64_t end); /* gives up the history below end */
-void tier_resume_cancel(struct tier_replica *);
-enum rk_err tier_resume_install(struct tier_replica *, const struct st_remote_segment *, int64_t log_start, int64_t end,
-    const struct st_epochs *, struct rk_str producers);
+void tier_resume_cancel(struct tier_replica *); /* its operations; the next task repeats them */
+void tier_resume_forget_request(struct tier_replica *);
+enum rk_err tier_resume_install(struct tier_replica *, int64_t log_start, int64_t end, const struct st_epochs *,
+    struct rk_str producers);
+const struct st_branch *tier_branch(const struct tier_replica *); /* the catalog's, if it applies; or NULL */
 struct tier_abandoned tier_abandoned(struct tier_replica *);
+bool tier_would_be_abandoned(struct tier_replica *, const struct st_remote_segment *unrecorded);
 void tier_on_restore_request(struct tier_replica *, const struct st_remote_record *); /* any record; r may be NULL */
-void tier_restore_requested(struct tier_replica *);
-/* The segment of the unfinished restore. NULL: there is none, or it can no longer be installed. */
-const struct st_remote_segment *tier_restore_unfinished(const struct tier_replica *);
-void tier_restore_finish(struct tier_replica *); /* tries the unfinished restore again */
-bool tier_restore_unsaved(const struct tier_replica *); /* the log is replaced, and its restore point is due */
-void tier_restore_save(struct tier_replica *);
+bool tier_restore_unsaved(const struct tier_replica *); /* a restore point is due */
 
 /* --- replay.c */
 /* For a synced replica, and the history that has these epochs from log_start to end. The result is that of

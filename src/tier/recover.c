@@ -121,7 +121,7 @@ on_described(void *arg, struct st_remote_result *result)
 	if (s == NULL)
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
 		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
-	if (s == NULL || !fills_hole(v, s)) {
+	if (s == NULL || !(fills_hole(v, s) || (v->audits && tier_would_be_abandoned(r, s)))) {
 		v->found_other |= s != NULL && s->end > r->chain.key.start
 		    && st_remote_shared_end(s, st_log_epochs(r->at->log), st_log_end(r->at->log)) < s->end;
 		examine_next(v);
@@ -171,7 +171,8 @@ end_search(struct tier_recovery *v)
 	char bytes[ST_NOTE_BYTES];
 
 	r->searched_end = v->end;
-	if (c == NULL || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
+	if (c == NULL || !tier_metadata_lost(r)
+	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
 		on_audited(v, true);
 		return;
 	}
@@ -215,10 +216,11 @@ tier_needs_recovery(const struct tier_replica *r)
 	return tier_chain_covered(c, from, c->key.local_start) < c->key.local_start;
 }
 
+/* The loss of an abandoned segment's records leaves no hole, so it may have gone unnoticed. */
 static bool
 needs_audit(const struct tier_replica *r)
 {
-	return r->at->leads && !r->audited && r->tier->writable && tier_metadata_lost(r);
+	return r->at->leads && !r->audited && r->tier->writable && (tier_metadata_lost(r) || tier_branch(r) != NULL);
 }
 
 bool

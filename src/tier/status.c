@@ -30,10 +30,9 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	bool idle = tier_is_idle(r);
 	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .retained_start = -1, .counts = r->counts };
 	s->loaded = tier_loaded(r->tier, &id);
-	const struct st_remote_segment *unfinished = tier_restore_unfinished(r);
-	s->restored_end = unfinished != NULL ? unfinished->end : r->resume.replaced ? r->resume.replaced_end : -1;
-	s->restoring = p->restoring || tier_restore_unsaved(r)
-	    || (r->resume.replaced && core_electable_end(p) < s->restored_end);
+	s->restored_end = r->resume.restored_end > 0 && !r->resume.unusable ? r->resume.restored_end : -1;
+	s->restoring = p->restoring
+	    || (s->restored_end > 0 && (tier_restore_unsaved(r) || core_electable_end(p) < s->restored_end));
 	s->problem = recent(r->tier, &r->problem) ?: pausing_problem(r);
 	if (idle)
 		return true;

@@ -15,7 +15,7 @@ is_outdated(struct tier_replica *r)
 	const struct st_history *h = tier_history(r);
 
 	if (r->at->leads && h != NULL && h->version != r->epochs_version) {
-		int32_t highest = 0;
+		int32_t highest = h->branch != NULL ? (int32_t)h->branch->leader_epoch : 0;
 		rk_list_each(&h->entries, m)
 			highest = (int32_t)rk_max(highest, st_epochs_last(&rk_of(m, struct st_catalog_entry, link)->segment.epochs));
 		r->epochs_version = h->version;
@@ -38,18 +38,15 @@ run_task(struct tier_replica *r)
 		r->since = tier_metadata_offset(r->tier);
 	if (core_open(p, &log) != RK_OK || p->broken || is_outdated(r))
 		return;
-	tier_restore_requested(r);
-	if (p->restoring)
-		tier_resume(r);
+	tier_resume(r);
 	if (p->restoring || !tier_loaded(r->tier, &id))
 		return;
-	tier_restore_save(r);
 	tier_rewind(r);
 	if (r->offset_moved)
 		tier_rebuild(r);
 	if (r->tier->readable && tier_chain(r) != NULL)
 		tier_recover(r);
-	bool leads = core_check_leader(p, -1) == RK_OK;
+	bool leads = r->resume.state == TIER_SERVING && core_check_leader(p, -1) == RK_OK;
 	if (leads && tier_chain(r) != NULL)
 		tier_expire(r);
 	if (leads && r->tier->writable && tier_chain(r) != NULL) {
@@ -186,6 +183,7 @@ remove_replica(struct core_partition *p)
 	tier_check_cancel(r);
 	tier_recover_cancel(r);
 	tier_resume_cancel(r);
+	tier_resume_forget_request(r);
 	tier_write_cancel(&r->barrier);
 	rk_list_del(&r->link);
 	rk_list_del(&r->due);
@@ -213,7 +211,7 @@ on_remove(void *tier, struct core_partition *p)
 	(void)tier;
 	if (p->tier != NULL)
 		remove_replica(p);
-	p->restoring = false;
+	p->restoring = p->branching = false;
 }
 
 static void

@@ -10,6 +10,8 @@ st_branch_inherit(struct st_branch *b, struct st_epoch e)
 {
 	struct st_epoch last = b->epochs > 0 ? b->epoch[b->epochs - 1] : (struct st_epoch){ -1, -1 };
 
+	if (e.epoch >= b->leader_epoch)
+		b->end = rk_min(b->end, rk_max(e.start, b->log_start));
 	if (e.epoch <= last.epoch || e.start <= last.start || e.epoch >= b->leader_epoch || e.start >= b->end)
 		return;
 	if (b->epochs == ST_BRANCH_EPOCHS)

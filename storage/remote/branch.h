@@ -33,7 +33,7 @@ st_tip_precedes(struct st_tip a, struct st_tip b)
 	return a.epoch != b.epoch ? a.epoch < b.epoch : a.end < b.end;
 }
 
-/* Ignores an epoch that is not inherited, or does not follow the last one. Forgets the oldest if there is no room. */
+/* Adds the next epoch of a log, and forgets the oldest if there is no room. The branch's own epoch lowers its end. */
 void st_branch_inherit(struct st_branch *, struct st_epoch);
 /* The offset at which the history leaves a leader epoch; INT64_MAX: it does not. NULL stands for the first history. */
 int64_t st_branch_epoch_end(const struct st_branch *, int32_t epoch);

@@ -157,7 +157,7 @@ def test_relapse(check):
     assert site.start() and site.in_sync(["t", METADATA], 1) and offloaded(site, "t", 10)
     assert tool(site, "--restore", "--topics", "t", "--partition", "0", "--accept-loss").returncode == 0
     site.term()
-    next(store.glob("p/rookery/*/0.restored.json")).unlink()  # as if the leader had crashed before it confirmed the restore
+    next(store.glob("p/rookery/*/0.restored.json")).unlink()  # as after the crash of an earlier release
     new = start_site(name="new", cluster_id="AAAAAAAAAAAAAAAAAAAAAg", lines=ONE_COPY)
     says(check, "a restore that would leave out the longer history is refused", tool(new, "--restore", "--take-ownership"), 1,
          "LOSS: the segment with the offsets 30 to 39 is left out")
@@ -267,6 +267,7 @@ def test_unfinished(check):
     obstacle.mkdir()
     says(check, "a restore fails", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
     check.equal("both replicas keep their records", [p for m in (leader, follower) for p in Path(m.data).glob("t-0/*.cut")], [])
+    check.equal("the leader no longer serves the former log", leader.conn().produce("t", batch([b"x"]))[0], NOT_LEADER)
     obstacle.rmdir()
     says(check, "a repeated command succeeds", tool(site, *RESTORE), 0, "t-0 is restored")
     check.equal("with the requested history", site.read("t"), records(0, 40))
@@ -277,6 +278,9 @@ def test_repeated(check):
     site, leader, _ = diverged(2)
     Path(leader.data, "t-0", "rebuild-epochs.tmp.tmp").mkdir()
     says(check, "the restore fails", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
+    point = until(lambda: next(store.glob("p/rookery/*/0.restored.json"), None))
+    point.unlink()
+    point.mkdir()  # an earlier release would not have stored it
     replace_log(site, 1)
     assert site.in_sync([METADATA], 2) and serving(site, "t")
     first_history = sorted(store.glob("p/t-*/0/*.indexes"), key=lambda path: path.stat().st_mtime_ns)[:4]
@@ -287,6 +291,7 @@ def test_repeated(check):
          "LOSS: the offsets 0 to 39 are not restored as an earlier command has requested")
     for path, aside in hidden.items():
         aside.rename(path)
+    point.rmdir()
     says(check, "a repeated command keeps to its history", tool(site, *RESTORE), 0, "ends at offset 40", "t-0 is restored")
     check.equal("the log has that history", site.read("t"), records(0, 40))
 
@@ -296,7 +301,7 @@ def test_eligible(check):
     site, _, follower = diverged(3, **{"min.insync.replicas": 2})
     follower.term()
     says(check, "a restore waits for a replica in the ELR", tool(site, *RESTORE, "--timeout", "4"), 1, "not confirmed")
-    check.equal("the store does not record it yet", list(store.glob("p/rookery/*/0.restored.json")), [])
+    eventually(check, "the store has recorded it already", lambda: len(list(store.glob("p/rookery/*/0.restored.json"))), 1)
     assert follower.start(60) and site.in_sync(["t"], 2)
     says(check, "it is confirmed when that replica has followed", tool(site, *RESTORE), 0, "t-0 is restored")
     create(site, "alone", (follower.id,))

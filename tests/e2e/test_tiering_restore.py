@@ -190,7 +190,7 @@ def test_again(check):
     site.term()
     obstacle.rmdir()
     start(site)
-    says(check, "after a restart it is refused", tool(site, *RESTORE, "--accept-loss"), 1, "already restored.*has not recorded")
+    says(check, "the leader completes it after a restart", tool(site, *RESTORE, "--accept-loss"), 0, "^Partition t-0 is restored")
     check.equal("the log stays restored", site.read("t"), records(0, 20))
 
 

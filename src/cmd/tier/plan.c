@@ -50,7 +50,7 @@ read_manifests(struct cmd_inventory *v, struct cmd_plan *plan)
 	qsort(plan->partitions, count, sizeof *plan->partitions, by_index);
 }
 
-/* The first leader makes the same choice (src/tier/resume.c). */
+/* The first leader makes the same choice (src/tier/history/stored.c). */
 static struct cmd_stored_segment *
 newest_of(const struct cmd_stored_partition *p)
 {

@@ -1,7 +1,8 @@
 /* restore_partition.c - --restore --partition: replaces one partition's log with its abandoned remote history.
  *
  * The controller gives the partition a new leader epoch, and a record in __remote_log_metadata then tells the leader
- * which segment to continue from (src/tier/abandoned.c). The leader refuses if its log has changed since the plan. */
+ * which segment to continue from (src/tier/history). The leader refuses if its log has changed since the plan.
+ * Otherwise it records its decision, and any later leader completes it. */
 #include "protocol/gen/restore_topic.h"
 #include "src/cmd/tier/inventory.h"
 #include "src/host/host.h"
@@ -67,10 +68,10 @@ on_record(void *arg, const struct st_remote_record *record)
 		r->earlier = q;
 }
 
-/* A leader that stops before it has stored the point forgets it. Leader epochs alone do not tell a restored log from
+/* A leader of an earlier release may not have stored the point. Leader epochs alone do not tell a restored log from
  * one after an unclean election, but the request is still in the metadata.
  *
- * A failover during a restore can leave both histories abandoned. The one that was to be removed is the newer one, and
+ * Its failover can also leave both histories abandoned. The one that was to be removed is the newer one, and
  * a repeated command must not choose it. */
 static bool
 find_point(struct partition_restore *r)
@@ -160,13 +161,13 @@ inspect_candidates(struct partition_restore *r)
 	return cmd_tier_drain(v->session);
 }
 
-/* Without an intact segment, a log that has no records can still continue at the history's end. */
+/* Without an intact segment, a log that serves no records can still continue at the history's end. */
 static bool
 choose_end(struct partition_restore *r)
 {
 	for (const struct candidate *c = r->candidate; c < r->candidate + r->count; c++)
 		if ((c->segment->end == r->before.abandoned_end || r->removed > 0)
-		    && r->before.log_start_offset == r->before.log_end_offset)
+		    && (r->before.log_start_offset == r->before.log_end_offset || r->before.restoring))
 			r->newest = c;
 	if (r->newest == NULL && r->removed > 0)
 		return refuse_undo(r);
@@ -355,8 +356,6 @@ new_leader(struct cmd_tier *s, const struct partition_restore *r)
 	const leader_status *now = cmd_tier_status(&s->tiering, &r->id);
 	if (now == NULL || now->leader_epoch < r->epoch)
 		(void)cmd_client_fail(&s->client, RK_LEADER_NOT_AVAILABLE, "no leader reports the new epoch");
-	else if (now->leader_epoch > r->epoch)
-		(void)cmd_client_fail(&s->client, RK_INVALID_REQUEST, "the leader has changed");
 	else
 		return now;
 	return NULL;
@@ -379,6 +378,10 @@ is_restored(struct cmd_tier *s, void *arg)
 		return false;
 	if (now->restored_end == r->end && !now->restoring)
 		return true;
+	bool has = false;
+	if (now->leader_epoch > r->epoch && !now->restoring) /* it had followed its predecessor, or nothing was decided */
+		return (r->newest != NULL && cmd_tier_log_has(s, &r->id, st_epochs_last(&r->newest->segment->epochs), r->end, &has)
+		    && has) || cmd_client_fail(&s->client, RK_INVALID_REQUEST, "the leader has changed");
 	bool grew = now->restored_end < 0 && !now->restoring && now->log_end_offset > r->before.log_end_offset;
 	return cmd_client_fail(&s->client, grew ? RK_INVALID_REQUEST : RK_LEADER_NOT_AVAILABLE, "%s",
 	    grew ? "records were appended meanwhile; stop the producers"
@@ -411,7 +414,7 @@ on_point(void *arg, struct st_remote_result *result)
 		r->point = (struct st_restore_point){0};
 }
 
-/* The leader stores no point for an empty log, or after it has lost the key prefix. */
+/* An empty log needs no point, and a leader that has lost the key prefix stores none. */
 static bool
 is_recorded(struct partition_restore *r)
 {
@@ -425,7 +428,8 @@ is_recorded(struct partition_restore *r)
 		st_remote_get(s->remote, name, on_point, r);
 	if (!cmd_tier_drain(s))
 		return false;
-	return (r->point.leader_epoch == r->epoch && r->point.end == r->end) || cmd_tier_fail(s, "the log of %s-%d is "
+	return ((r->newest == NULL || r->point.leader_epoch == r->epoch) && r->point.end == r->end)
+	    || cmd_tier_fail(s, "the log of %s-%d is "
 	    "restored, but %s%s does not record that. If the log is lost before it has copied a new segment, the removed "
 	    "records may return. Run --check to see who owns the key prefix.", r->id.topic.at, r->id.index, s->prefix, name);
 }

@@ -19,6 +19,7 @@
 #include "src/core/dirs/promised.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
+#include "storage/tiered/partial.h"
 
 enum { AGAIN_MS = 1000 };
 
@@ -528,6 +529,8 @@ inherit(struct core_move *m)
 	}
 	RK_RARE("move: a future log replaces its missing source");
 	st_pledge_break(c->dir[m->dir], "the source of a partition move into this directory is missing");
+	if (err == RK_OK && p->topic->rules.tiered)
+		err = st_log_set_partial(m->log, true);
 	if (err == RK_OK)
 		err = st_log_promote(m->log);
 	if (err != RK_OK) {

@@ -252,6 +252,8 @@ core_delete_records(struct core_partition *p, int64_t offset, int64_t *low)
 	rk_assert(log != NULL || p->high == 0);
 	if (to < 0 || to > p->high)
 		return RK_OFFSET_OUT_OF_RANGE;
+	if (p->branching && to == p->high && to > core_start(p))
+		return RK_LEADER_NOT_AVAILABLE;
 	(void)core_raise_start(p, to, CORE_DELETE_SEGMENTS);
 	*low = core_low(p);
 	rk_assert(log == NULL || (st_log_start(log) >= to && *low <= st_log_start(log)));

@@ -208,7 +208,7 @@ rebuild_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 
 	rk_assert(r->remote_start <= r->offset);
 	if (r->remote_start == r->offset)
-		return st_log_restart(p->log, r->offset);
+		return first < end ? st_log_restart_aside(p->log, r->offset, aside_bytes) : st_log_restart(p->log, r->offset);
 	if (!rebuild_drops_records(p, r))
 		return st_log_rebuild(p->log, b.start, b.end, b.epochs, b.producers);
 	enum rk_err err = st_log_rebuild_aside(p->log, &b, aside_bytes);

@@ -6,7 +6,7 @@
  * skips, because as a leader it could not copy them again. If there is no such segment, the leader's history may leave
  * one in its middle. The follower then starts exactly at the leader's local start (replay.c).
  *
- * For a leader, resume.c chooses the segment. */
+ * For a leader, history/stored.c chooses the segment. */
 #include "base/logging/rare.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_offsets.h"
@@ -86,13 +86,11 @@ fail(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 	struct tier_replica *r = b->replica;
 
 	tier_count(r->tier, r, TIER_REBUILD, false, 0);
-	tier_report(r->tier, r, cause, "failed to start this replica from remote storage (%s). Retrying.", why);
+	r->resume.unusable = r->at->leads && (cause == RK_OBJECT_CORRUPT || cause == RK_OBJECT_MISSING);
+	tier_report(r->tier, r, cause, "failed to start this replica from remote storage (%s). Retrying.%s", why,
+	    !r->resume.unusable ? "" : " The partition is offline. Put the segment back, or continue without it with rookery "
+	    "tiered-storage --restore --partition.");
 	tier_rebuild_cancel(r);
-	if (r->resume.replaced_end > 0 && !r->resume.replaced && rk_uuid_zero(r->resume.unfinished.segment)) {
-		/* The request has failed and changed nothing, so the leader serves its log. */
-		r->resume.replaced_end = 0;
-		tier_schedule(r);
-	}
 }
 
 static void check_next_segment(struct tier_rebuild *);
@@ -137,7 +135,7 @@ on_producers(void *arg, struct st_remote_result *result)
 	if (tier_running(r->tier) && tier_synced(r) && e != NULL && e->segment.state == ST_COPY_FINISHED
 	    && (r->at->leads ? !core_read_only(r->at) : core_end(r->at) < b->local_start || tier_rewind_replaces(r))) {
 		enum rk_err err = r->at->leads
-		    ? tier_resume_install(r, b->segment, b->log_start, new_end(b), &b->epochs, result->bytes)
+		    ? tier_resume_install(r, b->log_start, new_end(b), &b->epochs, result->bytes)
 		    : core_rebuild(r->at, b->log_start, new_end(b), &b->epochs, result->bytes);
 		if (err != RK_OK) {
 			fail(b, err == RK_CORRUPT_MESSAGE ? RK_OBJECT_CORRUPT : RK_OBJECT_LOCAL,
@@ -149,8 +147,6 @@ on_producers(void *arg, struct st_remote_result *result)
 		core_log_rebuilt(r->at);
 	}
 	tier_rebuild_cancel(r);
-	if (r->resume.must_abort) /* at once, because a crash before it leaves the transactions open */
-		tier_resume(r);
 	tier_schedule(r);
 }
 

@@ -1,8 +1,8 @@
 /* ti_abandoned.c - the operator restores a history that an unclean election has abandoned. See tier.h.
  *
- * The request reaches the leader's handler directly, and not through __remote_log_metadata. The model takes the restore
- * for an unclean election, and ignores the leader until the request has ended. A failover may undo the restore until
- * the leader confirms it, so any election before that may lose the records that only one of the histories has. */
+ * The request reaches the leader's handler directly, not through __remote_log_metadata. The model ignores the leader
+ * until the request has ended. Once any leader has begun to replace its log, every later one must serve the restored
+ * history. The model takes the first of them for the winner of an unclean election. */
 #include "protocol/gen/restore_topic.h"
 #include "src/core/inside.h"
 #include "src/tier/inside.h"
@@ -11,6 +11,7 @@
 static struct ti_log *restored;
 static struct st_restore_request requested;
 static struct kp_restore_topic_req raise_epoch;
+static bool decided;
 
 static void
 ignore(struct cl_ask *a, const void *res)
@@ -42,9 +43,8 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 
 	cl_tell(ti.cl, "%s: the operator restores the abandoned offsets below %" PRId64, restored->name, s->end);
 	requested = (struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), start };
-	restored->unclean_epoch = requested.leader_epoch;
-	restored->unclean_leaders |= 1u << restored->leader;
 	restored->replacing = restored->unconfirmed = true;
+	decided = false;
 	restored->restored_us = ti.cl->sim->now_us;
 	kp_build_start(&batch, &ti.arena, 0, 0, ti_wall_ms());
 	st_restore_request_add(&batch, &s->partition, &requested);
@@ -55,43 +55,11 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 		.source_epoch = p->leader_epoch, .partition_index = p->index };
 }
 
-/* The log has a record of an older epoch at the first retained offset where the segment differs from it. A restore
- * leaves the same state. */
-static bool
-looks_restored(struct core_partition *p, const struct st_remote_segment *s, const struct ti_batch *first)
-{
-	while (first->base > s->start && first->parent != NULL && !ti_on_path(first->parent))
-		first = first->parent;
-	const struct ti_batch *own = ti_committed_at(first->log, rk_max(first->base, core_start(p)));
-	return own != NULL && kp_batch_epoch(own->bytes) < st_epochs_last(&s->epochs);
-}
-
-/* True if the batch is in recorded segments, and all of them look restored. */
-static bool
-is_hidden(struct core_partition *p, const struct ti_batch *b)
-{
-	const struct st_history *h = tier_history(p->tier);
-	bool found = false;
-
-	if (h != NULL)
-		rk_list_each(&h->entries, m) {
-			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-			if (s->state != ST_COPY_FINISHED || b->base < s->start || b->base >= s->end
-			    || st_epochs_at(&s->epochs, b->base) != kp_batch_epoch(b->bytes))
-				continue;
-			if (!looks_restored(p, s, b))
-				return false;
-			found = true;
-		}
-	return found;
-}
-
-/* After a loss of metadata, brokers record only the segments again that their logs need. */
 static void
-check_nothing_abandoned(const struct ti_log *l, struct core_partition *p)
+check_nothing_abandoned(const struct ti_log *l)
 {
-	for (const struct ti_batch *b = l->newest; b != NULL && ti.lost_until_ms == 0; b = b->earlier)
-		if (!ti_on_path(b) && ti_only_in_store(b) && !is_hidden(p, b))
+	for (const struct ti_batch *b = l->newest; b != NULL; b = b->earlier)
+		if (!ti_on_path(b) && ti_only_in_store(b))
 			ti_fail(l, "leader %d does not report that offset %" PRId64 " of epoch %d is abandoned", l->leader, b->base,
 			    kp_batch_epoch(b->bytes));
 }
@@ -105,7 +73,7 @@ ti_restore_abandoned(struct ti_log *l)
 	if (p == NULL || !tier_status(p, &status))
 		return false;
 	if (status.abandoned.start < 0) {
-		check_nothing_abandoned(l, p);
+		check_nothing_abandoned(l);
 		return false;
 	}
 	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
@@ -113,22 +81,25 @@ ti_restore_abandoned(struct ti_log *l)
 	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
 	restored = l;
-	const struct ti_batch *first = l->survivor, *shared = l->survivor;
+	const struct ti_batch *first = l->survivor;
 	while (first->parent != NULL && ti_in_store(first->parent))
 		first = first->parent;
-	while (shared != NULL && !ti_on_path(shared))
-		shared = shared->parent;
-	l->shared_end = shared == NULL ? 0 : shared->end;
 	l->deleted = rk_max(l->deleted, first->base); /* the command announces the loss of earlier offsets */
 	request(p, s, first->base);
 	return true;
 }
 
-static void
-note_restore_point(int32_t leader_epoch)
+static bool
+has_restore_point(const struct core_partition *p)
 {
-	restored->restored_last = restored->survivor;
-	restored->restored_epoch = leader_epoch;
+	struct st_remote_partition id = tier_partition(p->tier);
+	struct st_restore_point point;
+	char key[ST_REMOTE_KEY];
+
+	st_remote_restore_point_name(&id, key);
+	const struct ti_object *o = ti_object(key);
+	return o->exists && st_restore_point_parse(o->bytes, &ti.arena, &point) == NULL
+	    && point.leader_epoch == requested.leader_epoch;
 }
 
 bool
@@ -141,31 +112,14 @@ ti_restore_ended(void)
 		cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &raise_epoch, TI_TIMEOUT, ignore, NULL);
 	if (restored->replacing || p == NULL || !tier_status(p, &status) || status.restoring)
 		return ti_waiting("%s is not restored", restored->name);
-	/* After a damaged read of the owner, the leader holds its point back. The command reads it back, and then fails. */
-	if (p->tier->resume.replaced && p->tier->resume.point.leader_epoch > 0)
+	if (decided && !has_restore_point(p))
 		return ti_waiting("%s has no restore point", restored->name);
 	if (restored->unconfirmed && status.restored_end >= 0) {
 		cl_tell(ti.cl, "%s: the restore is confirmed", restored->name);
 		restored->unconfirmed = false;
-		note_restore_point(p->leader_epoch);
 		ti.covered[TI_RESTORED]++;
 	}
 	return true;
-}
-
-/* The leader that has replaced the log may have stopped before it stored the restore point. */
-static void
-read_restore_point(const struct core_partition *p)
-{
-	struct st_remote_partition id = tier_partition(p->tier);
-	struct st_restore_point point;
-	char key[ST_REMOTE_KEY];
-
-	st_remote_restore_point_name(&id, key);
-	const struct ti_object *o = ti_object(key);
-	if (o->exists && st_restore_point_parse(o->bytes, &ti.arena, &point) == NULL
-	    && point.leader_epoch >= requested.leader_epoch)
-		note_restore_point((int32_t)point.leader_epoch);
 }
 
 bool
@@ -180,11 +134,9 @@ ti_restore_repeat(struct ti_log *l)
 	if (!l->unconfirmed)
 		return false;
 	if (ti_on_path(l->survivor)) {
-		read_restore_point(p);
 		ti.covered[TI_RESTORE_KEPT]++;
 	} else if (e != NULL && e->segment.end > core_start(p) && tier_abandoned(p->tier).start >= 0) {
 		ti.covered[TI_RESTORE_AGAIN]++;
-		ti.covered[TI_RESTORE_NEITHER] += newest_abandoned(p->tier, tier_abandoned(p->tier))->end != e->segment.end;
 		request(p, &e->segment, requested.log_start);
 		return true;
 	}
@@ -192,15 +144,36 @@ ti_restore_repeat(struct ti_log *l)
 	return false;
 }
 
+static void
+allow_loss(struct ti_log *l, const struct core_partition *p)
+{
+	l->unclean_epoch = (int32_t)rk_max(l->unclean_epoch, requested.leader_epoch);
+	l->unclean_leaders |= 1u << core_of(p)->node_id;
+}
+
+void
+ti_restore_on_rebuild(struct ti_log *l, const struct core_partition *p)
+{
+	decided = true;
+	ti.covered[TI_TAKEN_OVER] |= p->leader_epoch > requested.leader_epoch;
+	if (l->replacing)
+		allow_loss(l, p);
+}
+
 void
 ti_restore_observe(struct ti_log *l, const struct core_partition *p)
 {
-	if (p->tier == NULL || !p->leads || p->leader_epoch < requested.leader_epoch || p->leader_epoch <= l->epoch)
+	if (p->tier == NULL || p->leader_epoch < requested.leader_epoch || p->leader_epoch <= l->epoch
+	    || core_check_leader(p, -1) != RK_OK || !rk_uuid_zero(p->tier->resume.request.segment))
 		return;
-	l->unclean_epoch = (int32_t)rk_max(l->unclean_epoch, p->leader_epoch);
-	l->unclean_leaders |= 1u << core_of(p)->node_id;
-	if (core_check_leader(p, -1) != RK_OK || !rk_uuid_zero(p->tier->resume.request.segment))
-		return;
+	const struct st_epochs *epochs = p->log == NULL || cl_disk_excused(&ti.cl->node[core_of(p)->node_id - 1]) ? NULL
+	    : st_log_epochs(p->log);
+	int64_t last = l->survivor->end - 1;
+	if (decided && epochs != NULL && st_log_start(p->log) <= last
+	    && (st_log_end(p->log) <= last || st_epochs_at(epochs, last) != kp_batch_epoch(l->survivor->bytes)))
+		ti_fail(l, "leader %d undoes the restore", core_of(p)->node_id);
+	if (decided && !ti_on_path(l->survivor))
+		allow_loss(l, p);
 	l->replacing = false;
 	ti.covered[TI_RESTORE_MOVED] += core_of(p)->node_id != l->leader;
 }
@@ -221,11 +194,9 @@ crash(void *arg, bool lost)
 void
 ti_restore_ambush(struct ti_log *l, struct cl_node *n, const struct core_partition *p)
 {
-	bool unfinished = !rk_uuid_zero(p->tier->resume.unfinished.segment);
 	char config[40];
 
-	ti.covered[TI_UNFINISHED] |= unfinished;
-	if (p->tier->rebuild == NULL || !ti_percent(unfinished ? 12 : 4))
+	if ((p->tier->rebuild == NULL && p->tier->resume.state < TIER_RESTORING) || !ti_percent(5))
 		return;
 	int64_t fault = ti_below(6);
 	if (fault == 0) {

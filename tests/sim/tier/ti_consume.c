@@ -56,7 +56,7 @@ static bool
 check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_shown *shown)
 {
 	const struct ti_batch *b = ti_committed_at(r->log, r->position);
-	bool exact = is_exact(r) && r->position >= r->log->mixed_end;
+	bool exact = is_exact(r);
 
 	if (b != NULL && b->discarded && kp_batch_base(bytes) == b->end)
 		r->position = b->end;
@@ -158,8 +158,6 @@ check_lookup(const struct ti_reader *r, const struct kp_list_offsets_res_topics_
 	const struct core_partition *leader = ti_replica(l, r->node);
 	bool all_committed = leader != NULL && leader->leads && leader->log != NULL && st_log_end(leader->log) == r->high;
 	if (r->timestamp == MAX_TIMESTAMP && p->offset < 0 && !all_committed)
-		return;
-	if (p->offset >= 0 && p->offset < l->mixed_end)
 		return;
 	for (uint32_t i = 0; i < l->count; i++) /* a damaged record may claim a neighbour's offset */
 		if (l->path[i]->damaged && kp_batch_max_ms(l->path[i]->bytes) == p->timestamp && p->timestamp >= wanted)

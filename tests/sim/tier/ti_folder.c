@@ -1,73 +1,34 @@
 /* ti_folder.c - every replica of a partition loses its folder, and the remote history must still be served. See tier.h.
  *
  * The model takes the next election for an unclean one. It computes by itself where the log must continue: after the
- * complete upload with the highest epoch, and then the highest end, except for those that a restore has removed. */
+ * last committed batch that the store has. The copy of an unfinished move stays, and becomes the replica. */
 #include "src/tier/inside.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/tier/tier.h"
 
 __typeof__(tier_resume_on_role) __real_tier_resume_on_role, __wrap_tier_resume_on_role;
 
-static bool
-is_newer(const struct ti_batch *a, const struct ti_batch *b)
-{
-	int32_t x = kp_batch_epoch(a->bytes), y = kp_batch_epoch(b->bytes);
-
-	return x != y ? x > y : a->end > b->end;
-}
-
-static bool
-is_removed(const struct ti_log *l, const struct ti_batch *b)
-{
-	return kp_batch_epoch(b->bytes) < l->restored_epoch && is_newer(b, l->restored_last);
-}
-
 static const struct ti_batch *
 newest_in_store(const struct ti_log *l)
 {
-	const struct ti_batch *newest = NULL;
-
-	for (const struct ti_segment *s = l->segments; s != NULL; s = s->next) {
-		bool whole = true;
-		for (int i = 0; i < ST_OBJECTS; i++)
-			whole &= s->object[i]->exists && !s->object[i]->damaged;
-		if (whole && !is_removed(l, s->last) && (newest == NULL || is_newer(s->last, newest)))
-			newest = s->last;
-	}
-	return newest;
+	for (uint32_t i = l->count; i-- > 0;)
+		if (ti_in_store(l->path[i]))
+			return l->path[i];
+	return NULL;
 }
 
-struct search {
-	const struct ti_log *log;
-	char found[128];
-};
-
-static void
-find_folder(void *arg, const char *name, bool is_dir)
-{
-	struct search *s = arg;
-	size_t len = strlen(s->log->name);
-
-	if (is_dir && strncmp(name, s->log->name, len) == 0 && (name[len] == '\0' || strstr(name + len, "-future") != NULL))
-		snprintf(s->found, sizeof s->found, "%s", name);
-}
-
-/* The copy of an unfinished move goes too. It would become the replica, as a stale one does in an unclean election. */
 static void
 erase(struct cl_node *n, const char *dir, const struct ti_log *l)
 {
-	struct search s = { .log = l };
 	char path[PATH_MAX];
 
-	if (dir[0] == '\0' || sim_disk_list(n->disk, dir, find_folder, &s) != RK_OK || s.found[0] == '\0')
+	if (dir[0] == '\0')
 		return;
-	snprintf(path, sizeof path, "%s/%s", dir, s.found);
-	cl_tell(ti.cl, "node %d loses %s", n->id, path);
+	snprintf(path, sizeof path, "%s/%s", dir, l->name);
 	sim_disk_wipe(n->disk, path);
-	bool removed = sim_disk_remove(n->disk, path) == RK_OK;
+	if (sim_disk_remove(n->disk, path) == RK_OK)
+		cl_tell(ti.cl, "node %d loses %s", n->id, path);
 	(void)!sim_disk_syncdir(n->disk, dir);
-	if (removed)
-		erase(n, dir, l);
 }
 
 void
@@ -89,7 +50,7 @@ ti_lose_folders(struct ti_log *l)
 		l->unclean_leaders |= 1u << n->id;
 	}
 	ti.covered[TI_FOLDER_LOST]++;
-	ti.covered[TI_LOST_RESTORED] += l->restored_epoch > 0;
+	ti.covered[TI_LOST_RESTORED] += l->restored_us > 0;
 }
 
 /* The final pass then reads the committed log from every replica. */

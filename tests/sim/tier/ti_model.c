@@ -118,13 +118,14 @@ ti_outcome(const struct ti_batch *b)
 	return TI_OPEN;
 }
 
-/* The marker may be on another branch than the records, or a log start may have passed the first of them. A leader
- * that has continued from the store must have written new markers. */
+/* The marker may be on another branch than the records, or a log start may have passed the first of them. Where a
+ * leader has continued from the store, it or its successor must have written new markers. */
 bool
 ti_lost_marker(const struct ti_log *l, int64_t offset)
 {
-	if (l->epoch == l->rebuilt_epoch)
-		return false;
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->path[i]->continued && l->path[i]->end > offset)
+			return false;
 	for (uint32_t i = 0; i < l->count && l->path[i]->base <= offset && l->unclean_epoch > 0; i++) {
 		const struct ti_batch *b = l->path[i];
 		for (const struct ti_batch *m = ti_outcome(b) == TI_OPEN ? l->newest : NULL; m != NULL; m = m->earlier)
@@ -279,12 +280,7 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 		l->unclean_leaders = 0;
 	if (kept == l->count)
 		return;
-	/* A log whose records are all deleted looks lost, and may return to a dropped history
-	 * (doc/reference/known-issues.md). */
-	bool looked_lost = l->unclean_epoch > 0 && l->rebuilt_epoch == l->epoch && l->rebuilt_as_lost
-	    && ti_required_start(l) == ti_end(l);
-	if ((!unclean && !looked_lost)
-	    || (l->unconfirmed && rk_max(l->path[kept]->base, ti_required_start(l)) < l->shared_end))
+	if (!unclean)
 		ti_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, l->path[kept]->base);
 	cl_tell(ti.cl, "%s: the election loses offsets %" PRId64 " to %" PRId64, l->name, l->path[kept]->base, ti_end(l) - 1);
 	ti.covered[TI_UNCLEAN]++;

@@ -104,10 +104,9 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	if (ti_holds_damage(n, b))
 		return false;
 	bool left_to_store = b != NULL && ((b->evicted_by >> n->id & 1) || l->unconfirmed) && ti_in_store(b);
-	bool given_up = b != NULL && l->unconfirmed && offset >= l->shared_end && b->appended_us <= l->restored_us;
 	bool died_unsynced = replica == NULL && n->id == l->branch_leader && b != NULL && b->end > l->branch_synced
 	    && kp_batch_epoch(b->bytes) < l->branch_epoch;
-	return (l->unclean_leaders >> n->id & 1) || left_to_store || given_up || died_unsynced
+	return (l->unclean_leaders >> n->id & 1) || left_to_store || died_unsynced
 	    || (b != NULL && (ti_expendable(b) || b->discarded || inherited_unsynced(b, replica)))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
@@ -134,6 +133,14 @@ observe_elections(const struct cl_node *controller)
 	}
 }
 
+bool
+ti_is_settled(const struct core_partition *p)
+{
+	const struct tier_replica *r = p->tier;
+
+	return r != NULL && r->resume.state == TIER_SERVING && r->described_start >= 0 && r->describing == NULL;
+}
+
 static void
 observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 {
@@ -148,7 +155,9 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 
 	if (p->leads)
 		l->led_epoch[n->id - 1] = p->leader_epoch;
-	if (l->replacing)
+	if (p->leads && p->leader_epoch == l->epoch && ti_is_settled(p))
+		l->settled_epoch = l->epoch;
+	if (l->replacing || (l->unconfirmed && p->restoring))
 		return;
 	if ((!elected && p->high == *high) || (p->log != NULL && st_log_epochs(p->log) == NULL))
 		return;
@@ -356,17 +365,15 @@ lose_uncopied(struct ti_batch *b)
 		b->uncopied |= b->evicted_by == 0 && !ti_in_store(b);
 }
 
-/* A lost log returns to a dropped history, of which the store lacks a part. No segment says where that history began,
- * so the records up to that part are given up, or come from the other history (doc/limitations.md). */
+/* Until a history is recorded, a second unclean election may return to the one before it. */
 static void
-note_mixed_histories(const struct ti_batch *last)
+check_continuation(struct ti_log *l, const struct core_partition *p, struct ti_batch *last)
 {
-	struct ti_log *l = last->log;
-
-	for (const struct ti_batch *b = last; b != NULL && !ti_on_path(b); b = b->parent)
-		if (!ti_in_store(b))
-			l->mixed_end = rk_max(l->mixed_end, b->end);
-	l->deleted = rk_max(l->deleted, l->mixed_end);
+	last->continued = true;
+	if (l->unconfirmed && last == l->survivor)
+		ti_restore_on_rebuild(l, p);
+	else if (!ti_on_path(last) && p->leader_epoch > l->epoch && l->settled_epoch >= l->branch_epoch)
+		ti_fail(l, "leader %d continues from a dropped history at offset %" PRId64, core_of(p)->node_id, last->end);
 }
 
 enum rk_err
@@ -376,26 +383,21 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 	struct ti_log *l = ti_log_of(p);
 	struct ti_batch *last = l != NULL && start < end ? batch_before(l, epochs, end) : NULL;
 
+	if (last != NULL && p->leads)
+		check_continuation(l, p, last);
 	if (last != NULL && p->leads && (l->unclean_leaders >> core_of(p)->node_id & 1))
 		lose_uncopied(last);
-	if (last != NULL && p->leads && !l->replacing)
-		note_mixed_histories(last);
 	if (last != NULL)
 		evict(p, last);
 	if (cl_mirror)
 		ti_mirror_evict(p, core_of(p)->node_id, end);
 	if (l != NULL && l->replacing && p->leads) {
 		ti_restore_fail_disk(&ti.cl->node[core_of(p)->node_id - 1]);
-		if ((ti.cl->chaos || tier_restore_unfinished(p->tier) != NULL) && ti_percent(50))
+		if (ti_percent(50))
 			return RK_NO_DESCRIPTOR; /* as st_log_rebuild does before its first change */
 	}
-	bool looks_lost = p->isr == 1 && core_start(p) == core_end(p) && core_end(p) < end;
 	enum rk_err err = __real_core_rebuild(p, start, end, epochs, producers);
 	ti.covered[TI_REBUILT] += err == RK_OK;
-	if (err == RK_OK && p->leads && l != NULL) {
-		l->rebuilt_epoch = p->leader_epoch;
-		l->rebuilt_as_lost = looks_lost;
-	}
 	return err;
 }
 

@@ -78,6 +78,9 @@ is_offloaded(struct ti_log *l)
 		ti_alter("", "remote.log.manager.copy.max.bytes.per.second= log.cleaner.dedupe.buffer.size=");
 	if (p->move != NULL) /* local segments stay until it ends */
 		ti_unthrottle_moves(l->leader);
+	if (p->restoring || p->branching
+	    || (p->log != NULL && tier_branch(p->tier) != NULL && !(ti_is_settled(p) && p->tier->audited)))
+		return ti_waiting("%s: leader %d is unsettled, in state %d", l->name, l->leader, p->tier->resume.state);
 	if (core_stable(p) < p->high)
 		return ti_lost_marker(l, core_stable(p))
 		    || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));

@@ -66,6 +66,7 @@ struct ti_batch {
 	bool oversize;          /* retention.bytes have followed it */
 	bool damaged;           /* on some disk */
 	bool discarded;         /* by its only replica, because of that */
+	bool continued;         /* a leader has continued from the store just after it */
 	bool uncopied;          /* when an unclean winner continued from the store after it */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
@@ -89,7 +90,6 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
-	int64_t mixed_end;      /* the offsets below it may have the records of another history */
 	int64_t highest_start;  /* of any leader */
 	int32_t led_epoch[CL_NODES]; /* the latest in which each node was seen to lead */
 	bool unclean_requested;
@@ -99,14 +99,10 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
 	int32_t branch_leader;  /* in that epoch, until it has synced what it inherited */
 	int64_t branch_end, branch_synced; /* of that leader's log: its end at the election, and how much is durable */
-	int32_t rebuilt_epoch;  /* the latest whose leader has continued from the store; 0: there was none */
-	bool rebuilt_as_lost;   /* that leader was alone in the ISR, and its empty log moved forward */
+	int32_t settled_epoch;  /* the latest whose leader had no history left to record */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
 	bool replacing;         /* the operator has requested that, and the request has not ended yet */
 	bool unconfirmed;       /* no leader has reported that the ISR has followed */
-	int64_t shared_end;     /* both histories of that restore have the offsets below it */
-	const struct ti_batch *restored_last; /* the survivor of the latest confirmed restore */
-	int32_t restored_epoch;               /* in which that happened; 0: there was none */
 	int64_t restored_us;    /* the operator has then given up the other histories; 0: never */
 	int64_t compared[CL_NODES]; /* the position at which each node's catalog was last checked */
 	uint32_t verified;      /* replicas that the final pass has read */
@@ -246,6 +242,7 @@ enum ti_outcome ti_marker_outcome(const struct ti_batch *marker);
 struct core_partition *ti_replica(const struct ti_log *, int32_t node_id); /* NULL: that node has none now */
 struct ti_log *ti_log_of(const struct core_partition *);                   /* NULL: it is not modeled */
 int32_t ti_last_epoch(const struct ti_log *, int32_t node_id);             /* of that replica; -1: unknown */
+bool ti_is_settled(const struct core_partition *); /* the leader has recorded its history, also in the store */
 void ti_observe(struct cl_node *);
 bool ti_off_disk(const struct cl_node *, const struct cl_part *, int64_t offset);
 
@@ -283,6 +280,7 @@ bool ti_restore_abandoned(struct ti_log *); /* in a settled cluster. False: its 
 bool ti_restore_ended(void);                /* the request has, with or without a confirmation */
 bool ti_restore_repeat(struct ti_log *);    /* once the cluster has settled again. False: nothing is left to restore */
 void ti_restore_observe(struct ti_log *, const struct core_partition *leader);
+void ti_restore_on_rebuild(struct ti_log *, const struct core_partition *leader);
 void ti_restore_ambush(struct ti_log *, struct cl_node *, const struct core_partition *);
 void ti_restore_fail_disk(struct cl_node *); /* sometimes, and only during the faults */
 

@@ -1,0 +1,316 @@
+/* resume.c - gathers the facts for state.h, and does the work of the state that it decides on. */
+#include "base/logging/rare.h"
+#include "src/core/partition/offsets.h"
+#include "src/core/replication/epoch_jump.h"
+#include "src/tier/history/history.h"
+#include "storage/dir/pledge.h"
+#include "storage/tiered/partial.h"
+
+enum { PATIENCE_MS = 5000 };
+
+/* --- The facts */
+
+static bool
+suspects_loss(const struct tier_replica *r)
+{
+	bool lost = tier_metadata_lost(r);
+
+	for (uint32_t i = 0; i < core_dirs(r->tier->core); i++)
+		lost |= st_pledge_losses(core_dir(r->tier->core, i)) > 0;
+	return lost;
+}
+
+/* Opens no log. One that is not open yet looks empty at its checkpointed high watermark. */
+static struct tier_facts
+election_facts(const struct tier_replica *r)
+{
+	const struct core_partition *p = r->at;
+	struct tier_facts f = { .leader_epoch = p->leader_epoch, .unclean_epoch = p->unclean_epoch,
+		.restore_epoch = (int32_t)rk_max(p->restore_epoch, r->resume.accepted_epoch), .leads = p->leads,
+		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
+		.start = p->high, .local_start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
+		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),
+		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
+
+	if (p->log != NULL) {
+		f.start = st_log_start(p->log);
+		f.local_start = st_log_local_start(p->log);
+		f.log.end = st_log_end(p->log);
+	}
+	f.complete |= p->broken && f.log.end > 0; /* it takes no records, and no task will run */
+	return f;
+}
+
+/* False: the log cannot be read. */
+static bool
+add_log_facts(struct tier_replica *r, struct tier_facts *f)
+{
+	struct st_log *log = r->at->log;
+	const struct st_epochs *epochs = log == NULL ? NULL : st_log_epochs(log);
+	const struct st_branch *b = f->branch;
+
+	if (log != NULL && epochs == NULL)
+		return false;
+	f->start = core_start(r->at);
+	f->log.end = core_end(r->at);
+	if (f->start == f->log.end)
+		return true;
+	f->log.epoch = st_epochs_at(epochs, f->log.end - 1);
+	bool remote = !f->serving && st_log_local_start(log) == f->log.end;
+	bool continued = b != NULL && f->start < b->continued_end && b->continued_end <= f->log.end
+	    && st_epochs_at(epochs, b->continued_end - 1) == b->continued_epoch;
+	int64_t first_open = remote || continued ? st_log_first_open(log) : -1;
+	f->remote_transaction = remote && first_open >= 0;
+	f->lost_markers = continued && first_open >= 0 && first_open < b->continued_end;
+	return true;
+}
+
+/* Without the ELR, the last replica stays in the ISR even if it has lost its log. */
+static bool
+is_overdue(const struct tier_replica *r)
+{
+	struct meta_view view;
+
+	if (!r->at->restoring || rk_now(r->tier->env) < r->resume.overdue_ms)
+		return false;
+	meta_view_begin(core_image(r->tier->core), &view);
+	bool elr = meta_feature(&view, rk_lit("eligible.leader.replicas.version")) > 0;
+	meta_view_end(&view);
+	return elr;
+}
+
+/* Returns the segment to continue from, or NULL. */
+static const struct st_remote_segment *
+gather(struct tier_replica *r, struct tier_facts *f)
+{
+	const struct st_remote_partition id = tier_partition(r);
+	const struct st_history *h = tier_history(r);
+
+	*f = election_facts(r);
+	if (!f->leads || f->mirror || !r->resume.examined || !add_log_facts(r, f))
+		return NULL;
+	f->overdue = is_overdue(r);
+	f->knowledge = tier_loaded(r->tier, &id) ? TIER_LOADED : TIER_OPENED;
+	if (f->knowledge < TIER_LOADED)
+		return NULL;
+	f->departs = tier_departs(r, f->branch);
+	f->fenced = r->tier->stats.owner == TIER_OWNER_OTHER && h != NULL && h->fence > tier_metadata_offset(r->tier);
+	f->unsaved = !f->serving && tier_restore_unsaved(r);
+	return f->serving ? NULL : tier_stored_facts(r, f);
+}
+
+/* --- Changes of the state */
+
+static void
+enter(struct tier_replica *r, enum tier_state state)
+{
+	struct core_partition *p = r->at;
+
+	if (p->restoring && tier_state_serves(state)) {
+		bool searched = r->searched_end == TIER_EVERYTHING;
+		rk_assert(r->rebuild == NULL);
+		tier_stored_cancel(r);
+		tier_recover_cancel(r);
+		r->searched_end = searched ? core_end(p) : 0;
+	}
+	if (state != r->resume.state)
+		r->described_start = -1; /* the descriptor names the history */
+	r->resume.state = state;
+	p->restoring = p->leads && !tier_state_serves(state);
+	p->branching = state == TIER_BRANCHING;
+}
+
+void
+tier_resume_on_followed(struct core_partition *p, bool electable, int64_t high)
+{
+	struct tier_resume *resume = &p->tier->resume;
+
+	resume->clean_epoch = electable ? (int64_t)p->partition_epoch + 1 : 0;
+	if (high >= 0)
+		resume->caught_up = core_end(p) >= high;
+}
+
+void
+tier_resume_cancel(struct tier_replica *r)
+{
+	tier_stored_cancel(r);
+	tier_write_cancel(&r->resume.recording);
+	st_remote_cancel(&r->resume.saving);
+}
+
+void
+tier_resume_forget_request(struct tier_replica *r)
+{
+	rk_mem_put(r->resume.chosen);
+	r->resume.chosen = NULL;
+}
+
+/* Being in the ISR is not enough to be complete: a replica can return without its folder before the controller has
+ * removed it. */
+void
+tier_resume_on_role(struct tier_replica *r)
+{
+	tier_resume_forget_request(r);
+	r->resume.complete = r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch && !suspects_loss(r);
+	r->resume.unusable = false;
+	r->resume.restored_end = r->resume.overdue_ms = 0;
+	r->at->restoring = r->at->leads;
+	const struct tier_facts f = election_facts(r);
+	enter(r, tier_decide(&f));
+}
+
+/* --- The work of the states */
+
+static void
+log_replacement(struct tier_replica *r, int64_t former_start, int64_t former_end)
+{
+	struct core_partition *p = r->at;
+	char path[PATH_MAX];
+
+	if (former_start < former_end)
+		rk_say(RK_WARN, "%s-%d: removed the offsets %" PRId64 " to %" PRId64 " from the log, because %s. The local records "
+		    "are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, former_start, former_end - 1,
+		    r->resume.restored_end > 0 ? "the operator restores an abandoned history"
+		    : "it was the copy of an unfinished move, and remote storage has later records", st_log_path(p->log, path));
+}
+
+enum rk_err
+tier_resume_install(struct tier_replica *r, int64_t start, int64_t end, const struct st_epochs *epochs,
+    struct rk_str producers)
+{
+	struct core_partition *p = r->at;
+	int64_t former_start = core_start(p), former_end = core_end(p);
+
+	rk_assert(p->leads && p->restoring && (r->resume.state == TIER_REBUILDING || r->resume.state == TIER_UNUSABLE));
+	rk_assert(former_start == former_end || r->resume.restored_end > 0 || r->resume.partial);
+	enum rk_err err = core_rebuild(p, start, end, epochs, producers);
+	if (err != RK_OK)
+		return err;
+	r->resume.unusable = false;
+	log_replacement(r, former_start, former_end);
+	if (r->resume.restored_end == 0 && !st_epoch_jumps(st_epochs_at(epochs, end - 1), p->leader_epoch)) {
+		RK_RARE("tier: a leader without a log continues from the store");
+		rk_say(RK_WARN, "%s-%d: this leader had no log, so it continues from remote storage at offset %" PRId64 ". Later "
+		    "records that were not copied are lost, and new records reuse their offsets.", p->topic->name.at, p->index, end);
+	}
+	return RK_OK;
+}
+
+/* The history has no record above its log start. */
+static bool
+install_empty(struct tier_replica *r, const struct tier_facts *f)
+{
+	struct core_partition *p = r->at;
+	int64_t end = f->stored_start;
+	enum rk_err err = core_rebuild(p, end, end, &(const struct st_epochs){ 0 }, RK_STR_NULL);
+
+	if (err != RK_OK) {
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to start an empty log (%s). Check the disk.", rk_err_name(err));
+		return false;
+	}
+	log_replacement(r, f->start, f->log.end);
+	if (f->branch != NULL && f->branch->restore.leader_epoch == f->leader_epoch)
+		rk_say(RK_WARN, "%s-%d: continuing with an empty log at offset %" PRId64 ", because the operator has given up the "
+		    "unusable remote segments below it. They will be deleted.", p->topic->name.at, p->index, end);
+	return true;
+}
+
+/* Segments are copied only below the last stable offset. So a transaction that is open in one had ended. */
+static bool
+abort_transactions(struct tier_replica *r, int64_t below)
+{
+	enum rk_err err = core_abort_open(r->at, below);
+
+	if (err != RK_OK)
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to abort the transactions whose markers were lost (%s). The "
+		    "partition is offline until that succeeds. Check the disk.", rk_err_name(err));
+	return err == RK_OK;
+}
+
+/* True: the log has changed, and the next state follows at once. */
+static bool
+work(struct tier_replica *r, const struct tier_facts *f, const struct st_remote_segment *s)
+{
+	switch (r->resume.state) {
+	case TIER_SERVING:
+		if (f->knowledge >= TIER_LOADED)
+			tier_restore_save(r);
+		break;
+	case TIER_BRANCHING:
+		RK_RARE("tier: a serving leader records a new history");
+		if (f->knowledge >= TIER_LOADED)
+			tier_record_log(r, f);
+		break;
+	case TIER_SYNCING:
+		(void)tier_sync(r);
+		break;
+	case TIER_LISTING:
+		tier_stored_search(r);
+		break;
+	case TIER_RESTORING:
+		tier_record_segment(r, *r->resume.chosen, NULL);
+		break;
+	case TIER_CONTINUING:
+		tier_record_segment(r, tier_next_branch(f, TIER_CONTINUING), s);
+		break;
+	case TIER_RESTARTING:
+		tier_record_log(r, f);
+		break;
+	case TIER_SAVING:
+		tier_restore_save(r);
+		break;
+	case TIER_REBUILDING:
+	case TIER_UNUSABLE: /* the operator may put the segment back */
+		if (f->stored.end <= f->stored_start)
+			return install_empty(r, f);
+		tier_rebuild_leader(r, s, f->stored_start, f->stored.end);
+		break;
+	case TIER_ABORTING:
+		return abort_transactions(r, tier_branch(r)->continued_end);
+	case TIER_FENCED:
+		tier_report(r->tier, r, RK_OBJECT_OK, "the partition is offline, because it must continue from remote storage, and "
+		    "the cluster metadata is older than " ST_REMOTE_TOPIC ". Run rookery tiered-storage --take-ownership.");
+		break;
+	default:
+		break;
+	}
+	return false;
+}
+
+/* For the status. An empty log that lacks an earlier epoch's restore is a lost one. */
+static void
+note_restore(struct tier_replica *r, const struct tier_facts *f)
+{
+	bool own = r->resume.chosen != NULL && f->branch != NULL && f->branch->restore.leader_epoch == f->leader_epoch;
+
+	if (own)
+		tier_resume_forget_request(r);
+	if (own || (f->knowledge >= TIER_LOADED && !f->serving && f->start < f->log.end && tier_lacks_restore(f)))
+		r->resume.restored_end = f->branch->restore.end;
+}
+
+void
+tier_resume(struct tier_replica *r)
+{
+	const struct st_remote_segment *s;
+	struct tier_facts f;
+
+	if (r->at->leads && r->rebuild != NULL)
+		return;
+	if (!r->resume.examined)
+		r->resume.examined = r->at->log == NULL || st_log_is_partial(r->at->log, &r->resume.partial) == RK_OK;
+	r->resume.overdue_ms = r->resume.overdue_ms ?: rk_now(r->tier->env) + PATIENCE_MS;
+	tier_restore_requested(r);
+	do {
+		s = gather(r, &f);
+		note_restore(r, &f);
+		enum tier_state state = tier_decide(&f);
+		if (tier_state_serves(state)) /* the descriptor's branch is about to be freed */
+			f.branch = tier_branch(r);
+		enter(r, state);
+	} while (work(r, &f, s));
+	if (r->at->restoring && r->resume.state <= TIER_LISTING && rk_now(r->tier->env) < r->resume.overdue_ms)
+		tier_schedule_later(r);
+	if (r->resume.partial && !r->at->restoring && (f.knowledge == TIER_SEARCHED || r->resume.caught_up))
+		r->resume.partial = st_log_set_partial(r->at->log, false) != RK_OK;
+}

@@ -1,0 +1,192 @@
+/* state.c - see state.h. */
+#include "src/tier/history/state.h"
+#include "storage/log/producers.h"
+
+/* --- Branches */
+
+/* An epoch jump begins a history of its own, which a mirror or the restore of the topic has chosen. */
+static bool
+applies(int64_t epoch, int32_t leader_epoch)
+{
+	return epoch > 0 && epoch <= leader_epoch && !st_epoch_jumps((int32_t)epoch, leader_epoch);
+}
+
+bool
+tier_branch_applies(const struct st_branch *b, int32_t leader_epoch)
+{
+	return b != NULL && applies(b->leader_epoch, leader_epoch);
+}
+
+/* No leader appends a record from the restore's epoch on before its log has followed the restore. */
+static bool
+follows(struct st_tip log, const struct st_restore_point *p)
+{
+	if (log.epoch < 0)
+		return log.end >= p->end;
+	return log.epoch >= p->leader_epoch || (log.epoch == p->last_epoch && log.end == p->end);
+}
+
+/* The cluster metadata must agree. After its rollback, new records can have epochs from before the restore. */
+bool
+tier_lacks_restore(const struct tier_facts *f)
+{
+	return f->branch != NULL && f->branch->restore.leader_epoch <= f->restore_epoch
+	    && !follows(f->log, &f->branch->restore);
+}
+
+struct st_branch
+tier_next_branch(const struct tier_facts *f, enum tier_state state)
+{
+	struct st_branch b = f->branch != NULL ? *f->branch : (struct st_branch){ 0 };
+	bool continues = state == TIER_CONTINUING;
+	struct st_tip tip = continues ? f->stored : f->log;
+
+	b.leader_epoch = f->leader_epoch;
+	b.log_start = continues ? f->stored_start : f->start;
+	b.end = tip.end;
+	b.epochs = 0;
+	if (continues) {
+		b.continued_epoch = tip.epoch;
+		b.continued_end = tip.end;
+	}
+	if (!follows(tip, &b.restore))
+		b.restore = (struct st_restore_point){ 0 };
+	return b;
+}
+
+struct st_branch
+tier_restored_branch(int32_t leader_epoch, struct st_tip tip, int64_t log_start)
+{
+	rk_assert(tip.epoch < leader_epoch && log_start <= tip.end);
+	return (struct st_branch){ .leader_epoch = leader_epoch, .log_start = log_start, .end = tip.end,
+		.continued_epoch = tip.epoch, .continued_end = tip.end, .restore = { leader_epoch, tip.epoch, tip.end, 0 } };
+}
+
+/* --- Reasons to doubt the log */
+
+static bool
+is_empty(const struct tier_facts *f)
+{
+	return f->start == f->log.end;
+}
+
+static bool
+is_vouched_for(const struct tier_facts *f)
+{
+	return f->leader_epoch == 0 || !f->alone || f->complete;
+}
+
+static bool
+is_restored_topic(const struct tier_facts *f)
+{
+	return f->leader_epoch >= ST_EPOCH_JUMP && !f->stopped;
+}
+
+/* Every unclean election has led to a recorded history, and nothing that is known lies beyond this log. */
+static bool
+has_no_sign_of_loss(const struct tier_facts *f)
+{
+	const struct st_branch *b = f->branch;
+
+	return !f->suspects_loss && !f->partial && f->stored.end <= f->log.end && f->stored_start <= f->log.end
+	    && (b == NULL ? f->unclean_epoch == 0 : f->unclean_epoch <= b->leader_epoch && b->end <= f->log.end);
+}
+
+/* A lost log looks like one that never had a record, and one that has lost its files like one that has expired. */
+static bool
+may_be_lost(const struct tier_facts *f)
+{
+	if (!is_empty(f))
+		return f->partial && !is_vouched_for(f);
+	if (is_restored_topic(f))
+		return true;
+	if (is_vouched_for(f) || (f->overdue && has_no_sign_of_loss(f)))
+		return false;
+	if (f->knowledge < TIER_LOADED)
+		return true;
+	if (f->stopped && f->branch == NULL) /* a mirror also empties logs on purpose */
+		return f->log.end == 0 && f->suspects_loss;
+	return f->log.end == 0 || f->suspects_loss || f->catalog_end < f->log.end || f->stored.end > f->log.end
+	    || f->departs;
+}
+
+/* The controller has announced a restore, and the catalog may not have the leader's decision yet. */
+static bool
+may_lack_restore(const struct tier_facts *f)
+{
+	return applies(f->restore_epoch, f->leader_epoch) && f->log.epoch < f->restore_epoch
+	    && (f->branch == NULL || f->branch->restore.leader_epoch != f->restore_epoch);
+}
+
+static enum tier_knowledge
+required_knowledge(const struct tier_facts *f)
+{
+	if (f->knowledge == TIER_ELECTED) {
+		bool rebuilt = !is_empty(f) && f->local_start == f->log.end && !f->complete;
+		return f->restore_epoch > 0 || is_restored_topic(f) || rebuilt || may_be_lost(f) ? TIER_OPENED : TIER_ELECTED;
+	}
+	if (may_be_lost(f) || tier_lacks_restore(f))
+		return TIER_SEARCHED;
+	return may_lack_restore(f) || f->remote_transaction ? TIER_SYNCED : TIER_OPENED;
+}
+
+/* --- The decision */
+
+static bool
+must_replace(const struct tier_facts *f)
+{
+	int64_t end = rk_max(f->stored.end, f->stored_start);
+
+	if (is_empty(f))
+		return end > f->log.end;
+	if (tier_lacks_restore(f)) /* unless the history is gone, as after tiering was disabled */
+		return end >= f->branch->restore.end;
+	return f->stored.end > f->stored_start ? st_tip_precedes(f->log, f->stored) : end > f->log.end;
+}
+
+/* A log changes only after its new history is durable, so that any later leader completes the change. */
+static enum tier_state
+replace(const struct tier_facts *f)
+{
+	const struct st_branch *b = f->branch;
+	bool recorded = b != NULL && b->continued_epoch == f->stored.epoch && b->continued_end == f->stored.end;
+
+	if (!recorded && f->stored.end > f->stored_start && !st_epoch_jumps(f->stored.epoch, f->leader_epoch))
+		return f->fenced ? TIER_FENCED : TIER_CONTINUING;
+	return f->unsaved ? TIER_SAVING : f->unusable ? TIER_UNUSABLE : TIER_REBUILDING;
+}
+
+/* The operator elects a leader uncleanly to get the partition back, often while the catalog is unavailable too. So
+ * that leader does not wait for its record. */
+static enum tier_state
+serve(const struct tier_facts *f)
+{
+	int64_t recorded = f->branch != NULL ? f->branch->leader_epoch : 0;
+
+	if (f->lost_markers)
+		return TIER_ABORTING;
+	bool branches = f->unclean_epoch > recorded || f->departs || (f->stopped && f->branch == NULL);
+	return branches && recorded < f->leader_epoch ? TIER_BRANCHING : TIER_SERVING;
+}
+
+enum tier_state
+tier_decide(const struct tier_facts *f)
+{
+	static const enum tier_state learning[] = { [TIER_ELECTED] = TIER_OPENING, [TIER_OPENED] = TIER_LOADING,
+		[TIER_LOADED] = TIER_SYNCING, [TIER_SYNCED] = TIER_LISTING };
+
+	rk_assert(f->branch == NULL || tier_branch_applies(f->branch, f->leader_epoch));
+	if (!f->leads || f->mirror)
+		return f->leads ? TIER_SERVING : TIER_FOLLOWING;
+	if (f->requested && (f->branch == NULL || f->branch->restore.leader_epoch != f->leader_epoch))
+		return f->fenced ? TIER_FENCED : TIER_RESTORING;
+	enum tier_knowledge required = f->serving ? TIER_ELECTED : required_knowledge(f);
+	if (f->knowledge < required)
+		return learning[f->knowledge];
+	if (required < TIER_SEARCHED)
+		return serve(f);
+	if (must_replace(f))
+		return replace(f);
+	/* The cluster metadata may not show this loss, so a later leader might mistake a late upload for its history. */
+	return serve(f) == TIER_BRANCHING && !f->fenced ? TIER_RESTARTING : serve(f);
+}

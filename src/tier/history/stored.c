@@ -1,0 +1,184 @@
+/* stored.c - finds the end of a partition's current history in the store.
+ *
+ * The catalog may have been lost together with the log. So the leader also lists the partition's segments, and reads
+ * its descriptor and its restore point. */
+#include "src/tier/history/history.h"
+
+/* --- The descriptor and the restore point */
+
+static void
+take_object(struct tier_replica *r, struct tier_descriptor *d, struct rk_str text)
+{
+	bool descriptor = d->next == TIER_DESCRIPTOR;
+	struct st_descriptor parsed;
+	struct rk_arena a;
+
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	const char *why = descriptor ? st_descriptor_parse(text, &a, &parsed) : st_restore_point_parse(text, &a, &d->point);
+	if (descriptor) {
+		d->log_start = why == NULL ? parsed.log_start : -1;
+		d->leader_epoch = why == NULL ? parsed.leader_epoch : -1;
+		if (why != NULL || !st_branch_read(parsed.history, &d->branch))
+			d->branch = (struct st_branch){ 0 };
+		d->branch.continued_end = 0; /* so that the catalog learns it again */
+	} else {
+		r->resume.saved_epoch = d->point.leader_epoch;
+	}
+	if (why != NULL && text.len > 0)
+		rk_say(RK_WARN, "%s-%d: ignoring its %s in remote storage (%s). Deleted records may return.", r->at->topic->name.at,
+		    r->at->index, descriptor ? "log start offset" : "restore point", why);
+	rk_arena_free(&a);
+	d->next++;
+	d->reads = 0;
+}
+
+/* Two reads must agree, because one that is damaged in transit would be ignored, and an older descriptor has no
+ * checksum. */
+static void
+on_object(void *arg, struct st_remote_result *result)
+{
+	struct tier_replica *r = arg;
+	struct tier_descriptor *d = r->resume.descriptor;
+
+	d->op = NULL;
+	tier_slot_release(r->tier, SLOT_REBUILD);
+	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING) {
+		tier_report(r->tier, r, result->cause, "failed to read the log start offset from remote storage (%s). The "
+		    "partition is offline until that succeeds.", result->why);
+		return;
+	}
+	struct rk_str text = result->cause == RK_OBJECT_OK ? result->bytes : rk_lit("");
+	uint32_t crc = rk_crc32c(0, text.at, (size_t)text.len);
+	if (d->reads++ > 0 && crc == d->crc)
+		take_object(r, d, text);
+	d->crc = crc;
+	tier_schedule(r);
+}
+
+static void
+read_objects(struct tier_replica *r)
+{
+	struct st_remote_partition id = tier_partition(r);
+	char name[ST_REMOTE_KEY];
+
+	if (r->resume.descriptor == NULL)
+		r->resume.descriptor = rk_new(struct tier_descriptor);
+	struct tier_descriptor *d = r->resume.descriptor;
+	if (d->next < TIER_OBJECTS && d->op == NULL && tier_slot_take(r, SLOT_REBUILD)) {
+		(d->next == TIER_DESCRIPTOR ? st_remote_descriptor_name : st_remote_restore_point_name)(&id, name);
+		d->op = st_remote_get(r->tier->remote, name, on_object, r);
+	}
+}
+
+void
+tier_stored_cancel(struct tier_replica *r)
+{
+	struct tier_descriptor *d = r->resume.descriptor;
+
+	if (d != NULL && d->op != NULL)
+		tier_slot_release(r->tier, SLOT_REBUILD);
+	if (d != NULL)
+		st_remote_cancel(&d->op);
+	rk_mem_put(d);
+	r->resume.descriptor = NULL;
+}
+
+/* --- Choosing a segment */
+
+struct choice {
+	const struct st_remote_segment *segment;
+	struct st_tip tip;
+	int64_t highest_end; /* of all that were considered */
+};
+
+/* Both have the history's last record. The operator has verified the chosen one, and a whole one needs no replay. */
+static bool
+is_better(const struct st_remote_segment *s, const struct st_remote_segment *than, const struct st_branch *b)
+{
+	if (b != NULL && (rk_uuid_eq(s->id, b->segment) || rk_uuid_eq(than->id, b->segment)))
+		return rk_uuid_eq(s->id, b->segment);
+	return s->end != than->end ? s->end < than->end : st_remote_is_newer(s, than);
+}
+
+/* The branch and the point may be NULL. */
+static struct choice
+newest(const struct st_history *h, int32_t max_epoch, const struct st_branch *b, const struct st_restore_point *point)
+{
+	struct choice best = { .tip.epoch = -1 };
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		struct st_tip tip = st_branch_tip(b, s);
+		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch
+		    || (point != NULL && st_restore_point_removes(point, s)))
+			continue;
+		best.highest_end = rk_max(best.highest_end, tip.end);
+		if (best.segment == NULL || st_tip_precedes(best.tip, tip)
+		    || (!st_tip_precedes(tip, best.tip) && is_better(s, best.segment, b)))
+			best = (struct choice){ s, tip, best.highest_end };
+	}
+	return best;
+}
+
+/* True if only the restore of the topic can be due. Its command has recorded the usable segments and the log start. */
+static bool
+restores_topic(const struct tier_replica *r, const struct st_history *h)
+{
+	const struct core_partition *p = r->at;
+	const struct st_branch *b = tier_branch(r);
+
+	if (p->leader_epoch < ST_EPOCH_JUMP || p->topic->mirror != NULL || (b != NULL && b->restore.leader_epoch > 0))
+		return false;
+	struct choice c = newest(h, p->leader_epoch - 1, NULL, NULL);
+	return p->isr > 1 || r->resume.complete
+	    || (c.segment != NULL ? st_epoch_jumps(c.tip.epoch, p->leader_epoch) : h->end == 0 && h->restore_start > 0);
+}
+
+void
+tier_stored_search(struct tier_replica *r)
+{
+	if (restores_topic(r, tier_history(r)) || tier_recover_everything(r))
+		read_objects(r);
+}
+
+/* Takes the latest of the catalog's branch, the descriptor's and the restore point. Returns the point in that case. */
+static const struct st_restore_point *
+choose_history(const struct tier_descriptor *d, struct tier_facts *f)
+{
+	const struct st_branch *b = f->branch;
+
+	if (tier_branch_applies(&d->branch, f->leader_epoch) && (b == NULL || d->branch.leader_epoch > b->leader_epoch))
+		b = f->branch = &d->branch;
+	if (b != NULL && (d->point.leader_epoch < b->leader_epoch || d->point.leader_epoch == b->restore.leader_epoch
+	    || d->point.leader_epoch >= f->leader_epoch))
+		return NULL;
+	f->branch = NULL;
+	return &d->point;
+}
+
+const struct st_remote_segment *
+tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
+{
+	const struct st_history *h = tier_history(r);
+	const struct tier_descriptor *d = r->resume.descriptor;
+
+	if (h == NULL)
+		return NULL;
+	bool topic = restores_topic(r, h), synced = tier_synced(r);
+	bool known = synced && d != NULL && d->next == TIER_OBJECTS && (topic || r->searched_end == TIER_EVERYTHING);
+	const struct st_restore_point *point = known ? choose_history(d, f) : NULL;
+	struct choice c = newest(h, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), f->branch, point);
+	int64_t start = rk_max(h->restore_start, f->branch != NULL ? f->branch->log_start : 0);
+
+	if (f->start == f->log.end || !tier_lacks_restore(f))
+		start = rk_max(start, f->start);
+	/* An earlier leader's log start may belong to a history that was dropped. */
+	if (known && !topic && d->leader_epoch >= rk_max(c.tip.epoch, f->branch != NULL ? f->branch->leader_epoch : 0))
+		start = rk_max(start, d->log_start);
+	f->catalog_end = h->end;
+	f->stored_start = start;
+	f->stored = (struct st_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end }; /* the store may choose any of them */
+	if (synced)
+		f->knowledge = known || (topic && c.highest_end <= start) ? TIER_SEARCHED : TIER_SYNCED;
+	return c.segment;
+}

@@ -1,0 +1,103 @@
+"""A tiered partition keeps to its current history. Ten records fill a segment."""
+import json
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from raw import batch
+from test_tiering_repair import NOT_LEADER, ONE_COPY, RESTORE, create, described, diverged, offloaded, remove_folders, serving
+from tiered_site import METADATA, records
+from tiering_lib import copy_of, eventually, says, start_site, store, tool
+from waiting import until
+
+pytestmark = pytest.mark.usefixtures("namespace")
+CATALOG = [METADATA + "-*", "rookery-remote-metadata"]
+
+
+def leads(site, member):
+    return until(lambda: site.state("t")["t"][0][1] == member.id, 30) and until(lambda: site.leader("t").fetch("t", 0)[0] == 0, 30)
+
+
+def test_emptied(check):
+    """A follower that a restore has interrupted restarts, and is elected."""
+    site, leader, follower = diverged(3, **{"min.insync.replicas": 2})
+    obstacles = [Path(follower.data, "t-0", name) for name in ("rebuild-epochs.tmp.tmp", f"{40:020}.snapshot.tmp")]
+    for path in obstacles:
+        path.mkdir()
+    says(check, "the restore waits for the follower", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
+    assert until(lambda: "failed to start this replica" in follower.words(), 30)
+    follower.term()
+    leader.term()
+    for path in obstacles:
+        path.rmdir()
+    assert follower.start(60) and leads(site, follower)
+    check.equal("it leads with the restored log", site.read("t"), records(0, 40))
+
+
+def dropped_history():
+    """The store has the offsets up to 40, but an unclean election has dropped those from 15 on."""
+    site = start_site(3, lines=ONE_COPY)
+    create(site, "t", (1, 2))
+    site.fill("t", 0, 15)
+    site[2].term()
+    site.fill("t", 15, 45)
+    assert offloaded(site, "t", 40)
+    assert site.run("configs", "--alter", "--topic", "t", "--add-config", "unclean.leader.election.enable=true").returncode == 0
+    site[1].term()
+    assert site[2].start(60) and leads(site, site[2])
+    assert site[1].start(60) and site.in_sync(["t"], 2)
+    assert until(lambda: json.loads(next(store.glob("p/rookery/*/0.json")).read_text())["leaderEpoch"] > 0, 30)
+    return site
+
+
+def test_dropped(check):
+    """Neither a lost log nor an empty one returns to the history that an unclean election has dropped."""
+    site = dropped_history()
+    remove_folders(site, "t-0", *CATALOG)
+    assert site.start() and site.in_sync(["t"], 2)
+    check.equal("a lost log ends where the election has left it, also without the catalog", site.read("t"), records(0, 15))
+    check.equal("the other history is reported", "abandoned history at offsets 15 to 39" in described(site, "t", "status"), True)
+    eventually(check, "all records are deleted", lambda: site.leader("t").delete_records("t", {0: 15})[0], (0, 15))
+    site.term()
+    assert site.start() and site.in_sync(["t"], 2)
+    check.equal("the empty log keeps its end", site.leader("t").produce("t", batch([b"x"]))[:2], (0, 15))
+
+
+def test_move(check):
+    """Only the copy of an unfinished move is left."""
+    site = start_site(lines=ONE_COPY)
+    folder = Path(site[1].data, "t-0")
+    create(site, "t")
+    site.fill("t", 0, 5)
+    site.term()
+    saved, second = copy_of(folder), Path("second").absolute()
+    second.mkdir()
+    properties = Path(site[1].data, "meta.properties").read_text()
+    (second / "meta.properties").write_text(re.sub(r"directory.id=.*", "directory.id=BBBBBBBBBBBBBBBBBBBBBA", properties))
+    site[1].configure(f"log.dirs={site[1].data},{second}")
+    assert site.start() and serving(site, "t")
+    site.fill("t", 5, 45)
+    assert offloaded(site, "t", 40)
+    remove_folders(site, "t-0")
+    shutil.move(saved, second / f"t-0.{'a' * 32}-future")
+    store.rename("away")
+    assert site.start() and site.term() == [0]  # the next start finds an ordinary folder
+    Path("away").rename(store)
+    assert site.start() and serving(site, "t")
+    check.equal("the log continues from the store", site.read("t"), records(0, 40))
+
+
+def test_unwritten(check):
+    """A partition without records does not need the store after a clean restart, but a lost one does."""
+    site = start_site(2, lines=ONE_COPY)
+    for topic, broker in ("t", 1), ("lost", 2):
+        create(site, topic, (broker,))
+    site.fill("lost", 0, 15)
+    assert offloaded(site, "lost", 10)
+    remove_folders(site, "lost-0")
+    store.rename("away")
+    assert site.start() and site.in_sync(["t", "lost"], 1)
+    check.equal("the empty partition serves", bool(leads(site, site[1])), True)
+    check.equal("the lost one does not", site.leader("lost").produce("lost", batch([b"x"]))[0], NOT_LEADER)
