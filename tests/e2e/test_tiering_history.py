@@ -20,20 +20,15 @@ def leads(site, member):
     return until(lambda: site.state("t")["t"][0][1] == member.id, 30) and until(lambda: site.leader("t").fetch("t", 0)[0] == 0, 30)
 
 
-def test_emptied(check):
-    """A follower that a restore has interrupted restarts, and is elected."""
+def test_elected(check):
+    """A replica that has missed a restore is elected cleanly."""
     site, leader, follower = diverged(3, **{"min.insync.replicas": 2})
-    obstacles = [Path(follower.data, "t-0", name) for name in ("rebuild-epochs.tmp.tmp", f"{40:020}.snapshot.tmp")]
-    for path in obstacles:
-        path.mkdir()
-    says(check, "the restore waits for the follower", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
-    assert until(lambda: "failed to start this replica" in follower.words(), 30)
     follower.term()
+    says(check, "the restore waits for the follower", tool(site, *RESTORE, "--timeout", "3"), 1, "not confirmed")
+    assert until(lambda: "because the operator restores" in leader.words(), 30)
     leader.term()
-    for path in obstacles:
-        path.rmdir()
     assert follower.start(60) and leads(site, follower)
-    check.equal("it leads with the restored log", site.read("t"), records(0, 40))
+    check.equal("it completes the restore", site.read("t"), records(0, 40))
 
 
 def dropped_history():

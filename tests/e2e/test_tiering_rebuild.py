@@ -47,7 +47,6 @@ def test_inside(check):
 def test_restore(check):
     """A follower cannot write its restored log. It then restarts, and is elected."""
     site, leader, follower = diverged(3, **{"min.insync.replicas": 2})
-    before = site.read("t")
     obstacles = [Path(follower.data, "t-0", name) for name in ("rebuild-epochs.tmp.tmp", f"{40:020}.snapshot.tmp")]  # of any release
     for path in obstacles:
         path.mkdir()
@@ -58,8 +57,7 @@ def test_restore(check):
     for path in obstacles:
         path.rmdir()
     assert follower.start(60) and leads(site, follower) and leader.start(60) and serving(site, "t")
-    got = site.read("t")
-    check("it serves one whole history", got in (before, records(0, 40)), f"{len(got)} records")
+    check.equal("it serves the restored history", site.read("t"), records(0, 40))
 
 
 def test_mirror(check):

@@ -14,7 +14,7 @@ from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3, error
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records, settings
-from tiering_lib import eventually, needs_old_build, says, site_with, span_segments_with_transaction, start_site, store, suggested, tool
+from tiering_lib import eventually, needs_old_build, says, site_with, span_segments_with_transaction, start_over, start_site, store, suggested, tool
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -149,11 +149,7 @@ def test_relapse(check):
     site.fill("t", 0, 45)
     assert offloaded(site, "t", 40)
     remove_folders(site, "t-0")
-    site[1].configure("rsm.config.storage.root=")
-    assert site.start() and site.in_sync(["t"], 1)
-    site.fill("t", 0, 15)
-    site.term()
-    site[1].configure(f"rsm.config.storage.root={store.absolute()}")
+    start_over(site, t=[b"n" * 100] * 15)
     assert site.start() and site.in_sync(["t", METADATA], 1) and offloaded(site, "t", 10)
     assert tool(site, "--restore", "--topics", "t", "--partition", "0", "--accept-loss").returncode == 0
     site.term()
@@ -178,25 +174,15 @@ def test_behind(check):
 
 
 def test_abandoned(check):
-    """A history that the log has replaced is reported, and restored with --restore --partition.
-
-    A broker without its store starts a lost log at offset 0, as every broker of an earlier release did.
-    """
+    """A history that the log has replaced is reported, and restored with --restore --partition."""
     site = start_site(2, lines=ONE_COPY)
     for topic, replicas in ("t", (1, 2)), ("untouched", (1,)):
         create(site, topic, replicas)
         site.fill(topic, 0, 45)
         assert offloaded(site, topic, 40)
     remove_folders(site, "t-0", "untouched-0")
-    for m in site.members:
-        m.configure("rsm.config.storage.root=")
-    assert site.start() and site.in_sync(["t"], 2)
     newer = [(i, b"n" * 100) for i in range(15)]
-    assert all(site.leader("t").produce("t", batch([value]))[:2] == (0, i) for i, value in newer)
-    assert site.in_sync(["untouched"], 1) and site.leader("untouched").produce("untouched", batch([b"n"]))[:2] == (0, 0)
-    site.term()
-    for m in site.members:
-        m.configure(f"rsm.config.storage.root={store.absolute()}")
+    start_over(site, t=[value for _, value in newer], untouched=[b"n"])
     assert site.start() and site.in_sync(["t", METADATA], 2) and offloaded(site, "t", 10)
 
     def doctor():
@@ -234,13 +220,7 @@ def test_abandoned(check):
 def replace_log(site, count):
     """The topic t loses its log, and gets new records while the brokers have no store."""
     remove_folders(site, "t-0")
-    for m in site.members:
-        m.configure("rsm.config.storage.root=")
-    assert site.start() and site.in_sync(["t"], 2)
-    assert all(site.leader("t").produce("t", batch([b"n" * 100]))[:2] == (0, i) for i in range(count))
-    site.term()
-    for m in site.members:
-        m.configure(f"rsm.config.storage.root={store.absolute()}")
+    start_over(site, t=[b"n" * 100] * count)
     assert site.start() and site.in_sync(["t"], 2)
 
 

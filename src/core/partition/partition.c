@@ -321,12 +321,15 @@ core_check_replica(const struct core_partition *p, int32_t client_epoch)
 	return err == RK_NOT_LEADER_OR_FOLLOWER && p->mine && !p->leads ? RK_OK : err;
 }
 
-/* The log may have been lost, and without its store this broker cannot look for a history to continue. */
+/* The log may have been lost or restored, and without its store this broker cannot look for a history to continue. */
 static bool
 needs_store(const struct core_partition *p)
 {
-	return p->topic->rules.tiered && core_of(p)->tiering == NULL && p->leader_epoch > 0 && p->isr == 1
-	    && (p->log != NULL ? st_log_end(p->log) == st_log_start(p->log) : p->high == 0);
+	if (!p->topic->rules.tiered || core_of(p)->tiering != NULL || p->leader_epoch == 0)
+		return false;
+	if (p->restore_epoch > 0 && (p->log == NULL || st_log_record_epoch(p->log) < p->restore_epoch))
+		return true;
+	return p->isr == 1 && (p->log != NULL ? st_log_end(p->log) == st_log_start(p->log) : p->high == 0);
 }
 
 enum rk_err

@@ -240,10 +240,10 @@ class Conn:
         return c.take("h")
 
     def metadata(self, *topics):
-        """({broker id: (host, port)}, {topic: (error code, [(partition, leader, replicas, isr)])})"""
+        """({broker id: (host, port)}, {topic: (error code, [(partition, leader, replicas, isr)])}). Sets leader_epochs."""
         c = self.call(METADATA, 8, struct.pack(">i", len(topics)) + b"".join(map(string, topics)) + b"\0\0\0")
         c.take("i")
-        brokers, told = {}, {}
+        brokers, told, self.leader_epochs = {}, {}, {}
         for _ in range(c.take("i")):
             broker, host, port = c.take("i"), c.string(), c.take("i")
             c.string()
@@ -253,7 +253,8 @@ class Conn:
             code, topic, _ = c.take("h"), c.string(), c.take("b")
             partitions = []
             for _ in range(c.take("i")):
-                _, index, leader, _ = c.take("hiii")
+                _, index, leader, epoch = c.take("hiii")
+                self.leader_epochs[topic, index] = epoch
                 replicas, isr, _ = ([c.take("i") for _ in range(c.take("i"))] for _ in range(3))
                 partitions.append((index, leader, replicas, isr))
             c.take("i")
