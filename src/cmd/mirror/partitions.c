@@ -26,8 +26,10 @@ count_waiting(struct cmd_mirror_session *s, const struct cmd_mirror *m, const st
 		const struct cmd_mirror_topic *t = cmd_mirror_topic(m, res->topics.at[i].name);
 		for (int32_t k = 0; k < (t == NULL ? res->topics.at[i].partitions : t->partition_count); k++) {
 			const struct cmd_mirror_partition *p = t == NULL ? NULL : &t->partitions[k];
-			if ((p == NULL || p->leader < 0 || !done(t, p, arg)) && waiting++ < print_max)
-				print_partition(s, res->topics.at[i].name, k, p);
+			/* A former leader can still report an earlier stop, which was undone. */
+			bool current = p != NULL && p->leader >= 0 && p->status.leader_epoch >= res->topics.at[i].boundary_epoch;
+			if ((!current || !done(t, p, arg)) && waiting++ < print_max)
+				print_partition(s, res->topics.at[i].name, k, current ? p : NULL);
 		}
 	}
 	if (print_max > 0 && waiting > print_max)

@@ -195,7 +195,8 @@ report(const struct action *a, struct kp_alter_mirror_res *res)
 	for (uint32_t i = 0; i < a->count; i++) {
 		const struct change *c = &a->change[i];
 		res->topics.at[i] = (struct kp_alter_mirror_res_topics){ .name = c->topic.name, .topic_id = c->topic.id,
-			.partitions = c->topic.partitions, .previous_state = (int8_t)c->previous, .state = (int8_t)c->to.state };
+			.partitions = c->topic.partitions, .previous_state = (int8_t)c->previous, .state = (int8_t)c->to.state,
+			.boundary_epoch = c->to.boundary_epoch };
 	}
 	qsort(res->topics.at, a->count, sizeof *res->topics.at, by_name);
 }

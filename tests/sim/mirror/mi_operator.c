@@ -160,6 +160,11 @@ alter(struct mi_site *s, struct kp_alter_mirror_req *q)
 	q->topic_ids.len = -1;
 	cl_tell(s->cl, "operator: sends %s", actions[q->action]);
 	const struct kp_alter_mirror_res *r = mi_call(s, -1, KP_ALTER_MIRROR, q);
+	for (int32_t i = 0; r != NULL && q->action == KP_MIRROR_STOP && i < r->topics.len; i++) {
+		int32_t topic = topic_named(s, r->topics.at[i].name);
+		if (topic >= 0)
+			s->boundary[topic] = r->topics.at[i].boundary_epoch;
+	}
 	return r != NULL && succeeded(s, actions[q->action], r->error_code, r->error_message);
 }
 
@@ -306,7 +311,7 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 	if (p->problem.len > 0 || cl_say_all)
 		cl_tell(l->site->cl, "%s: %.*s at %" PRId64 " in epoch %d: %.*s %.*s", l->name, TEXT(p->state), p->log_end_offset,
 		    p->leader_epoch, TEXT(p->problem), TEXT(p->message));
-	l->reported_stopped |= rk_str_is(p->state, "STOPPED");
+	l->reported_stopped |= rk_str_is(p->state, "STOPPED") && p->leader_epoch >= l->site->boundary[l->topic];
 	if (p->source_offset > rk_max(l->peer->highest, p->log_end_offset) && p->source_offset > l->highest)
 		mi_fail(l, "the source's end is reported as %" PRId64 ", but is %" PRId64, p->source_offset, l->peer->highest);
 	if (rk_str_is(p->problem, "corrupt_batch") && l->peer->part->damaged_on == 0 && !mi.garbled)

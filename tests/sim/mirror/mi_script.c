@@ -283,9 +283,9 @@ stop(struct mi_site *s, bool false_alarm)
 	s->era++;
 	for (uint32_t i = 0; i < MI_PRODUCERS; i++)
 		s->producer[i].acked = 0;
-	mi_each_log(l, s)
-		l->reported_stopped = false; /* a report of an earlier stop can arrive after it was undone */
 	mi_await(request_stop(s));
+	mi_each_log(l, s)
+		l->reported_stopped = false;
 	mi_await(all_stopped(s));
 	s->stopping = false;
 	s->active = true;

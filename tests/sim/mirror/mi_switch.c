@@ -324,10 +324,8 @@ mi_undo_stop(struct mi_site *s)
 	}
 	s->mirrors = s->undid_stop = true;
 	s->era++;
-	mi_each_log(l, s) {
+	mi_each_log(l, s)
 		l->may_truncate = true;
-		l->reported_stopped = false;
-	}
 	mi_follow_peer(s);
 	s->active = s->undoes_stop = s->accepts_loss = false;
 	mi.covered[MI_UNDO]++;

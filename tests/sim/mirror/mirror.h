@@ -139,6 +139,7 @@ struct mi_site {
 	bool freezing, frozen; /* the peer's cut-over makes these topics read-only; it has reported that they are */
 	bool checks_retention; /* the topics must not get the peer's short retention */
 	bool active;    /* the applications run here */
+	int32_t boundary[MI_TOPICS]; /* in the response to the latest stop */
 	bool confirmed[MI_TOPICS]; /* the topic has been reported as a mirror topic */
 	struct mi_log log[MI_TOPICS][MI_PARTS];
 	struct mi_producer producer[MI_PRODUCERS];
