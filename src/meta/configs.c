@@ -699,7 +699,9 @@ write_changes(struct resource *r)
 		struct kp_config_record rec = { .resource_type = r->type, .resource_name = r->name, .name = c->name,
 			.value = c->value };
 		meta_plan_config(r->p, &rec);
-		r->clears |= rk_str_is(c->name, "min.insync.replicas") && (r->type == META_OF_TOPIC || r->type == META_OF_BROKER);
+		/* A mirror only raises it, which lets no leader commit without the ELR. */
+		r->clears |= rk_str_is(c->name, "min.insync.replicas") && !r->by_mirror
+		    && (r->type == META_OF_TOPIC || r->type == META_OF_BROKER);
 	}
 	meta_plan_group_end(r->p);
 }

@@ -3,8 +3,8 @@
 #include "src/meta/mirror/store.h"
 
 /* The mirror only raises this config, so it keeps a higher value. */
-static bool
-raises_min_isr(struct meta_plan *p, struct rk_str topic, struct conf_pair change)
+bool
+meta_mirror_raises_min_isr(struct meta_plan *p, struct rk_str topic, struct conf_pair change)
 {
 	int64_t value = meta_view_min_isr(&p->view, rk_lit(""), p->conf->min_insync_replicas);
 
@@ -75,8 +75,8 @@ meta_mirror_check_config(struct meta_plan *p, struct rk_str topic, struct conf_p
 	struct rk_uuid id;
 
 	if (!meta_topic_id(p->view.txn, topic, &id, NULL) || !meta_mirror_topic(&p->view, id, &t)
-	    || (t.state != META_MIRROR_MIRRORING && t.state != META_MIRROR_PAUSED) || raises_min_isr(p, topic, change)
-	    || !is_copied(p, rk_str_of(t.mirror), change.name))
+	    || (t.state != META_MIRROR_MIRRORING && t.state != META_MIRROR_PAUSED)
+	    || meta_mirror_raises_min_isr(p, topic, change) || !is_copied(p, rk_str_of(t.mirror), change.name))
 		return RK_OK;
 	return META_MIRROR_FAIL(p->arena, why, RK_POLICY_VIOLATION, "The mirror %s copies %.*s of topic %.*s from its source. "
 	    "Change it there, or add it to the mirror's topic.properties.exclude first.", t.mirror, change.name.len,

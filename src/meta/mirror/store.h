@@ -70,7 +70,8 @@ struct rk_str meta_acl_key(const struct kp_access_control_entry_record *, struct
 /* --- configs.c: refuses the change of a topic config that the topic's mirror copies. A null value removes it. */
 rk_must_use enum rk_err meta_mirror_check_config(struct meta_plan *, struct rk_str topic, struct conf_pair change,
     struct rk_str *why);
-/* From ../configs.c: IncrementalAlterConfigs without that check. */
+bool meta_mirror_raises_min_isr(struct meta_plan *, struct rk_str topic, struct conf_pair change); /* or keeps it */
+/* From ../configs.c: IncrementalAlterConfigs without that check. It must not lower min.insync.replicas. */
 void meta_alter_mirrored_configs(struct meta_plan *, const struct kp_incremental_alter_configs_req *,
     struct kp_incremental_alter_configs_res *);
 

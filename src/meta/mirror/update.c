@@ -255,10 +255,13 @@ alter_configs(struct update *u)
 	if (u->item->configs.len <= 0)
 		return RK_OK;
 	resource.configs.at = rk_arena_get(u->p->arena, (size_t)u->item->configs.len, sizeof *resource.configs.at);
-	for (int32_t i = 0; resource.configs.at != NULL && i < u->item->configs.len; i++)
+	for (int32_t i = 0; resource.configs.at != NULL && i < u->item->configs.len; i++) {
+		struct conf_pair c = { u->item->configs.at[i].name, u->item->configs.at[i].value };
+		if (rk_str_is(c.name, "min.insync.replicas") && !meta_mirror_raises_min_isr(u->p, u->topic.name, c))
+			continue; /* the request is late */
 		resource.configs.at[resource.configs.len++] = (struct kp_incremental_alter_configs_req_resources_configs){
-			.name = u->item->configs.at[i].name, .value = u->item->configs.at[i].value,
-			.config_operation = u->item->configs.at[i].value.len < 0 ? DELETE : SET };
+			.name = c.name, .value = c.value, .config_operation = c.value.len < 0 ? DELETE : SET };
+	}
 	meta_alter_mirrored_configs(u->p, &q, &res);
 	if (res.responses.len != 1)
 		return RK_UNKNOWN_SERVER_ERROR;

@@ -19,7 +19,6 @@ mi_scope_plan(struct mi_plan *p)
 	p->starts_late = !p->fails_back && !p->unclean && !p->compacts && mi_percent(20);
 }
 
-/* A change of min.insync.replicas empties the ELR, which a cluster that loses disks relies on. */
 int32_t
 mi_scope_configs(const struct mi_site *s, struct kp_alter_mirror_req_configs *to)
 {
@@ -30,9 +29,6 @@ mi_scope_configs(const struct mi_site *s, struct kp_alter_mirror_req_configs *to
 	if (s->index == 1 && mi.plan.starts_late)
 		to[count++] = (struct kp_alter_mirror_req_configs){ rk_lit("start.position"),
 			mi_percent(50) ? rk_lit("latest") : rk_lit("2100-01-01T00:00:00Z") };
-	if (s->cl->plan.fault[CL_LOSE] > 0)
-		to[count++] = (struct kp_alter_mirror_req_configs){ rk_lit("topic.properties.exclude"),
-			rk_lit("min.insync.*,unclean.leader.election.enable,.*throttled.replicas") };
 	return count;
 }
 

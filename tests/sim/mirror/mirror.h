@@ -287,7 +287,7 @@ bool mi_may_drop(const struct cl *, const struct cl_part *, int64_t base);
 
 /* mi_scope.c */
 struct kp_alter_mirror_req_configs;
-enum { MI_SCOPE_CONFIGS = 3 };
+enum { MI_SCOPE_CONFIGS = 2 };
 void mi_scope_plan(struct mi_plan *);
 int32_t mi_scope_configs(const struct mi_site *, struct kp_alter_mirror_req_configs *); /* returns their number */
 void mi_note_start(struct mi_log *, int64_t log_start);
