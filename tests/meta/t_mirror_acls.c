@@ -89,15 +89,16 @@ START_TEST(a_mirror_with_too_many_copies_is_not_deleted)
 
 	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
 	t_mirror_begin();
-	for (uint32_t i = 0; i <= 100000; i++) {
+	for (uint32_t i = 0; i < 12000; i++) {
 		snprintf(name, sizeof name, "t%u", i);
 		a.resource_name = rk_str_of(name);
 		rk_put32(a.id.id + 12, i);
 		meta_plan_add(&t_plan, KP_ACCESS_CONTROL_ENTRY_RECORD, &a);
 	}
 	expect(OK, t_mirror_commit(0, RK_STR_NULL));
-	unchanged(POLICY_VIOLATION, t_act(KP_MIRROR_DELETE, NULL));
-	mentions("more than 100000 copied ACLs");
+	expect(THROTTLING_QUOTA_EXCEEDED, t_act(KP_MIRROR_DELETE, NULL));
+	expect(THROTTLING_QUOTA_EXCEEDED, t_act(KP_MIRROR_DELETE, NULL));
+	expect(OK, t_act(KP_MIRROR_DELETE, NULL));
 }
 END_TEST
 

@@ -6,7 +6,7 @@
 #include "src/meta/mirror/store.h"
 
 #define FAIL(...) META_MIRROR_FAIL(p->arena, why, __VA_ARGS__)
-enum { OWNER = 8, SHA = 32, DISOWNED_MAX = 100000 };
+enum { OWNER = 8, SHA = 32, DISOWNED_MAX = 5000 /* in one request */ };
 
 typedef struct kp_access_control_entry_record acl;
 typedef struct kp_update_mirror_topics_req request;
@@ -84,12 +84,11 @@ meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror, bool vali
 		count++;
 	}
 	meta_acls_end(&it);
-	if (count > DISOWNED_MAX)
-		return FAIL(RK_POLICY_VIOLATION, "Mirror %.*s has more than %d copied ACLs, too many to hand over in one step. Keep "
-		    "the stopped mirror, or first remove some of them, and add them again if you need them.", mirror.len, mirror.at,
-		    DISOWNED_MAX);
 	for (f = first; f != NULL && !p->arena->over && !validate_only; f = f->next)
 		meta_mirror_plan_disown(p, f->acl);
+	if (count > DISOWNED_MAX && !validate_only)
+		return FAIL(RK_THROTTLING_QUOTA_EXCEEDED, "Mirror %.*s is still handing its copied ACLs over to this cluster. Repeat "
+		    "the request.", mirror.len, mirror.at);
 	return RK_OK;
 }
 

@@ -219,7 +219,7 @@ meta_alter_mirror(struct meta_plan *p, const request *q, struct kp_alter_mirror_
 	uint32_t before = p->count;
 	enum rk_err err = act(p, q, res, &why);
 
-	rk_assert(p->count == before || (err == RK_OK && !q->validate_only));
+	rk_assert(p->count == before || ((err == RK_OK || err == RK_THROTTLING_QUOTA_EXCEEDED) && !q->validate_only));
 	res->error_code = rk_err_wire(err);
 	res->error_message = err == RK_OK ? RK_STR_NULL : why;
 	if (err != RK_OK)

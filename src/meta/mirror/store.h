@@ -59,7 +59,7 @@ rk_must_use enum rk_err meta_mirror_update_acls(struct meta_plan *, const struct
     const struct conf_mirror *, struct kp_update_mirror_topics_res *, struct rk_str *why);
 /* Turns a copy into a local ACL, which no mirror removes. The strings must not be the view's. */
 void meta_mirror_plan_disown(struct meta_plan *, struct kp_access_control_entry_record);
-/* Fails without a record if the mirror has too many copies for one step. */
+/* RK_THROTTLING_QUOTA_EXCEEDED: it has turned only some of them, so that the controller is not blocked for long. */
 rk_must_use enum rk_err meta_mirror_plan_disown_all(struct meta_plan *, struct rk_str mirror, bool validate_only,
     struct rk_str *why);
 /* From ../acls.c: the checks of CreateAcls, and an ACL without its ID as the key of a set. */
