@@ -111,7 +111,7 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 
 	*s = (struct mirror_status){ .state = state_of(at), .log_start = core_start(at), .high_watermark = at->high,
 		.log_end = core_end(at), .replicated = replicated, .source_offset = -1, .lag = -1, .lag_ms = -1,
-		.contact_age_ms = -1 };
+		.contact_age_ms = -1, .source_start = -1 };
 	if (p == NULL)
 		return;
 	s->problem = p->problem;
@@ -127,6 +127,10 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	int64_t now_ms = rk_now(p->mirror->set->env);
 	mirror_lag_refresh(p);
 	s->source_offset = p->source_offset;
+	s->source_start = p->source_start;
+	const struct st_rules *rules = &at->topic->rules;
+	s->may_start_later = p->mirror->conf.start_timestamp != CONF_MIRROR_EARLIEST
+	    || (rules->delete_old && (rules->retention_ms >= 0 || rules->retention_bytes >= 0));
 	s->lag = rk_max(p->source_offset - at->high, 0);
 	if (s->lag == 0 && s->state == MIRROR_FAILED) /* the source may have anything, even at the offsets that were copied */
 		s->lag = -1;

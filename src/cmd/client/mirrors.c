@@ -32,6 +32,12 @@ cmd_mirror_config(const struct cmd_mirror *m, struct rk_str key)
 	return RK_STR_NULL;
 }
 
+int64_t
+cmd_mirror_older_records(const struct cmd_mirror_partition *p)
+{
+	return p->status.source_start < 0 ? -1 : rk_max(rk_max(p->status.log_start_offset, 0) - p->status.source_start, 0);
+}
+
 static bool
 fits(struct cmd_client *c)
 {
@@ -90,7 +96,7 @@ add_unknown_partitions(struct rk_arena *a, struct cmd_mirror_topic *t)
 		t->partitions[i] = (struct cmd_mirror_partition){-1, {.partition_index = i, .leader_epoch = -1,
 		    .state = rk_lit("UNKNOWN"), .problem = RK_STR_NULL, .message = RK_STR_NULL, .log_start_offset = -1,
 		    .high_watermark = -1, .log_end_offset = -1, .source_offset = -1, .lag = -1, .lag_ms = -1,
-		    .contact_age_ms = -1}};
+		    .contact_age_ms = -1, .source_start = -1}};
 }
 
 /* During a change of leader, two brokers can report a partition. The higher leader epoch wins. */

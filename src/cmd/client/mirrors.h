@@ -43,4 +43,6 @@ rk_must_use bool cmd_mirrors_collect(struct cmd_client *, const char *mirror, bo
 struct cmd_mirror *cmd_mirrors_find(const struct cmd_mirrors *, struct rk_str name);        /* NULL: not found */
 struct cmd_mirror_topic *cmd_mirror_topic(const struct cmd_mirror *, struct rk_str name); /* NULL: not found */
 struct rk_str cmd_mirror_config(const struct cmd_mirror *, struct rk_str key);            /* null: unset or secret */
+/* The offsets below the copy's start that the source still has; -1: unknown. */
+int64_t cmd_mirror_older_records(const struct cmd_mirror_partition *);
 #endif

@@ -57,6 +57,12 @@ select_topics(const struct cmd_mirror_session *s, struct cmd_mirror *m)
 	m->topic_count = kept;
 }
 
+static bool
+has_problem(const struct cmd_mirror_partition *p)
+{
+	return p->leader < 0 || p->status.problem.len > 0 || (cmd_mirror_older_records(p) > 0 && !p->status.may_start_later);
+}
+
 static void
 select_failed(struct cmd_mirror *m)
 {
@@ -65,7 +71,7 @@ select_failed(struct cmd_mirror *m)
 	for (struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++) {
 		int32_t kept = 0;
 		for (int32_t i = 0; i < t->partition_count; i++)
-			if (t->partitions[i].leader < 0 || t->partitions[i].status.problem.len > 0)
+			if (has_problem(&t->partitions[i]))
 				t->partitions[kept++] = t->partitions[i];
 		t->partition_count = kept;
 		if (kept > 0)
@@ -98,6 +104,8 @@ json_topic(const struct cmd_mirror_topic *t)
 		cmd_out_known("high_watermark", p->status.high_watermark);
 		cmd_out_known("log_end_offset", p->status.log_end_offset);
 		cmd_out_known("source_offset", p->status.source_offset);
+		cmd_out_known("source_start_offset", p->status.source_start);
+		cmd_out_known("older_records", cmd_mirror_older_records(p));
 		cmd_out_known("lag", p->status.lag);
 		cmd_out_known("lag_ms", p->status.lag_ms);
 		cmd_out_known("contact_age_ms", p->status.contact_age_ms);
@@ -249,6 +257,8 @@ print_mirror(struct cmd_mirror_session *s, const struct cmd_mirror *m, const str
 	else
 		puts(cmd_given(s->args, "failed") ? "No partition has a problem." : "No topics.");
 	print_messages(s, m);
+	for (int32_t i = 0; i < m->topic_count; i++)
+		cmd_mirror_print_beginning(s, &m->topics[i]);
 	for (const struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++)
 		if (t->moved && rk_str_is(t->state, "STOPPED"))
 			printf("%s: The topic has mirror.read.only, so it accepts no records.\n", cmd_mirror_text(s, t->name));

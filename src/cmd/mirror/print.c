@@ -77,3 +77,15 @@ cmd_mirror_print_users(struct cmd_mirror_session *s, const struct kp_sync_mirror
 		printf("%s %s", i == 0 ? "" : ",", cmd_mirror_text(s, res->missing_users.at[i]));
 	puts("\nPasswords cannot be copied. Create these users before their applications move.");
 }
+
+void
+cmd_mirror_print_beginning(struct cmd_mirror_session *s, const struct cmd_mirror_topic *t)
+{
+	int64_t older = 0;
+
+	for (int32_t i = 0; i < t->partition_count; i++)
+		older += rk_min(rk_max(cmd_mirror_older_records(&t->partitions[i]), 0), INT64_MAX - older);
+	if (older > 0)
+		printf("%s lacks %s, which only the source has.\n", cmd_mirror_text(s, t->name),
+		    cmd_mirror_count(s, older, "older record"));
+}

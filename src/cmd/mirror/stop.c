@@ -148,6 +148,8 @@ print_losses(struct cmd_mirror_session *s, const struct cmd_mirrors *before, con
 	(void)cmd_mirror_name_partitions(s, before->at, res, "FAILED");
 	for (int32_t i = 0; i < res->topics.len; i++) {
 		const struct cmd_mirror_topic *t = cmd_mirror_topic(before->at, res->topics.at[i].name);
+		if (t != NULL)
+			cmd_mirror_print_beginning(s, t);
 		if (t != NULL && t->moved && rk_str_is(t->state, "STOPPED"))
 			printf("%s has mirror.read.only, and becomes writable again. If it was moved to another cluster, it lacks all "
 			    "records that were written there.\n", cmd_mirror_text(s, t->name));

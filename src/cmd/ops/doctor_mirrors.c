@@ -217,6 +217,33 @@ check_partitions(struct cmd_doctor *d, const struct cmd_mirror *m)
 		report(d, m, &all[i]);
 }
 
+static void
+check_beginnings(struct cmd_doctor *d, const struct cmd_mirror *m, bool intended)
+{
+	struct cmd_some partitions = {0};
+	int64_t older = 0;
+
+	for (const struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++)
+		for (int32_t i = 0; i < t->partition_count; i++) {
+			int64_t count = cmd_mirror_older_records(&t->partitions[i]);
+			if (count <= 0 || t->partitions[i].status.may_start_later != intended)
+				continue;
+			older += rk_min(count, INT64_MAX - older);
+			cmd_some_add(d->arena, &partitions, t->name, i);
+		}
+	if (older == 0)
+		return;
+	const char *text = rk_arena_print(d->arena, "mirror %s lacks %" PRId64 " older records that its source has: %s",
+	    rk_shell_word(d->arena, m->name), older, cmd_some_text(d->arena, &partitions)).at;
+	if (intended) {
+		cmd_doctor_note(d, "%s; it has a start.position or its own retention", text);
+		return;
+	}
+	cmd_doctor_found(d, "%s", text);
+	cmd_doctor_on(d, rk_lit("this cluster"), "if a failover needs these records, delete the topics while the source is "
+	    "healthy; the mirror then copies them again");
+}
+
 /* --- the coordinator */
 
 static const char *
@@ -292,6 +319,8 @@ cmd_doctor_mirrors(struct cmd_doctor *d)
 		cmd_doctor_unseen(d, "%s", d->now->no_mirrors != NULL ? d->now->no_mirrors : d->before->no_mirrors);
 	for (int32_t i = 0; i < d->now->mirrors.count; i++) {
 		check_partitions(d, &d->now->mirrors.at[i]);
+		check_beginnings(d, &d->now->mirrors.at[i], false);
+		check_beginnings(d, &d->now->mirrors.at[i], true);
 		check_coordinator(d, &d->now->mirrors.at[i]);
 	}
 }
