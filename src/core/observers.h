@@ -44,6 +44,8 @@ struct core_observer {
 	void (*on_config)(void *arg, struct core_partition *, enum core_config_change);
 	/* The partition is about to be freed, and has no waiters. The observer drops its pointers to it. */
 	void (*on_remove)(void *arg, struct core_partition *);
+	/* Only in the row of the mirror: see core_mirror_source_start. */
+	int64_t (*source_start)(const struct core_partition *);
 };
 /* Fills an empty row, or clears it with NULL. The functions and arg stay the caller's. */
 void core_observe(struct core *, enum core_observer_row, const struct core_observer *, void *arg);

@@ -41,8 +41,6 @@ leave_retention_to_source(struct core_topic *t, const struct meta_view *view)
 		last->metadata_offset = offset;
 		last->at_source = meta_mirror_source_retention(view, rk_str_of(m.mirror));
 	}
-	if (m.state == META_MIRROR_MIRRORING && (!last->at_source.follows_start || t->conf->mirror_keep_history))
-		return; /* nothing else would delete its records */
 	if (last->at_source.ms)
 		t->rules.retention_ms = -1;
 	if (last->at_source.bytes)

@@ -314,5 +314,13 @@ on_remove(void *set, struct core_partition *at)
 		mirror_partition_free(at->mirror);
 }
 
+static int64_t
+source_start(const struct core_partition *at)
+{
+	const struct mirror_partition *p = at->mirror;
+
+	return p->source_offset < 0 || p->phase == PHASE_IDLE ? 0 : p->source_start;
+}
+
 const struct core_observer mirror_observer = { .on_leader = update, .on_follower = update, .on_config = on_config,
-	.on_remove = on_remove };
+	.on_remove = on_remove, .source_start = source_start };

@@ -5,6 +5,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/problems.h"
 #include "src/core/upkeep/shared_retention.h"
+#include "src/core/replication/mirror.h"
 #include "src/tier/inside.h"
 
 enum { SAME_AS_TOTAL = -2 };
@@ -51,19 +52,23 @@ retained_start(const struct tier_replica *r, const char **reason)
 	const struct core_partition *p = r->at;
 	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
 	const struct tier_chain *c = &r->chain;
+	const struct conf_topic *conf = p->topic->conf;
 	int64_t start = tier_readable_start(r), now = rk_expiry_date(r->tier->env);
 
 	*reason = start == c->uploaders_start ? "a previous leader has deleted the earlier records"
 					      : "remote storage no longer has the earlier records";
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
-	int64_t rest = end == 0 || rules->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
-	for (uint32_t i = first; rules->retention_bytes >= 0 && i < end; i++)
+	int64_t rest = end == 0 || conf->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
+	for (uint32_t i = first; conf->retention_bytes >= 0 && i < end; i++)
 		rest += own_bytes(&c->link[i]);
 	for (uint32_t i = first; rules->delete_old && i < end; i++) {
 		rest -= own_bytes(&c->link[i]);
-		if (rules->retention_bytes >= 0 && rest >= rules->retention_bytes)
+		bool gone_at_source = c->link[i].to <= core_mirror_source_start(p);
+		int64_t max_bytes = gone_at_source ? conf->retention_bytes : rules->retention_bytes;
+		int64_t max_ms = gone_at_source ? conf->retention_ms : rules->retention_ms;
+		if (max_bytes >= 0 && rest >= max_bytes)
 			*reason = "the log exceeded retention.bytes";
-		else if (rules->retention_ms >= 0 && c->link[i].segment->max_ms < now - rules->retention_ms)
+		else if (max_ms >= 0 && c->link[i].segment->max_ms < now - max_ms)
 			*reason = "the earlier records are older than retention.ms";
 		else
 			break;
@@ -158,7 +163,7 @@ tier_retention_due_ms(const struct tier_replica *r)
 		due_ms = unreadable || (p->leads && lacks_whole_segment(&r->chain)) ? 0 : local_expiry_ms(p, s);
 	}
 	if (p->leads && rules->delete_old && r->chain.count > 0)
-		due_ms = rk_min(due_ms, expiry_ms(r->chain.link[0].segment->max_ms, rules->retention_ms));
+		due_ms = rk_min(due_ms, expiry_ms(r->chain.link[0].segment->max_ms, p->topic->conf->retention_ms));
 	return due_ms;
 }
 

@@ -6,6 +6,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
+#include "storage/tiered/tiered.h"
 
 void
 core_mirror_set(struct core_topic *t, const struct meta_mirror_topic *m)
@@ -125,6 +126,33 @@ core_mirror_expired(struct core_partition *p)
 {
 	return p->log != NULL && !p->broken && p->topic->rules.delete_old && !p->topic->rules.tiered
 	    && st_log_expired(p->log, core_conf(p)->retention_ms, rk_expiry_date(core_of(p)->env));
+}
+
+int64_t
+core_mirror_source_start(const struct core_partition *p)
+{
+	return p->mirror == NULL ? 0 : core_of(p)->observers[CORE_OBSERVER_MIRROR].observer->source_start(p);
+}
+
+int64_t
+core_mirror_retained_start(struct core_partition *p)
+{
+	const struct conf_topic *conf = p->topic->conf;
+	int64_t limit = rk_min(core_mirror_source_start(p), p->high), start = 0;
+
+	if (limit == 0 || p->log == NULL || p->broken || !p->topic->rules.delete_old || p->topic->rules.tiered
+	    || limit <= st_log_start(p->log) || st_log_producers(p->log) == NULL) /* that opens a cold log */
+		return 0;
+	for (int64_t rest = st_log_bytes(p->log); start < limit;) {
+		struct st_local_segment s = st_log_segment_at(p->log, start);
+		rest -= s.bytes;
+		bool too_old = conf->retention_ms >= 0
+		    && st_log_segment_ms(p->log, s.start) < rk_expiry_date(core_of(p)->env) - conf->retention_ms;
+		if (!too_old && (conf->retention_bytes < 0 || rest < conf->retention_bytes))
+			break;
+		start = rk_min(s.end, limit);
+	}
+	return start;
 }
 
 bool

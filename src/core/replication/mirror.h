@@ -25,6 +25,10 @@ rk_must_use enum rk_err core_mirror_discard(struct core_partition *, int64_t off
 void core_mirror_raise_start(struct core_partition *, int64_t offset);
 bool core_mirror_expired(struct core_partition *); /* all its records are local, and older than retention.ms */
 
+/* A copied retention limit may be outdated, so it is not in the topic's rules, and applies only below this offset: the
+ * source's log start. 0: it is unknown, or this broker is not copying the partition. */
+int64_t core_mirror_source_start(const struct core_partition *);
+
 /* True if every in-sync replica has fetched at the log's end in this leader epoch, and that end is committed. */
 bool core_fully_replicated(struct core_partition *);
 /* True if every replica that could be elected has shown, in this leader epoch, that it has no record which this log
@@ -45,6 +49,8 @@ core_mirror_holds_high(const struct core_partition *p)
 	    && st_log_record_epoch(p->log) >= p->topic->mirror->undo_epoch;
 }
 
+/* Where the copied retention limits let a log begin that is not tiered; 0: they delete nothing. */
+int64_t core_mirror_retained_start(struct core_partition *);
 void core_mirror_set(struct core_topic *, const struct meta_mirror_topic *);
 struct rk_str core_mirror_refusal(const struct core_partition *, struct rk_arena *);
 #endif
