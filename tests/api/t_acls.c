@@ -22,7 +22,7 @@ start(void)
 	call = (struct api_call){ .shared = &shared, .api = kp_api(KP_DESCRIBE_ACLS), .head = { .key = KP_DESCRIBE_ACLS,
 		.version = 3 }, .req = &ask, .res = &told };
 	rk_arena_init(&call.arena, 1u << 20);
-	ask = (struct kp_describe_acls_req){ 1, RK_STR_NULL, 1, RK_STR_NULL, RK_STR_NULL, 1, 1 };
+	ask = (struct kp_describe_acls_req){ 1, RK_STR_NULL, 1, RK_STR_NULL, RK_STR_NULL, 1, 1, rk_lit("") };
 	kp_defaults(&kp_describe_acls_res_d, &told);
 }
 

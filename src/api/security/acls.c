@@ -5,6 +5,7 @@
 #include "protocol/gen/keys.h"
 #include "src/api/handlers.h"
 #include "src/meta/acl/index.h"
+#include "src/meta/mirror.h"
 
 typedef struct kp_access_control_entry_record acl;
 typedef struct kp_describe_acls_res_resources resource;
@@ -85,14 +86,28 @@ find(struct api_call *c, const struct kp_describe_acls_req *q, acl **out)
 	return n;
 }
 
+/* The owners of the ACLs that were copied from that cluster. Returns their number. */
+static uint32_t
+mirrors_of(struct api_call *c, struct rk_str cluster_id, struct rk_uuid owners[META_MIRRORS_MAX])
+{
+	char name[CONF_MIRROR_NAME_MAX + 1] = "";
+	uint32_t count = 0;
+
+	while (cluster_id.len > 0 && count < META_MIRRORS_MAX && meta_mirror_next(&c->view, name))
+		if (rk_str_eq(meta_mirror_setting(&c->view, rk_str_of(name), "source.cluster.id"), cluster_id))
+			owners[count++] = meta_mirror_acl_owner(rk_str_of(name), cluster_id);
+	return count;
+}
+
 enum api_fate
 api_describe_acls(struct api_call *c, const struct kp_describe_acls_req *q, struct kp_describe_acls_res *a)
 {
+	struct rk_uuid owners[META_MIRRORS_MAX];
 	acl *found;
 
 	if (!has_book(c, rk_lit("No Authorizer is configured on the broker")))
 		return API_NOW;
-	uint32_t n = find(c, q, &found);
+	uint32_t n = find(c, q, &found), mirrors = mirrors_of(c, q->mirror_cluster_id, owners);
 	resource *r = rk_arena_get(&c->arena, n, sizeof *r);
 	entry *e = rk_arena_get(&c->arena, n, sizeof *e);
 	if (r == NULL || e == NULL)
@@ -106,7 +121,10 @@ api_describe_acls(struct api_call *c, const struct kp_describe_acls_req *q, stru
 			r = &a->resources.at[a->resources.len++];
 			*r = (resource){ f->resource_type, f->resource_name, f->pattern_type, { &e[i], 0 } };
 		}
-		r->acls.at[r->acls.len++] = (entry){ f->principal, f->host, f->operation, f->permission_type };
+		bool copied = false;
+		for (uint32_t k = 0; k < mirrors; k++)
+			copied |= meta_mirror_owns_acl(owners[k], f->id);
+		r->acls.at[r->acls.len++] = (entry){ f->principal, f->host, f->operation, f->permission_type, copied };
 	}
 	return API_NOW;
 }

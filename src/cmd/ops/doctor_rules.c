@@ -76,7 +76,8 @@ static void
 check_acls(struct cmd_doctor *d, int32_t broker, const struct groups *groups)
 {
 	enum { ANY = 1 };
-	const struct kp_describe_acls_req req = { ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ANY };
+	const struct kp_describe_acls_req req = { ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ANY,
+		rk_lit("") };
 	struct rk_set seen = rk_set_make(d->arena, 1000);
 	struct kp_describe_acls_res res;
 

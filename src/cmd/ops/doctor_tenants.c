@@ -60,7 +60,8 @@ static void
 check_acls(struct cmd_doctor *d, const struct cmd_tenants *found)
 {
 	enum { ANY = 1 };
-	const struct kp_describe_acls_req req = { ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ACCESS_ALLOW };
+	const struct kp_describe_acls_req req = { ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ACCESS_ALLOW,
+		rk_lit("") };
 	struct rk_set members = index_members(d, &found->all);
 	struct kp_describe_acls_res res;
 

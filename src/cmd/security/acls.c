@@ -165,7 +165,7 @@ struct access_acl *
 cmd_acls_find(struct cmd_acls_job *j, const struct cmd_thing *t, uint32_t *count)
 {
 	struct kp_describe_acls_req q = {
-	    t->kind, t->name, t->pattern, RK_STR_NULL, RK_STR_NULL, 1, 1};
+	    t->kind, t->name, t->pattern, RK_STR_NULL, RK_STR_NULL, 1, 1, rk_lit("")};
 	struct kp_describe_acls_res r;
 	size_t n = 0;
 

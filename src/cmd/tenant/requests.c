@@ -222,7 +222,7 @@ has_acls(struct cmd_tenant *s, int32_t broker)
 	if (s->members.count == 0)
 		return true;
 	const struct kp_describe_acls_req req = { ACCESS_TOPIC, s->prefix, ACCESS_PREFIXED,
-		s->members.at[s->members.count - 1], rk_lit("*"), ACCESS_ALL, ACCESS_ALLOW };
+		s->members.at[s->members.count - 1], rk_lit("*"), ACCESS_ALL, ACCESS_ALLOW, rk_lit("") };
 	return cmd_client_call(&s->client, broker, KP_DESCRIBE_ACLS, &req, &res) && res.resources.len > 0;
 }
 

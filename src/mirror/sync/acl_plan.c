@@ -186,6 +186,16 @@ source_has(struct sync_acl_plan *p, const acl *a)
 	return false;
 }
 
+/* Two copies of each other must not outlive their original. */
+static bool
+source_has_original(struct sync_acl_plan *p, const acl *a)
+{
+	for (struct sync_acl **s = overlapping(p, &p->source, a); *s != NULL; s++)
+		if (!(*s)->returned && includes(&(*s)->acl, a))
+			return true;
+	return false;
+}
+
 static bool
 is_covered_here(struct sync_acl_plan *p, const acl *a)
 {
@@ -324,7 +334,7 @@ review_copy(struct work *w, struct sync_acl *l)
 
 	if (rk_set_find(&w->wanted, key_of(p, a), 0) != NULL || (is_one_topic(a) && *overlapping(p, &p->stopped, a) != NULL))
 		return;
-	bool follows = follows_source(p, a), lacking = !source_has(p, a);
+	bool follows = follows_source(p, a), lacking = !source_has_original(p, a);
 	if (lacking && follows) {
 		l->note = obstacle(p, l);
 		l->revoked = l->note == SYNC_ACL_NO_NOTE;

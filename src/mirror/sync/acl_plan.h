@@ -30,6 +30,7 @@ struct sync_acl {
 	struct access_acl acl;
 	bool selected, excluded, unrestricted; /* the source's: by acls.include, acls.exclude and acls.unrestricted */
 	bool echo;                             /* the source's may be a copy of a copy, so it is never taken as it is */
+	bool returned;                         /* the source's was copied from this cluster; it counts as excluded */
 	bool owned, copied;                    /* a local one: it is a copy of this mirror; of any mirror */
 	bool watched;                          /* a local one that the source had; a topic that has failed back */
 	/* Results: */

@@ -202,9 +202,9 @@ list_source(struct sync_round *r, struct sync_acl_plan *p, const struct kp_descr
 			struct sync_acl s = { .acl = { .kind = (uint8_t)resource->resource_type,
 				.pattern = (uint8_t)resource->pattern_type, .op = (uint8_t)e->operation,
 				.permission = (uint8_t)e->permission_type, .name = resource->resource_name, .principal = e->principal,
-				.host = e->host } };
-			s.selected = mirror_sync_acl_selected(&rules[INCLUDE], &rules[EXCLUDE], &s.acl);
-			s.excluded = !s.selected && mirror_sync_acl_matches(&rules[EXCLUDE], &s.acl);
+				.host = e->host }, .returned = e->copied_from_you };
+			s.selected = !s.returned && mirror_sync_acl_selected(&rules[INCLUDE], &rules[EXCLUDE], &s.acl);
+			s.excluded = s.returned || (!s.selected && mirror_sync_acl_matches(&rules[EXCLUDE], &s.acl));
 			s.unrestricted = mirror_sync_acl_administrative(&s.acl) || mirror_sync_acl_matches(&rules[UNRESTRICTED], &s.acl);
 			if (is_known(&s.acl) && !r->arena.over)
 				add_source(r, p, s);
@@ -266,7 +266,7 @@ add_change(struct sync_round *r, const struct access_acl *a, bool remove, bool l
 		.permission_type = (int8_t)a->permission };
 }
 
-/* With mirrors in both directions, the source may have only a copy of an ALLOW that was just revoked here. It is not
+/* A source that does not mark its copies may have only a copy of an ALLOW that was just revoked here. It is not
  * copied back until the other mirror has had time to follow. */
 static void
 take_additions(struct sync_round *r, const struct sync_acl_plan *p, struct sync_memo *shared)
@@ -380,7 +380,8 @@ mirror_sync_read_acls(struct sync_round *r)
 
 	if (r->conf->sync_acls_enabled && (r->mode == KP_SYNC_CHECK || !is_stopped(r))) {
 		struct kp_describe_acls_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, 1);
-		*q = (struct kp_describe_acls_req){ ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ANY };
+		*q = (struct kp_describe_acls_req){ ANY, RK_STR_NULL, ANY, RK_STR_NULL, RK_STR_NULL, ANY, ANY,
+			mirror_sync_source_is_rookery(r) ? rk_str_of(r->node->cluster_id) : rk_lit("") };
 	}
 }
 
