@@ -935,7 +935,7 @@ START_TEST(a_share_group_tells_nothing_of_topics_that_may_not_be_described)
 {
 	struct rk_str group = rk_lit("q");
 	struct kp_share_group_describe_req d = { .group_ids = { &group, 1 } };
-	struct kp_describe_share_group_offsets_req_groups g = { group, { NULL, -1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { group, { NULL, -1 }, false };
 	struct kp_describe_share_group_offsets_req o = { .groups = { &g, 1 } };
 
 	share_both();

@@ -575,7 +575,7 @@ END_TEST
 START_TEST(records_in_flight_are_told)
 {
 	struct kp_describe_share_group_offsets_req_groups_topics t = { rk_lit("t"), { (int32_t[]){ 0, 1, 2 }, 3 } };
-	struct kp_describe_share_group_offsets_req_groups g = { rk_lit("g"), { &t, 1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { rk_lit("g"), { &t, 1 }, false };
 	struct kp_describe_share_group_offsets_req q = { { &g, 1 }, true };
 	struct kp_describe_share_group_offsets_res res = { 0 };
 
@@ -610,7 +610,7 @@ grant(enum access_op op, enum access_kind kind, const char *name)
 START_TEST(a_look_at_them_needs_describe_and_taking_them_read)
 {
 	struct kp_describe_share_group_offsets_req_groups_topics t = { rk_lit("t"), { (int32_t[]){ 0 }, 1 } };
-	struct kp_describe_share_group_offsets_req_groups g = { rk_lit("g"), { &t, 1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { rk_lit("g"), { &t, 1 }, false };
 	struct kp_describe_share_group_offsets_req q = { { &g, 1 }, true };
 	struct kp_describe_share_group_offsets_res res[3] = { 0 };
 

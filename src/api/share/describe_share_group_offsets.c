@@ -6,6 +6,7 @@
 #include "src/api/may.h"
 #include "src/api/share/share.h"
 #include "src/api/steps.h"
+#include "src/coord/group/mirrored.h"
 #include "src/coord/share/share_look.h"
 
 typedef struct kp_describe_share_group_offsets_req_groups asked_t;
@@ -62,13 +63,14 @@ shape_named(struct api_call *c, const asked_t *q, group_t *o)
 }
 
 static enum rk_err
-shape_all(struct api_call *c, group_t *o)
+shape_all(struct api_call *c, const asked_t *q, group_t *o)
 {
 	struct coord_shard *s;
 	enum rk_err err = api_group_shard(c, o->group_id, &s);
 
 	if (err != RK_OK)
 		return err;
+	o->only_mirrored = q->for_mirror && coord_sharers_only_mirrored(s, o->group_id);
 	struct coord_parts all = coord_sharers_partitions(s, o->group_id, &c->arena);
 	row_t *row = rk_arena_get(&c->arena, (size_t)all.count + 1, sizeof *row);
 	o->topics.at = rk_arena_get(&c->arena, (size_t)coord_parts_topics(all) + 1, sizeof *o->topics.at);
@@ -132,7 +134,7 @@ ask(struct api_call *c, const asked_t *q, struct one *x)
 	    : !api_may(c, q->group_id) ? RK_GROUP_AUTHORIZATION_FAILED
 	    : c->shared->groups == NULL ? RK_COORDINATOR_NOT_AVAILABLE
 	    : x->wait->asks > ASKS_MAX ? RK_INVALID_REQUEST
-	    : q->topics.len < 0 ? shape_all(c, o) : shape_named(c, q, o);
+	    : q->topics.len < 0 ? shape_all(c, q, o) : shape_named(c, q, o);
 	if (err == RK_OK && !c->arena.over) {
 		EACH_ROW(o, t, p)
 			n++;

@@ -8,12 +8,14 @@
 #include "base/str.h"
 
 struct coord_group;
+struct coord_shard;
 struct core;
 struct kp_offset_commit_req;
 struct kp_offset_commit_res;
 
 bool coord_mirroring(struct core *, struct rk_uuid topic);
 bool coord_only_mirrored(const struct coord_group *); /* nothing shows that the group is used in this cluster */
+bool coord_sharers_only_mirrored(struct coord_shard *, struct rk_str group); /* the same for a share group */
 /* A copied offset ages only from the end of the mirroring, because its group may have been active at the source until
  * then. Returns that time or a later one. */
 int64_t coord_mirrored_until_ms(const struct coord_group *, struct rk_uuid topic, int64_t now_ms);

@@ -242,7 +242,7 @@ coord_share_states_coming(const struct coord_sharers *k, struct coord_parts p, s
 	rk_assert(p.count > 0 || a->over);
 	rk_assert(k->group->sharers == k);
 	return (struct coord_share_states){ coord_parts_sum(k->states.coming, p, a), k->states.ready,
-		coord_parts_less(k->states.going, topics_of(p, a), a) };
+		coord_parts_less(k->states.going, topics_of(p, a), a), 0 };
 }
 
 struct coord_parts
@@ -342,6 +342,32 @@ empty_group(struct coord_shard *s, struct coord_group_asker *a, struct rk_str na
 	return err == RK_OK && (*k)->count > 0 ? RK_NON_EMPTY_GROUP : err;
 }
 
+/* Every member that joins raises the group epoch. */
+static bool
+only_mirrored(const struct coord_sharers *k)
+{
+	return k->count == 0 && k->states.mirrored_epoch == (int64_t)k->epoch + 1;
+}
+
+bool
+coord_sharers_only_mirrored(struct coord_shard *s, struct rk_str name)
+{
+	const struct coord_group *g = coord_group_get(coord_shard_state(s), name);
+
+	return g != NULL && g->sharers != NULL && only_mirrored(g->sharers);
+}
+
+static struct coord_share_states
+states_after_alter(const struct coord_sharers *k, struct coord_parts parts, bool mirrored, struct rk_arena *a)
+{
+	struct coord_share_states s = coord_share_states_coming(k, parts, a);
+
+	if (mirrored && k->epoch < INT32_MAX
+	    && (only_mirrored(k) || coord_parts_less(topics_of(s.ready, a), topics_of(parts, a), a).count == 0))
+		s.mirrored_epoch = k->epoch + 1;
+	return s;
+}
+
 bool
 coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
     const struct kp_alter_share_group_offsets_req *q, struct kp_alter_share_group_offsets_res *res)
@@ -354,9 +380,13 @@ coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
 	rk_assert(res->responses.len == q->topics.len);
 	a->res = res;
 	a->put.done = alter_done;
-	EACH_ROW(res, t, p)
+	EACH_ROW(res, t, p) {
 		if (err == RK_OK && q->mirrored && !coord_mirroring(k->group->home->core, t->topic_id))
 			p->error_code = rk_err_wire(RK_POLICY_VIOLATION);
+		else if (err == RK_OK && q->mirrored && !only_mirrored(k)
+		    && q->topics.at[t - res->responses.at].partitions.at[p - t->partitions.at].start_offset < 0)
+			p->error_code = rk_err_wire(RK_UNSTABLE_OFFSET_COMMIT);
+	}
 	EACH_ROW(res, t, p)
 		n++;
 	struct coord_parts parts = coord_parts_make(n, a->arena);
@@ -367,7 +397,7 @@ coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
 	if (err == RK_OK && n > 0 && (added > 0 || !rk_list_empty(&k->jobs))) /* one change at a time needs no room */
 		err = coord_group_admit(k->group, coord_share_job_bytes(n) + coord_parts_bytes(added), RK_GROWTH_NEW, a->arena, &why);
 	if (err == RK_OK && n > 0)
-		err = write_states(k->group, coord_share_states_coming(k, parts, a->arena), a->arena, NULL);
+		err = write_states(k->group, states_after_alter(k, parts, q->mirrored, a->arena), a->arena, NULL);
 	if (err != RK_OK || n == 0) {
 		coord_sharers_undo(k);
 		if (err != RK_OK)
@@ -400,7 +430,8 @@ begin_deleting(struct coord_sharers *k, struct coord_group_asker *a, struct coor
 {
 	struct coord_parts parts = partitions_of(k->group->home->core, topics, a->arena);
 	struct coord_share_states s = { coord_parts_less(k->states.coming, parts, a->arena),
-		coord_parts_less(k->states.ready, parts, a->arena), coord_parts_sum(k->states.going, topics, a->arena) };
+		coord_parts_less(k->states.ready, parts, a->arena), coord_parts_sum(k->states.going, topics, a->arena),
+		k->states.mirrored_epoch };
 
 	rk_assert(k->count == 0);
 	rk_assert(a->put.done != NULL);

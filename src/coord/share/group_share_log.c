@@ -239,6 +239,7 @@ set_states(struct coord_sharers *k, struct coord_share_states to, bool stated)
 	coord_parts_keep(&k->states.coming, to.coming);
 	coord_parts_keep(&k->states.ready, to.ready);
 	coord_parts_keep(&k->states.going, to.going);
+	k->states.mirrored_epoch = to.mirrored_epoch;
 	k->stated = stated;
 	k->look_ms = INT64_MIN;
 	resized(k, NULL);
@@ -274,7 +275,7 @@ coord_sharers_free(struct coord_group *g)
 	while (!rk_list_empty(&k->members))
 		drop_member(rk_of(k->members.next, struct coord_sharer, link));
 	rk_assert(k->count == 0 && rk_list_empty(&k->jobs));
-	set_states(k, (struct coord_share_states){ none, none, none }, false);
+	set_states(k, (struct coord_share_states){ none, none, none, 0 }, false);
 	rk_map_free(&k->by_id);
 	rk_map_free(&k->names);
 	coord_group_resize(g, &k->bytes, 0);
@@ -402,6 +403,7 @@ apply_states(struct coord_sharers *k, const struct kp_share_group_state_partitio
 	for (int32_t i = 0; i < v->deleting_topics.len; i++)
 		coord_parts_add(&s.going, v->deleting_topics.at[i].topic_id, 0, 0);
 	coord_parts_sort(&s.going);
+	s.mirrored_epoch = v->mirrored_epoch;
 	set_states(k, s, true);
 }
 
@@ -449,7 +451,7 @@ apply_tombstone(struct coord_group *g, int16_t type, struct rk_str id)
 		if (!g->home->own && coord_group_nothing(g))
 			coord_group_drop(g);
 	} else if (type == COORD_SHARERS_STATES) {
-		set_states(k, (struct coord_share_states){ none, none, none }, false);
+		set_states(k, (struct coord_share_states){ none, none, none, 0 }, false);
 	} else if (type == COORD_SHARERS_TARGET_EPOCH) {
 		k->target_epoch = 1;
 		k->target_ms = RK_LONG_AGO;
@@ -509,7 +511,7 @@ coord_sharers_apply(struct coord_groups *home, int16_t type, const struct coord_
 struct kp_pair
 coord_sharers_states_record(const struct coord_group *g, struct coord_share_states s, struct rk_arena *a)
 {
-	struct kp_share_group_state_partition_metadata_value v;
+	struct kp_share_group_state_partition_metadata_value v = { .mirrored_epoch = s.mirrored_epoch };
 	struct core *c = g->home->core;
 
 	rk_assert(g->sharers != NULL);

@@ -35,10 +35,12 @@ describe(struct sync_round *r, const struct access_acl *a)
 
 /* --- what is mirrored */
 
+/* Anybody at the source may be able to commit an offset under the name of this cluster's own group. */
 static bool
 is_mirrored_group(const struct sync_group *g)
 {
-	return g->relevant && !g->failed && !rk_str_is(g->name, "*");
+	return g->relevant && !g->failed && (g->compared || g->offsets.len == 0) && !g->reads_own_topics
+	    && !rk_str_is(g->name, "*");
 }
 
 /* The periodic rounds that copy ACLs read no offsets, so the names of the mirrored groups are kept for them. */

@@ -2,6 +2,7 @@
  *
  * A missing name in ListGroups proves nothing, so such a group's coordinator at the source is asked for its offsets.
  * groups.c then compares them as any others, and offsets.c deletes those that the source lacks. */
+#include "protocol/gen/describe_share_group_offsets.h"
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/offset_fetch.h"
@@ -21,9 +22,9 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 		    "list the groups in this cluster", rk_err_of_wire(res->error_code));
 	SYNC_EACH(from, res->groups) {
 		const struct sync_group *g = mirror_sync_group(r, from->group_id);
-		if (!r->arena.over && (g == NULL || (g->all_read && !g->relevant)) && !rk_str_is(from->protocol_type, "share")
-		    && mirror_sync_selects_group(r, from->group_id))
-			*SYNC_ADD(r, r->idle_groups) = (struct sync_idle_group){ mirror_sync_copy(r, from->group_id), r->responder };
+		if (!r->arena.over && (g == NULL || (g->all_read && !g->relevant)) && mirror_sync_selects_group(r, from->group_id))
+			*SYNC_ADD(r, r->idle_groups) = (struct sync_idle_group){ mirror_sync_copy(r, from->group_id), r->responder,
+				rk_str_is(from->protocol_type, "share") };
 	}
 }
 
@@ -47,38 +48,76 @@ list_idle_groups(struct sync_round *r)
 }
 
 static void
+take_topic(struct sync_round *r, struct rk_str group, bool share, bool only_mirrored, struct rk_str topic)
+{
+	const struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, topic);
+	struct sync_group *g = mirror_sync_group(r, group);
+
+	if (t == NULL || r->arena.over || !(only_mirrored || mirror_sync_was_writable(t)))
+		return;
+	if (g == NULL) {
+		g = mirror_sync_group_add(r, group);
+		g->broker = -1;
+		g->share = share;
+	}
+	g->has_copies = g->share == share;
+}
+
+static void
+take_error(struct sync_round *r, struct rk_str group, int16_t error)
+{
+	if (error != 0)
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, group, "read the group's offsets in this cluster", rk_err_of_wire(error));
+}
+
+static void
 on_copies(struct sync_round *r, void *arg, const void *request, const void *response)
 {
 	const struct kp_offset_fetch_res *res = response;
 
 	(void)arg, (void)request;
-	SYNC_EACH(from, res->groups) {
-		bool copied = false;
-		if (from->error_code != 0)
-			mirror_sync_error(r, KP_PROBLEM_OFFSETS, from->group_id, "read the group's offsets in this cluster",
-			    rk_err_of_wire(from->error_code));
-		SYNC_EACH(t, from->topics)
-			copied |= from->only_mirrored && mirror_sync_offsets_topic(r, SYNC_LOCAL, t->name) != NULL;
-		if (!copied || r->arena.over)
-			continue;
-		struct sync_group *g = mirror_sync_group(r, from->group_id);
-		if (g == NULL) {
-			g = mirror_sync_group_add(r, from->group_id);
-			g->broker = -1;
-		}
-		g->has_copies = !g->share;
+	SYNC_EACH(g, res->groups) {
+		take_error(r, g->group_id, g->error_code);
+		SYNC_EACH(t, g->topics)
+			take_topic(r, g->group_id, false, g->only_mirrored, t->name);
+	}
+}
+
+static void
+on_share_copies(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_describe_share_group_offsets_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(g, res->groups) {
+		take_error(r, g->group_id, g->error_code);
+		SYNC_EACH(t, g->topics)
+			SYNC_EACH(p, t->partitions)
+				if (p->start_offset >= 0 || p->error_code != 0)
+					take_topic(r, g->group_id, true, g->only_mirrored, t->topic_name);
 	}
 }
 
 static void
 read_copies(struct sync_round *r)
 {
-	static const struct sync_api api = { KP_OFFSET_FETCH, 8, 9, 32, false, on_copies };
+	static const struct sync_api api = { KP_OFFSET_FETCH, 8, 9, 32, false, on_copies },
+	    share = { KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 32, false, on_share_copies };
 
 	SYNC_EACH(g, r->idle_groups) {
+		if (g->share)
+			continue;
 		struct kp_offset_fetch_req *q = mirror_sync_batch(r, SYNC_LOCAL, g->broker, &api, 1, GROUPS_PER_REQUEST);
 		*SYNC_ADD(r, q->groups) = (struct kp_offset_fetch_req_groups){ .group_id = g->name, .member_id = RK_STR_NULL,
 			.member_epoch = -1, .topics.len = -1, .for_mirror = true };
+	}
+	SYNC_EACH(g, r->idle_groups) {
+		if (!g->share || !mirror_sync_supports(r, r->mirror->server, &share))
+			continue;
+		struct kp_describe_share_group_offsets_req *q = mirror_sync_batch(r, SYNC_LOCAL, g->broker, &share, 1,
+		    GROUPS_PER_REQUEST);
+		*SYNC_ADD(r, q->groups) = (struct kp_describe_share_group_offsets_req_groups){ .group_id = g->name,
+			.topics.len = -1, .for_mirror = true };
 	}
 }
 

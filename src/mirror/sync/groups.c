@@ -106,7 +106,7 @@ fail_group(struct sync_round *r, struct sync_group *g, enum rk_err err)
 		    ? "read the group's offsets at the source" : "read the group's offsets in this cluster", err);
 }
 
-/* Does not depend on the order of the rows. The lowest bit is left for mirror_sync_count_groups. */
+/* Does not depend on the order of the rows. The lowest two bits are left for mirror_sync_count_groups. */
 static uint64_t
 fingerprint(const struct sync_round *r, const struct sync_group *g)
 {
@@ -118,7 +118,7 @@ fingerprint(const struct sync_round *r, const struct sync_group *g)
 		uint64_t hash = rk_hash(row->topic.at, (size_t)row->topic.len, rk_hash(numbers, sizeof numbers, 0));
 		sum += rk_hash(row->commit.metadata.at, (size_t)row->commit.metadata.len, hash);
 	}
-	return rk_hash(&sum, sizeof sum, rk_hash(g->name.at, (size_t)g->name.len, 0)) << 1;
+	return rk_hash(&sum, sizeof sum, rk_hash(g->name.at, (size_t)g->name.len, 0)) << 2;
 }
 
 static int
@@ -135,7 +135,8 @@ take_source(struct sync_round *r, struct sync_group *g)
 	g->fetched = true;
 	g->fingerprint = fingerprint(r, g);
 	if (r->mode == SYNC_PERIODIC_OFFSETS) {
-		g->relevant = mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 1);
+		g->reads_own_topics = mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 3);
+		g->relevant = g->reads_own_topics || mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 1);
 		if (g->relevant || mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint))
 			return;
 	}
@@ -188,11 +189,44 @@ add_dropped(struct sync_round *r, struct sync_group *g)
 	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
 		const struct sync_row *row = &r->rows.at[i];
 		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, row->topic);
-		if (t != NULL && row->error == 0 && offset_of(&source, t, row) == NULL)
+		if (t != NULL && row->error != 0)
+			fail_group(r, g, rk_err_of_wire(row->error));
+		else if (t != NULL && offset_of(&source, t, row) == NULL)
 			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, .source = none, .local = none };
 	}
 	if (g->offsets.len > source.offsets.len)
 		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
+}
+
+bool
+mirror_sync_was_writable(const struct sync_topic *t)
+{
+	return t->state.fail_back_epoch > 0 || t->state.undo_epoch > 0;
+}
+
+/* A group that has moved to the source follows its deletions once all its offsets are copies. An offset that the source
+ * lacks before that may have been deleted there, or never have reached it. */
+static void
+review_own_offsets(struct sync_round *r, struct sync_group *g)
+{
+	bool moved = g->share, all_at_source = g->all_read;
+
+	for (const struct sync_row *row = r->rows.at; r->row_count > 0 && row < r->rows.at + r->row_count; row++) {
+		const struct core_topic *local = core_topic_named(r->node->core, row->topic);
+		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, row->topic);
+		bool at_source = offset_of(g, t, row) != NULL, was_writable = t != NULL && mirror_sync_was_writable(t);
+		g->reads_own_topics |= local != NULL && local->mirror == NULL;
+		all_at_source &= at_source;
+		moved |= was_writable;
+		if (was_writable && !at_source && g->all_read && row->error == 0 && !g->undecided) {
+			g->undecided = true;
+			r->mirror->searched_generation = 0; /* so that it stays in the report */
+			mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
+			    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
+			    "delete them here. Otherwise add the group to groups.exclude.", t->name.at);
+		}
+	}
+	g->adopted = moved && all_at_source;
 }
 
 static void
@@ -201,6 +235,8 @@ take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 	g->compared = true;
 	if (only_mirrored && g->all_read)
 		add_dropped(r, g);
+	else if (!only_mirrored)
+		review_own_offsets(r, g);
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
 		struct sync_offset *o = offset_of(g, mirror_sync_local_topic(r, row->topic), row);
@@ -269,7 +305,7 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 			SYNC_EACH(p, t->partitions)
 				add_row(r, (struct sync_row){ t->topic_name, p->partition_index, p->error_code,
 				    { p->start_offset, -1, RK_STR_NULL }, { p->lag, p->leader_epoch } });
-		take_rows(r, g->group_id, g->error_code, false);
+		take_rows(r, g->group_id, g->error_code, g->only_mirrored);
 	}
 }
 
@@ -286,7 +322,7 @@ mirror_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broke
 	if (g->share) {
 		struct kp_describe_share_group_offsets_req *s = mirror_sync_batch(r, side, broker, &share, 1, GROUPS_PER_REQUEST);
 		*SYNC_ADD(r, s->groups) = (struct kp_describe_share_group_offsets_req_groups){ .group_id = g->name,
-			.topics.len = -1 };
+			.topics.len = -1, .for_mirror = side == SYNC_LOCAL };
 		return;
 	}
 	if (side == SYNC_LOCAL || mirror_sync_supports(r, broker, &batched)) {

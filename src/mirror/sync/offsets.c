@@ -59,7 +59,7 @@ mirror_sync_read_positions(struct sync_round *r)
 		t->wanted = false;
 	SYNC_EACH(g, r->groups)
 		SYNC_EACH(o, g->offsets)
-			o->topic->wanted |= g->compared && !equal(o->source, o->local);
+			o->topic->wanted |= g->compared && (g->adopted || !equal(o->source, o->local));
 	mirror_sync_refresh(r);
 	r->again = true;
 }
@@ -165,7 +165,7 @@ commit_group(struct sync_round *r, struct sync_group *g)
 	SYNC_EACH(o, g->offsets) {
 		struct sync_topic *t = o->topic;
 		/* An offset can outlive its partition at the source. */
-		if (equal(o->source, o->local) || (t->unchanged && o->partition >= t->partitions.len))
+		if ((equal(o->source, o->local) && !g->adopted) || (t->unchanged && o->partition >= t->partitions.len))
 			continue;
 		struct sync_leadership local = mirror_sync_leadership(r, t->id, o->partition);
 		if (!local.exists || !t->unchanged || !coord_mirroring(r->node->core, t->id)
@@ -179,7 +179,7 @@ commit_group(struct sync_round *r, struct sync_group *g)
 			RK_RARE("mirror: a synced offset is lowered to the mirror's end");
 		g->clamped |= !equal(c, o->source);
 		t->offsets_skipped |= c.offset < rk_min(o->source.offset, t->partitions.at[o->partition].end);
-		if (equal(c, o->local))
+		if (equal(c, o->local) && !g->adopted)
 			continue;
 		g->commits += request == NULL;
 		request = (g->share ? add_share_commit : add_commit)(r, g, request, o, c);
@@ -209,8 +209,8 @@ mirror_sync_count_groups(struct sync_round *r)
 		bool complete = g->fetched && (g->compared || g->offsets.len == 0) && g->commits == 0;
 		r->incomplete[r->phase] |= !complete;
 		r->groups_synced += complete && !g->failed && g->relevant;
-		if (complete && !g->failed && !g->clamped && r->mode != KP_SYNC_CUTOVER)
-			*SYNC_ADD(r, synced) = g->fingerprint | g->relevant;
+		if (complete && !g->failed && !g->clamped && !g->undecided && r->mode != KP_SYNC_CUTOVER)
+			*SYNC_ADD(r, synced) = g->fingerprint | (!g->relevant ? 0 : g->reads_own_topics ? 3 : 1);
 	}
 	mirror_sync_memo_keep(&r->mirror->synced_groups, synced);
 	if (r->incomplete[r->phase])

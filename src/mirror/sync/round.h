@@ -214,6 +214,9 @@ struct sync_group {
 	bool relevant;          /* it has offsets of a mirrored topic */
 	bool all_read;          /* offsets has all those of the source */
 	bool has_copies;        /* dropped.c has found offsets here that the source may have deleted */
+	bool adopted;           /* equal offsets are written too, so that they count as copies from then on */
+	bool reads_own_topics;  /* here, it has offsets of a topic that no mirror has copied */
+	bool undecided;         /* the operator must decide about offsets that only this cluster has */
 	bool clamped, failed;   /* an offset was lowered; one was not written */
 	bool has_members_here;  /* and therefore refused the source's offsets */
 	int32_t commits;        /* requests without a response */
@@ -224,6 +227,7 @@ struct sync_group {
 struct sync_idle_group { /* of this cluster */
 	struct rk_str name;
 	int32_t broker;
+	bool share;
 };
 
 struct sync_round {
@@ -401,6 +405,7 @@ struct sync_group *mirror_sync_group_add(struct sync_round *, struct rk_str name
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);
+bool mirror_sync_was_writable(const struct sync_topic *); /* it has failed back, or its stop was undone */
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- shares.c */

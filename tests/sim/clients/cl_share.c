@@ -199,7 +199,7 @@ static void
 look(void *arg, bool lost)
 {
 	struct cl_share *s = arg;
-	struct kp_describe_share_group_offsets_req_groups g = { rk_lit(CL_SHARE_GROUP), { NULL, -1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { rk_lit(CL_SHARE_GROUP), { NULL, -1 }, false };
 	struct kp_describe_share_group_offsets_req q = { .groups = { &g, 1 } };
 
 	if (over(s->cl, lost))

@@ -205,7 +205,7 @@ go(void *arg, bool lost)
 	struct cl_reset *r = arg;
 	int32_t first = 0;
 	struct kp_describe_share_group_offsets_req_groups_topics t = { rk_lit("t0"), { &first, 1 } };
-	struct kp_describe_share_group_offsets_req_groups g = { GROUP, { &t, 1 } };
+	struct kp_describe_share_group_offsets_req_groups g = { GROUP, { &t, 1 }, false };
 	struct kp_describe_share_group_offsets_req q = { .groups = { &g, 1 } };
 
 	if (lost || r->client.cl->ending || r->client.cl->failure[0] != 0)
