@@ -255,6 +255,8 @@ print_outcome(struct cutover *c, bool dry_run)
 			printf("%s lacks %s, which only the source has.\n", cmd_mirror_text(s, t->name),
 			    cmd_mirror_count(s, t->older_records, "older record"));
 	}
+	if (running > 0)
+		cmd_mirror_print_missing(s, &c->res);
 	read_only += dry_run && c->may_freeze ? count_access(c, KP_ACCESS_WRITABLE) : 0;
 	if (running > 0 && !dry_run)
 		printf("%s caught up with the source. Synced the offsets of %s.\n", cmd_mirror_count(s, running, "topic"),

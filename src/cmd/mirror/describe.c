@@ -116,6 +116,26 @@ json_topic(const struct cmd_mirror_topic *t)
 }
 
 static void
+json_missing(const struct kp_sync_mirror_res *sync)
+{
+	if (sync == NULL || sync->missing.len < 0) {
+		cmd_out_text("missing", NULL);
+		return;
+	}
+	cmd_out_array("missing");
+	for (int32_t i = 0; i < sync->missing.len; i++) {
+		const struct kp_sync_mirror_res_missing *m = &sync->missing.at[i];
+		cmd_out_object(NULL);
+		cmd_out_str("kind", m->kind);
+		cmd_out_int("count", m->count);
+		cmd_out_strs("names", m->names.at, m->names.len);
+		cmd_out_str("unknown", m->unknown);
+		cmd_out_end();
+	}
+	cmd_out_end();
+}
+
+static void
 json_sync(const struct kp_sync_mirror_res *sync)
 {
 	if (sync == NULL) {
@@ -138,6 +158,7 @@ json_sync(const struct kp_sync_mirror_res *sync)
 	cmd_out_end();
 	cmd_out_strs("missing_users", sync == NULL ? NULL : sync->missing_users.at, sync == NULL ? 0
 	    : sync->missing_users.len);
+	json_missing(sync);
 }
 
 static struct rk_str
@@ -264,7 +285,7 @@ print_mirror(struct cmd_mirror_session *s, const struct cmd_mirror *m, const str
 			printf("%s: The topic has mirror.read.only, so it accepts no records.\n", cmd_mirror_text(s, t->name));
 	if (sync != NULL) {
 		cmd_mirror_print_problems(s, sync, stdout);
-		cmd_mirror_print_users(s, sync);
+		cmd_mirror_print_missing(s, sync);
 	}
 }
 

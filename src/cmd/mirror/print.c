@@ -89,3 +89,24 @@ cmd_mirror_print_beginning(struct cmd_mirror_session *s, const struct cmd_mirror
 		printf("%s lacks %s, which only the source has.\n", cmd_mirror_text(s, t->name),
 		    cmd_mirror_count(s, older, "older record"));
 }
+
+void
+cmd_mirror_print_missing(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
+{
+	cmd_mirror_print_users(s, res);
+	if (res->missing.len < 0)
+		puts("The users, quotas, tenants and configs of the source have not been compared, so some may be missing here.");
+	for (int32_t i = 0; i < res->missing.len; i++) {
+		const struct kp_sync_mirror_res_missing *m = &res->missing.at[i];
+		const char *kind = cmd_mirror_text(s, m->kind);
+		int32_t listed = rk_str_is(m->kind, "users") ? 0 : m->names.len; /* those are printed above */
+		if (listed > 0)
+			printf("These %s of the source are missing or different in this cluster:\n", kind);
+		for (int32_t k = 0; k < listed; k++)
+			printf("  %s\n", cmd_mirror_text(s, m->names.at[k]));
+		if (m->count > m->names.len)
+			printf("  ... and %d more.\n", m->count - m->names.len);
+		if (m->unknown.len >= 0)
+			printf("Cannot tell whether %s are missing here: %s.\n", kind, cmd_mirror_text(s, m->unknown));
+	}
+}

@@ -76,6 +76,7 @@ const char *cmd_mirror_seconds(struct cmd_mirror_session *, int64_t ms, const ch
 const char *cmd_mirror_problem_kind(int8_t kind);
 void cmd_mirror_print_problems(struct cmd_mirror_session *, const struct kp_sync_mirror_res *, FILE *);
 void cmd_mirror_print_users(struct cmd_mirror_session *, const struct kp_sync_mirror_res *);
+void cmd_mirror_print_missing(struct cmd_mirror_session *, const struct kp_sync_mirror_res *); /* with the users */
 void cmd_mirror_print_beginning(struct cmd_mirror_session *, const struct cmd_mirror_topic *); /* if it is missing */
 
 /* --- partitions.c: waiting for the leaders of the topics that a request changed */

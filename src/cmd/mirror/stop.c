@@ -130,6 +130,7 @@ print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all)
 
 	if (!cmd_mirror_sync_status(&s->client, all, all->at, &status)) {
 		puts("The mirror's coordinator does not respond, so the age of the group offsets is unknown.");
+		cmd_mirror_print_missing(s, &(struct kp_sync_mirror_res){.missing.len = -1});
 		return;
 	}
 	if (status.offsets_age_ms >= 0)
@@ -139,6 +140,7 @@ print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all)
 			status.problems.at[kept++] = status.problems.at[i];
 	status.problems.len = kept;
 	cmd_mirror_print_problems(s, &status, stderr);
+	cmd_mirror_print_missing(s, &status);
 }
 
 static void

@@ -310,6 +310,12 @@ check_coordinator(struct cmd_doctor *d, const struct cmd_mirror *m)
 		cmd_some_add(d->arena, &users, res.missing_users.at[i], -1);
 	if (users.count > 0)
 		cmd_doctor_note(d, "users of the source of mirror %s do not exist here: %s", mirror, cmd_some_text(d->arena, &users));
+	for (int32_t i = 0; i < res.missing.len; i++) {
+		const struct kp_sync_mirror_res_missing *x = &res.missing.at[i];
+		if (x->count > 0 && !rk_str_is(x->kind, "users"))
+			cmd_doctor_note(d, "%.*s of the source of mirror %s are missing or different here; cluster-mirrors --describe "
+			    "names them", x->kind.len, x->kind.at, mirror);
+	}
 }
 
 void

@@ -92,26 +92,6 @@ meta_mirror_plan_disown_all(struct meta_plan *p, struct rk_str mirror, bool vali
 	return RK_OK;
 }
 
-/* A request that was built before a stop must not change the rights on what is live here now. */
-static enum rk_err
-check_current(struct meta_plan *p, const request *q, const struct conf_mirror *conf, struct rk_str *why)
-{
-	struct meta_mirror_topic t = { .state = META_MIRROR_NONE };
-	int32_t stopped = 0, mirrored = 0;
-
-	if (q->acls.len > META_MIRROR_ACLS_MAX)
-		return FAIL(RK_INVALID_REQUEST, "A request can change at most %d ACLs.", META_MIRROR_ACLS_MAX);
-	if (meta_mirror_coordinator(&p->view, q->mirror) != q->broker_id)
-		return FAIL(RK_NOT_COORDINATOR, "Broker %d does not coordinate the mirror.", q->broker_id);
-	while (meta_mirror_topic_next(&p->view, &t)) {
-		stopped += rk_str_is(q->mirror, t.mirror) && t.state == META_MIRROR_STOPPED;
-		mirrored += rk_str_is(q->mirror, t.mirror) && meta_mirror_read_only(t.state);
-	}
-	if (!conf->sync_acls_enabled || conf->source_cluster_id.len == 0 || mirrored == 0 || stopped != q->stopped_topics)
-		return FAIL(RK_OPERATION_NOT_ATTEMPTED, "The mirror has changed since the ACLs were compared.");
-	return RK_OK;
-}
-
 static acl
 record_of(const struct kp_update_mirror_topics_req_acls *c)
 {
@@ -149,11 +129,12 @@ enum rk_err
 meta_mirror_update_acls(struct meta_plan *p, const request *q, const struct conf_mirror *conf,
     struct kp_update_mirror_topics_res *res, struct rk_str *why)
 {
-	enum rk_err err = check_current(p, q, conf, why);
 	struct meta_acls it;
 
-	if (err != RK_OK)
-		return err;
+	if (q->acls.len > META_MIRROR_ACLS_MAX)
+		return FAIL(RK_INVALID_REQUEST, "A request can change at most %d ACLs.", META_MIRROR_ACLS_MAX);
+	if (!conf->sync_acls_enabled || conf->source_cluster_id.len == 0)
+		return FAIL(RK_OPERATION_NOT_ATTEMPTED, "The mirror has changed since the ACLs were compared.");
 	struct rk_uuid owner = meta_mirror_acl_owner(q->mirror, conf->source_cluster_id);
 	struct rk_set keys = rk_set_make(p->arena, q->acls.len);
 	struct rk_uuid *present = rk_arena_get(p->arena, (size_t)q->acls.len, sizeof *present);
@@ -175,7 +156,7 @@ meta_mirror_update_acls(struct meta_plan *p, const request *q, const struct conf
 	for (; res->acls.len < q->acls.len; res->acls.len++) {
 		int32_t i = res->acls.len;
 		struct rk_str cause = RK_STR_NULL;
-		err = change(p, owner, record_of(&q->acls.at[i]), q->acls.at[i].remove, &present[index[i]], &cause);
+		enum rk_err err = change(p, owner, record_of(&q->acls.at[i]), q->acls.at[i].remove, &present[index[i]], &cause);
 		res->acls.at[i] = (struct kp_update_mirror_topics_res_acls){ rk_err_wire(err), cause };
 	}
 	return RK_OK;

@@ -1,4 +1,5 @@
 /* notes.c - what a mirror remembers besides its definition and its topics. store.h describes the records. */
+#include "base/digest.h"
 #include "base/formats/escape.h"
 #include "src/meta/mirror/store.h"
 
@@ -78,6 +79,47 @@ meta_mirror_plan_undelete(struct meta_plan *p, struct rk_str mirror, struct rk_s
 
 	if (topic.len <= META_TOPIC_NAME_MAX)
 		plan_note(p, note_of(&n, mirror, "deleted:", topic), 0);
+}
+
+/* --- group configs */
+
+static struct kp_client_quota_record *
+config_note(struct note *n, struct rk_str mirror, struct rk_str group, struct rk_str key)
+{
+	char text[RK_UUID_TEXT];
+	uint8_t digest[32];
+	struct rk_uuid id;
+
+	rk_hmac(RK_SHA256, key, group, digest);
+	memcpy(id.id, digest, sizeof id.id);
+	return note_of(n, mirror, "group:", rk_str_of(rk_uuid_text(id, text)));
+}
+
+static double
+config_value(struct rk_str value)
+{
+	uint8_t digest[32];
+
+	if (value.len < 0)
+		return 0;
+	rk_digest(RK_SHA256, value, digest);
+	return 1 + (double)(rk_get64(digest) >> 16);
+}
+
+bool
+meta_mirror_is_shared_config(const struct meta_view *v, struct rk_str mirror, struct rk_str group, struct conf_pair c)
+{
+	struct note n = { 0 };
+
+	return read_note(v, config_note(&n, mirror, group, c.name)) == config_value(c.value);
+}
+
+void
+meta_mirror_plan_shared_config(struct meta_plan *p, struct rk_str mirror, struct rk_str group, struct conf_pair c)
+{
+	struct note n = { 0 };
+
+	plan_note(p, config_note(&n, mirror, group, c.name), config_value(c.value));
 }
 
 /* --- the kind of source */

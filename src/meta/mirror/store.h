@@ -18,6 +18,8 @@
  *
  *	rookery-mirror:note:MIRROR:deleted:TOPIC     1 + the first 48 bits of SOURCE_ID; the stopped topic was deleted
  *	rookery-mirror:note:MIRROR:rookery           1; the source is rookery
+ *	rookery-mirror:note:MIRROR:group:DIGEST      1 + 48 bits of a digest of the last value that both clusters had for
+ *	                                             a group's config. DIGEST covers the group and the key
  *
  * A copied ACL is an ordinary AccessControlEntryRecord whose ID is not random. Its first 8 bytes are a digest of the
  * mirror's name and the source's cluster ID, and the other 8 a digest of those bytes and the ACL (acls.c). */
@@ -52,7 +54,14 @@ void meta_mirror_plan_delete(struct meta_plan *, struct rk_str mirror);
 void meta_mirror_plan_topic_deleted(struct meta_plan *, struct rk_str topic, struct rk_uuid id); /* before it is */
 void meta_mirror_plan_undelete(struct meta_plan *, struct rk_str mirror, struct rk_str topic);
 void meta_mirror_plan_source_is_rookery(struct meta_plan *, struct rk_str mirror);
+bool meta_mirror_is_shared_config(const struct meta_view *, struct rk_str mirror, struct rk_str group,
+    struct conf_pair);
+void meta_mirror_plan_shared_config(struct meta_plan *, struct rk_str mirror, struct rk_str group, struct conf_pair);
 void meta_mirror_plan_drop_notes(struct meta_plan *, struct rk_str mirror);
+
+/* --- group_configs.c */
+rk_must_use enum rk_err meta_mirror_update_groups(struct meta_plan *, const struct kp_update_mirror_topics_req *,
+    struct kp_update_mirror_topics_res *, struct rk_str *why);
 
 /* --- acls.c */
 rk_must_use enum rk_err meta_mirror_update_acls(struct meta_plan *, const struct kp_update_mirror_topics_req *,

@@ -545,6 +545,24 @@ begin(struct update *u)
 	return record_source_id(u);
 }
 
+/* A request that was built before a stop must not change the rights or the groups that are live here now. */
+static enum rk_err
+check_current(struct update *u)
+{
+	struct meta_mirror_topic t = { .state = META_MIRROR_NONE };
+	int32_t stopped = 0, mirrored = 0;
+
+	if (meta_mirror_coordinator(&u->p->view, u->q->mirror) != u->q->broker_id)
+		return FAIL(RK_NOT_COORDINATOR, "Broker %d does not coordinate the mirror.", u->q->broker_id);
+	while (meta_mirror_topic_next(&u->p->view, &t)) {
+		stopped += rk_str_is(u->q->mirror, t.mirror) && t.state == META_MIRROR_STOPPED;
+		mirrored += rk_str_is(u->q->mirror, t.mirror) && meta_mirror_read_only(t.state);
+	}
+	if (mirrored == 0 || stopped != u->q->stopped_topics)
+		return FAIL(RK_OPERATION_NOT_ATTEMPTED, "The mirror has changed since the clusters were compared.");
+	return RK_OK;
+}
+
 void
 meta_update_mirror_topics(struct meta_plan *p, const struct kp_update_mirror_topics_req *q,
     struct kp_update_mirror_topics_res *res)
@@ -556,6 +574,10 @@ meta_update_mirror_topics(struct meta_plan *p, const struct kp_update_mirror_top
 	rk_assert(p->may == NULL); /* ClusterAction covers the topics and their configs */
 	if (err == RK_OK && q->source_is_rookery)
 		meta_mirror_plan_source_is_rookery(p, q->mirror);
+	if (err == RK_OK && (q->acls.len > 0 || q->groups.len > 0))
+		err = check_current(&u);
+	if (err == RK_OK && q->groups.len > 0)
+		err = meta_mirror_update_groups(p, q, res, &u.why);
 	if (err == RK_OK && q->acls.len > 0)
 		err = meta_mirror_update_acls(p, q, &u.conf, res, &u.why);
 	res->error_code = rk_err_wire(err);

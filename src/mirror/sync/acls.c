@@ -1,6 +1,5 @@
 /* acls.c - compares the source's ACLs with this cluster's, and has the controller apply the plan (acl_plan.h). */
 #include "base/formats/escape.h"
-#include "base/mem.h"
 #include "protocol/gen/describe_acls.h"
 #include "src/mirror/sync/acl_plan.h"
 #include "src/mirror/sync/round.h"
@@ -34,40 +33,6 @@ describe(struct sync_round *r, const struct access_acl *a)
 }
 
 /* --- what is mirrored */
-
-/* Anybody at the source may be able to commit an offset under the name of this cluster's own group. */
-static bool
-is_mirrored_group(const struct sync_group *g)
-{
-	return g->relevant && !g->failed && (g->compared || g->offsets.len == 0) && !g->reads_own_topics
-	    && !rk_str_is(g->name, "*");
-}
-
-/* The periodic rounds that copy ACLs read no offsets, so the names of the mirrored groups are kept for them. */
-void
-mirror_sync_remember_groups(struct sync_round *r)
-{
-	struct sync_mirror *m = r->mirror;
-	struct sync_names names = { .known = true };
-	size_t bytes = 0;
-
-	if (!r->conf->sync_acls_enabled || r->generation != m->generation)
-		return;
-	SYNC_EACH(g, r->groups)
-		bytes += is_mirrored_group(g) ? sizeof g->name + (size_t)g->name.len : 0;
-	names.at = rk_mem_get(bytes + 1);
-	char *text = (char *)names.at + bytes;
-	SYNC_EACH(g, r->groups) {
-		if (!is_mirrored_group(g))
-			continue;
-		text -= g->name.len;
-		names.at[names.len++] = (struct rk_str){ memcpy(text, g->name.at, (size_t)g->name.len), g->name.len };
-	}
-	if (r->mode == SYNC_PERIODIC_OFFSETS && !m->groups.known)
-		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(r->node->env));
-	rk_mem_put(m->groups.at);
-	m->groups = names;
-}
 
 static void
 add_resource(struct sync_round *r, struct sync_acl_list *l, enum access_kind kind, struct rk_str name, bool watched)
@@ -124,7 +89,7 @@ list_resources(struct sync_round *r, struct sync_acl_plan *p)
 	SYNC_EACH(name, r->mirror->groups)
 		add_resource(r, &p->mirrored, ACCESS_GROUP, *name, false);
 	SYNC_EACH(g, r->groups)
-		if (r->mode == KP_SYNC_CUTOVER && is_mirrored_group(g))
+		if (r->mode == KP_SYNC_CUTOVER && mirror_sync_is_mirrored_group(g))
 			add_resource(r, &p->mirrored, ACCESS_GROUP, g->name, false);
 	p->groups_unknown = !r->mirror->groups.known && r->conf->sync_group_offsets_enabled && r->mode != KP_SYNC_CUTOVER;
 	p->whole_cluster = selects_everything(r);

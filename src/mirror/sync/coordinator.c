@@ -162,7 +162,7 @@ configure(struct sync_mirror *m, const struct conf_mirror *conf)
 	}
 	m->topics.due_ms = m->offsets.due_ms = rk_now(m->node->env);
 	forget_groups(m);
-	m->users_denied = false;
+	memset(m->denied, 0, sizeof m->denied);
 	if (!conf->sync_group_offsets_enabled) {
 		mirror_sync_report_free(m->report[SYNC_OFFSETS]);
 		m->report[SYNC_OFFSETS] = NULL;

@@ -282,6 +282,10 @@ mirror_sync_cutover_recheck(struct sync_round *r)
 			check_state(r, g->name, g->state);
 		if (g->has_members_here)
 			check_refused(r, g);
+		struct rk_str why = mirror_sync_group_obstacle(r, g);
+		SYNC_EACH(o, g->offsets)
+			if (why.len > 0 && is_candidate(o->topic))
+				behind(o->topic, why);
 	}
 	query_candidates(r, SYNC_END);
 	mirror_sync_refresh(r);

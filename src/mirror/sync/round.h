@@ -23,9 +23,21 @@
 #define SYNC_TEXT(s) (int)rk_min(rk_max((s).len, 0), 300), (s).len > 0 ? (s).at : "" /* for %.*s */
 
 enum { SYNC_PERIODIC_TOPICS = KP_SYNC_CUTOVER + 1, SYNC_PERIODIC_OFFSETS }; /* modes without a request */
-enum { SYNC_PROBLEMS_MAX = 200, SYNC_USERS_MAX = 1000, SYNC_BROKERS_MAX = 1000, SYNC_FALLBACKS_MAX = 3 };
+enum { SYNC_PROBLEMS_MAX = 200, SYNC_MISSING_MAX = 1000, SYNC_BROKERS_MAX = 1000, SYNC_FALLBACKS_MAX = 3 };
 enum sync_side { SYNC_SOURCE, SYNC_LOCAL, SYNC_CONTROLLER };
 enum sync_phase { SYNC_CONNECTION, SYNC_METADATA, SYNC_OFFSETS, SYNC_PHASES };
+
+/* The source's settings of one kind that this cluster lacks. */
+enum sync_setting {
+	SYNC_USERS, SYNC_QUOTAS, SYNC_TENANTS, SYNC_POLICIES, SYNC_USER_GROUPS, SYNC_BROKER_CONFIGS, SYNC_GROUP_CONFIGS,
+	SYNC_SETTINGS
+};
+struct sync_missing {
+	SYNC_LIST(struct rk_str) names; /* the first SYNC_MISSING_MAX */
+	int32_t count;
+	int32_t pending;     /* requests without a response */
+	const char *unknown; /* why there may be more; or NULL */
+};
 
 /* The findings of one phase. They outlive the round, until the phase runs again. */
 struct sync_report {
@@ -34,7 +46,8 @@ struct sync_report {
 	struct kp_sync_mirror_res_problems problems[SYNC_PROBLEMS_MAX];
 	uint32_t listed, count; /* count includes the problems beyond the limit */
 	uint32_t errors;        /* those of count that are more than warnings */
-	SYNC_LIST(struct rk_str) missing_users;
+	struct sync_missing missing[SYNC_SETTINGS];
+	bool has_missing;       /* the round got as far as comparing them */
 };
 
 /* A set of fingerprints that one round leaves to the next. Losing it only causes repeated work or deliveries. */
@@ -83,12 +96,13 @@ struct sync_mirror {
 	struct sync_report *report[SYNC_PHASES];
 	struct sync_memo synced_groups, skipped_topics, advanced_shares;
 	struct sync_memo shared_acls; /* local ACLs that are not this mirror's copies, but that the source has or had too */
-	struct sync_names groups;     /* those with offsets of mirrored topics, if ACLs are copied */
+	struct sync_names groups;     /* those with offsets of mirrored topics, and none of this cluster's own */
 	int64_t acls_held_until_ms;   /* 0: none is held */
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
 	uint64_t searched_generation; /* in which dropped.c last looked for groups */
 	uint32_t slice;      /* selects the topics whose configs the next periodic round reads */
-	bool users_denied;   /* the source refused to list its SCRAM users */
+	bool denied[SYNC_SETTINGS]; /* the source refused to list them */
+	bool group_configs_denied;  /* for every group that the last round asked for */
 	bool memory_refused; /* the node's memory budget ended the last round */
 	uint64_t ticket;     /* its place among the rounds that take turns for lack of memory; 0: none */
 	int64_t since_ms;
@@ -272,6 +286,7 @@ struct sync_round {
 	uint64_t generation;
 	struct conf_topic defaults;
 	struct sync_acls *acls;
+	struct sync_group_configs *group_configs;
 };
 
 static inline struct mirror_sync_state
@@ -349,6 +364,16 @@ bool mirror_sync_source_is_rookery(struct sync_round *);
 struct kp_update_mirror_topics_req *mirror_sync_update_request(struct sync_round *, const struct sync_api *,
     int32_t items, int32_t limit);
 
+/* --- missing.c */
+void mirror_sync_missing(struct sync_round *, enum sync_setting, struct rk_str name);
+/* False: the request for this kind is not to be sent. Otherwise mirror_sync_listed follows, with its error code. */
+bool mirror_sync_may_list(struct sync_round *, enum sync_setting, const struct sync_api *);
+bool mirror_sync_listed(struct sync_round *, enum sync_setting, int16_t error);
+
+/* --- group_configs.c */
+/* What the group would lose by a stop of the reported topics, because of its configs. Empty: nothing. */
+struct rk_str mirror_sync_group_obstacle(struct sync_round *, const struct sync_group *);
+
 /* --- users.c */
 void mirror_sync_check_user(struct sync_round *, struct rk_str user); /* lists it if it has no SCRAM credential here */
 bool mirror_sync_has_groups_claim(struct sync_round *);
@@ -402,6 +427,7 @@ void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);
 struct sync_group *mirror_sync_group_add(struct sync_round *, struct rk_str name); /* may move the others */
+bool mirror_sync_is_mirrored_group(const struct sync_group *); /* the source's ACLs and configs apply to it */
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);

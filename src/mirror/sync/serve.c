@@ -12,6 +12,39 @@ refuse(const struct mirror_sync_call *c, enum rk_err err, struct rk_str message)
 	res->error_message = message;
 }
 
+static struct rk_str *
+copy_names(struct rk_arena *a, const struct sync_missing *m)
+{
+	struct rk_str *names = rk_arena_get(a, (size_t)m->names.len, sizeof *names);
+
+	for (int32_t i = 0; i < m->names.len && !a->over; i++)
+		names[i] = rk_arena_str(a, m->names.at[i]);
+	return names;
+}
+
+static void
+add_missing(const struct mirror_sync_call *c, const struct sync_report *p)
+{
+	static const char *const kinds[SYNC_SETTINGS] = { "users", "quotas", "tenants", "topic policies", "user groups",
+		"broker configs", "group configs" };
+	const struct sync_missing *users = &p->missing[SYNC_USERS];
+	struct kp_sync_mirror_res *res = c->res;
+
+	if (users->count > 0 && (res->missing_users.at = copy_names(c->arena, users)) != NULL)
+		res->missing_users.len = users->names.len;
+	if (!p->has_missing)
+		return;
+	res->missing.at = rk_arena_get(c->arena, SYNC_SETTINGS, sizeof *res->missing.at);
+	res->missing.len = 0;
+	for (int i = 0; i < SYNC_SETTINGS && !c->arena->over; i++) {
+		const struct sync_missing *m = &p->missing[i];
+		const char *unknown = m->pending > 0 ? "the source did not respond" : m->unknown;
+		if (m->count > 0 || unknown != NULL)
+			res->missing.at[res->missing.len++] = (struct kp_sync_mirror_res_missing){ rk_str_of(kinds[i]),
+				rk_str_of(unknown), m->count, { copy_names(c->arena, m), m->names.len } };
+	}
+}
+
 static void
 add_report(const struct mirror_sync_call *c, const struct sync_report *p)
 {
@@ -26,10 +59,7 @@ add_report(const struct mirror_sync_call *c, const struct sync_report *p)
 	if (p->count > p->listed && p->listed > 0)
 		res->problems.at[res->problems.len++] = (struct kp_sync_mirror_res_problems){ p->problems[p->listed - 1].kind,
 			rk_lit("others"), rk_arena_print(a, "%" PRIu32 " more problems are not listed.", p->count - p->listed) };
-	if (p->missing_users.len > 0)
-		res->missing_users.at = rk_arena_get(a, (size_t)p->missing_users.len, sizeof(struct rk_str));
-	for (int32_t i = 0; i < p->missing_users.len && !a->over; i++)
-		res->missing_users.at[res->missing_users.len++] = rk_arena_str(a, p->missing_users.at[i]);
+	add_missing(c, p);
 }
 
 /* r is NULL for STATUS. A round's reports have moved to the mirror, except those that only concern its request. */

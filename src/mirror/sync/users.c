@@ -10,30 +10,25 @@ enum { SCRAM_SHA_256 = 1, SCRAM_SHA_512, USER_LEN_MAX = 1024, BROKER_RESOURCE = 
 void
 mirror_sync_check_user(struct sync_round *r, struct rk_str user)
 {
-	struct sync_report *p = mirror_sync_report(r);
 	struct kp_user_scram_credential_record credential;
 
-	if (user.len <= 0 || user.len > USER_LEN_MAX || p->missing_users.len == SYNC_USERS_MAX || rk_str_is(user, "*")
+	if (user.len <= 0 || user.len > USER_LEN_MAX || rk_str_is(user, "*")
 	    || rk_str_is(user, "ANONYMOUS") || rk_set_find(&r->users, user, 0) != NULL)
 		return;
 	rk_set_add(&r->users, mirror_sync_copy(r, user), 0);
 	if (meta_scram(&r->view, SCRAM_SHA_256, user, &credential) || meta_scram(&r->view, SCRAM_SHA_512, user, &credential))
 		return;
-	if (p->missing_users.at == NULL)
-		p->missing_users.at = rk_arena_get(&p->arena, SYNC_USERS_MAX, sizeof user);
-	user = rk_arena_str(&p->arena, user);
-	if (!p->arena.over)
-		p->missing_users.at[p->missing_users.len++] = user;
+	mirror_sync_missing(r, SYNC_USERS, user);
 }
 
-/* A mirror does not need the right to list users, so an error is no problem. */
 static void
 on_users(struct sync_round *r, void *arg, const void *request, const void *response)
 {
 	const struct kp_describe_user_scram_credentials_res *res = response;
 
 	(void)arg, (void)request;
-	r->mirror->users_denied = rk_err_of_wire(res->error_code) == RK_CLUSTER_AUTHORIZATION_FAILED;
+	if (!mirror_sync_listed(r, SYNC_USERS, res->error_code))
+		return;
 	SYNC_EACH(u, res->results)
 		if (u->error_code == 0 && !r->arena.over)
 			mirror_sync_check_user(r, u->user);
@@ -44,10 +39,8 @@ mirror_sync_read_users(struct sync_round *r)
 {
 	static const struct sync_api users = { KP_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, -1, 2, false, on_users };
 
-	/* An empty list means all users. So does null, but Kafka 4.4 never responds if it denies that. Kafka also logs each
-	 * denial as an error, so periodic rounds do not ask again. */
-	if (mirror_sync_supports(r, r->mirror->server, &users)
-	    && !(r->mirror->users_denied && r->mode == SYNC_PERIODIC_TOPICS))
+	/* An empty list means all users. So does null, but Kafka 4.4 never responds if it denies that. */
+	if (mirror_sync_may_list(r, SYNC_USERS, &users))
 		mirror_sync_send(r, SYNC_SOURCE, r->mirror->server, &users,
 		    SYNC_NEW(r, struct kp_describe_user_scram_credentials_req), NULL);
 }
