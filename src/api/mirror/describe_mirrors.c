@@ -200,6 +200,7 @@ api_describe_mirrors(struct api_call *c, const struct kp_describe_mirrors_req *r
 {
 	struct listing l = { .call = c, .req = req };
 
+	res->metadata_offset = meta_applied(&c->view, &(int32_t){ 0 });
 	if (req->include_read_only)
 		list_read_only(c, req, res);
 	list_mirrors(&l, res);

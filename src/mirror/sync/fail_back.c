@@ -3,9 +3,10 @@
  * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
  * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
 #include "base/logging/rare.h"
+#include "protocol/gen/list_offsets.h"
 #include "src/mirror/sync/round.h"
 
-enum { PASSES_MAX = 200, TOPIC_RESOURCE = 2 };
+enum { PASSES_MAX = 200, TOPIC_RESOURCE = 2, PER_REQUEST = 2000, EARLIEST = -2, AS_DEBUGGER = -2 };
 
 /* Takes the result of the previous query. In the first pass, that is the local log end offset. */
 static enum rk_err
@@ -86,6 +87,47 @@ mirror_sync_compare_starts(struct sync_round *r)
 	mirror_sync_query(r, r->pass == 0 ? SYNC_LOCAL : SYNC_SOURCE, SYNC_START);
 }
 
+static void
+on_follower_starts(struct sync_round *r, void *arg, const void *request, const void *response)
+{
+	const struct kp_list_offsets_res *res = response;
+
+	(void)arg, (void)request;
+	SYNC_EACH(from, res->topics) {
+		struct sync_topic *t = mirror_sync_topic(r, from->name);
+		SYNC_EACH(p, from->partitions)
+			if (t != NULL && p->error_code == 0 && p->partition_index >= 0 && p->partition_index < t->partitions.len)
+				t->doubtful_followers -= p->offset >= 0 && p->offset <= t->partitions.at[p->partition_index].start;
+	}
+}
+
+static void
+ask_follower(struct sync_round *r, int32_t broker, struct rk_str name, int32_t index)
+{
+	static const struct sync_api api = { KP_LIST_OFFSETS, 4, 7, 8, true, on_follower_starts };
+	struct kp_list_offsets_req *q = mirror_sync_batch(r, SYNC_SOURCE, broker, &api, 1, PER_REQUEST);
+
+	q->replica_id = AS_DEBUGGER;
+	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != name.at)
+		SYNC_ADD(r, q->topics)->name = name;
+	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, -1, EARLIEST };
+}
+
+/* The source's leader may have missed a deletion. The next one would then have this cluster delete its history. */
+void
+mirror_sync_ask_followers(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r)
+		SYNC_EACH(p, t->partitions) {
+			if (!is_candidate(t) || t->undoes || p->start >= p->shared_end)
+				continue;
+			t->doubtful_followers += p->followers.len;
+			SYNC_EACH(broker, p->followers)
+				if (*broker >= 0)
+					ask_follower(r, *broker, t->source_name, (int32_t)(p - t->partitions.at));
+		}
+}
+
 /* --- the decision */
 
 const struct kp_sync_mirror_req *
@@ -140,11 +182,13 @@ count_older(const struct sync_topic *t, bool only_cut_off)
 	return sum;
 }
 
-/* A fail-back keeps the history by itself. A topic whose stop is undone follows its source as it did before. */
+/* A fail-back keeps the history, unless the source is known to keep as much. A topic whose stop is undone follows its
+ * source as it did before. */
 static bool
-keeps_history(const struct sync_topic *t, const struct conf_topic *local)
+keeps_history(const struct sync_round *r, const struct sync_topic *t, const struct conf_topic *local)
 {
-	bool keeps_more = count_older(t, false) > 0
+	bool keeps_more = count_older(t, false) > 0 || t->doubtful_followers > 0
+	    || r->barrier[SYNC_SOURCE].state == SYNC_BARRIER_IMPOSSIBLE
 	    || mirror_sync_expires_sooner(t->source_retention, mirror_sync_retention_of(local));
 
 	return local->mirror_keep_history || (keeps_more && !t->undoes);
@@ -164,11 +208,11 @@ further_loss(struct sync_round *r, const struct sync_topic *t, const struct conf
 		return rk_lit("shorten the retention");
 	if (t->undoes && t->records > 0)
 		return mirror_sync_print(r, "drop %" PRId64 " records that were written here since the stop", t->records);
-	return rk_lit("");
+	return rk_str_of(t->skips_records ? "leave out the source's earlier records, as start.position does" : "");
 }
 
 /* Once the end of the copy is deleted here, the local log may start beyond source records that were never copied. A
- * copy that was still empty at its start.position looks the same. */
+ * copy that was still empty at its start.position looks the same, so the operator decides about such a mirror. */
 static bool
 refuse_lost_copy(struct sync_round *r, struct sync_topic *t)
 {
@@ -176,6 +220,12 @@ refuse_lost_copy(struct sync_round *r, struct sync_topic *t)
 		const struct sync_partition *p = &t->partitions.at[i];
 		if (p->start < p->shared_end || p->start <= p->source_start)
 			continue;
+		if (r->conf->start_timestamp != CONF_MIRROR_EARLIEST) {
+			add_change(r, t, mirror_sync_print(r, "Partition %" PRId32 " has no copied record, and continues at offset %" PRId64
+			    ".", i, p->start));
+			t->skips_records = true;
+			continue;
+		}
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "The stop cannot be undone: this cluster has no copied "
 		    "record of partition %" PRId32 ", so the source's records below offset %" PRId64 " would be missing. The "
 		    "records written since the stop exist only here. Read them if you need them, delete the topic here, and use "
@@ -190,8 +240,14 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 {
 	const struct kp_sync_mirror_req *q = mirror_sync_request_of(r);
 	const char *action = t->undoes ? "Undoing the stop" : "A fail-back";
-	bool keeps = keeps_history(t, local);
+	bool keeps = keeps_history(r, t, local);
 
+	if (mirror_sync_may_be_stale(r)) {
+		mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "confirm the metadata with the controllers of both clusters",
+		    RK_REQUEST_TIMED_OUT);
+		t->records = -1;
+		return;
+	}
 	if (t->undoes && refuse_lost_copy(r, t))
 		return;
 	if ((local->cleanup_policy & CONF_COMPACT) != 0 && t->records > 0) {

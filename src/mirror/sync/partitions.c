@@ -58,30 +58,31 @@ on_epoch_ends(struct sync_round *r, void *arg, const void *request, const void *
 
 /* The source returns its high watermark or last stable offset, and a local leader its log end offset. */
 static void
-ask_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t index, enum sync_query query, int64_t at_ms)
+ask_end(struct sync_round *r, struct sync_leadership to, struct rk_str name, int32_t index, enum sync_query query,
+    int64_t at_ms)
 {
 	static const struct sync_api api = { KP_LIST_OFFSETS, 4, 7, 8, false, on_ends };
-	struct kp_list_offsets_req *q = mirror_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
+	struct kp_list_offsets_req *q = mirror_sync_batch(r, r->queried, to.leader, &api, 1, PER_REQUEST);
 
 	q->replica_id = r->queried == SYNC_LOCAL || query == SYNC_LOG_END ? AS_DEBUGGER : AS_CONSUMER;
 	q->isolation_level = query == SYNC_STABLE_END;
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != name.at)
 		SYNC_ADD(r, q->topics)->name = name;
-	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, -1,
+	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, to.epoch,
 		query == SYNC_TIME ? at_ms : query == SYNC_START ? EARLIEST : LATEST };
 }
 
 static void
-ask_epoch_end(struct sync_round *r, int32_t leader, struct rk_str name, int32_t index, int32_t epoch)
+ask_epoch_end(struct sync_round *r, struct sync_leadership to, struct rk_str name, int32_t index, int32_t epoch)
 {
 	static const struct sync_api api = { KP_OFFSET_FOR_LEADER_EPOCH, 2, -1, 8, false, on_epoch_ends };
-	struct kp_offset_for_leader_epoch_req *q = mirror_sync_batch(r, r->queried, leader, &api, 1, PER_REQUEST);
+	struct kp_offset_for_leader_epoch_req *q = mirror_sync_batch(r, r->queried, to.leader, &api, 1, PER_REQUEST);
 
 	q->replica_id = AS_CONSUMER;
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic.at != name.at)
 		SYNC_ADD(r, q->topics)->topic = name;
 	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions)
-	    = (struct kp_offset_for_leader_epoch_req_topics_partitions){ index, -1, epoch };
+	    = (struct kp_offset_for_leader_epoch_req_topics_partitions){ index, to.epoch, epoch };
 }
 
 void
@@ -95,12 +96,13 @@ mirror_sync_query(struct sync_round *r, enum sync_side side, enum sync_query que
 			struct sync_partition *p = &t->partitions.at[i];
 			if (!p->asked)
 				continue;
-			int32_t leader = side == SYNC_LOCAL ? mirror_sync_leadership(r, t->id, i).leader : p->leader;
+			struct sync_leadership to = side == SYNC_LOCAL ? mirror_sync_leadership(r, t->id, i)
+			    : (struct sync_leadership){ .leader = p->leader, .epoch = -1 };
 			p->err = RK_LEADER_NOT_AVAILABLE;
-			if (leader >= 0 && query == SYNC_EPOCH_END)
-				ask_epoch_end(r, leader, name, i, p->epoch);
-			else if (leader >= 0)
-				ask_end(r, leader, name, i, query, p->offset);
+			if (to.leader >= 0 && query == SYNC_EPOCH_END)
+				ask_epoch_end(r, to, name, i, p->epoch);
+			else if (to.leader >= 0)
+				ask_end(r, to, name, i, query, p->offset);
 		}
 	}
 }

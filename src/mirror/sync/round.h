@@ -121,6 +121,7 @@ struct mirror_sync {
 
 struct sync_partition {
 	int32_t leader; /* at the source */
+	SYNC_LIST(int32_t) followers; /* likewise, in a plan or a fail-back; -1: its broker is down */
 	/* mirror_sync_query: asked and epoch are its input; err, offset and epoch its result. */
 	bool asked;
 	enum rk_err err;
@@ -183,8 +184,10 @@ struct sync_topic {
 	int64_t announced, announced_older; /* the most that the request allows of these two */
 	int64_t confirmed_epochs;           /* the sum of the leader epochs when the leaders were asked for mirror.read.only */
 	bool old_leader;                    /* a leader's release cannot confirm that config */
+	int32_t doubtful_followers;         /* at the source: they may have deleted records that their leader has */
 	bool previewed; /* its FAIL_BACK assumes a stop that has not happened yet */
 	bool undoes;  /* its FAIL_BACK undoes this cluster's stop */
+	bool skips_records; /* after that, an empty log continues above the source's start */
 	bool blocked; /* it is BEHIND for more than its lag */
 };
 
@@ -244,6 +247,13 @@ struct sync_idle_group { /* of this cluster */
 	bool share;
 };
 
+struct sync_barrier {
+	enum { SYNC_BARRIER_PASSED, SYNC_BARRIER_WAITING, SYNC_BARRIER_IMPOSSIBLE } state;
+	int32_t epoch;    /* of the quorum */
+	int64_t since_ms; /* the time of the first response in that epoch, by its leader's clock */
+	int64_t offset;   /* that the broker must reach; -1: unknown */
+};
+
 struct sync_round {
 	const struct mirror_sync_node *node;
 	struct sync_mirror *mirror;
@@ -285,6 +295,8 @@ struct sync_round {
 	int32_t row_count, groups_synced;
 	uint64_t generation;
 	struct conf_topic defaults;
+	struct sync_barrier barrier[SYNC_LOCAL + 1];
+	int64_t barrier_until_ms;
 	struct sync_acls *acls;
 	struct sync_group_configs *group_configs;
 };
@@ -408,6 +420,9 @@ uint64_t mirror_sync_topic_fingerprint(const struct sync_topic *);
 /* --- fail_back.c */
 /* The request of the round; an empty one if it has ended, or for a periodic round. */
 const struct kp_sync_mirror_req *mirror_sync_request_of(const struct sync_round *);
+
+/* --- barrier.c */
+bool mirror_sync_may_be_stale(const struct sync_round *);
 
 /* --- announced.c */
 /* True if the topic can lose no more than was announced. Otherwise it is refused, is made read-only first, or waits. */

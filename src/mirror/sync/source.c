@@ -131,6 +131,9 @@ take_partitions(struct sync_round *r, struct sync_topic *t, const struct kp_meta
 		if (p->partition_index < 0 || p->partition_index >= t->partitions.len)
 			continue;
 		t->partitions.at[p->partition_index].leader = is_broker(r, p->leader_id) ? p->leader_id : -1;
+		SYNC_EACH(id, p->replica_nodes)
+			if (*id != p->leader_id && (r->mode == KP_SYNC_PLAN || r->mode == KP_SYNC_FAIL_BACK) && !r->arena.over)
+				*SYNC_ADD(r, t->partitions.at[p->partition_index].followers) = is_broker(r, *id) ? *id : -1;
 		t->source_epoch = (int32_t)rk_max(t->source_epoch, p->leader_epoch);
 		/* A partition has extra replicas while it is reassigned. */
 		t->source_replicas = (int32_t)rk_min(t->source_replicas, p->replica_nodes.len);

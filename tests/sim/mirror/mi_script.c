@@ -342,9 +342,9 @@ mi_play(struct cl *first)
 	start_clients(a, b);
 	start(b);
 	copy(b);
-	if (mi.plan.false_alarm)
+	if (mi.plan.false_alarm) {
 		stop(b, true);
-	if (mi.plan.false_alarm && mi_undo_stop(b)) {
+		mi_undo_stop(b);
 		catch_up(b);
 		mi_await(cl_settled(b->cl, mi.why));
 		copy(b);

@@ -44,9 +44,11 @@ mi_switch_options(struct mi_site *s, struct kp_sync_mirror_req *q)
 	q->undo_stop = s->undoes_stop;
 	if (q->mode == KP_SYNC_FAIL_BACK) {
 		q->announced.at = rk_arena_get(&mi.arena, MI_TOPICS, sizeof *q->announced.at);
-		for (uint32_t t = 0; t < mi.plan.topics; t++)
+		for (uint32_t t = 0; t < mi.plan.topics; t++) {
+			s->consented[t] = rk_max(s->consented[t], s->announced[t] + s->announced_older[t]);
 			q->announced.at[q->announced.len++]
 			    = (struct kp_sync_mirror_req_announced){ s->cl->topic[t].id, s->announced[t], s->announced_older[t] };
+		}
 	}
 	if (!is_final_cut_over(s, q->mode))
 		return;
@@ -64,33 +66,18 @@ has_deleted(const struct mi_site *s, uint32_t topic)
 	return false;
 }
 
-/* A partition began at start.position, and was stopped before its first record was copied. */
-static bool
-has_empty_copy(const struct mi_site *s, uint32_t topic)
-{
-	for (const struct mi_log *l = s->log[topic]; l < s->log[topic] + MI_PARTS; l++) {
-		bool copied = false;
-		for (uint32_t i = 0; i < l->count; i++)
-			copied |= l->path[i]->origin != l && l->path[i]->held[s->index];
-		if (mi.plan.starts_late && l->part->deleted > 0 && !copied)
-			return true;
-	}
-	return false;
-}
-
 static void
 note_plan(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *t)
 {
 	const char *message = t->message.len > 0 ? rk_arena_str(&mi.response, t->message).at : "";
 
 	if (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_FAIL_BACK) {
-		s->announced[topic] = rk_max(s->announced[topic], t->records);
-		s->announced_older[topic] = rk_max(s->announced_older[topic], t->older_records);
+		s->announced[topic] = t->records;
+		s->announced_older[topic] = t->older_records;
 	}
 	if (t->verdict != KP_VERDICT_REFUSED)
 		return;
 	s->has_plan = false;
-	s->undo_refused |= !s->mirrors && strstr(message, "has no copied record") != NULL && has_empty_copy(s, topic);
 	mi.covered[MI_UNANNOUNCED] += strstr(message, "the plan announced") != NULL;
 }
 
@@ -153,7 +140,7 @@ mi_follow_peer(struct mi_site *s)
 	mi_await(follows_peer(s));
 }
 
-/* Deletions, compaction and unclean elections have permissions of their own. */
+/* Counts the records that this site had when its topic became a mirror, and that the peer lacks. */
 void
 mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 {
@@ -162,14 +149,13 @@ mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 	if (s->index == 1 && !s->undid_stop) /* it has announced nothing */
 		return;
 	if (!l->may_truncate || b->origin != l || b->write == NULL || !b->write->acked || b->charged || mi_has(l->peer, b)
-	    || b->base < rk_max(l->part->deleted, l->peer->part->deleted) || mi_compactable(b)
-	    || (l->unclean_leaders >> l->leader & 1))
+	    || b->end <= l->own_start || ((l->unclean_leaders >> l->leader & 1) && l->epoch < l->mirror_epoch))
 		return;
 	b->charged = true;
-	s->dropped[l->topic] += b->end - b->base;
-	if (s->dropped[l->topic] > s->announced[l->topic])
+	s->dropped[l->topic] += b->end - rk_max(b->base, l->own_start);
+	if (s->dropped[l->topic] > s->consented[l->topic])
 		mi_fail(l, "%" PRId64 " acknowledged records of the topic are dropped, but %" PRId64 " were announced",
-		    s->dropped[l->topic], s->announced[l->topic]);
+		    s->dropped[l->topic], s->consented[l->topic]);
 }
 
 /* A compacted topic can be refused after it has become read-only. The operator then follows the command's advice. */
@@ -195,7 +181,7 @@ mi_release_refused(void)
 /* --- unequal retention */
 
 static bool
-set_retention(struct mi_site *s, uint32_t topic, bool *in_doubt)
+set_retention(struct mi_site *s, uint32_t topic)
 {
 	struct kp_incremental_alter_configs_req_resources_configs config = { rk_lit("retention.ms"), 0,
 		rk_lit(SHORT_RETENTION) };
@@ -205,20 +191,7 @@ set_retention(struct mi_site *s, uint32_t topic, bool *in_doubt)
 	const struct kp_incremental_alter_configs_res *r = mi_call(s, -1, KP_INCREMENTAL_ALTER_CONFIGS, &q);
 	bool done = r != NULL && r->responses.len == 1 && r->responses.at[0].error_code == 0;
 
-	*in_doubt |= !done;
 	return done || mi_waiting("%sthe retention cannot be changed", s->cl->label);
-}
-
-static bool
-all_brokers_have_retention(const struct mi_site *s, uint32_t topic)
-{
-	for (const struct cl_node *n = s->cl->node; n < s->cl->node + s->cl->nodes; n++) {
-		const struct core_topic *t = n->broker && n->state == CL_UP && node_ready(n->node)
-		    ? core_topic_named(n->node->core, rk_str_of(s->cl->topic[topic].name)) : NULL;
-		if (n->broker && (t == NULL || t->conf->retention_ms != SHORT_RETENTION_MS))
-			return false;
-	}
-	return true;
 }
 
 static bool
@@ -236,51 +209,32 @@ delete_below(struct mi_log *l, int64_t offset)
 	    || mi_waiting("%s: DeleteRecords fails", l->name);
 }
 
-/* A replica that was down can lead with its earlier log start, and a fail-back then does not see the deletion. */
-static bool
-all_replicas_start_at(const struct mi_log *l, int64_t offset)
-{
-	for (const struct cl_node *n = l->site->cl->node; n < l->site->cl->node + l->site->cl->nodes; n++) {
-		if (!n->broker)
-			continue;
-		if (n->state != CL_UP || !node_ready(n->node))
-			return mi_waiting("%snode %d is not ready", l->site->cl->label, n->id);
-		const struct core_partition *p = core_partition(core_topic_of(n->node->core, l->part->topic->id), l->part->index);
-		if (p != NULL && p->log != NULL && st_log_start_kept(p->log) < offset)
-			return mi_waiting("%s: node %d has not deleted the records below %" PRId64, l->name, n->id, offset);
-	}
-	return true;
-}
-
 /* No run lasts for a retention time, so DeleteRecords stands in for the expiry. */
 void
 mi_shorten_retention(struct mi_site *s)
 {
-	bool in_doubt = false; /* a change may reach a broker after the fail-back, which then follows it */
-
-	for (uint32_t t = 0; t < mi.plan.topics; t++) {
-		if (!mi_is_mirrored(t) || !mi_percent(70))
-			continue;
-		mi_await(set_retention(s, t, &in_doubt));
-		for (int tries = 0; tries < 5 && !all_brokers_have_retention(s, t); tries++)
-			mi_sleep(100 * MS);
-		in_doubt |= !all_brokers_have_retention(s, t);
-	}
-	s->peer->checks_retention = !in_doubt;
+	for (uint32_t t = 0; t < mi.plan.topics; t++)
+		if (mi_is_mirrored(t) && mi_percent(70))
+			mi_await(set_retention(s, t));
+	s->peer->checks_retention = true;
 	mi_each_log(l, s) {
 		int64_t offset = sim_below(mi.sim, (mi_percent(80) ? rk_min(l->high, l->peer->high) : l->high) + 1);
 		l->peer->keeps_history = true;
 		if (!mi_is_mirrored(l->topic) || offset == 0 || mi_percent(30))
 			continue;
 		mi_allow_deletion(l, offset);
-		mi_await(delete_below(l, offset) && all_replicas_start_at(l, offset));
+		mi_await(delete_below(l, offset));
 		mi.covered[MI_HISTORY]++;
 	}
 }
 
 void
-mi_check_retention(const struct mi_log *l, const struct core_topic *t)
+mi_check_retention(struct mi_log *l, const struct core_topic *t)
 {
+	const struct core_partition *p = t->partition[l->part->index];
+
+	if (p->leads && p->log != NULL && !core_read_only(p))
+		l->own_start = rk_max(l->own_start, st_log_start(p->log));
 	if (l->site->checks_retention && t->conf->retention_ms == SHORT_RETENTION_MS)
 		mi_fail(l, "the fail-back has shortened the retention");
 }
@@ -302,26 +256,19 @@ static bool
 plans_undo(struct mi_site *s)
 {
 	mi_monitor(s); /* finds the coordinator, which the script does only for a running mirror */
-	/* A former leader counts too few. mi_check_announced shows that no more than those are dropped. */
 	mi_each_log(l, s) {
 		l->goal = 0;
 		for (uint32_t i = 0; i < l->count; i++)
 			l->goal += l->path[i]->origin == l ? l->path[i]->end - l->path[i]->base : 0;
-		for (uint32_t i = 0; i < s->cl->nodes; i++)
-			l->goal = mi_is_former_leader(l, &s->cl->node[i]) ? 0 : l->goal;
 	}
 	return mi_match_partitions(s->peer) && mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
 }
 
-bool
+void
 mi_undo_stop(struct mi_site *s)
 {
 	s->undoes_stop = s->accepts_loss = true;
-	mi_await((s->has_plan = plans_undo(s)) || s->undo_refused);
-	if (s->undo_refused) {
-		mi.covered[MI_UNDO_REFUSED]++;
-		return false;
-	}
+	mi_await((s->has_plan = plans_undo(s)));
 	s->mirrors = s->undid_stop = true;
 	s->era++;
 	mi_each_log(l, s)
@@ -329,5 +276,4 @@ mi_undo_stop(struct mi_site *s)
 	mi_follow_peer(s);
 	s->active = s->undoes_stop = s->accepts_loss = false;
 	mi.covered[MI_UNDO]++;
-	return true;
 }

@@ -76,6 +76,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	uint32_t count, cap;
 	int64_t high, highest;  /* the high watermark; its maximum, which differs after a truncation */
 	int64_t start;          /* the latest leader's log start offset */
+	int64_t own_start;      /* the highest one while the topic was writable */
 	int64_t unchecked;      /* records below may differ from the source's; see mi_incomparable */
 	int64_t latest[MI_KEYS]; /* the highest offset that each key was written at */
 	int32_t epoch, leader;  /* the latest that were seen */
@@ -133,8 +134,9 @@ struct mi_site {
 	bool needs_consent;             /* a response has announced a loss */
 	bool undid_stop;
 	uint64_t dropped_damage;        /* the hash of a damaged batch that is no longer in the committed log */
-	bool has_plan, undo_refused;    /* of the fail-back or the undone stop */
-	int64_t announced[MI_TOPICS], announced_older[MI_TOPICS]; /* the highest in any plan */
+	bool has_plan;                  /* of the fail-back or the undone stop */
+	int64_t announced[MI_TOPICS], announced_older[MI_TOPICS]; /* by the latest plan */
+	int64_t consented[MI_TOPICS];   /* the highest loss that a request has allowed */
 	int64_t dropped[MI_TOPICS];     /* acknowledged records of this site that the peer lacks */
 	bool freezing, frozen; /* the peer's cut-over makes these topics read-only; it has reported that they are */
 	bool checks_retention; /* the topics must not get the peer's short retention */
@@ -241,10 +243,10 @@ void mi_switch_options(struct mi_site *, struct kp_sync_mirror_req *);
 bool mi_switch_verdict(struct mi_site *, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *);
 void mi_shorten_retention(struct mi_site *); /* these four block */
 void mi_follow_peer(struct mi_site *);       /* plans and carries out a fail-back, or undoes a stop */
-bool mi_undo_stop(struct mi_site *);         /* false: it was refused for a documented reason */
+void mi_undo_stop(struct mi_site *);
 void mi_release_refused(void);
 void mi_check_announced(const struct mi_log *, struct mi_batch *dropped);
-void mi_check_retention(const struct mi_log *, const struct core_topic *);
+void mi_check_retention(struct mi_log *, const struct core_topic *);
 void mi_check_final(const struct mi_write *);
 
 /* mi_delete.c */
