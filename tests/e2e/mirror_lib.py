@@ -4,6 +4,9 @@ import contextlib
 from sites import Site
 from waiting import until
 
+SHARES = ["share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+          "share.coordinator.state.topic.num.partitions=1"]
+
 
 @contextlib.contextmanager
 def running_site(check, folder, name, number, settings):

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 import mirror_sync_wire as wire
-from mirror_lib import becomes, running_site, succeeds
+from mirror_lib import SHARES, becomes, running_site, succeeds
 from raw import batch
 from waiting import until
 
@@ -15,7 +15,7 @@ EARLIEST, DAY_MS = -2, 86400000
 @pytest.fixture
 def east(namespace, scratch, check):
     """It never applies its retention."""
-    with running_site(check, scratch, "east", 1, ["log.initial.task.delay.ms=3600000"]) as site:
+    with running_site(check, scratch, "east", 1, SHARES + ["log.initial.task.delay.ms=3600000"]) as site:
         yield site
 
 
@@ -23,7 +23,7 @@ def east(namespace, scratch, check):
 def west(namespace, scratch, check):
     settings = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "mirror.metadata.refresh.interval.ms=300",
                 "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=100"]
-    with running_site(check, scratch, "west", 2, settings) as site:
+    with running_site(check, scratch, "west", 2, SHARES + settings) as site:
         yield site
 
 
@@ -99,6 +99,67 @@ def test_deleted_offsets(east, west, check):
     act(west, "--stop", "--planned", "--topics", "a,b")
     check.equal("also by a planned stop", offset(west, "replay"), -1)
     check.equal("other offsets stay", [offset(west, "partly", "b"), *(offset(west, g) for g in ("moved", "excluded", "own"))], [4, 4, 4, 3])
+
+
+def test_without_following_the_start(east, west, check):
+    create(east, "a", ("retention.ms", str(DAY_MS)))
+    create(east, "kept", ("retention.ms", str(3 * DAY_MS)))
+    start_mirror(east, west, "a", "kept")
+    act(west, "--alter", "--add-config", "sync.log.start.enabled=false")
+    await_retention(west, "first")
+    check.equal("a copied limit deletes nothing that the source has", west.c.end("a", at=EARLIEST), 0)
+    east.c.delete_records("kept", {0: 2}), east.c.delete_records("a", {0: 2})
+    becomes(check, "but applies to the rest", lambda: [west.c.end(topic, at=EARLIEST) for topic in ("a", "kept")], [2, 0])
+
+
+def test_missing_beginning(east, west, check):
+    def doctor():
+        return west.run("cluster", "doctor", "--only", "mirrors", "--sample", "0")
+    create(east, "a", ("retention.ms", str(DAY_MS)))
+    start_mirror(east, west, "a")
+    act(west, "--alter", "--add-config", "topic.properties.exclude=retention.ms")
+    assert until(lambda: west.c.end("a", at=EARLIEST) == 5 and doctor().status == 0, 30)
+    check.says("a retention of its own is a note", doctor(), 0, "lacks 5 older records")
+    act(west, "--alter", "--delete-config", "topic.properties.exclude")
+    check.says("otherwise it is a finding", doctor(), 1, "lacks 5 older records")
+    check.says("the status", west.mirrors("--describe", "--failed"), 0, "a lacks 5 older records")
+    check.says("the failover", west.mirrors("--mirror", "m", "--stop", "--topics", "a"), 0, "a lacks 5 older records")
+
+
+def test_deleted_share_group(east, west, check):
+    groups = "deleted", "reset", "replay"
+    create(east, "a")
+    assert not any(wire.set_share_start(east.c, group, "a", 4) for group in groups)
+    start_mirror(east, west, "a")
+    assert until(lambda: all(wire.share_start(west.c, group) == 4 for group in groups), 30)
+    act(west, "--pause", "--topics", "a")
+    assert wire.set_share_start(west.c, "reset", "a", 2) == wire.set_share_start(west.c, "own", "a", 3) == 0
+    succeeds(east.run("share-groups", "--delete", "--group", "deleted", "--group", "reset"))
+    assert west.term() == [0]
+    west.start()
+    west.c = west[1].conn(90)
+    act(west, "--resume", "--topics", "a")
+    becomes(check, "the deletion is copied", lambda: wire.share_start(west.c, "deleted"), -1)
+    succeeds(east.run("share-groups", "--delete", "--group", "replay"))
+    act(west, "--stop", "--planned", "--topics", "a")
+    check.equal("also by a planned stop, and own offsets stay", [wire.share_start(west.c, g) for g in ("replay", "reset", "own")], [-1, 2, 3])
+
+
+def test_deleted_after_a_fail_back(east, west, check):
+    create(east, "a")
+    assert wire.commit(east.c, "before", "a", 4) == wire.commit(east.c, "after", "a", 4) == wire.set_share_start(east.c, "share", "a", 4) == 0
+    start_mirror(east, west, "a")
+    act(west, "--stop", "--planned", "--topics", "a")
+    succeeds(west.run("consumer-groups", "--delete", "--group", "before"))
+    Path("back.properties").write_text(f"bootstrap.servers={west[1].addr}:9092")
+    act(east, "--create", "--mirror-config", "back.properties")
+    act(east, "--start", "--topics", "a", "--fail-back")
+    assert until(lambda: wire.sync(east.c, "m", wire.RUN).groups == 2, 30)
+    succeeds(west.run("consumer-groups", "--delete", "--group", "after"))
+    succeeds(west.run("share-groups", "--delete", "--group", "share"))
+    check.says("a group that the source never showed is named", east.mirrors("--mirror", "m", "--stop", "--planned", "--topics", "a"), 0,
+               "before: The group has offsets of a")
+    check.equal("the others are deleted", [offset(east, "before"), offset(east, "after"), wire.share_start(east.c, "share")], [4, -1, -1])
 
 
 @pytest.mark.long

@@ -132,15 +132,28 @@ def test_denies(east, west, check):
 
 def test_opposite_mirrors(east, west, check):
     topic(east, "o-east", 1), topic(west, "o-west", 1)
-    assert wire.commit(east.c, "o", "o-east", 1) == 0 and wire.commit(west.c, "o", "o-west", 1) == 0
+    assert wire.commit(east.c, "o", "o-east", 1) == wire.commit(east.c, "local", "o-east", 1) == wire.commit(west.c, "local", "o-west", 1) == 0
     grant(east, "loop", "--operation Read --group *")
     lines = "sync.acls.enabled=true", "acls.include=;;;;User:loop"
     there = Mirror("there", east, west, "o-east", *lines, "topic.prefix=east.")
     back = Mirror("back", west, east, "o-west", *lines, "topic.prefix=west.")
-    becomes(check, "a wildcard is narrowed", lambda: there.rights("loop"), {(GROUP, "o", LITERAL, READ, ALLOW)})
+    becomes(check, "a wildcard is narrowed, but not to a local group", lambda: there.rights("loop"), {(GROUP, "o", LITERAL, READ, ALLOW)})
+    assert wire.commit(west.c, "o", "o-west", 1) == 0
     check.equal("the copy does not flow back", back.rights("loop"), {(GROUP, "*", LITERAL, READ, ALLOW)})
     revoke(east, "loop", "--operation Read --group *")
     becomes(check, "so it ends with the wildcard", lambda: (back.rights("loop"), there.rights("loop")), (set(), set()))
+
+
+def test_returning_acls(east, west, check):
+    topic(east, "t", 1)
+    grant(east, "gone", "--operation Read --topic t")
+    there = Mirror("there", east, west, "t", "sync.acls.enabled=true")
+    assert there.rights("gone")
+    succeeds(there("--stop --planned --topics t"))
+    revoke(east, "gone", "--operation Read --topic t")
+    grant(west, "new", "--operation Read --topic t")
+    back = Mirror("back", west, east, "t --fail-back", "sync.acls.enabled=true")
+    check.equal("a fail-back copies new ACLs, but no revoked ones", (len(back.rights("new")), back.rights("gone")), (1, set()))
 
 
 def test_purged_source(east, west, check):

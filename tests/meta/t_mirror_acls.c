@@ -80,7 +80,7 @@ START_TEST(a_mirror_removes_only_its_own_copies_and_no_deny_that_another_needs)
 }
 END_TEST
 
-START_TEST(a_mirror_with_too_many_copies_is_not_deleted)
+START_TEST(many_copies_are_handed_over_in_batches)
 {
 	struct kp_access_control_entry_record a = { meta_mirror_acl_owner(rk_lit("dr"), rk_lit("there")), ACCESS_TOPIC,
 		.pattern_type = ACCESS_LITERAL, .principal = rk_lit("User:x"), .host = rk_lit("*"), .operation = ACCESS_READ,
@@ -157,7 +157,7 @@ main(void)
 {
 	const TTest *const tests[] = { a_request_from_before_a_stop_changes_no_acl, the_id_of_a_copy_never_changes,
 		a_mirror_removes_only_its_own_copies_and_no_deny_that_another_needs,
-		a_mirror_with_too_many_copies_is_not_deleted, a_new_mirror_of_the_same_name_does_not_own_the_old_copies,
+		many_copies_are_handed_over_in_batches, a_new_mirror_of_the_same_name_does_not_own_the_old_copies,
 		a_late_request_does_not_bring_back_a_deleted_topic, the_notes_end_with_their_mirror };
 
 	return claims("mirror_acls", tests, rk_countof(tests), start, t_mirror_stop);

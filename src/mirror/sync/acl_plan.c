@@ -275,7 +275,8 @@ copy_selected(struct work *w, struct sync_acl *s)
 	if (*first == NULL && s->acl.kind == ACCESS_GROUP && s->acl.permission == ACCESS_ALLOW && is_covered_here(p, &s->acl))
 		mirror_sync_acl_append(p->arena, &p->covered, (struct sync_acl){ .acl = s->acl });
 	for (struct sync_acl **r = first; *r != NULL && !exhausted(p); r++)
-		want(w, limited(s->acl, &(*r)->acl));
+		if (!(*r)->used_here || !is_wide(&s->acl) || s->acl.permission == ACCESS_DENY || permitted)
+			want(w, limited(s->acl, &(*r)->acl));
 	bool complete = !is_wide(&s->acl) && (*first != NULL || *overlapping(p, &p->stopped, &s->acl) != NULL);
 	if (!complete && !s->echo && rk_set_find(&w->local, key_of(p, &s->acl), 0) == NULL)
 		s->note = permitted ? SYNC_ACL_FROZEN : *first != NULL ? SYNC_ACL_NARROWED : SYNC_ACL_HELD;

@@ -2,6 +2,7 @@
  *
  *  1. An ALLOW is copied only for the mirrored topics and groups that it matches, unless it is permitted as it is.
  *     It is not added where another's ALLOW covers it: it may be a narrowed copy of that one, and would outlive it.
+ *     A group that is used here gets only the ALLOWs that name it: a wildcard lets its holder commit under any name.
  *  2. A DENY that is not excluded is copied wherever it overrides a copied ALLOW, or one that both clusters have
  *     on a mirrored topic, a group or a transactional ID.
  *  3. Only the mirror's own copies are removed, and never so that a principal gains a right that the source lacks.
@@ -33,6 +34,7 @@ struct sync_acl {
 	bool returned;                         /* the source's was copied from this cluster; it counts as excluded */
 	bool owned, copied;                    /* a local one: it is a copy of this mirror; of any mirror */
 	bool watched;                          /* a local one that the source had; a topic that has failed back */
+	bool used_here;                        /* a mirrored group that also reads this cluster's own topics */
 	/* Results: */
 	bool at_source; /* a local one that is not owned: the source grants or denies the same */
 	bool revoked;   /* remove it, because the source lacks it */

@@ -42,6 +42,14 @@ add_resource(struct sync_round *r, struct sync_acl_list *l, enum access_kind kin
 		.watched = watched });
 }
 
+static void
+add_group(struct sync_round *r, struct sync_acl_plan *p, struct rk_str name, bool used_here)
+{
+	struct access_acl group = { .kind = ACCESS_GROUP, .pattern = ACCESS_LITERAL, .name = name };
+
+	mirror_sync_acl_append(&r->arena, &p->mirrored, (struct sync_acl){ .acl = group, .used_here = used_here });
+}
+
 static bool
 will_be_mirrored(const struct sync_round *r, const struct sync_topic *t)
 {
@@ -86,11 +94,11 @@ list_resources(struct sync_round *r, struct sync_acl_plan *p)
 			add_resource(r, &p->mirrored, ACCESS_TOPIC, planned->name, planned->verdict == KP_VERDICT_FAIL_BACK);
 	if (p->mirrored.len == 0)
 		return false;
-	SYNC_EACH(name, r->mirror->groups)
-		add_resource(r, &p->mirrored, ACCESS_GROUP, *name, false);
+	SYNC_EACH(g, r->mirror->groups)
+		add_group(r, p, g->name, g->reads_own_topics);
 	SYNC_EACH(g, r->groups)
 		if (r->mode == KP_SYNC_CUTOVER && mirror_sync_is_mirrored_group(g))
-			add_resource(r, &p->mirrored, ACCESS_GROUP, g->name, false);
+			add_group(r, p, g->name, g->reads_own_topics);
 	p->groups_unknown = !r->mirror->groups.known && r->conf->sync_group_offsets_enabled && r->mode != KP_SYNC_CUTOVER;
 	p->whole_cluster = selects_everything(r);
 	return true;

@@ -94,10 +94,10 @@ mirror_sync_list_group_configs(struct sync_round *r)
 	r->group_configs->names = rk_set_make(&r->arena, r->mirror->groups.len);
 	count_topics(r, r->group_configs);
 	SYNC_EACH(known, r->mirror->groups)
-		add(r, *known, true, false);
+		add(r, known->name, !known->reads_own_topics, false);
 	SYNC_EACH(g, r->groups)
 		if (g->relevant)
-			add(r, g->name, mirror_sync_is_mirrored_group(g), false);
+			add(r, g->name, mirror_sync_is_mirrored_group(g) && !g->reads_own_topics, false);
 	while (meta_config_resource_next(&r->view, GROUP_RESOURCE, name, &r->arena, &name))
 		add(r, name, false, true);
 	if (mirror_sync_may_list(r, SYNC_GROUP_CONFIGS, &api)) {

@@ -347,12 +347,10 @@ mirror_sync_read_offsets(struct sync_round *r)
 				mirror_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
 }
 
-/* Anybody at the source may be able to commit an offset under the name of this cluster's own group. */
 bool
 mirror_sync_is_mirrored_group(const struct sync_group *g)
 {
-	return g->relevant && !g->failed && (g->compared || g->offsets.len == 0) && !g->reads_own_topics
-	    && !rk_str_is(g->name, "*");
+	return g->relevant && !g->failed && (g->compared || g->offsets.len == 0) && !rk_str_is(g->name, "*");
 }
 
 /* The periodic rounds that copy ACLs and configs read no offsets, so the mirrored groups are kept for them. */
@@ -366,14 +364,15 @@ mirror_sync_remember_groups(struct sync_round *r)
 	if (r->generation != m->generation)
 		return;
 	SYNC_EACH(g, r->groups)
-		bytes += mirror_sync_is_mirrored_group(g) ? sizeof g->name + (size_t)g->name.len : 0;
+		bytes += mirror_sync_is_mirrored_group(g) ? sizeof *names.at + (size_t)g->name.len : 0;
 	names.at = rk_mem_get(bytes + 1);
 	char *text = (char *)names.at + bytes;
 	SYNC_EACH(g, r->groups) {
 		if (!mirror_sync_is_mirrored_group(g))
 			continue;
 		text -= g->name.len;
-		names.at[names.len++] = (struct rk_str){ memcpy(text, g->name.at, (size_t)g->name.len), g->name.len };
+		names.at[names.len++] = (struct sync_group_name){ { text, g->name.len }, g->reads_own_topics };
+		memcpy(text, g->name.at, (size_t)g->name.len);
 	}
 	if (r->mode == SYNC_PERIODIC_OFFSETS && !m->groups.known && (names.len > 0 || r->conf->sync_acls_enabled))
 		m->topics.due_ms = rk_min(m->topics.due_ms, rk_now(r->node->env));

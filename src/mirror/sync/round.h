@@ -57,7 +57,10 @@ struct sync_memo {
 };
 
 struct sync_names { /* one allocation */
-	struct rk_str *at;
+	struct sync_group_name {
+		struct rk_str name;
+		bool reads_own_topics;
+	} *at;
 	int32_t len;
 	bool known;
 };
@@ -96,7 +99,7 @@ struct sync_mirror {
 	struct sync_report *report[SYNC_PHASES];
 	struct sync_memo synced_groups, skipped_topics, advanced_shares;
 	struct sync_memo shared_acls; /* local ACLs that are not this mirror's copies, but that the source has or had too */
-	struct sync_names groups;     /* those with offsets of mirrored topics, and none of this cluster's own */
+	struct sync_names groups;     /* those with offsets of mirrored topics */
 	int64_t acls_held_until_ms;   /* 0: none is held */
 	uint64_t generation; /* part of each group's fingerprint: raising it has all groups compared again */
 	uint64_t searched_generation; /* in which dropped.c last looked for groups */
@@ -442,7 +445,7 @@ void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);
 struct sync_group *mirror_sync_group_add(struct sync_round *, struct rk_str name); /* may move the others */
-bool mirror_sync_is_mirrored_group(const struct sync_group *); /* the source's ACLs and configs apply to it */
+bool mirror_sync_is_mirrored_group(const struct sync_group *);
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);

@@ -1,0 +1,183 @@
+"""What a standby has when its topics are stopped, and what the command says about the rest."""
+import struct
+from pathlib import Path
+
+import pytest
+
+import mirror_sync_wire as wire
+from cluster import ROOKERY
+from mirror_lib import SHARES, becomes, running_site, succeeds
+from raw import batch
+from sites import Result
+from waiting import until
+
+GROUP, GROUP_OVERRIDE, REJECT, DESCRIBE_MIRRORS = 32, 8, 3, 1281
+DEAD_LETTERS, LIMIT = "errors.deadletterqueue.topic.name", "share.delivery.count.limit"
+MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTEXT://HOST:9094,PROXY://HOST:9095",
+            "advertised.listeners=PLAINTEXT://HOST:9092,SASL_PLAINTEXT://HOST:9094,PROXY://HOST:9096",
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,PROXY:PLAINTEXT",
+            "sasl.enabled.mechanisms=PLAIN", f'listener.name.sasl_plaintext.plain.sasl.jaas.config={MODULE} user_mirror="secret";',
+            "super.users=User:ANONYMOUS", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "mirror.metadata.refresh.interval.ms=300", *SHARES]
+
+
+@pytest.fixture
+def east(namespace, scratch, check):
+    with running_site(check, scratch, "east", 1, SETTINGS + ["transaction.max.timeout.ms=3600000"]) as site:
+        assert site.c.create("t", 1) == 0 and site.c.wait_leader("t") and site.c.produce("t", batch([b"x"] * 10))[0] == 0
+        yield site
+
+
+@pytest.fixture
+def west(namespace, scratch, check):
+    with running_site(check, scratch, "west", 2, SETTINGS) as site:
+        yield site
+
+
+def run(site, line):
+    succeeds(site.run(*line.split()))
+
+
+def mirror(site, line):
+    return site.mirrors("--mirror", "m", *line.split())
+
+
+def start(source, site, topics, *lines, port=9092):
+    Path("mirror.properties").write_text("\n".join([f"bootstrap.servers={source[1].addr}:{port}", "fetch.wait.max.ms=100",
+                                                    "sync.group.offsets.interval.ms=100", *lines]))
+    succeeds(mirror(site, "--create --mirror-config mirror.properties"))
+    succeeds(mirror(site, "--start --topics " + topics))
+    assert until(lambda: site.c.end("t") == 10, 30)
+
+
+def configure(site, group, change):
+    run(site, f"configs --alter --entity-type groups --entity-name {group} --{'add' if '=' in change else 'delete'}-config {change}")
+
+
+def configs(site, group):
+    r = wire.ask(site.c, "describe_configs", 1, resources=[{"resource_type": GROUP, "resource_name": group, "configuration_keys": None}])
+    return {k["name"]: k["value"] for k in r["results"][0]["configs"] if k["config_source"] == GROUP_OVERRIDE}
+
+
+def add_workers(east):
+    assert east.c.create("dlq.t", 1, [("errors.deadletterqueue.group.enable", "true")]) == 0 == wire.set_share_start(east.c, "workers", "t", 0)
+    configure(east, "workers", DEAD_LETTERS + "=dlq.t")
+
+
+def test_dead_letters(east, west, check):
+    add_workers(east)
+    start(east, west, ".*")
+    succeeds(mirror(west, "--stop --planned --topics .*"))
+    wire.acknowledge(west.c, "workers", "t", [REJECT] * 10)
+    becomes(check, "rejected records reach the dead-letter topic", lambda: west.c.end("dlq.t"), 10)
+
+
+def test_unusable_dead_letter_topic(east, west, check):
+    add_workers(east)
+    start(east, west, "t")
+    assert until(lambda: wire.share_start(west.c, "workers") == 0, 30)
+    check.says("a topic that is not mirrored is not set", mirror(west, "--stop --planned --topics t --dry-run"), 1, "dlq.t is not set here")
+    succeeds(mirror(west, "--start --topics dlq.t"))
+    check.says("it must be stopped too", mirror(west, "--stop --planned --topics t --dry-run"), 1, "dlq.t would stay read-only")
+    check.says("unless the loss is accepted", mirror(west, "--stop --planned --topics t --accept-loss"), 0)
+
+
+def test_group_configs(east, west, check):
+    assert wire.commit(east.c, "g", "t", 1) == wire.commit(east.c, "tuned", "t", 1) == 0
+    for group in "g", "tuned", "new", "excluded":
+        configure(east, group, LIMIT + "=3")
+    configure(west, "tuned", LIMIT + "=7")
+    start(east, west, "t", "groups.exclude=excluded")
+    becomes(check, "configs are copied", lambda: [configs(west, g).get(LIMIT) for g in ("g", "new", "tuned", "excluded")], ["3", "3", "7", None])
+    assert west.c.create("own", 1) == 0
+    configure(east, "unrelated", LIMIT + "=3")
+    configure(east, "g", "share.delivery.delay.ms=5")
+    configure(east, "g", LIMIT)
+    got = mirror(west, "--stop --planned --topics t")
+    for group in "tuned", "unrelated":
+        check.says(f"the stop names {group}", got, 0, f"{group} {LIMIT}")
+    check.equal("and copies the last changes", [configs(west, "g"), configs(west, "unrelated")], [{"share.delivery.delay.ms": "5"}, {}])
+    configure(east, "g", LIMIT + "=4")
+    wire.sync(west.c, "m", wire.RUN)
+    check.equal("later ones are not copied", configs(west, "g").get(LIMIT), None)
+    start(west, east, "t --fail-back")
+    assert until(lambda: wire.sync(east.c, "m", wire.RUN).groups == 2, 30)
+    configure(west, "g", "share.delivery.delay.ms=6")
+    becomes(check, "a fail-back follows the shared values", lambda: configs(east, "g"), {"share.delivery.delay.ms": "6", LIMIT: "4"})
+
+
+def test_missing_settings(east, west, check):
+    run(east, "configs --alter --user alice --add-config SCRAM-SHA-256=[password=secret]")
+    run(east, "configs --alter --user alice --add-config producer_byte_rate=1000")
+    run(east, "tenants --create --tenant shop")
+    for site in east, west:
+        run(site, "configs --alter --user both --client app --add-config producer_byte_rate=1000")
+    start(east, west, "t")
+    planned = mirror(west, "--stop --planned --topics t --dry-run")
+    check("equal settings are not named", "both" not in str(planned) and "Cannot tell" not in str(planned), planned)
+    run(west, "configs --alter --broker-defaults --add-config mirror.metadata.refresh.interval.ms=3600000")
+    wire.sync(west.c, "m", wire.RUN)
+    assert east.term() == [0]
+    failover = mirror(west, "--stop --topics t --dry-run")
+    for name in "cluster: alice", "user=alice producer_byte_rate=1000", "rookery.tenant.shop", "transaction.max.timeout.ms":
+        check.says(f"a planned stop names {name}", planned, planned.status, name)
+        check.says("and so does a failover", failover, 0, name)
+    assert west.term() == [0]
+    west.start()
+    check.says("a new coordinator cannot tell", mirror(west, "--stop --topics t"), 0, "have not been compared")
+    east.start()
+
+
+def test_denied_settings(east, west, check):
+    assert wire.commit(east.c, "g", "t", 1) == 0
+    configure(east, "g", LIMIT + "=3")
+    run(east, "acls --add --allow-principal User:mirror --operation All --topic t")
+    run(east, "acls --add --allow-principal User:mirror --operation Describe --group *")
+    start(east, west, "t", "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+          f'sasl.jaas.config={MODULE} username="mirror" password="secret";', port=9094)
+    assert until(lambda: mirror(west, "--stop --planned --topics t --dry-run").status == 0, 30)
+    got = mirror(west, "--stop --planned --topics t --dry-run")
+    for kind in "users", "quotas", "tenants", "broker configs", "group configs":
+        check.says(f"the stop cannot tell about {kind}", got, 0, f"Cannot tell whether {kind} are missing here: the mirror lacks")
+    run(east, "acls --add --allow-principal User:mirror --operation DescribeConfigs --group *")
+    becomes(check, "the right on the group is enough to copy its configs", lambda: configs(west, "g"), {LIMIT: "3"})
+
+
+class FormerLeader(wire.OldSource):
+    """Forwards all requests. Once it is stale, it repeats its last responses to DescribeMirrors."""
+
+    def __init__(self, host):
+        self.stale, self.reports = False, {}
+        super().__init__(host)
+
+    def respond(self, request, server):
+        server.sendall(struct.pack(">i", len(request)) + request)
+        body = self.frame(server)[4:]
+        if struct.unpack_from(">h", request)[0] != DESCRIBE_MIRRORS:
+            return body
+        if not self.stale:
+            self.reports[request[8:]] = body
+        return self.reports[request[8:]]
+
+
+def test_report_of_an_undone_stop(east, west, check):
+    def stop(*words):
+        return Result(ROOKERY, "cluster-mirrors", "-b", f"{west[1].addr}:9096", "--mirror", "m", "--stop", "--topics", "t", *words)
+    proxy = FormerLeader(west[1].addr)
+    start(east, west, "t")
+    succeeds(stop())
+    succeeds(mirror(west, "--start --undo-stop --topics t"))
+    proxy.stale = True
+    check.says("it does not count", stop("--timeout", "1"), 1, "did not become writable")
+    proxy.stale = False
+    check.says("the current leader's does", stop(), 0, "All partitions are writable")
+
+
+def test_undo_with_an_empty_copy(east, west, check):
+    start(east, west, "t", "start.position=latest")
+    succeeds(mirror(west, "--stop --topics t"))
+    assert east.c.produce("t", batch([b"x"]))[0] == 0
+    check.says("it needs consent", mirror(west, "--start --undo-stop --topics t"), 1, "as start.position does")
+    check.says("and then succeeds", mirror(west, "--start --undo-stop --topics t --accept-loss"), 0, "continues at offset 10")
+    becomes(check, "copying continues", lambda: west.c.end("t"), 11)
