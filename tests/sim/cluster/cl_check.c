@@ -695,12 +695,21 @@ verify_part(struct cl *cl, struct cl_part *p)
 	sim_note(cl->sim, first.digest, (uint64_t)first.at);
 }
 
+/* The administrators of two clusters use the same names. True if this is the copy of the other cluster's topic. */
+static bool
+is_peers_topic(const struct cl *cl, const struct meta_view *v, struct rk_uuid id, uint32_t extra)
+{
+	struct meta_mirror_topic copy;
+
+	return cl->peer != NULL && extra < cl->peer->extras && meta_mirror_topic(v, id, &copy)
+	    && !rk_uuid_eq(copy.source_id, cl->extra[extra].gone_id);
+}
+
 void
 cl_verify_topics(struct cl *cl)
 {
 	struct meta_view v;
 	struct meta_topic t;
-	struct meta_mirror_topic copy;
 
 	for (uint32_t i = 0; i < cl->nodes && cl->failure[0] == 0; i++) {
 		meta_view_begin(cl->node[i].node->image, &v);
@@ -708,8 +717,8 @@ cl_verify_topics(struct cl *cl)
 			bool there = meta_topic_named(&v, rk_str_of(cl->extra[k].name), &t);
 			if (!there && cl->extra[k].made && !cl->extra[k].asked)
 				cl_fail(cl, "topic %s was acknowledged and is not there on node %d", cl->extra[k].name, cl->node[i].id);
-			bool may_return = there && (cl->extra[k].resent || meta_mirror_topic(&v, t.id, &copy));
-			if (there && cl->extra[k].gone && (rk_uuid_eq(t.id, cl->extra[k].gone_id) || !may_return))
+			if (there && cl->extra[k].gone
+			    && (rk_uuid_eq(t.id, cl->extra[k].gone_id) || !(cl->extra[k].resent || is_peers_topic(cl, &v, t.id, k))))
 				cl_fail(cl, "topic %s was deleted, as was acknowledged, and is there on node %d", cl->extra[k].name,
 				    cl->node[i].id);
 		}

@@ -43,7 +43,7 @@ mi_check_deleted(void)
 
 	for (uint32_t i = 0; i < s->cl->nodes && !rk_uuid_zero(mi.deleted_id) && !mi_failed(); i++) {
 		struct meta_mirror_topic t = topic_at(s, &s->cl->node[i]);
-		if (t.state != META_MIRROR_NONE && !rk_uuid_eq(t.id, mi.deleted_id))
+		if (t.state != META_MIRROR_NONE && !rk_uuid_eq(t.id, mi.deleted_id) && !rk_uuid_eq(t.id, mi.recopied_id))
 			cl_fail(s->cl, "the mirror has taken back " NAME ", which was stopped and deleted");
 	}
 }
@@ -95,6 +95,15 @@ mi_delete_stopped_topic(struct mi_site *s)
 	mi_await(mi_alter(s, MI_MIRROR, KP_MIRROR_START, PATTERN));
 	mi_await(is_mirrored_anew(s, &t));
 	mi_faults_for(sim_below(mi.sim, 4 * SECOND));
+	if (mi_percent(40)) { /* this is how an operator has a running topic copied again */
+		struct rk_uuid source_id = t.source_id;
+		mi.recopied_id = t.id;
+		mi_await(delete(s, t.id));
+		mi_await(is_mirrored_anew(s, &t));
+		if (!rk_uuid_eq(t.source_id, source_id))
+			cl_fail(s->cl, NAME " is copied again from another source topic");
+		mi.covered[MI_RECOPIED]++;
+	}
 	mi_await(mi_alter(s, MI_MIRROR, KP_MIRROR_STOP, NAME));
 	mi.deleted_id = t.id;
 	mi_await(delete(s, t.id));

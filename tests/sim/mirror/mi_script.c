@@ -349,9 +349,11 @@ mi_play(struct cl *first)
 		mi_await(cl_settled(b->cl, mi.why));
 		copy(b);
 	}
-	if (b->mirrors && mi_percent(15))
+	if (!mi.plan.starts_late && mi_percent(15))
+		mi_expiry(b);
+	if (mi_percent(15))
 		mi_delete_stopped_topic(b);
-	if (b->mirrors && mi.plan.stops > 0)
+	if (mi.plan.stops > 0)
 		stop(b, false);
 	if (mi.plan.fails_back) {
 		fail_back(a);

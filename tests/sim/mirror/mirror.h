@@ -171,6 +171,7 @@ struct mi {
 	bool not_failed_back;     /* the last topic was refused, because it is compacted */
 	bool has_local_acl;       /* B has acknowledged an ACL of its own */
 	struct rk_uuid deleted_id; /* of the stopped topic that mi_delete.c deletes; zero: its name may be mirrored */
+	struct rk_uuid recopied_id; /* of its predecessor, which an older image can have */
 	char why[256];            /* what the script is waiting for */
 	uint64_t covered[MI_COVERS];
 };
@@ -257,6 +258,9 @@ void mi_check_deleted(void);
 void mi_offload_plan(struct mi_plan *);
 /* Blocks until no follower has the offset locally, or gives up. Then ends the faults. */
 void mi_await_remote(const struct mi_log *, int64_t offset);
+
+/* mi_expiry.c */
+void mi_expiry(struct mi_site *); /* blocks */
 
 /* mi_faults.c */
 void mi_faults_start(void);
