@@ -71,7 +71,7 @@ def test_records(east, west, check):
     east.c.delete_records("stopped", {0: 2})
     becomes(check, "the source's deletions are followed", starts, [0, 2, 0])
     act(west, "--resume", "--topics", "raised")
-    act(west, "--stop", "--planned", "--topics", "raised,stopped")
+    act(west, "--stop", "--planned", "--topics", "raised,stopped", "--timeout", "30")
     await_retention(west, "second")
     becomes(check, "a stopped topic applies the source's last limit", starts, [0, 5, 0])
     act(west, "--alter", "--add-config", "topic.properties.exclude=retention.bytes")

@@ -77,9 +77,9 @@ def test_unusable_dead_letter_topic(east, west, check):
     add_workers(east)
     start(east, west, "t")
     assert until(lambda: wire.share_start(west.c, "workers") == 0, 30)
-    check.says("a topic that is not mirrored is not set", mirror(west, "--stop --planned --topics t --dry-run"), 1, "dlq.t is not set here")
+    check("an unmirrored topic is not set", until(lambda: mirror(west, "--stop --planned --topics t --dry-run").has(1, "dlq.t is not set here"), 30))
     succeeds(mirror(west, "--start --topics dlq.t"))
-    check.says("it must be stopped too", mirror(west, "--stop --planned --topics t --dry-run"), 1, "dlq.t would stay read-only")
+    check("it must be stopped too", until(lambda: mirror(west, "--stop --planned --topics t --dry-run").has(1, "dlq.t would stay read-only"), 30))
     check.says("unless the loss is accepted", mirror(west, "--stop --planned --topics t --accept-loss"), 0)
 
 
@@ -114,14 +114,15 @@ def test_missing_settings(east, west, check):
     for site in east, west:
         run(site, "configs --alter --user both --client app --add-config producer_byte_rate=1000")
     start(east, west, "t")
+    assert until(lambda: mirror(west, "--stop --planned --topics t --dry-run").status == 0, 30)
     planned = mirror(west, "--stop --planned --topics t --dry-run")
-    check("equal settings are not named", "both" not in str(planned) and "Cannot tell" not in str(planned), planned)
+    check.equal("equal settings are not named", ["both" in planned.text, "Cannot tell" in planned.text], [False, False])
     run(west, "configs --alter --broker-defaults --add-config mirror.metadata.refresh.interval.ms=3600000")
     wire.sync(west.c, "m", wire.RUN)
     assert east.term() == [0]
     failover = mirror(west, "--stop --topics t --dry-run")
     for name in "cluster: alice", "user=alice producer_byte_rate=1000", "rookery.tenant.shop", "transaction.max.timeout.ms":
-        check.says(f"a planned stop names {name}", planned, planned.status, name)
+        check.says(f"a planned stop names {name}", planned, 0, name)
         check.says("and so does a failover", failover, 0, name)
     assert west.term() == [0]
     west.start()

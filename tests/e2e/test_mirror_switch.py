@@ -207,7 +207,8 @@ def test_beginning(east, west, check):
                    "5 older records exist only at the source")
     check.says("unless the loss is accepted", m("--stop", "--planned", "--accept-loss"), 0, "lacks 5 older records")
     create(east, "expired", 5, 2 * DAY_MS, retention_ms=DAY_MS)
-    m = Mirror("expired", east, west, "sync.log.start.enabled=false").start()  # so that west applies the retention
+    m = Mirror("expired", east, west).start()
+    succeeds(west.mirrors("--mirror", "expired", "--alter", "--add-config", "topic.properties.exclude=retention.ms"))  # west now applies it
     assert until(lambda: west.c.end("expired", at=EARLIEST) == 5, 30) and east.c.end("expired", at=EARLIEST) == 0
     check.says("records that have expired at the source too are not missed", m("--stop", "--planned"), 0)
 
@@ -255,6 +256,9 @@ def test_prefix(east, west, check):
     check.says("a cut-over of a prefixed mirror has a quiet period", m("--stop", "--planned", "--quiet-period", 1), 0,
                "Still writable at the source: 1 topic, after 1 s")
     check.equal("and leaves the source writable", produce(east, "prefix"), 0)
+    succeeds(m("--start", "--undo-stop"))
+    succeeds(east.run("configs", "--alter", "--topic", "prefix", "--add-config", "mirror.read.only=true"))
+    check.says("unless the operator has made it read-only", m("--stop", "--planned"), 0, "Read-only at the source: 1 topic")
 
 
 def test_transaction(east, west, check):

@@ -224,6 +224,23 @@ START_TEST(incapable_brokers_get_no_read_only_replicas)
 }
 END_TEST
 
+START_TEST(a_higher_minimum_keeps_the_elr)
+{
+	struct kp_update_mirror_topics_req_topics_configs minimum = { rk_lit("min.insync.replicas"), rk_lit("2") };
+
+	mirror_orders();
+	expect(OK, t_update(SYNC, "orders", .configs = { &minimum, 1 }));
+	t_mirror_begin();
+	meta_fence_broker(&t_plan, 2);
+	t_commit();
+	minimum.value = rk_lit("3");
+	expect(OK, t_update(SYNC, "orders", .configs = { &minimum, 1 }));
+	ck_assert(t_mirror.records == 1 && t_partition("orders", 0).eligible_leader_replicas.len == 1);
+	minimum.value = rk_lit("2");
+	unchanged(OK, t_update(SYNC, "orders", .configs = { &minimum, 1 }));
+}
+END_TEST
+
 START_TEST(a_stop_keeps_a_leaderless_reassignment_intact)
 {
 	mirror_orders();
@@ -312,6 +329,7 @@ main(void)
 		only_a_super_user_redirects_stored_credentials, the_source_and_the_prefix_are_fixed_while_there_are_topics,
 		start_and_stop_edit_the_pattern_lists, patterns_are_bounded_in_number_and_work,
 		config_and_quota_requests_cannot_reach_a_mirror, incapable_brokers_get_no_read_only_replicas,
+		a_higher_minimum_keeps_the_elr,
 		a_stop_keeps_a_leaderless_reassignment_intact, all_voters_must_be_capable,
 		states_are_removed_with_the_topic_or_the_mirror, topics_can_be_stopped_without_their_definition };
 

@@ -66,7 +66,7 @@ take_topic(struct sync_round *r, struct rk_str group, bool share, bool only_mirr
 static void
 take_error(struct sync_round *r, struct rk_str group, int16_t error)
 {
-	if (error != 0)
+	if (error != 0 && rk_err_of_wire(error) != RK_UNSUPPORTED_VERSION) /* share groups may have been disabled */
 		mirror_sync_error(r, KP_PROBLEM_OFFSETS, group, "read the group's offsets in this cluster", rk_err_of_wire(error));
 }
 
