@@ -11,7 +11,7 @@ from raw import batch
 from sites import Result
 from waiting import until
 
-GROUP, GROUP_OVERRIDE, REJECT, DESCRIBE_MIRRORS = 32, 8, 3, 1281
+GROUP, GROUP_OVERRIDE, ACCEPT, RELEASE, REJECT, DESCRIBE_MIRRORS = 32, 8, 1, 2, 3, 1281
 DEAD_LETTERS, LIMIT = "errors.deadletterqueue.topic.name", "share.delivery.count.limit"
 MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTEXT://HOST:9094,PROXY://HOST:9095",
@@ -182,3 +182,43 @@ def test_undo_with_an_empty_copy(east, west, check):
     check.says("it needs consent", mirror(west, "--start --undo-stop --topics t"), 1, "as start.position does")
     check.says("and then succeeds", mirror(west, "--start --undo-stop --topics t --accept-loss"), 0, "continues at offset 10")
     becomes(check, "copying continues", lambda: west.c.end("t"), 11)
+
+
+def test_offsets_of_a_drill(east, west, check):
+    assert east.c.create("idle", 1) == wire.commit(east.c, "g", "t", 5) == 0
+    start(east, west, ".*")
+    succeeds(mirror(west, "--stop --topics .*"))
+    assert west.c.produce("idle", batch([b"drill"]))[0] == wire.commit(west.c, "g", "idle", 1) == 0
+    succeeds(mirror(west, "--start --topics .* --undo-stop --accept-loss"))
+    succeeds(mirror(west, "--stop --planned --topics .*"))
+    check.equal("they go where the source has none", [wire.committed(west.c, "g", topic)[0] for topic in ("idle", "t")], [-1, 5])
+
+
+def test_acknowledgements_of_dropped_records(east, west, check):
+    assert wire.set_share_start(east.c, "s", "t", 0) == 0
+    start(east, west, "t")
+    assert until(lambda: wire.share_start(west.c, "s") == 0, 30)
+    succeeds(mirror(west, "--stop --topics t"))
+    assert east.c.produce("t", batch([b"dropped"]))[0] == 0
+    wire.acknowledge(east.c, "s", "t", [RELEASE] * 10 + [ACCEPT])
+    start(west, east, "t --fail-back")
+    assert west.c.produce("t", batch([b"new"]))[0] == 0
+    succeeds(mirror(east, "--stop --planned --topics t"))
+    r = wire.ask(east.c, "share_fetch", 1, group_id="s", member_id="B" * 21 + "Q", max_wait_ms=30000, min_bytes=1, max_bytes=1 << 20,
+                 max_records=100, batch_size=100, topics=[{"topic_id": wire.share_topics(east.c, "s")[0]["topic_id"], "partitions": [{}]}])
+    check.equal("do not hide the new record", r["responses"][0]["partitions"][0]["acquired_records"][-1]["last_offset"], 10)
+
+
+def test_refused_configs(east, west, check):
+    start(east, west, "t", "topic.properties.exclude=max.compaction.lag.ms")
+    run(west, "configs --alter --topic t --add-config max.compaction.lag.ms=1000")
+    run(east, "configs --alter --topic t --add-config min.compaction.lag.ms=2000,retention.ms=-1")
+    check.says("they hold a planned stop back", mirror(west, "--stop --planned --topics t --timeout 1"), 1, "topic.properties.exclude")
+
+
+def test_topics_left_behind(east, west, check):
+    assert east.c.create("paused", 1) == east.c.create("unstarted", 1) == 0
+    start(east, west, "t,paused")
+    succeeds(mirror(west, "--pause --topics paused"))
+    check.says("a failover names outdated offsets", mirror(west, "--stop --topics paused"), 0, "from before the pause")
+    check.says("a planned stop names absent topics", mirror(west, "--stop --planned --topics .*"), 0, "in this cluster: unstarted")

@@ -123,7 +123,7 @@ cmd_mirror_print_dry_stop(struct cmd_mirror_session *s, int32_t topics)
 
 /* What a failover leaves behind besides the lag: refused topics, and offsets or configs that were not synced. */
 static void
-print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all)
+print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all, bool running)
 {
 	struct kp_sync_mirror_res status;
 	int32_t kept = 0;
@@ -133,7 +133,7 @@ print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all)
 		cmd_mirror_print_missing(s, &(struct kp_sync_mirror_res){.missing.len = -1});
 		return;
 	}
-	if (status.offsets_age_ms >= 0)
+	if (running && status.offsets_age_ms >= 0)
 		printf("Group offsets were last synced %s s ago.\n", cmd_mirror_seconds(s, status.offsets_age_ms, ""));
 	for (int32_t i = 0; i < status.problems.len; i++)
 		if (status.problems.at[i].kind != KP_PROBLEM_UNREACHABLE)
@@ -146,17 +146,22 @@ print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all)
 static void
 print_losses(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const struct kp_alter_mirror_res *res)
 {
+	bool running = false;
+
 	print_lag(s, before->at, res);
 	(void)cmd_mirror_name_partitions(s, before->at, res, "FAILED");
 	for (int32_t i = 0; i < res->topics.len; i++) {
 		const struct cmd_mirror_topic *t = cmd_mirror_topic(before->at, res->topics.at[i].name);
 		if (t != NULL)
 			cmd_mirror_print_beginning(s, t);
+		if (t != NULL && rk_str_is(t->state, "PAUSED"))
+			printf("%s is paused, so its group offsets and configs are from before the pause.\n", cmd_mirror_text(s, t->name));
+		running |= t != NULL && rk_str_is(t->state, "MIRRORING");
 		if (t != NULL && t->moved && rk_str_is(t->state, "STOPPED"))
 			printf("%s has mirror.read.only, and becomes writable again. If it was moved to another cluster, it lacks all "
 			    "records that were written there.\n", cmd_mirror_text(s, t->name));
 	}
-	print_sync_status(s, before);
+	print_sync_status(s, before, running);
 }
 
 static int

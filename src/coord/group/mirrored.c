@@ -13,6 +13,14 @@ coord_mirroring(struct core *core, struct rk_uuid topic)
 }
 
 bool
+coord_was_writable(struct core *core, struct rk_uuid topic)
+{
+	const struct core_topic *t = core_topic_of(core, topic);
+
+	return t != NULL && t->mirror != NULL && (t->mirror->fail_back_epoch > 0 || t->mirror->undo_epoch > 0);
+}
+
+bool
 coord_only_mirrored(const struct coord_group *g)
 {
 	if (g->offsets.count == 0 || g->undecided.count > 0 || coord_group_size(g) > 0)

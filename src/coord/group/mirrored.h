@@ -14,6 +14,7 @@ struct kp_offset_commit_req;
 struct kp_offset_commit_res;
 
 bool coord_mirroring(struct core *, struct rk_uuid topic);
+bool coord_was_writable(struct core *, struct rk_uuid topic); /* it has failed back, or its stop was undone */
 bool coord_only_mirrored(const struct coord_group *); /* nothing shows that the group is used in this cluster */
 bool coord_sharers_only_mirrored(struct coord_shard *, struct rk_str group); /* the same for a share group */
 /* A copied offset ages only from the end of the mirroring, because its group may have been active at the source until

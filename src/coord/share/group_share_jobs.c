@@ -383,7 +383,7 @@ coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
 	EACH_ROW(res, t, p) {
 		if (err == RK_OK && q->mirrored && !coord_mirroring(k->group->home->core, t->topic_id))
 			p->error_code = rk_err_wire(RK_POLICY_VIOLATION);
-		else if (err == RK_OK && q->mirrored && !only_mirrored(k)
+		else if (err == RK_OK && q->mirrored && !only_mirrored(k) && !coord_was_writable(k->group->home->core, t->topic_id)
 		    && q->topics.at[t - res->responses.at].partitions.at[p - t->partitions.at].start_offset < 0)
 			p->error_code = rk_err_wire(RK_UNSTABLE_OFFSET_COMMIT);
 	}

@@ -6,6 +6,7 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/offset_fetch.h"
+#include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
 enum { LIST, READ_COPIES, LOCATE, READ_SOURCE }; /* the passes */
@@ -53,7 +54,7 @@ take_topic(struct sync_round *r, struct rk_str group, bool share, bool only_mirr
 	const struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, topic);
 	struct sync_group *g = mirror_sync_group(r, group);
 
-	if (t == NULL || r->arena.over || !(only_mirrored || mirror_sync_was_writable(t)))
+	if (t == NULL || r->arena.over || !(only_mirrored || coord_was_writable(r->node->core, t->id)))
 		return;
 	if (g == NULL) {
 		g = mirror_sync_group_add(r, group);

@@ -6,6 +6,7 @@
 #include "protocol/gen/describe_share_group_offsets.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/offset_fetch.h"
+#include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
 enum { GROUPS_PER_REQUEST = 100 };
@@ -180,64 +181,56 @@ confirm_source(struct sync_round *r, const struct sync_group *g)
 	}
 }
 
-/* Adds the local offsets that the source lacks, with a source offset of -1. */
+/* An offset that was committed here while the topic was writable gives way to the source's group, as in
+ * src/coord/group/mirrored.c. A group that the source lacks may have been deleted there, or never have reached it. */
+static bool
+is_superseded(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row)
+{
+	if (!coord_was_writable(r->node->core, t->id)
+	    || (t->state.undo_epoch == 0 && row->commit.epoch >= t->state.fail_back_epoch))
+		return false;
+	if (g->relevant || g->state.len > 0)
+		return true;
+	g->undecided = true;
+	r->mirror->searched_generation = 0; /* so that it stays in the report */
+	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
+	    "cluster, and the source lacks the group. They are kept. If it was deleted there, or has read dropped records, "
+	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
+	return false;
+}
+
+/* Adds the local offsets that are to be deleted, with a source offset of -1. */
 static void
-add_dropped(struct sync_round *r, struct sync_group *g)
+review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 {
 	const struct sync_group source = *g;
 	const struct sync_commit none = { -1, -1, rk_lit("") };
+	bool all_at_source = true, was_writable = false;
 
 	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
 		const struct sync_row *row = &r->rows.at[i];
+		const struct core_topic *local = core_topic_named(r->node->core, row->topic);
 		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, row->topic);
+		bool at_source = offset_of(&source, t, row) != NULL;
+		g->reads_own_topics |= local != NULL && local->mirror == NULL;
+		all_at_source &= at_source;
+		was_writable |= t != NULL && coord_was_writable(r->node->core, t->id);
 		if (t != NULL && row->error != 0)
 			fail_group(r, g, rk_err_of_wire(row->error));
-		else if (t != NULL && offset_of(&source, t, row) == NULL)
+		else if (t != NULL && !at_source && g->all_read && (only_mirrored || is_superseded(r, g, t, row)))
 			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, .source = none, .local = none };
 	}
 	if (g->offsets.len > source.offsets.len)
 		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
-}
-
-bool
-mirror_sync_was_writable(const struct sync_topic *t)
-{
-	return t->state.fail_back_epoch > 0 || t->state.undo_epoch > 0;
-}
-
-/* A group that has moved to the source follows its deletions once all its offsets are copies. An offset that the source
- * lacks before that may have been deleted there, or never have reached it. */
-static void
-review_own_offsets(struct sync_round *r, struct sync_group *g)
-{
-	bool moved = g->share, all_at_source = g->all_read;
-
-	for (const struct sync_row *row = r->rows.at; r->row_count > 0 && row < r->rows.at + r->row_count; row++) {
-		const struct core_topic *local = core_topic_named(r->node->core, row->topic);
-		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, row->topic);
-		bool at_source = offset_of(g, t, row) != NULL, was_writable = t != NULL && mirror_sync_was_writable(t);
-		g->reads_own_topics |= local != NULL && local->mirror == NULL;
-		all_at_source &= at_source;
-		moved |= was_writable;
-		if (was_writable && !at_source && g->all_read && row->error == 0 && !g->undecided) {
-			g->undecided = true;
-			r->mirror->searched_generation = 0; /* so that it stays in the report */
-			mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
-			    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
-			    "delete them here. Otherwise add the group to groups.exclude.", t->name.at);
-		}
-	}
-	g->adopted = moved && all_at_source;
+	/* That also clears a share group's acknowledgements, which may concern dropped records. */
+	g->adopted = !only_mirrored && (was_writable || (g->share && (all_at_source || r->mode == KP_SYNC_CUTOVER)));
 }
 
 static void
 take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 {
 	g->compared = true;
-	if (only_mirrored && g->all_read)
-		add_dropped(r, g);
-	else if (!only_mirrored)
-		review_own_offsets(r, g);
+	review_local(r, g, only_mirrored);
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
 		struct sync_offset *o = offset_of(g, mirror_sync_local_topic(r, row->topic), row);

@@ -186,6 +186,9 @@ mirror_sync_read_settings(struct sync_round *r)
 	bool asks = false;
 
 	mirror_sync_report(r)->has_missing = true;
+	SYNC_TOPICS(t, r)
+		if (r->mode == KP_SYNC_CUTOVER && t->reported && !t->started && !t->excluded && t->local_partitions == 0)
+			mirror_sync_missing(r, SYNC_UNSTARTED_TOPICS, t->source_name);
 	read_quotas(r, false);
 	if (mirror_sync_source_is_rookery(r))
 		read_quotas(r, true);

@@ -30,7 +30,7 @@ enum sync_phase { SYNC_CONNECTION, SYNC_METADATA, SYNC_OFFSETS, SYNC_PHASES };
 /* The source's settings of one kind that this cluster lacks. */
 enum sync_setting {
 	SYNC_USERS, SYNC_QUOTAS, SYNC_TENANTS, SYNC_POLICIES, SYNC_USER_GROUPS, SYNC_BROKER_CONFIGS, SYNC_GROUP_CONFIGS,
-	SYNC_SETTINGS
+	SYNC_UNSTARTED_TOPICS, SYNC_SETTINGS
 };
 struct sync_missing {
 	SYNC_LIST(struct rk_str) names; /* the first SYNC_MISSING_MAX */
@@ -179,7 +179,8 @@ struct sync_topic {
 
 	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
 	bool updated;                                     /* the controller has committed it */
-	struct rk_str violation;                          /* not empty: a topic policy refused it */
+	struct rk_str violation;                          /* not empty: a topic policy refused it, or it is invalid */
+	bool unsynced;                                    /* it is a SYNC that is not known to be committed */
 	enum kp_sync_verdict verdict;                     /* 0: undecided, or not to be reported */
 	struct rk_str message;
 	int64_t records, older_records; /* as in the response */
@@ -449,7 +450,6 @@ bool mirror_sync_is_mirrored_group(const struct sync_group *);
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);
-bool mirror_sync_was_writable(const struct sync_topic *); /* it has failed back, or its stop was undone */
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- shares.c */

@@ -26,7 +26,7 @@ static void
 add_missing(const struct mirror_sync_call *c, const struct sync_report *p)
 {
 	static const char *const kinds[SYNC_SETTINGS] = { "users", "quotas", "tenants", "topic policies", "user groups",
-		"broker configs", "group configs" };
+		"broker configs", "group configs", "topics" };
 	const struct sync_missing *users = &p->missing[SYNC_USERS];
 	struct kp_sync_mirror_res *res = c->res;
 

@@ -26,6 +26,7 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 
 	if (err == RK_OK) {
 		t->updated |= decisive;
+		t->unsynced &= !decisive;
 		if (kp_update_fails_back(sent->operation))
 			rk_say(RK_WARN, "Mirror %s: topic %s %s, which drops %" PRId64 " offsets that the source lacks, and %" PRId64
 			    " that it has deleted.", r->mirror->name, t->name.at, t->undoes ? "undoes its stop" : "fails back", t->records,
@@ -45,6 +46,8 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	if (transient && r->patient)
 		return;
 	why = mirror_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
+	if (err == RK_INVALID_CONFIG && sent->operation == KP_UPDATE_SYNC)
+		t->violation = mirror_sync_print(r, "%s Correct that, or add the config to topic.properties.exclude.", why.at);
 	if (sent->operation != KP_UPDATE_SYNC && sent->operation != KP_UPDATE_ALIGNED)
 		mirror_sync_refuse(r, t, why);
 	else
@@ -106,6 +109,7 @@ add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 	request *q = request_for(r, RECORDS_PER_TOPIC + t->partitions.len + t->update.configs.len);
 	item *u = &t->update;
 
+	t->unsynced = u->operation == KP_UPDATE_SYNC;
 	u->name = t->name;
 	u->topic_id = t->id;
 	u->source_topic_id = t->source_id;
