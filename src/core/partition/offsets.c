@@ -4,7 +4,6 @@
 #include "base/logging/rare.h"
 #include "src/core/events.h"
 #include "src/core/inside.h"
-#include "src/core/replication/mirror.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
@@ -360,8 +359,6 @@ core_apply_retention(struct core_partition *p)
 	struct rk_env *env = core_of(p)->env;
 	bool expires = p->leads || p->replicas <= 1 || (p->leader < 0 && env->peer_clocks.state == RK_PEER_CLOCKS_KNOWN);
 
-	if (p->mirror != NULL && !core_of(p)->stopping && !core_of(p)->configs_outdated)
-		(void)core_raise_start(p, core_mirror_retained_start(p), CORE_DELETE_SEGMENTS);
 	delete_segments(p, expires ? rk_expiry_date(env) : 0);
 }
 

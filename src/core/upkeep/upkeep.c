@@ -7,6 +7,7 @@
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/dirs/incomplete.h"
 #include "storage/commit/progress.h"
@@ -138,9 +139,10 @@ clean_one(struct core *c, struct core_partition *p)
 {
 	struct st_log *log;
 
-	(void)c;
 	if (core_open(p, &log) != RK_OK || log == NULL || p->broken)
 		return;
+	if (p->mirror != NULL && !c->stopping && !c->configs_outdated)
+		(void)core_raise_start(p, core_mirror_retained_start(p), CORE_DELETE_SEGMENTS);
 	core_apply_retention(p);
 	(void)st_seglist_probe(log);
 	/* A closed log forgets the transactions whose markers are above the high watermark. A waiting fetch would

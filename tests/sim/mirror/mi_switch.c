@@ -148,6 +148,8 @@ mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 
 	if (s->index == 1 && !s->undid_stop) /* it has announced nothing */
 		return;
+	if (b->end <= l->unchecked) /* it has left the model, but not the log; see mi_incomparable */
+		return;
 	if (!l->may_truncate || b->origin != l || b->write == NULL || !b->write->acked || b->charged || mi_has(l->peer, b)
 	    || b->end <= l->own_start || ((l->unclean_leaders >> l->leader & 1) && l->epoch < l->mirror_epoch))
 		return;
