@@ -50,7 +50,7 @@ static int64_t
 retained_start(const struct tier_replica *r, const char **reason)
 {
 	const struct core_partition *p = r->at;
-	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
+	const struct st_rules shared = core_shared_retention(p), *rules = &shared, *own = &p->topic->rules;
 	const struct tier_chain *c = &r->chain;
 	const struct conf_topic *conf = p->topic->conf;
 	int64_t start = tier_readable_start(r), now = rk_expiry_date(r->tier->env);
@@ -64,8 +64,8 @@ retained_start(const struct tier_replica *r, const char **reason)
 	for (uint32_t i = first; rules->delete_old && i < end; i++) {
 		rest -= own_bytes(&c->link[i]);
 		bool gone_at_source = c->link[i].to <= core_mirror_source_start(p);
-		int64_t max_bytes = gone_at_source ? conf->retention_bytes : rules->retention_bytes;
-		int64_t max_ms = gone_at_source ? conf->retention_ms : rules->retention_ms;
+		int64_t max_bytes = gone_at_source && own->retention_bytes < 0 ? conf->retention_bytes : rules->retention_bytes;
+		int64_t max_ms = gone_at_source && own->retention_ms < 0 ? conf->retention_ms : rules->retention_ms;
 		if (max_bytes >= 0 && rest >= max_bytes)
 			*reason = "the log exceeded retention.bytes";
 		else if (max_ms >= 0 && c->link[i].segment->max_ms < now - max_ms)
