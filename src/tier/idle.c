@@ -12,7 +12,7 @@ leader_has_work(const struct tier_replica *r)
 
 	return tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start || tier_restore_unsaved(r)
 	    || c->key.start < c->uploaders_start
-	    || core_retention_is_shorter(r->at) /* until the brokers agree */
+	    || core_shared_retention(r->at).retention_bytes != r->at->topic->rules.retention_bytes /* until they agree */
 	    || (r->at->topic->rules.uploads && !st_log_segment_at(r->at->log, c->copied_end).active)
 	    || (h != NULL && (h->count != c->count || r->describing != NULL || r->described_start != c->key.start
 		|| r->described_partitions != r->at->topic->partitions));

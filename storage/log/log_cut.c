@@ -388,10 +388,9 @@ upper(const struct st_log *l, uint32_t i)
 /* Whether the oldest segment has outlived the rules, and which one; over: bytes that the log holds past
  * retention.bytes. */
 static bool
-outlived(struct st_log *l, int64_t over, int64_t now_ms, enum st_retention_rule *rule)
+outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_ms, enum st_retention_rule *rule)
 {
 	struct st_segment *s = &l->hot->seg[0];
-	const struct st_rules *r = l->rules;
 
 	rk_assert(l->hot->count > 0);
 	*rule = ST_BELOW_LOG_START;
@@ -478,7 +477,7 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 {
 	struct st_deleted deleted[ST_RETENTION_RULES] = { { 0 } };
 
-	return st_log_apply_retention(l, limit, now_ms, deleted);
+	return st_log_apply_retention(l, l->rules, limit, now_ms, deleted);
 }
 
 /* Retention is about to delete a segment of a tiered log that may have no copy. If a crash brought back the old log
@@ -494,7 +493,8 @@ checkpoint_start(struct st_log *l, int64_t offset)
 }
 
 int64_t
-st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct st_deleted deleted[ST_RETENTION_RULES])
+st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit, int64_t now_ms,
+    struct st_deleted deleted[ST_RETENTION_RULES])
 {
 	enum st_retention_rule rule;
 	char path[PATH_MAX];
@@ -506,10 +506,9 @@ st_log_apply_retention(struct st_log *l, int64_t limit, int64_t now_ms, struct s
 		return 0;
 	if (st_log_broken(l) || !worth_a_look(l, now_ms) || st_log_warm(l) != RK_OK)
 		return 0;
-	int64_t over =
-	    l->rules->retention_bytes < 0 ? -1 : st_log_bytes(l) - l->rules->retention_bytes;
+	int64_t over = r->retention_bytes < 0 ? -1 : st_log_bytes(l) - r->retention_bytes;
 	while (upper(l, 0) <= limit && st_log_active(l)->bytes + (int64_t)l->hot->count > 1
-	       && outlived(l, over, now_ms, &rule)) {
+	       && outlived(l, r, over, now_ms, &rule)) {
 		int64_t bytes = l->hot->seg[0].bytes, base = l->hot->seg[0].base, next = upper(l, 0);
 		if (!succeeded(l))
 			break;

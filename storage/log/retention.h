@@ -12,8 +12,8 @@ struct st_deleted {
 	int64_t first_offset, end_offset; /* of the first segment; after the last one */
 };
 
-/* st_log_clean that also adds to deleted, which the caller has zeroed. */
-int64_t st_log_apply_retention(struct st_log *, int64_t limit, int64_t now_ms,
+/* st_log_clean that also adds to deleted, which the caller has zeroed. The rules may keep more than the log's own. */
+int64_t st_log_apply_retention(struct st_log *, const struct st_rules *, int64_t limit, int64_t now_ms,
     struct st_deleted deleted[ST_RETENTION_RULES]);
 /* The largest timestamp and the end offset of the first segment, as retention last saw them. -1: unknown. */
 int64_t st_log_oldest_ms(const struct st_log *, int64_t *end_offset);

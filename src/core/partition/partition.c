@@ -329,7 +329,7 @@ needs_store(const struct core_partition *p)
 		return false;
 	if (p->restore_epoch > 0 && (p->log == NULL || st_log_record_epoch(p->log) < p->restore_epoch))
 		return true;
-	return p->isr == 1 && (p->log != NULL ? st_log_end(p->log) == st_log_start(p->log) : p->high == 0);
+	return p->isr == 1 && (p->log != NULL ? st_log_end(p->log) : p->high) == 0;
 }
 
 enum rk_err

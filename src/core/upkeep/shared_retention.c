@@ -55,11 +55,3 @@ core_shared_retention(const struct core_partition *p)
 	meta_view_end(&view);
 	return rules;
 }
-
-bool
-core_retention_is_shorter(const struct core_partition *p)
-{
-	const struct st_rules shared = core_shared_retention(p), *own = &p->topic->rules;
-
-	return shared.retention_ms != own->retention_ms || shared.retention_bytes != own->retention_bytes;
-}

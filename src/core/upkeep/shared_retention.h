@@ -7,5 +7,4 @@
 #include "src/core/core.h"
 
 struct st_rules core_shared_retention(const struct core_partition *);
-bool core_retention_is_shorter(const struct core_partition *); /* on this broker than on another replica */
 #endif
