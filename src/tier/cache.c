@@ -161,6 +161,8 @@ tier_cache_report(struct tier_cached *s, const struct st_remote_result *result)
 
 	RK_RARE("tier: a download for a reader fails");
 	tier_count(t, r, TIER_FETCH, false, 0);
+	if (r != NULL && (result->cause == RK_OBJECT_CORRUPT || result->cause == RK_OBJECT_MISSING))
+		(void)tier_suspect(r, s->segment->id);
 	if (r != NULL && e != NULL && e->segment.state == ST_COPY_FINISHED)
 		tier_report(t, r, result->cause, "failed to read from remote storage (%s). Clients get a retriable error.",
 		    result->why);

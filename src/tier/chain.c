@@ -213,6 +213,8 @@ tier_chain(struct tier_replica *r)
 	if (memcmp(&key, &r->chain.key, sizeof key) != 0) {
 		r->chain.key = key;
 		tier_chain_build(&r->chain, h, epochs);
+		tier_avoid_suspects(r, epochs);
+		r->chain.key = key;
 	}
 	if (r->chain.uploaders_start > 0 && tier_metadata_lost(r)) /* a contradicting segment may be missing */
 		r->chain.uploaders_start = 0;

@@ -1,6 +1,8 @@
-/* copy.c - the leader copies closed segments, one at a time: it records the start, uploads, and records the finish. */
+/* copy.c - the leader copies closed segments, one at a time: it records the start, uploads, and records the finish.
+ * A follower does so only to replace a damaged copy (proof.c). */
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
+#include "src/core/replication/follow.h"
 #include "src/tier/inside.h"
 #include "storage/integrity/damage.h"
 
@@ -193,7 +195,7 @@ describe(struct tier_replica *r, struct st_local_segment local)
 	struct st_remote_segment s = { .partition = tier_partition(r), .id = rk_env_uuid(r->tier->env), .start = local.start,
 		.end = local.end, .max_ms = max_ms == INT64_MAX ? now : max_ms, .event_ms = now, .custom = RK_STR_NULL,
 		.broker = r->tier->conf->node_id, .bytes = local.bytes, .txn_empty = from.aborted.len == 0,
-		.log_start = core_committed_start(r->at) };
+		.log_start = r->at->leads ? core_committed_start(r->at) : 0 };
 	for (uint32_t i = 0; i < epochs->count && epochs->at[i].start < s.end; i++)
 		st_epochs_begin(&s.epochs, epochs->at[i].epoch, rk_max(epochs->at[i].start, s.start));
 	if (s.epochs.count == 0) /* compaction has removed all of epoch 0 */
@@ -227,7 +229,7 @@ may_retry(struct tier_replica *r, int64_t start)
 	const struct st_history *h = tier_history(r);
 	uint32_t attempts = 0, undeleted = 0;
 
-	if (h == NULL)
+	if (h == NULL || !r->at->leads) /* a follower writes no descriptor, and only backs off */
 		return true;
 	for (const struct rk_list *m = h->entries.prev; m != &h->entries; m = m->prev) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
@@ -251,6 +253,8 @@ tier_copy(struct tier_replica *r)
 	int64_t offset = tier_next_to_copy(r);
 	struct st_local_segment next = st_log_segment_at(r->at->log, offset);
 
+	if (!r->at->leads && (offset >= r->chain.copied_end || !r->at->follow->electable))
+		return;
 	/* The rest of a damaged copy is in the active segment, which an idle partition would never close. */
 	if (next.active && offset < r->chain.copied_end && r->copy == NULL && r->at->topic->rules.uploads) {
 		st_log_roll_active(r->at->log);

@@ -85,7 +85,9 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 {
 	struct core_partition *p = r->at;
 
-	rk_assert(p->leads && !s.active && s.end <= p->high);
+	rk_assert(!s.active && s.end <= p->high);
+	if (!p->leads)
+		return st_log_lost_end(p->log, s.start) || first_range(p->log, s.start) != NULL;
 	if (p->replicas > 1 && st_log_lost_end(p->log, s.start)) {
 		if (r->damaged_segment != s.start) /* the scrub can repair what is only unreadable */
 			tier_damage_found(r, s.start);

@@ -324,7 +324,7 @@ tier_delete_garbage(struct tier_replica *r)
 	int64_t committed_start = core_committed_start(r->at);
 	struct choice chosen = { 0 };
 
-	if (h == NULL || h->count == r->chain.count || is_deleting(r->tier, h))
+	if (h == NULL || (h->count == r->chain.count && !r->chain.partial) || is_deleting(r->tier, h))
 		return;
 	if (r->chain.garbage > 0 && committed_start < r->chain.key.start) {
 		RK_RARE("tier: a deletion waits for the followers' log start");

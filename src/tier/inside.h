@@ -59,11 +59,16 @@ struct tier_resume { /* src/tier/history */
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
 	struct rk_uuid segment;
-	uint32_t failures;  /* that have found it damaged or missing */
 	uint32_t doublings; /* of the delay, since the last success */
 	bool intact;        /* the latest result, which counts if the store has a claim of this generation */
 	int64_t generation;
 	int64_t retry_ms;
+};
+
+enum { TIER_SUSPECTS = 8 };
+struct tier_suspect {
+	struct rk_uuid segment;
+	uint32_t failures; /* of proofs */
 };
 
 struct tier_replica {
@@ -85,6 +90,8 @@ struct tier_replica {
 	int64_t checked_end, checking_end; /* the copies of the local offsets below it are proved intact */
 	int64_t checked_until_ms;          /* when that proof expires; 0: there is none */
 	struct tier_proof proof;
+	struct tier_suspect suspect[TIER_SUSPECTS]; /* in the order of their latest failure */
+	uint32_t suspects;
 	struct tier_recovery *recovery;
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
@@ -297,6 +304,11 @@ bool tier_rewind_on_offsets(struct tier_replica *, int64_t log_start, int64_t lo
 void tier_damage_found(struct tier_replica *, int64_t segment);
 /* Handles damage in the leader's next segment. True: no copy may begin, and the log may have changed. */
 bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);
+
+/* --- suspects.c */
+struct tier_suspect *tier_suspect(struct tier_replica *, struct rk_uuid segment); /* it was found damaged or missing */
+void tier_suspect_clear(struct tier_replica *, struct rk_uuid segment);
+void tier_avoid_suspects(struct tier_replica *, const struct st_epochs *); /* in the chain that was just built */
 
 /* --- proof.c */
 bool tier_copy_is_proved(struct tier_replica *, int64_t end); /* for the local offsets below it; or begins the proof */

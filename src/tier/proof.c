@@ -1,9 +1,9 @@
 /* proof.c - a replica deletes a local segment only after it has proved the remote copy intact. The metadata knows
  * nothing of a damaged upload, of a lifecycle rule, or of a broker that is configured with another bucket.
  *
- * The leader replaces a damaged copy by copying its offsets again, and chains then leave it out. It stays in the store
- * until it expires: the damage may have happened in transit, and another replica may rely on it. A copy that lacks an
- * object is replaced too, but only in a bucket that has this cluster's latest claim. */
+ * A replica that has the records replaces a damaged or missing copy by copying its offsets again, and chains then leave
+ * it out. It stays in the store until it expires: the damage may have happened in transit, and another replica may rely
+ * on it. */
 #include "base/logging/rare.h"
 #include "src/tier/owner.h"
 
@@ -27,19 +27,25 @@ tier_check_cancel(struct tier_replica *r)
 		end_check(r);
 	}
 	r->checked_end = r->checked_until_ms = 0;
-	r->proof = (struct tier_proof){ .segment = r->proof.segment, .failures = r->proof.failures };
+	r->proof = (struct tier_proof){ 0 };
 }
 
 static const char *
-advice(const struct tier_replica *r, enum rk_object_cause cause)
+advice(enum rk_object_cause cause)
 {
 	if (cause == RK_OBJECT_MISSING)
-		return "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects. If so, a "
-		       "leader that has all its records copies them again.";
+		return "Check that all brokers use the same bucket and prefix, and that nothing else deletes objects. If so, "
+		       "the local records are copied again.";
 	if (cause != RK_OBJECT_CORRUPT)
 		return "Retrying when remote storage is available.";
-	return r->at->leads ? "If the copy stays damaged and the local log has all its records, they are copied again."
-			    : "If the leader does not replace the copy, make this replica the leader.";
+	return "If the copy stays damaged, the local records are copied again.";
+}
+
+/* A follower gives the leader time to do it. */
+static uint32_t
+failures_to_replace(const struct tier_replica *r)
+{
+	return r->at->leads ? FAILURES_TO_REPLACE : 2 * FAILURES_TO_REPLACE;
 }
 
 /* The next proof waits, because it may download the whole segment. */
@@ -51,13 +57,14 @@ count_failure(struct tier_replica *r)
 
 	p->retry_ms = rk_after(rk_now(r->tier->env), interval_ms << p->doublings);
 	p->doublings += p->doublings < DOUBLINGS_MAX;
-	if (++p->failures == FAILURES_TO_REPLACE)
+	if (++tier_suspect(r, p->segment)->failures == failures_to_replace(r))
 		tier_schedule(r);
 }
 
 static void
 accept_proof(struct tier_replica *r)
 {
+	tier_suspect_clear(r, r->proof.segment);
 	r->checked_end = r->checking_end;
 	r->checked_until_ms = rk_after(rk_now(r->tier->env), PROOF_LIFETIME_MS);
 	r->proof = (struct tier_proof){ 0 };
@@ -99,7 +106,7 @@ on_proved(void *arg, struct st_remote_result *result)
 	if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
 		RK_RARE("tier: a local segment stays because its copy cannot be read");
 		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",
-		    result->why, advice(r, result->cause));
+		    result->why, advice(result->cause));
 	}
 }
 
@@ -119,7 +126,7 @@ tier_copy_is_proved(struct tier_replica *r, int64_t end)
 	const struct tier_link *l = &r->chain.link[i];
 	if (!rk_uuid_eq(p->segment, l->segment->id))
 		*p = (struct tier_proof){ .segment = l->segment->id, .doublings = p->doublings };
-	if ((p->failures == 0 || rk_now(r->tier->env) >= p->retry_ms) && tier_slot_take(r, SLOT_CHECK)) {
+	if (rk_now(r->tier->env) >= p->retry_ms && tier_slot_take(r, SLOT_CHECK)) {
 		r->checking_end = l->to;
 		r->checking = st_remote_prove(r->tier->remote, l->segment, on_proved, r);
 	}
@@ -135,18 +142,14 @@ prove_for_followers(struct tier_replica *r)
 	int64_t start = c->key.local_start;
 	uint32_t i = tier_chain_find(c, start);
 
-	if (r->at->isr < r->at->replicas && i < c->count && c->link[i].from < start)
+	if (r->at->leads && r->at->isr < r->at->replicas && i < c->count && c->link[i].from < start)
 		(void)tier_copy_is_proved(r, start + 1);
 }
 
-int64_t
-tier_next_to_copy(struct tier_replica *r)
+static int64_t
+next_to_replace(const struct tier_replica *r, const struct st_catalog_entry *e)
 {
 	const struct tier_chain *c = &r->chain;
-
-	prove_for_followers(r);
-	const struct st_catalog_entry *e =
-	    r->proof.failures < FAILURES_TO_REPLACE ? NULL : st_catalog_entry(&r->tier->catalog, r->proof.segment);
 
 	/* A copy that is not newer by its timestamp would replace nothing. */
 	if (e == NULL || e->segment.state != ST_COPY_FINISHED || e->segment.event_ms >= rk_wall(r->tier->env))
@@ -158,4 +161,16 @@ tier_next_to_copy(struct tier_replica *r)
 	int64_t next = tier_replaced_end(h, h->entries.next, &e->segment, &local, epochs);
 	bool replaceable = next < st_remote_shared_end(&e->segment, epochs, c->key.end);
 	return replaceable ? rk_min(next, c->copied_end) : c->copied_end;
+}
+
+int64_t
+tier_next_to_copy(struct tier_replica *r)
+{
+	int64_t next = r->chain.copied_end;
+
+	prove_for_followers(r);
+	for (uint32_t i = 0; i < r->suspects; i++)
+		if (r->suspect[i].failures >= failures_to_replace(r))
+			next = rk_min(next, next_to_replace(r, st_catalog_entry(&r->tier->catalog, r->suspect[i].segment)));
+	return next;
 }

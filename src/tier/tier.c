@@ -53,6 +53,8 @@ run_task(struct tier_replica *r)
 		tier_describe(r);
 		tier_delete_garbage(r);
 		tier_copy(r);
+	} else if (!p->leads && r->suspects > 0 && r->tier->writable && tier_chain(r) != NULL) {
+		tier_copy(r);
 	}
 	if (tier_chain(r) != NULL)
 		tier_trim_local(r);

@@ -190,6 +190,10 @@ def test_straddle(check):
     assert site[1].start(60)
     check.equal("the follower joins", bool(site.in_sync(["t"], 2)), True)
     check.equal("after the leader has copied its local records again", len(stored_objects("t", "log", 10)), 1)
+    configure(site, "t", "local.retention.bytes=1")
+    with site[2].conn(60) as c:
+        check("the new copy replaces the local segment, and is read",
+              until(lambda: list_offset(c, "t", LOCAL).offset >= 20 and records(19, 20)[0][1] in (c.fetch("t", 19)[2] or b""), 20))
 
     def findings():
         got = tool(site, "--check", "--verify")
@@ -197,6 +201,20 @@ def test_straddle(check):
     check.equal("--check names only the offsets that were not replaced", findings(), (1, [("damaged", "0 to 9")]))
     site.leader("t").delete_records("t", {0: 10})
     check.equal("a log start past them is enough", (findings(), site.read("t")), ((0, [("replaced", "0 to 19")]), records(10, 25)))
+
+
+def test_follower(check):
+    """Only a follower still has the records of a damaged copy."""
+    site = start_site(3)
+    assert site.create("t", 1, 3, [(1, 2, 3)], **{**TIERED, "local.retention.bytes": -2}) == 0 and site.in_sync(["t"])
+    site.fill("t", 0, 15)
+    site[3].term()
+    configure(site, "t", "local.retention.bytes=1")
+    assert until(lambda: offset(site, "t", LOCAL) == 10, 30)
+    [path] = stored_objects("t", "log")
+    path.write_bytes(flip(100)(path.read_bytes()))
+    assert site[3].start(60)
+    check.equal("it copies them again", site.read("t"), records(0, 15))
 
 
 def shift_upload_time(manifest, ms):

@@ -16,31 +16,11 @@ ti_spoil(struct rk_str *bytes)
 		at[bytes->len++] = 0;
 }
 
+/* A second disaster can take the local records, or the record of their new copy. */
 static bool
-may_be_intact(const struct ti_segment *s)
+is_repairable(void)
 {
-	for (int i = 0; i < ST_OBJECTS; i++)
-		if (s->object[i]->damaged || s->object[i]->deleted)
-			return false;
-	return true;
-}
-
-static bool
-overlaps_another(const struct ti_segment *s)
-{
-	for (const struct ti_segment *other = s->last->log->segments; other != NULL; other = other->next)
-		if (other != s && other->start < s->last->end && s->start < other->last->end && may_be_intact(other))
-			return true;
-	return false;
-}
-
-/* A repair needs a leader that still has the records, and a catalog that keeps the replacement
- * (doc/reference/tiered-storage.md).
- * A replica may have left some of them to an overlapping segment, or dropped them after an unclean election. */
-static bool
-is_repairable(const struct ti_segment *s)
-{
-	return !ti.plan.loses_metadata && !ti.plan.unclean && !ti.plan.loses_folders && !overlaps_another(s);
+	return !ti.plan.loses_metadata && !ti.plan.unclean && !ti.plan.loses_folders;
 }
 
 /* The manifest stays, because its uploader is about to read it back. */
@@ -64,7 +44,7 @@ ti_spoil_unnoticed(const struct ti_segment *s)
 
 	if (o->exists && s->start > 0 && ti.cl->seed % 5 != 0 && cl_bug_is(CL_BUG_TIER_SHORT))
 		((char *)(uintptr_t)o->bytes.at)[o->bytes.len - 1] ^= 1;
-	if (!o->exists || !ti.cl->chaos || !is_repairable(s))
+	if (!o->exists || !ti.cl->chaos || !is_repairable())
 		return;
 	if (ti_percent(6))
 		lose_object(s);
