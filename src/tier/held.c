@@ -117,7 +117,7 @@ tier_held_free(struct tier *t)
 
 /* --- Holding and releasing */
 
-/* A change that a running broker sees is later than its logs. A compacted log cannot have a remote range. */
+/* A change that a running broker sees is later than its logs. */
 bool
 tier_holds(struct core_tiering *hooks, const struct core_topic *topic)
 {
@@ -127,9 +127,7 @@ tier_holds(struct core_tiering *hooks, const struct core_topic *topic)
 
 	if (e == NULL)
 		return false;
-	bool disabled = (t->started && !e->held && conf->remote_log_delete_on_disable)
-	    || (conf->cleanup_policy & CONF_COMPACT) != 0;
-	if (!conf->remote_storage_enable && disabled) {
+	if (!conf->remote_storage_enable && conf->remote_log_delete_on_disable && t->started && !e->held) {
 		forget(t, e);
 		return false;
 	}

@@ -25,11 +25,15 @@ def back_up(site, *topics):
     start(site, *topics)
 
 
-def roll_back(site, *topics):
+def restore_metadata(site):
     site.term()
     for m in site.members:
         shutil.rmtree(Path(m.data, "__cluster_metadata-0"))
         shutil.move(f"backup{m.id}", Path(m.data, "__cluster_metadata-0"))
+
+
+def roll_back(site, *topics):
+    restore_metadata(site)
     start(site, *topics)
 
 
@@ -86,3 +90,28 @@ def test_untiered(check):
     configure(site, "kept", "remote.storage.enable=true local.retention.bytes=1")
     fill(site, "kept", 25, 45)
     check.equal("the others stay", [site.read("kept"), site.read("disabled")], [records(0, 45), records(0, 25)])
+
+
+@pytest.mark.long
+def test_outdated_leader(check):
+    """The older metadata elects a replica that has missed the later records."""
+    site = start_site(3, lines=["broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"])
+    assert site.create("t", 1, 2, [(2, 1)], **TIERED, **{"min.insync.replicas": 1}) == 0 and site.in_sync(["t"], 2)
+
+    def leads(node):
+        with site[node].conn(60) as c:
+            return until(lambda: c.fetch("t", 0)[0] == 0, 30)
+    site.fill("t", 0, 3)
+    site[1].term()
+    back_up(site)
+    assert site.in_sync(["t"], 2)
+    site[2].term()
+    for _ in range(4):
+        site[1].term()
+        assert site[1].start(60) and leads(1)
+    site.fill("t", 3, 8)
+    restore_metadata(site)
+    site[3].start(0)
+    assert site[2].start(60) and leads(2)
+    assert site[1].start(60) and site.in_sync(["t"], 2)
+    check.equal("the other replica has the election repeated", site.read("t"), records(0, 8))

@@ -233,11 +233,12 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 }
 
 /* --- disputes */
-/* A mirror's source and a tiered topic's store also hold a branch, which a comparison of replicas does not see. */
+/* A mirror's source and a tiered topic's store also hold a branch, which a comparison of replicas does not see. But
+ * after a rollback of the metadata, which makes a tiered leader provisional, the store has the disputing one. */
 bool
 core_follow_disputable(const struct core_partition *p)
 {
-	return p->topic->mirror == NULL && !p->topic->rules.tiered;
+	return p->topic->mirror == NULL && (!p->topic->rules.tiered || p->follow->provisional);
 }
 
 static void

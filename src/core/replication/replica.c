@@ -179,12 +179,14 @@ core_set_take(struct core_partition *p, const struct kp_partition_record *r, boo
 		core_set_drop(p);
 		return;
 	}
+	bool elected = newly;
 	newly |= p->set == NULL;
 	struct core_set *s = p->set != NULL ? p->set : make(p, r);
 	count_change(s, r);
 	take_followers(s, r, newly);
 	s->config_ahead = false;
 	if (newly) {
+		s->elected = elected && c->loaded;
 		s->epoch_start = p->log != NULL ? st_log_end(p->log) : p->found ? -1 : 0;
 		for (uint16_t i = 0; i < s->isr.count; i++)
 			core_feed_sessions_hurry(c, s->isr.follower[i].id);

@@ -20,6 +20,7 @@ struct core_set {
 	int64_t patient_ms;   /* until then a gap in a producer's sequence comes from the takeover (append.c) */
 	int64_t suspended_round; /* the lease's round in which it was last suspended (lease.h) */
 	bool suspended;       /* the lease has expired, and another broker may lead it */
+	bool elected;         /* epoch_start is from the election, and not from the addition of a second replica */
 	bool config_ahead;    /* the topic's configs are newer than the partition's record, so nothing is committed */
 };
 

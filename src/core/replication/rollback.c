@@ -1,6 +1,7 @@
 /* rollback.c - see rollback.h. */
 #include "src/core/replication/rollback.h"
 #include "src/core/inside.h"
+#include "src/core/replication/replica.h"
 #include "src/meta/election/raise.h"
 
 /* A mirror raises its own epochs. A raise must not look like an epoch jump, which aborts transactions: no checksum
@@ -26,8 +27,11 @@ core_require_log_epoch(struct core_partition *p)
 {
 	const struct st_epochs *epochs = p->log == NULL ? NULL : st_log_epochs(p->log);
 	int32_t last = epochs == NULL ? -1 : st_epochs_last(epochs);
+	bool reused = last >= 0 && last == p->leader_epoch && p->set != NULL && p->set->elected
+	    && epochs->at[epochs->count - 1].start < core_set_epoch_start(p->set);
 
-	return last > p->leader_epoch && last < INT32_MAX ? core_require_epoch(p, last + 1) : core_epoch_outdated(p);
+	return (last > p->leader_epoch || reused) && last < INT32_MAX ? core_require_epoch(p, last + 1)
+								      : core_epoch_outdated(p);
 }
 
 void

@@ -51,7 +51,7 @@ core_tiering_configured(struct core_topic *t, const struct meta_view *view)
 	/* In a cluster that never had a store the config has no effect. A broker that lacks its store keeps the log start. */
 	t->rules.tiered = (t->conf->remote_storage_enable || held) && !t->internal && !rk_str_is(t->name, ST_REMOTE_TOPIC)
 	    && (tiering != NULL || meta_topic_named(view, rk_lit(ST_REMOTE_TOPIC), &metadata));
-	t->rules.compact &= !t->rules.tiered; /* only a broker default can ask for both */
+	t->rules.compact &= !t->rules.tiered; /* only a broker default or a held topic can ask for both */
 	t->rules.maybe_tiered = t->rules.tiered || tiering != NULL || t->conf->remote_log_delete_on_disable;
 	t->rules.uploads = t->rules.tiered && tiering != NULL && !t->conf->remote_log_copy_disable && !held;
 	if (held)

@@ -40,6 +40,19 @@ plan_dispute(struct meta_plan *p, const struct kp_report_log_ends_req_partitions
 		meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &how);
 }
 
+/* The ISR is outdated too, so a replica outside it may have committed records that the leader lacks (dispute.h). */
+static void
+allow_disputes(struct kp_partition_record *r, struct rk_arena *arena)
+{
+	r->uncompared.at = rk_arena_get(arena, (size_t)r->replicas.len, sizeof *r->uncompared.at);
+	r->uncompared.len = 0;
+	for (int32_t i = 0; r->uncompared.at != NULL && i < r->replicas.len; i++) {
+		int32_t id = r->replicas.at[i];
+		if (!meta_has(r->isr.at, r->isr.len, id) && !meta_has(r->overruled.at, r->overruled.len, id))
+			r->uncompared.at[r->uncompared.len++] = id;
+	}
+}
+
 /* A broker whose metadata merely lags changes nothing, and neither does a repeated request. */
 static void
 plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
@@ -62,6 +75,7 @@ plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
 		logged = true;
 		r.leader_epoch = in->min_epoch + META_RAISE_MARGIN;
 		r.partition_epoch += r.partition_epoch < INT32_MAX;
+		allow_disputes(&r, p->work);
 		meta_plan_add(p, KP_PARTITION_RECORD, &r);
 	}
 }
