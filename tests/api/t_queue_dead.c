@@ -144,6 +144,27 @@ START_TEST(a_rejected_timestamp_loses_no_letter)
 }
 END_TEST
 
+START_TEST(letters_wait_while_their_topic_is_read_only)
+{
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "0-0");
+	config_is("dlq.t", "mirror.read.only", "true");
+	is(ack(&m[0], "0:j"), "ok");
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "1-1");
+	later(60000);
+	ck_assert_uint_eq(posts, 0);
+	config_is("dlq.t", "mirror.read.only", "false");
+	post_err = RK_POLICY_VIOLATION; /* its leader does not know that yet */
+	later(2000);
+	ck_assert(posts > 0 && posts < 10);
+	post_err = RK_OK;
+	later(2000);
+	ck_assert_int_eq(metric("dead_letters_lost_total"), 0);
+	ck_assert_int_eq(metric("dead_letters_total"), 1);
+}
+END_TEST
+
 START_TEST(a_missing_topic_is_made_where_that_is_allowed)
 {
 	group_config_is("errors.deadletterqueue.topic.name", "dlq.new");
@@ -220,6 +241,7 @@ main(void)
 		batches_of_letters_are_no_longer_than_their_topic_takes,
 		what_cannot_be_sent_is_archived_all_the_same,
 		a_rejected_timestamp_loses_no_letter,
+		letters_wait_while_their_topic_is_read_only,
 		a_missing_topic_is_made_where_that_is_allowed,
 		share_version_one_has_no_dead_letters,
 		a_queue_may_end_under_its_post,

@@ -2,15 +2,15 @@
  *
  * It is archiving until then, and the share coordinator knows that first: a new leader sends it again rather than not
  * at all. A queue has one batch of letters under way. As in Kafka that is best effort: what cannot be sent is archived
- * all the same, counted and said. Records that are copied are read here, without waiting for the disk, and opened on a
- * worker. */
+ * all the same, counted and said. Letters for a read-only topic wait. Records that are copied are read here, without
+ * waiting for the disk, and opened on a worker. */
 #include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/coord/share/queue_in.h"
 #include "storage/log/walk.h"
 
 enum { RECORDS_MAX = 2048 }; /* of one batch of letters, and of what is read for it */
-enum { PLAIN_MAX = 64 << 20, ARENA_MAX = 512 << 20, LANE = 0x646c71 };
+enum { PLAIN_MAX = 64 << 20, ARENA_MAX = 512 << 20, LANE = 0x646c71, READ_ONLY_RETRY_MS = 1000 };
 enum { HEADERS = 6, RECORD_BYTES = 32, HEADER_BYTES = 6 }; /* what lengths and the like take at most */
 
 struct source { /* a batch of the queue's log */
@@ -172,6 +172,28 @@ retry_later(struct coord_queue *q)
 	coord_letter_forget(q);
 }
 
+static bool
+is_read_only(const struct coord_letter *l)
+{
+	const struct core_topic *t = core_topic_named(l->queue->home->all->core, l->post.topic);
+
+	return t != NULL && (t->conf->mirror_read_only || (t->mirror != NULL && meta_mirror_read_only(t->mirror->state)));
+}
+
+static void
+await_writable(struct coord_letter *l)
+{
+	struct coord_queue *q = l->queue;
+	int64_t now_ms = rk_now(q->home->all->env);
+
+	rk_say_limited(&q->home->odd_letters, now_ms, RK_WARN, "The dead-letter topic \"%.*s\" is read-only, so share group "
+	    "%.200s keeps its records and can stall. Move the group's topics and its dead-letter topic to the same cluster, "
+	    "or change errors.deadletterqueue.topic.name.", (int)rk_min(l->post.topic.len, 250), l->post.topic.at,
+	    q->name->text.at);
+	coord_queue_due(q, now_ms + READ_ONLY_RETRY_MS);
+	coord_letter_forget(q);
+}
+
 /* A wrong clock on either broker must not lose the letters. The next attempt has a new timestamp. */
 static void
 posted(struct coord_share_post *p, enum rk_err err)
@@ -179,6 +201,10 @@ posted(struct coord_share_post *p, enum rk_err err)
 	struct coord_letter *l = rk_of(p, struct coord_letter, post);
 	struct coord_queues *h = l->queue->home;
 
+	if (err == RK_POLICY_VIOLATION) { /* it has no other cause, because tenants' limits do not apply to brokers */
+		await_writable(l);
+		return;
+	}
 	if (err != RK_INVALID_TIMESTAMP) {
 		over(l, err == RK_OK ? NULL : rk_err_name(err));
 		return;
@@ -314,6 +340,8 @@ coord_letters_send(struct coord_queue *q)
 		retry_later(q);
 	} else if (why != NULL) {
 		over(l, why);
+	} else if (is_read_only(l)) {
+		await_writable(l);
 	} else if (!c.dead_copy || core_open(q->at, &log) != RK_OK || log == NULL) {
 		compose(l);
 		composed(l, RK_OK);
