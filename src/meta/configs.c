@@ -615,7 +615,7 @@ check_policies(struct resource *r, bool validate_only)
 
 	if (r->type == META_OF_TOPIC) {
 		struct meta_topic_change change = { META_CONFIGURE, r->name, .configs = r->after, .config_count = r->afters,
-			.validate_only = validate_only };
+			.validate_only = validate_only, .by_mirror = r->by_mirror };
 		return meta_admit_configs(r->p, &change, &r->why) ? meta_policy_check(r->p, &change, &r->why) : RK_POLICY_VIOLATION;
 	}
 	if (is_cluster(r))
@@ -651,6 +651,21 @@ is_mirror_guard(const struct resource *r, struct rk_str name)
 	    && (rk_str_is(name, META_MIRROR_KEEP_HISTORY) || rk_str_is(name, META_MIRROR_READ_ONLY));
 }
 
+/* A mirror stores some defaults as overrides. A client that omits one asks for the value that the topic has. */
+static bool
+is_copied_default(const struct resource *r, struct conf_pair own)
+{
+	struct conf_topic defaults, applied;
+	struct rk_str why;
+
+	if (r->type != META_OF_TOPIC
+	    || meta_mirror_check_config(r->p, r->name, (struct conf_pair){ own.name, RK_STR_NULL }, &why) == RK_OK)
+		return false;
+	conf_topic_defaults(r->p->conf, &defaults);
+	applied = defaults;
+	return conf_topic_apply(&applied, own.name, own.value) == RK_OK && conf_topic_eq(&applied, &defaults);
+}
+
 /* AlterConfigs: what is not named goes. */
 static bool
 add_deletes(struct resource *r)
@@ -663,7 +678,8 @@ add_deletes(struct resource *r)
 	if (named > 0)
 		memcpy(all, r->change, named * sizeof *all);
 	for (uint32_t i = 0; i < r->owns; i++)
-		if (rk_set_find(&r->named, r->own[i].name, 0) == NULL && !is_mirror_guard(r, r->own[i].name))
+		if (rk_set_find(&r->named, r->own[i].name, 0) == NULL && !is_mirror_guard(r, r->own[i].name)
+		    && !is_copied_default(r, r->own[i]))
 			all[r->count++] = (struct change){ r->own[i].name, RK_STR_NULL, DELETE };
 	r->change = all;
 	return true;

@@ -25,6 +25,8 @@ SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTE
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
             "mirror.metadata.refresh.interval.ms=1000", "group.initial.rebalance.delay.ms=0", "rookery.http.listeners=HOST:9404"]
+CLEANUP = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "delete.retention.ms": "86400000",
+           "min.compaction.lag.ms": "0"}  # the source's defaults that are always copied
 
 
 @pytest.fixture
@@ -114,14 +116,14 @@ def test_topics_and_configs(east, west, check):
     got = m.sync(RUN)
     check.equal("a run creates the selected topics", (got.verdicts, got.problems, partitions(west, "t-a")), ({"t-a": "MIRRORED"}, {}, 2))
     check.equal("the cluster ID is recorded", west.describe("topics")["configs"]["source.cluster.id"], east.id)
-    check.equal("overrides and the source's retention are copied", wire.overrides(west.c, "t-a"), {"segment.ms": "7000000", "retention.ms": "-1", "message.timestamp.type": "LogAppendTime"})
+    check.equal("overrides and the source's retention are copied", wire.overrides(west.c, "t-a"), {**CLEANUP, "segment.ms": "7000000", "message.timestamp.type": "LogAppendTime"})
     run(west, "configs --alter --topic t-a --add-config min.insync.replicas=1")
     run(east, "configs --alter --topic t-a --add-config max.message.bytes=5000 --delete-config segment.ms,message.timestamp.type")
     run(east, "topics --alter --topic t-a --partitions 3")
     topic(east, "t-b", 2)
     becomes(check, "new topics and partitions appear by themselves", lambda: (partitions(west, "t-a"), partitions(west, "t-b")), (3, 1))
     becomes(check, "configs follow, except excluded ones", lambda: wire.overrides(west.c, "t-a"),
-            {"max.message.bytes": "5000", "retention.ms": "-1", "min.insync.replicas": "1"})
+            {**CLEANUP, "max.message.bytes": "5000", "min.insync.replicas": "1"})
     copied(check, west, "t-b", 2)
     assert east.c.delete_topic("t-b") == 0
     check.equal("a deleted topic stays", ("was deleted" in m.sync(RUN).problems["TOPIC", "t-b"], west.c.end("t-b")), (True, 2))
@@ -156,7 +158,7 @@ def test_adoption(east, west, check):
         topic(west, name, records, count, {"retention.ms": "9000000"})
     m = Mirror("adoption", east, west, "a-.*")
     becomes(check, "only an empty topic is adopted", lambda: m.sync(RUN).verdicts, {"a-empty": "MIRRORED", "a-full": "REFUSED", "a-wide": "REFUSED"})
-    check.equal("it gets the source's partitions and configs", (partitions(west, "a-empty"), wire.overrides(west.c, "a-empty")), (2, {"retention.ms": "-1"}))
+    check.equal("it gets the source's partitions and configs", (partitions(west, "a-empty"), wire.overrides(west.c, "a-empty")), (2, CLEANUP))
     copied(check, west, "a-empty", 2)
     produce(west, "a-full", 1)
     epoch = struct.unpack_from(">i", west.c.fetch("a-full", 1)[2], 12)[0]
@@ -472,7 +474,7 @@ def test_faulty_source(east, west, old, check):
     old.edit = lambda _, body: body.replace(b"segment.ms", b"unknown\x1bms")
     m = Mirror("faulty", east, west, "zz", 9096, groups_include="zz", sync_acls_enabled="true", acls_include="GROUP")
     check.equal("an unknown config is reported as text", "unknown?ms" in m.sync(RUN).problems["CONFIG", "zz"], True)
-    check.equal("the other configs are copied", wire.overrides(west.c, "zz"), {"flush.ms": "5", "retention.ms": "-1"})
+    check.equal("the other configs are copied", wire.overrides(west.c, "zz"), {**CLEANUP, "flush.ms": "5"})
     rng, old.edit = random.Random(1), damage
     errors = {m.sync(mode, timeout_ms=50).error for mode in [CHECK, PLAN, RUN, CUTOVER] * 20}
     old.edit = None

@@ -67,8 +67,13 @@ START_TEST(overrides_and_defaults_that_guard_data_are_copied)
 		enum sync_config_action action;
 	} cases[] = {
 		{ "retention.ms", "1000", NULL, true, SYNC_CONFIG_SET },
-		{ "retention.ms", "1000", NULL, false, SYNC_CONFIG_KEEP },
-		{ "retention.ms", "1000", "5", false, SYNC_CONFIG_REMOVE },
+		{ "retention.ms", "1000", NULL, false, SYNC_CONFIG_SET },
+		{ "retention.ms", "1000", "5", false, SYNC_CONFIG_SET },
+		{ "retention.ms", "1000", "1000", false, SYNC_CONFIG_KEEP },
+		{ "cleanup.policy", "delete", NULL, false, SYNC_CONFIG_SET },
+		{ "cleanup.policy", "", NULL, false, SYNC_CONFIG_SET },
+		{ "max.message.bytes", "0", "5", false, SYNC_CONFIG_REMOVE },
+		{ "max.message.bytes", "5", NULL, false, SYNC_CONFIG_SET },
 		{ "retention.ms", "-1", NULL, false, SYNC_CONFIG_SET },
 		{ "retention.ms", "-1", "-1", false, SYNC_CONFIG_KEEP },
 		{ "retention.ms", NULL, "5", true, SYNC_CONFIG_KEEP },

@@ -144,6 +144,14 @@ add_change(struct sync_round *r, struct sync_topic *t, struct rk_str text)
 	*SYNC_ADD(r, t->changes) = text;
 }
 
+static bool
+equals_default(const struct sync_round *r, struct rk_str key, struct rk_str value)
+{
+	struct conf_topic applied = r->defaults;
+
+	return value.len >= 0 && conf_topic_apply(&applied, key, value) == RK_OK && conf_topic_eq(&applied, &r->defaults);
+}
+
 static void
 list_changes(struct sync_round *r, struct sync_topic *t)
 {
@@ -153,8 +161,11 @@ list_changes(struct sync_round *r, struct sync_topic *t)
 		add_change(r, t, mirror_sync_print(r, "The number of partitions grows from %" PRId32 " to %" PRId32 ".",
 		    t->local_partitions, t->partitions.len));
 	SYNC_EACH(c, t->update.configs) {
-		if (!meta_config(&r->view, TOPIC_RESOURCE, t->name, c->name, &old))
+		if (!meta_config(&r->view, TOPIC_RESOURCE, t->name, c->name, &old)) {
+			if (equals_default(r, c->name, c->value))
+				continue;
 			old = rk_lit("the default");
+		}
 		struct rk_str value = c->value.len < 0 ? rk_lit("the default") : c->value.len == 0 ? rk_lit("empty") : c->value;
 		add_change(r, t, mirror_sync_print(r, "%.*s changes from %.*s to %.*s.", SYNC_TEXT(c->name), SYNC_TEXT(old),
 		    SYNC_TEXT(value)));

@@ -78,13 +78,12 @@ mirror_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str 
 	return NULL;
 }
 
-/* With another default for one of these keys, this cluster would delete or refuse other records than the source, or
- * give them other timestamps after a stop. */
+/* The source's default for such a key is always stored: this cluster's can change, or differ between brokers. */
 static bool
-guards_data(struct rk_str key)
+deletes_records(struct rk_str key)
 {
 	static const char *const keys[] = { "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
-		"min.compaction.lag.ms", "max.message.bytes", "message.timestamp.type" };
+		"min.compaction.lag.ms" };
 
 	for (size_t i = 0; i < rk_countof(keys); i++)
 		if (key.len > 0 && key.at[0] == keys[i][0] && rk_str_is(key, keys[i]))
@@ -92,13 +91,11 @@ guards_data(struct rk_str key)
 	return false;
 }
 
+/* The source's default for such a key is stored if it differs from this cluster's. */
 static bool
-keeps_same_data(const struct conf_topic *a, const struct conf_topic *b)
+affects_producers(struct rk_str key)
 {
-	return a->cleanup_policy == b->cleanup_policy && a->retention_ms == b->retention_ms
-	    && a->retention_bytes == b->retention_bytes && a->delete_retention_ms == b->delete_retention_ms
-	    && a->min_compaction_lag_ms == b->min_compaction_lag_ms && a->max_message_bytes == b->max_message_bytes
-	    && a->message_timestamp_type == b->message_timestamp_type;
+	return rk_str_is(key, "max.message.bytes") || rk_str_is(key, "message.timestamp.type");
 }
 
 /* It is only raised: this cluster's own value may be the stronger guarantee. */
@@ -129,7 +126,7 @@ enum sync_config_action
 mirror_sync_config_action(const struct conf_topic *defaults, struct conf_pair source, bool overridden,
     struct rk_str local)
 {
-	bool copied = overridden || guards_data(source.name);
+	bool stored = overridden || deletes_records(source.name), copied = stored || affects_producers(source.name);
 
 	if (source.value.len >= 0 && rk_str_is(source.name, "min.insync.replicas"))
 		return min_isr_action(defaults, source, local);
@@ -137,12 +134,13 @@ mirror_sync_config_action(const struct conf_topic *defaults, struct conf_pair so
 		return SYNC_CONFIG_KEEP;
 	if (!copied)
 		return SYNC_CONFIG_REMOVE;
-	if (overridden && rk_str_eq(source.value, local))
+	if (stored && local.len >= 0 && rk_str_eq(source.value, local))
 		return SYNC_CONFIG_KEEP;
 	struct conf_topic applied = *defaults;
 	if (conf_topic_apply(&applied, source.name, source.value) != RK_OK)
 		return SYNC_CONFIG_INVALID;
-	if (!overridden && keeps_same_data(&applied, defaults))
+	if (!stored && applied.max_message_bytes == defaults->max_message_bytes
+	    && applied.message_timestamp_type == defaults->message_timestamp_type)
 		return local.len < 0 ? SYNC_CONFIG_KEEP : SYNC_CONFIG_REMOVE;
 	return rk_str_eq(source.value, local) ? SYNC_CONFIG_KEEP : SYNC_CONFIG_SET;
 }
