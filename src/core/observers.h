@@ -6,12 +6,15 @@
 #define CORE_OBSERVERS_H
 #include "src/core/core.h"
 
+struct st_compact_rules;
+
 enum core_observer_row {
 	CORE_OBSERVER_CLEANER,      /* upkeep/cleaner.c */
 	CORE_OBSERVER_MOVES,        /* dirs/move.c */
 	CORE_OBSERVER_MARKERS,      /* partition/mark.c */
 	CORE_OBSERVER_TIER,         /* src/tier */
 	CORE_OBSERVER_MIRROR,       /* src/mirror */
+	CORE_OBSERVER_PERMITS,      /* src/mirror/compaction.c */
 	CORE_OBSERVER_COORDINATORS, /* src/coord */
 	CORE_OBSERVERS
 };
@@ -42,6 +45,10 @@ struct core_observer {
 	/* core_rewind has run, successfully or not, and the high watermark is within the log again. */
 	void (*on_rewind)(void *arg, struct core_partition *);
 	void (*on_config)(void *arg, struct core_partition *, enum core_config_change);
+	/* Only in the row of the permits, for a read-only partition. apply_permit tightens the rules, and returns the offset
+	 * below which the cleaner may compact. The cleaner calls request_permit while that holds it back. */
+	int64_t (*apply_permit)(void *arg, const struct core_partition *, struct st_compact_rules *);
+	void (*request_permit)(void *arg, struct core_partition *);
 	/* The partition is about to be freed, and has no waiters. The observer drops its pointers to it. */
 	void (*on_remove)(void *arg, struct core_partition *);
 	/* Only in the row of the mirror: see core_mirror_source_start. */

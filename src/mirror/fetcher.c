@@ -163,6 +163,10 @@ mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
 	rk_assert(f->busy && f->response == NULL);
 	if (core_stopping(s->core))
 		return false;
+	if (f->on_response != NULL) {
+		f->on_response(f, r);
+		return false;
+	}
 	if (r->body == NULL) {
 		RK_RARE("mirror: a request to the source fails");
 		f->timeouts = (uint8_t)rk_min(f->timeouts + (r->err == RK_REQUEST_TIMED_OUT), TIMEOUTS_MAX);

@@ -99,6 +99,7 @@ struct mirror_fetcher {
 	bool by_id; /* its topics have IDs at the source */
 	void *connection;
 	uint32_t connection_number;
+	void (*on_response)(struct mirror_fetcher *, const struct mirror_response *); /* only for compaction.c's */
 	struct rk_list phase[FETCHER_PHASES], changed;
 	uint32_t count;
 	struct rk_timer timer;
@@ -136,6 +137,7 @@ struct mirror {
 	uint32_t lanes;
 	struct rk_list partitions, fetchers, fencing;
 	struct rk_map by_source_id;
+	struct mirror_check *check; /* compaction.c; may be NULL */
 	struct mirror_bucket bucket;
 	struct rk_say_limit lines[MIRROR_PROBLEMS], hole_lines;
 };
@@ -147,6 +149,7 @@ struct mirror_set {
 	struct mirror_transport transport;
 	struct rk_list mirrors;
 	uint32_t fetchers;
+	struct rk_map permits; /* compaction.c */
 	struct rk_timer reload_timer, raise_timer;
 	struct mirror_bucket bucket;
 	bool yielding;
@@ -240,6 +243,11 @@ bool mirror_followed(struct mirror_partition *);
 /* Brings contact_ms and complete_ms up to date: an incremental fetch confirms the partitions that it leaves out. */
 void mirror_lag_refresh(struct mirror_partition *);
 void mirror_lag_update(struct mirror_partition *, int64_t source_offset, int64_t now_ms);
+
+/* --- compaction.c */
+extern const struct core_observer mirror_permit_observer; /* its argument is the mirror_set */
+void mirror_check_free(struct mirror *);
+void mirror_permits_free(struct mirror_set *);
 
 /* --- raise.c */
 void mirror_raise_epoch(struct mirror_partition *);

@@ -9,6 +9,7 @@ disconnect(struct mirror *m)
 {
 	while (!rk_list_empty(&m->fetchers))
 		mirror_fetcher_free(rk_of(m->fetchers.next, struct mirror_fetcher, link));
+	mirror_check_free(m);
 	if (m->source != NULL)
 		m->set->transport.source_free(m->source);
 	m->source = NULL;
@@ -115,6 +116,7 @@ mirror_set_new(struct core *c, const struct mirror_transport *transport)
 	rk_list_init(&s->mirrors);
 	rk_arena_init(&s->raise_arena, MIRROR_ARENA_MAX);
 	core_observe(c, CORE_OBSERVER_MIRROR, &mirror_observer, s);
+	core_observe(c, CORE_OBSERVER_PERMITS, &mirror_permit_observer, s);
 	return s;
 }
 
@@ -122,8 +124,10 @@ void
 mirror_set_free(struct mirror_set *s)
 {
 	core_observe(s->core, CORE_OBSERVER_MIRROR, NULL, NULL);
+	core_observe(s->core, CORE_OBSERVER_PERMITS, NULL, NULL);
 	while (!rk_list_empty(&s->mirrors))
 		free_mirror(rk_of(s->mirrors.next, struct mirror, link));
+	mirror_permits_free(s);
 	rk_assert(s->fetchers == 0);
 	rk_timer_stop(s->timers, &s->reload_timer);
 	rk_timer_stop(s->timers, &s->raise_timer);

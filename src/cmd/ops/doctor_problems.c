@@ -114,6 +114,9 @@ advise_uncleanable(const struct report *r)
 	if (rk_str_is(r->x->cause, "INVALID_RECORD")) {
 		cmd_doctor_mend(r->d, "configs --alter --topic=%s --add-config max.decompressed.message.bytes=2147483639", r->name);
 		cmd_doctor_on(r->d, r->host, CMD_RESTART);
+	} else if (rk_str_is(r->x->cause, "INVALID_CONFIG")) {
+		cmd_doctor_on(r->d, r->host, "check that this broker can connect to the mirror's source, and resolve the problems "
+		    "that rookery-cluster-mirrors --describe lists");
 	} else if (rk_str_is(r->x->cause, "NO_MEMORY")) {
 		cmd_doctor_on(r->d, r->host, "raise log.cleaner.dedupe.buffer.size or log.cleaner.io.buffer.load.factor, which "
 		    "must allow 24 bytes for each key, or give the node more memory; " CMD_RESTART);

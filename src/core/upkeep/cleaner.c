@@ -6,7 +6,8 @@
  * at a time. A round that fails is said, and its partition left alone until the node starts anew, as in Kafka.
  *
  * A log that moves to another directory is not compacted: the copy would keep records whose tombstones and abort
- * markers the cleaner removes before they are copied. */
+ * markers the cleaner removes before they are copied. A mirror topic is compacted only as far as its source permits
+ * (src/mirror/compaction.c). */
 #include "src/core/inside.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/recopy.h"
@@ -48,8 +49,15 @@ worth_a_look(struct core_partition *p)
 	       || f->max_compaction_lag_ms != INT64_MAX;
 }
 
+static double
+dirty_ratio(const struct st_dirty *d)
+{
+	rk_assert(d->dirty_bytes > 0);
+	return (double)d->dirty_bytes / ((double)d->clean_bytes + (double)d->dirty_bytes);
+}
+
 static bool
-due(const struct core_partition *p, const struct st_dirty *d, double ratio, int64_t wall_ms)
+due(const struct core_partition *p, const struct st_dirty *d, int64_t wall_ms)
 {
 	const struct conf_topic *f = core_conf(p);
 
@@ -58,7 +66,7 @@ due(const struct core_partition *p, const struct st_dirty *d, double ratio, int6
 	if (f->max_compaction_lag_ms != INT64_MAX && d->oldest_ms >= 0
 	    && wall_ms - d->oldest_ms > f->max_compaction_lag_ms)
 		return true;
-	return ratio > f->min_cleanable_dirty_ratio;
+	return dirty_ratio(d) > f->min_cleanable_dirty_ratio;
 }
 
 /* How dirty it is; false: it cannot be told, or expiry is paused. */
@@ -73,6 +81,23 @@ look(struct core_partition *p, int64_t date_ms, struct st_compact_rules *rules, 
 	       && st_compact_look(log, rules, rk_min(stable, p->high), date_ms, d) == RK_OK;
 }
 
+/* Narrows the result of look for a mirror topic. False: too little is left, and a new permit was requested. */
+static bool
+permitted(struct core_partition *p, int64_t date_ms, struct st_compact_rules *rules, struct st_dirty *d)
+{
+	const struct core_observing *o = &core_of(p)->observers[CORE_OBSERVER_PERMITS];
+
+	if (!core_read_only(p) || o->observer == NULL)
+		return true;
+	int64_t limit = o->observer->apply_permit(o->arg, p, rules);
+	if (st_compact_look(p->log, rules, rk_min(limit, d->end), date_ms, d) == RK_OK && due(p, d, date_ms)) {
+		rk_assert(d->end <= limit);
+		return true;
+	}
+	o->observer->request_permit(o->arg, p);
+	return false;
+}
+
 static void
 consider(struct core_cleaner *k, struct core_partition *p)
 {
@@ -82,14 +107,11 @@ consider(struct core_cleaner *k, struct core_partition *p)
 
 	if (!look(p, date_ms, &rules, &d))
 		return;
-	double all = (double)d.clean_bytes + (double)d.dirty_bytes,
-	       ratio = all > 0 ? (double)d.dirty_bytes / all : 0;
-	if (!due(p, &d, ratio, date_ms))
+	if (!due(p, &d, date_ms))
 		p->cleaned_seen = st_log_end(p->log);
-	else if (k->best == NULL || ratio > k->best_ratio) {
-		rk_assert(d.dirty_bytes > 0);
+	else if (permitted(p, date_ms, &rules, &d) && (k->best == NULL || dirty_ratio(&d) > k->best_ratio)) {
 		k->best = p;
-		k->best_ratio = ratio;
+		k->best_ratio = dirty_ratio(&d);
 	}
 }
 
@@ -281,7 +303,8 @@ begin_round(struct core *c, struct core_partition *p)
 	int64_t date_ms = rk_expiry_date(c->env);
 
 	rk_assert(k->round == NULL && !k->busy);
-	if (p->move != NULL || !look(p, date_ms, &rules, &d))
+	if (p->move != NULL || !p->topic->rules.compact || !look(p, date_ms, &rules, &d)
+	    || !permitted(p, date_ms, &rules, &d))
 		return;
 	k->round = st_compact_begin(p->log, &rules, &d, date_ms);
 	if (k->round == NULL) {
