@@ -108,7 +108,7 @@ consider(struct core_cleaner *k, struct core_partition *p)
 	if (!look(p, date_ms, &rules, &d))
 		return;
 	if (!due(p, &d, date_ms))
-		p->cleaned_seen = st_log_end(p->log);
+		p->cleaned_seen = p->high; /* the rest of the log can become due without another append */
 	else if (permitted(p, date_ms, &rules, &d) && (k->best == NULL || dirty_ratio(&d) > k->best_ratio)) {
 		k->best = p;
 		k->best_ratio = dirty_ratio(&d);
