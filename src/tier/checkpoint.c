@@ -9,7 +9,8 @@
 #include "storage/remote/restate.h"
 
 enum { ACKS_ALL = -1, BATCH_BYTES = 64 << 10 };
-enum { RECORDS_PER_ITEM = 4 }; /* twice what a checkpoint needs */
+
+uint32_t tier_checkpoint_ratio = 4; /* twice what a checkpoint needs */
 
 struct sink {
 	struct st_restate_sink base;
@@ -65,7 +66,7 @@ is_due(const struct st_catalog *c, const struct core_partition *p)
 	int64_t start = st_log_start(p->log), position = c->position[p->index].next;
 
 	return s->checkpoint_start <= start
-	    && position - start > RECORDS_PER_ITEM * (int64_t)s->items + c->claims + tier_snapshot_records;
+	    && position - start > tier_checkpoint_ratio * (int64_t)s->items + c->claims + tier_snapshot_records;
 }
 
 static bool

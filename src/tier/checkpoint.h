@@ -16,4 +16,6 @@ struct tier_checkpoint { /* all zero at first */
 void tier_checkpoint_round(struct tier *, uint32_t shard, struct tier_checkpoint *);
 void tier_checkpoint_continue(struct tier *, uint32_t shard, struct tier_checkpoint *);
 void tier_checkpoint_cancel(struct tier_checkpoint *);
+
+extern uint32_t tier_checkpoint_ratio; /* the records that a shard may have for each live item; tests lower it */
 #endif

@@ -9,7 +9,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/tier/owner.h"
 
-enum { GRACE_INTERVALS = 10 };
+enum { GRACE_INTERVALS = 10, LATE_PUT_INTERVALS = 20, LATE_PUT_MIN_MS = 10000 };
 
 enum reason { KEEP, RESUMED, BELOW_START, ABANDONED, SUPERSEDED, TOPIC_DELETED, DISABLED, REASONS };
 static const char *const reason_text[REASONS] = {
@@ -33,7 +33,9 @@ struct deletion {
 	struct st_remote_partition partition; /* without the name */
 	bool failed;
 	struct tier_write *writing;
-	struct st_remote_op *op; /* reads the ownership, or deletes the descriptor */
+	struct st_remote_op *op; /* reads the ownership, or deletes leftovers or the descriptor */
+	struct st_list_cursor cursor; /* of the leftovers */
+	bool purged;
 	struct st_ownership ownership;
 	enum reason reason; /* for the descriptor; KEEP: only segments are deleted */
 	uint32_t count, pending;
@@ -206,6 +208,43 @@ delete_descriptor(struct deletion *d)
 	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_point_deleted, d);
 }
 
+static void confirm_ownership(void *, bool recorded);
+
+static void
+on_purged(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+	char id[RK_UUID_TEXT];
+
+	d->op = NULL;
+	if (!succeeded(d, result) || !tier_running(d->tier)) {
+		finish(d, false);
+		return;
+	}
+	if (result->listed_count > 0) {
+		RK_RARE("tier: an unrecorded object of a deleted topic is deleted");
+		rk_say(RK_INFO, "Deleted %u unrecorded objects of partition %d of the topic with the ID %s from remote storage: %s.",
+		    result->listed_count, d->partition.index, rk_uuid_text(d->partition.topic_id, id), reason_text[d->reason]);
+	}
+	d->purged = result->next == NULL;
+	if (!d->purged)
+		d->cursor = *result->next;
+	confirm_ownership(d, true);
+}
+
+/* A PUT that arrives after its DELETE leaves an object that no record names. So does lost metadata. */
+static void
+delete_leftovers(struct deletion *d)
+{
+	struct tier *t = d->tier;
+	const struct st_history *h = st_catalog_history(&t->catalog, d->partition.topic_id, d->partition.index);
+
+	if (h == NULL || h->count > 0 || h->deleted_ms == 0 || core_topic_of(t->core, d->partition.topic_id) != NULL)
+		finish(d, false);
+	else
+		d->op = st_remote_purge(t->remote, &h->partition, &d->cursor, on_purged, d);
+}
+
 static void
 on_ownership(void *arg, struct st_remote_result *result)
 {
@@ -217,6 +256,8 @@ on_ownership(void *arg, struct st_remote_result *result)
 		finish(d, false);
 	else if (d->count > 0)
 		delete_objects(d);
+	else if (d->reason == TOPIC_DELETED && !d->purged)
+		delete_leftovers(d);
 	else
 		delete_descriptor(d);
 }
@@ -417,6 +458,22 @@ sweep_missing(struct tier *t, struct st_history *h)
 	}
 }
 
+/* Requests may have been under way during the first sweep, so a second one follows. */
+static void
+retire(struct tier *t, struct st_history *h)
+{
+	int64_t interval_ms = rk_min(t->conf->remote_log_manager_task_interval_ms, INT32_MAX);
+
+	if (h->resweep_ms == 0) {
+		h->resweep_ms = rk_after(rk_now(t->env), rk_max(LATE_PUT_INTERVALS * interval_ms, LATE_PUT_MIN_MS));
+	} else if (h->resweep_ms > 0 && rk_now(t->env) >= h->resweep_ms) {
+		h->resweep_ms = -1;
+		h->swept = false;
+	} else if (h->resweep_ms < 0 && !tier_catalog_frozen(t)) {
+		st_catalog_forget(&t->catalog, h);
+	}
+}
+
 static void
 sweep_deleted(struct tier *t, struct st_history *h)
 {
@@ -424,8 +481,7 @@ sweep_deleted(struct tier *t, struct st_history *h)
 		h->missing_since_ms = 0;
 		delete_history(t, h, KEEP);
 	} else if (h->count == 0 && h->swept) {
-		if (!tier_catalog_frozen(t))
-			st_catalog_forget(&t->catalog, h);
+		retire(t, h);
 	} else if (is_responsible(t, h)) {
 		delete_history(t, h, TOPIC_DELETED);
 	}
@@ -465,7 +521,7 @@ sweep_history(struct tier *t, struct st_history *h)
 	if (topic != NULL && h->seen_offset == 0)
 		h->seen_offset = tier_metadata_offset(t);
 	if (topic != NULL)
-		h->missing_since_ms = 0;
+		h->missing_since_ms = h->resweep_ms = 0;
 	if (topic != NULL && topic->rules.tiered)
 		h->untiered_reported = false;
 	if ((topic != NULL && topic->rules.tiered) || !tier_loaded(t, &h->partition) || is_deleting(t, h))

@@ -96,6 +96,8 @@ struct tier_replica {
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	bool found_damage;       /* except unusable ones */
+	int64_t damaged_start;   /* of the first of those */
+	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */
 	bool audited;            /* this leader has listed all segments since the loss of metadata */
 	struct tier_rewind *rewind;
 	struct tier_rebuild *rebuild;

@@ -11,6 +11,7 @@ struct tier_recovery {
 	struct tier_replica *replica;
 	int64_t end; /* of the remote range, when the search began; or TIER_EVERYTHING */
 	bool audits; /* it lists all segments, to end the doubt that a loss of metadata has left */
+	uint32_t unreadable; /* of the replica, when the search began; it lists all segments then too */
 	bool found_other; /* an unrecorded segment of another history */
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
@@ -52,7 +53,8 @@ continues(struct tier_recovery *v, const struct st_remote_result *result)
 	struct tier_replica *r = v->replica;
 
 	v->op = NULL;
-	if (result->cause == RK_OBJECT_OK && tier_running(r->tier) && (v->end == TIER_EVERYTHING || tier_chain(r) != NULL))
+	if (result->cause == RK_OBJECT_OK && tier_running(r->tier)
+	    && (v->end == TIER_EVERYTHING || (v->end == 0 && !v->audits) || tier_chain(r) != NULL))
 		return true;
 	if (result->cause != RK_OBJECT_OK) {
 		RK_RARE("tier: a search of the store fails");
@@ -107,6 +109,22 @@ fills_hole(const struct tier_recovery *v, const struct st_remote_segment *s)
 	return v->end == TIER_EVERYTHING || tier_chain_covered(c, from, to) < to;
 }
 
+/* The lost records may include a segment's deletion or replacement. Chains prefer the newer copies. */
+static bool
+replaces_unreadable(const struct tier_recovery *v, const struct st_remote_segment *s)
+{
+	const struct st_history *h = tier_history(v->replica);
+
+	if (h == NULL || v->unreadable == 0)
+		return false;
+	rk_list_each(&h->entries, m) {
+		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
+		if (e->unreadable && e->segment.start < s->end && s->start < e->segment.end)
+			return true;
+	}
+	return false;
+}
+
 static void
 on_described(void *arg, struct st_remote_result *result)
 {
@@ -117,12 +135,15 @@ on_described(void *arg, struct st_remote_result *result)
 	if (!continues(v, result))
 		return;
 	const struct st_history *h = tier_history(r);
-	r->found_damage |= s == NULL && (h == NULL || v->page[v->next - 1].start >= h->deleted_end);
+	if (s == NULL && !r->found_damage && (h == NULL || v->page[v->next - 1].start >= h->deleted_end)) {
+		r->found_damage = true;
+		r->damaged_start = v->page[v->next - 1].start;
+	}
 	if (s == NULL)
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
 		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
-	if (s == NULL || !(fills_hole(v, s) || (v->audits && tier_would_be_abandoned(r, s)))) {
-		v->found_other |= s != NULL && s->end > r->chain.key.start
+	if (s == NULL || !(fills_hole(v, s) || replaces_unreadable(v, s) || (v->audits && tier_would_be_abandoned(r, s)))) {
+		v->found_other |= v->audits && s != NULL && s->end > r->chain.key.start
 		    && st_remote_shared_end(s, st_log_epochs(r->at->log), st_log_end(r->at->log)) < s->end;
 		examine_next(v);
 		return;
@@ -171,6 +192,7 @@ end_search(struct tier_recovery *v)
 	char bytes[ST_NOTE_BYTES];
 
 	r->searched_end = v->end;
+	r->unreadable -= v->unreadable;
 	if (c == NULL || !tier_metadata_lost(r)
 	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
 		on_audited(v, true);
@@ -187,11 +209,13 @@ examine_next(struct tier_recovery *v)
 	struct tier_replica *r = v->replica;
 	const struct st_remote_partition id = tier_partition(r);
 
-	while (v->next < v->count && (v->audits || v->page[v->next].start < v->end)) {
+	while (v->next < v->count && (v->audits || v->unreadable > 0 || v->page[v->next].start < v->end)) {
 		const struct st_listed_segment *listed = &v->page[v->next++];
 		const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
 		if (e != NULL && e->segment.state != ST_COPY_STARTED)
 			continue;
+		if (listed->bytes[ST_OBJECT_LOG] < 0 && listed->bytes[ST_OBJECT_INDEXES] < 0)
+			continue; /* the manifest has arrived after the segment's deletion */
 		v->start_lost = e == NULL;
 		v->op = st_remote_describe(r->tier->remote, &id, listed, on_described, v);
 		return;
@@ -226,7 +250,7 @@ needs_audit(const struct tier_replica *r)
 bool
 tier_search_due(const struct tier_replica *r)
 {
-	return tier_needs_recovery(r) || needs_audit(r);
+	return tier_needs_recovery(r) || needs_audit(r) || (r->unreadable > 0 && r->tier->writable);
 }
 
 static void
@@ -239,16 +263,24 @@ begin(struct tier_replica *r, int64_t end)
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
 	r->found_damage = false;
+	r->searched_end = 0; /* no hole is passed until the damage is known again */
 	v->end = end;
-	v->audits = end != TIER_EVERYTHING && needs_audit(r);
+	v->unreadable = end != TIER_EVERYTHING && r->tier->writable ? r->unreadable : 0;
+	v->audits = end != TIER_EVERYTHING && needs_audit(r) && tier_chain(r) != NULL;
 	v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
 }
 
 void
 tier_recover(struct tier_replica *r)
 {
-	if (r->recovery == NULL && r->tier->probes >= r->recover_after && tier_search_due(r))
+	if (r->recovery != NULL || r->tier->probes < r->recover_after)
+		return;
+	if (tier_chain(r) == NULL) { /* a new follower, which cannot start from an unreadable segment */
+		if (r->unreadable > 0 && r->tier->writable)
+			begin(r, 0);
+	} else if (tier_search_due(r)) {
 		begin(r, r->chain.key.local_start);
+	}
 }
 
 bool

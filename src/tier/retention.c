@@ -16,8 +16,26 @@ tier_local_limit(int64_t local, int64_t total)
 	return local == SAME_AS_TOTAL ? total : local;
 }
 
+/* Up to where a search has shown that the store has nothing to repair or to read. After a loss of metadata, the chain
+ * may also have left out a segment wrongly. */
+static int64_t
+vacant_end(const struct tier_replica *r, int64_t hole)
+{
+	const struct st_history *h = tier_history(r);
+	int64_t end = r->found_damage ? r->damaged_start : INT64_MAX;
+
+	if (h == NULL || (!r->found_damage && !tier_metadata_lost(r)))
+		return end;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && s->end > hole)
+			return rk_min(end, s->start);
+	}
+	return end;
+}
+
 /* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
- * hole is damage, and the segments before it stay. After any sign of a loss, only recorded deletions count. */
+ * hole is damage, and the segments before it stay. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
@@ -25,17 +43,17 @@ tier_readable_start(const struct tier_replica *r)
 	const struct st_history *h = tier_history(r);
 	int64_t start = rk_max(c->key.start, c->uploaders_start), local = c->key.local_start;
 	int64_t deleted_end = h == NULL ? 0 : h->deleted_end;
-	bool suspect = tier_metadata_lost(r) || r->found_damage;
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);
-		if (hole >= local || (hole >= deleted_end && (hole > start || suspect)))
+		if (hole >= local || (hole >= deleted_end && hole > start))
+			return start;
+		int64_t limit = rk_min(rk_max(deleted_end, vacant_end(r, hole)), local);
+		if (limit <= hole)
 			return start;
 		RK_RARE("tier: the log start passes a hole that a deletion left");
 		uint32_t next = tier_chain_find(c, hole);
-		start = next < c->count ? rk_min(c->link[next].from, local) : local;
-		if (suspect)
-			start = rk_min(start, deleted_end);
+		start = next < c->count ? rk_min(c->link[next].from, limit) : limit;
 	}
 }
 

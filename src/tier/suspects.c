@@ -26,12 +26,26 @@ tier_suspect_clear(struct tier_replica *r, struct rk_uuid segment)
 	r->chain.key.version = -1;
 }
 
+/* Once for each segment, recover.c looks for copies of its offsets that the metadata has lost. */
+static void
+request_search(struct tier_replica *r, struct rk_uuid segment)
+{
+	struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, segment);
+
+	if (e == NULL || e->segment.state != ST_COPY_FINISHED || e->unreadable)
+		return;
+	e->unreadable = true;
+	r->unreadable++;
+	tier_schedule(r);
+}
+
 struct tier_suspect *
 tier_suspect(struct tier_replica *r, struct rk_uuid segment)
 {
 	uint32_t n = rank(r, segment);
 	struct tier_suspect s = n > 0 ? r->suspect[n - 1] : (struct tier_suspect){ .segment = segment };
 
+	request_search(r, segment);
 	if (n == 0 || n < r->suspects) {
 		tier_suspect_clear(r, n == 0 && r->suspects == TIER_SUSPECTS ? r->suspect[0].segment : segment);
 		r->suspect[r->suspects++] = s;

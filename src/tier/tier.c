@@ -44,7 +44,7 @@ run_task(struct tier_replica *r)
 	tier_rewind(r);
 	if (r->offset_moved)
 		tier_rebuild(r);
-	if (r->tier->readable && tier_chain(r) != NULL)
+	if (r->tier->readable)
 		tier_recover(r);
 	bool leads = r->resume.state == TIER_SERVING && core_check_leader(p, -1) == RK_OK;
 	if (leads && tier_chain(r) != NULL)

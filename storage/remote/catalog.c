@@ -90,6 +90,7 @@ st_catalog_add_entry(struct st_catalog *c, struct st_history *h, const struct st
 	h->end = rk_max(h->end, s->end);
 	h->version = ++c->version;
 	h->swept = false;
+	h->resweep_ms = 0;
 }
 
 static void

@@ -13,6 +13,7 @@ struct st_catalog_entry {
 	struct rk_list link;
 	struct rk_age age; /* of an unfinished copy */
 	bool abandoned; /* for the broker that began the copy: it will never have a manifest */
+	bool unreadable; /* this broker has once found it missing or damaged */
 	struct st_remote_segment segment;
 };
 
@@ -48,6 +49,7 @@ struct st_history {
 	int64_t missing_since_ms; /* since when the missing topic has needed work; 0: it needs none */
 	bool reported;            /* as missing without a recorded deletion */
 	bool untiered_reported;   /* as having segments although its topic is not tiered */
+	int64_t resweep_ms;       /* when it sweeps the deleted topic again; 0: not planned yet; -1: that has begun */
 	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
 };
 

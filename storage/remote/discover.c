@@ -2,7 +2,7 @@
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 
-enum { OFFSET_DIGITS = 20, ID_LEN = RK_UUID_TEXT - 1 };
+enum { OFFSET_DIGITS = 20, ID_LEN = RK_UUID_TEXT - 1, PURGED_MAX = 48 };
 
 struct discovery {
 	struct st_remote_op op;
@@ -10,6 +10,8 @@ struct discovery {
 	struct st_remote_segment described;
 	struct rk_str first_read;
 	struct st_list_cursor cursor;
+	const char *purged[PURGED_MAX]; /* the keys that are left to delete */
+	uint32_t purged_count;
 };
 
 static struct discovery *
@@ -50,6 +52,17 @@ collect(const struct st_remote_op *op, const struct rk_object_entry *e, struct s
 	return ST_OBJECTS;
 }
 
+static enum st_remote_object
+advance(struct st_remote_op *op, const struct rk_object_entry *e)
+{
+	struct st_list_cursor *cursor = &rk_of(op, struct discovery, op)->cursor;
+
+	if (strcmp(e->key, cursor->after) <= 0)
+		st_op_fail(op, RK_OBJECT_CORRUPT, "the listing is not in ascending order");
+	snprintf(cursor->after, sizeof cursor->after, "%s", e->key);
+	return collect(op, e, &cursor->current);
+}
+
 /* The manifest is the last of a segment's keys. */
 static void
 got_page(struct st_remote_op *op)
@@ -59,29 +72,68 @@ got_page(struct st_remote_op *op)
 	struct st_listed_segment listed[RK_OBJECT_PAGE];
 
 	rk_assert(q->count <= RK_OBJECT_PAGE);
-	for (uint32_t i = 0; i < q->count; i++) {
-		if (strcmp(q->entry[i].key, cursor->after) <= 0)
-			st_op_fail(op, RK_OBJECT_CORRUPT, "the listing is not in ascending order");
-		snprintf(cursor->after, sizeof cursor->after, "%s", q->entry[i].key);
-		if (collect(op, &q->entry[i], &cursor->current) == ST_OBJECT_MANIFEST)
+	for (uint32_t i = 0; i < q->count; i++)
+		if (advance(op, &q->entry[i]) == ST_OBJECT_MANIFEST)
 			listed[op->result.listed_count++] = cursor->current;
-	}
 	op->result.listed = listed;
 	op->result.next = q->more ? cursor : NULL;
 	st_op_finish(op);
+}
+
+static struct st_remote_op *
+list(struct discovery *d, const struct st_list_cursor *from, st_op_step *next)
+{
+	strrchr(d->op.key, '/')[1] = '\0';
+	d->cursor = *from;
+	st_op_request(&d->op, &(struct rk_object_request){ .verb = RK_OBJECT_LIST,
+		.after = from->after[0] == '\0' ? NULL : d->cursor.after }, next);
+	return &d->op;
 }
 
 struct st_remote_op *
 st_remote_list(struct st_remote *r, const struct st_remote_partition *p, const struct st_list_cursor *from,
     st_remote_done *done, void *arg)
 {
-	struct discovery *d = begin(r, p, (struct st_listed_segment){ 0 }, done, arg);
+	return list(begin(r, p, (struct st_listed_segment){ 0 }, done, arg), from, got_page);
+}
 
-	strrchr(d->op.key, '/')[1] = '\0';
-	d->cursor = *from;
-	st_op_request(&d->op, &(struct rk_object_request){ .verb = RK_OBJECT_LIST,
-		.after = from->after[0] == '\0' ? NULL : d->cursor.after }, got_page);
-	return &d->op;
+/* --- Deleting what is listed */
+
+static void
+purge_next(struct st_remote_op *op)
+{
+	struct discovery *d = rk_of(op, struct discovery, op);
+
+	if (op->arena.over)
+		st_op_fail(op, RK_OBJECT_LOCAL, "out of memory");
+	if (d->purged_count == 0 || op->arena.over) {
+		st_op_finish(op);
+		return;
+	}
+	snprintf(op->key, sizeof op->key, "%s", d->purged[--d->purged_count]);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE }, purge_next);
+}
+
+static void
+purge_page(struct st_remote_op *op)
+{
+	struct discovery *d = rk_of(op, struct discovery, op);
+	const struct rk_object_request *q = &op->request;
+	uint32_t i = 0;
+
+	for (; i < q->count && d->purged_count < PURGED_MAX; i++)
+		if (advance(op, &q->entry[i]) != ST_OBJECTS)
+			d->purged[d->purged_count++] = rk_arena_print(&op->arena, "%s%c", q->entry[i].key, '\0').at;
+	op->result.listed_count = d->purged_count;
+	op->result.next = q->more || i < q->count ? &d->cursor : NULL;
+	purge_next(op);
+}
+
+struct st_remote_op *
+st_remote_purge(struct st_remote *r, const struct st_remote_partition *p, const struct st_list_cursor *from,
+    st_remote_done *done, void *arg)
+{
+	return list(begin(r, p, (struct st_listed_segment){ 0 }, done, arg), from, purge_page);
 }
 
 /* --- A description. The manifest has no checksum, and the result is kept for good, so two reads must agree. */

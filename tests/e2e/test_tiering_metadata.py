@@ -1,12 +1,13 @@
 """__remote_log_metadata stays in proportion to the live segments, and its losses are repaired."""
+import shutil
 from pathlib import Path
 
 import pytest
 
 from raw import batch
 from tiered_site import METADATA, records
-from tiering_lib import eventually, fill, says, start_site, tool
-from tiers import EARLIEST, LATEST
+from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
+from tiers import EARLIEST, LATEST, LOCAL
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -53,3 +54,34 @@ def test_shrinks(check):
         check.equal(f"a start with {what} finds the segments", site.read("t"), records(10, 45))
     check("it suspects no loss", "recovered" not in site[1].words())
     says(check, "the command reads the checkpoint", tool(site, "--check", "--topics", "t"), 0)
+
+
+def test_lost_deletion(check):
+    """The metadata returns to a state with segments that have since been deleted, and copied again."""
+    site = start_site(lines=[ONE_SHARD])
+    folder = Path(site[1].data, f"{METADATA}-0")
+    site.add_topic("t")
+    configure(site, "t", "local.retention.bytes=-2")
+    site.fill("t", 0, 45)
+    assert until(lambda: len(segments("t")) == 12, 30)
+    restart(site, lambda: shutil.copytree(folder, "earlier"))
+    configure(site, "t", "remote.storage.enable=false remote.log.delete.on.disable=true")
+    assert until(lambda: not segments("t"), 30)
+    configure(site, "t", "remote.storage.enable=true local.retention.bytes=1")
+    assert until(lambda: offset(site, "t", LOCAL) == 40, 30)
+    restart(site, lambda: (shutil.rmtree(folder), shutil.move("earlier", folder)))
+    tool(site, "--take-ownership")  # the last claim is lost too
+    check.equal("the second copies are found", site.read("t"), records(0, 45))
+
+
+def test_late_put(check):
+    site = start_site(lines=[ONE_SHARD])
+    site.add_topic("t")
+    fill(site, "t", 0, 15)
+    late = next(store.glob("p/t-*/0/*.log"))
+    late.with_name("notes.txt").write_text("not a broker's")
+    with site[1].conn(60) as c:
+        assert c.delete_topic("t") == 0
+    logs(check, "the topic is swept", site, "0.json from remote storage")
+    late.write_bytes(b"late")
+    eventually(check, "an object that arrives after its deletion is deleted again", lambda: segments("t"), ["notes.txt"])

@@ -99,6 +99,8 @@ static void check_next_segment(struct tier_rebuild *);
 static void
 reject_segment(struct tier_rebuild *b, enum rk_object_cause cause, const char *why)
 {
+	if (cause == RK_OBJECT_CORRUPT || cause == RK_OBJECT_MISSING)
+		(void)tier_suspect(b->replica, b->segment->id);
 	if (b->replica->at->leads || (cause != RK_OBJECT_CORRUPT && cause != RK_OBJECT_MISSING)) {
 		fail(b, cause, why);
 		return;

@@ -1,5 +1,5 @@
 /* ti_setup.c - each seed's cluster and scenario, and the coverage counts. See tier.h. */
-#include "src/tier/tier.h"
+#include "src/tier/checkpoint.h"
 #include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/tier/ti_owner.h"
 
@@ -107,6 +107,7 @@ ti_configure_brokers(struct cl *cl)
 	set_number("log.initial.task.delay.ms", 1000);
 	tier_block_bytes = (uint32_t)cl_one_of(cl, 600, 1500, 8000);
 	tier_snapshot_records = (uint32_t)cl_one_of(cl, 3, 20, 1000);
+	tier_checkpoint_ratio = (uint32_t)cl_one_of(cl, 2, 2, 4);
 	cl->settings = ti.settings;
 }
 

@@ -47,10 +47,10 @@ ti_store_is_empty(void)
 {
 	for (uint32_t i = 0; i < ti.objects.count; i++) {
 		const struct ti_object *o = ti.objects.at[i];
-		if (o->exists && !o->deleted && is_modeled(o))
+		if (o->exists && is_modeled(o))
 			return ti_waiting("the object %.200s outlives its topic", o->key);
 	}
-	return true;
+	return ti.cl->sim->now_us > ti.put_until_us || ti_waiting("a PUT is under way");
 }
 
 static void
@@ -75,8 +75,7 @@ apply_write(void *arg, bool lost)
 	ti.covered[put ? TI_UPLOADED : TI_REMOVED] += o == o->segment->object[ST_OBJECT_MANIFEST];
 	ti.covered[TI_DISCARDED] += !put && o == o->segment->object[ST_OBJECT_MANIFEST] && !ti_expendable(o->segment->last)
 	    && !ti.topic[o->segment->last->log->topic].tiered;
-	const struct ti_log *l = o->segment->last->log;
-	if (!put && (ti.topic[l->topic].was_disabled || ti.plan.unclean))
+	if (!put && !ti.topic[o->segment->last->log->topic].tiered && !ti_expendable(o->segment->last))
 		ti.discarded_ms = ti_wall_ms();
 	if (!put)
 		ti_segment_deleted(o->segment);
@@ -208,6 +207,8 @@ start(struct rk_objects *objects, struct rk_object_request *r)
 	else if (r->verb == RK_OBJECT_PUT)
 		c->cause = read_body(c, r);
 	bool writes = c->cause == RK_OBJECT_OK && (r->verb == RK_OBJECT_PUT || r->verb == RK_OBJECT_DELETE);
+	if (writes && r->verb == RK_OBJECT_PUT && is_modeled(c->object))
+		ti.put_until_us = rk_max(ti.put_until_us, ti.cl->sim->now_us + effect_us);
 	if (writes)
 		cl_after(ti.cl, effect_us, apply_write, c);
 	if (response_us > r->timeout_ms * MS || (writes && (c->fault == TI_LOSING_REPLIES || c->fault == TI_LATE))) {

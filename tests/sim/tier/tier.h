@@ -160,8 +160,10 @@ struct ti {
 	} process[CL_NODES];
 	int64_t controller_offset; /* up to which its elections were seen */
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
-	int64_t discarded_ms;      /* the latest DELETE of offsets that may be copied again */
+	int64_t discarded_ms;      /* the latest DELETE of offsets that are still in the log; 0: there was none */
 	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
+	bool splits_copies;       /* some earlier copies have lost only the record of their finish */
+	int64_t put_until_us;     /* when the last PUT of a modeled topic takes effect */
 	int64_t slow_until_us;    /* when the last slow request to the store ends */
 	bool verifying, dropping; /* the final pass has begun; the topics are being deleted */
 	int64_t dropped_us;       /* when that began */
@@ -212,7 +214,7 @@ void ti_play(struct cl *);
 void ti_store_start(void); /* before the nodes start. It has faults whenever the cluster has */
 void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us); /* nodes: one bit for each index */
 struct ti_object *ti_object(const char *key);
-bool ti_store_is_empty(void); /* of the modeled topics, except for PUTs that arrived after their DELETE */
+bool ti_store_is_empty(void); /* of the modeled topics */
 
 /* ti_spoil.c */
 void ti_spoil(struct rk_str *bytes);                   /* they have room for one more */
