@@ -65,8 +65,9 @@ is_due(const struct st_catalog *c, const struct core_partition *p)
 	const struct st_catalog_shard *s = &c->shard[p->index];
 	int64_t start = st_log_start(p->log), position = c->position[p->index].next;
 
-	return s->checkpoint_start <= start
-	    && position - start > tier_checkpoint_ratio * (int64_t)s->items + c->claims + tier_snapshot_records;
+	if (s->checkpoint_start != start) /* without one, every new reader would take the log start for a loss */
+		return s->checkpoint_start < start;
+	return position - start > tier_checkpoint_ratio * (int64_t)s->items + c->claims + tier_snapshot_records;
 }
 
 static bool

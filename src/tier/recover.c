@@ -105,7 +105,10 @@ fills_hole(const struct tier_recovery *v, const struct st_remote_segment *s)
 {
 	const struct tier_chain *c = &v->replica->chain;
 	int64_t from = rk_max(s->start, c->key.start), to = rk_min(s->end, v->end);
+	struct st_log *log = v->replica->at->log;
 
+	if (v->audits) /* a log that is lost later needs the copies of its local records too */
+		to = rk_max(to, st_remote_shared_end(s, st_log_epochs(log), st_log_end(log)));
 	return v->end == TIER_EVERYTHING || tier_chain_covered(c, from, to) < to;
 }
 

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from cluster import ROOKERY, sh
 from raw import batch
 from tiered_site import METADATA, records
 from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
@@ -56,6 +57,29 @@ def test_shrinks(check):
     says(check, "the command reads the checkpoint", tool(site, "--check", "--topics", "t"), 0)
 
 
+def roll_back(site, folder):
+    shutil.rmtree(folder)
+    shutil.move("earlier", folder)
+    assert site.start() and site[1].term() == 0  # this finds the loss
+    sh(ROOKERY, "storage", "accept-log-loss", "-c", site[1].properties)
+
+
+def test_noted_loss(check):
+    """Only the snapshot shows the loss. The leader still has all records, so its log has no hole."""
+    site = start_site(lines=[ONE_SHARD])
+    folder = Path(site[1].data, f"{METADATA}-0")
+    site.add_topic("t")
+    configure(site, "t", "local.retention.bytes=-2")
+    restart(site, lambda: shutil.copytree(folder, "earlier"))
+    site.fill("t", 0, 45)
+    assert until(lambda: len(segments("t")) == 12, 30) and churn(site, Path(site[1].data, "rookery-remote-metadata").exists)
+    configure(site, "t", "remote.log.copy.disable=true")
+    restart(site, lambda: roll_back(site, folder))
+    logs(check, "the leader searches the store", site, "t-0: recovered 4 remote segments")
+    for what, tag in ("the loss", b"lostrec1"), ("the end of the doubt", b"complet1"):
+        eventually(check, f"{what} is recorded", lambda: any(tag in path.read_bytes() for path in folder.glob("*.log")), True)
+
+
 def test_lost_deletion(check):
     """The metadata returns to a state with segments that have since been deleted, and copied again."""
     site = start_site(lines=[ONE_SHARD])
@@ -69,8 +93,7 @@ def test_lost_deletion(check):
     assert until(lambda: not segments("t"), 30)
     configure(site, "t", "remote.storage.enable=true local.retention.bytes=1")
     assert until(lambda: offset(site, "t", LOCAL) == 40, 30)
-    restart(site, lambda: (shutil.rmtree(folder), shutil.move("earlier", folder)))
-    tool(site, "--take-ownership")  # the last claim is lost too
+    restart(site, lambda: roll_back(site, folder))
     check.equal("the second copies are found", site.read("t"), records(0, 45))
 
 
