@@ -22,6 +22,7 @@ struct tier_claimant {
 	struct st_known_claims known;
 	bool known_changed;       /* since their last save began */
 	bool awaits_save;         /* of these, before it stores the pending claim */
+	int64_t min_generation;   /* from which its firm claim has outdated every other store */
 	int64_t pending_ms;
 	struct st_claim pending;  /* recorded, and perhaps not stored yet */
 	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
@@ -154,7 +155,7 @@ on_key_checked(void *arg, struct st_remote_result *result)
 static void
 check_key(struct tier_claimant *c)
 {
-	const struct st_remote_segment *s = newest_segment(c->tier);
+	const struct st_remote_segment *s = tier_loaded(c->tier, NULL) ? newest_segment(c->tier) : NULL;
 
 	if (s != NULL) {
 		c->op = st_remote_read_manifest(c->tier->remote, s, on_key_checked, c);
@@ -480,6 +481,8 @@ confirm_store(struct tier_claimant *c)
 	for (uint32_t i = 0; i < t->catalog.claims; i++)
 		later += t->catalog.claim[i].generation > c->seen.firm.generation;
 	const struct st_remote_segment *s = later > c->seen.tentatives ? newest_segment(t) : NULL;
+	if (later > c->seen.tentatives)
+		c->min_generation = c->seen.generation + 2;
 	if (later > c->seen.tentatives && !tier_loaded(t, NULL))
 		probe_soon(c);
 	else if (s != NULL)
@@ -501,8 +504,8 @@ decide(struct tier_claimant *c, bool catalog_is_current)
 	if (c->seen.firm.generation > 0 && judge(c, &c->seen.firm) == OURS)
 		accept_firm(c);
 	enum verdict v = judge_seen(c);
-	if (v == OURS && c->incumbent && c->seen.firm.generation == 1) {
-		make_claim(c, true); /* its record shows every broker that a store is in use */
+	if (v == OURS && c->incumbent && c->seen.firm.generation > 0 && c->seen.firm.generation < c->min_generation) {
+		make_claim(c, true); /* its record shows every broker which store is in use */
 	} else if (v == OURS && c->incumbent && c->seen.firm.generation > 0) {
 		keep_ownership(c);
 	} else if (v == OURS) {
@@ -653,7 +656,7 @@ tier_claimant_new(struct tier *t)
 	struct tier_claimant *c = rk_new(struct tier_claimant);
 
 	*c = (struct tier_claimant){ .tier = t, .timer = TIER_TIMER(on_timer), .broker_epoch = INT64_MAX,
-		.changed_offset = -1, .known.saved = on_known_saved,
+		.changed_offset = -1, .min_generation = 2, .known.saved = on_known_saved,
 		.key_checked = conf_rsm_number(t->conf, "encryption.enabled") != 1 };
 	for (uint32_t i = 0; i < core_dirs(t->core); i++)
 		if (!st_dir_failed(core_dir(t->core, i)))

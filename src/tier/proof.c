@@ -83,6 +83,8 @@ on_ownership(void *arg, struct st_remote_result *result)
 		accept_proof(r);
 	else if (right_store)
 		count_failure(r);
+	else /* the next probe reports the cause */
+		r->proof.retry_ms = rk_after(rk_now(r->tier->env), r->tier->conf->remote_log_manager_task_interval_ms);
 }
 
 /* A file system may have been unmounted since the last probe, and the copy have gone to its mount point. */
