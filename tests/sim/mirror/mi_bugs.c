@@ -54,10 +54,12 @@ void
 __wrap_mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 {
 	p->accept_loss |= cl_bug_is(CL_BUG_MIRROR_TRUNCATE);
-	if (cl_bug_is(CL_BUG_MIRROR_DIVERGE))
+	if (cl_bug_is(CL_BUG_MIRROR_DIVERGE)) {
 		__real_mirror_on_epoch_end(p, p->source_epoch, MIRROR_OFFSET_MAX);
-	else
+		p->probe = -1;
+	} else {
 		__real_mirror_on_epoch_end(p, epoch, end);
+	}
 }
 
 void

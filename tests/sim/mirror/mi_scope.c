@@ -32,12 +32,23 @@ mi_scope_configs(const struct mi_site *s, struct kp_alter_mirror_req_configs *to
 	return count;
 }
 
-/* Only a log that has never had a record may begin late, and not after what the source had. */
+static bool
+has_only_undone_records(const struct mi_log *l)
+{
+	for (uint32_t i = 0; i < l->count; i++)
+		if (l->path[i]->origin != l)
+			return false;
+	return l->site->undid_stop && l->site->mirrors;
+}
+
+/* Only a log that has never had a copied record may begin late, and not after what the source had. */
 void
 mi_note_start(struct mi_log *l, int64_t start)
 {
-	if (!mi.plan.starts_late || l->site->index == 0 || l->filled || start <= l->part->deleted)
+	if (!mi.plan.starts_late || l->site->index == 0 || start <= l->part->deleted
+	    || (l->filled && !has_only_undone_records(l)))
 		return;
+	l->may_skip |= l->filled;
 	if (start > l->peer->highest)
 		mi_fail(l, "the copy begins at offset %" PRId64 ", after the source's end", start);
 	l->part->deleted = start;

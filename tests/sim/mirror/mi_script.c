@@ -349,7 +349,7 @@ mi_play(struct cl *first)
 		mi_await(cl_settled(b->cl, mi.why));
 		copy(b);
 	}
-	if (!mi.plan.starts_late && mi_percent(15))
+	if (mi.plan.expires)
 		mi_expiry(b);
 	if (mi_percent(15))
 		mi_delete_stopped_topic(b);

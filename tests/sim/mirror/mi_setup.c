@@ -33,6 +33,7 @@ plan_scenario(struct mi_plan *p)
 	p->stop_crashes = mi_percent(65);
 	mi_offload_plan(p);
 	mi_switch_plan(p);
+	p->expires = !p->starts_late && mi_percent(15);
 }
 
 static void
@@ -96,6 +97,10 @@ build_site(struct mi_site *s)
 	*line++ = "mirror.metadata.refresh.interval.ms=2000";
 	if (mi.plan.compacts)
 		*line++ = "log.cleaner.backoff.ms=500";
+	if (mi.plan.expires) {
+		*line++ = "log.initial.task.delay.ms=1000";
+		*line++ = "log.retention.check.interval.ms=500";
+	}
 	if (mi.plan.acls) {
 		*line++ = "authorizer.class.name=" CONF_AUTHORIZER;
 		*line++ = "super.users=User:ANONYMOUS;User:node";

@@ -28,6 +28,7 @@ struct mi_plan {
 	bool follows_start, follows_unclean; /* sync.log.start.enabled, mirror.unclean.leader.election.enable */
 	bool unequal, false_alarm, freezes;  /* see mi_switch.c */
 	bool offloads;                       /* see mi_offload.c */
+	bool expires;                        /* see mi_expiry.c */
 	bool link_faults, outages, stop_crashes;
 	uint32_t truncations;     /* that mi_offload.c has seen */
 };
@@ -125,7 +126,7 @@ struct mi_producer {
 struct mi_site {
 	struct cl *cl;
 	struct mi_site *peer;
-	const char *settings[8];
+	const char *settings[10];
 	uint32_t index;
 	uint32_t era;   /* rises when the operator begins to start or to stop a mirror here */
 	bool mirrors;   /* from the first request to start until the first request to stop */
