@@ -13,6 +13,7 @@ enum { SAMPLES = 128, STEP = 100 * MS, SLOW_PHASE = 6 * SECOND, DOWN_PHASE_MAX =
 
 struct history { /* of one partition, since its leader epoch or the calm period began */
 	int64_t began_us;
+	int64_t high; /* a mirror's leader can lower it, and append again, between two samples */
 	int32_t leader_epoch;
 	uint32_t count;
 	struct sample {
@@ -175,8 +176,9 @@ watch_partition(struct cl *cl, struct cl_part *part, struct history *h)
 		return;
 	}
 	int64_t end = core_end(p), last = h->count == 0 ? -1 : h->sample[(h->count - 1) % SAMPLES].end;
-	if (r.leader_epoch != h->leader_epoch || h->began_us < cl->progress->calm_us || end < last)
+	if (r.leader_epoch != h->leader_epoch || h->began_us < cl->progress->calm_us || end < last || p->high < h->high)
 		restart(h, now_us, r.leader_epoch);
+	h->high = p->high;
 	if (h->count == 0 || end > last)
 		h->sample[h->count++ % SAMPLES] = (struct sample){ now_us, end };
 	int32_t min_isr = rk_min(core_conf(p)->min_insync_replicas, r.replicas.len);
