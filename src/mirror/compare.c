@@ -320,11 +320,14 @@ cross_gap(struct mirror_partition *p)
 	return err == RK_OK;
 }
 
-/* An earlier leader may have emptied a compacted log. A replica that met the new copy would keep a part of its own. */
+/* An earlier leader may have emptied the log. A replica that met the new copy could keep a part of its own. */
 static bool
 waits_for_replicas(struct mirror_partition *p)
 {
-	return (p->truncated || (p->at->topic->rules.compact && core_start(p->at) == core_end(p->at))) && !mirror_followed(p);
+	int64_t start = core_start(p->at);
+	bool emptied = start == core_end(p->at) && (start > 0 || p->at->topic->rules.compact);
+
+	return (p->truncated || emptied) && !mirror_followed(p);
 }
 
 void

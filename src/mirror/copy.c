@@ -123,7 +123,7 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 	struct core_partition *at = p->at;
 	struct st_order order = { .next = core_end(at), .end = INT64_MAX, .end_epoch = -1,
 		.epoch = at->log == NULL ? -1 : st_log_record_epoch(at->log) };
-	const uint8_t *first = o->records.at + *pos;
+	const uint8_t *first = o->records.at + *pos, *last = NULL;
 	int32_t len = 0, left = o->records.len - *pos;
 	enum mirror_problem problem = MIRROR_NO_PROBLEM;
 	bool usable = true;
@@ -134,8 +134,9 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 		    && (kp_batch_base(first + len) == order.next || hole_confirmed(p, order.next, first + len, left - len));
 		if (!usable)
 			break;
-		st_order_advance(&order, first + len);
-		len += (int32_t)kp_batch_bytes(first + len);
+		last = first + len;
+		st_order_advance(&order, last);
+		len += (int32_t)kp_batch_bytes(last);
 	}
 	/* Only the first batch of the whole response is sure to be complete. */
 	if (*pos + len == 0 && problem != MIRROR_NO_PROBLEM
@@ -149,7 +150,8 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 		follow_log_start(p);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
-	} else if (len > 0) {
+	} else if (last != NULL) {
+		mirror_verify_remember(p, last);
 		p->bytes += (uint64_t)len;
 		mirror_clear_problem(p);
 	}
@@ -180,6 +182,22 @@ mirror_release(struct mirror_partition *p)
 	mirror_enter(p, p->fetcher, PHASE_FETCH);
 }
 
+/* The source has deleted exactly the copied offsets, so these records may be of another history. No crash may bring
+ * them back in front of the next ones. True: their deletion is not durable yet, and the partition retries. */
+static bool
+deletes_uncompared(struct mirror_partition *p)
+{
+	int64_t end = core_end(p->at);
+
+	if (!mirror_follows_start(p) || p->source_start != end || p->at->log == NULL || st_log_start_kept(p->at->log) >= end)
+		return false;
+	core_mirror_raise_start(p->at, end);
+	st_log_keep_start(p->at->log);
+	p->followed = false;
+	mirror_retry(p);
+	return true;
+}
+
 static bool
 begin_partition(struct mirror_partition *p, const part_res *o, int32_t *pos, int64_t now_ms)
 {
@@ -197,6 +215,8 @@ begin_partition(struct mirror_partition *p, const part_res *o, int32_t *pos, int
 	if (o->log_start_offset <= core_end(p->at))
 		p->source_start = rk_max(p->source_start, o->log_start_offset);
 	if (p->probe >= 0 ? !mirror_verify(p, o, pos) : !handle_overlap(p, o->records.at, o->records.len))
+		return false;
+	if (!p->answered && deletes_uncompared(p))
 		return false;
 	mirror_lag_refresh(p);
 	mirror_lag_update(p, o->high_watermark, now_ms);

@@ -38,7 +38,8 @@ mirror_hanging_report(struct mirror_partition *p, int64_t now_ms)
 	if (s == NULL)
 		return;
 	snprintf(text, sizeof text, "The transaction at offset %" PRId64 " is open here but not at the source, and holds back "
-	    "read_committed consumers. Unless rookery-transactions list shows it as ongoing there, abort it at the source: "
+	    "read_committed consumers. Unless rookery-transactions list shows it as ongoing there, abort it at the source, "
+	    "with the epochs from describe-producers there if they are higher: "
 	    "rookery-transactions abort --topic %s --partition %d --producer-id %" PRId64 " --producer-epoch %d "
 	    "--coordinator-epoch %d", h->offset, mirror_source_name(p).at, p->at->index, s->id, s->epoch,
 	    (int)rk_max(s->coordinator_epoch, 0));

@@ -59,6 +59,8 @@ struct mirror_partition {
 	int32_t start_epoch;            /* the epoch at the source's log start; -1: unknown */
 	int64_t source_start, source_offset;
 	int64_t probe;                  /* the copied offset that is fetched again, for verify.c; -1: none */
+	int64_t known_end;              /* of a batch in this log, which verify.c need not read; 0: none */
+	uint32_t known_crc;
 	int64_t lookup;                 /* the timestamp of the next ListOffsets */
 	int64_t first_offset;           /* what start.position means at the source; -1: it was not looked up */
 	uint64_t skipped;               /* offsets that the source deleted before they were copied */
@@ -215,6 +217,7 @@ void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);
 
 /* --- verify.c */
 void mirror_verify_begin(struct mirror_partition *);
+void mirror_verify_remember(struct mirror_partition *, const uint8_t *batch); /* this log has it */
 /* Takes the response to a probe. True: the source continues this log, and its new records begin at *pos. */
 bool mirror_verify(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int32_t *pos);
 

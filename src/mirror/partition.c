@@ -285,8 +285,10 @@ update(void *set, struct core_partition *at)
 		return;
 	p = at->mirror != NULL ? at->mirror : new_partition(set, at);
 	bool restart = p->leader_epoch != at->leader_epoch;
-	if (restart)
+	if (restart) {
 		p->needs_epoch = p->followed = p->core.compared = false;
+		p->known_end = 0;
+	}
 	p->leader_epoch = at->leader_epoch;
 	/* The permission is used up by moving on to another epoch. */
 	if (t->accept_loss_epoch > 0 && t->accept_loss_epoch == at->leader_epoch && !p->needs_epoch)

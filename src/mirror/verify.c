@@ -19,6 +19,13 @@ mirror_verify_begin(struct mirror_partition *p)
 	p->probe_due = false;
 }
 
+void
+mirror_verify_remember(struct mirror_partition *p, const uint8_t *batch)
+{
+	p->known_end = kp_batch_last(batch) + 1;
+	p->known_crc = kp_batch_crc(batch);
+}
+
 static bool
 is_compacted(const uint8_t *batch)
 {
@@ -41,24 +48,54 @@ same_batch(const uint8_t *a, const uint8_t *b)
 	    && kp_batch_producer(a) == kp_batch_producer(b) && kp_batch_sequence(a) == kp_batch_sequence(b));
 }
 
-/* Without an intact local copy of the source's batch b, only its offsets and its epoch can be checked. */
 static enum rk_err
-compare_batch(struct core_partition *at, const uint8_t *b, bool *same)
+load_batch(struct st_log *log, int64_t offset, struct rk_arena *a, struct rk_str *batch)
 {
+	struct rk_out out;
+
+	if (!st_log_is_remote(log, offset))
+		return st_log_load(log, offset, st_log_end(log), 1, a, batch);
+	rk_out_init(&out, a);
+	enum rk_err err = st_log_read(log, offset, st_log_local_start(log), 1, true, &out);
+	*batch = rk_out_flat(&out, a);
+	rk_out_drop(&out);
+	return err == RK_OK && batch->len < 0 ? RK_NO_MEMORY : err;
+}
+
+/* Without an intact copy of the source's batch b, only its offsets and its epoch can be checked. */
+static enum rk_err
+compare_batch(struct mirror_partition *p, const uint8_t *b, bool *same)
+{
+	struct core_partition *at = p->at;
 	int64_t last = kp_batch_last(b), end = core_end(at);
 	struct rk_str loaded;
 	struct rk_arena a;
 
 	*same = last < end && kp_batch_epoch(b) <= st_log_record_epoch(at->log);
-	if (last >= end || last < core_start(at) || st_log_is_remote(at->log, last) || is_placeholder(b))
+	if (last >= end || last < core_start(at) || is_placeholder(b)
+	    || (*same && last + 1 == p->known_end && kp_batch_crc(b) == p->known_crc))
 		return RK_OK;
 	rk_arena_init(&a, MIRROR_ARENA_MAX);
-	enum rk_err err = st_log_load(at->log, last, end, 1, &a, &loaded);
+	enum rk_err err = load_batch(at->log, last, &a, &loaded);
 	const uint8_t *own = (const uint8_t *)loaded.at;
 	if (err == RK_OK && loaded.len >= KP_BATCH_HEAD && kp_batch_base(own) <= last && !is_placeholder(own))
 		*same = same_batch(own, b) || (*same && kp_batch_check(own, (size_t)loaded.len) != RK_OK);
 	rk_arena_free(&a);
-	return err == RK_CORRUPT_MESSAGE ? RK_OK : err;
+	bool waived = err == RK_KAFKA_STORAGE_ERROR && p->accept_holes && st_log_is_remote(at->log, last);
+	return err == RK_CORRUPT_MESSAGE || err == RK_OFFSET_OUT_OF_RANGE || waived ? RK_OK : err;
+}
+
+static void
+on_read_error(struct mirror_partition *p, int64_t offset, enum rk_err err)
+{
+	if (!st_log_is_remote(p->at->log, offset))
+		mirror_fail_storage(p, err);
+	else if (err == RK_NOT_AT_HAND || err == RK_REPLICA_NOT_AVAILABLE)
+		mirror_retry(p);
+	else
+		mirror_fail(p, MIRROR_STORAGE, "The leader cannot read offset %" PRId64 " from remote storage (%s), to compare it "
+		    "with the source's. Check the store, or use --recover --accept-loss to continue without that comparison.", offset,
+		    rk_err_name(err));
 }
 
 /* No CRC covers a batch's base offset and epoch, so a difference must be seen twice. False: the partition retries. */
@@ -75,13 +112,15 @@ static bool
 on_batch(struct mirror_partition *p, const uint8_t *b)
 {
 	bool same;
-	enum rk_err err = compare_batch(p->at, b, &same);
+	enum rk_err err = compare_batch(p, b, &same);
 
 	if (err != RK_OK)
-		mirror_fail_storage(p, err);
-	else if (!same && kp_batch_check(b, (size_t)kp_batch_bytes(b)) != RK_OK)
+		on_read_error(p, kp_batch_last(b), err);
+	else if (same)
+		mirror_verify_remember(p, b);
+	else if (kp_batch_check(b, (size_t)kp_batch_bytes(b)) != RK_OK)
 		mirror_fail_corrupt(p, p->probe);
-	else if (!same && is_confirmed(p))
+	else if (is_confirmed(p))
 		mirror_fail_replaced(p, "it has another batch at an offset that was copied");
 	return err == RK_OK && same;
 }

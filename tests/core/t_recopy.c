@@ -370,6 +370,41 @@ START_TEST(a_mirrors_follower_outside_the_isr_copies_only_once)
 }
 END_TEST
 
+/* The mirror's leader starts over while the follower is down. Its new copy has these batches. */
+static void
+miss_a_new_copy(const struct rk_str *batches, int count)
+{
+	struct meta_mirror_topic mirror = { .state = META_MIRROR_MIRRORING };
+	struct core_partition *p = part("t", 0);
+
+	other_stop();
+	core_mirror_set(p->topic, &mirror);
+	partition_is(1, 0, 1, only_1, 1, true);
+	partition_is(1, 0, 1, only_1, 1, true);
+	ck_assert_int_eq(core_mirror_restart(p, 0), RK_OK);
+	for (int i = 0; i < count; i++)
+		ck_assert_int_eq(core_mirror_append(p, (const uint8_t *)batches[i].at, (uint32_t)batches[i].len), RK_OK);
+	settle();
+	other_start();
+	core_mirror_set(other("t", 0)->topic, &mirror);
+	catches_up(0);
+	ck_assert_int_eq(records_of(other("t", 0), "first"), 0);
+}
+
+START_TEST(a_mirrors_follower_keeps_nothing_in_the_gap_before_a_new_copy)
+{
+	miss_a_new_copy((struct rk_str[]){ batch_at(6, part("t", 0)->leader_epoch + 1) }, 1);
+}
+END_TEST
+
+START_TEST(nor_what_it_shares_with_that_copy)
+{
+	int32_t epoch = part("t", 0)->leader_epoch;
+
+	miss_a_new_copy((struct rk_str[]){ batch_at(1, epoch), batch_at(2, epoch + 1) }, 2);
+}
+END_TEST
+
 /* A new leader's high watermark is still below the gap. */
 START_TEST(a_stopped_mirror_is_judged_like_any_topic)
 {
@@ -432,6 +467,7 @@ main(void)
 		the_saved_log_outlives_an_unclean_election, an_interrupted_copy_begins_again_and_saves_no_more_files,
 		the_leader_keeps_tombstones_for_a_copy, but_not_for_one_that_has_stalled,
 		a_mirrors_follower_outside_the_isr_copies_only_once, a_stopped_mirror_is_judged_like_any_topic,
+		a_mirrors_follower_keeps_nothing_in_the_gap_before_a_new_copy, nor_what_it_shares_with_that_copy,
 		without_compaction_the_former_log_is_never_deleted, not_by_a_second_copy_either,
 		the_name_of_a_saved_log_holds_large_offsets_and_epochs, a_partial_copy_reports_what_the_replica_had };
 

@@ -26,8 +26,12 @@ def west(east, scratch, check):
     """It mirrors t to a small disk, which is mounted in this case's own namespace."""
     disk = Path(scratch, "disk")
     disk.mkdir()
+    Path(scratch, "store").mkdir()
     sh("mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", str(disk))
-    settings = [f"log.dirs={disk}/data", f"metadata.log.dir={scratch}/metadata"]
+    settings = [f"log.dirs={disk}/data", f"metadata.log.dir={scratch}/metadata", "remote.log.storage.system.enable=true",
+                f"rsm.config.storage.root={scratch}/store", "remote.log.manager.task.interval.ms=100", "log.initial.task.delay.ms=0",
+                "log.retention.check.interval.ms=100", "rlmm.config.remote.log.metadata.topic.replication.factor=1",
+                "rlmm.config.remote.log.metadata.topic.min.isr=1", "rlmm.config.remote.log.metadata.topic.num.partitions=1"]
     with running_site(check, scratch, "west", 2, settings) as site:
         site.disk = disk
         Path("mirror.properties").write_text(f"bootstrap.servers={east[1].addr}:9092\nfetch.backoff.ms=100")
@@ -64,11 +68,15 @@ def fill(west, free_part):
         os.posix_fallocate(f.fileno(), 0, int(disk.f_bavail - disk.f_blocks * free_part) * disk.f_frsize)
 
 
-def test_restored_source(east, west, check):
+@pytest.mark.parametrize("copy", ["local", "remote"])
+def test_restored_source(east, west, check, copy):
     produce(east, b"shared", 3)
     restart(east, lambda data: sh("cp", "-a", data, "backup"))
     produce(east, b"lost", 3)
     assert until(lambda: west.c.end("t") == 6, 30)
+    if copy == "remote":
+        succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "remote.storage.enable=true,local.retention.ms=1"))
+        assert until(lambda: not Path(west.disk, "data/t-0", "0" * 20 + ".log").exists(), 60)
     succeeds(act(west, "--pause"))
     restart(east, lambda data: (shutil.rmtree(data), shutil.move("backup", data)))
     produce(east, b"other", 5)

@@ -113,7 +113,7 @@ serve_epoch_end(struct connection *c, const struct kp_offset_for_leader_epoch_re
 	struct kp_offset_for_leader_epoch_res_topics t = { rk_lit("t"), { &p, 1 } };
 
 	for (; i > 0 && kp_batch_epoch(source.batch[i - 1].at) > asked; i--)
-		p.end_offset = kp_batch_base(source.batch[i - 1].at);
+		p.end_offset = rk_max(kp_batch_base(source.batch[i - 1].at), source.start);
 	if (i > 0 && asked != source.epoch)
 		p.leader_epoch = kp_batch_epoch(source.batch[i - 1].at);
 	respond(c, &(struct kp_offset_for_leader_epoch_res){ .topics = { &t, 1 } });

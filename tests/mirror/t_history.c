@@ -131,6 +131,24 @@ START_TEST(a_truncation_is_complete_when_the_electable_replicas_have_followed)
 }
 END_TEST
 
+START_TEST(records_that_cannot_be_compared_are_durably_deleted_before_the_next)
+{
+	add_follower();
+	add(2);
+	mirror_start();
+	follower_fetches();
+	source_truncate(1);
+	source.epoch++;
+	add(2);
+	source.start = 4;
+	reconnect();
+	assert_is(MIRROR_LOG_ALIGNMENT, MIRROR_NO_PROBLEM, 4);
+	ck_assert_int_eq(st_log_start_kept(part("t", 0)->log), 4);
+	follower_fetches();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 6);
+}
+END_TEST
+
 START_TEST(records_of_an_undone_stop_are_not_committed)
 {
 	add_follower();
@@ -202,6 +220,7 @@ main(void)
 		without_those_epochs_the_operator_decides,
 		a_source_whose_log_ends_in_a_gap_is_followed,
 		a_truncation_is_complete_when_the_electable_replicas_have_followed,
+		records_that_cannot_be_compared_are_durably_deleted_before_the_next,
 		records_of_an_undone_stop_are_not_committed,
 		the_sources_records_are_committed_when_it_passes_the_undone_boundary,
 		a_transaction_that_only_the_copy_has_open_is_reported,

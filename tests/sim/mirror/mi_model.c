@@ -387,6 +387,8 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 	if (b->dropped[l->site->index] && !mi_has(l->peer, b) && !l->unclean)
 		mi_fail(l, "the dropped batch at offset %" PRId64 " has returned", b->base);
 	if (keeps_deleted_records(l) && follows_hidden_divergence(l, b)) {
+		for (uint32_t i = 0; i < l->count; i++) /* a marker of the other history may end their transactions */
+			l->path[i]->aborted |= mi_outcome(l, l->path[i]) == MI_OPEN;
 		mi_allow_deletion(l, l->unchecked = mi_end(l));
 		mi.covered[MI_INCOMPARABLE]++;
 	}
