@@ -21,7 +21,8 @@ leader_has_work(const struct tier_replica *r)
 void
 tier_note_idle(struct tier_replica *r)
 {
-	if ((r->at->leads && leader_has_work(r)) || tier_search_due(r) || core_configs_outdated(r->tier->core)
+	if ((r->at->leads ? leader_has_work(r) : tier_readable_start(r) > r->chain.key.start)
+	    || tier_search_due(r) || core_configs_outdated(r->tier->core)
 	    || !tier_status(r->at, &r->idle.status))
 		return;
 	r->idle.key = tier_idle_key(r);

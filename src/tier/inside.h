@@ -99,6 +99,7 @@ struct tier_replica {
 	int64_t damaged_start;   /* of the first of those */
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */
 	bool audited;            /* this leader has listed all segments since the loss of metadata */
+	int64_t hole_end;        /* the local log lacks records just below it that the store has */
 	struct tier_rewind *rewind;
 	struct tier_rebuild *rebuild;
 	uint64_t rebuild_after;  /* as copy_after */
@@ -256,6 +257,8 @@ int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.r
 int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
 int64_t tier_retained_start(const struct tier_replica *); /* where an owner's retention would move the log start */
 void tier_expire(struct tier_replica *);
+void tier_follow_deletions(struct tier_replica *);
+bool tier_may_skip(void *partition, int64_t from, int64_t to, bool explained); /* see st_remote_reader */
 void tier_trim_local(struct tier_replica *);
 int64_t tier_retention_due_ms(const struct tier_replica *); /* when either of these next has work in an idle log */
 void tier_delete_garbage(struct tier_replica *);

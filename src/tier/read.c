@@ -227,5 +227,5 @@ void
 tier_reads_init(struct tier *t)
 {
 	t->read_timer = TIER_TIMER(wake_readers);
-	t->hooks.reader = (struct st_remote_reader){ locate, served, aborted, tier_seek, tier_seek_cancel };
+	t->hooks.reader = (struct st_remote_reader){ locate, served, aborted, tier_seek, tier_seek_cancel, tier_may_skip };
 }

@@ -6,6 +6,7 @@
 #include "src/core/problems.h"
 #include "src/core/upkeep/shared_retention.h"
 #include "src/core/replication/mirror.h"
+#include "src/core/replication/follow.h"
 #include "src/tier/inside.h"
 
 enum { SAME_AS_TOTAL = -2 };
@@ -139,7 +140,50 @@ tier_expire(struct tier_replica *r)
 		core_log_tiered_start(r->at, reason);
 }
 
-/* A new follower starts from a whole segment of the lineage. An unclean election can leave none at the local start. */
+/* The leader may still have records on its disk whose remote copy was deleted, so its log start does not tell. A
+ * follower passes only recorded deletions, because the leader can fill any other hole. */
+void
+tier_follow_deletions(struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	const struct st_history *h = tier_history(r);
+	const struct core_follow *f = r->at->follow;
+	int64_t recorded = h == NULL ? 0 : rk_max(h->deleted_end, c->uploaders_start);
+
+	if (recorded <= c->key.start || tier_readable_start(r) <= c->key.start || f == NULL || !f->electable
+	    || r->tier->stats.owner != TIER_OWNER_SELF || !tier_sync(r) || tier_needs_recovery(r))
+		return;
+	if (core_raise_start(r->at, rk_min(tier_readable_start(r), recorded), CORE_KEEP_SEGMENTS))
+		core_log_tiered_start(r->at, "the earlier records were deleted from remote storage");
+}
+
+/* A segment that is put back after its local deletion leaves such a hole. Readers wait until the segments before the
+ * hole are deleted again, and then get remote records. */
+bool
+tier_may_skip(void *partition, int64_t from, int64_t to, bool explained)
+{
+	struct tier_replica *r = ((struct core_partition *)partition)->tier;
+
+	if (r == NULL)
+		return true;
+	const struct st_remote_partition id = tier_partition(r);
+	const struct tier_chain *c = tier_loaded(r->tier, &id) ? tier_chain(r) : NULL;
+	if (c == NULL || c->copied_end < to)
+		return c != NULL;
+	bool has_records = !explained;
+	for (uint32_t i = tier_chain_find(c, from); i < c->count && c->link[i].to <= to; i++)
+		has_records |= c->link[i].segment->start >= from && r->at->topic->rules.uploads;
+	if (!has_records)
+		return true;
+	tier_report(r->tier, r, RK_OBJECT_OK, "the local log lacks offsets %" PRId64 " to %" PRId64 ", which remote storage "
+	    "has. Reads of them wait until local retention has deleted the earlier segments, which needs "
+	    "remote.log.copy.disable=false.", from, to - 1);
+	r->hole_end = rk_max(r->hole_end, to);
+	tier_schedule_later(r);
+	return false;
+}
+
+/* Kafka's followers need a whole segment of the lineage. An unclean election can leave none at the local start. */
 static bool
 lacks_whole_segment(const struct tier_chain *c)
 {
@@ -202,7 +246,7 @@ tier_trim_local(struct tier_replica *r)
 			tier_schedule_later(r);
 			break;
 		}
-		bool due = local_expiry_ms(p, s) <= rk_expiry_date(r->tier->env);
+		bool due = s.end <= r->hole_end || local_expiry_ms(p, s) <= rk_expiry_date(r->tier->env);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);
 		if (s.active || !due || !tier_sync(r) || !tier_copy_is_proved(r, s.end))

@@ -49,6 +49,8 @@ run_task(struct tier_replica *r)
 	bool leads = r->resume.state == TIER_SERVING && core_check_leader(p, -1) == RK_OK;
 	if (leads && tier_chain(r) != NULL)
 		tier_expire(r);
+	if (!p->leads && tier_chain(r) != NULL)
+		tier_follow_deletions(r);
 	if (leads && r->tier->writable && tier_chain(r) != NULL) {
 		tier_describe(r);
 		tier_delete_garbage(r);

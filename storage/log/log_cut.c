@@ -344,7 +344,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	l->hot->epochs.count = 0;
 	err = begin_anew(l, offset, err);
 	/* The first segment does not tell where a tiered log starts. */
-	if (err == RK_OK && l->rules->tiered && st_log_start_kept(l) < offset)
+	if (err == RK_OK && (l->rules->tiered || l->rules->maybe_tiered) && st_log_start_kept(l) < offset)
 		(void)!st_with_reserve(l->dir, st_dir_save(l->dir));
 	return err;
 }
@@ -385,17 +385,11 @@ upper(const struct st_log *l, uint32_t i)
 	return i + 1 < l->hot->count ? l->hot->seg[i + 1].base : l->end;
 }
 
-/* Whether the oldest segment has outlived the rules, and which one; over: bytes that the log holds past
- * retention.bytes. */
+/* Whether a segment has outlived the rules, and which one; over: bytes that the log holds past retention.bytes. */
 static bool
-outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_ms, enum st_retention_rule *rule)
+expired(struct st_log *l, const struct st_rules *r, struct st_segment *s, int64_t over, int64_t now_ms,
+    enum st_retention_rule *rule)
 {
-	struct st_segment *s = &l->hot->seg[0];
-
-	rk_assert(l->hot->count > 0);
-	*rule = ST_BELOW_LOG_START;
-	if (upper(l, 0) <= l->start && (l->hot->count > 1 || s->bytes > 0))
-		return true;
 	if (!r->delete_old || r->uploads)
 		return false;
 	if (r->tiered && l->start < s->base) /* the remote range would go too, which only its leader may decide */
@@ -407,6 +401,25 @@ outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_m
 	if (r->retention_ms < 0 || now_ms - st_segment_written_ms(l, s) <= r->retention_ms)
 		return false;
 	return st_segment_confirm_times(l, s) == RK_OK && now_ms - st_segment_written_ms(l, s) > r->retention_ms;
+}
+
+/* Tiering may be enabled for it at any time, also while this node is down. */
+static bool
+may_become_tiered(const struct st_log *l)
+{
+	return l->rules->maybe_tiered && !l->rules->tiered;
+}
+
+/* The same for the oldest segment, which may also lie below the log start. */
+static bool
+outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_ms, enum st_retention_rule *rule)
+{
+	bool below = upper(l, 0) <= l->start && (l->hot->count > 1 || l->hot->seg[0].bytes > 0);
+
+	if ((!below || may_become_tiered(l)) && expired(l, r, &l->hot->seg[0], over, now_ms, rule))
+		return true;
+	*rule = ST_BELOW_LOG_START;
+	return below;
 }
 
 /* A cold log does not grow, so what was seen when it was last looked at still tells whether to look
@@ -469,7 +482,7 @@ bool
 st_log_cleans(const struct st_log *l)
 {
 	rk_assert(l->magic == ST_LOG_MAGIC);
-	return l->more && l->sync == NULL;
+	return l->more && l->sync == NULL && !st_log_start_waits(l);
 }
 
 int64_t
@@ -480,16 +493,37 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 	return st_log_apply_retention(l, l->rules, limit, now_ms, deleted);
 }
 
-/* Retention is about to delete a segment of a tiered log that may have no copy. If a crash brought back the old log
- * start, the segment would be a hole in the remote range. Only a full disk must not prevent the deletion. */
+/* Retention is about to delete the oldest segment, which may have no copy. If a crash brought back the old log start,
+ * the segment would be a hole in the remote range. So the start first passes all expired segments, and one background
+ * write saves it for many logs. False: that has failed, or the disk cannot wait for it. */
+static bool
+awaits_start(struct st_log *l, const struct st_rules *r, int64_t limit, int64_t over, int64_t now_ms)
+{
+	struct st_segment *seg = l->hot->seg;
+	enum st_retention_rule rule;
+	uint32_t kept = 1;
+
+	if (!may_become_tiered(l) || st_dir_hurries(l->dir) || (l->keeps_start >= upper(l, 0) && !st_log_start_waits(l)))
+		return false;
+	over -= seg[0].bytes;
+	while (kept + 1 < l->hot->count && upper(l, kept) <= limit && expired(l, r, &seg[kept], over, now_ms, &rule))
+		over -= seg[kept++].bytes;
+	if (st_log_set_start(l, seg[kept].base) != RK_OK)
+		return false;
+	st_log_keep_start(l);
+	l->more = true;
+	return true;
+}
+
+/* The same at once. A full disk does not prevent the deletion if no remote records would return before the hole. */
 static enum rk_err
-checkpoint_start(struct st_log *l, int64_t offset)
+checkpoint_start(struct st_log *l, int64_t offset, bool has_remote)
 {
 	enum rk_err err = st_log_set_start(l, offset);
 
 	if (err == RK_OK && (err = st_with_reserve(l->dir, st_dir_save(l->dir))) != RK_OK)
 		st_log_keep_start(l);
-	return err == RK_NO_SPACE ? RK_OK : err;
+	return err == RK_NO_SPACE && !has_remote ? RK_OK : err;
 }
 
 int64_t
@@ -507,12 +541,14 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 	if (st_log_broken(l) || !worth_a_look(l, now_ms) || st_log_warm(l) != RK_OK)
 		return 0;
 	int64_t over = r->retention_bytes < 0 ? -1 : st_log_bytes(l) - r->retention_bytes;
+	bool has_remote = l->rules->tiered && st_log_start_kept(l) < l->hot->seg[0].base;
 	while (upper(l, 0) <= limit && st_log_active(l)->bytes + (int64_t)l->hot->count > 1
 	       && outlived(l, r, over, now_ms, &rule)) {
 		int64_t bytes = l->hot->seg[0].bytes, base = l->hot->seg[0].base, next = upper(l, 0);
-		if (!succeeded(l))
+		bool unsaved = (l->rules->tiered || may_become_tiered(l)) && st_log_start_kept(l) < next;
+		if (!succeeded(l) || (unsaved && awaits_start(l, r, limit, over, now_ms)))
 			break;
-		enum rk_err err = l->rules->tiered && st_log_start_kept(l) < next ? checkpoint_start(l, next) : RK_OK;
+		enum rk_err err = unsaved ? checkpoint_start(l, next, has_remote) : RK_OK;
 		if (err == RK_OK)
 			err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {

@@ -87,6 +87,14 @@ judge(struct st_log *l, int64_t offset, int64_t limit)
 	return st_seglist_lacks(l, offset, offset) ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 
+/* Remote storage may have the offsets that a tiered log lacks between two segments. */
+static bool
+skips_remote_records(struct st_log *l, int64_t offset, int64_t base)
+{
+	return offset < base && l->rules->tiered && l->reader != NULL
+	    && !l->reader->may_skip(l->reader_arg, offset, base, l->hot->contiguous < 0 || st_gaps_allowed(l, base));
+}
+
 static enum rk_err
 slice(struct st_log *l, int64_t offset, int64_t limit, struct st_place *p, uint32_t *len)
 {
@@ -102,6 +110,8 @@ slice(struct st_log *l, int64_t offset, int64_t limit, struct st_place *p, uint3
 	if (err == RK_OK)
 		err = st_log_place(l, offset, p);
 	if (err == RK_OK && st_seglist_lacks(l, offset, l->hot->seg[p->seg].base))
+		return RK_KAFKA_STORAGE_ERROR;
+	if (err == RK_OK && skips_remote_records(l, offset, l->hot->seg[p->seg].base))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (err == RK_OK)
 		err = end_in(l, p, limit, &end);

@@ -70,6 +70,8 @@ struct st_remote_reader {
 	/* As st_log_seek, over the whole log; the result always comes through found. */
 	void *(*seek)(void *arg, int64_t ms, int64_t limit, struct rk_account *, st_found *found, void *found_arg);
 	void (*cancel_seek)(void *seek);
+	/* The local log lacks these offsets before a segment. explained: compaction or a repair may have removed them. */
+	bool (*may_skip)(void *arg, int64_t from, int64_t to, bool explained);
 };
 void st_log_set_reader(struct st_log *, const struct st_remote_reader *, void *arg);
 

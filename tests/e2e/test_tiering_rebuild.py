@@ -8,7 +8,7 @@ from raw import batch
 from sites import Site
 from test_tiering_repair import ONE_COPY, RESTORE, configure, create, diverged, offloaded, remove_folders, serving
 from tiered_site import TIERED, records
-from tiering_lib import eventually, says, start_site, tool
+from tiering_lib import eventually, says, start_site, store, tool
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -95,3 +95,36 @@ def test_mirror(check):
     assert leads(site, follower)
     produce(15, 17)
     check.equal("the follower has kept the earlier records over a restart", site.read("t"), records(0, 17))
+
+
+def test_put_back(check):
+    """A deleted local segment is put back, and no segment list shows that."""
+    site = start_site(lines=ONE_COPY)
+    create(site, "t")
+    site.fill("t", 0, 45)
+    assert offloaded(site, "t", 40)
+    configure(site, "t", "local.retention.bytes=-2")
+    remove_folders(site, "rookery-segments")
+    Path(site[1].data, "t-0", f"{10:020}.log").write_bytes(next(store.glob(f"p/t-*/0/{10:020}-*.log")).read_bytes())
+    assert site.start() and site.in_sync(["t"], 1)
+    check.equal("readers skip no record", site.read("t"), records(0, 45))
+
+
+def test_given_up(check):
+    """A follower is down while tiering is disabled and enabled again. The leader has all records on its disk."""
+    site = start_site(3, lines=ONE_COPY)
+    site[2].term()
+    site[2].configure("log.local.retention.bytes=1")
+    assert site[2].start(60)
+    assert site.create("t", assigned=[(1, 2)], **{k: v for k, v in TIERED.items() if k != "local.retention.bytes"}) == 0
+    assert site.in_sync(["t"], 2) and leads(site, site[1])
+    site.fill("t", 0, 25)
+    assert until(lambda: [int(p.stem) for p in Path(site[2].data).glob("t-0/*.log")] == [20], 30)
+    site[2].term()
+    configure(site, "t", "remote.storage.enable=false,remote.log.delete.on.disable=true")
+    assert until(lambda: not list(store.glob("p/t-*/0/*")), 30)
+    configure(site, "t", "remote.storage.enable=true,remote.log.copy.disable=true,local.retention.bytes=-2")
+    assert site[2].start(60) and site.in_sync(["t"], 2)
+    eventually(check, "the follower's log starts after the deleted records",
+               lambda: "t 0 20" in Path(site[2].data, "log-start-offset-checkpoint").read_text(), True)
+    check.equal("the leader keeps its own", site.read("t"), records(0, 25))

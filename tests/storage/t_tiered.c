@@ -219,12 +219,44 @@ END_TEST
 START_TEST(retention_without_copying_leaves_no_hole_after_a_crash)
 {
 	tier_first_segment();
+	ok(st_log_set_start(lg, 10));
 	rules.uploads = false;
 	rules.retention_bytes = 1;
 	ck_assert_int_gt(st_log_clean(lg, 25, 1000), 0);
 	die();
 	start();
 	ck_assert_int_eq(st_log_start(lg), 20);
+}
+END_TEST
+
+START_TEST(a_log_that_may_become_tiered_saves_its_start_before_it_deletes)
+{
+	rules.tiered = rules.uploads = false;
+	rules.retention_bytes = 1;
+	ok(st_log_sync_now(lg));
+	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 0);
+	ck_assert(st_log_start(lg) == 20 && !st_log_cleans(lg));
+	st_dir_keep_starts(dir);
+	while (st_log_start_waits(lg))
+		ck_assert(sim_run(&sim, INT64_MAX));
+	ck_assert(st_log_cleans(lg));
+	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 2 * 690);
+	die();
+	rules.tiered = true;
+	start();
+	ck_assert_int_eq(st_log_start(lg), 20);
+}
+END_TEST
+
+START_TEST(a_full_disk_leaves_no_hole_after_remote_records)
+{
+	tier_first_segment();
+	ok(st_log_set_start(lg, 22));
+	sim_disk_faults(disk)->enospc = 1000000;
+	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 0);
+	sim_disk_faults(disk)->enospc = 0;
+	ck_assert_int_gt(st_log_clean(lg, 25, 1000), 0);
+	ck_assert_int_eq(st_log_start_kept(lg), 22);
 }
 END_TEST
 
@@ -274,6 +306,8 @@ main(void)
 		an_interrupted_rebuild_leaves_the_old_log_or_the_new,
 		retention_without_copying_leaves_no_hole_after_a_crash,
 		a_segment_stays_if_the_new_start_cannot_be_saved,
+		a_log_that_may_become_tiered_saves_its_start_before_it_deletes,
+		a_full_disk_leaves_no_hole_after_remote_records,
 		an_old_local_segment_does_not_expire_the_remote_range,
 		a_raised_log_start_is_durable_before_its_segments_go,
 	};

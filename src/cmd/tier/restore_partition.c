@@ -250,6 +250,7 @@ choose_start(const struct partition_restore *r)
 		if (c->segment->start > next && (next == start || next < known))
 			start = c->segment->start;
 		next = usable_end(r, c);
+		start = rk_max(start, rk_min(c->segment->log_start, next - 1)); /* its uploader had deleted the earlier records */
 	}
 	return start;
 }

@@ -26,7 +26,7 @@ core_tiering_before_rules(struct core_topic *t)
 {
 	if (is_held(t))
 		return;
-	/* Retention has not saved the start of an untiered log. After a crash, what it deleted would count as remote. */
+	/* The start of an untiered log may not be saved yet. After a crash, deleted records would count as remote. */
 	for (uint32_t i = 0; !t->rules.tiered && t->conf->remote_storage_enable && i < t->partitions; i++)
 		if (t->partition[i] != NULL && t->partition[i]->log != NULL)
 			st_log_keep_start(t->partition[i]->log);

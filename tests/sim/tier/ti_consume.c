@@ -81,17 +81,6 @@ check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_s
 	return true;
 }
 
-/* Only a leader raises the log start past records that were given up, and that are neither local nor in the store. */
-static void
-skip_given_up(struct ti_reader *r)
-{
-	const struct ti_log *l = r->log;
-
-	for (uint32_t i = 0; i < l->count && ti_expendable(l->path[i]); i++)
-		if (l->path[i]->end > r->position && is_remote(r, l->path[i]->end - 1) && !ti_in_store(l->path[i]))
-			r->position = l->path[i]->end;
-}
-
 static void
 on_fetched(struct cl_ask *a, const void *res)
 {
@@ -110,9 +99,6 @@ on_fetched(struct cl_ask *a, const void *res)
 		ti_fail(r->log, "leader %d calls offset %" PRId64 " out of range", r->node, r->position);
 	if (r->err == RK_UNKNOWN_SERVER_ERROR)
 		ti_fail(r->log, "node %d fails a fetch of offset %" PRId64 " with a fatal error", r->node, r->position);
-	bool leads = r->node == r->log->leader;
-	if (r->final && !leads && r->err == RK_REPLICA_NOT_AVAILABLE)
-		skip_given_up(r);
 	ti.covered[TI_STORAGE_ERROR] += r->err == RK_KAFKA_STORAGE_ERROR;
 	cl_after(ti.cl, 1 + ti_below(r->final && r->err == RK_OK ? MS : 400 * MS), act, r);
 }
