@@ -50,10 +50,13 @@ tier_rewind_cancel(struct tier_replica *r)
 static void
 fail(struct tier_replica *r, enum rk_object_cause cause, const char *why)
 {
+	bool lost = cause == RK_OBJECT_CORRUPT || cause == RK_OBJECT_MISSING;
+
 	tier_count(r->tier, r, TIER_REBUILD, false, 0);
-	tier_report(r->tier, r, cause, "failed to read remote storage for a truncation at offset %" PRId64 " (%s).",
-	    r->rewind->offset, why);
-	if (cause == RK_OBJECT_CORRUPT || cause == RK_OBJECT_MISSING)
+	tier_report(r->tier, r, cause, "failed to read remote storage for a truncation at offset %" PRId64 " (%s).%s",
+	    r->rewind->offset, why, !lost || r->at->leads ? "" : " If this replica stays out of sync, reassign the partition "
+	    "without it, and add it again.");
+	if (lost)
 		r->rewind->phase = IMPOSSIBLE;
 	r->rebuild_after = r->tier->probes + 1; /* an attempt may download a whole segment */
 }
