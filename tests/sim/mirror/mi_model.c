@@ -262,7 +262,7 @@ mi_may_drop(const struct cl *cl, const struct cl_part *p, int64_t base)
 	mi_each_log(l, &mi.site[mi.site[0].cl != cl])
 		for (uint32_t i = 0; l->part == p && l->may_truncate && i < l->count; i++)
 			if (l->path[i]->base == base)
-				return before_the_stop(l, l->path[i]) && !mi_has(l->peer, l->path[i]);
+				return before_the_stop(l, l->path[i]) && (l->path[i]->cut[l->site->index] || !mi_has(l->peer, l->path[i]));
 	return false;
 }
 

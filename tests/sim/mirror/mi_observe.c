@@ -107,6 +107,8 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 		return;
 	}
 	if (l->may_truncate && !(l->unclean_leaders >> n->id & 1) && !is_truncation_committed(p, s.shared_end)) {
+		for (uint32_t i = l->count; core_read_only(p) && i > 0 && l->path[i - 1]->base >= s.shared_end; i--)
+			l->path[i - 1]->cut[l->site->index] |= !mi_has(l->peer, l->path[i - 1]);
 		l->unsynced = true;
 		return;
 	}

@@ -55,6 +55,7 @@ struct mi_batch { /* a committed batch */
 	uint32_t era;            /* of the origin's site */
 	struct mi_write *write;  /* NULL: a transaction marker */
 	bool held[MI_SITES];     /* it has been committed there */
+	bool cut[MI_SITES];      /* a leader there has truncated it with consent, while the peer lacked it */
 	bool dropped[MI_SITES];  /* a committed truncation has removed it there, because the peer lacks it */
 	bool emptied[MI_SITES];  /* it arrived there compacted, without records or a producer */
 	bool aborted;            /* at either site */
