@@ -325,9 +325,28 @@ static bool
 waits_for_replicas(struct mirror_partition *p)
 {
 	int64_t start = core_start(p->at);
-	bool emptied = start == core_end(p->at) && (start > 0 || p->at->topic->rules.compact);
+	const struct core_topic *t = p->at->topic;
+	bool emptied = start == core_end(p->at) && (start > 0 || t->rules.compact || t->mirror->undo_epoch > 0);
 
 	return (p->truncated || emptied) && !mirror_followed(p);
+}
+
+/* False: the partition waits for a new leader epoch, or for its replicas. */
+static bool
+is_ready(struct mirror_partition *p)
+{
+	if (p->needs_epoch || p->leader_epoch <= p->source_epoch) {
+		mirror_raise_epoch(p);
+		return false;
+	}
+	if (waits_for_replicas(p)) {
+		if (p->problem != MIRROR_NO_PROBLEM)
+			mirror_clear_problem(p);
+		mirror_retry(p);
+		return false;
+	}
+	p->truncated = false;
+	return true;
 }
 
 void
@@ -348,18 +367,13 @@ mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 		diverged(p, shared);
 		return;
 	}
+	if (p->first_offset > core_end(p->at) && p->at->topic->mirror->undo_epoch > 0 && !is_ready(p))
+		return; /* the truncation is committed before the log moves to start.position */
 	if (!mirror_begin(p) || (p->source_start > core_end(p->at) && !cross_gap(p)))
 		return;
 	p->accept_loss = false;
 	core_mirror_compared(p->at);
-	if (p->needs_epoch || p->leader_epoch <= p->source_epoch) {
-		mirror_raise_epoch(p);
-	} else if (waits_for_replicas(p)) {
-		if (p->problem != MIRROR_NO_PROBLEM)
-			mirror_clear_problem(p);
-		mirror_retry(p);
-	} else {
-		p->truncated = false;
+	if (is_ready(p)) {
 		mirror_verify_begin(p);
 		mirror_enter(p, p->fetcher, PHASE_FETCH);
 	}

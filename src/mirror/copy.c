@@ -10,7 +10,7 @@
 /* A partition is held until its records are committed once it is this far ahead. That bounds the unsynced bytes, and
  * lets the followers catch up often enough to stay in the ISR. */
 enum { AHEAD_MS = 2000, HELD_MAX_MS = 300000 };
-enum { APPEND_COST = 8 << 10, VISIT_COST = 256 };
+enum { APPEND_COST = 8 << 10, VISIT_COST = 256, SLICE_NS = 20000000 };
 
 typedef struct kp_fetch_res_responses_partitions part_res;
 
@@ -273,7 +273,7 @@ copy_partition(struct mirror_partition *p, const part_res *o, int32_t *pos)
 bool
 mirror_copy_slice(struct mirror_fetcher *f)
 {
-	int64_t cost = 0;
+	int64_t cost = 0, began_ns = rk_now_ns(f->mirror->set->env);
 
 	for (; f->topic < f->response->responses.len; f->topic++, f->part = 0) {
 		const struct kp_fetch_res_responses *t = &f->response->responses.at[f->topic];
@@ -282,6 +282,8 @@ mirror_copy_slice(struct mirror_fetcher *f)
 			struct mirror_partition *p = f->response_by_id ? mirror_find_by_id(f, PHASE_FETCH, t->topic_id, o->partition_index)
 			    : mirror_find_by_name(f, PHASE_FETCH, t->topic, o->partition_index);
 			int32_t left = o->records.len - f->pos;
+			if (cost > 0 && p != NULL && p->probe >= 0 && rk_now_ns(f->mirror->set->env) - began_ns > SLICE_NS)
+				return true; /* a comparison may wait for the disk */
 			if (rk_limit_reached(MIRROR_SLICE_BYTES, cost) || (p != NULL && copy_partition(p, o, &f->pos)))
 				return true;
 			cost += left > 0 ? (int64_t)left + APPEND_COST : VISIT_COST;

@@ -85,6 +85,7 @@ struct mirror_partition {
 	bool caught_up;     /* with source_offset */
 	bool anonymous;     /* the source has no topic IDs or no epochs, so it may be a new topic of the same name */
 	bool probe_due;     /* the source has committed the probe's offset */
+	bool probe_failed;  /* the source could not serve it */
 	bool differed;      /* the last verification failed, and is repeated */
 	bool truncated;     /* by this leader; nothing is copied until the replicas have followed */
 	bool followed;      /* see mirror_followed */
@@ -141,7 +142,7 @@ struct mirror {
 	struct rk_map by_source_id;
 	struct mirror_check *check; /* compaction.c; may be NULL */
 	struct mirror_bucket bucket;
-	struct rk_say_limit lines[MIRROR_PROBLEMS], hole_lines;
+	struct rk_say_limit lines[MIRROR_PROBLEMS], probe_lines, hole_lines;
 };
 
 struct mirror_set {
@@ -158,6 +159,15 @@ struct mirror_set {
 	struct rk_arena raise_arena;
 	struct kp_update_mirror_topics_req *raising; /* in flight; NULL: none */
 };
+
+static inline struct rk_str
+mirror_source_name(const struct mirror_partition *p)
+{
+	struct rk_str name = p->at->topic->name;
+	int32_t skip = rk_min(p->mirror->conf.topic_prefix.len, name.len);
+
+	return (struct rk_str){ name.at + skip, name.len - skip };
+}
 
 /* --- mirror.c */
 struct mirror *mirror_get(struct mirror_set *, const char *name);
@@ -178,7 +188,6 @@ void mirror_fail_replaced(struct mirror_partition *, const char *evidence); /* t
 void mirror_clear_problem(struct mirror_partition *);
 /* Opens the log. False: it cannot be changed now, and the partition retries. */
 bool mirror_writable(struct mirror_partition *);
-struct rk_str mirror_source_name(const struct mirror_partition *);
 struct core_topic *mirror_local_topic(const struct mirror *, struct rk_str source_name);
 /* The fetcher's partition in that phase, or NULL. */
 struct mirror_partition *mirror_find_by_name(struct mirror_fetcher *, enum mirror_phase, struct rk_str, int32_t index);
@@ -217,6 +226,7 @@ void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);
 
 /* --- verify.c */
 void mirror_verify_begin(struct mirror_partition *);
+void mirror_verify_skip(struct mirror_partition *, const char *why);
 void mirror_verify_remember(struct mirror_partition *, const uint8_t *batch); /* this log has it */
 /* Takes the response to a probe. True: the source continues this log, and its new records begin at *pos. */
 bool mirror_verify(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int32_t *pos);

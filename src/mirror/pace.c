@@ -144,7 +144,7 @@ check_progress(struct mirror_partition *p)
 		p->slowness = behind && p->slowness > 0 ? p->slowness - 1 : 0;
 	p->fetcher->slowness = (uint8_t)rk_max(p->fetcher->slowness, p->slowness);
 	if (p->probe >= 0 && p->at->topic->rules.compact && p->stalled_checks >= SLOWNESS_MAX) {
-		p->probe = -1; /* the source's log ends in a gap; a compacted topic is not tiered */
+		mirror_verify_skip(p, "because its compacted log ends in a gap"); /* such a topic is not tiered */
 		mirror_enter(p, p->fetcher, PHASE_FETCH);
 	} else if (p->stalled_checks == STALLED_CHECKS_MAX) {
 		p->stalled_checks = 0;

@@ -12,15 +12,6 @@ id_hash(const struct rk_uuid *id, int32_t index)
 	return rk_hash(id->id, sizeof id->id, (uint64_t)index);
 }
 
-struct rk_str
-mirror_source_name(const struct mirror_partition *p)
-{
-	struct rk_str name = p->at->topic->name;
-	int32_t skip = rk_min(p->mirror->conf.topic_prefix.len, name.len);
-
-	return (struct rk_str){ name.at + skip, name.len - skip };
-}
-
 struct core_topic *
 mirror_local_topic(const struct mirror *m, struct rk_str name)
 {
@@ -174,6 +165,12 @@ mirror_fail(struct mirror_partition *p, enum mirror_problem problem, const char 
 	va_start(args, format);
 	vsnprintf(text, sizeof text, format, args);
 	va_end(args);
+	if (p->phase == PHASE_FETCH && p->probe >= 0 && (problem == MIRROR_SOURCE_ERROR || problem == MIRROR_CORRUPT_BATCH)) {
+		size_t len = strlen(text);
+		p->probe_failed = true;
+		snprintf(text + len, sizeof text - len, " Offset %" PRId64 " is fetched only to compare it with the copy; "
+		    "--recover --accept-loss continues without that.", p->probe);
+	}
 	rk_mem_put(p->message);
 	p->message = rk_mem_str(text, strlen(text));
 	p->logged = p->logged && p->problem == problem;

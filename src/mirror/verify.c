@@ -11,12 +11,24 @@
 enum { STEP_FACTOR = 16 };
 
 void
+mirror_verify_skip(struct mirror_partition *p, const char *why)
+{
+	rk_say_limited(&p->mirror->probe_lines, rk_now(p->mirror->set->env), RK_WARN, "Mirror %s: the source does not return "
+	    "offset %" PRId64 " of %s-%d. Only the leader epochs are compared, %s.", p->mirror->name, p->probe,
+	    p->at->topic->name.at, p->at->index, why);
+	p->probe = -1;
+}
+
+void
 mirror_verify_begin(struct mirror_partition *p)
 {
 	int64_t end = core_end(p->at);
 
 	p->probe = rk_max(core_start(p->at), p->source_start) < end ? end - 1 : -1;
-	p->probe_due = false;
+	if (p->probe >= 0 && p->probe_failed && p->accept_holes && !p->differed)
+		mirror_verify_skip(p, "as --accept-loss allows");
+	p->probe_due = p->probe_failed = false;
+	p->stalled_checks = 0;
 }
 
 void
@@ -135,6 +147,7 @@ on_hole(struct mirror_partition *p, const uint8_t *next)
 
 	if (p->probe > p->source_start) {
 		p->probe = distance > (end - p->source_start) / STEP_FACTOR ? p->source_start : end - distance * STEP_FACTOR;
+		p->stalled_checks = 0;
 		mirror_session_update(p);
 		return false;
 	}

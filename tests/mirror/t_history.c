@@ -99,6 +99,20 @@ START_TEST(without_those_epochs_the_operator_decides)
 }
 END_TEST
 
+START_TEST(consent_skips_a_copied_batch_that_the_source_cannot_serve)
+{
+	add(2);
+	mirror_start();
+	((uint8_t *)(uintptr_t)source.batch[1].at)[17] ^= 1; /* its CRC */
+	add(1);
+	reconnect();
+	assert_is(MIRROR_RETRYING, MIRROR_CORRUPT_BATCH, 4);
+	ck_assert_ptr_nonnull(strstr(status().message, "--accept-loss"));
+	mirror_accept_loss();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 6);
+}
+END_TEST
+
 START_TEST(a_source_whose_log_ends_in_a_gap_is_followed)
 {
 	config_is("t", "cleanup.policy", "compact");
@@ -218,6 +232,7 @@ main(void)
 		an_earlier_batch_is_compared_if_compaction_has_removed_the_last,
 		the_epochs_suffice_if_compaction_has_removed_all_copied_batches,
 		without_those_epochs_the_operator_decides,
+		consent_skips_a_copied_batch_that_the_source_cannot_serve,
 		a_source_whose_log_ends_in_a_gap_is_followed,
 		a_truncation_is_complete_when_the_electable_replicas_have_followed,
 		records_that_cannot_be_compared_are_durably_deleted_before_the_next,

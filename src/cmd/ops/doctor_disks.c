@@ -70,12 +70,17 @@ shorten(struct cmd_doctor *d, const struct cmd_disk *k, const struct share *of, 
 
 	for (uint32_t i = 0; i < s->view.topics; i++)
 		if (of[i].replicas > 0 && deletes(s, &s->view.topic[i]) && !cmd_topic_internal(s->view.topic[i].name)
-		    && !rk_str_is(s->view.topic[i].name, ST_REMOTE_TOPIC) && !cmd_doctor_is_mirrored(s, s->view.topic[i].name)
+		    && !rk_str_is(s->view.topic[i].name, ST_REMOTE_TOPIC)
 		    && (most == NULL || of[i].size + of[i].growth > most->size + most->growth))
 			most = &of[i];
 	if (most == NULL)
 		return;
 	const struct cmd_topic *t = &s->view.topic[most - of];
+	if (cmd_doctor_is_mirrored(s, t->name)) { /* it refuses changes of copied configs */
+		cmd_doctor_on(d, rk_lit("either cluster"), "or shorten the retention of the mirror topic %s: here if it has its own, "
+		    "otherwise at the source", rk_shell_word(d->arena, t->name));
+		return;
+	}
 	double each = (most->size + (double)k->free_bytes - (double)k->total_bytes / 5 - (all->growth - most->growth))
 		      / most->replicas;
 	if (each < 4 * SEGMENT_MIN || each > 1e18)
