@@ -59,6 +59,8 @@ __wrap_mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t en
 		p->probe = -1;
 	} else {
 		__real_mirror_on_epoch_end(p, epoch, end);
+	if (cl_bug_is(CL_BUG_MIRROR_DIVERGE))
+		p->probe = -1;
 	}
 }
 
