@@ -471,7 +471,8 @@ on_newest_found(void *arg, struct st_remote_result *result)
 		store_failed(c->tier, result);
 }
 
-/* If the store lacks a recorded claim, that PUT has failed, or this is a copy of the store from just before it. */
+/* If the store lacks a recorded claim, that PUT has failed, or this is a copy of the store from just before it. A
+ * catalog that has lost the store's claim may also have lost the deletion of its newest segment. */
 static void
 confirm_store(struct tier_claimant *c)
 {
@@ -480,7 +481,8 @@ confirm_store(struct tier_claimant *c)
 
 	for (uint32_t i = 0; i < t->catalog.claims; i++)
 		later += t->catalog.claim[i].generation > c->seen.firm.generation;
-	const struct st_remote_segment *s = later > c->seen.tentatives ? newest_segment(t) : NULL;
+	bool lost = c->seen.firm.generation > 0 && !st_catalog_has_claim(&t->catalog, c->seen.firm.token);
+	const struct st_remote_segment *s = later > c->seen.tentatives && !lost ? newest_segment(t) : NULL;
 	if (later > c->seen.tentatives)
 		c->min_generation = c->seen.generation + 2;
 	if (later > c->seen.tentatives && !tier_loaded(t, NULL))

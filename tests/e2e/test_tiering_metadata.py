@@ -70,6 +70,7 @@ def test_noted_loss(check):
     folder = Path(site[1].data, f"{METADATA}-0")
     site.add_topic("t")
     configure(site, "t", "local.retention.bytes=-2")
+    assert until(lambda: span(site)[1] > 0, 30)
     restart(site, lambda: shutil.copytree(folder, "earlier"))
     site.fill("t", 0, 45)
     assert until(lambda: len(segments("t")) == 12, 30) and churn(site, Path(site[1].data, "rookery-remote-metadata").exists)

@@ -20,6 +20,16 @@ ignore(struct cl_ask *a, const void *res)
 	(void)res;
 }
 
+/* The command offers only segments that the store has. The catalog may have lost a deletion. */
+static bool
+was_deleted(const struct tier_replica *r, const struct st_remote_segment *s)
+{
+	char key[ST_REMOTE_KEY];
+
+	st_remote_key(r->tier->remote, s, ST_OBJECT_MANIFEST, key);
+	return ti.lost_until_ms > 0 && ti_object(key)->deleted;
+}
+
 static const struct st_remote_segment *
 newest_abandoned(const struct tier_replica *r, struct tier_abandoned all)
 {
@@ -27,7 +37,8 @@ newest_abandoned(const struct tier_replica *r, struct tier_abandoned all)
 
 	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) == all.epoch && (best == NULL || s->end > best->end))
+		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) == all.epoch && (best == NULL || s->end > best->end)
+		    && s->end > all.start && !was_deleted(r, s))
 			best = s;
 	}
 	return best;
@@ -77,6 +88,8 @@ ti_restore_abandoned(struct ti_log *l)
 		return false;
 	}
 	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
+	if (s == NULL)
+		return false;
 	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
