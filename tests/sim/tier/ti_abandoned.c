@@ -93,6 +93,8 @@ ti_restore_abandoned(struct ti_log *l)
 	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
+	if (ti.lost_until_ms > 0 && !ti_in_store(l->survivor)) /* its deletion was lost; the command inspects the objects */
+		return false;
 	restored = l;
 	const struct ti_batch *first = l->survivor;
 	while (first->parent != NULL && ti_in_store(first->parent))
