@@ -643,7 +643,7 @@ report(int32_t broker, int64_t broker_epoch, int32_t leader_epoch, int64_t end)
 		.epochs = { &(struct kp_report_log_ends_req_partitions_epochs){ 0 }, 1 } };
 	struct kp_report_log_ends_res res = { 0 };
 
-	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, broker_epoch, { &part, 1 } }, &res);
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, broker_epoch, { &part, 1 }, { 0 } }, &res);
 	return rk_err_of_wire(res.error_code);
 }
 
@@ -693,7 +693,7 @@ report_committed(int32_t broker, int64_t end, bool disputable)
 		.disputes = p.leader >= 0 };
 	struct kp_report_log_ends_res res = { 0 };
 
-	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 } }, &res);
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 }, { 0 } }, &res);
 	ck_assert(res.error_code == 0 && res.settles_disputes);
 }
 
