@@ -99,6 +99,7 @@ struct tier_replica {
 	int64_t damaged_start;   /* of the first of those */
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */
 	bool audited;            /* this leader has listed all segments since the loss of metadata */
+	bool ever_audited;       /* or at any time in this process */
 	int64_t hole_end;        /* the local log lacks records just below it that the store has */
 	struct tier_rewind *rewind;
 	struct tier_rebuild *rebuild;

@@ -183,6 +183,7 @@ on_audited(void *arg, bool ok)
 	struct tier_recovery *v = arg;
 
 	v->replica->audited |= v->audits && ok;
+	v->replica->ever_audited |= v->replica->audited;
 	tier_schedule(v->replica);
 	end_recovery(v);
 }
@@ -243,11 +244,12 @@ tier_needs_recovery(const struct tier_replica *r)
 	return tier_chain_covered(c, from, c->key.local_start) < c->key.local_start;
 }
 
-/* The loss of an abandoned segment's records leaves no hole, so it may have gone unnoticed. */
+/* The loss of an abandoned segment's records leaves no hole, so it may go unnoticed while the brokers are down. */
 static bool
 needs_audit(const struct tier_replica *r)
 {
-	return r->at->leads && !r->audited && r->tier->writable && (tier_metadata_lost(r) || tier_branch(r) != NULL);
+	return r->at->leads && !r->audited && r->tier->writable
+	    && (tier_metadata_lost(r) || (tier_branch(r) != NULL && !r->ever_audited));
 }
 
 bool

@@ -324,7 +324,7 @@ delete_segments(struct core_partition *p, int64_t wall_ms)
 	check_offsets(p);
 	int64_t start = st_log_start(p->log);
 	const struct st_rules *own = &p->topic->rules, rules = own->tiered && !own->uploads ? core_shared_retention(p) : *own;
-	int64_t limit = c->configs_outdated ? rk_min(start, p->high) : p->high;
+	int64_t limit = c->configs_outdated || p->branching || p->restoring ? rk_min(start, p->high) : p->high;
 	int64_t freed = st_log_apply_retention(p->log, &rules, limit, wall_ms, deleted);
 	core_log_deleted_segments(p, deleted);
 	int64_t oldest_end, oldest_ms = st_log_oldest_ms(p->log, &oldest_end);

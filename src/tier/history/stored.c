@@ -134,11 +134,24 @@ restores_topic(const struct tier_replica *r, const struct st_history *h)
 	    || (c.segment != NULL ? st_epoch_jumps(c.tip.epoch, p->leader_epoch) : h->end == 0 && h->restore_start > 0);
 }
 
+/* What a wrong store lacks is no evidence. A restore depends only on the catalog and the chosen segment. */
+static bool
+doubts_store(const struct tier_replica *r)
+{
+	return r->tier->stats.unmarked_store && r->resume.restored_end == 0;
+}
+
 void
 tier_stored_search(struct tier_replica *r)
 {
-	if (restores_topic(r, tier_history(r)) || tier_recover_everything(r))
+	if (doubts_store(r)) {
+		tier_stored_cancel(r);
+		tier_recover_cancel(r);
+		tier_report(r->tier, r, RK_OBJECT_OK, "the partition is offline, because its log may be lost and remote storage may "
+		    "be misconfigured. Run rookery cluster doctor.");
+	} else if (restores_topic(r, tier_history(r)) || tier_recover_everything(r)) {
 		read_objects(r);
+	}
 }
 
 /* Takes the latest of the catalog's branch, the descriptor's and the restore point. Returns the point in that case. */
@@ -165,7 +178,9 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	if (h == NULL)
 		return NULL;
 	bool topic = restores_topic(r, h), synced = tier_synced(r);
-	bool known = synced && d != NULL && d->next == TIER_OBJECTS && (topic || r->searched_end == TIER_EVERYTHING);
+	bool probed = r->tier->readable || r->resume.restored_end > 0;
+	bool known = synced && probed && !doubts_store(r) && d != NULL && d->next == TIER_OBJECTS
+	    && (topic || r->searched_end == TIER_EVERYTHING);
 	const struct st_restore_point *point = known ? choose_history(d, f) : NULL;
 	struct choice c = newest(h, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), f->branch, point);
 	int64_t start = rk_max(h->restore_start, f->branch != NULL ? f->branch->log_start : 0);

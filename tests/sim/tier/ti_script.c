@@ -79,7 +79,7 @@ is_offloaded(struct ti_log *l)
 	if (p->move != NULL) /* local segments stay until it ends */
 		ti_unthrottle_moves(l->leader);
 	if (p->restoring || p->branching
-	    || (p->log != NULL && tier_branch(p->tier) != NULL && !(ti_is_settled(p) && p->tier->audited)))
+	    || (p->log != NULL && tier_branch(p->tier) != NULL && !(ti_is_settled(p) && p->tier->ever_audited)))
 		return ti_waiting("%s: leader %d is unsettled, in state %d", l->name, l->leader, p->tier->resume.state);
 	if (core_stable(p) < p->high)
 		return ti_lost_marker(l, core_stable(p))
