@@ -60,7 +60,9 @@ def test_shrinks(check):
 def roll_back(site, folder):
     shutil.rmtree(folder)
     shutil.move("earlier", folder)
-    assert site.start() and site[1].term() == 0  # this finds the loss
+    for _ in range(2):  # the first start may only ask for a recovery
+        assert site.start() and until(lambda: "ERROR" in site[1].words(), 20)
+        site[1].term()
     sh(ROOKERY, "storage", "accept-log-loss", "-c", site[1].properties)
 
 
