@@ -32,7 +32,7 @@ vacant_end(const struct tier_replica *r, int64_t hole)
 		if (s->state == ST_COPY_FINISHED && s->end > hole)
 			return rk_min(end, s->start);
 	}
-	return end;
+	return r->found_damage ? end : hole; /* an empty folder may be in a store that is still being filled */
 }
 
 /* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other

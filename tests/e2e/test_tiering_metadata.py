@@ -63,7 +63,8 @@ def roll_back(site, folder):
     for _ in range(2):  # the first start may only ask for a recovery
         assert site.start() and until(lambda: "ERROR" in site[1].words(), 20)
         site[1].term()
-    sh(ROOKERY, "storage", "accept-log-loss", "-c", site[1].properties)
+    if "accept-log-loss" in site[1].words():
+        sh(ROOKERY, "storage", "accept-log-loss", "-c", site[1].properties)
 
 
 def test_noted_loss(check):
