@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster import sh
-from raw import batch, crc32c
+from raw import crc32c
 from tiered_site import METADATA, TIERED, records
 from tiering_lib import OTHER_ID, Second, configure, copy_of, eventually, fill, logs, offset, says, segments, start_over, start_site, store, tool
 from tiers import EARLIEST, LOCAL, TIERED as COPIED

@@ -327,7 +327,9 @@ needs_store(const struct core_partition *p)
 {
 	if (!p->topic->rules.tiered || core_of(p)->tiering != NULL || p->leader_epoch == 0)
 		return false;
-	if (p->restore_epoch > 0 && (p->log == NULL || st_log_record_epoch(p->log) < p->restore_epoch))
+	struct st_log *log;
+	if (p->restore_epoch > 0 && core_open(p->topic->partition[p->index], &log) == RK_OK
+	    && (log == NULL || st_log_record_epoch(log) < p->restore_epoch))
 		return true;
 	return p->isr == 1 && (p->log != NULL ? st_log_end(p->log) : p->high) == 0;
 }
