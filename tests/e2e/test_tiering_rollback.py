@@ -100,7 +100,7 @@ def test_outdated_leader(check):
 
     def leads(node):
         with site[node].conn(60) as c:
-            return until(lambda: c.fetch("t", 0)[0] == 0, 30)
+            return until(lambda: c.fetch("t", 0)[0] == 0 and site.state("t")["t"][0][1] == node, 30)
     site.fill("t", 0, 3)
     site[1].term()
     back_up(site)

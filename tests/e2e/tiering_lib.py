@@ -22,8 +22,8 @@ needs_old_build = pytest.mark.skipif("ROOKERY_OLD_BUILD" not in os.environ, reas
 
 
 def eventually(check, what, get, want):
-    until(lambda: get() == want, 30)
-    check.equal(what, get(), want)
+    """The state need not last: an owner that renews its claim briefly has two, for example."""
+    check.equal(what, want if until(lambda: get() == want, 30) else get(), want)
 
 
 def logs(check, what, site, text):
