@@ -172,12 +172,12 @@ tier_may_skip(void *partition, int64_t from, int64_t to, bool explained)
 		return c != NULL;
 	bool has_records = !explained;
 	for (uint32_t i = tier_chain_find(c, from); i < c->count && c->link[i].to <= to; i++)
-		has_records |= c->link[i].segment->start >= from && r->at->topic->rules.uploads;
+		has_records |= c->link[i].segment->start >= from;
 	if (!has_records)
 		return true;
 	tier_report(r->tier, r, RK_OBJECT_OK, "the local log lacks offsets %" PRId64 " to %" PRId64 ", which remote storage "
-	    "has. Reads of them wait until local retention has deleted the earlier segments, which needs "
-	    "remote.log.copy.disable=false.", from, to - 1);
+	    "has. Reads of them wait until the earlier local segments are deleted, for which this cluster must own the key "
+	    "prefix.", from, to - 1);
 	r->hole_end = rk_max(r->hole_end, to);
 	tier_schedule_later(r);
 	return false;
@@ -235,8 +235,10 @@ tier_trim_local(struct tier_replica *r)
 	struct core_partition *p = r->at;
 	uint32_t deleted = 0;
 
-	while (p->topic->rules.uploads && r->tier->writable && p->move == NULL) {
+	while ((p->topic->rules.uploads || r->hole_end > 0) && r->tier->writable && p->move == NULL) {
 		struct st_local_segment s = st_log_segment_at(p->log, 0);
+		if (!p->topic->rules.uploads && (s.active || s.end > r->hole_end))
+			break;
 		if (s.end > p->high || (s.active ? s.bytes == 0 : s.end > r->chain.copied_end))
 			break;
 		/* Offsets below the log start may have no copy, so a crash must not bring them back. */

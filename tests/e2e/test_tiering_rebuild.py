@@ -97,13 +97,14 @@ def test_mirror(check):
     check.equal("the follower has kept the earlier records over a restart", site.read("t"), records(0, 17))
 
 
-def test_put_back(check):
+@pytest.mark.parametrize("copy_disable", ["false", "true"])
+def test_put_back(check, copy_disable):
     """A deleted local segment is put back, and no segment list shows that."""
     site = start_site(lines=ONE_COPY)
     create(site, "t")
     site.fill("t", 0, 45)
     assert offloaded(site, "t", 40)
-    configure(site, "t", "local.retention.bytes=-2")
+    configure(site, "t", f"local.retention.bytes=-2,remote.log.copy.disable={copy_disable}")
     remove_folders(site, "rookery-segments")
     Path(site[1].data, "t-0", f"{10:020}.log").write_bytes(next(store.glob(f"p/t-*/0/{10:020}-*.log")).read_bytes())
     assert site.start() and site.in_sync(["t"], 1)
