@@ -3,6 +3,7 @@
 #include "src/core/partition/early.h"
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
+#include "src/meta/election/raise.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"
 
@@ -953,6 +954,38 @@ START_TEST(a_leader_alone_takes_over_and_the_other_comes_back)
 }
 END_TEST
 
+START_TEST(a_damaged_epoch_checkpoint_causes_no_raise)
+{
+	char path[PATH_MAX];
+
+	put(part("t", 0), batch_of(3, b.w.wall_ms));
+	flow();
+	partition_is(1, 0, 2, only_2, 1, true);
+	other_stop();
+	snprintf(path, sizeof path, "%s/t-0/leader-epoch-checkpoint", o.path);
+	FILE *f = fopen(path, "w");
+	ck_assert(f != NULL && fputs("0\n1\n80 0\n", f) >= 0 && fclose(f) == 0);
+	other_start();
+	ck_assert_int_eq(put(other("t", 0), batch_of(1, b.w.wall_ms)).err, RK_OK);
+	ck_assert_int_eq(other("t", 0)->min_epoch, 0);
+}
+END_TEST
+
+START_TEST(a_tiered_log_is_disputable_only_after_a_raise)
+{
+	struct core_partition *p = other("t", 0);
+
+	put(part("t", 0), batch_of(3, b.w.wall_ms));
+	flow();
+	both_pass(600);
+	p->topic->rules.tiered = p->follow->provisional = true;
+	p->leader_epoch++;
+	ck_assert(!core_follow_disputable(p));
+	p->leader_epoch += META_RAISE_MARGIN;
+	ck_assert(core_follow_disputable(p));
+}
+END_TEST
+
 START_TEST(replicas_cost_less_than_two_kibibytes)
 {
 	size_t leader = sizeof(struct core_partition) + sizeof(struct core_set)
@@ -1067,6 +1100,7 @@ main(void)
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,
+	    a_damaged_epoch_checkpoint_causes_no_raise, a_tiered_log_is_disputable_only_after_a_raise,
 	    replicas_cost_less_than_two_kibibytes, a_follower_forgets_transactions_below_its_high_watermark,
 	    a_failed_checkpoint_after_a_skip_takes_the_follower_offline};
 

@@ -741,6 +741,43 @@ START_TEST(a_dispute_ends_in_one_round)
 }
 END_TEST
 
+static void
+raise_epoch(void)
+{
+	struct kp_report_log_ends_req_outdated part = { .topic_id = id_of("t"), .min_epoch = 50 };
+
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ 1, epoch(1), .outdated = { &part, 1 } },
+	    &(struct kp_report_log_ends_res){ 0 });
+	ck_assert_int_gt(now("t", 0).leader_epoch, 50);
+}
+
+START_TEST(a_raise_undoes_no_restore)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "1");
+	register_reporting(1, 100);
+	register_reporting(2, 200);
+	record_leader(1, RECOVERED, -1);
+	struct kp_partition_record p = now("t", 0);
+	p.restore_epoch = _i;
+	meta_plan_add(&t_plan, KP_PARTITION_RECORD, &p);
+	raise_epoch();
+	report_committed(2, 9, true);
+	report_committed(1, 5, true);
+	report_committed(2, 9, true);
+	ck_assert_int_eq(now("t", 0).leader, p.restore_epoch > 0 ? 1 : 2);
+}
+END_TEST
+
+START_TEST(a_raise_keeps_the_uncompared_replicas)
+{
+	have("t", IDS(1, 2), 1, "min.insync.replicas", "2");
+	isr_is("t", 0, IDS(1));
+	record_leader(1, RECOVERED, 1);
+	raise_epoch();
+	LIST(now("t", 0), uncompared, 1, 2);
+}
+END_TEST
+
 START_TEST(an_unclean_election_of_another_controller_is_not_undone)
 {
 	have("t", IDS(2, 3), 1, "min.insync.replicas", "1");
@@ -971,6 +1008,8 @@ main(void)
 	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
 	tcase_add_loop_test(c, a_dispute_ends_in_one_round, 0, 5);
+	tcase_add_loop_test(c, a_raise_undoes_no_restore, 0, 2);
+	tcase_add_test(c, a_raise_keeps_the_uncompared_replicas);
 	tcase_add_test(c, an_unclean_election_of_another_controller_is_not_undone);
 	tcase_add_test(c, only_an_operator_replaces_an_offline_last_leader);
 	tcase_add_test(c, balancing_does_not_spin_on_elections_that_wait);

@@ -234,11 +234,19 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 
 /* --- disputes */
 /* A mirror's source and a tiered topic's store also hold a branch, which a comparison of replicas does not see. But
- * after a rollback of the metadata, which makes a tiered leader provisional, the store has the disputing one. */
+ * after a rollback of the metadata, the store has the disputing one. */
 bool
 core_follow_disputable(const struct core_partition *p)
 {
-	return p->topic->mirror == NULL && (!p->topic->rules.tiered || p->follow->provisional);
+	return p->topic->mirror == NULL && (!p->topic->rules.tiered || (p->follow->provisional && core_predates_raise(p)));
+}
+
+static bool
+may_dispute(const struct core_follow *f)
+{
+	const struct core_partition *p = f->partition;
+
+	return f->uncompared && core_follow_disputable(p) && (p->restore_epoch <= 0 || f->told_last_epoch >= p->restore_epoch);
 }
 
 static void
@@ -310,7 +318,7 @@ decide(const struct core_follow *f, struct core_reconcile_event e)
 	struct core_partition *p = f->partition;
 	struct core_replica_view r = { .log = core_log_view(p), .high = p->high, .electable = f->electable,
 		.mirror = p->topic->mirror != NULL, .start_verified = f->start_epoch == p->leader_epoch,
-		.tail_verified = f->tail_epoch == p->leader_epoch, .may_dispute = f->uncompared && core_follow_disputable(p) };
+		.tail_verified = f->tail_epoch == p->leader_epoch, .may_dispute = may_dispute(f) };
 
 	return core_reconcile(&r, &e);
 }

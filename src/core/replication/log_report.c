@@ -78,11 +78,11 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 		return report_incomplete(p, r);
 	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
 	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED && !p->follow->provisional;
-	r->disputable = !offsets_only && core_follow_disputable(p);
 	if (offsets_only && read_checkpoints(p, r))
 		return true;
 	if (p->offline || core_open(p, &log) != RK_OK)
 		return false;
+	r->disputable = !offsets_only && core_follow_disputable(p);
 	r->former_high = core_recopy_former_high(p);
 	if (r->former_high > 0) { /* a partial copy confirms nothing */
 		r->trust = META_LOG_LOST;

@@ -6,13 +6,19 @@
 
 /* A mirror raises its own epochs. A raise must not look like an epoch jump, which aborts transactions: no checksum
  * covers the epoch of a batch. */
+static bool
+needs_raise(const struct core_partition *p, int32_t min_epoch)
+{
+	return min_epoch > rk_max(p->leader_epoch, p->min_epoch) && !p->epoch_conceded && !core_read_only(p)
+	    && meta_epoch_raisable(p->leader_epoch, min_epoch);
+}
+
 bool
 core_require_epoch(struct core_partition *p, int32_t min_epoch)
 {
 	struct core *c = core_of(p);
 
-	if (min_epoch <= rk_max(p->leader_epoch, p->min_epoch) || p->epoch_conceded || core_read_only(p)
-	    || !meta_epoch_raisable(p->leader_epoch, min_epoch))
+	if (!needs_raise(p, min_epoch))
 		return core_epoch_outdated(p);
 	p->min_epoch = min_epoch;
 	c->new_disputes = true;
@@ -22,16 +28,34 @@ core_require_epoch(struct core_partition *p, int32_t min_epoch)
 }
 
 /* Another replica may have further records of the log's last epoch, so that one must not be used again either. */
-bool
-core_require_log_epoch(struct core_partition *p)
+static int32_t
+log_min_epoch(struct core_partition *p)
 {
 	const struct st_epochs *epochs = p->log == NULL ? NULL : st_log_epochs(p->log);
 	int32_t last = epochs == NULL ? -1 : st_epochs_last(epochs);
 	bool reused = last >= 0 && last == p->leader_epoch && p->set != NULL && p->set->elected
 	    && epochs->at[epochs->count - 1].start < core_set_epoch_start(p->set);
 
-	return (last > p->leader_epoch || reused) && last < INT32_MAX ? core_require_epoch(p, last + 1)
-								      : core_epoch_outdated(p);
+	return (last > p->leader_epoch || reused) && last < INT32_MAX ? last + 1 : 0;
+}
+
+/* If the last batch agrees with the metadata, the checkpoint is damaged. After a read error, callers retry. */
+bool
+core_require_log_epoch(struct core_partition *p)
+{
+	if (p->log == NULL || !needs_raise(p, log_min_epoch(p)))
+		return core_epoch_outdated(p);
+	return st_log_confirm_epoch(p->log, st_log_end(p->log), 0, p->leader_epoch) != RK_OK
+	    || core_require_epoch(p, log_min_epoch(p));
+}
+
+/* The gap that a raise leaves marks it. Half of the margin is for epochs that the requesting replica did not know. */
+bool
+core_predates_raise(const struct core_partition *p)
+{
+	int64_t committed = p->log == NULL || p->high <= 0 ? -1 : st_log_epoch_at(p->log, p->high - 1);
+
+	return p->leader_epoch - committed > META_RAISE_MARGIN / 2;
 }
 
 void

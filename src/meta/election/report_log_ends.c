@@ -44,11 +44,14 @@ plan_dispute(struct meta_plan *p, const struct kp_report_log_ends_req_partitions
 static void
 allow_disputes(struct kp_partition_record *r, struct rk_arena *arena)
 {
+	const struct meta_ids listed = { r->uncompared.at, r->uncompared.len };
+
 	r->uncompared.at = rk_arena_get(arena, (size_t)r->replicas.len, sizeof *r->uncompared.at);
 	r->uncompared.len = 0;
 	for (int32_t i = 0; r->uncompared.at != NULL && i < r->replicas.len; i++) {
 		int32_t id = r->replicas.at[i];
-		if (!meta_has(r->isr.at, r->isr.len, id) && !meta_has(r->overruled.at, r->overruled.len, id))
+		if (meta_has(listed.at, listed.len, id)
+		    || (!meta_has(r->isr.at, r->isr.len, id) && !meta_has(r->overruled.at, r->overruled.len, id)))
 			r->uncompared.at[r->uncompared.len++] = id;
 	}
 }
