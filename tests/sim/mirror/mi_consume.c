@@ -44,8 +44,18 @@ uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_b
 	struct marker_search s = { kp_batch_producer(b->bytes), l->snapshot_end[n->id - 1], MI_OPEN };
 
 	if (n->lives > 1 || l->may_truncate || l->has_truncated[n->id - 1])
-		(void)cl_look(n, l->part, mi_end(l), false, find_marker, &s);
+		(void)cl_look(n, l->part, b->end, false, find_marker, &s);
 	return s.outcome;
+}
+
+/* A truncation that is not committed yet has reopened the batch's transaction. */
+static bool
+is_marker_cut(const struct mi_log *l, const struct mi_batch *b)
+{
+	for (uint32_t i = b->depth + 1; i < l->count; i++)
+		if (l->path[i]->write == NULL && kp_batch_producer(l->path[i]->bytes) == kp_batch_producer(b->bytes))
+			return l->path[i]->cut[l->site->index];
+	return false;
 }
 
 static void
@@ -66,7 +76,7 @@ check_batch(struct mi_log *l, const struct cl_ask *a, const uint8_t *bytes, bool
 	check_gap(l, a, b->parent);
 	if (exact && (a->op & READ_COMMITTED) && b->write != NULL && kp_batch_count(bytes) > 0) {
 		enum mi_outcome outcome = mi_outcome(l, b);
-		if (outcome == MI_OPEN)
+		if (outcome == MI_OPEN || (outcome != (visible ? MI_COMMITTED : MI_ABORTED) && is_marker_cut(l, b)))
 			outcome = uncommitted_outcome(l, &l->site->cl->node[a->node], b);
 		if (outcome != (visible ? MI_COMMITTED : MI_ABORTED))
 			mi_fail(l, "read_committed at node %d %s offset %" PRId64 ", which is %s", a->node + 1,
