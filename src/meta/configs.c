@@ -10,6 +10,7 @@
 #include "src/config/topic.h"
 #include "src/meta/configs.h"
 #include "src/meta/image.h"
+#include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/bounds.h"
@@ -615,7 +616,7 @@ check_policies(struct resource *r, bool validate_only)
 
 	if (r->type == META_OF_TOPIC) {
 		struct meta_topic_change change = { META_CONFIGURE, r->name, .configs = r->after, .config_count = r->afters,
-			.validate_only = validate_only, .by_mirror = r->by_mirror };
+			.validate_only = validate_only, .exempt = r->by_mirror ? meta_mirror_stores_default : NULL };
 		return meta_admit_configs(r->p, &change, &r->why) ? meta_policy_check(r->p, &change, &r->why) : RK_POLICY_VIOLATION;
 	}
 	if (is_cluster(r))
@@ -651,19 +652,14 @@ is_mirror_guard(const struct resource *r, struct rk_str name)
 	    && (rk_str_is(name, META_MIRROR_KEEP_HISTORY) || rk_str_is(name, META_MIRROR_READ_ONLY));
 }
 
-/* A mirror stores some defaults as overrides. A client that omits one asks for the value that the topic has. */
+/* A client that omits such a config may not know that the mirror has made it an override. */
 static bool
 is_copied_default(const struct resource *r, struct conf_pair own)
 {
-	struct conf_topic defaults, applied;
 	struct rk_str why;
 
-	if (r->type != META_OF_TOPIC
-	    || meta_mirror_check_config(r->p, r->name, (struct conf_pair){ own.name, RK_STR_NULL }, &why) == RK_OK)
-		return false;
-	conf_topic_defaults(r->p->conf, &defaults);
-	applied = defaults;
-	return conf_topic_apply(&applied, own.name, own.value) == RK_OK && conf_topic_eq(&applied, &defaults);
+	return r->type == META_OF_TOPIC && meta_mirror_stores_default(own.name)
+	    && meta_mirror_check_config(r->p, r->name, (struct conf_pair){ own.name, RK_STR_NULL }, &why) != RK_OK;
 }
 
 /* AlterConfigs: what is not named goes. */

@@ -18,7 +18,7 @@
 #include "src/mirror/inside.h"
 #include "storage/log/compact.h"
 
-enum { TOPIC_RESOURCE = 2, BATCH_MAX = 2000, RETRY_MS = 1000, QUIET_FAILURES = 4 };
+enum { TOPIC_RESOURCE = 2, BATCH_MAX = 2000, RETRY_MS = 1000, RETRY_MAX_MS = 300000, QUIET_FAILURES = 4 };
 enum { POLICY, MIN_LAG, DELETE_RETENTION, KEYS };
 static const char *const keys[KEYS] = { "cleanup.policy", "min.compaction.lag.ms", "delete.retention.ms" };
 
@@ -37,6 +37,7 @@ struct permit {
 	bool asked;          /* it is in the check's list of that name */
 	bool located;        /* by the last response */
 	int64_t retry_ms;
+	int64_t failing_ms;  /* when the first of the failed requests in a row was made; INT64_MAX: none */
 	uint32_t failures;   /* in a row, counting only those before which the log had grown */
 	int64_t failed_limit;
 };
@@ -82,13 +83,16 @@ move(struct mirror_check *k, struct permit *p, struct rk_list *list)
 	p->located = false;
 }
 
+/* The pause is half as long as the requests have been failing, so it grows exponentially. */
 static void
 fail(struct mirror_check *k, struct permit *p, const char *why)
 {
+	int64_t now_ms = rk_now(k->fetcher.mirror->set->env);
 	char effect[400];
 
 	move(k, p, NULL);
-	p->retry_ms = rk_max(p->retry_ms, rk_now(k->fetcher.mirror->set->env) + RETRY_MS);
+	p->failing_ms = rk_min(p->failing_ms, p->wanted.at_ms);
+	p->retry_ms = rk_max(p->retry_ms, now_ms + rk_min(rk_max((now_ms - p->failing_ms) / 2, RETRY_MS), RETRY_MAX_MS));
 	if (p->wanted.limit == p->failed_limit)
 		return;
 	p->failed_limit = p->wanted.limit;
@@ -195,6 +199,7 @@ on_configs(struct mirror_check *k, const struct kp_describe_configs_res_results 
 		p->granted = (struct grant){ p->wanted.limit, p->wanted.at_ms, source.min_compaction_lag_ms,
 			source.delete_retention_ms };
 		p->failures = 0;
+		p->failing_ms = INT64_MAX;
 		move(k, p, NULL);
 	}
 }
@@ -398,7 +403,7 @@ request_permit(void *set, struct core_partition *at)
 	rk_assert(core_read_only(at));
 	if (p == NULL) {
 		p = rk_new(struct permit);
-		*p = (struct permit){ .at = at, .retry_ms = now_ms };
+		*p = (struct permit){ .at = at, .retry_ms = now_ms, .failing_ms = INT64_MAX };
 		rk_list_init(&p->link);
 		rk_map_add(&s->permits, &p->node, hash_of(at));
 	}

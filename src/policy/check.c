@@ -86,7 +86,7 @@ policy_check(struct policy_set *s, const struct policy *p, const struct policy_t
 		check_name(s, p, after->name, report);
 	for (uint32_t i = 0; i < p->rule_count; i++)
 		check_rule(p, &p->rules[i], before, after, report);
-	for (uint64_t others = after->overrides & ~p->overrides_allowed; others != 0; others &= others - 1)
+	for (uint64_t others = after->overrides & ~(p->overrides_allowed | after->exempt); others != 0; others &= others - 1)
 		check_override(p, __builtin_ctzll(others), before, after, report);
 }
 

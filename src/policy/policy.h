@@ -24,6 +24,7 @@ struct policy_topic {
 	int32_t partitions, replication_factor;
 	struct conf_topic config; /* start with the defaults */
 	uint64_t overrides;       /* the configs that the topic sets itself */
+	uint64_t exempt;          /* those to which overrides.allowed does not apply */
 };
 
 /* Sets one of the topic's own configs. Ignores invalid ones, and the lists of throttled replicas. */

@@ -1,5 +1,7 @@
 """A standby removes no records because of outdated configs or its own defaults, and drops no dead letters."""
 import functools
+import http.client
+import re
 import time
 from pathlib import Path
 
@@ -18,7 +20,7 @@ VALUE = b"x" * 600000  # one record fills a segment
 
 @pytest.fixture
 def east(namespace, scratch, check):
-    with running_site(check, scratch, "east", 1, ["log.cleaner.enable=false"]) as site:
+    with running_site(check, scratch, "east", 1, ["log.cleaner.enable=false", "rookery.http.listeners=HOST:9404"]) as site:
         yield site
 
 
@@ -106,7 +108,7 @@ def test_outdated_tombstone_retention(east, west, check):
         create(east, topic, {**COMPACT, "delete.retention.ms": "0"})
     start(east, west)
     set_defaults(west, "rookery.policy.p.overrides.allowed=[segment.bytes]")
-    configure(east, "--topic", "kept", "delete.retention.ms=3600000")
+    configure(east, "--topic", "kept", "delete.retention.ms=3600000,flush.ms=7000000")
     for topic in "kept", "removed":
         produce(east, topic, 1, None, b"gone")
         for end in 4, 7, 10:
@@ -130,6 +132,29 @@ def test_unconfirmed_growth(east, west, check):
     check.says("the doctor names the cause", report, report.status, "its cleanup.policy does not compact", "connect to the mirror's source")
 
 
+def test_retries_slow_down(east, west, check):
+    def requests():
+        connection = http.client.HTTPConnection(east[1].addr, 9404, timeout=30)
+        connection.request("GET", "/metrics")
+        text = connection.getresponse().read().decode()
+        connection.close()
+        return int(re.search(r'requests_total{request="DescribeConfigs"} (\d+)', text)[1])
+
+    def pauses():
+        seen = requests()
+        time.sleep(2)
+        return requests() == seen
+
+    create(east, "t", COMPACT)
+    set_defaults(west, "mirror.metadata.refresh.interval.ms=3600000,rookery.policy.p.overrides.allowed=[segment.bytes,min.cleanable.dirty.ratio]")
+    start(east, west)
+    configure(east, "--topic", "t", "cleanup.policy=delete,flush.ms=7000000")
+    before = requests()
+    produce(east, "t", 3)
+    assert until(lambda: requests() >= before + 5, 60)
+    check("the pauses between refused requests grow", until(pauses, 20))
+
+
 @pytest.mark.parametrize("line", ["sync.topic.configs.enabled=false", "topic.properties.exclude=cleanup.policy"], ids=["disabled", "excluded"])
 def test_own_policy(east, west, check, line):
     set_defaults(west, "log.cleanup.policy=compact,log.segment.bytes=1048576,log.cleaner.min.cleanable.ratio=0")
@@ -150,6 +175,27 @@ def test_own_defaults(east, west, check):
     produce(west, "own", 5)
     becomes(check, "the defaults apply to the standby's own topic", lambda: west.c.end("own", at=-2), 5)
     check.equal("but not to the copy", (west.c.end("t", at=-2), count(west, "t")), (0, 5))
+
+
+def test_other_defaults_at_the_controller(east, west, check):
+    set_defaults(east, "log.retention.ms=259200000")
+    set_defaults(west, "rookery.policy.p.overrides.allowed=[segment.bytes]")
+    create(east, "t", {})
+    start(east, west)
+    resource = {"resource_type": 2, "resource_name": "t", "configs": wire.entries({"segment.bytes": "1048576"})}
+    check.equal("AlterConfigs may omit a copied default", wire.ask(west.c, "alter_configs", 0, resources=[resource])["responses"][0]["error_code"], 0)
+    act(west, "--stop", "--planned", "--topics", "t")
+    check.equal("overrides.allowed does not refuse it", wire.overrides(west.c, "t")["retention.ms"], "259200000")
+
+
+def test_dead_letters_with_a_prefix(east, west, check):
+    create(east, "jobs", {})
+    create(east, "dlq.jobs", {"errors.deadletterqueue.group.enable": "true"})
+    configure(east, "--entity-type", "groups", "--entity-name", "s", "errors.deadletterqueue.topic.name=dlq.jobs,share.delivery.count.limit=3")
+    start(east, west, "topic.prefix=e.")
+    wire.sync(west.c, "m", wire.RUN)
+    got = west.run("configs", "--describe", "--entity-type", "groups", "--entity-name", "s")
+    check.equal("only the topic's name is held back", ["limit=3" in got.text, "dlq.jobs" in got.text], [True, False])
 
 
 def test_dead_letters(east, west, check):

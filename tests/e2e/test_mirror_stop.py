@@ -83,6 +83,18 @@ def test_unusable_dead_letter_topic(east, west, check):
     check.says("unless the loss is accepted", mirror(west, "--stop --planned --topics t --accept-loss"), 0)
 
 
+def test_stopped_dead_letter_topic(east, west, check):
+    add_workers(east)
+    configure(east, "workers", DEAD_LETTERS)
+    start(east, west, ".*")
+    succeeds(mirror(west, "--stop --planned --topics dlq.t"))
+    configure(east, "workers", DEAD_LETTERS + "=dlq.t")
+    check("the stop names the remedy", until(lambda: mirror(west, "--stop --planned --topics t --dry-run").has(1, "Set the group's"), 10))
+    check.equal("the source cannot choose a live topic", configs(west, "workers"), {})
+    configure(west, "workers", DEAD_LETTERS + "=dlq.t")
+    check.says("the operator can", mirror(west, "--stop --planned --topics t"), 0)
+
+
 def test_group_configs(east, west, check):
     assert wire.commit(east.c, "g", "t", 1) == wire.commit(east.c, "tuned", "t", 1) == 0
     for group in "g", "tuned", "new", "excluded":
@@ -194,6 +206,25 @@ def test_offsets_of_a_drill(east, west, check):
     check.equal("they go where the source has none", [wire.committed(west.c, "g", topic)[0] for topic in ("idle", "t")], [-1, 5])
 
 
+@pytest.mark.parametrize("switch", ["undo", "fail_back"])
+def test_later_commits(east, west, check, switch):
+    assert east.c.create("u", 2) == wire.commit(east.c, "g", "t", 5) == wire.set_share_start(east.c, "s", "t", 5) == 0
+    start(east, west, ".*")
+    succeeds(mirror(west, "--stop --planned --topics .*"))
+    source, standby = (east, west) if switch == "undo" else (west, east)
+    if switch == "undo":
+        succeeds(mirror(west, "--start --topics .* --undo-stop"))
+    else:
+        start(west, east, ".* --fail-back")
+    assert wire.commit(standby.c, "g", "u", 0) == wire.set_share_start(standby.c, "s", "u", 0) == 0
+    wire.retried(source.c, "alter_share_group_offsets", 0, group_id="s", topics=[{"topic_name": "u", "partitions": [{"partition_index": 1}]}])
+    for _ in range(2):
+        wire.sync(standby.c, "m", wire.RUN)
+    check.says("a planned stop names them", mirror(standby, "--stop --planned --topics .*"), 0, "They are kept")
+    starts = [p["start_offset"] for t in wire.share_topics(standby.c, "s") if t["topic_name"] == "u" for p in t["partitions"]]
+    check.equal("commits on the standby stay", (wire.committed(standby.c, "g", "u")[0], starts), (0, [0, 0]))
+
+
 def test_acknowledgements_of_dropped_records(east, west, check):
     assert wire.set_share_start(east.c, "s", "t", 0) == 0
     start(east, west, "t")
@@ -214,6 +245,16 @@ def test_refused_configs(east, west, check):
     run(west, "configs --alter --topic t --add-config max.compaction.lag.ms=1000")
     run(east, "configs --alter --topic t --add-config min.compaction.lag.ms=2000,retention.ms=-1")
     check.says("they hold a planned stop back", mirror(west, "--stop --planned --topics t --timeout 1"), 1, "topic.properties.exclude")
+
+
+def test_configs_against_a_policy(east, west, check):
+    start(east, west, "t")
+    run(west, "configs --alter --broker-defaults --add-config rookery.policy.p.config.retention.ms.min=5000000")
+    run(east, "configs --alter --topic t --add-config retention.ms=4000000")
+    check.says("the stop names the rule and the remedy", mirror(west, "--stop --planned --topics t --timeout 1"), 1,
+               "retention.ms.min", "topic.properties.exclude")
+    succeeds(mirror(west, "--alter --add-config topic.properties.exclude=retention.ms"))
+    check.says("which works", mirror(west, "--stop --planned --topics t"), 0)
 
 
 def test_topics_left_behind(east, west, check):

@@ -362,8 +362,7 @@ states_after_alter(const struct coord_sharers *k, struct coord_parts parts, bool
 {
 	struct coord_share_states s = coord_share_states_coming(k, parts, a);
 
-	if (mirrored && k->epoch < INT32_MAX
-	    && (only_mirrored(k) || coord_parts_less(topics_of(s.ready, a), topics_of(parts, a), a).count == 0))
+	if (mirrored && k->epoch < INT32_MAX && (only_mirrored(k) || coord_parts_less(s.ready, parts, a).count == 0))
 		s.mirrored_epoch = k->epoch + 1;
 	return s;
 }

@@ -10,6 +10,7 @@
 #include "protocol/mirror.h"
 #include "src/config/topic.h"
 #include "src/meta/mirror/patterns.h"
+#include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/enforce.h"
@@ -197,7 +198,7 @@ add_topic(struct update *u, const struct layout *l)
 	    || conf_topic_check_cached(p->conf, &u->cache, pair, keys.count, NULL, 0, p->arena, &u->why) != RK_OK)
 		return RK_INVALID_CONFIG;
 	struct meta_topic_change change = { META_CREATE, u->topic.name, .partitions = l->count, .factor = l->factor,
-		.configs = pair, .config_count = keys.count, .by_mirror = true };
+		.configs = pair, .config_count = keys.count, .exempt = meta_mirror_stores_default };
 	if (meta_policy_check(p, &change, &u->why) != RK_OK)
 		return RK_POLICY_VIOLATION;
 	u->topic.id = rk_env_uuid(p->env);

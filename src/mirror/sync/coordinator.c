@@ -20,6 +20,7 @@ free_mirror(struct sync_mirror *m)
 	for (int i = 0; i < SYNC_PHASES; i++)
 		mirror_sync_report_free(m->report[i]);
 	rk_mem_put(m->synced_groups.at);
+	rk_mem_put(m->stale_offsets.at);
 	rk_mem_put(m->skipped_topics.at);
 	rk_mem_put(m->shared_acls.at);
 	rk_mem_put(m->groups.at);

@@ -113,8 +113,10 @@ mirror_sync_cutover_ends(struct sync_round *r)
 			unknown(t, rk_lit("The source topic is missing or was created again."));
 		else if (t->partitions.len != t->local_partitions)
 			unknown(t, rk_lit("The source topic has a different number of partitions."));
-		else if (t->unsynced || (!t->has_configs && !t->configs_denied))
-			unknown(t, rk_lit("The topic's configs are not synced yet."));
+		else if (t->unsynced)
+			unknown(t, rk_lit("The topic's configs are not synced yet. Check that this cluster has an active controller."));
+		else if (!t->has_configs && !t->configs_denied && r->conf->sync_topic_configs_enabled)
+			unknown(t, rk_lit("The source did not return the topic's configs. Resolve the problem that --describe lists."));
 		else if (has_emptied_policy(r, t))
 			unknown(t, rk_lit("Its cleanup.policy is empty because of " META_MIRROR_KEEP_HISTORY ", and would stay so. Add "
 			    "cleanup.policy to the mirror's topic.properties.exclude, set it here to the source's value, and remove the "

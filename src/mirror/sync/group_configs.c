@@ -115,17 +115,32 @@ report_missing(struct sync_round *r, const struct group *g, struct rk_str key)
 	    mirror_sync_print(r, "%.*s %.*s", SYNC_TEXT(g->update.name), SYNC_TEXT(key)));
 }
 
-/* Brokers write dead letters without authorization, and the source has checked only the right to its own topic. */
+/* Brokers write dead letters without authorization, and the source has checked only the right to its own topic. That
+ * right does not extend to a stopped copy. With a prefix, the name means another topic here. */
+static bool
+may_direct_dead_letters(struct sync_round *r, const struct group *g, struct rk_str key)
+{
+	const struct sync_topic *t = g->dead_letters.len > 0 ? mirror_sync_local_topic(r, g->dead_letters) : NULL;
+	struct rk_str local;
+
+	if (!mirror_sync_state(r->node).has_authorizer)
+		return r->conf->topic_prefix.len == 0 || !rk_str_is(key, DEAD_LETTERS);
+	if (t == NULL || !t->ours || r->conf->topic_prefix.len > 0)
+		return false;
+	return t->state.state == META_MIRROR_MIRRORING || t->state.state == META_MIRROR_PAUSED
+	    || (meta_config(&r->view, GROUP_RESOURCE, g->update.name, rk_lit(DEAD_LETTERS), &local)
+		&& rk_str_eq(rk_str_trim(local), g->dead_letters));
+}
+
 static bool
 may_copy(struct sync_round *r, const struct group *g, struct conf_pair c)
 {
 	const struct sync_group_configs *all = r->group_configs;
-	const struct sync_topic *t = g->dead_letters.len > 0 ? mirror_sync_local_topic(r, g->dead_letters) : NULL;
 
 	if (!all->mirrors || !r->conf->sync_group_offsets_enabled || (!g->mirrored && all->has_writable_topics))
 		return false;
 	return !rk_str_has_prefix(c.name, rk_lit("errors.deadletterqueue.")) || c.value.len <= 0
-	    || !mirror_sync_state(r->node).has_authorizer || (t != NULL && t->ours && r->conf->topic_prefix.len == 0);
+	    || may_direct_dead_letters(r, g, c.name);
 }
 
 static void
@@ -281,7 +296,9 @@ dead_letter_obstacle(struct sync_round *r, struct rk_str group, struct rk_str *t
 	struct rk_str name;
 
 	if (!meta_config(&r->view, GROUP_RESOURCE, group, rk_lit(DEAD_LETTERS), &name) || rk_str_trim(name).len == 0)
-		return "is not set here. Mirror that topic, or set the group's " DEAD_LETTERS;
+		return r->conf->topic_prefix.len > 0 || core_topic_named(r->node->core, *topic) != NULL
+		    ? "is not set here. Set the group's " DEAD_LETTERS
+		    : "is not set here. Mirror that topic, or set the group's " DEAD_LETTERS;
 	*topic = rk_str_trim(name);
 	const struct core_topic *local = core_topic_named(r->node->core, *topic);
 	const struct sync_topic *t = mirror_sync_local_topic(r, *topic);

@@ -9,7 +9,7 @@
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
-enum { GROUPS_PER_REQUEST = 100 };
+enum { GROUPS_PER_REQUEST = 100, STALE_MS = 600000 };
 
 struct sync_group *
 mirror_sync_group(struct sync_round *r, struct rk_str name)
@@ -181,6 +181,37 @@ confirm_source(struct sync_round *r, const struct sync_group *g)
 	}
 }
 
+/* Nothing stored shows when an offset was committed, so the round of a fail-back or an undo notes those that it finds.
+ * They can be deleted only once the logs are compared. The notes expire, because a group may commit the same again. */
+static bool
+predates_switch(struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
+    const struct sync_row *row)
+{
+	int64_t numbers[] = { row->partition, row->commit.offset, row->commit.epoch };
+	uint64_t hash = rk_hash(g->name.at, (size_t)g->name.len,
+	    rk_hash(numbers, sizeof numbers, rk_hash(&t->id, sizeof t->id, 0)));
+
+	if (t->switched)
+		*SYNC_ADD(r, r->stale_offsets) = hash;
+	return t->switched
+	    || (rk_now(r->node->env) < r->mirror->stale_until_ms && mirror_sync_memo_has(&r->mirror->stale_offsets, hash));
+}
+
+void
+mirror_sync_keep_stale_offsets(struct sync_round *r)
+{
+	struct sync_mirror *m = r->mirror;
+
+	if (rk_now(r->node->env) >= m->stale_until_ms)
+		mirror_sync_memo_keep(&m->stale_offsets, (struct sync_memo){ 0 });
+	if (r->stale_offsets.len == 0)
+		return;
+	SYNC_EACH(hash, m->stale_offsets)
+		*SYNC_ADD(r, r->stale_offsets) = *hash;
+	mirror_sync_memo_keep(&m->stale_offsets, r->stale_offsets);
+	m->stale_until_ms = rk_now(r->node->env) + STALE_MS;
+}
+
 /* An offset that was committed here while the topic was writable gives way to the source's group, as in
  * src/coord/group/mirrored.c. A group that the source lacks may have been deleted there, or never have reached it. */
 static bool
@@ -189,12 +220,12 @@ is_superseded(struct sync_round *r, struct sync_group *g, const struct sync_topi
 	if (!coord_was_writable(r->node->core, t->id)
 	    || (t->state.undo_epoch == 0 && row->commit.epoch >= t->state.fail_back_epoch))
 		return false;
-	if (g->relevant || g->state.len > 0)
+	if ((g->relevant || g->state.len > 0) && predates_switch(r, g, t, row))
 		return true;
 	g->undecided = true;
 	r->mirror->searched_generation = 0; /* so that it stays in the report */
 	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
-	    "cluster, and the source lacks the group. They are kept. If it was deleted there, or has read dropped records, "
+	    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
 	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
 	return false;
 }

@@ -213,6 +213,7 @@ mirror_sync_count_groups(struct sync_round *r)
 			*SYNC_ADD(r, synced) = g->fingerprint | (!g->relevant ? 0 : g->reads_own_topics ? 3 : 1);
 	}
 	mirror_sync_memo_keep(&r->mirror->synced_groups, synced);
+	mirror_sync_keep_stale_offsets(r);
 	if (r->incomplete[r->phase])
 		r->mirror->searched_generation = 0;
 	if (r->mode != KP_SYNC_CUTOVER)

@@ -98,6 +98,8 @@ struct sync_mirror {
 	struct sync_schedule topics, offsets;
 	struct sync_report *report[SYNC_PHASES];
 	struct sync_memo synced_groups, skipped_topics, advanced_shares;
+	struct sync_memo stale_offsets; /* this cluster's own, as they were at a fail-back or an undone stop */
+	int64_t stale_until_ms;
 	struct sync_memo shared_acls; /* local ACLs that are not this mirror's copies, but that the source has or had too */
 	struct sync_names groups;     /* those with offsets of mirrored topics */
 	int64_t acls_held_until_ms;   /* 0: none is held */
@@ -179,8 +181,9 @@ struct sync_topic {
 
 	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
 	bool updated;                                     /* the controller has committed it */
-	struct rk_str violation;                          /* not empty: a topic policy refused it, or it is invalid */
-	bool unsynced;                                    /* it is a SYNC that is not known to be committed */
+	bool switched;                                    /* and it was a fail-back, or undid a stop */
+	struct rk_str violation;                          /* not empty: why the controller refused it, and the remedy */
+	bool unsynced;                                    /* it is a SYNC with an effect, and not known to be committed */
 	enum kp_sync_verdict verdict;                     /* 0: undecided, or not to be reported */
 	struct rk_str message;
 	int64_t records, older_records; /* as in the response */
@@ -295,6 +298,7 @@ struct sync_round {
 	struct rk_set topic_names, group_names, users;
 	SYNC_LIST(struct sync_group) groups;
 	SYNC_LIST(struct sync_idle_group) idle_groups;
+	struct sync_memo stale_offsets; /* to be added to the mirror's */
 	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
 	int32_t row_count, groups_synced;
 	uint64_t generation;
@@ -446,6 +450,7 @@ void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);
 struct sync_group *mirror_sync_group_add(struct sync_round *, struct rk_str name); /* may move the others */
+void mirror_sync_keep_stale_offsets(struct sync_round *);
 bool mirror_sync_is_mirrored_group(const struct sync_group *);
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */

@@ -2,6 +2,7 @@
 #include "src/mirror/sync/rules.h"
 #include "base/formats/escape.h"
 #include "src/config/mirror.h"
+#include "src/meta/mirror/defaults.h"
 
 static bool
 is_separator(char c)
@@ -78,19 +79,6 @@ mirror_sync_loop(const struct sync_origin *o, struct rk_str name, struct rk_str 
 	return NULL;
 }
 
-/* The source's default for such a key is always stored: this cluster's can change, or differ between brokers. */
-static bool
-deletes_records(struct rk_str key)
-{
-	static const char *const keys[] = { "cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms",
-		"min.compaction.lag.ms" };
-
-	for (size_t i = 0; i < rk_countof(keys); i++)
-		if (key.len > 0 && key.at[0] == keys[i][0] && rk_str_is(key, keys[i]))
-			return true;
-	return false;
-}
-
 /* The source's default for such a key is stored if it differs from this cluster's. */
 static bool
 affects_producers(struct rk_str key)
@@ -126,7 +114,8 @@ enum sync_config_action
 mirror_sync_config_action(const struct conf_topic *defaults, struct conf_pair source, bool overridden,
     struct rk_str local)
 {
-	bool stored = overridden || deletes_records(source.name), copied = stored || affects_producers(source.name);
+	bool stored = overridden || meta_mirror_stores_default(source.name);
+	bool copied = stored || affects_producers(source.name);
 
 	if (source.value.len >= 0 && rk_str_is(source.name, "min.insync.replicas"))
 		return min_isr_action(defaults, source, local);

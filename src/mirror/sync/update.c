@@ -1,8 +1,9 @@
 /* update.c - has the controller apply a round's decisions about topics, and waits until this broker sees them. */
+#include "src/meta/mirror/defaults.h"
 #include "src/meta/policy/enforce.h"
 #include "src/mirror/sync/round.h"
 
-enum { RECORDS_PER_REQUEST = 5000, RECORDS_PER_TOPIC = 5, POLL_MS = 10, POLLS_MAX = 300 };
+enum { TOPIC_RESOURCE = 2, RECORDS_PER_REQUEST = 5000, RECORDS_PER_TOPIC = 5, POLL_MS = 10, POLLS_MAX = 300 };
 
 typedef struct kp_update_mirror_topics_req request;
 typedef struct kp_update_mirror_topics_req_topics item;
@@ -11,7 +12,8 @@ typedef struct kp_update_mirror_topics_req_topics item;
 static void
 take_violation(struct sync_round *r, struct sync_topic *t, const item *sent, struct rk_str why)
 {
-	t->violation = mirror_sync_print(r, "%.*s Change the policy, or exempt the topic from it.", why.len, why.at);
+	t->violation = mirror_sync_print(r, "%.*s Change the policy, exempt the topic from it, or add a refused config to "
+	    "topic.properties.exclude.", why.len, why.at);
 	if (sent->operation == KP_UPDATE_SYNC)
 		mirror_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%s", t->violation.at);
 	else
@@ -27,10 +29,17 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	if (err == RK_OK) {
 		t->updated |= decisive;
 		t->unsynced &= !decisive;
+		t->switched |= kp_update_fails_back(sent->operation);
 		if (kp_update_fails_back(sent->operation))
 			rk_say(RK_WARN, "Mirror %s: topic %s %s, which drops %" PRId64 " offsets that the source lacks, and %" PRId64
 			    " that it has deleted.", r->mirror->name, t->name.at, t->undoes ? "undoes its stop" : "fails back", t->records,
 			    t->older_records);
+		return;
+	}
+	if (decisive && sent->operation == KP_UPDATE_SYNC && !t->unsynced && !rk_err_retriable(err)) {
+		mirror_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "The source's configs hold here only as defaults, because the "
+		    "controller refused them with %s. %.*s Correct that, or add them to topic.properties.exclude.", rk_err_name(err),
+		    SYNC_TEXT(why));
 		return;
 	}
 	if (err == RK_POLICY_VIOLATION && meta_policy_is_violation(why)) {
@@ -43,11 +52,11 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	bool transient = rk_err_retriable(err) || err == RK_TOPIC_ALREADY_EXISTS || err == RK_POLICY_VIOLATION;
 	r->incomplete[r->phase] |= transient || err == RK_INVALID_REPLICATION_FACTOR;
 	r->unsettled |= transient;
+	why = mirror_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
+	if (sent->operation == KP_UPDATE_SYNC && !rk_err_retriable(err))
+		t->violation = mirror_sync_print(r, "%s Correct that, or add a refused config to topic.properties.exclude.", why.at);
 	if (transient && r->patient)
 		return;
-	why = mirror_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
-	if (err == RK_INVALID_CONFIG && sent->operation == KP_UPDATE_SYNC)
-		t->violation = mirror_sync_print(r, "%s Correct that, or add the config to topic.properties.exclude.", why.at);
 	if (sent->operation != KP_UPDATE_SYNC && sent->operation != KP_UPDATE_ALIGNED)
 		mirror_sync_refuse(r, t, why);
 	else
@@ -103,13 +112,29 @@ count_capable_brokers(struct sync_round *r)
 	return count;
 }
 
+/* A SYNC that only stores the values in force as overrides does not hold back a planned stop. */
+static bool
+has_effect(const struct sync_round *r, const struct sync_topic *t)
+{
+	struct conf_topic applied = r->defaults;
+	struct rk_str old;
+
+	if (t->partitions.len > t->local_partitions)
+		return true;
+	SYNC_EACH(c, t->update.configs)
+		if (!meta_mirror_stores_default(c->name) || meta_config(&r->view, TOPIC_RESOURCE, t->name, c->name, &old)
+		    || c->value.len < 0 || conf_topic_apply(&applied, c->name, c->value) != RK_OK)
+			return true;
+	return !conf_topic_eq(&applied, &r->defaults);
+}
+
 static void
 add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 {
 	request *q = request_for(r, RECORDS_PER_TOPIC + t->partitions.len + t->update.configs.len);
 	item *u = &t->update;
 
-	t->unsynced = u->operation == KP_UPDATE_SYNC;
+	t->unsynced = u->operation == KP_UPDATE_SYNC && has_effect(r, t);
 	u->name = t->name;
 	u->topic_id = t->id;
 	u->source_topic_id = t->source_id;
