@@ -35,7 +35,10 @@ struct deletion {
 	struct tier_write *writing;
 	struct st_remote_op *op; /* reads the ownership, or deletes leftovers or the descriptor */
 	struct st_list_cursor cursor; /* of the leftovers */
-	bool purged;
+	bool all_listed;
+	struct st_listed_segment leftover[ST_PURGED_MAX];
+	uint32_t leftovers;
+	int64_t deleted_ms; /* of the topic's mark, whose delay has passed */
 	struct st_ownership ownership;
 	enum reason reason; /* for the descriptor; KEEP: only segments are deleted */
 	uint32_t count, pending;
@@ -221,13 +224,28 @@ on_purged(void *arg, struct st_remote_result *result)
 		finish(d, false);
 		return;
 	}
-	if (result->listed_count > 0) {
-		RK_RARE("tier: an unrecorded object of a deleted topic is deleted");
-		rk_say(RK_INFO, "Deleted %u unrecorded objects of partition %d of the topic with the ID %s from remote storage: %s.",
-		    result->listed_count, d->partition.index, rk_uuid_text(d->partition.topic_id, id), reason_text[d->reason]);
+	RK_RARE("tier: an unrecorded object of a deleted topic is deleted");
+	rk_say(RK_INFO, "Deleted %u unrecorded objects of partition %d of the topic with the ID %s from remote storage: %s.",
+	    d->leftovers, d->partition.index, rk_uuid_text(d->partition.topic_id, id), reason_text[d->reason]);
+	d->leftovers = 0;
+	confirm_ownership(d, true);
+}
+
+/* The listing may have taken long, and may show the objects of a restored topic or of a new owner. */
+static void
+on_listed(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+
+	d->op = NULL;
+	if (!succeeded(d, result) || !tier_running(d->tier)) {
+		finish(d, false);
+		return;
 	}
-	d->purged = result->next == NULL;
-	if (!d->purged)
+	d->leftovers = result->listed_count;
+	memcpy(d->leftover, result->listed, d->leftovers * sizeof *d->leftover);
+	d->all_listed = result->next == NULL;
+	if (!d->all_listed)
 		d->cursor = *result->next;
 	confirm_ownership(d, true);
 }
@@ -239,10 +257,15 @@ delete_leftovers(struct deletion *d)
 	struct tier *t = d->tier;
 	const struct st_history *h = st_catalog_history(&t->catalog, d->partition.topic_id, d->partition.index);
 
-	if (h == NULL || h->count > 0 || h->deleted_ms == 0 || core_topic_of(t->core, d->partition.topic_id) != NULL)
+	if (h == NULL || h->count > 0 || h->deleted_ms != d->deleted_ms
+	    || core_topic_of(t->core, d->partition.topic_id) != NULL)
 		finish(d, false);
+	else if (d->leftovers > 0)
+		d->op = st_remote_purge(t->remote, &h->partition, d->leftover, d->leftovers, on_purged, d);
+	else if (!d->all_listed)
+		d->op = st_remote_list_objects(t->remote, &h->partition, &d->cursor, on_listed, d);
 	else
-		d->op = st_remote_purge(t->remote, &h->partition, &d->cursor, on_purged, d);
+		delete_descriptor(d);
 }
 
 static void
@@ -256,7 +279,7 @@ on_ownership(void *arg, struct st_remote_result *result)
 		finish(d, false);
 	else if (d->count > 0)
 		delete_objects(d);
-	else if (d->reason == TOPIC_DELETED && !d->purged)
+	else if (d->reason == TOPIC_DELETED)
 		delete_leftovers(d);
 	else
 		delete_descriptor(d);
@@ -415,6 +438,7 @@ delete_history(struct tier *t, struct st_history *h, enum reason reason)
 	t->slot[SLOT_DELETE].used++;
 	struct deletion *d = new_deletion(t, h);
 	d->reason = chosen.count == 0 ? reason : KEEP;
+	d->deleted_ms = h->deleted_ms;
 	start(d, &chosen, true);
 }
 

@@ -2,7 +2,7 @@
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 
-enum { OFFSET_DIGITS = 20, ID_LEN = RK_UUID_TEXT - 1, PURGED_MAX = 48 };
+enum { OFFSET_DIGITS = 20, ID_LEN = RK_UUID_TEXT - 1 };
 
 struct discovery {
 	struct st_remote_op op;
@@ -10,7 +10,7 @@ struct discovery {
 	struct st_remote_segment described;
 	struct rk_str first_read;
 	struct st_list_cursor cursor;
-	const char *purged[PURGED_MAX]; /* the keys that are left to delete */
+	struct st_listed_segment purged[ST_PURGED_MAX]; /* the objects that are left to delete */
 	uint32_t purged_count;
 };
 
@@ -100,40 +100,56 @@ st_remote_list(struct st_remote *r, const struct st_remote_partition *p, const s
 /* --- Deleting what is listed */
 
 static void
-purge_next(struct st_remote_op *op)
-{
-	struct discovery *d = rk_of(op, struct discovery, op);
-
-	if (op->arena.over)
-		st_op_fail(op, RK_OBJECT_LOCAL, "out of memory");
-	if (d->purged_count == 0 || op->arena.over) {
-		st_op_finish(op);
-		return;
-	}
-	snprintf(op->key, sizeof op->key, "%s", d->purged[--d->purged_count]);
-	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE }, purge_next);
-}
-
-static void
-purge_page(struct st_remote_op *op)
+got_objects(struct st_remote_op *op)
 {
 	struct discovery *d = rk_of(op, struct discovery, op);
 	const struct rk_object_request *q = &op->request;
 	uint32_t i = 0;
 
-	for (; i < q->count && d->purged_count < PURGED_MAX; i++)
+	for (; i < q->count && op->result.listed_count < ST_PURGED_MAX; i++) {
+		d->cursor.current = (struct st_listed_segment){ 0 };
 		if (advance(op, &q->entry[i]) != ST_OBJECTS)
-			d->purged[d->purged_count++] = rk_arena_print(&op->arena, "%s%c", q->entry[i].key, '\0').at;
-	op->result.listed_count = d->purged_count;
+			d->purged[op->result.listed_count++] = d->cursor.current;
+	}
+	op->result.listed = d->purged;
 	op->result.next = q->more || i < q->count ? &d->cursor : NULL;
-	purge_next(op);
+	st_op_finish(op);
 }
 
 struct st_remote_op *
-st_remote_purge(struct st_remote *r, const struct st_remote_partition *p, const struct st_list_cursor *from,
+st_remote_list_objects(struct st_remote *r, const struct st_remote_partition *p, const struct st_list_cursor *from,
     st_remote_done *done, void *arg)
 {
-	return list(begin(r, p, (struct st_listed_segment){ 0 }, done, arg), from, purge_page);
+	return list(begin(r, p, (struct st_listed_segment){ 0 }, done, arg), from, got_objects);
+}
+
+static void
+purge_next(struct st_remote_op *op)
+{
+	struct discovery *d = rk_of(op, struct discovery, op);
+	const struct st_listed_segment *listed = &d->purged[--d->purged_count];
+	struct st_remote_segment s = *op->segment;
+	enum st_remote_object object = 0;
+
+	while (object + 1 < ST_OBJECTS && listed->bytes[object] < 0)
+		object++;
+	s.start = listed->start;
+	s.id = listed->id;
+	st_remote_key(op->remote, &s, object, op->key);
+	st_op_request(op, &(struct rk_object_request){ .verb = RK_OBJECT_DELETE }, d->purged_count > 0 ? purge_next : NULL);
+}
+
+struct st_remote_op *
+st_remote_purge(struct st_remote *r, const struct st_remote_partition *p, const struct st_listed_segment *objects,
+    uint32_t count, st_remote_done *done, void *arg)
+{
+	struct discovery *d = begin(r, p, (struct st_listed_segment){ 0 }, done, arg);
+
+	rk_assert(count > 0 && count <= ST_PURGED_MAX);
+	memcpy(d->purged, objects, count * sizeof *objects);
+	d->purged_count = count;
+	purge_next(&d->op);
+	return &d->op;
 }
 
 /* --- A description. The manifest has no checksum, and the result is kept for good, so two reads must agree. */

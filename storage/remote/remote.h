@@ -96,9 +96,13 @@ struct st_remote_op *st_remote_exists(struct st_remote *, const struct st_remote
 /* One page of a partition's segments. */
 struct st_remote_op *st_remote_list(struct st_remote *, const struct st_remote_partition *,
     const struct st_list_cursor *, st_remote_done *, void *arg);
-/* Deletes the next few objects of a partition's segments, recorded or not. The result has listed_count and next. */
-struct st_remote_op *st_remote_purge(struct st_remote *, const struct st_remote_partition *,
+/* The next few objects of a partition's segments, complete or not. Each entry of listed has one object. */
+enum { ST_PURGED_MAX = 48 };
+struct st_remote_op *st_remote_list_objects(struct st_remote *, const struct st_remote_partition *,
     const struct st_list_cursor *, st_remote_done *, void *arg);
+/* Deletes the objects of such a result, which must not be empty. */
+struct st_remote_op *st_remote_purge(struct st_remote *, const struct st_remote_partition *,
+    const struct st_listed_segment *, uint32_t count, st_remote_done *, void *arg);
 /* Reads a segment's description from its manifest. */
 struct st_remote_op *st_remote_describe(struct st_remote *, const struct st_remote_partition *,
     const struct st_listed_segment *, st_remote_done *, void *arg);

@@ -32,7 +32,8 @@ cluster_ready(struct restore *r, struct cmd_tier *s)
 
 /* --- Planning */
 
-/* Between two batches of a deletion, no segment is in the state DELETE_SEGMENT_STARTED. */
+/* Between two batches of a deletion, no segment is in the state DELETE_SEGMENT_STARTED. After the last batch, the
+ * brokers delete the unrecorded segments. */
 static bool
 is_being_deleted(const struct cmd_inventory *v, const struct cmd_stored_topic *t)
 {
@@ -40,9 +41,9 @@ is_being_deleted(const struct cmd_inventory *v, const struct cmd_stored_topic *t
 
 	for (const struct cmd_stored_partition *p = t->partitions; p != NULL; p = p->next) {
 		const struct st_history *h = st_catalog_history(&s->catalog, t->id, p->index);
-		if (h == NULL || h->count == 0)
+		if (h == NULL)
 			continue;
-		if (h->deleted_ms > 0 && h->deleted_end > rk_max(p->log_start, 0)
+		if (h->deleted_ms > 0 && (h->count == 0 ? p->segments != NULL : h->deleted_end > rk_max(p->log_start, 0))
 		    && rk_wall(host_env(s->world)) - h->deleted_ms >= s->conf->rookery_remote_topic_delete_delay_ms)
 			return true;
 		if (st_history_has_state(h, ST_DELETE_STARTED))

@@ -185,6 +185,11 @@ report_other(struct cmd_inventory *v, const struct cmd_stored_partition *p, bool
 		    "restore the topic into a new cluster instead.\n", id.topic.at, id.index, stored);
 		return true;
 	}
+	if (h != NULL && h->deleted_ms > 0 && stored > 0) { /* the brokers also delete unrecorded segments */
+		printf("%s-%d: LOSS: all its remote segments (%u) would be deleted, because this cluster has recorded the deletion "
+		    "of the topic.\n", id.topic.at, id.index, stored);
+		return true;
+	}
 	if (print_range(&id, "LOSS", deleted, "would be deleted, because this cluster has recorded their deletion"))
 		return true;
 	if (stored > 0 && !cmd_given(v->session->args, "restore"))
