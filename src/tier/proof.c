@@ -6,6 +6,7 @@
  * on it. */
 #include "base/logging/rare.h"
 #include "src/tier/owner.h"
+#include "storage/recovery/epochs_check.h"
 
 enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4, PROOF_LIFETIME_MS = 3600000 };
 
@@ -112,25 +113,54 @@ on_proved(void *arg, struct st_remote_result *result)
 	}
 }
 
+/* The chain and the leader epochs begin at the log start. Below it, a local batch shows which copy has the same
+ * history. The segment is NULL if there is none. */
+static struct tier_link
+find_copy(struct tier_replica *r, int64_t from)
+{
+	const struct st_history *h = tier_history(r);
+	int64_t start = st_log_start(r->at->log);
+	struct tier_link newest = { 0 };
+
+	if (from >= start) {
+		uint32_t i = tier_chain_find(&r->chain, from);
+		rk_assert(i < r->chain.count);
+		return r->chain.link[i];
+	}
+	if (h == NULL)
+		return newest;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int64_t to = rk_min(s->end, start);
+		if (s->state == ST_COPY_FINISHED && s->start <= from && from < to
+		    && (newest.segment == NULL || s->event_ms > newest.segment->event_ms)
+		    && st_log_batch_has_epoch(r->at->log, to - 1, st_epochs_at(&s->epochs, to - 1)))
+			newest = (struct tier_link){ .segment = s, .from = from, .to = to };
+	}
+	return newest;
+}
+
 bool
 tier_copy_is_proved(struct tier_replica *r, int64_t end)
 {
 	/* One copy may cover several local segments, whose deletions are days apart. */
 	if (r->checked_until_ms != 0 && rk_now(r->tier->env) >= r->checked_until_ms)
 		r->checked_end = r->checked_until_ms = 0;
-	int64_t from = rk_max(r->checked_end, st_log_local_start(r->at->log));
+	/* A crash brings back the offsets from the durable log start on. */
+	int64_t first = rk_max(st_log_start_kept(r->at->log), st_log_segment_at(r->at->log, 0).start);
+	int64_t from = rk_max(r->checked_end, first);
 	struct tier_proof *p = &r->proof;
 
 	if (from >= end || r->checking != NULL)
 		return from >= end;
-	uint32_t i = tier_chain_find(&r->chain, from);
-	rk_assert(i < r->chain.count);
-	const struct tier_link *l = &r->chain.link[i];
-	if (!rk_uuid_eq(p->segment, l->segment->id))
-		*p = (struct tier_proof){ .segment = l->segment->id, .doublings = p->doublings };
+	const struct tier_link l = find_copy(r, from);
+	if (l.segment == NULL)
+		return false;
+	if (!rk_uuid_eq(p->segment, l.segment->id))
+		*p = (struct tier_proof){ .segment = l.segment->id, .doublings = p->doublings };
 	if (rk_now(r->tier->env) >= p->retry_ms && tier_slot_take(r, SLOT_CHECK)) {
-		r->checking_end = l->to;
-		r->checking = st_remote_prove(r->tier->remote, l->segment, on_proved, r);
+		r->checking_end = l.to;
+		r->checking = st_remote_prove(r->tier->remote, l.segment, on_proved, r);
 	}
 	return false;
 }

@@ -76,7 +76,8 @@ retained_start(const struct tier_replica *r, const char **reason)
 
 	*reason = start == c->uploaders_start ? "a previous leader has deleted the earlier records"
 					      : "remote storage no longer has the earlier records";
-	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, rk_min(c->copied_end, p->high));
+	int64_t expirable = rk_min(c->copied_end, p->branching ? p->high - 1 : p->high);
+	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, expirable);
 	int64_t rest = end == 0 || conf->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
 	for (uint32_t i = first; conf->retention_bytes >= 0 && i < end; i++)
 		rest += own_bytes(&c->link[i]);
@@ -126,6 +127,8 @@ tier_expire(struct tier_replica *r)
 	const char *reason;
 
 	if (r->tier->stats.owner != TIER_OWNER_SELF || core_configs_outdated(r->tier->core))
+		return;
+	if (r->at->branching && tier_readable_start(r) > c->key.start) /* that evidence may be another history's */
 		return;
 	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start
 	    && (!tier_sync(r) || tier_needs_recovery(r))) {
@@ -241,12 +244,14 @@ tier_trim_local(struct tier_replica *r)
 			break;
 		if (s.end > p->high || (s.active ? s.bytes == 0 : s.end > r->chain.copied_end))
 			break;
-		/* Offsets below the log start may have no copy, so a crash must not bring them back. */
+		/* Offsets below the log start may have no copy, so a crash must not bring them back. A full disk may never
+		 * save the start, so a proved copy of them suffices too. */
 		if (rk_max(st_log_start_kept(p->log), s.start) < st_log_start(p->log)) {
 			RK_RARE("tier: a local deletion waits for a durable log start");
 			st_log_keep_start(p->log);
 			tier_schedule_later(r);
-			break;
+			if (s.active)
+				break;
 		}
 		bool due = s.end <= r->hole_end || local_expiry_ms(p, s) <= rk_expiry_date(r->tier->env);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))

@@ -493,22 +493,29 @@ st_log_clean(struct st_log *l, int64_t limit, int64_t now_ms)
 	return st_log_apply_retention(l, l->rules, limit, now_ms, deleted);
 }
 
-/* Retention is about to delete the oldest segment, which may have no copy. If a crash brought back the old log start,
- * the segment would be a hole in the remote range. So the start first passes all expired segments, and one background
- * write saves it for many logs. False: that has failed, or the disk cannot wait for it. */
-static bool
-awaits_start(struct st_log *l, const struct st_rules *r, int64_t limit, int64_t over, int64_t now_ms)
+/* The end of the oldest segment, and of the closed segments after it that have expired. */
+static int64_t
+expired_end(struct st_log *l, const struct st_rules *r, int64_t limit, int64_t over, int64_t now_ms)
 {
 	struct st_segment *seg = l->hot->seg;
 	enum st_retention_rule rule;
 	uint32_t kept = 1;
 
-	if (!may_become_tiered(l) || st_dir_hurries(l->dir) || (l->keeps_start >= upper(l, 0) && !st_log_start_waits(l)))
-		return false;
 	over -= seg[0].bytes;
 	while (kept + 1 < l->hot->count && upper(l, kept) <= limit && expired(l, r, &seg[kept], over, now_ms, &rule))
 		over -= seg[kept++].bytes;
-	if (st_log_set_start(l, seg[kept].base) != RK_OK)
+	return seg[kept].base;
+}
+
+/* Retention is about to delete the oldest segment, which may have no copy. If a crash brought back the old log start,
+ * the segment would be a hole in the remote range. So the start first passes all expired segments, and one background
+ * write saves it for many logs. False: that has failed, or the disk cannot wait for it. */
+static bool
+awaits_start(struct st_log *l, int64_t offset)
+{
+	if (!may_become_tiered(l) || st_dir_hurries(l->dir) || (l->keeps_start >= upper(l, 0) && !st_log_start_waits(l)))
+		return false;
+	if (st_log_set_start(l, offset) != RK_OK)
 		return false;
 	st_log_keep_start(l);
 	l->more = true;
@@ -532,7 +539,7 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 {
 	enum st_retention_rule rule;
 	char path[PATH_MAX];
-	int64_t freed = 0;
+	int64_t freed = 0, checkpointed = 0; /* the latter also if the disk was too full */
 	bool cold = l->hot == NULL;
 
 	l->more = false;
@@ -545,10 +552,16 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 	while (upper(l, 0) <= limit && st_log_active(l)->bytes + (int64_t)l->hot->count > 1
 	       && outlived(l, r, over, now_ms, &rule)) {
 		int64_t bytes = l->hot->seg[0].bytes, base = l->hot->seg[0].base, next = upper(l, 0);
-		bool unsaved = (l->rules->tiered || may_become_tiered(l)) && st_log_start_kept(l) < next;
-		if (!succeeded(l) || (unsaved && awaits_start(l, r, limit, over, now_ms)))
+		enum rk_err err = RK_OK;
+		if (!succeeded(l))
 			break;
-		enum rk_err err = unsaved ? checkpoint_start(l, next, has_remote) : RK_OK;
+		if ((l->rules->tiered || may_become_tiered(l)) && rk_max(st_log_start_kept(l), checkpointed) < next) {
+			int64_t end = may_become_tiered(l) ? expired_end(l, r, limit, over, now_ms) : next;
+			if (awaits_start(l, end))
+				break;
+			err = checkpoint_start(l, end, has_remote);
+			checkpointed = l->start;
+		}
 		if (err == RK_OK)
 			err = st_log_drop_segment(l, 0);
 		if (err != RK_OK) {

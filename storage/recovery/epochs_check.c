@@ -3,6 +3,7 @@
  * Epochs ascend through a log, so the two batches around the end of an epoch prove that end. No checksum covers the
  * checkpoint or a batch's epoch. If they disagree about one batch, either may be damaged, so a rebuild needs more
  * evidence: a second batch, or another replica. */
+#include "storage/recovery/epochs_check.h"
 #include "storage/recovery/steps.h"
 #include "protocol/batch.h"
 
@@ -85,6 +86,15 @@ read_neighbors(struct st_log *l, int64_t offset, struct neighbors *n)
 		if (h->seg[i].bytes > 0)
 			err = read_segment(l, &h->seg[i], offset, n);
 	return err;
+}
+
+bool
+st_log_batch_has_epoch(struct st_log *l, int64_t offset, int32_t epoch)
+{
+	struct neighbors n;
+
+	return epoch >= 0 && st_log_warm(l) == RK_OK && read_neighbors(l, offset, &n) == RK_OK && n.after.base <= offset
+	    && n.after.epoch == epoch;
 }
 
 enum finding { MATCHES, DOUBTFUL, WRONG };

@@ -453,6 +453,18 @@ START_TEST(a_deleted_segment_stays_until_the_seglist_is_written)
 }
 END_TEST
 
+START_TEST(retention_does_not_empty_the_log_of_an_unrecorded_history)
+{
+	t0()->branching = true;
+	config_is("t", "retention.bytes", "0");
+	ck_assert_int_eq(produce(1), RK_OK);
+	settle();
+	core_apply_retention(t0());
+	pass(1000);
+	ck_assert(core_start(t0()) >= END - RECORDS && core_start(t0()) < core_end(t0()));
+}
+END_TEST
+
 START_TEST(recent_retention_is_no_loss_without_the_list)
 {
 	config_is("t", "file.delete.delay.ms", _i == 0 ? "0" : "60000");
@@ -738,6 +750,7 @@ main(void)
 	tcase_add_test(c, the_seal_is_as_new_as_the_list);
 	tcase_add_loop_test(c, what_other_software_leaves_is_no_loss, 0, INNOCENT);
 	tcase_add_loop_test(c, a_deleted_segment_stays_until_the_seglist_is_written, 0, 4);
+	tcase_add_test(c, retention_does_not_empty_the_log_of_an_unrecorded_history);
 	tcase_add_loop_test(c, recent_retention_is_no_loss_without_the_list, 0, 3);
 	tcase_add_test(c, a_deleted_segment_does_not_wait_for_other_logs);
 	tcase_add_test(c, a_power_failure_undoes_a_swap_after_a_clean_stop);

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import CLUSTER, ROOKERY
+from cluster import CLUSTER, ROOKERY, sh
 from raw import batch
 from tiered_site import METADATA, Site, records
 from tiering_lib import (OTHER_ID, Second, configure, copy_of, eventually, fill, logs, needs_old_build, offset, says, segments,
@@ -171,6 +171,45 @@ def test_rollback(check):
     says(check, "the metadata then matches the store", tool(site, "--check"), 0, "Problems: 0")
     site.leader("new").delete_topic("new")
     eventually(check, "a recorded deletion still takes effect", lambda: segments("new"), [])
+
+
+def test_leftovers_of_deleted_topic(check):
+    """The commands know that an owner also deletes the unrecorded segments of a deleted topic."""
+    site = start_site(lines=[f"{DELAY}=0"])
+    site.add_topic("t")
+    fill(site, "t", 0, 45)
+    home = next(store.glob("p/t-*"))
+    saved = copy_of(home)
+    site.leader("t").delete_topic("t")
+    assert until(lambda: not segments("t"), 30)
+    site.term()
+    shutil.copytree(saved, home, dirs_exist_ok=True)
+    (store / "p/rookery/owner").unlink()
+    start(site)
+    says(check, "a takeover reports their loss", tool(site, "--take-ownership", "--dry-run"), 1, r"LOSS: all its remote segments \(4\)")
+    says(check, "a restore refuses them", tool(site, "--restore", "--dry-run", "--topic-id=" + home.name[-22:]), 1, "are being deleted")
+    says(check, "the loss is accepted", tool(site, "--take-ownership", "--accept-loss"), 0, "now owns")
+    eventually(check, "the owner deletes them", lambda: segments("t"), [])
+
+
+def test_unsaved_start(check):
+    """The disk is too full to save a new log start."""
+    disk = Path("disk").absolute()
+    disk.mkdir()
+    sh("mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", disk)  # in this case's own namespace
+    site = start_site(name="disk/first", lines=["log.segment.delete.delay.ms=0"])
+    site.add_topic("t")
+    fill(site, "t", 0, 15)
+    configure(site, "t", "local.retention.bytes=1000000")
+    site.fill("t", 15, 45)
+    assert until(lambda: len(segments("t")) == 12, 30)
+    time.sleep(SETTLE)
+    for new_start in 1, 2, 32:  # the first ones spend the reserve
+        with open(disk / "filler", "ab", buffering=0) as f, pytest.raises(OSError):
+            while True:
+                f.write(bytes(1 << 20))
+        site.leader("t").delete_records("t", {0: new_start}, timeout_ms=200)
+    eventually(check, "the copied segments below it go", lambda: min(int(p.stem) for p in Path(site[1].data).glob("t-0/*.log")), 30)
 
 
 def test_delay(check):

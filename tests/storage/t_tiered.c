@@ -2,6 +2,7 @@
 #include "protocol/batch.h"
 #include "storage/integrity/aside.h"
 #include "storage/log/log_in.h"
+#include "storage/recovery/epochs_check.h"
 #include "tests/claim.h"
 #include "tests/sim/world/world.h"
 
@@ -248,6 +249,25 @@ START_TEST(a_log_that_may_become_tiered_saves_its_start_before_it_deletes)
 }
 END_TEST
 
+START_TEST(one_checkpoint_passes_all_expired_segments_of_a_tight_disk)
+{
+	rules.tiered = rules.uploads = false;
+	rules.retention_bytes = 1;
+	ok(st_log_sync_now(lg));
+	dir->tight = true;
+	sim_disk_faults(disk)->sync_eio = 1000000; /* stops retention at its first checkpoint */
+	ck_assert_int_eq(st_log_clean(lg, 25, 1000), 0);
+	ck_assert_int_eq(st_log_start(lg), 20);
+}
+END_TEST
+
+START_TEST(a_batch_below_the_log_start_shows_its_epoch)
+{
+	ok(st_log_set_start(lg, 22));
+	ck_assert(st_log_batch_has_epoch(lg, 9, 1) && !st_log_batch_has_epoch(lg, 10, 1));
+}
+END_TEST
+
 START_TEST(a_full_disk_leaves_no_hole_after_remote_records)
 {
 	tier_first_segment();
@@ -307,6 +327,8 @@ main(void)
 		retention_without_copying_leaves_no_hole_after_a_crash,
 		a_segment_stays_if_the_new_start_cannot_be_saved,
 		a_log_that_may_become_tiered_saves_its_start_before_it_deletes,
+		one_checkpoint_passes_all_expired_segments_of_a_tight_disk,
+		a_batch_below_the_log_start_shows_its_epoch,
 		a_full_disk_leaves_no_hole_after_remote_records,
 		an_old_local_segment_does_not_expire_the_remote_range,
 		a_raised_log_start_is_durable_before_its_segments_go,

@@ -138,9 +138,9 @@ restart_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 	if (err != RK_OK)
 		return postponed(p, first, err);
 	RK_RARE("rewind: a follower shares no record with its leader");
-	rk_say(RK_WARN, "%s-%d: this replica shares no record with the leader (broker %d), and restarts at offset %" PRId64
-	    ". Its records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader, r->offset,
-	    st_log_path(p->log, path));
+	rk_say(RK_WARN, "%s-%d: this replica cannot continue its log from the leader's (broker %d), and restarts at offset %"
+	    PRId64 ". Its records are saved in %s/*.cut; see doc/recovery.md.", p->topic->name.at, p->index, p->leader,
+	    r->offset, st_log_path(p->log, path));
 	return RK_OK;
 }
 
@@ -324,7 +324,8 @@ delete_segments(struct core_partition *p, int64_t wall_ms)
 	check_offsets(p);
 	int64_t start = st_log_start(p->log);
 	const struct st_rules *own = &p->topic->rules, rules = own->tiered && !own->uploads ? core_shared_retention(p) : *own;
-	int64_t limit = c->configs_outdated || p->branching || p->restoring ? rk_min(start, p->high) : p->high;
+	int64_t expirable = c->configs_outdated || p->restoring ? 0 : p->branching ? p->high - 1 : p->high;
+	int64_t limit = rk_max(rk_min(start, p->high), expirable);
 	int64_t freed = st_log_apply_retention(p->log, &rules, limit, wall_ms, deleted);
 	core_log_deleted_segments(p, deleted);
 	int64_t oldest_end, oldest_ms = st_log_oldest_ms(p->log, &oldest_end);
