@@ -176,7 +176,8 @@ watch_partition(struct cl *cl, struct cl_part *part, struct history *h)
 		return;
 	}
 	int64_t end = core_end(p), last = h->count == 0 ? -1 : h->sample[(h->count - 1) % SAMPLES].end;
-	if (r.leader_epoch != h->leader_epoch || h->began_us < cl->progress->calm_us || end < last || p->high < h->high)
+	if (r.leader_epoch != h->leader_epoch || h->began_us < cl->progress->calm_us || end < last
+	    || (p->high < h->high && core_read_only(p)))
 		restart(h, now_us, r.leader_epoch);
 	h->high = p->high;
 	if (h->count == 0 || end > last)

@@ -44,6 +44,20 @@ mi_compactable(const struct mi_batch *b)
 	return true;
 }
 
+bool
+mi_rewritable(const struct mi_batch *b)
+{
+	struct kp_records_iter it;
+	struct kp_record r;
+
+	if (!b->origin->part->topic->compacted)
+		return false;
+	for (kp_records_start(&it, b->bytes, NULL, 0); kp_records_next(&it, &r);)
+		if (b->write == NULL || r.value.len < 0 || obsolete(b, &r)) /* markers and tombstones get a delete horizon */
+			return true;
+	return false;
+}
+
 static bool
 is_compacted_form(const struct mi_batch *b, const uint8_t *copy)
 {

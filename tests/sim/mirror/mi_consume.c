@@ -6,7 +6,7 @@
 #include "tests/sim/mirror/mirror.h"
 
 enum { FETCH_BYTES = 4000 }; /* struct cl_shown holds 64 aborted transactions */
-enum { READ_COMMITTED = 1, FINAL_PASS = 2 }; /* flags in cl_ask.op */
+enum { READ_COMMITTED = 1, FINAL_PASS = 2, IN_SYNC = 4 }; /* flags in cl_ask.op */
 typedef struct kp_fetch_res_responses_partitions response;
 
 static void act(void *arg, bool lost);
@@ -52,18 +52,23 @@ uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_b
 static bool
 is_marker_cut(const struct mi_log *l, const struct mi_batch *b)
 {
-	for (uint32_t i = b->depth + 1; i < l->count; i++)
-		if (l->path[i]->write == NULL && kp_batch_producer(l->path[i]->bytes) == kp_batch_producer(b->bytes))
-			return l->path[i]->cut[l->site->index];
-	return false;
+	const struct mi_batch *marker = mi_marker_of(l, b);
+
+	return marker != NULL && marker->cut[l->site->index];
+}
+
+/* A replica outside the ISR may not have truncated yet, and a response may be older than the truncation. */
+static bool
+must_have_truncated(const struct mi_log *l, const struct cl_ask *a)
+{
+	return l->cut_epoch < 0 || (a->op & FINAL_PASS) || ((a->op & IN_SYNC) && a->number > l->cut_us);
 }
 
 static void
 check_batch(struct mi_log *l, const struct cl_ask *a, const uint8_t *bytes, bool visible)
 {
 	const struct mi_batch *b = mi_identify(l, bytes);
-	/* Before the final pass, a replica may not have truncated yet. */
-	bool exact = (l->cut_epoch < 0 || (a->op & FINAL_PASS)) && kp_batch_base(bytes) >= l->unchecked;
+	bool exact = must_have_truncated(l, a) && kp_batch_base(bytes) >= l->unchecked;
 
 	/* A replica that led earlier may have copied a batch before the source compacted it, or deleted it unchecked. */
 	bool copied_earlier = b != NULL && (mi_compactable(b) || (b->end <= l->unchecked && mi_has(l->peer, b)));
@@ -93,7 +98,7 @@ check_records(struct mi_log *l, const struct cl_ask *a, const response *r)
 {
 	struct cl_shown shown;
 
-	if (r->log_start_offset > l->part->deleted && !l->part->topic->compacted)
+	if (r->log_start_offset > l->part->deleted)
 		mi_fail(l, "node %d has deleted the records below offset %" PRId64, a->node + 1, r->log_start_offset);
 	cl_shown_begin(&shown, r);
 	for (int64_t at = 0; at < r->records.len; at += kp_batch_bytes(r->records.at + at)) {
@@ -141,6 +146,19 @@ fetched(struct cl_ask *a, const void *res)
 	cl_after(l->site->cl, 1 + sim_below(mi.sim, mi.verifying ? 20 * MS : 600 * MS), act, l->site);
 }
 
+static bool
+is_in_sync(const struct mi_log *l, int32_t id)
+{
+	struct kp_partition_record r;
+
+	if (!cl_partition_record(l->site->cl, l->part, &r))
+		return id == l->leader;
+	for (int32_t i = 0; i < r.isr.len; i++)
+		if (r.isr.at[i] == id)
+			return true;
+	return false;
+}
+
 static void
 fetch(struct mi_log *l, int32_t id, uint32_t flags)
 {
@@ -156,7 +174,9 @@ fetch(struct mi_log *l, int32_t id, uint32_t flags)
 	q.max_wait_ms = l->position < l->high ? 200 : 0; /* long enough for a read from the disk */
 	q.topics.at = &topic;
 	q.topics.len = 1;
-	cl_ask(&l->site->consumer, id - 1, KP_FETCH, 12, &q, MI_TIMEOUT, fetched, l)->op = flags;
+	struct cl_ask *a = cl_ask(&l->site->consumer, id - 1, KP_FETCH, 12, &q, MI_TIMEOUT, fetched, l);
+	a->op = flags | (is_in_sync(l, id) ? IN_SYNC : 0);
+	a->number = mi.sim->now_us;
 }
 
 /* The next replica of the final pass; NULL: it is complete. */

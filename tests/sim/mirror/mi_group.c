@@ -114,6 +114,8 @@ check_offset(struct mi_log *l, const struct kp_offset_fetch_res_topics_partition
 		mi_fail(l, "an offset was synced to a topic that is not mirrored");
 	mi.covered[MI_OFFSET] += synced;
 	l->offset.read = offset;
+	if (synced && l->site->mirrors)
+		l->offset.synced = offset;
 	if (l->site->mirrors || l->site->stopping)
 		return;
 	if (synced && l->offset.own)
@@ -179,13 +181,23 @@ mi_group_start(struct mi_site *s)
 	again(s);
 }
 
+/* An emergency stop keeps what was synced. After an unclean election, the source's own commits may be lower. */
+static int64_t
+synced_floor(const struct mi_log *l)
+{
+	int64_t floor = l->offset.synced > 0 ? l->offset.synced : -1;
+
+	return l->peer->unclean && l->peer->cut_epoch >= 0 ? rk_min(floor, l->peer->lowest_cut) : floor;
+}
+
 void
 mi_group_move(struct mi_site *to, bool planned)
 {
 	mi_each_log(l, to) {
 		if (!mi_is_mirrored(l->topic))
 			continue;
-		l->offset.floor = planned ? rk_min(l->peer->offset.acked, mi_end(l->peer)) : -1;
+		l->offset.floor = planned ? rk_min(l->peer->offset.acked, mi_end(l->peer)) : synced_floor(l);
+		l->offset.synced = 0;
 		l->offset.acked = -1; /* the source's offset has replaced any commit from before this stop */
 		l->offset.read = UNREAD;
 		l->offset.own = false;

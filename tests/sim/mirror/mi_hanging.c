@@ -47,10 +47,36 @@ option(const char *command, const char *name)
 	return strtoll(at + strlen(name), NULL, 10);
 }
 
+/* A truncation has dropped the marker, or a fail-back came before it was committed. */
+static bool
+lacks_marker(const struct mi_log *l, const struct mi_batch *b)
+{
+	const struct mi_batch *marker = mi_marker_of(l, b);
+
+	return b->reopened[l->site->index] || (b->origin == l && (marker == NULL || marker->origin != l));
+}
+
+/* The source ends every transaction whose records it has. */
+static bool
+may_hang(const struct mi_log *l, int64_t producer, int64_t offset)
+{
+	uint32_t source = l->peer->site->index;
+
+	for (uint32_t i = 0; i < l->count && l->path[i]->base <= offset; i++) {
+		const struct mi_batch *b = l->path[i];
+		if (b->write == NULL || b->write->txn == NULL || kp_batch_producer(b->bytes) != producer)
+			continue;
+		if (lacks_marker(l, b) && (b->base < l->peer->part->deleted || !b->held[source] || b->emptied[source]))
+			return true;
+	}
+	return offset < l->unchecked
+	    || (l->count > 0 && mi_incomparable(l, mi_end(l)) && !mi_has(l->peer, l->path[l->count - 1]));
+}
+
 void
 mi_abort_at_source(struct mi_log *l, const char *advice)
 {
-	if (l->peer->part->deleted == 0 && !l->part->topic->compacted)
+	if (!may_hang(l, option(advice, "--producer-id"), option(advice, "at offset")))
 		mi_fail(l, "hanging_transaction without its cause: %s", advice);
 	if (!l->site->peer->active && mi_producers_idle(l->site->peer))
 		send_abort(l->peer, option(advice, "--producer-id"), option(advice, "--producer-epoch"),

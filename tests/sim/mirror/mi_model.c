@@ -81,15 +81,22 @@ same_producer(const struct mi_batch *a, const struct mi_batch *b)
 	return kp_batch_producer(a->bytes) == kp_batch_producer(b->bytes);
 }
 
+const struct mi_batch *
+mi_marker_of(const struct mi_log *l, const struct mi_batch *b)
+{
+	for (uint32_t i = b->depth + 1; i < l->count; i++)
+		if (l->path[i]->write == NULL && same_producer(l->path[i], b))
+			return l->path[i];
+	return NULL;
+}
+
 enum mi_outcome
 mi_outcome(const struct mi_log *l, const struct mi_batch *b)
 {
 	if (b->write == NULL || b->write->txn == NULL)
 		return MI_COMMITTED;
-	for (uint32_t i = b->depth + 1; i < l->count; i++)
-		if (l->path[i]->write == NULL && same_producer(l->path[i], b))
-			return mi_marker_type(l->path[i]->bytes);
-	return MI_OPEN;
+	const struct mi_batch *marker = mi_marker_of(l, b);
+	return marker == NULL ? MI_OPEN : mi_marker_type(marker->bytes);
 }
 
 const struct mi_batch *
@@ -104,16 +111,21 @@ mi_first_open(const struct mi_log *l)
 	return NULL;
 }
 
+/* The last batch up to b whose transaction the marker would end; or NULL. */
+static struct mi_batch *
+ended_by(const struct mi_batch *marker, struct mi_batch *b)
+{
+	while (b != NULL && !same_producer(b, marker))
+		b = b->parent;
+	return b != NULL && b->write != NULL && b->write->txn != NULL ? b : NULL;
+}
+
 static void
-note_abort(const struct mi_batch *marker)
+note_abort(const struct mi_batch *marker, struct mi_batch *last)
 {
 	bool mirrored = false;
 
-	for (struct mi_batch *b = marker->parent; b != NULL; b = b->parent) {
-		if (!same_producer(b, marker))
-			continue;
-		if (b->write == NULL || b->write->txn == NULL)
-			break;
+	for (struct mi_batch *b = ended_by(marker, last); b != NULL; b = ended_by(marker, b->parent)) {
 		b->aborted = true;
 		mirrored |= b->origin != marker->origin;
 	}
@@ -143,6 +155,7 @@ void
 mi_accept_loss(struct mi_log *l)
 {
 	l->may_truncate = l->may_skip = l->accepted_loss = true;
+	l->skips_once = false;
 	mi_allow_deletion(l, l->peer->part->deleted);
 }
 
@@ -153,31 +166,50 @@ drop_last(struct mi_log *l)
 	struct cl_part *p = l->part;
 
 	mi_check_announced(l, b);
+	for (struct mi_batch *a = b; b->write == NULL && (a = ended_by(b, a->parent)) != NULL;)
+		a->reopened[l->site->index] = true;
 	while (p->count > 0 && p->seen[p->count - 1].base >= b->base)
 		p->count--;
 	const struct cl_damage *damage = &l->site->cl->damage;
 	if (damage->part == p && damage->base == b->base && damage->hash == cl_batch_hash(b->bytes) && !mi_has(l->peer, b))
 		l->site->dropped_damage = damage->hash;
 	p->acked_end = mi_end(l);
+	l->lowest_cut = l->cut_epoch < 0 ? mi_end(l) : rk_min(l->lowest_cut, mi_end(l));
 	l->cut_epoch = l->epoch;
+	l->cut_us = mi.sim->now_us;
+}
+
+static bool
+has_consent(const struct mi_log *l, const struct mi_batch *b, bool empties)
+{
+	bool recopies = l->part->topic->compacted && l->accepted_loss && (empties || !l->filled);
+
+	return l->may_truncate && (recopies || !mi_has(l->peer, b) || b->base < l->peer->part->deleted || mi_compactable(b));
+}
+
+void
+mi_check_truncation(const struct mi_log *l, int64_t offset, bool empties)
+{
+	for (uint32_t i = l->count; i > 0 && l->path[i - 1]->end > offset; i--) {
+		const struct mi_batch *b = l->path[i - 1];
+		bool skips = l->may_skip && b->origin != l && b->end <= rk_min(l->part->deleted, l->peer->part->deleted);
+		if (b->held[l->site->index] && !skips && !has_consent(l, b, empties) && !(l->unclean_leaders >> l->leader & 1))
+			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);
+	}
 }
 
 void
 mi_truncate(struct mi_log *l, int64_t offset)
 {
-	bool recopies = l->part->topic->compacted && l->accepted_loss && !l->filled;
-
 	cl_tell(l->site->cl, "%s: truncated from %" PRId64 " to %" PRId64, l->name, l->high, offset);
+	mi_check_truncation(l, offset, false);
 	for (; mi_end(l) > offset; drop_last(l)) {
 		struct mi_batch *b = l->path[l->count - 1];
 		b->dropped[l->site->index] = l->may_truncate && !mi_has(l->peer, b);
-		if (l->may_truncate && (recopies || !mi_has(l->peer, b) || b->base < l->peer->part->deleted || mi_compactable(b)))
+		if (has_consent(l, b, false))
 			mi.covered[MI_DROPPED]++;
 		else if (l->unclean_leaders >> l->leader & 1)
 			mi.covered[MI_UNCLEAN]++;
-		else if (b->held[l->site->index]
-		    && !(l->may_skip && b->origin != l && b->end <= rk_min(l->part->deleted, l->peer->part->deleted)))
-			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);
 	}
 	/* A replica that missed a restart after a gap can have the batches that the model has passed over. */
 	while ((l->may_skip || !l->filled) && l->count > 0 && !l->path[l->count - 1]->held[l->site->index])
@@ -255,14 +287,19 @@ before_the_stop(const struct mi_log *l, const struct mi_batch *b)
 	return b->origin != l || b->era < l->site->era;
 }
 
-/* A leader that does not know of its successor yet can be the first to carry out an allowed truncation. */
+/* A cleaner may rewrite a batch. A leader that does not know of its successor yet can be the first to carry out an
+ * allowed truncation. */
 bool
 mi_may_drop(const struct cl *cl, const struct cl_part *p, int64_t base)
 {
 	mi_each_log(l, &mi.site[mi.site[0].cl != cl])
-		for (uint32_t i = 0; l->part == p && l->may_truncate && i < l->count; i++)
-			if (l->path[i]->base == base)
-				return before_the_stop(l, l->path[i]) && (l->path[i]->cut[l->site->index] || !mi_has(l->peer, l->path[i]));
+		for (uint32_t i = 0; l->part == p && i < l->count; i++) {
+			const struct mi_batch *b = l->path[i];
+			if (b->base == base)
+				return mi_rewritable(b)
+				    || (l->may_truncate && before_the_stop(l, b) && (b->cut[l->site->index] || !mi_has(l->peer, b)
+				    || (p->topic->compacted && l->accepted_loss)));
+		}
 	return false;
 }
 
@@ -337,7 +374,7 @@ add_original(struct mi_log *l, const uint8_t *bytes)
 		check_once(l, b);
 		w->batch = b;
 	} else if (mi_marker_type(bytes) == MI_ABORTED) {
-		note_abort(b);
+		note_abort(b, b->parent);
 	}
 	return b;
 }
@@ -349,7 +386,7 @@ expect_durable(const struct mi_log *l, const struct mi_batch *b)
 	struct cl_part *p = l->part;
 
 	p->acked_end = b->end;
-	if (p->topic->compacted || l->unclean || b->base < p->deleted || (l->site->mirrors && !mi_has(l->peer, b)))
+	if (mi_rewritable(b) || l->unclean || b->base < p->deleted || (l->site->mirrors && !mi_has(l->peer, b)))
 		return;
 	*(struct cl_seen *)rk_mem_room((void **)&p->seen, p->count++, &p->cap, sizeof *p->seen) =
 	    (struct cl_seen){ b->base, (int32_t)(b->end - b->base), kp_batch_epoch(b->bytes), cl_batch_hash(b->bytes),
@@ -387,12 +424,15 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 	if (b->dropped[l->site->index] && !mi_has(l->peer, b) && !l->unclean)
 		mi_fail(l, "the dropped batch at offset %" PRId64 " has returned", b->base);
 	if (keeps_deleted_records(l) && follows_hidden_divergence(l, b)) {
-		for (uint32_t i = 0; i < l->count; i++) /* a marker of the other history may end their transactions */
-			l->path[i]->aborted |= mi_outcome(l, l->path[i]) == MI_OPEN;
+		l->hidden = l->count > 0 ? l->path[l->count - 1] : NULL;
 		mi_allow_deletion(l, l->unchecked = mi_end(l));
 		mi.covered[MI_INCOMPARABLE]++;
 	}
+	if (l->hidden != NULL && b->write == NULL && mi_marker_type(b->bytes) == MI_ABORTED)
+		note_abort(b, l->hidden); /* it also ends a transaction of the other history */
 	skip_through(l, b->parent);
+	if (l->skips_once && b->origin != l)
+		l->may_skip = l->skips_once = false;
 	if (b->origin != l && kp_batch_epoch(bytes) >= leader_epoch)
 		mi_fail(l, "leader epoch %d is not above epoch %d of a mirrored batch", leader_epoch, kp_batch_epoch(bytes));
 	if (b->parent != NULL && b->parent->held[l->site->index] && kp_batch_epoch(bytes) < kp_batch_epoch(b->parent->bytes))

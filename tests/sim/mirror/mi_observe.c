@@ -66,7 +66,7 @@ missed_restart(const struct mi_log *l, const struct core_partition *p)
 	    && st_log_start(p->log) < last->end && !mi_compactable(last);
 }
 
-/* Like an append, a truncation enters the model when it is committed. */
+/* Like an append, a truncation enters the model when it is committed. It is checked at once. */
 static bool
 is_truncation_committed(struct core_partition *p, int64_t shared_end)
 {
@@ -107,6 +107,7 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 		return;
 	}
 	if (l->may_truncate && !(l->unclean_leaders >> n->id & 1) && !is_truncation_committed(p, s.shared_end)) {
+		mi_check_truncation(l, s.shared_end, st_log_start(p->log) >= s.shared_end);
 		for (uint32_t i = l->count; core_read_only(p) && i > 0 && l->path[i - 1]->base >= s.shared_end; i--)
 			l->path[i - 1]->cut[l->site->index] |= !mi_has(l->peer, l->path[i - 1]);
 		l->unsynced = true;
@@ -136,6 +137,7 @@ observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	if (p->log != NULL) {
 		l->has_truncated[n->id - 1] |= st_log_end(p->log) < l->replica_end[n->id - 1];
 		l->replica_end[n->id - 1] = st_log_end(p->log);
+		l->highest_end = rk_max(l->highest_end, st_log_end(p->log));
 	}
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));

@@ -249,6 +249,20 @@ mi_alter(struct mi_site *s, const char *name, int8_t action, const char *text)
 
 /* --- SyncMirror */
 
+/* A replica has had offsets beyond the last batch that the peer has copied and kept. */
+static bool
+was_ahead(const struct mi_site *s, int32_t topic)
+{
+	for (const struct mi_log *l = s->log[topic]; l < s->log[topic] + MI_PARTS; l++) {
+		uint32_t i = l->count;
+		while (i > 0 && !(mi_has(l->peer, l->path[i - 1]) && l->path[i - 1]->held[s->peer->index]))
+			i--;
+		if (l->highest_end > (i > 0 ? l->path[i - 1]->end : 0))
+			return true;
+	}
+	return false;
+}
+
 bool
 mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 {
@@ -275,6 +289,8 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 		    && t->records > 0;
 		if (drops_keys && t->verdict == KP_VERDICT_MIRRORED)
 			mi_fail(&s->log[topic][0], "a fail-back drops records of a compacted topic");
+		if (drops_keys && !was_ahead(s, topic))
+			mi_fail(&s->log[topic][0], "a fail-back is refused, although the source has every record");
 		if (drops_keys && t->verdict == KP_VERDICT_REFUSED)
 			mi.covered[MI_NOT_FAILED_BACK] = mi.not_failed_back = true;
 		else if ((t->verdict == verdict || (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_MIRRORED)) && ready)

@@ -48,7 +48,8 @@ mi_note_start(struct mi_log *l, int64_t start)
 	if (!mi.plan.starts_late || l->site->index == 0 || start <= l->part->deleted
 	    || (l->filled && !has_only_undone_records(l)))
 		return;
-	l->may_skip |= l->filled;
+	if (l->filled && !l->may_skip)
+		l->may_skip = l->skips_once = true;
 	if (start > l->peer->highest)
 		mi_fail(l, "the copy begins at offset %" PRId64 ", after the source's end", start);
 	l->part->deleted = start;

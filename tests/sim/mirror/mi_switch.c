@@ -45,7 +45,9 @@ mi_switch_options(struct mi_site *s, struct kp_sync_mirror_req *q)
 	if (q->mode == KP_SYNC_FAIL_BACK) {
 		q->announced.at = rk_arena_get(&mi.arena, MI_TOPICS, sizeof *q->announced.at);
 		for (uint32_t t = 0; t < mi.plan.topics; t++) {
-			s->consented[t] = rk_max(s->consented[t], s->announced[t] + s->announced_older[t]);
+			s->consented_before[t] = s->consented[t];
+			s->consented[t].newer = rk_max(s->consented[t].newer, s->announced[t]);
+			s->consented[t].total = rk_max(s->consented[t].total, s->announced[t] + s->announced_older[t]);
 			q->announced.at[q->announced.len++]
 			    = (struct kp_sync_mirror_req_announced){ s->cl->topic[t].id, s->announced[t], s->announced_older[t] };
 		}
@@ -78,6 +80,8 @@ note_plan(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_m
 	if (t->verdict != KP_VERDICT_REFUSED)
 		return;
 	s->has_plan = false;
+	if (mode == KP_SYNC_FAIL_BACK)
+		s->consented[topic] = s->consented_before[topic];
 	mi.covered[MI_UNANNOUNCED] += strstr(message, "the plan announced") != NULL;
 }
 
@@ -154,10 +158,13 @@ mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 	    || b->end <= l->own_start || ((l->unclean_leaders >> l->leader & 1) && l->epoch < l->mirror_epoch))
 		return;
 	b->charged = true;
-	s->dropped[l->topic] += b->end - rk_max(b->base, l->own_start);
-	if (s->dropped[l->topic] > s->consented[l->topic])
-		mi_fail(l, "%" PRId64 " acknowledged records of the topic are dropped, but %" PRId64 " were announced",
-		    s->dropped[l->topic], s->consented[l->topic]);
+	struct mi_loss *dropped = &s->dropped[l->topic], consented = s->consented[l->topic];
+	int64_t from = rk_max(b->base, l->own_start);
+	dropped->total += b->end - from;
+	dropped->newer += rk_max(b->end - rk_max(from, l->peer->part->deleted), 0);
+	if (dropped->newer > consented.newer || dropped->total > consented.total)
+		mi_fail(l, "%" PRId64 " acknowledged records of the topic are dropped, but %" PRId64 " were announced; with older "
+		    "ones, %" PRId64 " and %" PRId64, dropped->newer, consented.newer, dropped->total, consented.total);
 }
 
 /* A compacted topic can be refused after it has become read-only. The operator then follows the command's advice. */

@@ -59,12 +59,14 @@ struct mi_batch { /* a committed batch */
 	bool dropped[MI_SITES];  /* a committed truncation has removed it there, because the peer lacks it */
 	bool emptied[MI_SITES];  /* it arrived there compacted, without records or a producer */
 	bool aborted;            /* at either site */
+	bool reopened[MI_SITES]; /* a truncation there has dropped its marker */
 	bool charged;            /* it was dropped, and counted against the announcement */
 };
 struct mi_offset { /* the group's committed offset of one partition at one site */
 	int64_t sent, acked; /* the highest; -1: none */
 	int64_t floor;       /* a fetch may return less only if that offset is in unsure */
 	int64_t read;        /* the latest that was fetched */
+	int64_t synced;      /* the latest that was fetched from the running mirror; 0: none */
 	bool own;            /* a commit was acknowledged since the site became active */
 	struct sim_known unsure; /* offsets of commits that failed, and may take effect at any time */
 };
@@ -80,6 +82,9 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int64_t start;          /* the latest leader's log start offset */
 	int64_t own_start;      /* the highest one while the topic was writable */
 	int64_t unchecked;      /* records below may differ from the source's; see mi_incomparable */
+	struct mi_batch *hidden; /* the last of those records; or NULL */
+	int64_t highest_end;    /* of any replica */
+	int64_t cut_us, lowest_cut; /* the time of the latest truncation; the lowest offset of any */
 	int64_t latest[MI_KEYS]; /* the highest offset that each key was written at */
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t cut_epoch;      /* of the latest truncation; -1: there was none */
@@ -95,6 +100,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int32_t unclean_epoch;  /* the latest in which such a leader had not recovered yet */
 	bool may_truncate;      /* it may drop batches that the source lacks */
 	bool may_skip;          /* it may skip batches that the source has deleted */
+	bool skips_once;        /* may_skip ends with the next copy */
 	bool accepted_loss;     /* the operator has sent --recover --accept-loss */
 	bool still_stopped;     /* the leader that commits has not learned that the stop is undone */
 	bool reported_stopped;
@@ -124,6 +130,10 @@ struct mi_producer {
 	struct mi_txn *txn;
 };
 
+struct mi_loss {
+	int64_t newer; /* records that cannot be announced as older, because the peer has not deleted their offsets */
+	int64_t total;
+};
 struct mi_site {
 	struct cl *cl;
 	struct mi_site *peer;
@@ -138,8 +148,9 @@ struct mi_site {
 	uint64_t dropped_damage;        /* the hash of a damaged batch that is no longer in the committed log */
 	bool has_plan;                  /* of the fail-back or the undone stop */
 	int64_t announced[MI_TOPICS], announced_older[MI_TOPICS]; /* by the latest plan */
-	int64_t consented[MI_TOPICS];   /* the highest loss that a request has allowed */
-	int64_t dropped[MI_TOPICS];     /* acknowledged records of this site that the peer lacks */
+	struct mi_loss consented[MI_TOPICS]; /* the highest loss that a request has allowed, unless it was refused */
+	struct mi_loss consented_before[MI_TOPICS]; /* the latest request */
+	struct mi_loss dropped[MI_TOPICS];   /* acknowledged records of this site that the peer lacks */
 	bool freezing, frozen; /* the peer's cut-over makes these topics read-only; it has reported that they are */
 	bool checks_retention; /* the topics must not get the peer's short retention */
 	bool active;    /* the applications run here */
@@ -283,11 +294,13 @@ struct mi_batch *mi_identify(const struct mi_log *, const uint8_t *batch); /* NU
 bool mi_has(const struct mi_log *, const struct mi_batch *);
 int64_t mi_end(const struct mi_log *);
 enum mi_outcome mi_marker_type(const uint8_t *batch);
+const struct mi_batch *mi_marker_of(const struct mi_log *, const struct mi_batch *); /* or NULL */
 enum mi_outcome mi_outcome(const struct mi_log *, const struct mi_batch *);
 const struct mi_batch *mi_first_open(const struct mi_log *);
 bool mi_incomparable(const struct mi_log *, int64_t next_offset);
 void mi_commit(struct mi_log *, const uint8_t *batch, int32_t leader_epoch);
 void mi_advance(struct mi_log *, int64_t offset); /* the log continues there, after a gap if need be */
+void mi_check_truncation(const struct mi_log *, int64_t offset, bool empties);
 void mi_truncate(struct mi_log *, int64_t offset);
 void mi_allow_deletion(struct mi_log *, int64_t offset);
 void mi_accept_loss(struct mi_log *);
@@ -305,6 +318,7 @@ bool mi_acls_synced(struct mi_site *);
 /* mi_compare.c */
 void mi_note_keys(const struct mi_batch *);
 bool mi_compactable(const struct mi_batch *); /* a cleaner may have removed all its records */
+bool mi_rewritable(const struct mi_batch *);  /* a cleaner may have changed it */
 void mi_compare(const struct mi_log *, const struct mi_batch *, const uint8_t *copy);
 
 /* mi_observe.c */

@@ -26,19 +26,23 @@ was_deleted(const struct tier_replica *r, const struct st_remote_segment *s)
 {
 	char key[ST_REMOTE_KEY];
 
-	st_remote_key(r->tier->remote, s, ST_OBJECT_MANIFEST, key);
-	return ti.lost_until_ms > 0 && ti_object(key)->deleted;
+	for (enum st_remote_object i = 0; i < ST_OBJECTS && ti.lost_until_ms > 0; i++) {
+		st_remote_key(r->tier->remote, s, i, key);
+		if (ti_object(key)->deleted)
+			return true;
+	}
+	return false;
 }
 
 static const struct st_remote_segment *
-newest_abandoned(const struct tier_replica *r, struct tier_abandoned all)
+newest_abandoned(const struct tier_replica *r, struct tier_abandoned all, bool with_deleted)
 {
 	const struct st_remote_segment *best = NULL;
 
 	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) == all.epoch && (best == NULL || s->end > best->end)
-		    && s->end > all.start && !was_deleted(r, s))
+		    && s->end > all.start && (with_deleted || !was_deleted(r, s)))
 			best = s;
 	}
 	return best;
@@ -75,6 +79,26 @@ check_nothing_abandoned(const struct ti_log *l)
 			    kp_batch_epoch(b->bytes));
 }
 
+static bool
+was_dropped(const struct ti_log *l, int64_t offset)
+{
+	for (const struct ti_batch *b = l->newest; b != NULL; b = b->earlier)
+		if (b->base <= offset && offset < b->end && !ti_on_path(b))
+			return true;
+	return false;
+}
+
+static void
+check_abandoned(const struct ti_log *l, const struct tier_replica *r, struct tier_abandoned all)
+{
+	const struct st_remote_segment *s = newest_abandoned(r, all, true);
+
+	if (l->unclean_epoch == 0 || s == NULL || ti_on_path(ti_find(l, all.epoch, s->end - 1)) || !was_dropped(l, all.start)
+	    || !was_dropped(l, all.end - 1))
+		ti_fail(l, "leader %d wrongly calls offsets %" PRId64 " to %" PRId64 " of epoch %d abandoned", l->leader, all.start,
+		    all.end - 1, all.epoch);
+}
+
 bool
 ti_restore_abandoned(struct ti_log *l)
 {
@@ -87,18 +111,20 @@ ti_restore_abandoned(struct ti_log *l)
 		check_nothing_abandoned(l);
 		return false;
 	}
-	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
+	check_abandoned(l, p->tier, status.abandoned);
+	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned, false);
 	if (s == NULL)
 		return false;
 	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
-	if (l->unclean_epoch == 0 || ti_on_path(l->survivor))
+	if (ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
-	if (ti.lost_until_ms > 0 && !ti_in_store(l->survivor)) /* its deletion was lost; the command inspects the objects */
-		return false;
 	restored = l;
-	const struct ti_batch *first = l->survivor;
+	const struct ti_batch *first = l->survivor, *shared = l->survivor;
 	while (first->parent != NULL && ti_in_store(first->parent))
 		first = first->parent;
+	while (shared != NULL && !ti_on_path(shared))
+		shared = shared->parent;
+	l->shared_end = shared == NULL ? 0 : shared->end;
 	l->deleted = rk_max(l->deleted, first->base); /* the command announces the loss of earlier offsets */
 	request(p, s, first->base);
 	return true;

@@ -280,7 +280,7 @@ ti_elect(struct ti_log *l, struct ti_batch *last)
 		l->unclean_leaders = 0;
 	if (kept == l->count)
 		return;
-	if (!unclean)
+	if (!unclean || (l->unconfirmed && rk_max(l->path[kept]->base, ti_required_start(l)) < l->shared_end))
 		ti_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, l->path[kept]->base);
 	cl_tell(ti.cl, "%s: the election loses offsets %" PRId64 " to %" PRId64, l->name, l->path[kept]->base, ti_end(l) - 1);
 	ti.covered[TI_UNCLEAN]++;

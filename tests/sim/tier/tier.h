@@ -103,6 +103,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
 	bool replacing;         /* the operator has requested that, and the request has not ended yet */
 	bool unconfirmed;       /* no leader has reported that the ISR has followed */
+	int64_t shared_end;     /* of the records that the restored history and the replaced one both have */
 	int64_t restored_us;    /* the operator has then given up the other histories; 0: never */
 	int64_t compared[CL_NODES]; /* the position at which each node's catalog was last checked */
 	uint32_t verified;      /* replicas that the final pass has read */
