@@ -90,7 +90,7 @@ print_consequences(struct cmd_mirror_session *s, const topic *t)
 		printf("%s %s drops %s that only this cluster has.\n", action, name,
 		    t->records < 0 ? "an unknown number of records" : cmd_mirror_count(s, t->records, "record"));
 	if (t->older_records > 0)
-		printf("%s: It also drops %s, which the source has deleted.\n", name,
+		printf("%s: It also drops %s, which the source has deleted or never received.\n", name,
 		    cmd_mirror_count(s, t->older_records, "older record"));
 	for (int32_t i = 0; i < t->changes.len; i++)
 		printf("%s: %s\n", name, cmd_mirror_text(s, t->changes.at[i]));

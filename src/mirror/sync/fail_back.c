@@ -212,7 +212,8 @@ further_loss(struct sync_round *r, const struct sync_topic *t, const struct conf
 	struct sync_retention now = mirror_sync_retention_of(local), next = mirror_sync_next_retention(r, t, local);
 
 	if (t->older_records > 0)
-		return mirror_sync_print(r, "drop %" PRId64 " older records, which the source has deleted", t->older_records);
+		return mirror_sync_print(r, "drop %" PRId64 " older records, which the source has deleted or never received",
+		    t->older_records);
 	if ((next.policy & ~now.policy) != 0)
 		return rk_lit("copy a cleanup.policy that removes records which this cluster keeps");
 	if (mirror_sync_expires_sooner(next, now))
