@@ -35,6 +35,7 @@ struct folder { /* of one partition in one log directory, cached or durable */
 	uint64_t names, journal_changes; /* the versions that this entry reflects */
 	struct segment *at;
 	uint32_t count, cap;
+	struct segment swap; /* a compacted segment that recovery puts in place; its inode is NULL if there is none */
 	struct st_tags tags;
 	const struct sim_inode *journal;
 	struct copies copies; /* those with one of the tags */
@@ -77,6 +78,8 @@ file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 	(void)size;
 	if (n > 47 && strcmp(path + n - 10, ST_TAG_SUFFIX) == 0)
 		st_tags_listed(&f->tags, strtoll(path + n - 47, NULL, 10), path + n - 27);
+	if (n >= 29 && strcmp(path + n - 9, ".log.swap") == 0)
+		f->swap = (struct segment){ inode, strtoll(path + n - 29, NULL, 10), f };
 	if (n < 24 || strcmp(path + n - 4, ".log") != 0)
 		return;
 	*(struct segment *)rk_mem_room((void **)&f->at, f->count, &f->cap, sizeof *f->at) =
@@ -295,6 +298,7 @@ static void
 list(struct cl_node *n, struct folder *f)
 {
 	f->count = f->tags.count = f->copies.count = 0;
+	f->swap.inode = NULL;
 	f->journal_changes = UINT64_MAX;
 	sim_disk_each(n->disk, f->safe, f->path, file, f);
 	if (f->count > 0)
@@ -425,8 +429,12 @@ cl_look_has(struct cl_node *n, const struct cl_part *p, int64_t base, uint64_t h
 {
 	struct wanted w = { base, hash, false };
 
-	for (uint32_t dir = 0; dir < (n->second[0] == 0 ? 1 : 2); dir++)
-		if (walk(n, folder_in(n, dir, p, safe), base, is_it, &w) && w.there)
+	for (uint32_t dir = 0; dir < (n->second[0] == 0 ? 1 : 2); dir++) {
+		const struct folder *f = folder_in(n, dir, p, safe);
+		if (walk(n, f, base, is_it, &w) && w.there)
 			return true;
+		if (f->swap.inode != NULL && segment(&f->swap, 0, base, safe, &(int64_t){ 0 }, is_it, &w) && w.there)
+			return true;
+	}
 	return n->cl->off_disk != NULL && n->cl->off_disk(n, p, base);
 }
