@@ -38,6 +38,7 @@ sync_folder(struct st_log *l)
 {
 	char path[PATH_MAX];
 
+	/* Sync kept: each caller has its reason. */
 	return rk_dir_sync(st_log_env(l), st_log_path(l, path));
 }
 
@@ -75,6 +76,7 @@ st_rebuild_commit(struct st_log *l, const struct st_rebuild *b)
 		rk_file_drop(marker);
 		l->hot->rebuilt = true;
 		l->hot->rebuilt_start = b->start;
+		/* Sync kept: a file system may persist the removal of the old segments before the marker. */
 		err = sync_folder(l);
 	}
 	if (err != RK_OK)
@@ -102,7 +104,8 @@ st_rebuild_install(struct st_log *l, int64_t end)
 	rk_assert(l->hot->count == 0);
 	if (!st_segment_path(l, end, ".snapshot", snapshot) || !st_log_file(l, "leader-epoch-checkpoint", checkpoint))
 		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = sync_folder(l); /* other software must never find old segments beside the new state */
+	/* Sync kept: other software must never find old segments beside the new state. */
+	enum rk_err err = sync_folder(l);
 	if (err == RK_OK)
 		err = install(l, STAGED_EPOCHS, checkpoint);
 	return err == RK_OK ? install(l, STAGED_PRODUCERS, snapshot) : err;
@@ -114,6 +117,7 @@ st_rebuild_remove_marker(struct st_log *l, int64_t start, int64_t end)
 	char path[PATH_MAX];
 	enum rk_err err = marker_path(l, start, end, path) ? st_dir_unlink(l->dir, path) : RK_KAFKA_STORAGE_ERROR;
 
+	/* Sync kept: a marker that returned after a crash would set the new records aside. */
 	return err == RK_OK ? sync_folder(l) : err;
 }
 
@@ -173,7 +177,8 @@ st_rebuild_recover(struct st_log *l, int64_t end)
 {
 	struct names all = { 0 };
 	char path[PATH_MAX];
-	enum rk_err err = sync_folder(l); /* a killed process may have left the marker in the page cache only */
+	/* Sync kept: a killed process may have left the marker in the page cache only. */
+	enum rk_err err = sync_folder(l);
 
 	rk_say(RK_INFO, "%s: completing an interrupted start from remote storage at offset %" PRId64 ". Any remaining local "
 	    "records are saved in .cut files.", st_log_path(l, path), end);

@@ -1,4 +1,5 @@
 """A mirror whose source is restored from a backup, and one whose own disk fills."""
+import contextlib
 import os
 import shutil
 from pathlib import Path
@@ -63,9 +64,13 @@ def restart(site, meanwhile):
 
 
 def fill(west, free_part):
-    disk = os.statvfs(west.disk)
+    def allocated():
+        disk = os.statvfs(west.disk)
+        with contextlib.suppress(OSError):  # the broker has written meanwhile
+            os.posix_fallocate(f.fileno(), 0, int(disk.f_bavail - disk.f_blocks * free_part) * disk.f_frsize)
+            return True
     with open(west.disk / "filler", "wb") as f:
-        os.posix_fallocate(f.fileno(), 0, int(disk.f_bavail - disk.f_blocks * free_part) * disk.f_frsize)
+        assert until(allocated)
 
 
 @pytest.mark.parametrize("copy", ["local", "remote"])

@@ -222,7 +222,7 @@ def test_rekeyed(check):
     site[1].configure(*wrong)
     start(site)
     configure(site, "t", "local.retention.bytes=1")
-    logs(check, "the proof fails", site, "decrypts the segment's key")
+    logs(check, "the broker notices the key", site, "A new key pair needs a new ID")
     until(lambda: len(segments("t")) > 3, 1.5)
     check.equal("the segment is not copied again", (len(segments("t")), offset(site, "t", LOCAL)), (3, 0))
 

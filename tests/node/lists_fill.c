@@ -10,7 +10,7 @@ static const struct lists_rule general[] = {
 	{ "sync_mirror.mode", "3", NULL }, { "sync_mirror.timeout_ms", "100", NULL }, { "*_mirror.configs", "none", NULL },
 	{ "*_mirror.patterns", "t.*", "t#" }, { "*_mirror.exclude", "none", "t#" }, { "alter_mirror.topic_ids", "null", "t#" },
 	{ "describe_mirrors.topics", "t#", NULL }, { "*.mirror_replaces", "none", "-1" },
-	{ "update_mirror_topics.acls", "none", NULL },
+	{ "update_mirror_topics.acls", "none", NULL }, { "update_mirror_topics.groups", "none", NULL },
 	{ "report_log_ends.*.end_offset", "10", NULL }, { "report_log_ends.*.start_offset", "0", NULL },
 
 	{ "create_topics.topics.name", "new@", "t#" }, { "create_topics.*.assignments", "none", NULL },

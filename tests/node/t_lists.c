@@ -49,6 +49,7 @@ static const struct {
 	{ "sync_mirror.*", "limited to 256 configs and 1,000 patterns; test_mirror_switch.py has the lists of topics" },
 	{ "update_mirror_topics.topics.configs", "limited to 1,000 entries" },
 	{ "update_mirror_topics.acls", "limited to 1,000 entries" },
+	{ "update_mirror_topics.groups*", "limited to META_MIRROR_GROUPS_MAX entries, each with few configs" },
 	{ "report_log_ends.partitions.epochs", "limited to 4 entries" },
 	{ "offset_commit.mirror_replaces", "the topic is not a mirror topic" },
 	{ "ping.*", "the node is no other node's voter: each entry is looked up" },
