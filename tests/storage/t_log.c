@@ -297,6 +297,16 @@ START_TEST(the_recovery_point_waits_for_the_epochs)
 }
 END_TEST
 
+START_TEST(the_first_batch_of_an_emptied_log_replaces_its_epoch)
+{
+	fill(1, 2);
+	sync_all();
+	ck_assert_int_eq(st_log_set_start(x.log, 10), RK_OK);
+	fill(1, 1);
+	ck_assert_int_eq(st_log_epoch_at(x.log, 10), 1);
+}
+END_TEST
+
 START_TEST(a_failed_sync_breaks_the_log_and_hides_the_tail)
 {
 	fill(2, 1);
@@ -1131,6 +1141,7 @@ main(void)
 	tcase_add_test(c, stable_is_what_a_finished_sync_covers);
 	tcase_add_test(c, many_wishes_are_one_round);
 	tcase_add_test(c, the_recovery_point_waits_for_the_epochs);
+	tcase_add_test(c, the_first_batch_of_an_emptied_log_replaces_its_epoch);
 	tcase_add_test(c, a_failed_sync_breaks_the_log_and_hides_the_tail);
 	tcase_add_test(c, a_full_disk_leaves_nothing_behind);
 	tcase_add_test(c, a_truncation_takes_segments_epochs_and_producers_back);
