@@ -138,11 +138,11 @@ class Worker:
 
 
 class Postgres:
-    """Debian's PostgreSQL with logical decoding, in the current directory. Every role may log in without a password."""
+    """PostgreSQL with logical decoding, in the current directory. Every role may log in without a password."""
 
     def __init__(self, port: int) -> None:
         self.port, self.data = port, os.path.abspath(f"postgres-{port}")
-        self.bin = max(glob.glob("/usr/lib/postgresql/*/bin"))
+        self.bin = os.environ.get("POSTGRES_BIN") or max(glob.glob("/usr/lib/postgresql/*/bin"))
         self.user = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
         os.mkdir(self.data, 0o700)
         if self.user:
