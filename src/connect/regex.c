@@ -3,6 +3,7 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 #include "base/formats/escape.h"
+#include "src/access/authn/regex_java.h"
 
 enum { STEPS_MAX = 1000000, HEAP_KIB_MAX = 4096 };
 
@@ -29,12 +30,13 @@ fail_with(struct connect_error *e, const char *what, int code)
 	PCRE2_UCHAR text[200];
 
 	pcre2_get_error_message(code, text, sizeof text);
-	return connect_fail(e, "%s: %s", what, (const char *)text);
+	return connect_fatal(e, "%s: %s", what, (const char *)text);
 }
 
 struct connect_regex *
 connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, struct connect_error *e)
 {
+	const char *flags = ignore_case ? "(?i)" : "";
 	PCRE2_SIZE pos;
 	int error;
 
@@ -42,11 +44,20 @@ connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, str
 		connect_fail(e, "The regular expressions need too much memory");
 		return NULL;
 	}
+	struct connect_buffer java = { 0 };
+	connect_put_format(&java, "%s%s", flags, pattern);
+	/* Configs of earlier releases may have POSIX classes. To Java, [[:digit:]] is a set of five characters. */
+	struct access_translation t = access_regex_translate(connect_buffer_str(&java), true);
+	connect_buffer_free(&java);
+	if (t.text == NULL) {
+		connect_fail(e, "Invalid regex: %s, near character %d", t.error, (int)rk_max(t.error_at - (int)strlen(flags), 0));
+		return NULL;
+	}
 	pcre2_general_context *memory = pcre2_general_context_create(from_arena, keep, a);
 	struct connect_regex *r = connect_new(a, struct connect_regex);
-	r->code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
-	    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | (ignore_case ? PCRE2_CASELESS : 0), &error, &pos,
+	r->code = pcre2_compile((PCRE2_SPTR)t.text, t.len, PCRE2_UTF | PCRE2_MATCH_INVALID_UTF, &error, &pos,
 	    pcre2_compile_context_create(memory));
+	rk_mem_put(t.text);
 	if (r->code == NULL) {
 		fail_with(e, "Invalid regex", error);
 		return NULL;
@@ -123,7 +134,7 @@ replace(struct connect_regex *r, pcre2_match_data *match, struct rk_str text, co
 		char c = *p++;
 		int group = c == '$' ? read_group(r, match, &p) : 0;
 		if (group < 0 || (c == '\\' && *p == '\0'))
-			return connect_fail(e, "The replacement %.200s has an invalid group reference or escape", replacement);
+			return connect_fatal(e, "The replacement %.200s has an invalid group reference or escape", replacement);
 		if (c != '$')
 			connect_put_char(b, c == '\\' ? *p++ : c);
 		else if (span[2 * group] != PCRE2_UNSET && span[2 * group] < span[2 * group + 1])
@@ -145,6 +156,23 @@ connect_regex_replace(struct connect_regex *r, struct rk_str text, const char *r
 	return good;
 }
 
+static const char *
+end_of_item(const char *p)
+{
+	for (int groups = 0, classes = 0; *p != '\0' && (*p != ',' || groups > 0 || classes > 0); p++) {
+		const char *unquote = p[0] == '\\' && p[1] == 'Q' ? strstr(p, "\\E") : NULL;
+		if (unquote != NULL)
+			p = unquote + 1;
+		else if (*p == '\\')
+			p += p[1] != '\0';
+		else if (*p == '[' || classes > 0)
+			classes += (*p == '[') - (*p == ']');
+		else
+			groups += (*p == '(' || *p == '{') - (groups > 0 && (*p == ')' || *p == '}'));
+	}
+	return p;
+}
+
 bool
 connect_patterns_new(struct connect_patterns *p, struct rk_arena *a, const char *list, bool ignore_case,
     struct connect_error *e)
@@ -152,9 +180,7 @@ connect_patterns_new(struct connect_patterns *p, struct rk_arena *a, const char 
 	*p = (struct connect_patterns){ 0 };
 	list = list == NULL ? "" : list;
 	for (const char *end = list; *end != '\0'; list = end + 1) {
-		int depth = 0;
-		for (end = list; *end != '\0' && (*end != ',' || depth > 0); end += *end == '\\' && end[1] != '\0' ? 2 : 1)
-			depth += (strchr("([{", *end) != NULL) - (strchr(")]}", *end) != NULL);
+		end = end_of_item(list);
 		struct rk_str item = rk_str_trim((struct rk_str){ list, (int32_t)(end - list) });
 		if (item.len == 0)
 			continue;

@@ -1,4 +1,4 @@
-/* regex_java.h - rewrites a java.util.regex pattern for PCRE2. Only regex.c uses it.
+/* regex_java.h - rewrites a java.util.regex pattern for PCRE2.
  *
  * The result means what the pattern means to Java, or the pattern is refused with the cause. Not supported: Unicode
  * blocks other than Basic Latin, Latin-1, Greek and Cyrillic, \N{name}, \b{g}, the flag c, a few \p{java...}
