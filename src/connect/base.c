@@ -47,6 +47,18 @@ connect_retry(struct connect_error *e, const char *fmt, ...)
 }
 
 bool
+connect_fatal(struct connect_error *e, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	set_error(e, false, NULL, fmt, ap);
+	va_end(ap);
+	e->is_fatal = true;
+	return false;
+}
+
+bool
 connect_wrap(struct connect_error *e, const char *fmt, ...)
 {
 	va_list ap;

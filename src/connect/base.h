@@ -12,10 +12,12 @@
 struct connect_error {
 	char text[2000];
 	bool retriable; /* the cause may go away without a change of the config or the data */
-	bool is_fatal;  /* set afterwards: the current record is not the cause, so errors.tolerance must not skip it */
+	bool is_fatal;  /* the current record is not the cause, so errors.tolerance must not skip it */
 };
+/* While a record is processed, this means that the record itself is at fault. Only then may it be skipped. */
 bool connect_fail(struct connect_error *, const char *fmt, ...) rk_format(2, 3);
 bool connect_retry(struct connect_error *, const char *fmt, ...) rk_format(2, 3);
+bool connect_fatal(struct connect_error *, const char *fmt, ...) rk_format(2, 3);
 /* Puts the text and a colon before the message. */
 bool connect_wrap(struct connect_error *, const char *fmt, ...) rk_format(2, 3);
 /* The arguments for "%.*s" that show at most 200 bytes of a string. */

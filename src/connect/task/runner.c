@@ -50,19 +50,18 @@ is_owner(struct connect_task *t)
 	return !t->is_cancelled;
 }
 
-/* Returns the longest delay before the next session. */
-static int64_t
+static void
 run_session(struct connect_task *t, bool *good, struct connect_error *e)
 {
 	struct connect_session *s = rk_new(struct connect_session);
-	int64_t delay_max_ms = 0;
 
 	*s = (struct connect_session){ .task = t, .id = t->id, .index = t->index };
 	connect_context_init(&s->context);
 	if (connect_connector_open(&s->connector, t->runtime->settings, &t->props)) {
 		if (t->index == 0 && t->metrics[CONNECT_METRIC_RETRIES] == 0)
 			connect_connector_warn(&s->connector, t->name);
-		delay_max_ms = connect_config_int(&s->connector.common, "errors.retry.delay.max.ms");
+		int64_t delay_max_ms = connect_config_int(&s->connector.common, "errors.retry.delay.max.ms");
+		t->delay_max_ms = rk_min(rk_max(delay_max_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
 		*good = (s->connector.plugin->kind == CONNECT_SOURCE ? connect_source_run : connect_sink_run)(s);
 		connect_connector_redact(&s->connector, &s->context.error);
 	} else {
@@ -72,7 +71,6 @@ run_session(struct connect_task *t, bool *good, struct connect_error *e)
 	connect_context_free(&s->context);
 	connect_connector_close(&s->connector);
 	rk_mem_put(s);
-	return rk_min(rk_max(delay_max_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
 }
 
 static void
@@ -85,11 +83,12 @@ run(void *arg)
 
 	rk_say(RK_INFO, "Starting task %s.", t->id);
 	while (!t->is_stopping && is_owner(t)) {
-		int64_t started_ms = host_clock_ms(), delay_max_ms = run_session(t, &good, &e);
+		int64_t started_ms = host_clock_ms();
+		run_session(t, &good, &e);
 		if (good || !e.retriable || t->is_stopping || !is_owner(t))
 			break;
 		delay_ms = host_clock_ms() - started_ms > BACKOFF_MAX_MS ? 0 : delay_ms;
-		delay_ms = rk_min(rk_max(2 * delay_ms, BACKOFF_MIN_MS), delay_max_ms);
+		delay_ms = rk_min(rk_max(2 * delay_ms, BACKOFF_MIN_MS), t->delay_max_ms);
 		rk_say(RK_WARN, "Task %s restarts in %" PRId64 " ms: %s", t->id, delay_ms, e.text);
 		t->metrics[CONNECT_METRIC_RETRIES]++;
 		set_state(t, CONNECT_TASK_RETRYING, &e);
@@ -207,6 +206,33 @@ connect_session_stalled(struct connect_session *s, const char *why)
 }
 
 bool
+connect_session_again(struct connect_session *s, bool good, struct connect_attempts *a)
+{
+	struct connect_error *e = &s->context.error;
+
+	if (good && a->delay_ms > 0)
+		connect_session_started(s);
+	if (good || !e->retriable || connect_session_is_stopping(s))
+		return false;
+	int64_t now_ms = host_clock_ms();
+	a->first_ms = a->delay_ms == 0 ? now_ms : a->first_ms;
+	a->delay_ms = rk_min(rk_max(2 * a->delay_ms, BACKOFF_MIN_MS), s->task->delay_max_ms);
+	if (a->limit_ms > 0 && now_ms + a->delay_ms > a->first_ms + a->limit_ms)
+		return false;
+	connect_connector_redact(&s->connector, e);
+	rk_say(RK_WARN, "Task %s tries again in %" PRId64 " ms: %s", s->id, a->delay_ms, e->text);
+	connect_session_count(s, CONNECT_METRIC_RETRIES);
+	set_state(s->task, CONNECT_TASK_RETRYING, e);
+	for (int64_t until_ms = now_ms + a->delay_ms; now_ms < until_ms; now_ms = host_clock_ms()) {
+		if (connect_session_ops(s)->keep_alive != NULL && s->state != NULL)
+			connect_session_ops(s)->keep_alive(s);
+		if (!connect_session_wait(s, NULL, 0, rk_min(until_ms, now_ms + OWNER_CHECK_MS)))
+			return false;
+	}
+	return true;
+}
+
+bool
 connect_session_tolerate(struct connect_session *s, struct connect_failure f)
 {
 	struct rk_arena a = CONNECT_ARENA;
@@ -221,12 +247,14 @@ connect_session_tolerate(struct connect_session *s, struct connect_failure f)
 	const char *where = r->offset < 0
 	    ? connect_print(&a, " for topic %.*s", CONNECT_SHOWN(r->topic))
 	    : connect_print(&a, " at offset %" PRId64 " of %.*s-%d", r->offset, CONNECT_SHOWN(r->topic), r->partition);
-	if (connect_config_true(&common, "errors.log.enable"))
-		rk_say(RK_ERROR, "Task %s: a record%s failed in stage %s (%s): %s", s->id,
-		    connect_config_true(&common, "errors.log.include.messages") ? where : "", f.stage, f.class_name, e->text);
 	bool tolerated = connect_config_is(&common, "errors.tolerance", "all");
-	if (!tolerated)
+	if (tolerated) {
+		connect_session_count(s, CONNECT_METRIC_SKIPPED);
+		rk_say(connect_config_true(&common, "errors.log.enable") ? RK_ERROR : RK_WARN,
+		    "Task %s: a record%s failed in stage %s (%s), and is skipped: %s", s->id, where, f.stage, f.class_name, e->text);
+	} else {
 		connect_wrap(e, "The record%s failed in stage %s (%s)", where, f.stage, f.class_name);
+	}
 	rk_arena_free(&a);
 	return tolerated;
 }

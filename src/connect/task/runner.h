@@ -36,6 +36,7 @@ struct connect_task {
 
 	/* Only the task's thread uses the rest. */
 	void *loop; /* the source or sink loop of the current session */
+	int64_t delay_max_ms; /* between retries */
 	struct rk_arena tracked_arena;
 	struct rk_set tracked; /* topics that were recorded since tracked_ms */
 	int64_t tracked_ms;

@@ -1,8 +1,9 @@
 /* task.h - the interface between a connector plugin and the task that runs it.
  *
  * A task has a thread, which runs one session after another. A session starts from the stored offsets, and ends
- * when the task is stopped or anything fails. After a retriable error a new session starts, so plugins have no
- * retry logic. Functions that return false leave the cause in the error of the session's context. */
+ * when the task is stopped or anything fails. An operation that is safe to repeat uses connect_session_again. After
+ * any other retriable error a new session starts. Functions that return false leave the cause in the error of the
+ * session's context. */
 #ifndef CONNECT_TASK_H
 #define CONNECT_TASK_H
 #include "src/connect/task/connector.h"
@@ -37,6 +38,14 @@ rk_must_use bool connect_session_wait(struct connect_session *, struct host_watc
 rk_must_use bool connect_session_wait_to_finish(struct connect_session *, struct host_watch *, uint32_t count,
     int64_t until_ms);
 void connect_session_gauge(struct connect_session *, enum connect_metric, int64_t value);
+
+struct connect_attempts {
+	int64_t limit_ms; /* how long to go on after the first failure; 0: without a limit */
+	int64_t first_ms, delay_ms;
+};
+/* Repeats an operation: do good = operation(); while (connect_session_again(s, good, &attempts)). After a retriable
+ * error it logs the error, shows it in the status, waits, and returns true unless the task is stopping. */
+rk_must_use bool connect_session_again(struct connect_session *, bool good, struct connect_attempts *);
 
 /* --- sources */
 
