@@ -134,8 +134,11 @@ can_run(const char *label, const struct cmd_props *props, bool only_checks)
 	struct connect_connector c;
 
 	connect_connector_open(&c, &settings, props);
+	struct connect_probe probe = { .connector = &c, .is_take_over = true };
 	if (only_checks)
-		connect_connector_probe(&c);
+		connect_probe_run(&probe);
+	for (uint32_t i = 0; i < probe.warnings.count; i++)
+		rk_say(RK_WARN, "%s: %s", label, probe.warnings.at[i]);
 	print_problems(only_checks ? stdout : stderr, label, &c.problems);
 	bool good = c.problems.count == 0;
 	if (only_checks || !good) /* otherwise its task does this */

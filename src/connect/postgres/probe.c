@@ -42,14 +42,15 @@ check_columns(struct connect_pg_source *src, struct connect_problems *problems)
 }
 
 void
-connect_pg_probe(struct connect_connector *c)
+connect_pg_probe(struct connect_probe *p)
 {
+	struct connect_connector *c = p->connector;
 	struct connect_error e;
 	struct connect_pg_source src = { .error = &e, .catalog.error = &e };
 
 	connect_pg_options_read(&src.options, c);
 	if (connect_pg_catalog(&src) == NULL || !check_columns(&src, &c->problems) || !check_server(&src))
-		connect_problem(&c->problems, "database.hostname", "Error while validating connector config: %s", e.text);
+		connect_probe_report(p, CONNECT_REFUSAL, "database.hostname", "Error while validating connector config: %s", e.text);
 	connect_pg_close(&src.catalog);
 	cmd_props_free(&src.options.connection);
 }

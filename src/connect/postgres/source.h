@@ -38,7 +38,7 @@ rk_must_use bool connect_pg_filter_passes(struct connect_pg_filter, const char *
 
 /* --- probe.c */
 
-void connect_pg_probe(struct connect_connector *);
+void connect_pg_probe(struct connect_probe *);
 #define CONNECT_PG_UNSUPPORTED_COLUMN \
 	"The column %s has the type %s, which rookery does not support. Add it to column.exclude.list"
 

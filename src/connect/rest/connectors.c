@@ -221,7 +221,7 @@ validate(struct connect_call *call, struct cmd_props *props)
 	if (props->count > CONNECT_KEYS_MAX)
 		return connect_call_fail(call, 400, "The connector configuration has more than %d keys", CONNECT_KEYS_MAX);
 	connect_connector_open(&c, call->worker->settings, props);
-	connect_connector_probe(&c);
+	connect_probe_run(&(struct connect_probe){ .connector = &c });
 	int status = c.problems.count == 0 ? 0
 	                                   : connect_call_fail(call, 400,
 	                                       "%s\nYou can also find the above list of errors at the endpoint "

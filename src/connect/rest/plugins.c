@@ -118,7 +118,7 @@ put_results(struct connect_call *call, const struct cmd_props *given)
 	struct connect_connector c;
 
 	connect_connector_open(&c, call->worker->settings, given);
-	connect_connector_probe(&c);
+	connect_probe_run(&(struct connect_probe){ .connector = &c });
 	tables_of(c.plugin, tables);
 	connect_put_char(&call->out, '{');
 	connect_put_member_text(&call->out, "name", c.plugin->name);

@@ -377,24 +377,6 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
 }
 
 void
-connect_connector_probe(struct connect_connector *c)
-{
-	const struct connect_connector_ops *ops = c->problems.count == 0 ? c->plugin->ops : NULL;
-	struct connect_client client = { 0 };
-
-	if (ops == NULL)
-		return;
-	/* Key stores and JAAS entries can only be checked together with the other security settings. */
-	const char *role = c->plugin->kind == CONNECT_SOURCE ? "producer" : "consumer";
-	connect_connector_client(c, role, &client.props);
-	connect_client_check_all(&c->problems, role, &client);
-	if (ops->probe != NULL)
-		ops->probe(c);
-	for (uint32_t i = 0; i < c->problems.count; i++)
-		c->problems.at[i].text = redact(c, c->problems.at[i].text);
-}
-
-void
 connect_connector_warn(struct connect_connector *c, const char *label)
 {
 	const struct connect_config tables[] = { c->common, c->of_kind, c->config,

@@ -48,8 +48,6 @@ extern const struct connect_key connect_common_keys[], connect_source_keys[], co
 /* Returns whether there are no problems. It must be closed either way. This does no network I/O. */
 bool connect_connector_open(struct connect_connector *, const struct connect_settings *, const struct cmd_props *);
 void connect_connector_close(struct connect_connector *);
-/* Adds the problems of its client's key stores, and those that the plugin finds in its external system. */
-void connect_connector_probe(struct connect_connector *);
 void connect_connector_warn(struct connect_connector *, const char *label); /* logs its misspelled keys */
 /* Replaces what config providers supplied with [hidden]. The problems are already free of it. */
 void connect_connector_redact(struct connect_connector *, struct connect_error *);

@@ -6,7 +6,7 @@
  * session's context. */
 #ifndef CONNECT_TASK_H
 #define CONNECT_TASK_H
-#include "src/connect/task/connector.h"
+#include "src/connect/task/probe.h"
 #include "src/host/connect/system.h"
 
 enum connect_metric {
@@ -85,9 +85,10 @@ rk_must_use bool connect_sink_owns_partitions(struct connect_session *);
 struct connect_connector_ops {
 	const char *task_class; /* for task configs that Java can run; NULL: Java has no such connector */
 	bool has_one_task;
-	/* Optional. Add problems to a connector whose values have passed the table's check. Only probe may do I/O. */
+	/* Optional. Adds problems to a connector whose values have passed the table's check, without I/O. */
 	void (*check)(struct connect_connector *);
-	void (*probe)(struct connect_connector *);
+	/* Optional. Connects to the external system outside a task, and runs the checks that start runs. */
+	void (*probe)(struct connect_probe *);
 	/* Sets the session's state. stop is called even if start fails. */
 	bool (*start)(struct connect_session *);
 	void (*stop)(struct connect_session *);

@@ -1,0 +1,77 @@
+/* probe.c - see probe.h. */
+#include "src/connect/kafka/client.h"
+#include "src/connect/task/task.h"
+
+void
+connect_probe_report(struct connect_probe *p, enum connect_finding finding, const char *key, const char *fmt, ...)
+{
+	struct connect_connector *c = p->connector;
+	struct connect_error e = { .retriable = finding == CONNECT_OBSTACLE, .is_fatal = true };
+	enum connect_finding mildest_failure = p->is_take_over ? CONNECT_CHANGE
+	    : p->session != NULL                               ? CONNECT_OBSTACLE
+	                                                       : CONNECT_REFUSAL;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(e.text, sizeof e.text, fmt, ap);
+	va_end(ap);
+	connect_connector_redact(c, &e);
+	if (finding > mildest_failure) {
+		if (p->session != NULL)
+			rk_say(RK_WARN, "Task %s: %s", p->session->id, e.text);
+		else if (p->is_take_over && p->warnings.count < CONNECT_PROBLEMS_MAX)
+			connect_append(&c->arena, p->warnings.at, p->warnings.count) = connect_print(&c->arena, "%s", e.text);
+		return;
+	}
+	if (p->session == NULL)
+		connect_problem(&c->problems, key, "%s", e.text);
+	if (!p->has_failed || (p->failure.retriable && !e.retriable))
+		p->failure = e;
+	p->has_failed = true;
+}
+
+void
+connect_probe_error(struct connect_probe *p, const char *key, const struct connect_error *e)
+{
+	connect_probe_report(p, e->retriable ? CONNECT_OBSTACLE : CONNECT_REFUSAL, key, "%s", e->text);
+}
+
+struct connect_probe
+connect_probe_begin(struct connect_session *s)
+{
+	return (struct connect_probe){ .connector = &s->connector, .session = s };
+}
+
+bool
+connect_probe_end(struct connect_probe *p)
+{
+	if (p->has_failed)
+		p->session->context.error = p->failure;
+	return !p->has_failed;
+}
+
+/* Key stores and JAAS entries can only be checked together with the other security settings. */
+static void
+check_client(struct connect_probe *p, const char *role)
+{
+	struct connect_problems problems = { .arena = &p->connector->arena };
+	struct connect_client client = { 0 };
+
+	connect_connector_client(p->connector, role, &client.props);
+	connect_client_check_all(&problems, role, &client);
+	for (uint32_t i = 0; i < problems.count; i++)
+		connect_probe_report(p, CONNECT_REFUSAL, problems.at[i].key, "%s", problems.at[i].text);
+}
+
+void
+connect_probe_run(struct connect_probe *p)
+{
+	struct connect_connector *c = p->connector;
+
+	if (c->problems.count > 0)
+		return;
+	const struct connect_connector_ops *ops = c->plugin->ops;
+	check_client(p, c->plugin->kind == CONNECT_SOURCE ? "producer" : "consumer");
+	if (ops->probe != NULL)
+		ops->probe(p);
+}
