@@ -22,6 +22,7 @@ static const struct {
 	{ "timestamptz", "2020-02-29 01:02:03.4+05:30:15" }, { "timetz", "00:00:01-15:59" },
 	{ "interval", "P-178000000Y2M3DT2562047788H5M-6.789S" }, { "bit", "1" }, { "varbit", "1010000011" },
 	{ "point", "(1.5,-2)" }, { "hstore", "\"a\"=>\"b\\\"\", \"c\"=>NULL" }, { "geometry", "00" }, { "other", "x" },
+	{ "vector", "[1,-2.5e-05]" }, { "halfvec", "[0.5]" }, { "sparsevec", "{1:0.5,3:2}/5" },
 };
 static const int32_t modifiers[] = { -1, -1, 0, 1, 3, 6, 4 + (10 << 16 | 2), 4 + (5 << 16 | 0x7fe),
 	4 + (1000 << 16 | 1000) };
@@ -85,10 +86,10 @@ static void
 read_column(const uint8_t *head, struct rk_str text, struct rk_arena *a)
 {
 	uint8_t flags = head[3];
-	struct connect_pg_modes modes = { head[4] % 3, head[4] / 3 % 3, head[4] / 9 % 4, flags & INTERVAL_STRINGS,
+	struct connect_pg_modes modes = { head[4] % 3, head[4] / 3 % 5, head[4] / 15 % 4, flags & INTERVAL_STRINGS,
 		flags & HSTORE_MAPS, true, rk_lit("unavailable"), "" };
 	struct connect_pg_type type = { columns[head[1] % rk_countof(columns)].name,
-		modifiers[head[2] % rk_countof(modifiers)], flags & IS_ENUM ? "a,b" : NULL, flags & IS_ARRAY, false };
+		modifiers[head[2] % rk_countof(modifiers)], flags & IS_ENUM ? "a,b" : NULL, flags & IS_ARRAY, false, NULL };
 	struct connect_pg_codec codec;
 	struct connect_value v;
 
@@ -103,6 +104,7 @@ read_column(const uint8_t *head, struct rk_str text, struct rk_arena *a)
 		/* A converter may refuse a value that PostgreSQL cannot send, such as a time of 99 hours. */
 		(void)!connect_json_put_value((struct connect_json_options){ 0 }, (struct connect_datum){ codec.schema, v }, &b, &e);
 		connect_buffer_free(&b);
+		rk_assert(v.type != CONNECT_NULL || connect_pg_is_lossy(&codec, text));
 		rk_assert(v.type == CONNECT_NULL ? codec.schema->is_optional : v.type == connect_value_type(codec.schema));
 	}
 	for (int32_t len = CONNECT_PG_UNCHANGED; len < 0 && !(flags & AS_DEFAULT); len++) {

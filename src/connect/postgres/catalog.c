@@ -91,12 +91,13 @@ static bool
 resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid, struct rk_arena *a,
     struct connect_pg_type *t)
 {
-	t->name = "text";
+	t->name = t->declared = "text";
 	for (int depth = 0; depth < TYPE_DEPTH_MAX && oid != 0; depth++) {
 		struct rk_node *n = rk_map_first(&src->type_names, rk_hash(&oid, sizeof oid, 0));
 		struct known_type *known = n == NULL ? NULL : rk_of(n, struct known_type, node);
 		if (known != NULL && known->oid == oid) {
 			t->name = known->name;
+			t->declared = depth == 0 ? t->name : t->declared;
 			t->is_array |= known->element != 0;
 			oid = known->element;
 			continue;
@@ -115,6 +116,7 @@ resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid,
 			rk_map_add(&src->type_names, &known->node, rk_hash(&oid, sizeof oid, 0));
 		}
 		t->name = kind == 'x' ? "text" : kind == 'c' ? "" : connect_print(a, "%s", PQgetvalue(r, 0, 0));
+		t->declared = depth == 0 && kind != 'x' ? connect_print(a, "%s", PQgetvalue(r, 0, 0)) : t->declared;
 		t->labels = kind == 'e' ? connect_print(a, "%s", PQgetvalue(r, 0, 5)) : NULL;
 		t->modifier = kind == 'd' && t->modifier < 0 ? atoi(PQgetvalue(r, 0, 3)) : t->modifier;
 		oid = kind == 'd' ? oid_at(r, 0, 2) : kind == 'b' ? oid_at(r, 0, 4) : 0;
@@ -131,6 +133,7 @@ struct attribute {
 	struct connect_pg_attribute wire;
 	bool is_optional;
 	bool is_unknown; /* the catalog has no column of this name */
+	bool is_unstreamed; /* it is generated, and changes will not have it */
 	const char *default_expression;
 	int32_t key_position; /* 0: it is not in the key */
 };
@@ -154,6 +157,32 @@ attribute_at(const PGresult *r, int row, struct rk_arena *a)
 		.is_optional = *PQgetvalue(r, row, IS_OPTIONAL) == 't',
 		.default_expression = PQgetisnull(r, row, DEFAULT) ? NULL : connect_print(a, "%s", PQgetvalue(r, row, DEFAULT)),
 		.key_position = atoi(PQgetvalue(r, row, KEY_POSITION)) };
+}
+
+/* From PostgreSQL 18, a publication can have stored generated columns: all of them, or those in its column list. */
+static const char published_sql[] =
+    "SELECT FROM pg_catalog.pg_attribute, pg_catalog.pg_publication p WHERE attrelid = $1 AND attname = $2 "
+    "AND pubname = $3 AND attgenerated = 's' AND coalesce((SELECT attnum = ANY (prattrs) "
+    "FROM pg_catalog.pg_publication_rel WHERE prpubid = p.oid AND prrelid = $1), pubgencols = 's')";
+
+/* A consumer would keep the snapshot's value of such a column forever. */
+static bool
+mark_unstreamed(struct connect_pg_source *src, struct connect_pg *pg, const char *oid, const PGresult *columns,
+    struct attribute *attributes)
+{
+	for (int i = 0; src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY && i < PQntuples(columns); i++) {
+		struct attribute *at = &attributes[i];
+		at->is_unstreamed = *PQgetvalue(columns, i, IS_GENERATED) == 't';
+		if (!at->is_unstreamed || PQserverVersion(pg->conn) < 180000)
+			continue;
+		PGresult *r =
+		    connect_pg_query(pg, published_sql, (const char *[]){ oid, at->wire.name, src->options.publication, NULL });
+		if (r == NULL)
+			return false;
+		at->is_unstreamed = PQntuples(r) == 0;
+		PQclear(r);
+	}
+	return true;
 }
 
 /* With the default replica identity, a Relation message marks the columns of the primary key. */
@@ -258,10 +287,10 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct connec
 }
 
 static void
-build_key(struct connect_pg_table *t, const struct attribute *attributes)
+build_key(struct connect_pg_source *src, struct connect_pg_table *t, const struct attribute *attributes)
 {
 	struct connect_schema *key =
-	    connect_schema_named(&t->arena, CONNECT_STRUCT, false, connect_print(&t->arena, "%s.Key", t->topic.at), 0);
+	    connect_schema_named(&t->arena, CONNECT_STRUCT, false, connect_pg_schema_name(src, t, "Key"), 0);
 
 	t->key_columns = connect_alloc(&t->arena, t->count, sizeof *t->key_columns);
 	for (int32_t done = 0;;) {
@@ -275,7 +304,7 @@ build_key(struct connect_pg_table *t, const struct attribute *attributes)
 		const struct connect_pg_column *c = &t->columns[next - attributes];
 		t->key_columns[key->field_count] = (uint32_t)(next - attributes);
 		if (c->codec.schema != NULL)
-			connect_schema_add(&t->arena, key, c->name, c->codec.schema);
+			connect_schema_add(&t->arena, key, c->field_name, c->codec.schema);
 		else
 			t->missing_key_column = c->name;
 	}
@@ -287,9 +316,10 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
     struct attribute *attributes)
 {
 	struct rk_arena *a = &t->arena;
-	const char *table = connect_print(a, "%s.%s", t->schema.at, t->name.at);
+	const char *table = t->full_name.at;
+	struct rk_set field_names = rk_set_make(a, 0);
 	struct connect_schema *row =
-	    connect_schema_named(a, CONNECT_STRUCT, true, connect_print(a, "%s.Value", t->topic.at), 0);
+	    connect_schema_named(a, CONNECT_STRUCT, true, connect_pg_schema_name(src, t, "Value"), 0);
 
 	if (!apply_custom_key(src, table, t, attributes))
 		return false;
@@ -303,8 +333,15 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 		const char *name = connect_print(a, "%s.%s", table, c->name);
 		if (!connect_pg_filter_passes(src->options.columns, name, &included, src->error))
 			return false;
-		if (!included && at->key_position == 0)
+		if (included && at->is_unstreamed && at->key_position == 0)
+			rk_say(RK_WARN, "Task %s leaves out the generated column %s, because PostgreSQL does not send its changes. That "
+			    "needs a stored column, and a publication with publish_generated_columns.", src->session->id, name);
+		if ((!included || at->is_unstreamed) && at->key_position == 0)
 			continue;
+		c->field_name = connect_adjust_name(a, src->options.field_names, c->name, true);
+		if (c->field_name != c->name && rk_set_seen(&field_names, rk_str_of(c->field_name), 0))
+			return connect_fail(src->error, "Two columns of %s have the field name %s. Exclude one, or set "
+			    "field.name.adjustment.mode=avro_unicode", table, c->field_name);
 		if (!resolve_type(src, pg, at->wire.type, a, &type))
 			return false;
 		if (!connect_pg_codec_init(&c->codec, &src->options.modes, type, at->is_optional, at->default_expression, a))
@@ -315,13 +352,16 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 			    "get its text as bytes.",
 			    src->session->id, table, c->name);
 		} else if (included) {
+			const struct connect_schema *field = connect_pg_rules_attach(src, t, c, type);
+			if (field == NULL)
+				return false;
 			c->field = (int32_t)row->field_count;
-			connect_schema_add(a, row, c->name, c->codec.schema);
+			connect_schema_add(a, row, c->field_name, field);
 		}
 	}
 	t->row = row;
-	build_key(t, attributes);
-	t->envelope = connect_pg_envelope(src, t);
+	build_key(src, t, attributes);
+	t->envelope = connect_pg_envelope(src, a, connect_pg_schema_name(src, t, "Envelope"), row);
 	return true;
 }
 
@@ -329,7 +369,9 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 static struct rk_str
 topic_of(struct connect_pg_source *src, struct connect_pg_table *t)
 {
-	struct rk_str name = rk_arena_print(&t->arena, "%s.%s.%s", src->options.prefix, t->schema.at, t->name.at);
+	const struct connect_pg_options *o = &src->options;
+	struct rk_str name = rk_arena_print(&t->arena, "%s%s%s%s%s", o->prefix, o->topics_have_schema ? o->delimiter : "",
+	    o->topics_have_schema ? t->schema.at : "", o->delimiter, t->name.at);
 	struct connect_buffer b = { 0 };
 	uint16_t units[2];
 
@@ -352,15 +394,18 @@ connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, cons
 	*a = CONNECT_ARENA;
 	t->schema = rk_arena_print(a, "%s", name->schema);
 	t->name = rk_arena_print(a, "%s", name->name);
+	t->full_name = rk_arena_print(a, "%s.%s", name->schema, name->name);
 	t->topic = topic_of(src, t);
-	PGresult *r = connect_pg_query(pg, columns_sql, (const char *[]){ connect_print(a, "%u", name->oid), NULL });
+	const char *oid = connect_print(a, "%u", name->oid);
+	PGresult *r = connect_pg_query(pg, columns_sql, (const char *[]){ oid, NULL });
 	t->count = relation != NULL ? relation->count : (uint32_t)PQntuples(r);
 	struct attribute *attributes = connect_alloc(a, t->count, sizeof *attributes);
 	for (uint32_t i = 0; r != NULL && i < t->count; i++)
 		attributes[i] = relation != NULL ? attribute_of(relation, i, r, a) : attribute_at(r, (int)i, a);
 	t->missing_key_column = relation == NULL || r == NULL ? NULL : missing_key_column(relation, r, attributes, a);
+	bool good = r != NULL && (relation != NULL || mark_unstreamed(src, pg, oid, r, attributes));
 	PQclear(r);
-	if (r != NULL && build_schemas(src, pg, t, attributes))
+	if (good && build_schemas(src, pg, t, attributes))
 		return t;
 	connect_pg_table_free(t);
 	return NULL;

@@ -2,10 +2,12 @@
  * error. */
 #ifndef CONNECT_PG_SOURCE_H
 #define CONNECT_PG_SOURCE_H
+#include "base/set.h"
 #include "src/connect/postgres/pgoutput.h"
 #include "src/connect/postgres/postgres.h"
 #include "src/connect/postgres/resume.h"
 #include "src/connect/postgres/types.h"
+#include "src/connect/transforms/debezium.h"
 
 /* --- source_config.c */
 
@@ -26,6 +28,12 @@ struct connect_pg_options {
 	struct connect_patterns snapshot_tables;
 	struct connect_pg_custom_key *custom_keys;
 	uint32_t custom_key_count;
+	struct connect_pg_rule *rules;
+	uint32_t rule_count;
+	enum connect_adjustment schema_names, field_names;
+	const char *delimiter;
+	const char *transaction_topic; /* NULL: there is no transaction metadata */
+	bool topics_have_schema, skips_bad_rows;
 	char skipped[5]; /* operations */
 	bool has_tombstones, has_headers, skips_unchanged;
 	int64_t heartbeat_ms, status_ms;
@@ -48,10 +56,13 @@ struct connect_pg_column {
 	const char *name;
 	struct connect_pg_codec codec; /* without a schema if the column is left out */
 	int32_t field;                 /* its index in the row's struct, or -1 */
+	const char *field_name;
+	const struct connect_pg_rule *rule; /* that changes its values; NULL: none */
+	int32_t length;                     /* of its type, if it has a rule */
 };
 struct connect_pg_table {
 	struct rk_arena arena;
-	struct rk_str schema, name, topic;
+	struct rk_str schema, name, full_name, topic;
 	struct connect_pg_column *columns; /* in the order of its tuples */
 	uint32_t count;
 	uint32_t *key_columns; /* one for each field of key */
@@ -80,6 +91,15 @@ struct connect_pg_table *connect_pg_table_load(struct connect_pg_source *, struc
     const struct connect_pg_table_name *, const struct connect_pg_message *relation);
 void connect_pg_table_free(struct connect_pg_table *); /* NULL is allowed */
 
+/* --- column_rules.c */
+
+void connect_pg_rules_read(struct connect_pg_options *, struct connect_connector *);
+/* Sets the column's rule, and returns the schema of its field in the row; NULL: that failed. */
+const struct connect_schema *connect_pg_rules_attach(struct connect_pg_source *, struct connect_pg_table *,
+    struct connect_pg_column *, struct connect_pg_type);
+void connect_pg_rule_apply(const struct connect_pg_column *, bool is_placeholder, struct rk_arena *,
+    struct connect_value *);
+
 /* --- events.c */
 
 /* The members of an event's source that change. */
@@ -90,14 +110,34 @@ struct connect_pg_origin {
 	struct rk_str name; /* of the replication origin; null: none */
 	uint64_t origin_lsn;
 };
+/* The events of the current transaction. They are not in the offset, because a resumed transaction is sent again. */
+struct connect_pg_tally {
+	struct rk_arena arena;
+	struct rk_set tables;
+	struct connect_value *counts; /* each table's name and number of events */
+	uint32_t count;
+	int64_t total;
+	uint64_t begin_lsn;
+	bool is_open, is_announced;
+};
 struct connect_pg_events {
 	const struct connect_schema *source, *transaction, *message_key, *message_value, *heartbeat_key, *heartbeat_value;
+	const struct connect_schema *boundary_key, *boundary_value;
+	struct connect_pg_tally tally;
+	bool is_muted; /* an earlier session has emitted this change, so its events are only counted */
 	struct connect_header headers[4];
 	struct connect_pg_origin origin;
 	struct rk_say_limit log_limit;
 };
 void connect_pg_events_init(struct connect_pg_source *);
-const struct connect_schema *connect_pg_envelope(struct connect_pg_source *, struct connect_pg_table *);
+/* The name of one of a table's schemas, such as Key. */
+const char *connect_pg_schema_name(struct connect_pg_source *, struct connect_pg_table *, const char *suffix);
+const struct connect_schema *connect_pg_envelope(struct connect_pg_source *, struct rk_arena *, const char *name,
+    const struct connect_schema *row);
+/* Transaction metadata. BEGIN is emitted with the first change, so that no offset can lie between the two. */
+void connect_pg_tally_begin(struct connect_pg_source *, uint64_t lsn);
+rk_must_use bool connect_pg_emit_begin(struct connect_pg_source *);
+rk_must_use bool connect_pg_emit_end(struct connect_pg_source *, uint64_t lsn);
 /* op is r, c, u, d or t. With skip_if_single, a change that gives only one record gives none. */
 rk_must_use bool connect_pg_emit_change(struct connect_pg_source *, const struct connect_pg_table *, char op,
     const struct connect_pg_message *, bool skip_if_single);

@@ -50,8 +50,8 @@ const struct connect_key connect_pg_source_keys[] = {
 	{ "decimal.handling.mode", CONNECT_KEY_STRING, "precise", .doc = "For numeric and money.",
 	    .choices = "precise, double, string" },
 	{ "time.precision.mode", CONNECT_KEY_STRING, "adaptive", .doc = "For date, time and timestamp.",
-	    .choices = "adaptive, adaptive_time_microseconds, connect",
-	    .others = "isostring, microseconds, nanoseconds, structured" },
+	    .choices = "adaptive, adaptive_time_microseconds, connect, isostring, microseconds",
+	    .others = "nanoseconds, structured" },
 	{ "binary.handling.mode", CONNECT_KEY_STRING, "bytes", .doc = "For bytea.",
 	    .choices = "bytes, base64, base64-url-safe, hex" },
 	{ "interval.handling.mode", CONNECT_KEY_STRING, "numeric", .doc = "For interval.", .choices = "numeric, string" },
@@ -67,6 +67,21 @@ const struct connect_key connect_pg_source_keys[] = {
 	{ "heartbeat.action.query", CONNECT_KEY_STRING, .doc = "SQL to run with each heartbeat." },
 	{ "topic.heartbeat.prefix", CONNECT_KEY_STRING, "__debezium-heartbeat",
 	    .doc = "The start of the heartbeat topic's name." },
+	{ "topic.heartbeat.name", CONNECT_KEY_STRING, .doc = "The whole name of the heartbeat topic." },
+	{ "topic.delimiter", CONNECT_KEY_STRING, ".", .doc = "The text between the parts of a topic's name." },
+	{ "topic.naming.strategy", CONNECT_KEY_STRING, "io.debezium.schema.SchemaTopicNamingStrategy",
+	    .choices = "io.debezium.schema.SchemaTopicNamingStrategy, io.debezium.schema.DefaultTopicNamingStrategy",
+	    .doc = "Whether a topic's name has the table's schema." },
+	{ "provide.transaction.metadata", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "Whether events are numbered within their transaction, and a topic has its BEGIN and END." },
+	{ "topic.transaction", CONNECT_KEY_STRING, "transaction", .doc = "The end of that topic's name." },
+	CONNECT_ADJUSTMENT_KEY("schema"),
+	CONNECT_ADJUSTMENT_KEY("field"),
+	PATTERNS("column.propagate.source.type", "Expressions for the columns whose schemas name their type and size."),
+	PATTERNS("datatype.propagate.source.type", "The same by type, as schema.table.type."),
+	PATTERNS("database.include.list", "It has no effect, because a connector captures only database.dbname."),
+	{ "event.processing.failure.handling.mode", CONNECT_KEY_STRING, "fail", .choices = "fail, warn, skip, ignore",
+	    .doc = "Except with fail, a row that cannot be converted is logged and skipped." },
 	{ "status.update.interval.ms", CONNECT_KEY_INT, "10000", .doc = "The time between signs of life to the server.",
 	    .least = 1 },
 	/* The filters of Debezium 1. */
@@ -74,30 +89,19 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("table.whitelist", NULL), CONNECT_UNSUPPORTED("table.blacklist", NULL),
 	CONNECT_UNSUPPORTED("column.whitelist", NULL), CONNECT_UNSUPPORTED("column.blacklist", NULL),
 
-	CONNECT_UNSUPPORTED("column.mask.*", NULL),
-	CONNECT_UNSUPPORTED("column.truncate.*", NULL),
-	CONNECT_UNSUPPORTED("column.propagate.source.type", NULL),
-	CONNECT_UNSUPPORTED("datatype.propagate.source.type", NULL),
 	CONNECT_UNSUPPORTED("converters", NULL),
 	CONNECT_UNSUPPORTED("post.processors", NULL),
 	CONNECT_UNSUPPORTED("database.initial.statements", NULL),
 	CONNECT_UNSUPPORTED("database.sslfactory", NULL),
-	CONNECT_UNSUPPORTED("database.include.list", NULL),
 	CONNECT_UNSUPPORTED("database.exclude.list", NULL),
 	CONNECT_UNSUPPORTED("driver.*", NULL),
-	CONNECT_UNSUPPORTED("event.processing.failure.handling.mode", "fail"),
-	CONNECT_UNSUPPORTED("field.name.adjustment.mode", "none"),
-	CONNECT_UNSUPPORTED("schema.name.adjustment.mode", "none"),
 	CONNECT_UNSUPPORTED("flush.lsn.source", "true"),
-	CONNECT_UNSUPPORTED("lsn.flush.mode", "connector"),
+	CONNECT_UNSUPPORTED("lsn.flush.mode", "connector, connector_and_driver"),
 	CONNECT_UNSUPPORTED("offset.mismatch.strategy", "no_validation, trust_offset"),
-	CONNECT_UNSUPPORTED("heartbeat.topics.prefix", "__debezium-heartbeat"),
-	CONNECT_UNSUPPORTED("topic.heartbeat.name", NULL),
 	CONNECT_UNSUPPORTED("include.schema.comments", "false"),
 	CONNECT_UNSUPPORTED("money.fraction.digits", "2"),
 	CONNECT_UNSUPPORTED("notification.enabled.channels", NULL),
 	CONNECT_UNSUPPORTED("openlineage.integration.enabled", "false"),
-	CONNECT_UNSUPPORTED("provide.transaction.metadata", "false"),
 	CONNECT_UNSUPPORTED("replica.identity.autoset.values", NULL),
 	CONNECT_UNSUPPORTED("signal.data.collection", NULL),
 	CONNECT_UNSUPPORTED("signal.enabled.channels", "source"),
@@ -109,8 +113,6 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("snapshot.tables.order.by.row.count", "disabled"),
 	CONNECT_UNSUPPORTED("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"),
 	CONNECT_UNSUPPORTED("table.ignore.builtin", "true"),
-	CONNECT_UNSUPPORTED("topic.delimiter", "."),
-	CONNECT_UNSUPPORTED("topic.naming.strategy", "io.debezium.schema.SchemaTopicNamingStrategy"),
 	CONNECT_UNSUPPORTED("transaction.metadata.factory",
 	    "io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory"),
 	CONNECT_UNSUPPORTED("xmin.fetch.interval.ms", "0"),
@@ -230,13 +232,28 @@ folded(struct rk_arena *a, const char *name)
 static void
 derive_uuid(struct rk_str name, char text[37])
 {
-	uint8_t bytes[16];
+	uint8_t bytes[HOST_DIGEST_MAX] = { 0 };
 
-	host_md5(name, bytes);
+	host_digest("MD5", name, bytes);
 	bytes[6] = (bytes[6] & 0x0f) | 0x30;
 	bytes[8] = (bytes[8] & 0x3f) | 0x80;
 	for (int i = 0; i < 16; i++)
 		text += sprintf(text, i == 4 || i == 6 || i == 8 || i == 10 ? "-%02x" : "%02x", bytes[i]);
+}
+
+static void
+read_naming(struct connect_pg_options *o, const struct connect_config *k)
+{
+	o->schema_names = connect_config_choice(k, "schema.name.adjustment.mode");
+	o->field_names = connect_config_choice(k, "field.name.adjustment.mode");
+	o->delimiter = connect_config_text(k, "topic.delimiter");
+	o->topics_have_schema = connect_config_choice(k, "topic.naming.strategy") == 0;
+	o->heartbeat_topic = connect_config_has(k, "topic.heartbeat.name")
+	    ? connect_config_text(k, "topic.heartbeat.name")
+	    : connect_print(k->arena, "%s%s%s", connect_config_text(k, "topic.heartbeat.prefix"), o->delimiter, o->prefix);
+	if (connect_config_true(k, "provide.transaction.metadata"))
+		o->transaction_topic =
+		    connect_print(k->arena, "%s%s%s", o->prefix, o->delimiter, connect_config_text(k, "topic.transaction"));
 }
 
 void
@@ -261,11 +278,13 @@ connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *
 		.has_tombstones = connect_config_true(k, "tombstones.on.delete"),
 		.has_headers = connect_config_true(k, "extended.headers.enabled"),
 		.skips_unchanged = connect_config_true(k, "skip.messages.without.change"),
+		.skips_bad_rows = !connect_config_is(k, "event.processing.failure.handling.mode", "fail"),
 		.heartbeat_ms = connect_config_int(k, "heartbeat.interval.ms"),
 		.status_ms = connect_config_int(k, "status.update.interval.ms"),
 	};
 	derive_uuid(o->modes.placeholder, o->modes.placeholder_uuid);
-	o->heartbeat_topic = connect_print(&c->arena, "%s.%s", connect_config_text(k, "topic.heartbeat.prefix"), o->prefix);
+	read_naming(o, k);
+	connect_pg_rules_read(o, c);
 	o->schemas = read_filter(c, "schema");
 	o->tables = read_filter(c, "table");
 	o->columns = read_filter(c, "column");

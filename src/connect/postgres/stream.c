@@ -141,16 +141,18 @@ handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 	enum connect_pg_action action = connect_pg_cursor_change(&src->cursor, m->lsn);
 
 	src->events.origin.lsn = m->lsn;
-	if (action == CONNECT_PG_SKIP)
+	if (action == CONNECT_PG_SKIP && !src->events.tally.is_open)
 		return true;
+	src->events.is_muted = action == CONNECT_PG_SKIP;
+	bool good = connect_pg_emit_begin(src);
 	if (m->kind == 'M')
-		return connect_pg_emit_message(src, m);
-	if (m->kind != 'T')
-		return emit_for(src, m->relation, m, action == CONNECT_PG_SKIP_IF_SINGLE);
-	for (uint32_t i = 0; i < m->count; i++)
-		if (!emit_for(src, m->relations[i], m, false))
-			return false;
-	return true;
+		good = good && connect_pg_emit_message(src, m);
+	else if (m->kind != 'T')
+		good = good && emit_for(src, m->relation, m, action == CONNECT_PG_SKIP_IF_SINGLE);
+	for (uint32_t i = 0; good && m->kind == 'T' && i < m->count; i++)
+		good = emit_for(src, m->relations[i], m, false);
+	src->events.is_muted = false;
+	return good;
 }
 
 /* A logical message outside a transaction. Its LSN is the end of its WAL record. */
@@ -200,6 +202,7 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 	case 'Y': return true;
 	case 'B':
 		connect_pg_cursor_begin(&src->cursor, m.xid, m.time_us);
+		connect_pg_tally_begin(src, m.lsn);
 		*o = (struct connect_pg_origin){ m.time_us, m.xid, 0, o->last_commit_lsn, RK_STR_NULL, RK_STR_NULL, 0 };
 		connect_session_gauge(src->session, CONNECT_METRIC_SOURCE_LAG,
 		    rk_max(host_wall_ns() / 1000000 - m.time_us / 1000, 0));
@@ -209,6 +212,8 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 		o->origin_lsn = m.origin_lsn;
 		return true;
 	case 'C':
+		if (!connect_pg_emit_end(src, m.lsn))
+			return false;
 		connect_pg_cursor_commit(&src->cursor, m.lsn);
 		o->last_commit_lsn = m.lsn;
 		return true;
@@ -296,5 +301,6 @@ connect_pg_stream_end(struct connect_pg_source *src)
 		rk_mem_put(rk_of(n, struct relation, node));
 	}
 	rk_map_free(&src->relations);
+	rk_arena_free(&src->events.tally.arena);
 	connect_pg_close(&src->replication);
 }

@@ -12,7 +12,7 @@
 
 enum family {
 	PLAIN, BOOLEAN, BYTEA, NUMERIC, MONEY, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, INTERVAL, BITS, POINT, HSTORE,
-	UNKNOWN, UNSUPPORTED
+	VECTOR, SPARSE_VECTOR, UNKNOWN, UNSUPPORTED
 };
 
 struct connect_pg_mapping {
@@ -58,9 +58,11 @@ static const struct connect_pg_mapping mappings[] = {
 	{ "varbit", BITS, CONNECT_BYTES, "data.Bits", "0", true, false },
 	{ "point", POINT, CONNECT_STRUCT, "data.geometry.Point", "(0,0)", false, false },
 	{ "hstore", HSTORE, CONNECT_STRING, "data.Json", "", false, true },
-	NOT_SUPPORTED("geometry"), NOT_SUPPORTED("geography"), NOT_SUPPORTED("vector"), NOT_SUPPORTED("halfvec"),
-	NOT_SUPPORTED("sparsevec"), NOT_SUPPORTED("box"), NOT_SUPPORTED("circle"), NOT_SUPPORTED("line"),
-	NOT_SUPPORTED("lseg"), NOT_SUPPORTED("path"), NOT_SUPPORTED("polygon"),
+	{ "vector", VECTOR, CONNECT_ARRAY, "data.DoubleVector", "[]", false, false },
+	{ "halfvec", VECTOR, CONNECT_ARRAY, "data.FloatVector", "[]", false, false },
+	{ "sparsevec", SPARSE_VECTOR, CONNECT_STRUCT, "data.SparseDoubleVector", "{}/0", false, false },
+	NOT_SUPPORTED("geometry"), NOT_SUPPORTED("geography"), NOT_SUPPORTED("box"), NOT_SUPPORTED("circle"),
+	NOT_SUPPORTED("line"), NOT_SUPPORTED("lseg"), NOT_SUPPORTED("path"), NOT_SUPPORTED("polygon"),
 };
 static const struct connect_pg_mapping enum_mapping = { "", PLAIN, CONNECT_STRING, "data.Enum", "", true, true };
 static const struct connect_pg_mapping unknown_mapping = { "", UNKNOWN, CONNECT_BYTES, NULL, "", false, false };
@@ -111,8 +113,11 @@ static struct connect_schema *
 temporal_schema(const struct connect_pg_codec *c, struct rk_arena *a)
 {
 	enum family family = c->mapping->family;
-	bool in_ms = c->modifier >= 0 && c->modifier <= 3;
+	bool in_ms = c->modifier >= 0 && c->modifier <= 3 && c->modes->times != CONNECT_PG_MICROS;
 
+	if (c->modes->times == CONNECT_PG_ISO_TIME)
+		return named(a, CONNECT_STRING,
+		    family == DATE ? "time.IsoDate" : family == TIME ? "time.IsoTime" : "time.IsoTimestamp");
 	if (c->modes->times == CONNECT_PG_CONNECT_TIME)
 		return connect_schema_logical(a,
 		    family == DATE       ? CONNECT_LOGICAL_DATE
@@ -148,6 +153,16 @@ scalar_schema(const struct connect_pg_codec *c, const char *labels, struct rk_ar
 		s = named(a, CONNECT_MAP, NULL);
 		s->keys = connect_schema_primitive(CONNECT_STRING, false);
 		s->values = connect_schema_primitive(CONNECT_STRING, true);
+	}
+	if (m->family == VECTOR)
+		s->values = connect_schema_primitive(strcmp(m->type, "vector") == 0 ? CONNECT_FLOAT64 : CONNECT_FLOAT32, false);
+	if (m->family == SPARSE_VECTOR) {
+		struct connect_schema *map = named(a, CONNECT_MAP, NULL);
+		map->keys = connect_schema_primitive(CONNECT_INT16, false);
+		map->values = connect_schema_primitive(CONNECT_FLOAT64, false);
+		s->doc = "Sparse double vector";
+		add_field(a, s, "dimensions", CONNECT_INT16, false);
+		connect_schema_add(a, s, "vector", map);
 	}
 	if (m->family == POINT) {
 		s->doc = "Geometry (POINT)";
@@ -250,17 +265,19 @@ zoned_value(const struct connect_pg_codec *c, struct connect_pg_moment m, struct
 {
 	struct connect_date d = connect_date_of(m.days + connect_floor_div(m.day_us, CONNECT_PG_DAY_US));
 	int64_t day_us = connect_floor_mod(m.day_us, CONNECT_PG_DAY_US);
+	enum family family = c->mapping->family;
 	struct connect_buffer b = { 0 };
 
 	if (m.infinity != 0)
 		return connect_string(rk_str_of(m.infinity > 0 ? "infinity" : "-infinity"));
-	if (c->mapping->family == TIMESTAMPTZ)
-		connect_put_format(&b, "%s%04d-%02d-%02dT",
+	if (family != TIME && family != TIMETZ)
+		connect_put_format(&b, "%s%04d-%02d-%02d%s",
 		    d.year > 9999    ? "+"
 		        : d.year < 0 ? "-"
 		                     : "",
-		    abs((int)d.year), d.month, d.day);
-	connect_pg_put_time(&b, day_us, c->mapping->family == TIMETZ ? 0 : c->modifier < 0 ? 6 : c->modifier);
+		    abs((int)d.year), d.month, d.day, family == DATE ? "" : "T");
+	if (family != DATE)
+		connect_pg_put_time(&b, day_us, family != TIMESTAMPTZ ? 0 : c->modifier < 0 ? 6 : c->modifier);
 	connect_put_char(&b, 'Z');
 	return connect_string(connect_buffer_finish(&b, a));
 }
@@ -360,6 +377,42 @@ decode_point(const struct connect_pg_codec *c, struct rk_str text, struct rk_are
 	return true;
 }
 
+/* --- pgvector */
+
+/* Numbers between two brackets. Those of a map are its keys and values in turn. */
+static bool
+decode_numbers(const struct connect_schema *s, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	bool is_map = s->type == CONNECT_MAP;
+	uint32_t count = 0;
+
+	*v = (struct connect_value){ .type = s->type };
+	for (int32_t start = 1, end; start < text.len - 1; start = end + 1) {
+		struct connect_value item;
+		for (end = start; end < text.len - 1 && text.at[end] != ',' && text.at[end] != ':';)
+			end++;
+		struct rk_str number = { text.at + start, end - start };
+		if (!(is_map && count % 2 == 0 ? connect_integer_parse(number, s->keys->type, &item)
+		                               : connect_real_parse(number, s->values->type, &item)))
+			return false;
+		connect_append(a, v->items, count) = item;
+	}
+	v->count = is_map ? count / 2 : count;
+	return text.len >= 2 && (!is_map || count % 2 == 0);
+}
+
+/* {1:0.5,3:2}/5 */
+static bool
+decode_sparse_vector(const struct connect_schema *s, struct rk_str text, struct rk_arena *a, struct connect_value *v)
+{
+	const char *slash = memchr(text.at, '/', (size_t)text.len);
+	int32_t len = slash == NULL ? 0 : (int32_t)(slash - text.at);
+
+	*v = connect_struct(a, s);
+	return decode_numbers(s->fields[1].schema, (struct rk_str){ text.at, len }, a, &v->items[1])
+	    && connect_integer_parse(rk_str_from(text, len + 1), CONNECT_INT16, &v->items[0]);
+}
+
 /* --- arrays and hstore */
 
 /* Reads an item, in quotes or up to a delimiter, into the buffer at *to. An unquoted NULL gives the null string. */
@@ -405,9 +458,8 @@ hstore_value(const struct connect_pg_codec *c, struct connect_value *items, uint
 	return connect_string(connect_buffer_finish(&b, a));
 }
 
-/* Debezium lists the pairs in the order of a Java HashMap: by bucket, and then as they were added. */
-static struct connect_value *
-in_hash_order(const struct connect_value *items, uint32_t pairs, struct rk_arena *a)
+struct connect_value *
+connect_pg_in_hash_order(const struct connect_value *items, uint32_t pairs, struct rk_arena *a)
 {
 	struct connect_value *sorted = connect_alloc(a, pairs, 2 * sizeof *sorted);
 	int64_t *order = connect_alloc(a, pairs, sizeof *order);
@@ -442,7 +494,7 @@ decode_hstore(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 			return false;
 		connect_append(a, items, count) = connect_string(take_item(&text, &to));
 	}
-	*v = hstore_value(c, in_hash_order(items, count / 2, a), count, a);
+	*v = hstore_value(c, connect_pg_in_hash_order(items, count / 2, a), count, a);
 	return true;
 }
 
@@ -460,6 +512,8 @@ decode_scalar(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 	case BITS: *v = bits_value(c, text, a); return true;
 	case POINT: return decode_point(c, text, a, v);
 	case HSTORE: return decode_hstore(c, text, a, v);
+	case VECTOR: return decode_numbers(c->scalar, text, a, v);
+	case SPARSE_VECTOR: return decode_sparse_vector(c->scalar, text, a, v);
 	case UNKNOWN: *v = connect_pg_binary(c->modes, text, a); return true;
 	default:
 		*v = connect_string(text);
@@ -534,7 +588,7 @@ connect_pg_placeholder(const struct connect_pg_codec *c, struct rk_arena *a)
 	struct rk_str text = c->modes->placeholder;
 	enum connect_type type = connect_value_type(c->schema);
 
-	if (type == CONNECT_ARRAY)
+	if (c->schema != c->scalar)
 		return array_placeholder(c, a);
 	if (c->mapping->family == HSTORE) {
 		struct connect_value *pair = connect_alloc(a, 2, sizeof *pair);
@@ -547,9 +601,21 @@ connect_pg_placeholder(const struct connect_pg_codec *c, struct rk_arena *a)
 }
 
 bool
+connect_pg_is_lossy(const struct connect_pg_codec *c, struct rk_str text)
+{
+	const char *brace = c->schema != c->scalar && text.len > 1 ? memchr(text.at, '{', (size_t)text.len - 1) : NULL;
+
+	if (brace != NULL && brace[1] == '{')
+		return true;
+	/* Only NaN and Infinity have these letters. */
+	return c->mapping->family == NUMERIC && c->modes->decimals == CONNECT_PG_PRECISE && text.len > 0
+	    && (memchr(text.at, 'a', (size_t)text.len) != NULL || memchr(text.at, 'I', (size_t)text.len) != NULL);
+}
+
+bool
 connect_pg_decode(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
 {
-	bool is_array = c->schema->type == CONNECT_ARRAY;
+	bool is_array = c->schema != c->scalar;
 
 	*v = text.len == CONNECT_PG_UNCHANGED ? connect_pg_placeholder(c, a) : CONNECT_NULL_VALUE;
 	if (text.len >= 0 && !(is_array ? decode_array : decode_scalar)(c, text, a, v))

@@ -6,7 +6,9 @@
 /* The enums are in the order of the choices of their keys. */
 struct connect_pg_modes {
 	enum { CONNECT_PG_PRECISE, CONNECT_PG_AS_DOUBLE, CONNECT_PG_AS_STRING } decimals;
-	enum { CONNECT_PG_ADAPTIVE, CONNECT_PG_ADAPTIVE_MICROS, CONNECT_PG_CONNECT_TIME } times;
+	enum {
+		CONNECT_PG_ADAPTIVE, CONNECT_PG_ADAPTIVE_MICROS, CONNECT_PG_CONNECT_TIME, CONNECT_PG_ISO_TIME, CONNECT_PG_MICROS
+	} times;
 	enum { CONNECT_PG_RAW_BYTES, CONNECT_PG_BASE64, CONNECT_PG_BASE64_URL, CONNECT_PG_HEX } binary;
 	bool interval_strings, hstore_maps, includes_unknown;
 	struct rk_str placeholder; /* for an unchanged TOASTed value */
@@ -19,6 +21,7 @@ struct connect_pg_type {
 	int32_t modifier;
 	const char *labels; /* of an enum, with commas; otherwise NULL */
 	bool is_array, is_domain;
+	const char *declared; /* the name of the column's own type, such as a domain or _int4 */
 };
 
 struct connect_pg_codec {
@@ -38,6 +41,10 @@ rk_must_use bool connect_pg_codec_init(struct connect_pg_codec *, const struct c
  * False: the text is not of this type. */
 rk_must_use bool connect_pg_decode(const struct connect_pg_codec *, struct rk_str text, struct rk_arena *,
     struct connect_value *);
+/* Whether the value or an item of it has no counterpart in the schema, and is decoded like a null. */
+bool connect_pg_is_lossy(const struct connect_pg_codec *, struct rk_str text);
+/* Pairs of a string and a value, in the order of a Java HashMap: by bucket, and then as they were added. */
+struct connect_value *connect_pg_in_hash_order(const struct connect_value *items, uint32_t pairs, struct rk_arena *);
 /* What stands for an unchanged TOASTed value; null if Debezium has no placeholder for the type. */
 struct connect_value connect_pg_placeholder(const struct connect_pg_codec *, struct rk_arena *);
 /* Bytes as binary.handling.mode has them. */

@@ -1,4 +1,4 @@
-/* debezium.h - Debezium's change events, for their readers: two transformations and the PostgreSQL sink. */
+/* debezium.h - Debezium's change events, for their readers: its transformations and the PostgreSQL sink. */
 #ifndef CONNECT_DEBEZIUM_H
 #define CONNECT_DEBEZIUM_H
 #include "src/connect/transforms/transform.h"
@@ -11,6 +11,13 @@
 #define CONNECT_UNCHANGED_HEADER "__rookery.unchanged."
 /* On an event whose key lacks a column or its value, and so may stand for other rows. */
 #define CONNECT_INCOMPLETE_KEY_HEADER "__rookery.incomplete.key"
+
+enum connect_adjustment { CONNECT_ADJUST_NONE, CONNECT_ADJUST_AVRO, CONNECT_ADJUST_UNICODE };
+#define CONNECT_ADJUSTMENT_KEY(subject) \
+	{ subject ".name.adjustment.mode", CONNECT_KEY_STRING, "none", .choices = "none, avro, avro_unicode", \
+	    .doc = "How characters that Avro forbids in a " subject "'s name are replaced." }
+/* The name itself, or another in the arena. A schema's name keeps its dots. */
+const char *connect_adjust_name(struct rk_arena *, enum connect_adjustment, const char *name, bool is_field);
 
 struct connect_event {
 	struct connect_datum before, after; /* structs or null, with struct schemas */

@@ -1,5 +1,6 @@
 /* system.c - the Connect worker's process, clocks, threads and descriptors. */
 #include <malloc.h>
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #include <poll.h>
 #include <pthread.h>
@@ -87,11 +88,15 @@ host_random_fill(void *to, size_t len)
 	rk_assert(getrandom(to, len, 0) == (ssize_t)len);
 }
 
-void
-host_md5(struct rk_str bytes, uint8_t digest[16])
+int32_t
+host_digest(const char *algorithm, struct rk_str bytes, uint8_t digest[HOST_DIGEST_MAX])
 {
-	if (!EVP_Digest(bytes.at, (size_t)bytes.len, digest, NULL, EVP_md5(), NULL))
-		memset(digest, 0, 16);
+	size_t len = 0;
+
+	ERR_set_mark();
+	bool good = EVP_Q_digest(NULL, algorithm, NULL, bytes.at, (size_t)bytes.len, digest, &len);
+	ERR_pop_to_mark();
+	return good ? (int32_t)len : 0;
 }
 
 static int64_t

@@ -16,7 +16,9 @@ int64_t host_clock_ms(void); /* monotonic; it includes the time that the machine
 int64_t host_wall_ns(void);
 void host_sleep_ms(int64_t);
 void host_random_fill(void *, size_t len);
-void host_md5(struct rk_str, uint8_t digest[16]); /* zeros if OpenSSL forbids MD5 */
+enum { HOST_DIGEST_MAX = 64 };
+/* Returns the digest's length; 0: OpenSSL does not know or allow the algorithm. */
+int32_t host_digest(const char *algorithm, struct rk_str, uint8_t digest[HOST_DIGEST_MAX]);
 
 /* --- threads */
 

@@ -41,7 +41,7 @@ def test_slot_faults(start_node, port, check):
     pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
     worker = Worker(broker, port + 2).start()
-    status, body = worker.call("PUT", "/connectors/in/config", pg.source("db", provide_transaction_metadata="true"))
+    status, body = worker.call("PUT", "/connectors/in/config", pg.source("db", post_processors="reselect"))
     check("a key that would change the output is refused", status == 400 and "not supported" in body["message"], body)
     pg.sql("CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t TO reader; ALTER TABLE t ENABLE ROW LEVEL SECURITY")
     worker.create("in", pg.source("db", database_user="reader", snapshot_mode="initial_only", topic_prefix="hidden"))
