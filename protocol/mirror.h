@@ -51,6 +51,14 @@ enum kp_mirror_update {
 	KP_UPDATE_FAIL_BACK_KEEPING, /* FAIL_BACK, and sets mirror.keep.history first */
 	KP_UPDATE_UNDO_STOP,    /* a topic that was stopped with this boundary_epoch becomes MIRRORING again */
 	KP_UPDATE_READ_ONLY,    /* sets mirror.read.only on a topic that could fail back, or undo its stop */
+	KP_UPDATE_TRUNCATE,     /* RAISE_EPOCHS, and records each partition's truncation as pending */
+};
+
+/* PartitionRecord.truncation */
+enum kp_truncation {
+	KP_TRUNCATION_NONE,
+	KP_TRUNCATION_TAIL, /* drops the records from the offset on */
+	KP_TRUNCATION_ALL,  /* drops all records, and continues at the offset */
 };
 
 /* True if the operation makes a mirror of a topic that may have records of its own. */

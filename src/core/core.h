@@ -77,11 +77,17 @@ struct core_partition {
 	struct core_follow *follow; /* while it follows (follow.h) */
 	struct mirror_partition *mirror; /* src/mirror's, while this node leads it and it is read-only */
 	struct tier_replica *tier;  /* src/tier's, while the topic is tiered */
-	struct rk_list jump;        /* in the core's jumps (epoch_jump.h) */
+	struct rk_list jump;        /* in the core's jumps (epoch_jump.h) or truncations */
 	int32_t index;
 	int32_t leader; /* node id; -1: none */
 	int32_t leader_epoch, partition_epoch;
 	int32_t restore_epoch, unclean_epoch; /* the latest leader epochs in which a new history may have begun; or 0 */
+	int32_t source_history; /* a mirror has compared its log with this history of its source (src/mirror/history.c) */
+	struct core_truncation { /* a mirror's latest one (truncation.h) */
+		int64_t offset;
+		int32_t epoch;  /* the leader epoch that it began; 0: there was none */
+		int8_t pending; /* enum kp_truncation */
+	} truncation;
 	int32_t min_epoch; /* the leader epoch that its records need (rollback.h) */
 	int16_t replicas, isr; /* counts */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
@@ -102,6 +108,7 @@ struct core_partition {
 	bool last_sync : 1;    /* core_stop waits for its last sync */
 	bool uncleanable : 1;  /* compacting it failed in this life */
 	bool restoring : 1;    /* the leader serves nobody until src/tier has looked for a remote history to continue */
+	bool truncating : 1;   /* the leader serves nobody until it has applied the pending truncation */
 	bool branching : 1;    /* src/tier has not recorded the leader's new history, so the log must not become empty */
 	bool under_min_racks : 1; /* this node leads, and the ISR spans too few racks (racks.h) */
 	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */

@@ -147,6 +147,8 @@ struct core {
 	bool has_directories;          /* the metadata.version has AssignReplicasToDirs */
 	struct core_observing observers[CORE_OBSERVERS];
 	struct core_tiering *tiering;  /* NULL: this broker has no remote storage */
+	struct rk_list truncations;    /* leaders that are truncating (truncation.h) */
+	struct rk_timer truncation_timer;
 	struct rk_list jumps;          /* partitions that wait for core_jump_prepare */
 	struct rk_timer jump_timer;
 	/* core_stop's own */

@@ -6,6 +6,7 @@
 
 #define META_MIRROR_FEATURE "rookery.mirror.version" /* registered by nodes that can mirror; never finalized */
 #define META_MIRROR_KEEPS_HISTORY 2 /* the version of that feature from which brokers obey mirror.keep.history */
+#define META_MIRROR_TRUNCATES 3 /* the version from which they apply the truncations in partition records */
 #define META_MIRROR_KEEP_HISTORY "mirror.keep.history"
 #define META_MIRROR_READ_ONLY "mirror.read.only"
 #define META_MIRROR_PRODUCER_ID_GAP ((int64_t)1 << 40) /* creating a mirror skips at least this many producer IDs */
@@ -39,6 +40,7 @@ struct meta_mirror_topic {
 	int32_t boundary_epoch;    /* if STOPPED: records in lower epochs are the source's, the others are not */
 	int32_t fail_back_epoch;   /* records in lower epochs that the source lacks may be dropped; 0: none */
 	int32_t accept_loss_epoch; /* the leader in exactly this epoch may follow the source over a loss; 0: none */
+	int32_t recover_epoch;     /* the leader epoch that the latest --recover without --accept-loss began; 0: none */
 	int32_t undo_epoch;        /* the boundary of an undone stop: records from that epoch on are dropped; 0: none */
 	bool aligned; /* every partition has been compared with the source once, so even an empty log has its place */
 	bool lagged;  /* a partition may have missed tombstones, and the operator has not accepted that yet */
@@ -65,9 +67,9 @@ bool meta_mirror_conf(const struct meta_view *, struct rk_str name, struct rk_ar
  * the name, the values, the patterns, and whether the changes need a super user. */
 rk_must_use enum rk_err meta_mirror_conf_with(const struct meta_view *, struct rk_str name, const struct conf_pair *,
     uint32_t count, bool super_user, struct rk_arena *, struct conf_mirror *, struct rk_str *why);
-/* The retention limits that a mirror copies, and whether it follows the source's log start. */
+/* The retention limits that a mirror copies. */
 struct meta_mirror_retention {
-	bool ms, bytes, follows_start;
+	bool ms, bytes;
 };
 struct meta_mirror_retention meta_mirror_source_retention(const struct meta_view *, struct rk_str mirror);
 bool meta_mirror_changes_retention(const struct kp_config_record *); /* it can change that result */

@@ -20,6 +20,7 @@ one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_i
 	o->partition = in->partition;
 	o->leader_epoch = -1;
 	o->end_offset = -1;
+	o->history = -1;
 	if (!may)
 		err = RK_TOPIC_AUTHORIZATION_FAILED;
 	if (err == RK_OK)

@@ -35,7 +35,7 @@ is_copied(struct meta_plan *p, struct rk_str mirror, struct rk_str key)
 struct meta_mirror_retention
 meta_mirror_source_retention(const struct meta_view *v, struct rk_str mirror)
 {
-	struct meta_mirror_retention applies = { true, true, true };
+	struct meta_mirror_retention applies = { true, true };
 	struct meta_patterns excluded = { 0 };
 	struct conf_mirror conf;
 	struct rk_arena a;
@@ -44,7 +44,6 @@ meta_mirror_source_retention(const struct meta_view *v, struct rk_str mirror)
 	rk_arena_init(&a, 64u << 20);
 	if (meta_mirror_conf(v, mirror, &a, &conf, &why)
 	    && meta_patterns_add_list(&excluded, conf.topic_properties_exclude, &a, &why)) {
-		applies.follows_start = conf.sync_log_start_enabled;
 		bool copies = conf.sync_topic_configs_enabled && !meta_patterns_match(&excluded, rk_lit("cleanup.policy"));
 		applies.ms = copies && !meta_patterns_match(&excluded, rk_lit("retention.ms"));
 		applies.bytes = copies && !meta_patterns_match(&excluded, rk_lit("retention.bytes"));
@@ -57,7 +56,7 @@ meta_mirror_source_retention(const struct meta_view *v, struct rk_str mirror)
 bool
 meta_mirror_changes_retention(const struct kp_config_record *r)
 {
-	static const char *const keys[] = { "sync.log.start.enabled", "sync.topic.configs.enabled",
+	static const char *const keys[] = { "sync.topic.configs.enabled",
 		"topic.properties.exclude" };
 
 	for (size_t i = 0; i < rk_countof(keys) && meta_mirror_changes_conf(KP_CONFIG_RECORD, r); i++) {
