@@ -88,7 +88,8 @@ struct core_partition {
 		int32_t epoch;  /* the leader epoch that it began; 0: there was none */
 		int8_t pending; /* enum kp_truncation */
 	} truncation;
-	int32_t min_epoch; /* the leader epoch that its records need (rollback.h) */
+	int32_t served_unclean_epoch;         /* the latest unclean_epoch whose leader may have served; or 0 */
+	int32_t min_epoch, raised_epoch;      /* the leader epoch that its records need; of the latest raise (rollback.h) */
 	int16_t replicas, isr; /* counts */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found : 1;        /* its folder was there at start and has not been opened yet */

@@ -112,6 +112,8 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->partition_epoch = r->partition_epoch;
 	p->restore_epoch = r->restore_epoch;
 	p->unclean_epoch = r->unclean_epoch;
+	p->served_unclean_epoch = r->served_unclean_epoch;
+	p->raised_epoch = r->raised_epoch;
 	p->replicas = (int16_t)r->replicas.len;
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;

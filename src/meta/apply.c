@@ -402,6 +402,8 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 		now.directories.at = r->directories.at;
 		now.directories.len = r->directories.len;
 	}
+	if (r->leader_recovery_state == 0 && old.leader_recovery_state != 0)
+		now.served_unclean_epoch = old.unclean_epoch;
 	if (r->leader_recovery_state != -1)
 		now.leader_recovery_state = r->leader_recovery_state;
 	if (r->leader != META_NO_CHANGE) {

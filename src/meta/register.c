@@ -114,6 +114,7 @@ add_registration(struct meta_plan *p, const struct kp_broker_registration_req *q
 	r.incarnation_id = q->incarnation_id;
 	r.broker_epoch = epoch;
 	r.rack = q->rack;
+	r.file_never_deletes = q->file_never_deletes;
 	r.file_retention_ms = q->file_retention_ms;
 	r.file_retention_bytes = q->file_retention_bytes;
 	r.fenced = same == NULL || same->fenced;

@@ -12,7 +12,6 @@ leader_has_work(const struct tier_replica *r)
 
 	return tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start || tier_restore_unsaved(r)
 	    || c->key.start < c->uploaders_start
-	    || core_shared_retention(r->at).retention_bytes != r->at->topic->rules.retention_bytes /* until they agree */
 	    || (r->at->topic->rules.uploads && !st_log_segment_at(r->at->log, c->copied_end).active)
 	    || (h != NULL && (h->count != c->count || r->describing != NULL || r->described_start != c->key.start
 		|| r->described_partitions != r->at->topic->partitions));
@@ -25,6 +24,9 @@ tier_note_idle(struct tier_replica *r)
 	    || tier_search_due(r) || core_configs_outdated(r->tier->core)
 	    || !tier_status(r->at, &r->idle.status))
 		return;
+	const struct st_rules shared = core_shared_retention(r->at), *own = &r->at->topic->rules;
+	r->idle.extended = r->at->leads && (shared.delete_old != own->delete_old || shared.retention_ms != own->retention_ms
+	    || shared.retention_bytes != own->retention_bytes);
 	r->idle.key = tier_idle_key(r);
 	r->idle.until_ms = tier_retention_due_ms(r);
 }

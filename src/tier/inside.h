@@ -35,8 +35,10 @@ struct tier_quota {
 struct tier_idle {
 	struct tier_idle_key {
 		int64_t version, start, local_start, end, high, partitions, dir;
+		int64_t retention_ms, retention_bytes;
 	} key;
 	int64_t until_ms; /* on the wall clock; 0: the replica is not idle */
+	bool extended;    /* another replica's retention applies, which can change without an event */
 	struct tier_status status;
 };
 

@@ -219,8 +219,10 @@ int64_t
 tier_retention_due_ms(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
-	const struct st_rules *rules = &p->topic->rules;
+	const struct st_rules shared = core_shared_retention(p), *rules = &shared;
 	struct st_local_segment s = st_log_segment_at(p->log, 0);
+	/* A mirror's rules lack the limit that applies once its source has deleted the records. */
+	int64_t max_ms = p->topic->rules.retention_ms < 0 ? p->topic->conf->retention_ms : rules->retention_ms;
 	int64_t due_ms = INT64_MAX;
 
 	if (rules->uploads && (!s.active || s.bytes > 0)) {
@@ -228,7 +230,7 @@ tier_retention_due_ms(const struct tier_replica *r)
 		due_ms = unreadable || (p->leads && lacks_whole_segment(&r->chain)) ? 0 : local_expiry_ms(p, s);
 	}
 	if (p->leads && rules->delete_old && r->chain.count > 0)
-		due_ms = rk_min(due_ms, expiry_ms(r->chain.link[0].segment->max_ms, p->topic->conf->retention_ms));
+		due_ms = rk_min(due_ms, expiry_ms(r->chain.link[0].segment->max_ms, max_ms));
 	return due_ms;
 }
 

@@ -1,4 +1,5 @@
 /* schedule.c - the queues and slots of the tasks that tier.c runs, and lookups that all tasks use. */
+#include "src/core/upkeep/shared_retention.h"
 #include "src/tier/inside.h"
 
 void
@@ -66,9 +67,11 @@ tier_idle_key(const struct tier_replica *r)
 {
 	const struct st_history *h = tier_history(r);
 	const struct core_partition *p = r->at;
+	const struct st_rules rules = r->idle.extended ? core_shared_retention(p) : p->topic->rules;
 
 	return (struct tier_idle_key){ h == NULL ? 0 : (int64_t)h->version, st_log_start(p->log), st_log_local_start(p->log),
-		st_log_end(p->log), p->high, p->topic->partitions, p->dir };
+		st_log_end(p->log), p->high, p->topic->partitions, p->dir, rules.delete_old ? rules.retention_ms : -1,
+		rules.delete_old ? rules.retention_bytes : -1 };
 }
 
 bool

@@ -30,7 +30,8 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	bool idle = tier_is_idle(r);
 	*s = idle ? r->idle.status : (struct tier_status){ .highest_tiered = -1, .retained_start = -1, .counts = r->counts };
 	s->loaded = tier_loaded(r->tier, &id);
-	s->restored_end = r->resume.restored_end > 0 && !r->resume.unusable ? r->resume.restored_end : -1;
+	s->undecided = r->resume.state == TIER_UNDECIDED;
+	s->restored_end = r->resume.restored_end > 0 && !r->resume.unusable && !s->undecided ? r->resume.restored_end : -1;
 	s->restoring = p->restoring
 	    || (s->restored_end > 0 && (tier_restore_unsaved(r) || core_electable_end(p) < s->restored_end));
 	s->problem = recent(r->tier, &r->problem) ?: pausing_problem(r);

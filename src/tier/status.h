@@ -21,6 +21,7 @@ struct tier_abandoned {
 struct tier_status {
 	bool loaded;            /* the remote metadata has been read; otherwise the remote values may be too low */
 	bool restoring;         /* the leader, or after a requested restore its ISR or ELR, is not ready */
+	bool undecided;         /* the leader waits until the operator chooses a history */
 	int64_t restored_end;   /* where a requested restore has continued the log, in this leader epoch; -1: none did */
 	struct tier_abandoned abandoned;
 	int64_t log_start, local_start;

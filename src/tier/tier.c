@@ -21,6 +21,10 @@ is_outdated(struct tier_replica *r)
 		r->epochs_version = h->version;
 		(void)core_require_epoch(r->at, highest);
 	}
+	if (r->at->epoch_conceded && core_epoch_outdated(r->at))
+		tier_report(r->tier, r, RK_OBJECT_OK, "writes wait, because its records need leader epoch %d, and the controller "
+		    "cannot raise epoch %d. If the cluster metadata was rolled back, run this release on the controllers.",
+		    r->at->min_epoch, r->at->leader_epoch);
 	return core_require_log_epoch(r->at);
 }
 
@@ -215,7 +219,7 @@ on_remove(void *tier, struct core_partition *p)
 	(void)tier;
 	if (p->tier != NULL)
 		remove_replica(p);
-	p->restoring = p->branching = false;
+	core_set_restoring(p, false, false);
 }
 
 static void

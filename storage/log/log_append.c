@@ -60,7 +60,7 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		if (st_epoch_jumps(last_epoch, kp_batch_epoch(b)))
 			st_producers_forget_idle(l->hot->producers);
 		/* No batch could confirm the last epoch of a log whose records were all deleted. */
-		if (kp_batch_epoch(b) > last_epoch || (kp_batch_epoch(b) < last_epoch && kp_batch_base(b) == l->start))
+		if (kp_batch_epoch(b) > last_epoch || (kp_batch_epoch(b) < last_epoch && l->end == l->start))
 			st_log_note_epoch(l, kp_batch_epoch(b), kp_batch_base(b));
 		s->bytes += n;
 		l->end = kp_batch_last(b) + 1;

@@ -425,10 +425,8 @@ outlived(struct st_log *l, const struct st_rules *r, int64_t over, int64_t now_m
 /* A cold log does not grow, so what was seen when it was last looked at still tells whether to look
  * again. */
 static bool
-worth_a_look(const struct st_log *l, int64_t now_ms)
+worth_a_look(const struct st_log *l, const struct st_rules *r, int64_t now_ms)
 {
-	const struct st_rules *r = l->rules;
-
 	if (l->hot != NULL || !l->looked)
 		return l->hot != NULL || r->delete_old;
 	if (l->start >= l->oldest_end)
@@ -545,7 +543,7 @@ st_log_apply_retention(struct st_log *l, const struct st_rules *r, int64_t limit
 	l->more = false;
 	if (l->compact != NULL) /* it owns the row; there is a next time */
 		return 0;
-	if (st_log_broken(l) || !worth_a_look(l, now_ms) || st_log_warm(l) != RK_OK)
+	if (st_log_broken(l) || !worth_a_look(l, r, now_ms) || st_log_warm(l) != RK_OK)
 		return 0;
 	int64_t over = r->retention_bytes < 0 ? -1 : st_log_bytes(l) - r->retention_bytes;
 	bool has_remote = l->rules->tiered && st_log_start_kept(l) < l->hot->seg[0].base;

@@ -979,9 +979,9 @@ START_TEST(a_tiered_log_is_disputable_only_after_a_raise)
 	flow();
 	both_pass(600);
 	p->topic->rules.tiered = p->follow->provisional = true;
-	p->leader_epoch++;
+	p->leader_epoch += META_RAISE_MARGIN; /* by years of elections */
 	ck_assert(!core_follow_disputable(p));
-	p->leader_epoch += META_RAISE_MARGIN;
+	p->raised_epoch = p->leader_epoch;
 	ck_assert(core_follow_disputable(p));
 }
 END_TEST

@@ -9,7 +9,7 @@ import pytest
 from raw import batch
 from test_tiering_repair import NOT_LEADER, ONE_COPY, RESTORE, create, described, diverged, offloaded, remove_folders, serving
 from tiered_site import METADATA, records
-from tiering_lib import copy_of, eventually, says, start_site, store, tool
+from tiering_lib import configure, copy_of, eventually, says, start_site, store, tool
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -96,3 +96,24 @@ def test_unwritten(check):
     assert site.start() and site.in_sync(["t", "lost"], 1)
     check.equal("the empty partition serves", bool(leads(site, site[1])), True)
     check.equal("the lost one does not", site.leader("lost").produce("lost", batch([b"x"]))[0], NOT_LEADER)
+
+
+def test_unrecorded(check):
+    """The winner of an unclean election serves without the catalog, and then all logs are lost."""
+    site = start_site(3, lines=ONE_COPY)
+    create(site, "t", (1, 2), **{"unclean.leader.election.enable": "true"})
+    site.fill("t", 0, 15)
+    site[2].term()
+    site.fill("t", 15, 45)
+    assert offloaded(site, "t", 40)
+    configure(site, METADATA, "min.insync.replicas=3")
+    site[1].term()
+    assert site[2].start(60) and leads(site, site[2])
+    remove_folders(site, "t-0", *CATALOG)
+    assert site.start()
+    eventually(check, "the status says why the partition waits", lambda: "unclean election" in site.run("tiered-storage", "--describe").stdout, True)
+    check.equal("the dropped records do not return", site.leader("t").fetch("t", 20)[0], NOT_LEADER)
+    says(check, "the doctor names the command", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "--restore --topics")
+    says(check, "which needs consent", tool(site, "--restore", "--topics", "t", "--partition", "0"), 1, "LOSS: .* has won an unclean election")
+    says(check, "and then restores", tool(site, *RESTORE), 0, "is restored")
+    check.equal("the stored history", site.read("t"), records(0, 40))

@@ -57,6 +57,18 @@ def test_one_override(check):
     eventually(check, "a default for all applies", lambda: [offset(site, topic, EARLIEST) for topic in ("t", "paused")], [30, 30])
 
 
+def test_one_policy(check):
+    site = start_site(2, lines=PROMPT)
+    assert site.create("t", -1, -1, [[1, 2]], **TIERED) == 0 and site.in_sync(["t"], 2)
+    restart(site, site[2], "log.cleanup.policy=compact")
+    configure(site, "t", "retention.bytes=1000")
+    site.fill("t", 0, 45)
+    assert until(lambda: offset(site, "t", LOCAL) >= 40)
+    check.equal("nothing expires while a replica's default policy lacks delete", offset(site, "t", EARLIEST), 0)
+    configure(site, "", "log.cleanup.policy=delete", kind=BROKER)
+    eventually(check, "a default for all applies", lambda: offset(site, "t", EARLIEST), 30)
+
+
 def test_compacting_default(check):
     site = start_site(lines=PROMPT)
     site.add_topic("t")

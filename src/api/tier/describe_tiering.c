@@ -3,6 +3,7 @@
 #include "base/set.h"
 #include "src/api/handlers.h"
 #include "src/config/remote/tiering.h"
+#include "src/core/upkeep/shared_retention.h"
 #include "src/tier/status.h"
 
 enum { PROBLEMS_MAX = 1000 }; /* an outage gives every partition one */
@@ -21,6 +22,7 @@ describe_topic(struct rk_arena *a, const struct core_topic *t, uint32_t *problem
 		struct core_partition *p = t->partition[i];
 		if (p == NULL || !p->leads || !tier_status(p, &s))
 			continue;
+		const struct st_rules rules = core_shared_retention(p);
 		bool shown = s.problem != NULL && ++*problems <= PROBLEMS_MAX;
 		o->partitions.at[o->partitions.len++] = (partition_out){ .partition_index = p->index, .loaded = s.loaded,
 			.restoring = s.restoring, .log_start_offset = s.log_start, .local_start_offset = s.local_start,
@@ -30,8 +32,8 @@ describe_topic(struct rk_arena *a, const struct core_topic *t, uint32_t *problem
 			.leader_epoch = p->leader_epoch, .log_end_offset = core_end(p), .abandoned_start = s.abandoned.start,
 			.abandoned_end = s.abandoned.end, .abandoned_epoch = s.abandoned.epoch, .restored_end = s.restored_end,
 			.delete_lag_bytes = s.delete_lag_bytes, .problem = rk_arena_str(a, rk_str_of(shown ? s.problem : NULL)),
-			.retained_start = s.retained_start, .retention_ms = t->rules.delete_old ? t->rules.retention_ms : -1,
-			.retention_bytes = t->rules.delete_old ? t->rules.retention_bytes : -1 };
+			.retained_start = s.retained_start, .retention_ms = rules.delete_old ? rules.retention_ms : -1,
+			.retention_bytes = rules.delete_old ? rules.retention_bytes : -1, .undecided = s.undecided };
 	}
 	return o->partitions.len > 0;
 }

@@ -36,7 +36,7 @@ const struct cmd_tiering_partition *cmd_tiering_find(const struct cmd_tiering *,
 static inline bool
 cmd_tiering_abandoned(const struct kp_describe_tiering_res_topics_partitions *s)
 {
-	return s->abandoned_start >= 0 && !s->restoring;
+	return s->abandoned_start >= 0 && (!s->restoring || s->undecided);
 }
 void cmd_tiering_free(struct cmd_tiering *);
 #endif

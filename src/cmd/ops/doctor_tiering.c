@@ -107,6 +107,8 @@ check_partitions(struct cmd_doctor *d)
 		const struct cmd_tiering_partition *p = &d->now->tiering.at[i];
 		int32_t index = p->status.partition_index;
 		const struct cmd_tiering_partition *was = cmd_tiering_find(&d->before->tiering, p->topic, index);
+		if (p->status.undecided) /* check_abandoned names the command */
+			continue;
 		if (was != NULL && (!was->status.loaded || was->status.restoring) && (!p->status.loaded || p->status.restoring)) {
 			cmd_some_add(d->arena, &waiting, p->topic, index);
 		} else if (p->status.loaded && is_behind(d, p)) {

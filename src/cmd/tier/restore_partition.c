@@ -326,6 +326,8 @@ print_plan(struct partition_restore *r)
 	}
 	loss(r, b->log_start_offset, rk_min(below, r->start), "lie before the restored log, and are deleted from the store");
 	loss(r, shared, b->log_end_offset, "of the current log are removed. Their local part is saved in .cut files");
+	if (b->undecided)
+		loss(r, r->start, r->end, "replace the log that has won an unclean election, with all its later records");
 	print_expired(r);
 	if (!print_passed_over(r))
 		return false;

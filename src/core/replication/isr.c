@@ -86,7 +86,7 @@ any_proposed(const struct core_isr *s)
 static uint32_t
 decide(struct core_isr *s, const struct core_isr_facts *x)
 {
-	bool due = s->recovering;
+	bool due = s->recovering && !x->unready;
 	uint32_t actions = 0;
 
 	if (s->phase != CORE_ISR_IDLE && s->phase != CORE_ISR_QUEUED)

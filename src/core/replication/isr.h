@@ -71,6 +71,7 @@ struct core_isr_facts {
 	int64_t kept_start;  /* the durable log start */
 	int64_t epoch_start; /* the first offset of this leader epoch */
 	bool sufficient;     /* the ISR meets min.insync.replicas and min.insync.racks */
+	bool unready;        /* it may still replace its log, so an unclean election is not over */
 };
 
 struct core_isr_event {

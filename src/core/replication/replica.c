@@ -40,7 +40,8 @@ core_set_facts(struct core_set *s)
 	const struct core *c = p->topic->core;
 	struct core_isr_facts x = { .now_ms = rk_now(c->env), .lag_max_ms = c->conf->replica_lag_time_max_ms,
 		.high = p->high, .end = p->found || p->broken ? -1 : 0,
-		.sufficient = !core_isr_insufficient(p) && !s->config_ahead };
+		.sufficient = !core_isr_insufficient(p) && !s->config_ahead,
+		.unready = (p->restoring && !p->branching) || (p->topic->rules.tiered && c->tiering == NULL && p->high == 0) };
 
 	if (p->log != NULL) {
 		x.end = st_log_end(p->log);

@@ -49,13 +49,12 @@ core_require_log_epoch(struct core_partition *p)
 	    || core_require_epoch(p, log_min_epoch(p));
 }
 
-/* The gap that a raise leaves marks it. Half of the margin is for epochs that the requesting replica did not know. */
 bool
 core_predates_raise(const struct core_partition *p)
 {
 	int64_t committed = p->log == NULL || p->high <= 0 ? -1 : st_log_epoch_at(p->log, p->high - 1);
 
-	return p->leader_epoch - committed > META_RAISE_MARGIN / 2;
+	return p->raised_epoch > rk_max(committed, 0);
 }
 
 void
@@ -63,10 +62,12 @@ core_concede_epoch(struct core_partition *p)
 {
 	struct core *c = core_of(p);
 
+	p->epoch_conceded = true;
+	if (p->tier != NULL)
+		return;
 	rk_say_limited(&c->isr_lines, rk_now(c->env), RK_WARN, "%s-%d: continuing in leader epoch %d instead of %d, because "
 	    "the controller is Apache Kafka or an earlier release, and cannot raise it. If the cluster metadata was rolled "
 	    "back, stop the producers and upgrade the controllers.", p->topic->name.at, p->index, p->leader_epoch,
 	    p->min_epoch);
 	p->min_epoch = 0;
-	p->epoch_conceded = true;
 }

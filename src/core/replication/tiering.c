@@ -58,6 +58,21 @@ core_tiering_configured(struct core_topic *t, const struct meta_view *view)
 		t->rules.retention_ms = t->rules.retention_bytes = -1;
 }
 
+bool
+core_is_recovering(const struct core_partition *p)
+{
+	return p->leads && p->set != NULL && p->set->isr.recovering;
+}
+
+void
+core_set_restoring(struct core_partition *p, bool restoring, bool branching)
+{
+	p->restoring = restoring;
+	p->branching = branching;
+	if (core_is_recovering(p))
+		core_set_poll(p->set, CORE_ISR_FACTS);
+}
+
 int64_t
 core_committed_start(const struct core_partition *p)
 {

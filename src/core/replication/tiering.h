@@ -21,6 +21,11 @@ struct core_tiering {
 void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */
 void core_tiering_release(struct core_topic *);                 /* it is no longer held */
 
+/* The controller does not know yet that this winner of an unclean election serves. It is told once the leader is
+ * branching or no longer restoring. An only replica tells it nothing. */
+bool core_is_recovering(const struct core_partition *);
+void core_set_restoring(struct core_partition *, bool restoring, bool branching);
+
 /* The log start that no crash and no clean election can undo. */
 int64_t core_committed_start(const struct core_partition *);
 /* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not fetched since

@@ -13,20 +13,36 @@ is_default(const struct meta_view *view, const struct core_partition *p, const c
 	return !meta_config(view, META_OF_TOPIC, p->topic->name, rk_str_of(key), &value);
 }
 
+static bool
+dynamic_value(const struct meta_view *view, int32_t broker, const char *key, struct rk_str *text)
+{
+	char id[16];
+
+	snprintf(id, sizeof id, "%d", broker);
+	return meta_config(view, META_OF_BROKER, rk_str_of(id), rk_str_of(key), text)
+	    || meta_config(view, META_OF_BROKER, rk_lit(""), rk_str_of(key), text);
+}
+
 /* A broker's file counts as 0 if its registration does not have the value. */
 static void
 extend(int64_t *limit, const struct meta_view *view, int32_t broker, const char *key, int64_t in_file)
 {
 	struct rk_str text;
 	int64_t theirs;
-	char id[16];
 
-	snprintf(id, sizeof id, "%d", broker);
-	bool dynamic = meta_config(view, META_OF_BROKER, rk_str_of(id), rk_str_of(key), &text)
-	    || meta_config(view, META_OF_BROKER, rk_lit(""), rk_str_of(key), &text);
-	if (!dynamic || !rk_str_int(rk_str_trim(text), &theirs))
+	if (!dynamic_value(view, broker, key, &text) || !rk_str_int(rk_str_trim(text), &theirs))
 		theirs = in_file;
 	*limit = *limit < 0 || theirs < 0 ? -1 : rk_max(*limit, theirs);
+}
+
+static bool
+deletes_by_default(const struct meta_view *view, const struct kp_register_broker_record *b)
+{
+	struct rk_str text;
+
+	if (!dynamic_value(view, b->broker_id, "log.cleanup.policy", &text))
+		return !b->file_never_deletes;
+	return text.len > 0 && memmem(text.at, (size_t)text.len, "delete", strlen("delete")) != NULL;
 }
 
 struct st_rules
@@ -42,10 +58,13 @@ core_shared_retention(const struct core_partition *p)
 	rk_arena_init(&a, RECORDS_ARENA_MAX);
 	bool ms = rules.retention_ms >= 0 && is_default(&view, p, "retention.ms");
 	bool bytes = rules.retention_bytes >= 0 && is_default(&view, p, "retention.bytes");
-	bool compares = (ms || bytes) && meta_partition(&view, p->topic->id, p->index, &a, &partition);
+	bool policy = rules.delete_old && is_default(&view, p, "cleanup.policy");
+	bool compares = (ms || bytes || policy) && meta_partition(&view, p->topic->id, p->index, &a, &partition);
 	for (int32_t i = 0; compares && i < partition.replicas.len; i++) {
 		if (!meta_broker(&view, partition.replicas.at[i], &a, &b))
 			continue;
+		if (policy && !deletes_by_default(&view, &b))
+			rules.delete_old = false;
 		if (ms)
 			extend(&rules.retention_ms, &view, b.broker_id, "log.retention.ms", b.file_retention_ms);
 		if (bytes)

@@ -1,7 +1,7 @@
 /* shared_retention.h - the retention of a tiered partition, whose replicas share one remote history.
  *
- * A limit that the topic does not set can differ between brokers. The longest among the replicas applies, so that one
- * broker with a wrong default does not delete the history when it becomes the leader. */
+ * A limit or cleanup policy that the topic does not set can differ between brokers. The longest retention among the
+ * replicas applies, so that one broker with a wrong default does not delete the history as the leader. */
 #ifndef CORE_SHARED_RETENTION_H
 #define CORE_SHARED_RETENTION_H
 #include "src/core/core.h"

@@ -76,7 +76,7 @@ plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
 			    "topics, configs and ACLs.", (int)topic.name.len, topic.name.at, r.partition_id, r.leader_epoch,
 			    in->min_epoch + META_RAISE_MARGIN, q->broker_id);
 		logged = true;
-		r.leader_epoch = in->min_epoch + META_RAISE_MARGIN;
+		r.leader_epoch = r.raised_epoch = in->min_epoch + META_RAISE_MARGIN;
 		r.partition_epoch += r.partition_epoch < INT32_MAX;
 		allow_disputes(&r, p->work);
 		meta_plan_add(p, KP_PARTITION_RECORD, &r);

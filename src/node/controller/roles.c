@@ -89,6 +89,7 @@ node_say_broker(struct node *n, int64_t previous_epoch, struct kp_broker_registr
 	if (n->conf->remote_log_storage_system_enable) {
 		struct conf_topic file;
 		conf_topic_defaults_with(n->conf, NULL, 0, &file);
+		q->file_never_deletes = (file.cleanup_policy & CONF_DELETE) == 0;
 		q->file_retention_ms = file.retention_ms;
 		q->file_retention_bytes = file.retention_bytes;
 	}

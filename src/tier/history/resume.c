@@ -26,6 +26,7 @@ election_facts(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
 	struct tier_facts f = { .leader_epoch = p->leader_epoch, .unclean_epoch = p->unclean_epoch,
+		.served_unclean_epoch = p->served_unclean_epoch, .recovering = core_is_recovering(p),
 		.restore_epoch = (int32_t)rk_max(p->restore_epoch, r->resume.accepted_epoch), .leads = p->leads,
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
 		.start = p->high, .local_start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
@@ -116,8 +117,7 @@ enter(struct tier_replica *r, enum tier_state state)
 	if (state != r->resume.state)
 		r->described_start = -1; /* the descriptor names the history */
 	r->resume.state = state;
-	p->restoring = p->leads && !tier_state_serves(state);
-	p->branching = state == TIER_BRANCHING;
+	core_set_restoring(p, p->leads && !tier_state_serves(state), tier_state_branches(state));
 }
 
 void
@@ -267,6 +267,14 @@ work(struct tier_replica *r, const struct tier_facts *f, const struct st_remote_
 		break;
 	case TIER_ABORTING:
 		return abort_transactions(r, tier_branch(r)->continued_end);
+	case TIER_ANNOUNCING:
+		tier_schedule_later(r);
+		break;
+	case TIER_UNDECIDED:
+		tier_report(r->tier, r, RK_OBJECT_OK, "the partition is offline, because the unclean election in epoch %d may have "
+		    "dropped remote records, and this leader lacks the winner's log. Elect a replica that has it, or continue from "
+		    "remote storage with rookery tiered-storage --restore --partition.", f->served_unclean_epoch);
+		break;
 	case TIER_FENCED:
 		tier_report(r->tier, r, RK_OBJECT_OK, "the partition is offline, because it must continue from remote storage, and "
 		    "the cluster metadata is older than " ST_REMOTE_TOPIC ". Run rookery tiered-storage --take-ownership.");

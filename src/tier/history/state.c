@@ -144,6 +144,16 @@ must_replace(const struct tier_facts *f)
 	return f->stored.end > f->stored_start ? st_tip_precedes(f->log, f->stored) : end > f->log.end;
 }
 
+/* A segment from the election's epoch on shows its history as well as a branch does. */
+static bool
+is_history_unknown(const struct tier_facts *f)
+{
+	int64_t known = rk_max(f->stored.epoch, f->branch != NULL ? f->branch->leader_epoch : 0);
+
+	return applies(f->served_unclean_epoch, f->leader_epoch) && f->served_unclean_epoch > known
+	    && f->served_unclean_epoch < f->leader_epoch && !st_epoch_jumps(f->stored.epoch, f->leader_epoch);
+}
+
 /* A log changes only after its new history is durable, so that any later leader completes the change. */
 static enum tier_state
 replace(const struct tier_facts *f)
@@ -151,13 +161,15 @@ replace(const struct tier_facts *f)
 	const struct st_branch *b = f->branch;
 	bool recorded = b != NULL && b->continued_epoch == f->stored.epoch && b->continued_end == f->stored.end;
 
+	if (f->stored.end > f->stored_start && is_history_unknown(f))
+		return TIER_UNDECIDED;
 	if (!recorded && f->stored.end > f->stored_start && !st_epoch_jumps(f->stored.epoch, f->leader_epoch))
 		return f->fenced ? TIER_FENCED : TIER_CONTINUING;
 	return f->unsaved ? TIER_SAVING : f->unusable ? TIER_UNUSABLE : TIER_REBUILDING;
 }
 
 /* The operator elects a leader uncleanly to get the partition back, often while the catalog is unavailable too. So
- * that leader does not wait for its record. */
+ * that leader does not wait for its record, but only until the cluster metadata shows that one is due. */
 static enum tier_state
 serve(const struct tier_facts *f)
 {
@@ -166,7 +178,9 @@ serve(const struct tier_facts *f)
 	if (f->lost_markers)
 		return TIER_ABORTING;
 	bool branches = f->unclean_epoch > recorded || f->departs || (f->stopped && f->branch == NULL);
-	return branches && recorded < f->leader_epoch ? TIER_BRANCHING : TIER_SERVING;
+	if (!branches || recorded >= f->leader_epoch)
+		return TIER_SERVING;
+	return f->recovering && !f->serving ? TIER_ANNOUNCING : TIER_BRANCHING;
 }
 
 enum tier_state
@@ -188,5 +202,6 @@ tier_decide(const struct tier_facts *f)
 	if (must_replace(f))
 		return replace(f);
 	/* The cluster metadata may not show this loss, so a later leader might mistake a late upload for its history. */
-	return serve(f) == TIER_BRANCHING && !f->fenced ? TIER_RESTARTING : serve(f);
+	enum tier_state state = serve(f);
+	return tier_state_branches(state) && !f->fenced ? TIER_RESTARTING : state;
 }

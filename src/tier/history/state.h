@@ -21,6 +21,8 @@ enum tier_state {
 	TIER_SAVING,     /* the restore point */
 	TIER_REBUILDING, /* its log, from the store */
 	TIER_ABORTING,   /* the transactions whose markers were lost */
+	TIER_ANNOUNCING, /* to the controller, that the winner of an unclean election is about to serve */
+	TIER_UNDECIDED,  /* such a winner has not recorded which stored records it has dropped; the operator restores */
 	TIER_UNUSABLE,   /* the segment to continue from is missing or damaged; the operator repairs or restores */
 	TIER_FENCED,     /* it cannot record a history until the operator takes ownership */
 	TIER_STATES
@@ -33,7 +35,9 @@ struct tier_facts {
 	enum tier_knowledge knowledge;
 
 	int32_t leader_epoch, restore_epoch, unclean_epoch;
+	int32_t served_unclean_epoch; /* the latest unclean_epoch that was announced */
 	bool leads;
+	bool recovering;      /* unclean_epoch is not announced yet */
 	bool serving;         /* already, in this leader epoch */
 	bool alone;           /* in the ISR */
 	bool overdue;         /* it has waited long, and the controller would have called its election unclean after a loss */
@@ -62,6 +66,12 @@ static inline bool
 tier_state_serves(enum tier_state state)
 {
 	return state == TIER_SERVING || state == TIER_BRANCHING;
+}
+
+static inline bool
+tier_state_branches(enum tier_state state)
+{
+	return state == TIER_ANNOUNCING || state == TIER_BRANCHING;
 }
 
 bool tier_branch_applies(const struct st_branch *, int32_t leader_epoch); /* accepts NULL */

@@ -125,8 +125,7 @@ elect(struct hi_state *s, int replica)
 		return false;
 	if (!in_isr(s, replica)) {
 		s->isr = (int8_t)(1 << replica);
-		s->unclean_epoch = (int8_t)(s->epoch + 1);
-		s->may_lose = true;
+		s->recovering = s->may_lose = true;
 	}
 	hi_lead(s, replica);
 	return true;
@@ -147,7 +146,7 @@ lose(struct hi_state *s, int kind)
 	if (kind == MOVE)
 		r->log.epoch[r->log.end++] = old.epoch[start];
 	s->isr = (int8_t)(1 << s->leader);
-	s->unclean_epoch = s->elr ? (int8_t)(s->epoch + 1) : s->unclean_epoch;
+	s->recovering |= s->elr;
 	s->may_lose = true;
 	hi_lead(s, s->leader);
 	return true;

@@ -67,7 +67,8 @@ hi_deliver(struct hi_state *s, int lost)
 		return true;
 	s->former = s->led.lags ? s->former : s->branch;
 	s->branch = b;
-	s->current = b.log;
+	if (b.leader_epoch >= s->served_unclean_epoch)
+		s->current = b.log;
 	if (b.restore_epoch == b.leader_epoch) {
 		require(!tier_state_serves((enum tier_state)s->led.state), "a restore is decided while a leader serves");
 		s->restored = b.log;
@@ -115,6 +116,7 @@ facts_of(const struct hi_state *s, const struct st_branch *b)
 	struct tier_facts f = { .knowledge = (enum tier_knowledge)s->led.knowledge, .leader_epoch = s->epoch,
 		.restore_epoch = hi_bug == HI_NO_RESTORE_EPOCH && s->restore_epoch < s->epoch ? 0 : s->restore_epoch,
 		.unclean_epoch = s->unclean_epoch, .leads = true, .serving = tier_state_serves((enum tier_state)s->led.state),
+		.served_unclean_epoch = hi_bug == HI_NO_SERVED_EPOCH ? 0 : s->served_unclean_epoch, .recovering = s->recovering,
 		.alone = s->isr == 1 << s->leader, .start = r->log.start, .log = { -1, r->log.end },
 		.local_start = r->open_transaction ? r->log.end : r->log.start, .partial = r->partial && hi_bug != HI_NO_PARTIAL,
 		.branch = tier_branch_applies(b, s->epoch) ? b : NULL, .requested = s->led.request > 0 };
@@ -128,6 +130,13 @@ facts_of(const struct hi_state *s, const struct st_branch *b)
 }
 
 /* --- The work, and the invariants */
+
+static void
+recover(struct hi_state *s)
+{
+	s->served_unclean_epoch = s->unclean_epoch;
+	s->recovering = false;
+}
 
 static void
 begin_serving(struct hi_state *s)
@@ -144,7 +153,8 @@ begin_serving(struct hi_state *s)
 		    || !st_tip_precedes(tip_of(&r->log), tip_of(&s->segment[i])) || !s->may_lose,
 		    "a lost log does not continue from the store");
 	r->partial = r->open_transaction = s->may_lose = false;
-	s->committed = r->log;
+	s->committed = s->current = r->log;
+	recover(s);
 }
 
 static void
@@ -200,6 +210,12 @@ work(struct hi_state *s, const struct tier_facts *f, struct hi_log from)
 		require(from.end <= f->stored_start || hi_has(&s->current, &from), "a log is rebuilt from a dropped history");
 		rebuild(s, f, from);
 		break;
+	case TIER_ANNOUNCING:
+		recover(s);
+		break;
+	case TIER_UNDECIDED:
+		require(s->may_lose && s->served_unclean_epoch > s->branch.leader_epoch, "the operator is asked without a reason");
+		break;
 	case TIER_ABORTING:
 		r->open_transaction = false;
 		break;
@@ -240,6 +256,8 @@ hi_lead(struct hi_state *s, int replica)
 {
 	s->leader = (int8_t)replica;
 	s->epoch++;
+	if (s->recovering && s->restore_epoch < s->epoch)
+		s->unclean_epoch = s->epoch;
 	s->led = (struct hi_leader){ .lags = s->former.generation != s->branch.generation };
 	decide(s, false, false);
 }
@@ -251,5 +269,6 @@ hi_check_progress(struct hi_state s)
 		(void)hi_deliver(&s, false);
 		decide(&s, true, false);
 	}
-	require(s.led.state == TIER_SERVING, "the leader never serves");
+	require(s.led.state == TIER_SERVING || (s.led.state == TIER_UNDECIDED && s.led.request == 0),
+	    "the leader never serves");
 }

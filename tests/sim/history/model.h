@@ -21,7 +21,8 @@ struct hi_branch { /* a short form of struct st_branch; all zero: none */
 
 /* Only bytes, so that states compare with memcmp. */
 struct hi_state {
-	int8_t leader, epoch, isr, restore_epoch, unclean_epoch;
+	int8_t leader, epoch, isr, restore_epoch, unclean_epoch, served_unclean_epoch;
+	bool recovering;
 	bool elr; /* the election of a lost log is unclean */
 	struct hi_replica {
 		struct hi_log log;
@@ -47,7 +48,8 @@ struct hi_state {
 };
 
 /* A planted bug withholds one fact from the decision. */
-enum hi_bug { HI_NO_BUG, HI_NO_RESTORE_EPOCH, HI_NO_BRANCH, HI_NO_PARTIAL, HI_NO_TRANSACTION, HI_BUGS };
+enum hi_bug { HI_NO_BUG, HI_NO_RESTORE_EPOCH, HI_NO_BRANCH, HI_NO_PARTIAL, HI_NO_TRANSACTION, HI_NO_SERVED_EPOCH,
+	HI_BUGS };
 
 struct hi_action {
 	const char *name;

@@ -48,26 +48,44 @@ newest_abandoned(const struct tier_replica *r, struct tier_abandoned all, bool w
 	return best;
 }
 
-static void
-request(struct core_partition *p, const struct st_remote_segment *s, int64_t start)
+/* Returns the request for the controller. */
+static struct kp_restore_topic_req
+hand_over(struct ti_log *l, struct core_partition *p, const struct st_restore_request *q)
 {
+	const struct st_remote_partition id = tier_partition(p->tier);
 	struct kp_records_iter it;
 	struct st_remote_record read;
 	struct kp_record record;
 	struct kp_build batch;
 
+	l->restored_us = ti.cl->sim->now_us;
+	kp_build_start(&batch, &ti.arena, 0, 0, ti_wall_ms());
+	st_restore_request_add(&batch, &id, q);
+	kp_records_start(&it, kp_build_end(&batch, -1, -1, -1, -1).at, NULL, 0);
+	rk_assert(kp_records_next(&it, &record) && st_remote_record_read(&record, &ti.arena, &read) == RK_OK);
+	tier_on_restore_request(p->tier, &read);
+	return (struct kp_restore_topic_req){ .name = rk_str_of(l->part->topic->name), .topic_id = p->topic->id,
+		.source_epoch = p->leader_epoch, .partition_index = p->index };
+}
+
+static void
+request(struct core_partition *p, const struct st_remote_segment *s, int64_t start)
+{
 	cl_tell(ti.cl, "%s: the operator restores the abandoned offsets below %" PRId64, restored->name, s->end);
 	requested = (struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), start };
 	restored->replacing = restored->unconfirmed = true;
 	decided = false;
-	restored->restored_us = ti.cl->sim->now_us;
-	kp_build_start(&batch, &ti.arena, 0, 0, ti_wall_ms());
-	st_restore_request_add(&batch, &s->partition, &requested);
-	kp_records_start(&it, kp_build_end(&batch, -1, -1, -1, -1).at, NULL, 0);
-	rk_assert(kp_records_next(&it, &record) && st_remote_record_read(&record, &ti.arena, &read) == RK_OK);
-	tier_on_restore_request(p->tier, &read);
-	raise_epoch = (struct kp_restore_topic_req){ .name = rk_str_of(restored->part->topic->name), .topic_id = p->topic->id,
-		.source_epoch = p->leader_epoch, .partition_index = p->index };
+	raise_epoch = hand_over(restored, p, &requested);
+}
+
+/* The command announces the loss of the offsets before a gap. */
+static int64_t
+accept_start(struct ti_log *l, const struct ti_batch *b)
+{
+	while (b->parent != NULL && ti_in_store(b->parent))
+		b = b->parent;
+	l->deleted = rk_max(l->deleted, b->base);
+	return b->base;
 }
 
 static void
@@ -119,14 +137,11 @@ ti_restore_abandoned(struct ti_log *l)
 	if (ti_on_path(l->survivor))
 		ti_fail(l, "leader %d calls offset %" PRId64 " abandoned, which is in the committed log", l->leader, s->end - 1);
 	restored = l;
-	const struct ti_batch *first = l->survivor, *shared = l->survivor;
-	while (first->parent != NULL && ti_in_store(first->parent))
-		first = first->parent;
+	const struct ti_batch *shared = l->survivor;
 	while (shared != NULL && !ti_on_path(shared))
 		shared = shared->parent;
 	l->shared_end = shared == NULL ? 0 : shared->end;
-	l->deleted = rk_max(l->deleted, first->base); /* the command announces the loss of earlier offsets */
-	request(p, s, first->base);
+	request(p, s, accept_start(l, l->survivor));
 	return true;
 }
 
@@ -217,6 +232,44 @@ ti_restore_observe(struct ti_log *l, const struct core_partition *p)
 		allow_loss(l, p);
 	l->replacing = false;
 	ti.covered[TI_RESTORE_MOVED] += core_of(p)->node_id != l->leader;
+}
+
+/* --- a leader that cannot know the current history */
+
+void
+ti_choose_history(struct ti_log *l)
+{
+	struct kp_partition_record r;
+	struct core_partition *p = cl_partition_record(ti.cl, l->part, &r) ? ti_replica(l, r.leader) : NULL;
+	struct tier_status status;
+
+	if (p == NULL || !p->restoring || !tier_status(p, &status) || !status.undecided)
+		return;
+	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned, false);
+	if (s == NULL || l->settled_epoch >= r.served_unclean_epoch) {
+		ti_fail(l, "leader %d asks for a history, but %s", r.leader, s == NULL ? "offers none" : "that is recorded");
+		return;
+	}
+	cl_tell(ti.cl, "%s: the operator chooses the history that ends at offset %" PRId64, l->name, s->end);
+	l->chosen = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
+	struct kp_restore_topic_req q = hand_over(l, p,
+	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, l->chosen) });
+	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &q, TI_TIMEOUT, ignore, NULL);
+}
+
+/* Another unclean election may have come before the decision. */
+void
+ti_check_choice(struct ti_log *l, const struct core_partition *p)
+{
+	const struct ti_batch *b = l->chosen;
+
+	l->chosen = NULL;
+	if (b == NULL || (!b->continued && p->unclean_epoch > p->restore_epoch))
+		return;
+	ti.covered[TI_CHOSEN]++;
+	if (p->log == NULL || st_log_end(p->log) < b->end
+	    || (!ti_expendable(b) && st_log_epoch_at(p->log, b->end - 1) != kp_batch_epoch(b->bytes)))
+		ti_fail(l, "leader %d does not serve the history that the operator has chosen", l->leader);
 }
 
 /* --- faults that are aimed at the restore */

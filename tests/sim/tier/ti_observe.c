@@ -166,6 +166,7 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 		l->leader = n->id;
 		l->branch_end = unclean && p->log != NULL ? st_log_end(p->log) : l->branch_end;
 		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
+		ti_check_choice(l, p);
 	}
 	if (p->log == NULL || (unclean && l->led_epoch[n->id - 1] > l->epoch))
 		return;
@@ -365,14 +366,13 @@ lose_uncopied(struct ti_batch *b)
 		b->uncopied |= b->evicted_by == 0 && !ti_in_store(b);
 }
 
-/* Until a history is recorded, a second unclean election may return to the one before it. */
 static void
 check_continuation(struct ti_log *l, const struct core_partition *p, struct ti_batch *last)
 {
 	last->continued = true;
 	if (l->unconfirmed && last == l->survivor)
 		ti_restore_on_rebuild(l, p);
-	else if (!ti_on_path(last) && p->leader_epoch > l->epoch && l->settled_epoch >= l->branch_epoch)
+	else if (!ti_on_path(last) && p->leader_epoch > l->epoch && last != l->chosen)
 		ti_fail(l, "leader %d continues from a dropped history at offset %" PRId64, core_of(p)->node_id, last->end);
 }
 

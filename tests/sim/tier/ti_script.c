@@ -96,6 +96,8 @@ converged(void)
 {
 	struct cl *cl = ti.cl;
 
+	ti_each_log(l)
+		ti_choose_history(l);
 	if (!ti_producers_idle() || !cl_settled(cl, ti.why))
 		return false;
 	ti_each_log(l)

@@ -101,6 +101,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int64_t branch_end, branch_synced; /* of that leader's log: its end at the election, and how much is durable */
 	int32_t settled_epoch;  /* the latest whose leader had no history left to record */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
+	const struct ti_batch *chosen;   /* the same for a leader that has asked the operator, until one serves */
 	bool replacing;         /* the operator has requested that, and the request has not ended yet */
 	bool unconfirmed;       /* no leader has reported that the ISR has followed */
 	int64_t shared_end;     /* of the records that the restored history and the replaced one both have */
@@ -282,6 +283,8 @@ void ti_check_survivor(const struct ti_log *);
 bool ti_restore_abandoned(struct ti_log *); /* in a settled cluster. False: its leader reports no such history */
 bool ti_restore_ended(void);                /* the request has, with or without a confirmation */
 bool ti_restore_repeat(struct ti_log *);    /* once the cluster has settled again. False: nothing is left to restore */
+void ti_choose_history(struct ti_log *);    /* if its leader asks for that */
+void ti_check_choice(struct ti_log *, const struct core_partition *new_leader);
 void ti_restore_observe(struct ti_log *, const struct core_partition *leader);
 void ti_restore_on_rebuild(struct ti_log *, const struct core_partition *leader);
 void ti_restore_ambush(struct ti_log *, struct cl_node *, const struct core_partition *);
