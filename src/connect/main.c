@@ -6,6 +6,7 @@
 #include "src/connect/postgres/postgres.h"
 #include "src/connect/rest/rest.h"
 #include "src/connect/subprocess/subprocess.h"
+#include "src/connect/task/offsets.h"
 
 /* Other threads use these until the process exits. */
 static struct rk_arena arena = { .limit = SIZE_MAX };
@@ -128,6 +129,33 @@ print_problems(FILE *to, const char *label, const struct connect_problems *probl
 	}
 }
 
+/* With what the running workers have stored. A connector's own offset topic may be newer than the worker's. */
+static void
+probe(const char *label, struct connect_connector *c)
+{
+	struct connect_probe p = { .connector = c, .is_take_over = true };
+	struct connect_offsets offsets = { 0 };
+	struct connect_error e;
+
+	if (worker.runtime.statuses != NULL)
+		p.previous_version = connect_status_read(&worker, &arena, connect_status_key(&arena, c->name, -1)).version;
+	if (rk_str_is(rk_str_of(p.previous_version), connect_plugin_version(c->plugin)))
+		p.previous = CONNECT_RAN_HERE;
+	else if (worker.configs != NULL
+	    && connect_stored_json(worker.configs, &arena, connect_print(&arena, "connector-%s", c->name), NULL) != NULL)
+		p.previous = CONNECT_RAN_ELSEWHERE;
+	if (c->plugin->kind == CONNECT_SOURCE && worker.runtime.offsets != NULL
+	    && !connect_config_has(&c->of_kind, "offsets.storage.topic")) {
+		p.offsets = &offsets;
+		if (!connect_offsets_peek(&offsets, c->name, worker.runtime.offsets, &e))
+			connect_probe_error(&p, "name", &e);
+	}
+	connect_probe_run(&p);
+	for (uint32_t i = 0; i < p.warnings.count; i++)
+		rk_say(RK_WARN, "%s: %s", label, p.warnings.at[i]);
+	connect_offsets_close(&offsets);
+}
+
 /* Prints the connector's problems. Only --check probes, because a worker must start while a database is down. */
 static bool
 can_run(const char *label, const struct cmd_props *props, bool only_checks)
@@ -135,11 +163,8 @@ can_run(const char *label, const struct cmd_props *props, bool only_checks)
 	struct connect_connector c;
 
 	connect_connector_open(&c, &settings, props);
-	struct connect_probe probe = { .connector = &c, .is_take_over = true };
-	if (only_checks)
-		connect_probe_run(&probe);
-	for (uint32_t i = 0; i < probe.warnings.count; i++)
-		rk_say(RK_WARN, "%s: %s", label, probe.warnings.at[i]);
+	if (only_checks && c.problems.count == 0)
+		probe(label, &c);
 	print_problems(only_checks ? stdout : stderr, label, &c.problems);
 	bool good = c.problems.count == 0;
 	if (only_checks || !good) /* otherwise its task does this */
@@ -150,40 +175,53 @@ can_run(const char *label, const struct cmd_props *props, bool only_checks)
 
 /* --- the check before a take-over */
 
+/* Clears the name of a topic that does not exist. */
 static bool
-config_topic_exists(struct cmd_client *c, void *exists)
+find_topic(struct cmd_client *c, void *arg)
 {
-	struct connect_config config = connect_settings_config(&settings, &arena);
+	const char **topic = arg;
 	int32_t *leaders, count;
 
-	*(bool *)exists =
-	    connect_find_leaders(c, connect_config_text(&config, "config.storage.topic"), false, &leaders, &count);
-	return *(bool *)exists || c->err == RK_UNKNOWN_TOPIC_OR_PARTITION;
+	if (connect_find_leaders(c, *topic, false, &leaders, &count))
+		return true;
+	*topic = NULL;
+	return c->err == RK_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+/* The table stays NULL if there is no such topic. */
+static bool
+read_topic(const struct connect_config *config, const char *key, struct connect_table **table, struct connect_error *e)
+{
+	const char *topic = connect_config_text(config, key);
+	struct connect_admin admin;
+
+	connect_admin_init(&admin, &settings.props);
+	bool good = topic == NULL || connect_admin_run(&admin, find_topic, &topic, 0, e);
+	connect_admin_free(&admin);
+	if (!good || topic == NULL)
+		return good;
+	*table = connect_table_in_topic(&settings.props, topic);
+	return connect_table_sync(*table, CONNECT_ADMIN_TIMEOUT_MS, e);
 }
 
 static bool
-read_stored_names(struct connect_list *names, struct connect_error *e)
+read_stores(struct connect_list *names, struct connect_error *e)
 {
 	struct connect_config config = connect_settings_config(&settings, &arena);
-	struct connect_admin admin;
-	bool exists = false;
+	const char *file = connect_config_text(&config, "offset.storage.file.filename");
 
+	if (!settings.is_distributed)
+		return file == NULL || (worker.runtime.offsets = connect_table_copy_of_file(file, e)) != NULL;
 	if (!connect_config_has(&config, "bootstrap.servers") || !connect_config_has(&config, "config.storage.topic"))
 		return connect_fail(e, "bootstrap.servers or config.storage.topic is not set");
-	connect_admin_init(&admin, &settings.props);
-	bool good = connect_admin_run(&admin, config_topic_exists, &exists, 0, e);
-	connect_admin_free(&admin);
-	if (!good)
+	if (!read_topic(&config, "config.storage.topic", &worker.configs, e))
 		return false;
-	if (!exists) {
+	if (worker.configs == NULL)
 		puts("The config topic does not exist, so there are no connectors to take over.");
-		return true;
-	}
-	worker.configs = connect_table_in_topic(&settings.props, connect_config_text(&config, "config.storage.topic"));
-	if (!connect_table_sync(worker.configs, CONNECT_ADMIN_TIMEOUT_MS, e))
-		return false;
-	*names = connect_stored_names(&worker, &arena);
-	return true;
+	else
+		*names = connect_stored_names(&worker, &arena);
+	return read_topic(&config, "status.storage.topic", &worker.runtime.statuses, e)
+	    && read_topic(&config, "offset.storage.topic", &worker.runtime.offsets, e);
 }
 
 static int
@@ -193,7 +231,7 @@ check(const struct connect_stored *files, char **paths, int file_count, bool is_
 	struct connect_stored s;
 	struct connect_error e;
 	uint32_t unsupported = 0;
-	bool is_complete = !settings.is_distributed || read_stored_names(&names, &e);
+	bool is_complete = read_stores(&names, &e);
 
 	for (uint32_t i = 0; i < names.count; i++) {
 		connect_stored_read(&worker, &arena, names.at[i], &s);
@@ -304,6 +342,7 @@ run(int argc, char **argv)
 int
 main(int argc, char **argv)
 {
+	connect_pg_hide_environment();
 	host_process_prepare();
 	host_process_exit(run(argc, argv));
 }

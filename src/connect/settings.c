@@ -228,6 +228,13 @@ unset_invalid(struct cmd_props *props, const struct connect_problems *p)
 	*props = valid;
 }
 
+static const char *
+get_variable(void *arg, const char *name)
+{
+	(void)arg;
+	return host_variables_get(name);
+}
+
 bool
 connect_settings_load(struct connect_settings *s, const char *path, const char *mode, struct connect_problems *p)
 {
@@ -235,6 +242,7 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 	char why[500];
 
 	*s = (struct connect_settings){ .arena = CONNECT_ARENA, .machine = *cmd_world() };
+	s->machine.variable = get_variable;
 	if (!cmd_props_load(&raw, path, why, sizeof why)) {
 		connect_problem(p, "", "%s", why);
 		cmd_props_free(&raw);

@@ -165,7 +165,7 @@ connect_table_in_topic(const struct cmd_props *client, const char *topic)
 }
 
 struct connect_table *
-connect_table_in_file(const char *path, struct connect_error *e)
+connect_table_copy_of_file(const char *path, struct connect_error *e)
 {
 	struct rk_arena a = CONNECT_ARENA;
 	struct connect_entries entries = { 0 };
@@ -173,10 +173,6 @@ connect_table_in_file(const char *path, struct connect_error *e)
 	const char *why;
 	size_t len = 0;
 
-	if (!host_path_reserve(path)) {
-		connect_fail(e, "Cannot lock %s.lock: %s", path, errno == EWOULDBLOCK ? "another worker uses it" : strerror(errno));
-		return NULL;
-	}
 	errno = 0;
 	char *bytes = host_read_regular(path, FILE_BYTES_MAX, &len, &why);
 	if (bytes == NULL && errno != ENOENT) {
@@ -185,11 +181,23 @@ connect_table_in_file(const char *path, struct connect_error *e)
 		connect_fail(e, "%s is damaged or is not an offset file. Restore it, or delete it to start all sources again", path);
 	} else {
 		t = connect_table_in_memory();
-		t->name = rk_mem_str(path, strlen(path));
 		apply_locally(t, entries);
 	}
 	rk_mem_put(bytes);
 	rk_arena_free(&a);
+	return t;
+}
+
+struct connect_table *
+connect_table_in_file(const char *path, struct connect_error *e)
+{
+	if (!host_path_reserve(path)) {
+		connect_fail(e, "Cannot lock %s.lock: %s", path, errno == EWOULDBLOCK ? "another worker uses it" : strerror(errno));
+		return NULL;
+	}
+	struct connect_table *t = connect_table_copy_of_file(path, e);
+	if (t != NULL)
+		t->name = rk_mem_str(path, strlen(path));
 	return t;
 }
 

@@ -20,6 +20,7 @@ struct connect_table;
 struct connect_table *connect_table_in_memory(void);
 /* The file has Java's format. It is locked against other workers, and replaced durably at each write. */
 struct connect_table *connect_table_in_file(const char *path, struct connect_error *);
+struct connect_table *connect_table_copy_of_file(const char *path, struct connect_error *); /* in memory; no lock */
 struct connect_table *connect_table_in_topic(const struct cmd_props *client, const char *topic);
 /* The table will not keep the keys with this prefix, which it borrows. Call it before any other use. */
 void connect_table_ignore(struct connect_table *, const char *prefix);

@@ -366,12 +366,12 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 }
 
 /* Each UTF-16 unit that a topic name may not have becomes an underscore. */
-static struct rk_str
-topic_of(struct connect_pg_source *src, struct connect_pg_table *t)
+struct rk_str
+connect_pg_topic(struct connect_pg_source *src, struct rk_arena *a, const char *schema, const char *table)
 {
 	const struct connect_pg_options *o = &src->options;
-	struct rk_str name = rk_arena_print(&t->arena, "%s%s%s%s%s", o->prefix, o->topics_have_schema ? o->delimiter : "",
-	    o->topics_have_schema ? t->schema.at : "", o->delimiter, t->name.at);
+	struct rk_str name = rk_arena_print(a, "%s%s%s%s%s", o->prefix, o->topics_have_schema ? o->delimiter : "",
+	    o->topics_have_schema ? schema : "", o->delimiter, table);
 	struct connect_buffer b = { 0 };
 	uint16_t units[2];
 
@@ -381,7 +381,7 @@ topic_of(struct connect_pg_source *src, struct connect_pg_table *t)
 			bool is_legal = ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '.' || c == '-';
 			connect_put_char(&b, is_legal ? (char)c : '_');
 		}
-	return connect_buffer_finish(&b, &t->arena);
+	return connect_buffer_finish(&b, a);
 }
 
 struct connect_pg_table *
@@ -395,7 +395,7 @@ connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, cons
 	t->schema = rk_arena_print(a, "%s", name->schema);
 	t->name = rk_arena_print(a, "%s", name->name);
 	t->full_name = rk_arena_print(a, "%s.%s", name->schema, name->name);
-	t->topic = topic_of(src, t);
+	t->topic = connect_pg_topic(src, a, name->schema, name->name);
 	const char *oid = connect_print(a, "%u", name->oid);
 	PGresult *r = connect_pg_query(pg, columns_sql, (const char *[]){ oid, NULL });
 	t->count = relation != NULL ? relation->count : (uint32_t)PQntuples(r);

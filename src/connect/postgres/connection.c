@@ -3,6 +3,14 @@
 
 enum { CONNECT_MS = 10000 };
 
+static int64_t
+attend(struct connect_pg *pg)
+{
+	int64_t until_ms = connect_source_send_pending(pg->session);
+
+	return pg->while_waiting == NULL ? until_ms : rk_min(until_ms, pg->while_waiting(pg->session));
+}
+
 static bool
 await_socket(struct connect_pg *pg, bool in, bool out, int64_t until_ms)
 {
@@ -19,7 +27,7 @@ await_socket(struct connect_pg *pg, bool in, bool out, int64_t until_ms)
 		else if (pg->finishes)
 			good = connect_session_wait_to_finish(pg->session, &watch, 1, until_ms);
 		else
-			good = connect_session_wait(pg->session, &watch, 1, rk_min(until_ms, connect_source_send_pending(pg->session)));
+			good = connect_session_wait(pg->session, &watch, 1, rk_min(until_ms, attend(pg)));
 	}
 	return good;
 }
@@ -69,6 +77,22 @@ fail_to_connect(struct connect_pg *pg)
 	return false;
 }
 
+/* A connector must not get the worker's login, server or settings. Hiding these would weaken its security. */
+static bool
+is_libpq_variable(const char *entry)
+{
+	static const char *const kept[] = { "PGSSLMODE=require", "PGSSLMODE=verify-", "PGREQUIRESSL=1", "PGSSLROOTCERT=",
+		"PGSSLCRL", "PGSSLMINPROTOCOLVERSION=", "PGCHANNELBINDING=require", "PGREQUIREAUTH=", NULL };
+
+	return connect_after_prefix(entry, "PG") != NULL && !has_code(entry, kept);
+}
+
+void
+connect_pg_hide_environment(void)
+{
+	host_variables_hide(is_libpq_variable);
+}
+
 static void
 on_notice(void *arg, const char *message)
 {
@@ -83,7 +107,7 @@ connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
 	static const char *const defaults[][2] = { { "passfile", "/nonexistent" }, { "sslcert", "/nonexistent" },
 		{ "gssencmode", "disable" }, { "client_encoding", "UTF8" }, { "fallback_application_name", "rookery-connect" },
 		{ "keepalives_idle", "30" }, { "keepalives_interval", "10" }, { "keepalives_count", "3" },
-		{ "tcp_user_timeout", "60000" } };
+		{ "tcp_user_timeout", "60000" }, { "sslkey", "/nonexistent" } };
 	const char *keys[64] = { NULL }, *values[64] = { NULL };
 	int64_t until_ms = host_clock_ms() + CONNECT_MS;
 	uint32_t count = 0;
@@ -104,10 +128,7 @@ connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
 			return false;
 	}
 	PQsetnonblocking(pg->conn, 1);
-	return connect_pg_execute(pg,
-	    "SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; "
-	    "SET bytea_output = hex; SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = "
-	    "on");
+	return connect_pg_execute(pg, CONNECT_PG_TEXT_FORMS);
 }
 
 void

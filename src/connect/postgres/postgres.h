@@ -13,8 +13,16 @@ struct connect_pg {
 	struct connect_session *session; /* NULL: a probe, whose calls time out */
 	struct connect_error *error;
 	bool finishes;     /* a sink's: its calls go on while the task is stopping */
+	/* Optional. Called while a source waits for the server; returns when to call it again. */
+	int64_t (*while_waiting)(struct connect_session *);
 	char sqlstate[6];  /* of the last error; empty if the server sent none */
 };
+
+/* Keeps the worker's PG* variables from libpq. Call it before any thread is started. */
+void connect_pg_hide_environment(void);
+#define CONNECT_PG_TEXT_FORMS \
+	"SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex; " \
+	"SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on"
 
 /* The parameters are libpq's. The session's settings fix the text forms of values. */
 rk_must_use bool connect_pg_open(struct connect_pg *, const struct cmd_props *parameters);

@@ -1,17 +1,89 @@
-/* probe.c - asks the database whether the source can run, for validation and for the check before a take-over. */
-#include "src/connect/postgres/source.h"
+/* probe.c - the source's check against the database; see setup.h. */
+#include "src/connect/postgres/setup.h"
+#include "src/connect/task/offsets.h"
 
-enum { REPORTED_COLUMNS_MAX = 100 };
+enum { REPORTED_MAX = 100 };
 
-static bool
-check_server(struct connect_pg_source *src)
+/* --- the slot and the offset */
+
+/* Debezium stores no offset before its first record, so it takes the snapshot again when a filter is corrected. */
+static void
+plan_start(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_start *s)
 {
-	struct connect_pg_slot slot;
+	enum connect_pg_snapshot_mode mode = src->options.snapshot_mode;
+	int64_t filters = 0;
 
-	if (PQserverVersion(src->catalog.conn) < 120000)
-		return connect_fail(src->error, "The connector needs PostgreSQL 12 or later");
-	return connect_pg_slot_read(src, &slot) || (src->error->retriable && !slot.is_on_standby);
+	if (s->offset != NULL && !s->slot.exists && src->options.drops_slot) {
+		connect_probe_report(p, CONNECT_WARNING, "slot.drop.on.stop",
+		    "The slot %s was dropped, so the changes since then are lost. The connector starts as a new one.",
+		    src->options.slot);
+		s->offset = NULL;
+	}
+	src->has_no_rows = mode != CONNECT_PG_NO_DATA
+	    && (s->offset == NULL || connect_json_int(s->offset, CONNECT_PG_NO_ROWS, &filters));
+	s->stored.is_snapshot_open |= src->has_no_rows && filters != src->options.filters_crc;
+	s->plan = connect_pg_plan(mode, s->offset == NULL ? NULL : &s->stored, s->slot);
+	src->cursor.position = s->plan.position;
 }
+
+static void
+check_verdict(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_start *s)
+{
+	const char *offset = connect_print(src->arena, "the stored offset (LSN " CONNECT_PG_LSN "). " CONNECT_PG_START_AGAIN,
+	    CONNECT_PG_LSN_PARTS(connect_pg_position_end(&s->stored)));
+
+	if (s->plan.verdict == CONNECT_PG_SLOT_MISSING)
+		connect_probe_report(p, CONNECT_REFUSAL, "slot.name",
+		    "The replication slot %s does not exist, so the connector cannot resume from %s", src->options.slot, offset);
+	else if (s->plan.verdict == CONNECT_PG_OFFSET_AHEAD)
+		connect_probe_report(p, CONNECT_REFUSAL, "database.hostname", "The database's WAL ends before %s", offset);
+	/* A running worker may have stored another offset since --check read this one. */
+	else if (s->plan.verdict == CONNECT_PG_SLOT_AHEAD && s->slot.active_pid == 0)
+		connect_probe_report(p, CONNECT_REFUSAL, "slot.name",
+		    "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s. No other connector may use that slot.name",
+		    src->options.slot, CONNECT_PG_LSN_PARTS(s->slot.confirmed_lsn), offset);
+}
+
+static void
+check_replication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_start *s)
+{
+	check_verdict(src, p, s);
+	/* The running worker may have the last free connection. */
+	if (!connect_pg_open_replication(src) && !(src->error->retriable && s->slot.active_pid != 0))
+		connect_probe_error(p, "database.user", src->error);
+	if (s->plan.creates_slot && s->slot.are_all_taken)
+		connect_probe_report(p, CONNECT_OBSTACLE, "slot.name",
+		    "Cannot create the slot %s: all replication slots are in use. Drop one, or raise max_replication_slots",
+		    src->options.slot);
+	if (src->options.fails_over && !s->slot.fails_over && (s->slot.exists || PQserverVersion(src->catalog.conn) < 170000))
+		connect_probe_report(p, CONNECT_WARNING, "slot.failover",
+		    "The slot %s is not copied to standbys. slot.failover applies only to a new slot on PostgreSQL 17 or later.",
+		    src->options.slot);
+}
+
+/* False: nothing else can be checked. */
+static bool
+check_slot(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_start *s)
+{
+	bool streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
+
+	if (s->offset != NULL && !connect_pg_position_read(s->offset, &s->stored, src->error))
+		return connect_wrap(src->error, "The stored offset is invalid");
+	if (!connect_pg_slot_read(src, &s->slot)) {
+		src->error->retriable &= p->session != NULL || !s->slot.is_on_standby;
+		return false;
+	}
+	if (streams && s->slot.active_pid != 0 && p->session != NULL)
+		return connect_retry(src->error,
+		    "The replication slot %s is in use by PostgreSQL's process %d. Each connector needs its own slot.name",
+		    src->options.slot, s->slot.active_pid);
+	plan_start(src, p, s);
+	if (streams)
+		check_replication(src, p, s);
+	return true;
+}
+
+/* --- the tables */
 
 /* Only geometric types and those of extensions can be unsupported. Arrays and domains have their base type. */
 static const char unusual_columns_sql[] =
@@ -22,35 +94,134 @@ static const char unusual_columns_sql[] =
     "FROM t JOIN pg_catalog.pg_attribute ON atttypid = t.oid JOIN pg_catalog.pg_class c ON c.oid = attrelid "
     "JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') ORDER BY 3";
 
+/* A task fails only when it meets a row with such a column. */
 static bool
-check_columns(struct connect_pg_source *src, struct connect_problems *problems)
+check_columns(struct connect_pg_source *src, struct connect_probe *p)
 {
-	PGresult *r = connect_pg_query(&src->catalog, unusual_columns_sql, NULL);
+	PGresult *r = connect_pg_catalog(src) == NULL ? NULL : connect_pg_query(&src->catalog, unusual_columns_sql, NULL);
 	bool good = r != NULL, is_captured, is_included;
 
-	for (int i = 0; good && i < PQntuples(r) && problems->count < REPORTED_COLUMNS_MAX; i++) {
+	for (int i = 0, count = 0; good && i < PQntuples(r) && count < REPORTED_MAX; i++) {
 		const char *column = PQgetvalue(r, i, 2), *type = PQgetvalue(r, i, 3);
 		if (connect_pg_is_supported(type))
 			continue;
 		good = connect_pg_is_captured(src, PQgetvalue(r, i, 0), PQgetvalue(r, i, 1), &is_captured)
 		    && connect_pg_filter_passes(src->options.columns, column, &is_included, src->error);
-		if (good && is_captured && is_included)
-			connect_problem(problems, "column.exclude.list", CONNECT_PG_UNSUPPORTED_COLUMN, column, type);
+		if (!good || !is_captured || !is_included)
+			continue;
+		connect_probe_report(p, p->session == NULL ? CONNECT_REFUSAL : CONNECT_WARNING, "column.exclude.list",
+		    CONNECT_PG_UNSUPPORTED_COLUMN, column, type);
+		count++;
 	}
 	PQclear(r);
 	return good;
 }
 
+/* The table may be created later. */
+static bool
+check_filter(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
+{
+	struct connect_patterns include = src->options.tables.include;
+
+	for (uint32_t i = 0, at = 0, count = 0; i < include.count && count < REPORTED_MAX; i++) {
+		bool matches = false;
+		for (uint32_t k = 0; k < s->count && !matches; k++, at = (at + 1) % s->count)
+			if (!connect_regex_match(include.at[i], rk_str_of(s->tables[at].qualified), &matches, src->error))
+				return false;
+		if (!matches)
+			connect_probe_report(p, CONNECT_WARNING, "table.include.list",
+			    "Item %u of table.include.list matches no table. It must match a whole name of the form schema.table.", i + 1);
+		count += !matches;
+	}
+	return true;
+}
+
+/* A table with a statement of its own is left to that statement. */
+static bool
+check_rights(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_setup *s)
+{
+	struct connect_pg_filter filter = { .include = src->options.snapshot_tables };
+	struct connect_pg_table_names tables = { 0 };
+
+	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
+		const char *own = connect_print(&s->arena, "snapshot.select.statement.overrides.%s", t->qualified);
+		bool is_read = t->is_captured && cmd_props_get(&p->connector->props, own) == NULL;
+		if (is_read && !connect_pg_filter_passes(filter, t->qualified, &is_read, src->error))
+			return false;
+		if (is_read)
+			connect_append(&s->arena, tables.at, tables.count) = t->name;
+	}
+	const char *oids = connect_pg_oid_array(tables, &s->arena);
+	return connect_pg_require_select(src, &src->catalog, oids) && connect_pg_require_all_rows(&src->catalog, oids);
+}
+
+/* Validation does not know the offsets, but a connector without a slot cannot have passed its snapshot. */
+static bool
+is_snapshot_certain(const struct connect_pg_source *src, const struct connect_probe *p,
+    const struct connect_pg_plan *plan)
+{
+	return plan->takes_snapshot
+	    && (p->session != NULL || p->offsets != NULL || plan->creates_slot
+	        || src->options.snapshot_mode == CONNECT_PG_ALWAYS);
+}
+
+/* --- the whole check */
+
+void
+connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_start *s)
+{
+	s->setup.arena = CONNECT_ARENA;
+	if (s->offset != NULL)
+		connect_takeover_note_offset(p, s->offset);
+	if (!check_columns(src, p) || !check_slot(src, p, s) || !connect_pg_setup_read(src, &s->setup)
+	    || !check_filter(src, p, &s->setup)) {
+		connect_probe_error(p, "database.hostname", src->error);
+		return;
+	}
+	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, p, &s->setup))
+		connect_probe_error(p, "database.user", src->error);
+	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
+		return;
+	if (connect_pg_setup_plan(src, p, &s->setup, s->offset != NULL))
+		connect_pg_check_publication(src, p, &s->setup);
+	else
+		connect_probe_error(p, "publication.name", src->error);
+}
+
+void
+connect_pg_check_again(struct connect_pg_source *src)
+{
+	struct connect_probe p = connect_probe_begin(src->session);
+	struct connect_pg_setup setup = { .arena = CONNECT_ARENA };
+
+	if (check_columns(src, &p) && connect_pg_setup_read(src, &setup) && setup.exists)
+		connect_pg_check_publication(src, &p, &setup);
+	rk_arena_free(&setup.arena);
+}
+
 void
 connect_pg_probe(struct connect_probe *p)
 {
-	struct connect_connector *c = p->connector;
 	struct connect_error e;
-	struct connect_pg_source src = { .error = &e, .catalog.error = &e };
+	struct connect_pg_source src = { .error = &e, .arena = &p->connector->arena };
+	struct connect_pg_start start = { 0 };
 
-	connect_pg_options_read(&src.options, c);
-	if (connect_pg_catalog(&src) == NULL || !check_columns(&src, &c->problems) || !check_server(&src))
+	connect_pg_options_read(&src.options, p->connector);
+	if (p->offsets != NULL)
+		start.offset = connect_offsets_get(p->offsets, src.arena,
+		    connect_print(src.arena, "{\"server\":\"%s\"}", src.options.prefix));
+	if (connect_pg_catalog(&src) == NULL) /* as in Debezium, also if the server is down */
 		connect_probe_report(p, CONNECT_REFUSAL, "database.hostname", "Error while validating connector config: %s", e.text);
+	else
+		connect_pg_check(&src, p, &start);
+	for (uint32_t i = 0; i < start.setup.count; i++) {
+		const struct connect_pg_entry *t = &start.setup.tables[i];
+		if (t->is_captured && !t->is_partitioned)
+			connect_append(src.arena, p->topics.at, p->topics.count) =
+			    connect_pg_topic(&src, src.arena, t->name.schema, t->name.name).at;
+	}
+	rk_arena_free(&start.setup.arena);
+	connect_pg_close(&src.replication);
 	connect_pg_close(&src.catalog);
 	cmd_props_free(&src.options.connection);
 }

@@ -46,7 +46,8 @@ enum connect_pg_snapshot_mode { CONNECT_PG_INITIAL, CONNECT_PG_ALWAYS, CONNECT_P
 struct connect_pg_slot {
 	bool exists;
 	uint64_t confirmed_lsn, wal_end_lsn;
-	bool is_on_standby;
+	bool is_on_standby, fails_over;
+	bool are_all_taken; /* the server has no room for another slot */
 	int32_t active_pid; /* 0: no client uses it */
 };
 

@@ -1,4 +1,7 @@
-/* snapshot.c - reads the captured tables with COPY, in one transaction. */
+/* snapshot.c - reads the captured tables with COPY, in one transaction.
+ *
+ * If the database interrupts it, another transaction reads the current table again, and then the remaining ones. The
+ * stream starts before both, and so brings all tables to the same state. */
 #include "src/connect/postgres/source.h"
 
 enum { ROWS_PER_POLL = 500 };
@@ -9,10 +12,11 @@ lock_tables(struct connect_pg_source *src)
 {
 	struct connect_pg_snapshot *s = &src->snapshot;
 	struct connect_buffer sql = { 0 };
+	const char *oids = connect_pg_oid_array(s->tables, &s->arena);
 
 	for (uint32_t i = 0; i < s->tables.count; i++)
 		connect_put_format(&sql, "SELECT FROM %s LIMIT 0;", s->tables.at[i].quoted);
-	if (!connect_pg_execute(&s->connection, connect_buffer_finish(&sql, src->arena).at)) {
+	if (!connect_pg_execute(&s->connection, connect_buffer_finish(&sql, &s->arena).at)) {
 		src->error->retriable |= strcmp(s->connection.sqlstate, "42P01") == 0; /* it was dropped since */
 		return false;
 	}
@@ -21,12 +25,12 @@ lock_tables(struct connect_pg_source *src)
 	    "FROM pg_catalog.pg_inherits, t WHERE inhparent = t.oid) SELECT relname FROM pg_catalog.pg_class JOIN t "
 	    "USING (oid) "
 	    "WHERE relkind = 'r' AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)",
-	    (const char *[]){ connect_pg_oid_array(s->tables, src->arena), NULL });
+	    (const char *[]){ oids, NULL });
 	bool good = r != NULL
 	    && (PQntuples(r) == 0
 	        || connect_retry(src->error, "The table %s was rewritten while the snapshot started", PQgetvalue(r, 0, 0)));
 	PQclear(r);
-	return good;
+	return good && connect_pg_require_all_rows(&s->connection, oids);
 }
 
 static bool
@@ -34,42 +38,41 @@ select_tables(struct connect_pg_source *src)
 {
 	struct connect_pg_table_names *tables = &src->snapshot.tables;
 	struct connect_pg_filter filter = { .include = src->options.snapshot_tables };
+	struct rk_arena *a = &src->snapshot.arena;
 	uint32_t kept = 0;
 	bool passes;
 
-	if (!connect_pg_list_tables(src, &src->snapshot.connection, src->arena, tables))
+	if (!connect_pg_list_tables(src, &src->snapshot.connection, a, tables))
 		return false;
 	for (uint32_t i = 0; i < tables->count; i++) {
 		if (!connect_pg_filter_passes(filter,
-		        connect_print(src->arena, "%s.%s", tables->at[i].schema, tables->at[i].name), &passes, src->error))
+		        connect_print(a, "%s.%s", tables->at[i].schema, tables->at[i].name), &passes, src->error))
 			return false;
-		if (passes)
+		if (passes && rk_set_find(&src->snapshot.done, rk_lit(""), tables->at[i].oid) == NULL)
 			tables->at[kept++] = tables->at[i];
 	}
 	tables->count = kept;
 	return true;
 }
 
-bool
-connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
+static bool
+open_transaction(struct connect_pg_source *src, const char *exported)
 {
 	struct connect_pg_snapshot *s = &src->snapshot;
 	struct connect_pg_origin *origin = &src->events.origin;
 	struct connect_buffer sql = { 0 };
 
-	s->connection = (struct connect_pg){ .session = src->session, .error = src->error };
-	if (!connect_pg_open(&s->connection, &src->options.connection))
+	rk_arena_reset(&s->arena);
+	s->next = 0;
+	if (!connect_pg_source_open(src, &s->connection))
 		return false;
-	connect_put_text(&sql, "SET row_security = off;"); /* fail instead of leaving rows out */
-	connect_put_text(&sql,
-	    "SET statement_timeout = 0; SET idle_in_transaction_session_timeout = 0; COMMIT;"
-	    "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;");
+	connect_put_text(&sql, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL row_security = on;");
 	if (exported != NULL) {
 		connect_put_text(&sql, "SET TRANSACTION SNAPSHOT ");
 		connect_pg_put_literal(&sql, rk_str_of(exported));
 	}
 	connect_put_text(&sql, "; SELECT CASE WHEN NOT pg_is_in_recovery() THEN txid_current() END");
-	PGresult *r = connect_pg_query(&s->connection, connect_buffer_finish(&sql, src->arena).at, NULL);
+	PGresult *r = connect_pg_query(&s->connection, connect_buffer_finish(&sql, &s->arena).at, NULL);
 	origin->xid = PQntuples(r) == 1 && !PQgetisnull(r, 0, 0) ? strtoll(PQgetvalue(r, 0, 0), NULL, 10) : -1;
 	origin->time_us = src->cursor.position.time_us = host_wall_ns() / 1000;
 	origin->lsn = src->cursor.position.commit_lsn;
@@ -78,7 +81,17 @@ connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
 	if (r == NULL && exported != NULL)
 		src->error->retriable |= strcmp(s->connection.sqlstate, "22023") == 0
 		    || strcmp(s->connection.sqlstate, "42704") == 0 || strcmp(s->connection.sqlstate, "55000") == 0;
-	if (r == NULL || !select_tables(src) || !lock_tables(src))
+	return r != NULL && select_tables(src) && lock_tables(src);
+}
+
+bool
+connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+
+	s->arena = CONNECT_ARENA;
+	s->done = rk_set_make(src->arena, 64);
+	if (!open_transaction(src, exported))
 		return connect_wrap(src->error, "Cannot start the snapshot");
 	rk_say(s->tables.count == 0 ? RK_WARN : RK_INFO, "Task %s takes a snapshot of %u tables.%s", src->session->id,
 	    s->tables.count, s->tables.count == 0 ? " The filters must match names of the form schema.table." : "");
@@ -127,6 +140,7 @@ emit_held_row(struct connect_pg_source *src, const struct connect_pg_table *foll
 	                                                    : rk_lit("true");
 	if (!connect_pg_row_read(s->held_row, s->held_len, m.new))
 		return connect_fail(src->error, "PostgreSQL sent an invalid row of %s.%s", t->schema.at, t->name.at);
+	src->has_no_rows = false;
 	return connect_pg_emit_change(src, t, 'r', &m, false);
 }
 
@@ -135,7 +149,7 @@ static void
 hold(struct connect_pg_snapshot *s, struct connect_pg_table *table, char *row, int len)
 {
 	s->is_held_first = s->held_table != table;
-	s->is_held_in_first_table = s->next == 1;
+	s->is_held_in_first_table = s->done.count == 0;
 	if (s->held_table != table)
 		connect_pg_table_free(s->held_table);
 	PQfreemem(s->held_row);
@@ -152,6 +166,42 @@ end_table(struct connect_pg_snapshot *s)
 	s->table = NULL;
 }
 
+/* *is_intact: the slot still has all changes since the first transaction. Otherwise a new session finds the cause. */
+static bool
+reconnect(struct connect_pg_source *src, bool *is_intact)
+{
+	uint64_t lsn = src->cursor.position.commit_lsn;
+	struct connect_pg_slot slot;
+	bool good = connect_pg_slot_read(src, &slot) && connect_pg_open_replication(src);
+
+	connect_pg_close(&src->replication);
+	*is_intact = !good || (slot.exists && slot.confirmed_lsn <= lsn && lsn <= slot.wal_end_lsn);
+	if (!*is_intact)
+		return connect_retry(src->error, "The slot %s has changed during the snapshot", src->options.slot);
+	return good && open_transaction(src, NULL);
+}
+
+/* After an error of the database. Exactly-once must repeat no row, and initial_only has no stream. */
+static enum connect_poll
+resume(struct connect_pg_source *src)
+{
+	struct connect_pg_snapshot *s = &src->snapshot;
+	bool holds_current = s->held_table == s->table, good = false;
+	bool may_resume = !src->session->connector.settings->exactly_once
+	    && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
+
+	end_table(s);
+	if (holds_current)
+		hold(s, NULL, NULL, 0);
+	connect_pg_close(&s->connection);
+	while (may_resume && connect_session_again(src->session, good, &s->attempts))
+		if (!(good = reconnect(src, &may_resume)))
+			connect_pg_close(&s->connection);
+	if (good)
+		rk_say(RK_INFO, "Task %s continues its snapshot with the remaining %u tables.", src->session->id, s->tables.count);
+	return good ? CONNECT_POLL_MORE : CONNECT_POLL_FAILED;
+}
+
 enum connect_poll
 connect_pg_snapshot_poll(struct connect_pg_source *src, struct connect_idle *idle)
 {
@@ -166,15 +216,17 @@ connect_pg_snapshot_poll(struct connect_pg_source *src, struct connect_idle *idl
 		return CONNECT_POLL_MORE;
 	}
 	if (s->table == NULL && !start_table(src))
-		return CONNECT_POLL_FAILED;
+		return resume(src);
 	for (int i = 0; i < ROWS_PER_POLL; i++) {
 		if (!connect_pg_copy_next(&s->connection, &row, &len))
-			return CONNECT_POLL_FAILED;
+			return resume(src);
 		if (len == 0) {
 			idle->watch[idle->count++] = (struct host_watch){ PQsocket(s->connection.conn), .in = true };
 			return CONNECT_POLL_IDLE;
 		}
 		if (len < 0) {
+			rk_set_add(&s->done, rk_lit(""), s->tables.at[s->next - 1].oid);
+			s->attempts = (struct connect_attempts){ 0 };
 			end_table(s);
 			break;
 		}
@@ -192,4 +244,5 @@ connect_pg_snapshot_end(struct connect_pg_snapshot *s)
 	end_table(s);
 	hold(s, NULL, NULL, 0);
 	connect_pg_close(&s->connection);
+	rk_arena_free(&s->arena);
 }

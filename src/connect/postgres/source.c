@@ -1,8 +1,10 @@
 /* source.c - Debezium's PostgreSQL source: how a session starts, and how it goes from the snapshot to the stream.
  *
  * The slot is only told confirmed_lsn, and that only rises in committed, after Kafka has the records and the offset. */
-#include "src/connect/postgres/source.h"
+#include "src/connect/postgres/setup.h"
 #include "src/connect/transforms/debezium.h"
+
+enum { CHECK_DELAY_MIN_MS = 1000 };
 
 /* --- validation */
 
@@ -44,37 +46,22 @@ record_rewind(struct connect_pg_source *src, struct connect_pg_position stored)
 	return connect_source_commit(src->session);
 }
 
-static bool
-refuse(struct connect_pg_source *src, const struct connect_pg_plan *plan, const struct connect_pg_position *stored,
-    struct connect_pg_slot slot)
-{
-	const char *rest = connect_print(src->arena, "the stored offset (LSN " CONNECT_PG_LSN "). " CONNECT_PG_START_AGAIN,
-	    CONNECT_PG_LSN_PARTS(connect_pg_position_end(stored)));
-
-	if (plan->verdict == CONNECT_PG_SLOT_MISSING)
-		return connect_fail(src->error,
-		    "The replication slot %s does not exist, so the connector cannot resume from %s", src->options.slot, rest);
-	if (plan->verdict == CONNECT_PG_SLOT_AHEAD)
-		return connect_fail(src->error,
-		    "The replication slot %s (LSN " CONNECT_PG_LSN ") is ahead of %s. No other connector may use that slot.name",
-		    src->options.slot, CONNECT_PG_LSN_PARTS(slot.confirmed_lsn), rest);
-	return record_rewind(src, *stored) && connect_fail(src->error, "The database's WAL ends before %s", rest);
-}
-
 /* The publication must be older than the slot, because the slot looks it up as of each change. */
 static bool
-carry_out(struct connect_pg_source *src, const struct connect_pg_plan *plan, bool has_offset,
-    struct connect_pg_slot slot)
+carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
 {
+	const struct connect_pg_plan *plan = &start->plan;
+	struct connect_pg_slot slot = start->slot;
 	struct connect_pg_position *position = &src->cursor.position;
 	bool streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
 	/* A plain snapshot does not show a commit that waits for a standby, although that may have been streamed. */
-	bool exports = plan->creates_slot || plan->starts_at_snapshot || src->options.snapshot_mode == CONNECT_PG_ALWAYS;
+	bool exports = plan->creates_slot || (plan->takes_snapshot && src->has_no_rows)
+	    || src->options.snapshot_mode == CONNECT_PG_ALWAYS;
 	const char *exported = NULL;
 	uint64_t start_lsn = slot.wal_end_lsn;
 
 	src->wal_end_lsn = slot.wal_end_lsn;
-	if (streams && (!connect_pg_open_replication(src) || !connect_pg_publish(src, !has_offset)))
+	if (streams && !connect_pg_setup_apply(src, &start->setup, start->offset != NULL))
 		return false;
 	if (streams && exports && !connect_pg_slot_create(src, !plan->creates_slot, &start_lsn, &exported))
 		return false;
@@ -91,37 +78,43 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_plan *plan, boo
 }
 
 static bool
+check_and_start(struct connect_pg_source *src, struct connect_pg_start *start)
+{
+	struct connect_probe probe = connect_probe_begin(src->session);
+	int64_t started_ms = host_clock_ms();
+
+	connect_pg_check(src, &probe, start);
+	src->check_delay_ms = rk_max(CHECK_DELAY_MIN_MS, 20 * (host_clock_ms() - started_ms));
+	if (start->slot.confirmed_lsn != 0 && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY)
+		connect_session_gauge(src->session, CONNECT_METRIC_SLOT_LAG,
+		    rk_max((int64_t)(start->slot.wal_end_lsn - start->slot.confirmed_lsn), 0));
+	if ((start->plan.verdict == CONNECT_PG_OFFSET_AHEAD && !record_rewind(src, start->stored))
+	    || !connect_probe_end(&probe))
+		return false;
+	rk_assert(start->plan.verdict == CONNECT_PG_PROCEED);
+	connect_takeover_check(&probe);
+	if (!start->plan.takes_snapshot && rk_json_get(start->offset, "lsn_commit") != NULL)
+		src->events.origin.last_commit_lsn = start->stored.commit_lsn;
+	return carry_out(src, start);
+}
+
+static bool
 start(struct connect_session *s)
 {
 	struct connect_pg_source *src = s->state = connect_new(&s->connector.arena, struct connect_pg_source);
-	struct connect_pg_position stored;
-	struct connect_pg_slot slot;
 
 	src->session = s;
 	src->error = &s->context.error;
 	src->arena = &s->connector.arena;
-	src->catalog = src->replication = (struct connect_pg){ .session = s, .error = src->error };
 	connect_pg_options_read(&src->options, &s->connector);
 	connect_pg_events_init(src);
 	src->partition = connect_print(src->arena, "{\"server\":\"%s\"}", src->options.prefix);
 	src->next_heartbeat_ms = src->options.heartbeat_ms > 0 ? 0 : INT64_MAX;
-	src->next_status_ms = INT64_MAX;
-	const struct rk_json *offset = connect_source_offset(s, src->partition);
-	if (offset != NULL && !connect_pg_position_read(offset, &stored, src->error))
-		return connect_wrap(src->error, "The stored offset is invalid");
-	if (!connect_pg_slot_read(src, &slot))
-		return false;
-	if (slot.active_pid != 0 && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY)
-		return connect_retry(src->error,
-		    "The replication slot %s is in use by PostgreSQL's process %d. Each connector needs its own slot.name",
-		    src->options.slot, slot.active_pid);
-	struct connect_pg_plan plan = connect_pg_plan(src->options.snapshot_mode, offset == NULL ? NULL : &stored, slot);
-	src->cursor.position = plan.position;
-	if (plan.verdict != CONNECT_PG_PROCEED)
-		return refuse(src, &plan, &stored, slot);
-	if (offset != NULL && !plan.takes_snapshot && rk_json_get(offset, "lsn_commit") != NULL)
-		src->events.origin.last_commit_lsn = stored.commit_lsn;
-	if (!carry_out(src, &plan, offset != NULL, slot))
+	src->next_status_ms = src->next_check_ms = INT64_MAX;
+	struct connect_pg_start plan = { .offset = connect_source_offset(s, src->partition) };
+	src->has_started = check_and_start(src, &plan);
+	rk_arena_free(&plan.setup.arena);
+	if (!src->has_started)
 		return false;
 	src->next_status_ms = src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY ? INT64_MAX : 0;
 	return true;
@@ -135,6 +128,8 @@ stop(struct connect_session *s)
 	connect_pg_snapshot_end(&src->snapshot);
 	connect_pg_stream_end(src);
 	connect_pg_close(&src->catalog);
+	if (src->options.drops_slot && src->has_started && connect_session_is_ending(s))
+		connect_pg_slot_drop(src);
 	rk_map_free(&src->type_names);
 	cmd_props_free(&src->options.connection);
 }
@@ -156,12 +151,31 @@ keep_alive(struct connect_session *s)
 	struct connect_pg_source *src = s->state;
 	struct connect_pg_slot slot;
 
+	connect_pg_stream_attend(src);
 	if (host_clock_ms() < src->next_status_ms)
 		return;
+	struct connect_error pending = *src->error;
 	src->next_status_ms = host_clock_ms() + src->options.status_ms;
-	if (connect_pg_stream_report(src) && !connect_session_is_stopping(s) && connect_pg_slot_read(src, &slot))
+	if (!connect_session_is_stopping(s) && connect_pg_slot_read(src, &slot)) {
 		src->wal_end_lsn = slot.wal_end_lsn;
+		if (!src->is_streaming)
+			connect_pg_slot_touch(src);
+	}
+	*src->error = pending;
 	update_lag(src);
+}
+
+/* The user's statement has the role's timeouts, because the stream waits for it. */
+static void
+run_heartbeat_query(struct connect_pg_source *src, const char *query)
+{
+	struct connect_pg *pg = connect_pg_catalog(src);
+
+	if (pg != NULL && connect_pg_execute(pg, "RESET statement_timeout; RESET lock_timeout")
+	    && connect_pg_execute(pg, query) && connect_pg_lift_timeouts(pg))
+		return;
+	rk_say(RK_WARN, "Task %s cannot run heartbeat.action.query: %s", src->session->id, src->error->text);
+	connect_pg_close(&src->catalog);
 }
 
 static bool
@@ -172,8 +186,8 @@ heartbeat(struct connect_pg_source *src)
 	if (host_clock_ms() < src->next_heartbeat_ms)
 		return true;
 	src->next_heartbeat_ms = host_clock_ms() + src->options.heartbeat_ms;
-	if (query != NULL && (connect_pg_catalog(src) == NULL || !connect_pg_execute(&src->catalog, query)))
-		rk_say(RK_WARN, "Task %s cannot run heartbeat.action.query: %s", src->session->id, src->error->text);
+	if (query != NULL)
+		run_heartbeat_query(src, query);
 	return connect_pg_emit_heartbeat(src);
 }
 
@@ -207,6 +221,11 @@ poll_database(struct connect_session *s, struct connect_idle *idle)
 	}
 	if ((!src->is_streaming && !connect_pg_stream_start(src)) || !heartbeat(src))
 		return CONNECT_POLL_FAILED;
+	if (host_clock_ms() >= src->next_check_ms) {
+		src->next_check_ms = INT64_MAX;
+		connect_pg_check_again(src);
+	}
+	idle->until_ms = rk_min(idle->until_ms, rk_min(src->next_check_ms, src->next_report_ms));
 	idle->until_ms = rk_min(idle->until_ms, src->next_heartbeat_ms);
 	return connect_pg_stream_poll(src, idle);
 }
@@ -218,6 +237,10 @@ checkpoint(struct connect_session *s)
 	struct connect_buffer b = { 0 };
 
 	connect_pg_position_write(&b, &src->cursor.position);
+	if (src->has_no_rows && !src->cursor.position.is_snapshot_open) {
+		b.len--; /* the closing brace */
+		connect_put_format(&b, ",\"" CONNECT_PG_NO_ROWS "\":%u}", src->options.filters_crc);
+	}
 	bool good = connect_source_checkpoint(s, rk_str_of(src->partition), connect_buffer_str(&b));
 	src->checkpoint_lsn = src->cursor.position.commit_lsn;
 	connect_buffer_free(&b);

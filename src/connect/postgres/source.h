@@ -19,8 +19,20 @@ struct connect_pg_custom_key {
 	struct connect_patterns table, columns;
 };
 
+/* An item of replica.identity.autoset.values. */
+struct connect_pg_identity {
+	struct connect_patterns tables;
+	char kind; /* d, i, f or n, as in pg_class */
+	const char *index, *sql;
+};
+
 struct connect_pg_options {
 	struct cmd_props connection; /* libpq's parameters */
+	const char *initial_statements;
+	struct connect_pg_identity *identities;
+	uint32_t identity_count;
+	uint32_t filters_crc; /* of the keys that select a snapshot's tables */
+	bool fails_over, drops_slot;
 	const char *prefix, *database, *slot, *publication, *heartbeat_topic, *heartbeat_query;
 	enum connect_pg_snapshot_mode snapshot_mode;
 	struct connect_pg_modes modes;
@@ -44,13 +56,26 @@ void connect_pg_options_read(struct connect_pg_options *, struct connect_connect
 rk_must_use bool connect_pg_filter_passes(struct connect_pg_filter, const char *name, bool *passes,
     struct connect_error *);
 
-/* --- probe.c */
+/* --- login.c */
 
-void connect_pg_probe(struct connect_probe *);
-#define CONNECT_PG_UNSUPPORTED_COLUMN \
-	"The column %s has the type %s, which rookery does not support. Add it to column.exclude.list"
+struct connect_pg_source;
+void connect_pg_login_read(struct connect_pg_options *, struct connect_connector *);
+/* Opens any of the source's connections, which must be zeroed or have been open. */
+rk_must_use bool connect_pg_source_open(struct connect_pg_source *, struct connect_pg *);
+rk_must_use bool connect_pg_lift_timeouts(struct connect_pg *); /* as opening it does */
+/* The catalog connection, which is opened again if it was lost; NULL: that failed. */
+struct connect_pg *connect_pg_catalog(struct connect_pg_source *);
+
+/* --- rights.c. oids is the text of an array. */
+
+rk_must_use bool connect_pg_require_select(struct connect_pg_source *, struct connect_pg *, const char *oids);
+/* Fails unless row-level security certainly hides no row. A lock on the tables keeps that true. */
+rk_must_use bool connect_pg_require_all_rows(struct connect_pg *, const char *oids);
 
 /* --- catalog.c */
+
+#define CONNECT_PG_UNSUPPORTED_COLUMN \
+	"The column %s has the type %s, which rookery does not support. Add it to column.exclude.list"
 
 struct connect_pg_column {
 	const char *name;
@@ -79,7 +104,7 @@ struct connect_pg_table_names {
 	uint32_t count;
 };
 
-struct connect_pg_source;
+struct rk_str connect_pg_topic(struct connect_pg_source *, struct rk_arena *, const char *schema, const char *table);
 rk_must_use bool connect_pg_is_captured(struct connect_pg_source *, const char *schema, const char *table,
     bool *captured);
 /* The captured tables, in the order of Debezium's snapshot. */
@@ -146,8 +171,8 @@ rk_must_use bool connect_pg_emit_heartbeat(struct connect_pg_source *);
 
 /* --- slot.c */
 
-/* The catalog connection, which is opened again if it was lost; NULL: that failed. */
-struct connect_pg *connect_pg_catalog(struct connect_pg_source *);
+#define CONNECT_PG_NEW_SLOT \
+	"changes may have been missed. To start again, stop the connector, drop its slot, and reset its offsets"
 #define CONNECT_PG_START_AGAIN \
 	"Changes may have been lost, for example in a failover or a restore. To take a new snapshot, stop the connector, " \
 	"reset its offsets, and resume it"
@@ -158,16 +183,20 @@ rk_must_use bool connect_pg_slot_read(struct connect_pg_source *, struct connect
  * that connection is used again. */
 rk_must_use bool connect_pg_slot_create(struct connect_pg_source *, bool temporary, uint64_t *lsn,
     const char **snapshot);
-/* Creates or updates the publication as publication.autocreate.mode says. */
-rk_must_use bool connect_pg_publish(struct connect_pg_source *, bool may_create);
+/* Keeps idle_replication_slot_timeout from invalidating the slot during a snapshot. */
+void connect_pg_slot_touch(struct connect_pg_source *);
+void connect_pg_slot_drop(struct connect_pg_source *); /* also while the task is stopping */
 
 /* --- snapshot.c */
 
 struct connect_pg_snapshot {
 	struct connect_pg connection;
+	struct rk_set done;    /* the OIDs of the tables that were read */
+	struct rk_arena arena; /* of one transaction */
 	struct connect_pg_table_names tables;
 	uint32_t next;                  /* table to copy */
 	struct connect_pg_table *table; /* that is being copied; NULL: none */
+	struct connect_attempts attempts; /* at the current table */
 	/* A row is emitted when the next one arrives, because the last ones are marked. */
 	struct connect_pg_table *held_table;
 	char *held_row;
@@ -186,9 +215,13 @@ rk_must_use bool connect_pg_stream_start(struct connect_pg_source *);
 enum connect_poll connect_pg_stream_poll(struct connect_pg_source *, struct connect_idle *);
 /* Tells the server the confirmed position, which is also the sign of life that it expects. */
 rk_must_use bool connect_pg_stream_report(struct connect_pg_source *);
+int64_t connect_pg_stream_attend(struct connect_pg_source *); /* reports if that is due, and returns the next time */
 void connect_pg_stream_end(struct connect_pg_source *);
 
 /* --- source.c */
+
+/* Until the first row is emitted, the offset has this member, with filters_crc. */
+#define CONNECT_PG_NO_ROWS "no_rows_with_filters"
 
 struct connect_pg_source {
 	struct connect_session *session;
@@ -200,7 +233,11 @@ struct connect_pg_source {
 	struct connect_pg_events events;
 	struct connect_pg_snapshot snapshot;
 	struct connect_pg_cursor cursor; /* during the snapshot, only its position is valid */
-	bool is_streaming;
+	bool is_streaming, has_no_rows;
+	bool has_lost_publication; /* the server has skipped changes for that reason */
+	bool has_started;
+	int64_t report_ms, next_report_ms;     /* of the signs of life */
+	int64_t check_delay_ms, next_check_ms; /* after a schema change */
 	uint64_t checkpoint_lsn; /* the commit_lsn of the last checkpoint */
 	uint64_t confirmed_lsn;  /* the commit_lsn of the last stored offset */
 	uint64_t wal_end_lsn;
@@ -208,7 +245,7 @@ struct connect_pg_source {
 	char origin_name[256];
 	struct rk_map relations;  /* stream.c */
 	size_t table_bytes;       /* of their tables */
-	bool are_commits_stuck;   /* the last wait for one to become visible was in vain */
+	uint32_t awaited_xid;     /* the last transaction that the stream has waited for */
 	struct rk_map type_names; /* catalog.c */
 };
 #endif

@@ -16,12 +16,20 @@ const struct connect_key connect_pg_source_keys[] = {
 	{ "database.sslcert", CONNECT_KEY_STRING, .doc = "A PEM file with the client's certificate." },
 	{ "database.sslkey", CONNECT_KEY_STRING, .doc = "A file with the client's key." },
 	{ "database.sslpassword", CONNECT_KEY_PASSWORD, .doc = "The password of that key." },
+	{ "database.ssl", CONNECT_KEY_STRING, .doc = "With true, the default of database.sslmode is verify-full." },
+	{ "database.sslfactory", CONNECT_KEY_STRING, .doc = "With NonValidatingFactory, that default is require." },
+	{ "database.initial.statements", CONNECT_KEY_STRING, "", .doc = "SQL to run in each new session." },
 	{ "topic.prefix", CONNECT_KEY_STRING, .doc = "The start of all topic names, and the name of the offset.",
 	    .is_required = true },
 	{ "plugin.name", CONNECT_KEY_STRING, "pgoutput", .doc = "The output plugin.", .choices = "pgoutput",
 	    .others = "decoderbufs" },
 	{ "slot.name", CONNECT_KEY_STRING, "debezium",
 	    .doc = "The replication slot. Deleting the connector does not drop it." },
+	{ "slot.failover", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether standbys copy a new slot, from PostgreSQL 17." },
+	{ "slot.drop.on.stop", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "For tests: drop the slot when the task stops. Changes until its next start are lost." },
+	{ "replica.identity.autoset.values", CONNECT_KEY_LIST, "",
+	    .doc = "Replica identities to set: an expression for tables, a colon, and DEFAULT, FULL, NOTHING or INDEX name." },
 	{ "publication.name", CONNECT_KEY_STRING, "dbz_publication", .doc = "The publication." },
 	{ "publication.autocreate.mode", CONNECT_KEY_STRING, "all_tables",
 	    .choices = "all_tables, filtered, disabled, no_tables",
@@ -91,10 +99,7 @@ const struct connect_key connect_pg_source_keys[] = {
 
 	CONNECT_UNSUPPORTED("converters", NULL),
 	CONNECT_UNSUPPORTED("post.processors", NULL),
-	CONNECT_UNSUPPORTED("database.initial.statements", NULL),
-	CONNECT_UNSUPPORTED("database.sslfactory", NULL),
 	CONNECT_UNSUPPORTED("database.exclude.list", NULL),
-	CONNECT_UNSUPPORTED("driver.*", NULL),
 	CONNECT_UNSUPPORTED("flush.lsn.source", "true"),
 	CONNECT_UNSUPPORTED("lsn.flush.mode", "connector, connector_and_driver"),
 	CONNECT_UNSUPPORTED("offset.mismatch.strategy", "no_validation, trust_offset"),
@@ -102,11 +107,8 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("money.fraction.digits", "2"),
 	CONNECT_UNSUPPORTED("notification.enabled.channels", NULL),
 	CONNECT_UNSUPPORTED("openlineage.integration.enabled", "false"),
-	CONNECT_UNSUPPORTED("replica.identity.autoset.values", NULL),
 	CONNECT_UNSUPPORTED("signal.data.collection", NULL),
 	CONNECT_UNSUPPORTED("signal.enabled.channels", "source"),
-	CONNECT_UNSUPPORTED("slot.drop.on.stop", "false"),
-	CONNECT_UNSUPPORTED("slot.failover", "false"),
 	CONNECT_UNSUPPORTED("slot.stream.params", NULL),
 	CONNECT_UNSUPPORTED("snapshot.query.mode", "select_all"),
 	CONNECT_UNSUPPORTED("snapshot.select.statement.overrides*", NULL),
@@ -118,26 +120,6 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("xmin.fetch.interval.ms", "0"),
 	{ 0 }
 };
-
-static void
-read_connection(struct cmd_props *to, struct connect_connector *c)
-{
-	static const char *const parameters[] = { "host", "port", "user", "password", "dbname", "sslmode", "sslrootcert",
-		"sslcert", "sslkey", "sslpassword" }; /* for the first keys of the table */
-
-	for (uint32_t i = 0; i < rk_countof(parameters); i++) {
-		const char *key = connect_pg_source_keys[i].name, *value = connect_config_text(&c->config, key);
-		if (value == NULL || *value == '\0')
-			continue;
-		if (connect_has_suffix(key, "cert") || connect_has_suffix(key, "key"))
-			connect_pg_set_file(c, to, parameters[i], key, value);
-		else
-			cmd_props_set(to, parameters[i], connect_has_suffix(key, "password") ? cmd_props_get(&c->props, key) : value);
-	}
-	/* Through a Unix socket, a connector could log in as the worker's user. */
-	if (strpbrk(cmd_props_get(to, "host"), "/@,") != NULL)
-		connect_config_invalid(&c->config, &c->problems, "database.hostname", "It must be a host name or an IP address");
-}
 
 static struct connect_patterns
 read_patterns(struct connect_connector *c, const char *key, const char *list)
@@ -228,6 +210,40 @@ folded(struct rk_arena *a, const char *name)
 	return copy;
 }
 
+static bool
+read_identity(struct connect_pg_identity *id, struct connect_connector *c, const char *key, const char *item)
+{
+	struct connect_list parts = connect_split(&c->arena, item, ':');
+
+	if (parts.count != 2)
+		return false;
+	const char *value = folded(&c->arena, parts.at[1]), *index = connect_after_prefix(value, "index ");
+	*id = (struct connect_pg_identity){ read_patterns(c, key, parts.at[0]), *value, index,
+		index == NULL ? parts.at[1] : connect_print(&c->arena, "USING INDEX %s", connect_pg_name(&c->arena, index)) };
+	return index != NULL || strcmp(value, "default") == 0 || strcmp(value, "full") == 0 || strcmp(value, "nothing") == 0;
+}
+
+static void
+read_setup(struct connect_pg_options *o, struct connect_connector *c)
+{
+	static const char key[] = "replica.identity.autoset.values";
+	static const char *const filters[] = { "schema.include.list", "schema.exclude.list", "table.include.list",
+		"table.exclude.list", "snapshot.include.collection.list" };
+	struct connect_list items = connect_config_list(&c->config, key);
+
+	o->fails_over = connect_config_true(&c->config, "slot.failover");
+	o->drops_slot = connect_config_true(&c->config, "slot.drop.on.stop") && o->snapshot_mode != CONNECT_PG_INITIAL_ONLY;
+	o->identities = connect_alloc(&c->arena, items.count, sizeof *o->identities);
+	for (uint32_t i = 0; i < items.count; i++)
+		if (*items.at[i] != '\0' && !read_identity(&o->identities[o->identity_count++], c, key, items.at[i]))
+			connect_config_invalid(&c->config, &c->problems, key,
+			    "Each item must be tables:DEFAULT, tables:FULL, tables:NOTHING or tables:INDEX name");
+	for (uint32_t i = 0; i < rk_countof(filters); i++) {
+		const char *value = connect_config_text(&c->config, filters[i]) ?: "";
+		o->filters_crc = rk_crc32c(o->filters_crc, value, strlen(value) + 1);
+	}
+}
+
 /* A UUID of version 3 without a namespace, as Java derives it from bytes. */
 static void
 derive_uuid(struct rk_str name, char text[37])
@@ -291,7 +307,8 @@ connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *
 	o->messages = read_filter(c, "message.prefix");
 	o->snapshot_tables = read_patterns(c, "snapshot.include.collection.list",
 	    connect_config_text(k, "snapshot.include.collection.list"));
-	read_connection(&o->connection, c);
+	connect_pg_login_read(o, c);
+	read_setup(o, c);
 	read_custom_keys(o, c);
 	read_skipped(o, c);
 	check_names(o, c);

@@ -2,6 +2,7 @@
 #include "src/connect/postgres/source.h"
 
 enum { MESSAGES_PER_POLL = 500, TABLE_BYTES_MAX = 32 << 20, EARLY_COMMIT_MS = 1000, VISIBLE_MS = 5000 };
+enum { CATALOG_RETRY_MS = 3000 }; /* a server that shuts down refuses logins, and waits for the stream */
 
 /* The last Relation message of a table. The table is built from it when a change needs it, and may be evicted. */
 struct relation {
@@ -47,6 +48,7 @@ store_relation(struct connect_pg_source *src, const struct connect_pg_message *m
 		rk_mem_put(r);
 	}
 	bytes.len = is_captured ? bytes.len : 0;
+	src->next_check_ms = rk_min(src->next_check_ms, host_clock_ms() + src->check_delay_ms);
 	r = rk_mem_get(sizeof *r + (size_t)bytes.len);
 	*r = (struct relation){ .oid = m->relation, .is_captured = is_captured, .len = bytes.len };
 	memcpy(r->message, bytes.at, (size_t)bytes.len);
@@ -71,10 +73,13 @@ fits(const struct connect_pg_table *t, const struct connect_pg_message *change)
 	return true;
 }
 
-/* The stream has only the lower 32 bits of a transaction's ID. */
+/* Has a row while the transaction is invisible and holds a lock that only DDL takes. The stream has only the lower 32
+ * bits of its ID. */
 static const char invisible_sql[] =
-    "SELECT FROM txid_current_snapshot() s, txid_snapshot_xmax(s) next WHERE NOT "
-    "txid_visible_in_snapshot(next + (($1::bigint - next + 2147483648) & 4294967295) - 2147483648, s)";
+    "SELECT FROM txid_current_snapshot() s, txid_snapshot_xmax(s) next WHERE CASE WHEN NOT "
+    "txid_visible_in_snapshot(next + (($1::bigint - next + 2147483648) & 4294967295) - 2147483648, s) THEN EXISTS "
+    "(SELECT FROM pg_catalog.pg_locks GROUP BY virtualtransaction "
+    "HAVING bool_or(granted AND transactionid::text::bigint = $1) AND bool_or(mode = 'AccessExclusiveLock')) END";
 
 /* A commit is streamed before other sessions see it, so the catalog may lack its DDL. The wait has a limit, because a
  * synchronous commit can be waiting for this very connection. PostgreSQL describes the table again after such DDL. */
@@ -83,20 +88,28 @@ await_visible(struct connect_pg_source *src)
 {
 	const char *xid = connect_print(&src->session->context.arena, "%u", src->cursor.xid);
 
-	for (int64_t started_ms = host_clock_ms();;) {
+	for (int64_t started_ms = host_clock_ms(); src->awaited_xid != src->cursor.xid;) {
 		PGresult *r = connect_pg_query(&src->catalog, invisible_sql, (const char *[]){ xid, NULL });
 		int64_t waited_ms = host_clock_ms() - started_ms;
 		if (r == NULL)
 			return false;
 		bool is_visible = PQntuples(r) == 0;
 		PQclear(r);
-		src->are_commits_stuck = !is_visible && (src->are_commits_stuck || waited_ms >= VISIBLE_MS);
-		if (is_visible || src->are_commits_stuck)
-			return true;
-		int64_t until_ms = rk_min(host_clock_ms() + waited_ms / 4 + 1, connect_source_send_pending(src->session));
-		if (!connect_session_wait(src->session, NULL, 0, until_ms))
+		if (is_visible)
+			break;
+		if (waited_ms >= VISIBLE_MS) {
+			rk_say(RK_WARN,
+			    "Task %s: the transaction %s changed a schema, but other sessions do not see it yet. Its events may lack "
+			    "their keys. Check synchronous_standby_names.",
+			    src->session->id, xid);
+			break;
+		}
+		int64_t until_ms = rk_min(connect_pg_stream_attend(src), connect_source_send_pending(src->session));
+		if (!connect_session_wait(src->session, NULL, 0, rk_min(until_ms, host_clock_ms() + waited_ms / 4 + 1)))
 			return false;
 	}
+	src->awaited_xid = src->cursor.xid;
+	return true;
 }
 
 static bool
@@ -112,10 +125,13 @@ load_table(struct connect_pg_source *src, struct relation *r, const struct conne
 	evict_table(src, r);
 	for (struct rk_node *n = NULL; src->table_bytes > TABLE_BYTES_MAX && (n = rk_map_walk(&src->relations, n)) != NULL;)
 		evict_table(src, rk_of(n, struct relation, node));
-	if (connect_pg_catalog(src) == NULL || !await_visible(src)
-	    || (r->table = connect_pg_table_load(src, &src->catalog,
-	            &(struct connect_pg_table_name){ r->oid, m.schema, m.name, NULL }, &m))
-	        == NULL)
+	struct connect_pg_table_name name = { .oid = r->oid, .schema = m.schema, .name = m.name };
+	struct connect_attempts attempts = { .limit_ms = CATALOG_RETRY_MS };
+	do {
+		if (connect_pg_catalog(src) != NULL && await_visible(src))
+			r->table = connect_pg_table_load(src, &src->catalog, &name, &m);
+	} while (connect_session_again(src->session, r->table != NULL, &attempts));
+	if (r->table == NULL)
 		return false;
 	src->table_bytes += r->table->arena.used;
 	return true;
@@ -123,21 +139,47 @@ load_table(struct connect_pg_source *src, struct relation *r, const struct conne
 
 /* --- messages */
 
+/* Before the session fails between two changes, stores its offset, so that the next one repeats no record. */
 static bool
-emit_for(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_message *m, bool skip_if_single)
+commit_and_fail(struct connect_pg_source *src)
+{
+	struct connect_error cause = *src->error;
+
+	(void)!connect_source_commit(src->session);
+	*src->error = cause;
+	return false;
+}
+
+/* The relation, with a table for the change if it is captured; NULL: that failed. */
+static struct relation *
+prepare(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_message *m)
 {
 	struct relation *r = find_relation(src, oid);
 
 	if (r == NULL)
-		return connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
-	return !r->is_captured
-	    || (((r->table != NULL && fits(r->table, m)) || load_table(src, r, m))
-	        && connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single));
+		connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
+	return r == NULL || !r->is_captured || (r->table != NULL && fits(r->table, m)) || load_table(src, r, m) ? r : NULL;
 }
 
 static bool
+emit_for(struct connect_pg_source *src, const struct relation *r, const struct connect_pg_message *m,
+    bool skip_if_single)
+{
+	if (r == NULL || !r->is_captured)
+		return r != NULL;
+	src->has_no_rows = false;
+	return connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single);
+}
+
+/* The catalog is read before the cursor counts the change as emitted. */
+static bool
 handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 {
+	const struct relation *r = NULL;
+
+	for (uint32_t i = 0, count = m->kind == 'T' ? m->count : m->kind != 'M'; i < count; i++)
+		if ((r = prepare(src, m->kind == 'T' ? m->relations[i] : m->relation, m)) == NULL)
+			return commit_and_fail(src);
 	enum connect_pg_action action = connect_pg_cursor_change(&src->cursor, m->lsn);
 
 	src->events.origin.lsn = m->lsn;
@@ -148,9 +190,9 @@ handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 	if (m->kind == 'M')
 		good = good && connect_pg_emit_message(src, m);
 	else if (m->kind != 'T')
-		good = good && emit_for(src, m->relation, m, action == CONNECT_PG_SKIP_IF_SINGLE);
+		good = good && emit_for(src, r, m, action == CONNECT_PG_SKIP_IF_SINGLE);
 	for (uint32_t i = 0; good && m->kind == 'T' && i < m->count; i++)
-		good = emit_for(src, m->relations[i], m, false);
+		good = emit_for(src, prepare(src, m->relations[i], m), m, false);
 	src->events.is_muted = false;
 	return good;
 }
@@ -223,6 +265,16 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 
 /* --- the connection */
 
+/* From version 18, the server only warns when a change is older than the publication, and skips it. */
+static void
+on_notice(void *arg, const PGresult *r)
+{
+	struct connect_pg_source *src = arg;
+
+	src->has_lost_publication |= rk_str_is(rk_str_of(PQresultErrorField(r, PG_DIAG_SQLSTATE)), "55000");
+	rk_say(RK_WARN, "Task %s: PostgreSQL: %s", src->session->id, PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY) ?: "");
+}
+
 bool
 connect_pg_stream_start(struct connect_pg_source *src)
 {
@@ -231,6 +283,7 @@ connect_pg_stream_start(struct connect_pg_source *src)
 
 	if (!connect_pg_open_replication(src))
 		return false;
+	PQsetNoticeReceiver(src->replication.conn, on_notice, src);
 	struct connect_pg_position position = src->cursor.position;
 	connect_put_format(&b,
 	    "START_REPLICATION SLOT \"%s\" LOGICAL " CONNECT_PG_LSN " (proto_version '1', %spublication_names '",
@@ -260,10 +313,39 @@ connect_pg_stream_report(struct connect_pg_source *src)
 
 	if (!src->is_streaming)
 		return true;
+	src->next_report_ms = host_clock_ms() + src->report_ms;
 	connect_pg_status_write(status, src->confirmed_lsn, host_wall_ns() / 1000);
 	return (PQputCopyData(src->replication.conn, (const char *)status, sizeof status) >= 0
 	           && PQflush(src->replication.conn) >= 0)
 	    || connect_pg_fail(&src->replication, NULL);
+}
+
+/* The next poll notices a lost connection. */
+int64_t
+connect_pg_stream_attend(struct connect_pg_source *src)
+{
+	if (src->is_streaming && host_clock_ms() >= src->next_report_ms) {
+		struct connect_error pending = *src->error;
+		if (!connect_pg_stream_report(src))
+			*src->error = pending;
+	}
+	return src->is_streaming ? src->next_report_ms : INT64_MAX;
+}
+
+/* No message after the server's warning may advance the position. */
+static bool
+next_message(struct connect_pg_source *src, char **message, int *len)
+{
+	bool good = connect_pg_copy_next(&src->replication, message, len);
+
+	if (src->has_lost_publication || (!good && strcmp(src->replication.sqlstate, "42704") == 0)) {
+		PQfreemem(*message);
+		good = connect_fatal(src->error, "The publication %s does not exist at the slot's position, so " CONNECT_PG_NEW_SLOT,
+		    src->options.publication);
+	} else if (good && *len < 0) {
+		good = connect_retry(src->error, "PostgreSQL ended the replication stream");
+	}
+	return good || commit_and_fail(src);
 }
 
 enum connect_poll
@@ -273,12 +355,8 @@ connect_pg_stream_poll(struct connect_pg_source *src, struct connect_idle *idle)
 	int len;
 
 	for (int i = 0; i < MESSAGES_PER_POLL; i++) {
-		if (!connect_pg_copy_next(&src->replication, &message, &len))
+		if (!next_message(src, &message, &len))
 			return CONNECT_POLL_FAILED;
-		if (len < 0) {
-			connect_retry(src->error, "PostgreSQL ended the replication stream");
-			return CONNECT_POLL_FAILED;
-		}
 		if (len == 0) {
 			connect_context_next(&src->session->context);
 			idle->watch[idle->count++] = (struct host_watch){ PQsocket(src->replication.conn), .in = true };

@@ -154,13 +154,29 @@ open_own_topic(struct connect_offsets *o, struct connect_connector *c, struct co
 }
 
 bool
-connect_offsets_open(struct connect_offsets *o, struct connect_connector *c, const char *name,
-    struct connect_table *shared, struct connect_error *e)
+connect_offsets_peek(struct connect_offsets *o, const char *name, struct connect_table *shared, struct connect_error *e)
 {
 	*o = (struct connect_offsets){ .arena = CONNECT_ARENA, .name = name, .shared = shared };
 	o->index = rk_set_make(&o->arena, 64);
-	return (!c->settings->is_distributed || open_own_topic(o, c, e)) && load(o, shared, e)
+	return load(o, shared, e);
+}
+
+bool
+connect_offsets_open(struct connect_offsets *o, struct connect_connector *c, const char *name,
+    struct connect_table *shared, struct connect_error *e)
+{
+	return connect_offsets_peek(o, name, shared, e) && (!c->settings->is_distributed || open_own_topic(o, c, e))
 	    && (o->own == NULL || load(o, o->own, e));
+}
+
+const struct rk_json *
+connect_offsets_get(struct connect_offsets *o, struct rk_arena *a, const char *partition)
+{
+	struct connect_error e;
+	struct connect_offset *entry = connect_offsets_find(o, connect_json_parse(a, rk_str_of(partition), &e), &e);
+
+	return entry == NULL || entry->value == NULL ? NULL
+	                                             : connect_json_parse(a, rk_arena_str(a, rk_str_of(entry->value)), &e);
 }
 
 void

@@ -31,6 +31,11 @@ struct connect_offsets {
 /* Reads the current offsets. It must be closed either way, and must not be moved. */
 rk_must_use bool connect_offsets_open(struct connect_offsets *, struct connect_connector *, const char *name,
     struct connect_table *shared, struct connect_error *);
+/* The same for the worker's table alone, which creates no topic. */
+rk_must_use bool connect_offsets_peek(struct connect_offsets *, const char *name, struct connect_table *shared,
+    struct connect_error *);
+/* The offset of a partition, which is the text of a flat object; NULL: there is none. */
+const struct rk_json *connect_offsets_get(struct connect_offsets *, struct rk_arena *, const char *partition);
 void connect_offsets_close(struct connect_offsets *);
 struct connect_table *connect_offsets_primary(struct connect_offsets *);
 

@@ -2,6 +2,19 @@
 #include "src/connect/kafka/client.h"
 #include "src/connect/task/task.h"
 
+/* A session logs each warning once, as far as it can remember them. */
+static bool
+is_news(struct connect_session *s, const char *text)
+{
+	if (s->warnings.arena == NULL)
+		s->warnings = rk_set_make(&s->connector.arena, 16);
+	if (rk_set_find(&s->warnings, rk_str_of(text), 0) != NULL)
+		return false;
+	if (s->warnings.count < CONNECT_PROBLEMS_MAX)
+		rk_set_add(&s->warnings, rk_arena_str(&s->connector.arena, rk_str_of(text)), 0);
+	return true;
+}
+
 void
 connect_probe_report(struct connect_probe *p, enum connect_finding finding, const char *key, const char *fmt, ...)
 {
@@ -15,6 +28,8 @@ connect_probe_report(struct connect_probe *p, enum connect_finding finding, cons
 	va_start(ap, fmt);
 	vsnprintf(e.text, sizeof e.text, fmt, ap);
 	va_end(ap);
+	if (finding > mildest_failure && p->session != NULL && !is_news(p->session, e.text))
+		return;
 	connect_connector_redact(c, &e);
 	if (finding > mildest_failure) {
 		if (p->session != NULL)
@@ -71,7 +86,13 @@ connect_probe_run(struct connect_probe *p)
 	if (c->problems.count > 0)
 		return;
 	const struct connect_connector_ops *ops = c->plugin->ops;
-	check_client(p, c->plugin->kind == CONNECT_SOURCE ? "producer" : "consumer");
+	const char *role = c->plugin->kind == CONNECT_SOURCE ? "producer" : "consumer";
+	check_client(p, role);
+	bool has_client = !p->has_failed;
 	if (ops->probe != NULL)
 		ops->probe(p);
+	if (p->is_take_over && has_client)
+		connect_probe_brokers(p, role);
+	if (p->is_take_over)
+		connect_takeover_check(p);
 }

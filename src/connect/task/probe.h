@@ -24,7 +24,10 @@ struct connect_probe {
 	bool is_take_over;               /* --check runs it */
 	struct connect_offsets *offsets; /* a source's, for --check; NULL: they are not known */
 	const char *previous_version;    /* of the plugin that ran the connector, for --check; NULL: it is not known */
+	enum { CONNECT_RAN_NOWHERE, CONNECT_RAN_ELSEWHERE, CONNECT_RAN_HERE } previous; /* HERE: on a rookery worker */
+	bool has_recent_offset; /* from Debezium 3.4 or later */
 
+	struct connect_list topics;   /* a source adds those that it will write, before the transformations */
 	struct connect_list warnings; /* for --check */
 	bool has_failed;
 	struct connect_error failure; /* for a task: the first refusal, or else the first obstacle */
@@ -42,4 +45,14 @@ void connect_probe_report(struct connect_probe *, enum connect_finding, const ch
     rk_format(4, 5);
 /* A retriable error is an obstacle, and any other a refusal. */
 void connect_probe_error(struct connect_probe *, const char *key, const struct connect_error *);
+
+/* --- probe_brokers.c. Only --check needs it: a task gets the same errors from its client. */
+
+void connect_probe_brokers(struct connect_probe *, const char *role);
+
+/* --- takeover.c */
+
+/* A status names the plugin's version only from Kafka 4.1, but the offset of a PostgreSQL source also gives a hint. */
+void connect_takeover_note_offset(struct connect_probe *, const struct rk_json *offset);
+void connect_takeover_check(struct connect_probe *);
 #endif

@@ -164,6 +164,12 @@ connect_session_is_stopping(struct connect_session *s)
 }
 
 bool
+connect_session_is_ending(struct connect_session *s)
+{
+	return s->task->is_stopping && !s->task->is_pausing;
+}
+
+bool
 connect_session_wait(struct connect_session *s, struct host_watch *watch, uint32_t count, int64_t until_ms)
 {
 	struct host_watch all[HOST_WATCHES_MAX] = { { s->task->wakeup, .in = true } };

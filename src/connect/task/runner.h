@@ -28,7 +28,7 @@ struct connect_task {
 	int wakeup;
 
 	_Atomic int64_t metrics[CONNECT_METRICS]; /* only the task's thread writes them */
-	_Atomic bool is_stopping, is_cancelled;
+	_Atomic bool is_stopping, is_pausing, is_cancelled;
 	_Atomic int references;
 	struct host_monitor *monitor; /* guards the next two */
 	enum connect_task_state state;

@@ -420,13 +420,7 @@ connect_source_emit(struct connect_session *s, struct connect_record *r)
 const struct rk_json *
 connect_source_offset(struct connect_session *s, const char *partition)
 {
-	struct rk_arena *a = &s->connector.arena;
-	struct connect_error e;
-	struct connect_offset *entry =
-	    connect_offsets_find(&source_of(s)->offsets, connect_json_parse(a, rk_str_of(partition), &e), &e);
-
-	return entry == NULL || entry->value == NULL ? NULL
-	                                             : connect_json_parse(a, rk_arena_str(a, rk_str_of(entry->value)), &e);
+	return connect_offsets_get(&source_of(s)->offsets, &s->connector.arena, partition);
 }
 
 void

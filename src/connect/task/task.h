@@ -6,6 +6,7 @@
  * session's context. */
 #ifndef CONNECT_TASK_H
 #define CONNECT_TASK_H
+#include "base/set.h"
 #include "src/connect/task/probe.h"
 #include "src/host/connect/system.h"
 
@@ -24,10 +25,12 @@ struct connect_session {
 	const char *id; /* NAME-INDEX */
 	int32_t index;
 	void *state; /* the plugin's */
+	struct rk_set warnings; /* that its probes have logged */
 };
 
 /* True once the session should end. Every wait and every long loop must look at it. */
 bool connect_session_is_stopping(struct connect_session *);
+bool connect_session_is_ending(struct connect_session *); /* the task was asked to stop, and not for a pause */
 /* False once another worker may run this task. Check it before an effect that must not follow a successor's. */
 bool connect_session_is_owner(struct connect_session *);
 /* Returns when a descriptor is ready, the time has come, or the task is asked to stop. It returns false in the

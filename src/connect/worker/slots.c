@@ -73,6 +73,7 @@ retire_task(struct connect_herder *h, struct connect_slot *s, const struct conne
 	    && (c == NULL || c->stored.version != s->task->version || state == CONNECT_TASK_STOPPED
 	        || is_restart_requested(h, s, has_failed) || (c->stored.target != CONNECT_STARTED && !has_failed))) {
 		s->abandon_ms = host_clock_ms() + h->worker->settings->shutdown_timeout_ms;
+		s->task->is_pausing = c != NULL && c->stored.target == CONNECT_PAUSED;
 		connect_task_stop(s->task);
 	}
 	if (s->abandon_ms == 0)

@@ -79,6 +79,11 @@ def streaming(start_node, port):
     return pg, broker, worker
 
 
+def omit_generated_columns(pg):
+    if int(pg.sql("SHOW server_version_num")) >= 180000:
+        pg.sql("ALTER PUBLICATION dbz_publication SET (publish_generated_columns = none)")
+
+
 def start_standby(pg):
     Path(pg.data, "standby.signal").touch()
     pg.start()
@@ -204,13 +209,14 @@ def test_odd_columns(streaming, check):
 
 @pytest.mark.parametrize("columns, change", [
     ("a int PRIMARY KEY, b int NOT NULL UNIQUE", "ALTER TABLE u REPLICA IDENTITY USING INDEX u_b_key; DELETE FROM u WHERE b = 2"),
-    ("a int, b int, c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)", "DELETE FROM u WHERE b = 2"),
+    ("a int, b int, c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)", ""),
     ("x int, a int, b int, PRIMARY KEY (a, b)",
      "ALTER TABLE u REPLICA IDENTITY FULL; DELETE FROM u WHERE b = 2; ALTER TABLE u DROP x; ALTER TABLE u RENAME b TO c"),
     ("a int, b int", "ALTER TABLE u DROP b, ADD id serial PRIMARY KEY"),
     ("a int, b int, c pg_lsn DEFAULT '0/0', PRIMARY KEY (a, c)", "")], ids=["identity", "generated", "moved", "replaced", "unmapped"])
 def test_incomplete_key(streaming, check, columns, change):
     pg, _, worker = streaming
+    omit_generated_columns(pg)
     pg.sql(f"CREATE DATABASE copy; BEGIN; CREATE TABLE u ({columns}); INSERT INTO u (a, b) VALUES (0, 1), (7, 2); {change}; COMMIT")
     worker.create("out", pg.sink("copy", topics="db.public.u"))
     check("the sink rejects the event", "key is incomplete" in worker.await_state("out", "FAILED")[0]["trace"])
@@ -221,6 +227,7 @@ def test_marked_keys(streaming, check):
     pg, broker, worker = streaming
     worker.create("in", pg.source("db", message_key_columns="public.named:a,c;public.avoided:a,b"))
     assert until(lambda: worker.output().count("streams from") == 2)
+    omit_generated_columns(pg)
     generated = "(a int, b int, c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c))"
     pg.sql(f"""BEGIN; CREATE TABLE named {generated}; CREATE TABLE avoided {generated}; CREATE TABLE widened (a int PRIMARY KEY, b int);
                ALTER TABLE widened REPLICA IDENTITY FULL; INSERT INTO named VALUES (1, 1); INSERT INTO avoided VALUES (1, 1);
@@ -276,11 +283,11 @@ def test_second_connector(streaming, check):
     check("and one that is published late", until(lambda: '"t". The earlier changes' in worker.output()))
 
 
-def test_publication_check_fails(streaming, check):
+def test_hidden_publication_view(streaming, check):
     pg, broker, worker = streaming
     pg.sql("CREATE ROLE reader LOGIN REPLICATION; REVOKE SELECT ON pg_publication_tables FROM PUBLIC")
     worker.create("in", pg.source("db", database_user="reader"))
-    assert until(lambda: "cannot check its publication" in worker.output()), worker.output()
+    assert until(lambda: worker.output().count("streams from") == 2), worker.output()
     pg.sql("INSERT INTO t VALUES (2)")
     check("the task streams anyway", until(lambda: [e["after"]["id"] for e in payloads(broker, "db.public.t")] == [1, 2]))
 

@@ -1,0 +1,122 @@
+/* publication.c - what a publication means for the source and for the application; see setup.h. It does no I/O. */
+#include "src/connect/postgres/setup.h"
+
+enum { TABLES_MAX = 20 }; /* in each kind of warning */
+static const char key[] = "publication.name";
+
+/* The table under whose name the changes of a table or partition are streamed; NULL: they are not. */
+static const struct connect_pg_entry *
+streamed_as(const struct connect_pg_setup *s, const struct connect_pg_entry *t, bool with_plan)
+{
+	const struct connect_pg_entry *top = NULL;
+
+	if (!t->is_logged || (!s->exists && !with_plan))
+		return NULL;
+	for (const struct connect_pg_entry *up = t; up != NULL; up = up->parent)
+		if (s->has_all_tables || up->is_listed || up->is_schema_listed || (with_plan && up->is_added))
+			top = up;
+	return top == NULL || s->is_via_root ? top : t;
+}
+
+/* --- the application */
+
+static const char keyless[] = "Give it a primary key or REPLICA IDENTITY FULL";
+
+/* The remedy, if PostgreSQL rejects updates and deletes in the table; otherwise NULL. */
+static const char *
+rejection(const struct connect_pg_setup *s, const struct connect_pg_entry *t, int version, bool with_plan)
+{
+	const struct connect_pg_entry *as = streamed_as(s, t, with_plan);
+	bool is_new = with_plan && t->new_identity != NULL;
+	char identity = is_new ? t->new_identity->kind : t->identity;
+
+	if (as == NULL || strpbrk(s->operations, "ud") == NULL)
+		return NULL;
+	if (is_new && (identity == 'i' || (identity == 'd' && t->identity == 'i'))) /* that index was not read */
+		return NULL;
+	if (identity == 'n' || (identity != 'f' && *t->index == '\0'))
+		return keyless;
+	if (as->has_column_list)
+		return identity == 'f' || as->is_index_omitted
+		    ? "The publication's column list does not cover its replica identity. Remove that list"
+		    : NULL;
+	if (version >= 180000 && identity == 'f' && t->has_virtual)
+		return "REPLICA IDENTITY FULL includes its virtual generated column, which cannot be published. Use another "
+		       "replica identity, make the column STORED, or leave the table out of the publication";
+	if (version >= 180000 && !s->has_generated && (identity == 'f' ? t->has_stored : t->is_index_generated))
+		return "Its replica identity includes a generated column. Run ALTER PUBLICATION with SET "
+		       "(publish_generated_columns = stored)";
+	return NULL;
+}
+
+/* Tables without a key are common where rows are only inserted, and Debezium publishes them too. */
+static void
+check_updates(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t, int version,
+    uint32_t *count)
+{
+	const char *remedy = rejection(s, t, version, true);
+
+	if (remedy != NULL && remedy != keyless && rejection(s, t, version, false) == NULL)
+		connect_probe_report(p, CONNECT_REFUSAL, key,
+		    "The connector would make PostgreSQL reject the application's updates and deletes in the table %s. %s.",
+		    t->shown, remedy);
+	else if (remedy != NULL && (*count)++ < TABLES_MAX)
+		connect_probe_report(p, CONNECT_WARNING, key, "PostgreSQL rejects updates and deletes in the published table %s. %s.",
+		    t->shown, remedy);
+}
+
+/* --- the source. These may be intended, so they are warnings. */
+
+/* Returns whether it has warned. */
+static bool
+check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t,
+    const char *name)
+{
+	const struct connect_pg_entry *as = streamed_as(s, t, true), *captured = t;
+
+	while (captured != NULL && !captured->is_captured)
+		captured = captured->parent;
+	if (captured == NULL)
+		return false;
+	if (!t->is_logged)
+		connect_probe_report(p, CONNECT_WARNING, key, "The connector gets no changes of the unlogged table %s.", t->shown);
+	else if (as == NULL)
+		connect_probe_report(p, CONNECT_WARNING, key,
+		    "The connector gets no changes of the captured table %s, because the publication %s does not have it. Add it, "
+		    "or set another publication.name.",
+		    t->shown, name);
+	else if (!as->is_captured)
+		connect_probe_report(p, CONNECT_WARNING, key,
+		    "The connector misses changes of the captured table %s, because the publication %s sends them as changes of "
+		    "%s. Capture that table, or change the publication's publish_via_partition_root.",
+		    captured->shown, name, as->shown);
+	else if (as->is_index_omitted)
+		connect_probe_report(p, CONNECT_WARNING, key,
+		    "The publication %s omits a key column of the table %s, so different rows can get the same key.", name,
+		    as->shown);
+	else if (as->has_row_filter || as->has_column_list)
+		connect_probe_report(p, CONNECT_WARNING, key,
+		    "The publication %s filters the rows or columns of the table %s. That does not apply to snapshots.", name,
+		    as->shown);
+	else
+		return false;
+	return true;
+}
+
+void
+connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
+{
+	static const char operations[] = "cudt", *const statements[] = { "INSERT", "UPDATE", "DELETE", "TRUNCATE" };
+	uint32_t rejected = 0, missed = 0;
+
+	for (uint32_t i = 0; i < rk_countof(statements); i++)
+		if (strchr(s->operations, operations[i]) == NULL && strchr(src->options.skipped, operations[i]) == NULL)
+			connect_probe_report(p, CONNECT_WARNING, key, "The publication %s does not publish %s.",
+			    src->options.publication, statements[i]);
+	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
+		if (t->is_partitioned)
+			continue;
+		check_updates(p, s, t, PQserverVersion(src->catalog.conn), &rejected);
+		missed += missed < TABLES_MAX && check_changes(p, s, t, src->options.publication);
+	}
+}

@@ -1,0 +1,100 @@
+/* probe_brokers.c - whether a connector's own client can log in to the brokers and use its topics. */
+#include "protocol/gen/describe_configs.h"
+#include "protocol/gen/metadata.h"
+#include "src/cmd/client/admin.h"
+#include "src/connect/task/probe.h"
+
+enum { MAY_READ = 1 << 3, MAY_WRITE = 1 << 4, REPORTED_MAX = 20 };
+
+struct inquiry {
+	struct connect_connector *connector;
+	struct connect_list topics;
+	struct kp_metadata_res metadata;
+	bool refuses_creation; /* the broker is known to have auto.create.topics.enable=false */
+};
+
+static bool
+refuses_creation(struct cmd_client *c, int32_t node)
+{
+	struct rk_str key = rk_lit("auto.create.topics.enable");
+	struct kp_describe_configs_req_resources broker = { .resource_type = CMD_BROKER_CONFIG,
+		.resource_name = rk_arena_print(&c->arena, "%d", node), .configuration_keys = { &key, 1 } };
+	struct kp_describe_configs_req req = { .resources = { &broker, 1 } };
+	struct kp_describe_configs_res res;
+
+	return cmd_client_call(c, node, KP_DESCRIBE_CONFIGS, &req, &res) && res.results.len == 1
+	    && res.results.at[0].configs.len == 1 && rk_str_is(res.results.at[0].configs.at[0].value, "false");
+}
+
+static bool
+inquire(struct cmd_client *c, void *arg)
+{
+	struct inquiry *q = arg;
+	struct kp_metadata_req req = { .topics.len = (int32_t)q->topics.count, .include_topic_authorized_operations = true };
+
+	req.topics.at = connect_alloc(&c->arena, q->topics.count, sizeof *req.topics.at);
+	for (uint32_t i = 0; i < q->topics.count; i++)
+		req.topics.at[i].name = rk_str_of(q->topics.at[i]);
+	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &q->metadata))
+		return false;
+	q->refuses_creation = q->topics.count > 0 && q->metadata.brokers.len > 0
+	    && refuses_creation(c, q->metadata.brokers.at[0].node_id);
+	return true;
+}
+
+static bool
+may_reroute(const struct connect_connector *c)
+{
+	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++)
+		if (connect_after_prefix(p->key, "transforms.") != NULL
+		    && (connect_has_suffix(p->key, ".route.by.field")
+		        || (connect_has_suffix(p->key, ".type") && (strstr(p->value, "Router") || strstr(p->value, "Filter")))))
+			return true;
+	return false;
+}
+
+/* NULL: the topic can be used. */
+static const char *
+problem_of(const struct inquiry *q, const struct kp_metadata_res_topics *t)
+{
+	bool is_source = q->connector->plugin->kind == CONNECT_SOURCE;
+	enum rk_err e = rk_err_of_wire(t->error_code);
+
+	if (e == RK_TOPIC_AUTHORIZATION_FAILED
+	    || (e == RK_OK && t->topic_authorized_operations >= 0
+	        && !(t->topic_authorized_operations & (is_source ? MAY_WRITE : MAY_READ))))
+		return is_source ? "the producer is not authorized to write it" : "the consumer is not authorized to read it";
+	if (e == RK_UNKNOWN_TOPIC_OR_PARTITION && is_source && q->connector->group_count == 0 && q->refuses_creation)
+		return "it does not exist, and the brokers create no topics. Create it, or set topic.creation.default.partitions "
+		       "and topic.creation.default.replication.factor";
+	return e == RK_INVALID_TOPIC_EXCEPTION ? "its name is invalid" : NULL;
+}
+
+void
+connect_probe_brokers(struct connect_probe *p, const char *role)
+{
+	struct connect_connector *c = p->connector;
+	bool is_source = c->plugin->kind == CONNECT_SOURCE;
+	/* A source that runs without one of its topics may never have a record for it. */
+	enum connect_finding finding = is_source && p->previous != CONNECT_RAN_NOWHERE ? CONNECT_WARNING : CONNECT_OBSTACLE;
+	struct inquiry q = { .connector = c };
+	struct connect_admin admin;
+	struct connect_error e;
+
+	if (cmd_props_get(&c->settings->props, "bootstrap.servers") == NULL)
+		return;
+	if (!is_source || !may_reroute(c))
+		q.topics = is_source ? p->topics : connect_config_list(&c->of_kind, "topics");
+	connect_connector_admin(c, role, &admin);
+	bool good = connect_admin_run(&admin, inquire, &q, 0, &e);
+	if (!good)
+		connect_probe_report(p, CONNECT_OBSTACLE, "name", "The connector's %s cannot use the brokers: %s", role, e.text);
+	for (int32_t i = 0, count = 0; good && i < q.metadata.topics.len && count < REPORTED_MAX; i++) {
+		const struct kp_metadata_res_topics *t = &q.metadata.topics.at[i];
+		const char *problem = problem_of(&q, t);
+		if (problem != NULL)
+			connect_probe_report(p, finding, "name", "Cannot use the topic %.*s: %s.", CONNECT_SHOWN(t->name), problem);
+		count += problem != NULL;
+	}
+	connect_admin_free(&admin);
+}

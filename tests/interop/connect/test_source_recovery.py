@@ -1,0 +1,102 @@
+"""The PostgreSQL source after a corrected filter, a lost publication, timeouts and lost connections."""
+import subprocess
+import time
+
+from connect_lib import end_offset, read_topic, throttle_source
+from test_source_check import site  # noqa: F401
+from waiting import until
+
+LARGE = "CREATE TABLE u (id int PRIMARY KEY, text text); INSERT INTO u SELECT g, repeat('x', 20000) FROM generate_series(1, 1500) g;"
+
+
+def test_recreated_publication(site, check):  # noqa: F811
+    site.pg.sql("ALTER ROLE postgres SET client_min_messages = error")
+    site.stream()
+    site.pg.sql("""DROP PUBLICATION dbz_publication; INSERT INTO t VALUES (2); CREATE PUBLICATION dbz_publication FOR ALL TABLES;
+                   INSERT INTO t VALUES (3)""")
+    assert until(lambda: 3 in site.ids() or "stays stopped" in site.worker.output())
+    assert site.ids() == [1]
+    check("the task fails with the remedy", "drop its slot" in site.worker.await_state("in", "FAILED")[0]["trace"])
+    site.worker.call("POST", "/connectors/in/tasks/0/restart")
+    check("a restart does not pass the gap", until(lambda: site.worker.output().count("stays stopped") == 2) and site.ids() == [1])
+
+
+def test_corrected_filter(site, check):  # noqa: F811
+    site.stream(table_include_list="t")
+    check("the log names the mistake", "Item 1 of table.include.list matches no table" in site.worker.output())
+    site.stream(table_include_list="t", heartbeat_interval_ms=100000)
+    check.equal("other changes take no snapshot", site.worker.output().count("takes a snapshot"), 1)
+    site.stream(table_include_list="public.t")
+    check.equal("the correction does", site.ids(), [1])
+    site.stream(table_include_list="public.[tu]")
+    check.equal("but only before the first row", site.ids(), [1])
+
+
+def test_timeouts(site, check):  # noqa: F811
+    timeouts = ["statement", "lock", "idle_in_transaction_session", "idle_session", "tcp_user"] + ["transaction"] * (site.version >= 17)
+    site.pg.sql(LARGE + "CREATE ROLE hasty LOGIN SUPERUSER;" + "".join(f"ALTER ROLE hasty SET {name}_timeout = '1s';" for name in timeouts))
+    if site.version >= 18:
+        site.pg.sql("ALTER SYSTEM SET idle_replication_slot_timeout = '3s'; SELECT pg_reload_conf()")
+    other = site.pg.session()
+    other("BEGIN; UPDATE t SET n = 1;")
+    throttle_source(site.broker, 200000)
+    site.worker.start().create("in", site.pg.source("db", database_user="hasty", status_update_interval_ms=200, producer_override_buffer_memory=100000))
+    assert until(lambda: "creates the replication slot" in site.worker.output())
+    time.sleep(1.5)
+    other("COMMIT;")
+    assert until(lambda: end_offset(site.broker, "db.public.u") > 0), site.worker.output()
+    time.sleep(4)
+    site.pg.sql("CHECKPOINT")
+    throttle_source(site.broker, None)
+    assert until(lambda: site.pg.streams() or "PostgreSQL:" in site.worker.output()), site.worker.output()
+    check.equal("no timeout ends a slow snapshot", [line for line in site.worker.output().splitlines() if "PostgreSQL:" in line], [])
+
+
+def test_interrupted_snapshot(site, check):  # noqa: F811
+    site.pg.sql(LARGE + "CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (1)")
+    throttle_source(site.broker, 200000)
+    site.worker.start().create("in", site.pg.source("db", producer_override_buffer_memory=100000))
+    assert until(lambda: end_offset(site.broker, "db.public.u") > 0), site.worker.output()
+    site.pg.crash()
+    site.pg.start()
+    site.pg.sql("INSERT INTO t VALUES (2); DELETE FROM u WHERE id = 1")
+    throttle_source(site.broker, None)
+    site.catch_up()
+    check.equal("the other tables are read once", [site.ids("t"), site.ids("v")], [[1, 2], [1]])
+    latest = {r.key: r.value for r in read_topic(site.broker, "db.public.u")}
+    check.equal("the interrupted one is complete", sum(value is not None for value in latest.values()), 1499)
+
+
+def test_lost_stream(site, check):  # noqa: F811
+    site.worker.configs["offset.flush.interval.ms"] = 600000
+    site.stream()
+    site.pg.sql("INSERT INTO t VALUES (2)")
+    assert until(lambda: 2 in site.ids())
+    site.pg.sql("SELECT pg_terminate_backend(active_pid, 60000) FROM pg_replication_slots; INSERT INTO t VALUES (3)")
+    assert until(lambda: 3 in site.ids())
+    check.equal("no record is repeated", site.ids(), [1, 2, 3])
+
+
+def test_invisible_commits(site, check):  # noqa: F811
+    """The commits are streamed while they wait for a standby that does not exist."""
+    def commit(table, row):
+        return subprocess.Popen(site.pg.psql() + ["-c", f"""INSERT INTO t VALUES ({row}); CREATE TABLE {table} (id int PRIMARY KEY);
+                                                            ALTER TABLE {table} REPLICA IDENTITY FULL; INSERT INTO {table} VALUES (1)"""])
+
+    site.worker.configs["offset.flush.interval.ms"] = 600000
+    site.pg.sql("ALTER ROLE postgres SET wal_sender_timeout = '3s'")
+    site.stream()
+    site.pg.sql("INSERT INTO t VALUES (2); ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()")
+    assert until(lambda: site.pg.sql("SHOW synchronous_standby_names") == "absent")
+    first = commit("u", 3)
+    assert until(lambda: site.ids("u"))
+    check("the stream survives the wait", "replication timeout" not in open(site.pg.data + ".log").read())
+    second = commit("v", 4)
+    assert until(lambda: 4 in site.ids())
+    site.stop()
+    site.pg.sql("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
+    assert first.wait() == 0 and second.wait() == 0
+    site.worker.start()
+    assert until(lambda: site.ids("v"))
+    check("the next transaction is awaited too", all(r.key for r in read_topic(site.broker, "db.public.v")))
+    check.equal("a stop during the wait repeats nothing", site.ids(), [1, 2, 3, 4])
