@@ -12,6 +12,14 @@ oid_at(const PGresult *r, int row, int column)
 /* --- tables */
 
 bool
+connect_pg_is_signal_table(const struct connect_pg_source *src, const char *schema, const char *table)
+{
+	const char *rest = src->options.signal_table == NULL ? NULL : connect_after_prefix(src->options.signal_table, schema);
+
+	return rest != NULL && *rest == '.' && strcmp(rest + 1, table) == 0;
+}
+
+bool
 connect_pg_is_captured(struct connect_pg_source *src, const char *schema, const char *table, bool *captured)
 {
 	char name[300];
@@ -19,7 +27,7 @@ connect_pg_is_captured(struct connect_pg_source *src, const char *schema, const 
 	snprintf(name, sizeof name, "%s.%s", schema, table);
 	*captured = *schema != '\0' && connect_after_prefix(schema, "pg_") == NULL
 	    && strcmp(schema, "information_schema") != 0 && strcmp(table, "spatial_ref_sys") != 0;
-	return !*captured
+	return !*captured || connect_pg_is_signal_table(src, schema, table)
 	    || (connect_pg_filter_passes(src->options.schemas, schema, captured, src->error)
 	        && (!*captured || connect_pg_filter_passes(src->options.tables, name, captured, src->error)));
 }
@@ -59,8 +67,8 @@ connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, str
 	bool good = r != NULL, *taken = connect_alloc(a, (size_t)PQntuples(r), sizeof *taken);
 
 	*all = (struct connect_pg_table_names){ 0 };
-	for (uint32_t i = 0; good && (i == 0 || i < order.count); i++)
-		good = take_tables(src, r, taken, order.count == 0 ? NULL : order.at[i], a, all);
+	for (uint32_t i = 0; good && i < order.count + (order.count == 0 || src->options.signal_table != NULL); i++)
+		good = take_tables(src, r, taken, i == order.count ? NULL : order.at[i], a, all);
 	PQclear(r);
 	return good;
 }

@@ -352,7 +352,7 @@ emit_event(struct connect_pg_source *src, const struct connect_pg_table *t, char
 
 	if (strchr(src->options.skipped, op) != NULL)
 		return true;
-	fields[3] = count_event(src, t->full_name);
+	fields[3] = op == 'r' ? CONNECT_NULL_VALUE : count_event(src, t->full_name);
 	bool lacks_key = op != 't' && (t->missing_key_column != NULL || (op == 'd' && before.lacks_key));
 	struct headers headers = event_headers(src, t, other_key, lacks_key, after.tuple);
 	if (!emit(src, t->topic, key, value, headers))

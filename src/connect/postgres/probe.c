@@ -1,5 +1,6 @@
 /* probe.c - the source's check against the database; see setup.h. */
 #include "src/connect/postgres/setup.h"
+#include "src/connect/postgres/signals/backlog.h"
 #include "src/connect/task/offsets.h"
 
 enum { REPORTED_MAX = 100 };
@@ -67,7 +68,9 @@ check_slot(struct connect_pg_source *src, struct connect_probe *p, struct connec
 {
 	bool streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
 
-	if (s->offset != NULL && !connect_pg_position_read(s->offset, &s->stored, src->error))
+	if (s->offset != NULL
+	    && (!connect_pg_position_read(s->offset, &s->stored, src->error)
+	        || !connect_pg_backlog_check(s->offset, src->error)))
 		return connect_wrap(src->error, "The stored offset is invalid");
 	if (!connect_pg_slot_read(src, &s->slot)) {
 		src->error->retriable &= p->session != NULL || !s->slot.is_on_standby;
@@ -136,6 +139,23 @@ check_filter(struct connect_pg_source *src, struct connect_probe *p, const struc
 	return true;
 }
 
+static void
+check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
+{
+	static const char *const ignored[] = { "schema.whitelist", "table.whitelist" };
+	bool has_signal_table = src->options.signal_table == NULL;
+
+	for (uint32_t i = 0; i < rk_countof(ignored); i++)
+		if (connect_config_has(&p->connector->config, ignored[i]))
+			connect_probe_report(p, CONNECT_WARNING, ignored[i],
+			    "%s has no effect, as in Debezium 2 and later. Use schema.include.list or table.include.list.", ignored[i]);
+	for (uint32_t i = 0; i < s->count; i++)
+		has_signal_table |= connect_pg_is_signal_table(src, s->tables[i].name.schema, s->tables[i].name.name);
+	if (!has_signal_table)
+		connect_probe_report(p, CONNECT_WARNING, "signal.data.collection",
+		    "The signal table %s does not exist. Its name must have the form schema.table.", src->options.signal_table);
+}
+
 /* A table with a statement of its own is left to that statement. */
 static bool
 check_rights(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_setup *s)
@@ -145,7 +165,8 @@ check_rights(struct connect_pg_source *src, struct connect_probe *p, struct conn
 
 	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
 		const char *own = connect_print(&s->arena, "snapshot.select.statement.overrides.%s", t->qualified);
-		bool is_read = t->is_captured && cmd_props_get(&p->connector->props, own) == NULL;
+		bool is_read = t->is_captured && cmd_props_get(&p->connector->props, own) == NULL
+		    && !connect_pg_is_signal_table(src, t->name.schema, t->name.name);
 		if (is_read && !connect_pg_filter_passes(filter, t->qualified, &is_read, src->error))
 			return false;
 		if (is_read)
@@ -178,6 +199,7 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 		connect_probe_error(p, "database.hostname", src->error);
 		return;
 	}
+	check_idle_keys(src, p, &s->setup);
 	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, p, &s->setup))
 		connect_probe_error(p, "database.user", src->error);
 	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)

@@ -48,6 +48,7 @@ select_tables(struct connect_pg_source *src)
 		if (!connect_pg_filter_passes(filter,
 		        connect_print(a, "%s.%s", tables->at[i].schema, tables->at[i].name), &passes, src->error))
 			return false;
+		passes &= !connect_pg_is_signal_table(src, tables->at[i].schema, tables->at[i].name);
 		if (passes && rk_set_find(&src->snapshot.done, rk_lit(""), tables->at[i].oid) == NULL)
 			tables->at[kept++] = tables->at[i];
 	}
@@ -98,6 +99,35 @@ connect_pg_snapshot_begin(struct connect_pg_source *src, const char *exported)
 	return true;
 }
 
+bool
+connect_pg_put_select(struct connect_buffer *sql, struct connect_pg *pg, const struct connect_pg_table *t,
+    const char *more, const char *from, const char *statement)
+{
+	struct rk_arena *a = &pg->session->context.arena;
+	PGresult *shape = NULL;
+
+	if (statement != NULL) {
+		struct rk_str text = rk_str_trim(rk_str_of(statement));
+		from = connect_print(a, "(%.*s\n) selected", text.len - (text.len > 0 && text.at[text.len - 1] == ';'), text.at);
+		shape = connect_pg_query(pg, connect_print(a, "SELECT * FROM %s LIMIT 0", from), (const char *[]){ NULL });
+		if (shape == NULL)
+			return false;
+	}
+	bool good = true;
+	connect_put_text(sql, "SELECT ");
+	for (uint32_t i = 0; i < t->count; i++) {
+		const char *name = connect_pg_name(a, t->columns[i].name);
+		bool is_read = t->columns[i].codec.schema != NULL && (shape == NULL || PQfnumber(shape, name) >= 0);
+		connect_put_format(sql, "%s%s", i == 0 ? "" : ", ", is_read ? name : "NULL");
+		for (uint32_t k = 0; !is_read && t->key != NULL && k < t->key->field_count; k++)
+			if (t->key_columns[k] == i)
+				good = connect_fatal(pg->error, "The statement does not select the key column %s", name);
+	}
+	connect_put_format(sql, "%s%s FROM %s", *more == '\0' ? "" : ", ", more, from);
+	PQclear(shape);
+	return good;
+}
+
 static bool
 start_table(struct connect_pg_source *src)
 {
@@ -107,16 +137,13 @@ start_table(struct connect_pg_source *src)
 
 	if ((s->table = connect_pg_table_load(src, &s->connection, name, NULL)) == NULL)
 		return false;
-	connect_put_text(&sql, "COPY (SELECT ");
-	for (uint32_t i = 0; i < s->table->count; i++) {
-		connect_put_text(&sql, i == 0 ? "" : ", ");
-		if (s->table->columns[i].codec.schema != NULL)
-			connect_pg_put_name(&sql, s->table->columns[i].name);
-		else
-			connect_put_text(&sql, "NULL");
-	}
-	connect_put_format(&sql, " FROM %s) TO STDOUT", name->quoted);
-	return connect_pg_execute(&s->connection, connect_buffer_finish(&sql, &s->table->arena).at)
+	int32_t override = connect_list_find(src->options.overridden, s->table->full_name);
+	connect_put_text(&sql, "COPY (");
+	bool good = connect_pg_put_select(&sql, &s->connection, s->table, "", name->quoted,
+	    override < 0 ? NULL : src->options.statements.at[override]);
+	connect_put_text(&sql, ") TO STDOUT");
+	const char *text = connect_buffer_finish(&sql, &s->table->arena).at;
+	return (good && connect_pg_execute(&s->connection, text))
 	    || connect_wrap(src->error, "Cannot read the table %s", name->quoted);
 }
 

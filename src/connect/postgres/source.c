@@ -2,6 +2,7 @@
  *
  * The slot is only told confirmed_lsn, and that only rises in committed, after Kafka has the records and the offset. */
 #include "src/connect/postgres/setup.h"
+#include "src/connect/postgres/signals/signals.h"
 #include "src/connect/transforms/debezium.h"
 
 enum { CHECK_DELAY_MIN_MS = 1000 };
@@ -26,7 +27,7 @@ check_offset(struct connect_connector *c, const struct rk_json *partition, const
 	(void)c;
 	if (offset != NULL && (rk_json_text(partition, "server").len < 0 || partition->count != 1))
 		return connect_fail(e, "The partition must have only the member server, which is the topic.prefix");
-	return offset == NULL || connect_pg_position_read(offset, &position, e);
+	return offset == NULL || (connect_pg_position_read(offset, &position, e) && connect_pg_backlog_check(offset, e));
 }
 
 /* --- starting */
@@ -112,7 +113,7 @@ start(struct connect_session *s)
 	src->next_heartbeat_ms = src->options.heartbeat_ms > 0 ? 0 : INT64_MAX;
 	src->next_status_ms = src->next_check_ms = INT64_MAX;
 	struct connect_pg_start plan = { .offset = connect_source_offset(s, src->partition) };
-	src->has_started = check_and_start(src, &plan);
+	src->has_started = connect_pg_signals_open(src, plan.offset) && check_and_start(src, &plan);
 	rk_arena_free(&plan.setup.arena);
 	if (!src->has_started)
 		return false;
@@ -126,6 +127,7 @@ stop(struct connect_session *s)
 	struct connect_pg_source *src = s->state;
 
 	connect_pg_snapshot_end(&src->snapshot);
+	connect_pg_signals_close(src);
 	connect_pg_stream_end(src);
 	connect_pg_close(&src->catalog);
 	if (src->options.drops_slot && src->has_started && connect_session_is_ending(s))
@@ -207,6 +209,18 @@ poll_snapshot(struct connect_pg_source *src, struct connect_idle *idle)
 }
 
 static enum connect_poll
+poll_stream(struct connect_pg_source *src, struct connect_idle *idle)
+{
+	enum connect_poll stream =
+	    src->signals->state == CONNECT_PG_STREAM_HELD ? CONNECT_POLL_MORE : connect_pg_stream_poll(src, idle);
+
+	if (stream == CONNECT_POLL_FAILED || !connect_pg_signals_poll(src, idle))
+		return CONNECT_POLL_FAILED;
+	enum connect_poll chunks = connect_pg_incremental_poll(src, idle);
+	return chunks == CONNECT_POLL_IDLE ? stream : chunks;
+}
+
+static enum connect_poll
 poll_database(struct connect_session *s, struct connect_idle *idle)
 {
 	struct connect_pg_source *src = s->state;
@@ -227,7 +241,7 @@ poll_database(struct connect_session *s, struct connect_idle *idle)
 	}
 	idle->until_ms = rk_min(idle->until_ms, rk_min(src->next_check_ms, src->next_report_ms));
 	idle->until_ms = rk_min(idle->until_ms, src->next_heartbeat_ms);
-	return connect_pg_stream_poll(src, idle);
+	return poll_stream(src, idle);
 }
 
 static bool
@@ -237,10 +251,11 @@ checkpoint(struct connect_session *s)
 	struct connect_buffer b = { 0 };
 
 	connect_pg_position_write(&b, &src->cursor.position);
-	if (src->has_no_rows && !src->cursor.position.is_snapshot_open) {
-		b.len--; /* the closing brace */
-		connect_put_format(&b, ",\"" CONNECT_PG_NO_ROWS "\":%u}", src->options.filters_crc);
-	}
+	b.len--; /* the closing brace */
+	if (src->has_no_rows && !src->cursor.position.is_snapshot_open)
+		connect_put_member_int(&b, CONNECT_PG_NO_ROWS, src->options.filters_crc);
+	connect_pg_signals_write(src, &b);
+	connect_put_char(&b, '}');
 	bool good = connect_source_checkpoint(s, rk_str_of(src->partition), connect_buffer_str(&b));
 	src->checkpoint_lsn = src->cursor.position.commit_lsn;
 	connect_buffer_free(&b);
@@ -258,6 +273,7 @@ committed(struct connect_session *s)
 {
 	struct connect_pg_source *src = s->state;
 
+	connect_pg_signals_stored(src);
 	if (src->checkpoint_lsn <= src->confirmed_lsn)
 		return true;
 	src->confirmed_lsn = src->checkpoint_lsn;

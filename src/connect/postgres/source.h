@@ -46,6 +46,10 @@ struct connect_pg_options {
 	const char *delimiter;
 	const char *transaction_topic; /* NULL: there is no transaction metadata */
 	bool topics_have_schema, skips_bad_rows;
+	const char *signal_table, *signal_topic; /* NULL: none */
+	bool reads_signal_table;
+	int64_t chunk_rows;
+	struct connect_list overridden, statements; /* tables, and the queries of their snapshots */
 	char skipped[5]; /* operations */
 	bool has_tombstones, has_headers, skips_unchanged;
 	int64_t heartbeat_ms, status_ms;
@@ -107,6 +111,7 @@ struct connect_pg_table_names {
 struct rk_str connect_pg_topic(struct connect_pg_source *, struct rk_arena *, const char *schema, const char *table);
 rk_must_use bool connect_pg_is_captured(struct connect_pg_source *, const char *schema, const char *table,
     bool *captured);
+bool connect_pg_is_signal_table(const struct connect_pg_source *, const char *schema, const char *table);
 /* The captured tables, in the order of Debezium's snapshot. */
 rk_must_use bool connect_pg_list_tables(struct connect_pg_source *, struct connect_pg *, struct rk_arena *,
     struct connect_pg_table_names *);
@@ -203,6 +208,10 @@ struct connect_pg_snapshot {
 	int held_len;
 	bool is_held_first, is_held_in_first_table;
 };
+/* Writes a query for a table's tuples, followed by more columns unless that text is empty. A statement replaces from;
+ * the columns that it lacks are null. */
+rk_must_use bool connect_pg_put_select(struct connect_buffer *, struct connect_pg *, const struct connect_pg_table *,
+    const char *more, const char *from, const char *statement);
 /* Opens the transaction, with the exported snapshot if there is one, and locks the tables. */
 rk_must_use bool connect_pg_snapshot_begin(struct connect_pg_source *, const char *exported);
 /* Clears position.is_snapshot_open after the last row. */
@@ -232,6 +241,7 @@ struct connect_pg_source {
 	struct connect_pg catalog, replication;
 	struct connect_pg_events events;
 	struct connect_pg_snapshot snapshot;
+	struct connect_pg_signals *signals;
 	struct connect_pg_cursor cursor; /* during the snapshot, only its position is valid */
 	bool is_streaming, has_no_rows;
 	bool has_lost_publication; /* the server has skipped changes for that reason */

@@ -3,6 +3,7 @@
 #include "src/connect/postgres/source.h"
 #include "src/connect/transforms/debezium.h"
 
+#define OVERRIDES "snapshot.select.statement.overrides"
 #define PATTERNS(name, text) { name, CONNECT_KEY_LIST, .doc = text }
 const struct connect_key connect_pg_source_keys[] = {
 	{ "database.hostname", CONNECT_KEY_STRING, .doc = "The database's host.", .is_required = true },
@@ -90,11 +91,22 @@ const struct connect_key connect_pg_source_keys[] = {
 	PATTERNS("database.include.list", "It has no effect, because a connector captures only database.dbname."),
 	{ "event.processing.failure.handling.mode", CONNECT_KEY_STRING, "fail", .choices = "fail, warn, skip, ignore",
 	    .doc = "Except with fail, a row that cannot be converted is logged and skipped." },
+	{ OVERRIDES, CONNECT_KEY_LIST, .doc = "Tables whose snapshot runs the query in this key followed by .SCHEMA.TABLE." },
+	{ "signal.enabled.channels", CONNECT_KEY_LIST, "source", .doc = "Where signals come from: source, kafka, or both." },
+	{ "signal.data.collection", CONNECT_KEY_STRING, .doc = "The signal table, as schema.table. It is always captured." },
+	{ "signal.kafka.topic", CONNECT_KEY_STRING, .doc = "The signal topic. The default is PREFIX-signal." },
+	{ "signal.kafka.bootstrap.servers", CONNECT_KEY_STRING,
+	    .doc = "Its brokers, with the client configs signal.consumer.*. The default is the worker's consumer." },
+	{ "signal.kafka.groupId", CONNECT_KEY_STRING, "kafka-signal", .doc = "The consumer group for that topic." },
+	{ "incremental.snapshot.chunk.size", CONNECT_KEY_INT, "1024", .doc = "The most rows that one query reads.",
+	    .least = 1 },
+	{ "read.only", CONNECT_KEY_BOOLEAN, "false", .doc = "It has no effect, because no snapshot writes to a table." },
 	{ "status.update.interval.ms", CONNECT_KEY_INT, "10000", .doc = "The time between signs of life to the server.",
 	    .least = 1 },
-	/* The filters of Debezium 1. */
-	CONNECT_UNSUPPORTED("schema.whitelist", NULL), CONNECT_UNSUPPORTED("schema.blacklist", NULL),
-	CONNECT_UNSUPPORTED("table.whitelist", NULL), CONNECT_UNSUPPORTED("table.blacklist", NULL),
+	/* The filters of Debezium 1, which later releases ignore. Those that are meant to hide something are refused. */
+	PATTERNS("schema.whitelist", "It has no effect. Use schema.include.list."),
+	PATTERNS("table.whitelist", "It has no effect. Use table.include.list."),
+	CONNECT_UNSUPPORTED("schema.blacklist", NULL), CONNECT_UNSUPPORTED("table.blacklist", NULL),
 	CONNECT_UNSUPPORTED("column.whitelist", NULL), CONNECT_UNSUPPORTED("column.blacklist", NULL),
 
 	CONNECT_UNSUPPORTED("converters", NULL),
@@ -107,11 +119,8 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("money.fraction.digits", "2"),
 	CONNECT_UNSUPPORTED("notification.enabled.channels", NULL),
 	CONNECT_UNSUPPORTED("openlineage.integration.enabled", "false"),
-	CONNECT_UNSUPPORTED("signal.data.collection", NULL),
-	CONNECT_UNSUPPORTED("signal.enabled.channels", "source"),
 	CONNECT_UNSUPPORTED("slot.stream.params", NULL),
 	CONNECT_UNSUPPORTED("snapshot.query.mode", "select_all"),
-	CONNECT_UNSUPPORTED("snapshot.select.statement.overrides*", NULL),
 	CONNECT_UNSUPPORTED("snapshot.tables.order.by.row.count", "disabled"),
 	CONNECT_UNSUPPORTED("sourceinfo.struct.maker", "io.debezium.connector.postgresql.PostgresSourceInfoStructMaker"),
 	CONNECT_UNSUPPORTED("table.ignore.builtin", "true"),
@@ -257,6 +266,51 @@ derive_uuid(struct rk_str name, char text[37])
 		text += sprintf(text, i == 4 || i == 6 || i == 8 || i == 10 ? "-%02x" : "%02x", bytes[i]);
 }
 
+static const char *
+unquoted(struct rk_arena *a, const char *name)
+{
+	char *copy = connect_alloc(a, strlen(name) + 1, 1), *to = copy;
+
+	for (; *name != '\0'; name++)
+		if (*name != '"')
+			*to++ = *name;
+	return copy;
+}
+
+static void
+read_overrides(struct connect_pg_options *o, struct connect_connector *c)
+{
+	o->overridden = connect_config_list(&c->config, OVERRIDES);
+	for (uint32_t i = 0; i < o->overridden.count; i++) {
+		const char **table = &o->overridden.at[i];
+		const char *key = connect_print(&c->arena, OVERRIDES ".%s", *table), *statement = cmd_props_get(&c->props, key);
+		if (statement == NULL)
+			connect_config_invalid(&c->config, &c->problems, OVERRIDES, "The key %.200s is missing", key);
+		connect_append(&c->arena, o->statements.at, o->statements.count) = statement;
+		*table = unquoted(&c->arena, *table);
+	}
+}
+
+/* Nothing can send to the channels jmx and in-process, so they lose no signal. */
+static void
+read_signals(struct connect_pg_options *o, struct connect_connector *c)
+{
+	const struct connect_config *k = &c->config;
+	struct connect_list channels = connect_config_list(k, "signal.enabled.channels");
+
+	o->chunk_rows = connect_config_int(k, "incremental.snapshot.chunk.size");
+	if (connect_config_has(k, "signal.data.collection"))
+		o->signal_table = unquoted(k->arena, connect_config_text(k, "signal.data.collection"));
+	for (uint32_t i = 0; i < channels.count; i++)
+		if (strcmp(channels.at[i], "source") == 0)
+			o->reads_signal_table = true;
+		else if (strcmp(channels.at[i], "kafka") == 0)
+			o->signal_topic = connect_config_has(k, "signal.kafka.topic") ? connect_config_text(k, "signal.kafka.topic")
+			                                                              : connect_print(k->arena, "%s-signal", o->prefix);
+		else if (strcmp(channels.at[i], "jmx") != 0 && strcmp(channels.at[i], "in-process") != 0)
+			connect_config_invalid(k, &c->problems, "signal.enabled.channels", "rookery supports source and kafka");
+}
+
 static void
 read_naming(struct connect_pg_options *o, const struct connect_config *k)
 {
@@ -300,6 +354,8 @@ connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *
 	};
 	derive_uuid(o->modes.placeholder, o->modes.placeholder_uuid);
 	read_naming(o, k);
+	read_overrides(o, c);
+	read_signals(o, c);
 	connect_pg_rules_read(o, c);
 	o->schemas = read_filter(c, "schema");
 	o->tables = read_filter(c, "table");

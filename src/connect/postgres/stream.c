@@ -1,5 +1,5 @@
 /* stream.c - follows the replication slot. */
-#include "src/connect/postgres/source.h"
+#include "src/connect/postgres/signals/signals.h"
 
 enum { MESSAGES_PER_POLL = 500, TABLE_BYTES_MAX = 32 << 20, EARLY_COMMIT_MS = 1000, VISIBLE_MS = 5000 };
 enum { CATALOG_RETRY_MS = 3000 }; /* a server that shuts down refuses logins, and waits for the stream */
@@ -194,6 +194,9 @@ handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 	for (uint32_t i = 0; good && m->kind == 'T' && i < m->count; i++)
 		good = emit_for(src, prepare(src, m->relations[i], m), m, false);
 	src->events.is_muted = false;
+	if (good && m->kind == 'I' && action == CONNECT_PG_EMIT && r->is_captured && src->options.reads_signal_table
+	    && connect_pg_is_signal_table(src, r->table->schema.at, r->table->name.at))
+		return connect_pg_signals_take_row(src, m->new);
 	return good;
 }
 
@@ -243,6 +246,8 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 	case 'R': return store_relation(src, &m, bytes);
 	case 'Y': return true;
 	case 'B':
+		if (!connect_pg_incremental_before(src, m.xid))
+			return false;
 		connect_pg_cursor_begin(&src->cursor, m.xid, m.time_us);
 		connect_pg_tally_begin(src, m.lsn);
 		*o = (struct connect_pg_origin){ m.time_us, m.xid, 0, o->last_commit_lsn, RK_STR_NULL, RK_STR_NULL, 0 };

@@ -136,7 +136,8 @@ check_override(struct connect_connector *c, const char *key, const char *client_
 static void
 check_overrides(struct connect_connector *c)
 {
-	static const char *const prefixes[] = { "producer.override.", "consumer.override.", "admin.override." };
+	static const char *const prefixes[] = { "producer.override.", "consumer.override.", "admin.override.",
+		"signal.consumer." };
 
 	for (uint32_t i = 0; i < c->props.count; i++)
 		for (uint32_t k = 0; k < rk_countof(prefixes); k++) {

@@ -7,7 +7,8 @@ import time
 
 import pytest
 
-from connect_lib import JSON, QUICK_GROUPS, Postgres, Worker, java_plugins, list_topics, payloads, read_topic, throttle_source  # noqa: F401
+from connect_lib import java_plugins  # noqa: F401
+from connect_lib import JSON, QUICK_GROUPS, SIGNAL_TABLE, Postgres, Worker, list_topics, payloads, read_topic, throttle_source
 from pg_workload import EXTENSIONS, SCHEMA, every_value, workload
 from waiting import until
 
@@ -39,6 +40,22 @@ VARIANTS = {
                  "message.prefix.exclude.list": "outside", "extended.headers.enabled": "false"},
     "skipping": {"table.include.list": "public.(items|outbox|toasted)", "snapshot.mode": "no_data", "skipped.operations": "d",
                  "binary.handling.mode": "base64-url-safe"},
+    "transactions": {"provide.transaction.metadata": "true", "topic.transaction": "tx", "skipped.operations": "none",
+                     "table.exclude.list": "public.(typed|edges|defaults)", "message.prefix.exclude.list": ".*"},
+    "masked": {"table.include.list": "public.(typed|required|items|outbox|defaults)", "column.mask.with.3.chars": "public.typed.*",
+               "column.truncate.to.2.chars": "public.required.*", "column.mask.hash.SHA-256.with.salt.a.b": "public.defaults.*",
+               "column.mask.hash.v2.MD5.with.salt.c": "public.outbox.*,public.items.label"},
+    "described": {"table.include.list": "public.(typed|items|outbox)", "column.propagate.source.type": "public.(typed|items).*",
+                  "datatype.propagate.source.type": ".+[.]TEXT", "time.precision.mode": "microseconds"},
+    "avro_names": {"table.include.list": "Other.*,public.(typed|outbox)", "schema.name.adjustment.mode": "avro", "topic.prefix": "1-a",
+                   "field.name.adjustment.mode": "avro", "topic.delimiter": "-", "time.precision.mode": "isostring",
+                   "heartbeat.interval.ms": 3600000, "heartbeat.topics.prefix": "ignored"},
+    "unicode_names": {"table.include.list": "Other.*,public.(outbox|keyless)", "schema.name.adjustment.mode": "avro_unicode",
+                      "field.name.adjustment.mode": "avro_unicode", "topic.naming.strategy": "io.debezium.schema.DefaultTopicNamingStrategy",
+                      "snapshot.select.statement.overrides": "public.keyless", "table.whitelist": "ignored",
+                      "snapshot.select.statement.overrides.public.keyless": "SELECT * FROM keyless WHERE id > 4 ORDER BY id DESC"},
+    "routed": transformed("ByLogicalTableRouter", "public.(items|keyless|outbox)", {
+        "topic.regex": "(.*)[.](items|keyless)", "topic.replacement": "$1.all", "key.field.regex": ".*[.](.*)", "key.field.replacement": "$1"}),
     "unwrap": unwrapped({}),
     "unwrap_drop": unwrapped({DELETES: "drop", "add.fields": "op,table,source.db:origin", "add.fields.prefix": "x_"}),
     "unwrap_rewrite": unwrapped({DELETES: "rewrite", "add.fields": "op,snapshot", "add.headers": "op,source.table"}),
@@ -57,6 +74,7 @@ EVENT_DIFFERENCES = {
     "The items of every array may be NULL": r"/c_(moods|tsvectors|pairs)/items/optional$",
     "Debezium leaves out arrays of domains, and has only nulls for arrays of bits": r"/c_(positives|bit_2_s)\b",
     "An excluded column keeps its value and schema in the key": r"^filtered.filtered.public.outbox/key$",
+    "The snapshot leaves out a generated column that the stream lacks": r"defaults/value/.*/derived$",
     "Headers mark unchanged values without a placeholder": r"toasted/headers/__rookery\.unchanged\.",
     "A tombstone does not share its delete's added headers": r"^unwrap_both.*/headers/__(op|db)$",
     "Objects with different members keep their order, and stay optional": r"^outbox_e.*uneven/value/.*/a(/items/(fields|optional))?$",
@@ -113,6 +131,10 @@ def test_same_events(java_plugins, start_node, port, check, seed=1, steps=400): 
     start_node(*QUICK_GROUPS, "log.write.caching=true")
     pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql(SCHEMA + every_value(1) + "CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    has_vectors = pg.sql("SELECT name FROM pg_available_extensions WHERE name = 'vector'")
+    if has_vectors:
+        pg.sql("""CREATE EXTENSION vector; CREATE TABLE vectors (id int PRIMARY KEY, a vector(3), b halfvec, c sparsevec);
+                  INSERT INTO vectors VALUES (1, '[1,-0.1,3e-7]', '[0.1,2]', '{2:0.1}/5'), (2, NULL, NULL, '{}/1')""")
     workers, results = start_both(broker, port, java_plugins), {}
     connectors = [(name, worker, variant) for name, worker in workers.items() for variant in VARIANTS]
 
@@ -127,6 +149,8 @@ def test_same_events(java_plugins, start_node, port, check, seed=1, steps=400): 
             transforms_to_regex="(.*)", transforms_to_replacement=f"{name}.{variant}.$1") | VARIANTS[variant])
     assert until(lambda: none_failed() and pg.streams() == len(connectors), 400)
     workload(pg, seed, steps)
+    if has_vectors:
+        pg.sql("UPDATE vectors SET id = id + 2")
     end = int(pg.sql("SELECT pg_current_wal_insert_lsn() - '0/0'; INSERT INTO outbox VALUES (-1, 'order'), (-2, 'order')"))
     assert until(lambda: none_failed() and all(o and o[0]["offset"]["lsn"] > end for o in (w.offsets(v) for _, w, v in connectors)), 300)
     for worker in workers.values():
@@ -243,3 +267,43 @@ def test_switch_inside_a_copy(java_plugins, start_node, port, check, first, rows
     assert until(lambda: rows - 1 in captured()), new.output()[-3000:]
     check.equal("no row is lost", len(captured()), rows)
     check.equal("there is no new snapshot", sum(event["op"] == "r" for event in payloads(broker, "db.public.t")), 1)
+
+
+@pytest.mark.time_limit(900)
+def test_requested_snapshots(java_plugins, start_node, port, check, rows=3000):  # noqa: F811
+    """Each worker reads the table "same" alone, and continues the other's snapshot of t and u."""
+    start_node(*QUICK_GROUPS)
+    pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
+    pg.sql(SIGNAL_TABLE + f"""CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, {rows});
+        CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u TABLE t; CREATE TABLE pace AS SELECT 0.5 AS seconds;
+        CREATE TABLE same (id int PRIMARY KEY, n numeric(4,1) DEFAULT 2); INSERT INTO same VALUES (1), (2), (3), (4)""")
+    java, ours = (Worker(broker, port + 2 + i, None, plugins) for i, plugins in enumerate([java_plugins, None]))
+    config = pg.source("db", snapshot_mode="no_data", signal_data_collection="public.signals", incremental_snapshot_chunk_size=20,
+                       signal_enabled_channels="source,kafka", signal_kafka_bootstrap_servers=broker, signal_poll_interval_ms=200)
+
+    def ids(table):
+        return [event["after"]["id"] for event in payloads(broker, "db.public." + table)]
+
+    for turn, worker in enumerate([ours, java]):
+        worker.start().create("in", config)
+        assert until(pg.streams), worker.output()[-3000:]
+        subprocess.run(["kcat", "-b", broker, "-P", "-t", "db-signal", "-k", "db"], text=True, check=True,
+                       input=json.dumps({"type": "execute-snapshot", "data": {"data-collections": ["public.same"]}}))
+        assert until(lambda: len(ids("same")) >= 7 * turn + 4), worker.output()[-3000:]
+        pg.signal(["public.same"], "SELECT * FROM same WHERE id > 1", type="blocking")
+        assert until(lambda: len(ids("same")) >= 7 * turn + 7), worker.output()[-3000:]
+        if worker is ours:
+            assert until(pg.slots_have_passed())
+            ours.stop()
+    pg.signal(["public.t", "public.u"], "id % 2 = 0 AND (SELECT pg_sleep(seconds) FROM pace) IS NOT NULL")
+    for old, new in (java, ours), (ours, java):
+        before = len(ids("t"))
+        assert until(lambda: len(ids("t")) > before + 60 and "public.u" in str(old.offsets("in"))), old.output()[-3000:]
+        old.stop()
+        new.start().create("in", config)
+    pg.sql("UPDATE pace SET seconds = 0")
+    assert until(lambda: rows in ids("u"), 200), java.output()[-3000:]
+    check("no row is lost in the switches", sorted(set(ids("t"))) == ids("u") == list(range(2, rows + 1, 2)))
+    same = [comparable(r) for r in read_topic(broker, "db.public.same")]
+    check.equal("no signal is repeated", len(same), 14)
+    compare(check, {"the events": dict(differences(same[7:14], same[:7]))}, {})

@@ -25,6 +25,7 @@ FILE_SINK = "org.apache.kafka.connect.file.FileStreamSinkConnector"
 POSTGRES_SOURCE = "io.debezium.connector.postgresql.PostgresConnector"
 DEBEZIUM_SINK = "io.debezium.connector.jdbc.JdbcSinkConnector"
 CONFLUENT_SINK = "io.confluent.connect.jdbc.JdbcSinkConnector"
+SIGNAL_TABLE = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048));"
 # Broker configs that make groups form and fail over quickly.
 QUICK_GROUPS = ("group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=500", "offsets.topic.num.partitions=2",
                 "transaction.state.log.num.partitions=2")
@@ -200,6 +201,13 @@ class Postgres:
         return lambda: time.sleep(0.1) or self.sql(f"SELECT bool_and(confirmed_flush_lsn > '{end}') FROM pg_replication_slots "
                                                    "WHERE NOT temporary") == "t"
 
+    def signal(self, tables: Any = (), condition: str | None = None, kind: str = "execute-snapshot", **more: str) -> None:
+        """Inserts into SIGNAL_TABLE. Underscores in the keyword arguments stand for hyphens."""
+        data = {"data-collections": tables, **{key.replace("_", "-"): value for key, value in more.items()}}
+        if condition:
+            data["additional-conditions"] = [{"data-collection": table, "filter": condition} for table in tables]
+        self.sql(f"INSERT INTO signals VALUES (gen_random_uuid(), '{kind}', $data${json.dumps(data)}$data$)")
+
     def source(self, prefix: str, **configs: Any) -> dict[str, Any]:
         """A source connector's config. Underscores in the keyword arguments stand for dots."""
         return {"connector.class": POSTGRES_SOURCE, "database.hostname": "127.0.0.1", "database.port": self.port,
@@ -251,6 +259,17 @@ def read_topic(bootstrap: str, topic: str, isolation: str = "read_committed") ->
 
 def payloads(bootstrap: str, topic: str) -> list[Any]:
     return [record.payload() for record in read_topic(bootstrap, topic) if record.value is not None]
+
+
+def stale_rows(events: list[Any]) -> list[Any]:
+    """The rows of snapshots that follow a newer change. The table has the key id, and a column v that each change raises."""
+    least, stale = {}, []
+    for event in events:
+        row = event["after"] or event["before"]
+        if event["op"] == "r" and row["v"] < least.get(row["id"], 0):
+            stale.append(row)
+        least[row["id"]] = max(least.get(row["id"], 0), row["v"] + (event["op"] == "d"))
+    return stale
 
 
 def list_topics(bootstrap: str) -> list[str]:
