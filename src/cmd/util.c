@@ -1,4 +1,5 @@
 /* util.c - lists, numbers and names of errors as Java's. */
+#include "base/formats/real.h"
 #include "src/cmd/cmd.h"
 #include <ctype.h>
 
@@ -121,24 +122,5 @@ cmd_java_error(enum rk_err e, char *to, size_t size)
 const char *
 cmd_double(double d, char to[40])
 {
-	char digits[40], *e;
-	int precision = 1, exponent;
-	double size = d < 0 ? -d : d;
-
-	if (d != d || size > 1.7976931348623157e308)
-		return d != d ? "NaN" : d > 0 ? "Infinity" : "-Infinity";
-	do {
-		snprintf(digits, sizeof digits, "%.*e", precision - 1, d);
-	} while (strtod(digits, NULL) != d && precision++ < 17);
-	if (size == 0 || (size >= 1e-3 && size < 1e7)) {
-		e = strchr(digits, 'e');
-		exponent = (int)strtol(e + 1, NULL, 10);
-		snprintf(to, 40, "%.*f", (int)rk_max(precision - 1 - exponent, 1), d);
-		return to;
-	}
-	e = strchr(digits, 'e');
-	exponent = (int)strtol(e + 1, NULL, 10);
-	*e = 0;
-	snprintf(to, 40, "%.26s%sE%d", digits, strchr(digits, '.') == NULL ? ".0" : "", exponent);
-	return to;
+	return rk_real_text(d, false, to);
 }

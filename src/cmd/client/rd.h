@@ -31,7 +31,7 @@
 		    F(topic_new) F(topic_destroy) F(topic_partition_list_new)                      \
 			F(topic_partition_list_add) F(topic_partition_list_destroy)                \
 			    F(init_transactions) F(begin_transaction) F(commit_transaction)        \
-				F(conf_set_stats_cb) F(commit) F(incremental_assign)               \
+				F(conf_set_stats_cb) F(commit) F(incremental_assign) F(offset_store) \
 				    F(incremental_unassign) F(rebalance_protocol)                  \
 					F(topic_partition_list_sort) F(query_watermark_offsets)                    \
 	F(conf_set_oauthbearer_token_refresh_cb)                                                   \

@@ -1,6 +1,9 @@
 /* console.c - properties and formatters of the two console consumers. */
 #include "src/cmd/records/console.h"
 #include "src/cmd/client/remote_record.h"
+#include "src/host/registry/printer.h"
+
+enum { AVRO_TEXT_MAX = 1 << 30, REGISTRY_RETRIES = 3, REGISTRY_PAUSE_US = 500000 };
 
 static bool
 add_list(const struct cmd_args *a, const char *file, const char *list, const char *old,
@@ -100,6 +103,40 @@ or_else(const struct cmd_props *p, const char *key, const char *otherwise)
 	return v == NULL ? otherwise : v;
 }
 
+static const char *
+property(const void *props, const char *key)
+{
+	return cmd_props_get(props, key);
+}
+
+/* A deserializer may still replace Avro for the key or the value. */
+static int
+use_avro(struct cmd_formatter *f, const struct cmd_args *a)
+{
+	f->key_is = f->value_is = CMD_AS_AVRO;
+	if (cmd_props_true(&f->props, "print.schema.ids", false))
+		f->id_sep = or_else(&f->props, "schema.id.separator", "\t");
+	f->avro = rk_new(struct host_printer);
+	if (!host_printer_init(f->avro, property, &f->props, RK_AVRO_STANDARD, AVRO_TEXT_MAX))
+		return cmd_fail(a, "the formatter property %s", f->avro->registry.why);
+	return 0;
+}
+
+bool
+cmd_formatter_is_blocked(const struct cmd_formatter *f)
+{
+	return f->avro != NULL && f->avro->is_blocked;
+}
+
+void
+cmd_formatter_free(struct cmd_formatter *f)
+{
+	if (f->avro != NULL)
+		host_printer_free(f->avro);
+	rk_mem_put(f->avro);
+	cmd_props_free(&f->props);
+}
+
 int
 cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
 {
@@ -125,7 +162,10 @@ cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
 	f->silent = strstr(class, "NoOpMessageFormatter") != NULL;
 	f->log = strstr(class, "LoggingMessageFormatter") != NULL;
 	f->remote_metadata = strstr(class, "RemoteLogMetadataFormatter") != NULL;
-	if (!f->silent && !f->log && !f->remote_metadata && strstr(class, "DefaultMessageFormatter") == NULL)
+	if (strstr(class, "AvroMessageFormatter") != NULL && (rc = use_avro(f, a)) != 0)
+		return rc;
+	if (!f->silent && !f->log && !f->remote_metadata && f->avro == NULL
+	    && strstr(class, "DefaultMessageFormatter") == NULL)
 		return cmd_usage(a, class);
 	if ((rc = codec_of(
 		 a, key != NULL ? key : cmd_props_get(&f->props, "key.deserializer"), &f->key_is))
@@ -184,18 +224,64 @@ print_field(const struct cmd_formatter *f, enum cmd_codec codec, struct rk_str f
 	return true;
 }
 
+/* The null string: it cannot be decoded; that has been said. */
+static struct rk_str
+decode_avro(struct host_printer *p, const struct cmd_shown *r, struct rk_str field, struct rk_str header,
+    char id[RK_AVRO_ID_TEXT])
+{
+	struct rk_avro_frame frame;
+	bool is_framed = rk_avro_unframe(field, header, &frame);
+
+	for (int retries = 0; is_framed; retries++) {
+		struct rk_str text = host_printer_print(p, frame, 0);
+		rk_avro_id_text(frame.id, id);
+		if (text.len >= 0)
+			return text;
+		if (p->registry.fault != HOST_REGISTRY_UNAVAILABLE || retries == REGISTRY_RETRIES)
+			break;
+		usleep(REGISTRY_PAUSE_US);
+	}
+	fflush(stdout);
+	fprintf(stderr, "org.apache.kafka.common.errors.SerializationException: offset %" PRId64 " of partition %d: %s\n",
+	    r->offset, r->partition, is_framed ? p->registry.why : "Unknown magic byte: the data is not Avro");
+	return RK_STR_NULL;
+}
+
+/* A key or value. header is the one that names its schema, or null. */
 static bool
-print_headers(const struct cmd_formatter *f, const struct cmd_shown *r)
+print_data(const struct cmd_formatter *f, const struct cmd_shown *r, bool is_key, struct rk_str header)
+{
+	enum cmd_codec codec = is_key ? f->key_is : f->value_is;
+	struct rk_str field = is_key ? r->key : r->value;
+	char id[RK_AVRO_ID_TEXT];
+
+	if (codec != CMD_AS_AVRO)
+		return print_field(f, codec, field);
+	if (field.at != NULL && (field = decode_avro(f->avro, r, field, header, id)).len < 0)
+		return false;
+	print_field(f, CMD_AS_BYTES, field);
+	if (f->id_sep != NULL)
+		printf("%s%s", f->id_sep, field.at == NULL ? f->null_text : id);
+	return true;
+}
+
+/* Prints the headers if they are wanted, and finds those that name the schemas of the key and the value. */
+static bool
+take_headers(const struct cmd_formatter *f, const struct cmd_shown *r, struct rk_str *of_key, struct rk_str *of_value)
 {
 	struct rk_str name, value;
 	bool any = false;
 
 	for (; r->header(r->arg, &name, &value); any = true) {
+		*of_key = rk_str_is(name, RK_AVRO_KEY_HEADER) ? value : *of_key;
+		*of_value = rk_str_is(name, RK_AVRO_VALUE_HEADER) ? value : *of_value;
+		if (!f->headers)
+			continue;
 		printf("%s%.*s:", any ? f->header_sep : "", name.len, name.at);
 		if (!print_field(f, f->header_is, value))
 			return false;
 	}
-	if (!any)
+	if (!any && f->headers)
 		fputs("NO_HEADERS", stdout);
 	return true;
 }
@@ -203,6 +289,7 @@ print_headers(const struct cmd_formatter *f, const struct cmd_shown *r)
 bool
 cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
 {
+	struct rk_str key_schema = RK_STR_NULL, value_schema = RK_STR_NULL;
 	const char *sep = "";
 	bool ok = true;
 
@@ -225,11 +312,13 @@ cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
 	if (f->epoch)
 		NEXT, fputs("Epoch:NOT_PRESENT", stdout); /* what Kafka's commands print, too */
 	if (f->headers)
-		NEXT, ok = print_headers(f, r);
+		NEXT;
+	if (f->headers || f->avro != NULL)
+		ok = take_headers(f, r, &key_schema, &value_schema);
 	if (f->key && ok)
-		NEXT, ok = print_field(f, f->key_is, r->key);
+		NEXT, ok = print_data(f, r, true, key_schema);
 	if (f->value && ok)
-		NEXT, ok = print_field(f, f->value_is, r->value);
+		NEXT, ok = print_data(f, r, false, value_schema);
 #undef NEXT
 	if (ok)
 		fputs(f->line_sep, stdout);

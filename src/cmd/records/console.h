@@ -18,7 +18,8 @@
     {"formatter", CMD_TEXT, 0, 0, 0, "class", \
 	"org.apache.kafka.tools.consumer.DefaultMessageFormatter", \
 	"How records are printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs each record " \
-	"to standard error), NoOpMessageFormatter, or RemoteLogMetadataFormatter for __remote_log_metadata."}, \
+	"to standard error), NoOpMessageFormatter, RemoteLogMetadataFormatter for __remote_log_metadata, " \
+	"or AvroMessageFormatter, which prints Avro keys and values as JSON."}, \
     {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
 	"Properties file with formatter properties. --formatter-property overrides it."}, \
     {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL, \
@@ -26,7 +27,9 @@
 	"print.timestamp, print.key, print.offset, print.delivery, print.epoch, print.partition and " \
 	"print.headers (all false), print.value (true), key.separator (tab), line.separator (newline), " \
 	"headers.separator (comma) and null.literal (null).\n" \
-	"key.deserializer, value.deserializer and headers.deserializer take the same names as --value-deserializer."}
+	"key.deserializer, value.deserializer and headers.deserializer take the same names as --value-deserializer.\n" \
+	"AvroMessageFormatter needs schema.registry.url. It also takes basic.auth.user.info, bearer.auth.*, " \
+	"schema.registry.ssl.*, print.schema.ids (false) and schema.id.separator (tab)."}
 #define CMD_CONSOLE_KEY_AND_MOST_OPTS \
     {"key-deserializer", CMD_TEXT, 0, 0, 0, "deserializer for keys", NULL, \
 	"How to decode keys; see --value-deserializer."}, \
@@ -48,13 +51,15 @@ int cmd_console_check(const struct cmd_args *, const char *old_config);
 bool cmd_console_props(const struct cmd_args *, const char *old_config, struct cmd_props *);
 void cmd_console_late(const struct cmd_args *); /* says that --timeout-ms is over */
 
-enum cmd_codec { CMD_AS_BYTES, CMD_AS_LONG, CMD_AS_INTEGER, CMD_AS_SHORT, CMD_AS_DOUBLE, CMD_AS_FLOAT };
+enum cmd_codec { CMD_AS_BYTES, CMD_AS_LONG, CMD_AS_INTEGER, CMD_AS_SHORT, CMD_AS_DOUBLE, CMD_AS_FLOAT, CMD_AS_AVRO };
 struct cmd_formatter {
-	struct cmd_props props; /* the owner's to free */
+	struct cmd_props props;
 	bool timestamp, key, offset, delivery, epoch, partition, headers, value;
 	const char *key_sep, *line_sep, *header_sep, *null_text;
 	enum cmd_codec key_is, value_is, header_is;
 	bool silent, log, remote_metadata;
+	struct host_printer *avro; /* NULL: no field is Avro */
+	const char *id_sep;        /* before a schema's ID; NULL: none is printed */
 };
 struct cmd_shown {
 	const char *clock; /* "CreateTime" or "LogAppendTime"; NULL: it has no time */
@@ -68,4 +73,7 @@ struct cmd_shown {
 int cmd_formatter_set(struct cmd_formatter *, const struct cmd_args *);
 /* To stdout. False: a field is not what its deserializer takes; that has been said. */
 bool cmd_formatter_print(const struct cmd_formatter *, const struct cmd_shown *);
+/* After a failed print: the schema registry is the cause, so the record must not be skipped. */
+bool cmd_formatter_is_blocked(const struct cmd_formatter *);
+void cmd_formatter_free(struct cmd_formatter *);
 #endif

@@ -78,9 +78,24 @@ print_record(struct job *j, const rd_kafka_message_t *m)
 
 	if (type != RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
 		r.clock = type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? "CreateTime" : "LogAppendTime";
-	if (j->f.headers && j->rd->message_headers(m, &h.all) != RD_KAFKA_RESP_ERR_NO_ERROR)
+	if ((j->f.headers || j->f.avro != NULL) && j->rd->message_headers(m, &h.all) != RD_KAFKA_RESP_ERR_NO_ERROR)
 		h.all = NULL;
 	return cmd_formatter_print(&j->f, &r);
+}
+
+/* Makes the group read the record again. Its offset is stored already, and may have been committed. */
+static void
+put_back(struct job *j, const rd_kafka_message_t *m)
+{
+	j->count--;
+	if (!cmd_props_true(&j->props, "enable.auto.commit", true))
+		return;
+	rd_kafka_topic_partition_list_t *list = j->rd->topic_partition_list_new(1);
+	j->rd->topic_partition_list_add(list, j->rd->topic_name(m->rkt), m->partition)->offset = m->offset;
+	(void)j->rd->offset_store(m->rkt, m->partition, m->offset - 1);
+	if (j->rd->commit(j->rk, list, 0) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		cmd_fail(j->a, "the group may skip offset %" PRId64 " of partition %d", m->offset, m->partition);
+	j->rd->topic_partition_list_destroy(list);
 }
 
 /* One message or error of librdkafka's. False: the end, with status rc. */
@@ -96,11 +111,14 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 		return j->rd->err2name(m->err)[0] == '_' && !j->state.failed && (*rc = 0) == 0;
 	}
 	j->count++;
-	if (!print_record(j, m) && !cmd_given(j->a, "skip-message-on-error")) {
-		*rc = 1;
-		return false;
-	}
-	return true;
+	if (print_record(j, m))
+		return true;
+	if (cmd_formatter_is_blocked(&j->f))
+		put_back(j, m);
+	else if (cmd_given(j->a, "skip-message-on-error"))
+		return true;
+	*rc = 1;
+	return false;
 }
 
 /* What ends a wait without a record. A topic that never came is an error: its name is wrong. */
@@ -283,7 +301,7 @@ run(struct cmd_args *a)
 	if (j.rk != NULL)
 		j.rd->destroy(j.rk);
 	cmd_props_free(&j.props);
-	cmd_props_free(&j.f.props);
+	cmd_formatter_free(&j.f);
 	return rc;
 }
 

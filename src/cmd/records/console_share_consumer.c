@@ -73,7 +73,7 @@ take(struct job *j)
 		j->count++;
 		if (print(j, &s->held[i]))
 			s->held[i].ack = j->ack;
-		else if ((good = cmd_given(s->a, "reject-message-on-error")))
+		else if ((good = cmd_given(s->a, "reject-message-on-error") && !cmd_formatter_is_blocked(&j->f)))
 			s->held[i].ack = CMD_REJECT;
 	}
 	if (fflush(stdout) == 0 && !ferror(stdout))
@@ -151,7 +151,7 @@ run(struct cmd_args *a)
 			puts("shutdown_complete");
 	}
 	cmd_props_free(&j.props);
-	cmd_props_free(&j.f.props);
+	cmd_formatter_free(&j.f);
 	return rc;
 }
 

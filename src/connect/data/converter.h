@@ -12,6 +12,8 @@ struct connect_converter_ops {
 	bool (*encode)(void *state, struct connect_context *, struct connect_datum, struct connect_buffer *, bool *is_null);
 	/* The result may borrow the bytes, which may be null. */
 	bool (*decode)(void *state, struct connect_context *, struct rk_str bytes, struct connect_datum *);
+	bool (*probe)(void *state, struct connect_error *); /* optional: tries the service that it needs */
+	void (*destroy)(void *state);                       /* optional: frees what is outside the config's arena */
 };
 
 extern const struct connect_plugin connect_converters[];

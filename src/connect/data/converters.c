@@ -1,4 +1,4 @@
-/* converters.c - the converters for strings, bytes, numbers and headers, and the table of all converters. */
+/* converters.c - the converters for strings, bytes, numbers and headers, and the table of this folder's converters. */
 #include "src/connect/data/converter.h"
 #include "src/connect/data/text.h"
 
@@ -103,10 +103,10 @@ decode_header(void *state, struct connect_context *c, struct rk_str bytes, struc
 	return true;
 }
 
-static const struct connect_converter_ops string_ops = { create, encode_string, decode_text };
-static const struct connect_converter_ops bytes_ops = { create, encode_binary, decode_text };
-static const struct connect_converter_ops number_ops = { create, encode_binary, decode_number };
-static const struct connect_converter_ops header_ops = { create, encode_header, decode_header };
+static const struct connect_converter_ops string_ops = { create, encode_string, .decode = decode_text };
+static const struct connect_converter_ops bytes_ops = { create, encode_binary, .decode = decode_text };
+static const struct connect_converter_ops number_ops = { create, encode_binary, .decode = decode_number };
+static const struct connect_converter_ops header_ops = { create, encode_header, .decode = decode_header };
 
 static const struct connect_key string_keys[] = { CONNECT_UNSUPPORTED("converter.encoding", "UTF-8, UTF8"), { 0 } };
 

@@ -172,6 +172,18 @@ connect_value_type(const struct connect_schema *s)
 	return s->logical == CONNECT_PLAIN ? s->type : s->logical == CONNECT_LOGICAL_DECIMAL ? CONNECT_DECIMAL : CONNECT_DATE;
 }
 
+bool
+connect_value_check_logical(const struct connect_schema *s, const struct connect_value *v, struct connect_error *e)
+{
+	if (s->logical == CONNECT_LOGICAL_DECIMAL && v->scale != s->scale)
+		return connect_fail(e, "The Decimal value has scale %d, but its schema has scale %d", v->scale, s->scale);
+	if (s->logical == CONNECT_LOGICAL_DATE && v->integer % CONNECT_DAY_MS != 0)
+		return connect_fail(e, "A Date value must not have a time of day");
+	if (s->logical == CONNECT_LOGICAL_TIME && (v->integer < 0 || v->integer > CONNECT_DAY_MS))
+		return connect_fail(e, "A Time value must lie within one day");
+	return true;
+}
+
 struct connect_value
 connect_struct(struct rk_arena *a, const struct connect_schema *s)
 {

@@ -71,7 +71,7 @@ struct connect_schema {
 	int32_t version, scale;
 	const char *name, *doc; /* NULL: none */
 	struct connect_value fallback; /* the default; null: none */
-	/* Only for the JSON reader: the expanded size of the default, and that of all defaults including the children's. */
+	/* Only for decoders: the expanded size of the default, and that of all defaults including the children's. */
 	size_t fallback_bytes, all_fallbacks_bytes;
 	struct connect_parameter *parameters;
 	struct connect_field *fields;
@@ -176,6 +176,9 @@ void connect_map_remove(struct connect_value *map, const char *key);
 bool connect_value_equal(struct connect_value, struct connect_value);
 /* The type of the values of a schema, which differs from the schema's for logical types. */
 enum connect_type connect_value_type(const struct connect_schema *);
+/* Checks that a decimal or date can be written as its schema's base type. */
+rk_must_use bool connect_value_check_logical(const struct connect_schema *, const struct connect_value *,
+    struct connect_error *);
 void connect_record_add_header(struct rk_arena *, struct connect_record *, const char *name, struct connect_datum);
 
 /* --- the state of a thread that processes records, one at a time */
@@ -187,6 +190,13 @@ struct connect_context {
 	/* Schemas and other results that are derived from a schema, in an arena of their own. */
 	struct rk_arena cache;
 	struct rk_map cached;
+
+	/* The task sets these for converters. */
+	struct rk_str topic;
+	struct rk_str (*header)(const void *message, const char *name); /* in a sink: the last one's bytes, or null */
+	const void *message;
+	bool (*keep_waiting)(void *waiter); /* to be called often during a wait; false: the task is stopping */
+	void *waiter;
 };
 /* Adds to a record's expansion_bytes, and fails above their limit. */
 rk_must_use bool connect_expand(size_t *expansion_bytes, size_t more, struct connect_error *);

@@ -84,4 +84,4 @@ decode(void *state, struct connect_context *c, struct rk_str bytes, struct conne
 	return connect_json_to_datum(v->options, c, j, d);
 }
 
-const struct connect_converter_ops connect_json_converter = { create, encode, decode };
+const struct connect_converter_ops connect_json_converter = { create, encode, .decode = decode };

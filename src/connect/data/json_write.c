@@ -85,14 +85,10 @@ put_logical(const struct writer *w, const struct connect_schema *s, const struct
 		return connect_fail(w->error, "A %s value needs a schema", connect_type_name(v->type));
 	if (s->logical == CONNECT_LOGICAL_DECIMAL && w->options.numeric_decimals)
 		connect_put_decimal(w->out, *v, false);
-	else if (s->logical == CONNECT_LOGICAL_DECIMAL && v->scale != s->scale)
-		return connect_fail(w->error, "The Decimal value has scale %d, but its schema has scale %d", v->scale, s->scale);
+	else if (!connect_value_check_logical(s, v, w->error))
+		return false;
 	else if (s->logical == CONNECT_LOGICAL_DECIMAL)
 		put_quoted_base64(w->out, v->text);
-	else if (s->logical == CONNECT_LOGICAL_DATE && v->integer % CONNECT_DAY_MS != 0)
-		return connect_fail(w->error, "A Date value must not have a time of day");
-	else if (s->logical == CONNECT_LOGICAL_TIME && (v->integer < 0 || v->integer > CONNECT_DAY_MS))
-		return connect_fail(w->error, "A Time value must lie within one day");
 	else
 		connect_put_int(w->out, s->logical == CONNECT_LOGICAL_DATE ? v->integer / CONNECT_DAY_MS : v->integer);
 	return true;

@@ -69,6 +69,21 @@ static const struct connect_key creation_keys[] = {
 
 /* --- validation */
 
+/* A converter that uses a service may read key stores. */
+static void
+check_store_paths(struct connect_connector *c, const char *prefix)
+{
+	struct connect_error e;
+
+	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++) {
+		if (connect_after_prefix(p->key, prefix) == NULL || !connect_has_suffix(p->key, "store.location"))
+			continue;
+		const char *path = connect_copy(&c->arena, rk_str_trim(rk_str_of(p->value)));
+		if (*path != '\0' && !connect_allowed_path(c->settings->allowed_paths, &c->arena, path, &e))
+			connect_problem(&c->problems, p->key, "%s: %s", p->key, e.text);
+	}
+}
+
 static void
 open_converter(struct connect_connector *c, struct connect_converter *v, const char *key)
 {
@@ -78,12 +93,14 @@ open_converter(struct connect_connector *c, struct connect_converter *v, const c
 
 	if ((v->plugin = connect_plugin_find(connect_config_text(from, key), kinds)) == NULL) {
 		connect_config_invalid(from, &c->problems, key,
-		    "%srookery has no such converter, and cannot load Java classes such as those for Avro or Protobuf. It has %s.",
+		    "%srookery has no such converter, and cannot load Java classes such as those for Protobuf. It has %s.",
 		    from == &worker ? "This value is from the worker's file. " : "", connect_plugin_names(&c->arena, kinds));
 		return;
 	}
 	struct connect_config config = { from->props, connect_print(&c->arena, "%s.", key), v->plugin->keys, &c->arena };
 	v->ops = v->plugin->ops;
+	if (from != &worker && v->ops->probe != NULL)
+		check_store_paths(c, config.prefix);
 	if (connect_config_check(&config, &c->problems))
 		v->state = v->ops->create(v->plugin, &config, &c->problems);
 }
@@ -392,6 +409,11 @@ connect_connector_warn(struct connect_connector *c, const char *label)
 void
 connect_connector_close(struct connect_connector *c)
 {
+	const struct connect_converter *const converters[] = { &c->key, &c->value, &c->header };
+
+	for (uint32_t i = 0; i < rk_countof(converters); i++)
+		if (converters[i]->state != NULL && converters[i]->ops->destroy != NULL)
+			converters[i]->ops->destroy(converters[i]->state);
 	cmd_props_free(&c->props);
 	rk_arena_free(&c->arena);
 }

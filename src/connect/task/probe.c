@@ -78,6 +78,17 @@ check_client(struct connect_probe *p, const char *role)
 		connect_probe_report(p, CONNECT_REFUSAL, problems.at[i].key, "%s", problems.at[i].text);
 }
 
+static void
+check_converter(struct connect_probe *p, const struct connect_converter *v, const char *key)
+{
+	struct connect_error e;
+
+	if (v->ops->probe != NULL && !v->ops->probe(v->state, &e)) {
+		connect_wrap(&e, "%s", key);
+		connect_probe_error(p, key, &e);
+	}
+}
+
 void
 connect_probe_run(struct connect_probe *p)
 {
@@ -89,6 +100,8 @@ connect_probe_run(struct connect_probe *p)
 	const char *role = c->plugin->kind == CONNECT_SOURCE ? "producer" : "consumer";
 	check_client(p, role);
 	bool has_client = !p->has_failed;
+	check_converter(p, &c->key, "key.converter");
+	check_converter(p, &c->value, "value.converter");
 	if (ops->probe != NULL)
 		ops->probe(p);
 	if (p->is_take_over && has_client)

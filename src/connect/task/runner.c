@@ -50,6 +50,16 @@ is_owner(struct connect_task *t)
 	return !t->is_cancelled;
 }
 
+static bool
+keep_waiting(void *session)
+{
+	struct connect_session *s = session;
+
+	if (connect_session_ops(s)->keep_alive != NULL && s->state != NULL)
+		connect_session_ops(s)->keep_alive(s);
+	return !connect_session_is_stopping(s);
+}
+
 static void
 run_session(struct connect_task *t, bool *good, struct connect_error *e)
 {
@@ -57,6 +67,8 @@ run_session(struct connect_task *t, bool *good, struct connect_error *e)
 
 	*s = (struct connect_session){ .task = t, .id = t->id, .index = t->index };
 	connect_context_init(&s->context);
+	s->context.keep_waiting = keep_waiting;
+	s->context.waiter = s;
 	if (connect_connector_open(&s->connector, t->runtime->settings, &t->props)) {
 		if (t->index == 0 && t->metrics[CONNECT_METRIC_RETRIES] == 0)
 			connect_connector_warn(&s->connector, t->name);

@@ -108,6 +108,19 @@ decode_headers(struct connect_session *s, const rd_kafka_message_t *m, struct co
 	return true;
 }
 
+static struct rk_str
+last_header(const void *message, const char *name)
+{
+	rd_kafka_headers_t *headers;
+	const void *value;
+	size_t len;
+
+	if (rd_kafka_message_headers(message, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR
+	    || rd_kafka_header_get_last(headers, name, &value, &len) != RD_KAFKA_RESP_ERR_NO_ERROR || value == NULL)
+		return RK_STR_NULL;
+	return (struct rk_str){ value, (int32_t)len };
+}
+
 static size_t
 message_bytes(const rd_kafka_message_t *m)
 {
@@ -134,6 +147,9 @@ process(struct sink *k, rd_kafka_message_t *m)
 	k->batch[k->count++] = m;
 	k->bytes += message_bytes(m);
 	connect_context_next(&s->context);
+	s->context.topic = r.topic;
+	s->context.header = last_header;
+	s->context.message = m;
 	connect_session_count(s, CONNECT_METRIC_READ);
 	if (!decode(s, &c->key, m->key, m->key_len, &r.key))
 		return reject(k, m, "KEY_CONVERTER", c->key.plugin->name);

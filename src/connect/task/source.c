@@ -294,11 +294,14 @@ static struct rk_str
 encode(struct source *src, const struct connect_converter *v, struct connect_datum d, struct connect_buffer *b,
     bool *good)
 {
+	struct connect_attempts attempts = { 0 };
 	bool is_null = false;
 
-	connect_buffer_clear(b);
-	*good = v->ops->encode(v->state, &src->session->context, d, b, &is_null)
-	    && (b->len <= INT32_MAX || connect_fail(src->error, "The result is larger than 2 GiB"));
+	do {
+		connect_buffer_clear(b);
+		*good = v->ops->encode(v->state, &src->session->context, d, b, &is_null)
+		    && (b->len <= INT32_MAX || connect_fail(src->error, "The result is larger than 2 GiB"));
+	} while (connect_session_again(src->session, *good, &attempts));
 	return is_null || !*good ? RK_STR_NULL : connect_buffer_str(b);
 }
 
@@ -314,6 +317,7 @@ convert(struct source *src, const struct connect_record *r, struct message *m, s
 	const struct connect_connector *c = &src->session->connector;
 	bool good;
 
+	src->session->context.topic = r->topic;
 	*f = (struct connect_failure){ "KEY_CONVERTER", c->key.plugin->name, r };
 	m->key = encode(src, &c->key, r->key, &src->key, &good);
 	if (!good)

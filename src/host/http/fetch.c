@@ -165,6 +165,9 @@ add_header(const struct transfer *t, struct curl_slist **all, const char *name, 
 static bool
 add_headers(const struct transfer *t, struct curl_slist **all)
 {
+	for (const char *const *h = t->f->headers; h != NULL && *h != NULL; h += 2)
+		if (!add_header(t, all, h[0], h[1]))
+			return false;
 	return add_header(t, all, "Accept", "application/json") && add_header(t, all, "Expect", "")
 	    && (t->f->authorization == NULL || add_header(t, all, "Authorization", t->f->authorization))
 	    && (!t->post || add_header(t, all, "Cache-Control", "no-cache"));
@@ -225,6 +228,8 @@ perform(struct transfer *t, CURLM *multi, CURL *easy)
 	for (int running, left;;) {
 		if (t->f->stop != NULL && atomic_load(t->f->stop))
 			return fail(t->f, "this node is shutting down");
+		if (t->f->keep_waiting != NULL && !t->f->keep_waiting(t->f->arg))
+			return fail(t->f, "the request was cancelled before a response arrived");
 		if (now_ms() >= t->until_ms)
 			return fail(t->f, "no complete response within %" PRId64 " ms", t->f->limit_ms);
 		if (t->curl->multi_perform(multi, &running) != CURLM_OK)
@@ -348,7 +353,7 @@ by_http(struct host_fetch *f)
 	t.until_ms = now_ms() + f->limit_ms;
 	t.body = rk_mem_get(1);
 	bool good = follow_all(&t);
-	if (good) {
+	if (good || (f->keeps_error_text && f->status != 0)) {
 		t.body[t.len] = '\0';
 		f->text = t.body;
 		f->len = t.len;

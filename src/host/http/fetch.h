@@ -16,6 +16,10 @@ struct host_fetch {
 	int64_t limit_ms;          /* for all of it */
 	size_t most;               /* bytes that the text may have */
 	const atomic_bool *stop;   /* ends it when it becomes true; NULL: nothing does */
+	bool (*keep_waiting)(void *arg); /* called ten times a second; false ends it. May be NULL */
+	void *arg;
+	const char *const *headers; /* further names and values in turn, up to a NULL. May be NULL */
+	bool keeps_error_text;      /* the body of a response with another status becomes the text too */
 	const char *sub_claim;     /* for host_token_get: the claim that names the principal; NULL: "sub" */
 	char *text;                /* the answer, a zero behind it; the caller frees it (base/mem.h) */
 	size_t len;
