@@ -11,6 +11,7 @@
 #include "src/core/inside.h"
 #include "src/core/replication/racks.h"
 #include "src/core/replication/mirror.h"
+#include "src/core/replication/truncation.h"
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
 #include "src/core/upkeep/scrub.h"
@@ -65,6 +66,7 @@ core_new(struct rk_env *env, struct conf *conf, struct rk_timers *timers, int32_
 	core_sessions_init(&c->sessions);
 	core_isr_init(c);
 	core_lead_init(c);
+	core_truncation_init(c);
 	rk_list_init(&c->feed_sessions_used);
 	rk_list_init(&c->feed_sessions_woken);
 	rk_list_init(&c->sources);
@@ -984,6 +986,7 @@ core_free(struct core *c)
 	core_follow_stop(c);
 	core_feed_sessions_free(c);
 	core_lead_free(c);
+	core_truncation_free(c);
 	rk_timer_stop(c->timers, &c->stop_timer);
 	each_partition(c, free_partition);
 	while ((t = core_topics_walk(c, NULL)) != NULL)

@@ -114,6 +114,8 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->unclean_epoch = r->unclean_epoch;
 	p->served_unclean_epoch = r->served_unclean_epoch;
 	p->raised_epoch = r->raised_epoch;
+	p->source_history = r->source_history;
+	p->truncation = (struct core_truncation){ rk_max(r->truncation_offset, 0), r->truncation_epoch, r->truncation };
 	p->replicas = (int16_t)r->replicas.len;
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;
@@ -124,7 +126,15 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 void
 core_begin_epoch(struct core_partition *p)
 {
+	struct core *c = core_of(p);
+
 	rk_assert(p->leads);
+	if (p->truncating) {
+		rk_list_del(&p->jump);
+		rk_list_add(&c->truncations, &p->jump);
+		rk_timer_set(c->timers, &c->truncation_timer, rk_now(c->env));
+		return;
+	}
 	if (core_read_only(p)) {
 		core_jump_cancel(p);
 		if (p->log != NULL)
@@ -180,6 +190,11 @@ core_lead(struct core_partition *p, const struct kp_partition_record *r)
 	rk_assert(r->partition_epoch >= p->partition_epoch);
 	rk_assert(r->leader_epoch > p->leader_epoch || r->leader == p->leader);
 	note(p, r);
+	if (newly || !leads) {
+		if (p->truncating)
+			rk_list_del(&p->jump);
+		p->truncating = leads && r->truncation != 0;
+	}
 	if (!leads && p->leader_epoch != before)
 		core_notify_role(p);
 	if (led && !leads)

@@ -83,7 +83,7 @@ epoch_request(const struct asked *a)
 
 	if (parts == NULL)
 		return (struct mirror_request){ 0 };
-	*q = (struct kp_offset_for_leader_epoch_req){ .replica_id = CONSUMER, .topics.at = topics };
+	*q = (struct kp_offset_for_leader_epoch_req){ .replica_id = CONSUMER, .wants_history = true, .topics.at = topics };
 	for (uint32_t i = 0; i < a->count; i++) {
 		if (begins_topic(a, i))
 			topics[q->topics.len++] = (struct kp_offset_for_leader_epoch_req_topics){ name_of(a, i), { &parts[i], 0 } };
@@ -198,8 +198,11 @@ on_epoch_ends(struct mirror_fetcher *f, const struct kp_offset_for_leader_epoch_
 		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++) {
 			const struct kp_offset_for_leader_epoch_res_topics_partitions *o = &res->topics.at[i].partitions.at[k];
 			struct mirror_partition *p = mirror_find_by_name(f, PHASE_ASKED, res->topics.at[i].topic, o->partition);
-			if (may_handle(p, o->error_code, began_ns))
-				mirror_on_epoch_end(p, o->leader_epoch, o->end_offset);
+			if (!may_handle(p, o->error_code, began_ns))
+				continue;
+			p->history.reported = (int32_t)rk_min(o->history, p->source_epoch);
+			p->history.has_epoch = o->has_epoch;
+			mirror_on_epoch_end(p, o->leader_epoch, o->end_offset);
 		}
 }
 

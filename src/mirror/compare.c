@@ -63,12 +63,6 @@ undoing_stop(const struct mirror_partition *p)
 	return p->source_epoch < boundary && boundary <= last_epoch(p);
 }
 
-bool
-mirror_follows_start(const struct mirror_partition *p)
-{
-	return p->mirror->conf.sync_log_start_enabled && !p->at->topic->conf->mirror_keep_history;
-}
-
 static void diverged(struct mirror_partition *, int64_t shared);
 
 static void
@@ -84,10 +78,51 @@ drop_own_records(struct mirror_partition *p)
 		diverged(p, rk_max(end, core_start(p->at)));
 }
 
+/* False: the partition retries. */
+static bool
+check_truncated(struct mirror_partition *p, enum rk_err err, int64_t offset)
+{
+	if (err == RK_NOT_AT_HAND)
+		mirror_retry(p);
+	else if (err == RK_NOT_FOUND)
+		mirror_fail(p, MIRROR_STORAGE, "The log cannot be truncated at offset %" PRId64 ", because the records before it "
+		    "are missing or damaged in remote storage. Run rookery tiered-storage --check. If they are lost, stop the "
+		    "topic, or delete it here to copy it again.", offset);
+	else if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	return err == RK_OK;
+}
+
+static void
+await_replicas(struct mirror_partition *p)
+{
+	if (p->problem != MIRROR_NO_PROBLEM)
+		mirror_clear_problem(p);
+	mirror_retry(p);
+}
+
+/* While a truncation is pending, the leader does nothing else. Its next epoch ends it. */
+static void
+end_truncation(struct mirror_partition *p)
+{
+	const struct core_truncation *t = &p->at->truncation;
+
+	if (core_truncation_due(p->at)
+	    && !check_truncated(p, core_truncation_apply(p->at, (enum kp_truncation)t->pending, t->offset), t->offset))
+		return;
+	if (core_mirror_followed(p->at))
+		mirror_raise_epoch(p);
+	else
+		await_replicas(p);
+}
+
 void
 mirror_on_start(struct mirror_partition *p, int64_t offset)
 {
-	if (offset < 0 || offset > MIRROR_OFFSET_MAX) {
+	p->wanted = KP_TRUNCATION_NONE;
+	if (p->at->truncation.pending != KP_TRUNCATION_NONE) {
+		end_truncation(p);
+	} else if (offset < 0 || offset > MIRROR_OFFSET_MAX) {
 		mirror_fail_source(p, rk_err_wire(RK_OFFSET_NOT_AVAILABLE));
 	} else if (p->source_epoch >= last_epoch(p)) {
 		p->source_start = offset;
@@ -133,24 +168,40 @@ shared_end(struct mirror_partition *p, int32_t epoch, int64_t end, int64_t *shar
 	return err;
 }
 
+/* Even a request that times out can take effect, so nothing more is copied in this leader epoch. */
+static void
+drop_records(struct mirror_partition *p, enum kp_truncation kind, int64_t offset)
+{
+	p->needs_epoch = p->truncated = true;
+	p->source_offset = -1;
+	if (!p->unrecorded) {
+		p->wanted = kind;
+		p->wanted_offset = offset;
+		mirror_raise_epoch(p);
+	} else if (check_truncated(p, core_truncation_apply(p->at, kind, offset), offset)) {
+		mirror_enter(p, p->fetcher, PHASE_FIND_START);
+	}
+}
+
 static void
 start_over(struct mirror_partition *p, const char *cause)
 {
-	int64_t start = core_start(p->at), end = core_end(p->at);
-	char path[PATH_MAX];
+	rk_say(RK_INFO, "Mirror %s: %s-%d will be copied again from offset %" PRId64 ", as --accept-loss allows, because %s.",
+	    p->mirror->name, p->at->topic->name.at, p->at->index, p->source_start, cause);
+	drop_records(p, KP_TRUNCATION_ALL, p->source_start);
+}
 
-	p->needs_epoch = p->truncated = true;
-	enum rk_err err = core_mirror_restart(p->at, p->source_start);
-	if (err != RK_OK) {
-		mirror_fail_storage(p, err);
-		return;
-	}
-	rk_say(RK_WARN, "Mirror %s: dropped offsets %" PRId64 " to %" PRId64 " of %s-%d, as --accept-loss allows, because %s. "
-	    "Copying begins again at offset %" PRId64 ". The records are saved in %s/*.cut; see doc/recovery.md.",
-	    p->mirror->name, start, end - 1, p->at->topic->name.at, p->at->index, cause, p->source_start,
-	    st_log_path(p->at->log, path));
-	p->source_offset = -1;
-	mirror_enter(p, p->fetcher, PHASE_COMPARE);
+static void
+on_unknown_history(struct mirror_partition *p)
+{
+	if (p->accept_loss)
+		start_over(p, "the logs cannot be compared");
+	else
+		mirror_fail(p, MIRROR_HISTORY_UNKNOWN, "The source may never have had offsets %" PRId64 " to %" PRId64 " as they are "
+		    "here: it has deleted them, and may have had an unclean election, a restore or a failover since the last "
+		    "comparison. The records here are kept. If that lost none of them, use --recover to continue after them. "
+		    "Otherwise stop the topic, or use --recover --accept-loss to set them all aside.", core_start(p->at),
+		    core_end(p->at) - 1);
 }
 
 void
@@ -173,7 +224,7 @@ keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 
 	if (!p->at->topic->rules.compact || shared <= rk_max(start, p->source_start)) /* then no record stays */
 		return true;
-	enum rk_err err = st_log_end_below(p->at->log, &cut); /* as core_mirror_truncate does */
+	enum rk_err err = st_log_end_below(p->at->log, &cut); /* as core_truncation_apply does */
 	if (err == RK_OK && cut > start)
 		err = st_log_may_have_marker(p->at->log, cut, &marker);
 	if (err != RK_OK)
@@ -188,21 +239,18 @@ keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 	return err == RK_OK && !marker;
 }
 
-/* False: the partition has failed, or retries. */
-static bool
-drop_records(struct mirror_partition *p, int64_t shared, bool all)
+/* This cluster may have compacted earlier values away because of its own records, which it now gives up. */
+static void
+copy_compacted_again(struct mirror_partition *p, int64_t shared)
 {
-	enum rk_err err = all ? core_mirror_restart(p->at, p->source_start) : core_mirror_truncate(p->at, shared);
-
-	if (err == RK_NOT_AT_HAND)
-		mirror_retry(p);
-	else if (err == RK_NOT_FOUND)
-		mirror_fail(p, MIRROR_STORAGE, "The log cannot be truncated at offset %" PRId64 ", because the records before it "
-		    "are missing or damaged in remote storage. Run rookery tiered-storage --check. If they are lost, stop the "
-		    "topic, or delete it here to copy it again.", shared);
-	else if (err != RK_OK)
-		mirror_fail_storage(p, err);
-	return err == RK_OK;
+	RK_RARE("mirror: a compacted log that is ahead fails back");
+	if (p->accept_loss)
+		start_over(p, "compaction may have removed the earlier values of the dropped keys");
+	else
+		mirror_fail(p, MIRROR_DIVERGED, "The source does not have offsets %" PRId64 " to %" PRId64 ". They cannot be "
+		    "truncated, because compaction may have removed the earlier values of their keys. The records here are kept. Use "
+		    "--recover --accept-loss to set them all aside and copy the source's log, which starts at offset %" PRId64 ".",
+		    shared, core_end(p->at) - 1, p->source_start);
 }
 
 static void
@@ -216,11 +264,14 @@ diverged(struct mirror_partition *p, int64_t shared)
 	bool announced = failing_back(p) && !p->at->topic->mirror->aligned;
 	const char *consent = undoing ? "--undo-stop" : announced ? "the fail-back" : p->accept_loss ? "--accept-loss"
 	    : follows ? "mirror.unclean.leader.election.enable" : NULL;
-	char path[PATH_MAX];
 
 	/* Followers could not tell the source's new records in that epoch from the old ones. */
 	if (p->source_epoch <= last_epoch(p) && !undoing) {
 		mirror_fail_replaced(p, "its log has shrunk within one leader epoch");
+		return;
+	}
+	if (p->at->topic->rules.compact && (undoing || announced) && shared > core_start(p->at)) {
+		copy_compacted_again(p, shared);
 		return;
 	}
 	if (!keeps_transactions_closed(p, shared))
@@ -241,18 +292,11 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    "--recover --accept-loss to set them all aside and follow the source.", p->source_start);
 		return;
 	}
-	shared = incomparable ? core_start(p->at) : shared;
 	RK_RARE("mirror: diverged records are dropped");
-	p->needs_epoch = p->truncated = true; /* so that consumers validate their positions */
-	if (!drop_records(p, shared, incomparable))
-		return;
-	rk_say(RK_WARN, "Mirror %s: dropped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source does not have, as "
-	    "%s allows. The records are saved in %s/*.cut; see doc/recovery.md.", p->mirror->name,
-	    rk_min(shared, core_end(p->at)), end - 1, p->at->topic->name.at, p->at->index, consent,
-	    st_log_path(p->at->log, path));
-	rk_assert(core_end(p->at) <= rk_max(shared, p->source_start));
-	p->source_offset = -1;
-	mirror_enter(p, p->fetcher, undoing ? PHASE_FIND_START : PHASE_COMPARE);
+	rk_say(RK_INFO, "Mirror %s: the source does not have offsets %" PRId64 " to %" PRId64 " of %s-%d. They will be "
+	    "dropped, as %s allows.", p->mirror->name, incomparable ? core_start(p->at) : shared, end - 1,
+	    p->at->topic->name.at, p->at->index, consent);
+	drop_records(p, incomparable ? KP_TRUNCATION_ALL : KP_TRUNCATION_TAIL, incomparable ? p->source_start : shared);
 }
 
 /* The mirror would have deleted all offsets below the source's start anyway. Without topic IDs, the source may be a new
@@ -340,9 +384,7 @@ is_ready(struct mirror_partition *p)
 		return false;
 	}
 	if (waits_for_replicas(p)) {
-		if (p->problem != MIRROR_NO_PROBLEM)
-			mirror_clear_problem(p);
-		mirror_retry(p);
+		await_replicas(p);
 		return false;
 	}
 	p->truncated = false;
@@ -365,6 +407,10 @@ mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 	}
 	if (shared < core_end(p->at)) {
 		diverged(p, shared);
+		return;
+	}
+	if (mirror_history_unknown(p)) {
+		on_unknown_history(p);
 		return;
 	}
 	if (p->first_offset > core_end(p->at) && p->at->topic->mirror->undo_epoch > 0 && !is_ready(p))

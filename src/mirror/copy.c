@@ -234,6 +234,7 @@ end_partition(struct mirror_partition *p, const part_res *o, int64_t now_ms)
 	int64_t ahead_ms = rk_min(AHEAD_MS, core_settings(p->mirror->set->core)->replica_lag_time_max_ms / 4);
 
 	p->answered = p->fetched = true;
+	mirror_history_compared(p);
 	mirror_lag_update(p, o->high_watermark, now_ms);
 	mirror_hanging_update(p, o, now_ms);
 	if (end >= o->high_watermark)

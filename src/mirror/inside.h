@@ -11,6 +11,7 @@
 #include "base/say.h"
 #include "src/core/observers.h"
 #include "src/core/replication/mirror.h"
+#include "src/core/replication/truncation.h"
 #include "src/mirror/mirror.h"
 #include "src/mirror/status.h"
 
@@ -40,6 +41,13 @@ struct mirror_hanging {
 	int64_t offset; /* of the transaction's first record; -1: there is none */
 	int64_t since_ms;
 	char *message;  /* NULL: it is not reported yet */
+};
+
+struct mirror_history { /* of the source; see history.c */
+	int32_t reported; /* -1: the source does not report it */
+	int32_t compared; /* by this leader, or confirmed by the operator */
+	int32_t sent;     /* to the controller */
+	bool has_epoch;   /* the source still knows where this log's last epoch ends */
 };
 
 struct mirror_partition {
@@ -77,6 +85,9 @@ struct mirror_partition {
 	enum mirror_problem problem;
 	char *message;
 	struct mirror_hanging hanging;
+	struct mirror_history history;
+	enum kp_truncation wanted;      /* what the controller is asked to record in this leader epoch */
+	int64_t wanted_offset;
 	uint8_t tries;
 	bool logged;        /* the problem */
 	bool in_session;    /* the source's fetch session has it */
@@ -86,7 +97,9 @@ struct mirror_partition {
 	bool anonymous;     /* the source has no topic IDs or no epochs, so it may be a new topic of the same name */
 	bool probe_due;     /* the source has committed the probe's offset */
 	bool probe_failed;  /* the source could not serve it */
+	bool probe_matched; /* a batch before the probe is equal */
 	bool differed;      /* the last verification failed, and is repeated */
+	bool unrecorded;    /* an earlier release in the cluster keeps the controller from recording a truncation */
 	bool truncated;     /* by this leader; nothing is copied until the replicas have followed */
 	bool followed;      /* see mirror_followed */
 	bool accept_loss;   /* until the next comparison has passed */
@@ -169,6 +182,13 @@ mirror_source_name(const struct mirror_partition *p)
 	return (struct rk_str){ name.at + skip, name.len - skip };
 }
 
+/* Records that the source deletes are deleted here too. */
+static inline bool
+mirror_follows_start(const struct mirror_partition *p)
+{
+	return p->mirror->conf.sync_log_start_enabled && !p->at->topic->conf->mirror_keep_history;
+}
+
 /* --- mirror.c */
 struct mirror *mirror_get(struct mirror_set *, const char *name);
 bool mirror_usable(struct mirror *);
@@ -219,7 +239,6 @@ bool mirror_begin(struct mirror_partition *); /* moves a new log to first_offset
 /* --- compare.c: what their responses mean for one partition */
 void mirror_on_leader(struct mirror_partition *, struct rk_uuid topic_id, int32_t leader, int32_t epoch);
 void mirror_on_incomparable(struct mirror_partition *, const char *cause); /* fails, or starts over with consent */
-bool mirror_follows_start(const struct mirror_partition *); /* records that the source deletes are deleted here too */
 void mirror_on_start(struct mirror_partition *, int64_t offset);
 int32_t mirror_epoch_to_compare(const struct mirror_partition *);
 void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);
@@ -230,6 +249,11 @@ void mirror_verify_skip(struct mirror_partition *, const char *why);
 void mirror_verify_remember(struct mirror_partition *, const uint8_t *batch); /* this log has it */
 /* Takes the response to a probe. True: the source continues this log, and its new records begin at *pos. */
 bool mirror_verify(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int32_t *pos);
+
+/* --- history.c */
+bool mirror_history_unknown(struct mirror_partition *); /* nothing shows that the source continues this log */
+void mirror_history_compared(struct mirror_partition *);
+bool mirror_history_due(struct mirror_partition *); /* true: a new leader epoch must record the comparison */
 
 /* --- hanging.c */
 void mirror_hanging_update(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int64_t now_ms);
@@ -251,7 +275,7 @@ void mirror_release(struct mirror_partition *); /* from HELD */
 
 /* --- status.c */
 bool mirror_problem_final(enum mirror_problem);
-/* No election can undo a truncation of this leader or an earlier one. */
+/* No electable replica has a record that this leader or an earlier one has dropped. */
 bool mirror_followed(struct mirror_partition *);
 /* Brings contact_ms and complete_ms up to date: an incremental fetch confirms the partitions that it leaves out. */
 void mirror_lag_refresh(struct mirror_partition *);

@@ -170,6 +170,9 @@ mirror_pace_progress(struct mirror_fetcher *f, int64_t now_ms)
 		struct mirror_partition *p = rk_of(l, struct mirror_partition, in_phase);
 		l = l->next;
 		mirror_hanging_report(p, now_ms);
-		check_progress(p);
+		if (mirror_history_due(p))
+			mirror_raise_epoch(p);
+		else
+			check_progress(p);
 	}
 }

@@ -93,6 +93,11 @@ mirror_writable(struct mirror_partition *p)
 {
 	struct st_log *log;
 
+	if (p->at->truncating && p->tries >= 2 * MIRROR_QUIET_TRIES) {
+		mirror_fail(p, MIRROR_STORAGE, "The leader has not truncated its log yet, and serves no clients until then. If this "
+		    "lasts, check its disk, the free space, and a tiered topic's store.");
+		return false;
+	}
 	if (core_check_leader(p->at, -1) != RK_OK || core_stopping(p->mirror->set->core)) {
 		RK_RARE("mirror: the local leader is suspended or stopping");
 		mirror_retry(p);
@@ -285,11 +290,15 @@ update(void *set, struct core_partition *at)
 	if (restart) {
 		p->needs_epoch = p->followed = p->core.compared = false;
 		p->known_end = 0;
+		p->wanted = KP_TRUNCATION_NONE;
+		p->unrecorded = false;
 	}
 	p->leader_epoch = at->leader_epoch;
 	/* The permission is used up by moving on to another epoch. */
 	if (t->accept_loss_epoch > 0 && t->accept_loss_epoch == at->leader_epoch && !p->needs_epoch)
 		restart = p->accept_loss = p->accept_holes = p->needs_epoch = true;
+	if (p->problem == MIRROR_HISTORY_UNKNOWN && restart && t->recover_epoch == at->leader_epoch)
+		mirror_history_compared(p);
 	if (restart || (t->state != META_MIRROR_MIRRORING && !mirror_problem_final(p->problem)))
 		forget_problem(p);
 	if (t->state != META_MIRROR_MIRRORING)

@@ -1,4 +1,4 @@
-/* raise.c - has the controller raise leader epochs, and record the one failure that a new leader could not find again.
+/* raise.c - has the controller raise leader epochs, and record what a new leader could not find again.
  * A request is repeated until its result arrives in the metadata. */
 #include "base/limits/limit.h"
 #include "protocol/gen/update_mirror_topics.h"
@@ -52,7 +52,8 @@ build(struct mirror *m, struct rk_arena *a)
 	for (uint32_t i = 0; i < count; i++) {
 		struct mirror_partition *p = rk_of(m->fencing.next, struct mirror_partition, in_phase);
 		int32_t n = q->topics.len;
-		int8_t operation = p->phase == PHASE_FENCE ? KP_UPDATE_RAISE_EPOCHS : KP_UPDATE_LAGGED;
+		int8_t operation = p->phase != PHASE_FENCE ? KP_UPDATE_LAGGED
+		    : p->wanted != KP_TRUNCATION_NONE ? KP_UPDATE_TRUNCATE : KP_UPDATE_RAISE_EPOCHS;
 		rk_list_del(&p->in_phase);
 		if (n == 0 || topics[n - 1].operation != operation || !rk_uuid_eq(topics[n - 1].topic_id, p->at->topic->id))
 			topics[q->topics.len++] = (topic_req){ .operation = operation, .name = rk_lit(""),
@@ -60,6 +61,10 @@ build(struct mirror *m, struct rk_arena *a)
 		topics[q->topics.len - 1].partitions.len++;
 		parts[i].partition_index = p->at->index;
 		parts[i].leader_epoch = p->leader_epoch;
+		parts[i].truncation = (int8_t)p->wanted;
+		parts[i].truncation_offset = p->wanted_offset;
+		parts[i].followed = p->at->truncation.pending != KP_TRUNCATION_NONE; /* see end_truncation */
+		parts[i].source_history = p->history.sent;
 		parts[i].new_leader_epoch = (int32_t)rk_max(p->leader_epoch + 1, p->source_epoch + META_MIRROR_EPOCH_MARGIN);
 	}
 	return q;
@@ -89,7 +94,12 @@ fail_topic(struct mirror_set *s, const topic_req *t, enum rk_err err, struct rk_
 	for (int32_t i = 0; i < t->partitions.len; i++) {
 		const struct core_partition *at = core_partition(core_topic_of(s->core, t->topic_id),
 		    t->partitions.at[i].partition_index);
-		if (at != NULL && at->mirror != NULL && at->mirror->phase == PHASE_FENCE)
+		if (at == NULL || at->mirror == NULL || at->mirror->phase != PHASE_FENCE)
+			continue;
+		at->mirror->unrecorded = t->operation == KP_UPDATE_TRUNCATE && err == RK_INVALID_REQUEST;
+		if (at->mirror->unrecorded)
+			mirror_retry(at->mirror);
+		else
 			mirror_fail(at->mirror, MIRROR_CONTROLLER, "The controller did not raise the partition's leader epoch (%s). %.*s",
 			    rk_err_name(err), message.len, message.at);
 	}

@@ -2,7 +2,7 @@
  *
  * A source that was restored from a backup, or a new topic without an ID, uses the same epochs for other records. So
  * the first fetch begins at the last copied offset. If compaction has removed that at the source, further fetches go
- * back in growing steps. */
+ * back in growing steps, and then forward to the source's last batch below this log's end. */
 #include "protocol/batch.h"
 #include "protocol/gen/fetch.h"
 #include "src/mirror/inside.h"
@@ -27,7 +27,7 @@ mirror_verify_begin(struct mirror_partition *p)
 	p->probe = rk_max(core_start(p->at), p->source_start) < end ? end - 1 : -1;
 	if (p->probe >= 0 && p->probe_failed && p->accept_holes && !p->differed)
 		mirror_verify_skip(p, "as --accept-loss allows");
-	p->probe_due = p->probe_failed = false;
+	p->probe_due = p->probe_failed = p->probe_matched = false;
 	p->stalled_checks = 0;
 }
 
@@ -145,6 +145,8 @@ on_hole(struct mirror_partition *p, const uint8_t *next)
 {
 	int64_t end = core_end(p->at), distance = end - p->probe;
 
+	if (p->probe_matched)
+		return true;
 	if (p->probe > p->source_start) {
 		p->probe = distance > (end - p->source_start) / STEP_FACTOR ? p->source_start : end - distance * STEP_FACTOR;
 		p->stalled_checks = 0;
@@ -183,6 +185,14 @@ mirror_verify(struct mirror_partition *p, const struct kp_fetch_res_responses_pa
 	}
 	if (!(last != NULL ? on_batch(p, last) : on_hole(p, o->records.at)))
 		return false;
+	if (last != NULL && (shape != RK_OK || at == o->records.len) && kp_batch_last(last) >= p->probe
+	    && kp_batch_last(last) + 1 < core_end(p->at)) {
+		p->probe = kp_batch_last(last) + 1;
+		p->probe_matched = true;
+		p->stalled_checks = 0;
+		mirror_session_update(p);
+		return false;
+	}
 	p->probe = -1;
 	p->differed = false;
 	*pos = at;

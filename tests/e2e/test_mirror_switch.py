@@ -171,10 +171,37 @@ def test_gap(east, west, check):
     back = Mirror("gap", west, east)
     for option in "--dry-run", "--fail-back":
         check.says(f"{option} refuses a source that has deleted the place where the logs meet", back("--start", option), 1,
-                   "would drop 5 older records", "--accept-loss")
+                   "would drop 5 records that may never have reached the source", "--accept-loss")
     check.says("with --accept-loss, the failed partition is reported", back("--start", "--fail-back", "--accept-loss"), 1,
-               "also drops 5 older records", "gap-0 is FAILED", "--recover --accept-loss")
+               "gap drops 5 records", "5 of these records may never have reached", "gap-0 is FAILED", "--recover --accept-loss")
     check.equal("and has its records until then", values(east, "gap"), ["east"] * 5)
+
+
+def test_hidden_failover(east, west, check):
+    create(east, "hidden", 3)
+    succeeds(Mirror("hidden", east, west).start()("--stop"))
+    produce(east, "hidden", 2), produce(west, "hidden", 3), west.c.delete_records("hidden", {0: 5})
+    back = Mirror("hidden", west, east)
+    check.says("a source that has deleted exactly these offsets is not followed", back("--start", "--fail-back"), 1, "may never have had offsets 0 to 4")
+    succeeds(back("--recover"))
+    back.catch_up()
+    check.equal("until the operator says so", values(east, "hidden"), ["east"] * 5 + ["west"])
+
+
+@pytest.mark.parametrize("undo", [False, True])
+def test_compacted_ahead(east, west, check, undo):
+    create(east, "ahead", 3)
+    forth = Mirror("ahead", east, west).start()
+    succeeds(forth("--stop"))
+    for site in east, west:
+        produce(site, "ahead", 2), configure(site, "ahead", "--add-config", "cleanup.policy=compact")
+    m, options = (forth, ["--undo-stop", "--accept-loss"]) if undo else (Mirror("ahead", west, east), ["--fail-back"])
+    before = values(m.site, "ahead")
+    check.says("a compacted topic that is ahead waits for consent", m("--start", *options), 1, "ahead-0 is FAILED", "--recover --accept-loss")
+    check.equal("read-only, with its records", (produce(m.site, "ahead"), values(m.site, "ahead")), (POLICY_VIOLATION, before))
+    succeeds(m("--recover", "--accept-loss"))
+    m.catch_up()
+    check.equal("and is then copied again", values(m.site, "ahead"), values(m.source, "ahead"))
 
 
 def test_policy(east, west, check):

@@ -109,7 +109,7 @@ serve_epoch_end(struct connection *c, const struct kp_offset_for_leader_epoch_re
 {
 	int32_t asked = q->topics.at->partitions.at->leader_epoch, i = source.batches;
 	struct kp_offset_for_leader_epoch_res_topics_partitions p = { .leader_epoch = asked, .end_offset = source.end,
-		.error_code = epoch_error(q->topics.at->partitions.at->current_leader_epoch) };
+		.history = source.history, .error_code = epoch_error(q->topics.at->partitions.at->current_leader_epoch) };
 	struct kp_offset_for_leader_epoch_res_topics t = { rk_lit("t"), { &p, 1 } };
 
 	for (; i > 0 && kp_batch_epoch(source.batch[i - 1].at) > asked; i--)
@@ -270,6 +270,17 @@ publish(void *arg, int16_t type, int16_t version, const void *record, int64_t of
 	meta_view_end(&v);
 }
 
+static void
+commit_and_publish(void)
+{
+	struct rk_arena a;
+
+	t_commit();
+	rk_arena_init(&a, 1 << 20);
+	ck_assert_int_eq(meta_each((const uint8_t *)t_batch.at, (uint32_t)t_batch.len, &a, publish, NULL), RK_OK);
+	rk_arena_free(&a);
+}
+
 void
 setting_is(const char *key, const char *value)
 {
@@ -283,7 +294,6 @@ void
 mirror_is(struct meta_mirror_topic m, int32_t at_least)
 {
 	struct meta_topic topic = { rk_lit("t"), part("t", 0)->topic->id, 1 };
-	struct rk_arena a;
 
 	m.id = topic.id;
 	m.source_id = part("t", 0)->topic->mirror == NULL ? source.topic_id : part("t", 0)->topic->mirror->source_id;
@@ -294,10 +304,7 @@ mirror_is(struct meta_mirror_topic m, int32_t at_least)
 		meta_mirror_plan_transition(&t_plan, &topic, &m, at_least);
 	else
 		meta_mirror_plan_state(&t_plan, &m);
-	t_commit();
-	rk_arena_init(&a, 1 << 20);
-	ck_assert_int_eq(meta_each((const uint8_t *)t_batch.at, (uint32_t)t_batch.len, &a, publish, NULL), RK_OK);
-	rk_arena_free(&a);
+	commit_and_publish();
 }
 
 void
@@ -335,13 +342,24 @@ mirror_restart(bool cleanly)
 	broker_start();
 }
 
-static void
+static enum rk_err
 update(const struct kp_update_mirror_topics_req_topics *t)
 {
 	struct meta_mirror_topic m = *part("t", 0)->topic->mirror;
+	struct kp_partition_record r;
 
-	m.lagged |= t->operation == KP_UPDATE_LAGGED;
-	mirror_is(m, t->operation == KP_UPDATE_RAISE_EPOCHS ? t->partitions.at->new_leader_epoch : -1);
+	if (t->operation == KP_UPDATE_TRUNCATE && source.old_controller)
+		return RK_INVALID_REQUEST;
+	if (t->operation == KP_UPDATE_LAGGED) {
+		m.lagged = true;
+		mirror_is(m, -1);
+	} else if (t->partitions.at->leader_epoch == part("t", 0)->leader_epoch) {
+		t_begin();
+		ck_assert(meta_partition(&t_plan.view, m.id, 0, &b.arena, &r));
+		meta_mirror_plan_raise(&t_plan, &r, t->operation, t->partitions.at);
+		commit_and_publish();
+	}
+	return RK_OK;
 }
 
 void
@@ -350,10 +368,8 @@ run_ms(int64_t ms)
 	for (; ms > 0; ms -= STEP_MS) {
 		rk_list_each(&connections, i)
 			serve(rk_of(i, struct connection, link));
-		if (raising != NULL && !source.controller_down)
-			update(raising->topics.at);
 		if (raising != NULL)
-			mirror_on_raised(set, source.controller_down ? RK_REQUEST_TIMED_OUT : RK_OK,
+			mirror_on_raised(set, source.controller_down ? RK_REQUEST_TIMED_OUT : update(raising->topics.at),
 			    &(struct kp_update_mirror_topics_res){ 0 });
 		raising = NULL;
 		pass(STEP_MS);
@@ -372,7 +388,7 @@ status(void)
 void
 source_begin(void)
 {
-	source = (struct source){ .cluster_id = "source", .topic_id = { { 42 } }, .connection = 1 };
+	source = (struct source){ .cluster_id = "source", .topic_id = { { 42 } }, .connection = 1, .history = -1 };
 	rk_list_init(&connections);
 	broker_made = attach;
 	broker_begin();

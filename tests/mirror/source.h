@@ -12,6 +12,8 @@ extern struct source {
 	const char *cluster_id;
 	struct rk_uuid topic_id; /* zero: it behaves as Kafka 2.1 */
 	int32_t epoch, start_epoch;
+	int32_t history;      /* -1: as Kafka */
+	bool old_controller;  /* it records no truncation */
 	int64_t start, stable, end;
 	struct rk_str batch[SOURCE_BATCHES_MAX];
 	int32_t batches;

@@ -163,6 +163,97 @@ START_TEST(records_that_cannot_be_compared_are_durably_deleted_before_the_next)
 }
 END_TEST
 
+static void
+keep_two_batches(void)
+{
+	setting_is("sync.log.start.enabled", "false");
+	source.history = 0;
+	add(2);
+	mirror_start();
+}
+
+static void
+delete_copied_offsets(void)
+{
+	source.start = source.end;
+	add(1);
+	reconnect();
+}
+
+START_TEST(a_history_that_a_deletion_hides_needs_a_decision)
+{
+	keep_two_batches();
+	source.history = ++source.epoch;
+	delete_copied_offsets();
+	assert_is(MIRROR_FAILED, MIRROR_HISTORY_UNKNOWN, 4);
+	mirror_is((struct meta_mirror_topic){ 0 }, 0);
+	reconnect();
+	assert_is(MIRROR_FAILED, MIRROR_HISTORY_UNKNOWN, 4);
+	mirror_is((struct meta_mirror_topic){ .recover_epoch = part("t", 0)->leader_epoch + 1 }, 0);
+	reconnect();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 6);
+	ck_assert_int_eq(status().log_start, 0);
+}
+END_TEST
+
+START_TEST(a_history_that_was_compared_once_needs_none)
+{
+	keep_two_batches();
+	source.history = ++source.epoch;
+	reconnect();
+	mirror_restart(false);
+	source.epoch++;
+	delete_copied_offsets();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 6);
+}
+END_TEST
+
+START_TEST(a_recorded_truncation_outlasts_a_stop_and_spares_its_records)
+{
+	keep_two_batches();
+	source_truncate(1);
+	source.epoch++;
+	mirror_is((struct meta_mirror_topic){ .accept_loss_epoch = part("t", 0)->leader_epoch + 1 }, 0);
+	while (part("t", 0)->truncation.epoch == 0)
+		run_ms(1);
+	mirror_stop();
+	mirror_restart(false);
+	run_ms(500);
+	assert_is(MIRROR_STOPPED, MIRROR_NO_PROBLEM, 2);
+	ck_assert_int_eq(put(part("t", 0), batch_of(3, 0)).err, RK_OK);
+	mirror_restart(true);
+	run_ms(500);
+	assert_is(MIRROR_STOPPED, MIRROR_NO_PROBLEM, 5);
+}
+END_TEST
+
+START_TEST(a_leader_truncates_by_itself_under_an_earlier_controller)
+{
+	source.old_controller = true;
+	keep_two_batches();
+	source_truncate(1);
+	source.epoch++;
+	mirror_accept_loss();
+	reconnect();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 2);
+}
+END_TEST
+
+START_TEST(the_steps_back_do_not_pass_over_a_differing_batch)
+{
+	setting_is("fetch.response.max.bytes", "1024");
+	config_is("t", "cleanup.policy", "compact");
+	add(60);
+	mirror_start();
+	source_truncate(40);
+	add(22);
+	while (source.batches > 43)
+		source_remove(41);
+	reconnect();
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 120);
+}
+END_TEST
+
 START_TEST(records_of_an_undone_stop_are_not_committed)
 {
 	add_follower();
@@ -236,6 +327,11 @@ main(void)
 		a_source_whose_log_ends_in_a_gap_is_followed,
 		a_truncation_is_complete_when_the_electable_replicas_have_followed,
 		records_that_cannot_be_compared_are_durably_deleted_before_the_next,
+		a_history_that_a_deletion_hides_needs_a_decision,
+		a_history_that_was_compared_once_needs_none,
+		a_recorded_truncation_outlasts_a_stop_and_spares_its_records,
+		a_leader_truncates_by_itself_under_an_earlier_controller,
+		the_steps_back_do_not_pass_over_a_differing_batch,
 		records_of_an_undone_stop_are_not_committed,
 		the_sources_records_are_committed_when_it_passes_the_undone_boundary,
 		a_transaction_that_only_the_copy_has_open_is_reported,

@@ -14,6 +14,7 @@
 #include "src/config/config.h"
 #include "src/core/core.h"
 #include "src/core/lease.h"
+#include "src/core/replication/truncation.h"
 #include "src/core/partition/cold.h"
 #include "src/core/session.h"
 #include "src/core/problems.h"
@@ -312,6 +313,8 @@ judge(struct want *w, struct api_fetch_place *at)
 	enum rk_err err = w->fetch->anywhere ? core_check_replica(p, w->leader_epoch) : core_check_leader(p, w->leader_epoch);
 	if (err != RK_OK && core_lease_may_fetch(p, w->leader_epoch, w->fetch->anywhere, w->offset, w->fetch->committed))
 		err = RK_OK;
+	if (err == RK_OK && core_truncation_hides(p))
+		err = RK_NOT_LEADER_OR_FOLLOWER;
 	if (err == RK_OK)
 		err = api_fetch_place(p, w->offset, w->last_epoch, at);
 	return err == RK_OK && w->fetch->committed && stable_offset_unknown(p, at->log) ? RK_OFFSET_NOT_AVAILABLE : err;

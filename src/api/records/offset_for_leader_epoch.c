@@ -4,11 +4,22 @@
 #include "src/api/handlers.h"
 #include "src/api/may.h"
 #include "src/api/steps.h"
-#include "src/core/core.h"
+#include "src/core/replication/mirror.h"
 
 typedef struct kp_offset_for_leader_epoch_req_topics topic_in;
 typedef struct kp_offset_for_leader_epoch_req_topics_partitions part_in;
 typedef struct kp_offset_for_leader_epoch_res_topics_partitions part_out;
+
+static void
+add_history(const struct core_partition *p, int32_t asked, part_out *o)
+{
+	int32_t epoch;
+	int64_t end;
+
+	o->history = core_mirror_history(p);
+	o->has_epoch = p->log != NULL && asked >= 0 && st_log_epoch_end(p->log, asked, &epoch, &end) == RK_OK
+	    && epoch == asked;
+}
 
 static void
 one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_in *in, part_out *o)
@@ -28,6 +39,8 @@ one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_i
 			     : core_check_leader(p, in->current_leader_epoch);
 	if (err == RK_OK)
 		err = core_epoch_end(p, in->leader_epoch, &o->leader_epoch, &o->end_offset);
+	if (err == RK_OK && ((const struct kp_offset_for_leader_epoch_req *)c->req)->wants_history)
+		add_history(p, in->leader_epoch, o);
 	o->error_code = rk_err_wire(err);
 }
 

@@ -128,6 +128,11 @@ suggest_for_failure(struct cmd_doctor *d, const char *mirror, const struct findi
 	    : rk_str_is(problem, "retention_passed") ? "sets aside the records here, and continues after the gap"
 	    : rk_str_is(problem, "compaction_passed") ? "continues without what the source has compacted away" : NULL;
 
+	if (rk_str_is(problem, "history_unknown")) {
+		cmd_doctor_or(d, "continues after the records here; only if the source had them all", "cluster-mirrors --recover %s",
+		    topics);
+		loss = "sets aside the records here, and follows the source";
+	}
 	if (rk_str_is(problem, "old_message_format"))
 		loss = "skips the old messages, once the source has deleted them";
 	if (loss != NULL)

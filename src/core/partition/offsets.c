@@ -254,7 +254,7 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 	int64_t aside_bytes = 0;
 
 	rk_assert(r.offset >= 0 && r.kind < rk_countof(change));
-	rk_assert(!p->leads || p->restoring || core_read_only(p));
+	rk_assert(!p->leads || p->restoring || p->truncating || core_read_only(p));
 	enum rk_err err = p->broken ? RK_KAFKA_STORAGE_ERROR : core_log_for_write(p, &log);
 	if (err != RK_OK)
 		return err;

@@ -342,7 +342,7 @@ core_check_epoch(const struct core_partition *p, int32_t client_epoch)
 	if (client_epoch != -1 && client_epoch > p->leader_epoch)
 		return RK_UNKNOWN_LEADER_EPOCH;
 	rk_assert(client_epoch == -1 || client_epoch == p->leader_epoch);
-	return p->leads && !p->restoring && !needs_store(p) ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
+	return p->leads && !p->restoring && !p->truncating && !needs_store(p) ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER;
 }
 
 static void
@@ -353,7 +353,7 @@ advance_high(struct core_partition *p)
 	int64_t to = p->set != NULL ? core_set_high(p, own) : p->isr <= 1 && !p->under_min_racks ? own : p->high;
 
 	rk_assert(p->leads && log != NULL);
-	if (to > p->high && !core_mirror_holds_high(p))
+	if (to > p->high && !p->truncating && !core_mirror_holds_high(p))
 		core_raise_high(p, to);
 }
 

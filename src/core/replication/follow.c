@@ -8,6 +8,7 @@
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
+#include "src/meta/election/dispute.h"
 #include "storage/log/order.h"
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, DISPUTE_PAUSE_MS = 500 };
@@ -246,7 +247,7 @@ may_dispute(const struct core_follow *f)
 {
 	const struct core_partition *p = f->partition;
 
-	return f->uncompared && core_follow_disputable(p) && (p->restore_epoch <= 0 || f->told_last_epoch >= p->restore_epoch);
+	return f->uncompared && core_follow_disputable(p) && meta_survives_restore(p->restore_epoch, f->told_last_epoch);
 }
 
 static void

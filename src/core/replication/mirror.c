@@ -6,6 +6,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
+#include "storage/log/producers.h"
 #include "storage/tiered/tiered.h"
 
 void
@@ -75,23 +76,6 @@ core_mirror_append(struct core_partition *p, const uint8_t *batches, uint32_t le
 	else
 		core_advance(p);
 	return err;
-}
-
-enum rk_err
-core_mirror_truncate(struct core_partition *p, int64_t offset)
-{
-	struct st_log *log;
-	enum rk_err err = open_for_write(p, &log);
-
-	int64_t lowest = rk_min(offset, core_start(p));
-	/* If the log ended in a gap of compaction, no follower could reach its end. */
-	if (err == RK_OK)
-		err = st_log_end_below(log, &offset);
-	if (err != RK_OK)
-		return err;
-	offset = rk_max(offset, lowest);
-	enum core_rewind_kind kind = offset <= core_start(p) ? CORE_RESTART : CORE_TRUNCATE;
-	return core_rewind_tiered(p, (struct core_rewind){ .kind = kind, .offset = offset });
 }
 
 enum rk_err
@@ -191,6 +175,17 @@ core_mirror_compared(struct core_partition *p)
 
 	leader->compared = true;
 	core_advance(p);
+}
+
+int32_t
+core_mirror_history(const struct core_partition *p)
+{
+	const struct meta_mirror_topic *m = p->topic->mirror;
+	int64_t epoch = rk_max(rk_max(p->unclean_epoch, p->restore_epoch), rk_max(p->raised_epoch, p->truncation.epoch));
+
+	if (m != NULL)
+		return (int32_t)rk_max(epoch, rk_max(m->boundary_epoch, m->fail_back_epoch));
+	return (int32_t)rk_max(epoch, p->leader_epoch / ST_EPOCH_JUMP * ST_EPOCH_JUMP); /* it was restored or stopped */
 }
 
 bool

@@ -15,8 +15,6 @@ struct core_mirror_leader {
 /* These need core_check_leader to pass. After an error the log is usable, unless the partition is broken. */
 /* Appends whole, verified batches whose epochs are below the partition's. */
 rk_must_use enum rk_err core_mirror_append(struct core_partition *, const uint8_t *batches, uint32_t len);
-/* Sets aside the records from offset on, even committed ones. Blocks on I/O. */
-rk_must_use enum rk_err core_mirror_truncate(struct core_partition *, int64_t offset);
 /* Sets aside all records, and continues at offset. Blocks on I/O. */
 rk_must_use enum rk_err core_mirror_restart(struct core_partition *, int64_t offset);
 /* The same, but deletes them. */
@@ -32,11 +30,14 @@ int64_t core_mirror_source_start(const struct core_partition *);
 /* True if every in-sync replica has fetched at the log's end in this leader epoch, and that end is committed. */
 bool core_fully_replicated(struct core_partition *);
 /* True if every replica that could be elected has shown, in this leader epoch, that it has no record which this log
- * lacks. Until then, an election can undo a truncation. */
+ * lacks. */
 bool core_mirror_followed(struct core_partition *);
 void core_mirror_compared(struct core_partition *); /* the source has all of this log's epochs */
 /* True if a follower's log ends in a gap before this log's first epoch, so that its records cannot be compared. */
 bool core_mirror_incomparable(struct core_partition *, int64_t fetch_offset, int32_t last_epoch);
+
+/* For any leader, as a mirror's source: the latest leader epoch in which it may have lost committed records; or 0. */
+int32_t core_mirror_history(const struct core_partition *);
 
 /* --- for src/core */
 /* The log may end with records that an undone stop drops. They must be neither committed nor acknowledged. */

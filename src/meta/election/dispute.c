@@ -55,12 +55,11 @@ committed_limit(const struct kp_partition_record *r, const struct meta_contender
 	return log->end;
 }
 
-/* A restore has replaced the logs from before it on purpose. */
 static bool
 gives_way(const struct kp_partition_record *r, const struct meta_contender *c, const struct meta_contender *claimant)
 {
 	return lacks_committed(c->log, claimant->log) && committed_limit(r, c, claimant) <= fork_offset(c->log, claimant->log)
-	    && (r->restore_epoch <= 0 || claimant->log->epoch[0].epoch >= r->restore_epoch);
+	    && meta_survives_restore(r->restore_epoch, claimant->log->epoch[0].epoch);
 }
 
 bool

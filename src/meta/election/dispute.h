@@ -8,6 +8,13 @@
 #include "src/meta/election/compare.h"
 #include "src/meta/image.h"
 
+/* A restore has replaced the logs from before it on purpose. Only a log that ends in a later epoch may dispute. */
+static inline bool
+meta_survives_restore(int32_t restore_epoch, int32_t last_epoch)
+{
+	return restore_epoch <= 0 || last_epoch >= restore_epoch;
+}
+
 /* Revises the verdict of meta_compare_logs on a leaderless partition. It may make the election wait.
  * True: an uncompared replica is elected for committed records that v->lacking does not have, and the ELR is void. */
 bool meta_settle_dispute(const struct kp_partition_record *, const struct meta_contender *, int32_t count,

@@ -96,12 +96,13 @@ decide(struct action *a, struct change *c)
 		RK_RARE("mirror: a topic is recovered");
 		c->epoch = highest + 1;
 		c->to.accept_loss_epoch = a->q->accept_loss ? c->epoch : 0;
+		c->to.recover_epoch = a->q->accept_loss ? 0 : c->epoch;
 		c->to.lagged = c->to.lagged && !a->q->accept_loss;
 		return true;
 	}
 	c->to.state = META_MIRROR_STOPPED;
 	c->to.boundary_epoch = highest + META_MIRROR_BOUNDARY_MARGIN;
-	c->to.fail_back_epoch = c->to.accept_loss_epoch = 0;
+	c->to.fail_back_epoch = c->to.accept_loss_epoch = c->to.recover_epoch = 0;
 	c->epoch = c->to.boundary_epoch + ST_EPOCH_JUMP;
 	return true;
 }

@@ -1,5 +1,7 @@
 /* epochs.c - raises the leader epochs of mirror topics. A PartitionChangeRecord can only add one to the epoch, so the
  * whole PartitionRecord is written again. */
+#include "protocol/gen/update_mirror_topics.h"
+#include "protocol/mirror.h"
 #include "src/meta/mirror/store.h"
 #include "storage/log/producers.h"
 
@@ -35,6 +37,22 @@ meta_mirror_plan_epoch(struct meta_plan *p, struct kp_partition_record *r, int32
 	r->leader_epoch = epoch;
 	r->partition_epoch += r->partition_epoch < INT32_MAX;
 	meta_plan_add(p, KP_PARTITION_RECORD, r);
+}
+
+void
+meta_mirror_plan_raise(struct meta_plan *p, struct kp_partition_record *r, int8_t operation,
+    const struct kp_update_mirror_topics_req_topics_partitions *x)
+{
+	if (operation == KP_UPDATE_TRUNCATE) {
+		r->truncation = x->truncation;
+		r->truncation_offset = x->truncation_offset;
+		r->truncation_epoch = x->new_leader_epoch;
+	} else if (x->followed) {
+		r->truncation = KP_TRUNCATION_NONE;
+		r->truncation_offset = 0;
+	}
+	r->source_history = (int32_t)rk_max(r->source_history, x->source_history);
+	meta_mirror_plan_epoch(p, r, x->new_leader_epoch);
 }
 
 void

@@ -95,21 +95,19 @@ meta_mirror_check_replicas(struct meta_plan *p, const struct meta_candidates *al
 	return true;
 }
 
-bool
-meta_mirror_check_keeps_history(struct meta_plan *p, struct rk_str *why)
+int32_t
+meta_mirror_broker_below(struct meta_plan *p, int16_t version)
 {
 	struct kp_register_broker_record b;
 
 	rk_arena_reset(p->work);
 	for (int64_t id = 0; meta_broker_next(&p->view, id, p->work, &b); id = (int64_t)b.broker_id + 1) {
 		for (int32_t i = 0; i < b.features.len; i++)
-			if (rk_str_is(b.features.at[i].name, META_MIRROR_FEATURE)
-			    && b.features.at[i].max_supported_version < META_MIRROR_KEEPS_HISTORY)
-				return META_MIRROR_FAIL(p->arena, why, false, "Broker %d runs an earlier release, which would delete the "
-				    "records that the source no longer has. Upgrade it first.", b.broker_id);
+			if (rk_str_is(b.features.at[i].name, META_MIRROR_FEATURE) && b.features.at[i].max_supported_version < version)
+				return b.broker_id;
 		rk_arena_reset(p->work);
 	}
-	return true;
+	return -1;
 }
 
 static bool

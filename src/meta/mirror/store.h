@@ -1,6 +1,6 @@
 /* store.h - how mirrors are stored in records that Apache Kafka keeps; for src/meta only.
  *
- * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to seven
+ * A mirror's definition is the cluster-wide broker configs rookery.mirror.NAME.KEY. A topic's state is up to eight
  * ClientQuotaRecords with the key controller_mutation_rate, whose values must be positive:
  *
  *	user                                         value
@@ -8,6 +8,7 @@
  *	rookery-mirror:ID:state                      enum meta_mirror_state + 8 * boundary_epoch
  *	rookery-mirror:ID:fail-back                  fail_back_epoch
  *	rookery-mirror:ID:accept-loss                accept_loss_epoch
+ *	rookery-mirror:ID:recover                    recover_epoch
  *	rookery-mirror:ID:undo                       undo_epoch
  *	rookery-mirror:ID:aligned, ...:lagged        1
  *
@@ -93,13 +94,17 @@ void meta_mirror_plan_epochs(struct meta_plan *, const struct meta_topic *, int3
 /* Stores the state and raises the epochs as above, in one group and in the safe order. */
 void meta_mirror_plan_transition(struct meta_plan *, const struct meta_topic *, const struct meta_mirror_topic *,
     int32_t at_least);
+/* The leader epoch that a partition's leader has requested, with what it records. */
+struct kp_update_mirror_topics_req_topics_partitions;
+void meta_mirror_plan_raise(struct meta_plan *, struct kp_partition_record *, int8_t operation,
+    const struct kp_update_mirror_topics_req_topics_partitions *);
 
 /* --- nodes.c: a node is capable if it has registered with META_MIRROR_FEATURE. False from a check: *why is set. */
 bool meta_mirror_broker_capable(const struct kp_register_broker_record *);
 bool meta_mirror_check_voters(struct meta_plan *, struct rk_str *why);
 bool meta_mirror_check_replicas(struct meta_plan *, const struct meta_candidates *, const int32_t *id, int32_t count,
     struct rk_str *why);
-bool meta_mirror_check_keeps_history(struct meta_plan *, struct rk_str *why); /* of all capable brokers */
+int32_t meta_mirror_broker_below(struct meta_plan *, int16_t version); /* a capable one with a lower version; or -1 */
 bool meta_mirror_check_broker(struct meta_plan *, const struct kp_broker_registration_req *, struct rk_str *why);
 /* A refusal also removes the feature from a stored registration with the same ID. */
 bool meta_mirror_check_controller(struct meta_plan *, const struct kp_controller_registration_req *,

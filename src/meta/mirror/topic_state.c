@@ -95,6 +95,8 @@ read_field(struct rk_str field, double value, struct meta_mirror_topic *t)
 		t->fail_back_epoch = (int32_t)n;
 	} else if (rk_str_is(field, "accept-loss") && n <= INT32_MAX) {
 		t->accept_loss_epoch = (int32_t)n;
+	} else if (rk_str_is(field, "recover") && n <= INT32_MAX) {
+		t->recover_epoch = (int32_t)n;
 	} else if (rk_str_is(field, "undo") && n <= INT32_MAX) {
 		t->undo_epoch = (int32_t)n;
 	} else if (rk_str_is(field, "aligned")) {
@@ -248,6 +250,7 @@ meta_mirror_plan_state(struct meta_plan *p, const struct meta_mirror_topic *to)
 	}
 	plan_field(p, t->id, "fail-back", old.fail_back_epoch, t->fail_back_epoch);
 	plan_field(p, t->id, "accept-loss", old.accept_loss_epoch, t->accept_loss_epoch);
+	plan_field(p, t->id, "recover", old.recover_epoch, t->recover_epoch);
 	plan_field(p, t->id, "undo", old.undo_epoch, t->undo_epoch);
 	plan_field(p, t->id, "aligned", old.aligned, t->aligned);
 	plan_field(p, t->id, "lagged", old.lagged, t->lagged);

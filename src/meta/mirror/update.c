@@ -303,9 +303,24 @@ raise_epochs(struct update *u)
 		if (meta_partition(&u->p->view, u->topic.id, x->partition_index, u->p->work, &r) && r.leader == u->q->broker_id
 		    && r.leader_epoch == x->leader_epoch && x->new_leader_epoch > r.leader_epoch
 		    && x->new_leader_epoch <= META_MIRROR_EPOCH_MAX)
-			meta_mirror_plan_epoch(u->p, &r, x->new_leader_epoch);
+			meta_mirror_plan_raise(u->p, &r, u->item->operation, x);
 	}
 	return check_epoch(u, highest);
+}
+
+/* A leader of an earlier release would copy records while the truncation is pending, and the next would drop them. */
+static enum rk_err
+record_truncations(struct update *u)
+{
+	int32_t old = meta_mirror_broker_below(u->p, META_MIRROR_TRUNCATES);
+
+	for (int32_t i = 0; i < u->item->partitions.len; i++) {
+		const struct kp_update_mirror_topics_req_topics_partitions *x = &u->item->partitions.at[i];
+		if ((x->truncation != KP_TRUNCATION_TAIL && x->truncation != KP_TRUNCATION_ALL)
+		    || (uint64_t)x->truncation_offset > UINT64_C(1) << 62)
+			return FAIL(RK_INVALID_REQUEST, "The truncation of %.*s-%d is invalid.", NAME, x->partition_index);
+	}
+	return old < 0 ? raise_epochs(u) : FAIL(RK_INVALID_REQUEST, "Broker %d runs an earlier release.", old);
 }
 
 /* The epochs rise only by one, so that a topic that is released again sees no epoch jump. */
@@ -427,8 +442,10 @@ fail_back(struct update *u)
 		return FAIL(RK_POLICY_VIOLATION, "Topic %.*s has leader epoch %d, which is not below the source's boundary epoch "
 		    "%d, so the logs cannot be compared. Delete the topic here and mirror it again.", NAME, highest, boundary);
 	if (u->item->operation == KP_UPDATE_FAIL_BACK_KEEPING) {
-		if (!meta_mirror_check_keeps_history(u->p, &u->why))
-			return RK_POLICY_VIOLATION;
+		int32_t old = meta_mirror_broker_below(u->p, META_MIRROR_KEEPS_HISTORY);
+		if (old >= 0)
+			return FAIL(RK_POLICY_VIOLATION, "Broker %d runs an earlier release, which would delete the records that the "
+			    "source no longer has. Upgrade it first.", old);
 		set_true(u, META_MIRROR_KEEP_HISTORY);
 	}
 	RK_RARE("mirror: a topic fails back");
@@ -490,7 +507,8 @@ update_topic(struct update *u)
 		[KP_UPDATE_SYNC] = sync_topic, [KP_UPDATE_RAISE_EPOCHS] = raise_epochs, [KP_UPDATE_CLAIM] = claim,
 		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back,
 		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag, [KP_UPDATE_FAIL_BACK_KEEPING] = fail_back,
-		[KP_UPDATE_UNDO_STOP] = undo_stop, [KP_UPDATE_READ_ONLY] = make_read_only };
+		[KP_UPDATE_UNDO_STOP] = undo_stop, [KP_UPDATE_READ_ONLY] = make_read_only,
+		[KP_UPDATE_TRUNCATE] = record_truncations };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))

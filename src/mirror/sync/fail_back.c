@@ -193,6 +193,13 @@ count_older(const struct sync_topic *t, bool only_cut_off)
 	return sum;
 }
 
+/* The source reports no divergence below its log start, so it may never have had any record of such a partition. */
+static int64_t
+count_unconfirmed(const struct sync_topic *t)
+{
+	return t->undoes || t->previewed ? 0 : count_older(t, true);
+}
+
 /* A fail-back keeps the history, unless the source is known to keep as much. A topic whose stop is undone follows its
  * source as it did before. */
 static bool
@@ -211,6 +218,8 @@ further_loss(struct sync_round *r, const struct sync_topic *t, const struct conf
 {
 	struct sync_retention now = mirror_sync_retention_of(local), next = mirror_sync_next_retention(r, t, local);
 
+	if (count_unconfirmed(t) > 0)
+		return mirror_sync_print(r, "drop %" PRId64 " records that may never have reached the source", count_unconfirmed(t));
 	if (t->older_records > 0)
 		return mirror_sync_print(r, "drop %" PRId64 " older records, which the source has deleted or never received",
 		    t->older_records);
@@ -253,6 +262,7 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 	const struct kp_sync_mirror_req *q = mirror_sync_request_of(r);
 	const char *action = t->undoes ? "Undoing the stop" : "A fail-back";
 	bool keeps = keeps_history(r, t, local);
+	int64_t unconfirmed = count_unconfirmed(t);
 
 	if (mirror_sync_may_be_stale(r)) {
 		mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "confirm the metadata with the controllers of both clusters",
@@ -262,19 +272,19 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 	}
 	if (t->undoes && refuse_lost_copy(r, t))
 		return;
-	if ((local->cleanup_policy & CONF_COMPACT) != 0 && t->records > 0) {
-		RK_RARE("mirror: a compacted topic is refused a fail-back");
-		mirror_sync_refuse(r, t, mirror_sync_print(r, "%s would drop %" PRId64 " records of this compacted topic, and "
-		    "compaction may have removed the earlier values of their keys. Read the records if you need them, delete the "
-		    "topic here, and use --start with its name to copy it in full.", action, t->records));
-		return;
-	}
+	if ((local->cleanup_policy & CONF_COMPACT) != 0 && t->records > 0)
+		add_change(r, t, rk_lit("Compaction may have removed the earlier values of these records' keys. Their partitions "
+		    "keep all records and fail as diverged, until --recover --accept-loss copies them again."));
+	if (unconfirmed > 0)
+		add_change(r, t, mirror_sync_print(r, "The source has deleted the place where the logs meet, so %" PRId64 " of "
+		    "these records may never have reached it.", unconfirmed));
 	if (keeps) {
 		mirror_sync_hold_retention(r, t, local);
 		add_change(r, t, rk_lit("It keeps its older records and its longer retention, because " META_MIRROR_KEEP_HISTORY
 		    " is set to true. Delete that config to follow the source's deletions."));
 	}
-	t->older_records = count_older(t, keeps || !r->conf->sync_log_start_enabled);
+	t->older_records = count_older(t, keeps || !r->conf->sync_log_start_enabled) - unconfirmed;
+	t->records += unconfirmed;
 	list_changes(r, t);
 	/* The config is not deleted for the user, because nothing shows that it was this mirror's stop that set it. A
 	 * previewed source is not stopped yet, and its stop deletes the config. */
@@ -288,7 +298,7 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 		    "--accept-loss for this topic.", action, loss.at));
 		return;
 	}
-	rk_assert(t->older_records == 0 || q->accept_loss);
+	rk_assert(t->older_records + unconfirmed == 0 || q->accept_loss);
 	if (r->mode == KP_SYNC_FAIL_BACK && r->waiter != NULL && t->undoes == q->undo_stop
 	    && mirror_sync_within_announced(r, t, local))
 		t->update.operation = t->undoes ? KP_UPDATE_UNDO_STOP : keeps ? KP_UPDATE_FAIL_BACK_KEEPING : KP_UPDATE_FAIL_BACK;

@@ -40,7 +40,7 @@ struct node_controller {
 	} while (0)
 
 static const struct meta_supported never_finalized[] = {
-	{ META_MIRROR_FEATURE, 0, META_MIRROR_KEEPS_HISTORY },
+	{ META_MIRROR_FEATURE, 0, META_MIRROR_TRUNCATES },
 	{ META_ELECTION_FEATURE, 0, 1 },
 	{ ST_REMOTE_FEATURE, 0, ST_REMOTE_FEATURE_VERSION },
 };

@@ -48,30 +48,22 @@ uncommitted_outcome(const struct mi_log *l, struct cl_node *n, const struct mi_b
 	return s.outcome;
 }
 
-/* A truncation that is not committed yet has reopened the batch's transaction. */
+/* A broker learns of a mirror's truncation from the metadata, and of an unclean election from its leader. */
 static bool
-is_marker_cut(const struct mi_log *l, const struct mi_batch *b)
+knew_truncation(const struct mi_log *l, const struct cl_ask *a)
 {
-	const struct mi_batch *marker = mi_marker_of(l, b);
-
-	return marker != NULL && marker->cut[l->site->index];
-}
-
-/* A replica outside the ISR may not have truncated yet, and a response may be older than the truncation. */
-static bool
-must_have_truncated(const struct mi_log *l, const struct cl_ask *a)
-{
-	return l->cut_epoch < 0 || (a->op & FINAL_PASS) || ((a->op & IN_SYNC) && a->number > l->cut_us);
+	return l->cut_epoch < 0 || (a->op & FINAL_PASS)
+	    || (a->number > l->cut_us && a->epoch >= l->cut_epoch && (!l->unclean || (a->op & IN_SYNC)));
 }
 
 static void
 check_batch(struct mi_log *l, const struct cl_ask *a, const uint8_t *bytes, bool visible)
 {
 	const struct mi_batch *b = mi_identify(l, bytes);
-	bool exact = must_have_truncated(l, a) && kp_batch_base(bytes) >= l->unchecked;
+	bool exact = knew_truncation(l, a);
 
-	/* A replica that led earlier may have copied a batch before the source compacted it, or deleted it unchecked. */
-	bool copied_earlier = b != NULL && (mi_compactable(b) || (b->end <= l->unchecked && mi_has(l->peer, b)));
+	/* A replica that led earlier may have copied a batch before the source compacted it. */
+	bool copied_earlier = b != NULL && mi_compactable(b);
 	if (b == NULL || !(b->held[l->site->index] || copied_earlier) || (exact && !mi_has(l, b))) {
 		mi_fail(l, "node %d serves a batch at offset %" PRId64 " that is not in the committed log", a->node + 1,
 		    kp_batch_base(bytes));
@@ -81,7 +73,7 @@ check_batch(struct mi_log *l, const struct cl_ask *a, const uint8_t *bytes, bool
 	check_gap(l, a, b->parent);
 	if (exact && (a->op & READ_COMMITTED) && b->write != NULL && kp_batch_count(bytes) > 0) {
 		enum mi_outcome outcome = mi_outcome(l, b);
-		if (outcome == MI_OPEN || (outcome != (visible ? MI_COMMITTED : MI_ABORTED) && is_marker_cut(l, b)))
+		if (outcome == MI_OPEN)
 			outcome = uncommitted_outcome(l, &l->site->cl->node[a->node], b);
 		if (outcome != (visible ? MI_COMMITTED : MI_ABORTED))
 			mi_fail(l, "read_committed at node %d %s offset %" PRId64 ", which is %s", a->node + 1,
@@ -176,6 +168,7 @@ fetch(struct mi_log *l, int32_t id, uint32_t flags)
 	q.topics.len = 1;
 	struct cl_ask *a = cl_ask(&l->site->consumer, id - 1, KP_FETCH, 12, &q, MI_TIMEOUT, fetched, l);
 	a->op = flags | (is_in_sync(l, id) ? IN_SYNC : 0);
+	a->epoch = l->epoch_at[id - 1];
 	a->number = mi.sim->now_us;
 }
 

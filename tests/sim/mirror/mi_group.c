@@ -110,7 +110,7 @@ check_offset(struct mi_log *l, const struct kp_offset_fetch_res_topics_partition
 	if (cl_partition_record(l->site->cl, l->part, &record) && p->committed_leader_epoch > record.leader_epoch)
 		mi_fail(l, "the group's offset has leader epoch %d, above the partition's %d", p->committed_leader_epoch,
 		    record.leader_epoch);
-	if (synced && !mi_was_mirrored(l->topic))
+	if (synced && !mi_is_mirrored(l->topic))
 		mi_fail(l, "an offset was synced to a topic that is not mirrored");
 	mi.covered[MI_OFFSET] += synced;
 	l->offset.read = offset;

@@ -69,8 +69,7 @@ may_hang(const struct mi_log *l, int64_t producer, int64_t offset)
 		if (lacks_marker(l, b) && (b->base < l->peer->part->deleted || !b->held[source] || b->emptied[source]))
 			return true;
 	}
-	return offset < l->unchecked
-	    || (l->count > 0 && mi_incomparable(l, mi_end(l)) && !mi_has(l->peer, l->path[l->count - 1]));
+	return false;
 }
 
 void

@@ -47,7 +47,7 @@ mi_identify(const struct mi_log *l, const uint8_t *bytes)
 
 	if (w != NULL)
 		return w->log == l ? own : copied;
-	return own != NULL || !mi_was_mirrored(l->topic) || l->site->era == 0 ? own : copied;
+	return own != NULL || !mi_is_mirrored(l->topic) || l->site->era == 0 ? own : copied;
 }
 
 bool
@@ -180,20 +180,20 @@ drop_last(struct mi_log *l)
 }
 
 static bool
-has_consent(const struct mi_log *l, const struct mi_batch *b, bool empties)
+has_consent(const struct mi_log *l, const struct mi_batch *b)
 {
-	bool recopies = l->part->topic->compacted && l->accepted_loss && (empties || !l->filled);
+	bool recopies = l->part->topic->compacted && l->accepted_loss && !l->filled;
 
 	return l->may_truncate && (recopies || !mi_has(l->peer, b) || b->base < l->peer->part->deleted || mi_compactable(b));
 }
 
-void
-mi_check_truncation(const struct mi_log *l, int64_t offset, bool empties)
+static void
+check_truncation(const struct mi_log *l, int64_t offset)
 {
 	for (uint32_t i = l->count; i > 0 && l->path[i - 1]->end > offset; i--) {
 		const struct mi_batch *b = l->path[i - 1];
 		bool skips = l->may_skip && b->origin != l && b->end <= rk_min(l->part->deleted, l->peer->part->deleted);
-		if (b->held[l->site->index] && !skips && !has_consent(l, b, empties) && !(l->unclean_leaders >> l->leader & 1))
+		if (b->held[l->site->index] && !skips && !has_consent(l, b) && !(l->unclean_leaders >> l->leader & 1))
 			mi_fail(l, "leader %d has lost the committed batch at offset %" PRId64, l->leader, b->base);
 	}
 }
@@ -202,11 +202,11 @@ void
 mi_truncate(struct mi_log *l, int64_t offset)
 {
 	cl_tell(l->site->cl, "%s: truncated from %" PRId64 " to %" PRId64, l->name, l->high, offset);
-	mi_check_truncation(l, offset, false);
+	check_truncation(l, offset);
 	for (; mi_end(l) > offset; drop_last(l)) {
 		struct mi_batch *b = l->path[l->count - 1];
 		b->dropped[l->site->index] = l->may_truncate && !mi_has(l->peer, b);
-		if (has_consent(l, b, false))
+		if (has_consent(l, b))
 			mi.covered[MI_DROPPED]++;
 		else if (l->unclean_leaders >> l->leader & 1)
 			mi.covered[MI_UNCLEAN]++;
@@ -226,19 +226,6 @@ push(struct mi_log *l, struct mi_batch *b)
 	*(struct mi_batch **)rk_mem_room((void **)&l->path, l->count++, &l->cap, sizeof b) = b;
 }
 
-static bool
-keeps_deleted_records(const struct mi_log *l)
-{
-	return !mi.plan.follows_start || l->keeps_history;
-}
-
-/* A source whose log starts exactly at the mirror's end has nothing left to compare with. */
-bool
-mi_incomparable(const struct mi_log *l, int64_t next)
-{
-	return keeps_deleted_records(l) && next == l->highest && next == mi_end(l) && next <= l->peer->part->deleted;
-}
-
 /* Makes b, which may be NULL, the end of the path. The log has none of the batches that this adds. */
 static void
 skip_through(struct mi_log *l, struct mi_batch *b)
@@ -246,8 +233,7 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	if (b == NULL || mi_has(l, b)) {
 		for (; l->count > (b == NULL ? 0 : b->depth + 1); drop_last(l)) {
 			const struct mi_batch *last = l->path[l->count - 1];
-			if (last->held[l->site->index] && last->end > l->unchecked
-			    && !(l->may_skip && last->end <= l->part->deleted))
+			if (last->held[l->site->index] && !(l->may_skip && last->end <= l->part->deleted))
 				mi_fail(l, "copying continues after offset %" PRId64 ", where the source has diverged", last->base);
 		}
 		return;
@@ -255,8 +241,7 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 	skip_through(l, b->parent);
 	if (mi_compactable(b))
 		mi.covered[MI_COMPACTED]++;
-	else if (b->base >= l->part->deleted
-	    || (l->filled && !l->may_skip && !b->held[l->site->index] && b->end > l->unchecked))
+	else if (b->base >= l->part->deleted || (l->filled && !l->may_skip && !b->held[l->site->index]))
 		mi_fail(l, "silent gap: the batch at offset %" PRId64 " was skipped", b->base);
 	push(l, b);
 }
@@ -297,7 +282,7 @@ mi_may_drop(const struct cl *cl, const struct cl_part *p, int64_t base)
 			const struct mi_batch *b = l->path[i];
 			if (b->base == base)
 				return mi_rewritable(b)
-				    || (l->may_truncate && before_the_stop(l, b) && (b->cut[l->site->index] || !mi_has(l->peer, b)
+				    || (l->may_truncate && before_the_stop(l, b) && (!mi_has(l->peer, b)
 				    || (p->topic->compacted && l->accepted_loss)));
 		}
 	return false;
@@ -393,18 +378,6 @@ expect_durable(const struct mi_log *l, const struct mi_batch *b)
 		    b->write == NULL };
 }
 
-/* As mi_incomparable, for the first copy after such a place. Compaction may have removed the batches before b. */
-static bool
-follows_hidden_divergence(const struct mi_log *l, const struct mi_batch *b)
-{
-	const struct mi_batch *first = b;
-
-	while (first->parent != NULL && first->parent->base >= mi_end(l) && mi_compactable(first->parent))
-		first = first->parent;
-	return first->parent != NULL && !mi_has(l, first->parent) && first->base == mi_end(l) && l->highest <= b->base
-	    && first->base <= l->peer->part->deleted;
-}
-
 void
 mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 {
@@ -423,13 +396,6 @@ mi_commit(struct mi_log *l, const uint8_t *bytes, int32_t leader_epoch)
 	mi_compare(l, b, bytes);
 	if (b->dropped[l->site->index] && !mi_has(l->peer, b) && !l->unclean)
 		mi_fail(l, "the dropped batch at offset %" PRId64 " has returned", b->base);
-	if (keeps_deleted_records(l) && follows_hidden_divergence(l, b)) {
-		l->hidden = l->count > 0 ? l->path[l->count - 1] : NULL;
-		mi_allow_deletion(l, l->unchecked = mi_end(l));
-		mi.covered[MI_INCOMPARABLE]++;
-	}
-	if (l->hidden != NULL && b->write == NULL && mi_marker_type(b->bytes) == MI_ABORTED)
-		note_abort(b, l->hidden); /* it also ends a transaction of the other history */
 	skip_through(l, b->parent);
 	if (l->skips_once && b->origin != l)
 		l->may_skip = l->skips_once = false;

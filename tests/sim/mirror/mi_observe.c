@@ -66,14 +66,6 @@ missed_restart(const struct mi_log *l, const struct core_partition *p)
 	    && st_log_start(p->log) < last->end && !mi_compactable(last);
 }
 
-/* Like an append, a truncation enters the model when it is committed. It is checked at once. */
-static bool
-is_truncation_committed(struct core_partition *p, int64_t shared_end)
-{
-	return p->log == NULL || p->high > rk_max(shared_end, st_log_start(p->log))
-	    || (core_mirror_followed(p) && (p->mirror == NULL || !p->mirror->needs_epoch));
-}
-
 /* The latest leader has all committed records, unless mi_truncate finds a reason why not. */
 static void
 check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
@@ -90,7 +82,7 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 		return;
 	bool compares = (p->leader_epoch > l->epoch || l->unsynced) && p->log != NULL && (l->unclean || l->may_truncate);
 	if (compares)
-		scan(n, &s, rk_max(st_log_start(p->log), l->unchecked), find_divergence);
+		scan(n, &s, st_log_start(p->log), find_divergence);
 	l->unsynced = compares && rk_max(st_log_stable(p->log), p->high) < rk_min(s.shared_end, l->high);
 	if (p->leader_epoch > l->epoch) {
 		if (l->site->stopping && p->leader_epoch > ST_EPOCH_JUMP && mi_percent(50))
@@ -104,13 +96,6 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	if (s.shared_end >= l->high) {
 		if (missed_restart(l, p))
 			mi_truncate(l, mi_end(l));
-		return;
-	}
-	if (l->may_truncate && !(l->unclean_leaders >> n->id & 1) && !is_truncation_committed(p, s.shared_end)) {
-		mi_check_truncation(l, s.shared_end, st_log_start(p->log) >= s.shared_end);
-		for (uint32_t i = l->count; core_read_only(p) && i > 0 && l->path[i - 1]->base >= s.shared_end; i--)
-			l->path[i - 1]->cut[l->site->index] |= !mi_has(l->peer, l->path[i - 1]);
-		l->unsynced = true;
 		return;
 	}
 	if (l->may_truncate && p->log != NULL && st_log_start(p->log) >= s.shared_end) { /* it starts over, empty */
@@ -130,20 +115,20 @@ observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	bool led = l->led_by[n->id - 1]; /* it may have committed records and resigned in one round */
 	bool was_read_only = l->read_only_at[n->id - 1];
 
-	l->led_by[n->id - 1] = p->leads;
+	l->led_by[n->id - 1] = p->leads && !p->truncating; /* such a leader serves nobody */
+	l->epoch_at[n->id - 1] = p->leader_epoch;
 	l->read_only_at[n->id - 1] = core_read_only(p);
 	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */
 		l->snapshot_end[n->id - 1] = rk_max(l->snapshot_end[n->id - 1], st_producers_tracked_from(p->log->hot->producers));
 	if (p->log != NULL) {
 		l->has_truncated[n->id - 1] |= st_log_end(p->log) < l->replica_end[n->id - 1];
 		l->replica_end[n->id - 1] = st_log_end(p->log);
-		l->highest_end = rk_max(l->highest_end, st_log_end(p->log));
 	}
 	if (p->log != NULL && p->leads)
 		mi_note_start(l, st_log_start(p->log));
-	if (p->leads && p->leader_epoch >= l->epoch)
+	if (p->leads && !p->truncating && p->leader_epoch >= l->epoch)
 		check_leader(l, n, p);
-	if (p->log == NULL || p->high <= l->high || p->leader_epoch < l->cut_epoch)
+	if (p->log == NULL || p->truncating || p->high <= l->high || p->leader_epoch < l->cut_epoch)
 		return;
 	if (p->leads || (led && l->leader == n->id)) {
 		l->still_stopped = l->site->undid_stop && (!core_read_only(p) || !was_read_only);

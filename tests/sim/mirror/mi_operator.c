@@ -249,20 +249,6 @@ mi_alter(struct mi_site *s, const char *name, int8_t action, const char *text)
 
 /* --- SyncMirror */
 
-/* A replica has had offsets beyond the last batch that the peer has copied and kept. */
-static bool
-was_ahead(const struct mi_site *s, int32_t topic)
-{
-	for (const struct mi_log *l = s->log[topic]; l < s->log[topic] + MI_PARTS; l++) {
-		uint32_t i = l->count;
-		while (i > 0 && !(mi_has(l->peer, l->path[i - 1]) && l->path[i - 1]->held[s->peer->index]))
-			i--;
-		if (l->highest_end > (i > 0 ? l->path[i - 1]->end : 0))
-			return true;
-	}
-	return false;
-}
-
 bool
 mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 {
@@ -285,20 +271,12 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 		if (topic < 0 || !mi_is_mirrored((uint32_t)topic))
 			continue;
 		bool ready = mi_switch_verdict(s, mode, (uint32_t)topic, t);
-		bool drops_keys = (mode == KP_SYNC_PLAN || mode == KP_SYNC_FAIL_BACK) && s->cl->topic[topic].compacted
-		    && t->records > 0;
-		if (drops_keys && t->verdict == KP_VERDICT_MIRRORED)
-			mi_fail(&s->log[topic][0], "a fail-back drops records of a compacted topic");
-		if (drops_keys && !was_ahead(s, topic))
-			mi_fail(&s->log[topic][0], "a fail-back is refused, although the source has every record");
-		if (drops_keys && t->verdict == KP_VERDICT_REFUSED)
-			mi.covered[MI_NOT_FAILED_BACK] = mi.not_failed_back = true;
-		else if ((t->verdict == verdict || (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_MIRRORED)) && ready)
+		if ((t->verdict == verdict || (mode == KP_SYNC_PLAN && t->verdict == KP_VERDICT_MIRRORED)) && ready)
 			count++;
 		else
 			mi_waiting("SyncMirror %d: %.*s has verdict %d: %.*s", mode, TEXT(t->name), t->verdict, TEXT(t->message));
 	}
-	return count == mi.plan.topics - mi.not_adopted - mi.not_failed_back;
+	return count == mi.plan.topics - mi.not_adopted;
 }
 
 /* --- DescribeMirrors */
@@ -318,6 +296,27 @@ source_deleted_too_much(const struct mi_log *l, int64_t end)
 	bool diverged = l->count > 0 && !mi_has(l->peer, l->path[l->count - 1]);
 	return (l->may_truncate || diverged)
 	    && (l->may_skip || l->peer->part->deleted >= (i > 0 ? l->peer->path[i - 1]->end : 1));
+}
+
+static bool
+may_hide_history(const struct mi_log *l, int64_t end)
+{
+	return (!mi.plan.follows_start || l->site->index == 0) && end <= l->peer->part->deleted
+	    && (l->peer->unclean || l->peer->site->era > 0);
+}
+
+/* The operator knows that the source had all records of the topic. */
+static bool
+confirms_history(const struct mi_site *s, int32_t topic)
+{
+	bool asked = false;
+
+	for (const struct mi_log *l = s->log[topic]; l < s->log[topic] + MI_PARTS; l++) {
+		if (l->warned_end > mi_end(l) || (l->count > 0 && !mi_has(l->peer, l->path[l->count - 1])))
+			return false;
+		asked |= l->warned_end > 0;
+	}
+	return asked && mi_percent(80);
 }
 
 /* True if the partition needs a recovery. */
@@ -344,6 +343,8 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 		mi.covered[MI_DIVERGED]++;
 	else if (rk_str_is(p->problem, "retention_passed") && source_deleted_too_much(l, p->log_end_offset))
 		mi.covered[MI_RETENTION]++;
+	else if (rk_str_is(p->problem, "history_unknown") && may_hide_history(l, p->log_end_offset))
+		mi.covered[MI_INCOMPARABLE]++, l->warned_end = p->log_end_offset;
 	else
 		mi_fail(l, "%.*s without its cause: %.*s", TEXT(p->problem), TEXT(p->message));
 	return true;
@@ -364,7 +365,7 @@ mi_monitor(struct mi_site *s)
 		int32_t topic = topic_named(s, t->name);
 		if (topic < 0 || rk_str_is(t->state, "PENDING"))
 			continue;
-		if (!mi_was_mirrored((uint32_t)topic))
+		if (!mi_is_mirrored((uint32_t)topic))
 			mi_fail(&s->log[topic][0], "a topic with records of its own was adopted");
 		s->confirmed[topic] = true;
 		paused |= rk_str_is(t->state, "PAUSED");
@@ -374,7 +375,11 @@ mi_monitor(struct mi_site *s)
 	}
 	if (paused && mi.resume && s->mirrors) /* also after a pause request that arrived late */
 		(void)mi_alter(s, MI_MIRROR, KP_MIRROR_RESUME, MI_PATTERN);
-	if (failed >= 0 && s->mirrors && mi_percent(50)) {
+	if (failed >= 0 && s->mirrors && confirms_history(s, failed)) {
+		struct rk_str name = rk_str_of(s->peer->cl->topic[failed].name);
+		(void)alter(s, &(struct kp_alter_mirror_req){ .mirror = rk_lit(MI_MIRROR), .action = KP_MIRROR_RECOVER,
+		    .patterns = { &name, 1 } });
+	} else if (failed >= 0 && s->mirrors && mi_percent(50)) {
 		for (int32_t i = 0; i < MI_PARTS; i++)
 			mi_accept_loss(&s->log[failed][i]);
 		mi.covered[MI_RECOVER] += mi_alter(s, MI_MIRROR, KP_MIRROR_RECOVER, s->peer->cl->topic[failed].name);

@@ -48,7 +48,6 @@ mi_retry(void)
 	if (!mi.faults)
 		mi_abort_after_unclean_election(&mi.site[0]);
 	mi_acls_step();
-	mi_release_refused();
 	mi_check_deleted();
 	return !mi_failed();
 }
@@ -78,7 +77,7 @@ all_confirmed(struct mi_site *s)
 static bool
 has_copied(const struct mi_log *l, int64_t offset)
 {
-	if (!mi_is_mirrored(l->topic) || mi_incomparable(l, l->peer->high))
+	if (!mi_is_mirrored(l->topic))
 		return true;
 	bool diverged = l->count > 0 && !mi_has(l->peer, l->path[l->count - 1]);
 	/* The path keeps its old branch until the first copy after a permitted restart. */

@@ -14,7 +14,7 @@
 #include "tests/sim/mirror/mirror.h"
 
 #define SHORT_RETENTION "3600000" /* below every value of cl_config.c */
-enum { SHORT_RETENTION_MS = 3600000, TOPIC_RESOURCE = 2, DELETE_CONFIG = 1 };
+enum { SHORT_RETENTION_MS = 3600000, TOPIC_RESOURCE = 2 };
 
 void
 mi_switch_plan(struct mi_plan *p)
@@ -46,8 +46,7 @@ mi_switch_options(struct mi_site *s, struct kp_sync_mirror_req *q)
 		q->announced.at = rk_arena_get(&mi.arena, MI_TOPICS, sizeof *q->announced.at);
 		for (uint32_t t = 0; t < mi.plan.topics; t++) {
 			s->consented_before[t] = s->consented[t];
-			s->consented[t].newer = rk_max(s->consented[t].newer, s->announced[t]);
-			s->consented[t].total = rk_max(s->consented[t].total, s->announced[t] + s->announced_older[t]);
+			s->consented[t] = rk_max(s->consented[t], s->announced[t]);
 			q->announced.at[q->announced.len++]
 			    = (struct kp_sync_mirror_req_announced){ s->cl->topic[t].id, s->announced[t], s->announced_older[t] };
 		}
@@ -80,6 +79,7 @@ note_plan(struct mi_site *s, int8_t mode, uint32_t topic, const struct kp_sync_m
 	if (t->verdict != KP_VERDICT_REFUSED)
 		return;
 	s->has_plan = false;
+	s->needs_consent |= strstr(message, "may never have reached") != NULL && has_deleted(s->peer, topic);
 	if (mode == KP_SYNC_FAIL_BACK)
 		s->consented[topic] = s->consented_before[topic];
 	mi.covered[MI_UNANNOUNCED] += strstr(message, "the plan announced") != NULL;
@@ -152,39 +152,18 @@ mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 
 	if (s->index == 1 && !s->undid_stop) /* it has announced nothing */
 		return;
-	if (b->end <= l->unchecked) /* it has left the model, but not the log; see mi_incomparable */
+	if (l->accepted_loss && b->end <= l->warned_end)
 		return;
 	if (!l->may_truncate || b->origin != l || b->write == NULL || !b->write->acked || b->charged || mi_has(l->peer, b)
 	    || b->end <= l->own_start || ((l->unclean_leaders >> l->leader & 1) && l->epoch < l->mirror_epoch))
 		return;
 	b->charged = true;
-	struct mi_loss *dropped = &s->dropped[l->topic], consented = s->consented[l->topic];
-	int64_t from = rk_max(b->base, l->own_start);
-	dropped->total += b->end - from;
-	dropped->newer += rk_max(b->end - rk_max(from, l->peer->part->deleted), 0);
-	if (dropped->newer > consented.newer || dropped->total > consented.total)
-		mi_fail(l, "%" PRId64 " acknowledged records of the topic are dropped, but %" PRId64 " were announced; with older "
-		    "ones, %" PRId64 " and %" PRId64, dropped->newer, consented.newer, dropped->total, consented.total);
-}
-
-/* A compacted topic can be refused after it has become read-only. The operator then follows the command's advice. */
-void
-mi_release_refused(void)
-{
-	struct mi_site *s = &mi.site[0];
-	struct kp_incremental_alter_configs_req_resources_configs config = { rk_lit(META_MIRROR_READ_ONLY), DELETE_CONFIG,
-		RK_STR_NULL };
-	struct kp_incremental_alter_configs_req_resources resource = { TOPIC_RESOURCE,
-		rk_str_of(s->cl->topic[mi.plan.topics - 1].name), { &config, 1 } };
-
-	if (!mi.not_failed_back)
-		return;
-	const struct cl_node *n = &s->cl->node[cl_some_broker(s->cl)];
-	const struct core_topic *t = n->state == CL_UP && node_ready(n->node)
-	    ? core_topic_named(n->node->core, resource.resource_name) : NULL;
-	if (t != NULL && t->conf->mirror_read_only)
-		(void)mi_call(s, -1, KP_INCREMENTAL_ALTER_CONFIGS,
-		    &(struct kp_incremental_alter_configs_req){ .resources = { &resource, 1 } });
+	s->dropped[l->topic] += b->end - rk_max(b->base, l->own_start);
+	if (s->dropped[l->topic] > s->consented[l->topic])
+		mi_fail(l, "%" PRId64 " acknowledged records of the topic are dropped, but %" PRId64 " were announced",
+		    s->dropped[l->topic], s->consented[l->topic]);
+	if (l->part->topic->compacted && l->filled && b->base >= l->part->deleted)
+		mi_fail(l, "a fail-back truncates a compacted log");
 }
 
 /* --- unequal retention */

@@ -55,8 +55,7 @@ struct mi_batch { /* a committed batch */
 	uint32_t era;            /* of the origin's site */
 	struct mi_write *write;  /* NULL: a transaction marker */
 	bool held[MI_SITES];     /* it has been committed there */
-	bool cut[MI_SITES];      /* a leader there has truncated it with consent, while the peer lacked it */
-	bool dropped[MI_SITES];  /* a committed truncation has removed it there, because the peer lacks it */
+	bool dropped[MI_SITES];  /* a truncation has removed it there, because the peer lacks it */
 	bool emptied[MI_SITES];  /* it arrived there compacted, without records or a producer */
 	bool aborted;            /* at either site */
 	bool reopened[MI_SITES]; /* a truncation there has dropped its marker */
@@ -81,16 +80,15 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int64_t high, highest;  /* the high watermark; its maximum, which differs after a truncation */
 	int64_t start;          /* the latest leader's log start offset */
 	int64_t own_start;      /* the highest one while the topic was writable */
-	int64_t unchecked;      /* records below may differ from the source's; see mi_incomparable */
-	struct mi_batch *hidden; /* the last of those records; or NULL */
-	int64_t highest_end;    /* of any replica */
+	int64_t warned_end;     /* history_unknown has announced the records below it as possibly lost */
 	int64_t cut_us, lowest_cut; /* the time of the latest truncation; the lowest offset of any */
 	int64_t latest[MI_KEYS]; /* the highest offset that each key was written at */
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t cut_epoch;      /* of the latest truncation; -1: there was none */
 	int32_t mirror_epoch;   /* records in lower epochs were written before the fail-back; 0: there was none */
 	bool led_by[CL_NODES], read_only_at[CL_NODES]; /* in the node's previous round */
-	bool unsynced;                      /* the latest leader has unsynced batches below high, or is truncating */
+	int32_t epoch_at[CL_NODES];         /* the leader epoch in its metadata then */
+	bool unsynced;                      /* the latest leader has unsynced batches below high */
 	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
 	int64_t replica_end[CL_NODES];  /* as last seen */
 	bool has_truncated[CL_NODES];
@@ -130,10 +128,6 @@ struct mi_producer {
 	struct mi_txn *txn;
 };
 
-struct mi_loss {
-	int64_t newer; /* records that cannot be announced as older, because the peer has not deleted their offsets */
-	int64_t total;
-};
 struct mi_site {
 	struct cl *cl;
 	struct mi_site *peer;
@@ -148,9 +142,9 @@ struct mi_site {
 	uint64_t dropped_damage;        /* the hash of a damaged batch that is no longer in the committed log */
 	bool has_plan;                  /* of the fail-back or the undone stop */
 	int64_t announced[MI_TOPICS], announced_older[MI_TOPICS]; /* by the latest plan */
-	struct mi_loss consented[MI_TOPICS]; /* the highest loss that a request has allowed, unless it was refused */
-	struct mi_loss consented_before[MI_TOPICS]; /* the latest request */
-	struct mi_loss dropped[MI_TOPICS];   /* acknowledged records of this site that the peer lacks */
+	int64_t consented[MI_TOPICS]; /* the highest loss that a request has allowed, unless it was refused */
+	int64_t consented_before[MI_TOPICS]; /* the latest request */
+	int64_t dropped[MI_TOPICS];   /* acknowledged records of this site that the peer lacks */
 	bool freezing, frozen; /* the peer's cut-over makes these topics read-only; it has reported that they are */
 	bool checks_retention; /* the topics must not get the peer's short retention */
 	bool active;    /* the applications run here */
@@ -181,7 +175,6 @@ struct mi {
 	bool faults, resume, verifying;
 	bool garbled;             /* a batch was damaged on its way to a mirror */
 	bool not_adopted;         /* the racing producer won, so the first topic is not mirrored */
-	bool not_failed_back;     /* the last topic was refused, because it is compacted */
 	bool has_local_acl;       /* B has acknowledged an ACL of its own */
 	struct rk_uuid deleted_id; /* of the stopped topic that mi_delete.c deletes; zero: its name may be mirrored */
 	struct rk_uuid recopied_id; /* of its predecessor, which an older image can have */
@@ -207,15 +200,9 @@ mi_failed(void)
 }
 
 static inline bool
-mi_was_mirrored(uint32_t topic)
-{
-	return topic > 0 || !mi.not_adopted;
-}
-
-static inline bool
 mi_is_mirrored(uint32_t topic)
 {
-	return mi_was_mirrored(topic) && !(mi.not_failed_back && topic == mi.plan.topics - 1);
+	return topic > 0 || !mi.not_adopted;
 }
 
 /* mi_setup.c */
@@ -255,10 +242,9 @@ struct kp_sync_mirror_res_topics;
 void mi_switch_plan(struct mi_plan *);
 void mi_switch_options(struct mi_site *, struct kp_sync_mirror_req *);
 bool mi_switch_verdict(struct mi_site *, int8_t mode, uint32_t topic, const struct kp_sync_mirror_res_topics *);
-void mi_shorten_retention(struct mi_site *); /* these four block */
+void mi_shorten_retention(struct mi_site *); /* these three block */
 void mi_follow_peer(struct mi_site *);       /* plans and carries out a fail-back, or undoes a stop */
 void mi_undo_stop(struct mi_site *);
-void mi_release_refused(void);
 void mi_check_announced(const struct mi_log *, struct mi_batch *dropped);
 void mi_check_retention(struct mi_log *, const struct core_topic *);
 void mi_check_final(const struct mi_write *);
@@ -297,10 +283,8 @@ enum mi_outcome mi_marker_type(const uint8_t *batch);
 const struct mi_batch *mi_marker_of(const struct mi_log *, const struct mi_batch *); /* or NULL */
 enum mi_outcome mi_outcome(const struct mi_log *, const struct mi_batch *);
 const struct mi_batch *mi_first_open(const struct mi_log *);
-bool mi_incomparable(const struct mi_log *, int64_t next_offset);
 void mi_commit(struct mi_log *, const uint8_t *batch, int32_t leader_epoch);
 void mi_advance(struct mi_log *, int64_t offset); /* the log continues there, after a gap if need be */
-void mi_check_truncation(const struct mi_log *, int64_t offset, bool empties);
 void mi_truncate(struct mi_log *, int64_t offset);
 void mi_allow_deletion(struct mi_log *, int64_t offset);
 void mi_accept_loss(struct mi_log *);

@@ -1,0 +1,21 @@
+/* truncation.h - applies the truncation that a mirror has recorded in the partition's metadata
+ * (doc/internals/mirroring.md#truncating).
+ *
+ * While it is pending, no leader copies a record, and every leader applies it before it serves anybody. A stopped topic
+ * can keep it for ever, but its own records have later epochs. */
+#ifndef CORE_TRUNCATION_H
+#define CORE_TRUNCATION_H
+#include "protocol/mirror.h"
+#include "src/core/core.h"
+
+/* True if the log has records that the pending truncation drops, or cannot be opened. */
+bool core_truncation_due(struct core_partition *);
+/* True if this replica may have records that a truncation has dropped, and must not serve consumers. */
+bool core_truncation_hides(struct core_partition *);
+/* Sets the leader's records aside, even committed ones, and logs that. The errors are those of core_rewind_tiered. */
+rk_must_use enum rk_err core_truncation_apply(struct core_partition *, enum kp_truncation, int64_t offset);
+
+/* --- for src/core */
+void core_truncation_init(struct core *);
+void core_truncation_free(struct core *);
+#endif
