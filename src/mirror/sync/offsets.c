@@ -174,7 +174,10 @@ commit_group(struct sync_round *r, struct sync_group *g)
 			g->failed = t->offsets_skipped = true;
 			continue;
 		}
-		struct sync_commit c = mirror_sync_clamp(o->source, t->partitions.at[o->partition].high_watermark, local.epoch);
+		const struct sync_partition *p = &t->partitions.at[o->partition];
+		/* A new leader's high watermark can be below an offset that was synced earlier. */
+		int64_t end = o->local.offset <= p->log_end ? rk_max(o->local.offset, p->high_watermark) : p->high_watermark;
+		struct sync_commit c = mirror_sync_clamp(o->source, end, local.epoch);
 		if (c.offset < o->source.offset)
 			RK_RARE("mirror: a synced offset is lowered to the mirror's end");
 		g->clamped |= !equal(c, o->source);

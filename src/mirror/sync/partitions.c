@@ -129,6 +129,7 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	p->settled = rk_str_is(from->state, "MIRRORING") && from->replicated && from->high_watermark == from->log_end_offset;
 	p->local_epoch = from->leader_epoch;
 	p->high_watermark = from->high_watermark;
+	p->log_end = from->log_end_offset;
 	p->start = from->log_start_offset;
 	p->lag_ms = from->lag_ms;
 }
