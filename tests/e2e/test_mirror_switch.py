@@ -372,7 +372,7 @@ def test_alarm(east, west, check):
         becomes(check, "with the source's offsets", lambda: wire.committed(west.c, "alarm", "alarm")[0], 4)
         succeeds(m("--stop"))
     check.equal("only the stop's own records were dropped", [line.split("dropped ")[1].split(" of ")[0] for line in west[1].words().splitlines()
-                                                             if "as --undo-stop allows" in line], ["offsets 6 to 9"])
+                                                             if "dropped offsets" in line], ["offsets 6 to 9"])
 
 
 def test_purged(east, west, check):
@@ -500,7 +500,7 @@ def test_wipe(east, west, check):
     configure(west, "wipe", "--add-config", "cleanup.policy=[]")
     check.says("a stop names an empty policy", forth("--stop"), 0, "wipe has an empty cleanup.policy", "check the retention first")
     produce(west, "wipe", 3), west.c.delete_records("wipe", {0: 7})
-    check.says("--reverse drops no older records either", reversing(forth, "--accept-loss"), 1, "drop 5 older records", "nothing was changed")
+    check.says("--reverse drops no older records either", reversing(forth, "--accept-loss"), 1, "drop 5 records", "nothing was changed")
 
 
 def test_paused(east, west, check):

@@ -128,7 +128,8 @@ END_TEST
 static enum rk_err
 raise_epoch(int32_t partition, int32_t from, int32_t to)
 {
-	struct kp_update_mirror_topics_req_topics_partitions p = { partition, from, to };
+	struct kp_update_mirror_topics_req_topics_partitions p = { .partition_index = partition, .leader_epoch = from,
+		.new_leader_epoch = to };
 
 	return t_update(RAISE_EPOCHS, "orders", .partitions = { &p, 1 });
 }
@@ -145,6 +146,9 @@ START_TEST(only_the_current_leader_raises_its_epoch)
 {
 	int32_t led = create_orders();
 
+	struct kp_update_mirror_topics_req_topics_partitions cut = { .partition_index = led, .leader_epoch = 100,
+		.new_leader_epoch = 101, .truncation = KP_TRUNCATION_TAIL };
+	unchanged(INVALID_REQUEST, t_update(TRUNCATE, "orders", .partitions = { &cut, 1 })); /* the brokers are too old */
 	unchanged(OK, raise_epoch(1 - led, 100, 300));
 	unchanged(OK, raise_epoch(led, 99, 300));
 	unchanged(OK, raise_epoch(led, 100, 50));

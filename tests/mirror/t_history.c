@@ -141,6 +141,7 @@ START_TEST(a_truncation_is_complete_when_the_electable_replicas_have_followed)
 	run_ms(1000);
 	ck_assert_int_eq(status().state, MIRROR_LOG_ALIGNMENT);
 	follower_fetches();
+	follower_fetches(); /* in the epoch that ends the truncation */
 	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 10);
 }
 END_TEST
