@@ -120,7 +120,9 @@ static void
 on_log(const rd_kafka_t *handle, int level, const char *facility, const char *text)
 {
 	(void)handle;
-	rk_say(level <= 3 && strcmp(facility, "FAIL") != 0 ? RK_WARN : RK_DEBUG, "librdkafka: %s", text);
+	/* A warning about an offset says that it was reset, so the consumer has missed or will repeat records. */
+	int least_severe = strcmp(facility, "OFFSET") == 0 ? 4 : 3;
+	rk_say(level <= least_severe && strcmp(facility, "FAIL") != 0 ? RK_WARN : RK_DEBUG, "librdkafka: %s", text);
 }
 
 bool

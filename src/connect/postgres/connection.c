@@ -21,7 +21,7 @@ await_socket(struct connect_pg *pg, bool in, bool out, int64_t until_ms)
 		until_ms = rk_min(until_ms, host_clock_ms() + CONNECT_MS);
 	while (good && !watch.is_ready) {
 		if (host_clock_ms() >= until_ms)
-			return connect_retry(pg->error, "PostgreSQL did not respond within %d seconds", CONNECT_MS / 1000);
+			return connect_retry(pg->error, "PostgreSQL at %s:%s did not respond in time", PQhost(pg->conn), PQport(pg->conn));
 		if (pg->session == NULL)
 			host_fd_wait(&watch, 1, until_ms);
 		else if (pg->finishes)
@@ -100,8 +100,8 @@ on_notice(void *arg, const char *message)
 	rk_say(RK_DEBUG, "PostgreSQL: %s", message);
 }
 
-bool
-connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
+static bool
+open_host(struct connect_pg *pg, const struct cmd_props *given, int64_t until_ms)
 {
 	/* A connector must not log in with the files of the worker's user. */
 	static const char *const defaults[][2] = { { "passfile", "/nonexistent" }, { "sslcert", "/nonexistent" },
@@ -109,7 +109,6 @@ connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
 		{ "keepalives_idle", "30" }, { "keepalives_interval", "10" }, { "keepalives_count", "3" },
 		{ "tcp_user_timeout", "60000" }, { "sslkey", "/nonexistent" } };
 	const char *keys[64] = { NULL }, *values[64] = { NULL };
-	int64_t until_ms = host_clock_ms() + CONNECT_MS;
 	uint32_t count = 0;
 
 	rk_assert(given->count + rk_countof(defaults) < rk_countof(keys));
@@ -128,7 +127,40 @@ connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
 			return false;
 	}
 	PQsetnonblocking(pg->conn, 1);
-	return connect_pg_execute(pg, CONNECT_PG_TEXT_FORMS);
+	return pg->is_stateless || connect_pg_execute(pg, CONNECT_PG_TEXT_FORMS);
+}
+
+/* Only libpq's blocking calls give up on a silent host, so each host gets a connection of its own. */
+bool
+connect_pg_open(struct connect_pg *pg, const struct cmd_props *given)
+{
+	struct rk_arena a = CONNECT_ARENA;
+	struct connect_list hosts = connect_split(&a, cmd_props_get(given, "host"), ','),
+	                    ports = connect_split(&a, cmd_props_get(given, "port"), ',');
+	uint32_t count = (uint32_t)rk_max(hosts.count, 1);
+	struct connect_error all = { 0 };
+	struct cmd_props one = { 0 };
+	bool good = false;
+	int64_t seconds;
+
+	if (!rk_str_int(rk_str_of(cmd_props_get(given, "connect_timeout")), &seconds) || seconds <= 0 || seconds > 3600)
+		seconds = CONNECT_MS / 1000;
+	connect_props_take(&one, given, "");
+	for (uint32_t i = 0; i < count; i++, pg->host_index++) {
+		if (count > 1)
+			cmd_props_set(&one, "host", hosts.at[pg->host_index % count]);
+		if (ports.count == count)
+			cmd_props_set(&one, "port", ports.at[pg->host_index % count]);
+		if ((good = open_host(pg, &one, host_clock_ms() + 1000 * seconds)))
+			break;
+		(all.retriable || pg->error->retriable ? connect_retry : connect_fatal)(&all, "%s%s%s", all.text, i == 0 ? "" : "; ",
+		    pg->error->text);
+	}
+	if (!good)
+		*pg->error = all;
+	cmd_props_free(&one);
+	rk_arena_free(&a);
+	return good;
 }
 
 void

@@ -15,7 +15,9 @@ struct connect_pg {
 	bool finishes;     /* a sink's: its calls go on while the task is stopping */
 	/* Optional. Called while a source waits for the server; returns when to call it again. */
 	int64_t (*while_waiting)(struct connect_session *);
+	bool is_stateless; /* a pooler may share its server session, so it gets no settings */
 	char sqlstate[6];  /* of the last error; empty if the server sent none */
+	uint32_t host_index; /* the host to try first: the last one that worked */
 };
 
 /* Keeps the worker's PG* variables from libpq. Call it before any thread is started. */
@@ -24,7 +26,8 @@ void connect_pg_hide_environment(void);
 	"SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex; " \
 	"SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on"
 
-/* The parameters are libpq's. The session's settings fix the text forms of values. */
+/* The parameters are libpq's, and connect_timeout applies to each of the hosts. The session's settings fix the
+ * text forms of values. */
 rk_must_use bool connect_pg_open(struct connect_pg *, const struct cmd_props *parameters);
 void connect_pg_close(struct connect_pg *);
 bool connect_pg_is_ready(const struct connect_pg *);

@@ -1,6 +1,7 @@
 /* sink.h - what the files of the PostgreSQL sink share. It runs under the classes of two JDBC sinks. */
 #ifndef CONNECT_PG_SINK_H
 #define CONNECT_PG_SINK_H
+#include "base/set.h"
 #include "src/connect/postgres/postgres.h"
 
 enum { CONNECT_PG_DEBEZIUM_SINK, CONNECT_PG_CONFLUENT_SINK }; /* the plugins' variants */
@@ -26,32 +27,103 @@ void connect_pg_sink_options_read(struct connect_pg_sink_options *, struct conne
 
 /* The type of a new column; NULL: the schema has none. */
 const char *connect_pg_column_type(const struct connect_schema *, bool is_debezium, struct rk_arena *);
+struct connect_pg_style {
+	bool is_debezium;
+	bool is_integer; /* the column's type is, so a whole number must have no decimal point or exponent */
+};
 /* Appends PostgreSQL's text for a value that is not null. */
-rk_must_use bool connect_pg_put_value(struct connect_buffer *, struct connect_datum, bool is_debezium,
+rk_must_use bool connect_pg_put_value(struct connect_buffer *, struct connect_datum, struct connect_pg_style,
     struct connect_context *);
 /* Whether it is the placeholder for a TOASTed value that an update did not change. */
 bool connect_pg_is_unavailable(struct connect_value);
 
 /* --- sink_rows.c */
 
+enum { CONNECT_PG_NAME_BYTES = 63 };
+/* In the order of the results of columns_sql. */
+enum connect_pg_trait {
+	CONNECT_PG_INTEGER_COLUMN = 1,
+	CONNECT_PG_TIME_COLUMN = 2,
+	CONNECT_PG_IDENTITY_COLUMN = 4, /* GENERATED ALWAYS AS IDENTITY */
+	CONNECT_PG_GENERATED_COLUMN = 8,
+	CONNECT_PG_MISSING_COLUMN = 16,
+	CONNECT_PG_FIXED_COLUMN = CONNECT_PG_IDENTITY_COLUMN | CONNECT_PG_GENERATED_COLUMN /* UPDATE cannot set it */
+};
 struct connect_pg_cell {
-	const char *column;
+	const char *column, *field;
 	struct connect_datum datum;
 	bool is_unchanged; /* an existing row keeps its value, and a new one gets the placeholder */
+	uint32_t traits;
 };
 /* What a record asks for. The key's cells come first. */
 struct connect_pg_row {
 	enum { CONNECT_PG_IGNORE, CONNECT_PG_WRITE, CONNECT_PG_DELETE, CONNECT_PG_TRUNCATE } action;
-	const char *table; /* quoted */
+	const char *table;     /* quoted, as PostgreSQL stores it */
+	const char *full_name; /* of the table, neither quoted nor cut */
 	struct connect_pg_cell *cells;
 	uint32_t count, key_count;
 };
 rk_must_use bool connect_pg_row_of(const struct connect_pg_sink_options *, const struct connect_record *,
     struct rk_arena *, struct connect_pg_row *, struct connect_error *);
-struct connect_pg_row connect_pg_changed_cells(const struct connect_pg_row *, struct rk_arena *);
-/* Its parameters are the cells. */
+/* The table and the key's columns, as far as the topic and the config tell them. False: the table is not known. */
+rk_must_use bool connect_pg_row_of_topic(const struct connect_pg_sink_options *, const struct connect_record *,
+    struct rk_arena *, struct connect_pg_row *);
+const char *connect_pg_last_part(const char *full_name);
+/* Whether the cell is a parameter of the row's statement. The parameters are in the cells' order. */
+bool connect_pg_is_parameter(enum connect_pg_write_mode, const struct connect_pg_row *, uint32_t index);
 void connect_pg_put_statement(struct connect_buffer *, enum connect_pg_write_mode, const struct connect_pg_row *);
 /* A column's name, type, default and constraint. */
 rk_must_use bool connect_pg_put_definition(struct connect_buffer *, const struct connect_pg_sink_options *,
     const struct connect_pg_cell *, bool is_key, struct connect_context *);
+
+/* --- sink_connection.c */
+
+/* The partitions, and the tables, of one transaction. Each needs entries of the server's lock table, which by default
+ * has room for 6,400 locks of all sessions. */
+enum { CONNECT_PG_BATCH_LOCKS = 100 };
+
+/* The target database. It must not be moved. */
+struct connect_pg_target {
+	struct connect_pg_sink_options options;
+	struct connect_pg pg;
+	int64_t locks[CONNECT_PG_BATCH_LOCKS]; /* of the batch's partitions */
+	uint32_t lock_count;
+	/* The tables that were read. names has each table with the number -1, and each column with its table's index. */
+	struct rk_arena arena;
+	struct rk_set names;
+	struct connect_pg_known *tables;
+	uint32_t table_count;
+};
+/* The session is NULL outside a task. */
+void connect_pg_target_init(struct connect_pg_target *, struct connect_connector *, struct connect_session *,
+    struct connect_error *);
+void connect_pg_target_free(struct connect_pg_target *);
+void connect_pg_target_add_lock(struct connect_pg_target *, int32_t partition); /* for the current record */
+/* These connect if necessary, and start a transaction with the statements. The second first takes the locks. */
+rk_must_use bool connect_pg_target_begin(struct connect_pg_target *, const char *sql);
+rk_must_use bool connect_pg_target_begin_write(struct connect_pg_target *, const char *sql);
+/* Ends any open transaction, and keeps the last error. */
+void connect_pg_target_roll_back(struct connect_pg_target *);
+
+/* --- sink_tables.c */
+
+/* Makes sure that the row's table and columns exist, and sets the cells' traits. A delete or truncate for a table that
+ * the sink has not created yet becomes CONNECT_PG_IGNORE. */
+rk_must_use bool connect_pg_target_prepare(struct connect_pg_target *, struct connect_pg_row *);
+
+/* --- sink_probe.c. False means that a query failed, not that there was a finding. */
+
+#define CONNECT_PG_CLAIM "Full name for rookery connect: " /* starts a table's comment */
+#define CONNECT_PG_SAME_TABLE \
+	"The names %.500s and %.500s would share a table, because PostgreSQL keeps only 63 bytes of a name. Shorten them, " \
+	"for example with RegexRouter"
+#define CONNECT_PG_NO_TABLE(table, options) \
+	"The table %s does not exist. Create it, or set %s", table, \
+	    (options).is_debezium ? "schema.evolution=basic" : "auto.create=true"
+
+void connect_pg_sink_probe(struct connect_probe *);
+rk_must_use bool connect_pg_target_check(struct connect_pg_target *, struct connect_probe *);
+/* Refuses a table whose comment has another full name. *can_claim: the sink should and may set the comment. */
+rk_must_use bool connect_pg_target_check_claim(struct connect_pg_target *, struct connect_probe *,
+    const struct connect_pg_row *, bool *can_claim);
 #endif

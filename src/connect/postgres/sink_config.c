@@ -67,8 +67,9 @@ read_parameter(struct connect_pg_sink_options *o, struct connect_connector *c, c
 {
 	static const char *same[] = { "user", "password", "sslmode", "sslpassword" },
 	                  *files[] = { "sslrootcert", "sslcert", "sslkey" };
-	static const char *harmless[] = { "stringtype", "reWriteBatchedInserts", "tcpKeepAlive", "connectTimeout",
-		"socketTimeout", "loginTimeout", "prepareThreshold", "ApplicationName", "loggerLevel" };
+	static const char *harmless[] = { "stringtype", "reWriteBatchedInserts", "tcpKeepAlive",
+		"socketTimeout", "loginTimeout", "prepareThreshold", "ApplicationName", "loggerLevel", "loadBalanceHosts",
+		"hostRecheckSeconds", "preparedStatementCacheQueries", "preferQueryMode", "binaryTransfer", "autosave" };
 
 	if (connect_list_find((struct connect_list){ same, rk_countof(same) }, rk_str_of(name)) >= 0)
 		cmd_props_set(&o->connection, name, value);
@@ -76,6 +77,8 @@ read_parameter(struct connect_pg_sink_options *o, struct connect_connector *c, c
 		connect_pg_set_file(c, &o->connection, name, "connection.url", value);
 	else if (strcmp(name, "ssl") == 0 && strcasecmp(value, "false") != 0)
 		connect_props_default(&o->connection, "sslmode", "verify-full");
+	else if (strcmp(name, "connectTimeout") == 0)
+		cmd_props_set(&o->connection, "connect_timeout", value);
 	else if (strcmp(name, "currentSchema") == 0)
 		o->search_path = value;
 	else if (strcmp(name, "targetServerType") == 0 && (strcmp(value, "primary") == 0 || strcmp(value, "master") == 0))
@@ -103,6 +106,8 @@ read_hosts(struct cmd_props *to, struct rk_arena *a, const char *text)
 	}
 	cmd_props_set(to, "host", connect_buffer_finish(&hosts, a).at);
 	cmd_props_set(to, "port", connect_buffer_finish(&ports, a).at);
+	if (addresses.count > 1)
+		cmd_props_set(to, "target_session_attrs", "read-write");
 	return addresses.count > 0 && strchr(text, '@') == NULL;
 }
 

@@ -1,11 +1,13 @@
-/* sink_rows.c - turns a record into a row and its SQL. Names are always quoted, and values are always parameters. */
+/* sink_rows.c - turns a record into a row and its SQL. Names are always quoted, and values are always parameters.
+ *
+ * An error that follows from a schema and the config is fatal, because all records of that schema would be skipped. */
+#include <strings.h>
 #include "base/formats/escape.h"
-#include "base/set.h"
 #include "src/connect/data/text.h"
 #include "src/connect/postgres/sink.h"
 #include "src/connect/transforms/debezium.h"
 
-enum { NAME_BYTES_MAX = 63, COLUMNS_MAX = 1600 };
+enum { COLUMNS_MAX = 1600 };
 
 struct builder {
 	const struct connect_pg_sink_options *options;
@@ -13,20 +15,39 @@ struct builder {
 	struct rk_arena *arena;
 	struct connect_pg_row *row;
 	struct connect_error *error;
+	bool is_event;
 };
 
-/* The name as PostgreSQL stores it: cut at a character within 63 bytes, and folded unless it counts as quoted. */
-static const char *
-stored_name(const struct builder *b, const char *name)
+/* In lower case, unless it counts as quoted. */
+static char *
+folded(const struct builder *b, const char *name)
 {
-	size_t len = strnlen(name, NAME_BYTES_MAX);
+	char *copy = (char *)connect_copy(b->arena, rk_str_of(name));
 
-	while (len > 0 && ((uint8_t)name[len] & 0xc0) == 0x80)
-		len--;
-	char *copy = (char *)connect_copy(b->arena, (struct rk_str){ name, (int32_t)len });
 	for (char *p = copy; !b->options->keeps_case && *p != '\0'; p++)
 		*p = *p >= 'A' && *p <= 'Z' ? (char)(*p + 'a' - 'A') : *p;
 	return copy;
+}
+
+/* The name as PostgreSQL stores it: folded, and cut at a character within 63 bytes. */
+static const char *
+stored_name(const struct builder *b, const char *name)
+{
+	char *copy = folded(b, name);
+	size_t len = strnlen(copy, CONNECT_PG_NAME_BYTES);
+
+	while (len > 0 && ((uint8_t)copy[len] & 0xc0) == 0x80)
+		len--;
+	copy[len] = '\0';
+	return copy;
+}
+
+const char *
+connect_pg_last_part(const char *name)
+{
+	const char *dot = strrchr(name, '.');
+
+	return dot == NULL ? name : dot + 1;
 }
 
 /* --- the table */
@@ -44,7 +65,7 @@ put_placeholder(const struct builder *b, const char *text, struct connect_buffer
 	if (strcmp(key, "topic") != 0
 	    && (field == NULL || !connect_member(b->record->value.value, "source", false, &d)
 	        || !connect_member(d.value, field, false, &d))) {
-		connect_fail(b->error, "The record has no value for ${%.100s} in the table's name", key);
+		connect_fatal(b->error, "The record has no value for ${%.100s} in the table's name", key);
 		return NULL;
 	}
 	connect_put_java_text(name, d.value);
@@ -56,7 +77,7 @@ put_placeholder(const struct builder *b, const char *text, struct connect_buffer
 static bool
 set_table(const struct builder *b)
 {
-	struct connect_buffer name = { 0 };
+	struct connect_buffer name = { 0 }, full = { 0 };
 	const char *p = b->options->table_format;
 	bool has_empty_part = false;
 
@@ -73,10 +94,13 @@ set_table(const struct builder *b)
 		has_empty_part |= *parts.at[i] == '\0';
 		connect_put_text(&name, i > first ? "." : "");
 		connect_pg_put_name(&name, stored_name(b, parts.at[i]));
+		connect_put_text(&full, i > first ? "." : "");
+		connect_put_text(&full, folded(b, parts.at[i]));
 	}
+	b->row->full_name = connect_buffer_finish(&full, b->arena).at;
 	b->row->table = connect_buffer_finish(&name, b->arena).at;
 	return (parts.count > 0 && parts.count <= 3 && !has_empty_part)
-	    || connect_fail(b->error, "The table's name must have one to three parts that are not empty");
+	    || connect_fatal(b->error, "The table's name must have one to three parts that are not empty");
 }
 
 /* --- the cells */
@@ -84,7 +108,8 @@ set_table(const struct builder *b)
 static void
 add_cell(const struct builder *b, const char *name, struct connect_datum d)
 {
-	connect_append(b->arena, b->row->cells, b->row->count) = (struct connect_pg_cell){ stored_name(b, name), d, false };
+	connect_append(b->arena, b->row->cells, b->row->count) =
+	    (struct connect_pg_cell){ stored_name(b, name), name, .datum = d };
 }
 
 static bool
@@ -107,7 +132,7 @@ add_key_fields(const struct builder *b, struct connect_value from)
 	for (uint32_t i = 0; i < (names.count > 0 ? names.count : from.schema->field_count); i++) {
 		const char *name = names.count > 0 ? names.at[i] : from.schema->fields[i].name.at;
 		if (!connect_member(from, name, true, &d))
-			return connect_fail(b->error, "The record has no key field %.200s", name);
+			return connect_fatal(b->error, "The record has no key field %.200s", name);
 		add_cell(b, name, d);
 	}
 	return b->row->count > 0 || connect_fail(b->error, "The record's key has no fields");
@@ -134,13 +159,13 @@ add_key(const struct builder *b, struct connect_value value)
 	if (o->key_mode == CONNECT_PG_VALUE_KEY)
 		return add_key_fields(b, value);
 	if (r->key.schema == NULL || r->key.value.type == CONNECT_NULL)
-		return connect_fail(b->error,
+		return (b->is_event || r->key.value.type != CONNECT_NULL ? connect_fatal : connect_fail)(b->error,
 		    "The key mode is record_key, but the record has no key, or its key has no schema. Give the source's table "
 		    "a primary key, or choose another key mode");
 	if (r->key.value.type == CONNECT_STRUCT)
 		return add_key_fields(b, r->key.value);
 	if (o->key_fields.count != 1)
-		return connect_fail(b->error, "The record's key is not a struct, so the config must name exactly one key field");
+		return connect_fatal(b->error, "The record's key is not a struct, so the config must name exactly one key field");
 	add_cell(b, o->key_fields.at[0], r->key);
 	return true;
 }
@@ -172,14 +197,14 @@ add_values(const struct builder *b, struct connect_value value)
 		    && (has_header(b, rk_lit(CONNECT_UNCHANGED_HEADER), f->name) || connect_pg_is_unavailable(cell->datum.value));
 		bool is_key = false;
 		for (uint32_t k = 0; k < row->key_count; k++)
-			is_key |= strcmp(row->cells[k].column, cell->column) == 0;
+			is_key |= strcmp(row->cells[k].column, cell->column) == 0
+			    && strcasecmp(row->cells[k].field, cell->field) == 0;
 		row->count -= is_key;
 	}
 	return (row->count > 0 && row->count <= COLUMNS_MAX)
-	    || connect_fail(b->error, "A row must have 1 to %d columns", COLUMNS_MAX);
+	    || connect_fatal(b->error, "A row must have 1 to %d columns", COLUMNS_MAX);
 }
 
-/* PostgreSQL's errors for these do not show that the record is the cause. */
 static bool
 check_names(const struct builder *b)
 {
@@ -188,8 +213,11 @@ check_names(const struct builder *b)
 	for (const struct connect_pg_cell *c = b->row->cells; c < b->row->cells + b->row->count; c++) {
 		if (*c->column == '\0')
 			return connect_fail(b->error, "A field has an empty name. Rename it with ReplaceField");
-		if (rk_set_seen(&names, rk_str_of(c->column), 0))
-			return connect_fail(b->error, "Two fields map to the column %s. Rename one with ReplaceField", c->column);
+		const struct rk_set_entry *e = rk_set_add(&names, rk_str_of(c->column), 0);
+		if (e->times > 1)
+			return connect_fatal(b->error,
+			    "The fields %.300s and %.300s both map to the column %s. Rename one with ReplaceField",
+			    b->row->cells[e->index].field, c->field, c->column);
 	}
 	return true;
 }
@@ -198,9 +226,9 @@ bool
 connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_record *r, struct rk_arena *a,
     struct connect_pg_row *row, struct connect_error *e)
 {
-	struct builder b = { o, r, a, row, e };
 	struct connect_event event = { .after = r->value };
 	bool is_event = o->is_debezium && connect_event_read(r->value, &event);
+	struct builder b = { o, r, a, row, e, is_event };
 
 	if (!is_event)
 		event = (struct connect_event){ .after = r->value };
@@ -218,7 +246,7 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 		return true;
 	}
 	if (row->action == CONNECT_PG_WRITE && event.after.value.type != CONNECT_STRUCT)
-		return connect_fail(e,
+		return (event.after.value.type == CONNECT_MAP ? connect_fatal : connect_fail)(e,
 		    "The value must be a struct with a schema, but it is %s. With JsonConverter, the producer and the sink "
 		    "need schemas.enable=true",
 		    connect_type_name(event.after.value.type));
@@ -228,79 +256,111 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 	return (row->action != CONNECT_PG_WRITE || add_values(&b, event.after.value)) && check_names(&b);
 }
 
-struct connect_pg_row
-connect_pg_changed_cells(const struct connect_pg_row *row, struct rk_arena *a)
+bool
+connect_pg_row_of_topic(const struct connect_pg_sink_options *o, const struct connect_record *r, struct rk_arena *a,
+    struct connect_pg_row *row)
 {
-	struct connect_pg_row changed = { row->action, row->table, connect_alloc(a, row->count, sizeof *row->cells), 0,
-		row->key_count };
+	struct connect_error e;
+	struct builder b = { o, r, a, row, &e, false };
 
-	for (uint32_t i = 0; i < row->count; i++)
-		if (!row->cells[i].is_unchanged)
-			changed.cells[changed.count++] = row->cells[i];
-	return changed;
+	*row = (struct connect_pg_row){ .action = CONNECT_PG_WRITE };
+	for (; o->key_mode != CONNECT_PG_NO_KEY && row->key_count < o->key_fields.count; row->key_count++)
+		add_cell(&b, o->key_fields.at[row->key_count], (struct connect_datum){ 0 });
+	return set_table(&b);
 }
 
 /* --- SQL */
 
-enum item { NAME, PARAMETER, ASSIGNMENT };
+static bool
+is_updated(const struct connect_pg_cell *c)
+{
+	return !c->is_unchanged && !(c->traits & CONNECT_PG_FIXED_COLUMN);
+}
+
+bool
+connect_pg_is_parameter(enum connect_pg_write_mode mode, const struct connect_pg_row *row, uint32_t i)
+{
+	if (row->action == CONNECT_PG_WRITE && mode != CONNECT_PG_UPDATE)
+		return !(row->cells[i].traits & CONNECT_PG_GENERATED_COLUMN);
+	return i < row->key_count || is_updated(&row->cells[i]);
+}
 
 static void
-put_list(struct connect_buffer *b, const struct connect_pg_row *row, uint32_t first, uint32_t end, enum item item,
-    const char *separator)
+put_names(struct connect_buffer *b, const struct connect_pg_row *row, uint32_t count)
 {
-	for (uint32_t i = first; i < end; i++) {
-		connect_put_text(b, i == first ? "" : separator);
-		if (item != PARAMETER)
-			connect_pg_put_name(b, row->cells[i].column);
-		if (item != NAME) {
-			connect_put_text(b, item == PARAMETER ? "$" : " = $");
-			connect_put_int(b, i + 1);
-		}
+	for (uint32_t i = 0; i < count; i++) {
+		connect_put_text(b, i == 0 ? "(" : ", ");
+		connect_pg_put_name(b, row->cells[i].column);
 	}
+	connect_put_char(b, ')');
 }
 
 static void
 put_insert(struct connect_buffer *b, const struct connect_pg_row *row, bool is_upsert)
 {
-	uint32_t updated = 0;
+	uint32_t updated = 0, traits = 0;
 
-	connect_put_format(b, "INSERT INTO %s (", row->table);
-	put_list(b, row, 0, row->count, NAME, ", ");
-	connect_put_text(b, ") VALUES (");
-	put_list(b, row, 0, row->count, PARAMETER, ", ");
+	connect_put_format(b, "INSERT INTO %s ", row->table);
+	put_names(b, row, row->count);
+	for (uint32_t i = 0; i < row->count; i++)
+		traits |= row->cells[i].traits;
+	connect_put_text(b, traits & CONNECT_PG_IDENTITY_COLUMN ? " OVERRIDING SYSTEM VALUE" : "");
+	for (uint32_t i = 0, number = 0; i < row->count; i++) {
+		bool is_parameter = connect_pg_is_parameter(CONNECT_PG_INSERT, row, i);
+		connect_put_text(b, i == 0 ? " VALUES (" : ", ");
+		connect_put_text(b, is_parameter ? "$" : "DEFAULT");
+		if (is_parameter)
+			connect_put_int(b, ++number);
+	}
 	connect_put_char(b, ')');
 	if (!is_upsert)
 		return;
-	connect_put_text(b, " ON CONFLICT (");
-	put_list(b, row, 0, row->key_count, NAME, ", ");
-	connect_put_text(b, ") DO ");
+	connect_put_text(b, " ON CONFLICT ");
+	put_names(b, row, row->key_count);
 	for (uint32_t i = row->key_count; i < row->count; i++) {
-		if (row->cells[i].is_unchanged)
+		if (!is_updated(&row->cells[i]))
 			continue;
-		connect_put_text(b, updated++ == 0 ? "UPDATE SET " : ", ");
+		connect_put_text(b, updated++ == 0 ? " DO UPDATE SET " : ", ");
 		connect_pg_put_name(b, row->cells[i].column);
 		connect_put_text(b, " = EXCLUDED.");
 		connect_pg_put_name(b, row->cells[i].column);
 	}
-	connect_put_text(b, updated == 0 ? "NOTHING" : "");
+	connect_put_text(b, updated == 0 ? " DO NOTHING" : "");
+}
+
+static void
+put_equation(struct connect_buffer *b, const char *before, const char *column, uint32_t number)
+{
+	connect_put_text(b, before);
+	connect_pg_put_name(b, column);
+	connect_put_text(b, " = $");
+	connect_put_int(b, number);
 }
 
 void
 connect_pg_put_statement(struct connect_buffer *b, enum connect_pg_write_mode mode, const struct connect_pg_row *row)
 {
-	if (row->action == CONNECT_PG_TRUNCATE) {
-		connect_put_format(b, "TRUNCATE %s", row->table);
-		return;
-	}
+	bool updates = false;
+
 	if (row->action == CONNECT_PG_WRITE && mode != CONNECT_PG_UPDATE) {
 		put_insert(b, row, mode == CONNECT_PG_UPSERT);
 		return;
 	}
-	connect_put_format(b, row->action == CONNECT_PG_DELETE ? "DELETE FROM %s" : "UPDATE %s SET ", row->table);
-	if (row->action == CONNECT_PG_WRITE)
-		put_list(b, row, row->count > row->key_count ? row->key_count : 0, row->count, ASSIGNMENT, ", ");
-	connect_put_text(b, " WHERE ");
-	put_list(b, row, 0, row->key_count, ASSIGNMENT, " AND ");
+	for (uint32_t i = row->key_count; i < row->count; i++)
+		updates |= is_updated(&row->cells[i]);
+	/* An update with nothing to set still tells whether the row exists. */
+	connect_put_text(b, row->action == CONNECT_PG_TRUNCATE ? "TRUNCATE "
+	        : row->action == CONNECT_PG_DELETE             ? "DELETE FROM "
+	        : updates                                      ? "UPDATE "
+	                                                       : "SELECT FROM ");
+	connect_put_text(b, row->table);
+	for (uint32_t i = row->key_count, number = i; i < row->count; i++)
+		if (is_updated(&row->cells[i])) {
+			put_equation(b, number == row->key_count ? " SET " : ", ", row->cells[i].column, number + 1);
+			number++;
+		}
+	for (uint32_t i = 0; i < row->key_count; i++)
+		put_equation(b, i == 0 ? " WHERE " : " AND ", row->cells[i].column, i + 1);
 }
 
 bool
@@ -318,7 +378,8 @@ connect_pg_put_definition(struct connect_buffer *b, const struct connect_pg_sink
 	connect_put_format(b, " %s%s", type, is_key || !s->is_optional ? " NOT NULL" : "");
 	if (s->fallback.type == CONNECT_NULL)
 		return true;
-	bool good = connect_pg_put_value(&text, (struct connect_datum){ s, s->fallback }, o->is_debezium, c);
+	bool good = connect_pg_put_value(&text, (struct connect_datum){ s, s->fallback },
+	    (struct connect_pg_style){ .is_debezium = o->is_debezium }, c);
 	connect_put_text(b, " DEFAULT ");
 	connect_pg_put_literal(b, connect_buffer_finish(&text, &c->arena));
 	return good;

@@ -7,7 +7,7 @@
 #include "src/connect/postgres/types.h"
 #include "src/connect/transforms/debezium.h"
 
-enum form { AS_IS, DATE, TIME, TIMESTAMP, ZONED, DURATION, BITS, VARIABLE_DECIMAL, POINT };
+enum form { AS_IS, DATE, TIME, TIMESTAMP, ZONED, DURATION, BITS, VARIABLE_DECIMAL, POINT, VECTOR, SPARSE_VECTOR };
 
 struct logical {
 	const char *name; /* after io.debezium. */
@@ -38,6 +38,9 @@ static const struct logical debezium_types[] = {
 	{ "data.Bits", CONNECT_BYTES, "bit varying", BITS, 0 },
 	{ "data.VariableScaleDecimal", CONNECT_STRUCT, "numeric", VARIABLE_DECIMAL, 0 },
 	{ "data.geometry.Point", CONNECT_STRUCT, "point", POINT, 0 },
+	{ "data.DoubleVector", CONNECT_ARRAY, "vector", VECTOR, 0 },
+	{ "data.FloatVector", CONNECT_ARRAY, "halfvec", VECTOR, 0 },
+	{ "data.SparseDoubleVector", CONNECT_STRUCT, "sparsevec", SPARSE_VECTOR, 0 },
 };
 
 static const struct logical *
@@ -147,12 +150,38 @@ put_bits(struct connect_buffer *b, struct connect_datum d, struct connect_contex
 	return true;
 }
 
+/* pgvector's [1,2], or {1:1,3:2}/5 for a sparse one. */
+static bool
+put_vector(struct connect_buffer *b, struct connect_datum d, bool is_sparse, struct connect_error *e)
+{
+	struct connect_datum dimensions = { 0 };
+
+	if (is_sparse) {
+		connect_member(d.value, "dimensions", false, &dimensions);
+		connect_member(d.value, "vector", false, &d);
+	}
+	if (d.value.type != (is_sparse ? CONNECT_MAP : CONNECT_ARRAY)
+	    || is_sparse != connect_is_integer(dimensions.value.type))
+		return connect_fail(e, "The value is not a valid vector");
+	connect_put_char(b, is_sparse ? '{' : '[');
+	for (uint32_t i = 0; i < (is_sparse ? 2 * d.value.count : d.value.count); i++) {
+		connect_put_text(b, i == 0 ? "" : is_sparse && i % 2 == 1 ? ":" : ",");
+		connect_put_java_text(b, d.value.items[i]);
+	}
+	connect_put_text(b, is_sparse ? "}/" : "]");
+	if (is_sparse)
+		connect_put_int(b, dimensions.value.integer);
+	return true;
+}
+
 static bool
 put_logical(struct connect_buffer *b, const struct logical *l, struct connect_datum d, struct connect_context *c)
 {
 	struct connect_datum first, second;
 	struct connect_value decimal;
 
+	if (l->form == VECTOR || l->form == SPARSE_VECTOR)
+		return put_vector(b, d, l->form == SPARSE_VECTOR, &c->error);
 	connect_member(d.value, l->form == POINT ? "x" : "value", false, &first);
 	connect_member(d.value, l->form == POINT ? "y" : "scale", false, &second);
 	if (l->form == POINT && connect_is_real(first.value.type) && connect_is_real(second.value.type)) {
@@ -178,7 +207,7 @@ put_logical(struct connect_buffer *b, const struct logical *l, struct connect_da
 
 /* An item of an array or an hstore, in quotes. */
 static bool
-put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_context *c)
+put_item(struct connect_buffer *b, struct connect_datum d, struct connect_pg_style style, struct connect_context *c)
 {
 	struct connect_buffer text = { 0 };
 
@@ -187,8 +216,8 @@ put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, str
 		return true;
 	}
 	bool good = d.value.type == CONNECT_ARRAY || d.value.type == CONNECT_MAP
-	    ? connect_fail(&c->error, "Nested arrays and maps cannot be written to a column")
-	    : connect_pg_put_value(&text, d, is_debezium, c);
+	    ? connect_fatal(&c->error, "Nested arrays and maps cannot be written to a column")
+	    : connect_pg_put_value(&text, d, style, c);
 	connect_put_char(b, '"');
 	for (size_t i = 0; i < text.len; i++) {
 		if (text.at[i] == '"' || text.at[i] == '\\')
@@ -201,7 +230,8 @@ put_item(struct connect_buffer *b, struct connect_datum d, bool is_debezium, str
 }
 
 static bool
-put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_context *c)
+put_container(struct connect_buffer *b, struct connect_datum d, struct connect_pg_style style,
+    struct connect_context *c)
 {
 	bool is_map = d.value.type == CONNECT_MAP;
 
@@ -210,28 +240,28 @@ put_container(struct connect_buffer *b, struct connect_datum d, bool is_debezium
 		bool is_key = is_map && i % 2 == 0;
 		connect_put_text(b, i == 0 ? "" : is_map && !is_key ? "=>" : ",");
 		if (!put_item(b, (struct connect_datum){ is_key ? d.schema->keys : d.schema->values, d.value.items[i] },
-		        is_debezium, c))
+		        style, c))
 			return false;
 	}
 	connect_put_text(b, is_map ? "" : "}");
 	return true;
 }
 
-bool
-connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_debezium, struct connect_context *c)
+static bool
+put_text(struct connect_buffer *b, struct connect_datum d, struct connect_pg_style style, struct connect_context *c)
 {
-	const struct logical *l = logical_of(d.schema, is_debezium);
+	const struct logical *l = logical_of(d.schema, style.is_debezium);
 	struct connect_value v = d.value;
 
 	if (v.type == CONNECT_STRING && v.text.len > 0 && memchr(v.text.at, 0, (size_t)v.text.len) != NULL)
 		return connect_fail(&c->error, "PostgreSQL cannot store the character U+0000 in text");
 	if (l != NULL && l->form != AS_IS)
 		return put_logical(b, l, d, c);
-	if (v.type == CONNECT_STRUCT || (v.type == CONNECT_MAP && !is_debezium))
-		return connect_fail(&c->error, "A %s cannot be written to a column. Flatten the record first",
+	if (v.type == CONNECT_STRUCT || (v.type == CONNECT_MAP && !style.is_debezium))
+		return connect_fatal(&c->error, "A %s cannot be written to a column. Flatten the record first",
 		    connect_type_name(v.type));
 	if (v.type == CONNECT_ARRAY || v.type == CONNECT_MAP)
-		return put_container(b, d, is_debezium, c);
+		return put_container(b, d, style, c);
 	if (v.type == CONNECT_DATE && d.schema->logical == CONNECT_LOGICAL_DATE) {
 		put_moment(b, DATE, connect_floor_div(v.integer, CONNECT_DAY_MS), 0);
 	} else if (v.type == CONNECT_DATE) {
@@ -239,6 +269,11 @@ connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_d
 	} else if (v.type == CONNECT_STRING && rk_str_is(v.text, CONNECT_UNAVAILABLE_VALUE)
 	    && connect_schema_is(d.schema, "io.debezium.data.Json")) {
 		connect_put_json_str(b, v.text); /* the bare placeholder is not valid JSON */
+	} else if (style.is_integer && v.type == CONNECT_DECIMAL) {
+		connect_put_decimal(b, v, true);
+	} else if (style.is_integer && connect_is_real(v.type) && v.real >= -0x1p63 && v.real < 0x1p63
+	    && (double)(int64_t)v.real == v.real) {
+		connect_put_int(b, (int64_t)v.real);
 	} else if (v.type == CONNECT_BYTES) {
 		connect_put_text(b, "\\x");
 		for (int32_t i = 0; i < v.text.len; i++)
@@ -246,6 +281,24 @@ connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, bool is_d
 	} else {
 		connect_put_java_text(b, v);
 	}
+	return true;
+}
+
+bool
+connect_pg_put_value(struct connect_buffer *b, struct connect_datum d, struct connect_pg_style style,
+    struct connect_context *c)
+{
+	size_t start = b->len;
+
+	if (!put_text(b, d, style, c))
+		return false;
+	if (!style.is_integer || d.value.type == CONNECT_STRING)
+		return true;
+	size_t end = b->len; /* a decimal may have only zeros after its point */
+	while (end > start && b->at[end - 1] == '0')
+		end--;
+	if (end > start && b->at[end - 1] == '.')
+		b->len = end - 1;
 	return true;
 }
 

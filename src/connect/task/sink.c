@@ -5,6 +5,14 @@
 #include "src/connect/task/dead_letters.h"
 
 enum { BATCH_RECORDS = 2000, BATCH_BYTES = 8 << 20, POLL_MAX_MS = 10000, METADATA_MS = 30000 };
+enum { COMMIT_AGAIN_MS = 1000, AGAIN_MAX_MS = 60000 };
+
+/* A list of offsets with an index, because librdkafka searches its lists linearly. */
+struct offsets {
+	rd_kafka_topic_partition_list_t *list;
+	struct rk_arena arena;
+	struct rk_set index;
+};
 
 struct sink {
 	struct connect_client consumer; /* must be first */
@@ -15,7 +23,9 @@ struct sink {
 	rd_kafka_message_t *batch[BATCH_RECORDS];
 	uint32_t count, batch_max;
 	size_t bytes;
-	rd_kafka_topic_partition_list_t *consumed, *durable;
+	bool is_full; /* the plugin has ended the batch */
+	struct offsets consumed, durable;
+	rd_kafka_resp_err_t commit_error; /* of the last commit */
 	int64_t next_commit_ms;
 	bool has_failed; /* the error is set, and the plugin must not be called again */
 	/* For topics.regex, which librdkafka would match with another syntax. */
@@ -80,11 +90,41 @@ connect_sink_owns_partitions(struct connect_session *s)
 	    || connect_retry(&s->context.error, "Another task may have taken the partitions");
 }
 
+int32_t
+connect_sink_partition(struct connect_session *s)
+{
+	return sink_of(s)->batch[connect_sink_index(s)]->partition;
+}
+
+void
+connect_sink_end_batch(struct connect_session *s)
+{
+	sink_of(s)->is_full = true;
+}
+
+bool
+connect_sink_again(struct connect_session *s, bool good, struct connect_attempts *attempts)
+{
+	const struct sink *k = sink_of(s);
+
+	attempts->limit_ms = AGAIN_MAX_MS;
+	if (!good && (k->dead_letters.producer.has_failed || rd_kafka_assignment_lost(k->consumer.handle)))
+		return false;
+	return connect_session_again(s, good, attempts);
+}
+
 static bool
 decode(struct connect_session *s, const struct connect_converter *v, const void *bytes, size_t len,
     struct connect_datum *d)
 {
-	return v->ops->decode(v->state, &s->context, bytes == NULL ? RK_STR_NULL : (struct rk_str){ bytes, (int32_t)len }, d);
+	struct rk_str text = bytes == NULL ? RK_STR_NULL : (struct rk_str){ bytes, (int32_t)len };
+	struct connect_attempts attempts = { 0 };
+	bool good;
+
+	do
+		good = v->ops->decode(v->state, &s->context, text, d);
+	while (connect_sink_again(s, good, &attempts));
+	return good;
 }
 
 static bool
@@ -172,18 +212,29 @@ process(struct sink *k, rd_kafka_message_t *m)
 /* --- offsets */
 
 static void
-set_offset(rd_kafka_topic_partition_list_t *list, const char *topic, int32_t partition, int64_t offset)
+set_offset(struct offsets *o, const char *topic, int32_t partition, int64_t offset)
 {
-	rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_find(list, topic, partition);
+	const struct rk_set_entry *e = rk_set_find(&o->index, rk_str_of(topic), partition);
 
-	(p != NULL ? p : rd_kafka_topic_partition_list_add(list, topic, partition))->offset = offset;
+	if (e == NULL)
+		e = rk_set_add(&o->index, rk_str_of(rd_kafka_topic_partition_list_add(o->list, topic, partition)->topic), partition);
+	o->list->elems[e->index].offset = offset;
 }
 
 static void
-clear_offsets(rd_kafka_topic_partition_list_t **list)
+free_offsets(struct offsets *o)
 {
-	rd_kafka_topic_partition_list_destroy(*list);
-	*list = rd_kafka_topic_partition_list_new(0);
+	rd_kafka_topic_partition_list_destroy(o->list);
+	rk_arena_free(&o->arena);
+}
+
+static void
+clear_offsets(struct offsets *o)
+{
+	if (o->list != NULL)
+		free_offsets(o);
+	*o = (struct offsets){ rd_kafka_topic_partition_list_new(0), .arena = CONNECT_ARENA };
+	o->index = rk_set_make(&o->arena, 64);
 }
 
 static void
@@ -192,6 +243,7 @@ release_batch(struct sink *k)
 	while (k->count > 0)
 		rd_kafka_message_destroy(k->batch[--k->count]);
 	k->bytes = 0;
+	k->is_full = false;
 }
 
 static bool
@@ -199,7 +251,7 @@ end_batch(struct sink *k, bool is_durable)
 {
 	struct connect_session *s = k->session;
 
-	if (k->count == 0 && (!is_durable || k->consumed->cnt == 0))
+	if (k->count == 0 && (!is_durable || k->consumed.list->cnt == 0))
 		return true;
 	if (!connect_sink_owns_partitions(s) || !connect_session_ops(s)->flush(s, &is_durable)
 	    || !connect_dead_letters_flush(&k->dead_letters, s))
@@ -208,32 +260,60 @@ end_batch(struct sink *k, bool is_durable)
 		const rd_kafka_message_t *m = k->batch[i], *next = i + 1 < k->count ? k->batch[i + 1] : NULL;
 		if (next != NULL && next->rkt == m->rkt && next->partition == m->partition)
 			continue;
-		set_offset(k->consumed, rd_kafka_topic_name(m->rkt), m->partition, m->offset + 1);
+		set_offset(&k->consumed, rd_kafka_topic_name(m->rkt), m->partition, m->offset + 1);
 		connect_session_track(s, rd_kafka_topic_name(m->rkt), host_clock_ms());
 	}
 	release_batch(k);
 	connect_context_next(&s->context);
-	for (int i = 0; is_durable && i < k->consumed->cnt; i++)
-		set_offset(k->durable, k->consumed->elems[i].topic, k->consumed->elems[i].partition, k->consumed->elems[i].offset);
+	for (int i = 0; is_durable && i < k->consumed.list->cnt; i++) {
+		const rd_kafka_topic_partition_t *p = &k->consumed.list->elems[i];
+		set_offset(&k->durable, p->topic, p->partition, p->offset);
+	}
 	if (is_durable)
 		clear_offsets(&k->consumed);
 	return true;
 }
 
-/* A failed commit only makes the next owner repeat records. */
+/* librdkafka reports success if the broker took the offset of any partition. */
+static void
+on_commit(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partition_list_t *offsets, void *sink)
+{
+	struct sink *k = sink;
+
+	(void)handle;
+	k->commit_error = code;
+	for (int i = 0; offsets != NULL && i < offsets->cnt; i++)
+		if (offsets->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR
+		    && offsets->elems[i].err != RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) /* a deleted topic needs no offset */
+			k->commit_error = offsets->elems[i].err;
+}
+
+/* A failed commit only makes the next owner repeat records, so the task goes on. Its status has the error. */
 static void
 commit(struct sink *k)
 {
-	k->next_commit_ms = host_clock_ms() + k->session->connector.settings->flush_interval_ms;
-	if (k->durable->cnt == 0 || rd_kafka_assignment_lost(k->consumer.handle))
-		return;
-	rd_kafka_resp_err_t code = rd_kafka_commit(k->consumer.handle, k->durable, 0);
-	if (code != RD_KAFKA_RESP_ERR_NO_ERROR) {
-		rk_say(RK_WARN, "Task %s cannot commit its offsets: %s", k->session->id, rd_kafka_err2str(code));
-		return;
+	struct connect_session *s = k->session;
+	bool had_failed = k->commit_error != RD_KAFKA_RESP_ERR_NO_ERROR;
+	struct connect_error e;
+
+	k->next_commit_ms = host_clock_ms() + s->connector.settings->flush_interval_ms;
+	k->commit_error = RD_KAFKA_RESP_ERR_NO_ERROR;
+	if (k->durable.list->cnt > 0 && !rd_kafka_assignment_lost(k->consumer.handle)) {
+		rd_kafka_resp_err_t code = rd_kafka_commit_queue(k->consumer.handle, k->durable.list, NULL, on_commit, k);
+		k->commit_error = k->commit_error != RD_KAFKA_RESP_ERR_NO_ERROR ? k->commit_error : code;
+		if (k->commit_error != RD_KAFKA_RESP_ERR_NO_ERROR) {
+			connect_retry(&e, "Task %s cannot commit its offsets: %s", s->id, rd_kafka_err2str(k->commit_error));
+			rk_say(RK_WARN, "%s", e.text);
+			if (had_failed) /* one failure is usual in a rebalance */
+				connect_session_stalled(s, e.text);
+			k->next_commit_ms = host_clock_ms() + COMMIT_AGAIN_MS;
+			return;
+		}
+		connect_session_count(s, CONNECT_METRIC_COMMITS);
+		clear_offsets(&k->durable);
 	}
-	connect_session_count(k->session, CONNECT_METRIC_COMMITS);
-	clear_offsets(&k->durable);
+	if (had_failed)
+		connect_session_started(s);
 }
 
 static void
@@ -337,6 +417,10 @@ static bool
 handle_error(struct sink *k, const rd_kafka_message_t *m)
 {
 	connect_client_error(k->error, m->err, rd_kafka_message_errstr(m));
+	/* A topic has been deleted, or created again with fewer partitions. The next rebalance drops the partition. */
+	k->error->retriable |= m->err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION;
+	/* librdkafka would go on after a batch whose format or compression it does not know. */
+	k->error->retriable &= m->err != RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED;
 	if (!k->error->retriable || m->err == RD_KAFKA_RESP_ERR__FATAL)
 		return connect_wrap(k->error, "Cannot read from Kafka");
 	rk_say_limited(&k->consumer.log_limit, host_clock_ms(), RK_WARN, "Task %s: %s", k->session->id, k->error->text);
@@ -366,7 +450,7 @@ step(struct sink *k)
 	if (host_clock_ms() >= k->next_match_ms && !match_topics(k))
 		return false;
 	host_event_clear(k->wakeup);
-	while (!is_idle && !k->has_failed && k->count < k->batch_max && k->bytes < BATCH_BYTES) {
+	while (!is_idle && !k->has_failed && !k->is_full && k->count < k->batch_max && k->bytes < BATCH_BYTES) {
 		rd_kafka_message_t *m = rd_kafka_consumer_poll(k->consumer.handle, 0);
 		is_idle = m == NULL;
 		if (m != NULL && (k->has_failed || m->err != RD_KAFKA_RESP_ERR_NO_ERROR)) {
@@ -400,8 +484,8 @@ connect_sink_run(struct connect_session *s)
 	k->session = s;
 	k->error = &s->context.error;
 	k->wakeup = -1;
-	k->consumed = rd_kafka_topic_partition_list_new(0);
-	k->durable = rd_kafka_topic_partition_list_new(0);
+	clear_offsets(&k->consumed);
+	clear_offsets(&k->durable);
 	k->next_commit_ms = host_clock_ms() + c->settings->flush_interval_ms;
 	if (connect_config_has(&c->of_kind, "topics.regex"))
 		k->regex = connect_regex_new(&c->arena, connect_config_text(&c->of_kind, "topics.regex"), false, k->error);
@@ -420,8 +504,8 @@ connect_sink_run(struct connect_session *s)
 	connect_client_close(&k->consumer);
 	connect_client_close(&k->dead_letters.producer);
 	host_fd_close(k->wakeup);
-	rd_kafka_topic_partition_list_destroy(k->consumed);
-	rd_kafka_topic_partition_list_destroy(k->durable);
+	free_offsets(&k->consumed);
+	free_offsets(&k->durable);
 	rk_mem_put(k);
 	return good;
 }

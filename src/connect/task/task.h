@@ -79,8 +79,17 @@ rk_must_use bool connect_source_commit(struct connect_session *);
 uint32_t connect_sink_index(struct connect_session *);
 /* During flush: reports that a record of the batch failed with the context's error. True: it is to be skipped. */
 rk_must_use bool connect_sink_reject(struct connect_session *, uint32_t index);
-/* During put: the topic before the transformations. */
+/* During put: the topic and the partition before the transformations. */
 const char *connect_sink_topic(struct connect_session *);
+int32_t connect_sink_partition(struct connect_session *);
+/* During put: makes this record the last of its batch. */
+void connect_sink_end_batch(struct connect_session *);
+/* connect_session_again for put and flush. It gives up after a minute, because the consumer cannot take part in a
+ * rebalance meanwhile. */
+rk_must_use bool connect_sink_again(struct connect_session *, bool good, struct connect_attempts *);
+/* The topics that a sink would consume now. For topics.regex, it asks the brokers. */
+rk_must_use bool connect_sink_list_topics(struct connect_connector *, struct rk_arena *, struct connect_list *,
+    struct connect_error *);
 /* Fails with a retriable error if another task may have the batch's partitions by now. */
 rk_must_use bool connect_sink_owns_partitions(struct connect_session *);
 

@@ -7,6 +7,7 @@ struct instance {
 	const struct connect_plugin *plugin; /* NULL: none */
 	void *state;
 	bool use_defaults;
+	bool may_route; /* it may change the topic */
 };
 struct connect_link {
 	struct instance transformation, predicate;
@@ -49,6 +50,8 @@ create_instance(const struct cmd_props *props, struct rk_arena *a, struct connec
 		return in;
 	if (has_key(config.keys, "replace.null.with.default"))
 		in.use_defaults = connect_config_true(&config, "replace.null.with.default");
+	in.may_route = connect_has_suffix(in.plugin->name, "Router") || strstr(in.plugin->name, "ExtractTopic") != NULL
+	    || (has_key(config.keys, "route.by.field") && connect_config_has(&config, "route.by.field"));
 	if (ops->create != NULL)
 		in.state = ops->create(&config, problems);
 	/* cppcheck-suppress returnDanglingLifetime ; the state is in the arena */
@@ -128,6 +131,31 @@ connect_chain_apply(const struct connect_chain *chain, struct connect_context *c
 			return false;
 	}
 	return true;
+}
+
+static bool
+reads_only_topic(const struct instance *in)
+{
+	return in->plugin == NULL || connect_has_suffix(in->plugin->name, ".RegexRouter")
+	    || connect_has_suffix(in->plugin->name, ".TopicNameMatches")
+	    || strcmp(in->plugin->name, CONNECT_TRANSFORMS "Filter") == 0;
+}
+
+bool
+connect_chain_route(const struct connect_chain *chain, struct rk_arena *a, struct connect_record *r)
+{
+	struct connect_context c;
+	const char *failed;
+	bool is_known = true;
+
+	connect_context_init(&c);
+	for (struct connect_link *l = chain->links; is_known && l < chain->links + chain->count; l++)
+		is_known = reads_only_topic(&l->transformation) && reads_only_topic(&l->predicate)
+		    ? connect_chain_apply(&(struct connect_chain){ l, 1 }, &c, r, &failed)
+		    : !l->transformation.may_route;
+	r->topic = rk_arena_str(a, r->topic);
+	connect_context_free(&c);
+	return is_known;
 }
 
 /* --- for implementations */

@@ -49,6 +49,9 @@ void connect_chain_create(struct connect_chain *, const struct cmd_props *, stru
 /* Stops when the record is dropped. After a failure, *failed is the class of the transformation. */
 rk_must_use bool connect_chain_apply(const struct connect_chain *, struct connect_context *, struct connect_record *,
     const char **failed);
+/* Applies the transformations that rename or drop a whole topic, to a record that has only a topic. False: the new
+ * topic depends on more than that. */
+rk_must_use bool connect_chain_route(const struct connect_chain *, struct rk_arena *, struct connect_record *);
 
 /* --- for implementations */
 

@@ -4,47 +4,11 @@ import subprocess
 
 import pytest
 
-from connect_lib import CONFLUENT_SINK, QUICK_GROUPS, Postgres, Worker, dotted, payloads
+from connect_lib import QUICK_GROUPS, payloads
+from sink_site import TOLERANT, Site, struct
 from waiting import until
 
 UNCHANGED = "__debezium_unavailable_value"
-TOLERANT = {"errors_tolerance": "all", "errors_deadletterqueue_topic_name": "dead", "errors_deadletterqueue_topic_replication_factor": 1}
-
-
-def struct(fields):
-    """JsonConverter's text for a struct. A field's value is a number, a string, or a schema with a value."""
-    if fields is None:
-        return ""
-    typed = {name: v if isinstance(v, tuple) else ({"type": "int32" if isinstance(v, int) else "string"}, v) for name, v in fields.items()}
-    return json.dumps({"schema": {"type": "struct", "fields": [{"optional": True, "field": name, **s} for name, (s, _) in typed.items()]},
-                       "payload": {name: value for name, (_, value) in typed.items()}})
-
-
-class Site:
-    def __init__(self, port):
-        self.pg, self.broker = Postgres(port + 5), f"127.0.0.1:{port}"
-        self.worker, self.counts = Worker(self.broker, port + 2, configs={"offset.flush.interval.ms": 100}).start(), {}
-
-    def send(self, topic, *records):
-        """A record is a key's id and the value's fields."""
-        subprocess.run(["kcat", "-b", self.broker, "-PZ", "-K", "\t", "-t", topic], check=True, text=True,
-                       input="".join(f"{struct({'id': key})}\t{struct(value)}\n" for key, value in records))
-        self.counts[topic] = self.counts.get(topic, 0) + len(records)
-
-    def create(self, topic, **configs):
-        self.worker.create(topic, {"connector.class": CONFLUENT_SINK, "topics": topic, "connection.user": "postgres",
-                                   "connection.url": f"jdbc:postgresql://127.0.0.1:{self.pg.port}/postgres", "pk.mode": "record_key",
-                                   "insert.mode": "upsert", **dotted(configs)})
-
-    def create_debezium(self, topic, **configs):
-        self.worker.create(topic, self.pg.sink("postgres", topics=topic, **configs))
-
-    def rows(self, topic, table=None):
-        """The table once the connector has committed all records."""
-        until(lambda: [o["offset"]["kafka_offset"] for o in self.worker.offsets(topic)] == [self.counts[topic]]
-              or any(t["state"] == "FAILED" for t in self.worker.tasks(topic)))
-        assert not any("trace" in t for t in self.worker.tasks(topic)), self.worker.tasks(topic)
-        return self.pg.rows(table or topic)
 
 
 @pytest.fixture
@@ -125,7 +89,7 @@ def test_unwritable_records(site, check):
                "fields": [{"field": "scale", "type": "int32"}, {"field": "value", "type": "bytes"}]}
     site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, a text)")
     bad = [{"a": ({"type": "array", "items": bits}, ["AA=="] * 100000)},
-           {"a": ({"type": "array", "items": decimal}, [{"scale": 100000, "value": "AQ=="}] * 20000)}, {"a": "x", "A": "y"}, {"": "x"}]
+           {"a": ({"type": "array", "items": decimal}, [{"scale": 100000, "value": "AQ=="}] * 20000)}, {"": "x"}]
     site.send("t", *enumerate(bad), *[(10, {"a": (bits, "AA==")})] * 300, (10, {"a": "good"}))
     site.create_debezium("t", **TOLERANT)
     check.equal("the other records are written", site.rows("t"), [{"id": 10, "a": "good"}])
