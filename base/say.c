@@ -3,6 +3,7 @@
 #include "base/say.h"
 #include "base/always.h"
 #include "base/formats/escape.h"
+#include "base/logging/filter.h"
 #include "base/logging/logger.h"
 
 enum { RING = 256, LINE = RK_LOG_MESSAGE_MAX };
@@ -14,6 +15,7 @@ static uint32_t rung;
 static rk_sink *sink;
 static void *sink_arg;
 static void (*line_sink)(const struct rk_log_line *);
+static void (*filter)(char *, size_t);
 static void (*die_sink)(const char *);
 
 void
@@ -31,6 +33,12 @@ void
 rk_log_to(void (*to)(const struct rk_log_line *))
 {
 	line_sink = to;
+}
+
+void
+rk_log_filter(void (*f)(char *, size_t))
+{
+	filter = f;
 }
 
 static bool
@@ -57,6 +65,8 @@ out(struct rk_say_limit *s, int64_t now_ms, struct rk_log_line line, const char 
 		s->last_ms = now_ms > 0 ? now_ms : 1;
 		s->held = 0;
 	}
+	if (filter != NULL)
+		filter(text, sizeof text);
 	rk_mask_unprintable(text);
 	line.message = text;
 	if (line_sink != NULL)

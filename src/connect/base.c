@@ -3,6 +3,7 @@
 #include "base/formats/base64.h"
 #include "base/formats/escape.h"
 #include "base/formats/utf8.h"
+#include "src/connect/secrets.h"
 
 enum { KEPT_BYTES = 4 << 20 };
 
@@ -18,6 +19,7 @@ set_error(struct connect_error *e, bool retriable, const char *cause, const char
 		memcpy(text + len, ": ", 2);
 		rk_str_copy(text + len + 2, sizeof text - (size_t)len - 2, rk_str_of(cause));
 	}
+	connect_secrets_hide(text, sizeof text);
 	memcpy(e->text, text, strlen(text) + 1);
 	e->retriable = retriable;
 	e->is_fatal = cause != NULL && e->is_fatal;

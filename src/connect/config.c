@@ -2,6 +2,7 @@
 #include "src/connect/config.h"
 #include <strings.h>
 #include "base/formats/text.h"
+#include "src/connect/secrets.h"
 
 void
 connect_problem(struct connect_problems *p, const char *key, const char *fmt, ...)
@@ -16,6 +17,7 @@ connect_problem(struct connect_problems *p, const char *key, const char *fmt, ..
 	va_start(ap, fmt);
 	vsnprintf(e.text, sizeof e.text, fmt, ap);
 	va_end(ap);
+	connect_secrets_hide(e.text, sizeof e.text);
 	connect_append(p->arena, p->at, p->count) =
 	    (struct connect_problem){ connect_print(p->arena, "%s", key), connect_print(p->arena, "%s", e.text) };
 }
@@ -133,8 +135,8 @@ connect_config_invalid(const struct connect_config *c, struct connect_problems *
 	va_end(ap);
 	connect_problem(p, key, "Invalid value %.200s for configuration %s: %s",
 	    value == NULL                                    ? "null"
-	        : row(c, name)->type == CONNECT_KEY_PASSWORD ? "[hidden]"
-	                                                     : value,
+	        : row(c, name)->type == CONNECT_KEY_PASSWORD ? CONNECT_HIDDEN
+	                                                     : connect_secrets_hidden_value(p->arena, key, value),
 	    key, reason.text);
 	return false;
 }

@@ -2,6 +2,7 @@
 #include "src/connect/settings.h"
 #include "src/cmd/conf.h"
 #include "src/host/connect/system.h"
+#include "src/connect/secrets.h"
 
 #define BASIC_AUTH "org.apache.kafka.connect.rest.basic.auth.extension.BasicAuthSecurityRestExtension"
 
@@ -250,6 +251,7 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 	}
 	provide(&(struct conf_providers){ &s->machine, get_property, &raw }, &raw, &s->props, p);
 	cmd_props_free(&raw);
+	connect_secrets_start(&s->props, &s->arena);
 	struct connect_config c = connect_settings_config(s, &s->arena);
 	if (!connect_config_check(&c, p))
 		unset_invalid(&s->props, p);

@@ -151,7 +151,7 @@ check_writable(struct connect_pg *pg)
 	PQclear(r);
 	return r != NULL
 	    && (is_writable
-	        || connect_retry(pg->error, "The database is read-only: it is a standby, or has default_transaction_read_only"));
+	        || connect_retry(pg->error, "The database is read-only: a standby, or default_transaction_read_only=on"));
 }
 
 bool

@@ -67,6 +67,20 @@ status_of(struct connect_call *call, const char *name, int32_t task)
 	return connect_status_read(call->worker, call->arena, connect_status_key(call->arena, name, task));
 }
 
+/* The trace may be that of a Java worker, or of an earlier release. */
+static struct connect_status
+without_secrets(struct connect_call *call, const struct connect_stored *s, struct connect_status status)
+{
+	struct connect_secrets secrets;
+
+	if (status.trace == NULL)
+		return status;
+	connect_secrets_enter(&secrets, &s->props, &s->props, call->arena);
+	status.trace = connect_secrets_hidden(call->arena, status.trace);
+	connect_secrets_leave(&secrets);
+	return status;
+}
+
 /* A stopped connector lists its tasks until they have stopped. */
 static void
 put_status(struct connect_call *call, const struct connect_stored *s, enum restart of_connector, enum restart of_tasks)
@@ -79,7 +93,7 @@ put_status(struct connect_call *call, const struct connect_stored *s, enum resta
 	connect_put_char(b, '{');
 	connect_put_member_text(b, "name", s->name);
 	connect_put_member(b, "connector");
-	put_state(b, status, -1, of_connector);
+	put_state(b, without_secrets(call, s, status), -1, of_connector);
 	connect_put_text(b, ",\"tasks\":[");
 	for (int32_t i = 0; i < CONNECT_TASKS_MAX; i++) {
 		if ((status = status_of(call, s->name, i)).state == NULL && i >= task_count(s))
@@ -87,7 +101,7 @@ put_status(struct connect_call *call, const struct connect_stored *s, enum resta
 		if (status.state == NULL || (i >= task_count(s) && s->task_count >= 0 && strcmp(status.state, "UNASSIGNED") == 0))
 			continue;
 		connect_put_comma(b);
-		put_state(b, status, i, of_tasks);
+		put_state(b, without_secrets(call, s, status), i, of_tasks);
 	}
 	connect_put_char(b, ']');
 	put_type(b, &s->props);
@@ -120,7 +134,7 @@ connect_rest_task_status(struct connect_call *call)
 		return connect_call_fail(call, 404, "HTTP 404 Not Found");
 	if (task < 0 || s.state == NULL || call->stored.version < 0)
 		return connect_call_fail(call, 404, "No status found for task %s-%s", call->name, call->item);
-	put_state(&call->out, s, task, NO_RESTART);
+	put_state(&call->out, without_secrets(call, &call->stored, s), task, NO_RESTART);
 	return 200;
 }
 

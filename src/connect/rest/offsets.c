@@ -83,7 +83,6 @@ for_sink(struct job *j)
 		return 200;
 	connect_wrap(&j->call->error, "Cannot use the consumer group %s; its tasks may still be stopping",
 	    connect_connector_group(&j->connector));
-	connect_connector_redact(&j->connector, &j->call->error);
 	return connect_call_fail(j->call, 500, "%s", j->call->error.text);
 }
 
@@ -148,7 +147,6 @@ for_source(struct job *j)
 	else if (!connect_offsets_store(&offsets, CONNECT_ADMIN_TIMEOUT_MS, &call->error))
 		status = 500;
 	connect_offsets_close(&offsets);
-	connect_connector_redact(&j->connector, &call->error);
 	return status == 200 ? 200 : connect_call_fail(call, status, "%s", call->error.text);
 }
 

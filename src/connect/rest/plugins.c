@@ -78,7 +78,7 @@ connect_rest_plugin_keys(struct connect_call *call)
 	return 200;
 }
 
-/* Writes a key with its problems, and marks them as reported. The value is as it was sent, so it reveals no secret. */
+/* Writes a key with its problems, and marks them as reported. The value keeps its placeholders. */
 static void
 put_result(struct connect_call *call, const struct connect_key *k, const char *group, const struct cmd_props *given,
     struct connect_problems *problems)
@@ -94,8 +94,8 @@ put_result(struct connect_call *call, const struct connect_key *k, const char *g
 	connect_put_member_text(b, "name", k->name);
 	connect_put_member_text(b, "value",
 	    value == NULL                         ? k->fallback
-	        : k->type == CONNECT_KEY_PASSWORD ? "[hidden]"
-	                                          : value);
+	        : k->type == CONNECT_KEY_PASSWORD ? CONNECT_HIDDEN
+	                                          : connect_secrets_hidden_value(call->arena, k->name, value));
 	connect_put_text(b, ",\"recommended_values\":[");
 	for (uint32_t i = 0; i < choices.count; i++) {
 		connect_put_comma(b);

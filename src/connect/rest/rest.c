@@ -29,6 +29,7 @@ connect_call_fail(struct connect_call *call, int status, const char *fmt, ...)
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof text, fmt, ap);
 	va_end(ap);
+	connect_secrets_hide(text, sizeof text);
 	call->out.len = 0;
 	connect_put_format(&call->out, "{\"error_code\":%d", status);
 	connect_put_member_text(&call->out, "message", text);

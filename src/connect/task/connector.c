@@ -1,13 +1,11 @@
 /* connector.c - see connector.h. */
-#include <ctype.h>
 #include "base/formats/escape.h"
 #include "base/formats/jaas.h"
 #include "base/formats/utf8.h"
-#include "base/set.h"
 #include "src/connect/kafka/client.h"
 #include "src/connect/task/task.h"
 
-enum { CREATION_GROUPS_MAX = 100, SECRET_PARTS_MAX = 1000 };
+enum { CREATION_GROUPS_MAX = 100 };
 /* A task compiles the patterns of a valid config again, and that must not fail. */
 enum { OPEN_BYTES_MAX = CONNECT_REGEX_ARENA_MAX / 4 };
 
@@ -255,81 +253,15 @@ is_provided(const struct connect_connector *c, const char *key)
 	return written != NULL && strcmp(written, cmd_props_get(&c->props, key)) != 0;
 }
 
-/* A message may also quote a part of a value, such as an item of a list or the host of a URL. */
-static void
-find_secrets(struct connect_connector *c)
-{
-	static const char separators[] = " \t\r\n,;:/?&=@\"'";
-	struct rk_set seen = rk_set_make(&c->arena, 64);
-	uint32_t parts = 0;
-
-	for (const struct cmd_prop *p = c->raw->at; p < c->raw->at + c->raw->count; p++) {
-		if (strstr(p->value, "${") == NULL || !is_provided(c, p->key))
-			continue;
-		const char *rest = cmd_props_get(&c->props, p->key);
-		connect_append(&c->arena, c->secrets.at, c->secrets.count) = rest;
-		while (*rest != '\0' && parts++ < SECRET_PARTS_MAX) {
-			struct rk_str part = { rest, (int32_t)strcspn(rest, separators) };
-			bool is_written = memmem(p->value, strlen(p->value), part.at, (size_t)part.len) != NULL;
-			if (!is_written && !rk_set_seen(&seen, part, 0))
-				connect_append(&c->arena, c->secrets.at, c->secrets.count) = connect_copy(&c->arena, part);
-			rest += (size_t)part.len + strspn(rest + part.len, separators);
-		}
-	}
-}
-
-/* The length of the secret that starts at text[pos], or 0. A short one must be whole words; a long one may be cut. */
-static size_t
-secret_len(const struct connect_connector *c, const char *text, size_t pos)
-{
-	enum { LONG_SECRET_BYTES = 16 };
-	bool starts_word = pos == 0 || !isalnum((uint8_t)text[pos - 1]);
-	size_t longest = 0;
-
-	for (uint32_t i = 0; i < c->secrets.count; i++) {
-		const char *secret = c->secrets.at[i];
-		size_t len = 0;
-		while (secret[len] != '\0' && secret[len] == text[pos + len])
-			len++;
-		bool is_whole = starts_word && secret[len] == '\0' && !isalnum((uint8_t)text[pos + len]);
-		if (len > longest && (is_whole || len >= LONG_SECRET_BYTES))
-			longest = len;
-	}
-	return longest;
-}
-
-static const char *
-redact(struct connect_connector *c, const char *text)
-{
-	struct connect_buffer b = { 0 };
-
-	for (size_t pos = 0; text[pos] != '\0';) {
-		size_t len = secret_len(c, text, pos);
-		if (len > 0)
-			connect_put_text(&b, "[hidden]");
-		else
-			connect_put_char(&b, text[pos]);
-		pos += len > 0 ? len : 1;
-	}
-	return connect_buffer_finish(&b, &c->arena).at;
-}
-
-void
-connect_connector_redact(struct connect_connector *c, struct connect_error *e)
-{
-	rk_str_copy(e->text, sizeof e->text, rk_str_of(redact(c, e->text)));
-}
-
 static void
 hide_provided(struct connect_connector *c, uint32_t first)
 {
 	for (struct connect_problem *p = c->problems.at + first; p < c->problems.at + c->problems.count; p++) {
-		p->text = !is_provided(c, p->key)
-		    ? redact(c, p->text)
-		    : connect_print(&c->arena, "The value that the placeholder in %s stands for is invalid or not supported.",
-		        p->key);
+		if (is_provided(c, p->key))
+			p->text = connect_print(&c->arena,
+			    "The value that the placeholder in %s stands for is invalid or not supported.", p->key);
 		if (cmd_props_get(c->raw, p->key) == NULL) /* a missing key may contain an alias */
-			p->key = redact(c, p->key);
+			p->key = connect_secrets_hidden(&c->arena, p->key);
 	}
 }
 
@@ -365,7 +297,7 @@ connect_connector_open(struct connect_connector *c, const struct connect_setting
 	*c = (struct connect_connector){ .arena = CONNECT_ARENA, .problems.arena = &c->arena, .settings = settings,
 		.common = { &c->props, "", connect_common_keys, &c->arena }, .plugin = connect_connector_plugin(raw), .raw = raw };
 	connect_settings_provide(settings, raw, &c->props, &c->problems);
-	find_secrets(c);
+	connect_secrets_enter(&c->secrets, &c->props, raw, &c->arena);
 	uint32_t first = c->problems.count;
 	if (connect_config_check(&c->common, &c->problems)) {
 		check_name(c);
@@ -414,6 +346,7 @@ connect_connector_close(struct connect_connector *c)
 	for (uint32_t i = 0; i < rk_countof(converters); i++)
 		if (converters[i]->state != NULL && converters[i]->ops->destroy != NULL)
 			converters[i]->ops->destroy(converters[i]->state);
+	connect_secrets_leave(&c->secrets);
 	cmd_props_free(&c->props);
 	rk_arena_free(&c->arena);
 }

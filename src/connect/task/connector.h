@@ -7,6 +7,7 @@
 #include "src/connect/data/converter.h"
 #include "src/connect/kafka/admin.h"
 #include "src/connect/regex.h"
+#include "src/connect/secrets.h"
 #include "src/connect/settings.h"
 #include "src/connect/transforms/transform.h"
 
@@ -31,7 +32,7 @@ struct connect_connector {
 	const struct connect_settings *settings;
 	struct cmd_props props;              /* with placeholders resolved */
 	const struct cmd_props *raw;         /* as they were written; borrowed until it is closed */
-	struct connect_list secrets;         /* the values that had placeholders, and their parts */
+	struct connect_secrets secrets;      /* its thread's messages hide them while it is open */
 	const struct connect_plugin *plugin; /* NULL: the class is missing or unknown */
 	/* The rest is usable only if there are no problems. */
 	const char *name;
@@ -49,8 +50,6 @@ extern const struct connect_key connect_common_keys[], connect_source_keys[], co
 bool connect_connector_open(struct connect_connector *, const struct connect_settings *, const struct cmd_props *);
 void connect_connector_close(struct connect_connector *);
 void connect_connector_warn(struct connect_connector *, const char *label); /* logs its misspelled keys */
-/* Replaces what config providers supplied with [hidden]. The problems are already free of it. */
-void connect_connector_redact(struct connect_connector *, struct connect_error *);
 const char *connect_connector_report(struct connect_connector *); /* all problems, as Java's message has them */
 const struct connect_plugin *connect_connector_plugin(const struct cmd_props *); /* by connector.class; may be NULL */
 

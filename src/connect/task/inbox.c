@@ -78,7 +78,6 @@ connect_inbox_next(struct connect_inbox *in, struct rk_arena *a, struct connect_
 	if (c->has_failed) {
 		c->has_failed = false;
 		in->assign_ms = rk_min(in->assign_ms, host_clock_ms() + REASSIGN_MS);
-		connect_connector_redact(&in->session->connector, &c->failure);
 		rk_say_limited(&c->log_limit, host_clock_ms(), RK_WARN, "Task %s cannot read the topic %s; retrying: %s", c->name,
 		    in->partition->elems->topic, c->failure.text);
 	}

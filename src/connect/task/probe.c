@@ -30,7 +30,7 @@ connect_probe_report(struct connect_probe *p, enum connect_finding finding, cons
 	va_end(ap);
 	if (finding > mildest_failure && p->session != NULL && !is_news(p->session, e.text))
 		return;
-	connect_connector_redact(c, &e);
+	connect_secrets_hide(e.text, sizeof e.text);
 	if (finding > mildest_failure) {
 		if (p->session != NULL)
 			rk_say(RK_WARN, "Task %s: %s", p->session->id, e.text);

@@ -75,7 +75,6 @@ run_session(struct connect_task *t, bool *good, struct connect_error *e)
 		int64_t delay_max_ms = connect_config_int(&s->connector.common, "errors.retry.delay.max.ms");
 		t->delay_max_ms = rk_min(rk_max(delay_max_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
 		*good = (s->connector.plugin->kind == CONNECT_SOURCE ? connect_source_run : connect_sink_run)(s);
-		connect_connector_redact(&s->connector, &s->context.error);
 	} else {
 		*good = connect_fail(&s->context.error, "%s", connect_connector_report(&s->connector));
 	}
@@ -237,7 +236,6 @@ connect_session_again(struct connect_session *s, bool good, struct connect_attem
 	a->delay_ms = rk_min(rk_max(2 * a->delay_ms, BACKOFF_MIN_MS), s->task->delay_max_ms);
 	if (a->limit_ms > 0 && now_ms + a->delay_ms > a->first_ms + a->limit_ms)
 		return false;
-	connect_connector_redact(&s->connector, e);
 	rk_say(RK_WARN, "Task %s tries again in %" PRId64 " ms: %s", s->id, a->delay_ms, e->text);
 	connect_session_count(s, CONNECT_METRIC_RETRIES);
 	set_state(s->task, CONNECT_TASK_RETRYING, e);

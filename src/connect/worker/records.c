@@ -143,8 +143,6 @@ connect_fence_tasks(struct connect_worker *w, const struct connect_stored *s, st
 	connect_connector_admin(&c, "producer", &admin);
 	for (int32_t i = 0; good && i < rk_min(count, CONNECT_TASKS_MAX); i++)
 		good = connect_admin_fence(&admin, connect_connector_transactional_id(&c, i), e);
-	if (!good)
-		connect_connector_redact(&c, e);
 	connect_admin_free(&admin);
 	connect_connector_close(&c);
 	return good;

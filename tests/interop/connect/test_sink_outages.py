@@ -105,14 +105,16 @@ def test_dead_letter_limits(site, check):
     check.equal("and its offset is not committed", site.worker.offsets("t")[0]["offset"]["kafka_offset"], 100)
 
 
-def test_failed_commit(site, check):
+def test_failed_commit(start_node, port, check):
+    start_node(*QUICK_GROUPS, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+               "allow.everyone.if.no.acl.found=true")
+    site, acl = Site(port), ("--deny-principal", "User:*", "--operation", "Read", "--group", "connect-t")
     site.send("t", (1, {}))
-    site.create("t", auto_create=True)
+    site.create("t", auto_create=True, consumer_override_heartbeat_interval_ms=100000, consumer_override_session_timeout_ms=250000)
     site.rows("t")
-    command(site, "configs", "--alter", "--topic", "__consumer_offsets", "--add-config", "max.message.bytes=10")
-    site.send("t", (2, {}))
-    check("the status shows it", await_trace(site, "t", "cannot commit"))
-    command(site, "configs", "--alter", "--topic", "__consumer_offsets", "--delete-config", "max.message.bytes")
+    command(site, "acls", "--add", *acl)
+    check("the status shows it", until(lambda: site.send("t", (2, {})) or "cannot commit" in str(site.worker.tasks("t")), 30))
+    command(site, "acls", "--remove", "--force", *acl)
     await_recovery(site, "t")
     check.equal("the commit is repeated", len(site.rows("t")), 2)
 

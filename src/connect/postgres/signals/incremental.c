@@ -198,7 +198,6 @@ read_chunk(struct connect_pg_source *src)
 		s->next_warning_ms = 0;
 		return true;
 	}
-	connect_connector_redact(&src->session->connector, src->error);
 	if (src->error->retriable) {
 		connect_pg_incremental_reset(src);
 		put_off(src);
