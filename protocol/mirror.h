@@ -52,6 +52,7 @@ enum kp_mirror_update {
 	KP_UPDATE_UNDO_STOP,    /* a topic that was stopped with this boundary_epoch becomes MIRRORING again */
 	KP_UPDATE_READ_ONLY,    /* sets mirror.read.only on a topic that could fail back, or undo its stop */
 	KP_UPDATE_TRUNCATE,     /* RAISE_EPOCHS, and records each partition's truncation as pending */
+	KP_UPDATE_REVIEWED,     /* no offsets are left from before the switch that boundary_epoch identifies */
 };
 
 /* PartitionRecord.truncation */

@@ -43,6 +43,7 @@ struct resource {
 	struct change *change;
 	uint32_t count;
 	bool incremental, by_mirror;
+	uint8_t copied_defaults;
 	bool clears; /* min.insync.replicas changes: who was eligible under the old one is so no more */
 	struct conf_pair *own, *after; /* what it has, what it will have */
 	uint32_t owns, afters;
@@ -616,7 +617,7 @@ check_policies(struct resource *r, bool validate_only)
 
 	if (r->type == META_OF_TOPIC) {
 		struct meta_topic_change change = { META_CONFIGURE, r->name, .configs = r->after, .config_count = r->afters,
-			.validate_only = validate_only, .exempt = r->by_mirror ? meta_mirror_stores_default : NULL };
+			.validate_only = validate_only, .exempt = meta_mirror_policy_bits(r->copied_defaults) };
 		return meta_admit_configs(r->p, &change, &r->why) ? meta_policy_check(r->p, &change, &r->why) : RK_POLICY_VIOLATION;
 	}
 	if (is_cluster(r))
@@ -660,6 +661,17 @@ is_copied_default(const struct resource *r, struct conf_pair own)
 
 	return r->type == META_OF_TOPIC && meta_mirror_stores_default(own.name)
 	    && meta_mirror_check_config(r->p, r->name, (struct conf_pair){ own.name, RK_STR_NULL }, &why) != RK_OK;
+}
+
+/* Such a deletion asks for the value that the topic has. The override stays until the stop. */
+static void
+keep_redundant_defaults(struct resource *r)
+{
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_TOPIC && !r->by_mirror; i++) {
+		const struct conf_pair *had = r->change[i].op == DELETE ? find_own(r, r->change[i].name) : NULL;
+		if (had != NULL && is_copied_default(r, *had) && meta_mirror_is_redundant_default(&r->p->view, r->name, had->name))
+			r->change[i] = (struct change){ had->name, had->value, SET };
+	}
 }
 
 /* AlterConfigs: what is not named goes. */
@@ -728,6 +740,7 @@ resolve_changes(struct resource *r)
 		return err;
 	if (!read_own(r) || (!r->incremental && !add_deletes(r)))
 		return RK_UNKNOWN_SERVER_ERROR;
+	keep_redundant_defaults(r);
 	return (err = check_broker_keys(r)) != RK_OK || (err = check_rules(r)) != RK_OK ? err : work_out(r);
 }
 
@@ -837,7 +850,7 @@ check_logger_entries(struct meta_plan *p, const struct kp_incremental_alter_conf
 
 static void
 alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
-    struct kp_incremental_alter_configs_res *res, bool only_loggers, bool by_mirror)
+    struct kp_incremental_alter_configs_res *res, bool only_loggers, bool by_mirror, uint8_t copied_defaults)
 {
 	struct rk_set all = some_resources(p, q);
 	struct rk_str too_many = check_logger_entries(p, q);
@@ -848,7 +861,7 @@ alter_incrementally(struct meta_plan *p, const struct kp_incremental_alter_confi
 	res->responses.len = res->responses.at == NULL ? 0 : q->resources.len;
 	for (int32_t i = 0; i < res->responses.len; i++) {
 		struct resource r = { .p = p, .type = q->resources.at[i].resource_type, .name = q->resources.at[i].resource_name,
-			.incremental = true, .by_mirror = by_mirror, .why = RK_STR_NULL };
+			.incremental = true, .by_mirror = by_mirror, .copied_defaults = copied_defaults, .why = RK_STR_NULL };
 		enum rk_err err = RK_INVALID_REQUEST;
 		if (only_loggers && r.type != META_OF_LOGGER)
 			continue;
@@ -874,21 +887,21 @@ meta_incremental_alter_configs(struct meta_plan *p, int16_t version, const struc
     struct kp_incremental_alter_configs_res *res)
 {
 	(void)version;
-	alter_incrementally(p, q, res, false, false);
+	alter_incrementally(p, q, res, false, false, 0);
 }
 
 void
 meta_alter_mirrored_configs(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
-    struct kp_incremental_alter_configs_res *res)
+    struct kp_incremental_alter_configs_res *res, uint8_t copied_defaults)
 {
-	alter_incrementally(p, q, res, false, true);
+	alter_incrementally(p, q, res, false, true, copied_defaults);
 }
 
 void
 meta_check_loggers(struct meta_plan *p, const struct kp_incremental_alter_configs_req *q,
     struct kp_incremental_alter_configs_res *res)
 {
-	alter_incrementally(p, q, res, true, false);
+	alter_incrementally(p, q, res, true, false, 0);
 }
 
 #define FIRST_REFUSAL(changes, is_incremental)                                                                    \

@@ -20,7 +20,7 @@ VALUE = b"x" * 600000  # one record fills a segment
 
 @pytest.fixture
 def east(namespace, scratch, check):
-    with running_site(check, scratch, "east", 1, ["log.cleaner.enable=false", "rookery.http.listeners=HOST:9404"]) as site:
+    with running_site(check, scratch, "east", 1, ["log.cleaner.enable=false", "rookery.http.listeners=HOST:9404", *SHARES]) as site:
         yield site
 
 
@@ -146,7 +146,7 @@ def test_retries_slow_down(east, west, check):
         return requests() == seen
 
     create(east, "t", COMPACT)
-    set_defaults(west, "mirror.metadata.refresh.interval.ms=3600000,rookery.policy.p.overrides.allowed=[segment.bytes,min.cleanable.dirty.ratio]")
+    set_defaults(west, "mirror.metadata.refresh.interval.ms=3600000,rookery.policy.p.overrides.allowed=[segment.bytes,min.cleanable.dirty.ratio,cleanup.policy]")
     start(east, west)
     configure(east, "--topic", "t", "cleanup.policy=delete,flush.ms=7000000")
     before = requests()
@@ -169,12 +169,43 @@ def test_own_defaults(east, west, check):
     create(east, "t", {})
     produce(east, "t", 5)
     start(east, west)
-    act(west, "--stop", "--planned", "--topics", "t")
+    assert until(lambda: west.c.end("t") == 5, 30)
     set_defaults(west, "log.cleanup.policy=[compact,delete],log.retention.ms=1,log.retention.bytes=1")
+    act(west, "--stop", "--topics", "t")
     create(west, "own", {})
     produce(west, "own", 5)
     becomes(check, "the defaults apply to the standby's own topic", lambda: west.c.end("own", at=-2), 5)
     check.equal("but not to the copy", (west.c.end("t", at=-2), count(west, "t")), (0, 5))
+
+
+@pytest.mark.parametrize("planned", [["--planned"], []], ids=["planned", "failover"])
+def test_copied_defaults(east, west, check, planned):
+    def delete(key):
+        return west.run("configs", "--alter", "--topic", "t", "--delete-config", key).status
+    set_defaults(east, "log.cleaner.delete.retention.ms=99000000")
+    create(east, "t", {})
+    start(east, west)
+    assert until(lambda: west.mirrors("--mirror", "m", "--stop", "--planned", "--topics", "t", "--dry-run").status == 0, 30)
+    wire.sync(west.c, "m", wire.RUN)
+    configure(east, "--topic", "t", "retention.bytes=-1")
+    wire.sync(west.c, "m", wire.RUN)
+    check.equal("only a default of both clusters can be deleted", [delete(k) for k in ("retention.ms", "retention.bytes", "delete.retention.ms")], [0, 1, 1])
+    check("which changes nothing", "retention.ms" in wire.overrides(west.c, "t"))
+    configure(west, "--entity-type", "brokers", "--entity-name", "1", "log.cleaner.min.compaction.lag.ms=5")
+    act(west, "--stop", *planned, "--topics", "t")
+    becomes(check, "the stop removes such overrides", lambda: sorted(wire.overrides(west.c, "t")),
+            ["delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "segment.bytes"])
+
+
+def test_explicit_override(east, west, check):
+    set_defaults(west, "rookery.policy.p.overrides.allowed=[segment.bytes]")
+    create(east, "t", {})
+    start(east, west)
+    configure(east, "--topic", "t", "retention.ms=-1")
+    create(east, "new", {"retention.ms": "-1"})
+    for topic in "t", "new":
+        got = west.mirrors("--mirror", "m", "--stop", "--planned", "--topics", topic, "--dry-run")
+        check.says(f"the policy applies to {topic}", got, 1, "overrides.allowed")
 
 
 def test_other_defaults_at_the_controller(east, west, check):
@@ -196,6 +227,13 @@ def test_dead_letters_with_a_prefix(east, west, check):
     wire.sync(west.c, "m", wire.RUN)
     got = west.run("configs", "--describe", "--entity-type", "groups", "--entity-name", "s")
     check.equal("only the topic's name is held back", ["limit=3" in got.text, "dlq.jobs" in got.text], [True, False])
+    assert wire.set_share_start(east.c, "s", "jobs", 0) == 0
+    for why, topic in ("is not set here", "e.dlq.jobs"), ("does not begin with", "dlq.own"):
+        check(f"a stop would lose dead letters if their topic {why}",
+              until(lambda: west.mirrors("--mirror", "m", "--stop", "--planned", "--topics", ".*", "--dry-run").has(1, why), 20))
+        configure(west, "--entity-type", "groups", "--entity-name", "s", "errors.deadletterqueue.topic.name=" + topic)
+    create(west, "dlq.own", {"errors.deadletterqueue.group.enable": "true"})
+    act(west, "--stop", "--planned", "--topics", ".*")
 
 
 def test_dead_letters(east, west, check):

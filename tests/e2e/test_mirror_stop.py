@@ -51,6 +51,12 @@ def start(source, site, topics, *lines, port=9092):
     assert until(lambda: site.c.end("t") == 10, 30)
 
 
+def restart(site):
+    assert site.term() == [0]
+    site.start()
+    site.c = site[1].conn(90)
+
+
 def configure(site, group, change):
     run(site, f"configs --alter --entity-type groups --entity-name {group} --{'add' if '=' in change else 'delete'}-config {change}")
 
@@ -78,9 +84,16 @@ def test_unusable_dead_letter_topic(east, west, check):
     start(east, west, "t")
     assert until(lambda: wire.share_start(west.c, "workers") == 0, 30)
     check("an unmirrored topic is not set", until(lambda: mirror(west, "--stop --planned --topics t --dry-run").has(1, "dlq.t is not set here"), 30))
-    succeeds(mirror(west, "--start --topics dlq.t"))
-    check("it must be stopped too", until(lambda: mirror(west, "--stop --planned --topics t --dry-run").has(1, "dlq.t would stay read-only"), 30))
     check.says("unless the loss is accepted", mirror(west, "--stop --planned --topics t --accept-loss"), 0)
+
+
+def test_read_only_dead_letter_topic(east, west, check):
+    add_workers(east)
+    start(east, west, ".*")
+    check.says("the stop only warns", mirror(west, "--stop --planned --topics t --timeout 20"), 0, "dlq.t stays read-only")
+    wire.acknowledge(west.c, "workers", "t", [REJECT] * 10)
+    succeeds(mirror(west, "--stop --planned --topics dlq.t"))
+    becomes(check, "because no dead letter is lost", lambda: west.c.end("dlq.t"), 10)
 
 
 def test_stopped_dead_letter_topic(east, west, check):
@@ -207,6 +220,45 @@ def test_offsets_of_a_drill(east, west, check):
 
 
 @pytest.mark.parametrize("switch", ["undo", "fail_back"])
+def test_members_outlast_a_switch(east, west, check, switch):
+    start(east, west, "t")
+    succeeds(mirror(west, "--stop --topics t"))
+    source, standby = (east, west) if switch == "undo" else (west, east)
+    assert source.c.create("other", 1) == wire.commit(source.c, "g", "other", 0) == wire.commit(source.c, "later", "other", 0) == 0
+    assert standby.c.produce("t", batch([b"dropped"]))[0] == wire.commit(standby.c, "g", "t", 11) == 0
+    wire.heartbeat(standby.c, "g", "t", 0)
+    if switch == "undo":
+        succeeds(mirror(west, "--start --topics t --undo-stop --accept-loss"))
+    else:
+        start(west, east, "t --fail-back")
+    restart(standby)
+    check("a planned stop waits for them", until(lambda: mirror(standby, "--stop --planned --topics t --dry-run").has(1, "11 instead of -1"), 20))
+    wire.sync(standby.c, "m", wire.RUN)
+    assert wire.commit(standby.c, "later", "t", 3) == 0
+    wire.heartbeat(standby.c, "g", "t", -1)
+    becomes(check, "the stale offset goes when they leave", lambda: wire.committed(standby.c, "g", "t")[0], -1)
+    wire.sync(standby.c, "m", wire.RUN)
+    restart(standby)
+    succeeds(mirror(standby, "--stop --planned --topics t"))
+    check.equal("a later commit stays", wire.committed(standby.c, "later", "t")[0], 3)
+
+
+@pytest.mark.parametrize("group, starts", [("s", [0, -1]), ("s" * 8000, [0] * 40)], ids=["unset", "large"])
+def test_adopted_share_group(east, west, check, group, starts):
+    assert east.c.create("u", len(starts)) == 0
+    start(east, west, ".*")
+    assert until(lambda: mirror(west, "--stop --planned --topics .* --dry-run").status == 0, 30)
+    for site in west, east:
+        wire.find(site.c, group)
+        partitions = [{"partition_index": i, "start_offset": offset} for i, offset in enumerate(starts)]
+        wire.retried(site.c, "alter_share_group_offsets", 0, group_id=group, topics=[{"topic_name": "u", "partitions": partitions}])
+    assert until(lambda: wire.sync(west.c, "m", wire.RUN).groups == 1, 30)
+    assert wire.ask(east.c, "delete_groups", 2, groups_names=[group])["results"][0]["error_code"] == 0
+    succeeds(mirror(west, "--stop --planned --topics .*"))
+    check.equal("follows a deletion at the source", wire.share_start(west.c, group), -1)
+
+
+@pytest.mark.parametrize("switch", ["undo", "fail_back"])
 def test_later_commits(east, west, check, switch):
     assert east.c.create("u", 2) == wire.commit(east.c, "g", "t", 5) == wire.set_share_start(east.c, "s", "t", 5) == 0
     start(east, west, ".*")
@@ -244,17 +296,22 @@ def test_refused_configs(east, west, check):
     start(east, west, "t", "topic.properties.exclude=max.compaction.lag.ms")
     run(west, "configs --alter --topic t --add-config max.compaction.lag.ms=1000")
     run(east, "configs --alter --topic t --add-config min.compaction.lag.ms=2000,retention.ms=-1")
-    check.says("they hold a planned stop back", mirror(west, "--stop --planned --topics t --timeout 1"), 1, "topic.properties.exclude")
+    check.says("they hold a planned stop back", mirror(west, "--stop --planned --topics t --timeout 1"), 1, "INVALID_CONFIG")
+    run(east, "configs --alter --topic t --add-config retention.ms=4000000")
+    check.says("unless this cluster keeps more", mirror(west, "--stop --planned --topics t --timeout 20"), 0, "INVALID_CONFIG")
 
 
 def test_configs_against_a_policy(east, west, check):
     start(east, west, "t")
-    run(west, "configs --alter --broker-defaults --add-config rookery.policy.p.config.retention.ms.min=5000000")
-    run(east, "configs --alter --topic t --add-config retention.ms=4000000")
-    check.says("the stop names the rule and the remedy", mirror(west, "--stop --planned --topics t --timeout 1"), 1,
-               "retention.ms.min", "topic.properties.exclude")
-    succeeds(mirror(west, "--alter --add-config topic.properties.exclude=retention.ms"))
-    check.says("which works", mirror(west, "--stop --planned --topics t"), 0)
+    run(west, "configs --alter --broker-defaults --add-config rookery.policy.p.config.retention.ms.max=700000000")
+    run(east, "configs --alter --topic t --add-config retention.ms=800000000")
+    got = mirror(west, "--stop --planned --topics t --timeout 1")
+    check.says("the stop names the rule and the remedy", got, 1, "retention.ms.max", "Change the policy")
+    check("but no exclusion, which would apply the shorter retention", "topic.properties.exclude" not in got.text)
+    run(east, "configs --alter --topic t --add-config flush.ms=7000000")
+    check.says("other configs can be excluded", mirror(west, "--stop --planned --topics t --timeout 1"), 1, "default list", "can delete records")
+    run(west, "configs --alter --broker-defaults --add-config rookery.policy.p.config.retention.ms.max=800000000")
+    check.says("the remedy works", mirror(west, "--stop --planned --topics t"), 0)
 
 
 def test_topics_left_behind(east, west, check):

@@ -358,11 +358,15 @@ coord_sharers_only_mirrored(struct coord_shard *s, struct rk_str name)
 }
 
 static struct coord_share_states
-states_after_alter(const struct coord_sharers *k, struct coord_parts parts, bool mirrored, struct rk_arena *a)
+states_after_alter(const struct coord_sharers *k, struct coord_parts parts,
+    const struct kp_alter_share_group_offsets_req *q, struct rk_arena *a)
 {
 	struct coord_share_states s = coord_share_states_coming(k, parts, a);
 
-	if (mirrored && k->epoch < INT32_MAX && (only_mirrored(k) || coord_parts_less(s.ready, parts, a).count == 0))
+	if (!q->mirrored || k->epoch == INT32_MAX)
+		return s;
+	struct coord_parts ready = coord_share_parts_there(k->group->home->core, s.ready, NULL, a);
+	if (only_mirrored(k) || coord_parts_less(ready, parts, a).count == q->mirror_unset)
 		s.mirrored_epoch = k->epoch + 1;
 	return s;
 }
@@ -396,7 +400,7 @@ coord_sharers_alter(struct coord_shard *s, struct coord_group_asker *a,
 	if (err == RK_OK && n > 0 && (added > 0 || !rk_list_empty(&k->jobs))) /* one change at a time needs no room */
 		err = coord_group_admit(k->group, coord_share_job_bytes(n) + coord_parts_bytes(added), RK_GROWTH_NEW, a->arena, &why);
 	if (err == RK_OK && n > 0)
-		err = write_states(k->group, states_after_alter(k, parts, q->mirrored, a->arena), a->arena, NULL);
+		err = write_states(k->group, states_after_alter(k, parts, q, a->arena), a->arena, NULL);
 	if (err != RK_OK || n == 0) {
 		coord_sharers_undo(k);
 		if (err != RK_OK)

@@ -163,6 +163,18 @@ make_writable(struct action *a, const struct change *c)
 		meta_plan_config(a->p, &r);
 }
 
+/* These records come last, so that they delay no topic's stop. A repeated stop completes them. */
+static void
+drop_copied_defaults(struct action *a)
+{
+	uint8_t uniform = meta_mirror_uniform_defaults(a->p);
+
+	for (uint32_t i = 0; i < a->count && !a->p->arena->over; i++) {
+		meta_mirror_plan_drop_defaults(a->p, a->change[i].topic.name, &a->change[i].to, uniform);
+		meta_mirror_plan_drop_topic_notes(a->p, &a->change[i].to);
+	}
+}
+
 static void
 write_changes(struct action *a)
 {
@@ -177,6 +189,8 @@ write_changes(struct action *a)
 		else
 			meta_mirror_plan_state(a->p, &c->to);
 	}
+	if (a->q->action == KP_MIRROR_STOP)
+		drop_copied_defaults(a);
 }
 
 static int

@@ -27,7 +27,7 @@ alter(struct meta_plan *p, struct rk_str group, change *changes, int32_t count)
 	struct kp_incremental_alter_configs_req q = { .resources = { &resource, 1 } };
 	struct kp_incremental_alter_configs_res res = { 0 };
 
-	meta_alter_mirrored_configs(p, &q, &res);
+	meta_alter_mirrored_configs(p, &q, &res, 0);
 	if (res.responses.len != 1)
 		return (result){ rk_err_wire(RK_UNKNOWN_SERVER_ERROR), RK_STR_NULL };
 	return (result){ res.responses.at->error_code, res.responses.at->error_message };

@@ -1,7 +1,9 @@
 /* notes.c - what a mirror remembers besides its definition and its topics. store.h describes the records. */
 #include "base/digest.h"
 #include "base/formats/escape.h"
+#include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
+#include "src/meta/mirror/switched.h"
 
 #define NOTE META_MIRROR_USER_PREFIX "note:"
 #define QUOTA_KEY "controller_mutation_rate"
@@ -42,6 +44,78 @@ plan_note(struct meta_plan *p, struct kp_client_quota_record *note, double value
 		meta_plan_add(p, KP_CLIENT_QUOTA_RECORD, note);
 }
 
+/* --- read-only topics */
+
+static struct kp_client_quota_record *
+topic_note(struct note *n, struct rk_str mirror, const char *kind, struct rk_uuid topic)
+{
+	char text[RK_UUID_TEXT];
+
+	return note_of(n, mirror, kind, rk_str_of(rk_uuid_text(topic, text)));
+}
+
+static int32_t
+read_topic_note(const struct meta_view *v, struct rk_str mirror, const char *kind, struct rk_uuid topic)
+{
+	struct note n = { 0 };
+	double value = read_note(v, topic_note(&n, mirror, kind, topic));
+
+	return value > 0 && value <= INT32_MAX ? (int32_t)value : 0;
+}
+
+int32_t
+meta_mirror_switch_epoch(const struct meta_view *v, struct rk_str mirror, struct rk_uuid topic)
+{
+	return read_topic_note(v, mirror, "switched:", topic);
+}
+
+void
+meta_mirror_plan_switch_epoch(struct meta_plan *p, const struct meta_mirror_topic *t, int32_t epoch)
+{
+	struct note n = { 0 };
+
+	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "switched:", t->id), epoch);
+}
+
+uint8_t
+meta_mirror_copied_defaults(const struct meta_view *v, struct rk_str mirror, struct rk_uuid topic)
+{
+	return (uint8_t)read_topic_note(v, mirror, "copied:", topic);
+}
+
+void
+meta_mirror_plan_copied_defaults(struct meta_plan *p, const struct meta_mirror_topic *t, uint8_t bits)
+{
+	struct note n = { 0 };
+
+	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "copied:", t->id), bits);
+}
+
+void
+meta_mirror_plan_drop_topic_notes(struct meta_plan *p, const struct meta_mirror_topic *t)
+{
+	meta_mirror_plan_switch_epoch(p, t, 0);
+	meta_mirror_plan_copied_defaults(p, t, 0);
+}
+
+/* --- this cluster's defaults */
+
+bool
+meta_mirror_is_local_default(const struct meta_view *v, struct rk_str mirror, const char *key, int64_t digest)
+{
+	struct note n = { 0 };
+
+	return read_note(v, note_of(&n, mirror, "default:", rk_str_of(key))) == (double)digest;
+}
+
+void
+meta_mirror_plan_local_default(struct meta_plan *p, struct rk_str mirror, const char *key, int64_t digest)
+{
+	struct note n = { 0 };
+
+	plan_note(p, note_of(&n, mirror, "default:", rk_str_of(key)), (double)digest);
+}
+
 /* --- deleted topics */
 
 static double
@@ -68,7 +142,10 @@ meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct 
 	struct meta_mirror_topic t;
 	struct note n = { 0 };
 
-	if (meta_mirror_topic(&p->view, id, &t) && t.state == META_MIRROR_STOPPED)
+	if (!meta_mirror_topic(&p->view, id, &t))
+		return;
+	meta_mirror_plan_drop_topic_notes(p, &t);
+	if (t.state == META_MIRROR_STOPPED)
 		plan_note(p, note_of(&n, rk_str_of(t.mirror), "deleted:", topic), value_of(t.source_id));
 }
 

@@ -21,6 +21,9 @@
  *	rookery-mirror:note:MIRROR:rookery           1; the source is rookery
  *	rookery-mirror:note:MIRROR:group:DIGEST      1 + 48 bits of a digest of the last value that both clusters had for
  *	                                             a group's config. DIGEST covers the group and the key
+ *	rookery-mirror:note:MIRROR:switched:ID       see switched.h; this ID and the next are in base64
+ *	rookery-mirror:note:MIRROR:copied:ID         the bits of the topic's copied defaults (defaults.h)
+ *	rookery-mirror:note:MIRROR:default:KEY       a digest of the coordinator's own default
  *
  * A copied ACL is an ordinary AccessControlEntryRecord whose ID is not random. Its first 8 bytes are a digest of the
  * mirror's name and the source's cluster ID, and the other 8 a digest of those bytes and the ACL (acls.c). */
@@ -59,6 +62,19 @@ bool meta_mirror_is_shared_config(const struct meta_view *, struct rk_str mirror
     struct conf_pair);
 void meta_mirror_plan_shared_config(struct meta_plan *, struct rk_str mirror, struct rk_str group, struct conf_pair);
 void meta_mirror_plan_drop_notes(struct meta_plan *, struct rk_str mirror);
+void meta_mirror_plan_switch_epoch(struct meta_plan *, const struct meta_mirror_topic *, int32_t epoch);
+void meta_mirror_plan_copied_defaults(struct meta_plan *, const struct meta_mirror_topic *, uint8_t bits);
+void meta_mirror_plan_drop_topic_notes(struct meta_plan *, const struct meta_mirror_topic *); /* those two */
+bool meta_mirror_is_local_default(const struct meta_view *, struct rk_str mirror, const char *key, int64_t digest);
+void meta_mirror_plan_local_default(struct meta_plan *, struct rk_str mirror, const char *key, int64_t digest);
+
+/* --- defaults.c: a copied default is redundant if it equals this cluster's. */
+uint64_t meta_mirror_policy_bits(uint8_t defaults);
+void meta_mirror_plan_local_defaults(struct meta_plan *, struct rk_str mirror, const int64_t *digests, int32_t count);
+bool meta_mirror_is_redundant_default(const struct meta_view *, struct rk_str topic, struct rk_str key);
+uint8_t meta_mirror_uniform_defaults(struct meta_plan *); /* those that no single broker has set dynamically */
+void meta_mirror_plan_drop_defaults(struct meta_plan *, struct rk_str topic, const struct meta_mirror_topic *,
+    uint8_t uniform);
 
 /* --- group_configs.c */
 rk_must_use enum rk_err meta_mirror_update_groups(struct meta_plan *, const struct kp_update_mirror_topics_req *,
@@ -83,7 +99,7 @@ rk_must_use enum rk_err meta_mirror_check_config(struct meta_plan *, struct rk_s
 bool meta_mirror_raises_min_isr(struct meta_plan *, struct rk_str topic, struct conf_pair change); /* or keeps it */
 /* From ../configs.c: IncrementalAlterConfigs without that check. It must not lower min.insync.replicas. */
 void meta_alter_mirrored_configs(struct meta_plan *, const struct kp_incremental_alter_configs_req *,
-    struct kp_incremental_alter_configs_res *);
+    struct kp_incremental_alter_configs_res *, uint8_t copied_defaults);
 
 /* --- epochs.c */
 int32_t meta_mirror_highest_epoch(struct meta_plan *, const struct meta_topic *); /* of its partitions; at least 0 */

@@ -10,8 +10,8 @@
 #include "protocol/mirror.h"
 #include "src/config/topic.h"
 #include "src/meta/mirror/patterns.h"
-#include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
+#include "src/meta/mirror/switched.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/enforce.h"
 
@@ -198,7 +198,7 @@ add_topic(struct update *u, const struct layout *l)
 	    || conf_topic_check_cached(p->conf, &u->cache, pair, keys.count, NULL, 0, p->arena, &u->why) != RK_OK)
 		return RK_INVALID_CONFIG;
 	struct meta_topic_change change = { META_CREATE, u->topic.name, .partitions = l->count, .factor = l->factor,
-		.configs = pair, .config_count = keys.count, .exempt = meta_mirror_stores_default };
+		.configs = pair, .config_count = keys.count, .exempt = meta_mirror_policy_bits((uint8_t)u->item->copied_defaults) };
 	if (meta_policy_check(p, &change, &u->why) != RK_OK)
 		return RK_POLICY_VIOLATION;
 	u->topic.id = rk_env_uuid(p->env);
@@ -210,6 +210,7 @@ add_topic(struct update *u, const struct layout *l)
 		meta_plan_config(p, &(struct kp_config_record){ .resource_type = META_OF_TOPIC, .resource_name = u->topic.name,
 		    .name = pair[i].name, .value = pair[i].value });
 	add_partitions(u, l);
+	meta_mirror_plan_copied_defaults(p, &u->state, (uint8_t)u->item->copied_defaults);
 	meta_mirror_plan_undelete(p, u->q->mirror, u->topic.name);
 	meta_plan_group_end(p);
 	return RK_OK;
@@ -263,7 +264,7 @@ alter_configs(struct update *u)
 		resource.configs.at[resource.configs.len++] = (struct kp_incremental_alter_configs_req_resources_configs){
 			.name = c.name, .value = c.value, .config_operation = c.value.len < 0 ? DELETE : SET };
 	}
-	meta_alter_mirrored_configs(u->p, &q, &res);
+	meta_alter_mirrored_configs(u->p, &q, &res, (uint8_t)u->item->copied_defaults);
 	if (res.responses.len != 1)
 		return RK_UNKNOWN_SERVER_ERROR;
 	u->why = res.responses.at[0].error_message;
@@ -282,7 +283,9 @@ sync_topic(struct update *u)
 		(void)alter_configs(u);
 		u->why = why;
 	}
-	return err == RK_OK ? alter_configs(u) : err;
+	if (err == RK_OK && (err = alter_configs(u)) == RK_OK && u->state.state != META_MIRROR_PENDING)
+		meta_mirror_plan_copied_defaults(u->p, &u->state, (uint8_t)u->item->copied_defaults);
+	return err;
 }
 
 /* --- epochs and states */
@@ -450,6 +453,7 @@ fail_back(struct update *u)
 	}
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
+	meta_mirror_plan_switch_epoch(u->p, &to, highest + 1);
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
 	meta_mirror_plan_undelete(u->p, u->q->mirror, u->topic.name);
 	return RK_OK;
@@ -476,7 +480,16 @@ undo_stop(struct update *u)
 	to.undo_epoch = meta_mirror_own_epoch(&to, u->item->source_epoch);
 	to.state = META_MIRROR_MIRRORING;
 	to.boundary_epoch = 0;
+	meta_mirror_plan_switch_epoch(u->p, &to, meta_mirror_highest_epoch(u->p, &u->topic) + 1);
 	meta_mirror_plan_transition(u->p, &u->topic, &to, 0);
+	return RK_OK;
+}
+
+static enum rk_err
+end_switch(struct update *u)
+{
+	if (is_ours(u) && meta_mirror_switch_epoch(&u->p->view, u->q->mirror, u->topic.id) == u->item->boundary_epoch)
+		meta_mirror_plan_switch_epoch(u->p, &u->state, 0);
 	return RK_OK;
 }
 
@@ -508,7 +521,7 @@ update_topic(struct update *u)
 		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back,
 		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag, [KP_UPDATE_FAIL_BACK_KEEPING] = fail_back,
 		[KP_UPDATE_UNDO_STOP] = undo_stop, [KP_UPDATE_READ_ONLY] = make_read_only,
-		[KP_UPDATE_TRUNCATE] = record_truncations };
+		[KP_UPDATE_TRUNCATE] = record_truncations, [KP_UPDATE_REVIEWED] = end_switch };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))
@@ -593,6 +606,8 @@ meta_update_mirror_topics(struct meta_plan *p, const struct kp_update_mirror_top
 	rk_assert(p->may == NULL); /* ClusterAction covers the topics and their configs */
 	if (err == RK_OK && q->source_is_rookery)
 		meta_mirror_plan_source_is_rookery(p, q->mirror);
+	if (err == RK_OK)
+		meta_mirror_plan_local_defaults(p, q->mirror, q->local_defaults.at, q->local_defaults.len);
 	if (err == RK_OK && (q->acls.len > 0 || q->groups.len > 0))
 		err = check_current(&u);
 	if (err == RK_OK && q->groups.len > 0)

@@ -151,9 +151,7 @@ meta_policy_check(struct meta_plan *p, const struct meta_topic_change *change, s
 	after.replication_factor = change->factor;
 	for (uint32_t i = 0; i < change->config_count; i++)
 		policy_topic_set(&after, change->configs[i]);
-	for (uint32_t i = 0; i < change->config_count && change->exempt != NULL; i++)
-		if (change->exempt(change->configs[i].name))
-			after.exempt |= policy_config_bit(conf_row_find(CONF_TOPICS, change->configs[i].name));
+	after.exempt = change->exempt;
 	check_topic(c, action == META_CREATE ? NULL : &before, action == META_DELETE ? NULL : &after, &v);
 	return conclude(c, &v, change->validate_only, why);
 }

@@ -16,7 +16,7 @@ struct meta_topic_change {
 	const struct conf_pair *configs; /* CREATE, CONFIGURE: all resulting configs of the topic */
 	uint32_t config_count;
 	bool validate_only;
-	bool (*exempt)(struct rk_str);   /* the keys to which overrides.allowed does not apply; may be NULL */
+	uint64_t exempt;                 /* the policy_config_bit of each key to which overrides.allowed does not apply */
 };
 rk_must_use enum rk_err meta_policy_check(struct meta_plan *, const struct meta_topic_change *, struct rk_str *why);
 

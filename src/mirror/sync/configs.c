@@ -1,5 +1,6 @@
 /* configs.c - reads the source's topic configs, and works out the changes for the local topics. */
 #include "protocol/gen/describe_configs.h"
+#include "src/meta/mirror/defaults.h"
 #include "src/mirror/sync/round.h"
 
 enum {
@@ -45,6 +46,18 @@ assume_stopped(const struct sync_round *r, struct sync_topic *t)
 	}
 }
 
+/* A source that is itself a mirror reports its copied defaults as overrides. */
+static bool
+is_copied_default(struct sync_round *r, const struct sync_topic *t, const entry *e)
+{
+	if (!meta_mirror_stores_default(e->name) || e->value.len < 0
+	    || mirror_sync_patterns_match(&r->config_exclude, e->name))
+		return false;
+	struct conf_topic applied = r->defaults;
+	return e->config_source != TOPIC_OVERRIDE || (t->origin.active
+	    && conf_topic_apply(&applied, e->name, e->value) == RK_OK && conf_topic_eq(&applied, &r->defaults));
+}
+
 /* Only keys that the source lists are changed, so rookery's own keys can be set on a mirror of a Kafka topic. */
 static void
 take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
@@ -61,6 +74,8 @@ take_configs(struct sync_round *r, struct sync_topic *t, const result *from)
 		SYNC_EACH(o, overrides)
 			if (rk_str_eq(o->name, e->name))
 				local = o->value;
+		if (is_copied_default(r, t, e))
+			t->update.copied_defaults |= (int8_t)meta_mirror_default_bit(e->name);
 		enum sync_config_action action = mirror_sync_config_action(&r->defaults, (struct conf_pair){ e->name, e->value },
 		    e->config_source == TOPIC_OVERRIDE, local);
 		if (action == SYNC_CONFIG_KEEP || mirror_sync_patterns_match(&r->config_exclude, e->name) || r->arena.over)

@@ -23,7 +23,8 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 		    "list the groups in this cluster", rk_err_of_wire(res->error_code));
 	SYNC_EACH(from, res->groups) {
 		const struct sync_group *g = mirror_sync_group(r, from->group_id);
-		if (!r->arena.over && (g == NULL || (g->all_read && !g->relevant)) && mirror_sync_selects_group(r, from->group_id))
+		bool wanted = g == NULL ? rk_str_is(from->group_state, "Empty") : g->all_read && !g->relevant;
+		if (wanted && !r->arena.over && mirror_sync_selects_group(r, from->group_id))
 			*SYNC_ADD(r, r->idle_groups) = (struct sync_idle_group){ mirror_sync_copy(r, from->group_id), r->responder,
 				rk_str_is(from->protocol_type, "share") };
 	}
@@ -43,7 +44,7 @@ list_idle_groups(struct sync_round *r)
 			continue;
 		}
 		struct kp_list_groups_req *q = mirror_sync_batch(r, SYNC_LOCAL, leader, &api, 0, 1);
-		if (q->states_filter.len == 0)
+		if (q->states_filter.len == 0 && !r->any_switched) /* the members of a drill may still be there */
 			*SYNC_ADD(r, q->states_filter) = rk_lit("Empty");
 	}
 }

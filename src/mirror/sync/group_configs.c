@@ -300,13 +300,18 @@ dead_letter_obstacle(struct sync_round *r, struct rk_str group, struct rk_str *t
 		    ? "is not set here. Set the group's " DEAD_LETTERS
 		    : "is not set here. Mirror that topic, or set the group's " DEAD_LETTERS;
 	*topic = rk_str_trim(name);
+	struct rk_str required = rk_str_of(r->node->conf->errors_deadletterqueue_topic_name_prefix);
+	if (required.len > 0 && !rk_str_has_prefix(*topic, required))
+		return "does not begin with errors.deadletterqueue.topic.name.prefix. Change one of them";
 	const struct core_topic *local = core_topic_named(r->node->core, *topic);
 	const struct sync_topic *t = mirror_sync_local_topic(r, *topic);
 	if (local == NULL)
 		return r->node->conf->errors_deadletterqueue_auto_create_topics_enable ? NULL
 		    : "does not exist here. Mirror or create it";
 	if (local->mirror != NULL && meta_mirror_read_only(local->mirror->state) && (t == NULL || !t->ours || !t->reported))
-		return "would stay read-only. Stop it too";
+		mirror_sync_warning(r, KP_PROBLEM_CONFIG, mirror_sync_print(r, "group %.*s", SYNC_TEXT(group)), "Its dead-letter "
+		    "topic %.*s stays read-only. Rejected records wait, and can stall the group, until that topic is stopped too.",
+		    SYNC_TEXT(*topic));
 	return local->conf->errors_deadletterqueue_group_enable ? NULL : "lacks errors.deadletterqueue.group.enable. Set it";
 }
 
@@ -317,7 +322,7 @@ mirror_sync_group_obstacle(struct sync_round *r, const struct sync_group *from)
 
 	if (g != NULL && g->pending)
 		return rk_lit("Not all group configs could be synced.");
-	if (g == NULL || !from->share || g->dead_letters.len == 0 || mirror_sync_request_of(r)->accept_loss)
+	if (g == NULL || !from->share || !from->relevant || g->dead_letters.len == 0 || mirror_sync_request_of(r)->accept_loss)
 		return rk_lit("");
 	struct rk_str topic = g->dead_letters;
 	const char *why = dead_letter_obstacle(r, from->name, &topic);

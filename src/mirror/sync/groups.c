@@ -9,7 +9,7 @@
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
-enum { GROUPS_PER_REQUEST = 100, STALE_MS = 600000 };
+enum { GROUPS_PER_REQUEST = 100 };
 
 struct sync_group *
 mirror_sync_group(struct sync_round *r, struct rk_str name)
@@ -181,37 +181,6 @@ confirm_source(struct sync_round *r, const struct sync_group *g)
 	}
 }
 
-/* Nothing stored shows when an offset was committed, so the round of a fail-back or an undo notes those that it finds.
- * They can be deleted only once the logs are compared. The notes expire, because a group may commit the same again. */
-static bool
-predates_switch(struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
-    const struct sync_row *row)
-{
-	int64_t numbers[] = { row->partition, row->commit.offset, row->commit.epoch };
-	uint64_t hash = rk_hash(g->name.at, (size_t)g->name.len,
-	    rk_hash(numbers, sizeof numbers, rk_hash(&t->id, sizeof t->id, 0)));
-
-	if (t->switched)
-		*SYNC_ADD(r, r->stale_offsets) = hash;
-	return t->switched
-	    || (rk_now(r->node->env) < r->mirror->stale_until_ms && mirror_sync_memo_has(&r->mirror->stale_offsets, hash));
-}
-
-void
-mirror_sync_keep_stale_offsets(struct sync_round *r)
-{
-	struct sync_mirror *m = r->mirror;
-
-	if (rk_now(r->node->env) >= m->stale_until_ms)
-		mirror_sync_memo_keep(&m->stale_offsets, (struct sync_memo){ 0 });
-	if (r->stale_offsets.len == 0)
-		return;
-	SYNC_EACH(hash, m->stale_offsets)
-		*SYNC_ADD(r, r->stale_offsets) = *hash;
-	mirror_sync_memo_keep(&m->stale_offsets, r->stale_offsets);
-	m->stale_until_ms = rk_now(r->node->env) + STALE_MS;
-}
-
 /* An offset that was committed here while the topic was writable gives way to the source's group, as in
  * src/coord/group/mirrored.c. A group that the source lacks may have been deleted there, or never have reached it. */
 static bool
@@ -220,7 +189,7 @@ is_superseded(struct sync_round *r, struct sync_group *g, const struct sync_topi
 	if (!coord_was_writable(r->node->core, t->id)
 	    || (t->state.undo_epoch == 0 && row->commit.epoch >= t->state.fail_back_epoch))
 		return false;
-	if ((g->relevant || g->state.len > 0) && predates_switch(r, g, t, row))
+	if ((g->relevant || g->state.len > 0) && mirror_sync_predates_switch(r, t, g))
 		return true;
 	g->undecided = true;
 	r->mirror->searched_generation = 0; /* so that it stays in the report */
@@ -320,6 +289,19 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 }
 
 static void
+count_unset(struct sync_round *r, const struct kp_describe_share_group_offsets_res_groups *from)
+{
+	struct sync_group *g = mirror_sync_group(r, from->group_id);
+
+	SYNC_EACH(topic, from->topics) {
+		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, topic->topic_name);
+		SYNC_EACH(p, topic->partitions)
+			if (g != NULL && t != NULL && p->error_code == 0 && p->start_offset < 0)
+				g->unset += offset_of(g, t, &(struct sync_row){ .partition = p->partition_index }) == NULL;
+	}
+}
+
+static void
 on_share_groups(struct sync_round *r, void *arg, const void *request, const void *response)
 {
 	const struct kp_describe_share_group_offsets_res *res = response;
@@ -330,6 +312,8 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 			SYNC_EACH(p, t->partitions)
 				add_row(r, (struct sync_row){ t->topic_name, p->partition_index, p->error_code,
 				    { p->start_offset, -1, RK_STR_NULL }, { p->lag, p->leader_epoch } });
+		if (r->queried == SYNC_LOCAL)
+			count_unset(r, g);
 		take_rows(r, g->group_id, g->error_code, g->only_mirrored);
 	}
 }

@@ -147,6 +147,7 @@ add_share_commit(struct sync_round *r, struct sync_group *g, void *request, cons
 		q = SYNC_NEW(r, struct kp_alter_share_group_offsets_req);
 		q->group_id = g->name;
 		q->mirrored = true;
+		q->mirror_unset = g->unset;
 		mirror_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
 	}
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic_name.at != o->topic->name.at)
@@ -186,6 +187,8 @@ commit_group(struct sync_round *r, struct sync_group *g)
 			continue;
 		g->commits += request == NULL;
 		request = (g->share ? add_share_commit : add_commit)(r, g, request, o, c);
+		if (g->share) /* its offsets need not fit in a batch, and only a complete request marks them as copies */
+			continue;
 		bytes += RECORD_BYTES + g->name.len + t->name.len + c.metadata.len;
 		if (rk_limit_reached(MIRROR_COMMIT_BYTES, bytes)) {
 			request = NULL;
@@ -216,7 +219,6 @@ mirror_sync_count_groups(struct sync_round *r)
 			*SYNC_ADD(r, synced) = g->fingerprint | (!g->relevant ? 0 : g->reads_own_topics ? 3 : 1);
 	}
 	mirror_sync_memo_keep(&r->mirror->synced_groups, synced);
-	mirror_sync_keep_stale_offsets(r);
 	if (r->incomplete[r->phase])
 		r->mirror->searched_generation = 0;
 	if (r->mode != KP_SYNC_CUTOVER)

@@ -98,8 +98,7 @@ struct sync_mirror {
 	struct sync_schedule topics, offsets;
 	struct sync_report *report[SYNC_PHASES];
 	struct sync_memo synced_groups, skipped_topics, advanced_shares;
-	struct sync_memo stale_offsets; /* this cluster's own, as they were at a fail-back or an undone stop */
-	int64_t stale_until_ms;
+	struct sync_memo stale_offsets; /* switched.c */
 	struct sync_memo shared_acls; /* local ACLs that are not this mirror's copies, but that the source has or had too */
 	struct sync_names groups;     /* those with offsets of mirrored topics */
 	int64_t acls_held_until_ms;   /* 0: none is held */
@@ -178,10 +177,11 @@ struct sync_topic {
 	bool ours;                /* it belongs to this mirror */
 	bool offsets_skipped;     /* a group's offset could not be written in full */
 	bool has_records;
+	int32_t switch_epoch;     /* src/meta/mirror/switched.h */
+	bool has_stale_offsets;   /* from before that switch, which this round could not delete */
 
 	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
 	bool updated;                                     /* the controller has committed it */
-	bool switched;                                    /* and it was a fail-back, or undid a stop */
 	struct rk_str violation;                          /* not empty: why the controller refused it, and the remedy */
 	bool unsynced;                                    /* it is a SYNC with an effect, and not known to be committed */
 	enum kp_sync_verdict verdict;                     /* 0: undecided, or not to be reported */
@@ -244,6 +244,7 @@ struct sync_group {
 	bool clamped, failed;   /* an offset was lowered; one was not written */
 	bool has_members_here;  /* and therefore refused the source's offsets */
 	int32_t commits;        /* requests without a response */
+	int32_t unset;          /* a share group's partitions here that have a start offset in neither cluster */
 	uint64_t fingerprint;
 	SYNC_LIST(struct sync_offset) offsets;
 };
@@ -298,7 +299,7 @@ struct sync_round {
 	struct rk_set topic_names, group_names, users;
 	SYNC_LIST(struct sync_group) groups;
 	SYNC_LIST(struct sync_idle_group) idle_groups;
-	struct sync_memo stale_offsets; /* to be added to the mirror's */
+	bool any_switched; /* a topic has a switch_epoch */
 	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
 	int32_t row_count, groups_synced;
 	uint64_t generation;
@@ -450,12 +451,15 @@ void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const 
 /* --- groups.c */
 struct sync_group *mirror_sync_group(struct sync_round *, struct rk_str name);
 struct sync_group *mirror_sync_group_add(struct sync_round *, struct rk_str name); /* may move the others */
-void mirror_sync_keep_stale_offsets(struct sync_round *);
 bool mirror_sync_is_mirrored_group(const struct sync_group *);
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
+
+/* --- switched.c */
+/* True if the group's own offsets of the topic count as committed before its fail-back or undone stop. */
+bool mirror_sync_predates_switch(const struct sync_round *, const struct sync_topic *, const struct sync_group *);
 
 /* --- shares.c */
 /* True if a cut-over derived the local offset from this source state. A round before the stop must not lower it. */

@@ -8,12 +8,41 @@ enum { TOPIC_RESOURCE = 2, RECORDS_PER_REQUEST = 5000, RECORDS_PER_TOPIC = 5, PO
 typedef struct kp_update_mirror_topics_req request;
 typedef struct kp_update_mirror_topics_req_topics item;
 
+/* An excluded retention or compaction config takes effect with its local value, in all topics of the mirror. */
+static const char *
+other_remedy(const item *sent)
+{
+	SYNC_EACH(c, sent->configs)
+		if (!meta_mirror_stores_default(c->name))
+			return " Or append the config to the current or default list of topic.properties.exclude, unless it concerns "
+			    "retention or compaction: that can delete records here.";
+	return "";
+}
+
+/* True if the topic, without its update, would remove records that the source keeps. */
+static bool
+keeps_less(const struct sync_round *r, const struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+
+	if (local == NULL)
+		return true;
+	struct conf_topic here = *local->conf, next = here;
+	SYNC_EACH(c, t->update.configs)
+		if (meta_mirror_stores_default(c->name) && (c->value.len < 0 || conf_topic_apply(&next, c->name, c->value) != RK_OK))
+			return true;
+	return (here.cleanup_policy & ~next.cleanup_policy) != 0
+	    || mirror_sync_expires_sooner(mirror_sync_retention_of(&here), mirror_sync_retention_of(&next))
+	    || ((here.cleanup_policy & CONF_COMPACT) != 0 && (here.delete_retention_ms < next.delete_retention_ms
+		|| here.min_compaction_lag_ms < next.min_compaction_lag_ms));
+}
+
 /* Only an operator can resolve it, so it is reported at once, and tried again at the usual interval. */
 static void
 take_violation(struct sync_round *r, struct sync_topic *t, const item *sent, struct rk_str why)
 {
-	t->violation = mirror_sync_print(r, "%.*s Change the policy, exempt the topic from it, or add a refused config to "
-	    "topic.properties.exclude.", why.len, why.at);
+	t->violation = mirror_sync_print(r, "%.*s Change the policy, or exempt the topic from it.%s", why.len, why.at,
+	    other_remedy(sent));
 	if (sent->operation == KP_UPDATE_SYNC)
 		mirror_sync_problem(r, KP_PROBLEM_TOPIC, t->name, "%s", t->violation.at);
 	else
@@ -29,7 +58,6 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	if (err == RK_OK) {
 		t->updated |= decisive;
 		t->unsynced &= !decisive;
-		t->switched |= kp_update_fails_back(sent->operation);
 		if (kp_update_fails_back(sent->operation))
 			rk_say(RK_WARN, "Mirror %s: topic %s %s, which drops %" PRId64 " offsets that the source lacks, and %" PRId64
 			    " that it has deleted.", r->mirror->name, t->name.at, t->undoes ? "undoes its stop" : "fails back", t->records,
@@ -38,8 +66,7 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	}
 	if (decisive && sent->operation == KP_UPDATE_SYNC && !t->unsynced && !rk_err_retriable(err)) {
 		mirror_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "The source's configs hold here only as defaults, because the "
-		    "controller refused them with %s. %.*s Correct that, or add them to topic.properties.exclude.", rk_err_name(err),
-		    SYNC_TEXT(why));
+		    "controller refused them with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
 		return;
 	}
 	if (err == RK_POLICY_VIOLATION && meta_policy_is_violation(why)) {
@@ -53,8 +80,10 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	r->incomplete[r->phase] |= transient || err == RK_INVALID_REPLICATION_FACTOR;
 	r->unsettled |= transient;
 	why = mirror_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
-	if (sent->operation == KP_UPDATE_SYNC && !rk_err_retriable(err))
-		t->violation = mirror_sync_print(r, "%s Correct that, or add a refused config to topic.properties.exclude.", why.at);
+	if (sent->operation == KP_UPDATE_SYNC && err == RK_INVALID_CONFIG && !keeps_less(r, t))
+		t->unsynced = false;
+	else if (sent->operation == KP_UPDATE_SYNC && !rk_err_retriable(err))
+		t->violation = mirror_sync_print(r, "%s Correct that.%s", why.at, other_remedy(sent));
 	if (transient && r->patient)
 		return;
 	if (sent->operation != KP_UPDATE_SYNC && sent->operation != KP_UPDATE_ALIGNED)
@@ -154,14 +183,45 @@ add_topic(struct sync_round *r, struct sync_topic *t, int32_t brokers)
 	}
 }
 
+/* Every SYNC replaces the note of which configs are copied defaults, and that can change while no value does. */
+static void
+compare_copied_defaults(struct sync_round *r, struct sync_topic *t)
+{
+	if (!t->ours || t->state.state != META_MIRROR_MIRRORING || !mirror_sync_same_source(t))
+		return;
+	int8_t stored = (int8_t)meta_mirror_copied_defaults(&r->view, rk_str_of(r->mirror->name), t->id);
+	if (!t->has_configs)
+		t->update.copied_defaults = stored;
+	if (t->update.operation == 0 && t->update.configs.len == 0 && t->update.copied_defaults != stored)
+		t->update.operation = KP_UPDATE_SYNC;
+}
+
+/* This needs no source, so that a failover finds a current report. */
+static void
+report_defaults(struct sync_round *r)
+{
+	int64_t *digests = mirror_sync_alloc(r, META_MIRROR_DEFAULTS * sizeof *digests);
+	struct conf_topic defaults;
+
+	conf_topic_defaults(r->node->conf, &defaults);
+	if (r->topics == NULL || !meta_mirror_report_defaults(&r->view, rk_str_of(r->mirror->name), &defaults, digests))
+		return;
+	request *q = request_for(r, 0);
+	q->local_defaults.at = digests;
+	q->local_defaults.len = META_MIRROR_DEFAULTS;
+}
+
 void
 mirror_sync_update_topics(struct sync_round *r)
 {
 	int32_t brokers = count_capable_brokers(r);
 
-	SYNC_TOPICS(t, r)
+	report_defaults(r);
+	SYNC_TOPICS(t, r) {
+		compare_copied_defaults(r, t);
 		if (t->update.operation != 0 && t->started)
 			add_topic(r, t, brokers);
+	}
 	if ((r->connected && r->conf->source_cluster_id.len == 0)
 	    || (mirror_sync_source_is_rookery(r) && !meta_mirror_source_is_rookery(&r->view, rk_str_of(r->mirror->name))))
 		request_for(r, 0); /* records these two facts */
