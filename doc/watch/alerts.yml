@@ -224,3 +224,26 @@ groups:
         annotations:
           summary: "A transaction on {{ $labels.instance }} has been open for more than 20 minutes"
           action: "Find it with rookery-transactions list. It blocks read_committed consumers"
+
+      # --- Connect workers
+      - alert: RookeryConnectTaskFailed
+        expr: rookery_connect_task_state{state="failed"} == 1 or rookery_connect_connector_state{state="failed"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The connector {{ $labels.connector }} or one of its tasks has failed"
+          action: "Run rookery connectors --describe, fix the cause, and restart it. A source's slot keeps WAL meanwhile"
+      - alert: RookeryConnectTaskRetrying
+        expr: rate(rookery_connect_task_retries_total[5m]) > 0 or ignoring (state) rookery_connect_task_state{state="retrying"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A task of the connector {{ $labels.connector }} keeps retrying"
+          action: "Run rookery connectors --describe --connector {{ $labels.connector }} for the cause"
+      - alert: RookeryConnectSlotGrowing
+        expr: min_over_time(rookery_connect_task_slot_lag_bytes[10m]) > 2^30 and deriv(rookery_connect_task_slot_lag_bytes[10m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The replication slot of {{ $labels.connector }} is {{ $value | humanize1024 }}B behind, and growing"
+          action: "Check the task's status, and the free space on the database's WAL disk"

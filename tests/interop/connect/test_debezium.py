@@ -10,6 +10,7 @@ import pytest
 from connect_lib import java_plugins  # noqa: F401
 from connect_lib import JSON, QUICK_GROUPS, SIGNAL_TABLE, Postgres, Worker, list_topics, payloads, read_topic, throttle_source
 from pg_workload import EXTENSIONS, SCHEMA, every_value, workload
+from test_source_check import IDENTITY_TABLES, SETUP, SETUP_KEYS
 from waiting import until
 
 
@@ -166,6 +167,17 @@ def test_same_events(java_plugins, start_node, port, check, seed=1, steps=400): 
         assert count > 0
         results[f"{variant}: {count} records"] = found
     compare(check, results, EVENT_DIFFERENCES)
+
+
+def test_same_setup(java_plugins, start_node, port, check):  # noqa: F811
+    start_node(*QUICK_GROUPS)
+    pg = Postgres(port + 5)
+    for name, worker in start_both(f"127.0.0.1:{port}", port, java_plugins).items():
+        pg.sql("CREATE DATABASE " + name)
+        pg.sql(IDENTITY_TABLES, name)
+        worker.create("in", pg.source(name, database_dbname=name) | SETUP_KEYS)
+    assert until(lambda: pg.streams() == 2, 200)
+    check.equal("the replica identities and the slot's failover", pg.sql(SETUP, "ours"), pg.sql(SETUP, "java"))
 
 
 def test_same_tables(java_plugins, start_node, port, check, seed=1):  # noqa: F811

@@ -1,7 +1,9 @@
 """The PostgreSQL source after a corrected filter, a lost publication, timeouts and lost connections."""
+import re
 import subprocess
 import time
 
+from cluster import ROOT
 from connect_lib import end_offset, read_topic, throttle_source
 from test_source_check import site  # noqa: F401
 from waiting import until
@@ -100,3 +102,13 @@ def test_invisible_commits(site, check):  # noqa: F811
     assert until(lambda: site.ids("v"))
     check("the next transaction is awaited too", all(r.key for r in read_topic(site.broker, "db.public.v")))
     check.equal("a stop during the wait repeats nothing", site.ids(), [1, 2, 3, 4])
+
+
+def test_alert_metrics(site, check):  # noqa: F811
+    site.stream()
+    site.pg.sql("DROP PUBLICATION dbz_publication; INSERT INTO t VALUES (2)")
+    site.worker.await_state("in", "FAILED")
+    metrics = site.worker.call("GET", "/metrics")[1]
+    used = set(re.findall(r"rookery_connect_\w+", open(ROOT + "/doc/watch/alerts.yml").read()))
+    check.equal("the alert rules' metrics exist", [name for name in used if f"\n{name}{{" not in metrics], [])
+    check("with their label", 'task="0",state="failed"} 1' in metrics)

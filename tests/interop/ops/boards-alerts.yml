@@ -288,3 +288,27 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 1m, exp_samples: []}
       - {expr: *firing, eval_time: 2m, exp_samples: [{labels: '{alertname="RookeryRecordsDeletedUnread",job="rookery-ill"}', value: 1}]}
+  - name: a failed Connect task, not a paused one
+    interval: 1m
+    input_series:
+      - {series: 'rookery_connect_task_state{job="rookery-ill",connector="c",task="0",state="failed"}', values: '_ 1x9'}
+      - {series: 'rookery_connect_task_state{job="rookery-well",connector="c",task="0",state="paused"}', values: '1x9'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: []}
+      - {expr: *firing, eval_time: 2m, exp_samples: [{labels: '{alertname="RookeryConnectTaskFailed",job="rookery-ill"}', value: 1}]}
+  - name: a Connect task that keeps retrying, not one that has reconnected
+    interval: 1m
+    input_series:
+      - {series: 'rookery_connect_task_retries_total{job="rookery-ill",connector="c",task="0"}', values: '0+6x20'}
+      - {series: 'rookery_connect_task_retries_total{job="rookery-well",connector="c",task="0"}', values: '0 6x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: []}
+      - {expr: *firing, eval_time: 16m, exp_samples: [{labels: '{alertname="RookeryConnectTaskRetrying",job="rookery-ill"}', value: 1}]}
+  - name: a growing slot, not one that catches up
+    interval: 1m
+    input_series:
+      - {series: 'rookery_connect_task_slot_lag_bytes{job="rookery-ill",connector="c",task="0"}', values: '0+600000000x20'}
+      - {series: 'rookery_connect_task_slot_lag_bytes{job="rookery-well",connector="c",task="0"}', values: '9000000000-100000000x20'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: []}
+      - {expr: *firing, eval_time: 18m, exp_samples: [{labels: '{alertname="RookeryConnectSlotGrowing",job="rookery-ill"}', value: 1}]}

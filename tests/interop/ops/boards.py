@@ -22,7 +22,7 @@ from mirror_source import Source
 from node import Report
 from raw import Closed, batch
 
-OPTIONAL = "rookery_mirror|rookery_remote|topicmetrics_remote"  # see mirrors() and tests/e2e/test_tiering_tools.py
+OPTIONAL = "rookery_mirror|rookery_remote|topicmetrics_remote|rookery_connect_"  # see mirrors(), test_tiering_tools.py and test_source_recovery.py
 WATCH, HTTP, PROMETHEUS = os.path.join(ROOT, "doc/watch"), 9644, "127.0.0.1:9090"
 # Labels that a scrape configuration gives, as the public boards want them.
 SCRAPED = "job|env|instance|namespace|container|pod|kafka_cluster|kubernetes_pod_name|strimzi_io_\\w+"
