@@ -10,6 +10,7 @@ enum { STEPS_MAX = 1000000, HEAP_KIB_MAX = 4096 };
 struct connect_regex {
 	pcre2_code *code;
 	pcre2_match_context *limits;
+	struct rk_str suffix; /* of every matching text, apart from case */
 };
 
 static void *
@@ -31,6 +32,26 @@ fail_with(struct connect_error *e, const char *what, int code)
 
 	pcre2_get_error_message(code, text, sizeof text);
 	return connect_fatal(e, "%s: %s", what, (const char *)text);
+}
+
+/* A filter may list thousands of names such as public.orders. Their last part rules out nearly all texts quickly. */
+static struct rk_str
+plain_suffix(struct rk_arena *a, const char *pattern)
+{
+	for (const char *end;; pattern = end + (*end == '.' ? 1 : 2)) {
+		end = pattern + strspn(pattern, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+		if (*end != '.' && connect_after_prefix(end, "\\.") == NULL)
+			return *end == '\0' ? rk_arena_str(a, rk_str_of(pattern)) : rk_lit("");
+	}
+}
+
+static bool
+may_match(const struct connect_regex *r, struct rk_str text)
+{
+	for (int32_t i = 1; i <= r->suffix.len; i++)
+		if (i > text.len || (text.at[text.len - i] | 0x20) != (r->suffix.at[r->suffix.len - i] | 0x20))
+			return false;
+	return true;
 }
 
 struct connect_regex *
@@ -62,6 +83,7 @@ connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, str
 		fail_with(e, "Invalid regex", error);
 		return NULL;
 	}
+	r->suffix = plain_suffix(a, pattern);
 	r->limits = pcre2_match_context_create(memory);
 	pcre2_set_match_limit(r->limits, STEPS_MAX);
 	pcre2_set_heap_limit(r->limits, HEAP_KIB_MAX);
@@ -94,6 +116,8 @@ search(struct connect_regex *r, pcre2_match_data *match, struct rk_str text, uin
 bool
 connect_regex_match(struct connect_regex *r, struct rk_str text, bool *matches, struct connect_error *e)
 {
+	if (!(*matches = may_match(r, text)))
+		return true;
 	pcre2_match_data *match = new_match(r);
 	bool good = search(r, match, text, PCRE2_ANCHORED | PCRE2_ENDANCHORED, matches, e);
 

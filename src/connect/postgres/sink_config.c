@@ -29,7 +29,9 @@ const struct connect_key connect_pg_debezium_sink_keys[] = {
 	{ "field.include.list", CONNECT_KEY_LIST, "", .doc = "The fields to write, each as field or topic:field." },
 	{ "field.exclude.list", CONNECT_KEY_LIST, "", .doc = "The fields to leave out." },
 	CONNECT_UNSUPPORTED("collection.naming.strategy", "io.debezium.sink.naming.DefaultCollectionNamingStrategy"),
-	CONNECT_UNSUPPORTED("table.naming.strategy", "io.debezium.sink.naming.DefaultCollectionNamingStrategy"),
+	CONNECT_UNSUPPORTED("table.naming.strategy",
+	    "io.debezium.sink.naming.DefaultCollectionNamingStrategy, "
+	    "io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy"),
 	CONNECT_UNSUPPORTED("column.naming.strategy", "io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy"),
 	CONNECT_UNSUPPORTED("collection.table.format", "${table}"),
 	CONNECT_UNSUPPORTED("use.time.zone", "UTC"),

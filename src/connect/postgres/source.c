@@ -5,7 +5,9 @@
 #include "src/connect/postgres/signals/signals.h"
 #include "src/connect/transforms/debezium.h"
 
-enum { CHECK_DELAY_MIN_MS = 1000 };
+/* The check runs again one delay after a schema change. The stream shows no change of the publication, so it also runs
+ * after a number of delays. */
+enum { CHECK_DELAY_MIN_MS = 1000, CHECK_DELAY_MAX_MS = 30000, CHECK_PERIOD_DELAYS = 60 };
 
 /* --- validation */
 
@@ -85,7 +87,8 @@ check_and_start(struct connect_pg_source *src, struct connect_pg_start *start)
 	int64_t started_ms = host_clock_ms();
 
 	connect_pg_check(src, &probe, start);
-	src->check_delay_ms = rk_max(CHECK_DELAY_MIN_MS, 20 * (host_clock_ms() - started_ms));
+	src->check_delay_ms = rk_min(rk_max(CHECK_DELAY_MIN_MS, 20 * (host_clock_ms() - started_ms)), CHECK_DELAY_MAX_MS);
+	src->next_check_ms = started_ms + CHECK_PERIOD_DELAYS * src->check_delay_ms;
 	if (start->slot.confirmed_lsn != 0 && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY)
 		connect_session_gauge(src->session, CONNECT_METRIC_SLOT_LAG,
 		    rk_max((int64_t)(start->slot.wal_end_lsn - start->slot.confirmed_lsn), 0));
@@ -111,7 +114,7 @@ start(struct connect_session *s)
 	connect_pg_events_init(src);
 	src->partition = connect_print(src->arena, "{\"server\":\"%s\"}", src->options.prefix);
 	src->next_heartbeat_ms = src->options.heartbeat_ms > 0 ? 0 : INT64_MAX;
-	src->next_status_ms = src->next_check_ms = INT64_MAX;
+	src->next_status_ms = INT64_MAX;
 	struct connect_pg_start plan = { .offset = connect_source_offset(s, src->partition) };
 	src->has_started = connect_pg_signals_open(src, plan.offset) && check_and_start(src, &plan);
 	rk_arena_free(&plan.setup.arena);
@@ -236,7 +239,7 @@ poll_database(struct connect_session *s, struct connect_idle *idle)
 	if ((!src->is_streaming && !connect_pg_stream_start(src)) || !heartbeat(src))
 		return CONNECT_POLL_FAILED;
 	if (host_clock_ms() >= src->next_check_ms) {
-		src->next_check_ms = INT64_MAX;
+		src->next_check_ms = host_clock_ms() + CHECK_PERIOD_DELAYS * src->check_delay_ms;
 		connect_pg_check_again(src);
 	}
 	idle->until_ms = rk_min(idle->until_ms, rk_min(src->next_check_ms, src->next_report_ms));
