@@ -1,4 +1,4 @@
-/* events.c - Debezium's records for changes, transactions, logical messages and heartbeats. */
+/* events.c - Debezium's records for changes, transactions, logical messages, heartbeats and notifications. */
 #include "src/connect/postgres/source.h"
 #include "src/connect/task/runner.h"
 
@@ -55,9 +55,19 @@ boundary_schema(struct rk_arena *a)
 	    REQUIRED("ts_ms", INT64));
 }
 
+static const struct connect_schema *
+notification_schema(struct rk_arena *a)
+{
+	struct connect_schema *data = connect_schema_new(a, CONNECT_MAP, true);
+
+	data->keys = data->values = connect_schema_primitive(CONNECT_STRING, false);
+	return STRUCT_OF(a, "io.debezium.connector.common.Notification", 1, REQUIRED("id", STRING), REQUIRED("type", STRING),
+	    REQUIRED("aggregate_type", STRING), { "additional_data", .schema = data }, REQUIRED("timestamp", INT64));
+}
+
 /* A UUID of version 7. */
 static const char *
-new_run_id(struct rk_arena *a)
+new_uuid(struct rk_arena *a)
 {
 	uint64_t bits[2], ms = (uint64_t)host_wall_ns() / 1000000;
 
@@ -72,7 +82,7 @@ connect_pg_events_init(struct connect_pg_source *src)
 	static const char *const names[] = { "connectorLogicalName", "taskId", "connectorName", "runId" };
 	struct connect_pg_events *e = &src->events;
 	struct rk_arena *a = src->arena;
-	const char *values[] = { src->options.prefix, "0", "postgresql", new_run_id(a) };
+	const char *values[] = { src->options.prefix, "0", "postgresql", new_uuid(a) };
 	struct connect_schema *transaction = STRUCT_OF(a, "event.block", 1, REQUIRED("id", STRING),
 	    REQUIRED("total_order", INT64), REQUIRED("data_collection_order", INT64));
 	struct connect_schema *message = STRUCT_OF(a, PACKAGE_PREFIX "Message", 1, OPTIONAL("prefix", STRING),
@@ -88,6 +98,8 @@ connect_pg_events_init(struct connect_pg_source *src)
 	e->heartbeat_value = STRUCT_OF(a, "io.debezium.connector.common.Heartbeat", 1, REQUIRED("ts_ms", INT64));
 	e->boundary_key = STRUCT_OF(a, "io.debezium.connector.common.TransactionMetadataKey", 1, REQUIRED("id", STRING));
 	e->boundary_value = boundary_schema(a);
+	e->notification_key = STRUCT_OF(a, "io.debezium.connector.common.NotificationKey", 1, REQUIRED("id", STRING));
+	e->notification_value = notification_schema(a);
 	e->tally.arena = CONNECT_ARENA;
 	for (uint32_t i = 0; i < rk_countof(names); i++)
 		e->headers[i] = (struct connect_header){ rk_arena_print(a, "__debezium.context.%s", names[i]),
@@ -440,6 +452,29 @@ connect_pg_emit_heartbeat(struct connect_pg_source *src)
 	return emit(src, rk_str_of(src->options.heartbeat_topic),
 	    (struct connect_datum){ e->heartbeat_key, struct_value(src, e->heartbeat_key, &name, sizeof name) },
 	    (struct connect_datum){ e->heartbeat_value, struct_value(src, e->heartbeat_value, &now, sizeof now) },
+	    (struct headers){ 0 });
+}
+
+bool
+connect_pg_notify(struct connect_pg_source *src, const char *id, const char *type, const char *const *data)
+{
+	const struct connect_pg_events *e = &src->events;
+	struct rk_arena *a = &src->session->context.arena;
+	struct connect_value *items = NULL;
+	uint32_t count = 0;
+
+	if (src->options.notification_topic == NULL)
+		return true;
+	for (; data != NULL && *data != NULL; data++)
+		connect_append(a, items, count) = connect_string(rk_str_of(*data));
+	connect_append(a, items, count) = connect_string(rk_lit("connector_name"));
+	connect_append(a, items, count) = connect_string(rk_str_of(src->options.prefix));
+	const struct connect_value values[] = { connect_string(rk_str_of(id != NULL && *id != '\0' ? id : new_uuid(a))),
+		connect_string(rk_str_of(type)), connect_string(rk_str_of(id == NULL ? "Initial Snapshot" : "Incremental Snapshot")),
+		{ CONNECT_MAP, .items = items, .count = count / 2 }, int64_value(host_wall_ns() / 1000000) };
+	return emit(src, rk_str_of(src->options.notification_topic),
+	    (struct connect_datum){ e->notification_key, struct_value(src, e->notification_key, values, sizeof *values) },
+	    (struct connect_datum){ e->notification_value, struct_value(src, e->notification_value, values, sizeof values) },
 	    (struct headers){ 0 });
 }
 

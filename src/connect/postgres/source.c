@@ -199,12 +199,14 @@ heartbeat(struct connect_pg_source *src)
 static enum connect_poll
 poll_snapshot(struct connect_pg_source *src, struct connect_idle *idle)
 {
+	if (!src->snapshot.is_announced && !connect_pg_notify(src, NULL, "STARTED", NULL))
+		return CONNECT_POLL_FAILED;
+	src->snapshot.is_announced = true;
 	enum connect_poll result = connect_pg_snapshot_poll(src, idle);
-
 	if (result == CONNECT_POLL_FAILED || src->cursor.position.is_snapshot_open)
 		return result;
 	connect_pg_snapshot_end(&src->snapshot);
-	if (!connect_source_commit(src->session))
+	if (!connect_pg_notify(src, NULL, "COMPLETED", NULL) || !connect_source_commit(src->session))
 		return CONNECT_POLL_FAILED;
 	rk_say(RK_INFO, "Task %s has completed its snapshot.", src->session->id);
 	connect_session_gauge(src->session, CONNECT_METRIC_SNAPSHOT, 0);

@@ -46,7 +46,7 @@ struct connect_pg_options {
 	const char *delimiter;
 	const char *transaction_topic; /* NULL: there is no transaction metadata */
 	bool topics_have_schema, skips_bad_rows;
-	const char *signal_table, *signal_topic; /* NULL: none */
+	const char *signal_table, *signal_topic, *notification_topic; /* NULL: none */
 	bool reads_signal_table;
 	int64_t chunk_rows;
 	struct connect_list overridden, statements; /* tables, and the queries of their snapshots */
@@ -152,7 +152,7 @@ struct connect_pg_tally {
 };
 struct connect_pg_events {
 	const struct connect_schema *source, *transaction, *message_key, *message_value, *heartbeat_key, *heartbeat_value;
-	const struct connect_schema *boundary_key, *boundary_value;
+	const struct connect_schema *boundary_key, *boundary_value, *notification_key, *notification_value;
 	struct connect_pg_tally tally;
 	bool is_muted; /* an earlier session has emitted this change, so its events are only counted */
 	struct connect_header headers[4];
@@ -173,6 +173,10 @@ rk_must_use bool connect_pg_emit_change(struct connect_pg_source *, const struct
     const struct connect_pg_message *, bool skip_if_single);
 rk_must_use bool connect_pg_emit_message(struct connect_pg_source *, const struct connect_pg_message *);
 rk_must_use bool connect_pg_emit_heartbeat(struct connect_pg_source *);
+/* Reports a step of the initial snapshot, or with an ID, of a requested one. data has names and values in turn, and
+ * ends in NULL; it may be NULL. */
+rk_must_use bool connect_pg_notify(struct connect_pg_source *, const char *id, const char *type,
+    const char *const *data);
 
 /* --- slot.c */
 
@@ -207,6 +211,7 @@ struct connect_pg_snapshot {
 	char *held_row;
 	int held_len;
 	bool is_held_first, is_held_in_first_table;
+	bool is_announced;
 };
 /* Writes a query for a table's tuples, followed by more columns unless that text is empty. A statement replaces from;
  * the columns that it lacks are null. */

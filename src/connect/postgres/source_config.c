@@ -22,8 +22,8 @@ const struct connect_key connect_pg_source_keys[] = {
 	{ "database.initial.statements", CONNECT_KEY_STRING, "", .doc = "SQL to run in each new session." },
 	{ "topic.prefix", CONNECT_KEY_STRING, .doc = "The start of all topic names, and the name of the offset.",
 	    .is_required = true },
-	{ "plugin.name", CONNECT_KEY_STRING, "pgoutput", .doc = "The output plugin.", .choices = "pgoutput",
-	    .others = "decoderbufs" },
+	{ "plugin.name", CONNECT_KEY_STRING, "pgoutput", .choices = "pgoutput, decoderbufs",
+	    .doc = "It has no effect. The slot always uses pgoutput." },
 	{ "slot.name", CONNECT_KEY_STRING, "debezium",
 	    .doc = "The replication slot. Deleting the connector does not drop it." },
 	{ "slot.failover", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether standbys copy a new slot, from PostgreSQL 17." },
@@ -100,6 +100,8 @@ const struct connect_key connect_pg_source_keys[] = {
 	{ "signal.kafka.groupId", CONNECT_KEY_STRING, "kafka-signal", .doc = "The consumer group for that topic." },
 	{ "incremental.snapshot.chunk.size", CONNECT_KEY_INT, "1024", .doc = "The most rows that one query reads.",
 	    .least = 1 },
+	{ "notification.enabled.channels", CONNECT_KEY_LIST, .doc = "With sink, a topic gets the steps of snapshots." },
+	{ "notification.sink.topic.name", CONNECT_KEY_STRING, .doc = "That topic." },
 	{ "read.only", CONNECT_KEY_BOOLEAN, "false", .doc = "It has no effect, because no snapshot writes to a table." },
 	{ "status.update.interval.ms", CONNECT_KEY_INT, "10000", .doc = "The time between signs of life to the server.",
 	    .least = 1 },
@@ -117,7 +119,6 @@ const struct connect_key connect_pg_source_keys[] = {
 	CONNECT_UNSUPPORTED("offset.mismatch.strategy", "no_validation, trust_offset"),
 	CONNECT_UNSUPPORTED("include.schema.comments", "false"),
 	CONNECT_UNSUPPORTED("money.fraction.digits", "2"),
-	CONNECT_UNSUPPORTED("notification.enabled.channels", NULL),
 	CONNECT_UNSUPPORTED("openlineage.integration.enabled", "false"),
 	CONNECT_UNSUPPORTED("slot.stream.params", NULL),
 	CONNECT_UNSUPPORTED("snapshot.query.mode", "select_all"),
@@ -311,6 +312,20 @@ read_signals(struct connect_pg_options *o, struct connect_connector *c)
 			connect_config_invalid(k, &c->problems, "signal.enabled.channels", "rookery supports source and kafka");
 }
 
+/* The log and the metrics always have the steps. */
+static void
+read_notifications(struct connect_pg_options *o, struct connect_connector *c)
+{
+	static const char key[] = "notification.enabled.channels", topic[] = "notification.sink.topic.name";
+	struct connect_list channels = connect_config_list(&c->config, key);
+
+	for (uint32_t i = 0; i < channels.count; i++)
+		if (strcmp(channels.at[i], "sink") == 0 && connect_config_has(&c->config, topic))
+			o->notification_topic = connect_config_text(&c->config, topic);
+		else if (strcmp(channels.at[i], "log") != 0 && strcmp(channels.at[i], "jmx") != 0)
+			connect_config_invalid(&c->config, &c->problems, key, "rookery supports log, and sink with %s", topic);
+}
+
 static void
 read_naming(struct connect_pg_options *o, const struct connect_config *k)
 {
@@ -356,6 +371,7 @@ connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *
 	read_naming(o, k);
 	read_overrides(o, c);
 	read_signals(o, c);
+	read_notifications(o, c);
 	connect_pg_rules_read(o, c);
 	o->schemas = read_filter(c, "schema");
 	o->tables = read_filter(c, "table");

@@ -313,7 +313,7 @@ def test_requested_snapshots(java_plugins, start_node, port, check, rows=3000): 
         assert until(lambda: len(ids("t")) > before + 60 and "public.u" in str(old.offsets("in"))), old.output()[-3000:]
         old.stop()
         new.start().create("in", config)
-    pg.sql("UPDATE pace SET seconds = 0")
+    pg.sql("ALTER TABLE pace REPLICA IDENTITY FULL; UPDATE pace SET seconds = 0")
     assert until(lambda: rows in ids("u"), 200), java.output()[-3000:]
     check("no row is lost in the switches", sorted(set(ids("t"))) == ids("u") == list(range(2, rows + 1, 2)))
     same = [comparable(r) for r in read_topic(broker, "db.public.same")]

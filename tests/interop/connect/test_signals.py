@@ -70,7 +70,7 @@ def test_pause_restart_and_stop(source, check):
     pg.sql("""CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u TABLE t; CREATE TABLE gate ();
               CREATE FUNCTION passes(id int) RETURNS bool LANGUAGE plpgsql AS 'BEGIN IF id > 50 THEN PERFORM FROM gate; END IF; RETURN true; END';
               ALTER ROLE postgres SET enable_sort = off""")
-    source.start()
+    source.start(notification_enabled_channels="log,sink", notification_sink_topic_name="steps")
     session = pg.session()
     session("BEGIN; LOCK gate;")
     pg.signal(["public.t", "public.u"], "passes(id)")
@@ -85,6 +85,9 @@ def test_pause_restart_and_stop(source, check):
     pg.signal(kind="resume-snapshot")
     check.equal("it resumes after the last row, with the new column", source.rows()[49:], pg.rows("t", where="id > 49"))
     check.equal("the stopped table is not read", source.rows("u"), [])
+    signal = pg.sql("SELECT id FROM signals WHERE type = 'execute-snapshot'")
+    check.equal("each step has a notification", [(n["id"], n["type"]) for n in payloads(source.broker, "steps")],
+                [(signal, step) for step in ("STARTED", "PAUSED", "ABORTED", "RESUMED", "TABLE_SCAN_COMPLETED", "COMPLETED")])
 
 
 def test_commit_that_waits_for_a_standby(source, check):

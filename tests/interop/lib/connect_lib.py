@@ -154,7 +154,7 @@ class Postgres:
         self.start()
 
     def start(self, *more: str) -> None:
-        settings = ["listen_addresses=127.0.0.1", "wal_level=logical", "max_replication_slots=32", "max_wal_senders=32",
+        settings = ["listen_addresses=127.0.0.1", "wal_level=logical", "max_replication_slots=64", "max_wal_senders=64",
                     "max_connections=200", "fsync=off", "timezone=UTC", "dynamic_shared_memory_type=mmap", *more]
         with open(self.data + ".log", "a") as log:
             self.process = subprocess.Popen([self.bin + "/postgres", "-D", self.data, "-p", str(self.port), "-k", "",

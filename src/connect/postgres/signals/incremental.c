@@ -112,11 +112,33 @@ connect_pg_incremental_reset(struct connect_pg_source *src)
 	s->state = CONNECT_PG_NO_CHUNK;
 }
 
-static void
-end_request(struct connect_pg_source *src)
+bool
+connect_pg_incremental_notify(struct connect_pg_source *src, const char *type, const char *status)
 {
+	const struct connect_pg_signals *s = src->signals;
+	struct rk_arena *a = &src->session->context.arena;
+	struct connect_buffer names = { 0 };
+
+	if (s->backlog.count == 0)
+		return connect_pg_notify(src, s->signal_id, type, NULL);
+	for (uint32_t i = 0; i < s->backlog.count; i++)
+		connect_put_format(&names, "%s%s", i == 0 ? "" : ",", s->backlog.at[i].table);
+	return connect_pg_notify(src, s->signal_id, type, (const char *[]){ "data_collections",
+	    connect_buffer_finish(&names, a).at, status == NULL ? NULL : "status", status, "scanned_collection",
+	    s->backlog.at->table, "total_rows_scanned", connect_print(a, "%" PRIu64, s->row_count), NULL });
+}
+
+static bool
+end_request(struct connect_pg_source *src, const char *status)
+{
+	struct connect_pg_signals *s = src->signals;
+
+	if (!connect_pg_incremental_notify(src, "TABLE_SCAN_COMPLETED", status))
+		return false;
 	connect_pg_incremental_reset(src);
-	connect_pg_backlog_pop(&src->signals->backlog);
+	connect_pg_backlog_pop(&s->backlog);
+	s->row_count = 0;
+	return s->backlog.count > 0 || connect_pg_incremental_notify(src, "COMPLETED", NULL);
 }
 
 static bool
@@ -152,14 +174,15 @@ emit_chunk(struct connect_pg_source *src)
 			return false;
 	}
 	*origin = streamed;
+	s->row_count += r->count;
 	src->has_no_rows &= r->count == 0;
 	s->state = is_blocking ? CONNECT_PG_STREAM_HELD : CONNECT_PG_NO_CHUNK;
 	if (r->is_last) {
 		rk_say(RK_INFO, "Task %s has completed the requested snapshot of %s.", src->session->id, s->backlog.at->table);
-		end_request(src);
-	} else if (!is_blocking) {
-		connect_pg_backlog_advance(&s->backlog, r->order, connect_pg_reader_position(r, &src->session->context.arena));
+		return end_request(src, "SUCCEEDED");
 	}
+	if (!is_blocking)
+		connect_pg_backlog_advance(&s->backlog, r->order, connect_pg_reader_position(r, &src->session->context.arena));
 	return true;
 }
 
@@ -180,7 +203,6 @@ put_off(struct connect_pg_source *src)
 	}
 }
 
-/* False: there is no new chunk. */
 static bool
 read_chunk(struct connect_pg_source *src)
 {
@@ -192,22 +214,24 @@ read_chunk(struct connect_pg_source *src)
 	if (good && s->state == CONNECT_PG_NO_CHUNK && (good = await_ended(src)) && s->xids.len > 0) {
 		connect_retry(src->error, "The transaction %u is still open, or waits for a standby", xid_at(s, 0));
 		put_off(src);
-		return false;
+		return true;
 	}
 	if (good && connect_pg_reader_next(src, &s->reader, q)) {
 		s->next_warning_ms = 0;
+		if (q->is_blocking || s->reader.count == 0)
+			return emit_chunk(src);
+		s->state = CONNECT_PG_CHUNK_HELD;
 		return true;
 	}
 	if (src->error->retriable) {
 		connect_pg_incremental_reset(src);
 		put_off(src);
-		return false;
+		return true;
 	}
 	rk_say(RK_ERROR, "Task %s gives up the requested snapshot of %s: %s. Send the signal again when that is fixed.",
 	    src->session->id, q->table, src->error->text);
 	connect_session_count(src->session, CONNECT_METRIC_SIGNALS_FAILED);
-	end_request(src);
-	return false;
+	return end_request(src, "SQL_EXCEPTION");
 }
 
 bool
@@ -235,14 +259,9 @@ connect_pg_incremental_poll(struct connect_pg_source *src, struct connect_idle *
 		idle->until_ms = rk_min(idle->until_ms, s->next_read_ms);
 		return CONNECT_POLL_IDLE;
 	}
-	if (s->state == CONNECT_PG_CHUNK_HELD) {
-		if (src->cursor.is_in_transaction || src->cursor.position.commit_lsn < s->reader.end_lsn)
-			return CONNECT_POLL_IDLE;
-	} else if (!read_chunk(src)) {
-		return CONNECT_POLL_MORE;
-	} else if (!s->backlog.at->is_blocking && s->reader.count > 0) {
-		s->state = CONNECT_PG_CHUNK_HELD;
-		return CONNECT_POLL_MORE;
-	}
+	if (s->state != CONNECT_PG_CHUNK_HELD)
+		return read_chunk(src) ? CONNECT_POLL_MORE : CONNECT_POLL_FAILED;
+	if (src->cursor.is_in_transaction || src->cursor.position.commit_lsn < s->reader.end_lsn)
+		return CONNECT_POLL_IDLE;
 	return emit_chunk(src) ? CONNECT_POLL_MORE : CONNECT_POLL_FAILED;
 }

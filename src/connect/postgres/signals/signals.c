@@ -2,7 +2,14 @@
 #include "src/connect/postgres/signals/signals.h"
 #include "src/connect/task/runner.h"
 
+#define SIGNAL_ID "incremental_snapshot_correlation_id"
 enum { POLL_MS = 200, SIGNALS_PER_POLL = 100, SIGNAL_BYTES_MAX = 256 << 10 };
+
+static void
+set_id(struct connect_pg_signals *s, struct rk_str id)
+{
+	snprintf(s->signal_id, sizeof s->signal_id, "%.*s", CONNECT_SHOWN(id));
+}
 
 bool
 connect_pg_signals_open(struct connect_pg_source *src, const struct rk_json *offset)
@@ -10,6 +17,7 @@ connect_pg_signals_open(struct connect_pg_source *src, const struct rk_json *off
 	struct connect_pg_signals *s = src->signals = connect_new(src->arena, struct connect_pg_signals);
 	const char *topic = src->options.signal_topic;
 
+	set_id(s, rk_json_text(offset, SIGNAL_ID));
 	if (topic == NULL || !rk_str_is(rk_json_text(offset, "signal_topic"), topic)
 	    || !connect_json_int(offset, "signal_offset", &s->topic_offset))
 		s->topic_offset = -1;
@@ -32,6 +40,8 @@ connect_pg_signals_write(struct connect_pg_source *src, struct connect_buffer *b
 {
 	src->signals->checkpoint_offset = src->signals->topic_offset;
 	connect_pg_backlog_write(b, &src->signals->backlog);
+	if (src->signals->backlog.count > 0 && *src->signals->signal_id != '\0')
+		connect_put_member_text(b, SIGNAL_ID, src->signals->signal_id);
 	if (src->signals->topic_offset >= 0) {
 		connect_put_member_text(b, "signal_topic", src->options.signal_topic);
 		connect_put_member_int(b, "signal_offset", src->signals->topic_offset);
@@ -64,6 +74,7 @@ execute(struct connect_pg_source *src, struct rk_str id, const struct rk_json *d
 	struct rk_arena *a = &src->session->context.arena;
 	struct connect_pg_table_names tables;
 	struct connect_list names = { 0 };
+	uint32_t before = src->signals->backlog.count;
 	const char *unmatched;
 
 	if (connect_pg_catalog(src) == NULL || !connect_pg_list_tables(src, &src->catalog, a, &tables))
@@ -72,35 +83,60 @@ execute(struct connect_pg_source *src, struct rk_str id, const struct rk_json *d
 		connect_append(a, names.at, names.count) = connect_print(a, "%s.%s", tables.at[i].schema, tables.at[i].name);
 	if (!connect_pg_backlog_add(&src->signals->backlog, data, names, &unmatched, src->error))
 		return reject(src, id);
+	if (src->signals->backlog.count > before) {
+		set_id(src->signals, id);
+		if (before == 0 && !connect_pg_incremental_notify(src, "STARTED", NULL))
+			return false;
+	}
 	return unmatched == NULL
 	    || connect_fail(src->error, "%.200s matches no captured table. Names have the form schema.table", unmatched)
 	    || reject(src, id);
 }
 
 static bool
-apply(struct connect_pg_source *src, struct rk_str id, struct rk_str type, const struct rk_json *data)
+stop(struct connect_pg_source *src, struct rk_str id, const struct rk_json *data)
+{
+	struct connect_pg_signals *s = src->signals;
+	uint32_t before = s->backlog.count;
+	bool stops_first;
+
+	if (!connect_pg_backlog_stop(&s->backlog, data, &stops_first, src->error))
+		return reject(src, id);
+	if (stops_first) {
+		connect_pg_incremental_reset(src);
+		s->row_count = 0;
+	}
+	return s->backlog.count == before || connect_pg_notify(src, s->signal_id, "ABORTED", NULL);
+}
+
+static bool
+set_paused(struct connect_pg_source *src, bool is_paused)
 {
 	struct connect_pg_backlog *backlog = &src->signals->backlog;
-	bool interrupts = false;
 
+	if (backlog->count == 0 || backlog->is_paused == is_paused)
+		return true;
+	backlog->is_paused = is_paused;
+	connect_pg_incremental_reset(src);
+	return connect_pg_incremental_notify(src, is_paused ? "PAUSED" : "RESUMED", NULL);
+}
+
+static bool
+apply(struct connect_pg_source *src, struct rk_str id, struct rk_str type, const struct rk_json *data)
+{
 	if (rk_str_is(type, "snapshot-window-open") || rk_str_is(type, "snapshot-window-close")) /* Debezium's watermarks */
 		return true;
 	rk_say(RK_INFO, "Task %s has received the signal \"%.*s\" of the type %.*s.", src->session->id, CONNECT_SHOWN(id),
 	    CONNECT_SHOWN(type));
 	if (rk_str_is(type, "execute-snapshot"))
 		return execute(src, id, data);
-	if (rk_str_is(type, "log"))
-		rk_say(RK_INFO, "Task %s: %.*s", src->session->id, CONNECT_SHOWN(rk_json_text(data, "message")));
-	else if (rk_str_is(type, "pause-snapshot"))
-		interrupts = backlog->is_paused = backlog->count > 0;
-	else if (rk_str_is(type, "resume-snapshot"))
-		backlog->is_paused = false;
-	else if (!rk_str_is(type, "stop-snapshot"))
+	if (rk_str_is(type, "stop-snapshot"))
+		return stop(src, id, data);
+	if (rk_str_is(type, "pause-snapshot") || rk_str_is(type, "resume-snapshot"))
+		return set_paused(src, *type.at == 'p');
+	if (!rk_str_is(type, "log"))
 		return connect_fail(src->error, "Its type is unknown") || reject(src, id);
-	else if (!connect_pg_backlog_stop(backlog, data, &interrupts, src->error))
-		return reject(src, id);
-	if (interrupts)
-		connect_pg_incremental_reset(src);
+	rk_say(RK_INFO, "Task %s: %.*s", src->session->id, CONNECT_SHOWN(rk_json_text(data, "message")));
 	return true;
 }
 

@@ -16,6 +16,8 @@ struct connect_pg_signals {
 	struct connect_buffer xids;
 	uint32_t writer_count;
 	int64_t next_read_ms, next_warning_ms;
+	uint64_t row_count;  /* of the first request, in this session */
+	char signal_id[256]; /* of the last request, for notifications */
 
 	struct connect_inbox *inbox; /* NULL: there is no signal topic */
 	int64_t topic_offset;        /* of the next signal; -1: not known */
@@ -40,6 +42,8 @@ rk_must_use bool connect_pg_signals_poll(struct connect_pg_source *, struct conn
 enum connect_poll connect_pg_incremental_poll(struct connect_pg_source *, struct connect_idle *);
 /* The stream is about to start a transaction. This may emit records. */
 rk_must_use bool connect_pg_incremental_before(struct connect_pg_source *, uint32_t xid);
+/* A notification with the pending tables. With a status, it is about the end of the first one. */
+rk_must_use bool connect_pg_incremental_notify(struct connect_pg_source *, const char *type, const char *status);
 /* Drops what was read and not emitted. */
 void connect_pg_incremental_reset(struct connect_pg_source *);
 #endif
