@@ -319,6 +319,18 @@ build_key(struct connect_pg_source *src, struct connect_pg_table *t, const struc
 	t->key = key->field_count == 0 ? NULL : key;
 }
 
+/* PostgreSQL's JDBC driver has other names for integers that come from a sequence. */
+static const char *
+jdbc_name(const char *type, const char *default_expression)
+{
+	if (default_expression == NULL || strstr(default_expression, "nextval(") == NULL)
+		return type;
+	return strcmp(type, "int2") == 0 ? "smallserial"
+	    : strcmp(type, "int4") == 0  ? "serial"
+	    : strcmp(type, "int8") == 0  ? "bigserial"
+	                                 : type;
+}
+
 static bool
 build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct connect_pg_table *t,
     struct attribute *attributes)
@@ -352,6 +364,7 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 			    "field.name.adjustment.mode=avro_unicode", table, c->field_name);
 		if (!resolve_type(src, pg, at->wire.type, a, &type))
 			return false;
+		type.declared = jdbc_name(type.declared, at->default_expression);
 		if (!connect_pg_codec_init(&c->codec, &src->options.modes, type, at->is_optional, at->default_expression, a))
 			return connect_fail(src->error, CONNECT_PG_UNSUPPORTED_COLUMN, name, type.name);
 		if (c->codec.schema == NULL) {

@@ -119,7 +119,7 @@ size_of(struct connect_pg_type type, struct rk_arena *a)
 	if (is_type(type, "interval", a))
 		return (struct size){ 49, digits };
 	if (is_type(type, "numeric", a))
-		return modifier < 4 ? (struct size){ 0, 0 } : (struct size){ (modifier - 4) >> 16, (modifier - 4) & 0xffff };
+		return modifier < 4 ? (struct size){ 131089, 0 } : (struct size){ (modifier - 4) >> 16, (modifier - 4) & 0xffff };
 	if (modifier > 4 && is_type(type, "varchar bpchar", a))
 		return (struct size){ modifier - 4, 0 };
 	return (struct size){ modifier > 0 && is_type(type, "bit varbit", a) ? modifier : INT32_MAX, 0 };

@@ -25,6 +25,7 @@ def add_tls_listeners(cluster):
         listeners = f"PLAINTEXT://{member.addr}:{BROKER},SSL://{member.addr}:{TLS_PORT}"
         with open(member.properties, "a") as f:
             print(f"listeners={listeners},CONTROLLER://{member.addr}:{CONTROLLER}", f"advertised.listeners={listeners}",
+                  "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
                   "ssl.keystore.type=PEM", "ssl.keystore.location=" + os.path.abspath("server.pem"), sep="\n", file=f)
 
     make_certificate("server")

@@ -76,6 +76,8 @@ EVENT_DIFFERENCES = {
     "Debezium leaves out arrays of domains, and has only nulls for arrays of bits": r"/c_(positives|bit_2_s)\b",
     "An excluded column keeps its value and schema in the key": r"^filtered.filtered.public.outbox/key$",
     "The snapshot leaves out a generated column that the stream lacks": r"defaults/value/.*/derived$",
+    "Debezium does not mask citext": r"^masked.*/payload/.*/c_citext$",
+    "A numeric without a precision has the stream's size in the snapshot too": r"^(masked|described).*/c_numeric/parameters",
     "Headers mark unchanged values without a placeholder": r"toasted/headers/__rookery\.unchanged\.",
     "A tombstone does not share its delete's added headers": r"^unwrap_both.*/headers/__(op|db)$",
     "Objects with different members keep their order, and stay optional": r"^outbox_e.*uneven/value/.*/a(/items/(fields|optional))?$",
