@@ -16,6 +16,7 @@ enum core_observer_row {
 	CORE_OBSERVER_MIRROR,       /* src/mirror */
 	CORE_OBSERVER_PERMITS,      /* src/mirror/compaction.c */
 	CORE_OBSERVER_COORDINATORS, /* src/coord */
+	CORE_OBSERVER_LOST_MARKERS, /* src/node/senders/txn_lost.c */
 	CORE_OBSERVERS
 };
 

@@ -51,10 +51,22 @@ send_request(struct mirror_fetcher *f, enum mirror_phase step, int64_t now_ms)
 		    .why = r.body == NULL ? "no memory for the request" : "the source's metadata does not list it" });
 }
 
+static void
+request_markers(struct mirror_fetcher *f)
+{
+	rk_arena_reset(&f->arena);
+	struct mirror_request r = mirror_hanging_request(f);
+	r.timeout_ms = FIRST_TIMEOUT_MS;
+	f->lacks_markers = false;
+	f->busy = f->requests_markers = r.body != NULL && f->mirror->set->transport.request(f->connection, &r);
+}
+
 /* The steps take turns, so that neither new partitions nor busy ones starve the others. */
 static void
 advance(struct mirror_fetcher *f, int64_t now_ms)
 {
+	if (!f->busy && f->lacks_markers)
+		request_markers(f);
 	for (int i = 1; !f->busy && i <= PHASE_FETCH + 1; i++) {
 		enum mirror_phase step = (f->step + i) % (PHASE_FETCH + 1);
 		if (rk_list_empty(&f->phase[step]))
@@ -165,6 +177,11 @@ mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
 		return false;
 	if (f->on_response != NULL) {
 		f->on_response(f, r);
+		return false;
+	}
+	if (f->requests_markers) { /* only the markers count, and the source may lack the API */
+		f->requests_markers = false;
+		finish(f);
 		return false;
 	}
 	if (r->body == NULL) {

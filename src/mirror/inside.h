@@ -122,6 +122,7 @@ struct mirror_fetcher {
 	struct rk_arena arena;   /* of the request */
 	enum mirror_phase step;  /* whose request is in flight, or was last */
 	bool busy;               /* until its response has been handled */
+	bool lacks_markers, requests_markers; /* RequestMarkers is due; is in flight */
 	uint8_t slowness;        /* the highest of its partitions */
 	uint8_t timeouts;        /* in a row */
 	int64_t sent_ms, responded_ms, used_ms, held_ms, resume_ms, checked_ms;
@@ -257,6 +258,7 @@ bool mirror_history_due(struct mirror_partition *); /* true: a new leader epoch 
 
 /* --- hanging.c */
 void mirror_hanging_update(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int64_t now_ms);
+struct mirror_request mirror_hanging_request(struct mirror_fetcher *);
 void mirror_hanging_report(struct mirror_partition *, int64_t now_ms); /* periodic */
 
 /* --- session.c: incremental fetches */

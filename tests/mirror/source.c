@@ -5,6 +5,7 @@
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
+#include "protocol/gen/request_markers.h"
 #include "protocol/gen/update_mirror_topics.h"
 #include "protocol/mirror.h"
 #include "src/meta/mirror/store.h"
@@ -178,6 +179,8 @@ serve(struct connection *c)
 		serve_start(c, q);
 	else if (c->request.key == KP_OFFSET_FOR_LEADER_EPOCH)
 		serve_epoch_end(c, q);
+	else if (c->request.key == KP_REQUEST_MARKERS)
+		respond(c, &(struct kp_request_markers_res){ .error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED) });
 	else if (((const struct kp_fetch_req *)q)->session_epoch > 0)
 		respond(c, &(struct kp_fetch_res){ .error_code = rk_err_wire(RK_FETCH_SESSION_ID_NOT_FOUND) });
 	else

@@ -26,6 +26,8 @@ struct kp_add_partitions_to_txn_req_transactions;
 struct kp_add_partitions_to_txn_res_results_by_transaction;
 struct kp_add_offsets_to_txn_req;
 struct kp_add_offsets_to_txn_res;
+struct kp_check_transactions_req;
+struct kp_check_transactions_res;
 struct kp_end_txn_req;
 struct kp_end_txn_res;
 struct kp_describe_transactions_res_transaction_states;
@@ -71,6 +73,14 @@ bool coord_txn_add_offsets(struct coord_shard *, struct coord_txn_asker *, const
 enum rk_err coord_txn_offsets_error(enum rk_err, int16_t version);
 bool coord_txn_end(struct coord_shard *, struct coord_txn_asker *, const struct kp_end_txn_req *,
     struct kp_end_txn_res *);
+enum coord_txn_verdict { /* as CheckTransactions has them */
+	COORD_TXN_PENDING,   /* a marker may still come */
+	COORD_TXN_UNKNOWN,   /* no transactional ID of this shard has the producer ID */
+	COORD_TXN_ENDED,     /* no marker will come; it was aborted, or its outcome is forgotten */
+	COORD_TXN_COMMITTED, /* no marker will come */
+};
+bool coord_txn_check(struct coord_shard *, struct coord_txn_asker *, const struct kp_check_transactions_req *,
+    struct kp_check_transactions_res *);
 void coord_txn_describe(struct coord_shard *, struct rk_str id, struct rk_arena *,
     struct kp_describe_transactions_res_transaction_states *);
 /* Walks a shard's transactional ids for ListTransactions: NULL first, NULL at the end. *since_ms: when its last

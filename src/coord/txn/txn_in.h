@@ -116,6 +116,7 @@ void coord_txn_decide_complete(const struct coord_txn *, struct coord_txn_values
 /* --- txn_refuse.c */
 /* May a->err not be told yet? True: it waits, and is told later, or NOT_COORDINATOR. False: a->err is the answer. */
 bool coord_txn_refuse(struct coord_txns *, struct coord_txn_asker *a);
+bool coord_txn_confirm(struct coord_txns *, struct coord_txn_asker *); /* the same for any response */
 void coord_txn_refused_end(struct coord_txns *, enum rk_err); /* who waits so hears it unless RK_OK */
 
 /* --- txn_move.c: what is under way */

@@ -21,20 +21,18 @@ known(struct coord_write *w, enum rk_err err)
 {
 	struct coord_txn_asker *a = rk_of(w, struct coord_txn_asker, put);
 
-	rk_assert(for_good(a->err) && !rk_list_empty(&a->link));
+	rk_assert(!rk_list_empty(&a->link));
 	rk_list_del(&a->link);
 	a->tell(a, err == RK_OK ? a->err : err);
 	a->done(a);
 }
 
 bool
-coord_txn_refuse(struct coord_txns *home, struct coord_txn_asker *a)
+coord_txn_confirm(struct coord_txns *home, struct coord_txn_asker *a)
 {
 	struct rk_arena arena;
 
 	rk_assert(!home->own);
-	if (!for_good(a->err) || coord_shard_alone(home->shard))
-		return false;
 	rk_arena_init(&arena, RECORD_MAX);
 	struct kp_pair r = coord_txn_tombstone(rk_lit(""), &arena);
 	a->put.done = known;
@@ -45,6 +43,12 @@ coord_txn_refuse(struct coord_txns *home, struct coord_txn_asker *a)
 	else
 		a->err = err;
 	return err == RK_OK;
+}
+
+bool
+coord_txn_refuse(struct coord_txns *home, struct coord_txn_asker *a)
+{
+	return for_good(a->err) && !coord_shard_alone(home->shard) && coord_txn_confirm(home, a);
 }
 
 void

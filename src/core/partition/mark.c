@@ -131,6 +131,66 @@ core_marker_batch(int64_t producer_id, int16_t producer_epoch, int32_t coordinat
 	return kp_build_end(&b, -1, producer_id, producer_epoch, -1);
 }
 
+static enum rk_err
+append_marker(struct core_partition *p, const marker_in *in, struct core_append *a)
+{
+	struct core *c = core_of(p);
+
+	a->own = a->transactional = true;
+	a->raised = in->transaction_version >= VERSION_2;
+	a->wall_ms = rk_wall(c->env);
+	struct rk_str batch = core_marker_batch(in->producer_id, in->producer_epoch, in->coordinator_epoch,
+	    in->transaction_result, a->wall_ms, a->arena);
+	if (batch.len < 0)
+		return RK_UNKNOWN_SERVER_ERROR;
+	a->at = (uint8_t *)(uintptr_t)batch.at;
+	a->len = batch.len;
+	rk_assert(kp_batch_count(a->at) == 1);
+	core_append(p, a);
+	if (a->err != RK_OK)
+		return a->err;
+	rk_assert(a->need == a->base_offset + 1);
+	if (p->topic->internal && c->above != NULL && c->above->marked != NULL)
+		c->above->marked(c->above->arg, p, a->at);
+	return RK_OK;
+}
+
+/* --- lost markers */
+
+/* It is appended even if the ISR is too small, because the coordinator soon forgets the outcome. */
+enum rk_err
+core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
+{
+	const struct st_producer *s = known(p, producer_id);
+	int64_t first = s == NULL ? -1 : s->txn_first;
+	marker_in in = { .producer_id = producer_id, .producer_epoch = s == NULL ? 0 : s->epoch, .transaction_result = commit,
+		.coordinator_epoch = s == NULL ? 0 : rk_max(s->coordinator_epoch, 0), .transaction_version = VERSION_2 };
+	struct rk_arena arena;
+	struct core_append a = { .acks = 1, .arena = &arena };
+
+	rk_assert(first >= 0 || !commit);
+	rk_arena_init(&arena, SIZE_MAX);
+	enum rk_err err = append_marker(p, &in, &a);
+	rk_arena_free(&arena);
+	if (err == RK_OK && first < 0)
+		rk_say(RK_INFO, "%s-%d: appended an abort marker for producer %" PRId64 " at offset %" PRId64 ", because a mirror "
+		    "has its transaction open. No record here is affected.", p->topic->name.at, p->index, producer_id, a.base_offset);
+	else if (err == RK_OK)
+		rk_say(RK_WARN, "%s-%d: %s the transaction of producer %" PRId64 " at offsets %" PRId64 " to %" PRId64 ", which had "
+		    "no marker after an unclean election or a restore. %s", p->topic->name.at, p->index,
+		    commit ? "committed" : "aborted", producer_id, first, a.base_offset,
+		    commit ? "Its coordinator had committed it." : "Its coordinator had aborted it, or no longer knows the outcome.");
+	return err;
+}
+
+enum rk_err
+core_abort_superseded(struct core_partition *p, int64_t producer_id, int32_t producer_epoch)
+{
+	const struct st_producer *s = p->unclean_epoch == 0 ? NULL : in_transaction(p, producer_id);
+
+	return s == NULL || s->epoch >= producer_epoch ? RK_OK : core_replace_marker(p, producer_id, false);
+}
+
 /* --- markers that are not committed yet */
 struct marked {
 	int64_t producer_id, need;
@@ -256,9 +316,7 @@ static enum rk_err
 append(struct core_partition *p, const marker_in *in, const struct core_marks *m, int64_t *need)
 {
 	struct core *c = core_of(p);
-	struct rk_arena *arena = m->arena;
-	struct core_append a = { .acks = -1, .own = true, .transactional = true, .arena = arena,
-		.raised = in->transaction_version >= VERSION_2, .wall_ms = rk_wall(c->env) };
+	struct core_append a = { .acks = -1, .arena = m->arena };
 
 	if (core_check_leader(p, -1) != RK_OK)
 		return RK_NOT_LEADER_OR_FOLLOWER;
@@ -286,19 +344,10 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
 	if (m->repeats && in->transaction_version < VERSION_2 && ongoing)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	struct rk_str batch = core_marker_batch(in->producer_id, in->producer_epoch, in->coordinator_epoch,
-	    in->transaction_result, a.wall_ms, arena);
-	if (batch.len < 0)
-		return RK_UNKNOWN_SERVER_ERROR;
-	a.at = (uint8_t *)(uintptr_t)batch.at;
-	a.len = batch.len;
-	rk_assert(kp_batch_count(a.at) == 1);
-	core_append(p, &a);
-	if (a.err != RK_OK)
-		return a.err;
-	rk_assert(a.need == a.base_offset + 1);
-	if (p->topic->internal && c->above != NULL && c->above->marked != NULL)
-		c->above->marked(c->above->arg, p, a.at);
+	if (in->transaction_result)
+		err = core_abort_superseded(p, in->producer_id, in->producer_epoch - 1); /* version 2 has raised the epoch */
+	if (err != RK_OK || (err = append_marker(p, in, &a)) != RK_OK)
+		return err;
 	*need = core_acked(p, &a) ? -1 : a.need;
 	if (*need >= 0)
 		note(p, in, *need);
@@ -490,9 +539,10 @@ core_guard_over(struct core_partition *p, const uint8_t *batch, bool raised)
 {
 	struct guard *g = find(p, kp_batch_producer(batch));
 	bool marker = (kp_batch_attr(batch) & KP_ATTR_CONTROL) != 0;
+	int16_t epoch = kp_batch_producer_epoch(batch);
 
 	rk_assert(marker || !raised);
-	if (g != NULL && !(marker && raised && g->adds && g->epoch >= kp_batch_producer_epoch(batch)))
+	if (g != NULL && !(raised && (g->epoch > epoch || (g->adds && g->epoch == epoch))))
 		drop_and_free(p, g);
 }
 

@@ -8,6 +8,7 @@
 #include "base/str.h"
 
 struct core;
+struct core_partition;
 
 /* What a decided transaction owes to the leaders of its partitions. The coordinator's memory, until left is 0 or it
  * took it back by unmark. */
@@ -54,6 +55,8 @@ struct core_txn_world {
 	void (*unmark)(void *arg, struct core_marker *);
 	void (*verify)(void *arg, struct core_verify *);
 	void (*unverify)(void *arg, struct core_verify *);
+	/* A mirror of the partition, which this broker leads, lacks a marker of the producer. May be NULL. */
+	void (*request_marker)(void *arg, struct core_partition *, int64_t producer_id);
 };
 void core_txn_world(struct core *, const struct core_txn_world *); /* before core_load; it is copied */
 const struct core_txn_world *core_txn_world_of(const struct core *); /* NULL: there is none (not a broker) */

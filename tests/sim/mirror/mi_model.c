@@ -166,8 +166,6 @@ drop_last(struct mi_log *l)
 	struct cl_part *p = l->part;
 
 	mi_check_announced(l, b);
-	for (struct mi_batch *a = b; b->write == NULL && (a = ended_by(b, a->parent)) != NULL;)
-		a->reopened[l->site->index] = true;
 	while (p->count > 0 && p->seen[p->count - 1].base >= b->base)
 		p->count--;
 	const struct cl_damage *damage = &l->site->cl->damage;

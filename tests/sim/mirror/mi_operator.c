@@ -332,8 +332,6 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 	if (rk_str_is(p->problem, "corrupt_batch") && l->peer->part->damaged_on == 0 && !mi.garbled)
 		mi_fail(l, "corrupt_batch without its cause: %.*s", TEXT(p->message));
 	mi.covered[MI_CORRUPT] += rk_str_is(p->problem, "corrupt_batch");
-	if (rk_str_is(p->problem, "hanging_transaction"))
-		mi_abort_at_source(l, rk_arena_str(&mi.response, p->message).at);
 	if (!rk_str_is(p->state, "FAILED"))
 		return false;
 	if (rk_str_is(p->problem, "diverged") && l->part->topic->compacted && (l->peer->cut_epoch >= 0 || l->mirror_epoch > 0)

@@ -294,12 +294,10 @@ mi_producers_idle(struct mi_site *s)
 	return true;
 }
 
-/* A stop or a fail-back may cut a transaction short, but nothing else does. */
+/* A stop, a fail-back or an unclean election may cut a transaction short, but nothing else does. */
 void
 mi_verify_transactions(const struct mi_log *l)
 {
-	if (l->unclean || l->peer->unclean) /* a lost marker merges two transactions */
-		return;
 	for (uint32_t i = 0; i < l->count; i++) {
 		const struct mi_batch *b = l->path[i];
 		const struct mi_txn *txn = b->write != NULL ? b->write->txn : NULL;
@@ -308,7 +306,7 @@ mi_verify_transactions(const struct mi_log *l)
 		bool committed = mi_outcome(l, b) == MI_COMMITTED;
 		if (committed && !txn->commit_sent)
 			mi_fail(l, "the transaction at offset %" PRId64 " is committed, but not by its producer", b->base);
-		if (!committed && txn->commit_acked && b->origin == l && b->era == l->site->era && !l->site->mirrors)
+		if (!committed && txn->commit_acked && b->origin == l && b->era == l->site->era && !l->site->mirrors && !l->unclean)
 			mi_fail(l, "the transaction at offset %" PRId64 " was acknowledged, but is not committed", b->base);
 	}
 }

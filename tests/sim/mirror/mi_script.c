@@ -45,8 +45,6 @@ mi_retry(void)
 	for (struct mi_site *s = mi.site; s < mi.site + MI_SITES; s++)
 		if (s->mirrors || s->stopping)
 			mi_monitor(s);
-	if (!mi.faults)
-		mi_abort_after_unclean_election(&mi.site[0]);
 	mi_acls_step();
 	mi_check_deleted();
 	return !mi_failed();

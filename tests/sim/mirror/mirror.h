@@ -58,7 +58,6 @@ struct mi_batch { /* a committed batch */
 	bool dropped[MI_SITES];  /* a truncation has removed it there, because the peer lacks it */
 	bool emptied[MI_SITES];  /* it arrived there compacted, without records or a producer */
 	bool aborted;            /* at either site */
-	bool reopened[MI_SITES]; /* a truncation there has dropped its marker */
 	bool charged;            /* it was dropped, and counted against the announcement */
 };
 struct mi_offset { /* the group's committed offset of one partition at one site */
@@ -268,10 +267,6 @@ void mi_crash_soon(struct cl_node *, int64_t within_us); /* if this stop has cra
 void mi_take_down(struct cl_node *, int64_t until_us);
 void mi_controller_outage(struct cl *, int64_t at_most_us); /* longer than a broker session by at most so much */
 void mi_unclean_election(struct mi_site *); /* blocks */
-
-/* mi_hanging.c */
-void mi_abort_at_source(struct mi_log *, const char *advice); /* as the mirror's report says */
-void mi_abort_after_unclean_election(struct mi_site *);
 
 /* mi_model.c */
 enum mi_outcome { MI_OPEN, MI_COMMITTED, MI_ABORTED };

@@ -204,7 +204,7 @@ ends_inside_last_batch(const struct ti_log *l)
 	    && core_end(p) > l->path[l->count - 1]->base && core_end(p) < ti_end(l);
 }
 
-/* False: the final pass is complete. An unclean election can leave a transaction open forever. */
+/* False: the final pass is complete. */
 static bool
 continue_final_pass(struct ti_reader *r)
 {
@@ -219,7 +219,7 @@ continue_final_pass(struct ti_reader *r)
 			r->log = l;
 			r->node = record.replicas.at[l->verified];
 			r->position = rk_max(r->position, p == NULL ? 0 : rk_min(core_start(p), ti_required_start(l)));
-			r->committed = l->unclean_epoch == 0 || (p != NULL && r->position < core_stable(p));
+			r->committed = true;
 			if (r->position < ti_end(l) && !ends_inside_last_batch(l))
 				return true;
 			r->position = 0;

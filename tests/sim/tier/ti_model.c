@@ -118,24 +118,6 @@ ti_outcome(const struct ti_batch *b)
 	return TI_OPEN;
 }
 
-/* The marker may be on another branch than the records, or a log start may have passed the first of them. Where a
- * leader has continued from the store, it or its successor must have written new markers. */
-bool
-ti_lost_marker(const struct ti_log *l, int64_t offset)
-{
-	for (uint32_t i = 0; i < l->count; i++)
-		if (l->path[i]->continued && l->path[i]->end > offset)
-			return false;
-	for (uint32_t i = 0; i < l->count && l->path[i]->base <= offset && l->unclean_epoch > 0; i++) {
-		const struct ti_batch *b = l->path[i];
-		for (const struct ti_batch *m = ti_outcome(b) == TI_OPEN ? l->newest : NULL; m != NULL; m = m->earlier)
-			if (is_marker(m) && !ti_on_path(m) && kp_batch_producer(m->bytes) == kp_batch_producer(b->bytes)
-			    && kp_batch_producer_epoch(m->bytes) >= kp_batch_producer_epoch(b->bytes))
-				return true;
-	}
-	return false;
-}
-
 /* --- records that may be gone */
 
 bool

@@ -369,7 +369,6 @@ lose_uncopied(struct ti_batch *b)
 static void
 check_continuation(struct ti_log *l, const struct core_partition *p, struct ti_batch *last)
 {
-	last->continued = true;
 	if (l->unconfirmed && last == l->survivor)
 		ti_restore_on_rebuild(l, p);
 	else if (!ti_on_path(last) && p->leader_epoch > l->epoch && last != l->chosen)

@@ -82,8 +82,7 @@ is_offloaded(struct ti_log *l)
 	    || (p->log != NULL && tier_branch(p->tier) != NULL && !(ti_is_settled(p) && p->tier->ever_audited)))
 		return ti_waiting("%s: leader %d is unsettled, in state %d", l->name, l->leader, p->tier->resume.state);
 	if (core_stable(p) < p->high)
-		return ti_lost_marker(l, core_stable(p))
-		    || ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
+		return ti_waiting("%s: the transaction at %" PRId64 " stays open", l->name, core_stable(p));
 	if (s.copy_lag_segments > 0 || s.delete_lag_segments > 0)
 		return ti_waiting("%s: leader %d has %u segments to copy and %u to delete", l->name, l->leader, s.copy_lag_segments,
 		    s.delete_lag_segments);

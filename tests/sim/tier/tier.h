@@ -66,7 +66,6 @@ struct ti_batch {
 	bool oversize;          /* retention.bytes have followed it */
 	bool damaged;           /* on some disk */
 	bool discarded;         /* by its only replica, because of that */
-	bool continued;         /* a leader has continued from the store just after it */
 	bool uncopied;          /* when an unclean winner continued from the store after it */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
@@ -239,7 +238,6 @@ bool ti_only_in_store(const struct ti_batch *);        /* a replica has left it 
 void ti_evict(struct ti_batch *last, int32_t node, int64_t metadata_offset);
 void ti_segment_deleted(const struct ti_segment *);
 enum ti_outcome ti_outcome(const struct ti_batch *);
-bool ti_lost_marker(const struct ti_log *, int64_t offset); /* an election has dropped that transaction's marker */
 enum ti_outcome ti_marker_outcome(const struct ti_batch *marker);
 
 /* ti_observe.c */

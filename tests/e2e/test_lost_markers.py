@@ -1,0 +1,66 @@
+"""Transactions whose markers an unclean election has dropped, or that only a mirror has open."""
+import pytest
+
+from raw import batch
+from test_tiering_history import leads
+from test_tiering_repair import ONE_COPY, configure
+from tiering_lib import TRANSACTIONAL, eventually, start_site
+from waiting import until
+
+pytestmark = pytest.mark.usefixtures("namespace")
+
+
+class Transaction:
+    """Has one record in t-0, which is its name."""
+
+    def __init__(self, coordinator, leader, name):
+        self.c, self.name = coordinator, name
+        got = until(self.initialize)
+        self.pid, self.epoch = got["producer_id"], got["producer_epoch"]
+        self.c.ask("add_partitions_to_txn", 1, v3_and_below_transactional_id=name, v3_and_below_producer_id=self.pid,
+                   v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[{"name": "t", "partitions": [0]}])
+        assert until(lambda: leader.produce("t", batch([name.encode()], self.pid, self.epoch, 0, TRANSACTIONAL), transaction=name)[0] == 0)
+
+    def initialize(self):
+        got = self.c.ask("init_producer_id", 1, transactional_id=self.name, transaction_timeout_ms=600000)
+        return got["error_code"] == 0 and got
+
+    def end(self, committed):
+        got = self.c.ask("end_txn", 5, transactional_id=self.name, producer_id=self.pid, producer_epoch=self.epoch, committed=committed)
+        assert got["error_code"] == 0
+        assert until(lambda: self.c.ask("describe_transactions", 0, transactional_ids=[self.name])
+                     ["transaction_states"][0]["transaction_state"].startswith("Complete"), 30)
+
+
+def open_offsets(c):
+    got = c.ask("describe_producers", 0, topics=[{"name": "t", "partition_indexes": [0]}])["topics"][0]["partitions"][0]
+    return sorted(p["current_txn_start_offset"] for p in got["active_producers"] if p["current_txn_start_offset"] >= 0)
+
+
+def test_unclean_election(connect, check):
+    site = start_site(3, lines=ONE_COPY)
+    assert site.create("__transaction_state", assigned=[(3,), (3,)]) == 0 and site.in_sync(["__transaction_state"], 1)
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    coordinator, leader = connect(site[3], timeout=60), connect(site[1], timeout=60)
+    aborted, committed, ongoing = (Transaction(coordinator, leader, name) for name in ("aborted", "committed", "ongoing"))
+    configure(site, "t", "unclean.leader.election.enable=true")
+    site[2].term()
+    aborted.end(False)
+    committed.end(True)
+    site[1].term()
+    assert site[2].start(60) and leads(site, site[2])
+    leader = connect(site[2], timeout=60)
+    eventually(check, "only the ongoing transaction stays open", lambda: open_offsets(leader), [2])
+
+    topic_id = leader.ask("metadata", 12, topics=[{"name": "t"}])["topics"][0]["topic_id"]
+
+    def request(pid):
+        return leader.ask("request_markers", 0, transactions=[{"topic": "t", "topic_id": topic_id, "partition": 0, "producer_id": pid}])
+    assert request(1 << 50)["error_code"] == 0
+    eventually(check, "a mirror gets a marker for a producer that no coordinator knows", lambda: leader.end("t"), 6)
+    request(ongoing.pid)
+    check.equal("but none for an ongoing transaction", bool(until(lambda: leader.end("t") > 6, 1.5)), False)
+    ongoing.end(True)
+    got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
+                   "--max-messages", "2", "--timeout-ms", "20000")
+    check.equal("each has its coordinator's outcome", got.stdout.split(), ["committed", "ongoing"])
