@@ -1,7 +1,7 @@
 /* blocks.c - the cached blocks: their downloads, failures and eviction. See cache.h.
  *
  * A failure concerns one section. It has its own backoff and is retried alone, so its readers cost the readers of the
- * other sections neither their blocks nor their downloads. */
+ * other sections neither their blocks nor their downloads. A damaged batch becomes a section of its own. */
 #include "base/direct/buffer.h"
 #include "base/logging/rare.h"
 #include "src/tier/cache.h"
@@ -41,7 +41,7 @@ range_of(const struct tier_cached *s, uint32_t first, uint32_t end)
 	const struct tier_section *x = &s->section[first];
 
 	rk_assert(first < end && end <= s->sections);
-	return (struct st_remote_range){ x->pos, s->section[end].pos - x->pos, s->segment->start + x->indexed };
+	return (struct st_remote_range){ x->pos, s->section[end].pos - x->pos, s->segment->start + x->indexed, x->is_base };
 }
 
 static struct tier_block *
@@ -198,6 +198,23 @@ tier_block_served(struct tier_block *b, uint32_t end)
 
 /* --- Downloads */
 
+/* Drops the block, and makes sections begin and end with the damage, as far as the download has shown its extent. */
+static void
+isolate_damage(struct tier_block *b, const struct st_remote_result *r)
+{
+	struct tier_cached *s = b->cached;
+	const struct tier_section *x = &s->section[tier_section_at(s, r->resumed_pos)];
+	bool has_prefix = r->batches > 0 && b->range.pos + r->batch[r->batches - 1].pos == r->damaged_pos;
+	int64_t base = r->resumed_pos == 0 ? 0
+	    : kp_batch_base(b->buffer->bytes + (r->resumed_pos - b->range.pos)) - s->segment->start;
+
+	tier_block_drop(b);
+	if (x->pos < r->resumed_pos && x->from < base && base < x[1].from)
+		tier_section_cut(s, r->resumed_pos, (uint32_t)base);
+	if (has_prefix)
+		tier_section_cut(s, r->damaged_pos, r->batch[r->batches - 1].offset);
+}
+
 /* Replaces the block with the failure of the damaged section. If the store has failed, that is the first one. */
 static void
 record_failure(struct tier_block *b, const struct st_remote_result *result)
@@ -205,14 +222,18 @@ record_failure(struct tier_block *b, const struct st_remote_result *result)
 	struct tier_cached *s = b->cached;
 	struct tier *t = s->cache->tier;
 	bool corrupt = result->cause == RK_OBJECT_CORRUPT;
-	uint32_t section = tier_section_at(s, corrupt ? result->damaged_pos : b->range.pos), earlier = b->failures;
+	uint32_t pos = corrupt ? result->damaged_pos : b->range.pos, earlier = b->failures;
 	int64_t backoff_ms = t->conf->remote_log_manager_task_retry_backoff_ms;
 
-	rk_assert(s->section[section].block == b);
+	rk_assert(s->section[tier_section_at(s, pos)].block == b);
 	tier_cache_report(s, result);
-	tier_block_drop(b);
-	if (corrupt)
+	if (corrupt) {
+		isolate_damage(b, result);
 		tier_cache_doubt(s->cache, s->segment->id);
+	} else {
+		tier_block_drop(b);
+	}
+	uint32_t section = tier_section_at(s, pos);
 	if (corrupt && backoff_ms < DAMAGED_BACKOFF_MAX_MS)
 		backoff_ms = rk_min(backoff_ms << earlier, DAMAGED_BACKOFF_MAX_MS);
 	b = add_block(s, range_of(s, section, section + 1), corrupt ? (uint32_t)rk_min(earlier + 1, DOUBLINGS_MAX) : 1);
@@ -273,7 +294,7 @@ plan(const struct tier_cached *s, uint32_t first, int64_t bytes)
 
 	bytes = rk_max(bytes, tier_readers_share(s->cache, tier_least_block_bytes(s)));
 	while (s->section[first].block == NULL && end < s->sections && s->section[end].block == NULL
-	    && s->section[end + 1].pos - s->section[first].pos <= bytes)
+	    && !s->section[end].damaged && s->section[end + 1].pos - s->section[first].pos <= bytes)
 		end++;
 	return range_of(s, first, end);
 }
@@ -311,12 +332,42 @@ may_download(const struct tier *t, const struct tier_block *b, int64_t max)
 	    && tier_may_start(t, t->stats.downloads, max);
 }
 
+/* The index has only the last offset of the next section's first batch, so its other offsets seem to be damaged too. */
+static void
+learn_end_of_damage(struct tier_cached *s, uint32_t section)
+{
+	struct tier_section *next = &s->section[section + 1];
+
+	if (section + 1 == s->sections || next->is_base)
+		return;
+	const struct tier_block *b = tier_block_prefetch(s, section + 1, 0);
+	if (b == NULL || b->batch == NULL)
+		return;
+	next->from = next->indexed = (uint32_t)rk_max(kp_batch_base(b->buffer->bytes) - s->segment->start, next[-1].from);
+	next->is_base = true;
+}
+
+static enum rk_err
+refuse_damaged(struct tier_cached *s, const struct tier_section *x)
+{
+	char why[160];
+
+	snprintf(why, sizeof why, "the offsets %" PRId64 " to %" PRId64 " were damaged before they were copied, so consumers "
+	    "must seek past them", s->segment->start + x->from, s->segment->start + x[1].from - 1);
+	tier_cache_report(s, &(struct st_remote_result){ .cause = RK_OBJECT_LOCAL, .why = why });
+	return RK_KAFKA_STORAGE_ERROR;
+}
+
 enum rk_err
 tier_block_load(struct tier_cached *s, uint32_t section, int64_t bytes)
 {
 	struct tier *t = s->cache->tier;
 
 	s->cache->current = NULL;
+	if (s->section[section].damaged)
+		return refuse_damaged(s, &s->section[section]);
+	if (s->section[section].block != NULL && s->section[section].block->corrupt)
+		learn_end_of_damage(s, section);
 	if (may_download(t, s->section[section].block, tier_downloads_max(t)))
 		download(s, section, bytes, false);
 	struct tier_block *b = s->cache->current = s->section[section].block;
@@ -334,7 +385,7 @@ tier_block_prefetch(struct tier_cached *s, uint32_t section, int64_t bytes)
 	struct tier *t = s->cache->tier;
 	const struct tier_block *b = s->section[section].block;
 
-	if ((b == NULL || !b->corrupt) && may_download(t, b, tier_downloads_max(t) * 4 / 5))
+	if ((b == NULL || !b->corrupt) && !s->section[section].damaged && may_download(t, b, tier_downloads_max(t) * 4 / 5))
 		download(s, section, bytes, true);
 	b = s->section[section].block;
 	return b != NULL && b->failures == 0 ? b : NULL;

@@ -215,6 +215,33 @@ entry_from(struct rk_str index, int64_t pos)
 	return low * INDEX_ENTRY;
 }
 
+void
+tier_section_cut(struct tier_cached *s, uint32_t pos, uint32_t base)
+{
+	uint32_t at = tier_section_at(s, pos);
+	struct section_list l = { 0 };
+
+	rk_assert(s->section[at].block == NULL);
+	if (s->section[at].pos == pos) {
+		s->section[at].from = pos == 0 ? 0 : base;
+		return;
+	}
+	for (uint32_t i = 0; i <= s->sections; i++) {
+		append(&l, s->section[i]);
+		if (i == at)
+			append(&l, (struct tier_section){ .pos = pos, .indexed = base, .from = base, .is_base = true });
+	}
+	set_sections(s, l);
+}
+
+static void
+isolate_damage(struct tier_cached *s, const struct st_damaged_range *d)
+{
+	tier_section_cut(s, d->pos, d->first);
+	tier_section_cut(s, d->pos + d->len, d->end);
+	s->section[tier_section_at(s, d->pos)].damaged = true;
+}
+
 static void
 divide(struct tier_cached *s, struct rk_str index)
 {
@@ -230,6 +257,8 @@ divide(struct tier_cached *s, struct rk_str index)
 	}
 	append(&l, (struct tier_section){ .pos = size, .from = UINT32_MAX });
 	set_sections(s, l);
+	for (uint32_t i = 0; i < s->manifest->damaged.count; i++)
+		isolate_damage(s, &s->manifest->damaged.at[i]);
 }
 
 void

@@ -31,6 +31,8 @@ struct tier_section { /* offsets are relative to the segment's start */
 	uint32_t indexed; /* the offset that the index has for pos */
 	uint32_t from;    /* no earlier section has this offset; exact once the previous section has been read */
 	bool scanned;     /* its batches are known, so it cannot be divided further */
+	bool is_base;     /* it begins at or after damage, so indexed is a base offset */
+	bool damaged;     /* already at its upload, so it is never downloaded */
 	struct tier_block *block;
 };
 
@@ -98,6 +100,8 @@ uint32_t tier_section_at(const struct tier_cached *, uint32_t pos);
 /* The number of sections: the segment has no batch from the offset on. */
 uint32_t tier_section_of(const struct tier_cached *, int64_t offset);
 void tier_section_split(struct tier_cached *, uint32_t section, const struct st_batch_end *, uint32_t batches);
+/* Makes a section begin at pos, with that base offset. The section that has pos must have no block. */
+void tier_section_cut(struct tier_cached *, uint32_t pos, uint32_t base);
 
 /* --- blocks.c. A missing block begins at the section, and has about that many bytes. */
 enum rk_err tier_block_load(struct tier_cached *, uint32_t section, int64_t bytes);

@@ -164,9 +164,10 @@ on_start_recorded(void *arg, bool ok)
 	rk_arena_init(&a, TIER_ARENA_MAX);
 	if (ok && still_in_log(c)) {
 		struct st_local_segment local = st_log_segment_at(r->at->log, s->start);
+		struct st_damaged_ranges damaged;
 		if (!local.active && local.start == s->start && local.end == s->end && local.bytes == s->bytes
-		    && export(r, s->start, &a, &from)) {
-			c->upload = st_remote_upload(r->tier->remote, s, &from, on_uploaded, c);
+		    && tier_damage_to_copy(r, s->start, &damaged) == NULL && export(r, s->start, &a, &from)) {
+			c->upload = st_remote_upload(r->tier->remote, s, &from, &damaged, on_uploaded, c);
 			rk_file_drop(from.file);
 		}
 	}

@@ -1,7 +1,7 @@
 /* damage.c - a local segment that cannot be copied, because it is damaged.
  *
- * The scrub finds the damaged ranges and repairs them from other replicas. A range that no other replica has is moved
- * to a .cut file, so that the rest of the segment can be copied. While another replica may have it, copying waits: that
+ * The scrub finds the damaged ranges and repairs them from other replicas. A range that no other replica has is
+ * copied as it is, and the manifest names it. While another replica may have it, copying waits: that
  * replica would delete its intact segment as soon as the store had one with the same offsets. */
 #include "base/formats/clock.h"
 #include "src/core/partition/offsets.h"
@@ -59,25 +59,23 @@ nobody_can_supply(const struct tier_replica *r, const struct st_damage *d)
 	return d->end_offset <= core_committed_start(r->at) || core_others_end(r->at, r->damaged_ms) <= d->first_offset;
 }
 
-static void
-discard(struct tier_replica *r, struct st_damage d)
+const struct st_damage *
+tier_damage_to_copy(const struct tier_replica *r, int64_t segment, struct st_damaged_ranges *to)
 {
-	struct core_partition *p = r->at;
-	enum rk_err err = core_discard_damage(p, &d);
-	char path[PATH_MAX];
+	const struct st_damage *d;
 
-	if (err != RK_OK) {
-		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because the damaged offsets %" PRId64 " to %" PRId64
-		    " cannot be removed from their segment (%s). %s", d.first_offset, d.end_offset - 1, rk_err_name(err),
-		    err == RK_NOT_FOUND ? "The segment's file has changed. Restart this broker."
-		    : "That needs free disk space of the segment's size.");
-		return;
+	to->count = 0;
+	if (!r->at->leads || r->damaged_segment != segment)
+		return NULL;
+	for (uint32_t i = 0; (d = st_log_damage(r->at->log, i)) != NULL; i++) {
+		if (d->segment != segment || !d->scrubbed || d->fault == ST_UNREADABLE) /* a read error may be temporary */
+			continue;
+		if (!nobody_can_supply(r, d) || to->count == ST_DAMAGED_RANGES_MAX)
+			return d;
+		to->at[to->count++] = (struct st_damaged_range){ .pos = d->pos, .len = d->len,
+			.first = (uint32_t)(d->first_offset - segment), .end = (uint32_t)(d->end_offset - segment) };
 	}
-	rk_say(RK_ERROR, "%s-%d: removed the damaged offsets %" PRId64 " to %" PRId64 " (%" PRIu32 " bytes) from the log, "
-	    "because no other replica has them and they stop the copying to remote storage. Consumers skip these offsets. The "
-	    "bytes are saved in %s/*.cut. Check the disk.", p->topic->name.at, p->index, d.first_offset, d.end_offset - 1,
-	    d.len, st_log_path(p->log, path));
-	tier_schedule(r);
+	return NULL;
 }
 
 bool
@@ -105,11 +103,14 @@ tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 	}
 	if (expire(r, s, st_log_segment_ms(p->log, s.start)))
 		return true;
-	const struct st_damage *d = first_range(p->log, s.start);
-	if (d == NULL || d->fault == ST_UNREADABLE) /* a read error may be temporary, and its bytes cannot be saved */
+	struct st_damaged_ranges copied;
+	const struct st_damage *d = tier_damage_to_copy(r, s.start, &copied);
+	if (d == NULL)
 		return false;
 	if (nobody_can_supply(r, d))
-		discard(r, *d);
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits, because the segment at offset %" PRId64 " is damaged in "
+		    "more than %d places. Restore it from a backup, or delete the records below offset %" PRId64 ".", s.start,
+		    ST_DAMAGED_RANGES_MAX, s.end);
 	else
 		tier_report(r->tier, r, RK_OBJECT_LOCAL, "copying waits until the damaged offsets %" PRId64 " to %" PRId64 " are "
 		    "repaired from another replica. Start the other replicas, and check that brokers may read the topic. To give "

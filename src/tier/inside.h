@@ -309,6 +309,8 @@ bool tier_rewind_replaces(const struct tier_replica *); /* the log has diverged,
 bool tier_rewind_on_offsets(struct tier_replica *, int64_t log_start, int64_t local_start); /* true: one must */
 
 /* --- damage.c */
+/* Collects the ranges that no other replica can repair. Returns one that the copy must wait for, or NULL. */
+const struct st_damage *tier_damage_to_copy(const struct tier_replica *, int64_t segment, struct st_damaged_ranges *);
 void tier_damage_found(struct tier_replica *, int64_t segment);
 /* Handles damage in the leader's next segment. True: no copy may begin, and the log may have changed. */
 bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);

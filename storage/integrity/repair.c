@@ -77,8 +77,6 @@ may_shrink(struct st_log *l, struct st_segment *s, const struct st_damage *d, co
 {
 	if (s == st_log_active(l) || l->compact != NULL)
 		return false;
-	if (patch->discards)
-		return d->fault != ST_UNREADABLE; /* only what can be set aside */
 	if (!is_compacted(l))
 		return d->first_offset < l->start;
 	return d->end_offset <= l->entry->cleaned || (st_segment_first(l, s) == RK_OK && s->first_ms > patch->expired_ms);

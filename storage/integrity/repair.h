@@ -10,7 +10,6 @@ struct st_patch {
 	const uint8_t *batches; /* valid, in order, and within the offsets of the range */
 	uint32_t len;
 	bool complete;          /* the other replica has no more batches in the range */
-	bool discards;          /* it is empty, because no replica has the range; the log gets a gap */
 	int64_t expired_ms;     /* the cleaner of the other replica may have removed tombstones older than this */
 };
 /* Durable; blocks on I/O. An incomplete patch repairs the first part of the range. RK_NOT_FOUND: the log no longer has

@@ -130,6 +130,7 @@ struct download {
 	struct st_remote_op op;
 	struct st_remote_range range;
 	struct st_verifier verifier;
+	struct st_damaged_ranges damaged;
 	uint32_t received, batch_cap;
 	uint32_t unverified; /* the last bytes of the current request */
 	bool contiguous;
@@ -166,6 +167,8 @@ offsets_agree(const struct download *d)
 	const struct st_remote_segment *s = d->op.segment;
 	int64_t last_of_first = s->start + d->op.result.batch[0].offset - 1;
 
+	if (d->range.is_base)
+		return d->contiguous ? d->verifier.first == d->range.indexed : d->verifier.first >= d->range.indexed;
 	if (!d->contiguous)
 		return d->range.pos == 0 || last_of_first <= d->range.indexed;
 	return d->range.pos == 0 ? d->verifier.first == s->start : last_of_first == d->range.indexed;
@@ -184,16 +187,32 @@ accept_bytes(struct download *d, const uint8_t *bytes, uint32_t len)
 		st_verifier_end(v);
 	if (r->batches > 0 && !offsets_agree(d)) {
 		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the offsets from position %u on differ from the index", d->range.pos);
+		r->batches = 0;
 		return;
 	}
 	if (d->replayed)
 		return;
+	if (v->unordered && !d->contiguous && r->batches > 0)
+		r->batches--;
+	r->damaged_pos = d->range.pos;
 	if (r->batches > 0)
 		r->damaged_pos = d->range.pos + (uint32_t)rk_min(r->batch[r->batches - 1].pos, d->range.len - 1);
 	if (d->contiguous && v->gaps)
 		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "offsets are missing before position %u", r->damaged_pos);
 	else if (v->fault != NULL)
 		st_op_fail(&d->op, RK_OBJECT_CORRUPT, "the batch at position %u has %s", d->range.pos + v->pos, v->fault);
+}
+
+/* The target has len bytes of the range. */
+static void
+find_resumption(struct download *d, uint32_t len)
+{
+	struct st_remote_result *r = &d->op.result;
+	uint32_t pos = r->damaged_pos - d->range.pos;
+	int64_t next = d->op.segment->start + (r->batches == 0 ? 0 : r->batch[r->batches - 1].offset);
+	uint32_t skipped = st_verifier_resume(d->op.segment, next + 1, d->op.target->bytes + pos, len - pos);
+
+	r->resumed_pos = skipped == 0 ? 0 : r->damaged_pos + skipped;
 }
 
 /* A truncated object is reported after its last bytes are verified, so that damaged_pos is its end. */
@@ -207,6 +226,8 @@ piece_job(struct st_remote_op *op)
 	d->unverified -= len;
 	if (d->unverified == 0 && !d->replayed)
 		expect_all(op);
+	if (op->result.cause == RK_OBJECT_CORRUPT && op->target != NULL && (d->contiguous || !d->verifier.unordered))
+		find_resumption(d, d->received + d->unverified);
 }
 
 static void
@@ -308,6 +329,10 @@ st_remote_download(struct st_remote *r, const struct st_remote_segment *s, const
 	d->op.target = to;
 	d->contiguous = m->contiguous;
 	d->verifier = (struct st_verifier){ .segment = d->op.segment, .on_batch = note_batch, .arg = d };
+	if (range.len == s->bytes) { /* a shorter range has no known damage */
+		d->damaged = m->damaged;
+		d->verifier.damaged = &d->damaged;
+	}
 	st_op_select(&d->op, ST_OBJECT_LOG);
 	if (to != NULL)
 		rk_buffer_hold(to);

@@ -29,6 +29,11 @@ write_description(struct rk_out *out, const struct st_manifest *m, const struct 
 	for (int i = 0; i < ST_INDEXES; i++)
 		rk_out_print(out, "%s\"%s\":%u", i == 0 ? "" : ",", index_name[i], m->index[i].crc32c);
 	rk_out_print(out, "},\"logVersion\":%u,", m->log_version);
+	for (uint32_t i = 0; i < m->damaged.count; i++) {
+		const struct st_damaged_range *d = &m->damaged.at[i];
+		rk_out_print(out, "%s{\"position\":%u,\"size\":%u,\"first\":%u,\"end\":%u,\"crc\":%u}%s,",
+		    i == 0 ? "\"damaged\":[" : "", d->pos, d->len, d->first, d->end, d->crc32c, i + 1 == m->damaged.count ? "]" : "");
+	}
 }
 
 static void
@@ -177,6 +182,25 @@ read_chunks(const struct rk_json *j, struct rk_arena *a, struct st_manifest *m)
 	return ok && (m->transformed || each == m->chunk_bytes);
 }
 
+static bool
+read_damage(const struct rk_json *list, struct st_manifest *m)
+{
+	struct st_damaged_range d = { 0 };
+
+	if (list == NULL)
+		return true;
+	bool ok = list->kind == RK_JSON_ARRAY && list->count <= ST_DAMAGED_RANGES_MAX;
+	for (const struct rk_json *j = list->first; ok && j != NULL; j = j->next) {
+		d.pos = (uint32_t)number(j, "position", d.pos + d.len, m->log_bytes, &ok);
+		d.len = (uint32_t)number(j, "size", 1, m->log_bytes - d.pos, &ok);
+		d.first = (uint32_t)number(j, "first", d.end, UINT32_MAX, &ok);
+		d.end = (uint32_t)number(j, "end", d.first, UINT32_MAX, &ok);
+		d.crc32c = (uint32_t)number(j, "crc", 0, UINT32_MAX, &ok);
+		m->damaged.at[m->damaged.count++] = d;
+	}
+	return ok;
+}
+
 /* Copies the manifest to the heap, and adds its chunks. */
 static struct st_manifest *
 with_chunks(struct st_manifest *head, const struct rk_json *chunks, struct rk_arena *a, const char **why)
@@ -240,7 +264,8 @@ st_manifest_read(struct rk_str text, struct rk_arena *a, struct st_remote_segmen
 		m.index[i].len = (uint32_t)number(rk_json_get(indexes, index_name[i]), "size", 0, ST_REMOTE_INDEX_MAX, &ok);
 	}
 	*why = "a field is missing or invalid";
-	if (!ok || (m.encrypted && !read_envelope(rk_json_get(root, "encryption"), a, &m.envelope))
+	if (!ok || !read_damage(rk_json_get(own, "damaged"), &m)
+	    || (m.encrypted && !read_envelope(rk_json_get(root, "encryption"), a, &m.envelope))
 	    || (segment != NULL && !read_description(description, &m, a, segment)))
 		return NULL;
 	return with_chunks(&m, chunks, a, why);

@@ -8,6 +8,17 @@ enum st_remote_index { ST_INDEX_OFFSET, ST_INDEX_TIME, ST_INDEX_PRODUCERS, ST_IN
 enum { ST_MANIFEST_MAX = 1 << 20, ST_REMOTE_INDEX_MAX = 256 << 20 };
 enum { ST_CHUNK_MAX = 128 << 20, ST_CHUNKS_MAX = 1 << 21 }; /* of a transformed segment */
 
+/* Bytes that were already damaged on the only replica. They are stored as they are, and never served. */
+enum { ST_DAMAGED_RANGES_MAX = 32 };
+struct st_damaged_ranges {
+	uint32_t count;
+	struct st_damaged_range {
+		uint32_t pos, len;
+		uint32_t first, end; /* the offsets that it may have held, relative to the segment's start */
+		uint32_t crc32c;
+	} at[ST_DAMAGED_RANGES_MAX]; /* ascending */
+};
+
 struct st_manifest { /* one allocation without pointers */
 	uint32_t size;   /* of the allocation */
 	uint32_t log_bytes, chunk_bytes;
@@ -22,6 +33,7 @@ struct st_manifest { /* one allocation without pointers */
 	bool has_crcs;
 	uint32_t log_version; /* the version of the records' object that its uploader has verified; 0: none */
 	bool contiguous; /* no offset is missing, and each entry of the offset index names its batch's last offset */
+	struct st_damaged_ranges damaged;
 
 	uint32_t chunks;      /* if it is transformed (chunks.h) */
 	uint32_t chunk_end[]; /* positions in the object */

@@ -150,7 +150,8 @@ read_records(struct st_remote_op *op)
 		st_op_buffer(op);
 	p->stored = p->room == ST_OP_BUFFER ? op->buffer : rk_arena_raw(&op->arena, p->room);
 	p->scratch = m->compressed ? rk_arena_raw(&op->arena, st_chunk_plain(m, 0)) : NULL;
-	p->verifier = (struct st_verifier){ .segment = op->segment, .on_batch = match_entries, .arg = p };
+	p->verifier = (struct st_verifier){ .segment = op->segment, .on_batch = match_entries, .arg = p,
+		.damaged = &op->result.manifest->damaged };
 	read_piece(op);
 }
 

@@ -63,6 +63,8 @@ struct st_remote_result {
 	int64_t replayed_end;         /* replay.h */
 	int64_t damaged_offset;       /* upload: the local segment is damaged there; otherwise -1 */
 	uint32_t damaged_pos;         /* also of a download with RK_OBJECT_CORRUPT: within its range */
+	/* Such a download: batch has the sound batches before damaged_pos, and the next sound one is here; 0: unknown. */
+	uint32_t resumed_pos;
 	const struct st_listed_segment *listed; /* list: ascending by start offset */
 	uint32_t listed_count;
 	const struct st_list_cursor *next;       /* list; NULL: this page is the last */
@@ -72,7 +74,7 @@ typedef void st_remote_done(void *arg, struct st_remote_result *);
 
 /* Verifies the segment, builds its offset and time index, and stores and verifies the three objects. */
 struct st_remote_op *st_remote_upload(struct st_remote *, const struct st_remote_segment *, const struct st_export *,
-    st_remote_done *, void *arg);
+    const struct st_damaged_ranges *, st_remote_done *, void *arg);
 bool st_remote_may_be_stored(const struct st_remote_op *upload); /* the PUT of its manifest has begun */
 struct st_remote_op *st_remote_read_manifest(struct st_remote *, const struct st_remote_segment *, st_remote_done *,
     void *arg);
@@ -82,6 +84,7 @@ struct st_remote_op *st_remote_read_index(struct st_remote *, const struct st_re
 struct st_remote_range {
 	uint32_t pos, len;
 	int64_t indexed; /* the offset that the index has for pos; unused if pos is 0 */
+	bool is_base;    /* indexed is the first batch's base offset instead, or below it if the segment has gaps */
 };
 /* Verifies the batches, and writes them to the start of a buffer from rk_buffer_new, or nowhere if that is NULL. The
  * operation holds the buffer until no other thread uses it. */

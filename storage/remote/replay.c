@@ -31,16 +31,22 @@ st_replay_free(struct st_replay *r)
 	rk_mem_put(r);
 }
 
+static void
+read_snapshot(struct st_replay *r)
+{
+	if (r->table != NULL)
+		return;
+	r->table = st_producers_new();
+	r->damaged = r->range.producers.len > 0 && st_producers_read(r->table, r->range.producers, RK_STR_NULL) != RK_OK;
+}
+
 bool
 st_replay_batch(struct st_replay *r, const uint8_t *batch, uint32_t len)
 {
 	struct st_replay_range *range = &r->range;
 	int64_t end = kp_batch_last(batch) + 1;
 
-	if (r->table == NULL) {
-		r->table = st_producers_new();
-		r->damaged = range->producers.len > 0 && st_producers_read(r->table, range->producers, RK_STR_NULL) != RK_OK;
-	}
+	read_snapshot(r);
 	if (end > range->to) {
 		range->to = rk_min(range->to, kp_batch_base(batch));
 	} else if (end > range->from) {
@@ -58,10 +64,10 @@ st_replay_batch(struct st_replay *r, const uint8_t *batch, uint32_t len)
 void
 st_replay_finish(struct st_remote_op *op)
 {
-	const struct st_replay *r = op->replay;
+	struct st_replay *r = op->replay;
 	struct rk_str more;
 
-	rk_assert(r->table != NULL);
+	read_snapshot(r); /* the segment may have no sound batch */
 	op->result.replayed_end = r->range.to;
 	st_producers_write(r->table, &op->arena, &op->result.bytes, &more);
 	if (r->damaged)

@@ -288,14 +288,18 @@ new_manifest(struct st_remote_op *op)
 
 struct st_remote_op *
 st_remote_upload(struct st_remote *r, const struct st_remote_segment *s, const struct st_export *from,
-    st_remote_done *done, void *arg)
+    const struct st_damaged_ranges *damaged, st_remote_done *done, void *arg)
 {
 	const struct rk_str given[ST_INDEXES] = { [ST_INDEX_PRODUCERS] = from->producers, [ST_INDEX_EPOCHS] = from->epochs,
 		[ST_INDEX_TXN] = from->aborted };
 	struct upload *u = st_op_new(r, sizeof *u, s, done, arg);
 
-	u->verifier = (struct st_verifier){ .segment = u->op.segment, .on_batch = index_batch, .arg = u };
+	u->verifier = (struct st_verifier){ .segment = u->op.segment, .on_batch = index_batch, .arg = u, .sums_damage = true };
 	u->manifest = new_manifest(&u->op);
+	if (u->manifest != NULL) {
+		u->manifest->damaged = *damaged;
+		u->verifier.damaged = &u->manifest->damaged;
+	}
 	/* Readers download from one index entry to another, so the entries must not be far apart. */
 	u->interval_bytes = (uint32_t)rk_max(rk_min(from->index_interval_bytes, READ_BYTES), s->bytes / INDEX_ENTRIES_MAX);
 	u->max_ms = u->indexed_ms = -1;

@@ -2,18 +2,19 @@
  * segment's description. */
 #include "storage/remote/verify.h"
 
-enum { CRC_FROM = 21 };
+enum { CRC_FROM = 21, CANDIDATES_MAX = 64 };
 
 static const char *
-check_header(const struct st_verifier *v)
+check_header(struct st_verifier *v)
 {
 	const struct st_remote_segment *s = v->segment;
 	int64_t base = kp_batch_base(v->head);
 
 	if (kp_batch_magic(v->head) != 2 || kp_batch_bytes(v->head) < KP_BATCH_HEAD || kp_batch_bytes(v->head) > s->bytes)
 		return "an invalid header";
-	if (base < rk_max(v->next, s->start) || base >= s->end || kp_batch_last_delta(v->head) < 0
-	    || kp_batch_last(v->head) >= rk_min(s->end, s->start + UINT32_MAX))
+	v->unordered = base < rk_max(v->next, s->start) || base >= s->end || kp_batch_last_delta(v->head) < 0
+	    || kp_batch_last(v->head) >= rk_min(s->end, s->start + UINT32_MAX);
+	if (v->unordered)
 		return "an offset that is out of order";
 	int32_t epoch = st_epochs_at(&s->epochs, kp_batch_last(v->head));
 	return epoch >= 0 && kp_batch_epoch(v->head) != -1 && kp_batch_epoch(v->head) != epoch ? "a wrong leader epoch" : NULL;
@@ -35,10 +36,42 @@ end_batch(struct st_verifier *v)
 	v->have = 0;
 }
 
+/* Returns how many of the bytes belong to a range that is known to be damaged. */
+static uint32_t
+pass_damage(struct st_verifier *v, const uint8_t *bytes, uint32_t len)
+{
+	if (v->damaged == NULL || v->passed == v->damaged->count || v->damaged->at[v->passed].pos != v->pos)
+		return 0;
+	struct st_damaged_range *d = &v->damaged->at[v->passed];
+	uint32_t n = (uint32_t)rk_min(len, d->len - v->have);
+	v->crc = rk_crc32c(v->have == 0 ? 0 : v->crc, bytes, n);
+	if ((v->have += n) < d->len)
+		return n;
+	if (v->sums_damage)
+		d->crc32c = v->crc;
+	if (d->crc32c != v->crc || d->end > v->segment->end - v->segment->start) {
+		v->fault = "other damage than at its upload";
+		return n;
+	}
+	if (v->pos == 0)
+		v->first = v->next = v->segment->start + d->first;
+	v->gaps |= v->segment->start + d->first != v->next;
+	v->next = v->segment->start + d->end;
+	v->pos += d->len;
+	v->have = 0;
+	v->passed++;
+	return n;
+}
+
 void
 st_verifier_feed(struct st_verifier *v, const void *bytes, uint32_t len)
 {
 	for (const uint8_t *at = bytes; len > 0 && v->fault == NULL;) {
+		uint32_t damaged = pass_damage(v, at, len);
+		at += damaged;
+		len -= damaged;
+		if (damaged > 0)
+			continue;
 		bool in_header = v->have < KP_BATCH_HEAD;
 		uint32_t n = (uint32_t)rk_min(len, (in_header ? KP_BATCH_HEAD : kp_batch_bytes(v->head)) - v->have);
 		if (in_header)
@@ -62,6 +95,53 @@ st_verifier_feed(struct st_verifier *v, const void *bytes, uint32_t len)
 void
 st_verifier_end(struct st_verifier *v)
 {
-	if (v->fault == NULL && v->have > 0)
+	if (v->fault == NULL && (v->have > 0 || (v->damaged != NULL && v->passed < v->damaged->count)))
 		v->fault = "a wrong length";
+}
+
+static bool
+has_header(const struct st_remote_segment *s, int64_t next, const uint8_t *bytes, int64_t len)
+{
+	if (len < KP_BATCH_HEAD || kp_batch_magic(bytes) != 2 || kp_batch_bytes(bytes) > len)
+		return false;
+	struct st_verifier v = { .segment = s, .next = next };
+	memcpy(v.head, bytes, KP_BATCH_HEAD);
+	return check_header(&v) == NULL;
+}
+
+static bool
+has_crc(const uint8_t *batch)
+{
+	return rk_crc32c(0, batch + CRC_FROM, (size_t)kp_batch_bytes(batch) - CRC_FROM) == kp_batch_crc(batch);
+}
+
+/* A record's value may look like batches, but those do not lead to the end of the range. */
+static bool
+leads_to_end(const struct st_remote_segment *s, int64_t next, const uint8_t *bytes, int64_t len)
+{
+	for (; has_header(s, next, bytes, len); bytes += kp_batch_bytes(bytes)) {
+		next = kp_batch_last(bytes) + 1;
+		len -= kp_batch_bytes(bytes);
+	}
+	return len == 0;
+}
+
+uint32_t
+st_verifier_resume(const struct st_remote_segment *s, int64_t next, const uint8_t *bytes, uint32_t len)
+{
+	int64_t claimed = len < KP_BATCH_HEAD ? len : kp_batch_bytes(bytes);
+
+	if (claimed == len)
+		return 0;
+	if (claimed >= KP_BATCH_HEAD && claimed < len && has_header(s, next, bytes + claimed, len - claimed)
+	    && has_crc(bytes + claimed))
+		return (uint32_t)claimed;
+	for (uint32_t pos = KP_BATCH_HEAD, candidates = 0; pos < len && candidates < CANDIDATES_MAX; pos++) {
+		if (!has_header(s, next, bytes + pos, len - pos))
+			continue;
+		if (leads_to_end(s, next, bytes + pos, len - pos) && has_crc(bytes + pos))
+			return pos;
+		candidates++;
+	}
+	return 0;
 }

@@ -95,7 +95,7 @@ def flip(path, pos):
 def test_damage(begin, check):
     """A consumer retries a damaged batch while others read the same segment."""
     site, node, c = begin("remote.fetch.max.wait.ms=20")
-    end, bad, near = 16 * PER_MIB, 14 * PER_MIB, PER_MIB // 2
+    end, bad = 16 * PER_MIB, 14 * PER_MIB
     add_history(site, c, "t", end)
     flip(remote_log("t"), bad * len(BATCH) + 1000)
     assert read(c, "t", 0, PER_MIB) == 0
@@ -114,11 +114,29 @@ def test_damage(begin, check):
         assert c.fetch("t", bad)[2] == b""
         errors += read(c, "t", start, start + PER_MIB)
     check("nor does a reader that needs downloads", errors == 0, f"{errors} errors")
-    served = [bool(until(lambda: c.fetch("t", offset)[2], 5)) for offset in (bad - near, bad + near)]
-    check("records within half a MiB of the damage are served", served == [True, True], f"{served}")
+    served = [bool(until(lambda: c.fetch("t", offset)[2], 5)) for offset in (bad - 1, bad + 1)]
+    check("the neighbouring batches are served", served == [True, True], f"{served}")
     flip(remote_log("t"), bad * len(BATCH) + 1000)
     check("a repaired object is served without a restart", bool(until(lambda: c.fetch("t", bad)[2], 60)), "")
     read(c, "t", 0, end)
+
+
+def test_neighbours(begin, check):
+    """Damage in each field of a header, and at both ends of a section. Each batch has two records."""
+    site, node, c = begin("remote.fetch.max.wait.ms=20")
+    pair = batch([os.urandom(16_400)] * 2)
+    places = {0: 100, 11: 7, 19: 10, 27: 15, 39: 100, 48: 100, 63: 100}
+    assert site.create("t", 1, 1, internal_segment_bytes=64 * len(pair) + 100) == 0 and site.in_sync(["t"], 1)
+    assert all(c.produce("t", pair, 0, acks=1)[0] == 0 for _ in range(65))
+    assert alter(c, "t", "remote.storage.enable=true local.retention.bytes=1")[0] == 0
+    assert until(lambda: list_offset(c, "t", LOCAL, 0).offset == 128)
+    for index, pos in places.items():
+        flip(remote_log("t"), index * len(pair) + pos)
+
+    def refused():
+        return [i for i in range(64) if c.fetch("t", 2 * i, max_bytes=1)[2][:8] != struct.pack(">q", 2 * i)]
+    until(lambda: refused() == list(places), 20)
+    check.equal("only the damaged batches are refused", refused(), list(places))
 
 
 def dirtied(node):

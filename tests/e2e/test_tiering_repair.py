@@ -18,7 +18,7 @@ from tiering_lib import eventually, needs_old_build, says, site_with, span_segme
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
-BATCH_BYTES, NOT_LEADER = 170, 6
+BATCH_BYTES, NOT_LEADER, STORAGE_ERROR = 170, 6, 56
 RESTORE = ["--restore", "--topics", "t", "--partition", "0", "--accept-loss"]
 ONE_COPY = ["min.insync.replicas=1", "transaction.state.log.min.isr=1", "rlmm.config.remote.log.metadata.topic.min.isr=1"]
 
@@ -297,12 +297,19 @@ def flip(member, topic, segment, pos):
         os.pwrite(f.fileno(), bytes([byte ^ 0x10]), pos)
 
 
+def first_served(site, topic, offset):
+    """The base offset of the first batch, or the negated error."""
+    code, _, data = site.leader(topic).fetch(topic, offset)
+    return int.from_bytes(data[:8], "big") if data else -code
+
+
 def test_damage(check):
     """Damaged bytes in local segments, with and without another replica."""
     site = start_site(3, lines=[*ONE_COPY, "rookery.scrub.bytes.per.second=0"])
     places = {"record": 3 * BATCH_BYTES + 100, "offset": 3 * BATCH_BYTES + 6, "length": 3 * BATCH_BYTES + 10,
               "epoch": 3 * BATCH_BYTES + 15, "first": 100, "last": 10 * BATCH_BYTES - 1}
     paused = {"remote.log.copy.disable": "true", "local.retention.bytes": -2}
+    damaged = {}
     pairs = {"pair": (1, 2), "waits": (1, 3), "expires": (1, 3)}
     for topic in [*places, "deleted", *pairs]:
         create(site, topic, pairs.get(topic, (1,)), **paused)
@@ -311,6 +318,7 @@ def test_damage(check):
     site[3].term()
     for topic in [*places, "deleted", *pairs]:
         flip(site[1], topic, 10, places.get(topic, places["record"]))
+        damaged[topic] = Path(site[1].data, f"{topic}-0/{10:020}.log").read_bytes()
         configure(site, topic, "remote.log.copy.disable=false,local.retention.bytes=1")
     eventually(check, "copying waits for a replica that is down", lambda: "offsets 13 to 13 are repaired" in described(site, "waits", "status"), True)
     configure(site, "expires", "retention.bytes=3000")
@@ -318,9 +326,9 @@ def test_damage(check):
     for topic, pos in places.items():
         lost = 10 + pos // BATCH_BYTES
         eventually(check, f"a damaged {topic} byte does not stop the copying", lambda: described(site, topic, "local_start"), 40)
-        check.equal("only that batch is missing, and its bytes are saved", (site.read(topic), [p.stat().st_size for p in Path(
-                  site[1].data).glob(f"{topic}-0/*.cut")]), ([x for x in records(0, 45) if x[0] != lost], [BATCH_BYTES]))
-    check.equal("the removal is logged", "record-0: removed the damaged offsets 13 to 13" in site[1].words(), True)
+        eventually(check, "only that batch is refused", lambda: [first_served(site, topic, at) for at in range(9, 21)],
+                   [-STORAGE_ERROR if at == lost else at for at in range(9, 21)])
+        check.equal("the store has its bytes", [p.read_bytes() for p in store.glob(f"p/{topic}-*/0/{10:020}-*.log")], [damaged[topic]])
     check.equal("damage below the log start costs nothing", (offloaded(site, "deleted", 40), site.read("deleted")), (True, records(18, 45)))
     check.equal("another replica repairs it", (offloaded(site, "pair", 40), site.read("pair")), (True, records(0, 45)))
     site[3].start(60)

@@ -4,7 +4,6 @@
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
-#include "storage/integrity/repair.h"
 #include "storage/remote/segment.h"
 
 void
@@ -106,15 +105,6 @@ core_electable_end(const struct core_partition *p)
 		if (core_isr_electable(&p->set->isr.follower[i]))
 			end = rk_min(end, p->set->isr.follower[i].end);
 	return end;
-}
-
-enum rk_err
-core_discard_damage(struct core_partition *p, const struct st_damage *d)
-{
-	enum rk_err err = st_log_repair(p->log, d, (struct st_patch){ .complete = true, .discards = true });
-
-	core_advance(p); /* the log may be broken */
-	return err;
 }
 
 bool

@@ -5,7 +5,6 @@
 #include "storage/tiered/tiered.h"
 
 struct core_rewind;
-struct st_damage;
 
 /* How the core reaches remote records; observers.h has the partitions' changes. These must not touch the log. */
 struct core_tiering {
@@ -33,8 +32,6 @@ int64_t core_committed_start(const struct core_partition *);
 int64_t core_others_end(const struct core_partition *, int64_t since_ms);
 /* The lowest log end of the followers that the controller could elect cleanly. */
 int64_t core_electable_end(const struct core_partition *);
-/* Moves a damaged range of a closed segment to a .cut file, and leaves a gap in the offsets. As st_log_repair. */
-rk_must_use enum rk_err core_discard_damage(struct core_partition *, const struct st_damage *);
 bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */
 /* st_log_rebuild for a follower, or for a leader that is being restored. If start equals end, the log is empty. */
 rk_must_use enum rk_err core_rebuild(struct core_partition *, int64_t start, int64_t end, const struct st_epochs *,

@@ -55,12 +55,9 @@ check_visibility(const struct ti_reader *r, const struct ti_batch *b, bool visib
 static bool
 check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_shown *shown)
 {
-	const struct ti_batch *b = ti_committed_at(r->log, r->position);
+	const struct ti_batch *b = ti_find(r->log, kp_batch_epoch(bytes), r->position);
 	bool exact = is_exact(r);
 
-	if (b != NULL && b->discarded && kp_batch_base(bytes) == b->end)
-		r->position = b->end;
-	b = ti_find(r->log, kp_batch_epoch(bytes), r->position);
 	if (b == NULL || !b->committed || (exact && !ti_on_path(b))) {
 		ti_fail(r->log, "node %d serves a batch (offset %" PRId64 ", epoch %d) that is not in the committed log at %" PRId64,
 		    r->node, kp_batch_base(bytes), kp_batch_epoch(bytes), r->position);
@@ -99,6 +96,9 @@ on_fetched(struct cl_ask *a, const void *res)
 		ti_fail(r->log, "leader %d calls offset %" PRId64 " out of range", r->node, r->position);
 	if (r->err == RK_UNKNOWN_SERVER_ERROR)
 		ti_fail(r->log, "node %d fails a fetch of offset %" PRId64 " with a fatal error", r->node, r->position);
+	const struct ti_batch *refused = r->err == RK_KAFKA_STORAGE_ERROR ? ti_committed_at(r->log, r->position) : NULL;
+	if (refused != NULL && refused->copied_damaged) /* the operator moves the consumer past it */
+		r->position = refused->end;
 	ti.covered[TI_STORAGE_ERROR] += r->err == RK_KAFKA_STORAGE_ERROR;
 	cl_after(ti.cl, 1 + ti_below(r->final && r->err == RK_OK ? MS : 400 * MS), act, r);
 }

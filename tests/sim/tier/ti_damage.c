@@ -1,16 +1,13 @@
 /* ti_damage.c - a batch of a partition's only replica is damaged before it is copied. See tier.h.
  *
- * The leader must give up that batch and no other, and copy the rest. With any other replica it gives up nothing. */
+ * The leader must copy it as it is, refuse it, and serve all others. With another replica, it must repair it. */
 #include "protocol/gen/alter_partition_reassignments.h"
 #include "src/core/inside.h"
-#include "src/core/replication/tiering.h"
 #include "src/tier/status.h"
-#include "storage/integrity/damage.h"
+#include "storage/remote/manifest.h"
 #include "tests/sim/tier/tier.h"
 
 enum { CLOSED_SEGMENTS = 2 };
-
-__typeof__(core_discard_damage) __real_core_discard_damage, __wrap_core_discard_damage;
 
 static void
 ignore(struct cl_ask *a, const void *res)
@@ -45,7 +42,7 @@ ti_holds_damage(const struct cl_node *n, const struct ti_batch *b)
 {
 	const struct cl_damage *d = &ti.cl->damage;
 
-	if (b == NULL || d->node != n || d->part != b->log->part || d->base != b->base || b->discarded)
+	if (b == NULL || d->node != n || d->part != b->log->part || d->base != b->base)
 		return false;
 	const struct core_partition *p = ti_replica(b->log, n->id);
 	return p == NULL || p->log == NULL || st_log_local_start(p->log) < b->end;
@@ -71,24 +68,21 @@ ti_damage_only_replica(void)
 	return ti.cl->damage.node != NULL || ti_waiting("%s has no closed segment on a single replica", l->name);
 }
 
-/* A call that breaks the log may have replaced the file. */
-enum rk_err
-__wrap_core_discard_damage(struct core_partition *p, const struct st_damage *d)
+void
+ti_check_copied_damage(struct ti_log *l, const struct st_remote_segment *s, const struct st_damaged_ranges *all)
 {
-	struct ti_log *l = ti_log_of(p);
-	struct ti_batch *b = l == NULL ? NULL : ti_find(l, st_log_epoch_at(p->log, d->end_offset - 1), d->end_offset - 1);
+	struct core_partition *p = ti_replica(l, s->broker);
 
-	if (l == NULL || d->end_offset <= st_log_start(p->log))
-		return __real_core_discard_damage(p, d);
-	if (b == NULL || !b->damaged || b->base != d->first_offset || b->end != d->end_offset || p->replicas > 1) {
-		ti_fail(l, "node %d gives up the offsets %" PRId64 " to %" PRId64 ", of which an intact copy exists",
-		    core_of(p)->node_id, d->first_offset, d->end_offset - 1);
-		return __real_core_discard_damage(p, d);
+	for (const struct st_damaged_range *d = all->at; d < all->at + all->count; d++) {
+		int64_t first = s->start + d->first, end = s->start + d->end;
+		if (p == NULL || end <= core_start(p))
+			continue;
+		struct ti_batch *b = ti_find(l, st_epochs_at(&s->epochs, end - 1), end - 1);
+		if (b == NULL || !b->damaged || b->base != first || b->end != end || p->replicas > 1)
+			ti_fail(l, "node %d copies the offsets %" PRId64 " to %" PRId64 " as damaged, but an intact copy exists",
+			    s->broker, first, end - 1);
+		else
+			b->copied_damaged = true;
+		ti.covered[TI_DAMAGE_COPIED]++;
 	}
-	bool before = b->discarded;
-	b->discarded = true;
-	enum rk_err err = __real_core_discard_damage(p, d);
-	b->discarded = before || err == RK_OK || p->log == NULL || st_log_broken(p->log);
-	ti.covered[TI_DAMAGE_REMOVED] += b->discarded && !before;
-	return err;
 }

@@ -107,7 +107,7 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	bool died_unsynced = replica == NULL && n->id == l->branch_leader && b != NULL && b->end > l->branch_synced
 	    && kp_batch_epoch(b->bytes) < l->branch_epoch;
 	return (l->unclean_leaders >> n->id & 1) || left_to_store || died_unsynced
-	    || (b != NULL && (ti_expendable(b) || b->discarded || inherited_unsynced(b, replica)))
+	    || (b != NULL && (ti_expendable(b) || inherited_unsynced(b, replica)))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
 
@@ -313,7 +313,7 @@ __wrap_st_log_restart_like(struct st_log *log, struct st_log *other)
 
 struct st_remote_op *
 __wrap_st_remote_upload(struct st_remote *remote, const struct st_remote_segment *s, const struct st_export *from,
-    st_remote_done *done, void *arg)
+    const struct st_damaged_ranges *damaged, st_remote_done *done, void *arg)
 {
 	struct ti_log *l = ti_in_clone(remote->env) ? NULL : log_named(s->partition.topic, s->partition.index);
 	struct ti_batch *last = l == NULL ? NULL : batch_before(l, &s->epochs, s->end);
@@ -324,13 +324,14 @@ __wrap_st_remote_upload(struct st_remote *remote, const struct st_remote_segment
 		struct ti_segment *upload = rk_arena_get(&ti.arena, 1, sizeof *upload);
 		*upload = (struct ti_segment){ .next = l->segments, .start = s->start, .last = last };
 		l->segments = upload;
+		ti_check_copied_damage(l, s, damaged);
 		for (enum st_remote_object i = 0; i < ST_OBJECTS; i++) {
 			st_remote_key(remote, s, i, key);
 			upload->object[i] = ti_object(key);
 			upload->object[i]->segment = upload;
 		}
 	}
-	return __real_st_remote_upload(remote, s, from, done, arg);
+	return __real_st_remote_upload(remote, s, from, damaged, done, arg);
 }
 
 static void
@@ -369,6 +370,7 @@ lose_uncopied(struct ti_batch *b)
 static void
 check_continuation(struct ti_log *l, const struct core_partition *p, struct ti_batch *last)
 {
+	last->continued = true;
 	if (l->unconfirmed && last == l->survivor)
 		ti_restore_on_rebuild(l, p);
 	else if (!ti_on_path(last) && p->leader_epoch > l->epoch && last != l->chosen)

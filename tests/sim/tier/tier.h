@@ -65,7 +65,8 @@ struct ti_batch {
 	bool orphaned;          /* it has been committed without being in the committed log */
 	bool oversize;          /* retention.bytes have followed it */
 	bool damaged;           /* on some disk */
-	bool discarded;         /* by its only replica, because of that */
+	bool copied_damaged;    /* by its only replica, so a read must fail */
+	bool continued;         /* a leader has continued from the store just after it */
 	bool uncopied;          /* when an unclean winner continued from the store after it */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
@@ -289,6 +290,7 @@ void ti_restore_ambush(struct ti_log *, struct cl_node *, const struct core_part
 void ti_restore_fail_disk(struct cl_node *); /* sometimes, and only during the faults */
 
 /* ti_damage.c */
+void ti_check_copied_damage(struct ti_log *, const struct st_remote_segment *, const struct st_damaged_ranges *);
 bool ti_damage_only_replica(void); /* of the first partition; one step towards it, while the producers run */
 void ti_note_damage(void);         /* marks the batch of cl->damage */
 /* It is the damaged batch, and still in that node's log. Even if it is expendable, it is not repaired yet. */

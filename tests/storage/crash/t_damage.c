@@ -83,7 +83,8 @@ discard_damage(struct machine *m)
 {
 	struct st_damage range = find_damage(m);
 
-	MUST(m, st_log_repair(m->log, &range, (struct st_patch){ .complete = true, .discards = true }));
+	m->rules.compact = true; /* the other replica's cleaner has removed the batch */
+	MUST(m, st_log_repair(m->log, &range, (struct st_patch){ .complete = true }));
 	m->model.check = check_discarded;
 }
 
