@@ -1,6 +1,7 @@
 /* resume.c - takes and drops the resume points of logs. See resume.h. */
 #include "storage/log/log_in.h"
 #include "base/logging/rare.h"
+#include "storage/log/retired.h"
 
 enum { PRODUCER_BYTES = 160 }; /* in a point, at most */
 
@@ -14,7 +15,7 @@ producers_fit(const struct st_log *l)
 	if (l->hot->producers == NULL)
 		return false;
 	uint64_t others = l->dir->resume.point_bytes - (l->entry->resume == NULL ? 0 : l->entry->resume->len);
-	if (others + (uint64_t)st_producers_count(l->hot->producers) * PRODUCER_BYTES <= st_resume_producer_bytes)
+	if (others + (uint64_t)st_producers_stored(l->hot->producers) * PRODUCER_BYTES <= st_resume_producer_bytes)
 		return true;
 	RK_RARE("resume: a point has no room for the producers");
 	return false;

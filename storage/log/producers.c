@@ -18,6 +18,7 @@
 #include "storage/log/producers.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
+#include "storage/log/retired.h"
 
 enum {
 	MAGIC = 0x70726f64,
@@ -30,6 +31,8 @@ enum {
 };
 enum { ABORT = 0, COMMIT = 1 };
 enum { SPARE_ENTRIES = 16 }; /* an array shrinks to no less */
+enum { RETIRED_TAG = 0x7a, TAG_SHIFT = 56, GENERATION_SHIFT = 52 }; /* the high bits of a retired ID */
+enum { RETIRED_EPOCH = -2 }; /* as the coordinator epoch, because a client can make up any ID */
 
 struct ended {
 	int64_t first, last;
@@ -38,6 +41,7 @@ struct st_producers {
 	uint32_t magic;
 	bool whole; /* read together with its companion */
 	struct rk_map map;
+	uint32_t retired; /* how many of them (retired.h) */
 	struct st_producer **heap; /* the producers with an open transaction: a min-heap by txn_first */
 	uint32_t in_txn, heap_cap;
 	/* Transactions whose marker may not be replicated yet. Those that lie within another one never bound the last stable
@@ -54,6 +58,23 @@ struct marker {
 	bool aborted;
 	int32_t coordinator_epoch;
 };
+
+static bool
+is_retired(const struct st_producer *p)
+{
+	return p->coordinator_epoch == RETIRED_EPOCH && p->id >> TAG_SHIFT == RETIRED_TAG && p->txn_first < 0;
+}
+
+/* Includes the retired producers. */
+static struct st_producer *
+walk_all(const struct st_producers *t, const struct st_producer *p)
+{
+	rk_assert(t->magic == MAGIC);
+	if (t->map.count == 0)
+		return NULL;
+	struct rk_node *n = rk_map_walk(&t->map, p == NULL ? NULL : &p->node);
+	return n == NULL ? NULL : rk_of(n, struct st_producer, node);
+}
 
 struct st_producers *
 st_producers_new(void)
@@ -89,7 +110,7 @@ st_producers_last_ms(const struct st_producers *t)
 {
 	int64_t last_ms = t->in_txn > 0 ? INT64_MAX : -1;
 
-	for (const struct st_producer *p = NULL; t->in_txn == 0 && (p = st_producers_walk(t, p)) != NULL;)
+	for (const struct st_producer *p = NULL; t->in_txn == 0 && (p = walk_all(t, p)) != NULL;)
 		last_ms = rk_max(last_ms, p->last_ms);
 	return last_ms;
 }
@@ -146,20 +167,26 @@ st_producers_get(const struct st_producers *t, int64_t id)
 }
 
 uint32_t
+st_producers_stored(const struct st_producers *t)
+{
+	return t->map.count;
+}
+
+uint32_t
 st_producers_count(const struct st_producers *t)
 {
 	rk_assert(t->magic == MAGIC);
-	return t->map.count;
+	rk_assert(t->retired <= t->map.count);
+	return t->map.count - t->retired;
 }
 
 const struct st_producer *
 st_producers_walk(const struct st_producers *t, const struct st_producer *p)
 {
-	rk_assert(t->magic == MAGIC);
-	if (t->map.count == 0)
-		return NULL;
-	struct rk_node *n = rk_map_walk(&t->map, p == NULL ? NULL : &p->node);
-	return n == NULL ? NULL : rk_of(n, struct st_producer, node);
+	do
+		p = walk_all(t, p);
+	while (p != NULL && is_retired(p));
+	return p;
 }
 
 /* Sequences count from 0 to INT32_MAX and around; -1 means that there is none. */
@@ -320,6 +347,9 @@ take(struct st_producers *t, int64_t id, int16_t epoch)
 
 	if (p == NULL)
 		return add(t, id, epoch);
+	t->retired -= is_retired(p);
+	if (p->coordinator_epoch == RETIRED_EPOCH)
+		p->coordinator_epoch = -1;
 	if (epoch != p->epoch) {
 		p->epoch = epoch;
 		p->count = 0;
@@ -403,7 +433,7 @@ note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, siz
 	rk_assert((kp_batch_attr(b) & KP_ATTR_CONTROL) != 0);
 	if (!m.known)
 		return false;
-	p->coordinator_epoch = m.coordinator_epoch;
+	p->coordinator_epoch = m.coordinator_epoch == RETIRED_EPOCH ? -1 : m.coordinator_epoch;
 	p->last_ms = kp_batch_max_ms(b);
 	if (first < 0)
 		return false;
@@ -445,8 +475,8 @@ st_producers_note(struct st_producers *t, const void *batch, size_t len, struct 
 	return false;
 }
 
-static void
-forget_idle_until(struct st_producers *t, int64_t last_ms)
+void
+st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
 {
 	if (t == NULL)
 		return;
@@ -455,7 +485,8 @@ forget_idle_until(struct st_producers *t, int64_t last_ms)
 		for (struct rk_node *n = t->map.slot[i], *next; n != NULL; n = next) {
 			struct st_producer *p = rk_of(n, struct st_producer, node);
 			next = n->next;
-			if (p->txn_first < 0 && p->last_ms <= last_ms) {
+			if (p->txn_first < 0 && p->last_ms <= now_ms - expire_ms) {
+				t->retired -= is_retired(p);
 				rk_map_del(&t->map, n);
 				rk_mem_put(p);
 			}
@@ -464,16 +495,78 @@ forget_idle_until(struct st_producers *t, int64_t last_ms)
 	rk_assert(t->in_txn <= t->map.count);
 }
 
-void
-st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
+/* -1: the ID is too large to be retired. */
+static int64_t
+retired_id(int64_t id, int64_t generation)
 {
-	forget_idle_until(t, now_ms - expire_ms);
+	return id >> GENERATION_SHIFT != 0 ? -1 : (int64_t)RETIRED_TAG << TAG_SHIFT | generation << GENERATION_SHIFT | id;
+}
+
+/* Takes a free generation, or else that of the producer which has been idle longest. */
+static void
+retire(struct st_producers *t, const struct st_producer *p)
+{
+	struct st_producer *to = NULL;
+
+	for (int generation = 0; generation < ST_RETIRED_GENERATIONS; generation++) {
+		struct st_producer *old = find(t, retired_id(p->id, generation));
+		if (old == NULL) {
+			to = add(t, retired_id(p->id, generation), p->epoch);
+			to->coordinator_epoch = RETIRED_EPOCH;
+			t->retired++;
+			break;
+		}
+		if (is_retired(old) && (to == NULL || old->last_ms < to->last_ms))
+			to = old;
+	}
+	if (to == NULL)
+		return;
+	to->epoch = p->epoch;
+	to->count = p->count;
+	to->last_ms = p->batch[p->count - 1].ms;
+	memcpy(to->batch, p->batch, sizeof p->batch);
 }
 
 void
 st_producers_forget_idle(struct st_producers *t)
 {
-	forget_idle_until(t, INT64_MAX);
+	uint32_t count = 0;
+
+	if (t == NULL || st_producers_count(t) == 0)
+		return;
+	struct st_producer **idle = rk_mem_get(t->map.count * sizeof *idle);
+	for (struct st_producer *p = NULL; (p = walk_all(t, p)) != NULL;)
+		if (p->txn_first < 0 && !is_retired(p))
+			idle[count++] = p;
+	while (count > 0) {
+		struct st_producer *p = idle[--count];
+		rk_map_del(&t->map, &p->node);
+		if (p->count > 0 && retired_id(p->id, 0) >= 0)
+			retire(t, p);
+		rk_mem_put(p);
+	}
+	rk_mem_put(idle);
+	resized(t);
+}
+
+void
+st_producers_retire_all(struct st_producers *t)
+{
+	while (t->in_txn > 0)
+		close_txn(t, take(t, t->heap[0]->id, t->heap[0]->epoch));
+	t->ended_head = t->ended_count = 0;
+	st_producers_forget_idle(t);
+}
+
+const struct st_producer_batch *
+st_producers_retired(const struct st_producers *t, const void *batch, int generation)
+{
+	const struct st_producer *p = t->retired == 0 ? NULL : find(t, retired_id(kp_batch_producer(batch), generation));
+	int32_t first = kp_batch_sequence(batch);
+
+	if (p == NULL || !is_retired(p) || p->epoch != kp_batch_producer_epoch(batch) || first < 0)
+		return NULL;
+	return duplicate(p, first, seq_plus(first, kp_batch_last_delta(batch)));
 }
 
 int64_t
@@ -569,16 +662,16 @@ st_producers_write(
 	size_t size = HEAD + (size_t)t->map.count * EACH, size_more = MORE_HEAD;
 	uint32_t count = 0, i = 0;
 
-	for (const struct st_producer *p = st_producers_walk(t, NULL); p != NULL;
-	     p = st_producers_walk(t, p))
+	for (const struct st_producer *p = walk_all(t, NULL); p != NULL;
+	     p = walk_all(t, p))
 		size_more += p->count > 1 ? 9 + (p->count - 1) * (size_t)MORE_EACH : 0;
 	uint8_t *k = rk_arena_raw(a, size), *m = rk_arena_raw(a, size_more);
 	*kafka = *more = RK_STR_NULL;
 	if (k == NULL || m == NULL)
 		return;
 	uint8_t *at = m + MORE_HEAD;
-	for (const struct st_producer *p = st_producers_walk(t, NULL); p != NULL;
-	     p = st_producers_walk(t, p)) {
+	for (const struct st_producer *p = walk_all(t, NULL); p != NULL;
+	     p = walk_all(t, p)) {
 		write_one(k + HEAD + EACH * (size_t)i++, p);
 		if (p->count > 1) {
 			at = write_more(at, p);
@@ -614,6 +707,7 @@ read_one(struct st_producers *t, const uint8_t *at)
 	p->last_ms = b.ms;
 	p->coordinator_epoch = (int32_t)rk_get32(at + 34);
 	open_txn(t, p, (int64_t)rk_get64(at + 38));
+	t->retired += is_retired(p);
 	if (b.last_offset >= 0) {
 		b.first_seq = seq_minus(b.last_seq, b.offset_delta);
 		remember(p, &b);

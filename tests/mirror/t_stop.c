@@ -52,6 +52,24 @@ START_TEST(a_producer_with_a_mirrored_id_loses_no_record)
 }
 END_TEST
 
+START_TEST(a_retry_after_the_stop_is_stored_once)
+{
+	struct rk_str first = batch_from(1, 0, 0), second = batch_from(1, 0, 1);
+
+	source_add(rk_arena_str(&b.arena, first));
+	source_add(rk_arena_str(&b.arena, second));
+	mirror_start();
+	mirror_stop();
+	for (int i = 0; i < 3; i++) {
+		ck_assert_int_eq(put(part("t", 0), first).base_offset, 0);
+		ck_assert_int_eq(produce(1, i), 2 + i); /* another producer with that ID */
+		ck_assert_int_eq(put(part("t", 0), second).base_offset, 1);
+		mirror_restart(i == 1);
+	}
+	ck_assert_int_eq(put(part("t", 0), first).base_offset, 0);
+}
+END_TEST
+
 START_TEST(a_replica_forgets_the_producers_when_it_copies_the_jump)
 {
 	source_add(batch_from(1, 0, 0));
@@ -171,6 +189,7 @@ main(void)
 {
 	const TTest *all[] = {
 		a_producer_with_a_mirrored_id_loses_no_record,
+		a_retry_after_the_stop_is_stored_once,
 		a_replica_forgets_the_producers_when_it_copies_the_jump,
 		open_transactions_are_aborted_once_even_after_a_crash,
 		a_write_right_after_the_stop_follows_the_markers,

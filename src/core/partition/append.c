@@ -11,6 +11,7 @@
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/replica.h"
 #include "src/core/replication/rollback.h"
+#include "storage/log/retired.h"
 
 static enum rk_err
 may_append(const struct core_partition *p, const struct core_append *a)
@@ -58,6 +59,9 @@ judge_producer(struct core_partition *p, struct st_log *log, const struct core_a
 	rk_assert(log == p->log);
 	if (kp_batch_producer(a->at) < 0)
 		return RK_OK;
+	enum rk_err retired = a->own || p->leader_epoch < ST_EPOCH_JUMP ? RK_OK : st_log_check_retired(log, a->at, base, ms);
+	if (retired != RK_OK)
+		return retired;
 	enum rk_err err = st_producers_check(st_log_producers(log), a->at, base, ms), why;
 	if (a->own || (attr & KP_ATTR_TXN) == 0 || (err == RK_DUPLICATE_SEQUENCE_NUMBER && *base >= 0)
 	    || err == RK_KAFKA_STORAGE_ERROR)

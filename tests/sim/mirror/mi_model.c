@@ -318,14 +318,13 @@ check_before_stop(const struct mi_log *l, const struct mi_batch *b)
 		mi_fail(l, "offset %" PRId64 " is written before the stop", b->base);
 }
 
-/* A producer's state goes with its deleted records, and at a stop. */
+/* A log that begins after the first copy does not know its producer. */
 static void
 check_once(const struct mi_log *l, const struct mi_batch *b)
 {
 	const struct mi_batch *first = b->write->batch;
 
-	if (first != NULL && mi_has(l, first) && first->base >= l->part->deleted
-	    && kp_batch_epoch(b->bytes) - kp_batch_epoch(first->bytes) < ST_EPOCH_JUMP)
+	if (first != NULL && mi_has(l, first) && first->base >= l->part->deleted)
 		mi_fail(l, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
 }
 

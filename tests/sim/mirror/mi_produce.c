@@ -126,6 +126,15 @@ check_acknowledgement(const struct mi_producer *p, int64_t base)
 	mi.site[0].cl->acked++;
 }
 
+/* As if every response were lost until the topic is read-only, so that the retry follows the fail-back. */
+static bool
+repeats_later(const struct mi_producer *p)
+{
+	const struct mi_site *s = p->site;
+
+	return p == &mi.site[0].producer[1] && s->era == 0 && s->freezing;
+}
+
 static void
 produced(struct cl_ask *a, const void *res)
 {
@@ -138,7 +147,8 @@ produced(struct cl_ask *a, const void *res)
 	if (err == RK_OK) {
 		check_acknowledgement(p, r->responses.at[0].partition_responses.at[0].base_offset);
 		p->write->acked = true;
-		p->write = NULL;
+		if (!repeats_later(p))
+			p->write = NULL;
 		p->acked++;
 		again(p, p->pace_us);
 		return;

@@ -199,7 +199,7 @@ ti_segment_deleted(const struct ti_segment *s)
 
 /* --- the committed log changes */
 
-/* A producer's state goes with its deleted records. */
+/* A log that begins after the first copy does not know its producer. */
 static void
 check_once(const struct ti_batch *b, uint64_t hash)
 {
