@@ -5,6 +5,7 @@
  * epochs, for the producers. No clock, no stat, no other call to the world. What is appended is on
  * stable storage when st_log_stable says so, not before. */
 #include "storage/log/log_in.h"
+#include "storage/log/retired.h"
 #include "protocol/batch.h"
 
 enum { SNAPSHOT_EVERY = 64 << 20, PART = 256 << 10, TRIES = 4, WAITS = 32 };
@@ -407,4 +408,54 @@ st_log_written_ms(struct st_log *l)
 		return -1;
 	int64_t ms = e->world->path_changed_ms(e, path);
 	return ms == INT64_MAX ? -1 : ms;
+}
+
+/* --- retries from before an epoch jump */
+enum { FIRST_MS_POS = 27, PRODUCER_POS = 43 };
+
+/* LogAppendTime changes the largest timestamp and the CRC of each attempt. */
+static bool
+has_same_records(const uint8_t *a, const uint8_t *b)
+{
+	return kp_batch_bytes(a) == kp_batch_bytes(b) && rk_get64(a + FIRST_MS_POS) == rk_get64(b + FIRST_MS_POS)
+	    && memcmp(a + PRODUCER_POS, b + PRODUCER_POS, (size_t)kp_batch_bytes(a) - PRODUCER_POS) == 0;
+}
+
+/* Another producer may have the same ID and sequences. If the records are deleted, compacted or only in remote storage,
+ * the timestamp must tell them apart. */
+static bool
+is_retry(struct st_log *l, const struct st_producer_batch *old, const uint8_t *batch)
+{
+	int64_t base = old->last_offset - old->offset_delta;
+	bool same = old->ms > 0 && old->ms == kp_batch_max_ms(batch);
+	struct rk_arena arena;
+	struct rk_str stored;
+
+	if (old->last_offset >= st_log_end(l))
+		return false;
+	if (base < rk_max(st_log_start(l), st_log_local_start(l)))
+		return same;
+	rk_arena_init(&arena, SIZE_MAX);
+	if (st_log_load(l, base, st_log_end(l), 1, &arena, &stored) != RK_OK)
+		same = false;
+	else if (stored.len > 0 && kp_batch_base(stored.at) == base && kp_batch_count(stored.at) == kp_batch_count(batch))
+		same = has_same_records((const uint8_t *)stored.at, batch);
+	rk_arena_free(&arena);
+	return same;
+}
+
+enum rk_err
+st_log_check_retired(struct st_log *l, const uint8_t *batch, int64_t *base, int64_t *ms)
+{
+	const struct st_producers *all = st_log_producers(l);
+
+	for (int generation = 0; all != NULL && generation < ST_RETIRED_GENERATIONS; generation++) {
+		const struct st_producer_batch *old = st_producers_retired(all, batch, generation);
+		if (old == NULL || !is_retry(l, old, batch))
+			continue;
+		*base = old->last_offset - old->offset_delta;
+		*ms = old->ms;
+		return (kp_batch_attr(batch) & KP_ATTR_TXN) != 0 ? RK_INVALID_TXN_STATE : RK_DUPLICATE_SEQUENCE_NUMBER;
+	}
+	return RK_OK;
 }
