@@ -83,7 +83,7 @@ discard_damage(struct machine *m)
 {
 	struct st_damage range = find_damage(m);
 
-	m->rules.compact = true; /* the other replica's cleaner has removed the batch */
+	m->model.rules.compact = true; /* the other replica's cleaner has removed the batch */
 	MUST(m, st_log_repair(m->log, &range, (struct st_patch){ .complete = true }));
 	m->model.check = check_discarded;
 }

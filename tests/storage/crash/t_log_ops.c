@@ -1,7 +1,9 @@
 /* t_log_ops.c - crashes during the operations that change a log's segments. */
 #include "tests/storage/crash/crash.h"
 #include "storage/integrity/aside.h"
+#include "storage/integrity/rebuild.h"
 #include "storage/log/compact.h"
+#include "storage/tiered/partial.h"
 #include "storage/tiered/tiered.h"
 
 SCENARIO(create_and_append)
@@ -269,11 +271,13 @@ is_old_or_rebuilt(struct machine *m)
 	REQUIRE(m, (start == 0 && end >= 3 && end < 20) || (start == 20 && end >= 30));
 }
 
-SCENARIO(tiered_log_is_rebuilt)
+static void
+rebuild(struct machine *m, bool sets_aside)
 {
 	struct st_producers *producers = st_producers_new();
 	struct st_epochs epochs = { 0 };
 	struct rk_str snapshot, more;
+	int64_t bytes;
 
 	crash_prepare(m, 3);
 	m->model.rules.tiered = m->model.rules.maybe_tiered = true;
@@ -284,15 +288,46 @@ SCENARIO(tiered_log_is_rebuilt)
 	st_producers_free(producers);
 	st_epochs_begin(&epochs, m->model.epoch, 20);
 	for (int offset = 0; offset < 3; offset++)
-		m->model.record[offset].removable = true;
+		m->model.record[offset].preserved = sets_aside;
 	m->model.check = is_old_or_rebuilt;
 	m->model.start_max = 20;
 	m->model.end_max = 30;
 	m->model.reorders = true;
-	MUST(m, st_log_rebuild(m->log, 20, 30, &epochs, snapshot));
+	if (sets_aside)
+		MUST(m, st_log_rebuild_aside(m->log, &(struct st_rebuild){ 20, 30, &epochs, snapshot }, &bytes));
+	else
+		MUST(m, st_log_rebuild(m->log, 20, 30, &epochs, snapshot));
 	st_epochs_free(&epochs);
 	m->model.start_min = 20;
 	crash_ends_at(m, 30);
+	m->model.epoch--; /* a new epoch would sync the folder */
+	crash_produce(m, 1);
+}
+
+SCENARIO(tiered_log_is_rebuilt)
+{
+	rebuild(m, false);
+}
+
+SCENARIO(tiered_log_is_set_aside)
+{
+	rebuild(m, true);
+}
+
+static void
+is_partial(struct machine *m)
+{
+	bool partial;
+
+	MUST(m, st_log_is_partial(m->log, &partial));
+	REQUIRE(m, partial);
+}
+
+SCENARIO(tiered_log_is_marked_partial)
+{
+	crash_prepare(m, 3);
+	MUST(m, st_log_set_partial(m->log, true));
+	m->model.check = is_partial;
 }
 
 int
@@ -303,7 +338,8 @@ main(void)
 		truncate_below_the_checkpoint, truncate_with_a_torn_page, truncate_a_compacted_log,
 		restart_at_an_offset, set_aside_everything, set_aside_segments, set_aside_a_tail,
 		set_aside_in_a_compacted_log, leap_over_a_gap, retention_deletes_every_segment, compact_segments,
-		abandon_a_compaction, tiered_log_drops_a_local_segment, tiered_log_is_rebuilt };
+		abandon_a_compaction, tiered_log_drops_a_local_segment, tiered_log_is_rebuilt, tiered_log_is_set_aside,
+		tiered_log_is_marked_partial };
 
 	return claims("log_ops", all, rk_countof(all), NULL, NULL);
 }
