@@ -180,7 +180,7 @@ void
 connect_pg_slot_drop(struct connect_pg_source *src)
 {
 	const char *sql = connect_print(src->arena, "SELECT pg_drop_replication_slot('%s')", src->options.slot);
-	struct connect_error e;
+	struct connect_error e = { 0 };
 	struct connect_pg pg = { .error = &e };
 	bool good = connect_pg_open(&pg, &src->options.connection);
 
