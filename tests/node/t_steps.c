@@ -528,6 +528,27 @@ START_TEST(logs_stay_open_while_a_fetch_waits_for_them)
 }
 END_TEST
 
+START_TEST(a_followers_fetch_opens_logs_in_steps)
+{
+	struct kp_fetch_req_topics t = { .topic = rk_lit("t") };
+
+	make_t_wide();
+	write_to_all();
+	one_pass(1000LL * ONE_SECOND);
+	ARRAY(t.partitions, WIDE);
+	for (int32_t i = 0; i < WIDE; i++)
+		t.partitions.at[i] = (typeof(*t.partitions.at)){ .partition = i, .fetch_offset = 3, .partition_max_bytes = 1000 };
+	if (other.link == NULL)
+		one_dial(&other);
+	sim_client_ask(&other, KP_FETCH, 4, 1, &(struct kp_fetch_req){ .replica_id = 2, .max_bytes = 1000, .topics = { &t, 1 } });
+	for (int us = 0; us < ONE_SECOND && count_cold() == WIDE; us++)
+		one_pass(1);
+	ck_assert(count_cold() > 0 && count_cold() < WIDE);
+	one_pass(ONE_SECOND);
+	ck_assert_int_eq(count_cold(), 0);
+}
+END_TEST
+
 struct folders {
 	int32_t named, deleted, strays, listed;
 };
@@ -887,6 +908,7 @@ main(void)
 		invalid_mentions_do_not_displace_a_topic_that_is_postponed_twice,
 		only_a_new_streams_group_is_refused_for_its_tasks,
 		a_request_for_markers_creates_only_a_few_logs, logs_stay_open_while_a_fetch_waits_for_them,
+		a_followers_fetch_opens_logs_in_steps,
 		the_folders_of_a_deleted_topic_are_renamed_in_slices, a_new_topic_takes_the_name_of_a_queued_folder,
 		after_a_crash_queued_folders_are_strays_and_no_part_of_a_new_topic, a_stop_renames_the_queued_folders,
 		a_tenants_large_change_is_applied_in_pieces_and_has_one_response,

@@ -5,7 +5,9 @@
  * start answers a little later; else the fetch waits for its time. A full request is answered whole, at once. */
 #include "src/api/records/fetch_replica.h"
 #include "src/api/records/fetch_part.h"
+#include "src/api/steps.h"
 #include "src/config/config.h"
+#include "src/core/partition/cold.h"
 #include "src/core/replication/feed.h"
 #include "src/core/lease.h"
 #include "src/core/replication/mirror.h"
@@ -16,7 +18,7 @@ typedef struct kp_fetch_req_topics_partitions part_in;
 typedef struct kp_fetch_res_responses topic_out;
 typedef struct kp_fetch_res_responses_partitions part_out;
 
-enum { NAMES_SPARE = 10000 };
+enum { NAMES_SPARE = 10000, KEEP_OPEN_MS = 250 };
 
 struct replica_fetch { /* lives in the call's arena */
 	struct api_call *call;
@@ -365,9 +367,8 @@ session_of(struct api_call *c, const struct kp_fetch_req *q, int32_t replica, en
 	return s;
 }
 
-enum api_fate
-api_fetch_replica(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res, int32_t replica,
-    int64_t broker_epoch)
+static enum api_fate
+serve(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res, int32_t replica, int64_t broker_epoch)
 {
 	struct replica_fetch *r = rk_arena_get(&c->arena, 1, sizeof *r);
 	enum rk_err err;
@@ -400,4 +401,86 @@ api_fetch_replica(struct api_call *c, const struct kp_fetch_req *q, struct kp_fe
 	answer(r, res);
 	settle(r);
 	return API_NOW;
+}
+
+/* --- before that: after an election, a follower can name thousands of closed logs. Opening them in one turn would
+ * block the event loop until the broker is fenced. To the session, the pause is like a delay in the network. */
+
+struct opening {
+	struct api_steps steps;
+	int32_t replica;
+	int64_t broker_epoch;
+	int32_t topic, partition; /* the next of the request */
+	int64_t keep_ms;
+};
+
+/* NULL: this broker does not lead it. */
+static struct core_partition *
+named(const struct api_call *c, const struct kp_fetch_req_topics *t, int32_t i)
+{
+	struct core_partition *p;
+
+	return core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->topic, t->partitions.at[i].partition, &p) == RK_OK
+	        && p->leads ? p : NULL;
+}
+
+static bool
+names_many_cold(const struct api_call *c, const struct kp_fetch_req *q)
+{
+	uint32_t cold = 0;
+
+	for (int32_t i = 0; i < q->topics.len; i++)
+		for (int32_t k = 0; k < q->topics.at[i].partitions.len; k++) {
+			const struct core_partition *p = named(c, &q->topics.at[i], k);
+			if (p != NULL && core_is_cold(p) && ++cold > CORE_COLD_AT_ONCE)
+				return true;
+		}
+	return false;
+}
+
+static void
+keep_open(const struct api_call *c, const struct kp_fetch_req *q)
+{
+	for (int32_t i = 0; i < q->topics.len; i++)
+		for (int32_t k = 0; k < q->topics.at[i].partitions.len; k++) {
+			struct core_partition *p = named(c, &q->topics.at[i], k);
+			if (p != NULL)
+				core_keep_open(p);
+		}
+}
+
+static enum api_fate
+open_logs(struct api_steps *s)
+{
+	struct opening *o = rk_of(s, struct opening, steps);
+	struct api_call *c = s->call;
+	const struct kp_fetch_req *q = c->req;
+
+	if (c->now_ms >= o->keep_ms) {
+		keep_open(c, q);
+		o->keep_ms = c->now_ms + KEEP_OPEN_MS;
+	}
+	for (; o->topic < q->topics.len; o->topic++, o->partition = 0)
+		for (; o->partition < q->topics.at[o->topic].partitions.len; o->partition++) {
+			struct core_partition *p = named(c, &q->topics.at[o->topic], o->partition);
+			if (p == NULL || !core_is_cold(p))
+				continue;
+			if (!api_steps_more(s))
+				return api_steps_pause(s);
+			(void)core_stable(p);
+		}
+	return serve(c, q, c->res, o->replica, o->broker_epoch);
+}
+
+enum api_fate
+api_fetch_replica(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res *res, int32_t replica,
+    int64_t broker_epoch)
+{
+	if (!names_many_cold(c, q))
+		return serve(c, q, res, replica, broker_epoch);
+	struct opening *o = rk_arena_get(&c->arena, 1, sizeof *o);
+	if (o == NULL)
+		return API_CLOSE;
+	*o = (struct opening){ { .call = c, .resume = open_logs, .cancel = api_finish }, replica, .broker_epoch = broker_epoch };
+	return open_logs(&o->steps);
 }
