@@ -36,7 +36,6 @@ unmodified, and you can replace them. Files that end in .a are linked into bin/r
 library, run `apt-get source SOURCE=VERSION`; https://snapshot.debian.org keeps Debian's earlier versions.
 
 """
-WORKER_FILES = "rookery-connect-worker", "connect.properties"  # not in the archive; see README.md
 METADATA = """\
 Metadata-Version: 2.1
 Name: rookery-server
@@ -132,13 +131,18 @@ def write_licenses(folder: Path, files: dict[str, Path]) -> None:
 
 
 def stage(prefix: Path, licenses: Path, options: argparse.Namespace) -> list[Path]:
-    """Puts the program into prefix/bin and its libraries into prefix/lib. Returns these files."""
+    """Puts the programs into prefix/bin and their libraries into prefix/lib. Returns these files."""
     shared = libraries(options.program)
-    files = {prefix / "bin/rookery": options.program, **{prefix / "lib" / name: file for name, file in shared.items()}}
+    programs = {prefix / "bin/rookery": options.program}
+    if options.worker:
+        programs[prefix / "bin/rookery-connect-worker"] = options.worker
+        shared.update(dependencies(options.worker))
+    files = {**programs, **{prefix / "lib" / name: file for name, file in shared.items()}}
     for target, source in files.items():
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(source, target)
-    (prefix / "bin/rookery").chmod(0o755)
+    for program in programs:
+        program.chmod(0o755)
     write_licenses(licenses, {**shared, **{file.name: file for file in options.static}})
     return list(files)
 
@@ -153,7 +157,7 @@ def owned_by_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
 def archive(work: Path, options: argparse.Namespace) -> Path:
     top = work / f"rookery-{options.version}"
     for folder in "bin", "share":  # not the systemd unit and its setup, which have absolute paths
-        shutil.copytree(options.installed / folder, top / folder, symlinks=True, ignore=shutil.ignore_patterns(*WORKER_FILES))
+        shutil.copytree(options.installed / folder, top / folder, symlinks=True)
     check_portable(stage(top, top / "licenses", options))
     file = work / f"{top.name}-linux-{platform.machine()}.tar.gz"
     with tarfile.open(file, "w:gz", compresslevel=6) as tar:
@@ -191,6 +195,7 @@ def main() -> None:
     parser.add_argument("--output", type=Path, required=True, help="the directory for the result")
     parser.add_argument("--static", type=Path, action="append", default=[], help="a library that is linked into the program")
     parser.add_argument("--installed", type=Path, help="for an archive: the prefix that `make install` has filled")
+    parser.add_argument("--worker", type=Path, help="for an archive: the Connect worker")
     options = parser.parse_args()
     options.output.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=options.output) as work:

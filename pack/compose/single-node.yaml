@@ -26,14 +26,7 @@ services:
       KAFKA_SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR: 1
       KAFKA_ROOKERY_HTTP_LISTENERS: ":9644"
     healthcheck:
-      # The image has no curl.
-      test:
-        - CMD
-        - bash
-        - -c
-        - >-
-          exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /health/ready HTTP/1.0\r\n\r\n' >&3 &&
-          grep -q '^HTTP/1.. 200' <&3
+      test: [CMD, curl, -fsS, "http://127.0.0.1:9644/health/ready"]
       interval: 3s
       timeout: 5s
       start_period: 5m

@@ -9,14 +9,7 @@ name: rookery-three-nodes
 x-node: &node
   build: {context: ../.., dockerfile: pack/Containerfile}
   healthcheck:
-    # The image has no curl.
-    test:
-      - CMD
-      - bash
-      - -c
-      - >-
-        exec 3<>/dev/tcp/127.0.0.1/9644 && printf 'GET /health/ready HTTP/1.0\r\n\r\n' >&3 &&
-        grep -q '^HTTP/1.. 200' <&3
+    test: [CMD, curl, -fsS, "http://127.0.0.1:9644/health/ready"]
     interval: 3s
     timeout: 5s
     start_period: 5m

@@ -245,6 +245,14 @@ connect_props_take(struct cmd_props *to, const struct cmd_props *from, const cha
 	}
 }
 
+int64_t
+connect_props_number(const struct cmd_props *p, const char *key, int64_t fallback)
+{
+	int64_t n;
+
+	return rk_str_int(rk_str_trim(rk_str_of(cmd_props_get(p, key))), &n) ? n : fallback;
+}
+
 void
 connect_props_default(struct cmd_props *p, const char *key, const char *value)
 {

@@ -74,6 +74,7 @@ struct connect_list connect_config_list(const struct connect_config *, const cha
 /* Copies the properties that have the prefix, without it. */
 void connect_props_take(struct cmd_props *to, const struct cmd_props *from, const char *prefix);
 void connect_props_default(struct cmd_props *, const char *key, const char *value); /* unless it is set */
+int64_t connect_props_number(const struct cmd_props *, const char *key, int64_t fallback);
 /* Adds the members of a JSON object. Numbers and booleans become strings. */
 rk_must_use bool connect_props_from_json(struct cmd_props *, const struct rk_json *, struct connect_error *);
 void connect_put_props(struct connect_buffer *, const struct cmd_props *); /* as a JSON object */

@@ -1,4 +1,4 @@
-/* main.c - rookery-connect-worker [--check] [--mode MODE] WORKER.properties [CONNECTOR]..., which `rookery
+/* main.c - rookery-connect-worker [--check] [--mode MODE] (WORKER.properties | --env) [CONNECTOR]..., which `rookery
  * connect` runs. */
 #include "base/formats/escape.h"
 #include "src/connect/avro/avro.h"
@@ -322,9 +322,10 @@ run(int argc, char **argv)
 	at += only_checks;
 	const char *mode = at + 1 < argc && strcmp(argv[at], "--mode") == 0 ? argv[at + 1] : NULL;
 	at += mode == NULL ? 0 : 2;
-	if (at == argc || argv[at][0] == '-')
+	bool has_file = at == argc || strcmp(argv[at], "--env") != 0;
+	if (at == argc || (has_file && argv[at][0] == '-'))
 		return fail("Run this program through `rookery connect`.");
-	if (!connect_settings_load(&settings, argv[at], mode, &problems))
+	if (!connect_settings_load(&settings, has_file ? argv[at] : NULL, mode, &problems))
 		return fail(connect_print(&arena, "%s: %s", argv[at], problems.at[0].text));
 	check_client_configs(&problems);
 	register_plugins(&problems);

@@ -1,6 +1,7 @@
 /* settings.c - see settings.h. */
 #include "src/connect/settings.h"
 #include "src/cmd/conf.h"
+#include "src/connect/environment.h"
 #include "src/host/connect/system.h"
 #include "src/connect/secrets.h"
 
@@ -244,8 +245,10 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 
 	*s = (struct connect_settings){ .arena = CONNECT_ARENA, .machine = *cmd_world() };
 	s->machine.variable = get_variable;
-	if (!cmd_props_load(&raw, path, why, sizeof why)) {
-		connect_problem(p, "", "%s", why);
+	if (path == NULL ? !connect_environment_load(&raw, host_variables(), p)
+	    : !cmd_props_load(&raw, path, why, sizeof why)) {
+		if (path != NULL)
+			connect_problem(p, "", "%s", why);
 		cmd_props_free(&raw);
 		return false;
 	}

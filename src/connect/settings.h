@@ -19,7 +19,8 @@ struct connect_settings {
 
 extern const struct connect_key connect_worker_keys[];
 
-/* mode is "distributed", "standalone", or NULL to decide by the keys. False: the file cannot be read. After other
+/* Without a path, the properties come from the environment.
+ * mode is "distributed", "standalone", or NULL to decide by the keys. False: they cannot be read. After other
  * problems the settings serve only to check connectors: invalid keys are unset, and required ones may be missing. */
 bool connect_settings_load(struct connect_settings *, const char *path, const char *mode, struct connect_problems *);
 struct connect_config connect_settings_config(const struct connect_settings *, struct rk_arena *);

@@ -18,6 +18,7 @@
 #include "src/coord/group/group.h"
 #include "src/coord/group/group_in.h"
 #include "src/core/partition/cold.h"
+#include "base/limits/limit.h"
 #include "src/core/partition/early.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
@@ -540,9 +541,10 @@ START_TEST(a_followers_fetch_opens_logs_in_steps)
 		t.partitions.at[i] = (typeof(*t.partitions.at)){ .partition = i, .fetch_offset = 3, .partition_max_bytes = 1000 };
 	if (other.link == NULL)
 		one_dial(&other);
-	sim_client_ask(&other, KP_FETCH, 4, 1, &(struct kp_fetch_req){ .replica_id = 2, .max_bytes = 1000, .topics = { &t, 1 } });
-	for (int us = 0; us < ONE_SECOND && count_cold() == WIDE; us++)
-		one_pass(1);
+	int32_t steps = rk_limit(REQUEST_STEPS);
+	rk_limit(REQUEST_STEPS) = WIDE / 10; /* simulated steps take no time */
+	begin(KP_FETCH, 4, &(struct kp_fetch_req){ .replica_id = 2, .max_bytes = 1000, .topics = { &t, 1 } });
+	rk_limit(REQUEST_STEPS) = steps;
 	ck_assert(count_cold() > 0 && count_cold() < WIDE);
 	one_pass(ONE_SECOND);
 	ck_assert_int_eq(count_cold(), 0);

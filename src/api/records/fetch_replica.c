@@ -420,7 +420,8 @@ named(const struct api_call *c, const struct kp_fetch_req_topics *t, int32_t i)
 {
 	struct core_partition *p;
 
-	return core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->topic, t->partitions.at[i].partition, &p) == RK_OK
+	return core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->topic, t->partitions.at[i].partition,
+	    &p) == RK_OK
 	        && p->leads ? p : NULL;
 }
 
@@ -481,6 +482,7 @@ api_fetch_replica(struct api_call *c, const struct kp_fetch_req *q, struct kp_fe
 	struct opening *o = rk_arena_get(&c->arena, 1, sizeof *o);
 	if (o == NULL)
 		return API_CLOSE;
-	*o = (struct opening){ { .call = c, .resume = open_logs, .cancel = api_finish }, replica, .broker_epoch = broker_epoch };
+	*o = (struct opening){ { .call = c, .resume = open_logs, .cancel = api_finish }, replica, .broker_epoch =
+	    broker_epoch };
 	return open_logs(&o->steps);
 }

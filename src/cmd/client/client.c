@@ -244,12 +244,16 @@ link_to(struct cmd_client *c, int32_t node)
 }
 
 bool
-cmd_client_call_max(
-    struct cmd_client *c, int32_t node, int16_t key, int16_t most, const void *req, void *res)
+cmd_client_connect(struct cmd_client *c, int32_t node)
+{
+	return link_to(c, node) != NULL;
+}
+
+bool
+cmd_client_send(struct cmd_client *c, int32_t node, int16_t key, int16_t most, const void *req, struct cmd_call *call)
 {
 	const struct kp_api *api = kp_api(key);
 	struct cmd_link *l = link_to(c, node);
-	struct rk_str body;
 
 	rk_assert(api != NULL);
 	rk_assert(key < CMD_KEYS);
@@ -259,18 +263,39 @@ cmd_client_call_max(
 	if (l->max[key] < 0 || c->version < l->min[key] || c->version < api->min)
 		return cmd_client_fail(c, RK_UNSUPPORTED_VERSION, "%s does not support %s%s", l->name, api->name,
 		    l->max[key] < 0 ? "" : " in a version that this command supports");
-	if (!cmd_link_exchange(c, l, api, c->version, req, &body)) {
-		/* A broker holds a request for the controller until the quorum has a leader. */
-		if (node == CMD_DECIDER && c->err == RK_REQUEST_TIMED_OUT)
-			cmd_client_fail(c, c->err, "%s: %s needs the active controller; check that the metadata quorum "
-			    "has a leader", c->why, api->name);
+	*call = (struct cmd_call){l, api, c->version};
+	return cmd_link_send(c, l, api, c->version, req);
+}
+
+bool
+cmd_client_receive(struct cmd_client *c, const struct cmd_call *call, void *res)
+{
+	struct rk_str body;
+
+	if (!cmd_link_receive(c, call->link, call->api, call->version, &body))
 		return false;
-	}
-	c->err = kp_read(api->res, c->version, body.at, (size_t)body.len, &c->arena, res, NULL);
+	c->err = kp_read(call->api->res, call->version, body.at, (size_t)body.len, &c->arena, res, NULL);
 	if (c->err == RK_OK)
 		return true;
 	return cmd_client_fail(c, c->err, "%s sent a malformed %s response of version %d (%s)",
-	    l->name, api->name, c->version, rk_err_name(c->err));
+	    call->link->name, call->api->name, call->version, rk_err_name(c->err));
+}
+
+bool
+cmd_client_call_max(
+    struct cmd_client *c, int32_t node, int16_t key, int16_t most, const void *req, void *res)
+{
+	struct cmd_call call;
+
+	if (!cmd_client_send(c, node, key, most, req, &call))
+		return false;
+	if (cmd_client_receive(c, &call, res))
+		return true;
+	/* A broker holds a request for the controller until the quorum has a leader. */
+	if (node == CMD_DECIDER && c->err == RK_REQUEST_TIMED_OUT)
+		cmd_client_fail(c, c->err, "%s: %s needs the active controller; check that the metadata quorum "
+		    "has a leader", c->why, call.api->name);
+	return false;
 }
 
 bool

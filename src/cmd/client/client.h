@@ -79,6 +79,16 @@ rk_must_use bool cmd_client_call_max(struct cmd_client *, int32_t node, int16_t 
  * so that the request can be repeated; CMD_ANY needs cmd_client_redial. */
 rk_must_use bool cmd_client_call_within(struct cmd_client *, int32_t node, int16_t key, int64_t timeout_ms,
     const void *req, void *res);
+/* The parts of a call, so that several nodes can work at once. A node has at most one request pending. */
+struct cmd_call {
+	struct cmd_link *link;
+	const struct kp_api *api;
+	int16_t version;
+};
+rk_must_use bool cmd_client_connect(struct cmd_client *, int32_t node); /* optional */
+rk_must_use bool cmd_client_send(struct cmd_client *, int32_t node, int16_t key, int16_t max_version, const void *req,
+    struct cmd_call *);
+rk_must_use bool cmd_client_receive(struct cmd_client *, const struct cmd_call *, void *res);
 /* Frees all responses, for a command that polls. Connections stay open, and the brokers are looked up again. */
 void cmd_client_forget(struct cmd_client *);
 /* Whether the request can be written: no text in it is longer than the wire takes, nothing is null that

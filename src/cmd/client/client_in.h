@@ -18,6 +18,7 @@ struct cmd_link {
 	bool greeted, served; /* it has answered ApiVersions; something behind that, too */
 	bool hung_up;         /* it closed instead of an answer */
 	int16_t min[CMD_KEYS], max[CMD_KEYS]; /* -1: not known there */
+	int32_t correlation;  /* of its last request */
 	int64_t renew_ms;     /* when the login is to be repeated; 0: never */
 };
 
@@ -31,6 +32,11 @@ void cmd_link_close(struct cmd_link *);
 /* A request there, and the body of its answer. */
 rk_must_use bool cmd_link_exchange(struct cmd_client *, struct cmd_link *, const struct kp_api *, int16_t version,
     const void *req, struct rk_str *body);
+/* The two halves of an exchange. */
+rk_must_use bool cmd_link_send(struct cmd_client *, struct cmd_link *, const struct kp_api *, int16_t version,
+    const void *req);
+rk_must_use bool cmd_link_receive(struct cmd_client *, struct cmd_link *, const struct kp_api *, int16_t version,
+    struct rk_str *body);
 /* A login, by sasl.*; the first on this connection, or the next one. */
 rk_must_use bool cmd_link_log_in(struct cmd_client *, struct cmd_link *);
 /* One word of who we are: out of the JAAS line, or a property of its own. */

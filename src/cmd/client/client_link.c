@@ -272,17 +272,40 @@ send_all(struct cmd_client *c, struct cmd_link *l, const void *p, size_t len, in
 			       : cmd_client_fail(c, RK_NETWORK_EXCEPTION, "sending to %s failed: %s", l->name, strerror(errno));
 }
 
+/* Small pieces are joined, so that they share a system call and a TLS record. */
+static bool
+send_frame(struct cmd_client *c, struct cmd_link *l, const struct rk_out *out, int64_t until)
+{
+	uint8_t joined[64 << 10];
+	size_t len = 4;
+
+	rk_put32(joined, (uint32_t)out->bytes);
+	for (uint32_t i = 0; i < out->count; i++) {
+		size_t piece_len = out->piece[i].len;
+		if (piece_len > sizeof joined - len) {
+			if (!send_all(c, l, joined, len, until))
+				return false;
+			len = 0;
+		}
+		if (piece_len <= sizeof joined) {
+			memcpy(joined + len, out->piece[i].u.mem, piece_len);
+			len += piece_len;
+		} else if (!send_all(c, l, out->piece[i].u.mem, piece_len, until)) {
+			return false;
+		}
+	}
+	return send_all(c, l, joined, len, until);
+}
+
 bool
-cmd_link_exchange(struct cmd_client *c, struct cmd_link *l, const struct kp_api *api, int16_t version, const void *req,
-    struct rk_str *body)
+cmd_link_send(struct cmd_client *c, struct cmd_link *l, const struct kp_api *api, int16_t version, const void *req)
 {
 	struct kp_head head = {.key = api->key,
 	    .version = version,
-	    .correlation_id = ++c->correlation,
+	    .correlation_id = c->correlation = c->correlation % INT32_MAX + 1,
 	    .client_id = rk_str_of(c->name != NULL ? c->name : "rookery"),
 	    .flex = version >= api->flex};
 	struct rk_out out;
-	uint8_t size[4];
 	int64_t until = cmd_now_ms() + patience(c, l);
 
 	if (c->arena.over)
@@ -296,23 +319,32 @@ cmd_link_exchange(struct cmd_client *c, struct cmd_link *l, const struct kp_api 
 	kp_write(api->req, version, req, &out);
 	if (out.over)
 		return cmd_client_fail(c, RK_NO_MEMORY, "the request does not fit in memory");
-	rk_put32(size, (uint32_t)out.bytes);
-	if (!send_all(c, l, size, 4, until))
-		return false;
-	for (uint32_t i = 0; i < out.count; i++)
-		if (!send_all(c, l, out.piece[i].u.mem, out.piece[i].len, until))
-			return false;
+	l->correlation = head.correlation_id;
+	return send_frame(c, l, &out, until);
+}
+
+bool
+cmd_link_receive(struct cmd_client *c, struct cmd_link *l, const struct kp_api *api, int16_t version,
+    struct rk_str *body)
+{
 	if (!recv_frame(c, l, body)) {
 		if (l->hung_up && l->greeted && !l->served && api->key != KP_API_VERSIONS && !c->logs_in)
 			look_for_login(c, l);
 		return false;
 	}
 	l->served = l->greeted;
-	if ((int32_t)rk_get32(body->at) != c->correlation || !body_of(api, version, body))
+	if ((int32_t)rk_get32(body->at) != l->correlation || !body_of(api, version, body))
 		return l->greeted ? cmd_client_fail(c, RK_NETWORK_EXCEPTION,
 			   "%s sent a response with a wrong correlation ID or a malformed header", l->name)
 				  : bad_size(c, l, (const uint8_t *)body->at);
 	return true;
+}
+
+bool
+cmd_link_exchange(struct cmd_client *c, struct cmd_link *l, const struct kp_api *api, int16_t version, const void *req,
+    struct rk_str *body)
+{
+	return cmd_link_send(c, l, api, version, req) && cmd_link_receive(c, l, api, version, body);
 }
 
 /* The first request on every connection: which requests does it know? */

@@ -8,6 +8,9 @@ static const struct cmd_opt opts[] = {
 	{ "check", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	    "List the settings and connectors that this worker would not support, and exit. Changes nothing. The exit "
 	    "status is 1 if anything is listed." },
+	{ "env", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	    "Take the worker's properties from the environment variables of Debezium's or Confluent's Connect image, instead "
+	    "of WORKER.properties. The REST API then listens on all addresses." },
 	{ "mode", CMD_TEXT, 0, 0, 0, "mode", NULL,
 	    "distributed or standalone. By default, the worker's properties decide." },
 };
@@ -34,7 +37,7 @@ worker_path(char path[static PATH_MAX])
 static int
 execute(const struct cmd_args *a, const char *path)
 {
-	const char **argv = rk_mem_get((a->rest_count + 5) * sizeof *argv);
+	const char **argv = rk_mem_get((a->rest_count + 6) * sizeof *argv);
 	uint32_t n = 0;
 
 	argv[n++] = path;
@@ -44,6 +47,8 @@ execute(const struct cmd_args *a, const char *path)
 		argv[n++] = "--mode";
 		argv[n++] = cmd_text(a, "mode");
 	}
+	if (cmd_given(a, "env"))
+		argv[n++] = "--env";
 	for (uint32_t i = 0; i < a->rest_count; i++)
 		argv[n++] = a->rest[i];
 	argv[n] = NULL;
@@ -61,15 +66,15 @@ run(struct cmd_args *a)
 
 	if (mode != NULL && strcmp(mode, "distributed") != 0 && strcmp(mode, "standalone") != 0)
 		return cmd_fail(a, "--mode must be distributed or standalone, not %s", mode);
-	if (a->rest_count == 0)
+	if (a->rest_count == 0 && !cmd_given(a, "env"))
 		return cmd_fail(a, "give the worker's properties file: rookery connect WORKER.properties [CONNECTOR]...");
 	if (!worker_path(path))
 		return cmd_fail(a, "cannot find " WORKER ", because /proc/self/exe cannot be read: %s", strerror(errno));
 	int error = execute(a, path);
 	if (error != ENOENT)
 		return cmd_fail(a, "cannot execute %s: %s", path, strerror(error));
-	return cmd_fail(a, "%s is missing. Install the Debian package rookery-connect, or build from source; the archive, "
-	    "the wheel and the container image do not include the worker", path);
+	return cmd_fail(a, "%s is missing. Install the Debian package rookery-connect, or use the archive or the "
+	    "container image; the wheel does not include the worker", path);
 }
 
 const struct cmd_spec cmd_connect_spec = {

@@ -18,8 +18,8 @@ connect_admin_init(struct connect_admin *a, const struct cmd_props *props)
 	connect_props_default(&a->props, "socket.connection.setup.timeout.ms", "5000");
 }
 
-static void
-disconnect(struct connect_admin *a)
+void
+connect_admin_disconnect(struct connect_admin *a)
 {
 	if (a->is_open)
 		cmd_client_close(&a->client);
@@ -29,7 +29,7 @@ disconnect(struct connect_admin *a)
 void
 connect_admin_free(struct connect_admin *a)
 {
-	disconnect(a);
+	connect_admin_disconnect(a);
 	cmd_props_free(&a->props);
 }
 
@@ -41,7 +41,8 @@ connect_is_permanent(enum rk_err e)
 		RK_UNSUPPORTED_SASL_MECHANISM, RK_UNSUPPORTED_VERSION, RK_INVALID_REQUEST, RK_INVALID_CONFIG, RK_POLICY_VIOLATION,
 		RK_INVALID_TOPIC_EXCEPTION, RK_INVALID_PARTITIONS, RK_INVALID_REPLICATION_FACTOR, RK_MESSAGE_TOO_LARGE,
 		RK_RECORD_LIST_TOO_LARGE, RK_INVALID_RECORD, RK_INVALID_TIMESTAMP, RK_INVALID_GROUP_ID, RK_INVALID_SESSION_TIMEOUT,
-		RK_INCONSISTENT_GROUP_PROTOCOL, RK_INVALID_TRANSACTION_TIMEOUT, RK_NON_EMPTY_GROUP };
+		RK_INCONSISTENT_GROUP_PROTOCOL, RK_INVALID_TRANSACTION_TIMEOUT, RK_NON_EMPTY_GROUP,
+		RK_UNSUPPORTED_COMPRESSION_TYPE, RK_UNSUPPORTED_FOR_MESSAGE_FORMAT };
 
 	for (uint32_t i = 0; i < rk_countof(permanent); i++)
 		if (e == permanent[i])
@@ -49,8 +50,8 @@ connect_is_permanent(enum rk_err e)
 	return false;
 }
 
-static bool
-try_once(struct connect_admin *a, connect_attempt_fn *attempt, void *arg)
+bool
+connect_admin_connect(struct connect_admin *a)
 {
 	struct cmd_client *c = &a->client;
 
@@ -63,8 +64,8 @@ try_once(struct connect_admin *a, connect_attempt_fn *attempt, void *arg)
 		c->name = "rookery-connect";
 		c->timeout_ms = REQUEST_MS;
 	}
-	c->give_up_ms = 1; /* the retries are those of connect_admin_run */
-	return attempt(c, arg);
+	c->give_up_ms = 1; /* the retries are the caller's */
+	return true;
 }
 
 bool
@@ -73,10 +74,11 @@ connect_admin_run(struct connect_admin *a, connect_attempt_fn *attempt, void *ar
 {
 	int64_t until_ms = host_clock_ms() + timeout_ms;
 
-	for (int64_t backoff_ms = 10; !try_once(a, attempt, arg); backoff_ms = rk_min(2 * backoff_ms, BACKOFF_MAX_MS)) {
+	for (int64_t backoff_ms = 10; !connect_admin_connect(a) || !attempt(&a->client, arg);
+	     backoff_ms = rk_min(2 * backoff_ms, BACKOFF_MAX_MS)) {
 		bool is_permanent = connect_is_permanent(a->client.err) && !a->client.issuer_is_down;
 		(is_permanent ? connect_fail : connect_retry)(e, "%s", a->client.why);
-		disconnect(a);
+		connect_admin_disconnect(a);
 		if (!e->retriable || host_clock_ms() + backoff_ms > until_ms)
 			return false;
 		host_sleep_ms(backoff_ms);
@@ -123,11 +125,11 @@ connect_find_leaders(struct cmd_client *c, const char *topic, bool auto_create, 
 }
 
 static bool
-has_leaders(struct cmd_client *c, const char *topic, bool auto_create)
+has_leaders(struct cmd_client *c, const char *topic)
 {
 	int32_t *leaders, count;
 
-	if (!connect_find_leaders(c, topic, auto_create, &leaders, &count))
+	if (!connect_find_leaders(c, topic, false, &leaders, &count))
 		return false;
 	for (int32_t i = 0; i < count; i++)
 		if (leaders[i] < 0)
@@ -144,10 +146,10 @@ create_topic(struct cmd_client *c, void *arg)
 	struct kp_create_topics_req req = { .topics = { &topic, 1 }, .timeout_ms = CONNECT_ADMIN_TIMEOUT_MS };
 	struct kp_create_topics_res res;
 
-	if (has_leaders(c, want->name, false))
+	if (has_leaders(c, want->name))
 		return true;
 	if (c->err != RK_UNKNOWN_TOPIC_OR_PARTITION)
-		return false;
+		return want->needs_no_leaders && c->err == RK_LEADER_NOT_AVAILABLE;
 	topic.configs.len = want->configs == NULL ? 0 : (int32_t)want->configs->count;
 	topic.configs.at = connect_alloc(&c->arena, (size_t)topic.configs.len, sizeof *topic.configs.at);
 	for (int32_t i = 0; i < topic.configs.len; i++) {
@@ -160,7 +162,7 @@ create_topic(struct cmd_client *c, void *arg)
 		if (rk_err_of_wire(res.topics.at[i].error_code) != RK_TOPIC_ALREADY_EXISTS
 		    && !cmd_client_good(c, res.topics.at[i].error_code, res.topics.at[i].error_message))
 			return false;
-	return has_leaders(c, want->name, false);
+	return want->needs_no_leaders || has_leaders(c, want->name);
 }
 
 bool
@@ -168,24 +170,6 @@ connect_admin_create(struct connect_admin *a, const struct connect_topic *t, str
 {
 	return connect_admin_run(a, create_topic, (void *)t, CONNECT_ADMIN_TIMEOUT_MS, e)
 	    || connect_wrap(e, "Cannot create the topic %s", t->name);
-}
-
-static bool
-auto_create_topic(struct cmd_client *c, void *topic)
-{
-	if (has_leaders(c, topic, true))
-		return true;
-	return c->err == RK_UNKNOWN_TOPIC_OR_PARTITION
-	    && cmd_client_fail(c, c->err,
-	        "it does not exist. Create it, or set topic.creation.default.partitions and "
-	        "topic.creation.default.replication.factor in the connector");
-}
-
-bool
-connect_admin_auto_create(struct connect_admin *a, const char *topic, struct connect_error *e)
-{
-	return connect_admin_run(a, auto_create_topic, (void *)topic, CONNECT_ADMIN_TIMEOUT_MS, e)
-	    || connect_wrap(e, "Cannot write to the topic %s", topic);
 }
 
 static bool

@@ -13,6 +13,9 @@ struct connect_admin {
 /* Copies the client configs, which include bootstrap.servers. It connects on first use. */
 void connect_admin_init(struct connect_admin *, const struct cmd_props *);
 void connect_admin_free(struct connect_admin *);
+/* For callers with retries of their own. The first also frees the responses; after its failure, disconnect. */
+rk_must_use bool connect_admin_connect(struct connect_admin *);
+void connect_admin_disconnect(struct connect_admin *);
 
 /* Calls attempt until it succeeds, fails for good, or timeout_ms have passed; with 0, it is called once. A failed
  * attempt leaves the cause in the client. Responses stay in the client's arena until the next run. */
@@ -30,11 +33,10 @@ struct connect_topic {
 	const char *name;
 	int32_t partitions, replicas; /* -1: the broker's default */
 	const struct cmd_props *configs; /* may be NULL */
+	bool needs_no_leaders;           /* the caller waits for them itself */
 };
-/* These return when every partition has a leader. The first leaves an existing topic as it is, and the second relies on
- * auto.create.topics.enable. */
+/* Leaves an existing topic as it is, and returns when every partition has a leader. */
 rk_must_use bool connect_admin_create(struct connect_admin *, const struct connect_topic *, struct connect_error *);
-rk_must_use bool connect_admin_auto_create(struct connect_admin *, const char *topic, struct connect_error *);
 /* Fails unless cleanup.policy is only compact. A topic whose configs the client may not read passes. */
 rk_must_use bool connect_admin_check_compacted(struct connect_admin *, const char *topic, struct connect_error *);
 /* Ends the open transaction of a transactional ID, and fences its producer. */

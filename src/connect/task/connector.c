@@ -427,13 +427,15 @@ apply_group(const struct connect_connector *c, const struct connect_creation_gro
 }
 
 bool
-connect_connector_create_topic(struct connect_connector *c, const char *name, struct connect_error *e)
+connect_connector_create_topic(struct connect_connector *c, struct connect_admin *admin, const char *name,
+    struct connect_error *e)
 {
 	struct cmd_props configs = { 0 };
-	struct connect_topic topic = { name, -1, -1, &configs };
-	struct connect_admin admin;
+	struct connect_topic topic = { name, -1, -1, &configs, .needs_no_leaders = true };
 	uint32_t index = 0;
 
+	if (c->group_count == 0)
+		return true;
 	for (bool in, out; index + 1 < c->group_count; index++) {
 		if (!connect_patterns_match(c->groups[index].include, rk_str_of(name), &in, e)
 		    || !connect_patterns_match(c->groups[index].exclude, rk_str_of(name), &out, e))
@@ -441,13 +443,9 @@ connect_connector_create_topic(struct connect_connector *c, const char *name, st
 		if (in && !out)
 			break;
 	}
-	if (c->group_count > 0) {
-		apply_group(c, &c->groups[c->group_count - 1], &topic, &configs);
-		apply_group(c, &c->groups[index], &topic, &configs);
-	}
-	connect_connector_admin(c, c->group_count > 0 ? "admin" : "producer", &admin);
-	bool good = c->group_count > 0 ? connect_admin_create(&admin, &topic, e) : connect_admin_auto_create(&admin, name, e);
-	connect_admin_free(&admin);
+	apply_group(c, &c->groups[c->group_count - 1], &topic, &configs);
+	apply_group(c, &c->groups[index], &topic, &configs);
+	bool good = connect_admin_create(admin, &topic, e);
 	cmd_props_free(&configs);
 	return good;
 }

@@ -58,6 +58,7 @@ void connect_connector_client(const struct connect_connector *, const char *role
 void connect_connector_admin(const struct connect_connector *, const char *role, struct connect_admin *);
 const char *connect_connector_group(struct connect_connector *); /* a sink's consumer group */
 const char *connect_connector_transactional_id(struct connect_connector *, int32_t task);
-/* Makes sure that a source's topic exists. */
-rk_must_use bool connect_connector_create_topic(struct connect_connector *, const char *topic, struct connect_error *);
+/* Creates a source's topic, if the connector has topic.creation keys and the topic is missing. */
+rk_must_use bool connect_connector_create_topic(struct connect_connector *, struct connect_admin *, const char *topic,
+    struct connect_error *);
 #endif

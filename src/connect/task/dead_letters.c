@@ -28,7 +28,7 @@ connect_dead_letters_open(struct connect_dead_letters *d, struct connect_session
 	connect_connector_admin(&s->connector, "admin", &admin);
 	bool exists = connect_admin_create(&admin,
 	    &(struct connect_topic){ d->topic, 1,
-	        (int32_t)connect_config_int(config, "errors.deadletterqueue.topic.replication.factor"), NULL },
+	        (int32_t)connect_config_int(config, "errors.deadletterqueue.topic.replication.factor"), .configs = NULL },
 	    &s->context.error);
 	connect_admin_free(&admin);
 	connect_connector_client(&s->connector, "producer", p);

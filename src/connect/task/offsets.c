@@ -143,7 +143,7 @@ open_own_topic(struct connect_offsets *o, struct connect_connector *c, struct co
 	if (strcmp(o->topic, shared) != 0 || (is_elsewhere && (o->topic != shared || c->settings->exactly_once))) {
 		struct cmd_props configs = { &(struct cmd_prop){ "cleanup.policy", "compact" }, 1, 1 };
 		struct connect_topic topic = { o->topic, (int32_t)connect_config_int(&worker, "offset.storage.partitions"),
-			(int32_t)connect_config_int(&worker, "offset.storage.replication.factor"), &configs };
+			(int32_t)connect_config_int(&worker, "offset.storage.replication.factor"), .configs = &configs };
 		connect_connector_admin(c, is_elsewhere ? "producer" : "admin", &admin);
 		good = connect_admin_create(&admin, &topic, e) && connect_admin_check_compacted(&admin, o->topic, e);
 		connect_admin_free(&admin);

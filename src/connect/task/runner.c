@@ -1,7 +1,8 @@
 /* runner.c - a task's thread, its states and its retries. */
 #include "src/connect/task/runner.h"
 
-enum { BACKOFF_MIN_MS = 300, BACKOFF_MAX_MS = 10000, TRACK_AGAIN_MS = 10000, OWNER_CHECK_MS = 200 };
+enum { BACKOFF_MIN_MS = 300, BACKOFF_MAX_MS = 10000, TRACK_AGAIN_MS = 10000, TRACK_BATCH_MS = 200,
+    OWNER_CHECK_MS = 200 };
 
 static void
 set_state(struct connect_task *t, enum connect_task_state state, const struct connect_error *e)
@@ -60,6 +61,20 @@ keep_waiting(void *session)
 	return !connect_session_is_stopping(s);
 }
 
+/* Writes the topics that connect_session_track has collected. */
+static void
+store_tracked(struct connect_task *t)
+{
+	struct connect_error e;
+
+	if (t->unstored.count == 0)
+		return;
+	if (!connect_table_put(t->runtime->statuses, t->unstored, CONNECT_ADMIN_TIMEOUT_MS, &e))
+		rk_say(RK_WARN, "Task %s cannot record the topics that it uses: %s", t->id, e.text);
+	t->unstored = (struct connect_entries){ 0 };
+	t->stored_ms = host_clock_ms();
+}
+
 static void
 run_session(struct connect_task *t, bool *good, struct connect_error *e)
 {
@@ -78,6 +93,7 @@ run_session(struct connect_task *t, bool *good, struct connect_error *e)
 	} else {
 		*good = connect_fail(&s->context.error, "%s", connect_connector_report(&s->connector));
 	}
+	store_tracked(t);
 	*e = s->context.error;
 	connect_context_free(&s->context);
 	connect_connector_close(&s->connector);
@@ -188,6 +204,11 @@ connect_session_wait(struct connect_session *s, struct host_watch *watch, uint32
 	rk_assert(count < HOST_WATCHES_MAX);
 	for (uint32_t i = 0; i < count; i++)
 		all[i + 1] = watch[i];
+	if (s->task->unstored.count > 0) {
+		until_ms = rk_min(until_ms, s->task->stored_ms + TRACK_BATCH_MS);
+		if (host_clock_ms() >= s->task->stored_ms + TRACK_BATCH_MS)
+			store_tracked(s->task);
+	}
 	host_fd_wait(all, count + 1, until_ms);
 	for (uint32_t i = 0; i < count; i++)
 		watch[i] = all[i + 1];
@@ -285,7 +306,10 @@ connect_session_track(struct connect_session *s, const char *topic, int64_t now_
 
 	if (!t->runtime->settings->tracks_topics)
 		return;
+	if (now_ms >= t->stored_ms + TRACK_BATCH_MS || t->unstored.count >= 256)
+		store_tracked(t);
 	if (t->tracked_ms == 0 || now_ms - t->tracked_ms > TRACK_AGAIN_MS) { /* a user may have reset the topics */
+		store_tracked(t);
 		rk_arena_reset(a);
 		t->tracked = rk_set_make(a, 64);
 		t->tracked_ms = now_ms;
@@ -303,6 +327,8 @@ connect_session_track(struct connect_session *s, const char *topic, int64_t now_
 	connect_put_member_int(&b, "task", t->index);
 	connect_put_member_int(&b, "discoverTimestamp", host_wall_ns() / 1000000);
 	connect_put_text(&b, "}}");
-	if (!connect_table_put_one(t->runtime->statuses, key.at, connect_buffer_finish(&b, a), &e))
-		rk_say(RK_WARN, "Task %s cannot record that it uses the topic %s: %s", t->id, topic, e.text);
+	struct connect_entry entry = { key, .value = connect_buffer_finish(&b, a) };
+	connect_append(a, t->unstored.at, t->unstored.count) = entry;
+	if (now_ms >= t->stored_ms + TRACK_BATCH_MS)
+		store_tracked(t);
 }

@@ -39,7 +39,8 @@ struct connect_task {
 	int64_t delay_max_ms; /* between retries */
 	struct rk_arena tracked_arena;
 	struct rk_set tracked; /* topics that were recorded since tracked_ms */
-	int64_t tracked_ms;
+	struct connect_entries unstored; /* tracked topics that wait to share a write */
+	int64_t tracked_ms, stored_ms;
 };
 
 struct connect_task *connect_task_start(struct connect_runtime *, const char *name, int32_t index,

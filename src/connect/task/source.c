@@ -1,47 +1,48 @@
 /* source.c - a source task's session: it polls the plugin, sends the records and commits the offsets.
  *
  * A commit takes the checkpoints, waits until Kafka has acknowledged every record, stores the offsets, and only
- * then tells the plugin. With exactly-once, the records and the offsets are one transaction. Any failed send ends
+ * then tells the plugin. With exactly-once, the records and the offsets are one transaction. A failed producer ends
  * the session without a commit, so no offset can pass a missing record. */
-#include "src/connect/kafka/client.h"
+#include "base/list.h"
+#include "src/connect/kafka/producer.h"
 #include "src/connect/kafka/topic_log.h"
 #include "src/connect/task/offsets.h"
 #include "src/connect/task/runner.h"
 
 enum {
-	BUFFER_BYTES = 4 << 20, /* of unacknowledged records, unless buffer.memory is set */
-	RECORD_OVERHEAD = 300,
-	STEP_MS = 100, /* the longest wait in librdkafka */
-	LINGER_MS = 300000, /* see await_delivery */
-	STALLED_MS = 5000,
-	POLL_TRANSACTION_MS = 100,
-	/* A snapshot is one transaction, so this is the brokers' default limit; Java's default is the fallback. */
-	LONG_TRANSACTION_MS = 900000,
-	SHORT_TRANSACTION_MS = 60000
+	/* Unless buffer.memory is set, the memory for unacknowledged records grows with the topics, so that batches fill. */
+	BUFFER_BYTES_MIN = 4 << 20,
+	BUFFER_BYTES_MAX = 32 << 20,
+	TOPIC_BUFFER_BYTES = 32 << 10,
+	FLUSH_BYTES = 900000,
+	STEP_MS = 100, /* the longest wait for the producer, and the longest time that a record waits for others */
+	WARNING_MS = 30000,
+	POLL_TRANSACTION_MS = 100
 };
 
 struct topic {
 	struct rk_node node;
 	struct rk_str name;
-	rd_kafka_topic_t *handle;
+	struct connect_producer_topic *handle;
 	int64_t tracked_ms;
 };
 
 struct source {
-	struct connect_client producer; /* must be first */
+	struct connect_producer *producer;
+	struct connect_progress progress; /* its pending bytes include the records that were added since */
+	struct connect_admin admin;
 	struct connect_session *session;
 	struct connect_error *error;
 	struct connect_offsets offsets;
 	struct rk_map topics;
 	struct connect_buffer key, value, header;
-	int64_t unacknowledged_bytes, buffer_bytes;
+	struct rk_arena headers;
+	int64_t unflushed_bytes;
+	int64_t buffer_bytes; /* 0: it is not configured */
 	int64_t now_ms, next_commit_ms, interval_ms;
-	int64_t next_flush_ms;
-	int64_t waiting_since_ms; /* for a delivery; 0: it does not wait */
-	bool is_stalled;          /* the status says so */
+	int64_t next_flush_ms, next_warning_ms;
 	bool exactly_once, commits_each_poll;
 	int64_t transaction_started_ms; /* 0: none is open */
-	int64_t transaction_timeout_ms;
 	bool *is_ours; /* for each offset: this session has set it */
 	uint32_t ours_count;
 };
@@ -57,40 +58,11 @@ source_of(struct connect_session *s)
 static bool
 is_healthy(struct source *src)
 {
-	if (src->producer.has_failed) {
-		*src->error = src->producer.failure;
+	if (src->progress.has_failed) {
+		*src->error = src->progress.error;
 		return connect_wrap(src->error, "Cannot write to Kafka");
 	}
 	return connect_session_is_owner(src->session) || connect_retry(src->error, "Another worker may have taken the task");
-}
-
-static bool
-is_record_error(rd_kafka_resp_err_t code)
-{
-	return code == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || code == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE;
-}
-
-static void
-on_delivery(rd_kafka_t *handle, const rd_kafka_message_t *m, void *client)
-{
-	struct source *src = client;
-	char text[600];
-
-	(void)handle;
-	src->waiting_since_ms = 0;
-	if (src->is_stalled)
-		connect_session_started(src->session);
-	src->is_stalled = false;
-	src->unacknowledged_bytes -= (intptr_t)m->_private;
-	if (m->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-		if (m->_private != NULL) /* it is no offset */
-			connect_session_count(src->session, CONNECT_METRIC_WRITTEN);
-		return;
-	}
-	/* The brokers reject whole batches, so errors.tolerance must not skip these records. */
-	snprintf(text, sizeof text, "Topic %s: %s%s", rd_kafka_topic_name(m->rkt), rd_kafka_err2str(m->err),
-	    is_record_error(m->err) ? ". Raise the topic's max.message.bytes, or lower producer.override.batch.size" : "");
-	connect_client_note_failure(&src->producer, m->err, text);
 }
 
 static bool
@@ -101,34 +73,35 @@ keep_waiting(struct source *src)
 	return is_healthy(src);
 }
 
-/* Sends the batches that are not full. True: all records were delivered. */
-static bool
-flush_briefly(struct source *src)
+static void
+report_stall(struct source *src)
 {
-	src->next_flush_ms = host_clock_ms() + STEP_MS;
-	return rd_kafka_flush(src->producer.handle, 1) == RD_KAFKA_RESP_ERR_NO_ERROR;
+	struct connect_error e = src->progress.error;
+
+	connect_wrap(&e, "Kafka does not acknowledge the records");
+	connect_session_stalled(src->session, e.text);
+	if (host_clock_ms() < src->next_warning_ms)
+		return;
+	src->next_warning_ms = host_clock_ms() + WARNING_MS;
+	rk_say(RK_WARN, "Task %s is waiting. %s", src->session->id, e.text);
 }
 
-/* Waits a while for a delivery. True: all records were delivered.
- *
- * librdkafka's idempotent producer busy-waits while a batch is due and its partition has a request in flight, so a slow
- * broker would cost a whole core. With a long linger.ms, a batch is only due during these brief flushes. */
-static bool
-await_delivery(struct source *src)
+/* Sends the added records, and waits until fewer bytes than given are pending, or none. */
+static void
+flush(struct source *src, int64_t bytes, int64_t wait_ms)
 {
-	if (flush_briefly(src)) {
-		src->waiting_since_ms = 0;
-		return true;
-	}
-	if (src->waiting_since_ms == 0)
-		src->waiting_since_ms = host_clock_ms();
-	int64_t waited_ms = host_clock_ms() - src->waiting_since_ms;
-	if (waited_ms > STALLED_MS) {
-		src->is_stalled = true;
-		connect_session_stalled(src->session, "Kafka does not acknowledge the records. Check the brokers");
-	}
-	rd_kafka_poll(src->producer.handle, (int)rk_min(waited_ms + 1, STEP_MS));
-	return false;
+	int64_t written = src->progress.written;
+	bool was_stalled = src->progress.is_stalled;
+
+	connect_producer_flush(src->producer);
+	connect_producer_await(src->producer, bytes, host_clock_ms() + wait_ms, &src->progress);
+	src->unflushed_bytes = 0;
+	src->next_flush_ms = host_clock_ms() + STEP_MS;
+	src->session->task->metrics[CONNECT_METRIC_WRITTEN] += src->progress.written - written;
+	if (src->progress.is_stalled && !src->progress.has_failed)
+		report_stall(src);
+	else if (was_stalled)
+		connect_session_started(src->session);
 }
 
 int64_t
@@ -136,114 +109,38 @@ connect_source_send_pending(struct connect_session *s)
 {
 	struct source *src = source_of(s);
 
-	if (src->unacknowledged_bytes > 0 && host_clock_ms() >= src->next_flush_ms)
-		flush_briefly(src);
-	return src->unacknowledged_bytes > 0 ? src->next_flush_ms : INT64_MAX;
+	if (src->progress.pending_bytes > 0 && host_clock_ms() >= src->next_flush_ms)
+		flush(src, 0, 0);
+	return src->progress.pending_bytes > 0 ? src->next_flush_ms : INT64_MAX;
 }
 
 static bool
 drain(struct source *src)
 {
-	while (!await_delivery(src))
-		if (!keep_waiting(src))
-			return false;
-	return is_healthy(src);
-}
-
-/* Repeats a transactional call while librdkafka says that it may be resumed. */
-static bool
-transact(struct source *src, rd_kafka_error_t *(*call)(rd_kafka_t *, int), const char *what, rd_kafka_resp_err_t *code)
-{
-	for (rd_kafka_error_t *error; (error = call(src->producer.handle, 10 * STEP_MS)) != NULL;) {
-		bool again = rd_kafka_error_is_retriable(error);
-		*code = rd_kafka_error_code(error);
-		connect_client_error(src->error, *code, rd_kafka_error_string(error));
-		rd_kafka_error_destroy(error);
-		if (!again)
-			return connect_wrap(src->error, "Cannot %s", what);
-		if (!keep_waiting(src))
-			return false;
-	}
-	return true;
-}
-
-static bool
-begin_transaction(struct source *src)
-{
-	if (!src->exactly_once || src->transaction_started_ms != 0)
-		return true;
-	rd_kafka_error_t *error = rd_kafka_begin_transaction(src->producer.handle);
-	if (error == NULL) {
-		src->transaction_started_ms = host_clock_ms();
-		return true;
-	}
-	connect_retry(src->error, "Cannot begin a transaction: %s", rd_kafka_error_string(error));
-	rd_kafka_error_destroy(error);
-	return false;
-}
-
-static int64_t
-number_of(const struct cmd_props *props, const char *key, int64_t fallback)
-{
-	int64_t n;
-
-	return rk_str_int(rk_str_trim(rk_str_of(cmd_props_get(props, key))), &n) ? n : fallback;
-}
-
-static bool
-open_producer(struct source *src, int64_t transaction_ms)
-{
-	struct connect_session *s = src->session;
-	struct rk_arena *a = &s->connector.arena;
-	struct cmd_props *p = &src->producer.props;
-
-	src->producer = (struct connect_client){ .name = s->id, .delivered = on_delivery };
-	connect_connector_client(&s->connector, "producer", p);
-	src->buffer_bytes = rk_min(number_of(p, "buffer.memory", BUFFER_BYTES), 1 << 30);
-	src->transaction_timeout_ms = number_of(p, "transaction.timeout.ms", transaction_ms);
-	/* The session bounds the queue itself, because librdkafka never accepts a record that is larger than its limit. */
-	cmd_props_set(p, "buffer.memory", "2000000000");
-	cmd_props_set(p, "queue.buffering.max.messages", "10000000");
-	connect_props_default(p, "client.id", connect_print(a, "connector-producer-%s", s->id));
-	connect_props_default(p, "max.request.size", "1048576");
-	cmd_props_set(p, "linger.ms", connect_print(a, "%" PRId64, rk_min(LINGER_MS, src->transaction_timeout_ms / 2)));
-	connect_props_default(p, "sticky.partitioning.linger.ms", "200"); /* its default follows linger.ms */
-	if (!cmd_props_true(p, "partitioner.ignore.keys", false))
-		cmd_props_set(p, "partitioner", "murmur2_random");
-	/* An offset is only stored for acknowledged records, in order, so these are not the user's to weaken. */
-	cmd_props_set(p, "acks", "all");
-	cmd_props_set(p, "enable.idempotence", "true");
-	cmd_props_set(p, "retries", "2147483647");
-	cmd_props_set(p, "max.in.flight.requests.per.connection", "5");
-	cmd_props_set(p, "delivery.timeout.ms",
-	    connect_print(a, "%" PRId64, src->exactly_once ? src->transaction_timeout_ms : 0));
-	if (src->exactly_once) {
-		cmd_props_set(p, "transactional.id", connect_connector_transactional_id(&s->connector, s->index));
-		cmd_props_set(p, "transaction.timeout.ms", connect_print(a, "%" PRId64, src->transaction_timeout_ms));
-	}
-	return connect_client_open(&src->producer, src->error);
+	do
+		flush(src, 0, STEP_MS);
+	while (!src->progress.is_settled && keep_waiting(src));
+	return is_healthy(src) && src->progress.is_settled;
 }
 
 /* With exactly-once this fences the task's predecessor, so the offsets must be read afterwards. */
 static bool
 start_producer(struct source *src)
 {
-	struct connect_task *t = src->session->task;
-	rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
+	struct connect_session *s = src->session;
+	struct connect_task *t = s->task;
+	struct cmd_props props = { 0 };
 
-	if (!open_producer(src, LONG_TRANSACTION_MS))
-		return false;
-	if (!src->exactly_once)
-		return true;
-	if (!transact(src, rd_kafka_init_transactions, "initialize transactions", &code)) {
-		if (code != RD_KAFKA_RESP_ERR_INVALID_TRANSACTION_TIMEOUT)
-			return false;
-		connect_client_close(&src->producer);
-		if (!open_producer(src, SHORT_TRANSACTION_MS)
-		    || !transact(src, rd_kafka_init_transactions, "initialize transactions", &code))
-			return false;
-	}
-	return t->runtime->is_current(t->runtime, t->name, t->version, src->error);
+	connect_connector_client(&s->connector, "producer", &props);
+	connect_props_default(&props, "client.id", connect_print(&s->connector.arena, "connector-producer-%s", s->id));
+	src->buffer_bytes = rk_min(connect_props_number(&props, "buffer.memory", 0), 1 << 30);
+	src->producer = connect_producer_open(&props,
+	    src->exactly_once ? connect_connector_transactional_id(&s->connector, s->index) : NULL,
+	    &t->runtime->lease_until_ms,
+	    src->error);
+	cmd_props_free(&props);
+	return src->producer != NULL
+	    && (!src->exactly_once || (drain(src) && t->runtime->is_current(t->runtime, t->name, t->version, src->error)));
 }
 
 /* --- sending */
@@ -274,19 +171,22 @@ add_topic(struct source *src, struct rk_str name)
 	struct topic *t = connect_new(&c->arena, struct topic);
 
 	t->name = rk_arena_str(&c->arena, name);
-	flush_briefly(src); /* creating a topic can take seconds */
-	if (!connect_connector_create_topic(c, t->name.at, src->error))
-		return NULL;
-	if ((t->handle = rd_kafka_topic_new(src->producer.handle, t->name.at, NULL)) == NULL) {
-		connect_client_error(src->error, rd_kafka_last_error(), NULL);
-		return NULL;
-	}
+	t->handle = connect_producer_topic(src->producer, t->name.at);
 	rk_map_add(&src->topics, &t->node, rk_hash(name.at, (size_t)name.len, 0));
-	/* Otherwise librdkafka may look up the leaders only at its next scan, a second later. */
-	const struct rd_kafka_metadata *metadata;
-	if (rd_kafka_metadata(src->producer.handle, 0, t->handle, &metadata, 10 * STEP_MS) == RD_KAFKA_RESP_ERR_NO_ERROR)
-		rd_kafka_metadata_destroy(metadata);
 	return t;
+}
+
+static bool
+create_topic(struct source *src, const struct topic *t)
+{
+	struct connect_attempts attempts = { 0 };
+	bool good;
+
+	do {
+		connect_source_send_pending(src->session);
+		good = connect_connector_create_topic(&src->session->connector, &src->admin, t->name.at, src->error);
+	} while (connect_session_again(src->session, good, &attempts));
+	return good && keep_waiting(src);
 }
 
 /* Returns the null string for a null, and also after an error, which sets *good to false. */
@@ -305,14 +205,8 @@ encode(struct source *src, const struct connect_converter *v, struct connect_dat
 	return is_null || !*good ? RK_STR_NULL : connect_buffer_str(b);
 }
 
-struct message {
-	struct rk_str key, value;
-	rd_kafka_headers_t *headers;
-	int64_t bytes;
-};
-
 static bool
-convert(struct source *src, const struct connect_record *r, struct message *m, struct connect_failure *f)
+convert(struct source *src, const struct connect_record *r, struct connect_message *m, struct connect_failure *f)
 {
 	const struct connect_connector *c = &src->session->connector;
 	bool good;
@@ -327,47 +221,35 @@ convert(struct source *src, const struct connect_record *r, struct message *m, s
 	if (!good)
 		return false;
 	*f = (struct connect_failure){ "HEADER_CONVERTER", c->header.plugin->name, r };
-	m->bytes = RECORD_OVERHEAD + (int64_t)m->key.len + m->value.len;
-	m->headers = r->header_count == 0 ? NULL : rd_kafka_headers_new(r->header_count);
+	rk_arena_reset(&src->headers);
+	m->header_count = r->header_count;
+	m->headers = connect_alloc(&src->headers, r->header_count, sizeof *m->headers);
 	for (uint32_t i = 0; good && i < r->header_count; i++) {
 		struct rk_str value = encode(src, &c->header, r->headers[i].datum, &src->header, &good);
-		rd_kafka_header_add(m->headers, r->headers[i].name.at, r->headers[i].name.len, value.at, rk_max(value.len, 0));
-		m->bytes += r->headers[i].name.len + value.len;
+		m->headers[i] = (struct kp_pair){ r->headers[i].name, rk_arena_str(&src->headers, value) };
 	}
 	return good;
 }
 
-/* librdkafka takes the headers if this succeeds. */
-static rd_kafka_resp_err_t
-produce(struct source *src, rd_kafka_topic_t *topic, int32_t partition, int64_t timestamp_ms, struct message *m)
+static bool
+await_room(struct source *src)
 {
-	const rd_kafka_vu_t fields[] = {
-		{ RD_KAFKA_VTYPE_RKT, .u.rkt = topic },
-		{ RD_KAFKA_VTYPE_PARTITION, .u.i32 = partition < 0 ? RD_KAFKA_PARTITION_UA : partition },
-		{ RD_KAFKA_VTYPE_MSGFLAGS, .u.i = RD_KAFKA_MSG_F_COPY },
-		{ RD_KAFKA_VTYPE_KEY, .u.mem = { (void *)m->key.at, (size_t)rk_max(m->key.len, 0) } },
-		{ RD_KAFKA_VTYPE_VALUE, .u.mem = { (void *)m->value.at, (size_t)rk_max(m->value.len, 0) } },
-		{ RD_KAFKA_VTYPE_TIMESTAMP, .u.i64 = rk_max(timestamp_ms, 0) }, /* 0 is now */
-		{ RD_KAFKA_VTYPE_OPAQUE, .u.ptr = (void *)(intptr_t)m->bytes },
-		{ RD_KAFKA_VTYPE_HEADERS, .u.headers = m->headers },
-	};
-	rd_kafka_error_t *error = rd_kafka_produceva(src->producer.handle, fields, rk_countof(fields) - (m->headers == NULL));
+	int64_t limit = src->buffer_bytes > 0
+	    ? src->buffer_bytes
+	    : rk_min(BUFFER_BYTES_MIN + (int64_t)src->topics.count * TOPIC_BUFFER_BYTES, BUFFER_BYTES_MAX);
 
-	if (error == NULL) {
-		m->headers = NULL;
-		src->unacknowledged_bytes += m->bytes;
-		return RD_KAFKA_RESP_ERR_NO_ERROR;
+	if (src->unflushed_bytes >= rk_max(FLUSH_BYTES, limit / 5))
+		flush(src, 0, 0);
+	while (src->progress.pending_bytes >= limit) {
+		flush(src, limit, STEP_MS);
+		if (!keep_waiting(src))
+			return false;
 	}
-	rd_kafka_resp_err_t code = rd_kafka_error_code(error);
-	rd_kafka_error_destroy(error);
-	rd_kafka_poll(src->producer.handle, 0); /* a failed delivery is the better explanation */
-	if (is_healthy(src))
-		connect_client_error(src->error, code, NULL);
-	return code;
+	return true;
 }
 
 static bool
-send_record(struct source *src, const struct connect_record *r, struct message *m)
+send_record(struct source *src, const struct connect_record *r, struct connect_message *m)
 {
 	struct connect_failure failure = { "KAFKA_PRODUCE", "org.apache.kafka.clients.producer.KafkaProducer", r };
 	struct topic *t = known_topic(src, r->topic);
@@ -376,47 +258,35 @@ send_record(struct source *src, const struct connect_record *r, struct message *
 		connect_fail(src->error, "A topic name must have 1 to 249 letters, digits, dots, underscores or hyphens");
 		return connect_session_tolerate(src->session, failure);
 	}
-	if (t == NULL && (t = add_topic(src, r->topic)) == NULL)
+	if (t == NULL && !create_topic(src, t = add_topic(src, r->topic)))
 		return false;
 	if (t->tracked_ms != src->now_ms) {
 		t->tracked_ms = src->now_ms;
 		connect_session_track(src->session, t->name.at, src->now_ms);
 	}
-	for (int waits = 0; src->unacknowledged_bytes > 0 && src->unacknowledged_bytes + m->bytes > src->buffer_bytes;
-	     waits++) {
-		/* The first wait leaves batches to fill. Later ones also send those that linger. */
-		if (waits == 0)
-			rd_kafka_poll(src->producer.handle, 10);
-		else
-			await_delivery(src);
-		if (!keep_waiting(src))
-			return false;
-	}
-	if (!begin_transaction(src))
-		return false;
-	rd_kafka_resp_err_t code = produce(src, t->handle, r->partition, r->timestamp_ms, m);
-	if (!is_record_error(code) || src->producer.has_failed)
-		return code == RD_KAFKA_RESP_ERR_NO_ERROR;
-	connect_fail(src->error,
-	    "It has about %" PRId64 " bytes. Raise producer.override.max.request.size and the topic's max.message.bytes",
-	    m->bytes);
-	return connect_session_tolerate(src->session, failure);
+	m->partition = r->partition;
+	m->timestamp_ms = r->timestamp_ms;
+	int64_t bytes = connect_producer_add(src->producer, t->handle, m, src->error);
+	if (bytes == 0)
+		return connect_session_tolerate(src->session, failure);
+	src->unflushed_bytes += bytes;
+	src->progress.pending_bytes += bytes;
+	if (src->exactly_once && src->transaction_started_ms == 0)
+		src->transaction_started_ms = host_clock_ms();
+	return await_room(src);
 }
 
 bool
 connect_source_emit(struct connect_session *s, struct connect_record *r)
 {
 	struct connect_failure failure = { "TRANSFORMATION", NULL, r };
-	struct message m = { 0 };
+	struct connect_message m = { 0 };
 
 	connect_session_count(s, CONNECT_METRIC_READ);
 	r->offset = -1;
 	bool good = connect_chain_apply(&s->connector.chain, &s->context, r, &failure.class_name)
 	    && (r->is_dropped || convert(source_of(s), r, &m, &failure));
-	good = !good ? connect_session_tolerate(s, failure) : r->is_dropped || send_record(source_of(s), r, &m);
-	if (m.headers != NULL)
-		rd_kafka_headers_destroy(m.headers);
-	return good;
+	return !good ? connect_session_tolerate(s, failure) : r->is_dropped || send_record(source_of(s), r, &m);
 }
 
 /* --- offsets */
@@ -475,18 +345,19 @@ find_overwritten(struct source *src)
 static bool
 commit_transaction(struct source *src, struct connect_entries changes)
 {
-	rd_kafka_topic_t *topic = rd_kafka_topic_new(src->producer.handle, src->offsets.topic, NULL);
+	struct topic *t = known_topic(src, rk_str_of(src->offsets.topic));
 	int32_t partitions = connect_table_partitions(connect_offsets_primary(&src->offsets));
-	rd_kafka_resp_err_t code;
-	bool good = topic == NULL ? connect_client_error(src->error, rd_kafka_last_error(), NULL) : begin_transaction(src);
 
-	for (uint32_t i = 0; good && i < changes.count; i++)
-		good = produce(src, topic, connect_key_partition(changes.at[i].key, partitions), -1,
-		           &(struct message){ changes.at[i].key, changes.at[i].value, NULL, 0 })
-		    == RD_KAFKA_RESP_ERR_NO_ERROR;
-	if (topic != NULL)
-		rd_kafka_topic_destroy(topic);
-	if (!good || !drain(src) || !transact(src, rd_kafka_commit_transaction, "commit the transaction", &code))
+	if (t == NULL)
+		t = add_topic(src, rk_str_of(src->offsets.topic));
+	for (uint32_t i = 0; i < changes.count; i++) {
+		struct connect_message m = { connect_key_partition(changes.at[i].key, partitions), -1, changes.at[i].key,
+			changes.at[i].value, .is_uncounted = true };
+		if (connect_producer_add(src->producer, t->handle, &m, src->error) == 0)
+			return connect_wrap(src->error, "Cannot store an offset");
+	}
+	connect_producer_commit(src->producer);
+	if (!drain(src))
 		return false;
 	src->transaction_started_ms = 0;
 	connect_offsets_stored(&src->offsets);
@@ -546,7 +417,7 @@ static int64_t
 commit_due_ms(struct source *src, bool is_idle)
 {
 	int64_t started_ms = src->transaction_started_ms;
-	int64_t latest_ms = started_ms == 0 ? INT64_MAX : started_ms + src->transaction_timeout_ms / 4 * 3;
+	int64_t latest_ms = started_ms == 0 ? INT64_MAX : started_ms + src->progress.transaction_timeout_ms / 4 * 3;
 
 	if (!may_commit(src))
 		return latest_ms;
@@ -574,11 +445,9 @@ step(struct source *src)
 		return connect_source_commit(s);
 	}
 	/* While an idle source waits for acknowledgements, its next batch accumulates. */
-	bool must_flush = result == CONNECT_POLL_IDLE && src->unacknowledged_bytes > 0;
+	bool must_flush = result == CONNECT_POLL_IDLE && src->progress.pending_bytes > 0;
 	if (must_flush)
-		await_delivery(src);
-	else
-		rd_kafka_poll(src->producer.handle, 0);
+		flush(src, 0, STEP_MS);
 	connect_source_send_pending(s);
 	if (!is_healthy(src))
 		return false;
@@ -607,15 +476,6 @@ run_plugin(struct source *src)
 	return good;
 }
 
-/* An open transaction would block read_committed consumers until its timeout. If this fails, the next session ends
- * it. */
-static void
-abort_transaction(struct source *src)
-{
-	if (src->transaction_started_ms != 0)
-		rd_kafka_error_destroy(rd_kafka_abort_transaction(src->producer.handle, 20 * STEP_MS));
-}
-
 bool
 connect_source_run(struct connect_session *s)
 {
@@ -633,14 +493,15 @@ connect_source_run(struct connect_session *s)
 	    : s->connector.settings->flush_interval_ms;
 	src->now_ms = host_clock_ms();
 	src->next_commit_ms = src->now_ms + src->interval_ms;
+	src->headers = CONNECT_ARENA;
+	connect_connector_admin(&s->connector, "admin", &src->admin);
 	bool good = start_producer(src)
 	    && connect_offsets_open(&src->offsets, &s->connector, s->task->name, s->task->runtime->offsets, src->error)
 	    && run_plugin(src);
-	abort_transaction(src);
-	for (struct rk_node *n = rk_map_walk(&src->topics, NULL); n != NULL; n = rk_map_walk(&src->topics, n))
-		rd_kafka_topic_destroy(rk_of(n, struct topic, node)->handle);
+	connect_producer_close(src->producer);
+	connect_admin_free(&src->admin);
 	rk_map_free(&src->topics);
-	connect_client_close(&src->producer);
+	rk_arena_free(&src->headers);
 	connect_offsets_close(&src->offsets);
 	connect_buffer_free(&src->key);
 	connect_buffer_free(&src->value);

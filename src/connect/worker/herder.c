@@ -237,7 +237,7 @@ prepare_topic(struct connect_herder *h, struct connect_admin *admin, const char 
 	struct cmd_props given = { 0 }, configs = { 0 };
 	struct connect_topic topic = { connect_config_text(&config, connect_print(a, "%s.storage.topic", store)),
 		store[0] == 'c' ? 1 : (int32_t)connect_config_int(&config, connect_print(a, "%s.storage.partitions", store)),
-		(int32_t)connect_config_int(&config, connect_print(a, "%s.storage.replication.factor", store)), &configs };
+		(int32_t)connect_config_int(&config, connect_print(a, "%s.storage.replication.factor", store)), .configs = &configs };
 
 	connect_props_take(&given, config.props, connect_print(a, "%s.storage.", store));
 	for (uint32_t i = 0; i < given.count; i++)

@@ -7,8 +7,8 @@
 
 static char **original; /* the environment before any variable was hidden */
 
-static char **
-variables(void)
+char **
+host_variables(void)
 {
 	return original != NULL ? original : environ;
 }
@@ -32,7 +32,7 @@ host_variables_get(const char *name)
 {
 	size_t len = strlen(name);
 
-	for (char **entry = variables(); *entry != NULL; entry++)
+	for (char **entry = host_variables(); *entry != NULL; entry++)
 		if (strncmp(*entry, name, len) == 0 && (*entry)[len] == '=')
 			return *entry + len + 1;
 	return NULL;
@@ -57,7 +57,7 @@ spawn(int *pid, const int streams[3], const char *const *argv, const char *direc
 		posix_spawn_file_actions_adddup2(&actions, streams[i], i);
 	posix_spawn_file_actions_addclosefrom_np(&actions, 3);
 	posix_spawn_file_actions_addchdir_np(&actions, directory);
-	int error = posix_spawnp(pid, argv[0], &actions, &attributes, (char *const *)argv, variables());
+	int error = posix_spawnp(pid, argv[0], &actions, &attributes, (char *const *)argv, host_variables());
 	posix_spawn_file_actions_destroy(&actions);
 	posix_spawnattr_destroy(&attributes);
 	return error;

@@ -14,6 +14,7 @@ void host_process_ready(void);                                /* notifies system
  * processes and host_variables_get still get them. */
 void host_variables_hide(bool (*is_hidden)(const char *entry));
 const char *host_variables_get(const char *name); /* NULL: it is not set */
+char **host_variables(void); /* the environment, with the hidden variables */
 const char *host_machine_name(struct rk_arena *);
 
 int64_t host_clock_ms(void); /* monotonic; it includes the time that the machine was suspended */

@@ -81,6 +81,21 @@ def java_plugins():
     return sh(f"{INTEROP}/kafka/connect-plugins").strip()
 
 
+def start_all(t):
+    os.environ["CONNECT_JAVA_OPTS"] = ""  # all of the JIT compiler, and the default collector
+    # The broker acknowledges as Kafka does. Otherwise Java's small batches would each wait for an fsync.
+    broker = t.start(*QUICK_GROUPS, kind="caching")
+    os.chmod(".", 0o711)  # PostgreSQL runs as another user.
+    t.enter_context(contextlib.chdir(broker.folder))
+    pg, client = Postgres(POSTGRES_PORT), t.enter_context(broker.connect())
+    t.callback(pg.crash)
+    configs = {"offset.flush.interval.ms": None, "offset.storage.partitions": None, "status.storage.partitions": None}
+    plugins, began = java_plugins() if t.kind == "kafka" else None, time.monotonic()
+    process = Worker(broker.address, WORKER_PORT, t.kind, plugins, configs).start()
+    t.callback(process.stop)
+    return process, pg, broker, client, time.monotonic() - began
+
+
 def figure(name, *goals):
     return Figure(name, "", name, goals)
 
@@ -96,18 +111,8 @@ def phase_figures(phase):
            figure("no connector, CPU %", Goal(0.1))), ("rookery", "kafka"), parameters={"worker": ["default", "tuned"]}, nodes=0, repeat=1,
           download=lambda kinds: "kafka" in kinds and java_plugins())
 def postgres_source(t, worker):
-    os.environ["CONNECT_JAVA_OPTS"] = ""  # all of the JIT compiler, and the default collector
-    # The broker acknowledges as Kafka does. Otherwise Java's small batches would each wait for an fsync.
-    broker = t.start(*QUICK_GROUPS, kind="caching")
-    os.chmod(".", 0o711)  # PostgreSQL runs as another user.
-    t.enter_context(contextlib.chdir(broker.folder))
-    pg, client, rounds, measured = Postgres(POSTGRES_PORT), t.enter_context(broker.connect()), t.count(3), []
-    t.callback(pg.crash)
-    configs = {"offset.flush.interval.ms": None, "offset.storage.partitions": None, "status.storage.partitions": None}
-    plugins, began = java_plugins() if t.kind == "kafka" else None, time.monotonic()
-    process = Worker(broker.address, WORKER_PORT, t.kind, plugins, configs).start()
-    t.callback(process.stop)
-    results = {"ready, s": time.monotonic() - began}
+    process, pg, broker, client, ready = start_all(t)
+    rounds, measured, results = t.count(3), [], {"ready, s": ready}
     for n in range(2 * rounds):
         one = Round(process, pg, broker.node, client, t.new_name())
         measured.append(one.throughput(100 * max(200, t.count(2000)), TUNED if worker == "tuned" else {}))
@@ -116,3 +121,31 @@ def postgres_source(t, worker):
         one.close()
     results |= {name: statistics.median(m[name] for m in measured[rounds:]) for name in measured[0]}
     return results | {"no connector, CPU %": process.cpu_percent(t.seconds(20)), "memory, MiB": process.peak_mib()}
+
+
+@workload("Changes spread over many tables; the kafka column is Debezium",
+          (figure("CPU µs/row", Goal(1 / 3, "kafka")), figure("rows/s", Goal(1, "kafka", at_least=True)), figure("disk bytes/row"),
+           figure("memory, MiB")), ("rookery", "kafka"), parameters={"tables": [500, 2000]}, nodes=0, repeat=1,
+          download=lambda kinds: "kafka" in kinds and java_plugins())
+def postgres_tables(t, tables):
+    """In each round, one transaction inserts into all tables in turn. The clock runs from its commit until every topic has its rows."""
+    process, pg, broker, client, _ = start_all(t)
+    rounds, each, measured = t.count(3), max(1, t.count(50000) // tables), []
+    pg.sql("".join(f"CREATE TABLE t{i} (id int PRIMARY KEY, name text, amount numeric(12,2));" for i in range(tables)))
+    topics = [f"db.public.t{i}" for i in range(tables)]
+    assert all(client.create(topic) == 0 for topic in topics)
+    process.create("in", pg.source("db") | {"poll.interval.ms": 10, "snapshot.mode": "no_data"})
+    assert until(pg.streams, 600), process.output()[-2000:]
+
+    def sample():
+        return time.monotonic(), process.cpu_seconds(), written_bytes(broker.node.process.pid)
+
+    for n in range(2 * rounds):
+        inserts = "".join(f"INSERT INTO t{i} VALUES (g, 'customer ' || g, g / 100.0);" for i in range(tables))
+        pg.sql(f"DO $$BEGIN FOR g IN {n * each + 1}..{(n + 1) * each} LOOP {inserts} END LOOP; END$$")
+        before = sample()
+        for topic in reversed(topics):
+            assert until(lambda: client.end(topic) >= (n + 1) * each, 600), process.output()[-2000:]
+        seconds, cpu, written = ((b - a) / (each * tables) for a, b in zip(before, sample()))
+        measured.append({"CPU µs/row": cpu * 1e6, "rows/s": 1 / seconds, "disk bytes/row": written})
+    return {name: statistics.median(m[name] for m in measured[rounds:]) for name in measured[0]} | {"memory, MiB": process.peak_mib()}

@@ -5,7 +5,8 @@ import re
 import sys
 
 from cluster import ROOKERY, ROOT, sh
-from container import Container, Engine, Sandbox, publish
+from connect_lib import Postgres
+from container import GATEWAY, Container, Engine, Sandbox, publish
 from control_plane import poll, run
 from kubelet import http_status
 from load import PARTITIONS, TOPIC, Load
@@ -22,7 +23,7 @@ class Service:
     def __init__(self, engine, folder, name, definition):
         self.name, self.definition, self.sandbox = name, definition, Sandbox(engine)
         self.log = os.path.join(folder, name + ".log")
-        self.mounts = [(os.path.join(folder, v["source"]), v["target"], False) for v in definition["volumes"]]
+        self.mounts = [(os.path.join(folder, v["source"]), v["target"], False) for v in definition.get("volumes", [])]
         for source, _, _ in self.mounts:
             os.makedirs(source)
             os.chown(source, USER, 0)  # a new volume gets the owner of the image's directory
@@ -34,7 +35,7 @@ class Service:
 
     def start(self):
         env = self.definition["environment"]
-        self.container = Container(self.sandbox, COMMAND, env, self.mounts, USER, USER, self.log)
+        self.container = Container(self.sandbox, self.definition.get("command") or COMMAND, env, self.mounts, USER, USER, self.log)
 
     def healthy(self):
         kind, *command = self.definition["healthcheck"]["test"]
@@ -84,10 +85,41 @@ def check_file(report, engine, name, bootstrap, internal):
         service.sandbox.close()
 
 
+def check_postgres(report, engine):
+    """The machine's PostgreSQL stands in for the image, with the file's arguments and schema."""
+    folder = os.path.join(engine.folder, "postgres")
+    status, output, error = run("docker-compose", "-f", os.path.join(ROOT, "pack/compose/postgres.yaml"), "config", "--format", "json")
+    if not report.check("postgres: docker-compose accepts the file without a warning", status == 0 and not error, error):
+        return
+    project = json.loads(output)
+    node, worker = (Service(engine, folder, name, project["services"][name]) for name in ("rookery", "connect"))
+    for config in worker.definition["configs"]:
+        with open(engine.root + config["target"], "w") as f:
+            f.write(project["configs"][config["source"]]["content"])
+    os.chmod(engine.folder, 0o755)
+    os.chdir(folder)
+    pg = Postgres(5432)
+    pg.sql(project["configs"]["schema"]["content"])
+    pg.crash()
+    with open(pg.data + "/pg_hba.conf", "a") as f:
+        f.write("host all all all trust\n")
+    pg.start("listen_addresses=*", "wal_level=replica", *(a.removeprefix("--") for a in project["services"]["postgres"]["command"][1:]))
+    engine.set_hosts([(node.sandbox.address, "rookery"), (GATEWAY, "postgres")])
+    for service in node, worker:
+        service.start()
+        report.check(f"postgres: {service.name} becomes healthy", poll(service.healthy))
+    status, output = node.container.run("rookery", "console-consumer", "--bootstrap-server", "rookery:19092", "--topic", "shop.public.orders",
+                                        "--from-beginning", "--max-messages", "1", "--timeout-ms", "60000")
+    report.check("postgres: the first event arrives", '"item":"first"' in output, output[-500:])
+    report.check("postgres: the services stop cleanly", [s.container.stop(60) for s in (worker, node)] == [0, 0])
+    pg.crash()
+
+
 def main(folder):
     report, engine = Report("compose"), Engine(folder)
     check_file(report, engine, "single-node", "localhost:9092", "rookery:19092")
     check_file(report, engine, "three-nodes", "localhost:9092,localhost:9192,localhost:9292", "rookery-1:19092")
+    check_postgres(report, engine)
 
 
 if __name__ == "__main__":

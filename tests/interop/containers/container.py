@@ -12,12 +12,12 @@ import subprocess
 import tempfile
 import threading
 
-from cluster import ROOKERY, sh
+from cluster import ROOKERY, ROOT, sh
 from waiting import until
 
 GATEWAY = "127.77.0.1"
-# Essential packages of Debian, and openssl, which ca-certificates in pack/Containerfile depends on.
-IMAGE_PACKAGES = "bash coreutils dash diffutils grep mawk openssl sed".split()
+# Essential packages of Debian, and what pack/Containerfile adds.
+IMAGE_PACKAGES = "bash coreutils curl dash diffutils grep mawk openssl sed".split()
 # Only 127.0.x.x stays local, so that the rest of the loopback range can cross the bridge.
 LOOPBACK = """echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet; ip link set lo up
     ip addr del 127.0.0.1/8 dev lo; ip addr add 127.0.0.1/16 dev lo"""
@@ -47,7 +47,7 @@ class Engine:
         for path in ("usr/bin", "etc"):
             os.makedirs(f"{self.root}/{path}")
         files = sh("dpkg", "-L", *IMAGE_PACKAGES).splitlines()
-        for path in [f for f in files if os.path.dirname(f) in ("/bin", "/usr/bin")] + ["/usr/bin/setpriv", ROOKERY]:
+        for path in [f for f in files if os.path.dirname(f) in ("/bin", "/usr/bin")] + ["/usr/bin/setpriv", ROOKERY, ROOKERY + "-connect-worker"]:
             shutil.copy(path, f"{self.root}/usr/bin")
         os.symlink("mawk", f"{self.root}/usr/bin/awk")
         os.symlink("rookery", f"{self.root}/usr/bin/rookery-server")
@@ -62,6 +62,7 @@ class Engine:
             os.makedirs(f"{root}/{path}")
         for name in ("bin", "lib", "lib64"):
             os.symlink(f"usr/{name}", f"{root}/{name}")
+        os.chmod(shutil.copy(f"{ROOT}/pack/container-run", f"{root}/docker-entrypoint.sh"), 0o755)
         os.symlink("/proc/self/fd", f"{root}/dev/fd")
         mounts = [(self.root + path, path, True) for path in ("/usr/bin", "/etc")]
         mounts += [(path, path, True) for path in ("/usr/lib", "/usr/lib64") if os.path.exists(path)]

@@ -1,5 +1,6 @@
 """The archive needs nothing from its host but glibc 2.34: its commands run in a chroot, as an ordinary user."""
 import contextlib
+import json
 import os
 import re
 import shutil
@@ -12,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from built import dev
+from connect_lib import Postgres
 from debian_root import CACHE, cached, fill_debian, run
 from examples import ROOT, blocks
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY
@@ -59,7 +61,7 @@ def root(request):
 class Chroot:
     def __init__(self, root):
         self.root, self.home, self.path = root, root / HOME[1:], "/usr/bin:/bin"
-        for name in "proc", "dev", "etc", "tmp":
+        for name in "proc", "dev", "etc", "tmp", "var":
             (root / name).mkdir(exist_ok=True)
         (root / "tmp").chmod(0o1777)
         (root / "dev/null").touch()
@@ -115,6 +117,18 @@ def check_contents(check, top):
                 [n for n in cited if Path("/usr/share/common-licenses", n).exists() and not (top / "licenses/common-licenses" / n).is_file()], [])
 
 
+def check_worker(check, box):
+    pg = Postgres(5432)
+    pg.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (7)")
+    box.write("/in.json", json.dumps(pg.source("db", name="in")))
+    says(check, "the Connect worker captures a row", box.sh("""
+        BOOTSTRAP_SERVERS=localhost:9092 CONFIG_STORAGE_TOPIC=c OFFSET_STORAGE_TOPIC=o rookery connect --env /in.json &
+        trap "kill $!; wait" EXIT
+        rookery console-consumer --bootstrap-server localhost:9092 --topic db.public.t --from-beginning --max-messages 1 --timeout-ms 90000
+        """), 0, '"after":{"id":7}')
+    pg.crash()
+
+
 def check_readme(check, box, first_server):
     """The archive's bin stands in for ./build, and `server --dev` for ./dev run."""
     commands = next(block for block in blocks("README", "Run it", "sh") if "console-producer" in block)
@@ -122,6 +136,8 @@ def check_readme(check, box, first_server):
         (box.home / "build").symlink_to(next(Path().glob("rookery-*/bin")))
         box.path = f"{HOME}/build:{box.path}"
         check.equal("the README's first message", box.sh(commands), (0, blocks("README", "Run it", "text")[0]))
+        with contextlib.chdir(box.root / "var"):
+            check_worker(check, box)
         for codec in "gzip", "snappy", "lz4", "zstd":  # the broker decompresses the records of a compacted topic
             says(check, f"records with {codec}", box.sh(f"""
                 rookery topics -b node1:9092 --create --topic {codec} --config cleanup.policy=compact

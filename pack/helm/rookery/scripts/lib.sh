@@ -1,7 +1,7 @@
 # lib.sh - what the scripts in a pod share. The StatefulSet sets POD_NAME and the variables that begin with CHART_.
 # shellcheck shell=bash
 #
-# The image has bash, coreutils, grep, sed, mawk and openssl, but no curl.
+# The image has bash, coreutils, grep, sed, mawk and openssl. Earlier images have no curl.
 set -u -o pipefail
 
 ordinal=${POD_NAME##*-}
