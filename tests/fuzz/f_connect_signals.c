@@ -1,6 +1,15 @@
 /* f_connect_signals.c - any signal or offset is safe, and gives a backlog that fits into an offset and is read back. */
+#include "src/cmd/cmd.h"
 #include "src/connect/postgres/signals/backlog.h"
 #include "tests/fuzz/fuzz.h"
+
+int
+cmd_fail(const struct cmd_args *a, const char *fmt, ...)
+{
+	(void)a;
+	(void)fmt;
+	abort();
+}
 
 static void
 check_round_trip(const struct connect_pg_backlog *b, struct rk_arena *a)
