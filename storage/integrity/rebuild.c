@@ -38,7 +38,6 @@ sync_folder(struct st_log *l)
 {
 	char path[PATH_MAX];
 
-	/* Sync kept: each caller has its reason. */
 	return rk_dir_sync(st_log_env(l), st_log_path(l, path));
 }
 
@@ -117,7 +116,7 @@ st_rebuild_remove_marker(struct st_log *l, int64_t start, int64_t end)
 	char path[PATH_MAX];
 	enum rk_err err = marker_path(l, start, end, path) ? st_dir_unlink(l->dir, path) : RK_KAFKA_STORAGE_ERROR;
 
-	/* Sync kept: a marker that returned after a crash would set the new records aside. */
+	/* A marker that returned after a crash would set the new records aside. */
 	return err == RK_OK ? sync_folder(l) : err;
 }
 

@@ -11,7 +11,7 @@ st_log_set_partial(struct st_log *l, bool partial)
 
 	if (!st_log_file(l, MARK, path))
 		return RK_KAFKA_STORAGE_ERROR;
-	/* Sync kept: without the mark, a crash would leave a partial copy that counts as a whole log. */
+	/* Without the mark, a crash would leave a partial copy that counts as a whole log. */
 	enum rk_err err = partial ? rk_env_spill(st_log_env(l), path, "", 0) : rk_path_remove(st_log_env(l), path);
 	return !partial && err == RK_NOT_FOUND ? RK_OK : err;
 }
