@@ -105,11 +105,6 @@ await_replicas(struct mirror_partition *p)
 static void
 end_truncation(struct mirror_partition *p)
 {
-	const struct core_truncation *t = &p->at->truncation;
-
-	if (core_truncation_due(p->at)
-	    && !check_truncated(p, core_truncation_apply(p->at, (enum kp_truncation)t->pending, t->offset), t->offset))
-		return;
 	if (core_mirror_followed(p->at))
 		mirror_raise_epoch(p);
 	else
@@ -292,6 +287,8 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    "--recover --accept-loss to set them all aside and follow the source.", p->source_start);
 		return;
 	}
+	if (!incomparable && !check_truncated(p, core_truncation_check(p->at, shared), shared))
+		return;
 	RK_RARE("mirror: diverged records are dropped");
 	rk_say(RK_INFO, "Mirror %s: the source does not have offsets %" PRId64 " to %" PRId64 " of %s-%d. They will be "
 	    "dropped, as %s allows.", p->mirror->name, incomparable ? core_start(p->at) : shared, end - 1,

@@ -21,6 +21,12 @@ keeps_records(const struct mirror_partition *p)
 }
 
 bool
+mirror_history_same(const struct mirror_partition *p)
+{
+	return p->history.reported >= 0 && p->history.reported <= rk_max(recorded_history(p), p->history.compared);
+}
+
+bool
 mirror_history_unknown(struct mirror_partition *p)
 {
 	const struct mirror_history *h = &p->history;
@@ -28,7 +34,7 @@ mirror_history_unknown(struct mirror_partition *p)
 	if (!keeps_records(p) || p->source_start != core_end(p->at) || h->has_epoch)
 		return false;
 	if (h->reported >= 0)
-		return h->reported > rk_max(recorded_history(p), h->compared);
+		return !mirror_history_same(p);
 	/* Other sources do not tell a clean election from an unclean one, and every idle partition gets here. */
 	int32_t last = st_log_record_epoch(p->at->log);
 	return p->start_epoch != last && p->source_epoch > rk_max(last, h->compared) && st_log_first_open(p->at->log) >= 0;

@@ -252,6 +252,7 @@ void mirror_verify_remember(struct mirror_partition *, const uint8_t *batch); /*
 bool mirror_verify(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int32_t *pos);
 
 /* --- history.c */
+bool mirror_history_same(const struct mirror_partition *); /* the source has lost nothing since a comparison */
 bool mirror_history_unknown(struct mirror_partition *); /* nothing shows that the source continues this log */
 void mirror_history_compared(struct mirror_partition *);
 bool mirror_history_due(struct mirror_partition *); /* true: a new leader epoch must record the comparison */

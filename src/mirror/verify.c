@@ -153,7 +153,8 @@ on_hole(struct mirror_partition *p, const uint8_t *next)
 		mirror_session_update(p);
 		return false;
 	}
-	if ((p->start_epoch >= 0 ? p->start_epoch : kp_batch_epoch(next)) <= st_log_record_epoch(p->at->log))
+	if ((p->start_epoch >= 0 ? p->start_epoch : kp_batch_epoch(next)) <= st_log_record_epoch(p->at->log)
+	    || mirror_history_same(p))
 		return true;
 	if (is_confirmed(p))
 		mirror_on_incomparable(p, "compaction has removed all records that the source could share with this log");

@@ -89,6 +89,14 @@ START_TEST(the_epochs_suffice_if_compaction_has_removed_all_copied_batches)
 }
 END_TEST
 
+START_TEST(so_does_an_unchanged_history)
+{
+	source.history = 0;
+	compact_all_copied_batches(false);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 8);
+}
+END_TEST
+
 START_TEST(without_those_epochs_the_operator_decides)
 {
 	compact_all_copied_batches(false);
@@ -323,6 +331,7 @@ main(void)
 		no_consent_mixes_a_restored_source_with_the_copy,
 		an_earlier_batch_is_compared_if_compaction_has_removed_the_last,
 		the_epochs_suffice_if_compaction_has_removed_all_copied_batches,
+		so_does_an_unchanged_history,
 		without_those_epochs_the_operator_decides,
 		consent_skips_a_copied_batch_that_the_source_cannot_serve,
 		a_source_whose_log_ends_in_a_gap_is_followed,

@@ -9,8 +9,9 @@
 
 enum { RETRY_MS = 200 };
 
-bool
-core_truncation_due(struct core_partition *p)
+/* True if the log has records that the pending truncation drops, or cannot be opened. */
+static bool
+is_due(struct core_partition *p)
 {
 	const struct core_truncation *t = &p->truncation;
 	const struct meta_mirror_topic *m = p->topic->mirror;
@@ -31,7 +32,17 @@ core_truncation_hides(struct core_partition *p)
 {
 	if (p->truncation.epoch <= 0)
 		return false;
-	return p->leads ? p->truncating : p->follow == NULL || !p->follow->electable || core_truncation_due(p);
+	return p->leads ? p->truncating : p->follow == NULL || !p->follow->electable || is_due(p);
+}
+
+enum rk_err
+core_truncation_check(struct core_partition *p, int64_t offset)
+{
+	struct core_rewind r = { .kind = CORE_TRUNCATE, .offset = offset };
+
+	if (!core_cuts_remote(p, offset))
+		return RK_OK;
+	return p->tier == NULL ? RK_NOT_FOUND : core_of(p)->tiering->prepare_rewind(p, &r, false);
 }
 
 static enum rk_err
@@ -70,7 +81,7 @@ core_truncation_apply(struct core_partition *p, enum kp_truncation kind, int64_t
 	return err;
 }
 
-/* False: try again. If the store has lost the records before the offset, the log must stay readable as it is. */
+/* False: try again. */
 static bool
 prepare(struct core_partition *p)
 {
@@ -80,13 +91,13 @@ prepare(struct core_partition *p)
 	rk_assert(p->leads && p->truncating);
 	if (!c->loaded || c->cut_off || p->restoring) /* until it has registered, the log may be newer than the metadata */
 		return false;
-	if (core_truncation_due(p))
+	if (is_due(p))
 		err = core_truncation_apply(p, (enum kp_truncation)p->truncation.pending, p->truncation.offset);
 	if (err != RK_OK && err != RK_NOT_AT_HAND)
 		rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR, "%s-%d: cannot truncate the log at offset %" PRId64 " for "
 		    "its mirror (%s). Check the disk, its free space, and a tiered topic's store.", p->topic->name.at, p->index,
 		    p->truncation.offset, rk_err_name(err));
-	if (!p->leads || p->broken || (err != RK_OK && err != RK_NOT_FOUND))
+	if (!p->leads || p->broken || err != RK_OK)
 		return false;
 	p->truncating = false;
 	core_begin_epoch(p);

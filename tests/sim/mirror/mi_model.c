@@ -241,6 +241,7 @@ skip_through(struct mi_log *l, struct mi_batch *b)
 		mi.covered[MI_COMPACTED]++;
 	else if (b->base >= l->part->deleted || (l->filled && !l->may_skip && !b->held[l->site->index]))
 		mi_fail(l, "silent gap: the batch at offset %" PRId64 " was skipped", b->base);
+	b->emptied[l->site->index] |= mi_compactable(b); /* a new copy lacks what the former log had */
 	push(l, b);
 }
 
