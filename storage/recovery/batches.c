@@ -72,6 +72,10 @@ check_batches(struct st_check *c, uint32_t at, uint32_t pos, int64_t next)
 	enum rk_err err = RK_OK, replayed = RK_OK;
 
 	rk_assert(at < l->hot->count && next >= s->base);
+	if (next <= l->start && pos < s->bytes) { /* no batch confirms the epochs of deleted records, as in an append */
+		st_epochs_cut_end(&l->hot->epochs, 0);
+		c->epoch = -1;
+	}
 	st_scan_begin(&scan, s, pos, next, true);
 	scan.order.end = at + 1 < l->hot->count ? s[1].base : c->recovery_point;
 	set_adjacent_epochs(l, at, c->epoch, &scan);

@@ -304,6 +304,26 @@ START_TEST(the_first_batch_of_an_emptied_log_replaces_its_epoch)
 	ck_assert_int_eq(st_log_set_start(x.log, 10), RK_OK);
 	fill(1, 1);
 	ck_assert_int_eq(st_log_epoch_at(x.log, 10), 1);
+	sync_all();
+	ck_assert_int_eq(st_log_set_start(x.log, 20), RK_OK);
+	struct rk_str b = log_batch_of(10, 10, 5);
+	uint8_t *after_gap = (uint8_t *)(uintptr_t)b.at;
+	kp_batch_set_base(after_gap, 100);
+	kp_batch_set_epoch(after_gap, 0);
+	ck_assert_int_eq(st_log_append_as_is(x.log, after_gap, (uint32_t)b.len, 0), RK_OK);
+	ck_assert_int_eq(st_log_epoch_at(x.log, 100), 0);
+}
+END_TEST
+
+START_TEST(recovery_replaces_the_epoch_of_an_emptied_log)
+{
+	fill(1, 2);
+	sync_all();
+	ck_assert_int_eq(st_log_set_start(x.log, 10), RK_OK);
+	ck_assert_int_eq(st_dir_save(x.dir), RK_OK);
+	fill(1, 1);
+	scratch_crash();
+	ck_assert_int_eq(st_log_epoch_at(x.log, 10), 1);
 }
 END_TEST
 
@@ -1142,6 +1162,7 @@ main(void)
 	tcase_add_test(c, many_wishes_are_one_round);
 	tcase_add_test(c, the_recovery_point_waits_for_the_epochs);
 	tcase_add_test(c, the_first_batch_of_an_emptied_log_replaces_its_epoch);
+	tcase_add_test(c, recovery_replaces_the_epoch_of_an_emptied_log);
 	tcase_add_test(c, a_failed_sync_breaks_the_log_and_hides_the_tail);
 	tcase_add_test(c, a_full_disk_leaves_nothing_behind);
 	tcase_add_test(c, a_truncation_takes_segments_epochs_and_producers_back);
