@@ -230,4 +230,6 @@ struct rk_str meta_static_min_isr(const struct meta_plan *);
 
 /* The version in which a metadata.version writes this record (facts: a writer must use exactly it). */
 int16_t meta_record_version(int16_t type, int16_t metadata_version);
+/* Keeps new producer IDs apart from those in mirrored batches, or in batches from before a rollback. */
+void meta_skip_producer_ids(struct meta_plan *);
 #endif

@@ -1,5 +1,6 @@
 /* plan.c - records planned together, applied to a transaction that nobody else sees until they are committed. */
 #include "src/meta/image.h"
+#include "src/meta/mirror.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -293,4 +294,16 @@ meta_java_pairs(struct conf_pair *pair, uint32_t count, struct rk_arena *a)
 	meta_java_order(name, count, order, a);
 	for (uint32_t i = 0; i < count; i++)
 		pair[i] = was[order[i]];
+}
+
+void
+meta_skip_producer_ids(struct meta_plan *p)
+{
+	int64_t next = meta_next_producer_id(&p->view);
+	int64_t gap = META_MIRROR_PRODUCER_ID_GAP + (int64_t)(rk_chance(p->env) % (15 * META_MIRROR_PRODUCER_ID_GAP));
+
+	if (next > INT64_MAX / 2) /* after some 500,000 gaps; the rest is left for producers */
+		return;
+	struct kp_producer_ids_record r = { .broker_id = -1, .broker_epoch = -1, .next_producer_id = next + gap };
+	meta_plan_add(p, KP_PRODUCER_IDS_RECORD, &r);
 }

@@ -212,6 +212,8 @@ register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q,
 	if (!same)
 		clean_up(p, q, &old);
 	add_registration(p, q, same ? &old : NULL, *epoch);
+	if (!same && old.broker_epoch >= 0 && q->previous_broker_epoch > old.broker_epoch) /* the metadata was rolled back */
+		meta_skip_producer_ids(p);
 	return RK_OK;
 }
 

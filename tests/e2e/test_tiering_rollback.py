@@ -66,6 +66,18 @@ def test_epochs(check, count):
     check.equal("all records are served", [site.read(topic) for topic in topics], [records(0, 45), records(0, 27)])
 
 
+def test_producer_ids(check, connect):
+    def new_id():
+        with connect(site[1], timeout=60) as c:
+            got = c.ask("init_producer_id", 1, transactional_id=None, transaction_timeout_ms=60000)
+            return got["error_code"] == 0 and [got["producer_id"]]
+    site = start_site()
+    back_up(site)
+    before = until(new_id)
+    roll_back(site)
+    check("no producer ID is used again", until(new_id) > before)
+
+
 def test_untiered(check):
     """The topics were not tiered then, and one would have had its remote records deleted."""
     site, topics = start_site(), {"kept": "false", "unwanted": "false", "disabled": "true"}

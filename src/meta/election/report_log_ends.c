@@ -75,6 +75,8 @@ plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
 			    "records of a later epoch. If the cluster metadata was restored from a backup, repeat the later changes of "
 			    "topics, configs and ACLs.", (int)topic.name.len, topic.name.at, r.partition_id, r.leader_epoch,
 			    in->min_epoch + META_RAISE_MARGIN, q->broker_id);
+		if (!logged)
+			meta_skip_producer_ids(p);
 		logged = true;
 		r.leader_epoch = r.raised_epoch = in->min_epoch + META_RAISE_MARGIN;
 		r.partition_epoch += r.partition_epoch < INT32_MAX;

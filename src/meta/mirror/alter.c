@@ -36,19 +36,6 @@ check_fixed_keys(struct meta_plan *p, struct rk_str mirror, const struct conf_mi
 	return RK_OK;
 }
 
-/* Keeps this cluster's new producer IDs apart from those in mirrored batches. */
-static void
-skip_producer_ids(struct meta_plan *p)
-{
-	int64_t next = meta_next_producer_id(&p->view);
-	int64_t gap = META_MIRROR_PRODUCER_ID_GAP + (int64_t)(rk_chance(p->env) % (15 * META_MIRROR_PRODUCER_ID_GAP));
-
-	if (next > INT64_MAX / 2) /* after some 500,000 mirrors; the rest is left for producers */
-		return;
-	struct kp_producer_ids_record r = { .broker_id = -1, .broker_epoch = -1, .next_producer_id = next + gap };
-	meta_plan_add(p, KP_PRODUCER_IDS_RECORD, &r);
-}
-
 static enum rk_err
 change_settings(struct meta_plan *p, const request *q, const struct conf_pair *change, uint32_t count,
     struct rk_str *why)
@@ -65,7 +52,7 @@ change_settings(struct meta_plan *p, const request *q, const struct conf_pair *c
 		return err;
 	meta_plan_group_begin(p);
 	if (q->action == KP_MIRROR_CREATE)
-		skip_producer_ids(p);
+		meta_skip_producer_ids(p);
 	for (uint32_t i = 0; i < count; i++)
 		meta_mirror_plan_setting(p, q->mirror, change[i].name,
 		    change[i].value.len < 0 ? RK_STR_NULL : rk_str_trim(change[i].value));

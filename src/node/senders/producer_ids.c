@@ -4,8 +4,8 @@
  * A broker holds a block before a producer asks, in case of a controller outage. With separate controllers, the first
  * block is left for the first producer, which gets the ID 0 as in Kafka. All other brokers then request their blocks.
  *
- * Creating a mirror makes the allocator skip a large range. Blocks from before such a gap are dropped, because mirrored
- * batches can have the same IDs. */
+ * A new mirror or a rollback makes the allocator skip a large range. Blocks from before such a gap are dropped, because
+ * existing batches can have the same IDs. */
 #include "base/mem.h"
 #include "protocol/gen/allocate_producer_ids.h"
 #include "src/meta/mirror.h"
