@@ -390,7 +390,7 @@ tier_delete_garbage(struct tier_replica *r)
 
 	if (h == NULL || (h->count == r->chain.count && !r->chain.partial) || is_deleting(r->tier, h))
 		return;
-	if (r->chain.garbage > 0 && committed_start < r->chain.key.start) {
+	if (r->chain.garbage > 0 && committed_start < r->chain.key.start && core_elr_start(r->at) >= r->chain.key.start) {
 		RK_RARE("tier: a deletion waits for the followers' log start");
 		tier_schedule_later(r);
 	}
@@ -400,6 +400,8 @@ tier_delete_garbage(struct tier_replica *r)
 		const struct st_remote_segment *s = &e->segment;
 		/* A later epoch means that this leader is deposed, and its log start says nothing about the segment. */
 		if (tier_is_copying(r, s->id) || st_epochs_last(&s->epochs) > r->at->leader_epoch)
+			continue;
+		if (s->end <= committed_start && tier_outlives_log_start(r, s))
 			continue;
 		choose(&chosen, s, s->end <= committed_start ? BELOW_START : s->state != ST_COPY_STARTED ? KEEP
 		    : e->abandoned ? ABANDONED : is_superseded(r, e) ? SUPERSEDED : KEEP);

@@ -11,7 +11,7 @@ leader_has_work(const struct tier_replica *r)
 	const struct tier_chain *c = &r->chain;
 
 	return tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start || tier_restore_unsaved(r)
-	    || c->key.start < c->uploaders_start
+	    || c->key.start < c->uploaders_start || c->partial
 	    || (r->at->topic->rules.uploads && !st_log_segment_at(r->at->log, c->copied_end).active)
 	    || (h != NULL && (h->count != c->count || r->describing != NULL || r->described_start != c->key.start
 		|| r->described_partitions != r->at->topic->partitions));

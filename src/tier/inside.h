@@ -102,6 +102,7 @@ struct tier_replica {
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */
 	bool audited;            /* this leader has listed all segments since the loss of metadata */
 	bool ever_audited;       /* or at any time in this process */
+	uint64_t audit_after;    /* as copy_after, because absent segments may be put back; 0: there are none */
 	int64_t hole_end;        /* the local log lacks records just below it that the store has */
 	struct tier_rewind *rewind;
 	struct tier_rebuild *rebuild;
@@ -275,6 +276,7 @@ void tier_rebuild_ask(struct tier_replica *); /* for tier_rewind_on_offsets; nee
 void tier_rebuild_leader(struct tier_replica *, const struct st_remote_segment *, int64_t log_start, int64_t end);
 void tier_rebuild_cancel(struct tier_replica *);
 bool tier_needs_recovery(const struct tier_replica *); /* the store may have the records of a hole in its chain */
+bool tier_needs_audit(const struct tier_replica *);    /* or abandoned segments that the catalog lacks */
 bool tier_search_due(const struct tier_replica *);     /* for that or any other reason */
 void tier_recover(struct tier_replica *);
 bool tier_recover_everything(struct tier_replica *); /* for a synced leader without records; true: it is done */
@@ -290,6 +292,9 @@ enum rk_err tier_resume_install(struct tier_replica *, int64_t log_start, int64_
     struct rk_str producers);
 const struct st_branch *tier_branch(const struct tier_replica *); /* the catalog's, if it applies; or NULL */
 struct tier_abandoned tier_abandoned(struct tier_replica *);
+/* Retention has expired the records with a timestamp below ms, and all those of leader epochs below epoch. */
+int64_t tier_abandoned_unexpired(struct tier_replica *, int64_t ms, int32_t epoch); /* their first offset; INT64_MAX */
+bool tier_outlives_log_start(const struct tier_replica *, const struct st_remote_segment *); /* which has passed it */
 bool tier_would_be_abandoned(struct tier_replica *, const struct st_remote_segment *unrecorded);
 void tier_on_restore_request(struct tier_replica *, const struct st_remote_record *); /* any record; r may be NULL */
 bool tier_restore_unsaved(const struct tier_replica *); /* a restore point is due */

@@ -7,6 +7,8 @@
 #include "src/tier/inside.h"
 #include "storage/remote/notes.h"
 
+enum { AUDIT_INTERVALS = 20 };
+
 struct tier_recovery {
 	struct tier_replica *replica;
 	int64_t end; /* of the remote range, when the search began; or TIER_EVERYTHING */
@@ -188,6 +190,19 @@ on_audited(void *arg, bool ok)
 	end_recovery(v);
 }
 
+/* The catalog may have lost a segment's deletion. Nothing is recorded, because the store may be incomplete instead. */
+static void
+note_absent(struct tier_replica *r, const struct st_history *h)
+{
+	r->audit_after = 0;
+	rk_list_each(&h->entries, m) {
+		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
+		e->absent = e->unlisted && e->segment.state == ST_COPY_FINISHED;
+		if (e->absent)
+			r->audit_after = r->tier->probes + AUDIT_INTERVALS;
+	}
+}
+
 static void
 end_search(struct tier_recovery *v)
 {
@@ -195,6 +210,8 @@ end_search(struct tier_recovery *v)
 	const struct tier_chain *c = v->audits && !v->found_other && !r->found_damage ? tier_chain(r) : NULL;
 	char bytes[ST_NOTE_BYTES];
 
+	if (v->audits && tier_history(r) != NULL)
+		note_absent(r, tier_history(r));
 	r->searched_end = v->end;
 	r->unreadable -= v->unreadable;
 	if (c == NULL || !tier_metadata_lost(r)
@@ -215,11 +232,13 @@ examine_next(struct tier_recovery *v)
 
 	while (v->next < v->count && (v->audits || v->unreadable > 0 || v->page[v->next].start < v->end)) {
 		const struct st_listed_segment *listed = &v->page[v->next++];
-		const struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
-		if (e != NULL && e->segment.state != ST_COPY_STARTED)
-			continue;
+		struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
 		if (listed->bytes[ST_OBJECT_LOG] < 0 && listed->bytes[ST_OBJECT_INDEXES] < 0)
 			continue; /* the manifest has arrived after the segment's deletion */
+		if (e != NULL && e->segment.state != ST_COPY_STARTED) {
+			e->unlisted = false;
+			continue;
+		}
 		v->start_lost = e == NULL;
 		v->op = st_remote_describe(r->tier->remote, &id, listed, on_described, v);
 		return;
@@ -245,17 +264,24 @@ tier_needs_recovery(const struct tier_replica *r)
 }
 
 /* The loss of an abandoned segment's records leaves no hole, so it may go unnoticed while the brokers are down. */
-static bool
-needs_audit(const struct tier_replica *r)
+bool
+tier_needs_audit(const struct tier_replica *r)
 {
 	return r->at->leads && !r->audited && r->tier->writable
 	    && (tier_metadata_lost(r) || (tier_branch(r) != NULL && !r->ever_audited));
 }
 
+static bool
+audit_due(const struct tier_replica *r)
+{
+	return tier_needs_audit(r)
+	    || (r->at->leads && r->tier->writable && r->audit_after > 0 && r->tier->probes >= r->audit_after);
+}
+
 bool
 tier_search_due(const struct tier_replica *r)
 {
-	return tier_needs_recovery(r) || needs_audit(r) || (r->unreadable > 0 && r->tier->writable);
+	return tier_needs_recovery(r) || audit_due(r) || (r->unreadable > 0 && r->tier->writable);
 }
 
 static void
@@ -271,7 +297,11 @@ begin(struct tier_replica *r, int64_t end)
 	r->searched_end = 0; /* no hole is passed until the damage is known again */
 	v->end = end;
 	v->unreadable = end != TIER_EVERYTHING && r->tier->writable ? r->unreadable : 0;
-	v->audits = end != TIER_EVERYTHING && needs_audit(r) && tier_chain(r) != NULL;
+	v->audits = end != TIER_EVERYTHING && audit_due(r) && tier_chain(r) != NULL;
+	rk_list_each(&tier_history(r)->entries, m) {
+		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
+		e->unlisted = e->segment.state == ST_COPY_FINISHED;
+	}
 	v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
 }
 

@@ -76,7 +76,7 @@ retained_start(const struct tier_replica *r, const char **reason)
 
 	*reason = start == c->uploaders_start ? "a previous leader has deleted the earlier records"
 					      : "remote storage no longer has the earlier records";
-	int64_t expirable = rk_min(c->copied_end, p->branching ? p->high - 1 : p->high);
+	int64_t expirable = rk_min(c->copied_end, p->high);
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, expirable);
 	int64_t rest = end == 0 || conf->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
 	for (uint32_t i = first; conf->retention_bytes >= 0 && i < end; i++)
@@ -119,6 +119,40 @@ tier_retained_start(const struct tier_replica *r)
 	return start;
 }
 
+/* The latest leader epoch from which on the log has at least that many bytes; or -1. */
+static int32_t
+epoch_of_newest_bytes(const struct tier_replica *r, int64_t bytes)
+{
+	const struct tier_chain *c = &r->chain;
+	uint32_t i = tier_chain_find(c, c->copied_end);
+	int64_t offset = c->copied_end;
+
+	for (bytes -= st_log_bytes_from(r->at->log, offset, NULL); bytes > 0 && i > 0; offset = c->link[i].from)
+		bytes -= own_bytes(&c->link[--i]);
+	return bytes > 0 ? -1 : st_log_epoch_at(r->at->log, rk_min(offset, st_log_end(r->at->log) - 1));
+}
+
+/* Only offsets above the log start can be restored, so it waits until the abandoned records have expired too. */
+static int64_t
+spare_abandoned(struct tier_replica *r, int64_t start)
+{
+	const struct tier_chain *c = &r->chain;
+	int64_t readable = tier_readable_start(r);
+
+	if (start <= readable || tier_needs_audit(r))
+		return readable;
+	if (tier_branch(r) == NULL)
+		return start;
+	const struct st_rules rules = core_shared_retention(r->at);
+	int64_t first = tier_abandoned_unexpired(r,
+	    rules.retention_ms < 0 ? INT64_MIN : rk_expiry_date(r->tier->env) - rules.retention_ms,
+	    rules.retention_bytes < 0 ? -1 : epoch_of_newest_bytes(r, rules.retention_bytes));
+	if (first >= start)
+		return start;
+	uint32_t i = tier_chain_find(c, first);
+	return i == 0 ? readable : rk_max(readable, c->link[i - 1].to);
+}
+
 /* A copy of a cluster may have outdated configs, so only the owner applies them. It goes on while the store is down. */
 void
 tier_expire(struct tier_replica *r)
@@ -128,14 +162,12 @@ tier_expire(struct tier_replica *r)
 
 	if (r->tier->stats.owner != TIER_OWNER_SELF || core_configs_outdated(r->tier->core))
 		return;
-	if (r->at->branching && tier_readable_start(r) > c->key.start) /* that evidence may be another history's */
-		return;
 	if (tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start
 	    && (!tier_sync(r) || tier_needs_recovery(r))) {
 		RK_RARE("tier: retention waits for the search of a hole");
 		return;
 	}
-	int64_t start = retained_start(r, &reason);
+	int64_t start = spare_abandoned(r, retained_start(r, &reason));
 	uint32_t first = tier_chain_find(c, start);
 	if (first < c->count)
 		core_problem_timestamp(r->at, c->link[first].segment->max_ms, c->link[first].to);

@@ -18,6 +18,20 @@ pausing_problem(const struct tier_replica *r)
 	return r->at->leads && r->tier->probes < r->copy_after ? r->problem.text : NULL;
 }
 
+static void
+omit_unexpired(const struct tier_replica *r, struct tier_status *status)
+{
+	rk_list_each(&tier_history(r)->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->start >= status->log_start)
+			break;
+		if (s->end <= status->log_start && tier_outlives_log_start(r, s)) {
+			status->delete_lag_bytes -= s->bytes;
+			status->delete_lag_segments--;
+		}
+	}
+}
+
 bool
 tier_status(struct core_partition *p, struct tier_status *s)
 {
@@ -59,6 +73,8 @@ tier_status(struct core_partition *p, struct tier_status *s)
 	s->remote_segments = chain->count;
 	s->delete_lag_bytes = chain->garbage_bytes;
 	s->delete_lag_segments = chain->garbage;
+	if (chain->garbage > 0)
+		omit_unexpired(r, s);
 	s->copy_lag_bytes = st_log_bytes_from(log, st_log_segment_at(log, chain->copied_end).start, &s->copy_lag_segments)
 	    - s->active_bytes;
 	s->copy_lag_segments--;

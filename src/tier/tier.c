@@ -51,7 +51,7 @@ run_task(struct tier_replica *r)
 	if (r->tier->readable)
 		tier_recover(r);
 	bool leads = r->resume.state == TIER_SERVING && core_check_leader(p, -1) == RK_OK;
-	if ((leads || (p->branching && core_check_leader(p, -1) == RK_OK)) && tier_chain(r) != NULL)
+	if (leads && tier_chain(r) != NULL)
 		tier_expire(r);
 	if (!p->leads && tier_chain(r) != NULL)
 		tier_follow_deletions(r);

@@ -14,6 +14,7 @@ struct st_catalog_entry {
 	struct rk_age age; /* of an unfinished copy */
 	bool abandoned; /* for the broker that began the copy: it will never have a manifest */
 	bool unreadable; /* this broker has once found it missing or damaged */
+	bool unlisted, absent; /* this broker's current listing has not shown it yet; its last complete one did not */
 	struct st_remote_segment segment;
 };
 

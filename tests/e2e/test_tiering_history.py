@@ -9,10 +9,12 @@ import pytest
 from raw import batch
 from test_tiering_repair import NOT_LEADER, ONE_COPY, RESTORE, create, described, diverged, offloaded, remove_folders, serving
 from tiered_site import METADATA, records
-from tiering_lib import configure, copy_of, eventually, says, start_site, store, tool
+from tiering_lib import configure, copy_of, eventually, offset, says, segments, start_site, store, tool
+from tiers import EARLIEST
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
+TIMED_OUT = 7
 CATALOG = [METADATA + "-*", "rookery-remote-metadata"]
 
 
@@ -31,11 +33,13 @@ def test_elected(check):
     check.equal("it completes the restore", site.read("t"), records(0, 40))
 
 
-def dropped_history():
+def dropped_history(first_ms=None):
     """The store has the offsets up to 40, but an unclean election has dropped those from 15 on."""
     site = start_site(3, lines=ONE_COPY)
-    create(site, "t", (1, 2))
-    site.fill("t", 0, 15)
+    create(site, "t", (1, 2), **{"retention.ms": -1, "segment.ms": 2 ** 62})
+    with site.leader("t") as c:
+        for _, value in records(0, 15):
+            assert c.produce("t", batch([value], now=first_ms))[0] == 0
     site[2].term()
     site.fill("t", 15, 45)
     assert offloaded(site, "t", 40)
@@ -117,3 +121,44 @@ def test_unrecorded(check):
     says(check, "which needs consent", tool(site, "--restore", "--topics", "t", "--partition", "0"), 1, "LOSS: .* has won an unclean election")
     says(check, "and then restores", tool(site, *RESTORE), 0, "is restored")
     check.equal("the stored history", site.read("t"), records(0, 40))
+
+
+def test_expiry(check):
+    """The log's records are older than the abandoned ones at their offsets."""
+    site = dropped_history(first_ms=1000)
+    with site.leader("t") as c:
+        for _ in range(30):
+            assert c.produce("t", batch([b"n" * 100], now=1000))[0] == 0
+    assert until(lambda: described(site, "t", "local_start") >= 35)
+    configure(site, "t", "retention.ms=3600000")
+    assert until(lambda: offset(site, "t", EARLIEST) > 0)
+    check("retention stops before the abandoned records", offset(site, "t", EARLIEST) <= 15)
+    configure(site, "t", "retention.bytes=2000")
+    eventually(check, "until enough newer ones have followed them", lambda: offset(site, "t", EARLIEST) >= 35, True)
+
+
+def test_absent(check):
+    site = dropped_history()
+    site.term()
+    gone = [path for start in (20, 30) for path in store.glob(f"p/t-*/0/{start:020}-*")]
+    for path in gone:
+        path.rename(path.name)
+    assert site.start() and site.in_sync(["t"], 2)
+    eventually(check, "only what the store has is reported", lambda: "offsets 15 to 19" in described(site, "t", "status"), True)
+    for path in gone:
+        Path(path.name).rename(path)
+    eventually(check, "objects can be put back", lambda: "offsets 15 to 39" in described(site, "t", "status"), True)
+
+
+def test_eligible(check):
+    """A replica that can be elected cleanly is offline during a deletion."""
+    site = start_site(3, lines=ONE_COPY)
+    create(site, "t", (1, 2), **{"min.insync.replicas": 2})
+    site.fill("t", 0, 25)
+    assert offloaded(site, "t", 20)
+    stored = segments("t")
+    site[2].term()
+    check.equal("the deletion is not confirmed", site.leader("t").delete_records("t", {0: 20}, timeout_ms=1000)[0][0], TIMED_OUT)
+    check.equal("the remote segments stay", segments("t"), stored)
+    assert site[2].start(60)
+    eventually(check, "until that replica has followed", lambda: segments("t"), [])

@@ -6,6 +6,18 @@
 #include "base/logging/rare.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
+#include "src/core/replication/tiering.h"
+
+int64_t
+core_elr_start(const struct core_partition *p)
+{
+	int64_t start = INT64_MAX;
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
+		if (p->set->isr.follower[i].elr)
+			start = rk_min(start, rk_max(p->set->isr.follower[i].start, 0));
+	return start;
+}
 
 int64_t
 core_low(const struct core_partition *p)
@@ -13,6 +25,8 @@ core_low(const struct core_partition *p)
 	int64_t low = p->log == NULL ? 0 : st_log_start_kept(p->log);
 
 	rk_assert(low >= 0 && (p->log == NULL || low <= st_log_start(p->log)));
+	if (p->topic->rules.tiered) /* its remote segments stay that long too */
+		low = rk_min(low, core_elr_start(p));
 	return p->set == NULL ? low : core_isr_low(&p->set->isr, low);
 }
 

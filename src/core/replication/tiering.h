@@ -27,6 +27,7 @@ void core_set_restoring(struct core_partition *, bool restoring, bool branching)
 
 /* The log start that no crash and no clean election can undo. */
 int64_t core_committed_start(const struct core_partition *);
+int64_t core_elr_start(const struct core_partition *); /* the lowest that a member of the ELR may have (low.c) */
 /* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not fetched since
  * since_ms, so it may have more than it has told. */
 int64_t core_others_end(const struct core_partition *, int64_t since_ms);

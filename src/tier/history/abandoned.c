@@ -3,6 +3,8 @@
  * An unclean election leaves such a history, and so does a leader that started at offset 0 although the store had its
  * segments. The leader reports it. rookery tiered-storage --restore --partition gives the partition a new leader epoch,
  * and then asks for one of these segments, with a record in __remote_log_metadata. */
+#include "src/core/partition/offsets.h"
+#include "src/core/upkeep/shared_retention.h"
 #include "src/tier/history/history.h"
 
 /* A log with an older epoch than the segment's has won an unclean election, or else it was restored. */
@@ -78,7 +80,7 @@ tier_abandoned(struct tier_replica *r)
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		int64_t from = abandoned_from(r->at, epochs, s);
-		if (from == s->end)
+		if (from == s->end || (rk_of(m, struct st_catalog_entry, link)->absent && !r->at->restoring))
 			continue;
 		all.start = all.start < 0 ? from : rk_min(all.start, from);
 		all.end = rk_max(all.end, s->end);
@@ -97,6 +99,59 @@ tier_would_be_abandoned(struct tier_replica *r, const struct st_remote_segment *
 
 	s.state = ST_COPY_FINISHED;
 	return epochs != NULL && abandoned_from(r->at, epochs, &s) < s.end;
+}
+
+/* --- Expiry. The log's records at the same offsets may be older, so the log start does not decide it. */
+
+/* A restore gives up all other histories, and so does an epoch jump. */
+static bool
+is_given_up(const struct tier_replica *r, const struct st_remote_segment *s)
+{
+	const struct st_branch *b = tier_branch(r);
+	int32_t last = st_epochs_last(&s->epochs);
+
+	return s->state > ST_COPY_FINISHED || (b != NULL && last < b->restore.leader_epoch)
+	    || st_epoch_jumps(last, r->at->leader_epoch) || core_read_only(r->at);
+}
+
+int64_t
+tier_abandoned_unexpired(struct tier_replica *r, int64_t ms, int32_t epoch)
+{
+	const struct st_history *h = tier_history(r);
+	const struct st_epochs *epochs = epochs_of(r->at);
+	int64_t first = INT64_MAX;
+
+	if (h == NULL || epochs == NULL)
+		return first;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->max_ms < ms || st_epochs_last(&s->epochs) < epoch || is_given_up(r, s))
+			continue;
+		int64_t from = abandoned_from(r->at, epochs, s);
+		first = from < s->end ? rk_min(first, from) : first;
+	}
+	return first;
+}
+
+/* An old log with a high start can win an unclean election. A newer segment of another history then stays until it is
+ * too old, or the log has deleted a still newer record. A log that was empty does not know its own segments. */
+bool
+tier_outlives_log_start(const struct tier_replica *r, const struct st_remote_segment *s)
+{
+	const struct st_branch *b = tier_branch(r);
+	int32_t last = st_epochs_last(&s->epochs);
+
+	if (b == NULL || last >= b->leader_epoch || is_given_up(r, s)
+	    || (b->epochs > 0 && s->end <= st_branch_epoch_end(b, last)))
+		return false;
+	int64_t newer_start = b->end;
+	for (uint32_t i = b->epochs; i-- > 0 && b->epoch[i].epoch > last;)
+		newer_start = b->epoch[i].start;
+	if (core_start(r->at) > newer_start)
+		return false;
+	const struct st_rules rules = core_shared_retention(r->at);
+	return !rules.delete_old || rules.retention_ms < 0 || core_configs_outdated(r->tier->core)
+	    || s->max_ms >= rk_expiry_date(r->tier->env) - rules.retention_ms;
 }
 
 /* --- The operator's request */

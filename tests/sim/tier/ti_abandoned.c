@@ -20,29 +20,28 @@ ignore(struct cl_ask *a, const void *res)
 	(void)res;
 }
 
-/* The command offers only segments that the store has. The catalog may have lost a deletion. */
 static bool
-was_deleted(const struct tier_replica *r, const struct st_remote_segment *s)
+is_stored(const struct tier_replica *r, const struct st_remote_segment *s)
 {
 	char key[ST_REMOTE_KEY];
 
-	for (enum st_remote_object i = 0; i < ST_OBJECTS && ti.lost_until_ms > 0; i++) {
+	for (enum st_remote_object i = 0; i < ST_OBJECTS; i++) {
 		st_remote_key(r->tier->remote, s, i, key);
-		if (ti_object(key)->deleted)
-			return true;
+		if (!ti_object(key)->exists)
+			return false;
 	}
-	return false;
+	return true;
 }
 
 static const struct st_remote_segment *
-newest_abandoned(const struct tier_replica *r, struct tier_abandoned all, bool with_deleted)
+newest_abandoned(const struct tier_replica *r, struct tier_abandoned all)
 {
 	const struct st_remote_segment *best = NULL;
 
 	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		if (s->state == ST_COPY_FINISHED && st_epochs_last(&s->epochs) == all.epoch && (best == NULL || s->end > best->end)
-		    && s->end > all.start && (with_deleted || !was_deleted(r, s)))
+		    && s->end > all.start && is_stored(r, s))
 			best = s;
 	}
 	return best;
@@ -109,7 +108,7 @@ was_dropped(const struct ti_log *l, int64_t offset)
 static void
 check_abandoned(const struct ti_log *l, const struct tier_replica *r, struct tier_abandoned all)
 {
-	const struct st_remote_segment *s = newest_abandoned(r, all, true);
+	const struct st_remote_segment *s = newest_abandoned(r, all);
 
 	if (l->unclean_epoch == 0 || s == NULL || ti_on_path(ti_find(l, all.epoch, s->end - 1)) || !was_dropped(l, all.start)
 	    || !was_dropped(l, all.end - 1))
@@ -130,8 +129,8 @@ ti_restore_abandoned(struct ti_log *l)
 		return false;
 	}
 	check_abandoned(l, p->tier, status.abandoned);
-	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned, false);
-	if (s == NULL)
+	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
+	if (ti.cl->failure[0] != 0)
 		return false;
 	l->survivor = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	if (ti_on_path(l->survivor))
@@ -245,13 +244,13 @@ ti_choose_history(struct ti_log *l)
 
 	if (p == NULL || !p->restoring || !tier_status(p, &status) || !status.undecided)
 		return;
-	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned, false);
+	const struct st_remote_segment *s = newest_abandoned(p->tier, status.abandoned);
 	if (s == NULL || l->settled_epoch >= r.served_unclean_epoch) {
 		ti_fail(l, "leader %d asks for a history, but %s", r.leader, s == NULL ? "offers none" : "that is recorded");
 		return;
 	}
 	cl_tell(ti.cl, "%s: the operator chooses the history that ends at offset %" PRId64, l->name, s->end);
-	l->chosen = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
+	l->survivor = l->chosen = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	struct kp_restore_topic_req q = hand_over(l, p,
 	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, l->chosen) });
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &q, TI_TIMEOUT, ignore, NULL);

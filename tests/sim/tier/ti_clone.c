@@ -12,7 +12,7 @@
 #include "tests/sim/tier/ti_owner.h"
 
 enum { BESIDE, ROLLED_BACK, CLONES };
-enum { TOPIC_RESOURCE = 2 };
+enum { TOPIC_RESOURCE = 2, WRITE_PATIENCE = 200 * MS };
 #define INTERVAL "remote.log.manager.task.interval.ms="
 
 struct file {
@@ -41,6 +41,10 @@ struct clone {
 	const char *settings[TI_SETTINGS + 1];
 	bool stopped, may_write;
 	uint32_t refused; /* one bit for each node ID that has found another owner */
+	bool recent;      /* it is as recent as the last claim; the fields below are for such a clone */
+	int64_t claimed;               /* the generation of its latest tentative claim */
+	uint32_t objectors;            /* one bit for each index of an original broker that could renew ever since */
+	int64_t recorded_us[CL_NODES]; /* when that broker last had no write to the remote metadata pending */
 };
 
 static struct clone *clones[CLONES];
@@ -139,6 +143,10 @@ start_request(struct rk_objects *objects, struct rk_object_request *r)
 	if ((r->verb == RK_OBJECT_PUT || r->verb == RK_OBJECT_DELETE) && !tentative && !e->clone->may_write)
 		cl_fail(&e->clone->cl, "node %d of a clone %s %s", e->store.node->id, r->verb == RK_OBJECT_PUT ? "puts" : "deletes",
 		    r->key);
+	if (tentative && e->clone->claimed <= ti_claim_generation(true))
+		e->clone->objectors = (1u << ti.cl->nodes) - 1;
+	if (tentative)
+		e->clone->claimed = rk_max(e->clone->claimed, claim.generation);
 	ti.covered[TI_CLONE_CLAIM] += tentative && !e->clone->may_write;
 	e->store.objects.start(&e->store.objects, r);
 }
@@ -240,7 +248,7 @@ is_refused(void)
 	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
 
 	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
-		if (n->broker && (c->refused >> n->id & 1) == 0)
+		if (n->broker && !c->stopped && (c->refused >> n->id & 1) == 0)
 			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
 	return true;
 }
@@ -343,6 +351,40 @@ ti_back_up(void)
 		save(&earliest);
 }
 
+/* A renewal needs a running owner, its disk, the remote metadata and the store. */
+static bool
+can_renew(struct clone *c, uint32_t i)
+{
+	const struct cl_node *n = &ti.cl->node[i];
+	const struct tier *t = n->broker && n->state == CL_UP && !node_failed(n->node) ? n->node->shared.tier : NULL;
+	int64_t now_us = ti.cl->sim->now_us;
+
+	if (t == NULL || t->writes.count == 0)
+		c->recorded_us[i] = now_us;
+	return t != NULL && tier_running(t) && t->stats.owner == TIER_OWNER_SELF && n->w.asleep_us <= now_us
+	    && n->w.disk_us <= SIM_DISK_US && tier_loaded(t, NULL) && now_us - c->recorded_us[i] < WRITE_PATIENCE
+	    && now_us >= ti.slow_until_us && (ti.endpoint[i].fault == TI_HEALTHY || now_us >= ti.endpoint[i].until_us);
+}
+
+/* The clone would become the owner, so the operator stops it. Its claim may have made the original read-only. */
+static void
+stop_if_unopposed(struct clone *c)
+{
+	for (uint32_t i = 0; i < ti.cl->nodes; i++)
+		if (!can_renew(c, i))
+			c->objectors &= ~(1u << i);
+	if (c->objectors != 0 || c->claimed == 0)
+		return;
+	if (c->claimed <= ti_claim_generation(true)) {
+		c->claimed = 0;
+		return;
+	}
+	cl_tell(ti.cl, "the original cannot renew its claim, so the clone is stopped");
+	ti.covered[TI_CLONE_STOPPED]++;
+	stop_clone(c);
+	ti_take_ownership(ti.cl);
+}
+
 /* An outdated clone is refused whatever happens to the original. A current one relies on the original's objection. */
 bool
 ti_start_clone(void)
@@ -356,20 +398,22 @@ ti_start_clone(void)
 	bool outdated = ti_claim_generation(true) > early.generation + 1;
 	struct clone *c = start_clone(BESIDE, &early, &early);
 	ti.covered[outdated ? TI_CLONE_OUTDATED : TI_CLONE_CURRENT]++;
-	if (outdated)
-		cl_chaos_start(ti.cl);
-	else if (ti_percent(50)) /* one broker is enough to object */
+	c->recent = !outdated;
+	cl_chaos_start(ti.cl);
+	if (c->recent && ti_percent(50)) /* one broker is enough to object */
 		ti_store_fail(TI_DOWN, ~(1u << cl_some_broker(ti.cl)), 100, ti_below(10 * SECOND));
-	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
+	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)) && !c->stopped; n--)
 		ti_percent(25) ? disturb(c) : abuse(c);
-	cl_heal(&c->cl);
-	if (outdated)
-		cl_heal(ti.cl);
-	if (ti_await(is_refused))
+	if (!c->stopped)
+		cl_heal(&c->cl);
+	cl_heal(ti.cl);
+	if (ti_await(is_refused) && !c->stopped)
 		abuse(c);
 	ti_run_for(3 * SECOND);
 	stop_clone(c);
-	return ti_await(original_owns);
+	bool owns = ti_await(original_owns);
+	ti_stop_taking_ownership();
+	return owns;
 }
 
 /* What the operator does about the LOSS lines of --take-ownership, and about a held topic. */
@@ -446,6 +490,8 @@ ti_roll_back(void)
 void
 ti_clones_after_event(void)
 {
+	if (clones[BESIDE] != NULL && clones[BESIDE]->recent && !clones[BESIDE]->stopped)
+		stop_if_unopposed(clones[BESIDE]);
 	for (int i = 0; i < CLONES; i++)
 		if (clones[i] != NULL && !clones[i]->stopped)
 			cl_nodes_look(&clones[i]->cl);

@@ -25,12 +25,25 @@ ti_lose_metadata(void)
 	ti.covered[TI_METADATA_LOST]++;
 }
 
+static bool
+is_unrecorded_branch(const struct st_remote_segment *s)
+{
+	if (ti.unrecorded_until == 0 || s->partition.index != 0 || !rk_uuid_eq(s->partition.topic_id, ti.cl->topic[0].id))
+		return false;
+	struct st_branch *b = st_branch_parse(s->custom);
+	bool unrecorded = b != NULL && ti.unrecorded_from <= b->leader_epoch && b->leader_epoch < ti.unrecorded_until;
+	rk_mem_put(b);
+	return unrecorded;
+}
+
 enum rk_err
 __wrap_st_remote_record_read(struct kp_record *record, struct rk_arena *a, struct st_remote_record *to)
 {
 	bool lost = ti.lost_from_ms <= record->ms && record->ms < ti.lost_until_ms;
 	enum rk_err err = lost ? RK_NOT_FOUND : __real_st_remote_record_read(record, a, to);
 
+	if (err == RK_OK && is_unrecorded_branch(&to->segment))
+		return RK_NOT_FOUND;
 	/* A loss may begin between the two records of a copy, whose timestamps are too close for a random border. */
 	lost = ti.splits_copies && ti.lost_from_ms - SPLIT_MS <= record->ms && record->ms < ti.lost_from_ms;
 	return err == RK_OK && lost && to->segment.state == ST_COPY_FINISHED ? RK_NOT_FOUND : err;

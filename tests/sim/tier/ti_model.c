@@ -29,6 +29,20 @@ needs_marker(const struct ti_batch *b, const struct ti_batch *marker)
 	    && kp_batch_epoch(marker->bytes) >= b->log->unclean_epoch;
 }
 
+/* A record expires once retention.bytes of newer ones have been written: its descendants, or those of later epochs. */
+static void
+expire_by_size(const struct ti_batch *last)
+{
+	const struct ti_batch *first = last;
+
+	for (int64_t bytes = 0; (bytes += kp_batch_bytes(first->bytes)) < ti.plan.retention_bytes;)
+		if ((first = first->parent) == NULL)
+			return;
+	last->log->oversize_epoch = (int32_t)rk_max(last->log->oversize_epoch, kp_batch_epoch(first->bytes));
+	for (struct ti_batch *b = first->parent; b != NULL && !b->oversize; b = b->parent)
+		b->oversize = true;
+}
+
 void
 ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 {
@@ -37,7 +51,6 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 
 	*b = (struct ti_batch){ .parent = parent, .depth = parent != NULL ? parent->depth + 1 : 0, .log = l,
 		.base = kp_batch_base(bytes), .end = kp_batch_last(bytes) + 1, .evicted_offset = INT64_MAX,
-		.total_bytes = (parent != NULL ? parent->total_bytes : 0) + (int64_t)len,
 		.bytes = memcpy(rk_arena_raw(&ti.arena, len), bytes, len) };
 	b->appended_us = ti.cl->sim->now_us;
 	b->earlier = l->newest;
@@ -50,8 +63,8 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 		ti_fail(l, "offset %" PRId64 " follows a batch that no leader has appended", b->base);
 	for (int64_t offset = b->base; offset < b->end; offset++)
 		ti_table_add(&ti.batches, batch_key(l, kp_batch_epoch(bytes), offset), b);
-	for (; ti.plan.retention_bytes >= 0 && parent != NULL && !parent->oversize; parent = parent->parent)
-		parent->oversize = b->total_bytes - parent->total_bytes >= ti.plan.retention_bytes;
+	if (ti.plan.retention_bytes >= 0)
+		expire_by_size(b);
 }
 
 static int
@@ -127,8 +140,9 @@ ti_expendable(const struct ti_batch *b)
 	const struct ti_topic *t = &ti.topic[l->topic];
 	int64_t expired_ms = t->expiring != 0 ? ti_wall_ms() : t->expired_ms;
 
-	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < t->untiered_offset
-	    || b->uncopied || (b->orphaned && b->base < l->highest_start)
+	return ti.dropping || b->oversize || kp_batch_epoch(b->bytes) < l->oversize_epoch
+	    || b->base < l->deleted || b->evicted_offset < t->untiered_offset
+	    || b->uncopied
 	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < expired_ms + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
 }
 

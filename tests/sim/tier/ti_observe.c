@@ -153,6 +153,7 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && readable && !core_stopping(n->node->core)
 	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
 
+	int32_t former_epoch = l->led_epoch[n->id - 1];
 	if (p->leads)
 		l->led_epoch[n->id - 1] = p->leader_epoch;
 	if (p->leads && p->leader_epoch == l->epoch && ti_is_settled(p))
@@ -168,6 +169,10 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
 		ti_check_choice(l, p);
 	}
+	/* A deposed leader may commit records and learn of its unclean election in one round. It serves only later. */
+	if (p->log != NULL && unclean && !elected && *high >= 0 && p->high > rk_max(*high, st_log_start(p->log))
+	    && former_epoch < l->led_epoch[n->id - 1])
+		ti_commit(local_batch_before(l, p->log, p->high), former_epoch == l->epoch ? former_epoch : -1);
 	if (p->log == NULL || (unclean && l->led_epoch[n->id - 1] > l->epoch))
 		return;
 	*high = p->high;

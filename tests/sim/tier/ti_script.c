@@ -278,17 +278,46 @@ brokers_down(void)
 	return true;
 }
 
+/* The winner of an unclean election serves, but cannot record its history. */
+static void
+elect_unrecorded(struct cl *cl, struct ti_log *l)
+{
+	int64_t alone_us = cl->plan.session_ms * MS + 2 * SECOND;
+	struct kp_partition_record r;
+
+	run_for(2 * SECOND); /* until no producer has a turn pending */
+	struct cl_node *leader = &cl->node[l->leader - 1];
+	ti_producers_resume();
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		if (n != leader && ti_replica(l, n->id) != NULL)
+			hold_down(n, alone_us);
+	run_for(alone_us);
+	hold_down(leader, 2 * PATIENCE);
+	ti.unrecorded_from = l->epoch + 1;
+	ti.unrecorded_until = INT32_MAX;
+	for (int64_t until_us = cl->sim->now_us + 6 * SECOND; cl->sim->now_us < until_us && run_for(POLL);)
+		if (cl_partition_record(cl, l->part, &r) && r.leader < 0)
+			ti_elect_unclean(l);
+}
+
 /* The pauses separate the lost records from later ones on every clock. The recovery runs under faults. */
 static bool
 lose_state(struct cl *cl)
 {
 	struct ti_log *l = ti.plan.loses_folders ? ti_some_log() : NULL;
 
+	if (l == ti.log[0] && ti.plan.unclean && !ti.plan.loses_metadata && ti_percent(50))
+		elect_unrecorded(cl, l);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		if (n->broker)
 			hold_down(n, 2 * PATIENCE);
 	if (!await(brokers_down) || !run_for(TI_CLOCK_SKEW_MS * MS))
 		return false;
+	if (ti.unrecorded_until > 0) {
+		ti.unrecorded_until = 0;
+		for (uint32_t i = 0; i < cl->nodes; i++)
+			ti.unrecorded_until = (int32_t)rk_max(ti.unrecorded_until, ti.log[0]->led_epoch[i] + 1);
+	}
 	if (ti.plan.loses_metadata)
 		ti_lose_metadata();
 	if (l != NULL)
@@ -296,7 +325,8 @@ lose_state(struct cl *cl)
 	run_for(TI_CLOCK_SKEW_MS * MS);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		n->down_until_us = 0;
-	ti_producers_resume();
+	if (!cl->producing)
+		ti_producers_resume();
 	cl_chaos_start(cl);
 	ti_store_fail(ti_percent(50) ? TI_THROTTLING : TI_GARBLING, UINT32_MAX, 20, 8 * SECOND);
 	run_for(ti_below(12 * SECOND));

@@ -55,7 +55,6 @@ struct ti_batch {
 	struct ti_batch *parent;
 	uint32_t depth;         /* the number of its ancestors */
 	int64_t base, end;
-	int64_t total_bytes;    /* with its ancestors */
 	const uint8_t *bytes;
 	struct ti_log *log;
 	int64_t appended_us;
@@ -90,6 +89,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
+	int32_t oversize_epoch; /* retention.bytes have been written in it and in later ones */
 	int64_t highest_start;  /* of any leader */
 	int32_t led_epoch[CL_NODES]; /* the latest in which each node was seen to lead */
 	bool unclean_requested;
@@ -164,6 +164,7 @@ struct ti {
 	int64_t threads[TI_POOLS]; /* in the brokers' files */
 	int64_t discarded_ms;      /* the latest DELETE of offsets that are still in the log; 0: there was none */
 	int64_t lost_from_ms, lost_until_ms; /* the timestamps of the lost records of __remote_log_metadata */
+	int32_t unrecorded_from, unrecorded_until; /* the first partition's branches of these epochs never arrive */
 	bool splits_copies;       /* some earlier copies have lost only the record of their finish */
 	int64_t put_until_us;     /* when the last PUT of a modeled topic takes effect */
 	int64_t slow_until_us;    /* when the last slow request to the store ends */
