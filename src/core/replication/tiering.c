@@ -68,8 +68,11 @@ core_set_restoring(struct core_partition *p, bool restoring, bool branching)
 {
 	p->restoring = restoring;
 	p->branching = branching;
-	if (core_is_recovering(p))
-		core_set_poll(p->set, CORE_ISR_FACTS);
+	if (!core_is_recovering(p))
+		return;
+	core_set_poll(p->set, CORE_ISR_FACTS);
+	if (restoring) /* requests may be left from an earlier epoch in which it led */
+		core_wake_all(p, RK_NOT_LEADER_OR_FOLLOWER);
 }
 
 int64_t
