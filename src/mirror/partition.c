@@ -95,7 +95,8 @@ mirror_writable(struct mirror_partition *p)
 
 	if (p->at->truncating && p->tries >= 2 * MIRROR_QUIET_TRIES) {
 		mirror_fail(p, MIRROR_STORAGE, "The leader has not truncated its log yet, and serves no clients until then. If this "
-		    "lasts, check its disk, the free space, and a tiered topic's store.");
+		    "lasts, check its disk, the free space, and a tiered topic's store. If the store has lost the records, stop "
+		    "the topic, or delete it here to copy it again.");
 		return false;
 	}
 	if (core_check_leader(p->at, -1) != RK_OK || core_stopping(p->mirror->set->core)) {

@@ -7,7 +7,7 @@
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
 
-enum { RETRY_MS = 200 };
+enum { RETRY_MS = 200, STOP_PATIENCE_MS = 60000 };
 
 /* True if the log has records that the pending truncation drops, or cannot be opened. */
 static bool
@@ -81,6 +81,18 @@ core_truncation_apply(struct core_partition *p, enum kp_truncation kind, int64_t
 	return err;
 }
 
+/* The store has lost the records before the offset since the check. A stop must still yield a usable partition. */
+static bool
+gives_up(const struct core_partition *p, enum rk_err err)
+{
+	if (err != RK_NOT_FOUND || core_read_only(p)
+	    || rk_now(core_of(p)->env) - p->topic->mirror_changed_ms < STOP_PATIENCE_MS)
+		return false;
+	rk_say(RK_WARN, "%s-%d: keeps the records from offset %" PRId64 " on, which its mirror could not drop.",
+	    p->topic->name.at, p->index, p->truncation.offset);
+	return true;
+}
+
 /* False: try again. */
 static bool
 prepare(struct core_partition *p)
@@ -97,7 +109,7 @@ prepare(struct core_partition *p)
 		rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR, "%s-%d: cannot truncate the log at offset %" PRId64 " for "
 		    "its mirror (%s). Check the disk, its free space, and a tiered topic's store.", p->topic->name.at, p->index,
 		    p->truncation.offset, rk_err_name(err));
-	if (!p->leads || p->broken || err != RK_OK)
+	if (!p->leads || p->broken || (err != RK_OK && !gives_up(p, err)))
 		return false;
 	p->truncating = false;
 	core_begin_epoch(p);
