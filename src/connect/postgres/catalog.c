@@ -151,7 +151,8 @@ enum { NAME, TYPE, MODIFIER, IS_OPTIONAL, DEFAULT, KEY_POSITION, IS_GENERATED, N
 static const char columns_sql[] =
     "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), "
     "CASE attgenerated WHEN '' THEN pg_catalog.pg_get_expr(adbin, adrelid) END, "
-    "(SELECT array_position(indkey[0:indnkeyatts - 1], attnum) FROM pg_catalog.pg_index WHERE indrelid = attrelid "
+    "(SELECT pg_catalog.array_position(indkey[0:indnkeyatts - 1], attnum) "
+    "FROM pg_catalog.pg_index WHERE indrelid = attrelid "
     "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), attgenerated <> '', attnum "
     "FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid "
     "LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum "

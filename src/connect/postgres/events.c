@@ -515,7 +515,8 @@ connect_pg_emit_begin(struct connect_pg_source *src)
 	if (!t->is_open || t->is_announced)
 		return true;
 	t->is_announced = true;
-	return emit_boundary(src, "BEGIN", t->begin_lsn, CONNECT_NULL_VALUE, CONNECT_NULL_VALUE);
+	struct connect_value none = CONNECT_NULL_VALUE;
+	return emit_boundary(src, "BEGIN", t->begin_lsn, none, none);
 }
 
 bool

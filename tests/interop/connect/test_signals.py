@@ -54,6 +54,7 @@ def test_keys_and_bad_signals(source, check):
     pg.signal(["public.keyless"], surrogate_key="v")
     pg.signal(["public.t"], "missing = 1")
     pg.signal(["public.t"], "true; DELETE FROM t")
+    pg.signal(["public.t"], "SELECT * FROM t FOR UPDATE", type="blocking")
     pg.signal(['"public"."Odd"', "public.(empty|keyless)"], surrogate_key="id")
     pg.signal(["public.t"], "id < 20 OR id > 90 -- a comment")
     pg.signal(["public.whole"], "SELECT id FROM whole WHERE id > 50;", type="blocking")
@@ -62,7 +63,7 @@ def test_keys_and_bad_signals(source, check):
     check.equal("a surrogate key replaces a missing one", source.rows("keyless"), pg.rows("keyless"))
     check.equal("a blocking snapshot needs no key", source.rows("whole"), [{"id": n, "v": None} for n in range(51, 101)])
     check.equal("each bad signal is counted", [line.split()[-1] for line in source.worker.call("GET", "/metrics")[1].splitlines()
-                                               if line.startswith("rookery_connect_task_signals_failed")], ["10"])
+                                               if line.startswith("rookery_connect_task_signals_failed")], ["11"])
 
 
 def test_pause_restart_and_stop(source, check):
@@ -126,6 +127,18 @@ def test_concurrent_changes(source, check, kind):
         writer.send_signal(2)
     check.equal("no row is dropped", len(source.rows()), 500)
     check.equal("no row follows a newer change", stale_rows(source.events()), [])
+
+
+def test_stop_a_snapshot_that_fails(source, check):
+    pg = source.pg
+    pg.sql("CREATE TABLE large AS SELECT repeat('x', 2000000) AS v")
+    source.start()
+    pg.signal(["public.large"], type="blocking")
+    source.worker.await_state("in", "FAILED")
+    pg.sql("INSERT INTO t SELECT generate_series(101, 2100)")
+    pg.signal(kind="stop-snapshot")
+    source.worker.call("POST", "/connectors/in/tasks/0/restart")
+    check.equal("the stream goes on", len(source.events()), 2000)
 
 
 def test_signal_topic(source, check):

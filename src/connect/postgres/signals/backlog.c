@@ -198,7 +198,7 @@ append(struct connect_pg_backlog *b, const struct rk_json *data, struct connect_
 	for (const struct rk_json *j = rk_json_items(rk_json_get(data, "data-collections")); j != NULL; j = j->next) {
 		if (!match(j, false, tables, matches, e))
 			return false;
-		if (memchr(matches, true, tables.count) == NULL)
+		if (memchr(matches, 1, tables.count) == NULL)
 			*unmatched = j->text.at;
 		for (uint32_t i = 0; i < tables.count; i++) {
 			if (!matches[i] || taken[i])

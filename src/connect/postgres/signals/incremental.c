@@ -34,7 +34,7 @@ static const char writers_sql[] =
     "WITH l AS MATERIALIZED (TABLE pg_catalog.pg_locks) SELECT transactionid FROM l WHERE locktype = 'transactionid' "
     "AND mode = 'ExclusiveLock' AND virtualtransaction IN (SELECT virtualtransaction FROM l "
     "WHERE mode IN ('RowExclusiveLock', 'AccessExclusiveLock') AND relation IN (SELECT $1::oid UNION "
-    "SELECT relid FROM pg_partition_tree($1::oid)))";
+    "SELECT relid FROM pg_catalog.pg_partition_tree($1::oid)))";
 
 static bool
 find_writers(struct connect_pg_signals *s)
@@ -43,8 +43,10 @@ find_writers(struct connect_pg_signals *s)
 	    (const char *[]){ connect_print(&s->reader.arena, "%u", s->reader.name.oid), NULL });
 
 	rk_assert(s->xids.len == 0);
-	for (s->writer_count = 0; (int)s->writer_count < PQntuples(r); s->writer_count++)
-		connect_put(&s->xids, &(uint32_t){ (uint32_t)strtoul(PQgetvalue(r, (int)s->writer_count, 0), NULL, 10) }, 4);
+	for (s->writer_count = 0; (int)s->writer_count < PQntuples(r); s->writer_count++) {
+		uint32_t xid = (uint32_t)strtoul(PQgetvalue(r, (int)s->writer_count, 0), NULL, 10);
+		connect_put(&s->xids, &xid, sizeof xid);
+	}
 	PQclear(r);
 	return r != NULL;
 }
@@ -223,7 +225,9 @@ read_chunk(struct connect_pg_source *src)
 		s->state = CONNECT_PG_CHUNK_HELD;
 		return true;
 	}
-	if (src->error->retriable) {
+	/* The same query would exceed temp_file_limit again, or try to write again. */
+	const char *sqlstate = s->reader.connection.sqlstate;
+	if (src->error->retriable && strcmp(sqlstate, "53400") != 0 && strcmp(sqlstate, "25006") != 0) {
 		connect_pg_incremental_reset(src);
 		put_off(src);
 		return true;
@@ -253,7 +257,9 @@ connect_pg_incremental_poll(struct connect_pg_source *src, struct connect_idle *
 	struct connect_pg_signals *s = src->signals;
 
 	connect_session_gauge(src->session, CONNECT_METRIC_SNAPSHOTS_PENDING, s->backlog.count);
-	if (s->backlog.count == 0 || s->backlog.is_paused)
+	s->start_lsn = s->start_lsn != 0 ? s->start_lsn : src->wal_end_lsn;
+	if (s->backlog.count == 0 || s->backlog.is_paused || src->cursor.position.commit_lsn < s->start_lsn
+	    || host_clock_ms() < s->await_topic_ms)
 		return CONNECT_POLL_IDLE;
 	if (host_clock_ms() < s->next_read_ms) {
 		idle->until_ms = rk_min(idle->until_ms, s->next_read_ms);

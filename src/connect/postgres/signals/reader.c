@@ -21,7 +21,8 @@ connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *
 		return false;
 	}
 	PGresult *found = connect_pg_query(&r->connection,
-	    "SELECT c.oid, nspname, relname, format('%I.%I', nspname, relname), CASE relkind WHEN 'r' THEN 'ONLY ' END "
+	    "SELECT c.oid, nspname, relname, pg_catalog.format('%I.%I', nspname, relname), "
+	    "CASE relkind WHEN 'r' THEN 'ONLY ' END "
 	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
 	    "WHERE nspname || '.' || relname = $1 AND relkind IN ('r', 'p')",
 	    (const char *[]){ table, NULL });
@@ -90,8 +91,9 @@ choose_other_key(struct connect_pg_reader *r, const struct connect_pg_request *q
 
 /* The columns, with those of the unique index first. */
 static const char key_sql[] =
-    "SELECT attname, concat_ws(':', attnum, atttypid, atttypmod, attcollation), "
-    "(SELECT array_position(indkey[0:indnkeyatts - 1], attnum) FROM pg_catalog.pg_index WHERE indrelid = attrelid "
+    "SELECT attname, pg_catalog.concat_ws(':', attnum, atttypid, atttypmod, attcollation), "
+    "(SELECT pg_catalog.array_position(indkey[0:indnkeyatts - 1], attnum) "
+    "FROM pg_catalog.pg_index WHERE indrelid = attrelid "
     "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1) "
     "FROM pg_catalog.pg_attribute WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY 3, attnum";
 

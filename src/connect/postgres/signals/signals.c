@@ -3,7 +3,7 @@
 #include "src/connect/task/runner.h"
 
 #define SIGNAL_ID "incremental_snapshot_correlation_id"
-enum { POLL_MS = 200, SIGNALS_PER_POLL = 100, SIGNAL_BYTES_MAX = 256 << 10 };
+enum { POLL_MS = 200, TOPIC_END_MS = 10000, SIGNALS_PER_POLL = 100, SIGNAL_BYTES_MAX = 256 << 10 };
 
 static void
 set_id(struct connect_pg_signals *s, struct rk_str id)
@@ -175,6 +175,7 @@ open_topic(struct connect_pg_source *src)
 	cmd_props_set(&props, "group.id", connect_config_text(&c->config, "signal.kafka.groupId"));
 	connect_props_take(&props, &c->props, "signal.consumer.");
 	src->signals->inbox = connect_inbox_open(src->session, &props, src->options.signal_topic, src->signals->topic_offset);
+	src->signals->await_topic_ms = host_clock_ms() + TOPIC_END_MS;
 	cmd_props_free(&props);
 	return src->signals->inbox != NULL;
 }
@@ -182,6 +183,8 @@ open_topic(struct connect_pg_source *src)
 static bool
 take_record(struct connect_pg_source *src, const struct connect_inbox_record *r)
 {
+	if (r->key.len < 0 && r->value.len < 0)
+		src->signals->await_topic_ms = 0;
 	if (r->value.len <= 0)
 		return true;
 	if (!rk_str_is(r->key, src->options.prefix)) {

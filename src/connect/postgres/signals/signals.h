@@ -16,6 +16,9 @@ struct connect_pg_signals {
 	struct connect_buffer xids;
 	uint32_t writer_count;
 	int64_t next_read_ms, next_warning_ms;
+	/* A session first takes the signals that were sent before it, so that one can stop a snapshot that fails the task. */
+	uint64_t start_lsn;
+	int64_t await_topic_ms; /* the deadline for the end of the signal topic; 0: it was reached */
 	uint64_t row_count;  /* of the first request, in this session */
 	char signal_id[256]; /* of the last request, for notifications */
 
