@@ -7,6 +7,7 @@ enum {
 	HEADER_OVERHEAD_MAX = 10,
 	BATCH_BYTES = 1000000,
 	STALLED_MS = 5000,
+	SWITCH_MS = 2000,
 	CLOSE_MS = 2000,
 	/* A snapshot is one transaction, so this is the brokers' default limit; Java's default is the fallback. */
 	LONG_TRANSACTION_MS = 900000,
@@ -32,7 +33,8 @@ struct connect_producer {
 	/* The producer's thread has these. */
 	struct connect_admin admin;
 	struct connect_sender sender;
-	int64_t idle_ms_max, used_ms;
+	int64_t idle_ms_max, used_ms, switched_ms;
+	uint32_t switches;
 };
 
 static void
@@ -60,6 +62,7 @@ leave_for_good(struct connect_producer *p)
 	}
 	free_queue(&p->added);
 	free_queue(&p->flushed);
+	connect_buffer_free(&p->sender.addresses);
 	rk_map_free(&p->sender.topics);
 	connect_admin_free(&p->admin);
 	host_monitor_free(p->monitor);
@@ -80,12 +83,36 @@ pass(struct connect_sender *s, struct cmd_client *c)
 	return !s->must_commit || !rk_list_empty(&s->active) || connect_sender_end_transaction(s, c, true);
 }
 
+/* The broker that supplies the metadata may be down, or cut off from the controller. The next one takes its place. */
+static void
+switch_broker(struct connect_producer *p)
+{
+	struct rk_arena a = CONNECT_ARENA;
+	struct connect_list all = connect_split(&a, connect_copy(&a, connect_buffer_str(&p->sender.addresses)), ',');
+	struct connect_buffer b = { 0 };
+
+	p->switches++;
+	p->switched_ms = host_clock_ms();
+	for (uint32_t i = 0; i < all.count; i++)
+		connect_put_format(&b, ",%s", all.at[(p->switches + i) % all.count]);
+	if (all.count > 0)
+		cmd_props_set(&p->admin.props, "bootstrap.servers", connect_buffer_finish(&b, &a).at + 1);
+	connect_admin_disconnect(&p->admin);
+	rk_arena_free(&a);
+}
+
 static void
 run_pass(struct connect_producer *p)
 {
 	struct connect_sender *s = &p->sender;
 	struct cmd_client *c = &p->admin.client;
 
+	if (host_clock_ms() >= *s->lease_until_ms) { /* it may be renewed, but not for this task */
+		s->has_failed = !connect_retry(&s->error, "Another worker may have taken the task");
+		return;
+	}
+	if (host_clock_ms() - SWITCH_MS > rk_max(s->trouble_since_ms, p->switched_ms))
+		switch_broker(p);
 	if (host_clock_ms() - p->used_ms > p->idle_ms_max)
 		connect_admin_disconnect(&p->admin);
 	p->used_ms = host_clock_ms();
@@ -99,7 +126,7 @@ run_pass(struct connect_producer *p)
 	s->trouble_since_ms = rk_min(s->trouble_since_ms, s->backoff.since_ms);
 	if (c->err != RK_CONCURRENT_TRANSACTIONS) { /* that one is usual after a commit */
 		s->coordinator = CMD_ANY;
-		connect_admin_disconnect(&p->admin);
+		switch_broker(p);
 	}
 }
 
@@ -131,6 +158,7 @@ publish(struct connect_producer *p)
 	p->progress.written = s->written;
 	p->progress.transaction_timeout_ms = s->transaction_timeout_ms;
 	p->progress.has_failed = s->has_failed;
+	p->progress.is_login_error = s->is_login_error;
 	p->progress.error = s->error;
 	host_monitor_notify(p->monitor);
 }

@@ -26,6 +26,7 @@ struct connect_progress {
 	int64_t transaction_timeout_ms; /* that the brokers have accepted */
 	bool is_settled;                /* all records are acknowledged, and no initialization or commit is pending */
 	bool has_failed;                /* nothing more is sent. If the error is retriable, a new producer may succeed */
+	bool is_login_error;            /* the password, the ticket or a key store was unusable */
 	bool is_stalled;                /* something has been retried for several seconds */
 	struct connect_error error;     /* why it has failed or is stalled */
 };

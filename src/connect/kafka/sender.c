@@ -8,6 +8,7 @@
 enum {
 	BACKOFF_MAX_MS = 1000,
 	METADATA_MS = 10000,
+	FIRST_RESPONSE_MS = 5000,
 	METADATA_TOPICS_MAX = 500,
 	REQUEST_PARTITIONS_MAX = 2000,
 	PRODUCE_VERSION = 10 /* later versions change the protocol of transactions */
@@ -89,13 +90,12 @@ connect_sender_note_error(struct connect_sender *s, const struct cmd_client *c, 
 {
 	/* Too few brokers for a new topic are an outage. */
 	bool is_permanent = connect_is_permanent(c->err) && !c->issuer_is_down && c->err != RK_INVALID_REPLICATION_FACTOR;
-	/* A new session reads the password from its config provider again. */
-	bool may_have_rotated = c->err == RK_SASL_AUTHENTICATION_FAILED && s->producer_id >= 0;
 
 	if (s->has_failed)
 		return;
 	s->has_failed = is_permanent || needs_new_producer(c->err);
-	(is_permanent && !may_have_rotated ? connect_fail : connect_retry)(&s->error, "%s%s", c->why,
+	s->is_login_error = c->err == RK_SASL_AUTHENTICATION_FAILED || c->links == 0;
+	(is_permanent ? connect_fail : connect_retry)(&s->error, "%s%s", c->why,
 	    is_too_large(c->err) ? " Raise the topic's max.message.bytes." : "");
 	if (t != NULL)
 		connect_wrap(&s->error, "Topic %s", t->name.at);
@@ -125,6 +125,8 @@ take_leaders(struct connect_producer_topic *t, struct cmd_client *c, const struc
 		return false;
 	if (got->partitions.len <= 0)
 		return cmd_client_fail(c, RK_LEADER_NOT_AVAILABLE, "the broker has no metadata for it yet");
+	if (got->partitions.len < t->count && host_clock_ms() - t->backoff.since_ms < METADATA_MS)
+		return cmd_client_fail(c, RK_LEADER_NOT_AVAILABLE, "the broker does not know all its partitions");
 	if (got->partitions.len < t->count)
 		return cmd_client_fail(c, RK_UNKNOWN_PRODUCER_ID, "it has %d partitions, but it had %d", got->partitions.len,
 		    t->count);
@@ -140,17 +142,13 @@ take_leaders(struct connect_producer_topic *t, struct cmd_client *c, const struc
 	return true;
 }
 
-/* The next connection may go to any of these, so that the bootstrap brokers need not be running. */
 static void
-remember_brokers(const struct connect_sender *s, struct cmd_client *c, const struct kp_metadata_res *res)
+remember_brokers(struct connect_sender *s, const struct kp_metadata_res *res)
 {
-	struct connect_buffer b = { 0 };
-
-	connect_put_text(&b, s->bootstrap);
+	connect_buffer_clear(&s->addresses);
+	connect_put_text(&s->addresses, s->bootstrap);
 	for (int32_t i = 0; i < res->brokers.len; i++)
-		connect_put_format(&b, ",%.*s:%d", CONNECT_SHOWN(res->brokers.at[i].host), res->brokers.at[i].port);
-	cmd_props_set(&rk_of(c, struct connect_admin, client)->props, "bootstrap.servers",
-	    connect_buffer_finish(&b, &c->arena).at);
+		connect_put_format(&s->addresses, ",%.*s:%d", CONNECT_SHOWN(res->brokers.at[i].host), res->brokers.at[i].port);
 }
 
 static bool
@@ -173,7 +171,7 @@ refresh_metadata(struct connect_sender *s, struct cmd_client *c)
 		return true;
 	if (!cmd_client_call_within(c, CMD_ANY, KP_METADATA, METADATA_MS, &req, &res))
 		return false;
-	remember_brokers(s, c, &res);
+	remember_brokers(s, &res);
 	for (int32_t i = 0; i < res.topics.len; i++) {
 		struct connect_producer_topic *t = connect_sender_find(s, res.topics.at[i].name);
 		if (t == NULL)
@@ -395,7 +393,11 @@ receive(struct connect_sender *s, struct cmd_client *c, const struct request *q)
 {
 	struct kp_produce_res res;
 
-	if (cmd_client_receive(c, &q->call, &res)) {
+	/* A frozen leader holds up all partitions, so the wait is short at first. It grows for a broker that is only slow. */
+	c->limit_ms = rk_min(FIRST_RESPONSE_MS + rk_max(host_clock_ms() - s->trouble_since_ms, 0), s->request_ms);
+	bool is_answered = cmd_client_receive(c, &q->call, &res);
+	c->limit_ms = 0;
+	if (is_answered) {
 		for (const struct kp_produce_res_responses *r = res.responses.at; r < res.responses.at + res.responses.len; r++) {
 			struct connect_producer_topic *t = connect_sender_find(s, r->name);
 			for (int32_t i = 0; t != NULL && i < r->partition_responses.len; i++)

@@ -64,6 +64,7 @@ struct connect_sender {
 	const _Atomic int64_t *lease_until_ms;
 	_Atomic bool is_closed;
 
+	struct connect_buffer addresses; /* the bootstrap list and the known brokers, with commas */
 	struct rk_map topics;
 	struct rk_list active; /* the topics with records */
 	int64_t producer_id;   /* -1: none yet */
@@ -78,7 +79,7 @@ struct connect_sender {
 	int64_t due_ms;                 /* of the next pass, unless records arrive */
 	int64_t trouble_since_ms;       /* the oldest failure that the last pass has not overcome; INT64_MAX: none */
 	int64_t written, freed_bytes;
-	bool has_failed;
+	bool has_failed, is_login_error;
 	struct connect_error error; /* the latest */
 };
 

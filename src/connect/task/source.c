@@ -60,6 +60,8 @@ is_healthy(struct source *src)
 {
 	if (src->progress.has_failed) {
 		*src->error = src->progress.error;
+		/* A login that has worked may be in rotation. A new session reads it from its config provider again. */
+		src->error->retriable |= src->progress.is_login_error && src->session->task->metrics[CONNECT_METRIC_WRITTEN] > 0;
 		return connect_wrap(src->error, "Cannot write to Kafka");
 	}
 	return connect_session_is_owner(src->session) || connect_retry(src->error, "Another worker may have taken the task");

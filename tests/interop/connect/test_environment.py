@@ -20,7 +20,7 @@ CONFLUENT = {"CONNECT_" + name: value for name, value in {
 
 
 def command(variables):
-    return ["env", "-i", f"PATH={os.path.dirname(ROOKERY)}", *(f"{k}={v}" for k, v in variables.items()), "/bin/sh", f"{ROOT}/pack/container-run"]
+    return ["env", "-i", f"PATH={os.path.dirname(ROOKERY)}", *(f"{k}={v}" for k, v in variables.items()), "/bin/bash", f"{ROOT}/pack/container-run"]
 
 
 @pytest.mark.parametrize("variables, ignored", [(DEBEZIUM, "VALUE_CONVERTER"), (CONFLUENT, "PRODUCER_INTERCEPTOR_CLASSES")],

@@ -154,3 +154,16 @@ def test_many_topics(start_node, port, check, tables=500, rows=20):
         check.equal("the topics have their rows", {end_offset(broker, f"db.public.t{i}") for i in range(0, tables, 50)}, {rows + 1})
         check("a request carries many topics", relay.seen[PRODUCE, None] < tables * rows / 20, relay.seen)
         check("all topics are tracked", until(lambda: len(worker.call("GET", "/connectors/in/topics")[1]["in"]["topics"]) == tables))
+
+
+@pytest.mark.parametrize("exactly_once", ["disabled", "enabled"])
+def test_broker_restart(start_node, port, check, exactly_once):
+    node, broker, lines = start_node(*QUICK_GROUPS), f"127.0.0.1:{port}", append(0, 100)
+    worker = Worker(broker, port + 2, configs={"exactly.once.source.support": exactly_once, "session.timeout.ms": 60000}).start()
+    worker.create("in", file_source())
+    assert until(lambda: values(broker) == lines)
+    node.kill()
+    lines += append(100, 100)
+    check("the log shows the outage", until(lambda: "Task in-0 is waiting" in worker.output()))
+    node.start()
+    check("the task continues where it was", until(lambda: values(broker) == lines) and "restarts in" not in worker.output())

@@ -5,12 +5,12 @@ import re
 import sys
 
 from cluster import ROOKERY, ROOT, sh
-from connect_lib import Postgres
 from container import GATEWAY, Container, Engine, Sandbox, publish
 from control_plane import poll, run
 from kubelet import http_status
 from load import PARTITIONS, TOPIC, Load
 from node import Report
+from postgres_server import PostgresServer
 
 with open(os.path.join(ROOT, "pack/Containerfile")) as f:
     CONTAINERFILE = f.read()
@@ -98,7 +98,7 @@ def check_postgres(report, engine):
             f.write(project["configs"][config["source"]]["content"])
     os.chmod(engine.folder, 0o755)
     os.chdir(folder)
-    pg = Postgres(5432)
+    pg = PostgresServer(5432)
     pg.sql(project["configs"]["schema"]["content"])
     pg.crash()
     with open(pg.data + "/pg_hba.conf", "a") as f:
@@ -112,6 +112,8 @@ def check_postgres(report, engine):
                                         "--from-beginning", "--max-messages", "1", "--timeout-ms", "60000")
     report.check("postgres: the first event arrives", '"item":"first"' in output, output[-500:])
     report.check("postgres: the services stop cleanly", [s.container.stop(60) for s in (worker, node)] == [0, 0])
+    for service in node, worker:
+        service.sandbox.close()
     pg.crash()
 
 

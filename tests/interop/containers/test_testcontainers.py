@@ -47,7 +47,7 @@ def start(namespace, scratch):
     os.chmod(scratch, 0o755)
     engine = Engine(scratch)
     for mode, source, target in re.findall(r"^COPY --chmod=(\d+) (\S+) (\S+)$", recipe, re.M):
-        os.makedirs(os.path.dirname(engine.root + target))
+        os.makedirs(os.path.dirname(engine.root + target), exist_ok=True)
         os.chmod(shutil.copy(Path(ROOT, source), engine.root + target), int(mode, 8))
 
     def start(variables, advertised=""):

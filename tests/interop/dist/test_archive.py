@@ -61,7 +61,7 @@ def root(request):
 class Chroot:
     def __init__(self, root):
         self.root, self.home, self.path = root, root / HOME[1:], "/usr/bin:/bin"
-        for name in "proc", "dev", "etc", "tmp", "var":
+        for name in "proc", "dev", "etc", "tmp":
             (root / name).mkdir(exist_ok=True)
         (root / "tmp").chmod(0o1777)
         (root / "dev/null").touch()
@@ -136,7 +136,7 @@ def check_readme(check, box, first_server):
         (box.home / "build").symlink_to(next(Path().glob("rookery-*/bin")))
         box.path = f"{HOME}/build:{box.path}"
         check.equal("the README's first message", box.sh(commands), (0, blocks("README", "Run it", "text")[0]))
-        with contextlib.chdir(box.root / "var"):
+        with contextlib.chdir(box.root.parent):
             check_worker(check, box)
         for codec in "gzip", "snappy", "lz4", "zstd":  # the broker decompresses the records of a compacted topic
             says(check, f"records with {codec}", box.sh(f"""
