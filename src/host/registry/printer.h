@@ -16,8 +16,8 @@ struct host_printer {
 };
 
 /* text_max is the memory for one result. False: see registry.why. It must be freed either way. */
-rk_must_use bool host_printer_init(struct host_printer *, host_registry_value *, const void *arg, enum rk_avro_style,
-    size_t text_max);
+rk_must_use bool host_printer_init(struct host_printer *p, host_registry_value *value, const void *arg,
+    enum rk_avro_style style, size_t text_max);
 void host_printer_free(struct host_printer *);
 /* The text, which is valid until the next call, or the null string after a failure; see registry.why.
  * The time is monotonic. */

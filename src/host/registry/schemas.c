@@ -2,7 +2,7 @@
 #include "base/formats/json_write.h"
 #include "src/host/registry/request.h"
 
-enum { REFERENCES_MAX = 200 };
+enum { REFERENCES_MAX = 200, CONFLICT_RETRIES = 3, CONFLICT_PAUSE_US = 200000 };
 
 struct loader {
 	struct host_registry *registry;
@@ -172,6 +172,12 @@ host_registry_identify(struct host_registry *r, const char *subject, struct rk_s
 	rk_json_put(&json, "{\"schema\":");
 	rk_json_put_string(&json, text);
 	rk_json_put(&json, "}");
-	const struct rk_json *response = host_registry_request(r, path, rk_out_flat(&body, a).at, a);
+	const char *request = rk_out_flat(&body, a).at;
+	const struct rk_json *response = host_registry_request(r, path, request, a);
+	/* Apicurio also reports a conflict if another client registers the same schema at that moment. */
+	for (int i = 0; i < CONFLICT_RETRIES && response == NULL && r->status == 409; i++) {
+		usleep(CONFLICT_PAUSE_US);
+		response = host_registry_request(r, path, request, a);
+	}
 	return response != NULL && check_format(r, response) && read_id(r, response, id);
 }

@@ -11,6 +11,8 @@ from avro_cases import CASES, EXPECTED, ROW
 from avro_lib import Registry, converters, install_programs, long, produce, received, record, sink, sized, source
 from connect_lib import FILE_SINK, JSON, QUICK_GROUPS, Postgres, Worker, read_topic
 from data_cases import DECIMAL, DEFAULTED, fields, schema
+from pg_workload import SCHEMA, every_value, workload
+from test_debezium import VARIANTS
 from waiting import until
 
 TOLERANT = {"errors.tolerance": "all"}
@@ -150,6 +152,7 @@ def test_outage(worker, node, connect, port, check):
     registry.fault = 409
     pg.sql("ALTER TABLE t ADD other int; UPDATE t SET other = 1")
     check("an incompatible schema fails the task", "HTTP 409" in worker.await_state("in", "FAILED")[0]["trace"])
+    check.equal("the conflict was tried again, in case it was a race", registry.requests[-4:], ["/subjects/p.public.t-value/versions"] * 4)
 
 
 def test_access(worker, check):
@@ -187,6 +190,29 @@ def test_access(worker, check):
     assert waits_for(worker, "oauth", "HTTP 503")
     registry.authorization, registry.fault = "Bearer two", None
     check("an expired token is replaced", values(worker, "oauth"))
+
+
+@pytest.mark.long
+def test_source_variants(worker, port, check):
+    """Each variant of the comparison with Debezium gives events that Avro can hold."""
+    pg, config = Postgres(port + 5), converters(Registry().url, scrub_invalid_names=True)
+    pg.sql(SCHEMA + every_value(1) + "CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    route = {"transforms": "to", "transforms.to.type": "org.apache.kafka.connect.transforms.RegexRouter", "transforms.to.regex": ".*",
+             "transforms.to.replacement": "all"}
+    for name, variant in VARIANTS.items():
+        worker.create(name, pg.source(name) | route | variant | config)
+
+    def failures():
+        return [(name, t["trace"]) for name in [*VARIANTS, "out"] for t in worker.tasks(name) if t["state"] == "FAILED"]
+
+    assert until(lambda: failures() or pg.streams() == len(VARIANTS))
+    workload(pg, 1, 40)
+    has_passed = pg.slots_have_passed()
+    assert until(lambda: failures() or has_passed())
+    count = len(values(worker, "all"))
+    worker.create("out", sink("all") | config)
+    assert until(lambda: failures() or [o for o in worker.offsets("out") if o["offset"]["kafka_offset"] >= count])
+    check.equal(f"{count} records are written and read", failures(), [])
 
 
 @pytest.mark.long

@@ -81,8 +81,8 @@ def decoded_by(worker, client, registry, values):
 
 
 def comparable(data):
-    """Without the order of maps, and with NaN as text."""
-    return json.loads(json.dumps(data, sort_keys=True), parse_constant=str)
+    """Without the order of maps, and with floats as text, because of NaN and -0.0."""
+    return json.loads(json.dumps(data, sort_keys=True), parse_constant=str, parse_float=str)
 
 
 def same(check, what, theirs, ours):
@@ -117,6 +117,14 @@ def test_converters(peers, start_node, connect, port, check, rewrite=False):
     check("an incompatible schema fails the task", "HTTP 409" in worker.await_state("part", "FAILED")[0]["trace"])
 
 
+def await_offset(worker, condition):
+    def is_reached():
+        assert not [t["trace"] for t in worker.tasks("in") if t["state"] == "FAILED"]
+        return any(condition(o["offset"]) for o in worker.offsets("in"))
+
+    assert until(is_reached, 120), worker.offsets("in")
+
+
 @pytest.mark.time_limit(900)
 def test_debezium(peers, java_plugins, start_node, connect, port, check):  # noqa: F811
     client, broker = connect(start_node(*QUICK_GROUPS, "log.write.caching=true", "message.max.bytes=20000000")), f"127.0.0.1:{port}"
@@ -130,16 +138,16 @@ def test_debezium(peers, java_plugins, start_node, connect, port, check):  # noq
             "shop", slot_name=w.group, column_exclude_list=DIFFERENT_COLUMNS, field_name_adjustment_mode="avro",
             schema_name_adjustment_mode="avro", transforms="to", transforms_to_regex="(.*)", transforms_to_replacement=w.group + ".$1",
             transforms_to_type="org.apache.kafka.connect.transforms.RegexRouter"))
-
-    def none_failed():
-        assert not [t["trace"][-3000:] for w in (java, worker) for t in w.tasks("in") if t["state"] == "FAILED"]
-        return True
-
-    assert until(lambda: none_failed() and pg.streams() == 2, 300)
+        # The workers take turns, because Apicurio can refuse one of two simultaneous registrations.
+        await_offset(w, lambda offset: offset.get("snapshot_completed") or not offset.get("snapshot"))
+    assert until(lambda: pg.streams() == 2)
+    assert worker.call("PUT", "/connectors/in/stop")[0] == 204 and until(lambda: pg.streams() == 1)
     workload(pg, 1, 60)
     end = int(pg.sql("SELECT pg_current_wal_insert_lsn() - '0/0'; INSERT INTO outbox VALUES (-1, 'order'), (-2, 'order')"))
-    assert until(lambda: none_failed() and all(o and o[0]["offset"]["lsn"] > end for o in (java.offsets("in"), worker.offsets("in"))), 300)
+    await_offset(java, lambda offset: offset["lsn"] > end)
     java.stop()
+    worker.call("PUT", "/connectors/in/resume")
+    await_offset(worker, lambda offset: offset["lsn"] > end)
     topics = sorted({t[5:] for t in list_topics(broker) if t[5:].startswith("shop.")})
     theirs, ours = ([r for t in topics for r in read_topic(broker, f"{name}.{t}")] for name in ("java", "ours"))
     same(check, f"the keys of {len(theirs)} records are equal, IDs included", [r.key for r in theirs], [r.key for r in ours])
