@@ -24,6 +24,7 @@ struct page {
 	struct rk_list sessions; /* the longest unused first */
 	uint32_t session_count;
 	struct page_doctor doctor;
+	struct page_decoder *decoder; /* NULL: no schema registry is configured */
 };
 
 /* One question, until it is answered. */

@@ -199,17 +199,21 @@ function excerpt(field, pattern, filter, width) {
 	return h('code', start > 0 && '…', text.slice(start, at), h('mark', text.slice(at, end)), text.slice(end, end + 200));
 }
 
+// A key or value in an opened row. avro is what the node has made of it, if it starts with a schema ID.
+const dataInFull = (title, field, avro) => avro?.json ? inFull(`${title}, Avro schema ${avro.schema}, as JSON`, avro.json)
+	: [inFull(title, field), avro && h('p.dim', `Not shown as Avro. ${avro.error}.`)];
+
 function messageRows(r, id, { partition, filter }) {
 	const marker = r.control && r.key && (['abort', 'commit'][decoded(r.key).raw[3]] ?? 'control') + ' marker';
 	const toggle = () => getSelection().isCollapsed && soon(opened.delete(id) || opened.add(id));
 	const all = partition === 'all';
 	return [h('tr.record', { onclick: toggle }, all && h('td.n', r.partition),
 		h('td.n', h('button', { 'aria-expanded': String(opened.has(id)) }, r.offset)),
-		h('td.dim', time(r.timestamp)), h('td', !marker && excerpt(r.key, filter?.key, filter, 18)),
-		h('td', marker ? tag(marker) : excerpt(r.value, filter?.text, filter, 54)),
+		h('td.dim', time(r.timestamp)), h('td', !marker && excerpt(r.key_avro?.json ?? r.key, filter?.key, filter, 18)),
+		h('td', marker ? tag(marker) : [r.value_avro?.json && tag('avro'), excerpt(r.value_avro?.json ?? r.value, filter?.text, filter, 54)]),
 		h('td', r.headers.slice(0, 4).map(([k, v], i) => [i > 0 && ', ', brief(k), '=', brief(v)]))),
-	opened.has(id) && h('tr.opened', h('td', { colspan: all ? 2 : 1 }), h('td', { colspan: 4 }, inFull('Key', r.key),
-		inFull('Value', r.value), r.headers.map(([k, v]) => inFull(['Header ', brief(k)], v)),
+	opened.has(id) && h('tr.opened', h('td', { colspan: all ? 2 : 1 }), h('td', { colspan: 4 }, dataInFull('Key', r.key, r.key_avro),
+		dataInFull('Value', r.value, r.value_avro), r.headers.map(([k, v]) => inFull(['Header ', brief(k)], v)),
 		r.header_count > r.headers.length && h('p.dim', `and ${count(r.header_count - r.headers.length)} more headers`),
 		tag('compression ' + r.codec), r.producer_id >= 0 && tag('producer ' + r.producer_id),
 		r.transactional && tag('transactional')))];

@@ -9,7 +9,7 @@ enum {
 	LISTS_MAX = 4,         /* requests for all ACLs, users, quotas, mirror or tiered topics, likewise: no paging */
 	MEMORY = 64 << 20,     /* of one question and its answer */
 	LANE = 0x70616765,     /* one worker for all answers */
-	SEARCH_LANE,           /* and one for all searches, so that they delay no other view */
+	SEARCH_LANE,           /* and one for all searches and the Avro decoder, so that they delay no other view */
 };
 
 /* --- the files */
@@ -133,7 +133,7 @@ answered(struct node_visit *v, const char *why, const void *res, int16_t version
 	}
 	c->res = res;
 	c->version = version;
-	rk_work(c->page->env, c->scan.filter != NULL ? SEARCH_LANE : LANE, print, printed, c);
+	rk_work(c->page->env, c->scan.filter != NULL || c->scan.decoder != NULL ? SEARCH_LANE : LANE, print, printed, c);
 }
 
 /* False: it is there, and no whole number from least to most. */
@@ -283,6 +283,8 @@ page_ask(struct page *p, const struct page_question *q)
 	rk_arena_init(&c->arena, MEMORY);
 	rk_out_init(&c->out, &c->arena);
 	rk_list_add(&p->calls, &c->link);
+	if (p->decoder == NULL && p->conf->rookery_page_schema_registry_url != NULL)
+		p->decoder = q->new_decoder(p->conf->rookery_page_schema_registry_url, p->conf->rookery_page_schema_registry_config);
 	if (barred != NULL) {
 		page_refuse(c, 403, "%s", barred);
 		return;
@@ -315,6 +317,8 @@ page_close(struct page *p)
 	while (!rk_list_empty(&p->calls))
 		page_refuse(rk_of(p->calls.next, struct page_call, link), 503, "This node is shutting down.");
 	rk_assert(p->asks == 0 && p->searches == 0 && p->lists == 0 && p->logins == 0);
+	if (p->decoder != NULL)
+		p->decoder->release(p->decoder);
 	page_doctor_close(p);
 	page_door_close(p);
 	node_visits_free(p->visits);

@@ -6,6 +6,7 @@
  * worker. */
 #ifndef PAGE_H
 #define PAGE_H
+#include "base/avro/cursor.h"
 #include "src/console/subprocess.h"
 #include "src/node/node.h"
 
@@ -17,6 +18,19 @@ struct page_file {
 	size_t len;
 };
 const struct page_file *page_file(const char *path); /* "/", "/page.js", ...; NULL: there is none */
+
+/* Turns Avro keys and values into JSON. src/host implements it. It caches schemas and may wait for the schema registry,
+ * so one worker at a time uses it. */
+struct page_decoder {
+	/* Starts a response. Its calls of decode take a few seconds at most. */
+	void (*begin)(struct page_decoder *);
+	/* The text, or the null string and a reason. Both are valid until the next call. */
+	struct rk_str (*decode)(struct page_decoder *, struct rk_avro_frame, const char **why);
+	void (*release)(struct page_decoder *);
+};
+
+/* Does no I/O. It copies the registry's URLs, and the path of a file with client properties, which may be NULL. */
+typedef struct page_decoder *page_decoder_new(const char *urls, const char *path);
 
 /* Called once for each question, perhaps from inside page_ask. status is HTTP's; json is from rk_mem_get, and the
  * callee's. */
@@ -31,6 +45,7 @@ struct page_question { /* nothing of it is kept */
 	const char *subject; /* of its certificate; NULL: none */
 	bool tls;
 	const struct page_subprocess_ops *subprocess; /* lives for ever, and is kept */
+	page_decoder_new *new_decoder;
 	page_done *done;
 	void *arg;
 };

@@ -3,6 +3,7 @@
 #include "base/formats/json_write.h"
 #include "protocol/batch.h"
 #include "src/console/json.h"
+#include "src/console/page.h"
 
 enum { HEADER_SHOWN = 1024, OUT_BYTES = 2 << 20, MEMORY = 4 * PAGE_PLAIN_MAX };
 
@@ -11,7 +12,7 @@ struct reading {
 	const struct page_scan *scan;
 	int64_t next;
 	int32_t left;
-	bool any;
+	bool any, has_decoded;
 	uint64_t scanned;          /* bytes of batches, after decompression */
 	int64_t examined;          /* records in the range, whether they matched or not */
 	int64_t first_ms, last_ms; /* of those */
@@ -29,6 +30,32 @@ bytes(struct rk_out *o, struct rk_str s, int32_t most)
 	rk_out_print(o, "}");
 }
 
+/* If the key or value is framed as Avro, adds a member with its "schema", and its "json" or an "error". */
+static void
+avro(struct reading *r, struct kp_record k, bool is_key)
+{
+	struct rk_str name, value, header = RK_STR_NULL;
+	struct rk_avro_frame frame;
+	char id[RK_AVRO_ID_TEXT];
+	const char *why;
+
+	while (kp_record_header(&k, &name, &value))
+		header = rk_str_is(name, is_key ? RK_AVRO_KEY_HEADER : RK_AVRO_VALUE_HEADER) ? value : header;
+	if (!rk_avro_unframe(is_key ? k.key : k.value, header, &frame))
+		return;
+	if (!r->has_decoded)
+		r->scan->decoder->begin(r->scan->decoder);
+	r->has_decoded = true;
+	struct rk_str json = r->scan->decoder->decode(r->scan->decoder, frame, &why);
+	rk_out_print(r->out, ",\"%s_avro\":{\"schema\":\"%s\",\"%s\":", is_key ? "key" : "value",
+	    rk_avro_id_text(frame.id, id), json.len < 0 ? "error" : "json");
+	if (json.len < 0)
+		rk_json_put_string(&(struct rk_json_writer){ .out = r->out, .style = RK_JSON_PRINTABLE }, rk_str_of(why));
+	else
+		bytes(r->out, json, PAGE_SHOWN);
+	rk_out_print(r->out, "}");
+}
+
 static void
 record(struct reading *r, const void *batch, struct kp_record *k)
 {
@@ -43,6 +70,10 @@ record(struct reading *r, const void *batch, struct kp_record *k)
 	bytes(o, k->key, PAGE_SHOWN);
 	rk_out_print(o, ",\"value\":");
 	bytes(o, k->value, PAGE_SHOWN);
+	if (r->scan->decoder != NULL && !(attr & KP_ATTR_CONTROL)) {
+		avro(r, *k, true);
+		avro(r, *k, false);
+	}
 	rk_out_print(o, ",\"headers\":[");
 	for (int i = 0; i < PAGE_HEADERS && kp_record_header(k, &key, &value); i++) {
 		rk_out_print(o, "%s[", i > 0 ? "," : "");

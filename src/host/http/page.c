@@ -8,6 +8,7 @@
 #include "src/config/config.h"
 #include "src/host/http/http_limit.h"
 #include "src/host/http/subprocess.h"
+#include "src/host/registry/page.h"
 #include "src/host/tls/tls.h"
 #include "src/console/page.h"
 
@@ -84,7 +85,7 @@ ask(struct host_world *w, struct evhttp_request *q, const char *what)
 	    .session = bearer != NULL && strncmp(bearer, "Bearer ", 7) == 0 ? bearer + 7 : NULL,
 	    .host = evhttp_find_header(h, "Host"), .peer = peer, .subject = subject, .tls = ssl != NULL, .done = answered,
 	    .arg = a, .origin = evhttp_find_header(h, "Origin"), .fetch_site = evhttp_find_header(h, "Sec-Fetch-Site"),
-	    .subprocess = &host_subprocess_ops });
+	    .subprocess = &host_subprocess_ops, .new_decoder = host_page_decoder_new });
 	rk_mem_put(subject);
 }
 
