@@ -68,6 +68,7 @@ def test_web_console(start_node, connect, port, check):
     check.equal("Avro is decoded", [fetch(0, "key"), fetch(0), fetch(1), fetch(2), fetch(5)], ["7", READABLE, None, None, READABLE])
     check("a silent server does not hold the response", "Cannot load schema 9" in fetch(3))
     before = len(registry.requests)
-    check("schemas and failures are cached", fetch(0) and fetch(3) and len(registry.requests) == before)
+    produce(connect(node), "t", [b"\0\0\0\0\x0a"])
+    check("lookups pause, and known schemas still work", "paused" in fetch(6) and fetch(0) == READABLE and len(registry.requests) == before)
     check("the depth is limited", "100 levels" in fetch(4))
     check("the node stops cleanly", node.stop() == 0 and "Sanitizer" not in node.words())

@@ -5,6 +5,15 @@
 #include "src/connect/avro/avro.h"
 #include "tests/fuzz/fuzz.h"
 
+/* main.c defines it for the commands. No file is read here. */
+int
+cmd_fail(const struct cmd_args *a, const char *fmt, ...)
+{
+	(void)a;
+	(void)fmt;
+	abort();
+}
+
 static const struct rk_avro_type *
 parse(struct rk_str text, struct rk_arena *a)
 {

@@ -1,13 +1,13 @@
 /* converter.c - io.confluent.connect.avro.AvroConverter.
  *
- * The converter's own cache has readers by ID, and writers by subject and schema text. It outlives the context's cache,
- * and serves equal schemas that are built for each record, because a miss costs a request. The context's cache only
- * leads from a schema and a topic to the writer. */
+ * The converter's own cache has readers by ID and topic, and writers by subject and schema text. It outlives the
+ * context's cache, and serves equal schemas that are built for each record, because a miss costs a request. The
+ * context's cache only leads from a schema and a topic to the writer. */
 #include "src/connect/avro/avro.h"
 #include "src/host/connect/system.h"
 #include "src/host/registry/registry.h"
 
-enum { CACHE_MAX = 128 << 20, PROBE_MS = 3000 };
+enum { CACHE_MAX = 128 << 20, PROBE_MS = 3000, LAG_MS = 5000, FORGET_MS = 600000 };
 enum strategy { BY_TOPIC, BY_RECORD, BY_TOPIC_AND_RECORD };
 
 struct entry {
@@ -16,6 +16,7 @@ struct entry {
 	char prefix[RK_AVRO_ID_BYTES];
 	const struct connect_avro_writer *writer;
 	const struct connect_avro_reader *reader;
+	int64_t missing_since_ms; /* without a reader: since when the registry lacks the ID; 0: it has not said so */
 };
 
 struct shortcut {
@@ -53,7 +54,7 @@ clear(void *state)
 }
 
 /* After a miss, there is room for a new entry. */
-static const struct entry *
+static struct entry *
 find(struct converter *v, struct rk_str key)
 {
 	for (struct rk_node *n = rk_map_first(&v->entries, rk_hash(key.at, (size_t)key.len, 0)); n != NULL; n = rk_map_next(n))
@@ -64,7 +65,7 @@ find(struct converter *v, struct rk_str key)
 	return NULL;
 }
 
-static const struct entry *
+static struct entry *
 add(struct converter *v, struct rk_str key, struct entry contents)
 {
 	struct entry *e = connect_new(&v->cache, struct entry);
@@ -222,25 +223,44 @@ encode(void *state, struct connect_context *c, struct connect_datum d, struct co
 
 /* --- decoding */
 
-/* An unknown ID is not cached, because the next schema may get it. */
-static const struct entry *
-load_reader(struct converter *v, struct connect_context *c, struct rk_str id)
+/* An unknown ID is first retried, because a registry's replica may lag. Later records ask again, because the next
+ * schema may get that ID. */
+static bool
+load_reader(struct converter *v, struct connect_context *c, struct rk_str id, struct entry *e)
 {
 	struct host_registry *r = registry_for(v, c);
 	struct rk_arena a = { .limit = RK_AVRO_SCHEMA_MEMORY };
 	struct host_registry_schema schema;
-	struct entry e = { 0 };
 
 	if (host_registry_by_id(r, id, v->strategy == BY_TOPIC ? topic_subject(v, c) : NULL, &a, &schema)) {
-		if ((e.reader = connect_avro_reader_new(&v->options, c, schema.type, &v->cache)) == NULL)
+		if ((e->reader = connect_avro_reader_new(&v->options, c, schema.type, &v->cache)) == NULL)
 			connect_fatal(&c->error, "%s", c->error.text);
 	} else if (r->fault == HOST_REGISTRY_MISSING) {
-		connect_fail(&c->error, "%s", r->why);
+		int64_t now_ms = host_clock_ms();
+		if (e->missing_since_ms == 0 || now_ms - e->missing_since_ms > FORGET_MS)
+			e->missing_since_ms = now_ms;
+		(now_ms - e->missing_since_ms < LAG_MS ? connect_retry : connect_fail)(&c->error, "%s", r->why);
 	} else {
 		registry_error(r, &c->error);
 	}
 	rk_arena_free(&a);
-	return e.reader == NULL ? NULL : add(v, id, e);
+	return e->reader != NULL;
+}
+
+/* The topic selects the registry's context, and each context has its own IDs. */
+static struct entry *
+reader_entry(struct converter *v, struct connect_context *c, struct rk_str id)
+{
+	char *bytes = connect_alloc(&c->arena, (size_t)(id.len + c->topic.len), 1);
+	struct rk_str key = { bytes, id.len + c->topic.len };
+
+	memcpy(mempcpy(bytes, id.at, (size_t)id.len), c->topic.at, (size_t)c->topic.len);
+	struct entry *e = find(v, key);
+	if (e != NULL && e->reader == NULL && v->cache.used > CACHE_MAX) {
+		clear(v);
+		e = NULL;
+	}
+	return e != NULL ? e : add(v, key, (struct entry){ 0 });
 }
 
 static bool
@@ -255,8 +275,8 @@ decode(void *state, struct connect_context *c, struct rk_str bytes, struct conne
 		return true;
 	if (!rk_avro_unframe(bytes, c->header(c->message, v->is_key ? RK_AVRO_KEY_HEADER : RK_AVRO_VALUE_HEADER), &frame))
 		return connect_fail(&c->error, "Unknown magic byte: the data does not start with a schema ID, so it is not Avro");
-	const struct entry *e = find(v, frame.id);
-	if (e == NULL && (e = load_reader(v, c, frame.id)) == NULL)
+	struct entry *e = reader_entry(v, c, frame.id);
+	if (e->reader == NULL && !load_reader(v, c, frame.id, e))
 		return connect_wrap(&c->error, "Cannot load schema %s for topic %.*s", rk_avro_id_text(frame.id, id),
 		    CONNECT_SHOWN(c->topic));
 	return connect_avro_decode(e->reader, c, frame.datum, d)

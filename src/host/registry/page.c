@@ -110,6 +110,8 @@ decode(struct page_decoder *ops, struct rk_avro_frame frame, const char **why)
 	struct decoder *d = rk_of(ops, struct decoder, ops);
 	bool is_late = !has_time(d);
 
+	if (is_late) /* other responses wait for this worker */
+		d->printer.resume_ms = now_ms() + FAILURE_MS;
 	*why = is_late ? "The schema registry is too slow. Reload the messages" : d->printer.registry.why;
 	return d->is_ready && !is_late ? host_printer_print(&d->printer, frame, now_ms()) : RK_STR_NULL;
 }

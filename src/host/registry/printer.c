@@ -37,7 +37,7 @@ host_printer_free(struct host_printer *p)
 	rk_arena_free(&p->settings);
 }
 
-/* NULL: there is no memory. */
+/* NULL: lookups are paused, or there is no memory. */
 static struct entry *
 entry_of(struct host_printer *p, struct rk_str id, int64_t now_ms)
 {
@@ -48,6 +48,8 @@ entry_of(struct host_printer *p, struct rk_str id, int64_t now_ms)
 		if (memcmp(rk_of(n, struct entry, node)->id, id.at, (size_t)id.len) == 0)
 			e = rk_of(n, struct entry, node);
 	if (e != NULL && (e->type != NULL || now_ms < e->retry_ms))
+		return e;
+	if (now_ms < p->resume_ms)
 		return e;
 	if (e != NULL)
 		rk_map_del(&p->schemas, &e->node);
@@ -65,6 +67,8 @@ entry_of(struct host_printer *p, struct rk_str id, int64_t now_ms)
 	} else {
 		e->fault = p->registry.fault;
 		e->retry_ms = now_ms + p->failure_ms;
+		if (e->fault == HOST_REGISTRY_UNAVAILABLE)
+			p->resume_ms = e->retry_ms;
 		rk_str_copy(e->why, sizeof e->why, rk_str_of(p->registry.why));
 	}
 	return e;
@@ -79,7 +83,7 @@ host_printer_print(struct host_printer *p, struct rk_avro_frame frame, int64_t n
 
 	if (e == NULL || e->type == NULL) {
 		host_registry_fail(&p->registry, e == NULL ? HOST_REGISTRY_UNAVAILABLE : e->fault, "Cannot load schema %s: %s",
-		    rk_avro_id_text(frame.id, id), e == NULL ? "out of memory" : e->why);
+		    rk_avro_id_text(frame.id, id), e == NULL ? "lookups are paused after a failure" : e->why);
 		p->is_blocked = p->registry.fault != HOST_REGISTRY_MISSING;
 		return RK_STR_NULL;
 	}

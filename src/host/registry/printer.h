@@ -9,6 +9,7 @@ struct host_printer {
 	struct host_registry registry;
 	enum rk_avro_style style;
 	int64_t failure_ms; /* the owner's: for how long a failed lookup is remembered; 0 at first */
+	int64_t resume_ms;  /* no lookups before this time. An outage sets it; so may the owner */
 	bool is_blocked;    /* the last print failed because of the registry, not the record */
 
 	struct rk_arena settings, cache, text;

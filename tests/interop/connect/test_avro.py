@@ -116,6 +116,7 @@ def test_bad_records(worker, node, connect, check):
         "errors.deadletterqueue.topic.name": "dead", "errors.deadletterqueue.topic.replication.factor": 1})
     check.equal("blocks and IDs in headers are read", [r["value"]["n"] for r in await_records(worker, "out", 3)], [[1, None], [], []])
     check.equal("the bad records are dead letters", values(worker, "dead", len(bad)), bad)
+    check("an unknown ID was retried first", "ms: Cannot load schema 256" in worker.output())
     doubling = record("T0")
     for i in range(40):
         doubling = record(f"T{i + 1}", a=doubling, b=f"T{i}")
