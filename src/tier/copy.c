@@ -264,8 +264,6 @@ tier_copy(struct tier_replica *r)
 	if (r->copy != NULL || !r->at->topic->rules.uploads || next.active || next.end > core_stable(r->at)
 	    || tier_damage_blocks(r, next) || t->probes < r->copy_after || !lag_reached(r, next) || !may_retry(r, next.start))
 		return;
-	if (core_elr_start(r->at) < core_start(r->at)) /* that replica may lead, and need aborts that this log lacks */
-		return;
 	if (core_start(r->at) > 0 && core_committed_start(r->at) < 0) { /* an in-sync follower has not fetched yet */
 		tier_schedule_later(r);
 		return;

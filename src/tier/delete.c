@@ -385,7 +385,7 @@ void
 tier_delete_garbage(struct tier_replica *r)
 {
 	const struct st_history *h = tier_history(r);
-	int64_t committed_start = core_committed_start(r->at);
+	int64_t committed_start = rk_min(core_committed_start(r->at), core_elr_start(r->at));
 	struct choice chosen = { 0 };
 
 	if (h == NULL || (h->count == r->chain.count && !r->chain.partial) || is_deleting(r->tier, h))

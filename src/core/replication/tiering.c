@@ -81,7 +81,7 @@ core_committed_start(const struct core_partition *p)
 	int64_t start = p->log == NULL || core_of(p)->lease.expired ? 0 : st_log_start_kept(p->log);
 
 	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
-		if (core_isr_electable(&p->set->isr.follower[i]))
+		if (p->set->isr.follower[i].isr || p->set->isr.follower[i].proposed)
 			start = rk_min(start, p->set->isr.follower[i].start);
 	return start;
 }

@@ -21,11 +21,11 @@ void core_tiering_attach(struct core *, struct core_tiering *); /* before core_l
 void core_tiering_release(struct core_topic *);                 /* it is no longer held */
 
 /* The controller does not know yet that this winner of an unclean election serves. It is told once the leader is
- * branching or no longer restoring. An only replica tells it nothing. */
+ * branching or no longer restoring. */
 bool core_is_recovering(const struct core_partition *);
 void core_set_restoring(struct core_partition *, bool restoring, bool branching);
 
-/* The log start that no crash and no clean election can undo. */
+/* The log start that no crash and no election from the ISR can undo. */
 int64_t core_committed_start(const struct core_partition *);
 int64_t core_elr_start(const struct core_partition *); /* the lowest that a member of the ELR may have (low.c) */
 /* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not fetched since
