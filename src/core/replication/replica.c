@@ -176,7 +176,7 @@ core_set_take(struct core_partition *p, const struct kp_partition_record *r, boo
 	struct core *c = core_of(p);
 
 	rk_assert(p->leads && r->leader == c->node_id);
-	if (r->replicas.len <= 1) {
+	if (r->replicas.len <= 1 && r->leader_recovery_state == 0) { /* an only replica must report its recovery too */
 		core_set_drop(p);
 		return;
 	}
