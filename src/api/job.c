@@ -83,3 +83,12 @@ api_job_cancel(struct api_job *j)
 {
 	rk_timer_stop(j->call->shared->timers, &j->timer);
 }
+
+void
+api_charged(struct api_call *c, rk_job *work, void *arg)
+{
+	if (c->shared->node->charged != NULL)
+		c->shared->node->charged(c, work, arg);
+	else
+		work(arg);
+}

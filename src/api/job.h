@@ -20,4 +20,6 @@ bool api_job_may_start(const struct api_job *); /* at once, without queueing */
 void api_job_queue(struct api_job *);
 void api_job_delay(struct api_job *); /* queues it in a millisecond; for a job that polls */
 void api_job_cancel(struct api_job *);
+/* Runs work that continues a request, and may finish it. Its time counts for the caller's request_percentage. */
+void api_charged(struct api_call *, rk_job *work, void *arg);
 #endif

@@ -69,15 +69,6 @@ resume(void *arg)
 	}
 }
 
-void
-api_charged(struct api_call *c, rk_job *work, void *arg)
-{
-	if (c->shared->node->charged != NULL)
-		c->shared->node->charged(c, work, arg);
-	else
-		work(arg);
-}
-
 static void
 on_turn(struct api_job *j)
 {

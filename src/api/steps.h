@@ -30,8 +30,6 @@ struct api_steps {
 bool api_steps_more(struct api_steps *);
 enum api_fate api_steps_pause(struct api_steps *); /* API_LATER */
 enum api_fate api_steps_wait(struct api_steps *);  /* the same, if the next step cannot run yet */
-/* Runs work that continues a request, and may finish it. Its time counts for the caller's request_percentage. */
-void api_charged(struct api_call *, rk_job *work, void *arg);
 /* Cancels the paused requests, after all connections have been closed. */
 void api_steps_close(struct api_shared *);
 #endif

@@ -953,7 +953,7 @@ START_TEST(where_a_share_group_stands_is_changed_by_who_may_read_the_topic)
 {
 	struct kp_alter_share_group_offsets_req_topics_partitions p = { 0, 0 };
 	struct kp_alter_share_group_offsets_req_topics t = { rk_lit("t"), { &p, 1 } };
-	struct kp_alter_share_group_offsets_req alter = { rk_lit("q"), { &t, 1 }, false };
+	struct kp_alter_share_group_offsets_req alter = { rk_lit("q"), { &t, 1 }, false, false };
 	struct kp_delete_share_group_offsets_req_topics name = { rk_lit("t") };
 	struct kp_delete_share_group_offsets_req forget = { rk_lit("q"), { &name, 1 } };
 

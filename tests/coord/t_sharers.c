@@ -200,7 +200,7 @@ alter_by(int who, int64_t start)
 	static struct kp_alter_share_group_offsets_res_responses row;
 	struct kp_alter_share_group_offsets_req_topics_partitions p[] = { { 1, start + 1 }, { 0, start } };
 	struct kp_alter_share_group_offsets_req_topics t = { rk_lit("t"), { p, 2 } };
-	struct kp_alter_share_group_offsets_req q = { rk_lit("g"), { &t, 1 }, false };
+	struct kp_alter_share_group_offsets_req q = { rk_lit("g"), { &t, 1 }, false, false };
 
 	rows[0] = (typeof(*rows)){ .partition_index = 1 }, rows[1] = (typeof(*rows)){ 0 };
 	row = (typeof(row)){ t.topic_name, id_of("t"), { rows, 2 } };
