@@ -100,10 +100,12 @@ def acknowledge(c, group, topic, types):
 
 
 def heartbeat(c, group, topic, epoch):
-    """Joins a consumer group with epoch 0, and leaves it with -1."""
+    """Joins a consumer group with epoch 0, and leaves it with -1. Returns the member's epoch."""
     find(c, group)
-    assert not errors(retried(c, "consumer_group_heartbeat", 1, group_id=group, member_id="member", member_epoch=epoch,
-                              rebalance_timeout_ms=60000, subscribed_topic_names=[topic], topic_partitions=[]))
+    r = retried(c, "consumer_group_heartbeat", 1, group_id=group, member_id="member", member_epoch=epoch,
+                rebalance_timeout_ms=60000, subscribed_topic_names=[topic], topic_partitions=[])
+    assert not errors(r)
+    return r["member_epoch"]
 
 
 def join(c, group):

@@ -197,6 +197,28 @@ def test_copied_defaults(east, west, check, planned):
             ["delete.retention.ms", "min.compaction.lag.ms", "retention.bytes", "segment.bytes"])
 
 
+@pytest.mark.parametrize("surveyed", [True, False])
+def test_brokers_with_other_defaults(east, scratch, check, surveyed):
+    west = Site(scratch, "west", 2, 3, ["mirror.metadata.refresh.interval.ms=3600000"])
+    create(east, "t", {})
+    west.c = west[1].conn(90)
+    start(east, west)
+    coordinator = west[wire.ask(west.c, "describe_mirrors", 0)["mirrors"][0]["coordinator_id"]]
+    west.c = coordinator.conn(90)
+    wire.sync(west.c, "m", wire.RUN)
+    other = west[coordinator.id % 3 + 1]
+    assert other.term() == 0
+    other.configure("log.retention.ms=3600000", "log.cleanup.policy=compact,delete")
+    assert other.start(60) and west.whole()
+    if surveyed:
+        wire.sync(west.c, "m", wire.RUN)
+    act(west, "--stop", "--topics", "t")
+    if surveyed:
+        check("a default that all brokers share is removed", until(lambda: "retention.bytes" not in wire.overrides(west.c, "t"), 30))
+    check.equal("the others stay", [wire.overrides(west.c, "t").get(k) for k in ("retention.ms", "cleanup.policy")], ["604800000", "delete"])
+    west.close()
+
+
 def test_explicit_override(east, west, check):
     set_defaults(west, "rookery.policy.p.overrides.allowed=[segment.bytes]")
     create(east, "t", {})

@@ -231,7 +231,6 @@ def test_members_outlast_a_switch(east, west, check, switch):
         succeeds(mirror(west, "--start --topics t --undo-stop --accept-loss"))
     else:
         start(west, east, "t --fail-back")
-    restart(standby)
     check("a planned stop waits for them", until(lambda: mirror(standby, "--stop --planned --topics t --dry-run").has(1, "11 instead of -1"), 20))
     wire.sync(standby.c, "m", wire.RUN)
     assert wire.commit(standby.c, "later", "t", 3) == 0
@@ -241,6 +240,23 @@ def test_members_outlast_a_switch(east, west, check, switch):
     restart(standby)
     succeeds(mirror(standby, "--stop --planned --topics t"))
     check.equal("a later commit stays", wire.committed(standby.c, "later", "t")[0], 3)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_progress_after_a_switch(east, west, check, restarts):
+    start(east, west, "t")
+    succeeds(mirror(west, "--stop --topics t"))
+    assert east.c.create("other", 1) == wire.commit(east.c, "g", "other", 0) == wire.commit(west.c, "g", "t", 3) == 0
+    epoch = wire.heartbeat(west.c, "g", "t", 0)
+    succeeds(mirror(west, "--start --topics t --undo-stop"))
+    wire.sync(west.c, "m", wire.RUN)
+    assert not wire.errors(wire.retried(west.c, "offset_commit", 9, group_id="g", member_id="member", generation_id_or_member_epoch=epoch,
+                                        topics=[{"name": "t", "partitions": [{"committed_offset": 7}]}]))
+    if restarts:
+        restart(west)
+    wire.heartbeat(west.c, "g", "t", -1)
+    check.says("the stop names the group", mirror(west, "--stop --planned --topics t"), 0, "They are kept")
+    check.equal("which keeps its position", wire.committed(west.c, "g", "t")[0], 7)
 
 
 @pytest.mark.parametrize("group, starts", [("s", [0, -1]), ("s" * 8000, [0] * 40)], ids=["unset", "large"])

@@ -6,6 +6,7 @@
 #include "base/set.h"
 #include "src/api/handlers.h"
 #include "src/meta/mirror.h"
+#include "src/meta/mirror/defaults.h"
 #include "src/mirror/status.h"
 
 typedef struct kp_describe_mirrors_res_mirrors mirror_out;
@@ -195,12 +196,30 @@ by_name(const void *a, const void *b)
 	return rk_str_cmp(((const topic_out *)a)->name, ((const topic_out *)b)->name);
 }
 
+static void
+list_defaults(struct api_call *c, struct kp_describe_mirrors_res *res)
+{
+	struct meta_mirror_digests *digests = rk_arena_get(&c->arena, 1, sizeof *digests);
+	struct conf_topic defaults;
+
+	if (digests == NULL)
+		return;
+	conf_topic_defaults(c->shared->conf, &defaults);
+	*digests = meta_mirror_digest_defaults(&c->view, &defaults);
+	res->defaults.at = digests->of;
+	res->defaults.len = META_MIRROR_DEFAULTS;
+}
+
 enum api_fate
 api_describe_mirrors(struct api_call *c, const struct kp_describe_mirrors_req *req, struct kp_describe_mirrors_res *res)
 {
 	struct listing l = { .call = c, .req = req };
 
 	res->metadata_offset = meta_applied(&c->view, &(int32_t){ 0 });
+	if (req->only_defaults) {
+		list_defaults(c, res);
+		return API_NOW;
+	}
 	if (req->include_read_only)
 		list_read_only(c, req, res);
 	list_mirrors(&l, res);

@@ -48,7 +48,7 @@ static bool
 describe(struct cmd_client *c, int32_t broker, const char *mirror, bool partitions, int64_t timeout_ms,
     struct kp_describe_mirrors_res *res)
 {
-	struct kp_describe_mirrors_req req = {rk_str_of(mirror), {NULL, -1}, partitions, false};
+	struct kp_describe_mirrors_req req = {.mirror = rk_str_of(mirror), .topics.len = -1, .include_partitions = partitions};
 
 	return cmd_client_call_within(c, broker, KP_DESCRIBE_MIRRORS, timeout_ms, &req, res)
 	    && cmd_client_good(c, res->error_code, res->error_message);

@@ -7,6 +7,7 @@
 #include "protocol/mirror.h"
 #include "src/config/family/mistakes.h"
 #include "src/meta/mirror/patterns.h"
+#include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "storage/log/producers.h"
@@ -167,10 +168,10 @@ make_writable(struct action *a, const struct change *c)
 static void
 drop_copied_defaults(struct action *a)
 {
-	uint8_t uniform = meta_mirror_uniform_defaults(a->p);
+	struct meta_mirror_digests basis = meta_mirror_defaults_basis(&a->p->view);
 
 	for (uint32_t i = 0; i < a->count && !a->p->arena->over; i++) {
-		meta_mirror_plan_drop_defaults(a->p, a->change[i].topic.name, &a->change[i].to, uniform);
+		meta_mirror_plan_drop_defaults(a->p, a->change[i].topic.name, &a->change[i].to, &basis);
 		meta_mirror_plan_drop_topic_notes(a->p, &a->change[i].to);
 	}
 }

@@ -5,6 +5,8 @@
 #include "src/meta/own_configs.h"
 #include "src/policy/policy.h"
 
+enum { REGISTRATION_ARENA_MAX = 64 << 20 };
+
 /* Their positions are stored. */
 static const char *const keys[META_MIRROR_DEFAULTS] = { "cleanup.policy", "retention.ms", "retention.bytes",
 	"delete.retention.ms", "min.compaction.lag.ms" };
@@ -35,31 +37,64 @@ broker_key(int i)
 	return rk_str_of(conf_row_find(CONF_TOPICS, rk_str_of(keys[i]))->synonym);
 }
 
-/* It also covers the cluster's dynamic default, so that a change of that invalidates a report at once. */
+static void
+add_to_basis(struct meta_mirror_digests *basis, const struct meta_view *v, const char *broker, int64_t epoch)
+{
+	struct rk_str dynamic;
+
+	for (int i = 0; i < META_MIRROR_DEFAULTS; i++) {
+		if (!meta_config(v, META_OF_BROKER, rk_str_of(broker), broker_key(i), &dynamic))
+			dynamic = rk_lit("none");
+		uint64_t hash = rk_hash(&epoch, sizeof epoch, (uint64_t)basis->of[i]);
+		basis->of[i] = (int64_t)rk_hash(dynamic.at, (size_t)dynamic.len, hash);
+	}
+}
+
+struct meta_mirror_digests
+meta_mirror_defaults_basis(const struct meta_view *v)
+{
+	struct meta_mirror_digests basis = { 0 };
+	struct kp_register_broker_record b;
+	struct rk_arena arena;
+	char name[16];
+
+	rk_arena_init(&arena, REGISTRATION_ARENA_MAX);
+	add_to_basis(&basis, v, "", 0);
+	for (int64_t id = 0; meta_broker_next(v, id, &arena, &b); id = (int64_t)b.broker_id + 1) {
+		snprintf(name, sizeof name, "%" PRId32, b.broker_id);
+		add_to_basis(&basis, v, name, b.broker_epoch);
+		rk_arena_reset(&arena);
+	}
+	rk_arena_free(&arena);
+	return basis;
+}
+
 static int64_t
-digest(const struct meta_view *v, const struct conf_topic *c, int i)
+digest(const struct meta_mirror_digests *basis, const struct conf_topic *c, int i)
 {
 	const int64_t values[META_MIRROR_DEFAULTS] = { c->cleanup_policy, c->retention_ms, c->retention_bytes,
 		c->delete_retention_ms, c->min_compaction_lag_ms };
-	struct rk_str dynamic;
 
-	if (!meta_config(v, META_OF_BROKER, rk_lit(""), broker_key(i), &dynamic))
-		dynamic = rk_lit("none");
-	uint64_t hash = rk_hash(&values[i], sizeof values[i], rk_hash(dynamic.at, (size_t)dynamic.len, 0));
-	return 1 + (int64_t)(hash >> 16);
+	return 1 + (int64_t)(rk_hash(&values[i], sizeof values[i], (uint64_t)basis->of[i]) >> 16);
+}
+
+struct meta_mirror_digests
+meta_mirror_digest_defaults(const struct meta_view *v, const struct conf_topic *defaults)
+{
+	struct meta_mirror_digests basis = meta_mirror_defaults_basis(v), digests;
+
+	for (int i = 0; i < META_MIRROR_DEFAULTS; i++)
+		digests.of[i] = digest(&basis, defaults, i);
+	return digests;
 }
 
 bool
-meta_mirror_report_defaults(const struct meta_view *v, struct rk_str mirror, const struct conf_topic *defaults,
-    int64_t digests[static META_MIRROR_DEFAULTS])
+meta_mirror_has_digests(const struct meta_view *v, struct rk_str mirror, const struct meta_mirror_digests *digests)
 {
-	bool changed = false;
-
-	for (int i = 0; i < META_MIRROR_DEFAULTS; i++) {
-		digests[i] = digest(v, defaults, i);
-		changed |= !meta_mirror_is_local_default(v, mirror, keys[i], digests[i]);
-	}
-	return changed;
+	for (int i = 0; i < META_MIRROR_DEFAULTS; i++)
+		if (!meta_mirror_is_local_default(v, mirror, keys[i], digests->of[i]))
+			return false;
+	return true;
 }
 
 void
@@ -69,21 +104,10 @@ meta_mirror_plan_local_defaults(struct meta_plan *p, struct rk_str mirror, const
 		meta_mirror_plan_local_default(p, mirror, keys[i], rk_max(digests[i], 0));
 }
 
-uint8_t
-meta_mirror_uniform_defaults(struct meta_plan *p)
-{
-	struct rk_str broker = rk_lit(""), value;
-	uint8_t varying = 0;
-
-	while (meta_config_resource_next(&p->view, META_OF_BROKER, broker, p->arena, &broker) && !p->arena->over)
-		for (int i = 0; i < META_MIRROR_DEFAULTS; i++)
-			varying |= (uint8_t)(meta_config(&p->view, META_OF_BROKER, broker, broker_key(i), &value) << i);
-	return (uint8_t)~varying;
-}
-
 /* Those of the candidates that are copied defaults, and whose removal changes no value. */
 static uint8_t
-redundant(const struct meta_view *v, struct rk_str topic, const struct meta_mirror_topic *t, uint8_t candidates)
+redundant(const struct meta_view *v, struct rk_str topic, const struct meta_mirror_topic *t, uint8_t candidates,
+    const struct meta_mirror_digests *basis)
 {
 	struct conf_topic parsed = { 0 };
 	struct rk_str value;
@@ -93,7 +117,7 @@ redundant(const struct meta_view *v, struct rk_str topic, const struct meta_mirr
 	for (int i = 0; i < META_MIRROR_DEFAULTS; i++)
 		if ((candidates >> i & 1) && meta_config(v, META_OF_TOPIC, topic, rk_str_of(keys[i]), &value)
 		    && conf_topic_apply(&parsed, rk_str_of(keys[i]), value) == RK_OK
-		    && meta_mirror_is_local_default(v, rk_str_of(t->mirror), keys[i], digest(v, &parsed, i)))
+		    && meta_mirror_is_local_default(v, rk_str_of(t->mirror), keys[i], digest(basis, &parsed, i)))
 			found |= (uint8_t)(1 << i);
 	return found;
 }
@@ -101,18 +125,19 @@ redundant(const struct meta_view *v, struct rk_str topic, const struct meta_mirr
 bool
 meta_mirror_is_redundant_default(const struct meta_view *v, struct rk_str topic, struct rk_str key)
 {
+	struct meta_mirror_digests basis = meta_mirror_defaults_basis(v);
 	struct meta_mirror_topic t;
 	struct rk_uuid id;
 
 	return meta_topic_id(v->txn, topic, &id, NULL) && meta_mirror_topic(v, id, &t)
-	    && redundant(v, topic, &t, meta_mirror_default_bit(key)) != 0;
+	    && redundant(v, topic, &t, meta_mirror_default_bit(key), &basis) != 0;
 }
 
 void
 meta_mirror_plan_drop_defaults(struct meta_plan *p, struct rk_str topic, const struct meta_mirror_topic *t,
-    uint8_t uniform)
+    const struct meta_mirror_digests *basis)
 {
-	uint8_t dropped = redundant(&p->view, topic, t, uniform);
+	uint8_t dropped = redundant(&p->view, topic, t, UINT8_MAX, basis);
 
 	for (int i = 0; i < META_MIRROR_DEFAULTS; i++)
 		if (dropped >> i & 1)

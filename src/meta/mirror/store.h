@@ -69,12 +69,12 @@ bool meta_mirror_is_local_default(const struct meta_view *, struct rk_str mirror
 void meta_mirror_plan_local_default(struct meta_plan *, struct rk_str mirror, const char *key, int64_t digest);
 
 /* --- defaults.c: a copied default is redundant if it equals this cluster's. */
+struct meta_mirror_digests;
 uint64_t meta_mirror_policy_bits(uint8_t defaults);
 void meta_mirror_plan_local_defaults(struct meta_plan *, struct rk_str mirror, const int64_t *digests, int32_t count);
 bool meta_mirror_is_redundant_default(const struct meta_view *, struct rk_str topic, struct rk_str key);
-uint8_t meta_mirror_uniform_defaults(struct meta_plan *); /* those that no single broker has set dynamically */
 void meta_mirror_plan_drop_defaults(struct meta_plan *, struct rk_str topic, const struct meta_mirror_topic *,
-    uint8_t uniform);
+    const struct meta_mirror_digests *basis);
 
 /* --- group_configs.c */
 rk_must_use enum rk_err meta_mirror_update_groups(struct meta_plan *, const struct kp_update_mirror_topics_req *,

@@ -110,9 +110,9 @@ fail_group(struct sync_round *r, struct sync_group *g, enum rk_err err)
 
 /* Does not depend on the order of the rows. The lowest two bits are left for mirror_sync_count_groups. */
 static uint64_t
-fingerprint(const struct sync_round *r, const struct sync_group *g)
+fingerprint(const struct sync_round *r, const struct sync_group *g, uint64_t generation)
 {
-	uint64_t sum = r->generation;
+	uint64_t sum = generation;
 
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
@@ -135,7 +135,7 @@ static void
 take_source(struct sync_round *r, struct sync_group *g)
 {
 	g->fetched = true;
-	g->fingerprint = fingerprint(r, g);
+	g->fingerprint = fingerprint(r, g, r->generation);
 	if (r->mode == SYNC_PERIODIC_OFFSETS) {
 		g->reads_own_topics = mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 3);
 		g->relevant = g->reads_own_topics || mirror_sync_memo_has(&r->mirror->synced_groups, g->fingerprint | 1);
@@ -189,7 +189,7 @@ is_superseded(struct sync_round *r, struct sync_group *g, const struct sync_topi
 	if (!coord_was_writable(r->node->core, t->id)
 	    || (t->state.undo_epoch == 0 && row->commit.epoch >= t->state.fail_back_epoch))
 		return false;
-	if ((g->relevant || g->state.len > 0) && mirror_sync_predates_switch(r, t, g))
+	if ((g->relevant || g->state.len > 0) && mirror_sync_predates_switch(r, g, t, row->partition))
 		return true;
 	g->undecided = true;
 	r->mirror->searched_generation = 0; /* so that it stays in the report */
@@ -230,6 +230,7 @@ static void
 take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 {
 	g->compared = true;
+	g->local_fingerprint = fingerprint(r, g, 0);
 	review_local(r, g, only_mirrored);
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];

@@ -178,7 +178,7 @@ struct sync_topic {
 	bool offsets_skipped;     /* a group's offset could not be written in full */
 	bool has_records;
 	int32_t switch_epoch;     /* src/meta/mirror/switched.h */
-	bool has_stale_offsets;   /* from before that switch, which this round could not delete */
+	bool switch_unfinished;   /* a group may still read records that it drops */
 
 	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
 	bool updated;                                     /* the controller has committed it */
@@ -245,7 +245,7 @@ struct sync_group {
 	bool has_members_here;  /* and therefore refused the source's offsets */
 	int32_t commits;        /* requests without a response */
 	int32_t unset;          /* a share group's partitions here that have a start offset in neither cluster */
-	uint64_t fingerprint;
+	uint64_t fingerprint, local_fingerprint; /* of its offsets at the source, and here */
 	SYNC_LIST(struct sync_offset) offsets;
 };
 
@@ -299,7 +299,7 @@ struct sync_round {
 	struct rk_set topic_names, group_names, users;
 	SYNC_LIST(struct sync_group) groups;
 	SYNC_LIST(struct sync_idle_group) idle_groups;
-	bool any_switched; /* a topic has a switch_epoch */
+	bool any_switched; /* offsets from before a switch may be left */
 	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
 	int32_t row_count, groups_synced;
 	uint64_t generation;
@@ -308,6 +308,7 @@ struct sync_round {
 	int64_t barrier_until_ms;
 	struct sync_acls *acls;
 	struct sync_group_configs *group_configs;
+	struct sync_survey *survey;
 };
 
 static inline struct mirror_sync_state
@@ -458,8 +459,9 @@ struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- switched.c */
-/* True if the group's own offsets of the topic count as committed before its fail-back or undone stop. */
-bool mirror_sync_predates_switch(const struct sync_round *, const struct sync_topic *, const struct sync_group *);
+/* True if the group's own offset counts as committed before the topic's fail-back or undone stop. */
+bool mirror_sync_predates_switch(const struct sync_round *, const struct sync_group *, const struct sync_topic *,
+    int32_t partition);
 
 /* --- shares.c */
 /* True if a cut-over derived the local offset from this source state. A round before the stop must not lower it. */

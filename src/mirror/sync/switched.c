@@ -1,33 +1,48 @@
 /* switched.c - tracks the offsets that groups committed here before a topic failed back or undid its stop.
  *
  * Nothing stored shows when an offset was committed. So the controller notes the switch, and all of the topic's offsets
- * count as stale until one round has compared every group. After that only the groups count whose offsets it could not
- * delete. The note is removed when none is left; until then, a new coordinator begins again. */
+ * count as stale until one round has compared every group. Until its log is compared, a group with such an offset can
+ * still read records that will be dropped, so its next commits are stale too. Then the note is removed. An offset that
+ * could not be deleted stays stale only while this coordinator sees that none of the group's offsets has moved. */
 #include "src/meta/mirror/switched.h"
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
 enum { TOPICS_PER_REQUEST = 1000 };
 
-/* Without a group, it stands for the complete round. */
 static uint64_t
-fingerprint(const struct sync_topic *t, const struct sync_group *g)
+round_key(const struct sync_topic *t)
 {
-	uint64_t hash = rk_hash(&t->id, sizeof t->id, (uint64_t)t->switch_epoch);
+	return rk_hash(&t->id, sizeof t->id, (uint64_t)t->switch_epoch);
+}
 
-	return g == NULL ? hash : rk_hash(g->name.at, (size_t)g->name.len, hash);
+/* Without may_move, it matches only the offsets that the group has now. */
+static uint64_t
+offset_key(const struct sync_group *g, const struct sync_topic *t, int32_t partition, bool may_move)
+{
+	uint64_t numbers[] = { (uint64_t)partition, may_move ? round_key(t) : g->local_fingerprint };
+
+	return rk_hash(g->name.at, (size_t)g->name.len, rk_hash(numbers, sizeof numbers, rk_hash(&t->id, sizeof t->id, 0)));
 }
 
 static bool
-remembers(const struct sync_round *r, const struct sync_topic *t, const struct sync_group *g)
+remembers(const struct sync_round *r, uint64_t key)
 {
-	return mirror_sync_memo_has(&r->mirror->stale_offsets, fingerprint(t, g));
+	return mirror_sync_memo_has(&r->mirror->stale_offsets, key);
+}
+
+static bool
+is_any_offset_stale(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
+    int32_t partition)
+{
+	return t->switch_epoch > 0 && (!remembers(r, round_key(t)) || remembers(r, offset_key(g, t, partition, true)));
 }
 
 bool
-mirror_sync_predates_switch(const struct sync_round *r, const struct sync_topic *t, const struct sync_group *g)
+mirror_sync_predates_switch(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
+    int32_t partition)
 {
-	return t->switch_epoch > 0 && (!remembers(r, t, NULL) || remembers(r, t, g));
+	return is_any_offset_stale(r, g, t, partition) || remembers(r, offset_key(g, t, partition, false));
 }
 
 void
@@ -36,6 +51,7 @@ mirror_sync_find_switched(struct sync_round *r)
 	const struct core_topic *local;
 	uint64_t place = 0;
 
+	r->any_switched = r->mirror->stale_offsets.len > 0;
 	while ((local = core_topic_from(r->node->core, &place)) != NULL) {
 		int32_t epoch = local->mirror == NULL || !coord_was_writable(r->node->core, local->id) ? 0
 		    : meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), local->id);
@@ -44,9 +60,10 @@ mirror_sync_find_switched(struct sync_round *r)
 			continue;
 		t->switch_epoch = epoch;
 		r->any_switched = true;
-		r->mirror->searched_generation = 0;
-		r->mirror->generation += !remembers(r, t, NULL);
+		r->mirror->generation += !remembers(r, round_key(t));
 	}
+	if (r->any_switched)
+		r->mirror->searched_generation = 0;
 }
 
 /* If the note stays, the next round asks again. */
@@ -65,16 +82,20 @@ mirror_sync_finish_switched(struct sync_round *r)
 	if (r->incomplete[r->phase] || r->coordinators_unstable)
 		return;
 	SYNC_EACH(g, r->groups)
-		SYNC_EACH(o, g->offsets)
-			if (g->failed && o->source.offset < 0 && mirror_sync_predates_switch(r, o->topic, g)) {
-				*SYNC_ADD(r, stale) = fingerprint(o->topic, g);
-				o->topic->has_stale_offsets = true;
-			}
+		SYNC_EACH(o, g->offsets) {
+			struct sync_topic *t = o->topic;
+			if (!g->failed || o->source.offset >= 0 || !mirror_sync_predates_switch(r, g, t, o->partition))
+				continue;
+			bool compared = o->partition < t->partitions.len ? t->partitions.at[o->partition].compared : t->unchanged;
+			bool may_move = !compared && is_any_offset_stale(r, g, t, o->partition);
+			*SYNC_ADD(r, stale) = offset_key(g, t, o->partition, may_move);
+			t->switch_unfinished |= may_move;
+		}
 	SYNC_TOPICS(t, r) {
 		if (t->switch_epoch == 0)
 			continue;
-		*SYNC_ADD(r, stale) = fingerprint(t, NULL);
-		if (t->has_stale_offsets)
+		*SYNC_ADD(r, stale) = round_key(t);
+		if (t->switch_unfinished)
 			continue;
 		struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1, TOPICS_PER_REQUEST);
 		*SYNC_ADD(r, q->topics) = (struct kp_update_mirror_topics_req_topics){ .operation = KP_UPDATE_REVIEWED,

@@ -196,27 +196,11 @@ compare_copied_defaults(struct sync_round *r, struct sync_topic *t)
 		t->update.operation = KP_UPDATE_SYNC;
 }
 
-/* This needs no source, so that a failover finds a current report. */
-static void
-report_defaults(struct sync_round *r)
-{
-	int64_t *digests = mirror_sync_alloc(r, META_MIRROR_DEFAULTS * sizeof *digests);
-	struct conf_topic defaults;
-
-	conf_topic_defaults(r->node->conf, &defaults);
-	if (r->topics == NULL || !meta_mirror_report_defaults(&r->view, rk_str_of(r->mirror->name), &defaults, digests))
-		return;
-	request *q = request_for(r, 0);
-	q->local_defaults.at = digests;
-	q->local_defaults.len = META_MIRROR_DEFAULTS;
-}
-
 void
 mirror_sync_update_topics(struct sync_round *r)
 {
 	int32_t brokers = count_capable_brokers(r);
 
-	report_defaults(r);
 	SYNC_TOPICS(t, r) {
 		compare_copied_defaults(r, t);
 		if (t->update.operation != 0 && t->started)
