@@ -240,6 +240,13 @@ groups:
         annotations:
           summary: "A task of the connector {{ $labels.connector }} keeps retrying"
           action: "Run rookery connectors --describe --connector {{ $labels.connector }} for the cause"
+      - alert: RookeryConnectSlotUnread
+        expr: rookery_connect_connector_state{state=~"paused|stopped|unassigned"} and ignoring (state, class) rookery_connect_connector_info{class=~".*PostgresConnector"}
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The source {{ $labels.connector }} is {{ $labels.state }}, so its replication slot keeps all WAL"
+          action: "Resume it, or delete it and drop its slot. Check the free space on the database's WAL disk"
       - alert: RookeryConnectSlotGrowing
         expr: min_over_time(rookery_connect_task_slot_lag_bytes[10m]) > 2^30 and deriv(rookery_connect_task_slot_lag_bytes[10m]) > 0
         for: 5m

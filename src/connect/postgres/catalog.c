@@ -59,7 +59,7 @@ connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, str
     struct connect_pg_table_names *all)
 {
 	struct connect_patterns order = src->options.tables.include;
-	PGresult *r = connect_pg_query(pg,
+	PGresult *r = connect_pg_look_up(pg,
 	    "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\" "
 	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
 	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY 4",

@@ -143,3 +143,22 @@ connect_pg_catalog(struct connect_pg_source *src)
 {
 	return connect_pg_is_ready(&src->catalog) || connect_pg_source_open(src, &src->catalog) ? &src->catalog : NULL;
 }
+
+PGresult *
+connect_pg_look_up(struct connect_pg *pg, const char *sql, const char *const *parameters)
+{
+	PGresult *path = connect_pg_query(pg,
+	    "SELECT pg_catalog.current_setting('search_path'), pg_catalog.set_config('search_path', '', false)", NULL);
+	PGresult *r = path == NULL ? NULL : connect_pg_query(pg, sql, parameters), *restored = NULL;
+
+	if (r != NULL || (path != NULL && connect_pg_is_ready(pg)))
+		restored = connect_pg_query(pg, "SELECT set_config('search_path', $1, false)",
+		    (const char *[]){ PQgetvalue(path, 0, 0), NULL });
+	if (restored == NULL) {
+		PQclear(r);
+		r = NULL;
+	}
+	PQclear(restored);
+	PQclear(path);
+	return r;
+}

@@ -7,6 +7,16 @@ enum { REPORTED_MAX = 100 };
 
 /* --- the slot and the offset */
 
+/* A slot that is ahead was created after the drop, by a session that stored no offset. */
+static bool
+was_slot_dropped(const struct connect_pg_source *src, const struct connect_pg_start *s)
+{
+	if (s->offset == NULL || !src->options.drops_slot || s->slot.active_pid != 0)
+		return false;
+	struct connect_pg_plan plan = connect_pg_plan(src->options.snapshot_mode, &s->stored, s->slot);
+	return plan.verdict == CONNECT_PG_SLOT_MISSING || plan.verdict == CONNECT_PG_SLOT_AHEAD;
+}
+
 /* Debezium stores no offset before its first record, so it takes the snapshot again when a filter is corrected. */
 static void
 plan_start(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_start *s)
@@ -14,7 +24,7 @@ plan_start(struct connect_pg_source *src, struct connect_probe *p, struct connec
 	enum connect_pg_snapshot_mode mode = src->options.snapshot_mode;
 	int64_t filters = 0;
 
-	if (s->offset != NULL && !s->slot.exists && src->options.drops_slot) {
+	if (was_slot_dropped(src, s)) {
 		connect_probe_report(p, CONNECT_WARNING, "slot.drop.on.stop",
 		    "The slot %s was dropped, so the changes since then are lost. The connector starts as a new one.",
 		    src->options.slot);
@@ -24,6 +34,10 @@ plan_start(struct connect_pg_source *src, struct connect_probe *p, struct connec
 	    && (s->offset == NULL || connect_json_int(s->offset, CONNECT_PG_NO_ROWS, &filters));
 	s->stored.is_snapshot_open |= src->has_no_rows && filters != src->options.filters_crc;
 	s->plan = connect_pg_plan(mode, s->offset == NULL ? NULL : &s->stored, s->slot);
+	/* Only with exactly-once is it certain that no row followed the offset. Such a row would miss its deletion, and
+	 * the rows that a partial snapshot omits would miss their changes. */
+	s->plan.starts_at_snapshot |= s->plan.takes_snapshot && src->has_no_rows && filters != src->options.filters_crc
+	    && p->connector->settings->exactly_once && src->options.snapshot_tables.count + src->options.overridden.count == 0;
 	src->cursor.position = s->plan.position;
 }
 
@@ -101,7 +115,7 @@ static const char unusual_columns_sql[] =
 static bool
 check_columns(struct connect_pg_source *src, struct connect_probe *p)
 {
-	PGresult *r = connect_pg_catalog(src) == NULL ? NULL : connect_pg_query(&src->catalog, unusual_columns_sql, NULL);
+	PGresult *r = connect_pg_catalog(src) == NULL ? NULL : connect_pg_look_up(&src->catalog, unusual_columns_sql, NULL);
 	bool good = r != NULL, is_captured, is_included;
 
 	for (int i = 0, count = 0; good && i < PQntuples(r) && count < REPORTED_MAX; i++) {
@@ -158,17 +172,14 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 		    "The signal table %s does not exist. Its name must have the form schema.table.", src->options.signal_table);
 }
 
-/* A table with a statement of its own is left to that statement. */
 static bool
-check_rights(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_setup *s)
+check_rights(struct connect_pg_source *src, struct connect_pg_setup *s)
 {
 	struct connect_pg_filter filter = { .include = src->options.snapshot_tables };
 	struct connect_pg_table_names tables = { 0 };
 
 	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
-		const char *own = connect_print(&s->arena, "snapshot.select.statement.overrides.%s", t->qualified);
-		bool is_read = t->is_captured && cmd_props_get(&p->connector->props, own) == NULL
-		    && !connect_pg_is_signal_table(src, t->name.schema, t->name.name);
+		bool is_read = t->is_captured && !connect_pg_is_signal_table(src, t->name.schema, t->name.name);
 		if (is_read && !connect_pg_filter_passes(filter, t->qualified, &is_read, src->error))
 			return false;
 		if (is_read)
@@ -202,7 +213,7 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 		return;
 	}
 	check_idle_keys(src, p, &s->setup);
-	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, p, &s->setup))
+	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, &s->setup))
 		connect_probe_error(p, "database.user", src->error);
 	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
 		return;

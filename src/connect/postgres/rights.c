@@ -5,8 +5,8 @@
 static const char unreadable_sql[] =
     "WITH t AS (SELECT c.oid, nspname || '.' || relname AS name, has_schema_privilege(n.oid, 'USAGE') AS is_usable "
     "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE c.oid = ANY($1::oid[])) "
-    "SELECT name, 'table' FROM t WHERE NOT (is_usable AND has_any_column_privilege(oid, 'SELECT')) UNION ALL "
-    "SELECT name || '.' || attname, 'column' FROM t JOIN pg_catalog.pg_attribute ON attrelid = t.oid "
+    "SELECT name, 'table', name FROM t WHERE NOT (is_usable AND has_any_column_privilege(oid, 'SELECT')) UNION ALL "
+    "SELECT name || '.' || attname, 'column', name FROM t JOIN pg_catalog.pg_attribute ON attrelid = t.oid "
     "JOIN pg_catalog.pg_type y ON y.oid = atttypid WHERE NOT has_table_privilege(t.oid, 'SELECT') AND attnum > 0 "
     "AND attgenerated = '' AND NOT has_column_privilege(t.oid, attnum, 'SELECT') AND typname NOT LIKE 'reg%' "
     "AND (typcategory IN ('B', 'D', 'E', 'N', 'S', 'T') OR typname IN ('bytea', 'json', 'jsonb', 'uuid')) "
@@ -15,12 +15,14 @@ static const char unreadable_sql[] =
 bool
 connect_pg_require_select(struct connect_pg_source *src, struct connect_pg *pg, const char *oids)
 {
-	PGresult *r = connect_pg_query(pg, unreadable_sql, (const char *[]){ oids, NULL });
+	PGresult *r = connect_pg_look_up(pg, unreadable_sql, (const char *[]){ oids, NULL });
 	bool good = r != NULL;
 
 	for (int i = 0; good && i < PQntuples(r); i++) {
 		const char *name = PQgetvalue(r, i, 0), *kind = PQgetvalue(r, i, 1);
 		bool is_read = *kind == 't';
+		if (!is_read && connect_list_find(src->options.overridden, rk_str_of(PQgetvalue(r, i, 2))) >= 0)
+			continue; /* the table's own statement chooses the columns */
 		good = is_read || connect_pg_filter_passes(src->options.columns, name, &is_read, src->error);
 		if (good && is_read)
 			good = connect_fatal(src->error,
@@ -47,7 +49,7 @@ static const char policies_sql[] =
 bool
 connect_pg_require_all_rows(struct connect_pg *pg, const char *oids)
 {
-	PGresult *r = connect_pg_query(pg, policies_sql, (const char *[]){ oids, NULL });
+	PGresult *r = connect_pg_look_up(pg, policies_sql, (const char *[]){ oids, NULL });
 	bool good = r != NULL;
 
 	for (int i = 0; good && i < PQntuples(r); i++) {

@@ -15,7 +15,8 @@ enum { OID, SCHEMA, NAME, SHOWN, PARENT, IS_PARTITIONED, IS_LOGGED, IS_OWNED, GE
 	IS_INDEX_GENERATED, IS_LISTED, IS_SCHEMA_LISTED, HAS_ROW_FILTER, HAS_COLUMN_LIST, IS_INDEX_OMITTED };
 /* LIMIT makes each subquery a lookup by index, whatever the catalog's statistics say. */
 #define TABLES_SQL(from_15) \
-	"SELECT c.oid, nspname, relname, c.oid::regclass, " \
+	"SELECT c.oid, nspname, relname, " \
+	"CASE nspname WHEN 'public' THEN quote_ident(relname) ELSE c.oid::regclass::text END, " \
 	"(SELECT inhparent FROM pg_catalog.pg_inherits WHERE relispartition AND inhrelid = c.oid), relkind = 'p', " \
 	"relpersistence = 'p', pg_has_role(relowner, 'USAGE'), kinds, relreplident, " \
 	"(SELECT relname FROM pg_catalog.pg_class WHERE oid = indexrelid), key && generated, prrelid IS NOT NULL, " from_15 \
@@ -67,7 +68,7 @@ entry_at(const PGresult *r, int i, struct rk_arena *a)
 static bool
 read_tables(struct connect_pg_source *src, struct connect_pg_setup *s, const char *publication_oid)
 {
-	PGresult *r = connect_pg_query(&src->catalog,
+	PGresult *r = connect_pg_look_up(&src->catalog,
 	    PQserverVersion(src->catalog.conn) >= 150000 ? tables_sql : tables_before_15_sql,
 	    (const char *[]){ publication_oid, NULL });
 	struct rk_set oids = rk_set_make(&s->arena, PQntuples(r));
@@ -93,7 +94,7 @@ connect_pg_setup_read(struct connect_pg_source *src, struct connect_pg_setup *s)
 {
 	if (connect_pg_catalog(src) == NULL)
 		return false;
-	PGresult *r = connect_pg_query(&src->catalog, publication_sql, (const char *[]){ src->options.publication, NULL });
+	PGresult *r = connect_pg_look_up(&src->catalog, publication_sql, (const char *[]){ src->options.publication, NULL });
 	s->exists = PQntuples(r) == 1;
 	s->has_all_tables = s->exists && is_true(r, 0, 1);
 	s->is_via_root = s->exists && is_true(r, 0, 2);

@@ -84,7 +84,7 @@ static bool
 read_sender_timeout(struct connect_pg_source *src)
 {
 	PGresult *r = connect_pg_query(&src->replication,
-	    "SELECT (extract(epoch FROM current_setting('wal_sender_timeout')::interval) * 1000)::bigint", NULL);
+	    "SELECT setting FROM pg_catalog.pg_settings WHERE name = 'wal_sender_timeout'", NULL);
 	int64_t timeout_ms = PQntuples(r) == 1 ? atoll(PQgetvalue(r, 0, 0)) : 0;
 
 	src->report_ms = timeout_ms > 0 ? rk_min(timeout_ms / 4 + 1, src->options.status_ms) : src->options.status_ms;
@@ -110,7 +110,7 @@ connect_pg_slot_read(struct connect_pg_source *src, struct connect_pg_slot *slot
 	const char *name = src->options.slot;
 	PGresult *r = connect_pg_catalog(src) == NULL
 	    ? NULL
-	    : connect_pg_query(&src->catalog,
+	    : connect_pg_look_up(&src->catalog,
 	        "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END, "
 	        "slot_name IS NOT NULL, plugin = 'pgoutput' AND database = current_database(), confirmed_flush_lsn, "
 	        "current_setting('wal_level'), pg_is_in_recovery(), active_pid, j ->> 'failover', "
@@ -169,7 +169,7 @@ connect_pg_slot_create(struct connect_pg_source *src, bool temporary, uint64_t *
 void
 connect_pg_slot_touch(struct connect_pg_source *src)
 {
-	PQclear(connect_pg_query(&src->catalog,
+	PQclear(connect_pg_look_up(&src->catalog,
 	    "SELECT pg_replication_slot_advance(slot_name, confirmed_flush_lsn) FROM pg_catalog.pg_replication_slots "
 	    "WHERE slot_name = $1 AND NOT active AND current_setting('idle_replication_slot_timeout', true) <> '0'",
 	    (const char *[]){ src->options.slot, NULL }));
@@ -179,7 +179,7 @@ connect_pg_slot_touch(struct connect_pg_source *src)
 void
 connect_pg_slot_drop(struct connect_pg_source *src)
 {
-	const char *sql = connect_print(src->arena, "SELECT pg_drop_replication_slot('%s')", src->options.slot);
+	const char *sql = connect_print(src->arena, "SELECT pg_catalog.pg_drop_replication_slot('%s')", src->options.slot);
 	struct connect_error e = { 0 };
 	struct connect_pg pg = { .error = &e };
 	bool good = connect_pg_open(&pg, &src->options.connection);

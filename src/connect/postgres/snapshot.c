@@ -4,7 +4,7 @@
  * stream starts before both, and so brings all tables to the same state. */
 #include "src/connect/postgres/source.h"
 
-enum { ROWS_PER_POLL = 500 };
+enum { ROWS_PER_POLL = 500, WRITERS_POLL_MS = 250 };
 
 /* A table that TRUNCATE or ALTER TABLE has rewritten since the snapshot was taken would look empty. */
 static bool
@@ -20,7 +20,7 @@ lock_tables(struct connect_pg_source *src)
 		src->error->retriable |= strcmp(s->connection.sqlstate, "42P01") == 0; /* it was dropped since */
 		return false;
 	}
-	PGresult *r = connect_pg_query(&s->connection,
+	PGresult *r = connect_pg_look_up(&s->connection,
 	    "WITH RECURSIVE t(oid) AS (SELECT unnest($1::oid[]) UNION SELECT inhrelid "
 	    "FROM pg_catalog.pg_inherits, t WHERE inhparent = t.oid) SELECT relname FROM pg_catalog.pg_class JOIN t "
 	    "USING (oid) "
@@ -56,6 +56,36 @@ select_tables(struct connect_pg_source *src)
 	return true;
 }
 
+/* The transactions that write to this database; with $1, only those among the given ones. */
+static const char writers_sql[] =
+    "SELECT array_agg(DISTINCT virtualtransaction), string_agg(DISTINCT coalesce(pid::text, 'prepared'), ', ') "
+    "FROM pg_locks JOIN pg_database d ON d.oid = database WHERE datname = current_database() AND granted "
+    "AND locktype = 'relation' AND mode IN ('RowExclusiveLock', 'AccessExclusiveLock') "
+    "AND virtualtransaction IN (SELECT virtualtransaction FROM pg_locks WHERE locktype = 'transactionid') "
+    "AND ($1::text[] = '{}' OR virtualtransaction = ANY($1))";
+
+/* A commit that waits for a synchronous standby can precede the stream's start, although only an exported snapshot
+ * shows it. It keeps its locks until all snapshots do. */
+static bool
+await_writers(struct connect_pg_source *src)
+{
+	struct connect_pg *pg = &src->snapshot.connection;
+	PGresult *r = connect_pg_look_up(pg, writers_sql, (const char *[]){ "{}", NULL });
+
+	if (r != NULL && !PQgetisnull(r, 0, 0))
+		rk_say(RK_INFO, "Task %s delays its snapshot for the transactions of PostgreSQL's processes %.200s.",
+		    src->session->id, PQgetvalue(r, 0, 1));
+	while (r != NULL && !PQgetisnull(r, 0, 0)) {
+		PGresult *before = r;
+		r = connect_session_wait(src->session, NULL, 0, host_clock_ms() + WRITERS_POLL_MS)
+		    ? connect_pg_look_up(pg, writers_sql, (const char *[]){ PQgetvalue(before, 0, 0), NULL })
+		    : NULL;
+		PQclear(before);
+	}
+	PQclear(r);
+	return r != NULL;
+}
+
 static bool
 open_transaction(struct connect_pg_source *src, const char *exported)
 {
@@ -66,6 +96,8 @@ open_transaction(struct connect_pg_source *src, const char *exported)
 	rk_arena_reset(&s->arena);
 	s->next = 0;
 	if (!connect_pg_source_open(src, &s->connection))
+		return false;
+	if (exported == NULL && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY && !await_writers(src))
 		return false;
 	connect_put_text(&sql, "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL row_security = on;");
 	if (exported != NULL) {

@@ -69,6 +69,9 @@ rk_must_use bool connect_pg_source_open(struct connect_pg_source *, struct conne
 rk_must_use bool connect_pg_lift_timeouts(struct connect_pg *); /* as opening it does */
 /* The catalog connection, which is opened again if it was lost; NULL: that failed. */
 struct connect_pg *connect_pg_catalog(struct connect_pg_source *);
+/* connect_pg_query with only pg_catalog in the search path. Otherwise another role's function or operator with more
+ * exact argument types would run in place of the built-in one. The user's statements need the role's path. */
+PGresult *connect_pg_look_up(struct connect_pg *, const char *sql, const char *const *parameters);
 
 /* --- rights.c. oids is the text of an array. */
 

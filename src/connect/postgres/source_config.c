@@ -180,6 +180,7 @@ read_custom_keys(struct connect_pg_options *o, struct connect_connector *c)
 	}
 }
 
+/* Debezium accepts r, but skips no row of a snapshot. */
 static void
 read_skipped(struct connect_pg_options *o, struct connect_connector *c)
 {
@@ -187,9 +188,9 @@ read_skipped(struct connect_pg_options *o, struct connect_connector *c)
 
 	for (uint32_t i = 0; i < operations.count; i++) {
 		const char *op = operations.at[i];
-		if (strcmp(op, "none") != 0 && (strlen(op) != 1 || strchr("cudt", *op) == NULL))
+		if (strcmp(op, "none") != 0 && (strlen(op) != 1 || strchr("cudtr", *op) == NULL))
 			connect_config_invalid(&c->config, &c->problems, "skipped.operations", "The operations are c, u, d, t and none");
-		else if (op[1] == '\0' && strchr(o->skipped, *op) == NULL)
+		else if (op[1] == '\0' && *op != 'r' && strchr(o->skipped, *op) == NULL)
 			o->skipped[strlen(o->skipped)] = *op;
 	}
 }

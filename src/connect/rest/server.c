@@ -148,6 +148,23 @@ put_task_metrics(struct connect_worker *w, struct connect_buffer *b)
 	}
 }
 
+static void
+put_classes(struct connect_call *call, struct connect_list names)
+{
+	put_header(&call->out, "connector_info", "gauge", "On the leader: 1 for the class of each connector.");
+	for (uint32_t i = 0; i < names.count; i++) {
+		struct connect_stored stored;
+		const struct connect_plugin *p = connect_stored_read(call->worker, call->arena, names.at[i], &stored)
+		    ? connect_connector_plugin(&stored.props)
+		    : NULL;
+		put_series(&call->out, "connector_info", names.at[i], -1);
+		connect_put_text(&call->out, ",class=");
+		connect_put_json_text(&call->out, p == NULL ? "unknown" : p->name);
+		connect_put_text(&call->out, "} 1\n");
+		cmd_props_free(&stored.props);
+	}
+}
+
 int
 connect_rest_metrics(struct connect_call *call)
 {
@@ -167,6 +184,7 @@ connect_rest_metrics(struct connect_call *call)
 		connect_put_format(b, ",state=\"%s\"} 1\n",
 		    labels[1 + connect_list_find((struct connect_list){ states, rk_countof(states) }, rk_str_of(state))]);
 	}
+	put_classes(call, names);
 	host_monitor_enter(w->monitor);
 	put_task_metrics(w, b);
 	host_monitor_leave(w->monitor);

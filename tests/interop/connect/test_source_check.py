@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from connect_lib import QUICK_GROUPS, Postgres, Worker, payloads
+from connect_lib import QUICK_GROUPS, SIGNAL_TABLE, Postgres, Worker, payloads
 from waiting import until
 
 UNWRAP = {"transforms": "u", "transforms.u.type": "io.debezium.transforms.ExtractNewRecordState"}
@@ -77,6 +77,32 @@ def test_rights(site, check):
     site.pg.sql("REVOKE ALL ON t FROM reader")
     site.stream(database_user="reader")
     finds(check, "SELECT is not needed after the snapshot", site.check(), 0, "1 of 1")
+
+
+def test_rights_with_a_statement(site, check):
+    site.pg.sql("CREATE ROLE reader LOGIN REPLICATION; CREATE PUBLICATION dbz_publication FOR ALL TABLES")
+    keys = {"database.user": "reader", "snapshot.select.statement.overrides": "public.t",
+            "snapshot.select.statement.overrides.public.t": "SELECT id FROM t"}
+    for text, remedy in [("table public.t", "GRANT SELECT (id) ON t TO reader; ALTER TABLE t ENABLE ROW LEVEL SECURITY"),
+                         ("row-level security", "ALTER ROLE reader BYPASSRLS")]:
+        finds(check, text, site.check(site.pg.source("db", **keys)), 1, text)
+        site.pg.sql(remedy)
+    site.stream(**keys)
+    check.equal("only the statement's columns need the right", site.ids(), [1])
+
+
+def test_overloads(site, check):
+    """The schema public has functions and operators that fit the catalog's types better than the built-in ones."""
+    for signature in ["to_jsonb(pg_replication_slots)", "to_jsonb(pg_publication)", "unnest(oid[])", "format(text, name, name)",
+                      "format(text, text, text)", "array_position(int2[], int2)", "concat_ws(text, name, name, name)",
+                      "concat_ws(text, int2, oid, int, oid)", "pg_partition_tree(oid)", "f(oid, int)", "f(name, name)"]:
+        site.pg.sql(f"CREATE FUNCTION {signature} RETURNS bool LANGUAGE plpgsql AS $$BEGIN RAISE 'overload'; END$$")
+    site.pg.sql(SIGNAL_TABLE + "".join(f"CREATE OPERATOR {name} (FUNCTION = f, LEFTARG = {left}, RIGHTARG = {right});"
+                                       for name, left, right in [(">=", "oid", "int"), ("=", "oid", "int"), ("||", "name", "name")]))
+    site.stream(signal_data_collection="public.signals", heartbeat_interval_ms=100, heartbeat_action_query="DELETE FROM t WHERE id = 0")
+    site.pg.signal(["public.t"])
+    assert until(lambda: site.ids() == [1, 1] or "PostgreSQL:" in site.worker.output())
+    check.equal("none is used, and the user's statement has the role's path", [line for line in site.worker.output().splitlines() if "PostgreSQL:" in line], [])
 
 
 def test_stored_connector(site, check):
@@ -186,6 +212,11 @@ def test_setup_keys(site, check):
     check.equal("and drops it at a stop", site.pg.rows("pg_replication_slots"), [])
     site.worker.start()
     check("the next start takes a snapshot", until(lambda: site.ids() == [1, 1]))
+
+
+def test_skipped_reads(site, check):
+    site.stream(skipped_operations="r,c,u,d,t")
+    check.equal("r is accepted, and has no effect", site.ids(), [1])
 
 
 def test_login(site, check, monkeypatch):

@@ -3,8 +3,10 @@ import re
 import subprocess
 import time
 
+import pytest
+
 from cluster import ROOT
-from connect_lib import end_offset, read_topic, throttle_source
+from connect_lib import POSTGRES_SOURCE, Worker, end_offset, read_topic, throttle_source
 from test_source_check import site  # noqa: F401
 from waiting import until
 
@@ -32,6 +34,29 @@ def test_corrected_filter(site, check):  # noqa: F811
     check.equal("the correction does", site.ids(), [1])
     site.stream(table_include_list="public.[tu]")
     check.equal("but only before the first row", site.ids(), [1])
+
+
+def test_corrected_filter_exactly_once(site, check):  # noqa: F811
+    site.worker.configs["exactly.once.source.support"] = "enabled"
+    site.stream(table_include_list="t")
+    site.worker.call("PUT", "/connectors/in/pause")
+    site.worker.await_state("in", "PAUSED")
+    site.pg.sql("INSERT INTO t VALUES (2)")
+    site.worker.create("in", site.pg.source("db", table_include_list="public.t"))
+    site.worker.call("PUT", "/connectors/in/resume")
+    assert until(site.ids)
+    site.pg.sql("INSERT INTO t VALUES (3)")
+    assert until(lambda: 3 in site.ids())
+    check.equal("the stream starts at the snapshot", site.ids(), [1, 2, 3])
+
+
+def test_dropped_slot(site, check):  # noqa: F811
+    site.stream(slot_drop_on_stop="true")
+    site.stop()
+    site.pg.sql("INSERT INTO t VALUES (2); SELECT pg_create_logical_replication_slot('db', 'pgoutput')")
+    site.worker.start()
+    assert until(lambda: 2 in site.ids() or "stays stopped" in site.worker.output())
+    check.equal("a new slot whose offset was never stored gets a snapshot", site.ids(), [1, 1, 2])
 
 
 def test_timeouts(site, check):  # noqa: F811
@@ -67,6 +92,43 @@ def test_interrupted_snapshot(site, check):  # noqa: F811
     check.equal("the other tables are read once", [site.ids("t"), site.ids("v")], [[1, 2], [1]])
     latest = {r.key: r.value for r in read_topic(site.broker, "db.public.u")}
     check.equal("the interrupted one is complete", sum(value is not None for value in latest.values()), 1499)
+
+
+@pytest.mark.parametrize("lost", ["connection", "worker"])
+def test_commit_before_the_slot(site, check, lost):  # noqa: F811
+    """A new slot waits for two generations of transactions. A later one commits before it, but waits for a standby."""
+    def slot_awaits(table):
+        return until(lambda: pg.sql(f"""SELECT 1 FROM pg_stat_activity a, pg_locks l WHERE backend_type = 'walsender'
+                                        AND l.pid = ANY(pg_blocking_pids(a.pid)) AND relation = '{table}'::regclass"""))
+
+    pg = site.pg
+    pg.sql(LARGE + """CREATE TABLE v (id int PRIMARY KEY); ALTER SYSTEM SET synchronous_commit = local;
+                      ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()""")
+    first, second = pg.session(), pg.session()
+    first("BEGIN; INSERT INTO t VALUES (2);")
+    throttle_source(site.broker, 200000)
+    site.worker = Worker(site.broker, site.worker.port, group=None, configs={"offset.flush.interval.ms": 100})
+    config = pg.source("db", producer_override_buffer_memory=100000)
+    site.worker.start().create("in", config)
+    assert slot_awaits("t")
+    second("BEGIN; INSERT INTO u VALUES (0);")
+    first("COMMIT;")
+    assert slot_awaits("u")
+    third = subprocess.Popen(pg.psql() + ["-c", "SET synchronous_commit = on; INSERT INTO v VALUES (1)"])
+    assert until(lambda: pg.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
+    second("COMMIT;")
+    assert until(lambda: end_offset(site.broker, "db.public.u") > 0), site.worker.output()
+    if lost == "worker":
+        site.worker.kill()
+        site.worker.start().create("in", config)
+    else:
+        pg.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE 'COPY%'")
+    throttle_source(site.broker, None)
+    assert until(lambda: re.search("delays its snapshot|streams from", site.worker.output()))
+    pg.sql("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
+    assert third.wait() == 0
+    site.catch_up()
+    check.equal("the second attempt has its row", site.ids("v"), [1])
 
 
 def test_lost_stream(site, check):  # noqa: F811
@@ -112,3 +174,7 @@ def test_alert_metrics(site, check):  # noqa: F811
     used = set(re.findall(r"rookery_connect_\w+", open(ROOT + "/doc/watch/alerts.yml").read()))
     check.equal("the alert rules' metrics exist", [name for name in used if f"\n{name}{{" not in metrics], [])
     check("with their label", 'task="0",state="failed"} 1' in metrics)
+    for verb, state in ("pause", "paused"), ("stop", "stopped"):
+        site.worker.call("PUT", "/connectors/in/" + verb)
+        assert until(lambda: f'connector_state{{connector="in",state="{state}"}} 1' in site.worker.call("GET", "/metrics")[1])
+        check(f"a {state} source has its class", f'connector_info{{connector="in",class="{POSTGRES_SOURCE}"}} 1' in site.worker.call("GET", "/metrics")[1])

@@ -304,6 +304,16 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 15m, exp_samples: []}
       - {expr: *firing, eval_time: 16m, exp_samples: [{labels: '{alertname="RookeryConnectTaskRetrying",job="rookery-ill"}', value: 1}]}
+  - name: a paused PostgreSQL source, not a paused sink
+    interval: 1m
+    input_series:
+      - {series: 'rookery_connect_connector_state{job="rookery-ill",connector="c",state="paused"}', values: '1x40'}
+      - {series: 'rookery_connect_connector_info{job="rookery-ill",connector="c",class="io.debezium.connector.postgresql.PostgresConnector"}', values: '1x40'}
+      - {series: 'rookery_connect_connector_state{job="rookery-well",connector="c",state="paused"}', values: '1x40'}
+      - {series: 'rookery_connect_connector_info{job="rookery-well",connector="c",class="io.debezium.connector.jdbc.JdbcSinkConnector"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m, exp_samples: []}
+      - {expr: *firing, eval_time: 31m, exp_samples: [{labels: '{alertname="RookeryConnectSlotUnread",job="rookery-ill"}', value: 1}]}
   - name: a growing slot, not one that catches up
     interval: 1m
     input_series:

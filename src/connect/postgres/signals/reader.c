@@ -20,7 +20,7 @@ connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *
 		src->error->retriable = true; /* the table is not at fault */
 		return false;
 	}
-	PGresult *found = connect_pg_query(&r->connection,
+	PGresult *found = connect_pg_look_up(&r->connection,
 	    "SELECT c.oid, nspname, relname, pg_catalog.format('%I.%I', nspname, relname), "
 	    "CASE relkind WHEN 'r' THEN 'ONLY ' END "
 	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
@@ -139,9 +139,9 @@ lock_table(struct connect_pg_source *src, struct connect_pg_reader *r, const str
 
 	connect_put_format(&sql, "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SELECT FROM %s LIMIT 0; "
 	    "SELECT string_agg(xmin::text, ' ' ORDER BY attnum), row_security_active(%u::oid) FROM pg_catalog.pg_attribute "
-	    "WHERE NOT pg_is_in_recovery() AND attrelid = %u AND attrelid = ", r->from, r->name.oid, r->name.oid);
+	    "WHERE NOT pg_is_in_recovery() AND attrelid = %u::oid AND attrelid = ", r->from, r->name.oid, r->name.oid);
 	connect_pg_put_literal(&sql, rk_str_of(r->name.quoted));
-	connect_put_text(&sql, "::regclass");
+	connect_put_text(&sql, "::regclass::oid");
 	PGresult *found = connect_pg_query(&r->connection, connect_buffer_finish(&sql, a).at, NULL);
 	if (found == NULL)
 		return false;
