@@ -78,6 +78,19 @@ tier_damage_to_copy(const struct tier_replica *r, int64_t segment, struct st_dam
 	return NULL;
 }
 
+int64_t
+tier_copied_damage(const struct tier_replica *r, bool irreparable)
+{
+	const struct st_damage *d;
+	int64_t segment = -1;
+
+	for (uint32_t i = 0; r->at->leads && (d = st_log_damage(r->at->log, i)) != NULL; i++)
+		if (d->scrubbed && d->fault != ST_UNREADABLE && d->segment < r->chain.copied_end
+		    && (!irreparable || nobody_can_supply(r, d)))
+			segment = rk_max(segment, d->segment);
+	return segment;
+}
+
 bool
 tier_damage_blocks(struct tier_replica *r, struct st_local_segment s)
 {

@@ -316,6 +316,9 @@ bool tier_rewind_on_offsets(struct tier_replica *, int64_t log_start, int64_t lo
 /* --- damage.c */
 /* Collects the ranges that no other replica can repair. Returns one that the copy must wait for, or NULL. */
 const struct st_damage *tier_damage_to_copy(const struct tier_replica *, int64_t segment, struct st_damaged_ranges *);
+/* The leader's last local segment that is damaged and has a copy; or -1. Followers cannot fetch past irreparable
+ * damage, so that segment is deleted early, and they continue from the store. */
+int64_t tier_copied_damage(const struct tier_replica *, bool irreparable);
 void tier_damage_found(struct tier_replica *, int64_t segment);
 /* Handles damage in the leader's next segment. True: no copy may begin, and the log may have changed. */
 bool tier_damage_blocks(struct tier_replica *, struct st_local_segment);

@@ -258,7 +258,7 @@ tier_retention_due_ms(const struct tier_replica *r)
 	int64_t due_ms = INT64_MAX;
 
 	if (rules->uploads && (!s.active || s.bytes > 0)) {
-		bool unreadable = st_log_segment_ms(p->log, s.start) == INT64_MAX;
+		bool unreadable = st_log_segment_ms(p->log, s.start) == INT64_MAX || tier_copied_damage(r, false) >= 0;
 		due_ms = unreadable || (p->leads && lacks_whole_segment(&r->chain)) ? 0 : local_expiry_ms(p, s);
 	}
 	if (p->leads && rules->delete_old && r->chain.count > 0)
@@ -287,7 +287,8 @@ tier_trim_local(struct tier_replica *r)
 			if (s.active)
 				break;
 		}
-		bool due = s.end <= r->hole_end || local_expiry_ms(p, s) <= rk_expiry_date(r->tier->env);
+		bool due = s.end <= r->hole_end || s.start <= tier_copied_damage(r, true)
+		    || local_expiry_ms(p, s) <= rk_expiry_date(r->tier->env);
 		if (s.active && (due || (p->leads && lacks_whole_segment(&r->chain))))
 			st_log_roll_active(p->log);
 		if (s.active || !due || !tier_sync(r) || !tier_copy_is_proved(r, s.end))

@@ -336,6 +336,20 @@ def test_damage(check):
     says(check, "the store passes the check", tool(site, "--check", "--verify"), 0, "Problems: 0")
 
 
+def test_follower_behind_damage(check):
+    """Local retention would keep the damaged segment, which a new replica cannot fetch."""
+    site = start_site(2, lines=ONE_COPY)
+    create(site, "t", **{"remote.log.copy.disable": "true", "local.retention.bytes": -2})
+    site.fill("t", 0, 45)
+    flip(site[1], "t", 10, 3 * BATCH_BYTES + 100)
+    Path("move.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [1, 2]}]}))
+    assert site.run("reassign-partitions", "--execute", "--reassignment-json-file", "move.json").returncode == 0
+    configure(site, "t", "remote.log.copy.disable=false")
+    check.equal("the new replica catches up", bool(site.in_sync(["t"], 2)), True)
+    check.equal("later segments stay local", described(site, "t", "local_start"), 20)
+    eventually(check, "only that batch is refused", lambda: [first_served(site, "t", at) for at in (0, 12, 13, 14)], [0, 12, -STORAGE_ERROR, 14])
+
+
 def test_hole(check):
     """The leader has lost a segment that its follower has."""
     site = start_site(2, lines=ONE_COPY)

@@ -19,6 +19,8 @@ three_chunks(uint64_t mode, struct rk_arena *a)
 		.encrypted = mode & 2, .envelope = { "k", .wrapped_len = 6 } };
 	for (uint32_t i = 0; i < m->chunks; i++)
 		m->chunk_end[i] = 40 * (i + 1);
+	for (uint32_t i = 0; i < (mode >> 2) % 3; i++)
+		m->damaged.at[m->damaged.count++] = (struct st_damaged_range){ 180 * i, 70, 5 * i, 5 * i + 2, 7 };
 	return m;
 }
 
@@ -27,6 +29,18 @@ check_chunks(const struct st_manifest *m)
 {
 	for (uint32_t i = 0; m != NULL && i < m->chunks; i++)
 		rk_assert(st_chunk_plain(m, i) > 0 && st_chunk_stored(m, i) - 1 < st_chunk_stored_max(m));
+}
+
+/* The cache divides a segment at these ranges. */
+static void
+check_damage(const struct st_manifest *m)
+{
+	for (uint32_t i = 0; m != NULL && i < m->damaged.count; i++) {
+		const struct st_damaged_range *d = &m->damaged.at[i];
+		rk_assert(i < ST_DAMAGED_RANGES_MAX);
+		rk_assert(d->len > 0 && (uint64_t)d->pos + d->len <= m->log_bytes && d->first <= d->end);
+		rk_assert(i == 0 || (d->pos >= d[-1].pos + d[-1].len && d->first >= d[-1].end));
+	}
 }
 
 int
@@ -43,6 +57,7 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	rk_arena_init(&a, 1 << 30);
 	struct st_manifest *m = st_manifest_read(text, &a, n % 2 ? &s : NULL, &why);
 	check_chunks(m);
+	check_damage(m);
 	rk_mem_put(m);
 	m = three_chunks(1, &a);
 	if (st_chunk_sizes_read(m, rk_base64(kp_deflate(KP_ZSTD, 1, p, n < 32 ? n : 32, &a), &a), &a))
