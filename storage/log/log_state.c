@@ -196,6 +196,37 @@ st_log_snapshot(struct st_log *l)
 	return RK_OK;
 }
 
+static enum rk_err
+replace_file(struct st_log *l, const char *suffix, struct rk_str bytes)
+{
+	char path[PATH_MAX];
+
+	/* Sync kept: the log has no records from which a torn snapshot could be rebuilt. */
+	return st_segment_path(l, l->end, suffix, path) ? rk_env_spill(st_log_env(l), path, bytes.at, (uint32_t)bytes.len)
+	    : RK_KAFKA_STORAGE_ERROR;
+}
+
+enum rk_err
+st_log_inherit_producers(struct st_log *l, struct st_log *from)
+{
+	struct rk_arena a;
+	struct rk_str kafka, more;
+
+	if (l->end == 0 || l->start < l->end || st_log_producers(from) == NULL || st_log_producers(l) == NULL
+	    || l->hot->seg[0].base < l->end)
+		return RK_OK;
+	st_producers_inherit(l->hot->producers, st_log_producers(from), l->end);
+	if (st_producers_stored(l->hot->producers) == 0)
+		return RK_OK;
+	rk_arena_init(&a, STATE_MAX);
+	st_producers_write(l->hot->producers, &a, &kafka, &more);
+	enum rk_err err = a.over ? RK_NO_MEMORY : replace_file(l, ".snapshot", kafka);
+	if (err == RK_OK && more.len > 0)
+		err = replace_file(l, ".batches", more);
+	rk_arena_free(&a);
+	return err;
+}
+
 /* --- loading */
 struct offsets {
 	int64_t *at;

@@ -569,6 +569,21 @@ st_producers_retired(const struct st_producers *t, const void *batch, int genera
 	return duplicate(p, first, seq_plus(first, kp_batch_last_delta(batch)));
 }
 
+void
+st_producers_inherit(struct st_producers *t, const struct st_producers *from, int64_t below)
+{
+	for (const struct st_producer *p = NULL; (p = walk_all(from, p)) != NULL;) {
+		if (p->count == 0 || p->batch[0].last_offset >= below || find(t, p->id) != NULL)
+			continue;
+		struct st_producer *to = add(t, p->id, p->epoch);
+		for (; to->count < p->count && p->batch[to->count].last_offset < below; to->count++)
+			to->batch[to->count] = p->batch[to->count];
+		to->last_ms = to->batch[to->count - 1].ms;
+		to->coordinator_epoch = is_retired(p) ? RETIRED_EPOCH : -1;
+		t->retired += is_retired(to);
+	}
+}
+
 int64_t
 st_producers_first_open(const struct st_producers *t)
 {

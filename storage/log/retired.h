@@ -1,4 +1,4 @@
-/* retired.h - recognizes a retry of a batch from before an epoch jump (doc/internals/mirroring.md#stopping).
+/* retired.h - recognizes retries from before a move or an epoch jump (doc/internals/mirroring.md#stopping).
  *
  * The producers before a jump are another cluster's, so their IDs may be reused, and must not constrain anybody. They
  * stay in the table and its snapshots under IDs that no cluster assigns, until they expire. Only the functions here see
@@ -17,4 +17,9 @@ void st_producers_retire_all(struct st_producers *); /* also those with an open 
 /* For a whole data batch. RK_DUPLICATE_SEQUENCE_NUMBER: it was appended at *base, with the timestamp *ms.
  * RK_INVALID_TXN_STATE: the same, but the jump has ended its transaction. RK_OK: it is new. May block on one read. */
 rk_must_use enum rk_err st_log_check_retired(struct st_log *, const uint8_t *batch, int64_t *base, int64_t *ms);
+
+/* For a copy that begins after deleted records: adds the missing producers, with only their batches below it. */
+void st_producers_inherit(struct st_producers *, const struct st_producers *from, int64_t below);
+/* The same for an empty log, durably. Does nothing to any other log. */
+rk_must_use enum rk_err st_log_inherit_producers(struct st_log *, struct st_log *from);
 #endif

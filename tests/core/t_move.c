@@ -131,6 +131,30 @@ wish(void)
 	return p == NULL ? 0 : dir.id[0];
 }
 
+/* The second move finds an empty log. */
+START_TEST(a_moved_log_recognizes_retries_of_deleted_batches)
+{
+	for (int32_t seq = 0; seq < 4; seq++)
+		ck_assert_int_eq(put(part("t", 0), batch_from(7, 0, seq)).err, RK_OK);
+	settle();
+	for (int back = 0; back < 2; back++) {
+		ck_assert(core_raise_start(part("t", 0), back ? 4 : 2, CORE_KEEP_SEGMENTS));
+		ck_assert_int_eq(move(back ? b.path : second), RK_OK);
+		turns(3);
+		uint8_t dir = wish();
+		told(dir);
+		turns(3);
+		ck_assert_int_eq(part("t", 0)->dir, !back);
+		crash();
+		for (int32_t seq = 0; seq < 4; seq++) {
+			struct core_append a = put(part("t", 0), batch_from(7, 0, seq));
+			ck_assert_int_eq(a.err, RK_OK);
+			ck_assert_int_eq(a.base_offset, seq);
+		}
+	}
+}
+END_TEST
+
 START_TEST(a_partition_moves_while_it_is_written_to)
 {
 	struct core_partition *p = part("t", 0);
@@ -1254,7 +1278,7 @@ main(void)
 	    a_new_replica_is_created_where_an_earlier_request_wanted_it,
 	    a_new_replica_avoids_a_requested_directory_that_has_failed,
 	    a_move_continues_when_its_throttle_is_removed, a_move_waits_as_long_as_its_new_throttle_requires,
-	    a_later_move_does_not_wait_for_a_removed_throttle,
+	    a_later_move_does_not_wait_for_a_removed_throttle, a_moved_log_recognizes_retries_of_deleted_batches,
 	    a_topic_removed_on_the_way_leaves_nothing, the_cleaner_pauses_while_a_partition_moves,
 	    a_move_ends_the_round_of_the_cleaner_that_is_under_way, the_cleaner_resumes_when_a_move_is_cancelled,
 	    a_future_log_that_missed_a_compaction_is_copied_again, a_future_log_that_missed_a_truncation_is_copied_again,

@@ -19,6 +19,7 @@
 #include "src/core/dirs/promised.h"
 #include "storage/dir/inventory.h"
 #include "storage/dir/pledge.h"
+#include "storage/log/retired.h"
 #include "storage/tiered/partial.h"
 
 enum { AGAIN_MS = 1000 };
@@ -264,6 +265,8 @@ take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
 		err = st_log_truncate(m->log, kp_batch_base(at));
 	}
 	if (err == RK_OK)
+		err = st_log_inherit_producers(m->log, from);
+	if (err == RK_OK)
 		err = st_log_append_as_is(m->log, at, (uint32_t)batches.len, rk_now(core_of(m->p)->env));
 	if (err == RK_OK)
 		err = st_log_set_start(m->log, rk_min(st_log_start(from), st_log_end(m->log)));
@@ -289,7 +292,7 @@ copy(struct core_move *m, struct st_log *from, int64_t *copied)
 	enum rk_err err = st_log_load(from, at, end, (uint32_t)rk_limit(MOVE_STEP_BYTES), &a, &batches);
 	if (err == RK_OK && batches.len > 0)
 		err = take_in(m, from, batches);
-	else if (err == RK_OK) /* compaction left nothing up to the end */
+	else if (err == RK_OK && (err = st_log_inherit_producers(m->log, from)) == RK_OK) /* compaction left nothing */
 		err = st_log_leap(m->log, end);
 	rk_limit_count(MOVE_STEP_BYTES, err == RK_OK && st_log_end(m->log) < end);
 	*copied = rk_max(batches.len, 1);
@@ -382,7 +385,9 @@ finish(struct core_move *m, struct st_log *old)
 		core_move_soon(p);
 		return copy_again(m, old);
 	}
-	enum rk_err err = st_log_sync_now(m->log);
+	enum rk_err err = st_log_inherit_producers(m->log, old);
+	if (err == RK_OK)
+		err = st_log_sync_now(m->log);
 	return err == RK_OK ? swap(m, old) : err;
 }
 
