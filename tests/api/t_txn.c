@@ -74,7 +74,7 @@ verify(void *arg, struct core_verify *v)
 static void
 attach(struct core *c)
 {
-	static const struct core_txn_world w = { NULL, world_id, mark, unmark, verify, verify, NULL };
+	static const struct core_txn_world w = { NULL, world_id, mark, unmark, verify, verify, NULL, NULL };
 
 	coord = coord_new(c, coord_txn_kind());
 	core_txn_world(c, &w);

@@ -52,7 +52,7 @@ no_marker(void *arg, struct core_marker *m)
 static void
 attach(struct core *c)
 {
-	static const struct core_txn_world w = { NULL, no_id, no_marker, no_marker, ask, unask, NULL };
+	static const struct core_txn_world w = { NULL, no_id, no_marker, no_marker, ask, unask, NULL, NULL };
 
 	core_txn_world(c, &w);
 }

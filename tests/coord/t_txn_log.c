@@ -98,11 +98,51 @@ START_TEST(a_record_is_read_as_it_was_written)
 }
 END_TEST
 
+static bool
+reads_as_committed(const struct coord_txn_values *v, int64_t producer_id, int16_t epoch)
+{
+	struct kp_pair r = coord_txn_record(rk_lit("t"), v, 1, &arena);
+	struct coord_txn_values w;
+	struct rk_str id;
+	bool gone;
+
+	ck_assert(coord_txn_read(r.key, r.value, &arena, &id, &gone, &w));
+	return coord_txn_was_committed(&w, producer_id, epoch);
+}
+
+START_TEST(a_record_has_the_latest_commits_of_two_producer_ids)
+{
+	struct coord_txn_values v = { .producer_id = 5 };
+
+	for (; v.epoch < 3 * (COORD_TXN_COMMIT_RANGES + 1); v.epoch++)
+		coord_txn_note_end(&v.commits, v.epoch, v.epoch % 3 != 2, true);
+	for (int16_t end = v.epoch; v.producer_id <= 7; v.epoch = 0) {
+		for (int16_t e = 0; e <= end; e++) {
+			ck_assert_int_eq(reads_as_committed(&v, 5, e), v.producer_id < 7 && e >= 3 && e < end && e % 3 != 2);
+			ck_assert(!reads_as_committed(&v, 6, e));
+		}
+		coord_txn_note_new_id(&v.commits, v.producer_id++);
+	}
+}
+END_TEST
+
+START_TEST(a_shared_epoch_is_committed_only_without_an_abort)
+{
+	struct coord_txn_values v = { .producer_id = 5, .commits.no_abort = true };
+
+	for (int i = 0; i < 4; i++) {
+		coord_txn_note_end(&v.commits, 0, i != 2, false);
+		ck_assert_int_eq(reads_as_committed(&v, 5, 0), i < 2);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const claim[] = { a_record_is_byte_equal_to_Kafkas, partitions_stand_as_in_Kafkas_sets,
-		a_record_is_read_as_it_was_written };
+		a_record_is_read_as_it_was_written, a_record_has_the_latest_commits_of_two_producer_ids,
+		a_shared_epoch_is_committed_only_without_an_abort };
 
 	return broker_claims("coord_txn_log", claim, rk_countof(claim), begin, over);
 }

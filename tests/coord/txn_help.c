@@ -56,7 +56,7 @@ verify(void *arg, struct core_verify *v)
 static void
 attach(struct core *core)
 {
-	struct core_txn_world w = { NULL, producer_id, mark, unmark, verify, verify, NULL };
+	struct core_txn_world w = { NULL, producer_id, mark, unmark, verify, verify, NULL, NULL };
 
 	coord = coord_new(core, coord_txn_kind());
 	core_txn_world(core, &w);

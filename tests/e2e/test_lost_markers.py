@@ -17,17 +17,28 @@ class Transaction:
         self.c, self.name = coordinator, name
         got = until(self.initialize)
         self.pid, self.epoch = got["producer_id"], got["producer_epoch"]
-        self.c.ask("add_partitions_to_txn", 1, v3_and_below_transactional_id=name, v3_and_below_producer_id=self.pid,
-                   v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[{"name": "t", "partitions": [0]}])
-        assert until(lambda: leader.produce("t", batch([name.encode()], self.pid, self.epoch, 0, TRANSACTIONAL), transaction=name)[0] == 0)
+        self.add("t")
+        self.write(leader, name)
+
+    def add(self, topic):
+        self.c.ask("add_partitions_to_txn", 1, v3_and_below_transactional_id=self.name, v3_and_below_producer_id=self.pid,
+                   v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[{"name": topic, "partitions": [0]}])
+
+    def write(self, leader, value):
+        assert until(lambda: leader.produce("t", batch([value.encode()], self.pid, self.epoch, 0, TRANSACTIONAL), transaction=self.name)[0] == 0, 30)
 
     def initialize(self):
         got = self.c.ask("init_producer_id", 1, transactional_id=self.name, transaction_timeout_ms=600000)
         return got["error_code"] == 0 and got
 
-    def end(self, committed):
-        got = self.c.ask("end_txn", 5, transactional_id=self.name, producer_id=self.pid, producer_epoch=self.epoch, committed=committed)
+    def end(self, committed, version=5, waits=True):
+        got = self.c.ask("end_txn", version, transactional_id=self.name, producer_id=self.pid, producer_epoch=self.epoch, committed=committed)
         assert got["error_code"] == 0
+        self.epoch += version >= 5
+        if waits:
+            self.await_markers()
+
+    def await_markers(self):
         assert until(lambda: self.c.ask("describe_transactions", 0, transactional_ids=[self.name])
                      ["transaction_states"][0]["transaction_state"].startswith("Complete"), 30)
 
@@ -64,3 +75,35 @@ def test_unclean_election(connect, check):
     got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
                    "--max-messages", "2", "--timeout-ms", "20000")
     check.equal("each has its coordinator's outcome", got.stdout.split(), ["committed", "ongoing"])
+
+
+def test_producers_went_on(connect, check):
+    """The lost marker is not the producer's last one, and its coordinator has restarted."""
+    site = start_site(3, lines=ONE_COPY)
+    for topic, replicas in ("__transaction_state", (3,)), ("other", (3,)), ("t", (1, 2)):
+        assert site.create(topic, assigned=[replicas]) == 0 and site.in_sync([topic], len(replicas))
+    coordinator, leader = connect(site[3], timeout=60), connect(site[1], timeout=60)
+    names = ["aborted", "aborted-v1", "v1", "restarts", "elsewhere", "aborts-next", "writes-next"]
+    aborted, aborted_v1, v1, restarts, elsewhere, aborts_next, writes_next = (Transaction(coordinator, leader, name) for name in names)
+    configure(site, "t", "unclean.leader.election.enable=true")
+    site[2].term()
+    for t, version, outcomes in (aborted, 5, [False, True]), (aborted_v1, 1, [False, True]), (v1, 1, [True, True]), (elsewhere, 5, [True, False, True]):
+        for committed in outcomes:
+            t.add("other")
+            t.end(committed, version)
+    for t in restarts, aborts_next, writes_next:
+        t.end(True)
+    assert until(restarts.initialize)
+    site[1].term()
+    writes_next.add("t")
+    aborts_next.add("t")
+    aborts_next.end(False, waits=False)
+    site[3].term()
+    assert site[3].start() and site[2].start(60) and site[3].answers(60) and leads(site, site[2])
+    writes_next.c = aborts_next.c = connect(site[3], timeout=60)
+    writes_next.write(connect(site[2], timeout=60), "next")
+    writes_next.end(True)
+    aborts_next.await_markers()
+    got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
+                   "--max-messages", "6", "--timeout-ms", "20000")
+    check.equal("exactly the committed records are visible", got.stdout.split(), [*names[2:], "next"])

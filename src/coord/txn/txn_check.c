@@ -3,17 +3,19 @@
 #include "protocol/gen/check_transactions.h"
 #include "src/coord/txn/txn_in.h"
 
-/* Only transaction.version 2 gives each transaction an epoch of its own, and so proves which one was committed. */
+/* An earlier epoch is never pending, because the current transaction may be waiting for that verdict. */
 static enum coord_txn_verdict
 judge(const struct coord_txn *t, const struct kp_check_transactions_req_transactions *q)
 {
 	if (t == NULL)
 		return COORD_TXN_UNKNOWN;
 	const struct coord_txn_values *v = &t->now;
-	if (t->move != NULL || (v->state == COORD_TXN_ONGOING && coord_txn_has(v->parts, q->topic, q->partition)))
+	bool raised = v->version >= COORD_TXN_V2
+	    && (v->state == COORD_TXN_PREPARE_COMMIT || v->state == COORD_TXN_PREPARE_ABORT);
+	if (q->producer_id == v->producer_id && q->producer_epoch >= v->epoch - raised
+	    && (t->move != NULL || (v->state == COORD_TXN_ONGOING && coord_txn_has(v->parts, q->topic, q->partition))))
 		return COORD_TXN_PENDING;
-	return v->state == COORD_TXN_COMPLETE_COMMIT && v->version >= COORD_TXN_V2 && v->epoch == q->producer_epoch + 1
-	    ? COORD_TXN_COMMITTED : COORD_TXN_ENDED;
+	return coord_txn_was_committed(v, q->producer_id, q->producer_epoch) ? COORD_TXN_COMMITTED : COORD_TXN_ENDED;
 }
 
 static void
@@ -49,6 +51,9 @@ coord_txn_check(struct coord_shard *s, struct coord_txn_asker *a, const struct k
 	for (const struct coord_txn *t = NULL; (t = coord_txn_next(home, t)) != NULL;) {
 		const struct rk_set_entry *e = rk_set_find(&producers, RK_STR_NULL, t->now.producer_id);
 		if (e != NULL)
+			owner[e->index] = t;
+		int64_t former_id = coord_txn_former_id(&t->now.commits);
+		if (former_id >= 0 && (e = rk_set_find(&producers, RK_STR_NULL, former_id)) != NULL)
 			owner[e->index] = t;
 	}
 	res->verdicts.len = count;

@@ -33,6 +33,13 @@ begin_transaction(struct coord_txn_values *v)
 	v->started_at_ms = v->updated_at_ms;
 }
 
+static void
+next_epoch(struct coord_txn_values *v)
+{
+	v->epoch++;
+	v->commits.no_abort = true;
+}
+
 /* The values as they are, for a transition that begins now. */
 static struct coord_txn_values
 from(const struct coord_txn *t)
@@ -92,9 +99,10 @@ prepare(const struct coord_txn *t, bool commit, int16_t version, bool nothing_in
 	to->next_id = next;
 	to->version = raise ? COORD_TXN_V2 : 0;
 	to->asked = true;
+	coord_txn_note_end(&to->commits, to->epoch, commit, raise);
 	if (raise) {
 		to->last_epoch = to->epoch;
-		to->epoch++;
+		next_epoch(to);
 	}
 	if (nothing_in_it) {
 		RK_RARE("txn: an empty transaction is aborted");
@@ -115,7 +123,7 @@ coord_txn_decide_fence(const struct coord_txn *t, struct coord_txn_values *to)
 	err = prepare(t, false, version, false, to);
 	to->asked = false;
 	if (err == RK_OK && version < COORD_TXN_V2) {
-		to->epoch++;
+		next_epoch(to);
 		to->last_epoch = -1;
 	}
 	return err;
@@ -130,6 +138,7 @@ coord_txn_decide_complete(const struct coord_txn *t, struct coord_txn_values *to
 	stamp(t, to);
 	to->state = t->now.state == COORD_TXN_PREPARE_COMMIT ? COORD_TXN_COMPLETE_COMMIT : COORD_TXN_COMPLETE_ABORT;
 	if (to->version >= COORD_TXN_V2 && to->next_id >= 0) {
+		coord_txn_note_new_id(&to->commits, to->producer_id);
 		to->producer_id = to->next_id;
 		to->epoch = 0; /* last_epoch stays: the last that the client saw */
 	}
@@ -155,7 +164,7 @@ raise_epoch(const struct coord_txn *t, bool expects, int16_t epoch, struct coord
 	rk_assert(!used_up(t));
 	*to = from(t);
 	to->last_epoch = expects ? t->now.epoch : -1;
-	to->epoch++;
+	next_epoch(to);
 	return RK_OK;
 }
 
@@ -187,6 +196,7 @@ coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int16_t ep
 		if (err != RK_OK)
 			return err;
 		*to = from(t);
+		coord_txn_note_new_id(&to->commits, to->producer_id);
 		to->producer_id = id;
 		to->last_epoch = expects ? t->now.epoch : -1;
 		to->epoch = 0;

@@ -254,6 +254,7 @@ struct kp_pair
 coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t version, struct rk_arena *a)
 {
 	struct kp_transaction_log_value v;
+	struct coord_txn_commits commits = x->commits;
 	int16_t form = version >= 1 ? 1 : 0;
 
 	rk_assert(x->producer_id >= 0 && x->epoch >= 0);
@@ -263,6 +264,10 @@ coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t ver
 	v.next_producer_id = x->next_id;
 	v.producer_epoch = x->epoch;
 	v.last_producer_epoch = x->last_epoch;
+	v.epoch_has_no_abort = commits.no_abort;
+	v.committed_epochs.at = commits.bound;
+	v.committed_epochs.len = commits.count;
+	v.former_producer_id = coord_txn_former_id(&commits);
 	v.transaction_timeout_ms = x->timeout_ms;
 	v.transaction_status = (int8_t)x->state;
 	v.transaction_last_update_timestamp_ms = x->update_ms;
@@ -294,6 +299,21 @@ take_parts(const struct kp_transaction_log_value *v, struct rk_arena *a, struct 
 	return n == 0 || x->parts != NULL;
 }
 
+/* Invalid ranges prove nothing. */
+static struct coord_txn_commits
+read_commits(const struct kp_transaction_log_value *v)
+{
+	struct coord_txn_commits c = { .former_id = v->former_producer_id, .no_abort = v->epoch_has_no_abort };
+	const int16_t *bound = v->committed_epochs.at;
+	bool valid = v->committed_epochs.len % 2 == 0 && v->committed_epochs.len <= (int32_t)rk_countof(c.bound);
+
+	for (int32_t i = 0; valid && i < v->committed_epochs.len; i++) {
+		valid = bound[i] <= v->producer_epoch && (i == 0 || bound[i] >= bound[i - 1] + (i % 2 == 0));
+		c.bound[c.count++] = bound[i];
+	}
+	return valid ? c : (struct coord_txn_commits){ 0 };
+}
+
 bool
 coord_txn_read(struct rk_str key, struct rk_str value, struct rk_arena *a, struct rk_str *id, bool *gone,
     struct coord_txn_values *x)
@@ -318,6 +338,6 @@ coord_txn_read(struct rk_str key, struct rk_str value, struct rk_arena *a, struc
 		.next_id = v.next_producer_id, .update_ms = v.transaction_last_update_timestamp_ms,
 		.start_ms = v.transaction_start_timestamp_ms, .timeout_ms = v.transaction_timeout_ms,
 		.epoch = v.producer_epoch, .last_epoch = v.last_producer_epoch, .version = v.client_transaction_version,
-		.state = (uint8_t)v.transaction_status };
+		.state = (uint8_t)v.transaction_status, .commits = read_commits(&v) };
 	return take_parts(&v, a, x);
 }

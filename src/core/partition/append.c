@@ -141,8 +141,6 @@ take_in(struct core_partition *p, struct core_append *a)
 	}
 	if (err == RK_OK && core_require_log_epoch(p))
 		err = RK_NOT_LEADER_OR_FOLLOWER;
-	if (err == RK_OK && !a->own && (kp_batch_attr(a->at) & KP_ATTR_TXN) != 0)
-		err = core_abort_superseded(p, producer, kp_batch_producer_epoch(a->at));
 	if (err == RK_OK)
 		st_log_filled(log, a->fill);
 	if (err == RK_OK)

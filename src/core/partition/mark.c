@@ -157,7 +157,7 @@ append_marker(struct core_partition *p, const marker_in *in, struct core_append 
 
 /* --- lost markers */
 
-/* It is appended even if the ISR is too small, because the coordinator soon forgets the outcome. */
+/* It is appended even if the ISR is too small, because the coordinator may forget the outcome. */
 enum rk_err
 core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 {
@@ -183,12 +183,17 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 	return err;
 }
 
-enum rk_err
-core_abort_superseded(struct core_partition *p, int64_t producer_id, int32_t producer_epoch)
+/* An open transaction of an earlier epoch has lost its marker. It must end first, or one marker would decide both. */
+static bool
+awaits_lost_marker(struct core_partition *p, int64_t producer_id, int32_t producer_epoch)
 {
-	const struct st_producer *s = p->unclean_epoch == 0 ? NULL : in_transaction(p, producer_id);
+	const struct core_txn_world *w = &core_of(p)->txn_world;
 
-	return s == NULL || s->epoch >= producer_epoch ? RK_OK : core_replace_marker(p, producer_id, false);
+	if ((p->unclean_epoch <= 0 && p->restore_epoch <= 0) || w->replace_markers == NULL
+	    || core_check_leader(p, -1) != RK_OK)
+		return false;
+	const struct st_producer *s = in_transaction(p, producer_id);
+	return s != NULL && s->epoch < producer_epoch && w->replace_markers(w->arg, p);
 }
 
 /* --- markers that are not committed yet */
@@ -344,9 +349,9 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
 	if (m->repeats && in->transaction_version < VERSION_2 && ongoing)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	if (in->transaction_result)
-		err = core_abort_superseded(p, in->producer_id, in->producer_epoch - 1); /* version 2 has raised the epoch */
-	if (err != RK_OK || (err = append_marker(p, in, &a)) != RK_OK)
+	if (awaits_lost_marker(p, in->producer_id, in->producer_epoch - (in->transaction_version >= VERSION_2)))
+		return RK_NOT_LEADER_OR_FOLLOWER;
+	if ((err = append_marker(p, in, &a)) != RK_OK)
 		return err;
 	*need = core_acked(p, &a) ? -1 : a.need;
 	if (*need >= 0)
@@ -644,6 +649,8 @@ core_unverified(struct core_partition *p, const struct core_intent *x, uint64_t 
 
 	rk_assert(x->producer_id >= 0);
 	*guard = 0;
+	if (awaits_lost_marker(p, x->producer_id, x->producer_epoch))
+		return RK_NOT_ENOUGH_REPLICAS; /* every client retries it */
 	if (!x->adds && !c->conf->transaction_partition_verification_enable)
 		return RK_OK;
 	if (core_check_leader(p, -1) != RK_OK)

@@ -46,9 +46,6 @@ struct rk_str core_marker_batch(int64_t producer_id, int16_t producer_epoch, int
 /* Appends a marker in place of a lost one, with the epochs that the log knows, and logs that. The caller has evidence
  * that no coordinator will send it. */
 rk_must_use enum rk_err core_replace_marker(struct core_partition *, int64_t producer_id, bool commit);
-/* The coordinator has let the producer begin a transaction in this epoch, so an open one of an earlier epoch has lost
- * its marker. After an unclean election it is aborted, or the next marker would decide both. */
-rk_must_use enum rk_err core_abort_superseded(struct core_partition *, int64_t producer_id, int32_t producer_epoch);
 
 /* What a producer is about to write into a partition. */
 struct core_intent {

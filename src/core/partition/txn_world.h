@@ -57,6 +57,8 @@ struct core_txn_world {
 	void (*unverify)(void *arg, struct core_verify *);
 	/* A mirror of the partition, which this broker leads, lacks a marker of the producer. May be NULL. */
 	void (*request_marker)(void *arg, struct core_partition *, int64_t producer_id);
+	/* Has the partition's lost markers replaced soon. False: it has none, or nobody can tell. May be NULL. */
+	bool (*replace_markers)(void *arg, struct core_partition *);
 };
 void core_txn_world(struct core *, const struct core_txn_world *); /* before core_load; it is copied */
 const struct core_txn_world *core_txn_world_of(const struct core *); /* NULL: there is none (not a broker) */

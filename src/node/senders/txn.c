@@ -15,7 +15,7 @@ node_txn_open(struct node *n)
 {
 	struct core_txn_world world = { .arg = n, .producer_id = producer_id, .mark = node_txn_mark,
 		.unmark = node_txn_unmark, .verify = node_txn_verify, .unverify = node_txn_unverify,
-		.request_marker = node_txn_request_marker };
+		.request_marker = node_txn_request_marker, .replace_markers = node_txn_replace_markers };
 
 	n->txn = rk_new(struct node_txn);
 	node_sender_open(&n->txn->markers, n, &node_txn_marker_kind);

@@ -18,6 +18,7 @@ struct node_txn {
 struct node_lost_markers *node_txn_lost_new(struct node *);
 void node_txn_lost_free(struct node_lost_markers *);
 void node_txn_request_marker(void *node, struct core_partition *, int64_t producer_id);
+bool node_txn_replace_markers(void *node, struct core_partition *);
 
 /* txn_markers.c */
 extern const struct node_sender_kind node_txn_marker_kind;

@@ -41,11 +41,12 @@ struct node_lost_markers {
 	struct rk_map watches;
 	struct rk_list due;
 	struct rk_timer timer; /* begins a round */
+	bool unsupported;      /* a coordinator of the last round lacks the API */
 	/* The current round. */
 	struct rk_arena arena;
 	struct kp_check_transactions_req_transactions *asked;
 	struct suspect *suspect;
-	int32_t count, coordinators, waiting;
+	int32_t count, coordinators, waiting, without_api;
 };
 
 struct query {
@@ -88,9 +89,15 @@ end_transaction(struct node_lost_markers *all, int32_t i, bool committed)
 	if (producers == NULL)
 		return;
 	struct suspect now = suspect_of(p, st_producers_get(producers, producer_id));
-	if (now.first == then->first && now.last == then->last && core_admit_producer(p, producer_id, false)
-	    && core_replace_marker(p, producer_id, committed && now.first >= 0) == RK_OK)
-		RK_RARE("txn: a leader replaces a lost marker");
+	if (now.first != then->first || now.last != then->last || !core_admit_producer(p, producer_id, false)
+	    || core_replace_marker(p, producer_id, committed && now.first >= 0) != RK_OK)
+		return;
+	if (now.first < 0)
+		RK_RARE("mirror: the source appends a requested marker");
+	else if (committed)
+		RK_RARE("txn: a leader replaces a lost commit marker");
+	else
+		RK_RARE("txn: a leader replaces a lost abort marker");
 }
 
 /* --- Requests */
@@ -112,7 +119,8 @@ end_query(struct node_item *item)
 	rk_assert(all->waiting > 0);
 	node_item_remove(item);
 	rk_mem_put(rk_of(item, struct query, item));
-	all->waiting--;
+	if (--all->waiting == 0)
+		all->unsupported = all->without_api > 0;
 	schedule_round(all);
 }
 
@@ -147,7 +155,7 @@ on_response(struct node_batch *b, const void *response)
 static void
 on_failure(struct node_item *item, enum rk_err err)
 {
-	(void)err;
+	rk_of(item->sender, struct node_lost_markers, sender)->without_api += err == RK_UNSUPPORTED_VERSION;
 	end_query(item);
 }
 
@@ -202,7 +210,7 @@ add_suspect(struct watch *w, int64_t producer_id, const struct st_producer *s)
 	rk_assert(all->count < ROUND_TRANSACTIONS);
 	all->suspect[all->count] = suspect_of(w->at, s);
 	all->asked[all->count++] = (struct kp_check_transactions_req_transactions){ .producer_id = producer_id,
-		.producer_epoch = s == NULL ? 0 : s->epoch, .topic = rk_arena_str(&all->arena, w->at->topic->name),
+		.producer_epoch = s == NULL ? INT16_MAX : s->epoch, .topic = rk_arena_str(&all->arena, w->at->topic->name),
 		.partition = w->at->index };
 }
 
@@ -254,7 +262,7 @@ begin_round(struct rk_timer *timer, int64_t now_ms)
 	if (n->stopping || n->failed || all->waiting > 0)
 		return;
 	rk_arena_reset(&all->arena);
-	all->count = 0;
+	all->count = all->without_api = 0;
 	all->asked = rk_arena_raw(&all->arena, ROUND_TRANSACTIONS * sizeof *all->asked);
 	all->suspect = rk_arena_raw(&all->arena, ROUND_TRANSACTIONS * sizeof *all->suspect);
 	while (!rk_list_empty(&all->due) && opened < CORE_COLD_AT_ONCE && all->count < ROUND_TRANSACTIONS) {
@@ -325,11 +333,15 @@ forget(void *all, struct core_partition *p)
 }
 
 static void
-watch_anew(void *all, struct core_partition *p)
+watch_anew(void *arg, struct core_partition *p)
 {
+	struct node_lost_markers *all = arg;
+
 	forget(all, p);
-	if (p->leads && may_have_lost_markers(p))
-		on_due(&watch(all, p)->timer, 0);
+	if (!p->leads || !may_have_lost_markers(p))
+		return;
+	all->unsupported = false; /* it may have been upgraded */
+	on_due(&watch(all, p)->timer, 0);
 }
 
 static void
@@ -340,17 +352,35 @@ on_config(void *all, struct core_partition *p, enum core_config_change change)
 }
 
 /* Requests cause one round in PAUSE_MIN_MS at most. */
+static struct watch *
+watch_soon(struct node *n, struct core_partition *p)
+{
+	struct watch *w = watch(n->txn->lost, p);
+	int64_t now_ms = rk_now(n->env);
+
+	rk_timer_set(core_timers(n->core), &w->timer, rk_min(w->timer.at_ms, now_ms - now_ms % PAUSE_MIN_MS + PAUSE_MIN_MS));
+	return w;
+}
+
 void
 node_txn_request_marker(void *node, struct core_partition *p, int64_t producer_id)
 {
 	struct node *n = node;
-	int64_t now_ms = rk_now(n->env);
 
-	if (n->txn == NULL)
-		return;
-	struct watch *w = watch(n->txn->lost, p);
-	w->requested = producer_id;
-	rk_timer_set(core_timers(n->core), &w->timer, now_ms - now_ms % PAUSE_MIN_MS + PAUSE_MIN_MS);
+	if (n->txn != NULL)
+		watch_soon(n, p)->requested = producer_id;
+}
+
+bool
+node_txn_replace_markers(void *node, struct core_partition *p)
+{
+	struct node *n = node;
+
+	if (n->txn == NULL || !may_have_lost_markers(p))
+		return false;
+	RK_RARE("txn: a transaction waits for the lost marker of an earlier one");
+	watch_soon(n, p);
+	return !n->txn->lost->unsupported;
 }
 
 struct node_lost_markers *

@@ -325,7 +325,7 @@ check_once(const struct mi_log *l, const struct mi_batch *b)
 {
 	const struct mi_batch *first = b->write->batch;
 
-	if (first != NULL && mi_has(l, first) && first->base >= l->part->deleted)
+	if (first != NULL && mi_has(l, first) && first->end > l->gap.start)
 		mi_fail(l, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
 }
 

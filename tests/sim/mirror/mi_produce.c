@@ -5,6 +5,8 @@
 #include "protocol/gen/end_txn.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
+#include "protocol/gen/request_markers.h"
+#include "src/coord/txn/txn_in.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/mirror/mirror.h"
 
@@ -25,7 +27,7 @@ reset(struct mi_producer *p)
 	p->id = -1;
 	p->write = NULL;
 	p->txn = NULL;
-	p->ending = false;
+	p->in_range = p->ending = false;
 }
 
 static void
@@ -90,8 +92,9 @@ ended(struct cl_ask *a, const void *res)
 	const struct kp_end_txn_res *r = res;
 
 	if (r != NULL && r->error_code == 0) {
-		p->txn->commit_acked = p->txn->commit_sent;
+		bool committed = p->txn->commit_acked = p->txn->commit_sent;
 		begin_epoch(p, r->producer_id, r->producer_epoch);
+		p->in_range = committed;
 	} else if (r != NULL && is_fatal(rk_err_of_wire(r->error_code))) {
 		reset(p);
 	} else {
@@ -103,12 +106,38 @@ ended(struct cl_ask *a, const void *res)
 static void
 end_transaction(struct mi_producer *p)
 {
-	if (!p->ending)
+	if (!p->ending) {
 		p->txn->commit_sent = mi_percent(65);
+		p->txn->producer = p;
+		p->txn->range = p->ranges += p->txn->commit_sent && !p->in_range;
+	}
 	p->ending = true;
 	struct kp_end_txn_req q = { .transactional_id = rk_str_of(p->name), .producer_id = p->id, .producer_epoch = p->epoch,
 		.committed = p->txn->commit_sent };
 	cl_ask(&p->client, p->coordinator, KP_END_TXN, 5, &q, MI_TIMEOUT, ended, p);
+}
+
+static void
+marker_requested(struct cl_ask *a, const void *res)
+{
+	(void)res;
+	again(a->arg, MS);
+}
+
+/* As a mirror does for another cluster's producer with this ID. That must not end this producer's transactions. */
+static bool
+request_marker(struct mi_producer *p)
+{
+	struct mi_log *l = mi_some_log(p->site);
+	int32_t node = l == NULL ? -1 : mi_leader(&p->client, l);
+
+	if (node < 0)
+		return false;
+	struct kp_request_markers_req_transactions t = { .topic = rk_str_of(l->part->topic->name),
+		.topic_id = l->part->topic->id, .partition = l->part->index, .producer_id = p->id };
+	cl_ask(&p->client, node, KP_REQUEST_MARKERS, 0, &(struct kp_request_markers_req){ .transactions = { &t, 1 } },
+	    MI_TIMEOUT, marker_requested, p);
+	return true;
 }
 
 /* --- records */
@@ -239,7 +268,7 @@ act(void *arg, bool lost)
 	struct mi_producer *p = arg;
 	struct mi_log *l;
 
-	if (lost)
+	if (lost || (p->txn != NULL && p->site->active && !p->site->mirrors && mi_percent(3) && request_marker(p)))
 		return;
 	if (p->late && p->id < 0 && !p->site->active)
 		again(p, BACKOFF);
@@ -304,7 +333,13 @@ mi_producers_idle(struct mi_site *s)
 	return true;
 }
 
-/* A stop, a fail-back or an unclean election may cut a transaction short, but nothing else does. */
+static bool
+commit_is_forgotten(const struct mi_log *l, const struct mi_txn *txn)
+{
+	return l->unclean && txn->producer->ranges - txn->range >= COORD_TXN_COMMIT_RANGES;
+}
+
+/* A stop, a fail-back or a forgotten outcome may cut a transaction short, but nothing else does. */
 void
 mi_verify_transactions(const struct mi_log *l)
 {
@@ -316,7 +351,8 @@ mi_verify_transactions(const struct mi_log *l)
 		bool committed = mi_outcome(l, b) == MI_COMMITTED;
 		if (committed && !txn->commit_sent)
 			mi_fail(l, "the transaction at offset %" PRId64 " is committed, but not by its producer", b->base);
-		if (!committed && txn->commit_acked && b->origin == l && b->era == l->site->era && !l->site->mirrors && !l->unclean)
+		if (!committed && txn->commit_acked && b->origin == l && b->era == l->site->era && !l->site->mirrors
+		    && !commit_is_forgotten(l, txn))
 			mi_fail(l, "the transaction at offset %" PRId64 " was acknowledged, but is not committed", b->base);
 	}
 }

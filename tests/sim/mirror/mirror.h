@@ -3,6 +3,7 @@
 #define SIM_MIRROR_H
 #include "protocol/gen/keys.h"
 #include "src/meta/mirror.h"
+#include "tests/sim/cluster/cl_gap.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { MI_SITES = 2, MI_TOPICS = 3, MI_PARTS = 5, MI_PRODUCERS = 4, MI_KEYS = 12, MI_TIMEOUT = 6 * SECOND };
@@ -37,6 +38,8 @@ struct mi_plan {
 struct core_topic;
 struct mi_txn {
 	bool commit_sent, commit_acked;
+	const struct mi_producer *producer;
+	uint32_t range; /* of consecutive commits */
 };
 struct mi_write { /* a batch that a producer has sent */
 	struct mi_log *log;
@@ -89,6 +92,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int32_t epoch_at[CL_NODES];         /* the leader epoch in its metadata then */
 	bool unsynced;                      /* the latest leader has unsynced batches below high */
 	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
+	struct cl_gap gap;
 	int64_t replica_end[CL_NODES];  /* as last seen */
 	bool has_truncated[CL_NODES];
 	bool filled;            /* it has held a batch, and has not started over since */
@@ -117,6 +121,8 @@ struct mi_producer {
 	bool eager;   /* it also writes while its site is a mirror, and retries until the stop */
 	bool late;    /* it requests its ID only when its site is active */
 	bool ending;  /* EndTxn was sent */
+	bool in_range; /* its previous epoch was committed */
+	uint32_t ranges;
 	bool to_former_leader; /* the latest Produce went there */
 	int64_t id, pace_us;
 	int16_t epoch;

@@ -219,7 +219,7 @@ check_once(const struct ti_batch *b, uint64_t hash)
 {
 	const struct ti_batch *first = ti_table_find(&ti.batches, hash);
 
-	if (first != NULL && first != b && ti_on_path(first) && !ti_expendable(first))
+	if (first != NULL && first != b && ti_on_path(first) && first->end > b->log->gap.start)
 		ti_fail(b->log, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
 }
 
