@@ -201,8 +201,8 @@ void
 connect_secrets_hide(char *text, size_t size)
 {
 	for (const struct connect_secrets *s = of_thread; s != NULL; s = s->outer) {
-		hide(text, size, s->provided);
 		hide(text, size, s->credentials);
+		hide(text, size, s->provided);
 	}
 	hide(text, size, of_worker.credentials);
 }
@@ -269,12 +269,10 @@ connect_secrets_enter(struct connect_secrets *s, const struct cmd_props *props, 
 
 	*s = (struct connect_secrets){ .outer = of_thread };
 	find_credentials(&s->credentials, props, a);
-	for (uint32_t i = 0; i < written->count; i++) {
-		const struct cmd_prop *p = &written->at[i];
-		const char *value = strstr(p->value, "${") == NULL ? NULL : cmd_props_get(props, p->key);
-		if (value != NULL && strcmp(value, p->value) != 0)
-			add_parts(&f, value, SEPARATORS, p->value);
-	}
+	rk_assert(props->count == written->count);
+	for (uint32_t i = 0; i < props->count; i++)
+		if (strcmp(props->at[i].value, written->at[i].value) != 0)
+			add_parts(&f, props->at[i].value, SEPARATORS, written->at[i].value);
 	of_thread = s;
 	host_monitor_enter(monitor);
 	s->next = of_worker.next;

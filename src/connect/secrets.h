@@ -19,8 +19,8 @@ struct connect_secrets {
 
 /* Hides the credentials of the worker's config in all threads. Call it before any other thread starts. */
 void connect_secrets_start(const struct cmd_props *, struct rk_arena *);
-/* Between these calls, the thread's messages hide the secrets of a config. written is the config with its placeholders.
- * The struct must not be moved. */
+/* Between these calls, the thread's messages hide the secrets of a config. written has the same keys in the same
+ * order, with the placeholders. The struct must not be moved. */
 void connect_secrets_enter(struct connect_secrets *, const struct cmd_props *, const struct cmd_props *written,
     struct rk_arena *);
 void connect_secrets_leave(struct connect_secrets *);
