@@ -51,7 +51,7 @@ register_plugins(struct connect_problems *problems)
 	static const struct connect_plugin *const built_in[] = { connect_pg_sinks, connect_pg_sources, connect_file_connectors,
 		connect_converters, connect_cast_transforms, connect_field_transforms, connect_shape_transforms,
 		connect_route_transforms, connect_timestamp_transforms, connect_unwrap_transforms, connect_outbox_transforms,
-		connect_logical_transforms, connect_avro_converters };
+		connect_header_transforms, connect_partition_transforms, connect_logical_transforms, connect_avro_converters };
 
 	for (uint32_t i = 0; i < rk_countof(built_in); i++)
 		connect_plugins_add(built_in[i]);

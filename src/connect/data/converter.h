@@ -17,6 +17,8 @@ struct connect_converter_ops {
 };
 
 extern const struct connect_plugin connect_converters[];
+extern const struct connect_key connect_binary_keys[];
+extern const struct connect_converter_ops connect_binary_converter;
 
 /* --- JSON, also for others than JsonConverter */
 

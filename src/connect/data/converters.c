@@ -125,5 +125,7 @@ const struct connect_plugin connect_converters[] = {
 	{ "org.apache.kafka.connect.storage.StringConverter", CONNECT_CONVERTER, string_keys, &string_ops,
 	    .variant = CONNECT_STRING },
 	{ "org.apache.kafka.connect.storage.SimpleHeaderConverter", CONNECT_HEADER_CONVERTER, .ops = &header_ops },
+	{ "io.debezium.converters.BinaryDataConverter", CONNECT_CONVERTER, connect_binary_keys,
+	    .ops = &connect_binary_converter },
 	{ 0 }
 };

@@ -5,6 +5,8 @@
 
 /* The release whose behavior rookery follows. */
 #define CONNECT_DEBEZIUM_VERSION "3.7.1.Final"
+#define CONNECT_DEBEZIUM_TRANSFORM(name, keys, ops) \
+	{ "io.debezium.transforms." name, CONNECT_TRANSFORMATION, keys, &(ops), .version = CONNECT_DEBEZIUM_VERSION }
 #define CONNECT_UNAVAILABLE_VALUE "__debezium_unavailable_value"
 #define CONNECT_UNAVAILABLE_UUID "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
 /* With a column's name, this header of rookery's marks an unchanged TOASTed value whose type has no placeholder. */

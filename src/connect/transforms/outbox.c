@@ -30,8 +30,7 @@ static const struct connect_key keys[] = {
 	{ "route.topic.replacement", CONNECT_KEY_STRING, "outbox.event.${routedByValue}", .doc = "The topic." },
 	{ "route.tombstone.on.empty.payload", CONNECT_KEY_BOOLEAN, "false",
 	    .doc = "Whether an empty payload is a tombstone." },
-	CONNECT_UNSUPPORTED("table.field.event.schema.version", NULL),
-	CONNECT_UNSUPPORTED("tracing.with.context.field.only", "false"),
+	{ "table.field.event.schema.version", CONNECT_KEY_STRING, .doc = "The column for the version of an envelope." },
 	{ 0 }
 };
 
@@ -42,7 +41,7 @@ struct placement {
 };
 
 struct outbox {
-	const char *id, *key, *payload, *timestamp, *route_by, *replacement;
+	const char *id, *key, *payload, *timestamp, *version, *route_by, *replacement;
 	struct connect_regex *regex;
 	struct placement *placements;
 	uint32_t placement_count;
@@ -61,6 +60,7 @@ create(const struct connect_config *config, struct connect_problems *problems)
 	t->key = connect_config_text(config, "table.field.event.key");
 	t->payload = connect_config_text(config, "table.field.event.payload");
 	t->timestamp = connect_config_text(config, "table.field.event.timestamp");
+	t->version = connect_config_text(config, "table.field.event.schema.version");
 	t->route_by = connect_config_text(config, "route.by.field");
 	t->replacement = connect_config_text(config, "route.topic.replacement");
 	t->needs_all = connect_config_true(config, "table.fields.additional.error.on.missing")
@@ -172,7 +172,7 @@ expand(const struct outbox *t, struct connect_step *step, struct connect_datum *
 static bool
 column(struct connect_step *step, struct connect_value row, const char *name, struct connect_datum *d)
 {
-	return connect_member(row, name, true, d) || connect_fail(step->error, "The outbox table has no column %.200s", name);
+	return connect_member(row, name, true, d) || connect_fatal(step->error, "The outbox table has no column %.200s", name);
 }
 
 static bool
@@ -187,7 +187,7 @@ set_timestamp(const struct outbox *t, struct connect_step *step, struct connect_
 	if (d.value.type == CONNECT_NULL)
 		return true;
 	if (d.value.type != CONNECT_INT64 && d.value.type != CONNECT_DATE)
-		return connect_fail(step->error, "The column of table.field.event.timestamp must be a bigint or a timestamp");
+		return connect_fatal(step->error, "The column of table.field.event.timestamp must be a bigint or a timestamp");
 	step->record->timestamp_ms = d.value.integer
 	    / (connect_schema_is(d.schema, "io.debezium.time.NanoTimestamp")         ? 1000000
 	            : connect_schema_is(d.schema, "io.debezium.time.MicroTimestamp") ? 1000
@@ -207,6 +207,14 @@ place_columns(const struct outbox *t, struct connect_step *step, struct connect_
 	    0);
 	struct connect_datum d;
 
+	if (t->has_envelope && t->version != NULL) {
+		if (!column(step, row, t->version, &d))
+			return false;
+		if (d.schema->type != CONNECT_INT32)
+			return connect_fatal(step->error, "The column %.200s for the version must be an integer", t->version);
+		s->has_version = d.value.type == CONNECT_INT32;
+		s->version = (int32_t)d.value.integer;
+	}
 	connect_schema_add(step->arena, s, "payload", value->schema);
 	items[0] = value->value;
 	for (uint32_t i = 0; i < t->placement_count; i++) {

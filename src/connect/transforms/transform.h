@@ -34,6 +34,7 @@ enum { CONNECT_ON_VALUE, CONNECT_ON_KEY }; /* a plugin's variant */
 
 extern const struct connect_plugin connect_cast_transforms[], connect_field_transforms[], connect_shape_transforms[],
     connect_route_transforms[], connect_timestamp_transforms[], connect_unwrap_transforms[],
+    connect_header_transforms[], connect_partition_transforms[],
     connect_outbox_transforms[], connect_logical_transforms[];
 
 /* --- chains */

@@ -62,7 +62,19 @@ VARIANTS = {
     "unwrap_rewrite": unwrapped({DELETES: "rewrite", "add.fields": "op,snapshot", "add.headers": "op,source.table"}),
     "unwrap_both": unwrapped({DELETES: "rewrite-with-tombstone", "add.headers": "op,db"}),
     "unwrap_tombstone": unwrapped({DELETES: "delete-to-tombstone", "add.fields": "op", "add.headers": "op"}),
+    "changed": transformed("ExtractChangedRecordState", "public.(items|keyless|outbox)",
+                           {"header.changed.name": "c", "header.unchanged.name": "u"}) | {
+        "transforms": "a,b,c,to", "transforms.b.type": "io.debezium.transforms.HeaderToValue", "transforms.b.headers": "c,u",
+        "transforms.b.fields": "changed,source.same", "transforms.b.operation": "copy", "transforms.c.fields": "more.changed",
+        "transforms.c.type": "io.debezium.transforms.HeaderToValue", "transforms.c.headers": "c", "transforms.c.operation": "move"},
+    "partitioned": transformed("partitions.PartitionRouting", "public.(items|outbox)|Other.*", {
+        "partition.payload.fields": "change.id,change.label,source.table,change.absent", "partition.topic.num": 5}) | {
+        "topic.creation.default.partitions": 5, "topic.creation.default.replication.factor": 1},
     "outbox": outbox({}),
+    "outbox_versioned": outbox({"table.field.event.schema.version": "id", "table.fields.additional.placement": "type:envelope",
+                                "tracing.with.context.field.only": "true"}) | {
+        "value.converter": "io.debezium.converters.BinaryDataConverter", "value.converter.delegate.converter.type": JSON,
+        "value.converter.delegate.converter.type.replace.null.with.default": "false"},
     "outbox_expanded": outbox({"table.expand.json.payload": "true", "route.tombstone.on.empty.payload": "true",
                                "table.json.payload.empty.array.behavior": "optional_string"}),
     "outbox_envelope": outbox({"table.expand.json.payload": "true", "table.json.payload.null.behavior": "optional_bytes",
@@ -100,7 +112,7 @@ def comparable(record):
     headers = {}
     for name, text in record.headers:
         headers.setdefault(name, []).append(None if name.endswith("runId") else text)
-    return {"key": record.key, "value": value, "headers": headers}
+    return {"partition": record.partition, "key": record.key, "value": value, "headers": headers}
 
 
 def differences(a, b, path=""):
@@ -161,7 +173,7 @@ def test_same_events(java_plugins, start_node, port, check, seed=1, steps=400): 
     for variant in VARIANTS:
         found, count = {}, 0
         for topic in {t[5:] for t in list_topics(broker) if t[5:].startswith(variant + ".")}:
-            theirs, ours = ([comparable(r) for r in read_topic(broker, f"{name}.{topic}")] for name in workers)
+            theirs, ours = ([comparable(r) for r in sorted(read_topic(broker, f"{name}.{topic}"), key=lambda r: r.partition)] for name in workers)
             if "heartbeat" in topic:  # their number depends on the clock
                 theirs, ours = theirs[:1], ours[:1]
             found.update(differences(theirs, ours, topic) if len(theirs) == len(ours) else differences(len(theirs), len(ours), topic))
