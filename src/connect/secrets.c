@@ -8,7 +8,7 @@
 #include "src/host/connect/system.h"
 
 /* A secret of DISTINCT_BYTES is also found inside a word, and PREFIX_BYTES of one count without the rest. */
-enum { CREDENTIAL_BYTES_MIN = 4, DISTINCT_BYTES = 12, PREFIX_BYTES = 16, PARTS_MAX = 4000 };
+enum { CREDENTIAL_BYTES_MIN = 4, DISTINCT_BYTES = 12, PREFIX_BYTES = 16, PARTS_MAX = 4000, SHOWN_BYTES_MAX = 1000 };
 #define SEPARATORS " \t\r\n,;:/?&=@\"'"
 
 static struct connect_secrets of_worker;
@@ -166,32 +166,39 @@ secret_len(struct connect_list secrets, const char *text, size_t pos)
 
 	text += pos;
 	for (uint32_t i = 0; i < secrets.count; i++) {
-		const char *rest = secrets.at[i];
-		size_t len = 0;
-		for (; *rest != '\0' && (text[len] == *rest || (len > 0 && text[len] == '\\')); len++)
-			rest += text[len] == *rest;
-		bool is_whole = *rest == '\0' && (len >= DISTINCT_BYTES || (starts_word && !isalnum((uint8_t)text[len])));
-		if (len > longest && (is_whole || len >= PREFIX_BYTES))
+		const char *secret = secrets.at[i];
+		size_t len = 0, n = 0;
+		for (; n < PREFIX_BYTES && secret[n] != '\0' && (text[len] == secret[n] || (len > 0 && text[len] == '\\')); len++)
+			n += text[len] == secret[n];
+		/* The rest is not compared. A caller who knows the prefix could otherwise guess it byte by byte. */
+		for (; n >= PREFIX_BYTES && secret[n] != '\0' && text[len] != '\0'; n++)
+			len += text[len] == '\\' && text[len + 1] != '\0' ? 2 : 1;
+		bool is_whole = secret[n] == '\0' && (n >= DISTINCT_BYTES || (starts_word && !isalnum((uint8_t)text[len])));
+		if (len > longest && (is_whole || n >= PREFIX_BYTES))
 			longest = len;
 	}
 	return longest;
 }
 
+/* In one pass, because secrets may overlap. is_global: the credentials of the process, not the secrets of a thread. */
 static void
-hide(char *text, size_t size, struct connect_list secrets)
+hide(char *text, size_t size, const struct connect_secrets *first, bool is_global)
 {
 	struct connect_buffer b = { 0 };
 
-	if (secrets.count == 0)
-		return;
-	for (size_t pos = 0, len; text[pos] != '\0'; pos += len > 0 ? len : 1) {
-		len = secret_len(secrets, text, pos);
+	for (size_t pos = 0, end = 0; text[pos] != '\0'; pos++) {
+		size_t len = secret_len(of_worker.credentials, text, pos);
+		for (const struct connect_secrets *s = first; s != NULL; s = is_global ? s->next : s->outer) {
+			len = (size_t)rk_max((int64_t)len, (int64_t)secret_len(s->credentials, text, pos));
+			len = is_global ? len : (size_t)rk_max((int64_t)len, (int64_t)secret_len(s->provided, text, pos));
+		}
 		if (len == 0 && connect_after_prefix(text + pos, CONNECT_HIDDEN) != NULL)
 			len = strlen(CONNECT_HIDDEN);
-		if (len > 0)
+		if (pos >= end && len > 0)
 			connect_put_text(&b, CONNECT_HIDDEN);
-		else
+		else if (pos >= end)
 			connect_put_char(&b, text[pos]);
+		end = pos + len > end ? pos + len : end;
 	}
 	rk_str_copy(text, size, connect_buffer_str(&b));
 	connect_buffer_free(&b);
@@ -200,11 +207,7 @@ hide(char *text, size_t size, struct connect_list secrets)
 void
 connect_secrets_hide(char *text, size_t size)
 {
-	for (const struct connect_secrets *s = of_thread; s != NULL; s = s->outer) {
-		hide(text, size, s->credentials);
-		hide(text, size, s->provided);
-	}
-	hide(text, size, of_worker.credentials);
+	hide(text, size, of_thread, false);
 }
 
 static char *
@@ -233,8 +236,10 @@ connect_secrets_hidden_value(struct rk_arena *a, const char *key, const char *va
 	if (is_secret_name(key, strlen(key)) || connect_has_suffix(key, "jaas.config"))
 		return CONNECT_HIDDEN;
 	find_in_property(&(struct finder){ a, &credentials, rk_set_make(a, 4), 1 }, key, value);
+	if (credentials.count == 0 || strlen(value) > SHOWN_BYTES_MAX)
+		return credentials.count == 0 ? value : CONNECT_HIDDEN;
 	char *copy = copy_with_room(a, value, &size);
-	hide(copy, size, credentials);
+	hide(copy, size, &(struct connect_secrets){ .credentials = credentials }, false);
 	return copy;
 }
 
@@ -242,12 +247,12 @@ connect_secrets_hidden_value(struct rk_arena *a, const char *key, const char *va
 static void
 hide_in_log(char *text, size_t size)
 {
-	connect_secrets_hide(text, size);
-	if (of_thread != NULL)
+	if (of_thread != NULL) {
+		connect_secrets_hide(text, size);
 		return;
+	}
 	host_monitor_enter(monitor);
-	for (const struct connect_secrets *s = of_worker.next; s != NULL; s = s->next)
-		hide(text, size, s->credentials);
+	hide(text, size, of_worker.next, true);
 	host_monitor_leave(monitor);
 }
 

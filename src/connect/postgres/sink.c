@@ -7,6 +7,7 @@ struct statement {
 	int count;
 	uint32_t index; /* of its record in the batch */
 	const char *mistyped; /* a column of dates or times that gets a plain number; may be NULL */
+	bool has_long;        /* an integer column gets a value of more than 32 bits */
 	bool is_rejected;
 	struct statement *if_missing; /* replaces this UPDATE if it finds no row; may be NULL */
 };
@@ -59,6 +60,19 @@ stop(struct connect_session *s)
 
 /* --- building a batch */
 
+/* PostgreSQL would reject every value of the field, or read it in another unit. */
+static bool
+never_fits(const struct sink *k, const struct connect_pg_cell *c)
+{
+	enum connect_type type = c->datum.value.type;
+
+	if (c->traits & CONNECT_PG_INTEGER_COLUMN)
+		return type == CONNECT_BOOLEAN || type == CONNECT_BYTES || type == CONNECT_DATE
+		    || (type == CONNECT_STRING && connect_schema_is(c->datum.schema, "io.debezium.data.Uuid"));
+	return (c->traits & CONNECT_PG_TIME_COLUMN) && connect_is_integer(type) && !k->target.options.is_debezium
+	    && connect_after_prefix(c->datum.schema->name, "io.debezium.time.") != NULL;
+}
+
 static bool
 add_parameter(struct sink *k, const struct connect_pg_cell *c, struct statement *st)
 {
@@ -66,6 +80,12 @@ add_parameter(struct sink *k, const struct connect_pg_cell *c, struct statement 
 	bool is_null = c->datum.value.type == CONNECT_NULL;
 	int64_t number;
 
+	if (never_fits(k, c))
+		return connect_fatal(k->pg->error,
+		    "The type of the field %s does not fit its column. Alter the column, or use Cast or TimestampConverter",
+		    c->column);
+	st->has_long |= style.is_integer && c->datum.value.type == CONNECT_INT64
+	    && c->datum.value.integer != (int32_t)c->datum.value.integer;
 	connect_buffer_clear(&k->text);
 	if (!is_null && !connect_pg_put_value(&k->text, c->datum, style, &k->session->context))
 		return connect_wrap(k->pg->error, "Column %s", c->column);
@@ -160,8 +180,8 @@ fail(struct sink *k, const struct statement *st, const PGresult *r)
 	struct connect_error *e = k->pg->error;
 
 	connect_pg_fail(k->pg, r);
-	/* A table or column has been dropped, or is generated now. With a context, the error is that of a trigger. */
-	if (is_one_of(code, "42P01 42703 428C9") && PQresultErrorField(r, PG_DIAG_CONTEXT) == NULL)
+	/* A table or column has been dropped. With a context, the error is that of a trigger. */
+	if (is_one_of(code, "42P01 42703") && PQresultErrorField(r, PG_DIAG_CONTEXT) == NULL)
 		e->retriable = k->is_outdated = true;
 	/* The server has run out of transaction IDs, or the table has its largest size. */
 	if (is_one_of(code, "54000")
@@ -170,6 +190,9 @@ fail(struct sink *k, const struct statement *st, const PGresult *r)
 	/* A sequence is exhausted, or the table lacks a partition. */
 	if (is_one_of(code, "2200H") || (is_one_of(code, "23514") && PQresultErrorField(r, PG_DIAG_CONSTRAINT_NAME) == NULL))
 		e->is_fatal = true;
+	/* The parent row may come later, or the source's column may have become a bigint. */
+	if (is_one_of(code, "23503") || (is_one_of(code, "22003") && st->has_long))
+		e->is_fatal = !k->target.options.has_dead_letters;
 	if (is_one_of(code, "23502") && column != NULL && strstr(st->sql, connect_pg_name(&k->arena, column)) == NULL)
 		return connect_fatal(e, "%s. The record has no such field, so the column needs a default", e->text);
 	if (is_one_of(code, "22007 22008 22009") && st->mistyped != NULL)

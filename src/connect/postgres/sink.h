@@ -18,6 +18,7 @@ struct connect_pg_sink_options {
 	struct connect_list key_fields, included, excluded;
 	const char *table_format;
 	bool deletes, truncates, creates, evolves, keeps_case, uses_defaults;
+	bool has_dead_letters; /* only then may a record be skipped if it is unclear whether it is at fault */
 };
 extern const struct connect_key connect_pg_debezium_sink_keys[], connect_pg_confluent_sink_keys[];
 /* Adds problems to the connector. The caller frees the connection's parameters. */

@@ -178,6 +178,7 @@ connect_pg_sink_options_read(struct connect_pg_sink_options *o, struct connect_c
 		cmd_props_set(&o->connection, "user", connect_config_text(k, user));
 	if (connect_config_has(k, "connection.password"))
 		cmd_props_set(&o->connection, "password", cmd_props_get(&c->props, "connection.password"));
+	o->has_dead_letters = connect_config_has(&c->of_kind, "errors.deadletterqueue.topic.name");
 	read_url(o, c);
 	(is_debezium ? read_debezium : read_confluent)(o, k);
 	if (cmd_props_get(&o->connection, "user") == NULL)

@@ -119,7 +119,8 @@ connect_pg_target_begin_write(struct connect_pg_target *t, const char *sql)
 	connect_put_char(&b, '}');
 	const char *locks = connect_buffer_finish(&b, a).at;
 	if (connect_pg_target_begin(t,
-	        connect_print(a, "SELECT pg_advisory_xact_lock(id) FROM unnest('%s'::bigint[]) id; %s", locks, sql)))
+	        connect_print(a, "SELECT pg_advisory_xact_lock(id) FROM pg_catalog.unnest('%s'::bigint[]) id; %s",
+	            locks, sql)))
 		return connect_sink_owns_partitions(t->pg.session);
 	return strcmp(t->pg.sqlstate, "55P03") == 0 && evict_predecessor(&t->pg, locks);
 }

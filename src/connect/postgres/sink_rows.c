@@ -159,7 +159,8 @@ add_key(const struct builder *b, struct connect_value value)
 	if (o->key_mode == CONNECT_PG_VALUE_KEY)
 		return add_key_fields(b, value);
 	if (r->key.schema == NULL || r->key.value.type == CONNECT_NULL)
-		return (b->is_event || r->key.value.type != CONNECT_NULL ? connect_fatal : connect_fail)(b->error,
+		return (b->is_event || r->key.value.type != CONNECT_NULL || !o->has_dead_letters ? connect_fatal : connect_fail)(
+		    b->error,
 		    "The key mode is record_key, but the record has no key, or its key has no schema. Give the source's table "
 		    "a primary key, or choose another key mode");
 	if (r->key.value.type == CONNECT_STRUCT)

@@ -91,7 +91,7 @@ EVENT_DIFFERENCES = {
     "Debezium does not mask citext": r"^masked.*/payload/.*/c_citext$",
     "A numeric without a precision has the stream's size in the snapshot too": r"^(masked|described).*/c_numeric/parameters",
     "Headers mark unchanged values without a placeholder": r"toasted/headers/__rookery\.unchanged\.",
-    "A tombstone does not share its delete's added headers": r"^unwrap_both.*/headers/__(op|db)$",
+    "A tombstone does not share its delete's added headers": r"^unwrap_both.*/headers/__(op|db)$|^changed.*/headers/[cu]$",
     "Objects with different members keep their order, and stay optional": r"^outbox_e.*uneven/value/.*/a(/items/(fields|optional))?$",
 }
 TABLE_DIFFERENCES = {

@@ -59,6 +59,7 @@ def test_tasks(worker, port, check):
     broker = f"127.0.0.1:{port}"
     config = {"name": "echo", "connector.class": "Echo", "db.password": 'a"b\\hunter', "url": "http://u:hunter4@127.0.0.1/?token=hunter5",
               "provided": "${file:values:word}", "sasl.jaas.config": JAAS, "basic.auth.user.info": "u:hunter6", "plain": "visible",
+              "longer.password": "hunter2-hunter3",
               "ssl.keystore.key": "hunter7 first\nhunter8 second"}
     worker.create("echo", config)
     trace = worker.await_state("echo", "FAILED")[0]["trace"]

@@ -24,6 +24,9 @@ def test_tolerance(site, check):
                                       ("lost", "a text, b int NOT NULL)", {"a": "x"}, "no such field"),
                                       ("unpartitioned", "a text) PARTITION BY RANGE (id)", {"a": "x"}, "no partition"),
                                       ("mistyped", "a timestamp)", {"a": ({"type": "int64"}, 1700000000000000)}, "TimestampConverter"),
+                                      ("orphan", "a int REFERENCES orphan)", {"a": 2}, "foreign key"),
+                                      ("widened", "a int)", {"a": ({"type": "int64"}, 1 << 40)}, "out of range"),
+                                      ("unit", "a time)", {"a": ({"type": "int32", "name": "io.debezium.time.Time"}, 120000)}, "not fit"),
                                       ("nested", "a text)", {"a": nested}, "Flatten")):
         site.pg.sql(f"CREATE TABLE {name} (id int PRIMARY KEY, {table}")
         site.send(name, (1, value), (2, value))
