@@ -16,6 +16,8 @@ enum {
 	TOPIC_BUFFER_BYTES = 32 << 10,
 	FLUSH_BYTES = 900000,
 	STEP_MS = 100, /* the longest wait for the producer, and the longest time that a record waits for others */
+	BUSY_RECORDS = 8,
+	BUSY_PAUSE_MS = 2,
 	WARNING_MS = 30000,
 	POLL_TRANSACTION_MS = 100
 };
@@ -428,6 +430,17 @@ commit_due_ms(struct source *src, bool is_idle)
 	return rk_min(src->next_commit_ms, latest_ms);
 }
 
+/* A task that keeps pace with a busy source would pay a read and a request for every few records. */
+static void
+flush_and_pause(struct source *src)
+{
+	int64_t written = src->progress.written, until_ms = host_clock_ms() + BUSY_PAUSE_MS;
+
+	flush(src, 0, STEP_MS);
+	if (src->progress.written - written >= BUSY_RECORDS)
+		(void)!connect_session_wait(src->session, NULL, 0, until_ms);
+}
+
 static bool
 step(struct source *src)
 {
@@ -449,7 +462,7 @@ step(struct source *src)
 	/* While an idle source waits for acknowledgements, its next batch accumulates. */
 	bool must_flush = result == CONNECT_POLL_IDLE && src->progress.pending_bytes > 0;
 	if (must_flush)
-		flush(src, 0, STEP_MS);
+		flush_and_pause(src);
 	connect_source_send_pending(s);
 	if (!is_healthy(src))
 		return false;

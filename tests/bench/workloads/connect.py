@@ -8,8 +8,9 @@ import os
 import statistics
 import time
 
+from avro_lib import Registry, converters
 from cluster import INTEROP, sh
-from connect_lib import QUICK_GROUPS, Postgres, Worker
+from connect_lib import JSON, QUICK_GROUPS, Postgres, Worker
 from table import Figure, Goal, workload
 from waiting import until
 
@@ -149,3 +150,25 @@ def postgres_tables(t, tables):
         seconds, cpu, written = ((b - a) / (each * tables) for a, b in zip(before, sample()))
         measured.append({"CPU µs/row": cpu * 1e6, "rows/s": 1 / seconds, "disk bytes/row": written})
     return {name: statistics.median(m[name] for m in measured[rounds:]) for name in measured[0]} | {"memory, MiB": process.peak_mib()}
+
+
+@workload("The PostgreSQL source's CPU time for a row with Avro, as a share of that with JSON",
+          tuple(figure(f"{phase}, Avro / {other}", Goal(1)) for phase in ("snapshot", "stream") for other in ("JSON", "JSON without schemas")),
+          ("rookery",), nodes=0, repeat=1)
+def postgres_avro(t):
+    process, pg, broker, client, _ = start_all(t)
+    registry = Registry()
+    t.callback(registry.shutdown)
+    formats = {"Avro": converters(registry.url), "JSON": {},
+               "JSON without schemas": {f"{part}.converter{key}": value for part in ("key", "value")
+                                        for key, value in (("", JSON), (".schemas.enable", "false"))}}
+    measured = {name: [] for name in formats}
+    for name in list(formats) * t.count(3):
+        one = Round(process, pg, broker.node, client, t.new_name())
+        measured[name].append(one.throughput(100 * max(1000, t.count(2000)), formats[name]))
+        one.close()
+
+    def cost(name, phase):
+        return statistics.median(m[f"{phase}, CPU µs/row"] for m in measured[name])
+
+    return {f"{phase}, Avro / {other}": cost("Avro", phase) / cost(other, phase) for phase in ("snapshot", "stream") for other in list(formats)[1:]}
