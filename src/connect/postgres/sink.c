@@ -136,7 +136,7 @@ put(struct connect_session *s, const struct connect_record *r)
 	struct sink *k = s->state;
 	const struct connect_pg_sink_options *o = &k->target.options;
 	struct statement st = { .index = connect_sink_index(s) };
-	struct connect_pg_row row;
+	struct connect_pg_row row = { 0 };
 	bool is_partial = false;
 
 	connect_pg_target_add_lock(&k->target, connect_sink_partition(s));

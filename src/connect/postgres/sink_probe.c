@@ -126,7 +126,7 @@ list_tables(const struct connect_pg_target *t, struct connect_probe *p, struct r
 		connect_probe_report(p, CONNECT_WARNING, "topics.regex", "Cannot list the topics to check their tables: %s", e.text);
 	for (uint32_t i = 0; i < topics.count; i++) {
 		struct connect_record r = { .topic = rk_str_of(topics.at[i]) };
-		struct connect_pg_row row;
+		struct connect_pg_row row = { 0 };
 		bool is_known = connect_chain_route(&p->connector->chain, a, &r) && connect_pg_row_of_topic(&t->options, &r, a, &row);
 		unknown += !is_known && !r.is_dropped;
 		if (!is_known || r.is_dropped)

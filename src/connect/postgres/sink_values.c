@@ -271,7 +271,7 @@ put_text(struct connect_buffer *b, struct connect_datum d, struct connect_pg_sty
 		connect_put_json_str(b, v.text); /* the bare placeholder is not valid JSON */
 	} else if (style.is_integer && v.type == CONNECT_DECIMAL) {
 		connect_put_decimal(b, v, true);
-	} else if (style.is_integer && connect_is_real(v.type) && v.real >= -0x1p63 && v.real < 0x1p63
+	} else if (style.is_integer && connect_is_real(v.type) && v.real >= (double)INT64_MIN && v.real < (double)INT64_MAX
 	    && (double)(int64_t)v.real == v.real) {
 		connect_put_int(b, (int64_t)v.real);
 	} else if (v.type == CONNECT_BYTES) {
