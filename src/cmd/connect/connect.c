@@ -6,8 +6,8 @@
 
 static const struct cmd_opt opts[] = {
 	{ "check", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	    "List the settings and connectors that this worker would not support, and exit. Changes nothing. The exit "
-	    "status is 1 if anything is listed." },
+	    "Check the settings and connectors against the databases and the brokers, and exit. Changes nothing. The exit "
+	    "status is 1 if anything but a warning is listed." },
 	{ "env", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	    "Take the worker's properties from the environment variables of Debezium's or Confluent's Connect image, instead "
 	    "of WORKER.properties. The REST API then listens on all addresses." },

@@ -51,6 +51,12 @@ connect_is_permanent(enum rk_err e)
 }
 
 bool
+connect_is_login_error(const struct cmd_client *c)
+{
+	return c->err == RK_SASL_AUTHENTICATION_FAILED || c->links == 0;
+}
+
+bool
 connect_admin_connect(struct connect_admin *a)
 {
 	struct cmd_client *c = &a->client;
@@ -78,6 +84,7 @@ connect_admin_run(struct connect_admin *a, connect_attempt_fn *attempt, void *ar
 	     backoff_ms = rk_min(2 * backoff_ms, BACKOFF_MAX_MS)) {
 		bool is_permanent = connect_is_permanent(a->client.err) && !a->client.issuer_is_down;
 		(is_permanent ? connect_fail : connect_retry)(e, "%s", a->client.why);
+		a->is_login_error = connect_is_login_error(&a->client);
 		connect_admin_disconnect(a);
 		if (!e->retriable || host_clock_ms() + backoff_ms > until_ms)
 			return false;

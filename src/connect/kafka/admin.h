@@ -8,6 +8,7 @@ struct connect_admin {
 	struct cmd_props props;
 	struct cmd_client client;
 	bool is_open;
+	bool is_login_error; /* its last failure */
 };
 
 /* Copies the client configs, which include bootstrap.servers. It connects on first use. */
@@ -24,6 +25,7 @@ rk_must_use bool connect_admin_run(struct connect_admin *, connect_attempt_fn *a
     struct connect_error *);
 /* Whether only a change of a config, an ACL or the data can remove the error. */
 bool connect_is_permanent(enum rk_err);
+bool connect_is_login_error(const struct cmd_client *); /* it could not log in, or open its first connection */
 
 enum { CONNECT_ADMIN_TIMEOUT_MS = 5000 };
 

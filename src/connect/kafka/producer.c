@@ -371,6 +371,6 @@ connect_producer_await(struct connect_producer *p, int64_t bytes, int64_t until_
 	}
 	out->is_stalled = host_clock_ms() - STALLED_MS > rk_min(p->trouble_since_ms, p->pass_since_ms);
 	if (out->is_stalled && !out->has_failed && p->trouble_since_ms == INT64_MAX)
-		connect_retry(&out->error, "the brokers do not respond");
+		connect_retry(&out->error, "there is no response. Check the brokers and the network");
 	host_monitor_leave(p->monitor);
 }

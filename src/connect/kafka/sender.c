@@ -94,7 +94,7 @@ connect_sender_note_error(struct connect_sender *s, const struct cmd_client *c, 
 	if (s->has_failed)
 		return;
 	s->has_failed = is_permanent || needs_new_producer(c->err);
-	s->is_login_error = c->err == RK_SASL_AUTHENTICATION_FAILED || c->links == 0;
+	s->is_login_error = connect_is_login_error(c);
 	(is_permanent ? connect_fail : connect_retry)(&s->error, "%s%s", c->why,
 	    is_too_large(c->err) ? " Raise the topic's max.message.bytes." : "");
 	if (t != NULL)

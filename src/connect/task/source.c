@@ -57,13 +57,19 @@ source_of(struct connect_session *s)
 
 /* --- the producer */
 
+/* A login that has worked may be in rotation. A new session reads it from its config provider again. */
+static bool
+has_logged_in(const struct source *src)
+{
+	return src->session->task->metrics[CONNECT_METRIC_WRITTEN] > 0;
+}
+
 static bool
 is_healthy(struct source *src)
 {
 	if (src->progress.has_failed) {
 		*src->error = src->progress.error;
-		/* A login that has worked may be in rotation. A new session reads it from its config provider again. */
-		src->error->retriable |= src->progress.is_login_error && src->session->task->metrics[CONNECT_METRIC_WRITTEN] > 0;
+		src->error->retriable |= src->progress.is_login_error && has_logged_in(src);
 		return connect_wrap(src->error, "Cannot write to Kafka");
 	}
 	return connect_session_is_owner(src->session) || connect_retry(src->error, "Another worker may have taken the task");
@@ -190,6 +196,8 @@ create_topic(struct source *src, const struct topic *t)
 		connect_source_send_pending(src->session);
 		good = connect_connector_create_topic(&src->session->connector, &src->admin, t->name.at, src->error);
 	} while (connect_session_again(src->session, good, &attempts));
+	if (!good)
+		src->error->retriable |= src->admin.is_login_error && has_logged_in(src);
 	return good && keep_waiting(src);
 }
 

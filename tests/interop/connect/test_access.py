@@ -11,6 +11,7 @@ import sys
 import threading
 
 from cluster import INTEROP
+from cluster import ROOKERY
 from connect_lib import FILE_SINK, Worker
 from test_worker import PROVIDER, STRINGS, append, file_source, lines, postgres_source, start_broker, values
 from waiting import until
@@ -18,6 +19,7 @@ from waiting import until
 sys.path.append(f"{INTEROP}/security")
 import oauth  # noqa: E402
 
+SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required"
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearer"
 
@@ -157,6 +159,31 @@ def test_sasl_ssl(start_node, port, check):
     check("a line passes through the broker", until(lambda: lines("out") == ["one"]))
     status, body = worker.call("PUT", "/connectors/b/config", file_source("b") | {"producer.override.ssl.truststore.location": "absent.crt"})
     check("validation opens the trust store", status == 400 and "absent.crt" in body["message"], body)
+
+
+def test_rotated_password(start_node, port, check):
+    broker = start_broker(start_node, port, *second_listener(port, "SASL_PLAINTEXT"), "sasl.enabled.mechanisms=SCRAM-SHA-256",
+                          f"listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config={SCRAM};", "connections.max.reauth.ms=500")
+
+    def set_password(password):
+        subprocess.run([ROOKERY, "configs", "--bootstrap-server", broker, "--alter", "--user", "u", "--add-config",
+                        f"SCRAM-SHA-256=[password={password}]"], check=True, capture_output=True)
+
+    set_password("first-one")
+    append("secrets", "password=first-one\n")
+    worker = Worker(broker, port + 2, configs=STRINGS | {
+        "config.providers": "file", "config.providers.file.class": "org.apache.kafka.common.config.provider.FileConfigProvider"}).start()
+    login = {"bootstrap.servers": f"127.0.0.1:{port + 3}", "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256",
+             "sasl.jaas.config": f'{SCRAM} username="u" password="${{file:{os.getcwd()}/secrets:password}}";'}
+    append("a", "one\n")
+    worker.create("a", file_source("a") | prefixed("producer.override.", login) | prefixed("admin.override.", login)
+                  | prefixed("topic.creation.default.", {"partitions": 1, "replication.factor": 1}))
+    assert until(lambda: worker.offsets("a")), worker.output()
+    set_password("second-one")
+    assert until(lambda: append("a", "more\n") or worker.output().count("restarts in") >= 3), worker.output()
+    append("secrets", "password=second-one\n")
+    append("a", "last\n")
+    check("the task waits for the new password", until(lambda: "last" in str(values(broker, "a")[-1])))
 
 
 def test_oauth(start_node, port, scratch, check):

@@ -81,7 +81,7 @@ def test_frozen_broker(start_node, port, check):
     percent = worker.cpu_percent(3)
     check("the worker does not busy-wait", percent < 20, f"{percent:.1f}% of a core")
     check.equal("the slot stays before the rows", pg.sql(f"SELECT confirmed_flush_lsn <= '{before}' FROM pg_replication_slots"), "t")
-    check("the status names the cause", until(lambda: "Check the brokers" in worker.tasks("in")[0].get("trace", "")))
+    check("the status names the cause", until(lambda: "Kafka does not acknowledge" in worker.tasks("in")[0].get("trace", "")))
     node.server.send_signal(signal.SIGCONT)
     assert until(pg.slots_have_passed()), worker.output()
     check.equal("each row arrives once", count_ids(broker, rows).count(1), rows)
