@@ -29,7 +29,7 @@ st_damage_suspect(struct st_log *l, int64_t segment, uint32_t pos, int64_t offse
 	    st_log_path(l, path), segment, pos, offset, st_fault_text(fault));
 	snprintf(s->topic, sizeof s->topic, "%s", l->entry->topic);
 	s->partition = l->entry->partition;
-	s->offset = offset;
+	s->offset = rk_max(offset, segment); /* a read from a gap before the segment must not send the scrub to another */
 }
 
 bool

@@ -295,6 +295,22 @@ START_TEST(recovery_does_not_adopt_a_damaged_epoch)
 }
 END_TEST
 
+START_TEST(a_fetch_from_a_gap_sends_the_scrub_to_the_damaged_segment)
+{
+	struct st_suspicion suspicion;
+
+	ck_assert_int_eq(st_log_roll(x.log, END + 10), RK_OK);
+	for (int64_t offset = END + 10; offset < END + 20; offset += 2)
+		copy_in(offset);
+	restart();
+	ck_assert_int_eq(fetch(0), 0);
+	spoil("00000000000000000610.log", EPOCH_LOW, 64);
+	ck_assert_int_eq(fetch(END), -1);
+	ck_assert(st_dir_take_suspicion(x.dir, &suspicion));
+	ck_assert_int_eq(suspicion.offset, END + 10);
+}
+END_TEST
+
 START_TEST(producers_are_replayed_from_a_batch_with_a_doubtful_epoch)
 {
 	spoil(SECOND, EPOCH_LOW, 64);
@@ -421,6 +437,7 @@ main(void)
 	tcase_add_loop_test(t, the_cleaner_stops_at_a_damaged_base_offset, 0, 2);
 	tcase_add_loop_test(t, recovery_cuts_before_a_raised_base_offset, 0, 2);
 	tcase_add_test(t, the_recovery_point_bounds_the_last_batch);
+	tcase_add_test(t, a_fetch_from_a_gap_sends_the_scrub_to_the_damaged_segment);
 	tcase_add_test(t, producers_are_replayed_from_a_batch_with_a_doubtful_epoch);
 	tcase_add_loop_test(t, recovery_does_not_adopt_a_damaged_epoch, 0, 14);
 	tcase_add_loop_test(t, the_end_of_an_epoch_is_checked_against_the_batches, 0, 6);
