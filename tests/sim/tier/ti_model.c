@@ -29,7 +29,8 @@ needs_marker(const struct ti_batch *b, const struct ti_batch *marker)
 	    && kp_batch_epoch(marker->bytes) >= b->log->unclean_epoch;
 }
 
-/* A record expires once retention.bytes of newer ones have been written: its descendants, or those of later epochs. */
+/* A record expires once one history has retention.bytes of newer records at higher offsets: its descendants, or
+ * those of later epochs. */
 static void
 expire_by_size(const struct ti_batch *last)
 {
@@ -38,9 +39,10 @@ expire_by_size(const struct ti_batch *last)
 	for (int64_t bytes = 0; (bytes += kp_batch_bytes(first->bytes)) < ti.plan.retention_bytes;)
 		if ((first = first->parent) == NULL)
 			return;
-	last->log->oversize_epoch = (int32_t)rk_max(last->log->oversize_epoch, kp_batch_epoch(first->bytes));
 	for (struct ti_batch *b = first->parent; b != NULL && !b->oversize; b = b->parent)
 		b->oversize = true;
+	for (struct ti_batch *b = last->earlier; b != NULL; b = b->earlier)
+		b->oversize |= b->base < first->base && kp_batch_epoch(b->bytes) < kp_batch_epoch(first->bytes);
 }
 
 void
@@ -140,8 +142,7 @@ ti_expendable(const struct ti_batch *b)
 	const struct ti_topic *t = &ti.topic[l->topic];
 	int64_t expired_ms = t->expiring != 0 ? ti_wall_ms() : t->expired_ms;
 
-	return ti.dropping || b->oversize || kp_batch_epoch(b->bytes) < l->oversize_epoch
-	    || b->base < l->deleted || b->evicted_offset < t->untiered_offset
+	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < t->untiered_offset
 	    || b->uncopied
 	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < expired_ms + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
 }

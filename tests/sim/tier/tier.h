@@ -59,7 +59,7 @@ struct ti_batch {
 	const uint8_t *bytes;
 	struct ti_log *log;
 	int64_t appended_us;
-	const struct ti_batch *earlier; /* the previous one that any leader appended to the partition */
+	struct ti_batch *earlier; /* the previous one that any leader appended to the partition */
 	const struct ti_batch *marker; /* the first that was appended for its transaction, or after that was lost */
 	bool committed;         /* by any leader */
 	bool orphaned;          /* it has been committed without being in the committed log */
@@ -85,13 +85,12 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	uint32_t count, cap;
 	uint32_t expendable;    /* so many batches at its start are known to be */
 	struct ti_segment *segments;
-	const struct ti_batch *newest; /* that any leader has appended */
+	struct ti_batch *newest; /* that any leader has appended */
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
 	struct cl_gap gap;
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
-	int32_t oversize_epoch; /* retention.bytes have been written in it and in later ones */
 	int64_t highest_start;  /* of any leader */
 	int32_t led_epoch[CL_NODES]; /* the latest in which each node was seen to lead */
 	bool unclean_requested;
