@@ -651,6 +651,33 @@ START_TEST(a_leader_named_in_the_list_holds_those_back_that_are_not_in_sync)
 }
 END_TEST
 
+START_TEST(an_only_replica_reports_its_recovery)
+{
+	struct core_partition *p = part("t", 0);
+	struct kp_partition_change_record r;
+
+	partition_is(1, 0, 1, only, 1, false);
+	replicas_are(1, 0, only, 1);
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = p->topic->id;
+	r.partition_id = 0;
+	r.leader = r.leader_recovery_state = 1;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+	int32_t unclean_epoch = p->leader_epoch;
+	settle();
+	ck_assert_int_eq(take().members, 1);
+	struct core_append a = put(p, batch_of(3, b.w.wall_ms));
+	r.leader = META_NO_CHANGE;
+	r.leader_recovery_state = 0;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+	answer(RK_OK, p->partition_epoch); /* the record has overtaken the response */
+	settle();
+	ck_assert(p->set == NULL && a.err == RK_OK && core_acked(p, &a));
+	partition_is(1, 0, 1, only, 1, true); /* a later election is clean */
+	ck_assert(p->unclean_epoch == unclean_epoch && p->served_unclean_epoch == unclean_epoch);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -671,7 +698,7 @@ main(void)
 	    a_new_leader_does_not_tell_an_end_it_does_not_know, cut_off_from_the_controllers_it_answers_no_client,
 	    a_throttled_replica_out_of_sync_waits_its_turn,
 	    a_throttled_replica_is_held_to_the_rate_from_the_first_second, coordinators_hear_what_is_won_loaded_and_lost,
-	    an_image_that_jumped_is_taken_as_a_whole,
+	    an_image_that_jumped_is_taken_as_a_whole, an_only_replica_reports_its_recovery,
 	    a_leader_named_in_the_list_holds_those_back_that_are_not_in_sync};
 
 	return broker_claims("core_replica", all, rk_countof(all), begin, pair_end);

@@ -2,10 +2,12 @@
 import json
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 
+from cluster import ROOKERY
 from raw import batch
 from test_tiering_repair import NOT_LEADER, ONE_COPY, RESTORE, create, described, diverged, offloaded, remove_folders, serving
 from tiered_site import METADATA, records
@@ -162,3 +164,21 @@ def test_eligible(check):
     check.equal("the remote segments stay", segments("t"), stored)
     assert site[2].start(60)
     eventually(check, "until that replica has followed", lambda: segments("t"), [])
+
+
+def test_recovered(check):
+    """An only replica that has lost its folder is elected uncleanly, and then leaves the state RECOVERING."""
+    site = start_site(3, lines=ONE_COPY + ["broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500"])
+    create(site, "t")
+    site.fill("t", 0, 25)
+    assert offloaded(site, "t", 20)
+    site[1].term()
+    shutil.rmtree(Path(site[1].data, "t-0"))
+    assert site[1].start(60) and leads(site, site[1])
+    check.equal("it continues from the store", site.read("t"), records(0, 20))
+    topic_id = next(store.glob("p/rookery/*/0.json")).parent.name
+    site[1].term()
+    subprocess.check_output([ROOKERY, "export-metadata", "-c", site[1].properties, "-o", "exported"])
+    files = ",".join(sorted(map(str, Path("exported").rglob("*.log"))))
+    dump = subprocess.check_output([ROOKERY, "dump-log", "--cluster-metadata-decoder", "--files", files], text=True)
+    check.equal("its recovery states", re.findall(rf'PARTITION_CHANGE.*{topic_id}.*"leaderRecoveryState":(\d)', dump), ["1", "0"])
