@@ -18,6 +18,7 @@
 #include "storage/log/producers.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
+#include "storage/log/retention.h"
 #include "storage/log/retired.h"
 
 enum {
@@ -473,6 +474,17 @@ st_producers_note(struct st_producers *t, const void *batch, size_t len, struct 
 	if ((kp_batch_attr(b) & KP_ATTR_TXN) != 0 && p->txn_first < 0)
 		open_txn(t, p, kp_batch_base(b));
 	return false;
+}
+
+void
+st_producers_close_deleted(struct st_producers *t, int64_t start, int64_t stable)
+{
+	while (t->in_txn > 0) {
+		const struct st_producer *p = t->heap[0];
+		if (p->txn_first >= stable || p->count == 0 || p->batch[p->count - 1].last_offset >= start)
+			return;
+		close_txn(t, take(t, p->id, p->epoch));
+	}
 }
 
 void

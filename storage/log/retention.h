@@ -17,4 +17,6 @@ int64_t st_log_apply_retention(struct st_log *, const struct st_rules *, int64_t
     struct st_deleted deleted[ST_RETENTION_RULES]);
 /* The largest timestamp and the end offset of the first segment, as retention last saw them. -1: unknown. */
 int64_t st_log_oldest_ms(const struct st_log *, int64_t *end_offset);
+/* Closes the oldest transactions without a marker, while they begin below stable and end below start. */
+void st_producers_close_deleted(struct st_producers *, int64_t start, int64_t stable);
 #endif

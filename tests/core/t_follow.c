@@ -66,6 +66,52 @@ START_TEST(a_follower_forgets_transactions_below_its_high_watermark)
 }
 END_TEST
 
+/* Broker 1 gets four records. The one at offset 1 is transactional. */
+static void
+open_a_transaction(void)
+{
+	struct core_partition *p = part("t", 0);
+	struct st_appended done;
+	struct kp_build data;
+
+	put(p, batch_of(1, b.w.wall_ms));
+	kp_build_start(&data, &b.arena, 0, KP_ATTR_TXN, b.w.wall_ms);
+	kp_build_add(&data, b.w.wall_ms, rk_lit("k"), rk_lit("v"));
+	struct rk_str txn = kp_build_end(&data, -1, 7, 0, 0);
+	ck_assert_int_eq(st_log_append(p->log, (uint8_t *)(uintptr_t)txn.at, (uint32_t)txn.len, p->leader_epoch, b.w.wall_ms,
+	    &done), RK_OK);
+	put(p, batch_of(1, b.w.wall_ms));
+	put(p, batch_of(1, b.w.wall_ms));
+	settle();
+}
+
+START_TEST(a_follower_closes_a_deleted_transaction_that_its_leader_never_knew)
+{
+	partition_is(1, 0, 1, only_1, 1, true);
+	open_a_transaction();
+	ck_assert_int_eq(st_log_set_start(part("t", 0)->log, 3), RK_OK);
+	both_pass(5000);
+	ck_assert(core_stable(part("t", 0)) == 1 && core_stable(other("t", 0)) == 4);
+	partition_is(1, 0, 2, only_2, 1, true);
+	both_pass(5000);
+	ck_assert_int_eq(core_stable(part("t", 0)), 4);
+}
+END_TEST
+
+START_TEST(a_follower_keeps_a_transaction_that_has_records_or_is_open_at_its_leader)
+{
+	open_a_transaction();
+	both_pass(2000);
+	other("t", 0)->follow->leader_stable = 4; /* a restarted leader counts a marker above its high watermark */
+	ck_assert_int_eq(core_stable(other("t", 0)), 1);
+	ck_assert_int_eq(st_log_set_start(part("t", 0)->log, 3), RK_OK);
+	put(part("t", 0), batch_of(1, b.w.wall_ms));
+	both_pass(5000);
+	ck_assert_int_eq(st_log_start_kept(other("t", 0)->log), 3);
+	ck_assert_int_eq(core_stable(other("t", 0)), 1);
+}
+END_TEST
+
 START_TEST(an_acknowledgement_waits_for_the_followers_disk)
 {
 	struct core_append a = put(part("t", 0), batch_of(3, b.w.wall_ms));
@@ -1102,6 +1148,8 @@ main(void)
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,
 	    a_damaged_epoch_checkpoint_causes_no_raise, a_tiered_log_is_disputable_only_after_a_raise,
 	    replicas_cost_less_than_two_kibibytes, a_follower_forgets_transactions_below_its_high_watermark,
+	    a_follower_closes_a_deleted_transaction_that_its_leader_never_knew,
+	    a_follower_keeps_a_transaction_that_has_records_or_is_open_at_its_leader,
 	    a_failed_checkpoint_after_a_skip_takes_the_follower_offline};
 
 	return broker_claims("core_follow", all, rk_countof(all), begin, pair_end);

@@ -14,6 +14,7 @@
 #include "src/core/replication/rollback.h"
 #include "storage/dir/opening.h"
 #include "storage/dir/pledge.h"
+#include "storage/log/retention.h"
 
 static void
 heard_stable(void *arg, struct st_log *log)
@@ -249,8 +250,12 @@ core_stable(struct core_partition *p)
 		return -1;
 	if (log == NULL)
 		return p->high;
-	if (st_log_producers(log) == NULL)
+	struct st_producers *producers = st_log_producers(log);
+	if (producers == NULL)
 		return -1;
+	/* A leader whose log began after a transaction's records does not know it, and so cannot replace a lost marker. */
+	if (p->follow != NULL)
+		st_producers_close_deleted(producers, st_log_start_kept(log), p->follow->leader_stable);
 	int64_t first = st_log_first_unstable(log, p->high);
 	rk_assert(first >= -1);
 	return first < 0 ? p->high : rk_min(first, p->high);

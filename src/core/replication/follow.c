@@ -291,6 +291,7 @@ rewind_log(struct core_follow *f, enum core_rewind_kind kind, int64_t offset)
 {
 	rk_assert(!f->partition->leads);
 	f->disputes = false;
+	f->leader_stable = 0;
 	enum rk_err err = core_rewind_tiered(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
 
 	if (err == RK_NOT_AT_HAND)
@@ -642,6 +643,8 @@ core_follow_answer(struct core_follow *f, const struct kp_fetch_res_responses_pa
 		return;
 	}
 	f->tries = 0;
+	if (core_end(p) >= o->high_watermark)
+		f->leader_stable = o->last_stable_offset;
 	core_raise_high(p, rk_min(o->high_watermark, core_end(p)));
 	raise_start(f, o->log_start_offset);
 	if (p->tier != NULL)

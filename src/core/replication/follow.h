@@ -33,6 +33,7 @@ struct core_follow {
 	int64_t told_start;         /* the log start the leader was told */
 	bool keeps;                 /* the source waits until the log's start is on stable storage */
 	int64_t leader_end;         /* as ListOffsets said */
+	int64_t leader_stable;      /* the leader's last stable offset, when this log last reached its high watermark */
 	int64_t lag;                /* behind the leader's high watermark, as last seen */
 	int32_t told_epoch;         /* the leader epoch the leader was told */
 	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
