@@ -4,6 +4,7 @@
  * that it has asked to forget, and a session that ends finds all that it holds. */
 #include "base/mem.h"
 #include "src/coord/share/queue_in.h"
+#include "src/core/replication/truncation.h"
 
 enum { SESSIONS_MAX = UINT16_MAX, SEATS_MAX = 1 << 20, STRANGERS_MAX = 1024 };
 
@@ -177,6 +178,8 @@ coord_seat_look(struct coord_seat *t, bool weigh)
 	if (t->queue != NULL && t->queue->phase == COORD_OVER)
 		coord_seat_leave(t);
 	t->err = t->queue == NULL ? sit(t) : core_check_leader(t->queue->at, -1);
+	if (t->err == RK_OK && core_truncation_hides(t->queue->at))
+		t->err = RK_NOT_LEADER_OR_FOLLOWER;
 	t->bytes = t->err == RK_OK && t->queue->phase == COORD_OPEN ? coord_queue_ready(t->queue, weigh) : 0;
 	if (t->bytes < 0) {
 		t->err = RK_KAFKA_STORAGE_ERROR;

@@ -2,7 +2,9 @@
 #include "src/core/replication/truncation.h"
 #include "base/sched/sched.h"
 #include "src/core/inside.h"
+#include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
+#include "src/core/replication/epoch_jump.h"
 #include "src/core/replication/follow.h"
 #include "src/core/replication/replica.h"
 #include "storage/integrity/aside.h"
@@ -27,12 +29,25 @@ is_due(struct core_partition *p)
 	return t->pending == KP_TRUNCATION_ALL ? !empty || core_end(p) != t->offset : core_end(p) > t->offset;
 }
 
+/* The truncation was given up, but another leader would apply it until a later record is committed. */
+static bool
+awaits_commit(struct core_partition *p)
+{
+	const struct core_truncation *t = &p->truncation;
+	struct st_log *log;
+
+	if (t->pending != KP_TRUNCATION_TAIL || core_read_only(p) || core_open(p, &log) != RK_OK)
+		return false;
+	return p->high > rk_max(t->offset, core_start(p)) && p->high < core_end(p)
+	    && st_log_epoch_at(log, p->high - 1) < t->epoch;
+}
+
 bool
 core_truncation_hides(struct core_partition *p)
 {
 	if (p->truncation.epoch <= 0)
 		return false;
-	return p->leads ? p->truncating : p->follow == NULL || !p->follow->electable || is_due(p);
+	return (p->leads ? p->truncating : p->follow == NULL || !p->follow->electable || is_due(p)) || awaits_commit(p);
 }
 
 enum rk_err
@@ -81,12 +96,39 @@ core_truncation_apply(struct core_partition *p, enum kp_truncation kind, int64_t
 	return err;
 }
 
-/* The store has lost the records before the offset since the check. A stop must still yield a usable partition. */
+/* A record of this leader's epoch ends the truncation for every later leader (is_due). An abort marker for a producer
+ * that the log does not know has no other effect. */
 static bool
-gives_up(const struct core_partition *p, enum rk_err err)
+append_decision(struct core_partition *p)
 {
-	if (err != RK_NOT_FOUND || core_read_only(p)
-	    || rk_now(core_of(p)->env) - p->topic->mirror_changed_ms < STOP_PATIENCE_MS)
+	const struct core *c = core_of(p);
+	struct st_appended done;
+	struct rk_arena a;
+	int64_t producer_id = 0;
+
+	if (core_jump_prepare(p) != RK_OK || st_log_producers(p->log) == NULL)
+		return false;
+	while (st_producers_get(st_log_producers(p->log), producer_id) != NULL)
+		producer_id++;
+	rk_arena_init(&a, SIZE_MAX);
+	struct rk_str marker = core_marker_batch(producer_id, 0, 0, false, rk_wall(c->env), &a);
+	enum rk_err err = marker.len < 0 ? RK_NO_MEMORY : st_log_append(p->log, (uint8_t *)(uintptr_t)marker.at,
+	    (uint32_t)marker.len, p->leader_epoch, rk_now(c->env), &done);
+	rk_arena_free(&a);
+	if (err == RK_OK)
+		core_appended(p, done.first, done.batches, (uint32_t)marker.len);
+	else
+		core_advance(p);
+	return err == RK_OK;
+}
+
+/* The store has lost the records before the offset since the check, which src/tier reports after a minute of failed
+ * reads. A stop must still yield a usable partition. */
+static bool
+gives_up(struct core_partition *p, enum rk_err err)
+{
+	if (err != RK_NOT_FOUND || p->tier == NULL || core_read_only(p)
+	    || rk_now(core_of(p)->env) - p->topic->mirror_changed_ms < STOP_PATIENCE_MS || !append_decision(p))
 		return false;
 	rk_say(RK_WARN, "%s-%d: keeps the records from offset %" PRId64 " on, which its mirror could not drop.",
 	    p->topic->name.at, p->index, p->truncation.offset);

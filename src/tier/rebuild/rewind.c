@@ -11,10 +11,13 @@
 #include "src/core/replication/follow.h"
 #include "src/tier/inside.h"
 
+enum { PATIENCE_MS = 60000 };
+
 struct tier_rewind {
 	int64_t offset, log_end; /* of the request */
 	int32_t leader_epoch;
 	enum { ASKS_LEADER, REPLAYS, READY, IMPOSSIBLE } phase;
+	int64_t first_loss_ms, last_loss_ms; /* of consecutive attempts that found the records lost; -1: none */
 	int64_t leader_start;
 	struct tier_replay *replay;
 	char *producers;
@@ -56,6 +59,9 @@ fail(struct tier_replica *r, enum rk_object_cause cause, const char *why)
 	tier_report(r->tier, r, cause, "failed to read remote storage for a truncation at offset %" PRId64 " (%s).%s",
 	    r->rewind->offset, why, !lost || r->at->leads ? "" : " If this replica stays out of sync, reassign the partition "
 	    "without it, and add it again.");
+	r->rewind->last_loss_ms = lost ? rk_now(r->tier->env) : -1;
+	if (!lost || r->rewind->first_loss_ms < 0)
+		r->rewind->first_loss_ms = r->rewind->last_loss_ms;
 	if (lost)
 		r->rewind->phase = IMPOSSIBLE;
 	r->rebuild_after = r->tier->probes + 1; /* an attempt may download a whole segment */
@@ -119,14 +125,15 @@ enum rk_err
 tier_rewind_prepare(struct core_partition *p, struct core_rewind *request, bool asks_leader)
 {
 	struct tier_replica *r = p->tier;
+	bool repeats = is_current(r) && r->rewind->offset == request->offset;
 
-	if (!is_current(r) || r->rewind->offset != request->offset
-	    || (r->rewind->phase == IMPOSSIBLE && r->tier->probes > r->rebuild_after)) {
+	if (!repeats || (r->rewind->phase == IMPOSSIBLE && r->tier->probes > r->rebuild_after)) {
+		int64_t first_loss_ms = repeats ? r->rewind->first_loss_ms : -1;
 		tier_rebuild_cancel(r);
 		tier_rewind_cancel(r);
 		r->rewind = rk_new(struct tier_rewind);
 		*r->rewind = (struct tier_rewind){ .offset = request->offset, .log_end = core_end(p),
-			.leader_epoch = p->leader_epoch, .phase = asks_leader ? ASKS_LEADER : REPLAYS };
+			.leader_epoch = p->leader_epoch, .phase = asks_leader ? ASKS_LEADER : REPLAYS, .first_loss_ms = first_loss_ms };
 	}
 	const struct tier_rewind *w = r->rewind;
 	if (w->phase == ASKS_LEADER) {
@@ -137,7 +144,9 @@ tier_rewind_prepare(struct core_partition *p, struct core_rewind *request, bool 
 		return RK_OK;
 	if (w->phase != READY) {
 		tier_schedule(r);
-		return w->phase == IMPOSSIBLE ? RK_NOT_FOUND : RK_NOT_AT_HAND;
+		/* The leader may give up a recorded truncation, so one failed read is not enough. */
+		bool proved = !p->truncating || w->last_loss_ms - w->first_loss_ms >= PATIENCE_MS;
+		return w->phase == IMPOSSIBLE && proved ? RK_NOT_FOUND : RK_NOT_AT_HAND;
 	}
 	RK_RARE("tier: a log is truncated in its remote range");
 	request->offset = w->end;
