@@ -137,12 +137,34 @@ START_TEST(a_shared_epoch_is_committed_only_without_an_abort)
 }
 END_TEST
 
+START_TEST(a_raising_commit_overrides_no_known_abort)
+{
+	for (int i = 0; i < 8; i++) {
+		bool aborts = i & 1, has_range = i & 2, reloads = i & 4, gone;
+		struct coord_txn_values v = { .producer_id = 5, .epoch = 1, .state = COORD_TXN_ONGOING };
+		struct rk_str id;
+
+		if (has_range)
+			coord_txn_note_end(&v.commits, 0, true, true);
+		coord_txn_note_end(&v.commits, 1, !aborts, false);
+		coord_txn_note_end(&v.commits, 1, true, false);
+		struct kp_pair r = coord_txn_record(rk_lit("a"), &v, 1, &arena);
+		ck_assert(!reloads || coord_txn_read(r.key, r.value, &arena, &id, &gone, &v));
+		coord_txn_note_end(&v.commits, v.epoch++, true, true);
+		v.commits.no_abort = true;
+		v.state = COORD_TXN_COMPLETE_COMMIT;
+		v.version = COORD_TXN_V2;
+		ck_assert_int_eq(reads_as_committed(&v, 5, 1), !aborts);
+	}
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const claim[] = { a_record_is_byte_equal_to_Kafkas, partitions_stand_as_in_Kafkas_sets,
 		a_record_is_read_as_it_was_written, a_record_has_the_latest_commits_of_two_producer_ids,
-		a_shared_epoch_is_committed_only_without_an_abort };
+		a_shared_epoch_is_committed_only_without_an_abort, a_raising_commit_overrides_no_known_abort };
 
 	return broker_claims("coord_txn_log", claim, rk_countof(claim), begin, over);
 }

@@ -107,3 +107,43 @@ def test_producers_went_on(connect, check):
     got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
                    "--max-messages", "6", "--timeout-ms", "20000")
     check.equal("exactly the committed records are visible", got.stdout.split(), [*names[2:], "next"])
+
+
+def test_local_coordinator(connect, check):
+    """Before transaction.version 2, a fencing abort needs a verdict. The broker cannot reach its advertised address."""
+    site = start_site(3, lines=ONE_COPY)
+    assert site.run("features", "downgrade", "--feature", "transaction.version=1").returncode == 0
+    for topic, replicas in ("__transaction_state", (2,)), ("t", (1, 2)):
+        assert site.create(topic, assigned=[replicas]) == 0 and site.in_sync([topic], len(replicas))
+    configure(site, "t", "unclean.leader.election.enable=true")
+    site[2].term()
+    site[1].term()
+    with open(site[2].properties, "a") as f:
+        print(f"advertised.listeners=PLAINTEXT://{site[2].addr}:9099", file=f)
+    assert site[2].start(60)
+    c = connect(site[2], timeout=60)
+    assert until(lambda: 9099 in [b["port"] for b in c.ask("metadata", 12, topics=[])["brokers"]], 30)
+    fenced = Transaction(c, c, "fenced")
+    check("the next producer starts", until(fenced.initialize, 30))
+    check("the leader has asked", until(lambda: "which its coordinator has ended" in site[2].words(), 10))
+    check("and reports no loss", "no marker" not in site[2].words())
+
+
+def test_reloaded_commit(connect, check):
+    """With transaction.version 0, the coordinator's record does not say that EndTxn has raised the epoch."""
+    site = start_site(3, lines=ONE_COPY)
+    assert site.run("features", "downgrade", "--feature", "transaction.version=0").returncode == 0
+    for topic, replicas in ("__transaction_state", (3,)), ("t", (1, 2)):
+        assert site.create(topic, assigned=[replicas]) == 0 and site.in_sync([topic], len(replicas))
+    committed = Transaction(connect(site[3], timeout=60), connect(site[1], timeout=60), "committed")
+    configure(site, "t", "unclean.leader.election.enable=true")
+    site[2].term()
+    site[1].term()
+    committed.end(True, waits=False)
+    site[3].term()
+    assert site[3].start() and site[2].start(60) and site[3].answers(60) and leads(site, site[2])
+    committed.c = connect(site[3], timeout=60)
+    committed.await_markers()
+    got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
+                   "--max-messages", "1", "--timeout-ms", "20000")
+    check.equal("the acknowledged commit holds", got.stdout.split(), ["committed"])

@@ -92,6 +92,16 @@ coord_txn_add(struct coord_shard *s, struct coord_txn_asker *a,
 	return true;
 }
 
+bool
+coord_txn_check(struct coord_shard *s, struct coord_txn_asker *a, const struct kp_check_transactions_req *q,
+    struct kp_check_transactions_res *res)
+{
+	(void)s;
+	(void)q;
+	a->res = res;
+	return false;
+}
+
 void
 coord_txn_forget(struct coord_txn_asker *a)
 {

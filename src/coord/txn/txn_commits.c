@@ -14,7 +14,8 @@ coord_txn_note_end(struct coord_txn_commits *c, int16_t epoch, bool commit, bool
 	int32_t last = c->count == 0 ? INT32_MIN : c->bound[c->count - 1];
 
 	rk_assert(c->count % 2 == 0 && last <= epoch);
-	c->no_abort = commit && (c->no_abort || own_epoch);
+	c->no_abort = commit && (c->no_abort || (own_epoch && !c->had_abort));
+	c->had_abort = !own_epoch && !c->no_abort && (!commit || c->had_abort);
 	if (c->no_abort && last >= epoch - 1) {
 		c->bound[c->count - 1] = epoch;
 	} else if (c->no_abort) {
@@ -55,6 +56,7 @@ coord_txn_was_committed(const struct coord_txn_values *v, int64_t producer_id, i
 	for (uint32_t i = 0; i < c->count; i += 2)
 		if (c->bound[i] <= at && at <= c->bound[i + 1])
 			return true;
-	/* Kafka's records have no ranges. */
-	return v->state == COORD_TXN_COMPLETE_COMMIT && v->version >= COORD_TXN_V2 && at >= 0 && v->epoch == at + 1;
+	/* Kafka's records have neither ranges nor no_abort. */
+	return !c->no_abort && v->state == COORD_TXN_COMPLETE_COMMIT && v->version >= COORD_TXN_V2 && at >= 0
+	    && v->epoch == at + 1;
 }

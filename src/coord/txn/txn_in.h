@@ -30,6 +30,7 @@ struct coord_txn_commits {
 	int16_t bound[2 * COORD_TXN_COMMIT_RANGES]; /* the first and the last epoch of each, ascending */
 	uint8_t count;     /* of bounds */
 	bool no_abort;     /* the current epoch is known to have had none */
+	bool had_abort;    /* it is known to have had one; no_abort overrides this */
 };
 
 struct coord_txn_values {

@@ -250,6 +250,8 @@ put_topics(struct kp_transaction_log_value *v, const struct coord_txn_parts *p, 
 	return true;
 }
 
+enum { HAD_ABORT = -2 }; /* as former_producer_id without ranges. With ranges, the current epoch is never unknown. */
+
 struct kp_pair
 coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t version, struct rk_arena *a)
 {
@@ -267,7 +269,8 @@ coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t ver
 	v.epoch_has_no_abort = commits.no_abort;
 	v.committed_epochs.at = commits.bound;
 	v.committed_epochs.len = commits.count;
-	v.former_producer_id = coord_txn_former_id(&commits);
+	v.former_producer_id = commits.count == 0 && commits.had_abort && !commits.no_abort ? HAD_ABORT
+	    : coord_txn_former_id(&commits);
 	v.transaction_timeout_ms = x->timeout_ms;
 	v.transaction_status = (int8_t)x->state;
 	v.transaction_last_update_timestamp_ms = x->update_ms;
@@ -311,6 +314,7 @@ read_commits(const struct kp_transaction_log_value *v)
 		valid = bound[i] <= v->producer_epoch && (i == 0 || bound[i] >= bound[i - 1] + (i % 2 == 0));
 		c.bound[c.count++] = bound[i];
 	}
+	c.had_abort = !c.no_abort && (c.count > 0 || c.former_id == HAD_ABORT);
 	return valid ? c : (struct coord_txn_commits){ 0 };
 }
 

@@ -175,6 +175,11 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 	if (err == RK_OK && first < 0)
 		rk_say(RK_INFO, "%s-%d: appended an abort marker for producer %" PRId64 " at offset %" PRId64 ", because a mirror "
 		    "has its transaction open. No record here is affected.", p->topic->name.at, p->index, producer_id, a.base_offset);
+	else if (err == RK_OK && st_log_epoch_at(p->log, first) >= rk_max(p->unclean_epoch, p->restore_epoch))
+		/* It began later. Usually its marker is only waiting: before version 2, a raised epoch looks like a loss. */
+		rk_say(RK_INFO, "%s-%d: %s the transaction of producer %" PRId64 " at offsets %" PRId64 " to %" PRId64 ", which its "
+		    "coordinator has ended.", p->topic->name.at, p->index, commit ? "committed" : "aborted", producer_id, first,
+		    a.base_offset);
 	else if (err == RK_OK)
 		rk_say(RK_WARN, "%s-%d: %s the transaction of producer %" PRId64 " at offsets %" PRId64 " to %" PRId64 ", which had "
 		    "no marker after an unclean election or a restore. %s", p->topic->name.at, p->index,

@@ -13,7 +13,7 @@
 #include "src/core/replication/epoch_jump.h"
 #include "src/node/senders/txn.h"
 
-enum { ROUND_TRANSACTIONS = 1000, TIMEOUT_MS = 5000 };
+enum { ROUND_TRANSACTIONS = 1000, TIMEOUT_MS = 5000, REPORT_MS = 60000 };
 enum { PAUSE_MIN_MS = 1000, PAUSE_MAX_MS = 300000, PAUSE_FRACTION = 4 }; /* of the time since the election */
 #define STATE_TOPIC rk_lit("__transaction_state")
 
@@ -42,7 +42,9 @@ struct node_lost_markers {
 	struct rk_list due;
 	struct rk_timer timer; /* begins a round */
 	bool unsupported;      /* a coordinator of the last round lacks the API */
+	int64_t report_ms;     /* when to warn if every round fails until then; 0: the last one succeeded */
 	/* The current round. */
+	bool failed;
 	struct rk_arena arena;
 	struct kp_check_transactions_req_transactions *asked;
 	struct suspect *suspect;
@@ -52,6 +54,14 @@ struct node_lost_markers {
 struct query {
 	struct node_item item;
 	int32_t state_partition;
+};
+
+struct local_check {
+	struct coord_txn_asker asker;
+	struct rk_timer timer; /* the timeout, or the response */
+	bool waiting;
+	struct node_batch *batch;
+	struct kp_check_transactions_res response;
 };
 
 /* NULL: this broker cannot append to it now, or it has no log. */
@@ -112,6 +122,21 @@ schedule_round(struct node_lost_markers *all)
 }
 
 static void
+note_failure(struct node_lost_markers *all, int32_t state_partition, enum rk_err err)
+{
+	int64_t now_ms = rk_now(all->sender.node->env);
+
+	all->failed = true;
+	if (now_ms < all->report_ms)
+		return;
+	if (all->report_ms != 0)
+		rk_say(RK_WARN, "Cannot ask the leader of __transaction_state-%d about open transactions (%s), so some may stay "
+		    "open. Check that broker, its advertised address, and this broker's login and ClusterAction permission.",
+		    state_partition, rk_err_name(err));
+	all->report_ms = now_ms + REPORT_MS;
+}
+
+static void
 end_query(struct node_item *item)
 {
 	struct node_lost_markers *all = rk_of(item->sender, struct node_lost_markers, sender);
@@ -143,6 +168,8 @@ on_response(struct node_batch *b, const void *response)
 	struct node_lost_markers *all = rk_of(b->sender, struct node_lost_markers, sender);
 	const struct kp_check_transactions_res *res = response;
 
+	if (res->error_code != 0)
+		note_failure(all, rk_of(b->items.next, struct query, item.link)->state_partition, rk_err_of_wire(res->error_code));
 	for (int32_t i = 0; res->error_code == 0 && res->verdicts.len == all->count && i < all->count; i++) {
 		int8_t verdict = res->verdicts.at[i];
 		if (verdict == COORD_TXN_COMMITTED || verdict == COORD_TXN_ENDED
@@ -155,14 +182,74 @@ on_response(struct node_batch *b, const void *response)
 static void
 on_failure(struct node_item *item, enum rk_err err)
 {
-	rk_of(item->sender, struct node_lost_markers, sender)->without_api += err == RK_UNSUPPORTED_VERSION;
+	struct node_lost_markers *all = rk_of(item->sender, struct node_lost_markers, sender);
+
+	if (err == RK_UNSUPPORTED_VERSION)
+		all->without_api++;
+	else
+		note_failure(all, rk_of(item, struct query, item)->state_partition, err);
 	end_query(item);
+}
+
+static void
+cancel_local(struct node_batch *b)
+{
+	struct local_check *c = b->local;
+
+	rk_timer_stop(core_timers(b->sender->node->core), &c->timer);
+	if (c->waiting)
+		coord_txn_forget(&c->asker);
+}
+
+static void
+end_local(struct rk_timer *timer, int64_t now_ms)
+{
+	struct local_check *c = rk_of(timer, struct local_check, timer);
+	const struct node *n = c->batch->sender->node;
+
+	(void)now_ms;
+	if (n->stopping || n->failed)
+		return; /* node_sender_close frees the batch */
+	cancel_local(c->batch);
+	node_batch_complete(c->batch, c->waiting ? RK_REQUEST_TIMED_OUT : RK_OK, &c->response);
+}
+
+/* The verdicts cause appends, which must not happen inside the coordinator's commit. */
+static void
+on_checked(struct coord_txn_asker *asker)
+{
+	struct local_check *c = rk_of(asker, struct local_check, asker);
+	struct node *n = c->batch->sender->node;
+
+	c->waiting = false;
+	rk_timer_set(core_timers(n->core), &c->timer, rk_now(n->env));
+}
+
+static void
+send_local(struct node_batch *b)
+{
+	const struct kp_check_transactions_req *q = b->request.body;
+	struct node *n = b->sender->node;
+	struct coord_shard *s = coord_from(n->shared.txns, q->state_partition);
+	const struct core_partition *p = s == NULL ? NULL : coord_shard_partition(s);
+	struct local_check *c = b->local = rk_arena_get(&b->arena, 1, sizeof *c);
+
+	if (c == NULL || p == NULL || p->index != q->state_partition) {
+		node_batch_complete(b, c == NULL ? RK_NO_MEMORY : RK_NOT_COORDINATOR, NULL);
+		return;
+	}
+	*c = (struct local_check){ .asker = { .done = on_checked, .arena = &b->arena }, .batch = b, .waiting = true,
+		.timer = { .at_ms = INT64_MAX, .fire = end_local } };
+	rk_timer_set(core_timers(n->core), &c->timer, rk_now(n->env) + TIMEOUT_MS);
+	if (!coord_txn_check(s, &c->asker, q, &c->response))
+		on_checked(&c->asker);
 }
 
 static const struct node_sender_kind kind = {
 	.purpose = "txn-check", .batch_max = 1, .in_flight_max = 8,
 	.check_ms = NODE_TXN_CHECK_MS, .abandon_at = NODE_BROKER_FENCED, .abandon_fails_queue = true,
 	.build = build, .on_response = on_response, .on_failure = on_failure, .on_close = end_query,
+	.send_local = send_local, .cancel_local = cancel_local,
 };
 
 static void
@@ -170,10 +257,15 @@ ask_coordinators(struct node_lost_markers *all)
 {
 	int32_t leader;
 
+	if (!all->failed)
+		all->report_ms = 0;
+	all->failed = false;
 	for (all->coordinators = 0; node_partition_leader(all->sender.node, STATE_TOPIC, all->coordinators, &leader);
 	     all->coordinators++) {
-		if (leader < 0)
+		if (leader < 0) {
+			note_failure(all, all->coordinators, RK_LEADER_NOT_AVAILABLE);
 			continue;
+		}
 		struct query *q = rk_new(struct query);
 		q->state_partition = all->coordinators;
 		all->waiting++;
