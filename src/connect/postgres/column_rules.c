@@ -85,6 +85,16 @@ connect_pg_rules_read(struct connect_pg_options *o, struct connect_connector *c)
 	}
 }
 
+const char *
+connect_pg_rule_key(const struct connect_pg_options *o, uint32_t index, struct connect_patterns *columns)
+{
+	static const char *const keys[KINDS] = { "column.truncate.to.*", "column.mask.with.*", "column.mask.hash.*",
+		"column.mask.hash.v2.*" };
+
+	*columns = o->rules[index].names;
+	return keys[o->rules[index].kind];
+}
+
 /* --- schemas */
 
 static bool

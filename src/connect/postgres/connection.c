@@ -244,6 +244,19 @@ connect_pg_execute(struct connect_pg *pg, const char *sql)
 	return r != NULL;
 }
 
+void
+connect_pg_roll_back(struct connect_pg *pg)
+{
+	struct connect_error ignored;
+	struct connect_pg quiet = *pg;
+	PGTransactionStatusType status = PQtransactionStatus(quiet.conn);
+
+	quiet.error = &ignored;
+	if (status != PQTRANS_IDLE
+	    && ((status != PQTRANS_INTRANS && status != PQTRANS_INERROR) || !connect_pg_execute(&quiet, "ROLLBACK")))
+		connect_pg_close(pg);
+}
+
 bool
 connect_pg_copy_next(struct connect_pg *pg, char **message, int *len)
 {

@@ -105,7 +105,7 @@ connect_pg_lift_timeouts(struct connect_pg *pg)
 	    "SET tcp_user_timeout = 0; SET client_min_messages = warning; SET jit = off",
 	    version >= 170000 ? "SET transaction_timeout = 0; " : "",
 	    version >= 140000 ? "SET idle_session_timeout = 0; " : "");
-	return connect_pg_execute(pg, sql);
+	return pg->is_stateless || connect_pg_execute(pg, sql);
 }
 
 static int64_t
@@ -121,7 +121,7 @@ connect_pg_source_open(struct connect_pg_source *src, struct connect_pg *pg)
 	struct cmd_props parameters = { 0 };
 
 	connect_pg_close(pg);
-	*pg = (struct connect_pg){ .session = src->session, .error = src->error };
+	*pg = (struct connect_pg){ .session = src->session, .error = src->error, .is_stateless = src->session == NULL };
 	connect_props_take(&parameters, &src->options.connection, "");
 	if (pg == &src->replication)
 		cmd_props_set(&parameters, "replication", "database");
@@ -130,7 +130,7 @@ connect_pg_source_open(struct connect_pg_source *src, struct connect_pg *pg)
 	bool good = connect_pg_open(pg, &parameters);
 	cmd_props_free(&parameters);
 	if (good && *initial != '\0')
-		good = (connect_pg_execute(pg, initial) && connect_pg_execute(pg, CONNECT_PG_TEXT_FORMS))
+		good = (connect_pg_execute(pg, initial) && (pg->is_stateless || connect_pg_execute(pg, CONNECT_PG_TEXT_FORMS)))
 		    || connect_wrap(src->error, "Cannot run database.initial.statements");
 	if (good && connect_pg_lift_timeouts(pg))
 		return true;
@@ -144,16 +144,24 @@ connect_pg_catalog(struct connect_pg_source *src)
 	return connect_pg_is_ready(&src->catalog) || connect_pg_source_open(src, &src->catalog) ? &src->catalog : NULL;
 }
 
+/* A pooler may share the session, so the settings are local. After an error, the caller ends its own transaction. */
 PGresult *
 connect_pg_look_up(struct connect_pg *pg, const char *sql, const char *const *parameters)
 {
+	bool begins = PQtransactionStatus(pg->conn) == PQTRANS_IDLE;
 	PGresult *path = connect_pg_query(pg,
-	    "SELECT pg_catalog.current_setting('search_path'), pg_catalog.set_config('search_path', '', false)", NULL);
+	    begins ? "BEGIN; SET LOCAL search_path = ''; SET LOCAL statement_timeout = 0; SET LOCAL jit = off"
+	           : "SELECT pg_catalog.current_setting('search_path'), pg_catalog.set_config('search_path', '', true)",
+	    NULL);
 	PGresult *r = path == NULL ? NULL : connect_pg_query(pg, sql, parameters), *restored = NULL;
 
-	if (r != NULL || (path != NULL && connect_pg_is_ready(pg)))
-		restored = connect_pg_query(pg, "SELECT set_config('search_path', $1, false)",
+	if (r != NULL && begins)
+		restored = connect_pg_query(pg, "COMMIT", NULL);
+	else if (r != NULL)
+		restored = connect_pg_query(pg, "SELECT set_config('search_path', $1, true)",
 		    (const char *[]){ PQgetvalue(path, 0, 0), NULL });
+	else if (begins)
+		connect_pg_roll_back(pg);
 	if (restored == NULL) {
 		PQclear(r);
 		r = NULL;

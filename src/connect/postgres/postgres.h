@@ -36,6 +36,8 @@ bool connect_pg_is_ready(const struct connect_pg *);
  * NULL, the text must be one statement. */
 PGresult *connect_pg_query(struct connect_pg *, const char *sql, const char *const *parameters);
 rk_must_use bool connect_pg_execute(struct connect_pg *, const char *sql);
+/* Ends any open transaction, if necessary by closing the connection, and keeps the last error. */
+void connect_pg_roll_back(struct connect_pg *);
 /* Sends what is queued, and waits for the next result, which may be NULL. */
 rk_must_use bool connect_pg_next_result(struct connect_pg *, PGresult **);
 /* Sets the error from a result, or from the connection if that is NULL. Only errors in the data are neither

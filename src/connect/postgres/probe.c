@@ -3,7 +3,7 @@
 #include "src/connect/postgres/signals/backlog.h"
 #include "src/connect/task/offsets.h"
 
-enum { REPORTED_MAX = 100 };
+enum { REPORTED_MAX = 100, MATCHES_MAX = 5000000 };
 
 /* --- the slot and the offset */
 
@@ -17,7 +17,8 @@ was_slot_dropped(const struct connect_pg_source *src, const struct connect_pg_st
 	return plan.verdict == CONNECT_PG_SLOT_MISSING || plan.verdict == CONNECT_PG_SLOT_AHEAD;
 }
 
-/* Debezium stores no offset before its first record, so it takes the snapshot again when a filter is corrected. */
+/* Debezium stores no offset before its first record, so it takes the snapshot again when a filter is corrected. The
+ * stream still starts at the offset, because a snapshot has no messages, no signals, and no rows deleted since. */
 static void
 plan_start(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_start *s)
 {
@@ -34,10 +35,6 @@ plan_start(struct connect_pg_source *src, struct connect_probe *p, struct connec
 	    && (s->offset == NULL || connect_json_int(s->offset, CONNECT_PG_NO_ROWS, &filters));
 	s->stored.is_snapshot_open |= src->has_no_rows && filters != src->options.filters_crc;
 	s->plan = connect_pg_plan(mode, s->offset == NULL ? NULL : &s->stored, s->slot);
-	/* Only with exactly-once is it certain that no row followed the offset. Such a row would miss its deletion, and
-	 * the rows that a partial snapshot omits would miss their changes. */
-	s->plan.starts_at_snapshot |= s->plan.takes_snapshot && src->has_no_rows && filters != src->options.filters_crc
-	    && p->connector->settings->exactly_once && src->options.snapshot_tables.count + src->options.overridden.count == 0;
 	src->cursor.position = s->plan.position;
 }
 
@@ -65,7 +62,7 @@ check_replication(struct connect_pg_source *src, struct connect_probe *p, const 
 	check_verdict(src, p, s);
 	/* The running worker may have the last free connection. */
 	if (!connect_pg_open_replication(src) && !(src->error->retriable && s->slot.active_pid != 0))
-		connect_probe_error(p, "database.user", src->error);
+		connect_probe_need(p, "database.user", src->error);
 	if (s->plan.creates_slot && s->slot.are_all_taken)
 		connect_probe_report(p, CONNECT_OBSTACLE, "slot.name",
 		    "Cannot create the slot %s: all replication slots are in use. Drop one, or raise max_replication_slots",
@@ -134,6 +131,60 @@ check_columns(struct connect_pg_source *src, struct connect_probe *p)
 	return good;
 }
 
+static const char column_names_sql[] =
+    "SELECT concat_ws('.', nspname, relname, attname), attname, concat_ws('.', nspname, relname) FROM pg_attribute "
+    "JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace "
+    "WHERE relkind IN ('r', 'p') AND c.oid >= 16384 AND attnum > 0 AND NOT attisdropped";
+
+/* With tables, the expressions are for the bare names of their columns. It stops when *budget is spent. */
+static void
+report_unmatched(struct connect_probe *p, const PGresult *names, const char *key, struct connect_patterns columns,
+    const struct connect_patterns *tables, int64_t *budget)
+{
+	struct connect_error e;
+
+	for (uint32_t i = 0, count = 0; i < columns.count && count < REPORTED_MAX && *budget > 0; i++) {
+		bool matches = false;
+		for (int k = 0; k < PQntuples(names) && !matches; k++, --*budget)
+			if (!connect_regex_match(columns.at[i], rk_str_of(PQgetvalue(names, k, tables != NULL)), &matches, &e)
+			    || (matches && tables != NULL
+			        && !connect_patterns_match(*tables, rk_str_of(PQgetvalue(names, k, 2)), &matches, &e)))
+				return;
+		if (!matches)
+			connect_probe_report(p, CONNECT_WARNING, key, "Expression %u of %s matches no %s, so it has no effect.", i + 1,
+			    key, tables == NULL ? "schema.table.column" : "column");
+		count += !matches;
+	}
+}
+
+/* A misspelled or renamed column would stay unmasked. */
+static bool
+check_column_patterns(struct connect_pg_source *src, struct connect_probe *p)
+{
+	const struct connect_pg_options *o = &src->options;
+	int64_t budget = MATCHES_MAX;
+	struct connect_patterns columns;
+	char item[60];
+
+	if (o->rule_count + o->columns.exclude.count + o->custom_key_count == 0)
+		return true;
+	PGresult *r = connect_pg_look_up(&src->catalog, column_names_sql, NULL);
+	if (r == NULL)
+		return false;
+	for (uint32_t i = 0; i < o->rule_count; i++) {
+		const char *key = connect_pg_rule_key(o, i, &columns);
+		if (key != NULL)
+			report_unmatched(p, r, key, columns, NULL, &budget);
+	}
+	report_unmatched(p, r, "column.exclude.list", o->columns.exclude, NULL, &budget);
+	for (uint32_t i = 0; i < o->custom_key_count; i++) {
+		snprintf(item, sizeof item, "item %u of message.key.columns", i + 1);
+		report_unmatched(p, r, item, o->custom_keys[i].columns, &o->custom_keys[i].table, &budget);
+	}
+	PQclear(r);
+	return true;
+}
+
 /* The table may be created later. */
 static bool
 check_filter(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
@@ -169,7 +220,8 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 		has_signal_table |= connect_pg_is_signal_table(src, s->tables[i].name.schema, s->tables[i].name.name);
 	if (!has_signal_table)
 		connect_probe_report(p, CONNECT_WARNING, "signal.data.collection",
-		    "The signal table %s does not exist. Its name must have the form schema.table.", src->options.signal_table);
+		    "The signal table %s does not exist.%s", src->options.signal_table,
+		    strchr(src->options.signal_table, '.') == NULL ? " Its name must have the form schema.table." : "");
 }
 
 static bool
@@ -201,6 +253,19 @@ is_snapshot_certain(const struct connect_pg_source *src, const struct connect_pr
 
 /* --- the whole check */
 
+static struct connect_list
+list_topics(struct connect_pg_source *src, const struct connect_pg_setup *s, struct rk_arena *a)
+{
+	struct connect_list topics = { 0 };
+
+	for (uint32_t i = 0; i < s->count; i++) {
+		const struct connect_pg_entry *t = &s->tables[i];
+		if (t->is_captured && !t->is_partitioned)
+			connect_append(a, topics.at, topics.count) = connect_pg_topic(src, a, t->name.schema, t->name.name).at;
+	}
+	return topics;
+}
+
 void
 connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_start *s)
 {
@@ -208,19 +273,21 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 	if (s->offset != NULL)
 		connect_takeover_note_offset(p, s->offset);
 	if (!check_columns(src, p) || !check_slot(src, p, s) || !connect_pg_setup_read(src, &s->setup)
-	    || !check_filter(src, p, &s->setup)) {
+	    || !check_filter(src, p, &s->setup) || !check_column_patterns(src, p)) {
 		connect_probe_error(p, "database.hostname", src->error);
 		return;
 	}
+	p->topics = list_topics(src, &s->setup, src->arena);
+	src->topic_count = p->topics.count;
 	check_idle_keys(src, p, &s->setup);
 	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, &s->setup))
-		connect_probe_error(p, "database.user", src->error);
+		connect_probe_need(p, "database.user", src->error);
 	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
 		return;
 	if (connect_pg_setup_plan(src, p, &s->setup, s->offset != NULL))
 		connect_pg_check_publication(src, p, &s->setup);
 	else
-		connect_probe_error(p, "publication.name", src->error);
+		connect_probe_need(p, "publication.name", src->error);
 }
 
 void
@@ -229,8 +296,13 @@ connect_pg_check_again(struct connect_pg_source *src)
 	struct connect_probe p = connect_probe_begin(src->session);
 	struct connect_pg_setup setup = { .arena = CONNECT_ARENA };
 
-	if (check_columns(src, &p) && connect_pg_setup_read(src, &setup) && setup.exists)
+	if (check_columns(src, &p) && check_column_patterns(src, &p) && connect_pg_setup_read(src, &setup) && setup.exists) {
 		connect_pg_check_publication(src, &p, &setup);
+		p.topics = list_topics(src, &setup, &setup.arena);
+		if (p.topics.count > src->topic_count) /* the stream waits meanwhile */
+			connect_probe_brokers(&p, "producer");
+		src->topic_count = p.topics.count;
+	}
 	rk_arena_free(&setup.arena);
 }
 
@@ -249,12 +321,6 @@ connect_pg_probe(struct connect_probe *p)
 		connect_probe_report(p, CONNECT_REFUSAL, "database.hostname", "Error while validating connector config: %s", e.text);
 	else
 		connect_pg_check(&src, p, &start);
-	for (uint32_t i = 0; i < start.setup.count; i++) {
-		const struct connect_pg_entry *t = &start.setup.tables[i];
-		if (t->is_captured && !t->is_partitioned)
-			connect_append(src.arena, p->topics.at, p->topics.count) =
-			    connect_pg_topic(&src, src.arena, t->name.schema, t->name.name).at;
-	}
 	rk_arena_free(&start.setup.arena);
 	connect_pg_close(&src.replication);
 	connect_pg_close(&src.catalog);

@@ -1,13 +1,16 @@
 /* sink.c - the PostgreSQL sink. It writes each batch in one transaction, with the statements in the records' order. */
 #include "src/connect/postgres/sink.h"
 
+/* The parent row may come later, or the source's column may have been widened. */
+#define DOUBTFUL_CODES "23503 22001 22003 22026"
+
 struct statement {
 	const char *sql; /* shared with the previous statement if it is the same */
 	const char **parameters;
 	int count;
 	uint32_t index; /* of its record in the batch */
 	const char *mistyped; /* a column of dates or times that gets a plain number; may be NULL */
-	bool has_long;        /* an integer column gets a value of more than 32 bits */
+	bool has_fraction;    /* an integer column gets a number that is not whole */
 	bool is_rejected;
 	struct statement *if_missing; /* replaces this UPDATE if it finds no row; may be NULL */
 };
@@ -45,7 +48,10 @@ start(struct connect_session *s)
 	k->arena = CONNECT_ARENA;
 	k->tables = rk_set_make(&k->arena, CONNECT_PG_BATCH_LOCKS);
 	connect_pg_target_init(&k->target, &s->connector, s, &s->context.error);
-	return connect_pg_target_check(&k->target, &probe) && connect_probe_end(&probe);
+	if (!connect_pg_target_check(&k->target, &probe))
+		return false;
+	connect_probe_brokers(&probe, "consumer");
+	return connect_probe_end(&probe);
 }
 
 static void
@@ -84,14 +90,14 @@ add_parameter(struct sink *k, const struct connect_pg_cell *c, struct statement 
 		return connect_fatal(k->pg->error,
 		    "The type of the field %s does not fit its column. Alter the column, or use Cast or TimestampConverter",
 		    c->column);
-	st->has_long |= style.is_integer && c->datum.value.type == CONNECT_INT64
-	    && c->datum.value.integer != (int32_t)c->datum.value.integer;
 	connect_buffer_clear(&k->text);
 	if (!is_null && !connect_pg_put_value(&k->text, c->datum, style, &k->session->context))
 		return connect_wrap(k->pg->error, "Column %s", c->column);
 	if (k->text.len >= 1 << 30)
 		return connect_fail(k->pg->error, "The value of the column %s is larger than 1 GiB", c->column);
 	struct rk_str text = connect_buffer_str(&k->text);
+	st->has_fraction |= style.is_integer && c->datum.value.type != CONNECT_STRING && text.len > 0
+	    && memchr(text.at, '.', (size_t)text.len) != NULL;
 	if ((c->traits & CONNECT_PG_TIME_COLUMN) && connect_is_integer(c->datum.value.type) && rk_str_int(text, &number))
 		st->mistyped = connect_copy(&k->arena, rk_str_of(c->column));
 	st->parameters[st->count++] = is_null ? NULL : connect_copy(&k->arena, text);
@@ -190,8 +196,9 @@ fail(struct sink *k, const struct statement *st, const PGresult *r)
 	/* A sequence is exhausted, or the table lacks a partition. */
 	if (is_one_of(code, "2200H") || (is_one_of(code, "23514") && PQresultErrorField(r, PG_DIAG_CONSTRAINT_NAME) == NULL))
 		e->is_fatal = true;
-	/* The parent row may come later, or the source's column may have become a bigint. */
-	if (is_one_of(code, "23503") || (is_one_of(code, "22003") && st->has_long))
+	if (is_one_of(code, DOUBTFUL_CODES)
+	    || (is_one_of(code, "22P02")
+	        && (st->has_fraction || is_one_of(PQresultErrorField(r, PG_DIAG_SOURCE_FILE), "enum.c"))))
 		e->is_fatal = !k->target.options.has_dead_letters;
 	if (is_one_of(code, "23502") && column != NULL && strstr(st->sql, connect_pg_name(&k->arena, column)) == NULL)
 		return connect_fatal(e, "%s. The record has no such field, so the column needs a default", e->text);
@@ -237,6 +244,12 @@ static bool
 is_data_error(const struct connect_error *e)
 {
 	return !e->retriable && !e->is_fatal;
+}
+
+static bool
+is_doubtful(const struct sink *k)
+{
+	return is_one_of(k->pg->sqlstate, DOUBTFUL_CODES " 22P02");
 }
 
 /* Checks of deferred constraints that are still due prevent a TRUNCATE. */
@@ -285,8 +298,10 @@ execute_batch(struct sink *k)
 	if (count == 0)
 		return true;
 	do {
+		/* A value that does not fit may be a placeholder, which a single statement would not send. */
 		if (!execute(k, copy, count, &has_missed))
-			return (has_pending_checks(k) || is_data_error(k->pg->error)) && execute_singly(k, has_pending_checks(k));
+			return (has_pending_checks(k) || is_data_error(k->pg->error) || is_doubtful(k))
+			    && execute_singly(k, has_pending_checks(k));
 	} while (has_missed && connect_pg_execute(k->pg, "ROLLBACK") && begin(k));
 	return !has_missed;
 }
@@ -310,7 +325,7 @@ flush(struct connect_session *s, bool *is_durable)
 	do {
 		good = k->count == 0 || (begin(k) && execute_batch(k) && commit(k));
 		if (!good)
-			connect_pg_target_roll_back(&k->target);
+			connect_pg_roll_back(k->pg);
 	} while (!k->is_outdated && connect_sink_again(s, good, &attempts));
 	if (!good)
 		return false;

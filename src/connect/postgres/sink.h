@@ -103,8 +103,6 @@ void connect_pg_target_add_lock(struct connect_pg_target *, int32_t partition); 
 /* These connect if necessary, and start a transaction with the statements. The second first takes the locks. */
 rk_must_use bool connect_pg_target_begin(struct connect_pg_target *, const char *sql);
 rk_must_use bool connect_pg_target_begin_write(struct connect_pg_target *, const char *sql);
-/* Ends any open transaction, and keeps the last error. */
-void connect_pg_target_roll_back(struct connect_pg_target *);
 
 /* --- sink_tables.c */
 
@@ -124,6 +122,8 @@ rk_must_use bool connect_pg_target_prepare(struct connect_pg_target *, struct co
 
 void connect_pg_sink_probe(struct connect_probe *);
 rk_must_use bool connect_pg_target_check(struct connect_pg_target *, struct connect_probe *);
+/* Logs what the table lacks, after the schema of its records has changed. */
+void connect_pg_target_check_again(struct connect_pg_target *, const struct connect_pg_row *);
 /* Refuses a table whose comment has another full name. *can_claim: the sink should and may set the comment. */
 rk_must_use bool connect_pg_target_check_claim(struct connect_pg_target *, struct connect_probe *,
     const struct connect_pg_row *, bool *can_claim);

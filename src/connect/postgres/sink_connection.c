@@ -59,19 +59,6 @@ connect_pg_target_begin(struct connect_pg_target *t, const char *sql)
 }
 
 void
-connect_pg_target_roll_back(struct connect_pg_target *t)
-{
-	struct connect_error ignored;
-	struct connect_pg quiet = t->pg;
-	PGTransactionStatusType status = PQtransactionStatus(quiet.conn);
-
-	quiet.error = &ignored;
-	if (status != PQTRANS_IDLE
-	    && ((status != PQTRANS_INTRANS && status != PQTRANS_INERROR) || !connect_pg_execute(&quiet, "ROLLBACK")))
-		connect_pg_close(&t->pg);
-}
-
-void
 connect_pg_target_add_lock(struct connect_pg_target *t, int32_t partition)
 {
 	const char *topic = connect_sink_topic(t->pg.session), *connector = t->pg.session->connector.name;

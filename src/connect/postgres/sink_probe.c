@@ -72,13 +72,13 @@ check_existing(const struct connect_pg_target *t, struct connect_probe *p, const
 
 	for (uint32_t i = 0; i < rk_countof(privileges); i++)
 		if (privileges[i].is_needed && !holds(r, privileges[i].fact))
-			connect_probe_report(p, CONNECT_OBSTACLE, user, "The role needs the %s privilege on the table %s",
+			connect_probe_report(p, CONNECT_MISSING, user, "The role needs the %s privilege on the table %s",
 			    privileges[i].name, table);
 	if (!PQgetisnull(r, 0, MISSING_KEY) && !o->evolves)
-		connect_probe_report(p, CONNECT_OBSTACLE, format_key(t), "The table %s lacks the key column %s", table,
+		connect_probe_report(p, CONNECT_MISSING, format_key(t), "The table %s lacks the key column %s", table,
 		    PQgetvalue(r, 0, MISSING_KEY));
 	else if (o->mode == CONNECT_PG_UPSERT && !holds(r, HAS_KEY))
-		connect_probe_report(p, CONNECT_OBSTACLE, "insert.mode",
+		connect_probe_report(p, CONNECT_MISSING, "insert.mode",
 		    "For upserts, the table %s needs a primary key or unique index on the key's columns that is not deferrable",
 		    table);
 	if (o->evolves && !holds(r, IS_OWNER))
@@ -103,9 +103,9 @@ check_table(struct connect_pg_target *t, struct connect_probe *p, const struct c
 	if (holds(r, EXISTS))
 		check_existing(t, p, row->table, r);
 	else if (!t->options.creates)
-		connect_probe_report(p, CONNECT_OBSTACLE, format_key(t), CONNECT_PG_NO_TABLE(row->table, t->options));
+		connect_probe_report(p, CONNECT_MISSING, format_key(t), CONNECT_PG_NO_TABLE(row->table, t->options));
 	else if (!holds(r, CAN_CREATE))
-		connect_probe_report(p, CONNECT_OBSTACLE, format_key(t),
+		connect_probe_report(p, CONNECT_MISSING, format_key(t),
 		    "Cannot create the table %s: its schema does not exist, or the role lacks the CREATE privilege on it",
 		    row->table);
 	PQclear(r);
@@ -164,11 +164,28 @@ connect_pg_target_check(struct connect_pg_target *t, struct connect_probe *p)
 	uint32_t count = list_tables(t, p, &a, &rows);
 	bool good = connect_pg_target_begin(t, "") && check_writable(&t->pg);
 
-	for (uint32_t i = 0; good && p->is_take_over && i < count; i++)
+	for (uint32_t i = 0; good && i < count && (p->session == NULL || !connect_session_is_stopping(p->session)); i++) {
 		good = check_table(t, p, &rows[i]);
-	connect_pg_target_roll_back(t);
+		if (good || t->pg.error->retriable)
+			continue;
+		connect_probe_report(p, CONNECT_MISSING, format_key(t), "Cannot check the table %s: %s", rows[i].table,
+		    t->pg.error->text);
+		connect_pg_roll_back(&t->pg);
+		good = connect_pg_target_begin(t, "");
+	}
+	connect_pg_roll_back(&t->pg);
 	rk_arena_free(&a);
 	return good;
+}
+
+void
+connect_pg_target_check_again(struct connect_pg_target *t, const struct connect_pg_row *row)
+{
+	struct connect_probe p = connect_probe_begin(t->pg.session);
+
+	if (connect_pg_target_begin(t, ""))
+		check_table(t, &p, row);
+	connect_pg_roll_back(&t->pg);
 }
 
 void
@@ -177,10 +194,8 @@ connect_pg_sink_probe(struct connect_probe *p)
 	struct connect_pg_target t;
 	struct connect_error e;
 
-	if (!p->is_take_over) /* no finding would fail a validation */
-		return;
 	connect_pg_target_init(&t, p->connector, NULL, &e);
 	if (!connect_pg_target_check(&t, p))
-		connect_probe_error(p, "connection.url", &e);
+		connect_probe_need(p, "connection.url", &e);
 	connect_pg_target_free(&t);
 }

@@ -153,7 +153,7 @@ add_key(const struct builder *b, struct connect_value value)
 	if (o->key_mode != CONNECT_PG_RECORD_KEY && o->key_mode != CONNECT_PG_VALUE_KEY)
 		return true;
 	if (has_header(b, rk_lit(CONNECT_INCOMPLETE_KEY_HEADER), rk_lit("")))
-		return connect_fail(b->error,
+		return (o->has_dead_letters ? connect_fail : connect_fatal)(b->error,
 		    "The record's key is incomplete, so it could change other rows. The source's log has the cause. To write "
 		    "it anyway, remove the header " CONNECT_INCOMPLETE_KEY_HEADER " with DropHeaders");
 	if (o->key_mode == CONNECT_PG_VALUE_KEY)

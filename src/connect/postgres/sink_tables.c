@@ -163,6 +163,8 @@ prepare(struct connect_pg_target *t, struct connect_pg_row *row)
 	if (table != NULL && find_columns(t, table, row)
 	    && (table->expires_ms == INT64_MAX || host_clock_ms() < table->expires_ms))
 		return true;
+	if (table != NULL && !find_columns(t, table, row))
+		connect_pg_target_check_again(t, row);
 	if (!connect_pg_target_begin(t, "") || !read_table(t, row, &table))
 		return false;
 	if (find_columns(t, table, row))
@@ -181,7 +183,7 @@ connect_pg_target_prepare(struct connect_pg_target *t, struct connect_pg_row *ro
 {
 	if (prepare(t, row))
 		return true;
-	connect_pg_target_roll_back(t);
+	connect_pg_roll_back(&t->pg);
 	t->pg.error->is_fatal = true;
 	return false;
 }

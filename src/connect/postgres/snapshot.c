@@ -3,6 +3,7 @@
  * If the database interrupts it, another transaction reads the current table again, and then the remaining ones. The
  * stream starts before both, and so brings all tables to the same state. */
 #include "src/connect/postgres/source.h"
+#include "src/connect/task/runner.h"
 
 enum { ROWS_PER_POLL = 500, WRITERS_POLL_MS = 250 };
 
@@ -56,32 +57,53 @@ select_tables(struct connect_pg_source *src)
 	return true;
 }
 
-/* The transactions that write to this database; with $1, only those among the given ones. */
+/* The transactions that write to the tables $1 or their partitions, or whose DDL may add a table. They are older than
+ * $2 unless that is 0, and among $3 unless that is empty. */
 static const char writers_sql[] =
+    "WITH RECURSIVE t(oid) AS (SELECT unnest($1::oid[]) "
+    "UNION SELECT inhrelid FROM pg_inherits, t WHERE inhparent = oid) "
     "SELECT array_agg(DISTINCT virtualtransaction), string_agg(DISTINCT coalesce(pid::text, 'prepared'), ', ') "
     "FROM pg_locks JOIN pg_database d ON d.oid = database WHERE datname = current_database() AND granted "
-    "AND locktype = 'relation' AND mode IN ('RowExclusiveLock', 'AccessExclusiveLock') "
-    "AND virtualtransaction IN (SELECT virtualtransaction FROM pg_locks WHERE locktype = 'transactionid') "
-    "AND ($1::text[] = '{}' OR virtualtransaction = ANY($1))";
+    "AND locktype = 'relation' AND mode IN ('RowExclusiveLock', 'AccessExclusiveLock') AND (relation IN (TABLE t) "
+    "OR (mode = 'AccessExclusiveLock' "
+    "AND (pid IS NOT NULL OR NOT EXISTS (SELECT FROM pg_class WHERE oid = relation)))) "
+    "AND virtualtransaction IN (SELECT virtualtransaction FROM pg_locks WHERE locktype = 'transactionid' "
+    "AND mode = 'ExclusiveLock' AND ($2::xid = 0 OR age(transactionid) > age($2::xid))) "
+    "AND ($3::text[] = '{}' OR virtualtransaction = ANY($3))";
 
 /* A commit that waits for a synchronous standby can precede the stream's start, although only an exported snapshot
- * shows it. It keeps its locks until all snapshots do. */
+ * shows it. It keeps its locks until all snapshots do. Later commits may be waiting for this connector's stream. */
 static bool
 await_writers(struct connect_pg_source *src)
 {
-	struct connect_pg *pg = &src->snapshot.connection;
-	PGresult *r = connect_pg_look_up(pg, writers_sql, (const char *[]){ "{}", NULL });
+	struct connect_pg_snapshot *s = &src->snapshot;
 
-	if (r != NULL && !PQgetisnull(r, 0, 0))
-		rk_say(RK_INFO, "Task %s delays its snapshot for the transactions of PostgreSQL's processes %.200s.",
+	if (!select_tables(src))
+		return false;
+	const char *parameters[] = { connect_pg_oid_array(s->tables, &s->arena),
+		connect_print(&s->arena, "%u", (uint32_t)s->first_xid), "{}", NULL };
+	PGresult *r = connect_pg_look_up(&s->connection, writers_sql, parameters);
+	bool waits = r != NULL && !PQgetisnull(r, 0, 0);
+
+	if (waits) {
+		const char *why = connect_print(&s->arena,
+		    "Task %s delays its snapshot for the transactions of PostgreSQL's processes %.200s. If they do not end, check "
+		    "pg_prepared_xacts and synchronous_standby_names.",
 		    src->session->id, PQgetvalue(r, 0, 1));
-	while (r != NULL && !PQgetisnull(r, 0, 0)) {
-		PGresult *before = r;
-		r = connect_session_wait(src->session, NULL, 0, host_clock_ms() + WRITERS_POLL_MS)
-		    ? connect_pg_look_up(pg, writers_sql, (const char *[]){ PQgetvalue(before, 0, 0), NULL })
-		    : NULL;
-		PQclear(before);
+		rk_say(RK_INFO, "%s", why);
+		connect_session_stalled(src->session, why);
+		parameters[2] = connect_print(&s->arena, "%s", PQgetvalue(r, 0, 0));
+		src->next_status_ms = 0;
 	}
+	while (r != NULL && !PQgetisnull(r, 0, 0)) {
+		PQclear(r);
+		connect_session_ops(src->session)->keep_alive(src->session);
+		r = connect_session_wait(src->session, NULL, 0, host_clock_ms() + WRITERS_POLL_MS)
+		    ? connect_pg_look_up(&s->connection, writers_sql, parameters)
+		    : NULL;
+	}
+	if (waits && r != NULL)
+		connect_session_started(src->session);
 	PQclear(r);
 	return r != NULL;
 }
@@ -107,6 +129,8 @@ open_transaction(struct connect_pg_source *src, const char *exported)
 	connect_put_text(&sql, "; SELECT CASE WHEN NOT pg_is_in_recovery() THEN txid_current() END");
 	PGresult *r = connect_pg_query(&s->connection, connect_buffer_finish(&sql, &s->arena).at, NULL);
 	origin->xid = PQntuples(r) == 1 && !PQgetisnull(r, 0, 0) ? strtoll(PQgetvalue(r, 0, 0), NULL, 10) : -1;
+	if (s->first_xid == 0 && origin->xid > 0)
+		s->first_xid = origin->xid;
 	origin->time_us = src->cursor.position.time_us = host_wall_ns() / 1000;
 	origin->lsn = src->cursor.position.commit_lsn;
 	PQclear(r);

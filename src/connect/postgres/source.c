@@ -96,7 +96,10 @@ check_and_start(struct connect_pg_source *src, struct connect_pg_start *start)
 	    || !connect_probe_end(&probe))
 		return false;
 	rk_assert(start->plan.verdict == CONNECT_PG_PROCEED);
+	connect_probe_brokers(&probe, "producer");
 	connect_takeover_check(&probe);
+	if (start->offset == NULL || !connect_json_int(start->offset, CONNECT_PG_SNAPSHOT_XID, &src->snapshot.first_xid))
+		src->snapshot.first_xid = 0;
 	if (!start->plan.takes_snapshot && rk_json_get(start->offset, "lsn_commit") != NULL)
 		src->events.origin.last_commit_lsn = start->stored.commit_lsn;
 	return carry_out(src, start);
@@ -259,6 +262,8 @@ checkpoint(struct connect_session *s)
 	b.len--; /* the closing brace */
 	if (src->has_no_rows && !src->cursor.position.is_snapshot_open)
 		connect_put_member_int(&b, CONNECT_PG_NO_ROWS, src->options.filters_crc);
+	if (src->snapshot.first_xid > 0 && src->cursor.position.is_snapshot_open)
+		connect_put_member_int(&b, CONNECT_PG_SNAPSHOT_XID, src->snapshot.first_xid);
 	connect_pg_signals_write(src, &b);
 	connect_put_char(&b, '}');
 	bool good = connect_source_checkpoint(s, rk_str_of(src->partition), connect_buffer_str(&b));

@@ -127,6 +127,8 @@ void connect_pg_table_free(struct connect_pg_table *); /* NULL is allowed */
 /* --- column_rules.c */
 
 void connect_pg_rules_read(struct connect_pg_options *, struct connect_connector *);
+/* The start of a rule's key, without any salt; NULL: it changes no values. */
+const char *connect_pg_rule_key(const struct connect_pg_options *, uint32_t index, struct connect_patterns *columns);
 /* Sets the column's rule, and returns the schema of its field in the row; NULL: that failed. */
 const struct connect_schema *connect_pg_rules_attach(struct connect_pg_source *, struct connect_pg_table *,
     struct connect_pg_column *, struct connect_pg_type);
@@ -215,6 +217,7 @@ struct connect_pg_snapshot {
 	int held_len;
 	bool is_held_first, is_held_in_first_table;
 	bool is_announced;
+	int64_t first_xid; /* of the first attempt. All later transactions commit after the stream's start; 0: not known */
 };
 /* Writes a query for a table's tuples, followed by more columns unless that text is empty. A statement replaces from;
  * the columns that it lacks are null. */
@@ -239,6 +242,8 @@ void connect_pg_stream_end(struct connect_pg_source *);
 
 /* Until the first row is emitted, the offset has this member, with filters_crc. */
 #define CONNECT_PG_NO_ROWS "no_rows_with_filters"
+/* During a snapshot, it has this one, with first_xid. */
+#define CONNECT_PG_SNAPSHOT_XID "snapshot_xid"
 
 struct connect_pg_source {
 	struct connect_session *session;
@@ -256,6 +261,7 @@ struct connect_pg_source {
 	bool has_started;
 	int64_t report_ms, next_report_ms;     /* of the signs of life */
 	int64_t check_delay_ms, next_check_ms; /* after a schema change */
+	uint32_t topic_count;                  /* at the last check */
 	uint64_t checkpoint_lsn; /* the commit_lsn of the last checkpoint */
 	uint64_t confirmed_lsn;  /* the commit_lsn of the last stored offset */
 	uint64_t wal_end_lsn;

@@ -2,6 +2,8 @@
 #include "src/connect/kafka/client.h"
 #include "src/connect/task/task.h"
 
+enum { LOGGED_MAX = 20 };
+
 /* A session logs each warning once, as far as it can remember them. */
 static bool
 is_news(struct connect_session *s, const char *text)
@@ -36,6 +38,8 @@ connect_probe_report(struct connect_probe *p, enum connect_finding finding, cons
 			rk_say(RK_WARN, "Task %s: %s", p->session->id, e.text);
 		else if (p->is_take_over && p->warnings.count < CONNECT_PROBLEMS_MAX)
 			connect_append(&c->arena, p->warnings.at, p->warnings.count) = connect_print(&c->arena, "%s", e.text);
+		else if (finding <= CONNECT_MISSING && p->logged++ < LOGGED_MAX)
+			rk_say(RK_WARN, "Validation of the connector %s: %s", c->name, e.text);
 		return;
 	}
 	if (p->session == NULL)
@@ -49,6 +53,15 @@ void
 connect_probe_error(struct connect_probe *p, const char *key, const struct connect_error *e)
 {
 	connect_probe_report(p, e->retriable ? CONNECT_OBSTACLE : CONNECT_REFUSAL, key, "%s", e->text);
+}
+
+void
+connect_probe_need(struct connect_probe *p, const char *key, const struct connect_error *e)
+{
+	if (p->session != NULL)
+		connect_probe_error(p, key, e);
+	else
+		connect_probe_report(p, CONNECT_MISSING, key, "%s", e->text);
 }
 
 struct connect_probe
@@ -104,7 +117,7 @@ connect_probe_run(struct connect_probe *p)
 	check_converter(p, &c->value, "value.converter");
 	if (ops->probe != NULL)
 		ops->probe(p);
-	if (p->is_take_over && has_client)
+	if (has_client)
 		connect_probe_brokers(p, role);
 	if (p->is_take_over)
 		connect_takeover_check(p);

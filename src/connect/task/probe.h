@@ -4,7 +4,8 @@
  *
  *              validation    --check        a task, at its start or after a schema change
  *   REFUSAL    status 400    exit status 1  fails
- *   OBSTACLE   passes        exit status 1  retries
+ *   OBSTACLE   logs it       exit status 1  retries
+ *   MISSING    logs it       exit status 1  logs it
  *   CHANGE     passes        exit status 1  logs it
  *   WARNING    passes        prints it      logs it */
 #ifndef CONNECT_PROBE_H
@@ -14,6 +15,7 @@
 enum connect_finding {
 	CONNECT_REFUSAL,  /* the task would certainly fail, lose data or do harm */
 	CONNECT_OBSTACLE, /* it may go away by itself, like an unreachable server */
+	CONNECT_MISSING,  /* a table, topic or right that may be added before it is needed */
 	CONNECT_CHANGE,   /* a take-over would change which records or rows are written */
 	CONNECT_WARNING   /* it may be intended */
 };
@@ -29,6 +31,7 @@ struct connect_probe {
 
 	struct connect_list topics;   /* a source adds those that it will write, before the transformations */
 	struct connect_list warnings; /* for --check */
+	uint32_t logged;              /* findings of a validation */
 	bool has_failed;
 	struct connect_error failure; /* for a task: the first refusal, or else the first obstacle */
 };
@@ -45,8 +48,10 @@ void connect_probe_report(struct connect_probe *, enum connect_finding, const ch
     rk_format(4, 5);
 /* A retriable error is an obstacle, and any other a refusal. */
 void connect_probe_error(struct connect_probe *, const char *key, const struct connect_error *);
+/* For what a task cannot start without, but which may be added after a validation: a database or a right. */
+void connect_probe_need(struct connect_probe *, const char *key, const struct connect_error *);
 
-/* --- probe_brokers.c. Only --check needs it: a task gets the same errors from its client. */
+/* --- probe_brokers.c. Its findings fail only --check: a task's client meets the same errors when it matters. */
 
 void connect_probe_brokers(struct connect_probe *, const char *role);
 

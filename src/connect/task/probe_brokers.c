@@ -37,7 +37,10 @@ inquire(struct cmd_client *c, void *arg)
 		req.topics.at[i].name = rk_str_of(q->topics.at[i]);
 	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &q->metadata))
 		return false;
-	q->refuses_creation = q->topics.count > 0 && q->metadata.brokers.len > 0
+	bool lacks_topic = false;
+	for (int32_t i = 0; i < q->metadata.topics.len; i++)
+		lacks_topic |= rk_err_of_wire(q->metadata.topics.at[i].error_code) == RK_UNKNOWN_TOPIC_OR_PARTITION;
+	q->refuses_creation = lacks_topic && q->connector->plugin->kind == CONNECT_SOURCE && q->metadata.brokers.len > 0
 	    && refuses_creation(c, q->metadata.brokers.at[0].node_id);
 	return true;
 }
@@ -76,7 +79,7 @@ connect_probe_brokers(struct connect_probe *p, const char *role)
 	struct connect_connector *c = p->connector;
 	bool is_source = c->plugin->kind == CONNECT_SOURCE;
 	/* A source that runs without one of its topics may never have a record for it. */
-	enum connect_finding finding = is_source && p->previous != CONNECT_RAN_NOWHERE ? CONNECT_WARNING : CONNECT_OBSTACLE;
+	enum connect_finding finding = is_source && p->previous != CONNECT_RAN_NOWHERE ? CONNECT_WARNING : CONNECT_MISSING;
 	struct inquiry q = { .connector = c };
 	struct connect_admin admin;
 	struct connect_error e;
@@ -88,13 +91,16 @@ connect_probe_brokers(struct connect_probe *p, const char *role)
 	connect_connector_admin(c, role, &admin);
 	bool good = connect_admin_run(&admin, inquire, &q, 0, &e);
 	if (!good)
-		connect_probe_report(p, CONNECT_OBSTACLE, "name", "The connector's %s cannot use the brokers: %s", role, e.text);
+		connect_probe_report(p, CONNECT_MISSING, "name", "The connector's %s cannot use the brokers: %s", role, e.text);
 	for (int32_t i = 0, count = 0; good && i < q.metadata.topics.len && count < REPORTED_MAX; i++) {
 		const struct kp_metadata_res_topics *t = &q.metadata.topics.at[i];
 		const char *problem = problem_of(&q, t);
 		if (problem != NULL)
 			connect_probe_report(p, finding, "name", "Cannot use the topic %.*s: %s.", CONNECT_SHOWN(t->name), problem);
-		count += problem != NULL;
+		bool is_awaited = !is_source && rk_err_of_wire(t->error_code) == RK_UNKNOWN_TOPIC_OR_PARTITION;
+		if (is_awaited)
+			connect_probe_report(p, CONNECT_WARNING, "topics", "The topic %.*s does not exist yet.", CONNECT_SHOWN(t->name));
+		count += problem != NULL || is_awaited;
 	}
 	connect_admin_free(&admin);
 }

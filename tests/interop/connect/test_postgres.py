@@ -218,7 +218,7 @@ def test_incomplete_key(streaming, check, columns, change):
     pg, _, worker = streaming
     omit_generated_columns(pg)
     pg.sql(f"CREATE DATABASE copy; BEGIN; CREATE TABLE u ({columns}); INSERT INTO u (a, b) VALUES (0, 1), (7, 2); {change}; COMMIT")
-    worker.create("out", pg.sink("copy", topics="db.public.u"))
+    worker.create("out", pg.sink("copy", topics="db.public.u", errors_tolerance="all"))
     check("the sink rejects the event", "key is incomplete" in worker.await_state("out", "FAILED")[0]["trace"])
     check("the source logs the cause", "has an incomplete key" in worker.output())
 

@@ -1,5 +1,6 @@
 """The PostgreSQL sink behind a pooler, and while the database or the broker returns errors."""
 import os
+import re
 import shutil
 import socket
 import subprocess
@@ -51,6 +52,11 @@ def test_pgbouncer(site, port, check):
     site.create("t", auto_create=True, auto_evolve=True, connection_url=f"jdbc:postgresql://127.0.0.1:{port + 6}/postgres?currentSchema=copy")
     site.rows("t")
     check.equal("other clients inherit nothing", pooled(state), before)
+    site.pg.sql("ALTER SYSTEM SET log_statement = 'all'; SELECT pg_reload_conf()")
+    source = site.pg.source("db", name="in", database_port=port + 6, snapshot_mode="initial_only")
+    assert site.worker.call("PUT", "/connector-plugins/PostgresConnector/config/validate", source)[1]["error_count"] == 0
+    check.equal("nor from a source's check", pooled(state), before)
+    check("not even briefly", not re.search(r"SET search_path|'search_path', [^)]*false", open(site.pg.data + ".log").read()))
     pooled("DISCARD ALL")
     site.send("t", *((i, {"a": "x", "b": "y"}) for i in range(1, 101)))
     check.equal("all rows go to the schema", (len(site.rows("t", "copy.t")), len(site.pg.rows("public.t"))), (101, 0))

@@ -19,6 +19,7 @@ def site(start_node, port):
 
 
 def test_tolerance(site, check):
+    site.pg.sql("CREATE TYPE label AS ENUM ('old')")
     nested = {"type": "struct", "fields": []}, {}
     for name, table, value, cause in (("gained", "a text)", {"a": "x", "b": 1}, "has no column b"),
                                       ("lost", "a text, b int NOT NULL)", {"a": "x"}, "no such field"),
@@ -26,6 +27,11 @@ def test_tolerance(site, check):
                                       ("mistyped", "a timestamp)", {"a": ({"type": "int64"}, 1700000000000000)}, "TimestampConverter"),
                                       ("orphan", "a int REFERENCES orphan)", {"a": 2}, "foreign key"),
                                       ("widened", "a int)", {"a": ({"type": "int64"}, 1 << 40)}, "out of range"),
+                                      ("longer", "a varchar(1))", {"a": "xy"}, "too long"),
+                                      ("small", "a smallint)", {"a": 1 << 20}, "out of range"),
+                                      ("digits", "a numeric(2))", {"a": 100}, "overflow"),
+                                      ("fraction", "a int)", {"a": ({"type": "double"}, 1.5)}, "1.5"),
+                                      ("labels", "a label)", {"a": "new"}, "enum"),
                                       ("unit", "a time)", {"a": ({"type": "int32", "name": "io.debezium.time.Time"}, 120000)}, "not fit"),
                                       ("nested", "a text)", {"a": nested}, "Flatten")):
         site.pg.sql(f"CREATE TABLE {name} (id int PRIMARY KEY, {table}")
@@ -44,14 +50,16 @@ def test_tolerance(site, check):
 def test_long_names(site, check):
     first, second = LONG + "1", LONG + "2"
     site.send(first, (1, {LONG + "a": "first"}))
-    site.send(second, (1, {LONG + "a": "second"}))
+    site.send(second, (1, None))
+    site.create(second, auto_create=True, delete_enabled=True, errors_tolerance="all")
+    site.rows(second)
     site.create(first, auto_create=True)
     check.equal("a long name is cut", site.rows(first), [{"id": 1, LONG: "first"}])
-    site.create(second, auto_create=True, errors_tolerance="all")
+    site.send(second, (1, {LONG + "a": "second"}))
     assert "63 bytes" in site.failure(second), "another connector must not use the same table"
     site.pg.sql(f"COMMENT ON TABLE {LONG} IS 'mine'")
-    site.create("both", topics="", topics_regex="n+[12]", errors_tolerance="all")
-    check("nor two topics of one connector", "63 bytes" in site.failure("both"))
+    status, body = site.worker.call("PUT", "/connectors/both/config", site.pg.sink("postgres", topics_regex="n+[12]"))
+    check("nor two topics of one connector", status == 400 and "63 bytes" in body["message"], body)
     check.equal("the row is unchanged", site.pg.rows(LONG), [{"id": 1, LONG: "first"}])
     for name, configs in ("columns", {}), ("key", {"pk_mode": "record_value", "pk_fields": LONG + "a"}):
         site.send(name, (1, {LONG + "a": 1, LONG + "b": 2}))
@@ -115,6 +123,22 @@ def test_many_tables(site, check):
     site.create_debezium("t", collection_name_format="${source.table}", primary_key_mode="record_value", delete_enabled=False)
     until(lambda: site.worker.offsets("t") and site.pg.rows("t1500") or "shared memory" in site.worker.output())
     check("a batch does not fill the server's lock table", site.pg.rows("t1500") and "shared memory" not in site.worker.output())
+
+
+def test_late_setup(site, check):
+    site.worker.create("early", site.pg.sink("absent", topics="t"))
+    check("validation warns of a missing database", any("Validation" in line and '"absent"' in line for line in site.worker.output().splitlines()))
+    site.pg.sql("CREATE ROLE writer LOGIN; CREATE TABLE t (id int PRIMARY KEY, a int); CREATE SCHEMA closed")
+    site.send("t", (1, {}))
+    site.create("t", topics="closed.t,new,t", connection_user="writer", pk_fields="id", consumer_override_auto_offset_reset="latest")
+    for who in "Validation of the connector t: ", "Task t-0: ":
+        for text in 'Cannot check the table "closed"', 'The table "new" does not exist', "The role needs the INSERT":
+            check(who + text, until(lambda: who + text in site.worker.output()))
+    site.pg.sql("GRANT ALL ON t TO writer")
+    check("a later grant suffices", until(lambda: site.send("t", (1, {})) or site.pg.rows("t")))
+    site.pg.sql("ALTER TABLE t ADD b int, ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (true)")
+    site.send("t", (1, {"b": 1}))
+    check("a schema change is checked", until(lambda: "has row security" in site.worker.output()))
 
 
 def test_check(site, check):

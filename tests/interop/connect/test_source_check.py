@@ -68,7 +68,9 @@ def test_rights(site, check):
     for text, remedy in [("needs REPLICATION", "ALTER ROLE reader REPLICATION"), ("table public.t", "GRANT SELECT (id) ON t TO reader"),
                          ("column public.t.n", "GRANT SELECT (n) ON t TO reader"), ("Cannot create or update the publication", "")]:
         finds(check, "--check: " + text, site.check(config), 1, text)
-        finds(check, "validation: " + text, site.worker.call("PUT", "/connectors/in/config", config), 400, text)
+        status = site.worker.call("POST", "/connectors", {"name": "in", "config": config, "initial_state": "STOPPED"})[0]
+        finds(check, "validation only warns: " + text, (status, site.worker.output()), 201, text)
+        site.worker.call("DELETE", "/connectors/in")
         site.pg.sql(remedy)
     finds(check, "a superuser passes", site.check(site.pg.source("db")), 0, "1 of 1")
     check.equal("the check changes nothing", site.pg.rows("pg_publication") + site.pg.rows("pg_replication_slots"), [])
@@ -123,6 +125,32 @@ def test_brokers(start_node, port, check):
     creating = site.pg.source("db", topic_creation_default_partitions=1, topic_creation_default_replication_factor=1)
     finds(check, "unless the connector creates it", site.check(creating), 0, "1 of 1")
     finds(check, "the producer's own settings", site.check(creating | {"producer.override.security.protocol": "SSL"}), 1, "cannot use the brokers")
+    site.stream(snapshot_mode="no_data")
+    for who in "Validation of the connector in", "Task in-0":
+        check(who + " warns", who + ": Cannot use the topic db.public.t" in site.worker.output())
+    site.pg.sql("CREATE TABLE later (id int PRIMARY KEY); TRUNCATE later")
+    check("also after a schema change", until(lambda: "Cannot use the topic db.public.later" in site.worker.output()))
+
+
+def test_unmatched_names(site, check):
+    result = site.check(site.pg.source("db", column_exclude_list="public.t.n,t.n", message_key_columns="public.t:id,absent",
+                                       **{"column.mask.hash.SHA-256.with.salt.pepper": "public.t.n,public.t.m"}))
+    for key in "column.exclude.list", "column.mask.hash.*", "item 1 of message.key.columns":
+        finds(check, key, result, 0, f"Expression 2 of {key} matches no")
+    check("neither the others nor the salt are named", "Expression 1" not in result[1] and "pepper" not in result[1], result)
+    finds(check, "a sink's topic", site.check(site.pg.sink("postgres", topics="absent")), 0, "The topic absent does not exist")
+
+
+def test_java_patterns_exclude(site, check):
+    site.pg.sql("ALTER TABLE t ADD card_ab int, ADD card_x int, ADD pin1 int, ADD pin int")
+    tables = "card_ab", "card_x", "log1", "log"
+    site.pg.sql("".join(f"CREATE TABLE {name} AS SELECT 1 AS id;" for name in tables))
+    site.stream(table_exclude_list=r"public\.card_[a-z&&[^x]]+,public\.log\p{Digit}",
+                column_exclude_list=r"public\.t\.card_[a-z&&[^x]]+,.*\.pin\p{Digit}")
+    site.pg.sql("".join(f"INSERT INTO {name} VALUES (2);" for name in (*tables, "t")))
+    site.catch_up()
+    check.equal("tables", [site.ids(name) for name in tables], [[], [1, 2], [], [1, 2]])
+    check.equal("columns", [list(e["after"]) for e in payloads(site.broker, "db.public.t")], [["id", "n", "card_x", "pin"]] * 2)
 
 
 def test_older_debezium(site, check):

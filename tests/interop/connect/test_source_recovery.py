@@ -6,7 +6,7 @@ import time
 import pytest
 
 from cluster import ROOT
-from connect_lib import POSTGRES_SOURCE, Worker, end_offset, read_topic, throttle_source
+from connect_lib import POSTGRES_SOURCE, SIGNAL_TABLE, Worker, end_offset, read_topic, throttle_source
 from test_source_check import site  # noqa: F401
 from waiting import until
 
@@ -38,16 +38,18 @@ def test_corrected_filter(site, check):  # noqa: F811
 
 def test_corrected_filter_exactly_once(site, check):  # noqa: F811
     site.worker.configs["exactly.once.source.support"] = "enabled"
-    site.stream(table_include_list="t")
+    site.pg.sql(SIGNAL_TABLE)
+    site.stream(table_include_list="t", signal_data_collection="public.signals")
     site.worker.call("PUT", "/connectors/in/pause")
     site.worker.await_state("in", "PAUSED")
-    site.pg.sql("INSERT INTO t VALUES (2)")
-    site.worker.create("in", site.pg.source("db", table_include_list="public.t"))
+    site.pg.sql("INSERT INTO t VALUES (2); DELETE FROM t WHERE id = 2")
+    site.pg.sql("SELECT pg_logical_emit_message(true, 'p', 'a'), pg_logical_emit_message(false, 'p', 'b')")
+    site.pg.signal(["public.t"])
+    site.worker.create("in", site.pg.source("db", table_include_list="public.t", signal_data_collection="public.signals", skipped_operations="d"))
     site.worker.call("PUT", "/connectors/in/resume")
-    assert until(site.ids)
-    site.pg.sql("INSERT INTO t VALUES (3)")
-    assert until(lambda: 3 in site.ids())
-    check.equal("the stream starts at the snapshot", site.ids(), [1, 2, 3])
+    site.catch_up()
+    assert len(read_topic(site.broker, "db.message")) == 2, "no message is skipped"
+    check("nor a row that the snapshot lacks, nor a signal", until(lambda: site.ids() == [1, 2, 1]), site.ids())
 
 
 def test_dropped_slot(site, check):  # noqa: F811
@@ -129,6 +131,44 @@ def test_commit_before_the_slot(site, check, lost):  # noqa: F811
     assert third.wait() == 0
     site.catch_up()
     check.equal("the second attempt has its row", site.ids("v"), [1])
+
+
+def test_prepared_transactions(site, check):  # noqa: F811
+    pg, worker = site.pg, site.worker
+    pg.crash()
+    pg.start("max_prepared_transactions=2")
+    pg.sql("CREATE TABLE p (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF p DEFAULT")
+    lsn = int(pg.sql("CREATE PUBLICATION dbz_publication FOR ALL TABLES; SELECT lsn - '0/0' FROM pg_create_logical_replication_slot('db', 'pgoutput')"))
+    for table in "t", "part":
+        pg.sql(f"BEGIN; INSERT INTO {table} VALUES (2); PREPARE TRANSACTION '{table}'")
+    config = pg.source("db", table_include_list="public.p", status_update_interval_ms=100)
+    worker.start().call("POST", "/connectors", {"name": "in", "config": config, "initial_state": "STOPPED"})
+    offset = {"partition": {"server": "db"}, "offset": {"lsn": lsn, "snapshot": True}}
+    assert worker.call("PATCH", "/connectors/in/offsets", {"offsets": [offset]})[0] == 200
+    worker.call("PUT", "/connectors/in/resume")
+    check("the status shows the wait for a partition", until(lambda: "delays its snapshot" in str(worker.tasks("in"))))
+    pg.sql("SELECT pg_logical_emit_message(true, 'p', repeat('x', 300000))")
+    check("the lag is measured", until(lambda: int(re.search(r"slot_lag_bytes{.*} (\d+)", worker.call("GET", "/metrics")[1])[1]) > 300000))
+    pg.sql("COMMIT PREPARED 'part'")
+    check("another table does not delay it", until(lambda: site.ids("p") == [2] and "trace" not in worker.tasks("in")[0]))
+
+
+def test_only_synchronous_standby(site, check):  # noqa: F811
+    site.pg.sql(LARGE)
+    throttle_source(site.broker, 200000)
+    site.worker = Worker(site.broker, site.worker.port, group=None, configs={"offset.flush.interval.ms": 100})
+    config = site.pg.source("db", producer_override_buffer_memory=100000)
+    site.worker.start().create("in", config)
+    assert until(lambda: end_offset(site.broker, "db.public.u") > 0), site.worker.output()
+    site.worker.kill()
+    throttle_source(site.broker, None)
+    site.pg.sql("TRUNCATE u; ALTER SYSTEM SET synchronous_standby_names = '*'")
+    site.pg.crash()
+    site.pg.start()
+    writer = subprocess.Popen(site.pg.psql() + ["-c", "SET synchronous_commit = on; INSERT INTO t VALUES (2)"])
+    assert until(lambda: site.pg.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
+    site.worker.start().create("in", config)
+    check("a commit that waits for the stream does not delay the snapshot", until(lambda: writer.poll() == 0) and 2 in site.ids())
 
 
 def test_lost_stream(site, check):  # noqa: F811

@@ -89,7 +89,8 @@ execute(struct connect_pg_source *src, struct rk_str id, const struct rk_json *d
 			return false;
 	}
 	return unmatched == NULL
-	    || connect_fail(src->error, "%.200s matches no captured table. Names have the form schema.table", unmatched)
+	    || connect_fail(src->error, "%.200s matches no captured table. %s", unmatched,
+	        strchr(unmatched, '.') == NULL ? "Names have the form schema.table" : "Check table.include.list")
 	    || reject(src, id);
 }
 
@@ -135,7 +136,9 @@ apply(struct connect_pg_source *src, struct rk_str id, struct rk_str type, const
 	if (rk_str_is(type, "pause-snapshot") || rk_str_is(type, "resume-snapshot"))
 		return set_paused(src, *type.at == 'p');
 	if (!rk_str_is(type, "log"))
-		return connect_fail(src->error, "Its type is unknown") || reject(src, id);
+		return connect_fail(src->error,
+		           "Its type is not execute-snapshot, stop-snapshot, pause-snapshot, resume-snapshot or log")
+		    || reject(src, id);
 	rk_say(RK_INFO, "Task %s: %.*s", src->session->id, CONNECT_SHOWN(rk_json_text(data, "message")));
 	return true;
 }
