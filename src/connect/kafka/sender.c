@@ -9,6 +9,7 @@ enum {
 	BACKOFF_MAX_MS = 1000,
 	METADATA_MS = 10000,
 	FIRST_RESPONSE_MS = 5000,
+	STICKY_MS = 200,
 	METADATA_TOPICS_MAX = 500,
 	REQUEST_PARTITIONS_MAX = 2000,
 	PRODUCE_VERSION = 10 /* later versions change the protocol of transactions */
@@ -186,7 +187,7 @@ refresh_metadata(struct connect_sender *s, struct cmd_client *c)
 	return !s->has_failed;
 }
 
-/* As Java's producer chooses it. */
+/* A key has the same partition as with Java's producer. */
 static int32_t
 partition_of(const struct connect_sender *s, const struct connect_queued *r)
 {
@@ -196,9 +197,12 @@ partition_of(const struct connect_sender *s, const struct connect_queued *r)
 		return r->message.partition;
 	if (r->message.key.len >= 0 && !s->ignores_keys)
 		return t->count == 1 ? 0 : connect_key_partition(r->message.key, t->count);
+	if (host_clock_ms() >= t->sticky_ms)
+		t->sticky_bytes = 0;
 	for (int32_t i = 0; i < t->count && (t->sticky_bytes <= 0 || t->partitions[t->sticky].leader < 0); i++) {
 		t->sticky = (t->sticky + 1) % t->count;
 		t->sticky_bytes = s->sticky_bytes;
+		t->sticky_ms = host_clock_ms() + STICKY_MS;
 	}
 	t->sticky_bytes -= r->wire_bytes;
 	return t->sticky;

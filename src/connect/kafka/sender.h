@@ -48,6 +48,7 @@ struct connect_producer_topic {
 	int32_t turn;         /* the partition that comes first in the next request */
 	int32_t sticky;       /* the partition for records without a key */
 	int64_t sticky_bytes; /* what it takes before the next one has its turn */
+	int64_t sticky_ms;    /* the end of its turn */
 	int64_t batch_bytes_max;
 	int64_t refresh_ms; /* when the metadata expires */
 	struct connect_backoff backoff;

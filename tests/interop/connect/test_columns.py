@@ -34,7 +34,7 @@ def test_no_value_becomes_a_default(setup, check):
     check("the operator can skip that row", rows(broker, 1, "keyed") == [{"id": "AQ=="}] and "skips a row" in worker.output())
 
 
-@pytest.mark.parametrize("published", [False, True])
+@pytest.mark.parametrize("published", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_generated_column(setup, check, published):
     pg, broker, worker = setup
     if published and int(pg.sql("SHOW server_version_num")) < 180000:
