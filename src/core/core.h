@@ -70,6 +70,20 @@ struct core_wait {
 	void (*wake)(struct core_wait *, enum rk_err);
 };
 
+/* The changes of a partition's history. Most partitions have none, and share core_no_lineage. */
+struct core_lineage {
+	int32_t restore_epoch, unclean_epoch; /* the latest leader epochs in which a new history may have begun; or 0 */
+	int32_t served_unclean_epoch;         /* the latest unclean_epoch whose leader may have served; or 0 */
+	int32_t raised_epoch;                 /* of the latest raise (rollback.h) */
+	int32_t source_history; /* a mirror has compared its log with this history of its source (src/mirror/history.c) */
+	struct core_truncation { /* a mirror's latest one (truncation.h) */
+		int64_t offset;
+		int32_t epoch;  /* the leader epoch that it began; 0: there was none */
+		int8_t pending; /* enum kp_truncation */
+	} truncation;
+};
+extern const struct core_lineage core_no_lineage;
+
 struct core_partition {
 	struct core_topic *topic;
 	struct st_log *log; /* NULL: never written, or not opened yet (core_open) */
@@ -77,19 +91,12 @@ struct core_partition {
 	struct core_follow *follow; /* while it follows (follow.h) */
 	struct mirror_partition *mirror; /* src/mirror's, while this node leads it and it is read-only */
 	struct tier_replica *tier;  /* src/tier's, while the topic is tiered */
+	const struct core_lineage *lineage;
 	struct rk_list jump;        /* in the core's jumps (epoch_jump.h) or truncations */
 	int32_t index;
 	int32_t leader; /* node id; -1: none */
 	int32_t leader_epoch, partition_epoch;
-	int32_t restore_epoch, unclean_epoch; /* the latest leader epochs in which a new history may have begun; or 0 */
-	int32_t source_history; /* a mirror has compared its log with this history of its source (src/mirror/history.c) */
-	struct core_truncation { /* a mirror's latest one (truncation.h) */
-		int64_t offset;
-		int32_t epoch;  /* the leader epoch that it began; 0: there was none */
-		int8_t pending; /* enum kp_truncation */
-	} truncation;
-	int32_t served_unclean_epoch;         /* the latest unclean_epoch whose leader may have served; or 0 */
-	int32_t min_epoch, raised_epoch;      /* the leader epoch that its records need; of the latest raise (rollback.h) */
+	int32_t min_epoch; /* the leader epoch that its records need (rollback.h) */
 	int16_t replicas, isr; /* counts */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found : 1;        /* its folder was there at start and has not been opened yet */

@@ -94,6 +94,21 @@ core_lead_found(struct core *c)
 				won(t->partition[i]);
 }
 
+static void
+take_lineage(struct core_partition *p, const struct kp_partition_record *r)
+{
+	struct core_lineage l = { r->restore_epoch, r->unclean_epoch, r->served_unclean_epoch, r->raised_epoch,
+		r->source_history, { rk_max(r->truncation_offset, 0), r->truncation_epoch, r->truncation } };
+
+	if (p->lineage == &core_no_lineage) {
+		if ((l.restore_epoch | l.unclean_epoch | l.served_unclean_epoch | l.raised_epoch | l.source_history
+		        | l.truncation.offset | l.truncation.epoch | l.truncation.pending) == 0)
+			return;
+		p->lineage = rk_new(struct core_lineage);
+	}
+	*(struct core_lineage *)p->lineage = l;
+}
+
 /* --- changes */
 static void
 note(struct core_partition *p, const struct kp_partition_record *r)
@@ -110,12 +125,7 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->epoch_conceded &= p->leader_epoch == r->leader_epoch;
 	p->leader_epoch = r->leader_epoch;
 	p->partition_epoch = r->partition_epoch;
-	p->restore_epoch = r->restore_epoch;
-	p->unclean_epoch = r->unclean_epoch;
-	p->served_unclean_epoch = r->served_unclean_epoch;
-	p->raised_epoch = r->raised_epoch;
-	p->source_history = r->source_history;
-	p->truncation = (struct core_truncation){ rk_max(r->truncation_offset, 0), r->truncation_epoch, r->truncation };
+	take_lineage(p, r);
 	p->replicas = (int16_t)r->replicas.len;
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;

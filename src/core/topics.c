@@ -310,6 +310,7 @@ core_partition_make(struct core_topic *t, int32_t index)
 	rk_assert(t->partition[index] == NULL);
 	struct core_partition *p = rk_new(struct core_partition);
 	p->topic = t;
+	p->lineage = &core_no_lineage;
 	p->index = index;
 	p->leader = p->leader_epoch = p->partition_epoch = -1;
 	p->dir = first_dir(t, index);
@@ -343,5 +344,7 @@ core_partition_free(struct core_partition *p)
 	c->leaders -= p->leads;
 	p->topic->partition[p->index] = NULL;
 	rk_mem_put(p->noted);
+	if (p->lineage != &core_no_lineage)
+		rk_mem_put((void *)p->lineage);
 	rk_mem_put(p);
 }

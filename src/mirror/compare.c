@@ -115,7 +115,7 @@ void
 mirror_on_start(struct mirror_partition *p, int64_t offset)
 {
 	p->wanted = KP_TRUNCATION_NONE;
-	if (p->at->truncation.pending != KP_TRUNCATION_NONE) {
+	if (p->at->lineage->truncation.pending != KP_TRUNCATION_NONE) {
 		end_truncation(p);
 	} else if (offset < 0 || offset > MIRROR_OFFSET_MAX) {
 		mirror_fail_source(p, rk_err_wire(RK_OFFSET_NOT_AVAILABLE));

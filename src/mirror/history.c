@@ -9,7 +9,7 @@ static int32_t
 recorded_history(const struct mirror_partition *p)
 {
 	const struct meta_mirror_topic *t = p->at->topic->mirror;
-	int32_t epoch = (int32_t)rk_max(p->at->source_history, st_log_record_epoch(p->at->log));
+	int32_t epoch = (int32_t)rk_max(p->at->lineage->source_history, st_log_record_epoch(p->at->log));
 
 	return t->aligned ? (int32_t)rk_max(epoch, t->fail_back_epoch) : epoch;
 }

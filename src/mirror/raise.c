@@ -63,7 +63,7 @@ build(struct mirror *m, struct rk_arena *a)
 		parts[i].leader_epoch = p->leader_epoch;
 		parts[i].truncation = (int8_t)p->wanted;
 		parts[i].truncation_offset = p->wanted_offset;
-		parts[i].followed = p->at->truncation.pending != KP_TRUNCATION_NONE; /* see end_truncation */
+		parts[i].followed = p->at->lineage->truncation.pending != KP_TRUNCATION_NONE; /* see end_truncation */
 		parts[i].source_history = p->history.sent;
 		parts[i].new_leader_epoch = (int32_t)rk_max(p->leader_epoch + 1, p->source_epoch + META_MIRROR_EPOCH_MARGIN);
 	}

@@ -1,4 +1,5 @@
 /* t_follow.c - claims about a follower and its leader: two brokers, and what passes between them. */
+#include "base/mem.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/partition/early.h"
 #include "src/core/partition/mark.h"
@@ -1027,7 +1028,10 @@ START_TEST(a_tiered_log_is_disputable_only_after_a_raise)
 	p->topic->rules.tiered = p->follow->provisional = true;
 	p->leader_epoch += META_RAISE_MARGIN; /* by years of elections */
 	ck_assert(!core_follow_disputable(p));
-	p->raised_epoch = p->leader_epoch;
+	struct core_lineage *raised = rk_new(struct core_lineage);
+	ck_assert(p->lineage == &core_no_lineage);
+	raised->raised_epoch = p->leader_epoch;
+	p->lineage = raised;
 	ck_assert(core_follow_disputable(p));
 }
 END_TEST

@@ -674,7 +674,7 @@ START_TEST(an_only_replica_reports_its_recovery)
 	settle();
 	ck_assert(p->set == NULL && a.err == RK_OK && core_acked(p, &a));
 	partition_is(1, 0, 1, only, 1, true); /* a later election is clean */
-	ck_assert(p->unclean_epoch == unclean_epoch && p->served_unclean_epoch == unclean_epoch);
+	ck_assert(p->lineage->unclean_epoch == unclean_epoch && p->lineage->served_unclean_epoch == unclean_epoch);
 }
 END_TEST
 

@@ -223,7 +223,7 @@ START_TEST(a_recorded_truncation_outlasts_a_stop_and_spares_its_records)
 	source_truncate(1);
 	source.epoch++;
 	mirror_is((struct meta_mirror_topic){ .accept_loss_epoch = part("t", 0)->leader_epoch + 1 }, 0);
-	while (part("t", 0)->truncation.epoch == 0)
+	while (part("t", 0)->lineage->truncation.epoch == 0)
 		run_ms(1);
 	mirror_stop();
 	mirror_restart(false);

@@ -288,7 +288,7 @@ readable_start(int64_t end, struct st_epochs epochs)
 {
 	static struct tier tier;
 	struct core_topic topic = { 0 };
-	struct core_partition p = { .topic = &topic };
+	struct core_partition p = { .topic = &topic, .lineage = &core_no_lineage };
 
 	(void)chain_of(0, 0, end, epochs);
 	return tier_readable_start(&(struct tier_replica){ .tier = &tier, .at = &p, .chain = chain });

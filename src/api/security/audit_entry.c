@@ -189,7 +189,8 @@ is_omitted(const struct api_entry *e, const struct kp_field *f, const void *valu
 	case KP_T_BOOL:
 		return !*(const bool *)value && strcmp(f->name, "transaction_result") != 0;
 	default:
-		return strcmp(f->name, "timeout_ms") == 0 || strcmp(f->name, "error_code") == 0;
+		return strcmp(f->name, "timeout_ms") == 0 || strcmp(f->name, "error_code") == 0
+		    || strcmp(f->name, "mirror_unset") == 0;
 	}
 }
 

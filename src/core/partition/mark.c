@@ -175,7 +175,8 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 	if (err == RK_OK && first < 0)
 		rk_say(RK_INFO, "%s-%d: appended an abort marker for producer %" PRId64 " at offset %" PRId64 ", because a mirror "
 		    "has its transaction open. No record here is affected.", p->topic->name.at, p->index, producer_id, a.base_offset);
-	else if (err == RK_OK && st_log_epoch_at(p->log, first) >= rk_max(p->unclean_epoch, p->restore_epoch))
+	else if (err == RK_OK && st_log_epoch_at(p->log, first) >= rk_max(p->lineage->unclean_epoch,
+	    p->lineage->restore_epoch))
 		/* It began later. Usually its marker is only waiting: before version 2, a raised epoch looks like a loss. */
 		rk_say(RK_INFO, "%s-%d: %s the transaction of producer %" PRId64 " at offsets %" PRId64 " to %" PRId64 ", which its "
 		    "coordinator has ended.", p->topic->name.at, p->index, commit ? "committed" : "aborted", producer_id, first,
@@ -194,7 +195,7 @@ awaits_lost_marker(struct core_partition *p, int64_t producer_id, int32_t produc
 {
 	const struct core_txn_world *w = &core_of(p)->txn_world;
 
-	if ((p->unclean_epoch <= 0 && p->restore_epoch <= 0) || w->replace_markers == NULL
+	if ((p->lineage->unclean_epoch <= 0 && p->lineage->restore_epoch <= 0) || w->replace_markers == NULL
 	    || core_check_leader(p, -1) != RK_OK)
 		return false;
 	const struct st_producer *s = in_transaction(p, producer_id);

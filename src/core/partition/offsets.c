@@ -290,7 +290,8 @@ core_rewind_tiered(struct core_partition *p, struct core_rewind r)
 {
 	bool electable = !p->leads && p->follow->electable, remote = r.kind == CORE_TRUNCATE && core_cuts_remote(p, r.offset);
 	/* After a restart the high watermark may be old. That matters only to a log from before a restore. */
-	bool predates_restore = p->restore_epoch > 0 && p->log != NULL && st_log_record_epoch(p->log) < p->restore_epoch;
+	bool predates_restore = p->lineage->restore_epoch > 0 && p->log != NULL
+	    && st_log_record_epoch(p->log) < p->lineage->restore_epoch;
 	bool drops_committed = r.kind == CORE_TRUNCATE ? r.offset < p->high || predates_restore : r.kind != CORE_RECOPY;
 	bool asks_leader = electable && drops_committed && core_start(p) < core_end(p);
 	enum rk_err err = remote ? RK_NOT_FOUND : RK_OK;

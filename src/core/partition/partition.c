@@ -16,6 +16,8 @@
 #include "storage/dir/pledge.h"
 #include "storage/log/retention.h"
 
+const struct core_lineage core_no_lineage;
+
 static void
 heard_stable(void *arg, struct st_log *log)
 {
@@ -333,8 +335,8 @@ needs_store(const struct core_partition *p)
 	if (!p->topic->rules.tiered || core_of(p)->tiering != NULL || p->leader_epoch == 0)
 		return false;
 	struct st_log *log;
-	if (p->restore_epoch > 0 && core_open(p->topic->partition[p->index], &log) == RK_OK
-	    && (log == NULL || st_log_record_epoch(log) < p->restore_epoch))
+	if (p->lineage->restore_epoch > 0 && core_open(p->topic->partition[p->index], &log) == RK_OK
+	    && (log == NULL || st_log_record_epoch(log) < p->lineage->restore_epoch))
 		return true;
 	return p->isr == 1 && (p->log != NULL ? st_log_end(p->log) : p->high) == 0;
 }

@@ -247,7 +247,8 @@ may_dispute(const struct core_follow *f)
 {
 	const struct core_partition *p = f->partition;
 
-	return f->uncompared && core_follow_disputable(p) && meta_survives_restore(p->restore_epoch, f->told_last_epoch);
+	return f->uncompared && core_follow_disputable(p)
+	    && meta_survives_restore(p->lineage->restore_epoch, f->told_last_epoch);
 }
 
 static void

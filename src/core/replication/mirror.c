@@ -181,7 +181,8 @@ int32_t
 core_mirror_history(const struct core_partition *p)
 {
 	const struct meta_mirror_topic *m = p->topic->mirror;
-	int64_t epoch = rk_max(rk_max(p->unclean_epoch, p->restore_epoch), rk_max(p->raised_epoch, p->truncation.epoch));
+	int64_t epoch = rk_max(rk_max(p->lineage->unclean_epoch, p->lineage->restore_epoch),
+	    rk_max(p->lineage->raised_epoch, p->lineage->truncation.epoch));
 
 	if (m != NULL)
 		return (int32_t)rk_max(epoch, rk_max(m->boundary_epoch, m->fail_back_epoch));

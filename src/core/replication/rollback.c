@@ -54,7 +54,7 @@ core_predates_raise(const struct core_partition *p)
 {
 	int64_t committed = p->log == NULL || p->high <= 0 ? -1 : st_log_epoch_at(p->log, p->high - 1);
 
-	return p->raised_epoch > rk_max(committed, 0);
+	return p->lineage->raised_epoch > rk_max(committed, 0);
 }
 
 void

@@ -15,7 +15,7 @@ enum { RETRY_MS = 200, STOP_PATIENCE_MS = 60000 };
 static bool
 is_due(struct core_partition *p)
 {
-	const struct core_truncation *t = &p->truncation;
+	const struct core_truncation *t = &p->lineage->truncation;
 	const struct meta_mirror_topic *m = p->topic->mirror;
 	struct st_log *log;
 
@@ -33,7 +33,7 @@ is_due(struct core_partition *p)
 static bool
 awaits_commit(struct core_partition *p)
 {
-	const struct core_truncation *t = &p->truncation;
+	const struct core_truncation *t = &p->lineage->truncation;
 	struct st_log *log;
 
 	if (t->pending != KP_TRUNCATION_TAIL || core_read_only(p) || core_open(p, &log) != RK_OK)
@@ -45,7 +45,7 @@ awaits_commit(struct core_partition *p)
 bool
 core_truncation_hides(struct core_partition *p)
 {
-	if (p->truncation.epoch <= 0)
+	if (p->lineage->truncation.epoch <= 0)
 		return false;
 	return (p->leads ? p->truncating : p->follow == NULL || !p->follow->electable || is_due(p)) || awaits_commit(p);
 }
@@ -131,7 +131,7 @@ gives_up(struct core_partition *p, enum rk_err err)
 	    || rk_now(core_of(p)->env) - p->topic->mirror_changed_ms < STOP_PATIENCE_MS || !append_decision(p))
 		return false;
 	rk_say(RK_WARN, "%s-%d: keeps the records from offset %" PRId64 " on, which its mirror could not drop.",
-	    p->topic->name.at, p->index, p->truncation.offset);
+	    p->topic->name.at, p->index, p->lineage->truncation.offset);
 	return true;
 }
 
@@ -146,11 +146,11 @@ prepare(struct core_partition *p)
 	if (!c->loaded || c->cut_off || p->restoring) /* until it has registered, the log may be newer than the metadata */
 		return false;
 	if (is_due(p))
-		err = core_truncation_apply(p, (enum kp_truncation)p->truncation.pending, p->truncation.offset);
+		err = core_truncation_apply(p, (enum kp_truncation)p->lineage->truncation.pending, p->lineage->truncation.offset);
 	if (err != RK_OK && err != RK_NOT_AT_HAND)
 		rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR, "%s-%d: cannot truncate the log at offset %" PRId64 " for "
 		    "its mirror (%s). Check the disk, its free space, and a tiered topic's store.", p->topic->name.at, p->index,
-		    p->truncation.offset, rk_err_name(err));
+		    p->lineage->truncation.offset, rk_err_name(err));
 	if (!p->leads || p->broken || (err != RK_OK && !gives_up(p, err)))
 		return false;
 	p->truncating = false;

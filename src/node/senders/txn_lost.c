@@ -282,7 +282,7 @@ ask_coordinators(struct node_lost_markers *all)
 static bool
 may_have_lost_markers(const struct core_partition *p)
 {
-	return (p->unclean_epoch > 0 || p->restore_epoch > 0) && !core_read_only(p);
+	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0) && !core_read_only(p);
 }
 
 static void

@@ -13,7 +13,7 @@ lost_election(const struct core_partition *p, int32_t epoch)
 {
 	const struct st_branch *b = tier_branch(p->tier);
 
-	return epoch < p->unclean_epoch && !st_epoch_jumps(epoch, p->leader_epoch)
+	return epoch < p->lineage->unclean_epoch && !st_epoch_jumps(epoch, p->leader_epoch)
 	    && (b == NULL || epoch >= b->restore.leader_epoch);
 }
 

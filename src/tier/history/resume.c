@@ -25,9 +25,9 @@ static struct tier_facts
 election_facts(const struct tier_replica *r)
 {
 	const struct core_partition *p = r->at;
-	struct tier_facts f = { .leader_epoch = p->leader_epoch, .unclean_epoch = p->unclean_epoch,
-		.served_unclean_epoch = p->served_unclean_epoch, .recovering = core_is_recovering(p),
-		.restore_epoch = (int32_t)rk_max(p->restore_epoch, r->resume.accepted_epoch), .leads = p->leads,
+	struct tier_facts f = { .leader_epoch = p->leader_epoch, .unclean_epoch = p->lineage->unclean_epoch,
+		.served_unclean_epoch = p->lineage->served_unclean_epoch, .recovering = core_is_recovering(p),
+		.restore_epoch = (int32_t)rk_max(p->lineage->restore_epoch, r->resume.accepted_epoch), .leads = p->leads,
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
 		.start = p->high, .local_start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
 		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),

@@ -263,7 +263,7 @@ ti_check_choice(struct ti_log *l, const struct core_partition *p)
 	const struct ti_batch *b = l->chosen;
 
 	l->chosen = NULL;
-	if (b == NULL || (!b->continued && p->unclean_epoch > p->restore_epoch))
+	if (b == NULL || (!b->continued && p->lineage->unclean_epoch > p->lineage->restore_epoch))
 		return;
 	ti.covered[TI_CHOSEN]++;
 	if (p->log == NULL || st_log_end(p->log) < b->end
