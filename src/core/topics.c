@@ -2,6 +2,8 @@
 #include "src/core/inside.h"
 #include "base/mem.h"
 
+const struct core_lineage core_no_lineage;
+
 static uint64_t
 name_hash(struct rk_str name)
 {

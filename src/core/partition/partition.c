@@ -16,8 +16,6 @@
 #include "storage/dir/pledge.h"
 #include "storage/log/retention.h"
 
-const struct core_lineage core_no_lineage;
-
 static void
 heard_stable(void *arg, struct st_log *log)
 {
