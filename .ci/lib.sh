@@ -62,7 +62,9 @@ summarize() {
 		p=0 f=1 s=0
 		[ ! -e "$out/$name.counts" ] || read -r p f s <"$out/$name.counts"
 		passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
-		[ "$f" = 0 ] || bad="$bad $name"
+		[ "$f" != 0 ] || continue
+		bad="$bad $name"
+		grep -s -m 3 '^FAIL' "$out/$name.report" | sed 's/^/  /' # repeated, because CI services shorten long logs
 	done
 	[ -z "$bad" ] || echo "FAILED:$bad (logs in $out)"
 	echo "$passed passed, $failed failed, $skipped skipped"

@@ -34,6 +34,7 @@ public final class Patcher {
         patcher.useReleasedVersions();
         patcher.formatWithFeatures();
         patcher.adaptTestHelpers();
+        patcher.finishAdminCalls();
         for (CtClass type : patcher.changed) {
             type.writeFile(args[0]);
         }
@@ -141,6 +142,12 @@ public final class Patcher {
             .insertBefore("if ($1.equals(\"RSA\")) return upstream.RsaKeys.next();");
         method("org.apache.kafka.connect.runtime.WorkerConfig", "pluginDiscovery")
             .setBody("return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
+    }
+
+    /** Admin.close() should wait for earlier calls, but its thread can exit without having seen the latest ones. */
+    private void finishAdminCalls() throws CannotCompileException, NotFoundException {
+        method("org.apache.kafka.clients.admin.KafkaAdminClient$AdminClientRunnable", "threadShouldExit")
+            .insertBefore("drainNewCalls();");
     }
 
     private static void divert(CtMethod method, String sharedServer) throws CannotCompileException {
