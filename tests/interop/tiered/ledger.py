@@ -46,7 +46,7 @@ class Writer(Client):
     def run(self):
         began, sent = time.monotonic(), 0
         while not self.stopping.wait(0.01):
-            while sent < (time.monotonic() - began) * RECORDS_PER_SECOND:
+            while sent < (time.monotonic() - began) * RECORDS_PER_SECOND and len(self.producer) < 50000:  # half of its queue
                 for topic, index in self.records:
                     now = time.time_ns() // 1000000  # The delivery report of a repeated batch has the batch's timestamp.
                     self.producer.produce(topic, random.randbytes(VALUE_BYTES), str(sent), partition=index, timestamp=now,
