@@ -103,9 +103,7 @@ START_TEST(a_slip_is_named_with_what_was_meant)
 	    {"KAKFA_NODE_ID=1", "KAFKA_NODE_ID"},
 	    {"KAFA_NODE_ID=1", "KAFKA_NODE_ID"},
 	    {"kafka_node_id=1", "KAFKA_NODE_ID"},
-	    {"KAFKA_CFG_NODE_ID=1", "KAFKA_NODE_ID"},
-	    {"KAFKA_CFG_LISTENER_NAME_EXT_SSL_CLIENT_AUTH=required", "KAFKA_LISTENER_NAME_EXT_SSL_CLIENT_AUTH"},
-	    {"KAFKA_CFG_SSL_CLEINT_AUTH=required", "KAFKA_SSL_CLIENT_AUTH"},
+	    {"KAFKA_CFG_SSL_CLEINT_AUTH=required", "KAFKA_CFG_SSL_CLIENT_AUTH"},
 	    {"KAKFA_LISTENER_NAME_EXT_SSL_CLIENT_AUTH=required", "KAFKA_LISTENER_NAME_EXT_SSL_CLIENT_AUTH"},
 	    {"KAFKA_SSL_KEYSTORE_FILNAME=x", "KAFKA_SSL_KEYSTORE_FILENAME"},
 	    {"KAFKA_LISTENER_NAME_A__B_SSL_CLEINT_AUTH=x", "KAFKA_LISTENER_NAME_A__B_SSL_CLIENT_AUTH"},
@@ -131,7 +129,6 @@ START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
 	/* The variable; a setting with which it is a warning (NULL: none); a setting with which it is an error. */
 	static char *const cases[][3] = {
 	    {"KAFKA_NUM_PARTITONS=3", sasl, NULL},
-	    {"KAFKA_CFG_NODE_ID=1", tls, NULL},
 	    {"CLUSTERID=x", tls, NULL},
 	    {"KAFKA_AUTHORISER_CLASS_NAME=", tls, NULL},
 	    {"KAFKA_LISTENER_NAME_B_MAX_CONECTIONS=5", tls, NULL},
@@ -140,7 +137,6 @@ START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
 	    {"KAFKA_CONNECTIONS_MAX_REAUTH_MSS=5", tls, "KAFKA_CONTROLLER_LISTENER_NAMES=C"},
 	    {"KAFKA_LISTENER_NAME_C_PLAIN_SASL_JASS_CONFIG=x", plain, sasl},
 	    {"KAFKA_CONFIG_PROVIDER=file", tls, sasl},
-	    {"KAFKA_CFG_CONFIG_PROVIDERS=file", plain, sasl},
 	    {"KAFKA_SSL_CLEINT_AUTH=required", sasl, tls},
 	    {"KAKFA_SSL_CLIENT_AUTH=required", plain, "KAFKA_LISTENERS=SSL://:1"},
 	    {"KAFKA_SSL_TRUSTSTORE_FILNAME=a", plain, tls},
@@ -148,14 +144,12 @@ START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
 	    {"KAFKA_ADVERTISED_LISTNERS=SSL://a:1", plain, roles},
 	    {"KAFKA_CONTROLLER_QUORUM_VOTER=1@a:1", roles, plain},
 	    {"KAFKA_PROCESS_ROLE=broker", NULL, plain},
-	    {"KAFKA_CFG_LOG_DIRS=/data", NULL, plain},
-	    {"KAFKA_CFG_LOG_DIR=/data", NULL, plain},
+	    {"KAFKA_CFG_LOGS_DIRS=/data", NULL, plain},
+	    {"KAKFA_CFG_SSL_CLIENT_AUTH=required", "KAFKA_CFG_LISTENERS=A://:1", "KAFKA_CFG_LISTENERS=B://:1"},
 	    {"KAFKA_LOGS_DIRS=/data", NULL, roles},
 	    {"KAFKA_METADATA_LOG_DIRS=/data", NULL, plain},
-	    {"KAFKA_CFG_LOG_DIR_FAILURE_TIMEOUT_MS=5", plain, NULL},
 	    {"KAFKA_LISTNERS=SSL://:1", NULL, roles},
 	    {"KAFKA_AUTHORISER_CLASS_NAME=a", NULL, plain},
-	    {"KAFKA_CFG_LISTENER_NAME_A_SSL_CLIENT_AUTH=required", NULL, plain},
 	};
 
 	for (uint32_t i = 0; i < rk_countof(cases); i++)
@@ -213,13 +207,27 @@ START_TEST(listeners_follow_from_those_advertised)
 }
 END_TEST
 
-START_TEST(a_volume_in_kafkas_place_is_used)
+START_TEST(bitnamis_prefix_applies_unless_the_rest_is_complete)
 {
-	ck_assert(READ("PATH=/bin"));
-	ck_assert_str_eq(get("log.dirs"), "/var/lib/kafka/data");
-	there = "/tmp/kafka-logs";
-	ck_assert(READ("PATH=/bin"));
-	ck_assert_str_eq(get("log.dirs"), there);
+	static char roles[] = "KAFKA_PROCESS_ROLES=broker", names[] = "KAFKA_CONTROLLER_LISTENER_NAMES=C";
+
+	ck_assert(READ("KAFKA_CFG_LOG_RETENTION_MS=1", "KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required",
+	    "KAFKA_CFG_LISTENER_NAME_SASL_SSL_CLIENT_AUTH=none"));
+	ck_assert_str_eq(get("log.retention.ms"), "1");
+	ck_assert_str_eq(get("listener.name.sasl_ssl.ssl.client.auth"), "required");
+	ck_assert_str_eq(get("listener.name.sasl.ssl.client.auth"), "none");
+	ck_assert(READ(roles, names, "KAFKA_CFG_LOG_RETENTION_MS=1"));
+	ck_assert_str_eq(get("log.retention.ms"), "(not set)");
+	ck_assert_ptr_nonnull(strstr(said, "use KAFKA_LOG_RETENTION_MS"));
+	ck_assert(READ(roles, names, "KAFKA_CFG_LOG_DIR_FAILURE_TIMEOUT_MS=5", "KAFKA_CFG_CONFIG_PROVIDERS=file"));
+	ck_assert(!READ(roles, names, "KAFKA_CFG_LOG_DIRS=/data"));
+	ck_assert(!READ(roles, names, "KAFKA_CFG_LISTENER_NAME_A_SSL_CLIENT_AUTH=required"));
+
+	ck_assert(READ("KAFKA_CFG_NUM_PARTITIONS=2", "KAFKA_NUM_PARTITIONS=3"));
+	ck_assert_str_eq(get("num.partitions"), "3");
+	ck_assert_ptr_nonnull(strstr(said, "KAFKA_CFG_NUM_PARTITIONS is ignored, because KAFKA_NUM_PARTITIONS"));
+	ck_assert(!READ("KAFKA_CFG_PROCESS_ROLES=broker", "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a",
+	    "KAFKA_AUTHORIZER_CLASS_NAME="));
 }
 END_TEST
 
@@ -272,7 +280,8 @@ main(void)
 	    a_slip_is_named_with_what_was_meant, a_misspelling_stops_the_start_only_where_it_matters,
 	    what_is_meant_for_others_is_left_to_them,
 	    without_roles_or_a_file_it_is_a_cluster_of_one, listeners_follow_from_those_advertised,
-	    a_volume_in_kafkas_place_is_used, secrets_come_from_their_folder, a_message_is_traced_to_its_variable,
+	    bitnamis_prefix_applies_unless_the_rest_is_complete, secrets_come_from_their_folder,
+	    a_message_is_traced_to_its_variable,
 	    there_is_a_limit};
 
 	return claims("vars", all, rk_countof(all), before, after);

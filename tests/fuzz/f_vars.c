@@ -69,7 +69,10 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	static const char *const piece[] = {"KAFKA_ADVERTISED_LISTENERS=A://a:1,B://[::1]:2", "KAFKA_NODE_ID=1",
 	    "KAFKA_PROCESS_ROLES=broker", "KAFKA_LISTENER_NAME_A__B_X___Y_SASL_JAAS_CONFIG=a \\\n b\\u0041\nc",
 	    "KAFKA_SSL_KEY_CREDENTIALS=a", "KAFKA_SSL_KEYSTORE_FILENAME=ab", "CLUSTER_ID=a", "KAFKA_PORT=1",
-	    "KAFKA_LOG_DIRS=/a"};
+	    "KAFKA_LOG_DIRS=/a", "KAFKA_CFG_NODE_ID=2", "KAFKA_CFG_PROCESS_ROLES=controller", "KAFKA_TLS_TYPE=pem",
+	    "KAFKA_CFG_LISTENERS=SASL_SSL://:9093,CONTROLLER://:2", "KAFKA_CLIENT_USERS=a;b", "KAFKA_CLIENT_PASSWORDS=c,d",
+	    "KAFKA_CONTROLLER_PASSWORD_FILE=ab", "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SASL_SSL",
+	    "KAFKA_TLS_A_CLIENT_AUTH=none"};
 	size_t n = 0;
 
 	while (n + 80 < size && fuzz_draw(&seed) % 6 != 0)

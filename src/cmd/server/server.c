@@ -10,6 +10,7 @@
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/policies.h"
 #include "src/cmd/server/server_store.h"
+#include "src/cmd/server/server_volume.h"
 #include "src/config/network/addresses.h"
 #include "src/host/auth/gss.h"
 #include "src/host/host.h"
@@ -40,7 +41,8 @@ static const struct cmd_opt opts[] = {
 	"With --dev: kill the nodes and delete their data when standard input ends. If that is a pipe from a test, a "
 	"killed test leaves nothing behind. Implies --nodes 1 unless --nodes is given."},
     {"env", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Read configs from environment variables, as Apache Kafka's container image does (KAFKA_NODE_ID sets node.id). "
+	"Read configs from environment variables, as Apache Kafka's container image does (KAFKA_NODE_ID sets node.id), "
+	"or Bitnami's (KAFKA_CFG_NODE_ID). "
 	"They override the properties file, which is optional. If all log directories are empty, they are formatted "
 	"with CLUSTER_ID."},
     {"print-config", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -256,7 +258,10 @@ check(struct cmd_server *s, bool test)
 {
 	if (!cmd_given(s->a, "env"))
 		return cmd_server_check(s, test);
-	if (!cmd_server_is_new(s))
+	bool is_new = cmd_server_is_new(s);
+	if (!cmd_volume_check(s->conf) || !cmd_server_is_lone_broker(s, is_new, test))
+		return 1;
+	if (!is_new)
 		return cmd_server_check(s, test) || cmd_server_same_cluster(s);
 	return cmd_server_check_machine(s) || cmd_server_format(s, !test) || (!test && cmd_server_check(s, false));
 }

@@ -2,10 +2,10 @@
  *
  * The variables become overrides, so no secret is written to a file and the root may be read-only. Directories are
  * formatted only when every one of them is empty: one empty among others is a disk that is missing. */
-#include <dirent.h>
 #include "src/cmd/server/format.h"
 #include "src/cmd/conf.h"
 #include "src/cmd/server/server.h"
+#include "src/cmd/server/server_volume.h"
 
 #define MOUNTED "/mnt/shared/config/server.properties"
 /* What Kafka's image takes without CLUSTER_ID: nodes of which none is told one must agree, with Kafka's too. */
@@ -29,7 +29,9 @@ cmd_server_env(struct cmd_server *s)
 	if (s->path == NULL && access(MOUNTED, F_OK) == 0)
 		s->path = MOUNTED;
 	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ,
-	    .override = s->override, .overrides = s->overrides};
+	    .override = s->override, .overrides = s->overrides, .data_dir = cmd_volume_data_dir};
+	if (s->path == NULL && variable("KAFKA_PROCESS_ROLES") == NULL && (s->path = cmd_volume_bitnami_file()) != NULL)
+		s->vars.bitnami = true;
 	good = s->path == NULL || cmd_props_load(&file, s->path, why, sizeof why);
 	if (!good)
 		rk_say(RK_ERROR, "%s. Specify a server.properties that user %u can read, or omit the file.",
@@ -57,28 +59,13 @@ cmd_server_env_ready(void *unused)
 	fflush(stdout);
 }
 
-/* Not there, or with nothing but what a file system or a container engine puts into a new volume. */
-static bool
-is_empty(const char *path)
-{
-	DIR *d = opendir(path);
-	const struct dirent *e;
-
-	if (d == NULL)
-		return errno == ENOENT;
-	while ((e = readdir(d)) != NULL && (e->d_name[0] == '.' || strcmp(e->d_name, "lost+found") == 0))
-		continue;
-	closedir(d);
-	return e == NULL;
-}
-
 bool
 cmd_server_is_new(const struct cmd_server *s)
 {
 	for (uint32_t i = 0; i < s->conf->dirs.count; i++)
-		if (!is_empty(s->conf->dirs.at[i]))
+		if (!cmd_volume_is_empty(s->conf->dirs.at[i]))
 			return false;
-	return is_empty(s->conf->metadata_dir);
+	return cmd_volume_is_empty(s->conf->metadata_dir);
 }
 
 /* Whether the directory can be written, or be made. */
@@ -96,14 +83,60 @@ can_format(struct cmd_server *s, const char *dir)
 	return false;
 }
 
+/* The name of the variable that has the cluster ID. */
+static const char *
+cluster_variable(const struct cmd_server *s)
+{
+	static const char *const names[] = {"CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CLUSTER_ID"};
+	const char *chosen = NULL;
+
+	for (uint32_t i = 0; s->vars.bitnami && i < rk_countof(names); i++) {
+		const char *value = variable(names[i]);
+		if (value != NULL && chosen == NULL)
+			chosen = names[i];
+		else if (value != NULL && strcmp(value, variable(chosen)) != 0)
+			rk_say(RK_WARN, "%s is ignored, because %s has another cluster ID: remove one", names[i], chosen);
+	}
+	return chosen != NULL ? chosen : names[0];
+}
+
+/* Whether the quorum's only address is this node's own. */
+static bool
+is_sole_controller(const struct conf *c)
+{
+	if (c->bootstrap_count != 1)
+		return false;
+	const char *host = c->bootstrap[0].host;
+	bool own_host = strcmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0, own_port = false;
+	for (const struct conf_listener *l = c->listener; l < c->listener + c->listener_count; l++) {
+		own_host |= (l->is_controller || l->is_inter_broker) && l->advertised_host != NULL
+		    && strcmp(host, l->advertised_host) == 0;
+		own_port |= l->is_controller && l->port == c->bootstrap[0].port;
+	}
+	return own_host && own_port;
+}
+
+/* More options for formatting, separated by spaces, or NULL. */
+static const char *
+format_options(struct cmd_server *s)
+{
+	const char *given = variable("ROOKERY_FORMAT"), *initial = variable("KAFKA_INITIAL_CONTROLLERS");
+
+	if (given != NULL || !s->vars.bitnami || !s->conf->is_controller || s->conf->voter_count > 0)
+		return given;
+	if (initial != NULL)
+		return rk_arena_print(&s->arena, "--initial-controllers=%s", initial).at;
+	return is_sole_controller(s->conf) ? "--standalone" : NULL;
+}
+
 int
 cmd_server_format(struct cmd_server *s, bool really)
 {
-	const char *cluster = variable("CLUSTER_ID"), *more = variable("ROOKERY_FORMAT");
+	const char *name = cluster_variable(s), *cluster = variable(name), *more = format_options(s);
 	struct cmd_args a = {.spec = &cmd_storage_spec};
 	char **word = NULL;
 	uint32_t words = more == NULL ? 0 : cmd_split(&s->arena, more, ' ', &word);
-	char **argv = rk_arena_get(&s->arena, words + 5, sizeof *argv);
+	char **argv = rk_arena_get(&s->arena, words + s->vars.scrams + 5, sizeof *argv);
 	int argc = 0;
 
 	for (uint32_t i = 0; i <= s->conf->dirs.count; i++)
@@ -125,6 +158,8 @@ cmd_server_format(struct cmd_server *s, bool really)
 	for (uint32_t i = 0; i < words; i++)
 		if (*word[i] != 0)
 			argv[argc++] = word[i];
+	for (uint32_t i = 0; i < s->vars.scrams; i++)
+		argv[argc++] = (char *)rk_arena_print(&s->arena, "--add-scram=%s", s->vars.scram[i]).at;
 	struct cmd_format *f = rk_new(struct cmd_format);
 	f->args = &a;
 	f->conf = s->conf;
@@ -132,8 +167,8 @@ cmd_server_format(struct cmd_server *s, bool really)
 	bool done = cmd_parse(&a, a.spec, argc, argv) < 0 && a.rest_count == 0 && cmd_format_run(f) == 0;
 	fflush(stdout);
 	if (!done)
-		rk_say(RK_ERROR, "formatting the log directories failed: check CLUSTER_ID, and the options for rookery "
-		    "storage format in ROOKERY_FORMAT");
+		rk_say(RK_ERROR, "formatting the log directories failed: check %s, and the options for rookery "
+		    "storage format in ROOKERY_FORMAT%s", name, s->vars.bitnami ? " or KAFKA_INITIAL_CONTROLLERS" : "");
 	cmd_args_free(&a);
 	rk_arena_free(&f->arena);
 	rk_mem_put(f);
@@ -143,10 +178,14 @@ cmd_server_format(struct cmd_server *s, bool really)
 int
 cmd_server_same_cluster(const struct cmd_server *s)
 {
-	const char *cluster = variable("CLUSTER_ID");
+	const char *name = cluster_variable(s), *cluster = variable(name);
 
 	if (cluster == NULL || strcmp(cluster, s->cluster_id) == 0)
 		return 0;
+	if (strcmp(name, "CLUSTER_ID") != 0) { /* Bitnami's image prefers the volume's ID too */
+		rk_say(RK_WARN, "%s is ignored, because %s belongs to cluster %s", name, s->conf->metadata_dir, s->cluster_id);
+		return 0;
+	}
 	rk_say(RK_ERROR, "CLUSTER_ID is %s, but %s belongs to cluster %s: correct the variable, or mount another volume",
 	    cluster, s->conf->metadata_dir, s->cluster_id);
 	return 1;

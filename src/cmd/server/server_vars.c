@@ -4,17 +4,24 @@
 #include "src/cmd/server/server_vars.h"
 
 #define PREFIX "KAFKA_"
+#define BITNAMI_PREFIX "KAFKA_CFG_"
 #define SECRETS "/etc/kafka/secrets/"
 enum {
 	SLIP = 2,  /* letters that a finger gets wrong */
 	QUOTE = 6, /* a shorter value may stand in a message by chance */
-	OURS = 32  /* settings that are added here */
+	OURS = 48 + 5 * CONF_LISTENERS /* settings that are added here and in server_bitnami.c */
 };
 
 /* Variables that are no settings: the JVM's and log4j's, and what Kubernetes tells of a service kafka. */
 static const char not_settings[] =
     "KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*"
     "|(.*_)?SERVICE_(HOST|PORT.*)|(.*_)?PORT(_[0-9]+_.*)?)";
+
+/* Variables of Bitnami's image that are not the name of a config. */
+static const char bitnami_own[] =
+    "KAFKA_(ENABLE_KRAFT|(KRAFT_)?CLUSTER_ID|INITIAL_CONTROLLERS|CLIENT_LISTENER_NAME"
+    "|TLS_(TYPE|TRUSTSTORE_FILE|(.*_)?CLIENT_AUTH)"
+    "|(CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|CERTIFICATE_PASSWORD)(_FILE)?)";
 
 /* Variables that name a file in SECRETS. */
 static const struct secret {
@@ -28,9 +35,9 @@ static const struct secret {
     {"ssl.truststore.credentials", "ssl.truststore.password", true},
 };
 
-static const char *const alone[][2] = {
+/* The defaults of a single node, and of any node with Bitnami's variables. */
+static const char *const defaults[][2] = {
     {"process.roles", "broker,controller"},
-    {"listeners", "PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093"},
     {"controller.listener.names", "CONTROLLER"},
     {"offsets.topic.replication.factor", "1"},
     {"transaction.state.log.replication.factor", "1"},
@@ -96,9 +103,9 @@ key_of(struct rk_arena *a, const char *name)
 }
 
 static const char *
-variable_of(struct rk_arena *a, const char *key)
+variable_of(struct rk_arena *a, const char *prefix, const char *key)
 {
-	char *name = room(a, sizeof PREFIX + 3 * strlen(key)), *to = stpcpy(name, PREFIX);
+	char *name = room(a, strlen(prefix) + 3 * strlen(key)), *to = stpcpy(name, prefix);
 
 	for (; *key != 0; key++)
 		if (strchr("._-", *key) != NULL)
@@ -106,6 +113,28 @@ variable_of(struct rk_arena *a, const char *key)
 		else
 			*to++ = (char)toupper((unsigned char)*key);
 	return name;
+}
+
+static bool
+has_bitnami_prefix(const char *name)
+{
+	return strncmp(name, BITNAMI_PREFIX, sizeof BITNAMI_PREFIX - 1) == 0;
+}
+
+/* Bitnami's image keeps the underscore in the listener names SASL_SSL and SASL_PLAINTEXT. */
+static const char *
+bitnami_key_of(struct rk_arena *a, const char *name)
+{
+	static const char start[] = "listener.name.sasl.";
+	const char *key = key_of(a, name + sizeof BITNAMI_PREFIX - 1);
+
+	if (strncmp(key, start, sizeof start - 1) != 0)
+		return key;
+	const char *rest = key + sizeof start - 1;
+	if ((strncmp(rest, "ssl.", 4) != 0 && strncmp(rest, "plaintext.", 10) != 0)
+	    || conf_row_find(CONF_BROKERS, rk_str_of(rest)) != NULL)
+		return key;
+	return rk_arena_print(a, "listener.name.sasl_%s", rest).at;
 }
 
 static const struct secret *
@@ -167,14 +196,24 @@ value_if_named(const char *pair, const char *name)
 	return strncmp(pair, name, len) == 0 && pair[len] == '=' ? pair + len + 1 : NULL;
 }
 
+const char *
+cmd_vars_variable(const struct cmd_vars *e, const char *name)
+{
+	const char *value = NULL;
+
+	for (char *const *v = e->all; *v != NULL && value == NULL; v++)
+		value = value_if_named(*v, name);
+	return value == NULL || *value == 0 ? NULL : value;
+}
+
 /* The value of the variable that sets a key of words and dots, in any spelling that key_of accepts. */
 static const char *
-variable_for(const struct cmd_vars *e, const char *key)
+variable_for(const struct cmd_vars *e, const char *prefix, const char *key)
 {
 	for (char *const *v = e->all; *v != NULL; v++) {
-		if (strncmp(*v, PREFIX, sizeof PREFIX - 1) != 0)
+		if (strncmp(*v, prefix, strlen(prefix)) != 0)
 			continue;
-		const char *name = *v + sizeof PREFIX - 1, *k = key;
+		const char *name = *v + strlen(prefix), *k = key;
 		while (*k != 0 && *k == (*name == '_' ? '.' : tolower((unsigned char)*name)))
 			k++, name++;
 		if (*k == 0 && *name == '=')
@@ -193,7 +232,9 @@ configured(const struct cmd_vars *e, const char *key)
 	for (uint32_t i = e->overrides; i > 0 && value == NULL; i--)
 		value = value_if_named(e->override[i - 1], key);
 	if (value == NULL)
-		value = variable_for(e, key);
+		value = variable_for(e, PREFIX, key);
+	if ((value == NULL || *value == 0) && e->bitnami)
+		value = variable_for(e, BITNAMI_PREFIX, key);
 	if ((value == NULL || *value == 0) && e->file != NULL)
 		value = cmd_props_get(e->file, key);
 	return value == NULL ? "" : value;
@@ -243,6 +284,12 @@ list_uses(const char *list, const char *map, const char *word)
 	return false;
 }
 
+bool
+cmd_vars_listener_uses(const struct cmd_vars *e, const char *listener, const char *word)
+{
+	return list_uses(listener, configured(e, "listener.security.protocol.map"), word);
+}
+
 /* Whether this node accepts or makes connections with "SSL" or "SASL". */
 static bool
 node_uses(const struct cmd_vars *e, const char *word)
@@ -289,10 +336,12 @@ is_essential(const struct cmd_vars *e, const char *key)
 static bool
 mistyped(struct cmd_vars *e, const char *name, const char *text, const char *key)
 {
-	const char *right = key == NULL ? "CLUSTER_ID" : variable_of(e->arena, key);
+	const char *prefix = e->bitnami && strstr(name, "_CFG_") != NULL ? BITNAMI_PREFIX : PREFIX;
+	const char *right = key == NULL ? "CLUSTER_ID" : variable_of(e->arena, prefix, key);
+	const char *plain = key == NULL ? right : variable_of(e->arena, PREFIX, key);
 
 	for (char *const *v = e->all; *v != NULL; v++)
-		if (value_if_named(*v, right) != NULL)
+		if (value_if_named(*v, right) != NULL || value_if_named(*v, plain) != NULL)
 			return false;
 	if (key != NULL && *text != 0 && is_essential(e, key)) {
 		WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
@@ -317,6 +366,8 @@ look_at_other(struct cmd_vars *e, const char *name, const char *text)
 	const char *key = key_of(e->arena, name), *dot = strchrnul(key, '.'), *rest = dot + (*dot != 0);
 	const char *first = rk_arena_str(e->arena, (struct rk_str){key, (int32_t)(dot - key)}).at;
 
+	if (e->bitnami && strncmp(rest, "cfg.", 4) == 0)
+		rest += 4;
 	if (strcmp(key, "clusterid") == 0 || (is_nearly(first, "cluster") && strcmp(rest, "id") == 0))
 		(void)mistyped(e, name, text, NULL);
 	else if (is_nearly(first, "kafka") && (is_key(rest) || strncmp(rest, "listener.name.", 14) == 0))
@@ -334,6 +385,30 @@ find(const struct cmd_vars *e, struct rk_str key)
 	return NULL;
 }
 
+const struct cmd_setting *
+cmd_vars_find(const struct cmd_vars *e, const char *key)
+{
+	return find(e, rk_str_of(key));
+}
+
+/* The name without CFG_ wins, as in Bitnami's image for the keys that it accepts under both names. For its other keys
+ * CFG_ wins, so there is no safe choice for an essential key. */
+static void
+choose(struct cmd_vars *e, struct cmd_setting *s, struct cmd_setting other)
+{
+	bool replace = has_bitnami_prefix(s->variable);
+
+	if (replace == has_bitnami_prefix(other.variable)
+	    || (is_essential(e, s->key) && variable_for(e, BITNAMI_PREFIX, "process.roles") != NULL)) {
+		WRONG(e, "%s and %s both set %s: remove one", s->variable, other.variable, s->key);
+		return;
+	}
+	rk_say(RK_WARN, "%s is ignored, because %s sets %s to another value: remove one",
+	    replace ? s->variable : other.variable, replace ? other.variable : s->variable, s->key);
+	if (replace)
+		*s = other;
+}
+
 static void
 set(struct cmd_vars *e, const char *variable, const char *key, const char *value)
 {
@@ -343,7 +418,7 @@ set(struct cmd_vars *e, const char *variable, const char *key, const char *value
 	if (s == NULL)
 		e->at[e->count++] = (struct cmd_setting){variable, key, value};
 	else if (strcmp(s->value, value) != 0)
-		WRONG(e, "%s and %s both set %s: remove one", s->variable, variable, key);
+		choose(e, s, (struct cmd_setting){variable, key, value});
 }
 
 struct unescaping {
@@ -404,10 +479,12 @@ take_secret(struct cmd_vars *e, const char *name, const struct secret *s, const 
 static void
 take(struct cmd_vars *e, const char *name, const char *text)
 {
-	const char *key = key_of(e->arena, name + sizeof PREFIX - 1), *right = meant(e->arena, key), *value;
+	const char *key = e->bitnami && has_bitnami_prefix(name) ? bitnami_key_of(e->arena, name)
+	    : key_of(e->arena, name + sizeof PREFIX - 1);
+	const char *right = meant(e->arena, key), *value;
 	const struct secret *secret = secret_of(key);
 
-	if (strncmp(key, "cfg.", 4) == 0) /* as another maker's image has them */
+	if (strncmp(key, "cfg.", 4) == 0) /* Bitnami's prefix among the variables of Kafka's image */
 		right = setting_in(e->arena, key + 4);
 	if (right != NULL && mistyped(e, name, text, right))
 		return;
@@ -434,6 +511,21 @@ said(const struct cmd_vars *e, const struct cmd_props *file, const char *key)
 	return s != NULL ? s->value : file != NULL ? cmd_props_get(file, key) : NULL;
 }
 
+const char *
+cmd_vars_value(const struct cmd_vars *e, const char *key, const char *otherwise)
+{
+	const char *value = said(e, e->file, key);
+
+	return value != NULL ? value : otherwise;
+}
+
+void
+cmd_vars_default(struct cmd_vars *e, const char *variable, const char *key, const char *value)
+{
+	if (value != NULL && said(e, e->file, key) == NULL)
+		set(e, variable, key, value);
+}
+
 /* The same listeners on every address. */
 static const char *
 listeners_for(struct rk_arena *a, const char *advertised)
@@ -455,42 +547,117 @@ listeners_for(struct rk_arena *a, const char *advertised)
 	return all;
 }
 
-/* A volume that was mounted where Kafka's image keeps its data by default goes before ours. */
-static const char *
-data_dir(const struct conf_world *w)
+static bool
+has_quorum(const struct cmd_vars *e)
 {
-	static const char *const kafkas[] = {"/tmp/kraft-combined-logs", "/tmp/kafka-logs"};
+	return said(e, NULL, "controller.quorum.voters") != NULL
+	    || said(e, NULL, "controller.quorum.bootstrap.servers") != NULL;
+}
 
-	for (uint32_t i = 0; i < rk_countof(kafkas); i++)
-		if (w->exists(w->arg, kafkas[i]))
-			return kafkas[i];
-	return "/var/lib/kafka/data";
+static void
+add_defaults(struct cmd_vars *e)
+{
+	cmd_vars_default(e, NULL, "node.id", cmd_vars_value(e, "broker.id", "1")); /* node.id's former name */
+	for (uint32_t i = 0; i < rk_countof(defaults); i++)
+		cmd_vars_default(e, NULL, defaults[i][0], defaults[i][1]);
+}
+
+/* The rest of a list's item "NAME:REST", from its colon; null if there is no such item. */
+static struct rk_str
+item_named(const char *list, const char *wanted)
+{
+	struct rk_str name, rest;
+
+	while (next_item(&list, &name, &rest))
+		if (name.len == (int32_t)strlen(wanted) && strncasecmp(name.at, wanted, (size_t)name.len) == 0)
+			return rest;
+	return RK_STR_NULL;
+}
+
+/* The loopback address with the port of the controller's listener. */
+static const char *
+own_controller(const struct cmd_vars *e)
+{
+	struct rk_str rest = item_named(cmd_vars_value(e, "listeners", ""),
+	    cmd_vars_value(e, "controller.listener.names", ""));
+	const char *port = rest.len > 0 ? strrchr(rk_arena_str(e->arena, rest).at, ':') : ":9093";
+
+	return rk_arena_print(e->arena, "127.0.0.1%s", port).at;
+}
+
+/* Variables for ZooKeeper mode have no controller listener, and may use its usual port for clients. */
+static void
+add_controller_listener(struct cmd_vars *e, struct cmd_setting *listeners)
+{
+	struct cmd_setting *map = find(e, rk_lit("listener.security.protocol.map"));
+	int port = 9093;
+
+	while (strstr(listeners->value, rk_arena_print(e->arena, ":%d", port).at) != NULL)
+		port++;
+	listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://127.0.0.1:%d", listeners->value, port).at;
+	if (map != NULL && *map->value != 0 && strchr(map->value, '$') == NULL && item_named(map->value, "CONTROLLER").len < 0
+	    && !node_uses(e, "SSL") && !node_uses(e, "SASL"))
+		map->value = rk_arena_print(e->arena, "%s,CONTROLLER:PLAINTEXT", map->value).at;
+}
+
+/* A release that ignored KAFKA_CFG_ formatted a single node as node 1. */
+static void
+keep_node_id(struct cmd_vars *e, const char *key)
+{
+	struct cmd_setting *id = find(e, rk_str_of(key));
+	const char *dirs = cmd_vars_value(e, "log.dirs", cmd_vars_value(e, "log.dir", ""));
+	struct rk_str why = RK_STR_NULL;
+
+	if (id == NULL || !has_bitnami_prefix(id->variable))
+		return;
+	const char *earlier = variable_for(e, PREFIX, strcmp(key, "node.id") == 0 ? "broker.id" : "node.id");
+	earlier = earlier != NULL ? earlier : "1";
+	const char *path = rk_arena_print(e->arena, "%.*s/meta.properties", (int)strcspn(dirs, ","), dirs).at;
+	if (strcmp(id->value, earlier) == 0 || !has_word(e->world->file(e->world->arg, path, e->arena, &why),
+	    rk_arena_print(e->arena, "\nnode.id=%s\n", earlier).at))
+		return;
+	rk_say(RK_WARN, "%s is ignored, because %s belongs to node %s", id->variable, path, earlier);
+	id->value = earlier;
 }
 
 /* What a cluster of one needs, and the variables have not said. */
 static void
 fill_in_alone(struct cmd_vars *e)
 {
-	const char *id = said(e, NULL, "broker.id"); /* node.id's former name */
 	struct cmd_setting *listeners = find(e, rk_lit("listeners"));
 
-	if (said(e, NULL, "controller.quorum.voters") != NULL
-	    || said(e, NULL, "controller.quorum.bootstrap.servers") != NULL) {
+	if (has_quorum(e)) {
 		WRONG(e, "a controller quorum is configured, but KAFKA_PROCESS_ROLES is not set: set it to broker, "
 		    "controller or broker,controller");
 		return;
 	}
-	if (listeners == NULL)
+	e->alone = true;
+	if (listeners == NULL) {
 		set(e, NULL, "advertised.listeners", "PLAINTEXT://localhost:9092");
-	else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL)
-		listeners->value = rk_arena_print(e->arena, "%s,CONTROLLER://127.0.0.1:9093", listeners->value).at;
-	if (said(e, NULL, "node.id") == NULL)
-		set(e, NULL, "node.id", id != NULL ? id : "1");
-	for (uint32_t i = 0; i < rk_countof(alone); i++)
-		if (said(e, NULL, alone[i][0]) == NULL)
-			set(e, NULL, alone[i][0], alone[i][1]);
+		set(e, NULL, "listeners", "PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093");
+	} else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL) {
+		add_controller_listener(e, listeners);
+	}
+	keep_node_id(e, "node.id");
+	keep_node_id(e, "broker.id");
+	add_defaults(e);
 	const struct cmd_setting *node = find(e, rk_lit("node.id"));
-	set(e, node->variable, "controller.quorum.voters", rk_arena_print(e->arena, "%s@127.0.0.1:9093", node->value).at);
+	set(e, node->variable, "controller.quorum.voters",
+	    rk_arena_print(e->arena, "%s@%s", node->value, own_controller(e)).at);
+}
+
+/* Bitnami's image applies the variables to Kafka's sample configuration. */
+static void
+fill_in_bitnami(struct cmd_vars *e)
+{
+	add_defaults(e);
+	const char *roles = said(e, NULL, "process.roles");
+	if (strstr(roles, "controller") == NULL)
+		return;
+	cmd_vars_default(e, NULL, "listeners",
+	    strstr(roles, "broker") != NULL ? "PLAINTEXT://:9092,CONTROLLER://:9093" : "CONTROLLER://:9093");
+	if (!has_quorum(e))
+		set(e, NULL, "controller.quorum.bootstrap.servers", own_controller(e));
 }
 
 static void
@@ -498,21 +665,40 @@ fill_in(struct cmd_vars *e, const struct cmd_props *file)
 {
 	const struct cmd_setting *advertised = find(e, rk_lit("advertised.listeners"));
 
+	if (e->bitnami && file == NULL && (has_quorum(e) || said(e, NULL, "process.roles") != NULL))
+		fill_in_bitnami(e);
 	if (advertised != NULL && said(e, file, "listeners") == NULL)
 		set(e, advertised->variable, "listeners", listeners_for(e->arena, advertised->value));
 	if (said(e, file, "log.dirs") == NULL && said(e, file, "log.dir") == NULL)
-		set(e, NULL, "log.dirs", data_dir(e->world));
+		set(e, NULL, "log.dirs", e->data_dir != NULL ? e->data_dir(e->bitnami) : CMD_DATA_DIR);
 	if (file == NULL && said(e, file, "process.roles") == NULL)
 		fill_in_alone(e);
+	if (e->bitnami)
+		cmd_bitnami_secure(e);
+}
+
+/* A configuration that is complete without KAFKA_CFG_ is for Kafka's or Confluent's image. Those ignore Bitnami's
+ * variables, so a forgotten one, such as a retention time, must not take effect. */
+static bool
+is_for_bitnami(const struct cmd_vars *e)
+{
+	if (*configured(e, "process.roles") != 0 && *configured(e, "controller.listener.names") != 0)
+		return false;
+	for (char *const *v = e->all; *v != NULL; v++)
+		if (has_bitnami_prefix(*v))
+			return true;
+	return cmd_vars_variable(e, "ALLOW_PLAINTEXT_LISTENER") != NULL || cmd_vars_variable(e, "KAFKA_ENABLE_KRAFT") != NULL;
 }
 
 bool
 cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 {
 	char why[100];
-	struct cmd_regex *others = cmd_regex_new(not_settings, why, sizeof why);
 
 	e->file = file;
+	e->bitnami = e->bitnami || is_for_bitnami(e);
+	struct cmd_regex *others = cmd_regex_new(
+	    e->bitnami ? rk_arena_print(e->arena, "%s|%s", not_settings, bitnami_own).at : not_settings, why, sizeof why);
 	e->at = rk_arena_get(e->arena, CMD_VARS_MAX + OURS, sizeof *e->at);
 	rk_assert(others != NULL && e->at != NULL);
 	for (char *const *v = e->all; *v != NULL && e->count + e->errors + e->ignored <= CMD_VARS_MAX; v++) {
@@ -560,5 +746,5 @@ cmd_vars_blame(const struct cmd_vars *e, struct rk_str message, bool unset)
 		if (e->at[i].variable != NULL && len >= QUOTE && memmem(message.at, (size_t)message.len, e->at[i].value, len))
 			return e->at[i].variable;
 	}
-	return unset && first != NULL ? variable_of(e->arena, first->name) : NULL;
+	return unset && first != NULL ? variable_of(e->arena, e->bitnami ? BITNAMI_PREFIX : PREFIX, first->name) : NULL;
 }

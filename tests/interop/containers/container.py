@@ -50,7 +50,8 @@ class Engine:
         for path in [f for f in files if os.path.dirname(f) in ("/bin", "/usr/bin")] + ["/usr/bin/setpriv", ROOKERY, ROOKERY + "-connect-worker"]:
             shutil.copy(path, f"{self.root}/usr/bin")
         os.symlink("mawk", f"{self.root}/usr/bin/awk")
-        os.symlink("rookery", f"{self.root}/usr/bin/rookery-server")
+        os.symlink("usr/bin", f"{self.root}/bin")
+        sh(f"{ROOT}/pack/image/layout", self.root)
         write(f"{self.root}/etc/hosts", "")
         write(f"{self.root}/etc/nsswitch.conf", "hosts: files\n")
 
@@ -58,13 +59,13 @@ class Engine:
         """Returns a new root directory for one container, and the mounts that fill it."""
         root = tempfile.mkdtemp(prefix="root-", dir=self.folder)
         os.chmod(root, 0o755)
-        for path in ("dev", "proc", "tmp", "var/lib/kafka/data"):
+        for path in ("dev", "proc", "tmp", "var/lib/kafka/data", "bitnami/kafka/data"):
             os.makedirs(f"{root}/{path}")
         for name in ("bin", "lib", "lib64"):
             os.symlink(f"usr/{name}", f"{root}/{name}")
         os.chmod(shutil.copy(f"{ROOT}/pack/container-run", f"{root}/docker-entrypoint.sh"), 0o755)
         os.symlink("/proc/self/fd", f"{root}/dev/fd")
-        mounts = [(self.root + path, path, True) for path in ("/usr/bin", "/etc")]
+        mounts = [(self.root + path, path, True) for path in ("/usr/bin", "/usr/local", "/etc", "/opt")]
         mounts += [(path, path, True) for path in ("/usr/lib", "/usr/lib64") if os.path.exists(path)]
         for path in ("/dev/null", "/dev/urandom"):
             write(root + path, "")

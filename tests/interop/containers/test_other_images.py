@@ -1,0 +1,196 @@
+"""The image with the variables, volumes and commands of bitnami/kafka and confluentinc/cp-kafka."""
+import itertools
+import os
+import socket
+import struct
+from pathlib import Path
+
+import pytest
+
+from cluster import sh
+from container import GATEWAY, Container, Engine, Sandbox, background
+from waiting import until
+
+DATA, LOCAL = "/var/lib/kafka/data", "--bootstrap-server localhost:9092"
+CREATE, LIST = f"rookery topics {LOCAL} --create --topic t", f"rookery topics {LOCAL} --list"
+BITNAMI = {
+    "KAFKA_CFG_NODE_ID": "0",
+    "KAFKA_CFG_PROCESS_ROLES": "controller,broker",
+    "KAFKA_CFG_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
+    "KAFKA_CFG_ADVERTISED_LISTENERS": "PLAINTEXT://kafka0:9092",
+    "KAFKA_CFG_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+    "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS": "0@kafka0:9093",
+    "KAFKA_KRAFT_CLUSTER_ID": "abcdefghijklmnopqrstuv",
+    "KAFKA_ENABLE_KRAFT": "yes",
+}
+
+
+class Service(Container):
+    def output(self):
+        return self.log.read_text()
+
+    def settled(self):
+        assert until(lambda: "ready for clients" in self.output() or not self.running(), 120), self.output()
+        return self.running()
+
+    def ready(self):
+        assert self.settled(), self.output()
+        return self
+
+    def refused(self, text):
+        return not self.settled() and self.process.wait() == 1 and text in self.output()
+
+    def shell(self, command):
+        status, output = self.run("/bin/sh", "-ec", command)
+        assert status == 0, output
+        return output
+
+
+@pytest.fixture
+def start(namespace, scratch):
+    """start(variables, {path: volume's name}, number of the host). DATA is a new volume unless it is listed."""
+    os.chmod(scratch, 0o755)
+    engine, numbers = Engine(scratch), itertools.count()
+    hosts = [Sandbox(engine) for _ in range(3)]
+    engine.set_hosts([(host.address, f"kafka{i}") for i, host in enumerate(hosts)])
+
+    def start(variables, volumes={}, host=0, user=1000, command="exec /docker-entrypoint.sh"):
+        number, mounts = next(numbers), []
+        for path, name in {DATA: f"anonymous{number}", **volumes}.items():
+            if not os.path.exists(name):
+                sh("install", "-d", "-o", user, name)
+            mounts.append((f"{scratch}/{name}", path, False))
+        log = Path(f"log{number}")
+        service = Service(hosts[host], ["sh", "-ec", command], variables, mounts, user, user, log)
+        service.log = log
+        return service
+    return start
+
+
+def files(folder):
+    return {path: path.stat().st_mtime_ns for path in Path(folder).rglob("*")}
+
+
+def test_three_bitnami_nodes(start, check):
+    nodes = [start({**BITNAMI, "KAFKA_CFG_NODE_ID": i, "KAFKA_CFG_ADVERTISED_LISTENERS": f"PLAINTEXT://kafka{i}:9092",
+                    "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS": "0@kafka0:9093,1@kafka1:9093,2@kafka2:9093"}, {path: f"v{i}"}, i)
+             for i, path in enumerate(["/bitnami", "/bitnami/kafka", "/bitnami/kafka/data"])]
+    node = nodes[0].ready()
+    node.shell(f"cub kafka-ready -b kafka1:9092 3 100; echo > /dev/tcp/kafka2/9092; {CREATE} --replication-factor 3")
+    check.equal("cub counts the brokers", node.run("cub", "kafka-ready", "-b", "kafka0:9092", "4", "1")[0], 1)
+    for folder in "v0/kafka/data", "v1/data", "v2":
+        check(f"{folder} has the cluster ID", "abcdefghijklmnopqrstuv" in Path(folder, "meta.properties").read_text())
+    for name in "kafka-topics", "kafka-topics.sh", "/bin/kafka-topics", "/opt/bitnami/kafka/bin/kafka-topics.sh":
+        check(name, until(lambda: node.shell(f"{name} {LOCAL} --list") == "t\n"))
+    check.equal("both kinds of echo work", node.shell(r"echo 'a\nb'; echo -e 'c\nd'"), "a\nb\nc\nd\n")
+    check.equal("no variable causes a message", [line for line in node.output().splitlines() if "KAFKA_" in line], [])
+
+
+def test_volume_of_another_user(start, check):
+    variables = {name: value for name, value in BITNAMI.items() if "VOTERS" not in name}
+    node = start(variables, {"/bitnami": "v"}, user=1001).ready()
+    node.shell(CREATE)
+    node.stop(60)
+    before = files("v")
+    check("the refusal names the fix", start(variables, {"/bitnami": "v"}).refused('user: "1001"'))
+    check.equal("it changes no file", files("v"), before)
+    node = start({**variables, "KAFKA_KRAFT_CLUSTER_ID": "other"}, {"/bitnami": "v"}, user=1001).ready()
+    check.equal("the owner gets the data", node.shell(LIST), "t\n")
+    check("the other cluster ID is named", "KAFKA_KRAFT_CLUSTER_ID is ignored" in node.output())
+    node.stop(60)
+    os.remove("v/kafka/data/meta.properties")
+    check("a damaged volume is not formatted", start(variables, {"/bitnami": "v"}, user=1001).refused("/bitnami/kafka/data"))
+
+
+@pytest.mark.parametrize("path", [DATA, "/tmp/kafka-logs"])
+def test_existing_data_stays_in_place(start, check, path):
+    node = start({"KAFKA_CFG_NUM_PARTITIONS": 2}, {path: "v"}).ready()
+    node.shell(CREATE)
+    node.stop(60)
+    node = start({"KAFKA_CFG_NODE_ID": 0}, {path: "v", "/bitnami": "unused"}).ready()
+    check.equal("the node keeps its directory and its ID", (node.shell(LIST), files("unused")), ("t\n", {}))
+
+
+def test_bitnami_users_and_certificates(start, check):
+    os.makedirs("config/certs")
+    sh("sh", "-ec", """cd config/certs; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka0 \
+        -addext subjectAltName=DNS:kafka0 -keyout kafka.keystore.key -out kafka.keystore.pem
+        cp kafka.keystore.pem kafka.truststore.pem; cat kafka.keystore.* > both.pem; chmod 644 *""")
+    config = "/opt/bitnami/kafka/config"
+    variables = {
+        **BITNAMI, "KAFKA_CFG_LISTENERS": "SASL_SSL://:9092,CONTROLLER://:9093,SSL://:9094",
+        "KAFKA_CFG_ADVERTISED_LISTENERS": "SASL_SSL://kafka0:9092,SSL://kafka0:9094",
+        "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP": "CONTROLLER:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,SSL:SSL",
+        "KAFKA_CFG_INTER_BROKER_LISTENER_NAME": "SASL_SSL", "KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL": "SCRAM-SHA-256",
+        "KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL": "PLAIN", "KAFKA_CONTROLLER_PASSWORD": "c", "KAFKA_TLS_TYPE": "PEM",
+        "KAFKA_INTER_BROKER_PASSWORD": "i", "KAFKA_CLIENT_USERS": "ann,bob", "KAFKA_CLIENT_PASSWORDS": "a,b"}
+    for name, value in ("KAFKA_CLIENT_PASSWORDS", "a"), ("KAFKA_CONTROLLER_PASSWORD", ""), ("KAFKA_TLS_TYPE", "DER"):
+        check(f"a bad {name} is named", start({**variables, name: value}, {config: "config"}).refused(name))
+    node = start(variables, {config: "config"}).ready()
+
+    def connects(port, *lines):
+        Path("config/client").write_text("\n".join(
+            ["ssl.truststore.type=PEM", f"ssl.truststore.location={config}/certs/kafka.truststore.pem", *lines]))
+        return node.run("kafka-topics", "-b", f"kafka0:{port}", "--command-config", f"{config}/client", "--list")[0] == 0
+    for mechanism, module in ("PLAIN", "plain.Plain"), ("SCRAM-SHA-512", "scram.Scram"):
+        for user, password, accepted in ("bob", "b", True), ("bob", "a", False), ("user", "bitnami", False):
+            check.equal(f"{mechanism} as {user} with {password}", connects(
+                9092, "security.protocol=SASL_SSL", f"sasl.mechanism={mechanism}", "sasl.jaas.config=org.apache.kafka.common."
+                f'security.{module}LoginModule required username="{user}" password="{password}";'), accepted)
+    check("a client certificate is required", not connects(9094, "security.protocol=SSL"))
+    check("and accepted", connects(9094, "security.protocol=SSL", "ssl.keystore.type=PEM", f"ssl.keystore.location={config}/certs/both.pem"))
+
+
+def test_confluent_steps(start, check):
+    variables = {name.replace("CFG_", ""): value for name, value in BITNAMI.items() if "CFG_" in name}
+    node = start({**variables, "KAFKA_NUM_PARTITIONS": 2}, {"/etc/kafka": "etc"}, command="""
+        . /etc/confluent/docker/bash-config; /etc/confluent/docker/configure; /etc/confluent/docker/ensure
+        kafka-storage format -t abcdefghijklmnopqrstuv -c /etc/kafka/kafka.properties
+        exec kafka-server-start /etc/kafka/kafka.properties""").ready()
+    node.shell(CREATE)
+    check("the variables apply", until(lambda: node.run("kafka-get-offsets", *LOCAL.split())[1] == "t:0:0\nt:1:0\n"))
+
+
+def mock_zookeeper():
+    """Serves sessions that create ephemeral znodes, and that end with their connection. Returns its address."""
+    listener, owners = socket.create_server((GATEWAY, 2181)), {}
+
+    def serve(client):
+        stream, response = client.makefile("rb"), None
+        try:
+            while request := stream.read(int.from_bytes(stream.read(4), "big")):
+                if response is None:
+                    response = struct.pack(">iiqi17x", 0, 500, 1, 16)
+                else:
+                    response = struct.pack(">iqi", 1, 1, 0 if owners.setdefault(request, client) is client else -110)
+                client.sendall(struct.pack(">i", len(response)) + response)
+        except OSError:
+            pass
+        for key in [key for key, owner in list(owners.items()) if owner is client]:
+            del owners[key]
+
+    def accept():
+        while True:
+            background(serve, listener.accept()[0])
+    background(accept)
+    return f"{GATEWAY}:2181"
+
+
+def test_zookeeper_mode(start, check):
+    def broker(i, address, volume, **more):
+        return start({"KAFKA_BROKER_ID": i + 1, "KAFKA_ZOOKEEPER_CONNECT": address,
+                      "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://kafka{i}:9092", **more}, {DATA: volume}, i)
+    address = mock_zookeeper()
+    first = broker(1, address, "first").ready()
+    for other in [broker(i, address, f"v{i}") for i in (0, 2)]:
+        assert other.refused("another broker already runs with KAFKA_ZOOKEEPER_CONNECT"), other.output()
+    check("a replication factor is evidence without ZooKeeper", broker(
+        0, "absent:2181", "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).refused("KAFKA_DEFAULT_REPLICATION_FACTOR=3 needs several"))
+    check.equal("a refused node formats nothing", files("v0"), {})
+    check.equal("a lone broker needs no ZooKeeper", broker(0, "absent:2181", "v0").ready().stop(60), 0)
+    check.equal("a node with data starts", broker(0, address, "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
+    check("another chroot is another cluster", broker(2, address + "/other", "v2").settled())
+    first.stop(60)
+    check("a replacement starts, also with clients on the controller's usual port", broker(
+        1, address, "new", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka1:9092,HOST://localhost:9093",
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT").settled())
