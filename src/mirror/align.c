@@ -91,6 +91,7 @@ epoch_request(const struct asked *a)
 		parts[i].partition = a->at[i]->at->index;
 		parts[i].current_leader_epoch = a->at[i]->source_epoch;
 		parts[i].leader_epoch = mirror_epoch_to_compare(a->at[i]);
+		parts[i].producers_below = mirror_producers_below(a->at[i]);
 	}
 	return (struct mirror_request){ .key = KP_OFFSET_FOR_LEADER_EPOCH, .min_version = 2, .max_version = 4, .body = q };
 }
@@ -202,7 +203,7 @@ on_epoch_ends(struct mirror_fetcher *f, const struct kp_offset_for_leader_epoch_
 				continue;
 			p->history.reported = (int32_t)rk_min(o->history, p->source_epoch);
 			p->history.has_epoch = o->has_epoch;
-			mirror_on_epoch_end(p, o->leader_epoch, o->end_offset);
+			mirror_on_epoch_end(p, o->leader_epoch, o->end_offset, o->producers);
 		}
 }
 

@@ -2,6 +2,7 @@
  * operator's consent, or if the source has deleted them and the mirror follows that, and never without a log line. */
 #include "base/logging/rare.h"
 #include "src/mirror/inside.h"
+#include "storage/log/retired.h"
 #include "storage/tiered/tiered.h"
 
 enum { STALE_TRIES = 16 }; /* until an epoch that went back is no longer taken for stale metadata */
@@ -361,6 +362,39 @@ cross_gap(struct mirror_partition *p)
 	return err == RK_OK;
 }
 
+int64_t
+mirror_producers_below(const struct mirror_partition *p)
+{
+	int64_t end = core_end(p->at);
+
+	return core_start(p->at) < end && p->source_start <= end ? 0 : rk_max(end, rk_max(p->source_start, p->first_offset));
+}
+
+static bool
+has_producers(struct st_log *log)
+{
+	const struct st_producers *producers = st_log_producers(log);
+
+	return producers != NULL && st_producers_stored(producers) > 0;
+}
+
+/* Followers ask for the producers when they restart their logs, and in each leader epoch. False: the partition
+ * retries. */
+static bool
+inherit_producers(struct mirror_partition *p, struct rk_str producers, bool restarted)
+{
+	struct st_log *log = p->at->log;
+
+	if (producers.len <= 0 || log == NULL || has_producers(log))
+		return true;
+	enum rk_err err = st_log_import_producers(log, producers);
+	if (err != RK_OK)
+		mirror_fail_storage(p, err);
+	else if (!restarted && p->at->set != NULL && has_producers(log))
+		p->needs_epoch = true;
+	return err == RK_OK;
+}
+
 /* An earlier leader may have emptied the log. A replica that met the new copy could keep a part of its own. */
 static bool
 waits_for_replicas(struct mirror_partition *p)
@@ -389,7 +423,7 @@ is_ready(struct mirror_partition *p)
 }
 
 void
-mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
+mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end, struct rk_str producers)
 {
 	int64_t shared = core_end(p->at);
 	enum rk_err err = RK_OK;
@@ -413,6 +447,8 @@ mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
 	if (p->first_offset > core_end(p->at) && p->at->topic->mirror->undo_epoch > 0 && !is_ready(p))
 		return; /* the truncation is committed before the log moves to start.position */
 	if (!mirror_begin(p) || (p->source_start > core_end(p->at) && !cross_gap(p)))
+		return;
+	if (!inherit_producers(p, producers, core_end(p->at) > shared))
 		return;
 	p->accept_loss = false;
 	core_mirror_compared(p->at);

@@ -86,7 +86,7 @@ handle_overlap(struct mirror_partition *p, const uint8_t *b, int32_t len)
 	}
 	RK_RARE("mirror: the source's log starts inside a batch");
 	/* The source's log starts inside this batch. The start here follows when the batch is committed. */
-	enum rk_err err = core_mirror_restart(p->at, kp_batch_base(b));
+	enum rk_err err = core_mirror_restart_at_batch(p->at, kp_batch_base(b));
 	if (err != RK_OK)
 		mirror_fail_storage(p, err);
 	return err == RK_OK;

@@ -242,7 +242,8 @@ void mirror_on_leader(struct mirror_partition *, struct rk_uuid topic_id, int32_
 void mirror_on_incomparable(struct mirror_partition *, const char *cause); /* fails, or starts over with consent */
 void mirror_on_start(struct mirror_partition *, int64_t offset);
 int32_t mirror_epoch_to_compare(const struct mirror_partition *);
-void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end);
+int64_t mirror_producers_below(const struct mirror_partition *); /* where the log may begin anew; 0: it continues */
+void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end, struct rk_str producers);
 
 /* --- verify.c */
 void mirror_verify_begin(struct mirror_partition *);

@@ -207,23 +207,45 @@ replace_file(struct st_log *l, const char *suffix, struct rk_str bytes)
 }
 
 enum rk_err
-st_log_inherit_producers(struct st_log *l, struct st_log *from)
+st_log_inherit_producers(struct st_log *l, const struct st_producers *from)
 {
 	struct rk_arena a;
 	struct rk_str kafka, more;
 
-	if (l->end == 0 || l->start < l->end || st_log_producers(from) == NULL || st_log_producers(l) == NULL
-	    || l->hot->seg[0].base < l->end)
+	if (l->end == 0 || l->start < l->end || from == NULL)
 		return RK_OK;
-	st_producers_inherit(l->hot->producers, st_log_producers(from), l->end);
-	if (st_producers_stored(l->hot->producers) == 0)
+	struct st_producers *own = st_log_broken(l) ? NULL : st_log_producers(l);
+	if (own == NULL)
+		return RK_KAFKA_STORAGE_ERROR;
+	if (l->hot->seg[0].base < l->end || st_producers_stored(own) > 0)
+		return RK_OK;
+	st_producers_inherit(own, from, l->end);
+	if (st_producers_stored(own) == 0)
 		return RK_OK;
 	rk_arena_init(&a, STATE_MAX);
-	st_producers_write(l->hot->producers, &a, &kafka, &more);
-	enum rk_err err = a.over ? RK_NO_MEMORY : replace_file(l, ".snapshot", kafka);
-	if (err == RK_OK && more.len > 0)
-		err = replace_file(l, ".batches", more);
+	st_producers_write(own, &a, &kafka, &more);
+	/* The companion counts only with its snapshot, so a crash leaves everything or nothing. */
+	enum rk_err err = a.over ? RK_NO_MEMORY : st_with_reserve(l->dir, replace_file(l, ".batches", more));
+	if (err == RK_OK)
+		err = st_with_reserve(l->dir, replace_file(l, ".snapshot", kafka));
 	rk_arena_free(&a);
+	if (err == RK_OK)
+		keep_stray(l, l->end); /* or st_log_snapshot would overwrite it in place */
+	else
+		st_producers_clear(own);
+	return err;
+}
+
+enum rk_err
+st_log_import_producers(struct st_log *l, struct rk_str exported)
+{
+	if (exported.len <= 0)
+		return RK_OK;
+	struct st_producers *from = st_producers_new();
+	enum rk_err err = st_producers_import(from, exported);
+	if (err == RK_OK)
+		err = st_log_inherit_producers(l, from);
+	st_producers_free(from);
 	return err;
 }
 

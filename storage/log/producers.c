@@ -581,19 +581,73 @@ st_producers_retired(const struct st_producers *t, const void *batch, int genera
 	return duplicate(p, first, seq_plus(first, kp_batch_last_delta(batch)));
 }
 
+static bool
+has_batch_below(const struct st_producer *p, int64_t offset)
+{
+	return p->count > 0 && p->batch[0].last_offset < offset;
+}
+
+static void
+inherit(struct st_producers *t, const struct st_producer *p, int64_t below)
+{
+	struct st_producer *to = add(t, p->id, p->epoch);
+
+	for (; to->count < p->count && p->batch[to->count].last_offset < below; to->count++)
+		to->batch[to->count] = p->batch[to->count];
+	to->last_ms = to->batch[to->count - 1].ms;
+	to->coordinator_epoch = is_retired(p) ? RETIRED_EPOCH : -1;
+	t->retired += is_retired(to);
+}
+
 void
 st_producers_inherit(struct st_producers *t, const struct st_producers *from, int64_t below)
 {
-	for (const struct st_producer *p = NULL; (p = walk_all(from, p)) != NULL;) {
-		if (p->count == 0 || p->batch[0].last_offset >= below || find(t, p->id) != NULL)
-			continue;
-		struct st_producer *to = add(t, p->id, p->epoch);
-		for (; to->count < p->count && p->batch[to->count].last_offset < below; to->count++)
-			to->batch[to->count] = p->batch[to->count];
-		to->last_ms = to->batch[to->count - 1].ms;
-		to->coordinator_epoch = is_retired(p) ? RETIRED_EPOCH : -1;
-		t->retired += is_retired(to);
-	}
+	for (const struct st_producer *p = NULL; (p = walk_all(from, p)) != NULL;)
+		if (has_batch_below(p, below))
+			inherit(t, p, below);
+}
+
+static int
+latest_first(const void *a, const void *b)
+{
+	const struct st_producer *x = *(const struct st_producer *const *)a, *y = *(const struct st_producer *const *)b;
+
+	return rk_by_i64(&y->batch[y->count - 1].last_offset, &x->batch[x->count - 1].last_offset);
+}
+
+struct rk_str
+st_producers_export(const struct st_producers *from, int64_t below, struct rk_arena *a)
+{
+	const struct st_producer **chosen = rk_mem_get((from->map.count + 1) * sizeof *chosen);
+	struct st_producers *t = st_producers_new();
+	struct rk_str kafka = RK_STR_NULL, more = RK_STR_NULL;
+	uint32_t count = 0;
+
+	for (const struct st_producer *p = NULL; (p = walk_all(from, p)) != NULL;)
+		if (has_batch_below(p, below))
+			chosen[count++] = p;
+	if (count > ST_EXPORTED_PRODUCERS)
+		qsort(chosen, count, sizeof *chosen, latest_first);
+	for (uint32_t i = 0; i < count && i < ST_EXPORTED_PRODUCERS; i++)
+		inherit(t, chosen[i], below);
+	if (count > 0)
+		st_producers_write(t, a, &kafka, &more);
+	st_producers_free(t);
+	rk_mem_put(chosen);
+	char *both = more.len < 0 ? NULL : rk_arena_raw(a, (size_t)kafka.len + (size_t)more.len);
+	if (both == NULL)
+		return rk_lit("");
+	memcpy(both, kafka.at, (size_t)kafka.len);
+	memcpy(both + kafka.len, more.at, (size_t)more.len);
+	return (struct rk_str){ both, kafka.len + more.len };
+}
+
+enum rk_err
+st_producers_import(struct st_producers *t, struct rk_str both)
+{
+	int32_t len = both.len < HEAD ? 0 : (int32_t)rk_min(HEAD + (int64_t)rk_get32(both.at + 6) * EACH, both.len);
+
+	return st_producers_read(t, (struct rk_str){ both.at, len }, (struct rk_str){ both.at + len, both.len - len });
 }
 
 int64_t

@@ -101,7 +101,7 @@ START_TEST(an_offset_out_of_range_sets_committed_records_aside)
 	struct kp_fetch_res_responses_partitions response = { .error_code = rk_err_wire(RK_OFFSET_OUT_OF_RANGE) };
 
 	core_follow_answer(f, &response);
-	core_follow_listed(f, false, RK_OK, 0);
+	core_follow_listed(f, false, RK_OK, 0, RK_STR_NULL);
 	ck_assert_int_eq(core_end(other("t", 0)), 0);
 	ck_assert_int_eq(records_set_aside(), ALL);
 	ck_assert_int_eq(errors, 1);

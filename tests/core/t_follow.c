@@ -250,7 +250,7 @@ START_TEST(a_returning_follower_needs_no_right_to_list_offsets)
 	core_source_fetch(f->source, 1, &a, &q);
 	rk_arena_free(&a);
 	ck_assert(f->state == CORE_ASKS && q.max_wait_ms == 0); /* the listing follows at once */
-	core_follow_listed(f, false, RK_TOPIC_AUTHORIZATION_FAILED, -1);
+	core_follow_listed(f, false, RK_TOPIC_AUTHORIZATION_FAILED, -1, RK_STR_NULL);
 	ck_assert(!core_follow_checks_start(f));
 }
 END_TEST

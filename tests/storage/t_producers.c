@@ -1,6 +1,6 @@
 /* t_producers.c - who may append what, and what is remembered over a restart. */
 #include <check.h>
-#include "storage/log/producers.h"
+#include "storage/log/retired.h"
 #include "protocol/batch.h"
 
 static struct st_producers *t;
@@ -284,6 +284,29 @@ START_TEST(a_snapshot_brings_all_five_back)
 }
 END_TEST
 
+START_TEST(an_export_has_the_latest_producers_below_an_offset)
+{
+	enum { LAST = ST_EXPORTED_PRODUCERS };
+	struct rk_arena a;
+
+	rk_arena_init(&a, SIZE_MAX);
+	for (int64_t id = 0; id < LAST; id++)
+		note(id, 0, 0, 1, id);
+	for (int32_t seq = 0; seq < 3; seq++)
+		st_producers_note(t, data(LAST, 0, seq, 1, LAST + seq, KP_ATTR_TXN), KP_BATCH_HEAD, NULL);
+	ck_assert_int_eq(st_producers_export(t, 0, &a).len, 0);
+	struct rk_str state = st_producers_export(t, LAST + 2, &a);
+	ck_assert_int_eq(st_producers_import(t, state), RK_OK);
+	ck_assert(st_producers_get(t, 0) == NULL && st_producers_get(t, 1) != NULL);
+	for (int32_t seq = 0; seq < 3; seq++)
+		ck_assert_int_eq(judge(LAST, 0, seq, 1), seq < 2 ? RK_DUPLICATE_SEQUENCE_NUMBER : RK_OK);
+	ck_assert_int_eq(st_producers_first_open(t), -1);
+	for (state.len = 0; state.len < 100; state.len++)
+		ck_assert_int_eq(st_producers_import(t, state), RK_CORRUPT_MESSAGE);
+	rk_arena_free(&a);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -295,6 +318,7 @@ main(void)
 	tcase_add_test(c, sequences_follow_each_other);
 	tcase_add_test(c, each_of_the_last_five_is_recognised);
 	tcase_add_test(c, sequences_go_around);
+	tcase_add_test(c, an_export_has_the_latest_producers_below_an_offset);
 	tcase_add_test(c, epochs_fence_and_begin_at_zero);
 	tcase_add_test(c, a_transaction_is_open_until_its_marker);
 	tcase_add_loop_test(c, the_first_unstable_offset_is_right_in_any_order_of_markers, 0, 2);

@@ -10,6 +10,7 @@
 #include "src/api/fold.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/records/inherit.h"
 #include "src/api/steps.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
@@ -50,6 +51,7 @@ struct search {
 	struct timed *at;
 	uint32_t count, next;
 	uint32_t running[2];   /* local and tiered searches */
+	int64_t producer_bytes;
 	struct api_job job;
 	struct rk_timer deadline; /* armed by the first search that waits */
 };
@@ -294,7 +296,7 @@ timed_out(struct rk_timer *timer, int64_t now_ms)
 
 /* --- all */
 static void
-one(struct search *s, const struct api_named *n, bool may, part_out *o)
+one(struct search *s, const struct api_named *n, bool replica, bool may, part_out *o)
 {
 	struct api_call *c = s->call;
 	struct core_partition *p;
@@ -316,6 +318,8 @@ one(struct search *s, const struct api_named *n, bool may, part_out *o)
 	}
 	if (err == RK_OK)
 		err = landmark(s->req, p, in, o);
+	if (err == RK_OK && replica && (in->log_is_empty || (in->log_end > 0 && in->log_end <= o->offset)))
+		err = api_export_producers(c, p->log, rk_max(o->offset, in->log_end), &s->producer_bytes, &o->producers);
 	if (err != RK_OK)
 		refused(c, o, err);
 }
@@ -387,7 +391,7 @@ list_more(struct api_steps *steps)
 			l->may = l->replica || api_may(c, at->topic);
 		}
 		res->topics.at[res->topics.len - 1].partitions.len++;
-		one(s, at, l->may, &l->out[l->next]);
+		one(s, at, l->replica, l->may, &l->out[l->next]);
 	}
 	c->exempt = l->replica && s->count == 0; /* followers never search by timestamp */
 	if (search_on(s)) {

@@ -3,12 +3,21 @@
 #include "protocol/gen/offset_for_leader_epoch.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
+#include "src/api/records/inherit.h"
 #include "src/api/steps.h"
 #include "src/core/replication/mirror.h"
 
 typedef struct kp_offset_for_leader_epoch_req_topics topic_in;
 typedef struct kp_offset_for_leader_epoch_req_topics_partitions part_in;
 typedef struct kp_offset_for_leader_epoch_res_topics_partitions part_out;
+
+struct lookup {
+	struct api_steps steps;
+	int32_t topic; /* the first that is not complete */
+	bool member;   /* of the cluster: it asks for what it copies */
+	bool may;      /* for that topic */
+	int64_t producer_bytes;
+};
 
 static void
 add_history(const struct core_partition *p, int32_t asked, part_out *o)
@@ -22,8 +31,9 @@ add_history(const struct core_partition *p, int32_t asked, part_out *o)
 }
 
 static void
-one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_in *in, part_out *o)
+one(struct lookup *l, bool broker, struct rk_str topic, const part_in *in, part_out *o)
 {
+	struct api_call *c = l->steps.call;
 	struct core_partition *p;
 	enum rk_err err =
 	    core_find(c->shared->core, false, (struct rk_uuid){{0}}, topic, in->partition, &p);
@@ -32,7 +42,7 @@ one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_i
 	o->leader_epoch = -1;
 	o->end_offset = -1;
 	o->history = -1;
-	if (!may)
+	if (!l->may)
 		err = RK_TOPIC_AUTHORIZATION_FAILED;
 	if (err == RK_OK)
 		err = broker ? core_check_epoch(p, in->current_leader_epoch)
@@ -41,15 +51,12 @@ one(struct api_call *c, bool broker, bool may, struct rk_str topic, const part_i
 		err = core_epoch_end(p, in->leader_epoch, &o->leader_epoch, &o->end_offset);
 	if (err == RK_OK && ((const struct kp_offset_for_leader_epoch_req *)c->req)->wants_history)
 		add_history(p, in->leader_epoch, o);
+	if (err == RK_OK && in->producers_below > 0)
+		err = api_may_do(c, ACCESS_READ, ACCESS_TOPIC, topic) /* as for DescribeProducers */
+		    ? api_export_producers(c, p->log, in->producers_below, &l->producer_bytes, &o->producers)
+		    : RK_TOPIC_AUTHORIZATION_FAILED;
 	o->error_code = rk_err_wire(err);
 }
-
-struct lookup {
-	struct api_steps steps;
-	int32_t topic; /* the first that is not complete */
-	bool member;   /* of the cluster: it asks for what it copies */
-	bool may;      /* for that topic */
-};
 
 static enum api_fate
 look_up_more(struct api_steps *s)
@@ -71,7 +78,7 @@ look_up_more(struct api_steps *s)
 		for (; o->partitions.at != NULL && o->partitions.len < t->partitions.len; o->partitions.len++) {
 			if (!api_steps_more(s))
 				return api_steps_pause(s);
-			one(c, c->head.version >= 3 && q->replica_id >= 0, l->may, t->topic, &t->partitions.at[o->partitions.len],
+			one(l, c->head.version >= 3 && q->replica_id >= 0, t->topic, &t->partitions.at[o->partitions.len],
 			    &o->partitions.at[o->partitions.len]);
 		}
 	}

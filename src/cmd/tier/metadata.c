@@ -72,7 +72,7 @@ static bool
 list_offset(struct cmd_tier *s, void *arg)
 {
 	struct shard_request *r = arg;
-	struct kp_list_offsets_req_topics_partitions partition = {(int32_t)r->shard, -1, r->offset};
+	struct kp_list_offsets_req_topics_partitions partition = {(int32_t)r->shard, -1, .timestamp = r->offset};
 	struct kp_list_offsets_req_topics topic = {rk_lit(ST_REMOTE_TOPIC), {&partition, 1}};
 	struct kp_list_offsets_req req = {.replica_id = -1, .topics = {&topic, 1}};
 	struct kp_list_offsets_res res;

@@ -190,7 +190,8 @@ list_offsets(struct connect_log *log, struct cmd_client *c, const int32_t *leade
 	topic.partitions.at = connect_alloc(&c->arena, (size_t)log->count, sizeof *topic.partitions.at);
 	for (int32_t i = 0; i < log->count; i++)
 		if (leaders[i] == node && (which == LATEST || log->partitions[i].position < 0))
-			topic.partitions.at[topic.partitions.len++] = (struct kp_list_offsets_req_topics_partitions){ i, -1, which };
+			topic.partitions.at[topic.partitions.len++] = (struct kp_list_offsets_req_topics_partitions){ i, -1,
+				.timestamp = which };
 	if (topic.partitions.len == 0)
 		return true;
 	if (!cmd_client_call(c, node, KP_LIST_OFFSETS, &req, &res))

@@ -250,6 +250,14 @@ ready(struct core_move *m, struct st_log *from)
 	return st_log_truncate(m->log, rk_min(st_log_end(m->log), st_log_end(from)));
 }
 
+static enum rk_err
+inherit_producers(struct core_move *m, struct st_log *from)
+{
+	bool begins = st_log_end(m->log) > 0 && st_log_start(m->log) == st_log_end(m->log);
+
+	return begins ? st_log_inherit_producers(m->log, st_log_producers(from)) : RK_OK;
+}
+
 /* The first batch may begin below the start: records were deleted from its middle. */
 static enum rk_err
 take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
@@ -265,7 +273,7 @@ take_in(struct core_move *m, struct st_log *from, struct rk_str batches)
 		err = st_log_truncate(m->log, kp_batch_base(at));
 	}
 	if (err == RK_OK)
-		err = st_log_inherit_producers(m->log, from);
+		err = inherit_producers(m, from);
 	if (err == RK_OK)
 		err = st_log_append_as_is(m->log, at, (uint32_t)batches.len, rk_now(core_of(m->p)->env));
 	if (err == RK_OK)
@@ -292,7 +300,7 @@ copy(struct core_move *m, struct st_log *from, int64_t *copied)
 	enum rk_err err = st_log_load(from, at, end, (uint32_t)rk_limit(MOVE_STEP_BYTES), &a, &batches);
 	if (err == RK_OK && batches.len > 0)
 		err = take_in(m, from, batches);
-	else if (err == RK_OK && (err = st_log_inherit_producers(m->log, from)) == RK_OK) /* compaction left nothing */
+	else if (err == RK_OK && (err = inherit_producers(m, from)) == RK_OK) /* compaction left nothing */
 		err = st_log_leap(m->log, end);
 	rk_limit_count(MOVE_STEP_BYTES, err == RK_OK && st_log_end(m->log) < end);
 	*copied = rk_max(batches.len, 1);
@@ -385,7 +393,7 @@ finish(struct core_move *m, struct st_log *old)
 		core_move_soon(p);
 		return copy_again(m, old);
 	}
-	enum rk_err err = st_log_inherit_producers(m->log, old);
+	enum rk_err err = inherit_producers(m, old);
 	if (err == RK_OK)
 		err = st_log_sync_now(m->log);
 	return err == RK_OK ? swap(m, old) : err;

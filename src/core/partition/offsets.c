@@ -11,6 +11,7 @@
 #include "storage/integrity/aside.h"
 #include "storage/integrity/stale.h"
 #include "storage/integrity/rebuild.h"
+#include "storage/log/retired.h"
 
 static void
 check_offsets(const struct core_partition *p)
@@ -273,10 +274,29 @@ core_rewind(struct core_partition *p, struct core_rewind r)
 		c->set_aside_bytes += (uint64_t)aside_bytes;
 	if (p->leads)
 		reset_leader(p);
+	else if (p->follow != NULL)
+		p->follow->lacks_producers = true;
 	core_dirty(p);
 	core_dirs_tick(c);
 	core_advance(p);
 	return err == RK_OK && p->broken ? RK_KAFKA_STORAGE_ERROR : err; /* a checkpoint may have failed the directory */
+}
+
+enum rk_err
+core_rewind_to_batch(struct core_partition *p, int64_t base)
+{
+	const struct st_producers *own = st_log_producers(p->log);
+	struct st_producers *kept = st_producers_new();
+
+	rk_assert(core_start(p) == core_end(p) && base < core_end(p));
+	if (own != NULL)
+		st_producers_inherit(kept, own, base);
+	enum rk_err err = core_rewind(p, (struct core_rewind){ .kind = p->leads ? CORE_RESTART : CORE_TRUNCATE,
+	    .offset = base, .quiet = true });
+	if (err == RK_OK)
+		err = st_log_inherit_producers(p->log, kept);
+	st_producers_free(kept);
+	return err;
 }
 
 bool

@@ -40,6 +40,8 @@ struct core_rewind {
  * must fetch anew. Creates the log if it was never written. After an error the log is a prefix of what it was, or
  * empty, or the partition is broken; a follower may then have lost its fetcher. Blocks on I/O. */
 rk_must_use enum rk_err core_rewind(struct core_partition *, struct core_rewind);
+/* core_rewind for an empty log that starts inside the next batch to copy. It keeps its producers. */
+rk_must_use enum rk_err core_rewind_to_batch(struct core_partition *, int64_t base);
 /* core_rewind for a log that has diverged, and may be tiered. These errors leave it unchanged. RK_NOT_AT_HAND: src/tier
  * prepares the change, so ask again. RK_NOT_FOUND: the store lacks the records before the offset. */
 rk_must_use enum rk_err core_rewind_tiered(struct core_partition *, struct core_rewind);

@@ -9,6 +9,7 @@
 #include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
 #include "src/meta/election/dispute.h"
+#include "storage/log/retired.h"
 #include "storage/log/order.h"
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, DISPUTE_PAUSE_MS = 500 };
@@ -160,6 +161,8 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 	f->provisional = r->uncompared.len > 0;
 	f->uncompared = core_among(r->uncompared.at, r->uncompared.len, self);
 	f->disputes = false;
+	/* A mirror's leader begins an epoch if it inherits producers after it has restarted its log. */
+	f->lacks_producers |= core_read_only(p) && f->told_epoch != p->leader_epoch;
 	bool was_electable = f->electable;
 	f->electable = core_among(r->isr.at, r->isr.len, self)
 	    || core_among(r->eligible_leader_replicas.at, r->eligible_leader_replicas.len, self);
@@ -449,19 +452,28 @@ raise_start(struct core_follow *f, int64_t start)
 bool
 core_follow_checks_start(struct core_follow *f)
 {
-	core_recopy_fetching(f->partition);
+	struct core_partition *p = f->partition;
+
+	core_recopy_fetching(p);
+	f->lacks_producers &= core_end(p) > 0 && core_start(p) == core_end(p);
+	if (f->lacks_producers) {
+		ask(f);
+		return true;
+	}
 	return !carry_out(f, decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DUE }));
 }
 
 void
-core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t offset)
+core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t offset, struct rk_str producers)
 {
 	struct core_partition *p = f->partition;
 	struct st_log *log;
 
 	rk_assert(f->state == CORE_ASKS);
-	if (err == RK_TOPIC_AUTHORIZATION_FAILED) /* a Kafka leader requires Describe for ListOffsets, but not for Fetch */
+	if (err == RK_TOPIC_AUTHORIZATION_FAILED) { /* a Kafka leader requires Describe for ListOffsets, but not for Fetch */
 		f->tail_epoch = p->leader_epoch;
+		f->lacks_producers = false;
+	}
 	if (err == RK_OK)
 		err = core_open(p, &log);
 	if (err != RK_OK || f->told_epoch != p->leader_epoch || offset < 0) {
@@ -472,12 +484,18 @@ core_follow_listed(struct core_follow *f, bool start, enum rk_err err, int64_t o
 		return; /* it came to ask only after the ends were */
 	struct core_reconcile_decision d = decide(f,
 	    (struct core_reconcile_event){ .kind = start ? CORE_LISTED_START : CORE_LISTED_END, .offset = offset });
-	if ((d.action == CORE_LOG_SKIP || d.action == CORE_LOG_TRUNCATE) && cut_enough(core_of(p))) {
+	if ((d.action == CORE_LOG_SKIP || d.action == CORE_LOG_TRUNCATE || producers.len > 0) && cut_enough(core_of(p))) {
 		pause_for(f, FIRST_PAUSE_MS);
 		return;
 	}
 	if (!carry_out(f, d))
 		return;
+	if (p->log != NULL && (err = st_log_import_producers(p->log, producers)) != RK_OK) {
+		f->lacks_producers = true;
+		core_follow_pause(f, err);
+		return;
+	}
+	f->lacks_producers &= !start;
 	f->tries = 0;
 	core_follow_start(f);
 }
@@ -583,7 +601,7 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 	enum rk_err err = core_log_for_write(p, &log);
 	int64_t before = err == RK_OK ? st_log_end(log) : 0;
 	if (kp_batch_base(at) < before) /* its start is raised again by what else the leader says */
-		err = core_rewind(p, (struct core_rewind){ .kind = CORE_TRUNCATE, .offset = kp_batch_base(at), .quiet = true });
+		err = core_rewind_to_batch(p, kp_batch_base(at));
 	if (err == RK_OK)
 		err = st_log_append_as_is(log, at, (uint32_t)n, rk_now(core_of(p)->env));
 	if (err != RK_OK) {

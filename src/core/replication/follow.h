@@ -42,6 +42,7 @@ struct core_follow {
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;
 	uint8_t tries;
 	bool in_session;
+	bool lacks_producers;       /* if the log is empty, it asks for the leader's before it fetches */
 	bool provisional;           /* the latest partition record has uncompared replicas (src/meta/election/dispute.h) */
 	bool uncompared;            /* this is one of them */
 	bool disputes;              /* it keeps committed records that the leader lacks, until the controller has decided */

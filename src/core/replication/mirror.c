@@ -88,6 +88,15 @@ core_mirror_restart(struct core_partition *p, int64_t offset)
 }
 
 enum rk_err
+core_mirror_restart_at_batch(struct core_partition *p, int64_t base)
+{
+	struct st_log *log;
+	enum rk_err err = open_for_write(p, &log);
+
+	return err != RK_OK ? err : core_rewind_to_batch(p, base);
+}
+
+enum rk_err
 core_mirror_discard(struct core_partition *p, int64_t offset)
 {
 	struct core_rewind rewind = { .kind = CORE_REBUILD, .offset = offset, .remote_start = offset };

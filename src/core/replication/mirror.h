@@ -19,6 +19,7 @@ rk_must_use enum rk_err core_mirror_append(struct core_partition *, const uint8_
 rk_must_use enum rk_err core_mirror_restart(struct core_partition *, int64_t offset);
 /* The same, but deletes them. */
 rk_must_use enum rk_err core_mirror_discard(struct core_partition *, int64_t offset);
+rk_must_use enum rk_err core_mirror_restart_at_batch(struct core_partition *, int64_t base); /* core_rewind_to_batch */
 /* Raises the log start, at most to the high watermark. */
 void core_mirror_raise_start(struct core_partition *, int64_t offset);
 bool core_mirror_expired(struct core_partition *); /* all its records are local, and older than retention.ms */

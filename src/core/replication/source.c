@@ -410,7 +410,9 @@ core_source_list(struct core_source *s, struct rk_arena *a, struct kp_list_offse
 		f->told_epoch = p->leader_epoch;
 		*o++ = (struct kp_list_offsets_req_topics_partitions){.partition_index = p->index,
 		    .current_leader_epoch = p->leader_epoch,
-		    .timestamp = s->listed ? -2 : -1};
+		    .timestamp = s->listed ? -2 : -1,
+		    .log_is_empty = s->listed && core_start(p) == core_end(p),
+		    .log_end = s->listed ? core_end(p) : 0};
 		t->partitions.len++;
 	}
 }
@@ -430,7 +432,7 @@ core_source_listed(struct core_source *s, enum rk_err err, const struct kp_list_
 			struct core_partition *p = core_partition(t, o->partition_index);
 			if (p == NULL || p->follow == NULL || p->follow->source != s || p->follow->state != CORE_ASKS)
 				continue;
-			core_follow_listed(p->follow, starts, rk_err_of_wire(o->error_code), o->offset);
+			core_follow_listed(p->follow, starts, rk_err_of_wire(o->error_code), o->offset, o->producers);
 		}
 	}
 	s->listed = s->listed && !rk_list_empty(&s->asking);

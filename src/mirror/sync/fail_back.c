@@ -110,7 +110,8 @@ ask_follower(struct sync_round *r, int32_t broker, struct rk_str name, int32_t i
 	q->replica_id = AS_DEBUGGER;
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != name.at)
 		SYNC_ADD(r, q->topics)->name = name;
-	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, -1, EARLIEST };
+	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, -1,
+		.timestamp = EARLIEST };
 }
 
 /* The source's leader may have missed a deletion. The next one would then have this cluster delete its history. */

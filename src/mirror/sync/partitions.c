@@ -69,7 +69,7 @@ ask_end(struct sync_round *r, struct sync_leadership to, struct rk_str name, int
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != name.at)
 		SYNC_ADD(r, q->topics)->name = name;
 	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions) = (struct kp_list_offsets_req_topics_partitions){ index, to.epoch,
-		query == SYNC_TIME ? at_ms : query == SYNC_START ? EARLIEST : LATEST };
+		.timestamp = query == SYNC_TIME ? at_ms : query == SYNC_START ? EARLIEST : LATEST };
 }
 
 static void
@@ -82,7 +82,7 @@ ask_epoch_end(struct sync_round *r, struct sync_leadership to, struct rk_str nam
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic.at != name.at)
 		SYNC_ADD(r, q->topics)->topic = name;
 	*SYNC_ADD(r, SYNC_LAST(q->topics).partitions)
-	    = (struct kp_offset_for_leader_epoch_req_topics_partitions){ index, to.epoch, epoch };
+	    = (struct kp_offset_for_leader_epoch_req_topics_partitions){ index, to.epoch, .leader_epoch = epoch };
 }
 
 void

@@ -159,7 +159,7 @@ list(struct turn *t, int32_t leader, int32_t epoch)
 {
 	struct cl_view *v = view_of(t->c, t->p);
 	struct kp_list_offsets_req q;
-	struct kp_list_offsets_req_topics_partitions p = { t->p->index, epoch, -1 };
+	struct kp_list_offsets_req_topics_partitions p = { t->p->index, epoch, .timestamp = -1 };
 	struct kp_list_offsets_req_topics topic = { .name = rk_str_of(t->p->topic->name), .partitions = { &p, 1 } };
 
 	kp_defaults(&kp_list_offsets_req_d, &q);

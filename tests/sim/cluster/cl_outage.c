@@ -107,7 +107,7 @@ ask_end(void *arg, bool lost)
 		return;
 	struct cl_topic *t = &cl->topic[sim_below(cl->sim, cl->plan.topics)];
 	struct cl_part *part = &t->part[sim_below(cl->sim, t->parts)];
-	struct kp_list_offsets_req_topics_partitions p = { part->index, -1, -1 };
+	struct kp_list_offsets_req_topics_partitions p = { part->index, -1, .timestamp = -1 };
 	struct kp_list_offsets_req_topics topic = { .name = rk_str_of(t->name), .partitions = { &p, 1 } };
 	struct kp_list_offsets_req q;
 

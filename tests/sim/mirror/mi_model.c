@@ -319,13 +319,12 @@ check_before_stop(const struct mi_log *l, const struct mi_batch *b)
 		mi_fail(l, "offset %" PRId64 " is written before the stop", b->base);
 }
 
-/* A log that begins after the first copy does not know its producer. */
 static void
 check_once(const struct mi_log *l, const struct mi_batch *b)
 {
 	const struct mi_batch *first = b->write->batch;
 
-	if (first != NULL && mi_has(l, first) && first->end > l->gap.start)
+	if (first != NULL && mi_has(l, first))
 		mi_fail(l, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
 }
 

@@ -116,7 +116,6 @@ observe_partition(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	bool was_read_only = l->read_only_at[n->id - 1];
 
 	l->led_by[n->id - 1] = p->leads && !p->truncating; /* such a leader serves nobody */
-	cl_gap_observe(&l->gap, n, p);
 	l->epoch_at[n->id - 1] = p->leader_epoch;
 	l->read_only_at[n->id - 1] = core_read_only(p);
 	if (p->log != NULL && p->log->hot != NULL && p->log->hot->producers != NULL) /* st_log_producers would load them */

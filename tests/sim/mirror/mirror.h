@@ -3,7 +3,6 @@
 #define SIM_MIRROR_H
 #include "protocol/gen/keys.h"
 #include "src/meta/mirror.h"
-#include "tests/sim/cluster/cl_gap.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { MI_SITES = 2, MI_TOPICS = 3, MI_PARTS = 5, MI_PRODUCERS = 4, MI_KEYS = 12, MI_TIMEOUT = 6 * SECOND };
@@ -92,7 +91,6 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int32_t epoch_at[CL_NODES];         /* the leader epoch in its metadata then */
 	bool unsynced;                      /* the latest leader has unsynced batches below high */
 	int64_t snapshot_end[CL_NODES];     /* the node may take the markers below it for replicated */
-	struct cl_gap gap;
 	int64_t replica_end[CL_NODES];  /* as last seen */
 	bool has_truncated[CL_NODES];
 	bool filled;            /* it has held a batch, and has not started over since */

@@ -171,8 +171,8 @@ look_up(struct ti_reader *r)
 
 	r->high = r->log->high[r->node - 1];
 	r->timestamp = ti_percent(25) ? MAX_TIMESTAMP : ms + ti_below(2);
-	struct kp_list_offsets_req_topics_partitions p[] = { { r->log->part->index, r->epoch, r->timestamp },
-		{ r->log->part->index ^ 1, -1, r->timestamp } }; /* the second lookup only competes with the first */
+	struct kp_list_offsets_req_topics_partitions p[] = { { r->log->part->index, r->epoch, .timestamp = r->timestamp },
+		{ r->log->part->index ^ 1, -1, .timestamp = r->timestamp } }; /* it only competes with the first */
 	struct kp_list_offsets_req_topics topic = { .name = rk_str_of(r->log->part->topic->name),
 		.partitions = { p, ti.cl->plan.parts > 1 ? 2 : 1 } };
 	struct kp_list_offsets_req q = { .replica_id = -1, .topics = { &topic, 1 }, .timeout_ms = 1500 };

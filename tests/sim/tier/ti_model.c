@@ -214,13 +214,12 @@ ti_segment_deleted(const struct ti_segment *s)
 
 /* --- the committed log changes */
 
-/* A log that begins after the first copy does not know its producer. */
 static void
 check_once(const struct ti_batch *b, uint64_t hash)
 {
 	const struct ti_batch *first = ti_table_find(&ti.batches, hash);
 
-	if (first != NULL && first != b && ti_on_path(first) && first->end > b->log->gap.start)
+	if (first != NULL && first != b && ti_on_path(first))
 		ti_fail(b->log, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
 }
 

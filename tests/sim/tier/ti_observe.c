@@ -265,8 +265,6 @@ ti_observe(struct cl_node *n)
 		for (uint32_t i = 0; i < topic->partitions && i < TI_PARTS; i++) {
 			struct core_partition *p = topic->partition[i];
 			struct ti_log *l = &ti.log[t][i];
-			if (p != NULL)
-				cl_gap_observe(&l->gap, n, p);
 			/* A leader may commit records and resign in one round. */
 			if (p != NULL && (p->leads || (l->high[n->id - 1] >= 0 && p->high > l->high[n->id - 1])))
 				observe_leader(l, n, p);

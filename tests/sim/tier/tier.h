@@ -4,7 +4,6 @@
 #include "protocol/gen/keys.h"
 #include "src/core/core.h"
 #include "storage/remote/remote.h"
-#include "tests/sim/cluster/cl_gap.h"
 #include "tests/sim/cluster/cluster.h"
 
 enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 24, TI_TIMEOUT = 6 * SECOND };
@@ -88,7 +87,6 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	struct ti_batch *newest; /* that any leader has appended */
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t written_epoch;  /* the highest of any batch; a leader that has just lost a disk is not seen at once */
-	struct cl_gap gap;
 	int64_t high[CL_NODES]; /* each leader's last high watermark that was seen; -1: the node does not lead */
 	int64_t deleted;        /* the highest offset of a DeleteRecords request */
 	int64_t highest_start;  /* of any leader */
