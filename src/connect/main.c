@@ -71,6 +71,9 @@ check_client_configs(struct connect_problems *problems)
 		for (uint32_t i = 0; i < rk_countof(own); i++)
 			if (connect_after_prefix(p->key, own[i]) != NULL)
 				connect_client_check(problems, p->key, p->key, p->value);
+		if (strcmp(p->key, "producer.ssl.crl.location") == 0
+		    || strcmp(p->key, "producer.enable.ssl.certificate.verification") == 0)
+			rk_say(RK_WARN, "%s has no effect on sources. They verify the brokers with the trust store alone.", p->key);
 	}
 }
 
@@ -205,14 +208,25 @@ read_topic(const struct connect_config *config, const char *key, struct connect_
 	return connect_table_sync(*table, CONNECT_ADMIN_TIMEOUT_MS, e);
 }
 
+/* The check may run as another user than the worker. */
+static void
+read_offset_file(const char *path)
+{
+	struct connect_error e;
+
+	if (path != NULL && (worker.runtime.offsets = connect_table_copy_of_file(path, &e)) == NULL)
+		rk_say(RK_WARN, "The stored offsets were not checked: %s", e.text);
+}
+
 static bool
 read_stores(struct connect_list *names, struct connect_error *e)
 {
 	struct connect_config config = connect_settings_config(&settings, &arena);
-	const char *file = connect_config_text(&config, "offset.storage.file.filename");
 
-	if (!settings.is_distributed)
-		return file == NULL || (worker.runtime.offsets = connect_table_copy_of_file(file, e)) != NULL;
+	if (!settings.is_distributed) {
+		read_offset_file(connect_config_text(&config, "offset.storage.file.filename"));
+		return true;
+	}
 	if (!connect_config_has(&config, "bootstrap.servers") || !connect_config_has(&config, "config.storage.topic"))
 		return connect_fail(e, "bootstrap.servers or config.storage.topic is not set");
 	if (!read_topic(&config, "config.storage.topic", &worker.configs, e))
@@ -344,7 +358,6 @@ run(int argc, char **argv)
 int
 main(int argc, char **argv)
 {
-	connect_pg_hide_environment();
 	host_process_prepare();
 	host_process_exit(run(argc, argv));
 }

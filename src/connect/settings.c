@@ -47,6 +47,8 @@ const struct connect_key connect_worker_keys[] = {
 	{ "config.providers", CONNECT_KEY_LIST, "",
 	    .doc = "The names of the providers for placeholders such as ${file:PATH:KEY}." },
 	{ CONNECT_ALLOWED_PATHS, CONNECT_KEY_LIST, "", .doc = "The directories in which connector configs may name files." },
+	{ CONNECT_SHARED_LOGIN, CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "Whether connectors may use the worker's PostgreSQL password and client key, such as PGPASSWORD." },
 	{ "listeners", CONNECT_KEY_LIST, "http://127.0.0.1:8083", .doc = "The http and https addresses of the REST API." },
 	{ "rest.advertised.host.name", CONNECT_KEY_STRING, .doc = "The host in this worker's ID." },
 	{ "rest.advertised.port", CONNECT_KEY_INT, .doc = "The port in this worker's ID." },
@@ -230,13 +232,6 @@ unset_invalid(struct cmd_props *props, const struct connect_problems *p)
 	*props = valid;
 }
 
-static const char *
-get_variable(void *arg, const char *name)
-{
-	(void)arg;
-	return host_variables_get(name);
-}
-
 bool
 connect_settings_load(struct connect_settings *s, const char *path, const char *mode, struct connect_problems *p)
 {
@@ -244,7 +239,6 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 	char why[500];
 
 	*s = (struct connect_settings){ .arena = CONNECT_ARENA, .machine = *cmd_world() };
-	s->machine.variable = get_variable;
 	if (path == NULL ? !connect_environment_load(&raw, host_variables(), p)
 	    : !cmd_props_load(&raw, path, why, sizeof why)) {
 		if (path != NULL)

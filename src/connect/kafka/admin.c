@@ -85,6 +85,8 @@ connect_admin_run(struct connect_admin *a, connect_attempt_fn *attempt, void *ar
 		bool is_permanent = connect_is_permanent(a->client.err) && !a->client.issuer_is_down;
 		(is_permanent ? connect_fail : connect_retry)(e, "%s", a->client.why);
 		a->is_login_error = connect_is_login_error(&a->client);
+		a->is_unreachable =
+		    a->client.err == RK_BROKER_NOT_AVAILABLE || a->client.err == RK_REQUEST_TIMED_OUT || a->client.issuer_is_down;
 		connect_admin_disconnect(a);
 		if (!e->retriable || host_clock_ms() + backoff_ms > until_ms)
 			return false;

@@ -9,6 +9,7 @@ struct connect_admin {
 	struct cmd_client client;
 	bool is_open;
 	bool is_login_error; /* its last failure */
+	bool is_unreachable; /* likewise: a broker or the issuer of tokens did not respond */
 };
 
 /* Copies the client configs, which include bootstrap.servers. It connects on first use. */

@@ -212,6 +212,7 @@ static void
 configure(struct connect_sender *s, const struct cmd_props *props, struct rk_arena *a)
 {
 	const char *codec = cmd_props_get(props, "compression.type");
+	int64_t level = connect_props_number(props, "compression.level", -1);
 
 	if (codec == NULL)
 		codec = cmd_props_get(props, "compression.codec");
@@ -219,7 +220,7 @@ configure(struct connect_sender *s, const struct cmd_props *props, struct rk_are
 		if (strcasestr(codec, kp_codec_name(k)) != NULL)
 			s->codec = k;
 	s->level = (int)connect_props_number(props, connect_print(a, "compression.%s.level", kp_codec_name(s->codec)),
-	    INT_MIN);
+	    level < 0 ? INT_MIN : level);
 	if (s->codec == KP_GZIP)
 		s->level = rk_min(s->level, 9);
 	s->bootstrap = connect_copy(a, rk_str_of(cmd_props_get(props, "bootstrap.servers")));

@@ -1,6 +1,7 @@
 /* connection.c - see postgres.h. */
 #include "src/connect/postgres/postgres.h"
 
+#define NO_FILE "/nonexistent"
 enum { CONNECT_MS = 10000 };
 
 static int64_t
@@ -74,23 +75,23 @@ fail_to_connect(struct connect_pg *pg)
 	    || strstr(PQerrorMessage(pg->conn), "unexpected eof") != NULL;
 	if (!pg->error->retriable && connect_has_suffix(PQpass(pg->conn), " "))
 		connect_wrap(pg->error, "The password ends in a space, which may be a mistake");
+	if (PQconnectionNeedsPassword(pg->conn) || strstr(PQerrorMessage(pg->conn), NO_FILE) != NULL)
+		connect_fatal(pg->error,
+		    "%s. Give the connector a password or client key. The worker's own, such as PGPASSWORD, need the worker "
+		    "setting " CONNECT_SHARED_LOGIN "=true",
+		    pg->error->text);
 	return false;
 }
 
-/* A connector must not get the worker's login, server or settings. Hiding these would weaken its security. */
-static bool
-is_libpq_variable(const char *entry)
-{
-	static const char *const kept[] = { "PGSSLMODE=require", "PGSSLMODE=verify-", "PGREQUIRESSL=1", "PGSSLROOTCERT=",
-		"PGSSLCRL", "PGSSLMINPROTOCOLVERSION=", "PGCHANNELBINDING=require", "PGREQUIREAUTH=", NULL };
-
-	return connect_after_prefix(entry, "PG") != NULL && !has_code(entry, kept);
-}
-
 void
-connect_pg_hide_environment(void)
+connect_pg_isolate_login(struct connect_connector *c, struct cmd_props *to)
 {
-	host_variables_hide(is_libpq_variable);
+	struct connect_config worker = connect_settings_config(c->settings, &c->arena);
+
+	if (connect_config_true(&worker, CONNECT_SHARED_LOGIN))
+		return;
+	connect_props_default(to, "password", "");
+	connect_props_default(to, "sslkey", NO_FILE);
 }
 
 static void
@@ -104,20 +105,22 @@ static bool
 open_host(struct connect_pg *pg, const struct cmd_props *given, int64_t until_ms)
 {
 	/* A connector must not log in with the files of the worker's user. */
-	static const char *const defaults[][2] = { { "passfile", "/nonexistent" }, { "sslcert", "/nonexistent" },
+	static const char *const defaults[][2] = { { "passfile", NO_FILE }, { "sslcert", NO_FILE },
 		{ "gssencmode", "disable" }, { "client_encoding", "UTF8" }, { "fallback_application_name", "rookery-connect" },
 		{ "keepalives_idle", "30" }, { "keepalives_interval", "10" }, { "keepalives_count", "3" },
-		{ "tcp_user_timeout", "60000" }, { "sslkey", "/nonexistent" } };
-	const char *keys[64] = { NULL }, *values[64] = { NULL };
-	uint32_t count = 0;
+		{ "tcp_user_timeout", "60000" } };
+	/* libpq ignores an empty value, except in a connection string. It expands only the first dbname as such a string. */
+	bool has_password = cmd_props_get(given, "password") != NULL;
+	const char *keys[64] = { "dbname" }, *values[64] = { has_password ? "password=''" : NULL };
+	uint32_t count = 1;
 
-	rk_assert(given->count + rk_countof(defaults) < rk_countof(keys));
+	rk_assert(count + given->count + rk_countof(defaults) < rk_countof(keys));
 	for (uint32_t i = 0; i < rk_countof(defaults) + given->count; i++, count++) {
 		keys[count] = i < rk_countof(defaults) ? defaults[i][0] : given->at[i - rk_countof(defaults)].key;
 		values[count] = i < rk_countof(defaults) ? defaults[i][1] : given->at[i - rk_countof(defaults)].value;
 	}
 	connect_pg_close(pg);
-	pg->conn = PQconnectStartParams(keys, values, 0);
+	pg->conn = PQconnectStartParams(keys, values, has_password);
 	rk_assert(pg->conn != NULL);
 	PQsetNoticeProcessor(pg->conn, on_notice, NULL);
 	for (PostgresPollingStatusType s = PGRES_POLLING_WRITING; s != PGRES_POLLING_OK; s = PQconnectPoll(pg->conn)) {

@@ -280,7 +280,7 @@ decode_tuple(struct connect_pg_source *src, const struct connect_pg_table *t, st
 	if (tuple.values == NULL)
 		return true;
 	if (tuple.count != t->count)
-		return connect_fail(src->error, "A row of %s.%s has %u columns instead of %u", t->schema.at, t->name.at,
+		return connect_fatal(src->error, "A row of %s.%s has %u columns instead of %u", t->schema.at, t->name.at,
 		    tuple.count, t->count);
 	out->row = connect_struct(a, t->row);
 	out->key = t->key == NULL ? CONNECT_NULL_VALUE : connect_struct(a, t->key);
@@ -385,7 +385,7 @@ has_old_key(const struct connect_pg_table *t, const struct connect_pg_message *m
 static bool
 skip_bad_row(struct connect_pg_source *src)
 {
-	if (!src->options.skips_bad_rows)
+	if (!src->options.skips_bad_rows || src->error->retriable || src->error->is_fatal)
 		return false;
 	connect_session_count(src->session, CONNECT_METRIC_FAILED);
 	connect_session_count(src->session, CONNECT_METRIC_SKIPPED);

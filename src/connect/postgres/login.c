@@ -30,9 +30,26 @@ value_of(struct connect_connector *c, const char *name)
 	return connect_copy(&c->arena, rk_str_trim(rk_str_of(cmd_props_get(&c->props, key_of(c, name)))));
 }
 
-static void
-read_tls(struct cmd_props *to, struct connect_connector *c)
+/* In the config, or where libpq looks by default. */
+static bool
+has_root_certificate(const struct cmd_props *parameters, struct connect_connector *c)
 {
+	const struct conf_world *machine = &c->settings->machine;
+	const char *home = machine->variable(machine->arg, "HOME") ?: "";
+
+	if (cmd_props_get(parameters, "sslrootcert") != NULL || machine->variable(machine->arg, "PGSSLROOTCERT") != NULL)
+		return true;
+	int fd = host_path_open_reading(connect_print(&c->arena, "%s/.postgresql/root.crt", home));
+	if (fd < 0)
+		return errno == ELOOP; /* it is a link */
+	host_fd_close(fd);
+	return true;
+}
+
+static void
+read_tls(struct connect_pg_options *o, struct connect_connector *c)
+{
+	struct cmd_props *to = &o->connection;
 	const char *ssl = value_of(c, "ssl"), *gss = value_of(c, "gssEncMode");
 	bool trusts_all = connect_config_is(&c->config, "database.sslfactory", "org.postgresql.ssl.NonValidatingFactory");
 
@@ -40,8 +57,10 @@ read_tls(struct cmd_props *to, struct connect_connector *c)
 	    && !connect_config_is(&c->config, "database.sslfactory", "org.postgresql.ssl.LibPQFactory"))
 		connect_config_invalid(&c->config, &c->problems, "database.sslfactory",
 		    "It is not supported by rookery. Use database.sslrootcert");
-	if (ssl != NULL && (*ssl == '\0' || strcasecmp(ssl, "true") == 0))
-		connect_props_default(to, "sslmode", trusts_all ? "require" : "verify-full");
+	if (ssl != NULL && (*ssl == '\0' || strcasecmp(ssl, "true") == 0) && cmd_props_get(to, "sslmode") == NULL) {
+		o->lacks_root = !trusts_all && !has_root_certificate(to, c);
+		cmd_props_set(to, "sslmode", trusts_all || o->lacks_root ? "require" : "verify-full");
+	}
 	connect_props_default(to, "sslmode", "prefer");
 	if (gss != NULL && strcasecmp(gss, "require") == 0)
 		connect_problem(&c->problems, key_of(c, "gssEncMode"), "gssEncMode=require is not supported by rookery. Use TLS.");
@@ -72,7 +91,9 @@ connect_pg_login_read(struct connect_pg_options *o, struct connect_connector *c)
 			cmd_props_set(to, properties[i].parameter,
 			    connect_has_suffix(key, "password") ? cmd_props_get(&c->props, key) : value);
 	}
-	read_tls(to, c);
+	connect_props_default(to, "port", "5432"); /* rather than PGPORT */
+	connect_pg_isolate_login(c, to);
+	read_tls(o, c);
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++) {
 		const char *name = connect_after_prefix(p->key, "driver.");
 		if (name != NULL && rk_str_trim(rk_str_of(p->value)).len > 0 && !is_property(name))

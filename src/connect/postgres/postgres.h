@@ -20,8 +20,6 @@ struct connect_pg {
 	uint32_t host_index; /* the host to try first: the last one that worked */
 };
 
-/* Keeps the worker's PG* variables from libpq. Call it before any thread is started. */
-void connect_pg_hide_environment(void);
 #define CONNECT_PG_TEXT_FORMS \
 	"SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex; " \
 	"SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on"
@@ -51,6 +49,8 @@ void connect_pg_put_name(struct connect_buffer *, const char *identifier); /* in
 void connect_pg_put_literal(struct connect_buffer *, struct rk_str);       /* E'...' */
 const char *connect_pg_name(struct rk_arena *, const char *identifier);
 
+/* Completes a connector's parameters, so that libpq takes no password or client key from the worker's environment. */
+void connect_pg_isolate_login(struct connect_connector *, struct cmd_props *);
 /* Sets a parameter that names a file, which must be in the worker's allowed paths. */
 void connect_pg_set_file(struct connect_connector *, struct cmd_props *, const char *parameter, const char *key,
     const char *path);

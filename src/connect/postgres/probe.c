@@ -214,6 +214,10 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 		if (connect_config_has(&p->connector->config, ignored[i]))
 			connect_probe_report(p, CONNECT_WARNING, ignored[i],
 			    "%s has no effect, as in Debezium 2 and later. Use schema.include.list or table.include.list.", ignored[i]);
+	if (src->options.lacks_root)
+		connect_probe_report(p, CONNECT_WARNING, "database.ssl",
+		    "The database's certificate is not verified. Set database.sslrootcert, or accept this with "
+		    "database.sslmode=require.");
 	if (!connect_config_is(&p->connector->config, "plugin.name", "pgoutput"))
 		connect_probe_report(p, CONNECT_WARNING, "plugin.name", "rookery uses pgoutput and a publication, not decoderbufs.");
 	for (uint32_t i = 0; i < s->count; i++)

@@ -196,10 +196,13 @@ fail(struct sink *k, const struct statement *st, const PGresult *r)
 	/* A sequence is exhausted, or the table lacks a partition. */
 	if (is_one_of(code, "2200H") || (is_one_of(code, "23514") && PQresultErrorField(r, PG_DIAG_CONSTRAINT_NAME) == NULL))
 		e->is_fatal = true;
-	if (is_one_of(code, DOUBTFUL_CODES)
+	bool may_be_valid = is_one_of(code, DOUBTFUL_CODES)
 	    || (is_one_of(code, "22P02")
-	        && (st->has_fraction || is_one_of(PQresultErrorField(r, PG_DIAG_SOURCE_FILE), "enum.c"))))
-		e->is_fatal = !k->target.options.has_dead_letters;
+	        && (st->has_fraction || is_one_of(PQresultErrorField(r, PG_DIAG_SOURCE_FILE), "enum.c")));
+	if (may_be_valid && !k->target.options.has_dead_letters)
+		return connect_fatal(e,
+		    "%s. The record may be valid, so errors.tolerance=all skips it only with errors.deadletterqueue.topic.name",
+		    e->text);
 	if (is_one_of(code, "23502") && column != NULL && strstr(st->sql, connect_pg_name(&k->arena, column)) == NULL)
 		return connect_fatal(e, "%s. The record has no such field, so the column needs a default", e->text);
 	if (is_one_of(code, "22007 22008 22009") && st->mistyped != NULL)

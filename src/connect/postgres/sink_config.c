@@ -180,6 +180,7 @@ connect_pg_sink_options_read(struct connect_pg_sink_options *o, struct connect_c
 		cmd_props_set(&o->connection, "password", cmd_props_get(&c->props, "connection.password"));
 	o->has_dead_letters = connect_config_has(&c->of_kind, "errors.deadletterqueue.topic.name");
 	read_url(o, c);
+	connect_pg_isolate_login(c, &o->connection);
 	(is_debezium ? read_debezium : read_confluent)(o, k);
 	if (cmd_props_get(&o->connection, "user") == NULL)
 		connect_config_invalid(k, &c->problems, user, "The connection needs a role");

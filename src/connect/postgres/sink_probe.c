@@ -1,7 +1,8 @@
 /* sink_probe.c - checks the sink's database, and the names, privileges and keys of its topics' tables.
  *
  * Java's worker accepts a sink whose database is not ready, and a topic may never get a record. Only --check therefore
- * fails for what an administrator can still create or grant. A task fails when it needs the table. */
+ * fails for what an administrator can still create or grant, and for tables only if the connector is new. A task
+ * fails when it needs the table. */
 #include "src/connect/postgres/sink.h"
 
 enum fact { EXISTS, CAN_INSERT, CAN_UPDATE, CAN_SELECT, CAN_DELETE, CAN_TRUNCATE, IS_OWNER, IS_FILTERED, HAS_KEY,
@@ -72,13 +73,13 @@ check_existing(const struct connect_pg_target *t, struct connect_probe *p, const
 
 	for (uint32_t i = 0; i < rk_countof(privileges); i++)
 		if (privileges[i].is_needed && !holds(r, privileges[i].fact))
-			connect_probe_report(p, CONNECT_MISSING, user, "The role needs the %s privilege on the table %s",
+			connect_probe_report(p, connect_probe_if_unused(p), user, "The role needs the %s privilege on the table %s",
 			    privileges[i].name, table);
 	if (!PQgetisnull(r, 0, MISSING_KEY) && !o->evolves)
-		connect_probe_report(p, CONNECT_MISSING, format_key(t), "The table %s lacks the key column %s", table,
+		connect_probe_report(p, connect_probe_if_unused(p), format_key(t), "The table %s lacks the key column %s", table,
 		    PQgetvalue(r, 0, MISSING_KEY));
 	else if (o->mode == CONNECT_PG_UPSERT && !holds(r, HAS_KEY))
-		connect_probe_report(p, CONNECT_MISSING, "insert.mode",
+		connect_probe_report(p, connect_probe_if_unused(p), "insert.mode",
 		    "For upserts, the table %s needs a primary key or unique index on the key's columns that is not deferrable",
 		    table);
 	if (o->evolves && !holds(r, IS_OWNER))
@@ -103,9 +104,9 @@ check_table(struct connect_pg_target *t, struct connect_probe *p, const struct c
 	if (holds(r, EXISTS))
 		check_existing(t, p, row->table, r);
 	else if (!t->options.creates)
-		connect_probe_report(p, CONNECT_MISSING, format_key(t), CONNECT_PG_NO_TABLE(row->table, t->options));
+		connect_probe_report(p, connect_probe_if_unused(p), format_key(t), CONNECT_PG_NO_TABLE(row->table, t->options));
 	else if (!holds(r, CAN_CREATE))
-		connect_probe_report(p, CONNECT_MISSING, format_key(t),
+		connect_probe_report(p, connect_probe_if_unused(p), format_key(t),
 		    "Cannot create the table %s: its schema does not exist, or the role lacks the CREATE privilege on it",
 		    row->table);
 	PQclear(r);
@@ -168,7 +169,7 @@ connect_pg_target_check(struct connect_pg_target *t, struct connect_probe *p)
 		good = check_table(t, p, &rows[i]);
 		if (good || t->pg.error->retriable)
 			continue;
-		connect_probe_report(p, CONNECT_MISSING, format_key(t), "Cannot check the table %s: %s", rows[i].table,
+		connect_probe_report(p, connect_probe_if_unused(p), format_key(t), "Cannot check the table %s: %s", rows[i].table,
 		    t->pg.error->text);
 		connect_pg_roll_back(&t->pg);
 		good = connect_pg_target_begin(t, "");

@@ -152,6 +152,24 @@ update_lag(struct connect_pg_source *src)
 		    rk_max((int64_t)(src->wal_end_lsn - src->confirmed_lsn), 0));
 }
 
+/* It keeps no connection, runs none of the user's statements, and does not repeat a rejected login. */
+static int64_t
+measure_slot(struct connect_connector *c, int64_t *bytes)
+{
+	struct connect_error e = { 0 };
+	struct connect_pg_source src = { .error = &e, .arena = &c->arena };
+	struct connect_pg_slot slot;
+
+	connect_pg_options_read(&src.options, c);
+	src.options.initial_statements = "";
+	bool good = src.options.snapshot_mode != CONNECT_PG_INITIAL_ONLY && connect_pg_slot_read(&src, &slot);
+	if (good && slot.exists)
+		*bytes = rk_max((int64_t)(slot.wal_end_lsn - slot.confirmed_lsn), 0);
+	connect_pg_close(&src.catalog);
+	cmd_props_free(&src.options.connection);
+	return good || e.retriable ? host_clock_ms() + rk_max(src.options.status_ms, CHECK_DELAY_MIN_MS) : INT64_MAX;
+}
+
 /* Errors are left to the next poll, which notices a lost connection too. */
 static void
 keep_alive(struct connect_session *s)
@@ -303,6 +321,7 @@ static const struct connect_connector_ops ops = {
 	.can_commit = can_commit,
 	.committed = committed,
 	.keep_alive = keep_alive,
+	.measure_slot = measure_slot,
 	.check_offset = check_offset,
 };
 

@@ -28,6 +28,7 @@ struct connect_pg_identity {
 
 struct connect_pg_options {
 	struct cmd_props connection; /* libpq's parameters */
+	bool lacks_root;             /* database.ssl asks to verify the server, but there is no root certificate */
 	const char *initial_statements;
 	struct connect_pg_identity *identities;
 	uint32_t identity_count;

@@ -140,6 +140,8 @@ put_task_metrics(struct connect_worker *w, struct connect_buffer *b)
 		rk_list_each(&w->slots, link) {
 			struct connect_slot *s = rk_of(link, struct connect_slot, link);
 			int64_t value = s->task == NULL ? -1 : s->task->metrics[i];
+			int64_t observed = i == CONNECT_METRIC_SLOT_LAG && s->observer != NULL ? s->observer->metrics[i] : -1;
+			value = observed < 0 ? value : observed;
 			if (value < 0)
 				continue;
 			put_series(b, metrics[i][0], s->connector, s->index);

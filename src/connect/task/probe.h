@@ -50,6 +50,12 @@ void connect_probe_report(struct connect_probe *, enum connect_finding, const ch
 void connect_probe_error(struct connect_probe *, const char *key, const struct connect_error *);
 /* For what a task cannot start without, but which may be added after a validation: a database or a right. */
 void connect_probe_need(struct connect_probe *, const char *key, const struct connect_error *);
+/* For a table, topic or right that only some records need. A connector that has run without it may never get those. */
+static inline enum connect_finding
+connect_probe_if_unused(const struct connect_probe *p)
+{
+	return p->previous == CONNECT_RAN_NOWHERE ? CONNECT_MISSING : CONNECT_WARNING;
+}
 
 /* --- probe_brokers.c. Its findings fail only --check: a task's client meets the same errors when it matters. */
 

@@ -78,8 +78,7 @@ connect_probe_brokers(struct connect_probe *p, const char *role)
 {
 	struct connect_connector *c = p->connector;
 	bool is_source = c->plugin->kind == CONNECT_SOURCE;
-	/* A source that runs without one of its topics may never have a record for it. */
-	enum connect_finding finding = is_source && p->previous != CONNECT_RAN_NOWHERE ? CONNECT_WARNING : CONNECT_MISSING;
+	enum connect_finding finding = is_source ? connect_probe_if_unused(p) : CONNECT_MISSING;
 	struct inquiry q = { .connector = c };
 	struct connect_admin admin;
 	struct connect_error e;
@@ -90,7 +89,9 @@ connect_probe_brokers(struct connect_probe *p, const char *role)
 		q.topics = is_source ? p->topics : connect_config_list(&c->of_kind, "topics");
 	connect_connector_admin(c, role, &admin);
 	bool good = connect_admin_run(&admin, inquire, &q, 0, &e);
-	if (!good)
+	if (!good && admin.is_unreachable && p->is_take_over)
+		connect_probe_report(p, CONNECT_WARNING, "name", "The %s's login and topics were not checked: %s", role, e.text);
+	else if (!good)
 		connect_probe_report(p, CONNECT_MISSING, "name", "The connector's %s cannot use the brokers: %s", role, e.text);
 	for (int32_t i = 0, count = 0; good && i < q.metadata.topics.len && count < REPORTED_MAX; i++) {
 		const struct kp_metadata_res_topics *t = &q.metadata.topics.at[i];

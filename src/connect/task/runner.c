@@ -130,9 +130,30 @@ run(void *arg)
 	drop_reference(t);
 }
 
-struct connect_task *
-connect_task_start(struct connect_runtime *runtime, const char *name, int32_t index, const struct cmd_props *props,
-    int64_t version)
+static void
+observe(void *arg)
+{
+	struct connect_task *t = arg;
+
+	for (int64_t next_ms = 0; !t->is_stopping;) {
+		struct connect_connector c;
+		int64_t bytes = -1;
+		if (host_clock_ms() < next_ms) {
+			host_fd_wait(&(struct host_watch){ t->wakeup, .in = true }, 1, next_ms);
+			continue;
+		}
+		next_ms = connect_connector_open(&c, t->runtime->settings, &t->props)
+		    ? ((const struct connect_connector_ops *)c.plugin->ops)->measure_slot(&c, &bytes)
+		    : INT64_MAX;
+		connect_connector_close(&c);
+		t->metrics[CONNECT_METRIC_SLOT_LAG] = bytes;
+	}
+	drop_reference(t);
+}
+
+static struct connect_task *
+spawn(void (*body)(void *), struct connect_runtime *runtime, const char *name, int32_t index,
+    const struct cmd_props *props, int64_t version)
 {
 	static const char *const types[] = {
 #define METRIC(id, name, type, help) type,
@@ -153,12 +174,26 @@ connect_task_start(struct connect_runtime *runtime, const char *name, int32_t in
 	t->references = 2;
 	for (int i = 0; i < CONNECT_METRICS; i++)
 		t->metrics[i] = strcmp(types[i], "gauge") == 0 ? -1 : 0;
-	if ((t->wakeup = host_event_new()) < 0 || !host_thread_spawn("task", run, t)) {
+	if ((t->wakeup = host_event_new()) < 0 || !host_thread_spawn("task", body, t)) {
 		connect_fail(&t->error, "Cannot start the task's thread: %s", strerror(errno));
 		t->state = CONNECT_TASK_FAILED;
 		t->references = 1;
 	}
 	return t;
+}
+
+struct connect_task *
+connect_task_start(struct connect_runtime *runtime, const char *name, int32_t index, const struct cmd_props *props,
+    int64_t version)
+{
+	return spawn(run, runtime, name, index, props, version);
+}
+
+struct connect_task *
+connect_task_observe(struct connect_runtime *runtime, const char *name, int32_t index, const struct cmd_props *props,
+    int64_t version)
+{
+	return spawn(observe, runtime, name, index, props, version);
 }
 
 void

@@ -45,6 +45,9 @@ struct connect_task {
 
 struct connect_task *connect_task_start(struct connect_runtime *, const char *name, int32_t index,
     const struct cmd_props *, int64_t version);
+/* A task that only measures the slot's lag, until it is released. The plugin must have measure_slot. */
+struct connect_task *connect_task_observe(struct connect_runtime *, const char *name, int32_t index,
+    const struct cmd_props *, int64_t version);
 void connect_task_stop(struct connect_task *); /* asks it to commit and end; does not wait */
 /* The last two states are final. The error is that of RETRYING or FAILED; it may be NULL. */
 enum connect_task_state connect_task_state(struct connect_task *, struct connect_error *);

@@ -115,6 +115,9 @@ struct connect_connector_ops {
 	bool (*committed)(struct connect_session *);
 	/* Optional. Called several times a second while the task waits for Kafka. */
 	void (*keep_alive)(struct connect_session *);
+	/* Optional. Measures the slot of a paused or failed task; *bytes stays -1 if it cannot. Returns when to call it
+	 * again, or INT64_MAX. */
+	int64_t (*measure_slot)(struct connect_connector *, int64_t *bytes);
 	/* Optional. Validates an offset that a user sets; the offset is NULL for a reset. */
 	bool (*check_offset)(struct connect_connector *, const struct rk_json *partition, const struct rk_json *offset,
 	    struct connect_error *);

@@ -89,6 +89,23 @@ retire_task(struct connect_herder *h, struct connect_slot *s, const struct conne
 	s->abandon_ms = 0;
 }
 
+/* A replication slot grows while no task reads it. c is NULL if this worker gives the task up. */
+static void
+update_observer(struct connect_herder *h, struct connect_slot *s, const struct connect_known *c)
+{
+	const struct connect_connector_ops *ops = c == NULL || c->plugin == NULL ? NULL : c->plugin->ops;
+	bool is_wanted = ops != NULL && ops->measure_slot != NULL
+	    && (s->task == NULL ? c->stored.target == CONNECT_PAUSED
+	                        : connect_task_state(s->task, NULL) == CONNECT_TASK_FAILED);
+
+	if (s->observer != NULL && (!is_wanted || s->observer->version != c->stored.version)) {
+		connect_task_release(s->observer);
+		s->observer = NULL;
+	}
+	if (s->observer == NULL && is_wanted)
+		s->observer = connect_task_observe(&h->worker->runtime, s->connector, s->index, &c->stored.props, c->stored.version);
+}
+
 static void
 run_slot(struct connect_herder *h, struct connect_slot *s, const struct connect_known *c)
 {
@@ -98,6 +115,7 @@ run_slot(struct connect_herder *h, struct connect_slot *s, const struct connect_
 		s->seen_position = h->position;
 		s->task = connect_task_start(&h->worker->runtime, s->connector, s->index, &c->stored.props, c->stored.version);
 	}
+	update_observer(h, s, c);
 	if (s->task == NULL) {
 		connect_herder_add_status(h, c, s->index, c->stored.target == CONNECT_PAUSED ? "PAUSED" : "UNASSIGNED", NULL);
 	} else if (s->abandon_ms == 0) {
@@ -118,6 +136,7 @@ remove_slot(struct connect_herder *h, struct connect_slot *s, bool has_lease)
 		connect_herder_add_status(h, c, s->index, "UNASSIGNED", NULL);
 	else if (has_lease)
 		connect_entries_add(&h->statuses, &h->arena, connect_status_key(&h->arena, s->connector, s->index), NULL);
+	update_observer(h, s, NULL);
 	rk_list_del(&s->link);
 	rk_mem_put(s->connector);
 	rk_mem_put(s->id);

@@ -12,6 +12,7 @@ struct connect_slot {
 	char *connector, *id;
 	int32_t index;
 	struct connect_task *task; /* NULL: it is paused, or waits for its start */
+	struct connect_task *observer; /* while a PostgreSQL source is paused or failed; otherwise NULL */
 	int64_t seen_position;     /* restart requests before this offset of the config topic were handled */
 	int64_t abandon_ms;        /* 0: it was not asked to stop */
 };

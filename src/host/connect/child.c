@@ -1,42 +1,8 @@
-/* child.c - the processes of subprocess connectors, and the environment that they inherit; see system.h. */
+/* child.c - the processes of subprocess connectors; see system.h. */
 #include <signal.h>
 #include <spawn.h>
 #include <sys/wait.h>
-#include "base/mem.h"
 #include "src/host/connect/system.h"
-
-static char **original; /* the environment before any variable was hidden */
-
-char **
-host_variables(void)
-{
-	return original != NULL ? original : environ;
-}
-
-void
-host_variables_hide(bool (*is_hidden)(const char *entry))
-{
-	size_t count = 0, kept = 0;
-
-	while (environ[count] != NULL)
-		count++;
-	original = memcpy(rk_mem_get((count + 1) * sizeof *original), environ, (count + 1) * sizeof *original);
-	for (size_t i = 0; i < count; i++)
-		if (!is_hidden(original[i]))
-			environ[kept++] = original[i];
-	environ[kept] = NULL;
-}
-
-const char *
-host_variables_get(const char *name)
-{
-	size_t len = strlen(name);
-
-	for (char **entry = host_variables(); *entry != NULL; entry++)
-		if (strncmp(*entry, name, len) == 0 && (*entry)[len] == '=')
-			return *entry + len + 1;
-	return NULL;
-}
 
 /* Returns 0 or an error number. */
 static int
@@ -57,7 +23,7 @@ spawn(int *pid, const int streams[3], const char *const *argv, const char *direc
 		posix_spawn_file_actions_adddup2(&actions, streams[i], i);
 	posix_spawn_file_actions_addclosefrom_np(&actions, 3);
 	posix_spawn_file_actions_addchdir_np(&actions, directory);
-	int error = posix_spawnp(pid, argv[0], &actions, &attributes, (char *const *)argv, host_variables());
+	int error = posix_spawnp(pid, argv[0], &actions, &attributes, (char *const *)argv, environ);
 	posix_spawn_file_actions_destroy(&actions);
 	posix_spawnattr_destroy(&attributes);
 	return error;

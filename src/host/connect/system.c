@@ -47,6 +47,12 @@ host_process_ready(void)
 	host_notify("READY=1");
 }
 
+char **
+host_variables(void)
+{
+	return environ;
+}
+
 const char *
 host_machine_name(struct rk_arena *a)
 {

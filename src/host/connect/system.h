@@ -10,11 +10,7 @@
 void host_process_prepare(void);
 void host_process_exit(int status) __attribute__((noreturn)); /* without waiting for other threads */
 void host_process_ready(void);                                /* notifies systemd */
-/* Hides environment variables from libraries, by their NAME=VALUE. Call it once, before any thread is started. Child
- * processes and host_variables_get still get them. */
-void host_variables_hide(bool (*is_hidden)(const char *entry));
-const char *host_variables_get(const char *name); /* NULL: it is not set */
-char **host_variables(void); /* the environment, with the hidden variables */
+char **host_variables(void);                                  /* the environment */
 const char *host_machine_name(struct rk_arena *);
 
 int64_t host_clock_ms(void); /* monotonic; it includes the time that the machine was suspended */

@@ -1,5 +1,5 @@
-"""Gives a Java Connect worker and rookery's the same REST requests, converter inputs and transformations, and compares
-the results. doc/reference/connect-differences.md explains the deliberate differences."""
+"""Gives a Java Connect worker and rookery's the same REST requests, converter inputs, transformations and sink tables, and
+compares the results. doc/reference/connect-differences.md explains the deliberate differences."""
 import glob
 import json
 import os
@@ -12,8 +12,10 @@ import pytest
 
 import data_cases
 from cluster import INTEROP, libs
-from connect_lib import FILE_SINK, FILE_SOURCE, JSON, QUICK_GROUPS, STRING, Worker, read_topic
+from connect_lib import java_plugins  # noqa: F401
+from connect_lib import FILE_SINK, FILE_SOURCE, JSON, QUICK_GROUPS, STRING, Postgres, Worker, read_topic
 from raw import batch
+from sink_site import TOLERANT, struct
 from waiting import until
 
 
@@ -422,3 +424,64 @@ def test_data(file_jars, start_node, connect, check):
                 sources[case] |= converter_config(role, converter)
     results = run_both(node, file_jars, lambda worker, tag: data_scenario(worker, tag, sinks, sources), distributed=False)
     compare(check, *results, DATA_DIFFERENCES)
+
+
+# --- the PostgreSQL sink
+
+def row(a, key=1):
+    return struct(key and {"id": key}) + "\t" + struct({"a": a})
+
+
+LONG = "n" * 63
+# Topic: the type of the column a, the records, and the result from Debezium and from rookery. A result is the column's
+# values, or FAILED. All connectors have errors.tolerance=all, and those that end in _dead have a dead-letter topic.
+SINK_CASES = {
+    **{name + suffix: (column, record, "FAILED", ours) for suffix, ours in [("", "FAILED"), ("_dead", [])] for name, column, record in [
+        ("keyless", "int", row(1, None)), ("orphan", "int REFERENCES keyless", row(2)), ("longer", "varchar(1)", row("xy")),
+        ("wider", "smallint", row(1 << 20)), ("labels", "label", row("new"))]},
+    "known_label": ("label", row("old"), ["old"], ["old"]),
+    "fraction": ("int", row(({"type": "double"}, 1.75)), [2], "FAILED"),
+    "identities": ("int GENERATED ALWAYS AS IDENTITY", row(7), "FAILED", [7]),
+    "computed": ("int GENERATED ALWAYS AS (2 * id) STORED", row(7), "FAILED", [2]),
+    "unparsed": ("int", "\tgibberish\n" + row(1), [1], [1]),
+    LONG + "1": ("int", row(1), "FAILED", [1]),
+    LONG + "2": ("int", row(2), "FAILED", "FAILED"),
+}
+SLOW_CASE = {"slow": ("int CHECK (pg_sleep(a) IS NOT NULL)", row(3), "FAILED", [3])}
+
+
+def sink_result(worker, pg, tag, topic, count):
+    def has_failed():
+        return [t["state"] for t in worker.tasks(name)] == ["FAILED"]
+
+    name = f"{tag}-{topic}"
+    config = pg.sink(tag + "?stringtype=unspecified", topics=topic, flush_max_retries=0, connection_pool_min_size=1, connection_pool_acquire_increment=1,
+                     connection_username="hasty" if topic in SLOW_CASE else "postgres",
+                     **TOLERANT if topic.endswith("_dead") else {"errors_tolerance": "all"})
+    status, body = worker.call("PUT", f"/connectors/{name}/config", config)
+    if status == 400 and "63 bytes" in body["message"]:
+        return "FAILED"
+    assert until(lambda: has_failed() or [o["offset"]["kafka_offset"] for o in worker.offsets(name)] == [count]), (name, body)
+    result = "FAILED" if has_failed() else [r["a"] for r in pg.rows(topic, tag)]
+    print("#", name, result, re.findall(r"Caused by: (.*)", worker.tasks(name)[0].get("trace", ""))[-1:])
+    worker.call("DELETE", f"/connectors/{name}")
+    return result
+
+
+def test_sink(java_plugins, start_node, port, check):  # noqa: F811
+    start_node(*QUICK_GROUPS)
+    pg, broker, cases = Postgres(port + 5), f"127.0.0.1:{port}", SINK_CASES
+    if int(pg.sql("SHOW server_version_num")) >= 170000:
+        pg.sql("CREATE ROLE hasty LOGIN SUPERUSER; ALTER ROLE hasty SET transaction_timeout = '2s'")
+        cases = cases | SLOW_CASE
+    for topic, case in cases.items():
+        subprocess.run(["kcat", "-b", broker, "-PZ", "-K", "\t", "-t", topic], input=case[1], text=True, check=True)
+    for i, (tag, java) in enumerate(zip(TAGS, (java_plugins, None))):
+        pg.sql("CREATE DATABASE " + tag)
+        pg.sql("CREATE TYPE label AS ENUM ('old');" + "".join(
+            f"CREATE TABLE IF NOT EXISTS {topic} (id int PRIMARY KEY, a {case[0]});" for topic, case in cases.items()), tag)
+        worker = Worker(broker, port + 2 + i, None, java, {"offset.flush.interval.ms": 200}).start()
+        for topic, case in cases.items():
+            check.equal(f"{tag}: {topic}", sink_result(worker, pg, tag, topic, len(case[1].splitlines())), case[2 + i])
+        check.equal(f"{tag}: whether a skip is logged", "VALUE_CONVERTER" in worker.output(), not java)
+        worker.stop()

@@ -319,6 +319,11 @@ def test_tls(start_node, port, check):
     source = pg.source("db", database_user="client") | {"database." + key: value for key, value in tls.items()}
     status, body = worker.call("PUT", "/connectors/in/config", source | {"database.sslrootcert": "client.crt"})
     check("an untrusted server is refused", status == 400 and "certificate verify failed" in body["message"], body)
+    short = {key: value for key, value in source.items() if key != "database.sslmode"} | {"database.ssl": "true"}
+    for key, value, text in ("sslrootcert", "client.crt", "certificate verify failed"), ("sslkey", "", "rookery.postgres.shared.login"):
+        check(f"database.ssl with a wrong {key}", text in str(worker.call("PUT", "/connectors/in/config", short | {"database." + key: value})))
+    worker.create("in", short | {"database.sslrootcert": ""})
+    check("without a root certificate, it runs and warns", until(pg.streams) and "is not verified" in worker.output())
     worker.create("in", source)
     sink = pg.sink("copy", topics="db.public.t", connection_username="client")
     worker.create("out", sink | {"connection.url": sink["connection.url"] + "?" + urllib.parse.urlencode(tls)})

@@ -15,16 +15,17 @@ from cluster import ROOKERY
 from connect_lib import FILE_SOURCE, QUICK_GROUPS, STRING, Postgres, Worker, end_offset, read_topic
 from waiting import until
 
-PRODUCE, END_TXN = 0, 26
+PRODUCE, METADATA, END_TXN = 0, 3, 26
 
 
 class Relay:
     """Stands before a node. fault(key) chooses what happens to each request of a source's producer: None, "request" or "response"
-    to lose that, or "late" to close the connection and deliver the request after the next Produce."""
+    to lose that, "stale" to repeat the first response to the same request, or "late" to close the connection
+    and deliver the request after the next Produce."""
 
     def __init__(self, port, target, fault=lambda key: None):
         self.server, self.target, self.fault = socket.create_server(("127.0.0.1", port)), target, fault
-        self.seen, self.late = collections.Counter(), []
+        self.seen, self.late, self.first = collections.Counter(), [], {}
         self.configs = (f"advertised.listeners=PLAINTEXT://127.0.0.1:{port}", *QUICK_GROUPS)
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -62,6 +63,9 @@ class Relay:
                     self.frame(node)
                 if fault == "response":
                     return
+                if fault == "stale":
+                    old = self.first.setdefault(request[12:], response)
+                    response = old[:4] + response[4:8] + old[8:]
                 client.sendall(response)
 
 
@@ -125,6 +129,19 @@ def test_lost_and_late_requests(start_node, port, check, exactly_once, seed=1):
             lines += append(len(lines), 200)
             assert until(lambda: values(broker)[-1:] == lines[-1:]), worker.output()[-2000:]
         check("every record is stored once, in order", values(broker) == lines)
+        check("the task has not restarted", "restarts in" not in worker.output())
+
+
+def test_stale_broker(start_node, port, check):
+    """The only bootstrap address keeps responding, but never learns of the topic."""
+    start_node(*QUICK_GROUPS, "auto.create.topics.enable=false")
+    broker, lines = f"127.0.0.1:{port}", append(0, 10)
+    with Relay(port + 4, port, lambda key: "stale" if key == METADATA else None) as relay:
+        worker = Worker(broker, port + 2, configs={"producer.bootstrap.servers": f"127.0.0.1:{port + 4}"}).start()
+        worker.create("in", file_source())
+        assert until(lambda: any(b"\2t" in request for request in list(relay.first)))
+        create_topic(broker, "t")
+        check("the producer asks another broker", until(lambda: values(broker) == lines), worker.tasks("in"))
         check("the task has not restarted", "restarts in" not in worker.output())
 
 

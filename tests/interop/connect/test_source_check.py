@@ -130,6 +130,9 @@ def test_brokers(start_node, port, check):
         check(who + " warns", who + ": Cannot use the topic db.public.t" in site.worker.output())
     site.pg.sql("CREATE TABLE later (id int PRIMARY KEY); TRUNCATE later")
     check("also after a schema change", until(lambda: "Cannot use the topic db.public.later" in site.worker.output()))
+    site.node.kill()
+    site.worker = Worker(site.broker, site.worker.port, group=None)
+    finds(check, "a standalone worker without brokers", site.check(creating), 0, "login and topics were not checked")
 
 
 def test_unmatched_names(site, check):
@@ -262,6 +265,13 @@ def test_login(site, check, monkeypatch):
         for name, value in variables.items():
             monkeypatch.setenv(name, value)
         finds(check, f"{list(variables)} give no login", site.check(config), 1, "no password supplied")
-    monkeypatch.setenv("PGOPTIONS", "-c invalid=1")
+    sink = site.pg.sink("postgres", topics="t", connection_username="admin", connection_password="")
+    for each in config, sink:
+        finds(check, "the error names the setting", site.check(each), 1, "rookery.postgres.shared.login=true")
+    for shared in "true", "false":
+        site.worker.configs["rookery.postgres.shared.login"] = shared
+        check.equal("the setting is " + shared, [site.check(each)[0] for each in (config, sink)], [int(shared == "false")] * 2)
+        finds(check, "a database's name is no connection string",
+              site.check(site.pg.source("db", database_password="", database_dbname="dbname=postgres")), 1, '"dbname=postgres" does not exist')
     site.worker.configs |= {"config.providers": "env", "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider"}
     finds(check, "a config provider still has them", site.check(config | {"database.password": "${env:PGPASSWORD}"}), 0, "1 of 1")

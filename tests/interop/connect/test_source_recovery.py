@@ -218,3 +218,28 @@ def test_alert_metrics(site, check):  # noqa: F811
         site.worker.call("PUT", "/connectors/in/" + verb)
         assert until(lambda: f'connector_state{{connector="in",state="{state}"}} 1' in site.worker.call("GET", "/metrics")[1])
         check(f"a {state} source has its class", f'connector_info{{connector="in",class="{POSTGRES_SOURCE}"}} 1' in site.worker.call("GET", "/metrics")[1])
+
+
+def test_unread_slot(site, check):  # noqa: F811
+    def lag():
+        return sum(map(int, re.findall(r"slot_lag_bytes{.*} (\d+)", site.worker.call("GET", "/metrics")[1])))
+
+    def grows():
+        before = lag()
+        site.pg.sql("SELECT pg_logical_emit_message(true, 'p', repeat('x', 600000))")
+        return until(lambda: lag() > before + 300000)
+
+    site.stream(status_update_interval_ms=100)
+    site.worker.call("PUT", "/connectors/in/pause")
+    site.worker.await_state("in", "PAUSED")
+    check("a paused task measures its slot", grows())
+    site.pg.crash()
+    site.pg.start()
+    check("also after an outage", until(lag) and grows())
+    site.worker.call("PUT", "/connectors/in/resume")
+    check("the lag falls when it resumes", until(site.pg.streams) and until(lambda: lag() < 300000))
+    site.pg.sql("DROP PUBLICATION dbz_publication; INSERT INTO t VALUES (2)")
+    site.worker.await_state("in", "FAILED")
+    check("a failed task measures it too", grows())
+    site.worker.call("DELETE", "/connectors/in")
+    check("until it is deleted", until(lambda: lag() == 0) and site.worker.stop() == 0)
