@@ -49,7 +49,9 @@ static const struct cmd_opt opts[] = {
 	"Print the effective configuration, with secrets hidden, and exit. Without a properties file, print a sample "
 	"server.properties with the default and description of every key."},
     {"daemon", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"Run in the background and log to $LOG_DIR/rookery-server.out. LOG_DIR defaults to the current directory."},
+	"Run in the background and log to $LOG_DIR/rookery-server.out. LOG_DIR defaults to the current directory. "
+	"Exits with 1 if the node fails to start. Exits with 0 when it is ready, has been listening for 1 s, or has run "
+	"for 5 s, so it waits for neither a quorum nor a long recovery."},
     {"log-level", CMD_TEXT, 0, 0, 0, "level", "info",
 	"Level of the root logger: trace, debug, info, warn, error or fatal. rookery.logging.levels sets the levels of "
 	"other loggers."},
@@ -132,14 +134,19 @@ started(void *arg, struct host_world *w)
 		rk_say(RK_INFO, "listening: %s://%s:%d (%s%s)%s", l->name, l->host, host_port(w, i),
 		    conf_security_name(l->protocol), l->is_controller ? ", controllers" : "", advertised);
 	}
+	cmd_server_daemon_reached(CMD_DAEMON_LISTENING);
 }
 
 static void
-dev_ready(void *arg)
+ready(void *arg)
 {
 	struct cmd_server *s = arg;
 
-	cmd_server_dev_announce(s, &(struct cmd_dev_node){ s->conf, s->path, getpid() }, 1);
+	if (s->dev_dir[0] != 0)
+		cmd_server_dev_announce(s, &(struct cmd_dev_node){ s->conf, s->path, getpid() }, 1);
+	if (cmd_given(s->a, "env") && s->conf->is_broker)
+		cmd_server_env_ready(s);
+	cmd_server_daemon_reached(CMD_DAEMON_READY);
 }
 
 static void
@@ -198,10 +205,8 @@ serve(struct cmd_server *s)
 	h.options.reload = s->dev_dir[0] == 0 ? reload : NULL; /* a throw-away node ends with its terminal */
 	h.options.reload_arg = s;
 	h.options.started = started;
-	h.options.ready = s->dev_dir[0] == 0 ? NULL : dev_ready;
+	h.options.ready = ready;
 	h.options.started_arg = s;
-	if (cmd_given(s->a, "env") && s->conf->is_broker)
-		h.options.ready = cmd_server_env_ready;
 	banner(s);
 	int status = host_run(&h.options);
 	host_settings_free(&h);
@@ -220,35 +225,6 @@ print_config(const struct conf *c)
 			printf(
 			    "%s=%s\n", row[i].name, row[i].type == CONF_PASSWORD ? "[hidden]" : v);
 	}
-	return 0;
-}
-
-static int
-background(void)
-{
-	const char *dir = getenv("LOG_DIR");
-	char path[600];
-	int out;
-
-	snprintf(path, sizeof path, "%s/rookery-server.out", dir == NULL ? "." : dir);
-	out = open(path, O_WRONLY | O_CREAT | O_APPEND, 0644);
-	if (out < 0) {
-		rk_say(RK_ERROR, "%s cannot be written: %s", path, strerror(errno));
-		return 1;
-	}
-	switch (fork()) {
-	case -1:
-		rk_say(RK_ERROR, "cannot run in the background (fork failed): %s", strerror(errno));
-		return 1;
-	case 0:
-		break;
-	default:
-		_exit(0);
-	}
-	setsid();
-	dup2(open("/dev/null", O_RDONLY), 0);
-	dup2(out, 1);
-	dup2(out, 2);
 	return 0;
 }
 
@@ -302,8 +278,8 @@ with_conf(struct cmd_server *s)
 		printf("%s: %s\n", name_of(s), rc == 0 ? "a node would start" : "a node would not start");
 	if (rc != 0 || test)
 		return rc;
-	if (cmd_given(s->a, "daemon") && (rc = background()) != 0)
-		return rc;
+	if (cmd_given(s->a, "daemon") && (cmd_server_check_http_ports(s->conf) != 0 || cmd_server_daemon(s->a) != 0))
+		return 1;
 	return serve(s);
 }
 

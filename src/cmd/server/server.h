@@ -31,6 +31,15 @@ int cmd_server_check(struct cmd_server *, bool thorough);
 /* The thorough part alone, for directories that are still to be formatted. */
 int cmd_server_check_machine(struct cmd_server *);
 
+/* The node binds its HTTP ports only after loading its metadata. Returns 0 if they are free, or 1 after logging why. */
+int cmd_server_check_http_ports(struct conf *);
+
+/* --daemon: forks, and returns 0 in the child. The parent exits with the result of the start. 1: there is no child, and
+ * the error has been logged. */
+int cmd_server_daemon(const struct cmd_args *);
+enum cmd_daemon_stage { CMD_DAEMON_OPENING, CMD_DAEMON_LISTENING, CMD_DAEMON_READY };
+void cmd_server_daemon_reached(enum cmd_daemon_stage); /* does nothing without --daemon */
+
 /* Compiles the principal mapping rules of every SSL listener. Returns 0, or 1 after logging the error. */
 int cmd_server_check_rules(const struct conf *, struct rk_arena *);
 

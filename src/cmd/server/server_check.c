@@ -193,6 +193,22 @@ check_ports(struct cmd_server *s)
 	return rc;
 }
 
+int
+cmd_server_check_http_ports(struct conf *c)
+{
+	struct host_settings h;
+	int rc = 0;
+
+	if (!host_settings_of(&h, c))
+		return 1;
+	for (uint32_t i = 0; i < h.options.http_count; i++)
+		rc |= !host_can_bind(&h.options.http[i]);
+	for (uint32_t i = 0; i < h.options.https_count; i++)
+		rc |= !host_can_bind(&h.options.https[i]);
+	host_settings_free(&h);
+	return rc;
+}
+
 /* The node will read them again, and not start with wrong ones. */
 int
 cmd_server_check_rules(const struct conf *c, struct rk_arena *a)
