@@ -1,5 +1,6 @@
 """Cut-over, failover, fail-back and an undone stop lose nothing that the command does not announce."""
 import base64
+import shlex
 import threading
 import time
 from pathlib import Path
@@ -551,3 +552,22 @@ def test_lists(east, west, check):
                 except Closed:
                     got = "closed"
             check.equal(f"{count} entries in {name}", got, wanted)
+
+
+# --- deleting a mirror
+
+def test_delete_names_read_only_topics(east, west, check):
+    for name, options in {"planned": ["--planned"], "sudden": [], "gone": ["--planned"]}.items():
+        create(east, name, 1)
+        succeeds(Mirror(name, east, west).start()("--stop", *options))
+    got = west.mirrors("--delete", "--mirror", "sudden")
+    check.equal("a writable source is not mentioned", (got.status, "read-only" in got.text), (0, False))
+    got = west.mirrors("--delete", "--mirror", "planned")
+    check.says("a read-only source", got, 0, "Still read-only at the source: 1 topic")
+    check.equal("it is left so", produce(east, "planned"), POLICY_VIOLATION)
+    command, = (shlex.split(line) for line in got.text.splitlines() if "rookery configs" in line)
+    check.equal("the command is for the source", command[2:4], ["--bootstrap-server", f"{east[1].addr}:9092"])
+    succeeds(east.run("configs", *command[4:]))
+    check("it makes the topic writable", until(lambda: produce(east, "planned") == 0))
+    succeeds(west.mirrors("--alter", "--mirror", "gone", "--force", "--add-config", f"bootstrap.servers={east[1].addr}:9099"))
+    check.says("an unreachable source", west.mirrors("--delete", "--mirror", "gone"), 0, "Deleted", "could be checked")

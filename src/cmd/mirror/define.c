@@ -230,9 +230,11 @@ int
 cmd_mirror_delete(struct cmd_mirror_session *s)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_DELETE);
+	struct cmd_mirror_leftovers leftovers = cmd_mirror_find_leftovers(s);
 
 	if (!apply(s, &req))
 		return cmd_mirror_failed(s);
 	printf("Deleted mirror %s. Its topics remain as ordinary topics.\n", s->name);
+	cmd_mirror_print_leftovers(s, &leftovers);
 	return 0;
 }

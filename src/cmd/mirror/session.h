@@ -98,6 +98,16 @@ rk_must_use bool cmd_mirror_await_stopped(struct cmd_mirror_session *, struct kp
 int cmd_mirror_no_match(const struct cmd_mirror_session *);
 void cmd_mirror_print_dry_stop(struct cmd_mirror_session *, int32_t topics);
 
+/* --- leftovers.c */
+struct cmd_mirror_leftovers {
+	struct rk_str source, *read_only; /* its bootstrap servers, and its topics with mirror.read.only */
+	int32_t count;
+	bool incomplete; /* there may be more */
+};
+/* Asks the source for a few seconds, if all topics are stopped. The result lasts for the whole command. */
+struct cmd_mirror_leftovers cmd_mirror_find_leftovers(struct cmd_mirror_session *);
+void cmd_mirror_print_leftovers(struct cmd_mirror_session *, const struct cmd_mirror_leftovers *);
+
 /* --- the actions; each returns the exit status */
 int cmd_mirror_create(struct cmd_mirror_session *);   /* define.c */
 int cmd_mirror_alter(struct cmd_mirror_session *);
