@@ -22,7 +22,7 @@ print_string_or_bytes(const struct kp_printer *p, const struct kp_field *f, stru
 		rk_json_put(&p->json, "null");
 	else if (f->type == KP_T_STRING)
 		rk_json_put_string(&p->json, s);
-	else if (p->print_bytes == NULL || !p->print_bytes(f, s))
+	else
 		(p->like_kafka ? rk_json_put_base64 : print_hex)(&p->json, s);
 }
 
@@ -47,6 +47,8 @@ print_value(const struct kp_printer *p, const struct kp_field *f, int16_t versio
 	const struct rk_json_writer *w = &p->json;
 	char text[40];
 
+	if (p->print_value != NULL && p->print_value(f, v))
+		return;
 	switch ((enum kp_type)f->type) {
 	case KP_T_BOOL: rk_json_put(w, *(const bool *)v ? "true" : "false"); break;
 	case KP_T_INT8:
@@ -147,6 +149,8 @@ kp_print_with(const struct kp_printer *p, const struct kp_desc *d, int16_t versi
 	for (const struct kp_field *f = next_field(p, d, NULL); f != NULL; f = next_field(p, d, f)) {
 		const char *value = (const char *)msg + f->at;
 		if (version < f->from || version > f->to || (p->like_kafka && f->tag >= 0 && is_default(f, value)))
+			continue;
+		if (p->first_hidden_tag > 0 && f->tag >= p->first_hidden_tag)
 			continue;
 		rk_json_put(&p->json, comma);
 		print_name(p, f->name);

@@ -11,8 +11,9 @@ struct kp_printer {
 	 * in wire order, and bytes in hexadecimal. */
 	bool like_kafka;
 	const char *(*format_double)(double, char to[40]);
-	/* Optional. May write a non-null bytes field itself, and then returns true. */
-	bool (*print_bytes)(const struct kp_field *, struct rk_str bytes);
+	/* Optional. May write a value of the field itself, and then returns true. */
+	bool (*print_value)(const struct kp_field *, const void *value);
+	int32_t first_hidden_tag; /* Fields with this tag or a higher one are left out. 0: none is. */
 };
 
 void kp_print_with(const struct kp_printer *, const struct kp_desc *, int16_t version, const void *msg);

@@ -42,7 +42,7 @@ static const char *
 config_file(const struct cmd_args *a)
 {
 	static const char *const names[] = {
-	    "command-config", "consumer.config", "consumer-config", "producer.config", "admin.config"};
+	    "command-config", "consumer.config", "consumer-config", "producer.config", "admin.config", "config-file"};
 	const struct cmd_opt *old = find_option(a, "config"); /* Unless deprecated, --config has another meaning. */
 
 	for (uint32_t i = 0; i < rk_countof(names); i++)

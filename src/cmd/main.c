@@ -73,7 +73,7 @@ list(FILE *f)
 	      "and its commands:\n",
 	    f);
 	for (uint32_t i = 0; i < rk_countof(specs); i++)
-		fprintf(f, "  %-20s %s\n", specs[i]->name, says[i]);
+		fprintf(f, "  %-26s %s\n", specs[i]->name, says[i]);
 	fputs("  help [COMMAND]       explain a command\n"
 	      "\nEvery command is also installed as rookery-COMMAND. rookery --bash-completion "
 	      "prints a\n"

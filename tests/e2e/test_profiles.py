@@ -34,6 +34,7 @@ LINES = {
     "consumer-groups --describe --group g --state": "Empty",
     "share-groups --list": "q",
     "streams-groups --list --state": "STATE",
+    "streams-application-reset --application-id app --input-topics t --dry-run": "Offset: 1",
     "groups --list": "Share",
     "transactions list": "TransactionalId",
     "metadata-quorum describe --status": "LeaderId",

@@ -1,9 +1,10 @@
 /* group.c - asks coordinators about groups, and leaders about offsets: FindCoordinator, ListGroups,
  * ConsumerGroupDescribe and DescribeGroups, OffsetFetch, OffsetCommit, OffsetDelete, DeleteGroups,
- * ListOffsets. */
+ * LeaveGroup, ListOffsets. */
 #include "src/cmd/client/group.h"
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/find_coordinator.h"
+#include "protocol/gen/leave_group.h"
 #include "protocol/gen/list_groups.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/offset_commit.h"
@@ -386,4 +387,26 @@ cmd_group_delete(struct cmd_client *c, struct rk_str id, enum rk_err *e)
 		*e = rk_err_of_wire(res.results.at[0].error_code);
 	} while (cmd_client_again(c, *e));
 	return true;
+}
+
+bool
+cmd_group_remove_members(struct cmd_client *c, const struct cmd_group *g)
+{
+	struct kp_leave_group_req req = {.group_id = g->id};
+	struct kp_leave_group_res res;
+	int32_t node;
+
+	req.members.at = rk_arena_get(&c->arena, g->members, sizeof *req.members.at);
+	for (uint32_t i = 0; i < g->members && req.members.at != NULL; i++)
+		req.members.at[req.members.len++] = (struct kp_leave_group_req_members){.member_id = g->member[i].id,
+		    .group_instance_id = g->member[i].instance, .reason = rk_lit("member was removed by an admin")};
+	do {
+		if (!cmd_coordinator(c, 0, g->id, &node) || !cmd_client_call(c, node, KP_LEAVE_GROUP, &req, &res))
+			return false;
+	} while (cmd_client_again(c, rk_err_of_wire(res.error_code)));
+	int16_t error = res.error_code;
+	for (int32_t i = 0; i < res.members.len && error == 0; i++)
+		if (rk_err_of_wire(res.members.at[i].error_code) != RK_UNKNOWN_MEMBER_ID)
+			error = res.members.at[i].error_code;
+	return cmd_client_good(c, error, RK_STR_NULL);
 }

@@ -72,4 +72,6 @@ rk_must_use bool cmd_group_commit(struct cmd_client *, struct rk_str id, const s
 rk_must_use bool cmd_group_forget(
     struct cmd_client *, struct rk_str id, struct cmd_spots *, enum rk_err *whole);
 rk_must_use bool cmd_group_delete(struct cmd_client *, struct rk_str id, enum rk_err *);
+/* Removes the members of a described group. A member that has left meanwhile is no error. */
+rk_must_use bool cmd_group_remove_members(struct cmd_client *, const struct cmd_group *);
 #endif

@@ -2,18 +2,23 @@
 #ifndef CMD_DUMP_H
 #define CMD_DUMP_H
 #include "protocol/batch.h"
-#include "protocol/desc.h"
+#include "protocol/print.h"
 #include "src/cmd/cmd.h"
 
 /* A message as Kafka's own converters write it: names in camel case, bytes in base64, tagged fields
- * only when they differ from their default. nested, when not NULL, may print a bytes field itself
+ * only when they differ from their default. nested, when not NULL, may print a field's value itself
  * (and then says true). */
-typedef bool cmd_nested(const struct kp_field *, struct rk_str bytes);
+typedef bool cmd_nested(const struct kp_field *, const void *value);
+struct kp_printer cmd_json_printer(cmd_nested *);
 void cmd_json(const struct kp_desc *, int16_t version, const void *msg, cmd_nested *nested);
 /* Reads len bytes as the message and prints it so. False: the bytes are not one; nothing was
  * printed. */
 bool cmd_json_bytes(const struct kp_desc *, int16_t version, const void *, size_t len,
     struct rk_arena *, cmd_nested *);
+/* Only reads the message, into the arena. NULL: the bytes are not one, or the version is unknown. */
+const void *cmd_dump_read(const struct kp_desc *, int16_t version, const void *, size_t len, struct rk_arena *);
+/* The record of a schema file with this ID, and a name that ends with the suffix. NULL: there is none. */
+const struct kp_desc *cmd_dump_schema(const char *family, int16_t id, const char *suffix);
 
 /* A whole file, mapped. False: errno tells. An empty file has at NULL. */
 struct cmd_file {

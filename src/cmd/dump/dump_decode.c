@@ -9,8 +9,8 @@
 
 static struct rk_arena *arena; /* for what is nested; commands have one thread */
 
-static const struct kp_desc *
-find(const char *family, int16_t id, const char *suffix)
+const struct kp_desc *
+cmd_dump_schema(const char *family, int16_t id, const char *suffix)
 {
 	for (uint32_t i = 0; i < kp_messages_count; i++) {
 		const struct kp_desc *d = kp_messages[i];
@@ -33,8 +33,9 @@ raw(const char *label, struct rk_str s)
 
 /* A classic consumer's subscription and assignment stand in the group's record as bytes. */
 static bool
-consumer_bytes(const struct kp_field *f, struct rk_str b)
+consumer_bytes(const struct kp_field *f, const void *value)
 {
+	struct rk_str b = f->type == KP_T_BYTES ? *(const struct rk_str *)value : RK_STR_NULL;
 	const struct kp_desc *d =
 	    strcmp(f->name, "subscription") == 0 ? &kp_consumer_protocol_subscription_d
 	    : strcmp(f->name, "assignment") == 0 ? &kp_consumer_protocol_assignment_d
@@ -59,8 +60,8 @@ coordinator(const char *family, const struct kp_record *r)
 		return;
 	}
 	type = (int16_t)rk_get16(r->key.at);
-	key = find(family, type, "_key");
-	value = find(family, type, "_value");
+	key = cmd_dump_schema(family, type, "_key");
+	value = cmd_dump_schema(family, type, "_value");
 	printf(" key: {\"type\":\"%d\",\"data\":", type);
 	if (key == NULL
 	    || !cmd_json_bytes(key, 0, r->key.at + 2, (size_t)r->key.len - 2, arena, NULL))
@@ -101,7 +102,7 @@ framed(const char *family, const struct kp_record *r)
 		return;
 	if (!kp_uvarint(&p, end, &one) || one != 1 || !kp_uvarint(&p, end, &type)
 	    || type > INT16_MAX || !kp_uvarint(&p, end, &version)
-	    || (d = find(family, (int16_t)type, "")) == NULL) {
+	    || (d = cmd_dump_schema(family, (int16_t)type, "")) == NULL) {
 		printf("Error at %" PRId64 ", skipping. Not a record of %s.", r->offset, family);
 		return;
 	}

@@ -14,6 +14,7 @@ struct cmd_groups_kind {
 	const char *name;  /* "consumer" */
 	const char *topic; /* the option that names topics */
 	int broken;        /* the exit status when it cannot go on */
+	bool needs_complete_rows; /* a number that --from-file lacks is an error, instead of 0 */
 	bool (*is)(const struct cmd_listed *);
 	/* Of --reset-offsets. Those that return false leave the reason with the client; scope returns 0, or the exit status
 	 * + 1: said. */
@@ -62,6 +63,8 @@ int cmd_groups_describe(struct cmd_groups_job *);
 /* Are all these partitions there? Returns 0, or the exit status + 1: said. */
 int cmd_groups_exist(struct cmd_groups_job *, const struct cmd_spots *);
 int cmd_groups_reset(struct cmd_groups_job *);
+/* Sets the time that --to-datetime or --by-duration means, if one is given. Returns 0, or the exit status + 1: said. */
+int cmd_groups_reset_time(struct cmd_groups_job *, int64_t *at_ms);
 extern const struct cmd_groups_kind cmd_groups_of_consumers;
 
 /* "2020-01-31T23:59:59.999", with a time zone behind it or not (then it is UTC), in ms since 1970.

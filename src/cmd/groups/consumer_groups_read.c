@@ -197,6 +197,8 @@ read_rows(struct cmd_groups_job *j, const char *path, char **row, uint32_t rows,
 			say_place(j, path, i, row[i], grouped, "the field offset is negative");
 			return cmd_usage(j->a, "Invalid negative offset") + 1;
 		}
+		if (l.omitted != NULL && j->kind->needs_complete_rows)
+			return cmd_fail(j->a, "%s, line %u, field %s: the value is missing", path, i + 1, l.omitted) + 1;
 		if (l.omitted != NULL)
 			cmd_fail(j->a, "%s, line %u, field %s: the value is missing, and counts as 0", path, i + 1, l.omitted);
 		put(a, plan_of(a, plan, plans, grouped ? l.group : j->id[0]), &l, i + 1);

@@ -277,22 +277,21 @@ print_csv(const struct reset *r)
 	putchar('\n');
 }
 
-/* The time that --to-datetime or --by-duration means. */
-static int
-find_time(struct reset *r)
+int
+cmd_groups_reset_time(struct cmd_groups_job *j, int64_t *at_ms)
 {
 	char text[200];
 	const char *why;
 	int64_t ms;
 
-	if (r->way == DATETIME
-	    && !cmd_when(cmd_text(r->j->a, "to-datetime"), &r->at, text, sizeof text))
-		return cmd_groups_broke(r->j, "java.text.ParseException: %s", text) + 1;
-	if (r->way != DURATION)
+	if (way_of(j->a) == DATETIME
+	    && !cmd_when(cmd_text(j->a, "to-datetime"), at_ms, text, sizeof text))
+		return cmd_groups_broke(j, "java.text.ParseException: %s", text) + 1;
+	if (way_of(j->a) != DURATION)
 		return 0;
-	if (!cmd_duration(cmd_text(r->j->a, "by-duration"), &ms, &why))
-		return cmd_groups_broke(r->j, "%s", why) + 1;
-	r->at = cmd_perf_wall_ms() - ms;
+	if (!cmd_duration(cmd_text(j->a, "by-duration"), &ms, &why))
+		return cmd_groups_broke(j, "%s", why) + 1;
+	*at_ms = cmd_perf_wall_ms() - ms;
 	return 0;
 }
 
@@ -330,8 +329,8 @@ reset_all(struct reset *r)
 		if (rc == 0 && r->plan == NULL && r->way == FILE_)
 			rc = cmd_plan_read(
 			    r->j, cmd_text(r->j->a, "from-file"), &r->plan, &r->plans);
-		if (rc == 0 && (r->way == DATETIME || r->way == DURATION))
-			rc = find_time(r);
+		if (rc == 0)
+			rc = cmd_groups_reset_time(r->j, &r->at);
 		if (rc == 0)
 			rc = prepare(r, p->group, &p->spots);
 		if (rc == 0 && p->spots.count > 0 && cmd_given(r->j->a, "execute"))

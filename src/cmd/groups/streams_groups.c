@@ -86,14 +86,16 @@ list(struct cmd_groups_job *j)
 
 /* --- internal topics. They are kept as spots without a partition. */
 /* Only what is named as Streams names its own is deleted with a group: a changelog may be a topic of the user's. */
-static bool
-named_internal(struct rk_str topic, struct rk_str group)
+bool
+cmd_streams_named_internal(struct rk_str topic, struct rk_str group)
 {
 	char why[200];
+
+	if (topic.len <= group.len || !rk_str_has_prefix(topic, group) || topic.at[group.len] != '-')
+		return false;
 	struct cmd_regex *re = cmd_regex_new(".*-(changelog|repartition|subscription-(registration|response)-topic)"
 					     "|.+-KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\\d+-topic", why, sizeof why);
-	bool is_so = re != NULL && cmd_regex_is(re, topic) && topic.len > group.len
-		     && memcmp(topic.at, group.at, (size_t)group.len) == 0 && topic.at[group.len] == '-';
+	bool is_so = re != NULL && cmd_regex_is(re, topic);
 
 	cmd_regex_free(re);
 	return is_so;
@@ -104,7 +106,7 @@ add_internal(struct cmd_client *c, const struct cmd_streams_group *g, struct rk_
 {
 	if (cmd_streams_reads(g, topic, false) || cmd_spots_find(s, topic, -1) != NULL)
 		return;
-	if (named_internal(topic, g->told->group_id))
+	if (cmd_streams_named_internal(topic, g->told->group_id))
 		cmd_spots_add(&c->arena, s, topic, -1);
 	else
 		cmd_groups_wrong("The internal topic '%.*s' is not inferred as internal and thus will not be deleted with the "
@@ -132,9 +134,8 @@ internal_topics(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
 	}
 }
 
-/* Returns the first error; each spot has its own. */
-static enum rk_err
-delete_topics(struct cmd_client *c, struct cmd_spots *s)
+enum rk_err
+cmd_streams_delete_topics(struct cmd_client *c, struct cmd_spots *s)
 {
 	struct kp_delete_topics_req req = {.timeout_ms = 60000};
 	struct kp_delete_topics_res res;
@@ -187,7 +188,7 @@ delete_one(struct cmd_groups_job *j, struct rk_str id, struct gone *x)
 		x->why = rk_arena_print(&j->c.arena, "%s: %s", cmd_java_error(e, name, sizeof name), rk_err_text(e));
 		return;
 	}
-	x->topics_err = delete_topics(&j->c, &x->topics);
+	x->topics_err = cmd_streams_delete_topics(&j->c, &x->topics);
 	for (uint32_t i = 0; i < x->topics.count; i++)
 		if (x->topics.at[i].err != RK_OK)
 			printf("Failed to delete internal topic: %.*s\n", TEXT(x->topics.at[i].topic));
@@ -317,7 +318,7 @@ executed(struct cmd_groups_job *j, struct rk_str id)
 				cmd_spots_add(&j->c.arena, &s, rk_str_of(topic), -1);
 				cmd_spots_sort(&s);
 			}
-	enum rk_err e = delete_topics(&j->c, &s);
+	enum rk_err e = cmd_streams_delete_topics(&j->c, &s);
 	if (e == RK_UNKNOWN_TOPIC_OR_PARTITION)
 		cmd_groups_wrong("Deleting internal topics for group '%.*s' failed because the topics do not exist.", TEXT(id));
 	else if (e != RK_OK)

@@ -1,6 +1,7 @@
 /* console.c - properties and formatters of the two console consumers. */
 #include "src/cmd/records/console.h"
 #include "src/cmd/client/remote_record.h"
+#include "src/cmd/records/coordinator_formats.h"
 #include "src/host/registry/printer.h"
 
 enum { AVRO_TEXT_MAX = 1 << 30, REGISTRY_RETRIES = 3, REGISTRY_PAUSE_US = 500000 };
@@ -156,7 +157,8 @@ cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
 	f->headers = cmd_props_true(&f->props, "print.headers", false);
 	f->value = cmd_props_true(&f->props, "print.value", true);
 	f->key_sep = or_else(&f->props, "key.separator", "\t");
-	f->line_sep = or_else(&f->props, "line.separator", "\n");
+	f->coordinator = cmd_coordinator_format(class);
+	f->line_sep = or_else(&f->props, "line.separator", f->coordinator == NULL || isatty(STDOUT_FILENO) ? "\n" : "");
 	f->header_sep = or_else(&f->props, "headers.separator", ",");
 	f->null_text = or_else(&f->props, "null.literal", "null");
 	f->silent = strstr(class, "NoOpMessageFormatter") != NULL;
@@ -164,7 +166,7 @@ cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
 	f->remote_metadata = strstr(class, "RemoteLogMetadataFormatter") != NULL;
 	if (strstr(class, "AvroMessageFormatter") != NULL && (rc = use_avro(f, a)) != 0)
 		return rc;
-	if (!f->silent && !f->log && !f->remote_metadata && f->avro == NULL
+	if (!f->silent && !f->log && !f->remote_metadata && f->avro == NULL && f->coordinator == NULL
 	    && strstr(class, "DefaultMessageFormatter") == NULL)
 		return cmd_usage(a, class);
 	if ((rc = codec_of(
@@ -295,6 +297,8 @@ cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
 
 	if (f->silent)
 		return true;
+	if (f->coordinator != NULL)
+		return cmd_coordinator_format_print(f->coordinator, r, f->line_sep);
 	if (f->remote_metadata) {
 		printf("partition: %d, offset: %" PRId64 ", value: ", r->partition, r->offset);
 		puts(cmd_remote_record_print(r->value) ? "" : "not the record of a segment");

@@ -19,7 +19,11 @@
 	"org.apache.kafka.tools.consumer.DefaultMessageFormatter", \
 	"How records are printed: DefaultMessageFormatter, LoggingMessageFormatter (also logs each record " \
 	"to standard error), NoOpMessageFormatter, RemoteLogMetadataFormatter for __remote_log_metadata, " \
-	"or AvroMessageFormatter, which prints Avro keys and values as JSON."}, \
+	"or AvroMessageFormatter, which prints Avro keys and values as JSON.\n" \
+	"These print internal records as JSON: OffsetsMessageFormatter, GroupMetadataMessageFormatter and " \
+	"ShareGroupMessageFormatter for __consumer_offsets, TransactionLogMessageFormatter for __transaction_state, and " \
+	"ShareGroupStateMessageFormatter for __share_group_state. As in Kafka, nothing separates the objects in a file or " \
+	"pipe, unless you set line.separator."}, \
     {"formatter-config", CMD_TEXT, 0, 0, 0, "config file", NULL, \
 	"Properties file with formatter properties. --formatter-property overrides it."}, \
     {"formatter-property", CMD_TEXT, CMD_REPEAT, 0, 0, "prop", NULL, \
@@ -58,6 +62,7 @@ struct cmd_formatter {
 	const char *key_sep, *line_sep, *header_sep, *null_text;
 	enum cmd_codec key_is, value_is, header_is;
 	bool silent, log, remote_metadata;
+	const struct cmd_coordinator_format *coordinator; /* NULL: another formatter */
 	struct host_printer *avro; /* NULL: no field is Avro */
 	const char *id_sep;        /* before a schema's ID; NULL: none is printed */
 };

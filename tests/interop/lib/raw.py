@@ -58,7 +58,8 @@ def varint(n):
 
 def record(delta, value, key=None):
     k = varint(-1) if key is None else varint(len(key)) + key
-    body = b"\0" + varint(0) + varint(delta) + k + varint(len(value)) + value + varint(0)
+    v = varint(-1) if value is None else varint(len(value)) + value
+    body = b"\0" + varint(0) + varint(delta) + k + v + varint(0)
     return varint(len(body)) + body
 
 
