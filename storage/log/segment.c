@@ -465,6 +465,16 @@ st_segment_find(
 	return RK_OK;
 }
 
+/* A cut does not need the epoch of the first batch that it drops, and no replica can repair a divergent batch. */
+static bool
+only_next_epoch_is_damaged(struct st_segment *s, const struct st_spot *to, int64_t offset)
+{
+	uint8_t head[KP_BATCH_HEAD];
+
+	return to->fault == ST_BAD_EPOCH && to->below == offset && rk_file_read(s->log, to->pos, head, sizeof head) == RK_OK
+	    && kp_batch_base(head) == offset;
+}
+
 enum rk_err
 st_segment_below(struct st_log *l, struct st_segment *s, int64_t offset, uint32_t *pos, int64_t *end)
 {
@@ -472,7 +482,7 @@ st_segment_below(struct st_log *l, struct st_segment *s, int64_t offset, uint32_
 	enum rk_err err = find(l, s, offset - 1, offset, &to);
 
 	rk_assert(offset >= s->base);
-	if (err != RK_OK)
+	if (err != RK_OK && !(err == RK_CORRUPT_MESSAGE && only_next_epoch_is_damaged(s, &to, offset)))
 		return err;
 	*pos = to.pos;
 	*end = to.below;

@@ -110,6 +110,21 @@ compare(const struct st_log *l, struct batch b)
 	return listed == b.epoch ? MATCHES : DOUBTFUL;
 }
 
+int64_t
+st_log_before_doubtful_epoch(struct st_log *l, int64_t end)
+{
+	struct neighbors n;
+
+	if (end <= l->start || st_log_warm(l) != RK_OK || end > l->hot->epochs_trusted || end <= l->hot->seg[0].base
+	    || read_neighbors(l, end, &n) != RK_OK)
+		return end;
+	if (compare(l, n.before) != DOUBTFUL || n.before.base < l->start)
+		return end;
+	bool ascends = (n.after.epoch < 0 || n.before.epoch <= n.after.epoch)
+	    && (n.before.base == 0 || n.before.epoch >= st_epochs_at(&l->hot->epochs, n.before.base - 1));
+	return ascends ? n.before.base : end;
+}
+
 static enum rk_err
 examine(struct st_log *l, int64_t offset, const struct st_epoch_claim *claim, enum finding *found)
 {

@@ -1018,6 +1018,51 @@ START_TEST(a_damaged_epoch_checkpoint_causes_no_raise)
 }
 END_TEST
 
+/* Offset 5 differs, and node 2's checkpoint hides that its batch is of a later epoch. */
+static void
+diverge_behind_wrong_checkpoint(bool epoch_has_one_batch)
+{
+	char path[PATH_MAX];
+
+	put(part("t", 0), batch_of(5, b.w.wall_ms));
+	flow();
+	both_pass(600);
+	other_stop();
+	put(part("t", 0), batch_of(1, b.w.wall_ms + 7));
+	settle();
+	partition_is(1, 0, 2, both, 2, true);
+	other_start();
+	put(other("t", 0), batch_of(1, b.w.wall_ms));
+	if (epoch_has_one_batch)
+		partition_is(1, 0, 2, both, 2, true);
+	put(other("t", 0), batch_of(1, b.w.wall_ms));
+	int32_t last_epoch = other("t", 0)->leader_epoch;
+	other_settle();
+	other_stop();
+	snprintf(path, sizeof path, "%s/t-0/leader-epoch-checkpoint", o.path);
+	FILE *f = fopen(path, "w");
+	ck_assert(f != NULL && fprintf(f, "0\n2\n0 0\n%d 6\n", last_epoch) > 0 && fclose(f) == 0);
+	partition_is(1, 0, 1, both, 2, true);
+	other_start();
+	both_pass(1500);
+	ck_assert_int_eq(core_end(other("t", 0)), 7); /* it could still be elected */
+	partition_is(1, 0, 1, both, 1, false);
+	both_pass(1500);
+	same(0);
+}
+
+START_TEST(a_divergent_batch_goes_if_its_epoch_is_listed_too_late)
+{
+	diverge_behind_wrong_checkpoint(false);
+}
+END_TEST
+
+START_TEST(a_divergent_batch_goes_if_its_epoch_is_not_listed)
+{
+	diverge_behind_wrong_checkpoint(true);
+}
+END_TEST
+
 START_TEST(a_tiered_log_is_disputable_only_after_a_raise)
 {
 	struct core_partition *p = other("t", 0);
@@ -1121,7 +1166,8 @@ main(void)
 	    the_log_start_of_an_ignored_response_is_sent_again,
 	    a_long_answer_is_taken_in_part_by_part, who_leads_meanwhile_takes_in_no_more_of_an_answer,
 	    a_new_leader_goes_on_where_the_old_one_was, a_gap_right_after_a_takeover_is_no_broken_sequence,
-	    records_that_nobody_else_had_are_cut_off,
+	    records_that_nobody_else_had_are_cut_off, a_divergent_batch_goes_if_its_epoch_is_listed_too_late,
+	    a_divergent_batch_goes_if_its_epoch_is_not_listed,
 	    epochs_that_only_one_side_knows_are_walked_back,
 	    later_epochs_alone_are_cut_off_though_the_leader_has_as_many,
 	    who_cut_its_log_hears_the_high_watermark_although_it_does_not_move,

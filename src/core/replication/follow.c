@@ -11,6 +11,7 @@
 #include "src/meta/election/dispute.h"
 #include "storage/log/retired.h"
 #include "storage/log/order.h"
+#include "storage/recovery/epochs_check.h"
 
 enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, DISPUTE_PAUSE_MS = 500 };
 
@@ -407,6 +408,26 @@ may_have_missed_restart(const struct core_follow *f, int64_t cut)
 	return cut < p->high || (cut < p->opened_end && (st_log_may_have_marker(p->log, cut, &marker) != RK_OK || marker));
 }
 
+/* If the checkpoint mislabels the last batch that would stay, that batch has diverged too. But the batch may be the
+ * damaged part, and committed, so an electable replica drops it only if a mirror's source has it. False: paused. */
+static bool
+settle_doubtful_batch(struct core_follow *f, int64_t *cut)
+{
+	struct core_partition *p = f->partition;
+	struct core *c = core_of(p);
+	int64_t base = st_log_before_doubtful_epoch(p->log, *cut);
+
+	if (core_read_only(p) || (!f->electable && !(may_dispute(f) && base < p->high)))
+		*cut = base;
+	if (*cut == base || base < p->high)
+		return true;
+	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
+	    "at offset %" PRId64 ". This replica waits until it is out of sync and not eligible, and then copies that batch "
+	    "again. If it stays eligible, add a replica or reassign the partition.", p->topic->name.at, p->index, base);
+	core_follow_pause(f, RK_CORRUPT_MESSAGE);
+	return false;
+}
+
 static void
 diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 {
@@ -425,6 +446,8 @@ diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *
 	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
 	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset,
 	    .leader_high = o->high_watermark });
+	if (d.action == CORE_LOG_TRUNCATE && !settle_doubtful_batch(f, &d.offset))
+		return;
 	if (d.action == CORE_LOG_TRUNCATE && may_have_missed_restart(f, d.offset))
 		d = (struct core_reconcile_decision){ .action = CORE_LOG_START_OVER, .offset = rk_max(o->log_start_offset, 0) };
 	if (!carry_out(f, d))
