@@ -74,7 +74,7 @@ list(FILE *f)
 	    f);
 	for (uint32_t i = 0; i < rk_countof(specs); i++)
 		fprintf(f, "  %-26s %s\n", specs[i]->name, says[i]);
-	fputs("  help [COMMAND]       explain a command\n"
+	fputs("  help [COMMAND]             explain a command\n"
 	      "\nEvery command is also installed as rookery-COMMAND. rookery --bash-completion "
 	      "prints a\n"
 	      "script for bash (also --zsh-completion, --fish-completion); rookery --version prints the version.\n",
