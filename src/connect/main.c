@@ -71,9 +71,8 @@ check_client_configs(struct connect_problems *problems)
 		for (uint32_t i = 0; i < rk_countof(own); i++)
 			if (connect_after_prefix(p->key, own[i]) != NULL)
 				connect_client_check(problems, p->key, p->key, p->value);
-		if (strcmp(p->key, "producer.ssl.crl.location") == 0
-		    || strcmp(p->key, "producer.enable.ssl.certificate.verification") == 0)
-			rk_say(RK_WARN, "%s has no effect on sources. They verify the brokers with the trust store alone.", p->key);
+		if (strcmp(p->key, "producer.enable.ssl.certificate.verification") == 0)
+			rk_say(RK_WARN, "%s has no effect on sources. They always verify the brokers.", p->key);
 	}
 }
 

@@ -289,6 +289,23 @@ print_warning(void *arg, const char *line)
 	fprintf(stderr, "Warning: %s\n", line);
 }
 
+/* Applies librdkafka's restrictions, for which Java has no keys. Returns the key that is invalid, or NULL. */
+static const char *
+restrict_peers(SSL_CTX *ctx, const struct cmd_props *p)
+{
+	const char *crl = cmd_props_get(p, "ssl.crl.location") ?: "", *curves = cmd_props_get(p, "ssl.curves.list") ?: "",
+		   *signatures = cmd_props_get(p, "ssl.sigalgs.list") ?: "";
+	X509_STORE *store = SSL_CTX_get_cert_store(ctx);
+
+	if (*crl != 0
+	    && (X509_load_crl_file(X509_STORE_add_lookup(store, X509_LOOKUP_file()), crl, X509_FILETYPE_PEM) <= 0
+		|| !X509_STORE_set_flags(store, X509_V_FLAG_CRL_CHECK)))
+		return "ssl.crl.location";
+	if (*curves != 0 && !SSL_CTX_set1_curves_list(ctx, curves))
+		return "ssl.curves.list";
+	return *signatures != 0 && !SSL_CTX_set1_sigalgs_list(ctx, signatures) ? "ssl.sigalgs.list" : NULL;
+}
+
 bool
 cmd_wire_context(struct cmd_props *p, SSL_CTX **ctx, bool *identifies, char *why, size_t why_size)
 {
@@ -320,6 +337,13 @@ cmd_wire_context(struct cmd_props *p, SSL_CTX **ctx, bool *identifies, char *why
 		return false;
 	}
 	*ctx = host_tls_context(&r, &ends_s, why, why_size);
+	const char *invalid = *ctx == NULL ? NULL : restrict_peers(*ctx, p);
+	if (invalid != NULL) {
+		snprintf(why, why_size, "cannot load %s=%s", invalid, cmd_props_get(p, invalid));
+		ERR_clear_error();
+		SSL_CTX_free(*ctx);
+		*ctx = NULL;
+	}
 	return *ctx != NULL;
 }
 

@@ -35,15 +35,9 @@ static bool
 has_root_certificate(const struct cmd_props *parameters, struct connect_connector *c)
 {
 	const struct conf_world *machine = &c->settings->machine;
-	const char *home = machine->variable(machine->arg, "HOME") ?: "";
 
-	if (cmd_props_get(parameters, "sslrootcert") != NULL || machine->variable(machine->arg, "PGSSLROOTCERT") != NULL)
-		return true;
-	int fd = host_path_open_reading(connect_print(&c->arena, "%s/.postgresql/root.crt", home));
-	if (fd < 0)
-		return errno == ELOOP; /* it is a link */
-	host_fd_close(fd);
-	return true;
+	return cmd_props_get(parameters, "sslrootcert") != NULL || machine->variable(machine->arg, "PGSSLROOTCERT") != NULL
+	    || !host_home_lacks(&c->arena, ".postgresql/root.crt");
 }
 
 static void

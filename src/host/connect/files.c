@@ -1,6 +1,7 @@
 /* files.c - the Connect worker's regular files; see system.h. */
 #include <dirent.h>
 #include <libgen.h>
+#include <pwd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include "src/host/connect/system.h"
@@ -54,6 +55,23 @@ host_path_list(struct rk_arena *a, const char *directory, const char *suffix, co
 	}
 	free(entries);
 	return count;
+}
+
+bool
+host_home_lacks(struct rk_arena *a, const char *name)
+{
+	const char *home = getenv("HOME");
+	struct passwd entry, *found = NULL;
+	struct stat st;
+	char room[4096];
+
+	if (home == NULL || *home == '\0') {
+		int error = getpwuid_r(geteuid(), &entry, room, sizeof room, &found);
+		if (found == NULL)
+			return error == 0;
+		home = found->pw_dir;
+	}
+	return lstat(rk_arena_print(a, "%s/%s", home, name).at, &st) != 0 && (errno == ENOENT || errno == ENOTDIR);
 }
 
 static int

@@ -1,7 +1,10 @@
 """Set-ups that worked with earlier releases. These cases also pass with ROOKERY_BUILD set to such a release."""
+import subprocess
 from pathlib import Path
 
 from connect_lib import CONFLUENT_SINK, Worker
+from test_access import make_certificate
+from test_producer import append, file_source, values
 from test_source_check import UNWRAP, finds, site  # noqa: F401
 from waiting import until
 
@@ -39,3 +42,25 @@ def test_variables(site, check, monkeypatch):  # noqa: F811
 def test_pcre_syntax(site, check):  # noqa: F811
     site.stream(table_include_list=r"(?P<schema>PUBLIC)\.\N")
     check.equal("a pattern that Java refuses", site.ids(), [1])
+
+
+def test_revocation_list(start_node, port, check):
+    make_certificate("server")
+    Path("index").touch()
+    Path("ca.cnf").write_text("[c]\ndatabase=index\ncertificate=server.crt\nprivate_key=server.pem\ndefault_md=sha256\ndefault_crl_days=1\n")
+    for step in "-gencrl -out empty.crl", "-revoke server.crt", "-gencrl -out revoked.crl":
+        subprocess.run(f"openssl ca -config ca.cnf -name c {step}".split(), check=True, capture_output=True)
+    broker, secure = f"127.0.0.1:{port}", f"127.0.0.1:{port + 4}"
+    listeners = f"listeners=PLAINTEXT://{broker},SSL://{secure}"
+    start_node(f"{listeners},CONTROLLER://127.0.0.1:{port + 1}", "advertised." + listeners, "ssl.keystore.type=PEM",
+               "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT", f"ssl.keystore.location={Path.cwd()}/server.pem")
+    worker = Worker(broker, port + 2, group=None, configs={"producer.bootstrap.servers": secure, "producer.security.protocol": "SSL",
+                                                           "producer.ssl.ca.location": "server.crt", "producer.ssl.crl.location": "revoked.crl"})
+    lines = append(0, 1)
+    worker.start().create("in", file_source())
+    until(lambda: values(broker) or "handshake" in worker.output().partition("Starting task")[2])
+    check("a revoked broker gets no records", not values(broker) and "handshake" in worker.output(), worker.output()[-300:])
+    worker.kill()
+    worker.configs["producer.ssl.crl.location"] = "empty.crl"
+    worker.start().create("in", file_source())
+    check("a valid one does", until(lambda: values(broker) == lines))
