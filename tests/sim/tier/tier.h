@@ -67,6 +67,7 @@ struct ti_batch {
 	bool copied_damaged;    /* by its only replica, so a read must fail */
 	bool continued;         /* a leader has continued from the store just after it */
 	bool uncopied;          /* when an unclean winner continued from the store after it */
+	bool discarded;         /* it was abandoned, and below a replica's local start, when tiering was disabled */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
 };
