@@ -1,6 +1,7 @@
 /* t_txn.c - claims about the life of a transaction at its coordinator: who may begin, add and end. */
 #include "protocol/gen/describe_transactions.h"
 #include "protocol/gen/list_transactions.h"
+#include "protocol/gen/check_transactions.h"
 #include "tests/coord/txn_help.h"
 
 START_TEST(a_new_transactional_id_gets_a_producer_id)
@@ -218,6 +219,80 @@ START_TEST(before_version_2_the_epoch_stays)
 }
 END_TEST
 
+static int
+verdict(int16_t epoch)
+{
+	struct kp_check_transactions_req_transactions open = { .producer_id = 10, .producer_epoch = epoch, .topic = rk_lit("t") };
+	struct kp_check_transactions_req q = { .transactions = { &open, 1 } };
+	struct kp_check_transactions_res res = { 0 };
+
+	ask(0);
+	ck_assert_int_eq(code_of(coord_txn_check(shard(), &asker, &q, &res), &res.error_code), 0);
+	return res.verdicts.at[0];
+}
+
+static void
+begin_after_an_aborted_epoch(void)
+{
+	version_is(0);
+	init();
+	add(10, 0, TV0, 1);
+	end(10, 0, false, TV0);
+	write_markers();
+	init();
+	ck_assert_int_eq(add(10, 1, TV0, 1), 0);
+}
+
+/* The running coordinator does not apply it. */
+static void
+append_state(struct kp_pair record)
+{
+	struct coord_txns *home = coord_shard_state(shard());
+
+	home->own = true;
+	ck_assert_int_eq(coord_shard_write(shard(), &record, 1, -1, -1, NULL), RK_OK);
+	home->own = false;
+	go();
+}
+
+static void
+reload_commits_only_epoch_1(bool raised)
+{
+	restart();
+	ck_assert_int_eq(verdict(0), COORD_TXN_ENDED);
+	ck_assert_int_eq(verdict(1), COORD_TXN_PENDING);
+	ck_assert(marked->commit && marked->producer_epoch == 1 + raised && marked->transaction_version == (raised ? 2 : 0));
+}
+
+START_TEST(a_reloaded_commit_excludes_the_preceding_epoch)
+{
+	begin_after_an_aborted_epoch();
+	ck_assert_int_eq(end(10, 1, true, TV0), 0);
+	reload_commits_only_epoch_1(false);
+}
+END_TEST
+
+START_TEST(a_raising_commit_needs_no_earlier_record)
+{
+	begin_after_an_aborted_epoch();
+	append_state(coord_txn_tombstone(rk_lit("x"), &arena)); /* hides the earlier records, as compaction would */
+	ck_assert_int_eq(end(10, 1, true, TV2), 0);
+	reload_commits_only_epoch_1(true);
+}
+END_TEST
+
+START_TEST(a_raising_commit_of_Kafka_is_recognized)
+{
+	struct coord_txn_values v;
+	bool again;
+
+	begin_after_an_aborted_epoch();
+	ck_assert_int_eq(coord_txn_decide_end(txn(), 10, 1, true, COORD_TXN_V2, &again, &v), RK_OK);
+	append_state(coord_txn_record(rk_lit("x"), &v, 0, &arena));
+	reload_commits_only_epoch_1(true);
+}
+END_TEST
+
 START_TEST(a_commit_that_overtakes_its_records_comes_again)
 {
 	init();
@@ -327,7 +402,9 @@ END_TEST
 int
 main(void)
 {
-	const TTest *const claim[] = { a_new_transactional_id_gets_a_producer_id,
+	const TTest *const claim[] = { a_reloaded_commit_excludes_the_preceding_epoch,
+		a_raising_commit_needs_no_earlier_record, a_raising_commit_of_Kafka_is_recognized,
+		a_new_transactional_id_gets_a_producer_id,
 		without_producer_ids_the_client_comes_again, nothing_is_answered_before_it_is_stable,
 		a_transaction_is_committed_with_markers_of_a_raised_epoch,
 		markers_leave_when_the_decision_is_stable_and_not_before,

@@ -130,7 +130,7 @@ def test_local_coordinator(connect, check):
 
 
 def test_reloaded_commit(connect, check):
-    """With transaction.version 0, the coordinator's record does not say that EndTxn has raised the epoch."""
+    """EndTxn raises the epoch although transaction.version is 0."""
     site = start_site(3, lines=ONE_COPY)
     assert site.run("features", "downgrade", "--feature", "transaction.version=0").returncode == 0
     for topic, replicas in ("__transaction_state", (3,)), ("t", (1, 2)):

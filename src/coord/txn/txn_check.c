@@ -3,15 +3,6 @@
 #include "protocol/gen/check_transactions.h"
 #include "src/coord/txn/txn_in.h"
 
-/* A record of version 0, which has no previous_id, does not say whether EndTxn raised the epoch. If the commit includes
- * the partition, it decides the preceding epoch's records there, as its marker would. */
-static bool
-resumes_commit(const struct coord_txn_values *v, const struct kp_check_transactions_req_transactions *q)
-{
-	return v->state == COORD_TXN_PREPARE_COMMIT && v->previous_id < 0 && q->producer_id == v->producer_id
-	    && q->producer_epoch == v->epoch - 1 && coord_txn_has(v->parts, q->topic, q->partition);
-}
-
 /* An earlier epoch is never pending, because the current transaction may be waiting for that verdict. */
 static enum coord_txn_verdict
 judge(const struct coord_txn *t, const struct kp_check_transactions_req_transactions *q)
@@ -24,8 +15,6 @@ judge(const struct coord_txn *t, const struct kp_check_transactions_req_transact
 	if (q->producer_id == v->producer_id && q->producer_epoch >= v->epoch - raised
 	    && (t->move != NULL || (v->state == COORD_TXN_ONGOING && coord_txn_has(v->parts, q->topic, q->partition))))
 		return COORD_TXN_PENDING;
-	if (resumes_commit(v, q))
-		return COORD_TXN_COMMITTED;
 	return coord_txn_was_committed(v, q->producer_id, q->producer_epoch) ? COORD_TXN_COMMITTED : COORD_TXN_ENDED;
 }
 

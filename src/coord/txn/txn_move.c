@@ -49,7 +49,9 @@ write_record(struct coord_txn *t, const struct coord_txn_values *v, struct coord
 
 	rk_assert(!home->own);
 	rk_arena_init(&a, RECORD_MAX);
-	struct kp_pair r = coord_txn_record(t->id, v, core_transaction_version(home->core), &a);
+	/* Version 0 cannot say that EndTxn has raised the epoch, and so which epoch is committed. */
+	bool raised = v->state == COORD_TXN_PREPARE_COMMIT && v->version >= COORD_TXN_V2;
+	struct kp_pair r = coord_txn_record(t->id, v, raised ? v->version : core_transaction_version(home->core), &a);
 	if (r.key.len >= 0 && r.value.len >= 0) {
 		home->own = true;
 		err = coord_shard_write(home->shard, &r, 1, -1, -1, w);
