@@ -75,7 +75,7 @@ st_rebuild_commit(struct st_log *l, const struct st_rebuild *b)
 		rk_file_drop(marker);
 		l->hot->rebuilt = true;
 		l->hot->rebuilt_start = b->start;
-		/* Sync kept: a file system may persist the removal of the old segments before the marker. */
+		/* A file system may persist the removal of the old segments before the marker. */
 		err = sync_folder(l);
 	}
 	if (err != RK_OK)
@@ -103,7 +103,7 @@ st_rebuild_install(struct st_log *l, int64_t end)
 	rk_assert(l->hot->count == 0);
 	if (!st_segment_path(l, end, ".snapshot", snapshot) || !st_log_file(l, "leader-epoch-checkpoint", checkpoint))
 		return RK_KAFKA_STORAGE_ERROR;
-	/* Sync kept: other software must never find old segments beside the new state. */
+	/* Other software must never find old segments beside the new state. */
 	enum rk_err err = sync_folder(l);
 	if (err == RK_OK)
 		err = install(l, STAGED_EPOCHS, checkpoint);
@@ -176,7 +176,7 @@ st_rebuild_recover(struct st_log *l, int64_t end)
 {
 	struct names all = { 0 };
 	char path[PATH_MAX];
-	/* Sync kept: a killed process may have left the marker in the page cache only. */
+	/* A killed process may have left the marker in the page cache only. */
 	enum rk_err err = sync_folder(l);
 
 	rk_say(RK_INFO, "%s: completing an interrupted start from remote storage at offset %" PRId64 ". Any remaining local "

@@ -1,7 +1,9 @@
 /* t_log_ops.c - crashes during the operations that change a log's segments. */
 #include "tests/storage/crash/crash.h"
 #include "storage/integrity/aside.h"
+#include "storage/dir/seglist_in.h"
 #include "storage/integrity/rebuild.h"
+#include "storage/log/log_in.h"
 #include "storage/log/compact.h"
 #include "storage/tiered/partial.h"
 #include "storage/tiered/tiered.h"
@@ -263,6 +265,8 @@ SCENARIO(tiered_log_drops_a_local_segment)
 	truncate_to(m, 4);
 }
 
+#define REBUILD_MARKER "/d/t-0/00000000000000000030.00000000000000000020.rebuild.cleaned"
+
 static void
 is_old_or_rebuilt(struct machine *m)
 {
@@ -271,33 +275,49 @@ is_old_or_rebuilt(struct machine *m)
 	REQUIRE(m, (start == 0 && end >= 3 && end < 20) || (start == 20 && end >= 30));
 }
 
+/* Ten remote records. The caller frees the epochs. */
+static struct st_rebuild
+plan_rebuild(struct machine *m, int64_t start, struct st_epochs *epochs)
+{
+	struct st_producers *producers = st_producers_new();
+	struct st_rebuild b = { .start = start, .end = start + 10, .epochs = epochs };
+	struct rk_str more;
+
+	m->model.rules.tiered = m->model.rules.maybe_tiered = true;
+	m->model.record[b.end - 1].epoch = ++m->model.epoch;
+	struct rk_str last = crash_batch(m, b.end - 1);
+	(void)st_producers_note(producers, last.at, (size_t)last.len, NULL);
+	st_producers_write(producers, &m->arena, &b.producers, &more);
+	st_producers_free(producers);
+	st_epochs_begin(epochs, m->model.epoch, start);
+	m->model.start_max = start;
+	m->model.end_max = b.end;
+	m->model.reorders = true;
+	return b;
+}
+
+static void
+rebuild_at(struct machine *m, int64_t start, bool sets_aside)
+{
+	struct st_epochs epochs = { 0 };
+	struct st_rebuild b = plan_rebuild(m, start, &epochs);
+	int64_t bytes;
+
+	if (sets_aside)
+		MUST(m, st_log_rebuild_aside(m->log, &b, &bytes));
+	else
+		MUST(m, st_log_rebuild(m->log, b.start, b.end, &epochs, b.producers));
+	st_epochs_free(&epochs);
+}
+
 static void
 rebuild(struct machine *m, bool sets_aside)
 {
-	struct st_producers *producers = st_producers_new();
-	struct st_epochs epochs = { 0 };
-	struct rk_str snapshot, more;
-	int64_t bytes;
-
 	crash_prepare(m, 3);
-	m->model.rules.tiered = m->model.rules.maybe_tiered = true;
-	m->model.record[29].epoch = ++m->model.epoch;
-	struct rk_str last = crash_batch(m, 29);
-	(void)st_producers_note(producers, last.at, (size_t)last.len, NULL);
-	st_producers_write(producers, &m->arena, &snapshot, &more);
-	st_producers_free(producers);
-	st_epochs_begin(&epochs, m->model.epoch, 20);
 	for (int offset = 0; offset < 3; offset++)
 		m->model.record[offset].preserved = sets_aside;
 	m->model.check = is_old_or_rebuilt;
-	m->model.start_max = 20;
-	m->model.end_max = 30;
-	m->model.reorders = true;
-	if (sets_aside)
-		MUST(m, st_log_rebuild_aside(m->log, &(struct st_rebuild){ 20, 30, &epochs, snapshot }, &bytes));
-	else
-		MUST(m, st_log_rebuild(m->log, 20, 30, &epochs, snapshot));
-	st_epochs_free(&epochs);
+	rebuild_at(m, 20, sets_aside);
 	m->model.start_min = 20;
 	crash_ends_at(m, 30);
 	m->model.epoch--; /* a new epoch would sync the folder */
@@ -312,6 +332,56 @@ SCENARIO(tiered_log_is_rebuilt)
 SCENARIO(tiered_log_is_set_aside)
 {
 	rebuild(m, true);
+}
+
+/* No record is truncated, which would sync the folder. */
+SCENARIO(remote_log_is_rebuilt)
+{
+	crash_prepare(m, 3);
+	m->armed = false;
+	rebuild_at(m, 20, false);
+	m->model.start_min = 20;
+	crash_ends_at(m, 30);
+	m->armed = true;
+	rebuild_at(m, 40, false);
+}
+
+static void
+is_unmixed(struct machine *m)
+{
+	REQUIRE(m, !crash_exists(m, "/d/t-0/00000000000000000000.log") || !crash_exists(m, REBUILD_MARKER)
+	    || crash_exists(m, "/d/t-0/rebuild-epochs.tmp"));
+}
+
+/* Kafka does not complete a rebuild. */
+SCENARIO(old_segments_never_get_new_epochs)
+{
+	crash_prepare(m, 3);
+	m->model.no_logs = true;
+	m->model.check = is_unmixed;
+	rebuild_at(m, 20, false);
+}
+
+SCENARIO(rebuild_is_killed_with_an_unsynced_marker)
+{
+	struct st_epochs epochs = { 0 };
+	struct rk_file *marker;
+
+	crash_prepare(m, 3);
+	m->armed = false;
+	struct st_rebuild b = plan_rebuild(m, 20, &epochs);
+	MUST(m, st_log_sync_wait(m->log));
+	MUST(m, st_seglist_cut(m->log, 0));
+	MUST(m, st_log_restart_begins(m->log));
+	MUST(m, st_rebuild_commit(m->log, &b));
+	st_epochs_free(&epochs);
+	MUST(m, st_rebuild_remove_marker(m->log, b.start, b.end));
+	MUST(m, rk_file_open(m->env, REBUILD_MARKER, RK_OPEN_CREATE, &marker));
+	rk_file_drop(marker);
+	crash_kill(m);
+	m->model.check = is_old_or_rebuilt;
+	m->armed = true;
+	crash_recover(m);
 }
 
 static void
@@ -339,6 +409,7 @@ main(void)
 		restart_at_an_offset, set_aside_everything, set_aside_segments, set_aside_a_tail,
 		set_aside_in_a_compacted_log, leap_over_a_gap, retention_deletes_every_segment, compact_segments,
 		abandon_a_compaction, tiered_log_drops_a_local_segment, tiered_log_is_rebuilt, tiered_log_is_set_aside,
+		remote_log_is_rebuilt, old_segments_never_get_new_epochs, rebuild_is_killed_with_an_unsynced_marker,
 		tiered_log_is_marked_partial };
 
 	return claims("log_ops", all, rk_countof(all), NULL, NULL);
