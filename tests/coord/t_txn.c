@@ -222,7 +222,8 @@ END_TEST
 static int
 verdict(int16_t epoch)
 {
-	struct kp_check_transactions_req_transactions open = { .producer_id = 10, .producer_epoch = epoch, .topic = rk_lit("t") };
+	struct kp_check_transactions_req_transactions open = { .producer_id = 10, .producer_epoch = epoch,
+		.topic = rk_lit("t") };
 	struct kp_check_transactions_req q = { .transactions = { &open, 1 } };
 	struct kp_check_transactions_res res = { 0 };
 
@@ -259,7 +260,7 @@ static void
 reload_commits_only_epoch_1(bool raised)
 {
 	restart();
-	ck_assert_int_eq(verdict(0), COORD_TXN_ENDED);
+	ck_assert_int_ne(verdict(0), COORD_TXN_COMMITTED);
 	ck_assert_int_eq(verdict(1), COORD_TXN_PENDING);
 	ck_assert(marked->commit && marked->producer_epoch == 1 + raised && marked->transaction_version == (raised ? 2 : 0));
 }
@@ -290,6 +291,27 @@ START_TEST(a_raising_commit_of_Kafka_is_recognized)
 	ck_assert_int_eq(coord_txn_decide_end(txn(), 10, 1, true, COORD_TXN_V2, &again, &v), RK_OK);
 	append_state(coord_txn_record(rk_lit("x"), &v, 0, &arena));
 	reload_commits_only_epoch_1(true);
+}
+END_TEST
+
+START_TEST(only_a_fencing_abort_decides_the_preceding_epoch)
+{
+	begin_after_an_aborted_epoch();
+	end(10, 1, true, TV0);
+	write_markers();
+	add(10, 1, TV0, 1);
+	end(10, 1, false, TV0);
+	ck_assert_int_eq(verdict(0), COORD_TXN_ABORTED);
+	restart();
+	ck_assert_int_eq(verdict(0), COORD_TXN_FORGOTTEN);
+	write_markers();
+	add(10, 1, TV0, 1);
+	init();
+	ck_assert_int_eq(verdict(1), COORD_TXN_ABORTED);
+	restart();
+	ck_assert_int_eq(verdict(1), COORD_TXN_ABORTED);
+	write_markers();
+	ck_assert_int_eq(verdict(1), COORD_TXN_FORGOTTEN);
 }
 END_TEST
 
@@ -404,6 +426,7 @@ main(void)
 {
 	const TTest *const claim[] = { a_reloaded_commit_excludes_the_preceding_epoch,
 		a_raising_commit_needs_no_earlier_record, a_raising_commit_of_Kafka_is_recognized,
+		only_a_fencing_abort_decides_the_preceding_epoch,
 		a_new_transactional_id_gets_a_producer_id,
 		without_producer_ids_the_client_comes_again, nothing_is_answered_before_it_is_stable,
 		a_transaction_is_committed_with_markers_of_a_raised_epoch,

@@ -98,8 +98,8 @@ START_TEST(a_record_is_read_as_it_was_written)
 }
 END_TEST
 
-static bool
-reads_as_committed(const struct coord_txn_values *v, int64_t producer_id, int16_t epoch)
+static enum coord_txn_verdict
+reloaded_outcome(const struct coord_txn_values *v, int64_t producer_id, int16_t epoch)
 {
 	struct kp_pair r = coord_txn_record(rk_lit("t"), v, 1, &arena);
 	struct coord_txn_values w;
@@ -107,54 +107,43 @@ reads_as_committed(const struct coord_txn_values *v, int64_t producer_id, int16_
 	bool gone;
 
 	ck_assert(coord_txn_read(r.key, r.value, &arena, &id, &gone, &w));
-	return coord_txn_was_committed(&w, producer_id, epoch);
+	return coord_txn_outcome(&w, producer_id, epoch);
 }
 
-START_TEST(a_record_has_the_latest_commits_of_two_producer_ids)
+START_TEST(a_record_has_the_latest_outcomes_of_two_producer_ids)
 {
 	struct coord_txn_values v = { .producer_id = 5 };
 
-	for (; v.epoch < 3 * (COORD_TXN_COMMIT_RANGES + 1); v.epoch++)
-		coord_txn_note_end(&v.commits, v.epoch, v.epoch % 3 != 2, true);
+	while (v.epoch < 3 * (COORD_TXN_RANGES / 2 + 1)) {
+		coord_txn_note_end(&v.outcomes, v.epoch % 3 != 2, true);
+		coord_txn_close_epoch(&v.outcomes, v.epoch++);
+	}
 	for (int16_t end = v.epoch; v.producer_id <= 7; v.epoch = 0) {
-		for (int16_t e = 0; e <= end; e++) {
-			ck_assert_int_eq(reads_as_committed(&v, 5, e), v.producer_id < 7 && e >= 3 && e < end && e % 3 != 2);
-			ck_assert(!reads_as_committed(&v, 6, e));
+		for (int16_t e = 0; e < end; e++) {
+			int outcome = e % 3 != 2 ? COORD_TXN_COMMITTED : COORD_TXN_ABORTED;
+			ck_assert_int_eq(reloaded_outcome(&v, 5, e), v.producer_id == 7 || e < 3 ? COORD_TXN_FORGOTTEN : outcome);
+			ck_assert_int_ne(reloaded_outcome(&v, 6, e), COORD_TXN_COMMITTED);
 		}
-		coord_txn_note_new_id(&v.commits, v.producer_id++);
+		coord_txn_close_id(&v.outcomes, v.producer_id++, v.epoch);
 	}
 }
 END_TEST
 
-START_TEST(a_shared_epoch_is_committed_only_without_an_abort)
+START_TEST(a_shared_epoch_has_an_outcome_only_if_all_its_ends_agree)
 {
-	struct coord_txn_values v = { .producer_id = 5, .commits.no_abort = true };
+	for (int i = 0; i < 16; i++) {
+		bool first = i & 1, second = i & 2, saw_all = i & 4, raises = i & 8;
+		struct coord_txn_values v = { .producer_id = 5, .outcomes.current = saw_all ? COORD_TXN_SAW_ALL : 0 };
+		int outcome = first != second || !(saw_all || raises) ? COORD_TXN_FORGOTTEN
+		    : first ? COORD_TXN_COMMITTED : COORD_TXN_ABORTED;
 
-	for (int i = 0; i < 4; i++) {
-		coord_txn_note_end(&v.commits, 0, i != 2, false);
-		ck_assert_int_eq(reads_as_committed(&v, 5, 0), i < 2);
-	}
-}
-END_TEST
-
-START_TEST(a_raising_commit_overrides_no_known_abort)
-{
-	for (int i = 0; i < 8; i++) {
-		bool aborts = i & 1, has_range = i & 2, reloads = i & 4, gone;
-		struct coord_txn_values v = { .producer_id = 5, .epoch = 1, .state = COORD_TXN_ONGOING };
-		struct rk_str id;
-
-		if (has_range)
-			coord_txn_note_end(&v.commits, 0, true, true);
-		coord_txn_note_end(&v.commits, 1, !aborts, false);
-		coord_txn_note_end(&v.commits, 1, true, false);
-		struct kp_pair r = coord_txn_record(rk_lit("a"), &v, 1, &arena);
-		ck_assert(!reloads || coord_txn_read(r.key, r.value, &arena, &id, &gone, &v));
-		coord_txn_note_end(&v.commits, v.epoch++, true, true);
-		v.commits.no_abort = true;
-		v.state = COORD_TXN_COMPLETE_COMMIT;
-		v.version = COORD_TXN_V2;
-		ck_assert_int_eq(reads_as_committed(&v, 5, 1), !aborts);
+		coord_txn_note_end(&v.outcomes, first, false);
+		coord_txn_note_end(&v.outcomes, second, raises);
+		ck_assert_int_eq(reloaded_outcome(&v, 5, 0), outcome);
+		coord_txn_close_epoch(&v.outcomes, v.epoch++);
+		v.state = second ? COORD_TXN_COMPLETE_COMMIT : COORD_TXN_COMPLETE_ABORT;
+		v.version = raises ? COORD_TXN_V2 : 0;
+		ck_assert_int_eq(reloaded_outcome(&v, 5, 0), outcome);
 	}
 }
 END_TEST
@@ -163,8 +152,8 @@ int
 main(void)
 {
 	const TTest *const claim[] = { a_record_is_byte_equal_to_Kafkas, partitions_stand_as_in_Kafkas_sets,
-		a_record_is_read_as_it_was_written, a_record_has_the_latest_commits_of_two_producer_ids,
-		a_shared_epoch_is_committed_only_without_an_abort, a_raising_commit_overrides_no_known_abort };
+		a_record_is_read_as_it_was_written, a_record_has_the_latest_outcomes_of_two_producer_ids,
+		a_shared_epoch_has_an_outcome_only_if_all_its_ends_agree };
 
 	return broker_claims("coord_txn_log", claim, rk_countof(claim), begin, over);
 }

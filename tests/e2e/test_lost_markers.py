@@ -3,11 +3,12 @@ import pytest
 
 from raw import batch
 from test_tiering_history import leads
-from test_tiering_repair import ONE_COPY, configure
-from tiering_lib import TRANSACTIONAL, eventually, start_site
+from test_tiering_repair import ONE_COPY, configure, create, offloaded, remove_folders, serving
+from tiering_lib import TRANSACTIONAL, eventually, says, start_site
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
+NOT_ENOUGH_REPLICAS, INVALID_PRODUCER_EPOCH = 19, 47
 
 
 class Transaction:
@@ -24,8 +25,11 @@ class Transaction:
         self.c.ask("add_partitions_to_txn", 1, v3_and_below_transactional_id=self.name, v3_and_below_producer_id=self.pid,
                    v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[{"name": topic, "partitions": [0]}])
 
+    def produce(self, leader, value):
+        return leader.produce("t", batch([value.encode()], self.pid, self.epoch, 0, TRANSACTIONAL), transaction=self.name)[0]
+
     def write(self, leader, value):
-        assert until(lambda: leader.produce("t", batch([value.encode()], self.pid, self.epoch, 0, TRANSACTIONAL), transaction=self.name)[0] == 0, 30)
+        assert until(lambda: self.produce(leader, value) == 0, 30)
 
     def initialize(self):
         got = self.c.ask("init_producer_id", 1, transactional_id=self.name, transaction_timeout_ms=600000)
@@ -87,7 +91,7 @@ def test_producers_went_on(connect, check):
     aborted, aborted_v1, v1, restarts, elsewhere, aborts_next, writes_next = (Transaction(coordinator, leader, name) for name in names)
     configure(site, "t", "unclean.leader.election.enable=true")
     site[2].term()
-    for t, version, outcomes in (aborted, 5, [False, True]), (aborted_v1, 1, [False, True]), (v1, 1, [True, True]), (elsewhere, 5, [True, False, True]):
+    for t, version, outcomes in (aborted, 5, [False, True]), (aborted_v1, 1, [False, False]), (v1, 1, [True, True]), (elsewhere, 5, [True, False, True]):
         for committed in outcomes:
             t.add("other")
             t.end(committed, version)
@@ -147,3 +151,66 @@ def test_reloaded_commit(connect, check):
     got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
                    "--max-messages", "1", "--timeout-ms", "20000")
     check.equal("the acknowledged commit holds", got.stdout.split(), ["committed"])
+
+
+def test_forgotten_outcome(connect, check):
+    site = start_site(3, lines=ONE_COPY)
+    for topic, replicas in ("__transaction_state", (3,)), ("other", (3,)), ("t", (1, 2)):
+        assert site.create(topic, assigned=[replicas]) == 0 and site.in_sync([topic], len(replicas))
+    coordinator, leader = connect(site[3], timeout=60), connect(site[1], timeout=60)
+    evicted, mixed, known = (Transaction(coordinator, leader, name) for name in ("evicted", "mixed", "known"))
+    configure(site, "t", "unclean.leader.election.enable=true")
+    site[2].term()
+    for t, version, outcomes in (evicted, 5, [True, False] * 17), (mixed, 1, [True, False]), (known, 5, [False]):
+        for committed in outcomes:
+            t.add("other")
+            t.end(committed, version)
+    site[1].term()
+    evicted.add("t")
+    assert site[2].start(60) and leads(site, site[2])
+    leader = connect(site[2], timeout=60)
+    eventually(check, "the leader does not guess", lambda: open_offsets(leader), [0, 1])
+    check("it names the command", until(lambda: "transactions abort --topic=t --partition 0 --start-offset" in site[2].words(), 10))
+    got = site.run("transactions", "find-hanging", "--topic", "t", "--max-transaction-timeout", "0")
+    check.equal("both are listed", sorted(line.split()[5] for line in got.stdout.splitlines()[1:]), ["0", "1"])
+    check.equal("the next transaction waits", evicted.produce(leader, "next"), NOT_ENOUGH_REPLICAS)
+    for start in "0", "1":
+        says(check, "the operator ends it", site.run("transactions", "abort", "--topic=t", "--partition", "0", "--start-offset", start), 0)
+    evicted.write(leader, "next")
+    evicted.end(True)
+    check.equal("nothing stays open", open_offsets(leader), [])
+
+
+def test_marker_on_its_way(connect, check):
+    """A past unclean election does not make producers back off between their transactions."""
+    site = start_site(3, lines=ONE_COPY)
+    for topic, replicas in ("__transaction_state", (3,)), ("t", (1, 2)):
+        assert site.create(topic, assigned=[replicas]) == 0 and site.in_sync([topic], len(replicas))
+    configure(site, "t", "unclean.leader.election.enable=true")
+    site[2].term()
+    site[1].term()
+    assert site[2].start(60) and leads(site, site[2])
+    leader = connect(site[2], timeout=60)
+    t = Transaction(connect(site[3], timeout=60), leader, "t")
+    data = batch([b"next"], t.pid, t.epoch + 1, 0, TRANSACTIONAL)
+    check.equal("the coordinator judges a batch of the next epoch", leader.produce("t", data, transaction="t")[0], INVALID_PRODUCER_EPOCH)
+
+
+@pytest.mark.parametrize("elr", [0, 1])
+def test_lost_log(connect, check, elr):
+    """The records were copied to remote storage, and their markers were not."""
+    site = start_site(lines=ONE_COPY)
+    assert elr or site.run("features", "downgrade", "--feature", "eligible.leader.replicas.version=0").returncode == 0
+    assert site.create("__transaction_state", assigned=[(1,)]) == 0
+    create(site, "t")
+    c = connect(site[1], timeout=60)
+    aborted, committed = Transaction(c, c, "a" * 100), Transaction(c, c, "c" * 100)
+    site.fill("t", 2, 12)
+    aborted.end(False)
+    committed.end(True)
+    assert offloaded(site, "t", 10)
+    remove_folders(site, "t-0")
+    assert site.start() and serving(site, "t")
+    got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
+                   "--max-messages", "1", "--timeout-ms", "20000")
+    check.equal("each has its coordinator's outcome", got.stdout.split(), [committed.name])

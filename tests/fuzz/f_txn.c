@@ -19,8 +19,9 @@ rewrite(struct rk_str id, const struct coord_txn_values *v, int16_t form)
 	rk_assert(w.producer_id == v->producer_id && w.epoch == v->epoch && w.state == v->state);
 	rk_assert(w.update_ms == v->update_ms && w.start_ms == v->start_ms && w.timeout_ms == v->timeout_ms);
 	rk_assert(form == 0 || (w.previous_id == v->previous_id && w.next_id == v->next_id && w.version == v->version));
-	rk_assert(w.commits.count == (form == 0 ? 0 : v->commits.count));
-	rk_assert(memcmp(w.commits.bound, v->commits.bound, w.commits.count * sizeof *w.commits.bound) == 0);
+	rk_assert(w.outcomes.count == (form == 0 ? 0 : v->outcomes.count));
+	for (uint32_t i = 0; i < w.outcomes.count; i++)
+		rk_assert(w.outcomes.first[i] == v->outcomes.first[i] && w.outcomes.verdict[i] == v->outcomes.verdict[i]);
 	int32_t n = v->parts == NULL || v->state == COORD_TXN_EMPTY ? 0 : v->parts->count;
 	rk_assert((w.parts == NULL ? 0 : w.parts->count) == n);
 	for (int32_t i = 0; i < n; i++)
@@ -51,9 +52,9 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		rk_assert(!gone && v.epoch >= 0 && v.producer_id >= 0 && v.state < COORD_TXN_STATES);
 		rewrite(id, &v, 0);
 		rewrite(id, &v, 1);
-		coord_txn_note_end(&v.commits, v.epoch, n & 1, n & 2);
+		coord_txn_note_end(&v.outcomes, n & 1, n & 2);
 		rewrite(id, &v, 1);
-		coord_txn_note_new_id(&v.commits, v.producer_id);
+		coord_txn_close_id(&v.outcomes, v.producer_id, v.epoch);
 		rewrite(id, &v, 1);
 		rk_mem_put(v.parts);
 	}
@@ -76,8 +77,10 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t cap)
 	for (int32_t i = 0; i < count; i++)
 		part[i] = (struct core_marker_part){ .topic = rk_str_of(topic[fuzz_draw(&seed) % 4]),
 			.partition = (int32_t)(fuzz_draw(&seed) % 9) };
-	for (int32_t back = (int32_t)rk_min(v.epoch, 8 * count); back > 0; back--)
-		coord_txn_note_end(&v.commits, (int16_t)(v.epoch - back), fuzz_draw(&seed) % 2, true);
+	for (int32_t back = (int32_t)rk_min(v.epoch, 8 * count); back > 0; back--) {
+		coord_txn_note_end(&v.outcomes, fuzz_draw(&seed) % 2, true);
+		coord_txn_close_epoch(&v.outcomes, (int16_t)(v.epoch - back));
+	}
 	v.parts = coord_txn_join(NULL, part, count);
 	rk_arena_init(&arena, 64 << 20);
 	struct kp_pair r = coord_txn_record(rk_lit("abc"), &v, (int16_t)(fuzz_draw(&seed) % 2), &arena);

@@ -46,6 +46,9 @@ known(struct cmd_txn_job *j, const struct cmd_producer *p, const struct cmd_txn 
 			*failed = j->c.err != RK_TRANSACTIONAL_ID_NOT_FOUND;
 			return *failed;
 		}
+		/* A later transaction does not end this one. Only a decision raises the epoch. */
+		if (d.producer_epoch > p->epoch + !rk_str_is(d.transaction_state, "Ongoing"))
+			continue;
 		for (int32_t k = 0; k < d.topics.len; k++)
 			for (int32_t q = 0; q < d.topics.at[k].partitions.len; q++)
 				if (rk_str_eq(d.topics.at[k].topic, p->topic)

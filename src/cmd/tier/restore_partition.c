@@ -331,7 +331,7 @@ print_plan(struct partition_restore *r)
 	print_expired(r);
 	if (!print_passed_over(r))
 		return false;
-	puts("  Transactions that are open at that end are aborted. Group offsets stay as they are.");
+	puts("  Transactions that are open at that end get their coordinator's outcome. Group offsets stay as they are.");
 	return true;
 }
 

@@ -184,12 +184,17 @@ make(struct coord_shard *s)
 	return x;
 }
 
-/* Kafka and earlier releases may write such a commit in version 0, so that only the preceding record shows it. */
-static bool
-commit_raises_epoch(const struct coord_txn_values *from, const struct coord_txn_values *to)
+/* If a decision's record has no tags, only the preceding record shows that it has raised the epoch. */
+static void
+infer_raised_epoch(const struct coord_txn_values *from, struct coord_txn_values *to)
 {
-	return from->state == COORD_TXN_ONGOING && to->state == COORD_TXN_PREPARE_COMMIT
-	    && to->producer_id == from->producer_id && to->start_ms == from->start_ms && to->epoch == from->epoch + 1;
+	if (from->state != COORD_TXN_ONGOING || to->producer_id != from->producer_id || to->start_ms != from->start_ms
+	    || to->epoch != from->epoch + 1)
+		return;
+	if (to->state == COORD_TXN_PREPARE_COMMIT)
+		to->version = COORD_TXN_V2;
+	else if (to->state == COORD_TXN_PREPARE_ABORT)
+		to->outcomes.current = COORD_TXN_SAW_ALL;
 }
 
 static void
@@ -208,8 +213,7 @@ apply(void *state, const struct coord_entry *e)
 		struct coord_txn *t = coord_txn_get(home, id);
 		if (!gone) {
 			t = t != NULL ? t : coord_txn_make(home, id);
-			if (commit_raises_epoch(&t->now, &v))
-				v.version = COORD_TXN_V2;
+			infer_raised_epoch(&t->now, &v);
 			v.updated_at_ms = rk_instant_of(home->all->env, v.update_ms);
 			/* If the peers do not confirm this node's clock, the timeout starts again. */
 			v.started_at_ms = rk_confirmed_instant(home->all->env, rk_instant_of(home->all->env, v.start_ms), v.start_ms,

@@ -76,8 +76,10 @@ bool coord_txn_end(struct coord_shard *, struct coord_txn_asker *, const struct 
 enum coord_txn_verdict { /* as CheckTransactions has them */
 	COORD_TXN_PENDING,   /* a marker may still come */
 	COORD_TXN_UNKNOWN,   /* no transactional ID of this shard has the producer ID */
-	COORD_TXN_ENDED,     /* no marker will come; it was aborted, or its outcome is forgotten */
-	COORD_TXN_COMMITTED, /* no marker will come */
+	/* No marker will come: */
+	COORD_TXN_ABORTED,
+	COORD_TXN_COMMITTED,
+	COORD_TXN_FORGOTTEN, /* the outcome is no longer known, or the epoch had both */
 };
 bool coord_txn_check(struct coord_shard *, struct coord_txn_asker *, const struct kp_check_transactions_req *,
     struct kp_check_transactions_res *);

@@ -3,6 +3,15 @@
 #include "protocol/gen/check_transactions.h"
 #include "src/coord/txn/txn_in.h"
 
+/* Before version 2, a leader cannot tell from a fencing marker that it is meant for the preceding epoch. */
+static bool
+is_being_fenced(const struct coord_txn_values *v, const struct kp_check_transactions_req_transactions *q)
+{
+	return v->state == COORD_TXN_PREPARE_ABORT && v->outcomes.current == COORD_TXN_SAW_ALL
+	    && q->producer_id == v->producer_id && q->producer_epoch == v->epoch - 1
+	    && coord_txn_has(v->parts, q->topic, q->partition);
+}
+
 /* An earlier epoch is never pending, because the current transaction may be waiting for that verdict. */
 static enum coord_txn_verdict
 judge(const struct coord_txn *t, const struct kp_check_transactions_req_transactions *q)
@@ -15,7 +24,7 @@ judge(const struct coord_txn *t, const struct kp_check_transactions_req_transact
 	if (q->producer_id == v->producer_id && q->producer_epoch >= v->epoch - raised
 	    && (t->move != NULL || (v->state == COORD_TXN_ONGOING && coord_txn_has(v->parts, q->topic, q->partition))))
 		return COORD_TXN_PENDING;
-	return coord_txn_was_committed(v, q->producer_id, q->producer_epoch) ? COORD_TXN_COMMITTED : COORD_TXN_ENDED;
+	return is_being_fenced(v, q) ? COORD_TXN_ABORTED : coord_txn_outcome(v, q->producer_id, q->producer_epoch);
 }
 
 static void
@@ -52,7 +61,7 @@ coord_txn_check(struct coord_shard *s, struct coord_txn_asker *a, const struct k
 		const struct rk_set_entry *e = rk_set_find(&producers, RK_STR_NULL, t->now.producer_id);
 		if (e != NULL)
 			owner[e->index] = t;
-		int64_t former_id = coord_txn_former_id(&t->now.commits);
+		int64_t former_id = coord_txn_former_id(&t->now.outcomes);
 		if (former_id >= 0 && (e = rk_set_find(&producers, RK_STR_NULL, former_id)) != NULL)
 			owner[e->index] = t;
 	}

@@ -36,8 +36,7 @@ begin_transaction(struct coord_txn_values *v)
 static void
 next_epoch(struct coord_txn_values *v)
 {
-	v->epoch++;
-	v->commits.no_abort = true;
+	coord_txn_close_epoch(&v->outcomes, v->epoch++);
 }
 
 /* The values as they are, for a transition that begins now. */
@@ -99,7 +98,8 @@ prepare(const struct coord_txn *t, bool commit, int16_t version, bool nothing_in
 	to->next_id = next;
 	to->version = raise ? COORD_TXN_V2 : 0;
 	to->asked = true;
-	coord_txn_note_end(&to->commits, to->epoch, commit, raise);
+	/* An abort may also fence a client of an earlier version. */
+	coord_txn_note_end(&to->outcomes, commit, raise && (commit || t->now.version >= COORD_TXN_V2));
 	if (raise) {
 		to->last_epoch = to->epoch;
 		next_epoch(to);
@@ -138,7 +138,7 @@ coord_txn_decide_complete(const struct coord_txn *t, struct coord_txn_values *to
 	stamp(t, to);
 	to->state = t->now.state == COORD_TXN_PREPARE_COMMIT ? COORD_TXN_COMPLETE_COMMIT : COORD_TXN_COMPLETE_ABORT;
 	if (to->version >= COORD_TXN_V2 && to->next_id >= 0) {
-		coord_txn_note_new_id(&to->commits, to->producer_id);
+		coord_txn_close_id(&to->outcomes, to->producer_id, to->epoch);
 		to->producer_id = to->next_id;
 		to->epoch = 0; /* last_epoch stays: the last that the client saw */
 	}
@@ -196,7 +196,7 @@ coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int16_t ep
 		if (err != RK_OK)
 			return err;
 		*to = from(t);
-		coord_txn_note_new_id(&to->commits, to->producer_id);
+		coord_txn_close_id(&to->outcomes, to->producer_id, to->epoch);
 		to->producer_id = id;
 		to->last_epoch = expects ? t->now.epoch : -1;
 		to->epoch = 0;

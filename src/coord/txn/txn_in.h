@@ -23,14 +23,15 @@ struct coord_txn_parts {
 	struct core_marker_part at[];
 };
 
-/* The latest ranges of producer epochs in which every transaction was committed, for leaders that lack a marker. */
-enum { COORD_TXN_COMMIT_RANGES = 16 };
-struct coord_txn_commits {
-	int64_t former_id; /* the producer ID before the current one; INT16_MIN is added to its epochs */
-	int16_t bound[2 * COORD_TXN_COMMIT_RANGES]; /* the first and the last epoch of each, ascending */
-	uint8_t count;     /* of bounds */
-	bool no_abort;     /* the current epoch is known to have had none */
-	bool had_abort;    /* it is known to have had one; no_abort overrides this */
+/* For leaders that lack a marker. A range of epochs ends where the next one, or the current epoch, begins. */
+enum { COORD_TXN_RANGES = 32 };
+enum { COORD_TXN_SAW_COMMIT = 1, COORD_TXN_SAW_ABORT = 2, COORD_TXN_SAW_ALL = 4 /* no end was missed */ };
+struct coord_txn_outcomes {
+	int64_t former_id;                /* the producer ID before the current one; INT16_MIN is added to its epochs */
+	int16_t first[COORD_TXN_RANGES];  /* ascending */
+	int8_t verdict[COORD_TXN_RANGES]; /* enum coord_txn_verdict */
+	uint8_t count;
+	uint8_t current;                  /* COORD_TXN_SAW_*, in the current epoch */
 };
 
 struct coord_txn_values {
@@ -39,7 +40,7 @@ struct coord_txn_values {
 	int64_t update_ms, start_ms;  /* dates, for records and responses; start of the last transaction, or -1 */
 	int64_t updated_at_ms, started_at_ms; /* the same on the monotonic clock, for timeouts */
 	struct coord_txn_parts *parts; /* NULL: none */
-	struct coord_txn_commits commits;
+	struct coord_txn_outcomes outcomes;
 	int32_t timeout_ms;
 	int16_t epoch, last_epoch;    /* -1: none; records of version 0 lack the last one */
 	int16_t version;              /* transaction.version that the client keeps to */
@@ -124,11 +125,14 @@ enum rk_err coord_txn_decide_fence(const struct coord_txn *, struct coord_txn_va
 /* A prepared one is complete when all its markers are written. */
 void coord_txn_decide_complete(const struct coord_txn *, struct coord_txn_values *to);
 
-/* --- txn_commits.c */
-void coord_txn_note_end(struct coord_txn_commits *, int16_t epoch, bool commit, bool own_epoch);
-void coord_txn_note_new_id(struct coord_txn_commits *, int64_t former_id);
-int64_t coord_txn_former_id(const struct coord_txn_commits *); /* -1: no range has one */
-bool coord_txn_was_committed(const struct coord_txn_values *, int64_t producer_id, int16_t epoch);
+/* --- txn_outcomes.c */
+/* own_epoch: the client uses each epoch for one transaction. */
+void coord_txn_note_end(struct coord_txn_outcomes *, bool commit, bool own_epoch);
+void coord_txn_close_epoch(struct coord_txn_outcomes *, int16_t epoch);
+void coord_txn_close_id(struct coord_txn_outcomes *, int64_t producer_id, int16_t epoch);
+int64_t coord_txn_former_id(const struct coord_txn_outcomes *); /* -1: no range has one */
+/* Of the epoch's ended transactions. An epoch without any counts as aborted. */
+enum coord_txn_verdict coord_txn_outcome(const struct coord_txn_values *, int64_t producer_id, int16_t epoch);
 
 /* --- txn_refuse.c */
 /* May a->err not be told yet? True: it waits, and is told later, or NOT_COORDINATOR. False: a->err is the answer. */

@@ -250,13 +250,11 @@ put_topics(struct kp_transaction_log_value *v, const struct coord_txn_parts *p, 
 	return true;
 }
 
-enum { HAD_ABORT = -2 }; /* as former_producer_id without ranges. With ranges, the current epoch is never unknown. */
-
 struct kp_pair
 coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t version, struct rk_arena *a)
 {
 	struct kp_transaction_log_value v;
-	struct coord_txn_commits commits = x->commits;
+	struct coord_txn_outcomes outcomes = x->outcomes;
 	int16_t form = version >= 1 ? 1 : 0;
 
 	rk_assert(x->producer_id >= 0 && x->epoch >= 0);
@@ -266,11 +264,11 @@ coord_txn_record(struct rk_str id, const struct coord_txn_values *x, int16_t ver
 	v.next_producer_id = x->next_id;
 	v.producer_epoch = x->epoch;
 	v.last_producer_epoch = x->last_epoch;
-	v.epoch_has_no_abort = commits.no_abort;
-	v.committed_epochs.at = commits.bound;
-	v.committed_epochs.len = commits.count;
-	v.former_producer_id = commits.count == 0 && commits.had_abort && !commits.no_abort ? HAD_ABORT
-	    : coord_txn_former_id(&commits);
+	v.range_first_epochs.at = outcomes.first;
+	v.range_verdicts.at = outcomes.verdict;
+	v.range_first_epochs.len = v.range_verdicts.len = outcomes.count;
+	v.current_outcomes = (int8_t)outcomes.current;
+	v.former_producer_id = coord_txn_former_id(&outcomes);
 	v.transaction_timeout_ms = x->timeout_ms;
 	v.transaction_status = (int8_t)x->state;
 	v.transaction_last_update_timestamp_ms = x->update_ms;
@@ -303,19 +301,19 @@ take_parts(const struct kp_transaction_log_value *v, struct rk_arena *a, struct 
 }
 
 /* Invalid ranges prove nothing. */
-static struct coord_txn_commits
-read_commits(const struct kp_transaction_log_value *v)
+static struct coord_txn_outcomes
+read_outcomes(const struct kp_transaction_log_value *v)
 {
-	struct coord_txn_commits c = { .former_id = v->former_producer_id, .no_abort = v->epoch_has_no_abort };
-	const int16_t *bound = v->committed_epochs.at;
-	bool valid = v->committed_epochs.len % 2 == 0 && v->committed_epochs.len <= (int32_t)rk_countof(c.bound);
+	struct coord_txn_outcomes o = { .former_id = v->former_producer_id, .current = (uint8_t)v->current_outcomes };
+	bool valid = v->range_first_epochs.len == v->range_verdicts.len && v->range_verdicts.len <= COORD_TXN_RANGES;
 
-	for (int32_t i = 0; valid && i < v->committed_epochs.len; i++) {
-		valid = bound[i] <= v->producer_epoch && (i == 0 || bound[i] >= bound[i - 1] + (i % 2 == 0));
-		c.bound[c.count++] = bound[i];
+	for (int32_t i = 0; valid && i < v->range_verdicts.len; i++, o.count++) {
+		o.first[i] = v->range_first_epochs.at[i];
+		o.verdict[i] = v->range_verdicts.at[i];
+		valid = o.first[i] < v->producer_epoch && (i == 0 || o.first[i] > o.first[i - 1])
+		    && o.verdict[i] >= COORD_TXN_ABORTED && o.verdict[i] <= COORD_TXN_FORGOTTEN;
 	}
-	c.had_abort = !c.no_abort && (c.count > 0 || c.former_id == HAD_ABORT);
-	return valid ? c : (struct coord_txn_commits){ 0 };
+	return valid ? o : (struct coord_txn_outcomes){ 0 };
 }
 
 bool
@@ -342,6 +340,6 @@ coord_txn_read(struct rk_str key, struct rk_str value, struct rk_arena *a, struc
 		.next_id = v.next_producer_id, .update_ms = v.transaction_last_update_timestamp_ms,
 		.start_ms = v.transaction_start_timestamp_ms, .timeout_ms = v.transaction_timeout_ms,
 		.epoch = v.producer_epoch, .last_epoch = v.last_producer_epoch, .version = v.client_transaction_version,
-		.state = (uint8_t)v.transaction_status, .commits = read_commits(&v) };
+		.state = (uint8_t)v.transaction_status, .outcomes = read_outcomes(&v) };
 	return take_parts(&v, a, x);
 }

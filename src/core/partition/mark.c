@@ -157,6 +157,38 @@ append_marker(struct core_partition *p, const marker_in *in, struct core_append 
 
 /* --- lost markers */
 
+/* Segments are copied only below the last stable offset. So a transaction that is open in a remote one had ended. */
+static bool
+has_remote_transaction(const struct core_partition *p)
+{
+	if (!p->topic->rules.maybe_tiered || p->log == NULL || !st_log_has_producers(p->log))
+		return false;
+	int64_t first = st_log_first_open(p->log);
+	return first >= 0 && first < st_log_local_start(p->log);
+}
+
+bool
+core_may_lack_markers(const struct core_partition *p)
+{
+	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0 || has_remote_transaction(p))
+	    && !core_read_only(p);
+}
+
+static bool
+replace_markers_soon(struct core_partition *p)
+{
+	const struct core_txn_world *w = &core_of(p)->txn_world;
+
+	return w->replace_markers != NULL && core_check_leader(p, -1) == RK_OK && w->replace_markers(w->arg, p);
+}
+
+void
+core_end_remote_transactions(struct core_partition *p)
+{
+	if (has_remote_transaction(p))
+		(void)replace_markers_soon(p);
+}
+
 /* It is appended even if the ISR is too small, because the coordinator may forget the outcome. */
 enum rk_err
 core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
@@ -175,17 +207,17 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 	if (err == RK_OK && first < 0)
 		rk_say(RK_INFO, "%s-%d: appended an abort marker for producer %" PRId64 " at offset %" PRId64 ", because a mirror "
 		    "has its transaction open. No record here is affected.", p->topic->name.at, p->index, producer_id, a.base_offset);
-	else if (err == RK_OK && st_log_epoch_at(p->log, first) >= rk_max(p->lineage->unclean_epoch,
-	    p->lineage->restore_epoch))
+	else if (err == RK_OK && first >= st_log_local_start(p->log)
+	    && st_log_epoch_at(p->log, first) >= rk_max(p->lineage->unclean_epoch, p->lineage->restore_epoch))
 		/* It began later. Usually its marker is only waiting: before version 2, a raised epoch looks like a loss. */
 		rk_say(RK_INFO, "%s-%d: %s the transaction of producer %" PRId64 " at offsets %" PRId64 " to %" PRId64 ", which its "
 		    "coordinator has ended.", p->topic->name.at, p->index, commit ? "committed" : "aborted", producer_id, first,
 		    a.base_offset);
 	else if (err == RK_OK)
 		rk_say(RK_WARN, "%s-%d: %s the transaction of producer %" PRId64 " at offsets %" PRId64 " to %" PRId64 ", which had "
-		    "no marker after an unclean election or a restore. %s", p->topic->name.at, p->index,
+		    "no marker after an unclean election, a restore or the loss of the log. %s", p->topic->name.at, p->index,
 		    commit ? "committed" : "aborted", producer_id, first, a.base_offset,
-		    commit ? "Its coordinator had committed it." : "Its coordinator had aborted it, or no longer knows the outcome.");
+		    commit ? "Its coordinator had committed it." : "Its coordinator had aborted it.");
 	return err;
 }
 
@@ -193,13 +225,12 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 static bool
 awaits_lost_marker(struct core_partition *p, int64_t producer_id, int32_t producer_epoch)
 {
-	const struct core_txn_world *w = &core_of(p)->txn_world;
-
-	if ((p->lineage->unclean_epoch <= 0 && p->lineage->restore_epoch <= 0) || w->replace_markers == NULL
-	    || core_check_leader(p, -1) != RK_OK)
-		return false;
 	const struct st_producer *s = in_transaction(p, producer_id);
-	return s != NULL && s->epoch < producer_epoch && w->replace_markers(w->arg, p);
+
+	if (s == NULL || s->epoch >= producer_epoch || !replace_markers_soon(p))
+		return false;
+	RK_RARE("txn: a transaction waits for the lost marker of an earlier one");
+	return true;
 }
 
 /* --- markers that are not committed yet */
@@ -655,8 +686,6 @@ core_unverified(struct core_partition *p, const struct core_intent *x, uint64_t 
 
 	rk_assert(x->producer_id >= 0);
 	*guard = 0;
-	if (awaits_lost_marker(p, x->producer_id, x->producer_epoch))
-		return RK_NOT_ENOUGH_REPLICAS; /* every client retries it */
 	if (!x->adds && !c->conf->transaction_partition_verification_enable)
 		return RK_OK;
 	if (core_check_leader(p, -1) != RK_OK)
@@ -685,6 +714,9 @@ core_verified(struct core_partition *p, const struct core_intent *x, uint64_t gu
 	if (!is_open(p, x) && core_of(p)->conf->transaction_partition_verification_enable
 	    && (g == NULL || g->number != guard))
 		return RK_INVALID_TXN_STATE;
+	/* Before the verification, the marker is usually just on its way. Every client retries these errors. */
+	if (awaits_lost_marker(p, x->producer_id, x->producer_epoch))
+		return x->sequence < 0 ? RK_COORDINATOR_NOT_AVAILABLE : RK_NOT_ENOUGH_REPLICAS;
 	if (g == NULL || x->sequence < 0)
 		return RK_OK;
 	if (x->sequence > g->lowest || (g->adds && x->sequence != 0 && known(p, x->producer_id) == NULL)) {

@@ -43,6 +43,9 @@ void core_marked_free(struct core_partition *); /* this node leads it no more */
 /* A marker without its offset and leader epoch; null if the arena is over. */
 struct rk_str core_marker_batch(int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch, bool commit,
     int64_t wall_ms, struct rk_arena *);
+/* These two open no file, so they see a transaction in the remote range only if the producers are loaded. */
+bool core_may_lack_markers(const struct core_partition *);
+void core_end_remote_transactions(struct core_partition *); /* has the coordinators asked about them */
 /* Appends a marker in place of a lost one, with the epochs that the log knows, and logs that. The caller has evidence
  * that no coordinator will send it. */
 rk_must_use enum rk_err core_replace_marker(struct core_partition *, int64_t producer_id, bool commit);
@@ -62,7 +65,8 @@ struct core_intent core_intent(const uint8_t *batch, bool adds);
  * marker has come meanwhile. RK_NOT_LEADER_OR_FOLLOWER, RK_INVALID_PRODUCER_EPOCH: it need not be asked. */
 rk_must_use enum rk_err core_unverified(struct core_partition *, const struct core_intent *, uint64_t *guard);
 /* May a batch with that guard (0: none) be appended now? RK_INVALID_TXN_STATE: it was not verified, or is no more.
- * RK_OUT_OF_ORDER_SEQUENCE_NUMBER: an earlier one of the same transaction was refused, and comes first. */
+ * RK_OUT_OF_ORDER_SEQUENCE_NUMBER: an earlier one of the same transaction was refused, and comes first.
+ * A retriable error: the previous transaction has lost its marker. */
 rk_must_use enum rk_err core_verified(struct core_partition *, const struct core_intent *, uint64_t guard);
 void core_guards_expire(struct core_partition *, int64_t now_ms, int64_t expire_ms);
 /* A batch of a transaction was appended: it is open in this log now, or (a marker) over, and its guard goes. A guard of

@@ -10,15 +10,15 @@
 
 enum { RETRY_MS = 200, MARKER_BYTES = 128 };
 
-/* Builds abort markers for up to EPOCH_JUMP_MARKERS transactions that began below an offset, end to end. */
+/* Builds abort markers for up to EPOCH_JUMP_MARKERS open transactions, end to end. */
 static uint32_t
-build_markers(const struct st_producers *all, int64_t below, int64_t wall_ms, uint8_t *to, struct rk_arena *a)
+build_markers(const struct st_producers *all, int64_t wall_ms, uint8_t *to, struct rk_arena *a)
 {
 	const struct st_producer *s = NULL;
 	uint32_t len = 0;
 
 	for (uint32_t count = 0; !rk_limit_reached(EPOCH_JUMP_MARKERS, count) && (s = st_producers_walk(all, s)) != NULL;) {
-		if (s->txn_first < 0 || s->txn_first >= below)
+		if (s->txn_first < 0)
 			continue;
 		struct rk_str marker = core_marker_batch(s->id, s->epoch, rk_max(s->coordinator_epoch, 0), false, wall_ms, a);
 		if (marker.len < 0)
@@ -32,7 +32,7 @@ build_markers(const struct st_producers *all, int64_t below, int64_t wall_ms, ui
 }
 
 static enum rk_err
-abort_some(struct core_partition *p, int64_t below, int32_t epoch, const char *which)
+abort_some(struct core_partition *p, int32_t epoch)
 {
 	struct core *c = core_of(p);
 	struct st_appended done;
@@ -40,7 +40,7 @@ abort_some(struct core_partition *p, int64_t below, int32_t epoch, const char *w
 
 	rk_arena_init(&a, SIZE_MAX);
 	uint8_t *markers = rk_arena_raw(&a, RK_DEFAULT_EPOCH_JUMP_MARKERS * MARKER_BYTES);
-	uint32_t len = markers == NULL ? 0 : build_markers(st_log_producers(p->log), below, rk_wall(c->env), markers, &a);
+	uint32_t len = markers == NULL ? 0 : build_markers(st_log_producers(p->log), rk_wall(c->env), markers, &a);
 	enum rk_err err = len == 0 ? RK_NO_MEMORY : st_log_append(p->log, markers, len, epoch, rk_now(c->env), &done);
 	rk_arena_free(&a);
 	st_log_begin_epoch(p->log, p->leader_epoch);
@@ -48,8 +48,8 @@ abort_some(struct core_partition *p, int64_t below, int32_t epoch, const char *w
 		core_advance(p);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
-	rk_say(RK_INFO, "%s-%d: aborted %" PRIu32 " transaction%s %s, at offset %" PRId64 ".", p->topic->name.at, p->index,
-	    done.batches, done.batches == 1 ? "" : "s", which, done.first);
+	rk_say(RK_INFO, "%s-%d: aborted %" PRIu32 " transaction%s that the source cluster had left open, at offset %" PRId64
+	    ".", p->topic->name.at, p->index, done.batches, done.batches == 1 ? "" : "s", done.first);
 	core_appended(p, done.first, done.batches, len);
 	return RK_OK;
 }
@@ -76,25 +76,13 @@ core_jump_prepare(struct core_partition *p)
 	/* An empty log has forgotten its last epoch, which may have been above the one that markers usually get. */
 	bool unknown = last < 0 && st_log_start(log) == st_log_end(log);
 	while (st_log_first_open(log) >= 0) {
-		enum rk_err err = abort_some(p, INT64_MAX, unknown ? p->leader_epoch : p->leader_epoch - ST_EPOCH_JUMP,
-		    "that the source cluster had left open");
+		enum rk_err err = abort_some(p, unknown ? p->leader_epoch : p->leader_epoch - ST_EPOCH_JUMP);
 		if (err != RK_OK)
 			return err;
 		RK_RARE("mirror: a stop aborts open transactions");
 	}
 	st_producers_forget_idle(st_log_producers(log));
 	return RK_OK;
-}
-
-enum rk_err
-core_abort_open(struct core_partition *p, int64_t below)
-{
-	enum rk_err err = p->broken || st_log_producers(p->log) == NULL ? RK_KAFKA_STORAGE_ERROR : RK_OK;
-
-	rk_assert(p->leads && p->restoring);
-	while (err == RK_OK && st_log_first_open(p->log) >= 0 && st_log_first_open(p->log) < below)
-		err = abort_some(p, below, p->leader_epoch, "whose marker was lost");
-	return err;
 }
 
 static void

@@ -10,8 +10,6 @@
 /* Must succeed before the leader of a writable partition looks up a producer or appends. Does nothing if there is no
  * jump. RK_KAFKA_STORAGE_ERROR: the log cannot be read or written now. */
 rk_must_use enum rk_err core_jump_prepare(struct core_partition *);
-/* Aborts the open transactions without a jump, for a leader that has continued from remote storage. */
-rk_must_use enum rk_err core_abort_open(struct core_partition *, int64_t begun_below);
 /* Has core_jump_prepare called soon, so that consumers need not wait for a producer. */
 void core_jump_schedule(struct core_partition *);
 void core_jump_cancel(struct core_partition *);

@@ -1,7 +1,7 @@
 /* txn_lost.c - ends transactions whose markers were lost (doc/internals/broker.md#lost-markers).
  *
- * A leader watches the partitions that have had an unclean election, and those for which a mirror has requested a
- * marker. A log has no transactional IDs, so one round asks every partition of __transaction_state. Time decides only
+ * A leader watches the partitions that may have lost a marker, and those for which a mirror has requested
+ * one. A log has no transactional IDs, so one round asks every partition of __transaction_state. Time decides only
  * when to ask. Nothing is retried: a later round asks again. */
 #include "base/mem.h"
 #include "base/logging/rare.h"
@@ -43,6 +43,7 @@ struct node_lost_markers {
 	struct rk_timer timer; /* begins a round */
 	bool unsupported;      /* a coordinator of the last round lacks the API */
 	int64_t report_ms;     /* when to warn if every round fails until then; 0: the last one succeeded */
+	int64_t forgotten_ms;  /* when a forgotten outcome may be reported again */
 	/* The current round. */
 	bool failed;
 	struct rk_arena arena;
@@ -85,11 +86,27 @@ suspect_of(const struct core_partition *p, const struct st_producer *s)
 		.first = is_open ? s->txn_first : -1, .last = is_open && s->count > 0 ? s->batch[s->count - 1].last_offset : -1 };
 }
 
+static void
+report_forgotten(struct node_lost_markers *all, const struct core_partition *p, int64_t producer_id, int64_t first)
+{
+	const char *topic = p->topic->name.at;
+	int64_t now_ms = rk_now(all->sender.node->env);
+
+	if (now_ms < all->forgotten_ms)
+		return;
+	all->forgotten_ms = now_ms + REPORT_MS;
+	rk_say(RK_WARN, "%s-%d: the transaction of producer %" PRId64 " has lost its marker, and no coordinator knows whether "
+	    "it was committed. It blocks read_committed consumers and that producer. To give up its records, run rookery "
+	    "transactions abort --topic=%s --partition %d --start-offset %" PRId64 ". rookery doctor lists any others.", topic,
+	    p->index, producer_id, topic, p->index, first);
+}
+
 /* The verdict holds only for the records that were in the log before the request. A mirror's producer may be another
  * cluster's, so a commit here proves nothing about it. */
 static void
-end_transaction(struct node_lost_markers *all, int32_t i, bool committed)
+end_transaction(struct node_lost_markers *all, int32_t i, enum coord_txn_verdict verdict)
 {
+	bool committed = verdict == COORD_TXN_COMMITTED;
 	const struct suspect *then = &all->suspect[i];
 	int64_t producer_id = all->asked[i].producer_id;
 	struct core_topic *topic = core_topic_of(all->sender.node->core, then->topic_id);
@@ -99,7 +116,13 @@ end_transaction(struct node_lost_markers *all, int32_t i, bool committed)
 	if (producers == NULL)
 		return;
 	struct suspect now = suspect_of(p, st_producers_get(producers, producer_id));
-	if (now.first != then->first || now.last != then->last || !core_admit_producer(p, producer_id, false)
+	if (now.first != then->first || now.last != then->last)
+		return;
+	if (now.first >= 0 && !committed && verdict != COORD_TXN_ABORTED) {
+		report_forgotten(all, p, producer_id, now.first);
+		return;
+	}
+	if (!core_admit_producer(p, producer_id, false)
 	    || core_replace_marker(p, producer_id, committed && now.first >= 0) != RK_OK)
 		return;
 	if (now.first < 0)
@@ -172,9 +195,9 @@ on_response(struct node_batch *b, const void *response)
 		note_failure(all, rk_of(b->items.next, struct query, item.link)->state_partition, rk_err_of_wire(res->error_code));
 	for (int32_t i = 0; res->error_code == 0 && res->verdicts.len == all->count && i < all->count; i++) {
 		int8_t verdict = res->verdicts.at[i];
-		if (verdict == COORD_TXN_COMMITTED || verdict == COORD_TXN_ENDED
+		if (verdict == COORD_TXN_COMMITTED || verdict == COORD_TXN_ABORTED || verdict == COORD_TXN_FORGOTTEN
 		    || (verdict == COORD_TXN_UNKNOWN && ++all->suspect[i].unknown_to == all->coordinators))
-			end_transaction(all, i, verdict == COORD_TXN_COMMITTED);
+			end_transaction(all, i, (enum coord_txn_verdict)verdict);
 	}
 	end_query(node_batch_take(b));
 }
@@ -273,17 +296,10 @@ ask_coordinators(struct node_lost_markers *all)
 		node_item_enqueue(&q->item, leader);
 	}
 	for (int32_t i = 0; all->coordinators == 0 && i < all->count; i++)
-		if (all->suspect[i].first < 0) /* this cluster has never had a transaction */
-			end_transaction(all, i, false);
+		end_transaction(all, i, COORD_TXN_UNKNOWN); /* this cluster has never had a transaction */
 }
 
 /* --- Watched partitions */
-
-static bool
-may_have_lost_markers(const struct core_partition *p)
-{
-	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0) && !core_read_only(p);
-}
 
 static void
 unwatch(struct watch *w)
@@ -316,7 +332,7 @@ add_suspects(struct watch *w)
 	if (producers != NULL && w->requested >= 0)
 		add_suspect(w, w->requested, NULL);
 	w->requested = -1;
-	if (producers == NULL || !may_have_lost_markers(w->at))
+	if (producers == NULL || !core_may_lack_markers(w->at))
 		return true;
 	w->closed_end = st_producers_first_open(producers) < 0 ? core_end(w->at) : -1;
 	for (const struct st_producer *s = NULL; w->closed_end < 0 && (s = st_producers_walk(producers, s)) != NULL;) {
@@ -363,7 +379,7 @@ begin_round(struct rk_timer *timer, int64_t now_ms)
 		opened += !idle && core_is_cold(w->at);
 		if (!idle && n->logs_loaded && !all->arena.over && !add_suspects(w))
 			break;
-		if (may_have_lost_markers(w->at))
+		if (core_may_lack_markers(w->at))
 			watch_later(w, now_ms);
 		else
 			unwatch(w);
@@ -430,7 +446,7 @@ watch_anew(void *arg, struct core_partition *p)
 	struct node_lost_markers *all = arg;
 
 	forget(all, p);
-	if (!p->leads || !may_have_lost_markers(p))
+	if (!p->leads || !core_may_lack_markers(p))
 		return;
 	all->unsupported = false; /* it may have been upgraded */
 	on_due(&watch(all, p)->timer, 0);
@@ -468,9 +484,8 @@ node_txn_replace_markers(void *node, struct core_partition *p)
 {
 	struct node *n = node;
 
-	if (n->txn == NULL || !may_have_lost_markers(p))
+	if (n->txn == NULL || !core_may_lack_markers(p))
 		return false;
-	RK_RARE("txn: a transaction waits for the lost marker of an earlier one");
 	watch_soon(n, p);
 	return !n->txn->lost->unsupported;
 }

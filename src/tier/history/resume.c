@@ -1,7 +1,7 @@
 /* resume.c - gathers the facts for state.h, and does the work of the state that it decides on. */
 #include "base/logging/rare.h"
+#include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
-#include "src/core/replication/epoch_jump.h"
 #include "src/tier/history/history.h"
 #include "storage/dir/pledge.h"
 #include "storage/tiered/partial.h"
@@ -29,13 +29,12 @@ election_facts(const struct tier_replica *r)
 		.served_unclean_epoch = p->lineage->served_unclean_epoch, .recovering = core_is_recovering(p),
 		.restore_epoch = (int32_t)rk_max(p->lineage->restore_epoch, r->resume.accepted_epoch), .leads = p->leads,
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
-		.start = p->high, .local_start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
+		.start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
 		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),
 		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
 
 	if (p->log != NULL) {
 		f.start = st_log_start(p->log);
-		f.local_start = st_log_local_start(p->log);
 		f.log.end = st_log_end(p->log);
 	}
 	f.complete |= p->broken && f.log.end > 0; /* it takes no records, and no task will run */
@@ -48,21 +47,13 @@ add_log_facts(struct tier_replica *r, struct tier_facts *f)
 {
 	struct st_log *log = r->at->log;
 	const struct st_epochs *epochs = log == NULL ? NULL : st_log_epochs(log);
-	const struct st_branch *b = f->branch;
 
 	if (log != NULL && epochs == NULL)
 		return false;
 	f->start = core_start(r->at);
 	f->log.end = core_end(r->at);
-	if (f->start == f->log.end)
-		return true;
-	f->log.epoch = st_epochs_at(epochs, f->log.end - 1);
-	bool remote = !f->serving && st_log_local_start(log) == f->log.end;
-	bool continued = b != NULL && f->start < b->continued_end && b->continued_end <= f->log.end
-	    && st_epochs_at(epochs, b->continued_end - 1) == b->continued_epoch;
-	int64_t first_open = remote || continued ? st_log_first_open(log) : -1;
-	f->remote_transaction = remote && first_open >= 0;
-	f->lost_markers = continued && first_open >= 0 && first_open < b->continued_end;
+	if (f->start < f->log.end)
+		f->log.epoch = st_epochs_at(epochs, f->log.end - 1);
 	return true;
 }
 
@@ -215,16 +206,14 @@ install_empty(struct tier_replica *r, const struct tier_facts *f)
 	return true;
 }
 
-/* Segments are copied only below the last stable offset. So a transaction that is open in one had ended. */
-static bool
-abort_transactions(struct tier_replica *r, int64_t below)
+/* A history that has continued from the store lacks the markers that were not copied. */
+static void
+end_transactions(struct tier_replica *r)
 {
-	enum rk_err err = core_abort_open(r->at, below);
+	const struct st_branch *b = tier_branch(r);
 
-	if (err != RK_OK)
-		tier_report(r->tier, r, RK_OBJECT_LOCAL, "failed to abort the transactions whose markers were lost (%s). The "
-		    "partition is offline until that succeeds. Check the disk.", rk_err_name(err));
-	return err == RK_OK;
+	if (b != NULL && b->continued_end > 0 && r->at->log != NULL && st_log_producers(r->at->log) != NULL)
+		core_end_remote_transactions(r->at);
 }
 
 /* True: the log has changed, and the next state follows at once. */
@@ -265,8 +254,6 @@ work(struct tier_replica *r, const struct tier_facts *f, const struct st_remote_
 			return install_empty(r, f);
 		tier_rebuild_leader(r, s, f->stored_start, f->stored.end);
 		break;
-	case TIER_ABORTING:
-		return abort_transactions(r, tier_branch(r)->continued_end);
 	case TIER_ANNOUNCING:
 		tier_schedule_later(r);
 		break;
@@ -317,6 +304,8 @@ tier_resume(struct tier_replica *r)
 			f.branch = tier_branch(r);
 		enter(r, state);
 	} while (work(r, &f, s));
+	if (tier_state_serves(r->resume.state))
+		end_transactions(r);
 	if (r->at->restoring && r->resume.state <= TIER_LISTING && rk_now(r->tier->env) < r->resume.overdue_ms)
 		tier_schedule_later(r);
 	if (r->resume.partial && !r->at->restoring && (f.knowledge == TIER_SEARCHED || r->resume.caught_up))

@@ -121,13 +121,11 @@ may_lack_restore(const struct tier_facts *f)
 static enum tier_knowledge
 required_knowledge(const struct tier_facts *f)
 {
-	if (f->knowledge == TIER_ELECTED) {
-		bool rebuilt = !is_empty(f) && f->local_start == f->log.end && !f->complete;
-		return f->restore_epoch > 0 || is_restored_topic(f) || rebuilt || may_be_lost(f) ? TIER_OPENED : TIER_ELECTED;
-	}
+	if (f->knowledge == TIER_ELECTED)
+		return f->restore_epoch > 0 || is_restored_topic(f) || may_be_lost(f) ? TIER_OPENED : TIER_ELECTED;
 	if (may_be_lost(f) || tier_lacks_restore(f))
 		return TIER_SEARCHED;
-	return may_lack_restore(f) || f->remote_transaction ? TIER_SYNCED : TIER_OPENED;
+	return may_lack_restore(f) ? TIER_SYNCED : TIER_OPENED;
 }
 
 /* --- The decision */
@@ -174,10 +172,8 @@ static enum tier_state
 serve(const struct tier_facts *f)
 {
 	int64_t recorded = f->branch != NULL ? f->branch->leader_epoch : 0;
-
-	if (f->lost_markers)
-		return TIER_ABORTING;
 	bool branches = f->unclean_epoch > recorded || f->departs || (f->stopped && f->branch == NULL);
+
 	if (!branches || recorded >= f->leader_epoch)
 		return TIER_SERVING;
 	return f->recovering && !f->serving ? TIER_ANNOUNCING : TIER_BRANCHING;

@@ -20,7 +20,6 @@ enum tier_state {
 	TIER_RESTARTING, /* it records that the history continues from its log, because the store has no more */
 	TIER_SAVING,     /* the restore point */
 	TIER_REBUILDING, /* its log, from the store */
-	TIER_ABORTING,   /* the transactions whose markers were lost */
 	TIER_ANNOUNCING, /* to the controller, that the winner of an unclean election is about to serve */
 	TIER_UNDECIDED,  /* such a winner has not recorded which stored records it has dropped; the operator restores */
 	TIER_UNUSABLE,   /* the segment to continue from is missing or damaged; the operator repairs or restores */
@@ -43,13 +42,11 @@ struct tier_facts {
 	bool overdue;         /* it has waited long, and the controller would have called its election unclean after a loss */
 	bool mirror, stopped; /* a mirror writes the topic; one did */
 
-	int64_t start, local_start;
+	int64_t start;
 	struct st_tip log;  /* with TIER_ELECTED, only its end */
 	bool complete;      /* it has caught up with a leader in this process, and was then elected cleanly */
 	bool partial;       /* it may be the copy of an unfinished move */
 	bool suspects_loss; /* the broker has lost some log, or the catalog some record */
-	bool remote_transaction; /* it has an open transaction, but no local record */
-	bool lost_markers;       /* a transaction is open below the branch's continued_end */
 
 	const struct st_branch *branch; /* that tier_branch_applies to; or NULL */
 	struct st_tip stored;           /* the last record of that history in the store; its end is 0 if there is none */

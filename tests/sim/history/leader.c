@@ -118,14 +118,11 @@ facts_of(const struct hi_state *s, const struct st_branch *b)
 		.unclean_epoch = s->unclean_epoch, .leads = true, .serving = tier_state_serves((enum tier_state)s->led.state),
 		.served_unclean_epoch = hi_bug == HI_NO_SERVED_EPOCH ? 0 : s->served_unclean_epoch, .recovering = s->recovering,
 		.alone = s->isr == 1 << s->leader, .start = r->log.start, .log = { -1, r->log.end },
-		.local_start = r->open_transaction ? r->log.end : r->log.start, .partial = r->partial && hi_bug != HI_NO_PARTIAL,
+		.partial = r->partial && hi_bug != HI_NO_PARTIAL,
 		.branch = tier_branch_applies(b, s->epoch) ? b : NULL, .requested = s->led.request > 0 };
 
-	if (f.knowledge >= TIER_OPENED) {
+	if (f.knowledge >= TIER_OPENED)
 		f.log = tip_of(&r->log);
-		f.remote_transaction = r->open_transaction && hi_bug != HI_NO_TRANSACTION;
-		f.lost_markers = r->open_transaction && b->continued_end == f.log.end && b->continued_epoch == f.log.epoch;
-	}
 	return f;
 }
 
@@ -142,17 +139,15 @@ static void
 begin_serving(struct hi_state *s)
 {
 	struct hi_replica *r = &s->replica[s->leader];
-	bool unclean = s->may_lose && s->unclean_epoch > 0;
 
 	require(s->may_lose || (r->log.end == s->committed.end && hi_has(&r->log, &s->committed)),
 	    "the log changes without a loss, an unclean election or a restore");
 	require(hi_has(&r->log, &s->restored), "an election undoes a restore");
-	require(!r->open_transaction || unclean, "a transaction stays open");
 	for (int i = 0; (r->partial || r->log.end == 0) && i < s->segments - s->uploading; i++)
 		require(s->segment[i].end <= s->current.start || !hi_has(&s->current, &s->segment[i])
 		    || !st_tip_precedes(tip_of(&r->log), tip_of(&s->segment[i])) || !s->may_lose,
 		    "a lost log does not continue from the store");
-	r->partial = r->open_transaction = s->may_lose = false;
+	r->partial = s->may_lose = false;
 	s->committed = s->current = r->log;
 	recover(s);
 }
@@ -166,7 +161,6 @@ rebuild(struct hi_state *s, const struct tier_facts *f, struct hi_log from)
 		from = (struct hi_log){ .end = (int8_t)f->stored_start };
 	from.start = (int8_t)f->stored_start;
 	r->log = from;
-	r->open_transaction = from.start < from.end;
 }
 
 static void
@@ -215,9 +209,6 @@ work(struct hi_state *s, const struct tier_facts *f, struct hi_log from)
 		break;
 	case TIER_UNDECIDED:
 		require(s->may_lose && s->served_unclean_epoch > s->branch.leader_epoch, "the operator is asked without a reason");
-		break;
-	case TIER_ABORTING:
-		r->open_transaction = false;
 		break;
 	default:
 		require(false, "the leader stops without a reason");

@@ -26,7 +26,7 @@ struct hi_state {
 	bool elr; /* the election of a lost log is unclean */
 	struct hi_replica {
 		struct hi_log log;
-		bool partial, open_transaction;
+		bool partial;
 	} replica[HI_REPLICAS];
 	struct hi_leader {
 		int8_t state, knowledge;
@@ -48,8 +48,7 @@ struct hi_state {
 };
 
 /* A planted bug withholds one fact from the decision. */
-enum hi_bug { HI_NO_BUG, HI_NO_RESTORE_EPOCH, HI_NO_BRANCH, HI_NO_PARTIAL, HI_NO_TRANSACTION, HI_NO_SERVED_EPOCH,
-	HI_BUGS };
+enum hi_bug { HI_NO_BUG, HI_NO_RESTORE_EPOCH, HI_NO_BRANCH, HI_NO_PARTIAL, HI_NO_SERVED_EPOCH, HI_BUGS };
 
 struct hi_action {
 	const char *name;

@@ -6,7 +6,6 @@
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/produce.h"
 #include "protocol/gen/request_markers.h"
-#include "src/coord/txn/txn_in.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/mirror/mirror.h"
 
@@ -27,7 +26,7 @@ reset(struct mi_producer *p)
 	p->id = -1;
 	p->write = NULL;
 	p->txn = NULL;
-	p->in_range = p->ending = false;
+	p->ending = false;
 }
 
 static void
@@ -92,9 +91,8 @@ ended(struct cl_ask *a, const void *res)
 	const struct kp_end_txn_res *r = res;
 
 	if (r != NULL && r->error_code == 0) {
-		bool committed = p->txn->commit_acked = p->txn->commit_sent;
+		p->txn->commit_acked = p->txn->commit_sent;
 		begin_epoch(p, r->producer_id, r->producer_epoch);
-		p->in_range = committed;
 	} else if (r != NULL && is_fatal(rk_err_of_wire(r->error_code))) {
 		reset(p);
 	} else {
@@ -106,11 +104,8 @@ ended(struct cl_ask *a, const void *res)
 static void
 end_transaction(struct mi_producer *p)
 {
-	if (!p->ending) {
+	if (!p->ending)
 		p->txn->commit_sent = mi_percent(65);
-		p->txn->producer = p;
-		p->txn->range = p->ranges += p->txn->commit_sent && !p->in_range;
-	}
 	p->ending = true;
 	struct kp_end_txn_req q = { .transactional_id = rk_str_of(p->name), .producer_id = p->id, .producer_epoch = p->epoch,
 		.committed = p->txn->commit_sent };
@@ -333,13 +328,15 @@ mi_producers_idle(struct mi_site *s)
 	return true;
 }
 
+/* A switch of sites came before the marker was copied, or has dropped it. */
 static bool
-commit_is_forgotten(const struct mi_log *l, const struct mi_txn *txn)
+marker_left_behind(const struct mi_log *l, const struct mi_batch *b)
 {
-	return l->unclean && txn->producer->ranges - txn->range >= COORD_TXN_COMMIT_RANGES;
+	const struct mi_batch *marker = mi_marker_of(l, b);
+
+	return marker == NULL ? l->site->mirrors : marker->origin != b->origin || marker->era != b->era;
 }
 
-/* A stop, a fail-back or a forgotten outcome may cut a transaction short, but nothing else does. */
 void
 mi_verify_transactions(const struct mi_log *l)
 {
@@ -351,8 +348,7 @@ mi_verify_transactions(const struct mi_log *l)
 		bool committed = mi_outcome(l, b) == MI_COMMITTED;
 		if (committed && !txn->commit_sent)
 			mi_fail(l, "the transaction at offset %" PRId64 " is committed, but not by its producer", b->base);
-		if (!committed && txn->commit_acked && b->origin == l && b->era == l->site->era && !l->site->mirrors
-		    && !commit_is_forgotten(l, txn))
+		if (!committed && txn->commit_acked && !marker_left_behind(l, b))
 			mi_fail(l, "the transaction at offset %" PRId64 " was acknowledged, but is not committed", b->base);
 	}
 }

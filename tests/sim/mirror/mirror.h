@@ -37,8 +37,6 @@ struct mi_plan {
 struct core_topic;
 struct mi_txn {
 	bool commit_sent, commit_acked;
-	const struct mi_producer *producer;
-	uint32_t range; /* of consecutive commits */
 };
 struct mi_write { /* a batch that a producer has sent */
 	struct mi_log *log;
@@ -119,8 +117,6 @@ struct mi_producer {
 	bool eager;   /* it also writes while its site is a mirror, and retries until the stop */
 	bool late;    /* it requests its ID only when its site is active */
 	bool ending;  /* EndTxn was sent */
-	bool in_range; /* its previous epoch was committed */
-	uint32_t ranges;
 	bool to_former_leader; /* the latest Produce went there */
 	int64_t id, pace_us;
 	int16_t epoch;

@@ -15,18 +15,20 @@ is_marker(const struct ti_batch *b)
 	return (kp_batch_attr(b->bytes) & KP_ATTR_CONTROL) != 0;
 }
 
-/* A leader that continues from the store aborts the transactions whose markers were lost, whatever those said. */
-static bool
-needs_marker(const struct ti_batch *b, const struct ti_batch *marker)
+/* The markers of all histories agree on a transaction. */
+static void
+note_marker(const struct ti_batch *marker)
 {
-	const struct ti_batch *a = marker;
-
-	if (b->marker == NULL)
-		return true;
-	while (a != NULL && a->depth > b->marker->depth)
-		a = a->parent;
-	return a != b->marker && kp_batch_epoch(b->marker->bytes) < b->log->unclean_epoch
-	    && kp_batch_epoch(marker->bytes) >= b->log->unclean_epoch;
+	for (struct ti_batch *b = marker->parent; b != NULL; b = b->parent) {
+		if (kp_batch_producer(b->bytes) != kp_batch_producer(marker->bytes))
+			continue;
+		if (is_marker(b))
+			return;
+		if (b->marker == NULL)
+			b->marker = marker;
+		else if (ti_marker_outcome(b->marker) != ti_marker_outcome(marker) && !ti_expendable(b))
+			ti_fail(b->log, "the transaction at offset %" PRId64 " is both committed and aborted", b->base);
+	}
 }
 
 /* A record expires once one history has retention.bytes of newer records at higher offsets: its descendants, or
@@ -42,7 +44,7 @@ expire_by_size(const struct ti_batch *last)
 	for (struct ti_batch *b = first->parent; b != NULL && !b->oversize; b = b->parent)
 		b->oversize = true;
 	for (struct ti_batch *b = last->earlier; b != NULL; b = b->earlier)
-		b->oversize |= b->base < first->base && kp_batch_epoch(b->bytes) < kp_batch_epoch(first->bytes);
+		b->displaced |= b->base < first->base && kp_batch_epoch(b->bytes) < kp_batch_epoch(first->bytes);
 }
 
 void
@@ -57,9 +59,8 @@ ti_append(struct ti_log *l, struct ti_batch *parent, const uint8_t *bytes)
 	b->appended_us = ti.cl->sim->now_us;
 	b->earlier = l->newest;
 	l->newest = b;
-	for (struct ti_batch *a = parent; a != NULL && is_marker(b); a = a->parent)
-		if (needs_marker(a, b) && kp_batch_producer(a->bytes) == kp_batch_producer(bytes))
-			a->marker = b;
+	if (is_marker(b))
+		note_marker(b);
 	l->written_epoch = (int32_t)rk_max(l->written_epoch, kp_batch_epoch(bytes));
 	if (parent == NULL && b->base > 0)
 		ti_fail(l, "offset %" PRId64 " follows a batch that no leader has appended", b->base);
@@ -143,7 +144,7 @@ ti_expendable(const struct ti_batch *b)
 	int64_t expired_ms = t->expiring != 0 ? ti_wall_ms() : t->expired_ms;
 
 	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < t->untiered_offset
-	    || b->uncopied || b->discarded
+	    || b->displaced || b->uncopied || (b->discarded && b->orphaned)
 	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < expired_ms + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
 }
 
@@ -236,6 +237,7 @@ extend_path(struct ti_log *l, struct ti_batch *b)
 	}
 	*(struct ti_batch **)rk_mem_room((void **)&l->path, l->count++, &l->cap, sizeof b) = b;
 	b->committed = true;
+	b->displaced = b->displaced && (b->base < l->highest_start || !ti_in_store(b));
 	const struct cl_seen seen = { b->base, (int32_t)(b->end - b->base), kp_batch_epoch(b->bytes), cl_batch_hash(b->bytes),
 		is_marker(b) };
 	if (!seen.control) {

@@ -414,7 +414,7 @@ discard_abandoned(const struct core_partition *p)
 	const struct ti_log *l = p == NULL || p->log == NULL ? NULL : ti_log_of(p);
 
 	for (struct ti_batch *b = l == NULL ? NULL : l->newest; b != NULL; b = b->earlier)
-		b->discarded |= b->orphaned && !ti_on_path(b) && b->base < st_log_local_start(p->log);
+		b->discarded |= b->base < st_log_local_start(p->log);
 }
 
 /* Tiering may be switched off and on again within one round. */

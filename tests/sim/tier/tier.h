@@ -59,15 +59,16 @@ struct ti_batch {
 	struct ti_log *log;
 	int64_t appended_us;
 	struct ti_batch *earlier; /* the previous one that any leader appended to the partition */
-	const struct ti_batch *marker; /* the first that was appended for its transaction, or after that was lost */
+	const struct ti_batch *marker; /* the first that was appended for its transaction */
 	bool committed;         /* by any leader */
 	bool orphaned;          /* it has been committed without being in the committed log */
 	bool oversize;          /* retention.bytes have followed it */
+	bool displaced;         /* the same in later epochs of any history; void once it is restored intact */
 	bool damaged;           /* on some disk */
 	bool copied_damaged;    /* by its only replica, so a read must fail */
 	bool continued;         /* a leader has continued from the store just after it */
 	bool uncopied;          /* when an unclean winner continued from the store after it */
-	bool discarded;         /* it was abandoned, and below a replica's local start, when tiering was disabled */
+	bool discarded;         /* its offset was below a replica's local start when tiering was disabled */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
 };
