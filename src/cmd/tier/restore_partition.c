@@ -331,6 +331,9 @@ print_plan(struct partition_restore *r)
 	print_expired(r);
 	if (!print_passed_over(r))
 		return false;
+	if (b->log_start_offset > 0)
+		printf("  No history is restored below the log start offset %" PRId64 ". Any segments there are deleted.\n",
+		    b->log_start_offset);
 	puts("  Transactions that are open at that end get their coordinator's outcome. Group offsets stay as they are.");
 	return true;
 }

@@ -77,13 +77,15 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 	raise_epoch = hand_over(restored, p, &requested);
 }
 
-/* The command announces the loss of the offsets before a gap. */
+/* The command announces the loss of the offsets before a gap, and below the leader's log start. Retention must not
+ * have raised that past unexpired records, but disabling tiering may have. */
 static int64_t
-accept_start(struct ti_log *l, const struct ti_batch *b)
+accept_start(struct ti_log *l, struct core_partition *p, const struct ti_batch *b)
 {
 	while (b->parent != NULL && ti_in_store(b->parent))
 		b = b->parent;
 	l->deleted = rk_max(l->deleted, b->base);
+	l->deleted = rk_max(l->deleted, rk_min(core_start(p), l->discarded_end));
 	return b->base;
 }
 
@@ -140,7 +142,7 @@ ti_restore_abandoned(struct ti_log *l)
 	while (shared != NULL && !ti_on_path(shared))
 		shared = shared->parent;
 	l->shared_end = shared == NULL ? 0 : shared->end;
-	request(p, s, accept_start(l, l->survivor));
+	request(p, s, accept_start(l, p, l->survivor));
 	return true;
 }
 
@@ -252,7 +254,7 @@ ti_choose_history(struct ti_log *l)
 	cl_tell(ti.cl, "%s: the operator chooses the history that ends at offset %" PRId64, l->name, s->end);
 	l->survivor = l->chosen = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	struct kp_restore_topic_req q = hand_over(l, p,
-	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, l->chosen) });
+	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, p, l->chosen) });
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &q, TI_TIMEOUT, ignore, NULL);
 }
 

@@ -144,7 +144,7 @@ ti_expendable(const struct ti_batch *b)
 	int64_t expired_ms = t->expiring != 0 ? ti_wall_ms() : t->expired_ms;
 
 	return ti.dropping || b->oversize || b->base < l->deleted || b->evicted_offset < t->untiered_offset
-	    || b->displaced || b->uncopied || (b->discarded && b->orphaned)
+	    || b->displaced || b->uncopied
 	    || (ti.plan.retention_ms >= 0 && kp_batch_max_ms(b->bytes) < expired_ms + TI_CLOCK_SKEW_MS - ti.plan.retention_ms);
 }
 

@@ -407,14 +407,13 @@ __wrap_core_rebuild(struct core_partition *p, int64_t start, int64_t end, const 
 	return err;
 }
 
-/* remote.log.delete.on.disable gives up the remote records of every history, and an abandoned one is only remote. */
 static void
-discard_abandoned(const struct core_partition *p)
+note_discard(const struct core_partition *p)
 {
-	const struct ti_log *l = p == NULL || p->log == NULL ? NULL : ti_log_of(p);
+	struct ti_log *l = p == NULL || p->log == NULL ? NULL : ti_log_of(p);
 
-	for (struct ti_batch *b = l == NULL ? NULL : l->newest; b != NULL; b = b->earlier)
-		b->discarded |= b->base < st_log_local_start(p->log);
+	if (l != NULL)
+		l->discarded_end = rk_max(l->discarded_end, st_log_local_start(p->log));
 }
 
 /* Tiering may be switched off and on again within one round. */
@@ -426,7 +425,7 @@ __wrap_core_tiering_before_rules(struct core_topic *t)
 	if (l != NULL && t->rules.tiered && !t->conf->remote_storage_enable) {
 		ti.topic[l->topic].disabling |= 1u << t->core->node_id;
 		for (uint32_t i = 0; t->conf->remote_log_delete_on_disable && i < t->partitions; i++)
-			discard_abandoned(t->partition[i]);
+			note_discard(t->partition[i]);
 	}
 	__real_core_tiering_before_rules(t);
 }

@@ -68,7 +68,6 @@ struct ti_batch {
 	bool copied_damaged;    /* by its only replica, so a read must fail */
 	bool continued;         /* a leader has continued from the store just after it */
 	bool uncopied;          /* when an unclean winner continued from the store after it */
-	bool discarded;         /* its offset was below a replica's local start when tiering was disabled */
 	uint32_t evicted_by;    /* one bit for each node ID that has left it to the store */
 	int64_t evicted_offset; /* the lowest metadata offset at which a node did so */
 };
@@ -95,6 +94,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	int32_t led_epoch[CL_NODES]; /* the latest in which each node was seen to lead */
 	bool unclean_requested;
 	int32_t appointed;      /* the controller's latest choice of a leader */
+	int64_t discarded_end;  /* the highest log start that remote.log.delete.on.disable has caused */
 	int32_t unclean_epoch;  /* of its latest unclean election; 0: there was none */
 	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
