@@ -195,10 +195,17 @@ on_starts(struct mirror_fetcher *f, const struct kp_list_offsets_res *res, int64
 static void
 on_epoch_ends(struct mirror_fetcher *f, const struct kp_offset_for_leader_epoch_res *res, int64_t began_ns)
 {
+	bool has_producers = false;
+
 	for (int32_t i = 0; i < res->topics.len; i++)
 		for (int32_t k = 0; k < res->topics.at[i].partitions.len; k++) {
 			const struct kp_offset_for_leader_epoch_res_topics_partitions *o = &res->topics.at[i].partitions.at[k];
 			struct mirror_partition *p = mirror_find_by_name(f, PHASE_ASKED, res->topics.at[i].topic, o->partition);
+			if (p != NULL && has_producers && o->error_code == rk_err_wire(RK_OFFSET_NOT_AVAILABLE)) {
+				mirror_enter(p, f, PHASE_COMPARE); /* the response had no room for its producers */
+				continue;
+			}
+			has_producers |= o->producers.len > 0;
 			if (!may_handle(p, o->error_code, began_ns))
 				continue;
 			p->history.reported = (int32_t)rk_min(o->history, p->source_epoch);

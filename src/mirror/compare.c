@@ -365,9 +365,10 @@ cross_gap(struct mirror_partition *p)
 int64_t
 mirror_producers_below(const struct mirror_partition *p)
 {
-	int64_t end = core_end(p->at);
+	int64_t end = core_end(p->at), next = rk_max(end, rk_max(p->source_start, p->first_offset));
+	bool known = core_start(p->at) < end || (p->at->log != NULL && st_log_producer_bytes(p->at->log) >= ST_PRODUCER_BYTES);
 
-	return core_start(p->at) < end && p->source_start <= end ? 0 : rk_max(end, rk_max(p->source_start, p->first_offset));
+	return known && next == end ? 0 : next;
 }
 
 static bool
