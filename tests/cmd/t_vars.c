@@ -40,13 +40,19 @@ hear(void *arg, enum rk_level level, const char *line)
 	snprintf(said, sizeof said, "%s", line);
 }
 
+static const char *
+data_dir(bool bitnami)
+{
+	return bitnami && exists(NULL, CMD_BITNAMI_DATA) ? CMD_BITNAMI_DATA : CMD_DATA_DIR;
+}
+
 static bool
 read_all(char *const *all)
 {
 	static const struct conf_world world = {.file = content, .exists = exists};
 
 	said[0] = 0;
-	vars = (struct cmd_vars){.arena = &arena, .world = &world, .all = all};
+	vars = (struct cmd_vars){.arena = &arena, .world = &world, .all = all, .data_dir = data_dir};
 	return cmd_vars_read(&vars, file.count > 0 ? &file : NULL);
 }
 #define READ(...) read_all((char *[]){__VA_ARGS__, NULL})
@@ -103,7 +109,7 @@ START_TEST(a_slip_is_named_with_what_was_meant)
 	    {"KAKFA_NODE_ID=1", "KAFKA_NODE_ID"},
 	    {"KAFA_NODE_ID=1", "KAFKA_NODE_ID"},
 	    {"kafka_node_id=1", "KAFKA_NODE_ID"},
-	    {"KAFKA_CFG_SSL_CLEINT_AUTH=required", "KAFKA_CFG_SSL_CLIENT_AUTH"},
+	    {"KAFKA_CFG_SSL_CLEINT_AUTH=required", "KAFKA_SSL_CLIENT_AUTH"},
 	    {"KAKFA_LISTENER_NAME_EXT_SSL_CLIENT_AUTH=required", "KAFKA_LISTENER_NAME_EXT_SSL_CLIENT_AUTH"},
 	    {"KAFKA_SSL_KEYSTORE_FILNAME=x", "KAFKA_SSL_KEYSTORE_FILENAME"},
 	    {"KAFKA_LISTENER_NAME_A__B_SSL_CLEINT_AUTH=x", "KAFKA_LISTENER_NAME_A__B_SSL_CLIENT_AUTH"},
@@ -223,11 +229,61 @@ START_TEST(bitnamis_prefix_applies_unless_the_rest_is_complete)
 	ck_assert(!READ(roles, names, "KAFKA_CFG_LOG_DIRS=/data"));
 	ck_assert(!READ(roles, names, "KAFKA_CFG_LISTENER_NAME_A_SSL_CLIENT_AUTH=required"));
 
+	there = CMD_BITNAMI_DATA;
 	ck_assert(READ("KAFKA_CFG_NUM_PARTITIONS=2", "KAFKA_NUM_PARTITIONS=3"));
 	ck_assert_str_eq(get("num.partitions"), "3");
 	ck_assert_ptr_nonnull(strstr(said, "KAFKA_CFG_NUM_PARTITIONS is ignored, because KAFKA_NUM_PARTITIONS"));
 	ck_assert(!READ("KAFKA_CFG_PROCESS_ROLES=broker", "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a",
 	    "KAFKA_AUTHORIZER_CLASS_NAME="));
+}
+END_TEST
+
+START_TEST(retention_that_was_ignored_stays_ignored)
+{
+	static char roles[] = "KAFKA_CFG_PROCESS_ROLES=broker", hours[] = "KAFKA_CFG_LOG_RETENTION_HOURS=1",
+	    ms[] = "KAFKA_LOG_RETENTION_MS=1";
+
+	ck_assert(READ(hours, "KAFKA_CFG_LISTENERS=A://:1", "KAFKA_LISTENERS=A://:1"));
+	ck_assert_str_eq(get("log.retention.hours"), "(not set)");
+	ck_assert_ptr_nonnull(strstr(said, "use KAFKA_LOG_RETENTION_HOURS"));
+	ck_assert(READ(roles, ms, "KAFKA_CFG_LOG_RETENTION_MS=-1"));
+	ck_assert_str_eq(get("log.retention.ms"), "-1");
+	there = CMD_BITNAMI_DATA;
+	ck_assert(READ(hours, "KAFKA_LOG_DIRS=/a"));
+	ck_assert_str_eq(get("log.retention.hours"), "(not set)");
+	ck_assert(READ(roles, "KAFKA_LOG_DIR=/a", ms, "KAFKA_LOG_RETENTION_HOURS=999", "KAFKA_AUTHORIZER_CLASS_NAME=a"));
+	ck_assert_str_eq(get("log.retention.ms"), "(not set)");
+	ck_assert_ptr_nonnull(strstr(said, "use KAFKA_CFG_LOG_RETENTION_MS"));
+	ck_assert_str_eq(get("log.retention.hours"), "999");
+	ck_assert_str_eq(get("log.dirs"), CMD_BITNAMI_DATA);
+	ck_assert_str_eq(get("authorizer.class.name"), "a");
+}
+END_TEST
+
+START_TEST(a_lost_quorum_variable_makes_no_standalone_node)
+{
+	static char roles[] = "KAFKA_CFG_PROCESS_ROLES=broker,controller";
+
+	ck_assert(READ(roles));
+	ck_assert(!READ(roles, "KAFKA_CFG_CONTROLLER_QUORUM_VOTER=1@a:1"));
+	ck_assert(!READ(roles, "KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVER=a:1"));
+	ck_assert(!READ(roles, "KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND=echo 1@a:1"));
+	ck_assert_ptr_nonnull(strstr(said, "VOTERS_COMMAND is not supported"));
+}
+END_TEST
+
+START_TEST(an_explicit_key_store_needs_a_trust_store_too)
+{
+	static char tls[] = "KAFKA_CFG_LISTENERS=SSL://:1", keys[] = "KAFKA_CFG_SSL_KEYSTORE_LOCATION=/a";
+
+	ck_assert(!READ(tls, keys));
+	ck_assert_ptr_nonnull(strstr(said, "has no trust store"));
+	ck_assert(READ(tls, keys, "KAFKA_TLS_CLIENT_AUTH=none"));
+	ck_assert(!READ(tls, keys, "KAFKA_TLS_CLIENT_AUTH=none", "KAFKA_TLS_SSL_CLIENT_AUTH=required"));
+	there = "/bitnami/kafka/config/certs/kafka.truststore.jks";
+	ck_assert(READ(tls, keys));
+	ck_assert_str_eq(get("ssl.truststore.location"), there);
+	ck_assert_str_eq(get("ssl.client.auth"), "required");
 }
 END_TEST
 
@@ -281,7 +337,8 @@ main(void)
 	    what_is_meant_for_others_is_left_to_them,
 	    without_roles_or_a_file_it_is_a_cluster_of_one, listeners_follow_from_those_advertised,
 	    bitnamis_prefix_applies_unless_the_rest_is_complete, secrets_come_from_their_folder,
-	    a_message_is_traced_to_its_variable,
+	    retention_that_was_ignored_stays_ignored, a_lost_quorum_variable_makes_no_standalone_node,
+	    an_explicit_key_store_needs_a_trust_store_too, a_message_is_traced_to_its_variable,
 	    there_is_a_limit};
 
 	return claims("vars", all, rk_countof(all), before, after);

@@ -77,25 +77,41 @@ add_certificates(struct cmd_vars *e)
 
 	if (!pem && strcmp(type, "JKS") != 0)
 		WRONG(e, "%s is %s: use JKS or PEM", type_name, type);
-	cmd_vars_default(e, "KAFKA_TLS_CLIENT_AUTH", "ssl.client.auth",
-	    value_of(e, "KAFKA_TLS_CLIENT_AUTH", keys != NULL ? "required" : NULL));
-	if (keys == NULL)
-		return;
+	cmd_vars_default(e, "KAFKA_TLS_CLIENT_AUTH", "ssl.client.auth", value_of(e, "KAFKA_TLS_CLIENT_AUTH", "required"));
 	cmd_vars_default(e, type_name, "ssl.keystore.type", type);
 	cmd_vars_default(e, type_name, "ssl.truststore.type", type);
-	cmd_vars_default(e, "KAFKA_TLS_TRUSTSTORE_FILE", "ssl.truststore.location", trusted);
 	cmd_vars_default(e, password_name, "ssl.key.password", password);
-	if (cmd_vars_value(e, "ssl.truststore.location", NULL) == NULL) /* the system's CAs would vouch for clients */
-		WRONG(e, "%s has no trust store: mount kafka.truststore.%s beside it, or set KAFKA_TLS_TRUSTSTORE_FILE", keys,
-		    pem ? "pem" : "jks");
-	if (pem) {
+	if (cmd_vars_value(e, "ssl.truststore.certificates", NULL) == NULL)
+		cmd_vars_default(e, "KAFKA_TLS_TRUSTSTORE_FILE", "ssl.truststore.location", trusted);
+	if (!pem) {
+		cmd_vars_default(e, type_name, "ssl.keystore.location", keys);
+		if (cmd_vars_value(e, "ssl.keystore.location", NULL) != NULL)
+			cmd_vars_default(e, password_name, "ssl.keystore.password", password);
+		if (cmd_vars_value(e, "ssl.truststore.location", NULL) != NULL)
+			cmd_vars_default(e, password_name, "ssl.truststore.password", password);
+	} else if (cmd_vars_value(e, "ssl.keystore.location", NULL) == NULL) {
 		cmd_vars_default(e, type_name, "ssl.keystore.certificate.chain", content(e, type_name, keys));
 		cmd_vars_default(e, type_name, "ssl.keystore.key", content(e, type_name, mounted(e, "certs/kafka.keystore.key")));
-	} else {
-		cmd_vars_default(e, type_name, "ssl.keystore.location", keys);
-		cmd_vars_default(e, password_name, "ssl.keystore.password", password);
-		cmd_vars_default(e, password_name, "ssl.truststore.password", password);
 	}
+}
+
+/* The listener's value of a key, or else the node's, or "". */
+static const char *
+listener_value(struct cmd_vars *e, const char *listener, const char *key)
+{
+	return cmd_vars_value(e, with_case(e, TEXT(e, "listener.name.%s.%s", listener, key), tolower),
+	    cmd_vars_value(e, key, ""));
+}
+
+/* Without a trust store, the system's CAs would vouch for clients. */
+static void
+check_trust_store(struct cmd_vars *e, const char *listener)
+{
+	if (strcasecmp(listener_value(e, listener, "ssl.client.auth"), "none") != 0
+	    && *listener_value(e, listener, "ssl.truststore.location") == 0
+	    && *listener_value(e, listener, "ssl.truststore.certificates") == 0)
+		WRONG(e, "listener %s has no trust store: mount kafka.truststore.jks or .pem in /bitnami/kafka/config/certs, set "
+		    "KAFKA_TLS_TRUSTSTORE_FILE, or set KAFKA_TLS_CLIENT_AUTH=none", listener);
 }
 
 static struct user
@@ -239,6 +255,9 @@ cmd_bitnami_secure(struct cmd_vars *e)
 	}
 	if (tls)
 		add_certificates(e);
+	for (uint32_t i = 0; i < count && i < CONF_LISTENERS && e->errors == 0; i++)
+		if (cmd_vars_listener_uses(e, name[i], "SSL"))
+			check_trust_store(e, name[i]);
 	if (sasl_count > 0)
 		add_users(e, with_sasl, sasl_count);
 }

@@ -10,6 +10,8 @@
 #define MOUNTED "/mnt/shared/config/server.properties"
 /* What Kafka's image takes without CLUSTER_ID: nodes of which none is told one must agree, with Kafka's too. */
 #define CLUSTER "5L6g3nShT-eMCtK--X86sw"
+/* The default with a server.properties in Bitnami's place. It shows at a restart that the file was in use. */
+#define BITNAMI_FILE_CLUSTER "Qml0bmFtaUZpbGVOb2RlAA"
 
 static const char *
 variable(const char *name)
@@ -17,6 +19,82 @@ variable(const char *name)
 	const char *value = getenv(name);
 
 	return value == NULL || *value == 0 ? NULL : value;
+}
+
+static const char *
+either(const char *value, const char *otherwise)
+{
+	return value != NULL ? value : otherwise;
+}
+
+/* The first directory of a list, without a final slash. */
+static const char *
+first_dir(struct cmd_server *s, const char *list)
+{
+	int len = (int)strcspn(list, ",");
+
+	return rk_arena_print(&s->arena, "%.*s", len - (len > 1 && list[len - 1] == '/'), list).at;
+}
+
+/* Where the data is without a properties file. */
+static const char *
+dir_without_file(struct cmd_server *s)
+{
+	const char *dirs = variable("KAFKA_LOG_DIRS"), *dir = variable("KAFKA_LOG_DIR");
+
+	for (uint32_t i = 0; i < s->overrides; i++)
+		if (strncmp(s->override[i], "log.dirs=", 9) == 0)
+			dirs = s->override[i] + 9;
+		else if (strncmp(s->override[i], "log.dir=", 8) == 0)
+			dir = s->override[i] + 8;
+	return first_dir(s, either(dirs, either(dir, cmd_volume_usual_dir())));
+}
+
+/* Earlier releases ignored a file in Bitnami's place, and their nodes must keep their data and their configuration.
+ * Such a node has the directory and the cluster ID that result without the file. A new node does not use the file
+ * either if it would look like one of them at its next start. */
+static bool
+runs_without_file(struct cmd_server *s, const char *path)
+{
+	const char *dir = dir_without_file(s), *id = either(variable("CLUSTER_ID"), CLUSTER);
+	const char *file_id = either(either(variable("CLUSTER_ID"), variable("KAFKA_KRAFT_CLUSTER_ID")),
+	    either(variable("KAFKA_CLUSTER_ID"), BITNAMI_FILE_CLUSTER));
+	struct cmd_props file = {0}, meta = {0};
+	char why[PATH_MAX + 200];
+	bool readable = cmd_props_load(&file, path, why, sizeof why), without = true;
+	const char *file_dir = first_dir(s,
+	    either(cmd_props_get(&file, "log.dirs"), either(cmd_props_get(&file, "log.dir"), cmd_volume_data_dir(true))));
+	bool has_roles = cmd_props_get(&file, "process.roles") != NULL, same_dir = strcmp(dir, file_dir) == 0;
+
+	if (cmd_volume_is_empty(dir)) {
+		same_dir |= strcmp(file_dir, "/tmp/kraft-combined-logs") == 0 || strcmp(file_dir, "/tmp/kafka-logs") == 0;
+		without = readable && (!has_roles || (same_dir && strcmp(id, file_id) == 0));
+	} else if (cmd_props_load(&meta, rk_arena_print(&s->arena, "%s/meta.properties", dir).at, why, sizeof why)) {
+		const char *stored = either(cmd_props_get(&meta, "cluster.id"), id);
+		const char *node = either(cmd_props_get(&file, "node.id"), either(cmd_props_get(&file, "broker.id"), ""));
+		bool fits = has_roles && same_dir && strcmp(node, either(cmd_props_get(&meta, "node.id"), "")) == 0;
+		without = strcmp(stored, id) == 0 || (strcmp(stored, file_id) != 0 && !fits);
+	}
+	cmd_props_free(&file);
+	cmd_props_free(&meta);
+	return without;
+}
+
+static void
+choose_bitnami_file(struct cmd_server *s)
+{
+	const char *path = cmd_volume_bitnami_file();
+
+	if (path == NULL)
+		return;
+	if (!cmd_vars_need_bitnami(&s->vars) && (variable("KAFKA_PROCESS_ROLES") != NULL || runs_without_file(s, path))) {
+		rk_say(RK_WARN, "%s is ignored, because the node in %s is configured without it. To use the file, mount it on "
+		    MOUNTED, path, dir_without_file(s));
+		return;
+	}
+	s->path = path;
+	s->vars.bitnami = true;
+	s->vars.file_only = strcmp(path, CMD_BITNAMI_FILE) == 0;
 }
 
 bool
@@ -30,14 +108,16 @@ cmd_server_env(struct cmd_server *s)
 		s->path = MOUNTED;
 	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ,
 	    .override = s->override, .overrides = s->overrides, .data_dir = cmd_volume_data_dir};
-	if (s->path == NULL && variable("KAFKA_PROCESS_ROLES") == NULL && (s->path = cmd_volume_bitnami_file()) != NULL)
-		s->vars.bitnami = true;
+	if (s->path == NULL)
+		choose_bitnami_file(s);
 	good = s->path == NULL || cmd_props_load(&file, s->path, why, sizeof why);
 	if (!good)
 		rk_say(RK_ERROR, "%s. Specify a server.properties that user %u can read, or omit the file.",
 		    why, (unsigned)geteuid());
 	good = good && cmd_vars_read(&s->vars, s->path == NULL ? NULL : &file);
 	cmd_props_free(&file);
+	if (s->vars.bitnami && cmd_given(s->a, "print-config"))
+		puts("# The rules of Bitnami's image apply."); /* pack/container-run looks for this line */
 	if (!good)
 		return false;
 	const char **all = rk_arena_get(&s->arena, s->vars.count + s->overrides + 1, sizeof *all);
@@ -151,10 +231,12 @@ cmd_server_format(struct cmd_server *s, bool really)
 	if (!really)
 		return 0;
 	rk_assert(argv != NULL);
+	if (cluster == NULL)
+		cluster = s->vars.bitnami && s->path != NULL ? BITNAMI_FILE_CLUSTER : CLUSTER;
 	argv[argc++] = "storage";
 	argv[argc++] = "format";
 	argv[argc++] = "--config=";
-	argv[argc++] = (char *)rk_arena_print(&s->arena, "--cluster-id=%s", cluster == NULL ? CLUSTER : cluster).at;
+	argv[argc++] = (char *)rk_arena_print(&s->arena, "--cluster-id=%s", cluster).at;
 	for (uint32_t i = 0; i < words; i++)
 		if (*word[i] != 0)
 			argv[argc++] = word[i];

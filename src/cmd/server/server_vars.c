@@ -23,6 +23,17 @@ static const char bitnami_own[] =
     "|TLS_(TYPE|TRUSTSTORE_FILE|(.*_)?CLIENT_AUTH)"
     "|(CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|CERTIFICATE_PASSWORD)(_FILE)?)";
 
+/* The keys that Bitnami's image also accepts without CFG_, between spaces. */
+static const char bitnami_aliases[] =
+    " node.id broker.id process.roles controller.quorum.voters zookeeper.connect zookeeper.connection.timeout.ms"
+    " listeners advertised.listeners listener.security.protocol.map inter.broker.listener.name"
+    " ssl.endpoint.identification.algorithm socket.send.buffer.bytes socket.receive.buffer.bytes"
+    " socket.request.max.bytes message.max.bytes num.network.threads num.io.threads num.recovery.threads.per.data.dir"
+    " log.dirs log.retention.hours log.retention.bytes log.segment.bytes log.flush.interval.ms"
+    " log.flush.interval.messages log.message.format.version auto.create.topics.enable delete.topic.enable"
+    " num.partitions default.replication.factor offsets.topic.replication.factor"
+    " transaction.state.log.replication.factor transaction.state.log.min.isr ";
+
 /* Variables that name a file in SECRETS. */
 static const struct secret {
 	const char *name, *key;
@@ -47,7 +58,7 @@ static const char *const defaults[][2] = {
 };
 
 /* When a misspelled variable for a key stops the start. Any other misspelling is a warning. */
-enum when { ALWAYS, WITH_TLS, WITH_SASL, WITH_AUTHORIZER, WITHOUT_LISTENERS, WITHOUT_ROLES };
+enum when { ALWAYS, WITH_TLS, WITH_SASL, WITH_AUTHORIZER, WITHOUT_LISTENERS, WITHOUT_ROLES, WITHOUT_QUORUM };
 static const struct essential {
 	const char *prefix; /* of the key, after a listener's and a mechanism's name */
 	enum when when;
@@ -72,8 +83,8 @@ static const struct essential {
     {"allow.everyone.if.no.acl.found", WITH_AUTHORIZER},
     {"advertised.listeners", WITHOUT_LISTENERS}, /* the default would be a PLAINTEXT listener */
     {"process.roles", WITHOUT_ROLES},            /* the default would be a cluster of one */
-    {"controller.quorum.voters", WITHOUT_ROLES},
-    {"controller.quorum.bootstrap.servers", WITHOUT_ROLES},
+    {"controller.quorum.voters", WITHOUT_QUORUM},
+    {"controller.quorum.bootstrap.servers", WITHOUT_QUORUM},
 };
 
 #define WRONG(e, ...) ((e)->errors++, rk_say(RK_ERROR, __VA_ARGS__))
@@ -206,6 +217,15 @@ cmd_vars_variable(const struct cmd_vars *e, const char *name)
 	return value == NULL || *value == 0 ? NULL : value;
 }
 
+static bool
+is_set(const struct cmd_vars *e, const char *name)
+{
+	for (char *const *v = e->all; *v != NULL; v++)
+		if (value_if_named(*v, name) != NULL)
+			return true;
+	return false;
+}
+
 /* The value of the variable that sets a key of words and dots, in any spelling that key_of accepts. */
 static const char *
 variable_for(const struct cmd_vars *e, const char *prefix, const char *key)
@@ -301,6 +321,12 @@ node_uses(const struct cmd_vars *e, const char *word)
 }
 
 static bool
+is_quorum_configured(const struct cmd_vars *e)
+{
+	return *configured(e, "controller.quorum.voters") != 0 || *configured(e, "controller.quorum.bootstrap.servers") != 0;
+}
+
+static bool
 applies(const struct cmd_vars *e, enum when when)
 {
 	switch (when) {
@@ -309,6 +335,7 @@ applies(const struct cmd_vars *e, enum when when)
 	case WITH_AUTHORIZER: return *configured(e, "authorizer.class.name") != 0;
 	case WITHOUT_LISTENERS: return *configured(e, "listeners") == 0;
 	case WITHOUT_ROLES: return *configured(e, "process.roles") == 0;
+	case WITHOUT_QUORUM: return *configured(e, "process.roles") == 0 || (e->bitnami && !is_quorum_configured(e));
 	case ALWAYS: break;
 	}
 	return true;
@@ -340,9 +367,8 @@ mistyped(struct cmd_vars *e, const char *name, const char *text, const char *key
 	const char *right = key == NULL ? "CLUSTER_ID" : variable_of(e->arena, prefix, key);
 	const char *plain = key == NULL ? right : variable_of(e->arena, PREFIX, key);
 
-	for (char *const *v = e->all; *v != NULL; v++)
-		if (value_if_named(*v, right) != NULL || value_if_named(*v, plain) != NULL)
-			return false;
+	if (is_set(e, right) || is_set(e, plain))
+		return false;
 	if (key != NULL && *text != 0 && is_essential(e, key)) {
 		WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
 		return true;
@@ -374,6 +400,73 @@ look_at_other(struct cmd_vars *e, const char *name, const char *text)
 		(void)mistyped(e, name, text, rest);
 }
 
+/* --- whose rules apply */
+
+static bool
+has_bitnami_variable(const struct cmd_vars *e)
+{
+	for (char *const *v = e->all; *v != NULL; v++)
+		if (has_bitnami_prefix(*v))
+			return true;
+	return cmd_vars_variable(e, "ALLOW_PLAINTEXT_LISTENER") != NULL || cmd_vars_variable(e, "KAFKA_ENABLE_KRAFT") != NULL;
+}
+
+bool
+cmd_vars_need_bitnami(const struct cmd_vars *e)
+{
+	rk_assert(!e->bitnami);
+	if (!has_bitnami_variable(e))
+		return false;
+	if (*configured(e, "process.roles") != 0)
+		return *configured(e, "controller.listener.names") == 0;
+	for (char *const *v = e->all; *v != NULL; v++) {
+		const char *is = strchr(*v, '=');
+		if (!has_bitnami_prefix(*v) || is == NULL || is[1] == 0 || is - *v > RK_TEXT_NEAR)
+			continue;
+		const char *name = rk_arena_str(e->arena, (struct rk_str){*v, (int32_t)(is - *v)}).at;
+		const char *key = setting_in(e->arena, key_of(e->arena, name + sizeof BITNAMI_PREFIX - 1));
+		if (key != NULL && is_essential(e, key) && !is_set(e, variable_of(e->arena, PREFIX, key)))
+			return true;
+	}
+	return is_quorum_configured(e);
+}
+
+static bool
+defaults_to_bitnami_volume(const struct cmd_vars *e)
+{
+	return e->data_dir != NULL && strcmp(e->data_dir(true), CMD_BITNAMI_DATA) == 0;
+}
+
+/* A node that can start without Bitnami's variables may have run without them, in Kafka's image or in an earlier
+ * release. A forgotten one, such as a retention time, must not take effect then. Neither used Bitnami's volume by
+ * default. Formatting does not change the result, so a restart keeps the configuration. */
+static bool
+is_for_bitnami(const struct cmd_vars *e)
+{
+	if (cmd_vars_need_bitnami(e))
+		return true;
+	if (*configured(e, "process.roles") != 0 && !is_set(e, BITNAMI_PREFIX "CONTROLLER_LISTENER_NAMES"))
+		return false;
+	return has_bitnami_variable(e) && e->file == NULL && *configured(e, "log.dirs") == 0 && *configured(e, "log.dir") == 0
+	    && defaults_to_bitnami_volume(e);
+}
+
+static bool
+is_bitnami_alias(const struct cmd_vars *e, const char *key)
+{
+	return strstr(bitnami_aliases, rk_arena_print(e->arena, " %s ", key).at) != NULL;
+}
+
+/* Whether Bitnami's image may have written the data while it ignored this key's variable without CFG_. A setting that
+ * protects the node still applies. */
+static bool
+needs_bitnami_prefix(const struct cmd_vars *e, const char *key)
+{
+	return e->bitnami && is_key(key) && !is_bitnami_alias(e, key) && strncmp(key, "rookery.", 8) != 0
+	    && strncmp(key, "controller.", 11) != 0 && (!is_essential(e, key) || strstr(key, "log.dir") != NULL)
+	    && (*configured(e, "log.dirs") != 0 || defaults_to_bitnami_volume(e));
+}
+
 /* --- values */
 
 static struct cmd_setting *
@@ -391,14 +484,13 @@ cmd_vars_find(const struct cmd_vars *e, const char *key)
 	return find(e, rk_str_of(key));
 }
 
-/* The name without CFG_ wins, as in Bitnami's image for the keys that it accepts under both names. For its other keys
- * CFG_ wins, so there is no safe choice for an essential key. */
+/* As in Bitnami's image, the name without CFG_ wins only if it is an alias. */
 static void
 choose(struct cmd_vars *e, struct cmd_setting *s, struct cmd_setting other)
 {
-	bool replace = has_bitnami_prefix(s->variable);
+	bool replace = has_bitnami_prefix(s->variable) == is_bitnami_alias(e, s->key);
 
-	if (replace == has_bitnami_prefix(other.variable)
+	if (has_bitnami_prefix(s->variable) == has_bitnami_prefix(other.variable)
 	    || (is_essential(e, s->key) && variable_for(e, BITNAMI_PREFIX, "process.roles") != NULL)) {
 		WRONG(e, "%s and %s both set %s: remove one", s->variable, other.variable, s->key);
 		return;
@@ -492,6 +584,9 @@ take(struct cmd_vars *e, const char *name, const char *text)
 		rk_say(RK_WARN, "%s is ignored, as in Kafka's image; set the cluster ID with CLUSTER_ID", name);
 	else if (*text == 0 && (secret != NULL || strcmp(key, "listeners") == 0 || strcmp(key, "advertised.listeners") == 0))
 		return;
+	else if (!has_bitnami_prefix(name) && needs_bitnami_prefix(e, key))
+		rk_say(RK_WARN, "%s is ignored, as in Bitnami's image: use %s, or remove it", name,
+		    variable_of(e->arena, BITNAMI_PREFIX, key));
 	else if (secret != NULL)
 		take_secret(e, name, secret, text);
 	else if ((value = value_of(e->arena, text)) == NULL)
@@ -600,26 +695,6 @@ add_controller_listener(struct cmd_vars *e, struct cmd_setting *listeners)
 		map->value = rk_arena_print(e->arena, "%s,CONTROLLER:PLAINTEXT", map->value).at;
 }
 
-/* A release that ignored KAFKA_CFG_ formatted a single node as node 1. */
-static void
-keep_node_id(struct cmd_vars *e, const char *key)
-{
-	struct cmd_setting *id = find(e, rk_str_of(key));
-	const char *dirs = cmd_vars_value(e, "log.dirs", cmd_vars_value(e, "log.dir", ""));
-	struct rk_str why = RK_STR_NULL;
-
-	if (id == NULL || !has_bitnami_prefix(id->variable))
-		return;
-	const char *earlier = variable_for(e, PREFIX, strcmp(key, "node.id") == 0 ? "broker.id" : "node.id");
-	earlier = earlier != NULL ? earlier : "1";
-	const char *path = rk_arena_print(e->arena, "%.*s/meta.properties", (int)strcspn(dirs, ","), dirs).at;
-	if (strcmp(id->value, earlier) == 0 || !has_word(e->world->file(e->world->arg, path, e->arena, &why),
-	    rk_arena_print(e->arena, "\nnode.id=%s\n", earlier).at))
-		return;
-	rk_say(RK_WARN, "%s is ignored, because %s belongs to node %s", id->variable, path, earlier);
-	id->value = earlier;
-}
-
 /* What a cluster of one needs, and the variables have not said. */
 static void
 fill_in_alone(struct cmd_vars *e)
@@ -638,8 +713,6 @@ fill_in_alone(struct cmd_vars *e)
 	} else if (said(e, NULL, "controller.listener.names") == NULL && strcasestr(listeners->value, "CONTROLLER:") == NULL) {
 		add_controller_listener(e, listeners);
 	}
-	keep_node_id(e, "node.id");
-	keep_node_id(e, "broker.id");
 	add_defaults(e);
 	const struct cmd_setting *node = find(e, rk_lit("node.id"));
 	set(e, node->variable, "controller.quorum.voters",
@@ -650,6 +723,11 @@ fill_in_alone(struct cmd_vars *e)
 static void
 fill_in_bitnami(struct cmd_vars *e)
 {
+	static const char *const computed[] = {"NODE_ID", "CONTROLLER_QUORUM_VOTERS"};
+
+	for (uint32_t i = 0; i < rk_countof(computed); i++)
+		if (cmd_vars_variable(e, rk_arena_print(e->arena, PREFIX "%s_COMMAND", computed[i]).at) != NULL)
+			WRONG(e, PREFIX "%s_COMMAND is not supported: replace it with " BITNAMI_PREFIX "%s", computed[i], computed[i]);
 	add_defaults(e);
 	const char *roles = said(e, NULL, "process.roles");
 	if (strstr(roles, "controller") == NULL)
@@ -673,21 +751,18 @@ fill_in(struct cmd_vars *e, const struct cmd_props *file)
 		set(e, NULL, "log.dirs", e->data_dir != NULL ? e->data_dir(e->bitnami) : CMD_DATA_DIR);
 	if (file == NULL && said(e, file, "process.roles") == NULL)
 		fill_in_alone(e);
-	if (e->bitnami)
+	if (e->bitnami && !e->file_only)
 		cmd_bitnami_secure(e);
 }
 
-/* A configuration that is complete without KAFKA_CFG_ is for Kafka's or Confluent's image. Those ignore Bitnami's
- * variables, so a forgotten one, such as a retention time, must not take effect. */
-static bool
-is_for_bitnami(const struct cmd_vars *e)
+/* The variables for formatting still apply, and so do those for rookery's own keys. */
+static void
+take_beside_file(struct cmd_vars *e, const char *name, const char *text)
 {
-	if (*configured(e, "process.roles") != 0 && *configured(e, "controller.listener.names") != 0)
-		return false;
-	for (char *const *v = e->all; *v != NULL; v++)
-		if (has_bitnami_prefix(*v))
-			return true;
-	return cmd_vars_variable(e, "ALLOW_PLAINTEXT_LISTENER") != NULL || cmd_vars_variable(e, "KAFKA_ENABLE_KRAFT") != NULL;
+	if (strstr(name, "_ROOKERY_") != NULL)
+		take(e, name, text);
+	else if (strstr(name, "_CLUSTER_ID") == NULL && strcmp(name, "KAFKA_INITIAL_CONTROLLERS") != 0)
+		rk_say(RK_WARN, "%s is ignored, as in Bitnami's image, because a server.properties is mounted", name);
 }
 
 bool
@@ -697,8 +772,8 @@ cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 
 	e->file = file;
 	e->bitnami = e->bitnami || is_for_bitnami(e);
-	struct cmd_regex *others = cmd_regex_new(
-	    e->bitnami ? rk_arena_print(e->arena, "%s|%s", not_settings, bitnami_own).at : not_settings, why, sizeof why);
+	struct cmd_regex *others = cmd_regex_new(e->bitnami && !e->file_only
+	    ? rk_arena_print(e->arena, "%s|%s", not_settings, bitnami_own).at : not_settings, why, sizeof why);
 	e->at = rk_arena_get(e->arena, CMD_VARS_MAX + OURS, sizeof *e->at);
 	rk_assert(others != NULL && e->at != NULL);
 	for (char *const *v = e->all; *v != NULL && e->count + e->errors + e->ignored <= CMD_VARS_MAX; v++) {
@@ -706,10 +781,12 @@ cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 		if (is == NULL || is - *v > RK_TEXT_NEAR)
 			continue;
 		struct rk_str name = rk_arena_str(e->arena, (struct rk_str){*v, (int32_t)(is - *v)});
-		if (strncmp(name.at, PREFIX, sizeof PREFIX - 1) != 0)
-			look_at_other(e, name.at, is + 1);
-		else if (is_key(key_of(e->arena, name.at + sizeof PREFIX - 1)) || !cmd_regex_is(others, name))
-			take(e, name.at, is + 1);
+		if (strncmp(name.at, PREFIX, sizeof PREFIX - 1) != 0) {
+			if (!e->file_only)
+				look_at_other(e, name.at, is + 1);
+		} else if (is_key(key_of(e->arena, name.at + sizeof PREFIX - 1)) || !cmd_regex_is(others, name)) {
+			(e->file_only ? take_beside_file : take)(e, name.at, is + 1);
+		}
 	}
 	cmd_regex_free(others);
 	if (e->count + e->ignored > CMD_VARS_MAX)

@@ -9,6 +9,7 @@
 #include "src/config/config.h"
 
 #define CMD_DATA_DIR "/var/lib/kafka/data"
+#define CMD_BITNAMI_DATA "/bitnami/kafka/data"
 enum { CMD_VARS_MAX = 1024 }; /* settings; what Kubernetes tells of its services does not count */
 enum { CMD_VARS_USERS = 30 }; /* in KAFKA_CLIENT_USERS */
 
@@ -24,6 +25,7 @@ struct cmd_vars {
 	uint32_t overrides;
 	const char *(*data_dir)(bool bitnami); /* the default of log.dirs; NULL: CMD_DATA_DIR */
 	bool bitnami; /* Bitnami's variables apply; the caller sets it if the file is in Bitnami's place */
+	bool file_only; /* set by the caller: with this file, Bitnami's image takes no config from a variable */
 	bool alone;   /* the settings of a single-node cluster were added */
 	const struct cmd_props *file; /* only during cmd_vars_read */
 	struct cmd_setting *at;
@@ -43,6 +45,8 @@ bool cmd_vars_read(struct cmd_vars *, const struct cmd_props *file);
 const char *cmd_vars_blame(const struct cmd_vars *, struct rk_str message, bool unset);
 /* The setting of a key, or NULL. */
 const struct cmd_setting *cmd_vars_find(const struct cmd_vars *, const char *key);
+/* Whether the variables can start a node only with Bitnami's rules. It needs only the caller's fields. */
+bool cmd_vars_need_bitnami(const struct cmd_vars *);
 
 /* The rest is for server_bitnami.c, during cmd_vars_read. */
 

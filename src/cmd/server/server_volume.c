@@ -5,10 +5,8 @@
 #include "src/cmd/server/server_vars.h"
 #include "src/cmd/server/server_volume.h"
 
-#define BITNAMI_DATA "/bitnami/kafka/data"
-
 /* The image lacks the first two, so they exist only if they are mounted. */
-static const char *const places[] = {"/tmp/kraft-combined-logs", "/tmp/kafka-logs", CMD_DATA_DIR, BITNAMI_DATA};
+static const char *const places[] = {"/tmp/kraft-combined-logs", "/tmp/kafka-logs", CMD_DATA_DIR, CMD_BITNAMI_DATA};
 
 bool
 cmd_volume_is_empty(const char *dir)
@@ -44,13 +42,13 @@ is_bitnami_mounted(int access_mode)
 		return false;
 	for (const struct mntent *m; !found && (m = getmntent(mounts)) != NULL;)
 		found = (strcmp(m->mnt_dir, "/bitnami") == 0 || strcmp(m->mnt_dir, "/bitnami/kafka") == 0
-		    || strcmp(m->mnt_dir, BITNAMI_DATA) == 0) && access(m->mnt_dir, access_mode) == 0;
+		    || strcmp(m->mnt_dir, CMD_BITNAMI_DATA) == 0) && access(m->mnt_dir, access_mode) == 0;
 	endmntent(mounts);
 	return found;
 }
 
-static const char *
-usual_dir(void)
+const char *
+cmd_volume_usual_dir(void)
 {
 	return access(places[0], F_OK) == 0 ? places[0] : access(places[1], F_OK) == 0 ? places[1] : CMD_DATA_DIR;
 }
@@ -58,19 +56,18 @@ usual_dir(void)
 const char *
 cmd_volume_data_dir(bool bitnami)
 {
-	if (!cmd_volume_is_empty(usual_dir()))
-		return usual_dir();
+	if (!cmd_volume_is_empty(cmd_volume_usual_dir()))
+		return cmd_volume_usual_dir();
 	for (uint32_t i = 0; i < rk_countof(places); i++)
 		if (is_formatted(places[i]))
 			return places[i];
-	return is_bitnami_mounted(bitnami ? F_OK : W_OK) ? BITNAMI_DATA : usual_dir();
+	return is_bitnami_mounted(bitnami ? F_OK : W_OK) ? CMD_BITNAMI_DATA : cmd_volume_usual_dir();
 }
 
 const char *
 cmd_volume_bitnami_file(void)
 {
-	static const char *const files[] = {"/bitnami/kafka/config/server.properties",
-	    "/opt/bitnami/kafka/config/server.properties"};
+	static const char *const files[] = {CMD_BITNAMI_FILE, "/opt" CMD_BITNAMI_FILE};
 
 	for (uint32_t i = 0; i < rk_countof(files); i++)
 		if (access(files[i], F_OK) == 0)
@@ -98,14 +95,14 @@ is_used(const struct conf *c, const char *dir)
 bool
 cmd_volume_check(const struct conf *c)
 {
-	static const char *const written[] = {BITNAMI_DATA "/__cluster_metadata-0", BITNAMI_DATA, "/bitnami/kafka",
+	static const char *const written[] = {CMD_BITNAMI_DATA "/__cluster_metadata-0", CMD_BITNAMI_DATA, "/bitnami/kafka",
 	    "/bitnami"};
 
 	for (uint32_t i = 0; i < rk_countof(places); i++)
 		if (is_formatted(places[i]) && !is_used(c, places[i]))
 			rk_say(RK_WARN, "%s holds a node's data, but this node uses %s. To use that data, set KAFKA_LOG_DIRS=%s",
 			    places[i], c->metadata_dir, places[i]);
-	for (uint32_t i = 0; strcmp(c->metadata_dir, BITNAMI_DATA) == 0 && i < rk_countof(written); i++) {
+	for (uint32_t i = 0; strcmp(c->metadata_dir, CMD_BITNAMI_DATA) == 0 && i < rk_countof(written); i++) {
 		if (access(written[i], W_OK) == 0)
 			break;
 		if (errno != EACCES)

@@ -3,8 +3,12 @@
 #define CMD_SERVER_VOLUME_H
 #include "src/config/config.h"
 
+#define CMD_BITNAMI_FILE "/bitnami/kafka/config/server.properties"
+
 /* Missing, or with nothing but what a file system or a container engine puts into a new volume. */
 bool cmd_volume_is_empty(const char *dir);
+/* The default of log.dirs, apart from Bitnami's volume. */
+const char *cmd_volume_usual_dir(void);
 /* The default of log.dirs. A directory with data goes before any empty one. */
 const char *cmd_volume_data_dir(bool bitnami);
 /* The server.properties that is mounted for Bitnami's image, or NULL. */

@@ -156,15 +156,16 @@ bool
 cmd_server_is_lone_broker(const struct cmd_server *s, bool is_new, bool test)
 {
 	const struct cmd_setting *address = cmd_vars_find(&s->vars, "zookeeper.connect"), *factor = needs_other_brokers(s);
+	struct cmd_setting prefixed = {.variable = "KAFKA_CFG_ZOOKEEPER_CONNECT"}; /* counts even without Bitnami's rules */
 	pthread_t thread;
 
+	if (address == NULL && (prefixed.value = getenv(prefixed.variable)) != NULL)
+		address = &prefixed;
 	if (!s->vars.alone || address == NULL || *address->value == 0)
 		return true;
-	if (is_new && factor != NULL) {
-		rk_say(RK_ERROR, "%s=%s needs several brokers, which would share %s. " ADVICE, factor->variable, factor->value,
-		    address->variable);
-		return false;
-	}
+	if (factor != NULL)
+		rk_say(RK_WARN, "%s=%s needs several brokers, but this node is a single-node cluster", factor->variable,
+		    factor->value);
 	set_addresses(address->value);
 	enum claim result = is_new && !test ? claim_patiently() : UNUSABLE;
 	if (result == TAKEN) {

@@ -13,6 +13,7 @@ from waiting import until
 
 DATA, LOCAL = "/var/lib/kafka/data", "--bootstrap-server localhost:9092"
 CREATE, LIST = f"rookery topics {LOCAL} --create --topic t", f"rookery topics {LOCAL} --list"
+CONFIG = "rookery-server --env --print-config"
 BITNAMI = {
     "KAFKA_CFG_NODE_ID": "0",
     "KAFKA_CFG_PROCESS_ROLES": "controller,broker",
@@ -83,6 +84,7 @@ def test_three_bitnami_nodes(start, check):
     for name in "kafka-topics", "kafka-topics.sh", "/bin/kafka-topics", "/opt/bitnami/kafka/bin/kafka-topics.sh":
         check(name, until(lambda: node.shell(f"{name} {LOCAL} --list") == "t\n"))
     check.equal("both kinds of echo work", node.shell(r"echo 'a\nb'; echo -e 'c\nd'"), "a\nb\nc\nd\n")
+    check.equal("braces stay", node.shell(r'echo {\"a\":1,\"b\":2}'), '{"a":1,"b":2}\n')
     check.equal("no variable causes a message", [line for line in node.output().splitlines() if "KAFKA_" in line], [])
 
 
@@ -107,8 +109,47 @@ def test_existing_data_stays_in_place(start, check, path):
     node = start({"KAFKA_CFG_NUM_PARTITIONS": 2}, {path: "v"}).ready()
     node.shell(CREATE)
     node.stop(60)
-    node = start({"KAFKA_CFG_NODE_ID": 0}, {path: "v", "/bitnami": "unused"}).ready()
+    node = start({"KAFKA_CFG_NODE_ID": 0, "KAFKA_CFG_LOG_RETENTION_HOURS": 1}, {path: "v", "/bitnami": "unused"}).ready()
     check.equal("the node keeps its directory and its ID", (node.shell(LIST), files("unused")), ("t\n", {}))
+    check("and its retention", "\nlog.retention.hours=168\n" in node.shell(CONFIG))
+
+
+def bitnami_files(log_dirs):
+    """Writes a configuration with SASL and an init script. Returns the volumes."""
+    sh("install", "-d", "-o", 1000, "bitnami", "bitnami/config", "init")
+    Path("bitnami/config/server.properties").write_text("\n".join([
+        "node.id=1", "process.roles=broker,controller", "controller.listener.names=C", "controller.quorum.voters=1@kafka0:9093",
+        "listeners=PLAINTEXT://kafka0:9091,S://:9092,C://:9093", "sasl.enabled.mechanisms=PLAIN", "log.retention.hours=5",
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,S:SASL_PLAINTEXT,C:PLAINTEXT", f"log.dirs={log_dirs}"]))
+    Path("bitnami/config/kafka_jaas.conf").write_text(
+        'KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="a"; };')
+    Path("init/a.sh").write_text("echo the script ran")
+    return {DATA: "v", "/bitnami/kafka": "bitnami", "/docker-entrypoint-initdb.d": "init"}
+
+
+@pytest.mark.parametrize("log_dirs", [DATA, "/bitnami/kafka/data"])
+def test_bitnami_file_replaces_variables(start, check, log_dirs):
+    volumes = bitnami_files(log_dirs)
+    leftovers = {**BITNAMI, "KAFKA_LOG_RETENTION_HOURS": 1, "KAFKA_CLIENT_PASSWORDS": "b"}
+    for i, variables in enumerate([{}, {}, leftovers]):
+        node = start(variables, volumes).ready()
+        config = node.shell(f"KAFKA_OPTS=-Djava.security.auth.login.config=/bitnami/kafka/config/kafka_jaas.conf {CONFIG}")
+        check(f"start {i} uses the file", "\nlog.retention.hours=5\n" in config and "S://:9092" in config)
+        check(f"start {i} adds no login", "s.plain.sasl.jaas.config" not in config)
+        check.equal(f"start {i} runs the script only if it is the first", "the script ran" in node.output(), i == 0)
+        node.stop(60)
+    check("a leftover is named", "KAFKA_CLIENT_PASSWORDS is ignored" in node.output())
+
+
+@pytest.mark.parametrize("log_dirs", [DATA, "/bitnami/kafka/data"])
+def test_existing_node_ignores_bitnami_file(start, check, log_dirs):
+    node = start({}, {DATA: "v"}).ready()
+    node.shell(CREATE)
+    node.stop(60)
+    node = start({}, bitnami_files(log_dirs)).ready()
+    check.equal("the node keeps its data and its listener", node.shell(LIST), "t\n")
+    check("the file is named", "server.properties is ignored" in node.output())
+    check("no script runs", "the script ran" not in node.output())
 
 
 def test_bitnami_users_and_certificates(start, check):
@@ -184,10 +225,11 @@ def test_zookeeper_mode(start, check):
     first = broker(1, address, "first").ready()
     for other in [broker(i, address, f"v{i}") for i in (0, 2)]:
         assert other.refused("another broker already runs with KAFKA_ZOOKEEPER_CONNECT"), other.output()
-    check("a replication factor is evidence without ZooKeeper", broker(
-        0, "absent:2181", "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).refused("KAFKA_DEFAULT_REPLICATION_FACTOR=3 needs several"))
+    check("Bitnami's name counts too", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": address}).refused("another broker already runs"))
     check.equal("a refused node formats nothing", files("v0"), {})
-    check.equal("a lone broker needs no ZooKeeper", broker(0, "absent:2181", "v0").ready().stop(60), 0)
+    lone = broker(0, "absent:2181", "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready()
+    check.equal("a lone broker needs no ZooKeeper", lone.stop(60), 0)
+    check("its replication factor is a warning", "KAFKA_DEFAULT_REPLICATION_FACTOR=3 needs several" in lone.output())
     check.equal("a node with data starts", broker(0, address, "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
     check("another chroot is another cluster", broker(2, address + "/other", "v2").settled())
     first.stop(60)
