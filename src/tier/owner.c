@@ -638,6 +638,8 @@ tier_claimant_on_record(struct tier *t, const struct st_remote_record *r)
 
 	if (taken != NULL && r->stamp.generation > 0 && r->stamp.generation <= INT32_MAX)
 		(void)core_require_epoch(taken->at, (int32_t)r->stamp.generation);
+	if (r->stamp.mark == ST_MARK_REVOKE && rk_uuid_eq(r->segment.id, t->claimant->accepted))
+		t->claimant->accepted = (struct rk_uuid){ { 0 } }; /* this broker's metadata log lacked the batch to compare */
 	if ((r->stamp.mark == ST_MARK_CLAIM || r->stamp.mark == ST_MARK_REVOKE) && r->stamp.generation > 0) {
 		st_catalog_apply(&t->claimant->known.catalog, r);
 		t->claimant->known_changed = true;

@@ -11,6 +11,7 @@
 #include "protocol/batch.h"
 #include "protocol/gen/control_records.h"
 #include "src/node/quorum/snapshot.h"
+#include "src/tier/status.h"
 
 enum { RECORD_BYTES = 200, HEAD_BYTES = 4096, SNAPSHOT_HEADER = 3 };
 enum { HELD_MAX = 3, RETAIN_AGAIN_MS = 250, ROOM_BYTES = 64 << 20 };
@@ -205,12 +206,20 @@ node_snap_note_download(struct node *n, struct raft_snap id)
 		s->keep_ms = rk_now(n->env) + live_ms(n);
 }
 
-/* The lowest offset in the log that another node may fetch. */
+/* A rollback of the metadata shows only in the batch that the last claim in remote storage names (src/tier/owner.c). */
+static bool
+awaits_claim(const struct node *n)
+{
+	return n->conf->is_broker && n->conf->remote_log_storage_system_enable
+	    && (n->shared.tier == NULL || tier_stats(n->shared.tier).owner != TIER_OWNER_SELF);
+}
+
+/* The lowest offset in the log that this node may compare, or another node may fetch. */
 static int64_t
 needed_offset(const struct node *n)
 {
 	const struct node_quorum *q = n->quorum;
-	int64_t now_ms = rk_now(n->env), needed = INT64_MAX;
+	int64_t now_ms = rk_now(n->env), needed = awaits_claim(n) ? q->raft.log_start : INT64_MAX;
 	struct raft_row r;
 
 	for (uint32_t i = 0; raft_describe(&q->raft, i, &r); i++)
