@@ -69,20 +69,23 @@ advance(struct sync_round *r, enum sync_side side)
 	}
 }
 
-/* The count that a fail-back acts on is confirmed by the leaders (announced.c), so only a plan needs this cluster's. */
+/* The count that a fail-back acts on is confirmed by the leaders (announced.c), so only a plan needs this cluster's.
+ * So does an undo that finds a topic mirrored, because this broker may have missed the stop. */
 static void
 begin(struct sync_round *r)
 {
 	const struct sync_barrier waiting = { SYNC_BARRIER_WAITING, .epoch = -1, .offset = -1 };
-	bool undoes = mirror_sync_request_of(r)->undo_stop, any = false;
+	bool undoes = mirror_sync_request_of(r)->undo_stop, any = false, undone = false;
 
-	SYNC_TOPICS(t, r)
+	SYNC_TOPICS(t, r) {
 		any |= t->reported && t->local_partitions > 0 && !meta_mirror_read_only(t->state.state);
-	if (!any || r->mode == KP_SYNC_RUN || !(undoes || mirror_sync_source_is_rookery(r)))
+		undone |= undoes && t->reported && meta_mirror_read_only(t->state.state);
+	}
+	if (!(any || undone) || r->mode == KP_SYNC_RUN || !(undoes || mirror_sync_source_is_rookery(r)))
 		return;
 	if (!undoes)
 		r->barrier[SYNC_SOURCE] = waiting;
-	if (r->mode == KP_SYNC_PLAN)
+	if (r->mode == KP_SYNC_PLAN || undone)
 		r->barrier[SYNC_LOCAL] = waiting;
 	r->barrier_until_ms = rk_now(r->node->env) + WAIT_MS;
 }

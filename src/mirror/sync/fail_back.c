@@ -305,6 +305,19 @@ decide(struct sync_round *r, struct sync_topic *t, const struct conf_topic *loca
 		t->update.operation = t->undoes ? KP_UPDATE_UNDO_STOP : keeps ? KP_UPDATE_FAIL_BACK_KEEPING : KP_UPDATE_FAIL_BACK;
 }
 
+/* The verdict rests on the topic's state from before the barrier. */
+static void
+confirm_undone(struct sync_round *r, struct sync_topic *t, const struct core_topic *local)
+{
+	if (!mirror_sync_may_be_stale(r) && local->mirror != NULL && meta_mirror_read_only(local->mirror->state))
+		return;
+	mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "confirm with the controllers that the topic is mirrored",
+	    RK_REQUEST_TIMED_OUT);
+	t->verdict = KP_VERDICT_FAIL_BACK;
+	t->records = -1;
+	t->update.operation = 0;
+}
+
 void
 mirror_sync_decide_fail_backs(struct sync_round *r)
 {
@@ -315,6 +328,8 @@ mirror_sync_decide_fail_backs(struct sync_round *r)
 		if (t->verdict == KP_VERDICT_FAIL_BACK && !t->undoes && mirror_sync_request_of(r)->undo_stop)
 			mirror_sync_refuse(r, t, rk_lit("The other cluster has stopped its mirror of this topic, so there is no stop "
 			    "to undo here. Use --undo-stop there, or --fail-back here."));
+		else if (t->verdict == KP_VERDICT_MIRRORED && mirror_sync_request_of(r)->undo_stop)
+			confirm_undone(r, t, local);
 		else if (is_candidate(t))
 			decide(r, t, local->conf);
 		else if (t->verdict == KP_VERDICT_NEW) /* an empty topic that will be adopted */
