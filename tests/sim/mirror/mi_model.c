@@ -304,7 +304,8 @@ check_after_stop(const struct mi_log *l, const struct mi_batch *b)
 	mi.covered[MI_WRITTEN]++;
 }
 
-/* The former source may still commit what it appended before the fail-back. */
+/* A leader may still commit what it appended before a fail-back or an undone stop. The topic was writable then,
+ * and mi_check_announced counts them if they are dropped. */
 static void
 check_before_stop(const struct mi_log *l, const struct mi_batch *b)
 {

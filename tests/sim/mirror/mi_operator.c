@@ -276,6 +276,8 @@ mi_sync(struct mi_site *s, int8_t mode, int8_t verdict)
 		else
 			mi_waiting("SyncMirror %d: %.*s has verdict %d: %.*s", mode, TEXT(t->name), t->verdict, TEXT(t->message));
 	}
+	if (r->source_cluster_id.len < 0) /* the command fails too */
+		return mi_waiting("SyncMirror %d: the source is not available", mode);
 	return count == mi.plan.topics - mi.not_adopted;
 }
 

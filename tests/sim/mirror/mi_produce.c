@@ -184,7 +184,7 @@ produced(struct cl_ask *a, const void *res)
 		cl_metadata(&p->client);
 	}
 	/* A transactional producer can be fenced by its timeout. */
-	bool expected = l->unclean || (p->to_former_leader && err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	bool expected = err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && (l->unclean || p->to_former_leader);
 	if (is_fatal(err) && !p->transactional && !expected)
 		mi_fail(l, "the next batch of idempotent producer %" PRId64 " is refused: %s", p->id, rk_err_name(err));
 	if (is_fatal(err))

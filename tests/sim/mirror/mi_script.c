@@ -2,6 +2,7 @@
  *
  * The script blocks while the simulation runs. Each phase injects faults for a few seconds. A step that is not complete
  * by then continues without faults, and must complete within PATIENCE. */
+#include "protocol/gen/sync_mirror.h"
 #include "protocol/mirror.h"
 #include "tests/sim/cluster/cl_ambush.h"
 #include "tests/sim/mirror/mirror.h"
@@ -260,12 +261,28 @@ request_stop(struct mi_site *s)
 	return mi_alter(s, MI_MIRROR, KP_MIRROR_STOP, MI_PATTERN);
 }
 
+/* The coordinator loses the controllers before the stop, and is then asked to plan its undoing. */
+static void
+stop_unnoticed(struct mi_site *s, int32_t coordinator)
+{
+	struct kp_sync_mirror_req q = { .mirror = rk_lit(MI_MIRROR), .mode = KP_SYNC_PLAN, .undo_stop = true,
+		.timeout_ms = 5000 };
+	uint32_t first = 2u << s->cl->place;
+
+	cl_cut_places(s->cl, first << coordinator, (first << s->cl->plan.controllers) - first, true);
+	mi_await(request_stop(s));
+	const struct kp_sync_mirror_res *r = mi_call(s, coordinator, KP_SYNC_MIRROR, &q);
+	for (int32_t i = 0; r != NULL && r->source_cluster_id.len >= 0 && i < r->topics.len; i++)
+		if (r->topics.at[i].verdict == KP_VERDICT_MIRRORED && rk_uuid_eq(r->topics.at[i].topic_id, s->cl->topic[0].id))
+			cl_fail(s->cl, "node %d reports that a stop is undone, but nobody has asked for that", coordinator + 1);
+}
+
 /* After an emergency stop the applications at the source may keep writing, which a fail-back must drop. */
 static void
 stop(struct mi_site *s, bool false_alarm)
 {
 	struct cl *source = s->peer->cl;
-	bool planned = !false_alarm && mi_percent(45) && !(mi.plan.unclean && mi.plan.transactions && s->index == 1);
+	bool planned = !false_alarm && mi_percent(45);
 	bool source_lost = !planned && mi_percent(50);
 
 	planned = planned && !mi.plan.starts_late;
@@ -280,7 +297,10 @@ stop(struct mi_site *s, bool false_alarm)
 	s->era++;
 	for (uint32_t i = 0; i < MI_PRODUCERS; i++)
 		s->producer[i].acked = 0;
-	mi_await(request_stop(s));
+	if (false_alarm && s->mirror_coordinator >= 0 && mi_percent(30))
+		stop_unnoticed(s, s->mirror_coordinator);
+	else
+		mi_await(request_stop(s));
 	mi_each_log(l, s)
 		l->reported_stopped = false;
 	mi_await(all_stopped(s));

@@ -111,19 +111,6 @@ mi_switch_verdict(struct mi_site *s, int8_t mode, uint32_t topic, const struct k
 
 /* --- the announced loss */
 
-/* A coordinator that has missed the stop calls the topics mirrored. The command then waits for their leaders in vain,
- * and is repeated. */
-static bool
-is_still_stopped(struct mi_site *s)
-{
-	const struct cl_node *n = cl_best_informed(s->cl);
-
-	mi_each_log(l, s)
-		if (n != NULL && mi_is_mirrored(l->topic) && !mi_read_only_at(l, n))
-			return true;
-	return false;
-}
-
 static bool
 follows_peer(struct mi_site *s)
 {
@@ -133,7 +120,7 @@ follows_peer(struct mi_site *s)
 		s->has_plan = mi_sync(s, KP_SYNC_PLAN, KP_VERDICT_FAIL_BACK);
 		mi_sleep(sim_below(mi.sim, cl_one_of(s->cl, MS, 100 * MS, SECOND)));
 	}
-	return s->has_plan && mi_sync(s, KP_SYNC_FAIL_BACK, KP_VERDICT_MIRRORED) && !(s->undoes_stop && is_still_stopped(s));
+	return s->has_plan && mi_sync(s, KP_SYNC_FAIL_BACK, KP_VERDICT_MIRRORED);
 }
 
 void

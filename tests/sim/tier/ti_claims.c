@@ -9,18 +9,33 @@ static struct {
 	struct st_claim claim;
 } taking;
 
-int64_t
-ti_claim_generation(bool firm)
+static struct st_claim
+last_claim(bool firm)
 {
-	int64_t highest = 0;
-	struct st_claim c;
+	struct st_claim c, last = { 0 };
+	const char *key = "";
 
 	for (uint32_t i = 0; i < ti.objects.count; i++) {
 		const struct ti_object *o = ti.objects.at[i];
-		if (o->exists && st_claim_parse(ti.cl->cluster_id, o->key, &c) && (c.firm || !firm))
-			highest = rk_max(highest, c.generation);
+		if (o->exists && st_claim_parse(ti.cl->cluster_id, o->key, &c) && (c.firm || !firm)
+		    && strcmp(o->key, key) > 0) {
+			last = c;
+			key = o->key;
+		}
 	}
-	return highest;
+	return last;
+}
+
+int64_t
+ti_claim_generation(bool firm)
+{
+	return last_claim(firm).generation;
+}
+
+int64_t
+ti_claimed_offset(void)
+{
+	return last_claim(true).metadata_offset;
 }
 
 static struct tier *

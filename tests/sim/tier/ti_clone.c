@@ -26,6 +26,7 @@ struct backup { /* of all nodes at one moment, as by snapshots of their disks */
 	struct sim_mdisk *mdisk[CL_NODES];
 	bool lacks_data[CL_NODES], lacks_second[CL_NODES]; /* the directory was removed from log.dirs */
 	int64_t generation; /* of the last claim in the store */
+	int64_t metadata_end;
 	bool untiered;      /* it has the topics, and they are not tiered yet */
 };
 
@@ -100,6 +101,7 @@ save(struct backup *b)
 		b->lacks_data[i] = n->unlisted == n->data;
 		b->lacks_second[i] = n->unlisted == n->second;
 		sim_mdisk_copy(b->mdisk[i] = sim_mdisk_new(), n->mdisk);
+		b->metadata_end = rk_max(b->metadata_end, sim_mdisk_end(n->mdisk));
 	}
 }
 
@@ -463,8 +465,13 @@ ti_roll_back(void)
 {
 	if (!ti.plan.rolls_back)
 		return;
-	if (!ti_run_for(4 * SECOND)) /* so that the last claim is from after the topics' creation */
-		return;
+	if (ti_percent(25)) {
+		save(&earliest);
+		cl_chaos_start(ti.cl);
+		ti_run_for(ti_below(3 * SECOND));
+		cl_heal(ti.cl);
+	}
+	ti_stop_taking_ownership();
 	for (struct cl_node *n = ti.cl->node; n < ti.cl->node + ti.cl->nodes; n++) {
 		n->down_until_us = INT64_MAX;
 		if (n->state != CL_DOWN)
@@ -472,7 +479,9 @@ ti_roll_back(void)
 	}
 	save(&current);
 	struct clone *c = start_clone(ROLLED_BACK, &current, &earliest);
-	if (!ti_await(is_refused) || !ti_await(configs_repeated))
+	c->may_write = ti_claimed_offset() <= earliest.metadata_end; /* the store cannot tell this from a restart */
+	ti.covered[TI_ROLLED_RECENT] += c->may_write;
+	if (!(c->may_write ? ti_run_for(ti_below(15 * SECOND)) : ti_await(is_refused)) || !ti_await(configs_repeated))
 		return;
 	disturb(c);
 	ti_run_for(ti_below(4 * SECOND));

@@ -23,6 +23,12 @@ ti_lose_metadata(void)
 	ti.lost_until_ms = kind == 1 ? border_ms : ti_wall_ms();
 	cl_tell(ti.cl, "the remote metadata from %" PRId64 " to %" PRId64 " ms is lost", ti.lost_from_ms, ti.lost_until_ms);
 	ti.covered[TI_METADATA_LOST]++;
+	ti.claims_lost = ti_percent(40);
+	if (ti.claims_lost) { /* nothing then tells the cluster from an outdated copy of itself */
+		cl_tell(ti.cl, "the brokers' files of claims are lost too");
+		ti.covered[TI_CLAIMS_LOST]++;
+		ti_take_ownership(ti.cl);
+	}
 }
 
 static bool
@@ -49,10 +55,11 @@ __wrap_st_remote_record_read(struct kp_record *record, struct rk_arena *a, struc
 	return err == RK_OK && lost && to->segment.state == ST_COPY_FINISHED ? RK_NOT_FOUND : err;
 }
 
+/* A file of claims is a catalog without shards. */
 bool
 __wrap_st_catalog_load(struct st_catalog *c, struct rk_str bytes)
 {
-	return __real_st_catalog_load(c, bytes) && (ti.lost_until_ms == 0 || c->shards == 0 /* only claims */
+	return __real_st_catalog_load(c, bytes) && (ti.lost_until_ms == 0 || (c->shards == 0 && !ti.claims_lost)
 	    || __real_st_catalog_load(c, rk_lit("")));
 }
 

@@ -131,7 +131,7 @@ on_produced(struct cl_ask *a, const void *res)
 	}
 	cl_metadata(&p->client);
 	/* A transactional producer can be fenced by its timeout. */
-	bool expected = p->log->unclean_epoch > 0 || (p->to_former_leader && err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	bool expected = err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER && (p->log->unclean_epoch > 0 || p->to_former_leader);
 	if (is_fatal(err) && !p->transactional && !expected)
 		ti_fail(p->log, "node %d refuses the next batch of producer %" PRId64 ": %s", a->node + 1, p->id, rk_err_name(err));
 	if (is_fatal(err))

@@ -60,7 +60,6 @@ has_final_config(const struct conf_topic *c)
 	    && (c->retention_ms < 0 || c->retention_ms > ti.plan.retention_ms);
 }
 
-/* An unclean election can lose a marker, and the open transaction then stops the copying. */
 static bool
 is_offloaded(struct ti_log *l)
 {
@@ -256,7 +255,6 @@ inject_faults(struct cl *cl)
 	cl_heal(cl);
 	cl->healed_us = cl->sim->now_us;
 	run_for(SECOND);
-	cl->producing = false;
 }
 
 static void
@@ -431,13 +429,24 @@ ti_play(struct cl *cl)
 	cl->producing = true;
 	ti_producers_start();
 	ti_readers_start();
-	if (run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
-		inject_faults(cl);
+	if (!run_for(cl->share != NULL ? 5 * SECOND : ti_below(3 * SECOND)))
+		return;
+	if (ti.plan.rolls_back && ti_percent(15)) { /* the last claim may be older than the topics or their tiering */
+		cl->producing = false;
+		if (await(ti_producers_idle)) /* the model would not see a clone commit their batches */
+			ti_roll_back();
+		return;
+	}
+	inject_faults(cl);
+	bool loses_early = ti.plan.loses_metadata && !ti.plan.loses_folders && ti_percent(50); /* while leaders copy */
+	if (loses_early && !lose_state(cl))
+		return;
+	cl->producing = false;
 	if (!converge() || (ti_start_clone() && !converge()))
 		return;
 	if (ti.plan.loses_folders && ti_percent(50) && !restore_abandoned(ti.log[0]))
 		return;
-	if ((ti.plan.loses_metadata || ti.plan.loses_folders) && !lose_state(cl))
+	if ((ti.plan.loses_metadata || ti.plan.loses_folders) && !loses_early && !lose_state(cl))
 		return;
 	if (!restore_abandoned(ti.log[0]) || (ti.plan.damages_only_replica && !damage_only_replica(cl)))
 		return;

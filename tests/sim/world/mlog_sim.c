@@ -89,6 +89,19 @@ sim_mdisk_fail(struct sim_mdisk *d, uint32_t good, enum rk_err err)
 	d->fail = err;
 }
 
+/* The blob begins with its version and the log's start. */
+static int64_t
+start_of(const struct sim_mdisk *d)
+{
+	return d->state == NULL ? 0 : (int64_t)rk_get64(d->state + 1);
+}
+
+int64_t
+sim_mdisk_end(const struct sim_mdisk *d)
+{
+	return d->count == 0 ? start_of(d) : kp_batch_last(d->piece[d->count - 1].bytes) + 1;
+}
+
 uint64_t
 sim_mdisk_commits(const struct sim_mdisk *d)
 {
@@ -226,10 +239,7 @@ sim_get(struct st_mlog *ml, int64_t offset, int64_t limit, uint32_t max_bytes, s
 bool
 sim_mdisk_has(const struct sim_mdisk *d, int64_t offset, int32_t epoch)
 {
-	/* The blob begins with its version and the log's start. */
-	int64_t start = d->state == NULL ? 0 : (int64_t)rk_get64(d->state + 1);
-
-	if (offset < start)
+	if (offset < start_of(d))
 		return true;
 	if (d->count == 0 || offset < d->piece[0].base)
 		return false;

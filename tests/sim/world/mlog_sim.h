@@ -21,6 +21,7 @@ bool sim_mdisk_vote(const struct sim_mdisk *, int32_t *epoch, int32_t *leader, i
 /* Every durable batch from the one that holds offset on. */
 typedef bool sim_mdisk_fn(void *arg, const uint8_t *batch, uint32_t len);
 void sim_mdisk_each(const struct sim_mdisk *, int64_t from, sim_mdisk_fn *, void *arg);
+int64_t sim_mdisk_end(const struct sim_mdisk *);
 uint64_t sim_mdisk_commits(const struct sim_mdisk *);
 /* True: the disk durably has the record at offset, of this epoch, or starts behind it. */
 bool sim_mdisk_has(const struct sim_mdisk *, int64_t offset, int32_t epoch);
