@@ -342,7 +342,7 @@ check_partition(struct mi_log *l, const struct kp_describe_mirrors_res_mirrors_t
 	else if (rk_str_is(p->problem, "diverged") && l->peer->unclean && l->peer->cut_epoch >= 0)
 		mi.covered[MI_DIVERGED]++;
 	else if (rk_str_is(p->problem, "retention_passed") && source_deleted_too_much(l, p->log_end_offset))
-		mi.covered[MI_RETENTION]++;
+		mi.covered[MI_RETENTION]++, l->passed_end = p->log_end_offset;
 	else if (rk_str_is(p->problem, "history_unknown") && may_hide_history(l, p->log_end_offset))
 		mi.covered[MI_INCOMPARABLE]++, l->warned_end = p->log_end_offset;
 	else

@@ -139,7 +139,7 @@ mi_check_announced(const struct mi_log *l, struct mi_batch *b)
 
 	if (s->index == 1 && !s->undid_stop) /* it has announced nothing */
 		return;
-	if (l->accepted_loss && b->end <= l->warned_end)
+	if (l->accepted_loss && b->end <= rk_max(l->warned_end, l->passed_end))
 		return;
 	if (!l->may_truncate || b->origin != l || b->write == NULL || !b->write->acked || b->charged || mi_has(l->peer, b)
 	    || b->end <= l->own_start || ((l->unclean_leaders >> l->leader & 1) && l->epoch < l->mirror_epoch))

@@ -80,6 +80,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int64_t start;          /* the latest leader's log start offset */
 	int64_t own_start;      /* the highest one while the topic was writable */
 	int64_t warned_end;     /* history_unknown has announced the records below it as possibly lost */
+	int64_t passed_end;     /* retention_passed has announced that a recovery sets the records below it aside */
 	int64_t cut_us, lowest_cut; /* the time of the latest truncation; the lowest offset of any */
 	int64_t latest[MI_KEYS]; /* the highest offset that each key was written at */
 	int32_t epoch, leader;  /* the latest that were seen */
