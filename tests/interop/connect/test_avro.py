@@ -201,7 +201,8 @@ def test_source_variants(worker, port, check):
     route = {"transforms": "to", "transforms.to.type": "org.apache.kafka.connect.transforms.RegexRouter", "transforms.to.regex": ".*",
              "transforms.to.replacement": "all"}
     for name, variant in VARIANTS.items():
-        worker.create(name, pg.source(name) | route | variant | config)
+        one_partition = {key: 1 for key in variant if key.endswith(("partition.topic.num", "default.partitions"))}  # they share a topic
+        worker.create(name, pg.source(name) | route | variant | one_partition | config)
 
     def failures():
         return [(name, t["trace"]) for name in [*VARIANTS, "out"] for t in worker.tasks(name) if t["state"] == "FAILED"]
