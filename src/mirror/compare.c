@@ -362,21 +362,22 @@ cross_gap(struct mirror_partition *p)
 	return err == RK_OK;
 }
 
-int64_t
-mirror_producers_below(const struct mirror_partition *p)
-{
-	int64_t end = core_end(p->at), next = rk_max(end, rk_max(p->source_start, p->first_offset));
-	bool known = core_start(p->at) < end || (p->at->log != NULL && st_log_producer_bytes(p->at->log) >= ST_PRODUCER_BYTES);
-
-	return known && next == end ? 0 : next;
-}
-
 static bool
 has_producers(struct st_log *log)
 {
 	const struct st_producers *producers = st_log_producers(log);
 
 	return producers != NULL && st_producers_stored(producers) > 0;
+}
+
+int64_t
+mirror_producers_below(const struct mirror_partition *p)
+{
+	int64_t end = core_end(p->at), next = rk_max(end, rk_max(p->source_start, p->first_offset));
+	bool known = core_start(p->at) < end
+	    || (p->at->log != NULL && st_log_producer_bytes(p->at->log) >= ST_PRODUCER_BYTES && has_producers(p->at->log));
+
+	return known && next == end ? 0 : next;
 }
 
 /* Followers ask for the producers when they restart their logs, and in each leader epoch. False: the partition
