@@ -107,8 +107,10 @@ listener_value(struct cmd_vars *e, const char *listener, const char *key)
 static void
 check_trust_store(struct cmd_vars *e, const char *listener)
 {
-	if (strcasecmp(listener_value(e, listener, "ssl.client.auth"), "none") != 0
-	    && *listener_value(e, listener, "ssl.truststore.location") == 0
+	const char *auth = !cmd_vars_listener_uses(e, listener, "SASL") ? listener_value(e, listener, "ssl.client.auth")
+	    : cmd_vars_value(e, with_case(e, TEXT(e, "listener.name.%s.ssl.client.auth", listener), tolower), "none");
+
+	if (strcasecmp(auth, "none") != 0 && *listener_value(e, listener, "ssl.truststore.location") == 0
 	    && *listener_value(e, listener, "ssl.truststore.certificates") == 0)
 		WRONG(e, "listener %s has no trust store: mount kafka.truststore.jks or .pem in /bitnami/kafka/config/certs, set "
 		    "KAFKA_TLS_TRUSTSTORE_FILE, or set KAFKA_TLS_CLIENT_AUTH=none", listener);

@@ -10,8 +10,6 @@
 #define MOUNTED "/mnt/shared/config/server.properties"
 /* What Kafka's image takes without CLUSTER_ID: nodes of which none is told one must agree, with Kafka's too. */
 #define CLUSTER "5L6g3nShT-eMCtK--X86sw"
-/* The default with a server.properties in Bitnami's place. It shows at a restart that the file was in use. */
-#define BITNAMI_FILE_CLUSTER "Qml0bmFtaUZpbGVOb2RlAA"
 
 static const char *
 variable(const char *name)
@@ -27,74 +25,64 @@ either(const char *value, const char *otherwise)
 	return value != NULL ? value : otherwise;
 }
 
-/* The first directory of a list, without a final slash. */
-static const char *
-first_dir(struct cmd_server *s, const char *list)
+/* Whether a variable or an override chooses the data directory. */
+static bool
+has_given_dir(const struct cmd_server *s)
 {
-	int len = (int)strcspn(list, ",");
-
-	return rk_arena_print(&s->arena, "%.*s", len - (len > 1 && list[len - 1] == '/'), list).at;
+	for (uint32_t i = 0; i < s->overrides; i++)
+		if (strstr(s->override[i], "log.dir") != NULL)
+			return true;
+	return variable("KAFKA_LOG_DIRS") != NULL || variable("KAFKA_LOG_DIR") != NULL
+	    || variable("KAFKA_METADATA_LOG_DIR") != NULL;
 }
 
-/* Where the data is without a properties file. */
-static const char *
-dir_without_file(struct cmd_server *s)
+static bool
+keeps_data_on_bitnami_volume(const struct cmd_props *file)
 {
-	const char *dirs = variable("KAFKA_LOG_DIRS"), *dir = variable("KAFKA_LOG_DIR");
+	const char *dirs = either(cmd_props_get(file, "log.dirs"),
+	    either(cmd_props_get(file, "log.dir"), cmd_volume_data_dir(true)));
 
-	for (uint32_t i = 0; i < s->overrides; i++)
-		if (strncmp(s->override[i], "log.dirs=", 9) == 0)
-			dirs = s->override[i] + 9;
-		else if (strncmp(s->override[i], "log.dir=", 8) == 0)
-			dir = s->override[i] + 8;
-	return first_dir(s, either(dirs, either(dir, cmd_volume_usual_dir())));
+	return strncmp(dirs, "/bitnami/", 9) == 0 && strchr(dirs, ',') == NULL
+	    && strncmp(either(cmd_props_get(file, "metadata.log.dir"), dirs), "/bitnami/", 9) == 0;
+}
+
+static bool
+sets_security_or_quorum(const struct cmd_props *file)
+{
+	for (const struct cmd_prop *p = file->at; p < file->at + file->count; p++)
+		if (strstr(p->key, "sasl.") != NULL || strstr(p->key, "ssl.") != NULL || strstr(p->key, "authorizer.") != NULL
+		    || (strstr(p->key, "controller.quorum.") != NULL && strchr(p->value, ',') != NULL))
+			return true;
+	return false;
 }
 
 /* Earlier releases ignored a file in Bitnami's place, and their nodes must keep their data and their configuration.
- * Such a node has the directory and the cluster ID that result without the file. A new node does not use the file
- * either if it would look like one of them at its next start. */
+ * They never chose Bitnami's volume, so the file applies if the data is there. Starting a node does not change this
+ * verdict. False: the node must not start. */
 static bool
-runs_without_file(struct cmd_server *s, const char *path)
-{
-	const char *dir = dir_without_file(s), *id = either(variable("CLUSTER_ID"), CLUSTER);
-	const char *file_id = either(either(variable("CLUSTER_ID"), variable("KAFKA_KRAFT_CLUSTER_ID")),
-	    either(variable("KAFKA_CLUSTER_ID"), BITNAMI_FILE_CLUSTER));
-	struct cmd_props file = {0}, meta = {0};
-	char why[PATH_MAX + 200];
-	bool readable = cmd_props_load(&file, path, why, sizeof why), without = true;
-	const char *file_dir = first_dir(s,
-	    either(cmd_props_get(&file, "log.dirs"), either(cmd_props_get(&file, "log.dir"), cmd_volume_data_dir(true))));
-	bool has_roles = cmd_props_get(&file, "process.roles") != NULL, same_dir = strcmp(dir, file_dir) == 0;
-
-	if (cmd_volume_is_empty(dir)) {
-		same_dir |= strcmp(file_dir, "/tmp/kraft-combined-logs") == 0 || strcmp(file_dir, "/tmp/kafka-logs") == 0;
-		without = readable && (!has_roles || (same_dir && strcmp(id, file_id) == 0));
-	} else if (cmd_props_load(&meta, rk_arena_print(&s->arena, "%s/meta.properties", dir).at, why, sizeof why)) {
-		const char *stored = either(cmd_props_get(&meta, "cluster.id"), id);
-		const char *node = either(cmd_props_get(&file, "node.id"), either(cmd_props_get(&file, "broker.id"), ""));
-		bool fits = has_roles && same_dir && strcmp(node, either(cmd_props_get(&meta, "node.id"), "")) == 0;
-		without = strcmp(stored, id) == 0 || (strcmp(stored, file_id) != 0 && !fits);
-	}
-	cmd_props_free(&file);
-	cmd_props_free(&meta);
-	return without;
-}
-
-static void
 choose_bitnami_file(struct cmd_server *s)
 {
 	const char *path = cmd_volume_bitnami_file();
+	struct cmd_props file = {0};
+	char why[PATH_MAX + 200];
 
 	if (path == NULL)
-		return;
-	if (!cmd_vars_need_bitnami(&s->vars) && (variable("KAFKA_PROCESS_ROLES") != NULL || runs_without_file(s, path))) {
-		rk_say(RK_WARN, "%s is ignored, because the node in %s is configured without it. To use the file, mount it on "
-		    MOUNTED, path, dir_without_file(s));
-		return;
+		return true;
+	bool readable = cmd_props_load(&file, path, why, sizeof why);
+	bool unconfigured = variable("KAFKA_PROCESS_ROLES") == NULL && !has_given_dir(s)
+	    && cmd_volume_is_empty(cmd_volume_usual_dir());
+	bool fits = !readable || (cmd_props_get(&file, "process.roles") != NULL && keeps_data_on_bitnami_volume(&file));
+	bool essential = unconfigured && sets_security_or_quorum(&file);
+	cmd_props_free(&file);
+	if (!cmd_vars_need_bitnami(&s->vars) && !(unconfigured && fits)) {
+		rk_say(essential ? RK_ERROR : RK_WARN, "%s %s. It applies only to a KRaft node whose data is in /bitnami. To use "
+		    "the file, mount it on " MOUNTED, path, essential ? "has security or quorum settings" : "is ignored");
+		return !essential;
 	}
 	s->path = path;
 	s->vars.bitnami = true;
 	s->vars.file_only = strcmp(path, CMD_BITNAMI_FILE) == 0;
+	return true;
 }
 
 bool
@@ -108,8 +96,8 @@ cmd_server_env(struct cmd_server *s)
 		s->path = MOUNTED;
 	s->vars = (struct cmd_vars){.arena = &s->arena, .world = cmd_world(), .all = environ,
 	    .override = s->override, .overrides = s->overrides, .data_dir = cmd_volume_data_dir};
-	if (s->path == NULL)
-		choose_bitnami_file(s);
+	if (s->path == NULL && !choose_bitnami_file(s))
+		return false;
 	good = s->path == NULL || cmd_props_load(&file, s->path, why, sizeof why);
 	if (!good)
 		rk_say(RK_ERROR, "%s. Specify a server.properties that user %u can read, or omit the file.",
@@ -232,7 +220,7 @@ cmd_server_format(struct cmd_server *s, bool really)
 		return 0;
 	rk_assert(argv != NULL);
 	if (cluster == NULL)
-		cluster = s->vars.bitnami && s->path != NULL ? BITNAMI_FILE_CLUSTER : CLUSTER;
+		cluster = CLUSTER;
 	argv[argc++] = "storage";
 	argv[argc++] = "format";
 	argv[argc++] = "--config=";

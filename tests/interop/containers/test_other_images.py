@@ -127,9 +127,14 @@ def bitnami_files(log_dirs):
     return {DATA: "v", "/bitnami/kafka": "bitnami", "/docker-entrypoint-initdb.d": "init"}
 
 
-@pytest.mark.parametrize("log_dirs", [DATA, "/bitnami/kafka/data"])
-def test_bitnami_file_replaces_variables(start, check, log_dirs):
-    volumes = bitnami_files(log_dirs)
+@pytest.mark.parametrize("log_dirs", [DATA, DATA + "/kraft"])
+def test_secured_file_for_another_directory(start, log_dirs):
+    assert start({}, bitnami_files(log_dirs)).refused("mount it on /mnt/shared/config")
+    assert files("v") == {}
+
+
+def test_bitnami_file_replaces_variables(start, check):
+    volumes = bitnami_files("/bitnami/kafka/data")
     leftovers = {**BITNAMI, "KAFKA_LOG_RETENTION_HOURS": 1, "KAFKA_CLIENT_PASSWORDS": "b"}
     for i, variables in enumerate([{}, {}, leftovers]):
         node = start(variables, volumes).ready()
