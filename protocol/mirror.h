@@ -35,6 +35,7 @@ enum kp_mirror_action {
 	KP_MIRROR_PAUSE,
 	KP_MIRROR_RESUME,
 	KP_MIRROR_RECOVER,    /* raises leader epochs, so that failed partitions try again; see accept_loss */
+	KP_MIRROR_CONFIRM,    /* lets stopped topics apply their unconfirmed configs (src/meta/mirror.h) */
 };
 
 /* UpdateMirrorTopics.topics.operation. source_epoch is the highest leader epoch of the source's partitions. */
@@ -53,7 +54,11 @@ enum kp_mirror_update {
 	KP_UPDATE_READ_ONLY,    /* sets mirror.read.only on a topic that could fail back, or undo its stop */
 	KP_UPDATE_TRUNCATE,     /* RAISE_EPOCHS, and records each partition's truncation as pending */
 	KP_UPDATE_REVIEWED,     /* no offsets are left from before the switch that boundary_epoch identifies */
+	KP_UPDATE_CONFIRM_CONFIGS, /* as KP_MIRROR_CONFIRM, for the stop with this boundary_epoch */
 };
+
+/* OffsetFetch.groups.topics.partitions.origin */
+enum kp_offset_origin { KP_ORIGIN_UNKNOWN, KP_ORIGIN_OWN, KP_ORIGIN_COPY };
 
 /* PartitionRecord.truncation */
 enum kp_truncation {

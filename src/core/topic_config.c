@@ -33,7 +33,7 @@ leave_retention_to_source(struct core_topic *t, const struct meta_view *view)
 	struct core_mirror_limits *last = &t->core->mirror_limits;
 	struct meta_mirror_topic m;
 
-	if (!meta_mirror_topic(view, t->id, &m) || !meta_mirror_read_only(m.state))
+	if (!meta_mirror_topic(view, t->id, &m) || !(meta_mirror_read_only(m.state) || m.unconfirmed))
 		return;
 	int64_t offset = meta_applied(view, &(int32_t){ 0 });
 	if (offset != last->metadata_offset || strcmp(m.mirror, last->mirror) != 0) {

@@ -4,6 +4,7 @@
  * or a peer may still be wrong, so whatever speaks of what is not there is RK_CORRUPT_MESSAGE, and
  * nothing of its batch is applied. */
 #include "src/meta/image.h"
+#include "src/meta/snapshot/periods.h"
 #include "src/meta/election/dispute.h"
 #include "src/meta/configs.h"
 #include "base/say.h"
@@ -215,6 +216,8 @@ apply_topic(struct meta_apply *ap, const struct kp_topic_record *r)
 	if (alike.len > 0)
 		st_put(ap->txn, META_ALIKE, meta_key_str(&alike), rk_lit(""));
 	st_put(ap->txn, META_TOPIC, meta_key_str(&k), r->name);
+	if (r->periods.len > 0)
+		meta_periods_put(ap->txn, r->topic_id, r->periods);
 	return RK_OK;
 }
 
@@ -460,6 +463,7 @@ apply_remove_topic(struct meta_apply *ap, const struct kp_remove_topic_record *r
 	rk_arena_free(&one);
 	uint64_t gone = st_del_prefix(ap->txn, META_PARTITION, meta_key_str(&k));
 	drop_configs(ap, META_OF_TOPIC, name);
+	meta_periods_put(ap->txn, id, RK_STR_NULL);
 	struct meta_key alike = meta_alike_key(name, true);
 	if (alike.len > 0)
 		st_del(ap->txn, META_ALIKE, meta_key_str(&alike));
@@ -759,6 +763,8 @@ apply_batch(struct meta_apply *ap, const uint8_t *batch, struct rk_arena *copy)
 	while (kp_records_next(&it, &kr)) {
 		ap->offset = kr.offset;
 		enum rk_err err = meta_unframe(kr.value, copy, &r);
+		if (err == RK_OK && r.type == KP_CONFIG_RECORD)
+			meta_periods_note(ap->txn, r.msg, kp_batch_max_ms(batch));
 		if (err == RK_OK)
 			err = meta_apply_record(ap, &r, kr.value);
 		if (err == RK_OK)

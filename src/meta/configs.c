@@ -727,6 +727,9 @@ write_changes(struct resource *r)
 		r->clears |= rk_str_is(c->name, "min.insync.replicas") && !r->by_mirror
 		    && (r->type == META_OF_TOPIC || r->type == META_OF_BROKER);
 	}
+	for (uint32_t i = 0; i < r->count && r->type == META_OF_TOPIC; i++)
+		if (needs_record(r, &r->change[i]))
+			meta_mirror_plan_confirm(r->p, r->name, r->change[i].name);
 	meta_plan_group_end(r->p);
 }
 

@@ -538,6 +538,12 @@ meta_transaction_open(struct st_txn *x)
 }
 
 bool
+meta_in_transaction(const struct meta_view *v)
+{
+	return meta_transaction_open(v->txn);
+}
+
+bool
 meta_reassigning(const struct kp_partition_record *p)
 {
 	return p->adding_replicas.len > 0 || p->removing_replicas.len > 0;

@@ -1,12 +1,15 @@
 /* plan.c - records planned together, applied to a transaction that nobody else sees until they are committed. */
 #include "src/meta/image.h"
 #include "src/meta/mirror.h"
+#include "base/formats/clock.h"
 #include "base/mem.h"
 #include "base/say.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "src/config/topic.h"
 #include "src/meta/acl/index.h"
+#include "src/meta/configs.h"
+#include "src/meta/snapshot/periods.h"
 #include "src/meta/policy/cache.h"
 
 enum { SCRATCH_MAX = 64 << 20, BATCH_BYTES = 4 << 20, GROUP_BYTES = 3 << 20 };
@@ -105,6 +108,11 @@ meta_plan_add(struct meta_plan *p, int16_t type, const void *record)
 	p->value[p->count++] = value;
 	p->bytes += (uint64_t)value.len;
 	meta_policy_on_record(p, type, record);
+	if (type == KP_CONFIG_RECORD && p->env != NULL) { /* the other nodes use the batch's date */
+		int64_t date_ms = rk_wall(p->env) + rk_clock_behind_ms(p->env);
+		meta_periods_note(ap.txn, record, date_ms);
+		meta_delete_retention_note(ap.txn, &r, date_ms);
+	}
 	enum rk_err err = meta_apply_record(&ap, &r, value);
 	/* A record that we planned speaks of what exists, unless a write has failed. */
 	rk_assert(err == RK_OK || err == RK_NO_MEMORY || st_failed(p->view.txn));

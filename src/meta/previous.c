@@ -67,9 +67,3 @@ meta_previous(const struct meta_image *im, int64_t offset)
 
 	return l->count == 0 ? NULL : bsearch(&offset, l->at, l->count, sizeof *l->at, rk_by_i64);
 }
-
-bool
-meta_in_transaction(const struct meta_view *v)
-{
-	return meta_transaction_open(v->txn);
-}

@@ -14,15 +14,10 @@ enum { APPEND_COST = 8 << 10, VISIT_COST = 256, SLICE_NS = 20000000 };
 
 typedef struct kp_fetch_res_responses_partitions part_res;
 
-/* The source keeps a tombstone or a transaction marker for delete.retention.ms after it has removed the records before
- * it. A log that has been behind for longer may have those records, and never get what cancels them. */
 static bool
-may_have_missed_tombstones(const struct mirror_partition *p)
+lacks_offsets(const struct st_order *order, const uint8_t *b)
 {
-	const struct core_topic *t = p->at->topic;
-
-	return t->rules.compact && !p->accept_holes && core_start(p->at) < core_end(p->at)
-	       && rk_now(p->mirror->set->env) - p->complete_ms + p->inherited_ms > t->conf->delete_retention_ms;
+	return kp_batch_base(b) != order->next || kp_batch_count(b) <= kp_batch_last_delta(b);
 }
 
 /* Checks the batch at b, with `left` bytes from there to the end of the partition's records. */
@@ -42,7 +37,7 @@ check_batch(const struct mirror_partition *p, const struct st_order *order, cons
 		return MIRROR_CORRUPT_BATCH;
 	if (kp_batch_last(b) >= (hole ? source_offset : MIRROR_OFFSET_MAX))
 		return MIRROR_CORRUPT_BATCH;
-	if ((hole || kp_batch_count(b) <= kp_batch_last_delta(b)) && may_have_missed_tombstones(p))
+	if (lacks_offsets(order, b) && mirror_tombstones_missed(p))
 		return MIRROR_COMPACTION_PASSED;
 	return MIRROR_NO_PROBLEM;
 }
@@ -61,9 +56,10 @@ reject(struct mirror_partition *p, enum mirror_problem problem, const uint8_t *b
 		    "the previous batch's or above the leader's (%" PRId32 "). Check the source's log, and use --recover to try "
 		    "again.", end, kp_batch_epoch(batch), p->source_epoch);
 	} else if (problem == MIRROR_COMPACTION_PASSED) {
-		mirror_fail(p, problem, "The mirror was behind for longer than delete.retention.ms, and the source has compacted "
-		    "records after offset %" PRId64 ", so tombstones or transaction markers may be lost. The records here are kept. "
-		    "Delete the topic here to copy it again, or continue with --recover --accept-loss.", end);
+		mirror_fail(p, problem, "The mirror was behind for longer than delete.retention.ms is or was at the source, "
+		    "which has compacted records after offset %" PRId64 ", so tombstones or transaction markers may be lost. "
+		    "The records here are kept. Delete the topic here to copy it again, or continue with --recover --accept-loss.",
+		    end);
 	} else {
 		mirror_fail_corrupt(p, end);
 	}
@@ -130,7 +126,7 @@ append_some(struct mirror_partition *p, const part_res *o, int32_t *pos)
 
 	while (len < rk_limit_clamp(MIRROR_SLICE_BYTES, left)) {
 		problem = check_batch(p, &order, first + len, left - len, o->high_watermark);
-		usable = problem == MIRROR_NO_PROBLEM
+		usable = problem == MIRROR_NO_PROBLEM && (!lacks_offsets(&order, first + len) || mirror_tombstones_checked(p))
 		    && (kp_batch_base(first + len) == order.next || hole_confirmed(p, order.next, first + len, left - len));
 		if (!usable)
 			break;

@@ -1,10 +1,12 @@
 /* fetcher.c - one connection to a source broker: which request comes next, and what a lost connection means. */
 #include "base/mem.h"
 #include "base/logging/rare.h"
+#include "protocol/gen/describe_configs.h"
 #include "src/mirror/inside.h"
 
 /* A short first timeout finds a dead leader's successor soon. It doubles up to request.timeout.ms. */
 enum { LINGER_MS = 10000, FIRST_TIMEOUT_MS = 10000, TIMEOUTS_MAX = 10 };
+enum { CONFIGS_MS = 1000 }; /* until tombstones.c reads the configs again */
 
 static struct mirror_partition *
 any_partition(const struct mirror_fetcher *f)
@@ -39,10 +41,18 @@ static void
 send_request(struct mirror_fetcher *f, enum mirror_phase step, int64_t now_ms)
 {
 	const struct mirror_transport *t = &f->mirror->set->transport;
+	int64_t timeout_ms = rk_min((int64_t)FIRST_TIMEOUT_MS << f->timeouts, f->mirror->conf.request_timeout_ms);
 
 	rk_arena_reset(&f->arena);
+	if (step == PHASE_FETCH && now_ms >= f->configs_due_ms) {
+		struct mirror_request configs = mirror_tombstones_request(f);
+		configs.timeout_ms = timeout_ms;
+		f->busy = f->requests_configs = configs.body != NULL && t->request(f->connection, &configs);
+		if (f->busy)
+			return;
+	}
 	struct mirror_request r = step == PHASE_FETCH ? mirror_session_request(f, now_ms) : mirror_align_request(f, step);
-	r.timeout_ms += rk_min((int64_t)FIRST_TIMEOUT_MS << f->timeouts, f->mirror->conf.request_timeout_ms);
+	r.timeout_ms += timeout_ms;
 	f->step = step;
 	f->sent_ms = f->used_ms = now_ms;
 	f->busy = r.body != NULL && t->request(f->connection, &r);
@@ -166,6 +176,21 @@ on_new_connection(struct mirror_fetcher *f)
 	mirror_session_reset(f);
 }
 
+static void
+on_configs(struct mirror_fetcher *f, const struct kp_describe_configs_res *res)
+{
+	f->configs_due_ms = rk_now(f->mirror->set->env) + CONFIGS_MS;
+	for (int32_t i = 0; i < res->results.len; i++) {
+		const struct core_topic *t = mirror_local_topic(f->mirror, res->results.at[i].resource_name);
+		for (uint32_t k = 0; t != NULL && k < t->partitions; k++) {
+			struct mirror_partition *p = t->partition[k] == NULL ? NULL : t->partition[k]->mirror;
+			if (p != NULL && p->fetcher == f && p->tombstones == TOMBSTONES_WANTED
+			    && !mirror_tombstones_take(p, &res->results.at[i]))
+				mirror_fail_source(p, res->results.at[i].error_code);
+		}
+	}
+}
+
 bool
 mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
 {
@@ -184,10 +209,17 @@ mirror_on_response(struct mirror_fetcher *f, const struct mirror_response *r)
 		finish(f);
 		return false;
 	}
+	bool has_configs = f->requests_configs;
+	f->requests_configs = false;
 	if (r->body == NULL) {
 		RK_RARE("mirror: a request to the source fails");
 		f->timeouts = (uint8_t)rk_min(f->timeouts + (r->err == RK_REQUEST_TIMED_OUT), TIMEOUTS_MAX);
 		fail_all(f, r);
+		finish(f);
+		return false;
+	}
+	if (has_configs) { /* the next response shows whether the connection is new */
+		on_configs(f, r->body);
 		finish(f);
 		return false;
 	}
@@ -234,7 +266,7 @@ mirror_fetcher_for(const struct mirror_partition *p, int32_t broker)
 		return NULL;
 	f = rk_new(struct mirror_fetcher);
 	*f = (struct mirror_fetcher){ .mirror = m, .broker = broker, .lane = lane, .by_id = by_id,
-		.timer = { .at_ms = INT64_MAX, .fire = on_timer } };
+		.configs_due_ms = INT64_MAX, .timer = { .at_ms = INT64_MAX, .fire = on_timer } };
 	for (int i = 0; i < FETCHER_PHASES; i++)
 		rk_list_init(&f->phase[i]);
 	rk_list_init(&f->changed);

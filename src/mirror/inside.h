@@ -15,6 +15,7 @@
 #include "src/mirror/mirror.h"
 #include "src/mirror/status.h"
 
+struct kp_describe_configs_res_results;
 struct kp_fetch_res;
 struct kp_fetch_res_responses_partitions;
 
@@ -36,6 +37,9 @@ enum mirror_phase {
 	PHASE_BACKOFF,
 	PHASE_IDLE,       /* pending, paused or failed */
 };
+
+/* What a partition knows of the source's compaction configs. */
+enum mirror_tombstones { TOMBSTONES_UNASKED, TOMBSTONES_WANTED, TOMBSTONES_KNOWN, TOMBSTONES_DENIED };
 
 struct mirror_hanging {
 	int64_t offset; /* of the transaction's first record; -1: there is none */
@@ -82,6 +86,8 @@ struct mirror_partition {
 	int64_t inherited_ms;           /* how long the log may have been behind before complete_ms */
 	int64_t committed_ms;           /* when the whole log was last seen to be committed */
 	uint64_t bytes, committed_bytes; /* copied so far, and by that time */
+	int64_t tombstones_ms;          /* how long the source has kept them, if that is known */
+	enum mirror_tombstones tombstones;
 	enum mirror_problem problem;
 	char *message;
 	struct mirror_hanging hanging;
@@ -123,6 +129,8 @@ struct mirror_fetcher {
 	enum mirror_phase step;  /* whose request is in flight, or was last */
 	bool busy;               /* until its response has been handled */
 	bool lacks_markers, requests_markers; /* RequestMarkers is due; is in flight */
+	bool requests_configs;   /* DescribeConfigs is in flight */
+	int64_t configs_due_ms;  /* from then on, it precedes the next fetch */
 	uint8_t slowness;        /* the highest of its partitions */
 	uint8_t timeouts;        /* in a row */
 	int64_t sent_ms, responded_ms, used_ms, held_ms, resume_ms, checked_ms;
@@ -262,6 +270,13 @@ bool mirror_history_due(struct mirror_partition *); /* true: a new leader epoch 
 void mirror_hanging_update(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int64_t now_ms);
 struct mirror_request mirror_hanging_request(struct mirror_fetcher *);
 void mirror_hanging_report(struct mirror_partition *, int64_t now_ms); /* periodic */
+
+/* --- tombstones.c. The first two concern a compacted batch. */
+bool mirror_tombstones_missed(const struct mirror_partition *);
+bool mirror_tombstones_checked(struct mirror_partition *); /* false: it is fetched again, after the source's configs */
+struct mirror_request mirror_tombstones_request(struct mirror_fetcher *); /* without a body if none is needed */
+/* False: the result is an error that a retry may resolve. */
+bool mirror_tombstones_take(struct mirror_partition *, const struct kp_describe_configs_res_results *);
 
 /* --- session.c: incremental fetches */
 void mirror_session_reset(struct mirror_fetcher *);

@@ -66,6 +66,8 @@ mirror_enter(struct mirror_partition *p, struct mirror_fetcher *f, enum mirror_p
 		p->first_offset = -1;
 	}
 	p->answered = p->answered && (phase == PHASE_FETCH || phase == PHASE_HELD);
+	if (phase != PHASE_FETCH && phase != PHASE_HELD)
+		p->tombstones = TOMBSTONES_UNASKED;
 	if (f == NULL)
 		return;
 	f->count++;

@@ -1,6 +1,7 @@
 /* status.c - a partition's state and lag. */
 #include "src/core/replication/epoch_jump.h"
 #include "src/mirror/inside.h"
+#include "storage/integrity/stale.h"
 
 enum { SILENCE_MS = 2000 }; /* beyond fetch.wait.max.ms, until a partition no longer counts as caught up */
 
@@ -51,7 +52,12 @@ inherited_ms(const struct mirror_partition *p)
 {
 	if (p->at->topic->mirror->lagged)
 		return INT64_MAX / 2;
-	int64_t written_ms = p->at->log == NULL || !p->at->topic->rules.compact ? -1 : st_log_written_ms(p->at->log);
+	int64_t written_ms = p->at->log == NULL ? -1 : st_log_written_ms(p->at->log);
+	const struct core_truncation *cut = &p->at->lineage->truncation;
+	if (written_ms >= 0 && cut->epoch > 0 && cut->offset == core_end(p->at)) { /* that has renewed the file's date */
+		int64_t stamp_ms = st_stale_last_timestamp(p->at->log);
+		written_ms = stamp_ms > 0 ? rk_min(written_ms, stamp_ms) : written_ms;
+	}
 	return written_ms < 0 ? 0 : rk_max(rk_wall(p->mirror->set->env) - written_ms, 0);
 }
 
@@ -70,6 +76,8 @@ mirror_lag_update(struct mirror_partition *p, int64_t source_offset, int64_t now
 	}
 	if (core_start(p->at) == end) /* an empty log has nothing that a tombstone could cancel */
 		p->inherited_ms = p->complete_ms - now_ms;
+	if (p->caught_up)
+		p->tombstones = TOMBSTONES_UNASKED;
 	p->accept_holes = p->accept_holes && !p->caught_up;
 	p->source_offset = rk_max(source_offset, end);
 	p->contact_ms = now_ms;

@@ -94,7 +94,7 @@ put(uint8_t *to, size_t at, size_t size, int16_t type, const void *msg, struct r
 size_t
 fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 {
-	struct kp_topic_record t = { rk_lit("a.b"), { { 1 } } };
+	struct kp_topic_record t = { rk_lit("a.b"), { { 1 } }, rk_lit("0123456701234567") };
 	struct kp_partition_record r;
 	struct kp_register_broker_record b;
 	struct kp_partition_change_record c;

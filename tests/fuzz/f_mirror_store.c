@@ -90,7 +90,8 @@ LLVMFuzzerTestOneInput(const uint8_t *input, size_t n)
 	}
 	rk_arena_init(&a, 64 << 20);
 	meta_plan_begin(&p, image, NULL, NULL, &a, 0);
-	meta_plan_add(&p, KP_TOPIC_RECORD, &(struct kp_topic_record){ rk_lit("t"), { { 0xff, [15] = 0x9f } } });
+	meta_plan_add(&p, KP_TOPIC_RECORD, &(struct kp_topic_record){ rk_lit("t"),
+	    .topic_id = { { 0xff, [15] = 0x9f } } });
 	for (size_t at = 0, lines = 0; at < n && lines < LINES; lines++) {
 		double value = input[at] < 128 ? input[at] : (input[at] - 140) * 1e9 + 2.5;
 		struct rk_str text = { (const char *)input + ++at, 0 };

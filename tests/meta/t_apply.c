@@ -53,7 +53,7 @@ static const struct rk_uuid id = { { 1, 2, 3 } };
 static void
 topic(const char *name, struct rk_uuid topic_id)
 {
-	struct kp_topic_record r = { rk_str_of(name), topic_id };
+	struct kp_topic_record r = { .name = rk_str_of(name), .topic_id = topic_id };
 
 	say(KP_TOPIC_RECORD, 0, &r);
 }

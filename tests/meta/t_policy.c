@@ -328,7 +328,7 @@ START_TEST(a_request_sees_its_batch_and_nothing_that_was_discarded)
 			ok(cluster("log.retention.ms=5"));
 			ok(create("t", 1, 1, ""));
 		} else {
-			meta_plan_add(&t_plan, KP_TOPIC_RECORD, &(struct kp_topic_record){ rk_lit("t"), { { 7 } } });
+			meta_plan_add(&t_plan, KP_TOPIC_RECORD, &(struct kp_topic_record){ rk_lit("t"), .topic_id = { { 7 } } });
 			struct meta_policies *c = meta_policies(&t_plan);
 			ck_assert(meta_policy_usage(&t_plan.view, c, c->set->at[0])->of[POLICY_TOPICS] == 1);
 			meta_plan_leave(&t_plan, false);
@@ -518,7 +518,7 @@ START_TEST(the_check_of_a_default_has_a_step_limit)
 	begin();
 	for (int i = 0; i < 3000; i++)
 		meta_plan_add(&t_plan, KP_TOPIC_RECORD, &(struct kp_topic_record){
-		    rk_arena_print(&t_arena, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-z%d", i), rk_env_uuid(t_plan.env) });
+		    rk_arena_print(&t_arena, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-z%d", i), .topic_id = rk_env_uuid(t_plan.env) });
 	ok(end(0, RK_STR_NULL));
 	store(CONF_POLICY_PREFIX, "a.topics=(a+)+z a.config.retention.ms.min=5");
 	violates(cluster("log.retention.ms=9"), "the new default cannot be checked");

@@ -1,4 +1,6 @@
 /* t_snapshot.c - claims about checkpoint files: they hold the whole image, and are Kafka's byte for byte. */
+#include "src/meta/configs.h"
+#include "src/meta/snapshot/periods.h"
 #include "tests/meta/meta_help.h"
 #include "base/limits/limit.h"
 #include "protocol/batch.h"
@@ -119,6 +121,50 @@ START_TEST(a_snapshot_holds_the_whole_image)
 	/* Loading over what is there leaves exactly the snapshot. */
 	ck_assert_int_eq(meta_snapshot_load(t_image, (const uint8_t *)s.at, (uint32_t)s.len, applied, epoch), RK_OK);
 	ck_assert_uint_eq(digest(), before);
+}
+END_TEST
+
+static void
+configure(int8_t type, const char *resource, const char *key, int ms)
+{
+	t_begin();
+	meta_plan_add(&t_plan, KP_CONFIG_RECORD,
+	    &(struct kp_config_record){ type, rk_str_of(resource), rk_str_of(key), rk_arena_print(&t_arena, "%d", ms) });
+	t_commit();
+}
+
+static struct meta_periods
+periods_after_a_snapshot(const char *name)
+{
+	struct meta_topic t;
+	struct meta_view v;
+
+	meta_view_begin(t_image, &v);
+	int64_t applied = meta_applied(&v, &(int32_t){ 0 });
+	ck_assert_int_eq(meta_snapshot_write(&t_env, &v, path, 77, 0, RK_STR_NULL), RK_OK);
+	meta_view_end(&v);
+	struct rk_str s = slurp();
+	ck_assert_int_eq(meta_snapshot_load(t_image, (const uint8_t *)s.at, (uint32_t)s.len, applied, 1), RK_OK);
+	meta_view_begin(t_image, &v);
+	ck_assert(meta_topic_named(&v, rk_str_of(name), &t));
+	struct meta_periods all = meta_periods_of(&v, t.id);
+	meta_view_end(&v);
+	return all;
+}
+
+START_TEST(a_snapshot_keeps_the_earlier_compaction_configs)
+{
+	make_things();
+	for (int ms = 1; ms <= 12; ms++)
+		configure(META_OF_TOPIC, "c", "delete.retention.ms", ms);
+	ck_assert_int_gt(meta_delete_retention_since_ms(t_image), 0); /* also on the active controller */
+	struct meta_periods all = periods_after_a_snapshot("c");
+	ck_assert(all.count == META_PERIODS_MAX && all.at[0].retention_ms == 0 && all.at[all.count - 1].retention_ms == 11);
+	ck_assert_int_eq(periods_after_a_snapshot("a.b").count, 0);
+	configure(META_OF_BROKER, "", "log.cleaner.delete.retention.ms", 5);
+	configure(META_OF_BROKER, "", "log.cleaner.delete.retention.ms", 5000);
+	all = periods_after_a_snapshot("a.b");
+	ck_assert(all.count == 2 && all.at[0].retention_ms == -1 && all.at[1].retention_ms == 5);
 }
 END_TEST
 
@@ -321,6 +367,7 @@ main(void)
 	TCase *c = tcase_create("meta_snapshot");
 	tcase_add_checked_fixture(c, start, t_stop);
 	tcase_add_test(c, a_snapshot_holds_the_whole_image);
+	tcase_add_test(c, a_snapshot_keeps_the_earlier_compaction_configs);
 	tcase_add_test(c, a_cut_snapshot_is_refused_and_changes_nothing);
 	tcase_add_test(c, a_snapshot_in_parts_has_the_image_of_its_start);
 	tcase_add_test(c, bootstrap_is_kafkas_byte_for_byte);

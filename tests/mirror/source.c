@@ -1,6 +1,7 @@
 /* source.c - see source.h. Responses are encoded and decoded again, so that tests can damage their bytes. */
 #include "tests/mirror/source.h"
 #include "base/mem.h"
+#include "protocol/gen/describe_configs.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/metadata.h"
@@ -166,6 +167,17 @@ serve_fetch(struct connection *c, const struct kp_fetch_req *q)
 	respond(c, &(struct kp_fetch_res){ .responses = { &t, 1 } });
 }
 
+/* As Kafka, it has no periods. */
+static void
+serve_configs(struct connection *c, const struct kp_describe_configs_req *q)
+{
+	struct kp_describe_configs_res_results_configs e = { rk_lit("delete.retention.ms"), .value = rk_lit("20000") };
+	struct kp_describe_configs_res_results r = { .resource_name = q->resources.at->resource_name, .configs = { &e, 1 },
+		.error_code = rk_err_wire(source.shows_configs ? RK_OK : RK_TOPIC_AUTHORIZATION_FAILED) };
+
+	respond(c, &(struct kp_describe_configs_res){ .results = { &r, 1 } });
+}
+
 static void
 serve(struct connection *c)
 {
@@ -179,6 +191,8 @@ serve(struct connection *c)
 		serve_start(c, q);
 	else if (c->request.key == KP_OFFSET_FOR_LEADER_EPOCH)
 		serve_epoch_end(c, q);
+	else if (c->request.key == KP_DESCRIBE_CONFIGS)
+		serve_configs(c, q);
 	else if (c->request.key == KP_REQUEST_MARKERS)
 		respond(c, &(struct kp_request_markers_res){ .error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED) });
 	else if (((const struct kp_fetch_req *)q)->session_epoch > 0)

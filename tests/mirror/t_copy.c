@@ -267,6 +267,18 @@ START_TEST(compaction_fails_a_mirror_that_was_behind_for_longer_than_tombstones_
 }
 END_TEST
 
+START_TEST(compaction_is_judged_by_the_current_configs_of_the_source)
+{
+	source.shows_configs = true;
+	add(3);
+	mirror_start();
+	compact_during_outage(5000);
+	assert_equal_to_source();
+	compact_during_outage(21000);
+	assert_fails(MIRROR_COMPACTION_PASSED, "delete.retention.ms", 10);
+}
+END_TEST
+
 START_TEST(passing_problems_are_named_and_retried)
 {
 	add(1);
@@ -611,6 +623,7 @@ main(void)
 		another_cluster_behind_the_address_fails_it,
 		an_old_message_format_fails_it,
 		compaction_fails_a_mirror_that_was_behind_for_longer_than_tombstones_stay,
+		compaction_is_judged_by_the_current_configs_of_the_source,
 		passing_problems_are_named_and_retried,
 		damaged_responses_never_put_a_wrong_batch_in_the_log,
 		the_bandwidth_limit_holds_and_changes_at_run_time,

@@ -6,8 +6,10 @@
 #include "src/api/may.h"
 #include "src/api/slices.h"
 #include "src/config/config.h"
+#include "src/config/topic.h"
 #include "src/meta/configs.h"
 #include "src/meta/mirror.h"
+#include "src/meta/snapshot/periods.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/policy/family.h"
 
@@ -197,6 +199,27 @@ describe_mirror(struct api_call *c, const struct kp_describe_configs_req *q, con
 				.config_type = rows[i].type, .documentation = rk_str_of(q->include_documentation ? rows[i].doc : NULL) };
 }
 
+/* The default of this broker's file, which a dynamic one may hide now. */
+static int64_t
+static_delete_retention_ms(struct api_call *c)
+{
+	struct conf_topic file;
+
+	conf_topic_defaults_with(c->shared->conf, NULL, 0, &file);
+	return file.delete_retention_ms;
+}
+
+static void
+describe_periods(struct api_call *c, struct rk_uuid topic, result *r)
+{
+	struct meta_periods all = meta_periods_of(&c->view, topic);
+
+	r->periods.at = rk_arena_get(&c->arena, (size_t)all.count, sizeof *r->periods.at);
+	for (const struct meta_period *p = all.at; r->periods.at != NULL && p < all.at + all.count; p++)
+		r->periods.at[r->periods.len++] = (struct kp_describe_configs_res_results_periods){
+			rk_wall(c->shared->env) - p->end_ms, p->retention_ms < 0 ? static_delete_retention_ms(c) : p->retention_ms };
+}
+
 /* The aliases are listed too, because kafka-configs changes only loggers that are in this list. */
 static void
 describe_loggers(struct api_call *c, const asked *q, result *r)
@@ -267,6 +290,8 @@ describe(struct api_call *c, const struct kp_describe_configs_req *q, const aske
 		}
 		fill_topic(c, q, one, want, plain, r);
 		describe_mirror(c, q, one, t.id, r);
+		if (q->include_periods)
+			describe_periods(c, t.id, r);
 		return;
 	case BROKER:
 		if (one->resource_name.len <= 0 || this_broker(c, one, r, " or empty string,"))

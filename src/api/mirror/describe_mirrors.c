@@ -156,6 +156,7 @@ add_topic(struct listing *l, const struct meta_mirror_topic *mirrored)
 	if (e->prefix.len > 0 && name.len > e->prefix.len && memcmp(name.at, e->prefix.at, (size_t)e->prefix.len) == 0)
 		out->source_name = (struct rk_str){ name.at + e->prefix.len, name.len - e->prefix.len };
 	const struct core_topic *known = core_topic_of(c->shared->core, topic.id);
+	out->unconfirmed = mirrored->unconfirmed;
 	out->moved = known != NULL && known->conf->mirror_read_only;
 	if (l->req->include_partitions)
 		list_partitions(l, out);

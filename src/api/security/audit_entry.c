@@ -118,7 +118,7 @@ static const char *
 enum_word(const struct api_entry *e, const char *field, int n)
 {
 	static const char *const actions[] = { [KP_MIRROR_CREATE] = "Create", "Alter", "Delete", "Start", "Stop", "Pause",
-		"Resume", "Recover" };
+		"Resume", "Recover", "ConfirmConfigs" };
 	static const char *const modes[] = { [KP_SYNC_STATUS] = "Status", "Check", "Plan", "Run", "FailBack", "Cutover" };
 
 	if (e->call->head.key == KP_ALTER_MIRROR && strcmp(field, "action") == 0)

@@ -64,7 +64,7 @@ read_mirror(struct rk_arena *a, const res_mirror *from, struct cmd_mirror *m)
 	for (int32_t i = 0; i < m->topic_count; i++) {
 		const res_topic *t = &from->topics.at[i];
 		m->topics[i] = (struct cmd_mirror_topic){t->name, t->source_name, t->state, t->topic_id, NULL,
-		    (int32_t)rk_max(t->partition_count, 0), t->moved};
+		    (int32_t)rk_max(t->partition_count, 0), t->moved, t->unconfirmed};
 	}
 	qsort(m->topics, (size_t)m->topic_count, sizeof *m->topics, by_name);
 }
@@ -106,6 +106,7 @@ merge_topic(struct cmd_mirror_topic *t, int32_t broker, const res_topic *from)
 	if (t == NULL || !rk_uuid_eq(t->id, from->topic_id))
 		return;
 	t->moved |= from->moved;
+	t->unconfirmed |= from->unconfirmed;
 	for (int32_t i = 0; i < from->partitions.len; i++) {
 		int32_t index = from->partitions.at[i].partition_index;
 		if (index >= 0 && index < t->partition_count

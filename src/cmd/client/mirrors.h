@@ -17,6 +17,7 @@ struct cmd_mirror_topic {
 	struct cmd_mirror_partition *partitions; /* by index; NULL unless they were requested */
 	int32_t partition_count;
 	bool moved; /* a broker shows mirror.read.only */
+	bool unconfirmed; /* a broker suspends its retention and compaction */
 };
 struct cmd_mirror {
 	struct rk_str name;

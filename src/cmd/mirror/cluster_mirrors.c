@@ -17,6 +17,8 @@ static const struct cmd_opt opts[] = {
 	"Brokers of the destination cluster: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
 	"Properties file with client configs for the destination, such as TLS and SASL settings."},
+    {"confirm-configs", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"After a failover: apply the retention and compaction configs that the source has not confirmed."},
     {"create", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Check the source and create a mirror of it. No topic is copied before --start."},
     {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -82,6 +84,7 @@ static const struct action {
     {"stop", cmd_mirror_stop, " mirror topics ",
 	" planned exclude dry-run accept-loss keep-source-writable quiet-period reverse source-bootstrap-server "
 	"source-command-config "},
+    {"confirm-configs", cmd_mirror_confirm, " mirror topics ", ""},
     {"pause", cmd_mirror_pause, " mirror topics ", ""},
     {"resume", cmd_mirror_resume, " mirror topics ", ""},
     {"recover", cmd_mirror_recover, " mirror topics ", " accept-loss "},
@@ -192,7 +195,7 @@ run(struct cmd_args *a)
 			action = &actions[i];
 	if (action == NULL)
 		return cmd_usage(a, "Command must include exactly one action: --create, --alter, --start, --stop, --pause, "
-		    "--resume, --recover, --list, --describe or --delete.");
+		    "--resume, --recover, --confirm-configs, --list, --describe or --delete.");
 	if (check_options(a, action) == 0 && read_patterns(a, "topics", &s.topics) == 0
 	    && read_patterns(a, "exclude", &s.exclude) == 0) {
 		s.timeout_ms = 1000 * cmd_number(a, "timeout", cmd_given(a, "planned") ? PLANNED_TIMEOUT_S : TIMEOUT_S);

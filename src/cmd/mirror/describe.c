@@ -91,6 +91,7 @@ json_topic(const struct cmd_mirror_topic *t)
 	cmd_out_uuid("topic_id", t->id);
 	cmd_out_str("state", t->state);
 	cmd_out_bool("moved", t->moved);
+	cmd_out_bool("unconfirmed", t->unconfirmed);
 	cmd_out_array("partitions");
 	for (const struct cmd_mirror_partition *p = t->partitions; p < t->partitions + t->partition_count; p++) {
 		cmd_out_object(NULL);
@@ -283,6 +284,7 @@ print_mirror(struct cmd_mirror_session *s, const struct cmd_mirror *m, const str
 	for (const struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++)
 		if (t->moved && rk_str_is(t->state, "STOPPED"))
 			printf("%s: The topic has mirror.read.only, so it accepts no records.\n", cmd_mirror_text(s, t->name));
+	cmd_mirror_print_unconfirmed(s, m);
 	if (sync != NULL) {
 		cmd_mirror_print_problems(s, sync, stdout);
 		cmd_mirror_print_missing(s, sync);

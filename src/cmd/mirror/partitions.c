@@ -98,7 +98,8 @@ change(struct cmd_mirror_session *s, enum kp_mirror_action action, enum meta_mir
 			res->topics.at[kept++] = res->topics.at[i];
 	res->topics.len = kept;
 	return kept > 0 || cmd_client_fail(&s->client, RK_INVALID_REQUEST, "--topics matches no %s topic of mirror %s. "
-	    "--describe shows its topics.%s", action == KP_MIRROR_RECOVER ? "running" : "running or paused", s->name,
+	    "--describe shows its topics.%s", action == KP_MIRROR_CONFIRM ? "stopped"
+	    : action == KP_MIRROR_RECOVER ? "running" : "running or paused", s->name,
 	    action == KP_MIRROR_RECOVER ? " Resume a paused topic first." : "");
 }
 
@@ -136,6 +137,27 @@ int
 cmd_mirror_resume(struct cmd_mirror_session *s)
 {
 	return set_paused(s, false);
+}
+
+static bool
+is_confirmed(const struct cmd_mirror_topic *t, const struct cmd_mirror_partition *p, const void *arg)
+{
+	(void)p, (void)arg;
+	return !t->unconfirmed;
+}
+
+int
+cmd_mirror_confirm(struct cmd_mirror_session *s)
+{
+	struct kp_alter_mirror_res res;
+	struct cmd_mirrors all;
+
+	if (!change(s, KP_MIRROR_CONFIRM, META_MIRROR_STOPPED, &res))
+		return cmd_mirror_failed(s);
+	if (!cmd_mirror_await(s, &res, "apply their configs", is_confirmed, NULL, &all))
+		return 1;
+	printf("Retention and compaction apply to %s.\n", cmd_mirror_count(s, res.topics.len, "stopped topic"));
+	return 0;
 }
 
 static bool

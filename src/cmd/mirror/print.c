@@ -91,6 +91,22 @@ cmd_mirror_print_beginning(struct cmd_mirror_session *s, const struct cmd_mirror
 }
 
 void
+cmd_mirror_print_unconfirmed(struct cmd_mirror_session *s, const struct cmd_mirror *m)
+{
+	int32_t count = 0;
+
+	for (int32_t i = 0; i < m->topic_count; i++)
+		if (m->topics[i].unconfirmed && count++ < CMD_MIRROR_LISTED_MAX)
+			printf("%s %s", count == 1 ? "Retention and compaction are suspended for" : ",",
+			    cmd_mirror_text(s, m->topics[i].name));
+	if (count > CMD_MIRROR_LISTED_MAX)
+		printf(" and %d more", count - CMD_MIRROR_LISTED_MAX);
+	if (count > 0)
+		puts(", until the source confirms the copied configs.\nThe disks fill meanwhile. If the source stays down, check "
+		    "the configs, and use --confirm-configs. Deleting the mirror confirms them too.");
+}
+
+void
 cmd_mirror_print_missing(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
 {
 	cmd_mirror_print_users(s, res);

@@ -77,6 +77,7 @@ const char *cmd_mirror_problem_kind(int8_t kind);
 void cmd_mirror_print_problems(struct cmd_mirror_session *, const struct kp_sync_mirror_res *, FILE *);
 void cmd_mirror_print_users(struct cmd_mirror_session *, const struct kp_sync_mirror_res *);
 void cmd_mirror_print_missing(struct cmd_mirror_session *, const struct kp_sync_mirror_res *); /* with the users */
+void cmd_mirror_print_unconfirmed(struct cmd_mirror_session *, const struct cmd_mirror *);
 void cmd_mirror_print_beginning(struct cmd_mirror_session *, const struct cmd_mirror_topic *); /* if it is missing */
 
 /* --- partitions.c: waiting for the leaders of the topics that a request changed */
@@ -119,6 +120,7 @@ int cmd_mirror_reverse(struct cmd_mirror_session *);  /* reverse.c */
 int cmd_mirror_pause(struct cmd_mirror_session *);    /* partitions.c */
 int cmd_mirror_resume(struct cmd_mirror_session *);
 int cmd_mirror_recover(struct cmd_mirror_session *);
+int cmd_mirror_confirm(struct cmd_mirror_session *);
 int cmd_mirror_list(struct cmd_mirror_session *);     /* describe.c */
 int cmd_mirror_describe(struct cmd_mirror_session *);
 #endif

@@ -102,6 +102,7 @@ cmd_mirror_await_stopped(struct cmd_mirror_session *s, struct kp_alter_mirror_re
 	if (!cmd_mirror_await(s, res, "become writable", is_stopped, NULL, &all))
 		return false;
 	printf("Stopped mirroring %s. All partitions are writable.\n", cmd_mirror_count(s, topics, "topic"));
+	cmd_mirror_print_unconfirmed(s, all.at);
 	fflush(stdout);
 	mention_empty_policies(s, all.at, res);
 	return true;

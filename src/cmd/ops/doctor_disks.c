@@ -147,7 +147,8 @@ one_disk(struct cmd_doctor *d, const struct cmd_disk *k, uint32_t *at, struct sh
 	cmd_doctor_on(d, b->host, "enlarge the file system of %s, or add a directory to log.dirs", dir);
 	if (stalled.count > 0)
 		cmd_doctor_on(d, rk_lit("this cluster"), "resume, repair or stop the mirrors of these partitions, which hold %s and "
-		    "do not follow their source's deletions: %s", cmd_bytes(stalled_bytes, total), cmd_some_text(d->arena, &stalled));
+		    "do not follow their source's deletions: %s; after a failover, use cluster-mirrors --confirm-configs",
+		    cmd_bytes(stalled_bytes, total), cmd_some_text(d->arena, &stalled));
 	shorten(d, k, of, &all);
 }
 

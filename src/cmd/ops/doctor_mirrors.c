@@ -48,7 +48,7 @@ cmd_doctor_mirror_stalls(const struct cmd_survey *s, struct rk_str topic, int32_
 		if (t == NULL || partition < 0 || partition >= t->partition_count)
 			continue;
 		const status *p = &t->partitions[partition].status;
-		return rk_str_is(p->state, "PAUSED") || rk_str_is(p->state, "FAILED")
+		return t->unconfirmed || rk_str_is(p->state, "PAUSED") || rk_str_is(p->state, "FAILED")
 		    || (rk_str_is(p->state, "RETRYING") && !rk_str_is(p->problem, "storage_error"));
 	}
 	return false;
@@ -249,6 +249,20 @@ check_beginnings(struct cmd_doctor *d, const struct cmd_mirror *m, bool intended
 	    "healthy; the mirror then copies them again");
 }
 
+/* The check of the disks makes it a finding when they fill. */
+static void
+check_unconfirmed(struct cmd_doctor *d, const struct cmd_mirror *m)
+{
+	struct cmd_some topics = {0};
+
+	for (const struct cmd_mirror_topic *t = m->topics; t < m->topics + m->topic_count; t++)
+		if (t->unconfirmed)
+			cmd_some_add(d->arena, &topics, t->name, -1);
+	if (topics.count > 0)
+		cmd_doctor_note(d, "retention and compaction are suspended since the failover of mirror %s: %s; check their configs, "
+		    "and use cluster-mirrors --confirm-configs", rk_shell_word(d->arena, m->name), cmd_some_text(d->arena, &topics));
+}
+
 /* --- the coordinator */
 
 static const char *
@@ -332,6 +346,7 @@ cmd_doctor_mirrors(struct cmd_doctor *d)
 		check_partitions(d, &d->now->mirrors.at[i]);
 		check_beginnings(d, &d->now->mirrors.at[i], false);
 		check_beginnings(d, &d->now->mirrors.at[i], true);
+		check_unconfirmed(d, &d->now->mirrors.at[i]);
 		check_coordinator(d, &d->now->mirrors.at[i]);
 	}
 }

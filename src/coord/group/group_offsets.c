@@ -9,6 +9,7 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_delete.h"
 #include "protocol/gen/offset_fetch.h"
+#include "protocol/mirror.h"
 #include "src/config/config.h"
 #include "src/coord/consumer/group_consumer.h"
 #include "src/core/partition/mark.h"
@@ -449,7 +450,7 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 {
 	struct coord_groups *home = coord_shard_state(s);
 	struct coord_group *g = coord_group_get(home, q->group_id);
-	struct commit x = { .home = home, .mirrored = q->mirror_replaces.len > 0,
+	struct commit x = { .home = home, .mirrored = q->mirror_replaces.len > 0 && !q->mirror_lowers,
 		.producer_id = txn == NULL ? -1 : txn->producer_id };
 	const struct coord_ways *w = g == NULL ? NULL : coord_ways(g);
 	enum rk_err err = (w == NULL ? coord_classic_may_commit : w->may_commit)(g, q, a->version, txn != NULL);
@@ -474,7 +475,7 @@ coord_group_commit(struct coord_shard *s, struct coord_group_asker *a, const str
 		set_all(res, err);
 		return false;
 	}
-	if (x.mirrored)
+	if (q->mirror_replaces.len > 0)
 		coord_mirrored_check(home->core, g, q, res);
 	bool fresh = g == NULL;
 	if (fresh)
@@ -528,7 +529,8 @@ by_place(const void *x, const void *y)
 
 /* Everything the group has committed, topic by topic. */
 static void
-fill_everything(struct coord_group *g, bool stable, struct rk_arena *a, struct kp_offset_fetch_res_groups *res)
+fill_everything(struct coord_group *g, bool stable, bool for_mirror, struct rk_arena *a,
+    struct kp_offset_fetch_res_groups *res)
 {
 	uint32_t n = 0, count = g == NULL ? 0 : g->offsets.count;
 	struct coord_offset **all = rk_arena_get(a, count + 1, sizeof *all);
@@ -552,6 +554,8 @@ fill_everything(struct coord_group *g, bool stable, struct rk_arena *a, struct k
 		}
 		t->partitions.len++;
 		fill_offset(g, all[i]->topic, all[i]->partition, stable, a, &part[i]);
+		if (for_mirror)
+			part[i].origin = all[i]->mirrored ? KP_ORIGIN_COPY : KP_ORIGIN_OWN;
 	}
 }
 
@@ -585,7 +589,7 @@ coord_group_fetch(struct coord_shard *s, struct coord_group_asker *a, const stru
 	}
 	res->only_mirrored = q->for_mirror && g != NULL && coord_only_mirrored(g);
 	if (q->topics.len < 0) {
-		fill_everything(g, require_stable, a->arena, res);
+		fill_everything(g, require_stable, q->for_mirror, a->arena, res);
 	} else {
 		res->topics.at = rk_arena_get(a->arena, (size_t)q->topics.len + 1, sizeof *res->topics.at);
 		res->topics.len = res->topics.at == NULL ? 0 : q->topics.len;

@@ -81,12 +81,14 @@ look(struct core_partition *p, int64_t date_ms, struct st_compact_rules *rules, 
 	       && st_compact_look(log, rules, rk_min(stable, p->high), date_ms, d) == RK_OK;
 }
 
-/* Narrows the result of look for a mirror topic. False: too little is left, and a new permit was requested. */
+/* Narrows the result of look for a mirror topic. False: too little is left, until its configs are confirmed. */
 static bool
 permitted(struct core_partition *p, int64_t date_ms, struct st_compact_rules *rules, struct st_dirty *d)
 {
 	const struct core_observing *o = &core_of(p)->observers[CORE_OBSERVER_PERMITS];
 
+	if (p->topic->mirror != NULL && p->topic->mirror->unconfirmed)
+		return false;
 	if (!core_read_only(p) || o->observer == NULL)
 		return true;
 	int64_t limit = o->observer->apply_permit(o->arg, p, rules);

@@ -28,6 +28,7 @@ struct action {
 	struct rk_set ids;
 	struct change *change;
 	uint32_t count, cap;
+	bool copies_configs;
 	bool others_read_only; /* the mirror has a read-only topic that is not selected */
 };
 
@@ -78,6 +79,10 @@ decide(struct action *a, struct change *c)
 {
 	int8_t action = a->q->action;
 
+	if (action == KP_MIRROR_CONFIRM) {
+		c->to.unconfirmed = false;
+		return true;
+	}
 	if (c->previous == META_MIRROR_PENDING && action == KP_MIRROR_STOP) {
 		c->to.state = META_MIRROR_NONE;
 		c->epoch = 1;
@@ -102,6 +107,7 @@ decide(struct action *a, struct change *c)
 		return true;
 	}
 	c->to.state = META_MIRROR_STOPPED;
+	c->to.unconfirmed = a->copies_configs && a->q->topic_ids.len < 0; /* a cut-over has IDs, and has just synced them */
 	c->to.boundary_epoch = highest + META_MIRROR_BOUNDARY_MARGIN;
 	c->to.fail_back_epoch = c->to.accept_loss_epoch = c->to.recover_epoch = 0;
 	c->epoch = c->to.boundary_epoch + ST_EPOCH_JUMP;
@@ -221,7 +227,10 @@ enum rk_err
 meta_mirror_act_on_topics(struct meta_plan *p, const struct kp_alter_mirror_req *q, struct kp_alter_mirror_res *res,
     struct rk_str *why)
 {
-	struct action a = { .p = p, .q = q };
+	struct conf_mirror conf;
+	struct action a = { .p = p, .q = q, .copies_configs = q->action == KP_MIRROR_STOP
+	    && meta_mirror_conf(&p->view, q->mirror, p->arena, &conf, &(struct rk_str){ 0 })
+	    && conf.sync_topic_configs_enabled };
 	enum rk_err err = read_selection(&a, why);
 
 	if (err == RK_OK)

@@ -181,7 +181,7 @@ act(struct meta_plan *p, const request *q, struct kp_alter_mirror_res *res, stru
 
 	if (err != RK_OK)
 		return err;
-	if (q->action < KP_MIRROR_CREATE || q->action > KP_MIRROR_RECOVER)
+	if (q->action < KP_MIRROR_CREATE || q->action > KP_MIRROR_CONFIRM)
 		return FAIL(RK_INVALID_REQUEST, "Unknown mirror action %d.", q->action);
 	if (q->action != KP_MIRROR_CREATE && !is_known(p, q))
 		return meta_mirror_not_found(q->mirror, p->arena, why);

@@ -81,3 +81,16 @@ meta_mirror_check_config(struct meta_plan *p, struct rk_str topic, struct conf_p
 	    "Change it there, or add it to the mirror's topic.properties.exclude first.", t.mirror, change.name.len,
 	    change.name.at, topic.len, topic.at);
 }
+
+void
+meta_mirror_plan_confirm(struct meta_plan *p, struct rk_str topic, struct rk_str key)
+{
+	struct meta_mirror_topic t;
+	struct rk_uuid id;
+
+	if ((rk_str_has_prefix(key, rk_lit("retention.")) || rk_str_is(key, "cleanup.policy"))
+	    && meta_topic_id(p->view.txn, topic, &id, NULL) && meta_mirror_topic(&p->view, id, &t) && t.unconfirmed) {
+		t.unconfirmed = false;
+		meta_mirror_plan_state(p, &t);
+	}
+}

@@ -49,7 +49,6 @@ meta_mirror_plan_raise(struct meta_plan *p, struct kp_partition_record *r, int8_
 		r->truncation_epoch = x->new_leader_epoch;
 	} else if (x->followed) {
 		r->truncation = KP_TRUNCATION_NONE;
-		r->truncation_offset = 0;
 	}
 	r->source_history = (int32_t)rk_max(r->source_history, x->source_history);
 	meta_mirror_plan_epoch(p, r, x->new_leader_epoch);

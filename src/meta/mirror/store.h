@@ -97,6 +97,8 @@ struct rk_str meta_acl_key(const struct kp_access_control_entry_record *, struct
 rk_must_use enum rk_err meta_mirror_check_config(struct meta_plan *, struct rk_str topic, struct conf_pair change,
     struct rk_str *why);
 bool meta_mirror_raises_min_isr(struct meta_plan *, struct rk_str topic, struct conf_pair change); /* or keeps it */
+/* An operator has changed this key. If it sets the retention, that ends the topic's `unconfirmed`. */
+void meta_mirror_plan_confirm(struct meta_plan *, struct rk_str topic, struct rk_str key);
 /* From ../configs.c: IncrementalAlterConfigs without that check. It must not lower min.insync.replicas. */
 void meta_alter_mirrored_configs(struct meta_plan *, const struct kp_incremental_alter_configs_req *,
     struct kp_incremental_alter_configs_res *, uint8_t copied_defaults);

@@ -103,6 +103,8 @@ read_field(struct rk_str field, double value, struct meta_mirror_topic *t)
 		t->aligned = true;
 	} else if (rk_str_is(field, "lagged")) {
 		t->lagged = true;
+	} else if (rk_str_is(field, "unconfirmed")) {
+		t->unconfirmed = true;
 	} else if (rk_str_has_prefix(field, rk_lit(SOURCE))) {
 		read_source(rk_str_from(field, sizeof SOURCE - 1), t);
 	}
@@ -162,6 +164,7 @@ meta_mirror_topic(const struct meta_view *v, struct rk_uuid id, struct meta_mirr
 	struct meta_topic topic;
 
 	*t = read_rows(v, id);
+	t->unconfirmed &= t->state == META_MIRROR_STOPPED; /* an earlier controller leaves the record */
 	if (t->state != META_MIRROR_NONE && t->mirror[0] != '\0' && meta_topic_of(v, id, &topic))
 		return true;
 	*t = (struct meta_mirror_topic){ .state = META_MIRROR_NONE };
@@ -254,6 +257,7 @@ meta_mirror_plan_state(struct meta_plan *p, const struct meta_mirror_topic *to)
 	plan_field(p, t->id, "undo", old.undo_epoch, t->undo_epoch);
 	plan_field(p, t->id, "aligned", old.aligned, t->aligned);
 	plan_field(p, t->id, "lagged", old.lagged, t->lagged);
+	plan_field(p, t->id, "unconfirmed", old.unconfirmed, t->unconfirmed && t->state == META_MIRROR_STOPPED);
 	plan_field(p, t->id, "state", state_value(&old), state_value(t));
 }
 

@@ -494,6 +494,16 @@ end_switch(struct update *u)
 }
 
 static enum rk_err
+confirm_configs(struct update *u)
+{
+	if (u->state.unconfirmed && u->state.boundary_epoch == u->item->boundary_epoch) {
+		u->state.unconfirmed = false;
+		meta_mirror_plan_state(u->p, &u->state);
+	}
+	return RK_OK;
+}
+
+static enum rk_err
 set_flag(struct update *u)
 {
 	struct kp_partition_record r;
@@ -521,7 +531,8 @@ update_topic(struct update *u)
 		[KP_UPDATE_CONFIRM] = confirm, [KP_UPDATE_RELEASE] = release, [KP_UPDATE_FAIL_BACK] = fail_back,
 		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag, [KP_UPDATE_FAIL_BACK_KEEPING] = fail_back,
 		[KP_UPDATE_UNDO_STOP] = undo_stop, [KP_UPDATE_READ_ONLY] = make_read_only,
-		[KP_UPDATE_TRUNCATE] = record_truncations, [KP_UPDATE_REVIEWED] = end_switch };
+		[KP_UPDATE_TRUNCATE] = record_truncations, [KP_UPDATE_REVIEWED] = end_switch,
+		[KP_UPDATE_CONFIRM_CONFIGS] = confirm_configs };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))

@@ -8,12 +8,14 @@
  * Offsets count from 0 in the file itself; the leader epoch of every batch is the snapshot's.
  * Topics are in the order of their IDs, so the writer and a loader pass through the partitions in key order. */
 #include "src/meta/snapshot/snapshot.h"
+#include "base/formats/escape.h"
 #include "base/limits/limit.h"
 #include "base/mem.h"
 #include "protocol/batch.h"
 #include "protocol/desc.h"
 #include "protocol/gen/control_records.h"
 #include "src/meta/image.h"
+#include "src/meta/snapshot/periods.h"
 #include "storage/metadata/frozen.h"
 
 enum { HEADER = 3, FOOTER = 4, KRAFT_VERSION = 5, VOTERS = 6, ARENA_MAX = 64 << 20 };
@@ -225,6 +227,24 @@ copy_row(struct meta_writer *w, uint32_t section, struct rk_str key, struct rk_s
 	w->len = end;
 }
 
+/* The copied key has the topic's periods after its ID. */
+static void
+copy_topic(struct meta_writer *w, const struct meta_view *v, struct rk_str id, struct rk_str name)
+{
+	struct meta_key copied = { .len = 0 };
+	struct st_frozen_cursor c;
+	struct rk_uuid topic;
+
+	memcpy(topic.id, id.at, sizeof topic.id);
+	meta_key_raw(&copied, topic.id, sizeof topic.id);
+	struct meta_key key = meta_periods_key(topic);
+	st_frozen_begin(&c, w->frozen, v->txn, META_NODE, meta_key_str(&key));
+	if (c.valid && rk_str_eq(c.key, meta_key_str(&key)))
+		meta_key_raw(&copied, c.value.at, (uint32_t)rk_min(c.value.len, META_PERIODS_MAX * META_PERIOD_BYTES));
+	st_frozen_end(&c);
+	copy_row(w, w->section, meta_key_str(&copied), name);
+}
+
 /* False: it has stopped before the section's end. */
 static bool
 copy_section(struct meta_writer *w, const struct meta_view *v)
@@ -241,7 +261,10 @@ copy_section(struct meta_writer *w, const struct meta_view *v)
 			meta_key_raw(&w->from, c[i].key.at, (uint32_t)c[i].key.len);
 			break;
 		}
-		copy_row(w, w->section + i, c[i].key, c[i].value);
+		if (sections[w->section + i].table == META_TOPIC)
+			copy_topic(w, v, c[i].key, c[i].value);
+		else
+			copy_row(w, w->section + i, c[i].key, c[i].value);
 		st_frozen_next(&c[i]);
 	}
 	for (uint32_t i = 0; i < count; i++)
@@ -295,7 +318,7 @@ encode_row(struct out *o, const struct section *s, struct rk_str key, struct rk_
 		if (!rk_str_is(key, "metadata.version"))
 			feature(o, key, (int16_t)rk_get16(value.at));
 	} else if (s->table == META_TOPIC) {
-		struct kp_topic_record r = { .name = value };
+		struct kp_topic_record r = { .name = value, .periods = rk_str_from(key, sizeof(struct rk_uuid)) };
 		memcpy(r.topic_id.id, key.at, sizeof r.topic_id.id);
 		add(o, s->type, &r);
 	} else if (s->table == META_NODE) {

@@ -225,6 +225,8 @@ needs_configs(struct sync_round *r, struct sync_topic *t)
 	}
 	if (!t->ours || t->state.state == META_MIRROR_PENDING)
 		return true;
+	if (t->state.unconfirmed && r->mode == SYNC_PERIODIC_TOPICS)
+		return is_due(r, t);
 	if (t->state.state == META_MIRROR_STOPPED)
 		return t->reported && r->mode != KP_SYNC_CUTOVER; /* it may be able to fail back */
 	return t->state.state == META_MIRROR_MIRRORING && is_due(r, t);

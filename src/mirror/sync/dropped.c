@@ -23,9 +23,9 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 		    "list the groups in this cluster", rk_err_of_wire(res->error_code));
 	SYNC_EACH(from, res->groups) {
 		const struct sync_group *g = mirror_sync_group(r, from->group_id);
-		bool wanted = g == NULL ? rk_str_is(from->group_state, "Empty") : g->all_read && !g->relevant;
+		bool wanted = g == NULL || (g->all_read && !g->relevant);
 		if (wanted && !r->arena.over && mirror_sync_selects_group(r, from->group_id))
-			*SYNC_ADD(r, r->idle_groups) = (struct sync_idle_group){ mirror_sync_copy(r, from->group_id), r->responder,
+			*SYNC_ADD(r, r->idle_groups) = (struct sync_listed_group){ mirror_sync_copy(r, from->group_id), r->responder,
 				rk_str_is(from->protocol_type, "share") };
 	}
 }
@@ -44,18 +44,19 @@ list_idle_groups(struct sync_round *r)
 			continue;
 		}
 		struct kp_list_groups_req *q = mirror_sync_batch(r, SYNC_LOCAL, leader, &api, 0, 1);
-		if (q->states_filter.len == 0 && !r->any_switched) /* the members of a drill may still be there */
+		/* The members may be left from a drill, or consume topics that have moved earlier. */
+		if (q->states_filter.len == 0 && !r->any_switched && r->mode != KP_SYNC_CUTOVER)
 			*SYNC_ADD(r, q->states_filter) = rk_lit("Empty");
 	}
 }
 
 static void
-take_topic(struct sync_round *r, struct rk_str group, bool share, bool only_mirrored, struct rk_str topic)
+take_topic(struct sync_round *r, struct rk_str group, bool share, bool copied, struct rk_str topic)
 {
 	const struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, topic);
 	struct sync_group *g = mirror_sync_group(r, group);
 
-	if (t == NULL || r->arena.over || !(only_mirrored || coord_was_writable(r->node->core, t->id)))
+	if (t == NULL || r->arena.over || !(copied || coord_was_writable(r->node->core, t->id)))
 		return;
 	if (g == NULL) {
 		g = mirror_sync_group_add(r, group);
@@ -73,6 +74,25 @@ take_error(struct sync_round *r, struct rk_str group, int16_t error)
 }
 
 static void
+take_copies(struct sync_round *r, const struct kp_offset_fetch_res_groups *g)
+{
+	bool listed = mirror_sync_group(r, g->group_id) != NULL, moved = false;
+
+	SYNC_EACH(t, g->topics)
+		SYNC_EACH(p, t->partitions)
+			moved = moved || (!listed && mirror_sync_shows_move(r, t->name, p->origin));
+	SYNC_EACH(t, g->topics) {
+		const struct sync_topic *topic = mirror_sync_offsets_topic(r, SYNC_LOCAL, t->name);
+		bool copied = g->only_mirrored;
+		SYNC_EACH(p, t->partitions)
+			copied |= p->origin == KP_ORIGIN_COPY;
+		if (copied && moved && topic != NULL)
+			mirror_sync_name_kept(r, g->group_id, topic);
+		take_topic(r, g->group_id, false, copied && !moved, t->name);
+	}
+}
+
+static void
 on_copies(struct sync_round *r, void *arg, const void *request, const void *response)
 {
 	const struct kp_offset_fetch_res *res = response;
@@ -80,8 +100,7 @@ on_copies(struct sync_round *r, void *arg, const void *request, const void *resp
 	(void)arg, (void)request;
 	SYNC_EACH(g, res->groups) {
 		take_error(r, g->group_id, g->error_code);
-		SYNC_EACH(t, g->topics)
-			take_topic(r, g->group_id, false, g->only_mirrored, t->name);
+		take_copies(r, g);
 	}
 }
 
@@ -96,7 +115,7 @@ on_share_copies(struct sync_round *r, void *arg, const void *request, const void
 		SYNC_EACH(t, g->topics)
 			SYNC_EACH(p, t->partitions)
 				if (p->start_offset >= 0 || p->error_code != 0)
-					take_topic(r, g->group_id, true, g->only_mirrored, t->topic_name);
+					take_topic(r, g->group_id, true, g->only_mirrored || mirror_sync_group(r, g->group_id) != NULL, t->topic_name);
 	}
 }
 

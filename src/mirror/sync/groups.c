@@ -9,7 +9,7 @@
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 
-enum { GROUPS_PER_REQUEST = 100 };
+enum { GROUPS_PER_REQUEST = 100, NAMES_BYTES = 500 };
 
 struct sync_group *
 mirror_sync_group(struct sync_round *r, struct rk_str name)
@@ -62,6 +62,10 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 		    "list the groups", rk_err_of_wire(res->error_code));
 	r->sees_groups |= res->groups.len > 0;
 	SYNC_EACH(from, res->groups) {
+		if (r->mode == KP_SYNC_CUTOVER && !r->arena.over && !mirror_sync_patterns_match(&r->group_include, from->group_id)
+		    && !mirror_sync_patterns_match(&r->group_exclude, from->group_id))
+			*SYNC_ADD(r, r->other_groups) = (struct sync_listed_group){ mirror_sync_copy(r, from->group_id), r->responder,
+				rk_str_is(from->protocol_type, "share") };
 		if (r->arena.over || mirror_sync_group(r, from->group_id) != NULL || !mirror_sync_selects_group(r, from->group_id))
 			continue;
 		struct sync_group *g = mirror_sync_group_add(r, from->group_id);
@@ -152,7 +156,7 @@ take_source(struct sync_round *r, struct sync_group *g)
 			fail_group(r, g, rk_err_of_wire(row->error));
 			continue;
 		}
-		struct sync_offset o = { t, row->partition, row->commit, { -1, -1, rk_lit("") }, row->summary, NULL };
+		struct sync_offset o = { t, row->partition, row->commit, { -1, -1, rk_lit("") }, .summary = row->summary };
 		o.source.metadata = mirror_sync_copy(r, o.source.metadata);
 		*SYNC_ADD(r, g->offsets) = o;
 	}
@@ -181,32 +185,74 @@ confirm_source(struct sync_round *r, const struct sync_group *g)
 	}
 }
 
+enum fate { KEEP, DELETE, LOWER }; /* of a local offset that the source lacks */
+
+static bool
+is_at_source(const struct sync_group *g)
+{
+	return g->relevant || g->state.len > 0;
+}
+
 /* An offset that was committed here while the topic was writable gives way to the source's group, as in
  * src/coord/group/mirrored.c. A group that the source lacks may have been deleted there, or never have reached it. */
-static bool
-is_superseded(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row)
+static enum fate
+fate_after_switch(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row)
 {
-	if (!coord_was_writable(r->node->core, t->id)
-	    || (t->state.undo_epoch == 0 && row->commit.epoch >= t->state.fail_back_epoch))
-		return false;
-	if ((g->relevant || g->state.len > 0) && mirror_sync_predates_switch(r, g, t, row->partition))
-		return true;
+	bool stale = mirror_sync_predates_switch(r, g, t, row->partition);
+
+	if (stale && is_at_source(g))
+		return DELETE;
 	g->undecided = true;
 	r->mirror->searched_generation = 0; /* so that it stays in the report */
 	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
-	    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
-	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
-	return false;
+	    "cluster, and that the source lacks. They are kept. If they were deleted there, delete or reset them. Otherwise "
+	    "add the group to groups.exclude.", t->name.at);
+	if (!g->share && row->origin != KP_ORIGIN_OWN) /* an earlier release would make a copy of it */
+		return KEEP;
+	return stale || (row->commit.epoch >= 0 && row->commit.epoch < t->state.fail_back_epoch) ? LOWER : KEEP;
 }
 
-/* Adds the local offsets that are to be deleted, with a source offset of -1. */
+/* A group that has moved here and expired at the source still needs the copies of its quiet partitions. */
+static enum fate
+fate_of(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row, bool moved)
+{
+	if (row->origin == KP_ORIGIN_COPY && (is_at_source(g) || !moved))
+		return DELETE;
+	if (coord_was_writable(r->node->core, t->id)
+	    && (t->state.undo_epoch > 0 || row->commit.epoch < t->state.fail_back_epoch))
+		return fate_after_switch(r, g, t, row);
+	if (row->origin != KP_ORIGIN_OWN)
+		mirror_sync_name_kept(r, g->name, t);
+	return KEEP;
+}
+
+void
+mirror_sync_name_kept(struct sync_round *r, struct rk_str group, const struct sync_topic *t)
+{
+	if (r->mode == KP_SYNC_CUTOVER && mirror_sync_report(r)->listed < SYNC_PROBLEMS_MAX / 2) /* obstacles need room */
+		mirror_sync_warning(r, KP_PROBLEM_ACTIVE_HERE, group, "The source lacks the group's offsets of %s. They are kept, "
+		    "because the group has been used in this cluster. If they were deleted for a replay, delete them here too.",
+		    t->name.at);
+}
+
+bool
+mirror_sync_shows_move(const struct sync_round *r, struct rk_str topic, int8_t origin)
+{
+	const struct core_topic *local = origin == KP_ORIGIN_OWN ? core_topic_named(r->node->core, topic) : NULL;
+
+	return local != NULL && local->mirror != NULL && meta_mirror_read_only(local->mirror->state);
+}
+
+/* Adds the local offsets that are to be deleted or lowered, with a source offset of -1. */
 static void
 review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 {
 	const struct sync_group source = *g;
 	const struct sync_commit none = { -1, -1, rk_lit("") };
-	bool all_at_source = true, was_writable = false;
+	bool all_at_source = true, was_writable = false, moved = false;
 
+	for (int32_t i = 0; i < r->row_count && !moved; i++)
+		moved = mirror_sync_shows_move(r, r->rows.at[i].topic, r->rows.at[i].origin);
 	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++) {
 		const struct sync_row *row = &r->rows.at[i];
 		const struct core_topic *local = core_topic_named(r->node->core, row->topic);
@@ -215,10 +261,13 @@ review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 		g->reads_own_topics |= local != NULL && local->mirror == NULL;
 		all_at_source &= at_source;
 		was_writable |= t != NULL && coord_was_writable(r->node->core, t->id);
+		enum fate fate = KEEP;
 		if (t != NULL && row->error != 0)
 			fail_group(r, g, rk_err_of_wire(row->error));
-		else if (t != NULL && !at_source && g->all_read && (only_mirrored || is_superseded(r, g, t, row)))
-			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, .source = none, .local = none };
+		else if (t != NULL && !at_source && g->all_read)
+			fate = only_mirrored ? DELETE : fate_of(r, g, t, row, moved);
+		if (fate != KEEP)
+			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, none, none, .own = fate == LOWER };
 	}
 	if (g->offsets.len > source.offsets.len)
 		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
@@ -244,6 +293,16 @@ take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 }
 
 static void
+take_other(struct sync_round *r, struct rk_str name)
+{
+	for (int32_t i = 0; i < r->row_count && !r->arena.over; i++)
+		if (mirror_sync_offsets_topic(r, SYNC_SOURCE, r->rows.at[i].topic) != NULL) {
+			*SYNC_ADD(r, r->left_out) = mirror_sync_copy(r, name);
+			return;
+		}
+}
+
+static void
 take_rows(struct sync_round *r, struct rk_str name, int16_t error, bool only_mirrored)
 {
 	struct sync_group *g = mirror_sync_group(r, name);
@@ -257,6 +316,8 @@ take_rows(struct sync_round *r, struct rk_str name, int16_t error, bool only_mir
 		take_source(r, g);
 	else if (g != NULL)
 		confirm_source(r, g);
+	else
+		take_other(r, name);
 	r->row_count = 0;
 }
 
@@ -284,7 +345,7 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 		SYNC_EACH(t, g->topics)
 			SYNC_EACH(p, t->partitions)
 				add_row(r, (struct sync_row){ t->name, p->partition_index, p->error_code,
-				    .commit = { p->committed_offset, p->committed_leader_epoch, p->metadata } });
+				    .commit = { p->committed_offset, p->committed_leader_epoch, p->metadata }, .origin = p->origin });
 		take_rows(r, g->group_id, g->error_code, g->only_mirrored);
 	}
 }
@@ -312,7 +373,7 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 		SYNC_EACH(t, g->topics)
 			SYNC_EACH(p, t->partitions)
 				add_row(r, (struct sync_row){ t->topic_name, p->partition_index, p->error_code,
-				    { p->start_offset, -1, RK_STR_NULL }, { p->lag, p->leader_epoch } });
+				    { p->start_offset, -1, RK_STR_NULL }, .summary = { p->lag, p->leader_epoch } });
 		if (r->queried == SYNC_LOCAL)
 			count_unset(r, g);
 		take_rows(r, g->group_id, g->error_code, g->only_mirrored);
@@ -350,10 +411,30 @@ mirror_sync_fetch_group(struct sync_round *r, enum sync_side side, int32_t broke
 void
 mirror_sync_read_offsets(struct sync_round *r)
 {
-	for (int share = 0; share < 2; share++)
+	for (int share = 0; share < 2; share++) {
 		SYNC_EACH(g, r->groups)
 			if (g->share == share)
 				mirror_sync_fetch_group(r, SYNC_SOURCE, g->broker, g);
+		SYNC_EACH(g, r->other_groups)
+			if (g->share == share)
+				mirror_sync_fetch_group(r, SYNC_SOURCE, g->broker, &(struct sync_group){ .name = g->name, .share = g->share });
+	}
+}
+
+void
+mirror_sync_name_left_out(struct sync_round *r)
+{
+	struct rk_str names = rk_lit("");
+	int32_t n = 0;
+
+	for (; n < r->left_out.len && names.len < NAMES_BYTES; n++)
+		names = mirror_sync_print(r, "%s%s%.*s", names.at, n > 0 ? ", " : "", SYNC_TEXT(r->left_out.at[n]));
+	if (n < r->left_out.len)
+		names = mirror_sync_print(r, "%s and %" PRId32 " more", names.at, r->left_out.len - n);
+	if (n > 0)
+		mirror_sync_warning(r, KP_PROBLEM_CONFIG, rk_lit("groups.include"), "It leaves out groups that have offsets of these "
+		    "topics at the source: %s. Include them before the stop, or set their offsets here afterwards. If they do not "
+		    "move, add them to groups.exclude.", names.at);
 }
 
 bool

@@ -126,6 +126,7 @@ add_commit(struct sync_round *r, struct sync_group *g, void *request, const stru
 		q = SYNC_NEW(r, struct kp_offset_commit_req);
 		kp_defaults(&kp_offset_commit_req_d, q);
 		q->group_id = g->name;
+		q->mirror_lowers = o->own;
 		mirror_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
 	}
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).name.at != o->topic->name.at)
@@ -147,7 +148,7 @@ add_share_commit(struct sync_round *r, struct sync_group *g, void *request, cons
 		q = SYNC_NEW(r, struct kp_alter_share_group_offsets_req);
 		q->group_id = g->name;
 		q->mirrored = true;
-		q->mirror_unset = g->unset;
+		q->mirror_unset = o->own ? -1 : g->unset; /* -1 never matches, so they do not become copies */
 		mirror_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
 	}
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic_name.at != o->topic->name.at)
@@ -158,13 +159,15 @@ add_share_commit(struct sync_round *r, struct sync_group *g, void *request, cons
 }
 
 static void
-commit_group(struct sync_round *r, struct sync_group *g)
+commit_group(struct sync_round *r, struct sync_group *g, bool own)
 {
 	void *request = NULL;
 	int32_t bytes = 0;
 
 	SYNC_EACH(o, g->offsets) {
 		struct sync_topic *t = o->topic;
+		if (o->own != own || (own && equal(o->source, o->local)))
+			continue;
 		/* An offset can outlive its partition at the source. */
 		if ((equal(o->source, o->local) && !g->adopted) || (t->unchanged && o->partition >= t->partitions.len))
 			continue;
@@ -201,8 +204,8 @@ void
 mirror_sync_commit_offsets(struct sync_round *r)
 {
 	SYNC_EACH(g, r->groups)
-		if (g->compared)
-			commit_group(r, g);
+		for (int own = 0; own < 2 && g->compared; own++)
+			commit_group(r, g, own);
 }
 
 /* Remembers the groups that need no work until their offsets change at the source. */

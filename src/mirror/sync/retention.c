@@ -1,4 +1,5 @@
 /* retention.c - compares the retention of the two clusters, and holds back a shorter one under mirror.keep.history. */
+#include "src/meta/mirror/defaults.h"
 #include "src/mirror/sync/round.h"
 
 void
@@ -60,6 +61,23 @@ mirror_sync_expires_sooner(struct sync_retention a, struct sync_retention b)
 	if ((b.policy & CONF_DELETE) == 0)
 		b.ms = b.bytes = -1;
 	return (a.policy & CONF_DELETE) != 0 && has_lower_limit(a, b);
+}
+
+bool
+mirror_sync_keeps_less(const struct sync_round *r, const struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+
+	if (local == NULL)
+		return true;
+	struct conf_topic here = *local->conf, next = here;
+	SYNC_EACH(c, t->update.configs)
+		if (meta_mirror_stores_default(c->name) && (c->value.len < 0 || conf_topic_apply(&next, c->name, c->value) != RK_OK))
+			return true;
+	return (here.cleanup_policy & ~next.cleanup_policy) != 0
+	    || mirror_sync_expires_sooner(mirror_sync_retention_of(&here), mirror_sync_retention_of(&next))
+	    || ((here.cleanup_policy & CONF_COMPACT) != 0 && (here.delete_retention_ms < next.delete_retention_ms
+		|| here.min_compaction_lag_ms < next.min_compaction_lag_ms));
 }
 
 /* Only what both policies remove is removed. After a change from delete to compact, that is nothing. */

@@ -219,6 +219,7 @@ struct sync_offset {
 	struct sync_commit source, local;
 	struct sync_share_summary summary;
 	struct sync_share *share;
+	bool own; /* the source lacks it, but it stays. switched.c lowers it if it is in dropped records */
 };
 
 /* An offset in a response. */
@@ -228,6 +229,7 @@ struct sync_row {
 	int16_t error;
 	struct sync_commit commit;
 	struct sync_share_summary summary;
+	int8_t origin; /* enum kp_offset_origin */
 };
 
 struct sync_group {
@@ -249,7 +251,7 @@ struct sync_group {
 	SYNC_LIST(struct sync_offset) offsets;
 };
 
-struct sync_idle_group { /* of this cluster */
+struct sync_listed_group {
 	struct rk_str name;
 	int32_t broker;
 	bool share;
@@ -298,7 +300,9 @@ struct sync_round {
 	SYNC_LIST(struct sync_topic *) topic_index;
 	struct rk_set topic_names, group_names, users;
 	SYNC_LIST(struct sync_group) groups;
-	SYNC_LIST(struct sync_idle_group) idle_groups;
+	SYNC_LIST(struct sync_listed_group) idle_groups;  /* of this cluster */
+	SYNC_LIST(struct sync_listed_group) other_groups; /* in a cut-over, the source's that no pattern matches */
+	SYNC_LIST(struct rk_str) left_out;                /* those of them that have offsets of its topics */
 	bool any_switched; /* offsets from before a switch may be left */
 	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
 	int32_t row_count, groups_synced;
@@ -445,6 +449,8 @@ struct sync_retention mirror_sync_retention_of(const struct conf_topic *);
 struct sync_retention mirror_sync_next_retention(const struct sync_round *, const struct sync_topic *,
     const struct conf_topic *);
 bool mirror_sync_expires_sooner(struct sync_retention, struct sync_retention than);
+/* True if the topic, without its update, would remove records that the source keeps. */
+bool mirror_sync_keeps_less(const struct sync_round *, const struct sync_topic *);
 /* Removes the configs that would shorten the local topic's retention from its update. Once the topic has
  * mirror.keep.history, a cleanup.policy can only take deletion or compaction away. */
 void mirror_sync_hold_retention(struct sync_round *, struct sync_topic *, const struct conf_topic *);
@@ -456,6 +462,9 @@ bool mirror_sync_is_mirrored_group(const struct sync_group *);
 bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 /* By its name in that cluster. NULL: this round does not sync its offsets. */
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);
+/* True if such a local offset shows that its group already consumes the mirror topics here. */
+bool mirror_sync_shows_move(const struct sync_round *, struct rk_str topic, int8_t origin);
+void mirror_sync_name_kept(struct sync_round *, struct rk_str group, const struct sync_topic *);
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- switched.c */

@@ -7,6 +7,7 @@
 #include "src/meta/mirror/switched.h"
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
+#include "storage/log/producers.h"
 
 enum { TOPICS_PER_REQUEST = 1000 };
 
@@ -66,6 +67,56 @@ mirror_sync_find_switched(struct sync_round *r)
 		r->mirror->searched_generation = 0;
 }
 
+/* Each stop raises the leader epoch by a jump, so an older truncation belongs to an earlier switch. */
+static int64_t
+undone_from(struct sync_round *r, const struct sync_offset *o)
+{
+	struct kp_partition_record p;
+
+	if ((o->local.epoch >= 0 && o->local.epoch < o->topic->state.undo_epoch)
+	    || !meta_partition(&r->view, o->topic->id, o->partition, &r->arena, &p) || p.truncation_epoch == 0
+	    || p.leader_epoch - p.truncation_epoch >= ST_EPOCH_JUMP)
+		return INT64_MAX;
+	return p.truncation_offset;
+}
+
+static void
+lower(struct sync_round *r, struct sync_group *g, struct sync_offset *o)
+{
+	struct sync_topic *t = o->topic;
+	struct sync_partition *p = o->partition < t->partitions.len ? &t->partitions.at[o->partition] : NULL;
+
+	o->source = o->local;
+	if (p == NULL || !t->unchanged || !p->compared) {
+		g->failed = t->offsets_skipped = true;
+	} else if (r->pass == 0) {
+		p->asked = t->state.undo_epoch == 0;
+		p->epoch = t->state.fail_back_epoch - 1;
+		r->again = true;
+	} else if (p->asked && p->err != RK_OK) {
+		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "find where the two logs diverged", p->err);
+	} else {
+		int64_t shared_end = p->asked ? p->offset : undone_from(r, o);
+		if (shared_end < o->local.offset)
+			o->source = (struct sync_commit){ shared_end, -1, o->local.metadata };
+	}
+}
+
+/* The source has other records at the dropped offsets, and a group that only this cluster has must not skip them. */
+void
+mirror_sync_lower_offsets(struct sync_round *r)
+{
+	SYNC_TOPICS(t, r)
+		SYNC_EACH(p, t->partitions)
+			p->asked &= r->pass > 0;
+	SYNC_EACH(g, r->groups)
+		SYNC_EACH(o, g->offsets)
+			if (o->own)
+				lower(r, g, o);
+	if (r->again)
+		mirror_sync_query(r, SYNC_SOURCE, SYNC_EPOCH_END);
+}
+
 /* If the note stays, the next round asks again. */
 static void
 on_reviewed(struct sync_round *r, void *arg, const void *request, const void *response)
@@ -84,7 +135,7 @@ mirror_sync_finish_switched(struct sync_round *r)
 	SYNC_EACH(g, r->groups)
 		SYNC_EACH(o, g->offsets) {
 			struct sync_topic *t = o->topic;
-			if (!g->failed || o->source.offset >= 0 || !mirror_sync_predates_switch(r, g, t, o->partition))
+			if (!g->failed || (o->source.offset >= 0 && !o->own) || !mirror_sync_predates_switch(r, g, t, o->partition))
 				continue;
 			bool compared = o->partition < t->partitions.len ? t->partitions.at[o->partition].compared : t->unchanged;
 			bool may_move = !compared && is_any_offset_stale(r, g, t, o->partition);

@@ -254,8 +254,12 @@ decide_existing(struct sync_round *r, struct sync_topic *t)
 		mirror_sync_refuse(r, t, mirror_sync_print(r, "The topic belongs to mirror %s. Exclude it, or use a mirror with "
 		    "a topic.prefix.", t->state.mirror));
 	} else if (is_former_source(r, t) && is_below_boundary(r, t)) {
-		if (refuse_unfit(r, t))
+		if (t->local_partitions > t->partitions.len && !t->previewed) { /* a planned stop waits for new partitions */
+			mirror_sync_refuse(r, t, mirror_sync_print(r, "The topic has %" PRId32 " partitions here, but only %" PRId32
+			    " at the source, so the records of the others exist only here. Save the records that you need. Then delete "
+			    "the topic here, and use --start with its name.", t->local_partitions, t->partitions.len));
 			return;
+		}
 		t->verdict = KP_VERDICT_FAIL_BACK;
 		if (!t->ours && !t->previewed && (r->mode != KP_SYNC_FAIL_BACK || !t->reported))
 			warn(r, t, rk_lit("The source topic is a stopped mirror of this topic. Use --start with --fail-back "

@@ -19,24 +19,6 @@ other_remedy(const item *sent)
 	return "";
 }
 
-/* True if the topic, without its update, would remove records that the source keeps. */
-static bool
-keeps_less(const struct sync_round *r, const struct sync_topic *t)
-{
-	const struct core_topic *local = core_topic_of(r->node->core, t->id);
-
-	if (local == NULL)
-		return true;
-	struct conf_topic here = *local->conf, next = here;
-	SYNC_EACH(c, t->update.configs)
-		if (meta_mirror_stores_default(c->name) && (c->value.len < 0 || conf_topic_apply(&next, c->name, c->value) != RK_OK))
-			return true;
-	return (here.cleanup_policy & ~next.cleanup_policy) != 0
-	    || mirror_sync_expires_sooner(mirror_sync_retention_of(&here), mirror_sync_retention_of(&next))
-	    || ((here.cleanup_policy & CONF_COMPACT) != 0 && (here.delete_retention_ms < next.delete_retention_ms
-		|| here.min_compaction_lag_ms < next.min_compaction_lag_ms));
-}
-
 /* Only an operator can resolve it, so it is reported at once, and tried again at the usual interval. */
 static void
 take_violation(struct sync_round *r, struct sync_topic *t, const item *sent, struct rk_str why)
@@ -80,7 +62,7 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 	r->incomplete[r->phase] |= transient || err == RK_INVALID_REPLICATION_FACTOR;
 	r->unsettled |= transient;
 	why = mirror_sync_print(r, "The controller refused the change with %s. %.*s", rk_err_name(err), SYNC_TEXT(why));
-	if (sent->operation == KP_UPDATE_SYNC && err == RK_INVALID_CONFIG && !keeps_less(r, t))
+	if (sent->operation == KP_UPDATE_SYNC && err == RK_INVALID_CONFIG && !mirror_sync_keeps_less(r, t))
 		t->unsynced = false;
 	else if (sent->operation == KP_UPDATE_SYNC && !rk_err_retriable(err))
 		t->violation = mirror_sync_print(r, "%s Correct that.%s", why.at, other_remedy(sent));

@@ -1,0 +1,202 @@
+"""What the source changes while a mirror is paused or stopped costs no records."""
+import time
+from pathlib import Path
+
+import pytest
+
+import mirror_sync_wire as wire
+from mirror_lib import SHARES, becomes, running_site, succeeds
+from raw import batch, record
+from waiting import until
+
+EARLIEST, DAY_MS = -2, 86400000
+SETTINGS = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "log.cleaner.backoff.ms=100", *SHARES]
+COMPACT = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "segment.ms": "1"}
+
+
+@pytest.fixture
+def east(namespace, scratch, check):
+    with running_site(check, scratch, "east", 1, SETTINGS) as site:
+        yield site
+
+
+@pytest.fixture
+def west(namespace, scratch, check):
+    with running_site(check, scratch, "west", 2, SETTINGS) as site:
+        yield site
+
+
+def produce(site, topic, count=1, key=b"k", value=b"x", age_ms=0):
+    """A value of None makes a tombstone."""
+    payload = record(0, value, key) if value else record(0, b"", key)[:-2] + b"\1\0"
+    for _ in range(count):
+        time.sleep(0.005)
+        assert site.c.produce(topic, batch([value], payload=payload, now=int(time.time() * 1000) - age_ms))[0] == 0
+
+
+def create(site, topic, configs=None, count=5, **fields):
+    assert site.c.create(topic, 1, list((configs or {}).items())) == 0 and site.c.wait_leader(topic)
+    produce(site, topic, count, **fields)
+
+
+def has(site, topic, text):
+    return any(text in records for _, records in site.c.pieces(topic, 0, 0))
+
+
+def configure(site, topic, configs):
+    succeeds(site.run("configs", "--alter", "--topic", topic, "--add-config", configs))
+
+
+def act(site, *words):
+    got = site.mirrors("--mirror", "m", *words)
+    succeeds(got)
+    return got
+
+
+def define(site, source, *lines):
+    Path("m.properties").write_text("\n".join([f"bootstrap.servers={source[1].addr}:9092", "fetch.wait.max.ms=100",
+                                               "sync.group.offsets.interval.ms=200", *lines]))
+    act(site, "--create", "--mirror-config", "m.properties")
+
+
+def start(east, west, topics, *lines):
+    define(west, east, *lines), define(east, west)
+    act(west, "--start", "--topics", ",".join(topics))
+    assert until(lambda: all(west.c.end(topic) == east.c.end(topic) for topic in topics), 30)
+
+
+def switch(source, to, topics, *words):
+    return act(to, "--stop", "--planned", "--topics", topics, "--reverse", "m", "--source-bootstrap-server", f"{source[1].addr}:9092", *words)
+
+
+def restart(site):
+    site.start()
+    site.c = site[1].conn(90)
+
+
+def offset(site, group, topic="a"):
+    return wire.committed(site.c, group, topic)[0]
+
+
+@pytest.mark.parametrize("outage", ["pause", "down", "undo-stop", "fail-back"])
+def test_purged_tombstones(east, west, check, outage):
+    purged = ["lowered", "restored", "converted"]
+    for topic in *purged, "raised":
+        create(east, topic, {**COMPACT, "cleanup.policy": "delete"} if topic == "converted" else COMPACT, 1, key=b"gone", value=b"old")
+    start(east, west, [*purged, "raised"])
+    if outage == "down":
+        assert west.term() == [0]
+    else:
+        act(west, *(["--pause"] if outage == "pause" else ["--stop", "--planned"] if outage == "fail-back" else ["--stop"]), "--topics", ".*")
+    source, copy = (west, east) if outage == "fail-back" else (east, west)
+    for topic in *purged, "raised":
+        configure(source, topic, f"cleanup.policy=compact,delete.retention.ms={1 if topic in purged else 2 * DAY_MS}")
+        produce(source, topic, key=b"gone", value=None)
+        produce(source, topic, value=b"overwritten")
+        assert until(lambda: produce(source, topic) or not has(source, topic, b"gone" if topic in purged else b"overwritten"), 30)
+    configure(source, "restored", f"delete.retention.ms={DAY_MS}")
+    if outage == "down":
+        restart(west)
+    elif outage == "pause":
+        act(west, "--resume", "--topics", ".*")
+    else:
+        copy.mirrors("--mirror", "m", "--start", "--topics", ".*", f"--{outage}", "--accept-loss")
+
+    def failed():
+        return {line.split()[0] for line in copy.mirrors("--describe").out.splitlines() if "compaction_passed" in line}
+    becomes(check, "a higher value stops nothing", lambda: copy.c.end("raised"), source.c.end("raised"))
+    becomes(check, "the purged topics fail", failed, set(purged))
+
+
+def test_unconfirmed_configs(east, west, check):
+    def starts():
+        return [west.c.end(topic, at=EARLIEST) for topic in topics]
+    topics = ["raised", "same", "confirmed", "changed"]
+    for topic in topics:
+        create(east, topic, {"retention.ms": str(DAY_MS)}, 0)
+    create(east, "compacted", COMPACT, 1, value=b"old")
+    start(east, west, [*topics, "compacted"])
+    act(west, "--pause", "--topics", ".*")
+    configure(east, "raised", "retention.ms=-1"), configure(east, "compacted", "cleanup.policy=delete")
+    assert east.term() == [0]
+    check.says("the failover", act(west, "--stop", "--topics", ".*"), 0, "suspended for changed, compacted")
+    produce(west, "compacted", 3)
+    for topic in topics:
+        produce(west, topic, age_ms=2 * DAY_MS)
+    time.sleep(0.5)
+    check.equal("nothing expires", starts(), [0, 0, 0, 0])
+    report = west.run("cluster", "doctor", "--only", "mirrors", "--sample", "0")
+    check.says("the doctor", report, report.status, "--confirm-configs")
+    act(west, "--confirm-configs", "--topics", "confirmed")
+    configure(west, "changed", "retention.ms=1000")
+    becomes(check, "the operator confirms", starts, [0, 0, 1, 1])
+    assert west.term() == [0]
+    restart(east), restart(west)
+    becomes(check, "the source confirms equal values", starts, [0, 1, 1, 1])
+    check("and names others", until(lambda: west.mirrors("--describe").has(0, "keeps more: retention.ms=-1."), 30))
+    check("nothing is compacted", has(west, "compacted", b"old"))
+    act(west, "--confirm-configs", "--topics", "compacted")
+    becomes(check, "until it is confirmed", lambda: has(west, "compacted", b"old"), False)
+
+
+def test_replay_of_a_partly_moved_group(east, west, check):
+    create(east, "a"), create(east, "b"), create(west, "own")
+    assert not any(wire.commit(east.c, group, topic, 4) for group in ("partly", "deleted") for topic in "ab")
+    start(east, west, "ab")
+    assert until(lambda: offset(west, "partly") == offset(west, "deleted") == 4, 30)
+    act(west, "--stop", "--planned", "--topics", "b")
+    assert wire.commit(west.c, "partly", "b", 5) == wire.commit(west.c, "deleted", "own", 5) == 0
+    succeeds(east.run("consumer-groups", "--delete-offsets", "--group", "partly", "--topic", "a"))
+    succeeds(east.run("consumer-groups", "--delete", "--group", "deleted"))
+    act(west, "--stop", "--planned", "--topics", "a")
+    check.equal("only the copies go", [offset(west, g, t) for g in ("partly", "deleted") for t in ("a", "b", "own")], [-1, 5, -1, -1, 4, 5])
+
+
+@pytest.mark.parametrize("action", ["--fail-back", "--undo-stop"])
+def test_offset_in_dropped_records(east, west, check, action):
+    def offsets():
+        return [offset(copy, "ahead"), offset(copy, "behind"), wire.share_start(copy.c, "share")]
+    create(east, "a")
+    start(east, west, "a")
+    act(west, "--stop", "--topics", "a")
+    source, copy = (west, east) if action == "--fail-back" else (east, west)
+    produce(copy, "a", 3), produce(source, "a", 6)
+    assert wire.commit(copy.c, "ahead", "a", 8) == wire.commit(copy.c, "behind", "a", 2) == wire.set_share_start(copy.c, "share", "a", 7) == 0
+    act(copy, "--start", "--topics", "a", action, "--accept-loss")
+    becomes(check, "the groups return to the divergence", offsets, [5, 2, 5])
+    act(copy, "--stop", "--planned", "--topics", "a")
+    check.equal("and stay there", offsets(), [5, 2, 5])
+
+
+def test_groups_that_are_not_included(east, west, check):
+    create(east, "a"), create(east, "b")
+    assert wire.commit(east.c, "billing", "a", 4) == wire.commit(east.c, "excluded", "a", 4) == wire.commit(east.c, "other", "b", 4) == 0
+    start(east, west, "ab", "groups.include=biling", "groups.exclude=excluded")
+    for words in ["--dry-run"], []:
+        got = act(west, "--stop", "--planned", "--topics", "a", *words)
+        check.says("the group is named", got, 0, "at the source: billing. Include")
+
+
+def test_switch_with_a_new_partition(east, west, check):
+    create(east, "a")
+    start(east, west, "a")
+    act(west, "--pause", "--topics", "a")
+    succeeds(east.run("topics", "--alter", "--topic", "a", "--partitions", "2"))
+    act(west, "--resume", "--topics", "a")
+    switch(east, west, "a")
+    check.says("the switch waits for it", west.run("topics", "--describe", "--topic", "a"), 0, "PartitionCount: 2")
+
+
+def test_standby_with_a_longer_retention(east, west, check):
+    exclusion = "topic.properties.exclude=retention.*"
+    create(east, "a")
+    start(east, west, "a", "sync.log.start.enabled=false", exclusion)
+    act(east, "--alter", "--add-config", exclusion)
+    configure(west, "a", "retention.ms=-1")
+    east.c.delete_records("a", {0: 3})
+    switch(east, west, "a")
+    produce(west, "a")
+    switch(west, east, "a", "--accept-loss")
+    produce(east, "a")
+    becomes(check, "each site keeps its own", lambda: [(s.c.end("a", at=EARLIEST), s.c.end("a"), wire.overrides(s.c, "a").get("retention.ms")) for s in (east, west)],
+            [(3, 7, None), (0, 7, "-1")])
