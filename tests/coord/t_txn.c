@@ -282,6 +282,23 @@ START_TEST(a_raising_commit_needs_no_earlier_record)
 }
 END_TEST
 
+START_TEST(a_raising_abort_needs_no_earlier_record)
+{
+	begin_after_an_aborted_epoch();
+	append_state(coord_txn_tombstone(rk_lit("x"), &arena));
+	init();
+	restart();
+	ck_assert_int_eq(verdict(1), COORD_TXN_ABORTED);
+	write_markers();
+	ck_assert_int_eq(add(10, 2, TV0, 1), 0);
+	append_state(coord_txn_tombstone(rk_lit("x"), &arena));
+	ck_assert_int_eq(end(10, 2, false, TV2), 0);
+	restart();
+	ck_assert_int_eq(verdict(2), COORD_TXN_PENDING);
+	ck_assert(!marked->commit && marked->producer_epoch == 3 && marked->transaction_version == 2);
+}
+END_TEST
+
 START_TEST(a_raising_commit_of_Kafka_is_recognized)
 {
 	struct coord_txn_values v;
@@ -426,7 +443,7 @@ main(void)
 {
 	const TTest *const claim[] = { a_reloaded_commit_excludes_the_preceding_epoch,
 		a_raising_commit_needs_no_earlier_record, a_raising_commit_of_Kafka_is_recognized,
-		only_a_fencing_abort_decides_the_preceding_epoch,
+		only_a_fencing_abort_decides_the_preceding_epoch, a_raising_abort_needs_no_earlier_record,
 		a_new_transactional_id_gets_a_producer_id,
 		without_producer_ids_the_client_comes_again, nothing_is_answered_before_it_is_stable,
 		a_transaction_is_committed_with_markers_of_a_raised_epoch,

@@ -3,7 +3,7 @@ import pytest
 
 from raw import batch
 from test_tiering_history import leads
-from test_tiering_repair import ONE_COPY, configure, create, offloaded, remove_folders, serving
+from test_tiering_repair import ONE_COPY, configure, create, described, offloaded, remove_folders, serving
 from tiering_lib import TRANSACTIONAL, eventually, says, start_site
 from waiting import until
 
@@ -25,8 +25,8 @@ class Transaction:
         self.c.ask("add_partitions_to_txn", 1, v3_and_below_transactional_id=self.name, v3_and_below_producer_id=self.pid,
                    v3_and_below_producer_epoch=self.epoch, v3_and_below_topics=[{"name": topic, "partitions": [0]}])
 
-    def produce(self, leader, value):
-        return leader.produce("t", batch([value.encode()], self.pid, self.epoch, 0, TRANSACTIONAL), transaction=self.name)[0]
+    def produce(self, leader, value, sequence=0):
+        return leader.produce("t", batch([value.encode()], self.pid, self.epoch, sequence, TRANSACTIONAL), transaction=self.name)[0]
 
     def write(self, leader, value):
         assert until(lambda: self.produce(leader, value) == 0, 30)
@@ -214,3 +214,52 @@ def test_lost_log(connect, check, elr):
     got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
                    "--max-messages", "1", "--timeout-ms", "20000")
     check.equal("each has its coordinator's outcome", got.stdout.split(), [committed.name])
+
+
+def test_lost_log_shared_epoch(connect, check):
+    """Before version 2, the next transaction has the epoch of the one whose marker is lost."""
+    site = start_site(lines=ONE_COPY)
+    assert site.create("__transaction_state", assigned=[(1,)]) == 0
+    create(site, "t")
+    c = connect(site[1], timeout=60)
+    aborted, committed, commits_next, aborts_next = everyone = [Transaction(c, c, letter * 100) for letter in "abcd"]
+    site.fill("t", 4, 11)
+    for t, outcomes in (aborted, [False]), (committed, [True]), (commits_next, [False, True]), (aborts_next, [True, False]):
+        for outcome in outcomes:
+            t.end(outcome, 1)
+            t.add("t")
+    assert offloaded(site, "t", 10)
+    remove_folders(site, "t-0")
+    assert site.start() and serving(site, "t")
+    c = connect(site[1], timeout=60)
+    for t in everyone:
+        t.c = c
+    eventually(check, "the next transaction does not delay a known outcome", lambda: open_offsets(c), [2, 3])
+    check.equal("a batch waits for a forgotten one", commits_next.produce(c, "next", 1), NOT_ENOUGH_REPLICAS)
+    commits_next.end(True, 1, waits=False)
+    aborts_next.end(False, 1, waits=False)
+    check("and so do markers", not until(lambda: open_offsets(c) != [2, 3], 1))
+    check("the leader warns", until(lambda: "any uploads to remote storage" in site[1].words(), 10))
+    got = site.run("transactions", "find-hanging", "--topic", "t", "--max-transaction-timeout", "0")
+    check.equal("both are listed", sorted(line.split()[5] for line in got.stdout.splitlines()[1:]), ["2", "3"])
+    for t, start in (commits_next, "2"), (aborts_next, "3"):
+        says(check, "the operator ends it", site.run("transactions", "abort", "--topic=t", "--partition", "0", "--start-offset", start), 0)
+        t.await_markers()
+    aborted.end(True, 1)
+    got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
+                   "--max-messages", "2", "--timeout-ms", "20000")
+    check.equal("no aborted record is visible", [t.name in got.stdout for t in everyone], [False, True, False, False])
+    site.fill("t", c.end("t"), 35)
+    check("uploads continue", until(lambda: described(site, "t", "local_start") > 10, 20))
+
+
+def test_deleted_while_ongoing(connect, check):
+    """A transaction that begins below the log start need not have ended."""
+    site = start_site(lines=ONE_COPY)
+    assert site.create("__transaction_state", assigned=[(1,)]) == 0
+    create(site, "t")
+    c = connect(site[1], timeout=60)
+    t = Transaction(c, c, "t")
+    assert until(lambda: c.delete_records("t", {0: 1})[0] == (0, 1), 20)
+    check.equal("it continues", t.produce(c, "next", 1), 0)
+    t.end(True, 1)

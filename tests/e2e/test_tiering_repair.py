@@ -484,3 +484,12 @@ def test_acls_old(check):
     eventually(check, "the denial is logged", lambda: "ListOffsets with TOPIC_AUTHORIZATION_FAILED; grant" in site[2].words(all=True), True)
     site.grant(["Describe"], "--topic", "t")
     check.equal("a new replica joins", site.in_sync(["t"], 2, 20), True)
+
+
+def test_below_log_start(check):
+    """A restore names the stored records that the current log's start excludes."""
+    site = diverged(2)[0]
+    check("nothing is excluded at first", "below the log start" not in tool(site, *RESTORE, "--dry-run").stdout)
+    assert until(lambda: site.leader("t").delete_records("t", {0: 15})[0] == (0, 15), 20)
+    assert until(lambda: not list(store.glob(f"p/t-*/0/{0:020}-*")), 20)
+    says(check, "the loss must be accepted", tool(site, *RESTORE[:-1]), 1, "LOSS: the offsets 10 to 14 of the history are still stored", "--accept-loss")

@@ -281,10 +281,10 @@ print_passed_over(struct partition_restore *r)
 
 /* Retention does not apply to an abandoned history, so the restore can make much of it expire at once. */
 static void
-print_expired(struct partition_restore *r)
+print_expired(struct partition_restore *r, int64_t now_ms)
 {
 	const leader_status *b = &r->before;
-	int64_t now_ms = rk_wall(host_env(r->inventory.session->world)), next = r->start, bytes = 0;
+	int64_t next = r->start, bytes = 0;
 
 	for (const struct candidate *c = r->candidate; (c = next_usable(r, c, next)) != NULL; c++) {
 		bytes += c->segment->bytes;
@@ -299,6 +299,33 @@ print_expired(struct partition_restore *r)
 		next = usable_end(r, c);
 	}
 	loss(r, r->start, next, "of the restored log would expire at once. Raise retention.ms and retention.bytes first");
+}
+
+/* A restore never lowers the log start. */
+static void
+print_below_start(struct partition_restore *r, int64_t now_ms)
+{
+	struct cmd_inventory *v = &r->inventory;
+	const leader_status *b = &r->before;
+	const struct st_history *h = st_catalog_history(&v->session->catalog, r->id.topic_id, r->id.index);
+	const struct cmd_stored_partition *stored = cmd_inventory_find(v, r->id.topic_id, r->id.index);
+	const struct cmd_stored_segment *listed = stored == NULL ? NULL : stored->segments;
+	int64_t from = INT64_MAX, to = 0;
+
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int64_t first = rk_max(s->start, r->newest->segment->log_start);
+		if (s->state != ST_COPY_FINISHED || st_epochs_last(&s->epochs) > b->abandoned_epoch
+		    || st_restore_point_removes(&r->point, s) || listed_bytes(&listed, s) == NULL
+		    || (to == 0 && b->retention_ms >= 0 && s->max_ms < now_ms - b->retention_ms))
+			continue;
+		int64_t end = rk_min(usable_end(r, &(struct candidate){.segment = s}), b->log_start_offset);
+		if (first < end) {
+			from = rk_min(from, first);
+			to = rk_max(to, end);
+		}
+	}
+	loss(r, from, to, "of the history are still stored, but lie below the log start and are not restored");
 }
 
 static bool
@@ -328,13 +355,13 @@ print_plan(struct partition_restore *r)
 	loss(r, shared, b->log_end_offset, "of the current log are removed. Their local part is saved in .cut files");
 	if (b->undecided)
 		loss(r, r->start, r->end, "replace the log that has won an unclean election, with all its later records");
-	print_expired(r);
+	int64_t now_ms = rk_wall(host_env(r->inventory.session->world));
+	print_below_start(r, now_ms);
+	print_expired(r, now_ms);
 	if (!print_passed_over(r))
 		return false;
-	if (b->log_start_offset > 0)
-		printf("  No history is restored below the log start offset %" PRId64 ". Any segments there are deleted.\n",
-		    b->log_start_offset);
-	puts("  Transactions that are open at that end get their coordinator's outcome. Group offsets stay as they are.");
+	puts("  Transactions that are open at that end get their coordinator's outcome. If it is forgotten, they stay open\n"
+	    "  and stop read_committed consumers and uploads until you abort them. Group offsets stay as they are.");
 	return true;
 }
 

@@ -12,13 +12,15 @@ is_being_fenced(const struct coord_txn_values *v, const struct kp_check_transact
 	    && coord_txn_has(v->parts, q->topic, q->partition);
 }
 
-/* An earlier epoch is never pending, because the current transaction may be waiting for that verdict. */
+/* An ended transaction or an earlier epoch is never pending, because the current one may await that verdict. */
 static enum coord_txn_verdict
 judge(const struct coord_txn *t, const struct kp_check_transactions_req_transactions *q)
 {
 	if (t == NULL)
 		return COORD_TXN_UNKNOWN;
 	const struct coord_txn_values *v = &t->now;
+	if (q->ended)
+		return coord_txn_outcome(v, q->producer_id, q->producer_epoch);
 	bool raised = v->version >= COORD_TXN_V2
 	    && (v->state == COORD_TXN_PREPARE_COMMIT || v->state == COORD_TXN_PREPARE_ABORT);
 	if (q->producer_id == v->producer_id && q->producer_epoch >= v->epoch - raised

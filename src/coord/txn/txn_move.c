@@ -49,9 +49,10 @@ write_record(struct coord_txn *t, const struct coord_txn_values *v, struct coord
 
 	rk_assert(!home->own);
 	rk_arena_init(&a, RECORD_MAX);
-	/* Version 0 cannot say that EndTxn has raised the epoch, and so which epoch is committed. */
-	bool raised = v->state == COORD_TXN_PREPARE_COMMIT && v->version >= COORD_TXN_V2;
-	struct kp_pair r = coord_txn_record(t->id, v, raised ? v->version : core_transaction_version(home->core), &a);
+	/* Version 0 cannot say that a decision has raised the epoch, and so which epoch it decides. */
+	bool raised = (v->state == COORD_TXN_PREPARE_COMMIT || v->state == COORD_TXN_PREPARE_ABORT)
+	    && v->outcomes.current == COORD_TXN_SAW_ALL;
+	struct kp_pair r = coord_txn_record(t->id, v, raised ? COORD_TXN_V2 : core_transaction_version(home->core), &a);
 	if (r.key.len >= 0 && r.value.len >= 0) {
 		home->own = true;
 		err = coord_shard_write(home->shard, &r, 1, -1, -1, w);

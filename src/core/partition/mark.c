@@ -157,7 +157,13 @@ append_marker(struct core_partition *p, const marker_in *in, struct core_append 
 
 /* --- lost markers */
 
-/* Segments are copied only below the last stable offset. So a transaction that is open in a remote one had ended. */
+/* Segments are copied only below the last stable offset. DeleteRecords, however, can pass an ongoing transaction. */
+bool
+core_transaction_has_ended(const struct core_partition *p, int64_t first)
+{
+	return first >= 0 && p->topic->rules.maybe_tiered && rk_max(first, st_log_start(p->log)) < st_log_local_start(p->log);
+}
+
 static bool
 has_remote_transaction(const struct core_partition *p)
 {
@@ -221,16 +227,31 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 	return err;
 }
 
-/* An open transaction of an earlier epoch has lost its marker. It must end first, or one marker would decide both. */
+/* An open transaction that has ended, or is of an earlier epoch, has lost its marker. That must come first, or one
+ * marker would decide two transactions. */
 static bool
 awaits_lost_marker(struct core_partition *p, int64_t producer_id, int32_t producer_epoch)
 {
 	const struct st_producer *s = in_transaction(p, producer_id);
 
-	if (s == NULL || s->epoch >= producer_epoch || !replace_markers_soon(p))
+	if (s != NULL && core_transaction_has_ended(p, s->txn_first))
+		(void)replace_markers_soon(p);
+	else if (s == NULL || s->epoch >= producer_epoch || !replace_markers_soon(p))
 		return false;
 	RK_RARE("txn: a transaction waits for the lost marker of an earlier one");
 	return true;
+}
+
+/* An operator's abort and a commit of version 2 cannot be meant for a later transaction of the same epoch. */
+static bool
+marker_must_wait(struct core_partition *p, const marker_in *in, const struct core_marks *m)
+{
+	const struct st_producer *s = in_transaction(p, in->producer_id);
+	bool raised = in->transaction_version >= VERSION_2;
+	bool exact = in->transaction_result ? raised : !raised && !m->hurried;
+	int32_t epoch = in->producer_epoch - raised;
+
+	return s != NULL && !(exact && epoch <= s->epoch) && awaits_lost_marker(p, in->producer_id, epoch);
 }
 
 /* --- markers that are not committed yet */
@@ -386,7 +407,7 @@ append(struct core_partition *p, const marker_in *in, const struct core_marks *m
 	/* The open transaction may be the producer's next one. If not, the coordinator sends the marker again, in order. */
 	if (m->repeats && in->transaction_version < VERSION_2 && ongoing)
 		return RK_NOT_LEADER_OR_FOLLOWER;
-	if (awaits_lost_marker(p, in->producer_id, in->producer_epoch - (in->transaction_version >= VERSION_2)))
+	if (marker_must_wait(p, in, m))
 		return RK_NOT_LEADER_OR_FOLLOWER;
 	if ((err = append_marker(p, in, &a)) != RK_OK)
 		return err;

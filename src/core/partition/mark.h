@@ -43,6 +43,8 @@ void core_marked_free(struct core_partition *); /* this node leads it no more */
 /* A marker without its offset and leader epoch; null if the arena is over. */
 struct rk_str core_marker_batch(int64_t producer_id, int16_t producer_epoch, int32_t coordinator_epoch, bool commit,
     int64_t wall_ms, struct rk_arena *);
+/* Whether remote storage proves that the transaction which is open from this offset has had a marker. */
+bool core_transaction_has_ended(const struct core_partition *, int64_t first);
 /* These two open no file, so they see a transaction in the remote range only if the producers are loaded. */
 bool core_may_lack_markers(const struct core_partition *);
 void core_end_remote_transactions(struct core_partition *); /* has the coordinators asked about them */

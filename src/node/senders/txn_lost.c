@@ -96,9 +96,9 @@ report_forgotten(struct node_lost_markers *all, const struct core_partition *p, 
 		return;
 	all->forgotten_ms = now_ms + REPORT_MS;
 	rk_say(RK_WARN, "%s-%d: the transaction of producer %" PRId64 " has lost its marker, and no coordinator knows whether "
-	    "it was committed. It blocks read_committed consumers and that producer. To give up its records, run rookery "
-	    "transactions abort --topic=%s --partition %d --start-offset %" PRId64 ". rookery doctor lists any others.", topic,
-	    p->index, producer_id, topic, p->index, first);
+	    "it was committed. It blocks read_committed consumers, that producer and any uploads to remote storage. To give "
+	    "up its records, run rookery transactions abort --topic=%s --partition %d --start-offset %" PRId64 ". rookery "
+	    "doctor lists any others.", topic, p->index, producer_id, topic, p->index, first);
 }
 
 /* The verdict holds only for the records that were in the log before the request. A mirror's producer may be another
@@ -211,6 +211,9 @@ on_failure(struct node_item *item, enum rk_err err)
 		all->without_api++;
 	else
 		note_failure(all, rk_of(item, struct query, item)->state_partition, err);
+	for (int32_t i = 0; err == RK_UNSUPPORTED_VERSION && i < all->count; i++)
+		if (all->asked[i].ended && ++all->suspect[i].unknown_to == all->coordinators)
+			end_transaction(all, i, COORD_TXN_UNKNOWN); /* only reports it */
 	end_query(item);
 }
 
@@ -319,7 +322,7 @@ add_suspect(struct watch *w, int64_t producer_id, const struct st_producer *s)
 	all->suspect[all->count] = suspect_of(w->at, s);
 	all->asked[all->count++] = (struct kp_check_transactions_req_transactions){ .producer_id = producer_id,
 		.producer_epoch = s == NULL ? INT16_MAX : s->epoch, .topic = rk_arena_str(&all->arena, w->at->topic->name),
-		.partition = w->at->index };
+		.partition = w->at->index, .ended = s != NULL && core_transaction_has_ended(w->at, s->txn_first) };
 }
 
 /* False: the round is full, and the partition has more. */
