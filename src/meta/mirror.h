@@ -44,7 +44,7 @@ struct meta_mirror_topic {
 	int32_t undo_epoch;        /* the boundary of an undone stop: records from that epoch on are dropped; 0: none */
 	bool aligned; /* every partition has been compared with the source once, so even an empty log has its place */
 	bool lagged;  /* a partition may have missed tombstones, and the operator has not accepted that yet */
-	bool unconfirmed; /* since a failover, the copied retention and compaction wait for the source or the operator */
+	bool unconfirmed; /* stopped while paused: the copied retention and compaction wait for a confirmation */
 };
 
 /* The first epoch of a stopped topic's own records. A replica may still have some from a stop that was undone. */

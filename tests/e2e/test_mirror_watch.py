@@ -222,7 +222,6 @@ def test_failed_and_stopped(source, connect, check):
     finds(check, "a re-created source topic", "mirror east has failed .*topic_recreated")
     check("it does not suggest --recover, which cannot succeed", "--recover" not in doctor()[1])
     follow("or", "--stop")
-    source.mirror("east", "--confirm-configs", "--topics", "logs")
     silent(check, "after the stop that it suggests")
 
 

@@ -107,7 +107,7 @@ decide(struct action *a, struct change *c)
 		return true;
 	}
 	c->to.state = META_MIRROR_STOPPED;
-	c->to.unconfirmed = a->copies_configs && a->q->topic_ids.len < 0; /* a cut-over has IDs, and has just synced them */
+	c->to.unconfirmed = a->copies_configs && c->previous == META_MIRROR_PAUSED;
 	c->to.boundary_epoch = highest + META_MIRROR_BOUNDARY_MARGIN;
 	c->to.fail_back_epoch = c->to.accept_loss_epoch = c->to.recover_epoch = 0;
 	c->epoch = c->to.boundary_epoch + ST_EPOCH_JUMP;

@@ -205,8 +205,8 @@ fate_after_switch(struct sync_round *r, struct sync_group *g, const struct sync_
 	g->undecided = true;
 	r->mirror->searched_generation = 0; /* so that it stays in the report */
 	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
-	    "cluster, and that the source lacks. They are kept. If they were deleted there, delete or reset them. Otherwise "
-	    "add the group to groups.exclude.", t->name.at);
+	    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
+	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
 	if (!g->share && row->origin != KP_ORIGIN_OWN) /* an earlier release would make a copy of it */
 		return KEEP;
 	return stale || (row->commit.epoch >= 0 && row->commit.epoch < t->state.fail_back_epoch) ? LOWER : KEEP;
@@ -240,7 +240,7 @@ mirror_sync_shows_move(const struct sync_round *r, struct rk_str topic, int8_t o
 {
 	const struct core_topic *local = origin == KP_ORIGIN_OWN ? core_topic_named(r->node->core, topic) : NULL;
 
-	return local != NULL && local->mirror != NULL && meta_mirror_read_only(local->mirror->state);
+	return local != NULL && local->mirror != NULL;
 }
 
 /* Adds the local offsets that are to be deleted or lowered, with a source offset of -1. */
