@@ -69,12 +69,11 @@ choose_bitnami_file(struct cmd_server *s)
 	if (path == NULL)
 		return true;
 	bool readable = cmd_props_load(&file, path, why, sizeof why);
-	bool unconfigured = variable("KAFKA_PROCESS_ROLES") == NULL && !has_given_dir(s)
-	    && cmd_volume_is_empty(cmd_volume_usual_dir());
+	bool unconfigured = variable("KAFKA_PROCESS_ROLES") == NULL && cmd_volume_is_empty(cmd_volume_usual_dir());
 	bool fits = !readable || (cmd_props_get(&file, "process.roles") != NULL && keeps_data_on_bitnami_volume(&file));
 	bool essential = unconfigured && sets_security_or_quorum(&file);
 	cmd_props_free(&file);
-	if (!cmd_vars_need_bitnami(&s->vars) && !(unconfigured && fits)) {
+	if (!cmd_vars_need_bitnami(&s->vars) && !(unconfigured && fits && !has_given_dir(s))) {
 		rk_say(essential ? RK_ERROR : RK_WARN, "%s %s. It applies only to a KRaft node whose data is in /bitnami. To use "
 		    "the file, mount it on " MOUNTED, path, essential ? "has security or quorum settings" : "is ignored");
 		return !essential;

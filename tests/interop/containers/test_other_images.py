@@ -144,6 +144,7 @@ def test_bitnami_file_replaces_variables(start, check):
         check.equal(f"start {i} runs the script only if it is the first", "the script ran" in node.output(), i == 0)
         node.stop(60)
     check("a leftover is named", "KAFKA_CLIENT_PASSWORDS is ignored" in node.output())
+    check("a variable does not switch the file off", start({"KAFKA_LOG_DIRS": "/bitnami/kafka/data"}, volumes).refused("has security"))
 
 
 @pytest.mark.parametrize("log_dirs", [DATA, "/bitnami/kafka/data"])
