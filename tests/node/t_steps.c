@@ -338,7 +338,7 @@ START_TEST(epochs_are_looked_up_in_steps)
 		q.topics.at[i].topic = rk_lit("t");
 		ARRAY(q.topics.at[i].partitions, i % 4);
 		for (int32_t k = 0; k < i % 4; k++)
-			q.topics.at[i].partitions.at[k] = (typeof(*q.topics.at[i].partitions.at)){ k, -1, 0 };
+			q.topics.at[i].partitions.at[k] = (typeof(*q.topics.at[i].partitions.at)){ k, -1, .leader_epoch = 0 };
 	}
 	begin(KP_OFFSET_FOR_LEADER_EPOCH, 3, &q);
 	const struct kp_offset_for_leader_epoch_res *r = end(KP_OFFSET_FOR_LEADER_EPOCH, 3);

@@ -8,7 +8,7 @@ static struct tier_facts
 without_files(int32_t leader_epoch)
 {
 	return (struct tier_facts){ .knowledge = TIER_SEARCHED, .leader_epoch = leader_epoch, .leads = true, .alone = true,
-		.start = 15, .local_start = 15, .log = { -1, 15 }, .stored = { 0, 40 }, .stored_start = 15, .catalog_end = 40 };
+		.start = 15, .log = { -1, 15 }, .stored = { 0, 40 }, .stored_start = 15, .catalog_end = 40 };
 }
 
 START_TEST(a_former_mirror_continues_only_from_the_history_of_its_stop)
