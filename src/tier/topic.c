@@ -3,7 +3,7 @@
 #include "protocol/gen/keys.h"
 #include "src/tier/inside.h"
 
-enum { CONFIGS_MAX = 8, NUMBER_TEXT = 24, TIMEOUT_MS = 10000, PATIENCE_MS = 20000 };
+enum { CONFIGS_MAX = 8, NUMBER_TEXT = 24, TIMEOUT_MS = 10000, PATIENCE_MS = 20000, WEEK_MS = 604800000 };
 
 struct tier_creation {
 	struct tier *tier;
@@ -63,6 +63,11 @@ new_creation(struct tier *t)
 		set(c, "retention.bytes", "-1");
 	if (t->conf->unclean_leader_election_enable)
 		set(c, "unclean.leader.election.enable", "false");
+	/* A default that hastens uploads would give this topic a segment of its own for each of them. */
+	struct conf_topic defaults;
+	conf_topic_defaults(t->conf, &defaults);
+	if (defaults.segment_ms < WEEK_MS)
+		set(c, "segment.ms", "604800000");
 	return c;
 }
 

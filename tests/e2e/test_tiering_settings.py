@@ -57,6 +57,15 @@ def test_one_override(check):
     eventually(check, "a default for all applies", lambda: [offset(site, topic, EARLIEST) for topic in ("t", "paused")], [30, 30])
 
 
+def test_short_roll_default(check):
+    site = start_site(1, lines=[*PROMPT, "log.roll.ms=1"])
+    assert site.create("t", -1, -1, [[1]], **TIERED) == 0 and site.in_sync(["t"], 1)
+    site.fill("t", 0, 45)
+    assert until(lambda: offset(site, "t", LOCAL) >= 40)
+    check.equal("the metadata has one segment in each partition",
+                {int(path.stem) for path in Path(site[1].data).glob(f"{METADATA}-*/*.log")}, {0})
+
+
 def test_one_policy(check):
     site = start_site(2, lines=PROMPT)
     assert site.create("t", -1, -1, [[1, 2]], **TIERED) == 0 and site.in_sync(["t"], 2)
