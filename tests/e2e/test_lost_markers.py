@@ -238,6 +238,10 @@ def test_lost_log_shared_epoch(connect, check):
     check.equal("a batch waits for a forgotten one", commits_next.produce(c, "next", 1), NOT_ENOUGH_REPLICAS)
     commits_next.end(True, 1, waits=False)
     aborts_next.end(False, 1, waits=False)
+    kafka = connect(site[1])
+    kafka.client_id = "broker-2-txn-marker-sender"
+    kafka.ask("write_txn_markers", 1, markers=[{"producer_id": aborts_next.pid, "producer_epoch": aborts_next.epoch, "transaction_result": False,
+                                                "coordinator_epoch": 99, "topics": [{"name": "t", "partition_indexes": [0]}]}])
     check("and so do markers", not until(lambda: open_offsets(c) != [2, 3], 1))
     check("the leader warns", until(lambda: "any uploads to remote storage" in site[1].words(), 10))
     got = site.run("transactions", "find-hanging", "--topic", "t", "--max-transaction-timeout", "0")

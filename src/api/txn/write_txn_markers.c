@@ -48,6 +48,7 @@ api_write_txn_markers(struct api_call *c, const struct kp_write_txn_markers_req 
 	w->marks.done = written;
 	w->marks.arena = &c->arena;
 	w->marks.hurried = is_coordinator(c->head.client_id, rk_lit("-txn-markers"));
+	w->marks.from_kafka = is_coordinator(c->head.client_id, rk_lit("-txn-marker-sender"));
 	w->marks.repeats = is_coordinator(c->head.client_id, rk_lit("-slow-txn-markers"));
 	if (!core_marks_write(c->shared->core, &w->marks, q, res))
 		return API_NOW;

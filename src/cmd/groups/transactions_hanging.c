@@ -60,14 +60,15 @@ known(struct cmd_txn_job *j, const struct cmd_producer *p, const struct cmd_txn 
 
 /* Only ended transactions are copied to remote storage, so the coordinator knows a later one. */
 static bool
-is_remote(struct cmd_txn_job *j, const struct cmd_producer *p)
+is_remote(struct cmd_txn_job *j, const struct cmd_producer *p, bool *failed)
 {
-	enum { EARLIEST = -2, EARLIEST_LOCAL = -4 };
+	enum { EARLIEST_LOCAL = -4 };
 	struct cmd_spot local = {.topic = p->topic, .partition = p->partition}, start = local;
 
-	return cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){&local, 1, 1}, EARLIEST_LOCAL) && p->start < local.offset
-	    && cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){&start, 1, 1}, EARLIEST) && start.offset >= 0
-	    && start.offset < local.offset;
+	*failed = !cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){&local, 1, 1}, EARLIEST_LOCAL)
+	    || (p->start < local.offset
+		&& !cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){&start, 1, 1}, CMD_AT_EARLIEST));
+	return !*failed && p->start < local.offset && start.offset >= 0 && start.offset < local.offset;
 }
 
 static int
@@ -110,7 +111,7 @@ cmd_txn_hanging(struct cmd_txn_job *j, struct cmd_producer *p, uint32_t *count, 
 		return false;
 	kept = 0;
 	for (uint32_t i = 0; i < *count && !failed; i++)
-		if (!known(j, &p[i], x, n, &failed) || (!failed && is_remote(j, &p[i])))
+		if (!known(j, &p[i], x, n, &failed) || (!failed && is_remote(j, &p[i], &failed)))
 			p[kept++] = p[i];
 	*count = kept;
 	return !failed;

@@ -248,7 +248,7 @@ marker_must_wait(struct core_partition *p, const marker_in *in, const struct cor
 {
 	const struct st_producer *s = in_transaction(p, in->producer_id);
 	bool raised = in->transaction_version >= VERSION_2;
-	bool exact = in->transaction_result ? raised : !raised && !m->hurried;
+	bool exact = in->transaction_result ? raised : !raised && !m->hurried && !m->from_kafka;
 	int32_t epoch = in->producer_epoch - raised;
 
 	return s != NULL && !(exact && epoch <= s->epoch) && awaits_lost_marker(p, in->producer_id, epoch);

@@ -25,6 +25,7 @@ struct core_marks {
 	void (*done)(struct core_marks *); /* once, from the loop */
 	struct rk_arena *arena;
 	bool hurried; /* out of patience after CORE_MARKS_HURRY_MS: who asks will ask again for what waits */
+	bool from_kafka; /* the sender is a coordinator of Apache Kafka */
 	bool repeats; /* its markers were sent before, so they must not end an open transaction */
 	/* mark.c's */
 	struct core_marks_wait *wait;
