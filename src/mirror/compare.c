@@ -345,7 +345,9 @@ cross_gap(struct mirror_partition *p)
 		    "aside and continue after the gap.", end, p->source_start - 1);
 		return false;
 	}
-	enum rk_err err = core_mirror_restart(p->at, p->source_start);
+	/* The source may never have had the records here, so they go by a truncation, which no election undoes. */
+	bool drops = !first && core_start(p->at) < end;
+	enum rk_err err = drops ? RK_OK : core_mirror_restart(p->at, p->source_start);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 	} else if (first) {
@@ -359,7 +361,9 @@ cross_gap(struct mirror_partition *p)
 		    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
 		    p->source_start - 1, p->at->topic->name.at, p->at->index);
 	}
-	return err == RK_OK;
+	if (drops)
+		drop_records(p, KP_TRUNCATION_ALL, p->source_start);
+	return err == RK_OK && !drops;
 }
 
 static bool
