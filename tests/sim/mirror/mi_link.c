@@ -45,7 +45,8 @@ __wrap_mirror_on_response(struct mirror_fetcher *f, const struct mirror_response
 
 	if (r->body != NULL && f->step == PHASE_COMPARE && mi.faults && mi.plan.link_faults && sim_chance(&own, 50000))
 		changed.body = &empty;
-	if (r->body != NULL && f->step == PHASE_FETCH && strikes(mi.plan.link_faults, 2)) {
+	if (r->body != NULL && f->step == PHASE_FETCH && strikes(mi.plan.link_faults, 2) && !f->requests_configs
+	    && !f->requests_markers) {
 		if (f->session_epoch > 0 && mi_percent(50))
 			changed.body = &evicted;
 		else
