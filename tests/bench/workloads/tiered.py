@@ -185,6 +185,7 @@ def tiered_reader(t, mb_per_s):
     backlog.copy()
     backlog.evict()
     alone = p99_during(t, lambda: time.sleep(backlog.bytes / mb_per_s / 1e6), others)
+    backlog.settle(backlog.bytes)  # the host has taken back the free memory meanwhile
     before = uptime()
     read = p99_during(t, lambda: backlog.read(rate=mb_per_s * 1000000), others)
     elapsed, idle = (b - a for a, b in zip(before, uptime()))
