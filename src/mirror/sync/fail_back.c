@@ -1,29 +1,39 @@
 /* fail_back.c - works out what a fail-back would drop or change, and decides whether it may happen.
  *
  * The source and the local leader are asked in turn where an epoch ends, starting below the boundary. Each returns its
- * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence. */
+ * highest epoch that is not above the requested one. When both name the same epoch, the lower end is the divergence.
+ *
+ * An election at the source can drop its uncommitted records, so the divergence must not be above its high watermark.
+ * That is read first, because a later one may count other records. */
 #include "base/logging/rare.h"
 #include "protocol/gen/list_offsets.h"
 #include "src/mirror/sync/round.h"
 
 enum { PASSES_MAX = 200, TOPIC_RESOURCE = 2, PER_REQUEST = 2000, EARLIEST = -2, AS_DEBUGGER = -2 };
+enum { LOCAL_END, SOURCE_END, FIRST_EPOCH_END }; /* the result that each pass takes */
 
-/* Takes the result of the previous query. In the first pass, that is the local log end offset. */
+/* Takes the result of the previous query. */
 static enum rk_err
 narrow(const struct sync_topic *t, struct sync_partition *p, uint32_t pass)
 {
 	if (p->err != RK_OK)
 		return p->err;
-	if (pass == 0) {
+	if (pass == LOCAL_END) {
 		p->end = p->shared_end = p->offset;
-		p->epoch = t->origin.boundary_epoch - 1;
-	} else if (p->epoch < 0 || p->epoch > p->shared_epoch || pass > PASSES_MAX) {
-		return RK_UNKNOWN_LEADER_EPOCH;
+		p->asked = p->end > 0 && !t->previewed;
+		return RK_OK;
 	}
+	if (pass == SOURCE_END) {
+		p->source_committed = p->offset;
+		p->epoch = p->shared_epoch = t->origin.boundary_epoch - 1;
+		return RK_OK;
+	}
+	if (p->epoch < 0 || p->epoch > p->shared_epoch || pass > PASSES_MAX)
+		return RK_UNKNOWN_LEADER_EPOCH;
 	p->shared_end = rk_min(p->shared_end, p->offset);
-	p->asked = p->shared_end > 0 && !t->previewed && (pass < 2 || p->epoch != p->shared_epoch);
+	p->asked = p->shared_end > 0 && (pass == FIRST_EPOCH_END || p->epoch != p->shared_epoch);
 	p->shared_epoch = p->epoch;
-	return RK_OK;
+	return p->asked || p->shared_end <= p->source_committed ? RK_OK : RK_NOT_ENOUGH_REPLICAS;
 }
 
 /* True if the topic needs another query. */
@@ -40,12 +50,13 @@ narrow_topic(struct sync_round *r, struct sync_topic *t)
 		struct sync_leadership local = mirror_sync_leadership(r, t->id, i);
 		enum rk_err err = !local.exists ? RK_UNKNOWN_TOPIC_OR_PARTITION : narrow(t, p, r->pass);
 		if (err != RK_OK) {
-			mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, "find where the two logs diverge", err);
+			mirror_sync_error(r, KP_PROBLEM_TOPIC, t->name, err == RK_NOT_ENOUGH_REPLICAS
+			    ? "confirm that the source has committed the records that it copied" : "find where the two logs diverge", err);
 			p->asked = false;
 			t->records = -1;
 		} else if (!p->asked && t->records >= 0) {
 			t->records += p->end - p->shared_end;
-		} else if (r->pass > 0) {
+		} else if (r->pass >= FIRST_EPOCH_END) {
 			p->epoch = (int32_t)rk_min(p->epoch, local.epoch); /* a leader rejects a later epoch */
 		}
 		more |= p->asked;
@@ -58,8 +69,10 @@ mirror_sync_find_divergence(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		r->again |= narrow_topic(r, t);
-	if (r->again)
-		mirror_sync_query(r, r->pass % 2 == 0 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
+	if (r->again && r->pass == LOCAL_END)
+		mirror_sync_query(r, SYNC_SOURCE, SYNC_END);
+	else if (r->again)
+		mirror_sync_query(r, r->pass % 2 == 1 ? SYNC_SOURCE : SYNC_LOCAL, SYNC_EPOCH_END);
 }
 
 static bool

@@ -141,6 +141,7 @@ struct sync_partition {
 	int64_t high_watermark, log_end, lag_ms;
 	int64_t start, source_start; /* the log start offsets */
 	int64_t end, shared_end; /* the source's end for a cut-over; the local end and the divergence for a fail-back */
+	int64_t source_committed; /* its high watermark before the divergence was searched */
 	int32_t shared_epoch;
 };
 
