@@ -30,6 +30,7 @@ struct tier_claimant {
 	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
 	int64_t broker_epoch;     /* this process's first */
 	int64_t changed_offset;   /* the metadata has no change of a topic or config after it; -1: not taken yet */
+	int64_t retention_offset; /* likewise for the retention of tiered topics */
 	bool segments_changed;    /* one was copied since accepted_ms */
 	bool incumbent;           /* this process has been an owner, so it was not started from a copy */
 	bool refused;             /* it has found another owner */
@@ -323,7 +324,25 @@ start_up(struct tier_claimant *c)
 		probe_soon(c);
 }
 
-/* Renewing after a change makes every earlier backup outdated. */
+/* Renewing after a change makes every earlier backup outdated. A rollback that brings an earlier retention back must
+ * not go unnoticed, so such a change does not wait for the task interval. */
+static bool
+renewal_is_due(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+	int64_t claimed = c->seen.firm.metadata_offset, age_ms = rk_now(t->env) - c->accepted_ms;
+
+	if (c->changed_offset < 0)
+		c->changed_offset = tier_metadata_offset(t);
+	if (c->retention_offset < 0)
+		c->retention_offset = tier_metadata_offset(t);
+	if (claimed < c->retention_offset) {
+		probe_soon(c);
+		return age_ms >= rk_min(interval_ms(t), TIER_SOON_MS);
+	}
+	return (c->segments_changed || claimed < c->changed_offset) && age_ms >= interval_ms(t);
+}
+
 static void
 keep_ownership(struct tier_claimant *c)
 {
@@ -345,11 +364,7 @@ keep_ownership(struct tier_claimant *c)
 	c->announced = true;
 	if (!was_writable)
 		tier_schedule_all(t);
-	if (c->changed_offset < 0)
-		c->changed_offset = tier_metadata_offset(t);
-	bool changed = c->segments_changed || c->seen.firm.metadata_offset < c->changed_offset;
-	if (c->seen.tentative.generation > 0 || !st_catalog_has_claim(&t->catalog, c->seen.firm.token)
-	    || (changed && rk_now(t->env) - c->accepted_ms >= interval_ms(t)))
+	if (renewal_is_due(c) || c->seen.tentative.generation > 0 || !st_catalog_has_claim(&t->catalog, c->seen.firm.token))
 		make_claim(c, true);
 	else if (!c->key_checked)
 		check_key(c);
@@ -605,8 +620,11 @@ probe(struct tier_claimant *c)
 	if (c->broker_epoch == INT64_MAX && self != NULL)
 		c->broker_epoch = self->epoch;
 	save_known(c);
-	if (c->op != NULL || c->writing != NULL)
+	if (c->op != NULL || c->writing != NULL) {
+		if (c->retention_offset < 0 || c->seen.firm.metadata_offset < c->retention_offset)
+			probe_soon(c);
 		return;
+	}
 	c->awaits_save = false;
 	c->expected = claims_loaded(t) ? tier_expected_generation(t) : -1;
 	c->op = st_remote_read_ownership(t->remote, t->cluster_id, &c->seen, on_probe, c);
@@ -652,6 +670,21 @@ void
 tier_metadata_changed(struct tier *t)
 {
 	t->claimant->changed_offset = -1;
+}
+
+void
+tier_config_changed(struct tier *t, struct rk_str topic_name, struct rk_str key)
+{
+	const struct core_topic *topic = topic_name.len < 0 ? NULL : core_topic_named(t->core, topic_name);
+
+	if (t->stats.owner != TIER_OWNER_SELF || (topic_name.len >= 0 && (topic == NULL || !topic->conf->remote_storage_enable)))
+		return;
+	if (rk_str_has_prefix(key, rk_lit("log.")))
+		key = (struct rk_str){ key.at + 4, key.len - 4 };
+	if (rk_str_has_prefix(key, rk_lit("retention.")) || rk_str_eq(key, rk_lit("cleanup.policy"))) {
+		t->claimant->retention_offset = -1;
+		tier_arm(t, &t->claimant->timer, 1);
+	}
 }
 
 struct tier_claimant *

@@ -7,7 +7,7 @@ import pytest
 from cluster import sh
 from raw import batch
 from tiered_site import METADATA, TIERED, records
-from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, tool
+from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
 from tiers import EARLIEST
 from waiting import until
 
@@ -76,6 +76,23 @@ def test_producer_ids(check, connect):
     before = until(new_id)
     roll_back(site)
     check("no producer ID is used again", until(new_id) > before)
+
+
+def test_change_of_retention(check):
+    """The store learns of the change long before the next task interval, so a rollback of just that change is noticed."""
+    def claims():
+        return {path.name for path in store.glob("p/rookery/claims/**/*") if path.is_file()}
+    site = start_site(lines=["remote.log.manager.task.interval.ms=600000"])
+    site.add_topic("t")
+    logs(check, "the cluster owns the prefix", site, " is available.")
+    site[1].pause()
+    sh("cp", "-a", "--sparse=always", Path(site[1].data, "__cluster_metadata-0"), "backup1")
+    before = claims()
+    site[1].resume()
+    configure(site, "t", "retention.ms=-1")
+    check("a claim follows the change", until(lambda: claims() - before, 30))
+    roll_back(site, "t")
+    logs(check, "the broker is read-only", site, "the cluster metadata was rolled back")
 
 
 def test_untiered(check):

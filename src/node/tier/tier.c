@@ -2,6 +2,7 @@
 #include "src/node/tier/tier.h"
 #include "base/mem.h"
 #include "src/core/broker.h"
+#include "src/meta/image.h"
 #include "src/node/controller/controller.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
@@ -126,6 +127,10 @@ node_tier_on_record(struct node *n, int16_t type, const void *record)
 		tier_topic_removed(n->shared.tier, ((const struct kp_remove_topic_record *)record)->topic_id);
 	if (type == KP_TOPIC_RECORD || type == KP_REMOVE_TOPIC_RECORD || type == KP_CONFIG_RECORD)
 		tier_metadata_changed(n->shared.tier);
+	if (type == KP_CONFIG_RECORD) {
+		const struct kp_config_record *r = record;
+		tier_config_changed(n->shared.tier, r->resource_type == META_OF_TOPIC ? r->resource_name : RK_STR_NULL, r->name);
+	}
 	if (type == KP_PARTITION_RECORD)
 		tier_leaders_changed(n->shared.tier, &((const struct kp_partition_record *)record)->topic_id);
 	else if (type == KP_PARTITION_CHANGE_RECORD)
