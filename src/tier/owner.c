@@ -677,7 +677,8 @@ tier_config_changed(struct tier *t, struct rk_str topic_name, struct rk_str key)
 {
 	const struct core_topic *topic = topic_name.len < 0 ? NULL : core_topic_named(t->core, topic_name);
 
-	if (t->stats.owner != TIER_OWNER_SELF || (topic_name.len >= 0 && (topic == NULL || !topic->conf->remote_storage_enable)))
+	if (t->stats.owner != TIER_OWNER_SELF
+	    || (topic_name.len >= 0 && (topic == NULL || !topic->conf->remote_storage_enable)))
 		return;
 	if (rk_str_has_prefix(key, rk_lit("log.")))
 		key = (struct rk_str){ key.at + 4, key.len - 4 };
