@@ -121,14 +121,15 @@ node_address_note_result(struct node *n, int32_t id, const char *address, const 
 	}
 }
 
-/* mark and count are the times of the peer's first and last message. */
+/* mark and count are the times of the peer's first message after the first and after the latest failure. Later messages
+ * do not count: a peer that restarts, gets no request for a while and crashes may have been reachable all that time. */
 void
 node_address_note_running(struct node *n, int32_t id)
 {
 	char text[NAME_BYTES];
 	struct core_problem *x = core_problem_find(n->core, CORE_CONTROLLER_ADDRESS, name_of(id, text), -1, RK_STR_NULL);
 
-	if (x == NULL)
+	if (x == NULL || x->count >= x->seen_ms)
 		return;
 	x->count = rk_now(n->env);
 	if (x->mark == 0)
