@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 import raw
-from cluster import ROOKERY, sh
+from cluster import ROOKERY
 from schema import errors
 from waiting import until
 
@@ -89,23 +89,11 @@ def create_topics(cli):
     cli.do("console-producer --topic one --batch-size 16Ki", text=b"a\nb\nc\n")
 
 
-@pytest.fixture(params=["plaintext", pytest.param("ipv6_tls", marks=pytest.mark.long)])
-def tls(request, scratch, port):
-    """With ipv6_tls, the commands reach the node at [::1] over TLS, through a profile."""
-    if request.param == "plaintext":
-        return False
-    request.getfixturevalue("ipv6")
-    sh("sh", "-ec", "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
-       "-addext subjectAltName=IP:::1 -keyout key -out cert; cat key cert > node.pem")
-    write("profile", f"bootstrap.servers=[::1]:{port}\nsecurity.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=cert\n")
-    return True
-
-
 @pytest.fixture
-def node(start_node, port, tls):
-    clients = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{port + 2}" + tls * f",SSL://[::1]:{port}"
+def node(start_node, port, tls_profile):
+    clients = f"PLAINTEXT://127.0.0.1:{port},SASL_PLAINTEXT://127.0.0.1:{port + 2}" + tls_profile * f",SSL://[::1]:{port}"
     return start_node(
-        *tls * ["ssl.keystore.type=PEM", "ssl.keystore.location=node.pem"],
+        *tls_profile * ["ssl.keystore.type=PEM", "ssl.keystore.location=node.pem"],
         f"listeners={clients},CONTROLLER://127.0.0.1:{port + 1}", f"advertised.listeners={clients}",
         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
         "sasl.enabled.mechanisms=PLAIN", f'listener.name.sasl_plaintext.plain.sasl.jaas.config={PLAIN} user_alice="alice-secret";',
@@ -117,9 +105,9 @@ def node(start_node, port, tls):
 
 
 @pytest.fixture
-def cli(node, check, tls):
+def cli(node, check, tls_profile):
     cli = Commands(check, node.port)
-    if tls:
+    if tls_profile:
         cli.options, cli.broker["host"] = ("--profile", "./profile"), "::1"
     return cli
 

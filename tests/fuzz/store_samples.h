@@ -1,6 +1,6 @@
 /* store_samples.h - stores in base64, used nowhere else. Their keys derive in one iteration, so they are cheap to fuzz.
  * The store's password is storepw, and the key's is k\u00e9ypwd.
- * tests/interop/security/store_files.py writes such stores. */
+ * tests/e2e/store_files.py writes such stores. */
 #ifndef FUZZ_STORE_SAMPLES_H
 #define FUZZ_STORE_SAMPLES_H
 

@@ -1,7 +1,7 @@
 /* t_map.c - LMDB's maps grow with the image and the metadata log, and a lack of address space is not called damage.
  *
  * The limit on address space is imitated by this program's own mmap, because sanitizers and qemu-user do not work
- * with RLIMIT_AS. tests/e2e/address-space uses the real limit. */
+ * with RLIMIT_AS. tests/e2e/test_address_space.py uses the real limit. */
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>

@@ -1,4 +1,4 @@
-// Stores - loads TLS settings through Kafka's own engine factory, for tests/interop/security/stores. One answer for each input line:
+// Stores - loads TLS settings through Kafka's own engine factory, for tests/e2e/test_key_stores.py. One answer for each input line:
 //
 //	serve PROPERTIES             "port N", where it now answers every request with four bytes; or "refused WHY"
 //	dial PROPERTIES HOST PORT    "done" after a handshake with 127.0.0.1:PORT under that name, however it ended; or "refused WHY"

@@ -108,11 +108,12 @@ class Member:
 
     def configure(self, *extra):
         self.extra = list(extra) or self.extra
-        listeners = [f"PLAINTEXT://{self.addr}:{BROKER}"] * self.broker() + [f"CONTROLLER://{self.addr}:{CONTROLLER}"] * self.controller()
+        port = self.cluster.first_port
+        listeners = [f"PLAINTEXT://{self.addr}:{port}"] * self.broker() + [f"CONTROLLER://{self.addr}:{port + 1}"] * self.controller()
         lines = [f"process.roles={self.roles}", f"node.id={self.id}", f"listeners={','.join(listeners)}", "controller.listener.names=CONTROLLER",
                  f"log.dirs={self.data}", *self.cluster.quorum_lines(), *self.cluster.lines, *self.extra]
         if self.broker():
-            lines.append(f"advertised.listeners=PLAINTEXT://{self.host if self.cluster.named else self.addr}:{BROKER}")
+            lines.append(f"advertised.listeners=PLAINTEXT://{self.host if self.cluster.named else self.addr}:{port}")
         with open(self.properties, "w") as f:
             f.write("\n".join(lines) + "\n")
 
@@ -129,7 +130,7 @@ class Member:
 
     def argv(self):
         if self.kind == "rookery":
-            return [ROOKERY, "server", self.properties]
+            return [ROOKERY, "server", *self.cluster.server_options, self.properties]
         heap = os.environ.get("KAFKA_BROKER_HEAP", "-Xmx384m").split()
         return ["java", *heap, *self.cluster.java, "-Dlog4j2.configurationFile=" + os.path.join(INTEROP, "kafka/log4j2.properties"), "-cp",
                 libs() + "/*", "kafka.Kafka", self.properties]
@@ -241,11 +242,13 @@ class Cluster:
     """kinds: a kind a node ("rookery", "kafka"), ids from 1. dynamic: kraft.version 1 with these as initial controllers.
 
     named: each member also has its own host name, `host` (node1, node2, ...), which resolves everywhere in the test.
+    port: a flat cluster uses this port and the next in place of 9092 and 9093, and then needs no privileges.
     """
-    named = False
+    named, first_port = False, BROKER
+    server_options = ()  # of rookery server
     member, admin = Member, ()  # admin: what commands need to be let in
 
-    def __init__(self, folder, kinds, roles=None, dynamic=False, lines=(), flat=False, named=False):
+    def __init__(self, folder, kinds, roles=None, dynamic=False, lines=(), flat=False, named=False, port=None):
         # A comma would split log.dirs, and the later parts would be created below the working directory.
         assert "," not in folder, f"a comma in the cluster's folder: {folder}"
         self.folder, self.dynamic, self.members, self.flat, self.moved = folder, dynamic, [], flat, {}  # moved: a port's new one
@@ -257,7 +260,10 @@ class Cluster:
                       "share.coordinator.state.topic.num.partitions=4",
                       "auto.create.topics.enable=false", "group.initial.rebalance.delay.ms=0", *lines]
         os.makedirs(folder, exist_ok=True)
-        sh("ip", "link", "set", "lo", "up")
+        if port:
+            self.first_port, self.moved = port, {BROKER: port, CONTROLLER: port + 1}
+        else:
+            sh("ip", "link", "set", "lo", "up")
         if not flat and "br0" not in sh("ip", "-br", "link"):  # /sys may be another namespace's
             sh("ip", "link", "add", "br0", "type", "bridge")
             sh("ip", "addr", "add", "10.77.0.254/24", "dev", "br0")
@@ -301,14 +307,14 @@ class Cluster:
     release = None  # with whose feature levels the cluster begins; None: the newest that all know
 
     def quorum_lines(self):
-        at = ",".join(f"{self.host_of(v)}:{CONTROLLER}" for v in self.voters)
+        at = ",".join(f"{self.host_of(v)}:{self.first_port + 1}" for v in self.voters)
         if self.dynamic:
             return ["controller.quorum.bootstrap.servers=" + at]
-        return ["controller.quorum.voters=" + ",".join(f"{v}@{self.host_of(v)}:{CONTROLLER}" for v in self.voters)]
+        return ["controller.quorum.voters=" + ",".join(f"{v}@{self.host_of(v)}:{self.first_port + 1}" for v in self.voters)]
 
     def format(self, *members):
         """All of them at once (each of Kafka's takes seconds)."""
-        initial = ",".join(f"{v}@{self.host_of(v)}:{CONTROLLER}:{directory_id(v)}" for v in self.voters)
+        initial = ",".join(f"{v}@{self.host_of(v)}:{self.first_port + 1}:{directory_id(v)}" for v in self.voters)
         wrong = []
 
         def one(m):

@@ -8,13 +8,14 @@ import importlib.machinery
 import inspect
 import os
 import pickle
+import re
 import shutil
 import signal
 import socketserver
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -22,8 +23,9 @@ import pytest
 from _pytest.runner import runtestprotocol
 
 import isolation
+from command import Result
 from node import Report
-from sites import Result
+from waiting import until
 
 LIB = Path(__file__).resolve().parent
 CHECK, SCRATCH = pytest.StashKey["Checks"](), pytest.StashKey[str]()
@@ -40,7 +42,16 @@ class Checks(Report):
     __call__ = Report.check
 
     def equal(self, what: str, got: Any, wanted: Any) -> bool:
-        return self(what, got == wanted, "" if got == wanted else f"{got!r}, not {wanted!r}")
+        return self(what, got == wanted, "" if got == wanted else f"{got!r:.4000}, not {wanted!r:.4000}")
+
+    def eventually(self, what: str, probe: Callable[[], Any], wanted: Any, seconds: float = 120) -> bool:
+        """Polls until probe returns the wanted value."""
+        return self.equal(what, wanted if until(lambda: probe() == wanted, seconds, pause=0.2) else probe(), wanted)
+
+    def matches(self, what: str, text: str, pattern: str) -> bool:
+        """Searches for a regular expression, in which ^ and $ match at each line."""
+        good = bool(re.search(pattern, text, re.M))
+        return self(what, good, "" if good else f"no {pattern!r} in {text[-1500:]!r}")
 
     def says(self, what: str, got: Result, status: int, *texts: str) -> bool:
         """Checks a command's exit status, and that its output contains the texts."""

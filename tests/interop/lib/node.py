@@ -11,6 +11,8 @@ import subprocess
 import sys
 import time
 import urllib.request
+import zlib
+from pathlib import Path
 
 from raw import Closed, Conn
 
@@ -22,10 +24,20 @@ def leave(*_):
 signal.signal(signal.SIGTERM, leave)  # so that what is started and mounted is taken down when the time is over
 
 
+def page(address, path="/metrics"):
+    """The body of a successful response from a node's HTTP listener. No proxy is used."""
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{address}{path}", timeout=60) as got:
+        return got.read().decode()
+
+
+def checksums(folder):
+    """{path: checksum} of all files below a folder."""
+    return {path: zlib.crc32(path.read_bytes()) for path in Path(folder).rglob("*") if path.is_file()}
+
+
 def metric(port, name):
     """The value of a series without labels on /metrics."""
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=60) as got:
-        return next(float(x.split()[1]) for x in got.read().decode().splitlines() if x.startswith(name + " "))
+    return next(float(x.split()[1]) for x in page(f"127.0.0.1:{port}").splitlines() if x.startswith(name + " "))
 
 
 class Report:
@@ -77,12 +89,15 @@ offsets.topic.replication.factor=1
 {extra}
 """)
 
+    def bootstrap(self):
+        return f"127.0.0.1:{self.port}"
+
     def format(self, *how):
         got = subprocess.run([self.rookery, "storage", "format", "--standalone", "-t", "AAAAAAAAAAAAAAAAAAAAAQ",
                               "-c", self.properties, *how], capture_output=True, text=True)
         return got.returncode, got.stdout + got.stderr
 
-    def start(self, seconds=30, fault=None, files=None, memory=None):
+    def start(self, seconds=30, fault=None, files=None, memory=None, address_space=None):
         """True when it answers; False when it ended before that."""
         env = dict(os.environ)
         if fault:
@@ -93,6 +108,8 @@ offsets.topic.replication.factor=1
                 resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
             if memory:
                 resource.setrlimit(resource.RLIMIT_DATA, (memory, memory))
+            if address_space:
+                resource.setrlimit(resource.RLIMIT_AS, (address_space, address_space))
         self.log_at = os.path.getsize(self.log)
         with open(self.log, "a") as log:
             self.server = subprocess.Popen([self.rookery, "server", self.properties], stdout=log, stderr=log, env=env,

@@ -2,34 +2,12 @@
 import atexit
 import json
 import os
-import subprocess
-import time
 
 from cluster import CLUSTER, ROOKERY, Cluster, Member
+from command import Result
 
 ONE_REPLICA = ["default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1",
                "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
-
-
-class Result:
-    """A finished command. All of them are kept in Result.all."""
-    all = []
-
-    def __init__(self, *argv):
-        began = time.monotonic()
-        got = subprocess.run(list(map(str, argv)), capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=400)
-        self.status, self.out, self.text = got.returncode, got.stdout, got.stdout + got.stderr
-        self.seconds = time.monotonic() - began
-        Result.all.append(self)
-        if "ROOKERY_KEEP" in os.environ and "--json" not in argv:
-            print(f"# {' '.join(map(str, argv[1:]))[:200]}: {self.status}, {self.seconds:.1f} s\n{self.text}", end="", flush=True)
-
-    def has(self, status, *texts):
-        """Runs of white space count as one space."""
-        return self.status == status and all(text in " ".join(self.text.split()) for text in texts)
-
-    def __str__(self):
-        return f"status {self.status}, {self.text[-1500:]!r}"
 
 
 class SiteMember(Member):

@@ -7,12 +7,13 @@ import socket
 import tempfile
 import zlib
 from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 import isolation
-from cluster import BROKER, CONTROLLER, ROOKERY, Cluster, Member, libs
+from cluster import ROOKERY, Cluster, Member, libs, sh
 from node import Node
 from schema import Client
 
@@ -51,6 +52,18 @@ def port(private_network: bool, request: pytest.FixtureRequest) -> int:
     return 20000 + zlib.crc32(request.path.name.encode()) % 1000 * 10
 
 
+@pytest.fixture(params=["plaintext", pytest.param("ipv6_tls", marks=pytest.mark.long)])
+def tls_profile(request: pytest.FixtureRequest, port: int) -> bool:
+    """False, and True in a long case. That case gets a key store node.pem, and a file profile for TLS to [::1]."""
+    if request.param == "plaintext":
+        return False
+    request.getfixturevalue("ipv6")
+    sh("sh", "-ec", "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=node "
+       "-addext subjectAltName=IP:::1 -keyout key -out cert; cat key cert > node.pem")
+    Path("profile").write_text(f"bootstrap.servers=[::1]:{port}\nsecurity.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=cert\n")
+    return True
+
+
 @pytest.fixture
 def start_node(scratch: str, port: int) -> Callable[..., Node]:
     """start_node(*config_lines): a running broker and controller on port and port + 1."""
@@ -74,6 +87,16 @@ def start_cluster(namespace: None, scratch: str) -> Callable[..., Cluster]:
         assert cluster.start(), "\n".join(m.words()[-500:] for m in cluster.members)
         return cluster
     return start
+
+
+@pytest.fixture
+def local_cluster(scratch: str, port: int) -> Callable[..., Cluster]:
+    """local_cluster(*config_lines, **options of Cluster): three nodes with default configs, not yet formatted. It needs no namespace."""
+    def make(*lines: str, **options: Any) -> Cluster:
+        cluster = Cluster(scratch, ["rookery"] * 3, flat=True, port=port, **options)
+        cluster.lines = list(lines)
+        return cluster
+    return make
 
 
 @pytest.fixture(scope="session")
@@ -108,5 +131,5 @@ def connect() -> Callable[..., Client]:
     def client(server: Node | Member, **options: Any) -> Client:
         if isinstance(server, Node):
             return Client(server.port, **options)
-        return Client(BROKER if server.broker() else CONTROLLER, host=server.addr, **options)
+        return Client(server.cluster.first_port + (0 if server.broker() else 1), host=server.addr, **options)
     return client

@@ -7,11 +7,11 @@ from pathlib import PosixPath
 TIMING = bool(os.environ.get("ROOKERY_TIMING"))  # bounds on elapsed time are asserted; .ci/explore sets it, the gate does not
 
 
-def until(condition, seconds=120):
+def until(condition, seconds=120, pause=0.02):
     """Calls condition until it returns a true value or the time is over; returns its last result."""
     end = time.monotonic() + seconds
     while not (result := condition()) and time.monotonic() < end:
-        time.sleep(0.02)
+        time.sleep(pause)
     return result
 
 

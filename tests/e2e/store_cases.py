@@ -1,4 +1,4 @@
-"""The cases of tests/interop/security/stores. Each states what rookery does, and what Kafka does only where that differs."""
+"""The cases of tests/e2e/test_key_stores.py. Each states what rookery does, and what Kafka does only where that differs."""
 import base64
 import dataclasses
 import re
