@@ -58,6 +58,17 @@ known(struct cmd_txn_job *j, const struct cmd_producer *p, const struct cmd_txn 
 	return false;
 }
 
+/* A broker that does not know the timestamp has no remote storage, and the offset stays -1. */
+static bool
+list_offset(struct cmd_txn_job *j, struct cmd_spot *s, int64_t timestamp)
+{
+	if (!cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){s, 1, 1}, timestamp))
+		return false;
+	return s->err == RK_OK || s->err == RK_UNSUPPORTED_VERSION
+	    || cmd_client_fail(&j->c, s->err, "cannot list the offsets of %.*s-%d: %s", s->topic.len, s->topic.at,
+		s->partition, rk_err_text(s->err));
+}
+
 /* Only ended transactions are copied to remote storage, so the coordinator knows a later one. */
 static bool
 is_remote(struct cmd_txn_job *j, const struct cmd_producer *p, bool *failed)
@@ -65,9 +76,8 @@ is_remote(struct cmd_txn_job *j, const struct cmd_producer *p, bool *failed)
 	enum { EARLIEST_LOCAL = -4 };
 	struct cmd_spot local = {.topic = p->topic, .partition = p->partition}, start = local;
 
-	*failed = !cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){&local, 1, 1}, EARLIEST_LOCAL)
-	    || (p->start < local.offset
-		&& !cmd_spots_ask(&j->c, &j->view, &(struct cmd_spots){&start, 1, 1}, CMD_AT_EARLIEST));
+	*failed = !list_offset(j, &local, EARLIEST_LOCAL)
+	    || (p->start < local.offset && !list_offset(j, &start, CMD_AT_EARLIEST));
 	return !*failed && p->start < local.offset && start.offset >= 0 && start.offset < local.offset;
 }
 
