@@ -423,7 +423,8 @@ settle_doubtful_batch(struct core_follow *f, int64_t *cut)
 		return true;
 	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
 	    "at offset %" PRId64 ". This replica waits until it is out of sync and not eligible, and then copies that batch "
-	    "again. If it stays eligible, add a replica or reassign the partition.", p->topic->name.at, p->index, base);
+	    "again. If it stays eligible, change the topic's min.insync.replicas; see doc/recovery.md.",
+	    p->topic->name.at, p->index, base);
 	core_follow_pause(f, RK_CORRUPT_MESSAGE);
 	return false;
 }

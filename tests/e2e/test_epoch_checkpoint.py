@@ -1,0 +1,38 @@
+"""The manual's procedure for an eligible follower whose epoch checkpoint hides a divergent batch."""
+from pathlib import Path
+
+from mirror_lib import succeeds
+from raw import batch
+from sites import Site
+from waiting import until
+
+
+def write(member, value, acks):
+    """Returns the offset."""
+    def attempt():
+        got = c.produce("t", batch([value]), acks=acks)
+        return got[0] == 0 and got
+    c = member.conn(60)
+    return until(attempt, 60)[1]
+
+
+def test_eligible_follower(namespace, scratch, check):
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.term()
+    assert write(one, b"kept", 1) == 1
+    one.term()
+    assert two.start(60) and [write(two, b"divergent", 1) for _ in range(2)] == [1, 2]
+    two.term()
+    checkpoint = Path(two.data, "t-0/leader-epoch-checkpoint")
+    assert checkpoint.read_text().endswith(" 1\n")
+    checkpoint.write_text(checkpoint.read_text()[:-2] + "2\n")
+    assert one.start(60) and write(one, b"later", 1) == 2 and two.start(60)
+    check("the follower names the remedy", until(lambda: "change the topic's min.insync.replicas" in two.words(), 30))
+    check("and waits", not site.in_sync(["t"], 2, 1))
+    for minimum in 3, 2:
+        succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", f"min.insync.replicas={minimum}"))
+    check("it then rejoins", site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
