@@ -34,7 +34,8 @@ def check_retries(check, site, batches):
         check.equal(f"{topic}: only the new batch is stored", offsets, [0, 1, 2, 7])
 
 
-def test_replica(scratch, check):
+@pytest.mark.parametrize("crash", ["before_inheriting", "after_inheriting"])
+def test_replica(scratch, check, crash):
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1"])
     for topic in STARTS:
         assert site.create(topic, assigned=[(1, 2)]) == 0
@@ -43,6 +44,10 @@ def test_replica(scratch, check):
     batches = write_and_delete(site[1].conn(60))
     assert site[2].start(60) and site.in_sync(list(STARTS), 2)
     site[2].kill()
+    if crash == "before_inheriting":
+        snapshot = Path(site[2].data, f"all-0/{7:020}.snapshot")
+        snapshot.unlink()
+        snapshot.with_suffix(".batches").unlink()
     assert until(lambda: all(len(parts[0][-1]) == 1 for parts in site.state(*STARTS).values()), 30)
     assert site[2].start(60) and site.in_sync(list(STARTS), 2)
     site[1].term()
