@@ -81,8 +81,10 @@ drop_own_records(struct mirror_partition *p)
 
 /* False: the partition retries. */
 static bool
-check_truncated(struct mirror_partition *p, enum rk_err err, int64_t offset)
+can_truncate(struct mirror_partition *p, int64_t offset)
 {
+	enum rk_err err = core_truncation_check(p->at, offset);
+
 	if (err == RK_NOT_AT_HAND)
 		mirror_retry(p);
 	else if (err == RK_NOT_FOUND)
@@ -102,10 +104,22 @@ await_replicas(struct mirror_partition *p)
 	mirror_retry(p);
 }
 
+static void
+count_consented_skip(struct mirror_partition *p, int64_t from, int64_t to)
+{
+	p->skipped += (uint64_t)(to - from);
+	rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
+	    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, from,
+	    to - 1, p->at->topic->name.at, p->at->index);
+}
+
 /* While a truncation is pending, the leader does nothing else. Its next epoch ends it. */
 static void
 end_truncation(struct mirror_partition *p)
 {
+	if (p->former_end > 0 && p->former_end < core_start(p->at))
+		count_consented_skip(p, p->former_end, core_start(p->at));
+	p->former_end = 0;
 	if (core_mirror_followed(p->at))
 		mirror_raise_epoch(p);
 	else
@@ -170,20 +184,24 @@ drop_records(struct mirror_partition *p, enum kp_truncation kind, int64_t offset
 {
 	p->needs_epoch = p->truncated = true;
 	p->source_offset = -1;
-	if (!p->unrecorded) {
-		p->wanted = kind;
-		p->wanted_offset = offset;
-		mirror_raise_epoch(p);
-	} else if (check_truncated(p, core_truncation_apply(p->at, kind, offset), offset)) {
-		mirror_enter(p, p->fetcher, PHASE_FIND_START);
-	}
+	p->former_end = core_end(p->at);
+	p->wanted = kind;
+	p->wanted_offset = offset;
+	mirror_raise_epoch(p);
+}
+
+/* The controller may refuse a truncation for a long time, and each retry decides on it again. */
+static enum rk_level
+announcement_level(const struct mirror_partition *p)
+{
+	return p->former_end > 0 && p->problem == MIRROR_CONTROLLER ? RK_DEBUG : RK_INFO;
 }
 
 static void
 start_over(struct mirror_partition *p, const char *cause)
 {
-	rk_say(RK_INFO, "Mirror %s: %s-%d will be copied again from offset %" PRId64 ", as --accept-loss allows, because %s.",
-	    p->mirror->name, p->at->topic->name.at, p->at->index, p->source_start, cause);
+	rk_say(announcement_level(p), "Mirror %s: %s-%d will be copied again from offset %" PRId64 ", as --accept-loss "
+	    "allows, because %s.", p->mirror->name, p->at->topic->name.at, p->at->index, p->source_start, cause);
 	drop_records(p, KP_TRUNCATION_ALL, p->source_start);
 }
 
@@ -220,7 +238,7 @@ keeps_transactions_closed(struct mirror_partition *p, int64_t shared)
 
 	if (!p->at->topic->rules.compact || shared <= rk_max(start, p->source_start)) /* then no record stays */
 		return true;
-	enum rk_err err = st_log_end_below(p->at->log, &cut); /* as core_truncation_apply does */
+	enum rk_err err = st_log_end_below(p->at->log, &cut); /* as the truncation does */
 	if (err == RK_OK && cut > start)
 		err = st_log_may_have_marker(p->at->log, cut, &marker);
 	if (err != RK_OK)
@@ -288,11 +306,11 @@ diverged(struct mirror_partition *p, int64_t shared)
 		    "--recover --accept-loss to set them all aside and follow the source.", p->source_start);
 		return;
 	}
-	if (!incomparable && !check_truncated(p, core_truncation_check(p->at, shared), shared))
+	if (!incomparable && !can_truncate(p, shared))
 		return;
 	RK_RARE("mirror: diverged records are dropped");
-	rk_say(RK_INFO, "Mirror %s: the source does not have offsets %" PRId64 " to %" PRId64 " of %s-%d. They will be "
-	    "dropped, as %s allows.", p->mirror->name, incomparable ? core_start(p->at) : shared, end - 1,
+	rk_say(announcement_level(p), "Mirror %s: the source does not have offsets %" PRId64 " to %" PRId64 " of %s-%d. They "
+	    "will be dropped, as %s allows.", p->mirror->name, incomparable ? core_start(p->at) : shared, end - 1,
 	    p->at->topic->name.at, p->at->index, consent);
 	drop_records(p, incomparable ? KP_TRUNCATION_ALL : KP_TRUNCATION_TAIL, incomparable ? p->source_start : shared);
 }
@@ -345,9 +363,14 @@ cross_gap(struct mirror_partition *p)
 		    "aside and continue after the gap.", end, p->source_start - 1);
 		return false;
 	}
+	if (!first)
+		RK_RARE("mirror: a gap is skipped with consent");
 	/* The source may never have had the records here, so they go by a truncation, which no election undoes. */
-	bool drops = !first && core_start(p->at) < end;
-	enum rk_err err = drops ? RK_OK : core_mirror_restart(p->at, p->source_start);
+	if (core_start(p->at) < end) {
+		start_over(p, "the source has deleted records that were not copied");
+		return false;
+	}
+	enum rk_err err = core_mirror_restart(p->at, p->source_start);
 	if (err != RK_OK) {
 		mirror_fail_storage(p, err);
 	} else if (first) {
@@ -355,15 +378,9 @@ cross_gap(struct mirror_partition *p)
 		rk_say(RK_INFO, "Mirror %s: %s-%d begins at offset %" PRId64 ", where the source's log starts.", p->mirror->name,
 		    p->at->topic->name.at, p->at->index, p->source_start);
 	} else {
-		RK_RARE("mirror: a gap is skipped with consent");
-		p->skipped += (uint64_t)(p->source_start - end);
-		rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
-		    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, end,
-		    p->source_start - 1, p->at->topic->name.at, p->at->index);
+		count_consented_skip(p, end, p->source_start);
 	}
-	if (drops)
-		drop_records(p, KP_TRUNCATION_ALL, p->source_start);
-	return err == RK_OK && !drops;
+	return err == RK_OK;
 }
 
 static bool

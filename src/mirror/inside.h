@@ -94,6 +94,7 @@ struct mirror_partition {
 	struct mirror_history history;
 	enum kp_truncation wanted;      /* what the controller is asked to record in this leader epoch */
 	int64_t wanted_offset;
+	int64_t former_end;             /* of the log, from the request for a truncation until it is applied; or 0 */
 	uint8_t tries;
 	bool logged;        /* the problem */
 	bool in_session;    /* the source's fetch session has it */
@@ -105,7 +106,6 @@ struct mirror_partition {
 	bool probe_failed;  /* the source could not serve it */
 	bool probe_matched; /* a batch before the probe is equal */
 	bool differed;      /* the last verification failed, and is repeated */
-	bool unrecorded;    /* an earlier release in the cluster keeps the controller from recording a truncation */
 	bool truncated;     /* by this leader; nothing is copied until the replicas have followed */
 	bool followed;      /* see mirror_followed */
 	bool accept_loss;   /* until the next comparison has passed */

@@ -294,7 +294,6 @@ update(void *set, struct core_partition *at)
 		p->needs_epoch = p->followed = p->core.compared = false;
 		p->known_end = 0;
 		p->wanted = KP_TRUNCATION_NONE;
-		p->unrecorded = false;
 	}
 	p->leader_epoch = at->leader_epoch;
 	/* The permission is used up by moving on to another epoch. */

@@ -72,8 +72,9 @@ truncate_tail(struct core_partition *p, int64_t offset)
 	return err != RK_OK ? err : core_rewind_tiered(p, (struct core_rewind){ .kind = kind, .offset = offset });
 }
 
-enum rk_err
-core_truncation_apply(struct core_partition *p, enum kp_truncation kind, int64_t offset)
+/* Sets the leader's records aside, even committed ones, and logs that. The errors are those of core_rewind_tiered. */
+static enum rk_err
+apply(struct core_partition *p, enum kp_truncation kind, int64_t offset)
 {
 	struct st_log *log;
 	char path[PATH_MAX];
@@ -146,7 +147,7 @@ prepare(struct core_partition *p)
 	if (!c->loaded || c->cut_off || p->restoring) /* until it has registered, the log may be newer than the metadata */
 		return false;
 	if (is_due(p))
-		err = core_truncation_apply(p, (enum kp_truncation)p->lineage->truncation.pending, p->lineage->truncation.offset);
+		err = apply(p, (enum kp_truncation)p->lineage->truncation.pending, p->lineage->truncation.offset);
 	if (err != RK_OK && err != RK_NOT_AT_HAND)
 		rk_say_limited(&c->aside_lines, rk_now(c->env), RK_ERROR, "%s-%d: cannot truncate the log at offset %" PRId64 " for "
 		    "its mirror (%s). Check the disk, its free space, and a tiered topic's store.", p->topic->name.at, p->index,

@@ -12,8 +12,6 @@
 bool core_truncation_hides(struct core_partition *);
 /* Whether the store has what a truncation needs. One that is recorded, but impossible, keeps the partition offline. */
 rk_must_use enum rk_err core_truncation_check(struct core_partition *, int64_t offset);
-/* Sets the leader's records aside, even committed ones, and logs that. The errors are those of core_rewind_tiered. */
-rk_must_use enum rk_err core_truncation_apply(struct core_partition *, enum kp_truncation, int64_t offset);
 
 /* --- for src/core */
 void core_truncation_init(struct core *);

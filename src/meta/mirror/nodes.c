@@ -110,6 +110,23 @@ meta_mirror_broker_below(struct meta_plan *p, int16_t version)
 	return -1;
 }
 
+int32_t
+meta_mirror_voter_below(struct meta_plan *p, int16_t version)
+{
+	struct kp_register_controller_record r;
+	int32_t id;
+
+	for (uint32_t i = 0; p->quorum != NULL && (id = p->quorum->voter(p->quorum, i)) >= 0; i++) {
+		rk_arena_reset(p->work);
+		if (id == p->conf->node_id || !meta_controller_next(&p->view, id, p->work, &r) || r.controller_id != id)
+			continue;
+		for (int32_t k = 0; k < r.features.len; k++)
+			if (rk_str_is(r.features.at[k].name, META_MIRROR_FEATURE) && r.features.at[k].max_supported_version < version)
+				return id;
+	}
+	return -1;
+}
+
 static bool
 has_replica(struct meta_plan *p, const struct meta_topic *topic, int32_t broker)
 {

@@ -311,7 +311,8 @@ raise_epochs(struct update *u)
 	return check_epoch(u, highest);
 }
 
-/* A leader of an earlier release would copy records while the truncation is pending, and the next would drop them. */
+/* A leader of an earlier release would copy records while the truncation is pending, and the next would drop them.
+ * Such a controller would forget the truncation. */
 static enum rk_err
 record_truncations(struct update *u)
 {
@@ -323,7 +324,10 @@ record_truncations(struct update *u)
 		    || (uint64_t)x->truncation_offset > UINT64_C(1) << 62)
 			return FAIL(RK_INVALID_REQUEST, "The truncation of %.*s-%d is invalid.", NAME, x->partition_index);
 	}
-	return old < 0 ? raise_epochs(u) : FAIL(RK_INVALID_REQUEST, "Broker %d runs an earlier release.", old);
+	if (old >= 0)
+		return FAIL(RK_INVALID_REQUEST, "Broker %d runs an earlier release. If it is gone, unregister it.", old);
+	old = meta_mirror_voter_below(u->p, META_MIRROR_TRUNCATES);
+	return old < 0 ? raise_epochs(u) : FAIL(RK_INVALID_REQUEST, "Controller %d runs an earlier release.", old);
 }
 
 /* The epochs rise only by one, so that a topic that is released again sees no epoch jump. */
