@@ -1,4 +1,5 @@
 /* main.c - one program, many commands: "rookery topics", or "rookery-topics" or "kafka-topics.sh" through a link. */
+#include "base/version/version.h"
 #include "src/cmd/bootstrap.h"
 #include "src/cmd/complete.h"
 #include "src/cmd/json_out.h"
@@ -209,7 +210,7 @@ main(int argc, char **argv)
 		return 0;
 	}
 	if (strcmp(argv[1], "--version") == 0) {
-		puts("rookery " PACKAGE_VERSION);
+		printf("rookery %s\n", rk_version);
 		return 0;
 	}
 	fprintf(stderr, "rookery: unknown command %s. \"rookery help\" lists the commands.\n", argv[1]);

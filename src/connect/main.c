@@ -1,6 +1,7 @@
 /* main.c - rookery-connect-worker [--check] [--mode MODE] (WORKER.properties | --env) [CONNECTOR]..., which `rookery
  * connect` runs. */
 #include "base/formats/escape.h"
+#include "base/version/version.h"
 #include "src/connect/avro/avro.h"
 #include "src/connect/file/file.h"
 #include "src/connect/kafka/client.h"
@@ -314,6 +315,7 @@ serve(struct files *files, char **paths)
 		return 1;
 	if (!connect_worker_init(&worker, &e) || !connect_rest_open(&rest, &worker, &arena, &e))
 		return fail(e.text);
+	rk_say(RK_INFO, "rookery %s: Connect worker", rk_version);
 	worker.quit = quit;
 	worker.quit_arg = rest.server;
 	if (!connect_worker_start(&worker) || (files->count > 0 && !host_thread_spawn("files", store_connectors, files)))

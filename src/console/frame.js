@@ -163,11 +163,12 @@ function draw() {
 	morph(document.querySelector('header'), h('header',
 		h('a.brand', { href: '#cluster' }, h('img', { src: 'icon.svg', alt: '', width: 26, height: 26 }), 'rookery'),
 		inside && [h('nav', navigation(part)),
-			h('span.dim', { id: 'who', title: 'rookery ' + me.version }, me.user !== 'ANONYMOUS' && `${me.user} at `, `node ${me.node}`),
+			h('span.dim', { id: 'who' }, me.user !== 'ANONYMOUS' && `${me.user} at `, `node ${me.node}`),
 			h('button' + (live && !banner ? '.on' : ''), { id: 'live', title: live ? 'Pause' : 'Resume', onclick: () => soon(live = !live) }, live ? 'Live' : 'Paused'),
 			me.logins && h('button', { id: 'logout', onclick: logOut }, 'Log out')]));
 	morph(document.querySelector('main'), h('main',
-		h('div', { role: 'status' }, banner), notices('problems', problems, 'problem'), notices('troubles', troubles, 'trouble'), content));
+		h('div', { role: 'status' }, banner), notices('problems', problems, 'problem'), notices('troubles', troubles, 'trouble'), content,
+		inside && h('p.dim', { id: 'version' }, `Node ${me.node} runs rookery ${me.version}`)));
 	document.title = [inside && (where.name ?? part), 'rookery'].filter(x => x).join(' · ');
 	for (const [key, e] of cache)
 		if (performance.now() - e.wanted > 60000 || (me && !inside && key !== 'hello'))

@@ -1,5 +1,6 @@
 /* page.c - a question from its JSON to its answer's. */
 #include "base/mem.h"
+#include "base/version/version.h"
 #include "protocol/gen/keys.h"
 #include "src/console/inside.h"
 
@@ -219,7 +220,7 @@ hello(struct page_call *c, const struct access_who *who)
 	rk_out_print(&c->out, "{\"logins\":%s,\"tokens\":%s", logins ? "true" : "false",
 	    logins && conf_listener_lists(p->conf, l, "sasl.enabled.mechanisms", "OAUTHBEARER") ? "true" : "false");
 	if (who != NULL) {
-		rk_out_print(&c->out, ",\"node\":%" PRId32 ",\"version\":\"" PACKAGE_VERSION "\",\"user\":", p->conf->node_id);
+		rk_out_print(&c->out, ",\"node\":%" PRId32 ",\"version\":\"%s\",\"user\":", p->conf->node_id, rk_version);
 		kp_print_text(who->user, &c->out);
 		rk_out_print(&c->out, ",\"actions\":%s,\"health\":", p->conf->rookery_page_actions ? "true" : "false");
 		node_visit_print_health(p->node, who, &c->out);

@@ -40,8 +40,8 @@ def pages(root):
 
 
 def linking_pages(root):
-    """Returns the pages whose links are checked: the README, the manual and the README of each folder."""
-    return [root / "README", *pages(root),
+    """Returns the pages whose links are checked: the pages at the top, the manual and the README of each folder."""
+    return [root / "README", *root.glob("NEWS"), *root.glob("CONTRIBUTING"), *pages(root),
             *(file for file in source_files(root) if file.name == "README.md" and file.is_file())]
 
 

@@ -1,4 +1,5 @@
 /* describe_problems.c - key 1287: this node's open problems, its failed reads and writes, and a group's progress. */
+#include "base/version/version.h"
 #include "protocol/gen/describe_problems.h"
 #include "src/api/handlers.h"
 #include "src/api/may.h"
@@ -79,6 +80,7 @@ api_describe_problems(struct api_call *c, const struct kp_describe_problems_req 
 	struct core *core = c->shared->core;
 
 	res->node_id = c->shared->node_id;
+	res->version = rk_str_of(rk_version);
 	res->time_ms = c->wall_ms;
 	for (struct core_topic *t = core_topics_walk(core, NULL); t != NULL; t = core_topics_walk(core, t)) {
 		res->produces += (int64_t)t->counts.produce_requests;

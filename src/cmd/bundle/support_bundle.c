@@ -5,6 +5,7 @@
  * Nothing here fetches records or reads a node's files, and the nodes never return sensitive configs. */
 #include <sys/stat.h>
 #include "base/formats/escape.h"
+#include "base/version/version.h"
 #include "protocol/gen/describe_cluster.h"
 #include "src/cmd/bundle/archive.h"
 #include "src/cmd/client/view.h"
@@ -463,9 +464,9 @@ collect(struct bundle *b, const char *path, const char *stamp, char **endpoint, 
 	cmd_jobs_run(&b->queue, limit_ms * 2 / 3, cmd_now_ms() + limit_ms);
 	fclose(b->collected);
 	fclose(b->missing);
-	store(b, "manifest", ".txt", rk_arena_print(&b->arena, "Support bundle of rookery " PACKAGE_VERSION ", started at %s."
-	    "\n\nNot collected, or incomplete:\n%s\nCollected:\n%s", stamp, b->missing_count == 0 ? "  nothing\n" : missing,
-	    collected));
+	store(b, "manifest", ".txt", rk_arena_print(&b->arena, "Support bundle of rookery %s, started at %s."
+	    "\n\nNot collected, or incomplete:\n%s\nCollected:\n%s", rk_version, stamp,
+	    b->missing_count == 0 ? "  nothing\n" : missing, collected));
 	int error = cmd_archive_close(b->archive);
 	if (error == 0)
 		printf("Wrote %s with %u of %u items.\n%s%s", path, b->collected_count, b->collected_count + b->missing_count,

@@ -169,7 +169,7 @@ examine(struct cmd_doctor *d)
 			continue;
 		begin_check(d, i);
 		cmd_survey_recover(d->now);
-		if (has_controllers(d) && i != CMD_CHECK_quorum && i != CMD_CHECK_problems)
+		if (has_controllers(d) && i != CMD_CHECK_quorum && i != CMD_CHECK_problems && i != CMD_CHECK_versions)
 			cmd_doctor_unseen(d, "%s --bootstrap-server", i == CMD_CHECK_disks || i == CMD_CHECK_certificates
 			    ? "all but an outage: the full check needs" : "this check needs");
 		else

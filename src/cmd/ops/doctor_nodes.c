@@ -1,8 +1,9 @@
-/* doctor_nodes.c - the doctor's checks of what Kafka's requests hardly tell: clocks, certificates, clients' versions.
+/* doctor_nodes.c - the doctor's checks of what Kafka's requests hardly tell: clocks, certificates, versions.
  *
  * A broker of ours tells them in /metrics. Of any other there is the active controller's clock, in DescribeQuorum, and
  * the certificate of the listener that we came in by. */
 #include <ctype.h>
+#include <unistd.h>
 #include "protocol/gen/describe_quorum.h"
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/perf.h"
@@ -196,6 +197,45 @@ cmd_doctor_certificates(struct cmd_doctor *d)
 			blind_add(d, &blind, b->id, b->no_metrics);
 	}
 	blind_tell(d, &blind, s->c.tls != NULL ? "other listeners of " : "");
+}
+
+/* --- versions */
+
+/* A probe of the node with the next higher ID, if possible one that has its version. NULL: there is none. */
+static const struct cmd_probe *
+next_node(const struct cmd_triage *t, int32_t after)
+{
+	const struct cmd_probe *next = NULL, *primary = cmd_triage_primary(t);
+
+	for (const struct cmd_probe *p = t->probe; p < t->probe + t->probes; p++)
+		if (p->id > after && (next == NULL || p->id < next->id || (p->id == next->id && p->problems != NULL))
+		    && !(primary != NULL && cmd_probes_separate(p, primary)))
+			next = p;
+	return next;
+}
+
+void
+cmd_doctor_versions(struct cmd_doctor *d)
+{
+	const struct cmd_probe *first = NULL, *p;
+	struct blind blind = {0};
+	/* Scripts rely on silence about a healthy cluster. */
+	bool listed = cmd_given(d->a, "only") || (!d->json && d->out == stdout && isatty(STDOUT_FILENO));
+
+	for (p = next_node(d->triage, -1); p != NULL; p = next_node(d->triage, p->id))
+		if (p->problems != NULL) {
+			first = first == NULL ? p : first;
+			listed |= !rk_str_eq(p->problems->version, first->problems->version);
+		}
+	for (p = next_node(d->triage, -1); listed && p != NULL; p = next_node(d->triage, p->id)) {
+		if (p->problems == NULL) {
+			blind_add(d, &blind, p->id, "this needs Describe on the cluster, and a reachable node of rookery 0.9.0 or later");
+			continue;
+		}
+		struct rk_str version = p->problems->version.len > 0 ? p->problems->version : rk_lit("0.1.0");
+		cmd_doctor_note(d, "node %d at %s runs rookery %.*s", p->id, p->host, version.len, version.at);
+	}
+	blind_tell(d, &blind, "");
 }
 
 /* --- clients */

@@ -5,6 +5,7 @@
  * limits. -t stops there. */
 #include <signal.h>
 #include <sys/resource.h>
+#include "base/version/version.h"
 #include "src/cmd/conf.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/server/server.h"
@@ -159,7 +160,7 @@ banner(struct cmd_server *s)
 	for (uint32_t i = 0; i < c->dirs.count && n < sizeof dirs; i++)
 		n += (size_t)snprintf(
 		    dirs + n, sizeof dirs - n, "%s%s", i == 0 ? "" : ", ", c->dirs.at[i]);
-	rk_say(RK_INFO, "rookery " PACKAGE_VERSION ": node %d (%s%s%s) of cluster %s", c->node_id,
+	rk_say(RK_INFO, "rookery %s: node %d (%s%s%s) of cluster %s", rk_version, c->node_id,
 	    c->is_broker ? "broker" : "", c->is_broker && c->is_controller ? ", " : "",
 	    c->is_controller ? "controller" : "", s->cluster_id);
 	rk_say(RK_INFO, "directories: %s", dirs);

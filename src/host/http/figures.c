@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include "base/sheet.h"
+#include "base/version/version.h"
 #include "src/config/config.h"
 #include "src/host/disk/freeing.h"
 #include "src/host/http/http_limit.h"
@@ -135,7 +136,7 @@ budget(const struct host_budget *b, struct rk_host_row *h)
 void
 host_figures(struct host_world *w, struct rk_sheet *s)
 {
-	struct rk_host_row *h = rk_sheet_row(s, host, rk_lit(PACKAGE_VERSION));
+	struct rk_host_row *h = rk_sheet_row(s, host, rk_str_of(rk_version));
 
 	*h = (struct rk_host_row){ .conns = w->conns, .porters = w->crew.porters, .lent = w->crew.lent,
 		.loans = (double)w->crew.lent_ever, .accepted = (double)w->accepted, .dialled = (double)w->dialled,
