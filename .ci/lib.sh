@@ -3,9 +3,32 @@
 
 # A test may be skipped only if its line "skip WHAT (WHY)" names one of these machine capabilities.
 capabilities='\broot\b|namespace|loop device|device.mapper|kernel|Linux [0-9]|IPv6'
+skip_list=''
+
+# The caller's settings must not change what is tested.
+clear_settings() { unset CFLAGS CLAIM DEBS PORT KAFKA_VERSION ROOKERY_BUILD ROOKERY_FAULT ROOKERY_THREADS ROOKERY_TIMING SCENES; }
 
 # rows FILE: the lines that are neither empty nor comments
 rows() { grep -v '^[[:space:]]*\(#\|$\)' "$1"; }
+
+# excused_skips NAME: the step's permitted skips. If $skip_list is set, that file decides instead of the capabilities,
+# and each line gets its reason.
+excused_skips() {
+	local line suite rule
+	[ -n "$skip_list" ] || { grep -E "^skip .*\(.*($capabilities)" "$out/$1.log"; return; }
+	grep -s '^skip ' "$out/$1.log" | while read -r line; do
+		while read -r suite rule; do
+			# shellcheck disable=SC2053 # the suite is a pattern
+			if [[ $1 == $suite && $rule == *'  # '?* && $line =~ ${rule%%  # *} ]]; then
+				echo "$line  # ${rule#*  # }"
+				break
+			fi
+		done < <(rows "$skip_list")
+	done
+}
+
+# has_passed NAME
+has_passed() { grep -qs '^[0-9]* 0 ' "$out/$1.counts"; }
 
 # record NAME PASSED FAILED SKIPPED: stores a step's counts. The file appears atomically, because other queues wait for it.
 record() { echo "${*:2}" >"$out/$1.tmp" && mv "$out/$1.tmp" "$out/$1.counts"; }
@@ -32,13 +55,15 @@ report() {
 	read -r passed failed skipped < <(sed -n 's/^\([0-9]*\) passed, \([0-9]*\) failed, \([0-9]*\) skipped$/\1 \2 \3/p' "$log" | tail -n 1)
 	: "${passed:=0}" "${failed:=0}" "${skipped:=0}"
 	skips=$(grep '^skip ' "$log")
-	excused=$(grep -cE "\(.*($capabilities)" <<<"$skips")
+	excused=$(excused_skips "$1" | wc -l)
 	if [ "$status" = 124 ] || [ "$status" = 137 ]; then
 		problem='timed out'
 	elif [ "$status" != 0 ] && [ "$failed" = 0 ]; then
 		problem="exited with status $status"
 	elif [ "$2" = test ] && [ "$passed$failed$skipped" = 000 ]; then
 		problem='did not report any test'
+	elif [ -n "$skip_list" ] && ((excused < skipped || excused < $(grep -c . <<<"$skips"))); then
+		problem="skipped a test that $skip_list does not list"
 	elif [ "$excused" -lt "$skipped" ]; then
 		problem='skipped a test without naming a missing machine capability'
 	fi

@@ -14,3 +14,19 @@ build() {
 	mv "$src/rookery" "$to/rookery"
 	rm -rf "$src"
 }
+
+# The commit whose installed packages the suites upgrade.
+packaged=f0e676478c195142df7d4387dc6611cc66b5b404
+
+# released_packages deb|dist|wheel: builds them once with that commit's ./dev, and prints their folder
+released_packages() {
+	local to=$B/compat/packages-$packaged/$1
+	if [ ! -d "$to" ]; then
+		rm -rf "$to.src"
+		git clone -q --shared --no-checkout "$root" "$to.src" && git -C "$to.src" checkout -q "$packaged" &&
+			env -u ROOKERY_BUILD -u CI CFLAGS=-O0 DEB_BUILD_OPTIONS=noopt "$to.src/dev" "$1" >&2 &&
+			mv "$to.src/build/${1/wheel/dist}" "$to" || return 1
+		rm -rf "$to.src"
+	fi
+	echo "$to"
+}

@@ -25,9 +25,11 @@ class Release:
         return str(build / "compat" / self.commit / "rookery")
 
 
-def each_release(first=1, last=float("inf")):
-    """Runs a case with each release of these formats, as a long case if it is marked "extended". The time limit allows for the build."""
+def each_release(first=1, last=float("inf"), since=""):
+    """Runs a case with each release of these formats from the commit `since` on, as a long case if it is marked "extended".
+    The time limit allows for the build."""
     rows = [line.split() for line in (HERE / "releases").read_text().splitlines() if not line.startswith("#")]
+    rows = rows[next(i for i, row in enumerate(rows) if row[0].startswith(since)):]
     return pytest.mark.parametrize("release", [
         pytest.param(Release(commit, int(number)), id=f"format{number}-{commit[:8]}",
                      marks=[pytest.mark.time_limit(1500), *[pytest.mark.long] * ("extended" in words)])

@@ -10,7 +10,7 @@ import pytest
 from cluster import CLUSTER, ROOKERY, sh
 from raw import batch
 from tiered_site import METADATA, Site, records
-from tiering_lib import (OTHER_ID, Second, configure, copy_of, eventually, fill, logs, needs_old_build, offset, says, segments,
+from tiering_lib import (OTHER_ID, Second, configure, copy_of, eventually, fill, first_tiering_release, logs, offset, says, segments,
                          start_site, store, suggested, tool)
 from tiers import BROKER, EARLIEST, LOCAL
 from waiting import until
@@ -237,10 +237,10 @@ def test_delay(check):
 
 
 @pytest.mark.long
-@needs_old_build
+@pytest.mark.time_limit(1500)
 def test_upgrade(check):
-    """A rolling upgrade from the release in the build directory ROOKERY_OLD_BUILD."""
-    old = Path(os.environ["ROOKERY_OLD_BUILD"], "rookery")
+    """A rolling upgrade from a release without claims."""
+    old = first_tiering_release()
     release = {1: old, 2: old, 3: old}
 
     class Mixed(Site):

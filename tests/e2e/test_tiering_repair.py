@@ -14,7 +14,7 @@ from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3, error
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records, settings
-from tiering_lib import eventually, needs_old_build, says, site_with, span_segments_with_transaction, start_over, start_site, store, suggested, tool
+from tiering_lib import eventually, first_tiering_release, says, site_with, span_segments_with_transaction, start_over, start_site, store, suggested, tool
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -438,7 +438,7 @@ super.users=User:ANONYMOUS
 
     def argv(self):
         old = self.cluster.old_leader and self.id == 1
-        return [os.path.join(os.environ["ROOKERY_OLD_BUILD"], "rookery"), *super().argv()[1:]] if old else super().argv()
+        return [first_tiering_release(), *super().argv()[1:]] if old else super().argv()
 
 
 class SecuredSite(Site):
@@ -477,9 +477,9 @@ def test_acls(check):
 
 
 @pytest.mark.long
-@needs_old_build
+@pytest.mark.time_limit(1500)
 def test_acls_old(check):
-    """The leader is the build in ROOKERY_OLD_BUILD, which denies the new replica."""
+    """The leader is an earlier release, which denies the new replica."""
     site = add_replica(old_leader=True)
     eventually(check, "the denial is logged", lambda: "ListOffsets with TOPIC_AUTHORIZATION_FAILED; grant" in site[2].words(all=True), True)
     site.grant(["Describe"], "--topic", "t")

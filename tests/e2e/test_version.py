@@ -24,14 +24,15 @@ def test_node(start_node, port, check):
     check("--version has the release and the commit", re.fullmatch(re.escape(RELEASE) + suffix, version), version)
     node = start_node(f"rookery.http.listeners=127.0.0.1:{port + 2}", "rookery.page.listener=PLAINTEXT")
 
-    def get(path):
-        return urllib.request.urlopen(f"http://127.0.0.1:{port + 2}/{path}", timeout=60).read().decode()
+    def get(path, body=None):
+        request = urllib.request.Request(f"http://127.0.0.1:{port + 2}/{path}", body, {"Content-Type": "application/json"})
+        return urllib.request.urlopen(request, timeout=60).read().decode()
 
     def doctor(*words):
         return Result(ROOKERY, "cluster", "doctor", "--sample", 0, *words)
     check("the log has it", f" rookery {version}: node 1 " in node.words())
     check("the metric has it", f'\nrookery_build_info{{version="{version}"}} 1\n' in get("metrics"))
-    check.equal("the console gets it", json.loads(get("api/hello"))["version"], version)
+    check.equal("the console gets it", json.loads(get("ask/hello", b"{}"))["version"], version)
     for option, at in ("--bootstrap-server", port), ("--bootstrap-controller", port + 1):
         got = doctor("--only", "versions", option, f"127.0.0.1:{at}")
         check.equal(f"the doctor lists it once with {option}", (got.status, got.text),

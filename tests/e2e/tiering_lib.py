@@ -4,11 +4,10 @@ import re
 import shutil
 import struct
 import subprocess
+import sys
 from pathlib import Path
 
-import pytest
-
-from cluster import CLUSTER, ROOKERY, Cluster, sh
+from cluster import CLUSTER, ROOKERY, ROOT, Cluster, sh
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from raw import batch
 from tiered_site import METADATA, Site
@@ -18,7 +17,6 @@ from waiting import LivePath, until
 OTHER_ID = "BBBBBBBBBBBBBBBBBBBBBA"
 TRANSACTIONAL = 16
 store = LivePath("store")
-needs_old_build = pytest.mark.skipif("ROOKERY_OLD_BUILD" not in os.environ, reason="ROOKERY_OLD_BUILD is not set")
 
 
 def eventually(check, what, get, want):
@@ -150,3 +148,10 @@ def start_over(site, **values):
     site.term()
     for m in site.members:
         m.configure(f"rsm.config.storage.root={store.absolute()}")
+
+
+def first_tiering_release():
+    """Its program, which takes minutes to build the first time."""
+    sys.path.append(os.path.join(ROOT, "tests/compat"))
+    from upgrading import Release
+    return Release("0ecd15509523d56fc0231bd71b052197c7fdc028", 3).program()

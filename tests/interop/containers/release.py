@@ -26,7 +26,8 @@ class Release:
         """Waits for the condition. The later steps depend on it, so a failure ends the suite."""
         poll(lambda: self.kubelet.problems or condition(), seconds)
         if not self.kubelet.problems and condition():
-            return self.check(what, True)
+            self.report.ok(f"{self.namespace}: {what}")
+            return True
         probes = [f"{p.name}: {p.probe_output.strip()}" for p in self.kubelet.pods.values() if not p.ready]
         self.check(what, False, "; ".join(self.kubelet.problems + probes))
         sys.exit(1)

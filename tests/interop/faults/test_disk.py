@@ -112,7 +112,7 @@ def test_full(start_node_on, scratch, check):
     holds(check, node, "a full disk, another topic", "other", before)
     with Conn(node.port) as c:
         code = c.create("more", 3)
-        check("a full disk: CreateTopics is answered", True, raw.name(code))
+        check("a full disk: CreateTopics succeeds or reports the disk", raw.name(code) in ("NONE", "KAFKA_STORAGE_ERROR"), raw.name(code))
     for _ in range(5):
         fill(node, "t", 1, size=5000)
     check("a full disk: the server lives on", node.runs())
