@@ -1,5 +1,4 @@
 """Only the owner of a bucket deletes from it, and only on evidence."""
-import os
 import re
 import shutil
 import time
