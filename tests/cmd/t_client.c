@@ -7,6 +7,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/metadata.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/host/tls/tls.h"
 #include "tests/host/stores.h"
 
@@ -314,6 +315,20 @@ START_TEST(a_node_may_want_a_certificate)
 }
 END_TEST
 
+START_TEST(a_request_in_doubt_is_repeated_only_if_it_may_be)
+{
+	const struct cmd_client refused = {.err = RK_NOT_CONTROLLER}, timed_out = {.err = RK_REQUEST_TIMED_OUT};
+	struct cmd_retry r = {.deadline_ms = INT64_MAX, .at_most_once = true};
+
+	ck_assert(cmd_retry_again(&r, &refused, "") && !r.in_doubt);
+	ck_assert(!cmd_retry_again(&r, &timed_out, "") && r.in_doubt);
+	r.at_most_once = false;
+	ck_assert(cmd_retry_again(&r, &timed_out, ""));
+	r.deadline_ms = cmd_now_ms();
+	ck_assert(!cmd_retry_again(&r, &refused, ""));
+}
+END_TEST
+
 START_TEST(what_cannot_be_read_is_named)
 {
 	struct cmd_props p = {0};
@@ -350,6 +365,7 @@ main(void)
 	tcase_add_test(t, a_port_with_tls_is_known_as_one);
 	tcase_add_test(t, a_node_may_want_a_certificate);
 	tcase_add_test(t, what_cannot_be_read_is_named);
+	tcase_add_test(t, a_request_in_doubt_is_repeated_only_if_it_may_be);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

@@ -1,9 +1,9 @@
 /* client_metrics.c - rookery client-metrics: which of their own metrics clients are asked for (KIP-714). */
-#include "protocol/gen/describe_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/list_config_resources.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/posix.h"
 
@@ -74,9 +74,7 @@ alter(struct cmd_client *c, const struct cmd_args *a, const char *name)
 static bool
 describe(struct cmd_client *c, struct rk_str name)
 {
-	struct kp_describe_configs_req_resources r = {
-	    .resource_type = CLIENT_METRICS, .resource_name = name, .configuration_keys.len = -1};
-	struct kp_describe_configs_req req = {.resources = {.at = &r, .len = 1}};
+	struct cmd_config_query q = {CLIENT_METRICS, &name, .count = 1};
 	struct kp_describe_configs_res res;
 
 	cmd_out_object(NULL);
@@ -84,7 +82,7 @@ describe(struct cmd_client *c, struct rk_str name)
 	cmd_out_object("configs");
 	if (!cmd_out_json())
 		printf("Client metrics configs for %.*s are:\n", name.len, name.at);
-	if (!cmd_client_call(c, CMD_ANY, KP_DESCRIBE_CONFIGS, &req, &res))
+	if (!cmd_describe_configs(c, CMD_ANY, q, &res))
 		return false;
 	for (int32_t i = 0; i < res.results.len; i++) {
 		const struct kp_describe_configs_res_results *d = &res.results.at[i];

@@ -2,13 +2,12 @@
  * change, and the resources (topics, brokers, groups, client metrics); quotas and credentials are
  * in configs_user.c. */
 #include <netdb.h>
-#include "protocol/gen/describe_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/list_config_resources.h"
 #include "protocol/gen/list_groups.h"
-#include "protocol/gen/metadata.h"
 #include "src/cmd/admin/config_keys.h"
 #include "src/cmd/admin/configs.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
@@ -473,13 +472,9 @@ list_groups(struct cmd_configs *g, struct names *to)
 static bool
 list_topics(struct cmd_configs *g, struct names *to)
 {
-	struct kp_metadata_req req;
 	struct kp_metadata_res res;
 
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.topics.len = -1;
-	req.allow_auto_topic_creation = false;
-	if (!cmd_client_call(&g->c, CMD_ANY, KP_METADATA, &req, &res))
+	if (!cmd_metadata(&g->c, CMD_ANY, CMD_ALL_TOPICS, &res))
 		return false;
 	for (int32_t i = 0; i < res.topics.len; i++) /* each comes once: no need to look */
 		*(struct rk_str *)rk_mem_room((void **)&to->at, to->count++, &to->cap,
@@ -578,18 +573,12 @@ own(const struct cmd_who *w, int8_t source)
 static int
 describe_one(struct cmd_configs *g, const struct cmd_who *w)
 {
-	struct kp_describe_configs_req_resources r = {
-	    .resource_type = resource_of[w->type], .resource_name = rk_str_of(w->name)};
-	struct kp_describe_configs_req req;
+	struct rk_str name = rk_str_of(w->name);
+	struct cmd_config_query q = {resource_of[w->type], &name, 1, .synonyms = true};
 	struct kp_describe_configs_res res;
 	const char *type = cmd_entity_names[w->type];
 	bool all = cmd_given(g->a, "all");
 
-	kp_defaults(kp_api(KP_DESCRIBE_CONFIGS)->req, &req);
-	r.configuration_keys.len = -1;
-	req.resources.at = &r;
-	req.resources.len = 1;
-	req.include_synonyms = true;
 	cmd_out_object(NULL);
 	cmd_out_text("entity_type", type);
 	cmd_out_text("entity_name", *w->name == 0 ? NULL : w->name);
@@ -599,7 +588,7 @@ describe_one(struct cmd_configs *g, const struct cmd_who *w)
 	else if (!cmd_out_json())
 		printf("%s configs for %.*s %s are:\n", all ? "All" : "Dynamic",
 		    (int)strlen(type) - 1, type, w->name);
-	if (!cmd_client_call(&g->c, node_for(w), KP_DESCRIBE_CONFIGS, &req, &res))
+	if (!cmd_describe_configs(&g->c, node_for(w), q, &res))
 		return cmd_configs_wrong(g, g->c.err, g->c.why);
 	for (int32_t i = 0; i < res.results.len; i++) {
 		struct kp_describe_configs_res_results *d = &res.results.at[i];

@@ -1,7 +1,7 @@
 /* delete_records.c - rookery delete-records: forgets the records of partitions below an offset. */
 #include "protocol/gen/delete_records.h"
-#include "protocol/gen/metadata.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/jread.h"
 
 static const struct cmd_opt opts[] = {
@@ -72,13 +72,9 @@ parse(struct job *j)
 static bool
 find_leaders(struct job *j)
 {
-	struct kp_metadata_req req;
 	struct kp_metadata_res res;
 
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.topics.len = -1;
-	req.allow_auto_topic_creation = false;
-	if (!cmd_client_brokers(&j->c) || !cmd_client_call(&j->c, CMD_ANY, KP_METADATA, &req, &res))
+	if (!cmd_client_brokers(&j->c) || !cmd_metadata(&j->c, CMD_ANY, CMD_ALL_TOPICS, &res))
 		return false;
 	for (int32_t i = 0; i < res.topics.len; i++)
 		for (int32_t k = 0; k < res.topics.at[i].partitions.len; k++)

@@ -3,6 +3,7 @@
 #include "protocol/gen/api_versions.h"
 #include "protocol/gen/update_features.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/server/format.h"
 
@@ -284,10 +285,8 @@ change(struct job *j)
 		f->upgrade_type = j->a->act == ACT_UPGRADE ? SAFE_UP : unsafe ? UNSAFE_DOWN : SAFE_DOWN;
 		f->allow_downgrade = f->upgrade_type != SAFE_UP;
 	}
-	do {
-		if (!cmd_client_call(&j->c, CMD_DECIDER, KP_UPDATE_FEATURES, &req, &res))
-			return failed(&j->c);
-	} while (cmd_client_again(&j->c, rk_err_of_wire(res.error_code)));
+	if (!cmd_request(&j->c, CMD_DECIDER, KP_UPDATE_FEATURES, &req, &res, &res.error_code))
+		return failed(&j->c);
 	return print_results(j, &res);
 }
 

@@ -1,7 +1,7 @@
 /* get_offsets.c - rookery get-offsets: the offsets of partitions at a time. */
 #include "protocol/gen/list_offsets.h"
-#include "protocol/gen/metadata.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
@@ -166,13 +166,8 @@ by_place(const void *a, const void *b, void *arg)
 static int
 choose(struct job *j)
 {
-	struct kp_metadata_req req;
-
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.topics.len = -1;
-	req.allow_auto_topic_creation = false;
 	if (!cmd_client_brokers(&j->c)
-	    || !cmd_client_call(&j->c, CMD_ANY, KP_METADATA, &req, &j->meta))
+	    || !cmd_metadata(&j->c, CMD_ANY, CMD_ALL_TOPICS, &j->meta))
 		return wrong(j->c.why);
 	for (int32_t i = 0; i < j->meta.topics.len; i++) {
 		struct kp_metadata_res_topics *t = &j->meta.topics.at[i];

@@ -1,7 +1,7 @@
 /* log_dirs.c - rookery log-dirs: what each log directory of each broker holds, as JSON. */
 #include "protocol/gen/describe_log_dirs.h"
-#include "protocol/gen/metadata.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/jread.h"
 #include "src/cmd/json_out.h"
 
@@ -81,7 +81,6 @@ static int
 choose_topics(struct job *j)
 {
 	const char *list = cmd_text(j->a, "topic-list");
-	struct kp_metadata_req req;
 	struct kp_metadata_res res;
 	char **piece;
 	uint32_t n;
@@ -91,10 +90,7 @@ choose_topics(struct job *j)
 	if (*list == 0)
 		return 0;
 	n = cmd_split(&j->c.arena, list, ',', &piece);
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.topics.len = -1;
-	req.allow_auto_topic_creation = false;
-	if (!cmd_client_call(&j->c, CMD_ANY, KP_METADATA, &req, &res))
+	if (!cmd_metadata(&j->c, CMD_ANY, CMD_ALL_TOPICS, &res))
 		return cmd_fail(j->a, "%s", j->c.why);
 	j->req.topics.at = rk_arena_get(&j->c.arena, n, sizeof *j->req.topics.at);
 	j->req.topics.len = 0;

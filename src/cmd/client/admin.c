@@ -6,6 +6,7 @@
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/list_partition_reassignments.h"
+#include "src/cmd/client/request/retry.h"
 
 static int
 by_partition(const void *a, const void *b)
@@ -118,10 +119,8 @@ cmd_admin_reassign(struct cmd_client *c, struct cmd_move *m, uint32_t count, boo
 	req.allow_replication_factor_change = allow;
 	req.timeout_ms = 60000;
 	reassign_request(c, m, count, &req);
-	do {
-		if (!cmd_client_call(c, CMD_DECIDER, KP_ALTER_PARTITION_REASSIGNMENTS, &req, &res))
-			return false;
-	} while (cmd_client_again(c, rk_err_of_wire(res.error_code)));
+	if (!cmd_request(c, CMD_DECIDER, KP_ALTER_PARTITION_REASSIGNMENTS, &req, &res, &res.error_code))
+		return false;
 	if (!cmd_client_good(c, res.error_code, res.error_message))
 		return false;
 	for (int32_t i = 0; i < res.responses.len; i++)
@@ -162,10 +161,8 @@ cmd_admin_elect(struct cmd_client *c, int8_t type, const struct cmd_move *m, int
 		}
 		t->partitions.at[t->partitions.len++] = m[i].partition;
 	}
-	do {
-		if (!cmd_client_call(c, CMD_DECIDER, KP_ELECT_LEADERS, &req, &res))
-			return false;
-	} while (cmd_client_again(c, rk_err_of_wire(res.error_code)));
+	if (!cmd_request(c, CMD_DECIDER, KP_ELECT_LEADERS, &req, &res, &res.error_code))
+		return false;
 	if (!cmd_client_good(c, res.error_code, RK_STR_NULL))
 		return false;
 	*gots = 0;

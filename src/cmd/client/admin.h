@@ -5,6 +5,7 @@
  * and nothing is known of the single wishes. */
 #ifndef CMD_ADMIN_H
 #define CMD_ADMIN_H
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/client/view.h"
 
 /* A partition's replicas shall be these; len -1: take a reassignment back. Of a move that is under
@@ -44,7 +45,6 @@ struct cmd_set {
 	const char *name;
 	const char *value;
 };
-enum { CMD_TOPIC_CONFIG = 2, CMD_BROKER_CONFIG = 4 };
 /* Sets configs of one topic or broker (node: who is asked, CMD_ANY or the broker itself). */
 rk_must_use bool cmd_admin_config(struct cmd_client *, int32_t node, int8_t kind, const char *name,
     const struct cmd_set *, uint32_t count);

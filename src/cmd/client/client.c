@@ -1,10 +1,11 @@
 /* client.c - the cluster as a command sees it: whom to ask, requests and answers. */
 #include "base/formats/escape.h"
 #include "protocol/gen/describe_cluster.h"
-#include "protocol/gen/metadata.h"
 #include "protocol/gen/unregister_controller.h"
 #include "src/cmd/client/client_in.h"
 #include "src/cmd/client/jaas.h"
+#include "src/cmd/client/request/describe.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/client/settings.h"
 
 bool
@@ -361,15 +362,10 @@ cmd_client_forget_controller(struct cmd_client *c, int32_t id, bool *known)
 {
 	struct kp_unregister_controller_req req = {.controller_id = id};
 	struct kp_unregister_controller_res res;
+	bool responded = cmd_request(c, CMD_DECIDER, KP_UNREGISTER_CONTROLLER, &req, &res, &res.error_code);
 
-	do {
-		if (!cmd_client_call(c, CMD_DECIDER, KP_UNREGISTER_CONTROLLER, &req, &res)) {
-			*known = c->err != RK_UNSUPPORTED_VERSION;
-			return false;
-		}
-		*known = true;
-	} while (cmd_client_again(c, rk_err_of_wire(res.error_code)));
-	return cmd_client_good(c, res.error_code, res.error_message);
+	*known = responded || c->err != RK_UNSUPPORTED_VERSION;
+	return responded && cmd_client_good(c, res.error_code, res.error_message);
 }
 
 static bool
@@ -392,14 +388,11 @@ brokers_of_controller(struct cmd_client *c)
 bool
 cmd_client_brokers(struct cmd_client *c)
 {
-	struct kp_metadata_req req;
 	struct kp_metadata_res res;
 
 	if (c->controllers)
 		return brokers_of_controller(c);
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.topics.len = 0;
-	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &res))
+	if (!cmd_metadata(c, CMD_ANY, (struct cmd_metadata_query){0}, &res))
 		return false;
 	c->brokers = (uint32_t)rk_max(res.brokers.len, 0);
 	c->broker = rk_arena_get(&c->arena, c->brokers, sizeof *c->broker);
@@ -418,23 +411,6 @@ cmd_client_broker(const struct cmd_client *c, int32_t id)
 		if (c->broker[i].id == id)
 			return &c->broker[i];
 	return NULL;
-}
-
-bool
-cmd_client_again(struct cmd_client *c, enum rk_err e)
-{
-	int64_t now = cmd_now_ms();
-
-	if (e == RK_OK || !rk_err_retriable(e))
-		return false;
-	if (c->give_up_ms == 0)
-		c->give_up_ms = now + cmd_client_prop_ms(c, "default.api.timeout.ms", 60000);
-	if (now >= c->give_up_ms)
-		return false;
-	nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
-	if (e == RK_NOT_CONTROLLER && c->controllers) /* the next call looks the active one up again */
-		c->brokers = 0;
-	return true;
 }
 
 bool

@@ -10,6 +10,7 @@
 #include "protocol/gen/offset_commit.h"
 #include "protocol/gen/offset_delete.h"
 #include "protocol/gen/offset_fetch.h"
+#include "src/cmd/client/request/retry.h"
 
 enum { BY_NAME = 9 }; /* the last version of OffsetCommit and OffsetFetch that names topics */
 
@@ -189,10 +190,8 @@ cmd_group_list_known(struct cmd_client *c, const char *states, const char *types
 	req.types_filter.at = filter(c, types, &req.types_filter.len);
 	res = rk_arena_get(&c->arena, c->brokers, sizeof *res);
 	for (uint32_t b = 0; b < c->brokers; b++) {
-		do {
-			if (!cmd_client_call(c, c->broker[b].id, KP_LIST_GROUPS, &req, &res[b]))
-				return false;
-		} while (cmd_client_again(c, rk_err_of_wire(res[b].error_code)));
+		if (!cmd_request(c, c->broker[b].id, KP_LIST_GROUPS, &req, &res[b], &res[b].error_code))
+			return false;
 		if (!cmd_client_good(c, res[b].error_code, RK_STR_NULL))
 			return false;
 		n += (uint32_t)rk_max(res[b].groups.len, 0);

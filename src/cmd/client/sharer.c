@@ -1,8 +1,9 @@
 /* sharer.c - a member of a share group: its heartbeats, and who leads what it is to read. */
 #include "protocol/gen/find_coordinator.h"
-#include "protocol/gen/metadata.h"
 #include "protocol/gen/share_group_heartbeat.h"
 #include "src/cmd/client/client_in.h"
+#include "src/cmd/client/request/describe.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/perf.h"
 #include "src/cmd/client/settings.h"
 #include "src/cmd/client/sharer.h"
@@ -30,7 +31,7 @@ unanswered(struct cmd_sharer *s)
 	enum rk_err e = s->c.err;
 
 	learn_soon(s);
-	if (e != RK_BROKER_NOT_AVAILABLE && e != RK_NETWORK_EXCEPTION && e != RK_REQUEST_TIMED_OUT) {
+	if (!cmd_is_connection_error(e)) {
 		give_up(s);
 	} else if (s->warned_ms == 0 || cmd_now_ms() - s->warned_ms > WARN_MS) {
 		cmd_fail(s->a, "%s; retrying", s->c.why);
@@ -142,8 +143,6 @@ redial(struct cmd_sharer *s)
 static void
 learn(struct cmd_sharer *s)
 {
-	struct kp_metadata_req_topics topic = {.name = s->topic};
-	struct kp_metadata_req req = {.topics = {&topic, 1}};
 	struct kp_metadata_res res;
 	struct cmd_client *c = &s->c;
 
@@ -155,7 +154,7 @@ learn(struct cmd_sharer *s)
 	rk_arena_free(&s->kept);
 	s->kept = c->arena;
 	rk_arena_init(&c->arena, s->kept.limit);
-	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &res)) {
+	if (!cmd_metadata(c, CMD_ANY, (struct cmd_metadata_query){&s->topic, .count = 1}, &res)) {
 		unanswered(s);
 	} else if (res.topics.len == 1 && res.topics.at[0].error_code == 0) {
 		take_leaders(s, &res.topics.at[0]);

@@ -1,11 +1,10 @@
 /* view.c - gathers what the commands show and plan with: DescribeTopicPartitions in pages (Metadata
  * where a broker does not know that), DescribeConfigs, DescribeLogDirs, DescribeQuorum. */
 #include "src/cmd/client/view.h"
-#include "protocol/gen/describe_configs.h"
 #include "protocol/gen/describe_log_dirs.h"
 #include "protocol/gen/describe_quorum.h"
 #include "protocol/gen/describe_topic_partitions.h"
-#include "protocol/gen/metadata.h"
+#include "src/cmd/client/request/describe.h"
 
 bool
 cmd_ids_has(struct cmd_ids ids, int32_t id)
@@ -87,13 +86,9 @@ by_name(const void *a, const void *b)
 bool
 cmd_view_names(struct cmd_client *c, struct rk_str **name, uint32_t *names)
 {
-	struct kp_metadata_req req;
 	struct kp_metadata_res res;
 
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.topics.len = -1;
-	req.allow_auto_topic_creation = false;
-	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &res))
+	if (!cmd_metadata(c, CMD_ANY, CMD_ALL_TOPICS, &res))
 		return false;
 	*names = (uint32_t)rk_max(res.topics.len, 0);
 	*name = rk_arena_get(&c->arena, *names, sizeof **name);
@@ -151,11 +146,11 @@ sorted(struct cmd_view *v)
 
 /* By Metadata: brokers that know nothing better, and topics asked for by id. */
 static bool
-by_metadata(struct cmd_view *v, struct cmd_client *c, const struct kp_metadata_req *req)
+by_metadata(struct cmd_view *v, struct cmd_client *c, struct cmd_metadata_query q)
 {
 	struct kp_metadata_res res;
 
-	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, req, &res))
+	if (!cmd_metadata(c, CMD_ANY, q, &res))
 		return false;
 	for (int32_t i = 0; i < res.topics.len; i++) {
 		struct kp_metadata_res_topics *m = &res.topics.at[i];
@@ -177,29 +172,7 @@ by_metadata(struct cmd_view *v, struct cmd_client *c, const struct kp_metadata_r
 bool
 cmd_view_topic_id(struct cmd_view *v, struct cmd_client *c, struct rk_uuid id)
 {
-	struct kp_metadata_req_topics one = {.name = RK_STR_NULL, .topic_id = id};
-	struct kp_metadata_req req;
-
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.allow_auto_topic_creation = false;
-	req.topics.at = &one;
-	req.topics.len = 1;
-	return by_metadata(v, c, &req);
-}
-
-static bool
-names_by_metadata(
-    struct cmd_view *v, struct cmd_client *c, const struct rk_str *name, uint32_t names)
-{
-	struct kp_metadata_req req;
-
-	kp_defaults(kp_api(KP_METADATA)->req, &req);
-	req.allow_auto_topic_creation = false;
-	req.topics.len = (int32_t)names;
-	req.topics.at = rk_arena_get(&c->arena, names, sizeof *req.topics.at);
-	for (uint32_t i = 0; i < names; i++)
-		req.topics.at[i].name = name[i];
-	return by_metadata(v, c, &req);
+	return by_metadata(v, c, (struct cmd_metadata_query){.ids = &id, .count = 1});
 }
 
 static void
@@ -237,7 +210,7 @@ cmd_view_topics(struct cmd_view *v, struct cmd_client *c, const struct rk_str *n
 	if (names == 0)
 		return true;
 	if (!cmd_client_knows(c, KP_DESCRIBE_TOPIC_PARTITIONS, &lo, &hi))
-		return names_by_metadata(v, c, name, names);
+		return by_metadata(v, c, (struct cmd_metadata_query){name, .count = (int32_t)names});
 	kp_defaults(kp_api(KP_DESCRIBE_TOPIC_PARTITIONS)->req, &req);
 	req.response_partition_limit = page;
 	req.topics.at = rk_arena_get(&c->arena, names, sizeof *req.topics.at);
@@ -281,26 +254,21 @@ cmd_view_part(struct cmd_view *v, struct rk_str topic, int32_t index)
 		   : bsearch(&key, t->part, t->parts, sizeof key, by_index);
 }
 
-enum { TOPIC_RESOURCE = 2, FROM_DEFAULT = 5 };
+enum { FROM_DEFAULT = 5 };
 
 bool
 cmd_view_configs(struct cmd_view *v, struct cmd_client *c)
 {
-	struct kp_describe_configs_req req;
+	struct rk_str *names = rk_arena_get(&c->arena, v->topics, sizeof *names);
+	struct cmd_config_query q = {CMD_TOPIC_CONFIG, .names = names};
 	struct kp_describe_configs_res res;
 
-	kp_defaults(kp_api(KP_DESCRIBE_CONFIGS)->req, &req);
-	req.resources.at = rk_arena_get(&c->arena, v->topics, sizeof *req.resources.at);
-	for (uint32_t i = 0; i < v->topics; i++) {
-		if (v->topic[i].err != RK_OK)
-			continue;
-		req.resources.at[req.resources.len].resource_type = TOPIC_RESOURCE;
-		req.resources.at[req.resources.len].resource_name = v->topic[i].name;
-		req.resources.at[req.resources.len++].configuration_keys.len = -1;
-	}
-	if (req.resources.len == 0)
+	for (uint32_t i = 0; i < v->topics; i++)
+		if (v->topic[i].err == RK_OK)
+			names[q.count++] = v->topic[i].name;
+	if (q.count == 0)
 		return true;
-	if (!cmd_client_call(c, CMD_ANY, KP_DESCRIBE_CONFIGS, &req, &res))
+	if (!cmd_describe_configs(c, CMD_ANY, q, &res))
 		return false;
 	for (int32_t i = 0; i < res.results.len; i++) {
 		struct kp_describe_configs_res_results *r = &res.results.at[i];

@@ -5,6 +5,7 @@
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/list_transactions.h"
 #include "protocol/gen/write_txn_markers.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/perf.h"
 #include "src/cmd/groups/transactions.h"
 
@@ -97,11 +98,8 @@ cmd_txn_list(struct cmd_txn_job *j, const int64_t *ids, uint32_t id_count, int64
 	req.transactional_id_pattern = pattern == NULL ? RK_STR_NULL : rk_str_of(pattern);
 	res = rk_arena_get(&c->arena, c->brokers, sizeof *res);
 	for (uint32_t b = 0; b < c->brokers; b++) {
-		do {
-			if (!cmd_client_call(
-				c, c->broker[b].id, KP_LIST_TRANSACTIONS, &req, &res[b]))
-				return false;
-		} while (cmd_client_again(c, rk_err_of_wire(res[b].error_code)));
+		if (!cmd_request(c, c->broker[b].id, KP_LIST_TRANSACTIONS, &req, &res[b], &res[b].error_code))
+			return false;
 		if (res[b].error_code != 0)
 			return cmd_client_fail(c, rk_err_of_wire(res[b].error_code),
 			    "ListTransactions request sent to broker %d failed with an unexpected "

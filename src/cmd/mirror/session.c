@@ -1,5 +1,6 @@
 /* session.c - see session.h. */
 #include "src/cmd/bootstrap.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/mirror/session.h"
 
 enum { PROGRESS_MS = 2000, RETRY_MS = 200, POLL_MS = 20, SYNC_MIN_MS = 5000 };
@@ -52,64 +53,47 @@ cmd_mirror_connect(struct cmd_mirror_session *s)
 	return true;
 }
 
-static bool
-sleep_with_progress(struct cmd_mirror_session *s, int64_t ms, const char *progress)
+static struct cmd_retry
+retries(struct cmd_mirror_session *s, int64_t pause_ms)
 {
-	int64_t now = cmd_now_ms();
-
-	if (now >= s->deadline_ms)
-		return false;
-	if (now >= s->progress_ms) {
-		fflush(stdout);
-		cmd_say("%s", cmd_mirror_text(s, rk_str_of(progress)));
-		s->progress_ms = now + PROGRESS_MS;
-	}
-	nanosleep(&(struct timespec){ms / 1000, ms % 1000 * 1000000}, NULL);
-	return true;
+	return (struct cmd_retry){s->deadline_ms, pause_ms, .progress_ms = &s->progress_ms,
+	    .progress_interval_ms = PROGRESS_MS};
 }
 
 bool
 cmd_mirror_wait(struct cmd_mirror_session *s, int64_t ms, const char *progress, ...)
 {
+	struct cmd_retry r = retries(s, ms);
 	char text[300];
 	va_list ap;
 
 	va_start(ap, progress);
 	vsnprintf(text, sizeof text, progress, ap);
 	va_end(ap);
-	if (!sleep_with_progress(s, ms, text))
+	if (!cmd_retry_pause(&r, text))
 		return false;
 	cmd_client_forget(&s->client);
 	return true;
 }
 
+/* Prepares the next attempt. False if there is none. */
 static bool
-is_connection_error(enum rk_err e)
+reconnect(struct cmd_mirror_session *s, struct cmd_retry *r)
 {
-	return e == RK_NETWORK_EXCEPTION || e == RK_BROKER_NOT_AVAILABLE || e == RK_REQUEST_TIMED_OUT;
-}
-
-/* True if the last failure may pass and there is time left. */
-static bool
-retry(struct cmd_mirror_session *s)
-{
-	struct cmd_client *c = &s->client;
-	char progress[sizeof c->why + 20];
-
-	snprintf(progress, sizeof progress, "Retrying: %s", c->why);
-	if (!(is_connection_error(c->err) || rk_err_retriable(c->err)) || !sleep_with_progress(s, RETRY_MS, progress))
+	if (!cmd_retry_again(r, &s->client, "Retrying"))
 		return false;
-	c->brokers = 0;
-	return !is_connection_error(c->err) || cmd_client_redial(c, s->addresses);
+	s->client.brokers = 0;
+	return !cmd_is_connection_error(s->client.err) || cmd_client_redial(&s->client, s->addresses);
 }
 
 bool
 cmd_mirror_load(struct cmd_mirror_session *s, bool partitions, struct cmd_mirrors *all)
 {
+	struct cmd_retry r = retries(s, RETRY_MS);
 	struct cmd_client *c = &s->client;
 
 	while (!cmd_mirrors_collect(c, s->name, partitions, CMD_MIRROR_BROKER_MS, all) && c->err != RK_RESOURCE_NOT_FOUND)
-		if (!retry(s))
+		if (!reconnect(s, &r))
 			return false;
 	return s->name == NULL || all->count > 0
 	    || cmd_client_fail(c, RK_RESOURCE_NOT_FOUND, "mirror %s does not exist. --list shows the mirrors.", s->name);
@@ -154,18 +138,18 @@ time_left(const struct cmd_mirror_session *s)
 bool
 cmd_mirror_send(struct cmd_mirror_session *s, const struct kp_alter_mirror_req *req, struct kp_alter_mirror_res *res)
 {
-	bool repeatable = req->action != KP_MIRROR_CREATE && req->action != KP_MIRROR_DELETE, in_doubt = false;
+	struct cmd_retry r = retries(s, RETRY_MS);
 	struct cmd_client *c = &s->client;
 
+	r.at_most_once = (req->action == KP_MIRROR_CREATE || req->action == KP_MIRROR_DELETE) && !req->validate_only;
 	do {
 		c->awaited = "the active controller";
 		bool responded = cmd_client_call_within(c, CMD_ANY, KP_ALTER_MIRROR, time_left(s), req, res);
 		c->awaited = NULL;
 		if (responded && cmd_client_good(c, res->error_code, res->error_message))
 			return keep_topics(s, res);
-		in_doubt |= is_connection_error(c->err) && !req->validate_only;
-	} while ((repeatable || !in_doubt) && retry(s));
-	if (in_doubt)
+	} while (reconnect(s, &r));
+	if (r.in_doubt && !req->validate_only)
 		cmd_client_fail(c, c->err, "%s (The change may still take effect. Check that the metadata quorum has a leader, "
 		    "then run --describe.)", c->why);
 	return false;
@@ -204,6 +188,7 @@ sync_once(struct cmd_mirror_session *s, int32_t coordinator, enum kp_sync_mode m
 bool
 cmd_mirror_sync(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct kp_sync_mirror_res *res)
 {
+	struct cmd_retry r = retries(s, RETRY_MS);
 	struct cmd_mirrors all;
 
 	do {
@@ -212,7 +197,7 @@ cmd_mirror_sync(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct kp_
 			return false;
 		if (sync_once(s, all.at->coordinator, mode, res))
 			return true;
-	} while (res->problems.len == 0 && retry(s)); /* a problem with the source is for the user to see at once */
+	} while (res->problems.len == 0 && reconnect(s, &r)); /* a problem with the source is for the user to see at once */
 	return false;
 }
 
@@ -249,10 +234,11 @@ cmd_mirror_propagate(struct cmd_mirror_session *s, cmd_mirror_shows_fn *shows, c
 	int32_t behind;
 
 	cmd_mirror_next_step(s);
+	struct cmd_retry r = retries(s, RETRY_MS);
 	do {
 		behind = -1;
 		while (!cmd_client_brokers(c))
-			if (!retry(s))
+			if (!reconnect(s, &r))
 				return false;
 		for (uint32_t i = 0; i < c->brokers && behind < 0; i++) {
 			bool responded = cmd_mirrors_of_broker(c, c->broker[i].id, s->name, CMD_MIRROR_BROKER_MS, &all)

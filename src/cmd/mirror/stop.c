@@ -1,5 +1,5 @@
 /* stop.c - rookery cluster-mirrors --stop: the immediate failover. cutover.c has --planned. */
-#include "protocol/gen/describe_configs.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/mirror/session.h"
 #include "src/cmd/table.h"
 #include "src/meta/mirror.h"
@@ -66,21 +66,19 @@ static void
 mention_empty_policies(struct cmd_mirror_session *s, const struct cmd_mirror *m,
     const struct kp_alter_mirror_res *stopped)
 {
-	enum { TOPIC_RESOURCE = 2 };
 	const struct cmd_mirror_topic *first = stopped->topics.len == 0 ? NULL
 	    : cmd_mirror_topic(m, stopped->topics.at[0].name);
 	struct rk_str key = rk_lit("cleanup.policy");
-	struct kp_describe_configs_req req = {0};
+	struct rk_str *names = rk_arena_get(&s->arena, (size_t)stopped->topics.len, sizeof *names);
+	struct cmd_config_query q = {CMD_TOPIC_CONFIG, names, stopped->topics.len, &key, 1,
+	    .timeout_ms = CMD_MIRROR_BROKER_MS};
 	struct kp_describe_configs_res res;
 
-	req.resources.at = rk_arena_get(&s->arena, (size_t)stopped->topics.len, sizeof *req.resources.at);
-	if (first == NULL || first->partition_count == 0 || req.resources.at == NULL)
+	if (first == NULL || first->partition_count == 0 || names == NULL)
 		return;
-	for (int32_t i = 0; i < stopped->topics.len; i++)
-		req.resources.at[req.resources.len++] = (struct kp_describe_configs_req_resources){
-		    .resource_type = TOPIC_RESOURCE, .resource_name = stopped->topics.at[i].name, .configuration_keys = {&key, 1}};
-	int32_t broker = first->partitions[0].leader;
-	if (!cmd_client_call_within(&s->client, broker, KP_DESCRIBE_CONFIGS, CMD_MIRROR_BROKER_MS, &req, &res))
+	for (int32_t i = 0; i < q.count; i++)
+		names[i] = stopped->topics.at[i].name;
+	if (!cmd_describe_configs(&s->client, first->partitions[0].leader, q, &res))
 		return;
 	for (int32_t i = 0; i < res.results.len; i++)
 		if (res.results.at[i].configs.len == 1 && res.results.at[i].configs.at[0].value.len == 0)

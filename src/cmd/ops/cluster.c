@@ -3,6 +3,7 @@
 #include "protocol/gen/unregister_broker.h"
 #include "protocol/gen/unregister_controller.h"
 #include "src/cmd/bundle/support_bundle.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/ops/doctor.h"
 #include "src/cmd/ops/drain.h"
@@ -109,15 +110,13 @@ unregister(const struct cmd_args *a, struct cmd_client *c)
 	struct kp_unregister_broker_req req = {.broker_id = (int32_t)cmd_number(a, "id", -1)};
 	struct kp_unregister_broker_res res;
 
-	do {
-		if (!cmd_client_call(c, CMD_DECIDER, KP_UNREGISTER_BROKER, &req, &res)) {
-			if (c->err != RK_UNSUPPORTED_VERSION)
-				return cmd_fail(a, "%s", c->why);
-			printf(
-			    "The target cluster does not support the broker unregistration API.\n");
-			return 1;
-		}
-	} while (cmd_client_again(c, rk_err_of_wire(res.error_code)));
+	if (!cmd_request(c, CMD_DECIDER, KP_UNREGISTER_BROKER, &req, &res, &res.error_code)) {
+		if (c->err != RK_UNSUPPORTED_VERSION)
+			return cmd_fail(a, "%s", c->why);
+		printf(
+		    "The target cluster does not support the broker unregistration API.\n");
+		return 1;
+	}
 	if (!cmd_client_good(c, res.error_code, res.error_message))
 		return cmd_fail(a, "%s", c->why);
 	printf("Broker %d is no longer registered.\n", req.broker_id);

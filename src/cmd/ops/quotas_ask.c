@@ -2,8 +2,8 @@
  *
  * Kafka's protocol has no word for it: the numbers are the counters in /metrics of each broker. Where that is, a broker
  * says in its configs, which --bootstrap-server and --command-config lead to, with TLS and logins. */
-#include "protocol/gen/describe_configs.h"
 #include "src/cmd/client/client.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/client/wire.h"
@@ -11,7 +11,6 @@
 /* LATE_MS: for one that did not answer the last time, so that it does not hold up the others for long. FIND_MS: how
  * often a cluster is asked for its brokers. */
 enum { TIME_MS = 5000, LATE_MS = 1000, FIND_MS = 30000, SOURCES_MAX = 100, ANSWER_MAX = 64 << 20, PIECE = 64 << 10 };
-enum { BROKER_RESOURCE = 4 };
 static const char key[] = "rookery.http.listeners";
 
 static void rk_format(2, 3)
@@ -96,22 +95,15 @@ bool
 cmd_source_find(struct cmd_client *c, const struct cmd_broker *b, struct cmd_source *s)
 {
 	struct rk_str name = rk_str_of(key), value = rk_lit("");
-	struct kp_describe_configs_req_resources r = {.resource_type = BROKER_RESOURCE,
-	    .resource_name = rk_arena_print(&c->arena, "%" PRId32, b->id), .configuration_keys = {&name, 1}};
-	struct kp_describe_configs_req req;
-	struct kp_describe_configs_res res;
+	const struct kp_describe_configs_res_results *r = cmd_node_configs(c, b->id, false, &name, 1);
 	char at[300];
 
-	kp_defaults(kp_api(KP_DESCRIBE_CONFIGS)->req, &req);
-	req.resources.at = &r;
-	req.resources.len = 1;
-	if (!cmd_client_call(c, b->id, KP_DESCRIBE_CONFIGS, &req, &res) || res.results.len != 1
-	    || !cmd_client_good(c, res.results.at[0].error_code, res.results.at[0].error_message)) {
+	if (r == NULL) {
 		fails(s, "cannot describe its configs: %s", c->why);
 		return false;
 	}
-	if (res.results.at[0].configs.len == 1)
-		value = res.results.at[0].configs.at[0].value;
+	if (r->configs.len == 1)
+		value = r->configs.at[0].value;
 	if (cmd_source_of(value, b->host, at, sizeof at) && read_address(s, at))
 		return true;
 	fails(s, "%s", at);

@@ -1,7 +1,8 @@
 /* survey.c - takes a survey: a few requests to each broker, however many topics there are. */
 #include <unistd.h>
 #include "protocol/gen/describe_cluster.h"
-#include "protocol/gen/describe_configs.h"
+#include "src/cmd/client/request/describe.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/perf.h"
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/ops/survey.h"
@@ -120,8 +121,7 @@ find_sizes(struct cmd_survey *s)
 		b->why = why(s);
 		b->cause = s->c.cause != NULL ? s->c.cause : b->why;
 		/* A broker that accepts the connection and then stays silent is hung, but its address is right. */
-		b->unreachable = !s->c.silent && (s->c.err == RK_BROKER_NOT_AVAILABLE
-		    || s->c.err == RK_NETWORK_EXCEPTION || s->c.err == RK_REQUEST_TIMED_OUT);
+		b->unreachable = !s->c.silent && cmd_is_connection_error(s->c.err);
 		forget(&s->c, b->id);
 	}
 	s->at_ms = cmd_now_ms();
@@ -329,17 +329,9 @@ cmd_survey_rates(struct cmd_survey *s, const struct cmd_survey *before)
 /* --- configs */
 
 static bool
-ask_configs(struct cmd_survey *s, int32_t node, struct kp_describe_configs_req_resources *r, uint32_t count,
-    struct kp_describe_configs_res *res)
+ask_configs(struct cmd_survey *s, int32_t node, struct cmd_config_query q, struct kp_describe_configs_res *res)
 {
-	struct kp_describe_configs_req req;
-
-	kp_defaults(kp_api(KP_DESCRIBE_CONFIGS)->req, &req);
-	req.resources.at = r;
-	req.resources.len = (int32_t)count;
-	if (count == 0)
-		return false;
-	if (!cmd_client_call(&s->c, node, KP_DESCRIBE_CONFIGS, &req, res)) {
+	if (!cmd_describe_configs(&s->c, node, q, res)) {
 		s->no_configs = why(s);
 		cmd_survey_recover(s);
 		return false;
@@ -355,16 +347,17 @@ const struct kp_describe_configs_res_results **
 cmd_survey_topic_configs(struct cmd_survey *s, struct rk_str *key, int32_t keys)
 {
 	enum { PAGE = 2000 };
-	struct kp_describe_configs_req_resources *r = rk_arena_get(&s->c.arena, s->view.topics, sizeof *r);
+	struct rk_str *names = rk_arena_get(&s->c.arena, s->view.topics, sizeof *names);
 	const struct kp_describe_configs_res_results **configs;
 	struct kp_describe_configs_res res;
 
 	configs = rk_arena_get(&s->c.arena, s->view.topics, sizeof *configs);
 	for (uint32_t i = 0; i < s->view.topics; i++)
-		r[i] = (struct kp_describe_configs_req_resources){.resource_type = CMD_TOPIC_CONFIG,
-		    .resource_name = s->view.topic[i].name, .configuration_keys = {key, keys}};
+		names[i] = s->view.topic[i].name;
 	for (uint32_t i = 0; i < s->view.topics; i += PAGE) {
-		if (!ask_configs(s, CMD_ANY, r + i, (uint32_t)rk_min(s->view.topics - i, PAGE), &res))
+		struct cmd_config_query q = {CMD_TOPIC_CONFIG, names + i, (int32_t)rk_min(s->view.topics - i, PAGE), key,
+		    .key_count = keys};
+		if (!ask_configs(s, CMD_ANY, q, &res))
 			break;
 		for (int32_t k = 0; k < res.results.len; k++) {
 			const struct cmd_topic *t = cmd_view_topic(&s->view, res.results.at[k].resource_name);
@@ -389,9 +382,9 @@ cmd_survey_configs(struct cmd_survey *s)
 	s->configs = cmd_survey_topic_configs(s, key, rk_countof(key));
 	for (uint32_t i = 0; i < s->sites; i++) {
 		struct cmd_site *b = &s->site[i];
-		struct kp_describe_configs_req_resources one = {.resource_type = CMD_BROKER_CONFIG,
-		    .resource_name = rk_arena_print(&s->c.arena, "%" PRId32, b->id), .configuration_keys.len = -1};
-		if (!b->fenced && b->why == NULL && ask_configs(s, b->id, &one, 1, &res) && res.results.len == 1
+		struct rk_str name = rk_arena_print(&s->c.arena, "%" PRId32, b->id);
+		struct cmd_config_query q = {CMD_BROKER_CONFIG, &name, .count = 1};
+		if (!b->fenced && b->why == NULL && ask_configs(s, b->id, q, &res) && res.results.len == 1
 		    && res.results.at[0].error_code == 0)
 			b->configs = &res.results.at[0];
 	}

@@ -7,13 +7,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "src/cmd/client/view.h"
+#include "src/cmd/client/request/describe.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/client/wire.h"
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/series.h"
 #include "src/cmd/ops/triage.h"
 #include "src/cmd/perf.h"
 
-enum { CONNECT_MS = 10000, QUORUM_WAIT_MS = 3000, QUORUM_POLL_MS = 250, BODY_MAX = 16 << 20, BROKER_RESOURCE = 4 };
+enum { CONNECT_MS = 10000, QUORUM_WAIT_MS = 3000, QUORUM_POLL_MS = 250, BODY_MAX = 16 << 20 };
 enum message { CONNECTED, RESPONDED, CAUSE, FAILED, RESPONSE, DESCRIBED, NO_QUORUM, NOT_READY, EXPIRED };
 enum { UNREACHABLE = 1, TIMED_OUT = 2 }; /* the number of FAILED */
 
@@ -78,7 +80,7 @@ static void
 send_failure(const struct child *k)
 {
 	const struct cmd_client *c = &k->c;
-	bool network = c->err == RK_BROKER_NOT_AVAILABLE || c->err == RK_NETWORK_EXCEPTION || c->err == RK_REQUEST_TIMED_OUT;
+	bool network = cmd_is_connection_error(c->err);
 
 	send_text(k, CAUSE, 0, c->cause != NULL ? c->cause : c->why);
 	send_text(k, FAILED, (network && !c->silent ? UNREACHABLE : 0) | (c->err == RK_REQUEST_TIMED_OUT ? TIMED_OUT : 0),
@@ -120,21 +122,18 @@ identify(struct child *k, const struct kp_describe_cluster_res *cluster, bool li
 {
 	struct rk_str keys[] = {rk_lit("controller.quorum.voters"), rk_lit("controller.quorum.bootstrap.servers"),
 	    rk_lit("controller.quorum.fetch.timeout.ms"), rk_lit("rookery.http.listeners")};
-	struct kp_describe_configs_req req;
+	struct rk_str *names = rk_arena_get(&k->c.arena, (size_t)rk_max(cluster->brokers.len, 0), sizeof *names);
+	struct cmd_config_query q = {CMD_BROKER_CONFIG, names, 0, keys, .key_count = rk_countof(keys)};
 	struct kp_describe_configs_res res;
 
-	kp_defaults(kp_api(KP_DESCRIBE_CONFIGS)->req, &req);
-	req.resources.at = rk_arena_get(&k->c.arena, (size_t)rk_max(cluster->brokers.len, 0), sizeof *req.resources.at);
-	for (int32_t i = 0; i < cluster->brokers.len && req.resources.at != NULL; i++) {
+	for (int32_t i = 0; i < cluster->brokers.len && names != NULL; i++) {
 		const struct kp_describe_cluster_res_brokers *b = &cluster->brokers.at[i];
 		if ((b->port == k->probe->port && rk_str_is(b->host, k->probe->host)) == listed_here)
-			req.resources.at[req.resources.len++] = (struct kp_describe_configs_req_resources){
-			    .resource_type = BROKER_RESOURCE, .configuration_keys = {keys, rk_countof(keys)},
-			    .resource_name = rk_arena_print(&k->c.arena, "%d", b->broker_id)};
+			names[q.count++] = rk_arena_print(&k->c.arena, "%d", b->broker_id);
 	}
-	if (req.resources.len == 0)
+	if (q.count == 0)
 		return false;
-	if (!cmd_client_call(&k->c, CMD_ANY, KP_DESCRIBE_CONFIGS, &req, &res))
+	if (!cmd_describe_configs(&k->c, CMD_ANY, q, &res))
 		return true;
 	for (int32_t i = 0; i < res.results.len; i++) {
 		int64_t id;

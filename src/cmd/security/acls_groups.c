@@ -1,13 +1,11 @@
 /* acls_groups.c - user groups in rookery acls: a node's lists, the --with-group options, and groups without effect. */
-#include "protocol/gen/describe_configs.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/json_out.h"
 #include "src/cmd/security/acls.h"
 #include "src/cmd/security/security.h"
 #include "src/config/family/mistakes.h"
 #include "src/config/identity/oauth.h"
 #include "src/config/identity/user_groups.h"
-
-enum { BROKER_RESOURCE = 4 };
 
 struct rk_str
 cmd_acls_claimed_groups(struct cmd_acls_job *j)
@@ -23,18 +21,6 @@ cmd_acls_claimed_groups(struct cmd_acls_job *j)
 	return access_groups_pack(names, count, &j->c.arena);
 }
 
-static const struct kp_describe_configs_res_results *
-describe_node(struct cmd_client *c, int32_t id, struct rk_str *keys, int32_t count)
-{
-	struct kp_describe_configs_req_resources node = {.resource_type = BROKER_RESOURCE,
-	    .resource_name = rk_arena_print(&c->arena, "%" PRId32, id), .configuration_keys = {keys, count}};
-	struct kp_describe_configs_req req = {.resources = {&node, 1}};
-	struct kp_describe_configs_res res;
-
-	return cmd_client_call(c, id, KP_DESCRIBE_CONFIGS, &req, &res) && res.results.len == 1
-	    && cmd_client_good(c, res.results.at[0].error_code, res.results.at[0].error_message) ? res.results.at : NULL;
-}
-
 bool
 cmd_acls_load_groups(struct cmd_acls_job *j, struct access_book *b)
 {
@@ -44,7 +30,7 @@ cmd_acls_load_groups(struct cmd_acls_job *j, struct access_book *b)
 	if (!cmd_client_brokers(&j->c))
 		return false;
 	for (uint32_t i = 0; i < j->c.brokers && r == NULL; i++)
-		r = describe_node(&j->c, j->c.broker[i].id, NULL, -1);
+		r = cmd_node_configs(&j->c, j->c.broker[i].id, false, NULL, 0);
 	if (r == NULL)
 		return false;
 	access_book_set_directory(b, access_directory_new());
@@ -109,7 +95,7 @@ cmd_security_warn_of_principal(struct cmd_client *c, struct rk_str principal)
 		return;
 	struct rk_str keys[] = { rk_lit(CONF_USER_GROUPS_ENABLE), rk_lit(CONF_GROUPS_CLAIM),
 		rk_arena_print(&c->arena, "rookery.user.group.%.*s.members", principal.len - type, principal.at + type) };
-	const struct kp_describe_configs_res_results *r = describe_node(c, c->broker[0].id, keys, rk_countof(keys));
+	const struct kp_describe_configs_res_results *r = cmd_node_configs(c, c->broker[0].id, false, keys, rk_countof(keys));
 	if (r == NULL) /* the user may lack DescribeConfigs */
 		return;
 	if (!is_set(r, keys[0], "true"))

@@ -5,9 +5,9 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include "protocol/gen/metadata.h"
 #include "protocol/gen/sasl_handshake.h"
 #include "src/cmd/client/client_in.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/cmd/security/security.h"
 #include "src/host/tls/tls.h"
 
@@ -156,7 +156,6 @@ speaks(struct job *j, const char *plain, const char *login)
 static void
 brokers(struct job *j, struct cmd_client *c)
 {
-	struct kp_metadata_req q;
 	struct kp_metadata_res r;
 
 	for (uint32_t i = 0; i < c->brokers; i++) {
@@ -164,9 +163,7 @@ brokers(struct job *j, struct cmd_client *c)
 		bool v6 = b->host.len > 0 && memchr(b->host.at, ':', (size_t)b->host.len) != NULL;
 		char what[40];
 		snprintf(what, sizeof what, "broker %d", b->id);
-		kp_defaults(kp_api(KP_METADATA)->req, &q);
-		q.topics.len = 0;
-		if (cmd_client_call(c, b->id, KP_METADATA, &q, &r))
+		if (cmd_metadata(c, b->id, (struct cmd_metadata_query){0}, &r))
 			line(j, what, v6 ? "[%.*s]:%d is reachable" : "%.*s:%d is reachable", b->host.len, b->host.at, b->port);
 		else
 			line(j, trouble, "%s", c->why);

@@ -3,11 +3,12 @@
 #include "protocol/gen/delete_acls.h"
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/describe_acls.h"
-#include "protocol/gen/describe_configs.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/list_transactions.h"
 #include "src/cmd/client/admin.h"
 #include "src/cmd/client/group.h"
+#include "src/cmd/client/request/describe.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/tenant/session.h"
 
 enum { ANY = 1, SET = 0, DELETE = 1, PAGE = 200, TIMEOUT_MS = 30000 };
@@ -28,17 +29,6 @@ cmd_tenant_policy_key(struct cmd_tenant *s, const char *key)
 	return rk_arena_print(&s->client.arena, CONF_POLICY_PREFIX TENANT_POLICY "%s.%s", s->name, key).at;
 }
 
-static const struct kp_describe_configs_res_results *
-describe(struct cmd_client *c, int32_t broker, struct rk_str *keys, int32_t count)
-{
-	struct kp_describe_configs_req_resources cluster = { CMD_BROKER_CONFIG, rk_lit(""), { keys, count } };
-	const struct kp_describe_configs_req req = { .resources = { &cluster, 1 } };
-	struct kp_describe_configs_res res;
-
-	return cmd_client_call(c, broker, KP_DESCRIBE_CONFIGS, &req, &res) && res.results.len == 1
-	    && cmd_client_good(c, res.results.at[0].error_code, res.results.at[0].error_message) ? res.results.at : NULL;
-}
-
 const struct kp_describe_configs_res_results *
 cmd_tenant_read_configs(struct cmd_tenant *s, bool all)
 {
@@ -46,7 +36,7 @@ cmd_tenant_read_configs(struct cmd_tenant *s, bool all)
 	int32_t count = all ? -1 : s->found.all.config_keys.len; /* an earlier release sends no keys */
 
 	return count == 0 ? &none
-	    : describe(&s->client, s->found.source, count < 0 ? NULL : s->found.all.config_keys.at, count);
+	    : cmd_node_configs(&s->client, s->found.source, true, count < 0 ? NULL : s->found.all.config_keys.at, count);
 }
 
 bool
@@ -155,10 +145,8 @@ cmd_tenant_transactional_ids(struct cmd_tenant *s, struct rk_str **names, uint32
 	bool good = true;
 
 	for (uint32_t i = 0; i < c->brokers && good; i++) {
-		do
-			good = cmd_client_call(c, c->broker[i].id, KP_LIST_TRANSACTIONS, &req, &res);
-		while (good && cmd_client_again(c, rk_err_of_wire(res.error_code)));
-		good = good && cmd_client_good(c, res.error_code, RK_STR_NULL);
+		good = cmd_request(c, c->broker[i].id, KP_LIST_TRANSACTIONS, &req, &res, &res.error_code)
+		    && cmd_client_good(c, res.error_code, RK_STR_NULL);
 		for (int32_t k = 0; good && k < res.transaction_states.len; k++)
 			if (rk_str_has_prefix(res.transaction_states.at[k].transactional_id, s->prefix))
 				*(struct rk_str *)rk_mem_room((void **)&found.at, found.count++, &found.cap, sizeof *found.at) =
@@ -201,7 +189,7 @@ has_configs(struct cmd_tenant *s, int32_t broker)
 	for (uint32_t i = 0; keys != NULL && i < s->changes.count; i++)
 		keys[i] = rk_str_of(s->changes.at[i].key);
 	const struct kp_describe_configs_res_results *r =
-	    keys == NULL ? NULL : describe(&s->client, broker, keys, (int32_t)s->changes.count);
+	    keys == NULL ? NULL : cmd_node_configs(&s->client, broker, true, keys, (int32_t)s->changes.count);
 	for (uint32_t i = 0; r != NULL && i < s->changes.count; i++) {
 		struct rk_str value = rk_lit("");
 		for (int32_t k = 0; k < r->configs.len; k++)

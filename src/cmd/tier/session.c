@@ -2,6 +2,7 @@
 #include "src/cmd/tier/session.h"
 #include "base/formats/escape.h"
 #include "protocol/gen/offset_for_leader_epoch.h"
+#include "src/cmd/client/request/retry.h"
 #include "src/cmd/client/view.h"
 #include "src/cmd/conf.h"
 #include "src/config/remote/tiering.h"
@@ -27,21 +28,14 @@ cmd_tier_fail(struct cmd_tier *s, const char *fmt, ...)
 	return false;
 }
 
-static bool
-progress_due(struct cmd_tier *s)
-{
-	if (cmd_now_ms() < s->progress_ms)
-		return false;
-	s->progress_ms = cmd_now_ms() + PROGRESS_MS;
-	fflush(stdout);
-	return true;
-}
-
 void
 cmd_tier_progress(struct cmd_tier *s, const char *what, uint64_t count)
 {
-	if (progress_due(s))
-		cmd_say("%s: %" PRIu64 " so far.", what, count);
+	if (cmd_now_ms() < s->progress_ms)
+		return;
+	s->progress_ms = cmd_now_ms() + PROGRESS_MS;
+	fflush(stdout);
+	cmd_say("%s: %" PRIu64 " so far.", what, count);
 }
 
 bool
@@ -57,28 +51,21 @@ cmd_tier_selected(const struct cmd_tier *s, struct rk_str name, struct rk_uuid i
 
 /* --- The cluster */
 
-static bool
-is_connection_error(enum rk_err e)
-{
-	return e == RK_NETWORK_EXCEPTION || e == RK_BROKER_NOT_AVAILABLE || e == RK_REQUEST_TIMED_OUT;
-}
-
 bool
 cmd_tier_retry(struct cmd_tier *s, const char *doing, cmd_tier_attempt *attempt, void *arg)
 {
 	struct cmd_client *c = &s->client;
-	int64_t deadline_ms = cmd_now_ms() + s->timeout_ms;
+	struct cmd_retry r = {cmd_now_ms() + s->timeout_ms, RETRY_MS, .progress_ms = &s->progress_ms,
+	    .progress_interval_ms = PROGRESS_MS};
+	char still[100];
 
-	for (bool connected = true; !s->failed; connected = !is_connection_error(c->err) && c->links > 0) {
+	snprintf(still, sizeof still, "Still %s", doing);
+	for (bool connected = true; !s->failed; connected = !cmd_is_connection_error(c->err) && c->links > 0) {
 		cmd_client_forget(c);
 		if ((connected || cmd_client_reopen(c, cmd_text(s->args, "bootstrap-server"))) && attempt(s, arg))
 			return true;
-		if (cmd_now_ms() >= deadline_ms || !(is_connection_error(c->err) || rk_err_retriable(c->err)))
+		if (!cmd_retry_again(&r, c, still))
 			break;
-		rk_mask_unprintable(c->why);
-		if (progress_due(s))
-			cmd_say("Still %s: %s", doing, c->why);
-		nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000}, NULL);
 	}
 	return cmd_tier_fail(s, "%s failed: %s", doing, c->why);
 }

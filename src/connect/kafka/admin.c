@@ -1,14 +1,12 @@
 /* admin.c - see admin.h. */
 #include "src/connect/kafka/admin.h"
 #include "protocol/gen/create_topics.h"
-#include "protocol/gen/describe_configs.h"
 #include "protocol/gen/init_producer_id.h"
-#include "protocol/gen/metadata.h"
-#include "src/cmd/client/admin.h"
 #include "src/cmd/client/group.h"
-#include "src/host/connect/system.h"
+#include "src/cmd/client/request/describe.h"
+#include "src/cmd/client/request/retry.h"
 
-enum { REQUEST_MS = 10000, BACKOFF_MAX_MS = 500 };
+enum { REQUEST_MS = 10000, BACKOFF_MS = 10, BACKOFF_MAX_MS = 500 };
 
 void
 connect_admin_init(struct connect_admin *a, const struct cmd_props *props)
@@ -78,19 +76,17 @@ bool
 connect_admin_run(struct connect_admin *a, connect_attempt_fn *attempt, void *arg, int64_t timeout_ms,
     struct connect_error *e)
 {
-	int64_t until_ms = host_clock_ms() + timeout_ms;
+	struct cmd_retry r = { cmd_now_ms() + timeout_ms, BACKOFF_MS, .pause_max_ms = BACKOFF_MAX_MS };
 
-	for (int64_t backoff_ms = 10; !connect_admin_connect(a) || !attempt(&a->client, arg);
-	     backoff_ms = rk_min(2 * backoff_ms, BACKOFF_MAX_MS)) {
+	while (!connect_admin_connect(a) || !attempt(&a->client, arg)) {
 		bool is_permanent = connect_is_permanent(a->client.err) && !a->client.issuer_is_down;
 		(is_permanent ? connect_fail : connect_retry)(e, "%s", a->client.why);
 		a->is_login_error = connect_is_login_error(&a->client);
 		a->is_unreachable =
 		    a->client.err == RK_BROKER_NOT_AVAILABLE || a->client.err == RK_REQUEST_TIMED_OUT || a->client.issuer_is_down;
 		connect_admin_disconnect(a);
-		if (!e->retriable || host_clock_ms() + backoff_ms > until_ms)
+		if (!e->retriable || !cmd_retry_pause(&r, NULL))
 			return false;
-		host_sleep_ms(backoff_ms);
 	}
 	return true;
 }
@@ -112,11 +108,10 @@ connect_admin_cluster_id(struct connect_admin *a, char id[64], struct connect_er
 bool
 connect_find_leaders(struct cmd_client *c, const char *topic, bool auto_create, int32_t **leaders, int32_t *count)
 {
-	struct kp_metadata_req_topics wanted = { .name = rk_str_of(topic) };
-	struct kp_metadata_req req = { .topics = { &wanted, 1 }, .allow_auto_topic_creation = auto_create };
+	struct rk_str name = rk_str_of(topic);
 	struct kp_metadata_res res;
 
-	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &res))
+	if (!cmd_metadata(c, CMD_ANY, (struct cmd_metadata_query){ &name, 1, .auto_create = auto_create }, &res))
 		return false;
 	if (res.topics.len != 1 || (res.topics.at[0].error_code == 0 && res.topics.at[0].partitions.len <= 0))
 		return cmd_client_fail(c, RK_LEADER_NOT_AVAILABLE, "the broker has no metadata for it yet");
@@ -184,13 +179,11 @@ connect_admin_create(struct connect_admin *a, const struct connect_topic *t, str
 static bool
 check_compacted(struct cmd_client *c, void *topic)
 {
-	struct rk_str key = rk_lit("cleanup.policy");
-	struct kp_describe_configs_req_resources resource = { .resource_type = CMD_TOPIC_CONFIG,
-		.resource_name = rk_str_of(topic), .configuration_keys = { &key, 1 } };
-	struct kp_describe_configs_req req = { .resources = { &resource, 1 } };
+	struct rk_str key = rk_lit("cleanup.policy"), name = rk_str_of(topic);
+	struct cmd_config_query q = { CMD_TOPIC_CONFIG, &name, 1, &key, .key_count = 1 };
 	struct kp_describe_configs_res res;
 
-	if (!cmd_client_call(c, CMD_ANY, KP_DESCRIBE_CONFIGS, &req, &res))
+	if (!cmd_describe_configs(c, CMD_ANY, q, &res))
 		return false;
 	for (int32_t i = 0; i < res.results.len; i++) {
 		const struct kp_describe_configs_res_results *r = &res.results.at[i];

@@ -1,7 +1,7 @@
 /* sender.c - a producer's Metadata and Produce requests; see sender.h. */
 #include "src/connect/kafka/sender.h"
-#include "protocol/gen/metadata.h"
 #include "protocol/gen/produce.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/connect/kafka/topic_log.h"
 #include "src/host/connect/system.h"
 
@@ -155,7 +155,7 @@ remember_brokers(struct connect_sender *s, const struct kp_metadata_res *res)
 static bool
 refresh_metadata(struct connect_sender *s, struct cmd_client *c)
 {
-	struct kp_metadata_req req = { .allow_auto_topic_creation = true };
+	struct rk_str *names = NULL;
 	struct kp_metadata_res res;
 	int64_t now_ms = host_clock_ms();
 	uint32_t count = 0;
@@ -164,13 +164,14 @@ refresh_metadata(struct connect_sender *s, struct cmd_client *c)
 		struct connect_producer_topic *t = rk_of(m, struct connect_producer_topic, active);
 		if (now_ms < t->refresh_ms || count == METADATA_TOPICS_MAX)
 			continue;
-		connect_append(&c->arena, req.topics.at, count) = (struct kp_metadata_req_topics){ .name = t->name };
+		connect_append(&c->arena, names, count) = t->name;
 		connect_backoff_extend(&t->backoff);
 		t->refresh_ms = t->backoff.until_ms;
 	}
-	if ((req.topics.len = (int32_t)count) == 0)
+	if (count == 0)
 		return true;
-	if (!cmd_client_call_within(c, CMD_ANY, KP_METADATA, METADATA_MS, &req, &res))
+	struct cmd_metadata_query q = { names, (int32_t)count, .auto_create = true, .timeout_ms = METADATA_MS };
+	if (!cmd_metadata(c, CMD_ANY, q, &res))
 		return false;
 	remember_brokers(s, &res);
 	for (int32_t i = 0; i < res.topics.len; i++) {

@@ -1,7 +1,6 @@
 /* probe_brokers.c - whether a connector's own client can log in to the brokers and use its topics. */
-#include "protocol/gen/describe_configs.h"
-#include "protocol/gen/metadata.h"
 #include "src/cmd/client/admin.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/connect/task/probe.h"
 
 enum { MAY_READ = 1 << 3, MAY_WRITE = 1 << 4, REPORTED_MAX = 20 };
@@ -17,25 +16,21 @@ static bool
 refuses_creation(struct cmd_client *c, int32_t node)
 {
 	struct rk_str key = rk_lit("auto.create.topics.enable");
-	struct kp_describe_configs_req_resources broker = { .resource_type = CMD_BROKER_CONFIG,
-		.resource_name = rk_arena_print(&c->arena, "%d", node), .configuration_keys = { &key, 1 } };
-	struct kp_describe_configs_req req = { .resources = { &broker, 1 } };
-	struct kp_describe_configs_res res;
+	const struct kp_describe_configs_res_results *r = cmd_node_configs(c, node, false, &key, 1);
 
-	return cmd_client_call(c, node, KP_DESCRIBE_CONFIGS, &req, &res) && res.results.len == 1
-	    && res.results.at[0].configs.len == 1 && rk_str_is(res.results.at[0].configs.at[0].value, "false");
+	return r != NULL && r->configs.len == 1 && rk_str_is(r->configs.at[0].value, "false");
 }
 
 static bool
 inquire(struct cmd_client *c, void *arg)
 {
 	struct inquiry *q = arg;
-	struct kp_metadata_req req = { .topics.len = (int32_t)q->topics.count, .include_topic_authorized_operations = true };
+	struct rk_str *names = connect_alloc(&c->arena, q->topics.count, sizeof *names);
+	struct cmd_metadata_query query = { names, (int32_t)q->topics.count, .operations = true };
 
-	req.topics.at = connect_alloc(&c->arena, q->topics.count, sizeof *req.topics.at);
 	for (uint32_t i = 0; i < q->topics.count; i++)
-		req.topics.at[i].name = rk_str_of(q->topics.at[i]);
-	if (!cmd_client_call(c, CMD_ANY, KP_METADATA, &req, &q->metadata))
+		names[i] = rk_str_of(q->topics.at[i]);
+	if (!cmd_metadata(c, CMD_ANY, query, &q->metadata))
 		return false;
 	bool lacks_topic = false;
 	for (int32_t i = 0; i < q->metadata.topics.len; i++)

@@ -1,13 +1,11 @@
 /* sink_topics.c - the topics of a sink that has no consumer yet. */
-#include "protocol/gen/metadata.h"
+#include "src/cmd/client/request/describe.h"
 #include "src/connect/task/task.h"
 
 static bool
 read_metadata(struct cmd_client *c, void *response)
 {
-	struct kp_metadata_req request = { .topics = { NULL, -1 } };
-
-	return cmd_client_call(c, CMD_ANY, KP_METADATA, &request, response);
+	return cmd_metadata(c, CMD_ANY, CMD_ALL_TOPICS, response);
 }
 
 bool
