@@ -13,6 +13,8 @@ put_bytes(const struct rk_json_writer *w, const char *bytes, int32_t len)
 		return;
 	if (w->out != NULL)
 		rk_out_put(w->out, bytes, (uint32_t)len);
+	else if (w->append != NULL)
+		w->append(w->arg, bytes, (size_t)len);
 	else
 		fwrite(bytes, 1, (size_t)len, w->file);
 }
@@ -31,6 +33,22 @@ rk_json_put_int(const struct rk_json_writer *w, int64_t n)
 	put_bytes(w, text, snprintf(text, sizeof text, "%" PRId64, n));
 }
 
+int32_t
+rk_json_plain_len(struct rk_str s)
+{
+	const uint64_t ones = 0x0101010101010101;
+	int32_t n = 0;
+
+	for (uint64_t x; s.len - n >= 8; n += 8) {
+		memcpy(&x, s.at + n, 8);
+		if ((x | (x + ones) | (x - ones * ' ') | ((x ^ ones * '"') - ones) | ((x ^ ones * '\\') - ones)) & ones * 0x80)
+			break;
+	}
+	while (n < s.len && s.at[n] >= ' ' && s.at[n] < 0x7f && s.at[n] != '"' && s.at[n] != '\\')
+		n++;
+	return n;
+}
+
 /* The length of the first byte or character if it needs no escape, otherwise 0. */
 static int32_t
 literal_len(struct rk_str s, enum rk_json_style style)
@@ -39,7 +57,9 @@ literal_len(struct rk_str s, enum rk_json_style style)
 
 	if (c < ' ' || c == '"' || c == '\\' || (c == 0x7f && style == RK_JSON_LOWER_HEX))
 		return 0;
-	return style == RK_JSON_PRINTABLE ? rk_printable(s) : 1;
+	if (style == RK_JSON_CONVERTER)
+		return c < 0xf0 ? rk_utf8_decode(s, &(uint32_t){ 0 }) : 0;
+	return style == RK_JSON_PRINTABLE || style == RK_JSON_STRICT ? rk_printable(s) : 1;
 }
 
 /* The letter of a two-character escape, or 0 if the style has none for this character. */
@@ -68,28 +88,44 @@ rk_json_escape_next(struct rk_str *s, enum rk_json_style style, char to[RK_JSON_
 		return len;
 	}
 	if ((len = rk_utf8_decode(*s, &code)) == 0)
-		code = 0xdc00 | (uint8_t)*s->at;
+		code = style == RK_JSON_STRICT ? 0xfffd : 0xdc00 | (uint8_t)*s->at;
 	*s = rk_str_from(*s, (int32_t)rk_max(len, 1));
 	char letter = short_escape(code, style);
 	if (letter != 0)
 		return snprintf(to, RK_JSON_ESCAPE_MAX, "\\%c", letter);
-	bool lower = style == RK_JSON_LOWER_HEX || style == RK_JSON_PRINTABLE;
+	bool lower = style == RK_JSON_LOWER_HEX || style == RK_JSON_PRINTABLE || style == RK_JSON_STRICT;
 	return snprintf(to, RK_JSON_ESCAPE_MAX, lower ? "\\u%04x" : "\\u%04X", (uint16_t)code);
+}
+
+/* Writes and removes the first character, which needs an escape. */
+static void
+put_escape(const struct rk_json_writer *w, struct rk_str *s)
+{
+	char text[2 * RK_JSON_ESCAPE_MAX] = "\xef\xbf\xbd";
+	uint32_t code;
+
+	if (w->style != RK_JSON_CONVERTER || (uint8_t)*s->at < 0x80) {
+		put_bytes(w, text, rk_json_escape_next(s, w->style == RK_JSON_CONVERTER ? RK_JSON_JACKSON : w->style, text));
+		return;
+	}
+	int32_t len = rk_utf8_decode(*s, &code);
+	if (len > 0)
+		snprintf(text, sizeof text, "\\u%04X\\u%04X", 0xd800 + ((code - 0x10000) >> 10), 0xdc00 + (code & 0x3ff));
+	rk_json_put(w, text);
+	*s = rk_str_from(*s, len > 0 ? len : 1);
 }
 
 void
 rk_json_put_string(const struct rk_json_writer *w, struct rk_str s)
 {
-	char escape[RK_JSON_ESCAPE_MAX];
-
 	rk_json_put(w, "\"");
 	while (s.len > 0) {
 		const char *run = s.at;
-		for (int32_t n; s.len > 0 && (n = literal_len(s, w->style)) > 0;)
+		for (int32_t n; s.len > 0 && ((n = rk_json_plain_len(s)) > 0 || (n = literal_len(s, w->style)) > 0);)
 			s = rk_str_from(s, n);
 		put_bytes(w, run, (int32_t)(s.at - run));
 		if (s.len > 0)
-			put_bytes(w, escape, rk_json_escape_next(&s, w->style, escape));
+			put_escape(w, &s);
 	}
 	rk_json_put(w, "\"");
 }
@@ -136,4 +172,75 @@ rk_json_put_tree(const struct rk_json_writer *w, const struct rk_json *j)
 	case RK_JSON_ARRAY:
 	case RK_JSON_OBJECT: put_children(w, j); break;
 	}
+}
+
+/* --- nesting */
+
+void
+rk_json_key(struct rk_json_writer *w, struct rk_str key)
+{
+	rk_assert(!w->has_key);
+	rk_json_put(w, w->needs_comma ? "," : "");
+	rk_json_put_string(w, key);
+	rk_json_put(w, ":");
+	w->has_key = true;
+}
+
+void
+rk_json_add(struct rk_json_writer *w, const char *name, const char *json)
+{
+	if (name != NULL)
+		rk_json_key(w, rk_str_of(name));
+	rk_assert(w->has_key == (w->objects & 1));
+	rk_json_put(w, w->needs_comma && !w->has_key ? "," : "");
+	rk_json_put(w, json);
+	w->has_key = false;
+	w->needs_comma = true;
+}
+
+void
+rk_json_add_str(struct rk_json_writer *w, const char *name, struct rk_str s)
+{
+	rk_json_add(w, name, s.len < 0 ? "null" : "");
+	if (s.len >= 0)
+		rk_json_put_string(w, s);
+}
+
+void
+rk_json_add_int(struct rk_json_writer *w, const char *name, int64_t n)
+{
+	rk_json_add(w, name, "");
+	rk_json_put_int(w, n);
+}
+
+static void
+begin(struct rk_json_writer *w, const char *name, bool is_object)
+{
+	rk_assert(w->depth < 8 * sizeof w->objects);
+	rk_json_add(w, name, is_object ? "{" : "[");
+	w->depth++;
+	w->objects = w->objects << 1 | is_object;
+	w->needs_comma = false;
+}
+
+void
+rk_json_object(struct rk_json_writer *w, const char *name)
+{
+	begin(w, name, true);
+}
+
+void
+rk_json_array(struct rk_json_writer *w, const char *name)
+{
+	begin(w, name, false);
+}
+
+void
+rk_json_end(struct rk_json_writer *w)
+{
+	rk_assert(w->depth > 0);
+	rk_json_put(w, w->objects & 1 ? "}" : "]");
+	w->depth--;
+	w->objects >>= 1;
+	w->needs_comma = true;
 }

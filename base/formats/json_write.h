@@ -1,13 +1,13 @@
 /* json_write.h - writes compact JSON to a buffer or a stream. Every JSON string in the program is escaped here.
  *
- * The caller writes the punctuation. Errors are sticky in the destination: rk_out's over, or ferror. */
+ * Errors are sticky in the destination: rk_out's over, or ferror. */
 #ifndef RK_JSON_WRITE_H
 #define RK_JSON_WRITE_H
 #include "base/formats/json.h"
 #include "base/out.h"
 
 /* Every style escapes quotes, backslashes and the control characters below U+0020. They differ in spelling, which
- * programs that compare output depend on. All but RK_JSON_PRINTABLE copy non-ASCII bytes unchecked. */
+ * programs that compare output depend on. The first four copy non-ASCII bytes unchecked. */
 enum rk_json_style {
 	RK_JSON_LOWER_HEX, /* \u000a, and DEL as \u007f: the web console */
 	RK_JSON_UPPER_HEX, /* \u000A: the admin commands and the verifiable tools */
@@ -15,16 +15,32 @@ enum rk_json_style {
 	RK_JSON_JACKSON,   /* also \b and \f: values quoted in the error messages of commands */
 	/* Lower case for all that rk_printable rejects. An invalid byte XX becomes \udcXX, as with Python's
 	 * surrogateescape: the audit log. */
-	RK_JSON_PRINTABLE
+	RK_JSON_PRINTABLE,
+	RK_JSON_STRICT,   /* The same with \ufffd, because many parsers reject lone surrogates: --json and the log. */
+	RK_JSON_CONVERTER /* Jackson's with surrogate pairs above U+FFFF, and U+FFFD for an invalid byte: Connect. */
 };
 enum { RK_JSON_ESCAPE_MAX = 8 };
 
 struct rk_json_writer {
-	struct rk_out *out; /* exactly one of out and file is set */
+	struct rk_out *out; /* exactly one of out, file and append is set */
 	FILE *file;
+	void (*append)(void *arg, const char *bytes, size_t len);
+	void *arg;
 	enum rk_json_style style;
+	uint32_t depth, objects; /* a bit for each open level, the innermost lowest: it is an object, not an array */
+	bool needs_comma, has_key;
 };
 
+/* These track nesting and write the punctuation. The name is the key inside an object, and NULL elsewhere. */
+void rk_json_object(struct rk_json_writer *, const char *name);
+void rk_json_array(struct rk_json_writer *, const char *name);
+void rk_json_end(struct rk_json_writer *);
+void rk_json_key(struct rk_json_writer *, struct rk_str); /* for the next value, whose name is NULL then */
+void rk_json_add(struct rk_json_writer *, const char *name, const char *json); /* unchanged */
+void rk_json_add_str(struct rk_json_writer *, const char *name, struct rk_str); /* the null string is null */
+void rk_json_add_int(struct rk_json_writer *, const char *name, int64_t);
+
+/* These write one value, without punctuation around it. */
 void rk_json_put(const struct rk_json_writer *, const char *json); /* unchanged */
 void rk_json_put_int(const struct rk_json_writer *, int64_t);
 /* These write the quotes too. A null string is written as an empty one. */
@@ -33,7 +49,9 @@ void rk_json_put_base64(const struct rk_json_writer *, struct rk_str bytes);
 /* A tree from the reader, with its numbers as they were written. */
 void rk_json_put_tree(const struct rk_json_writer *, const struct rk_json *);
 
-/* For callers that limit or split their output. Removes the first byte (RK_JSON_PRINTABLE: character) from a non-empty
- * string, and writes it as it appears between quotes. Returns the length written; no zero need follow. */
+/* The number of bytes at the start that no style escapes. */
+int32_t rk_json_plain_len(struct rk_str);
+/* For callers that limit or split their output; not for RK_JSON_CONVERTER. Removes the first byte or character from a
+ * non-empty string, and writes it as it appears between quotes. Returns the length written; no zero need follow. */
 int32_t rk_json_escape_next(struct rk_str *, enum rk_json_style, char to[RK_JSON_ESCAPE_MAX]);
 #endif

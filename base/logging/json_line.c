@@ -1,7 +1,6 @@
 /* json_line.c - see json_line.h. */
 #include "base/formats/escape.h"
 #include "base/formats/json_write.h"
-#include "base/formats/utf8.h"
 #include "base/logging/json_line.h"
 #include "base/logging/names.h"
 
@@ -11,17 +10,9 @@ enum { NAME_MAX_BYTES = 64, FIELD_ROOM = NAME_MAX_BYTES + RK_JSON_FIELD_MAX + 64
 static char *
 put_string(char *to, struct rk_str s, size_t max_bytes)
 {
-	uint32_t code;
-
 	*to++ = '"';
-	for (const char *end = to + max_bytes; s.len > 0 && to < end;) {
-		if (rk_utf8_decode(s, &code) > 0) {
-			to += rk_json_escape_next(&s, RK_JSON_PRINTABLE, to);
-		} else { /* strict parsers reject the lone surrogate that the audit log uses */
-			to = stpcpy(to, "\\ufffd");
-			s = rk_str_from(s, 1);
-		}
-	}
+	for (const char *end = to + max_bytes; s.len > 0 && to < end;)
+		to += rk_json_escape_next(&s, RK_JSON_STRICT, to);
 	*to++ = '"';
 	return to;
 }

@@ -1,18 +1,14 @@
 /* json_out.c - see json_out.h. */
 #include <math.h>
 #include "src/cmd/json_out.h"
-#include "base/formats/escape.h"
 #include "base/formats/json_write.h"
-#include "base/formats/utf8.h"
 
 static struct {
 	struct rk_json_writer writer; /* Its file collects the document; NULL without --json. */
 	FILE *real_stdout;
 	char *text;
 	size_t len;
-	char closer[RK_JSON_DEPTH]; /* the bracket that ends each open object and array */
-	uint32_t depth;
-	bool needs_comma, has_key, keep, discard;
+	bool keep, discard;
 } doc;
 
 bool
@@ -21,99 +17,46 @@ cmd_out_json(void)
 	return doc.writer.file != NULL;
 }
 
-/* Many JSON parsers reject the unpaired surrogates with which the writer would escape invalid UTF-8. */
-static void
-put_string(struct rk_str s)
-{
-	char escape[RK_JSON_ESCAPE_MAX];
-	uint32_t code;
-
-	fputc('"', doc.writer.file);
-	while (s.len > 0)
-		if (rk_utf8_decode(s, &code) == 0) {
-			rk_json_put(&doc.writer, "\\ufffd");
-			s = rk_str_from(s, 1);
-		} else {
-			int32_t len = rk_json_escape_next(&s, doc.writer.style, escape);
-			fwrite(escape, 1, (size_t)len, doc.writer.file);
-		}
-	fputc('"', doc.writer.file);
-}
-
 void
 cmd_out_key(struct rk_str key)
 {
-	if (!cmd_out_json())
-		return;
-	rk_assert(!doc.has_key);
-	rk_json_put(&doc.writer, doc.needs_comma ? "," : "");
-	put_string(key);
-	rk_json_put(&doc.writer, ":");
-	doc.has_key = true;
-}
-
-/* Writes what precedes a value. False without --json. */
-static bool
-begin_value(const char *name)
-{
-	if (!cmd_out_json())
-		return false;
-	if (name != NULL)
-		cmd_out_key(rk_str_of(name));
-	rk_assert(doc.has_key == (doc.closer[doc.depth - 1] == '}'));
-	rk_json_put(&doc.writer, doc.needs_comma && !doc.has_key ? "," : "");
-	doc.has_key = false;
-	doc.needs_comma = true;
-	return true;
+	if (cmd_out_json())
+		rk_json_key(&doc.writer, key);
 }
 
 static void
 put_literal(const char *name, const char *json)
 {
-	if (begin_value(name))
-		rk_json_put(&doc.writer, json);
-}
-
-static void
-push(const char *brackets)
-{
-	rk_assert(doc.depth < sizeof doc.closer);
-	fputc(brackets[0], doc.writer.file);
-	doc.closer[doc.depth++] = brackets[1];
-	doc.needs_comma = false;
+	if (cmd_out_json())
+		rk_json_add(&doc.writer, name, json);
 }
 
 void
 cmd_out_object(const char *name)
 {
-	if (begin_value(name))
-		push("{}");
+	if (cmd_out_json())
+		rk_json_object(&doc.writer, name);
 }
 
 void
 cmd_out_array(const char *name)
 {
-	if (begin_value(name))
-		push("[]");
+	if (cmd_out_json())
+		rk_json_array(&doc.writer, name);
 }
 
 void
 cmd_out_end(void)
 {
-	if (!cmd_out_json())
-		return;
-	rk_assert(doc.depth > 1);
-	fputc(doc.closer[--doc.depth], doc.writer.file);
-	doc.needs_comma = true;
+	if (cmd_out_json())
+		rk_json_end(&doc.writer);
 }
 
 void
 cmd_out_str(const char *name, struct rk_str s)
 {
-	if (s.len < 0)
-		put_literal(name, "null");
-	else if (begin_value(name))
-		put_string(s);
+	if (cmd_out_json())
+		rk_json_add_str(&doc.writer, name, s);
 }
 
 void
@@ -125,8 +68,8 @@ cmd_out_text(const char *name, const char *text)
 void
 cmd_out_int(const char *name, int64_t n)
 {
-	if (begin_value(name))
-		rk_json_put_int(&doc.writer, n);
+	if (cmd_out_json())
+		rk_json_add_int(&doc.writer, name, n);
 }
 
 void
@@ -207,11 +150,11 @@ cmd_out_begin(const struct cmd_args *a)
 		wanted |= (a->value[i].opt->flags & CMD_JSON) != 0;
 	if (!wanted)
 		return;
-	doc.writer = (struct rk_json_writer){.file = open_memstream(&doc.text, &doc.len), .style = RK_JSON_PRINTABLE};
+	doc.writer = (struct rk_json_writer){.file = open_memstream(&doc.text, &doc.len), .style = RK_JSON_STRICT};
 	rk_assert(doc.writer.file != NULL);
 	doc.real_stdout = stdout;
 	stdout = stderr;
-	push("{}");
+	cmd_out_object(NULL);
 }
 
 int
@@ -227,7 +170,7 @@ cmd_out_finish(int status)
 		failed = true;
 	}
 	if (!failed) {
-		rk_assert(doc.depth == 1);
+		rk_assert(doc.writer.depth == 1);
 		fwrite(doc.text, 1, doc.len, stdout);
 		puts("}");
 	}

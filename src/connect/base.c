@@ -2,7 +2,7 @@
 #include "src/connect/base.h"
 #include "base/formats/base64.h"
 #include "base/formats/escape.h"
-#include "base/formats/utf8.h"
+#include "base/formats/json_write.h"
 #include "src/connect/secrets.h"
 
 enum { KEPT_BYTES = 4 << 20 };
@@ -245,58 +245,22 @@ connect_put_base64(struct connect_buffer *b, struct rk_str bytes)
 
 /* --- JSON */
 
-/* Writes the first character, which is not plain ASCII, and returns its length. */
-static int32_t
-put_special(struct connect_buffer *b, struct rk_str s)
+static void
+append(void *buffer, const char *bytes, size_t len)
 {
-	static const char special[] = "\"\\\b\f\n\r\t", letter[] = "\"\\bfnrt";
-	const char *short_form = *s.at == '\0' ? NULL : strchr(special, *s.at);
-	uint32_t code;
-	int32_t len = rk_utf8_decode(s, &code);
-
-	if (short_form != NULL)
-		connect_put(b, (char[]){ '\\', letter[short_form - special] }, 2);
-	else if (len == 0)
-		connect_put_text(b, "\xef\xbf\xbd");
-	else if (code < ' ')
-		connect_put_format(b, "\\u%04X", code);
-	else if (code > 0xffff)
-		connect_put_format(b, "\\u%04X\\u%04X", 0xd800 + ((code - 0x10000) >> 10), 0xdc00 + (code & 0x3ff));
-	else
-		connect_put(b, s.at, (size_t)len);
-	return len == 0 ? 1 : len;
+	connect_put(buffer, bytes, len);
 }
-
-/* The number of bytes at the start that are ASCII and need no escape. */
-static int32_t
-plain_len(struct rk_str s)
-{
-	const uint64_t ones = 0x0101010101010101;
-	int32_t n = 0;
-
-	for (uint64_t word; s.len - n >= 8; n += 8) {
-		memcpy(&word, s.at + n, 8);
-		if ((word | (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones)) & ones * 0x80)
-			break;
-	}
-	while (n < s.len && (int8_t)s.at[n] >= ' ' && s.at[n] != '"' && s.at[n] != '\\')
-		n++;
-	return n;
-}
+#define WRITER(buffer) (&(struct rk_json_writer){ .append = append, .arg = buffer, .style = RK_JSON_CONVERTER })
 
 void
 connect_put_json_str(struct connect_buffer *b, struct rk_str s)
 {
-	if (s.len < 0) {
-		connect_put_text(b, "null");
+	if (rk_json_plain_len(s) != s.len) {
+		rk_json_add_str(WRITER(b), NULL, s);
 		return;
 	}
-	connect_put_char(b, '"');
-	while (s.len > 0) {
-		int32_t n = plain_len(s);
-		connect_put(b, s.at, (size_t)n);
-		s = rk_str_from(s, n < s.len ? n + put_special(b, rk_str_from(s, n)) : n);
-	}
+	connect_put_char(b, '"'); /* most strings of a record need no writer */
+	connect_put_str(b, s);
 	connect_put_char(b, '"');
 }
 
@@ -309,26 +273,7 @@ connect_put_json_text(struct connect_buffer *b, const char *text)
 void
 connect_put_json_tree(struct connect_buffer *b, const struct rk_json *j)
 {
-	bool is_object = j->kind == RK_JSON_OBJECT;
-
-	if (j->kind == RK_JSON_STRING) {
-		connect_put_json_str(b, j->text);
-	} else if (j->kind == RK_JSON_NUMBER) {
-		connect_put_str(b, j->text);
-	} else if (is_object || j->kind == RK_JSON_ARRAY) {
-		connect_put_char(b, is_object ? '{' : '[');
-		for (const struct rk_json *m = j->first; m != NULL; m = m->next) {
-			connect_put_comma(b);
-			if (is_object) {
-				connect_put_json_str(b, m->name);
-				connect_put_char(b, ':');
-			}
-			connect_put_json_tree(b, m);
-		}
-		connect_put_char(b, is_object ? '}' : ']');
-	} else {
-		connect_put_text(b, j->kind == RK_JSON_NULL ? "null" : j->kind == RK_JSON_TRUE ? "true" : "false");
-	}
+	rk_json_put_tree(WRITER(b), j);
 }
 
 void

@@ -33,6 +33,10 @@ START_TEST(each_style_has_its_spelling)
 	ck_assert_str_eq(quoted(s, RK_JSON_JACKSON), "\"/\\\"\\\\\\n\\f\\u001B\x7f\xc3\xa4\xff\"");
 	ck_assert_str_eq(quoted(s, RK_JSON_PRINTABLE), "\"/\\\"\\\\\\u000a\\u000c\\u001b\\u007f\xc3\xa4\\udcff\"");
 	ck_assert_str_eq(quoted(rk_lit("\xc2\x85\xe2\x80\xae."), RK_JSON_PRINTABLE), "\"\\u0085\\u202e.\"");
+	ck_assert_str_eq(quoted(rk_lit("long text\x7f and more\n\xff"), RK_JSON_STRICT),
+	    "\"long text\\u007f and more\\u000a\\ufffd\"");
+	ck_assert_str_eq(quoted(s, RK_JSON_CONVERTER), "\"/\\\"\\\\\\n\\f\\u001B\x7f\xc3\xa4\xef\xbf\xbd\"");
+	ck_assert_str_eq(quoted(rk_lit("\xf0\x9f\x98\x80\xf0"), RK_JSON_CONVERTER), "\"\\uD83D\\uDE00\xef\xbf\xbd\"");
 	ck_assert_str_eq(quoted(RK_STR_NULL, RK_JSON_DUMP), "\"\"");
 }
 END_TEST
@@ -45,7 +49,7 @@ START_TEST(the_reader_gets_back_all_of_ascii_in_every_style)
 
 	for (int i = 0; i < 128; i++)
 		ascii[i] = (char)i;
-	for (enum rk_json_style style = RK_JSON_LOWER_HEX; style <= RK_JSON_PRINTABLE; style++) {
+	for (enum rk_json_style style = RK_JSON_LOWER_HEX; style <= RK_JSON_CONVERTER; style++) {
 		const struct rk_json *j = rk_json_read(rk_str_of(quoted(s, style)), &arena, &why);
 		ck_assert_msg(j != NULL && rk_str_eq(j->text, s), "style %d", style);
 	}
@@ -79,11 +83,27 @@ START_TEST(a_stream_is_written_like_a_buffer)
 }
 END_TEST
 
+START_TEST(nested_values_get_their_punctuation)
+{
+	struct rk_json_writer w = writer(RK_JSON_STRICT);
+
+	rk_json_object(&w, NULL);
+	rk_json_array(&w, "a");
+	rk_json_object(&w, NULL);
+	rk_json_end(&w);
+	rk_json_add_int(&w, NULL, 1);
+	rk_json_end(&w);
+	rk_json_add_str(&w, "b", RK_STR_NULL);
+	rk_json_end(&w);
+	ck_assert_str_eq(rk_out_flat(&out, &arena).at, "{\"a\":[{},1],\"b\":null}");
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *const all[] = { each_style_has_its_spelling, the_reader_gets_back_all_of_ascii_in_every_style,
-		long_base64_is_padded_only_at_its_end, a_stream_is_written_like_a_buffer };
+		long_base64_is_padded_only_at_its_end, a_stream_is_written_like_a_buffer, nested_values_get_their_punctuation };
 
 	rk_arena_init(&arena, 16 << 20);
 	return claims("json_write", all, rk_countof(all), NULL, NULL);

@@ -2,16 +2,6 @@
 #include "base/formats/json_write.h"
 #include "src/node/health/state.h"
 
-static void
-print_text(const struct rk_json_writer *to, const char *before, const char *text)
-{
-	rk_json_put(to, before);
-	if (text == NULL)
-		rk_json_put(to, "null");
-	else
-		rk_json_put_string(to, rk_str_of(text));
-}
-
 /* A failure that leaves the node ready, or NULL. */
 static const char *
 warning(struct node *n, char *text, size_t size)
@@ -28,18 +18,20 @@ void
 node_health_print_summary(struct node *n, bool details, struct rk_out *out)
 {
 	static const char hidden[] = "viewing the reason requires the permission Describe on the cluster";
-	const struct rk_json_writer to = { .out = out, .style = RK_JSON_PRINTABLE };
+	struct rk_json_writer to = { .out = out, .style = RK_JSON_PRINTABLE };
 	bool running = !n->stopping && !n->failed && !n->ended;
 	struct node_quorum_status q = running ? node_quorum_status(n) : (struct node_quorum_status){ .stale = true };
 	const char *why = !running || n->leaving ? "the server is stopping" : node_health_why(n);
 	char text[300] = "this node has not caught up with the metadata";
 
-	rk_out_print(out, "{\"node\":%" PRId32 ",\"stale_for_ms\":%" PRId64, n->conf->node_id, q.stale ? q.stale_ms : 0);
+	rk_json_object(&to, NULL);
+	rk_json_add_int(&to, "node", n->conf->node_id);
+	rk_json_add_int(&to, "stale_for_ms", q.stale ? q.stale_ms : 0);
 	if (q.leader < 0)
 		node_health_no_leader(&q, text, sizeof text);
-	print_text(&to, ",\"stale\":", !running ? why : q.stale ? text : NULL);
-	print_text(&to, ",\"not_ready\":", why == NULL || details ? why : hidden);
+	rk_json_add_str(&to, "stale", rk_str_of(!running ? why : q.stale ? text : NULL));
+	rk_json_add_str(&to, "not_ready", rk_str_of(why == NULL || details ? why : hidden));
 	why = why == NULL ? warning(n, text, sizeof text) : NULL;
-	print_text(&to, ",\"warning\":", why == NULL || details ? why : hidden);
-	rk_json_put(&to, "}");
+	rk_json_add_str(&to, "warning", rk_str_of(why == NULL || details ? why : hidden));
+	rk_json_end(&to);
 }
