@@ -168,21 +168,10 @@ run_http_address(struct cmd_job *job)
 	return 0;
 }
 
-/* Splits HOST:PORT or [HOST]:PORT. */
 static bool
-split_address(const char *address, char host[256], const char **port)
+parse_address(struct cmd_source *s, const char *address)
 {
-	const char *colon = strrchr(address, ':');
-	bool bracket = address[0] == '[';
-	int64_t number;
-
-	if (colon == NULL || colon - address > 255 || colon - address <= 2 * bracket || (bracket && colon[-1] != ']')
-	    || !rk_all_printable(rk_str_of(address)) || !rk_str_int(rk_str_of(colon + 1), &number) || number < 1
-	    || number > UINT16_MAX)
-		return false;
-	rk_str_copy(host, 256, (struct rk_str){ address + bracket, (int32_t)(colon - address) - 2 * bracket });
-	*port = colon + 1;
-	return true;
+	return rk_all_printable(rk_str_of(address)) && cmd_source_parse(s, address);
 }
 
 /* Prints the whole response with its status line: a 503 of a health route is a result too. */
@@ -191,18 +180,16 @@ run_http(struct cmd_job *job)
 {
 	const struct item *it = rk_of(job, struct item, job);
 	int64_t limit_ms = cmd_number(it->bundle->args, "timeout", 0) * 1000, until_ms = cmd_now_ms() + limit_ms;
-	const char *port, *request = PRINT(it->bundle, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", it->route, it->address);
 	static char piece[64 << 10];
 	struct cmd_wire w;
-	char host[256];
-	int gai;
+	struct cmd_source source;
+	bool sent;
 
-	if (!split_address(it->address, host, &port))
+	if (!parse_address(&source, it->address))
 		return cmd_say("the address is not HOST:PORT");
-	if (!cmd_wire_dial(&w, host, port, limit_ms, &gai))
-		return cmd_say("%s: %s", it->address, gai != 0 ? "no such host" : strerror(errno));
-	if (!cmd_wire_send(&w, request, strlen(request), until_ms) || !cmd_wire_recv(&w, piece, 12, until_ms)
-	    || memcmp(piece, "HTTP/1.", 7) != 0)
+	if (!cmd_source_request(&source, &w, it->route, limit_ms, &sent))
+		return cmd_say("%s", source.why);
+	if (!sent || !cmd_wire_recv(&w, piece, 12, until_ms) || memcmp(piece, "HTTP/1.", 7) != 0)
 		return cmd_say("%s did not send an HTTP response", it->address);
 	if (memcmp(piece + 9, "200", 3) != 0 && memcmp(piece + 9, "503", 3) != 0)
 		return cmd_say("%s responded with HTTP status %.3s", it->address, piece + 9);
@@ -430,8 +417,6 @@ check_options(struct bundle *b, char **endpoint, uint32_t endpoints)
 {
 	const struct cmd_args *a = b->args;
 	struct cmd_props props = { .count = 0 };
-	const char *port;
-	char host[256];
 	struct stat st;
 
 	if (cmd_number(a, "timeout", 0) < 1 || cmd_number(a, "timeout", 0) > TIMEOUT_MAX_S)
@@ -439,7 +424,7 @@ check_options(struct bundle *b, char **endpoint, uint32_t endpoints)
 	if (endpoints > ENDPOINTS_MAX)
 		return cmd_fail(a, "--metrics lists %u addresses; the maximum is %d", endpoints, ENDPOINTS_MAX);
 	for (uint32_t i = 0; i < endpoints; i++)
-		if (!split_address(endpoint[i], host, &port))
+		if (!parse_address(&(struct cmd_source){ 0 }, endpoint[i]))
 			return cmd_fail(a, "--metrics %s: expected HOST:PORT", rk_shell_word(&b->arena, rk_str_of(endpoint[i])));
 	if (b->config != NULL && stat(b->config, &st) == 0 && !S_ISREG(st.st_mode))
 		return cmd_fail(a, "--command-config %s: must be a regular file, because it is read several times", b->config);

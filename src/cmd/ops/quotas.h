@@ -59,6 +59,11 @@ rk_must_use bool cmd_source_of(struct rk_str listeners, struct rk_str host, char
 struct cmd_client;
 struct cmd_broker;
 rk_must_use bool cmd_source_find(struct cmd_client *, const struct cmd_broker *, struct cmd_source *);
+rk_must_use bool cmd_source_parse(struct cmd_source *, const char *address); /* HOST:PORT or [HOST]:PORT */
+/* Connects and sends a GET request; sent is false if only the latter failed. The caller reads and closes. */
+struct cmd_wire;
+rk_must_use bool cmd_source_request(struct cmd_source *, struct cmd_wire *, const char *path, int64_t timeout_ms,
+    bool *sent);
 char *cmd_source_get(struct cmd_source *, size_t *len);
 char *cmd_source_fetch(struct cmd_source *, const char *path, size_t *len); /* the same for another route */
 /* Asks each of them, and now and then the cluster for new ones; returns how many answered. */

@@ -31,8 +31,8 @@ more(struct cmd_sources *all)
 	return rk_mem_room((void **)&all->at, all->count++, &all->cap, sizeof *all->at);
 }
 
-static bool
-read_address(struct cmd_source *s, const char *text)
+bool
+cmd_source_parse(struct cmd_source *s, const char *text)
 {
 	const char *colon = strrchr(text, ':');
 	bool v6 = text[0] == '[';
@@ -104,7 +104,7 @@ cmd_source_find(struct cmd_client *c, const struct cmd_broker *b, struct cmd_sou
 	}
 	if (r->configs.len == 1)
 		value = r->configs.at[0].value;
-	if (cmd_source_of(value, b->host, at, sizeof at) && read_address(s, at))
+	if (cmd_source_of(value, b->host, at, sizeof at) && cmd_source_parse(s, at))
 		return true;
 	fails(s, "%s", at);
 	return false;
@@ -181,7 +181,7 @@ cmd_sources_find(const struct cmd_args *a, struct cmd_sources *all)
 	if (n > SOURCES_MAX)
 		good = cmd_fail(a, "--metrics lists %u brokers; the maximum is %d", n, SOURCES_MAX) == 0;
 	for (uint32_t i = 0; good && i < n; i++)
-		if (!read_address(more(all), piece[i]))
+		if (!cmd_source_parse(more(all), piece[i]))
 			good = cmd_fail(a, "--metrics \"%s\": expected HOST:PORT", piece[i]) == 0;
 	rk_arena_free(&arena);
 	return good;
@@ -210,20 +210,32 @@ hear(struct cmd_wire *w, int64_t until_ms, size_t *len)
 	return NULL;
 }
 
+bool
+cmd_source_request(struct cmd_source *s, struct cmd_wire *w, const char *path, int64_t timeout_ms, bool *sent)
+{
+	int64_t until_ms = cmd_now_ms() + timeout_ms;
+	char request[400];
+	int gai;
+
+	if (!cmd_wire_dial(w, s->host, s->port, timeout_ms, &gai)) {
+		fails(s, "%s: %s", s->name, gai != 0 ? "no such host" : strerror(errno));
+		return false;
+	}
+	snprintf(request, sizeof request, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, s->name);
+	*sent = cmd_wire_send(w, request, strlen(request), until_ms);
+	return true;
+}
+
 char *
 cmd_source_fetch(struct cmd_source *s, const char *path, size_t *len)
 {
 	int64_t time_ms = s->why[0] == 0 ? TIME_MS : LATE_MS, until = cmd_now_ms() + time_ms;
 	struct cmd_wire w;
-	char ask[400];
-	int gai;
+	bool sent;
 
-	if (!cmd_wire_dial(&w, s->host, s->port, time_ms, &gai)) {
-		fails(s, "%s: %s", s->name, gai != 0 ? "no such host" : strerror(errno));
+	if (!cmd_source_request(s, &w, path, time_ms, &sent))
 		return NULL;
-	}
-	snprintf(ask, sizeof ask, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, s->name);
-	char *text = cmd_wire_send(&w, ask, strlen(ask), until) ? hear(&w, until, len) : NULL;
+	char *text = sent ? hear(&w, until, len) : NULL;
 	int err = errno;
 	cmd_wire_close(&w);
 	if (text == NULL)

@@ -8,6 +8,7 @@
 #include <signal.h>
 #include "src/host/connect/rest.h"
 #include "src/host/connect/system.h"
+#include "src/host/http/http_limit.h"
 #include "src/host/tls/tls.h"
 
 enum { IDLE_S = 90 };
@@ -16,7 +17,7 @@ struct host_rest {
 	struct event_base *base;
 	void (*handle)(void *arg, struct host_rest_exchange *);
 	void *arg;
-	struct rk_list connections; /* least recently used first */
+	struct host_http_limit *limit;
 	uint32_t handlers;
 	int wakeup;
 	struct host_monitor *monitor; /* guards the rest */
@@ -31,14 +32,6 @@ struct listener {
 	bool is_loopback;
 };
 
-struct connection {
-	struct rk_list link;
-	struct host_rest *rest;
-	struct bufferevent *stream;
-	SSL *ssl;
-	char *certificate_error; /* host_tls_cause */
-};
-
 struct job {
 	struct rk_list link;
 	struct host_rest *rest;
@@ -48,82 +41,26 @@ struct job {
 
 /* --- connections */
 
-static void
-free_connection(struct connection *c)
-{
-	if (c->ssl != NULL)
-		SSL_set_app_data(c->ssl, NULL);
-	rk_list_del(&c->link);
-	rk_mem_put(c->certificate_error);
-	rk_mem_put(c);
-}
-
-static void
-on_close(struct evhttp_connection *http, void *arg)
-{
-	evhttp_connection_set_closecb(http, NULL, NULL);
-	free_connection(arg);
-}
-
-/* libevent 2.1 has no callback for a new connection, but makes it the argument of its bufferevent's callbacks. */
-static void
-adopt(evutil_socket_t fd, short what, void *arg)
-{
-	struct connection *c = arg;
-	struct host_rest *r = c->rest;
-	struct bufferevent *stream = c->stream;
-	void *http = NULL;
-
-	(void)fd, (void)what;
-	bufferevent_getcb(stream, NULL, NULL, NULL, &http);
-	if (http == NULL) {
-		free_connection(c);
-	} else {
-		/* libevent keeps reading pipelined requests while one is handled. */
-		bufferevent_setwatermark(stream, EV_READ, 0, HOST_REST_BODY_MAX + HOST_REST_HEADERS_MAX);
-		evhttp_connection_set_closecb(http, on_close, c);
-		rk_list_add(&r->connections, &c->link);
-	}
-	bufferevent_decref(stream);
-	if (rk_list_count(&r->connections) > HOST_REST_CONNECTIONS_MAX)
-		bufferevent_trigger_event(rk_of(r->connections.next, struct connection, link)->stream,
-		    BEV_EVENT_READING | BEV_EVENT_TIMEOUT, 0);
-}
-
 static struct bufferevent *
 on_connection(struct event_base *base, void *arg)
 {
+	static char text[HOST_TLS_CAUSE], *certificate_error = text; /* for host_tls_cause; never shown */
 	struct listener *l = arg;
-	struct connection *c = rk_new(struct connection);
+	struct bufferevent *stream;
 
-	c->rest = l->rest;
-	rk_list_init(&c->link);
 	if (l->tls == NULL) {
-		c->stream = bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+		stream = bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
 	} else {
-		c->ssl = SSL_new(l->tls);
-		rk_assert(c->ssl != NULL);
-		SSL_set_read_ahead(c->ssl, 0); /* libevent would miss a request that was read with the handshake */
-		SSL_set_app_data(c->ssl, &c->certificate_error);
-		c->stream = bufferevent_openssl_socket_new(base, -1, c->ssl, BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
+		SSL *ssl = SSL_new(l->tls);
+		rk_assert(ssl != NULL);
+		SSL_set_read_ahead(ssl, 0); /* libevent would miss a request that was read with the handshake */
+		SSL_set_app_data(ssl, &certificate_error);
+		stream = bufferevent_openssl_socket_new(base, -1, ssl, BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
 	}
-	rk_assert(c->stream != NULL); /* libevent would fall back to plaintext */
-	bufferevent_incref(c->stream);
-	rk_assert(event_base_once(base, -1, EV_TIMEOUT, adopt, c, NULL) == 0);
-	return c->stream;
-}
-
-static void
-mark_used(struct host_rest *r, struct evhttp_request *request)
-{
-	struct bufferevent *stream = evhttp_connection_get_bufferevent(evhttp_request_get_connection(request));
-
-	rk_list_each(&r->connections, link)
-		if (rk_of(link, struct connection, link)->stream == stream) {
-			rk_list_del(link);
-			rk_list_add(&r->connections, link);
-			return;
-		}
+	rk_assert(stream != NULL); /* libevent would fall back to plaintext */
+	/* libevent keeps reading pipelined requests while one is handled. */
+	bufferevent_setwatermark(stream, EV_READ, 0, HOST_REST_BODY_MAX + HOST_REST_HEADERS_MAX);
+	return host_http_accepted(l->rest->limit, stream);
 }
 
 /* --- requests */
@@ -198,7 +135,7 @@ on_request(struct evhttp_request *request, void *arg)
 
 	j->rest = l->rest;
 	j->request = request;
-	mark_used(l->rest, request);
+	host_http_busy(l->rest->limit, request);
 	copy_request(x, request);
 	x->is_tls = l->tls != NULL;
 	x->is_loopback = l->is_loopback;
@@ -255,7 +192,7 @@ host_rest_new(void (*handle)(void *arg, struct host_rest_exchange *), void *arg)
 	*r = (struct host_rest){ .base = event_base_new(), .handle = handle, .arg = arg, .wakeup = host_event_new(),
 		.monitor = host_monitor_new() };
 	rk_assert(r->base != NULL && r->wakeup >= 0);
-	rk_list_init(&r->connections);
+	r->limit = host_http_limit_new((struct host_http_rules){ r->base, .connections_max = HOST_REST_CONNECTIONS_MAX });
 	rk_list_init(&r->finished);
 	watch(r, r->wakeup, EV_READ, on_wakeup);
 	watch(r, SIGTERM, EV_SIGNAL, on_signal);
@@ -316,6 +253,7 @@ host_rest_listen(struct host_rest *r, struct host_rest_listener *want, char *why
 	evhttp_set_max_headers_size(http, HOST_REST_HEADERS_MAX);
 	evhttp_set_default_content_type(http, NULL);
 	evhttp_set_timeout(http, IDLE_S);
+	host_http_listen(r->limit, bound);
 	evhttp_set_bevcb(http, on_connection, l);
 	evhttp_set_gencb(http, on_request, l);
 	return true;

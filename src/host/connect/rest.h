@@ -8,7 +8,7 @@
 enum {
 	HOST_REST_BODY_MAX = 1 << 20,
 	HOST_REST_HEADERS_MAX = 16 << 10,
-	HOST_REST_CONNECTIONS_MAX = 128, /* a further connection replaces the one that was used least recently */
+	HOST_REST_CONNECTIONS_MAX = 128, /* a further connection replaces the one that has been idle longest */
 	HOST_REST_HANDLERS_MAX = 32,     /* further requests get status 503 */
 	HOST_REST_RESPONSE_HEADERS_MAX = 8
 };

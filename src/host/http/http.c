@@ -45,7 +45,7 @@ begin(struct host_world *w, struct evhttp_request *q)
 	/* What is sent behind a request while its answer is made stays in the socket. */
 	bufferevent_setwatermark(evhttp_connection_get_bufferevent(evhttp_request_get_connection(q)), EV_READ, 0,
 	    2 * PAGE_BODY_MAX);
-	host_http_busy(w, q);
+	host_http_busy(w->http_limit, q);
 	w->called = true;
 	host_turn_begin(w);
 	host_look_at_clocks(w);
@@ -82,9 +82,28 @@ on_secure_request(struct evhttp_request *q, void *arg)
 		plain(q, 404, "this port serves only the web console, at /\n");
 }
 
-static bool
-bind_http(struct host_world *w, struct evhttp *http, const struct host_listen *l, bool tls)
+static struct bufferevent *
+accepted_plain(struct event_base *base, void *world)
 {
+	return host_http_accepted(((struct host_world *)world)->http_limit, bufferevent_socket_new(base, -1, 0));
+}
+
+static struct bufferevent *
+accepted_tls(struct event_base *base, void *world)
+{
+	return host_http_accepted(((struct host_world *)world)->http_limit, host_page_tls(base, world));
+}
+
+static bool
+free_descriptors(void *world)
+{
+	return host_files_shed(world, 16) > 0;
+}
+
+static bool
+bind_http(struct host_world *w, struct evhttp *http, const struct host_listen *l)
+{
+	struct evhttp_bound_socket *bound;
 	struct host_sockets s;
 	uint32_t good = 0;
 
@@ -92,8 +111,9 @@ bind_http(struct host_world *w, struct evhttp *http, const struct host_listen *l
 		return false;
 	for (uint32_t i = 0; i < s.count; i++) /* connections inherit it: the end of an answer does not wait */
 		(void)setsockopt(s.fd[i], IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
-	while (good < s.count && listen(s.fd[good], BACKLOG) == 0 && host_http_accept(w, http, s.fd[good], tls))
-		good++; /* the socket is libevent's from here */
+	for (; good < s.count && listen(s.fd[good], BACKLOG) == 0
+	    && (bound = evhttp_accept_socket_with_handle(http, s.fd[good])) != NULL; good++)
+		host_http_listen(w->http_limit, bound); /* the socket is libevent's from here */
 	if (good == s.count)
 		return true;
 	host_say_refused(l, errno);
@@ -112,13 +132,18 @@ serve(struct host_world *w, struct evhttp **http, const struct host_listen *l, u
 		rk_say(RK_ERROR, "Cannot start the HTTP server for %s: out of memory", l->key);
 		return false;
 	}
+	if (w->http_limit == NULL)
+		w->http_limit = host_http_limit_new((struct host_http_rules){ w->base, w->opt.http_conns_max, w->opt.http_idle_ms,
+		    "If they are all expected, raise rookery.http.max.connections and the limit on open files.",
+		    free_descriptors, w });
+	evhttp_set_bevcb(*http, tls ? accepted_tls : accepted_plain, w);
 	evhttp_set_allowed_methods(*http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | (w->page != NULL ? EVHTTP_REQ_POST : 0));
 	evhttp_set_max_headers_size(*http, 8192);
 	evhttp_set_max_body_size(*http, w->page != NULL ? PAGE_BODY_MAX : 0);
 	evhttp_set_timeout_tv(*http, &(struct timeval){ w->opt.http_idle_ms / 1000, w->opt.http_idle_ms % 1000 * 1000 });
 	evhttp_set_gencb(*http, tls ? on_secure_request : on_request, w);
 	for (uint32_t i = 0; i < count; i++) {
-		if (!bind_http(w, *http, &l[i], tls))
+		if (!bind_http(w, *http, &l[i]))
 			return false;
 		bool v6 = l[i].host != NULL && strchr(l[i].host, ':') != NULL;
 		if (w->page != NULL)

@@ -21,7 +21,7 @@ struct client {
 };
 
 struct host_http_limit {
-	struct host_world *world;
+	struct host_http_rules rules;
 	struct rk_list idle, busy;
 	struct rk_map by_conn;
 	uint32_t open;
@@ -33,13 +33,22 @@ struct host_http_limit {
 	struct rk_say_limit said;
 };
 
-/* A listener's error callback gets libevent's argument, not ours. A process runs one node. */
+/* A listener's error callback gets libevent's argument, not ours. A process has one limit. */
 static struct host_http_limit *current;
 
 static void
 after(struct event *e, int64_t ms)
 {
 	event_add(e, &(struct timeval){ .tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000 });
+}
+
+static int64_t
+now_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 static uint64_t
@@ -90,13 +99,11 @@ static void
 expire(evutil_socket_t fd, short what, void *arg)
 {
 	struct host_http_limit *l = arg;
-	struct host_world *w = l->world;
 
 	(void)fd, (void)what;
-	host_look_at_clocks(w);
 	while (!rk_list_empty(&l->idle)) {
 		struct client *c = rk_of(l->idle.next, struct client, link);
-		int64_t left = c->idle_ms + w->opt.http_idle_ms - w->now_ms;
+		int64_t left = c->idle_ms + l->rules.idle_ms - now_ms();
 		if (left > 0) {
 			after(&l->expire, left);
 			return;
@@ -110,23 +117,19 @@ make_idle(struct client *c)
 {
 	struct host_http_limit *l = c->limit;
 
-	host_look_at_clocks(l->world);
-	c->idle_ms = l->world->now_ms;
+	c->idle_ms = now_ms();
 	rk_list_del(&c->link);
 	rk_list_add(&l->idle, &c->link);
-	if (!evtimer_pending(&l->expire, NULL))
-		after(&l->expire, l->world->opt.http_idle_ms);
+	if (l->rules.idle_ms > 0 && !evtimer_pending(&l->expire, NULL))
+		after(&l->expire, l->rules.idle_ms);
 }
 
 static void
 evict(struct host_http_limit *l)
 {
-	struct host_world *w = l->world;
-
-	host_look_at_clocks(w);
-	rk_say_limited(&l->said, w->now_ms, RK_WARN, "Reached the limit of %" PRIu32 " HTTP connections; closing the one that "
-	    "has been idle longest. If they are all expected, raise rookery.http.max.connections and the limit on open "
-	    "files.", l->open);
+	if (l->rules.advice != NULL)
+		rk_say_limited(&l->said, now_ms(), RK_WARN, "Reached the limit of %" PRIu32 " HTTP connections; closing the one "
+		    "that has been idle longest. %s", l->open, l->rules.advice);
 	l->evicted++;
 	close_client(rk_of(rk_list_empty(&l->idle) ? l->busy.next : l->idle.next, struct client, link));
 }
@@ -166,15 +169,15 @@ resume(evutil_socket_t fd, short what, void *arg)
 	struct host_http_limit *l = arg;
 
 	(void)fd, (void)what;
-	while (l->open + (l->fresh != NULL) > l->world->opt.http_conns_max) /* here no connection is in its callback */
+	while (l->open + (l->fresh != NULL) > l->rules.connections_max) /* here no connection is in its callback */
 		evict(l);
 	adopt(l);
 	for (uint32_t i = 0; i < l->listeners; i++)
 		evconnlistener_enable(l->listener[i]);
 }
 
-static struct bufferevent *
-accepted(struct host_http_limit *l, struct bufferevent *b)
+struct bufferevent *
+host_http_accepted(struct host_http_limit *l, struct bufferevent *b)
 {
 	rk_assert(b != NULL);
 	adopt(l);
@@ -185,20 +188,6 @@ accepted(struct host_http_limit *l, struct bufferevent *b)
 	return b;
 }
 
-static struct bufferevent *
-accepted_plain(struct event_base *base, void *arg)
-{
-	return accepted(arg, bufferevent_socket_new(base, -1, 0));
-}
-
-static struct bufferevent *
-accepted_tls(struct event_base *base, void *arg)
-{
-	struct host_http_limit *l = arg;
-
-	return accepted(l, host_page_tls(base, l->world));
-}
-
 /* Without a pause the loop would spin on a connection that it has no descriptor for. */
 static void
 accept_failed(struct evconnlistener *listener, void *arg)
@@ -207,46 +196,35 @@ accept_failed(struct evconnlistener *listener, void *arg)
 	int error = errno;
 
 	(void)listener, (void)arg;
-	if ((error == EMFILE || error == ENFILE) && host_files_shed(l->world, 16) > 0)
+	if ((error == EMFILE || error == ENFILE) && l->rules.free_descriptors != NULL
+	    && l->rules.free_descriptors(l->rules.arg))
 		return;
-	host_look_at_clocks(l->world);
-	rk_say_limited(&l->said, l->world->now_ms, RK_WARN, "Cannot accept an HTTP connection: %s. If this repeats, raise the "
+	rk_say_limited(&l->said, now_ms(), RK_WARN, "Cannot accept an HTTP connection: %s. If this repeats, raise the "
 	    "limit on open files (LimitNOFILE=, ulimit -n).", strerror(error));
 	pause_listeners(l);
 	after(&l->resume, REST_MS);
 }
 
-static struct host_http_limit *
-limit_of(struct host_world *w)
+struct host_http_limit *
+host_http_limit_new(struct host_http_rules rules)
 {
-	struct host_http_limit *l = w->http_limit;
-
-	if (l != NULL)
-		return l;
-	rk_assert(current == NULL && w->opt.http_conns_max > 0);
-	l = current = w->http_limit = rk_new(struct host_http_limit);
-	l->world = w;
+	rk_assert(current == NULL && rules.connections_max > 0);
+	struct host_http_limit *l = current = rk_new(struct host_http_limit);
+	l->rules = rules;
 	rk_list_init(&l->idle);
 	rk_list_init(&l->busy);
-	evtimer_assign(&l->resume, w->base, resume, l);
-	evtimer_assign(&l->expire, w->base, expire, l);
+	evtimer_assign(&l->resume, rules.base, resume, l);
+	evtimer_assign(&l->expire, rules.base, expire, l);
 	return l;
 }
 
-bool
-host_http_accept(struct host_world *w, struct evhttp *http, int fd, bool tls)
+void
+host_http_listen(struct host_http_limit *l, struct evhttp_bound_socket *bound)
 {
-	struct host_http_limit *l = limit_of(w);
-	struct evhttp_bound_socket *bound = evhttp_accept_socket_with_handle(http, fd);
-
-	if (bound == NULL)
-		return false;
-	evhttp_set_bevcb(http, tls ? accepted_tls : accepted_plain, l);
 	struct evconnlistener **at = rk_mem_room((void **)&l->listener, l->listeners, &l->listener_cap, sizeof *at);
 	*at = evhttp_bound_socket_get_listener(bound);
 	l->listeners++;
 	evconnlistener_set_error_cb(*at, accept_failed);
-	return true;
 }
 
 static void
@@ -257,10 +235,8 @@ responded(struct evhttp_request *q, void *arg)
 }
 
 void
-host_http_busy(struct host_world *w, struct evhttp_request *q)
+host_http_busy(struct host_http_limit *l, struct evhttp_request *q)
 {
-	struct host_http_limit *l = w->http_limit;
-
 	adopt(l);
 	struct client *c = find(l, evhttp_request_get_connection(q));
 	rk_list_del(&c->link);

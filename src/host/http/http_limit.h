@@ -7,13 +7,24 @@
 #define HOST_HTTP_LIMIT_H
 #include "src/host/world.h"
 
-struct evhttp;
+struct bufferevent;
+struct evhttp_bound_socket;
 struct evhttp_connection;
 struct evhttp_request;
 
-/* Accepts connections for http on a listening socket, which is libevent's from then on. False: it was not taken. */
-rk_must_use bool host_http_accept(struct host_world *, struct evhttp *, int fd, bool tls);
-void host_http_busy(struct host_world *, struct evhttp_request *); /* not idle until the response ends */
+struct host_http_rules {
+	struct event_base *base;
+	uint32_t connections_max;
+	int64_t idle_ms;    /* 0: only libevent's timeout applies */
+	const char *advice; /* ends the warning at the limit; NULL: no warning */
+	bool (*free_descriptors)(void *arg); /* optional; false if it closed none */
+	void *arg;
+};
+struct host_http_limit *host_http_limit_new(struct host_http_rules); /* one at a time in a process */
+/* Limits the connections of a listening socket. The server's bevcb must pass each new stream to host_http_accepted. */
+void host_http_listen(struct host_http_limit *, struct evhttp_bound_socket *);
+struct bufferevent *host_http_accepted(struct host_http_limit *, struct bufferevent *);
+void host_http_busy(struct host_http_limit *, struct evhttp_request *); /* not idle until the response ends */
 /* Replaces evhttp_connection_set_closecb, which this file uses itself. fn may be NULL. */
 void host_http_on_close(struct host_world *, struct evhttp_connection *, void (*fn)(struct evhttp_connection *, void *),
     void *arg);

@@ -86,6 +86,18 @@ def test_request_limits(start_node, port, check):
     check("memory stays bounded", worker.peak_mib() < 400, worker.peak_mib())
 
 
+def test_connection_limit(start_node, port, check):
+    worker = Worker(start_broker(start_node, port), port + 2, None).start()
+    for _ in range(10):  # clients that leave before their response
+        with socket.create_connection(("127.0.0.1", worker.port)) as gone:
+            gone.sendall(b"GET /connectors HTTP/1.1\r\nHost: localhost\r\n\r\n" * 2)
+    idle = [socket.create_connection(("127.0.0.1", worker.port), timeout=60) for _ in range(140)]
+    check.equal("the oldest idle connection is closed", idle[0].recv(1), b"")
+    check.equal("a new client is served", worker.call("GET", "/connectors")[0], 200)
+    idle[-1].sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    check.equal("the newest one is kept", idle[-1].recv(12), b"HTTP/1.1 200")
+
+
 def test_placeholder_limits(start_node, port, check):
     worker = Worker(start_broker(start_node, port), port + 2, None, configs=PROVIDER).start()
     append("values", "big=" + "x" * 900000 + "\n")
