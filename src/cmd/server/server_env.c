@@ -47,11 +47,16 @@ keeps_data_on_bitnami_volume(const struct cmd_props *file)
 }
 
 static bool
+is_security_key(const char *key)
+{
+	return strstr(key, "sasl.") != NULL || strstr(key, "ssl.") != NULL || strstr(key, "authorizer.") != NULL;
+}
+
+static bool
 sets_security_or_quorum(const struct cmd_props *file)
 {
 	for (const struct cmd_prop *p = file->at; p < file->at + file->count; p++)
-		if (strstr(p->key, "sasl.") != NULL || strstr(p->key, "ssl.") != NULL || strstr(p->key, "authorizer.") != NULL
-		    || (strstr(p->key, "controller.quorum.") != NULL && strchr(p->value, ',') != NULL))
+		if (is_security_key(p->key) || (strstr(p->key, "controller.quorum.") != NULL && strchr(p->value, ',') != NULL))
 			return true;
 	return false;
 }
@@ -82,6 +87,27 @@ choose_bitnami_file(struct cmd_server *s)
 	s->vars.bitnami = true;
 	s->vars.file_only = strcmp(path, CMD_BITNAMI_FILE) == 0;
 	return true;
+}
+
+/* Data on Bitnami's volume may have been served with the file. A node with data elsewhere must keep starting. */
+bool
+cmd_server_keeps_security(const struct cmd_server *s, bool is_new)
+{
+	const char *path = s->path == NULL ? cmd_volume_bitnami_file() : NULL, *lost = NULL;
+	bool refuse = is_new || strncmp(s->conf->metadata_dir, "/bitnami/", 9) == 0;
+	struct cmd_props file = {0};
+
+	if (path != NULL && !cmd_props_read(&file, path))
+		lost = "unknown, because it cannot be read";
+	for (uint32_t i = 0; i < file.count && lost == NULL; i++)
+		if (is_security_key(file.at[i].key) && *file.at[i].value != 0)
+			lost = file.at[i].key;
+	if (lost != NULL)
+		rk_say(refuse ? RK_ERROR : RK_WARN, "this node %s without the security settings of %s (%s). Mount the file on "
+		    MOUNTED " to use it, or remove it", refuse ? "would run" : "runs", path, lost);
+	refuse &= lost != NULL;
+	cmd_props_free(&file);
+	return !refuse;
 }
 
 bool

@@ -133,6 +133,15 @@ def test_secured_file_for_another_directory(start, log_dirs):
     assert files("v") == {}
 
 
+def test_roles_do_not_switch_security_off(start, check):
+    volumes = bitnami_files("/bitnami/kafka/data")
+    roles = {name.replace("_CFG", ""): value for name, value in BITNAMI.items() if "_CFG" in name}
+    roles |= {"KAFKA_NODE_ID": 1, "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@kafka0:9093"}
+    assert start(roles, volumes).refused("would run without the security settings")
+    start({}, volumes).ready().stop(60)
+    check("a node that has used the file is refused too", start(roles, volumes).refused("(sasl.enabled.mechanisms)"))
+
+
 def test_bitnami_file_replaces_variables(start, check):
     volumes = bitnami_files("/bitnami/kafka/data")
     leftovers = {**BITNAMI, "KAFKA_LOG_RETENTION_HOURS": 1, "KAFKA_CLIENT_PASSWORDS": "b"}
@@ -155,6 +164,7 @@ def test_existing_node_ignores_bitnami_file(start, check, log_dirs):
     node = start({}, bitnami_files(log_dirs)).ready()
     check.equal("the node keeps its data and its listener", node.shell(LIST), "t\n")
     check("the file is named", "server.properties is ignored" in node.output())
+    check("so is the consequence", "runs without the security settings" in node.output())
     check("no script runs", "the script ran" not in node.output())
 
 
