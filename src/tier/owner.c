@@ -300,6 +300,15 @@ remove_obsolete(struct tier_claimant *c)
 	c->op = st_remote_put(c->tier->remote, name, RK_STR_NULL, on_removed, c);
 }
 
+/* A rollback to such a claim would bring an earlier retention back unnoticed. */
+static bool
+precedes_retention(struct tier_claimant *c, const struct st_claim *claim)
+{
+	if (c->retention_offset < 0)
+		c->retention_offset = tier_metadata_offset(c->tier);
+	return claim->metadata_offset < c->retention_offset;
+}
+
 /* A copy may be as recent as the last claim. So a cluster that starts gives a running owner the time to object. */
 static void
 start_up(struct tier_claimant *c)
@@ -320,12 +329,13 @@ start_up(struct tier_claimant *c)
 	}
 	if (rk_now(t->env) - c->waiting_since_ms >= wait_ms)
 		make_claim(c, true);
+	else if (precedes_retention(c, &c->seen.tentative) && rk_now(t->env) - c->pending_ms >= TIER_SOON_MS)
+		make_claim(c, false);
 	else
 		probe_soon(c);
 }
 
-/* Renewing after a change makes every earlier backup outdated. A rollback that brings an earlier retention back must
- * not go unnoticed, so such a change does not wait for the task interval. */
+/* Renewing after a change makes every earlier backup outdated. */
 static bool
 renewal_is_due(struct tier_claimant *c)
 {
@@ -334,9 +344,7 @@ renewal_is_due(struct tier_claimant *c)
 
 	if (c->changed_offset < 0)
 		c->changed_offset = tier_metadata_offset(t);
-	if (c->retention_offset < 0)
-		c->retention_offset = tier_metadata_offset(t);
-	if (claimed < c->retention_offset) {
+	if (precedes_retention(c, &c->seen.firm)) {
 		probe_soon(c);
 		return age_ms >= rk_min(interval_ms(t), TIER_SOON_MS);
 	}
@@ -621,7 +629,7 @@ probe(struct tier_claimant *c)
 		c->broker_epoch = self->epoch;
 	save_known(c);
 	if (c->op != NULL || c->writing != NULL) {
-		if (c->retention_offset < 0 || c->seen.firm.metadata_offset < c->retention_offset)
+		if (precedes_retention(c, &c->seen.firm))
 			probe_soon(c);
 		return;
 	}
@@ -673,19 +681,25 @@ tier_metadata_changed(struct tier *t)
 }
 
 void
+tier_retention_changed(struct tier *t)
+{
+	if (!tier_running(t) || t->stats.owner == TIER_OWNER_OTHER)
+		return;
+	t->claimant->retention_offset = -1;
+	tier_arm(t, &t->claimant->timer, 1);
+}
+
+void
 tier_config_changed(struct tier *t, struct rk_str topic_name, struct rk_str key)
 {
 	const struct core_topic *topic = topic_name.len < 0 ? NULL : core_topic_named(t->core, topic_name);
 
-	if (t->stats.owner != TIER_OWNER_SELF
-	    || (topic_name.len >= 0 && (topic == NULL || !topic->conf->remote_storage_enable)))
+	if (topic_name.len >= 0 && (topic == NULL || !topic->conf->remote_storage_enable))
 		return;
 	if (rk_str_has_prefix(key, rk_lit("log.")))
 		key = (struct rk_str){ key.at + 4, key.len - 4 };
-	if (rk_str_has_prefix(key, rk_lit("retention.")) || rk_str_eq(key, rk_lit("cleanup.policy"))) {
-		t->claimant->retention_offset = -1;
-		tier_arm(t, &t->claimant->timer, 1);
-	}
+	if (rk_str_has_prefix(key, rk_lit("retention.")) || rk_str_eq(key, rk_lit("cleanup.policy")))
+		tier_retention_changed(t);
 }
 
 struct tier_claimant *

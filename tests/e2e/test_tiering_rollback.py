@@ -78,13 +78,18 @@ def test_producer_ids(check, connect):
     check("no producer ID is used again", until(new_id) > before)
 
 
-def test_change_of_retention(check):
+@pytest.mark.parametrize("restarted", [False, True])
+def test_change_of_retention(check, restarted):
     """The store learns of the change long before the next task interval, so a rollback of just that change is noticed."""
     def claims():
         return {path.name for path in store.glob("p/rookery/claims/**/*") if path.is_file()}
     site = start_site(lines=["remote.log.manager.task.interval.ms=600000"])
     site.add_topic("t")
     logs(check, "the cluster owns the prefix", site, " is available.")
+    if restarted:
+        site.term()
+        start(site, "t")
+        logs(check, "its claim is tentative", site, "begin within")
     site[1].pause()
     sh("cp", "-a", "--sparse=always", Path(site[1].data, "__cluster_metadata-0"), "backup1")
     before = claims()

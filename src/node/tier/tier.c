@@ -145,6 +145,7 @@ node_tier_on_snapshot(struct node *n)
 	if (n->tier == NULL)
 		return;
 	tier_metadata_changed(n->shared.tier);
+	tier_retention_changed(n->shared.tier);
 	tier_leaders_changed(n->shared.tier, NULL);
 }
 
