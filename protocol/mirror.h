@@ -55,6 +55,7 @@ enum kp_mirror_update {
 	KP_UPDATE_TRUNCATE,     /* RAISE_EPOCHS, and records each partition's truncation as pending */
 	KP_UPDATE_REVIEWED,     /* no offsets are left from before the switch that boundary_epoch identifies */
 	KP_UPDATE_CONFIRM_CONFIGS, /* as KP_MIRROR_CONFIRM, for the stop with this boundary_epoch */
+	KP_UPDATE_BEHIND,       /* stores behind_since_ms (src/meta/mirror/behind.h) */
 };
 
 /* OffsetFetch.groups.topics.partitions.origin */

@@ -177,6 +177,19 @@ on_new_connection(struct mirror_fetcher *f)
 }
 
 static void
+take_configs(struct mirror_partition *p, const struct kp_describe_configs_res_results *from)
+{
+	if (rk_err_of_wire(from->error_code) == RK_TOPIC_AUTHORIZATION_FAILED)
+		mirror_fail(p, MIRROR_UNAUTHORIZED, "The source has compacted records before they were copied, and only its configs "
+		    "show whether tombstones may be lost. Grant the mirror's user DescribeConfigs on the topic %s there, or "
+		    "continue with --recover --accept-loss.", mirror_source_name(p).at);
+	else if (from->error_code != 0)
+		mirror_fail_source(p, from->error_code);
+	else
+		mirror_tombstones_take(p, from);
+}
+
+static void
 on_configs(struct mirror_fetcher *f, const struct kp_describe_configs_res *res)
 {
 	f->configs_due_ms = rk_now(f->mirror->set->env) + CONFIGS_MS;
@@ -184,9 +197,8 @@ on_configs(struct mirror_fetcher *f, const struct kp_describe_configs_res *res)
 		const struct core_topic *t = mirror_local_topic(f->mirror, res->results.at[i].resource_name);
 		for (uint32_t k = 0; t != NULL && k < t->partitions; k++) {
 			struct mirror_partition *p = t->partition[k] == NULL ? NULL : t->partition[k]->mirror;
-			if (p != NULL && p->fetcher == f && p->tombstones == TOMBSTONES_WANTED
-			    && !mirror_tombstones_take(p, &res->results.at[i]))
-				mirror_fail_source(p, res->results.at[i].error_code);
+			if (p != NULL && p->fetcher == f && p->tombstones == TOMBSTONES_WANTED)
+				take_configs(p, &res->results.at[i]);
 		}
 	}
 }

@@ -39,7 +39,7 @@ enum mirror_phase {
 };
 
 /* What a partition knows of the source's compaction configs. */
-enum mirror_tombstones { TOMBSTONES_UNASKED, TOMBSTONES_WANTED, TOMBSTONES_KNOWN, TOMBSTONES_DENIED };
+enum mirror_tombstones { TOMBSTONES_UNASKED, TOMBSTONES_WANTED, TOMBSTONES_KNOWN };
 
 struct mirror_hanging {
 	int64_t offset; /* of the transaction's first record; -1: there is none */
@@ -275,8 +275,7 @@ void mirror_hanging_report(struct mirror_partition *, int64_t now_ms); /* period
 bool mirror_tombstones_missed(const struct mirror_partition *);
 bool mirror_tombstones_checked(struct mirror_partition *); /* false: it is fetched again, after the source's configs */
 struct mirror_request mirror_tombstones_request(struct mirror_fetcher *); /* without a body if none is needed */
-/* False: the result is an error that a retry may resolve. */
-bool mirror_tombstones_take(struct mirror_partition *, const struct kp_describe_configs_res_results *);
+void mirror_tombstones_take(struct mirror_partition *, const struct kp_describe_configs_res_results *);
 
 /* --- session.c: incremental fetches */
 void mirror_session_reset(struct mirror_fetcher *);

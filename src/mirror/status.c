@@ -1,5 +1,6 @@
 /* status.c - a partition's state and lag. */
 #include "src/core/replication/epoch_jump.h"
+#include "src/meta/mirror/behind.h"
 #include "src/mirror/inside.h"
 #include "storage/integrity/stale.h"
 
@@ -45,11 +46,13 @@ mirror_lag_refresh(struct mirror_partition *p)
 		p->complete_ms = p->mark_ms = p->contact_ms;
 }
 
-/* A new leader does not know when the log was last complete, so it goes by the last append, unless a
- * predecessor has reported too much lag. */
+/* A new leader does not know when the log was last complete, so it goes by the last append or the topic's note,
+ * whichever is earlier, unless a predecessor has reported too much lag. */
 static int64_t
 inherited_ms(const struct mirror_partition *p)
 {
+	struct meta_view view;
+
 	if (p->at->topic->mirror->lagged)
 		return INT64_MAX / 2;
 	int64_t written_ms = p->at->log == NULL ? -1 : st_log_written_ms(p->at->log);
@@ -58,6 +61,11 @@ inherited_ms(const struct mirror_partition *p)
 		int64_t stamp_ms = st_stale_last_timestamp(p->at->log);
 		written_ms = stamp_ms > 0 ? rk_min(written_ms, stamp_ms) : written_ms;
 	}
+	meta_view_begin(core_image(p->mirror->set->core), &view);
+	int64_t noted_ms = meta_mirror_behind_since_ms(&view, p->at->topic->mirror);
+	meta_view_end(&view);
+	if (noted_ms > 0 && (written_ms < 0 || noted_ms < written_ms))
+		written_ms = noted_ms;
 	return written_ms < 0 ? 0 : rk_max(rk_wall(p->mirror->set->env) - written_ms, 0);
 }
 
@@ -119,7 +127,7 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 
 	*s = (struct mirror_status){ .state = state_of(at), .log_start = core_start(at), .high_watermark = at->high,
 		.log_end = core_end(at), .replicated = replicated, .source_offset = -1, .lag = -1, .lag_ms = -1,
-		.contact_age_ms = -1, .source_start = -1 };
+		.behind_ms = -1, .contact_age_ms = -1, .source_start = -1 };
 	if (p == NULL)
 		return;
 	s->problem = p->problem;
@@ -145,6 +153,7 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	s->contact_age_ms = now_ms - p->contact_ms;
 	bool current = p->answered && s->contact_age_ms <= (int64_t)p->mirror->conf.fetch_wait_max_ms + SILENCE_MS;
 	s->lag_ms = current && p->caught_up ? 0 : now_ms - p->complete_ms;
+	s->behind_ms = p->accept_holes ? 0 : rk_max(s->lag_ms + p->inherited_ms, 0);
 	if (at->high < s->log_end && p->bytes > 0)
 		s->lag_ms = rk_max(s->lag_ms, now_ms - p->committed_ms);
 }

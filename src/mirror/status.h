@@ -30,11 +30,12 @@ struct mirror_status {
 	int64_t log_start, high_watermark, log_end;
 	bool replicated;     /* in this leader epoch, every in-sync replica is known to end at log_end */
 	bool may_start_later; /* than the source, because of start.position or a retention limit of its own */
-	/* The next five are -1 if unknown, as before this leader's first response from the source. */
+	/* The next six are -1 if unknown, as before this leader's first response from the source. */
 	int64_t source_start;   /* the source's log start offset, as last seen */
 	int64_t source_offset;  /* the source's high watermark, as last seen */
 	int64_t lag;            /* offsets from the high watermark to source_offset; never 0 if FAILED */
 	int64_t lag_ms;         /* time since the log last had everything that the source had; 0: it does now */
+	int64_t behind_ms;      /* the same under all leaders; 0 while missing tombstones are accepted */
 	int64_t contact_age_ms; /* the age of source_offset */
 	uint64_t bytes;         /* copied by this leader */
 	uint64_t skipped;       /* offsets that this leader skipped, because the source had deleted them */

@@ -3,10 +3,12 @@
  * The source keeps them for delete.retention.ms after it has removed the records before them. A log that has been
  * behind for longer may have those records, and never get what cancels them. The copied configs may be outdated, so
  * from its first compacted batch until it has caught up, a partition has them read from the source's leader before the
- * fetches. A rookery source adds the earlier values (src/meta/snapshot/periods.h). */
+ * fetches. A rookery source adds the earlier values (src/meta/snapshot/periods.h).
+ * Without any, the values that were copied earlier count. */
 #include "base/set.h"
 #include "protocol/gen/describe_configs.h"
 #include "src/config/topic.h"
+#include "src/meta/snapshot/periods.h"
 #include "src/mirror/inside.h"
 
 enum { TOPIC_RESOURCE = 2 };
@@ -37,7 +39,7 @@ mirror_tombstones_missed(const struct mirror_partition *p)
 bool
 mirror_tombstones_checked(struct mirror_partition *p)
 {
-	if (!needs_tombstones(p) || p->tombstones >= TOMBSTONES_KNOWN)
+	if (!needs_tombstones(p) || p->tombstones == TOMBSTONES_KNOWN)
 		return true;
 	p->tombstones = TOMBSTONES_WANTED;
 	p->fetcher->configs_due_ms = INT64_MIN;
@@ -96,14 +98,27 @@ shortest_ms(const struct mirror_partition *p, const result *from)
 	return ms;
 }
 
-bool
+/* The lowest value that was copied and replaced again while the log was behind. */
+static int64_t
+shortest_copied_ms(const struct mirror_partition *p)
+{
+	int64_t ms = INT64_MAX, date_ms = rk_wall(p->mirror->set->env);
+	struct meta_view view;
+
+	meta_view_begin(core_image(p->mirror->set->core), &view);
+	struct meta_periods all = meta_periods_of(&view, p->at->topic->id);
+	meta_view_end(&view);
+	for (const struct meta_period *x = all.at; x < all.at + all.count; x++)
+		if (!x->default_policy && x->retention_ms >= 0 && date_ms - x->end_ms <= behind_ms(p))
+			ms = rk_min(ms, x->retention_ms);
+	return ms;
+}
+
+void
 mirror_tombstones_take(struct mirror_partition *p, const result *from)
 {
-	if (rk_err_of_wire(from->error_code) == RK_TOPIC_AUTHORIZATION_FAILED) {
-		p->tombstones = TOMBSTONES_DENIED;
-	} else if (from->error_code == 0) {
-		p->tombstones = TOMBSTONES_KNOWN;
-		p->tombstones_ms = shortest_ms(p, from);
-	}
-	return p->tombstones != TOMBSTONES_WANTED;
+	p->tombstones = TOMBSTONES_KNOWN;
+	p->tombstones_ms = shortest_ms(p, from);
+	if (from->periods.len <= 0)
+		p->tombstones_ms = rk_min(p->tombstones_ms, shortest_copied_ms(p));
 }

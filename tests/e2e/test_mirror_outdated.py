@@ -108,6 +108,20 @@ def test_purged_tombstones(east, west, check, outage):
     becomes(check, "the purged topics fail", failed, set(purged))
 
 
+def test_values_from_before_compaction(east, west, check):
+    policies = {"default": {}, "explicit": {"cleanup.policy": "delete"}}
+    for topic, policy in policies.items():
+        create(east, topic, {**policy, "min.cleanable.dirty.ratio": "0", "segment.ms": "1", "delete.retention.ms": "1"}, 1)
+    start(east, west, policies)
+    act(west, "--pause", "--topics", ".*")
+    for topic in policies:
+        configure(east, topic, f"delete.retention.ms={DAY_MS}"), configure(east, topic, "cleanup.policy=compact")
+        produce(east, topic, value=b"overwritten")
+        assert until(lambda: produce(east, topic) or not has(east, topic, b"overwritten"), 30)
+    act(west, "--resume", "--topics", ".*")
+    becomes(check, "they stop nothing", lambda: [west.c.end(t) for t in policies], [east.c.end(t) for t in policies])
+
+
 def test_unconfirmed_configs(east, west, check):
     def starts():
         return [west.c.end(topic, at=EARLIEST) for topic in topics]

@@ -173,7 +173,7 @@ serve_configs(struct connection *c, const struct kp_describe_configs_req *q)
 {
 	struct kp_describe_configs_res_results_configs e = { rk_lit("delete.retention.ms"), .value = rk_lit("20000") };
 	struct kp_describe_configs_res_results r = { .resource_name = q->resources.at->resource_name, .configs = { &e, 1 },
-		.error_code = rk_err_wire(source.shows_configs ? RK_OK : RK_TOPIC_AUTHORIZATION_FAILED) };
+		.error_code = rk_err_wire(source.denies_configs ? RK_TOPIC_AUTHORIZATION_FAILED : RK_OK) };
 
 	respond(c, &(struct kp_describe_configs_res){ .results = { &r, 1 } });
 }

@@ -13,7 +13,7 @@ extern struct source {
 	struct rk_uuid topic_id; /* zero: it behaves as Kafka 2.1 */
 	int32_t epoch, start_epoch;
 	int32_t history;      /* -1: as Kafka */
-	bool shows_configs;
+	bool denies_configs;
 	bool old_controller;  /* it records no truncation */
 	int64_t start, stable, end;
 	struct rk_str batch[SOURCE_BATCHES_MAX];

@@ -269,13 +269,30 @@ END_TEST
 
 START_TEST(compaction_is_judged_by_the_current_configs_of_the_source)
 {
-	source.shows_configs = true;
 	add(3);
 	mirror_start();
 	compact_during_outage(5000);
 	assert_equal_to_source();
 	compact_during_outage(21000);
 	assert_fails(MIRROR_COMPACTION_PASSED, "delete.retention.ms", 10);
+}
+END_TEST
+
+START_TEST(compacted_records_wait_for_denied_configs_or_consent)
+{
+	add(3);
+	mirror_start();
+	for (int consents = 0; consents < 2; consents++) {
+		source.denies_configs = true;
+		compact_during_outage(1000);
+		ck_assert_int_eq(status().problem, MIRROR_UNAUTHORIZED);
+		ck_assert_int_lt(status().log_end, source.end);
+		source.denies_configs = consents;
+		if (consents)
+			mirror_accept_loss();
+		run_ms(5000);
+		assert_equal_to_source();
+	}
 }
 END_TEST
 
@@ -624,6 +641,7 @@ main(void)
 		an_old_message_format_fails_it,
 		compaction_fails_a_mirror_that_was_behind_for_longer_than_tombstones_stay,
 		compaction_is_judged_by_the_current_configs_of_the_source,
+		compacted_records_wait_for_denied_configs_or_consent,
 		passing_problems_are_named_and_retried,
 		damaged_responses_never_put_a_wrong_batch_in_the_log,
 		the_bandwidth_limit_holds_and_changes_at_run_time,

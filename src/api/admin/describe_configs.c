@@ -199,14 +199,20 @@ describe_mirror(struct api_call *c, const struct kp_describe_configs_req *q, con
 				.config_type = rows[i].type, .documentation = rk_str_of(q->include_documentation ? rows[i].doc : NULL) };
 }
 
-/* The default of this broker's file, which a dynamic one may hide now. */
+/* Completes the period with the defaults of this broker's file, which dynamic ones may hide now. */
 static int64_t
-static_delete_retention_ms(struct api_call *c)
+period_retention_ms(struct api_call *c, const struct meta_period *p)
 {
 	struct conf_topic file;
+	struct rk_str value;
+	char broker[16];
 
 	conf_topic_defaults_with(c->shared->conf, NULL, 0, &file);
-	return file.delete_retention_ms;
+	snprintf(broker, sizeof broker, "%d", c->shared->node_id);
+	if (p->default_policy && (file.cleanup_policy & CONF_COMPACT) == 0
+	    && !meta_config(&c->view, BROKER, rk_str_of(broker), rk_lit("log.cleanup.policy"), &value))
+		return INT64_MAX;
+	return p->retention_ms < 0 ? file.delete_retention_ms : p->retention_ms;
 }
 
 static void
@@ -217,7 +223,7 @@ describe_periods(struct api_call *c, struct rk_uuid topic, result *r)
 	r->periods.at = rk_arena_get(&c->arena, (size_t)all.count, sizeof *r->periods.at);
 	for (const struct meta_period *p = all.at; r->periods.at != NULL && p < all.at + all.count; p++)
 		r->periods.at[r->periods.len++] = (struct kp_describe_configs_res_results_periods){
-			rk_wall(c->shared->env) - p->end_ms, p->retention_ms < 0 ? static_delete_retention_ms(c) : p->retention_ms };
+			rk_wall(c->shared->env) - p->end_ms, period_retention_ms(c, p) };
 }
 
 /* The aliases are listed too, because kafka-configs changes only loggers that are in this list. */

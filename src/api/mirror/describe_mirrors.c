@@ -89,7 +89,7 @@ describe_partition(struct listing *l, struct core_partition *p, partition_out *o
 		.state = rk_str_of(mirror_state_name(s.state)), .problem = rk_str_of(mirror_problem_name(s.problem)),
 		.message = RK_STR_NULL, .log_start_offset = s.log_start, .high_watermark = s.high_watermark,
 		.log_end_offset = s.log_end, .replicated = s.replicated, .source_offset = s.source_offset, .lag = s.lag,
-		.lag_ms = s.lag_ms, .contact_age_ms = s.contact_age_ms, .source_start = s.source_start,
+		.lag_ms = s.lag_ms, .behind_ms = s.behind_ms, .contact_age_ms = s.contact_age_ms, .source_start = s.source_start,
 		.may_start_later = s.may_start_later };
 	if (s.message != NULL && l->message_bytes < MESSAGE_BYTES_MAX) {
 		out->message = rk_arena_str(&l->call->arena, rk_str_of(s.message));

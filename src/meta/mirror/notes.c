@@ -1,6 +1,7 @@
 /* notes.c - what a mirror remembers besides its definition and its topics. store.h describes the records. */
 #include "base/digest.h"
 #include "base/formats/escape.h"
+#include "src/meta/mirror/behind.h"
 #include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/mirror/switched.h"
@@ -98,6 +99,24 @@ meta_mirror_plan_drop_topic_notes(struct meta_plan *p, const struct meta_mirror_
 	meta_mirror_plan_copied_defaults(p, t, 0);
 }
 
+int64_t
+meta_mirror_behind_since_ms(const struct meta_view *v, const struct meta_mirror_topic *t)
+{
+	struct note n = { 0 };
+	double value = read_note(v, topic_note(&n, rk_str_of(t->mirror), "behind:", t->id));
+
+	return value > 0 && value < 0x1p53 ? (int64_t)value : 0;
+}
+
+void
+meta_mirror_plan_behind_since(struct meta_plan *p, const struct meta_mirror_topic *t, int64_t date_ms)
+{
+	struct note n = { 0 };
+
+	rk_assert(date_ms >= 0);
+	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "behind:", t->id), (double)date_ms);
+}
+
 /* --- this cluster's defaults */
 
 bool
@@ -145,6 +164,7 @@ meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct 
 	if (!meta_mirror_topic(&p->view, id, &t))
 		return;
 	meta_mirror_plan_drop_topic_notes(p, &t);
+	meta_mirror_plan_behind_since(p, &t, 0);
 	if (t.state == META_MIRROR_STOPPED)
 		plan_note(p, note_of(&n, rk_str_of(t.mirror), "deleted:", topic), value_of(t.source_id));
 }

@@ -21,7 +21,8 @@
  *	rookery-mirror:note:MIRROR:rookery           1; the source is rookery
  *	rookery-mirror:note:MIRROR:group:DIGEST      1 + 48 bits of a digest of the last value that both clusters had for
  *	                                             a group's config. DIGEST covers the group and the key
- *	rookery-mirror:note:MIRROR:switched:ID       see switched.h; this ID and the next are in base64
+ *	rookery-mirror:note:MIRROR:switched:ID       see switched.h; this ID and the next two are in base64
+ *	rookery-mirror:note:MIRROR:behind:ID         see behind.h
  *	rookery-mirror:note:MIRROR:copied:ID         the bits of the topic's copied defaults (defaults.h)
  *	rookery-mirror:note:MIRROR:default:KEY       a digest of the coordinator's own default
  *

@@ -10,6 +10,7 @@
 #include "protocol/mirror.h"
 #include "src/config/topic.h"
 #include "src/meta/mirror/patterns.h"
+#include "src/meta/mirror/behind.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/mirror/switched.h"
 #include "src/meta/own_configs.h"
@@ -457,6 +458,7 @@ fail_back(struct update *u)
 	}
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
+	meta_mirror_plan_behind_since(u->p, &u->state, 0);
 	meta_mirror_plan_switch_epoch(u->p, &to, highest + 1);
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
 	meta_mirror_plan_undelete(u->p, u->q->mirror, u->topic.name);
@@ -508,6 +510,15 @@ confirm_configs(struct update *u)
 }
 
 static enum rk_err
+note_behind(struct update *u)
+{
+	if (!is_ours(u) || u->state.state == META_MIRROR_PENDING)
+		return wrong_state(u);
+	meta_mirror_plan_behind_since(u->p, &u->state, rk_max(u->item->behind_since_ms, 0));
+	return RK_OK;
+}
+
+static enum rk_err
 set_flag(struct update *u)
 {
 	struct kp_partition_record r;
@@ -536,7 +547,7 @@ update_topic(struct update *u)
 		[KP_UPDATE_ALIGNED] = set_flag, [KP_UPDATE_LAGGED] = set_flag, [KP_UPDATE_FAIL_BACK_KEEPING] = fail_back,
 		[KP_UPDATE_UNDO_STOP] = undo_stop, [KP_UPDATE_READ_ONLY] = make_read_only,
 		[KP_UPDATE_TRUNCATE] = record_truncations, [KP_UPDATE_REVIEWED] = end_switch,
-		[KP_UPDATE_CONFIRM_CONFIGS] = confirm_configs };
+		[KP_UPDATE_CONFIRM_CONFIGS] = confirm_configs, [KP_UPDATE_BEHIND] = note_behind };
 	int8_t operation = u->item->operation;
 
 	if (operation < KP_UPDATE_CREATE || (size_t)operation >= rk_countof(operations))

@@ -1,9 +1,11 @@
 /* periods.c - see periods.h. */
 #include "src/meta/snapshot/periods.h"
 #include "base/formats/escape.h"
+#include "src/config/topic.h"
 
 #define TOPIC_KEY "delete.retention.ms"
 #define BROKER_KEY "log.cleaner.delete.retention.ms"
+enum { DEFAULT_POLICY_BASE = -3 };
 
 struct meta_key
 meta_periods_key(struct rk_uuid topic)
@@ -25,8 +27,11 @@ meta_periods_of(const struct meta_view *v, struct rk_uuid topic)
 
 	if (!st_get(v->txn, META_NODE, meta_key_str(&key), &row))
 		return all;
-	for (; row.len >= META_PERIOD_BYTES && all.count < META_PERIODS_MAX; row = rk_str_from(row, META_PERIOD_BYTES))
-		all.at[all.count++] = (struct meta_period){ rk_max((int64_t)rk_get64(row.at), 0), (int64_t)rk_get64(row.at + 8) };
+	for (; row.len >= META_PERIOD_BYTES && all.count < META_PERIODS_MAX; row = rk_str_from(row, META_PERIOD_BYTES)) {
+		int64_t ms = (int64_t)rk_get64(row.at + 8);
+		all.at[all.count++] = (struct meta_period){ rk_max((int64_t)rk_get64(row.at), 0),
+			ms < -1 ? DEFAULT_POLICY_BASE - ms : ms, ms < -1 };
+	}
 	return all;
 }
 
@@ -49,32 +54,71 @@ add(struct meta_periods *all, struct meta_period last)
 
 	for (int32_t i = 0; i < all->count; i++) {
 		last.end_ms = rk_max(last.end_ms, all->at[i].end_ms);
-		if (last.retention_ms < 0 ? all->at[i].retention_ms >= 0 : all->at[i].retention_ms < last.retention_ms)
+		if ((last.default_policy && !all->at[i].default_policy)
+		    || (last.retention_ms < 0 ? all->at[i].retention_ms >= 0 : all->at[i].retention_ms < last.retention_ms))
 			all->at[kept++] = all->at[i];
 	}
 	if (kept == META_PERIODS_MAX) {
 		all->at[1].retention_ms = rk_max(rk_min(all->at[0].retention_ms, all->at[1].retention_ms), 0);
+		all->at[1].default_policy &= all->at[0].default_policy;
 		memmove(all->at, all->at + 1, (size_t)--kept * sizeof last);
 	}
 	all->at[kept] = last;
 	all->count = kept + 1;
 }
 
+static bool
+compacts(struct rk_str policy)
+{
+	struct conf_topic c = { .cleanup_policy = CONF_COMPACT };
+
+	return conf_topic_apply(&c, rk_lit("cleanup.policy"), policy) != RK_OK || (c.cleanup_policy & CONF_COMPACT) != 0;
+}
+
+static bool
+dynamic_default(const struct meta_view *v, struct rk_str broker, struct rk_str key, struct rk_str *value)
+{
+	return meta_config(v, META_OF_BROKER, broker, key, value) || meta_config(v, META_OF_BROKER, rk_lit(""), key, value);
+}
+
+static struct meta_period
+current_period(const struct meta_view *v, const struct meta_topic *t, struct rk_str broker, int64_t date_ms)
+{
+	struct meta_period p = { .end_ms = date_ms, .retention_ms = -1 };
+	struct rk_str value;
+	int64_t ms;
+
+	if ((meta_config(v, META_OF_TOPIC, t->name, rk_lit(TOPIC_KEY), &value)
+	    || dynamic_default(v, broker, rk_lit(BROKER_KEY), &value)) && rk_str_int(rk_str_trim(value), &ms) && ms >= 0)
+		p.retention_ms = rk_min(ms, INT64_MAX + DEFAULT_POLICY_BASE);
+	if (!meta_config(v, META_OF_TOPIC, t->name, rk_lit("cleanup.policy"), &value))
+		p.default_policy = !dynamic_default(v, broker, rk_lit("log.cleanup.policy"), &value) || !compacts(value);
+	else if (!compacts(value))
+		p.retention_ms = INT64_MAX;
+	return p;
+}
+
+static bool
+is_compacted(struct meta_period p)
+{
+	return !p.default_policy && p.retention_ms < INT64_MAX;
+}
+
 static void
 end_period(const struct meta_view *v, const struct meta_topic *t, struct rk_str broker, int64_t date_ms)
 {
 	struct meta_periods all = meta_periods_of(v, t->id);
+	struct meta_period last = current_period(v, t, broker, date_ms);
 	char row[META_PERIODS_MAX][META_PERIOD_BYTES];
-	struct rk_str value;
-	int64_t ms;
-	bool set = meta_config(v, META_OF_TOPIC, t->name, rk_lit(TOPIC_KEY), &value)
-	    || meta_config(v, META_OF_BROKER, broker, rk_lit(BROKER_KEY), &value)
-	    || meta_config(v, META_OF_BROKER, rk_lit(""), rk_lit(BROKER_KEY), &value);
 
-	add(&all, (struct meta_period){ date_ms, set && rk_str_int(rk_str_trim(value), &ms) ? ms : -1 });
+	if (all.count > 0 && broker.len <= 0 && all.at[all.count - 1].end_ms == date_ms
+	    && !is_compacted(all.at[all.count - 1]) && is_compacted(last))
+		return; /* the same batch has enabled compaction, so these values never applied together */
+	add(&all, last);
 	for (int32_t i = 0; i < all.count; i++) {
-		rk_put64(row[i], (uint64_t)all.at[i].end_ms);
-		rk_put64(row[i] + 8, (uint64_t)all.at[i].retention_ms);
+		const struct meta_period *p = &all.at[i];
+		rk_put64(row[i], (uint64_t)p->end_ms);
+		rk_put64(row[i] + 8, (uint64_t)(p->default_policy ? DEFAULT_POLICY_BASE - p->retention_ms : p->retention_ms));
 	}
 	meta_periods_put(v->txn, t->id, (struct rk_str){ (const char *)row, all.count * META_PERIOD_BYTES });
 }

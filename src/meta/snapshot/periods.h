@@ -2,7 +2,7 @@
  *
  * The current configs do not show whether tombstones were removed while a mirror was behind. So each change of that
  * config or of cleanup.policy ends a period. Every node derives the periods from the log, and snapshots carry them in
- * the TopicRecord, oldest first, as pairs of int64. */
+ * the TopicRecord, oldest first, as pairs of int64: end_ms, and retention_ms or, with default_policy, -3 minus that. */
 #ifndef META_PERIODS_H
 #define META_PERIODS_H
 #include "src/meta/image.h"
@@ -12,7 +12,8 @@ enum { META_PERIODS_MAX = 8, META_PERIOD_BYTES = 16 };
 struct meta_periods {
 	struct meta_period {
 		int64_t end_ms;
-		int64_t retention_ms; /* negative: the default in the broker's file */
+		int64_t retention_ms; /* -1: the default in the broker's file; INT64_MAX: the topic was not compacted */
+		bool default_policy;  /* it was compacted only if the broker's own log.cleanup.policy says so */
 	} at[META_PERIODS_MAX];
 	int32_t count;
 };

@@ -138,7 +138,7 @@ struct sync_partition {
 	bool settled;  /* it is mirroring, and all its records are replicated */
 	bool empty;    /* it is PENDING, and all its replicas are in sync and empty */
 	int32_t local_epoch;
-	int64_t high_watermark, log_end, lag_ms;
+	int64_t high_watermark, log_end, lag_ms, behind_ms;
 	int64_t start, source_start; /* the log start offsets */
 	int64_t end, shared_end; /* the source's end for a cut-over; the local end and the divergence for a fail-back */
 	int64_t source_committed; /* its high watermark before the divergence was searched */
