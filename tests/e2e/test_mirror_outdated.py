@@ -166,6 +166,24 @@ def test_replay_of_a_partly_moved_group(east, west, check):
     check.equal("only the copies go", [offset(west, g, t) for g in ("partly", "deleted") for t in ("a", "b", "own")], [-1, 5, -1, -1, 4, 5])
 
 
+@pytest.mark.parametrize("kind, deletion", [("consumer", "--delete"), ("share", "--delete"), ("share", "--delete-offsets --topic a")])
+def test_deletion_that_needs_a_decision(east, west, check, kind, deletion):
+    def dry_run(*words):
+        return west.mirrors("--mirror", "m", "--stop", "--planned", "--topics", "a", "--dry-run", *words)
+    commit = wire.commit if kind == "consumer" else wire.set_share_start
+    create(east, "a"), create(east, "b")
+    assert commit(east.c, "g", "a", 4) == commit(east.c, "g", "b", 4) == 0
+    start(east, west, "ab")
+    assert until(lambda: dry_run().status == 0, 30)
+    act(west, "--stop", "--planned", "--topics", "b")
+    assert commit(west.c, "g", "b", 5) == commit(west.c, "own", "a", 1) == commit(west.c, "own", "b", 1) == 0
+    succeeds(east.run(f"{kind}-groups", "--group", "g", *deletion.split()))
+    check.says("the stop waits", dry_run(), 1, "Group g has offsets of this topic")
+    check.says("for consent", dry_run("--accept-loss"), 0, "They are kept")
+    succeeds(west.run(f"{kind}-groups", "--group", "g", "--delete-offsets", "--topic", "a"))
+    act(west, "--stop", "--planned", "--topics", "a")
+
+
 @pytest.mark.parametrize("action", ["--fail-back", "--undo-stop"])
 def test_offset_in_dropped_records(east, west, check, action):
     def offsets():

@@ -70,6 +70,7 @@ shape_all(struct api_call *c, const asked_t *q, group_t *o)
 
 	if (err != RK_OK)
 		return err;
+	o->was_mirrored = q->for_mirror && coord_sharers_were_mirrored(s, o->group_id);
 	o->only_mirrored = q->for_mirror && coord_sharers_only_mirrored(s, o->group_id);
 	struct coord_parts all = coord_sharers_partitions(s, o->group_id, &c->arena);
 	row_t *row = rk_arena_get(&c->arena, (size_t)all.count + 1, sizeof *row);

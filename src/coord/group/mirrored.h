@@ -17,6 +17,7 @@ bool coord_mirroring(struct core *, struct rk_uuid topic);
 bool coord_was_writable(struct core *, struct rk_uuid topic); /* it has failed back, or its stop was undone */
 bool coord_only_mirrored(const struct coord_group *); /* nothing shows that the group is used in this cluster */
 bool coord_sharers_only_mirrored(struct coord_shard *, struct rk_str group); /* the same for a share group */
+bool coord_sharers_were_mirrored(struct coord_shard *, struct rk_str group); /* that was once true */
 /* A copied offset ages only from the end of the mirroring, because its group may have been active at the source until
  * then. Returns that time or a later one. */
 int64_t coord_mirrored_until_ms(const struct coord_group *, struct rk_uuid topic, int64_t now_ms);

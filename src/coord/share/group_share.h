@@ -41,7 +41,8 @@ struct coord_sharer {             /* a member */
 struct coord_share_states {       /* record 15 */
 	struct coord_parts coming, ready;
 	struct coord_parts going;     /* whole topics, as their partition 0 */
-	int32_t mirrored_epoch;       /* 1 + the group epoch in which all offsets were a mirror's copies; 0: none */
+	/* 1 + the group epoch in which all offsets were a mirror's copies; 0: none; -1: they have been changed since. */
+	int32_t mirrored_epoch;
 };
 
 struct coord_sharers {            /* what a group of this kind has more */

@@ -242,7 +242,7 @@ coord_share_states_coming(const struct coord_sharers *k, struct coord_parts p, s
 	rk_assert(p.count > 0 || a->over);
 	rk_assert(k->group->sharers == k);
 	return (struct coord_share_states){ coord_parts_sum(k->states.coming, p, a), k->states.ready,
-		coord_parts_less(k->states.going, topics_of(p, a), a), 0 };
+		coord_parts_less(k->states.going, topics_of(p, a), a), k->states.mirrored_epoch == 0 ? 0 : -1 };
 }
 
 struct coord_parts
@@ -355,6 +355,14 @@ coord_sharers_only_mirrored(struct coord_shard *s, struct rk_str name)
 	const struct coord_group *g = coord_group_get(coord_shard_state(s), name);
 
 	return g != NULL && g->sharers != NULL && only_mirrored(g->sharers);
+}
+
+bool
+coord_sharers_were_mirrored(struct coord_shard *s, struct rk_str name)
+{
+	const struct coord_group *g = coord_group_get(coord_shard_state(s), name);
+
+	return g != NULL && g->sharers != NULL && g->sharers->states.mirrored_epoch != 0;
 }
 
 static struct coord_share_states

@@ -291,6 +291,12 @@ mirror_sync_cutover_recheck(struct sync_round *r)
 			if (why.len > 0 && is_candidate(o->topic))
 				behind(o->topic, why);
 	}
+	/* Keeping them skips the records of a replay. Deleting them skips records if the group was only cleaned up. */
+	SYNC_TOPICS(t, r)
+		if (t->doubted.len > 0 && is_candidate(t) && !mirror_sync_request_of(r)->accept_loss)
+			behind(t, mirror_sync_print(r, "Group %.*s has offsets of this topic that the source no longer has, and has "
+			    "been used in this cluster. For a replay, delete them here too. To keep them, add the group to "
+			    "groups.exclude, or add --accept-loss.", SYNC_TEXT(t->doubted)));
 	query_candidates(r, SYNC_END);
 	mirror_sync_refresh(r);
 	mirror_sync_describe(r);

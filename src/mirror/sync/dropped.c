@@ -73,21 +73,19 @@ take_error(struct sync_round *r, struct rk_str group, int16_t error)
 		mirror_sync_error(r, KP_PROBLEM_OFFSETS, group, "read the group's offsets in this cluster", rk_err_of_wire(error));
 }
 
+/* The copies of a group that has moved are not deleted, so only a cut-over needs to ask the source about them. */
 static void
 take_copies(struct sync_round *r, const struct kp_offset_fetch_res_groups *g)
 {
-	bool listed = mirror_sync_group(r, g->group_id) != NULL, moved = false;
+	bool wanted = mirror_sync_group(r, g->group_id) != NULL || r->mode == KP_SYNC_CUTOVER, moved = false;
 
 	SYNC_EACH(t, g->topics)
 		SYNC_EACH(p, t->partitions)
-			moved = moved || (!listed && mirror_sync_shows_move(r, t->name, p->origin));
+			moved = moved || (!wanted && mirror_sync_shows_move(r, t->name, p->origin));
 	SYNC_EACH(t, g->topics) {
-		const struct sync_topic *topic = mirror_sync_offsets_topic(r, SYNC_LOCAL, t->name);
 		bool copied = g->only_mirrored;
 		SYNC_EACH(p, t->partitions)
 			copied |= p->origin == KP_ORIGIN_COPY;
-		if (copied && moved && topic != NULL)
-			mirror_sync_name_kept(r, g->group_id, topic);
 		take_topic(r, g->group_id, false, copied && !moved, t->name);
 	}
 }
@@ -111,11 +109,13 @@ on_share_copies(struct sync_round *r, void *arg, const void *request, const void
 
 	(void)arg, (void)request;
 	SYNC_EACH(g, res->groups) {
+		bool copied = g->only_mirrored || mirror_sync_group(r, g->group_id) != NULL
+		    || (g->was_mirrored && r->mode == KP_SYNC_CUTOVER);
 		take_error(r, g->group_id, g->error_code);
 		SYNC_EACH(t, g->topics)
 			SYNC_EACH(p, t->partitions)
 				if (p->start_offset >= 0 || p->error_code != 0)
-					take_topic(r, g->group_id, true, g->only_mirrored || mirror_sync_group(r, g->group_id) != NULL, t->topic_name);
+					take_topic(r, g->group_id, true, copied, t->topic_name);
 	}
 }
 

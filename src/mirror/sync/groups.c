@@ -212,6 +212,15 @@ fate_after_switch(struct sync_round *r, struct sync_group *g, const struct sync_
 	return stale || (row->commit.epoch >= 0 && row->commit.epoch < t->state.fail_back_epoch) ? LOWER : KEEP;
 }
 
+static void
+name_kept(struct sync_round *r, struct rk_str group, const struct sync_topic *t)
+{
+	if (r->mode == KP_SYNC_CUTOVER && mirror_sync_report(r)->listed < SYNC_PROBLEMS_MAX / 2) /* obstacles need room */
+		mirror_sync_warning(r, KP_PROBLEM_ACTIVE_HERE, group, "The source lacks the group's offsets of %s. They are kept, "
+		    "because the group has been used in this cluster. If they were deleted for a replay, delete them here too.",
+		    t->name.at);
+}
+
 /* A group that has moved here and expired at the source still needs the copies of its quiet partitions. */
 static enum fate
 fate_of(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row, bool moved)
@@ -222,17 +231,8 @@ fate_of(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, 
 	    && (t->state.undo_epoch > 0 || row->commit.epoch < t->state.fail_back_epoch))
 		return fate_after_switch(r, g, t, row);
 	if (row->origin != KP_ORIGIN_OWN)
-		mirror_sync_name_kept(r, g->name, t);
+		name_kept(r, g->name, t);
 	return KEEP;
-}
-
-void
-mirror_sync_name_kept(struct sync_round *r, struct rk_str group, const struct sync_topic *t)
-{
-	if (r->mode == KP_SYNC_CUTOVER && mirror_sync_report(r)->listed < SYNC_PROBLEMS_MAX / 2) /* obstacles need room */
-		mirror_sync_warning(r, KP_PROBLEM_ACTIVE_HERE, group, "The source lacks the group's offsets of %s. They are kept, "
-		    "because the group has been used in this cluster. If they were deleted for a replay, delete them here too.",
-		    t->name.at);
 }
 
 bool
@@ -243,6 +243,23 @@ mirror_sync_shows_move(const struct sync_round *r, struct rk_str topic, int8_t o
 	return local != NULL && local->mirror != NULL;
 }
 
+/* True if writable topics alone can explain the group's use here. Its other consumers may then still be at the source.
+ * A share group's offsets have no origin. */
+static bool
+has_partly_moved(const struct sync_round *r, const struct sync_group *g)
+{
+	bool found = false;
+
+	for (const struct sync_row *row = r->rows.at; r->row_count > 0 && row < r->rows.at + r->row_count; row++) {
+		const struct core_topic *local = core_topic_named(r->node->core, row->topic);
+		bool read_only = local != NULL && local->mirror != NULL && meta_mirror_read_only(local->mirror->state);
+		if (read_only && row->origin == KP_ORIGIN_OWN)
+			return false;
+		found |= !read_only && (g->share || row->origin == KP_ORIGIN_OWN);
+	}
+	return found;
+}
+
 /* Adds the local offsets that are to be deleted or lowered, with a source offset of -1. */
 static void
 review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
@@ -250,6 +267,7 @@ review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 	const struct sync_group source = *g;
 	const struct sync_commit none = { -1, -1, rk_lit("") };
 	bool all_at_source = true, was_writable = false, moved = false;
+	bool partly_moved = r->mode == KP_SYNC_CUTOVER && has_partly_moved(r, g);
 
 	for (int32_t i = 0; i < r->row_count && !moved; i++)
 		moved = mirror_sync_shows_move(r, r->rows.at[i].topic, r->rows.at[i].origin);
@@ -261,13 +279,15 @@ review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 		g->reads_own_topics |= local != NULL && local->mirror == NULL;
 		all_at_source &= at_source;
 		was_writable |= t != NULL && coord_was_writable(r->node->core, t->id);
-		enum fate fate = KEEP;
 		if (t != NULL && row->error != 0)
 			fail_group(r, g, rk_err_of_wire(row->error));
-		else if (t != NULL && !at_source && g->all_read)
-			fate = only_mirrored ? DELETE : fate_of(r, g, t, row, moved);
+		if (t == NULL || row->error != 0 || at_source || !g->all_read)
+			continue;
+		enum fate fate = only_mirrored ? DELETE : fate_of(r, g, t, row, moved);
 		if (fate != KEEP)
 			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, none, none, .own = fate == LOWER };
+		else if (partly_moved && (row->origin == KP_ORIGIN_COPY || g->was_mirrored))
+			t->doubted = g->name;
 	}
 	if (g->offsets.len > source.offsets.len)
 		qsort(g->offsets.at, (size_t)g->offsets.len, sizeof *g->offsets.at, by_partition);
@@ -351,14 +371,17 @@ on_groups(struct sync_round *r, void *arg, const void *request, const void *resp
 }
 
 static void
-count_unset(struct sync_round *r, const struct kp_describe_share_group_offsets_res_groups *from)
+take_share_group(struct sync_round *r, const struct kp_describe_share_group_offsets_res_groups *from)
 {
 	struct sync_group *g = mirror_sync_group(r, from->group_id);
 
+	if (g == NULL)
+		return;
+	g->was_mirrored = from->was_mirrored;
 	SYNC_EACH(topic, from->topics) {
 		struct sync_topic *t = mirror_sync_offsets_topic(r, SYNC_LOCAL, topic->topic_name);
 		SYNC_EACH(p, topic->partitions)
-			if (g != NULL && t != NULL && p->error_code == 0 && p->start_offset < 0)
+			if (t != NULL && p->error_code == 0 && p->start_offset < 0)
 				g->unset += offset_of(g, t, &(struct sync_row){ .partition = p->partition_index }) == NULL;
 	}
 }
@@ -375,7 +398,7 @@ on_share_groups(struct sync_round *r, void *arg, const void *request, const void
 				add_row(r, (struct sync_row){ t->topic_name, p->partition_index, p->error_code,
 				    { p->start_offset, -1, RK_STR_NULL }, .summary = { p->lag, p->leader_epoch } });
 		if (r->queried == SYNC_LOCAL)
-			count_unset(r, g);
+			take_share_group(r, g);
 		take_rows(r, g->group_id, g->error_code, g->only_mirrored);
 	}
 }

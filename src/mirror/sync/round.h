@@ -177,6 +177,7 @@ struct sync_topic {
 	struct meta_mirror_topic state;
 	bool ours;                /* it belongs to this mirror */
 	bool offsets_skipped;     /* a group's offset could not be written in full */
+	struct rk_str doubted;    /* a partly moved group whose copied offsets the source no longer has; or empty */
 	bool has_records;
 	int32_t switch_epoch;     /* src/meta/mirror/switched.h */
 	bool switch_unfinished;   /* a group may still read records that it drops */
@@ -241,6 +242,7 @@ struct sync_group {
 	bool relevant;          /* it has offsets of a mirrored topic */
 	bool all_read;          /* offsets has all those of the source */
 	bool has_copies;        /* dropped.c has found offsets here that the source may have deleted */
+	bool was_mirrored;      /* a share group whose offsets here were once all copies */
 	bool adopted;           /* equal offsets are written too, so that they count as copies from then on */
 	bool reads_own_topics;  /* here, it has offsets of a topic that no mirror has copied */
 	bool undecided;         /* the operator must decide about offsets that only this cluster has */
@@ -465,7 +467,6 @@ bool mirror_sync_selects_group(struct sync_round *, struct rk_str name);
 struct sync_topic *mirror_sync_offsets_topic(struct sync_round *, enum sync_side, struct rk_str name);
 /* True if such a local offset shows that its group already consumes the mirror topics here. */
 bool mirror_sync_shows_move(const struct sync_round *, struct rk_str topic, int8_t origin);
-void mirror_sync_name_kept(struct sync_round *, struct rk_str group, const struct sync_topic *);
 void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker, const struct sync_group *);
 
 /* --- switched.c */
