@@ -1,6 +1,7 @@
 /* t_copy.c - what a mirror's leader copies, and what it does when the source does not continue its log. */
 #include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
+#include "src/meta/snapshot/periods.h"
 #include "tests/mirror/source.h"
 
 static void
@@ -293,6 +294,25 @@ START_TEST(compacted_records_wait_for_denied_configs_or_consent)
 		run_ms(5000);
 		assert_equal_to_source();
 	}
+}
+END_TEST
+
+START_TEST(compaction_is_judged_by_a_value_that_was_copied_meanwhile)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(3);
+	mirror_start();
+	source.down = true;
+	run_ms(2000);
+	config_is("t", "delete.retention.ms", "1000");
+	t_begin();
+	meta_periods_note(t_plan.view.txn, &(struct kp_config_record){ 2, rk_lit("t"), rk_lit("delete.retention.ms"),
+	    RK_STR_NULL }, b.w.wall_ms); /* the fixture's controller has another clock */
+	meta_plan_add(&t_plan, KP_NO_OP_RECORD, &(struct kp_no_op_record){ 0 });
+	t_commit();
+	config_is("t", "delete.retention.ms", "20000");
+	compact_during_outage(1000);
+	assert_fails(MIRROR_COMPACTION_PASSED, "delete.retention.ms", 6);
 }
 END_TEST
 
@@ -642,6 +662,7 @@ main(void)
 		compaction_fails_a_mirror_that_was_behind_for_longer_than_tombstones_stay,
 		compaction_is_judged_by_the_current_configs_of_the_source,
 		compacted_records_wait_for_denied_configs_or_consent,
+		compaction_is_judged_by_a_value_that_was_copied_meanwhile,
 		passing_problems_are_named_and_retried,
 		damaged_responses_never_put_a_wrong_batch_in_the_log,
 		the_bandwidth_limit_holds_and_changes_at_run_time,

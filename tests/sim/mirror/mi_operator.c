@@ -155,7 +155,7 @@ static bool
 alter(struct mi_site *s, struct kp_alter_mirror_req *q)
 {
 	static const char *const actions[] = { NULL, "create", "alter", "delete", "start", "stop", "pause", "resume",
-		"recover" };
+		"recover", "confirm" };
 
 	q->topic_ids.len = -1;
 	cl_tell(s->cl, "operator: sends %s", actions[q->action]);

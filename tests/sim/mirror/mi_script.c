@@ -366,8 +366,10 @@ mi_play(struct cl *first)
 		mi_await(cl_settled(b->cl, mi.why));
 		copy(b);
 	}
-	if (mi.plan.expires)
+	if (mi.plan.expires) {
 		mi_expiry(b);
+		mi_outdated(b);
+	}
 	if (mi_percent(15))
 		mi_delete_stopped_topic(b);
 	if (mi.plan.stops > 0)

@@ -95,7 +95,7 @@ build_site(struct mi_site *s)
 
 	*line++ = "log.segment.bytes=1048576"; /* preallocate is mirrored */
 	*line++ = "mirror.metadata.refresh.interval.ms=2000";
-	if (mi.plan.compacts)
+	if (mi.plan.compacts || mi.plan.expires)
 		*line++ = "log.cleaner.backoff.ms=500";
 	if (mi.plan.expires) {
 		*line++ = "log.initial.task.delay.ms=1000";

@@ -28,7 +28,7 @@ struct mi_plan {
 	bool follows_start, follows_unclean; /* sync.log.start.enabled, mirror.unclean.leader.election.enable */
 	bool unequal, false_alarm, freezes;  /* see mi_switch.c */
 	bool offloads;                       /* see mi_offload.c */
-	bool expires;                        /* see mi_expiry.c */
+	bool expires;                        /* see mi_expiry.c and mi_outdated.c */
 	bool link_faults, outages, stop_crashes;
 	uint32_t truncations;     /* that mi_offload.c has seen */
 };
@@ -178,6 +178,7 @@ struct mi {
 	bool has_local_acl;       /* B has acknowledged an ACL of its own */
 	struct rk_uuid deleted_id; /* of the stopped topic that mi_delete.c deletes; zero: its name may be mirrored */
 	struct rk_uuid recopied_id; /* of its predecessor, which an older image can have */
+	const char *extra;        /* the name of the topic of mi_extra.c at the source */
 	char why[256];            /* what the script is waiting for */
 	uint64_t covered[MI_COVERS];
 };
@@ -258,8 +259,18 @@ void mi_offload_plan(struct mi_plan *);
 /* Blocks until no follower has the offset locally, or gives up. Then ends the faults. */
 void mi_await_remote(const struct mi_log *, int64_t offset);
 
-/* mi_expiry.c */
-void mi_expiry(struct mi_site *); /* blocks */
+/* mi_extra.c: as in mi_operator.c, false means to try again. */
+struct core_topic *mi_extra_topic(const struct mi_site *, const struct cl_node *); /* NULL: no ready broker with it */
+bool mi_extra_configure(struct mi_site *, int8_t type, const char *name, const char *key, const char *value);
+bool mi_extra_create(struct mi_site *, const char *key, const char *value);
+bool mi_extra_has_retention(const struct mi_site *, int64_t retention_ms); /* on all brokers */
+bool mi_extra_produce(struct mi_site *);
+bool mi_extra_has_record(const struct mi_site *); /* the seed fails if one has expired */
+const void *mi_extra_call(struct mi_site *, struct rk_str group, int16_t key, const void *request);
+
+/* mi_expiry.c, mi_outdated.c: both block */
+void mi_expiry(struct mi_site *);
+void mi_outdated(struct mi_site *);
 
 /* mi_faults.c */
 void mi_faults_start(void);
