@@ -1,4 +1,4 @@
-// Migrating.java - the Java applications of ../mirror/migration. Each input line is "start ROLE PROPERTIES-FILE" or "stop ROLE".
+// Migrating.java - the Java applications of ../mirror/test_migration.py. Each input line is "start ROLE PROPERTIES-FILE" or "stop ROLE".
 // Each output line is "ROLE VALUE" for a record that was committed or read, "stopped ROLE" or "failed ROLE CAUSE".
 import java.io.*;
 import java.time.Duration;

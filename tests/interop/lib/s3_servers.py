@@ -1,8 +1,7 @@
 """Other real S3 servers from conda-forge, with the interface of Minio. Both ignore the checksum x-amz-checksum-crc32c.
 
-`s3_servers.py NAME` installs one into the test cache. Start them only in a network namespace."""
+Start them only in a network namespace."""
 import json
-import sys
 
 from minio import ACCESS_KEY, SECRET_KEY, Minio, install
 from waiting import until
@@ -35,6 +34,3 @@ class Rclone(Minio):
 
 
 SERVERS = {"minio": Minio, "seaweedfs": SeaweedFS, "rclone": Rclone}
-
-if __name__ == "__main__":
-    print(install(SERVERS[sys.argv[1]].program, SERVERS[sys.argv[1]].package))

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 import isolation
+import minio
 from cluster import ROOKERY, Cluster, Member, libs, sh
 from node import Node
 from schema import Client
@@ -103,6 +104,12 @@ def local_cluster(scratch: str, port: int) -> Callable[..., Cluster]:
 def kafka_libs() -> str:
     """Downloads Apache Kafka once, and returns the folder with its jars."""
     return libs()
+
+
+@pytest.fixture(scope="session")
+def minio_program() -> Path:
+    """Installs MinIO once."""
+    return minio.install()
 
 
 @pytest.fixture(scope="session", params=["rookery", pytest.param("kafka", marks=pytest.mark.long)])

@@ -1,5 +1,4 @@
 """migration_sites.py: the old and the new cluster of a migration."""
-import atexit
 import os
 import subprocess
 
@@ -42,7 +41,6 @@ class Site:
 
     def __init__(self, nodes, cluster_id):
         self.nodes, self.secured = nodes, isinstance(nodes, guarded.GuardedCluster)
-        atexit.register(nodes.close)
         cluster.CLUSTER = cluster_id
         nodes.format()
         for m in nodes.members:

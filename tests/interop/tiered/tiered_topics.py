@@ -1,12 +1,11 @@
-"""history.py: nodes with the settings of Aiven's plug-in, and topics with known records. Ten records fill a segment."""
-import atexit
+"""tiered_topics.py: nodes with the settings of Aiven's plug-in, and topics with known records. Ten records fill a segment."""
 import os
 import random
 import struct
 import time
 from pathlib import Path
 
-from cluster import CLUSTER, ROOKERY, Cluster, sh
+from cluster import CLUSTER, INTEROP, ROOKERY, Cluster, sh
 from raw import batch, last_offset, string, values_of
 from sites import ONE_REPLICA
 from tiers import AIVEN, LOCAL, METADATA, array, fetch, list_offset, plugin_settings
@@ -14,6 +13,11 @@ from waiting import until
 
 BASE_MS = int(time.time() * 1000) - 100_000
 TRANSACTIONAL = 16
+
+
+def install_plugin():
+    """TIERED_LIBS may name a folder with another build of the plug-in."""
+    os.environ["TIERED_LIBS"] = os.environ.get("TIERED_LIBS") or sh(f"{INTEROP}/kafka/fetch-tiered").strip()
 
 
 def begin(folder, kinds, *lines, s3=None):
@@ -28,7 +32,6 @@ def begin(folder, kinds, *lines, s3=None):
         "remote.fetch.max.wait.ms=2000", "replica.fetch.backoff.ms=100", "replica.fetch.wait.max.ms=100",
         "auto.leader.rebalance.enable=false", "log.cleaner.dedupe.buffer.size=2000000", "broker.heartbeat.interval.ms=500", *lines])
     cluster.store, cluster.s3 = store, s3
-    atexit.register(cluster.close)
     for member in cluster.members:
         member.configure()
         sh(ROOKERY, "storage", "format", "-t", CLUSTER, "-c", member.properties)

@@ -1,12 +1,13 @@
-"""responses.py FOLDER [record]: see the script `responses`. Each scenario yields pairs of a case and its response."""
+"""The responses to Fetch, ListOffsets and config requests for tiered topics equal Kafka's.
+
+Each scenario yields pairs of a case and its response.
+"""
 import re
 import struct
-import sys
 from pathlib import Path
 
-from history import BASE_MS, History, begin, value
-from node import Report
 from raw import CREATE_TOPICS, batch, string, values_of
+from tiered_topics import BASE_MS, History, begin, install_plugin, value
 from tiers import BROKER, EARLIEST, LARGEST, LOCAL, METADATA, PENDING, TIERED, TOPIC, alter, array, describe, fetch
 from waiting import until
 
@@ -49,20 +50,22 @@ def survey(state, topic, *offsets, **options):
         yield f"{state}: Fetch {at}", fetched(topic.fetch(at, **options))
 
 
-def tiered(name):
+def tiered(node, name):
     topic = History(node, name).fill(45)
     topic.await_tiering()
     return topic
 
 
 def change(topic, changes):
+    c = topic.leader.client
     assert alter(c, topic.name, changes)[0] == 0
     key, _, want = changes.split()[0].partition("=")
     assert until(lambda: describe(c, topic.name)[key][0] == want)
 
 
-def requests():
-    topic, _ = tiered("a"), tiered("b")
+def requests(node):
+    c = node.client
+    topic, _ = tiered(node, "a"), tiered(node, "b")
     topic.read()  # Kafka's first remote read loads classes, and can time out.
     yield from survey("tiered", topic, 0, 7, 9, 10, 39, 40, 45, 46)
     for version in range(7, 11):
@@ -77,10 +80,11 @@ def requests():
         for limit in 1 << 22, 3000:
             fetch(c, {"b": 10})  # rookery does not wait for a download if it has other records.
             yield f"Fetch {offsets} of {limit} bytes", " / ".join(map(fetched, fetch(c, offsets, max_bytes=limit)))
-    yield "Fetch of a local and an uncached remote partition", " / ".join(map(fetched, fetch(c, {"a": 40, tiered("c").name: 0})))
+    yield "Fetch of a local and an uncached remote partition", " / ".join(map(fetched, fetch(c, {"a": 40, tiered(node, "c").name: 0})))
 
 
-def life_cycle():
+def life_cycle(node):
+    c = node.client
     yield from survey("not tiered", History(node, "local", remote_storage_enable="false").fill(15), 0)
     topic = History(node, "life", local_retention_bytes=-2)
     yield from survey("empty", topic, 0)
@@ -102,7 +106,7 @@ def life_cycle():
     change(topic, "retention.ms=1")
     assert until(lambda: not topic.objects())
     yield from survey("all expired", topic, 44, 45)
-    topic = tiered("disabled")
+    topic = tiered(node, "disabled")
     change(topic, "remote.log.copy.disable=true local.retention.bytes=-2")
     yield from survey("copying disabled", topic, 0)
     change(topic, "remote.storage.enable=false remote.log.delete.on.disable=true")
@@ -114,7 +118,7 @@ def life_cycle():
     yield "largest timestamp is remote: ListOffsets -3", listed(topic.offset(LARGEST))
 
 
-def transactions():
+def transactions(node):
     topic = History(node, "txn").fill(12)
     topic.begin_transaction()
     topic.fill(35).await_offset(LOCAL, 10)
@@ -126,18 +130,19 @@ def transactions():
             yield f"{where} abort marker: Fetch {at}", fetched(topic.fetch(at, committed=True))
 
 
-def faults():
+def faults(node):
     for name, suffix, damage in (("missing-log", "log", Path.unlink), ("missing-indexes", "indexes", Path.unlink),
                                  ("bad-manifest", "rsm-manifest", lambda path: path.write_text("{")),
                                  ("bad-record", "log", lambda path: path.write_bytes(path.read_bytes().replace(value(0), value(1))))):
-        topic = tiered(name)
+        topic = tiered(node, name)
         damage(topic.objects(suffix)[0])
         yield f"{name}: Fetch 0", fetched(topic.fetch(0))
         yield f"{name}: ListOffsets at time 5", listed(topic.offset(BASE_MS + 5))
         yield f"{name}: Fetch 10", fetched(topic.fetch(10))
 
 
-def configs():
+def configs(node):
+    c = node.client
     History(node, "configs", local_retention_bytes=-2)
     for changes in CONFIGS:
         entries = [b"".join(map(string, pair.split("="))) for pair in ("remote.storage.enable=true", *changes.split())]
@@ -154,7 +159,8 @@ def configs():
                 yield f"describe {name} {key}", re.sub("'/[^']*'", "PATH", str(entry))
 
 
-def metadata_topic():
+def metadata_topic(node):
+    c = node.client
     yield "metadata topic: DeleteRecords", c.delete_records(METADATA, {0: 0})[0][0]
     yield "metadata topic: Produce", c.produce(METADATA, batch([b"x"]))[0]
     yield "metadata topic: DeleteTopics", c.delete_topic(METADATA)
@@ -164,16 +170,18 @@ def load(name):
     return dict(line.split("\t") for line in (HERE / name).read_text().splitlines() if line and not line.startswith("#"))
 
 
-report, record = Report("tiered responses"), sys.argv[2:] == ["record"]
-node = begin(sys.argv[1], ["kafka" if record else "rookery"])[1]
-c = node.client
-responses = {case: str(response) for scenario in (requests, life_cycle, transactions, faults, configs, metadata_topic)
-             for case, response in scenario()}
-if record:
-    (HERE / "responses.kafka").write_text("".join(f"{case}\t{response}\n" for case, response in responses.items()))
-    report.ok(f"recorded {len(responses)} responses")
-else:
+def test_responses(request, scratch, check, record=0):
+    """--set record=1 runs Kafka with Aiven's plug-in instead, and rewrites responses.kafka."""
+    if record:
+        install_plugin()
+    request.getfixturevalue("namespace")
+    node = begin(scratch, ["kafka" if record else "rookery"])[1]
+    responses = {case: str(response) for scenario in (requests, life_cycle, transactions, faults, configs, metadata_topic)
+                 for case, response in scenario(node)}
+    if record:
+        (HERE / "responses.kafka").write_text("".join(f"{case}\t{response}\n" for case, response in responses.items()))
+        return
     kafka, differences = load("responses.kafka"), load("responses.differences")
     for case in kafka | differences | responses:
-        got, want = responses.get(case, "absent"), differences.get(case, kafka.get(case, "absent"))
-        report.check(case + " (a documented difference)" * (case in differences), got == want, "" if got == want else f"\t{got}\tinstead of {want}")
+        check.equal(case + " (a documented difference)" * (case in differences),
+                    responses.get(case, "absent"), differences.get(case, kafka.get(case, "absent")))
