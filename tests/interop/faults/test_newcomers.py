@@ -1,23 +1,19 @@
-"""newcomers.py FOLDER ROUNDS: see the script `newcomers`."""
+"""Idempotent producers send their first two batches to a paused leader, which learns of its partition while it reads them.
+
+If it took a second batch for the first, the first would be lost, and reported as delivered (src/core/partition/missed.c).
+"""
 import itertools
-import sys
 import time
 
 from confluent_kafka import Producer
 
-from cluster import Cluster
-from node import Report
 from stream import QUICK
 
 PRODUCERS = 24
 PAD = b" " * 900000  # reading a second batch is to take longer than hearing of a topic
-report = Report("newcomers")
-check = report.check
-cluster = Cluster(sys.argv[1], ["rookery"] * 3)
-wrong = []
 
 
-def producer():
+def producer(cluster, wrong):
     return Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "batch.num.messages": 1, "linger.ms": 0,
                      "on_delivery": lambda err, _: err and wrong.append(str(err)), **QUICK, "socket.timeout.ms": 30000})
 
@@ -36,8 +32,10 @@ def misplaced(leader, topic):
             yield f"producer {me} in {topic}: {mine}"
 
 
-def play(rounds):
-    producers, bad = [producer() for _ in range(PRODUCERS)], []
+def test_first_batches(start_cluster, check, rounds=6):
+    cluster, wrong = start_cluster(), []
+    assert check("three nodes have a topic", cluster.create("known", 3) == 0 and cluster.in_sync(["known"]))
+    producers, bad = [producer(cluster, wrong) for _ in range(PRODUCERS)], []
     write(producers, "known", 3)
     for i in range(rounds):
         wrong.extend("not answered" for p in producers if p.flush(120))
@@ -53,12 +51,3 @@ def play(rounds):
         bad += misplaced(late, f"new-{i}") if made == 0 else [f"new-{i} is not made: {made}"]
     check("every producer is told that all is delivered", not wrong, wrong[0] if wrong else "")
     check("all of it is there, once, in order", not bad, f"{len(bad)} times not: {bad[:3]}" if bad else f"{rounds * PRODUCERS} first batches")
-
-
-try:
-    cluster.format()
-    if check("three nodes have a topic", cluster.start(90) and cluster.create("known", 3) == 0 and cluster.in_sync(["known"])):
-        play(int(sys.argv[2]))
-finally:
-    cluster.close()
-sys.exit(report.failures > 0)

@@ -1,14 +1,13 @@
-"""metering.py FOLDER: what three nodes say of who uses them, beside what the clients count. See the script `metering`."""
+"""The monthly usage on three nodes is within 1% of librdkafka's own count, also after a restart and a crash."""
 import json
 import os
-import subprocess
-import sys
 import threading
 import time
 
-from cluster import ROOKERY, Cluster, sh
 from confluent_kafka import Consumer, Producer
-from node import Report
+
+from cluster import ROOKERY, Cluster, sh
+from command import rookery
 
 USERS, SASL, HTTP = ["alice", "bob", "carol"], 9094, 9644
 JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required " + " ".join(f'user_{u}="{u}-1"' for u in USERS) + ";"
@@ -80,56 +79,41 @@ def bill(cluster):
     return {name.removeprefix("User:"): int(got) + int(sent) for _, got, sent, name in rows}
 
 
-def compare(report, what, want, got):
+def compare(check, what, want, got):
     for u in USERS:
-        report.check(f"{what}: {u}", abs(got.get(u, 0) - want[u]) <= want[u] / 100, f"{want[u]} bytes by the client's count, {got.get(u, 0)} by the nodes'")
+        check(f"{what}: {u}", abs(got.get(u, 0) - want[u]) <= want[u] / 100, f"{want[u]} bytes by the client's count, {got.get(u, 0)} by the nodes'")
 
 
-def top(cluster, report, settings):
+def top(cluster, check):
     cluster[3].kill()
-    got = subprocess.run([ROOKERY, "quotas", "top", "--bootstrap-server", f"{cluster[1].addr}:{SASL}", "--command-config", settings, "--once", "--by", "principal"],
-                         capture_output=True, text=True)
-    report.check("top names the broker that is down, and shows the others", got.returncode == 1 and "broker 3" in got.stderr
-                 and "PRINCIPAL" in got.stdout, got.stderr.strip()[:80])
+    got = rookery(f"quotas top --bootstrap-server {cluster[1].addr}:{SASL} --command-config alice --once --by principal")
+    check("top names the broker that is down, and shows the others",
+          got.status == 1 and "broker 3" in got.err and "PRINCIPAL" in got.out, got.err.strip()[:80])
 
 
-def main(report, folder):
-    cluster = Cluster(os.path.join(folder, "cluster"), ["rookery"] * 3, lines=[
+def test_metering(namespace, scratch, check):
+    cluster = Cluster(scratch, ["rookery"] * 3, lines=[
         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL:SASL_PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
         "sasl.enabled.mechanisms=PLAIN", f"listener.name.sasl.plain.sasl.jaas.config={JAAS}", f"rookery.http.listeners=0.0.0.0:{HTTP}"])
-    try:
-        run(cluster, report, os.path.join(folder, "alice"))
-    finally:
-        cluster.close()
-
-
-def run(cluster, report, settings):
-    with open(settings, "w") as f:
+    with open("alice", "w") as f:
         f.write("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username=alice\nsasl.password=alice-1\n")
     cluster.format()
     for m in cluster.members:
         with open(m.properties, "a") as f:
             f.write(LISTENERS.format(m.addr))
-    if not cluster.start():
-        report.no("three nodes do not start")
-        return
+    assert cluster.start()
     for topic in "orders", "bills":
         sh(ROOKERY, "topics", "--bootstrap-server", f"{cluster[1].addr}:9092", "--create", "--topic", topic, "--partitions", 6)
     first = work(cluster)
     cluster.term()
-    compare(report, "the month's sum", first, bill(cluster))
+    compare(check, "the month's sum", first, bill(cluster))
     cluster.start()
     second = work(cluster)
     time.sleep(52)  # what is used is on the disk within a minute
     for m in cluster.members:
         m.kill()
-    compare(report, "after a restart and a kill -9", {u: first[u] + second[u] for u in USERS}, bill(cluster))
+    compare(check, "after a restart and a kill -9", {u: first[u] + second[u] for u in USERS}, bill(cluster))
     cluster.start()
-    top(cluster, report, settings)
-    report.check("no node complains", not any(m.errors() for m in cluster.members))
-    report.check("a clean end", [cluster[1].term(), cluster[2].term()] == [0, 0])
-
-
-report = Report("metering")
-main(report, sys.argv[1])
-sys.exit(1 if report.failures else 0)
+    top(cluster, check)
+    check("no node complains", not any(m.errors() for m in cluster.members))
+    check("a clean end", [cluster[1].term(), cluster[2].term()] == [0, 0])

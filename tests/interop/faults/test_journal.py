@@ -1,27 +1,30 @@
-"""journal.py ROOKERY FOLDER: see the script `journal`."""
+"""The journal on real files: damaged, another directory's, failing, on a full disk and beside a slow one.
+
+Acknowledged records survive, or the start says what is wrong.
+"""
 import contextlib
 import glob
 import os
 import shutil
 import subprocess
-import sys
 import time
 
+import pytest
+
+from cluster import ROOKERY
 from disk_image import Disk
-from node import Node, Report, metric
+from node import Node, metric
 from raw import Conn, batch
 
-rookery, folder = sys.argv[1:3]
+pytestmark = pytest.mark.usefixtures("loop_device")
 PORT, HTTP, COUNT = 9092, 9095, 200
 SETTINGS = f"rookery.http.listeners=127.0.0.1:{HTTP}\nrookery.journal.bytes=4000000\n"
-report = Report("journal")
-check = report.check
 
 
 @contextlib.contextmanager
 def running(name, fault=None):
-    disk = Disk(folder, name, 60)
-    node = Node(rookery, os.path.join(folder, name + "-node"), PORT, SETTINGS, os.path.join(disk.at, "data"))
+    disk = Disk(os.getcwd(), name, 60)
+    node = Node(ROOKERY, os.path.abspath(name + "-node"), PORT, SETTINGS, os.path.join(disk.at, "data"))
     try:
         assert node.format()[0] == 0 and node.start(fault=fault), node.words()
         with Conn(PORT) as c:
@@ -57,10 +60,11 @@ def after_cut(node, disk, hurt=lambda _: None):
     return len(found)
 
 
-def whole():
+def whole(check):
+    """Leaves a copy of its journal in the file other."""
     with running("whole") as (node, disk):
         check("short appends go through the journal", write(0, COUNT) == COUNT and metric(HTTP, "rookery_host_journal_writes_total") > COUNT / 2)
-        check("they outlive the power", after_cut(node, disk, lambda p: shutil.copy(p, os.path.join(folder, "other"))) == COUNT and not node.said("ERROR"))
+        check("they outlive the power", after_cut(node, disk, lambda p: shutil.copy(p, "other")) == COUNT and not node.said("ERROR"))
         write(COUNT, 2 * COUNT)
         tags = os.path.join(node.data, "t-0", "*.journaled")
         check("a clean stop leaves no tag", glob.glob(tags) and node.stop() == 0 and not glob.glob(tags))
@@ -72,9 +76,10 @@ def spoil(path):
         f.write(b"damage")
 
 
-def hurts():
+def test_power_cuts(check):
+    whole(check)
     for n, (words, least, hurt) in enumerate((("is missing", 1, os.remove), ("is truncated", 50, lambda p: os.truncate(p, 52 * 4096)),
-                                              ("belongs to another directory", 1, lambda p: shutil.copy(os.path.join(folder, "other"), p)),
+                                              ("belongs to another directory", 1, lambda p: shutil.copy("other", p)),
                                               ("has a corrupt entry", 50, spoil))):
         with running(f"hurt{n}") as (node, disk):
             write(0, COUNT)
@@ -83,14 +88,14 @@ def hurts():
             check(f"a journal that {words}: it is made anew", write(kept, kept + COUNT) == kept + COUNT == after_cut(node, disk))
 
 
-def failing():
+def test_failing(check):
     for error in ("eio", "enospc"):
         with running(error, f"fsync:{error}:/data/rookery-journal:after=50") as (node, disk):
             check(f"{error} in the journal: it is said, and records are taken", write(0, COUNT) == COUNT and node.said("rookery-journal could not be written"))
             check(f"{error} in the journal: they outlive the power", after_cut(node, disk) == COUNT)
 
 
-def full():
+def test_full(check):
     with running("full") as (node, disk):
         ballast = os.path.join(disk.at, "ballast")
         write(0, COUNT)
@@ -100,10 +105,10 @@ def full():
         check("a disk that fills: what was acknowledged outlives the power", after_cut(node, disk, lambda _: subprocess.run(["rm", "-f", ballast])) == taken)
 
 
-def slow():
+def test_slow(check):
     """Twenty partitions and the checkpoints wait for one directory of two."""
-    dirs = [os.path.join(folder, x) for x in ("quick", "slow")]
-    node = Node(rookery, os.path.join(folder, "slow-node"), PORT, SETTINGS, ",".join(dirs))
+    dirs = [os.path.abspath(x) for x in ("quick", "slow")]
+    node = Node(ROOKERY, os.path.abspath("slow-node"), PORT, SETTINGS, ",".join(dirs))
     assert node.format()[0] == 0 and node.start(fault="fsync:slow:/slow/t-,fsync:slow:/slow/replication-offset-checkpoint")
     with Conn(PORT) as c, contextlib.ExitStack() as others:
         assert c.create("t", 40) == 0 and c.wait_leader("t", 40)
@@ -122,8 +127,3 @@ def slow():
         check("a slow disk: its own are told that their time is over", waiting.produce_answer()[1] == 7)
     check("a slow disk: it is named", node.said("Slow disk: an fsync of", "/slow/"))
     node.kill()
-
-
-for case in (whole, hurts, failing, full, slow):
-    case()
-sys.exit(report.failures > 0)
