@@ -54,6 +54,43 @@ restore(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str
 	return meta_create_topic_as(p, &creation, q->topic_id, q->source_epoch + EPOCH_MARGIN + ST_EPOCH_JUMP, why);
 }
 
+static bool
+broker_is_outdated(struct meta_plan *p, int32_t id)
+{
+	struct kp_register_broker_record r;
+	bool outdated = meta_broker(&p->view, id, p->work, &r);
+
+	for (int32_t i = 0; outdated && i < r.features.len; i++)
+		outdated = !rk_str_is(r.features.at[i].name, ST_REMOTE_FEATURE);
+	return outdated;
+}
+
+static bool
+voter_is_outdated(struct meta_plan *p, int32_t id)
+{
+	struct kp_register_controller_record r;
+	bool outdated = id != p->conf->node_id && meta_controller_next(&p->view, id, p->work, &r) && r.controller_id == id;
+
+	for (int32_t i = 0; outdated && i < r.features.len; i++)
+		outdated = !rk_str_is(r.features.at[i].name, ST_REMOTE_FEATURE);
+	return outdated;
+}
+
+/* A replica or voter that would ignore the restore's epoch, so that an election could undo the restore; or -1. */
+static int32_t
+outdated_node(struct meta_plan *p, const struct kp_partition_record *r)
+{
+	int32_t id;
+
+	for (int32_t i = 0; i < r->replicas.len; i++)
+		if (broker_is_outdated(p, r->replicas.at[i]))
+			return r->replicas.at[i];
+	for (uint32_t i = 0; p->quorum != NULL && (id = p->quorum->voter(p->quorum, i)) >= 0; i++)
+		if (voter_is_outdated(p, id))
+			return id;
+	return -1;
+}
+
 /* A restored log needs a leader epoch that has no record yet. A repeated request changes nothing. */
 static enum rk_err
 raise_epoch(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str *why)
@@ -71,6 +108,12 @@ raise_epoch(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk
 	if (!meta_config(&p->view, META_OF_TOPIC, topic.name, rk_lit(ENABLE), &value) || !conf_is_true(value)
 	    || (meta_mirror_topic(&p->view, topic.id, &mirror) && meta_mirror_read_only(mirror.state)))
 		return RK_INVALID_REQUEST;
+	int32_t outdated = outdated_node(p, &r);
+	if (outdated >= 0) {
+		*why = rk_arena_print(p->arena, "Node %d runs Kafka or an earlier release, so a change of leader could undo the "
+		    "restore. Upgrade it, or remove and unregister it if it is gone for good.", outdated);
+		return RK_INVALID_REQUEST;
+	}
 	*why = RK_STR_NULL;
 	if (!q->validate_only && r.leader_epoch == q->source_epoch && r.leader_epoch < INT32_MAX) {
 		r.uncompared.len = 0; /* no replica may dispute the restored log */

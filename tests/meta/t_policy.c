@@ -12,6 +12,7 @@
 #include "src/meta/policy/cache.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/tiering.h"
+#include "storage/remote/segment.h"
 #include "tests/meta/mirror_help.h"
 #include "tests/timing.h"
 
@@ -462,6 +463,45 @@ START_TEST(a_restored_topic_is_checked)
 }
 END_TEST
 
+static enum rk_err
+restore_partition(void)
+{
+	struct kp_restore_topic_req q = { .name = rk_lit("t"), .topic_id = t_topic("t").id };
+	struct kp_restore_topic_res r = { 0 };
+
+	t_mirror_begin();
+	meta_restore_topic(&t_plan, &q, &r);
+	return t_mirror_commit(r.error_code, r.error_message);
+}
+
+START_TEST(a_restore_waits_for_the_upgrade_of_its_replicas_and_the_voters)
+{
+	struct kp_register_broker_record b;
+	struct kp_register_controller_record c;
+
+	t_conf->remote_log_storage_system_enable = true;
+	ok(create("t", 1, 1, "remote.storage.enable=true"));
+	int32_t replica = t_partition("t", 0).leader;
+	unchanged(INVALID_REQUEST, restore_partition());
+	mentions("earlier release");
+	t_mirror_begin();
+	ck_assert(meta_broker(&t_plan.view, replica, &t_arena, &b));
+	b.features.at[b.features.len - 1].name = rk_lit(ST_REMOTE_FEATURE);
+	meta_plan_add(&t_plan, KP_REGISTER_BROKER_RECORD, &b);
+	ok(t_mirror_commit(0, RK_STR_NULL));
+	ok(t_register_controller(t_mirror.other_voter = 7, true));
+	unchanged(INVALID_REQUEST, restore_partition());
+	mentions("Node 7");
+	t_mirror_begin();
+	ck_assert(meta_controller_next(&t_plan.view, 7, &t_arena, &c));
+	c.features.at[0].name = rk_lit(ST_REMOTE_FEATURE);
+	meta_plan_add(&t_plan, KP_REGISTER_CONTROLLER_RECORD, &c);
+	ok(t_mirror_commit(0, RK_STR_NULL));
+	ok(restore_partition());
+	ck_assert_int_eq(t_partition("t", 0).restore_epoch, 1);
+}
+END_TEST
+
 START_TEST(a_mirror_is_bound_by_policies)
 {
 	struct kp_update_mirror_topics_req_topics_configs config = { rk_lit("retention.ms"), rk_lit("-1") };
@@ -704,6 +744,7 @@ main(void)
 		dynamic_keys_override_those_of_the_file,
 		only_a_super_user_changes_policies_and_is_bound_by_them,
 		a_restored_topic_is_checked,
+		a_restore_waits_for_the_upgrade_of_its_replicas_and_the_voters,
 		a_mirror_is_bound_by_policies,
 		a_cancellation_cannot_leave_too_many_replicas,
 		a_name_that_is_too_costly_to_select_is_refused,
