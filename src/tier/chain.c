@@ -96,6 +96,18 @@ tier_replaced_end(const struct st_history *h, const struct rk_list *first, const
 	return end;
 }
 
+/* Only the offsets that it would add to the chain count, because no replica may have had the others to copy them. */
+static bool
+is_replaced(const struct tier_chain *c, const struct st_history *h, const struct rk_list *first, struct tier_link l,
+    const struct st_epochs *epochs)
+{
+	struct tier_chain_key rest = c->key;
+
+	if (c->count > 0 && c->link[c->count - 1].from < l.segment->start)
+		rest.start = c->link[c->count - 1].to;
+	return tier_replaced_end(h, first, l.segment, &rest, epochs) >= l.to;
+}
+
 static void
 build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *epochs)
 {
@@ -119,7 +131,7 @@ build(struct tier_chain *c, const struct st_history *h, const struct st_epochs *
 			c->garbage_bytes += s->bytes;
 		} else if (s->state == ST_COPY_FINISHED) {
 			int64_t to = st_remote_shared_end(s, epochs, c->key.end);
-			if (tier_replaced_end(h, overlapping, s, &c->key, epochs) < to)
+			if (!is_replaced(c, h, overlapping, (struct tier_link){ .segment = s, .to = to }, epochs))
 				add_link(c, s, to);
 			if (to == s->end && s->start <= c->copied_end)
 				c->copied_end = rk_max(c->copied_end, to);

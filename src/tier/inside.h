@@ -48,7 +48,7 @@ struct tier_resume { /* src/tier/history */
 	struct tier_write *recording;      /* a branch */
 	struct st_restore_request request; /* its segment is zero: there is none */
 	struct st_branch *chosen;          /* by an accepted request, until it is recorded */
-	int32_t accepted_epoch;            /* of that request; a controller of an earlier release does not announce it */
+	int32_t accepted_epoch;            /* of that request; a controller of an earlier release would forget it */
 	int64_t restored_end;              /* of the restore that this leader has decided or taken over; or 0 */
 	struct st_remote_op *saving;       /* a restore point */
 	int64_t saving_epoch, saved_epoch; /* of that point, and of the one in the store */
@@ -61,6 +61,8 @@ struct tier_resume { /* src/tier/history */
 
 struct tier_proof { /* of the copy that the next local deletion depends on */
 	struct rk_uuid segment;
+	int64_t from;       /* the first offset that it is proved for */
+	bool own;           /* this broker has uploaded it */
 	uint32_t doublings; /* of the delay, since the last success */
 	bool intact;        /* the latest result, which counts if the store has a claim of this generation */
 	int64_t generation;
@@ -71,6 +73,7 @@ enum { TIER_SUSPECTS = 8 };
 struct tier_suspect {
 	struct rk_uuid segment;
 	uint32_t failures; /* of proofs */
+	bool incomplete;   /* the latest has found it intact, but without a part of this log */
 };
 
 struct tier_replica {

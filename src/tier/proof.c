@@ -7,6 +7,7 @@
 #include "base/logging/rare.h"
 #include "src/tier/owner.h"
 #include "storage/recovery/epochs_check.h"
+#include "storage/tiered/compare.h"
 
 enum { FAILURES_TO_REPLACE = 2, DOUBLINGS_MAX = 4, PROOF_LIFETIME_MS = 3600000 };
 
@@ -51,14 +52,25 @@ failures_to_replace(const struct tier_replica *r)
 
 /* The next proof waits, because it may download the whole segment. */
 static void
-count_failure(struct tier_replica *r)
+postpone(struct tier_replica *r)
 {
 	struct tier_proof *p = &r->proof;
 	int64_t interval_ms = rk_min(r->tier->conf->remote_log_manager_task_interval_ms, INT32_MAX);
 
 	p->retry_ms = rk_after(rk_now(r->tier->env), interval_ms << p->doublings);
 	p->doublings += p->doublings < DOUBLINGS_MAX;
-	if (++tier_suspect(r, p->segment)->failures == failures_to_replace(r))
+}
+
+static void
+count_failure(struct tier_replica *r, bool incomplete)
+{
+	struct tier_suspect *s = tier_suspect(r, r->proof.segment);
+
+	if (s->incomplete != incomplete)
+		r->chain.key.version = -1;
+	s->incomplete = incomplete;
+	postpone(r);
+	if (++s->failures == failures_to_replace(r))
 		tier_schedule(r);
 }
 
@@ -83,9 +95,33 @@ on_ownership(void *arg, struct st_remote_result *result)
 	if (right_store && r->proof.intact)
 		accept_proof(r);
 	else if (right_store)
-		count_failure(r);
+		count_failure(r, false);
 	else /* the next probe reports the cause */
 		r->proof.retry_ms = rk_after(rk_now(r->tier->env), r->tier->conf->remote_log_manager_task_interval_ms);
+}
+
+/* A copy that lacks a part of this replica's log is replaced like a damaged one. */
+static bool
+is_complete(struct tier_replica *r, const struct st_outline *outline)
+{
+	int64_t at;
+
+	if (!tier_running(r->tier) || r->at->log == NULL)
+		return false;
+	enum st_comparison c = st_log_compare_copy(r->at->log, outline, r->proof.from, r->checking_end, &at);
+	if (c == ST_COPY_COMPLETE || (c == ST_LOCAL_UNREADABLE && r->proof.own))
+		return true;
+	if (c == ST_LOCAL_UNREADABLE) {
+		postpone(r);
+		tier_report(r->tier, r, RK_OBJECT_LOCAL, "keeping a local segment, because offset %" PRId64 " cannot be read for "
+		    "a comparison with its remote copy. Retrying. Check the disk.", at);
+	} else {
+		count_failure(r, true);
+		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "keeping a local segment, because its remote copy lacks %s offset "
+		    "%" PRId64 ". The local records will be copied again.",
+		    c == ST_COPY_LACKS_RECORDS ? "records from" : "a correct index entry for the transaction aborted at", at);
+	}
+	return false;
 }
 
 /* A file system may have been unmounted since the last probe, and the copy have gone to its mount point. */
@@ -94,7 +130,7 @@ on_proved(void *arg, struct st_remote_result *result)
 {
 	struct tier_replica *r = arg;
 
-	r->proof.intact = result->cause == RK_OBJECT_OK;
+	r->proof.intact = result->cause == RK_OBJECT_OK && is_complete(r, result->outline);
 	if ((r->proof.intact || result->cause == RK_OBJECT_MISSING) && tier_running(r->tier)) {
 		r->proof.generation = tier_expected_generation(r->tier);
 		r->ownership = rk_new(struct st_ownership);
@@ -102,10 +138,10 @@ on_proved(void *arg, struct st_remote_result *result)
 	} else {
 		end_check(r);
 	}
-	if (r->proof.intact)
+	if (result->cause == RK_OBJECT_OK)
 		return;
 	if (result->cause == RK_OBJECT_CORRUPT)
-		count_failure(r);
+		count_failure(r, false);
 	if (tier_running(r->tier) && core_start(r->at) < r->checking_end) {
 		RK_RARE("tier: a local segment stays because its copy cannot be read");
 		tier_report(r->tier, r, result->cause, "keeping a local segment, because its remote copy cannot be read (%s). %s",
@@ -159,6 +195,8 @@ tier_copy_is_proved(struct tier_replica *r, int64_t end)
 	if (!rk_uuid_eq(p->segment, l.segment->id))
 		*p = (struct tier_proof){ .segment = l.segment->id, .doublings = p->doublings };
 	if (rk_now(r->tier->env) >= p->retry_ms && tier_slot_take(r, SLOT_CHECK)) {
+		p->from = from;
+		p->own = l.segment->broker == r->tier->conf->node_id;
 		r->checking_end = l.to;
 		r->checking = st_remote_prove(r->tier->remote, l.segment, on_proved, r);
 	}

@@ -59,8 +59,10 @@ static struct tier_link
 best_part(const struct tier_replica *r, const struct st_epochs *epochs, struct tier_link link)
 {
 	struct tier_link best = link;
+	uint32_t n = rank(r, link.segment->id);
 
-	if (rank(r, link.segment->id) == 0)
+	/* Other replicas read an incomplete segment without an error, so no deletion may rely on a way around it. */
+	if (n == 0 || r->suspect[n - 1].incomplete)
 		return link;
 	const struct st_history *h = tier_history(r);
 	rk_list_each(&h->entries, m) {

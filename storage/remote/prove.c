@@ -2,12 +2,14 @@
  *
  * The manifest and the indexes are always read. The records are read too, unless their object still has the version
  * that its uploader has verified within the last hour: damage at rest does not change a version. Kafka and earlier
- * releases record no such version. Kafka's indexes have no checksums, so they are compared with the batches. */
+ * releases record no such version. Kafka's indexes have no checksums, so they are compared with the batches.
+ * Records with gaps are always read, because the caller compares those with its log. */
 #include "base/mem.h"
 #include "storage/log/producers.h"
 #include "storage/remote/chunks.h"
 #include "storage/remote/op.h"
 #include "storage/remote/verify.h"
+#include "storage/tiered/compare.h"
 
 enum { OFFSET_ENTRY = 8, TIME_ENTRY = 12, PIECE_BYTES = 4 << 20 };
 enum { RECENT_MS = 3600000, CLOCK_SKEW_MS = 60000 };
@@ -15,6 +17,7 @@ enum { RECENT_MS = 3600000, CLOCK_SKEW_MS = 60000 };
 struct proof {
 	struct st_remote_op op;
 	struct st_verifier verifier;
+	struct st_outline outline;
 	struct rk_str index[ST_INDEXES]; /* without checksums: the entries that no batch has matched yet */
 	uint32_t pos, chunk;             /* the next ones to read */
 	int64_t upload_ms;               /* when the upload began; a restore renews the time in the metadata */
@@ -73,6 +76,17 @@ match_entries(void *arg, const uint8_t *head, uint32_t pos)
 	struct st_aborted a = st_aborted_read(aborts->at);
 	if (a.last == last && a.producer_id == kp_batch_producer(head) && a.first >= 0 && a.first <= last)
 		drop_entry(aborts, ST_ABORTED_BYTES);
+}
+
+static void
+add_gap(void *proof, int64_t from, int64_t to)
+{
+	struct proof *p = proof;
+
+	p->outline.gaps++;
+	p->outline.from = from;
+	p->outline.to = to;
+	p->outline.ends_with_gap = to == p->op.segment->end;
 }
 
 static void
@@ -150,7 +164,7 @@ read_records(struct st_remote_op *op)
 		st_op_buffer(op);
 	p->stored = p->room == ST_OP_BUFFER ? op->buffer : rk_arena_raw(&op->arena, p->room);
 	p->scratch = m->compressed ? rk_arena_raw(&op->arena, st_chunk_plain(m, 0)) : NULL;
-	p->verifier = (struct st_verifier){ .segment = op->segment, .on_batch = match_entries, .arg = p,
+	p->verifier = (struct st_verifier){ .segment = op->segment, .on_batch = match_entries, .on_gap = add_gap, .arg = p,
 		.damaged = &op->result.manifest->damaged };
 	read_piece(op);
 }
@@ -173,7 +187,7 @@ prove_records(struct st_remote_op *op)
 	bool recent = p->upload_ms > now - RECENT_MS && p->upload_ms < now + CLOCK_SKEW_MS;
 
 	st_op_select(op, ST_OBJECT_LOG);
-	if (recent && m->log_version != 0 && m->log_bytes > 0)
+	if (recent && m->contiguous && m->log_version != 0 && m->log_bytes > 0)
 		get(op, p->tail, stored_log_bytes(m) - 1, 2, got_tail);
 	else
 		read_records(op);
@@ -213,6 +227,8 @@ indexes_job(struct st_remote_op *op)
 			st_op_fail(op, RK_OBJECT_CORRUPT, "an index is damaged");
 		if (!m->has_crcs)
 			p->index[i] = plain;
+		if (i == ST_INDEX_TXN && !op->segment->txn_empty) /* or else readers ignore it */
+			p->outline.aborted = plain;
 	}
 	if (op->result.cause == RK_OBJECT_OK && !m->has_crcs && !state_is_readable(p))
 		st_op_fail(op, RK_OBJECT_CORRUPT, "the producer snapshot or the leader epochs are damaged");
@@ -306,6 +322,7 @@ st_remote_prove(struct st_remote *r, const struct st_remote_segment *s, st_remot
 {
 	struct proof *p = st_op_new(r, sizeof *p, s, done, arg);
 
+	p->op.result.outline = &p->outline;
 	st_op_select(&p->op, ST_OBJECT_MANIFEST);
 	get(&p->op, rk_arena_raw(&p->op.arena, ST_MANIFEST_MAX), 0, ST_MANIFEST_MAX, got_manifest);
 	return &p->op;

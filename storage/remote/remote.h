@@ -69,6 +69,7 @@ struct st_remote_result {
 	uint32_t listed_count;
 	const struct st_list_cursor *next;       /* list; NULL: this page is the last */
 	const struct st_remote_segment *segment; /* describe; NULL: the objects are damaged or incomplete */
+	const struct st_outline *outline;        /* prove: see storage/tiered/compare.h */
 };
 typedef void st_remote_done(void *arg, struct st_remote_result *);
 

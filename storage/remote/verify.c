@@ -21,16 +21,33 @@ check_header(struct st_verifier *v)
 }
 
 static void
+report_gap(const struct st_verifier *v, int64_t to)
+{
+	int64_t from = rk_max(v->next, v->segment->start);
+
+	if (v->on_gap != NULL && from < to)
+		v->on_gap(v->arg, from, to);
+}
+
+/* Over a batch or a damaged range with these offsets. */
+static void
+advance(struct st_verifier *v, int64_t first, int64_t end)
+{
+	report_gap(v, first);
+	if (v->pos == 0)
+		v->first = v->next = first;
+	v->gaps |= first != v->next;
+	v->next = end;
+}
+
+static void
 end_batch(struct st_verifier *v)
 {
 	if (v->crc != kp_batch_crc(v->head)) {
 		v->fault = "a wrong CRC";
 		return;
 	}
-	if (v->pos == 0)
-		v->first = v->next = kp_batch_base(v->head);
-	v->gaps |= kp_batch_base(v->head) != v->next;
-	v->next = kp_batch_last(v->head) + 1;
+	advance(v, kp_batch_base(v->head), kp_batch_last(v->head) + 1);
 	v->on_batch(v->arg, v->head, v->pos);
 	v->pos += v->have;
 	v->have = 0;
@@ -53,10 +70,7 @@ pass_damage(struct st_verifier *v, const uint8_t *bytes, uint32_t len)
 		v->fault = "other damage than at its upload";
 		return n;
 	}
-	if (v->pos == 0)
-		v->first = v->next = v->segment->start + d->first;
-	v->gaps |= v->segment->start + d->first != v->next;
-	v->next = v->segment->start + d->end;
+	advance(v, v->segment->start + d->first, v->segment->start + d->end);
 	v->pos += d->len;
 	v->have = 0;
 	v->passed++;
@@ -97,6 +111,8 @@ st_verifier_end(struct st_verifier *v)
 {
 	if (v->fault == NULL && (v->have > 0 || (v->damaged != NULL && v->passed < v->damaged->count)))
 		v->fault = "a wrong length";
+	if (v->fault == NULL)
+		report_gap(v, v->segment->end);
 }
 
 static bool

@@ -7,6 +7,7 @@ struct st_verifier {
 	/* Set by the caller; the rest is zero at first. */
 	const struct st_remote_segment *segment;
 	void (*on_batch)(void *arg, const uint8_t *head, uint32_t pos); /* a sound batch; pos counts the bytes fed */
+	void (*on_gap)(void *arg, int64_t from, int64_t to); /* may be NULL; the bytes must be the whole segment */
 	void *arg;
 	struct st_damaged_ranges *damaged; /* may be NULL. Of these, only the CRC is checked; the bytes begin at position 0 */
 	bool sums_damage;                  /* their CRCs are stored instead */

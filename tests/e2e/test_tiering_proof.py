@@ -12,7 +12,7 @@ import mock_s3
 from mock_s3 import MockS3, error, page
 from raw import batch, crc32c
 from tiered_site import TIERED, records
-from tiering_lib import configure, offset, site_with, start_site, store, tool
+from tiering_lib import configure, offset, open_transaction, site_with, start_site, store, tool
 from tiers import LOCAL, TIERED as COPIED, alter, list_offset
 from waiting import until
 
@@ -215,6 +215,65 @@ def test_follower(check):
     path.write_bytes(flip(100)(path.read_bytes()))
     assert site[3].start(60)
     check.equal("it copies them again", site.read("t"), records(0, 15))
+
+
+def test_gaps(check):
+    """The replicas have different batches, in folders that may have been compacted, as Kafka's."""
+    site, size = start_site(2), len(batch([records(0, 1)[0][1]]))
+    removed = {"lost": (range(20, 30), ()), "inside": ((13, 14), ()), "alike": ((18, 19),) * 2, "compacted": ((10, 13, 19), (10,))}
+    for topic in removed:
+        assert site.create(topic, 1, 2, [(1, 2)], **{**TIERED, "remote.log.copy.disable": "true", "local.retention.bytes": -2}) == 0
+        assert site.in_sync([topic], 2)
+        site.fill(topic, 0, 45)
+    site.term()
+    for m in site.members:
+        Path(m.data, "rookery-segments").unlink()
+        for topic, offsets in removed.items():
+            folder = Path(m.data, f"{topic}-0")
+            next(folder.glob("*.contiguous")).rename(folder / f"{40:020}.contiguous")
+            for base in 0, 10, 20:
+                path = folder / f"{base:020}.log"
+                kept = b"".join(path.read_bytes()[i * size:][:size] for i in range(10) if base + i not in offsets[m.id - 1])
+                for other in folder.glob(f"{base:020}.*index" if kept else f"{base:020}.*"):
+                    other.unlink()
+                if kept:
+                    path.write_bytes(kept)
+    assert site.start() and site.in_sync(list(removed), 2)
+    site.run("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+    assert until(lambda: all(parts[0][1] == 1 for parts in site.state(*removed).values()), 30)
+    for topic in removed:
+        configure(site, topic, "remote.log.copy.disable=false local.retention.bytes=1")
+    for topic, (first, second) in removed.items():
+        check(f"{topic}: both replicas delete their segments",
+              until(lambda: all(len(list(Path(m.data, f"{topic}-0").glob("*.log"))) == 1 for m in site.members), 60))
+        replaced = not second
+        check(f"{topic}: the store has the {'follower' if replaced else 'leader'}'s records",
+              until(lambda: site.read(topic) == [r for r in records(0, 45) if replaced or r[0] not in first], 20))
+        check.equal(f"{topic}: copies", len(stored_objects(topic, "log", 10)), 1 + replaced)
+
+
+def test_aborts(check, connect):
+    """Kafka's transaction index has no checksum. Its entry ends with the first, the last and the last stable offset."""
+    site = start_site(lines=["transaction.state.log.min.isr=1"])
+    changes = {"intact": lambda data: data, "first": flip(-17), "stable": flip(-2), "missing": lambda data: data[:-34]}
+    for topic, change in changes.items():
+        assert site.create(topic, 1, 1, **{**TIERED, "local.retention.bytes": -2}) == 0 and site.in_sync([topic], 1)
+        with connect(site[1], timeout=60) as c:
+            open_transaction(c, topic, b"u" * 100)()
+            assert until(lambda: c.end(topic) == 2)
+        site.fill(topic, 2, 15)
+        assert until(lambda: offset(site, topic, COPIED) > 0)
+        [indexes], [path] = stored_objects(topic, "indexes"), stored_objects(topic, "rsm-manifest")
+        intact = indexes.read_bytes()
+        indexes.write_bytes(change(intact))
+        rewrite_manifest(path, "kafka")
+        manifest = json.loads(path.read_text())
+        if topic == "missing":
+            manifest["segmentIndexes"]["transaction"] = None
+        path.write_text(json.dumps(manifest))
+        configure(site, topic, "local.retention.bytes=1")
+        assert until(lambda: offset(site, topic, LOCAL) > 0, 30)
+        check.equal(f"{topic}: one copy has the right index", [p.read_bytes() for p in stored_objects(topic, "indexes")].count(intact), 1)
 
 
 def shift_upload_time(manifest, ms):

@@ -225,6 +225,19 @@ mark(enum st_remote_mark kind, uint8_t token, int64_t generation, int64_t event_
 	ck_assert(st_catalog_load(&catalog, st_catalog_save(&catalog, &arena)));
 }
 
+START_TEST(a_replacement_needs_only_the_offsets_that_no_earlier_segment_has)
+{
+	struct st_remote_segment s = { .partition = partition, .id = { { 0xff } }, .start = 15, .end = 35,
+		.epochs = EPOCHS({ 0, 15 }), .bytes = 1000, .event_ms = 1 };
+
+	copied(0, 15, EPOCHS({ 0, 0 }));
+	copied(10, 30, EPOCHS({ 0, 10 }));
+	record(s, ST_COPY_STARTED, 1, false);
+	record(s, ST_COPY_FINISHED, 1, false);
+	ck_assert_str_eq(chain_of(0, 0, 40, EPOCHS({ 0, 0 })), "0-15@0 15-35@0 35");
+}
+END_TEST
+
 START_TEST(only_recent_claims_that_are_not_revoked_count)
 {
 	for (uint8_t i = 1; i <= 20; i++)
@@ -424,6 +437,7 @@ main(void)
 		a_segment_never_returns_to_an_earlier_state,
 		a_barrier_voids_an_earlier_decision_to_discard_also_after_a_restart,
 		invalid_records_are_skipped,
+		a_replacement_needs_only_the_offsets_that_no_earlier_segment_has,
 		a_segment_with_both_epochs_outweighs_a_higher_abandoned_one, abandoned_records_fill_no_hole,
 		a_segment_across_the_local_start_corrects_the_checkpoint,
 	    a_corrected_checkpoint_keeps_the_records_before_a_hole, a_corrected_checkpoint_still_excludes_abandoned_records,
