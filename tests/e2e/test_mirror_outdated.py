@@ -153,6 +153,42 @@ def test_unconfirmed_configs(east, west, check):
     becomes(check, "until it is confirmed", lambda: has(west, "compacted", b"old"), False)
 
 
+@pytest.mark.parametrize("source", ["running", "refusing", "lost before a restart", "just lost"], ids=lambda s: s.replace(" ", "_"))
+def test_failover_with_outdated_configs(east, west, check, source):
+    def expired(topic):
+        return west.c.end(topic, at=EARLIEST) > 0
+    succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", "mirror.metadata.refresh.interval.ms=3600000"))
+    create(east, "a", {"retention.ms": str(DAY_MS)}, 0), create(east, "same", {"retention.ms": str(DAY_MS)}, 0)
+    start(east, west, ["a", "same"])
+    if source == "running":  # the policy keeps the change from being copied
+        succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", f"rookery.policy.p.config.retention.ms.max={7 * DAY_MS}"))
+        configure(east, "a", "retention.ms=-1")
+    else:
+        assert east.term() == [0]
+    if source == "refusing":
+        east[1].configure("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+        restart(east)
+        succeeds(east.run("acls", "--add", "--allow-principal", "User:other", "--topic", "a"))
+        assert until(lambda: west.mirrors("--describe").has(0, "not_authorized"), 30)
+    elif source == "lost before a restart":
+        assert west.term() == [0]
+        restart(west)
+    act(west, "--stop", "--topics", ".*")
+    produce(west, "a", age_ms=2 * DAY_MS), produce(west, "same", age_ms=2 * DAY_MS)
+    if source != "lost before a restart":
+        check("current configs apply", until(lambda: expired("same"), 30))
+    if source != "just lost":
+        time.sleep(0.5)
+        check("doubtful ones do not", not expired("a"))
+        deleted = west.mirrors("--mirror", "m", "--delete")
+        check.says("--delete refuses only a known loss", deleted, int(source == "running"), "suspended retention and compaction of a")
+    if source == "running":
+        act(west, "--confirm-configs", "--topics", "a"), act(west, "--delete")
+    check("retention applies in the end", until(lambda: expired("a"), 30))
+    if "lost" in source:
+        restart(east)
+
+
 def test_replay_of_a_partly_moved_group(east, west, check):
     create(east, "a"), create(east, "b"), create(west, "own")
     assert not any(wire.commit(east.c, group, topic, 4) for group in ("partly", "deleted") for topic in "ab")

@@ -311,7 +311,7 @@ def test_quiet(east, west, kafka, check):
     producer.finish()
     check.says("with another source, a slow producer holds a cut-over back", got, 1, "nothing was changed")
     got = m("--stop", "--planned", "--quiet-period", 1)
-    check.says("a quiet source does not", got, 0, "Still writable at the source: 1 topic")
+    check.says("a quiet source does not", got, 0, "1 topic will not be made read-only", "Still writable at the source: 1 topic")
     produce(west, "quiet", 5), produce(east, "quiet", 2)
     becomes(check, "later records at the source are reported", m.problems, [("source_ahead", "quiet")])
     check.says("also by a repeated cut-over", m("--stop", "--planned"), 1, "the source has 2 records that this cluster lacks")

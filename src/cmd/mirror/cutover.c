@@ -17,6 +17,7 @@ struct cutover {
 	struct kp_sync_mirror_res res; /* the latest comparison */
 	struct rk_str prefix;
 	bool may_freeze;               /* it may make source topics read-only */
+	int32_t announced;             /* how many source topics it has said will stay writable */
 	uint64_t ends;                 /* a hash of the ends of the source topics that are writable */
 	int64_t quiet_ms, unchanged_ms; /* the quiet period, and when these ends were first seen */
 	struct rk_set frozen;          /* by ID: the session's make_read_only. Value: the source did not always deny it */
@@ -138,6 +139,21 @@ cannot_reverse(const struct cutover *c)
 	    && (!c->may_freeze || count_access(c, KP_ACCESS_DENIED) + count_access(c, KP_ACCESS_UNSUPPORTED) > 0);
 }
 
+/* This precedes the quiet period, so that the operator can still interrupt the command. */
+static void
+announce_writable(struct cutover *c)
+{
+	int32_t n = count_access(c, KP_ACCESS_DENIED) + count_access(c, KP_ACCESS_UNSUPPORTED);
+
+	if (!c->may_freeze)
+		n += count_access(c, KP_ACCESS_WRITABLE) + count_access(c, KP_ACCESS_UNKNOWN);
+	if (n <= c->announced || cmd_given(c->s->args, "keep-source-writable"))
+		return;
+	c->announced = n;
+	cmd_say("%s will not be made read-only at the source. Records that are written there after the stop are not copied.",
+	    cmd_mirror_count(c->s, n, "topic"));
+}
+
 /* True if the source topics that are writable had the same ends from a quiet period before the comparison began. */
 static bool
 is_quiet(struct cutover *c, int64_t began_ms)
@@ -220,6 +236,7 @@ await_caught_up(struct cutover *c)
 			print_obstacles(c);
 			return give_up(c, STAYS_WRITABLE);
 		}
+		announce_writable(c);
 		int32_t fresh = obstacle(c, true) == NULL ? freeze(c) : 0;
 		if (fresh > 0)
 			cmd_say("Making %s read-only at the source. If this command is interrupted, repeat it, or delete the topic "
@@ -351,6 +368,7 @@ stop(struct cutover *c)
 	int32_t read_only = count_access(c, KP_ACCESS_READ_ONLY);
 	cmd_mirror_print_problems(s, &c->res, stderr);
 	(void)print_outcome(c, false);
+	fflush(stdout);
 	cmd_mirror_next_step(s);
 	if (!cmd_mirror_send(s, &req, &res)) {
 		cmd_mirror_failed(s);

@@ -6,7 +6,7 @@
 #include "src/cmd/size.h"
 #include "src/config/mirror.h"
 
-enum { CONFIGS_MAX = CMD_MIRROR_FILE_KEYS + 1, CHECK_MS = 30000 };
+enum { CONFIGS_MAX = CMD_MIRROR_FILE_KEYS + 1, CHECK_MS = 30000, COMPARE_MS = 5000 };
 
 /* A null value removes the key. The last value of a key wins. */
 static bool
@@ -226,12 +226,44 @@ cmd_mirror_alter(struct cmd_mirror_session *s)
 	return 0;
 }
 
+/* The suspension of retention and compaction ends with the mirror. A script can still delete the mirror of a lost
+ * source, so only a known loss is refused. */
+static bool
+may_end_suspension(struct cmd_mirror_session *s)
+{
+	int32_t suspended = 0, losing = 0;
+	struct kp_sync_mirror_res plan;
+	struct cmd_mirrors all;
+
+	if (!cmd_mirror_load(s, false, &all))
+		return s->client.err == RK_RESOURCE_NOT_FOUND || s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED;
+	for (int32_t i = 0; i < all.at->topic_count; i++) {
+		const struct cmd_mirror_topic *t = &all.at->topics[i];
+		if (!t->unconfirmed)
+			continue;
+		if (suspended++ == 0)
+			cmd_mirror_compare_configs(s, all.at, COMPARE_MS, &plan);
+		const struct kp_sync_mirror_res_topics *compared = cmd_mirror_compared(&plan, t->name);
+		if (compared != NULL && !compared->keeps_less)
+			continue;
+		losing += compared != NULL;
+		cmd_say("Deleting the mirror applies the suspended retention and compaction of %s, although the source %s.",
+		    cmd_mirror_text(s, t->name), compared != NULL ? "keeps more" : "has not confirmed them");
+	}
+	if (losing > 0)
+		return cmd_client_fail(&s->client, RK_POLICY_VIOLATION, "the mirror was not deleted. Correct the configs of "
+		    "these topics, or accept them with --confirm-configs. --describe shows the source's values.");
+	return true;
+}
+
 int
 cmd_mirror_delete(struct cmd_mirror_session *s)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_DELETE);
-	struct cmd_mirror_leftovers leftovers = cmd_mirror_find_leftovers(s);
 
+	if (!may_end_suspension(s))
+		return cmd_mirror_failed(s);
+	struct cmd_mirror_leftovers leftovers = cmd_mirror_find_leftovers(s);
 	if (!apply(s, &req))
 		return cmd_mirror_failed(s);
 	printf("Deleted mirror %s. Its topics remain as ordinary topics.\n", s->name);

@@ -103,7 +103,7 @@ cmd_mirror_print_unconfirmed(struct cmd_mirror_session *s, const struct cmd_mirr
 		printf(" and %d more", count - CMD_MIRROR_LISTED_MAX);
 	if (count > 0)
 		puts(", until the source confirms the copied configs.\nThe disks fill meanwhile. If the source stays down, check "
-		    "the configs, and use --confirm-configs. Deleting the mirror confirms them too.");
+		    "the configs, and use --confirm-configs.");
 }
 
 void

@@ -99,6 +99,16 @@ rk_must_use bool cmd_mirror_await_stopped(struct cmd_mirror_session *, struct kp
 int cmd_mirror_no_match(const struct cmd_mirror_session *);
 void cmd_mirror_print_dry_stop(struct cmd_mirror_session *, int32_t topics);
 
+/* --- outdated.c */
+/* Has the coordinator read the source's configs. It changes nothing. After a failure, the plan has no topics. */
+void cmd_mirror_compare_configs(struct cmd_mirror_session *, const struct cmd_mirror *, int32_t timeout_ms,
+    struct kp_sync_mirror_res *plan);
+/* NULL: the source has not described this topic. */
+const struct kp_sync_mirror_res_topics *cmd_mirror_compared(const struct kp_sync_mirror_res *plan, struct rk_str topic);
+/* NULL: the copied configs may apply after a failover. */
+const char *cmd_mirror_why_outdated(const struct cmd_mirror_topic *, const struct kp_sync_mirror_res *status,
+    const struct kp_sync_mirror_res *plan);
+
 /* --- leftovers.c */
 struct cmd_mirror_leftovers {
 	struct rk_str source, *read_only; /* its bootstrap servers, and its topics with mirror.read.only */

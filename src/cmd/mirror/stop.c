@@ -1,8 +1,11 @@
 /* stop.c - rookery cluster-mirrors --stop: the immediate failover. cutover.c has --planned. */
+#include <signal.h>
 #include "src/cmd/client/request/describe.h"
 #include "src/cmd/mirror/session.h"
 #include "src/cmd/table.h"
 #include "src/meta/mirror.h"
+
+enum { SOURCE_MS = 2000 }; /* the longest that the source can delay a failover */
 
 struct lag {
 	int64_t records, age_ms; /* the sum of the known lags, and the oldest contact */
@@ -122,28 +125,28 @@ cmd_mirror_print_dry_stop(struct cmd_mirror_session *s, int32_t topics)
 
 /* What a failover leaves behind besides the lag: refused topics, and offsets or configs that were not synced. */
 static void
-print_sync_status(struct cmd_mirror_session *s, const struct cmd_mirrors *all, bool running)
+print_sync_status(struct cmd_mirror_session *s, struct kp_sync_mirror_res *status, bool running)
 {
-	struct kp_sync_mirror_res status;
 	int32_t kept = 0;
 
-	if (!cmd_mirror_sync_status(&s->client, all, all->at, &status)) {
+	if (status == NULL) {
 		puts("The mirror's coordinator does not respond, so the age of the group offsets is unknown.");
 		cmd_mirror_print_missing(s, &(struct kp_sync_mirror_res){.missing.len = -1});
 		return;
 	}
-	if (running && status.offsets_age_ms >= 0)
-		printf("Group offsets were last synced %s s ago.\n", cmd_mirror_seconds(s, status.offsets_age_ms, ""));
-	for (int32_t i = 0; i < status.problems.len; i++)
-		if (status.problems.at[i].kind != KP_PROBLEM_UNREACHABLE)
-			status.problems.at[kept++] = status.problems.at[i];
-	status.problems.len = kept;
-	cmd_mirror_print_problems(s, &status, stderr);
-	cmd_mirror_print_missing(s, &status);
+	if (running && status->offsets_age_ms >= 0)
+		printf("Group offsets were last synced %s s ago.\n", cmd_mirror_seconds(s, status->offsets_age_ms, ""));
+	for (int32_t i = 0; i < status->problems.len; i++)
+		if (status->problems.at[i].kind != KP_PROBLEM_UNREACHABLE)
+			status->problems.at[kept++] = status->problems.at[i];
+	status->problems.len = kept;
+	cmd_mirror_print_problems(s, status, stderr);
+	cmd_mirror_print_missing(s, status);
 }
 
 static void
-print_losses(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const struct kp_alter_mirror_res *res)
+print_losses(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const struct kp_alter_mirror_res *res,
+    struct kp_sync_mirror_res *status)
 {
 	bool running = false;
 
@@ -160,24 +163,87 @@ print_losses(struct cmd_mirror_session *s, const struct cmd_mirrors *before, con
 			printf("%s has mirror.read.only, and becomes writable again. If it was moved to another cluster, it lacks all "
 			    "records that were written there.\n", cmd_mirror_text(s, t->name));
 	}
-	print_sync_status(s, before, running);
+	print_sync_status(s, status, running);
+}
+
+static bool
+may_reach_source(const struct cmd_mirror *m, const struct kp_alter_mirror_res *res)
+{
+	for (int32_t i = 0; i < res->topics.len; i++) {
+		const struct cmd_mirror_topic *t = cmd_mirror_topic(m, res->topics.at[i].name);
+		for (int32_t k = 0; t != NULL && rk_str_is(t->state, "MIRRORING") && k < t->partition_count; k++)
+			if (!rk_str_is(t->partitions[k].status.problem, "source_unreachable"))
+				return true;
+	}
+	return false;
+}
+
+/* Prints what the stop of these topics loses, and returns those whose configs may be outdated. */
+static struct cmd_topic_ids
+review(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const struct kp_alter_mirror_res *res)
+{
+	struct cmd_topic_ids outdated = {rk_arena_get(&s->arena, (size_t)res->topics.len, sizeof *outdated.at), 0};
+	struct kp_sync_mirror_res status, plan = {0};
+	bool responds = cmd_mirror_sync_status(&s->client, before, before->at, &status);
+	bool copies = !rk_str_is(cmd_mirror_config(before->at, rk_lit("sync.topic.configs.enabled")), "false");
+
+	print_losses(s, before, res, responds ? &status : NULL);
+	fflush(stdout);
+	if (!responds)
+		status = (struct kp_sync_mirror_res){.topics_age_ms = -1};
+	else if (may_reach_source(before->at, res))
+		cmd_mirror_compare_configs(s, before->at, SOURCE_MS, &plan);
+	if (plan.error_code == 0 && plan.source_cluster_id.len > 0)
+		puts("The source is running, and only --planned can make it read-only. Both clusters may accept records.");
+	for (int32_t i = 0; copies && outdated.at != NULL && i < res->topics.len; i++) {
+		const struct cmd_mirror_topic *t = cmd_mirror_topic(before->at, res->topics.at[i].name);
+		const char *why = t == NULL || res->topics.at[i].previous_state != META_MIRROR_MIRRORING ? NULL
+		    : cmd_mirror_why_outdated(t, &status, &plan);
+		if (why == NULL)
+			continue;
+		outdated.at[outdated.len++] = t->id;
+		printf("The configs of %s may be outdated: %s. The stop suspends its retention and compaction.\n",
+		    cmd_mirror_text(s, t->name), why);
+	}
+	fflush(stdout);
+	return outdated;
+}
+
+/* The controller suspends the retention and compaction of a topic that it stops while that is paused. */
+static bool
+pause_topics(struct cmd_mirror_session *s, struct cmd_topic_ids ids)
+{
+	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_PAUSE);
+	struct kp_alter_mirror_res res;
+
+	req.topic_ids.at = ids.at;
+	req.topic_ids.len = ids.len;
+	return ids.len == 0 || cmd_mirror_send(s, &req, &res);
 }
 
 static int
 fail_over(struct cmd_mirror_session *s)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_STOP);
+	struct cmd_topic_ids outdated = {0};
 	struct kp_alter_mirror_res res;
 	struct cmd_mirrors before;
 
-	req.validate_only = cmd_given(s->args, "dry-run");
+	req.validate_only = true;
 	/* The controller can also stop topics whose mirror has lost its definition. */
 	if ((!cmd_mirror_load(s, true, &before) && s->client.err != RK_RESOURCE_NOT_FOUND) || !cmd_mirror_send(s, &req, &res))
 		return cmd_mirror_failed(s);
+	if (before.count > 0 && res.topics.len > 0)
+		outdated = review(s, &before, &res);
+	req.validate_only = cmd_given(s->args, "dry-run");
+	cmd_mirror_next_step(s);
+	if (!req.validate_only && !(pause_topics(s, outdated) && cmd_mirror_send(s, &req, &res))) {
+		cmd_mirror_failed(s);
+		return outdated.len == 0 ? 1 : cmd_fail(s->args, "the topics with outdated configs may be paused. Repeat the "
+		    "command, or use --resume.");
+	}
 	if (res.topics.len == 0)
 		return cmd_mirror_no_match(s);
-	if (before.count > 0)
-		print_losses(s, &before, &res);
 	if (!req.validate_only)
 		return !cmd_mirror_await_stopped(s, &res);
 	puts("Open transactions would be aborted.");
@@ -188,6 +254,7 @@ fail_over(struct cmd_mirror_session *s)
 int
 cmd_mirror_stop(struct cmd_mirror_session *s)
 {
+	signal(SIGPIPE, SIG_IGN); /* the report precedes the stop, which must not depend on its reader */
 	if (cmd_given(s->args, "reverse"))
 		return cmd_mirror_reverse(s);
 	return cmd_given(s->args, "planned") ? cmd_mirror_cut_over(s) : fail_over(s);

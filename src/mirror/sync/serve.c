@@ -115,11 +115,13 @@ add_topics(const struct mirror_sync_call *c, const struct sync_round *r)
 		return;
 	SYNC_TOPICS(t, r)
 		if (t->reported && t->verdict != 0) {
+			bool compared = r->mode == KP_SYNC_PLAN && t->ours && t->has_configs && mirror_sync_same_source(t);
 			res->topics.at[res->topics.len++] = (struct kp_sync_mirror_res_topics){ .name = rk_arena_str(a, t->name),
 				.source_name = rk_arena_str(a, t->source_name), .topic_id = t->id, .verdict = (int8_t)t->verdict,
 				.partitions = t->partitions.len > 0 ? t->partitions.len : t->local_partitions,
 				.message = rk_arena_str(a, t->message), .records = t->records, .older_records = t->older_records,
-				.source_access = (int8_t)t->access, .only_lag = t->verdict == KP_VERDICT_BEHIND && !t->blocked };
+				.source_access = (int8_t)t->access, .only_lag = t->verdict == KP_VERDICT_BEHIND && !t->blocked,
+				.configs_compared = compared, .keeps_less = compared && mirror_sync_keeps_less(r, t) };
 			add_details(a, t, &SYNC_LAST(res->topics));
 		}
 	qsort(res->topics.at, (size_t)res->topics.len, sizeof *res->topics.at, by_name);
