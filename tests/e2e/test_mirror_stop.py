@@ -1,5 +1,6 @@
 """What a standby has when its topics are stopped, and what the command says about the rest."""
 import struct
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ from raw import batch
 from sites import Result
 from waiting import until
 
-GROUP, GROUP_OVERRIDE, ACCEPT, RELEASE, REJECT, DESCRIBE_MIRRORS = 32, 8, 1, 2, 3, 1281
+GROUP, GROUP_OVERRIDE, ACCEPT, RELEASE, REJECT, ALTER_MIRROR, DESCRIBE_MIRRORS = 32, 8, 1, 2, 3, 1279, 1281
 DEAD_LETTERS, LIMIT = "errors.deadletterqueue.topic.name", "share.delivery.count.limit"
 MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTEXT://HOST:9094,PROXY://HOST:9095",
@@ -200,6 +201,23 @@ def test_report_of_an_undone_stop(east, west, check):
     check.says("the current leader's does", stop(), 0, "All partitions are writable")
 
 
+def test_report_precedes_the_stop(east, west, check):
+    printed = []
+
+    class Observer(FormerLeader):
+        def respond(self, request, server):
+            if struct.unpack_from(">h", request)[0] == ALTER_MIRROR:
+                printed.append(Path("report").read_text())
+            return super().respond(request, server)
+    Observer(west[1].addr)
+    run(east, "configs --alter --user alice --add-config producer_byte_rate=1000")
+    start(east, west, "t")
+    with open("report", "w") as report:
+        subprocess.run([ROOKERY, "cluster-mirrors", "-b", f"{west[1].addr}:9096", "--mirror", "m", "--stop", "--topics", "t"], stdout=report, check=True)
+    for text in "LAST-KNOWN-LAG", "user=alice", "Both clusters may accept records":
+        check(f"it has {text}", text in printed[-1], printed)
+
+
 def test_undo_with_an_empty_copy(east, west, check):
     start(east, west, "t", "start.position=latest")
     succeeds(mirror(west, "--stop --topics t"))
@@ -240,6 +258,31 @@ def test_members_outlast_a_switch(east, west, check, switch):
     restart(standby)
     succeeds(mirror(standby, "--stop --planned --topics t"))
     check.equal("a later commit stays", wire.committed(standby.c, "later", "t")[0], 3)
+
+
+@pytest.mark.parametrize("switch", ["undo", "fail_back"])
+def test_members_outlast_the_coordinator(east, west, check, switch):
+    start(east, west, "t")
+    succeeds(mirror(west, "--stop --topics t"))
+    source, standby = (east, west) if switch == "undo" else (west, east)
+    assert source.c.create("other", 1) == wire.commit(source.c, "both", "other", 0) == 0
+    assert standby.c.produce("t", batch([b"dropped"]))[0] == 0
+    for group in "both", "own":
+        assert wire.commit(standby.c, group, "t", 11) == 0
+        wire.heartbeat(standby.c, group, "t", 0)
+    if switch == "undo":
+        succeeds(mirror(west, "--start --topics t --undo-stop --accept-loss"))
+    else:
+        start(west, east, "t --fail-back")
+    assert source.c.produce("t", batch([b"new", b"new"]))[0] == 0 and until(lambda: standby.c.end("t") == 12, 30)
+    wire.sync(standby.c, "m", wire.RUN), wire.sync(standby.c, "m", wire.RUN)
+    assert wire.commit(standby.c, "later", "t", 11) == 0
+    restart(standby)
+    wire.sync(standby.c, "m", wire.RUN)
+    for group in "both", "own":
+        wire.heartbeat(standby.c, group, "t", -1)
+    succeeds(mirror(standby, "--stop --planned --topics t"))
+    check.equal("only the stale offsets change", [wire.committed(standby.c, g, "t")[0] for g in ("both", "own", "later")], [-1, 10, 11])
 
 
 @pytest.mark.parametrize("restarts", [False, True])

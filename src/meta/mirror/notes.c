@@ -78,6 +78,42 @@ meta_mirror_plan_switch_epoch(struct meta_plan *p, const struct meta_mirror_topi
 	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "switched:", t->id), epoch);
 }
 
+static struct kp_client_quota_record *
+stale_note(struct note *n, struct rk_str mirror, struct rk_uuid topic, int32_t index)
+{
+	char kind[24];
+
+	snprintf(kind, sizeof kind, "stale:%" PRId32 ":", index);
+	return topic_note(n, mirror, kind, topic);
+}
+
+int64_t
+meta_mirror_stale_group(const struct meta_view *v, struct rk_str mirror, struct rk_uuid topic, int32_t index)
+{
+	struct note n = { 0 };
+	double value = read_note(v, stale_note(&n, mirror, topic, index));
+
+	return value > 0 && value <= (double)META_MIRROR_STALE_DIGEST_MAX ? (int64_t)value : 0;
+}
+
+/* The list shrinks from its end, so that an interruption leaves no gap. */
+void
+meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topic *t, const int64_t *digests,
+    int32_t count)
+{
+	struct rk_str mirror = rk_str_of(t->mirror);
+	struct note n = { 0 };
+	int32_t end = count;
+
+	rk_assert(count <= META_MIRROR_STALE_GROUPS_MAX);
+	while (meta_mirror_stale_group(&p->view, mirror, t->id, end) != 0)
+		end++;
+	while (end > count)
+		plan_note(p, stale_note(&n, mirror, t->id, --end), 0);
+	for (int32_t i = 0; i < count; i++)
+		plan_note(p, stale_note(&n, mirror, t->id, i), (double)digests[i]);
+}
+
 uint8_t
 meta_mirror_copied_defaults(const struct meta_view *v, struct rk_str mirror, struct rk_uuid topic)
 {
@@ -96,6 +132,7 @@ void
 meta_mirror_plan_drop_topic_notes(struct meta_plan *p, const struct meta_mirror_topic *t)
 {
 	meta_mirror_plan_switch_epoch(p, t, 0);
+	meta_mirror_plan_stale_groups(p, t, NULL, 0);
 	meta_mirror_plan_copied_defaults(p, t, 0);
 }
 

@@ -21,7 +21,8 @@
  *	rookery-mirror:note:MIRROR:rookery           1; the source is rookery
  *	rookery-mirror:note:MIRROR:group:DIGEST      1 + 48 bits of a digest of the last value that both clusters had for
  *	                                             a group's config. DIGEST covers the group and the key
- *	rookery-mirror:note:MIRROR:switched:ID       see switched.h; this ID and the next two are in base64
+ *	rookery-mirror:note:MIRROR:switched:ID       see switched.h; the IDs of notes are in base64
+ *	rookery-mirror:note:MIRROR:stale:INDEX:ID    likewise
  *	rookery-mirror:note:MIRROR:behind:ID         see behind.h
  *	rookery-mirror:note:MIRROR:copied:ID         the bits of the topic's copied defaults (defaults.h)
  *	rookery-mirror:note:MIRROR:default:KEY       a digest of the coordinator's own default
@@ -64,8 +65,10 @@ bool meta_mirror_is_shared_config(const struct meta_view *, struct rk_str mirror
 void meta_mirror_plan_shared_config(struct meta_plan *, struct rk_str mirror, struct rk_str group, struct conf_pair);
 void meta_mirror_plan_drop_notes(struct meta_plan *, struct rk_str mirror);
 void meta_mirror_plan_switch_epoch(struct meta_plan *, const struct meta_mirror_topic *, int32_t epoch);
+void meta_mirror_plan_stale_groups(struct meta_plan *, const struct meta_mirror_topic *, const int64_t *,
+    int32_t count);
 void meta_mirror_plan_copied_defaults(struct meta_plan *, const struct meta_mirror_topic *, uint8_t bits);
-void meta_mirror_plan_drop_topic_notes(struct meta_plan *, const struct meta_mirror_topic *); /* those two */
+void meta_mirror_plan_drop_topic_notes(struct meta_plan *, const struct meta_mirror_topic *); /* all of those */
 bool meta_mirror_is_local_default(const struct meta_view *, struct rk_str mirror, const char *key, int64_t digest);
 void meta_mirror_plan_local_default(struct meta_plan *, struct rk_str mirror, const char *key, int64_t digest);
 

@@ -7,4 +7,12 @@ struct meta_view;
 
 /* A leader epoch that identifies the switch; 0: there is no such note. */
 int32_t meta_mirror_switch_epoch(const struct meta_view *, struct rk_str mirror, struct rk_uuid topic);
+
+/* KP_UPDATE_REVIEWED replaces that note with a list of the groups that still have such offsets. Each entry is a
+ * positive digest of a group and its offsets. With a boundary_epoch of 0, it removes the list that begins with the
+ * request's first entry. */
+enum { META_MIRROR_STALE_GROUPS_MAX = 1000 };
+#define META_MIRROR_STALE_DIGEST_MAX (INT64_C(1) << 48)
+/* 0: the list has ended. */
+int64_t meta_mirror_stale_group(const struct meta_view *, struct rk_str mirror, struct rk_uuid topic, int32_t index);
 #endif

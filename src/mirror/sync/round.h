@@ -181,6 +181,7 @@ struct sync_topic {
 	bool has_records;
 	int32_t switch_epoch;     /* src/meta/mirror/switched.h */
 	bool switch_unfinished;   /* a group may still read records that it drops */
+	SYNC_LIST(int64_t) noted_groups, stale_groups; /* the digests that the controller has, and that this round found */
 
 	struct kp_update_mirror_topics_req_topics update; /* operation 0: none */
 	bool updated;                                     /* the controller has committed it */

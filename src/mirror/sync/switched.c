@@ -2,19 +2,27 @@
  *
  * Nothing stored shows when an offset was committed. So the controller notes the switch, and all of the topic's offsets
  * count as stale until one round has compared every group. Until its log is compared, a group with such an offset can
- * still read records that will be dropped, so its next commits are stale too. Then the note is removed. An offset that
- * could not be deleted stays stale only while this coordinator sees that none of the group's offsets has moved. */
+ * still read records that will be dropped, so its next commits are stale too. An offset that could not be deleted or
+ * lowered by then stays stale while none of the group's offsets moves. Digests of these groups replace the note, for
+ * the next coordinator. */
 #include "src/meta/mirror/switched.h"
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 #include "storage/log/producers.h"
 
-enum { TOPICS_PER_REQUEST = 1000 };
+enum { ITEMS_PER_REQUEST = 1000 };
 
 static uint64_t
 round_key(const struct sync_topic *t)
 {
 	return rk_hash(&t->id, sizeof t->id, (uint64_t)t->switch_epoch);
+}
+
+/* This coordinator knows the topic's stale offsets, which is more exact than the stored digests. */
+static uint64_t
+known_key(const struct sync_topic *t)
+{
+	return rk_hash(&t->id, sizeof t->id, UINT64_MAX);
 }
 
 /* Without may_move, it matches only the offsets that the group has now. */
@@ -24,6 +32,13 @@ offset_key(const struct sync_group *g, const struct sync_topic *t, int32_t parti
 	uint64_t numbers[] = { (uint64_t)partition, may_move ? round_key(t) : g->local_fingerprint };
 
 	return rk_hash(g->name.at, (size_t)g->name.len, rk_hash(numbers, sizeof numbers, rk_hash(&t->id, sizeof t->id, 0)));
+}
+
+/* It is stored, so a change of it, or of the fingerprint, forgets the groups of earlier releases. */
+static int64_t
+group_digest(const struct sync_group *g)
+{
+	return 1 + (int64_t)(g->local_fingerprint >> 16);
 }
 
 static bool
@@ -39,26 +54,41 @@ is_any_offset_stale(const struct sync_round *r, const struct sync_group *g, cons
 	return t->switch_epoch > 0 && (!remembers(r, round_key(t)) || remembers(r, offset_key(g, t, partition, true)));
 }
 
+static bool
+is_noted(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t)
+{
+	int64_t digest = group_digest(g);
+
+	return t->noted_groups.len > 0 && !remembers(r, known_key(t))
+	    && bsearch(&digest, t->noted_groups.at, (size_t)t->noted_groups.len, sizeof digest, rk_by_i64) != NULL;
+}
+
 bool
 mirror_sync_predates_switch(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
     int32_t partition)
 {
-	return is_any_offset_stale(r, g, t, partition) || remembers(r, offset_key(g, t, partition, false));
+	return is_any_offset_stale(r, g, t, partition) || remembers(r, offset_key(g, t, partition, false))
+	    || is_noted(r, g, t);
 }
 
 void
 mirror_sync_find_switched(struct sync_round *r)
 {
 	const struct core_topic *local;
+	struct rk_str mirror = rk_str_of(r->mirror->name);
 	uint64_t place = 0;
 
 	r->any_switched = r->mirror->stale_offsets.len > 0;
 	while ((local = core_topic_from(r->node->core, &place)) != NULL) {
-		int32_t epoch = local->mirror == NULL || !coord_was_writable(r->node->core, local->id) ? 0
-		    : meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), local->id);
-		struct sync_topic *t = epoch == 0 ? NULL : mirror_sync_offsets_topic(r, SYNC_LOCAL, local->name);
+		if (local->mirror == NULL || !coord_was_writable(r->node->core, local->id))
+			continue;
+		int32_t epoch = meta_mirror_switch_epoch(&r->view, mirror, local->id);
+		int64_t digest = epoch > 0 ? 0 : meta_mirror_stale_group(&r->view, mirror, local->id, 0);
+		struct sync_topic *t = epoch == 0 && digest == 0 ? NULL : mirror_sync_offsets_topic(r, SYNC_LOCAL, local->name);
 		if (t == NULL)
 			continue;
+		for (; digest != 0; digest = meta_mirror_stale_group(&r->view, mirror, local->id, t->noted_groups.len))
+			*SYNC_ADD(r, t->noted_groups) = digest;
 		t->switch_epoch = epoch;
 		r->any_switched = true;
 		r->mirror->generation += !remembers(r, round_key(t));
@@ -124,10 +154,21 @@ on_reviewed(struct sync_round *r, void *arg, const void *request, const void *re
 	(void)r, (void)arg, (void)request, (void)response;
 }
 
+static void
+send_reviewed(struct sync_round *r, const struct sync_topic *t, int64_t *digests, int32_t count)
+{
+	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_reviewed };
+	struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1 + count, ITEMS_PER_REQUEST);
+
+	if (count > 0)
+		qsort(digests, (size_t)count, sizeof *digests, rk_by_i64);
+	*SYNC_ADD(r, q->topics) = (struct kp_update_mirror_topics_req_topics){ .operation = KP_UPDATE_REVIEWED,
+		.name = t->name, .topic_id = t->id, .boundary_epoch = t->switch_epoch, .stale_groups = { digests, count } };
+}
+
 void
 mirror_sync_finish_switched(struct sync_round *r)
 {
-	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_reviewed };
 	struct sync_memo stale = { 0 };
 
 	if (r->incomplete[r->phase] || r->coordinators_unstable)
@@ -140,17 +181,19 @@ mirror_sync_finish_switched(struct sync_round *r)
 			bool compared = o->partition < t->partitions.len ? t->partitions.at[o->partition].compared : t->unchanged;
 			bool may_move = !compared && is_any_offset_stale(r, g, t, o->partition);
 			*SYNC_ADD(r, stale) = offset_key(g, t, o->partition, may_move);
-			t->switch_unfinished |= may_move;
+			if (t->stale_groups.len == 0 || SYNC_LAST(t->stale_groups) != group_digest(g))
+				*SYNC_ADD(r, t->stale_groups) = group_digest(g);
+			t->switch_unfinished |= may_move || t->stale_groups.len > META_MIRROR_STALE_GROUPS_MAX;
 		}
 	SYNC_TOPICS(t, r) {
-		if (t->switch_epoch == 0)
+		if (t->switch_epoch == 0 && t->noted_groups.len == 0)
 			continue;
 		*SYNC_ADD(r, stale) = round_key(t);
-		if (t->switch_unfinished)
-			continue;
-		struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1, TOPICS_PER_REQUEST);
-		*SYNC_ADD(r, q->topics) = (struct kp_update_mirror_topics_req_topics){ .operation = KP_UPDATE_REVIEWED,
-			.name = t->name, .topic_id = t->id, .boundary_epoch = t->switch_epoch };
+		*SYNC_ADD(r, stale) = known_key(t);
+		if (t->switch_epoch > 0 && !t->switch_unfinished)
+			send_reviewed(r, t, t->stale_groups.at, t->stale_groups.len);
+		else if (t->switch_epoch == 0 && t->stale_groups.len == 0)
+			send_reviewed(r, t, t->noted_groups.at, 1);
 	}
 	mirror_sync_memo_keep(&r->mirror->stale_offsets, stale);
 }
