@@ -1,6 +1,7 @@
 """What a standby has when its topics are stopped, and what the command says about the rest."""
 import struct
 import subprocess
+import threading
 from pathlib import Path
 
 import pytest
@@ -216,6 +217,14 @@ def test_report_precedes_the_stop(east, west, check):
         subprocess.run([ROOKERY, "cluster-mirrors", "-b", f"{west[1].addr}:9096", "--mirror", "m", "--stop", "--topics", "t"], stdout=report, check=True)
     for text in "LAST-KNOWN-LAG", "user=alice", "Both clusters may accept records":
         check(f"it has {text}", text in printed[-1], printed)
+
+
+def test_failover_from_a_slow_source(east, west, check):
+    proxy, released = wire.OldSource(east[1].addr), threading.Event()
+    start(east, west, "t", f"bootstrap.servers={east[1].addr}:9096")
+    proxy.edit = lambda key, body: released.wait() and body
+    check("its configs are in doubt", until(lambda: mirror(west, "--stop --topics t --dry-run").has(0, "has not described them in time"), 30))
+    released.set()
 
 
 def test_undo_with_an_empty_copy(east, west, check):

@@ -232,7 +232,7 @@ static bool
 may_end_suspension(struct cmd_mirror_session *s)
 {
 	int32_t suspended = 0, losing = 0;
-	struct kp_sync_mirror_res plan;
+	struct kp_sync_mirror_res plan, status;
 	struct cmd_mirrors all;
 
 	if (!cmd_mirror_load(s, false, &all))
@@ -241,14 +241,18 @@ may_end_suspension(struct cmd_mirror_session *s)
 		const struct cmd_mirror_topic *t = &all.at->topics[i];
 		if (!t->unconfirmed)
 			continue;
-		if (suspended++ == 0)
+		if (suspended++ == 0) {
 			cmd_mirror_compare_configs(s, all.at, COMPARE_MS, &plan);
+			if (!cmd_mirror_sync_status(&s->client, &all, all.at, &status))
+				status.problems.len = 0;
+		}
 		const struct kp_sync_mirror_res_topics *compared = cmd_mirror_compared(&plan, t->name);
 		if (compared != NULL && !compared->keeps_less)
 			continue;
-		losing += compared != NULL;
+		bool loses = compared != NULL || cmd_mirror_kept_more(&status, t->name);
+		losing += loses;
 		cmd_say("Deleting the mirror applies the suspended retention and compaction of %s, although the source %s.",
-		    cmd_mirror_text(s, t->name), compared != NULL ? "keeps more" : "has not confirmed them");
+		    cmd_mirror_text(s, t->name), loses ? "keeps more" : "has not confirmed them");
 	}
 	if (losing > 0)
 		return cmd_client_fail(&s->client, RK_POLICY_VIOLATION, "the mirror was not deleted. Correct the configs of "

@@ -5,7 +5,7 @@
 #include "src/cmd/mirror/session.h"
 #include "src/meta/policy/enforce.h"
 
-enum { RECENT_MS = 3600 * 1000 };
+enum { RECENT_MS = 3600 * 1000, ALIVE_MS = 1500 };
 
 /* A topic of the response begins with its name. */
 static int
@@ -36,6 +36,34 @@ cmd_mirror_compared(const struct kp_sync_mirror_res *plan, struct rk_str topic)
 	return t != NULL && t->configs_compared ? t : NULL;
 }
 
+bool
+cmd_mirror_source_is_slow(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
+{
+	struct cmd_mirrors all;
+
+	if (rk_err_of_wire(plan->error_code) != RK_REQUEST_TIMED_OUT
+	    || !cmd_mirrors_collect(&s->client, s->name, true, CMD_MIRROR_BROKER_MS, &all) || all.count == 0)
+		return false;
+	for (int32_t i = 0; i < all.at->topic_count; i++)
+		for (int32_t k = 0; k < all.at->topics[i].partition_count; k++) {
+			int64_t age_ms = all.at->topics[i].partitions[k].status.contact_age_ms;
+			if (age_ms >= 0 && age_ms < ALIVE_MS)
+				return true;
+		}
+	return false;
+}
+
+/* The message is that of src/mirror/sync/unconfirmed.c. */
+bool
+cmd_mirror_kept_more(const struct kp_sync_mirror_res *status, struct rk_str topic)
+{
+	for (int32_t i = 0; i < status->problems.len; i++)
+		if (rk_str_eq(status->problems.at[i].subject, topic)
+		    && rk_str_has_prefix(status->problems.at[i].message, rk_lit("Retention and compaction stay suspended")))
+			return true;
+	return false;
+}
+
 static bool
 is_refused(const struct kp_sync_mirror_res *res, const struct cmd_mirror_topic *t)
 {
@@ -51,13 +79,15 @@ is_refused(const struct kp_sync_mirror_res *res, const struct cmd_mirror_topic *
 
 const char *
 cmd_mirror_why_outdated(const struct cmd_mirror_topic *t, const struct kp_sync_mirror_res *status,
-    const struct kp_sync_mirror_res *plan)
+    const struct kp_sync_mirror_res *plan, bool slow_source)
 {
 	const struct kp_sync_mirror_res_topics *compared = cmd_mirror_compared(plan, t->name);
 	int64_t contact_ms = -1;
 
 	if (compared != NULL)
 		return compared->keeps_less ? "the source keeps more" : NULL;
+	if (slow_source)
+		return "the source is running, but has not described them in time";
 	bool refused = is_refused(status, t) || is_refused(plan, t);
 	for (int32_t i = 0; i < t->partition_count; i++) {
 		const struct kp_describe_mirrors_res_mirrors_topics_partitions *p = &t->partitions[i].status;
@@ -68,5 +98,7 @@ cmd_mirror_why_outdated(const struct cmd_mirror_topic *t, const struct kp_sync_m
 	if (refused)
 		return "the mirror is not allowed to copy them";
 	int64_t age_ms = rk_max(status->topics_age_ms, contact_ms); /* a new coordinator or leader does not know its own */
-	return age_ms < 0 ? "their age is unknown" : age_ms > RECENT_MS ? "the mirror has not worked for over an hour" : NULL;
+	if (age_ms < 0)
+		return "their age is unknown";
+	return age_ms > RECENT_MS ? "the mirror has had no complete sync for an hour" : NULL;
 }

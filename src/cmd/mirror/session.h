@@ -107,7 +107,11 @@ void cmd_mirror_compare_configs(struct cmd_mirror_session *, const struct cmd_mi
 const struct kp_sync_mirror_res_topics *cmd_mirror_compared(const struct kp_sync_mirror_res *plan, struct rk_str topic);
 /* NULL: the copied configs may apply after a failover. */
 const char *cmd_mirror_why_outdated(const struct cmd_mirror_topic *, const struct kp_sync_mirror_res *status,
-    const struct kp_sync_mirror_res *plan);
+    const struct kp_sync_mirror_res *plan, bool slow_source);
+/* True if the plan has timed out, but a leader still hears from the source. */
+bool cmd_mirror_source_is_slow(struct cmd_mirror_session *, const struct kp_sync_mirror_res *plan);
+/* True if the source kept more of this suspended topic when it last responded. */
+bool cmd_mirror_kept_more(const struct kp_sync_mirror_res *status, struct rk_str topic);
 
 /* --- leftovers.c */
 struct cmd_mirror_leftovers {

@@ -193,12 +193,13 @@ review(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const str
 		status = (struct kp_sync_mirror_res){.topics_age_ms = -1};
 	else if (may_reach_source(before->at, res))
 		cmd_mirror_compare_configs(s, before->at, SOURCE_MS, &plan);
-	if (plan.error_code == 0 && plan.source_cluster_id.len > 0)
+	bool slow = cmd_mirror_source_is_slow(s, &plan);
+	if (slow || (plan.error_code == 0 && plan.source_cluster_id.len > 0))
 		puts("The source is running, and only --planned can make it read-only. Both clusters may accept records.");
 	for (int32_t i = 0; copies && outdated.at != NULL && i < res->topics.len; i++) {
 		const struct cmd_mirror_topic *t = cmd_mirror_topic(before->at, res->topics.at[i].name);
 		const char *why = t == NULL || res->topics.at[i].previous_state != META_MIRROR_MIRRORING ? NULL
-		    : cmd_mirror_why_outdated(t, &status, &plan);
+		    : cmd_mirror_why_outdated(t, &status, &plan, slow);
 		if (why == NULL)
 			continue;
 		outdated.at[outdated.len++] = t->id;
