@@ -1,4 +1,4 @@
-AC_INIT([rookery], [0.1.0], [], [rookery])
+AC_INIT([rookery], [0.9.0], [], [rookery])
 AC_CONFIG_SRCDIR([base/std.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_HEADERS([config.h])

@@ -62,6 +62,7 @@ def test_source_trees(scratch, check):
 
 
 def test_release_number(check):
+    check.equal("NEWS starts with it", (ROOT / "NEWS").read_text().split()[1], RELEASE)
     chart = (ROOT / "pack/helm/rookery/Chart.yaml").read_text()
     check.equal("the chart has it", re.findall(r'^(?:version|appVersion): "?([^"\n]+)', chart, re.M), [RELEASE] * 2)
     check.equal("the manual's image tags have it", set(re.findall(r"/rookery:([\d.]+)", (ROOT / "doc/kubernetes.md").read_text())), {RELEASE})
