@@ -148,6 +148,12 @@ periods_after_a_snapshot(const char *name)
 	meta_view_begin(t_image, &v);
 	ck_assert(meta_topic_named(&v, rk_str_of(name), &t));
 	struct meta_periods all = meta_periods_of(&v, t.id);
+	struct meta_key key = meta_periods_key(t.id);
+	struct rk_str row;
+	for (int32_t i = 0; i < all.count; i++) { /* as a release without default_policy reads them */
+		ck_assert(st_get(v.txn, META_NODE, meta_key_str(&key), &row) && row.len / META_PERIOD_BYTES == all.count);
+		ck_assert_int_eq((int64_t)rk_get64(row.at + i * META_PERIOD_BYTES + 8), all.at[i].retention_ms);
+	}
 	meta_view_end(&v);
 	return all;
 }
@@ -160,6 +166,7 @@ START_TEST(a_snapshot_keeps_the_earlier_compaction_configs)
 	ck_assert_int_gt(meta_delete_retention_since_ms(t_image), 0); /* also on the active controller */
 	struct meta_periods all = periods_after_a_snapshot("c");
 	ck_assert(all.count == META_PERIODS_MAX && all.at[0].retention_ms == 0 && all.at[all.count - 1].retention_ms == 11);
+	ck_assert(all.at[all.count - 1].default_policy);
 	ck_assert_int_eq(periods_after_a_snapshot("a.b").count, 0);
 	configure(META_OF_BROKER, "", "log.cleaner.delete.retention.ms", 5);
 	configure(META_OF_BROKER, "", "log.cleaner.delete.retention.ms", 5000);

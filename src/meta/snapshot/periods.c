@@ -5,7 +5,7 @@
 
 #define TOPIC_KEY "delete.retention.ms"
 #define BROKER_KEY "log.cleaner.delete.retention.ms"
-enum { DEFAULT_POLICY_BASE = -3 };
+_Static_assert(META_PERIODS_MAX <= 8, "the flags fit in one byte");
 
 struct meta_key
 meta_periods_key(struct rk_uuid topic)
@@ -27,10 +27,11 @@ meta_periods_of(const struct meta_view *v, struct rk_uuid topic)
 
 	if (!st_get(v->txn, META_NODE, meta_key_str(&key), &row))
 		return all;
+	unsigned flags = row.len % META_PERIOD_BYTES == 0 ? 0 : (uint8_t)row.at[row.len - row.len % META_PERIOD_BYTES];
 	for (; row.len >= META_PERIOD_BYTES && all.count < META_PERIODS_MAX; row = rk_str_from(row, META_PERIOD_BYTES)) {
-		int64_t ms = (int64_t)rk_get64(row.at + 8);
-		all.at[all.count++] = (struct meta_period){ rk_max((int64_t)rk_get64(row.at), 0),
-			ms < -1 ? DEFAULT_POLICY_BASE - ms : ms, ms < -1 };
+		all.at[all.count++] = (struct meta_period){ rk_max((int64_t)rk_get64(row.at), 0), (int64_t)rk_get64(row.at + 8),
+			(flags & 1) != 0 };
+		flags >>= 1;
 	}
 	return all;
 }
@@ -90,7 +91,7 @@ current_period(const struct meta_view *v, const struct meta_topic *t, struct rk_
 
 	if ((meta_config(v, META_OF_TOPIC, t->name, rk_lit(TOPIC_KEY), &value)
 	    || dynamic_default(v, broker, rk_lit(BROKER_KEY), &value)) && rk_str_int(rk_str_trim(value), &ms) && ms >= 0)
-		p.retention_ms = rk_min(ms, INT64_MAX + DEFAULT_POLICY_BASE);
+		p.retention_ms = rk_min(ms, INT64_MAX - 1);
 	if (!meta_config(v, META_OF_TOPIC, t->name, rk_lit("cleanup.policy"), &value))
 		p.default_policy = !dynamic_default(v, broker, rk_lit("log.cleanup.policy"), &value) || !compacts(value);
 	else if (!compacts(value))
@@ -109,7 +110,8 @@ end_period(const struct meta_view *v, const struct meta_topic *t, struct rk_str 
 {
 	struct meta_periods all = meta_periods_of(v, t->id);
 	struct meta_period last = current_period(v, t, broker, date_ms);
-	char row[META_PERIODS_MAX][META_PERIOD_BYTES];
+	uint8_t row[META_PERIODS_ROW_MAX], flags = 0;
+	int32_t len = 0;
 
 	if (all.count > 0 && broker.len <= 0 && all.at[all.count - 1].end_ms == date_ms
 	    && !is_compacted(all.at[all.count - 1]) && is_compacted(last))
@@ -117,10 +119,13 @@ end_period(const struct meta_view *v, const struct meta_topic *t, struct rk_str 
 	add(&all, last);
 	for (int32_t i = 0; i < all.count; i++) {
 		const struct meta_period *p = &all.at[i];
-		rk_put64(row[i], (uint64_t)p->end_ms);
-		rk_put64(row[i] + 8, (uint64_t)(p->default_policy ? DEFAULT_POLICY_BASE - p->retention_ms : p->retention_ms));
+		rk_put64(row + len, (uint64_t)p->end_ms);
+		rk_put64(row + len + 8, (uint64_t)p->retention_ms);
+		len += META_PERIOD_BYTES;
+		flags |= (uint8_t)(p->default_policy ? 1 << i : 0);
 	}
-	meta_periods_put(v->txn, t->id, (struct rk_str){ (const char *)row, all.count * META_PERIOD_BYTES });
+	row[len++] = flags;
+	meta_periods_put(v->txn, t->id, (struct rk_str){ (const char *)row, len });
 }
 
 void

@@ -2,12 +2,13 @@
  *
  * The current configs do not show whether tombstones were removed while a mirror was behind. So each change of that
  * config or of cleanup.policy ends a period. Every node derives the periods from the log, and snapshots carry them in
- * the TopicRecord, oldest first, as pairs of int64: end_ms, and retention_ms or, with default_policy, -3 minus that. */
+ * the TopicRecord, oldest first, as pairs of int64: end_ms and retention_ms. Bit i of a final byte is the
+ * default_policy of period i. Earlier releases ignore or drop that byte, so the periods count as compacted. */
 #ifndef META_PERIODS_H
 #define META_PERIODS_H
 #include "src/meta/image.h"
 
-enum { META_PERIODS_MAX = 8, META_PERIOD_BYTES = 16 };
+enum { META_PERIODS_MAX = 8, META_PERIOD_BYTES = 16, META_PERIODS_ROW_MAX = META_PERIODS_MAX * META_PERIOD_BYTES + 1 };
 
 struct meta_periods {
 	struct meta_period {

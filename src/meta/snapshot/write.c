@@ -240,7 +240,7 @@ copy_topic(struct meta_writer *w, const struct meta_view *v, struct rk_str id, s
 	struct meta_key key = meta_periods_key(topic);
 	st_frozen_begin(&c, w->frozen, v->txn, META_NODE, meta_key_str(&key));
 	if (c.valid && rk_str_eq(c.key, meta_key_str(&key)))
-		meta_key_raw(&copied, c.value.at, (uint32_t)rk_min(c.value.len, META_PERIODS_MAX * META_PERIOD_BYTES));
+		meta_key_raw(&copied, c.value.at, (uint32_t)rk_min(c.value.len, META_PERIODS_ROW_MAX));
 	st_frozen_end(&c);
 	copy_row(w, w->section, meta_key_str(&copied), name);
 }
