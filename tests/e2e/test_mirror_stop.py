@@ -1,7 +1,9 @@
 """What a standby has when its topics are stopped, and what the command says about the rest."""
+import socket
 import struct
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,7 @@ from sites import Result
 from waiting import until
 
 GROUP, GROUP_OVERRIDE, ACCEPT, RELEASE, REJECT, ALTER_MIRROR, DESCRIBE_MIRRORS = 32, 8, 1, 2, 3, 1279, 1281
+SYNC_MIRROR = 1282
 DEAD_LETTERS, LIMIT = "errors.deadletterqueue.topic.name", "share.delivery.count.limit"
 MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 SETTINGS = ["listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093,SASL_PLAINTEXT://HOST:9094,PROXY://HOST:9095",
@@ -225,6 +228,80 @@ def test_failover_from_a_slow_source(east, west, check):
     proxy.edit = lambda key, body: released.wait() and body
     check("its configs are in doubt", until(lambda: mirror(west, "--stop --topics t --dry-run").has(0, "has not described them in time"), 30))
     released.set()
+
+
+def test_failover_from_a_dead_source_behind_a_proxy(east, west, check):
+    def close_all(listener):
+        while True:
+            with listener.accept()[0] as client:
+                client.recv(65536)
+    threading.Thread(target=close_all, args=[socket.create_server((east[1].addr, 9096))], daemon=True).start()
+    start(east, west, "t")
+    assert east.term() == [0]
+    succeeds(mirror(west, f"--alter --force --add-config security.protocol=SSL,bootstrap.servers={east[1].addr}:9096"))
+    assert until(lambda: mirror(west, "--describe").has(0, "uses TLS"), 30)
+    got = mirror(west, "--stop --topics t")
+    check("nothing is suspended", got.status == 0 and "suspend" not in got.out, got.out)
+    east.start()
+    east.c = east[1].conn(90)
+
+
+def stop_through_proxy(site):
+    return subprocess.run([ROOKERY, "cluster-mirrors", "-b", f"{site[1].addr}:9096", "--mirror", "m", "--stop", "--topics", ".*"],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
+
+
+def test_failover_after_incomplete_syncs(east, west, check):
+    class Aged(FormerLeader):
+        def respond(self, request, server):
+            body = bytearray(super().respond(request, server))
+            if struct.unpack_from(">h", request)[0] == SYNC_MIRROR:
+                cluster_id = 7 + max(body[7], 1)
+                struct.pack_into(">q", body, cluster_id + max(body[cluster_id], 1) + 4, 7200000)  # topics_age_ms
+            return body
+    Aged(west[1].addr)
+    run(east, "topics --create --topic gone")
+    start(east, west, "t,gone")
+    run(east, "topics --delete --topic gone")
+    wire.sync(west.c, "m", wire.RUN, ".*")
+    assert east.term() == [0]
+    out = stop_through_proxy(west)
+    check("only the topic that was left out is suspended", "configs of gone may" in out and "configs of t may" not in out, out)
+    east.start()
+    east.c = east[1].conn(90)
+
+
+@pytest.mark.parametrize("fault", ["hung_broker", "refused_pause"])
+def test_faults_before_a_failover(east, west, check, fault):
+    source, released, syncs, alters = wire.OldSource(east[1].addr), threading.Event(), [], []
+
+    class Faulty(FormerLeader):
+        def respond(self, request, server):
+            key = struct.unpack_from(">h", request)[0]
+            if key == ALTER_MIRROR:
+                alters.append(time.monotonic())
+                if fault == "refused_pause" and len(alters) == 2:
+                    return struct.pack(">bihbbb", 0, 0, 31, 0, 1, 0)  # CLUSTER_AUTHORIZATION_FAILED
+            if fault == "hung_broker" and key == DESCRIBE_MIRRORS and len(alters) == 1:
+                released.wait()
+            body = super().respond(request, server)
+            if key == SYNC_MIRROR:
+                syncs.append(time.monotonic())
+            return body
+    Faulty(west[1].addr)
+    start(east, west, "t", port=9096)
+    source.edit = lambda key, body: released.wait() and body
+    if fault == "refused_pause":  # the age of the configs becomes unknown
+        assert east.term() == [0]
+        restart(west)
+    out = stop_through_proxy(west)
+    released.set()
+    if fault == "hung_broker":
+        check("it gets no timeout of its own", alters[1] - syncs[-1] < 2.9, (syncs, alters))
+    else:
+        check("the command warns", "Cannot suspend retention" in out, out)
+        east.start()
+        east.c = east[1].conn(90)
 
 
 def test_undo_with_an_empty_copy(east, west, check):

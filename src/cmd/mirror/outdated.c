@@ -21,7 +21,7 @@ cmd_mirror_compare_configs(struct cmd_mirror_session *s, const struct cmd_mirror
 	struct kp_sync_mirror_req req = {.mirror = m->name, .mode = KP_SYNC_PLAN, .timeout_ms = timeout_ms};
 
 	if (m->coordinator < 0 || !cmd_client_call_within(&s->client, m->coordinator, KP_SYNC_MIRROR,
-	    timeout_ms + CMD_MIRROR_BROKER_MS, &req, plan))
+	    timeout_ms + CMD_MIRROR_GRACE_MS, &req, plan))
 		*plan = (struct kp_sync_mirror_res){0};
 	if (plan->topics.len > 0)
 		qsort(plan->topics.at, (size_t)plan->topics.len, sizeof *plan->topics.at, by_name);
@@ -36,20 +36,34 @@ cmd_mirror_compared(const struct kp_sync_mirror_res *plan, struct rk_str topic)
 	return t != NULL && t->configs_compared ? t : NULL;
 }
 
-bool
-cmd_mirror_source_is_slow(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *plan)
+static bool
+has_contact(const struct kp_describe_mirrors_res_mirrors *m)
 {
-	struct cmd_mirrors all;
-
-	if (rk_err_of_wire(plan->error_code) != RK_REQUEST_TIMED_OUT
-	    || !cmd_mirrors_collect(&s->client, s->name, true, CMD_MIRROR_BROKER_MS, &all) || all.count == 0)
-		return false;
-	for (int32_t i = 0; i < all.at->topic_count; i++)
-		for (int32_t k = 0; k < all.at->topics[i].partition_count; k++) {
-			int64_t age_ms = all.at->topics[i].partitions[k].status.contact_age_ms;
+	for (int32_t i = 0; i < m->topics.len; i++)
+		for (int32_t k = 0; k < m->topics.at[i].partitions.len; k++) {
+			int64_t age_ms = m->topics.at[i].partitions.at[k].contact_age_ms;
 			if (age_ms >= 0 && age_ms < ALIVE_MS)
 				return true;
 		}
+	return false;
+}
+
+bool
+cmd_mirror_hears_source(struct cmd_mirror_session *s, const struct cmd_mirrors *all, int64_t deadline_ms)
+{
+	struct kp_describe_mirrors_req req = {.mirror = all->at->name, .topics.len = -1, .include_partitions = true};
+	struct kp_describe_mirrors_res res;
+	struct cmd_client *c = &s->client;
+
+	for (uint32_t i = 0; i < c->brokers; i++) {
+		int64_t left_ms = deadline_ms - cmd_now_ms();
+		bool ask = left_ms > 0;
+		for (int32_t k = 0; k < all->unreachable_count; k++)
+			ask &= all->unreachable[k] != c->broker[i].id;
+		if (ask && cmd_client_call_within(c, c->broker[i].id, KP_DESCRIBE_MIRRORS, left_ms, &req, &res)
+		    && res.mirrors.len > 0 && has_contact(res.mirrors.at))
+			return true;
+	}
 	return false;
 }
 
@@ -77,6 +91,17 @@ is_refused(const struct kp_sync_mirror_res *res, const struct cmd_mirror_topic *
 	return false;
 }
 
+/* The last complete sync stands in if the topic was left out, or if the coordinator runs an earlier release. */
+static int64_t
+configs_age_ms(const struct kp_sync_mirror_res *status, const struct cmd_mirror_topic *t)
+{
+	bool synced = status->configs_age_ms >= 0;
+
+	for (int32_t i = 0; synced && i < status->unsynced_topics.len; i++)
+		synced = !rk_uuid_eq(status->unsynced_topics.at[i], t->id);
+	return synced ? status->configs_age_ms : status->topics_age_ms;
+}
+
 const char *
 cmd_mirror_why_outdated(const struct cmd_mirror_topic *t, const struct kp_sync_mirror_res *status,
     const struct kp_sync_mirror_res *plan, bool slow_source)
@@ -97,8 +122,8 @@ cmd_mirror_why_outdated(const struct cmd_mirror_topic *t, const struct kp_sync_m
 	}
 	if (refused)
 		return "the mirror is not allowed to copy them";
-	int64_t age_ms = rk_max(status->topics_age_ms, contact_ms); /* a new coordinator or leader does not know its own */
+	int64_t age_ms = rk_max(configs_age_ms(status, t), contact_ms); /* a new coordinator or leader does not know its own */
 	if (age_ms < 0)
 		return "their age is unknown";
-	return age_ms > RECENT_MS ? "the mirror has had no complete sync for an hour" : NULL;
+	return age_ms > RECENT_MS ? "they have not been synced for an hour" : NULL;
 }

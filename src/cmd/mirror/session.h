@@ -12,6 +12,7 @@
 
 enum {
 	CMD_MIRROR_BROKER_MS = 3000, /* for a request that a broker serves from its memory */
+	CMD_MIRROR_GRACE_MS = 1000,  /* for the brokers, after a comparison of configs has timed out */
 	CMD_MIRROR_LISTED_MAX = 20,  /* the partitions that an error message names */
 };
 
@@ -108,8 +109,8 @@ const struct kp_sync_mirror_res_topics *cmd_mirror_compared(const struct kp_sync
 /* NULL: the copied configs may apply after a failover. */
 const char *cmd_mirror_why_outdated(const struct cmd_mirror_topic *, const struct kp_sync_mirror_res *status,
     const struct kp_sync_mirror_res *plan, bool slow_source);
-/* True if the plan has timed out, but a leader still hears from the source. */
-bool cmd_mirror_source_is_slow(struct cmd_mirror_session *, const struct kp_sync_mirror_res *plan);
+/* True if a leader reports by the deadline that it still hears from the source. Unreachable brokers are not asked. */
+bool cmd_mirror_hears_source(struct cmd_mirror_session *, const struct cmd_mirrors *, int64_t deadline_ms);
 /* True if the source kept more of this suspended topic when it last responded. */
 bool cmd_mirror_kept_more(const struct kp_sync_mirror_res *status, struct rk_str topic);
 

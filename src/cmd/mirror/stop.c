@@ -189,11 +189,12 @@ review(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const str
 
 	print_losses(s, before, res, responds ? &status : NULL);
 	fflush(stdout);
+	int64_t deadline_ms = cmd_now_ms() + SOURCE_MS + CMD_MIRROR_GRACE_MS;
 	if (!responds)
-		status = (struct kp_sync_mirror_res){.topics_age_ms = -1};
+		status = (struct kp_sync_mirror_res){.topics_age_ms = -1, .configs_age_ms = -1};
 	else if (may_reach_source(before->at, res))
 		cmd_mirror_compare_configs(s, before->at, SOURCE_MS, &plan);
-	bool slow = cmd_mirror_source_is_slow(s, &plan);
+	bool slow = rk_err_of_wire(plan.error_code) == RK_REQUEST_TIMED_OUT && cmd_mirror_hears_source(s, before, deadline_ms);
 	if (slow || (plan.error_code == 0 && plan.source_cluster_id.len > 0))
 		puts("The source is running, and only --planned can make it read-only. Both clusters may accept records.");
 	for (int32_t i = 0; copies && outdated.at != NULL && i < res->topics.len; i++) {
@@ -210,8 +211,9 @@ review(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const str
 	return outdated;
 }
 
-/* The controller suspends the retention and compaction of a topic that it stops while that is paused. */
-static bool
+/* The controller suspends the retention and compaction of a topic that it stops while that is paused. A failure
+ * does not prevent the failover. */
+static void
 pause_topics(struct cmd_mirror_session *s, struct cmd_topic_ids ids)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_PAUSE);
@@ -219,7 +221,11 @@ pause_topics(struct cmd_mirror_session *s, struct cmd_topic_ids ids)
 
 	req.topic_ids.at = ids.at;
 	req.topic_ids.len = ids.len;
-	return ids.len == 0 || cmd_mirror_send(s, &req, &res);
+	if (ids.len == 0 || cmd_mirror_send(s, &req, &res))
+		return;
+	cmd_say("Cannot suspend retention and compaction (%s). The failover continues. Check the configs of these topics "
+	    "now, because they may delete records.", s->client.why);
+	cmd_mirror_next_step(s);
 }
 
 static int
@@ -238,7 +244,9 @@ fail_over(struct cmd_mirror_session *s)
 		outdated = review(s, &before, &res);
 	req.validate_only = cmd_given(s->args, "dry-run");
 	cmd_mirror_next_step(s);
-	if (!req.validate_only && !(pause_topics(s, outdated) && cmd_mirror_send(s, &req, &res))) {
+	if (!req.validate_only)
+		pause_topics(s, outdated);
+	if (!req.validate_only && !cmd_mirror_send(s, &req, &res)) {
 		cmd_mirror_failed(s);
 		return outdated.len == 0 ? 1 : cmd_fail(s->args, "the topics with outdated configs may be paused. Repeat the "
 		    "command, or use --resume.");

@@ -371,8 +371,11 @@ hear(struct host_conn *c, struct tls *t)
 	do
 		n = recv(c->fd, w->scratch, HOST_SCRATCH, MSG_DONTWAIT);
 	while (n < 0 && errno == EINTR);
-	if (c->conn.remote != NULL && (n == 0 || (n < 0 && errno == ECONNRESET)))
-		return fail(c, t, "the peer closed the connection; check that its listener uses TLS (security.protocol)");
+	if (c->conn.remote != NULL && (n == 0 || (n < 0 && errno == ECONNRESET))) {
+		/* This is no rejection: a proxy does the same when its server is down. */
+		c->trouble = "the peer closed the connection; check that it is running and that its listener uses TLS";
+		return HOST_BROKEN;
+	}
 	if (n == 0) {
 		if (t->state == NEW)
 			t->said = true; /* somebody looked whether the port is open */

@@ -1,4 +1,5 @@
 /* configs.c - reads the source's topic configs, and works out the changes for the local topics. */
+#include "base/mem.h"
 #include "protocol/gen/describe_configs.h"
 #include "src/meta/mirror/defaults.h"
 #include "src/mirror/sync/round.h"
@@ -239,7 +240,7 @@ mirror_sync_read_configs(struct sync_round *r)
 
 	conf_topic_defaults(r->node->conf, &r->defaults);
 	SYNC_TOPICS(t, r) {
-		t->wanted = needs_configs(r, t);
+		t->wanted = t->configs_asked = needs_configs(r, t);
 		if (!t->wanted)
 			continue;
 		struct kp_describe_configs_req *q = mirror_sync_batch(r, SYNC_SOURCE, r->mirror->server, &api, 1, PER_REQUEST);
@@ -250,4 +251,23 @@ mirror_sync_read_configs(struct sync_round *r)
 		r->mirror->slice++;
 		r->mirror->generation++;
 	}
+}
+
+void
+mirror_sync_note_configs(struct sync_round *r)
+{
+	struct sync_mirror *m = r->mirror;
+	bool any = false;
+
+	SYNC_TOPICS(t, r)
+		any |= t->ours && t->has_configs && !t->unsynced;
+	if (!any || r->aborted.len > 0)
+		return;
+	m->configs_ms = rk_now(r->node->env);
+	rk_mem_put(m->unsynced.at);
+	m->unsynced.at = rk_mem_get((size_t)r->topic_index.len * sizeof *m->unsynced.at);
+	m->unsynced.len = 0;
+	SYNC_TOPICS(t, r)
+		if (t->ours && (t->unsynced || (t->configs_asked && !t->has_configs) || !mirror_sync_same_source(t)))
+			m->unsynced.at[m->unsynced.len++] = t->id;
 }

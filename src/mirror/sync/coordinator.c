@@ -21,6 +21,7 @@ free_mirror(struct sync_mirror *m)
 		mirror_sync_report_free(m->report[i]);
 	rk_mem_put(m->synced_groups.at);
 	rk_mem_put(m->stale_offsets.at);
+	rk_mem_put(m->unsynced.at);
 	rk_mem_put(m->skipped_topics.at);
 	rk_mem_put(m->shared_acls.at);
 	rk_mem_put(m->groups.at);
@@ -60,6 +61,7 @@ finish_round(struct sync_mirror *m)
 
 	if (r->mode != KP_SYNC_CHECK && r->mode != KP_SYNC_PLAN) {
 		mirror_sync_publish(r, SYNC_CONNECTION);
+		mirror_sync_note_configs(r);
 		if (r->mode != SYNC_PERIODIC_OFFSETS)
 			finish_phase(r, SYNC_METADATA, &m->topics, m->node->conf->mirror_metadata_refresh_interval_ms);
 		/* A cut-over syncs only the offsets of its own topics. */
@@ -179,7 +181,7 @@ mirror_sync_mirror_new(struct mirror_sync *s, struct rk_str name, const struct c
 	struct sync_mirror *m = rk_new(struct sync_mirror);
 
 	*m = (struct sync_mirror){ .sync = s, .node = &s->node, .timer = { .at_ms = INT64_MAX, .fire = on_timer },
-		.topics.good_ms = -1, .offsets.good_ms = -1, .since_ms = rk_now(s->node.env) };
+		.topics.good_ms = -1, .offsets.good_ms = -1, .configs_ms = -1, .since_ms = rk_now(s->node.env) };
 	rk_str_copy(m->name, sizeof m->name, name);
 	rk_arena_init(&m->arena, CONF_BYTES_MAX);
 	rk_list_init(&m->waiters);

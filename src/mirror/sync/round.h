@@ -96,6 +96,8 @@ struct sync_mirror {
 	struct rk_timer timer;
 	struct sync_round *round; /* at most one runs, so that an older commit never overtakes a newer one */
 	struct sync_schedule topics, offsets;
+	int64_t configs_ms;                 /* the end of the last round that synced topic configs; -1: none */
+	SYNC_LIST(struct rk_uuid) unsynced; /* the topics for which it failed to */
 	struct sync_report *report[SYNC_PHASES];
 	struct sync_memo synced_groups, skipped_topics, advanced_shares;
 	struct sync_memo stale_offsets; /* switched.c */
@@ -164,7 +166,7 @@ struct sync_topic {
 	int32_t source_epoch, source_replicas;
 	bool listed;     /* in the source's metadata, perhaps with an error */
 	bool unchanged;  /* mirror_sync_refresh found the same topic */
-	bool has_configs, configs_denied, read_denied;
+	bool configs_asked, has_configs, configs_denied, read_denied;
 	bool source_read_only; /* its configs have mirror.read.only=true */
 	struct sync_origin origin;
 	struct sync_retention source_retention; /* zero if unknown, which keeps everything */
@@ -388,6 +390,9 @@ void mirror_sync_disconnect(struct sync_mirror *);
 /* --- source.c */
 void mirror_sync_refresh(struct sync_round *); /* reads the source's metadata of the wanted topics again */
 bool mirror_sync_source_is_rookery(struct sync_round *);
+
+/* --- configs.c */
+void mirror_sync_note_configs(struct sync_round *); /* sets configs_ms and unsynced at the end of a round */
 
 /* --- update.c */
 /* As mirror_sync_batch, for an UpdateMirrorTopics request. */

@@ -75,6 +75,10 @@ add_status(const struct mirror_sync_call *c, const struct sync_mirror *m, const 
 	}
 	res->checks_losses = res->limits_losses = true;
 	res->topics_age_ms = m->topics.good_ms < 0 ? -1 : now - m->topics.good_ms;
+	res->configs_age_ms = m->configs_ms < 0 ? -1 : now - m->configs_ms;
+	res->unsynced_topics.at = rk_arena_get(c->arena, (size_t)m->unsynced.len, sizeof *m->unsynced.at);
+	for (int32_t i = 0; i < m->unsynced.len && !c->arena->over; i++)
+		res->unsynced_topics.at[res->unsynced_topics.len++] = m->unsynced.at[i];
 	res->offsets_age_ms = m->offsets.good_ms < 0 || !m->conf.sync_group_offsets_enabled ? -1 : now - m->offsets.good_ms;
 	res->groups_synced = r != NULL && r->mode == KP_SYNC_CUTOVER ? r->groups_synced : m->groups_synced;
 	res->problems.at = rk_arena_get(c->arena, SYNC_PHASES * (SYNC_PROBLEMS_MAX + 1), sizeof *res->problems.at);
