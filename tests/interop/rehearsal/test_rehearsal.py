@@ -44,10 +44,12 @@ FAULTS = {
 
 
 def topics_of(partitions):
-    """The archive has the quietest partitions. It keeps everything, so the final comparison covers every fault."""
+    """The archive has the quietest partitions. It keeps everything, so the final comparison covers every fault.
+
+    Its index is sparse, because the bounded index buffers of quiet partitions would take days to fill, and hide a leak."""
     busy = max(1, partitions // 5)
     return {"events": (busy, {}), "metrics": (busy, {}),
-            "archive": (partitions - 2 * busy, {"retention_ms": -1, "segment_ms": 1 << 40, "segment_bytes": 1 << 30}),
+            "archive": (partitions - 2 * busy, {"retention_ms": -1, "segment_ms": 1 << 40, "segment_bytes": 1 << 30, "index_interval_bytes": 1 << 20}),
             "history": (6, {**TIERED, "retention_ms": -1}),
             "orders": (6, {"cleanup_policy": "compact", "min_compaction_lag_ms": RETENTION_S * 1000}),  # the counter needs every order
             "counts": (24, {"cleanup_policy": "compact"}), "jobs": (6, {}), "visits": (3, TIERED)}
