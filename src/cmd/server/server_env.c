@@ -89,6 +89,17 @@ choose_bitnami_file(struct cmd_server *s)
 	return true;
 }
 
+static bool
+is_overridden(const struct cmd_server *s, const char *key)
+{
+	size_t len = strlen(key);
+
+	for (uint32_t i = 0; i < s->overrides; i++)
+		if (strncmp(s->override[i], key, len) == 0 && s->override[i][len] == '=')
+			return true;
+	return false;
+}
+
 /* Data on Bitnami's volume may have been served with the file. A node with data elsewhere must keep starting. */
 bool
 cmd_server_keeps_security(const struct cmd_server *s, bool is_new)
@@ -100,7 +111,7 @@ cmd_server_keeps_security(const struct cmd_server *s, bool is_new)
 	if (path != NULL && !cmd_props_read(&file, path))
 		lost = "unknown, because it cannot be read";
 	for (uint32_t i = 0; i < file.count && lost == NULL; i++)
-		if (is_security_key(file.at[i].key) && *file.at[i].value != 0)
+		if (is_security_key(file.at[i].key) && *file.at[i].value != 0 && !is_overridden(s, file.at[i].key))
 			lost = file.at[i].key;
 	if (lost != NULL)
 		rk_say(refuse ? RK_ERROR : RK_WARN, "this node %s without the security settings of %s (%s). Mount the file on "

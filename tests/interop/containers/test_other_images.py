@@ -140,6 +140,7 @@ def test_roles_do_not_switch_security_off(start, check):
     assert start(roles, volumes).refused("would run without the security settings")
     start({}, volumes).ready().stop(60)
     check("a node that has used the file is refused too", start(roles, volumes).refused("(sasl.enabled.mechanisms)"))
+    check("a variable can replace a setting", start(roles | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"}, bitnami_files("/bitnami/kafka/data")).ready())
 
 
 def test_bitnami_file_replaces_variables(start, check):
