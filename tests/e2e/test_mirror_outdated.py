@@ -238,6 +238,16 @@ def test_offset_in_dropped_records(east, west, check, action):
     check.equal("and stay there", offsets(), [5, 2, 5])
 
 
+def test_share_group_without_a_state_topic(east, scratch, check):
+    create(east, "a")
+    assert wire.set_share_start(east.c, "share", "a", 4) == wire.commit(east.c, "g", "a", 3) == 0
+    with running_site(check, scratch, "west", 2, ["share.coordinator.state.topic.replication.factor=3"]) as west:
+        start(east, west, "a")
+        becomes(check, "other groups are synced", lambda: offset(west, "g"), 3)
+        check.says("a start names the cause", act(west, "--start", "--topics", "a"), 0, "state.topic.replication.factor")
+        check.says("a planned stop waits", west.mirrors("--mirror", "m", "--stop", "--planned", "--topics", "a", "--dry-run"), 1, "__share_group_state")
+
+
 def test_groups_that_are_not_included(east, west, check):
     create(east, "a"), create(east, "b")
     assert wire.commit(east.c, "billing", "a", 4) == wire.commit(east.c, "excluded", "a", 4) == wire.commit(east.c, "other", "b", 4) == 0

@@ -200,12 +200,33 @@ commit_group(struct sync_round *r, struct sync_group *g, bool own)
 	}
 }
 
+/* Without that topic, a commit would hold up the round until it times out. */
+static bool
+has_share_states(struct sync_round *r)
+{
+	struct rk_str name = rk_lit("__share_group_state");
+
+	if (core_topic_named(r->node->core, name) != NULL)
+		return true;
+	r->node->create_internal_topic(r->node->arg, name);
+	r->incomplete[r->phase] = r->unsettled = true;
+	if (!r->patient)
+		mirror_sync_problem(r, KP_PROBLEM_OFFSETS, name, "The offsets of share groups are not synced until this topic is "
+		    "created. Check that this cluster has at least share.coordinator.state.topic.replication.factor brokers.");
+	return false;
+}
+
 void
 mirror_sync_commit_offsets(struct sync_round *r)
 {
-	SYNC_EACH(g, r->groups)
+	SYNC_EACH(g, r->groups) {
+		if (g->share && g->compared && g->offsets.len > 0 && !has_share_states(r)) {
+			g->failed = true;
+			continue;
+		}
 		for (int own = 0; own < 2 && g->compared; own++)
 			commit_group(r, g, own);
+	}
 }
 
 /* Remembers the groups that need no work until their offsets change at the source. */
