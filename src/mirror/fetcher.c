@@ -177,9 +177,24 @@ on_new_connection(struct mirror_fetcher *f)
 }
 
 static void
+use_own_configs(struct mirror_partition *p)
+{
+	struct mirror *m = p->mirror;
+
+	p->tombstones = TOMBSTONES_DENIED;
+	rk_say_limited(&m->lines[MIRROR_UNAUTHORIZED], rk_now(m->set->env), RK_WARN, "Mirror %s: the source has compacted records "
+	    "of %s-%d before they were copied, and denies DescribeConfigs. Missed tombstones are detected only if the topic is "
+	    "compacted here, with a delete.retention.ms no higher than the source's.", m->name, p->at->topic->name.at, p->at->index);
+}
+
+static void
 take_configs(struct mirror_partition *p, const struct kp_describe_configs_res_results *from)
 {
-	if (rk_err_of_wire(from->error_code) == RK_TOPIC_AUTHORIZATION_FAILED)
+	bool denied = rk_err_of_wire(from->error_code) == RK_TOPIC_AUTHORIZATION_FAILED;
+
+	if (denied && !p->mirror->conf.sync_topic_configs_enabled) /* the operator manages them */
+		use_own_configs(p);
+	else if (denied)
 		mirror_fail(p, MIRROR_UNAUTHORIZED, "The source has compacted records before they were copied, and only its configs "
 		    "show whether tombstones may be lost. Grant the mirror's user DescribeConfigs on the topic %s there, or "
 		    "continue with --recover --accept-loss.", mirror_source_name(p).at);

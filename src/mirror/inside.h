@@ -39,7 +39,7 @@ enum mirror_phase {
 };
 
 /* What a partition knows of the source's compaction configs. */
-enum mirror_tombstones { TOMBSTONES_UNASKED, TOMBSTONES_WANTED, TOMBSTONES_KNOWN };
+enum mirror_tombstones { TOMBSTONES_UNASKED, TOMBSTONES_WANTED, TOMBSTONES_KNOWN, TOMBSTONES_DENIED };
 
 struct mirror_hanging {
 	int64_t offset; /* of the transaction's first record; -1: there is none */

@@ -39,7 +39,7 @@ mirror_tombstones_missed(const struct mirror_partition *p)
 bool
 mirror_tombstones_checked(struct mirror_partition *p)
 {
-	if (!needs_tombstones(p) || p->tombstones == TOMBSTONES_KNOWN)
+	if (!needs_tombstones(p) || p->tombstones == TOMBSTONES_KNOWN || p->tombstones == TOMBSTONES_DENIED)
 		return true;
 	p->tombstones = TOMBSTONES_WANTED;
 	p->fetcher->configs_due_ms = INT64_MIN;

@@ -279,6 +279,21 @@ START_TEST(compaction_is_judged_by_the_current_configs_of_the_source)
 }
 END_TEST
 
+START_TEST(a_mirror_that_copies_no_configs_goes_by_its_own_if_they_are_denied)
+{
+	source.denies_configs = true;
+	setting_is("sync.topic.configs.enabled", "false");
+	config_is("t", "cleanup.policy", "compact");
+	config_is("t", "delete.retention.ms", "10000");
+	add(3);
+	mirror_start();
+	compact_during_outage(5000);
+	assert_equal_to_source();
+	compact_during_outage(11000);
+	assert_fails(MIRROR_COMPACTION_PASSED, "delete.retention.ms", 10);
+}
+END_TEST
+
 START_TEST(compacted_records_wait_for_denied_configs_or_consent)
 {
 	add(3);
@@ -661,6 +676,7 @@ main(void)
 		an_old_message_format_fails_it,
 		compaction_fails_a_mirror_that_was_behind_for_longer_than_tombstones_stay,
 		compaction_is_judged_by_the_current_configs_of_the_source,
+		a_mirror_that_copies_no_configs_goes_by_its_own_if_they_are_denied,
 		compacted_records_wait_for_denied_configs_or_consent,
 		compaction_is_judged_by_a_value_that_was_copied_meanwhile,
 		passing_problems_are_named_and_retried,
