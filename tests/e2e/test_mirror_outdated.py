@@ -205,7 +205,7 @@ def test_replay_of_a_partly_moved_group(east, west, check):
 
 
 @pytest.mark.parametrize("kind, deletion", [("consumer", "--delete"), ("share", "--delete"), ("share", "--delete-offsets --topic a")])
-def test_deletion_that_needs_a_decision(east, west, check, kind, deletion):
+def test_staged_migration_with_a_deletion(east, west, check, kind, deletion):
     def dry_run(*words):
         return west.mirrors("--mirror", "m", "--stop", "--planned", "--topics", "a", "--dry-run", *words)
     commit = wire.commit if kind == "consumer" else wire.set_share_start
@@ -216,6 +216,10 @@ def test_deletion_that_needs_a_decision(east, west, check, kind, deletion):
     act(west, "--stop", "--planned", "--topics", "b")
     assert commit(west.c, "g", "b", 5) == commit(west.c, "own", "a", 1) == commit(west.c, "own", "b", 1) == 0
     succeeds(east.run(f"{kind}-groups", "--group", "g", *deletion.split()))
+    if deletion == "--delete":  # an expired group looks the same
+        check.says("the stop only warns", act(west, "--stop", "--planned", "--topics", "a"), 0, "They are kept")
+        check.equal("the offset stays", offset(west, "g") if kind == "consumer" else wire.share_start(west.c, "g"), 4)
+        return
     check.says("the stop waits", dry_run(), 1, "Group g has offsets of this topic")
     check.says("for consent", dry_run("--accept-loss"), 0, "They are kept")
     succeeds(west.run(f"{kind}-groups", "--group", "g", "--delete-offsets", "--topic", "a"))

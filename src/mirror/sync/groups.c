@@ -243,21 +243,17 @@ mirror_sync_shows_move(const struct sync_round *r, struct rk_str topic, int8_t o
 	return local != NULL && local->mirror != NULL;
 }
 
-/* True if writable topics alone can explain the group's use here. Its other consumers may then still be at the source.
- * A share group's offsets have no origin. */
+/* True if a writable topic can explain a share group's use here. Its other consumers may then still be at the source.
+ * A group that is gone there has probably moved as a whole. */
 static bool
 has_partly_moved(const struct sync_round *r, const struct sync_group *g)
 {
-	bool found = false;
-
-	for (const struct sync_row *row = r->rows.at; r->row_count > 0 && row < r->rows.at + r->row_count; row++) {
-		const struct core_topic *local = core_topic_named(r->node->core, row->topic);
-		bool read_only = local != NULL && local->mirror != NULL && meta_mirror_read_only(local->mirror->state);
-		if (read_only && row->origin == KP_ORIGIN_OWN)
-			return false;
-		found |= !read_only && (g->share || row->origin == KP_ORIGIN_OWN);
+	for (int32_t i = 0; i < r->row_count && g->was_mirrored && is_at_source(g); i++) {
+		const struct core_topic *local = core_topic_named(r->node->core, r->rows.at[i].topic);
+		if (local == NULL || local->mirror == NULL || !meta_mirror_read_only(local->mirror->state))
+			return true;
 	}
-	return found;
+	return false;
 }
 
 /* Adds the local offsets that are to be deleted or lowered, with a source offset of -1. */
@@ -286,7 +282,7 @@ review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 		enum fate fate = only_mirrored ? DELETE : fate_of(r, g, t, row, moved);
 		if (fate != KEEP)
 			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, none, none, .own = fate == LOWER };
-		else if (partly_moved && (row->origin == KP_ORIGIN_COPY || g->was_mirrored))
+		else if (partly_moved)
 			t->doubted = g->name;
 	}
 	if (g->offsets.len > source.offsets.len)
