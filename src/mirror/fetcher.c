@@ -182,9 +182,10 @@ use_own_configs(struct mirror_partition *p)
 	struct mirror *m = p->mirror;
 
 	p->tombstones = TOMBSTONES_DENIED;
-	rk_say_limited(&m->lines[MIRROR_UNAUTHORIZED], rk_now(m->set->env), RK_WARN, "Mirror %s: the source has compacted records "
-	    "of %s-%d before they were copied, and denies DescribeConfigs. Missed tombstones are detected only if the topic is "
-	    "compacted here, with a delete.retention.ms no higher than the source's.", m->name, p->at->topic->name.at, p->at->index);
+	rk_say_limited(&m->lines[MIRROR_UNAUTHORIZED], rk_now(m->set->env), RK_WARN, "Mirror %s: the source has compacted "
+	    "records of %s-%d before they were copied, and denies DescribeConfigs. Missed tombstones are detected only if "
+	    "the topic is compacted here, with a delete.retention.ms no higher than at the source.", m->name,
+	    p->at->topic->name.at, p->at->index);
 }
 
 static void

@@ -1,4 +1,5 @@
 /* status.c - a partition's state and lag. */
+#include "src/config/topic.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/meta/mirror/behind.h"
 #include "src/mirror/inside.h"
@@ -46,7 +47,7 @@ mirror_lag_refresh(struct mirror_partition *p)
 		p->complete_ms = p->mark_ms = p->contact_ms;
 }
 
-/* A new leader does not know when the log was last complete, so it goes by the last append or the topic's note,
+/* A new leader does not know when the log was last complete, so it goes by the last append or the controller's note,
  * whichever is earlier, unless a predecessor has reported too much lag. */
 static int64_t
 inherited_ms(const struct mirror_partition *p)
@@ -62,7 +63,7 @@ inherited_ms(const struct mirror_partition *p)
 		written_ms = stamp_ms > 0 ? rk_min(written_ms, stamp_ms) : written_ms;
 	}
 	meta_view_begin(core_image(p->mirror->set->core), &view);
-	int64_t noted_ms = meta_mirror_behind_since_ms(&view, p->at->topic->mirror);
+	int64_t noted_ms = meta_mirror_behind_since_ms(&view, p->at->topic->mirror, p->at->index);
 	meta_view_end(&view);
 	if (noted_ms > 0 && (written_ms < 0 || noted_ms < written_ms))
 		written_ms = noted_ms;
@@ -119,6 +120,23 @@ state_of(const struct core_partition *at)
 	return p->answered && mirror_followed(p) ? MIRROR_MIRRORING : MIRROR_LOG_ALIGNMENT;
 }
 
+/* Before the source's first response. The estimate is kept, because it reads a file's date. */
+static int64_t
+estimate_behind_ms(struct mirror_partition *p)
+{
+	const struct core_topic *t = p->at->topic;
+	int64_t now_ms = rk_now(p->mirror->set->env);
+
+	if ((t->conf->cleanup_policy & CONF_COMPACT) == 0 || t->mirror->lagged || p->accept_holes || p->at->log == NULL
+	    || core_start(p->at) == core_end(p->at))
+		return -1;
+	if (p->complete_ms == 0) {
+		p->inherited_ms = inherited_ms(p);
+		p->complete_ms = now_ms;
+	}
+	return rk_max(now_ms - p->complete_ms + p->inherited_ms, 0);
+}
+
 void
 mirror_status(struct core_partition *at, struct mirror_status *s)
 {
@@ -138,8 +156,10 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	}
 	s->bytes = p->bytes;
 	s->skipped = p->skipped;
-	if (p->source_offset < 0)
+	if (p->source_offset < 0) {
+		s->behind_ms = estimate_behind_ms(p);
 		return;
+	}
 	int64_t now_ms = rk_now(p->mirror->set->env);
 	mirror_lag_refresh(p);
 	s->source_offset = p->source_offset;

@@ -41,7 +41,7 @@ def play(program, folder, lines):
     use(program)
     node = Node(program, f"{folder}/node", PORT, "\n".join(CONFIGS + tiered_site.settings(f"{folder}/store")))
     assert node.format()[0] == 0 and node.start(), node.words()
-    west = Site(folder, "west", 2, 1, ONE_NODE)
+    west = Site(folder, "west", 2, 1)
     data.Data(program, PORT).write(folder)
     Path("mirror.properties").write_text(f"bootstrap.servers=127.0.0.1:{PORT}\n")
     results = {}

@@ -108,6 +108,47 @@ def test_purged_tombstones(east, west, check, outage):
     becomes(check, "the purged topics fail", failed, set(purged))
 
 
+def sync_often(site):
+    succeeds(site.run("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "mirror.metadata.refresh.interval.ms=1000"))
+
+
+def compact(site, topic):
+    produce(site, topic, value=b"overwritten")
+    assert until(lambda: produce(site, topic) or not has(site, topic, b"overwritten"), 30)
+
+
+def test_lag_of_an_outage(east, west, scratch, check):
+    create(east, "a", {**COMPACT, "delete.retention.ms": "4000"}, 1)
+    sync_often(west), start(east, west, "a")
+    assert west.term() == [0]
+    compact(east, "a")
+    assert east.term() == [0]
+    restart(west), time.sleep(5)
+    assert west.term() == [0]
+    for segment in Path(scratch, "west").rglob("a-0/*.log"):
+        segment.touch()  # as after the first copy from the returning source
+    restart(east), restart(west)
+    becomes(check, "the next leader knows it", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
+
+
+def test_lag_of_a_failed_partition(east, west, check):
+    def append():
+        assert east.c.produce("a", batch([b"x"], payload=record(0, b"x", b"k"), now=int(time.time() * 1000)), 1)[0] == 0
+    configs = {**COMPACT, "cleanup.policy": "compact,delete", "delete.retention.ms": "10000"}
+    assert east.c.create("a", 2, list(configs.items())) == 0 and east.c.wait_leader("a", 2)
+    produce(east, "a"), append()
+    start(east, west, "a", "sync.log.start.enabled=false")
+    assert until(lambda: west.c.end("a", 1) == 1, 30) and west.term() == [0]
+    append(), append(), east.c.delete_records("a", {1: 2})
+    restart(west)
+    assert until(lambda: "retention_passed" in west.mirrors("--describe").out, 30)
+    sync_often(west), time.sleep(10), produce(east, "a")
+    assert until(lambda: west.c.end("a") == 2, 30) and west.term() == [0]
+    compact(east, "a"), restart(west)
+    assert west.c.wait_leader("a", 2)
+    becomes(check, "the other partition continues", lambda: west.c.end("a"), east.c.end("a"))
+
+
 def test_values_from_before_compaction(east, west, check):
     policies = {"default": {}, "explicit": {"cleanup.policy": "delete"}}
     for topic, policy in policies.items():

@@ -5,8 +5,14 @@
 
 struct meta_plan;
 
-/* The date up to which every partition has the source's records; 0: there is no such note. A stop keeps it, because
- * the stop may be undone. */
-int64_t meta_mirror_behind_since_ms(const struct meta_view *, const struct meta_mirror_topic *);
-void meta_mirror_plan_behind_since(struct meta_plan *, const struct meta_mirror_topic *, int64_t date_ms);
+enum { META_MIRROR_WHOLE_TOPIC = -1 }; /* as a partition: all that have no note of their own */
+
+/* A note has the date up to which the source's records were copied; 0: there is none. A stop keeps it, because the stop
+ * may be undone. */
+int64_t meta_mirror_behind_note(const struct meta_view *, const struct meta_mirror_topic *, int32_t partition);
+/* The partition's note, or else the topic's. */
+int64_t meta_mirror_behind_since_ms(const struct meta_view *, const struct meta_mirror_topic *, int32_t partition);
+void meta_mirror_plan_behind_since(struct meta_plan *, const struct meta_mirror_topic *, int32_t partition,
+    int64_t date_ms);
+void meta_mirror_plan_drop_behind(struct meta_plan *, const struct meta_mirror_topic *);
 #endif

@@ -136,22 +136,51 @@ meta_mirror_plan_drop_topic_notes(struct meta_plan *p, const struct meta_mirror_
 	meta_mirror_plan_copied_defaults(p, t, 0);
 }
 
+static struct kp_client_quota_record *
+behind_note(struct note *n, const struct meta_mirror_topic *t, int32_t partition)
+{
+	char kind[32] = "behind:";
+
+	if (partition != META_MIRROR_WHOLE_TOPIC)
+		snprintf(kind, sizeof kind, "behind:%" PRId32 ":", partition);
+	return topic_note(n, rk_str_of(t->mirror), kind, t->id);
+}
+
 int64_t
-meta_mirror_behind_since_ms(const struct meta_view *v, const struct meta_mirror_topic *t)
+meta_mirror_behind_note(const struct meta_view *v, const struct meta_mirror_topic *t, int32_t partition)
 {
 	struct note n = { 0 };
-	double value = read_note(v, topic_note(&n, rk_str_of(t->mirror), "behind:", t->id));
+	double value = read_note(v, behind_note(&n, t, partition));
 
 	return value > 0 && value < 0x1p53 ? (int64_t)value : 0;
 }
 
+int64_t
+meta_mirror_behind_since_ms(const struct meta_view *v, const struct meta_mirror_topic *t, int32_t partition)
+{
+	int64_t own_ms = meta_mirror_behind_note(v, t, partition);
+
+	return own_ms > 0 ? own_ms : meta_mirror_behind_note(v, t, META_MIRROR_WHOLE_TOPIC);
+}
+
 void
-meta_mirror_plan_behind_since(struct meta_plan *p, const struct meta_mirror_topic *t, int64_t date_ms)
+meta_mirror_plan_behind_since(struct meta_plan *p, const struct meta_mirror_topic *t, int32_t partition,
+    int64_t date_ms)
 {
 	struct note n = { 0 };
 
-	rk_assert(date_ms >= 0);
-	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "behind:", t->id), (double)date_ms);
+	rk_assert(date_ms >= 0 && partition >= META_MIRROR_WHOLE_TOPIC);
+	plan_note(p, behind_note(&n, t, partition), (double)date_ms);
+}
+
+void
+meta_mirror_plan_drop_behind(struct meta_plan *p, const struct meta_mirror_topic *t)
+{
+	struct meta_topic topic;
+	int32_t partitions = meta_topic_of(&p->view, t->id, &topic) ? topic.partitions : 0;
+
+	for (int32_t i = META_MIRROR_WHOLE_TOPIC; i < partitions; i++)
+		meta_mirror_plan_behind_since(p, t, i, 0);
 }
 
 /* --- this cluster's defaults */
@@ -201,7 +230,7 @@ meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct 
 	if (!meta_mirror_topic(&p->view, id, &t))
 		return;
 	meta_mirror_plan_drop_topic_notes(p, &t);
-	meta_mirror_plan_behind_since(p, &t, 0);
+	meta_mirror_plan_drop_behind(p, &t);
 	if (t.state == META_MIRROR_STOPPED)
 		plan_note(p, note_of(&n, rk_str_of(t.mirror), "deleted:", topic), value_of(t.source_id));
 }

@@ -458,7 +458,7 @@ fail_back(struct update *u)
 	}
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
-	meta_mirror_plan_behind_since(u->p, &u->state, 0);
+	meta_mirror_plan_drop_behind(u->p, &u->state);
 	meta_mirror_plan_switch_epoch(u->p, &to, highest + 1);
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
 	meta_mirror_plan_undelete(u->p, u->q->mirror, u->topic.name);
@@ -525,7 +525,11 @@ note_behind(struct update *u)
 {
 	if (!is_ours(u) || u->state.state == META_MIRROR_PENDING)
 		return wrong_state(u);
-	meta_mirror_plan_behind_since(u->p, &u->state, rk_max(u->item->behind_since_ms, 0));
+	int32_t index = u->item->partitions.len > 0 ? u->item->partitions.at->partition_index : META_MIRROR_WHOLE_TOPIC;
+	if (u->item->partitions.len > 1 || index < META_MIRROR_WHOLE_TOPIC || index >= u->topic.partitions)
+		return FAIL(RK_INVALID_REQUEST, "A lag is noted for the topic, or for one of its %d partitions.",
+		    u->topic.partitions);
+	meta_mirror_plan_behind_since(u->p, &u->state, index, rk_max(u->item->behind_since_ms, 0));
 	return RK_OK;
 }
 

@@ -1,11 +1,13 @@
 /* behind.c - has the controller note since when a compacted topic is behind (src/meta/mirror/behind.h).
  *
- * A log does not show that: a slow mirror appends all the time, and the timestamps are the producers'. */
+ * A log does not show that: a slow mirror appends all the time, and the timestamps are the producers'.
+ * Partitions with an ordinary lag share one note. One that has failed, is far behind or has no exact report gets
+ * its own until it has caught up, so that the others do not inherit its lag. */
 #include "src/meta/mirror/behind.h"
 #include "base/formats/clock.h"
 #include "src/mirror/sync/round.h"
 
-enum { TOPICS_PER_REQUEST = 1000, PRECISION_MS = 2000 };
+enum { NOTES_PER_REQUEST = 1000, PRECISION_MS = 2000 };
 
 /* If the note is unchanged, the next round asks again. */
 static void
@@ -14,31 +16,44 @@ on_noted(struct sync_round *r, void *arg, const void *request, const void *respo
 	(void)r, (void)arg, (void)request, (void)response;
 }
 
-/* A partition without a report may be as far behind as the note says. */
-static int64_t
-behind_since_ms(const struct sync_round *r, const struct sync_topic *t, int64_t noted_ms)
-{
-	int64_t date_ms = rk_wall(r->node->env) + rk_clock_behind_ms(r->node->env), since_ms = INT64_MAX;
-
-	SYNC_EACH(p, t->partitions)
-		if (p->described && p->behind_ms > PRECISION_MS)
-			since_ms = rk_min(since_ms, rk_max(date_ms - p->behind_ms, 1));
-		else if ((!p->described || p->behind_ms < 0) && noted_ms > 0)
-			since_ms = rk_min(since_ms, noted_ms);
-	return since_ms == INT64_MAX ? 0 : since_ms;
-}
-
 static void
-update_note(struct sync_round *r, const struct sync_topic *t)
+change_note(struct sync_round *r, const struct sync_topic *t, int32_t partition, int64_t noted_ms, int64_t since_ms)
 {
 	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_noted };
-	int64_t noted_ms = meta_mirror_behind_since_ms(&r->view, &t->state), since_ms = behind_since_ms(r, t, noted_ms);
 
 	if ((since_ms == 0) == (noted_ms == 0) && rk_max(since_ms - noted_ms, noted_ms - since_ms) <= PRECISION_MS)
 		return;
-	struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1, TOPICS_PER_REQUEST);
+	struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1, NOTES_PER_REQUEST);
 	*SYNC_ADD(r, q->topics) = (struct kp_update_mirror_topics_req_topics){ .operation = KP_UPDATE_BEHIND,
 		.name = t->name, .topic_id = t->id, .behind_since_ms = since_ms };
+	if (partition != META_MIRROR_WHOLE_TOPIC)
+		SYNC_ADD(r, SYNC_LAST(q->topics).partitions)->partition_index = partition;
+}
+
+static void
+update_notes(struct sync_round *r, const struct sync_topic *t)
+{
+	const struct core_topic *local = core_topic_of(r->node->core, t->id);
+	int64_t date_ms = rk_wall(r->node->env) + rk_clock_behind_ms(r->node->env), earliest_ms = INT64_MAX;
+	int64_t shared_ms = meta_mirror_behind_note(&r->view, &t->state, META_MIRROR_WHOLE_TOPIC);
+
+	if (local == NULL)
+		return;
+	for (int32_t i = 0; i < t->local_partitions; i++) {
+		const struct sync_partition *p = &t->partitions.at[i];
+		int64_t own_ms = meta_mirror_behind_note(&r->view, &t->state, i), since_ms = own_ms > 0 ? own_ms : shared_ms;
+		if (p->described && p->behind_ms > PRECISION_MS)
+			since_ms = rk_max(date_ms - p->behind_ms, 1);
+		else if (p->compared && p->behind_ms >= 0)
+			since_ms = 0;
+		if (own_ms > 0 || !p->compared || p->behind_ms > rk_max(local->conf->delete_retention_ms / 2, PRECISION_MS)) {
+			change_note(r, t, i, own_ms, since_ms);
+			since_ms = own_ms > 0 ? 0 : shared_ms; /* it needs the shared note until its own is committed */
+		}
+		if (since_ms > 0)
+			earliest_ms = rk_min(earliest_ms, since_ms);
+	}
+	change_note(r, t, META_MIRROR_WHOLE_TOPIC, shared_ms, earliest_ms == INT64_MAX ? 0 : earliest_ms);
 }
 
 static bool
@@ -46,21 +61,25 @@ is_tracked(const struct sync_round *r, const struct sync_topic *t)
 {
 	const struct core_topic *local = t->ours ? core_topic_of(r->node->core, t->id) : NULL;
 
-	if (local == NULL || !meta_mirror_read_only(t->state.state) || t->state.lagged || !mirror_sync_same_source(t))
+	if (local == NULL || !meta_mirror_read_only(t->state.state) || t->state.lagged)
 		return false;
-	return ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0
-	    || meta_mirror_behind_since_ms(&r->view, &t->state) > 0;
+	bool tracked = ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0;
+	for (int32_t i = META_MIRROR_WHOLE_TOPIC; !tracked && i < t->local_partitions; i++)
+		tracked = meta_mirror_behind_note(&r->view, &t->state, i) > 0;
+	return tracked;
 }
 
+/* The source may be unreachable, so the local partitions replace its own. No later step of the round needs those. */
 void
 mirror_sync_note_behind(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
-		if (r->pass == 0) {
-			t->wanted = is_tracked(r, t);
-			r->again |= t->wanted;
+		if (r->pass == 0 && (t->wanted = is_tracked(r, t))) {
+			t->partitions.at = mirror_sync_alloc(r, (size_t)t->local_partitions * sizeof *t->partitions.at);
+			t->partitions.len = t->local_partitions;
+			r->again = true;
 		} else if (t->wanted) {
-			update_note(r, t);
+			update_notes(r, t);
 		}
 	if (r->again)
 		mirror_sync_describe(r);

@@ -68,7 +68,7 @@ has_note(const struct mi_site *s, bool wanted)
 		if (t == NULL || t->mirror == NULL)
 			return mi_waiting("node %d lacks %s", n->id, mi.extra);
 		meta_view_begin(n->node->image, &v);
-		bool has = meta_mirror_behind_since_ms(&v, t->mirror) > 0;
+		bool has = meta_mirror_behind_since_ms(&v, t->mirror, 0) > 0;
 		meta_view_end(&v);
 		if (has != wanted)
 			return mi_waiting("the lag of %s is %s noted", mi.extra, has ? "still" : "not");
@@ -76,7 +76,7 @@ has_note(const struct mi_site *s, bool wanted)
 	return true;
 }
 
-/* A leader that is elected during the pause has no lag to report, so each attempt resumes first. */
+/* A leader that is elected during the pause may have no lag to report, so each attempt resumes first. */
 static bool
 falls_behind(struct mi_site *s)
 {
