@@ -259,6 +259,7 @@ def test_staged_migration_with_a_deletion(east, west, check, kind, deletion):
     succeeds(east.run(f"{kind}-groups", "--group", "g", *deletion.split()))
     if deletion == "--delete":  # an expired group looks the same
         check.says("the stop only warns", act(west, "--stop", "--planned", "--topics", "a"), 0, "They are kept")
+        succeeds(west.run(f"{kind}-groups", "--group", "g", "--delete-offsets", "--topic", "b"))  # share_start reads any topic
         check.equal("the offset stays", offset(west, "g") if kind == "consumer" else wire.share_start(west.c, "g"), 4)
         return
     check.says("the stop waits", dry_run(), 1, "Group g has offsets of this topic")
