@@ -294,12 +294,15 @@ def test_faults_before_a_failover(east, west, check, fault):
     if fault == "refused_pause":  # the age of the configs becomes unknown
         assert east.term() == [0]
         restart(west)
+        with pytest.raises(subprocess.CalledProcessError) as refusal:
+            stop_through_proxy(west)
+        check("nothing is stopped without the suspension", len(alters) == 2 and "Repeat the command" in refusal.value.output)
     out = stop_through_proxy(west)
     released.set()
     if fault == "hung_broker":
         check("it gets no timeout of its own", alters[1] - syncs[-1] < 2.9, (syncs, alters))
     else:
-        check("the command warns", "Cannot suspend retention" in out, out)
+        check("the repeated command suspends", "The stop suspends" in out, out)
         east.start()
         east.c = east[1].conn(90)
 

@@ -211,9 +211,8 @@ review(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const str
 	return outdated;
 }
 
-/* The controller suspends the retention and compaction of a topic that it stops while that is paused. A failure
- * does not prevent the failover. */
-static void
+/* The controller suspends the retention and compaction of a topic that it stops while that is paused. */
+static bool
 pause_topics(struct cmd_mirror_session *s, struct cmd_topic_ids ids)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_PAUSE);
@@ -221,11 +220,7 @@ pause_topics(struct cmd_mirror_session *s, struct cmd_topic_ids ids)
 
 	req.topic_ids.at = ids.at;
 	req.topic_ids.len = ids.len;
-	if (ids.len == 0 || cmd_mirror_send(s, &req, &res))
-		return;
-	cmd_say("Cannot suspend retention and compaction (%s). The failover continues. Check the configs of these topics "
-	    "now, because they may delete records.", s->client.why);
-	cmd_mirror_next_step(s);
+	return ids.len == 0 || cmd_mirror_send(s, &req, &res);
 }
 
 static int
@@ -244,9 +239,7 @@ fail_over(struct cmd_mirror_session *s)
 		outdated = review(s, &before, &res);
 	req.validate_only = cmd_given(s->args, "dry-run");
 	cmd_mirror_next_step(s);
-	if (!req.validate_only)
-		pause_topics(s, outdated);
-	if (!req.validate_only && !cmd_mirror_send(s, &req, &res)) {
+	if (!req.validate_only && !(pause_topics(s, outdated) && cmd_mirror_send(s, &req, &res))) {
 		cmd_mirror_failed(s);
 		return outdated.len == 0 ? 1 : cmd_fail(s->args, "the topics with outdated configs may be paused. Repeat the "
 		    "command, or use --resume.");

@@ -75,6 +75,7 @@ mirror_sync_note_behind(struct sync_round *r)
 {
 	SYNC_TOPICS(t, r)
 		if (r->pass == 0 && (t->wanted = is_tracked(r, t))) {
+			t->unsynced |= !mirror_sync_same_source(t); /* which depends on the source's partitions */
 			t->partitions.at = mirror_sync_alloc(r, (size_t)t->local_partitions * sizeof *t->partitions.at);
 			t->partitions.len = t->local_partitions;
 			r->again = true;
