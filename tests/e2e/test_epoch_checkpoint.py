@@ -1,4 +1,4 @@
-"""The manual's procedure for an eligible follower whose epoch checkpoint hides a divergent batch."""
+"""Replicas whose leader epoch checkpoint is damaged."""
 from pathlib import Path
 
 from mirror_lib import succeeds
@@ -17,6 +17,7 @@ def write(member, value, acks):
 
 
 def test_eligible_follower(namespace, scratch, check):
+    """The manual's procedure for an eligible follower whose checkpoint hides a divergent batch."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
     one, two = site[1], site[2]
     assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
@@ -36,3 +37,22 @@ def test_eligible_follower(namespace, scratch, check):
         succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", f"min.insync.replicas={minimum}"))
     check("it then rejoins", site.in_sync(["t"], 2, 30))
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
+def test_only_replica(namespace, scratch, check):
+    """Each batch has its own segment, so only another segment shows that the checkpoint is wrong."""
+    site = Site(scratch, "east", 1, 1, [])
+    node = site[1]
+    assert site.create("t", 1, 1, **{"internal.segment.bytes": 100}) == 0
+    for start in 0, 4:
+        assert start == 0 or node.start(60)
+        assert [write(node, b"intact", -1) for _ in range(4)][0] == start
+        node.term() if start else node.kill()  # a crash raises the leader epoch
+    checkpoint = Path(node.data, "t-0/leader-epoch-checkpoint")
+    intact = checkpoint.read_text()
+    assert intact.endswith(" 4\n")
+    checkpoint.write_text(intact[:-2] + "6\n")
+    assert node.start(60)
+    c = node.conn(60)
+    check("every batch is served", until(lambda: all(b"intact" in c.fetch("t", offset)[2] for offset in range(8)), 20))
+    check("the checkpoint is rebuilt", until(lambda: checkpoint.read_text() == intact, 10))
