@@ -233,7 +233,7 @@ report(const struct st_log *l, const struct st_damage *d)
 static void
 retry_with_rebuilt_epochs(struct st_scrub *s, struct st_log *l)
 {
-	if (!s->epochs_from_file || st_log_broken(l) || st_log_warm(l) != RK_OK || s->damage.first_offset >= l->end
+	if (!s->epochs_from_file || st_log_broken(l) || !st_log_neighbor_shares_epoch(l, s->damage.first_offset)
 	    || st_log_check_epochs(l, s->damage.first_offset, NULL) != RK_OK || l->hot->epochs_trusted > 0)
 		return;
 	copy_epochs(s, l->hot);

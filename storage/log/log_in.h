@@ -266,6 +266,8 @@ struct st_epoch_claim { /* as for st_log_confirm_epoch */
 /* Compares the epochs with the batches on both sides of offset, and rebuilds them if they are wrong. The claim is
  * about the batch that ends there, or NULL. Blocks on I/O. After an error, the epochs may still be wrong. */
 rk_must_use enum rk_err st_log_check_epochs(struct st_log *, int64_t offset, const struct st_epoch_claim *);
+/* Whether the first batch that ends above the offset has the epoch of an adjacent one, in any segment. */
+bool st_log_neighbor_shares_epoch(struct st_log *, int64_t offset);
 
 /* --- failure.c */
 /* No more writes: says why, once, and tells the watcher from the next round on. */

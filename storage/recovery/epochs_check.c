@@ -97,6 +97,17 @@ st_log_batch_has_epoch(struct st_log *l, int64_t offset, int32_t epoch)
 	    && n.after.epoch == epoch;
 }
 
+bool
+st_log_neighbor_shares_epoch(struct st_log *l, int64_t offset)
+{
+	struct neighbors n;
+
+	if (st_log_warm(l) != RK_OK || offset >= l->end || read_neighbors(l, offset, &n) != RK_OK || n.after.epoch < 0)
+		return false;
+	return n.before.epoch == n.after.epoch
+	    || (read_neighbors(l, n.after.end, &n) == RK_OK && n.before.epoch == n.after.epoch);
+}
+
 enum finding { MATCHES, DOUBTFUL, WRONG };
 
 static enum finding

@@ -56,3 +56,12 @@ def test_only_replica(namespace, scratch, check):
     c = node.conn(60)
     check("every batch is served", until(lambda: all(b"intact" in c.fetch("t", offset)[2] for offset in range(8)), 20))
     check("the checkpoint is rebuilt", until(lambda: checkpoint.read_text() == intact, 10))
+    node.term()
+    for offset, epoch in (5, 100), (6, 200):
+        with Path(node.data, f"t-0/{offset:020}.log").open("r+b") as segment:
+            segment.seek(12)
+            segment.write(epoch.to_bytes(4, "big"))
+    assert node.start(60)
+    c = node.conn(60)
+    check("damaged epochs are reported", until(lambda: not c.fetch("t", 5)[2] and "is corrupt at position" in node.words(), 20))
+    check.equal("and do not outvote the checkpoint", checkpoint.read_text(), intact)
