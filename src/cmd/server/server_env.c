@@ -90,14 +90,25 @@ choose_bitnami_file(struct cmd_server *s)
 }
 
 static bool
-is_overridden(const struct cmd_server *s, const char *key)
+is_repeated(const struct cmd_server *s, const struct cmd_prop *p)
 {
-	size_t len = strlen(key);
+	size_t len = strlen(p->key);
 
-	for (uint32_t i = 0; i < s->overrides; i++)
-		if (strncmp(s->override[i], key, len) == 0 && s->override[i][len] == '=')
-			return true;
-	return false;
+	for (uint32_t i = s->overrides; i-- > 0;)
+		if (strncmp(s->override[i], p->key, len) == 0 && s->override[i][len] == '=')
+			return strcmp(s->override[i] + len + 1, p->value) == 0;
+	return *p->value == 0;
+}
+
+/* The listeners decide where the security settings apply. */
+static bool
+repeats_security(const struct cmd_server *s, const struct cmd_props *file)
+{
+	for (uint32_t i = 0; i < file->count; i++)
+		if ((is_security_key(file->at[i].key) || strncmp(file->at[i].key, "listener", 8) == 0)
+		    && !is_repeated(s, &file->at[i]))
+			return false;
+	return true;
 }
 
 /* Data on Bitnami's volume may have been served with the file. A node with data elsewhere must keep starting. */
@@ -110,8 +121,9 @@ cmd_server_keeps_security(const struct cmd_server *s, bool is_new)
 
 	if (path != NULL && !cmd_props_read(&file, path))
 		lost = "unknown, because it cannot be read";
-	for (uint32_t i = 0; i < file.count && lost == NULL; i++)
-		if (is_security_key(file.at[i].key) && *file.at[i].value != 0 && !is_overridden(s, file.at[i].key))
+	bool repeated = repeats_security(s, &file);
+	for (uint32_t i = 0; i < file.count && lost == NULL && !repeated; i++)
+		if (is_security_key(file.at[i].key) && *file.at[i].value != 0)
 			lost = file.at[i].key;
 	if (lost != NULL)
 		rk_say(refuse ? RK_ERROR : RK_WARN, "this node %s without the security settings of %s (%s). Mount the file on "

@@ -140,7 +140,12 @@ def test_roles_do_not_switch_security_off(start, check):
     assert start(roles, volumes).refused("would run without the security settings")
     start({}, volumes).ready().stop(60)
     check("a node that has used the file is refused too", start(roles, volumes).refused("(sasl.enabled.mechanisms)"))
-    check("a variable can replace a setting", start(roles | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"}, bitnami_files("/bitnami/kafka/data")).ready())
+    roles["KAFKA_SASL_ENABLED_MECHANISMS"] = "PLAIN"
+    check("also with the mechanism, but other listeners", start(roles, volumes).refused("(sasl.enabled.mechanisms)"))
+    lines = (line.split("=") for line in Path("bitnami/config/server.properties").read_text().splitlines())
+    same = {"KAFKA_" + key.upper().replace(".", "_"): value for key, value in lines}
+    same["KAFKA_OPTS"] = "-Djava.security.auth.login.config=/bitnami/kafka/config/kafka_jaas.conf"
+    check("variables can repeat the file", start(same, volumes).ready())
 
 
 def test_bitnami_file_replaces_variables(start, check):
