@@ -41,7 +41,8 @@ def play(program, folder, lines):
     use(program)
     node = Node(program, f"{folder}/node", PORT, "\n".join(CONFIGS + tiered_site.settings(f"{folder}/store")))
     assert node.format()[0] == 0 and node.start(), node.words()
-    west = Site(folder, "west", 2, 1)
+    # Earlier releases can time out in --start if the destination cannot create the share coordinator's topic.
+    west = Site(folder, "west", 2, 1, ONE_NODE)
     data.Data(program, PORT).write(folder)
     Path("mirror.properties").write_text(f"bootstrap.servers=127.0.0.1:{PORT}\n")
     results = {}
