@@ -73,12 +73,10 @@ def write_with_the_release(check, site):
     check.equal("the release has claims and delays deletions as its format says", [bool(keys(site, p)) for p in ("rookery/claims", "deleted-")], [site.has_claims] * 2)
 
 
-def restart_without(site, folders, *lines):
+def stop_and_remove(site, folders):
     site.term()
     for path in [path for pattern in folders for path in Path(site[1].data).glob(pattern)]:
         shutil.rmtree(path) if path.is_dir() else path.unlink()
-    site[1].configure(*lines)
-    assert site.start() and site.in_sync(["restored"], 1)
 
 
 def restore_with_the_release(check, site):
@@ -86,16 +84,16 @@ def restore_with_the_release(check, site):
     add_topic(site, "restored")
     append(site, "restored", 0, 50)
     assert until(lambda: local_starts(site, "restored") == {40})
-    restart_without(site, ["restored-0"], "rsm.config.storage.root=")
-    for offset in range(15):
-        assert site.leader("restored").produce("restored", batch([b"n" * 100]))[:2] == (0, offset)
-    restart_without(site, [], f"rsm.config.storage.root={site.store}")
+    stop_and_remove(site, ["restored-0"])
+    site.start_over(restored=[b"n" * 100] * 15)
+    assert site.start() and site.in_sync(["restored"], 1)
     assert until(lambda: local_starts(site, "restored") == {10})
     check.says("the release restores a partition", tool(site, "--restore --topics restored --partition 0 --accept-loss"), 0, "is restored")
 
 
 def keep_to_the_restore_point(check, site):
-    restart_without(site, ["restored-0", f"{METADATA}-*", "rookery-remote-metadata"])
+    stop_and_remove(site, ["restored-0", f"{METADATA}-*", "rookery-remote-metadata"])
+    assert site.start() and site.in_sync(["restored"], 1)
     becomes(check, "a lost log continues the history that the release has restored", lambda: described(site, "restored", "local_start"), [40])
     check.equal("and kcat reads it", consume(site, "restored"), records(0, 40))
 
@@ -160,7 +158,7 @@ def start(release, folder, s3=None):
     use(release.program())
     site = Site(folder, Path(folder, "store"), 3 if s3 else 1, lines=[
         f"{DELAY}=3600000", *([*s3.settings(), "rsm.config.storage.root=", "rsm.config.compression.enabled=true"] if s3 else [])])
-    site.store, site.s3, site.has_claims = Path(folder, "store"), s3, release.format >= CLAIMS
+    site.s3, site.has_claims = s3, release.format >= CLAIMS
     return site
 
 

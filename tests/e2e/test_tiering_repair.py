@@ -14,7 +14,7 @@ from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3, error
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records, settings
-from tiering_lib import eventually, first_tiering_release, says, site_with, span_segments_with_transaction, start_over, start_site, store, suggested, tool
+from tiering_lib import eventually, first_tiering_release, says, site_with, span_segments_with_transaction, start_site, store, suggested, tool
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -149,7 +149,7 @@ def test_relapse(check):
     site.fill("t", 0, 45)
     assert offloaded(site, "t", 40)
     remove_folders(site, "t-0")
-    start_over(site, t=[b"n" * 100] * 15)
+    site.start_over(t=[b"n" * 100] * 15)
     assert site.start() and site.in_sync(["t", METADATA], 1) and offloaded(site, "t", 10)
     assert tool(site, "--restore", "--topics", "t", "--partition", "0", "--accept-loss").returncode == 0
     site.term()
@@ -182,7 +182,7 @@ def test_abandoned(check):
         assert offloaded(site, topic, 40)
     remove_folders(site, "t-0", "untouched-0")
     newer = [(i, b"n" * 100) for i in range(15)]
-    start_over(site, t=[value for _, value in newer], untouched=[b"n"])
+    site.start_over(t=[value for _, value in newer], untouched=[b"n"])
     assert site.start() and site.in_sync(["t", METADATA], 2) and offloaded(site, "t", 10)
 
     def doctor():
@@ -220,7 +220,7 @@ def test_abandoned(check):
 def replace_log(site, count):
     """The topic t loses its log, and gets new records while the brokers have no store."""
     remove_folders(site, "t-0")
-    start_over(site, t=[b"n" * 100] * count)
+    site.start_over(t=[b"n" * 100] * count)
     assert site.start() and site.in_sync(["t"], 2)
 
 

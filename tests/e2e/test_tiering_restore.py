@@ -11,7 +11,7 @@ import pytest
 from cluster import sh
 from raw import crc32c
 from tiered_site import METADATA, TIERED, records
-from tiering_lib import OTHER_ID, Second, configure, copy_of, eventually, fill, logs, offset, says, segments, start_over, start_site, store, tool
+from tiering_lib import OTHER_ID, Second, configure, copy_of, eventually, fill, logs, offset, says, segments, start_site, store, tool
 from tiers import EARLIEST, LOCAL, TIERED as COPIED
 from waiting import until
 
@@ -66,7 +66,7 @@ def one_history():
 
 
 def write_history(site, value, count):
-    start_over(site, t=[value * 100] * count)
+    site.start_over(t=[value * 100] * count)
     start(site)
     assert until(lambda: offset(site, "t", LOCAL) == count // 10 * 10, 30)
     return site

@@ -2,7 +2,6 @@
 import os
 import re
 import shutil
-import struct
 import subprocess
 import sys
 from pathlib import Path
@@ -122,32 +121,6 @@ def span_segments_with_transaction(site, c, topic):
     site.fill(topic, 1, 12)
     abort()
     assert until(lambda: offset(site, topic, LOCAL) == 10, 30)
-
-
-def start_over(site, **values):
-    """Gives the lost logs of a stopped site these records from offset 0 on, as a Kafka broker would, and stops the site again.
-
-    The brokers run without their store. Even then they serve no empty log, so the first record is written by hand.
-    """
-    for m in site.members:
-        m.configure("rsm.config.storage.root=")
-    assert site.start() and until(lambda: all(parts[0][1] >= 0 for parts in site.state(*values).values()), 60)
-    with site[1].conn() as c:
-        replicas = {topic: parts[0][2] for topic, (_, parts) in c.metadata(*values)[1].items()}
-    site.term()
-    for topic, (first, *_) in values.items():
-        topic_id, data = next(store.glob(f"p/{topic}-*")).name[len(topic) + 1:], batch([first])
-        for folder in (Path(site[i].data, f"{topic}-0") for i in replicas[topic]):
-            folder.mkdir(exist_ok=True)
-            (folder / "partition.metadata").write_text(f"version: 0\ntopic_id: {topic_id}")
-            (folder / f"{0:020}.log").write_bytes(data[:12] + struct.pack(">i", c.leader_epochs[topic, 0]) + data[16:])
-    assert site.start()
-    for topic, (_, *rest) in values.items():
-        assert site.in_sync([topic], len(replicas[topic])) and until(lambda: site.leader(topic).fetch(topic, 0)[:2] == (0, 1), 30)
-        assert all(site.leader(topic).produce(topic, batch([value]))[:2] == (0, i) for i, value in enumerate(rest, 1))
-    site.term()
-    for m in site.members:
-        m.configure(f"rsm.config.storage.root={store.absolute()}")
 
 
 def first_tiering_release():

@@ -1,5 +1,6 @@
 """A cluster on loopback that tiers into a directory. Ten records fill a segment."""
 import atexit
+import struct
 import subprocess
 from pathlib import Path
 
@@ -25,6 +26,7 @@ def records(start, end):
 
 class Site(Cluster):
     def __init__(self, folder, store, count=1, cluster_id=CLUSTER, lines=()):
+        self.store = Path(store)
         factors = [f"{t}.replication.factor={count}" for t in ("default", "offsets.topic", "transaction.state.log")]
         super().__init__(str(folder), ["rookery"] * count, flat=True, lines=[*settings(store), *factors, *lines])
         atexit.register(self.close)
@@ -62,3 +64,28 @@ class Site(Cluster):
                 return code == 0 and start >= high
             until(complete, 20)
             return got
+
+    def start_over(self, **values):
+        """Gives the lost logs of a stopped site these records from offset 0 on, as a Kafka broker would, and stops the site again.
+
+        The brokers run without their store. Even then they serve no empty log, so the first record is written by hand.
+        """
+        for m in self.members:
+            m.configure("rsm.config.storage.root=")
+        assert self.start() and until(lambda: all(parts[0][1] >= 0 for parts in self.state(*values).values()), 60)
+        with self[1].conn() as c:
+            replicas = {topic: parts[0][2] for topic, (_, parts) in c.metadata(*values)[1].items()}
+        self.term()
+        for topic, (first, *_) in values.items():
+            topic_id, data = next(self.store.glob(f"p/{topic}-*")).name[len(topic) + 1:], batch([first])
+            for folder in (Path(self[i].data, f"{topic}-0") for i in replicas[topic]):
+                folder.mkdir(exist_ok=True)
+                (folder / "partition.metadata").write_text(f"version: 0\ntopic_id: {topic_id}")
+                (folder / f"{0:020}.log").write_bytes(data[:12] + struct.pack(">i", c.leader_epochs[topic, 0]) + data[16:])
+        assert self.start()
+        for topic, (_, *rest) in values.items():
+            assert self.in_sync([topic], len(replicas[topic])) and until(lambda: self.leader(topic).fetch(topic, 0)[:2] == (0, 1), 30)
+            assert all(self.leader(topic).produce(topic, batch([value]))[:2] == (0, i) for i, value in enumerate(rest, 1))
+        self.term()
+        for m in self.members:
+            m.configure(f"rsm.config.storage.root={self.store}")
