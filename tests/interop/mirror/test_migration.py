@@ -137,6 +137,11 @@ class Migration:
         self.check("new topics with pre-0.11 batches fail, and say why",
                    len(found) == 2 and all(p["state"] == "FAILED" and "0.11" in p["message"] and p["log_end_offset"] == 0 for p in found), f"{[p['message'] for p in found]}")
         self.new.run("cluster-mirrors", "--stop", "--mirror", "old", "--topics", "magic.*")
+        self.check("after their stop, the records that stay behind are reported",
+                   until(lambda: {p["subject"] for p in self.describe()["problems"] if p["kind"] == "source_ahead"} == set(topics)))
+        for deleted in self.old.admin.delete_topics(list(topics)).values():
+            deleted.result(120)
+        self.new.run("topics", "--delete", "--topic", "magic.*")
 
     def cut_over(self):
         healthy = until(lambda: [p["state"] for p in self.partitions(*TOPICS)] == ["MIRRORING"] * 2 * PARTITIONS
