@@ -385,6 +385,8 @@ keep_ownership(struct tier_claimant *c)
 static void
 refuse(struct tier_claimant *c)
 {
+	if (c->tier->stats.owner != TIER_OWNER_OTHER) /* a recent warning must not suppress the one about this change */
+		c->tier->quiet_until_ms[RK_OBJECT_REJECTED] = 0;
 	c->tier->writable = c->tier->stats.unmarked_store = false;
 	c->tier->stats.owner = TIER_OWNER_OTHER;
 	c->refused = true;

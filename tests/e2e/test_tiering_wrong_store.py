@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from cluster import ROOKERY, sh
+from cluster import CLUSTER, ROOKERY, sh
 from tiered_site import METADATA, records
-from tiering_lib import configure, eventually, fill, logs, offset, says, start_site, store, tool
+from tiering_lib import OTHER_ID, configure, eventually, fill, logs, offset, says, start_site, store, tool
 from tiers import LOCAL, TIERED
 from waiting import until
 
@@ -32,6 +32,15 @@ def test_one_broker(check):
     says(check, "so does the doctor", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "broker 1 copies nothing")
     says(check, "that prefix cannot be taken", tool(site, "--take-ownership"), 1, "Use the brokers. settings")
     check.equal("nothing is written there", list(store.glob("typo/*")), [])
+
+
+def test_each_refusal_is_logged(check):
+    site = start_site()
+    for count in 1, 2:
+        assert until(lambda: site[1].words().count("is available") >= count, 30)
+        Path("store/p/rookery/owner").write_text(OTHER_ID)
+        check(f"refusal {count}", until(lambda: site[1].words().count("belongs to cluster") >= count, 20))
+        Path("store/p/rookery/owner").write_text(CLUSTER)
 
 
 def test_unmounted(check):
