@@ -302,7 +302,10 @@ expect_handover(struct cl *cl, struct cl_node *victim, enum impairment how)
 			if (is_stuck(victim, how, &cl->topic[t].part[i]))
 				stuck[count++] = &cl->topic[t].part[i];
 	cl_outage_run(cl, RESUMES_WITHIN - SECOND);
-	if (how != DIR_HANGS && cl->plan.controllers >= 3 && victim->node != NULL && node_leads(victim->node))
+	/* A full disk has room for the metadata again if the node has released a preallocation. */
+	bool can_lead = how == DIR_HANGS || (how == DISK_FULL
+	    && sim_disk_faults(victim->disk)->space_bytes - sim_disk_used(victim->disk) >= NODE_METADATA_FREE_BYTES);
+	if (!can_lead && cl->plan.controllers >= 3 && victim->node != NULL && node_leads(victim->node))
 		cl_fail(cl, "node %d is impaired, but remains the active controller", victim->id);
 	/* With a short lag limit, an unreachable leader can drop its followers first. The last replica must then stay. */
 	bool may_be_last = how == UNREACHABLE && cl->plan.lag_ms * MS < RESUMES_WITHIN;
