@@ -244,8 +244,10 @@ on_event(struct raft *r, const struct raft_event *e)
 		break;
 	case RAFT_HINT:
 		/* A hint has no address. It may also name a first leader that then crashes before it has stored anything, and
-		 * new voters would wait for its log forever. */
-		if (e->epoch > r->vote.epoch && raft_voter_by_id(r, e->leader) != NULL && r->log_end > 0)
+		 * new voters would wait for its log forever.
+		 * An observer that seeks its epoch's leader may be asking a hung voter. */
+		if ((e->epoch > r->vote.epoch || (e->epoch == r->vote.epoch && r->vote.leader < 0 && !raft_is_voter(r)))
+		    && raft_voter_by_id(r, e->leader) != NULL && r->log_end > 0)
 			raft_heard(r, e->epoch, e->leader, NULL);
 		break;
 	case RAFT_DISK:

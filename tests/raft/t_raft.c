@@ -1158,6 +1158,24 @@ START_TEST(a_hint_leads_only_to_a_later_epoch)
 }
 END_TEST
 
+START_TEST(a_hint_ends_an_observers_search_for_the_leader)
+{
+	struct raft_change c = { -1, 1, &three };
+	struct raft_start s = node(9, &three, &c);
+
+	s.can_vote = false;
+	s.log_end = 10;
+	s.epoch = &(struct raft_epoch){ .epoch = 1, .start = 0 };
+	s.epochs = 1;
+	raft_init(&r, &s);
+	at(now); /* its fetch gets no response */
+	ck_assert(r.vote.leader < 0 && t.count == 1);
+	step((struct raft_event){ .kind = RAFT_HINT, .epoch = r.vote.epoch, .leader = 3 });
+	ck_assert_int_eq(r.vote.leader, 3);
+	ck_assert_ptr_nonnull(sent(RAFT_FETCH, 3));
+}
+END_TEST
+
 START_TEST(who_alone_cannot_reach_the_leader_asks_once)
 {
 	follow_with_records();
@@ -1352,6 +1370,7 @@ main(void)
 		a_controller_that_may_joins_by_itself, a_leader_describes_who_has_what,
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
+		a_hint_ends_an_observers_search_for_the_leader,
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
 		an_empty_voter_that_knows_of_records_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,

@@ -115,7 +115,9 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 	update_lease(l);
 	if (err != RK_OK)
 		return;
-	node_quorum_hint(p->node, res->leader_epoch, res->leader_id);
+	/* Within an epoch, only the leader's own response counts, because it shows that its known address works. */
+	if (res->leader_id == p->id || res->leader_epoch > node_quorum_epoch(p->node))
+		node_quorum_hint(p->node, res->leader_epoch, res->leader_id);
 	if (res->leader_id == p->id && res->leader_epoch == node_quorum_epoch(p->node)) {
 		l->disks.led_ms = p->responded_ms;
 		node_census_apply(l, res);

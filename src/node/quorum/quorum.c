@@ -382,7 +382,7 @@ node_quorum_leader_silent(struct node *n, int32_t epoch)
 void
 node_quorum_hint(struct node *n, int32_t epoch, int32_t leader)
 {
-	if (leader >= 0 && epoch > node_quorum_epoch(n))
+	if (leader >= 0 && (epoch > node_quorum_epoch(n) || (n->quorum->raft.vote.leader < 0 && !n->conf->is_controller)))
 		node_quorum_step(n, &(struct raft_event){ .kind = RAFT_HINT, .epoch = epoch, .leader = leader });
 }
 
