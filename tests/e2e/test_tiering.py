@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import ROOKERY
+from cluster import CLUSTER, ROOKERY
 from node import metric
 from raw import batch, last_offset, values_of
 from tiered_site import records
@@ -171,7 +171,10 @@ def faults(cluster, node, connect, check):
     fill(c, "t", 65, 75)
     time.sleep(0.3)
     check.equal("nothing is copied to its prefix", starts("t")[-1], 50)
-    (store / "rookery/owner").unlink()
+    if len(list(store.glob("rookery/**/*.firm"))) == 1:
+        (store / "rookery/owner").unlink()
+    else:  # A renewal was under way. Without the owner object, its claim could have gone to an empty mount point.
+        (store / "rookery/owner").write_text(CLUSTER)
 
 
 def deletion(cluster, node, connect, check):

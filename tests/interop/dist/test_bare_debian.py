@@ -78,7 +78,7 @@ def check_test(check, machine, command):
             check.skip(*skip.groups())
             skips += 1
         else:
-            print("#", line)
+            print(line if line.startswith("FAIL ") else "# " + line)  # the gate repeats such lines in its report
     check("./dev test passes", process.wait() == 0 and re.fullmatch(r"[1-9]\d* passed, 0 failed, \d+ skipped", line), line)
     if machine.user == "root":
         check("each skip has its reason", line.endswith(f" {skips} skipped"))
