@@ -699,7 +699,7 @@ tier_config_changed(struct tier *t, struct rk_str topic_name, struct rk_str key)
 	if (topic_name.len >= 0 && (topic == NULL || !topic->conf->remote_storage_enable))
 		return;
 	if (rk_str_has_prefix(key, rk_lit("log.")))
-		key = (struct rk_str){ key.at + 4, key.len - 4 };
+		key = rk_str_from(key, 4);
 	if (rk_str_has_prefix(key, rk_lit("retention.")) || rk_str_eq(key, rk_lit("cleanup.policy")))
 		tier_retention_changed(t);
 }
