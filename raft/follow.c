@@ -216,6 +216,29 @@ agreed(struct raft *r, const struct raft_msg *m)
 	rk_assert(r->hw >= hw && r->hw <= r->log_end);
 }
 
+static bool
+has_address(const struct raft_ends *ends, const struct raft_end *e)
+{
+	for (uint32_t i = 0; i < ends->count; i++)
+		if (ends->end[i].port == e->port && strcmp(ends->end[i].host, e->host) == 0)
+			return true;
+	return false;
+}
+
+/* After a hint, a follower has only the voter set's address of its leader, which may have moved. */
+static void
+note_leader_address(struct raft *r, const struct raft_msg *m)
+{
+	const struct raft_ends *told = m->leader_ends;
+
+	if (r->role != RAFT_FOLLOWER || m->epoch != r->vote.epoch || m->leader != r->vote.leader || told == NULL
+	    || told->count == 0 || has_address(&r->leader_ends, &told->end[0]))
+		return;
+	const struct raft_voter *listed = raft_voter_by_id(r, m->leader);
+	if (listed == NULL || !has_address(&listed->ends, &told->end[0]))
+		r->leader_ends = *told;
+}
+
 void
 raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 {
@@ -229,6 +252,8 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 	}
 	if (m->err != RK_OK)
 		raft_backoff(r, p);
+	if (p->id != r->vote.leader) /* it was asked because the leader was not reached */
+		note_leader_address(r, m);
 	if (raft_common(r, m) || m->err != RK_OK || r->role != RAFT_FOLLOWER)
 		return;
 	if (r->down.end > 0) /* asked elsewhere while the leader was silent: the download goes on */

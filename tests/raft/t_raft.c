@@ -1176,6 +1176,31 @@ START_TEST(a_hint_ends_an_observers_search_for_the_leader)
 }
 END_TEST
 
+/* Leader 3 is not reached, and another voter names its address. Returns the host of the next fetch from the leader. */
+static const char *
+redirect(const struct raft_ends *ends)
+{
+	step((struct raft_event){ .kind = RAFT_FAILED, .call = sent(RAFT_FETCH, 3)->call });
+	struct raft_msg m = reply_to(sent(RAFT_FETCH, 2));
+	m.err = RK_NOT_LEADER_OR_FOLLOWER;
+	m.leader = 3;
+	m.leader_ends = ends;
+	recv_msg(m);
+	at(now + 200);
+	return sent(RAFT_FETCH, 3)->at->end[0].host;
+}
+
+START_TEST(a_hinted_leader_is_found_at_its_new_address)
+{
+	struct raft_ends moved = { 1, { { "CONTROLLER", "moved", 9093 } } };
+
+	follow_with_records();
+	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 6, .leader = 3 });
+	ck_assert_str_eq(redirect(&moved), "moved");
+	ck_assert_str_eq(redirect(&three.voter[2].ends), "moved"); /* that voter has had only a hint too */
+}
+END_TEST
+
 START_TEST(who_alone_cannot_reach_the_leader_asks_once)
 {
 	follow_with_records();
@@ -1370,7 +1395,7 @@ main(void)
 		a_controller_that_may_joins_by_itself, a_leader_describes_who_has_what,
 		a_leader_whose_process_is_gone_is_not_waited_for, who_alone_cannot_reach_the_leader_asks_once,
 		a_silent_leader_is_replaced_without_the_fetch_timeout, a_hint_leads_only_to_a_later_epoch,
-		a_hint_ends_an_observers_search_for_the_leader,
+		a_hint_ends_an_observers_search_for_the_leader, a_hinted_leader_is_found_at_its_new_address,
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
 		an_empty_voter_that_knows_of_records_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,
