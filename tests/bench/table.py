@@ -45,7 +45,7 @@ class Workload:
     env: dict = field(default_factory=dict)
     tls: bool = False
     fresh: bool = False  # Each turn needs a new server.
-    readme: bool = False  # It has a row in the README's table for the machine's own disk.
+    readme: bool = False  # It is one of the main figures for the machine's own disk.
     repeat: int = 3
     warm_seconds: int = 0  # Kafka first repeats the workload for at most this long,
     calm_turns: int = 1  # or until it has hardly compiled in so many turns in a row.

@@ -49,8 +49,7 @@ class Machine(Member):
         self.properties, self.data = self.folder + "/etc/rookery/server.properties", self.folder + "/var/lib/rookery/data"
         for x in "etc/rookery", "var/lib/rookery", "backup", "bin":
             os.makedirs(os.path.join(self.folder, x))
-        for name in "server storage cluster topics configs features leader-election metadata-quorum top dump-log console-consumer".split():
-            os.symlink(ROOKERY, f"{self.folder}/bin/rookery-{name}")
+        os.symlink(ROOKERY, f"{self.folder}/bin/rookery")
 
     def command(self, *argv):
         return [self.program, *argv]
@@ -473,7 +472,7 @@ def site():
     c.begin()
     c[1].types(before)
     c[3].cut()
-    assert until(lambda: c[1].types(page["Recovery"][0], may_fail="rookery-")[2].count("Isr: ") >= 9)
+    assert until(lambda: c[1].types(page["Recovery"][0], may_fail="rookery ")[2].count("Isr: ") >= 9)
     c.goes_on()
     c[3].heal()
     c[1].types(after)

@@ -616,7 +616,7 @@ def replace(m, kind, lines):
         words = line.split("#")[0].replace("server.properties", m.properties).replace("node1:9092", m.cluster.bootstrap()).split()
         if "stop" in line.split():
             code, said = m.term() not in (0, 143), "it does not stop"
-        elif words[0] in ("rookery-server", "kafka-server-start.sh"):
+        elif line.startswith(("rookery server ", "kafka-server-start.sh ")):
             began, serves = time.monotonic(), becomes(m, kind)
             if serves:
                 print(f"#   node {m.id} serves after {time.monotonic() - began:.0f} s, of which it had a processor for {m.cpu():.1f} s", flush=True)
@@ -624,7 +624,7 @@ def replace(m, kind, lines):
             behind = [f"{t}-{i} led by {leader} ({m.cluster[leader].kind}), in sync {isr}" for t, parts in m.cluster.state(*BUSY).items() for i, leader, _, isr in parts if len(isr) < 3]
             said = f"{'; '.join(behind)}; load {os.getloadavg()[0]:.0f}; {m.words()[-600:]}"
         else:
-            code, said = ours(words[0].removeprefix("rookery-"), *words[1:])
+            code, said = ours(*words[1:])
         if code:
             return f"{line}: {said}"
     return ""

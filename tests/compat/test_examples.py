@@ -153,6 +153,7 @@ def test_cluster_commands(reader, start_cluster):
     reader.run(lower, "Completed updating config")
     (balance,) = take("commands", "`rookery cluster balance`")
     reader.run(balance)
+    reader.run(Example("rookery cluster balance --topic 'orders,logs-.*' --sample 0\nrookery cluster balance --cancel"))
     reader.check("broker 4 has replicas, and logs-a has three of each partition",
                  until(lambda: any(4 in x for x in replicas("orders")) and {len(x) for x in replicas("logs-a")} == {3}))
     assert cluster.in_sync(["orders", "logs-a"]) and until(lambda: reader.shell("rookery cluster can-stop 3")[0] == 0)
@@ -240,7 +241,7 @@ def test_monitoring(reader, start_node):
     (subscribe,), (level, levels) = take("monitoring", "Client telemetry"), take("monitoring", "Change a log level")
     node = start_node(listener.text.replace("10.0.0.11", "127.0.0.1"), levels.text)
     reader.run(Example("rookery configs --broker-logger 1 --describe"), "root=WARN", "slow.request=INFO")
-    reader.run(level)
+    reader.run(level, "Completed updating config")
     Path("prometheus.yml").write_text(prometheus.text)
     reader.run(Example(f"cp {ROOT}/doc/watch/alerts.yml . && promtool check config prometheus.yml"), "rules found")
     fill(node, "orders")
@@ -265,26 +266,26 @@ def start_in(reader, folder, command):
 
 
 def test_generated_security(reader):
-    init, start, add_user, use = take("security", "Create a secured cluster")
+    add_user, use = take("cluster", "4. Add a user and connect")
     (secret, tokens, job), (_, https) = take("security", "Delegation tokens"), take("web-console", "Enable the console")
-    reader.run(Example(init.text.replace("node1,node2,node3", "node1:9092,node2:9192,node3:9292")))
-    for folder in sorted(Path("kafka").glob("node*")):
+    reader.run(Example("rookery security init secure --hosts node1:9092,node2:9192,node3:9292"))
+    for folder in sorted(Path("secure").glob("node*")):
         with open(folder / "server.properties", "a") as file:
             file.write(secret.text + (https.text if folder.name == "node1" else ""))
-        start_in(reader, folder, start.text)
+        start_in(reader, folder, "sh format.sh\nrookery server -t server.properties\nrookery server server.properties")
     (admin,) = take("security", "Manage users and ACLs")
     reader.preamble = admin.text
     assert until(lambda: reader.shell("rookery cluster list-endpoints $admin")[1].count("unfenced") == 3)
     reader.run(add_user)
-    assert reader.shell("rookery topics $admin --create --topic orders-1")[0] == 0
-    reader.check.equal("both consumers print the message", reader.run(use).splitlines().count("hello"), 2)
+    reader.run(use)
+    reader.run(Example("rookery console-consumer --command-config alice/client.properties --topic orders --from-beginning --max-messages 1"), "hello")
 
-    connect, explain = take("security", "Diagnose authentication and authorization failures")
+    (connect,) = take("security", "Diagnose authentication and authorization failures")
     reader.run(connect, "can connect with alice/client.properties", "SCRAM-SHA-512", as_shown=False)
-    reader.run(explain)
+    reader.run(Example("rookery acls $admin --explain --principal User:alice --operation Write --topic orders"), "This ACL allows it")
     (denied,) = take("troubleshooting", "Authorization fails")
-    reader.run(Example(denied.text.rstrip() + " --command-config kafka/admin/client.properties"), denied.output.splitlines()[0], status=1)
-    reader.run(Example("curl -sS --noproxy '*' --cacert kafka/ca.pem https://node1:9645/"), "<html")
+    reader.run(Example(denied.text.rstrip() + " --command-config secure/admin/client.properties"), denied.output.splitlines()[0], status=1)
+    reader.run(Example("curl -sS --noproxy '*' --cacert secure/ca.pem https://node1:9645/"), "<html")
 
     alice, create, *changes = tokens.text.splitlines()
     reader.preamble = alice + "\n"
@@ -292,7 +293,7 @@ def test_generated_security(reader):
     Path("job.properties").write_text(Path("alice/client.properties").read_text()
                                       + job.text.replace('"ID"', f'"{token_id}"').replace("HMAC", hmac))
     reader.check("the job has alice's rights", until(lambda: reader.shell("rookery topics --list --command-config job.properties")
-                                                     == (0, "orders-1\n")))
+                                                     == (0, "orders\n")))
     reader.run(Example("\n".join(changes).replace("HMAC", hmac)), "expire")
 
 
@@ -351,13 +352,13 @@ def test_new_address(reader, start_cluster):
     cluster = start_cluster(dynamic=True, flat=True)
     assert cluster.create("orders", -1, -1, [[3, 1, 2]]) == 0 and cluster.in_sync(["orders"])
     assert cluster[3].conn().produce("orders", batch([b"kept"]))[0] == 0
-    assert until(lambda: reader.shell("rookery-cluster can-stop 3")[0] == 0)
+    assert until(lambda: reader.shell("rookery cluster can-stop 3")[0] == 0)
     cluster[3].term()
     cluster[3].addr = "127.0.0.33"
     cluster[3].configure()
     cluster[3].start()
-    reader.check("the new address is listed", until(lambda: re.search(r"127.0.0.33 .*unfenced", reader.shell("rookery-cluster list-endpoints")[1])))
-    reader.check("the quorum has it", until(lambda: "127.0.0.33:9093" in reader.shell("rookery-metadata-quorum describe --status")[1]))
+    reader.check("the new address is listed", until(lambda: re.search(r"127.0.0.33 .*unfenced", reader.shell("rookery cluster list-endpoints")[1])))
+    reader.check("the quorum has it", until(lambda: "127.0.0.33:9093" in reader.shell("rookery metadata-quorum describe --status")[1]))
     reader.check("the broker is in sync", cluster.in_sync(["orders"]))
     reader.run(Example("rookery console-consumer -b 127.0.0.33:9092 --topic orders --from-beginning --max-messages 1"), "kept")
 
@@ -390,25 +391,6 @@ def test_java_connect(java_applications, reader, start_cluster):
     (worker,) = take("applications", "Kafka Connect")
     start_java(reader, "connect-distributed", worker.text)
     reader.check("the worker is healthy", until(lambda: '"healthy"' in get("http://127.0.0.1:8083/health"), 300))
-
-
-@pytest.fixture(scope="session")
-def quix_python():
-    """Installs Quix Streams once, where the suite apps-quix does, and returns its interpreter."""
-    venv = Path(os.environ.get("ROOKERY_TEST_CACHE", Path.home() / ".cache/rookery-tests"), "quix")
-    if not (venv / "bin/pip").exists():
-        subprocess.run(["python3", "-m", "venv", venv], check=True)
-    subprocess.run([venv / "bin/pip", "install", "-q", "quixstreams"], check=True)
-    return venv / "bin/python"
-
-
-@pytest.mark.long
-def test_quix_streams(quix_python, reader, start_node):
-    start_node()
-    program, use = take("applications", "Quix Streams")
-    Path("count.py").write_text(program.text)
-    start_in(reader, ".", f"{quix_python} count.py")
-    reader.run(use)
 
 
 @pytest.mark.long

@@ -52,7 +52,7 @@ class Migration:
 
     def manual(self, verb, *more):
         """Runs the manual's command with that verb: (exit status, output)."""
-        line, = re.findall(rf"^ *rookery-(cluster-mirrors .*{verb} .*)$", MANUAL, re.M)
+        line, = re.findall(rf"^ *rookery (cluster-mirrors .*{verb} .*)$", MANUAL, re.M)
         got = subprocess.run([ROOKERY, *shlex.split(line.replace("new1", self.new.nodes[1].addr)), *self.new.nodes.admin, *more], capture_output=True, text=True)
         with open("commands.log", "a") as log:
             print("$", line, *more, "\n" + got.stdout + got.stderr, file=log)

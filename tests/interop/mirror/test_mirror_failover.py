@@ -165,7 +165,7 @@ class Chain:
     def manual(self, heading, block=0):
         """Runs a block of commands from the page."""
         section = Path(ROOT, "doc/mirroring.md").read_text().split(f"# {heading}\n")[1].split("\n#")[0]
-        script = re.findall(r"```sh\n(.*?)```", section, re.S)[block].replace("rookery-", ROOKERY + " ")
+        script = re.findall(r"```sh\n(.*?)```", section, re.S)[block].replace("rookery ", ROOKERY + " ")
         got = Result("sh", "-ec", re.sub(r"([a-z]+)(\d):9092", lambda m: self.sites[m[1]][int(m[2])].addr + ":9092", script))
         self.check(f'the commands of "{heading}" succeed', got.status == 0, got)
         return got

@@ -588,7 +588,7 @@ def test_new_addresses(start_cluster, check):
     voters = ",".join(f"{m.id}@{m.addr}:9093" for m in c.members)
     steps = operator.reports("voter_moved", rf"controllers have new addresses \({voters}\)", "look for it at its former address 127.0.0.1")
     section = Path(ROOT, "doc/recovery.md").read_text().split("## New addresses for all controllers")[1].split("\n## ")[0]
-    restart, describe = (re.sub(r"new(\d)", rf"{c.net}\1", x).replace("rookery-", "rookery ") for x in re.findall(r"```sh\n(.*?)```", section, re.S))
+    restart, describe = (re.sub(r"new(\d)", rf"{c.net}\1", x) for x in re.findall(r"```sh\n(.*?)```", section, re.S))
     operator.shell(steps[0]["text"], c[1])
     for m in c.members[1:]:
         operator.shell(restart, m)
@@ -646,8 +646,8 @@ def test_only_replica(start_cluster, check):
     c = start_cluster(prepare=with_http, dynamic=True, flat=True)
     assert c.create("lone", assigned=[[1]]) == 0 and c.create("orders") == 0 and c.in_sync(["orders"]) and c.in_sync(["lone"], 1)
     operator = operator_of(check, c[1])
-    loop = re.search("^until rookery-.*", Path(ROOT, "doc/upgrade.md").read_text(), re.M)[0]
-    loop = loop.replace("rookery-", "rookery ").replace("node$N", c[1].addr).replace("$N", "1")
+    loop = re.search("^until rookery .*", Path(ROOT, "doc/upgrade.md").read_text(), re.M)[0]
+    loop = loop.replace("node$N", c[1].addr).replace("$N", "1")
 
     def can_stop(*words):
         return run("cluster", "can-stop", 1, *words, *operator.connect)
