@@ -231,12 +231,15 @@ note_leader_address(struct raft *r, const struct raft_msg *m)
 {
 	const struct raft_ends *told = m->leader_ends;
 
-	if (r->role != RAFT_FOLLOWER || m->epoch != r->vote.epoch || m->leader != r->vote.leader || told == NULL
-	    || told->count == 0 || has_address(&r->leader_ends, &told->end[0]))
+	if (r->role != RAFT_FOLLOWER || r->has_fetched || m->epoch != r->vote.epoch || m->leader != r->vote.leader
+	    || told == NULL || told->count == 0)
 		return;
 	const struct raft_voter *listed = raft_voter_by_id(r, m->leader);
-	if (listed == NULL || !has_address(&listed->ends, &told->end[0]))
-		r->leader_ends = *told;
+	if (listed != NULL && has_address(&listed->ends, &told->end[0]))
+		return;
+	for (struct raft_end *e = r->leader_ends.end; e < r->leader_ends.end + r->leader_ends.count; e++)
+		if (strcmp(e->name, told->end[0].name) == 0)
+			*e = told->end[0];
 }
 
 void

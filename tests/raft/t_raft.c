@@ -1198,6 +1198,8 @@ START_TEST(a_hinted_leader_is_found_at_its_new_address)
 	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 6, .leader = 3 });
 	ck_assert_str_eq(redirect(&moved), "moved");
 	ck_assert_str_eq(redirect(&three.voter[2].ends), "moved"); /* that voter has had only a hint too */
+	recv_msg(reply_to(sent(RAFT_FETCH, 3)));
+	ck_assert_str_eq(redirect(&three.voter[0].ends), "moved"); /* an address that has worked stays */
 }
 END_TEST
 
