@@ -19,4 +19,4 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 if "ROOKERY_BUILD" in os.environ:  # cases change their working directory
     os.environ["ROOKERY_BUILD"] = os.path.abspath(os.environ["ROOKERY_BUILD"])
 
-pytest_plugins = ["harness", "system_fixtures"]
+pytest_plugins = ["harness", "system_fixtures", "client_libraries"]

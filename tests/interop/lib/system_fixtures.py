@@ -15,6 +15,7 @@ import pytest
 import isolation
 import minio
 from cluster import ROOKERY, Cluster, Member, libs, sh
+from kafka_tools import KafkaNode, KafkaTools
 from node import Node
 from schema import Client
 
@@ -130,6 +131,24 @@ def start_kafka(kafka_libs: str, start_cluster: Callable[..., Cluster]) -> Calla
     def start(*lines: str) -> Member:
         return start_cluster([], prepare, lines=[*ONE_NODE, "default.replication.factor=1", "min.insync.replicas=1", *lines], flat=True)[1]
     return start
+
+
+@pytest.fixture
+def start_kafka_node(kafka_libs: str, scratch: str, port: int) -> Callable[..., Node]:
+    """Like start_node, with Apache Kafka. It has the same ports, so only one of the two can run at a time."""
+    def start(*lines: str) -> Node:
+        node = KafkaNode(f"{scratch}/kafka", port, "\n".join([*ONE_NODE, *lines]))
+        status, output = node.format()
+        assert status == 0, output
+        assert node.start(), node.words()
+        return node
+    return start
+
+
+@pytest.fixture
+def kafka_tools(kafka_libs: str) -> KafkaTools:
+    """kafka_tools(line, *more): like command.rookery, with Kafka's tool of that name."""
+    return KafkaTools()
 
 
 @pytest.fixture
