@@ -22,6 +22,7 @@ from typing import Any, BinaryIO
 import pytest
 from _pytest.runner import runtestprotocol
 
+import current
 import isolation
 from command import Result
 from node import Report
@@ -181,6 +182,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Func
 def pytest_runtest_protocol(item: pytest.Item) -> bool:
     def case() -> None:
         os.chdir(folder)
+        current.check.target = item.stash[CHECK]
         for report in runtestprotocol(item, log=False):
             events.write(pickle.dumps(item.ihook.pytest_report_to_serializable(config=item.config, report=report)))
 

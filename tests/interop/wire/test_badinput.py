@@ -1,66 +1,43 @@
-"""badinput.py PORT [--pid PID --log FILE] [--only REGEX]: what strangers, liars and hoarders send.
+"""Malformed, oversized and slow requests get Kafka's responses, use bounded memory, and disturb no other client.
 
-Each check is a line "ok ...", "FAIL ..." or "skip ...". With --pid the server's memory, descriptors and life are
-watched, with --log its words; without them only answers are checked, so that Apache Kafka can be asked too.
-A neighbour (a process of its own) produces and fetches all the while and tells how long it was kept waiting.
+A well-behaved client in a process of its own produces and fetches meanwhile. `--set only=REGEX` selects parts.
 """
-import argparse
 import os
 import random
 import re
 import resource
-import signal
 import socket
 import struct
-import sys
 import time
 import zlib
 
 import raw
+from current import check
 from neighbour import Neighbour
-from node import Report
 from raw import Closed, Conn, batch, string, varint
 
 MIB = 1 << 20
-ap = argparse.ArgumentParser()
-ap.add_argument("port", type=int)
-ap.add_argument("--pid", type=int)
-ap.add_argument("--log")
-ap.add_argument("--only", default="")
-ap.add_argument("--san", action="store_true", help="a sanitizer's build: its memory says nothing")
-opt = ap.parse_args()
-report = Report("badinput")
-ok, no, skip, check = report.ok, report.no, report.skip, report.check
+SANITIZED = bool(os.environ.get("ROOKERY_SAN"))  # its memory use says nothing
+node = None  # set by the case
 
 
 # --- the server, looked at from outside
 
 def rss():
-    with open(f"/proc/{opt.pid}/status") as f:
+    with open(f"/proc/{node.server.pid}/status") as f:
         return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) * 1024
 
 
 def fds():
     """But for the five that each network thread has from its start on."""
-    names = [open(f"/proc/{opt.pid}/task/{t}/comm").read() for t in os.listdir(f"/proc/{opt.pid}/task")]
-    return len(os.listdir(f"/proc/{opt.pid}/fd")) - 5 * sum(x.startswith("network-") for x in names)
-
-
-def alive():
-    if opt.pid is None:
-        with Conn(opt.port) as c:
-            return c.api_versions()[0] == 0
-    try:
-        with open(f"/proc/{opt.pid}/stat") as f:
-            return f.read().split(")")[1].split()[0] not in "ZX"
-    except FileNotFoundError:
-        return False
+    names = [open(f"/proc/{node.server.pid}/task/{t}/comm").read() for t in os.listdir(f"/proc/{node.server.pid}/task")]
+    return len(os.listdir(f"/proc/{node.server.pid}/fd")) - 5 * sum(x.startswith("network-") for x in names)
 
 
 def said_since(at, words):
     """The log has, after position at, a line with all the words (waits a moment for it)."""
     for _ in range(30):
-        with open(opt.log, errors="replace") as f:
+        with open(node.log, errors="replace") as f:
             f.seek(at)
             for line in f:
                 if all(w in line for w in words):
@@ -70,7 +47,7 @@ def said_since(at, words):
 
 
 def log_end():
-    return os.path.getsize(opt.log) if opt.log else 0
+    return os.path.getsize(node.log)
 
 
 def settle(base, seconds=10):
@@ -91,9 +68,9 @@ def frame(key, version, body, client=string("raw"), correlation=7, flexible=Fals
 def refused(what, data, words=(), finish=False):
     """The peer closes without an answer; the log says who and why."""
     at = log_end()
-    if opt.log and words:
+    if words:
         time.sleep(1.05)  # one line a second of a kind is what the log lets through
-    with Conn(opt.port, timeout=10) as c:
+    with Conn(node.port, timeout=10) as c:
         try:
             c.raw(data)
             if finish:
@@ -102,18 +79,18 @@ def refused(what, data, words=(), finish=False):
             pass
         closed = c.closed()
         check(f"{what}: the connection is closed", closed)
-        if opt.log and words:
+        if words:
             check(f"{what}: the log says who and why", said_since(at, [c.me, *words]))
 
 
 def answered(what, data, want):
-    with Conn(opt.port, timeout=10) as c:
+    with Conn(node.port, timeout=10) as c:
         c.raw(data)
         try:
             got = c.answer()[1].data
             check(f"{what}: answered", want(got), got[:24].hex())
         except (Closed, TimeoutError) as e:
-            no(f"{what}: no answer ({e})")
+            check.no(f"{what}: no answer ({e})")
 
 
 def frames():
@@ -126,7 +103,7 @@ def frames():
     for key in (999, -1, 4):
         refused(f"API key {key}", frame(key, 0, b""), ["is not supported"])
     refused("Produce of version 99", frame(0, 99, b"", flexible=True), ["version"])
-    refused("Fetch of version 99", frame(1, 99, b"", flexible=True), ["version"] if not opt.log else [])
+    refused("Fetch of version 99", frame(1, 99, b"", flexible=True))
     refused("Produce of version -1", frame(0, -1, b""))
     answered("ApiVersions of version 99", frame(18, 99, b"", flexible=True), lambda b: b[4:6] == b"\0\x23")
     refused("Metadata of 2^31-1 topics", frame(3, 8, struct.pack(">i", 2 ** 31 - 1)), ["body"])
@@ -205,13 +182,13 @@ def gzip_bomb(size):
 
 def produced(what, records, want, words=(), topic="batches"):
     at = log_end()
-    if opt.log and words:
+    if words:
         time.sleep(1.05)
     try:
-        with Conn(opt.port, timeout=60) as c:
+        with Conn(node.port, timeout=60) as c:
             code, _, message = c.produce(topic, records)
             check(f"{what}: {' or '.join(want)}", raw.name(code) in want, f"{raw.name(code)} {message or ''}")
-            if opt.log and words and code:
+            if words and code:
                 check(f"{what}: the log says who and why", said_since(at, [c.me, *words]))
     except Closed as e:
         check(f"{what}: {' or '.join(want)}", "closed" in want, f"closed: {e}")
@@ -219,7 +196,7 @@ def produced(what, records, want, words=(), topic="batches"):
 
 def batches():
     good = batch([b"x"])
-    with Conn(opt.port) as c:
+    with Conn(node.port) as c:
         before = c.end("batches")
     bad, corrupt = ["INVALID_RECORD"], ["CORRUPT_MESSAGE"]
     produced("a wrong CRC", batch([b"x"], crc=1), corrupt, ["batches"])
@@ -249,7 +226,7 @@ def batches():
     for codec, n in ((1, "gzip"), (2, "snappy"), (3, "lz4"), (4, "zstd")):
         produced(f"garbage that says it is {n}", batch([b"x"], codec=codec, payload=b"garbage, not compressed"),
                  ["UNKNOWN_SERVER_ERROR", *bad, *corrupt] + (["NONE"] if n == "snappy" else []))  # snappy has no mark to know it by
-    with Conn(opt.port) as c:
+    with Conn(node.port) as c:
         check("nothing of it was appended", c.end("batches") - before <= 1, f"{c.end('batches') - before} records more (the snappy one)")
         code, base, _ = c.produce("batches", good)
         check("a good batch after them is taken", code == 0 and c.fetch("batches", base)[0] == 0)
@@ -259,7 +236,7 @@ def bombs(neighbour):
     """Produced to a topic that only validates them, and to topics that recompress them. None contains valid records."""
     made = {"gzip": (1, gzip_bomb(960 * MIB)), "snappy": (2, snappy_bomb(20 * MIB)), "lz4": (3, lz4_bomb(240 * MIB)),
             "zstd": (4, zstd_bomb(4096 * MIB)), "snappy that claims 4 GiB": (2, b"\xff\xff\xff\xff\x0f\0\0" + b"\xfe\1\0" * 10)}
-    with Conn(opt.port) as c:
+    with Conn(node.port) as c:
         for topic, codec in (("bombs", "producer"), ("bombs-lz4", "lz4"), ("bombs-none", "uncompressed")):
             c.create(topic, 1, [("compression.type", codec)])
             c.wait_leader(topic)
@@ -267,18 +244,18 @@ def bombs(neighbour):
     for n, (codec, payload) in made.items():
         b = batch([b"x"], codec=codec, payload=payload)
         for topic in ("bombs", "bombs-lz4", "bombs-none"):
-            base = rss() if opt.pid else 0
+            base = rss()
             try:
-                with Conn(opt.port, timeout=120) as c:
+                with Conn(node.port, timeout=120) as c:
                     start = time.time()
                     code, _, message = c.produce(topic, b)
                     what = f"{n}, {len(b)} bytes, to {topic}: {raw.name(code)} {message or ''} after {time.time() - start:.2f} s"
                     check(f"a bomb of {what}", code != 0)
             except (Closed, TimeoutError) as e:
-                no(f"a bomb of {n} to {topic}: {e}")
-            if opt.pid and not alive():
+                check.no(f"a bomb of {n} to {topic}: {e}")
+            if not node.runs():
                 return
-            if opt.pid and not opt.san:
+            if not SANITIZED:
                 grown = (rss() - base) / MIB
                 peak(f"a bomb of {n} to {topic}", grown, 48)
     neighbour.undisturbed("bombs", worst=4000)
@@ -292,25 +269,25 @@ def peak(what, grown, most):
 
 def claims(neighbour):
     """40 connections announce 95 MiB each and send a byte; then a mebibyte."""
-    base = rss() if opt.pid else 0
+    base = rss()
     neighbour.report()
-    conns = [Conn(opt.port) for _ in range(40)]
+    conns = [Conn(node.port) for _ in range(40)]
     for c in conns:
         c.raw(struct.pack(">i", 95 * MIB) + b"\0")
     time.sleep(3)
     neighbour.undisturbed("40 claims of 95 MiB")
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         peak("40 claims of 95 MiB", (rss() - base) / MIB, 40 / 16 + 4)
     for c in conns:
         c.raw(b"\0" * MIB)
     time.sleep(3)
     neighbour.undisturbed("and a mebibyte of each")
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         peak("and a mebibyte of each", (rss() - base) / MIB, 40 + 40 / 16 + 6)
     for c in conns:
         c.close()
     time.sleep(1)
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         peak("after they have left", (rss() - base) / MIB, 16)
 
 
@@ -320,28 +297,28 @@ def crowd(neighbour):
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     want = min(10000, hard - 100)
     if want < 10000:
-        skip("10,000 connections", f"the kernel limits this process to {hard} open files; testing {want}")
-    base_fds, base = (fds(), rss()) if opt.pid else (0, 0)
+        check.skip("10,000 connections", f"the kernel limits this process to {hard} open files; testing {want}")
+    base_fds, base = fds(), rss()
     neighbour.report()
     conns, slowest = [], 0.0
     for i in range(want):
         start = time.time()
         try:
-            s = socket.create_connection(("127.0.0.1", opt.port), timeout=20)
+            s = socket.create_connection(("127.0.0.1", node.port), timeout=20)
         except OSError as e:
-            no(f"connection {i}: {e}")
+            check.no(f"connection {i}: {e}")
             break
         slowest = max(slowest, time.time() - start)
         conns.append(s)
     time.sleep(1)
     neighbour.undisturbed(f"{len(conns)} open connections")
     try:
-        with Conn(opt.port, timeout=10) as c:
+        with Conn(node.port, timeout=10) as c:
             start = time.time()
             c.api_versions()
             check(f"one more after {len(conns)} is served", time.time() - start < 5, f"after {(time.time() - start) * 1000:.0f} ms")
     except (OSError, Closed) as e:
-        no(f"one more after {len(conns)}: {e}")
+        check.no(f"one more after {len(conns)}: {e}")
     served = 0
     for s in conns[::100]:
         s.settimeout(10)
@@ -351,51 +328,49 @@ def crowd(neighbour):
         except OSError:
             pass
     check("every hundredth of them is served", served == len(conns[::100]), f"{served} of {len(conns[::100])}")
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         each = (rss() - base) / max(1, len(conns)) / 1024
         check("an idle connection costs no more than 4 KiB", each <= 4, f"{each:.2f} KiB")
     for s in conns:
         s.close()
-    if opt.pid:
-        n = settle(base_fds)
-        check("their descriptors are given back", n <= base_fds + 2, f"{base_fds} before, {n} after")
+    n = settle(base_fds)
+    check("their descriptors are given back", n <= base_fds + 2, f"{base_fds} before, {n} after")
     neighbour.report()
 
 
 def slow_readers(neighbour):
     """1,000 clients ask for a mebibyte and do not read; then as many ask a hundred times and do not read."""
-    base_fds, base = (fds(), rss()) if opt.pid else (0, 0)
-    with Conn(opt.port) as c:
+    base_fds, base = fds(), rss()
+    with Conn(node.port) as c:
         for _ in range(8):
             c.produce("slow", batch([bytes(1000000)]))
     neighbour.report()
     conns = []
     for i in range(1000):
-        c = Conn(opt.port, receive=4096)
+        c = Conn(node.port, receive=4096)
         for _ in range(1 if i % 2 else 100):
             c.send_fetch("slow", 0, max_bytes=8 * MIB)
         conns.append(c)
     time.sleep(3)
     neighbour.undisturbed("1,000 that fetch and do not read")
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         peak("1,000 that fetch and do not read", (rss() - base) / MIB, 64)
-    with Conn(opt.port) as c:
+    with Conn(node.port) as c:
         check("a reader that reads gets its megabyte", len(c.fetch("slow", 0)[2]) > 900000)
     for c in conns:
         c.close()
-    if opt.pid:
-        n = settle(base_fds)
-        check("descriptors are given back", n <= base_fds + 2, f"{base_fds} before, {n} after")
+    n = settle(base_fds)
+    check("descriptors are given back", n <= base_fds + 2, f"{base_fds} before, {n} after")
     neighbour.report()
 
 
 def pipeliners(neighbour):
     """Ten clients send requests as fast as they can and read nothing."""
-    base = rss() if opt.pid else 0
+    base = rss()
     neighbour.report()
     data, conns, sent = frame(3, 8, struct.pack(">i", 0) + b"\0\0\0") * 2000, [], 0
     for _ in range(10):
-        c = Conn(opt.port, receive=4096)
+        c = Conn(node.port, receive=4096)
         c.s.setblocking(False)
         conns.append(c)
     end = time.time() + 3
@@ -406,7 +381,7 @@ def pipeliners(neighbour):
             except OSError:
                 time.sleep(0.001)
     neighbour.undisturbed(f"10 that ask and do not read ({sent // 1024} KiB taken)")
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         peak("10 that ask and do not read", (rss() - base) / MIB, 16)
     for c in conns:
         c.close()
@@ -416,7 +391,7 @@ def dribblers(neighbour):
     """500 clients send a request one byte at a time; each is answered in the end."""
     data = frame(18, 0, b"")
     neighbour.report()
-    conns = [Conn(opt.port) for _ in range(500)]
+    conns = [Conn(node.port) for _ in range(500)]
     for i in range(len(data)):
         for c in conns:
             c.raw(data[i:i + 1])
@@ -439,7 +414,7 @@ def garbage(neighbour, rounds=600):
             frame(19, 4, struct.pack(">i", 1) + string("no/such") + struct.pack(">ihiiib", 1, 1, 0, 0, 1000, 1)),
             frame(22, 1, struct.pack(">hi", -1, 60000)), frame(3, 12, b"\0\1\0\0", flexible=True),
             frame(18, 3, b"\4raw\2\x31\0", flexible=True)]
-    base = rss() if opt.pid else 0
+    base = rss()
     neighbour.report()
     for i in range(rounds):
         if i % 3 == 0:
@@ -456,14 +431,14 @@ def garbage(neighbour, rounds=600):
                 data = data[:rng.randrange(4, len(data))]
                 struct.pack_into(">i", data, 0, len(data) - 4)
         try:
-            with Conn(opt.port, timeout=0.02) as c:
+            with Conn(node.port, timeout=0.02) as c:
                 c.raw(data)
                 c.s.recv(100)
         except (OSError, Closed):
             pass
-    check(f"{rounds} connections of garbage: the server lives", alive())
+    check(f"{rounds} connections of garbage: the server lives", node.runs())
     neighbour.undisturbed("garbage")
-    if opt.pid and not opt.san:
+    if not SANITIZED:
         peak("garbage", (rss() - base) / MIB, 24)
 
 
@@ -478,22 +453,22 @@ def millions(neighbour):
               ("resources in DescribeConfigs", 32, 2, struct.pack(">i", n) + (b"\2" + string("no") + b"\xff\xff\xff\xff") * n + b"\0"))
     neighbour.report()
     for what, key, version, body in bodies:
-        base = rss() if opt.pid else 0
-        with Conn(opt.port, timeout=60) as c:
+        base = rss()
+        with Conn(node.port, timeout=60) as c:
             try:
                 got = f"answered with {len(c.call(key, version, body).data) // 1024} KiB"
             except Closed:
                 got = "closed"
         time.sleep(0.2)
-        check(f"{n} {what} ({len(body) // 1024} KiB): {got}, the server lives", alive())
-        if opt.pid and not opt.san:
+        check(f"{n} {what} ({len(body) // 1024} KiB): {got}, the server lives", node.runs())
+        if not SANITIZED:
             peak(f"after {n} {what}", (rss() - base) / MIB, 200)
     time.sleep(0.5)
     neighbour.undisturbed("requests of millions of things", p50=60, worst=4000)
 
 
 def names():
-    with Conn(opt.port) as c:
+    with Conn(node.port) as c:
         for topic in ("../../etc/x", "a/b", "..", ".", "", "a b", "x" * 250, "a\nb"):
             code = c.create(topic)
             check(f"a topic called {topic[:20]!r} is refused", code == 17, raw.name(code))
@@ -502,34 +477,34 @@ def names():
         check("a topic of no partitions is refused", c.create("odd", 0) == 37)
 
 
-def main():
-    signal.signal(signal.SIGPIPE, signal.SIG_IGN)
-    with Conn(opt.port) as c:
+def test_bad_input(start_node, only=""):
+    """All parts use one node, so that leaks add up."""
+    global node
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    # The same memory budget on every machine, with room for 40 frames of 95 MiB. The suite "memory" exhausts a budget.
+    node = start_node("auto.create.topics.enable=false", f"queued.max.request.bytes={8 << 30}")
+    with Conn(node.port) as c:
         for topic in ("neighbour", "batches", "slow"):
             c.create(topic)
             check(f"topic {topic} is there", c.wait_leader(topic))
         c.produce("batches", batch([b"x"]))
-    neighbour = Neighbour(opt.port, report, opt.san)
+    neighbour = Neighbour(node.port, check, SANITIZED)
     time.sleep(0.5)
-    first_fds = fds() if opt.pid else 0
+    first_fds = fds()
     for part, needs in ((frames, False), (tongues, False), (names, False), (crowd, True), (batches, False), (claims, True), (dribblers, True), (pipeliners, True),
                         (slow_readers, True), (garbage, True), (bombs, True), (millions, True)):
-        if not re.search(opt.only, part.__name__):
+        if not re.search(only, part.__name__):
             continue
         try:
             part(neighbour) if needs else part()
         except (OSError, Closed, AssertionError) as e:
-            no(f"{part.__name__} ended: {type(e).__name__} {e}")
-        if not alive():
-            no(f"the server died in {part.__name__}")
+            check.no(f"{part.__name__} ended: {type(e).__name__} {e}")
+        if not node.runs():
+            check.no(f"the server died in {part.__name__}")
             break
     else:
-        check("the server lives", alive())
-        if opt.pid:
-            n = settle(first_fds)
-            check("no descriptor is left over", n <= first_fds + 8, f"{first_fds} at first, {n} now")
+        check("the server lives", node.runs())
+        n = settle(first_fds)
+        check("no descriptor is left over", n <= first_fds + 8, f"{first_fds} at first, {n} now")
     neighbour.stop()
-
-
-main()
-sys.exit(report.failures > 0)
+    check.equal("SIGTERM ends it with 0", node.stop(), 0)
