@@ -1,28 +1,21 @@
-"""pipeline.py FOLDER [--only REGEX]: requests in flight together on one connection, to rookery and to Kafka. See the script `pipeline`.
+"""Many requests in flight on one connection, to rookery and to Apache Kafka.
 
-A scenario sends without reading, then reads: the answers must come in the order of the requests. What it returns (what was asked, and what each answer
-said) must be the same of both servers.
+A scenario sends without reading, and then reads. The responses must come in the order of the requests, and be the same
+from both servers. `--set only=REGEX` selects scenarios.
 """
-import argparse
 import os
 import random
 import re
 import socket
 import struct
-import sys
 import threading
 import time
 
 import raw
-from cluster import BROKER, Cluster, kafka_there
-from node import Report
+from cluster import BROKER, Cluster
+from current import check
 from raw import Closed, Conn, batch, string
 
-ap = argparse.ArgumentParser()
-ap.add_argument("folder"), ap.add_argument("--only", default="")
-arg = ap.parse_args()
-report = Report("pipeline")
-check = report.check
 LINES = ["default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1",
          "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1",
          "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1", "group.initial.rebalance.delay.ms=700"]
@@ -166,7 +159,7 @@ class Pipe(Conn):
 class Peer:
     def __init__(self, kind):
         self.kind = kind
-        self.cluster = Cluster(os.path.join(arg.folder, kind), [kind], flat=True)
+        self.cluster = Cluster(os.path.abspath(kind), [kind], flat=True)
         self.cluster.lines += LINES
         if kind == "kafka":  # beside ours
             self.cluster.net = "127.0.1."
@@ -478,7 +471,7 @@ def crowd(peer):
 
 def followers():
     """What waits for a follower that is stopped, and what is behind it: rookery alone, the answers are those that the protocol demands."""
-    c = Cluster(os.path.join(arg.folder, "two"), ["rookery"] * 2, {1: "broker,controller", 2: "broker"}, flat=True,
+    c = Cluster(os.path.abspath("two"), ["rookery"] * 2, {1: "broker,controller", 2: "broker"}, flat=True,
                 lines=[*LINES, "broker.session.timeout.ms=9000"])
     peer = Peer.__new__(Peer)
     peer.cluster, peer.node, peer.addr = c, c[1], c[1].addr
@@ -511,7 +504,7 @@ def followers():
 SCENARIOS = [every_kind, long_poll, deep, refused, closing, idempotent, groups, transactions, cuts, crowd]
 
 
-def run(kind):
+def run(kind, only):
     """{scenario: what was told}, None where the server does not start"""
     peer, got = Peer(kind), {}
     try:
@@ -519,7 +512,7 @@ def run(kind):
             return None
         before = peer.sockets()
         for s in SCENARIOS:
-            if re.search(arg.only, s.__name__):
+            if re.search(only, s.__name__):
                 began = time.monotonic()
                 try:
                     got[s] = s(peer)
@@ -561,33 +554,29 @@ def answers(got):
     return sum(map(answers, got)) if isinstance(got, (list, tuple)) else 0
 
 
-def main():
+def test_scenarios(kafka_libs, namespace, only=""):
     got = {}
-    threads = [threading.Thread(target=lambda kind: got.update({kind: run(kind)}), args=(kind,)) for kind in ["rookery"] + ["kafka"] * kafka_there()]
+    threads = [threading.Thread(target=lambda kind: got.update({kind: run(kind, only)}), args=(kind,)) for kind in ("rookery", "kafka")]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
     ours, theirs = got.get("rookery"), got.get("kafka")
-    if not check("the server starts", ours is not None):
+    if not check("both servers start", ours is not None and theirs is not None):
         return
     for s in SCENARIOS:
         if s not in ours:
             continue
         check(f"{s.__doc__}", not unsound(ours[s]), unsound(ours[s])[:600])
         what = f"{s.__name__}: Kafka answered the same"
-        if theirs is None or s not in theirs:
-            report.skip(what, "Kafka cannot be had here" if "kafka" not in got else "Kafka did not start")
-        elif unsound(theirs[s]):
+        if unsound(theirs[s]):
             check(f"{s.__name__}: Kafka's answers are sound", False, unsound(theirs[s])[:600])
         else:
             check(what + (f" ({answers(ours[s])} answers)" if answers(ours[s]) else ""), ours[s] == theirs[s], "" if ours[s] == theirs[s] else first_difference(ours[s], theirs[s]))
     check("no connection is left over", ours["sockets"] <= 0, f"{ours['sockets']} more" if ours["sockets"] > 0 else "")
     check("the server complained of nothing and ended with 0", ours["end"] == [0] and not ours["errors"], "" if ours["end"] == [0] and not ours["errors"] else f"{ours['end']} {ours['errors'][:2]}")
-    if re.search(arg.only, "followers"):
-        wrong = followers()
-        check("what waits for a follower is answered in its place, and nothing behind it before", not wrong, wrong)
 
 
-main()
-sys.exit(report.failures > 0)
+def test_followers(namespace):
+    wrong = followers()
+    check("what waits for a follower is answered in its place, and nothing behind it before", not wrong, wrong)
