@@ -1,11 +1,9 @@
-#!/usr/bin/env python3
-"""tokens.py HOST SASL PLAINTEXT [SCENE...]: what a server answers about delegation tokens, one line a step.
-
-SASL and PLAINTEXT are ports of listeners as tests/interop/security/token-tools sets them up. Standard library only."""
-import base64, hashlib, hmac, struct, sys, time
+"""tokens.py: scenes with delegation tokens, for the node of test_tokens.py. Each yields its steps with their responses."""
+import base64, hashlib, hmac, struct, time
 import logins
 from logins import Line, Scram, plain
 
+PLAINTEXT, SASL = 23420, 23422
 CREATE, RENEW, EXPIRE, DESCRIBE = 38, 39, 40, 41
 VERSIONS = {CREATE: (1, 2, 3), RENEW: (1, 2), EXPIRE: (1, 2), DESCRIBE: (1, 2, 3)}
 SECRET, SETTLE, HOUR = b"conformance", 0.8, 3600000     # Kafka's brokers and controllers look at what they heard of a while ago
@@ -144,10 +142,6 @@ class Client(Line):
         return f"error {err}" + "".join("\n    " + x for x in sorted(found))
 
 
-def say(what, got):
-    print(f"{SCENE}: {what}: {got}", flush=True)
-
-
 def by_token(port, made, mechanism="SCRAM-SHA-256", more=",tokenauth=true"):
     """-> the connection, and how the login ended"""
     c, x = Client(port), Scram("sha256" if "256" in mechanism else "sha512", made[0], base64.b64encode(made[1]).decode(), more=more)
@@ -166,33 +160,33 @@ def by_token(port, made, mechanism="SCRAM-SHA-256", more=",tokenauth=true"):
 def creation():
     alice, admin = Client(SASL, "alice"), Client(SASL, "admin")
     for v in VERSIONS[CREATE]:
-        say(f"version {v}", alice.create(v))
-        say(f"version {v}, with renewers", alice.create(v, renewers=[("User", "bob"), ("User", "bob"), ("User", "")]))
-        say(f"version {v}, a renewer of another type", alice.create(v, renewers=[("User", "bob"), ("Group", "bob")]))
+        yield f"version {v}", alice.create(v)
+        yield f"version {v}, with renewers", alice.create(v, renewers=[("User", "bob"), ("User", "bob"), ("User", "")])
+        yield f"version {v}, a renewer of another type", alice.create(v, renewers=[("User", "bob"), ("Group", "bob")])
     for owner in ("User", "alice"), ("User", ""), ("", ""), ("User", None), (None, "alice"), ("User", "bob"), ("Group", "bob"), ("Group", "alice"):
-        say(f"for {owner[0]}:{owner[1]}", alice.create(3, owner))
-        say(f"for {owner[0]}:{owner[1]} by a super user", admin.create(3, owner))
+        yield f"for {owner[0]}:{owner[1]}", alice.create(3, owner)
+        yield f"for {owner[0]}:{owner[1]} by a super user", admin.create(3, owner)
     for life in 0, 1, -2, HOUR, 30 * 24 * HOUR, 2**63 - 1, -2**63:
-        say(f"a life of {life}", alice.create(life=life))
+        yield f"a life of {life}", alice.create(life=life)
 
 
 def rights():
     """dave may CREATE_TOKENS and DESCRIBE_TOKENS for User:zed, erin DESCRIBE every token."""
     admin, dave, erin, zed = (Client(SASL, x) for x in ("admin", "dave", "erin", "zed"))
-    say("dave for zed", dave.create(3, ("User", "zed")))
-    say("dave for yak", dave.create(3, ("User", "yak")))
-    say("erin for zed", erin.create(3, ("User", "zed")))
-    say("another's for zed", admin.create(3, ("User", "zed"), [("User", "yak")]))
-    say("another's for yak", admin.create(3, ("User", "yak")))
+    yield "dave for zed", dave.create(3, ("User", "zed"))
+    yield "dave for yak", dave.create(3, ("User", "yak"))
+    yield "erin for zed", erin.create(3, ("User", "zed"))
+    yield "another's for zed", admin.create(3, ("User", "zed"), [("User", "yak")])
+    yield "another's for yak", admin.create(3, ("User", "yak"))
     admin.known()
     for name, c in {"dave": dave, "zed": zed, "yak": Client(SASL, "yak"), "frank": Client(SASL, "frank")}.items():
         for v in VERSIONS[DESCRIBE]:
-            say(f"{name} sees, version {v}", c.describe(version=v))
+            yield f"{name} sees, version {v}", c.describe(version=v)
     for name, c in {"dave": dave, "erin": erin}.items():
         for who in ("User", "zed"), ("User", "yak"), ("Group", "zed"):
-            say(f"{name} sees of {':'.join(who)}", c.describe([who]))
-        say(f"{name} sees of nobody", c.describe([]))
-        say(f"{name} sees of both", c.describe([("User", "zed"), ("User", "yak"), ("User", "zed")]))
+            yield f"{name} sees of {':'.join(who)}", c.describe([who])
+        yield f"{name} sees of nobody", c.describe([])
+        yield f"{name} sees of both", c.describe([("User", "zed"), ("User", "yak"), ("User", "zed")])
 
 
 def changes():
@@ -204,27 +198,27 @@ def changes():
     for key, name in (RENEW, "renew"), (EXPIRE, "expire"):
         for v in VERSIONS[key]:
             for what, secret in {"nothing": b"", "a word": b"x", "another": bytes(64)}.items():
-                say(f"{name} {what}, version {v}", gina.change(key, secret, -1, v))
+                yield f"{name} {what}, version {v}", gina.change(key, secret, -1, v)
         for who, c in people.items():
             for period in HOUR, 2 * 24 * HOUR, 2**63 - 1:
                 time.sleep(SETTLE)
-                say(f"{who}: {name}, {period}", c.change(key, made, period))
+                yield f"{who}: {name}, {period}", c.change(key, made, period)
     for period in -1, 0, -2**63:
         time.sleep(SETTLE)
-        say(f"renew, {period}", gina.change(RENEW, made, period))
+        yield f"renew, {period}", gina.change(RENEW, made, period)
     time.sleep(SETTLE)
-    say("expire, 0", gina.change(EXPIRE, made, 0))
+    yield "expire, 0", gina.change(EXPIRE, made, 0)
     time.sleep(SETTLE)
-    say("it is still told", people["bob"].describe([("User", "gina")]))
+    yield "it is still told", people["bob"].describe([("User", "gina")])
     for who, c in people.items():
-        say(f"{who}: renew what has ended", c.change(RENEW, made, -1))
+        yield f"{who}: renew what has ended", c.change(RENEW, made, -1)
     for period in HOUR, 0:
-        say(f"expire what has ended, {period}", gina.change(EXPIRE, made, period))
-    say("end it, not the owner", people["carol"].change(EXPIRE, made, -1))
-    say("end it", people["bob"].change(EXPIRE, made, -1))
+        yield f"expire what has ended, {period}", gina.change(EXPIRE, made, period)
+    yield "end it, not the owner", people["carol"].change(EXPIRE, made, -1)
+    yield "end it", people["bob"].change(EXPIRE, made, -1)
     time.sleep(SETTLE)
-    say("end it again", gina.change(EXPIRE, made, -1))
-    say("it is gone", gina.describe([("User", "gina")]))
+    yield "end it again", gina.change(EXPIRE, made, -1)
+    yield "it is gone", gina.describe([("User", "gina")])
 
 
 def forbidden():
@@ -234,13 +228,13 @@ def forbidden():
     henry.known()
     for name, c in {"plaintext": Client(PLAINTEXT), "by a token": by_token(SASL, henry.made)[0]}.items():
         for v in VERSIONS[CREATE]:
-            say(f"{name}: create, version {v}", c.create(v))
-        say(f"{name}: create for another", c.create(3, ("User", "zed"), [("Group", "zed")]))
+            yield f"{name}: create, version {v}", c.create(v)
+        yield f"{name}: create for another", c.create(3, ("User", "zed"), [("Group", "zed")])
         for key, what in (RENEW, "renew"), (EXPIRE, "expire"):
             for v in VERSIONS[key]:
-                say(f"{name}: {what}, version {v}", c.change(key, henry.made[1], -1, v))
+                yield f"{name}: {what}, version {v}", c.change(key, henry.made[1], -1, v)
         for v in VERSIONS[DESCRIBE]:
-            say(f"{name}: describe, version {v}", c.describe(version=v))
+            yield f"{name}: describe, version {v}", c.describe(version=v)
 
 
 def entry():
@@ -250,50 +244,45 @@ def entry():
     ivan.known()
     for mechanism in "SCRAM-SHA-256", "SCRAM-SHA-512":
         c, got = by_token(SASL, made, mechanism)
-        say(mechanism, got)
-        say("  and then", c.cluster())
-        say(f"{mechanism}, another secret", by_token(SASL, (made[0], made[1][1:]), mechanism)[1])
-        say(f"{mechanism}, another id", by_token(SASL, (made[0][1:], made[1]), mechanism)[1])
-        say(f"{mechanism}, as a user", by_token(SASL, made, mechanism, "")[1])
+        yield mechanism, got
+        yield "  and then", c.cluster()
+        yield f"{mechanism}, another secret", by_token(SASL, (made[0], made[1][1:]), mechanism)[1]
+        yield f"{mechanism}, another id", by_token(SASL, (made[0][1:], made[1]), mechanism)[1]
+        yield f"{mechanism}, as a user", by_token(SASL, made, mechanism, "")[1]
     for more in ",tokenauth=TRUE", ",tokenauth=false", ",tokenauth=yes", ",Tokenauth=true":
-        say(f"with {more}", by_token(SASL, made, more=more)[1])
+        yield f"with {more}", by_token(SASL, made, more=more)[1]
     admin = Client(SASL, "admin")
     admin.create(3, ("User", "ivan"), life=6000)
     admin.known()
     c, got = by_token(SASL, admin.made)
-    say("a short life", got)
-    say("  and then", c.cluster())
+    yield "a short life", got
+    yield "  and then", c.cluster()
     time.sleep(6)
-    say("  after its end", c.cluster())
+    yield "  after its end", c.cluster()
     c = by_token(SASL, made)[0]
-    say("it is ended", ivan.change(EXPIRE, made[1], -1))
+    yield "it is ended", ivan.change(EXPIRE, made[1], -1)
     time.sleep(SETTLE)
-    say("  who is in stays", c.cluster())
-    say("  another login", by_token(SASL, made)[1])
+    yield "  who is in stays", c.cluster()
+    yield "  another login", by_token(SASL, made)[1]
 
 
 def off():
     """delegation.token.secret.key is not set."""
     for name, c in {"alice": Client(SASL, "alice"), "admin": Client(SASL, "admin"), "nobody": Client(PLAINTEXT)}.items():
         for v in VERSIONS[CREATE]:
-            say(f"{name}: create, version {v}", c.create(v))
-        say(f"{name}: create for another", c.create(3, ("User", "zed")))
-        say(f"{name}: create with an odd renewer", c.create(renewers=[("Group", "zed")]))
+            yield f"{name}: create, version {v}", c.create(v)
+        yield f"{name}: create for another", c.create(3, ("User", "zed"))
+        yield f"{name}: create with an odd renewer", c.create(renewers=[("Group", "zed")])
         for key, what in (RENEW, "renew"), (EXPIRE, "expire"):
             for v in VERSIONS[key]:
-                say(f"{name}: {what}, version {v}", c.change(key, b"x", -1, v))
+                yield f"{name}: {what}, version {v}", c.change(key, b"x", -1, v)
         for v in VERSIONS[DESCRIBE]:
-            say(f"{name}: describe, version {v}", c.describe(version=v))
-    say("a login by one", by_token(SASL, ("AAAAAAAAAAAAAAAAAAAAAA", b"x"))[1])
+            yield f"{name}: describe, version {v}", c.describe(version=v)
+    yield "a login by one", by_token(SASL, ("AAAAAAAAAAAAAAAAAAAAAA", b"x"))[1]
 
 
-SCENES = [rights, changes, forbidden, entry, creation, off]    # Kafka is slow to hear of the many tokens of creation
-if __name__ == "__main__":
-    logins.HOST, SASL, PLAINTEXT = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-    for f in SCENES:
-        if f.__name__ in sys.argv[4:] or (len(sys.argv) < 5 and f is not off):
-            SCENE = f.__name__
-            try:
-                f()
-            except Exception as e:
-                say("the test itself broke", f"{type(e).__name__}: {e}")
+SCENES = [rights, changes, forbidden, entry, creation]    # Kafka is slow to hear of the many tokens of creation
+
+
+def play(*scenes):
+    return [line for scene in scenes for what, got in scene() for line in f"{scene.__name__}: {what}: {got}".splitlines()]

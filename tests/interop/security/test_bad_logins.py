@@ -1,6 +1,4 @@
-"""badlogins.py PORT --pid PID --log FILE --folder DIR: clients that do not get in, at the listeners that badlogins sets up:
-PORT lets in anybody, PORT+2 speaks TLS, at PORT+3 one logs in, at PORT+4 are the metrics. Standard library only."""
-import argparse
+"""Failed authentications, and invalid keys and ACLs: the cause in one line, a bounded cost, and no other client disturbed."""
 import os
 import re
 import resource
@@ -9,55 +7,111 @@ import ssl
 import struct
 import threading
 import time
-import urllib.request
+from pathlib import Path
 
+import pytest
+
+from command import rookery, tool
 from neighbour import Neighbour
-from node import Report
+from node import page
+from protected import AUTHORIZER, PLAIN, add_topics, certificate, listeners, read, shown, write
 from raw import Closed, Conn, batch, name, string
 
 HANDSHAKE, AUTHENTICATE, CREATE_ACLS, DELETE_ACLS = 17, 36, 30, 31
-ap = argparse.ArgumentParser()
-ap.add_argument("port", type=int)
-ap.add_argument("--pid", type=int)
-ap.add_argument("--log")
-ap.add_argument("--folder")
-opt = ap.parse_args()
-TLS, LOGIN, HTTP = opt.port + 2, opt.port + 3, opt.port + 4
-report = Report("badlogins")
-check = report.check
+PORT, TLS, LOGIN, HTTP = 24400, 24402, 24403, 24404
+STORE = "listener.name.tls.ssl.keystore"
+CONFIG = f"""{listeners(PORT, TLS="SSL", LOGIN="SASL_PLAINTEXT")}
+rookery.http.listeners=127.0.0.1:{HTTP}
+connections.max.idle.ms=15000
+listener.name.tls.ssl.truststore.location=trusted.pem
+listener.name.tls.ssl.client.auth=requested
+listener.name.tls.ssl.principal.mapping.rules=RULE:^CN=([^,]+).*$/$1/
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512
+listener.name.login.plain.sasl.jaas.config={PLAIN} user_alice="alice-secret";
+{AUTHORIZER}
+super.users=User:ANONYMOUS"""
 
 
-def rss():
-    with open(f"/proc/{opt.pid}/status") as f:
+@pytest.fixture
+def port(namespace):
+    return PORT
+
+
+@pytest.fixture
+def node(start_node):
+    resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
+    certificate("node", "/CN=node")
+    certificate("nameless", "/")
+    write("trusted.pem", read("node.crt", "nameless.crt"))
+    node = start_node(CONFIG, f"{STORE}.location=node.p12", f"{STORE}.password=secret")
+    add_topics(node, "orders", "neighbour")
+    return node
+
+
+@pytest.fixture
+def neighbour(node, check):
+    neighbour = Neighbour(PORT, check)
+    time.sleep(1)
+    neighbour.report()
+    return neighbour
+
+
+def test_unusable_stores(node, check):
+    certificate("other", "/CN=other")
+    Path("damaged.p12").write_bytes(Path("node.p12").read_bytes()[:400])
+    write("two.pem", read("node.key", "other.key", "node.crt"))
+    write("foreign.pem", read("other.key", "node.crt"))
+    for store in "damaged.p12", "two.pem", "foreign.pem", "other.p12":
+        got = tool(node, f"configs --alter --entity-type brokers --entity-name 1 --add-config {STORE}.location={store}")
+        check.says(f"a running node refuses {store}", got, 1, "Validation of dynamic config update of SSLFactory failed")
+    check.equal("it keeps its certificate", shown(f"127.0.0.1:{TLS}"), "node")
+    node.stop()
+    for store, cause in {"damaged.p12": "damaged", "two.pem": "more than one private key", "foreign.pem": "does not match the private key",
+                         "node.p12": "password", "node.crt": "no private key"}.items():
+        node.configure(f"{CONFIG}\n{STORE}.location={store}\n" + f"{STORE}.password=secret" * (store == "damaged.p12"))
+        got = rookery("server -t", node.properties)
+        check.equal(f"-t reports one error for {store}", (got.status, got.text.count("ERROR")), (1, 1))
+        check.matches(f"{store}: the cause", got.text, f"ERROR.*ssl.keystore.location=.*{cause}")
+
+
+def test_principal_types(node, check):
+    what = "--operation Write --topic orders"
+    check.says("an ACL for an unknown principal type is accepted", tool(node, f"acls --add --allow-principal Robot:alice {what}"), 0)
+    check.says("it allows nothing", tool(node, f"acls --explain --principal User:alice {what}"), 1, "may not")
+    check.says("one without a type is refused", tool(node, f"acls --add --allow-principal alice {what}"), 1, "alice")
+
+
+def rss(node):
+    with open(f"/proc/{node.server.pid}/status") as f:
         return int(re.search(r"VmRSS:\s+(\d+)", f.read()).group(1)) * 1024
 
 
-def cpu():
-    with open(f"/proc/{opt.pid}/stat") as f:
+def cpu(node):
+    with open(f"/proc/{node.server.pid}/stat") as f:
         own = f.read().split(")")[1].split()
     return (int(own[11]) + int(own[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def lines(pattern, at=0):
-    with open(opt.log, errors="replace") as f:
+def lines(node, pattern, at=0):
+    with open(node.log, errors="replace") as f:
         f.seek(at)
         return [line for line in f if re.search(pattern, line)]
 
 
-def said(pattern, at, seconds=3):
+def said(node, pattern, at, seconds=3):
     end = time.time() + seconds
-    while not lines(pattern, at) and time.time() < end:
+    while not lines(node, pattern, at) and time.time() < end:
         time.sleep(0.1)
-    return bool(lines(pattern, at))
+    return bool(lines(node, pattern, at))
 
 
 def metric(pattern):
-    text = urllib.request.urlopen(f"http://127.0.0.1:{HTTP}/metrics", timeout=20).read().decode()
+    text = page(f"127.0.0.1:{HTTP}")
     return sum(float(n) for n in re.findall(pattern + r" ([0-9.]+)", text))
 
 
-def half_a_handshake(neighbour):
-    at = os.path.getsize(opt.log)
+def test_half_a_handshake(node, neighbour, check):
+    at = os.path.getsize(node.log)
     hello = ssl.MemoryBIO()
     half = ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), hello, server_hostname="x")
     try:
@@ -72,7 +126,7 @@ def half_a_handshake(neighbour):
     neighbour.undisturbed("200 with half a handshake")
     ended = sum(Wait(s).closed(25) for s in all)
     check("each of them is closed when it has been silent for too long", ended == len(all), f"{ended} of {len(all)}")
-    check("the log says who, where and why", said(r"TLS handshake failed with 127.0.0.1:\d+ on port %d \(listener TLS\): \w+" % TLS, at))
+    check("the log says who, where and why", said(node, r"TLS handshake failed with 127.0.0.1:\d+ on port %d \(listener TLS\): \w+" % TLS, at))
 
 
 class Wait:
@@ -91,15 +145,15 @@ class Wait:
             self.s.close()
 
 
-def many_that_never_log_in(neighbour, count=10000):
+def test_many_that_never_log_in(node, neighbour, check, count=10000):
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     if most < count * 4 // 3 + 1000:
-        report.skip(f"{count} connections that never log in", f"the kernel limits this process to {most} open files")
+        check.skip(f"{count} connections that never log in", f"the kernel limits this process to {most} open files")
         return
-    before, all = rss(), []
+    before, all = rss(node), []
     for i in range(count):
         all.append(socket.create_connection(("127.0.0.1", LOGIN if i % 2 else TLS), 20))
-    each = (rss() - before) / count
+    each = (rss(node) - before) / count
     check(f"{count} connections that never log in cost less than 2 KiB each", each < 2048, f"{each:.0f} bytes")
     neighbour.undisturbed(f"{count} that never log in")
     ended = sum(Wait(s).closed(40) for s in all)
@@ -120,8 +174,8 @@ def token(c, token):
     return code, a.bytes(a.take("i"))
 
 
-def frames_of_two_gigabytes(neighbour):
-    at, before = os.path.getsize(opt.log), rss()
+def test_frames_of_two_gigabytes(node, neighbour, check):
+    at, before = os.path.getsize(node.log), rss(node)
     good = 0
     for _ in range(20):
         for c in (login(), Conn(LOGIN)):
@@ -132,8 +186,8 @@ def frames_of_two_gigabytes(neighbour):
             good += c.closed()
             c.close()
     check("a frame of 2 GB before a login ends its connection", good == 40, f"{good} of 40")
-    check("and takes no memory", rss() - before < 4 << 20, f"{(rss() - before) >> 10} KiB")
-    check("the log names the key", said(r"sasl.server.max.receive.size", at))
+    check("and takes no memory", rss(node) - before < 4 << 20, f"{(rss(node) - before) >> 10} KiB")
+    check("the log names the key", said(node, r"sasl.server.max.receive.size", at))
     neighbour.undisturbed("frames of 2 GB")
 
 
@@ -148,22 +202,21 @@ def wrong(mechanism, times, refused):
             refused.append(code)
 
 
-def a_thousand_wrong_passwords(neighbour):
-    at, refused, used, began = os.path.getsize(opt.log), [], cpu(), time.time()
-    os.system(f"{os.environ.get('ROOKERY', '../../../build/rookery')} configs --bootstrap-server 127.0.0.1:{opt.port} --alter --entity-type users "
-              "--entity-name bob --add-config SCRAM-SHA-512=[iterations=16384,password=x] > /dev/null 2>&1")
+def test_a_thousand_wrong_passwords(node, neighbour, check):
+    at, refused, used, began = os.path.getsize(node.log), [], cpu(node), time.time()
+    tool(node, "configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-512=[iterations=16384,password=x]").require()
     all = [threading.Thread(target=wrong, args=(m, 50, refused)) for m in ("PLAIN", "SCRAM-SHA-512") for _ in range(10)]
     for t in all:
         t.start()
     for t in all:
         t.join()
-    took, used = time.time() - began, cpu() - used
+    took, used = time.time() - began, cpu(node) - used
     check("a thousand wrong passwords are refused", refused == [58] * 1000, f"{len(refused)}, {set(refused)}")
     check("each waits for its answer, and costs a millisecond or two", took > 5 and used < 3 + took * 0.3, f"{took:.1f} s, {used:.1f} s of CPU")
     told, logins, end = [], 0, time.time() + 10
     while logins < 1000 and time.time() < end:
         time.sleep(0.2)
-        told = lines("Failed authentication from .*wrong password|more authentications failed", at)
+        told = lines(node, "Failed authentication from .*wrong password|more authentications failed", at)
         logins = sum("Failed authentication" in t for t in told) + sum(int(n) for t in told for n in re.findall(r"(\d+) (?:similar line|more authentications)", t))
     check("the log has some of them a second, and counts the others", logins == 1000 and len(told) <= 2 * took + 4, f"{logins} in {len(told)} lines")
     check("the metrics have them all", metric(r'kafka_server_socket_server_metrics_failed_authentication_total{listener="LOGIN",.*}') == 1000)
@@ -172,11 +225,11 @@ def a_thousand_wrong_passwords(neighbour):
     neighbour.undisturbed("a thousand wrong passwords")
 
 
-def a_certificate_without_a_name(neighbour):
-    at = os.path.getsize(opt.log)
+def test_a_certificate_without_a_name(node, check):
+    at = os.path.getsize(node.log)
     how = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    how.load_verify_locations(f"{opt.folder}/node.crt")
-    how.load_cert_chain(f"{opt.folder}/nameless.crt", f"{opt.folder}/nameless.key")
+    how.load_verify_locations("node.crt")
+    how.load_cert_chain("nameless.crt", "nameless.key")
     with how.wrap_socket(socket.create_connection(("127.0.0.1", TLS), 10), server_hostname="127.0.0.1") as s:
         s.settimeout(10)
         try:
@@ -185,12 +238,12 @@ def a_certificate_without_a_name(neighbour):
         except OSError:
             got = b""
     check("who shows a certificate without a name is nobody", got == b"")
-    check("the log says why", said("no rule in ssl.principal.mapping.rules matches the certificate subject", at))
+    check("the log says why", said(node, "no rule in ssl.principal.mapping.rules matches the certificate subject", at))
 
 
-def hundred_thousand_acls(neighbour):
+def test_hundred_thousand_acls(node, neighbour, check):
     longest = 0
-    with Conn(opt.port, timeout=60) as c:
+    with Conn(PORT, timeout=60) as c:
         for part in range(10):
             body = struct.pack(">i", 10000)
             for i in range(part * 10000, part * 10000 + 10000):
@@ -205,9 +258,9 @@ def hundred_thousand_acls(neighbour):
                 codes.add(a.take("h"))
                 a.string()
             if codes != {0}:
-                report.no(f"ACLs are refused: {codes}")
+                check.no(f"ACLs are refused: {codes}")
                 return
-        report.ok(f"100,000 ACLs are written, 10,000 in {longest * 1000:.0f} ms at most")
+        check.ok(f"100,000 ACLs are written, 10,000 in {longest * 1000:.0f} ms at most")
         neighbour.undisturbed("100,000 ACLs", worst=3000)
         began = time.time()
         code = c.create("another")
@@ -221,22 +274,7 @@ def hundred_thousand_acls(neighbour):
         token(c, b"\0alice\0alice-secret")
         code, _, _ = c.produce("orders", batch([b"x"]))
         check("and the one among them that lets alice write does", code == 0, name(code))
-
-
-def main():
-    with Conn(opt.port) as c:
-        c.create("neighbour")
-    time.sleep(1)
-    neighbour = Neighbour(opt.port, report)
-    time.sleep(1)
-    neighbour.report()
-    for part in (half_a_handshake, frames_of_two_gigabytes, a_thousand_wrong_passwords, a_certificate_without_a_name,
-                 many_that_never_log_in, hundred_thousand_acls):
-        try:
-            part(neighbour)
-        except (OSError, Closed, AssertionError) as e:
-            report.no(f"{part.__name__}: {e!r}")
-    neighbour.stop()
-
-
-main()
+    tool(node, "acls --add --allow-principal Robot:alice --operation Write --topic orders").require()
+    began = time.time()
+    check("the node restarts with these ACLs", node.stop() == 0 and node.start(), f"{time.time() - began:.1f} s")
+    check.equal("and has all of them", metric("\nrookery_acls"), 100001)

@@ -1,4 +1,4 @@
-"""user_groups.py ROOKERY FOLDER PORT PAGE JAVA_TOOLS: the cases of the suite user-groups. The configs come from PAGE."""
+"""Follows "User groups" in doc/security.md with a broker, a separate controller, librdkafka and Kafka's Java tools."""
 import http.server
 import json
 import os
@@ -7,32 +7,28 @@ import shlex
 import signal
 import struct
 import subprocess
-import sys
 import threading
 import time
 import urllib.request
-import warnings
 from pathlib import Path
 
+import pytest
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
 import logins
 import oauth
-from node import Report
+from cluster import KAFKA, ROOKERY, ROOT
 from waiting import until
 
-rookery, folder, port, page, java_tools = sys.argv[1:]
-NODES, CONTROLLER, CLIENTS, EXTERNAL, TLS, HTTP, ISSUER = range(int(port), int(port) + 7)
-HOST = logins.HOST = "127.0.0.1"
+NODES, CONTROLLER, CLIENTS, EXTERNAL, TLS, HTTP, ISSUER = range(24760, 24767)
+HOST = logins.HOST
 OK, DENIED = 0, 29
 SECURITY = "org.apache.kafka.common.security"
-report, servers = Report("user-groups"), {}
-manual = Path(page).read_text().split("\n## User groups\n")[1].split("\n## ")[0]
+servers = {}
+manual = Path(ROOT, "doc/security.md").read_text().split("\n## User groups\n")[1].split("\n## ")[0]
 manual = manual.replace("https://issuer.example/keys", f"http://{HOST}:{ISSUER}/jwks")
 manual = manual.replace("https://issuer.example/", "https://issuer")
-os.chdir(folder)
-warnings.simplefilter("ignore", DeprecationWarning)  # the legacy AlterConfigs is under test
 
 
 def blocks(language):
@@ -52,43 +48,39 @@ listener.name.controller.oauthbearer.sasl.login.callback.handler.class=io.strimz
 listener.name.controller.oauthbearer.sasl.server.callback.handler.class=io.strimzi.kafka.oauth.server.JaasServerOauthValidatorCallbackHandler
 listener.name.controller.oauthbearer.sasl.jaas.config={SECURITY}.oauthbearer.OAuthBearerLoginModule required \
  oauth.token.endpoint.uri="http://{HOST}:{ISSUER}/token" oauth.client.id=node oauth.client.secret="node-secret" \
- oauth.jwks.endpoint.uri="file://{folder}/jwks.json" oauth.check.issuer=false oauth.check.access.token.type=false;
+ oauth.jwks.endpoint.uri="file://SCRATCH/jwks.json" oauth.check.issuer=false oauth.check.access.token.type=false;
 """
-FILES = {"controller": f"{COMMON}process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://{HOST}:{CONTROLLER}\nlog.dirs={folder}/c\n",
+FILES = {"controller": f"{COMMON}process.roles=controller\nnode.id=1\nlisteners=CONTROLLER://{HOST}:{CONTROLLER}\nlog.dirs=SCRATCH/c\n",
          "broker": f"""{COMMON}process.roles=broker
 node.id=2
-log.dirs={folder}/b
+log.dirs=SCRATCH/b
 listeners=NODES://{HOST}:{NODES},CLIENTS://{HOST}:{CLIENTS},EXTERNAL://{HOST}:{EXTERNAL},TLS://{HOST}:{TLS}
 inter.broker.listener.name=NODES
 auto.create.topics.enable=false
 ssl.keystore.type=PEM
-ssl.keystore.location={folder}/both.pem
+ssl.keystore.location=SCRATCH/both.pem
 ssl.truststore.type=PEM
-ssl.truststore.location={folder}/cert.pem
+ssl.truststore.location=SCRATCH/cert.pem
 ssl.client.auth=required
 rookery.http.listeners={HOST}:{HTTP}
 rookery.page.listener=CLIENTS
 listener.name.clients.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER
 listener.name.clients.plain.sasl.jaas.config={SECURITY}.plain.PlainLoginModule required user_alice=pw user_ops=pw;
-listener.name.clients.oauthbearer.sasl.oauthbearer.jwks.endpoint.url=file://{folder}/jwks.json
+listener.name.clients.oauthbearer.sasl.oauthbearer.jwks.endpoint.url=file://SCRATCH/jwks.json
 listener.name.clients.oauthbearer.sasl.oauthbearer.expected.issuer=https://issuer
 listener.name.clients.oauthbearer.sasl.oauthbearer.expected.audience=kafka
 """ + "".join(blocks("properties"))}
 
 
-def expect(what, wanted, got):
-    """A callable is polled, because a broker applies a change after the controller has confirmed it."""
-    if callable(got):
-        until(lambda: got() == wanted, 15)
-        got = got()
-    report.check(what, got == wanted, "" if got == wanted else f"wanted {wanted!r}, got {got!r}")
+def node_file(name):
+    return FILES[name].replace("SCRATCH", os.getcwd())
 
 
-def says(what, wanted, output):
-    report.check(what, wanted in output, "" if wanted in output else output[-600:])
+def says(check, what, wanted, output):
+    check.matches(what, output, re.escape(wanted))
 
 
-def run(line, program=rookery, **env):
+def run(line, program=ROOKERY, **env):
     got = subprocess.run([program, *shlex.split(line)], capture_output=True, text=True, timeout=120, env={**os.environ, **env})
     return f"{got.stdout}{got.stderr}exit {got.returncode}"
 
@@ -112,18 +104,18 @@ def members(group, value):
 
 def start(name, **env):
     with open(f"{name}.log", "a") as log:
-        servers[name] = subprocess.Popen([rookery, "server", name], stdout=log, stderr=log, env={**os.environ, **env})
+        servers[name] = subprocess.Popen([ROOKERY, "server", name], stdout=log, stderr=log, env={**os.environ, **env})
     if name == "broker":
         assert until(lambda: admin("topics --list").endswith("exit 0") or servers[name].poll(), 60) is True, Path("broker.log").read_text()
 
 
-def stop(name):
+def stop(check, name):
     servers[name].terminate()
-    expect(f"the {name} stops cleanly", 0, servers[name].wait(60))
+    check.equal(f"the {name} stops cleanly", servers[name].wait(60), 0)
 
 
 def token(groups, user="carol"):
-    return oauth.token(folder, sub=user, realm_access={"roles": groups})
+    return oauth.token(".", sub=user, realm_access={"roles": groups})
 
 
 def command_as(user=None, jwt=None):
@@ -131,7 +123,7 @@ def command_as(user=None, jwt=None):
     def command(line, **how):
         Path("jwt").write_text(jwt or "")
         Path("client").write_text("security.protocol=SASL_PLAINTEXT\n" + (
-            f"sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=file://{folder}/jwt\n"
+            f"sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=file://{os.getcwd()}/jwt\n"
             f"sasl.login.callback.handler.class={SECURITY}.oauthbearer.OAuthBearerLoginCallbackHandler\n"
             f"sasl.jaas.config={SECURITY}.oauthbearer.OAuthBearerLoginModule required;\n" if jwt else
             f"sasl.mechanism=PLAIN\nsasl.jaas.config={SECURITY}.plain.PlainLoginModule required username={user} password=pw;\n"))
@@ -190,78 +182,78 @@ def describe(line, topic="billing.invoices"):
     return struct.unpack_from(">h", response, response.index(logins.string(topic)) - 2)[0]
 
 
-def follow_the_page():
+def follow_the_page(check):
     for topic in "billing.invoices", "billing.salaries", "old":
         must(admin(f"topics --create --topic {topic}"))
     must(admin("acls --add --allow-principal Group:old --operation All --topic old"))
     must(members("old", "User:carol"))
     until(lambda: "User:carol" in admin("configs --describe --entity-type brokers --entity-default"), 15)
     line = login(token(["old"]))
-    expect("a Group: ACL grants nothing by default", DENIED, describe(line, "old"))
-    says("--explain says why", "have no effect", admin("acls --explain --principal User:carol --operation Read --topic old"))
-    says("so does the doctor", "broker 2 ignores Group: ACLs", admin("cluster doctor --sample 0"))
+    check.equal("a Group: ACL grants nothing by default", describe(line, "old"), DENIED)
+    says(check, "--explain says why", "have no effect", admin("acls --explain --principal User:carol --operation Read --topic old"))
+    says(check, "so does the doctor", "broker 2 ignores Group: ACLs", admin("cluster doctor --sample 0"))
     *changes, explain = [command.removeprefix("rookery ") for command in "".join(blocks("sh")).splitlines()]
     for command in changes:
-        expect(f"no warning from {command[:90]}", [], re.findall("(?i)warning.*|did you mean.*", must(admin(command))))
-    expect("--explain prints the page's lines", set(), lambda: set(blocks("text")[0].splitlines()) - set(admin(explain).splitlines()))
-    expect("enabling applies to an open connection", OK, describe(line, "old"))
+        check.equal(f"no warning from {command[:90]}", re.findall("(?i)warning.*|did you mean.*", must(admin(command))), [])
+    check.eventually("--explain prints the page's lines", lambda: set(blocks("text")[0].splitlines()) - set(admin(explain).splitlines()), set(), 15)
+    check.equal("enabling applies to an open connection", describe(line, "old"), OK)
     explain = explain.replace("invoices", "salaries") + " --with-group contractors --json"
     until(lambda: admin(explain).endswith("exit 1"), 15)
     got = json.loads(admin(explain).removesuffix("exit 1"))
-    expect("--explain --json", [False, ["Group:billing"], ["Group:contractors"]], [got[k] for k in ("allowed", "listed_groups", "token_groups")])
-    says("the doctor warns of Kafka", "Kafka nodes ignore Group: ACLs, including DENY", admin("cluster doctor --sample 0"))
+    check.equal("--explain --json", [got[k] for k in ("allowed", "listed_groups", "token_groups")], [False, ["Group:billing"], ["Group:contractors"]])
+    says(check, "the doctor warns of Kafka", "Kafka nodes ignore Group: ACLs, including DENY", admin("cluster doctor --sample 0"))
 
 
-def lists():
+def lists(check):
     line = login(token([]))
-    expect("a user without groups is denied", DENIED, describe(line))
+    check.equal("a user without groups is denied", describe(line), DENIED)
     must(admin("configs --alter --entity-type users --entity-name bob --add-config SCRAM-SHA-512=[password=pw]"))
     must(members("billing", "User:alice;User:bob;User:carol;User:CN=dave,O=x"))
-    expect("joining applies to an open connection", OK, lambda: describe(line))
+    check.eventually("joining applies to an open connection", lambda: describe(line), OK, 15)
     certificate = {"bootstrap.servers": f"{HOST}:{TLS}", "security.protocol": "SSL", "ssl.ca.location": "cert.pem",
                    "ssl.certificate.location": "cert.pem", "ssl.key.location": "rsa.key", "log_level": 0}
     for name, conf in ("plain", settings("PLAIN", "alice")), ("scram", settings("SCRAM-SHA-512", "bob")), ("tls", certificate):
-        expect(f"{name}: a member produces, and creates only the group's topics", [OK, OK, DENIED],
-               [produce(conf, "billing.invoices"), create(conf, f"billing.{name}"), create(conf, name)])
+        check.equal(f"{name}: a member produces, and creates only the group's topics",
+                    [produce(conf, "billing.invoices"), create(conf, f"billing.{name}"), create(conf, name)], [OK, OK, DENIED])
     must(members("billing", "User:alice"))
-    expect("leaving applies to an open connection", DENIED, lambda: describe(line))
-    Path("broker").write_text(FILES["broker"] + "rookery.user.group.billing.members=User:carol\nrookery.user.group.contractors.members=User:alice\n")
+    check.eventually("leaving applies to an open connection", lambda: describe(line), DENIED, 15)
+    Path("broker").write_text(node_file("broker") + "rookery.user.group.billing.members=User:carol\nrookery.user.group.contractors.members=User:alice\n")
     servers["broker"].send_signal(signal.SIGHUP)
-    expect("SIGHUP loads a list, and its DENY wins", DENIED, lambda: produce(settings("PLAIN", "alice"), "billing.salaries"))
-    expect("a dynamic list replaces the file's", DENIED, describe(line))
+    check.eventually("SIGHUP loads a list, and its DENY wins", lambda: produce(settings("PLAIN", "alice"), "billing.salaries"), DENIED, 15)
+    check.equal("a dynamic list replaces the file's", describe(line), DENIED)
     must(alter("--delete-config rookery.user.group.billing.members"))
-    expect("until it is deleted", OK, lambda: describe(line))
+    check.eventually("until it is deleted", lambda: describe(line), OK, 15)
     must(alter("--add-config " + ",".join(f"rookery.user.group.t{i}.members=User:u{i}" for i in range(1000))))
     must(members("billing", "User:alice;User:service-app"))
-    expect("a change among 1,000 groups applies", DENIED, lambda: describe(line))
+    check.eventually("a change among 1,000 groups applies", lambda: describe(line), DENIED, 15)
     for value in "alice", "User:a,User:b", "User:*", "Group:old", "User:${env:USER}":
-        says(f"the list {value} is refused", "Invalid member", members("bad", value))
-    says("a misspelled key is refused", "Invalid key", alter("--add-config rookery.user.groups.a.members=User:a"))
+        says(check, f"the list {value} is refused", "Invalid member", members("bad", value))
+    says(check, "a misspelled key is refused", "Invalid key", alter("--add-config rookery.user.groups.a.members=User:a"))
     for config in "rookery.user.group.a.members=User:a", "rookery.user.groups.enable=false":
-        says(f"{config} is refused for one broker", "--entity-default", alter(f"--add-config {config}", scope="--entity-name 2"))
+        says(check, f"{config} is refused for one broker", "--entity-default", alter(f"--add-config {config}", scope="--entity-name 2"))
 
 
-def permissions():
+def permissions(check):
     must(admin("acls --add --allow-principal User:ops --operation AlterConfigs --operation DescribeConfigs --cluster"))
     ops, claim = command_as("ops"), "listener.name.clients.oauthbearer.rookery.oauthbearer.groups.claim"
-    expect("AlterConfigs tunes brokers", True, lambda: alter("--add-config log.retention.ms=9999999", ops).endswith("exit 0"))
+    check.eventually("AlterConfigs tunes brokers", lambda: alter("--add-config log.retention.ms=9999999", ops).endswith("exit 0"), True, 15)
     for config in "rookery.user.group.billing.members=User:ops", "rookery.user.groups.enable=false", f"{claim}=sub", f"{claim}.delimiter=x":
         for scope in "--entity-default", "--entity-name 2":
-            says(f"but cannot set {config} with {scope}", "Only a super user", alter(f"--add-config {config}", ops, scope))
+            says(check, f"but cannot set {config} with {scope}", "Only a super user", alter(f"--add-config {config}", ops, scope))
     for key in "rookery.user.group.billing.members", "rookery.user.groups.enable":
-        says(f"or delete {key}", "Only a super user", alter(f"--delete-config {key}", ops))
+        says(check, f"or delete {key}", "Only a super user", alter(f"--delete-config {key}", ops))
     line, string = login(token([], "ops")), logins.string
     response = line.ask(33, 0, struct.pack(">ib", 1, 4) + string("") + struct.pack(">i", 1) + string("rookery.user.groups.enable") + string("true") + b"\0")
-    says("or omit a list from a legacy AlterConfigs", "may delete rookery.user.group.", response.decode(errors="replace"))
+    says(check, "or omit a list from a legacy AlterConfigs", "may delete rookery.user.group.", response.decode(errors="replace"))
     client = AdminClient(settings("PLAIN", "ops"))
-    expect("or set the claim with it", 31, code_of(client.alter_configs([ConfigResource("broker", "2", {claim: "sub"})])))
-    says("an invalid dynamic claim is refused", "not supported in this form", alter(f"--add-config {claim}=a..b"))
+    check.equal("or set the claim with it", code_of(client.alter_configs([ConfigResource("broker", "2", {claim: "sub"})])), 31)
+    says(check, "an invalid dynamic claim is refused", "not supported in this form", alter(f"--add-config {claim}=a..b"))
     jaas = f"listener.name.external.oauthbearer.sasl.jaas.config=[{SECURITY}.oauthbearer.OAuthBearerLoginModule required oauth.custom.claim.check=x;]"
-    says("so is a dynamic option of Strimzi's that is not enforced", "claim.check is not supported", alter(f"--add-config '{jaas}'", scope="--entity-name 2"))
+    says(check, "so is a dynamic option of Strimzi's that is not enforced", "claim.check is not supported", alter(f"--add-config '{jaas}'", scope="--entity-name 2"))
     principal = b"\0\0\5User\4ops\0" + b"\1\x3f\x0f\x0fGroup:billing\0"  # with the tagged field 63
     envelope = b"\0\1" + bytes([len(principal) + 1]) + principal + b"\5\x7f\0\0\1\0"
     response = login(token([], "ops"), CONTROLLER).ask(58, 0, envelope)
-    expect("the controller takes no forwarded groups from a client", 31, struct.unpack(">h", response[-3:-1])[0])
+    check.equal("the controller takes no forwarded groups from a client", struct.unpack(">h", response[-3:-1])[0], 31)
 
 
 def console_topics(jwt):
@@ -273,86 +265,78 @@ def console_topics(jwt):
     return names & {"billing.invoices", "billing.salaries"}
 
 
-def claims():
+def claims(check):
     both, many = ["billing", "contractors"], [f"group-{i}" for i in range(998)]
     for name, groups in ("array", both), ("string", "contractors, billing"), ("thousand", many + both):
         conf = settings("OAUTHBEARER", jwt=token(groups))
-        expect(f"{name}: the broker allows and denies", [OK, DENIED], [produce(conf, "billing.invoices"), produce(conf, "billing.salaries")])
-        expect(f"{name}: so does the controller", [OK, DENIED], [create(conf, f"billing.{name}"), create(conf, "billing.salaries")])
-        expect(f"{name}: so does the console", {"billing.invoices"}, console_topics(token(groups)))
-    expect("the next console session inherits no groups", set(), console_topics(token([])))
+        check.equal(f"{name}: the broker allows and denies", [produce(conf, "billing.invoices"), produce(conf, "billing.salaries")], [OK, DENIED])
+        check.equal(f"{name}: so does the controller", [create(conf, f"billing.{name}"), create(conf, "billing.salaries")], [OK, DENIED])
+        check.equal(f"{name}: so does the console", console_topics(token(groups)), {"billing.invoices"})
+    check.equal("the next console session inherits no groups", console_topics(token([])), set())
     for name, groups in ("5,000 groups", [str(i) for i in range(5000)]), ("an object", {"billing": 1}), ("a number", ["billing", 7]):
-        expect(f"a claim with {name} is refused", None, login(token(groups)))
+        check.equal(f"a claim with {name} is refused", login(token(groups)), None)
     line = login(token(["billing"]))
-    expect("reauthentication replaces the groups", [OK, DENIED], [describe(line), describe(login(token([]), line=line))])
-    if not java_tools:
-        return report.skip("the Java client", "Kafka's jars cannot be fetched")
-    says("the Java client creates a topic through a claimed group", "Created topic", command_as(jwt=token(both))(
-        "kafka-topics --create --topic billing.java", program=java_tools,
-        JAVA_TOOL_OPTIONS=f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://{folder}/jwt"))
+    check.equal("reauthentication replaces the groups", [describe(line), describe(login(token([]), line=line))], [OK, DENIED])
+    says(check, "the Java client creates a topic through a claimed group", "Created topic", command_as(jwt=token(both))(
+        "kafka-topics --create --topic billing.java", program=KAFKA,
+        JAVA_TOOL_OPTIONS=f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://{os.getcwd()}/jwt"))
 
 
-def delegation_tokens():
+def delegation_tokens(check):
     command = "delegation-tokens --create --max-life-time-period -1"
-    says("a denied group cannot be shed with a delegation token", "authorization failed", command_as(jwt=token(["contractors"]))(command).lower())
+    says(check, "a denied group cannot be shed with a delegation token", "authorization failed", command_as(jwt=token(["contractors"]))(command).lower())
     token_id, hmac = re.search(r"(\S{22})\s+(\S{80,})\s+User:carol", must(command_as(jwt=token(["billing"]))(command))).groups()
     until(lambda: token_id in command_as(jwt=token([]))("delegation-tokens --describe"), 15)
     line, scram = logins.Line(CLIENTS), logins.Scram("sha512", token_id, hmac, more=",tokenauth=true")
     line.handshake("SCRAM-SHA-512")
     line.token(scram.proof(line.token(scram.first)[2]))
-    expect("a delegation token has listed groups, but no claimed ones", [OK, DENIED], [describe(line, "old"), describe(line)])
+    check.equal("a delegation token has listed groups, but no claimed ones", [describe(line, "old"), describe(line)], [OK, DENIED])
 
 
 def external(**changes):
-    return describe(login(oauth.token(folder, **{"typ": "Bearer", "sub": "x", "preferred_username": "alice", **changes}), EXTERNAL))
+    return describe(login(oauth.token(".", **{"typ": "Bearer", "sub": "x", "preferred_username": "alice", **changes}), EXTERNAL))
 
 
-def strimzi():
+def strimzi(check):
     for wanted, changes in [(OK, {"aud": "other", "iat": None, "scope": ""}), (DENIED, {"preferred_username": "eve", "sub": "alice"}),
                             (OK, {"preferred_username": "eve", "groups": ["billing"]}), (OK, {"preferred_username": None, "client_id": "app"}),
                             ("refused", {"preferred_username": None}), ("refused", {"typ": "ID"}), ("refused", {"iss": "other"}),
                             ("refused", {"iat": None, "exp": int(time.time()) - 2}), ("refused", {"how": "stranger/RS256"})]:
-        expect(f"Strimzi: {changes} gives {wanted}", wanted, external(**changes))
-    stop("broker")
-    says("the page's file is valid", "exit 0", run("server -t broker"))
+        check.equal(f"Strimzi: {changes} gives {wanted}", external(**changes), wanted)
+    stop(check, "broker")
+    says(check, "the page's file is valid", "exit 0", run("server -t broker"))
     for option in ('custom.claim.check="@.a"', "introspection.endpoint.uri=x", "chek.audience=true", "check.audience=true", "check.issuer=maybe",
                    "access.token.is.jwt=false", 'groups.claim="$..roles"', 'jwks.expiry.seconds="1"'):
-        Path("bad").write_text(FILES["broker"].replace('"$.groups";', f'"$.groups" oauth.{option};'))
+        Path("bad").write_text(node_file("broker").replace('"$.groups";', f'"$.groups" oauth.{option};'))
         output = run("server -t bad")
-        expect(f"oauth.{option} is refused", [True, True], [f"oauth.{option.split('=')[0]} " in output, output.endswith("exit 1")])
-    says("also from the environment", "oauth.custom.claim.check is not supported", run("server -t broker", OAUTH_CUSTOM_CLAIM_CHECK="@.a"))
-    says("an invalid list in the file is refused", "Invalid member", run("server -t broker --override rookery.user.group.a.members=a"))
+        check.equal(f"oauth.{option} is refused", [f"oauth.{option.split('=')[0]} " in output, output.endswith("exit 1")], [True, True])
+    says(check, "also from the environment", "oauth.custom.claim.check is not supported", run("server -t broker", OAUTH_CUSTOM_CLAIM_CHECK="@.a"))
+    says(check, "an invalid list in the file is refused", "Invalid member", run("server -t broker --override rookery.user.group.a.members=a"))
     start("broker", OAUTH_CHECK_AUDIENCE="true", OAUTH_CLIENT_ID="node", KAFKA_OPTS="-Doauth.jwks.refresh.seconds=1 -Doauth.jwks.expiry.seconds=5")
-    expect("lists survive a restart; the environment turns on the audience check", [OK, "refused"], [external(aud="node"), external()])
+    check.equal("lists survive a restart; the environment turns on the audience check", [external(aud="node"), external()], [OK, "refused"])
     os.rename("jwks.json", "away")
-    expect("keys expire while the issuer fails", "refused", lambda: external(aud="node"))
+    check.eventually("keys expire while the issuer fails", lambda: external(aud="node"), "refused", 15)
     os.rename("away", "jwks.json")
-    expect("and return with it", OK, lambda: external(aud="node"))
+    check.eventually("and return with it", lambda: external(aud="node"), OK, 15)
 
 
-def leaving():
+def leaving(check):
     for name in "broker", "controller":
-        stop(name)
+        stop(check, name)
         for action in "inspect", "give-back":
-            says(f"{action} warns on the {name}", "ignore Group: ACLs, including DENY", run(f"storage {action} -c {name}"))
+            says(check, f"{action} warns on the {name}", "ignore Group: ACLs, including DENY", run(f"storage {action} -c {name}"))
 
 
-def main():
-    oauth.make_keys(folder)
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # the legacy AlterConfigs is under test
+def test_user_groups(kafka_libs, namespace, scratch, check):
+    oauth.make_keys(scratch)
     oauth.openssl("req", "-x509", "-key", "rsa.key", "-subj", "/O=x/CN=dave", "-addext", f"subjectAltName=IP:{HOST}", "-out", "cert.pem")
     Path("both.pem").write_text(Path("rsa.key").read_text() + Path("cert.pem").read_text())
-    oauth.Issuer.folder = folder
+    oauth.Issuer.folder = scratch
     threading.Thread(target=http.server.ThreadingHTTPServer((HOST, ISSUER), oauth.Issuer).serve_forever, daemon=True).start()
-    try:
-        for name, text in FILES.items():
-            Path(name).write_text(text)
-            must(run(f"storage format -t AAAAAAAAAAAAAAAAAAAAAQ -c {name}"))
-            start(name)
-        for case in follow_the_page, lists, permissions, claims, delegation_tokens, strimzi, leaving:
-            case()
-    finally:
-        for server in servers.values():
-            server.kill()
-
-
-main()
+    for name in FILES:
+        Path(name).write_text(node_file(name))
+        must(run(f"storage format -t AAAAAAAAAAAAAAAAAAAAAQ -c {name}"))
+        start(name)
+    for case in follow_the_page, lists, permissions, claims, delegation_tokens, strimzi, leaving:
+        case(check)
