@@ -127,6 +127,21 @@ voter_host(const struct cmd_survey *s, const struct kp_describe_quorum_res *res,
 	return b == NULL ? RK_STR_NULL : b->host;
 }
 
+/* A voter that was formatted again has a new directory ID, so it fetches as an observer. */
+static bool
+fetches_as_observer(const struct kp_describe_quorum_res_topics_partitions *q, int32_t voter, int64_t now)
+{
+	int64_t since = rk_max(q->current_voters.at[voter].last_fetch_timestamp, now - CMD_BEHIND_MS);
+
+	if (rk_uuid_zero(q->current_voters.at[voter].replica_directory_id))
+		return false;
+	for (int32_t i = 0; i < q->observers.len; i++)
+		if (q->observers.at[i].replica_id == q->current_voters.at[voter].replica_id
+		    && q->observers.at[i].last_fetch_timestamp > since)
+			return true;
+	return false;
+}
+
 void
 cmd_doctor_quorum(struct cmd_doctor *d)
 {
@@ -168,6 +183,9 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 		const struct cmd_site *b = cmd_survey_site(d->now, id);
 		if (b != NULL && b->diagnosis != NULL)
 			advise_recovery(d, b);
+		else if (fetches_as_observer(q, i, now))
+			cmd_doctor_on(d, voter_host(d->now, &res, id), "it runs as an observer; if it was formatted again, use "
+			    "remove-controller and add-controller as in \"Lost node\" in doc/recovery.md");
 		else
 			cmd_doctor_on(d, voter_host(d->now, &res, id), CMD_RESTART);
 	}

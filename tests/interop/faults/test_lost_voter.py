@@ -302,3 +302,16 @@ def test_kafka_repairs_a_voter(kafka_libs, start_cluster):
     assert "Fetching the metadata snapshot" in c[3].words()
     c.active().kill()
     assert c.create("later", replicas=1) == 0 and c.state("precious")["precious"]
+
+
+def test_doctor_on_new_directory_id(start_cluster):
+    def advice():
+        return subprocess.run(c[1].command("cluster", "doctor", "--only", "quorum", "--bootstrap-server", f"{c[1].addr}:9092"),
+                              capture_output=True, text=True).stdout
+    c = start_cluster(dynamic=True, flat=True)
+    assert c.whole(PATIENCE)
+    c[3].term()
+    shutil.rmtree(c[3].data)
+    c[3].format("--no-initial-controllers")
+    assert c[3].start(PATIENCE)
+    assert until(lambda: "add-controller" in advice(), PATIENCE, pause=1), advice()
