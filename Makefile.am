@@ -17,7 +17,7 @@ dist_man_MANS =
 nodist_man_MANS =
 TESTS = $(check_PROGRAMS) tools/tidy tools/pure tools/cycles tests/tools/checks
 AM_TESTS_ENVIRONMENT = srcdir=$(srcdir) AWK=$(AWK) NM=$(NM); export srcdir AWK NM;
-# The tarball has all that the repository has (tests/e2e/dist holds it to that): folders go whole.
+# The tarball has all that the repository has (tests/e2e/test_dist.py holds it to that): folders go whole.
 EXTRA_DIST += dev .ci LICENSE README NEWS CONTRIBUTING .clang-format .gitattributes doc tools tests/e2e tests/compat tests/interop tests/bench
 EXTRA_DIST += tests/tools tests/sim/modes tests/sim/rare pytest.ini tests/conftest.py tests/run
 dist-hook:
