@@ -1,6 +1,6 @@
-"""boards.py FOLDER [--public FOLDER]: a cluster as Prometheus sees it; see boards."""
-import atexit
+"""/metrics as Prometheus, the dashboard and the alert rules read it. See doc/monitoring.md."""
 import collections
+import functools
 import glob
 import itertools
 import json
@@ -8,27 +8,30 @@ import os
 import re
 import struct
 import subprocess
-import sys
 import threading
 import time
 import urllib.error
 import urllib.parse
 import urllib.request
+from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+import waiting
 from cluster import INTEROP, ROOKERY, ROOT, Cluster, sh
+from command import Result
+from current import check
 from mirror_source import Source
-from node import Report
 from raw import Closed, batch
 
+until = functools.partial(waiting.until, seconds=90, pause=0.3)
 OPTIONAL = "rookery_mirror|rookery_remote|topicmetrics_remote|rookery_connect_"  # see mirrors(), test_tiering_tools.py and test_source_recovery.py
 WATCH, HTTP, PROMETHEUS = os.path.join(ROOT, "doc/watch"), 9644, "127.0.0.1:9090"
 # Labels that a scrape configuration gives, as the public boards want them.
 SCRAPED = "job|env|instance|namespace|container|pod|kafka_cluster|kubernetes_pod_name|strimzi_io_\\w+"
 SELECTOR = re.compile(r'\b([a-z][a-z0-9]*_[a-z0-9_]+)\b(?!\s*\()(\{(?:"[^"]*"|[^}"])*\})?')
 KC, RM, RQ = "kafka_controller_kafkacontroller_", "kafka_server_replicamanager_", "kafka_network_requestmetrics_"
-report = Report("boards")
+cluster = None  # set by test_cluster
 names = [x.rstrip("\n").split("\t") for x in open(os.path.join(INTEROP, "ops/boards.tsv")) if x[0] != "#"]
 who = {name: has for name, _, has in names}
 
@@ -44,18 +47,11 @@ def ask(expr):
     return [(x["metric"], float(x["value"][1])) for x in got["data"]["result"]]
 
 
-def until(holds, seconds=90):
-    end = time.time() + seconds
-    while not (got := holds()) and time.time() < end:
-        time.sleep(0.3)
-    return got
-
-
 def comes(what, expr, want):
     def values():
         return sorted(v for _, v in ask(expr))
     good = until(lambda: values() == (want if isinstance(want, list) else [want]))
-    report.check(what, good, "" if good else f"{expr} is {values()}, not {want}")
+    check(what, good, "" if good else f"{expr} is {values()}, not {want}")
 
 
 def all_come(what, exprs):
@@ -65,7 +61,7 @@ def all_come(what, exprs):
         dark[:] = [e for e in dark if not ask(e)]
         return not dark
     until(none_dark)
-    report.check(f"{what} ({len(exprs)})", not dark, "; ".join(dark))
+    check(f"{what} ({len(exprs)})", not dark, "; ".join(dark))
 
 
 def expressions(x):
@@ -108,7 +104,7 @@ def public(folder):
             of = selectors(e)
             ours = [m[0] for m in of if who.get(m[1]) in ("node", "sum")]
             try:
-                if until(lambda: ask(e) or (re.search(r"[<>]|[=!]= *\d|absent", e) and any(ask(s) for s in ours)), 10 if ours else 0):
+                if until(lambda: ask(e) or (re.search(r"[<>]|[=!]= *\d|absent", e) and any(ask(s) for s in ours)), seconds=10 if ours else 0):
                     lit += 1
                 elif of and not ours:
                     without[who.get(of[0][1], "another program's")] += 1
@@ -116,7 +112,7 @@ def public(folder):
                     dark.append(e)
             except urllib.error.HTTPError as err:
                 dark.append(f"{e}: {err.read().decode()}")
-        report.check(f"{os.path.basename(path)}: {lit} of {len(exprs)} have data" + "".join(f", {n}: {why}" for why, n in without.items()),
+        check(f"{os.path.basename(path)}: {lit} of {len(exprs)} have data" + "".join(f", {n}: {why}" for why, n in without.items()),
                      not dark, "\n    ".join(dark))
 
 
@@ -179,16 +175,16 @@ def series():
     for why, n in collections.Counter(has for _, _, has in names).most_common():
         print(f"# {n} names: {why}")
     served = {x["__name__"] for x, _ in ask('count by (__name__) ({job="rookery"})')}
-    report.check("none of the others is served", not served & {name for name, _, has in names if has not in ("node", "sum")})
+    check("none of the others is served", not served & {name for name, _, has in names if has not in ("node", "sum")})
     board = list(expressions(json.load(open(WATCH + "/board.json"))))
     all_come("every panel and variable of the board has data", [plain(e) for e in board if not re.search(OPTIONAL + "|share_group_lag", e)])
     asked = {m[1] for e in [*board, *rules(WATCH + "/alerts.yml").values()] for m in selectors(e) if not re.search(OPTIONAL, e)}
     usual = {x for m in cluster.members for x in re.findall(r"^# TYPE (\S+)", get(f"http://{m.addr}:{HTTP}/metrics?names=jmx"), re.M)}
-    report.check("board and alerts need no name but those of names=jmx", asked - usual <= {"rookery_host_certificate_days"})
+    check("board and alerts need no name but those of names=jmx", asked - usual <= {"rookery_host_certificate_days"})
     for m in cluster.members:
         said = subprocess.run(["promtool", "check", "metrics"], input=get(f"http://{m.addr}:{HTTP}/metrics?names=all"), text=True,
                               capture_output=True)
-        report.check(f"promtool finds nothing to object to on node {m.id} ({m.roles})", said.returncode == 0, said.stderr[:1000])
+        check(f"promtool finds nothing to object to on node {m.id} ({m.roles})", said.returncode == 0, said.stderr[:1000])
 
 
 def values(traffic):
@@ -233,7 +229,7 @@ def faults():
         def now():
             return {name[len("Rookery"):] for name, e in alerts.items() if ask(e)}
         good = until(lambda: now() == set(want))
-        report.check(f"{what}: {', '.join(want) or 'no alert'}", good, "" if good else f"it is {now()}")
+        check(f"{what}: {', '.join(want) or 'no alert'}", good, "" if good else f"it is {now()}")
     hold("while all is well")
     cluster[4].kill()
     hold("a broker is killed", "NodeDown", "BrokerFenced", "UnderReplicated", "PartitionsOffline")
@@ -263,21 +259,32 @@ def mirrors(hold):
     all_come("every mirror panel has data", [plain(e) for e in expressions(json.load(open(WATCH + "/board.json"))) if "rookery_mirror" in e])
     for m in cluster.members:
         said = subprocess.run(["promtool", "check", "metrics"], input=get(f"http://{m.addr}:{HTTP}/metrics"), text=True, capture_output=True)
-        report.check(f"promtool accepts the metrics of node {m.id} with a mirror", said.returncode == 0, said.stderr[:1000])
+        check(f"promtool accepts the metrics of node {m.id} with a mirror", said.returncode == 0, said.stderr[:1000])
     source.kill()
     hold("the source is lost", "UncleanElection", "MirrorFailed", "MirrorStalled", "MirrorSyncProblem")
 
 
-if __name__ == "__main__":
-    folder = sys.argv[1]
-    cluster = Cluster(folder, ["rookery"] * 4, roles={1: "controller", 4: "broker"}, flat=True,
+def test_rules():
+    tests = Path(__file__).with_name("boards-alerts.yml")
+    check.says("promtool accepts the rules", Result("promtool", "check", "rules", *glob.glob(WATCH + "/*.yml")), 0)
+    check.says("their tests pass", Result("promtool", "test", "rules", tests), 0)
+    alerts, manual = re.findall(r"- alert: (.*)", Path(WATCH, "alerts.yml").read_text()), Path(ROOT, "doc/monitoring.md").read_text()
+    assert alerts
+    check.equal("every alert has a test, and a row in doc/monitoring.md",
+                [a for a in alerts if f'"{a}"' not in tests.read_text() or f"`{a}`" not in manual], [])
+
+
+def test_cluster(namespace, scratch, dashboards=""):
+    """Prometheus scrapes four nodes under load. The names in boards.tsv have the right labels and values, every panel has
+    data, and alerts fire when brokers are killed. dashboards: a folder with more *.json and *.yml files to evaluate."""
+    global cluster
+    cluster = Cluster(scratch, ["rookery"] * 4, roles={1: "controller", 4: "broker"}, flat=True,
                       lines=["transaction.abort.timed.out.transaction.cleanup.interval.ms=500", "unclean.leader.election.interval.ms=1000"])
     for member in cluster.members:
         member.extra = [f"rookery.http.listeners={member.addr}:{HTTP}"]
     cluster.format()
     assert cluster.start()
-    scraper = prometheus(folder, cluster)
-    atexit.register(lambda: [x.kill() for x in (scraper, *cluster.members)])
+    prometheus(scratch, cluster)
     assert not any([cluster.create("orders", assigned=[[2, 3, 4], [3, 4, 2], [4, 2, 3]] * 2), cluster.create("payments"),
                     cluster.create("lone", assigned=[[4]]),
                     cluster.create("risky", assigned=[[4, 3]], min_insync_replicas=1, unclean_leader_election_enable="true")])
@@ -290,11 +297,10 @@ if __name__ == "__main__":
     comes("a long poll's time is waiting", f'count({RQ}remotetimems{{instance=~".*4:.*",request="FetchConsumer",quantile="0.999"}} > 2000 < 30000)', 1)
     busy = Traffic(cluster)
     series()
-    if "--public" in sys.argv:
+    if dashboards:
         time.sleep(10)  # their rates want two points
-        public(sys.argv[sys.argv.index("--public") + 1])
+        public(dashboards)
     busy.stop()
     values(busy)
     faults()
-    report.check("all stop cleanly", cluster.term() == [0] * 4)
-    sys.exit(report.failures > 0)
+    check("all stop cleanly", cluster.term() == [0] * 4)

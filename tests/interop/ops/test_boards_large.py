@@ -1,27 +1,20 @@
-"""boards_large.py FOLDER: what a scrape of 10,000 partitions takes, and readers that behave badly; see boards.
-
-TOPICS=N in the environment: in so many topics, not in 100.
-"""
+"""The cost of scraping 10,000 partitions, and readers that are many, slow or gone."""
 import concurrent.futures
 import http.client
 import os
 import re
 import socket
 import struct
-import sys
 import time
 
-from cluster import ROOKERY
-from node import Node, Report
+from build_tree import BUILD
+from cluster import ROOKERY, sh
+from current import check
+from node import Node
 from raw import Conn, batch, string
 
 PORT, HTTP, PARTITIONS = 19092, 19644, 10000
-MADE = open(os.path.join(os.path.dirname(ROOKERY), "Makefile")).read()
-TUNED = re.search(r"^CFLAGS =.*-O[23]", MADE, re.M) and not re.search(r"^\w+ =.*(-fsanitize|--coverage)", MADE, re.M)
-report = Report("boards")
-if not TUNED:
-    report.no("the bounds on memory and processor time need an optimized build without sanitizers: run ./dev build")
-    sys.exit(1)
+node = None  # set by the case
 
 
 def scrape(query="", method="GET", over=None):
@@ -81,7 +74,7 @@ def measure(query):
     lines = [x.rpartition(b" ")[0] for x in text.splitlines() if x[0] != ord("#")]
     print(f"# /metrics{query}: {len(lines)} series, {len(text) / 1e6:.1f} MB, {cpu:.0f} ms of processor time in {turns:.0f} turns; "
           f"{wall:.0f} ms by the clock at best, at load {os.getloadavg()[0]:.1f}")
-    report.check(f"/metrics{query} has every partition, and no series twice", len(set(lines)) == len(lines)
+    check(f"/metrics{query} has every partition, and no series twice", len(set(lines)) == len(lines)
                  and text.count(b"\nkafka_log_log_size{topic=\"orders") == text.count(b"\nkafka_consumergroup_lag{") == PARTITIONS)
     return cpu, turns
 
@@ -89,39 +82,44 @@ def measure(query):
 def readers():
     whole = scrape("?names=all")[1].count(b"\n")
     status, text = scrape("?names=kminon")
-    report.check("a set that there is not is refused in a line that names those there are", status == 400 and b" kminion " in text)
+    check("a set that there is not is refused in a line that names those there are", status == 400 and b" kminion " in text)
     kept = http.client.HTTPConnection("127.0.0.1", HTTP, timeout=120)
-    report.check("HEAD, GET and GET again go over one connection", scrape("", "HEAD", kept) == (200, b"")
+    check("HEAD, GET and GET again go over one connection", scrape("", "HEAD", kept) == (200, b"")
                  and all(scrape("?names=all&x=1", over=kept)[1].count(b"\n") == whole for _ in range(2)))
     with asks(b"GET /metrics?names=all HTTP/1.0\r\nConnection: keep-alive\r\n\r\n") as s:
         head, _, text = s.makefile("rb").read().partition(b"\r\n\r\n")
-    report.check("HTTP/1.0 gets all of it, and then the end", text.count(b"\n") == whole and b"Content-Length" not in head)
+    check("HTTP/1.0 gets all of it, and then the end", text.count(b"\n") == whole and b"Content-Length" not in head)
     fds = value("process_open_fds")
-    report.check("its descriptors are those that Linux lists", abs(fds - len(os.listdir(f"/proc/{node.server.pid}/fd"))) <= 20)
+    check("its descriptors are those that Linux lists", abs(fds - len(os.listdir(f"/proc/{node.server.pid}/fd"))) <= 20)
     for i in range(40):
         with asks() as s:
             s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", i % 2, 0))
             s.recv(i // 2 % 2 * 100)
     with concurrent.futures.ThreadPoolExecutor(12) as pool:
         got = list(pool.map(lambda _: scrape("?names=jmx")[0], range(12)))
-    report.check("after forty that hang up, twelve at once are answered", got == [200] * 12)
+    check("after forty that hang up, twelve at once are answered", got == [200] * 12)
     before = value("process_resident_memory_bytes")
     deaf = [asks() for _ in range(6)]
-    report.check("six that do not read keep nobody out", (after := value("process_resident_memory_bytes")) > 0)
-    report.check("and their text is not kept in memory", after - before < 4 * 15e6, f"{(after - before) / 1e6:.0f} MB more")
-    report.check("the one that was broken off can tell", not deaf[0].makefile("rb").read().endswith(b"\r\n0\r\n\r\n"))
+    check("six that do not read keep nobody out", (after := value("process_resident_memory_bytes")) > 0)
+    check("and their text is not kept in memory", after - before < 4 * 15e6, f"{(after - before) / 1e6:.0f} MB more")
+    check("the one that was broken off can tell", not deaf[0].makefile("rb").read().endswith(b"\r\n0\r\n\r\n"))
     deaf += [asks() for _ in range(6)]
-    report.check("the node stops cleanly while they wait", node.stop(300) == 0)
+    check("the node stops cleanly while they wait", node.stop(300) == 0)
 
 
-node = Node(ROOKERY, sys.argv[1], PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\noffsets.topic.num.partitions=1")
-assert node.format()[0] == 0 and node.start()
-topic_count = int(os.environ.get("TOPICS", 100))
-fill(topic_count, PARTITIONS // topic_count)
-measure("?names=jmx")
-took, in_turns = measure("")
-what = "a scrape takes at most 100 ms of processor time, a turn less than 1 ms in the mean"
-report.check(what, took <= 100 and took < in_turns)
-measure("?names=all")
-readers()
-sys.exit(report.failures > 0)
+def test_large(namespace, scratch, topic_count=100):
+    global node
+    made = (BUILD / "Makefile").read_text()
+    tuned = re.search(r"^CFLAGS =.*-O[23]", made, re.M) and not re.search(r"^\w+ =.*(-fsanitize|--coverage)", made, re.M)
+    assert tuned, "the bounds on memory and processor time need an optimized build without sanitizers: run ./dev build"
+    os.mkdir("data")
+    sh("mount", "-t", "tmpfs", "tmpfs", "data")  # a busy disk takes minutes to create 10,000 logs
+    node = Node(ROOKERY, scratch, PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\noffsets.topic.num.partitions=1")
+    assert node.format()[0] == 0 and node.start()
+    fill(topic_count, PARTITIONS // topic_count)
+    measure("?names=jmx")
+    took, in_turns = measure("")
+    what = "a scrape takes at most 100 ms of processor time, a turn less than 1 ms in the mean"
+    check(what, took <= 100 and took < in_turns)
+    measure("?names=all")
+    readers()
