@@ -1,4 +1,4 @@
-/* t_health.c - readiness and cluster health of one simulated node. tests/interop/ops/incidents covers real outages. */
+/* t_health.c - readiness and cluster health of one simulated node. The suite "incidents" covers real outages. */
 #include "protocol/gen/broker_heartbeat.h"
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"

@@ -1,21 +1,34 @@
-"""incidents.py FOLDER [--no-browser] [CASE...]: see the script `incidents`."""
-import argparse
+"""What an operator sees during an outage of three nodes, and afterwards.
+
+Each case checks the log, /health/ready, /health/cluster, the doctor, `rookery top --once` and the web console in headless
+Chromium. ROOKERY_TIMING=1 also checks the commands' times. With PAGE_SHOTS=FOLDER, screenshots are saved there.
+"""
 import os
-import sys
 import time
-import traceback
+
+import pytest
 
 import ways
 from browser import Browser
 from cluster import BROKER, sh
 from incidents_site import TOPIC, Site, advertise
-from node import Report
 
 NO_LEADER = "no leader of the metadata quorum is known: 1 of 3 voters is reachable"
 NOT_LEADER_OR_FOLLOWER, REQUEST_TIMED_OUT, KAFKA_STORAGE_ERROR = 6, 7, 56
 
 
-def quorum(site):
+@pytest.fixture
+def site(request, namespace, scratch, check):
+    roles = {1: "broker", 2: "controller", 3: "controller"} if request.node.name == "test_controllers" else None
+    site = Site(os.path.join(scratch, request.node.name.removeprefix("test_")), check, Browser(scratch),
+                flat=request.node.name != "test_partition", roles=roles)
+    yield site
+    site.close()
+    site.browser.close()
+
+
+def test_quorum(site):
+    """Two of the three voters are killed."""
     site.start()
     survivor, *others = site.nodes.members
     site.watch(survivor)
@@ -39,7 +52,7 @@ def quorum(site):
     site.recovered()
 
 
-def controllers(site):
+def test_controllers(site):
     """Node 1 is a broker, and nodes 2 and 3 are the controllers."""
     broker, survivor, victim = site.nodes.members
     site.nodes.format()
@@ -58,7 +71,8 @@ def controllers(site):
     site.healthy("afterwards")
 
 
-def full(site):
+def test_full(site):
+    """The disk of a node is full."""
     site.start()
     first, second, victim = site.nodes.members
     site.watch(first)
@@ -78,7 +92,8 @@ def full(site):
     site.logs(victim, f"Log directory {victim.data} accepts writes again")
 
 
-def hung(site):
+def test_hung(site):
+    """The fsyncs of a node do not return."""
     site.start()
     first, second, victim = site.nodes.members
     site.watch(first)
@@ -97,7 +112,8 @@ def hung(site):
     site.logs(victim, "Slow disk: the fsync of .* completed")
 
 
-def partition(site):
+def test_partition(site):
+    """A node is cut off from the other nodes, but not from clients."""
     site.start()
     first, second, victim = site.nodes.members
     site.watch(victim)
@@ -146,7 +162,8 @@ class Authority:
         return store
 
 
-def certificate(site):
+def test_certificate(site):
+    """The certificate of a running node expires, and then those of the others."""
     year = 365 * 86400
     authority = Authority(os.path.join(site.folder, "ca"))
     trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": authority.certificate}
@@ -183,7 +200,8 @@ def certificate(site):
     site.recovered()
 
 
-def address(site):
+def test_address(site):
+    """A node advertises a wrong address."""
     site.start()
     first, _, victim = site.nodes.members
     site.watch(first)
@@ -200,35 +218,3 @@ def address(site):
     site.console_blames(victim, f"127.0.0.99:{BROKER}.*advertised address")
     advertise(victim, victim.addr)
     site.recovered()
-
-
-def main():
-    cases = {case.__name__: case for case in (quorum, controllers, full, hung, partition, certificate, address)}
-    parser = argparse.ArgumentParser()
-    parser.add_argument("folder")
-    parser.add_argument("--no-browser", action="store_true")
-    parser.add_argument("case", nargs="*")
-    arg = parser.parse_intermixed_args()
-    if set(arg.case) - set(cases):
-        parser.error("the cases are: " + " ".join(cases))
-    browser, failures = None if arg.no_browser else Browser(arg.folder), 0
-    try:
-        for name in arg.case or cases:
-            report = Report(f"incidents {name}")
-            roles = {1: "broker", 2: "controller", 3: "controller"} if name == "controllers" else None
-            site = Site(os.path.join(arg.folder, name), report, browser, flat=name != "partition", roles=roles)
-            try:
-                cases[name](site)
-            except Exception:
-                report.no("the case did not finish: " + traceback.format_exc())
-            finally:
-                site.close()
-                os.environ.pop("ROOKERY_WAYS", None)
-            failures += report.failures
-    finally:
-        if browser:
-            browser.close()
-    return 1 if failures else 0
-
-
-sys.exit(main())
