@@ -1,11 +1,9 @@
-#!/usr/bin/env python3
-"""oauth.py keys DIR | token DIR HOW [CLAIM=JSON...] | issuer DIR PORT | answers DIR PORT | confluent DIR PORT: tokens for logins by OAUTHBEARER.
+"""oauth.py: keys, tokens and an issuer for OAUTHBEARER. Issuer serves /jwks, and /token for client credentials.
 
-keys makes an issuer's keys and its jwks.json. token prints a token; HOW is KEY/ALGORITHM. issuer is a small HTTP server on 127.0.0.1: /jwks, and
-/token for the client's credentials. answers sends good and bad tokens to a listener and prints what comes back, a line a token.
-confluent is librdkafka with a token and with a bad one.
 Standard library and the openssl command only."""
-import base64, hmac, http.server, json, os, subprocess, sys, time, urllib.parse
+import base64, hmac, http.server, json, os, subprocess, time, urllib.parse
+
+import logins
 
 KINDS = {"rsa": ["RSA", "rsa_keygen_bits:2048"], "rsa2": ["RSA", "rsa_keygen_bits:2048"], "weak": ["RSA", "rsa_keygen_bits:1024"], "stranger": ["RSA", "rsa_keygen_bits:2048"],
          "p256": ["EC", "ec_paramgen_curve:P-256"], "p384": ["EC", "ec_paramgen_curve:P-384"], "p521": ["EC", "ec_paramgen_curve:P-521"], "ed": ["ED25519", None]}
@@ -179,15 +177,14 @@ def scenes(folder):
 
 
 def answers(folder, port):
-    sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-    import logins
-    logins.HOST = "127.0.0.1"
+    """Sends good and bad tokens to a listener, and returns a line for each response."""
+    lines = []
 
     def show(what, got):
         if isinstance(got, tuple):
             err, text, said, life = got
             got = f"error {err}, message {text!r}, answer {said!r}, lifetime {'none' if not life else 'an hour' if 3500e3 < life <= 3600e3 else 'up to a minute' if life < 6e4 else 'long'}"
-        print(f"{what}: {'closed' if got is None else got}", flush=True)
+        lines.append(f"{what}: {'closed' if got is None else got}")
 
     def login(what, message, then=b"\1", at=port):
         c = logins.Line(at)
@@ -220,31 +217,4 @@ def answers(folder, port):
     login("a bad one after a bad one", first(bad), first(bad))
     login("rubbish after a bad one", first(bad), b"x")
     login("another flag", first(good, "y,,"))
-
-
-def confluent(folder, port):
-    from confluent_kafka.admin import AdminClient
-    for audience in "kafka", "other":
-        made = lambda _: (token(folder, aud=audience), time.time() + 3600)
-        a = AdminClient({"bootstrap.servers": f"127.0.0.1:{port}", "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", "oauth_cb": made,
-                         "log_level": 0})
-        a.poll(0)
-        try:
-            print(" ".join(sorted(t for t in a.list_topics(timeout=10).topics if t[0] != "_")), end=", ")
-        except Exception:
-            print("refused")
-
-
-if __name__ == "__main__":
-    what, folder, rest = sys.argv[1], sys.argv[2], sys.argv[3:]
-    if what == "keys":
-        make_keys(folder)
-    elif what == "token":
-        print(token(folder, rest[0], **{k: json.loads(v) for k, v in (x.split("=", 1) for x in rest[1:])}))
-    elif what == "issuer":
-        Issuer.folder = folder
-        http.server.ThreadingHTTPServer(("127.0.0.1", int(rest[0])), Issuer).serve_forever()
-    elif what == "confluent":
-        confluent(folder, int(rest[0]))
-    elif what == "answers":
-        answers(folder, int(rest[0]))
+    return lines
