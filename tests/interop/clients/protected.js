@@ -1,4 +1,4 @@
-// protected.js FOLDER - kafkajs as ../security/security_clients.py commands it: see there.
+// protected.js FOLDER - kafkajs as ../security/test_security_clients.py commands it: see there.
 const { Kafka, logLevel } = require('kafkajs')
 const fs = require('fs')
 const readline = require('readline')

@@ -1,4 +1,4 @@
-"""protected.py FOLDER: aiokafka as ../security/security_clients.py commands it: see there."""
+"""protected.py FOLDER: aiokafka as ../security/test_security_clients.py commands it: see there."""
 import asyncio
 import logging
 import ssl

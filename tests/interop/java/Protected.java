@@ -21,7 +21,7 @@ import org.apache.kafka.common.resource.ResourcePatternFilter;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Protected FOLDER - Kafka's own client as ../security/security_clients.py commands it: see there. */
+/** Protected FOLDER - Kafka's own client as ../security/test_security_clients.py commands it: see there. */
 class Protected {
     static final Map<String, Properties> opened = new HashMap<>();
     static final Map<String, KafkaProducer<String, String>> producers = new HashMap<>();

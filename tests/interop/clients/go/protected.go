@@ -25,7 +25,7 @@ type way struct {
 	producer *kgo.Client
 }
 
-// settings are of the words that ../../security/security_clients.py says.
+// settings are of the words that ../../security/test_security_clients.py says.
 func settings(folder string, args []string) ([]kgo.Opt, error) {
 	w := map[string]string{}
 	for _, a := range args {
@@ -119,7 +119,7 @@ func obey(folder string, ways map[string]*way, a []string) (string, error) {
 	return "", errors.New("what is " + a[0])
 }
 
-// protected does what ../../security/security_clients.py commands: see there.
+// protected does what ../../security/test_security_clients.py commands: see there.
 func protected(folder string) {
 	ways := map[string]*way{}
 	in := bufio.NewScanner(os.Stdin)
