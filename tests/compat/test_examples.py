@@ -37,7 +37,7 @@ SUITES = [
     ("mirroring", ".*", "interop/mirror/test_mirror_failover.py"),
     ("multi-tenancy", "Add a policy", "interop/security/policies.py"),
     ("multi-tenancy", "(?!Add a policy).*", "interop/security/tenancy/test_tenants_manual.py"),
-    ("security", r"Step \d: .*", "interop/security/security3.py"),
+    ("security", r"Step \d: .*", "interop/security/test_security3.py"),
     ("security", "User groups|Take groups .*|Keep Strimzi's .*", "interop/security/test_user_groups.py"),
     ("stretched-clusters", ".*", "interop/faults/test_racks.py"),
     ("tiered-storage", ".*", "e2e/test_tiering_tools.py"),

@@ -1,33 +1,26 @@
-"""security3.py rollout|static|certificates FOLDER: protection comes to a running cluster, and its certificates change.
+"""TLS, SASL and ACLs come to a running cluster under load, and its certificates are replaced.
 
-See the script `security3`. The roll-out takes its steps from doc/security.md: the lines for server.properties and the
-commands that stand there, with `load` for the topic and `none` for the group; `static`: with controller.quorum.voters.
+The roll-out takes its steps from doc/security.md: the lines for server.properties and the
+commands that stand there, with `load` for the topic and `none` for the group.
 """
 import os
 import re
 import ssl
 import subprocess
-import sys
 import time
 
-from cluster import BROKER, CONTROLLER, KAFKA, ROOKERY, ROOT, Cluster, kafka_there, sh
+import pytest
+
+from cluster import BROKER, CONTROLLER, KAFKA, ROOKERY, ROOT, Cluster, sh
 from guarded import GuardedCluster, Keys, as_user, java, secret
-from node import Report
 from raw import Conn
 from traffic import PROBE, TOPIC, Load, Probe, check_probes, longest, wait_acks
 import ways
 
-part, folder = sys.argv[1], sys.argv[2]
 PARTITIONS, CLIENTS, SECURE = 4, 9094, 9096
-report, started = Report("security3 " + part), time.monotonic()
-check = report.check
 
 
-def say(what):
-    print(f"# {time.monotonic() - started:6.1f} s: {what}", flush=True)
-
-
-def begin(cluster):
+def begin(check, cluster):
     cluster.format()
     good = check("three nodes start and know each other", cluster.start(90))
     for m in cluster.members if not good else ():
@@ -36,13 +29,13 @@ def begin(cluster):
     return good and check("two topics are made, three in-sync replicas each", made == [0, 0] and cluster.in_sync([TOPIC, PROBE], seconds=60))
 
 
-def finish(cluster, probes, load):
+def finish(check, cluster, probes, load):
     for q in probes:
         q.stop.set()
     for q in probes:
         q.join(20)
     load.check()
-    check_probes(cluster, report, probes)
+    check_probes(cluster, check, probes)
     for m in cluster.members:
         bad = m.errors()
         check(f"node {m.id} logged no error", not bad, f"{len(bad)}, the first: {bad[0][:200]}" if bad else "")
@@ -72,7 +65,7 @@ def written(m, lines):
         f.write("\n".join([*old, *new.values()]) + "\n")
 
 
-def rolled(cluster, probes, what, lines):
+def rolled(check, cluster, probes, what, lines):
     """Every node gets the lines; then one after the other is restarted."""
     since = time.monotonic()
     if not cluster.dynamic:
@@ -91,24 +84,24 @@ def rolled(cluster, probes, what, lines):
     return check(what, again, f"longest pause in acknowledged writes {pause * 1000:.0f} ms")
 
 
-def commanded(what, text):
+def commanded(check, what, text):
     text = text.replace("orders", TOPIC).replace("billing", "none")
-    got = subprocess.run(["bash", "-ec", text], cwd=folder, capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL,
+    got = subprocess.run(["bash", "-ec", text], capture_output=True, text=True, timeout=120, stdin=subprocess.DEVNULL,
                          env={**os.environ, "PATH": os.path.dirname(ROOKERY) + ":" + os.environ["PATH"]})
     return check(what, got.returncode == 0, "" if got.returncode == 0 else (got.stdout + got.stderr)[-600:])
 
 
 def files(cluster, keys):
     """What the page takes for given: names that resolve, certificates, the users' secrets, the administrator's client."""
-    with open(os.path.join(folder, "hosts"), "w") as f:
+    with open("hosts", "w") as f:
         f.write("127.0.0.1 localhost\n" + "".join(f"{m.addr} node{m.id}\n" for m in cluster.members))
-    sh("mount", "--bind", os.path.join(folder, "hosts"), "/etc/hosts")  # in this test's own mount namespace
+    sh("mount", "--bind", os.path.abspath("hosts"), "/etc/hosts")  # in this test's own mount namespace
     for m in cluster.members:
         keys.give(f"node{m.id}", m.addr)
     for user in "admin", "alice":
-        with open(os.path.join(folder, user + ".secret"), "w") as f:
+        with open(user + ".secret", "w") as f:
             f.write(f"SCRAM-SHA-512=password={secret(user)}\n")
-    java("admin", keys.ca, os.path.join(folder, "admin.properties"))
+    java("admin", keys.ca, os.path.abspath("admin.properties"))
 
 
 def refused(m, port):
@@ -128,44 +121,38 @@ def judged(m, ca):
     return got
 
 
-def rollout(dynamic=True):
-    os.makedirs(folder, exist_ok=True)
-    os.chdir(folder)
-    keys = Keys(folder)
-    cluster = Cluster(folder, ["rookery"] * 3, dynamic=dynamic)
+@pytest.mark.parametrize("dynamic", [True, False], ids=["dynamic", "static"])
+def test_rollout(dynamic, namespace, scratch, check):
+    keys = Keys(scratch)
+    cluster = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic)
     files(cluster, keys)
     admin = ["SCRAM-SHA-512", "admin", secret("admin")]
-    ways.tell(os.path.join(folder, "ways"), {CLIENTS: {"ca": keys.ca, "login": admin, "librdkafka": as_user("alice", keys.ca)},
+    ways.tell(os.path.abspath("ways"), {CLIENTS: {"ca": keys.ca, "login": admin, "librdkafka": as_user("alice", keys.ca)},
                                              SECURE: {"ca": keys.ca, "key": keys.give("admin")}})
-    try:
-        if not begin(cluster):
-            return
-        probes = [Probe(cluster, report, i) for i in range(PARTITIONS)]
-        old = load = Load(cluster, report, PARTITIONS, 2, 60000, 60)
-        for q in probes:
-            q.start()
-        wait_acks(probes, time.monotonic(), 30)
-        for n, title, blocks in steps():
-            for kind, text in blocks:
-                what = f"step {n}, {title}"
-                if not (rolled(cluster, probes, what, text) if kind == "properties" else commanded(what, text)):
-                    return
-            if n == 2:
-                cluster.moved[BROKER] = CLIENTS
-                load = Load(cluster, report, PARTITIONS, 2, 100000, 60, first=2)
-                time.sleep(2)
-                old.finish()
-            if n == 4:
-                cluster.moved[CONTROLLER] = SECURE
-        check("the old listeners are closed", all(refused(m, port) for m in cluster.members for port in (BROKER, CONTROLLER)))
-        got = [judged(m, keys.ca) for m in cluster.members]
-        check("alice may read what an ACL allows her, an administrator everything", all(x == {"alice": [0, 29], "admin": [0, 0]} for x in got), f"{got}")
-        load.finish()
-        load.files = old.files + load.files
-        finish(cluster, probes, load)
-    finally:
-        cluster.close()
-        sh("umount", "/etc/hosts")
+    assert begin(check, cluster)
+    probes = [Probe(cluster, check, i) for i in range(PARTITIONS)]
+    old = load = Load(cluster, check, PARTITIONS, 2, 60000, 60)
+    for q in probes:
+        q.start()
+    wait_acks(probes, time.monotonic(), 30)
+    for n, title, blocks in steps():
+        for kind, text in blocks:
+            what = f"step {n}, {title}"
+            if not (rolled(check, cluster, probes, what, text) if kind == "properties" else commanded(check, what, text)):
+                return
+        if n == 2:
+            cluster.moved[BROKER] = CLIENTS
+            load = Load(cluster, check, PARTITIONS, 2, 100000, 60, first=2)
+            time.sleep(2)
+            old.finish()
+        if n == 4:
+            cluster.moved[CONTROLLER] = SECURE
+    check("the old listeners are closed", all(refused(m, port) for m in cluster.members for port in (BROKER, CONTROLLER)))
+    got = [judged(m, keys.ca) for m in cluster.members]
+    check("alice may read what an ACL allows her, an administrator everything", all(x == {"alice": [0, 29], "admin": [0, 0]} for x in got), f"{got}")
+    load.finish()
+    load.files = old.files + load.files
+    finish(check, cluster, probes, load)
 
 
 # --- certificates that change
@@ -199,23 +186,20 @@ def established(cluster):
     return found
 
 
-def goes_on(cluster, before, what):
+def goes_on(check, cluster, before, what):
     """None of the connections of before has ended."""
     gone = before - established(cluster)
     check(f"{what}: none of {len(before)} connections ended", not gone, f"{len(gone)} did: {sorted(gone)[:3]}" if gone else "")
 
 
-def renews_keys(cluster):
+def renews_keys(check, cluster):
     """Java asks for new TLS 1.3 keys every 4 MiB, and gives some, while it writes and reads 60 MB."""
-    if not kafka_there():
-        report.skip("Java renews its TLS keys", "Kafka's jars cannot be had")
-        return
     topic, records = "made-java", 60000
     check("a topic for Java is made", cluster.create(topic) == 0 and cluster.in_sync([topic], seconds=60))
-    limits = os.path.join(folder, "java.security")
+    limits = os.path.abspath("java.security")
     with open(limits, "w") as f:
         f.write("jdk.tls.keyLimits=AES/GCM/NoPadding KeyUpdate 2^22, ChaCha20-Poly1305 KeyUpdate 2^22\n")
-    at = ["--bootstrap-server", cluster.bootstrap(), "--command-config", java("writer", cluster.keys.ca, os.path.join(folder, "java.properties")), "--topic", topic,
+    at = ["--bootstrap-server", cluster.bootstrap(), "--command-config", java("writer", cluster.keys.ca, os.path.abspath("java.properties")), "--topic", topic,
           "--num-records", str(records)]
     env = {**os.environ, "KAFKA_HEAP_OPTS": f"-Xmx300m -Djava.security.properties={limits} -Djavax.net.debug=ssl:handshake"}
     for what, words, done in (("writes", ["kafka-producer-perf-test", *at, "--record-size", "1000", "--throughput", "-1"], f"{records} records sent, "),
@@ -227,39 +211,31 @@ def renews_keys(cluster):
               f"{new}" if done in said else "\n".join(line for line in said.splitlines() if re.search("^[0-9]|ERROR|WARN|Exception", line))[-700:])
 
 
-def certificates():
-    cluster = GuardedCluster(folder, ["rookery"] * 3, dynamic=True)
-    try:
-        if not begin(cluster):
-            return
-        load = Load(cluster, report, PARTITIONS, 3, 100000, 100)
-        time.sleep(5)
-        before, ports = established(cluster), (BROKER, CONTROLLER)
-        for m in cluster.members:
-            cluster.keys.give(f"node{m.id}", m.addr)
-        cluster[1].hangup()
-        check("after SIGHUP a new certificate is shown at once", shows(cluster[1], ports, cluster[1].key, 5))
-        check("without it within a minute", all(shows(m, ports, m.key, 75) for m in cluster.members))
-        goes_on(cluster, before, "new files")
-        new = Keys(os.path.join(folder, "next"), "our next authority")
-        cluster.keys.trust(new)
-        for m in cluster.members:
-            m.hangup()
-        for m in cluster.members if kafka_there() else ():
-            file = new.give(f"node{m.id}", m.addr)
-            code, said = cluster.tool("kafka-configs", "--alter", "--entity-type", "brokers", "--entity-name", m.id, "--add-config",
-                                      f"listener.name.clients.ssl.keystore.location={file}")
-            check(f"kafka-configs gives node {m.id} a certificate of a new authority", code == 0 and shows(m, [BROKER], file, 10), said[-300:] if code else "")
-        goes_on(cluster, before, "kafka-configs")
-        load.finish()
-        cluster[3].term()
-        cluster[3].start()
-        check("nodes come to each other with the new ones", cluster.in_sync([TOPIC, PROBE], seconds=60))
-        renews_keys(cluster)
-        finish(cluster, [], load)
-    finally:
-        cluster.close()
-
-
-{"rollout": rollout, "static": lambda: rollout(False), "certificates": certificates}[part]()
-sys.exit(report.failures > 0)
+def test_certificates(kafka_libs, namespace, scratch, check):
+    cluster = GuardedCluster(scratch, ["rookery"] * 3, dynamic=True)
+    assert begin(check, cluster)
+    load = Load(cluster, check, PARTITIONS, 3, 100000, 100)
+    time.sleep(5)
+    before, ports = established(cluster), (BROKER, CONTROLLER)
+    for m in cluster.members:
+        cluster.keys.give(f"node{m.id}", m.addr)
+    cluster[1].hangup()
+    check("after SIGHUP a new certificate is shown at once", shows(cluster[1], ports, cluster[1].key, 5))
+    check("without it within a minute", all(shows(m, ports, m.key, 75) for m in cluster.members))
+    goes_on(check, cluster, before, "new files")
+    new = Keys(os.path.abspath("next"), "our next authority")
+    cluster.keys.trust(new)
+    for m in cluster.members:
+        m.hangup()
+    for m in cluster.members:
+        file = new.give(f"node{m.id}", m.addr)
+        code, said = cluster.tool("kafka-configs", "--alter", "--entity-type", "brokers", "--entity-name", m.id, "--add-config",
+                                  f"listener.name.clients.ssl.keystore.location={file}")
+        check(f"kafka-configs gives node {m.id} a certificate of a new authority", code == 0 and shows(m, [BROKER], file, 10), said[-300:] if code else "")
+    goes_on(check, cluster, before, "kafka-configs")
+    load.finish()
+    cluster[3].term()
+    cluster[3].start()
+    check("nodes come to each other with the new ones", cluster.in_sync([TOPIC, PROBE], seconds=60))
+    renews_keys(check, cluster)
+    finish(check, cluster, [], load)
