@@ -1,31 +1,29 @@
-"""tools3.py KIND FOLDER [PART...]: Kafka's own tools against three nodes (and a fourth that joins). See `kafka-tools3`."""
+"""Kafka's own tools against three nodes and a fourth that joins: the ELR, elections, reassignment, the quorum and features."""
 import json
 import os
 import re
 import subprocess
-import sys
 import time
+from functools import partial
 
-from cluster import CONTROLLER, KAFKA, Cluster, directory_id, kafka
-from node import Report
+import pytest
+
+from cluster import CONTROLLER, KAFKA, Cluster, directory_id
 from raw import batch
 
-kind, folder = sys.argv[1], os.path.join(sys.argv[2], sys.argv[1])
-report = Report(f"kafka-tools3 {kind}")
-check = report.check
-cluster = Cluster(folder, [kind] * 3, dynamic=True)
 BS = ["--bootstrap-server", "10.77.0.1:9092,10.77.0.2:9092,10.77.0.3:9092"]
 
 
-def tool(name, *argv, want=(), code=0, seconds=0, what=None):
+def run_tool(kafka_tools, check, name, *argv, want=(), code=0, seconds=0, what=None):
     """Runs it until it says all of want (regular expressions) or the seconds are over; checks that and the exit status."""
     end = time.time() + seconds
     while True:
-        got, said = kafka(name, *argv)
+        time.sleep(0.3)  # the brokers apply a change after the controller has confirmed it
+        result = kafka_tools(name.removeprefix("kafka-"), *argv)
+        got, said = result.status, result.text
         missing = [w for w in want if not re.search(w, said, re.M)]
         if (not missing and got == code) or time.time() >= end:
             break
-        time.sleep(0.3)
     words = " ".join(a for a in map(str, argv[2:]) if not a.startswith("/"))
     good = not missing and got == code
     check(what or f"{name} {words}"[:110], good, "" if good else f"exit {got}, not said: {missing}; said: {said.strip()[-500:]}")
@@ -33,13 +31,13 @@ def tool(name, *argv, want=(), code=0, seconds=0, what=None):
 
 
 def write_json(name, what):
-    path = os.path.join(folder, name)
+    path = os.path.abspath(name)
     with open(path, "w") as f:
         json.dump(what, f)
     return path
 
 
-def fill(topic, mib):
+def fill(cluster, topic, mib):
     """Random bytes, so that moving them takes time under a throttle."""
     leader = cluster.state(topic)[topic][0][1]
     with cluster[leader].conn(20) as c:
@@ -48,7 +46,7 @@ def fill(topic, mib):
             assert code == 0, code
 
 
-def describe():
+def describe(cluster, tool, check):
     tool("kafka-topics", *BS, "--create", "--topic", "t", "--partitions", 6, "--replication-factor", 3, want=["^Created topic t\\."])
     tool("kafka-topics", *BS, "--create", "--topic", "strict", "--replica-assignment", "3:1:2", "--config", "min.insync.replicas=3", want=["Created topic strict"])
     tool("kafka-topics", *BS, "--describe", "--topic", "strict", seconds=10,
@@ -65,22 +63,22 @@ def describe():
     tool("kafka-topics", *BS, "--describe", "--topic", "strict", seconds=20, what="describe shows it back in the ISR", want=[r"Isr: (\d,){2}\d\s+Elr: \s*LastKnownElr:"])
 
 
-def elections():
+def elections(cluster, tool, check):
     path = write_json("elect.json", {"partitions": [{"topic": "strict", "partition": 0}]})
     tool("kafka-leader-election", *BS, "--election-type", "preferred", "--path-to-json-file", path, want=["Successfully completed leader election \\(PREFERRED\\) for partitions strict-0"])
     tool("kafka-topics", *BS, "--describe", "--topic", "strict", seconds=10, want=[r"Leader: 3"], what="the preferred leader leads")
     tool("kafka-leader-election", *BS, "--election-type", "preferred", "--topic", "strict", "--partition", 0, want=["Valid replica already elected for partitions strict-0"])
     tool("kafka-leader-election", *BS, "--election-type", "unclean", "--topic", "strict", "--partition", 0, want=["Valid replica already elected"])
     tool("kafka-leader-election", *BS, "--election-type", "preferred", "--all-topic-partitions")
-    said = kafka("kafka-topics", *BS, "--describe", "--topic", "t")[1]
+    said = tool("kafka-topics", *BS, "--describe", "--topic", "t")
     pairs = re.findall(r"Leader: (\d)\s+Replicas: (\d)", said)
     check("every partition is led by its preferred replica", len(pairs) == 6 and all(a == b for a, b in pairs), "" if pairs else said[-300:])
 
 
-def reassign():
+def reassign(cluster, tool, check):
     tool("kafka-topics", *BS, "--create", "--topic", "big", "--replica-assignment", "1:2:3", want=["Created topic big"])
     cluster.in_sync(["big"])
-    fill("big", 24)
+    fill(cluster, "big", 24)
     topics = write_json("topics.json", {"version": 1, "topics": [{"topic": "big"}]})
     plan = write_json("plan.json", {"version": 1, "partitions": [{"topic": "big", "partition": 0, "replicas": [4, 2, 3], "log_dirs": ["any", "any", "any"]}]})
     tool("kafka-reassign-partitions", *BS, "--generate", "--topics-to-move-json-file", topics, "--broker-list", "1,2,3,4",
@@ -98,7 +96,7 @@ def reassign():
     tool("kafka-reassign-partitions", *BS, "--cancel", "--reassignment-json-file", plan, want=["Successfully cancelled partition reassignment for: big-0"])
     tool("kafka-reassign-partitions", *BS, "--list", want=["No partition reassignments found"])
     tool("kafka-topics", *BS, "--describe", "--topic", "big", want=["Replicas: 2,3,1\\s"], what="after the cancel it is where it was", seconds=10)
-    said = kafka("kafka-configs", *BS, "--describe", "--entity-type", "topics", "--entity-name", "big")[1]
+    said = tool("kafka-configs", *BS, "--describe", "--entity-type", "topics", "--entity-name", "big")
     check("cancel takes the throttles away", "throttled" not in said, said[-200:] if "throttled" in said else "")
     tool("kafka-reassign-partitions", *BS, "--execute", "--reassignment-json-file", plan, "--throttle", 50000000, want=["Successfully started"])
     tool("kafka-reassign-partitions", *BS, "--verify", "--reassignment-json-file", plan, seconds=40, want=["Reassignment of partition big-0 is completed", "Clearing"])
@@ -113,7 +111,7 @@ def reassign():
     tool("kafka-reassign-partitions", *BS, "--execute", "--reassignment-json-file", wrong, code=1, want=["[Uu]nknown broker"])
 
 
-def quorum():
+def quorum(cluster, tool, check):
     tool("kafka-metadata-quorum", *BS, "describe", "--status", want=[r"LeaderId:\s+[123]$", r"MaxFollowerLag:\s+\d+", r'CurrentVoters:.*"id": 1.*"id": 3', r"CurrentObservers:"])
     tool("kafka-metadata-quorum", *BS, "describe", "--replication", "--human-readable", want=["NodeId\\s+DirectoryId\\s+LogEndOffset", r"Leader\s*$", r"Follower\s*$"])
     four = cluster[4]
@@ -128,7 +126,7 @@ def quorum():
     tool("kafka-metadata-quorum", "--bootstrap-controller", "10.77.0.1:9093", "describe", "--status", want=["LeaderId"], what="describe over a controller listener")
     # The active controller itself is removed and added again: the leadership moves.
     active = cluster.active()
-    said = kafka("kafka-metadata-quorum", *BS, "describe", "--status")[1]
+    said = tool("kafka-metadata-quorum", *BS, "describe", "--status")
     ids = dict(re.findall(r'"id": (\d), "directoryId": "([^"]{22})"', said))
     tool("kafka-metadata-quorum", *BS, "remove-controller", "--controller-id", active.id, "--controller-directory-id", ids.get(str(active.id), directory_id(active.id)),
          want=[f"Removed +KRaft controller {active.id}"], what="the active controller is removed")
@@ -142,7 +140,7 @@ def quorum():
     tool("kafka-metadata-quorum", "--command-config", active.properties, *BS, "add-controller", seconds=40, want=[f"Added controller {active.id}"], what="and it is added again")
 
 
-def features():
+def features(cluster, tool, check):
     tool("kafka-features", *BS, "describe", want=[r"Feature: metadata.version\s+SupportedMinVersion: \S+\s+SupportedMaxVersion: 4.4-IV2\s+FinalizedVersionLevel: 4.2",
                                                   r"Feature: kraft.version.*FinalizedVersionLevel: 1", r"Feature: share.version.*FinalizedVersionLevel"])
     tool("kafka-features", *BS, "upgrade", "--metadata", "4.4", want=["metadata.version was upgraded to"], what="kafka-features upgrade --metadata 4.4")
@@ -155,7 +153,7 @@ def features():
     tool("kafka-features", *BS, "upgrade", "--feature", "no.such.feature=1", code=1, want=["no.such.feature"])
 
 
-def others():
+def others(cluster, tool, check):
     tool("kafka-cluster", "cluster-id", *BS, want=["Cluster ID: AAAAAAAAAAAAAAAAAAAAAQ"])
     tool("kafka-cluster", "list-endpoints", *BS, want=[r"^1\s+10.77.0.1\s+9092", r"^4\s+10.77.0.4\s+9092"])
     tool("kafka-broker-api-versions", *BS, want=[r"10.77.0.4:9092 \(id: 4 rack: null isFenced: false\) -> \(", "Produce\\(0\\): 0 to 13"])
@@ -170,34 +168,16 @@ def others():
     tool("kafka-cluster", "unregister", *BS, "--id", 44, want=["44"], code=1, what="kafka-cluster unregister of an unknown broker")
 
 
-def main():
+@pytest.mark.time_limit(900)
+def test_tools(kind, kafka_tools, namespace, scratch, check):
+    cluster = Cluster(scratch, [kind] * 3, dynamic=True)
     initial = ",".join(f"{v}@10.77.0.{v}:{CONTROLLER}:{directory_id(v)}" for v in cluster.voters)
     for m in cluster.members:
         m.format("--initial-controllers", initial, "--release-version", "4.2")
-    try:
-        if not check("three nodes start", cluster.start(90)):
-            for m in cluster.members:
-                print(f"# node {m.id}: {m.words()[-600:]}")
-            return
-        cluster.add(kind)
-        cluster[4].format("--no-initial-controllers")
-        check("a fourth joins as a broker and an observer", cluster[4].start(60) and cluster.whole(60))
-        for part in (describe, elections, reassign, quorum, features, others):
-            if sys.argv[3:] and part.__name__ not in sys.argv[3:]:
-                continue
-            try:
-                part()
-            except (OSError, AssertionError, KeyError, IndexError, TypeError, subprocess.TimeoutExpired) as e:
-                report.no(f"{part.__name__} ended: {type(e).__name__} {str(e)[:300]}")
-        for m in cluster.members:
-            bad = m.errors()
-            if bad:
-                print(f"# node {m.id} logged {len(bad)} errors, the first: {bad[0][:200]}")
-        codes = cluster.term()
-        check("all end on SIGTERM", all(c in (0, 143) for c in codes), f"{codes}")
-    finally:
-        cluster.close()
-
-
-main()
-sys.exit(report.failures > 0)
+    assert check("three nodes start", cluster.start(90)), cluster[1].words()
+    cluster.add(kind).format("--no-initial-controllers")
+    check("a fourth joins as a broker and an observer", cluster[4].start(60) and cluster.whole(60))
+    for part in describe, elections, reassign, quorum, features, others:
+        part(cluster, partial(run_tool, kafka_tools, check), check)
+    codes = cluster.term()
+    check("all end on SIGTERM", all(c in (0, 143) for c in codes), f"{codes}")
