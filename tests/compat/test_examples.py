@@ -46,8 +46,8 @@ SUITES = [
 STAND_INS = [
     ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/ops/debian"),
     ("install", "Testcontainers", "interop/containers/test_testcontainers.py"),
-    ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/kubernetes"),
-    ("kubernetes", "Docker Compose", "interop/containers/compose"),
+    ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/test_kubernetes.py"),
+    ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),
 ]
 # These examples are the commands of tests and benchmarks.
 TESTS = [("compatibility", "Kafka's own tests", "interop/upstream/test_upstream.py"), ("performance", ".*", "bench/test_bench.py")]

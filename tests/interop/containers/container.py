@@ -31,7 +31,7 @@ def write(path, text):
 
 
 class Engine:
-    """The bridge, the host names and the image. Needs the namespaces of lib.sh's `alone`."""
+    """The bridge, the host names and the image. Needs the fixture `namespace`."""
 
     def __init__(self, folder):
         self.folder, self.root = folder, os.path.join(folder, "image")

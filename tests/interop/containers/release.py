@@ -1,7 +1,8 @@
 """release.py: one Helm release in its own namespace, with what the scenarios do to it and ask of it."""
 import base64
 import re
-import sys
+
+import pytest
 
 from control_plane import helm, poll
 from kubelet import Kubelet
@@ -23,14 +24,13 @@ class Release:
         return self.report.check(f"{self.namespace}: {what}", good, detail)
 
     def expect(self, what, condition, seconds=180):
-        """Waits for the condition. The later steps depend on it, so a failure ends the suite."""
+        """Waits for the condition. The later steps depend on it, so a failure ends the case."""
         poll(lambda: self.kubelet.problems or condition(), seconds)
         if not self.kubelet.problems and condition():
             self.report.ok(f"{self.namespace}: {what}")
             return True
         probes = [f"{p.name}: {p.probe_output.strip()}" for p in self.kubelet.pods.values() if not p.ready]
-        self.check(what, False, "; ".join(self.kubelet.problems + probes))
-        sys.exit(1)
+        pytest.fail(f"{what}: " + "; ".join(self.kubelet.problems + probes))
 
     # --- Kubernetes
 

@@ -1,10 +1,10 @@
-"""scenarios.py FOLDER PART...: the parts of the suite `kubernetes`."""
+"""The Helm chart in pack/helm, with a real control plane and with pods as local processes."""
 import os
 import socket
 import ssl
-import sys
 from pathlib import Path
 
+import pytest
 from confluent_kafka.admin import AdminClient
 
 import chart_values
@@ -13,12 +13,51 @@ from container import Engine
 from control_plane import ControlPlane, helm, make_certificate, poll, run
 from kubelet import NODES, http_status, register_nodes
 from load import PARTITIONS, TOPIC, Load
-from node import Report
+from minio import install
 from raw import Closed, Conn
 from release import ADMIN, Release
 
 BROKERS = ["broker-0", "broker-1", "broker-2"]
 CONTROLLERS = ["controller-0", "controller-1", "controller-2"]
+PACKAGES = {"helm": "kubernetes-helm", "kubectl": "kubernetes-client", "kube-apiserver": "kubernetes-server", "etcd": "etcd"}
+pytestmark = pytest.mark.time_limit(900)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def programs():
+    for program, package in PACKAGES.items():
+        os.environ["PATH"] += os.pathsep + str(install(program, package).parent)
+
+
+@pytest.fixture(autouse=True)
+def private_settings(namespace, scratch):
+    """Nothing may use the caller's own cluster or Helm settings."""
+    for name in [name for name in os.environ if name.startswith(("HELM_", "KUBERNETES_"))]:
+        del os.environ[name]
+    for name in "KUBECONFIG", "KUBECACHEDIR", "HELM_CACHE_HOME", "HELM_CONFIG_HOME", "HELM_DATA_HOME":
+        os.environ[name] = os.path.join(scratch, name.lower())
+
+
+@pytest.fixture
+def engine(scratch):
+    return Engine(scratch)
+
+
+@pytest.fixture
+def api(engine):
+    api = ControlPlane(os.path.join(engine.folder, "control-plane"))
+    register_nodes(api)
+    yield api
+    api.stop()
+
+
+def test_templates(check, scratch):
+    chart_values.check_templates(check, scratch)
+    chart_values.check_names(check, scratch)
+
+
+def test_dry_run(check, scratch, api):
+    chart_values.check_dry_runs(check, scratch, api)
 
 
 def is_formatted(release, name):
@@ -120,18 +159,18 @@ def restart_all_and_lose_a_volume(release):
                   after[0] != before[0] and after == {**before, 0: after[0]})
 
 
-def combined(report, api, engine):
+def test_combined(check, api, engine):
     # With small fetches, a throttled follower cannot catch up in its first one.
-    release = Release(report, api, engine, "combined", {"config": {"replica.fetch.max.bytes": 4096}})
+    release = Release(check, api, engine, "combined", {"config": {"replica.fetch.max.bytes": 4096}})
     install_with_a_pod_missing(release)
     release.create_topic()
     load = Load(release.kubelet.folder, release.bootstrap)
     roll_with_a_slow_follower(release)
     delete_while_another_is_down(release, "broker-0", "broker-2")
-    load.finish(report, "combined")
-    load.verify(report, "combined, after the rolling restart", release.bootstrap)
+    load.finish(check, "combined")
+    load.verify(check, "combined, after the rolling restart", release.bootstrap)
     restart_all_and_lose_a_volume(release)
-    load.verify(report, "combined, after the loss of a volume", release.bootstrap)
+    load.verify(check, "combined, after the loss of a volume", release.bootstrap)
     release.remove()
 
 
@@ -199,8 +238,8 @@ def change_secrets(release, ca):
                   not any(p.logged(word) for p in release.kubelet.pods.values() for word in (PASSWORD, "=changed")))
 
 
-def separate(report, api, engine):
-    release = Release(report, api, engine, "separate", {
+def test_separate(check, api, engine):
+    release = Release(check, api, engine, "separate", {
         **chart_values.SECURE, "mode": "separate", "rack": {"enabled": True},
         "external": {"enabled": True, "type": "NodePort"}})
     ca, external = os.path.join(engine.folder, "ca"), ",".join(f"127.0.1.{i + 1}:{30920 + i}" for i in range(3))
@@ -220,16 +259,15 @@ def separate(report, api, engine):
                   sorted(stops) == [(name, True) for name in BROKERS + CONTROLLERS], stops)
     delete_while_another_is_down(release, "controller-0", "controller-2")
     change_secrets(release, ca)
-    load.finish(report, "separate")
-    load.verify(report, "separate, read through the node ports", external)
-    del os.environ["ROOKERY_WAYS"]
+    load.finish(check, "separate")
+    load.verify(check, "separate, read through the node ports", external)
     release.remove()
 
 
 # --- one node that grows
 
-def grow(report, api, engine):
-    release = Release(report, api, engine, "grow", {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}})
+def test_grow(check, api, engine):
+    release = Release(check, api, engine, "grow", {"brokers": {"replicas": 1}, "controllers": {"replicas": 1}})
     release.apply("install")
     release.expect("a single pod becomes Ready", release.settled)
     release.create_topic()
@@ -260,8 +298,8 @@ def grow(report, api, engine):
                             ({"mode": "separate"}, "mode cannot change"),
                             (chart_values.TLS, "tls.enabled cannot change")):
         release.check(f"an upgrade is refused: {message}", message in release.helm("upgrade", **change))
-    load.finish(report, "grow")
-    load.verify(report, "grow", release.bootstrap)
+    load.finish(check, "grow")
+    load.verify(check, "grow", release.bootstrap)
     release.remove()
 
 
@@ -277,8 +315,8 @@ def uninstall(release):
     assert run("helm", "uninstall", "rookery", "-n", release.namespace)[0] == 0
 
 
-def identity(report, api, engine):
-    release = Release(report, api, engine, "identity", {"brokers": {"replicas": 2}, "controllers": {"replicas": 1}})
+def test_identity(check, api, engine):
+    release = Release(check, api, engine, "identity", {"brokers": {"replicas": 2}, "controllers": {"replicas": 1}})
     generated = []
     for _ in range(2):
         release.apply("install")
@@ -309,26 +347,3 @@ def identity(report, api, engine):
     status, output = release.pod("broker-1").container.run("rookery", "topics", "--list")
     release.check("the topic is there, and a command in a pod needs no options", (status, output) == (0, TOPIC + "\n"), output.strip())
     release.remove()
-
-
-def main(folder, parts):
-    report = Report("kubernetes")
-    if "templates" in parts:
-        chart_values.check_templates(report, folder)
-        chart_values.check_names(report, folder)
-    if parts == ["templates"]:
-        return
-    engine, api = Engine(folder), ControlPlane(os.path.join(folder, "control-plane"))
-    try:
-        register_nodes(api)
-        if "dry-run" in parts:
-            chart_values.check_dry_runs(report, folder, api)
-        for scenario in (combined, separate, grow, identity):
-            if scenario.__name__ in parts:
-                scenario(report, api, engine)
-    finally:
-        api.stop()
-
-
-if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2:])
