@@ -170,6 +170,10 @@ START_TEST(beside_an_authorizer_strangers_are_told_of)
 	SAYS("listener CONTROLLER: other nodes connect to it as User:ANONYMOUS and are denied, unless");
 	ck_assert_int_eq(test("PLAINTEXT", AUTHORIZER), 0);
 	SAYS("listener MORE: clients that connect to it are User:ANONYMOUS, and have the access that ACLs grant");
+	ck_assert_int_eq(test("PLAINTEXT", AUTHORIZER "allow.everyone.if.no.acl.found=true"), 0);
+	SAYS("listener CONTROLLER: clients that connect to it are User:ANONYMOUS, and have full access to every resource");
+	SAYS("other nodes need a ClusterAction ACL");
+	SILENT("are denied");
 	ck_assert_int_eq(test("PLAINTEXT", AUTHORIZER "super.users=User:a;User:ANONYMOUS"), 0);
 	SAYS("listener MORE: clients that connect to it are User:ANONYMOUS, which is in super.users");
 }

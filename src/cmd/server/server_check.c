@@ -247,6 +247,11 @@ check_strangers(const struct conf *c)
 			rk_say(RK_WARN, "listener %s: clients that connect %s are User:ANONYMOUS, which is in "
 			    "super.users, so they have full access",
 			    l->name, shown ? "without a certificate" : "to it");
+		else if (c->allow_everyone_if_no_acl_found)
+			rk_say(RK_WARN, "listener %s: clients that connect %s are User:ANONYMOUS, and have full access to "
+			    "every resource without an ACL, because allow.everyone.if.no.acl.found is true%s",
+			    l->name, shown ? "without a certificate" : "to it", nodes && !shown
+			    ? ". Once the cluster has an ACL, other nodes need a ClusterAction ACL for that principal" : "");
 		else if (nodes && !shown)
 			rk_say(RK_WARN, "listener %s: other nodes connect to it as User:ANONYMOUS and are denied, "
 			    "unless super.users or a ClusterAction ACL includes that principal. Configure SASL or "
