@@ -1,23 +1,26 @@
-"""powercut3.py KIND FOLDER CUTS [CONFIG...]: three nodes lose power at once. See the script `powercut3`."""
+"""Three nodes lose power at the same moment, repeatedly. Acknowledged and consumed records survive.
+
+Each node has an ext4 image. After every other cut, the last leader starts only when the others acknowledge without it.
+Before every third cut, one log alternates between the journal and its own syncs.
+`--set nodes=kafka` only counts Kafka's losses. With `nodes=mixed`, two rookery nodes have what a Kafka node loses.
+"""
 import os
 import random
-import sys
 import threading
 import time
 
+import pytest
+
 import bulk
 import raw
-from cluster import Cluster
+from cluster import Cluster, libs
+from current import check
 from disk_image import Disk
-from node import Report
 from raw import Closed, batch
 from waiting import until
 
-kind, folder, cuts, configs = sys.argv[1], os.path.join(sys.argv[2], sys.argv[1]), int(sys.argv[3]), sys.argv[4:]
 PARTITIONS, IN_FLIGHT, TOPIC, HTTP = 4, 5, "cut", 9644
-report = Report(f"powercut3 {kind}")
-check = report.check
-cluster = Cluster(folder, ["rookery", "kafka", "rookery"] if kind == "mixed" else [kind] * 3, dynamic=True, lines=configs)
+kind = cluster = None  # set by the case
 
 
 def leader_of(partition, topic=TOPIC):
@@ -159,7 +162,7 @@ def check_busy(n, ledger):
 def one_cut(disks, n, known, totals, last):
     rng, acked, seen = random.Random(n), {}, {}
     tops = {i: max([o + 1 for p, o in known if p == i], default=0) for i in range(PARTITIONS)}
-    busy = start_busy(n) if kind != "kafka" and not any("write.caching=true" in x for x in configs) else None
+    busy = start_busy(n) if kind != "kafka" and not any("write.caching=true" in x for x in cluster.lines) else None
     threads = [Stream(i, f"r{n}", acked) for i in range(PARTITIONS)] + [Reader(i, tops[i], seen) for i in range(PARTITIONS)]
     for t in threads:
         t.start()
@@ -212,34 +215,32 @@ def one_cut(disks, n, known, totals, last):
     return {**known, **found}
 
 
-def main():
-    disks = [Disk(folder, f"disk{m.id}", 2000) for m in cluster.members]
+@pytest.mark.time_limit(900)
+def test_power_cuts(request, scratch, nodes="rookery", cuts=20, configs=""):
+    global kind, cluster
+    kind = nodes
+    if kind != "rookery":
+        libs()  # before the case loses its network
+    request.getfixturevalue("loop_device")
+    cluster = Cluster(scratch, ["rookery", "kafka", "rookery"] if kind == "mixed" else [kind] * 3, dynamic=True, lines=configs.split())
+    disks = [Disk(scratch, f"disk{m.id}", 2000) for m in cluster.members]
     for m, d in zip(cluster.members, disks):
         m.data = os.path.join(d.at, "data")
         m.extra.append(f"rookery.http.listeners={m.addr}:{HTTP}")
     cluster.format()
-    try:
-        if not check("three nodes start", cluster.start(90)):
-            for m in cluster.members:
-                print(f"# node {m.id}: {m.words()[-600:]}")
+    if not check("three nodes start", cluster.start(90)):
+        for m in cluster.members:
+            print(f"# node {m.id}: {m.words()[-600:]}")
+        return
+    if not check("a topic is made", cluster.create(TOPIC, PARTITIONS, min_insync_replicas=2) == 0 and cluster.in_sync([TOPIC], seconds=60)):
+        return
+    for d in disks:
+        os.sync()
+    known, totals = {}, {"acknowledged": 0, "lost": 0, "seen": 0, "seen, then gone or another": 0}
+    for n in range(cuts):
+        known = one_cut(disks, n, known, totals, n == cuts - 1)
+        if known is None:
             return
-        if not check("a topic is made", cluster.create(TOPIC, PARTITIONS, min_insync_replicas=2) == 0 and cluster.in_sync([TOPIC], seconds=60)):
-            return
-        for d in disks:
-            os.sync()
-        known, totals = {}, {"acknowledged": 0, "lost": 0, "seen": 0, "seen, then gone or another": 0}
-        for n in range(cuts):
-            known = one_cut(disks, n, known, totals, n == cuts - 1)
-            if known is None:
-                return
-        print(f"# {kind}: {cuts} cuts: " + ", ".join(f"{v} {k}" for k, v in totals.items()))
-        codes = cluster.term()
-        check("all end on SIGTERM", all(c in (0, 143) for c, m in zip(codes, cluster.members) if kind != "mixed" or m.kind == "rookery"), f"{codes}")
-    finally:
-        cluster.close()
-        for d in disks:
-            d.umount()
-
-
-main()
-sys.exit(report.failures > 0)
+    print(f"# {kind}: {cuts} cuts: " + ", ".join(f"{v} {k}" for k, v in totals.items()))
+    codes = cluster.term()
+    check("all end on SIGTERM", all(c in (0, 143) for c, m in zip(codes, cluster.members) if kind != "mixed" or m.kind == "rookery"), f"{codes}")
