@@ -100,7 +100,7 @@ def test_level_api(start_node, port, check):
 
 
 def test_kafka_details(start_node, port, check):
-    """What tests/interop/diff/loggers recorded from Kafka."""
+    """What the suite diff:loggers recorded from Kafka."""
     start_node()
     key = "state.change.logger"
     configs = describe(port, "+1", 3, [key], include_synonyms=True, include_documentation=True)["configs"]

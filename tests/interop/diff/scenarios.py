@@ -5,7 +5,7 @@ from differ import NULL_ID, TID, Var
 
 ZERO = NULL_ID
 NOID = "ab" * 16  # an ID that no topic has
-CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"  # as in ./run
+CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"  # as in ../lib/cluster.py
 REC = [(b"k1", b"v1", []), (None, b"v2", [(b"h", b"x"), (b"n", None)]), (b"k3", None, [])]
 
 

@@ -1,15 +1,45 @@
-#!/usr/bin/env python3
-"""ask record BOOTSTRAP FILE   ask a broker what the issue's APIs answer, keep the normalised answers in FILE (.json.gz)
-ask check  BOOTSTRAP FILE   ask again and compare; EXPECTED names the cases that may differ, with the reason
+"""The same requests get the same responses from Apache Kafka and from rookery, except for the cases in ./expected.
 
-The requests are those of the scenarios in this folder. Those of scenarios.py and fuzz.py are restricted to the APIs in the table below.
---part NAME (repeatable): create_topics, produce_fetch, random, or one of ours; --only REGEX; --seed N, --count N; --show N; --expected FILE"""
-import argparse, gzip, json, os, re, sys, time, traceback, zlib
+The requests are those of the scenarios in this folder. Those of scenarios.py and fuzz.py are restricted to APIS.
+Options for --set:
 
-here = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(here, "../lib"))
-sys.dont_write_bytecode = True
-import differ, fuzz, messages, scenarios, ours, groups, transactions, consumer, logins, acls, quotas, rights, streams, share, queues, loggers
+    record=FILE      Kafka's responses, with an absolute path. If the file does not exist, Kafka runs and they are saved there
+    parts='A B'      only these scenarios
+    only=REGEX       only these cases
+    configs='K=V'    for both servers
+    wording=1        prints the error messages that differ
+"""
+import gzip
+import json
+import os
+import re
+import sys
+import time
+import traceback
+import zlib
+from pathlib import Path
+
+import pytest
+
+import acls
+import consumer
+import differ
+import fuzz
+import groups
+import loggers
+import logins
+import messages
+import ours
+import queues
+import quotas
+import rights
+import scenarios
+import share
+import streams
+import transactions
+from system_fixtures import ONE_NODE
+
+HERE = Path(__file__).parent
 
 APIS = ["Produce", "Fetch", "ListOffsets", "Metadata", "ApiVersions", "CreateTopics", "DeleteTopics", "DeleteRecords", "InitProducerId",
         "OffsetForLeaderEpoch", "DescribeConfigs", "AlterConfigs", "DescribeLogDirs", "CreatePartitions", "IncrementalAlterConfigs",
@@ -24,21 +54,12 @@ KEYS = {messages.BY_NAME[x].key for x in APIS}
 OURS = re.compile(r"^(%s)\.|^(ours|groups|consumer|streams|share|transactions|acls|quotas|rights|loggers|Random setup|Fetch setup)" % "|".join(APIS))
 
 
-def arguments():
-    p = argparse.ArgumentParser(usage=__doc__)
-    p.add_argument("mode", choices=["record", "check"]), p.add_argument("bootstrap"), p.add_argument("file")
-    p.add_argument("--part", action="append"), p.add_argument("--only"), p.add_argument("--seed", default="1")
-    p.add_argument("--count", type=int, default=8), p.add_argument("--show", type=int, default=200), p.add_argument("--expected")
-    p.add_argument("--messages", action="store_true")
-    return p.parse_args()
-
-
 def ask(run, parts, count):
     whole = True
     # Groups first: they begin before __consumer_offsets is there, and create_topics makes it with one partition,
     # after which Kafka finds no coordinator for most groups. Then transactions, before there is a __transaction_state.
     known = {f.__name__: f for f in share.FIRST + groups.SCENARIOS + consumer.SCENARIOS + transactions.SCENARIOS + streams.SCENARIOS + share.SCENARIOS + queues.SCENARIOS + scenarios.SCENARIOS + ours.SCENARIOS + logins.SCENARIOS + acls.SCENARIOS + quotas.SCENARIOS}
-    alone = {f.__name__: f for f in rights.SCENARIOS + streams.ALONE + share.ALONE + loggers.ALONE}      # of a broker where ANONYMOUS is no super user: see ./rights
+    alone = {f.__name__: f for f in rights.SCENARIOS + streams.ALONE + share.ALONE + loggers.ALONE}      # of a broker where ANONYMOUS is no super user: see test_rights
     for name in parts or list(known) + ["random"]:
         began = time.time()
         try:
@@ -126,47 +147,59 @@ def words(golden, run, wanted, show):
     print(f"# error messages worded alike: {len(pairs) - len(odd)} of {len(pairs)}")
 
 
-def compare(a, golden, run, got):
-    rules, passed, failed, shown = expected(a.expected), 0, 0, 0
-    wanted = {k: v for k, v in golden["results"].items() if OURS.search(k) and not unserved(k) and (not a.part or k in run.results) and (not a.only or re.search(a.only, k))}
+def compare(check, golden, run, got, parts, only, wording):
+    rules = expected(HERE / "expected")
+    wanted = {k: v for k, v in golden["results"].items() if OURS.search(k) and not unserved(k) and (not parts or k in run.results) and re.search(only, k)}
+    assert wanted, "no case was selected"
     for k, want in wanted.items():
-        want, got[k] = comparable(k, want), comparable(k, got.get(k))
-        if got.get(k) == want:
-            passed += 1
-            continue
+        want, have = comparable(k, want), comparable(k, got.get(k, "not asked"))
         why = next((w for r, w in rules if r.search(k)), None)
-        if why is not None:
+        if have == want:
+            check.ok(k)
+        elif why is not None:
             print(f"# {k}: differs on purpose ({why})")
-            continue
-        failed += 1
-        print(f"FAIL {k}")
-        if shown < a.show:
-            shown += 1
-            for d in differ.differences(want, got.get(k, "not asked"))[:3]:
-                print(f"     {d[0]}: wanted {str(d[1])[:200]}, got {str(d[2])[:200]}")
-    words(golden, run, wanted, a.messages)
-    print(f"{passed} passed, {failed} failed, 0 skipped")
-    return failed == 0
+        else:
+            check.no(k + "".join(f"\n     {d[0]}: wanted {str(d[1])[:200]}, got {str(d[2])[:200]}" for d in differ.differences(want, have)[:3]))
+    words(golden, run, wanted, wording)
 
 
-def main():
-    a, golden = arguments(), None
-    if a.mode == "check":
-        with gzip.open(a.file, "rt") as f:
+@pytest.fixture
+def both(kafka_libs, start_cluster, check):
+    """Runs Kafka, unless its responses are recorded, and then rookery with the same configs."""
+    def both(record, parts, only, configs, wording, seed="1", count=4):
+        def responses(kind, golden):
+            def prepare(cluster):
+                cluster.lines = [(HERE / "broker.properties").read_text(), *configs.split(), *ONE_NODE, "broker.rack=RACK1",
+                                 "default.replication.factor=1", *["rookery.unprotected=true"] * (kind == "rookery")]
+            cluster = start_cluster([kind], prepare, flat=True, port=21870 if kind == "kafka" else 21860)
+            run = differ.Run(cluster.bootstrap(), f"q{zlib.crc32(seed.encode()) & 0xfffffff:07x}", golden, only or OURS.pattern, seed)
+            return run, *ask(run, parts.split(), count), cluster[1].term()
+
+        if not os.path.exists(record):
+            os.environ.setdefault("KAFKA_BROKER_HEAP", "-Xmx512m")
+            run, got, whole, _ = responses("kafka", None)
+            assert whole, "a scenario did not finish with Kafka"
+            with gzip.open(record, "wt") as f:
+                json.dump({"results": got, "messages": run.messages}, f, sort_keys=True)
+        with gzip.open(record, "rt") as f:
             golden = json.load(f)
-    only = OURS.pattern if not a.only else a.only
-    run = differ.Run(a.bootstrap, f"q{zlib.crc32(a.seed.encode()) & 0xfffffff:07x}", golden and golden["results"], only, a.seed)
-    got, whole = ask(run, a.part, a.count)
-    if a.mode == "check":
-        return compare(a, golden, run, got)
-    if not whole:
-        print("the broker went away: nothing is recorded")
-        return False
-    with gzip.open(a.file, "wt") as f:
-        json.dump({"results": got, "messages": run.messages}, f, sort_keys=True)
-    print(f"{len(got)} cases, {sum(map(len, got.values()))} answers recorded in {a.file}")
-    return True
+        run, got, whole, status = responses("rookery", golden["results"])
+        check("every scenario finishes", whole)
+        check.equal("a clean stop", status, 0)
+        compare(check, golden, run, got, parts, only, wording)
+    return both
 
 
-if __name__ == "__main__":
-    sys.exit(0 if main() else 1)
+@pytest.mark.time_limit(4800)
+def test_responses(both, record="kafka.json.gz", parts="", only="", configs="", wording=0, seed="1", count=4):
+    both(record, parts, only, configs, wording, seed, count)
+
+
+@pytest.mark.time_limit(2400)
+def test_rights(both, record=f"{HERE}/rights.kafka.json.gz", parts="rights streams_rights share_rights", only="", wording=0):
+    """Every API and version, with no ACL, each single one, and combinations. Recording Kafka takes a quarter of an hour."""
+    both(record, parts, only, "super.users=User:nobody", wording)
+
+
+def test_loggers(both, record=f"{HERE}/loggers.kafka.json.gz", parts="loggers logger_rights", only="", wording=0):
+    both(record, parts, only, "super.users=User:nobody", wording)
