@@ -48,7 +48,8 @@ def counts_exactly(what, node, topic, words):
     counts = collections.defaultdict(list)
     for row in map(json.loads, at_least(len(words), lambda: values(node, topic))):
         counts[row["word"]].append(row["n"])
-    check.equal(what, dict(counts), {word: list(range(1, n + 1)) for word, n in collections.Counter(words).items()})
+    check.equal(what, {word: len(got) if got == list(range(1, len(got) + 1)) else got for word, got in counts.items()},
+                collections.Counter(words))
 
 
 def create(node, partitions, *topics):
