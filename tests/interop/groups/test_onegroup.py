@@ -1,21 +1,23 @@
-"""onegroup.py FOLDER --have KIND,... --cache FOLDER [--kind K] [--seconds N] [--seed N] [--only PROTOCOL]: strangers' clients in
-one group. See the script `onegroup`.
+"""Java, librdkafka, franz-go, aiokafka and kafkajs consumers share one group, while members join, leave and are killed.
 
-A member prints "got PARTITION OFFSET VALUE" for each record and then commits; what it printed is checked against what was
-produced. Members come, go and are killed by a seeded choice."""
-import argparse
+A member prints "got PARTITION OFFSET VALUE" for each record, and then commits. Every record is delivered with its value,
+every library gets some, and no committed offset decreases.
+"""
 import collections
 import os
 import random
 import struct
 import subprocess
-import sys
 import threading
 import time
 
-from cluster import INTEROP, Cluster, libs
-from node import Report
+import pytest
+
+from client_process import java_command
+from cluster import INTEROP
+from current import check
 from raw import Closed, string
+from waiting import until
 
 PARTITIONS = 7
 CAN = {"eager": ["java", "confluent", "franz", "aiokafka", "kafkajs"], "cooperative": ["java", "confluent", "franz"], "consumer": ["java", "confluent"]}
@@ -24,25 +26,13 @@ SHORT = ["group.consumer.min.session.timeout.ms=6000", "group.consumer.session.t
          "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1",
          "share.coordinator.state.topic.min.isr=1"]
 
-p = argparse.ArgumentParser()
-p.add_argument("folder"), p.add_argument("--have"), p.add_argument("--cache"), p.add_argument("--kind", default="rookery")
-p.add_argument("--seconds", type=int, default=40), p.add_argument("--seed", type=int, default=1), p.add_argument("--only"), p.add_argument("--rate", type=int, default=300)
-arg = p.parse_args()
-report = Report("onegroup " + arg.kind)
-cluster = Cluster(os.path.join(arg.folder, arg.kind), [arg.kind], dynamic=True, lines=SHORT)
-started, chance = time.monotonic(), random.Random(arg.seed)
+RATE = 300
+cluster, commands = None, {}  # set by the case
+started, chance = time.monotonic(), random.Random()
 
 
 def say(what):
     print(f"# {time.monotonic() - started:6.1f} s: {what}", flush=True)
-
-
-def argv(kind, group, topic, protocol):
-    who = [cluster.bootstrap(), group, topic, protocol]
-    return {"java": ["java", "-Xmx96m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + os.path.join(INTEROP, "kafka/log4j2.properties"),
-                     "-cp", f"{arg.cache}/onegroup:{libs()}/*", "Member"],
-            "confluent": [sys.executable, "clients/member.py", "confluent"], "aiokafka": [arg.cache + "/venv/bin/python", "clients/member.py", "aiokafka"],
-            "kafkajs": ["node", "clients/member.js"], "franz": [arg.cache + "/franz", "member"]}[kind] + who
 
 
 class Group:
@@ -50,13 +40,13 @@ class Group:
 
     def __init__(self, protocol):
         self.protocol, self.topic, self.name = protocol, "all-" + protocol, "one-" + protocol
-        self.kinds = [k for k in CAN[protocol] if k in arg.have.split(",")]
+        self.kinds = CAN[protocol]
         self.live, self.files, self.bad = [], [], []
 
     def add(self, kind):
         path = os.path.join(cluster.folder, f"{self.name}.{len(self.files)}.{kind}")
         with open(path, "w") as out, open(path + ".err", "w") as err:
-            q = subprocess.Popen(argv(kind, self.name, self.topic, self.protocol), stdout=out, stderr=err, stdin=subprocess.DEVNULL, cwd=INTEROP)
+            q = subprocess.Popen([*commands[kind], cluster.bootstrap(), self.name, self.topic, self.protocol], stdout=out, stderr=err, stdin=subprocess.DEVNULL, cwd=INTEROP)
         self.live.append((kind, q))
         self.files.append((kind, path))
 
@@ -156,20 +146,11 @@ class Producer(threading.Thread):
         from confluent_kafka import Producer as Client
         client, n, began = Client({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "linger.ms": 5}), 0, time.monotonic()
         while not self.stop.is_set():
-            while n < (time.monotonic() - began) * arg.rate:
+            while n < (time.monotonic() - began) * RATE:
                 client.produce(self.topic, f"{self.topic}-{n}", partition=n % PARTITIONS, on_delivery=self.acked)
                 n += 1
             client.poll(0.02)
         client.flush(60)
-
-
-def until(seconds, true):
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        if true():
-            return True
-        time.sleep(0.1)
-    return False
 
 
 def state(name):
@@ -181,21 +162,23 @@ def state(name):
         return c.string()
 
 
-def play(protocol):
+@pytest.mark.parametrize("protocol", CAN)
+def test_group(kafka_libs, python_clients, kafkajs, franz, kind, start_cluster, scratch, protocol, seconds=40, seed=1):
+    global cluster
+    chance.seed(seed)
+    cluster = start_cluster([kind], dynamic=True, lines=SHORT)
+    commands.update({name: [python_clients, "clients/member.py", name] for name in ("confluent", "aiokafka")},
+                    java=java_command(cluster, kafka_libs, scratch, "Member"), kafkajs=["node", "clients/member.js"], franz=[franz, "member"])
     group = Group(protocol)
-    groups.append(group)
-    if len(group.kinds) < 2:
-        report.skip(f"{protocol}: one group of everybody", "fewer than two kinds of clients are here")
-        return
     assert cluster.create(group.topic, PARTITIONS, replicas=1) == 0
     watch, producer = Watch(group), Producer(group.topic)
     watch.start(), producer.start()
     for kind in group.kinds:
         group.add(kind)
-    report.check(f"{protocol}: {', '.join(group.kinds)} get records in one group", until(60, lambda: set(group.handed()[1]) == set(group.kinds)),
+    check(f"{protocol}: {', '.join(group.kinds)} get records in one group", until(lambda: set(group.handed()[1]) == set(group.kinds), 60, 0.1),
                  str(dict(group.handed()[1])))
     since = time.monotonic()
-    while time.monotonic() - since < arg.seconds:
+    while time.monotonic() - since < seconds:
         say(f"{protocol}: {group.stir()}")
         time.sleep(chance.uniform(0.3, 4))
     producer.stop.set()
@@ -203,35 +186,19 @@ def play(protocol):
     ends = {i: 0 for i in range(PARTITIONS)}
     for i, offset in producer.put:
         ends[i] = max(ends[i], offset + 1)
-    done = until(60, lambda: watch.top == ends)
-    report.check(f"{protocol}: nothing is left to read", done, "" if done else f"committed {watch.top} of {ends}")
+    done = until(lambda: watch.top == ends, 60)
+    check(f"{protocol}: nothing is left to read", done, "" if done else f"committed {watch.top} of {ends}")
     while group.live:
         group.end(group.live[0])
     if protocol != "consumer":
-        report.check(f"{protocol}: the group is empty when all have left", until(10, lambda: state(group.name) == "Empty"), state(group.name))
+        check(f"{protocol}: the group is empty when all have left", until(lambda: state(group.name) == "Empty", 10, 0.1), state(group.name))
     watch.stop.set()
     watch.join()
     got, by, n, odd = group.handed()
     missing = [at for at in producer.put if at not in got]
     wrong = [at for at, value in got.items() if producer.put.get(at) != value]
-    report.check(f"{protocol}: every record of {len(producer.put)} is delivered with its value", not (missing or wrong or odd or producer.lost) and got,
+    check(f"{protocol}: every record of {len(producer.put)} is delivered with its value", not (missing or wrong or odd or producer.lost) and got,
                  f"{n - len(got)} twice; {dict(by)}" + (f"; missing {missing[:5]}, wrong {wrong[:5]}, differing {odd}, not acknowledged {producer.lost}"
                                                          if missing or wrong or odd or producer.lost else ""))
-    report.check(f"{protocol}: a committed offset never goes back ({watch.asked} looks)", not watch.back and watch.asked > 50, str(watch.back[:5]) if watch.back else "")
-    report.check(f"{protocol}: no member failed", not group.bad, "; ".join(group.bad))
-
-
-groups = []
-try:
-    cluster.format()
-    if not cluster.start():
-        raise OSError("the node did not start")
-    for protocol in CAN:
-        if arg.only in (None, protocol):
-            play(protocol)
-finally:
-    for group in groups:
-        for _, q in group.live:
-            q.kill()
-    cluster.close()
-sys.exit(1 if report.failures else 0)
+    check(f"{protocol}: a committed offset never goes back ({watch.asked} looks)", not watch.back and watch.asked > 50, str(watch.back[:5]) if watch.back else "")
+    check(f"{protocol}: no member failed", not group.bad, "; ".join(group.bad))
