@@ -1,5 +1,5 @@
 /* t_change.c - claims about partitions that change: ISRs, leaders, reassignments, directories. What is claimed
- * here Apache Kafka 4.3.0's controller was seen to do (tests/interop/controller/ask), where no word says otherwise. */
+ * here Apache Kafka 4.3.0's controller was seen to do (tests/interop/controller), where no word says otherwise. */
 #include "tests/meta/meta_help.h"
 #include "protocol/gen/alter_partition.h"
 #include "protocol/gen/alter_partition_reassignments.h"

@@ -1,14 +1,9 @@
-#!/usr/bin/env python3
-"""garbage [SEED [COUNT]]   requests of which every field is chance, well-formed and mostly nonsense, to our controller (play)
+"""rookery's controller responds to every well-formed request with random fields, and then exits with 0."""
+import random
 
-It must answer each of them and live; with a build of sanitizers (PLAY names the program) they must have nothing to say."""
-import importlib.machinery, importlib.util, os, random, sys
+import messages
+from test_controller import Pipe, World
 
-here = os.path.dirname(os.path.abspath(__file__))
-loader = importlib.machinery.SourceFileLoader("ask", os.path.join(here, "ask"))
-ask = importlib.util.module_from_spec(importlib.util.spec_from_loader("ask", loader))
-sys.dont_write_bytecode = True
-loader.exec_module(ask)
 KEYS = [19, 33, 37, 43, 44, 45, 45, 46, 56, 56, 56, 56, 57, 62, 62, 63, 63, 67, 70, 73, 73, 73]
 WORDS = ["t", "u", "", "no", "1", "2", "AAAAAAAAAAAAAAAAAAAAAQ", "metadata.version", "kraft.version", "eligible.leader.replicas.version",
          "group.version", "min.insync.replicas", "unclean.leader.election.enable", "true", "PLAINTEXT", "x" * 300, "\u00e9"]
@@ -19,8 +14,8 @@ NUMBERS = {"int8": [0, 1, 2, 3, 4, -1, 16, 32, 127, -128], "int16": [0, 1, 2, 3,
 class Thrower:
     def __init__(self, seed):
         self.r = random.Random(seed)
-        self.t = ask.Pipe(lambda w: None)
-        self.w = ask.World(self.t)
+        self.t = Pipe(lambda w: None)
+        self.w = World(self.t)
         for b in 1, 2, 3, 4:
             self.w.up(b, dirs=2)
         self.w.topic("t", [1, 2, 3], [2, 3, 1])
@@ -70,7 +65,7 @@ class Thrower:
 
     def throw(self, i):
         key = self.r.choice(self.keys)
-        api = ask.messages.BY_KEY[key]
+        api = messages.BY_KEY[key]
         v = self.r.choice(api.versions)
         body = {f.name: self.value(f, f.kind) for f in api.request.fields(v)}
         self.plausible(key, body)
@@ -80,13 +75,8 @@ class Thrower:
         self.w.names.update({r["topicId"]: r["name"] for name, r in self.w.fresh() if name == "Topic"})
 
 
-def main():
-    seed, count = (int(x) for x in (sys.argv[1:] + ["1", "5000"][len(sys.argv) - 1:]))
+def test_random_requests(seed=1, count=5000):
     t = Thrower(seed)
     for i in range(count):
         t.throw(i)
     t.t.end()
-    print("ok   %d requests of garbage, seed %d" % (count, seed))
-
-
-main()

@@ -1,17 +1,24 @@
-#!/usr/bin/env python3
-"""ask [--part REGEX] [--keep] [--all] kafka|play...   put the same scenarios to an Apache Kafka controller and to ours, and compare
+"""The scenarios of plays.py get the same responses and metadata records from Apache Kafka's controller and from rookery's.
 
-kafka starts a controller-only Apache Kafka node for each part (tests/interop/kafka/kafka; java is needed) and reads the records
-it wrote from its log; play is our controller without a node (make tests/interop/controller/play). With both, what differs is
-shown; with one, everything it answered. The brokers are not there: this script registers and speaks for them.
-A part that differs on purpose says why (plays.py); --all shows how. Exit status: 0 when nothing else differs."""
-import glob, itertools, json, os, re, shutil, socket, struct, subprocess, sys, tempfile, time
+No brokers run: a scenario registers them, and sends their requests. A scenario that differs on purpose gives its reason.
+`--set show=1` prints such differences too.
+"""
+import difflib
+import glob
+import itertools
+import json
+import os
+import re
+import struct
+import subprocess
+import time
 
-here = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(here, "../lib"), here]
-sys.dont_write_bytecode = True
+import pytest
+
 import messages
-import plays as parts
+import plays
+from build_tree import built
+from cluster import Cluster
 
 
 def case(x, how):
@@ -77,15 +84,15 @@ class Pipe:
     name = "play"
 
     def __init__(self, part):
-        prog = os.environ.get("PLAY") or os.path.join(here, "../../../build/tests/interop/controller/play")
-        self.p = subprocess.Popen([prog, str(getattr(part, "level", 33))], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open(os.environ.get("PLAY_ERRORS", os.devnull), "w"))
+        prog = built("tests/interop/controller/play")
+        self.p = subprocess.Popen([prog, str(getattr(part, "level", 33))], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open("play.log", "w"))
         self.fresh = []
         self.offset = 8
 
     def frame(self):
         n = self.p.stdout.read(4)
         if len(n) < 4:
-            raise SystemExit("play ended: status %s" % self.p.wait())
+            raise OSError("play ended: status %s" % self.p.wait())
         return self.p.stdout.read(struct.unpack(">i", n)[0])
 
     def exchange(self, payload):
@@ -107,7 +114,7 @@ class Pipe:
     def end(self):
         self.p.stdin.close()
         if self.p.wait() != 0:
-            raise SystemExit("play ended: status %s" % self.p.returncode)
+            raise OSError("play ended: status %s" % self.p.returncode)
 
 
 class Kafka:
@@ -115,35 +122,16 @@ class Kafka:
     name = "kafka"
 
     def __init__(self, part):
-        self.dir = tempfile.mkdtemp(prefix="rookery-ask.")
-        self.port = int(os.environ.get("PORT", 29191))
-        props = os.path.join(self.dir, "server.properties")
-        more = getattr(part, "configs", "")
-        open(props, "w").write(f"""process.roles=controller
-node.id=1
-listeners=CONTROLLER://127.0.0.1:{self.port}
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:{self.port}
-log.dirs={self.dir}/data
-broker.session.timeout.ms={getattr(part, 'session_ms', 600000)}
+        cluster = Cluster(os.getcwd(), ["kafka"], {1: "controller"}, flat=True)
+        cluster.lines = f"""broker.session.timeout.ms={getattr(part, 'session_ms', 600000)}
 leader.imbalance.check.interval.seconds=2
 unclean.leader.election.interval.ms={2000 if getattr(part, 'timers', False) else 600000}
 auto.leader.rebalance.enable={'true' if getattr(part, 'timers', False) else 'false'}
-{more}
-""")
-        tool = os.path.join(here, "../kafka/kafka")
-        env = dict(os.environ, KAFKA_HEAP_OPTS="-Xmx256m -XX:TieredStopAtLevel=1")
-        release = ["--release-version", part.release] if hasattr(part, "release") else []
-        subprocess.run([tool, "kafka-storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", props] + release, check=True, env=env,
-                       stdout=subprocess.DEVNULL)
-        self.p = subprocess.Popen([tool, "kafka-server-start", props], env=env, stdout=open(self.dir + "/out", "w"), stderr=subprocess.STDOUT)
-        for _ in range(1200):
-            assert self.p.poll() is None, "Kafka ended: " + open(self.dir + "/out").read()[-300:]
-            try:
-                self.s = socket.create_connection(("127.0.0.1", self.port), timeout=10)
-                break
-            except OSError:
-                time.sleep(0.1)
+{getattr(part, 'configs', '')}""".splitlines()
+        cluster.release, self.node = getattr(part, "release", None), cluster[1]
+        cluster.format()
+        assert self.node.start(120), self.node.words()[-300:]
+        self.s = self.node.conn(10).s
         self.seen = 0
         for _ in range(600):            # until it has bootstrapped and registered itself
             if any(n == ("RegisterController" if getattr(part, "level", 33) >= 15 else "FeatureLevel") for _, n, _ in self.all()):
@@ -157,7 +145,7 @@ auto.leader.rebalance.enable={'true' if getattr(part, 'timers', False) else 'fal
 
     def all(self):
         data = b""
-        for f in sorted(glob.glob(self.dir + "/data/__cluster_metadata-0/*.log")):
+        for f in sorted(glob.glob(self.node.data + "/__cluster_metadata-0/*.log")):
             data += open(f, "rb").read()
         return records(data)
 
@@ -167,7 +155,7 @@ auto.leader.rebalance.enable={'true' if getattr(part, 'timers', False) else 'fal
         while len(b) < 4 or len(b) < 4 + struct.unpack(">i", b[:4])[0]:
             got = self.s.recv(1 << 20)
             if not got:
-                raise SystemExit("kafka closed the connection")
+                raise OSError("kafka closed the connection")
             b += got
         return b[4:]
 
@@ -181,10 +169,7 @@ auto.leader.rebalance.enable={'true' if getattr(part, 'timers', False) else 'fal
         return [r for r in got if r[1] != "NoOp" and not (r[1] == "RegisterController" and r[2]["ControllerId"] == 1)]
 
     def end(self):
-        self.p.terminate()
-        self.p.wait()
-        if "--keep" not in sys.argv:
-            shutil.rmtree(self.dir, ignore_errors=True)
+        self.node.kill()
 
 
 class World:
@@ -357,38 +342,14 @@ def play(kind, part):
     return w.lines
 
 
-def main():
-    args = [a for a in sys.argv[1:] if not a.startswith("--")]
-    only = ""
-    if "--part" in sys.argv:
-        only = sys.argv[sys.argv.index("--part") + 1]
-        args.remove(only)
-    kinds = [{"kafka": Kafka, "play": Pipe}[a] for a in args] or [Kafka, Pipe]
-    bad = 0
-    for name, part in parts.ALL.items():
-        if not re.search(only, name):
-            continue
-        got = [play(k, part) for k in kinds]
-        if len(got) == 1:
-            print("#####", name, *got[0], sep="\n")
-            continue
-        if got[0] == got[1]:
-            print("ok  ", name, "(%d lines)" % len(got[0]))
-            continue
-        whole = len(got[0]) - 1     # some sequences bring Kafka's controller down: until there they must agree
-        if "the controller has failed" in got[0][-1] and got[0][:whole] == got[1][:whole]:
-            print("ok  ", name, "(%d lines, then Kafka's controller fails)" % whole)
-            continue
-        differs = getattr(part, "differs", None)
-        bad += differs is None
-        print("FAIL " + name if differs is None else "ok   %s differs: %s" % (name, differs))
-        if differs and "--all" not in sys.argv:
-            continue
-        import difflib
-        for line in difflib.unified_diff(got[0], got[1], kinds[0].name, kinds[1].name, n=2, lineterm=""):
-            print("   ", line)
-    return bad != 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("name", plays.ALL)
+def test_scenario(kafka_libs, namespace, check, name, show=0):
+    part = plays.ALL[name]
+    theirs, ours = play(Kafka, part), play(Pipe, part)
+    if "the controller has failed" in theirs[-1]:  # some sequences crash Kafka's controller; they must agree until then
+        theirs, ours = theirs[:-1], ours[:len(theirs) - 1]
+    difference = "\n".join(difflib.unified_diff(theirs, ours, "kafka", "rookery", n=2, lineterm=""))
+    if difference and getattr(part, "differs", None):
+        check(f"{name} runs to its end, and differs: {part.differs}", not ours[-1].startswith("!! stopped"), difference * show)
+    else:
+        check(f"{name} ({len(theirs)} lines)", not difference, difference)
