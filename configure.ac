@@ -47,7 +47,7 @@ AS_IF([test "x$enable_werror" = xyes], [AC_SUBST([WERROR_CFLAGS], [-Werror])])
 AC_ARG_ENABLE([san], AS_HELP_STRING([--enable-san], [AddressSanitizer and UBSan]))
 AS_IF([test "x$enable_san" = xyes],
   [AC_SUBST([SAN_CFLAGS], ["-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer"])])
-AC_ARG_ENABLE([tsan], AS_HELP_STRING([--enable-tsan], [ThreadSanitizer, for tests/interop/faults/soak]))
+AC_ARG_ENABLE([tsan], AS_HELP_STRING([--enable-tsan], [ThreadSanitizer, for tests/interop/faults/test_soak.py]))
 AS_IF([test "x$enable_tsan" = xyes], [AC_SUBST([SAN_CFLAGS], [-fsanitize=thread])])
 # The program prints its own man pages and shell completions, so a cross build has them only if it can run it.
 AC_ARG_VAR([EMULATOR], [command that runs the programs of a cross build, such as "qemu-aarch64 -L SYSROOT"])

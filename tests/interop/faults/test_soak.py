@@ -1,34 +1,40 @@
-"""soak.py ROOKERY FOLDER SECONDS LIFE: see the script `soak`."""
+"""One node with network threads restarts repeatedly under plaintext and TLS load. The suite `tsan` runs this with ThreadSanitizer.
+
+Each life lasts up to `longest` seconds, has a pause (SIGSTOP), and ends with a power cut, kill -9 or SIGTERM. Acknowledged and
+consumed records survive, the journal, the threads and direct writes are used, and no assertion or sanitizer reports anything.
+"""
 import collections
 import os
 import random
 import signal
 import socket
 import struct
-import sys
 import threading
 import time
 
+import pytest
+
 import bulk
 import raw
+from cluster import ROOKERY, sh
+from current import check
 from disk_image import Disk
-from node import Node, Report, metric
+from node import Node, metric
 from raw import Closed, Conn, batch
 from waiting import until
 
-rookery, folder, seconds, longest = sys.argv[1], sys.argv[2], float(sys.argv[3]), float(sys.argv[4])
 PLAIN, TLS, HTTP, PARTITIONS, LIVES_A_TOPIC = 9092, 9094, 9095, 4, 3
 LONG = [(bytes([n]) * size, batch([bytes([n]) * size])) for n, size in enumerate((20000, 20000, 70000, 300000))]
 SETTINGS = f"""listeners=PLAINTEXT://127.0.0.1:{PLAIN},CONTROLLER://127.0.0.1:{PLAIN + 1},SSL://127.0.0.1:{TLS}
 advertised.listeners=PLAINTEXT://127.0.0.1:{PLAIN},SSL://127.0.0.1:{TLS}
 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL
 ssl.keystore.type=PEM
-ssl.keystore.location={folder}/key.pem
+ssl.keystore.location=key.pem
 rookery.http.listeners=127.0.0.1:{HTTP}
 log.segment.bytes=2000000
 log.segment.delete.delay.ms=0
 """
-report, totals = Report("soak"), collections.Counter()
+totals = collections.Counter()
 
 
 class Life:
@@ -44,7 +50,7 @@ class Life:
     def client(self, work, partition, rng):
         try:
             while True:
-                with Conn(PLAIN, 60) if rng.random() < 0.5 else Conn(TLS, 60, way={"ca": f"{folder}/ca.pem"}) as c:
+                with Conn(PLAIN, 60) if rng.random() < 0.5 else Conn(TLS, 60, way={"ca": "ca.pem"}) as c:
                     work(c, partition, rng)
         except (Closed, OSError, AssertionError) as e:
             if not self.ending:
@@ -85,7 +91,7 @@ class Life:
 
 
 def busy_connection(partition):
-    return Conn(TLS, 60, way={"ca": f"{folder}/ca.pem"}) if partition else Conn(PLAIN, 60)
+    return Conn(TLS, 60, way={"ca": "ca.pem"}) if partition else Conn(PLAIN, 60)
 
 
 def renew_busy_topic(c, ledger):
@@ -96,7 +102,7 @@ def renew_busy_topic(c, ledger):
     return ledger
 
 
-def live(n, node, disk, topic, known, ledger):
+def live(n, node, disk, topic, known, ledger, longest):
     rng, life = random.Random(n), Life(n, topic, known)
     # At most 3 MB/s for each partition. Odd lives have short batches, which also go through the journal.
     busy = bulk.Load(ledger, busy_connection, (0, 1), bulk.SMALL if n % 2 else bulk.MIXED, consume=True,
@@ -128,7 +134,13 @@ def live(n, node, disk, topic, known, ledger):
     return life.wrong + [x for x in node.words().splitlines() if "Sanitizer" in x or "assertion failed" in x or "last shutdown was unclean." in x]
 
 
-def main(node, disk):
+@pytest.mark.time_limit(7200)
+def test_soak(loop_device, scratch, seconds=60, longest=6):
+    sh("sh", "-ec", "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=soak "
+       "-addext subjectAltName=IP:127.0.0.1 -keyout key.pem -out ca.pem; cat ca.pem >> key.pem")
+    disk = Disk(scratch, "disk", 2000)
+    node = Node(ROOKERY, os.path.join(scratch, "node"), PLAIN, data=os.path.join(disk.at, "data"))
+    assert node.format()[0] == 0
     began, n, topic, known, wrong = time.monotonic(), 0, None, {}, []
     ledger = None
     while not wrong:
@@ -150,20 +162,9 @@ def main(node, disk):
                 topic, known = f"t{n // (2 * LIVES_A_TOPIC)}", {}  # every other time the same name
                 assert c.create(topic, PARTITIONS) == 0 and c.wait_leader(topic, PARTITIONS)
             ledger = renew_busy_topic(c, ledger)
-        wrong = live(n, node, disk, topic, known, ledger)
+        wrong = live(n, node, disk, topic, known, ledger, longest)
         n += 1
-    report.check(f"{n} lives in {time.monotonic() - began:.0f} s: nothing lost, no finding", not wrong, "; ".join(wrong[:3]))
-    report.check(", ".join(f"{v:.0f} {k}" for k, v in totals.items()),
+    check(f"{n} lives in {time.monotonic() - began:.0f} s: nothing lost, no finding", not wrong, "; ".join(wrong[:3]))
+    check(", ".join(f"{v:.0f} {k}" for k, v in totals.items()),
                  all(totals[x] > 0 for x in ("journal writes", "loans", "MB written directly")))
-    report.check("it stops", node.stop() == 0)
-
-
-the_disk = Disk(folder, "disk", 2000)
-the_node = Node(rookery, os.path.join(folder, "node"), PLAIN, data=os.path.join(the_disk.at, "data"))
-try:
-    assert the_node.format()[0] == 0
-    main(the_node, the_disk)
-finally:
-    the_node.kill()
-    the_disk.umount()
-sys.exit(report.failures > 0)
+    check("it stops", node.stop() == 0)
