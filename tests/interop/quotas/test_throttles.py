@@ -1,23 +1,28 @@
-"""throttles.py: how long a node tells clients to be silent that are over a quota, at old and new versions of the APIs.
+"""Throttle times and the muting of connections are the same as in Apache Kafka, at old and new versions of the APIs.
 
-throttles.py ask PORT         plays each scene with quotas and a client id of its own, all at once. A line for each: what it
-                              was, the milliseconds that the answer told, those for which the connection was silent, and what
-                              else came. The client doesn't wait: its next request is under way at once.
-throttles.py compare A B      two nodes' lines, A's first: "ok" or "FAIL" for each claim
+Each scene has its own client ID and quota, and ignores the throttle time. It returns its name, the throttle time of the
+response, the milliseconds for which the connection was muted, and what else the response had.
 """
 import struct
-import sys
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
 
 import raw
 from raw import string
 
+PORT = 24620
 ALTER_QUOTAS, CREATE_PARTITIONS = 49, 37
 BYTES = 10000          # a second, of those who produce and fetch
 PARTITIONS = 2         # a second, of those who change topics: their bucket holds 22
 PIECE = 60000          # two of them are two seconds too much
 TINY = 0.0001          # percent of a thread: a few requests are above it
+
+
+@pytest.fixture
+def port(namespace):
+    return PORT
 
 
 def compact(s):
@@ -40,7 +45,7 @@ class Client(raw.Conn):
     """A connection with a client id. Flexible versions have a byte more in both heads, which is 0 here: no tags."""
 
     def __init__(self, me):
-        super().__init__(port, timeout=60)
+        super().__init__(PORT, timeout=60)
         self.id = me
 
     def ask(self, key, version, body, flexible=False):
@@ -64,44 +69,38 @@ def first(answer):
     return struct.unpack_from(">i", answer)[0]
 
 
-def tell(what, said, silent, brought="-"):
-    with lock:
-        print(f"{what}\t{said}\t{silent}\t{brought}", flush=True)
-
-
 # --- produce
 
 def produced(version, acks=1):
     return f"Produce {version}" + (" without an answer" if acks == 0 else "")
 
 
-def produce(version, acks=1):
+def produce(records, version, acks=1):
     flexible = version >= 9
     what = produced(version, acks)
     c = Client(what)
 
-    def body(size):
-        records = raw.batch([b"x" * size])
+    def body():
         if not flexible:
             return b"\xff\xff" + struct.pack(">hii", acks, 30000, 1) + string("in") + i32(1, 0, len(records)) + records
         return (b"\0" + struct.pack(">hi", acks, 30000) + b"\2" + compact("in") + b"\2" + i32(0)
                 + raw_uvarint(len(records) + 1) + records + b"\0\0\0")
 
-    def put(size):
+    def put():
         if acks == 0:
-            c.send(raw.PRODUCE, version, body(size), c.id)
+            c.send(raw.PRODUCE, version, body(), c.id)
             return 0
-        got = c.ask(raw.PRODUCE, version, body(size), flexible)
+        got = c.ask(raw.PRODUCE, version, body(), flexible)
         return struct.unpack_from(">i", got, len(got) - 4 - flexible)[0]  # the last field
 
-    under = put(PIECE)
-    said = put(PIECE)
-    tell(what, said, c.silence(), f"below the limit {under}")
+    under = put()
+    said = put()
+    return what, said, c.silence(), f"below the limit {under}"
 
 
 # --- fetch
 
-def fetch_body(version, offset, session, epoch):
+def fetch_body(topic_id, version, offset, session, epoch):
     head = i32(-1) if version < 15 else b""
     head += i32(0, 0, 10 * BYTES) + b"\0" + (i32(session, epoch) if version >= 7 else b"")
     if version < 12:
@@ -115,13 +114,13 @@ def fetched(version, sessions=False):
     return f"Fetch {version}" + (" in a session" if sessions else "")
 
 
-def fetch(version, sessions=False):
+def fetch(topic_id, version, sessions=False):
     flexible = version >= 12
     what = fetched(version, sessions)
     c = Client(what)
     session, epoch, offset, served = 0, 0 if sessions else -1, 0, 0
     while True:
-        got = c.ask(raw.FETCH, version, fetch_body(version, offset, session, epoch), flexible)
+        got = c.ask(raw.FETCH, version, fetch_body(topic_id, version, offset, session, epoch), flexible)
         said, error, mine, topics = first(got), 0, 0, got[4:]
         if version >= 7:
             error, mine = struct.unpack_from(">hi", got, 4)
@@ -135,7 +134,7 @@ def fetch(version, sessions=False):
             session, epoch = mine, epoch + 1
     many = topics[0] - 1 if flexible else first(topics)
     kept = "" if not sessions else ", its session" if mine == session else ", no session"
-    tell(what, said, c.silence(), f"error {error}, {many} topics, {len(got)} bytes{kept}")
+    return what, said, c.silence(), f"error {error}, {many} topics, {len(got)} bytes{kept}"
 
 
 # --- changes of topics
@@ -187,7 +186,7 @@ def change(what, key, version, flexible, body):
         if said[-1][0] > 0:
             break
     before = round((time.monotonic() - began) * 1000) * (len(said) > 1)
-    tell(me, said[-1][0] + before, c.silence() + before, "errors " + " ".join(str(e) for _, e in said))
+    return me, said[-1][0] + before, c.silence() + before, "errors " + " ".join(str(e) for _, e in said)
 
 
 # --- the time that requests take
@@ -230,24 +229,20 @@ def busy():
         got = c.ask(raw.API_VERSIONS, 1, b"")
         if first(got[-4:]) >= 1000:
             break
-    tell("who takes too much time", first(got[-4:]), c.silence())
+    row = "who takes too much time", first(got[-4:]), c.silence(), "-"
 
     def one(what, key, version, flexible, body, where):
         with Client("busy") as mine:
             got = mine.ask(key, version, body, flexible)
             said = first(got) if where == "first" else first(got[-4:]) if where else 0
-            tell(f"{what} {version} of who has had too much time", said, mine.silence(), "" if where else "its answer has no place for it")
+            return f"{what} {version} of who has had too much time", said, mine.silence(), "" if where else "its answer has no place for it"
 
-    together([(one, *r) for r in REQUESTS])
+    return [row] + together([(one, *r) for r in REQUESTS])
 
 
 def together(scenes):
-    """Every one of them ends, or the program says why."""
-    threads = [threading.Thread(target=f, args=args) for f, *args in scenes]
-    for t in threads:
-        t.start()
-    for t in threads:
-        t.join()
+    with ThreadPoolExecutor(len(scenes)) as pool:
+        return list(pool.map(lambda scene: scene[0](*scene[1:]), scenes))
 
 
 def limit(clients):
@@ -255,7 +250,7 @@ def limit(clients):
     body = i32(len(clients))
     for who, (key, value) in clients.items():
         body += i32(1) + string("client-id") + string(who) + i32(1) + string(key) + struct.pack(">db", value, 0)
-    with raw.Conn(port, timeout=60) as c:
+    with raw.Conn(PORT, timeout=60) as c:
         assert c.call(ALTER_QUOTAS, 0, body + b"\0").take("iih")[2] == 0
     time.sleep(3)  # the broker hears of it a moment later
 
@@ -265,7 +260,6 @@ FETCHES = [(4,), (11,), (12,), (17,), (11, True), (17, True)]
 
 
 def ask():
-    global topic_id
     with Client("nobody") as c:
         got = c.ask(raw.CREATE_TOPICS, 7, create(7, "out", 1), True)
         topic_id = got[4 + 1 + 1 + 3:][:16]
@@ -275,9 +269,10 @@ def ask():
         prepare(c)
     limit({produced(*x): ("producer_byte_rate", BYTES) for x in PRODUCES} | {fetched(*x): ("consumer_byte_rate", BYTES) for x in FETCHES}
           | {f"{x[0]} {x[2]}": ("controller_mutation_rate", PARTITIONS) for x in CHANGES} | {"busy": ("request_percentage", TINY)})
-    together([(produce, *x) for x in PRODUCES] + [(fetch, *x) for x in FETCHES])
-    together([(change, *x) for x in CHANGES])
-    busy()
+    records = raw.batch([b"x" * PIECE])  # its checksum takes time, which must not pass during a scene
+    rows = together([(produce, records, *x) for x in PRODUCES] + [(fetch, topic_id, *x) for x in FETCHES])
+    rows += together([(change, *x) for x in CHANGES])
+    return {what: rest for what, *rest in rows + busy()}
 
 
 # --- two nodes
@@ -285,38 +280,21 @@ def ask():
 UNTOLD = ("FindCoordinator 1", "FindCoordinator 3")  # Kafka throttles, and its answer says 0 (doc/reference/differences.md)
 
 
-def read(path):
-    with open(path) as f:
-        rows = [line.rstrip("\n").split("\t") for line in f if line.count("\t") == 3]
-    return {what: (int(said), int(silent), brought) for what, said, silent, brought in rows}
-
-
-def compare(theirs, ours):
-    bad = 0
-
-    def claim(good, text):
-        nonlocal bad
-        bad += not good
-        print("ok  " if good else "FAIL", "throttles:", text)
-
-    a, b = read(theirs), read(ours)
-    claim(a.keys() == b.keys() and len(a) > 30, f"{len(a)} scenes were played to their ends, and {len(b)}")
+def test_throttles(start_kafka_node, start_node, check):
+    kafka = start_kafka_node()
+    a = ask()
+    kafka.kill()
+    node = start_node()
+    b = ask()
+    check(f"{len(a)} scenes were played to their ends, and {len(b)}", a.keys() == b.keys() and len(a) > 30)
     for what in sorted(a.keys() & b.keys()):
         (said, silent, brought), (said2, silent2, brought2) = a[what], b[what]
         # A window's age is chance, and so is what a busy machine adds.
         wanted = 1000 if what.startswith(UNTOLD) else said
         # A fetch brings what the windows still hold: less is owed then (doc/reference/differences.md).
         near = said2 <= 300 + wanted * 1.1 and (what.startswith("Fetch") or said2 >= wanted * 0.9 - 300)
-        claim(near and (wanted > 0) == (said2 > 0), f"{what}: told to be silent for {said2} ms (Kafka's node: {said})")
+        check(f"{what}: told to be silent for {said2} ms (Kafka's node: {said})", near and (wanted > 0) == (said2 > 0))
         least = max(said2, 1000 if "too much time" in what else 1700 if "without an answer" in what else 0)
-        claim(silent2 >= least - 150, f"{what}: its connection is for {silent2} ms (Kafka's node: {silent})")
-        claim(brought == brought2, f"{what}: beside that {brought2 or 'nothing'}" + (f" (Kafka's node: {brought})" if brought != brought2 else ""))
-    return bad
-
-
-lock = threading.Lock()
-if sys.argv[1] == "ask":
-    port = int(sys.argv[2])
-    ask()
-else:
-    sys.exit(compare(*sys.argv[2:4]) > 0)
+        check(f"{what}: its connection is for {silent2} ms (Kafka's node: {silent})", silent2 >= least - 150)
+        check(f"{what}: beside that {brought2 or 'nothing'}" + (f" (Kafka's node: {brought})" if brought != brought2 else ""), brought == brought2)
+    check.equal("a clean stop", node.stop(), 0)
