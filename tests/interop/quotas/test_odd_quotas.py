@@ -1,17 +1,20 @@
-"""odd_quotas.py PORT SCENE [PID]: what clients of a node see of quotas that are out of the ordinary; one line for each claim.
-
-The lines of the scene `both` say nothing of whose node it is, so that two nodes' can be compared; those of `ours` are claims
-about a node of ours that runs as PID."""
+"""Extreme quota values, clients that ignore throttle times, and unknown hosts."""
 import statistics
 import struct
-import sys
 import time
+
+import pytest
 
 import raw
 
-port = int(sys.argv[1])
+PORT = 24480
 ALTER = 49
 RATE, CONNECTIONS = "producer_byte_rate", "connection_creation_rate"
+
+
+@pytest.fixture
+def port(namespace):
+    return PORT
 
 
 def nullable(s):
@@ -25,7 +28,7 @@ def change(kind, name, key, value):
 
 def alter(kind, name, key, value, rest=0.5):
     """what the node says to one quota; value None removes it"""
-    with raw.Conn(port) as c:
+    with raw.Conn(PORT) as c:
         c = c.call(ALTER, 0, change(kind, name, key, value))
         code = c.take("iih")[2]
         time.sleep(0 if code else rest)  # the broker hears of it
@@ -57,7 +60,7 @@ def seconds(since):
 
 def waits(client):
     """Under 1000 bytes a second: one too many, and the next at once. How long it was told to wait, and did."""
-    with raw.Conn(port, 60) as c, raw.Conn(port) as other:
+    with raw.Conn(PORT, 60) as c, raw.Conn(PORT) as other:
         silent, began = produce(c, client, 14000) / 1000, time.monotonic()
         ask_produce(c, client, 100)
         slowest = 0
@@ -72,7 +75,7 @@ def waits(client):
 
 def at_once(count):
     """how many of them are closed"""
-    all_, closed = [raw.Conn(port) for _ in range(count)], 0
+    all_, closed = [raw.Conn(PORT) for _ in range(count)], 0
     for c in all_:
         try:
             c.api_versions()
@@ -82,42 +85,39 @@ def at_once(count):
     return closed
 
 
-def both():
+def observations():
+    """Yields what clients see, in terms that do not depend on the kind of node."""
     for value in 0.0, -1.0, 0.5, float("nan"), float("inf"), 1e300:
-        print(f"a quota of {value} bytes: {alter('client-id', 'odd', RATE, value)}")
-    print("a quota of one byte:", alter("client-id", "odd", RATE, 1.0))
-    with raw.Conn(port) as c:
-        print(f"who sends 500 is to wait for {produce(c, 'odd', 500) / 1000:.0f} s")
-    print("an enormous quota:", alter("client-id", "much", RATE, 9.2e18))
-    with raw.Conn(port) as c:
-        print("who sends 900000 is to wait for", produce(c, "much", 900000))
-    print("an ordinary one:", alter("client-id", "deaf", RATE, 1000.0))
+        yield f"a quota of {value} bytes: {alter('client-id', 'odd', RATE, value)}"
+    yield "a quota of one byte: " + alter("client-id", "odd", RATE, 1.0)
+    with raw.Conn(PORT) as c:
+        yield f"who sends 500 is to wait for {produce(c, 'odd', 500) / 1000:.0f} s"
+    yield "an enormous quota: " + alter("client-id", "much", RATE, 9.2e18)
+    with raw.Conn(PORT) as c:
+        yield "who sends 900000 is to wait for " + str(produce(c, "much", 900000))
+    yield "an ordinary one: " + alter("client-id", "deaf", RATE, 1000.0)
     silent, waited, slowest = waits("deaf")
-    print(f"who does not wait is told to for {silent:.0f} s, and answered", "then" if abs(waited - silent) < 0.5 else f"after {waited:.1f} s")
-    print("somebody else meanwhile:", "served" if slowest < 1 else f"waits for {slowest:.1f} s")
-    print("a host that nobody knows:", alter("ip", "no.such.host.invalid", CONNECTIONS, 1.0))
-    print("this host by its name:", alter("ip", "localhost", CONNECTIONS, 1.0))
+    yield f"who does not wait is told to for {silent:.0f} s, and answered " + ("then" if abs(waited - silent) < 0.5 else f"after {waited:.1f} s")
+    yield "somebody else meanwhile: " + ("served" if slowest < 1 else f"waits for {slowest:.1f} s")
+    yield "a host that nobody knows: " + alter("ip", "no.such.host.invalid", CONNECTIONS, 1.0)
+    yield "this host by its name: " + alter("ip", "localhost", CONNECTIONS, 1.0)
     time.sleep(11)  # those that came before do not count any more
-    print("fifteen connections at once from there:", "some are closed" if at_once(15) else "all are served")
+    yield "fifteen connections at once from there: " + ("some are closed" if at_once(15) else "all are served")
     time.sleep(11)
-    print("without it:", alter("ip", "localhost", CONNECTIONS, None))
+    yield "without it: " + alter("ip", "localhost", CONNECTIONS, None)
 
 
-def claim(good, what):
-    print("ok  " if good else "FAIL", "odd-quotas:", what)
-
-
-def freed(name, change):
+def freed(check, name, change):
     """A quota of one byte: who is silenced by it for an hour is heard when it changes."""
     alter("client-id", name, RATE, 1.0)
-    with raw.Conn(port, 10) as c:
+    with raw.Conn(PORT, 10) as c:
         silent = produce(c, name, 5000)
         c.send(raw.API_VERSIONS, 0, b"")
         began = time.monotonic()
         alter("client-id", name, RATE, change, 0)
         c.answer()
         took = seconds(began)
-        claim(silent > 3600000 and took < 2, f"{name}: {silent / 1000:.0f} s of silence are over in {took * 1000:.0f} ms")
+        check(f"{name}: {silent / 1000:.0f} s of silence are over in {took * 1000:.0f} ms", silent > 3600000 and took < 2)
 
 
 def memory(pid):
@@ -133,11 +133,11 @@ def latency(c, count=300):
     return statistics.median(took)
 
 
-def flood(pid, count=100000):
+def flood(check, pid, count=100000):
     """As many client ids, each with a budget of its own of everything that is counted."""
     for key in RATE, "consumer_byte_rate", "request_percentage":
         alter("client-id", None, key, 1e6)
-    with raw.Conn(port) as quiet, raw.Conn(port, 60) as c:
+    with raw.Conn(PORT) as quiet, raw.Conn(PORT, 60) as c:
         before, alone = memory(pid), latency(quiet)
         for i in range(0, count, 500):
             frames = b""
@@ -148,31 +148,44 @@ def flood(pid, count=100000):
             for n in range(i, i + 500):
                 assert c.answer()[0] == n
         more, after = memory(pid) - before, latency(quiet)
-    claim(more < 100, f"{count} client ids take {more} MiB")
-    claim(after < 2 * alone + 1, f"somebody else's Produce takes {alone:.2f} ms before them and {after:.2f} ms after")
+    check(f"{count} client ids take {more} MiB", more < 100)
+    check(f"somebody else's Produce takes {alone:.2f} ms before them and {after:.2f} ms after", after < 2 * alone + 1)
     for key in RATE, "consumer_byte_rate", "request_percentage":
         alter("client-id", None, key, None)
 
 
-def leave():
+def leave(check):
     """Names are looked up one after the other, and some of them when nobody waits any more, or the node stops."""
-    with raw.Conn(port) as c, raw.Conn(port) as other:
+    with raw.Conn(PORT) as c, raw.Conn(PORT) as other:
         c.send(ALTER, 0, change("ip", "no.such.host.invalid", CONNECTIONS, 1.0))
         began = time.monotonic()
         other.api_versions()
-        claim(seconds(began) < 1, "nobody else waits while a host is looked for")
+        check("nobody else waits while a host is looked for", seconds(began) < 1)
     for i in range(20):
-        with raw.Conn(port) as c:
+        with raw.Conn(PORT) as c:
             c.send(ALTER, 0, change("ip", f"no.{i}.host.invalid", CONNECTIONS, 1.0))
 
 
-with raw.Conn(port) as conn:
-    conn.create("t")
-    time.sleep(0.5)
-if sys.argv[2] == "both":
-    both()
-else:
-    freed("raised", 1e9)
-    freed("removed", None)
-    flood(sys.argv[3])
-    leave()
+def with_topic(node):
+    with raw.Conn(PORT, 60) as c:
+        assert c.create("t") == 0 and c.wait_leader("t")
+    return node
+
+
+def test_beside_kafka(start_kafka_node, start_node, check):
+    kafka = with_topic(start_kafka_node())
+    theirs = list(observations())
+    kafka.kill()
+    node = with_topic(start_node())
+    for got, wanted in zip(observations(), theirs, strict=True):
+        check.equal(wanted, got, wanted)
+    check.equal("a clean stop", node.stop(), 0)
+
+
+def test_beyond_kafka(start_node, check):
+    node = with_topic(start_node())
+    freed(check, "raised", 1e9)
+    freed(check, "removed", None)
+    flood(check, node.server.pid)
+    leave(check)
+    check.equal("a clean stop during lookups", node.stop(), 0)
