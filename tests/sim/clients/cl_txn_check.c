@@ -321,6 +321,32 @@ decides(const struct cl_decided *d, const struct cl_part *p, const struct cl_mar
 	return in && d->id == m->id && d->epoch == m->epoch;
 }
 
+static bool
+had_unclean_election(struct cl *cl, const struct cl_part *part)
+{
+	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
+		if (!n->broker || n->state == CL_DOWN || node_failed(n->node))
+			continue;
+		struct core_topic *topic = core_topic_named(n->node->core, rk_str_of(part->topic->name));
+		const struct core_partition *p = core_partition(topic, part->index);
+		if (p != NULL && p->lineage->unclean_epoch > 0)
+			return true;
+	}
+	return false;
+}
+
+/* After an unclean election, a leader itself aborts a transaction that the coordinator is fencing. Its marker has the
+ * transaction's epoch, and the coordinator's has the next one. */
+static bool
+anticipates_fencing(struct cl *cl, const struct cl_part *p, struct cl_marker m)
+{
+	m.epoch++;
+	for (uint32_t k = 0; k < cl->decideds && !m.commit; k++)
+		if (decides(&cl->decided[k], p, &m))
+			return !cl->decided[k].commit && had_unclean_election(cl, p);
+	return false;
+}
+
 /* Markers of one producer and epoch: they say what was decided, in that order, though some may say it twice. */
 static void
 in_order(struct cl *cl, struct cl_part *p, const struct cl_marker *of)
@@ -337,6 +363,8 @@ in_order(struct cl *cl, struct cl_part *p, const struct cl_marker *of)
 		last = m->commit;
 		while (k < cl->decideds && !(decides(&cl->decided[k], p, m) && cl->decided[k].commit == m->commit))
 			k++;
+		if (k == cl->decideds && anticipates_fencing(cl, p, *m))
+			continue;
 		if (k == cl->decideds) {
 			cl_fail(cl, "%s-%d has a%s marker of producer %" PRId64 " epoch %d at %" PRId64 " that no coordinator decided",
 			    p->topic->name, p->index, m->commit ? " commit" : "n abort", m->id, m->epoch, m->base);
