@@ -1,24 +1,22 @@
-"""What the parts of the suite `page` share: the report, the one browser, nodes and clients. See page.py."""
+"""What the test_page*.py files share: the browser, nodes and clients."""
 import http.client
 import json
 import os
 import re
 import struct
-import sys
 import threading
 
 import confluent_kafka
 
-from browser import Browser, until
-from cluster import Cluster, sh
-from node import Node, Report
+from browser import until
+from cluster import ROOKERY, Cluster, sh
+from current import Current, check
+from node import Node
 
-ROOKERY, FOLDER = sys.argv[1:3]
 AWAY = "10.78.0.1"  # an address of these namespaces that is not the loopback's
 PAGE, SECURE = 9644, 9645
 MARKUP = '<img src=x onerror="window.hit=1"><script>window.hit=1</script>'
-r = Report("page")
-b = Browser(FOLDER)
+b = Current()  # the Browser of the fixture `console`
 
 
 def Producer(settings):
@@ -42,8 +40,8 @@ def shows(what, look, wanted):
             got = repr(e)
             return False
     if until(good):
-        return r.ok(what)
-    r.no(f"{what}: {str(got)[:500]}; the page's troubles: {b.text('#troubles')!r}")
+        return check.ok(what)
+    check.no(f"{what}: {str(got)[:500]}; the page's troubles: {b.text('#troubles')!r}")
 
 
 def cells(id, *titles):
@@ -134,7 +132,7 @@ def vouch(c, principal, peer="127.0.0.1:1"):
 
 
 def single(name, extra):
-    n = Node(ROOKERY, f"{FOLDER}/{name}", 9092, f"""rookery.http.listeners=0.0.0.0:{PAGE}
+    n = Node(ROOKERY, f"{os.getcwd()}/{name}", 9092, f"""rookery.http.listeners=0.0.0.0:{PAGE}
 offsets.topic.num.partitions=2
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
@@ -153,13 +151,13 @@ group.streams.session.timeout.ms=600000
 def ends_well(*nodes):
     b.go("about:blank")
     complaints = b.complaints()
-    r.check("no script failed, and nothing broke the content policy", not complaints, " ".join(complaints)[:500])
+    check("no script failed, and nothing broke the content policy", not complaints, " ".join(complaints)[:500])
     for n in nodes:
-        r.check("the node stops cleanly", n.stop() == 0 and "Sanitizer" not in n.words())
+        check("the node stops cleanly", n.stop() == 0 and "Sanitizer" not in n.words())
 
 
 def open_cluster(name, kinds, roles=None, lines=()):
-    c = Cluster(f"{FOLDER}/{name}", kinds, roles, lines=lines, flat=True)
+    c = Cluster(f"{os.getcwd()}/{name}", kinds, roles, lines=lines, flat=True)
     for m in c.members:
         m.extra = [f"rookery.http.listeners={m.addr}:{PAGE}", f"rookery.page.listener={'PLAINTEXT' if m.broker() else 'CONTROLLER'}",
                    f"broker.rack=zone-{'abcd'[m.id - 1]}"]
@@ -187,7 +185,7 @@ def session(user, password, **how):
 
 def protected_nodes(name, count, *lines):
     """As `rookery security init` makes them: (nodes, the options of their administrator)"""
-    folder, nodes = f"{FOLDER}/{name}", []
+    folder, nodes = f"{os.getcwd()}/{name}", []
     sh(ROOKERY, "security", "init", folder, "--hosts", ",".join(f"localhost:{9100 + 10 * i}" for i in range(count)))
     for i, home in enumerate(sorted(f"{folder}/{x}" for x in os.listdir(folder) if x.startswith("localhost"))):
         text = re.sub(r"(location|log\.dirs)=", rf"\1={home}/", open(f"{home}/server.properties").read())

@@ -6,9 +6,10 @@ import os
 import signal
 import subprocess
 
-from page_lib import FOLDER, MARKUP, PAGE, ROOKERY, ask, b, ends_well, log_in, protected_nodes, r, ready, session, shows, single
 from browser import until
-from cluster import sh
+from cluster import ROOKERY, sh
+from current import check
+from page_lib import MARKUP, PAGE, ask, b, ends_well, log_in, protected_nodes, ready, session, shows, single
 
 NO_QUORUM = "The metadata quorum has no leader"
 
@@ -47,26 +48,26 @@ def rights(admin):
     shows("each missing right is named", lambda: b.text("#findings b"), lambda t: "Describe on some groups" in t)
     acl("allow", "Describe", "--group", "*")
     shows("with the rights, she sees the findings", findings, lambda f: any("fragile" in x for x in f))
-    r.check("but not those on transactions", "requires Read on all topics" in b.text("#skipped"))
+    check("but not those on transactions", "requires Read on all topics" in b.text("#skipped"))
     acl("deny", "Describe", "--topic", "fragile")
     shows("one DENY withdraws the cached findings", lambda: (b.text("#findings b"), "fragile" in b.text()),
           ("The doctor's findings are not available: you lack Describe on some topics.", False))
     b.click("#logout")
 
 
-def doctor():
+def test_doctor(console):
     """Three nodes with TLS, SCRAM and ACLs."""
     nodes, admin = protected_nodes("doctor", 3, "rookery.page.listener=CLIENTS")
-    with open(f"{FOLDER}/doctor/admin/client.properties") as f:
+    with open(f"{os.getcwd()}/doctor/admin/client.properties") as f:
         password = f.read().split('password="')[1].split('"')[0]
     sh(ROOKERY, "topics", *admin, "--create", "--topic", "fragile", "--partitions", 1, "--replication-factor", 1)
     sh(ROOKERY, "configs", *admin, "--alter", "--user", "alice", "--add-config", "SCRAM-SHA-512=[password=hers]")
-    r.check("nothing runs without a login", ask("doctor")[0] == 401 and not doctors(nodes[0]))
+    check("nothing runs without a login", ask("doctor")[0] == 401 and not doctors(nodes[0]))
     b.go(f"http://127.0.0.1:{PAGE}/")
     log_in("admin", password)
     b.follow("Doctor")
     shows("the administrator sees the findings", lambda: (b.text("#age")[:7], any("fragile" in x for x in findings())), ("Checked", True))
-    r.check("a fix does not name the node's credentials", "--bootstrap-server HOST:PORT --command-config FILE" in b.text("#findings")
+    check("a fix does not name the node's credentials", "--bootstrap-server HOST:PORT --command-config FILE" in b.text("#findings")
             and "/proc/" not in b.text() and not b.text("#findings [role=alert]"), b.text("#findings [role=alert]"))
     b.shot("search-doctor")
     key = session("admin", password)
@@ -82,7 +83,7 @@ def doctor():
     pid = new_run(nodes[0], key)
     os.kill(pid, signal.SIGSTOP)
     states = {ask("doctor", {"refresh": True}, key)[1]["state"] for _ in range(20)}
-    r.check("a doctor that hangs is the only one, and the node serves", states == {"running"} and doctors(nodes[0]) == [pid] and ready())
+    check("a doctor that hangs is the only one, and the node serves", states == {"running"} and doctors(nodes[0]) == [pid] and ready())
     os.kill(pid, signal.SIGKILL)
     log_in("admin", password)
     shows("a doctor that dies is reported", lambda: b.text("#findings [role=alert]"), lambda t: "terminated by signal 9" in t)
@@ -91,12 +92,12 @@ def doctor():
     b.click("#again:enabled")
     shows("without a quorum, the root cause comes first", lambda: findings()[0], lambda t: NO_QUORUM in t and "1 of 3" in t)
     shows("and the run ends", lambda: b.text("#age"), lambda t: t.endswith("ago"))
-    r.check("its findings are not marked as stale", not b.text("#stale"), b.text("#stale"))
+    check("its findings are not marked as stale", not b.text("#stale"), b.text("#stale"))
     b.shot("search-doctor-outage")
     b.go("about:blank")
     pid = new_run(nodes[0], key)
     ends_well(nodes[0])
-    r.check("the doctor stops with the node", not os.path.exists(f"/proc/{pid}"))
+    check("the doctor stops with the node", not os.path.exists(f"/proc/{pid}"))
     nodes[0].start(0)
     assert until(lambda: nodes[0].said("The web console is at"))
     b.go(f"http://127.0.0.1:{PAGE}/#doctor")
@@ -105,7 +106,7 @@ def doctor():
     ends_well(nodes[0])
 
 
-def doctor_confined():
+def test_doctor_confined(console):
     """One node without authentication or privileges, which can write only to its data, and advertises a wrong port."""
     n = single("confined", "rookery.page.listener=PLAINTEXT\nadvertised.listeners=PLAINTEXT://127.0.0.1:9099")
     n.rookery = f"{n.folder}/confine"
@@ -121,12 +122,9 @@ exec unshare --mount --propagation private sh -ec '
     os.chmod(n.rookery, 0o755)
     trial = subprocess.run([n.rookery, "--version"], capture_output=True, text=True)
     if trial.returncode != 0:
-        return r.skip("the doctor with a read-only root", trial.stderr.strip())
+        return check.skip("the doctor with a read-only root", trial.stderr.strip())
     assert n.start(), n.words()
     b.go(f"http://127.0.0.1:{PAGE}/#doctor")
     shows("with a read-only root, the doctor finds the wrong advertised address", lambda: findings()[0], lambda t: "127.0.0.1:9099" in t)
     b.shot("search-doctor-wrong-address")
     ends_well(n)
-
-
-PARTS = [doctor, doctor_confined]

@@ -1,10 +1,13 @@
-"""The web console's views of mirrors. See page.py."""
-from cluster import sh
+"""The web console's views of mirrors."""
+import os
+
+from cluster import ROOKERY, sh
+from current import check
 from mirror_source import Source
-from page_lib import FOLDER, MARKUP, PAGE, ROOKERY, ask, b, cells, ends_well, log_in, protected_nodes, r, session, shows, tiles
+from page_lib import MARKUP, PAGE, ask, b, cells, ends_well, log_in, protected_nodes, session, shows, tiles
 
 
-def mirrors():
+def test_mirrors(console):
     """Three secured brokers mirror one node."""
     nodes, admin = protected_nodes("mirrors", 3, "rookery.page.listener=CLIENTS")
     with open(admin[-1]) as f:
@@ -16,7 +19,7 @@ def mirrors():
     b.go(home + "#mirrors")
     log_in("admin", password)
     shows("there are no mirrors at first", lambda: b.text("#mirrors"), lambda t: "has no mirrors" in t)
-    source = Source(f"{FOLDER}/mirror-source", *admin)
+    source = Source(f"{os.getcwd()}/mirror-source", *admin)
     source.create("orders", 3), source.create("payments"), source.write("orders", 7, partition=1)
     source.add_mirror("east", "orders,payments", "topic.prefix=east.", f"groups.exclude={MARKUP}", "ssl.key.password=never-shown")
     shows("a mirror has the partitions of all brokers", cells("mirrors", "Mirror", "Source", "State", "Partitions", "Lag", "Sync problems"),
@@ -53,12 +56,9 @@ def mirrors():
     b.run("location.hash = 'mirrors'")
     shows("the view needs a permission", lambda: b.text("#mirrors"), lambda t: "Describe on the cluster" in t)
     got = ask("DescribeMirrors", {"request": {}}, session("alice", "hers"))[1]
-    r.check("the broker refuses the request without it", got["error_code"] == 31 and not got["mirrors"])
+    check("the broker refuses the request without it", got["error_code"] == 31 and not got["mirrors"])
     b.follow("Topics")
     shows("topics are then listed without marks or errors", lambda: (b.rows("topics")[0]["Topic"], b.text("#troubles")), ("east.orders", ""))
     ends_well(nodes[0])
     for node in nodes:
         node.kill()
-
-
-PARTS = [mirrors]

@@ -1,30 +1,26 @@
-"""page.py ROOKERY FOLDER [PART...]: what tests/interop/ops/page does, in namespaces of its own.
+"""The web console in headless Chromium: on one node and on three, open and secured, with 10,000 topics, and beside Apache Kafka.
 
-The parts are the functions in PARTS, here and in every page_*.py of this folder.
+With PAGE_SHOTS=FOLDER, screenshots are saved there.
 """
 import contextlib
 import glob
 import http.client
-import importlib
 import json
 import os
 import re
 import socket
 import ssl
 import struct
-import subprocess
-import sys
 import threading
 import time
-import traceback
 
-import oauth
 from browser import until
-from cluster import sh
+from cluster import INTEROP, ROOKERY, sh
+from current import check
 from node import Node
-from page_lib import (AUTHORIZER, AWAY, FOLDER, MARKUP, PAGE, ROOKERY, SECURE, Again, Consumer, Producer, ask, b, cells,
-                      commit, ends_well, fetch, http_ask, log_in, open_cluster, order, produce, protected_nodes, r,
-                      ready, session, shows, single, tiles, topic_names, vouch)
+from page_lib import (AUTHORIZER, AWAY, MARKUP, PAGE, SECURE, Again, Consumer, Producer, ask, b, cells, commit, ends_well, fetch,
+                      http_ask, log_in, open_cluster, order, produce, protected_nodes, ready, session, shows, single, tiles,
+                      topic_names, vouch)
 from raw import Closed, Conn, batch, string
 
 
@@ -43,11 +39,11 @@ def join_streams(c, group, topic):
 # --- one open node
 
 def questions(n):
-    r.check("a fresh node has no topic", topic_names() == [])
+    check("a fresh node has no topic", topic_names() == [])
     for what, request in ("ListGroups", {}), ("DescribeGroups", {"groups": ["g"]}), ("OffsetFetch", {"groups": [{"group_id": "g", "topics": None}]}), \
             ("DescribeShareGroupOffsets", {"groups": [{"group_id": "g", "topics": None}]}), ("Fetch", fetch("new")["request"]):
-        r.check(f"{what} is answered", ask(what, {"request": request})[0] == 200)
-    r.check("and none of them made a topic", ask("DescribeTopicPartitions", {"request": {}})[1]["topics"] == [])
+        check(f"{what} is answered", ask(what, {"request": request})[0] == 200)
+    check("and none of them made a topic", ask("DescribeTopicPartitions", {"request": {}})[1]["topics"] == [])
     for what, body, status, words in [
             ("CreateTopics", {"request": {}}, 403, "read-only"), ("Produce", {"request": {}}, 403, "read-only"),
             ("Metadata", {"request": {}}, 404, "not available"), ("OffsetCommit", {"request": {}}, 403, "read-only"),
@@ -57,26 +53,26 @@ def questions(n):
             ("DescribeGroups", {"request": {"groups": [None]}}, 400, "groups has an invalid value"), ("Fetch", {"request": {}}, 400, "one partition"),
             ("login", {"user": "a", "password": "b"}, 400, "there is no login")]:
         got = ask(what, body)
-        r.check(f"{what} {str(body)[:40]}: {status}, {words!r}", got[0] == status and words in got[1]["error"], "" if got[0] == status else str(got))
-    r.check("what another site's form can send is refused", ask("hello", Content_Type="text/plain")[0] == 415)
-    r.check("and so is a stranger's name for this address", topic_names(Host="stranger.test:9644") == 403)
-    r.check("but not one in rookery.page.names, nor any address", topic_names(Host="Kafka.test") == topic_names(host=AWAY) == [])
+        check(f"{what} {str(body)[:40]}: {status}, {words!r}", got[0] == status and words in got[1]["error"], "" if got[0] == status else str(got))
+    check("what another site's form can send is refused", ask("hello", Content_Type="text/plain")[0] == 415)
+    check("and so is a stranger's name for this address", topic_names(Host="stranger.test:9644") == 403)
+    check("but not one in rookery.page.names, nor any address", topic_names(Host="Kafka.test") == topic_names(host=AWAY) == [])
     with socket.create_connection(("127.0.0.1", PAGE), 60) as s:
         s.sendall(b"POST /ask/hello HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200000\r\nExpect: 100-continue\r\n\r\n")
-        r.check("a question of more than 128 KiB is not read", b" 413 " in s.recv(100))
+        check("a question of more than 128 KiB is not read", b" 413 " in s.recv(100))
     body = json.dumps({"request": {}}).encode()
     for _ in range(200):
         with socket.create_connection(("127.0.0.1", PAGE), 60) as s:
             s.sendall(b"POST /ask/DescribeCluster HTTP/1.1\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
     shows("200 that ask and leave take nobody's place", topic_names, [])
-    r.check("metrics and health are where they were", b"rookery_build_info" in http_ask("/metrics")[1] and http_ask("/health/live")[0] == 200)
+    check("metrics and health are where they were", b"rookery_build_info" in http_ask("/metrics")[1] and http_ask("/health/live")[0] == 200)
     with Conn(n.port) as c:
-        r.check("a word that vouches for no user is refused", vouch(c, "nobody") == 42)
+        check("a word that vouches for no user is refused", vouch(c, "nobody") == 42)
         try:
             vouch(c, "User:alice"), c.create("made")
-            r.no("a visitor's request makes a topic")
+            check.no("a visitor's request makes a topic")
         except Closed:
-            r.check("a visitor's request that would change something ends the connection", topic_names() == [])
+            check("a visitor's request that would change something ends the connection", topic_names() == [])
 
 
 def messages(at, page):
@@ -95,7 +91,7 @@ def messages(at, page):
     b.go(page + "#topic?name=kinds&tab=messages&from=0")
     shows("messages of every codec are text", lambda: cells("messages", "Key", "Value")()[:5], [[c, f"{c} " + "ä" * 200] for c in codecs])
     got = ask("Fetch", fetch("kinds"))[1]["records"]
-    r.check("and they were stored so", [x["codec"] for x in got[:5]] == codecs)
+    check("and they were stored so", [x["codec"] for x in got[:5]] == codecs)
     shows("markup is shown as it is", lambda: cells("messages", "Key", "Value", "Headers")()[5], [MARKUP, MARKUP, f"{MARKUP}={MARKUP}"])
     shows("bytes as hex, null as null", lambda: cells("messages", "Key", "Value")()[6:8], [["null", "hex00 ff 10 62 69 6e 61 72 79"], ["gone", "null"]])
     shows("transactions' ends are named", lambda: [x["Value"] for x in b.rows("messages")[9:]],
@@ -107,10 +103,10 @@ def messages(at, page):
     b.click("#messages tbody tr:nth-child(11) button")
     shows("a long one is cut, within a character, and says so", lambda: b.text("#messages"),
           lambda t: "300,000 bytes; showing the first 65,536" in t and "€" * 21845 in t and "and 6 more headers" in t)
-    r.check("no markup became an element", b.run("return !window.hit && !document.querySelector('main img, main script')"))
+    check("no markup became an element", b.run("return !window.hit && !document.querySelector('main img, main script')"))
     began = time.time()
     got = ask("Fetch", fetch("kinds", 13, replica_id=2, max_wait_ms=600000, min_bytes=1, session_epoch=0))
-    r.check("a Fetch is a consumer's and does not wait, whatever it says", got[1].get("records") == [] and got[1]["error_code"] == 0,
+    check("a Fetch is a consumer's and does not wait, whatever it says", got[1].get("records") == [] and got[1]["error_code"] == 0,
             f"{time.time() - began:.3f} s")
 
     def offsets():
@@ -152,7 +148,7 @@ def groups(at, page):
         members[-1].subscribe(["orders"])
     commit(at, "totals", "orders", [21, 30, 0])
     with Conn(9092) as c:
-        r.check("a thread of Streams joins", until(lambda: join_streams(c, "totals", "orders") == 0, 20))
+        check("a thread of Streams joins", until(lambda: join_streams(c, "totals", "orders") == 0, 20))
     sh(ROOKERY, "configs", "--bootstrap-server", at, "--alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest")
     sh(ROOKERY, "console-share-consumer", "--bootstrap-server", at, "--topic", "jobs", "--group", "workers", "--max-messages", 5, timeout=90)
     produce(at, "jobs", [{"value": "job"}] * 7)
@@ -184,10 +180,10 @@ def groups(at, page):
         m.close()
 
 
-def one():
+def test_one(console):
     n, at, page = single("one", ""), "127.0.0.1:9092", f"http://127.0.0.1:{PAGE}/"
     assert n.start() and ready()
-    r.check("it is off by default", http_ask("/")[0] == 404 and http_ask("/ask/hello", "")[0] >= 400)
+    check("it is off by default", http_ask("/")[0] == 404 and http_ask("/ask/hello", "")[0] >= 400)
     n.stop()
     with open(n.properties, "a") as f:
         f.write("rookery.page.listener=PLAINTEXT\nrookery.page.names=kafka.test\n")
@@ -202,7 +198,7 @@ def one():
     shows("the cluster", tiles("Brokers", "Topics", "Partitions", "Offline"), ["1 of 1", "3", "5", "0"])
     shows("its quorum", cells("quorum", "Node", "Role"), [["1", "leader"]])
     shows("its disk", cells("disks", "Directory", "Used"), lambda d: d[0][0] == n.data and d[0][1].endswith("%"))
-    r.check("nothing is loaded from elsewhere", b.run("return performance.getEntriesByType('resource').every(e => e.name.startsWith(arguments[0]))", page))
+    check("nothing is loaded from elsewhere", b.run("return performance.getEntriesByType('resource').every(e => e.name.startsWith(arguments[0]))", page))
     b.click("#brokers td a")
     b.type("#configs input", "node.i")
     shows("a broker's configs", cells("configs", "Name", "Value", "Source"), [["node.id", "1", "file"]])
@@ -226,10 +222,10 @@ def one():
     b.run("performance.clearResourceTimings()")
     time.sleep(5)
     asked = b.run("return performance.getEntriesByType('resource').filter(e => e.name.endsWith('/hello')).length")
-    r.check("and then asks nothing", asked <= 1)
+    check("and then asks nothing", asked <= 1)
     b.click("#live")
     shows("and goes on", tiles("Messages"), ["13"])
-    r.check("the node stops cleanly while it is looked at", n.stop() == 0 and "Sanitizer" not in n.words())
+    check("the node stops cleanly while it is looked at", n.stop() == 0 and "Sanitizer" not in n.words())
     shows("the page says that it is gone", lambda: b.text("#stale"), lambda t: t.endswith("may be wrong. The node is not responding."))
     n.start()
     shows("and finds it again", lambda: (b.tiles()["Messages"], b.text("#stale") + b.text("#troubles")), ("13", ""))
@@ -250,7 +246,7 @@ def whole_cluster(page, node):
         shows(f"node {node} shows the messages of partition {p}", cells("messages", "Value"), [[f"at broker {p + 1}"]] * 10)
 
 
-def three():
+def test_three(console):
     c = open_cluster("three", ["rookery"] * 4, {3: "broker", 4: "controller"})
     try:
         for node in 1, 3, 4:
@@ -277,29 +273,27 @@ def three():
         b.scheme("dark")
         b.shot("cluster-with-a-dead-broker-dark")
         b.scheme("light")
-        r.check("who asks it hears why not", ask("ListGroups", {"broker": 3, "request": {}}) == (502, {"error": "Cannot query broker 3: the connection was refused."}))
+        check("who asks it hears why not", ask("ListGroups", {"broker": 3, "request": {}}) == (502, {"error": "Cannot query broker 3: the connection was refused."}))
         b.go(page + "#topic?name=orders&tab=messages&partition=2")
         shows("its messages come from the next leader", cells("messages", "Value"), [["at broker 3"]] * 10)
         c[2].pause()
         slow = []
         asker = threading.Thread(target=lambda: slow.append(ask("ListGroups", {"broker": 2, "request": {}})))
         asker.start()
-        r.check("a broker that hangs holds up no question to another", ask("ListGroups", {"broker": 1, "request": {}})[0] == 200)
+        check("a broker that hangs holds up no question to another", ask("ListGroups", {"broker": 1, "request": {}})[0] == 200)
         asker.join()
-        r.check("and is given up", slow[0][0] == 502 and "timed out" in slow[0][1]["error"], str(slow))
+        check("and is given up", slow[0][0] == 502 and "timed out" in slow[0][1]["error"], str(slow))
         c[2].resume()
         c[3].start()
         b.go(page)
         shows("all is well again", tiles("Brokers", "Under-replicated"), ["3 of 3", "0"])
         ends_well()
-        r.check("all stop cleanly", c.term() == [0] * 4)
+        check("all stop cleanly", c.term() == [0] * 4)
     finally:
         c.close()
 
 
-def kafka():
-    if not os.environ.get("KAFKA_LIBS"):
-        return r.skip("a broker of Apache Kafka's", "its jars cannot be had")
+def test_kafka(kafka_libs, console):
     c = open_cluster("kafka", ["rookery", "rookery", "kafka"], {3: "broker"})
     try:
         page = f"http://127.0.0.1:{PAGE}/"
@@ -314,7 +308,7 @@ def kafka():
         c[1].configure(*c[1].extra, AUTHORIZER, "super.users=User:ANONYMOUS")
         assert c[1].start(60) and ready()
         got = ask("ListGroups", {"broker": 3, "request": {}})
-        r.check("where rights differ, what it tells the node is not shown", got[0] == 502 and "runs Apache Kafka" in got[1]["error"], str(got))
+        check("where rights differ, what it tells the node is not shown", got[0] == 502 and "runs Apache Kafka" in got[1]["error"], str(got))
         ends_well()
     finally:
         c.close()
@@ -322,10 +316,12 @@ def kafka():
 
 # --- protected
 
-def guarded():
+def test_guarded(console, monkeypatch):
     """One node, logins by PLAIN and by tokens, no TLS."""
-    keys = f"{FOLDER}/keys"
+    keys = f"{os.getcwd()}/keys"
     os.makedirs(keys)
+    monkeypatch.syspath_prepend(f"{INTEROP}/security")
+    import oauth
     oauth.make_keys(keys)
     with open(f"{keys}/set.json", "w") as f:
         json.dump({"keys": [oauth.public(keys, "rsa")]}, f)
@@ -344,7 +340,7 @@ super.users=User:ANONYMOUS;User:root
 """)
     with open(n.properties, "a") as f:
         f.write("rookery.page.listener=NODES\n")
-    r.check("the page does not start at the listener without logins", not n.start() and n.said("would open the web console without authentication", "set rookery.page.listener=CLIENTS"))
+    check("the page does not start at the listener without logins", not n.start() and n.said("would open the web console without authentication", "set rookery.page.listener=CLIENTS"))
     with open(n.properties, "a") as f:
         f.write("rookery.page.listener=CLIENTS\n")
     assert n.start() and ready(), n.words()
@@ -353,27 +349,27 @@ super.users=User:ANONYMOUS;User:root
     acl = [ROOKERY, "acls", "--bootstrap-server", "127.0.0.1:9092", "--add", "--operation", "Read", "--topic", "orders"]
     sh(*acl, "--allow-principal", "User:alice")
     sh(*acl, "--deny-principal", "User:alice", "--deny-host", "127.0.0.9")
-    r.check("without a login there is nothing, though the node's own user may do all", topic_names() == topic_names(session="0" * 64) == 401)
-    r.check("and hello tells only how to log in", ask("hello")[1] == {"logins": True, "tokens": True})
-    r.check("a wrong password, an unknown user and a false token are refused alike", all(
+    check("without a login there is nothing, though the node's own user may do all", topic_names() == topic_names(session="0" * 64) == 401)
+    check("and hello tells only how to log in", ask("hello")[1] == {"logins": True, "tokens": True})
+    check("a wrong password, an unknown user and a false token are refused alike", all(
         ask("login", {"user": u, "password": "his"}) == (401, {"error": "Invalid user name or password."}) for u in ("alice", "bob", "")))
-    r.check("the log says who, and not the password", n.said("Failed authentication", "on the web console", "wrong password", "alice", seconds=20) and '"his"' not in n.words())
+    check("the log says who, and not the password", n.said("Failed authentication", "on the web console", "wrong password", "alice", seconds=20) and '"his"' not in n.words())
     alice = session("alice", "hers")
-    r.check("a user sees her topics, a super user all", topic_names(session=alice) == ["orders"]
+    check("a user sees her topics, a super user all", topic_names(session=alice) == ["orders"]
             and topic_names(session=session("root", "its")) == ["orders", "secret"])
-    r.check("ACLs go by the visitor's address", [ask("Fetch", fetch("orders"), alice, source=s)[1]["error_code"] for s in ("127.0.0.1", "127.0.0.9")] == [0, 29])
-    r.check("the log names her and that address", n.said("User:alice from 127.0.0.9", "denied Read", seconds=20))
+    check("ACLs go by the visitor's address", [ask("Fetch", fetch("orders"), alice, source=s)[1]["error_code"] for s in ("127.0.0.1", "127.0.0.9")] == [0, 29])
+    check("the log names her and that address", n.said("User:alice from 127.0.0.9", "denied Read", seconds=20))
     got = ask("login", {"user": "alice", "password": "hers"}, host=AWAY)
-    r.check("from elsewhere without TLS no password is taken, nor a session", got[0] == topic_names(session=alice, host=AWAY) == 403, got[1].get("error"))
+    check("from elsewhere without TLS no password is taken, nor a session", got[0] == topic_names(session=alice, host=AWAY) == 403, got[1].get("error"))
     b.go(f"http://{AWAY}:{PAGE}/")
     shows("and a browser there gets no form", lambda: (b.text("#troubles")[:23], b.text("#login")), ("This cluster is secured", ""))
-    r.check("a token is a login", topic_names(session=session("", oauth.token(keys, sub="alice", aud="kafka"))) == ["orders"])
+    check("a token is a login", topic_names(session=session("", oauth.token(keys, sub="alice", aud="kafka"))) == ["orders"])
     b.go(f"http://127.0.0.1:{PAGE}/#topics")
     log_in("alice", "hers")
     shows("in a browser on the node's machine", cells("topics", "Topic"), [["orders"]])
     ask("logout", session=alice)
-    r.check("a session that was left is over", topic_names(session=alice) == 401)
-    other = Node(ROOKERY, f"{FOLDER}/unguarded", 9102, f"""process.roles=broker
+    check("a session that was left is over", topic_names(session=alice) == 401)
+    other = Node(ROOKERY, f"{os.getcwd()}/unguarded", 9102, f"""process.roles=broker
 node.id=2
 listeners=NODES://127.0.0.1:9102
 advertised.listeners=NODES://127.0.0.1:9102
@@ -385,7 +381,7 @@ rookery.page.listener=NODES""")
     sh(ROOKERY, "storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", other.properties)
     assert other.start(120) and ready(port=PAGE + 10), other.words()
     got = ask("Fetch", {**fetch("secret"), "broker": 1}, port=PAGE + 10)
-    r.check("the page of a node without logins shows nothing of one with them", got[0] == 502 and "the broker requires authentication" in got[1]["error"])
+    check("the page of a node without logins shows nothing of one with them", got[0] == 502 and "the broker requires authentication" in got[1]["error"])
     other.stop()
     root = session("root", "its")
 
@@ -396,10 +392,10 @@ rookery.page.listener=NODES""")
         ends_well(n)
 
 
-def protected():
+def test_protected(console):
     """Three nodes: TLS, SCRAM, ACLs."""
     nodes, admin = protected_nodes("protected", 3, "rookery.page.listener=CLIENTS")
-    at, ca = "localhost:9100", f"{FOLDER}/protected/ca.pem"
+    at, ca = "localhost:9100", f"{os.getcwd()}/protected/ca.pem"
     password = re.search(r'password="(.*)"', open(admin[-1]).read())[1]
     way = {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "admin", "sasl.password": password, "ssl.ca.location": ca}
     for name in "orders", "secret", "listed":
@@ -411,8 +407,8 @@ def protected():
     for right in ["Read", "--topic", "orders"], ["Describe", "--topic", "listed"], ["Describe", "--group", "c"]:
         sh(ROOKERY, "acls", *admin, "--add", "--allow-principal", "User:alice", "--operation", *right)
     tls = {"host": "localhost", "port": SECURE, "tls": ssl.create_default_context(cafile=ca)}
-    r.check("the page has the listener's certificate, and no metrics", http_ask("/", **tls)[0] == 200 and http_ask("/metrics", **tls)[0] == 404)
-    r.check("without a login there is nothing", topic_names(**tls) == topic_names() == 401)
+    check("the page has the listener's certificate, and no metrics", http_ask("/", **tls)[0] == 200 and http_ask("/metrics", **tls)[0] == 404)
+    check("without a login there is nothing", topic_names(**tls) == topic_names() == 401)
     page = f"https://{AWAY}:{SECURE + 10}/"
     b.go(page)
     log_in("admin", "wrong")
@@ -440,22 +436,22 @@ def protected():
             b.shot("a-right-is-missing")
     alice = session("alice", "hers", **tls)
     for p in range(3):
-        r.check(f"broker {p + 1} itself refuses her what the script would not ask", [
+        check(f"broker {p + 1} itself refuses her what the script would not ask", [
             ask("Fetch", {**fetch("secret", partition=p, replica_id=1 + (p + 1) % 3), "broker": p + 1}, alice, **tls)[1]["error_code"],
             ask("DescribeLogDirs", {"request": {"topics": None}, "broker": p + 1}, alice, **tls)[1]["error_code"],
             ask("DescribeQuorum", {"request": {}, "broker": p + 1}, alice, **tls)[1]["error_code"]] == [29, 31, 31])
-    r.check("no node takes that for a refusal of itself", not any(n.said("denied this node's") for n in nodes))
-    r.check("a session is of one node", topic_names(session=alice, **{**tls, "port": SECURE + 20}) == 401)
+    check("no node takes that for a refusal of itself", not any(n.said("denied this node's") for n in nodes))
+    check("a session is of one node", topic_names(session=alice, **{**tls, "port": SECURE + 20}) == 401)
     sh(ROOKERY, "configs", *admin, "--alter", "--user", "alice", "--add-config", "SCRAM-SHA-512=[password=another]")
     shows("a new password ends her sessions", lambda: (b.text("#login h1"), topic_names(session=alice, **tls)), ("Log in", 401))
     ends_well(*nodes)
 
 
-def certificates():
+def test_certificates(console):
     """One node whose clients show certificates."""
     nodes, _ = protected_nodes("certificates", 1, "rookery.page.listener=CLIENTS", "listener.security.protocol.map=CLIENTS:SSL,NODES:SSL,CONTROLLER:SSL",
                                "super.users=User:nodes;User:CN=root")
-    folder, ways = f"{FOLDER}/certificates", {}
+    folder, ways = f"{os.getcwd()}/certificates", {}
     for name in "root", "carol", "self-made", None:
         ways[name] = ssl.create_default_context(cafile=f"{folder}/ca.pem")
         if name:
@@ -468,18 +464,18 @@ def certificates():
             return ask("DescribeLogDirs", {"request": {}}, host="localhost", port=SECURE, tls=ways[name])[1]["error_code"]
         except OSError:
             return "no TLS"
-    r.check("a certificate is a login, with its subject's rights", [disks(x) for x in ways] == [0, 31, "no TLS", "no TLS"])
-    r.check("without TLS nobody comes in, not from the node's machine", topic_names() == 403)
+    check("a certificate is a login, with its subject's rights", [disks(x) for x in ways] == [0, 31, "no TLS", "no TLS"])
+    check("without TLS nobody comes in, not from the node's machine", topic_names() == 403)
     with Conn.__new__(Conn) as c:
         for port, code, what in (9102, 31, "who is no node vouches for nobody"), (9100, 34, "nor does anybody at the clients' listener"):
             c.s, c.next = ways["carol" if code == 31 else "root"].wrap_socket(socket.create_connection(("localhost", port), 60), server_hostname="localhost"), 1
-            r.check(what, vouch(c, "User:nodes") == code)
+            check(what, vouch(c, "User:nodes") == code)
     ends_well(*nodes)
 
 
 # --- 10,000 topics
 
-def many():
+def test_many(console):
     n, page = single("many", "rookery.page.listener=PLAINTEXT"), f"http://127.0.0.1:{PAGE}/"
     assert n.start() and ready()
     with Conn(n.port, timeout=300) as c:
@@ -500,7 +496,7 @@ def many():
         assert len(ask("DescribeTopicPartitions", {"request": {"response_partition_limit": 1000}})[1]["topics"]) == 1000
         return cpu_ms() - cpu, (time.time() - began) * 1000
     cpu, wall = map(min, zip(*(first_view() for _ in range(5))))
-    r.check("the first view, with its first 1,000 topics, takes the node less than 50 ms", cpu < 50, f"{cpu:.1f} ms of CPU, {wall:.1f} ms by the clock")
+    check("the first view, with its first 1,000 topics, takes the node less than 50 ms", cpu < 50, f"{cpu:.1f} ms of CPU, {wall:.1f} ms by the clock")
     cpu, began = cpu_ms(), time.time()
     b.go(page + "#topics")
     shows("the first topics are there", lambda: cells("topics", "Topic", "Messages")(), [[f"topic-{i:05}", "0"] for i in range(50)])
@@ -519,23 +515,5 @@ def many():
     shows("the largest of all comes first", lambda: cells("topics", "Topic", "Messages")()[:2], [["topic-07777", "20"], ["topic-00000", "0"]])
     print(f"# all measured after {time.time() - began:.2f} s; {cpu_ms() - cpu:.0f} ms of the node's CPU", flush=True)
     b.shot("ten-thousand-topics")
-    r.check("the document stays small", b.run("return document.querySelectorAll('*').length") < 1000)
+    check("the document stays small", b.run("return document.querySelectorAll('*').length") < 1000)
     ends_well(n)
-
-
-PARTS = [one, three, guarded, protected, certificates, many, kafka]
-for file in sorted(set(glob.glob("page_*.py")) - {"page_lib.py"}):
-    PARTS += importlib.import_module(file[:-3]).PARTS
-for name in set(sys.argv[3:]) - {part.__name__ for part in PARTS}:
-    r.no(f"there is no part {name}")
-subprocess.run(["ip", "addr", "add", AWAY + "/32", "dev", "lo"], check=True)
-for part in PARTS:
-    if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
-        r.name = "page, " + part.__name__
-        try:
-            part()
-        except Exception:
-            r.no("it broke off: " + " | ".join(traceback.format_exc().splitlines()[-7:]))
-            Node.kill_all()
-b.close()
-os._exit(0)  # librdkafka's clients would wait for brokers that are gone

@@ -1,15 +1,17 @@
-"""The web console's view of tiered storage. See page.py."""
+"""The web console's view of tiered storage."""
+import os
 import subprocess
 from pathlib import Path
 
-from cluster import sh
-from page_lib import FOLDER, PAGE, ROOKERY, ask, b, cells, ends_well, log_in, protected_nodes, r, session, shows, tiles
+from cluster import ROOKERY, sh
+from current import check
+from page_lib import PAGE, ask, b, cells, ends_well, log_in, protected_nodes, session, shows, tiles
 from tiered_site import TIERED, settings
 
 
-def tiering():
+def test_tiering(console):
     """Three secured brokers share a directory."""
-    store = Path(FOLDER, "tiering-store")
+    store = Path(os.getcwd(), "tiering-store")
     nodes, admin = protected_nodes("tiering", 3, "rookery.page.listener=CLIENTS", *settings(store))
     password = Path(admin[-1]).read_text().split('password="')[1].split('"')[0]
     sh(ROOKERY, "configs", *admin, "--alter", "--user", "alice", "--add-config", "SCRAM-SHA-512=[password=hers]")
@@ -24,7 +26,7 @@ def tiering():
     log_in("admin", password)
     shows("tiered topics have the sizes from all leaders", cells("tiered", "Topic", "Partitions", "State", "Local size", "Remote size", "Copy lag"),
           [["events", "3", "ok", "900 B", "900 B", "0 B"]])
-    r.check("the command checks a secured cluster", "Segments checked: 1 " in sh(
+    check("the command checks a secured cluster", "Segments checked: 1 " in sh(
         ROOKERY, "tiered-storage", *admin, "--check", "--server-config", nodes[0].properties))
     (store / "p/rookery/owner").write_text("<i>other</i>")
     shows("a broker's problem is shown as text", cells("stores", "Recent problem"), lambda rows: sum("<i>other</i>" in x[0] for x in rows) == 3)
@@ -41,10 +43,7 @@ def tiering():
     b.run("location.hash = 'tiering'")
     shows("the view needs a permission", lambda: b.text("#view"), lambda t: "Describe on the cluster" in t)
     got = ask("DescribeTiering", {"request": {}}, session("alice", "hers"))[1]
-    r.check("the broker refuses the request without it", got["error_code"] == 31 and got["store"] is None)
+    check("the broker refuses the request without it", got["error_code"] == 31 and got["store"] is None)
     ends_well(nodes[0])
     for node in nodes:
         node.kill()
-
-
-PARTS = [tiering]

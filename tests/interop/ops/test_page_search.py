@@ -1,8 +1,9 @@
 """Parts of the suite `page`: the messages of all partitions, and the search."""
 import struct
 
-from page_lib import AUTHORIZER, MARKUP, PAGE, ROOKERY, ask, b, cells, ends_well, fetch, log_in, produce, r, ready, session, shows, single
-from cluster import sh
+from cluster import ROOKERY, sh
+from current import check
+from page_lib import AUTHORIZER, MARKUP, PAGE, ask, b, cells, ends_well, fetch, log_in, produce, ready, session, shows, single
 from raw import Conn, batch, varint
 
 AT, SITE = "127.0.0.1:9092", f"http://127.0.0.1:{PAGE}/"
@@ -99,7 +100,7 @@ def searching():
     find("partition=all")
     b.type("#search [name=text]", "REFUND\n")
     shows("text is found in any case, newest first", lambda: (orders(), status()), (list(range(2507, 0, -500)), "Finished."))
-    r.check("all messages were scanned", "6 matches in 3,002 messages" in b.text("#progress") and b.text("mark") == "Refund", b.text("#progress"))
+    check("all messages were scanned", "6 matches in 3,002 messages" in b.text("#progress") and b.text("mark") == "Refund", b.text("#progress"))
     b.click("#messages tbody tr:nth-child(2) button")
     shows("a match can be opened", lambda: b.text("#messages .opened"), lambda t: '"order": 2007' in t)
     b.shot("search-text")
@@ -116,7 +117,7 @@ def searching():
             ("a regular expression is literal text", "text=order.*", []), ("markup", "text=%3Cimg+src", [11])]:
         find(query)
         shows(what, lambda: (orders(), status()), (wanted, "Finished."))
-    r.check("no markup became an element", b.run("return !window.hit && !document.querySelector('main img, main script')"))
+    check("no markup became an element", b.run("return !window.hit && !document.querySelector('main img, main script')"))
     find("text=Ada")
     shows("a search pauses after 50 matches", lambda: (orders(), status()), (list(range(3000, 2850, -3)), "Paused after 50 matches."))
     b.click("#more")
@@ -138,9 +139,9 @@ def bounds(root):
             got = c.produce("huge", records)
             assert got[0] == 0, got
     got = ask("Fetch", {**fetch("huge", 2), "filter": {"text": "x"}}, root)[1]
-    r.check("one step stops after a large batch", got["next"] == 3 and BOMB < got["scanned_bytes"] < BOMB + 100, str(got))
+    check("one step stops after a large batch", got["next"] == 3 and BOMB < got["scanned_bytes"] < BOMB + 100, str(got))
     got = ask("Fetch", {**fetch("huge"), "filter": {"text": "x" * 1025}}, root)
-    r.check("the node limits patterns too", got[0] == 400 and "at most 1,024 bytes" in got[1]["error"])
+    check("the node limits patterns too", got[0] == 400 and "at most 1,024 bytes" in got[1]["error"])
     find("text=needle", "huge")
     b.run("""new MutationObserver((_, self) => document.querySelector('#cancel') && (self.disconnect(), document.querySelector('#cancel').click()))
              .observe(document.body, { childList: true, subtree: true, attributes: true }); location.hash += '&from=0'""")
@@ -163,7 +164,7 @@ def rights():
           ("You are not authorized to view these messages (TOPIC_AUTHORIZATION_FAILED).", [], "Incomplete."))
     b.shot("search-not-authorized")
     got = ask("Fetch", {**fetch("orders"), "filter": {"text": "refund"}}, session("alice", "hers"))[1]
-    r.check("the node does not even count", got["error_code"] == 29 and got["records"] == [] and got["scanned_bytes"] == 0)
+    check("the node does not even count", got["error_code"] == 29 and got["records"] == [] and got["scanned_bytes"] == 0)
     sh(ROOKERY, "configs", "--bootstrap-server", AT, "--alter", "--user", "alice", "--add-config", "consumer_byte_rate=20000")
     sh(*acl, "Read", "--topic", "orders")
     b.run("""new MutationObserver(() => window.throttled ||= document.body.innerText.includes('Throttled by your quota.'))
@@ -173,7 +174,7 @@ def rights():
           (list(range(2507, 0, -500)), "Finished.", True))
 
 
-def search():
+def test_search(console):
     n = single("search", f"""listeners=NODES://{AT},CONTROLLER://127.0.0.1:9093,CLIENTS://127.0.0.1:9094
 advertised.listeners=NODES://{AT},CLIENTS://127.0.0.1:9094
 listener.security.protocol.map=NODES:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:SASL_PLAINTEXT
@@ -189,13 +190,10 @@ rookery.page.listener=CLIENTS""")
     produce(AT, "orders", map(order, range(COUNT)), **{"batch.num.messages": 70})
     b.go(SITE)
     pages = b.run(f"return (async () => {{ {COMPARE_SCANS} }})()")
-    r.check("scans agree with sorting all messages", isinstance(pages, int) and pages > 100, str(pages))
+    check("scans agree with sorting all messages", isinstance(pages, int) and pages > 100, str(pages))
     log_in("root", "its")
     browsing()
     searching()
     bounds(session("root", "its"))
     rights()
     ends_well(n)
-
-
-PARTS = [search]

@@ -1,7 +1,8 @@
-"""What the web console shows while brokers, the quorum or its own node fail. See page.py."""
+"""What the web console shows while brokers, the quorum or its own node fail."""
 import re
 
-from page_lib import PAGE, b, cells, ends_well, open_cluster, produce, r, ready, shows, tiles
+from current import check
+from page_lib import PAGE, b, cells, ends_well, open_cluster, produce, ready, shows, tiles
 
 URL = f"http://127.0.0.1:{PAGE}/"
 
@@ -82,7 +83,7 @@ def wrong_addresses(c):
     b.shot("wrong-address")
 
 
-def stale():
+def test_stale(console):
     """The voters are 1, 2 and 4, and the brokers 1, 2 and 3."""
     c = open_cluster("stale", ["rookery"] * 4, {3: "broker", 4: "controller"}, ["broker.session.timeout.ms=120000"])
     try:
@@ -98,9 +99,6 @@ def stale():
         b.go(URL + "#cluster")
         shows("the banner goes when the quorum returns", lambda: (b.text("#stale"), green() > 0), ("", True))
         ends_well()
-        r.check("no node has crashed", all(m.runs() for m in c.members))
+        check("no node has crashed", all(m.runs() for m in c.members))
     finally:
         c.close()
-
-
-PARTS = [stale]

@@ -9,7 +9,8 @@ import os
 import threading
 import time
 
-from page_lib import PAGE, b, ends_well, order, r, ready, shows, single
+from current import check
+from page_lib import PAGE, b, ends_well, order, ready, shows, single
 from raw import Conn, batch
 
 PARTITIONS, BATCHES, RECORDS = 3, 400, 1000  # of each: about 250 MB in all
@@ -50,12 +51,12 @@ def p99_ms(phases, kind):
 
 def bound(what, good, detail):
     if os.environ.get("ROOKERY_TIMING"):
-        r.check(what, good, detail)
+        check(what, good, detail)
     else:
         print(f"# not asserted without ROOKERY_TIMING: {what}: {detail}", flush=True)
 
 
-def search_speed():
+def test_search_speed(console):
     n = single("speed", "rookery.page.listener=PLAINTEXT")
     assert n.start() and ready()
     records = batch([order(i).encode().ljust(200) for i in range(RECORDS)])
@@ -84,7 +85,7 @@ def search_speed():
     pipe.send(False)
     client.join()
     total = sum(scanned)
-    r.check("every step advanced and found nothing", total > 0, f"{total / 1e9:.1f} GB, {cpu / total * 1e9:.2f} s of the node's CPU per GB")
+    check("every step advanced and found nothing", total > 0, f"{total / 1e9:.1f} GB, {cpu / total * 1e9:.2f} s of the node's CPU per GB")
     bound("the search scans at least 200 MB/s", total / seconds >= 200e6, f"{total / seconds / 1e6:.0f} MB/s, load {os.getloadavg()[0]:.1f}")
     bound("a quiet producer's p99 at most doubles", p99_ms(beside, 0) <= 2 * p99_ms(alone, 0), f"{p99_ms(alone, 0):.2f} to {p99_ms(beside, 0):.2f} ms")
     print(f"# p99 of a request that does not wait for the disk: {p99_ms(alone, 1):.2f} to {p99_ms(beside, 1):.2f} ms", flush=True)
@@ -95,10 +96,7 @@ def search_speed():
         location.hash += '&text=' + encodeURIComponent(arguments[0]);
         return new Promise(resolve => setInterval(() => document.querySelector('#progress b')?.textContent === 'Finished.'
             && resolve((performance.now() - began) / 1000), 20))""", TEXT)
-    r.check("and scans all of it", f"0 matches in {PARTITIONS * BATCHES * RECORDS:,} messages" in b.text("#progress"))
+    check("and scans all of it", f"0 matches in {PARTITIONS * BATCHES * RECORDS:,} messages" in b.text("#progress"))
     rate = PARTITIONS * BATCHES * len(records) / took
     bound("at 200 MB/s or more, newest first", rate >= 200e6, f"{rate / 1e6:.0f} MB/s")
     ends_well(n)
-
-
-PARTS = [search_speed]

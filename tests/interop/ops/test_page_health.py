@@ -1,6 +1,7 @@
-"""The first view: open findings, error rates, hidden tabs, and a slow browser. See page.py."""
-from cluster import sh
-from page_lib import PAGE, ROOKERY, Again, ask, b, cells, commit, ends_well, r, ready, shows, single, tiles
+"""The first view: open findings, error rates, hidden tabs, and a slow browser."""
+from cluster import ROOKERY, sh
+from current import check
+from page_lib import PAGE, Again, ask, b, cells, commit, ends_well, ready, shows, single, tiles
 from raw import Conn, batch
 from waiting import until
 
@@ -23,7 +24,7 @@ def tabs():
     return b.run("return [...document.querySelectorAll('header nav a')].map(a => a.textContent)")
 
 
-def health():
+def test_health(console):
     n = single("health", "rookery.page.listener=PLAINTEXT\nlog.retention.check.interval.ms=100\nlog.initial.task.delay.ms=0")
     assert n.start() and ready()
     c = Conn(9092)
@@ -36,8 +37,8 @@ def health():
               lambda t: "topic images failed with MESSAGE_TOO_LARGE" in t and "max.message.bytes=1048576" in t)
         shows("and the rate of failed writes", tiles("Failed writes/s", "Failed reads/s"), lambda t: t[0].endswith("(100%)") and t[1] == "0")
         heights = b.run("return [...document.querySelectorAll('.tile b')].map(x => x.offsetHeight)")
-        r.check("each tile's value is one line", len(set(heights)) == 1, heights)
-        r.check("tabs of unused features are hidden", tabs() == ["Cluster", "Doctor", "Topics", "Groups"], tabs())
+        check("each tile's value is one line", len(set(heights)) == 1, heights)
+        check("tabs of unused features are hidden", tabs() == ["Cluster", "Doctor", "Topics", "Groups"], tabs())
         b.shot("health-rejected-writes")
     sh(ROOKERY, "configs", "--bootstrap-server", AT, "--alter", "--entity-type", "clients", "--entity-name", "x", "--add-config", "producer_byte_rate=1000")
     shows("a quota brings its tab", tabs, lambda t: t[-1] == "Quotas")
@@ -45,7 +46,7 @@ def health():
     b.run(STALL)
     shows("a stalled browser goes on", lambda: (b.run("return probes") > 2, cells("brokers", "State")()), (True, [["serving"]]))
     states = set(b.run("return [...states]"))
-    r.check("and has never shown the broker as down", states <= {"serving", "unknown"}, states)
+    check("and has never shown the broker as down", states <= {"serving", "unknown"}, states)
 
     assert c.produce("images", batch([b"small"]))[0] == 0 and c.produce("orders", batch([b"old"] * 1000))[0] == 0
     commit(AT, "billing", "orders", [100])
@@ -54,6 +55,3 @@ def health():
           lambda t: "900 records were deleted" in t and "images" not in t)
     b.shot("health-deleted-unread")
     ends_well(n)
-
-
-PARTS = [health]

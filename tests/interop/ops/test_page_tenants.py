@@ -1,12 +1,12 @@
-"""The web console's view of tenants. See page.py."""
+"""The web console's view of tenants."""
 import subprocess
 from pathlib import Path
 
-from cluster import sh
-from page_lib import PAGE, ROOKERY, b, cells, ends_well, log_in, protected_nodes, shows
+from cluster import ROOKERY, sh
+from page_lib import PAGE, b, cells, ends_well, log_in, protected_nodes, shows
 
 
-def tenants():
+def test_tenants(console):
     """An administrator, a member and an outsider on three secured brokers."""
     nodes, admin = protected_nodes("tenants", 3, "rookery.page.listener=CLIENTS")
     for user in "alice", "eve":
@@ -32,6 +32,3 @@ def tenants():
     ends_well(nodes[0])
     for node in nodes:
         node.kill()
-
-
-PARTS = [tenants]

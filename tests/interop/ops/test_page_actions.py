@@ -1,6 +1,7 @@
-"""The web console's actions, their guards, and the views of ACLs, users and quotas. See page.py."""
+"""The web console's actions, their guards, and the views of ACLs, users and quotas."""
 import contextlib
 import json
+import os
 import re
 import socket
 import struct
@@ -9,9 +10,10 @@ import threading
 import confluent_kafka
 
 from browser import until
-from cluster import sh
-from page_lib import (FOLDER, MARKUP, PAGE, ROOKERY, Again, Consumer, Producer, ask, b, cells, commit, ends_well,
-                      http_ask, log_in, produce, protected_nodes, r, ready, session, shows, single, tiles, topic_names)
+from cluster import ROOKERY, sh
+from current import check
+from page_lib import (MARKUP, PAGE, Again, Consumer, Producer, ask, b, cells, commit, ends_well, http_ask, log_in, produce,
+                      protected_nodes, ready, session, shows, single, tiles, topic_names)
 from raw import Closed, Conn, string
 
 URL = f"http://127.0.0.1:{PAGE}/"
@@ -80,9 +82,9 @@ class OlderBroker(threading.Thread):
 
 def while_actions_are_off(n):
     for what, request in ACTIONS.items():
-        r.check(f"{what} is refused by default", refused(what, request, 403, "rookery.page.actions=true"))
+        check(f"{what} is refused by default", refused(what, request, 403, "rookery.page.actions=true"))
     with Conn(n.port) as c:
-        r.check("a broker without the key accepts no identity for an action", vouch_for_action(c) == 44)
+        check("a broker without the key accepts no identity for an action", vouch_for_action(c) == 44)
     b.go(URL + "#topic?name=orders")
     shows("the topic has no action buttons", lambda: (tiles("Messages")(), b.text(".actions")), (["0"], ""))
     b.run("location.hash = 'acls'")
@@ -92,17 +94,17 @@ def while_actions_are_off(n):
 
 def cross_site_guards():
     for what, request in ACTIONS.items():
-        r.check(f"{what} is refused from another site", all(refused(what, request, 403, "another site", **h) for h in [
+        check(f"{what} is refused from another site", all(refused(what, request, 403, "another site", **h) for h in [
             {"Origin": "http://other.test"}, {"Origin": "null"}, {"Origin": f"http://127.0.0.1:{PAGE + 1}"},
             {"Origin": f"http://127.0.0.1:{PAGE}.other.test"}, {"Sec_Fetch_Site": "cross-site"},
             {"Sec_Fetch_Site": "same-site"}]))
-        r.check(f"{what} is refused under a foreign host name", refused(
+        check(f"{what} is refused under a foreign host name", refused(
             what, request, 403, "host name", Host=f"other.test:{PAGE}", Origin=f"http://other.test:{PAGE}"))
-        r.check(f"{what} is refused with the content types of forms", all(
+        check(f"{what} is refused with the content types of forms", all(
             refused(what, request, 415, "application/json", Content_Type=t)
             for t in ("text/plain", "text/plain; application/json", "application/x-www-form-urlencoded",
                       "multipart/form-data")))
-    r.check("GET runs no action", http_ask("/ask/DeleteTopics")[0] == 404)
+    check("GET runs no action", http_ask("/ask/DeleteTopics")[0] == 404)
 
 
 def narrow_guards():
@@ -115,8 +117,8 @@ def narrow_guards():
             ("OffsetCommit", {"group_id": "g", "member_id": "m"}, "must not name a member"),
             ("Produce", {**message, "partition": -1}, "partition"), ("Produce", {**message, "key": 1}, "strings or"),
             ("Produce", {**message, "headers": [{"key": "h"}] * 65}, "at most 64"), ("Produce", None, "topic")]:
-        r.check(f"{what} {json.dumps(request)[:70]}: {words}", refused(what, request, 400, words))
-    r.check("no other change is available", all(refused(what, {}, 404, "not available") for what in (
+        check(f"{what} {json.dumps(request)[:70]}: {words}", refused(what, request, 400, words))
+    check("no other change is available", all(refused(what, {}, 404, "not available") for what in (
         "CreateAcls", "AlterConfigs", "AlterClientQuotas", "AlterUserScramCredentials", "DeleteRecords", "Envelope")))
 
 
@@ -129,10 +131,10 @@ def broker_guards(n):
                 c.call(key, 0, body)
             except Closed:
                 closed = True
-            r.check(f"the broker itself does not take {what} as an action", code == 0 and closed)
+            check(f"the broker itself does not take {what} as an action", code == 0 and closed)
 
 
-def action_guards():
+def test_action_guards(console):
     """One node without a login."""
     n = single("action_guards", "rookery.page.listener=PLAINTEXT\nrookery.audit=true")
     assert n.start() and ready()
@@ -143,18 +145,18 @@ def action_guards():
     entries = n.words().count("Audit:")
     cross_site_guards()
     narrow_guards()
-    r.check("none of that reached a handler", topic_names() == ["orders"] and n.words().count("Audit:") == entries)
+    check("none of that reached a handler", topic_names() == ["orders"] and n.words().count("Audit:") == entries)
     broker_guards(n)
     got = ask("CreateTopics", {"request": creation("made")}, Origin=URL[:-1], source="127.0.0.9")
-    r.check("the console's own origin is accepted", got[1]["topics"][0]["error_code"] == 0
+    check("the console's own origin is accepted", got[1]["topics"][0]["error_code"] == 0
             and n.said("Audit: User:ANONYMOUS from 127.0.0.9", "CreateTopics", "made", "done", seconds=20))
     share_group_reset()
     older = OlderBroker(9099)
     b.go("about:blank")
     restart(n, "advertised.listeners=PLAINTEXT://127.0.0.1:9099")
     for what, request in ACTIONS.items():
-        r.check(f"{what} fails at an older broker", refused(what, request, 502, "older rookery release. Nothing was"))
-    r.check("which never receives the action", set(older.keys) == {18, 36}, str(set(older.keys)))
+        check(f"{what} fails at an older broker", refused(what, request, 502, "older rookery release. Nothing was"))
+    check("which never receives the action", set(older.keys) == {18, 36}, str(set(older.keys)))
     older.listener.close()
     ends_well(n)
 
@@ -200,7 +202,7 @@ def fails(what, words):
 
 
 def no_markup():
-    r.check("no name became an element",
+    check("no name became an element",
             b.run("return !window.hit && !document.querySelector(':is(main, dialog) :is(img, script)')"))
 
 
@@ -245,7 +247,7 @@ def topic_actions(nodes, way):
     submit("#create", "create-topic", topic="shop-new", partitions="5", replicas="2",
            configs="retention.ms=3600000\ncleanup.policy=delete")
     shows("a created topic opens", lambda: (b.text("h1")[:8], tiles("Partitions")()), ("shop-new", ["5"]))
-    r.check("its creation is audited as the user's", audited(nodes, "User:bob from 127.0.0.1", "shop-new", "done"))
+    check("its creation is audited as the user's", audited(nodes, "User:bob from 127.0.0.1", "shop-new", "done"))
     submit("#configure", configs="retention.ms=" + MARKUP)
     fails("an invalid config is refused with the reason", "INVALID_CONFIG")
     no_markup()
@@ -253,18 +255,18 @@ def topic_actions(nodes, way):
     shows("configs are changed, added and removed",
           lambda: [x[:2] for x in cells("configs", "Name", "Value", "Source")() if x[2] == "topic"],
           [["retention.ms", "7200000"], ["segment.bytes", "20000000"]])
-    r.check("which is audited", audited(nodes, "User:bob from", "IncrementalAlterConfigs", "7200000", "done"))
+    check("which is audited", audited(nodes, "User:bob from", "IncrementalAlterConfigs", "7200000", "done"))
     produce_action(way)
     b.go(URL + "#topic?name=shop-new")
     b.click("#delete")
     fill(topic="shop-ne")
     b.type("dialog [name=topic]", "\n")
     b.shot("delete-topic")
-    r.check("deletion waits for the whole name", b.run("return document.querySelector('#confirm').disabled")
+    check("deletion waits for the whole name", b.run("return document.querySelector('#confirm').disabled")
             and not b.text("dialog .result"))
     b.type("dialog [name=topic]", "w\n")
     shows("a deleted topic leaves the list", cells("topics", "Topic"), [["shop-orders"]])
-    r.check("which is audited", audited(nodes, "User:bob from", "DeleteTopics", "shop-new", "done"))
+    check("which is audited", audited(nodes, "User:bob from", "DeleteTopics", "shop-new", "done"))
 
 
 def produce_action(way):
@@ -277,7 +279,7 @@ def produce_action(way):
     consumer = Consumer({**way, "group.id": "check", "enable.auto.commit": False})
     consumer.assign([confluent_kafka.TopicPartition("shop-new", 3, 0)])
     headers = [("source", b"console"), ("note", MARKUP.encode())]
-    r.check("a client reads both", [(m.key(), m.value(), m.headers()) for m in consumer.consume(2, 60)]
+    check("a client reads both", [(m.key(), m.value(), m.headers()) for m in consumer.consume(2, 60)]
             == [(MARKUP.encode(), '{"order": "Zoë"}'.encode(), headers), (MARKUP.encode(), None, headers)])
     consumer.close()
     producer, placed = Producer({**way, "partitioner": "murmur2"}), {}
@@ -305,7 +307,7 @@ def reset_action(way):
     b.shot("reset-offsets")
     no_markup()
     fill(mode="time")
-    r.check("an edit withdraws the preview", b.text("#confirm") == "Preview" and not b.rows("preview"))
+    check("an edit withdraws the preview", b.text("#confirm") == "Preview" and not b.rows("preview"))
     b.run("document.querySelector('dialog [name=time]').value = "
           "new Date(1714564802000 - new Date(1714564802000).getTimezoneOffset() * 60000).toISOString().slice(0, 19)")
     b.click("#confirm")
@@ -338,7 +340,7 @@ def without_rights(nodes):
                                   ("#produce", {"value": "x"}, "Write"), ("#delete", {"topic": "shop-orders"}, "Delete")]:
         submit(button, **values)
         fails(f"nor {button[1:]}", f"requires {right} on the topic")
-    r.check("the refusals are audited", all(audited(nodes, "User:alice from", api, "refused, TOPIC_AUTHORIZATION")
+    check("the refusals are audited", all(audited(nodes, "User:alice from", api, "refused, TOPIC_AUTHORIZATION")
                                             for api in ("CreateTopics", "IncrementalAlterConfigs", "DeleteTopics")))
     b.go(URL + "#groups")
     b.follow(MARKUP)
@@ -358,24 +360,24 @@ def identities(nodes):
         codes = [ask("CreateTopics", {"broker": broker, "request": creation(f"shop-{broker}")}, user,
                      source=source)[1]["topics"][0]["error_code"]
                  for user, source in ((alice, "127.0.0.8"), (bob, "127.0.0.9"), (bob, "127.0.0.8"))]
-        r.check(f"through broker {broker}, the controller sees the user and the user's address", codes == [29, 29, 0]
+        check(f"through broker {broker}, the controller sees the user and the user's address", codes == [29, 29, 0]
                 and audited(nodes, "User:bob from 127.0.0.8", f"shop-{broker}", "done"), str(codes))
     got = ask("CreateTopics", {"broker": 3, "request": creation("shop-3")}, bob)
-    r.check("a broker without the key refuses", got[0] == 502 and "is not set on that broker" in got[1]["error"]
+    check("a broker without the key refuses", got[0] == 502 and "is not set on that broker" in got[1]["error"]
             and "shop-3" not in topic_names(session=bob))
-    r.check("an action needs a login", ask("CreateTopics", {"request": creation("shop-4")})[0] == 401)
+    check("an action needs a login", ask("CreateTopics", {"request": creation("shop-4")})[0] == 401)
     got = ask("Produce", {"broker": 1, "request": {"topic": "shop-orders", "partition": 0, "value": "x" * 30000}}, bob)
-    r.check("the user's quota applies", got[1]["throttle_time_ms"] > 0, str(got))
-    r.check("nothing was audited as a node's", not any(n.said("Audit: User:nodes", "shop-") for n in nodes))
+    check("the user's quota applies", got[1]["throttle_time_ms"] > 0, str(got))
+    check("nothing was audited as a node's", not any(n.said("Audit: User:nodes", "shop-") for n in nodes))
 
 
-def actions():
+def test_actions(console):
     """Three nodes with TLS, SCRAM and ACLs. bob owns the topics shop-*, and alice may only describe."""
     nodes, admin = protected_nodes("actions", 3, "rookery.page.listener=CLIENTS", "rookery.audit=true", ON,
                                    "group.initial.rebalance.delay.ms=0")
     password = re.search(r'password="(.*)"', open(admin[-1]).read())[1]
     way = {"bootstrap.servers": admin[1], "security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
-           "sasl.username": "admin", "sasl.password": password, "ssl.ca.location": f"{FOLDER}/actions/ca.pem"}
+           "sasl.username": "admin", "sasl.password": password, "ssl.ca.location": f"{os.getcwd()}/actions/ca.pem"}
     sh(ROOKERY, "topics", *admin, "--create", "--topic", "shop-orders", "--replica-assignment", "1:2,2:1",
        "--config", "retention.ms=-1")
     produce(admin[1], "shop-orders", [{"value": "x", "partition": p, "timestamp": 1714564800000 + 1000 * i}
@@ -409,6 +411,3 @@ def actions():
     assert ready(port=PAGE + 20)
     identities(nodes)
     ends_well(*nodes)
-
-
-PARTS = [action_guards, actions]
