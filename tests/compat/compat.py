@@ -1,4 +1,4 @@
-"""compat.py: the comparisons that test_compat.py and moving.py share."""
+"""compat.py: the comparisons that test_compat.py and test_moving.py share."""
 import data
 import promises
 from raw import Conn

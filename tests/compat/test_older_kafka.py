@@ -1,41 +1,31 @@
-"""older_kafka.py ROOKERY FOLDER WRITTEN: one release of Apache Kafka, named by KAFKA_VERSION. See the script `older-kafka`."""
+"""rookery takes over directories that earlier KRaft releases of Apache Kafka wrote (doc/migration.md).
+
+Each release writes two log directories with topics, configs, transactions, committed offsets and an ACL. rookery must
+serve all of it after a clean stop, after a crash, and after folders were moved by hand, and Kafka must serve it again
+after give-back. From 4.0 on, the case also follows the advice that rookery gives for the old message formats.
+"""
 import contextlib
 import glob
 import os
-import pickle
 import re
 import shutil
-import signal
 import struct
 import subprocess
-import sys
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
+import pytest
 
-from node import Report
+from cluster import ROOKERY, Cluster, libs
 from old_format import contents, message_set
-from raw import Closed, Conn, batch, string
+from raw import Conn, batch, string
 from waiting import until
 import data
 
-ROOKERY, FOLDER, WRITTEN = sys.argv[1:]
-VERSION = os.environ["KAFKA_VERSION"]
-RELEASE = tuple(map(int, VERSION.split(".")[:2]))
-KAFKA, PORT, DAY = os.path.join(HERE, "../interop/kafka/kafka"), 9092, 86400000
-DISKS, PROPERTIES = os.path.join(FOLDER, "disks"), os.path.join(FOLDER, "server.properties")
-SEGMENT_BYTES = "segment.bytes" if RELEASE < (4, 1) else "internal.segment.bytes"
+PORT, DAY = 9092, 86400000
+DISKS, PROPERTIES = "disks", "1/server.properties"  # in the scratch folder
 TOPICS = {"codecs": 1, "idem": 1, "txn": 2, "cut": 1, "gaps": 1, "old": 1}
 LOOKS = ["topics --describe --exclude-internal", "configs --describe --entity-type topics --entity-name gaps", "acls --list",
          "configs --describe --entity-type users", "consumer-groups --describe --all-groups", "transactions list"]
-SETTINGS = f"""process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://127.0.0.1:{PORT},CONTROLLER://127.0.0.1:{PORT + 1}
-advertised.listeners=PLAINTEXT://127.0.0.1:{PORT}
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:{PORT + 1}
-log.dirs={DISKS}/a,{DISKS}/b
-offsets.topic.replication.factor=1
+SETTINGS = f"""offsets.topic.replication.factor=1
 offsets.topic.num.partitions=2
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
@@ -48,8 +38,6 @@ log.retention.ms=-1
 log.cleaner.backoff.ms=200
 log.cleaner.dedupe.buffer.size=2000000
 """
-report = Report("older-kafka " + VERSION)
-check = report.check
 
 
 def ours(*argv):
@@ -57,38 +45,12 @@ def ours(*argv):
     return got.returncode, got.stdout + got.stderr
 
 
-def server_log():
-    with open(os.path.join(FOLDER, "server.log")) as f:
-        return f.read()
-
-
-def answers():
-    try:
-        with Conn(PORT) as c:
-            return c.metadata()[0]
-    except (OSError, Closed):
-        return False
-
-
 @contextlib.contextmanager
-def running(*program):
-    with open(os.path.join(FOLDER, "server.log"), "w") as log:
-        server = subprocess.Popen([*program, PROPERTIES], stdout=log, stderr=log)
-    try:
-        until(lambda: server.poll() is not None or answers(), 300)
-        assert answers(), server_log()[-1500:]
-        yield server
-    finally:
-        server.terminate()
-        server.wait(300)
-
-
-def kafka():
-    return running(KAFKA, "kafka-server-start")
-
-
-def rookery():
-    return running(ROOKERY, "server")
+def running(node, kind):
+    node.kind = kind
+    assert node.start(300) and node.cluster.whole(300), node.words()[-1500:]
+    yield
+    assert node.term(300) is not None
 
 
 def words(line):
@@ -110,9 +72,10 @@ def state():
     return {**told, **data.records(PORT, {topic: n for topic, n in TOPICS.items() if topic != "old"})}
 
 
-def write(c, d):
+def write(c, d, release):
+    segment_bytes = "segment.bytes" if release < (4, 1) else "internal.segment.bytes"
     for topic, partitions in TOPICS.items():
-        compacted = {"cleanup.policy": "compact", SEGMENT_BYTES: "4000", "min.cleanable.dirty.ratio": "0"}
+        compacted = {"cleanup.policy": "compact", segment_bytes: "4000", "min.cleanable.dirty.ratio": "0"}
         assert c.create(topic, partitions, list(compacted.items()) * (topic in ("gaps", "old"))) == 0 and c.wait_leader(topic, partitions, 120)
     for codec in "none", "gzip", "snappy", "lz4", "zstd":
         d.send("codecs", [f"{codec} {i}" for i in range(100)], "--compression-codec", codec)
@@ -148,22 +111,18 @@ def write_gaps(c, d):
     d.command("configs", "--alter", "--topic", "gaps", "--add-config", "cleanup.policy=delete")
 
 
-def let_kafka_write():
-    """Fills WRITTEN with the directories after a crash and after a clean stop, and with what Kafka served from them."""
-    subprocess.run([KAFKA, "kafka-storage", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", PROPERTIES], check=True, capture_output=True, timeout=300)
-    shutil.rmtree(WRITTEN, ignore_errors=True)
-    os.makedirs(WRITTEN)
+def let_kafka_write(node, release):
+    """Saves the directories after a crash and after a clean stop. Returns what Kafka served from them, and the producers."""
     d = data.Data(ROOKERY, PORT)
-    with kafka() as server, Conn(PORT, 60) as c:
-        write(c, d)
+    with running(node, "kafka"), Conn(PORT, 60) as c:
+        write(c, d, release)
         served = state()
-        server.send_signal(signal.SIGSTOP)
-        os.waitpid(server.pid, os.WUNTRACED)
-        copy(DISKS, WRITTEN + "/killed")
-        server.send_signal(signal.SIGCONT)
-    copy(DISKS, WRITTEN + "/stopped")
-    with open(WRITTEN + "/served", "wb") as f:
-        pickle.dump((served, d.producers), f)
+        node.pause()
+        os.waitpid(node.server.pid, os.WUNTRACED)
+        copy(DISKS, "killed")
+        node.resume()
+    copy(DISKS, "stopped")
+    return served, d.producers
 
 
 def copy(source, target):
@@ -173,38 +132,38 @@ def copy(source, target):
 
 
 def restore(how):
-    copy(os.path.join(WRITTEN, how), DISKS)
+    copy(how, DISKS)
 
 
 def folder_of(partition):
     return glob.glob(f"{DISKS}/*/{partition}")[0]
 
 
-def same(what, served, but=()):
+def same(check, what, served, but=()):
     now = state()
     differ = [f"{k}: {served[k]}, now {now[k]}" for k in served if served[k] != now[k] and k not in but]
     check(what, not differ, "; ".join(differ)[:1500])
 
 
-def approved(what):
+def approved(check, what):
     before = contents(DISKS)
     said = [ours("storage", "inspect", "-c", PROPERTIES), ours("server", "-t", PROPERTIES)]
     complaints = "".join(text for code, text in said if code != 0)
     return check(f"{what}: inspect and -t approve, and change nothing", not complaints and contents(DISKS) == before, complaints)
 
 
-def goes_on(what, producers):
+def goes_on(check, node, what, producers):
     d = data.Data(ROOKERY, PORT)
     d.producers = producers
     with Conn(PORT) as c:
         check(f"{what}: a repeated batch is recognized", d.again(c, "idem", "idem", [b"idem"] * 3) == 0 and c.end("idem") == 3)
         d.end(c, "t-open", True)
         check(f"{what}: the open transaction commits", until(lambda: data.fetched(c, "txn", 0, 0)[:2] == (15, 15), 60))
-    errors = re.findall(r".* (?:ERROR|FATAL) .*", server_log())
+    errors = re.findall(r".* (?:ERROR|FATAL) .*", node.words())
     check(f"{what}: no error is logged", not errors, "; ".join(errors))
 
 
-def taken_over(served, producers):
+def taken_over(check, node, served, producers):
     # Kafka checkpoints log start offsets once a minute and for each directory, so a crash or a move may undo DeleteRecords.
     for how, moved in ("killed", True), ("killed", False), ("stopped", True), ("stopped", False):
         what = how + ", folders moved by hand" * moved
@@ -213,33 +172,33 @@ def taken_over(served, producers):
             disk, name = folder.split("/")[-2:]
             if name != "__cluster_metadata-0":
                 os.rename(folder, os.path.join(DISKS, "b" if disk == "a" else "a", name))
-        if approved(what):
-            with rookery():
-                same(f"{what}: rookery serves what Kafka served", served, ["cut-0"] * (moved or how == "killed"))
-                goes_on(what, producers)
+        if approved(check, what):
+            with running(node, "rookery"):
+                same(check, f"{what}: rookery serves what Kafka served", served, ["cut-0"] * (moved or how == "killed"))
+                goes_on(check, node, what, producers)
                 left = state()
     return left
 
 
-def given_back(left):
+def given_back(check, node, left):
     code, said = ours("storage", "give-back", "-c", PROPERTIES)
     assert code == 0, said
-    with kafka():
-        same("after give-back Kafka serves what rookery served", left)
+    with running(node, "kafka"):
+        same(check, "after give-back Kafka serves what rookery served", left)
 
 
-def upgraded(served):
+def upgraded(check, node, served):
     restore("stopped")
-    with rookery():
+    with running(node, "rookery"):
         code, said = ours("features", "--bootstrap-server", f"127.0.0.1:{PORT}", "upgrade", "--metadata", "4.1")
         check("metadata.version can be raised", code == 0, said * (code != 0))
-    with rookery():
-        same("and after a restart everything is still served", served)
+    with running(node, "rookery"):
+        same(check, "and after a restart everything is still served", served)
         with Conn(PORT) as c:
             check("and a new topic takes records", c.create("new", 2) == 0 and c.wait_leader("new", 2) and c.produce("new", batch([b"x"]))[0] == 0)
 
 
-def old_messages():
+def old_messages(check, node, release):
     """No KRaft release writes them, so they are put in place as a broker from ZooKeeper's time would have left them."""
     restore("stopped")
     old = folder_of("old-0")
@@ -253,30 +212,34 @@ def old_messages():
     said = [ours(*argv, PROPERTIES) for argv in (("storage", "inspect", "-c"), ("server", "-t"), ("server",))]
     check("old message formats: inspect, -t and the start refuse, and change nothing",
           all(code == 1 and "old-0" in text and "0.11" in text for code, text in said) and contents(DISKS) == before)
-    if RELEASE < (4, 0):
+    if release < (4, 0):
         return
-    with kafka(), Conn(PORT) as c:
+    with running(node, "kafka"), Conn(PORT) as c:
         assert c.wait_leader("old", 1, 120)
         check("Kafka's cleaner converts them", until(lambda: c.fetch("old", 0)[2][16:17] == b"\2", 120))
-    if approved("converted"):
-        with rookery(), Conn(PORT) as c:
+    if approved(check, "converted"):
+        with running(node, "rookery"), Conn(PORT) as c:
             assert c.wait_leader("old")
             got = data.Data(ROOKERY, PORT).command("console-consumer", "--topic", "old", "--partition", "0", "--offset", "0", "--max-messages", "9")
             check("and rookery serves all of them", got.splitlines() == [f"value {i}" for i in range(9)])
 
 
-def main():
-    os.makedirs(FOLDER)
-    with open(PROPERTIES, "w") as f:
-        f.write(SETTINGS)
-    if not os.path.exists(WRITTEN + "/served"):
-        let_kafka_write()
-    with open(WRITTEN + "/served", "rb") as f:
-        served, producers = pickle.load(f)
-    left = taken_over(served, producers)
-    given_back(left)
-    upgraded(served)
-    old_messages()
+@pytest.fixture(scope="session", params=["3.3.2", "3.5.2", "3.7.2", "3.9.1", "4.0.0"])
+def release(request):
+    """Downloads that release, and makes it the case's Kafka."""
+    os.environ["KAFKA_VERSION"] = request.param
+    libs()
+    return tuple(map(int, request.param.split(".")[:2]))
 
 
-main()
+@pytest.mark.long
+@pytest.mark.time_limit(900)
+def test_release(release, namespace, scratch, check):
+    cluster = Cluster(scratch, ["kafka"], flat=True)
+    node, cluster.lines = cluster[1], [f"log.dirs={scratch}/{DISKS}/a,{scratch}/{DISKS}/b", SETTINGS]
+    cluster.format()
+    served, producers = let_kafka_write(node, release)
+    left = taken_over(check, node, served, producers)
+    given_back(check, node, left)
+    upgraded(check, node, served)
+    old_messages(check, node, release)

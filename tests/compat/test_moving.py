@@ -1,4 +1,7 @@
-"""moving.py one|settings|mirror|mirror_nodes|apart|live|refusals|strangers|large FOLDER: see the script `moving`."""
+"""rookery takes the place of Apache Kafka's nodes, and gives it back (doc/migration.md).
+
+KAFKA_VERSION chooses Kafka's release, from 3.9.1 on.
+"""
 import contextlib
 import glob
 import hashlib
@@ -8,26 +11,23 @@ import re
 import shutil
 import struct
 import subprocess
-import sys
 import threading
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop/lib"), HERE]
-
+import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from cluster import ROOKERY, ROOT, VERSION, Cluster, libs
 from compat import PORT, go_on, same, same_records
-from node import Report
 from raw import Conn, string
-from sharing import until
 from traffic import PROBE, TOPIC, Load, Probe, check_probes, longest, wait_acks
+from upgrading import Release
+from waiting import until
 import cluster
 import data
 
-report = Report("moving " + VERSION)
-check, RELEASE = report.check, tuple(map(int, VERSION.split(".")[:2]))
+pytestmark = [pytest.mark.long, pytest.mark.usefixtures("kafka_libs", "namespace"), pytest.mark.time_limit(1500)]
+RELEASE = tuple(map(int, VERSION.split(".")[:2]))
 SHARES, SHARE_BEAT, LOGINS = RELEASE >= (4, 2), 76, 9094  # before 4.2 share groups were a preview, and off
 ALONE = ["default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
          "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"]
@@ -123,8 +123,8 @@ class Written(data.Data):
                                     "--ack-pattern", "accept,release,reject,accept,release,accept")
                 assert sum(e["count"] for e in map(json.loads, said.splitlines()) if e["name"] == "offsets_acknowledged" and e["success"]) == 6, said
 
-    def go_on(self, what, tools):
-        go_on(report, self, what)
+    def go_on(self, check, what, tools):
+        go_on(check, self, what)
         if SHARES:
             got = tools("console-share-consumer --topic jobs --group s-jobs --max-messages 2 --timeout-ms 120000 --property print.offset=true --property print.delivery=true")
             got = [x for x in got if x.endswith("job")]
@@ -194,12 +194,13 @@ def state(tools, topics, since):
     return told, data.records(PORT, topics)
 
 
-def equal(what, then, now):
-    same(report, f"{what}: topics, configs, groups{', share groups' * SHARES}, transactions, ACLs, users, quotas and what Kafka's consumer reads are as they were", then[0], now[0])
-    same_records(report, f"{what}: so is every record, offset and aborted transaction", then[1], now[1])
+def equal(check, what, then, now):
+    same(check, f"{what}: topics, configs, groups{', share groups' * SHARES}, transactions, ACLs, users, quotas and what Kafka's consumer reads are as they were", then[0], now[0])
+    same_records(check, f"{what}: so is every record, offset and aborted transaction", then[1], now[1])
 
 
-def one(folder):
+def test_one(scratch, check):
+    """A node on two disks with data of every kind, stopped and killed, is the same under rookery and under Kafka again."""
     if RELEASE < (4, 1):
         data.SMALL["segment.bytes"] = data.SMALL.pop("internal.segment.bytes")
     if RELEASE < (4, 0):
@@ -208,7 +209,7 @@ def one(folder):
     data.TOPICS.update(jobs=(1, {}), stamped=(1, {"message.timestamp.type": "LogAppendTime", "compression.type": "lz4"}))
     data.TOPICS["half"][1]["cleanup.policy"] = "compact,delete"
     stays = [f"group.share.{x}session.timeout.ms={data.HOUR}" for x in ("", "max.")] + [f"group.share.{x}heartbeat.interval.ms=500" for x in ("", "min.")]
-    c, m = alone(folder, *stays * SHARES, "log.cleaner.backoff.ms=50", "metadata.log.max.record.bytes.between.snapshots=4000", "super.users=User:ANONYMOUS",
+    c, m = alone(scratch, *stays * SHARES, "log.cleaner.backoff.ms=50", "metadata.log.max.record.bytes.between.snapshots=4000", "super.users=User:ANONYMOUS",
                  "log.flush.start.offset.checkpoint.interval.ms=100", "log.initial.task.delay.ms=100",  # or a kill -9 undoes DeleteRecords
                  "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", dynamic=RELEASE >= (4, 0))
     with open(m.properties, "a") as f:
@@ -218,50 +219,47 @@ listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLA
 sasl.enabled.mechanisms=SCRAM-SHA-256
 listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 """)
-    tools = Tools(folder)
-    try:
-        assert becomes(m, "kafka"), m.words()
-        d, since = Written(ROOKERY, PORT), int(time.time() * 1000)
-        d.now, d.folder = ROOKERY, folder
-        d.write(folder)
-        topics = {t: 4 if t == "regrown" else many for t, (many, _) in data.TOPICS.items()}
-        for how, end in (("killed", m.kill), ("stopped", m.term)):
-            d.leave_work()
-            before = state(tools, topics, since)
-            end()
-            was = files(m)
-            code, said = ours("storage", "inspect", m.data, m.data + "2")
-            check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and f"Kafka's format: {12 + SHARES} topics" in said and files(m) == was, said if code else "")
-            if not check(f"{how}: rookery starts in its place, and says so", becomes(m, "rookery") and "Imported the metadata log" in m.words(), m.words()[-400:] * (not m.runs())):
-                return
-            equal(f"{how}, then rookery", before, state(tools, topics, since))
-            d.go_on(f"{how}, then rookery", tools)
-            d.leave_work()
-            d.command("configs", "--alter", "--topic", "cut", "--add-config", f"retention.ms={1000000000 + len(how)}")
-            d.command("acls", "--add", "--allow-principal", f"User:{how}", "--operation", "Write", "--topic", "cut")
-            before = state(tools, topics, since)
-            code, said = ours("storage", "give-back", "-c", m.properties)
-            check("a node that runs is not given back", code == 1 and "stop it first" in said, said.strip())
-            check("rookery stops, and has logged no error", m.term() == 0 and not errors(m), errors(m))
-            if how == "killed":
-                check("Kafka does not start before give-back", not becomes(m, "kafka") and not m.runs())
-                if RELEASE >= (4, 0):  # the one before has no logger here
-                    check("and its log names that", "give-back" in m.words())
-            code, said = ours("storage", "give-back", "-c", m.properties)
-            if not check("after give-back Kafka starts", code == 0 and becomes(m, "kafka"), "" if m.runs() else said + m.words()[-800:]):
-                return
-            equal("Kafka again", before, state(tools, topics, since))
-            d.go_on("Kafka again", tools)
-    finally:
-        tools.jvm.kill()
-        c.close()
+    tools = Tools(scratch)
+    assert becomes(m, "kafka"), m.words()
+    d, since = Written(ROOKERY, PORT), int(time.time() * 1000)
+    d.now, d.folder = ROOKERY, scratch
+    d.write(scratch)
+    topics = {t: 4 if t == "regrown" else many for t, (many, _) in data.TOPICS.items()}
+    for how, end in (("killed", m.kill), ("stopped", m.term)):
+        d.leave_work()
+        before = state(tools, topics, since)
+        end()
+        was = files(m)
+        code, said = ours("storage", "inspect", m.data, m.data + "2")
+        check(f"Kafka is {how}: inspect tells what it has, and changes nothing", code == 0 and f"Kafka's format: {12 + SHARES} topics" in said and files(m) == was, said if code else "")
+        if not check(f"{how}: rookery starts in its place, and says so", becomes(m, "rookery") and "Imported the metadata log" in m.words(), m.words()[-400:] * (not m.runs())):
+            return
+        equal(check, f"{how}, then rookery", before, state(tools, topics, since))
+        d.go_on(check, f"{how}, then rookery", tools)
+        d.leave_work()
+        d.command("configs", "--alter", "--topic", "cut", "--add-config", f"retention.ms={1000000000 + len(how)}")
+        d.command("acls", "--add", "--allow-principal", f"User:{how}", "--operation", "Write", "--topic", "cut")
+        before = state(tools, topics, since)
+        code, said = ours("storage", "give-back", "-c", m.properties)
+        check("a node that runs is not given back", code == 1 and "stop it first" in said, said.strip())
+        check("rookery stops, and has logged no error", m.term() == 0 and not errors(m), errors(m))
+        if how == "killed":
+            check("Kafka does not start before give-back", not becomes(m, "kafka") and not m.runs())
+            if RELEASE >= (4, 0):  # the one before has no logger here
+                check("and its log names that", "give-back" in m.words())
+        code, said = ours("storage", "give-back", "-c", m.properties)
+        if not check("after give-back Kafka starts", code == 0 and becomes(m, "kafka"), "" if m.runs() else said + m.words()[-800:]):
+            return
+        equal(check, "Kafka again", before, state(tools, topics, since))
+        d.go_on(check, "Kafka again", tools)
 
 
 # --- configs that Kafka does not know
 
-def settings(folder):
-    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=500", "log.write.caching=true")
-    earlier, delay = os.environ["ROOKERY_EARLIER"], "share.delivery.delay.ms"
+def test_settings(scratch, check):
+    """write.caching and share.delivery.delay.ms, set by an earlier release and by this one, outlive Kafka's snapshots."""
+    c, m = alone(scratch, "metadata.log.max.record.bytes.between.snapshots=500", "log.write.caching=true")
+    earlier, delay = Release("13fcf5c5900636c83b92800019a21f358fc4c8f5", 2).program(), "share.delivery.delay.ms"
 
     def configs(*argv):
         code, said = ours("configs", "--bootstrap-server", c.bootstrap(), *argv)
@@ -294,28 +292,25 @@ def settings(folder):
             assert k.delete_topic("remade") == 0
         assert c.create("remade", 1, 1) == 0
 
-    try:
-        run(earlier)
-        assert c.create("old", 1, 1, **{"write.caching": "false"}) == 0
-        configs("--alter", "--group", "old", "--add-config", delay + "=250")
-        through_kafka()
-        got = own("topics", "old"), own("groups", "old")
-        check("give-back keeps the configs that an earlier release wrote", got == ("false", "250"), str(got))
-        for topic in "new", "remade", "unset":
-            assert c.create(topic, 1, 1, **{"write.caching": "false"}) == 0
-        configs("--alter", "--topic", "unset", "--delete-config", "write.caching")
-        configs("--alter", "--group", "new", "--add-config", delay + "=0")
-        through_kafka(recreate)
-        got = [own("topics", t) for t in ("old", "new")] + [own("groups", g) for g in ("old", "new")]
-        check("the configs of this release survive too", got == ["false", "false", "250", "0"], str(got))
-        got = own("topics", "remade"), own("topics", "unset")
-        check("a deleted config stays deleted, and a topic that Kafka re-created inherits nothing", got == (None, None), str(got))
-        check("the carriers are not listed as quotas", "rookery-config" not in configs("--describe", "--entity-type", "users"))
-        m.kill()
-        run(earlier)
-        check("the earlier release reads the configs again", own("topics", "new") == "false" and own("groups", "old") == "250")
-    finally:
-        c.close()
+    run(earlier)
+    assert c.create("old", 1, 1, **{"write.caching": "false"}) == 0
+    configs("--alter", "--group", "old", "--add-config", delay + "=250")
+    through_kafka()
+    got = own("topics", "old"), own("groups", "old")
+    check("give-back keeps the configs that an earlier release wrote", got == ("false", "250"), str(got))
+    for topic in "new", "remade", "unset":
+        assert c.create(topic, 1, 1, **{"write.caching": "false"}) == 0
+    configs("--alter", "--topic", "unset", "--delete-config", "write.caching")
+    configs("--alter", "--group", "new", "--add-config", delay + "=0")
+    through_kafka(recreate)
+    got = [own("topics", t) for t in ("old", "new")] + [own("groups", g) for g in ("old", "new")]
+    check("the configs of this release survive too", got == ["false", "false", "250", "0"], str(got))
+    got = own("topics", "remade"), own("topics", "unset")
+    check("a deleted config stays deleted, and a topic that Kafka re-created inherits nothing", got == (None, None), str(got))
+    check("the carriers are not listed as quotas", "rookery-config" not in configs("--describe", "--entity-type", "users"))
+    m.kill()
+    run(earlier)
+    check("the earlier release reads the configs again", own("topics", "new") == "false" and own("groups", "old") == "250")
 
 
 # --- mirrors
@@ -355,8 +350,9 @@ def orders(m):
         return k.fetch("orders", 0)[0] == 0 and b"".join(value for _, value in k.read_all("orders"))
 
 
-def mirror(folder):
-    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=500", "metadata.max.retention.bytes=1")
+def test_mirror(scratch, check):
+    """give-back is refused while a topic is mirrored. After a stop, Kafka serves the topic and keeps the mirror's metadata."""
+    c, m = alone(scratch, "metadata.log.max.record.bytes.between.snapshots=500", "metadata.max.retention.bytes=1")
 
     def stored():
         topic = succeeds(ours("configs", "--bootstrap-server", c.bootstrap(), "--describe", "--all", "--topic", "orders"))
@@ -370,7 +366,7 @@ def mirror(folder):
         succeeds(mirrors("--create"))
         succeeds(mirrors("--start", "--topics", "orders"))
         assert until(lambda: orders(m) == b"abc") and m.term() == 0
-        before, exported = files(m), os.path.join(folder, "exported")
+        before, exported = files(m), os.path.join(scratch, "exported")
         for want, *argv in (1, "storage", "give-back"), (1, "export-metadata", "-o", exported), (0, "storage", "inspect"):
             code, said = ours(*argv, "-c", m.properties)
             good = code == want and "1 read-only mirror topic, orders" in said
@@ -402,8 +398,8 @@ def mirror(folder):
         check("neither server logged an error or the password", not m.errors() and "opensesame" not in m.words(all=True), "; ".join(m.errors()))
 
 
-def mirror_nodes(folder):
-    c = Cluster(folder, ["kafka", "rookery"], roles={1: "controller", 2: "broker"}, dynamic=True, flat=True, lines=ALONE)
+def test_mirror_nodes(scratch, check):
+    c = Cluster(scratch, ["kafka", "rookery"], roles={1: "controller", 2: "broker"}, dynamic=True, flat=True, lines=ALONE)
     observer, broker = c.add("rookery", "controller"), c[2]
     with mirror_source(c) as mirrors:
         c.format()
@@ -433,8 +429,8 @@ def rewrite(path, change):
         f.write(change(old))
 
 
-def refusals(folder):
-    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=2000")
+def test_refusals(scratch, check):
+    c, m = alone(scratch, "metadata.log.max.record.bytes.between.snapshots=2000")
     meta, disks = m.data + "/__cluster_metadata-0/", (m.data, m.data + "2")
 
     def refused(what, words):
@@ -443,115 +439,103 @@ def refusals(folder):
         fatal = [x for x in said.splitlines() if (" FATAL " in x or " ERROR " in x) and "nothing was started" not in x]
         looked = ours("storage", "inspect", "-c", m.properties)
         check(f"{what}: one line, and nothing is changed", code == 1 and len(fatal) == 1 and re.search(words, fatal[0]) and looked[0] == 1 and re.search(words, looked[1])
-              and (m.runs() or files(m) == was), " ".join(fatal).replace(folder, "")[26:])
+              and (m.runs() or files(m) == was), " ".join(fatal).replace(scratch, "")[26:])
 
     def newest(pattern):
         return max(glob.glob(meta + pattern))
-    try:
-        assert becomes(m, "kafka"), m.words()
-        for i in range(40):
-            assert c.create(f"t{i}", 1, 1) == 0
-        with m.conn() as k:
-            assert k.wait_leader("t0") and all(k.produce("t0", data.batch([b"." * 1000]))[0] == 0 for _ in range(20))
-        refused("Kafka runs on it", "in use")
-        m.term()
-        t0, = glob.glob(m.data + "*/t0-0")
-        kept = [shutil.copytree(x, os.path.join(folder, f"kept{i}")) for i, x in enumerate(disks)]
-        for what, words, hurt in (
-                ("the log is half copied", "beyond the end of the log", lambda: rewrite(newest("*.log"), lambda b: b[:-100])),
-                ("a byte of it is another", "is damaged", lambda: rewrite(newest("*.log"), lambda b: b[:80] + bytes([b[80] ^ 1]) + b[81:])),
-                ("the checkpoint is half copied", "damaged|truncated", lambda: rewrite(newest("*.checkpoint"), lambda b: b[:len(b) // 2])),
-                ("the vote is missing", "quorum-state is missing", lambda: os.remove(meta + "quorum-state")),
-                ("a partition is not copied", "t0-0 is missing", lambda: shutil.rmtree(t0)),
-                ("a partition is half copied", "t0-0 is truncated", lambda: rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])),
-                ("a disk is missing", "data2 has no meta.properties. If its disk is not mounted, mount it", lambda: shutil.rmtree(disks[1])),
-                ("the metadata's disk is not mounted", "data has no meta.properties. If its disk is not mounted, mount it", lambda: (shutil.rmtree(disks[0]), os.mkdir(disks[0]))),
-                ("a disk is another node's", "belongs to node 7", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"node.id=1", b"node.id=7"))),
-                ("the file names remote storage", "no object store is configured", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
-                ("a disk is another cluster's", "belongs to cluster", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
-                ("the file is of ZooKeeper's time", "migrate its cluster to KRaft",
-                 lambda: rewrite(m.properties, lambda b: f"broker.id=1\nport=9092\nlog.dir={m.data}\nzookeeper.connect=localhost:2181\n".encode())),
-                ("it is of ZooKeeper's time", "migrate its cluster to KRaft",
-                 lambda: rewrite(disks[0] + "/meta.properties", lambda b: b.replace(b"version=1", b"version=0").replace(b"node.id", b"broker.id")))):
-            hurt()
-            refused(what, words)
-            m.configure()
-            for x, y in zip(disks, kept):
-                shutil.rmtree(x, ignore_errors=True)
-                shutil.copytree(y, x)
-        was = {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta)}
-        rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])
-        os.remove(t0 + "/../recovery-point-offset-checkpoint"), os.remove(t0 + "/../.kafka_cleanshutdown")
-        check("mended as a line has said, it starts", becomes(m, "rookery") and c.in_sync([f"t{i}" for i in range(40)], 1))
-        with m.conn() as k:
-            check("with the whole records of a half-copied partition", len(k.read_all("t0")) == 19)
-        check("and keeps every file of Kafka's log", was == {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta + "kafka/")})
-        m.term(), os.chown(meta, 65534, 65534)
-        was, (code, said) = files(m), ours("storage", "give-back", "-c", m.properties)
-        check("root does not give back what is another user's", code == 1 and "run this command as" in said and files(m) == was, said.strip().replace(folder, ""))
-    finally:
-        c.close()
+    assert becomes(m, "kafka"), m.words()
+    for i in range(40):
+        assert c.create(f"t{i}", 1, 1) == 0
+    with m.conn() as k:
+        assert k.wait_leader("t0") and all(k.produce("t0", data.batch([b"." * 1000]))[0] == 0 for _ in range(20))
+    refused("Kafka runs on it", "in use")
+    m.term()
+    t0, = glob.glob(m.data + "*/t0-0")
+    kept = [shutil.copytree(x, os.path.join(scratch, f"kept{i}")) for i, x in enumerate(disks)]
+    for what, words, hurt in (
+            ("the log is half copied", "beyond the end of the log", lambda: rewrite(newest("*.log"), lambda b: b[:-100])),
+            ("a byte of it is another", "is damaged", lambda: rewrite(newest("*.log"), lambda b: b[:80] + bytes([b[80] ^ 1]) + b[81:])),
+            ("the checkpoint is half copied", "damaged|truncated", lambda: rewrite(newest("*.checkpoint"), lambda b: b[:len(b) // 2])),
+            ("the vote is missing", "quorum-state is missing", lambda: os.remove(meta + "quorum-state")),
+            ("a partition is not copied", "t0-0 is missing", lambda: shutil.rmtree(t0)),
+            ("a partition is half copied", "t0-0 is truncated", lambda: rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])),
+            ("a disk is missing", "data2 has no meta.properties. If its disk is not mounted, mount it", lambda: shutil.rmtree(disks[1])),
+            ("the metadata's disk is not mounted", "data has no meta.properties. If its disk is not mounted, mount it", lambda: (shutil.rmtree(disks[0]), os.mkdir(disks[0]))),
+            ("a disk is another node's", "belongs to node 7", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"node.id=1", b"node.id=7"))),
+            ("the file names remote storage", "no object store is configured", lambda: rewrite(m.properties, lambda b: b + b"remote.log.storage.system.enable=true\n")),
+            ("a disk is another cluster's", "belongs to cluster", lambda: rewrite(disks[1] + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
+            ("the file is of ZooKeeper's time", "migrate its cluster to KRaft",
+             lambda: rewrite(m.properties, lambda b: f"broker.id=1\nport=9092\nlog.dir={m.data}\nzookeeper.connect=localhost:2181\n".encode())),
+            ("it is of ZooKeeper's time", "migrate its cluster to KRaft",
+             lambda: rewrite(disks[0] + "/meta.properties", lambda b: b.replace(b"version=1", b"version=0").replace(b"node.id", b"broker.id")))):
+        hurt()
+        refused(what, words)
+        m.configure()
+        for x, y in zip(disks, kept):
+            shutil.rmtree(x, ignore_errors=True)
+            shutil.copytree(y, x)
+    was = {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta)}
+    rewrite(max(glob.glob(t0 + "/*.log")), lambda b: b[:-100])
+    os.remove(t0 + "/../recovery-point-offset-checkpoint"), os.remove(t0 + "/../.kafka_cleanshutdown")
+    check("mended as a line has said, it starts", becomes(m, "rookery") and c.in_sync([f"t{i}" for i in range(40)], 1))
+    with m.conn() as k:
+        check("with the whole records of a half-copied partition", len(k.read_all("t0")) == 19)
+    check("and keeps every file of Kafka's log", was == {os.path.basename(k): v for k, v in files(m).items() if k.startswith(meta + "kafka/")})
+    m.term(), os.chown(meta, 65534, 65534)
+    was, (code, said) = files(m), ours("storage", "give-back", "-c", m.properties)
+    check("root does not give back what is another user's", code == 1 and "run this command as" in said and files(m) == was, said.strip().replace(scratch, ""))
 
 
-def strangers(folder):
+def test_strangers(scratch, check):
     """What only the cluster can tell."""
-    c = Cluster(folder, ["rookery"] * 3, {2: "broker", 3: "broker"}, flat=True, lines=ALONE)
-    try:
-        c.format()
-        assert c.start() and c[3].term() == 0
-        m = c[3]
-        for what, words, change in (("a node of another cluster", "another cluster", lambda: rewrite(m.data + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
-                                    ("the copy of a node that runs elsewhere", "Another broker with this node.id is running",
-                                     lambda: (shutil.rmtree(m.data), shutil.copytree(c[2].data, m.data), m.configure("node.id=2")))):
-            change(), m.start()
-            said = until(lambda: re.search(rf".*{words}.*", m.words()), 20)
-            m.kill()
-            with c[1].conn() as k:
-                check(f"{what} is told so, and the cluster is as it was", said and c[2].runs() and k.metadata()[0][2][0] == c[2].addr, said[0][26:] if said else m.words())
-    finally:
-        c.close()
+    c = Cluster(scratch, ["rookery"] * 3, {2: "broker", 3: "broker"}, flat=True, lines=ALONE)
+    c.format()
+    assert c.start() and c[3].term() == 0
+    m = c[3]
+    for what, words, change in (("a node of another cluster", "another cluster", lambda: rewrite(m.data + "/meta.properties", lambda b: b.replace(b"AAAAQ", b"AAABQ"))),
+                                ("the copy of a node that runs elsewhere", "Another broker with this node.id is running",
+                                 lambda: (shutil.rmtree(m.data), shutil.copytree(c[2].data, m.data), m.configure("node.id=2")))):
+        change(), m.start()
+        said = until(lambda: re.search(rf".*{words}.*", m.words()), 20)
+        m.kill()
+        with c[1].conn() as k:
+            check(f"{what} is told so, and the cluster is as it was", said and c[2].runs() and k.metadata()[0][2][0] == c[2].addr, said[0][26:] if said else m.words())
 
 
-def apart(folder):
+def test_apart(scratch, check):
     """A controller and a broker, of which one at a time is Kafka's."""
-    c = Cluster(folder, ["kafka", "rookery"], {1: "controller", 2: "broker"}, flat=True, lines=[*ALONE, "metadata.log.max.record.bytes.between.snapshots=1000"])
+    c = Cluster(scratch, ["kafka", "rookery"], {1: "controller", 2: "broker"}, flat=True, lines=[*ALONE, "metadata.log.max.record.bytes.between.snapshots=1000"])
     c.release, sent = VERSION[:3], []
-    try:
-        c.format()
-        assert c.start(240)
-        for m, kind in (c[1], "rookery"), (c[2], "kafka"), (c[2], "rookery"), (c[1], "kafka"):
-            sent.append(f"t{len(sent)}")
-            assert c.create(sent[-1], 1, 1) == 0 and c.in_sync(sent, 1)
-            with c[2].conn() as k:
-                assert until(lambda: k.produce(sent[-1], data.batch([b"one"]))[0] == 0)
-            m.term()
-            code, said = ours("storage", "give-back" if kind == "kafka" else "inspect", "-c", m.properties)
-            good = code == 0 and becomes(m, kind) and c.in_sync(sent, 1) and c.create("after-" + sent[-1], 1, 1) == 0
-            if not check(f"a {m.roles} alone becomes {kind}'s", good, "" if good else said + m.words()[-600:]):
-                return
-            with c[2].conn() as k:
-                check("and all records are there", all(until(lambda: k.fetch(t, 0)[0] == 0) and len(k.read_all(t)) == 1 for t in sent) and not errors(m), errors(m))
-    finally:
-        c.close()
+    c.format()
+    assert c.start(240)
+    for m, kind in (c[1], "rookery"), (c[2], "kafka"), (c[2], "rookery"), (c[1], "kafka"):
+        sent.append(f"t{len(sent)}")
+        assert c.create(sent[-1], 1, 1) == 0 and c.in_sync(sent, 1)
+        with c[2].conn() as k:
+            assert until(lambda: k.produce(sent[-1], data.batch([b"one"]))[0] == 0)
+        m.term()
+        code, said = ours("storage", "give-back" if kind == "kafka" else "inspect", "-c", m.properties)
+        good = code == 0 and becomes(m, kind) and c.in_sync(sent, 1) and c.create("after-" + sent[-1], 1, 1) == 0
+        if not check(f"a {m.roles} alone becomes {kind}'s", good, "" if good else said + m.words()[-600:]):
+            return
+        with c[2].conn() as k:
+            check("and all records are there", all(until(lambda: k.fetch(t, 0)[0] == 0) and len(k.read_all(t)) == 1 for t in sent) and not errors(m), errors(m))
 
 
-def large(folder):
+def test_large(scratch, check):
     """Kafka would need minutes to make them: rookery does, and writes Kafka's files."""
-    c, m = alone(folder, "metadata.log.max.record.bytes.between.snapshots=1000000000", "initial.broker.registration.timeout.ms=600000")  # on a busy machine
-    try:
-        assert becomes(m, "rookery") and c.create("a", 5000, 1) == c.create("b", 5000, 1) == 0, m.words()
-        with m.conn(60) as k:
-            for n in range(100):
-                one_each = b"".join(struct.pack(">i", 1) + string("client-id") + string(f"c{i}") + struct.pack(">i", 1) + string("producer_byte_rate")
-                                    + struct.pack(">d?", 1e6 + n, False) for i in range(5000))
-                assert k.call(49, 0, struct.pack(">i", 5000) + one_each + b"\0").take("iih")[2] == 0
-        assert m.term() == 0 and ours("storage", "give-back", "-c", m.properties)[0] == 0
-        records = int(re.search(r"its (\d+) records", ours("storage", "inspect", m.data)[1])[1])
-        began = time.monotonic()
-        good = becomes(m, "rookery") and sum(map(len, c.state("a", "b").values())) == 10000
-        check("a large log is taken over", good and records > 500000, f"{records} records in {time.monotonic() - began:.2f} s, {m.cpu():.2f} s of CPU" if good else m.words())
-    finally:
-        c.close()
+    c, m = alone(scratch, "metadata.log.max.record.bytes.between.snapshots=1000000000", "initial.broker.registration.timeout.ms=600000")  # on a busy machine
+    assert becomes(m, "rookery") and c.create("a", 5000, 1) == c.create("b", 5000, 1) == 0, m.words()
+    with m.conn(60) as k:
+        for n in range(100):
+            one_each = b"".join(struct.pack(">i", 1) + string("client-id") + string(f"c{i}") + struct.pack(">i", 1) + string("producer_byte_rate")
+                                + struct.pack(">d?", 1e6 + n, False) for i in range(5000))
+            assert k.call(49, 0, struct.pack(">i", 5000) + one_each + b"\0").take("iih")[2] == 0
+    assert m.term() == 0 and ours("storage", "give-back", "-c", m.properties)[0] == 0
+    records = int(re.search(r"its (\d+) records", ours("storage", "inspect", m.data)[1])[1])
+    began = time.monotonic()
+    good = becomes(m, "rookery") and sum(map(len, c.state("a", "b").values())) == 10000
+    check("a large log is taken over", good and records > 500000, f"{records} records in {time.monotonic() - began:.2f} s, {m.cpu():.2f} s of CPU" if good else m.words())
 
 
 # --- a cluster that runs
@@ -630,38 +614,31 @@ def replace(m, kind, lines):
     return ""
 
 
-def live(folder):
-    c = Cluster(folder, ["kafka"] * 3, dynamic=RELEASE >= (4, 0), lines=["metadata.log.max.record.bytes.between.snapshots=5000"])
-    try:
-        c.format()
-        assert c.start(240) and [c.create(t, 3) for t in (TOPIC, PROBE, "books")] == [0] * 3 and c.in_sync([TOPIC, PROBE, "books"])
-        probes, books, load = [Probe(c, report, i) for i in range(3)], Books(c.bootstrap()), Load(c, report, 3, 2, 360000, 1800)
-        for q in (*probes, books):
-            q.start()
-        end = time.time() + 120
-        while not books.read and time.time() < end:
-            time.sleep(0.2)
-        for kind, title in (("rookery", "Replace a node"), ("kafka", "Return to Kafka")):
-            for m in c.members:
-                since, wrong = time.monotonic(), replace(m, kind, chapter(title))
-                good = not wrong and wait_acks(probes, time.monotonic(), 60)
-                pause = max(longest(q.acks, since, time.monotonic()) for q in probes)
-                if not check(f"node {m.id} is {kind}'s now", good, wrong or f"in sync after {time.monotonic() - since:.0f} s, longest pause in acknowledged "
-                             f"writes {pause * 1000:.0f} ms, load {os.getloadavg()[0]:.0f}"):
-                    return
-                check("a topic is made under it", c.create(f"under-{kind}-{m.id}") == 0 and not errors(m), errors(m))
-        books.over.set(), books.join(400), load.finish()
-        for q in probes:
-            q.stop.set(), q.join(20)
-        load.check()
-        check_probes(c, report, probes)
-        check("the group has read each committed transaction once, in order, and no other", books.read == books.committed != [] and not books.wrong,
-              f"{len(books.committed)} committed, {len(books.read)} read {' '.join(books.wrong)}")
-        check("Kafka has all topics", sum("under-" in x for x in c.tool("kafka-topics", "--list")[1].split()) == 6)
-    finally:
-        c.close()
-
-
-{"one": one, "settings": settings, "mirror": mirror, "mirror_nodes": mirror_nodes,
- "apart": apart, "strangers": strangers, "live": live, "refusals": refusals, "large": large}[sys.argv[1]](sys.argv[2])
-sys.exit(report.failures > 0)
+def test_live(scratch, check):
+    """Three nodes are replaced one by one, and back, with the page's commands, under writes, transactions and a group."""
+    c = Cluster(scratch, ["kafka"] * 3, dynamic=RELEASE >= (4, 0), lines=["metadata.log.max.record.bytes.between.snapshots=5000"])
+    c.format()
+    assert c.start(240) and [c.create(t, 3) for t in (TOPIC, PROBE, "books")] == [0] * 3 and c.in_sync([TOPIC, PROBE, "books"])
+    probes, books, load = [Probe(c, check, i) for i in range(3)], Books(c.bootstrap()), Load(c, check, 3, 2, 360000, 1800)
+    for q in (*probes, books):
+        q.start()
+    end = time.time() + 120
+    while not books.read and time.time() < end:
+        time.sleep(0.2)
+    for kind, title in (("rookery", "Replace a node"), ("kafka", "Return to Kafka")):
+        for m in c.members:
+            since, wrong = time.monotonic(), replace(m, kind, chapter(title))
+            good = not wrong and wait_acks(probes, time.monotonic(), 60)
+            pause = max(longest(q.acks, since, time.monotonic()) for q in probes)
+            if not check(f"node {m.id} is {kind}'s now", good, wrong or f"in sync after {time.monotonic() - since:.0f} s, longest pause in acknowledged "
+                         f"writes {pause * 1000:.0f} ms, load {os.getloadavg()[0]:.0f}"):
+                return
+            check("a topic is made under it", c.create(f"under-{kind}-{m.id}") == 0 and not errors(m), errors(m))
+    books.over.set(), books.join(400), load.finish()
+    for q in probes:
+        q.stop.set(), q.join(20)
+    load.check()
+    check_probes(c, check, probes)
+    check("the group has read each committed transaction once, in order, and no other", books.read == books.committed != [] and not books.wrong,
+          f"{len(books.committed)} committed, {len(books.read)} read {' '.join(books.wrong)}")
+    check("Kafka has all topics", sum("under-" in x for x in c.tool("kafka-topics", "--list")[1].split()) == 6)

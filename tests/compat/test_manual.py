@@ -1,34 +1,31 @@
-"""manual.py PAGE FOLDER OLD: see the script `manual`. SCENES=a,b plays only those."""
+"""Runs the operator's procedures in the manual, command by command, on nodes that are written to meanwhile.
+
+The commands are the page's, run by bash. Only paths and the nodes' names are replaced, and systemctl, apt and runuser have
+stand-ins. The old release is the last one in tests/compat/releases.
+"""
+import functools
 import os
 import re
 import shutil
 import socket
 import subprocess
-import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../interop/lib")]
+import pytest
 
 from cluster import ROOKERY, ROOT, Cluster, Member, sh
-from node import Report
 from raw import batch
-from sharing import rookery, until
+from sharing import rookery
 from traffic import PROBE, Probe, check_probes, wait_acks
+from upgrading import HERE, Release
+from waiting import until
 
-PAGE, FOLDER, OLD = sys.argv[1:4]
-# Subjects that are a part of a page: its file, the part's first heading, and the heading after the part.
-PARTS = {"operating": ("README", "Check the cluster", "Documentation"),
-         "scaling": ("doc/cluster.md", "Prepare a new node", None)}
-report, PATIENCE = Report(PARTS[PAGE][0] if PAGE in PARTS else f"doc/{PAGE}.md"), 180
-check = report.check
+pytestmark = pytest.mark.long
+PATIENCE = 180
 
 
-# --- the page
-
-def chapters(name):
-    """{title: its blocks, each a list of lines}"""
-    file, first, after = PARTS.get(name, (f"doc/{name}.md", None, None))
+def chapters(file, first=None, after=None):
+    """{title: its blocks, each a list of lines}, from the heading first up to the heading after."""
     with open(os.path.join(ROOT, file)) as f:
         parts = re.split(r"^##? (.*)\n", f.read(), flags=re.M)[1:]
     parts = parts[parts.index(first) if first else 0:parts.index(after) if after else None]
@@ -36,8 +33,32 @@ def chapters(name):
             for title, text in zip(parts[::2], parts[1::2])}
 
 
-class Wrong(Exception):
-    """A step of the page has failed."""
+page = {**chapters("README", "Check the cluster", "Documentation"), **chapters("doc/cluster.md", "Prepare a new node"),
+        **chapters("doc/backup.md"), **chapters("doc/upgrade.md"), **chapters("doc/recovery.md")}
+covered = {"New addresses for all controllers"}  # by test_client_health.py
+used, variables = set(), {}  # of one case: the blocks that it has run, and their shell variables
+
+
+def covers(*titles):
+    """The case must run every block of these sections."""
+    covered.update(titles)
+
+    def decorate(case):
+        @functools.wraps(case)
+        def run(**fixtures):
+            case(**fixtures)
+            assert not [block for title in titles for block in page[title] if id(block) not in used], "blocks were not run"
+        return run
+    return decorate
+
+
+def test_coverage(check):
+    check.equal("every section with commands has a case", {title for title, blocks in page.items() if blocks} - covered, set())
+
+
+@pytest.fixture
+def nodes(namespace, scratch, check):
+    return functools.partial(Nodes, scratch, check)
 
 
 class Machine(Member):
@@ -80,7 +101,7 @@ class Machine(Member):
         if words[1] in ("stop", "disable", "restart", "install") and self.runs() and self.term() != len(self.fault):  # with a failed disk it ends with 1
             return False
         if words[0] == "apt":
-            self.program = OLD if "./old/" in words[-1] else ROOKERY
+            self.program = self.cluster.old_program if "./old/" in words[-1] else ROOKERY
         return words[1] in ("stop", "disable") or self.activate()
 
     def ours(self, line):
@@ -94,13 +115,13 @@ class Machine(Member):
                              env=env, cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True, text=True)
         if name:
             variables[name[1]] = got.stdout
-        with open(os.path.join(FOLDER, "session"), "a") as f:
+        with open("session", "a") as f:
             f.write(f"node{self.id}# {line}\n{got.stdout}{got.stderr}\n")
         return got.returncode, got.stdout + got.stderr
 
     def types(self, block, may_fail=""):
         """The block's lines, one after the other: what each has printed."""
-        unused.discard(id(block))
+        used.add(id(block))
         told = []
         for whole in block:
             line, _, comment = (x.strip() for x in whole.partition("  # "))
@@ -110,8 +131,7 @@ class Machine(Member):
                 code, said = self.shell(line)
             if comment == "until it prints nothing" and not code and not until(lambda: self.shell(line) == (0, ""), PATIENCE):
                 code, said = 1, self.shell(line)[1]
-            if code and not (may_fail and may_fail in line):
-                raise Wrong(f"on node{self.id}: {line}: {said[-800:]}")
+            assert not code or may_fail and may_fail in line, f"on node{self.id}: {line}: {said[-800:]}"
             told.append(said)
         return told
 
@@ -124,10 +144,9 @@ class Nodes(Cluster):
     """A cluster with a topic that is written to all the time, one that is not, and a group's offset."""
     member = Machine
 
-    def __init__(self, count=3, dynamic=True):
-        super().__init__(os.path.join(FOLDER, str(len(os.listdir(FOLDER)))), ["rookery"] * count, dynamic=dynamic)
-        self.probes, self.gone = [], set()
-        clusters.append(self)
+    def __init__(self, folder, check, count=3, dynamic=True):
+        super().__init__(folder, ["rookery"] * count, dynamic=dynamic)
+        self.check, self.probes, self.gone = check, [], set()
 
     def brokers(self):
         return [m for m in super().brokers() if m.id not in self.gone]
@@ -142,7 +161,7 @@ class Nodes(Cluster):
         assert self.create(PROBE, 3, copies) == self.create("orders", 6, copies) == 0 and self.in_sync([PROBE, "orders"], copies)
         self.order(100)
         assert "NEW-OFFSET" in rookery(self, "consumer-groups", "--reset-offsets", "--group", "billing", "--topic", "orders:0", "--to-offset", "42", "--execute")
-        self.probes = [Probe(self, report, i) for i in range(3)]
+        self.probes = [Probe(self, self.check, i) for i in range(3)]
         for q in self.probes:
             q.start()
         self.goes_on()
@@ -158,8 +177,7 @@ class Nodes(Cluster):
         assert until(taken)
 
     def goes_on(self):
-        if not wait_acks(self.probes, time.monotonic(), PATIENCE):
-            raise Wrong(f"writes are not acknowledged: {[q.errors for q in self.probes]}")
+        assert wait_acks(self.probes, time.monotonic(), PATIENCE), f"writes are not acknowledged: {[q.errors for q in self.probes]}"
 
     def hush(self):
         for q in self.probes:
@@ -169,12 +187,12 @@ class Nodes(Cluster):
         if any(q.is_alive() for q in self.probes):
             self.goes_on()
         self.hush()
-        check(f"{what}: every partition has {copies} replicas in sync", self.in_sync([PROBE, "orders", "__consumer_offsets"], copies))
-        check_probes(self, report, self.probes)
+        self.check(f"{what}: every partition has {copies} replicas in sync", self.in_sync([PROBE, "orders", "__consumer_offsets"], copies))
+        check_probes(self, self.check, self.probes)
         with self.leader().conn(60) as k:
             found = len(k.read_all("orders"))
         offset = until(lambda: re.search(r"billing +orders +0 +(\d+)", rookery(self, "consumer-groups", "--describe", "--group", "billing")))
-        check(f"{what}: older records and a group's offset are there", found == orders and offset and offset[1] == "42", f"{found} records")
+        self.check(f"{what}: older records and a group's offset are there", found == orders and offset and offset[1] == "42", f"{found} records")
         self.order(1)
 
     def roles(self):
@@ -183,7 +201,7 @@ class Nodes(Cluster):
         return {int(x[0]): x[-1] for x in reversed(rows) if int(x[2]) > 0}  # a voter's lost disk stays below, as an observer
 
     def votes(self, what, *ids):
-        check(f"{what}: the voters are {ids}", until(lambda: {i for i, role in self.roles().items() if role != "Observer"} == set(ids)))
+        self.check(f"{what}: the voters are {ids}", until(lambda: {i for i, role in self.roles().items() if role != "Observer"} == set(ids)))
 
     def holds(self, id):
         return sum(id in x[2] for parts in self.state(PROBE, "orders", "__consumer_offsets").values() for x in parts)
@@ -196,8 +214,9 @@ class Nodes(Cluster):
 
 # --- README
 
-def first_look():
-    c = Nodes().begin()
+@covers("Check the cluster")
+def test_first_look(nodes, check):
+    c = nodes().begin()
     c.hush()
     c[3].term()
     doctor, top, test = c[3].types(page["Check the cluster"][0], may_fail="--bootstrap-server")
@@ -212,8 +231,10 @@ def restore(c, blocks):
             m.types(block)
 
 
-def cold(count):
-    c, blocks = Nodes(count), page["Offline backup"]
+@pytest.mark.parametrize("count", [1, 3])
+@covers("Offline backup")
+def test_cold(nodes, count):
+    c, blocks = nodes(count), page["Offline backup"]
     c.lines += [f"{x}.replication.factor={count}" for x in ("default", "offsets.topic")] + [f"min.insync.replicas={min(count, 2)}"]
     c.begin().hush()
     restore(c, blocks[:2])
@@ -225,8 +246,9 @@ def cold(count):
     c.has_all(f"a deleted topic, {count} restored", copies=count)
 
 
-def warm():
-    c = Nodes().begin()
+@covers("Backup without downtime")
+def test_warm(nodes):
+    c = nodes().begin()
     before = [dict(q.acked) for q in c.probes]
     c[1].types(page["Backup without downtime"][0])
     c.goes_on(), c.hush()
@@ -235,23 +257,26 @@ def warm():
     for m in c.members:
         m.lose()
     c[1].types(page["Offline backup"][2])
-    rebuild(c, chapters("recovery")["Lost quorum majority"])
+    rebuild(c, page["Lost quorum majority"])
     c.has_all("all is lost but one node's backup")
 
 
 # --- doc/upgrade.md
 
-def releases():
-    c = Nodes(dynamic=False)
-    c.release = "4.0"
+@pytest.mark.time_limit(1500)
+@covers("Rolling upgrade", "Downgrade", "Raise the feature levels")
+def test_releases(nodes, check):
+    c = nodes(dynamic=False)
+    commit, number, *_ = (HERE / "releases").read_text().splitlines()[-1].split()
+    c.release, c.old_program = "4.0", Release(commit, int(number)).program()
     for m in c.members:
-        m.program = OLD
+        m.program = c.old_program
     c.begin()
     for title in "Rolling upgrade", "Downgrade", "Rolling upgrade":
         for m in c.members:
             m.types(page[title][0])
             c.goes_on()
-        check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(OLD if title == "Downgrade" else ROOKERY)})
+        check(f"{title}: all three run that release", {os.readlink(f"/proc/{m.server.pid}/exe") for m in c.members} == {os.path.realpath(c.old_program if title == "Downgrade" else ROOKERY)})
     assert until(lambda: not c[1].shell(page["Raise the feature levels"][0][1])[0])  # voters tell their versions seconds after an election
     c[1].types(page["Raise the feature levels"][0])
     check("the features are raised", until(lambda: re.search(r"metadata.version.*FinalizedVersionLevel: 4\.4", rookery(c, "features", "describe"))))
@@ -260,10 +285,11 @@ def releases():
 
 # --- doc/cluster.md
 
-def brokers():
-    c = Nodes().begin()
+@covers("Prepare a new node", "Add a broker", "Remove a broker")
+def test_brokers(nodes, check):
+    c = nodes().begin()
     m, file = c.add("rookery", "broker"), page["Prepare a new node"][0]
-    unused.discard(id(file))
+    used.add(id(file))
     with open(m.properties, "w") as f:
         f.write("".join(m.ours(x) + "\n" for x in file))
     m.types(page["Add a broker"][0])
@@ -275,8 +301,9 @@ def brokers():
     c.has_all("a broker more, and less")
 
 
-def voters():
-    c = Nodes(dynamic=False).begin()
+@covers("Convert a static quorum to a dynamic quorum", "Add a controller", "Remove a controller")
+def test_voters(nodes):
+    c = nodes(dynamic=False).begin()
     raised, restart = page["Convert a static quorum to a dynamic quorum"]
     assert until(lambda: not c[1].shell(raised[0] + " --dry-run")[0])  # voters tell their versions seconds after an election
     c[1].types(raised)
@@ -294,8 +321,9 @@ def voters():
     c.has_all("voters more, and less")
 
 
-def one_to_three():
-    c, (restart, copies) = Nodes(1), page["Grow from one node to three"]
+@covers("Grow from one node to three")
+def test_one_to_three(nodes):
+    c, (restart, copies) = nodes(1), page["Grow from one node to three"]
     m, c.lines = c[1], []
     with open(os.path.join(ROOT, "pack/server.properties")) as f:
         first = "".join(m.ours(x) for x in f)
@@ -320,8 +348,9 @@ def one_to_three():
 
 # --- doc/recovery.md
 
-def disk():
-    c, (stop, anew) = Nodes(), page["Failed disk"]
+@covers("Recovery", "Failed disk")
+def test_disk(nodes, check):
+    c, (stop, anew) = nodes(), page["Failed disk"]
     m = c[3]
     m.extra = [f"log.dirs={m.data},{m.data}2"]
     c.lines.append("replica.lag.time.max.ms=3600000")  # nobody waits for that
@@ -345,8 +374,8 @@ def disk():
     c.has_all("a new disk, and one less")
 
 
-def node(dynamic):
-    c, what = Nodes(dynamic=dynamic).begin(), f"a new node in a {'dynamic' if dynamic else 'static'} quorum"
+def replace_node(nodes, dynamic):
+    c, what = nodes(dynamic=dynamic).begin(), f"a new node in a {'dynamic' if dynamic else 'static'} quorum"
     c[3].lose()
     c.goes_on()
     for block in page["Lost node"][:1 + dynamic]:
@@ -358,19 +387,29 @@ def node(dynamic):
     c.has_all(what)
 
 
-def not_replaced():
-    c = Nodes()
+@covers("Lost node")
+def test_lost_dynamic_voter(nodes):
+    replace_node(nodes, True)
+
+
+def test_lost_static_voter(nodes):
+    replace_node(nodes, False)
+
+
+def test_not_replaced(nodes, check):
+    c = nodes()
     c.new("broker")
     c.begin()[4].lose()
     c.gone.add(4)
     had = c.holds(4)
-    c[4].types(chapters("scaling")["Remove a broker"][0])
+    c[4].types(page["Remove a broker"][0])
     check("a lost broker's replicas go to the others", had and until(lambda: not c.holds(4)))
     c.has_all("it is not replaced")
 
 
-def last_replica():
-    c, (elect, alone) = Nodes(), page["All in-sync replicas lost"]
+@covers("All in-sync replicas lost")
+def test_last_replica(nodes, check):
+    c, (elect, alone) = nodes(), page["All in-sync replicas lost"]
     c.new("broker"), c.new("broker")
     c.format()
     assert c.start() and c.create("orders", -1, -1, [[4, 5, 1]]) == 0 and c.in_sync(["orders"])
@@ -386,8 +425,9 @@ def last_replica():
         check("a replica that was behind leads with what it had, and takes records", len(k.read_all("orders")) == 101)
 
 
-def set_aside():
-    c, (look, restore) = Nodes(), page["Records that a replica set aside"]
+@covers("Records that a replica set aside")
+def test_set_aside(nodes, check):
+    c, (look, restore) = nodes(), page["Records that a replica set aside"]
     c.new("broker")
     c.format()
     assert c.start() and c.create("orders", -1, -1, [[3, 4]], min_insync_replicas=1) == 0 and c.in_sync(["orders"], 2)
@@ -402,8 +442,24 @@ def set_aside():
     check("a consumer reads them from a new topic", c[3].types(restore)[-1].splitlines().count("order") == 7)
 
 
-def unwritable():
-    c = Nodes().begin()
+@covers("A replica waits with a damaged epoch checkpoint")
+def test_end_eligibility(nodes, check):
+    c = nodes()
+    c.format()
+    assert c.start() and c.create("orders", -1, -1, [[1, 3]], min_insync_replicas=2) == 0 and c.in_sync(["orders"], 2)
+    c.order(1)
+    c[3].term()
+
+    def eligible():
+        return re.findall(r"\tElr: (\d*)", rookery(c, "topics", "--describe", "--topic", "orders"))
+    check.eventually("a replica that leaves a minimal ISR stays eligible", eligible, ["3"])
+    c[1].types(page["A replica waits with a damaged epoch checkpoint"][0])
+    check.eventually("the commands end its eligibility", eligible, [""])
+
+
+@covers("A replica cannot be written")
+def test_unwritable(nodes, check):
+    c = nodes().begin()
     m = c[3]
     m.term()
     # Without this capability, the node cannot use another user's files although it runs as root.
@@ -417,8 +473,9 @@ def unwritable():
     c.has_all("the ownership is repaired")
 
 
-def missing_segments():
-    c = Nodes(1)
+@covers("Missing segments")
+def test_missing_segments(nodes, check):
+    c = nodes(1)
     m = c[1]
     c.format()
     assert c.start() and c.create("orders", 1, 1, internal_segment_bytes=100) == 0
@@ -454,8 +511,10 @@ def rebuild(c, steps):
     c.votes("the quorum is built again", 1, 2, 3)
 
 
-def majority(dynamic):
-    c = Nodes(dynamic=dynamic).begin()
+@pytest.mark.parametrize("dynamic", [True, False], ids=["dynamic", "static"])
+@covers("Lost quorum majority")
+def test_majority(nodes, dynamic):
+    c = nodes(dynamic=dynamic).begin()
     c.new("broker")
     c.format(c[4])
     assert c[4].activate()
@@ -465,8 +524,9 @@ def majority(dynamic):
     c.has_all(f"two of three {'dynamic' if dynamic else 'static'} voters are lost")
 
 
-def site():
-    c, (before, after) = Nodes(), page["Lost site"]
+@covers("Lost site")
+def test_site(nodes, check):
+    c, (before, after) = nodes(), page["Lost site"]
     for m in c.members:
         m.extra = [f"broker.rack=site{m.id}"]
     c.begin()
@@ -478,24 +538,3 @@ def site():
     c[1].types(after)
     check("a site was cut off, and leads again", until(lambda: all(x[1] == x[2][0] for x in c.state("orders")["orders"])))
     c.has_all("a site was away")
-
-
-SCENES = {"operating": [(first_look,)], "backup": [(cold, 1), (cold, 3), (warm,)], "upgrade": [(releases,)], "scaling": [(brokers,), (voters,), (one_to_three,)],
-          "recovery": [(disk,), (node, True), (node, False), (not_replaced,), (last_replica,), (set_aside,), (unwritable,),
-                       (missing_segments,), (majority, True), (majority, False), (site,)]}
-page, variables, clusters, only = chapters(PAGE), {}, [], os.environ.get("SCENES")
-page.pop("New addresses for all controllers", None)  # test_client_health.py runs it
-unused = {id(b) for blocks in page.values() for b in blocks}
-os.makedirs(FOLDER)
-for scene, *how in SCENES[PAGE]:
-    try:
-        if not only or scene.__name__ in only.split(","):
-            scene(*how)
-    except Wrong as e:
-        report.no(f"{scene.__name__}: {e}")
-    finally:
-        while clusters:
-            clusters[-1].hush(), clusters.pop().close()
-if not only:
-    check("every block of the page has been run", not unused, "; ".join(b[0] for blocks in page.values() for b in blocks if id(b) in unused))
-sys.exit(report.failures > 0)
