@@ -35,7 +35,7 @@ SUITES = [
     ("migration", "Replace a node|Return to Kafka", "compat/test_moving.py"),
     ("migration", r"\d\. .*", "interop/mirror/test_migration.py"),
     ("mirroring", ".*", "interop/mirror/test_mirror_failover.py"),
-    ("multi-tenancy", "Add a policy", "interop/security/policies.py"),
+    ("multi-tenancy", "Add a policy", "interop/security/test_policies.py"),
     ("multi-tenancy", "(?!Add a policy).*", "interop/security/tenancy/test_tenants_manual.py"),
     ("security", r"Step \d: .*", "interop/security/test_security3.py"),
     ("security", "User groups|Take groups .*|Keep Strimzi's .*", "interop/security/test_user_groups.py"),

@@ -1,21 +1,20 @@
-"""policies.py FOLDER JARS [SCENARIO...]: see the script policies."""
+"""Topic policies: each rule on each path with Kafka's Java clients, the commands of doc/multi-tenancy.md, and a move to Kafka and back."""
 import glob
 import os
 import re
 import shlex
 import subprocess
-import sys
 import time
-import urllib.request
 
-from cluster import INTEROP, KAFKA, ROOKERY, ROOT
-from node import Report
+import pytest
+
+from cluster import INTEROP, KAFKA, ROOKERY, ROOT, sh
+from node import page
 from raw import string
 from sites import Result, Site
 from tiers import alter, array
 from waiting import until
 
-FOLDER, JARS = sys.argv[1:3]
 BROKER, POLICY_VIOLATION = 4, 44
 # A topic with the defaults below breaks the first value of each key, and satisfies the second.
 RULES = [("name.pattern", "[A-Z]+", "[a-z0-9.-]+"), ("partitions.min", 3, 2), ("partitions.max", 1, 2),
@@ -28,55 +27,72 @@ SETTINGS = ["num.partitions=2", "default.replication.factor=2", "log.retention.b
             "errors.deadletterqueue.auto.create.topics.enable=true", "group.streams.min.heartbeat.interval.ms=200",
             "group.streams.heartbeat.interval.ms=200", "group.streams.initial.rebalance.delay.ms=0",
             "mirror.metadata.refresh.interval.ms=500", "rookery.http.listeners=HOST:9644"]
-report = Report("policies")
 
 
-def check(what, good, detail=""):
-    return report.check(what, bool(good), "" if good else str(detail))
+@pytest.fixture
+def check(check):
+    """Prints the detail only for a failure."""
+    return lambda what, good, detail="": check(what, bool(good), "" if good else str(detail))
 
 
-def java(command):
-    print(command, file=client.stdin, flush=True)
-    return client.stdout.readline().strip()
+@pytest.fixture(scope="session")
+def jars():
+    return sh(f"{INTEROP}/kafka/fetch", "apps").strip()
 
 
-def must(command):
-    got = java(command)
+@pytest.fixture
+def site(jars, namespace, scratch, check):
+    """Three nodes. Their attribute client is the process of Policies.java."""
+    site = Site(scratch, "main", 1, 3, SETTINGS)
+    with open("java.log", "w") as log:
+        site.client = subprocess.Popen([KAFKA, f"{INTEROP}/java/Policies.java", site.bootstrap(), f"{scratch}/state"],
+                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, env={**os.environ, "KAFKA_LIBS": jars})
+    yield site
+    check("all nodes stop cleanly", (codes := site.term()) == [0, 0, 0], codes)
+
+
+def java(site, command):
+    print(command, file=site.client.stdin, flush=True)
+    return site.client.stdout.readline().strip()
+
+
+def must(site, command):
+    got = java(site, command)
     assert got == "ok", f"{command}: {got}"
 
 
-def policy(name, *keys):
-    must("broker  " + " ".join(f"rookery.policy.{name}.{key}" for key in keys))
+def policy(site, name, *keys):
+    must(site, "broker  " + " ".join(f"rookery.policy.{name}.{key}" for key in keys))
 
 
 def refused(got, text):
     return got.startswith("PolicyViolationException") and text in got
 
 
-def exists(topic):
+def exists(site, topic):
     return topic in site.run("topics", "--list").out.split()
 
 
-def logged(text):
+def logged(site, text):
     return any(text in m.words() for m in site.members)
 
 
-def counter(name):
-    pages = [urllib.request.urlopen(f"http://{m.addr}:9644/metrics", timeout=60).read().decode() for m in site.members]
-    return sum(float(re.search(rf"^{name} (\S+)", page, re.M)[1]) for page in pages)
+def counter(site, name):
+    pages = [page(f"{m.addr}:9644") for m in site.members]
+    return sum(float(re.search(rf"^{name} (\S+)", text, re.M)[1]) for text in pages)
 
 
 def doctor(cluster):
     return cluster.run("cluster", "doctor", "--only", "policies", "--sample", "0")
 
 
-def manual():
+def test_manual(kafka_libs, site, check):
     """Each command prints what the page shows. Kafka's tools repeat the steps under another name."""
-    page = open(os.path.join(ROOT, "doc/multi-tenancy.md")).read().split("\n## Topic policies\n")[1]
-    page = page.replace("localhost:9092", site.bootstrap())
+    text = open(os.path.join(ROOT, "doc/multi-tenancy.md")).read().split("\n## Topic policies\n")[1]
+    text = text.replace("localhost:9092", site.bootstrap())
     check("the doctor is silent without policies", (got := doctor(site)).status == 0 and "Kafka" not in got.text, got)
     for name in ("shop", "store"):
-        steps = "".join(re.findall(r"```console\n(.*?)```", page.replace("shop", name), re.S)).split("$ ")[1:]
+        steps = "".join(re.findall(r"```console\n(.*?)```", text.replace("shop", name), re.S)).split("$ ")[1:]
         assert len(steps) >= 7
         for step in steps:
             command, output = step.split("\n", 1)
@@ -89,23 +105,23 @@ def manual():
             reads = "doctor" in words or "--describe" in words  # a broker may lag behind the controller
             check(f"manual: {argv[1]} prints {output[:50].strip()!r}",
                   until(lambda: output.strip() in Result(*argv, *words).text, 30 * reads), Result.all[-1])
-    check("warn mode logs the rule", logged("mode=warn. Topic 'shop.orders' would violate policy shop: retention.ms is -1"))
-    check("warnings and refusals are counted", counter("rookery_policy_warnings_total") == counter("rookery_policy_refusals_total") == 2)
+    check("warn mode logs the rule", logged(site, "mode=warn. Topic 'shop.orders' would violate policy shop: retention.ms is -1"))
+    check("warnings and refusals are counted", counter(site, "rookery_policy_warnings_total") == counter(site, "rookery_policy_refusals_total") == 2)
     check("the doctor says that Kafka ignores policies", (got := doctor(site)).has(1, "Apache Kafka nodes ignore them"), got)
 
 
-def creation():
+def test_creation(site, check):
     for path in ("create", "assign", "validate"):
         for i, (key, bad, good) in enumerate(RULES):
             name = f"{path}{i}"
-            policy(name, f"topics={name}", f"{key}={bad}")
-            first = java(f"{path} {name}")
-            policy(name, f"{key}={good}")
-            second = java(f"{path} {name}")
+            policy(site, name, f"topics={name}", f"{key}={bad}")
+            first = java(site, f"{path} {name}")
+            policy(site, name, f"{key}={good}")
+            second = java(site, f"{path} {name}")
             check(f"{path}: {key}", refused(first, f"{name}.{key}") and str(bad) in first and second == "ok", (first, second))
 
 
-def indirectly(path, pattern, start=None, retry=None, shows=logged, more_rules=()):
+def indirectly(site, check, path, pattern, start=None, retry=None, shows=logged, more_rules=()):
     """A broker creates the topic: not while a rule forbids it, but once the rule allows it."""
     for i, (key, bad, good) in enumerate([*RULES, *more_rules]):
         name = f"{path}{i}"
@@ -115,52 +131,52 @@ def indirectly(path, pattern, start=None, retry=None, shows=logged, more_rules=(
             if retry:
                 retry(topic)
             time.sleep(0.1)
-            return condition(argument)
-        policy(name, f"topics={topic}", f"{key}={bad}")
+            return condition(site, argument)
+        policy(site, name, f"topics={topic}", f"{key}={bad}")
         if start:
             start(name)
-        blocked = until(lambda: after_retry(shows, f"rookery.policy.{name}.{key}"), 60) and not exists(topic)
-        policy(name, f"{key}={good}")
+        blocked = until(lambda: after_retry(shows, f"rookery.policy.{name}.{key}"), 60) and not exists(site, topic)
+        policy(site, name, f"{key}={good}")
         if not check(f"{path}: {key}", blocked and until(lambda: after_retry(exists, topic), 60), f"blocked: {blocked}"):
             return
 
 
-def automatic():
-    indirectly("auto", "{}", retry=lambda topic: must(f"auto {topic}"))
+def test_automatic(site, check):
+    indirectly(site, check, "auto", "{}", retry=lambda topic: must(site, f"auto {topic}"))
 
 
-def streams():
-    must("create input")
-    indirectly("streams", "{}-r-repartition", start=lambda name: must(f"streams {name}"),
-               shows=lambda text: text in open("java.log").read(),
+def test_streams(site, check):
+    must(site, "create input")
+    indirectly(site, check, "streams", "{}-r-repartition", start=lambda name: must(site, f"streams {name}"),
+               shows=lambda _, text: text in open("java.log").read(),
                more_rules=[("overrides.allowed", "", "cleanup.policy,segment.bytes,retention.ms,message.timestamp.type")])
 
 
-def dead_letters():
-    must("create jobs")
-    indirectly("letters", "dlq.{}", start=lambda name: must(f"group workers errors.deadletterqueue.topic.name=dlq.{name}"),
-               retry=lambda _: must("reject workers"), more_rules=[("overrides.allowed", "", "errors.deadletterqueue.group.enable")])
+def test_dead_letters(site, check):
+    must(site, "create jobs")
+    indirectly(site, check, "letters", "dlq.{}", start=lambda name: must(site, f"group workers errors.deadletterqueue.topic.name=dlq.{name}"),
+               retry=lambda _: must(site, "reject workers"), more_rules=[("overrides.allowed", "", "errors.deadletterqueue.group.enable")])
 
 
-def mirrors():
-    def shows(text):
+def test_mirrors(site, scratch, check):
+    def shows(site, text):
         return text in site.mirrors("--describe").text
-    source = Site(FOLDER, "source", 2, 1)
+    source = Site(scratch, "source", 2, 1)
     with open("source.properties", "w") as f:
         f.write(f"bootstrap.servers={source.bootstrap()}\n")
     assert site.mirrors("--create", "--mirror", "m", "--mirror-config", f.name).status == 0
     assert source.create("mirror", 2, 1) == 0 and site.mirrors("--start", "--mirror", "m", "--topics", "mirror.*").status == 0
-    indirectly("mirror", "{}", start=lambda name: source.create(name, 2, 1, retention_bytes=1000000), shows=shows)
-    policy("copy", "topics=mirror", "partitions.max=2", "config.retention.ms.min=60000")
+    indirectly(site, check, "mirror", "{}", start=lambda name: source.create(name, 2, 1, retention_bytes=1000000), shows=shows)
+    policy(site, "copy", "topics=mirror", "partitions.max=2", "config.retention.ms.min=60000")
     source.run("configs", "--alter", "--topic", "mirror", "--add-config", "retention.ms=5")
-    check("mirror: a config of the source", until(lambda: shows("copy.config.retention.ms.min"), 60), Result.all[-1])
+    check("mirror: a config of the source", until(lambda: shows(site, "copy.config.retention.ms.min"), 60), Result.all[-1])
     source.run("topics", "--alter", "--topic", "mirror", "--partitions", "3")
-    check("mirror: more partitions", until(lambda: shows("copy.partitions.max"), 60), Result.all[-1])
+    check("mirror: more partitions", until(lambda: shows(site, "copy.partitions.max"), 60), Result.all[-1])
     assert site.mirrors("--stop", "--mirror", "m", "--topics", "mirror.*").status == 0
     source.close()
 
 
-def replace_configs(topic, pair):
+def replace_configs(site, topic, pair):
     """AlterConfigs, which the Java client no longer has."""
     with site[1].conn(60) as c:
         got = c.call(33, 0, array([b"\2" + string(topic) + array([b"".join(map(string, pair.split("=")))])]) + b"\0")
@@ -168,7 +184,7 @@ def replace_configs(topic, pair):
         return {0: "ok", POLICY_VIOLATION: f"PolicyViolationException: {got.string()}"}.get(code, f"error {code}")
 
 
-def changes():
+def test_changes(site, check):
     configs = [("config.retention.ms.min=60000", "retention.ms=59999", "retention.ms=-1"),
                ("config.retention.ms.max=604800000", "retention.ms=-1", "retention.ms=5"),
                ("config.min.insync.replicas.min=2", "min.insync.replicas=1", "min.insync.replicas=3"),
@@ -184,39 +200,39 @@ def changes():
     for i, (path, rule, *values) in enumerate(cases):
         name = f"change{i}"
         if path != "create":
-            must(f"create {name}")
-        policy(name, f"topics={name}", rule)
-        got = [replace_configs(name, v) if path == "replace" else java(f"{path} {name} {v}") for v in values]
+            must(site, f"create {name}")
+        policy(site, name, f"topics={name}", rule)
+        got = [replace_configs(site, name, v) if path == "replace" else java(site, f"{path} {name} {v}") for v in values]
         check(f"{path}: {rule}", refused(got[0], rule.split("=")[0]) and got[1] == "ok", got)
-    must("create kept")
-    policy("kept", "topics=kept", "delete.enable=false", "config.segment.ms.min=1000")
-    check("a cluster-wide default", refused(got := java("broker  log.roll.ms=5"), "Topic 'kept'"), got)
-    check("one broker's default", refused(got := java("broker 1 log.roll.ms=5"), "for one broker"), got)
-    check("a contradiction", (got := java("broker  rookery.policy.kept.config.segment.ms.max=5")).startswith("InvalidConf"), got)
+    must(site, "create kept")
+    policy(site, "kept", "topics=kept", "delete.enable=false", "config.segment.ms.min=1000")
+    check("a cluster-wide default", refused(got := java(site, "broker  log.roll.ms=5"), "Topic 'kept'"), got)
+    check("one broker's default", refused(got := java(site, "broker 1 log.roll.ms=5"), "for one broker"), got)
+    check("a contradiction", (got := java(site, "broker  rookery.policy.kept.config.segment.ms.max=5")).startswith("InvalidConf"), got)
     (active := site.active()).term()
-    check("a protected topic, after a failover", refused(got := java("delete kept"), "delete.enable"), got)
+    check("a protected topic, after a failover", refused(got := java(site, "delete kept"), "delete.enable"), got)
     assert active.start(60) and site.whole()
-    policy("kept", "delete.enable")
-    must("delete kept")
+    policy(site, "kept", "delete.enable")
+    must(site, "delete kept")
 
 
-def plugins():
+def test_plugins(site, check):
     """Exemptions, a required prefix, rule sets of which the first wins, and a limit for the whole cluster."""
-    policy("names", "name.pattern=app-.*|sys-.*", "topics.exclude=_.*|connect-.*")
-    policy("first", "topics=app-audit.*", "config.retention.ms.values=-1")
-    policy("second", "topics=app-.*", "topics.exclude=app-audit.*", "config.retention.ms.max=604800000")
+    policy(site, "names", "name.pattern=app-.*|sys-.*", "topics.exclude=_.*|connect-.*")
+    policy(site, "first", "topics=app-audit.*", "config.retention.ms.values=-1")
+    policy(site, "second", "topics=app-.*", "topics.exclude=app-audit.*", "config.retention.ms.max=604800000")
     for topic, rule in [("other", "names"), ("_schemas", None), ("connect-offsets", None), ("app-audit", "first"),
                         ("app-audit retention.ms=-1", None), ("app-a retention.ms=-1", "second"), ("app-a", None)]:
-        got = java(f"create {topic}")
+        got = java(site, f"create {topic}")
         check(f"create {topic}: {rule or 'allowed'}", refused(got, f"policy {rule}:") if rule else got == "ok", got)
-    policy("names", "total.partitions.max=3")
-    check("the cluster's partitions", refused(got := java("create sys-a"), "total.partitions.max") and java("create _a") == "ok", got)
+    policy(site, "names", "total.partitions.max=3")
+    check("the cluster's partitions", refused(got := java(site, "create sys-a"), "total.partitions.max") and java(site, "create _a") == "ok", got)
     check("the doctor reports a total", until(lambda: doctor(site).has(1, "policy names is exceeded"), 30), Result.all[-1])
-    policy("names", "name.pattern", "topics.exclude", "total.partitions.max")
+    policy(site, "names", "name.pattern", "topics.exclude", "total.partitions.max")
 
 
-def files():
-    one = Site(FOLDER, "file", 3, 1)
+def test_files(namespace, scratch, check):
+    one = Site(scratch, "file", 3, 1)
     node = one[1]
 
     def create(partitions):
@@ -234,8 +250,8 @@ def files():
     check("an invalid file prevents the start", not node.start(60) and "'many' is not a positive" in node.words(), node.words())
 
 
-def kafka_and_back():
-    one = Site(FOLDER, "moved", 4, 1, ["metadata.log.max.record.bytes.between.snapshots=1000"])
+def test_kafka_and_back(kafka_libs, namespace, scratch, check):
+    one = Site(scratch, "moved", 4, 1, ["metadata.log.max.record.bytes.between.snapshots=1000"])
     node = one[1]
 
     def configure(changes):
@@ -265,18 +281,3 @@ def kafka_and_back():
     node.term()
     got = Result(ROOKERY, "storage", "inspect", "-c", node.properties)
     check("no warning remains after the policies are deleted", got.status == 0 and "topic polic" not in got.text, got)
-
-
-os.chdir(FOLDER)
-site = Site(FOLDER, "main", 1, 3, SETTINGS)
-client = subprocess.Popen(["java", "-Xmx400m", "-XX:-UsePerfData", "-XX:TieredStopAtLevel=1", "-cp", JARS + "/*",
-                           f"-Dlog4j2.configurationFile={INTEROP}/kafka/log4j2.properties", f"{INTEROP}/java/Policies.java",
-                           site.bootstrap(), FOLDER + "/state"],
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=open("java.log", "w"), text=True)
-SCENARIOS = {f.__name__: f for f in (manual, creation, automatic, streams, dead_letters, mirrors, changes, plugins, files, kafka_and_back)}
-try:
-    for scenario in sys.argv[3:] or SCENARIOS:
-        SCENARIOS[scenario]()
-    check("all nodes stop cleanly", (codes := site.term()) == [0, 0, 0], codes)
-finally:
-    client.kill()
