@@ -1,25 +1,53 @@
-"""mirror.py ROOKERY KAFKA STEP [ARG]...: the steps of the script `mirror`.
+"""Kafka's MirrorMaker 2 copies topics and group offsets exactly once, in both directions between rookery and Apache Kafka.
 
-put FROM TO: records FROM..TO into of-rookery there and of-kafka here; groups `reader-part` and `reader-all` read some and all.
-    The last ones come late, one into each partition: of a burst MirrorMaker may keep no pair of offsets near its end, when
-    nothing follows it (https://github.com/apache/kafka/pull/13178)
-equal WHAT N: each topic and its mirror hold the same N records, partition by partition: key, value, headers, timestamp
-groups WHAT: what the groups committed is committed on the other side, never past its place
-heartbeats: each side has the other's heartbeats"""
-import sys
+The last records of `put` come late, one for each partition. After a burst, MirrorMaker may keep no pair of offsets near its end
+(https://github.com/apache/kafka/pull/13178).
+"""
 import time
+from pathlib import Path
 
+import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from node import Report
+from apps_lib import crashed, launch, logs_no_error, stop
+from cluster import KAFKA, sh
+from current import check
+from kafka_tools import KafkaNode
+from system_fixtures import ONE_NODE
 
-PARTITIONS, AT = 3, {"rookery": sys.argv[1], "kafka": sys.argv[2]}
+PARTITIONS, AT = 3, {"rookery": "127.0.0.1:9092", "kafka": "127.0.0.1:9192"}
 SIDES, OTHER = list(AT), {"rookery": "kafka", "kafka": "rookery"}
-report = Report("mirror")
-
-
-ADMIN = {side: AdminClient({"bootstrap.servers": at}) for side, at in AT.items()}  # kept: one that goes away before its answer hangs
+ADMIN = {}  # kept: one that goes away before its answer hangs
+PROPERTIES = f"""clusters=rookery,kafka
+rookery.bootstrap.servers={AT["rookery"]}
+kafka.bootstrap.servers={AT["kafka"]}
+rookery->kafka.enabled=true
+kafka->rookery.enabled=true
+topics=of-.*
+groups=reader-.*
+tasks.max=2
+replication.factor=1
+checkpoints.topic.replication.factor=1
+heartbeats.topic.replication.factor=1
+offset-syncs.topic.replication.factor=1
+offset.storage.replication.factor=1
+status.storage.replication.factor=1
+config.storage.replication.factor=1
+rookery.exactly.once.source.support=enabled
+kafka.exactly.once.source.support=enabled
+dedicated.mode.enable.internal.rest=true
+listeners=http://127.0.0.1:8083
+sync.group.offsets.enabled=true
+sync.group.offsets.interval.seconds=1
+emit.checkpoints.interval.seconds=1
+emit.heartbeats.interval.seconds=1
+refresh.topics.interval.seconds=2
+refresh.groups.interval.seconds=2
+offset.lag.max=0
+offset.flush.interval.ms=500
+sync.topic.acls.enabled=false
+"""
 
 
 def reader(side, group="nobody", **more):
@@ -74,7 +102,7 @@ def put(first, last):
             if i % 500 == 0:
                 c.poll(0)
         c.flush(60)
-        report.check(f"{side}: {last - first} records are acknowledged", not failed, str(failed[:1]) if failed else "")
+        check(f"{side}: {last - first} records are acknowledged", not failed, str(failed[:1]) if failed else "")
         for group, share in (("reader-part", 0.5), ("reader-all", 1)):
             r = reader(side, group)
             r.commit(offsets=[TopicPartition(topic, i, int(end * share)) for i, end in enumerate(ends(side, topic))], asynchronous=False)
@@ -94,7 +122,7 @@ def equal(what, n):
             if sum(map(len, got)) >= n:
                 break
             time.sleep(1)
-        report.check(f"{side} to {OTHER[side]}, {what}: {n} records, the same", sum(map(len, want)) == n and got == want,
+        check(f"{side} to {OTHER[side]}, {what}: {n} records, the same", sum(map(len, want)) == n and got == want,
                      "" if got == want else f"{[len(p) for p in got]} of {[len(p) for p in want]}")
 
 
@@ -119,7 +147,7 @@ def groups(what):
                 good = got == want if group == "reader-all" else all(g <= w for g, w in zip(got, want)) and max(got) > 0
                 if not good:
                     time.sleep(1)
-            report.check(f"{side} to {far}, {what}: {group} is where it was", good, f"record {got} of {want}")
+            check(f"{side} to {far}, {what}: {group} is where it was", good, f"record {got} of {want}")
 
 
 def heartbeats():
@@ -127,9 +155,35 @@ def heartbeats():
         c = reader(side)
         told = c.get_watermark_offsets(TopicPartition(OTHER[side] + ".heartbeats", 0), timeout=20)
         c.close()
-        report.check(f"{side} has the heartbeats of {OTHER[side]}", told[1] > 5, str(told))
+        check(f"{side} has the heartbeats of {OTHER[side]}", told[1] > 5, str(told))
 
 
-step, args = sys.argv[3], [int(a) if a.isdigit() else a for a in sys.argv[4:]]
-{"put": put, "equal": equal, "groups": groups, "heartbeats": heartbeats}[step](*args)
-sys.exit(1 if report.failures else 0)
+@pytest.fixture
+def port(namespace):
+    return 9092
+
+
+def test_both_directions(app_libs, start_node, scratch, n=6000):
+    lines = "offsets.topic.num.partitions=4", "transaction.state.log.num.partitions=4", "group.initial.rebalance.delay.ms=0"
+    node, peer = start_node(*lines), KafkaNode(f"{scratch}/kafka", 9192, "\n".join([*ONE_NODE, *lines]))
+    sh(KAFKA, "kafka-storage", "format", "--standalone", "-t", "AAAAAAAAAAAAAAAAAAAAAg", "-c", peer.properties)  # another cluster ID
+    assert peer.start(), peer.words()
+    # After it bootstraps again, librdkafka keeps using its closed connection to a coordinator.
+    ADMIN.update({side: AdminClient({"bootstrap.servers": at, "metadata.recovery.strategy": "none"}) for side, at in AT.items()})
+    put(0, n)
+    Path("mirror.properties").write_text(PROPERTIES)
+    mirror = launch("mirror.log", KAFKA, "connect-mirror-maker", "mirror.properties")
+    equal("existing records", n)
+    put(n, n + 3)
+    n += 3
+    equal("a few more", n)
+    groups("existing records")
+    put(n, n + n // 4)
+    with crashed(node):
+        time.sleep(1)
+    put(n + n // 4, n + n // 2)
+    equal("after kill -9 of the rookery node", n + n // 2)
+    groups("after kill -9 of the rookery node")
+    heartbeats()
+    stop(mirror)
+    logs_no_error(node)
