@@ -237,9 +237,11 @@ note_leader_address(struct raft *r, const struct raft_msg *m)
 	const struct raft_voter *listed = raft_voter_by_id(r, m->leader);
 	if (listed != NULL && has_address(&listed->ends, &told->end[0]))
 		return;
-	for (struct raft_end *e = r->leader_ends.end; e < r->leader_ends.end + r->leader_ends.count; e++)
-		if (strcmp(e->name, told->end[0].name) == 0)
-			*e = told->end[0];
+	uint32_t used = 0; /* the first listener stands in if none has this node's name */
+	for (uint32_t i = 0; i < r->leader_ends.count; i++)
+		if (strcmp(r->leader_ends.end[i].name, told->end[0].name) == 0)
+			used = i;
+	r->leader_ends.end[used] = told->end[0];
 }
 
 void

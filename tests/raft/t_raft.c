@@ -1192,7 +1192,7 @@ redirect(const struct raft_ends *ends)
 
 START_TEST(a_hinted_leader_is_found_at_its_new_address)
 {
-	struct raft_ends moved = { 1, { { "CONTROLLER", "moved", 9093 } } };
+	struct raft_ends moved = { 1, { { "LOCAL_NAME", "moved", 9093 } } };
 
 	follow_with_records();
 	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 6, .leader = 3 });
