@@ -119,7 +119,7 @@ decided(struct cl *cl, struct cl_tid *t, const struct coord_txn_values *v)
 	struct cl_decided *d = rk_mem_room((void **)&cl->decided, cl->decideds, &cl->decided_cap, sizeof *d);
 
 	*d = (struct cl_decided){ .tid = t->number, .id = v->producer_id, .epoch = v->epoch,
-		.commit = v->state == COORD_TXN_PREPARE_COMMIT };
+		.commit = v->state == COORD_TXN_PREPARE_COMMIT, .raises_epoch = v->epoch > cl->state[t->number].epoch };
 	for (int32_t i = 0; v->parts != NULL && i < v->parts->count; i++) {
 		struct cl_part *p = part_named(cl, v->parts->at[i].topic, v->parts->at[i].partition);
 		if (p == NULL || d->parts == rk_countof(d->part))
@@ -157,11 +157,11 @@ state_record(struct cl *cl, const struct kp_record *r)
 	if (v.producer_id == s->id && v.epoch < s->epoch)
 		cl_fail(cl, "%s: the epoch of producer %" PRId64 " goes back from %d to %d", t->name, v.producer_id, s->epoch,
 		    v.epoch);
+	if (v.state == COORD_TXN_PREPARE_COMMIT || v.state == COORD_TXN_PREPARE_ABORT)
+		decided(cl, t, &v);
 	s->id = v.producer_id;
 	s->epoch = v.epoch;
 	s->state = v.state;
-	if (v.state == COORD_TXN_PREPARE_COMMIT || v.state == COORD_TXN_PREPARE_ABORT)
-		decided(cl, t, &v);
 	if ((v.state == COORD_TXN_COMPLETE_COMMIT || v.state == COORD_TXN_COMPLETE_ABORT) && s->decided > 0) {
 		struct cl_decided *d = &cl->decided[s->decided - 1];
 		d->complete = true;
@@ -343,7 +343,7 @@ anticipates_fencing(struct cl *cl, const struct cl_part *p, struct cl_marker m)
 	m.epoch++;
 	for (uint32_t k = 0; k < cl->decideds && !m.commit; k++)
 		if (decides(&cl->decided[k], p, &m))
-			return !cl->decided[k].commit && had_unclean_election(cl, p);
+			return cl->decided[k].raises_epoch && !cl->decided[k].commit && had_unclean_election(cl, p);
 	return false;
 }
 

@@ -362,7 +362,7 @@ struct cl_decided { /* a decision in the coordinators' log */
 	uint32_t tid;
 	int64_t id;
 	int16_t epoch;
-	bool commit, complete;
+	bool commit, raises_epoch, complete;
 	uint32_t parts;
 	struct cl_part *part[CL_TOPICS * CL_PARTS + 8];
 };
