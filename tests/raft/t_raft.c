@@ -1200,6 +1200,12 @@ START_TEST(a_hinted_leader_is_found_at_its_new_address)
 	ck_assert_str_eq(redirect(&three.voter[2].ends), "moved"); /* that voter has had only a hint too */
 	recv_msg(reply_to(sent(RAFT_FETCH, 3)));
 	ck_assert_str_eq(redirect(&three.voter[0].ends), "moved"); /* an address that has worked stays */
+
+	follow_with_records();
+	step((struct raft_event){ .kind = RAFT_HINT, .epoch = 6, .leader = 3 });
+	r.leader_ends.end[r.leader_ends.count++] = (struct raft_end){ "LOCAL_NAME", "h3", 9094 };
+	ck_assert_str_eq(redirect(&moved), "h3"); /* another listener keeps its address */
+	ck_assert_str_eq(r.leader_ends.end[1].host, "moved");
 }
 END_TEST
 

@@ -147,6 +147,7 @@ def test_responses(kafka_libs, node, start_kafka_node, scratch):
 
 def test_tool(kafka_tools, node):
     compare_lines(check, kafka_tools, node, "client-metrics", Path(__file__).with_name("telemetry.lines"), "--list")
+    check.equal("a clean stop", node.stop(), 0)
 
 
 def test_clients(kafka_libs, franz, node, port):

@@ -38,14 +38,15 @@ def port(namespace):
 
 
 @pytest.fixture
-def node(start_node):
+def node(start_node, check):
     resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NOFILE)[1:] * 2)
     certificate("node", "/CN=node")
     certificate("nameless", "/")
     write("trusted.pem", read("node.crt", "nameless.crt"))
     node = start_node(CONFIG, f"{STORE}.location=node.p12", f"{STORE}.password=secret")
     add_topics(node, "orders", "neighbour")
-    return node
+    yield node
+    check.equal("a clean stop", node.stop(), 0)
 
 
 @pytest.fixture
@@ -71,7 +72,7 @@ def test_unusable_stores(node, check):
         node.configure(f"{CONFIG}\n{STORE}.location={store}\n" + f"{STORE}.password=secret" * (store == "damaged.p12"))
         got = rookery("server -t", node.properties)
         check.equal(f"-t reports one error for {store}", (got.status, got.text.count("ERROR")), (1, 1))
-        check.matches(f"{store}: the cause", got.text, f"ERROR.*ssl.keystore.location=.*{cause}")
+        check.matches(f"{store}: the cause", got.text, f"ERROR.*ssl.keystore.location=.*{store}.*{cause}")
 
 
 def test_principal_types(node, check):

@@ -36,7 +36,7 @@ def test_answers(kind, start_node, start_kafka_node, check, record=""):
     allow(node, "erin", "--operation Describe --delegation-token *")
     time.sleep(tokens.SETTLE)
     with_key = tokens.play(*tokens.SCENES)
-    node.stop()
+    check.equal("a clean stop", node.stop(), 0 if kind == "rookery" else 143)
     node.configure(CONFIG)
     assert node.start(), node.words()
     without_key = tokens.play(tokens.off)

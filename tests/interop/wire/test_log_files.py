@@ -17,7 +17,8 @@ COMPLAINT = r"(?im)^.*(?:mismatch|not.*found|out of order|invalid: *true|isvalid
 def check_files(check, kafka_tools, folder, written):
     def dump(what, options, *suffixes):
         got = kafka_tools(f"dump-log {options} --files", ",".join(str(file) for x in suffixes for file in sorted(folder.glob("*." + x))))
-        check.equal(what, (got.status, re.findall(COMPLAINT, got.text)), (0, []))
+        logged = (kafka_tools.folder / "log").read_text()
+        check.equal(what, (got.status, re.findall(COMPLAINT, got.text + logged)), (0, []))
         return got.text
 
     check("several segments were written", len(list(folder.glob("*.log"))) > 2)
