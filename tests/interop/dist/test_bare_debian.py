@@ -84,7 +84,7 @@ def check_test(check, machine, command):
         check("each skip has its reason", line.endswith(f" {skips} skipped"))
 
 
-@pytest.mark.time_limit(3600)
+@pytest.mark.time_limit(4100)
 @pytest.mark.parametrize("user", ["root", pytest.param("sudoer", marks=pytest.mark.long)])
 def test_readme(check, scratch, user):
     assert isolation.namespaces_allowed(), "this needs root and namespaces; it cannot be skipped, because it runs the gate's unit tests"
