@@ -115,6 +115,12 @@ is_complete(struct tier_replica *r, const struct st_outline *outline)
 		postpone(r);
 		tier_report(r->tier, r, RK_OBJECT_LOCAL, "keeping a local segment, because offset %" PRId64 " cannot be read for "
 		    "a comparison with its remote copy. Retrying. Check the disk.", at);
+	} else if (c == ST_GAPS_UNEXPLAINED) {
+		postpone(r);
+		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "keeping a local segment, because its remote copy has %" PRIu32 " gaps, "
+		    "the last at offset %" PRId64 ", and this replica shows no sign of compaction. To read the missing records, make "
+		    "this broker the leader. If the topic was once compacted, or to give them up, reassign the partition away from "
+		    "this broker.", outline->gaps, at);
 	} else {
 		count_failure(r, true);
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "keeping a local segment, because its remote copy lacks %s offset "

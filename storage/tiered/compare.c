@@ -2,7 +2,7 @@
 #include "storage/tiered/compare.h"
 #include "storage/log/log_in.h"
 
-enum { INDEX_MAX = 512 << 20 };
+enum { INDEX_MAX = 512 << 20, LOST_FILES_MAX = 16, SAMPLE_BATCHES = 256 };
 
 /* Each replica compacts on its own, and a less compacted copy could bring back records without their tombstones or
  * aborts. A lost file leaves one gap, at the end of the segment unless that was replicated afterwards. */
@@ -11,7 +11,9 @@ is_compacted(const struct st_log *l, const struct st_outline *o)
 {
 	int64_t cleaned = l->entry->cleaned;
 
-	return o->gaps > 1 || (o->gaps == 1 && cleaned >= 0 && (o->from < cleaned || !o->ends_with_gap));
+	if (o->gaps > 1)
+		return cleaned >= 0 || o->gaps > LOST_FILES_MAX;
+	return o->gaps == 1 && cleaned >= 0 && (o->from < cleaned || !o->ends_with_gap);
 }
 
 /* The header of the first batch with an offset in the range. RK_NOT_FOUND. */
@@ -27,6 +29,37 @@ first_header(struct st_log *l, int64_t from, int64_t to, uint8_t head[KP_BATCH_H
 			err = rk_file_read(s->log, pos, head, KP_BATCH_HEAD);
 	}
 	return err == RK_OK && kp_batch_base(head) >= to ? RK_NOT_FOUND : err;
+}
+
+/* RK_NOT_FOUND: the first batches of the range lack an offset. Compaction removes the oldest records most often. */
+static enum rk_err
+check_dense(struct st_log *l, int64_t from, int64_t to)
+{
+	uint8_t head[KP_BATCH_HEAD];
+
+	for (uint32_t i = 0; i < SAMPLE_BATCHES && from < to; i++, from = kp_batch_last(head) + 1) {
+		enum rk_err err = first_header(l, from, from + 1, head);
+		if (err != RK_OK)
+			return err;
+		if (kp_batch_count(head) <= kp_batch_last_delta(head))
+			return RK_NOT_FOUND;
+	}
+	return RK_OK;
+}
+
+/* A replica that was added or moved after the last compaction has no checkpoint, but usually has gaps too. Without
+ * either, the copy must not be trusted, nor replaced: the uploader's cleaner may have been the only one to run. */
+static enum st_comparison
+compare_several_gaps(struct st_log *l, const struct st_outline *o, int64_t from, int64_t to)
+{
+	uint8_t head[KP_BATCH_HEAD];
+
+	if (from >= rk_min(o->to, to))
+		return ST_COPY_COMPLETE;
+	enum rk_err err = o->from < l->end ? first_header(l, rk_max(o->from, from), o->to, head) : RK_OK;
+	if (err == RK_OK)
+		err = check_dense(l, from, to);
+	return err == RK_OK ? ST_GAPS_UNEXPLAINED : err == RK_NOT_FOUND ? ST_COPY_COMPLETE : ST_LOCAL_UNREADABLE;
 }
 
 /* The local index may be the damaged one. Compaction keeps an entry's first offset when it removes that batch. */
@@ -87,6 +120,8 @@ st_log_compare_copy(struct st_log *l, const struct st_outline *o, int64_t from, 
 	from = rk_max(from, st_log_local_start(l));
 	to = rk_min(to, l->end);
 	*at = rk_max(o->from, from);
+	if (o->gaps > 1)
+		return compare_several_gaps(l, o, from, to);
 	enum rk_err err = *at < rk_min(o->to, to) ? first_header(l, *at, rk_min(o->to, to), head) : RK_NOT_FOUND;
 	if (err != RK_NOT_FOUND)
 		return err == RK_OK ? ST_COPY_LACKS_RECORDS : ST_LOCAL_UNREADABLE;

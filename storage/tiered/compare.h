@@ -10,7 +10,13 @@ struct st_outline {            /* of a copy */
 	struct rk_str aborted; /* its transaction index */
 };
 
-enum st_comparison { ST_COPY_COMPLETE, ST_COPY_LACKS_RECORDS, ST_COPY_LACKS_ABORT, ST_LOCAL_UNREADABLE };
+enum st_comparison {
+	ST_COPY_COMPLETE,
+	ST_COPY_LACKS_RECORDS,
+	ST_COPY_LACKS_ABORT,
+	ST_GAPS_UNEXPLAINED, /* a loss or compaction: keep the local segments, and do not replace the copy */
+	ST_LOCAL_UNREADABLE
+};
 /* Compares the local offsets in a range of the copy. *at is the offset of a difference. Blocks on I/O. */
 enum st_comparison st_log_compare_copy(struct st_log *, const struct st_outline *, int64_t from, int64_t to,
     int64_t *at);

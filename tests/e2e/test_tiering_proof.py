@@ -217,10 +217,9 @@ def test_follower(check):
     check.equal("it copies them again", site.read("t"), records(0, 15))
 
 
-def test_gaps(check):
-    """The replicas have different batches, in folders that may have been compacted, as Kafka's."""
+def site_with_gaps(removed, cleaned=()):
+    """The leader and the follower lack these offsets of each topic, in folders that may have been compacted, as Kafka's."""
     site, size = start_site(2), len(batch([records(0, 1)[0][1]]))
-    removed = {"lost": (range(20, 30), ()), "inside": ((13, 14), ()), "alike": ((18, 19),) * 2, "compacted": ((10, 13, 19), (10,))}
     for topic in removed:
         assert site.create(topic, 1, 2, [(1, 2)], **{**TIERED, "remote.log.copy.disable": "true", "local.retention.bytes": -2}) == 0
         assert site.in_sync([topic], 2)
@@ -228,6 +227,7 @@ def test_gaps(check):
     site.term()
     for m in site.members:
         Path(m.data, "rookery-segments").unlink()
+        Path(m.data, "cleaner-offset-checkpoint").write_text(f"0\n{len(cleaned)}\n" + "".join(f"{t} 0 10\n" for t in cleaned))
         for topic, offsets in removed.items():
             folder = Path(m.data, f"{topic}-0")
             next(folder.glob("*.contiguous")).rename(folder / f"{40:020}.contiguous")
@@ -243,6 +243,12 @@ def test_gaps(check):
     assert until(lambda: all(parts[0][1] == 1 for parts in site.state(*removed).values()), 30)
     for topic in removed:
         configure(site, topic, "remote.log.copy.disable=false local.retention.bytes=1")
+    return site
+
+
+def test_gaps(check):
+    removed = {"lost": (range(20, 30), ()), "inside": ((13, 14), ()), "alike": ((18, 19),) * 2, "compacted": ((10, 13, 19), (10,))}
+    site = site_with_gaps(removed)
     for topic, (first, second) in removed.items():
         check(f"{topic}: both replicas delete their segments",
               until(lambda: all(len(list(Path(m.data, f"{topic}-0").glob("*.log"))) == 1 for m in site.members), 60))
@@ -250,6 +256,24 @@ def test_gaps(check):
         check(f"{topic}: the store has the {'follower' if replaced else 'leader'}'s records",
               until(lambda: site.read(topic) == [r for r in records(0, 45) if replaced or r[0] not in first], 20))
         check.equal(f"{topic}: copies", len(stored_objects(topic, "log", 10)), 1 + replaced)
+
+
+def test_several_gaps(check):
+    site = site_with_gaps({"lost": ((13, 14, 19), ()), "cleaned": ((13, 14, 19), ()), "alike": ((13, 19),) * 2}, ["cleaned"])
+
+    def local_start(broker, topic):
+        return min(int(p.stem) for p in Path(site[broker].data, f"{topic}-0").glob("*.log"))
+
+    check("a checkpoint or the same gaps allow the deletion",
+          until(lambda: local_start(1, "lost") == local_start(2, "cleaned") == local_start(2, "alike") == 40, 60))
+    assert until(lambda: "has 2 gaps" in site[2].words() or local_start(2, "lost") > 10, 30)
+    check.equal("otherwise the follower keeps its segment", local_start(2, "lost"), 10)
+    check.equal("and does not replace the copy", len(stored_objects("lost", "log", 10)), 1)
+    plan = Path(site[2].data).parent / "plan.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "lost", "partition": 0, "replicas": [2]}]}))
+    site.run("reassign-partitions", "--execute", "--reassignment-json-file", str(plan))
+    assert until(lambda: site.state("lost")["lost"][0][1] == 2, 30)
+    check.equal("as the leader, it serves all records", site.read("lost"), records(0, 45))
 
 
 def test_aborts(check, connect):
