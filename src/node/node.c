@@ -171,6 +171,7 @@ close_down(struct node *n)
 	n->stop_timer.fire = stop_late;
 	rk_timer_set(&n->timers, &n->stop_timer, rk_now(n->env) + STOP_WITHIN_MS);
 	core_stop(n->core, node_clean_shutdown_epoch(n), core_stopped, n);
+	node_serve_drain(n);
 }
 
 /* The controller has approved the shutdown, or it needs no approval. */

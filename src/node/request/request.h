@@ -99,6 +99,7 @@ void node_serve_finish(struct api_call *); /* of api_node, as the next */
 void node_serve_pass(struct api_call *);
 void node_serve_forget(struct api_call *); /* abandon, of a call that waits for its timer soon */
 void node_serve_ready(struct node *);      /* lets in what came before the node was ready */
+void node_serve_drain(struct node *);      /* when stopping: closes each client connection after its last response */
 void node_serve_run(struct node_call *);   /* by its row, from a new beginning */
 void node_serve_read_on(struct node_conn *); /* lets the next request in when those under way, and quotas, allow it */
 void node_serve_deferred(struct node_conn *); /* decodes and starts the request that waited for memory */

@@ -610,11 +610,25 @@ resume_held(struct node_conn *c)
 	node_serve_read_on(c);
 }
 
+/* A stopping broker takes no requests, and its last syncs can take long. A client retries elsewhere only after the
+ * connection has closed, so that follows the last response. The quorum is served to the end. */
+static bool
+drain(struct node_conn *c)
+{
+	if (!c->node->stopping || c->node->conf->listener[c->listener].is_controller)
+		return false;
+	if (!c->closing && !c->node->ended && rk_list_empty(&c->calls)) {
+		c->closing = true;
+		rk_conn_close(c->conn, false, "the broker is stopping");
+	}
+	return true;
+}
+
 /* Lets the next request in when the ones under way allow it. */
 void
 node_serve_read_on(struct node_conn *c)
 {
-	if (c->closing || c->reading || node_throttled(c))
+	if (drain(c) || c->closing || c->reading || node_throttled(c))
 		return;
 	if (c->held != NULL) {
 		if (c->count > 0 || !open_for(c) || !rk_list_empty(&c->deferred) || c->pace.resume != NULL
@@ -752,9 +766,14 @@ node_frame(struct node *n, struct rk_conn *conn, void *frame, uint32_t len)
 	/* This may finish earlier requests of the connection, which must not ask for another frame yet. */
 	check_lease(c, now_ms);
 	c->reading = false;
-	/* The quorum is served to the end: it hands over its leadership last. */
-	if (c->closing || (n->stopping && !n->conf->listener[c->listener].is_controller) || (k = node_call_take(n)) == NULL) {
+	if (drain(c) || c->closing) {
 		rk_mem_put(frame);
+		return;
+	}
+	if ((k = node_call_take(n)) == NULL) {
+		rk_mem_put(frame);
+		c->closing = true;
+		rk_conn_close(conn, false, "there is no memory for the request");
 		return;
 	}
 	n->requests++;
@@ -859,6 +878,13 @@ node_serve_ready(struct node *n)
 	rk_assert(n->ready);
 	rk_list_each_safe(&n->conns, m, next)
 		node_serve_read_on(rk_of(m, struct node_conn, link));
+}
+
+void
+node_serve_drain(struct node *n)
+{
+	rk_list_each(&n->conns, m)
+		drain(rk_of(m, struct node_conn, link));
 }
 
 void
