@@ -221,12 +221,13 @@ def test_failover_with_outdated_configs(east, west, check, source):
     if source != "just lost":
         time.sleep(0.5)
         check("doubtful ones do not", not expired("a"))
+        check.says("--if-confirmed refuses any doubt", west.mirrors("--mirror", "m", "--delete", "--if-confirmed"), 1, "--confirm-configs")
         deleted = west.mirrors("--mirror", "m", "--delete")
         check.says("--delete refuses only a known loss", deleted, int(source == "running"), "suspended retention and compaction of a")
     if source == "running":
         assert until(lambda: west.mirrors("--describe").has(0, "keeps more"), 30) and east.term() == [0]
         check.says("also once the source is down", west.mirrors("--mirror", "m", "--delete"), 1, "keeps more")
-        act(west, "--confirm-configs", "--topics", "a"), act(west, "--delete")
+        act(west, "--confirm-configs", "--topics", "a"), act(west, "--delete", "--if-confirmed")
     check("retention applies in the end", until(lambda: expired("a"), 30))
     if source != "refusing":
         restart(east)

@@ -38,6 +38,8 @@ static const struct cmd_opt opts[] = {
 	"The flow to read from a MirrorMaker 2 file that enables several."},
     {"force", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --create or --alter: continue although the check of the source fails."},
+    {"if-confirmed", CMD_FLAG, 0, 0, 0, NULL, NULL,
+	"With --delete: fail if that would resume retention or compaction with configs that nobody has confirmed."},
     CMD_JSON_OPTION_WITH("--list or --describe"),
     {"keep-source-writable", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --planned: do not make the topics of a rookery source read-only."},
@@ -90,7 +92,7 @@ static const struct action {
     {"recover", cmd_mirror_recover, " mirror topics ", " accept-loss "},
     {"list", cmd_mirror_list, "", " mirror json "},
     {"describe", cmd_mirror_describe, "", " mirror topics failed json "},
-    {"delete", cmd_mirror_delete, " mirror ", ""},
+    {"delete", cmd_mirror_delete, " mirror ", " if-confirmed "},
 };
 
 static bool

@@ -227,16 +227,17 @@ cmd_mirror_alter(struct cmd_mirror_session *s)
 }
 
 /* The suspension of retention and compaction ends with the mirror. A script can still delete the mirror of a lost
- * source, so only a known loss is refused. */
+ * source, so by default only a known loss is refused. */
 static bool
 may_end_suspension(struct cmd_mirror_session *s)
 {
+	bool strict = cmd_given(s->args, "if-confirmed");
 	int32_t suspended = 0, losing = 0;
 	struct kp_sync_mirror_res plan, status;
 	struct cmd_mirrors all;
 
 	if (!cmd_mirror_load(s, false, &all))
-		return s->client.err == RK_RESOURCE_NOT_FOUND || s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED;
+		return s->client.err == RK_RESOURCE_NOT_FOUND || (!strict && s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED);
 	for (int32_t i = 0; i < all.at->topic_count; i++) {
 		const struct cmd_mirror_topic *t = &all.at->topics[i];
 		if (!t->unconfirmed)
@@ -250,7 +251,7 @@ may_end_suspension(struct cmd_mirror_session *s)
 		if (compared != NULL && !compared->keeps_less)
 			continue;
 		bool loses = compared != NULL || cmd_mirror_kept_more(&status, t->name);
-		losing += loses;
+		losing += loses || strict;
 		cmd_say("Deleting the mirror applies the suspended retention and compaction of %s, although the source %s.",
 		    cmd_mirror_text(s, t->name), loses ? "keeps more" : "has not confirmed them");
 	}
