@@ -140,10 +140,12 @@ class Producer(threading.Thread):
         if error:
             self.lost += 1
         else:
-            self.put[m.partition(), m.offset()] = m.value().decode()
+            self.put[m.partition(), self.deliveries.offset_of(m)] = m.value().decode()
 
     def run(self):
         from confluent_kafka import Producer as Client
+        from deliveries import Deliveries
+        self.deliveries = Deliveries({"bootstrap.servers": cluster.bootstrap()})
         client, n, began = Client({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "linger.ms": 5}), 0, time.monotonic()
         while not self.stop.is_set():
             while n < (time.monotonic() - began) * RATE:

@@ -10,10 +10,11 @@ import threading
 import time
 from pathlib import Path
 
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
 from cluster import ROOKERY, ROOT
 from command import Result
+from deliveries import Deliveries
 from sites import Site
 from waiting import TIMING, until
 
@@ -28,10 +29,10 @@ def client(kind, site, **configs):
                  **{key.replace("_", "."): value for key, value in configs.items()}})
 
 
-def send(producer, topic, partition, into):
+def send(producer, topic, partition, into, offset_of=Message.offset):
     def delivered(error, message):
         if error is None:
-            into[topic, partition, message.offset()] = message.value()
+            into[topic, partition, offset_of(message)] = message.value()
     producer.produce(topic, b"%d " % next(serial) + b"x" * 200, partition=partition, on_delivery=delivered)
 
 
@@ -40,6 +41,7 @@ class Load:
 
     def __init__(self, site, ledger):
         self.site, self.ledger, self.running, self.rounds = site, ledger, True, {"orders": 0, "payments": 0}
+        self.deliveries = client(Deliveries, site)
         self.threads = [threading.Thread(target=work, daemon=True) for work in (self.orders, self.payments)]
         for thread in self.threads:
             thread.start()
@@ -49,7 +51,7 @@ class Load:
         producer = client(Producer, self.site, enable_idempotence=True, compression_type="zstd")
         while self.running:
             for i in range(60):
-                send(producer, "orders", i % 3, self.ledger)
+                send(producer, "orders", i % 3, self.ledger, self.deliveries.offset_of)
             assert producer.flush(120) == 0
             self.rounds["orders"] += 1
             time.sleep(0.02)
@@ -62,7 +64,7 @@ class Load:
             producer.begin_transaction()
             try:
                 for i in range(6):
-                    send(producer, "payments", i % 2, sent)
+                    send(producer, "payments", i % 2, sent, self.deliveries.offset_of)
                 assert producer.flush(120) == 0
                 if self.rounds["payments"] % 3 == 2:
                     producer.abort_transaction(120)

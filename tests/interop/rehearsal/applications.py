@@ -2,6 +2,7 @@
 
 It prints its history, finishes its work when its standard input is closed, and exits with an error if an operation fails.
 """
+import functools
 import itertools
 import json
 import random
@@ -12,7 +13,8 @@ import time
 from confluent_kafka import AcknowledgeType, Consumer, KafkaError, KafkaException, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 
-from history import note, note_offsets
+from deliveries import Deliveries
+from history import event_of, note, note_offsets
 from production import client_config
 from waiting import until
 
@@ -56,14 +58,19 @@ def retry(operation):
     raise TimeoutError(operation)
 
 
+@functools.cache
+def deliveries():
+    return Deliveries(config(group_id="app-deliveries"))
+
+
 def delivered(error, message):
     if error:
         raise KafkaException(error)
-    return message
+    return event_of(message)._replace(offset=deliveries().offset_of(message))
 
 
 def send_all(producer, topic, records, partition=-1):
-    """Returns the acknowledged messages."""
+    """Returns the events of the acknowledged records."""
     sent = []
     for key, value in records:
         producer.produce(topic, value, key, partition, on_delivery=lambda *result: sent.append(delivered(*result)))
@@ -124,8 +131,8 @@ def order():
         sent = send_all(producer, "orders", [(str(key), None if key % 2 == 0 and random.random() < 0.3 else random.randbytes(4).hex() * 20)
                                              for key in random.sample(range(KEYS), 30)])
         retry(producer.commit_transaction if commit else producer.abort_transaction)
-        for message in sent:
-            note("written" if commit else "aborted", message, began)
+        for event in sent:
+            note("written" if commit else "aborted", event, began)
 
 
 def received(messages, began):
@@ -135,7 +142,7 @@ def received(messages, began):
             assert not error.fatal() and error.code() != KafkaError._BAD_MSG, error
             print(error, file=sys.stderr)
         else:
-            note("read", message, began)
+            note("read", event_of(message), began)
     return [message for message in messages if not message.error()]
 
 
@@ -188,16 +195,16 @@ def share():
         confirmed = {p.partition for p, error in (tolerate(lambda: consumer.commit_sync(10.0)) or {}).items() if not error}
         for message in accepted:
             if message.partition() in confirmed:
-                note("accepted", message, began)
+                note("accepted", event_of(message), began)
     consumer.close()
 
 
 def read_back(name, sent):
     """Reads one record with a new consumer, and leaves an offset behind in a new group."""
     consumer = Consumer(config(group_id=name, client_id=name, fetch_wait_max_ms=100))
-    consumer.assign([TopicPartition(sent.topic(), sent.partition(), sent.offset())])
+    consumer.assign([TopicPartition(sent.topic, sent.partition, sent.offset)])
     got = until(lambda: received(consumer.consume(1, 1), time.monotonic()), 300)
-    assert [(m.offset(), m.value()) for m in got] == [(sent.offset(), sent.value())], f"{name} did not read its own record"
+    assert list(map(event_of, got)) == [sent], f"{name} did not read its own record"
     consumer.close()
 
 

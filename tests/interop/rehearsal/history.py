@@ -22,13 +22,12 @@ def checksum(value):
     return TOMBSTONE if value is None else zlib.crc32(value)
 
 
-def event_of(message, began=0.0):
-    return Event(message.topic(), message.partition(), message.offset(), message.key().decode(), checksum(message.value()),
-                 began, time.monotonic())
+def event_of(message):
+    return Event(message.topic(), message.partition(), message.offset(), message.key().decode(), checksum(message.value()), 0.0, 0.0)
 
 
-def note(kind, message, began):
-    sys.stdout.write("%s %s %d %d %s %d %.4f %.4f\n" % (kind, *event_of(message, began)))
+def note(kind, event, began):
+    sys.stdout.write("%s %s %d %d %s %d %.4f %.4f\n" % (kind, *event[:5], began, time.monotonic()))
 
 
 def note_offsets(kind, partitions, began):

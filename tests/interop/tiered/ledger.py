@@ -6,6 +6,7 @@ import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 
+from deliveries import Deliveries
 from stream import QUICK
 
 RECORDS_PER_SECOND, VALUE_BYTES = 500, 1000  # for each partition
@@ -17,13 +18,16 @@ class Client(threading.Thread):
         self.records, self.ends = {p: {} for p in partitions}, dict.fromkeys(partitions, 0)
         self.errors, self.stopping = [], threading.Event()
 
+    def offset_of(self, m):
+        return m.offset()
+
     def note(self, error, m, timestamp):
         p = m.topic(), m.partition()
-        if error or m.offset() is None or m.offset() < self.ends[p]:
+        if error or (offset := self.offset_of(m)) < self.ends[p]:
             self.errors.append((p, m.offset(), error or "out of order"))
         else:
-            self.records[p][m.offset()] = hash((timestamp, m.key(), m.value()))
-            self.ends[p] = m.offset() + 1
+            self.records[p][offset] = hash((timestamp, m.key(), m.value()))
+            self.ends[p] = offset + 1
 
     def reached(self, ends):
         return all(end >= ends[p] for p, end in self.ends.items())
@@ -39,6 +43,7 @@ class Writer(Client):
 
     def __init__(self, bootstrap, partitions):
         super().__init__(partitions)
+        self.offset_of = Deliveries({"bootstrap.servers": bootstrap, **QUICK}).offset_of
         self.producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True, "linger.ms": 20, **QUICK,
                                   "socket.timeout.ms": 30000})
         self.start()
