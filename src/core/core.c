@@ -937,6 +937,7 @@ core_stop(struct core *c, int64_t broker_epoch, rk_done *done, void *arg)
 	c->stopped = done;
 	c->stopped_arg = arg;
 	c->stop_epoch = broker_epoch;
+	c->stop_left = 1; /* this function */
 	core_upkeep_stop(c);
 	rk_timer_stop(c->timers, &c->move_timer);
 	core_isr_stop(c);
@@ -949,8 +950,7 @@ core_stop(struct core *c, int64_t broker_epoch, rk_done *done, void *arg)
 	if (c->loaded)
 		each_partition(c, ask_last_sync);
 	core_flush(c);
-	if (c->stop_left == 0)
-		rk_timer_set(c->timers, &c->stop_timer, rk_now(c->env));
+	core_stop_counted(c);
 }
 
 /* Writes nothing, and answers nobody: the waiters go with their requests. */

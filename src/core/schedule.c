@@ -93,10 +93,13 @@ core_stop_step(struct core_partition *p)
 	core_stop_counted(c);
 }
 
+/* Closing the logs blocks the event loop, so the last responses and the clients' disconnections get a moment first. */
 void
 core_stop_counted(struct core *c)
 {
+	enum { DRAIN_MS = 20 };
+
 	rk_assert(c->stopping && c->stop_left > 0);
 	if (--c->stop_left == 0)
-		rk_timer_set(c->timers, &c->stop_timer, rk_now(c->env));
+		rk_timer_set(c->timers, &c->stop_timer, rk_now(c->env) + DRAIN_MS);
 }

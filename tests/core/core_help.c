@@ -89,7 +89,7 @@ broker_close(struct broker *x)
 	core_stop(x->core, 7, stopped, x);
 	for (int i = 0; i < 10 && !x->stopped; i++) {
 		broker_settle(x);
-		rk_timers_run(&x->timers, x->w.now_ms);
+		rk_timers_run(&x->timers, x->w.now_ms += 20);
 	}
 	ck_assert(x->stopped);
 	ck_assert_int_eq(x->stop_err, RK_OK);

@@ -624,6 +624,7 @@ START_TEST(a_stopping_broker_describes_no_producers)
 	for (int stopping = 0; stopping <= 1; stopping++) {
 		if (stopping)
 			core_stop(one_core(), -1, stopped, NULL);
+		one_pass(ONE_SECOND);
 		const struct kp_describe_producers_res *res = one_ask(ONE_BROKER, KP_DESCRIBE_PRODUCERS, 0, &q);
 		ck_assert_int_eq(rk_err_of_wire(res->topics.at[0].partitions.at[0].error_code),
 		    stopping ? RK_NOT_LEADER_OR_FOLLOWER : RK_OK);

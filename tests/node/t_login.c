@@ -777,6 +777,7 @@ START_TEST(a_login_can_resume_after_the_shutdown_has_finished)
 	ck_assert_ptr_null(ticket("alice@R"));
 	node_stop(node, note_stop, &stopped);
 	later(0);
+	later(20);
 	settle();
 	pass(0);
 	ck_assert(stopped);

@@ -59,16 +59,32 @@ START_TEST(each_connection_closes_after_its_last_response)
 	ck_assert_ptr_null(idle->link);
 	ck_assert_ptr_null(late->link);
 	ck_assert_ptr_nonnull(writer->link);
-	cluster_pass(SYNC_MS);
+	ck_assert_int_ge(log_await(ANY_NODE, "node stopped", 20000), 0);
 	ck_assert_uint_eq(acknowledged, 2);
 	ck_assert_ptr_null(writer->link);
+}
+END_TEST
+
+START_TEST(connections_close_before_the_logs)
+{
+	struct sim_client *idle = cluster_connect(1);
+	const char *marker = rk_arena_print(cluster_arena(), "%s/data/.kafka_cleanshutdown", cluster_world(1)->real).at;
+	struct rk_str text;
+
+	cluster_pass(1000);
+	cluster_shut_down(1);
+	for (int ms = 0; idle->link != NULL && ms < 20000; ms++)
+		cluster_pass(1);
+	ck_assert_int_eq(rk_env_slurp(&cluster_world(1)->env, marker, cluster_arena(), &text), RK_NOT_FOUND);
+	ck_assert_int_ge(log_await(ANY_NODE, "node stopped", 20000), 0);
+	ck_assert_int_eq(rk_env_slurp(&cluster_world(1)->env, marker, cluster_arena(), &text), RK_OK);
 }
 END_TEST
 
 int
 main(void)
 {
-	const TTest *const all[] = { each_connection_closes_after_its_last_response };
+	const TTest *const all[] = { each_connection_closes_after_its_last_response, connections_close_before_the_logs };
 
 	return claims("shutdown", all, rk_countof(all), cluster_start, cluster_stop);
 }
