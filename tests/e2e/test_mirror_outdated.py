@@ -201,6 +201,7 @@ def test_failover_with_outdated_configs(east, west, check, source):
     succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", "mirror.metadata.refresh.interval.ms=3600000"))
     create(east, "a", {"retention.ms": str(DAY_MS)}, 0), create(east, "same", {"retention.ms": str(DAY_MS)}, 0)
     start(east, west, ["a", "same"])
+    check.says("--if-confirmed needs stopped topics", west.mirrors("--mirror", "m", "--delete", "--if-confirmed"), 1, "not stopped yet")
     if source == "running":  # the policy keeps the change from being copied
         succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", f"rookery.policy.p.config.retention.ms.max={7 * DAY_MS}"))
         configure(east, "a", "retention.ms=-1")

@@ -237,9 +237,12 @@ may_end_suspension(struct cmd_mirror_session *s)
 	struct cmd_mirrors all;
 
 	if (!cmd_mirror_load(s, false, &all))
-		return s->client.err == RK_RESOURCE_NOT_FOUND || (!strict && s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED);
+		return !strict && (s->client.err == RK_RESOURCE_NOT_FOUND || s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED);
 	for (int32_t i = 0; i < all.at->topic_count; i++) {
 		const struct cmd_mirror_topic *t = &all.at->topics[i];
+		if (strict && !rk_str_eq(t->state, rk_lit("STOPPED"))) /* this broker may not know of the stop yet */
+			return cmd_client_fail(&s->client, RK_POLICY_VIOLATION, "%s is not stopped yet. Use --stop, and try again.",
+			    cmd_mirror_text(s, t->name));
 		if (!t->unconfirmed)
 			continue;
 		if (suspended++ == 0) {
