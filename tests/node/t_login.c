@@ -777,9 +777,8 @@ START_TEST(a_login_can_resume_after_the_shutdown_has_finished)
 	ck_assert_ptr_null(ticket("alice@R"));
 	node_stop(node, note_stop, &stopped);
 	later(0);
-	later(20);
 	settle();
-	pass(0);
+	pass(20);
 	ck_assert(stopped);
 	if (_i == 1)
 		later(1000);
