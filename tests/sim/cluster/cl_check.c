@@ -204,7 +204,8 @@ must_hold(struct cl *cl, struct cl_part *p, int64_t base, uint64_t hash, int32_t
 {
 	if (id < 1 || id > (int32_t)cl->nodes || cl_disk_excused(&cl->node[id - 1]))
 		return;
-	if (!has_stored(&cl->node[id - 1], p, base, hash) && (cl->may_drop == NULL || !cl->may_drop(cl, p, base)))
+	struct cl_node *n = &cl->node[id - 1];
+	if (!has_stored(n, p, base, hash) && (cl->may_drop == NULL || !cl->may_drop(n, p, base)))
 		cl_fail(cl, "%s-%d: what was acknowledged at %" PRId64 " is not on the disk of node %d, which is in the %s",
 		    p->topic->name,
 		    p->index, base, id, whose);

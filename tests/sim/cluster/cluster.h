@@ -484,8 +484,8 @@ struct cl {
 	void (*on_round)(struct cl_node *); /* after each round of a node's events, before responses leave; or NULL */
 	/* True if the node need not have that record on its own disk (--tier); or NULL. */
 	bool (*off_disk)(const struct cl_node *, const struct cl_part *, int64_t offset);
-	/* True if any replica may have dropped that committed batch (--mirror); or NULL. */
-	bool (*may_drop)(const struct cl *, const struct cl_part *, int64_t base);
+	/* True if the node may have dropped that committed batch (--mirror); or NULL. */
+	bool (*may_drop)(const struct cl_node *, const struct cl_part *, int64_t base);
 	uint32_t former_voters; /* one bit for each node index whose removal from the quorum has been requested */
 	uint64_t seed;
 	struct cl_plan plan;

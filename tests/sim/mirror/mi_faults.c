@@ -201,7 +201,6 @@ mi_unclean_election(struct mi_site *s)
 	mi_take_down(ahead, INT64_MAX);
 	stale->down_until_us = 0;
 	l->unclean = true;
-	l->part->count = 0;
 	mi_await(leads_alone(l, stale) || mi_elect_unclean(l));
 	ahead->down_until_us = 0;
 	if (hides)

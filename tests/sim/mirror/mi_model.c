@@ -271,16 +271,24 @@ before_the_stop(const struct mi_log *l, const struct mi_batch *b)
 	return b->origin != l || b->era < l->site->era;
 }
 
+/* An unclean election drops the batches that its winner lacks. The model learns which when that node leads and has
+ * synced what it inherited. */
+static bool
+is_unsettled_winner(const struct mi_log *l, const struct cl_node *n)
+{
+	return (l->unclean_leaders >> n->id & 1) && (l->epoch < l->unclean_epoch || (l->unsynced && l->leader == n->id));
+}
+
 /* A cleaner may rewrite a batch. A leader that does not know of its successor yet can be the first to carry out an
  * allowed truncation. */
 bool
-mi_may_drop(const struct cl *cl, const struct cl_part *p, int64_t base)
+mi_may_drop(const struct cl_node *n, const struct cl_part *p, int64_t base)
 {
-	mi_each_log(l, &mi.site[mi.site[0].cl != cl])
+	mi_each_log(l, &mi.site[mi.site[0].cl != n->cl])
 		for (uint32_t i = 0; l->part == p && i < l->count; i++) {
 			const struct mi_batch *b = l->path[i];
 			if (b->base == base)
-				return mi_rewritable(b)
+				return mi_rewritable(b) || is_unsettled_winner(l, n)
 				    || (l->may_truncate && before_the_stop(l, b) && (!mi_has(l->peer, b)
 				    || (p->topic->compacted && l->accepted_loss)));
 		}
@@ -369,7 +377,7 @@ expect_durable(const struct mi_log *l, const struct mi_batch *b)
 	struct cl_part *p = l->part;
 
 	p->acked_end = b->end;
-	if (mi_rewritable(b) || l->unclean || b->base < p->deleted || (l->site->mirrors && !mi_has(l->peer, b)))
+	if (mi_rewritable(b) || b->base < p->deleted || (l->site->mirrors && !mi_has(l->peer, b)))
 		return;
 	*(struct cl_seen *)rk_mem_room((void **)&p->seen, p->count++, &p->cap, sizeof *p->seen) =
 	    (struct cl_seen){ b->base, (int32_t)(b->end - b->base), kp_batch_epoch(b->bytes), cl_batch_hash(b->bytes),

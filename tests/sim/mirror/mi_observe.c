@@ -83,7 +83,9 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	bool compares = (p->leader_epoch > l->epoch || l->unsynced) && p->log != NULL && (l->unclean || l->may_truncate);
 	if (compares)
 		scan(n, &s, st_log_start(p->log), find_divergence);
-	l->unsynced = compares && rk_max(st_log_stable(p->log), p->high) < rk_min(s.shared_end, l->high);
+	/* Outside the ISR, a replica's high watermark can pass what it has synced. */
+	int64_t cached_end = n->cl->plan.caching ? p->high : 0;
+	l->unsynced = compares && rk_max(st_log_stable(p->log), cached_end) < rk_min(s.shared_end, l->high);
 	if (p->leader_epoch > l->epoch) {
 		if (l->site->stopping && p->leader_epoch > ST_EPOCH_JUMP && mi_percent(50))
 			mi_crash_soon(n, 8 * MS);

@@ -295,7 +295,7 @@ void mi_advance(struct mi_log *, int64_t offset); /* the log continues there, af
 void mi_truncate(struct mi_log *, int64_t offset);
 void mi_allow_deletion(struct mi_log *, int64_t offset);
 void mi_accept_loss(struct mi_log *);
-bool mi_may_drop(const struct cl *, const struct cl_part *, int64_t base);
+bool mi_may_drop(const struct cl_node *, const struct cl_part *, int64_t base);
 
 /* mi_scope.c */
 struct kp_alter_mirror_req_configs;
