@@ -1,8 +1,11 @@
-"""compaction.py FOLDER [--filled DIR]: two cleaners on the same segments. See the script `compaction`.
+"""Apache Kafka's log cleaner and rookery's produce the same result from the same segments.
 
---filled: what an earlier run with ROOKERY_KEEP=1 left as FOLDER/filled is cleaned again instead of filling anew.
+1. A rookery broker without a cleaner is filled: overwritten keys, every codec, tombstones, transactions, headers and lags.
+2. Each cleaner gets a copy. Then the same records are appended, and cleaned too. Kafka's dump tool compares the files.
+3. Each broker serves what the other has compacted.
+
+`--set filled=DIR` starts from the folder `filled` that a run with ROOKERY_KEEP=1 has left.
 """
-import argparse
 import glob
 import os
 import random
@@ -10,20 +13,16 @@ import re
 import shutil
 import struct
 import subprocess
-import sys
 import time
 
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 
 from cluster import BROKER, Cluster, kafka
-from node import Report
+from current import check
 from raw import PRODUCE, Closed, batch, produce_body, string, varint
 
-p = argparse.ArgumentParser()
-p.add_argument("folder"), p.add_argument("--filled")
-arg = p.parse_args()
-report, started = Report("compaction"), time.monotonic()
-check = report.check
+started = time.monotonic()
 DELETE_RECORDS, HOUR, NOW = 21, 3600000, int(time.time() * 1000)
 SMALL = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "internal.segment.bytes": "20000", "delete.retention.ms": str(HOUR)}
 TOPICS = {  # what each has beside SMALL
@@ -52,7 +51,7 @@ class Life:
                  "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "log.cleaner.backoff.ms=200",
                  "log.cleaner.dedupe.buffer.size=1100000", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=500",
                  "transaction.max.timeout.ms=7200000"]
-        self.c = Cluster(os.path.join(arg.folder, "life"), ["rookery", "rookery"], {1: "controller", 2: "broker"}, lines=lines, flat=True)
+        self.c = Cluster(os.path.join(os.getcwd(), "life"), ["rookery", "rookery"], {1: "controller", 2: "broker"}, lines=lines, flat=True)
         self.b = self.c[2]
 
     def start(self, kind, cleaner=True):
@@ -78,14 +77,14 @@ class Life:
 
     def save(self, name):
         for m in self.c.members:
-            to = os.path.join(arg.folder, name, str(m.id))
+            to = os.path.join(os.getcwd(), name, str(m.id))
             shutil.rmtree(to, ignore_errors=True)
             subprocess.run(["cp", "-a", m.data + "/.", to + "/"] if os.makedirs(to) is None else [], check=True)
 
     def restore(self, name):
         for m in self.c.members:
             shutil.rmtree(m.data)
-            shutil.copytree(os.path.join(arg.folder, name, str(m.id)), m.data)
+            shutil.copytree(os.path.join(os.getcwd(), name, str(m.id)), m.data)
         shutil.rmtree(os.path.join(self.b.data, "__cluster_metadata-0"), ignore_errors=True)  # the broker's copy: each kind has its own form
 
     def client(self, **more):
@@ -498,24 +497,22 @@ def fill(life):
     del holder
 
 
-life = Life()
-try:
-    if arg.filled:
+@pytest.mark.time_limit(900)
+def test_cleaners(kafka_libs, namespace, filled=""):
+    life = Life()
+    if filled:
         for m in life.c.members:
-            shutil.copytree(os.path.join(arg.filled, str(m.id)), m.data)
+            shutil.copytree(os.path.join(filled, str(m.id)), m.data)
     else:
         fill(life)
     life.save("filled")
     theirs, ours = clean(life, "kafka"), clean(life, "rookery")
     check("a record without a key is refused in the same bytes", theirs["refused"] == ours["refused"], "" if theirs["refused"] == ours["refused"] else f"{theirs['refused']} {ours['refused']}")
     for n, word in (("1", "first"), ("2", "second")):
-        compare(f"{word} round", os.path.join(arg.folder, f"kafka-{n}", "2"), os.path.join(arg.folder, f"rookery-{n}", "2"))
+        compare(f"{word} round", os.path.join(os.getcwd(), f"kafka-{n}", "2"), os.path.join(os.getcwd(), f"rookery-{n}", "2"))
         wrong = [key for key in theirs[word] if theirs[word][key] != ours[word][key] and key[0] != "append"]
         check(f"{word} round: consumers get the same of both", not wrong, f"{wrong}" if wrong else "")
     other_way(life, "kafka", "rookery-2", ours["second"])
     other_way(life, "rookery", "kafka-2", theirs["second"])
     bad = [line for line in open(life.b.log, errors="replace").read().splitlines() if re.search(r"ERROR|CorruptRecord|corrupt|assert", line) and not re.search("refuses-0|EventProcessor is closed", line)]  # the one it was asked for; the other Kafka may say while it stops
     check("neither broker complained of anything", not bad, "; ".join(bad[:3])[:600])
-finally:
-    life.c.close()
-sys.exit(report.failures > 0)
