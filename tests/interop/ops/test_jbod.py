@@ -1,28 +1,19 @@
-"""jbod.py CASE FOLDER: see the script `jbod`."""
-import atexit
+"""Nodes with several log directories, and fetching from followers."""
 import json
 import os
 import re
 import struct
-import sys
 import time
 
+import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from cluster import BROKER, Cluster, kafka
-from node import Report
+from current import check
 from raw import batch, name, string
 
-case, folder = sys.argv[1], os.path.join(sys.argv[2], sys.argv[1])
-report = Report(f"jbod {case}")
-check = report.check
+pytestmark = pytest.mark.usefixtures("kafka_libs", "namespace")
 ONE = ("default.replication.factor=1", "min.insync.replicas=1", "offsets.topic.replication.factor=1")
-
-
-def cluster(*how, **more):
-    c = Cluster(*how, **more)
-    atexit.register(c.close)
-    return c
 
 
 def done(c):
@@ -75,7 +66,7 @@ def where(member, topic):
 
 def reassign(member, moves, *how):
     """moves: [(topic, partition, replicas, directories)]"""
-    at = os.path.join(folder, "move.json")
+    at = os.path.abspath("move.json")
     with open(at, "w") as f:
         json.dump({"version": 1, "partitions": [{"topic": t, "partition": p, "replicas": r, "log_dirs": d} for t, p, r, d in moves]}, f)
     return kafka("kafka-reassign-partitions", "--bootstrap-server", f"{member.addr}:{BROKER}", "--reassignment-json-file", at, *how)
@@ -103,8 +94,9 @@ def leader(member, topic, partition=0):
         return c.metadata(topic)[1][topic][1][partition][1]
 
 
-def tools():
-    c = cluster(folder, ["rookery"], lines=ONE)
+def test_tools():
+    """Kafka's tools move replicas between the directories of one node, and kill -9 interrupts a move."""
+    c = Cluster(os.getcwd(), ["rookery"], lines=ONE)
     m = c[1]
     d = dirs(m, 3)
     c.format()
@@ -150,8 +142,9 @@ def tools():
     done(c)
 
 
-def across():
-    c = cluster(folder, ["rookery", "rookery"], {1: "broker,controller", 2: "broker"}, lines=ONE)
+def test_across():
+    """Replicas move into a given directory of another broker."""
+    c = Cluster(os.getcwd(), ["rookery", "rookery"], {1: "broker,controller", 2: "broker"}, lines=ONE)
     d = [dirs(m, 2) for m in c.members]
     c.format()
     check("two brokers of two directories each start", c.start())
@@ -176,8 +169,9 @@ def across():
     done(c)
 
 
-def kinds():
-    c = cluster(folder, ["rookery", "kafka"], {1: "broker,controller", 2: "broker"}, lines=ONE)
+def test_kinds():
+    """rookery finishes a move that Kafka began on the same disks, and the reverse."""
+    c = Cluster(os.getcwd(), ["rookery", "kafka"], {1: "broker,controller", 2: "broker"}, lines=ONE)
     m = c[2]
     d = dirs(m, 2)
     c.format()
@@ -211,8 +205,9 @@ def kinds():
     done(c)
 
 
-def fails():
-    c = cluster(folder, ["rookery"] * 3)
+def test_fails():
+    """One of a leader's directories fails. Other brokers lead its partitions, and the other directory continues."""
+    c = Cluster(os.getcwd(), ["rookery"] * 3)
     for m in c.members:
         dirs(m, 3)
         m.configure(f"metadata.log.dir={m.folder}/d1")
@@ -308,8 +303,9 @@ def http(member):
         return f.status, f.read().decode()
 
 
-def rack():
-    c = cluster(folder, ["rookery"] * 3, lines=("replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",))
+def test_rack():
+    """A consumer with client.rack reads from the follower in its rack."""
+    c = Cluster(os.getcwd(), ["rookery"] * 3, lines=("replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",))
     for m in c.members:
         m.configure(f"broker.rack=rack{m.id}", f"rookery.http.listeners={m.addr}:9100")
     c.format()
@@ -359,7 +355,7 @@ def answers(kind):
     once = ("default.replication.factor=2", "offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1",
             "transaction.state.log.min.isr=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
             "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
-    c = cluster(os.path.join(folder, kind), [kind] * 2, {1: "broker,controller", 2: "broker"}, lines=once)
+    c = Cluster(os.path.abspath(kind), [kind] * 2, {1: "broker,controller", 2: "broker"}, lines=once)
     for m in c.members:
         m.configure(f"broker.rack=r{m.id}")
     c.format()
@@ -387,10 +383,8 @@ def answers(kind):
     return told
 
 
-def same():
+def test_same():
+    """Fetches from a leader and a follower, with and without a rack, get Kafka's responses."""
     ours, theirs = answers("rookery"), answers("kafka")
     wrong = [f"{k}: {ours.get(k)}, Kafka {theirs[k]}" for k in theirs if ours.get(k) != theirs[k]]
     check(f"{len(theirs)} fetches from leader and follower are answered as Kafka answers them", not wrong, "; ".join(wrong[:3]))
-
-
-{"same": same, "tools": tools, "across": across, "kinds": kinds, "fails": fails, "rack": rack}[case]()
