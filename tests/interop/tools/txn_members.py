@@ -1,16 +1,14 @@
-"""txn_members.py PORT: transactions in every state there is; says "there" when all are, and keeps the open ones.
+"""txn_members.py: creates transactions in every state.
 
 k-open, r-open: open transactions over k-two/0 and /1; t-done, t-undone: committed and aborted; t-empty: none yet; beside them
 batches in k-hang and r-hang, half an hour old, of transactions that no coordinator knows, and an idempotent producer in k-two."""
 import struct
-import sys
 import time
 
-from raw import Conn, batch, string
+from raw import batch, string
 
 FIND, INIT, ADD, END = 10, 22, 24, 26
 TRANSACTIONAL = 16
-c = Conn(int(sys.argv[1]))
 
 
 def again(ask):
@@ -24,7 +22,7 @@ def again(ask):
     return got
 
 
-def init(name, timeout=900000):
+def init(c, name, timeout=900000):
     def ask():
         a = c.call(INIT, 1, string(name) + struct.pack(">i", timeout))
         _, code, pid, epoch = a.take("ihqh")
@@ -32,7 +30,7 @@ def init(name, timeout=900000):
     return again(ask)
 
 
-def add(name, pid, epoch, topic, *partitions):
+def add(c, name, pid, epoch, topic, *partitions):
     def ask():
         body = string(name) + struct.pack(">qh", pid, epoch) + struct.pack(">i", 1) + string(topic)
         a = c.call(ADD, 2, body + struct.pack(f">i{len(partitions)}i", len(partitions), *partitions))
@@ -41,37 +39,36 @@ def add(name, pid, epoch, topic, *partitions):
     return again(ask)
 
 
-def end(name, pid, epoch, committed):
+def end(c, name, pid, epoch, committed):
     for _ in range(2):  # the second is done when the first is, with all its markers
         again(lambda: (c.call(END, 2, string(name) + struct.pack(">qhb", pid, epoch, committed)).take("ih")[1], None))
 
 
-def write(topic, partition, pid, epoch, name=None, seq=0, now=None, count=3):
+def write(c, topic, partition, pid, epoch, name=None, seq=0, now=None, count=3):
     kind = 0 if name is None else TRANSACTIONAL
     code, base, why = c.produce(topic, batch([b"x"] * count, pid, epoch, seq, kind, now=now), partition, transaction=name)
     assert code == 0, f"{topic}-{partition}: {code} {why}"
     return base
 
 
-again(lambda: (c.call(FIND, 1, string("t") + b"\1").take("ih")[1], None)) # the topic of transactions is made by this
-for topic, partitions in (("k-two", 2), ("k-hang", 1), ("r-hang", 1)):
-    c.wait_leader(topic, partitions)
-for name, committed in (("t-done", True), ("t-undone", False)):
-    pid, epoch = init(name)
-    add(name, pid, epoch, "k-two", 1)
-    write("k-two", 1, pid, epoch, name)
-    end(name, pid, epoch, committed)
-init("t-empty", 60000)
-for kind in "kr":
-    name = kind + "-open"
-    pid, epoch = init(name)
-    add(name, pid, epoch, "k-two", 0, 1)
-    write("k-two", 0, pid, epoch, name)
-    write("k-two", 1, pid, epoch, name)
-pid, epoch = c.producer_id()
-write("k-two", 0, pid, epoch)
-for kind in "kr":
+def create(c):
+    again(lambda: (c.call(FIND, 1, string("t") + b"\1").take("ih")[1], None)) # the topic of transactions is made by this
+    for topic, partitions in (("k-two", 2), ("k-hang", 1), ("r-hang", 1)):
+        c.wait_leader(topic, partitions)
+    for name, committed in (("t-done", True), ("t-undone", False)):
+        pid, epoch = init(c, name)
+        add(c, name, pid, epoch, "k-two", 1)
+        write(c, "k-two", 1, pid, epoch, name)
+        end(c, name, pid, epoch, committed)
+    init(c, "t-empty", 60000)
+    for kind in "kr":
+        name = kind + "-open"
+        pid, epoch = init(c, name)
+        add(c, name, pid, epoch, "k-two", 0, 1)
+        write(c, "k-two", 0, pid, epoch, name)
+        write(c, "k-two", 1, pid, epoch, name)
     pid, epoch = c.producer_id()
-    write(kind + "-hang", 0, pid, epoch + 1, "t-hangs", now=int(time.time() * 1000) - 1800000)
-print("there", flush=True)
-time.sleep(3600)
+    write(c, "k-two", 0, pid, epoch)
+    for kind in "kr":
+        pid, epoch = c.producer_id()
+        write(c, kind + "-hang", 0, pid, epoch + 1, "t-hangs", now=int(time.time() * 1000) - 1800000)
