@@ -1,9 +1,9 @@
-"""doctor.py CASE FOLDER: see the script `doctor`.
+"""rookery cluster doctor, balance and drain, and rookery top.
 
 Nodes keep their data on file systems of their own (tmpfs), so that what the doctor says of disks does not depend on the machine's.
 Lines "fix:" and "or:" are run by bash as they are printed. Of lines "on HOST:" the test plays the machine's part.
 """
-import atexit
+import functools
 import glob
 import json
 import os
@@ -17,20 +17,21 @@ import sys
 import threading
 import time
 
+import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
-from cluster import BROKER, CLUSTER, INTEROP, ROOKERY, Cluster, Member, kafka_there, sh
-from node import Report
+import waiting
+from cluster import BROKER, CLUSTER, INTEROP, ROOKERY, Cluster, Member, sh
+from current import check
 from raw import Closed, batch, record, string
 from traffic import TOPIC, Load
 
-case, folder = sys.argv[1], os.path.join(sys.argv[2], sys.argv[1])
-report = Report(f"doctor {case}")
-check = report.check
+pytestmark = [pytest.mark.usefixtures("namespace"), pytest.mark.time_limit(900)]
 ENV = {**os.environ, "PATH": os.path.dirname(ROOKERY) + ":" + os.environ["PATH"]}
 QUICK = ("auto.leader.rebalance.enable=false", "replica.lag.time.max.ms=10000", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0",
          "log.segment.delete.delay.ms=0", "replica.fetch.max.bytes=131072", "replication.quota.window.num=3")
 MB = 1000000
+until = functools.partial(waiting.until, pause=0.2)
 c = None
 
 
@@ -43,7 +44,6 @@ class Node(Member):
         self.data = os.path.join(self.disk, "data")
         os.makedirs(self.disk)
         sh("mount", "-t", "tmpfs", "-o", "size=4T", "none", self.disk)
-        atexit.register(subprocess.run, ["umount", "-l", self.disk])
 
     def configure(self, *extra):
         super().configure(*extra)
@@ -74,23 +74,12 @@ class Node(Member):
 def begin(kinds, roles=None, racks="", lines=(), start=True):
     global c
     Cluster.member = Node
-    c = Cluster(folder, kinds, roles, lines=(*QUICK, *lines))
-    atexit.register(c.close)
+    c = Cluster(os.getcwd(), kinds, roles, lines=(*QUICK, *lines))
     for m, rack in zip(c.members, racks):
         m.extra = [f"broker.rack={rack}"]
     c.format()
-    os.chdir(folder)
     if start and not c.start():
         raise OSError("the cluster does not start")
-
-
-def until(true, seconds=120):
-    end = time.time() + seconds
-    while not true():
-        if time.time() > end:
-            return False
-        time.sleep(0.2)
-    return True
 
 
 def argv(*words):
@@ -102,7 +91,7 @@ def run(*words):
     if "ROOKERY_KEEP" in os.environ:
         print("# " + " ".join(map(str, words)) + f": {got.returncode}\n" + "".join(f"#   {x[:250]}\n" for x in (got.stdout + got.stderr).splitlines()[:40]), end="")
     if got.returncode not in (0, 1, 2) or "Sanitizer" in got.stderr or "runtime error" in got.stderr:
-        report.no(f"{words} broke: {got.returncode} {got.stderr[-600:]}")
+        check.no(f"{words} broke: {got.returncode} {got.stderr[-600:]}")
     return got
 
 
@@ -296,7 +285,7 @@ def clocks_and_clients():
         c[2].restart()
         cure("a clock that is off", "clocks", r"the clock of node 2 is (8\d|9\d)\.\d s ahead of the other nodes'", by="on")
     else:
-        report.skip("a clock that is off", "faketime is not installed")
+        check.skip("a clock that is off", "faketime is not installed")
 
     def old_fetch():
         with c[1].conn() as conn:
@@ -308,7 +297,8 @@ def clocks_and_clients():
     cure("an old librdkafka", "clients", r"broker 3 has connections from librdkafka 1.6.0 \(1\)", by="on", hand=lambda _: conn.close() or True)
 
 
-def ailments():
+def test_ailments():
+    """Each problem is caused on three nodes, found, and fixed as the doctor says."""
     begin(["rookery"] * 3)
     with open("hasty", "w") as f:
         f.write("request.timeout.ms=5000\nsocket.connection.setup.timeout.ms=3000\n")
@@ -378,7 +368,8 @@ def open_transaction():
     cure("a transaction that stays open", "transactions", "the transaction of 'pay ments' has been open for more than 1 s", "--stuck", 1, by="or")
 
 
-def groups():
+def test_groups():
+    """Groups that make no progress, and transactions that stay open."""
     begin(["rookery"] * 3, lines=["transaction.partition.verification.enable=false"])
     standing("new", **{"group.protocol": "consumer"})[0].close()
     name = "it's $(touch x)"
@@ -401,7 +392,8 @@ def groups():
     cure("a transaction that hangs", "transactions", f"hanging transaction in {topic}-0 from offset", "--stuck", 1, by="or")
 
 
-def voters():
+def test_voters():
+    """A controller that is down, and a broker without a rack."""
     begin(["rookery"] * 3, {1: "broker", 2: "broker", 3: "controller"}, racks="a", lines=["default.replication.factor=2", "offsets.topic.replication.factor=2",
                                                                                           "transaction.state.log.replication.factor=2"])
     with open("hasty", "w") as f:
@@ -440,7 +432,8 @@ def failed_directory(m):
     cure("a directory that has failed", "disks,replicas", "/second of broker 1 has failed", by="on", hand=repair)
 
 
-def single():
+def test_single():
+    """One node: its defaults, a failed directory, its certificate, and a user without ACLs."""
     begin(["rookery"], start=False)
     m = c[1]
     m.set("default.replication.factor=1", "transaction.state.log.replication.factor=1")
@@ -450,14 +443,14 @@ def single():
     sound("a node alone")
     failed_directory(m)
     certificate(5)
-    m.set(f"listeners=PLAINTEXT://{m.addr}:{BROKER},SSL://{m.addr}:9094,CONTROLLER://{m.addr}:9093", "ssl.keystore.type=PEM", f"ssl.keystore.location={folder}/store.pem",
+    m.set(f"listeners=PLAINTEXT://{m.addr}:{BROKER},SSL://{m.addr}:9094,CONTROLLER://{m.addr}:9093", "ssl.keystore.type=PEM", f"ssl.keystore.location={c.folder}/store.pem",
           f"advertised.listeners=PLAINTEXT://{m.addr}:{BROKER},SSL://{m.addr}:9094", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT")
     m.restart()
 
     def renew(line):
         certificate(400)
         m.hangup()
-        return f"into {folder}/store.pem; systemctl reload rookery" in line
+        return f"into {c.folder}/store.pem; systemctl reload rookery" in line
     cure("a certificate that ends, of another listener", "certificates", r"the certificate of SSL expires in [45]\.\d days", by="on", hand=renew)
     certificate(5)
     m.set("rookery.http.listeners=")
@@ -467,7 +460,7 @@ def single():
     check("without /metrics it says what it has not seen, and finds nothing", got.returncode == 0 and got.stdout == ""
           and re.findall(r"^not looked at: (\w+): node 1: rookery.http.listeners is not set$", got.stderr, re.M) == ["certificates", "clients"], repr(got.stderr))
     with open("tls properties", "w") as f:
-        f.write(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={folder}/trusted.pem\n")
+        f.write(f"security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={c.folder}/trusted.pem\n")
     c.moved, c.admin = {BROKER: 9094}, ("--command-config", "tls properties")
     cure("a certificate that ends, seen in the handshake", "certificates", "the listener that this command uses expires in", by="on", hand=renew)
     configs("--topic", "t", "--add-config", "follower.replication.throttled.replicas=0:1")
@@ -551,13 +544,14 @@ def broken_off(before):
     check("kill -9: the moves go on, under their throttle", moving() and until(lambda: len(set(throttles())) == 4, 30))
 
 
-def moves():
+def test_moves():
+    """Balance and drain under load are interrupted and resumed. They lose nothing, and obey the throttle."""
     begin(["rookery"] * 4, {4: "broker"}, racks="aabb", lines=["num.replica.fetchers=1"])
     create(TOPIC, [[1, 3, 2], [2, 3, 1], [3, 1, 2]])
     create("bulk", [[1, 2], [2, 1]] * 8, min_insync_replicas=1)
     for i in range(16):
         fill("bulk", i, 3 * MB if i < 12 else MB)
-    load = Load(c, report, 3, 2, 2000, 5)
+    load = Load(c, check, 3, 2, 2000, 5)
     find("replicas in one rack", "racks", "replicas share a rack although other racks are available: bulk-0")
     find("an empty broker", "balance", "uneven: .*broker 4 holds 0 replicas")
     before = placed("bulk")
@@ -622,7 +616,8 @@ def watched():
     k.close()
 
 
-def many():
+def test_many():
+    """10,000 topics."""
     begin(["rookery"] * 3, lines=["controller.quorum.fetch.timeout.ms=30000", "broker.session.timeout.ms=60000"])  # on a busy machine, too
     names = [f"t{i:05}" for i in range(10000)]
     for at in range(0, len(names), 500):
@@ -645,10 +640,8 @@ def many():
           "cluster", "balance", "--sample", 0, "--topic", "t00[0-5].*")
 
 
-def kafka():
-    if not kafka_there():
-        report.skip("Apache Kafka", "it cannot be fetched")
-        return
+def test_kafka(kafka_libs):
+    """Through an Apache Kafka node, which is also the controller."""
     begin(["kafka", "rookery", "rookery"], {2: "broker", 3: "broker"}, start=False)
     c[1].start(180)
     for m in c.members[1:]:
@@ -657,7 +650,8 @@ def kafka():
     create(TOPIC, [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
     got = doctor()
     check("a sound cluster: no finding, and what only Kafka's node knows is named", got.returncode == 0 and got.stdout == ""
-          and got.stderr == "not looked at: clients: node 1: rookery.http.listeners is not set\n", repr(got.stdout + got.stderr))
+          and got.stderr == f"not looked at: problems: {c[1].addr}:{BROKER}: this needs Describe on the cluster, and nodes that run this release of rookery\n"
+          "not looked at: clients: node 1: rookery.http.listeners is not set\n", repr(got.stdout + got.stderr))
     create("tight", [[1, 2, 3]], min_insync_replicas=3)
     cure("min.insync.replicas as large as the replicas", "configs", "tight has 3 replicas")
     standing("classic")[0].close()
@@ -665,7 +659,7 @@ def kafka():
     create("bulk", [[1, 2], [2, 1]] * 8, min_insync_replicas=1)
     for i in range(16):
         fill("bulk", i, 3 * MB)
-    load = Load(c, report, 3, 1, 1000, 5)
+    load = Load(c, check, 3, 1, 1000, 5)
     broken_off(placed("bulk"))
     meter = Meter("bulk")
     got = run("cluster", "balance", "--sample", 1, "--throttle", 2 * MB)
@@ -680,6 +674,3 @@ def kafka():
     check("top shows it, without what is fetched", re.search(r"^ +0 +\d+ +- +\d+ +\d+ +0 +0 1\b", got.stdout, re.M), " ".join(got.stdout.splitlines()[4].split()))
     load.finish()
     load.check()
-
-
-{"ailments": ailments, "groups": groups, "voters": voters, "single": single, "moves": moves, "many": many, "kafka": kafka}[case]()
