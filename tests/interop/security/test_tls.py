@@ -1,30 +1,45 @@
-"""tls.py FOLDER PORT [goes-on SECONDS]: strangers' clients over TLS, against the node that tests/interop/security/tls sets up.
+"""Clients connect over TLS with keys in each format and with SASL, also while the node's certificate is replaced.
 
-FOLDER has its keys and its log; its listeners are PORT + 2 (TLS), + 3 (certificates are required), + 4 (TLS and logins).
-goes-on: a producer that stays, and others that come and go, while somebody exchanges the node's certificate."""
-import sys
+A refused client is told why, and the node logs the cause.
+"""
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import confluent_kafka
-import kafka
+import pytest
 
-folder, port = sys.argv[1], int(sys.argv[2])
-TLS, MUTUAL, LOGIN, PATIENCE = port + 2, port + 3, port + 4, 10
+from cluster import KAFKA
+from command import Result, rookery
+from protected import LOGIN, MUTUAL, PORT, TLS, add_topics, add_users, allow, config, java_login, java_tls, make_keys, replace_store, shown, stop, write
+from waiting import until
+
+PATIENCE = 10
+
+
+@pytest.fixture
+def port(namespace):
+    return PORT
+
+
+@pytest.fixture
+def node(start_node, check):
+    make_keys()
+    node = start_node(config())
+    add_topics(node, "shared", "steady")
+    add_users(node, "alice", "bob")
+    allow(node, "alice", "--producer --consumer --topic shared --topic steady --group readers")
+    yield node
+    stop(node, check)
 
 
 class Refused(Exception):
     """What the client says of it."""
 
 
-def say(good, what, why=""):
-    print(f"{'ok  ' if good else 'FAIL'} security: {what}{'' if good else ': ' + str(why)}", flush=True)
-    return good
-
-
 class Way:
     """How a client comes in: to which listener, with whose key, in which form, as whom."""
     def __init__(self, at, key=None, form="PEM", login=None, ca="ca", plain=False):
-        self.at, self.key, self.form, self.login, self.ca = f"127.0.0.1:{at}", key, form, login, f"{folder}/{ca}.pem"
+        self.at, self.key, self.form, self.login, self.ca = at, key, form, login, f"{ca}.pem"
         self.protocol = "PLAINTEXT" if plain else "SASL_SSL" if login else "SSL"
 
 
@@ -33,9 +48,9 @@ class Way:
 def confluent_settings(way):
     c = {"bootstrap.servers": way.at, "security.protocol": way.protocol, "ssl.ca.location": way.ca, "log_level": 0}
     if way.key and way.form == "PKCS12":
-        c |= {"ssl.keystore.location": f"{folder}/{way.key}.p12", "ssl.keystore.password": "secret"}
+        c |= {"ssl.keystore.location": f"{way.key}.p12", "ssl.keystore.password": "secret"}
     elif way.key:
-        c |= {"ssl.certificate.location": f"{folder}/{way.key}.crt", "ssl.key.location": f"{folder}/{way.key}.key"}
+        c |= {"ssl.certificate.location": f"{way.key}.crt", "ssl.key.location": f"{way.key}.key"}
     if way.login:
         c |= dict(zip(("sasl.mechanism", "sasl.username", "sasl.password"), way.login))
     return c
@@ -69,13 +84,14 @@ def python_settings(way, of):
     c = {"bootstrap_servers": way.at, "security_protocol": way.protocol, "ssl_cafile": way.ca, "request_timeout_ms": PATIENCE * 1000,
          "bootstrap_timeout_ms": PATIENCE * 1000}
     if way.key:
-        c |= {"ssl_certfile": f"{folder}/{way.key}.crt", "ssl_keyfile": f"{folder}/{way.key}.key"}
+        c |= {"ssl_certfile": f"{way.key}.crt", "ssl_keyfile": f"{way.key}.key"}
     if way.login:
         c |= dict(zip(("sasl_mechanism", "sasl_plain_username", "sasl_plain_password"), way.login))
     return {k: v for k, v in c.items() if k in of.DEFAULT_CONFIG}  # older releases lack some
 
 
 def python_talk(way, value):
+    import kafka  # the fixture python_clients installs it
     opened = []
     try:
         p = kafka.KafkaProducer(**python_settings(way, kafka.KafkaProducer), max_block_ms=PATIENCE * 1000)
@@ -118,52 +134,36 @@ BAD = (
 )
 
 
-def logged(words, since):
-    """The log has one line of a kind a second."""
-    for _ in range(30):
-        with open(f"{folder}/server.log", errors="replace") as f:
-            f.seek(since)
-            if words in f.read():
-                return True
-        time.sleep(0.1)
-    return False
-
-
-def size_of_log():
-    with open(f"{folder}/server.log", "rb") as f:
-        return f.seek(0, 2)
-
-
-def good_ones():
+def test_accepted(python_clients, node, check):
     for client, talk in CLIENTS.items():
         for what, way in GOOD.items():
             if client == "kafka-python" and way.form == "PKCS12":
                 continue  # it reads PEM alone
             try:
                 talk(way, f"{client} by {what}".encode())
-                say(True, f"{client}, {what}")
+                check.ok(f"{client}, {what}")
             except Refused as e:
-                say(False, f"{client}, {what}", e)
+                check(f"{client}, {what}", False, e)
 
 
-def bad_ones():
+def test_refused(python_clients, node, check):
     for client, talk in CLIENTS.items():
         for what, way, heard, log in BAD:
-            time.sleep(1.1)
-            since = size_of_log()
+            time.sleep(1.1)  # the node logs one line of a kind per second
+            since = len(node.words())
             try:
                 talk(way, b"nobody is to see this")
-                say(False, f"{client}, {what}", "it is served")
+                check(f"{client}, {what}", False, "it is served")
                 continue
             except Refused as e:
                 words = str(e)
             if client == "confluent-kafka" and heard not in words.lower():
-                say(False, f"{client}, {what}", f"it says: {words}")
+                check(f"{client}, {what}", False, f"it says: {words}")
             else:
-                say(logged(log, since), f"{client}, {what}: refused", f"the log does not say '{log}'")
+                check(f"{client}, {what}: refused", until(lambda: log in node.words()[since:], 3), log)
 
 
-def goes_on(seconds):
+def goes_on(check, seconds):
     lost, sent, came, failed, end = [], 0, 0, [], time.time() + seconds
     stays = confluent_kafka.Producer(confluent_settings(Way(TLS)) | {"enable.idempotence": True, "linger.ms": 0})
     while time.time() < end:
@@ -178,19 +178,64 @@ def goes_on(seconds):
         except confluent_kafka.KafkaException as e:
             failed.append(f"{e}; {said}")
     lost += ["not delivered"] * stays.flush(20)
-    say(sent > 0 and not lost, f"while certificates change a connection stays ({sent} records)", lost[:2])
-    say(came > 0 and not failed, f"and others come ({came})", failed[:2])
+    check(f"while certificates change a connection stays ({sent} records)", sent > 0 and not lost, lost[:2])
+    check(f"and others come ({came})", came > 0 and not failed, failed[:2])
     c = confluent_kafka.Consumer(confluent_settings(Way(TLS)) | {"group.id": "readers", "enable.auto.commit": False})
     c.assign([confluent_kafka.TopicPartition("steady", 0, confluent_kafka.OFFSET_BEGINNING)])
     got, end = [], time.time() + 20
     while len(got) < sent and time.time() < end:
         got += [int(m.value()) for m in c.consume(1000, 0.5) if m.error() is None]
     c.close()
-    say(got == list(range(sent)), "each record is there once and in order", f"{len(got)} of {sent}")
+    check("each record is there once and in order", got == list(range(sent)), f"{len(got)} of {sent}")
 
 
-if sys.argv[3:4] == ["goes-on"]:
-    goes_on(float(sys.argv[4]))
-else:
-    good_ones()
-    bad_ones()
+def test_rotation(node, check):
+    node.stop()  # -t also tries the ports
+    check.says("-t finds nothing wrong", rookery("server -t", node.properties), 0)
+    assert node.start(), node.words()
+    with ThreadPoolExecutor() as pool:
+        clients = pool.submit(goes_on, check, 12)
+        time.sleep(3)
+        check.equal("the first certificate", shown(TLS), "node1")
+        replace_store(node, "node.pem", "node2.pem")
+        check.eventually("a new one is shown without a restart", lambda: shown(TLS), "node2", 10)
+        replace_store(node, "node.pem", write("invalid", "no certificate"))
+        check("an invalid one is refused", node.said("the previous one stays in use", seconds=10))
+        check.equal("and the last good one stays", shown(TLS), "node2")
+        replace_store(node, "node.pem", "node1.pem")
+        check.eventually("the first one comes back", lambda: shown(TLS), "node1", 10)
+        clients.result()
+
+
+def test_kcat(node, check):
+    """kcat has the distribution's librdkafka."""
+    def kcat(way, line, **options):
+        return Result("timeout", 20, "kcat", "-t", "shared", "-p", 0, *line.split(), *(f"-X{k}={v}" for k, v in confluent_settings(way).items()), **options)
+
+    refused = {"SSL, no key where one is required": Way(MUTUAL), **{f"{m}, another password": Way(LOGIN, login=(m, user, "x")) for m, user, _ in LOGINS}}
+    for what, way in (GOOD | refused).items():
+        kcat(way, "-P -X message.timeout.ms=5000", input=what + "\n")
+        records = kcat(way if what in GOOD else Way(node.bootstrap(), plain=True), "-C -q -e -o beginning").require().out.splitlines()
+        check.equal(f"kcat, {what}", records.count(what), int(what in GOOD))
+
+
+def test_java(kafka_tools, node, check):
+    def topics(what, at, lines, pattern="^shared$"):
+        check.matches(f"kafka-topics, {what}", kafka_tools(f"topics --list --bootstrap-server {at} --command-config", write("client", *lines)).text, pattern)
+
+    for form in "PEM", "PKCS12", "JKS":
+        topics(f"a trust store in {form}", TLS, java_tls(form))
+        topics(f"a key in {form}", MUTUAL, java_tls(form, "alice"))
+    handshake, client = "SSL handshake failed|post-handshake messages", ["--bootstrap-server", LOGIN, "--command-config", "client"]
+    topics("no key where one is required", MUTUAL, java_tls(), handshake)
+    topics("a node of another authority", TLS, java_tls(ca="other"), handshake)
+    for mechanism, *credentials in LOGINS:
+        topics(f"SASL_SSL by {mechanism}", LOGIN, java_login(mechanism, *credentials))
+        Result(KAFKA, "kafka-console-producer", *client, "--topic", "shared", input=mechanism + "\n")
+        got = Result(KAFKA, "kafka-console-consumer", *client, *"--topic shared --group readers --from-beginning --timeout-ms 20000".split())
+        check.equal(f"kafka-console-producer and -consumer by {mechanism}", got.out, mechanism + "\n")
+    topics("PLAIN, another password", LOGIN, java_login("PLAIN", "alice", "x"), "Authentication failed: Invalid username or password")
+    topics("SCRAM, another password", LOGIN, java_login("SCRAM-SHA-512", "alice", "x"), "invalid credentials with SASL mechanism SCRAM-SHA-512")
+    write("client", *java_login("SCRAM-SHA-512", "bob", "bob-scram"))
+    check.matches("kafka-consumer-groups, a user without an ACL", kafka_tools("consumer-groups --describe --group readers", *client).text,
+                  "^Error: .*GroupAuthorizationException")
