@@ -481,7 +481,8 @@ def test_acls(check):
 def test_acls_old(check):
     """The leader is an earlier release, which denies the new replica."""
     site = add_replica(old_leader=True)
-    eventually(check, "the denial is logged", lambda: "ListOffsets with TOPIC_AUTHORIZATION_FAILED; grant" in site[2].words(all=True), True)
+    # A warning from before the ACLs were added can suppress this one for 30 s.
+    check.eventually("the denial is logged", lambda: "ListOffsets with TOPIC_AUTHORIZATION_FAILED; grant" in site[2].words(all=True), True)
     site.grant(["Describe"], "--topic", "t")
     check.equal("a new replica joins", site.in_sync(["t"], 2, 20), True)
 
