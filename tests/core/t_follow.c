@@ -5,6 +5,7 @@
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
 #include "src/meta/election/raise.h"
+#include "storage/log/log_in.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"
 
@@ -316,6 +317,39 @@ END_TEST
 START_TEST(an_empty_log_at_the_leaders_end_hides_no_records)
 {
 	follow_with_an_empty_log(5);
+}
+END_TEST
+
+/* The same after a crash that has kept the new segment of a tiered log, but not its new start. */
+static void
+follow_with_an_epochless_log(int32_t records)
+{
+	struct st_log *log;
+
+	partition_is(1, 0, 1, only_1, 1, false);
+	ck_assert_int_eq(core_log_for_write(part("t", 0), &log), RK_OK);
+	ck_assert_int_eq(st_log_restart(log, 10), RK_OK);
+	part("t", 0)->high = 10;
+	part("t", 0)->topic->rules.tiered = true;
+	log->start = 0;
+	partition_is(1, 0, 2, only_2, 1, true);
+	for (int32_t i = 0; i < records; i++)
+		ck_assert_int_eq(put(other("t", 0), batch_of(1, b.w.wall_ms)).err, RK_OK);
+	both_pass(2000);
+	ck_assert_int_eq(st_log_local_start(log), 0);
+	ck_assert_int_eq(st_log_end(log), records);
+	same(0);
+}
+
+START_TEST(a_remote_range_without_epochs_hides_no_records)
+{
+	follow_with_an_epochless_log(12);
+}
+END_TEST
+
+START_TEST(nor_does_one_beyond_the_leaders_end)
+{
+	follow_with_an_epochless_log(7);
 }
 END_TEST
 
@@ -1192,6 +1226,7 @@ main(void)
 	    a_partition_that_resumes_and_then_moves_leaves_the_session, a_partition_that_moves_and_returns_is_not_forgotten,
 	    producers_are_known_to_the_next_leader, the_log_start_of_a_dropped_branch_hides_no_records,
 	    an_empty_log_beyond_the_leaders_end_hides_no_records, an_empty_log_at_the_leaders_end_hides_no_records,
+		a_remote_range_without_epochs_hides_no_records, nor_does_one_beyond_the_leaders_end,
 	    an_in_sync_follower_keeps_its_committed_offsets,
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,

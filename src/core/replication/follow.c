@@ -327,6 +327,7 @@ decide(const struct core_follow *f, struct core_reconcile_event e)
 		.mirror = p->topic->mirror != NULL, .start_verified = f->start_epoch == p->leader_epoch,
 		.tail_verified = f->tail_epoch == p->leader_epoch, .may_dispute = may_dispute(f) };
 
+	r.epochless = r.log.start < r.log.end && st_log_local_start(p->log) == r.log.end && st_log_last_epoch(p->log) == -1;
 	return core_reconcile(&r, &e);
 }
 

@@ -57,12 +57,19 @@ core_reconcile_fetch(const struct core_log_view *log, int32_t leader_epoch, int6
 
 /* --- the follower */
 
+/* A tiered log that crashed before its new start was checkpointed seems to have a remote range. It counts as empty. */
+static bool
+is_empty(const struct core_replica_view *r)
+{
+	return r->log.start == r->log.end || r->epochless;
+}
+
 /* An empty log has no epoch to compare, and its start may belong to a branch that an unclean election dropped. It would
  * then hide records of the leader. A fetch is too late to find out, because it can put this replica into the ISR. */
 static bool
 start_is_doubtful(const struct core_replica_view *r)
 {
-	return !r->start_verified && r->log.start > 0 && r->log.start == r->log.end && !r->electable;
+	return !r->start_verified && r->log.end > 0 && is_empty(r) && !r->electable;
 }
 
 /* A leader cannot compare a log that ends exactly at its log start. Uncommitted records there may belong to another
@@ -80,7 +87,7 @@ on_fetch_due(const struct core_replica_view *r)
 {
 	if (start_is_doubtful(r) || tail_is_doubtful(r))
 		return (decision){ .action = CORE_LOG_ASK_END };
-	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = r->log.start == r->log.end, .verifies_tail = true };
+	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = is_empty(r), .verifies_tail = true };
 }
 
 /* The leader's log has the epoch, or the largest one below the follower's last, up to the offset. */
@@ -127,6 +134,16 @@ on_served(const struct core_replica_view *r, const struct core_reconcile_event *
 	return (decision){ .action = CORE_LOG_KEEP, .verifies_start = true }; /* the leader may propose it from now on */
 }
 
+/* A doubtful tail is cut only after a comparison of epochs, which may show a difference. A doubtful remote range is
+ * dropped as a whole. */
+static decision
+on_listed_end(const struct core_replica_view *r, int64_t end)
+{
+	bool asks = end >= r->log.end || tail_is_doubtful(r) || (r->epochless && start_is_doubtful(r));
+
+	return (decision){ .action = asks ? CORE_LOG_ASK_START : CORE_LOG_TRUNCATE, .offset = end };
+}
+
 static decision
 on_listed_start(const struct core_replica_view *r, int64_t start)
 {
@@ -138,8 +155,9 @@ on_listed_start(const struct core_replica_view *r, int64_t start)
 	} else if (start < r->log.end && start_is_doubtful(r)) {
 		RK_RARE("follower: an empty log went back to the leader's start");
 		d.action = CORE_LOG_TRUNCATE;
+		d.offset = rk_min(start, r->log.start);
 	}
-	d.verifies_start = d.action != CORE_LOG_KEEP || r->log.start == r->log.end;
+	d.verifies_start = d.action != CORE_LOG_KEEP || is_empty(r);
 	return d;
 }
 
@@ -156,9 +174,8 @@ on_event(const struct core_replica_view *r, const struct core_reconcile_event *e
 		return on_diverged(r, e);
 	case CORE_FETCH_SERVED:
 		return on_served(r, e);
-	case CORE_LISTED_END: /* a doubtful tail is cut only after a comparison of epochs, which may show a difference */
-		return (decision){ .action = e->offset >= r->log.end || tail_is_doubtful(r) ? CORE_LOG_ASK_START : CORE_LOG_TRUNCATE,
-			.offset = e->offset };
+	case CORE_LISTED_END:
+		return on_listed_end(r, e->offset);
 	case CORE_LISTED_START:
 		break;
 	}

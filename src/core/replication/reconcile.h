@@ -31,6 +31,7 @@ struct core_replica_view {
 	bool electable;      /* in the ISR or the ELR, which an unclean election would have removed it from */
 	bool mirror;         /* its leader may truncate committed records, as a mirror's does */
 	bool may_dispute;    /* the leader was elected without a comparison with this log */
+	bool epochless;      /* the log has only a remote range, and no epoch for it */
 	bool start_verified; /* a decision of this leader epoch has had verifies_start */
 	bool tail_verified;  /* the same for verifies_tail */
 };
