@@ -342,9 +342,13 @@ st_log_restart(struct st_log *l, int64_t offset)
 		err = drop_last(l);
 	l->start = offset;
 	l->hot->epochs.count = 0;
+	/* The first segment does not tell where a tiered log starts. Until the start is checkpointed, a crash leaves a
+	 * seeming remote range, for which the former epochs must not vouch. */
+	bool raises = (l->rules->tiered || l->rules->maybe_tiered) && st_log_start_kept(l) < offset;
+	if (err == RK_OK && raises)
+		err = st_log_save_epochs(l, l->end);
 	err = begin_anew(l, offset, err);
-	/* The first segment does not tell where a tiered log starts. */
-	if (err == RK_OK && (l->rules->tiered || l->rules->maybe_tiered) && st_log_start_kept(l) < offset)
+	if (err == RK_OK && raises)
 		(void)!st_with_reserve(l->dir, st_dir_save(l->dir));
 	return err;
 }

@@ -338,6 +338,7 @@ follow_with_an_epochless_log(int32_t records)
 	both_pass(2000);
 	ck_assert_int_eq(st_log_local_start(log), 0);
 	ck_assert_int_eq(st_log_end(log), records);
+	ck_assert_uint_eq(b.core->committed_truncations, 0);
 	same(0);
 }
 

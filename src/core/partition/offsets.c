@@ -114,7 +114,9 @@ truncate_log(struct core_partition *p, const struct core_rewind *r, int64_t *asi
 
 	if (p->leads)
 		return truncate_aside(p, r, aside_bytes);
-	if (rk_max(r->offset, st_log_start(p->log)) >= rk_min(committed, end)) {
+	bool epochless = r->offset <= st_log_start(p->log) && st_log_local_start(p->log) == end
+	    && st_log_record_epoch(p->log) == -1; /* see core_replica_view */
+	if (epochless || rk_max(r->offset, st_log_start(p->log)) >= rk_min(committed, end)) {
 		err = st_log_truncate(p->log, r->offset);
 		if (err == RK_OK && r->offset < end && !r->quiet)
 			core_log_truncated(p, end);

@@ -187,7 +187,7 @@ struct core_reconcile_decision
 core_reconcile(const struct core_replica_view *r, const struct core_reconcile_event *e)
 {
 	decision d = on_event(r, e);
-	bool drops = d.action == CORE_LOG_TRUNCATE || d.action == CORE_LOG_START_OVER;
+	bool drops = (d.action == CORE_LOG_TRUNCATE || d.action == CORE_LOG_START_OVER) && !r->epochless;
 
 	if (r->may_dispute && drops && rk_max(d.offset, r->log.start) < r->high && e->leader_high <= e->offset)
 		return (decision){ .action = CORE_LOG_DISPUTE };
