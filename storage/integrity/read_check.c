@@ -97,6 +97,8 @@ check(struct st_log *l, int64_t offset, struct st_place from, uint32_t bytes, ui
 
 	st_scan_begin(&scan, s, from.pos, rk_min(offset, kp_batch_base(head)), true);
 	scan.order = st_segment_order(l, s, scan.next);
+	if (err == RK_OK)
+		err = st_segment_look_back(l, s, &scan.order, from.pos, head);
 	uint32_t width = (uint32_t)rk_min(scan.width, bytes + KP_BATCH_HEAD);
 	scan.width = (uint32_t)rk_min(width, from.len + KP_BATCH_HEAD);
 	if (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK && (err = confirm_offset(l, s, offset, &scan)) != RK_OK) {

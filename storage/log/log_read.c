@@ -189,6 +189,8 @@ whole(struct st_log *l, const struct st_place *from, int64_t offset, const uint8
 	struct st_order order = st_segment_order(l, s, rk_max(s->base, rk_min(offset, kp_batch_base(p))));
 	uint32_t n = 0;
 
+	if (st_segment_look_back(l, s, &order, from->pos, p) != RK_OK)
+		return 0;
 	while (len - n >= KP_BATCH_HEAD) {
 		enum st_fault fault;
 		if (st_segment_check(s, &order, from->pos + n, p + n, len - n, &fault) != RK_OK)

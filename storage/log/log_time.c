@@ -177,6 +177,14 @@ in_segment(struct st_log *l, struct st_segment *s, int64_t ms, int64_t from, str
 	st_scan_begin(&scan, s, pos, 0, false);
 	scan.order = st_segment_order(l, s, s->base);
 	while ((err = st_scan_next(&scan)) == RK_OK || err == RK_CORRUPT_MESSAGE) {
+		if (err != RK_OK && scan.fault == ST_BAD_EPOCH && scan.order.epoch == -1) {
+			if (st_segment_look_back(l, s, &scan.order, scan.at, scan.window + (scan.at - scan.from)) != RK_OK) {
+				err = RK_NOT_AT_HAND;
+				break;
+			}
+			if (scan.order.epoch != -1)
+				continue;
+		}
 		if (err != RK_OK) {
 			st_damage_suspect(l, s->base, scan.at, scan.order.next, scan.fault);
 			/* The timestamp of a batch with a damaged offset or epoch is still right. */

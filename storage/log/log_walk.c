@@ -68,13 +68,15 @@ check(struct st_walk *w, const uint8_t *head)
 	struct st_segment *s = &l->hot->seg[w->seg];
 	struct st_order order = st_segment_order(l, s, rk_max(s->base, w->next < 0 ? kp_batch_base(head) : w->next));
 	struct rk_lack lack = { 0 };
-	enum st_fault fault;
+	enum st_fault fault = ST_SOUND;
 
 	if (l->damage_count > 0 && st_damage_limit(l, s->base, w->pos, w->pos + 1) == w->pos)
 		return RK_KAFKA_STORAGE_ERROR;
 	order.epoch = w->next < 0 ? -1 : w->epoch;
 	st_log_env(l)->haste = w->patient ? NULL : &lack;
-	enum rk_err err = st_segment_check(s, &order, w->pos, head, w->from + w->have - w->pos, &fault);
+	enum rk_err err = st_segment_look_back(l, s, &order, w->pos, head);
+	if (err == RK_OK)
+		err = st_segment_check(s, &order, w->pos, head, w->from + w->have - w->pos, &fault);
 	if (err == RK_OK && fault == ST_SOUND && w->pos > 0 && kp_batch_base(head) > order.next)
 		err = st_segment_check_hole(l, s, w->pos - w->len, w->pos);
 	st_log_env(l)->haste = NULL;

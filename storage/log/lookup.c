@@ -28,6 +28,28 @@ st_segment_order(const struct st_log *l, const struct st_segment *s, int64_t nex
 }
 
 enum rk_err
+st_segment_look_back(struct st_log *l, struct st_segment *s, struct st_order *o, uint32_t pos, const uint8_t *head)
+{
+	uint8_t entry[ST_TIMES] = { 0 }, before[KP_BATCH_HEAD];
+	int64_t base = kp_batch_base(head), at;
+	uint32_t index;
+
+	if (o->epoch != -1 || pos == 0 || base <= s->base || base >= o->end || kp_batch_epoch(head) < 0
+	    || kp_batch_epoch(head) == st_epochs_at(o->epochs, base))
+		return RK_OK;
+	enum rk_err err = st_segment_indexed(l, s);
+	if (err == RK_OK)
+		err = st_index_floor(&s->offsets, base - 1 - s->base, entry, &index);
+	at = err == RK_OK ? rk_get32(entry + 4) : 0;
+	err = err == RK_NOT_FOUND ? RK_OK : err;
+	while (err == RK_OK && at < pos && (err = rk_file_read(s->log, (uint32_t)at, before, sizeof before)) == RK_OK
+	    && st_order_is_header(before, pos - at))
+		if ((at += kp_batch_bytes(before)) == pos && kp_batch_epoch(before) == kp_batch_epoch(head))
+			o->epoch = kp_batch_epoch(before);
+	return err == RK_NOT_AT_HAND ? err : RK_OK;
+}
+
+enum rk_err
 st_segment_check(struct st_segment *s, const struct st_order *o, uint32_t pos, const uint8_t *head, uint32_t have,
     enum st_fault *fault)
 {
@@ -87,7 +109,8 @@ read_header(struct lookup *k, const uint8_t **head, enum st_fault *fault)
 		*fault = ST_BAD_OFFSET;
 		return RK_OK;
 	}
-	return st_segment_check(s, &k->order, k->pos, h, k->from + k->have - k->pos, fault);
+	enum rk_err err = st_segment_look_back(k->log, s, &k->order, k->pos, h);
+	return err != RK_OK ? err : st_segment_check(s, &k->order, k->pos, h, k->from + k->have - k->pos, fault);
 }
 
 static enum rk_err

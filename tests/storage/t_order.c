@@ -1,4 +1,5 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
+#include <sys/stat.h>
 #include "storage/log/log_in.h"
 #include "storage/integrity/damage.h"
 #include "storage/integrity/read_check.h"
@@ -384,6 +385,44 @@ START_TEST(a_damaged_last_offset_does_not_replace_the_checkpoint)
 }
 END_TEST
 
+/* The checkpoint ends an epoch one batch early. The index names that batch in one of the runs. */
+START_TEST(every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels)
+{
+	int64_t last = END + 2 * _i, end = 2 * END;
+	struct rk_str text = rk_arena_print(&x.arena, "0\n2\n3 0\n4 %" PRId64 "\n", last), got;
+	char path[PATH_MAX];
+	struct st_stamp stamp;
+	struct st_walk walk;
+	struct rk_out out;
+
+	copy_in_epoch(END, last + 2, EPOCH);
+	copy_in_epoch(last + 2, end, EPOCH + 1);
+	ck_assert(st_log_file(x.log, "leader-epoch-checkpoint", path));
+	scratch_stop();
+	ck_assert_int_eq(rk_env_spill(&x.w.env, path, text.at, (uint32_t)text.len), RK_OK);
+	scratch_start();
+	ck_assert_int_eq(fetch(last + 1), last);
+	ck_assert_int_eq(st_log_load(x.log, last, end, 1, &x.arena, &got), RK_OK);
+	st_walk_begin(&walk, x.log, end, true);
+	ck_assert_int_eq(st_walk_to(&walk, last), RK_OK);
+	rk_out_init(&out, &x.arena);
+	ck_assert_int_eq(st_log_read_checked(x.log, last, end, EACH, true, &out), RK_OK);
+	rk_out_drop(&out);
+	ck_assert_int_eq(st_log_find_time(x.log, 1001 + last, end, &stamp), RK_OK);
+	ck_assert_int_eq(stamp.offset, last + 1);
+}
+END_TEST
+
+/* A crash after the new segment was made would otherwise leave a remote range with the former epochs. */
+START_TEST(a_tiered_log_forgets_its_epochs_before_it_restarts)
+{
+	x.rules.tiered = true;
+	ck_assert_int_eq(mkdir(file_of("00000000000000001000.log"), 0700), 0);
+	ck_assert_int_ne(st_log_restart(x.log, 1000), RK_OK);
+	ck_assert_int_eq(size_of("leader-epoch-checkpoint"), strlen("0\n0\n"));
+}
+END_TEST
+
 /* Kafka writes such a file after a folder was copied into a new cluster. */
 START_TEST(a_log_whose_epochs_began_again_keeps_its_checkpoint)
 {
@@ -443,6 +482,8 @@ main(void)
 	tcase_add_loop_test(t, the_end_of_an_epoch_is_checked_against_the_batches, 0, 6);
 	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
 	tcase_add_loop_test(t, a_damaged_last_offset_does_not_replace_the_checkpoint, 0, 3);
+	tcase_add_loop_test(t, every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels, 15, 19);
+	tcase_add_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts);
 	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
 	tcase_add_test(t, a_truncation_survives_a_damaged_index_entry);
 	suite_add_tcase(s, t);
