@@ -255,6 +255,19 @@ st_log_may_have_marker(struct st_log *l, int64_t offset, bool *found)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
+/* Of a log without segments. On a full disk, the checkpoint cannot be rewritten, and is removed. */
+static enum rk_err
+forget_epochs(struct st_log *l)
+{
+	char path[PATH_MAX];
+	enum rk_err err = st_log_save_epochs(l, l->end);
+
+	if (err != RK_OK || !l->hot->epochs_dirty || !st_log_file(l, "leader-epoch-checkpoint", path))
+		return err;
+	err = st_dir_unlink(l->dir, path);
+	return err == RK_OK || err == RK_NOT_FOUND ? persist_cut_marker(l) : err;
+}
+
 /* Gives a log without segments its first one. */
 static enum rk_err
 begin_anew(struct st_log *l, int64_t offset, enum rk_err err)
@@ -346,7 +359,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 	 * seeming remote range, for which the former epochs must not vouch. */
 	bool raises = (l->rules->tiered || l->rules->maybe_tiered) && st_log_start_kept(l) < offset;
 	if (err == RK_OK && raises)
-		err = st_log_save_epochs(l, l->end);
+		err = forget_epochs(l);
 	err = begin_anew(l, offset, err);
 	if (err == RK_OK && raises)
 		(void)!st_with_reserve(l->dir, st_dir_save(l->dir));

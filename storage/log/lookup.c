@@ -34,8 +34,10 @@ st_segment_look_back(struct st_log *l, struct st_segment *s, struct st_order *o,
 	int64_t base = kp_batch_base(head), at;
 	uint32_t index;
 
-	if (o->epoch != -1 || pos == 0 || base <= s->base || base >= o->end || kp_batch_epoch(head) < 0
-	    || kp_batch_epoch(head) == st_epochs_at(o->epochs, base))
+	if (o->epoch != -1 || pos == 0 || base <= s->base || base >= o->end || kp_batch_epoch(head) < 0)
+		return RK_OK;
+	int32_t listed = st_epochs_at(o->epochs, kp_batch_last(head));
+	if (listed < 0 || listed == kp_batch_epoch(head))
 		return RK_OK;
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)

@@ -416,10 +416,14 @@ END_TEST
 /* A crash after the new segment was made would otherwise leave a remote range with the former epochs. */
 START_TEST(a_tiered_log_forgets_its_epochs_before_it_restarts)
 {
+	bool full = _i == 1;
+
 	x.rules.tiered = true;
+	x.w.fail_on = "leader-epoch-checkpoint";
+	x.w.fail_write_after = full ? 0 : -1;
 	ck_assert_int_eq(mkdir(file_of("00000000000000001000.log"), 0700), 0);
 	ck_assert_int_ne(st_log_restart(x.log, 1000), RK_OK);
-	ck_assert_int_eq(size_of("leader-epoch-checkpoint"), strlen("0\n0\n"));
+	ck_assert_int_eq(size_of("leader-epoch-checkpoint"), full ? -1 : (int64_t)strlen("0\n0\n"));
 }
 END_TEST
 
@@ -483,7 +487,7 @@ main(void)
 	tcase_add_test(t, one_damaged_batch_does_not_replace_the_checkpoint);
 	tcase_add_loop_test(t, a_damaged_last_offset_does_not_replace_the_checkpoint, 0, 3);
 	tcase_add_loop_test(t, every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels, 15, 19);
-	tcase_add_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts);
+	tcase_add_loop_test(t, a_tiered_log_forgets_its_epochs_before_it_restarts, 0, 2);
 	tcase_add_test(t, a_log_whose_epochs_began_again_keeps_its_checkpoint);
 	tcase_add_test(t, a_truncation_survives_a_damaged_index_entry);
 	suite_add_tcase(s, t);
