@@ -259,6 +259,8 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 		raft_backoff(r, p);
 	if (p->id != r->vote.leader) /* it was asked because the leader was not reached */
 		note_leader_address(r, m);
+	if (m->err == RK_UNKNOWN_LEADER_EPOCH && r->role == RAFT_UNATTACHED && raft_same(r->vote.voted, r->self.key))
+		raft_stand_in(r); /* nobody has heard of its candidacy, and only a vote request spreads that epoch */
 	if (raft_common(r, m) || m->err != RK_OK || r->role != RAFT_FOLLOWER)
 		return;
 	if (r->down.end > 0) /* asked elsewhere while the leader was silent: the download goes on */
@@ -266,7 +268,7 @@ raft_on_fetch_reply(struct raft *r, const struct raft_msg *m)
 	rk_assert(m->epoch == r->vote.epoch && !r->down_whole);
 	r->has_fetched = true;
 	r->yield_until_ms = INT64_MIN;
-	r->leader_dead = false;
+	r->leader_dead = r->stands_in = false;
 	r->silent = -1;
 	/* The last answers may come after a farewell, and nobody stands before what they brought is taken. */
 	r->deadline_ms = r->leader_left ? rk_max(r->deadline_ms, r->now_ms + 1) : raft_fetch_deadline(r);

@@ -377,7 +377,7 @@ begin_epoch(struct raft *r)
 void
 raft_poll_leader(struct raft *r)
 {
-	bool removed = !raft_is_voter(r) && r->hw > raft_set_now(r)->offset;
+	bool removed = !raft_is_voter(r) && r->hw > (r->stands_in ? r->epoch_start : raft_set_now(r)->offset);
 
 	rk_assert(r->role == RAFT_LEADER && r->vote.leader == r->self.key.id);
 	if (removed) {

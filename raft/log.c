@@ -99,7 +99,7 @@ raft_may_stand(const struct raft *r)
 
 	if (raft_abstains(r) || r->standing == RAFT_EMPTY || r->disk != RAFT_DISK_OK)
 		return false;
-	if (raft_is_voter(r))
+	if (raft_is_voter(r) || r->stands_in)
 		return true;
 	/* A new leader updates its own endpoints at once, so such a set does not show that the removal is committed. */
 	while (s > r->set && s[-1].voters.count == s->voters.count)

@@ -321,6 +321,7 @@ struct raft {
 	bool caught_up;              /* Follower: a fetch has reached the end of this leader's log */
 	bool leader_dead;            /* Follower: the leader's process is not running, or is silent */
 	bool leader_left;            /* Follower: the leader has said that it leaves (EndQuorumEpoch) */
+	bool stands_in;              /* not a voter, but its refusal blocks a candidate: it seeks to lead briefly */
 	int32_t dead_epoch;          /* the last epoch whose leader was found dead so */
 	int32_t silent;              /* the last leader, if it fell silent and this node has followed none since; else -1 */
 	int64_t update_ms, begin_ms, stop_ms; /* stop_ms INT64_MAX: not asked to stop */

@@ -33,6 +33,7 @@ enter(struct raft *r, enum raft_role role)
 	raft_peers_reset(r);
 	r->granted = r->refused = r->dead = 0;
 	r->lost = false;
+	r->stands_in &= role == RAFT_PROSPECTIVE || role == RAFT_CANDIDATE;
 	r->down = (struct raft_snap){ 0, 0 };
 	r->down_whole = false;
 	r->role = role;
@@ -245,6 +246,24 @@ grants(const struct raft *r, const struct raft_msg *m)
 	return fresh && r->vote.leader < 0;
 }
 
+void
+raft_stand_in(struct raft *r)
+{
+	r->stands_in |= r->can_vote && (r->role == RAFT_FOLLOWER || r->role == RAFT_UNATTACHED) && !raft_is_voter(r)
+	    && raft_set_now(r)->version >= 1 && raft_set_now(r)->voters.count > 0 && r->standing == RAFT_WHOLE
+	    && r->disk == RAFT_DISK_OK;
+}
+
+/* A candidate's log may add this node as a voter, while this node's newer log does not. With one voter away, neither
+ * could ever be elected. So after a long time without a leader, this node asks the voters of its own set, and leads
+ * until they have its log. */
+static bool
+blocks_election(const struct raft *r, const struct raft_msg *m)
+{
+	return !raft_up_to_date(r, m->last_epoch, m->offset)
+	    && r->now_ms - r->deadline_ms > 2 * (int64_t)r->conf.fetch_timeout_ms;
+}
+
 static enum rk_err
 judge_vote(struct raft *r, const struct raft_msg *m, bool *granted)
 {
@@ -263,6 +282,8 @@ judge_vote(struct raft *r, const struct raft_msg *m, bool *granted)
 	if (m->offset > 0)
 		raft_note_records(r);
 	*granted = grants(r, m);
+	if (blocks_election(r, m))
+		raft_stand_in(r);
 	rk_assert(!*granted || m->pre || r->vote.voted.id < 0 || r->vote.voted.id == m->from.id);
 	if (*granted && !m->pre) {
 		r->vote.voted = m->from;

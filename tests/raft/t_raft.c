@@ -752,6 +752,60 @@ START_TEST(a_removal_waits_for_the_remaining_voters)
 END_TEST
 
 /* Voter 3 is removed at offset 2, and voter 2 moves at offset 6. */
+START_TEST(an_observer_that_blocks_an_election_leads_until_its_first_commit)
+{
+	struct raft_change c = { -1, 1, &three };
+	struct raft_start s = node(4, &three, &c);
+
+	s.self.ends = three.voter[0].ends;
+	s.log_end = 10;
+	s.epoch = &(struct raft_epoch){ .epoch = 1, .start = 0 };
+	s.epochs = 1;
+	raft_init(&r, &s);
+	recv_msg((struct raft_msg){ .kind = RAFT_BEGIN, .call = 9, .epoch = 5, .leader = 1, .voter = key(-1) });
+	at(r.deadline_ms);
+	recv_msg(vote_from(2, 5, true));
+	ck_assert_int_eq(r.role, RAFT_FOLLOWER); /* the voters get their time first */
+	at(now + 3 * r.conf.fetch_timeout_ms);
+	recv_msg(current_prevote());
+	ck_assert(answered(99)->granted && r.role == RAFT_FOLLOWER);
+	recv_msg(vote_from(2, 5, true));
+	for (int round = 0; round < 2; round++) {
+		ck_assert_int_eq(r.role, round == 0 ? RAFT_PROSPECTIVE : RAFT_CANDIDATE);
+		struct raft_msg first = reply_to(sent(RAFT_VOTE, 2)), second = reply_to(sent(RAFT_VOTE, 3));
+		first.granted = second.granted = true;
+		recv_msg(first);
+		ck_assert_int_ne(r.role, RAFT_LEADER); /* its own vote does not count */
+		recv_msg(second);
+		if (r.role == RAFT_PROSPECTIVE)
+			at(r.deadline_ms);
+	}
+	flushed();
+	recv_msg(fetch_from(2, r.log_end, 6));
+	ck_assert_int_eq(r.role, RAFT_LEADER);
+	recv_msg(fetch_from(3, r.log_end, 6));
+	ck_assert(r.role == RAFT_RESIGNED && r.hw == r.log_end);
+}
+END_TEST
+
+START_TEST(an_observer_spreads_the_epoch_of_its_unheard_candidacy)
+{
+	struct raft_change c = { -1, 1, &three };
+	struct raft_start s = node(4, &three, &c);
+
+	s.vote.epoch = 6;
+	s.vote.voted = key(4);
+	raft_init(&r, &s);
+	at(r.deadline_ms);
+	ck_assert(r.role == RAFT_UNATTACHED && t.msg[0].kind == RAFT_FETCH);
+	struct raft_msg m = reply_to(&t.msg[0]);
+	m.epoch = 5;
+	m.err = RK_UNKNOWN_LEADER_EPOCH;
+	recv_msg(m);
+	ck_assert_int_eq(sent(RAFT_VOTE, 1)->epoch, 6);
+}
+END_TEST
+
 START_TEST(a_removed_voter_stands_until_its_removal_is_committed)
 {
 	struct raft_voters two = voters(2), moved = two;
@@ -1407,6 +1461,8 @@ main(void)
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
 		an_empty_voter_that_knows_of_records_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,
+		an_observer_that_blocks_an_election_leads_until_its_first_commit,
+		an_observer_spreads_the_epoch_of_its_unheard_candidacy,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
 	Suite *s = suite_create("raft");
 	TCase *c = tcase_create("one node");
