@@ -262,9 +262,12 @@ forget_epochs(struct st_log *l)
 	char path[PATH_MAX];
 	enum rk_err err = st_log_save_epochs(l, l->end);
 
-	if (err != RK_OK || !l->hot->epochs_dirty || !st_log_file(l, "leader-epoch-checkpoint", path))
+	if (err != RK_OK || !l->hot->epochs_dirty)
 		return err;
-	err = st_dir_unlink(l->dir, path);
+	if (st_log_file(l, "leader-epoch-checkpoint.tmp", path)) /* a sync in progress would rename it */
+		err = st_dir_unlink(l->dir, path);
+	if ((err == RK_OK || err == RK_NOT_FOUND) && st_log_file(l, "leader-epoch-checkpoint", path))
+		err = st_dir_unlink(l->dir, path);
 	return err == RK_OK || err == RK_NOT_FOUND ? persist_cut_marker(l) : err;
 }
 

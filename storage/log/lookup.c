@@ -36,8 +36,7 @@ st_segment_look_back(struct st_log *l, struct st_segment *s, struct st_order *o,
 
 	if (o->epoch != -1 || pos == 0 || base <= s->base || base >= o->end || kp_batch_epoch(head) < 0)
 		return RK_OK;
-	int32_t listed = st_epochs_at(o->epochs, kp_batch_last(head));
-	if (listed < 0 || listed == kp_batch_epoch(head))
+	if (kp_batch_last(head) < l->start || kp_batch_epoch(head) == st_epochs_at(o->epochs, kp_batch_last(head)))
 		return RK_OK;
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)
