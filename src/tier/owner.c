@@ -25,6 +25,7 @@ struct tier_claimant {
 	int64_t min_generation;   /* from which its firm claim has outdated every other store */
 	int64_t pending_ms;
 	struct st_claim pending;  /* recorded, and perhaps not stored yet */
+	struct rk_uuid unsent;    /* its token until its first PUT; no store can have it */
 	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
 	int64_t accepted_ms;
 	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
@@ -225,6 +226,7 @@ static void
 put_pending(struct tier_claimant *c)
 {
 	c->awaits_save = false;
+	c->unsent = (struct rk_uuid){ { 0 } };
 	c->op = st_remote_put_claim(c->tier->remote, c->tier->cluster_id, &c->pending, on_stored, c);
 }
 
@@ -271,6 +273,7 @@ make_claim(struct tier_claimant *c, bool firm)
 	c->pending = (struct st_claim){ c->seen.generation + 1, st_claim_token(rk_env_uuid(t->env), interval_ms(t)), offset,
 		metadata_crc(t, offset), firm };
 	c->pending_ms = rk_now(t->env);
+	c->unsent = c->pending.token;
 	record(c, ST_MARK_CLAIM, &c->pending, store_claim);
 }
 
@@ -505,7 +508,8 @@ confirm_store(struct tier_claimant *c)
 	uint32_t later = 0;
 
 	for (uint32_t i = 0; i < t->catalog.claims; i++)
-		later += t->catalog.claim[i].generation > c->seen.firm.generation;
+		later += t->catalog.claim[i].generation > c->seen.firm.generation
+		    && !rk_uuid_eq(t->catalog.claim[i].token, c->unsent);
 	bool lost = c->seen.firm.generation > 0 && !st_catalog_has_claim(&t->catalog, c->seen.firm.token);
 	const struct st_remote_segment *s = later > c->seen.tentatives && !lost ? newest_segment(t) : NULL;
 	if (later > c->seen.tentatives)
