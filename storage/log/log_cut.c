@@ -255,20 +255,15 @@ st_log_may_have_marker(struct st_log *l, int64_t offset, bool *found)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
-/* Of a log without segments. On a full disk, the checkpoint cannot be rewritten, and is removed. */
+/* The first segment does not tell where a tiered log starts. If a crash kept the new segment and the old start, the
+ * offsets between them would pass for a remote range. So the start is saved while the log has no segment. */
 static enum rk_err
-forget_epochs(struct st_log *l)
+save_new_start(struct st_log *l)
 {
-	char path[PATH_MAX];
-	enum rk_err err = st_log_save_epochs(l, l->end);
-
-	if (err != RK_OK || !l->hot->epochs_dirty)
-		return err;
-	if (st_log_file(l, "leader-epoch-checkpoint.tmp", path)) /* a sync in progress would rename it */
-		err = st_dir_unlink(l->dir, path);
-	if ((err == RK_OK || err == RK_NOT_FOUND) && st_log_file(l, "leader-epoch-checkpoint", path))
-		err = st_dir_unlink(l->dir, path);
-	return err == RK_OK || err == RK_NOT_FOUND ? persist_cut_marker(l) : err;
+	if ((!l->rules->tiered && !l->rules->maybe_tiered) || st_log_start_kept(l) == l->start)
+		return RK_OK;
+	enum rk_err err = persist_cut_marker(l);
+	return err == RK_OK ? st_with_reserve(l->dir, st_dir_save(l->dir)) : err;
 }
 
 /* Gives a log without segments its first one. */
@@ -358,15 +353,7 @@ st_log_restart(struct st_log *l, int64_t offset)
 		err = drop_last(l);
 	l->start = offset;
 	l->hot->epochs.count = 0;
-	/* The first segment does not tell where a tiered log starts. Until the start is checkpointed, a crash leaves a
-	 * seeming remote range, for which the former epochs must not vouch. */
-	bool raises = (l->rules->tiered || l->rules->maybe_tiered) && st_log_start_kept(l) < offset;
-	if (err == RK_OK && raises)
-		err = forget_epochs(l);
-	err = begin_anew(l, offset, err);
-	if (err == RK_OK && raises)
-		(void)!st_with_reserve(l->dir, st_dir_save(l->dir));
-	return err;
+	return begin_anew(l, offset, err == RK_OK ? save_new_start(l) : err);
 }
 
 enum rk_err

@@ -127,6 +127,20 @@ SCENARIO(restart_at_an_offset)
 }
 
 static void
+has_no_remote_range(struct machine *m)
+{
+	REQUIRE(m, st_log_local_start(m->log) == st_log_start(m->log));
+}
+
+SCENARIO(restart_a_tiered_log)
+{
+	crash_prepare(m, 11);
+	m->model.rules.tiered = m->model.rules.maybe_tiered = true;
+	m->model.check = has_no_remote_range;
+	restart_at(m, 30, false);
+}
+
+static void
 preserve(struct machine *m, int64_t first, int64_t end)
 {
 	for (int64_t offset = first; offset < end; offset++)
@@ -406,7 +420,7 @@ main(void)
 	const TTest *all[] = { create_and_append, roll_in_a_new_epoch, roll_preallocated, roll_a_compacted_log,
 		roll_for_an_upload, flush_by_count_and_age, truncate_in_the_active_segment,
 		truncate_below_the_checkpoint, truncate_with_a_torn_page, truncate_a_compacted_log,
-		restart_at_an_offset, set_aside_everything, set_aside_segments, set_aside_a_tail,
+		restart_at_an_offset, restart_a_tiered_log, set_aside_everything, set_aside_segments, set_aside_a_tail,
 		set_aside_in_a_compacted_log, leap_over_a_gap, retention_deletes_every_segment, compact_segments,
 		abandon_a_compaction, tiered_log_drops_a_local_segment, tiered_log_is_rebuilt, tiered_log_is_set_aside,
 		remote_log_is_rebuilt, old_segments_never_get_new_epochs, rebuild_is_killed_with_an_unsynced_marker,
