@@ -49,6 +49,8 @@ st_log_save_epochs(struct st_log *l, int64_t below)
 	if (err == RK_NO_SPACE) {
 		l->hot->epochs_dirty = true;
 		l->hot->epochs_safe = rk_min(l->hot->epochs_safe, below);
+		if (l->sync != NULL) /* it shares the temporary file, which is incomplete now */
+			l->sync->epochs = false;
 		return RK_OK;
 	}
 	if (err != RK_OK)
