@@ -25,7 +25,8 @@ struct tier_claimant {
 	int64_t min_generation;   /* from which its firm claim has outdated every other store */
 	int64_t pending_ms;
 	struct st_claim pending;  /* recorded, and perhaps not stored yet */
-	struct rk_uuid unsent;    /* its token until its first PUT; no store can have it */
+	struct rk_uuid sought;    /* the newest segment, while the store is asked for it */
+	struct rk_uuid missed;    /* the last such segment that the store lacked */
 	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
 	int64_t accepted_ms;
 	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
@@ -125,10 +126,12 @@ newest_segment(const struct tier *t)
 
 	for (struct rk_node *n = rk_map_walk(all, NULL); n != NULL; n = rk_map_walk(all, n)) {
 		const struct st_history *h = rk_of(n, struct st_history, node);
-		for (const struct rk_list *m = h->entries.prev; h->deleted_ms == 0 && m != &h->entries; m = m->prev) {
+		if (h->deleted_ms != 0 || !tier_loaded(t, &h->partition))
+			continue;
+		for (const struct rk_list *m = h->entries.prev; m != &h->entries; m = m->prev) {
 			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-			if (s->state != ST_COPY_FINISHED)
-				continue;
+			if (s->state != ST_COPY_FINISHED || (h->branch != NULL && s->end <= h->branch->log_start))
+				continue; /* the operator may have given up the latter because it is missing */
 			newest = newest == NULL || s->event_ms > newest->event_ms ? s : newest;
 			break;
 		}
@@ -226,7 +229,6 @@ static void
 put_pending(struct tier_claimant *c)
 {
 	c->awaits_save = false;
-	c->unsent = (struct rk_uuid){ { 0 } };
 	c->op = st_remote_put_claim(c->tier->remote, c->tier->cluster_id, &c->pending, on_stored, c);
 }
 
@@ -273,7 +275,6 @@ make_claim(struct tier_claimant *c, bool firm)
 	c->pending = (struct st_claim){ c->seen.generation + 1, st_claim_token(rk_env_uuid(t->env), interval_ms(t)), offset,
 		metadata_crc(t, offset), firm };
 	c->pending_ms = rk_now(t->env);
-	c->unsent = c->pending.token;
 	record(c, ST_MARK_CLAIM, &c->pending, store_claim);
 }
 
@@ -491,16 +492,21 @@ on_newest_found(void *arg, struct st_remote_result *result)
 	c->op = NULL;
 	if (!tier_running(c->tier))
 		return;
-	if (result->cause == RK_OBJECT_MISSING)
+	if (result->cause == RK_OBJECT_MISSING && rk_uuid_eq(c->missed, c->sought)) {
 		refuse_store(c, true);
-	else if (result->manifest != NULL || result->cause == RK_OBJECT_CORRUPT)
-		start_up(c);
-	else
+	} else if (result->cause == RK_OBJECT_MISSING) { /* another broker may have deleted it a moment ago */
+		c->missed = c->sought;
+		probe_soon(c);
+	} else if (result->manifest != NULL || result->cause == RK_OBJECT_CORRUPT || result->cause == RK_OBJECT_DENIED) {
+		start_up(c); /* an archived object is denied */
+	} else {
 		store_failed(c->tier, result);
+	}
 }
 
-/* If the store lacks a recorded claim, that PUT has failed, or this is a copy of the store from just before it. A
- * catalog that has lost the store's claim may also have lost the deletion of its newest segment. */
+/* A copy of the store can have the last claim and lack the newest segment. If it lacks a recorded claim, that PUT has
+ * failed, or the copy is from just before it. A catalog that has lost the store's claim may also have lost the deletion
+ * of its newest segment. */
 static void
 confirm_store(struct tier_claimant *c)
 {
@@ -508,18 +514,20 @@ confirm_store(struct tier_claimant *c)
 	uint32_t later = 0;
 
 	for (uint32_t i = 0; i < t->catalog.claims; i++)
-		later += t->catalog.claim[i].generation > c->seen.firm.generation
-		    && !rk_uuid_eq(t->catalog.claim[i].token, c->unsent);
-	bool lost = c->seen.firm.generation > 0 && !st_catalog_has_claim(&t->catalog, c->seen.firm.token);
-	const struct st_remote_segment *s = later > c->seen.tentatives && !lost ? newest_segment(t) : NULL;
-	if (later > c->seen.tentatives)
+		later += t->catalog.claim[i].generation > c->seen.firm.generation;
+	bool lacks_claim = later > c->seen.tentatives, claimed = c->seen.firm.generation > 0;
+	bool lost = claimed && !st_catalog_has_claim(&t->catalog, c->seen.firm.token);
+	const struct st_remote_segment *s = lost ? NULL : newest_segment(t);
+	if (lacks_claim)
 		c->min_generation = c->seen.generation + 2;
-	if (later > c->seen.tentatives && !tier_loaded(t, NULL))
+	if ((lacks_claim || !claimed) && !tier_loaded(t, NULL)) {
 		probe_soon(c);
-	else if (s != NULL)
+	} else if (s != NULL) {
+		c->sought = s->id;
 		c->op = st_remote_read_manifest(t->remote, s, on_newest_found, c);
-	else
+	} else {
 		start_up(c);
+	}
 }
 
 static void

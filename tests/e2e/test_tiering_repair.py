@@ -100,35 +100,12 @@ def test_empty(check):
         check.equal(f"an empty partition whose leader {topic} accepts records", site.leader(topic).produce(topic, batch([b"x"]))[:2], (0, 0))
 
 
-def await_last_claim():
-    """A stop can interrupt a renewal. A store that lacks both that claim and the newest segment is rightly refused."""
-    def settled():
-        before = list(store.glob("p/rookery/claims/*/*"))
-        time.sleep(1)
-        return [path.suffix for path in before] == [".firm"] and list(store.glob("p/rookery/claims/*/*")) == before
-    assert until(settled, 30)
-
-
-def test_probe_during_claim(check):
-    """A broker reads the claims while its own is recorded but not stored yet. The store has lost the newest segment."""
-    site = start_site(lines=[*ONE_COPY, "remote.log.manager.task.interval.ms=1"])
-    create(site, "t")
-    site.fill("t", 0, 15)
-    assert offloaded(site, "t", 10)
-    await_last_claim()
-    site.term()
-    next(store.glob("p/t-*/0/*.rsm-manifest")).unlink()
-    assert site.start() and until(lambda: re.search("store is available|earlier state", site[1].words()), 30)
-    check("the store is accepted", "earlier state" not in site[1].words())
-
-
 def test_stuck(check):
     """A lost folder whose remote segments are all gone."""
     site = start_site(lines=ONE_COPY)
     create(site, "t")
     site.fill("t", 0, 45)
     assert offloaded(site, "t", 40)
-    await_last_claim()
     remove_folders(site, "t-0")
     for path in list(store.glob("p/t-*/0/*")):
         path.unlink()
@@ -138,7 +115,6 @@ def test_stuck(check):
     says(check, "the loss must be accepted", tool(site, *restore), 1, "starts at offset 40 and ends at offset 40", "LOSS: the offsets 30 to 39")
     check.equal("the partition is offline", site.leader("t").produce("t", batch([b"x"]))[0], NOT_LEADER)
     says(check, "the history is given up", tool(site, *restore, "--accept-loss"), 0, "t-0 is restored")
-    await_last_claim()
     site.term()
     assert site.start() and serving(site, "t")
     site.fill("t", 40, 55)

@@ -1,6 +1,7 @@
 """A broker with a wrong bucket, prefix or mount point writes nothing there, and says why."""
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -108,6 +109,22 @@ def test_outdated_copy(check):
     restart(site, "rsm.config.key.prefix=complete/")
     fill(site, "t", 65, 75)
     check.equal("a complete copy needs no command", site.read("t"), records(0, 75))
+
+
+def test_incomplete_copy(check):
+    """A copy of the bucket has the last claim, but not the newest segment."""
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    time.sleep(2)  # for the claim after the last copy
+    site.term()
+    shutil.copytree("store/p", "store/copy", ignore=shutil.ignore_patterns(f"{10:020}-*"))
+    restart(site, "rsm.config.key.prefix=copy/")
+    site.fill("t", 25, 45)
+    logs(check, "the broker refuses it", site, "only an earlier state")
+    restart(site, "rsm.config.key.prefix=p/")
+    fill(site, "t", 45, 55)
+    check.equal("the correction needs no command", site.read("t"), records(0, 55))
 
 
 def test_replaced_key(check):
