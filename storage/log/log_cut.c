@@ -255,15 +255,33 @@ st_log_may_have_marker(struct st_log *l, int64_t offset, bool *found)
 	return err == RK_NOT_FOUND ? RK_OK : err;
 }
 
+/* Of a log without segments. On a full disk, the checkpoint cannot be rewritten, and is removed. */
+static enum rk_err
+forget_epochs(struct st_log *l)
+{
+	char path[PATH_MAX];
+	enum rk_err err = st_log_save_epochs(l, l->end);
+
+	if (err != RK_OK || !l->hot->epochs_dirty)
+		return err;
+	if (st_log_file(l, "leader-epoch-checkpoint", path))
+		err = st_dir_unlink(l->dir, path);
+	return err == RK_OK || err == RK_NOT_FOUND ? persist_cut_marker(l) : err;
+}
+
 /* The first segment does not tell where a tiered log starts. If a crash kept the new segment and the old start, the
- * offsets between them would pass for a remote range. So the start is saved while the log has no segment. */
+ * offsets between them would pass for a remote range. So the start is saved while the log has no segment. If a full
+ * disk postpones that, the range at least has no epochs, and a follower discards it. */
 static enum rk_err
 save_new_start(struct st_log *l)
 {
 	if ((!l->rules->tiered && !l->rules->maybe_tiered) || st_log_start_kept(l) == l->start)
 		return RK_OK;
-	enum rk_err err = persist_cut_marker(l);
-	return err == RK_OK ? st_with_reserve(l->dir, st_dir_save(l->dir)) : err;
+	enum rk_err err = forget_epochs(l);
+	if (err != RK_OK)
+		return err;
+	err = st_with_reserve(l->dir, st_dir_save(l->dir));
+	return err == RK_NO_SPACE || err == RK_NO_DESCRIPTOR ? RK_OK : err;
 }
 
 /* Gives a log without segments its first one. */

@@ -632,6 +632,21 @@ START_TEST(a_restart_waits_for_room_for_its_marker)
 }
 END_TEST
 
+START_TEST(a_restart_needs_no_room_for_its_start)
+{
+	rules.tiered = rules.maybe_tiered = true;
+	fill(10);
+	sync_all();
+	sim_disk_faults(disk)->only = "/d/log-start-offset-checkpoint";
+	sim_disk_faults(disk)->enospc = ALWAYS;
+	ok(st_log_restart(lg, 500));
+	ck_assert_int_eq(st_log_start_kept(lg), 0);
+	sim_disk_faults(disk)->enospc = 0;
+	kill_and_start();
+	ck_assert_int_eq(st_log_record_epoch(lg), -1);
+}
+END_TEST
+
 START_TEST(a_sync_installs_no_incomplete_epoch_checkpoint)
 {
 	struct st_epochs stored = {0};
@@ -678,6 +693,7 @@ main(void)
 	tcase_add_test(c, a_restart_finds_no_space_for_its_segment);
 	tcase_add_test(c, a_restart_needs_no_room_for_preallocation);
 	tcase_add_test(c, a_restart_waits_for_room_for_its_marker);
+	tcase_add_test(c, a_restart_needs_no_room_for_its_start);
 	tcase_add_test(c, a_sync_installs_no_incomplete_epoch_checkpoint);
 	suite_add_tcase(s, c);
 	SRunner *r = srunner_create(s);

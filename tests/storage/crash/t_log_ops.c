@@ -130,6 +130,7 @@ static void
 has_no_remote_range(struct machine *m)
 {
 	REQUIRE(m, st_log_local_start(m->log) == st_log_start(m->log));
+	REQUIRE(m, st_log_end(m->log) != 30 || st_log_record_epoch(m->log) == -1);
 }
 
 SCENARIO(restart_a_tiered_log)
