@@ -118,8 +118,15 @@ judge_seen(const struct tier_claimant *c)
 
 /* --- The newest segment */
 
+/* The operator may have accepted its loss, with --restore or with --take-ownership, which resets the fence to 1. */
+static bool
+may_be_given_up(const struct st_history *h, const struct st_remote_segment *s)
+{
+	return h->fence == 1 || (h->branch != NULL && s->end <= h->branch->log_start);
+}
+
 static const struct st_remote_segment *
-newest_segment(const struct tier *t)
+newest_segment(const struct tier *t, bool must_exist)
 {
 	const struct st_remote_segment *newest = NULL;
 	const struct rk_map *all = &t->catalog.histories;
@@ -130,8 +137,8 @@ newest_segment(const struct tier *t)
 			continue;
 		for (const struct rk_list *m = h->entries.prev; m != &h->entries; m = m->prev) {
 			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-			if (s->state != ST_COPY_FINISHED || (h->branch != NULL && s->end <= h->branch->log_start))
-				continue; /* the operator may have given up the latter because it is missing */
+			if (s->state != ST_COPY_FINISHED || (must_exist && may_be_given_up(h, s)))
+				continue;
 			newest = newest == NULL || s->event_ms > newest->event_ms ? s : newest;
 			break;
 		}
@@ -160,7 +167,7 @@ on_key_checked(void *arg, struct st_remote_result *result)
 static void
 check_key(struct tier_claimant *c)
 {
-	const struct st_remote_segment *s = tier_loaded(c->tier, NULL) ? newest_segment(c->tier) : NULL;
+	const struct st_remote_segment *s = tier_loaded(c->tier, NULL) ? newest_segment(c->tier, false) : NULL;
 
 	if (s != NULL) {
 		c->op = st_remote_read_manifest(c->tier->remote, s, on_key_checked, c);
@@ -484,6 +491,12 @@ accept_firm(struct tier_claimant *c)
 	c->segments_changed = false;
 }
 
+static bool
+is_archived(const struct st_remote_result *result)
+{
+	return result->cause != RK_OBJECT_OK && strstr(result->why, "InvalidObjectState") != NULL;
+}
+
 static void
 on_newest_found(void *arg, struct st_remote_result *result)
 {
@@ -497,8 +510,8 @@ on_newest_found(void *arg, struct st_remote_result *result)
 	} else if (result->cause == RK_OBJECT_MISSING) { /* another broker may have deleted it a moment ago */
 		c->missed = c->sought;
 		probe_soon(c);
-	} else if (result->manifest != NULL || result->cause == RK_OBJECT_CORRUPT || result->cause == RK_OBJECT_DENIED) {
-		start_up(c); /* an archived object is denied */
+	} else if (result->manifest != NULL || result->cause == RK_OBJECT_CORRUPT || is_archived(result)) {
+		start_up(c);
 	} else {
 		store_failed(c->tier, result);
 	}
@@ -517,7 +530,7 @@ confirm_store(struct tier_claimant *c)
 		later += t->catalog.claim[i].generation > c->seen.firm.generation;
 	bool lacks_claim = later > c->seen.tentatives, claimed = c->seen.firm.generation > 0;
 	bool lost = claimed && !st_catalog_has_claim(&t->catalog, c->seen.firm.token);
-	const struct st_remote_segment *s = lost ? NULL : newest_segment(t);
+	const struct st_remote_segment *s = lost ? NULL : newest_segment(t, true);
 	if (lacks_claim)
 		c->min_generation = c->seen.generation + 2;
 	if ((lacks_claim || !claimed) && !tier_loaded(t, NULL)) {

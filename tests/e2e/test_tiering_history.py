@@ -141,6 +141,9 @@ def test_expiry(check):
 
 def test_absent(check):
     site = dropped_history()
+    create(site, "later")  # a store without the cluster's newest segment would be refused
+    site.fill("later", 0, 15)
+    assert offloaded(site, "later", 10)
     site.term()
     gone = [path for start in (20, 30) for path in store.glob(f"p/t-*/0/{start:020}-*")]
     for path in gone:

@@ -127,6 +127,18 @@ def test_incomplete_copy(check):
     check.equal("the correction needs no command", site.read("t"), records(0, 55))
 
 
+def test_accepted_loss(check):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    restart(site, "rsm.config.key.prefix=empty/")
+    assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
+    time.sleep(2)  # for what the new owner records
+    restart(site)
+    site.fill("t", 25, 45)
+    eventually(check, "the consent outlasts a restart", lambda: offset(site, "t", TIERED), 39)
+
+
 def test_replaced_key(check):
     def pair(name, files):
         return [f"rsm.config.encryption.key.pairs.{name}.{half}.key.file={Path(files + half).absolute()}" for half in ("public", "private")]
