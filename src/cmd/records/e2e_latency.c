@@ -226,17 +226,31 @@ create(struct job *j)
 	return rc;
 }
 
+/* The metadata can name the leader of a new partition before that broker serves it. */
+static rd_kafka_resp_err_t
+end_offset(struct job *j, int32_t partition, int64_t *high)
+{
+	int64_t until = cmd_now_ms() + PATIENCE_MS, low;
+
+	for (;; cmd_perf_sleep_us(100000)) {
+		rd_kafka_resp_err_t e = j->rd->query_watermark_offsets(j->consumer, j->topic, partition, &low, high, 10000);
+		bool early = e == RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION || e == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART
+		    || e == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE || e == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION;
+		if (!early || cmd_rd_stopped() || cmd_now_ms() >= until)
+			return e;
+	}
+}
+
 /* From the end of every partition on: what is there now is known before anything is sent. */
 static int
 assign(struct job *j, const struct rd_kafka_metadata_topic *t)
 {
 	rd_kafka_topic_partition_list_t *list = j->rd->topic_partition_list_new(t->partition_cnt);
 	rd_kafka_resp_err_t e = 0;
-	int64_t low, high;
+	int64_t high = 0;
 
 	for (int i = 0; i < t->partition_cnt && e == 0; i++) {
-		e = j->rd->query_watermark_offsets(
-		    j->consumer, j->topic, t->partitions[i].id, &low, &high, 10000);
+		e = end_offset(j, t->partitions[i].id, &high);
 		j->rd->topic_partition_list_add(list, j->topic, t->partitions[i].id)->offset = high;
 	}
 	if (e == 0)

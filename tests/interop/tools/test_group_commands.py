@@ -252,3 +252,11 @@ def test_group_commands(kafka_tools, start_kafka_node, start_node, check, server
     for other in others:
         for wanted, got in zip(first, other, strict=True):
             check.equal(f"Kafka's tool against both servers: {wanted[0]}", got, wanted)
+
+
+def test_latency_of_new_topics(start_kafka_node, check):
+    """Kafka names the leader of a new partition before that leader serves it."""
+    start_kafka_node()
+    runs = [subprocess.Popen([ROOKERY, *f"e2e-latency {B} --topic t{i} --num-records 1 --producer-acks 1 --record-size 0".split()],
+                             stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) for i in range(40)]
+    check.equal("e2e-latency waits for the leader", {run.stderr.read() for run in runs if run.wait() != 0}, set())
