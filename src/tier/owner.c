@@ -118,11 +118,15 @@ judge_seen(const struct tier_claimant *c)
 
 /* --- The newest segment */
 
-/* The operator may have accepted its loss, with --restore or with --take-ownership, which resets the fence to 1. */
+/* The operator may have accepted its loss, with --restore or with --take-ownership, which resets the fence to 1.
+ * Kafka can leave the entries of a deleted topic, whose objects the operator then removes. */
 static bool
-may_be_given_up(const struct st_history *h, const struct st_remote_segment *s)
+may_be_given_up(const struct tier *t, const struct st_history *h, const struct st_remote_segment *s)
 {
-	return h->fence == 1 || (h->branch != NULL && s->end <= h->branch->log_start);
+	const struct core_topic *topic = core_topic_of(t->core, h->partition.topic_id);
+
+	return topic == NULL || !topic->rules.tiered || h->fence == 1
+	    || (h->branch != NULL && s->end <= h->branch->log_start);
 }
 
 static const struct st_remote_segment *
@@ -137,7 +141,7 @@ newest_segment(const struct tier *t, bool must_exist)
 			continue;
 		for (const struct rk_list *m = h->entries.prev; m != &h->entries; m = m->prev) {
 			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-			if (s->state != ST_COPY_FINISHED || (must_exist && may_be_given_up(h, s)))
+			if (s->state != ST_COPY_FINISHED || (must_exist && may_be_given_up(t, h, s)))
 				continue;
 			newest = newest == NULL || s->event_ms > newest->event_ms ? s : newest;
 			break;

@@ -139,6 +139,19 @@ def test_accepted_loss(check):
     eventually(check, "the consent outlasts a restart", lambda: offset(site, "t", TIERED), 39)
 
 
+def test_unneeded_segment(check):
+    site = start_site()
+    site.add_topic("t")
+    site.add_topic("old")
+    fill(site, "old", 0, 15)
+    next(store.glob("p/old-*/0/*.rsm-manifest")).unlink()
+    restart(site)
+    logs(check, "the newest segment is missing", site, "only an earlier state")
+    configure(site, "old", "remote.storage.enable=false remote.log.delete.on.disable=true")
+    site.fill("t", 0, 15)
+    eventually(check, "that counts only while its topic is tiered", lambda: offset(site, "t", TIERED), 9)
+
+
 def test_replaced_key(check):
     def pair(name, files):
         return [f"rsm.config.encryption.key.pairs.{name}.{half}.key.file={Path(files + half).absolute()}" for half in ("public", "private")]
