@@ -52,11 +52,14 @@ class Writer(Client):
         began, sent = time.monotonic(), 0
         while not self.stopping.wait(0.01):
             while sent < (time.monotonic() - began) * RECORDS_PER_SECOND and len(self.producer) < 50000:  # half of its queue
+                if self.stopping.is_set():
+                    break
                 for topic, index in self.records:
                     now = time.time_ns() // 1000000  # The delivery report of a repeated batch has the batch's timestamp.
                     self.producer.produce(topic, random.randbytes(VALUE_BYTES), str(sent), partition=index, timestamp=now,
                                           on_delivery=functools.partial(self.note, timestamp=now))
                 sent += 1
+                self.producer.poll(0)  # on a busy machine, this loop may not catch up for a long time
             self.producer.poll(0)
         if self.producer.flush(120):
             self.errors.append("some records were never acknowledged")

@@ -84,7 +84,12 @@ class Disaster:
 
     def traffic_flows(self):
         ends = {p: end + 100 for p, end in self.writer.ends.items()}
-        return until(lambda: self.writer.reached(ends) and self.tail.reached(ends), 15)
+        before = dict(self.tail.ends)
+        flows = until(lambda: self.writer.reached(ends) and self.tail.reached(ends), 15)
+        if not flows:
+            print(f"# wanted {ends}, written {self.writer.ends}, read from {before} to {self.tail.ends}",
+                  self.writer.errors[:3], self.tail.errors[:3], flush=True)
+        return flows
 
     def await_tiering(self, what, ends):
         self.check.eventually(what, lambda: [(m.id, p) for m in self.site.up() for p in ALL if local_start(m, p) <= ends[p]], [], self.catch_up_s)
