@@ -152,12 +152,12 @@ start_noting(struct st_compact *c)
 	c->full = false;
 }
 
-/* A log claims to have any epoch below its first, up to where that one begins. So epoch 0 must leave a trace if another
- * log can have an epoch between it and the next one here. */
+/* A log claims to have any epoch below its first, up to where that one begins. So epoch 0 must leave a trace if a later
+ * one exists. Otherwise a copy of this log could not be compared with a follower or a mirror that ends earlier. */
 static int32_t
 first_kept_epoch(const struct st_epochs *e)
 {
-	return e->count > 1 && e->at[1].epoch > 1 ? 0 : 1;
+	return e->count > 1 ? 0 : 1;
 }
 
 struct st_compact *

@@ -650,7 +650,7 @@ START_TEST(the_first_batch_of_a_leader_epoch_leaves_its_header)
 	for (int round = 0; round < 2; round++) {
 		roll();
 		compact();
-		ck_assert_int_eq(st_log_load(x.log, 0, st_log_end(x.log), 1 << 20, &x.arena, &bytes), RK_OK);
+		ck_assert_int_eq(st_log_load(x.log, 1, st_log_end(x.log), 1 << 20, &x.arena, &bytes), RK_OK);
 		ck_assert_int_eq(kp_batch_check(bytes.at, (size_t)bytes.len), RK_OK);
 		ck_assert_int_eq(kp_batch_base(bytes.at), 3);
 		ck_assert_int_eq(kp_batch_epoch(bytes.at), 1);
@@ -661,7 +661,7 @@ START_TEST(the_first_batch_of_a_leader_epoch_leaves_its_header)
 }
 END_TEST
 
-START_TEST(epoch_0_leaves_a_header_only_if_epoch_1_is_skipped)
+START_TEST(epoch_0_leaves_a_header_if_another_follows)
 {
 	struct rk_str first;
 	struct kp_build b;
@@ -677,7 +677,7 @@ START_TEST(epoch_0_leaves_a_header_only_if_epoch_1_is_skipped)
 	compact();
 	ck_assert_str_eq(contents(), "k=v@1 marker@2 ");
 	ck_assert_int_eq(st_log_load(x.log, 0, 2, 1, &x.arena, &first), RK_OK);
-	ck_assert_int_eq(kp_batch_epoch(first.at), _i == 1 ? 1 : 0);
+	ck_assert_int_eq(kp_batch_epoch(first.at), 0);
 }
 END_TEST
 
@@ -696,7 +696,8 @@ START_TEST(an_epoch_that_was_compacted_away_ends_where_the_next_begins)
 	}
 	roll();
 	compact();
-	ck_assert_int_eq(st_log_load(x.log, 0, 6, 1 << 20, &x.arena, &bytes), RK_OK);
+	/* Kafka and earlier releases leave no header at offset 0. */
+	ck_assert_int_eq(st_log_load(x.log, 1, 6, 1 << 20, &x.arena, &bytes), RK_OK);
 	ck_assert_uint_le((size_t)bytes.len, sizeof copy);
 	memcpy(copy, bytes.at, (size_t)bytes.len);
 	scratch_end();
@@ -1288,7 +1289,7 @@ main(void)
 	tcase_add_loop_test(c, a_producers_last_committed_batch_leaves_its_header, 4, 6);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
 	tcase_add_test(c, the_first_batch_of_a_leader_epoch_leaves_its_header);
-	tcase_add_loop_test(c, epoch_0_leaves_a_header_only_if_epoch_1_is_skipped, 1, 3);
+	tcase_add_loop_test(c, epoch_0_leaves_a_header_if_another_follows, 1, 3);
 	tcase_add_test(c, an_epoch_that_was_compacted_away_ends_where_the_next_begins);
 	tcase_add_test(c, the_header_of_a_leader_epoch_does_not_hide_the_largest_timestamp);
 	tcase_add_loop_test(c, a_batch_with_large_blocks_or_a_large_window_keeps_its_size, KP_LZ4, KP_ZSTD + 1);
