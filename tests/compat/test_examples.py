@@ -44,7 +44,7 @@ SUITES = [
 ]
 # These need a container engine, a kubelet or systemd. The suite takes the same steps with what stands in for them.
 STAND_INS = [
-    ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/ops/debian"),
+    ("install", "Debian packages|A node with your own configuration|In place of Kafka|Container|From source", "interop/dist/test_debian.py"),
     ("install", "Testcontainers", "interop/containers/test_testcontainers.py"),
     ("kubernetes", "Install the chart|TLS and authentication|A lost volume", "interop/containers/test_kubernetes.py"),
     ("kubernetes", "Docker Compose", "interop/containers/test_compose.py"),

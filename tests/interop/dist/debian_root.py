@@ -19,5 +19,9 @@ def cached(folder, make):
     return folder
 
 
+def bare_debian():
+    return cached(CACHE / "debian/bare", lambda new: run("debootstrap", "--variant=minbase", "bookworm", new))
+
+
 def fill_debian(root):
-    run("cp", "-a", cached(CACHE / "debian/bare", lambda new: run("debootstrap", "--variant=minbase", "bookworm", new)), root)
+    run("cp", "-a", bare_debian(), root)

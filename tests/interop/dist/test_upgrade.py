@@ -1,4 +1,4 @@
-"""The archive and the wheel upgrade those of an earlier commit, outside the checkout. ../ops/debian does so for Debian's packages."""
+"""The archive and the wheel upgrade those of an earlier commit, outside the checkout. test_debian.py does so for Debian's packages."""
 import os
 import subprocess
 import sys
