@@ -1,18 +1,24 @@
-"""groups3.py FOLDER [--kind K] [--rounds N]: consumer groups on three nodes under faults. See the script `groups3`.
+"""Consumer groups on three nodes under faults.
 
-groups3.py member BOOTSTRAP GROUP STRATEGY FILE: one consumer. It commits, synchronously, what it has read, every now and
-then; FILE gets "read PARTITION FIRST LAST" for each piece, and "kept PARTITION OFFSET" when a commit is acknowledged.
+Four groups of librdkafka consumers read one topic while members join, leave and are killed, and while nodes are killed, paused
+and cut off. Each group gets every record, no acknowledged commit is lost, and no committed offset decreases. With a Kafka
+node, one group's coordinator first moves between the two servers, and each must accept the other's hash of the topics.
 """
-import argparse
 import json
 import os
 import re
-import signal
 import struct
 import subprocess
 import sys
 import threading
 import time
+
+import pytest
+
+import stream
+from cluster import INTEROP, ROOKERY, Cluster, kafka, sh
+from current import check
+from raw import Closed, string
 
 TOPIC, PARTITIONS = "grouped", 6
 GROUPS = {"eager": "range", "incremental": "cooperative-sticky", "served": "consumer", "mixed": "either"}
@@ -20,52 +26,7 @@ SHORT = ["group.consumer.min.session.timeout.ms=6000", "group.consumer.session.t
          "group.consumer.heartbeat.interval.ms=500"]  # as the classic members have it
 
 
-def member(bootstrap, group, strategy, path):
-    from confluent_kafka import Consumer, KafkaException
-    from stream import QUICK
-    if strategy == "either":  # every second member
-        strategy = "consumer" if int(path.rsplit(".", 1)[1]) % 2 else "cooperative-sticky"
-    how = {"group.protocol": "consumer"} if strategy == "consumer" else {"partition.assignment.strategy": strategy, "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
-    c = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest", **how, **QUICK})
-    out, over = open(path, "w", buffering=1), []
-    signal.signal(signal.SIGTERM, lambda *_: over.append(1))
-    c.subscribe([TOPIC])
-    while not over:
-        runs = {}
-        for m in c.consume(500, 0.3):
-            if m.error():
-                continue
-            first, _ = runs.get(m.partition(), (m.offset(), 0))
-            runs[m.partition()] = first, m.offset()
-        for p, (first, last) in runs.items():
-            print("read", p, first, last, file=out)
-        if not runs:
-            continue
-        try:
-            for t in c.commit(asynchronous=False):
-                if not t.error and t.offset >= 0:
-                    print("kept", t.partition, t.offset, file=out)
-        except KafkaException as e:
-            print("not kept:", e.args[0].name(), file=out)
-    c.close()
-
-
-if sys.argv[1] == "member":
-    member(*sys.argv[2:])
-    sys.exit(0)
-
-from cluster import Cluster, INTEROP, ROOKERY, kafka, sh  # noqa: E402
-from node import Report  # noqa: E402
-from raw import Closed, string  # noqa: E402
-
-p = argparse.ArgumentParser()
-p.add_argument("folder"), p.add_argument("--kind", default="rookery"), p.add_argument("--rounds", type=int, default=1), p.add_argument("--rate", type=int, default=600)
-p.add_argument("--faults", default=".", help="a regular expression: those whose names match")
-arg = p.parse_args()
-report = Report("groups3 " + arg.kind)
-cluster = Cluster(os.path.join(arg.folder, arg.kind.replace(",", "+")), (arg.kind.split(",") * 3)[:3], dynamic=True, lines=SHORT)
-for m in cluster.members:
-    m.extra = [f"broker.rack=rack-{m.id % 2}"]
+cluster = members = watch = None  # set by the case
 started = time.monotonic()
 
 
@@ -145,7 +106,7 @@ class Members:
     def add(self, group):
         path = os.path.join(cluster.folder, f"{group}.{self.n}")
         self.n += 1
-        q = subprocess.Popen([sys.executable, os.path.abspath(__file__), "member", cluster.bootstrap(), group, GROUPS[group], path], cwd=INTEROP)
+        q = subprocess.Popen([sys.executable, "groups/group_member.py", cluster.bootstrap(), TOPIC, group, GROUPS[group], path], cwd=INTEROP)
         self.live[group].append(q)
         self.all[group].append(path)
 
@@ -175,7 +136,6 @@ FAULTS = [  # what, who, hit, seconds, heal
     ("SIGSTOP of the coordinator", "coordinator", lambda m: m.pause(), 14, lambda m: m.resume()),
     ("the coordinator cut off from its peers only", "coordinator", lambda m: m.cut_peers(), 14, lambda m: m.heal()),
 ]
-FAULTS = [f for f in FAULTS if re.search(arg.faults, f[0])]
 MOVES = [lambda g: members.add(g), lambda g: members.end(g), lambda g: (members.end(g, hard=True), members.add(g)), lambda g: members.add(g), lambda g: members.end(g)]
 
 
@@ -190,9 +150,9 @@ def progress(group, since, seconds):
     return left
 
 
-def rounds():
-    for n in range(arg.rounds * len(FAULTS)):
-        what, who, hit, hold, heal = FAULTS[n % len(FAULTS)]
+def inject(faults, rounds):
+    for n in range(rounds * len(faults)):
+        what, who, hit, hold, heal = faults[n % len(faults)]
         m = coordinator("eager") or cluster[1]
         if who == "other":
             m = cluster[m.id % 3 + 1]
@@ -204,7 +164,7 @@ def rounds():
         heal(m)
         since, at = dict(watch.top), time.monotonic()
         stuck = {g: progress(g, since, 60) for g in GROUPS}
-        report.check(f"{what} (node {m.id}): all groups go on", not any(stuck.values()),
+        check(f"{what} (node {m.id}): all groups go on", not any(stuck.values()),
                      f"stuck: {stuck}" if any(stuck.values()) else f"{time.monotonic() - at:.1f} s after it was over")
         for group in [g for g in GROUPS if stuck[g]]:
             for how in [], ["--members", "--verbose"]:
@@ -295,10 +255,10 @@ def travels(group):
         step(f"node {node} coordinates, node {two} is in another rack", rack(cluster[two], f"rack-of-{node}"), 1, True)
     step(f"node {theirs} coordinates again", hand_over(group, theirs), 0, False)
     members.end(group), members.end(group)
-    report.check(f"{group}: its coordinators of both kinds have the same hash of its topics", not wrong, "; ".join(wrong) if wrong else " ".join(told))
+    check(f"{group}: its coordinators of both kinds have the same hash of its topics", not wrong, "; ".join(wrong) if wrong else " ".join(told))
 
 
-def check(ends):
+def judge(ends):
     for group in GROUPS:
         seen, kept = {i: [] for i in range(PARTITIONS)}, {}
         for word, i, *rest in members.lines(group):
@@ -312,10 +272,10 @@ def check(ends):
             for first, last in sorted(seen[i]):
                 missing, at = missing + max(0, first - at), max(at, last + 1)
             missing += max(0, ends[i] - at)
-        report.check(f"{group}: every record of {sum(ends)} was delivered", missing == 0, f"{missing} were not" if missing else "")
+        check(f"{group}: every record of {sum(ends)} was delivered", missing == 0, f"{missing} were not" if missing else "")
         final = offsets_of(group)
         lost = [(i, kept[i], final.get(i, -1)) for i in kept if final.get(i, -1) < kept[i]]
-        report.check(f"{group}: no acknowledged commit was lost", not lost and len(kept) == PARTITIONS, str(lost) if lost else "")
+        check(f"{group}: no acknowledged commit was lost", not lost and len(kept) == PARTITIONS, str(lost) if lost else "")
 
 
 def offsets_of(group):
@@ -330,27 +290,32 @@ def offsets_of(group):
     return {}
 
 
-members, watch, producer = Members(), Watch(), None
-try:
+@pytest.mark.parametrize("kinds", ["rookery", pytest.param("rookery,rookery,kafka", id="mixed"), pytest.param("kafka", marks=pytest.mark.long)])
+def test_faults(kafka_libs, namespace, scratch, kinds, rounds=1, rate=600, faults="."):
+    global cluster, members, watch
+    cluster = Cluster(scratch, (kinds.split(",") * 3)[:3], dynamic=True, lines=SHORT)
+    for m in cluster.members:
+        m.extra = [f"broker.rack=rack-{m.id % 2}"]
+    members, watch = Members(), Watch()
     cluster.format()
     if not cluster.start():
         raise OSError("the cluster did not start")
     assert cluster.create(TOPIC, PARTITIONS) == 0
     path = os.path.join(cluster.folder, "acked.0")
-    producer = subprocess.Popen([sys.executable, os.path.join(INTEROP, "lib/stream.py"), "produce", cluster.bootstrap(), TOPIC, str(PARTITIONS), "0", path, "1000",
-                                 str(arg.rate), "100"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    producer = subprocess.Popen([sys.executable, stream.__file__, "produce", cluster.bootstrap(), TOPIC, str(PARTITIONS), "0", path, "1000",
+                                 str(rate), "100"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     for group in GROUPS:
         for _ in range(3):
             members.add(group)
     watch.start()
     for group in GROUPS:
-        report.check(f"{group}: three members share the partitions and commit", progress(group, {}, 60) is None)
-    if "kafka" in arg.kind and "rookery" in arg.kind:
+        check(f"{group}: three members share the partitions and commit", progress(group, {}, 60) is None)
+    if "kafka" in kinds and "rookery" in kinds:
         travels("served")
-    rounds()
+    inject([f for f in FAULTS if re.search(faults, f[0])], rounds)
     open(path + ".stop", "w").close()
     said = producer.communicate()[0].strip().splitlines()
-    report.check("the producer got every record acknowledged", producer.returncode == 0, said[-1] if said else "")
+    check("the producer got every record acknowledged", producer.returncode == 0, said[-1] if said else "")
     ends = []
     for i in range(PARTITIONS):
         leader = dict((k, leader) for k, leader, _, _ in cluster.state(TOPIC)[TOPIC])[i]
@@ -362,15 +327,9 @@ try:
     watch.stop.set()
     watch.join()
     close_all()
-    check(ends)
-    ours = [m for m in cluster.members if m.kind == "rookery" or arg.kind == "kafka"]  # a Kafka among them does tell older offsets, after a failover
+    judge(ends)
+    ours = [m for m in cluster.members if m.kind == "rookery" or kinds == "kafka"]  # a Kafka among them does tell older offsets, after a failover
     back = [b for b in watch.back if cluster[b[4]] in ours]
-    report.check("a committed offset that a node tells never goes back", not back, f"{len(back)} times: {back[:4]}" if back else f"asked {watch.asked} times")
+    check("a committed offset that a node tells never goes back", not back, f"{len(back)} times: {back[:4]}" if back else f"asked {watch.asked} times")
     wrong = [f"node {m.id}: {line[:200]}" for m in ours for line in m.errors()]
-    report.check("no node says that something is wrong with it", not wrong or arg.kind == "kafka", "; ".join(wrong[:3]))
-finally:
-    for q in [producer, *[q for g in GROUPS for q in members.live[g]]]:
-        if q is not None and q.poll() is None:
-            q.kill()
-    cluster.close()
-sys.exit(1 if report.failures else 0)
+    check("no node says that something is wrong with it", not wrong or kinds == "kafka", "; ".join(wrong[:3]))
