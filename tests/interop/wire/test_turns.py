@@ -1,13 +1,21 @@
-"""turns.py real ROOKERY FOLDER PORT WHO | lists PROGRAM APIS WHO: the two parts of the suite `turns`."""
+"""The longest turn of the event loop, in CPU time, that single requests cause on a node with 10,000 topics.
+
+The client is a member of a tenant, or a super user. With ROOKERY_TIMING=1, a turn above 50 ms fails, except for the
+requests in ABOVE_THE_GOAL. It needs an optimized build.
+"""
 import mmap
 import os
 import struct
 import subprocess
-import sys
 import time
 from pathlib import Path
 
-from node import Node, Report
+import pytest
+
+from build_tree import built
+from cluster import ROOKERY, sh
+from current import check
+from node import Node
 from raw import batch, string
 from schema import Client, errors
 
@@ -30,26 +38,28 @@ ABOVE_THE_GOAL = {
                      "IncrementalAlterConfigs, five defaults of all topics", "DeleteAcls, 10,000 ACLs"], 160),
     "IncrementalAlterConfigs, 30 unchanged configs of 10,000 topics": 300, "DeleteTopics, 10,000": 600,
 }
-report = Report("turns")
+pytestmark = [pytest.mark.skipif(bool(os.environ.get("ROOKERY_SAN")), reason="a sanitizer distorts the times"),
+              pytest.mark.parametrize("who", ["tenant", "admin"]), pytest.mark.time_limit(1200)]
 
 
 def judge(what, ms, good=True, detail=""):
     bound = ABOVE_THE_GOAL.get(what, BOUND_MS)
     in_time = ms <= bound or os.environ.get("ROOKERY_TIMING") != "1"
-    report.check(what, good and in_time, f"{ms:.0f} ms{detail}" + (f", may exceed the goal, up to {bound} ms" if bound > BOUND_MS else ""))
+    check(what, good and in_time, f"{ms:.0f} ms{detail}" + (f", may exceed the goal, up to {bound} ms" if bound > BOUND_MS else ""))
 
 
-def lists(program, apis, who):
-    run = subprocess.run([program, who, apis], stdout=subprocess.PIPE, text=True)
+def test_lists(who, apis="*"):
+    """The simulated node, with every list of every request at its limit. apis is a pattern such as @(fetch|list_*)."""
+    run = subprocess.run([built("tests/node/turns"), who, apis], stdout=subprocess.PIPE, text=True)
     longest = {}
     for line in run.stdout.splitlines():
         api, us, error, case = line.split("\t")
         longest[api] = max(longest.get(api, (0, "")), (int(us) / 1000, case))
         if error == "-2" and "repeated" not in case:  # repetitions can ask for more than a response may hold
-            report.no(f"{case}: the connection was closed")
+            check.no(f"{case}: the connection was closed")
     for api, (ms, case) in longest.items():
         judge(api if who == "admin" else f"a tenant's {api}", ms, detail=f" ({case})")
-    report.check("every case has run", run.returncode == 0 and bool(longest))
+    check("every case has run", run.returncode == 0 and bool(longest))
 
 
 # --- encoding
@@ -474,14 +484,13 @@ def tenant_deletion(s):
             lambda: errors(s.ask("delete_topics", 3, topic_names=OWN, timeout_ms=60000)) or eventually(is_clean), True)
 
 
-def real(rookery, folder, port, who):
-    s = Server(rookery, folder, int(port))
+def test_real(scratch, port, who):
+    """A server, with requests that are short but cost much, or that write files or audit entries."""
+    sh("cc", "-D_GNU_SOURCE", "-O2", "-shared", "-fPIC", "-o", "probe.so", Path(__file__).with_name("turns_probe.c"), "-ldl")
+    s = Server(ROOKERY, scratch, port)
     parts = {"admin": (creations, listings, expressions, configs, records, deletions),
              "tenant": (become_tenant, tenant_topics, tenant_transactions, tenant_records, tenant_share_groups, tenant_cold_logs,
                         tenant_groups, tenant_deletion)}
     for part in parts[who]:
         part(s)
-    report.check("the server stops cleanly", s.node.stop(300) == 0)
-
-
-{"real": real, "lists": lists}[sys.argv[1]](*sys.argv[2:])
+    check("the server stops cleanly", s.node.stop(300) == 0)
