@@ -1,4 +1,4 @@
-"""share_member.py BOOTSTRAP GROUP TOPIC NAME: one member of a share group by librdkafka; share_faults.py has its rules."""
+"""share_member.py BOOTSTRAP GROUP TOPIC NAME: one member of a share group by librdkafka; test_share_faults.py has its rules."""
 import os
 import signal
 import sys

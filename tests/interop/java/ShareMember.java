@@ -1,4 +1,4 @@
-// ShareMember.java BOOTSTRAP GROUP TOPIC NAME - one member of a share group; share_faults.py has its rules.
+// ShareMember.java BOOTSTRAP GROUP TOPIC NAME - one member of a share group; test_share_faults.py has its rules.
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
 import java.time.Duration;

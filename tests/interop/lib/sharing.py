@@ -1,4 +1,4 @@
-"""sharing.py: what the parts of tests/interop/groups/share have in common: nodes that do not dawdle, and a look at a share group."""
+"""sharing.py: what the suites of share groups have in common: nodes that do not dawdle, and a look at a share group."""
 import os
 import struct
 import subprocess

@@ -23,7 +23,7 @@ func verdict(r *kgo.Record) kgo.AckStatus {
 	return kgo.AckAccept
 }
 
-// share is one member of a share group; share_faults.py has its rules.
+// share is one member of a share group; test_share_faults.py has its rules.
 func share(ctx context.Context, bootstrap, group, topic, name string) {
 	var lock sync.Mutex
 	taken := map[int32]bool{} // of this poll's partitions: whether every answer was good

@@ -1,5 +1,5 @@
-"""share_faults.py FOLDER CLASSES FRANZ KIND[,KIND,KIND] [--kills N] [--moves] [--seed N]: Java's share consumer, librdkafka's and franz-go's
-are one share group, while records come in and members and nodes are killed by kill -9 and started again. --moves: first the partitions'
+"""Java's share consumer, librdkafka's and franz-go's
+are one share group, while records come in and members and nodes are killed by kill -9 and started again. In the mixed cluster, first the partitions'
 leader, the share coordinator and the group's coordinator go from node 1 to node 2 and back, one at a time, through all eight placings.
 
 A record is "NUMBER FATE". A member accepts "plain", releases "again" at its first delivery and accepts it later, rejects "reject", and always
@@ -9,10 +9,9 @@ acknowledge, and "answered ..." when the server has said yes.
 A client may hand out a record that it fetched long ago, and an acknowledgement of what others have finished since is no error. So an
 acknowledgement counts as undone when the record comes to a member that was started after the answer (at some kills all members go with the
 nodes), or when the same delivery of a record is finished, and answered, twice. The latter proves nothing where a session outlives a leader's
-state (--moves; Kafka's leader reads anew when it has fenced itself): the new state delivers again what the member still holds, the first
+state (after a move; Kafka's leader reads anew when it has fenced itself): the new state delivers again what the member still holds, the first
 acknowledgement finishes that, and the second finds it finished. There such records are only counted.
 """
-import argparse
 import collections
 import json
 import os
@@ -22,23 +21,21 @@ import sys
 import threading
 import time
 
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+
+from client_process import java_command
 from cluster import INTEROP
-from node import Report
-from sharing import BRISK, configure, java, lags, nodes, quiet, rookery, until
+from current import check
+from sharing import BRISK, configure, lags, nodes, quiet, rookery, until
 from stream import QUICK
 
 GROUP, TOPIC, DEAD, PARTITIONS, LIMIT = "workers", "jobs", "dlq.jobs", 4, 5
 ROLES = {"the partitions' leader": TOPIC, "the share coordinator": "__share_group_state", "the group's coordinator": "__consumer_offsets"}
-arguments = argparse.ArgumentParser(usage=__doc__)
-arguments.add_argument("folder"), arguments.add_argument("classes"), arguments.add_argument("franz"), arguments.add_argument("kinds")
-arguments.add_argument("--kills", type=int, default=15), arguments.add_argument("--rate", type=int, default=200), arguments.add_argument("--moves", action="store_true")
-arguments.add_argument("--seed", type=int, default=int(time.time()))
-arg = arguments.parse_args()
-KINDS, STORY = arg.kinds.split(","), os.path.join(arg.folder, "story")
-CLIENTS = {"java": java(arg.classes, "ShareMember"), "librdkafka": [sys.executable, os.path.join(INTEROP, "clients/share_member.py")], "franz": [arg.franz, "share"]}
-random.seed(arg.seed)
-report, started = Report("share " + arg.kinds), time.monotonic()
+RATE, STORY = 200, "story"
+KINDS, CLIENTS, members, died = [], {}, [], []  # these and the next are set by the case
+cluster = story = jobs = mixed = None
+started = time.monotonic()
 
 
 def note(what):
@@ -61,7 +58,7 @@ class Member:
     def start(self):
         self.lives += 1
         self.name = f"{self.client}-{self.lives}"
-        with open(STORY, "a") as story, open(os.path.join(arg.folder, self.name + ".err"), "a") as err:
+        with open(STORY, "a") as story, open(os.path.join(cluster.folder, self.name + ".err"), "a") as err:
             print("start", self.name, file=story, flush=True)
             self.p = subprocess.Popen([*CLIENTS[self.client], cluster.bootstrap(), GROUP, TOPIC, self.name], stdout=story, stderr=err)
 
@@ -81,7 +78,7 @@ class Jobs(threading.Thread):
         p = Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "linger.ms": 20, "message.timeout.ms": 600000, "log_level": 0, **QUICK})
         began = time.monotonic()
         while not self.over:
-            while self.n < (time.monotonic() - began) * arg.rate:
+            while self.n < (time.monotonic() - began) * RATE:
                 p.produce(TOPIC, f"{self.n} {fate(self.n)}", partition=self.n % PARTITIONS, on_delivery=lambda e, m: self.wrong.append(str(e)) if e else None)
                 self.n += 1
             p.poll(0.02)
@@ -121,7 +118,7 @@ class Story:
         elif finishes(what, delivery):
             deliveries = self.finished.setdefault(record, (self.line, set()))[1]
             if delivery in deliveries:
-                (self.twice if arg.moves or "kafka" in KINDS else self.undone).add(record)
+                (self.twice if mixed or "kafka" in KINDS else self.undone).add(record)
             deliveries.add(delivery)
             self.newest[record[0]] = max(self.newest[record[0]], int(n))
             self.by[name] += 1
@@ -138,8 +135,8 @@ def going_on(what):
     def idle():
         return [m.name for m in members if story.by[m.name] == before[m.name]]
     good = until(lambda: min(story.read().newest) > n and not idle())
-    if not report.check(f"{what}: it goes on", good, f"after {time.monotonic() - began:.1f} s" + ("" if good else f"; idle: {idle()}, newest {story.newest} of {n}")):
-        sys.exit(1)
+    if not check(f"{what}: it goes on", good, f"after {time.monotonic() - began:.1f} s" + ("" if good else f"; idle: {idle()}, newest {story.newest} of {n}")):
+        pytest.fail("the group makes no progress")
 
 
 def leaders(topic):
@@ -148,7 +145,7 @@ def leaders(topic):
 
 def move(topic, m):
     """All partitions of the topic get this leader."""
-    plan, order = os.path.join(arg.folder, "plan.json"), [m.id] + [x.id for x in cluster.members if x is not m]
+    plan, order = os.path.join(cluster.folder, "plan.json"), [m.id] + [x.id for x in cluster.members if x is not m]
     with open(plan, "w") as f:
         json.dump({"version": 1, "partitions": [{"topic": topic, "partition": p, "replicas": order} for p in range(4)]}, f)
 
@@ -174,7 +171,7 @@ def moves():
 def kill(n):
     """The same order whatever the seed, so that counts of doubles compare."""
     role = list(ROLES)[n % 3]
-    which = ["a member", role, "a member and " + role, "a member", "all members and all nodes"][(n + arg.moves) % 5]
+    which = ["a member", role, "a member and " + role, "a member", "all members and all nodes"][(n + mixed) % 5]
     who = members if "all" in which else [members[n % 3]] if "member" in which else []
     where = cluster.members if "all" in which else [cluster[random.choice(sorted(until(lambda: leaders(ROLES[role]) - {-1})))]] if role in which else []
     for x in where + who:
@@ -203,59 +200,62 @@ def read_all(topic):
     return got
 
 
-def judge():
+def judge(kills):
     log = {(m.partition(), m.offset()): m.value().decode() for m in read_all(TOPIC)}
     letters = [({k.split(".", 2)[2]: v.decode() for k, v in m.headers()}, m.value()) for m in read_all(DEAD)]
     dead = {(int(h["partition"]), int(h["offset"])): (int(h["delivery.count"]), value and value.decode()) for h, value in letters}
     got, what = story.read().got, {r: text.split()[1] for r, text in log.items()}
-    report.check(f"all {jobs.n} records are in the topic", len(set(log.values())) == jobs.n and not jobs.wrong, str(jobs.wrong[:1]) if jobs.wrong else "")
+    check(f"all {jobs.n} records are in the topic", len(set(log.values())) == jobs.n and not jobs.wrong, str(jobs.wrong[:1]) if jobs.wrong else "")
     wrong = [r for r in got if any(text != log.get(r) for _, text in got[r])]
-    report.check("what was delivered is what stands at that offset", not wrong, some(wrong))
+    check("what was delivered is what stands at that offset", not wrong, some(wrong))
     wrong = [r for r in log if r not in dead and not any(finishes(what[r], d) or d == LIMIT for d, _ in got.get(r, []))]
-    report.check("every record was delivered and finished at least once, or is a dead letter", not wrong, some(wrong))
-    report.check(f"none of {len(story.finished)} answered acknowledgements was undone", not story.undone,
+    check("every record was delivered and finished at least once, or is a dead letter", not wrong, some(wrong))
+    check(f"none of {len(story.finished)} answered acknowledgements was undone", not story.undone,
                  some(story.undone) + "".join(f"; {r}: {story.lines[r]}" for r in sorted(story.undone)[:1]))
     wrong = [r for r in got if max(got[r])[0] > LIMIT]
-    report.check(f"no delivery has a count above {LIMIT}", not wrong, some(wrong))
+    check(f"no delivery has a count above {LIMIT}", not wrong, some(wrong))
     missing = [r for r in log if what[r] in ("poison", "reject") and r not in dead]
     if "kafka" in KINDS:  # it archives a record whose letter cannot be written
         note(f"rejected records and those at their limit without a dead letter: {some(missing) or 0}")
     else:
-        report.check("every rejected record, and every one at its limit, is a dead letter", not missing, some(missing))
+        check("every rejected record, and every one at its limit, is a dead letter", not missing, some(missing))
     wrong = [r for r, (count, text) in dead.items() if r not in log or text not in (log[r], *[None] * ("kafka" in KINDS)) or (what[r] != "reject" and count != LIMIT)]
-    report.check(f"and {len(dead)} dead letters are of such records", dead and not wrong, some(wrong))
+    check(f"and {len(dead)} dead letters are of such records", dead and not wrong, some(wrong))
     doubles = sum(max(sum(finishes(what[r], d) for d, _ in got[r]) - 1, 0) for r in got if r in log)
-    note(f"doubles: {doubles} among {len(log)} records, over {arg.kills} kills; {len(letters) - len(dead)} among the dead letters; "
+    note(f"doubles: {doubles} among {len(log)} records, over {kills} kills; {len(letters) - len(dead)} among the dead letters; "
          f"{len(story.twice)} finished and answered twice")
 
 
-members, died, jobs = [], [], Jobs()
-note(f"seed {arg.seed}")
-cluster = nodes(arg.folder, KINDS, BRISK + ["group.share.session.timeout.ms=6000", "auto.leader.rebalance.enable=false"])
-try:
+@pytest.mark.time_limit(900)
+@pytest.mark.parametrize("layout", ["one", "three", "mixed"])
+def test_faults(kafka_libs, franz, kind, namespace, scratch, layout, kills=0, seed=0):
+    global cluster, story, jobs, mixed
+    mixed, jobs = layout == "mixed", Jobs()
+    kills, seed = kills or (4 if mixed else 15), seed or int(time.time())
+    random.seed(seed)
+    note(f"seed {seed}")
+    KINDS.extend({"one": [kind], "three": [kind] * 3, "mixed": ["kafka", kind, kind]}[layout])
+    cluster = nodes(scratch, KINDS, BRISK + ["group.share.session.timeout.ms=6000", "auto.leader.rebalance.enable=false"])
+    CLIENTS.update(java=java_command(cluster, kafka_libs, scratch, "ShareMember"),
+                   librdkafka=[sys.executable, os.path.join(INTEROP, "clients/share_member.py")], franz=[franz, "share"])
     story = Story()
     assert cluster.create(TOPIC, PARTITIONS, len(KINDS)) == 0 and cluster.create(DEAD, PARTITIONS, len(KINDS), errors_deadletterqueue_group_enable="true") == 0
     configure(cluster, GROUP, "share.auto.offset.reset=earliest", "share.record.lock.duration.ms=10000", "errors.deadletterqueue.topic.name=" + DEAD,
               "errors.deadletterqueue.copy.record.enable=true")
     jobs.start()
-    members += [Member(client) for client in CLIENTS]
+    members.extend(Member(client) for client in CLIENTS)
     going_on("three clients are one group")
-    if arg.moves:
+    if mixed:
         moves()
-    for n in range(arg.kills):
+    for n in range(kills):
         time.sleep(random.uniform(2, 5))
         kill(n)
     jobs.over = True
     jobs.join()
     through = until(lambda: lags(cluster, GROUP, TOPIC, PARTITIONS) == [0] * PARTITIONS)
-    report.check("none is stuck: the group's lag comes to 0", through, "" if through else str(lags(cluster, GROUP, TOPIC, PARTITIONS)))
+    check("none is stuck: the group's lag comes to 0", through, "" if through else str(lags(cluster, GROUP, TOPIC, PARTITIONS)))
     for m in members:
         m.kill()
-    report.check("no member ended by itself", not died, some(died))
-    judge()
-    quiet(report, cluster)
-finally:
-    for m in members:
-        m.p.kill()
-    cluster.close()
-sys.exit(1 if report.failures else 0)
+    check("no member ended by itself", not died, some(died))
+    judge(kills)
+    quiet(check, cluster)

@@ -1,4 +1,4 @@
-"""share_tools.py FOLDER: console-share-consumer and verifiable-share-consumer, Kafka's and ours, against a node of Kafka's and one of ours.
+"""console-share-consumer and verifiable-share-consumer, Kafka's and ours, against a node of Kafka's and one of ours.
 A scene is some commands with one group, one after the other. What Kafka's commands say to Kafka's node, the other three pairs say: standard
 output, exit status, and the count of records on standard error."""
 import collections
@@ -7,16 +7,16 @@ import os
 import re
 import signal
 import subprocess
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from confluent_kafka import Producer
+
 from cluster import KAFKA, ROOKERY
-from node import Report
+from current import check
 from sharing import configure, lags, nodes, quiet, until
 
-folder, report = sys.argv[1], Report("share tools")
+stamp = int(time.time() * 1000)
 CONSOLE, VERIFIABLE = "console-share-consumer", "verifiable-share-consumer"
 ALL = " ".join(f"--formatter-property print.{x}=true" for x in "timestamp partition offset delivery epoch headers key".split())
 COUNTED = "--formatter-property print.offset=true --formatter-property print.delivery=true"
@@ -113,26 +113,26 @@ def complaint(tool, command):
 
 def same(what, want, got):
     differ = [(a, b) for a, b in zip(want + [None], got + [None]) if a != b]
-    report.check(what, not differ, f"wanted {differ[0][0]!r}, got {differ[0][1]!r}" if differ else "")
+    check(what, not differ, f"wanted {differ[0][0]!r}, got {differ[0][1]!r}" if differ else "")
 
 
-stamp, heard = int(time.time() * 1000), {}
-with ThreadPoolExecutor(3) as pool:
-    for kind in os.environ.get("KINDS", "kafka rookery").split():
-        cluster = nodes(os.path.join(folder, kind), [kind], flat=True)
-        try:
-            fill(cluster)
-            plays = {(name, tool): pool.submit(play, cluster, tool, n, *SCENES[name]) for n, name in enumerate(SCENES) for tool in ("kafka", "rookery")}
-            for (name, tool), said in plays.items():
-                if name in heard:
-                    same(f"{name}: {tool}'s command, {kind}'s node", heard[name], said.result())
-                else:
-                    heard[name] = said.result()
-                    print(f"# {name}: {len(heard[name])} lines, the last: {heard[name][-3:]}"[:300], flush=True)
-            if kind == "rookery":
-                quiet(report, cluster)
-        finally:
-            cluster.close()
-    for command, want in zip(WRONG, pool.map(lambda c: complaint("kafka", c), WRONG)):
-        same(f"both complain of {command}", want, complaint("rookery", command))
-sys.exit(1 if report.failures else 0)
+def test_consumers(kafka_libs, namespace, scratch, kinds="kafka rookery"):
+    heard = {}
+    with ThreadPoolExecutor(3) as pool:
+        for kind in kinds.split():
+            cluster = nodes(os.path.join(scratch, kind), [kind], flat=True)
+            try:
+                fill(cluster)
+                plays = {(name, tool): pool.submit(play, cluster, tool, n, *SCENES[name]) for n, name in enumerate(SCENES) for tool in ("kafka", "rookery")}
+                for (name, tool), said in plays.items():
+                    if name in heard:
+                        same(f"{name}: {tool}'s command, {kind}'s node", heard[name], said.result())
+                    else:
+                        heard[name] = said.result()
+                        print(f"# {name}: {len(heard[name])} lines, the last: {heard[name][-3:]}"[:300], flush=True)
+                if kind == "rookery":
+                    quiet(check, cluster)
+            finally:
+                cluster.close()
+        for command, want in zip(WRONG, pool.map(lambda c: complaint("kafka", c), WRONG)):
+            same(f"both complain of {command}", want, complaint("rookery", command))
