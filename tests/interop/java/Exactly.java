@@ -1,5 +1,5 @@
 // Exactly - a Streams application with processing.guarantee=exactly_once_v2: orders of customers are counted, counted by windows, and, joined with a table
-// that says where a customer lives, summed up by region. See ../apps/exactly.py. Arguments: BOOTSTRAP STATE-FOLDER [PROPERTIES].
+// that says where a customer lives, summed up by region. See ../apps/test_exactly.py. Arguments: BOOTSTRAP STATE-FOLDER [PROPERTIES].
 import java.time.Duration;
 import java.util.*;
 import org.apache.kafka.common.serialization.*;

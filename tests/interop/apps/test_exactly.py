@@ -1,44 +1,27 @@
-"""exactly.py FOLDER CLASSES LIBS [--kind rookery|kafka|KIND,KIND,KIND] [--nodes N] [--kills N] [--protocol classic|streams [--migrate]]:
-a Streams application of exactly_once_v2 (java/Exactly.java), two instances,
+"""A Streams application of exactly_once_v2 (java/Exactly.java) has two instances,
 which are killed and started again, as the node is, while orders come in. What it told of each customer, window and region is exactly what it must be:
 every step once and in order, and the last sums are those of the orders. With the streams protocol tasks have a standby, the node that is killed is the
 group's coordinator, and among nodes of both kinds the group first moves from one kind to the other and back, which must change nothing of it.
 """
-import argparse
 import json
 import os
 import random
 import re
 import subprocess
-import sys
 import threading
 import time
 
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+
 from cluster import INTEROP, ROOKERY, Cluster
-from node import Report
+from current import check
 from stream import QUICK
 
 PARTITIONS, CUSTOMERS, REGIONS, WINDOW = 3, 40, 5, 10000
-arguments = argparse.ArgumentParser()
-arguments.add_argument("folder"), arguments.add_argument("classes"), arguments.add_argument("libs"), arguments.add_argument("--kind", default="rookery")
-arguments.add_argument("--nodes", type=int, default=1), arguments.add_argument("--kills", type=int, default=10), arguments.add_argument("--rate", type=int, default=120)
-arguments.add_argument("--seed", type=int, default=int(time.time()))
-arguments.add_argument("--protocol", default="classic"), arguments.add_argument("--migrate", action="store_true")
-arg = arguments.parse_args()
-KINDS, STREAMS = arg.kind.split(",") if "," in arg.kind else [arg.kind] * arg.nodes, arg.protocol == "streams"
-arg.nodes = len(KINDS)
-random.seed(arg.seed)
-report = Report("streams " + arg.kind)
-cluster = Cluster(os.path.join(arg.folder, f"streams-{KINDS[0]}{arg.nodes}"), KINDS)
-isr = min(2, arg.nodes)
-cluster.lines = [f"default.replication.factor={arg.nodes}", f"min.insync.replicas={isr}", f"offsets.topic.replication.factor={arg.nodes}", "offsets.topic.num.partitions=4",
-                 f"transaction.state.log.replication.factor={arg.nodes}", f"transaction.state.log.min.isr={isr}", "transaction.state.log.num.partitions=4",
-                 "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "group.initial.rebalance.delay.ms=0"]
-if STREAMS:
-    cluster.lines += [f"group.streams.{least}{key}" for key in ("session.timeout.ms=10000", "heartbeat.interval.ms=500") for least in ("", "min.")]
-    cluster.lines += ["group.streams.num.standby.replicas=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"]
-PROPERTIES = os.path.join(cluster.folder, "streams.properties")
+RATE, PROPERTIES = 120, "streams.properties"
+LAYOUTS = {"one": ["rookery"], "three": ["rookery"] * 3, "mixed": ["kafka", "rookery", "rookery"]}
+cluster, command, watch, instances = None, None, None, []  # set by the case
 started, START = time.monotonic(), (int(time.time() * 1000) - 600000) // WINDOW * WINDOW
 OUT = ["counted", "windowed", "summed"]
 
@@ -58,8 +41,7 @@ class Instance:
         self.start()
 
     def start(self):
-        self.q = subprocess.Popen(["java", "-Xmx160m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.configurationFile=" + os.path.join(INTEROP, "kafka/log4j2.properties"), "-cp",
-                                   arg.classes + ":" + arg.libs + "/*", "Exactly", cluster.bootstrap(), self.folder, PROPERTIES], stdout=open(self.out, "a"), stderr=subprocess.STDOUT)
+        self.q = subprocess.Popen([*command, cluster.bootstrap(), self.folder, PROPERTIES], stdout=open(self.out, "a"), stderr=subprocess.STDOUT)
 
     def kill(self):
         self.q.kill()
@@ -77,7 +59,7 @@ class Orders(threading.Thread):
         p = Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "linger.ms": 5, "message.timeout.ms": 600000, **QUICK})
         began = time.monotonic()
         while not self.over:
-            while self.n < (time.monotonic() - began) * arg.rate:
+            while self.n < (time.monotonic() - began) * RATE:
                 c, amount, at = order(self.n)
                 p.produce("orders", str(amount), str(c), partition=c % PARTITIONS, timestamp=at, on_delivery=lambda e, m: self.wrong.append(str(e)) if e else None)
                 self.n += 1
@@ -111,7 +93,7 @@ def going_on(what, seconds=180):
     began, before = time.monotonic(), watch.count
     while time.monotonic() - began < seconds and watch.count < before + 300:
         time.sleep(0.1)
-    report.check(f"{what}: it goes on", watch.count >= before + 300, f"after {time.monotonic() - began:.1f} s")
+    check(f"{what}: it goes on", watch.count >= before + 300, f"after {time.monotonic() - began:.1f} s")
 
 
 def rookery(*words):
@@ -150,7 +132,7 @@ def moves():
         going_on(f"the group moves from {first.kind} to {then.kind}")
         time.sleep(2)
         now = stable(then)[1], sorted(rookery("streams-groups", "--describe", "--group", "exactly", "--members", "--verbose").splitlines())
-        report.check("... in the same epoch, with the same members and tasks", epoch is not None and (epoch, tasks) == now, f"epoch {epoch}, then {now[0]}")
+        check("... in the same epoch, with the same members and tasks", epoch is not None and (epoch, tasks) == now, f"epoch {epoch}, then {now[0]}")
 
 
 def migrate():
@@ -167,10 +149,10 @@ def migrate():
     going_on("the classic group becomes a streams group")
 
 
-def kill(n):
+def kill(n, streams):
     """Every fifth time the node, every fifth time the node and an instance, else one of the instances"""
     which = ["an instance", "the other instance", "a node", "an instance", "a node and an instance"][n % 5]
-    m = stable()[0] if STREAMS and "node" in which else None
+    m = stable()[0] if streams and "node" in which else None
     if "instance" in which:
         i = instances[n % 2]
         i.kill()
@@ -204,53 +186,67 @@ def judge(n):
     for t, what in (("counted", "customer"), ("windowed", "window of a customer")):
         wrong = [k for k in set(want[t]) | set(watch.told[t]) if want[t].get(k) != watch.told[t].get(k)]
         k = wrong[0] if wrong else None
-        report.check(f"{n} orders: each count of each of {len(want[t])} {what}s was told once, in order", not wrong,
+        check(f"{n} orders: each count of each of {len(want[t])} {what}s was told once, in order", not wrong,
                      f"{len(wrong)} differ: {k}: {len(want[t].get(k, []))} wanted, {str(watch.told[t].get(k))[-100:]}" if wrong else "")
     last = {r: v[-1] for r, v in watch.told["summed"].items()}
-    report.check("the sums of the regions, joined with where the customers live, are exact", last == sums, f"{last}" if last != sums else f"{sorted(sums.values())[-1]} ...")
+    check("the sums of the regions, joined with where the customers live, are exact", last == sums, f"{last}" if last != sums else f"{sorted(sums.values())[-1]} ...")
     steps = {r: [int(x.split()[0]) for x in v] for r, v in watch.told["summed"].items()}
-    report.check("... and each step to them was told once", all(v == list(range(1, len(v) + 1)) for v in steps.values()) and sum(map(len, steps.values())) == n, f"{sum(map(len, steps.values()))} steps")
+    check("... and each step to them was told once", all(v == list(range(1, len(v) + 1)) for v in steps.values()) and sum(map(len, steps.values())) == n, f"{sum(map(len, steps.values()))} steps")
 
 
 def changelogs():
     got = subprocess.run([os.path.join(INTEROP, "kafka/kafka"), "kafka-configs", "--bootstrap-server", cluster.bootstrap(), "--describe", "--entity-type", "topics", "--entity-name", "exactly-windows-changelog"],
                          capture_output=True, text=True, timeout=60)
-    report.check("the windows' changelog is compacted and forgets", bool(re.search(r"cleanup.policy=(compact,delete|delete,compact)", got.stdout)), (got.stdout or got.stderr).strip()[-200:])
+    check("the windows' changelog is compacted and forgets", bool(re.search(r"cleanup.policy=(compact,delete|delete,compact)", got.stdout)), (got.stdout or got.stderr).strip()[-200:])
 
 
-instances, watch, orders = [], Watch(), Orders()
-try:
-    note(f"seed {arg.seed}")
+@pytest.mark.time_limit(1200)
+@pytest.mark.parametrize("protocol, layout", [("classic", "one"), ("classic", "three"), ("streams", "one"), ("streams", "three"), ("streams", "mixed")])
+def test_kills(exactly, namespace, scratch, protocol, layout, nodes="", kills=0, seed=0):
+    """On one node, the streams group begins as a classic group. nodes replaces the layout, as in "kafka,kafka,kafka"."""
+    global cluster, command, watch
+    kinds, streams = nodes.split(",") if nodes else LAYOUTS[layout], protocol == "streams"
+    migrates, kills, seed = streams and layout == "one", kills or (5 if layout == "mixed" else 10), seed or int(time.time())
+    random.seed(seed)
+    cluster, command, watch, orders = Cluster(scratch, kinds), exactly, Watch(), Orders()
+    isr = min(2, len(kinds))
+    cluster.lines = [f"default.replication.factor={len(kinds)}", f"min.insync.replicas={isr}", f"offsets.topic.replication.factor={len(kinds)}", "offsets.topic.num.partitions=4",
+                     f"transaction.state.log.replication.factor={len(kinds)}", f"transaction.state.log.min.isr={isr}", "transaction.state.log.num.partitions=4",
+                     "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000", "group.initial.rebalance.delay.ms=0"]
+    if streams:
+        cluster.lines += [f"group.streams.{least}{key}" for key in ("session.timeout.ms=10000", "heartbeat.interval.ms=500") for least in ("", "min.")]
+        cluster.lines += ["group.streams.num.standby.replicas=1", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"]
+    note(f"seed {seed}")
     cluster.format()
     if not cluster.start():
         raise OSError("the node did not start")
     for t in ["orders", "homes"] + OUT:
-        assert cluster.create(t, PARTITIONS, arg.nodes, **({"cleanup_policy": "compact"} if t == "homes" else {})) == 0
+        assert cluster.create(t, PARTITIONS, len(kinds), **({"cleanup_policy": "compact"} if t == "homes" else {})) == 0
     p = Producer({"bootstrap.servers": cluster.bootstrap(), **QUICK})
     for c in range(CUSTOMERS):
         p.produce("homes", f"region{c % REGIONS}", str(c), partition=c % PARTITIONS, timestamp=START - 1000)
     p.flush(30)
     watch.start(), orders.start()
-    speak("classic" if arg.migrate else arg.protocol)
-    instances += [Instance(n) for n in range(2)]
+    speak("classic" if migrates else protocol)
+    instances.extend(Instance(n) for n in range(2))
     going_on("two instances start")
-    if arg.migrate:
+    if migrates:
         migrate()
-    if STREAMS:
-        report.check("they are a stable streams group with standby tasks", stable()[0] and "STANDBY" in rookery("streams-groups", "--describe", "--group", "exactly", "--members"))
-    if STREAMS and len(set(KINDS)) > 1:
+    if streams:
+        check("they are a stable streams group with standby tasks", stable()[0] and "STANDBY" in rookery("streams-groups", "--describe", "--group", "exactly", "--members"))
+    if streams and len(set(kinds)) > 1:
         moves()
-    for n in range(arg.kills):
+    for n in range(kills):
         time.sleep(random.uniform(1, 4))
-        which = kill(n)
+        which = kill(n, streams)
         going_on(f"kill -9 of {which}")
     orders.over = True
     orders.join(130)
-    report.check(f"{orders.n} orders came in", not orders.is_alive() and not orders.wrong, str(orders.wrong[:1]) if orders.wrong else "")
+    check(f"{orders.n} orders came in", not orders.is_alive() and not orders.wrong, str(orders.wrong[:1]) if orders.wrong else "")
     began = time.monotonic()
     while time.monotonic() - began < 240 and watch.count < 3 * orders.n:
         time.sleep(0.2)
-    report.check("all of them are through", watch.count >= 3 * orders.n, f"after {time.monotonic() - began:.0f} s, {watch.count} told")
+    check("all of them are through", watch.count >= 3 * orders.n, f"after {time.monotonic() - began:.0f} s, {watch.count} told")
     time.sleep(2)
     for i in instances:
         i.q.terminate()
@@ -262,9 +258,4 @@ try:
     said = [line for i in instances for line in open(i.out, errors="replace") if "thread ended" in line]
     note(f"{len(said)} threads ended by an error and were replaced, exit statuses {codes}" + (f": {said[0].strip()[:200]}" if said else ""))
     wrong = [e for m in cluster.members if m.kind != "kafka" for e in m.errors()]
-    report.check("no node said that something is wrong with it", not wrong, str(wrong[:3]) if wrong else "")
-finally:
-    for i in instances:
-        i.q.kill()
-    cluster.close()
-sys.exit(1 if report.failures else 0)
+    check("no node said that something is wrong with it", not wrong, str(wrong[:3]) if wrong else "")
