@@ -1,8 +1,8 @@
-"""mixed.py CASE FOLDER [--as KIND]: one cluster of rookery's and Apache Kafka's nodes. See the script `mixed`.
+"""rookery and Apache Kafka nodes in one cluster.
 
---as kafka puts Kafka's nodes in rookery's places: what the test itself is worth.
+Nodes are killed in turn while clients write and an administrator changes topics. All brokers must report the same topics,
+the replicas must have the same bytes, and Kafka must log no error. `--long -k kafka` uses only Kafka, which checks the test.
 """
-import argparse
 import glob
 import hashlib
 import itertools
@@ -10,27 +10,24 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import threading
 import time
 
+import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, ResourceType
 
 from cluster import BROKER, CONTROLLER, ROOKERY, VERSION
+from current import check
 from guarded import cluster_of, judged
-from node import Report
 from raw import Closed
 from traffic import PROBE, TOPIC, Load, Probe, check_probes, longest, wait_acks
 from ways import librdkafka
 
-p = argparse.ArgumentParser()
-p.add_argument("case"), p.add_argument("folder"), p.add_argument("--as", dest="kind", default="rookery"), p.add_argument("--rounds", type=int, default=12)
-p.add_argument("--records", type=int, default=100000), p.add_argument("--guarded", choices=("sasl", "certificates"))
-arg = p.parse_args()
-OURS, THEIRS, PARTITIONS = arg.kind, "kafka", 4
-report = Report(f"mixed {arg.case}" + (" (all of it Kafka)" if OURS == "kafka" else ""))
-check, started, Cluster = report.check, time.monotonic(), cluster_of(arg.guarded)
+pytestmark = pytest.mark.time_limit(1200)
+THEIRS, PARTITIONS, RECORDS = "kafka", 4, 100000
+OURS = started = None  # set for each case
+guarded = None  # or how the nodes authenticate; see guarded.py
 # A Kafka node says these itself under the same faults in a cluster of its own; anything else is ours.
 HARMLESS = re.compile("|".join((
     "Expected partition .* to exist, but it was missing",            # after kill -9: a folder not made yet
@@ -43,6 +40,12 @@ HARMLESS = re.compile("|".join((
     "Unexpected error handling request .*clientId=raw",              # what guarded.py asks for to be refused
     "assignments failed; global error: .*STALE_BROKER_EPOCH. Retrying",  # a broker without its disk reads of its former self first
 )))
+
+
+@pytest.fixture(autouse=True)
+def our_kind(kafka_libs, kind, namespace):
+    global OURS, started
+    OURS, started = kind, time.monotonic()
 
 
 def say(what):
@@ -199,7 +202,7 @@ def begin(cluster, seconds=120):
             print(f"# node {m.id} ({m.kind}) {'runs' if m.runs() else 'is gone'}: {m.words()[-700:]}")
         return False
     made = [cluster.create(t, PARTITIONS, min_insync_replicas=2) for t in (TOPIC, PROBE)]
-    if arg.guarded:
+    if guarded:
         judged(cluster, check)
     return check("two topics are made, three in-sync replicas each", made == [0, 0] and cluster.in_sync([TOPIC, PROBE], seconds=60),
                  f"{made} {cluster.state(TOPIC, PROBE)}" if made != [0, 0] else "")
@@ -222,8 +225,8 @@ def hurt(cluster, probes, what, m, hit, heal, hold=1.0):
 
 
 def traffic(cluster, seconds):
-    probes = [Probe(cluster, report, i) for i in range(PARTITIONS)]
-    load = Load(cluster, report, PARTITIONS, 2, arg.records, seconds)
+    probes = [Probe(cluster, check, i) for i in range(PARTITIONS)]
+    load = Load(cluster, check, PARTITIONS, 2, RECORDS, seconds)
     for q in probes:
         q.start()
     wait_acks(probes, time.monotonic(), 30)
@@ -241,7 +244,7 @@ def finish(cluster, probes, load, admin):
     check("every node is at the end of the metadata log", same, text)
     admin.compare("at the end")
     load.check()
-    check_probes(cluster, report, probes)
+    check_probes(cluster, check, probes)
     for m in sorted(cluster.members, key=lambda m: (m.controller(), m.kind != THEIRS)):
         if not m.controller() or OURS != THEIRS == m.kind:  # Kafka's nodes end only while a quorum stands
             m.term()
@@ -255,7 +258,7 @@ def finish(cluster, probes, load, admin):
 def brokers_under(controllers, brokers, roles):
     """(a) and (b): brokers of both kinds under controllers of one kind."""
     kinds = controllers + brokers
-    cluster = Cluster(os.path.join(arg.folder, arg.case), kinds, roles, dynamic=True)
+    cluster = cluster_of(guarded)(os.getcwd(), kinds, roles, dynamic=True)
     try:
         if not begin(cluster):
             return
@@ -278,17 +281,13 @@ def brokers_under(controllers, brokers, roles):
         cluster.close()
 
 
-def case_a():
+def test_broker_joins():
     brokers_under([THEIRS], [THEIRS, THEIRS, OURS], {1: "controller", 2: "broker", 3: "broker", 4: "broker"})
 
 
-def case_b():
-    brokers_under([OURS] * 3, [THEIRS, THEIRS, OURS],
+def test_our_controllers(controllers_only=0):
+    brokers_under([OURS] * 3, [THEIRS, THEIRS, THEIRS if controllers_only else OURS],
                   {1: "controller", 2: "controller", 3: "controller", 4: "broker", 5: "broker", 6: "broker"})
-
-
-def case_b0():
-    brokers_under([OURS] * 3, [THEIRS] * 3, {1: "controller", 2: "controller", 3: "controller", 4: "broker", 5: "broker", 6: "broker"})
 
 
 def wiped(cluster, m):
@@ -312,11 +311,11 @@ def idle_voter(cluster, probes, kind):
         hurt(cluster, probes, f"the only voter of its kind hands over ({kind})", active, lambda m: m.term(), lambda m: m.start())
 
 
-def quorum(kinds, dynamic, roles=None):
+def quorum(kinds, dynamic, roles=None, rounds=12):
     """(c): voters of both kinds; the leadership goes back and forth."""
     lines = ["metadata.log.max.record.bytes.between.snapshots=20000", "metadata.max.retention.bytes=65536",
              "metadata.max.idle.interval.ms=200", "metadata.max.retention.ms=20000", "log.retention.check.interval.ms=1000"]
-    cluster = Cluster(os.path.join(arg.folder, arg.case), kinds, roles, dynamic=dynamic, lines=lines)
+    cluster = cluster_of(guarded)(os.getcwd(), kinds, roles, dynamic=dynamic, lines=lines)
     for m in cluster.members:
         if m.kind == "kafka":
             m.extra = ["internal.metadata.log.segment.bytes=65536"]
@@ -327,12 +326,12 @@ def quorum(kinds, dynamic, roles=None):
         admin = Admin(cluster)
         admin.start()
         led, passed, last = {k: 0 for k in kinds}, 0, None
-        for n in range(arg.rounds):
+        for n in range(rounds):
             m = cluster.active()
             led[m.kind] += 1
             passed += last is not None and last != m.kind
             last = m.kind
-            if arg.guarded and led[last] == 1:
+            if guarded and led[last] == 1:
                 judged(cluster, check, f"round {n}: ")
             if min(led.values()) >= 2 and passed >= 3 and n >= 6:
                 break
@@ -375,12 +374,11 @@ def ours(*words):
     return got.returncode, got.stdout + got.stderr
 
 
-def case_levels():
+def test_levels():
     """Everything a running cluster of 4.3 goes through to be one of 4.4; Kafka's nodes and ours write and read the new records."""
     if not VERSION.startswith("4.4"):
-        print(f"skip the levels of 4.4: Kafka {VERSION} does not know them")
-        return
-    cluster = Cluster(os.path.join(arg.folder, arg.case), [OURS, THEIRS, OURS], None, dynamic=True)
+        pytest.skip(f"Kafka {VERSION} does not know the levels of 4.4")
+    cluster = cluster_of(guarded)(os.getcwd(), [OURS, THEIRS, OURS], None, dynamic=True)
     cluster.release = "4.3-IV0"
     at = ["--bootstrap-server", cluster.bootstrap()]
     try:
@@ -417,21 +415,28 @@ def case_levels():
         cluster.close()
 
 
-def case_static():
-    quorum([THEIRS, OURS, THEIRS], False)
+def without_our_brokers(dynamic):
+    quorum([OURS, THEIRS, OURS, THEIRS, THEIRS], dynamic, {1: "controller", 3: "controller", 4: "broker", 5: "broker"})
 
 
-def case_dynamic():
-    quorum([OURS, THEIRS, OURS], True)
+def test_static(controllers_only=0):
+    if controllers_only:
+        without_our_brokers(False)
+    else:
+        quorum([THEIRS, OURS, THEIRS], False)
 
 
-def case_static0():
-    quorum([OURS, THEIRS, OURS, THEIRS, THEIRS], False, {1: "controller", 3: "controller", 4: "broker", 5: "broker"})
+def test_dynamic(rounds=12, controllers_only=0):
+    if controllers_only:
+        without_our_brokers(True)
+    else:
+        quorum([OURS, THEIRS, OURS], True, rounds=rounds)
 
 
-def case_dynamic0():
-    quorum([OURS, THEIRS, OURS, THEIRS, THEIRS], True, {1: "controller", 3: "controller", 4: "broker", 5: "broker"})
-
-
-{"a": case_a, "static0": case_static0, "dynamic0": case_dynamic0, "b": case_b, "b0": case_b0, "static": case_static, "levels": case_levels, "dynamic": case_dynamic}[arg.case]()
-sys.exit(report.failures > 0)
+@pytest.mark.long
+@pytest.mark.parametrize("how, case", [("sasl", test_broker_joins), ("certificates", test_our_controllers), ("certificates", lambda: test_dynamic(6))],
+                         ids=["broker_joins", "our_controllers", "dynamic"])
+def test_guarded(how, case):
+    global guarded
+    guarded = how
+    case()

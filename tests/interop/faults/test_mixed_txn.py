@@ -1,31 +1,24 @@
-"""mixed_txn.py FOLDER [--as KIND] [--rounds N]: transactions in a cluster of both kinds. See the script `mixed`.
+"""Transactions in a cluster of rookery and Apache Kafka nodes.
 
 A controller of rookery's, a broker of Kafka's and one of rookery's hold __transaction_state between them. Eight tills write
 into every partition of a topic, in transactions. With all of them open, one broker is killed: the other coordinates what it
 did not begin, commits two of three and aborts the third; then they go on, and the first comes back. At the end whoever
 reads what is committed sees each committed transaction whole and once, and nothing else.
 """
-import argparse
 import logging
-import os
-import sys
 import time
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from cluster import Cluster
-from node import Report
+from current import check
 
-p = argparse.ArgumentParser()
-p.add_argument("folder"), p.add_argument("--as", dest="kind", default="rookery"), p.add_argument("--rounds", type=int, default=2)
-arg, _ = p.parse_known_args()
 TILLS, PARTITIONS, TOPIC, LOG = 8, 4, "money", "__transaction_state"
 LINES = ["default.replication.factor=2", "min.insync.replicas=1", "offsets.topic.replication.factor=2",
          "transaction.state.log.replication.factor=2", "transaction.state.log.min.isr=1"]
 QUIET = logging.Logger("quiet")  # who is shut out says so on stderr, whatever the level
 QUIET.addHandler(logging.NullHandler())
-report = Report("mixed txn" + (" (all of it Kafka)" if arg.kind == "kafka" else ""))
-check, started = report.check, time.monotonic()
+started = time.monotonic()
 
 
 def say(what):
@@ -120,7 +113,8 @@ def rounds(cluster, tills, victim):
     say(f"coordinators {coordinators(cluster)}")
 
 
-def run(cluster):
+def test_transactions(kafka_libs, kind, namespace, scratch, cycles=2):
+    cluster = Cluster(scratch, [kind, "kafka", kind], {1: "controller", 2: "broker", 3: "broker"}, dynamic=True, lines=LINES)
     cluster.format()
     if not check("the nodes start and know each other", cluster.start(120)):
         return
@@ -131,7 +125,7 @@ def run(cluster):
             t.begin()
             t.end(t.n % 5 != 0)
     say(f"coordinators {coordinators(cluster)}")
-    for _ in range(arg.rounds):
+    for _ in range(cycles):
         for m in cluster.brokers():
             rounds(cluster, tills, m)
     want = {(k, f"{t.id}-{n}") for t in tills for n in t.committed for k in range(PARTITIONS)}
@@ -139,11 +133,3 @@ def run(cluster):
     check("every committed transaction is there, whole", not want - set(got), f"{len(want)} records, {len(want - set(got))} of them missing")
     check("nothing else is there", not set(got) - want, f"{sorted(set(got) - want)[:5]}")
     check("nothing is there twice", all(n == 1 for n in got.values()))
-
-
-cluster = Cluster(os.path.join(arg.folder, "txn"), [arg.kind, "kafka", arg.kind], {1: "controller", 2: "broker", 3: "broker"}, dynamic=True, lines=LINES)
-try:
-    run(cluster)
-finally:
-    cluster.close()
-sys.exit(report.failures > 0)
