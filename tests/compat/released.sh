@@ -1,4 +1,4 @@
-# released.sh - the programs of the commits that tests/compat/releases lists. Source it after lib.sh.
+# released.sh - the programs of the commits that tests/compat/releases lists. Set root and B (the build folder), and source it.
 # shellcheck shell=bash disable=SC2154
 
 # build COMMIT: its program, in build/compat/COMMIT; prints the reason if that fails

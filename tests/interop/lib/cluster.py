@@ -1,6 +1,6 @@
 """cluster.py: several nodes, rookery's, Apache Kafka's or both, each in a network namespace of its own.
 
-The whole of a test runs in namespaces of its own (lib.sh's `alone`): nothing it starts, mounts or listens on is
+The whole of a test runs in namespaces of its own (isolation.py): nothing it starts, mounts or listens on is
 seen outside, and all of it is gone when it ends. A bridge 10.77.0.254 joins the nodes 10.77.0.ID; clients speak
 from the bridge. (A flat cluster has no namespaces, but 127.0.0.ID: for measuring.) A node can be killed, stopped, resumed, asked to end, cut off (its cable is out) or cut off from the
 other nodes only (clients still reach it).

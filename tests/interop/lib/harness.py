@@ -73,16 +73,14 @@ class Checks(Report):
 
 
 class PinnedClient:
-    """An import hook: if confluent_kafka is not installed, it comes from the virtual environment of lib.sh's with_client."""
+    """An import hook: if confluent_kafka is not installed, it comes from the virtual environment of ../fetch-clients."""
 
     @staticmethod
     def find_spec(name: str, *_: Any) -> importlib.machinery.ModuleSpec | None:
         if name != "confluent_kafka":
             return None
-        script = '''NAME=client; . "$0"; with_client || { tail "$W"/*.log >&2; exit 1; }; rm -rf "$W"
-                    "$python" -c "import confluent_kafka as k, os; print(os.path.dirname(k.__path__[0]))"'''
         same_python = {**os.environ, "PATH": os.path.dirname(sys.executable) + os.pathsep + os.environ["PATH"]}
-        folder = subprocess.check_output(["bash", "-c", script, LIB / "lib.sh"], text=True, env=same_python).strip()
+        folder = subprocess.check_output([LIB.parent / "fetch-clients", "python"], text=True, env=same_python).strip()
         sys.path.append(folder)
         os.environ["PYTHONPATH"] += os.pathsep + folder
         return importlib.machinery.PathFinder.find_spec(name, [folder])

@@ -16,7 +16,7 @@ from waiting import until
 CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWNET = 0x20000, 0x20000000, 0x40000000
 PR_SET_PDEATHSIG = 1
 GRACE_SECONDS = 5  # for a stopped child's clean-up; ./dev kills a suite 10 seconds after SIGTERM
-private_mounts = "ROOKERY_ALONE" in os.environ  # whether this process has left the machine's mount namespace
+private_mounts = False  # whether this process has left the machine's mount namespace
 
 
 def libc(function: str, *arguments: int) -> None:
