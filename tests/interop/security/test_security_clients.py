@@ -159,6 +159,8 @@ def changes(check, clients, node):
     for c in clients:  # some clients begin a new producer after such an error, as their makers advise
         c.tell("close", stay[c])
     all_put("its ACL comes back: served", {c: c.open(LOGIN, **login("dave", password="another")) for c in clients})
+    replace_store(node, "login.store", "node1.jks")
+    check.eventually("the node shows its first certificate again", lambda: shown(LOGIN), "node1", 15)
 
 
 # --- sessions that end: connections.max.reauth.ms
