@@ -71,6 +71,8 @@ struct mirror_partition {
 	int32_t start_epoch;            /* the epoch at the source's log start; -1: unknown */
 	int64_t source_start, source_offset;
 	int64_t probe;                  /* the copied offset that is fetched again, for verify.c; -1: none */
+	int64_t probe_end;              /* the probe searches for the source's last batch below this offset */
+	int64_t inconclusive;           /* the base offset of the last compared batch, if that proved nothing; or -1 */
 	int64_t known_end;              /* of a batch in this log, which verify.c need not read; 0: none */
 	uint32_t known_crc;
 	int64_t lookup;                 /* the timestamp of the next ListOffsets */
@@ -95,7 +97,7 @@ struct mirror_partition {
 	enum kp_truncation wanted;      /* what the controller is asked to record in this leader epoch */
 	int64_t wanted_offset;
 	int64_t former_end;             /* of the log, from the request for a truncation until it is applied; or 0 */
-	uint8_t tries;
+	uint8_t tries, searches;
 	bool logged;        /* the problem */
 	bool in_session;    /* the source's fetch session has it */
 	bool answered;      /* the source has responded to a fetch since the comparison */
@@ -104,7 +106,7 @@ struct mirror_partition {
 	bool anonymous;     /* the source has no topic IDs or no epochs, so it may be a new topic of the same name */
 	bool probe_due;     /* the source has committed the probe's offset */
 	bool probe_failed;  /* the source could not serve it */
-	bool probe_matched; /* a batch before the probe is equal */
+	bool probe_matched; /* a batch before the probe shows no difference */
 	bool differed;      /* the last verification failed, and is repeated */
 	bool truncated;     /* by this leader; nothing is copied until the replicas have followed */
 	bool followed;      /* see mirror_followed */

@@ -116,6 +116,8 @@ mirror_partition_fetch_bytes(const struct mirror_partition *p)
 {
 	int32_t most = p->mirror->conf.fetch_max_bytes;
 
+	if (p->probe >= 0 && p->searches > 0) /* nothing is copied from these responses */
+		most = (int32_t)rk_min(most, SIZE_MIN);
 	return p->slowness == 0 ? most : (int32_t)rk_min(most, rk_max(SIZE_USUAL >> p->slowness, SLOW_SIZE_MIN));
 }
 

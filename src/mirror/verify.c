@@ -2,13 +2,16 @@
  *
  * A source that was restored from a backup, or a new topic without an ID, uses the same epochs for other records. So
  * the first fetch begins at the last copied offset. If compaction has removed that at the source, further fetches go
- * back in growing steps, and then forward to the source's last batch below this log's end. */
+ * back in growing steps, and then forward to the source's last batch below this log's end. If compaction on either side
+ * has left too little of that batch to compare, the search is repeated for the one before it. */
 #include "protocol/batch.h"
 #include "protocol/gen/fetch.h"
 #include "src/mirror/inside.h"
 #include "storage/tiered/tiered.h"
 
-enum { STEP_FACTOR = 16 };
+enum { STEP_FACTOR = 16, SEARCHES_MAX = 64 };
+
+enum verdict { DIFFERENT, INCONCLUSIVE, ACCEPTED };
 
 void
 mirror_verify_skip(struct mirror_partition *p, const char *why)
@@ -28,6 +31,8 @@ mirror_verify_begin(struct mirror_partition *p)
 	if (p->probe >= 0 && p->probe_failed && p->accept_holes && !p->differed)
 		mirror_verify_skip(p, "as --accept-loss allows");
 	p->probe_due = p->probe_failed = p->probe_matched = false;
+	p->probe_end = end;
+	p->searches = 0;
 	p->stalled_checks = 0;
 }
 
@@ -51,13 +56,17 @@ is_placeholder(const uint8_t *batch)
 	return kp_batch_count(batch) == 0 && kp_batch_producer(batch) < 0;
 }
 
-static bool
-same_batch(const uint8_t *a, const uint8_t *b)
+static enum verdict
+compare_headers(const uint8_t *a, const uint8_t *b)
 {
 	if (kp_batch_base(a) != kp_batch_base(b) || kp_batch_last(a) != kp_batch_last(b))
-		return false;
-	return kp_batch_crc(a) == kp_batch_crc(b) || ((is_compacted(a) || is_compacted(b))
-	    && kp_batch_producer(a) == kp_batch_producer(b) && kp_batch_sequence(a) == kp_batch_sequence(b));
+		return DIFFERENT;
+	if (kp_batch_crc(a) == kp_batch_crc(b))
+		return ACCEPTED;
+	if (!(is_compacted(a) || is_compacted(b)) || kp_batch_producer(a) != kp_batch_producer(b)
+	    || kp_batch_sequence(a) != kp_batch_sequence(b))
+		return DIFFERENT;
+	return kp_batch_max_ms(a) == kp_batch_max_ms(b) ? ACCEPTED : INCONCLUSIVE;
 }
 
 static enum rk_err
@@ -76,24 +85,32 @@ load_batch(struct st_log *log, int64_t offset, struct rk_arena *a, struct rk_str
 
 /* Without an intact copy of the source's batch b, only its offsets and its epoch can be checked. */
 static enum rk_err
-compare_batch(struct mirror_partition *p, const uint8_t *b, bool *same)
+compare_batch(struct mirror_partition *p, const uint8_t *b, enum verdict *verdict)
 {
 	struct core_partition *at = p->at;
 	int64_t last = kp_batch_last(b), end = core_end(at);
 	struct rk_str loaded;
 	struct rk_arena a;
 
-	*same = last < end && kp_batch_epoch(b) <= st_log_record_epoch(at->log);
-	if (last >= end || last < core_start(at) || is_placeholder(b)
-	    || (*same && last + 1 == p->known_end && kp_batch_crc(b) == p->known_crc))
+	*verdict = last < end && kp_batch_epoch(b) <= st_log_record_epoch(at->log) ? INCONCLUSIVE : DIFFERENT;
+	if (last >= end || last < core_start(at) || is_placeholder(b))
 		return RK_OK;
+	if (*verdict != DIFFERENT && last + 1 == p->known_end && kp_batch_crc(b) == p->known_crc) {
+		*verdict = ACCEPTED;
+		return RK_OK;
+	}
 	rk_arena_init(&a, MIRROR_ARENA_MAX);
 	enum rk_err err = load_batch(at->log, last, &a, &loaded);
 	const uint8_t *own = (const uint8_t *)loaded.at;
-	if (err == RK_OK && loaded.len >= KP_BATCH_HEAD && kp_batch_base(own) <= last && !is_placeholder(own))
-		*same = same_batch(own, b) || (*same && kp_batch_check(own, (size_t)loaded.len) != RK_OK);
+	if (err == RK_OK && loaded.len >= KP_BATCH_HEAD && kp_batch_base(own) <= last && !is_placeholder(own)) {
+		enum verdict found = compare_headers(own, b);
+		if (found != DIFFERENT || kp_batch_check(own, (size_t)loaded.len) == RK_OK)
+			*verdict = found;
+	}
 	rk_arena_free(&a);
-	bool waived = err == RK_KAFKA_STORAGE_ERROR && p->accept_holes && st_log_is_remote(at->log, last);
+	bool waived = err == RK_KAFKA_STORAGE_ERROR && p->accept_holes && (p->searches > 0 || st_log_is_remote(at->log, last));
+	if (waived && *verdict == INCONCLUSIVE)
+		*verdict = ACCEPTED;
 	return err == RK_CORRUPT_MESSAGE || err == RK_OFFSET_OUT_OF_RANGE || waived ? RK_OK : err;
 }
 
@@ -123,42 +140,71 @@ is_confirmed(struct mirror_partition *p)
 static bool
 on_batch(struct mirror_partition *p, const uint8_t *b)
 {
-	bool same;
-	enum rk_err err = compare_batch(p, b, &same);
+	enum verdict verdict;
+	enum rk_err err = compare_batch(p, b, &verdict);
 
+	p->inconclusive = -1;
 	if (err != RK_OK)
 		on_read_error(p, kp_batch_last(b), err);
-	else if (same)
+	else if (verdict == ACCEPTED)
 		mirror_verify_remember(p, b);
+	else if (verdict == INCONCLUSIVE)
+		p->inconclusive = kp_batch_base(b);
 	else if (kp_batch_check(b, (size_t)kp_batch_bytes(b)) != RK_OK)
 		mirror_fail_corrupt(p, p->probe);
 	else if (is_confirmed(p))
 		mirror_fail_replaced(p, "it has another batch at an offset that was copied");
-	return err == RK_OK && same;
+	return err == RK_OK && verdict != DIFFERENT;
 }
 
-/* The source has no record from the probe to this log's end. If it has no earlier one either, the comparison of epochs
+static void
+move_probe(struct mirror_partition *p, int64_t offset, bool matched)
+{
+	p->probe = offset;
+	p->probe_matched = matched;
+	p->checked_end = -1; /* this is progress */
+	p->stalled_checks = 0;
+	mirror_session_update(p);
+}
+
+/* The source has no record from the probe to probe_end. If it has no earlier one either, the comparison of epochs
  * counts only if the source knows one of this log's. A replica that was copied after a compaction does not, and reports
  * that every earlier epoch ends at its first batch. */
 static bool
 on_hole(struct mirror_partition *p, const uint8_t *next)
 {
-	int64_t end = core_end(p->at), distance = end - p->probe;
+	int64_t end = p->probe_end, distance = end - p->probe;
 
 	if (p->probe_matched)
 		return true;
 	if (p->probe > p->source_start) {
-		p->probe = distance > (end - p->source_start) / STEP_FACTOR ? p->source_start : end - distance * STEP_FACTOR;
-		p->stalled_checks = 0;
-		mirror_session_update(p);
+		move_probe(p, distance > (end - p->source_start) / STEP_FACTOR ? p->source_start : end - distance * STEP_FACTOR, false);
 		return false;
 	}
-	if ((p->start_epoch >= 0 ? p->start_epoch : kp_batch_epoch(next)) <= st_log_record_epoch(p->at->log)
+	p->inconclusive = -1;
+	if (p->searches > 0 || (p->start_epoch >= 0 ? p->start_epoch : kp_batch_epoch(next)) <= st_log_record_epoch(p->at->log)
 	    || mirror_history_same(p))
 		return true;
 	if (is_confirmed(p))
 		mirror_on_incomparable(p, "compaction has removed all records that the source could share with this log");
 	return false;
+}
+
+/* False: the last batch was conclusive, or no earlier one can be compared. */
+static bool
+search_earlier(struct mirror_partition *p)
+{
+	if (p->inconclusive <= rk_max(core_start(p->at), p->source_start))
+		return false;
+	if (++p->searches == SEARCHES_MAX) {
+		rk_say_limited(&p->mirror->probe_lines, rk_now(p->mirror->set->env), RK_WARN, "Mirror %s: compaction has changed the "
+		    "last %d batches of %s-%d, so only their offsets and leader epochs are compared with the source's.", p->mirror->name,
+		    SEARCHES_MAX, p->at->topic->name.at, p->at->index);
+		return false;
+	}
+	p->probe_end = p->inconclusive;
+	move_probe(p, p->probe_end - 1, false);
+	return true;
 }
 
 bool
@@ -173,7 +219,7 @@ mirror_verify(struct mirror_partition *p, const struct kp_fetch_res_responses_pa
 	if (o->records.len <= 0)
 		return false;
 	while (at < o->records.len && (shape = kp_batch_shape(o->records.at + at, (size_t)(o->records.len - at))) == RK_OK
-	    && (uint64_t)kp_batch_base(o->records.at + at) < (uint64_t)core_end(p->at)) {
+	    && (uint64_t)kp_batch_base(o->records.at + at) < (uint64_t)p->probe_end) {
 		last = o->records.at + at;
 		at += (int32_t)kp_batch_bytes(last);
 	}
@@ -187,15 +233,18 @@ mirror_verify(struct mirror_partition *p, const struct kp_fetch_res_responses_pa
 	if (!(last != NULL ? on_batch(p, last) : on_hole(p, o->records.at)))
 		return false;
 	if (last != NULL && (shape != RK_OK || at == o->records.len) && kp_batch_last(last) >= p->probe
-	    && kp_batch_last(last) + 1 < core_end(p->at)) {
-		p->probe = kp_batch_last(last) + 1;
-		p->probe_matched = true;
-		p->stalled_checks = 0;
-		mirror_session_update(p);
+	    && kp_batch_last(last) + 1 < p->probe_end) {
+		move_probe(p, kp_batch_last(last) + 1, true);
 		return false;
 	}
+	if (search_earlier(p))
+		return false;
 	p->probe = -1;
 	p->differed = false;
+	if (p->searches > 0) { /* this response may end before the new records */
+		mirror_enter(p, p->fetcher, PHASE_FETCH);
+		return false;
+	}
 	*pos = at;
 	return true;
 }

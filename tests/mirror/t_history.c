@@ -68,6 +68,87 @@ START_TEST(an_earlier_batch_is_compared_if_compaction_has_removed_the_last)
 }
 END_TEST
 
+/* As compaction does. The batch keeps its offsets. */
+static void
+keep_records(int32_t batch, int32_t count)
+{
+	uint8_t *header = (uint8_t *)(uintptr_t)source.batch[batch].at;
+
+	source.batch[batch].len = count > 0 ? batch_with(count, 0, 0, "key").len : KP_BATCH_HEAD;
+	rk_put32(header + KP_BATCH_HEAD - 4, (uint32_t)count);
+	kp_batch_seal(header, (size_t)source.batch[batch].len);
+}
+
+/* The source's last batch below the copy's end is the empty header of epoch 1. */
+static void
+compact_the_last_epoch(bool restored)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(3);
+	source.epoch = 1;
+	add(1);
+	mirror_start();
+	if (restored) {
+		source_truncate(1);
+		source.epoch = 0;
+		add(2);
+		source.epoch = 1;
+		add(1);
+	}
+	add(1);
+	keep_records(3, 0);
+	reconnect();
+}
+
+START_TEST(an_empty_header_does_not_hide_a_restore)
+{
+	compact_the_last_epoch(true);
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 8);
+}
+END_TEST
+
+START_TEST(copying_continues_after_an_empty_header)
+{
+	compact_the_last_epoch(false);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 10);
+}
+END_TEST
+
+START_TEST(compacted_batches_on_either_side_do_not_hide_a_restore)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(5);
+	keep_records(4, 0);
+	source_remove(3);
+	mirror_start();
+	source_truncate(1);
+	add(5);
+	keep_records(2, 1);
+	reconnect();
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 10);
+}
+END_TEST
+
+START_TEST(the_search_for_a_comparable_batch_ends)
+{
+	setting_is("fetch.response.max.bytes", "1024");
+	config_is("t", "cleanup.policy", "compact");
+	add(400);
+	mirror_start();
+	run_ms(3000);
+	for (int32_t i = 399; i > 0; i--)
+		if (i % 2 == 1 || i > 350)
+			source_remove(i);
+		else
+			keep_records(i, 0);
+	add(1);
+	source.sent_bytes = 0;
+	reconnect();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 802);
+	ck_assert_int_lt(source.sent_bytes, 150 * 1024);
+}
+END_TEST
+
 static void
 compact_all_copied_batches(bool keeps_epochs)
 {
@@ -349,6 +430,8 @@ main(void)
 	const TTest *all[] = {
 		no_consent_mixes_a_restored_source_with_the_copy,
 		an_earlier_batch_is_compared_if_compaction_has_removed_the_last,
+		an_empty_header_does_not_hide_a_restore, copying_continues_after_an_empty_header,
+		compacted_batches_on_either_side_do_not_hide_a_restore, the_search_for_a_comparable_batch_ends,
 		the_epochs_suffice_if_compaction_has_removed_all_copied_batches,
 		so_does_an_unchanged_history,
 		without_those_epochs_the_operator_decides,
