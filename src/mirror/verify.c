@@ -178,7 +178,8 @@ on_hole(struct mirror_partition *p, const uint8_t *next)
 	if (p->probe_matched)
 		return true;
 	if (p->probe > p->source_start) {
-		move_probe(p, distance > (end - p->source_start) / STEP_FACTOR ? p->source_start : end - distance * STEP_FACTOR, false);
+		bool last_step = distance > (end - p->source_start) / STEP_FACTOR;
+		move_probe(p, last_step ? p->source_start : end - distance * STEP_FACTOR, false);
 		return false;
 	}
 	p->inconclusive = -1;
@@ -198,8 +199,8 @@ search_earlier(struct mirror_partition *p)
 		return false;
 	if (++p->searches == SEARCHES_MAX) {
 		rk_say_limited(&p->mirror->probe_lines, rk_now(p->mirror->set->env), RK_WARN, "Mirror %s: compaction has changed the "
-		    "last %d batches of %s-%d, so only their offsets and leader epochs are compared with the source's.", p->mirror->name,
-		    SEARCHES_MAX, p->at->topic->name.at, p->at->index);
+		    "last %d batches of %s-%d, so only their offsets and leader epochs are compared with the source's.",
+		    p->mirror->name, SEARCHES_MAX, p->at->topic->name.at, p->at->index);
 		return false;
 	}
 	p->probe_end = p->inconclusive;
