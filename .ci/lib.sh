@@ -33,13 +33,15 @@ has_passed() { grep -qs '^[0-9]* 0 ' "$out/$1.counts"; }
 # record NAME PASSED FAILED SKIPPED: stores a step's counts. The file appears atomically, because other queues wait for it.
 record() { echo "${*:2}" >"$out/$1.tmp" && mv "$out/$1.tmp" "$out/$1.counts"; }
 
-# execute NAME SECONDS COMMAND: runs the command with its output in $out/NAME.log; sets $status and $took.
+# execute NAME SECONDS COMMAND: runs the command with its output in $out/NAME.log; sets $status, $took and $cpu.
 execute() {
-	local began=$SECONDS
+	local began=$SECONDS TIMEFORMAT='%0U + %0S'
 	timeout -k 20 "$2" bash -c "$3" >"$out/$1.log" 2>&1 </dev/null &
 	step_pid=$!
-	wait "$step_pid"
+	{ time wait "$step_pid"; } 2>"$out/$1.cpu"
 	status=$? took=$((SECONDS - began)) step_pid=
+	cpu=$(($(tail -n 1 "$out/$1.cpu")))
+	rm "$out/$1.cpu"
 }
 
 # timeout puts a step into a process group of its own, so an interrupt must be passed on.
@@ -70,7 +72,7 @@ report() {
 	[ -z "$problem" ] || failed=$((failed + 1))
 	# One write, so that the reports of parallel queues do not interleave.
 	{
-		echo "== $1: $passed passed, $failed failed, $skipped skipped in $took s (at $SECONDS s)"
+		echo "== $1: $passed passed, $failed failed, $skipped skipped in $took s (at $SECONDS s), CPU $cpu s"
 		[ -z "$skips" ] || echo "$skips"
 		[ -z "$problem" ] || echo "FAIL $1: $problem"
 		[ "$failed" = 0 ] || { grep '^FAIL' "$log" | head -n 20; echo "-- the end of $log:"; tail -n 60 "$log"; }
