@@ -167,6 +167,7 @@ struct st_hot {
 	int64_t epochs_safe;             /* epochs that begin below it are on stable storage */
 	int64_t epochs_trusted;          /* from this offset on, the epochs come from the batches and not from the file */
 	int64_t epochs_checked;          /* the offset of the latest st_log_check_epochs that passed; -1: none */
+	int64_t doubted_base, doubted_end; /* the latest batch that alone disagreed with the file, at an epoch's end */
 	int64_t stray[ST_STRAYS];        /* snapshots besides those of segments' bases, older first; -1: none */
 	uint64_t since_snapshot;         /* bytes appended since the last one */
 	int64_t unsynced_ms;             /* time of the oldest append not asked to be stable; -1: none */

@@ -9,6 +9,7 @@
 
 struct batch {
 	int64_t base, end;
+	uint32_t pos;
 	int32_t epoch; /* negative: there is no such batch, or it has no epoch */
 };
 
@@ -65,7 +66,7 @@ read_segment(struct st_log *l, struct st_segment *s, int64_t offset, struct neig
 		if (n->after.base >= s->base && n->after.base < end)
 			break;
 		next = kp_batch_last(head) + 1;
-		*(next <= offset ? &n->before : &n->after) = (struct batch){ kp_batch_base(head), next, kp_batch_epoch(head) };
+		*(next <= offset ? &n->before : &n->after) = (struct batch){ kp_batch_base(head), next, pos, kp_batch_epoch(head) };
 		pos += (uint32_t)kp_batch_bytes(head);
 	}
 	return RK_OK;
@@ -78,7 +79,7 @@ read_neighbors(struct st_log *l, int64_t offset, struct neighbors *n)
 	uint32_t at = st_log_floor(l, offset);
 	enum rk_err err = RK_OK;
 
-	n->before = n->after = (struct batch){ -1, -1, -1 };
+	n->before = n->after = (struct batch){ -1, -1, 0, -1 };
 	for (uint32_t i = at; err == RK_OK && n->after.base < 0 && i < h->count; i++)
 		if (h->seg[i].bytes > 0)
 			err = read_segment(l, &h->seg[i], offset, n);
@@ -136,6 +137,22 @@ st_log_before_doubtful_epoch(struct st_log *l, int64_t end)
 	return ascends ? n.before.base : end;
 }
 
+bool
+st_log_doubts_end(struct st_log *l, int64_t end, int32_t max_epoch)
+{
+	struct st_hot *h = l->hot;
+	struct neighbors n;
+
+	if (h == NULL || end <= h->doubted_base || end > h->doubted_end)
+		return false;
+	if (st_log_before_doubtful_epoch(l, h->doubted_end) >= end || read_neighbors(l, h->doubted_end, &n) != RK_OK
+	    || n.before.epoch > max_epoch)
+		return false;
+	if (!st_damage_covers(l, n.before.base))
+		st_damage_suspect(l, h->seg[st_log_floor(l, n.before.base)].base, n.before.pos, n.before.base, ST_BAD_EPOCH);
+	return true;
+}
+
 static enum rk_err
 examine(struct st_log *l, int64_t offset, const struct st_epoch_claim *claim, enum finding *found)
 {
@@ -151,6 +168,10 @@ examine(struct st_log *l, int64_t offset, const struct st_epoch_claim *claim, en
 	*found = before > after ? before : after;
 	if (*found != DOUBTFUL)
 		return RK_OK;
+	if (before == DOUBTFUL) {
+		l->hot->doubted_base = n.before.base;
+		l->hot->doubted_end = n.before.end;
+	}
 	bool claimed = claim != NULL && n.before.end == offset && n.before.epoch >= claim->min && n.before.epoch <= claim->max;
 	if (before == DOUBTFUL && (after == DOUBTFUL || claimed)) {
 		*found = WRONG;

@@ -39,6 +39,28 @@ def test_eligible_follower(namespace, scratch, check):
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
+def test_leader(namespace, scratch, check):
+    """The leader's checkpoint lacks an epoch of one batch, at whose offset the follower has another batch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.term()
+    assert write(one, b"divergent", 1) == 1
+    one.term()
+    assert two.start(60) and write(two, b"kept", 1) == 1
+    two.term()
+    Path(two.data, "t-0/leader-epoch-checkpoint").write_bytes(Path(one.data, "t-0/leader-epoch-checkpoint").read_bytes())
+    assert two.start(60) and write(two, b"later", 1) == 2 and one.start(60)
+    check("the leader names the remedy", until(lambda: "stop this node and delete the file" in two.words(), 30))
+    check("the follower waits", not site.in_sync(["t"], 2, 1))
+    two.term()
+    Path(two.data, "t-0/leader-epoch-checkpoint").unlink()
+    assert two.start(60)
+    check("it then rejoins", site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
 def test_only_replica(namespace, scratch, check):
     """Each batch has its own segment, so only another segment shows that the checkpoint is wrong."""
     site = Site(scratch, "east", 1, 1, [])

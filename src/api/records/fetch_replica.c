@@ -12,6 +12,7 @@
 #include "src/core/lease.h"
 #include "src/core/replication/mirror.h"
 #include "src/core/replication/replica.h"
+#include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
@@ -51,6 +52,8 @@ judge(struct core_feed *f, struct look *l)
 		l->err = f->leader_epoch >= 0 ? RK_UNKNOWN_LEADER_EPOCH : RK_NOT_LEADER_OR_FOLLOWER;
 	if (l->err == RK_OK)
 		l->err = api_fetch_place(p, f->offset, f->last_epoch, &l->from);
+	if (l->err == RK_OK && l->from.epoch < 0 && core_doubts_follower(p, f->session->replica, f->offset))
+		l->err = RK_KAFKA_STORAGE_ERROR;
 	if (l->err == RK_OK && core_mirror_incomparable(p, f->offset, f->last_epoch)) {
 		l->from.epoch = f->last_epoch;
 		l->from.epoch_end = l->from.start;

@@ -2,6 +2,7 @@
 #include "src/core/replication/rollback.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
+#include "storage/recovery/epochs_check.h"
 #include "src/meta/election/raise.h"
 
 /* A mirror raises its own epochs. A raise must not look like an epoch jump, which aborts transactions: no checksum
@@ -47,6 +48,21 @@ core_require_log_epoch(struct core_partition *p)
 		return core_epoch_outdated(p);
 	return st_log_confirm_epoch(p->log, st_log_end(p->log), 0, p->leader_epoch) != RK_OK
 	    || core_require_epoch(p, log_min_epoch(p));
+}
+
+/* An electable follower has the committed batches. None is told to truncate, because its copy may be the intact one. */
+bool
+core_doubts_follower(struct core_partition *p, int32_t replica, int64_t end)
+{
+	struct core *c = core_of(p);
+
+	if (p->log == NULL || !st_log_doubts_end(p->log, end, p->leader_epoch)
+	    || (end <= p->high && core_isr_electable(core_set_find(p->set, replica))))
+		return false;
+	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d waits, because this leader's "
+	    "leader-epoch-checkpoint disagrees with its record at offset %" PRId64 ". If no replica repairs that, stop "
+	    "this node and delete the file; see doc/recovery.md.", p->topic->name.at, p->index, replica, end - 1);
+	return true;
 }
 
 bool
