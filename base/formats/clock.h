@@ -46,6 +46,15 @@ rk_expiry_date(struct rk_env *e)
 	return date_ms - rk_max(skew_ms, 0);
 }
 
+/* The time since a date that another node has stored. A clock that is ahead of its peers does not lengthen it. */
+static inline int64_t
+rk_least_age_ms(struct rk_env *e, int64_t date_ms)
+{
+	int64_t now_ms = rk_wall(e);
+
+	return now_ms - rk_max(rk_clock_skew_ms(e, now_ms), 0) - date_ms;
+}
+
 /* How far this node's clock is behind most of its peers, or 0 if they agree. Add it to a stored date from which other
  * nodes compute an expiry. */
 static inline int64_t

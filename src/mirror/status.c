@@ -1,4 +1,5 @@
 /* status.c - a partition's state and lag. */
+#include "base/formats/clock.h"
 #include "src/config/topic.h"
 #include "src/core/replication/epoch_jump.h"
 #include "src/meta/mirror/behind.h"
@@ -52,6 +53,7 @@ mirror_lag_refresh(struct mirror_partition *p)
 static int64_t
 inherited_ms(const struct mirror_partition *p)
 {
+	struct rk_env *env = p->mirror->set->env;
 	struct meta_view view;
 
 	if (p->at->topic->mirror->lagged)
@@ -65,9 +67,11 @@ inherited_ms(const struct mirror_partition *p)
 	meta_view_begin(core_image(p->mirror->set->core), &view);
 	int64_t noted_ms = meta_mirror_behind_since_ms(&view, p->at->topic->mirror, p->at->index);
 	meta_view_end(&view);
+	if (noted_ms > 0) /* a clock that is behind its peers would shorten the lag */
+		noted_ms = rk_max(noted_ms + rk_min(rk_clock_skew_ms(env, rk_wall(env)), 0), 1);
 	if (noted_ms > 0 && (written_ms < 0 || noted_ms < written_ms))
 		written_ms = noted_ms;
-	return written_ms < 0 ? 0 : rk_max(rk_wall(p->mirror->set->env) - written_ms, 0);
+	return written_ms < 0 ? 0 : rk_max(rk_wall(env) - written_ms, 0);
 }
 
 void

@@ -5,6 +5,7 @@
  * from its first compacted batch until it has caught up, a partition has them read from the source's leader before the
  * fetches. A rookery source adds the earlier values (src/meta/snapshot/periods.h).
  * Without any, the values that were copied earlier count. */
+#include "base/formats/clock.h"
 #include "base/set.h"
 #include "protocol/gen/describe_configs.h"
 #include "src/config/topic.h"
@@ -102,14 +103,14 @@ shortest_ms(const struct mirror_partition *p, const result *from)
 static int64_t
 shortest_copied_ms(const struct mirror_partition *p)
 {
-	int64_t ms = INT64_MAX, date_ms = rk_wall(p->mirror->set->env);
+	int64_t ms = INT64_MAX;
 	struct meta_view view;
 
 	meta_view_begin(core_image(p->mirror->set->core), &view);
 	struct meta_periods all = meta_periods_of(&view, p->at->topic->id);
 	meta_view_end(&view);
 	for (const struct meta_period *x = all.at; x < all.at + all.count; x++)
-		if (!x->default_policy && x->retention_ms >= 0 && date_ms - x->end_ms <= behind_ms(p))
+		if (!x->default_policy && x->retention_ms >= 0 && rk_least_age_ms(p->mirror->set->env, x->end_ms) <= behind_ms(p))
 			ms = rk_min(ms, x->retention_ms);
 	return ms;
 }

@@ -1,4 +1,5 @@
 /* describe_configs.c - key 32: what is set, where it comes from, what else it could come from (KIP-226). */
+#include "base/formats/clock.h"
 #include "base/logging/names.h"
 #include "base/mem.h"
 #include "protocol/gen/describe_configs.h"
@@ -223,7 +224,7 @@ describe_periods(struct api_call *c, struct rk_uuid topic, result *r)
 	r->periods.at = rk_arena_get(&c->arena, (size_t)all.count, sizeof *r->periods.at);
 	for (const struct meta_period *p = all.at; r->periods.at != NULL && p < all.at + all.count; p++)
 		r->periods.at[r->periods.len++] = (struct kp_describe_configs_res_results_periods){
-			rk_wall(c->shared->env) - p->end_ms, period_retention_ms(c, p) };
+			rk_least_age_ms(c->shared->env, p->end_ms), period_retention_ms(c, p) };
 }
 
 /* The aliases are listed too, because kafka-configs changes only loggers that are in this list. */

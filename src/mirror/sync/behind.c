@@ -34,7 +34,8 @@ static void
 update_notes(struct sync_round *r, const struct sync_topic *t)
 {
 	const struct core_topic *local = core_topic_of(r->node->core, t->id);
-	int64_t date_ms = rk_wall(r->node->env) + rk_clock_behind_ms(r->node->env), earliest_ms = INT64_MAX;
+	struct rk_env *env = r->node->env;
+	int64_t date_ms = rk_date_of(env, r->described_ms) - rk_clock_skew_ms(env, rk_wall(env)), earliest_ms = INT64_MAX;
 	int64_t shared_ms = meta_mirror_behind_note(&r->view, &t->state, META_MIRROR_WHOLE_TOPIC);
 
 	if (local == NULL)
@@ -42,8 +43,10 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 	for (int32_t i = 0; i < t->local_partitions; i++) {
 		const struct sync_partition *p = &t->partitions.at[i];
 		int64_t own_ms = meta_mirror_behind_note(&r->view, &t->state, i), since_ms = own_ms > 0 ? own_ms : shared_ms;
+		/* An estimate comes from the note, so the difference between two clocks must not move that forward. */
+		int64_t latest_ms = p->compared || p->failed || since_ms == 0 ? INT64_MAX : since_ms;
 		if (p->described && p->behind_ms > PRECISION_MS)
-			since_ms = rk_max(date_ms - p->behind_ms, 1);
+			since_ms = rk_max(rk_min(date_ms - p->behind_ms, latest_ms), 1);
 		else if (p->compared && p->behind_ms >= 0)
 			since_ms = 0;
 		if (own_ms > 0 || !p->compared || p->behind_ms > rk_max(local->conf->delete_retention_ms / 2, PRECISION_MS)) {

@@ -159,6 +159,7 @@ mirror_sync_describe(struct sync_round *r)
 	static const struct sync_api api = { KP_DESCRIBE_MIRRORS, 0, -1, 2, false, on_status };
 	struct rk_set asked = rk_set_make(&r->arena, r->topic_index.len);
 
+	r->described_ms = rk_now(r->node->env);
 	SYNC_TOPICS(t, r) {
 		if (!t->wanted)
 			continue;

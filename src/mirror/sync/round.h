@@ -280,6 +280,7 @@ struct sync_round {
 	struct rk_list spills, requests;
 	struct meta_view view; /* open during each step and each response handler */
 	int64_t connect_ms;    /* the timeout of the first request to a source broker */
+	int64_t described_ms;  /* when mirror_sync_describe last began; its responses may be handled much later */
 	enum sync_side queried; /* the cluster that the current step reads offsets from */
 	bool queried_time;      /* with SYNC_TIME */
 	int32_t responder;     /* the broker whose response is being handled */
