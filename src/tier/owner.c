@@ -522,7 +522,7 @@ on_newest_found(void *arg, struct st_remote_result *result)
 }
 
 /* A copy of the store can have the last claim and lack the newest segment. If it lacks a recorded claim, that PUT has
- * failed, or the copy is from just before it. A catalog that has lost the store's claim may also have lost the deletion
+ * failed, or the copy is from just before it. A catalog that has lost a stored claim may also have lost the deletion
  * of its newest segment. */
 static void
 confirm_store(struct tier_claimant *c)
@@ -533,7 +533,8 @@ confirm_store(struct tier_claimant *c)
 	for (uint32_t i = 0; i < t->catalog.claims; i++)
 		later += t->catalog.claim[i].generation > c->seen.firm.generation;
 	bool lacks_claim = later > c->seen.tentatives, claimed = c->seen.firm.generation > 0;
-	bool lost = claimed && !st_catalog_has_claim(&t->catalog, c->seen.firm.token);
+	bool lost = (claimed && !st_catalog_has_claim(&t->catalog, c->seen.firm.token))
+	    || (c->seen.tentative.generation > 0 && !st_catalog_has_claim(&t->catalog, c->seen.tentative.token));
 	const struct st_remote_segment *s = lost ? NULL : newest_segment(t, true);
 	if (lacks_claim)
 		c->min_generation = c->seen.generation + 2;
