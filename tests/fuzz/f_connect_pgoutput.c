@@ -17,6 +17,7 @@ static const struct {
 	{ "oid", "4294967295" }, { "float4", "1.5e-30" }, { "float8", "-Infinity" }, { "text", "a b" },
 	{ "uuid", "0" }, { "jsonb", "[1]" }, { "xml", "<a/>" }, { "bytea", "\\x00ff7a" }, { "numeric", "-1234.5600" },
 	{ "numeric", "NaN" }, { "numeric", "12000" }, { "money", "-$1,234.50" }, { "date", "0044-03-15 BC" },
+	{ "money", "NaN" },
 	{ "date", "5874897-12-31" }, { "date", "infinity" }, { "time", "24:00:00" }, { "time", "01:02:03.456" },
 	{ "timestamp", "294276-12-31 23:59:59.999999" }, { "timestamp", "-infinity" },
 	{ "timestamptz", "2020-02-29 01:02:03.4+05:30:15" }, { "timetz", "00:00:01-15:59" },

@@ -228,6 +228,8 @@ decode_numeric(const struct connect_pg_codec *c, struct rk_str text, struct rk_a
 	int special = rk_str_is(text, "NaN") ? 1 : rk_str_is(text, "Infinity") ? 2 : rk_str_is(text, "-Infinity") ? 3 : 0;
 	const struct connect_schema *s = c->scalar;
 
+	if (c->mapping->family == MONEY && special != 0)
+		return false;
 	if (c->mapping->family == MONEY) { /* -$1,234.50 */
 		char *plain = connect_alloc(a, (size_t)text.len + 1, 1), *to = plain;
 		for (int32_t i = 0; i < text.len; i++)
