@@ -220,7 +220,10 @@ check_once(const struct ti_batch *b, uint64_t hash)
 {
 	const struct ti_batch *first = ti_table_find(&ti.batches, hash);
 
-	if (first != NULL && first != b && ti_on_path(first))
+	if (first == NULL || first == b || !ti_on_path(first))
+		return;
+	/* The winner of an unclean election never had the deleted batch, or its producer's state. */
+	if (first->end > b->log->skipped_end || !ti_expendable(first))
 		ti_fail(b->log, "a batch is stored twice, at offsets %" PRId64 " and %" PRId64, first->base, b->base);
 }
 

@@ -141,6 +141,14 @@ ti_is_settled(const struct core_partition *p)
 	return r != NULL && r->resume.state == TIER_SERVING && r->described_start >= 0 && r->describing == NULL;
 }
 
+static bool
+is_blank(struct core_partition *p)
+{
+	struct st_producers *all = p->log == NULL || core_start(p) < core_end(p) ? NULL : st_log_producers(p->log);
+
+	return all != NULL && st_producers_walk(all, NULL) == NULL;
+}
+
 static void
 observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 {
@@ -165,6 +173,8 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	if (elected) {
 		l->epoch = p->leader_epoch;
 		l->leader = n->id;
+		if (unclean && is_blank(p))
+			l->skipped_end = core_end(p);
 		l->branch_end = unclean && p->log != NULL ? st_log_end(p->log) : l->branch_end;
 		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
 		ti_check_choice(l, p);

@@ -99,6 +99,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
 	int32_t branch_leader;  /* in that epoch, until it has synced what it inherited */
+	int64_t skipped_end;    /* of such a leader's log, if that was empty and knew no producer */
 	int64_t branch_end, branch_synced; /* of that leader's log: its end at the election, and how much is durable */
 	int32_t settled_epoch;  /* the latest whose leader had no history left to record */
 	const struct ti_batch *survivor; /* after which the log must continue from the store; or NULL */
