@@ -138,7 +138,7 @@ st_log_before_doubtful_epoch(struct st_log *l, int64_t end)
 }
 
 bool
-st_log_doubts_end(struct st_log *l, int64_t end, int32_t max_epoch)
+st_log_doubts_end(struct st_log *l, int64_t end, int32_t max_epoch, struct st_doubt *d)
 {
 	struct st_hot *h = l->hot;
 	struct neighbors n;
@@ -148,7 +148,8 @@ st_log_doubts_end(struct st_log *l, int64_t end, int32_t max_epoch)
 	if (st_log_before_doubtful_epoch(l, h->doubted_end) >= end || read_neighbors(l, h->doubted_end, &n) != RK_OK
 	    || n.before.epoch > max_epoch)
 		return false;
-	if (!st_damage_covers(l, n.before.base))
+	*d = (struct st_doubt){ n.before.end, n.before.epoch, n.after.epoch == n.before.epoch };
+	if (!d->served && !st_damage_covers(l, n.before.base))
 		st_damage_suspect(l, h->seg[st_log_floor(l, n.before.base)].base, n.before.pos, n.before.base, ST_BAD_EPOCH);
 	return true;
 }

@@ -61,6 +61,42 @@ def test_leader(namespace, scratch, check):
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
+def test_leader_lists_epoch_late(namespace, scratch, check):
+    """As above, but the next batch has the same epoch and the follower is not eligible, so no operator is needed."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.term()
+    assert write(one, b"divergent", 1) == 1
+    one.term()
+    assert two.start(60) and [write(two, b"kept", 1) for _ in range(2)] == [1, 2]
+    two.term()
+    checkpoint = Path(two.data, "t-0/leader-epoch-checkpoint")
+    checkpoint.write_text(checkpoint.read_text()[:-2] + "2\n")
+    assert two.start(60) and write(two, b"later", 1) == 3 and one.start(60)
+    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
+    check("the follower rejoins", site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
+def test_leader_lacks_shared_epoch(namespace, scratch, check):
+    """The follower has the batch of the missing epoch, which is committed, and a divergent one after it."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(2, 1)]) == 0 and site.in_sync(["t"], 2)
+    assert write(two, b"first", -1) == 0
+    two.term()
+    assert two.start(60) and site.in_sync(["t"], 2) and write(one, b"committed", -1) == 1
+    two.term()
+    assert write(one, b"divergent", 1) == 2
+    one.term()
+    Path(two.data, "t-0/leader-epoch-checkpoint").write_text("0\n1\n0 0\n")
+    assert two.start(60) and write(two, b"later", 1) == 2 and one.start(60)
+    check("the follower rejoins", site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
 def test_only_replica(namespace, scratch, check):
     """Each batch has its own segment, so only another segment shows that the checkpoint is wrong."""
     site = Site(scratch, "east", 1, 1, [])

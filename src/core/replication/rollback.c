@@ -50,15 +50,22 @@ core_require_log_epoch(struct core_partition *p)
 	    || core_require_epoch(p, log_min_epoch(p));
 }
 
-/* An electable follower has the committed batches. None is told to truncate, because its copy may be the intact one. */
+/* An electable follower has the committed batches. The checkpoint is rebuilt if the follower has the batch's epoch
+ * too, or if it can safely copy the batch again. Otherwise its copy may be the only intact one. */
 bool
-core_doubts_follower(struct core_partition *p, int32_t replica, int64_t end)
+core_doubts_follower(struct core_partition *p, int32_t replica, int32_t last_epoch, int64_t end)
 {
 	struct core *c = core_of(p);
+	struct st_doubt d;
 
-	if (p->log == NULL || !st_log_doubts_end(p->log, end, p->leader_epoch)
-	    || (end <= p->high && core_isr_electable(core_set_find(p->set, replica))))
+	if (p->log == NULL || !st_log_doubts_end(p->log, end, p->leader_epoch, &d))
 		return false;
+	bool electable = core_isr_electable(core_set_find(p->set, replica));
+	if (electable && end <= p->high && last_epoch <= st_log_epoch_at(p->log, end - 1))
+		return false;
+	if ((last_epoch == d.epoch || (d.served && !electable))
+	    && st_log_confirm_epoch(p->log, d.end, d.epoch, d.epoch) == RK_OK)
+		return true;
 	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d waits, because this leader's "
 	    "leader-epoch-checkpoint disagrees with its record at offset %" PRId64 ". If no replica repairs that, stop "
 	    "this node and delete the file; see doc/recovery.md.", p->topic->name.at, p->index, replica, end - 1);

@@ -20,7 +20,7 @@ bool core_predates_raise(const struct core_partition *);
 /* The controller cannot raise epochs, so the partition goes on in its present one, as in Kafka. A tiered one stays
  * outdated, because only epochs tell the histories in its store apart. */
 void core_concede_epoch(struct core_partition *);
-/* For a leader whose checkpoint agrees with a follower's log up to end. True: the batch there has another epoch, so the
- * follower may have a different one, and must wait. */
-bool core_doubts_follower(struct core_partition *, int32_t replica, int64_t end);
+/* For a leader whose checkpoint shares a follower's log up to end. True: the batch there has another epoch, so the
+ * follower must neither count as a copy nor truncate, and fetches again. */
+bool core_doubts_follower(struct core_partition *, int32_t replica, int32_t last_epoch, int64_t end);
 #endif
