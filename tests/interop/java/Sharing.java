@@ -335,7 +335,8 @@ public class Sharing {
 	void window() throws Exception {
 		begin(1, "share.partition.max.record.locks=100");
 		var slow = member();
-		var first = next(slow).get(0);
+		// A poll that begins while the response arrives asks for more records, and would acquire the next batch too.
+		var first = slow.poll(LONG).iterator().next();
 		try (var p = producer()) {
 			for (int i = 0; i < 20; i++)
 				put(p, name, 0, 11, null);
