@@ -56,7 +56,10 @@ class Orders(threading.Thread):
         self.n, self.over, self.wrong = 0, False, []
 
     def run(self):
-        p = Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "linger.ms": 5, "message.timeout.ms": 600000, **QUICK})
+        # A new Kafka leader can reject a pipelined retry, after which librdkafka duplicates orders (doc/internals/testing.md).
+        in_flight = 1 if any(m.kind == "kafka" for m in cluster.members) else 5
+        p = Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True, "linger.ms": 5, "message.timeout.ms": 600000,
+                      "max.in.flight": in_flight, **QUICK})
         began = time.monotonic()
         while not self.over:
             while self.n < (time.monotonic() - began) * RATE:
