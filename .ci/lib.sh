@@ -6,7 +6,7 @@ capabilities='\broot\b|namespace|loop device|device.mapper|kernel|Linux [0-9]|IP
 skip_list=''
 
 # The caller's settings must not change what is tested.
-clear_settings() { unset CFLAGS CLAIM DEBS PORT KAFKA_VERSION ROOKERY_BUILD ROOKERY_FAULT ROOKERY_THREADS ROOKERY_TIMING SCENES; }
+clear_settings() { unset CFLAGS CLAIM DEBS PORT KAFKA_VERSION ROOKERY_BUILD ROOKERY_FAULT ROOKERY_JOBS ROOKERY_THREADS ROOKERY_TIMING SCENES; }
 
 # rows FILE: the lines that are neither empty nor comments
 rows() { grep -v '^[[:space:]]*\(#\|$\)' "$1"; }

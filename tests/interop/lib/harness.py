@@ -191,7 +191,8 @@ def pytest_runtest_protocol(item: pytest.Item) -> bool:
     with tempfile.TemporaryFile("a+b", buffering=0) as events:
         item.stash[CHECK] = Checks(suite, events)
         try:
-            problem = isolation.run(case, float(limit.args[0] if limit else item.config.getini("time_limit")))
+            jobs = int(os.environ.get("ROOKERY_JOBS", 1))  # of .ci/explore -j
+            problem = isolation.run(case, jobs * float(limit.args[0] if limit else item.config.getini("time_limit")))
         except KeyboardInterrupt:
             problem = item.session.shouldfail = "interrupted"
         failed = conclude(item, list(read_events(events)), problem)
