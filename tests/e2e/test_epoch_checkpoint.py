@@ -97,6 +97,26 @@ def test_leader_lacks_shared_epoch(namespace, scratch, check):
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
+def test_leader_has_damaged_epoch(namespace, scratch, check):
+    """The checkpoint is right, and a follower that is not eligible has the only intact copy of the batch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert [write(one, b"committed", -1) for _ in range(2)] == [0, 1]
+    c = two.conn(60)
+    assert until(lambda: b"committed" in c.fetch("t", 1)[2], 20)
+    two.term()
+    one.term()
+    segments = [Path(m.data, f"t-0/{0:020}.log") for m in (one, two)]
+    intact = segments[1].read_bytes().rstrip(b"\0")
+    with segments[0].open("r+b") as segment:
+        segment.seek(len(batch([b"committed"])) + 12)
+        segment.write((1).to_bytes(4, "big"))
+    assert one.start(60) and write(one, b"later", 1) == 2 and two.start(60)
+    check("the follower rejoins", site.in_sync(["t"], 2, 60))
+    check("both have the intact batch", all(segment.read_bytes().startswith(intact) for segment in segments))
+
+
 def test_only_replica(namespace, scratch, check):
     """Each batch has its own segment, so only another segment shows that the checkpoint is wrong."""
     site = Site(scratch, "east", 1, 1, [])

@@ -52,8 +52,7 @@ judge(struct core_feed *f, struct look *l)
 		l->err = f->leader_epoch >= 0 ? RK_UNKNOWN_LEADER_EPOCH : RK_NOT_LEADER_OR_FOLLOWER;
 	if (l->err == RK_OK)
 		l->err = api_fetch_place(p, f->offset, f->last_epoch, &l->from);
-	if (l->err == RK_OK && (l->from.epoch < 0 || l->from.epoch < f->last_epoch)
-	    && core_doubts_follower(p, f->session->replica, f->last_epoch, l->from.epoch < 0 ? f->offset : l->from.epoch_end))
+	if (l->err == RK_OK && core_doubts_follower(p, f, l->from.epoch, l->from.epoch_end))
 		l->err = RK_KAFKA_STORAGE_ERROR;
 	if (l->err == RK_OK && core_mirror_incomparable(p, f->offset, f->last_epoch)) {
 		l->from.epoch = f->last_epoch;

@@ -1,9 +1,11 @@
 /* rollback.c - see rollback.h. */
 #include "src/core/replication/rollback.h"
 #include "src/core/inside.h"
+#include "src/core/replication/feed.h"
 #include "src/core/replication/replica.h"
-#include "storage/recovery/epochs_check.h"
+#include "src/core/replication/tiering.h"
 #include "src/meta/election/raise.h"
+#include "storage/recovery/epochs_check.h"
 
 /* A mirror raises its own epochs. A raise must not look like an epoch jump, which aborts transactions: no checksum
  * covers the epoch of a batch. */
@@ -50,25 +52,27 @@ core_require_log_epoch(struct core_partition *p)
 	    || core_require_epoch(p, log_min_epoch(p));
 }
 
-/* An electable follower has the committed batches. The checkpoint is rebuilt if the follower has the batch's epoch
- * too, or if it can safely copy the batch again. Otherwise its copy may be the only intact one. */
+/* The batch may be the damaged part, so no electable follower may be made to drop its own copy. */
 bool
-core_doubts_follower(struct core_partition *p, int32_t replica, int32_t last_epoch, int64_t end)
+core_doubts_follower(struct core_partition *p, const struct core_feed *f, int32_t epoch, int64_t epoch_end)
 {
 	struct core *c = core_of(p);
+	int64_t end = epoch < 0 ? f->offset : epoch_end;
 	struct st_doubt d;
 
-	if (p->log == NULL || !st_log_doubts_end(p->log, end, p->leader_epoch, &d))
+	if (p->log == NULL || (epoch >= 0 && epoch == f->last_epoch) || !st_log_doubts_end(p->log, end, p->leader_epoch, &d))
 		return false;
-	bool electable = core_isr_electable(core_set_find(p->set, replica));
-	if (electable && end <= p->high && last_epoch <= st_log_epoch_at(p->log, end - 1))
+	if (epoch < 0 && end == d.end && f->last_epoch == d.epoch) /* it has copied the batch as it is */
 		return false;
-	if ((last_epoch == d.epoch || (d.served && !electable))
+	if (epoch < 0 && end <= p->high && core_isr_electable(core_set_find(p->set, f->session->replica)))
+		return false;
+	if (d.served && rk_max(p->high, core_electable_end(p)) > d.end
 	    && st_log_confirm_epoch(p->log, d.end, d.epoch, d.epoch) == RK_OK)
 		return true;
 	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d waits, because this leader's "
-	    "leader-epoch-checkpoint disagrees with its record at offset %" PRId64 ". If no replica repairs that, stop "
-	    "this node and delete the file; see doc/recovery.md.", p->topic->name.at, p->index, replica, end - 1);
+	    "leader-epoch-checkpoint disagrees with its record at offset %" PRId64 ". If that lasts, change the topic's "
+	    "min.insync.replicas, and then stop this node and delete the file; see doc/recovery.md.", p->topic->name.at,
+	    p->index, f->session->replica, end - 1);
 	return true;
 }
 

@@ -20,7 +20,9 @@ bool core_predates_raise(const struct core_partition *);
 /* The controller cannot raise epochs, so the partition goes on in its present one, as in Kafka. A tiered one stays
  * outdated, because only epochs tell the histories in its store apart. */
 void core_concede_epoch(struct core_partition *);
-/* For a leader whose checkpoint shares a follower's log up to end. True: the batch there has another epoch, so the
- * follower must neither count as a copy nor truncate, and fetches again. */
-bool core_doubts_follower(struct core_partition *, int32_t replica, int32_t last_epoch, int64_t end);
+
+struct core_feed;
+/* Checks what a leader's checkpoint has concluded from a fetch: a divergence, or with epoch -1 none. If the last
+ * shared batch has another epoch, it returns true: the follower must neither count as a copy nor truncate. */
+bool core_doubts_follower(struct core_partition *, const struct core_feed *, int32_t epoch, int64_t epoch_end);
 #endif
