@@ -97,7 +97,7 @@ struct mirror_partition {
 	enum kp_truncation wanted;      /* what the controller is asked to record in this leader epoch */
 	int64_t wanted_offset;
 	int64_t former_end;             /* of the log, from the request for a truncation until it is applied; or 0 */
-	uint8_t tries, searches;
+	uint8_t tries;
 	bool logged;        /* the problem */
 	bool in_session;    /* the source's fetch session has it */
 	bool answered;      /* the source has responded to a fetch since the comparison */
@@ -107,6 +107,7 @@ struct mirror_partition {
 	bool probe_due;     /* the source has committed the probe's offset */
 	bool probe_failed;  /* the source could not serve it */
 	bool probe_matched; /* a batch before the probe shows no difference */
+	bool earlier;       /* the probe has gone back from a batch that proved nothing */
 	bool differed;      /* the last verification failed, and is repeated */
 	bool truncated;     /* by this leader; nothing is copied until the replicas have followed */
 	bool followed;      /* see mirror_followed */
@@ -255,9 +256,13 @@ int32_t mirror_epoch_to_compare(const struct mirror_partition *);
 int64_t mirror_producers_below(const struct mirror_partition *); /* where the log may begin anew; 0: it continues */
 void mirror_on_epoch_end(struct mirror_partition *, int32_t epoch, int64_t end, struct rk_str producers);
 
+/* --- match.c. Both batches must be whole. Their CRCs may be wrong. */
+enum mirror_match { MATCH_DIFFERENT, MATCH_UNKNOWN, MATCH_SAME };
+enum mirror_match mirror_match_batches(const uint8_t *, const uint8_t *, struct rk_arena *);
+
 /* --- verify.c */
 void mirror_verify_begin(struct mirror_partition *);
-void mirror_verify_skip(struct mirror_partition *, const char *why);
+void mirror_verify_gap(struct mirror_partition *); /* the source returns nothing from the probe on */
 void mirror_verify_remember(struct mirror_partition *, const uint8_t *batch); /* this log has it */
 /* Takes the response to a probe. True: the source continues this log, and its new records begin at *pos. */
 bool mirror_verify(struct mirror_partition *, const struct kp_fetch_res_responses_partitions *, int32_t *pos);

@@ -116,7 +116,7 @@ mirror_partition_fetch_bytes(const struct mirror_partition *p)
 {
 	int32_t most = p->mirror->conf.fetch_max_bytes;
 
-	if (p->probe >= 0 && p->searches > 0) /* nothing is copied from these responses */
+	if (p->probe >= 0 && p->earlier) /* nothing is copied from these responses */
 		most = (int32_t)rk_min(most, SIZE_MIN);
 	return p->slowness == 0 ? most : (int32_t)rk_min(most, rk_max(SIZE_USUAL >> p->slowness, SLOW_SIZE_MIN));
 }
@@ -146,8 +146,7 @@ check_progress(struct mirror_partition *p)
 		p->slowness = behind && p->slowness > 0 ? p->slowness - 1 : 0;
 	p->fetcher->slowness = (uint8_t)rk_max(p->fetcher->slowness, p->slowness);
 	if (p->probe >= 0 && p->at->topic->rules.compact && p->stalled_checks >= SLOWNESS_MAX) {
-		mirror_verify_skip(p, "because its compacted log ends in a gap"); /* such a topic is not tiered */
-		mirror_enter(p, p->fetcher, PHASE_FETCH);
+		mirror_verify_gap(p); /* such a topic is not tiered */
 	} else if (p->stalled_checks == STALLED_CHECKS_MAX) {
 		p->stalled_checks = 0;
 		p->tries = (uint8_t)rk_max(p->tries, MIRROR_QUIET_TRIES); /* so that it is logged */

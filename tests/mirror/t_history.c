@@ -129,23 +129,114 @@ START_TEST(compacted_batches_on_either_side_do_not_hide_a_restore)
 }
 END_TEST
 
-START_TEST(the_search_for_a_comparable_batch_ends)
+static void
+empty_many_batches(bool restored)
 {
 	setting_is("fetch.response.max.bytes", "1024");
 	config_is("t", "cleanup.policy", "compact");
 	add(400);
 	mirror_start();
 	run_ms(3000);
-	for (int32_t i = 399; i > 0; i--)
+	if (restored) {
+		source_truncate(1);
+		add(399);
+	}
+	for (int32_t i = 399; i > 1; i--)
 		if (i % 2 == 1 || i > 350)
 			source_remove(i);
 		else
 			keep_records(i, 0);
 	add(1);
-	source.sent_bytes = 0;
+	reconnect();
+	run_ms(10000);
+}
+
+START_TEST(the_search_for_a_comparable_batch_ends)
+{
+	empty_many_batches(false);
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 802);
+}
+END_TEST
+
+START_TEST(a_restore_is_found_behind_any_number_of_empty_batches)
+{
+	empty_many_batches(true);
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 800);
+}
+END_TEST
+
+/* The copy lacks batches that the source has, as if only its own cleaner had run. */
+START_TEST(the_search_skips_what_the_copy_lacks)
+{
+	struct source whole;
+
+	setting_is("fetch.response.max.bytes", "1024");
+	config_is("t", "cleanup.policy", "compact");
+	add(400);
+	keep_records(399, 0);
+	whole = source;
+	while (source.batches > 2)
+		source_remove(1);
+	mirror_start();
+	source = whole;
+	add(1);
 	reconnect();
 	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 802);
-	ck_assert_int_lt(source.sent_bytes, 150 * 1024);
+	ck_assert_int_lt(source.sent_bytes, 4096);
+}
+END_TEST
+
+/* The source's only copied batch has its last record left, with that value. */
+static void
+thin_compressed_batch(const char *value)
+{
+	int64_t ms = b.w.wall_ms;
+	struct kp_build w;
+
+	config_is("t", "cleanup.policy", "compact");
+	source_add(batch_with(2, ms, KP_ZSTD, "key"));
+	mirror_start();
+	source_truncate(0);
+	kp_build_start(&w, &b.arena, 0, KP_ZSTD, ms + 1);
+	w.next_delta = 1;
+	kp_build_add(&w, ms + 1, rk_lit("key"), rk_str_of(value));
+	source_add(kp_build_end(&w, -1, -1, -1, -1));
+	add(1);
+	reconnect();
+}
+
+START_TEST(a_surviving_record_reveals_a_restore)
+{
+	thin_compressed_batch("other");
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 2);
+}
+END_TEST
+
+START_TEST(an_equal_surviving_record_lets_copying_continue)
+{
+	thin_compressed_batch("value");
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 4);
+}
+END_TEST
+
+START_TEST(a_batch_that_only_the_source_has_renumbered_is_the_same)
+{
+	struct rk_str right = batch_with(2, b.w.wall_ms, 0, "key");
+	struct kp_build w;
+
+	config_is("t", "cleanup.policy", "compact");
+	kp_build_start(&w, &b.arena, 0, 0, b.w.wall_ms);
+	for (int32_t i = 0; i < 2; i++) {
+		w.next_delta = 1;
+		kp_build_add(&w, b.w.wall_ms + i, rk_lit("key"), rk_lit("value"));
+	}
+	source_add(kp_build_end(&w, -1, -1, -1, -1));
+	mirror_start();
+	source_truncate(0);
+	source_add(right);
+	add(1);
+	reconnect();
+	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 4);
 }
 END_TEST
 
@@ -209,8 +300,22 @@ START_TEST(a_source_whose_log_ends_in_a_gap_is_followed)
 	mirror_start();
 	source_remove(1);
 	reconnect();
-	run_ms(15000);
+	run_ms(30000);
 	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 4);
+}
+END_TEST
+
+START_TEST(a_gap_at_the_sources_end_does_not_hide_a_restore)
+{
+	config_is("t", "cleanup.policy", "compact");
+	add(3);
+	mirror_start();
+	source_truncate(1);
+	add(2);
+	source_remove(2);
+	reconnect();
+	run_ms(30000);
+	assert_is(MIRROR_FAILED, MIRROR_TOPIC_RECREATED, 6);
 }
 END_TEST
 
@@ -432,11 +537,14 @@ main(void)
 		an_earlier_batch_is_compared_if_compaction_has_removed_the_last,
 		an_empty_header_does_not_hide_a_restore, copying_continues_after_an_empty_header,
 		compacted_batches_on_either_side_do_not_hide_a_restore, the_search_for_a_comparable_batch_ends,
+		a_surviving_record_reveals_a_restore, an_equal_surviving_record_lets_copying_continue,
+		a_restore_is_found_behind_any_number_of_empty_batches, the_search_skips_what_the_copy_lacks,
+		a_batch_that_only_the_source_has_renumbered_is_the_same,
 		the_epochs_suffice_if_compaction_has_removed_all_copied_batches,
 		so_does_an_unchanged_history,
 		without_those_epochs_the_operator_decides,
 		consent_skips_a_copied_batch_that_the_source_cannot_serve,
-		a_source_whose_log_ends_in_a_gap_is_followed,
+		a_source_whose_log_ends_in_a_gap_is_followed, a_gap_at_the_sources_end_does_not_hide_a_restore,
 		a_truncation_is_complete_when_the_electable_replicas_have_followed,
 		records_that_cannot_be_compared_are_durably_deleted_before_the_next,
 		a_history_that_a_deletion_hides_needs_a_decision,
