@@ -1,6 +1,8 @@
 """Replicas whose leader epoch checkpoint is damaged."""
 from pathlib import Path
 
+import pytest
+
 from mirror_lib import succeeds
 from raw import batch
 from sites import Site
@@ -115,6 +117,35 @@ def test_leader_has_damaged_epoch(namespace, scratch, check):
     assert one.start(60) and write(one, b"later", 1) == 2 and two.start(60)
     check("the follower rejoins", site.in_sync(["t"], 2, 60))
     check("both have the intact batch", all(segment.read_bytes().startswith(intact) for segment in segments))
+
+
+@pytest.mark.parametrize("committed", [True, False])
+def test_damaged_epoch_equals_next(namespace, scratch, check, committed):
+    """The checkpoint only seems to list an epoch late. An eligible follower has the only intact copy of the batch."""
+    site = Site(scratch, "east", 1, 5, ["min.insync.replicas=3", "rookery.election.wait.ms=0"])
+    one, two = site[1], site[2]
+    segments = [Path(m.data, f"t-0/{0:020}.log") for m in (one, two)]
+    assert site.create("t", assigned=[(1, 2, 3)]) == 0 and site.in_sync(["t"], 3) and write(one, b"first", -1) == 0
+    assert not committed or write(one, b"second", -1) == 1
+    site[3].term()
+    assert committed or write(one, b"second", 1) == 1
+    assert until(lambda: b"second" in segments[1].read_bytes(), 20)
+    two.term()
+    one.term()
+    assert one.start(60) and write(one, b"later", 1) == 2
+    one.term()
+    epoch = int(Path(one.data, "t-0/leader-epoch-checkpoint").read_text().split()[-2])
+    assert epoch > 0
+    intact = segments[1].read_bytes().rstrip(b"\0")
+    with segments[0].open("r+b") as segment:
+        segment.seek(len(batch([b"first"])) + 12)
+        segment.write(epoch.to_bytes(4, "big"))
+    assert one.start(60) and write(one, b"last", 1) == 3 and two.start(60)
+    if committed:
+        check("a follower that has only committed records copies on", until(lambda: b"last" in segments[1].read_bytes(), 30))
+    else:
+        check("the leader names the remedy", until(lambda: "stop this node and delete the file" in one.words(), 30))
+    check("the follower keeps its batch", segments[1].read_bytes().startswith(intact))
 
 
 def test_only_replica(namespace, scratch, check):

@@ -173,8 +173,8 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	if (elected) {
 		l->epoch = p->leader_epoch;
 		l->leader = n->id;
-		if (unclean && is_blank(p))
-			l->skipped_end = core_end(p);
+		if (unclean)
+			l->skipped_end = is_blank(p) ? core_end(p) : rk_min(l->skipped_end, core_start(p));
 		l->branch_end = unclean && p->log != NULL ? st_log_end(p->log) : l->branch_end;
 		ti_elect(l, p->log == NULL ? NULL : local_batch_before(l, p->log, st_log_end(p->log)));
 		ti_check_choice(l, p);
