@@ -1,6 +1,7 @@
 """The README's two commands work in a Debian root that has only the packages that ./dev installs.
 
 The root shares this machine's network, because ./dev calls apt-get. Ports 9092 and 9093 must be free.
+In the gate, it also shares the compiler cache.
 """
 import os
 import re
@@ -31,10 +32,21 @@ class Machine:
             shutil.copy(Path("/etc", name), root / "etc")
         (root / "etc/dpkg/dpkg.cfg.d/no-fsync").write_text("force-unsafe-io\n")
         self.copy_source(root / "src")
+        self.env = [f"{name}={value}" for name, value in os.environ.items() if name == "http_proxy"]
+        if user == "root" and "CCACHE_BASEDIR" in os.environ:
+            self.share_compiler_cache()
         if user != "root":
             self.sh(f"""apt-get -qq update; apt-get -qq -y --no-install-recommends install sudo
                         useradd -m {user}; echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{user}; chown -R {user}: .""")
             self.user = user
+
+    def share_compiler_cache(self):
+        """CI makes ./dev use the gate's compiler flags."""
+        self.sh("apt-get -qq update; apt-get -qq -y --no-install-recommends install ccache; mkdir /ccache")
+        os.makedirs(os.environ["CCACHE_DIR"], exist_ok=True)
+        run("mount", "--bind", os.environ["CCACHE_DIR"], self.root / "ccache")
+        self.env += [f"{name}={value}" for name, value in os.environ.items() if name.startswith("CCACHE_")]
+        self.env += ["CCACHE_DIR=/ccache", "CCACHE_BASEDIR=/src", "CI=true", "PATH=/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin"]
 
     @staticmethod
     def copy_source(target):
@@ -46,8 +58,7 @@ class Machine:
     def start(self, script, stdout=subprocess.PIPE):
         """Runs a script with the environment of a new login."""
         login = ["setpriv", "--reuid", self.user, "--regid", self.user, "--init-groups", "--reset-env"]
-        proxy = [f"http_proxy={os.environ['http_proxy']}"] if "http_proxy" in os.environ else []
-        return subprocess.Popen(["chroot", self.root, *login, "env", "-C", "/src", *proxy, "sh", "-ec", script], text=True,
+        return subprocess.Popen(["chroot", self.root, *login, "env", "-C", "/src", *self.env, "sh", "-ec", script], text=True,
                                 stdin=subprocess.DEVNULL, stdout=stdout, stderr=subprocess.STDOUT)
 
     def sh(self, script):
