@@ -110,8 +110,8 @@ void
 core_mirror_raise_start(struct core_partition *p, int64_t offset)
 {
 	rk_assert(p->leads && core_read_only(p));
-	if (!p->broken)
-		(void)core_raise_start(p, offset, CORE_DELETE_SEGMENTS);
+	if (!p->broken && core_raise_start(p, offset, CORE_DELETE_SEGMENTS))
+		st_log_keep_start(p->log); /* after a stop, nothing would raise it again */
 }
 
 bool
