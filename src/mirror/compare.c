@@ -109,8 +109,8 @@ count_consented_skip(struct mirror_partition *p, int64_t from, int64_t to)
 {
 	p->skipped += (uint64_t)(to - from);
 	rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
-	    "--accept-loss allows. The earlier records are saved in .cut files; see doc/recovery.md.", p->mirror->name, from,
-	    to - 1, p->at->topic->name.at, p->at->index);
+	    "--accept-loss allows. The earlier records are saved in .cut files, if they were on this disk; see doc/recovery.md.",
+	    p->mirror->name, from, to - 1, p->at->topic->name.at, p->at->index);
 }
 
 /* While a truncation is pending, the leader does nothing else. Its next epoch ends it. */
@@ -346,6 +346,19 @@ skip_deleted(struct mirror_partition *p)
 	return true;
 }
 
+static void
+fail_at_gap(struct mirror_partition *p)
+{
+	if (core_end(p->at) == 0 && p->at->topic->rules.tiered)
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The log here is empty, and the source has deleted offsets 0 to %" PRId64 ". "
+		    "If the log was lost, remote storage may still have them: use --stop, which continues from there, and then "
+		    "--start --undo-stop. --recover --accept-loss deletes those remote records.", p->source_start - 1);
+	else
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The source deleted offsets %" PRId64 " to %" PRId64 " before they were "
+		    "copied. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
+		    "aside and continue after the gap.", core_end(p->at), p->source_start - 1);
+}
+
 /* The source's log starts after this one's end. False: the partition has failed, or retries. */
 static bool
 cross_gap(struct mirror_partition *p)
@@ -358,9 +371,7 @@ cross_gap(struct mirror_partition *p)
 	if (!first && !p->accept_loss) {
 		RK_RARE("mirror: the source deleted records before the copy");
 		mirror_lag_update(p, rk_max(p->source_offset, p->source_start), rk_now(p->mirror->set->env));
-		mirror_fail(p, MIRROR_RETENTION_PASSED, "The source deleted offsets %" PRId64 " to %" PRId64 " before they were "
-		    "copied. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
-		    "aside and continue after the gap.", end, p->source_start - 1);
+		fail_at_gap(p);
 		return false;
 	}
 	if (!first)

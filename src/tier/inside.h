@@ -55,6 +55,7 @@ struct tier_resume { /* src/tier/history */
 	int64_t overdue_ms;                /* see struct tier_facts; 0: no task has run in this epoch */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
+	bool mirror;                       /* it began this leader epoch as a mirror's leader */
 	bool examined;                     /* partial is known */
 	bool complete, partial, unusable;  /* as in struct tier_facts */
 };

@@ -225,6 +225,9 @@ on_remove(void *tier, struct core_partition *p)
 static void
 on_config(void *tier, struct core_partition *p, enum core_config_change change)
 {
+	/* A stop raises the leader epoch while the topic is still a mirror, whose leader does not doubt its log. */
+	if (change == CORE_MIRROR_STATE && p->tier != NULL && p->tier->resume.mirror && !core_read_only(p))
+		on_role(tier, p);
 	if (change != CORE_TOPIC_CONFIG)
 		return;
 	if (p->topic->rules.tiered)

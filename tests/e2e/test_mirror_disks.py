@@ -10,6 +10,7 @@ from cluster import ROOKERY, sh
 from mirror_lib import becomes, running_site, succeeds
 from raw import batch
 from sites import Result
+from tiers import LOCAL, list_offset
 from waiting import until
 
 EARLIEST, LARGE = -2, bytes(900000)
@@ -93,6 +94,54 @@ def test_restored_source(east, west, check, copy):
     succeeds(west.run("topics", "--delete", "--topic", "t"))
     succeeds(act(west, "--start"))
     becomes(check, "the deleted topic is copied again", lambda: west.c.end("t"), 8)
+
+
+def tier(west, end):
+    succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "remote.storage.enable=true,local.retention.ms=1"))
+    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end, 60)
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+@pytest.mark.parametrize("lost", ["folder", "disk"])
+def test_lost_archive(east, west, check, lost, restarts):
+    """The standby keeps more than its source, and its only replica loses the log."""
+    def lose(data):
+        shutil.rmtree(Path(west.disk, "data", "t-0" if lost == "folder" else ""))
+        sh(ROOKERY, "storage", "format", "-t", west.id, "-c", west[1].properties, "--ignore-formatted")
+    succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
+    produce(east, b"archived", 6)
+    assert until(lambda: west.c.end("t") == 6, 30)
+    tier(west, 6)
+    for _ in range(2):  # the first copy ends with a sync of the topics that finds nothing to change
+        succeeds(act(west, "--start"))
+    east.c.delete_records("t", {0: 4})
+    restart(west, lose)
+    for _ in range(restarts):
+        restart(west, lambda data: None)
+    assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
+    check("the message names the remedy", "remote storage may still have them: use --stop" in west[1].words())
+    succeeds(act(west, "--stop"))
+    becomes(check, "the stopped topic continues from the store", lambda: (west.c.end("t", at=EARLIEST), west.c.end("t")), (0, 6))
+    produce(east, b"later", 2)
+    succeeds(act(west, "--start", "--undo-stop"))
+    becomes(check, "the mirror then continues", lambda: west.c.end("t"), 8)
+    becomes(check, "with all records", lambda: [value for _, value in west.c.read_all("t")], [b"archived"] * 6 + [b"later"] * 2)
+
+
+@pytest.mark.parametrize("copy", ["local", "remote"])
+def test_deletion_outlasts_a_crash(east, west, check, copy):
+    produce(east, b"record", 6)
+    assert until(lambda: west.c.end("t") == 6, 30)
+    if copy == "remote":
+        tier(west, 6)
+    east.c.delete_records("t", {0: 4})
+    assert until(lambda: west.c.end("t", at=EARLIEST) == 4, 30)
+    succeeds(act(west, "--stop", "--planned"))
+    assert until(lambda: "t 0 4" in Path(west.disk, "data/log-start-offset-checkpoint").read_text(), 10)
+    west[1].kill()
+    assert west.start()
+    west.c = west[1].conn(90)
+    becomes(check, "the deleted records do not return", lambda: west.c.end("t", at=EARLIEST), 4)
 
 
 def test_stalled_mirror_is_reported_before_the_disk_is_full(east, west, check):

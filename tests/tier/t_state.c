@@ -24,6 +24,18 @@ START_TEST(a_former_mirror_continues_only_from_the_history_of_its_stop)
 }
 END_TEST
 
+START_TEST(a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_at_its_stop)
+{
+	struct tier_facts f = without_files(ST_EPOCH_JUMP);
+
+	f.stopped = true;
+	f.start = f.log.end = f.stored_start = f.catalog_end = 0;
+	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
+	f.emptied = true;
+	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
+}
+END_TEST
+
 START_TEST(a_log_looks_expired_only_if_the_catalog_reaches_its_end)
 {
 	struct tier_facts f = without_files(1);
@@ -67,6 +79,7 @@ main(void)
 {
 	const TTest *const all[] = {
 		a_former_mirror_continues_only_from_the_history_of_its_stop,
+		a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_at_its_stop,
 		a_log_looks_expired_only_if_the_catalog_reaches_its_end,
 		a_leader_that_cannot_continue_waits_for_the_operator,
 		a_restore_that_the_cluster_metadata_lacks_replaces_no_records,

@@ -31,7 +31,8 @@ election_facts(const struct tier_replica *r)
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
 		.start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
 		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),
-		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
+		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable,
+		.emptied = p->lineage->truncation.epoch > 0 && p->lineage->truncation.offset == 0 };
 
 	if (p->log != NULL) {
 		f.start = st_log_start(p->log);
@@ -144,6 +145,7 @@ tier_resume_on_role(struct tier_replica *r)
 	tier_resume_forget_request(r);
 	r->resume.complete = r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch && !suspects_loss(r);
 	r->resume.unusable = false;
+	r->resume.mirror = r->at->leads && core_read_only(r->at);
 	r->resume.restored_end = r->resume.overdue_ms = 0;
 	r->at->restoring = r->at->leads;
 	const struct tier_facts f = election_facts(r);

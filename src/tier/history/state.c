@@ -105,7 +105,7 @@ may_be_lost(const struct tier_facts *f)
 	if (f->knowledge < TIER_LOADED)
 		return true;
 	if (f->stopped && f->branch == NULL) /* a mirror also empties logs on purpose */
-		return f->log.end == 0 && f->suspects_loss;
+		return f->log.end == 0 && (f->suspects_loss || !f->emptied);
 	return f->log.end == 0 || f->suspects_loss || f->catalog_end < f->log.end || f->stored.end > f->log.end
 	    || f->departs;
 }
