@@ -33,13 +33,7 @@ open_records(const uint8_t *batch, struct rk_arena *a, struct kp_records_iter *i
 	return walk.bad ? UNREADABLE : READABLE;
 }
 
-static struct rk_str
-headers_of(const struct kp_record *r)
-{
-	return (struct rk_str){ (const char *)r->header_at, (int32_t)(r->end - r->header_at) };
-}
-
-/* Only the offsets that both batches still have count. */
+/* Only the offsets that both batches still have count. A cleaner may encode the keys of headers again. */
 static enum mirror_match
 match_records(struct kp_records_iter *a, struct kp_records_iter *b)
 {
@@ -52,8 +46,7 @@ match_records(struct kp_records_iter *a, struct kp_records_iter *b)
 				return found;
 		if (y.offset > x.offset)
 			continue;
-		if (x.ms != y.ms || !rk_str_eq(x.key, y.key) || !rk_str_eq(x.value, y.value)
-		    || !rk_str_eq(headers_of(&x), headers_of(&y)))
+		if (x.ms != y.ms || !rk_str_eq(x.key, y.key) || !rk_str_eq(x.value, y.value) || x.headers != y.headers)
 			return MATCH_DIFFERENT;
 		found = MATCH_SAME;
 	}

@@ -9,7 +9,7 @@ import pytest
 from cluster import ROOKERY, sh
 from mirror_lib import becomes, running_site, succeeds
 from raw import batch
-from sites import Result
+from sites import Result, Site
 from tiers import LOCAL, list_offset
 from waiting import until
 
@@ -28,18 +28,25 @@ def west(east, scratch, check):
     """It mirrors t to a small disk, which is mounted in this case's own namespace."""
     disk = Path(scratch, "disk")
     disk.mkdir()
-    Path(scratch, "store").mkdir()
     sh("mount", "-t", "tmpfs", "-o", "size=256m", "tmpfs", str(disk))
-    settings = [f"log.dirs={disk}/data", f"metadata.log.dir={scratch}/metadata", "remote.log.storage.system.enable=true",
-                f"rsm.config.storage.root={scratch}/store", "remote.log.manager.task.interval.ms=100", "log.initial.task.delay.ms=0",
-                "log.retention.check.interval.ms=100", "rlmm.config.remote.log.metadata.topic.replication.factor=1",
-                "rlmm.config.remote.log.metadata.topic.min.isr=1", "rlmm.config.remote.log.metadata.topic.num.partitions=1"]
+    settings = [f"log.dirs={disk}/data", f"metadata.log.dir={scratch}/metadata", *tiering(scratch, 1)]
     with running_site(check, scratch, "west", 2, settings) as site:
         site.disk = disk
-        Path("mirror.properties").write_text(f"bootstrap.servers={east[1].addr}:9092\nfetch.backoff.ms=100")
-        succeeds(site.mirrors("--mirror", "m", "--create", "--mirror-config", "mirror.properties"))
-        succeeds(act(site, "--start"))
+        start_mirror(east, site)
         yield site
+
+
+def tiering(scratch, replicas):
+    Path(scratch, "store").mkdir()
+    return ["remote.log.storage.system.enable=true", f"rsm.config.storage.root={scratch}/store", "remote.log.manager.task.interval.ms=100",
+            "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "rlmm.config.remote.log.metadata.topic.min.isr=1",
+            f"rlmm.config.remote.log.metadata.topic.replication.factor={replicas}", "rlmm.config.remote.log.metadata.topic.num.partitions=1"]
+
+
+def start_mirror(east, west):
+    Path("mirror.properties").write_text(f"bootstrap.servers={east[1].addr}:9092\nfetch.backoff.ms=100")
+    succeeds(west.mirrors("--mirror", "m", "--create", "--mirror-config", "mirror.properties"))
+    succeeds(act(west, "--start"))
 
 
 def act(west, *words):
@@ -101,31 +108,76 @@ def tier(west, end):
     assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end, 60)
 
 
-@pytest.mark.parametrize("restarts", [0, 1])
-@pytest.mark.parametrize("lost", ["folder", "disk"])
-def test_lost_archive(east, west, check, lost, restarts):
-    """The standby keeps more than its source, and its only replica loses the log."""
-    def lose(data):
-        shutil.rmtree(Path(west.disk, "data", "t-0" if lost == "folder" else ""))
-        sh(ROOKERY, "storage", "format", "-t", west.id, "-c", west[1].properties, "--ignore-formatted")
+def archive(east, west):
+    """The standby keeps more than its source."""
     succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
     produce(east, b"archived", 6)
     assert until(lambda: west.c.end("t") == 6, 30)
     tier(west, 6)
     for _ in range(2):  # the first copy ends with a sync of the topics that finds nothing to change
         succeeds(act(west, "--start"))
+
+
+def lose_folder(data):
+    shutil.rmtree(Path(data, "t-0"))
+
+
+def stop_at_gap(west, check, wanted):
+    assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
+    check("the message names the remedy", "remote storage may still have them: use --stop" in west.partitions("m")["t", 0]["message"])
+    succeeds(act(west, "--stop"))
+    becomes(check, "the stopped topic continues from the store", lambda: west.c.end("t"), len(wanted))
+    check.equal("with its records", [value for _, value in west.c.read_all("t")], wanted)
+
+
+@pytest.mark.parametrize("restarts", [0, 1])
+@pytest.mark.parametrize("lost", ["folder", "disk"])
+def test_lost_archive(east, west, check, lost, restarts):
+    def lose(_):
+        shutil.rmtree(Path(west.disk, "data", "t-0" if lost == "folder" else ""))
+        sh(ROOKERY, "storage", "format", "-t", west.id, "-c", west[1].properties, "--ignore-formatted")
+    archive(east, west)
     east.c.delete_records("t", {0: 4})
     restart(west, lose)
     for _ in range(restarts):
-        restart(west, lambda data: None)
-    assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
-    check("the message names the remedy", "remote storage may still have them: use --stop" in west[1].words())
-    succeeds(act(west, "--stop"))
-    becomes(check, "the stopped topic continues from the store", lambda: (west.c.end("t", at=EARLIEST), west.c.end("t")), (0, 6))
+        restart(west, lambda _: None)
+    stop_at_gap(west, check, [b"archived"] * 6)
     produce(east, b"later", 2)
     succeeds(act(west, "--start", "--undo-stop"))
     becomes(check, "the mirror then continues", lambda: west.c.end("t"), 8)
-    becomes(check, "with all records", lambda: [value for _, value in west.c.read_all("t")], [b"archived"] * 6 + [b"later"] * 2)
+    check.equal("with all records", [value for _, value in west.c.read_all("t")], [b"archived"] * 6 + [b"later"] * 2)
+
+
+@pytest.mark.parametrize("later", [0, 2])
+def test_lost_archive_after_undone_stops(east, west, check, later):
+    archive(east, west)
+    for end in 6, 6 + later:
+        succeeds(act(west, "--stop"))
+        produce(west, b"dropped", 3)
+        assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end + 3, 30)
+        succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
+        assert until(lambda: west.c.end("t") == end, 30)
+        produce(east, b"later", later)
+        assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end + later and state(west) == ("MIRRORING", None), 30)
+    east.c.delete_records("t", {0: 4})
+    restart(west, lambda _: lose_folder(west.disk / "data"))
+    stop_at_gap(west, check, [b"archived"] * 6 + [b"later"] * 2 * later)
+
+
+def test_lost_archive_of_two_replicas(east, scratch, check):
+    west = Site(scratch, "west", 2, 2, [*tiering(scratch, 2), "default.replication.factor=2", "min.insync.replicas=1"])
+    start_mirror(east, west)
+    assert west.in_sync(["t"], 2)
+    west.c = west[west.state("t")["t"][0][1]].conn(90)
+    archive(east, west)
+    east.c.delete_records("t", {0: 4})
+    west.term()
+    for member in west.members:
+        lose_folder(member.data)
+    assert west.start() and west.in_sync(["t"], 2)
+    west.c = west[west.state("t")["t"][0][1]].conn(90)
+    stop_at_gap(west, check, [b"archived"] * 6)
+    check("the follower continues too", until(lambda: west.c.produce("t", batch([b"own"]))[0] == 0, 30) and west.in_sync(["t"], 2))
 
 
 @pytest.mark.parametrize("copy", ["local", "remote"])

@@ -82,6 +82,14 @@ is_restored_topic(const struct tier_facts *f)
 	return f->leader_epoch >= ST_EPOCH_JUMP && !f->stopped;
 }
 
+/* Empty followers join a mirror's leader that has lost its log, so they prove nothing after the stop. */
+static bool
+lacks_mirrored_records(const struct tier_facts *f)
+{
+	return f->stopped && f->branch == NULL && f->log.end == 0 && !f->emptied
+	    && (f->knowledge == TIER_ELECTED || f->stored.end > 0);
+}
+
 /* Every unclean election has led to a recorded history, and nothing that is known lies beyond this log. */
 static bool
 has_no_sign_of_loss(const struct tier_facts *f)
@@ -98,7 +106,7 @@ may_be_lost(const struct tier_facts *f)
 {
 	if (!is_empty(f))
 		return f->partial && !is_vouched_for(f);
-	if (is_restored_topic(f))
+	if (is_restored_topic(f) || lacks_mirrored_records(f))
 		return true;
 	if (is_vouched_for(f) || (f->overdue && has_no_sign_of_loss(f)))
 		return false;

@@ -100,15 +100,28 @@ is_better(const struct st_remote_segment *s, const struct st_remote_segment *tha
 	return s->end != than->end ? s->end < than->end : st_remote_is_newer(s, than);
 }
 
+/* A mirror records no branch. The records of an undone stop stay in the store, and have higher epochs than the
+ * source's that replace them. */
+static struct st_tip
+tip_of(const struct core_partition *p, const struct st_branch *b, const struct st_remote_segment *s)
+{
+	struct st_tip tip = st_branch_tip(b, s);
+	int32_t undone = p->topic->mirror != NULL ? p->topic->mirror->undo_epoch : 0;
+
+	if (undone > 0 && tip.epoch >= undone && tip.epoch < p->lineage->truncation.epoch)
+		st_epochs_end(&s->epochs, undone - 1, s->end, &tip.epoch, &tip.end);
+	return tip.end > s->start ? tip : (struct st_tip){ -1, s->start };
+}
+
 /* The branch and the point may be NULL. */
 static struct choice
-newest(const struct st_history *h, int32_t max_epoch, const struct st_branch *b, const struct st_restore_point *point)
+newest(const struct tier_replica *r, int32_t max_epoch, const struct st_branch *b, const struct st_restore_point *point)
 {
 	struct choice best = { .tip.epoch = -1 };
 
-	rk_list_each(&h->entries, m) {
+	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		struct st_tip tip = st_branch_tip(b, s);
+		struct st_tip tip = tip_of(r->at, b, s);
 		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch
 		    || (point != NULL && st_restore_point_removes(point, s)))
 			continue;
@@ -129,7 +142,7 @@ restores_topic(const struct tier_replica *r, const struct st_history *h)
 
 	if (p->leader_epoch < ST_EPOCH_JUMP || p->topic->mirror != NULL || (b != NULL && b->restore.leader_epoch > 0))
 		return false;
-	struct choice c = newest(h, p->leader_epoch - 1, NULL, NULL);
+	struct choice c = newest(r, p->leader_epoch - 1, NULL, NULL);
 	return p->isr > 1 || r->resume.complete
 	    || (c.segment != NULL ? st_epoch_jumps(c.tip.epoch, p->leader_epoch) : h->end == 0 && h->restore_start > 0);
 }
@@ -182,7 +195,7 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	bool known = synced && probed && !doubts_store(r) && d != NULL && d->next == TIER_OBJECTS
 	    && (topic || r->searched_end == TIER_EVERYTHING);
 	const struct st_restore_point *point = known ? choose_history(d, f) : NULL;
-	struct choice c = newest(h, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), f->branch, point);
+	struct choice c = newest(r, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), f->branch, point);
 	int64_t start = rk_max(h->restore_start, f->branch != NULL ? f->branch->log_start : 0);
 
 	if (f->start == f->log.end || !tier_lacks_restore(f))
