@@ -114,7 +114,13 @@ def archive(east, west):
     produce(east, b"archived", 6)
     assert until(lambda: west.c.end("t") == 6, 30)
     tier(west, 6)
-    for _ in range(2):  # the first copy ends with a sync of the topics that finds nothing to change
+    end_first_copy(west)
+
+
+def end_first_copy(west):
+    """That takes a sync of the topics that finds nothing to change."""
+    assert until(lambda: state(west) == ("MIRRORING", None), 30)
+    for _ in range(2):
         succeeds(act(west, "--start"))
 
 
@@ -162,6 +168,39 @@ def test_lost_archive_after_undone_stops(east, west, check, later):
     east.c.delete_records("t", {0: 4})
     restart(west, lambda _: lose_folder(west.disk / "data"))
     stop_at_gap(west, check, [b"archived"] * 6 + [b"later"] * 2 * later)
+
+
+def test_lost_archive_after_a_drill_without_records(east, west, check):
+    succeeds(act(west, "--stop"))
+    produce(west, b"dropped", 1)
+    succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
+    assert until(lambda: west.c.end("t") == 0, 30)
+    archive(east, west)
+    east.c.delete_records("t", {0: 4})
+    restart(west, lambda _: lose_folder(west.disk / "data"))
+    restart(west, lambda _: None)
+    stop_at_gap(west, check, [b"archived"] * 6)
+
+
+def test_lost_archive_after_a_drill_and_a_fail_back(east, west, check):
+    archive(east, west)
+    succeeds(act(west, "--stop"))
+    produce(west, b"dropped", 3)
+    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == 9, 30)
+    succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
+    assert until(lambda: west.c.end("t") == 6 and state(west) == ("MIRRORING", None), 30)
+    succeeds(act(west, "--stop"))
+    Path("back.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\nfetch.backoff.ms=100")
+    succeeds(east.mirrors("--mirror", "m", "--create", "--mirror-config", "back.properties"))
+    succeeds(act(east, "--start", "--fail-back"))
+    assert until(lambda: state(east) == ("MIRRORING", None), 30)
+    succeeds(act(east, "--stop"))
+    succeeds(act(west, "--start", "--fail-back"))
+    succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
+    end_first_copy(west)
+    east.c.delete_records("t", {0: 4})
+    restart(west, lambda _: lose_folder(west.disk / "data"))
+    stop_at_gap(west, check, [b"archived"] * 6)
 
 
 def test_lost_archive_of_two_replicas(east, scratch, check):

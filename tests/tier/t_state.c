@@ -31,7 +31,16 @@ START_TEST(a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_
 	f.stopped = true;
 	f.start = f.log.end = f.stored_start = f.catalog_end = 0;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
-	f.emptied = true;
+	f.leader_epoch = 3 * ST_EPOCH_JUMP;
+	f.emptied_epoch = ST_EPOCH_JUMP + 9; /* a fail-back */
+	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
+	f.stored.epoch = ST_EPOCH_JUMP + 8; /* copied after it */
+	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
+	f.alone = false;
+	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
+	f.knowledge = TIER_OPENED;
+	ck_assert_int_eq(tier_decide(&f), TIER_LOADING);
+	f.overdue = true;
 	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
 }
 END_TEST

@@ -82,12 +82,21 @@ is_restored_topic(const struct tier_facts *f)
 	return f->leader_epoch >= ST_EPOCH_JUMP && !f->stopped;
 }
 
+/* The mirror has dropped all stored records. Those of a fail-back are an epoch jump below its truncation. */
+static bool
+was_emptied(const struct tier_facts *f)
+{
+	if (f->emptied_epoch >= ST_EPOCH_JUMP)
+		return st_epoch_jumps(f->stored.epoch, f->emptied_epoch);
+	return f->emptied_epoch > rk_max(f->stored.epoch, 0);
+}
+
 /* Empty followers join a mirror's leader that has lost its log, so they prove nothing after the stop. */
 static bool
 lacks_mirrored_records(const struct tier_facts *f)
 {
-	return f->stopped && f->branch == NULL && f->log.end == 0 && !f->emptied
-	    && (f->knowledge == TIER_ELECTED || f->stored.end > 0);
+	return f->stopped && f->branch == NULL && f->log.end == 0
+	    && (f->knowledge < TIER_LOADED ? !f->overdue : f->stored.end > 0 && !was_emptied(f));
 }
 
 /* Every unclean election has led to a recorded history, and nothing that is known lies beyond this log. */
@@ -113,7 +122,7 @@ may_be_lost(const struct tier_facts *f)
 	if (f->knowledge < TIER_LOADED)
 		return true;
 	if (f->stopped && f->branch == NULL) /* a mirror also empties logs on purpose */
-		return f->log.end == 0 && (f->suspects_loss || !f->emptied);
+		return f->log.end == 0 && (f->suspects_loss || !was_emptied(f));
 	return f->log.end == 0 || f->suspects_loss || f->catalog_end < f->log.end || f->stored.end > f->log.end
 	    || f->departs;
 }

@@ -100,15 +100,32 @@ is_better(const struct st_remote_segment *s, const struct st_remote_segment *tha
 	return s->end != than->end ? s->end < than->end : st_remote_is_newer(s, than);
 }
 
-/* A mirror records no branch. The records of an undone stop stay in the store, and have higher epochs than the
- * source's that replace them. */
+/* The records of an undone stop stay in the store, and have higher epochs than the source's that replace them. Returns
+ * the first epoch of such records, or 0 if this epoch is not theirs. A fail-back resets undo_epoch, but the stop before
+ * it has recorded a branch. */
+static int32_t
+undone_from(const struct tier_replica *r, int32_t epoch)
+{
+	const struct meta_mirror_topic *m = r->at->topic->mirror;
+	const struct st_branch *stop = tier_history(r)->branch;
+
+	if (m == NULL)
+		return 0;
+	if (m->undo_epoch > 0 && epoch >= m->undo_epoch && epoch < r->at->lineage->truncation.epoch)
+		return m->undo_epoch;
+	if (stop == NULL || stop->epochs == 0 || epoch >= stop->leader_epoch)
+		return 0;
+	int32_t last = stop->epoch[stop->epochs - 1].epoch;
+	return st_epoch_jumps(last, epoch) ? last + ST_EPOCH_JUMP : 0;
+}
+
 static struct st_tip
-tip_of(const struct core_partition *p, const struct st_branch *b, const struct st_remote_segment *s)
+tip_of(const struct tier_replica *r, const struct st_branch *b, const struct st_remote_segment *s)
 {
 	struct st_tip tip = st_branch_tip(b, s);
-	int32_t undone = p->topic->mirror != NULL ? p->topic->mirror->undo_epoch : 0;
+	int32_t undone = undone_from(r, tip.epoch);
 
-	if (undone > 0 && tip.epoch >= undone && tip.epoch < p->lineage->truncation.epoch)
+	if (undone > 0)
 		st_epochs_end(&s->epochs, undone - 1, s->end, &tip.epoch, &tip.end);
 	return tip.end > s->start ? tip : (struct st_tip){ -1, s->start };
 }
@@ -121,7 +138,7 @@ newest(const struct tier_replica *r, int32_t max_epoch, const struct st_branch *
 
 	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		struct st_tip tip = tip_of(r->at, b, s);
+		struct st_tip tip = tip_of(r, b, s);
 		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch
 		    || (point != NULL && st_restore_point_removes(point, s)))
 			continue;
