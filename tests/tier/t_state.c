@@ -32,9 +32,9 @@ START_TEST(a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_
 	f.start = f.log.end = f.stored_start = f.catalog_end = 0;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
 	f.leader_epoch = 3 * ST_EPOCH_JUMP;
-	f.emptied_epoch = ST_EPOCH_JUMP + 9; /* a fail-back */
+	f.emptied_epoch = 5;
 	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
-	f.stored.epoch = ST_EPOCH_JUMP + 8; /* copied after it */
+	f.unclean_epoch = 6;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
 	f.alone = false;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);

@@ -20,14 +20,6 @@ suspects_loss(const struct tier_replica *r)
 	return lost;
 }
 
-static int32_t
-emptied_epoch(const struct core_partition *p)
-{
-	bool undone = p->topic->mirror != NULL && p->topic->mirror->undo_epoch > 0; /* stored.c skips those records */
-
-	return p->lineage->truncation.offset == 0 && !undone ? p->lineage->truncation.epoch : 0;
-}
-
 /* Opens no log. One that is not open yet looks empty at its checkpointed high watermark. */
 static struct tier_facts
 election_facts(const struct tier_replica *r)
@@ -40,7 +32,7 @@ election_facts(const struct tier_replica *r)
 		.start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
 		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),
 		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable,
-		.emptied_epoch = emptied_epoch(p) };
+		.emptied_epoch = p->lineage->truncation.offset == 0 ? p->lineage->truncation.epoch : 0 };
 
 	if (p->log != NULL) {
 		f.start = st_log_start(p->log);

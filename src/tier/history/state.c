@@ -82,13 +82,11 @@ is_restored_topic(const struct tier_facts *f)
 	return f->leader_epoch >= ST_EPOCH_JUMP && !f->stopped;
 }
 
-/* The mirror has dropped all stored records. Those of a fail-back are an epoch jump below its truncation. */
+/* The mirror has dropped all its records, and neither a later segment nor the election of a lost log follows that. */
 static bool
 was_emptied(const struct tier_facts *f)
 {
-	if (f->emptied_epoch >= ST_EPOCH_JUMP)
-		return st_epoch_jumps(f->stored.epoch, f->emptied_epoch);
-	return f->emptied_epoch > rk_max(f->stored.epoch, 0);
+	return f->emptied_epoch > rk_max(f->stored.epoch, f->unclean_epoch);
 }
 
 /* Empty followers join a mirror's leader that has lost its log, so they prove nothing after the stop. */

@@ -220,6 +220,10 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	/* An earlier leader's log start may belong to a history that was dropped. */
 	if (known && !topic && d->leader_epoch >= rk_max(c.tip.epoch, f->branch != NULL ? f->branch->leader_epoch : 0))
 		start = rk_max(start, d->log_start);
+	/* Undoing the stop of an empty log drops only records that tip_of skips. */
+	if (f->stopped && r->at->topic->mirror->undo_epoch > 0
+	    && (h->branch == NULL || (h->branch->end == 0 && h->branch->leader_epoch < f->emptied_epoch)))
+		f->emptied_epoch = 0;
 	f->catalog_end = h->end;
 	f->stored_start = start;
 	f->stored = (struct st_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end }; /* the store may choose any of them */
