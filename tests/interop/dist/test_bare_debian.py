@@ -41,11 +41,11 @@ class Machine:
             self.user = user
 
     def share_compiler_cache(self):
-        """CI makes ./dev use the gate's compiler flags."""
+        """The locale is part of the cache's keys, and so are the compiler flags, which CI selects."""
         self.sh("apt-get -qq update; apt-get -qq -y --no-install-recommends install ccache; mkdir /ccache")
         os.makedirs(os.environ["CCACHE_DIR"], exist_ok=True)
         run("mount", "--bind", os.environ["CCACHE_DIR"], self.root / "ccache")
-        self.env += [f"{name}={value}" for name, value in os.environ.items() if name.startswith("CCACHE_")]
+        self.env += [f"{name}={value}" for name, value in os.environ.items() if name.startswith(("CCACHE_", "LANG", "LC_"))]
         self.env += ["CCACHE_DIR=/ccache", "CCACHE_BASEDIR=/src", "CI=true", "PATH=/usr/lib/ccache:/usr/sbin:/usr/bin:/sbin:/bin"]
 
     @staticmethod
