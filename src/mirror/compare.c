@@ -109,7 +109,7 @@ count_consented_skip(struct mirror_partition *p, int64_t from, int64_t to)
 {
 	p->skipped += (uint64_t)(to - from);
 	rk_say(RK_WARN, "Mirror %s: skipped offsets %" PRId64 " to %" PRId64 " of %s-%d, which the source has deleted, as "
-	    "--accept-loss allows. The earlier records are saved in .cut files, if they were on this disk; see doc/recovery.md.",
+	    "--accept-loss allows. The earlier records are saved in .cut files, unless they were remote; see doc/recovery.md.",
 	    p->mirror->name, from, to - 1, p->at->topic->name.at, p->at->index);
 }
 

@@ -22,8 +22,10 @@ open_records(const uint8_t *batch, struct rk_arena *a, struct kp_records_iter *i
 	struct rk_str plain = { 0 };
 	int64_t next = kp_batch_base(batch);
 
-	if (kp_batch_count(batch) <= 0 || codec >= KP_CODECS || kp_batch_check(batch, len) != RK_OK
-	    || (codec != KP_NONE && kp_inflate_all(codec, batch + KP_BATCH_HEAD, len - KP_BATCH_HEAD, PLAIN_MAX, a, &plain) != RK_OK))
+	if (kp_batch_count(batch) <= 0 || codec >= KP_CODECS || kp_batch_check(batch, len) != RK_OK)
+		return UNREADABLE;
+	if (codec != KP_NONE
+	    && kp_inflate_all(codec, batch + KP_BATCH_HEAD, len - KP_BATCH_HEAD, PLAIN_MAX, a, &plain) != RK_OK)
 		return UNREADABLE;
 	kp_records_start(it, batch, (const uint8_t *)plain.at, (size_t)plain.len);
 	struct kp_records_iter walk = *it;

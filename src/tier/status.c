@@ -1,4 +1,5 @@
 /* status.c - see status.h. */
+#include "src/core/replication/replica.h"
 #include "src/tier/inside.h"
 
 enum { PROBLEM_MS = 10000 };

@@ -18,6 +18,17 @@ core_set_find(const struct core_set *s, int32_t replica)
 	return NULL;
 }
 
+int64_t
+core_electable_end(const struct core_partition *p)
+{
+	int64_t end = INT64_MAX;
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
+		if (core_isr_electable(&p->set->isr.follower[i]))
+			end = rk_min(end, p->set->isr.follower[i].end);
+	return end;
+}
+
 /* The log is opened by the first who asks; nothing can have been appended before. */
 int64_t
 core_set_epoch_start(struct core_set *s)

@@ -3,7 +3,6 @@
 #include "src/core/inside.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/replica.h"
-#include "src/core/replication/tiering.h"
 #include "src/meta/election/raise.h"
 #include "storage/recovery/epochs_check.h"
 

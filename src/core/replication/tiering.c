@@ -99,17 +99,6 @@ core_others_end(const struct core_partition *p, int64_t since_ms)
 	return end;
 }
 
-int64_t
-core_electable_end(const struct core_partition *p)
-{
-	int64_t end = INT64_MAX;
-
-	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++)
-		if (core_isr_electable(&p->set->isr.follower[i]))
-			end = rk_min(end, p->set->isr.follower[i].end);
-	return end;
-}
-
 bool
 core_delete_local_segment(struct core_partition *p)
 {

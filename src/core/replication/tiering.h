@@ -31,8 +31,6 @@ int64_t core_elr_start(const struct core_partition *); /* the lowest that a memb
 /* For a leader: no other replica has records from this offset on. INT64_MAX: one of them has not fetched since
  * since_ms, so it may have more than it has told. */
 int64_t core_others_end(const struct core_partition *, int64_t since_ms);
-/* The lowest log end of the followers that the controller could elect cleanly. */
-int64_t core_electable_end(const struct core_partition *);
 bool core_delete_local_segment(struct core_partition *); /* st_log_delete_first */
 /* st_log_rebuild for a follower, or for a leader that is being restored. If start equals end, the log is empty. */
 rk_must_use enum rk_err core_rebuild(struct core_partition *, int64_t start, int64_t end, const struct st_epochs *,
