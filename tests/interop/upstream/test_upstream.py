@@ -85,7 +85,7 @@ def run_classes(check, scratch, classes, server, workers, methods=lambda name: A
 
 @pytest.mark.time_limit(1500)
 def test_selection(check, scratch, server="rookery", workers=3):
-    run_classes(check, scratch, [c for c in read_classes() if c.note == "gate"], server, workers)
+    run_classes(check, scratch, [c for c in read_classes() if c.note == "short"], server, workers)
 
 
 @pytest.mark.long
