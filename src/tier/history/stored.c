@@ -221,7 +221,7 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	if (known && !topic && d->leader_epoch >= rk_max(c.tip.epoch, f->branch != NULL ? f->branch->leader_epoch : 0))
 		start = rk_max(start, d->log_start);
 	/* Undoing the stop of an empty log drops only records that tip_of skips. */
-	if (f->stopped && r->at->topic->mirror->undo_epoch > 0
+	if (f->stopped && r->at->topic->mirror->undo_epoch > 0 && r->at->topic->mirror->undo_epoch < f->emptied_epoch
 	    && (h->branch == NULL || (h->branch->end == 0 && h->branch->leader_epoch < f->emptied_epoch)))
 		f->emptied_epoch = 0;
 	f->catalog_end = h->end;
