@@ -4,8 +4,11 @@
  * range further, the segment is rewritten around the shorter patch. Records that the cleaner has removed here are never
  * taken back, because their tombstones or abort markers may be gone. */
 #include "storage/integrity/repair.h"
+#include "base/mem.h"
 #include "storage/integrity/aside.h"
 #include "storage/log/log_in.h"
+
+enum { BATCH_READ_MAX = 128 << 20 };
 
 static bool
 is_compacted(const struct st_log *l)
@@ -239,4 +242,26 @@ st_log_repair(struct st_log *l, const struct st_damage *wanted, struct st_patch 
 	d->pos += patch.len;
 	d->len -= patch.len;
 	return RK_OK;
+}
+
+enum rk_err
+st_log_repair_checkpoint(struct st_log *l, const struct st_damage *wanted, int32_t max_epoch)
+{
+	struct st_damage *d;
+
+	if (wanted->len > BATCH_READ_MAX || st_log_warm(l) != RK_OK || (d = find_range(l, wanted)) == NULL)
+		return RK_NOT_FOUND;
+	struct st_segment *s = &l->hot->seg[st_log_floor(l, d->segment)];
+	uint8_t *batch = rk_mem_get(d->len);
+	enum rk_err err = s->base == d->segment ? st_segment_open(l, s, false) : RK_NOT_FOUND;
+	if (err == RK_OK)
+		err = rk_file_read(s->log, d->pos, batch, d->len);
+	if (err == RK_OK && (kp_batch_check(batch, d->len) != RK_OK || kp_batch_bytes(batch) != d->len
+	    || kp_batch_base(batch) < d->first_offset || kp_batch_last(batch) >= d->end_offset
+	    || kp_batch_epoch(batch) > max_epoch))
+		err = RK_NOT_FOUND;
+	if (err == RK_OK)
+		err = st_log_repair(l, wanted, (struct st_patch){ .batches = batch, .len = d->len, .complete = true });
+	rk_mem_put(batch);
+	return err;
 }

@@ -148,6 +148,21 @@ def test_damaged_epoch_equals_next(namespace, scratch, check, committed):
     check("the follower keeps its batch", segments[1].read_bytes().startswith(intact))
 
 
+def test_only_leader_has_the_batch(namespace, scratch, check):
+    """The checkpoint lacks the epoch of the last batch, so no follower can repair the batch or copy it."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(2, 1)]) == 0 and site.in_sync(["t"], 2)
+    assert write(two, b"first", -1) == 0
+    two.term()
+    assert write(one, b"alone", -1) == 1
+    one.term()
+    Path(one.data, "t-0/leader-epoch-checkpoint").write_text("0\n1\n0 0\n")
+    assert one.start(60) and two.start(60)
+    check("the follower rejoins", site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
 def test_only_replica(namespace, scratch, check):
     """Each batch has its own segment, so only another segment shows that the checkpoint is wrong."""
     site = Site(scratch, "east", 1, 1, [])

@@ -7,10 +7,13 @@
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "src/core/broker.h"
+#include "src/core/replication/tiering.h"
 #include "src/core/upkeep/scrub_in.h"
 #include "storage/integrity/repair.h"
+#include "storage/recovery/epochs_check.h"
 
 enum { PATCH_BYTES = 8 << 20, FETCH_BYTES = 1 << 20, WAIT_MS = 500, PAUSE_FIRST_MS = 500, PAUSE_LAST_MS = 60000 };
+enum { RECENT_FETCH_MS = 10000 };
 
 static void
 fire(struct rk_timer *timer, int64_t now_ms)
@@ -101,6 +104,28 @@ end_sweep(struct core_scrub *s)
 	r->pause_ms = rk_min(2 * r->pause_ms, PAUSE_LAST_MS);
 }
 
+/* If no other replica has the offsets of a batch that disagrees with the checkpoint, none can settle that, and the
+ * followers cannot copy it. Either epoch is then safe, unless a store or a mirror's source has the batch too. */
+static bool
+trusts_own_epoch(struct core_scrub *s, struct core_partition *p, struct st_damage d)
+{
+	if (d.fault != ST_BAD_EPOCH || !p->leads || p->set == NULL || p->topic->rules.tiered || core_read_only(p))
+		return false;
+	if (p->replicas <= 1 || core_others_end(p, rk_now(s->core->env) - RECENT_FETCH_MS) > d.first_offset
+	    || d.end_offset > core_end(p) || st_log_before_doubtful_epoch(p->log, d.end_offset) == d.end_offset)
+		return false;
+	enum rk_err err = st_log_repair_checkpoint(p->log, &d, p->leader_epoch);
+	if (st_log_broken(p->log))
+		core_advance(p);
+	if (err != RK_OK)
+		return false;
+	rk_say(RK_INFO, "%s-%d: offsets %" PRId64 " to %" PRId64 " keep the leader epoch of their batch, because no other "
+	    "replica has them.", p->topic->name.at, p->index, d.first_offset, d.end_offset - 1);
+	s->counts.repaired++;
+	p->uncleanable = false;
+	return true;
+}
+
 /* Chooses the next range and replica. False: the sweep is over. */
 static bool
 choose(struct core_scrub *s, struct rk_arena *arena)
@@ -117,10 +142,10 @@ choose(struct core_scrub *s, struct rk_arena *arena)
 		}
 		r->peer = d->first_offset == r->offset ? r->peer : 0;
 		r->offset = d->first_offset;
-		r->broker = peer_of(p, r->peer++, arena);
+		r->range = *d;
+		r->broker = r->peer == 0 && trusts_own_epoch(s, p, *d) ? -1 : peer_of(p, r->peer++, arena);
 		if (r->broker >= 0) {
-			r->range = *d;
-			r->next_offset = rk_max(d->first_offset, st_log_start(p->log));
+			r->next_offset = rk_max(r->offset, st_log_start(p->log));
 			return true;
 		}
 		r->offset++;
