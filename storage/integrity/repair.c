@@ -260,8 +260,14 @@ st_log_repair_checkpoint(struct st_log *l, const struct st_damage *wanted, int32
 	    || kp_batch_base(batch) < d->first_offset || kp_batch_last(batch) >= d->end_offset
 	    || kp_batch_epoch(batch) > max_epoch))
 		err = RK_NOT_FOUND;
-	if (err == RK_OK)
-		err = st_log_repair(l, wanted, (struct st_patch){ .batches = batch, .len = d->len, .complete = true });
+	const struct st_patch own = { .batches = batch, .len = d->len };
+	if (err == RK_OK && (err = confirm_epochs(l, &own)) == RK_OK && !same_epochs(l, &own))
+		err = RK_NOT_FOUND;
 	rk_mem_put(batch);
-	return err;
+	if (err != RK_OK)
+		return err;
+	s->rebuilt = false;
+	st_damage_cancel_scrub(l, wanted->segment, wanted->segment);
+	st_damage_clear(l, wanted->segment, wanted->pos, wanted->pos + wanted->len);
+	return RK_OK;
 }

@@ -13,7 +13,6 @@
 #include "storage/recovery/epochs_check.h"
 
 enum { PATCH_BYTES = 8 << 20, FETCH_BYTES = 1 << 20, WAIT_MS = 500, PAUSE_FIRST_MS = 500, PAUSE_LAST_MS = 60000 };
-enum { RECENT_FETCH_MS = 10000 };
 
 static void
 fire(struct rk_timer *timer, int64_t now_ms)
@@ -46,6 +45,7 @@ void
 core_repair_soon(struct core_scrub *s)
 {
 	s->repair.pause_ms = PAUSE_FIRST_MS;
+	s->repair.found_ms = rk_now(s->core->env);
 	if (!s->repair.sweeping && !s->core->stopping)
 		rk_timer_set(s->core->timers, &s->repair.timer, rk_now(s->core->env));
 }
@@ -111,7 +111,7 @@ trusts_own_epoch(struct core_scrub *s, struct core_partition *p, struct st_damag
 {
 	if (d.fault != ST_BAD_EPOCH || !p->leads || p->set == NULL || p->topic->rules.tiered || core_read_only(p))
 		return false;
-	if (p->replicas <= 1 || core_others_end(p, rk_now(s->core->env) - RECENT_FETCH_MS) > d.first_offset
+	if (p->replicas <= 1 || core_others_end(p, s->repair.found_ms) > d.first_offset
 	    || d.end_offset > core_end(p) || st_log_before_doubtful_epoch(p->log, d.end_offset) == d.end_offset)
 		return false;
 	enum rk_err err = st_log_repair_checkpoint(p->log, &d, p->leader_epoch);
