@@ -197,21 +197,31 @@ fits(struct st_log *l, struct st_segment *s, const struct st_damage *d, const st
 	return patch->len == d->len || may_shrink(l, s, d, patch);
 }
 
-enum rk_err
-st_log_repair(struct st_log *l, const struct st_damage *wanted, struct st_patch patch)
+/* Finds the range again, and opens its segment. */
+static enum rk_err
+open_range(struct st_log *l, const struct st_damage *wanted, struct st_damage **d, struct st_segment **s)
 {
-	struct st_damage *d = find_range(l, wanted);
-	char path[PATH_MAX];
-
-	if (d == NULL || st_log_broken(l))
+	if (find_range(l, wanted) == NULL || st_log_broken(l))
 		return RK_NOT_FOUND;
 	enum rk_err err = st_log_warm(l);
 	if (err != RK_OK)
 		return err;
-	struct st_segment *s = &l->hot->seg[st_log_floor(l, d->segment)];
-	if (s->base != d->segment || d->pos + d->len > s->bytes)
+	*d = find_range(l, wanted);
+	*s = &l->hot->seg[st_log_floor(l, wanted->segment)];
+	if (*d == NULL || (*s)->base != wanted->segment || (*d)->pos + (*d)->len > (*s)->bytes)
 		return RK_NOT_FOUND;
-	if ((err = st_segment_open(l, s, false)) != RK_OK)
+	return st_segment_open(l, *s, false);
+}
+
+enum rk_err
+st_log_repair(struct st_log *l, const struct st_damage *wanted, struct st_patch patch)
+{
+	struct st_damage *d;
+	struct st_segment *s;
+	char path[PATH_MAX];
+	enum rk_err err = open_range(l, wanted, &d, &s);
+
+	if (err != RK_OK)
 		return err;
 	if (patch.complete && patch.len > d->len)
 		select_batch(s, d, &patch);
@@ -248,14 +258,13 @@ enum rk_err
 st_log_repair_checkpoint(struct st_log *l, const struct st_damage *wanted, int32_t max_epoch)
 {
 	struct st_damage *d;
+	struct st_segment *s;
+	enum rk_err err = wanted->len > BATCH_READ_MAX ? RK_NOT_FOUND : open_range(l, wanted, &d, &s);
 
-	if (wanted->len > BATCH_READ_MAX || st_log_warm(l) != RK_OK || (d = find_range(l, wanted)) == NULL)
-		return RK_NOT_FOUND;
-	struct st_segment *s = &l->hot->seg[st_log_floor(l, d->segment)];
+	if (err != RK_OK)
+		return err;
 	uint8_t *batch = rk_mem_get(d->len);
-	enum rk_err err = s->base == d->segment ? st_segment_open(l, s, false) : RK_NOT_FOUND;
-	if (err == RK_OK)
-		err = rk_file_read(s->log, d->pos, batch, d->len);
+	err = rk_file_read(s->log, d->pos, batch, d->len);
 	if (err == RK_OK && (kp_batch_check(batch, d->len) != RK_OK || kp_batch_bytes(batch) != d->len
 	    || kp_batch_base(batch) < d->first_offset || kp_batch_last(batch) >= d->end_offset
 	    || kp_batch_epoch(batch) > max_epoch))

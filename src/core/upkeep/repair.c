@@ -104,6 +104,14 @@ end_sweep(struct core_scrub *s)
 	r->pause_ms = rk_min(2 * r->pause_ms, PAUSE_LAST_MS);
 }
 
+static void
+note_repaired(struct core_scrub *s, struct core_partition *p)
+{
+	s->counts.repaired++;
+	p->uncleanable = false;
+	core_cleaner_soon(s->core);
+}
+
 /* If no other replica has the offsets of a batch that disagrees with the checkpoint, none can settle that, and the
  * followers cannot copy it. Either epoch is then safe, unless a store or a mirror's source has the batch too. */
 static bool
@@ -121,8 +129,7 @@ trusts_own_epoch(struct core_scrub *s, struct core_partition *p, struct st_damag
 		return false;
 	rk_say(RK_INFO, "%s-%d: offsets %" PRId64 " to %" PRId64 " keep the leader epoch of their batch, because no other "
 	    "replica has them.", p->topic->name.at, p->index, d.first_offset, d.end_offset - 1);
-	s->counts.repaired++;
-	p->uncleanable = false;
+	note_repaired(s, p);
 	return true;
 }
 
@@ -234,9 +241,7 @@ apply(struct core_scrub *s, struct core_partition *p, bool complete)
 	rk_say(RK_INFO, "%s/%020" PRId64 ".log: offsets %" PRId64 " to %" PRId64 " were repaired from broker %d.",
 	    st_log_path(p->log, path), r->range.segment, r->range.first_offset, r->range.end_offset - 1, r->broker);
 	RK_RARE("repair: a damaged range is repaired");
-	s->counts.repaired++;
-	p->uncleanable = false;
-	core_cleaner_soon(c);
+	note_repaired(s, p);
 	return RK_OK;
 }
 
