@@ -288,6 +288,22 @@ is_stuck(struct cl_node *n, enum impairment how, struct cl_part *part)
 	    && (how == ALL_HANGS || strcmp(st_dir_path(n->node->dir[p->dir]), n->data) == 0);
 }
 
+/* A full disk has room again if the node has released a preallocation. */
+static bool
+has_room(struct cl_node *n, int64_t bytes)
+{
+	return sim_disk_faults(n->disk)->space_bytes - sim_disk_used(n->disk) >= bytes;
+}
+
+/* Only a directory that has just rejected a write then still counts as full. */
+static bool
+is_writable_again(struct cl_node *n, struct cl_part *part)
+{
+	const struct core_partition *p = core_partition(core_topic_of(n->node->core, part->topic->id), part->index);
+
+	return p != NULL && has_room(n, 1 << 20) && !st_dir_full(n->node->dir[p->dir]);
+}
+
 static void
 expect_handover(struct cl *cl, struct cl_node *victim, enum impairment how)
 {
@@ -302,16 +318,15 @@ expect_handover(struct cl *cl, struct cl_node *victim, enum impairment how)
 			if (is_stuck(victim, how, &cl->topic[t].part[i]))
 				stuck[count++] = &cl->topic[t].part[i];
 	cl_outage_run(cl, RESUMES_WITHIN - SECOND);
-	/* A full disk has room for the metadata again if the node has released a preallocation. */
-	bool can_lead = how == DIR_HANGS || (how == DISK_FULL
-	    && sim_disk_faults(victim->disk)->space_bytes - sim_disk_used(victim->disk) >= NODE_METADATA_FREE_BYTES);
+	bool can_lead = how == DIR_HANGS || (how == DISK_FULL && has_room(victim, NODE_METADATA_FREE_BYTES));
 	if (!can_lead && cl->plan.controllers >= 3 && victim->node != NULL && node_leads(victim->node))
 		cl_fail(cl, "node %d is impaired, but remains the active controller", victim->id);
 	/* With a short lag limit, an unreachable leader can drop its followers first. The last replica must then stay. */
 	bool may_be_last = how == UNREACHABLE && cl->plan.lag_ms * MS < RESUMES_WITHIN;
 	for (uint32_t i = 0; i < count; i++)
 		if (cl_partition_record(cl, stuck[i], &r) && core_among(r.isr.at, r.isr.len, victim->id)
-		    && !(may_be_last && r.isr.len == 1))
+		    && !(may_be_last && r.isr.len == 1)
+		    && !(how == DISK_FULL && victim->node != NULL && is_writable_again(victim, stuck[i])))
 			cl_fail(cl, "node %d is impaired, but remains in the ISR of %s-%d", victim->id, stuck[i]->topic->name,
 			    stuck[i]->index);
 	cl_disk_repair(victim);
