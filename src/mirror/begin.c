@@ -3,14 +3,42 @@
  * The end is looked up before the time, so that a time after the last record skips none that arrives in between. */
 #include "src/mirror/inside.h"
 
-/* A compacted topic would lack keys. Once the topic is aligned, an empty log has its place. */
+/* Once the topic is aligned, an empty log has its place. */
+static bool
+looks_new(const struct mirror_partition *p)
+{
+	return core_end(p->at) == 0 && p->source_offset < 0 && !p->at->topic->mirror->aligned;
+}
+
+/* A lost log looks new too, and moving it would delete its remote records. */
+bool
+mirror_is_first_copy(const struct mirror_partition *p)
+{
+	return looks_new(p) && core_mirror_find_remote(p->at) != RK_OK;
+}
+
+/* A compacted topic would lack keys. */
 static bool
 has_choice(const struct mirror_partition *p)
 {
 	const struct core_topic *t = p->at->topic;
 
-	return p->mirror->conf.start_timestamp != CONF_MIRROR_EARLIEST && core_end(p->at) == 0 && p->source_offset < 0
-	    && !t->mirror->aligned && t->mirror->fail_back_epoch == 0 && !t->rules.compact;
+	return p->mirror->conf.start_timestamp != CONF_MIRROR_EARLIEST && t->mirror->fail_back_epoch == 0 && !t->rules.compact
+	    && mirror_is_first_copy(p);
+}
+
+/* True: the partition retries. */
+static bool
+awaits_catalog(struct mirror_partition *p, int64_t offset)
+{
+	if (!looks_new(p) || offset <= 0 || core_mirror_find_remote(p->at) != RK_NOT_AT_HAND)
+		return false;
+	if (p->tries < MIRROR_QUIET_TRIES)
+		mirror_retry(p);
+	else
+		mirror_fail(p, MIRROR_STORAGE, "The log is empty, and the leader cannot tell yet whether remote storage has its "
+		    "records. Check that __remote_log_metadata is online.");
+	return true;
 }
 
 void
@@ -18,6 +46,8 @@ mirror_on_offset(struct mirror_partition *p, int64_t offset)
 {
 	int64_t asked = p->lookup, wanted = p->mirror->conf.start_timestamp;
 
+	if (awaits_catalog(p, offset))
+		return;
 	if (asked == CONF_MIRROR_EARLIEST && (p->first_offset >= 0 || !has_choice(p))) {
 		mirror_on_start(p, offset);
 		return;

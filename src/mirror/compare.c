@@ -349,10 +349,11 @@ skip_deleted(struct mirror_partition *p)
 static void
 fail_at_gap(struct mirror_partition *p)
 {
-	if (core_end(p->at) == 0 && p->at->topic->rules.tiered)
-		mirror_fail(p, MIRROR_RETENTION_PASSED, "The log here is empty, and the source has deleted offsets 0 to %" PRId64 ". "
-		    "If the log was lost, remote storage may still have them: use --stop, which continues from there, and then "
-		    "--start --undo-stop. --recover --accept-loss deletes those remote records.", p->source_start - 1);
+	if (core_start(p->at) == core_end(p->at) && p->at->topic->rules.tiered)
+		mirror_fail(p, MIRROR_RETENTION_PASSED, "The log here is empty, and the source has deleted offsets %" PRId64 " to %"
+		    PRId64 ". If the log was lost, remote storage may still have them: use --stop, which continues from there, and "
+		    "then --start --undo-stop. --recover --accept-loss deletes those remote records.", core_end(p->at),
+		    p->source_start - 1);
 	else
 		mirror_fail(p, MIRROR_RETENTION_PASSED, "The source deleted offsets %" PRId64 " to %" PRId64 " before they were "
 		    "copied. The records here are kept. Stop the topic to keep them, or use --recover --accept-loss to set them "
@@ -364,7 +365,7 @@ static bool
 cross_gap(struct mirror_partition *p)
 {
 	int64_t end = core_end(p->at);
-	bool first = end == 0 && p->source_offset < 0 && !p->at->topic->mirror->aligned;
+	bool first = mirror_is_first_copy(p);
 
 	if (!first && !p->accept_loss && mirror_follows_start(p) && !(failing_back(p) && core_start(p->at) < end))
 		return skip_deleted(p);

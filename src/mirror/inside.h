@@ -246,6 +246,7 @@ void mirror_align_response(struct mirror_fetcher *, const void *response);
 
 /* --- begin.c */
 void mirror_on_offset(struct mirror_partition *, int64_t offset); /* the response to lookup */
+bool mirror_is_first_copy(const struct mirror_partition *); /* its empty log may move to wherever the copy begins */
 bool mirror_begin(struct mirror_partition *); /* moves a new log to first_offset. False: the partition retries */
 
 /* --- compare.c: what their responses mean for one partition */

@@ -4,6 +4,18 @@
 
 enum { TOPIC_CONFIGS = 2 };
 
+/* A restore applies the history only to earlier segments, and their uploaders' clocks may be ahead. */
+static int64_t
+written_ms(const struct tier_replica *r, int64_t dropped_below)
+{
+	int64_t ms = rk_wall(r->tier->env);
+
+	if (dropped_below > 0)
+		rk_list_each(&tier_history(r)->entries, m)
+			ms = rk_max(ms, rk_of(m, struct st_catalog_entry, link)->segment.event_ms);
+	return ms;
+}
+
 static struct rk_str
 descriptor(const struct tier_replica *r, struct rk_arena *a)
 {
@@ -13,12 +25,14 @@ descriptor(const struct tier_replica *r, struct rk_arena *a)
 	const char *separator = "";
 	struct meta_configs it;
 	struct meta_view view;
+	int64_t dropped_below;
+	const struct st_branch *b = tier_described_branch(r, &dropped_below);
 
 	rk_out_init(&out, a);
 	rk_out_print(&out, "{\"version\":1,\"topic\":\"%s\",\"partitions\":%u,\"replicationFactor\":%d,\"leaderEpoch\":%d,"
 	    "\"logStartOffset\":%" PRId64 ",\"crc32c\":%u,\"writtenMs\":%" PRId64 ",\"configs\":{", p->topic->name.at,
 	    p->topic->partitions, p->replicas, p->leader_epoch, r->described_start,
-	    st_descriptor_crc(p->leader_epoch, r->described_start), rk_wall(r->tier->env));
+	    st_descriptor_crc(p->leader_epoch, r->described_start), written_ms(r, dropped_below));
 	meta_view_begin(core_image(r->tier->core), &view);
 	for (bool more = meta_configs_begin(&it, &view, TOPIC_CONFIGS, p->topic->name); more; more = meta_configs_next(&it)) {
 		rk_json_put(&json, separator);
@@ -30,9 +44,9 @@ descriptor(const struct tier_replica *r, struct rk_arena *a)
 	meta_configs_end(&it);
 	meta_view_end(&view);
 	rk_json_put(&json, "}");
-	struct rk_str history = tier_branch(r) == NULL ? RK_STR_NULL : st_branch_write(tier_branch(r), a);
+	struct rk_str history = b == NULL ? RK_STR_NULL : st_branch_write(b, a);
 	if (history.len > 0) {
-		rk_json_put(&json, ",\"history\":");
+		rk_out_print(&out, ",\"droppedBelowEpoch\":%" PRId64 ",\"history\":", dropped_below);
 		rk_out_put(&out, history.at, (uint32_t)history.len);
 	}
 	rk_json_put(&json, "}\n");
@@ -61,6 +75,10 @@ tier_describe(struct tier_replica *r)
 	char name[ST_REMOTE_KEY];
 	struct rk_arena a;
 
+	if (h != NULL && h->branch != NULL && h->branch->generation != r->described_branch) {
+		r->described_branch = h->branch->generation;
+		r->described_start = -1;
+	}
 	if (h == NULL || r->describing != NULL
 	    || (r->described_start == r->chain.key.start && r->described_partitions == r->at->topic->partitions)
 	    || !tier_slot_take(r, SLOT_DESCRIBE))

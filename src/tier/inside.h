@@ -54,6 +54,7 @@ struct tier_resume { /* src/tier/history */
 	int64_t saving_epoch, saved_epoch; /* of that point, and of the one in the store */
 	int64_t overdue_ms;                /* see struct tier_facts; 0: no task has run in this epoch */
 	int64_t clean_epoch;               /* 1 + the partition epoch at which it last followed; 0: it was not electable */
+	int32_t truncated_epoch;           /* of the latest truncation by a mirror that it has seen pending */
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
 	bool mirror;                       /* it began this leader epoch as a mirror's leader */
 	bool examined;                     /* partial is known */
@@ -116,6 +117,7 @@ struct tier_replica {
 	bool read_committed;     /* read-ahead includes the transaction indexes */
 	struct st_remote_op *describing;
 	int64_t described_start; /* in its descriptor; -1: that must be written */
+	int64_t described_branch; /* its generation */
 	uint32_t described_partitions;
 	struct tier_counts counts[TIER_ACTIVITIES];
 	struct tier_problem problem;
@@ -295,6 +297,9 @@ void tier_resume_forget_request(struct tier_replica *);
 enum rk_err tier_resume_install(struct tier_replica *, int64_t log_start, int64_t end, const struct st_epochs *,
     struct rk_str producers);
 const struct st_branch *tier_branch(const struct tier_replica *); /* the catalog's, if it applies; or NULL */
+const struct st_branch *tier_described_branch(const struct tier_replica *, int64_t *dropped_below); /* or NULL */
+bool tier_record_mirrored(struct tier_replica *); /* for a leader with a chain; false: its copies must wait */
+enum rk_err tier_find_mirrored(struct core_partition *); /* see core_mirror_find_remote */
 struct tier_abandoned tier_abandoned(struct tier_replica *);
 /* Retention has expired the records with a timestamp below ms, and all those of leader epochs below epoch. */
 int64_t tier_abandoned_unexpired(struct tier_replica *, int64_t ms, int32_t epoch); /* their first offset; INT64_MAX */

@@ -55,16 +55,19 @@ run_task(struct tier_replica *r)
 		tier_expire(r);
 	if (!p->leads && tier_chain(r) != NULL)
 		tier_follow_deletions(r);
+	bool recorded = !leads || tier_chain(r) == NULL || tier_record_mirrored(r);
 	if (leads && r->tier->writable && tier_chain(r) != NULL) {
-		tier_describe(r);
+		if (recorded)
+			tier_describe(r);
 		tier_delete_garbage(r);
-		tier_copy(r);
+		if (recorded)
+			tier_copy(r);
 	} else if (!p->leads && r->suspects > 0 && r->tier->writable && tier_chain(r) != NULL) {
 		tier_copy(r);
 	}
 	if (tier_chain(r) != NULL)
 		tier_trim_local(r);
-	if (leads == p->leads && !r->offset_moved && tier_chain(r) != NULL)
+	if (leads == p->leads && recorded && !r->offset_moved && tier_chain(r) != NULL)
 		tier_note_idle(r);
 }
 
@@ -289,6 +292,7 @@ tier_new(struct core *core, struct st_remote *remote, struct tier_transport *tra
 	t->hooks.holds = tier_holds;
 	tier_held_load(t);
 	t->hooks.prepare_rewind = tier_rewind_prepare;
+	t->hooks.find_mirrored = tier_find_mirrored;
 	tier_reads_init(t);
 	core_tiering_attach(core, &t->hooks);
 	core_observe(core, CORE_OBSERVER_TIER, &observer, t);

@@ -45,6 +45,34 @@ st_branch_tip(const struct st_branch *b, const struct st_remote_segment *s)
 	return (struct st_tip){ -1, s->start };
 }
 
+struct st_tip
+st_kept_tip(const struct st_kept *m, const struct st_remote_segment *s)
+{
+	bool later = (m->written_ms > 0 && s->event_ms > m->written_ms)
+	    || (m->below_epoch > 0 && st_epochs_last(&s->epochs) >= m->below_epoch);
+	struct st_tip tip = st_branch_tip(later ? NULL : m->branch, s);
+
+	if (tip.epoch >= m->truncated_epoch || tip.end <= m->truncated_end)
+		return tip;
+	if (m->truncated_end <= s->start)
+		return (struct st_tip){ -1, s->start };
+	return (struct st_tip){ st_epochs_at(&s->epochs, m->truncated_end - 1), m->truncated_end };
+}
+
+/* Of two with the same last record, the operator has verified the chosen one, and a whole one needs no replay. */
+bool
+st_kept_prefers(const struct st_kept *m, const struct st_remote_segment *s, const struct st_remote_segment *than)
+{
+	const struct st_branch *b = m->branch;
+	struct st_tip tip = st_kept_tip(m, s), other = st_kept_tip(m, than);
+
+	if (tip.epoch != other.epoch || tip.end != other.end)
+		return st_tip_precedes(other, tip);
+	if (b != NULL && (rk_uuid_eq(s->id, b->segment) || rk_uuid_eq(than->id, b->segment)))
+		return rk_uuid_eq(s->id, b->segment);
+	return s->end != than->end ? s->end < than->end : st_remote_is_newer(s, than);
+}
+
 /* --- The text */
 
 static const struct field {

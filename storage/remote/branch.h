@@ -40,6 +40,18 @@ int64_t st_branch_epoch_end(const struct st_branch *, int32_t epoch);
 /* The last record of the segment that belongs to the history. Its epoch is -1 if none does. */
 struct st_tip st_branch_tip(const struct st_branch *, const struct st_remote_segment *);
 
+/* Which stored records are current. Only a mirror's history needs more than the branch. */
+struct st_kept {
+	const struct st_branch *branch; /* NULL: all */
+	/* A descriptor's branch says nothing about later segments, or those that end in later epochs. 0: no such limit. */
+	int64_t written_ms, below_epoch;
+	int32_t truncated_epoch;        /* of a truncation after the branch; or 0 */
+	int64_t truncated_end;
+};
+struct st_tip st_kept_tip(const struct st_kept *, const struct st_remote_segment *); /* as st_branch_tip */
+/* True if a log should rather continue from the first segment. */
+bool st_kept_prefers(const struct st_kept *, const struct st_remote_segment *, const struct st_remote_segment *);
+
 /* A JSON object with a checksum. It is the custom metadata of a barrier, and the descriptor's member "history". */
 struct rk_str st_branch_write(const struct st_branch *, struct rk_arena *);
 rk_must_use bool st_branch_read(const struct rk_json *, struct st_branch *); /* accepts NULL */

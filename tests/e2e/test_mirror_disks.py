@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -37,15 +38,19 @@ def west(east, scratch, check):
 
 
 def tiering(scratch, replicas):
-    Path(scratch, "store").mkdir()
+    Path(scratch, "store").mkdir(exist_ok=True)
     return ["remote.log.storage.system.enable=true", f"rsm.config.storage.root={scratch}/store", "remote.log.manager.task.interval.ms=100",
             "log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "rlmm.config.remote.log.metadata.topic.min.isr=1",
             f"rlmm.config.remote.log.metadata.topic.replication.factor={replicas}", "rlmm.config.remote.log.metadata.topic.num.partitions=1"]
 
 
-def start_mirror(east, west):
+def create_mirror(east, west):
     Path("mirror.properties").write_text(f"bootstrap.servers={east[1].addr}:9092\nfetch.backoff.ms=100")
     succeeds(west.mirrors("--mirror", "m", "--create", "--mirror-config", "mirror.properties"))
+
+
+def start_mirror(east, west):
+    create_mirror(east, west)
     succeeds(act(west, "--start"))
 
 
@@ -63,12 +68,12 @@ def state(west):
     return p["state"], p.get("problem")
 
 
-def restart(site, meanwhile):
+def restart(site, meanwhile, partitions=1):
     assert site.term() == [0]
     meanwhile(site[1].data)
     assert site.start()
     site.c = site[1].conn(90)
-    assert site.c.wait_leader("t")
+    assert site.c.wait_leader("t", partitions)
 
 
 def fill(west, free_part):
@@ -128,6 +133,11 @@ def lose_folder(data):
     shutil.rmtree(Path(data, "t-0"))
 
 
+def lose(west, what):
+    shutil.rmtree(Path(west.disk, "data", "t-0" if what == "folder" else ""))
+    sh(ROOKERY, "storage", "format", "-t", west.id, "-c", west[1].properties, "--ignore-formatted")
+
+
 def stop_at_gap(west, check, wanted):
     assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
     check("the message names the remedy", "remote storage may still have them: use --stop" in west.partitions("m")["t", 0]["message"])
@@ -139,12 +149,9 @@ def stop_at_gap(west, check, wanted):
 @pytest.mark.parametrize("restarts", [0, 1])
 @pytest.mark.parametrize("lost", ["folder", "disk"])
 def test_lost_archive(east, west, check, lost, restarts):
-    def lose(_):
-        shutil.rmtree(Path(west.disk, "data", "t-0" if lost == "folder" else ""))
-        sh(ROOKERY, "storage", "format", "-t", west.id, "-c", west[1].properties, "--ignore-formatted")
     archive(east, west)
     east.c.delete_records("t", {0: 4})
-    restart(west, lose)
+    restart(west, lambda _: lose(west, lost))
     for _ in range(restarts):
         restart(west, lambda _: None)
     stop_at_gap(west, check, [b"archived"] * 6)
@@ -152,6 +159,47 @@ def test_lost_archive(east, west, check, lost, restarts):
     succeeds(act(west, "--start", "--undo-stop"))
     becomes(check, "the mirror then continues", lambda: west.c.end("t"), 8)
     check.equal("with all records", [value for _, value in west.c.read_all("t")], [b"archived"] * 6 + [b"later"] * 2)
+
+
+def test_lost_archive_during_the_first_copy(namespace, scratch, check):
+    """That copy does not end while the source's second partition is offline."""
+    east = Site(scratch, "east", 1, 3, [])
+    succeeds(east.run("topics", "--create", "--topic", "t", "--replica-assignment", "1,3"))
+    east.c = east[1].conn(90)
+    produce(east, b"archived", 6)
+    with running_site(check, scratch, "west", 2, tiering(scratch, 1)) as west:
+        create_mirror(east, west)
+        assert east[3].term() == 0
+        act(west, "--start")
+        succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
+        tier(west, 6)
+        east.c.delete_records("t", {0: 4})
+        restart(west, lose_folder, 2)
+        stop_at_gap(west, check, [b"archived"] * 6)
+
+
+@pytest.mark.parametrize("lost", ["folder", "files"])
+def test_lost_archive_that_starts_late(east, west, check, lost):
+    produce(east, b"deleted", 2)
+    assert until(lambda: west.c.end("t") == 2, 30)
+    east.c.delete_records("t", {0: 2})
+    assert until(lambda: west.c.end("t", at=EARLIEST) == 2, 30)
+    succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
+    produce(east, b"archived", 4)
+    tier(west, 6)
+    end_first_copy(west)
+    east.c.delete_records("t", {0: 4})
+    west[1].kill()
+    for path in Path(west.disk, "data/t-0").glob("0*"):
+        path.unlink()
+    if lost == "folder":
+        lose_folder(west.disk / "data")
+    assert west.start()
+    west.c = west[1].conn(90)
+    assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
+    check("the message names the remedy", "remote storage may still have them" in west.partitions("m")["t", 0]["message"])
+    succeeds(act(west, "--stop"))
+    becomes(check, "the stopped topic continues from the store", lambda: (west.c.end("t", at=EARLIEST), west.c.end("t")), (2, 6))
 
 
 @pytest.mark.parametrize("later", [0, 2])
@@ -170,37 +218,137 @@ def test_lost_archive_after_undone_stops(east, west, check, later):
     stop_at_gap(west, check, [b"archived"] * 6 + [b"later"] * 2 * later)
 
 
-def test_lost_archive_after_a_drill_without_records(east, west, check):
+@pytest.mark.parametrize("lost", ["folder", "disk"])
+def test_lost_archive_after_a_drill_without_records(east, west, check, lost):
     succeeds(act(west, "--stop"))
     produce(west, b"dropped", 1)
     succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
     assert until(lambda: west.c.end("t") == 0, 30)
     archive(east, west)
     east.c.delete_records("t", {0: 4})
-    restart(west, lambda _: lose_folder(west.disk / "data"))
+    restart(west, lambda _: lose(west, lost))
     restart(west, lambda _: None)
     stop_at_gap(west, check, [b"archived"] * 6)
 
 
-def test_lost_archive_after_a_drill_and_a_fail_back(east, west, check):
-    archive(east, west)
+def drill(west, end):
     succeeds(act(west, "--stop"))
     produce(west, b"dropped", 3)
-    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == 9, 30)
+    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end + 3, 30)
     succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
-    assert until(lambda: west.c.end("t") == 6 and state(west) == ("MIRRORING", None), 30)
+    assert until(lambda: west.c.end("t") == end and state(west) == ("MIRRORING", None), 30)
+
+
+def switch_twice(east, west):
+    """East becomes west's mirror, and is stopped. West is still writable."""
     succeeds(act(west, "--stop"))
     Path("back.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\nfetch.backoff.ms=100")
     succeeds(east.mirrors("--mirror", "m", "--create", "--mirror-config", "back.properties"))
     succeeds(act(east, "--start", "--fail-back"))
     assert until(lambda: state(east) == ("MIRRORING", None), 30)
     succeeds(act(east, "--stop"))
+
+
+def test_lost_archive_after_a_drill_and_a_fail_back(east, west, check):
+    archive(east, west)
+    drill(west, 6)
+    switch_twice(east, west)
     succeeds(act(west, "--start", "--fail-back"))
     succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
     end_first_copy(west)
     east.c.delete_records("t", {0: 4})
     restart(west, lambda _: lose_folder(west.disk / "data"))
     stop_at_gap(west, check, [b"archived"] * 6)
+
+
+@pytest.mark.parametrize("shared, later", [(0, 6), (6, 0), (6, 2)])
+def test_lost_archive_after_a_truncation(east, west, check, shared, later):
+    produce(east, b"shared", shared)
+    tier(west, shared)
+    switch_twice(east, west)
+    produce(west, b"dropped", 3)
+    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == shared + 3, 30)
+    succeeds(act(west, "--start", "--fail-back", "--accept-loss"))
+    succeeds(west.run("configs", "--alter", "--topic", "t", "--add-config", "mirror.keep.history=true"))
+    end_first_copy(west)
+    produce(east, b"later", later)
+    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == west.c.end("t") == shared + later, 30)
+    east.c.delete_records("t", {0: 4})
+    restart(west, lambda _: lose_folder(west.disk / "data"))
+    restart(west, lambda _: None)
+    stop_at_gap(west, check, [b"shared"] * shared + [b"later"] * later)
+
+
+def test_dropped_records_do_not_return_to_an_empty_log(east, west, check):
+    tier(west, 0)
+    switch_twice(east, west)
+    produce(west, b"dropped", 3)
+    assert until(lambda: list_offset(west.c, "t", LOCAL).offset == 3, 30)
+    succeeds(act(west, "--start", "--fail-back", "--accept-loss"))
+    end_first_copy(west)
+    restart(west, lambda _: lose_folder(west.disk / "data"))
+    succeeds(act(west, "--stop"))
+    produce(west, b"own", 1)
+    check.equal("the log has only the new record", [value for _, value in west.c.read_all("t")], [b"own"])
+
+
+@pytest.mark.parametrize("then", ["nothing", "records", "fail-back", "deletion"])
+def test_restore_of_a_standby_after_a_drill(east, scratch, check, then):
+    def described_again():
+        return described_since(scratch, since)
+    later = 5 if then == "records" else 0
+    with running_site(check, scratch, "west", 2, tiering(scratch, 1)) as west:
+        start_mirror(east, west)
+        archive(east, west)
+        drill(west, 6)
+        produce(east, b"later", later)
+        assert until(lambda: list_offset(west.c, "t", LOCAL).offset == 6 + later, 30)
+        if then == "fail-back":
+            switch_twice(east, west)
+            succeeds(act(west, "--start", "--fail-back"))
+        elif then == "deletion":
+            succeeds(act(west, "--stop"))
+            succeeds(west.mirrors("--mirror", "m", "--delete"))
+        since = time.time()
+        restart(west, lambda _: None)
+        assert until(described_again, 30)
+    for name, number in ("north", 3), ("south", 4):
+        with running_site(check, scratch, name, number, tiering(scratch, 1)) as site:
+            since = time.time()
+            succeeds(restore(site))
+            check.equal(f"{name} has the source's records, and not the drill's", [value for _, value in site.c.read_all("t")],
+                        [b"archived"] * 6 + [b"later"] * later)
+            assert until(described_again, 30)
+
+
+@pytest.mark.parametrize("missing", [False, True])
+def test_restore_ends_inside_a_segment(east, scratch, check, missing):
+    """The third segment has one of the source's records, and then the drill's."""
+    with running_site(check, scratch, "west", 2, tiering(scratch, 1)) as west:
+        start_mirror(east, west)
+        produce(east, LARGE, 3)
+        assert until(lambda: west.c.end("t") == 3, 30)
+        succeeds(act(west, "--stop"))
+        produce(west, b"dropped", 3)
+        tier(west, 6)
+        succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
+        assert until(lambda: west.c.end("t") == 3 and state(west) == ("MIRRORING", None), 30)
+        since = time.time()
+        restart(west, lambda _: None)
+        assert until(lambda: described_since(scratch, since), 30)
+    for path in Path(scratch, "store").rglob(f"{1:020}-*") if missing else []:
+        path.unlink()
+    with running_site(check, scratch, "north", 3, tiering(scratch, 1)) as site:
+        succeeds(restore(site, *["--accept-loss"] * missing))
+        check.equal("it ends at the last usable record of the source", site.c.end("t"), 1 if missing else 3)
+
+
+def described_since(scratch, since):
+    return next(Path(scratch, "store").glob("rookery/*/0.json")).stat().st_mtime > since
+
+
+def restore(site, *words):
+    return site.run("tiered-storage", "--restore", "--take-ownership", "--server-config", site[1].properties, *words)
 
 
 def test_lost_archive_of_two_replicas(east, scratch, check):

@@ -11,13 +11,16 @@ without_files(int32_t leader_epoch)
 		.start = 15, .log = { -1, 15 }, .stored = { 0, 40 }, .stored_start = 15, .catalog_end = 40 };
 }
 
-START_TEST(a_former_mirror_continues_only_from_the_history_of_its_stop)
+START_TEST(a_former_mirror_continues_if_its_history_has_later_records)
 {
 	const struct st_branch stop = { .leader_epoch = ST_EPOCH_JUMP, .end = 45 };
 	struct tier_facts f = without_files(ST_EPOCH_JUMP + 1);
 
 	f.stopped = true;
+	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
+	f.stored.end = 15;
 	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
+	f.stored.end = 40;
 	f.branch = &stop;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
 	ck_assert(!tier_branch_applies(&stop, 2 * ST_EPOCH_JUMP));
@@ -30,11 +33,6 @@ START_TEST(a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_
 
 	f.stopped = true;
 	f.start = f.log.end = f.stored_start = f.catalog_end = 0;
-	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
-	f.leader_epoch = 3 * ST_EPOCH_JUMP;
-	f.emptied_epoch = 5;
-	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
-	f.unclean_epoch = 6;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
 	f.alone = false;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
@@ -87,7 +85,7 @@ int
 main(void)
 {
 	const TTest *const all[] = {
-		a_former_mirror_continues_only_from_the_history_of_its_stop,
+		a_former_mirror_continues_if_its_history_has_later_records,
 		a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_at_its_stop,
 		a_log_looks_expired_only_if_the_catalog_reaches_its_end,
 		a_leader_that_cannot_continue_waits_for_the_operator,

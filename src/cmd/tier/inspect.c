@@ -129,7 +129,7 @@ read_epochs(struct verification *x, struct rk_str text)
 	bool valid = st_epochs_read(&epochs, text) == RK_OK
 	    && rk_max(st_epochs_at(&epochs, x->segment->end - 1), 0) == st_epochs_last(&x->segment->epochs);
 
-	if (valid && x->depth == CMD_INSPECT_INDEXES)
+	if (valid && x->depth != CMD_INSPECT_RECORDS)
 		x->result->epochs = keep_epochs(x->inventory, &epochs);
 	st_epochs_free(&epochs);
 	return valid;
@@ -147,7 +147,7 @@ on_index(void *arg, struct st_remote_result *result)
 		damaged(x, "the leader epochs in its .indexes object are damaged");
 	else if (ok && ++x->index < ST_INDEXES)
 		st_remote_read_index(remote, s, x->manifest, x->index, on_index, x);
-	else if (ok && x->depth == CMD_INSPECT_RECORDS && s->bytes > 0)
+	else if (ok && x->depth >= CMD_INSPECT_RECORDS && s->bytes > 0)
 		st_remote_download(remote, s, x->manifest, (struct st_remote_range){.len = s->bytes}, NULL, finish, x);
 	else
 		finish(x, result);

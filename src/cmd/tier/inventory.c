@@ -269,6 +269,9 @@ apply_descriptor(struct cmd_inventory *v, struct cmd_stored_partition *p, struct
 	if (p->index >= d.partitions || (t->name.len > 0 && !rk_str_eq(t->name, d.topic)))
 		return "it describes another topic";
 	p->log_start = d.log_start;
+	struct st_branch *b = d.dropped_below > 0 ? cmd_inventory_alloc(v, sizeof *b) : NULL;
+	if (b != NULL && st_branch_read(d.history, b))
+		p->kept = (struct st_kept){.branch = b, .written_ms = d.written_ms, .below_epoch = d.dropped_below};
 	t->partition_count = (int32_t)rk_max(t->partition_count, d.partitions);
 	t->leader_epoch = (int32_t)rk_max(t->leader_epoch, d.leader_epoch);
 	if ((t->newest.configs == NULL || d.written_ms > t->newest.written_ms)

@@ -24,6 +24,7 @@ struct cmd_stored_partition {
 	struct cmd_stored_segment *segments, **tail;
 	int64_t descriptor_bytes, descriptor_ms; /* -1: not listed */
 	int64_t log_start;                       /* from the descriptor; -1: unknown */
+	struct st_kept kept;                 /* from the descriptor */
 	int64_t point_bytes, point_ms;           /* of the restore point; -1: not listed */
 	struct st_restore_point point;
 	bool point_discarded;                    /* by the takeover that cmd_takeover_report describes */
@@ -72,11 +73,11 @@ bool cmd_inventory_deleted(const struct cmd_inventory *, const struct cmd_stored
 /* Sets described or damage. */
 void cmd_inspect_manifest(struct cmd_inventory *, struct cmd_stored_segment *);
 
-enum cmd_inspect_depth { CMD_INSPECT_SIZES, CMD_INSPECT_INDEXES, CMD_INSPECT_RECORDS };
+enum cmd_inspect_depth { CMD_INSPECT_SIZES, CMD_INSPECT_INDEXES, CMD_INSPECT_RECORDS, CMD_INSPECT_ALL };
 struct cmd_inspection {
 	enum rk_object_cause cause;
 	const char *why;
-	struct st_epochs epochs; /* CMD_INSPECT_INDEXES: the partition's leader epochs up to this segment */
+	struct st_epochs epochs; /* CMD_INSPECT_INDEXES and _ALL: the partition's leader epochs up to this segment */
 };
 /* listed_bytes may be NULL. The arguments must stay until the result is there. */
 void cmd_inspect_segment(struct cmd_inventory *, const struct st_remote_segment *, const int64_t *listed_bytes,

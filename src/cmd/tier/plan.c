@@ -50,6 +50,13 @@ read_manifests(struct cmd_inventory *v, struct cmd_plan *plan)
 	qsort(plan->partitions, count, sizeof *plan->partitions, by_index);
 }
 
+/* Its last record, without those that a mirror has dropped. */
+static struct st_tip
+tip_of(const struct cmd_stored_partition *p, const struct st_remote_segment *s)
+{
+	return st_kept_tip(&p->kept, s);
+}
+
 /* The first leader makes the same choice (src/tier/history/stored.c). */
 static struct cmd_stored_segment *
 newest_of(const struct cmd_stored_partition *p)
@@ -58,23 +65,41 @@ newest_of(const struct cmd_stored_partition *p)
 
 	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next) {
 		p->topic->leader_epoch = (int32_t)rk_max(p->topic->leader_epoch, st_epochs_last(&g->segment.epochs));
-		if (cmd_plan_usable(g) && !st_restore_point_removes(&p->point, &g->segment)
-		    && st_remote_is_newer(&g->segment, best == NULL ? NULL : &best->segment))
+		if (cmd_plan_usable(g) && !st_restore_point_removes(&p->point, &g->segment) && tip_of(p, &g->segment).epoch >= 0
+		    && (best == NULL || st_kept_prefers(&p->kept, &g->segment, &best->segment)))
 			best = g;
 	}
 	return best;
 }
 
-/* A leader cannot start from a segment with damaged indexes. True: the next candidate is being inspected. */
+static bool
+follows_gap(const struct cmd_stored_partition *p, const struct st_remote_segment *s)
+{
+	int64_t end = 0;
+
+	for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
+		if (cmd_plan_usable(g) && g->segment.start < s->start)
+			end = rk_max(end, g->segment.end);
+	return end > rk_max(p->log_start, 0) && end < s->start;
+}
+
+/* A leader needs the segment's indexes. To end inside it, it also needs the records and the preceding segment.
+ * True: the next candidate is being inspected. */
 static bool
 inspect_newest(struct cmd_inventory *v, struct cmd_plan_partition *p)
 {
 	if (p->newest != NULL && (p->newest->damage = p->inspection.why) == NULL)
 		return false;
 	p->inspection = (struct cmd_inspection){0};
-	if ((p->newest = newest_of(p->stored)) != NULL)
-		cmd_inspect_segment(v, &p->newest->segment, p->newest->bytes, CMD_INSPECT_INDEXES, &p->inspection);
-	return p->newest != NULL;
+	if ((p->newest = newest_of(p->stored)) == NULL)
+		return false;
+	const struct st_remote_segment *s = &p->newest->segment;
+	bool inside = tip_of(p->stored, s).end < s->end;
+	if (inside && follows_gap(p->stored, s))
+		p->inspection.why = "the log ends inside it, and the preceding segment is missing";
+	else
+		cmd_inspect_segment(v, s, p->newest->bytes, inside ? CMD_INSPECT_ALL : CMD_INSPECT_INDEXES, &p->inspection);
+	return true;
 }
 
 bool
@@ -167,7 +192,7 @@ static int64_t
 lineage_end(const struct cmd_plan_partition *p, const struct st_remote_segment *s)
 {
 	const struct st_epochs *epochs = &p->inspection.epochs;
-	int64_t end = p->newest->segment.end;
+	int64_t end = tip_of(p->stored, &p->newest->segment).end;
 
 	if (epochs->count == 0 || s->start < epochs->at[0].start)
 		return rk_min(s->end, end);
@@ -226,11 +251,14 @@ report_damage(struct cmd_plan *plan, const struct cmd_plan_partition *p)
 	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next)
 		if (g->described && st_restore_point_removes(&p->stored->point, &g->segment))
 			removed++;
+		else if (g->described && tip_of(p->stored, &g->segment).epoch < 0)
+			printf("  partition %d: left out, because the log had dropped them: offsets %" PRId64 " to %" PRId64 " of leader "
+			    "epoch %d\n", p->stored->index, g->segment.start, g->segment.end - 1, st_epochs_last(&g->segment.epochs));
 		else if (g->damage != NULL)
 			loss(plan, p, "the segment at offset %" PRId64 " is left out: %s", g->segment.start, g->damage);
-		else if (g->described && !cmd_plan_usable(g) && g->segment.end > p->end)
+		else if (g->described && !cmd_plan_usable(g) && tip_of(p->stored, &g->segment).end > p->end)
 			loss(plan, p, "the segment at offset %" PRId64 " lacks its .log or .indexes object", g->segment.start);
-		else if (cmd_plan_usable(g) && g->segment.end > p->end)
+		else if (cmd_plan_usable(g) && tip_of(p->stored, &g->segment).end > p->end)
 			loss(plan, p, "the segment with the offsets %" PRId64 " to %" PRId64 " is left out: it belongs "
 			    "to another history than the segment with the highest leader epoch", g->segment.start, g->segment.end - 1);
 	if (removed > 0)

@@ -5,6 +5,7 @@
 #include "src/core/inside.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/replica.h"
+#include "src/core/replication/tiering.h"
 #include "storage/integrity/aside.h"
 #include "storage/log/producers.h"
 #include "storage/tiered/tiered.h"
@@ -119,6 +120,12 @@ core_mirror_expired(struct core_partition *p)
 {
 	return p->log != NULL && !p->broken && p->topic->rules.delete_old && !p->topic->rules.tiered
 	    && st_log_expired(p->log, core_conf(p)->retention_ms, rk_expiry_date(core_of(p)->env));
+}
+
+enum rk_err
+core_mirror_find_remote(struct core_partition *p)
+{
+	return p->tier == NULL ? RK_NOT_FOUND : core_of(p)->tiering->find_mirrored(p);
 }
 
 int64_t

@@ -23,6 +23,8 @@ rk_must_use enum rk_err core_mirror_restart_at_batch(struct core_partition *, in
 /* Raises the log start, at most to the high watermark. */
 void core_mirror_raise_start(struct core_partition *, int64_t offset);
 bool core_mirror_expired(struct core_partition *); /* all its records are local, and older than retention.ms */
+/* RK_OK: the store has records that the mirror has not dropped. RK_NOT_FOUND; RK_NOT_AT_HAND: that is not known yet. */
+rk_must_use enum rk_err core_mirror_find_remote(struct core_partition *);
 
 /* A copied retention limit may be outdated, so it is not in the topic's rules, and applies only below this offset: the
  * source's log start. 0: it is unknown, or this broker is not copying the partition. */

@@ -15,6 +15,7 @@ struct core_tiering {
 	bool (*holds)(struct core_tiering *, const struct core_topic *);
 	/* For core_rewind_tiered, with its errors. May lower the offset, and add the producers there. */
 	enum rk_err (*prepare_rewind)(struct core_partition *, struct core_rewind *, bool asks_leader);
+	enum rk_err (*find_mirrored)(struct core_partition *); /* for core_mirror_find_remote */
 	struct st_remote_reader reader;                /* its argument is the partition */
 };
 void core_tiering_attach(struct core *, struct core_tiering *); /* before core_load; NULL before core_free */

@@ -10,6 +10,7 @@ struct tier_descriptor {
 	uint32_t reads, crc;
 	int64_t log_start, leader_epoch; /* -1: there is no usable descriptor */
 	struct st_branch branch;         /* or zero */
+	int64_t written_ms, dropped_below;
 	struct st_restore_point point;
 };
 
@@ -24,6 +25,9 @@ bool tier_departs(struct tier_replica *, const struct st_branch *);
 void tier_record_log(struct tier_replica *, const struct tier_facts *);
 void tier_record_segment(struct tier_replica *, struct st_branch, const struct st_remote_segment *); /* accepts NULL */
 void tier_restore_save(struct tier_replica *);
+
+/* --- mirrored.c */
+struct st_kept tier_mirrored(const struct tier_replica *, const struct tier_descriptor *); /* accepts NULL */
 
 /* --- abandoned.c */
 void tier_restore_requested(struct tier_replica *); /* accepts or refuses the operator's request */

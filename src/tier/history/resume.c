@@ -1,5 +1,6 @@
 /* resume.c - gathers the facts for state.h, and does the work of the state that it decides on. */
 #include "base/logging/rare.h"
+#include "protocol/mirror.h"
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/history/history.h"
@@ -31,8 +32,7 @@ election_facts(const struct tier_replica *r)
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
 		.start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
 		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),
-		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable,
-		.emptied_epoch = p->lineage->truncation.offset == 0 ? p->lineage->truncation.epoch : 0 };
+		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
 
 	if (p->log != NULL) {
 		f.start = st_log_start(p->log);
@@ -147,6 +147,8 @@ tier_resume_on_role(struct tier_replica *r)
 	r->resume.unusable = false;
 	r->resume.mirror = r->at->leads && core_read_only(r->at);
 	r->resume.restored_end = r->resume.overdue_ms = 0;
+	if (r->at->lineage->truncation.pending != KP_TRUNCATION_NONE)
+		r->resume.truncated_epoch = r->at->lineage->truncation.epoch;
 	r->at->restoring = r->at->leads;
 	const struct tier_facts f = election_facts(r);
 	enter(r, tier_decide(&f));

@@ -82,19 +82,15 @@ is_restored_topic(const struct tier_facts *f)
 	return f->leader_epoch >= ST_EPOCH_JUMP && !f->stopped;
 }
 
-/* The mirror has dropped all its records, and neither a later segment nor the election of a lost log follows that. */
-static bool
-was_emptied(const struct tier_facts *f)
-{
-	return f->emptied_epoch > rk_max(f->stored.epoch, f->unclean_epoch);
-}
-
 /* Empty followers join a mirror's leader that has lost its log, so they prove nothing after the stop. */
 static bool
 lacks_mirrored_records(const struct tier_facts *f)
 {
-	return f->stopped && f->branch == NULL && f->log.end == 0
-	    && (f->knowledge < TIER_LOADED ? !f->overdue : f->stored.end > 0 && !was_emptied(f));
+	if (!f->stopped || f->branch != NULL)
+		return false;
+	if (f->knowledge >= TIER_LOADED)
+		return f->stored.end > f->log.end;
+	return f->knowledge == TIER_ELECTED || (f->log.end == 0 && !f->overdue);
 }
 
 /* Every unclean election has led to a recorded history, and nothing that is known lies beyond this log. */
@@ -120,7 +116,7 @@ may_be_lost(const struct tier_facts *f)
 	if (f->knowledge < TIER_LOADED)
 		return true;
 	if (f->stopped && f->branch == NULL) /* a mirror also empties logs on purpose */
-		return f->log.end == 0 && (f->suspects_loss || !was_emptied(f));
+		return f->log.end == 0;
 	return f->log.end == 0 || f->suspects_loss || f->catalog_end < f->log.end || f->stored.end > f->log.end
 	    || f->departs;
 }

@@ -41,7 +41,6 @@ struct tier_facts {
 	bool alone;           /* in the ISR */
 	bool overdue;         /* it has waited long, and the controller would have called its election unclean after a loss */
 	bool mirror, stopped; /* a mirror writes the topic; one did */
-	int32_t emptied_epoch; /* of that mirror's latest truncation, if it was to offset 0; or 0 */
 
 	int64_t start;
 	struct st_tip log;  /* with TIER_ELECTED, only its end */

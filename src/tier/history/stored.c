@@ -20,6 +20,8 @@ take_object(struct tier_replica *r, struct tier_descriptor *d, struct rk_str tex
 		d->leader_epoch = why == NULL ? parsed.leader_epoch : -1;
 		if (why != NULL || !st_branch_read(parsed.history, &d->branch))
 			d->branch = (struct st_branch){ 0 };
+		d->dropped_below = why == NULL ? parsed.dropped_below : 0;
+		d->written_ms = why == NULL ? parsed.written_ms : 0;
 		d->branch.continued_end = 0; /* so that the catalog learns it again */
 	} else {
 		r->resume.saved_epoch = d->point.leader_epoch;
@@ -91,60 +93,21 @@ struct choice {
 	int64_t highest_end; /* of all that were considered */
 };
 
-/* Both have the history's last record. The operator has verified the chosen one, and a whole one needs no replay. */
-static bool
-is_better(const struct st_remote_segment *s, const struct st_remote_segment *than, const struct st_branch *b)
-{
-	if (b != NULL && (rk_uuid_eq(s->id, b->segment) || rk_uuid_eq(than->id, b->segment)))
-		return rk_uuid_eq(s->id, b->segment);
-	return s->end != than->end ? s->end < than->end : st_remote_is_newer(s, than);
-}
-
-/* The records of an undone stop stay in the store, and have higher epochs than the source's that replace them. Returns
- * the first epoch of such records, or 0 if this epoch is not theirs. A fail-back resets undo_epoch, but the stop before
- * it has recorded a branch. */
-static int32_t
-undone_from(const struct tier_replica *r, int32_t epoch)
-{
-	const struct meta_mirror_topic *m = r->at->topic->mirror;
-	const struct st_branch *stop = tier_history(r)->branch;
-
-	if (m == NULL)
-		return 0;
-	if (m->undo_epoch > 0 && epoch >= m->undo_epoch && epoch < r->at->lineage->truncation.epoch)
-		return m->undo_epoch;
-	if (stop == NULL || stop->epochs == 0 || epoch >= stop->leader_epoch)
-		return 0;
-	int32_t last = stop->epoch[stop->epochs - 1].epoch;
-	return st_epoch_jumps(last, epoch) ? last + ST_EPOCH_JUMP : 0;
-}
-
-static struct st_tip
-tip_of(const struct tier_replica *r, const struct st_branch *b, const struct st_remote_segment *s)
-{
-	struct st_tip tip = st_branch_tip(b, s);
-	int32_t undone = undone_from(r, tip.epoch);
-
-	if (undone > 0)
-		st_epochs_end(&s->epochs, undone - 1, s->end, &tip.epoch, &tip.end);
-	return tip.end > s->start ? tip : (struct st_tip){ -1, s->start };
-}
-
-/* The branch and the point may be NULL. */
+/* The point may be NULL. */
 static struct choice
-newest(const struct tier_replica *r, int32_t max_epoch, const struct st_branch *b, const struct st_restore_point *point)
+newest(const struct tier_replica *r, int32_t max_epoch, const struct st_kept *kept,
+    const struct st_restore_point *point)
 {
 	struct choice best = { .tip.epoch = -1 };
 
 	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		struct st_tip tip = tip_of(r, b, s);
+		struct st_tip tip = st_kept_tip(kept, s);
 		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch
 		    || (point != NULL && st_restore_point_removes(point, s)))
 			continue;
 		best.highest_end = rk_max(best.highest_end, tip.end);
-		if (best.segment == NULL || st_tip_precedes(best.tip, tip)
-		    || (!st_tip_precedes(tip, best.tip) && is_better(s, best.segment, b)))
+		if (best.segment == NULL || st_kept_prefers(kept, s, best.segment))
 			best = (struct choice){ s, tip, best.highest_end };
 	}
 	return best;
@@ -159,7 +122,7 @@ restores_topic(const struct tier_replica *r, const struct st_history *h)
 
 	if (p->leader_epoch < ST_EPOCH_JUMP || p->topic->mirror != NULL || (b != NULL && b->restore.leader_epoch > 0))
 		return false;
-	struct choice c = newest(r, p->leader_epoch - 1, NULL, NULL);
+	struct choice c = newest(r, p->leader_epoch - 1, &(const struct st_kept){ 0 }, NULL);
 	return p->isr > 1 || r->resume.complete
 	    || (c.segment != NULL ? st_epoch_jumps(c.tip.epoch, p->leader_epoch) : h->end == 0 && h->restore_start > 0);
 }
@@ -212,18 +175,18 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	bool known = synced && probed && !doubts_store(r) && d != NULL && d->next == TIER_OBJECTS
 	    && (topic || r->searched_end == TIER_EVERYTHING);
 	const struct st_restore_point *point = known ? choose_history(d, f) : NULL;
-	struct choice c = newest(r, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), f->branch, point);
-	int64_t start = rk_max(h->restore_start, f->branch != NULL ? f->branch->log_start : 0);
+	const struct st_kept kept = f->branch == NULL ? tier_mirrored(r, known ? d : NULL)
+	    : (struct st_kept){ .branch = f->branch };
+	struct choice c = newest(r, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), &kept, point);
+	const struct st_branch *b = kept.truncated_epoch == 0 ? kept.branch : NULL;
+	int64_t start = rk_max(h->restore_start, b != NULL && (b == f->branch || !topic) ? b->log_start : 0);
+	int64_t began = b != NULL ? b->leader_epoch : kept.truncated_epoch;
 
 	if (f->start == f->log.end || !tier_lacks_restore(f))
 		start = rk_max(start, f->start);
 	/* An earlier leader's log start may belong to a history that was dropped. */
-	if (known && !topic && d->leader_epoch >= rk_max(c.tip.epoch, f->branch != NULL ? f->branch->leader_epoch : 0))
+	if (known && !topic && d->leader_epoch >= rk_max(c.tip.epoch, began))
 		start = rk_max(start, d->log_start);
-	/* Undoing the stop of an empty log drops only records that tip_of skips. */
-	if (f->stopped && r->at->topic->mirror->undo_epoch > 0 && r->at->topic->mirror->undo_epoch < f->emptied_epoch
-	    && (h->branch == NULL || (h->branch->end == 0 && h->branch->leader_epoch < f->emptied_epoch)))
-		f->emptied_epoch = 0;
 	f->catalog_end = h->end;
 	f->stored_start = start;
 	f->stored = (struct st_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end }; /* the store may choose any of them */

@@ -68,6 +68,8 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "has lost the committed batch" },
 	[CL_BUG_MIRROR_WRITABLE] = { "a paused mirror topic that is writable", "--mirror", 3, 1,
 	    "written before the stop" },
+	[CL_BUG_MIRROR_HISTORY] = { "a mirror that records no history", "--mirror --tier --aim", 3, 1,
+	    "a lost log would" },
 	[CL_BUG_MIRROR_END] = { "a mirror that overstates its end", "--mirror", 1, 1,
 	    "is beyond the end" },
 	/* tier/ti_bugs.c; the last one is in tier/ti_store.c */

@@ -11,8 +11,7 @@ enum rk_err __real_core_jump_prepare(struct core_partition *);
 enum rk_err __wrap_core_jump_prepare(struct core_partition *);
 enum rk_err __real_core_mirror_append(struct core_partition *, const uint8_t *, uint32_t);
 enum rk_err __wrap_core_mirror_append(struct core_partition *, const uint8_t *, uint32_t);
-void __real_mirror_on_epoch_end(struct mirror_partition *, int32_t, int64_t);
-void __wrap_mirror_on_epoch_end(struct mirror_partition *, int32_t, int64_t);
+__typeof__(mirror_on_epoch_end) __real_mirror_on_epoch_end, __wrap_mirror_on_epoch_end;
 void __real_core_mirror_set(struct core_topic *, const struct meta_mirror_topic *);
 void __wrap_core_mirror_set(struct core_topic *, const struct meta_mirror_topic *);
 void __real_mirror_status(struct core_partition *, struct mirror_status *);
@@ -51,16 +50,14 @@ __wrap_core_mirror_append(struct core_partition *p, const uint8_t *batches, uint
 }
 
 void
-__wrap_mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end)
+__wrap_mirror_on_epoch_end(struct mirror_partition *p, int32_t epoch, int64_t end, struct rk_str producers)
 {
 	p->accept_loss |= cl_bug_is(CL_BUG_MIRROR_TRUNCATE);
 	if (cl_bug_is(CL_BUG_MIRROR_DIVERGE)) {
-		__real_mirror_on_epoch_end(p, p->source_epoch, MIRROR_OFFSET_MAX);
+		__real_mirror_on_epoch_end(p, p->source_epoch, MIRROR_OFFSET_MAX, producers);
 		p->probe = -1;
 	} else {
-		__real_mirror_on_epoch_end(p, epoch, end);
-	if (cl_bug_is(CL_BUG_MIRROR_DIVERGE))
-		p->probe = -1;
+		__real_mirror_on_epoch_end(p, epoch, end, producers);
 	}
 }
 

@@ -1,0 +1,106 @@
+/* mirrored.c - the history of a mirror whose store also has records that it has dropped.
+ *
+ * A mirror's records have the source's leader epochs, so epochs alone do not tell which ones are current: those of an
+ * undone stop have the highest. Its leader therefore extends a branch before it copies anything beyond it. */
+#include "base/logging/rare.h"
+#include "src/core/partition/offsets.h"
+#include "src/tier/history/history.h"
+#include "storage/log/producers.h"
+
+/* A stopped topic's own branches are chosen in stored.c. A later epoch than the leader's is from before a rollback. */
+static bool
+is_mirrored(const struct core_partition *p, const struct st_branch *b)
+{
+	return b != NULL && b->leader_epoch > 0 && b->leader_epoch <= p->leader_epoch
+	    && (core_read_only(p) || !tier_branch_applies(b, p->leader_epoch));
+}
+
+static bool
+is_later(const struct st_branch *b, const struct st_branch *than)
+{
+	return than == NULL || (b->leader_epoch != than->leader_epoch ? b->leader_epoch > than->leader_epoch
+	    : b->generation > than->generation);
+}
+
+struct st_kept
+tier_mirrored(const struct tier_replica *r, const struct tier_descriptor *d)
+{
+	const struct core_partition *p = r->at;
+	const struct st_history *h = tier_history(r);
+	struct st_kept kept = { 0 };
+
+	if (p->topic->mirror != NULL && h != NULL && is_mirrored(p, h->branch))
+		kept.branch = h->branch;
+	if (d != NULL && d->dropped_below > 0 && is_mirrored(p, &d->branch) && is_later(&d->branch, kept.branch))
+		kept = (struct st_kept){ .branch = &d->branch, .written_ms = d->written_ms, .below_epoch = d->dropped_below };
+	if (p->topic->mirror != NULL && p->lineage->truncation.epoch > (kept.branch == NULL ? 0 : kept.branch->leader_epoch)) {
+		kept.truncated_epoch = p->lineage->truncation.epoch;
+		kept.truncated_end = p->lineage->truncation.offset;
+	}
+	return kept;
+}
+
+/* The operator may want a history back that an election has abandoned, but none from before an epoch jump. */
+const struct st_branch *
+tier_described_branch(const struct tier_replica *r, int64_t *dropped_below)
+{
+	const struct st_branch *kept = core_read_only(r->at) ? tier_mirrored(r, NULL).branch : NULL, *b = tier_branch(r);
+
+	*dropped_below = kept != NULL ? kept->leader_epoch
+	    : b != NULL && !core_read_only(r->at) ? rk_max(b->leader_epoch - ST_EPOCH_JUMP + 1, 0) : 0;
+	return kept ?: b;
+}
+
+enum rk_err
+tier_find_mirrored(struct core_partition *p)
+{
+	const struct tier_replica *r = p->tier;
+	const struct st_remote_partition id = tier_partition(r);
+	const struct st_history *h = tier_history(r);
+
+	if (!tier_loaded(r->tier, &id))
+		return core_topic_named(r->tier->core, rk_lit(ST_REMOTE_TOPIC)) != NULL ? RK_NOT_AT_HAND : RK_NOT_FOUND;
+	if (h == NULL)
+		return RK_NOT_FOUND;
+	const struct st_kept kept = tier_mirrored(r, NULL);
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && st_kept_tip(&kept, s).epoch >= 0)
+			return RK_OK;
+	}
+	return RK_NOT_FOUND;
+}
+
+/* Whether the branch has the copied segments, and the next one. */
+static bool
+covers_copies(const struct tier_replica *r, const struct st_branch *b)
+{
+	struct st_local_segment next = st_log_segment_at(r->at->log, r->chain.copied_end);
+	int64_t end = next.active ? r->chain.copied_end : next.end;
+
+	if (b == NULL || end <= core_start(r->at) || (b->leader_epoch == r->at->leader_epoch && end <= b->end))
+		return true;
+	return end <= st_branch_epoch_end(b, st_log_epoch_at(r->at->log, end - 1));
+}
+
+bool
+tier_record_mirrored(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+	const struct st_kept kept = tier_mirrored(r, NULL);
+
+	if (!core_read_only(p) || p->topic->mirror->state == META_MIRROR_PENDING)
+		return true;
+	const struct tier_facts f = { .leader_epoch = p->leader_epoch, .start = core_start(p), .log = { -1, core_end(p) } };
+	/* An empty log may be lost, and must then change neither the branch nor the descriptor. */
+	bool empty = f.start == f.log.end;
+	if (kept.truncated_epoch == 0 && empty)
+		return kept.branch == NULL || kept.branch->end <= f.log.end;
+	if (kept.truncated_epoch == 0 && covers_copies(r, kept.branch))
+		return true;
+	if (!empty || (r->resume.truncated_epoch == kept.truncated_epoch && f.log.end >= kept.truncated_end)) {
+		RK_RARE("tier: a mirror records its history");
+		tier_record_log(r, &f);
+	}
+	return false;
+}
