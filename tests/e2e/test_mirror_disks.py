@@ -321,8 +321,8 @@ def test_restore_of_a_standby_after_a_drill(east, scratch, check, then):
             assert until(described_again, 30)
 
 
-@pytest.mark.parametrize("missing", [False, True])
-def test_restore_ends_inside_a_segment(east, scratch, check, missing):
+@pytest.mark.parametrize("fault", [None, "missing", "damaged"])
+def test_restore_ends_inside_a_segment(east, scratch, check, fault):
     """The third segment has one of the source's records, and then the drill's."""
     with running_site(check, scratch, "west", 2, tiering(scratch, 1)) as west:
         start_mirror(east, west)
@@ -336,11 +336,14 @@ def test_restore_ends_inside_a_segment(east, scratch, check, missing):
         since = time.time()
         restart(west, lambda _: None)
         assert until(lambda: described_since(scratch, since), 30)
-    for path in Path(scratch, "store").rglob(f"{1:020}-*") if missing else []:
-        path.unlink()
+    for path in Path(scratch, "store").rglob(f"{1:020}-*"):
+        if fault == "missing":
+            path.unlink()
+        elif fault == "damaged" and path.suffix == ".indexes":
+            path.write_bytes(b"x" * path.stat().st_size)
     with running_site(check, scratch, "north", 3, tiering(scratch, 1)) as site:
-        succeeds(restore(site, *["--accept-loss"] * missing))
-        check.equal("it ends at the last usable record of the source", site.c.end("t"), 1 if missing else 3)
+        succeeds(restore(site, *["--accept-loss"] * bool(fault)))
+        check.equal("it ends at the last usable record of the source", site.c.end("t"), 1 if fault else 3)
 
 
 def described_since(scratch, since):

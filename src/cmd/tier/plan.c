@@ -72,33 +72,52 @@ newest_of(const struct cmd_stored_partition *p)
 	return best;
 }
 
-static bool
-follows_gap(const struct cmd_stored_partition *p, const struct st_remote_segment *s)
+/* The usable segment that comes closest to this one from below; or NULL. */
+static struct cmd_stored_segment *
+preceding(const struct cmd_stored_partition *p, const struct st_remote_segment *s)
 {
-	int64_t end = 0;
+	struct cmd_stored_segment *best = NULL;
+	int64_t end = rk_max(p->log_start, 0);
 
-	for (const struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
-		if (cmd_plan_usable(g) && g->segment.start < s->start)
-			end = rk_max(end, g->segment.end);
-	return end > rk_max(p->log_start, 0) && end < s->start;
+	for (struct cmd_stored_segment *g = p->segments; g != NULL; g = g->next)
+		if (cmd_plan_usable(g) && g->segment.start < s->start && tip_of(p, &g->segment).epoch >= 0
+		    && tip_of(p, &g->segment).end > end) {
+			best = g;
+			end = tip_of(p, &g->segment).end;
+		}
+	return best;
 }
 
-/* A leader needs the segment's indexes. To end inside it, it also needs the records and the preceding segment.
- * True: the next candidate is being inspected. */
+/* A leader needs a segment's indexes, and also its records if the history leaves it before its end. True: it does. */
+static bool
+inspect(struct cmd_inventory *v, const struct cmd_stored_partition *p, const struct cmd_stored_segment *g,
+    struct cmd_inspection *to)
+{
+	bool inside = tip_of(p, &g->segment).end < g->segment.end;
+
+	cmd_inspect_segment(v, &g->segment, g->bytes, inside ? CMD_INSPECT_ALL : CMD_INSPECT_INDEXES, to);
+	return inside;
+}
+
+/* True: the next candidate is being inspected. */
 static bool
 inspect_newest(struct cmd_inventory *v, struct cmd_plan_partition *p)
 {
-	if (p->newest != NULL && (p->newest->damage = p->inspection.why) == NULL)
+	if (p->newest != NULL && p->inspection.why != NULL)
+		p->newest->damage = p->inspection.why;
+	else if (p->preceding != NULL && p->preceding_inspection.why != NULL)
+		p->preceding->damage = p->preceding_inspection.why;
+	else if (p->preceding != NULL && tip_of(p->stored, &p->preceding->segment).end < p->newest->segment.start)
+		p->newest->damage = "the log ends inside it, and the preceding segment is unusable";
+	else if (p->newest != NULL)
 		return false;
-	p->inspection = (struct cmd_inspection){0};
+	p->inspection = p->preceding_inspection = (struct cmd_inspection){0};
+	p->preceding = NULL;
 	if ((p->newest = newest_of(p->stored)) == NULL)
 		return false;
-	const struct st_remote_segment *s = &p->newest->segment;
-	bool inside = tip_of(p->stored, s).end < s->end;
-	if (inside && follows_gap(p->stored, s))
-		p->inspection.why = "the log ends inside it, and the preceding segment is missing";
-	else
-		cmd_inspect_segment(v, s, p->newest->bytes, inside ? CMD_INSPECT_ALL : CMD_INSPECT_INDEXES, &p->inspection);
+	if (inspect(v, p->stored, p->newest, &p->inspection)
+	    && (p->preceding = preceding(p->stored, &p->newest->segment)) != NULL)
+		(void)inspect(v, p->stored, p->preceding, &p->preceding_inspection);
 	return true;
 }
 

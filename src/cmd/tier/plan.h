@@ -8,6 +8,9 @@ struct cmd_plan_partition {
 	struct cmd_stored_partition *stored;
 	struct cmd_stored_segment *newest; /* the log continues after it; NULL: there is none */
 	struct cmd_inspection inspection;  /* of newest */
+	/* If the log ends inside newest, its producers are derived from this segment's. Otherwise NULL. */
+	struct cmd_stored_segment *preceding;
+	struct cmd_inspection preceding_inspection;
 	int64_t start, end;
 };
 
