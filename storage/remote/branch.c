@@ -52,6 +52,10 @@ st_kept_tip(const struct st_kept *m, const struct st_remote_segment *s)
 	    || (m->below_epoch > 0 && st_epochs_last(&s->epochs) >= m->below_epoch);
 	struct st_tip tip = st_branch_tip(later ? NULL : m->branch, s);
 
+	if (m->undone_epoch > 0 && tip.epoch >= m->undone_epoch && tip.epoch < m->truncated_epoch) {
+		st_epochs_end(&s->epochs, m->undone_epoch - 1, s->end, &tip.epoch, &tip.end);
+		tip = tip.end > s->start ? tip : (struct st_tip){ -1, s->start };
+	}
 	if (tip.epoch >= m->truncated_epoch || tip.end <= m->truncated_end)
 		return tip;
 	if (m->truncated_end <= s->start)

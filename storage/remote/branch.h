@@ -47,6 +47,7 @@ struct st_kept {
 	int64_t written_ms, below_epoch;
 	int32_t truncated_epoch;        /* of a truncation after the branch; or 0 */
 	int64_t truncated_end;
+	int32_t undone_epoch; /* that truncation has also dropped the records from this epoch on; or 0 */
 };
 struct st_tip st_kept_tip(const struct st_kept *, const struct st_remote_segment *); /* as st_branch_tip */
 /* True if a log should rather continue from the first segment. */

@@ -43,7 +43,7 @@ st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor
 	d->configs = rk_json_get(root, "configs");
 	d->history = rk_json_get(root, "history");
 	if (!member(root, "droppedBelowEpoch", 0, INT32_MAX, &d->dropped_below))
-		d->dropped_below = 0;
+		d->dropped_below = -1;
 	if (!st_remote_name_valid(d->topic) || d->configs == NULL || d->configs->kind != RK_JSON_OBJECT
 	    || !member(root, "partitions", 1, ST_REMOTE_PARTITIONS_MAX, &d->partitions)
 	    || !member(root, "replicationFactor", 1, INT16_MAX, &d->replication_factor)

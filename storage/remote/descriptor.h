@@ -11,7 +11,8 @@ struct st_descriptor {
 	int64_t partitions, replication_factor, leader_epoch, log_start, written_ms;
 	const struct rk_json *configs; /* an object of strings */
 	const struct rk_json *history; /* for st_branch_read; or NULL */
-	int64_t dropped_below;         /* records of lower epochs that the history lacks were dropped on purpose; or 0 */
+	/* Records of lower epochs that the history lacks were dropped on purpose. -1: an earlier release, or no history. */
+	int64_t dropped_below;
 };
 /* The value of its field "crc32c", which covers the two numbers that can delete records. Earlier releases lack it. */
 uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);

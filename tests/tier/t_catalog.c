@@ -421,6 +421,32 @@ START_TEST(a_late_branch_is_void_and_the_current_one_bounds_every_epoch)
 }
 END_TEST
 
+static bool
+ends_at(struct st_kept kept, int32_t epoch, int64_t end)
+{
+	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10 }, { 7, 20 }));
+
+	s.event_ms = 1000;
+	struct st_tip tip = st_kept_tip(&kept, &s);
+	return tip.epoch == epoch && tip.end == end;
+}
+
+START_TEST(a_mirror_keeps_what_its_branch_and_its_truncation_leave)
+{
+	const struct st_branch b = { .leader_epoch = 9, .end = 18, .epochs = 1, .epoch = { { 1, 0 } } };
+
+	ck_assert(ends_at((struct st_kept){ 0 }, 7, 30));
+	ck_assert(ends_at((struct st_kept){ .branch = &b, .written_ms = 1000, .below_epoch = 8 }, 1, 18));
+	ck_assert(ends_at((struct st_kept){ .branch = &b, .written_ms = 999 }, 7, 30));
+	ck_assert(ends_at((struct st_kept){ .branch = &b, .below_epoch = 7 }, 7, 30));
+	ck_assert(ends_at((struct st_kept){ .branch = &b, .truncated_epoch = 10, .truncated_end = 12 }, 1, 12));
+	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 10, .truncated_end = 10 }, -1, 10));
+	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 7, .truncated_end = 10 }, 7, 30));
+	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 10, .truncated_end = INT64_MAX, .undone_epoch = 5 }, 1, 20));
+	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 10, .truncated_end = INT64_MAX, .undone_epoch = 1 }, -1, 10));
+}
+END_TEST
+
 START_TEST(a_restore_point_removes_only_newer_segments_from_before_the_restore)
 {
 	ck_assert(removes(4, 10, 1000) && removes(2, 41, 1000));
@@ -451,6 +477,7 @@ main(void)
 		lost_epochs_are_recovered_from_the_segments,
 		the_verifier_finds_every_flipped_bit_in_pieces_of_any_size,
 		a_late_branch_is_void_and_the_current_one_bounds_every_epoch,
+		a_mirror_keeps_what_its_branch_and_its_truncation_leave,
 		a_restore_point_removes_only_newer_segments_from_before_the_restore,
 	};
 

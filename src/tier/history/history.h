@@ -27,7 +27,10 @@ void tier_record_segment(struct tier_replica *, struct st_branch, const struct s
 void tier_restore_save(struct tier_replica *);
 
 /* --- mirrored.c */
-struct st_kept tier_mirrored(const struct tier_replica *, const struct tier_descriptor *); /* accepts NULL */
+/* The descriptor is NULL while it is unknown. */
+struct st_kept tier_mirrored(const struct tier_replica *, const struct tier_descriptor *);
+struct st_kept tier_mirrored_at_most(const struct tier_replica *, const struct tier_descriptor *,
+    const struct tier_facts *);
 
 /* --- abandoned.c */
 void tier_restore_requested(struct tier_replica *); /* accepts or refuses the operator's request */

@@ -40,6 +40,42 @@ tier_mirrored(const struct tier_replica *r, const struct tier_descriptor *d)
 	return kept;
 }
 
+/* A log that a truncation has emptied looks lost too. If that undid the stop of an empty log, both need the same. */
+static bool
+may_be_lost(const struct core_partition *p, const struct st_kept *kept, const struct tier_facts *f)
+{
+	const struct core_truncation *t = &p->lineage->truncation;
+	int64_t branch_end = kept->branch == NULL ? 0 : kept->branch->end;
+	int32_t undo_epoch = p->topic->mirror->undo_epoch;
+
+	if (f->log.end < (kept->truncated_epoch > 0 ? t->offset : branch_end) || (f->partial && f->alone))
+		return true;
+	return f->log.end == 0 && (t->epoch <= 0 || f->unclean_epoch > t->epoch || (f->suspects_loss && f->alone)
+	    || (undo_epoch > 0 && undo_epoch < kept->truncated_epoch && branch_end == 0));
+}
+
+/* An earlier release copies segments without extending the branch, and only its descriptor shows that it has led.
+ * A lost log then gets all segments, except those of undone stops. */
+struct st_kept
+tier_mirrored_at_most(const struct tier_replica *r, const struct tier_descriptor *d, const struct tier_facts *f)
+{
+	const struct core_partition *p = r->at;
+	const struct st_kept kept = tier_mirrored(r, d);
+	const struct st_branch *b = kept.branch;
+	int32_t latest = (int32_t)rk_max(p->lineage->truncation.epoch, b == NULL ? 0 : b->leader_epoch);
+
+	if (p->topic->mirror == NULL || (d != NULL && (d->dropped_below >= 0 || d->leader_epoch < latest))
+	    || !may_be_lost(p, &kept, f))
+		return kept;
+	struct st_kept all = { .truncated_epoch = p->lineage->truncation.epoch, .truncated_end = INT64_MAX,
+		.undone_epoch = p->topic->mirror->undo_epoch };
+	if (all.undone_epoch == 0 && b != NULL && b->epochs > 0) { /* a fail-back resets undo_epoch */
+		all.truncated_epoch = (int32_t)b->leader_epoch;
+		all.undone_epoch = (int32_t)rk_min((int64_t)b->epoch[b->epochs - 1].epoch + ST_EPOCH_JUMP, INT32_MAX);
+	}
+	return all;
+}
+
 /* The operator may want a history back that an election has abandoned, but none from before an epoch jump. */
 const struct st_branch *
 tier_described_branch(const struct tier_replica *r, int64_t *dropped_below)
@@ -83,6 +119,15 @@ covers_copies(const struct tier_replica *r, const struct st_branch *b)
 	return end <= st_branch_epoch_end(b, st_log_epoch_at(r->at->log, end - 1));
 }
 
+/* Segments beyond the branch may be an earlier release's, unless a truncation explains them and no loss followed. */
+static int64_t
+stored_end(const struct tier_replica *r, const struct st_branch *b)
+{
+	const struct core_lineage *l = r->at->lineage;
+
+	return l->truncation.epoch > 0 && l->unclean_epoch <= b->leader_epoch ? b->end : tier_history(r)->end;
+}
+
 bool
 tier_record_mirrored(struct tier_replica *r)
 {
@@ -95,7 +140,7 @@ tier_record_mirrored(struct tier_replica *r)
 	/* An empty log may be lost, and must then change neither the branch nor the descriptor. */
 	bool empty = f.start == f.log.end;
 	if (kept.truncated_epoch == 0 && empty)
-		return kept.branch == NULL || kept.branch->end <= f.log.end;
+		return kept.branch == NULL || stored_end(r, kept.branch) <= f.log.end;
 	if (kept.truncated_epoch == 0 && covers_copies(r, kept.branch))
 		return true;
 	if (!empty || (r->resume.truncated_epoch == kept.truncated_epoch && f.log.end >= kept.truncated_end)) {

@@ -175,7 +175,7 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	bool known = synced && probed && !doubts_store(r) && d != NULL && d->next == TIER_OBJECTS
 	    && (topic || r->searched_end == TIER_EVERYTHING);
 	const struct st_restore_point *point = known ? choose_history(d, f) : NULL;
-	const struct st_kept kept = f->branch == NULL ? tier_mirrored(r, known ? d : NULL)
+	const struct st_kept kept = f->branch == NULL ? tier_mirrored_at_most(r, known ? d : NULL, f)
 	    : (struct st_kept){ .branch = f->branch };
 	struct choice c = newest(r, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), &kept, point);
 	const struct st_branch *b = kept.truncated_epoch == 0 ? kept.branch : NULL;
