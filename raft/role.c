@@ -212,8 +212,8 @@ raft_common(struct raft *r, const struct raft_msg *m)
 		return true;
 	}
 	/* A Prospective knows the leader and doubts it: it must not be talked back by those who just repeat
-	 * the name. */
-	if (m->leader >= 0 && r->vote.leader < 0) {
+	 * the name. An Unattached may be unable to stand, and the leader sends nothing to a voter that fetches. */
+	if (m->leader >= 0 && (r->vote.leader < 0 || (r->role == RAFT_UNATTACHED && m->leader == r->vote.leader))) {
 		raft_heard(r, m->epoch, m->leader, m->leader_ends);
 		return m->err != RK_OK;
 	}

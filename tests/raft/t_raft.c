@@ -1405,6 +1405,33 @@ START_TEST(an_empty_voter_that_knows_of_records_forms_no_new_cluster)
 }
 END_TEST
 
+START_TEST(an_empty_voter_that_has_doubted_its_leader_follows_it_again)
+{
+	struct raft_msg m = vote_from(3, 0, true);
+
+	fresh(1, &three);
+	m.epoch = 5;
+	recv_msg(m);
+	at(r.deadline_ms);
+	m = reply_to(sent(RAFT_VOTE, 3));
+	m.leader = 2; /* a rumor, which says nothing about records */
+	recv_msg(m);
+	at(r.deadline_ms);
+	ck_assert_int_eq(r.role, RAFT_PROSPECTIVE);
+	recv_msg(current_prevote());
+	ck_assert(r.role == RAFT_UNATTACHED && r.standing == RAFT_EMPTY && r.vote.leader == 2);
+	const struct raft_msg *fetch = sent(RAFT_FETCH, 2) ?: sent(RAFT_FETCH, 3);
+	ck_assert_ptr_nonnull(fetch);
+	m = reply_to(fetch);
+	m.leader = 2;
+	m.err = RK_NOT_LEADER_OR_FOLLOWER;
+	recv_msg(m);
+	ck_assert_int_eq(r.role, RAFT_FOLLOWER);
+	got(sent(RAFT_FETCH, 2), 0, 10, 5, 0);
+	ck_assert(t.take && t.standing == RAFT_WHOLE);
+}
+END_TEST
+
 START_TEST(a_repair_needs_the_whole_log_and_the_other_voters_epochs)
 {
 	for (int32_t epoch = 5; epoch <= 6; epoch++) {
@@ -1461,6 +1488,7 @@ main(void)
 		a_new_voter_takes_part_only_in_a_first_election, a_repair_needs_the_whole_log_and_the_other_voters_epochs,
 		a_removal_waits_for_the_remaining_voters, the_first_election_after_a_start_waits_for_a_longer_log,
 		an_empty_voter_that_knows_of_records_forms_no_new_cluster, two_empty_logs_wait_for_a_voter_that_refuses,
+		an_empty_voter_that_has_doubted_its_leader_follows_it_again,
 		an_observer_that_blocks_an_election_leads_until_its_first_commit,
 		an_observer_spreads_the_epoch_of_its_unheard_candidacy,
 		a_vote_split_between_the_living_is_soon_over, who_stops_does_not_wait_for_the_dead };
