@@ -1,5 +1,6 @@
 """A mirror whose source is restored from a backup, and one whose own disk fills."""
 import contextlib
+import json
 import os
 import shutil
 import time
@@ -206,11 +207,7 @@ def test_lost_archive_that_starts_late(east, west, check, lost):
 def test_lost_archive_after_undone_stops(east, west, check, later):
     archive(east, west)
     for end in 6, 6 + later:
-        succeeds(act(west, "--stop"))
-        produce(west, b"dropped", 3)
-        assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end + 3, 30)
-        succeeds(act(west, "--start", "--undo-stop", "--accept-loss"))
-        assert until(lambda: west.c.end("t") == end, 30)
+        drill(west, end)
         produce(east, b"later", later)
         assert until(lambda: list_offset(west.c, "t", LOCAL).offset == end + later and state(west) == ("MIRRORING", None), 30)
     east.c.delete_records("t", {0: 4})
@@ -279,17 +276,42 @@ def test_lost_archive_after_a_truncation(east, west, check, shared, later):
     stop_at_gap(west, check, [b"shared"] * shared + [b"later"] * later)
 
 
-def test_dropped_records_do_not_return_to_an_empty_log(east, west, check):
+def truncate_to_nothing(east, west):
+    """The store then has three records beyond the mirror's branch."""
     tier(west, 0)
     switch_twice(east, west)
-    produce(west, b"dropped", 3)
+    produce(west, b"stored", 3)
     assert until(lambda: list_offset(west.c, "t", LOCAL).offset == 3, 30)
     succeeds(act(west, "--start", "--fail-back", "--accept-loss"))
     end_first_copy(west)
+
+
+def test_dropped_records_do_not_return_to_an_empty_log(east, west, check):
+    truncate_to_nothing(east, west)
     restart(west, lambda _: lose_folder(west.disk / "data"))
     succeeds(act(west, "--stop"))
     produce(west, b"own", 1)
     check.equal("the log has only the new record", [value for _, value in west.c.read_all("t")], [b"own"])
+
+
+@pytest.mark.parametrize("elr", [0, 1])
+def test_lost_log_keeps_the_segments_of_an_earlier_release(east, west, scratch, check, elr):
+    """Such a release copies segments without extending the branch, and its descriptor lacks droppedBelowEpoch."""
+    def lose_after_downgrade(_):
+        lose_folder(west.disk / "data")
+        earlier = json.loads(descriptor(scratch).read_text())
+        del earlier["droppedBelowEpoch"]
+        descriptor(scratch).write_text(json.dumps(earlier))
+    succeeds(west.run("features", "upgrade" if elr else "downgrade", "--feature", f"eligible.leader.replicas.version={elr}"))
+    truncate_to_nothing(east, west)
+    since = time.time()
+    restart(west, lambda _: None)
+    assert until(lambda: described_since(scratch, since), 30)
+    restart(west, lose_after_downgrade)
+    since = time.time()
+    check("the new leader leaves the descriptor alone", not until(lambda: described_since(scratch, since), 3))
+    succeeds(act(west, "--stop"))
+    becomes(check, "the stopped topic continues from the store", lambda: west.c.end("t"), 3)
 
 
 @pytest.mark.parametrize("then", ["nothing", "records", "fail-back", "deletion"])
@@ -346,8 +368,12 @@ def test_restore_ends_inside_a_segment(east, scratch, check, fault):
         check.equal("it ends at the last usable record of the source", site.c.end("t"), 1 if fault else 3)
 
 
+def descriptor(scratch):
+    return next(Path(scratch, "store").glob("rookery/*/0.json"))
+
+
 def described_since(scratch, since):
-    return next(Path(scratch, "store").glob("rookery/*/0.json")).stat().st_mtime > since
+    return descriptor(scratch).stat().st_mtime > since
 
 
 def restore(site, *words):

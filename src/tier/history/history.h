@@ -2,6 +2,7 @@
 #ifndef TIER_HISTORY_H
 #define TIER_HISTORY_H
 #include "src/tier/inside.h"
+#include "storage/dir/pledge.h"
 
 /* What the store says about the partition. */
 struct tier_descriptor {
@@ -13,6 +14,16 @@ struct tier_descriptor {
 	int64_t written_ms, dropped_below;
 	struct st_restore_point point;
 };
+
+static inline bool
+tier_suspects_loss(const struct tier_replica *r)
+{
+	bool lost = tier_metadata_lost(r);
+
+	for (uint32_t i = 0; i < core_dirs(r->tier->core); i++)
+		lost |= st_pledge_losses(core_dir(r->tier->core, i)) > 0;
+	return lost;
+}
 
 /* --- stored.c */
 void tier_stored_search(struct tier_replica *); /* one step, for a synced leader */

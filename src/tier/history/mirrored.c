@@ -124,8 +124,9 @@ static int64_t
 stored_end(const struct tier_replica *r, const struct st_branch *b)
 {
 	const struct core_lineage *l = r->at->lineage;
+	bool lost = l->unclean_epoch > b->leader_epoch || tier_suspects_loss(r);
 
-	return l->truncation.epoch > 0 && l->unclean_epoch <= b->leader_epoch ? b->end : tier_history(r)->end;
+	return l->truncation.epoch > 0 && !lost ? b->end : tier_history(r)->end;
 }
 
 bool

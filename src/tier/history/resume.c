@@ -4,22 +4,11 @@
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/history/history.h"
-#include "storage/dir/pledge.h"
 #include "storage/tiered/partial.h"
 
 enum { PATIENCE_MS = 5000 };
 
 /* --- The facts */
-
-static bool
-suspects_loss(const struct tier_replica *r)
-{
-	bool lost = tier_metadata_lost(r);
-
-	for (uint32_t i = 0; i < core_dirs(r->tier->core); i++)
-		lost |= st_pledge_losses(core_dir(r->tier->core, i)) > 0;
-	return lost;
-}
 
 /* Opens no log. One that is not open yet looks empty at its checkpointed high watermark. */
 static struct tier_facts
@@ -31,8 +20,8 @@ election_facts(const struct tier_replica *r)
 		.restore_epoch = (int32_t)rk_max(p->lineage->restore_epoch, r->resume.accepted_epoch), .leads = p->leads,
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
 		.start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
-		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = suspects_loss(r), .branch = tier_branch(r),
-		.requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
+		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = tier_suspects_loss(r),
+		.branch = tier_branch(r), .requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
 
 	if (p->log != NULL) {
 		f.start = st_log_start(p->log);
@@ -143,7 +132,8 @@ void
 tier_resume_on_role(struct tier_replica *r)
 {
 	tier_resume_forget_request(r);
-	r->resume.complete = r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch && !suspects_loss(r);
+	r->resume.complete = r->resume.caught_up && r->resume.clean_epoch == r->at->partition_epoch
+	    && !tier_suspects_loss(r);
 	r->resume.unusable = false;
 	r->resume.mirror = r->at->leads && core_read_only(r->at);
 	r->resume.restored_end = r->resume.overdue_ms = 0;
