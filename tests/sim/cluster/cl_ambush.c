@@ -7,7 +7,6 @@
 #include "storage/log/log_in.h"
 #include "tests/sim/cluster/cl_progress.h"
 #include "tests/sim/cluster/cl_stall.h"
-#include "tests/sim/soak/soak.h"
 
 bool cl_aim;
 
@@ -147,8 +146,7 @@ __wrap_st_log_roll(struct st_log *l, int64_t base)
 
 __typeof__(coord_txn_decide_init) __real_coord_txn_decide_init, __wrap_coord_txn_decide_init;
 
-/* Some new producers of cl_txn.c get an epoch as if some 32,000 others had come and gone before them. That soon
- * takes a new producer ID, which rightly stays in memory for a day, so --soak does without. */
+/* Some new producers of cl_txn.c get an epoch as if some 32,000 others had come and gone before them. */
 enum rk_err
 __wrap_coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int16_t epoch, int32_t timeout_ms,
     struct coord_txn_values *to)
@@ -157,7 +155,7 @@ __wrap_coord_txn_decide_init(const struct coord_txn *t, int64_t producer_id, int
 	enum rk_err err = __real_coord_txn_decide_init(t, producer_id, epoch, timeout_ms, to);
 
 	for (uint32_t i = 0; err == RK_OK && producer_id == -1 && to->state == COORD_TXN_EMPTY && i < cl->plan.tids; i++)
-		if (rk_str_is(t->id, cl->tid[i].name) && !cl_soak && percent(cl, 25)) {
+		if (rk_str_is(t->id, cl->tid[i].name) && percent(cl, 25)) {
 			int64_t late = COORD_TXN_EPOCH_MAX - sim_below(cl->sim, 4);
 			to->epoch = (int16_t)rk_max(to->epoch, late);
 		}

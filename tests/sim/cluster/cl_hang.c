@@ -301,7 +301,7 @@ is_writable_again(struct cl_node *n, struct cl_part *part)
 {
 	const struct core_partition *p = core_partition(core_topic_of(n->node->core, part->topic->id), part->index);
 
-	return p != NULL && has_room(n, 1 << 20) && !st_dir_full(n->node->dir[p->dir]);
+	return p != NULL && has_room(n, 1 << 20) && !st_dir_rejects_writes(n->node->dir[p->dir]);
 }
 
 static void
@@ -317,7 +317,12 @@ expect_handover(struct cl *cl, struct cl_node *victim, enum impairment how)
 		for (int32_t i = 0; i < cl->topic[t].parts; i++)
 			if (is_stuck(victim, how, &cl->topic[t].part[i]))
 				stuck[count++] = &cl->topic[t].part[i];
-	cl_outage_run(cl, RESUMES_WITHIN - SECOND);
+	for (int64_t us = SECOND; us < RESUMES_WITHIN; us += STEP) {
+		for (uint32_t i = count; how == DISK_FULL && victim->node != NULL && i-- > 0;)
+			if (is_writable_again(victim, stuck[i]))
+				stuck[i] = stuck[--count];
+		cl_outage_run(cl, STEP);
+	}
 	bool can_lead = how == DIR_HANGS || (how == DISK_FULL && has_room(victim, NODE_METADATA_FREE_BYTES));
 	if (!can_lead && cl->plan.controllers >= 3 && victim->node != NULL && node_leads(victim->node))
 		cl_fail(cl, "node %d is impaired, but remains the active controller", victim->id);
@@ -325,8 +330,7 @@ expect_handover(struct cl *cl, struct cl_node *victim, enum impairment how)
 	bool may_be_last = how == UNREACHABLE && cl->plan.lag_ms * MS < RESUMES_WITHIN;
 	for (uint32_t i = 0; i < count; i++)
 		if (cl_partition_record(cl, stuck[i], &r) && core_among(r.isr.at, r.isr.len, victim->id)
-		    && !(may_be_last && r.isr.len == 1)
-		    && !(how == DISK_FULL && victim->node != NULL && is_writable_again(victim, stuck[i])))
+		    && !(may_be_last && r.isr.len == 1))
 			cl_fail(cl, "node %d is impaired, but remains in the ISR of %s-%d", victim->id, stuck[i]->topic->name,
 			    stuck[i]->index);
 	cl_disk_repair(victim);

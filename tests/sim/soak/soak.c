@@ -9,12 +9,14 @@ enum { GROWTH_MIN = 10 }; /* fewer objects in a period can be the connections an
 
 bool cl_soak;
 
-/* Topics, segments and index entries rightly take memory, so no more of them are created. */
+/* Topics, segments and index entries rightly take memory, so no more of them are created. A producer ID
+ * that has used up its epochs expires within a period. */
 void
 soak_plan(struct cl *cl)
 {
 	static const char *const settings[] = { "log.index.size.max.bytes=10485760",
-		"log.index.interval.bytes=1000000000", NULL };
+		"log.index.interval.bytes=1000000000", "producer.id.expiration.ms=8000",
+		"producer.id.expiration.check.interval.ms=1000", NULL };
 	struct cl_plan *p = &cl->plan;
 
 	soak_heap_period(cl_soak ? 0 : -1);
