@@ -876,7 +876,7 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 		return RK_POLICY_VIOLATION;
 	if ((err = meta_policy_check(g->p, &change, why)) != RK_OK)
 		return err;
-	int32_t epoch = meta_mirror_first_epoch(&g->p->view, id);
+	int32_t epoch = meta_mirror_first_epoch(g->p, id);
 	g->planned += (uint32_t)l.count;
 	for (int32_t i = 0; i < l.count && !g->q->validate_only && !g->p->arena->over; i++)
 		meta_plan_partition(g->p, &g->brokers, id, have + i, l.replica + (size_t)i * (size_t)l.factor, l.factor, epoch);

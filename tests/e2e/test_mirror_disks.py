@@ -139,6 +139,16 @@ def lose(west, what):
     sh(ROOKERY, "storage", "format", "-t", west.id, "-c", west[1].properties, "--ignore-formatted")
 
 
+def lose_files(west, folder=False):
+    west[1].kill()
+    for path in Path(west.disk, "data/t-0").glob("0*"):
+        path.unlink()
+    if folder:
+        lose_folder(west.disk / "data")
+    assert west.start()
+    west.c = west[1].conn(90)
+
+
 def stop_at_gap(west, check, wanted):
     assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
     check("the message names the remedy", "remote storage may still have them: use --stop" in west.partitions("m")["t", 0]["message"])
@@ -190,13 +200,7 @@ def test_lost_archive_that_starts_late(east, west, check, lost):
     tier(west, 6)
     end_first_copy(west)
     east.c.delete_records("t", {0: 4})
-    west[1].kill()
-    for path in Path(west.disk, "data/t-0").glob("0*"):
-        path.unlink()
-    if lost == "folder":
-        lose_folder(west.disk / "data")
-    assert west.start()
-    west.c = west[1].conn(90)
+    lose_files(west, lost == "folder")
     assert until(lambda: state(west) == ("FAILED", "retention_passed"), 30)
     check("the message names the remedy", "remote storage may still have them" in west.partitions("m")["t", 0]["message"])
     succeeds(act(west, "--stop"))
@@ -236,14 +240,42 @@ def drill(west, end):
     assert until(lambda: west.c.end("t") == end and state(west) == ("MIRRORING", None), 30)
 
 
+def switch(source, standby):
+    succeeds(act(standby, "--stop"))
+    create_mirror(standby, source)
+    succeeds(act(source, "--start", "--fail-back"))
+    assert until(lambda: state(source) == ("MIRRORING", None), 30)
+
+
 def switch_twice(east, west):
     """East becomes west's mirror, and is stopped. West is still writable."""
-    succeeds(act(west, "--stop"))
-    Path("back.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\nfetch.backoff.ms=100")
-    succeeds(east.mirrors("--mirror", "m", "--create", "--mirror-config", "back.properties"))
-    succeeds(act(east, "--start", "--fail-back"))
-    assert until(lambda: state(east) == ("MIRRORING", None), 30)
+    switch(east, west)
     succeeds(act(east, "--stop"))
+
+
+@pytest.mark.parametrize("name", ["central", "spare"])
+def test_drill_before_a_switch_to_another_standby(east, west, scratch, check, name):
+    """The name decides whether that standby's epochs are above or below those of the drill."""
+    archive(east, west)
+    drill(west, 6)
+    succeeds(act(west, "--pause"))
+    with running_site(check, scratch, name, 3, []) as other:
+        start_mirror(east, other)
+        assert until(lambda: other.c.end("t") == 6, 30)
+        switch(east, other)
+        produce(other, b"later", 3)
+        assert until(lambda: east.c.end("t") == 9, 30)
+        succeeds(act(west, "--resume"))
+        assert until(lambda: list_offset(west.c, "t", LOCAL).offset == 9, 30)
+        check.equal("the drill's records do not return", [value for _, value in west.c.read_all("t")], [b"archived"] * 6 + [b"later"] * 3)
+        other.c.delete_records("t", {0: 7})
+        succeeds(west.run("configs", "--alter", "--topic", "t", "--delete-config", "mirror.keep.history"))
+        assert until(lambda: west.c.end("t", at=EARLIEST) == 7, 30)
+        succeeds(act(west, "--pause"))
+        restart(west, lambda _: None)
+        lose_files(west)
+        succeeds(act(west, "--stop"))
+        becomes(check, "a lost log continues from the store", lambda: (west.c.end("t", at=EARLIEST), west.c.end("t")), (7, 9))
 
 
 def test_lost_archive_after_a_drill_and_a_fail_back(east, west, check):

@@ -110,7 +110,7 @@ decide(struct action *a, struct change *c)
 	c->to.unconfirmed = a->copies_configs && c->previous == META_MIRROR_PAUSED;
 	c->to.boundary_epoch = highest + META_MIRROR_BOUNDARY_MARGIN;
 	c->to.fail_back_epoch = c->to.accept_loss_epoch = c->to.recover_epoch = 0;
-	c->epoch = c->to.boundary_epoch + ST_EPOCH_JUMP;
+	c->epoch = meta_mirror_stop_epoch(a->p, &c->to);
 	return true;
 }
 

@@ -19,15 +19,24 @@ meta_mirror_highest_epoch(struct meta_plan *p, const struct meta_topic *topic)
 	return highest;
 }
 
+/* Two standbys of one source must not choose the same epoch. The records of one's undone stop stay in its remote
+ * storage, and would pass for those that it later copies from the other. */
+int32_t
+meta_mirror_stop_epoch(const struct meta_plan *p, const struct meta_mirror_topic *t)
+{
+	uint64_t hash = p->cluster_id == NULL ? 0 : rk_hash(p->cluster_id, strlen(p->cluster_id), 0);
+	int64_t jump = ST_EPOCH_JUMP + (int64_t)(hash % (ST_EPOCH_JUMP / 4));
+
+	return (int32_t)rk_min(t->boundary_epoch + jump, INT32_MAX - ST_EPOCH_JUMP);
+}
+
 /* In a stopped topic, the epochs below the boundary are the source's, also in a partition that it never mirrored. */
 int32_t
-meta_mirror_first_epoch(const struct meta_view *v, struct rk_uuid topic)
+meta_mirror_first_epoch(const struct meta_plan *p, struct rk_uuid topic)
 {
 	struct meta_mirror_topic t;
 
-	if (!meta_mirror_topic(v, topic, &t))
-		return 0;
-	return (int32_t)rk_min((int64_t)t.boundary_epoch + ST_EPOCH_JUMP, INT32_MAX - ST_EPOCH_JUMP);
+	return meta_mirror_topic(&p->view, topic, &t) ? meta_mirror_stop_epoch(p, &t) : 0;
 }
 
 void

@@ -67,6 +67,8 @@ tier_mirrored_at_most(const struct tier_replica *r, const struct tier_descriptor
 	if (p->topic->mirror == NULL || (d != NULL && (d->dropped_below >= 0 || d->leader_epoch < latest))
 	    || !may_be_lost(p, &kept, f))
 		return kept;
+	if (d == NULL && kept.truncated_epoch == 0) /* the branch may have another standby's epochs among the undone ones */
+		return (struct st_kept){ 0 };
 	struct st_kept all = { .truncated_epoch = p->lineage->truncation.epoch, .truncated_end = INT64_MAX,
 		.undone_epoch = p->topic->mirror->undo_epoch };
 	if (all.undone_epoch == 0 && b != NULL && b->epochs > 0) { /* a fail-back resets undo_epoch */
