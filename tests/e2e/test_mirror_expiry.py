@@ -7,9 +7,10 @@ import pytest
 import mirror_sync_wire as wire
 from mirror_lib import SHARES, becomes, running_site, succeeds
 from raw import batch
+from tiers import list_offset
 from waiting import until
 
-EARLIEST, DAY_MS = -2, 86400000
+LATEST, EARLIEST, DAY_MS = -1, -2, 86400000
 
 
 @pytest.fixture
@@ -160,6 +161,61 @@ def test_deleted_after_a_fail_back(east, west, check):
     check.says("a group that the source never showed is named", east.mirrors("--mirror", "m", "--stop", "--planned", "--topics", "a"), 0,
                "before: The group has offsets of a")
     check.equal("the others are deleted", [offset(east, "before"), offset(east, "after"), wire.share_start(east.c, "share")], [4, -1, -1])
+
+
+def reported(site, mirror):
+    return sorted(name for _, name in wire.sync(site.c, mirror, wire.RUN).problems)
+
+
+def test_share_group_follows_a_replay(east, west, check):
+    """Its state does not show whether a higher start offset here is progress or a copy, and a repeat loses no record."""
+    create(east, "a")
+    assert wire.set_share_start(east.c, "share", "a", 3) == 0
+    start_mirror(east, west, "a")
+    assert until(lambda: wire.share_start(west.c, "share") == 3, 30)
+    assert wire.set_share_start(west.c, "share", "a", 4) == wire.set_share_start(east.c, "share", "a", 1) == 0
+    becomes(check, "a group that was used here gets the lower offset", lambda: wire.share_start(west.c, "share"), 1)
+
+
+def fail_back(site, source):
+    Path("back.properties").write_text(f"bootstrap.servers={source[1].addr}:9092\nfetch.wait.max.ms=100")
+    succeeds(site.mirrors("--mirror", "back", "--create", "--mirror-config", "back.properties"))
+    succeeds(site.mirrors("--mirror", "back", "--start", "--topics", "a", "--fail-back"))
+
+
+def test_commits_after_a_fail_back(east, west, check):
+    """Only its leader epoch shows that a commit is from after the fail-back. A repeat loses no record."""
+    groups = "with", "without"
+    create(east, "a")
+    assert not any(wire.commit(east.c, group, "a", 2) for group in groups)
+    start_mirror(east, west, "a")
+    act(west, "--stop", "--planned", "--topics", "a")
+    fail_back(east, west)
+    assert west.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: east.c.end("a") == 6, 30)
+    assert wire.commit(east.c, "with", "a", 6, list_offset(west.c, "a", LATEST).epoch) == wire.commit(east.c, "without", "a", 6) == 0
+    becomes(check, "only a commit with an epoch is kept", lambda: (reported(east, "back"), [offset(east, g) for g in groups]), (["with"], [6, 2]))
+
+
+def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check):
+    def offsets():
+        return offset(west, "weekly"), wire.share_start(west.c, "share")
+    create(east, "a")
+    assert wire.commit(east.c, "weekly", "a", 4) == wire.set_share_start(east.c, "share", "a", 3) == 0
+    start_mirror(east, west, "a")
+    act(west, "--stop", "--planned", "--topics", "a")
+    assert offsets() == (4, 3)
+    with running_site(check, scratch, "north", 3, SHARES) as north:
+        Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,share")
+        act(north, "--create", "--mirror-config", "north.properties")
+        act(north, "--start", "--topics", "a")
+        assert until(lambda: north.c.end("a") == 5, 30)
+        act(north, "--stop", "--planned", "--topics", "a")
+        fail_back(west, north)
+        assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 6, 30)
+        for _ in range(3):
+            names = reported(west, "back")
+        check.equal("the groups are reported", names, ["share", "weekly"])
+        check.equal("and keep their offsets", offsets(), (4, 3))
 
 
 @pytest.mark.long

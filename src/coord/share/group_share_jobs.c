@@ -371,7 +371,7 @@ states_after_alter(const struct coord_sharers *k, struct coord_parts parts,
 {
 	struct coord_share_states s = coord_share_states_coming(k, parts, a);
 
-	if (!q->mirrored || k->epoch == INT32_MAX)
+	if (!q->mirrored || q->mirror_unset < 0 || k->epoch == INT32_MAX)
 		return s;
 	struct coord_parts ready = coord_share_parts_there(k->group->home->core, s.ready, NULL, a);
 	if (only_mirrored(k) || coord_parts_less(ready, parts, a).count == q->mirror_unset)

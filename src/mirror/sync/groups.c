@@ -193,6 +193,25 @@ is_at_source(const struct sync_group *g)
 	return g->relevant || g->state.len > 0;
 }
 
+/* A copy from before a fail-back can be another mirror's, and may never have reached this source. */
+static bool
+is_inherited(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
+    const struct sync_row *row)
+{
+	return row->origin == KP_ORIGIN_COPY && t->state.fail_back_epoch > 0 && !is_at_source(g)
+	    && mirror_sync_predates_switch(r, g, t, row->partition);
+}
+
+static void
+report_undecided(struct sync_round *r, struct sync_group *g, const struct sync_topic *t)
+{
+	g->undecided = true;
+	r->mirror->searched_generation = 0; /* so that it stays in the report */
+	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
+	    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
+	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
+}
+
 /* An offset that was committed here while the topic was writable gives way to the source's group, as in
  * src/coord/group/mirrored.c. A group that the source lacks may have been deleted there, or never have reached it. */
 static enum fate
@@ -202,11 +221,7 @@ fate_after_switch(struct sync_round *r, struct sync_group *g, const struct sync_
 
 	if (stale && is_at_source(g))
 		return DELETE;
-	g->undecided = true;
-	r->mirror->searched_generation = 0; /* so that it stays in the report */
-	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
-	    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
-	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
+	report_undecided(r, g, t);
 	if (!g->share && row->origin != KP_ORIGIN_OWN) /* an earlier release would make a copy of it */
 		return KEEP;
 	return stale || (row->commit.epoch >= 0 && row->commit.epoch < t->state.fail_back_epoch) ? LOWER : KEEP;
@@ -225,6 +240,10 @@ name_kept(struct sync_round *r, struct rk_str group, const struct sync_topic *t)
 static enum fate
 fate_of(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row, bool moved)
 {
+	if (is_inherited(r, g, t, row)) {
+		report_undecided(r, g, t);
+		return LOWER; /* which also makes it the group's own */
+	}
 	if (row->origin == KP_ORIGIN_COPY && (is_at_source(g) || !moved))
 		return DELETE;
 	if (coord_was_writable(r->node->core, t->id)
@@ -279,7 +298,7 @@ review_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 			fail_group(r, g, rk_err_of_wire(row->error));
 		if (t == NULL || row->error != 0 || at_source || !g->all_read)
 			continue;
-		enum fate fate = only_mirrored ? DELETE : fate_of(r, g, t, row, moved);
+		enum fate fate = fate_of(r, g, t, row, moved);
 		if (fate != KEEP)
 			*SYNC_ADD(r, g->offsets) = (struct sync_offset){ t, row->partition, none, none, .own = fate == LOWER };
 		else if (partly_moved)
@@ -296,6 +315,8 @@ take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 {
 	g->compared = true;
 	g->local_fingerprint = fingerprint(r, g, 0);
+	for (int32_t i = 0; i < r->row_count && only_mirrored; i++)
+		r->rows.at[i].origin = KP_ORIGIN_COPY;
 	review_local(r, g, only_mirrored);
 	for (int32_t i = 0; i < r->row_count; i++) {
 		const struct sync_row *row = &r->rows.at[i];
@@ -303,6 +324,7 @@ take_local(struct sync_round *r, struct sync_group *g, bool only_mirrored)
 		if (o == NULL)
 			continue;
 		o->local = (struct sync_commit){ row->commit.offset, row->commit.epoch, mirror_sync_copy(r, row->commit.metadata) };
+		o->copied = row->origin == KP_ORIGIN_COPY;
 		if (mirror_sync_share_advanced(r, g, o))
 			o->source = o->local;
 	}

@@ -148,7 +148,7 @@ add_share_commit(struct sync_round *r, struct sync_group *g, void *request, cons
 		q = SYNC_NEW(r, struct kp_alter_share_group_offsets_req);
 		q->group_id = g->name;
 		q->mirrored = true;
-		q->mirror_unset = o->own ? -1 : g->unset; /* -1 never matches, so they do not become copies */
+		q->mirror_unset = o->own ? -1 : g->unset; /* with -1, they do not count as copies */
 		mirror_sync_send(r, SYNC_LOCAL, g->local_broker, &api, q, g);
 	}
 	if (q->topics.len == 0 || SYNC_LAST(q->topics).topic_name.at != o->topic->name.at)
@@ -166,10 +166,11 @@ commit_group(struct sync_round *r, struct sync_group *g, bool own)
 
 	SYNC_EACH(o, g->offsets) {
 		struct sync_topic *t = o->topic;
-		if (o->own != own || (own && equal(o->source, o->local)))
+		bool changes_origin = own ? o->copied : g->adopted && !o->copied;
+		if (o->own != own)
 			continue;
 		/* An offset can outlive its partition at the source. */
-		if ((equal(o->source, o->local) && !g->adopted) || (t->unchanged && o->partition >= t->partitions.len))
+		if ((equal(o->source, o->local) && !changes_origin) || (t->unchanged && o->partition >= t->partitions.len))
 			continue;
 		struct sync_leadership local = mirror_sync_leadership(r, t->id, o->partition);
 		if (!local.exists || !t->unchanged || !coord_mirroring(r->node->core, t->id)
@@ -186,7 +187,7 @@ commit_group(struct sync_round *r, struct sync_group *g, bool own)
 			RK_RARE("mirror: a synced offset is lowered to the mirror's end");
 		g->clamped |= !equal(c, o->source);
 		t->offsets_skipped |= c.offset < rk_min(o->source.offset, t->partitions.at[o->partition].end);
-		if (equal(c, o->local) && !g->adopted)
+		if (equal(c, o->local) && !changes_origin)
 			continue;
 		g->commits += request == NULL;
 		request = (g->share ? add_share_commit : add_commit)(r, g, request, o, c);

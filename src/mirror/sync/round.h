@@ -224,7 +224,8 @@ struct sync_offset {
 	struct sync_commit source, local;
 	struct sync_share_summary summary;
 	struct sync_share *share;
-	bool own; /* the source lacks it, but it stays. switched.c lowers it if it is in dropped records */
+	bool own;    /* the source lacks it, but it stays. switched.c lowers it if it is in dropped records */
+	bool copied; /* the local one is marked as a copy */
 };
 
 /* An offset in a response. */

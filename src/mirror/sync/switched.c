@@ -124,6 +124,8 @@ lower(struct sync_round *r, struct sync_group *g, struct sync_offset *o)
 		p->epoch = t->state.fail_back_epoch - 1;
 		r->again = true;
 	} else if (p->asked && p->err != RK_OK) {
+		o->copied = false; /* so that it is not written */
+		g->failed = true;
 		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "find where the two logs diverged", p->err);
 	} else {
 		int64_t shared_end = p->asked ? p->offset : undone_from(r, o);
