@@ -198,24 +198,33 @@ def test_commits_after_a_fail_back(east, west, check):
 
 def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check):
     def offsets():
-        return offset(west, "weekly"), wire.share_start(west.c, "share")
+        return offset(west, "weekly"), offset(west, "busy"), wire.share_start(west.c, "share")
     create(east, "a")
-    assert wire.commit(east.c, "weekly", "a", 4) == wire.set_share_start(east.c, "share", "a", 3) == 0
+    create(west, "own")
+    assert wire.commit(east.c, "weekly", "a", 4) == wire.commit(east.c, "busy", "a", 2) == wire.set_share_start(east.c, "share", "a", 3) == 0
     start_mirror(east, west, "a")
     act(west, "--stop", "--planned", "--topics", "a")
-    assert offsets() == (4, 3)
+    assert offsets() == (4, 2, 3)
+    wire.heartbeat(west.c, "busy", "own", 0)
     with running_site(check, scratch, "north", 3, SHARES) as north:
-        Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,share")
+        Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,busy,share")
         act(north, "--create", "--mirror-config", "north.properties")
         act(north, "--start", "--topics", "a")
         assert until(lambda: north.c.end("a") == 5, 30)
         act(north, "--stop", "--planned", "--topics", "a")
         fail_back(west, north)
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 6, 30)
-        for _ in range(3):
-            names = reported(west, "back")
-        check.equal("the groups are reported", names, ["share", "weekly"])
-        check.equal("and keep their offsets", offsets(), (4, 3))
+        for _ in range(2):
+            check.equal("the groups are reported", reported(west, "back"), ["busy", "share", "weekly"])
+        succeeds(west.mirrors("--mirror", "back", "--pause", "--topics", "a"))
+        wire.heartbeat(west.c, "busy", "own", -1)
+        assert wire.commit(west.c, "busy", "own", 1) == 0
+        assert west.term() == [0] and west.start()
+        west.c = west[1].conn(90)
+        succeeds(west.mirrors("--mirror", "back", "--resume", "--topics", "a"))
+        assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 7, 30)
+        for _ in range(2):
+            check.equal("and keep their offsets", (reported(west, "back"), offsets()), (["busy", "share", "weekly"], (4, 2, 3)))
 
 
 @pytest.mark.long

@@ -193,23 +193,14 @@ is_at_source(const struct sync_group *g)
 	return g->relevant || g->state.len > 0;
 }
 
-/* A copy from before a fail-back can be another mirror's, and may never have reached this source. */
-static bool
-is_inherited(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
-    const struct sync_row *row)
-{
-	return row->origin == KP_ORIGIN_COPY && t->state.fail_back_epoch > 0 && !is_at_source(g)
-	    && mirror_sync_predates_switch(r, g, t, row->partition);
-}
-
 static void
 report_undecided(struct sync_round *r, struct sync_group *g, const struct sync_topic *t)
 {
 	g->undecided = true;
 	r->mirror->searched_generation = 0; /* so that it stays in the report */
 	mirror_sync_problem(r, KP_PROBLEM_ACTIVE_HERE, g->name, "The group has offsets of %s that were committed in this "
-	    "cluster, and that the source lacks. They are kept. If they were deleted there, or name dropped records, "
-	    "delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
+	    "cluster, and that the source lacks. They are kept until they expire. If they were deleted there, or name "
+	    "dropped records, delete or reset them. Otherwise add the group to groups.exclude.", t->name.at);
 }
 
 /* An offset that was committed here while the topic was writable gives way to the source's group, as in
@@ -240,7 +231,7 @@ name_kept(struct sync_round *r, struct rk_str group, const struct sync_topic *t)
 static enum fate
 fate_of(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row, bool moved)
 {
-	if (is_inherited(r, g, t, row)) {
+	if (!is_at_source(g) && mirror_sync_is_inherited(r, g, t, row)) {
 		report_undecided(r, g, t);
 		return LOWER; /* which also makes it the group's own */
 	}

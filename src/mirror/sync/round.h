@@ -481,6 +481,9 @@ void mirror_sync_fetch_group(struct sync_round *, enum sync_side, int32_t broker
 /* True if the group's own offset counts as committed before the topic's fail-back or undone stop. */
 bool mirror_sync_predates_switch(const struct sync_round *, const struct sync_group *, const struct sync_topic *,
     int32_t partition);
+/* True for a copy from before a fail-back. It can be another mirror's, and may never have reached this source. */
+bool mirror_sync_is_inherited(const struct sync_round *, const struct sync_group *, const struct sync_topic *,
+    const struct sync_row *);
 
 /* --- shares.c */
 /* True if a cut-over derived the local offset from this source state. A round before the stop must not lower it. */

@@ -41,6 +41,13 @@ group_digest(const struct sync_group *g)
 	return 1 + (int64_t)(g->local_fingerprint >> 16);
 }
 
+/* Stored too, for a group whose inherited copies have not become its own offsets yet. */
+static int64_t
+name_digest(const struct sync_group *g)
+{
+	return 1 + (int64_t)(rk_hash(g->name.at, (size_t)g->name.len, 1) >> 16);
+}
+
 static bool
 remembers(const struct sync_round *r, uint64_t key)
 {
@@ -55,11 +62,9 @@ is_any_offset_stale(const struct sync_round *r, const struct sync_group *g, cons
 }
 
 static bool
-is_noted(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t)
+is_noted(const struct sync_topic *t, int64_t digest)
 {
-	int64_t digest = group_digest(g);
-
-	return t->noted_groups.len > 0 && !remembers(r, known_key(t))
+	return t->noted_groups.len > 0
 	    && bsearch(&digest, t->noted_groups.at, (size_t)t->noted_groups.len, sizeof digest, rk_by_i64) != NULL;
 }
 
@@ -68,7 +73,18 @@ mirror_sync_predates_switch(const struct sync_round *r, const struct sync_group 
     int32_t partition)
 {
 	return is_any_offset_stale(r, g, t, partition) || remembers(r, offset_key(g, t, partition, false))
-	    || is_noted(r, g, t);
+	    || (!remembers(r, known_key(t)) && is_noted(t, group_digest(g)));
+}
+
+/* The topic may have failed back since this round began. */
+bool
+mirror_sync_is_inherited(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
+    const struct sync_row *row)
+{
+	if (row->origin != KP_ORIGIN_COPY || t->state.fail_back_epoch == 0 || row->commit.epoch >= t->state.fail_back_epoch)
+		return false;
+	return t->switch_epoch > 0 || is_noted(t, name_digest(g))
+	    || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0;
 }
 
 void
@@ -168,6 +184,16 @@ send_reviewed(struct sync_round *r, const struct sync_topic *t, int64_t *digests
 		.name = t->name, .topic_id = t->id, .boundary_epoch = t->switch_epoch, .stale_groups = { digests, count } };
 }
 
+/* A group has at most two digests, and they are adjacent. */
+static void
+note(struct sync_round *r, struct sync_topic *t, int64_t digest)
+{
+	for (int32_t i = (int32_t)rk_max(t->stale_groups.len - 2, 0); i < t->stale_groups.len; i++)
+		if (t->stale_groups.at[i] == digest)
+			return;
+	*SYNC_ADD(r, t->stale_groups) = digest;
+}
+
 void
 mirror_sync_finish_switched(struct sync_round *r)
 {
@@ -178,13 +204,16 @@ mirror_sync_finish_switched(struct sync_round *r)
 	SYNC_EACH(g, r->groups)
 		SYNC_EACH(o, g->offsets) {
 			struct sync_topic *t = o->topic;
-			if (!g->failed || (o->source.offset >= 0 && !o->own) || !mirror_sync_predates_switch(r, g, t, o->partition))
+			bool inherited = o->own && o->copied;
+			if (!g->failed || (o->source.offset >= 0 && !o->own)
+			    || !(inherited || mirror_sync_predates_switch(r, g, t, o->partition)))
 				continue;
 			bool compared = o->partition < t->partitions.len ? t->partitions.at[o->partition].compared : t->unchanged;
 			bool may_move = !compared && is_any_offset_stale(r, g, t, o->partition);
 			*SYNC_ADD(r, stale) = offset_key(g, t, o->partition, may_move);
-			if (t->stale_groups.len == 0 || SYNC_LAST(t->stale_groups) != group_digest(g))
-				*SYNC_ADD(r, t->stale_groups) = group_digest(g);
+			note(r, t, group_digest(g));
+			if (inherited)
+				note(r, t, name_digest(g));
 			t->switch_unfinished |= may_move || t->stale_groups.len > META_MIRROR_STALE_GROUPS_MAX;
 		}
 	SYNC_TOPICS(t, r) {
