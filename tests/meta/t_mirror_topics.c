@@ -175,7 +175,7 @@ add_partition(void)
 
 START_TEST(a_stop_jumps_the_epochs_once_and_outlasts_late_requests)
 {
-	int32_t led = create_orders(), epoch = 1300 + ST_EPOCH_JUMP;
+	int32_t led = create_orders();
 
 	t_ordinary("local", 1);
 	expect(OK, raise_epoch(led, 100, 300));
@@ -183,6 +183,8 @@ START_TEST(a_stop_jumps_the_epochs_once_and_outlasts_late_requests)
 	expect(OK, t_act(KP_MIRROR_STOP, "orders"));
 	ck_assert_str_eq(order_of(t_batch), "PPS");
 	ck_assert_int_eq(t_state("orders").boundary_epoch, 1300);
+	int32_t epoch = epoch_of("orders", 0), jump = epoch - 1300;
+	ck_assert(jump >= ST_EPOCH_JUMP && jump < ST_EPOCH_JUMP + ST_EPOCH_JUMP / 4);
 	for (int8_t action = KP_MIRROR_STOP; action <= KP_MIRROR_RECOVER; action++)
 		unchanged(OK, t_act(action, "orders"));
 	unchanged(POLICY_VIOLATION, raise_epoch(led, epoch, epoch + 1));
