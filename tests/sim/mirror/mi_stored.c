@@ -10,8 +10,11 @@ check_segment(struct tier_replica *r, const struct st_kept *kept, const struct s
 {
 	struct core_partition *p = r->at;
 	int64_t shared = st_remote_shared_end(s, st_log_epochs(p->log), core_end(p)), end = st_kept_tip(kept, s).end;
+	/* A lost log starts where its branch does. This one can start earlier, with a batch that spans that offset. */
+	const struct st_branch *b = kept->truncated_epoch == 0 ? kept->branch : NULL;
+	int64_t start = rk_max(core_start(p), b == NULL ? 0 : b->log_start);
 
-	if (end > rk_max(shared, core_start(p)) && shared < core_end(p))
+	if (end > rk_max(shared, start) && shared < core_end(p))
 		cl_fail(mi.site[1].cl, "%s-%d: a lost log would get back the dropped offset %" PRId64, p->topic->name.at, p->index,
 		    shared);
 	if (shared == s->end && end < shared && shared > core_start(p) && shared <= r->chain.copied_end)
