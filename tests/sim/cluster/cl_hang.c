@@ -5,6 +5,7 @@
 #include "src/node/inside.h"
 #include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
+#include "storage/dir/reserve.h"
 #include "tests/sim/cluster/cl_bugs.h"
 #include "tests/sim/cluster/cl_outage.h"
 #include "tests/sim/cluster/cl_progress.h"
