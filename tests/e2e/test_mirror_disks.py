@@ -400,6 +400,27 @@ def test_restore_ends_inside_a_segment(east, scratch, check, fault):
         check.equal("it ends at the last usable record of the source", site.c.end("t"), 1 if fault else 3)
 
 
+def test_restore_starts_with_the_branch(east, scratch, check):
+    """The descriptor is edited to that of a mirror whose first batch begins below its branch."""
+    with running_site(check, scratch, "west", 2, tiering(scratch, 1)) as west:
+        produce(east, b"x", 6)
+        start_mirror(east, west)
+        assert until(lambda: west.c.end("t") == 6, 30)
+        tier(west, 6)
+        east.c.delete_records("t", {0: 2})
+        assert until(lambda: west.c.end("t", at=EARLIEST) == 2, 30)
+        drill(west, 6)
+        since = time.time()
+        restart(west, lambda _: None)
+        assert until(lambda: described_since(scratch, since), 30)
+    lowered = {**json.loads(descriptor(scratch).read_text()), "logStartOffset": 1}
+    del lowered["crc32c"]
+    descriptor(scratch).write_text(json.dumps(lowered))
+    with running_site(check, scratch, "north", 3, tiering(scratch, 1)) as site:
+        succeeds(restore(site))
+        check.equal("no record below the branch returns", (site.c.end("t", at=EARLIEST), site.c.end("t")), (2, 6))
+
+
 def descriptor(scratch):
     return next(Path(scratch, "store").glob("rookery/*/0.json"))
 

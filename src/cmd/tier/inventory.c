@@ -270,8 +270,11 @@ apply_descriptor(struct cmd_inventory *v, struct cmd_stored_partition *p, struct
 		return "it describes another topic";
 	p->log_start = d.log_start;
 	struct st_branch *b = d.dropped_below > 0 ? cmd_inventory_alloc(v, sizeof *b) : NULL;
-	if (b != NULL && st_branch_read(d.history, b))
+	if (b != NULL && st_branch_read(d.history, b)) {
 		p->kept = (struct st_kept){.branch = b, .written_ms = d.written_ms, .below_epoch = d.dropped_below};
+		/* A mirror's log can start earlier, with a batch that spans the offset. The store has dropped records there. */
+		p->log_start = rk_max(d.log_start, b->log_start);
+	}
 	t->partition_count = (int32_t)rk_max(t->partition_count, d.partitions);
 	t->leader_epoch = (int32_t)rk_max(t->leader_epoch, d.leader_epoch);
 	if ((t->newest.configs == NULL || d.written_ms > t->newest.written_ms)
