@@ -196,7 +196,8 @@ def test_commits_after_a_fail_back(east, west, check):
     becomes(check, "only a commit with an epoch is kept", lambda: (reported(east, "back"), [offset(east, g) for g in groups]), (["with"], [6, 2]))
 
 
-def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check):
+@pytest.mark.parametrize("drill", [False, True])
+def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check, drill):
     def offsets():
         return offset(west, "weekly"), offset(west, "busy"), wire.share_start(west.c, "share")
     create(east, "a")
@@ -216,6 +217,11 @@ def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 6, 30)
         for _ in range(2):
             check.equal("the groups are reported", reported(west, "back"), ["busy", "share", "weekly"])
+        if drill:
+            succeeds(west.mirrors("--mirror", "back", "--stop", "--topics", "a"))
+            succeeds(west.mirrors("--mirror", "back", "--start", "--undo-stop", "--topics", "a"))
+            for _ in range(2):
+                check.equal("also after a drill", reported(west, "back"), ["busy", "share", "weekly"])
         succeeds(west.mirrors("--mirror", "back", "--pause", "--topics", "a"))
         wire.heartbeat(west.c, "busy", "own", -1)
         assert wire.commit(west.c, "busy", "own", 1) == 0

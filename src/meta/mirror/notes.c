@@ -132,7 +132,6 @@ void
 meta_mirror_plan_drop_topic_notes(struct meta_plan *p, const struct meta_mirror_topic *t)
 {
 	meta_mirror_plan_switch_epoch(p, t, 0);
-	meta_mirror_plan_stale_groups(p, t, NULL, 0);
 	meta_mirror_plan_copied_defaults(p, t, 0);
 }
 
@@ -230,6 +229,7 @@ meta_mirror_plan_topic_deleted(struct meta_plan *p, struct rk_str topic, struct 
 	if (!meta_mirror_topic(&p->view, id, &t))
 		return;
 	meta_mirror_plan_drop_topic_notes(p, &t);
+	meta_mirror_plan_stale_groups(p, &t, NULL, 0);
 	meta_mirror_plan_drop_behind(p, &t);
 	if (t.state == META_MIRROR_STOPPED)
 		plan_note(p, note_of(&n, rk_str_of(t.mirror), "deleted:", topic), value_of(t.source_id));

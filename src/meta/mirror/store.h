@@ -68,7 +68,8 @@ void meta_mirror_plan_switch_epoch(struct meta_plan *, const struct meta_mirror_
 void meta_mirror_plan_stale_groups(struct meta_plan *, const struct meta_mirror_topic *, const int64_t *,
     int32_t count);
 void meta_mirror_plan_copied_defaults(struct meta_plan *, const struct meta_mirror_topic *, uint8_t bits);
-void meta_mirror_plan_drop_topic_notes(struct meta_plan *, const struct meta_mirror_topic *); /* all of those */
+/* Leaves the stale groups, which an undone stop needs. */
+void meta_mirror_plan_drop_topic_notes(struct meta_plan *, const struct meta_mirror_topic *);
 bool meta_mirror_is_local_default(const struct meta_view *, struct rk_str mirror, const char *key, int64_t digest);
 void meta_mirror_plan_local_default(struct meta_plan *, struct rk_str mirror, const char *key, int64_t digest);
 

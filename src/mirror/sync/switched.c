@@ -76,15 +76,17 @@ mirror_sync_predates_switch(const struct sync_round *r, const struct sync_group 
 	    || (!remembers(r, known_key(t)) && is_noted(t, group_digest(g)));
 }
 
-/* The topic may have failed back since this round began. */
+/* The topic may have failed back since this round began. A stop forgets the fail-back, but not its digests. */
 bool
 mirror_sync_is_inherited(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
     const struct sync_row *row)
 {
-	if (row->origin != KP_ORIGIN_COPY || t->state.fail_back_epoch == 0 || row->commit.epoch >= t->state.fail_back_epoch)
+	if (row->origin != KP_ORIGIN_COPY)
 		return false;
-	return t->switch_epoch > 0 || is_noted(t, name_digest(g))
-	    || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0;
+	if (t->state.fail_back_epoch == 0)
+		return is_noted(t, name_digest(g));
+	return row->commit.epoch < t->state.fail_back_epoch && (t->switch_epoch > 0 || is_noted(t, name_digest(g))
+	    || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0);
 }
 
 void
@@ -99,7 +101,7 @@ mirror_sync_find_switched(struct sync_round *r)
 		if (local->mirror == NULL || !coord_was_writable(r->node->core, local->id))
 			continue;
 		int32_t epoch = meta_mirror_switch_epoch(&r->view, mirror, local->id);
-		int64_t digest = epoch > 0 ? 0 : meta_mirror_stale_group(&r->view, mirror, local->id, 0);
+		int64_t digest = meta_mirror_stale_group(&r->view, mirror, local->id, 0);
 		struct sync_topic *t = epoch == 0 && digest == 0 ? NULL : mirror_sync_offsets_topic(r, SYNC_LOCAL, local->name);
 		if (t == NULL)
 			continue;
