@@ -202,10 +202,13 @@ def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check
         return offset(west, "weekly"), offset(west, "busy"), wire.share_start(west.c, "share")
     create(east, "a")
     create(west, "own")
-    assert wire.commit(east.c, "weekly", "a", 4) == wire.commit(east.c, "busy", "a", 2) == wire.set_share_start(east.c, "share", "a", 3) == 0
+    assert wire.commit(east.c, "weekly", "a", 4) == wire.set_share_start(east.c, "share", "a", 3) == 0
     start_mirror(east, west, "a")
+    act(west, "--alter", "--add-config", "groups.exclude=busy")
+    wire.sync(west.c, "m", wire.RUN)
+    assert wire.commit(west.c, "busy", "a", 6, replaces=-1) == 0  # the copy of an offset that north will not reach
     act(west, "--stop", "--planned", "--topics", "a")
-    assert offsets() == (4, 2, 3)
+    assert offsets() == (4, 6, 3)
     wire.heartbeat(west.c, "busy", "own", 0)
     with running_site(check, scratch, "north", 3, SHARES) as north:
         Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,busy,share")
@@ -230,7 +233,8 @@ def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check
         succeeds(west.mirrors("--mirror", "back", "--resume", "--topics", "a"))
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 7, 30)
         for _ in range(2):
-            check.equal("and keep their offsets", (reported(west, "back"), offsets()), (["busy", "share", "weekly"], (4, 2, 3)))
+            check.equal("and keep their offsets, up to the end of the shared log", (reported(west, "back"), offsets()),
+                        (["busy", "share", "weekly"], (4, 5, 3)))
 
 
 @pytest.mark.long

@@ -96,6 +96,12 @@ meta_mirror_stale_group(const struct meta_view *v, struct rk_str mirror, struct 
 	return value > 0 && value <= (double)META_MIRROR_STALE_DIGEST_MAX ? (int64_t)value : 0;
 }
 
+int32_t
+meta_mirror_stale_fail_back(const struct meta_view *v, struct rk_str mirror, struct rk_uuid topic)
+{
+	return read_topic_note(v, mirror, "failed-back:", topic);
+}
+
 /* The list shrinks from its end, so that an interruption leaves no gap. */
 void
 meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topic *t, const int64_t *digests,
@@ -106,6 +112,8 @@ meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topi
 	int32_t end = count;
 
 	rk_assert(count <= META_MIRROR_STALE_GROUPS_MAX);
+	if (count == 0 || t->fail_back_epoch > 0)
+		plan_note(p, topic_note(&n, mirror, "failed-back:", t->id), count == 0 ? 0 : t->fail_back_epoch);
 	while (meta_mirror_stale_group(&p->view, mirror, t->id, end) != 0)
 		end++;
 	while (end > count)

@@ -23,6 +23,7 @@
  *	                                             a group's config. DIGEST covers the group and the key
  *	rookery-mirror:note:MIRROR:switched:ID       see switched.h; the IDs of notes are in base64
  *	rookery-mirror:note:MIRROR:stale:INDEX:ID    likewise
+ *	rookery-mirror:note:MIRROR:failed-back:ID    likewise
  *	rookery-mirror:note:MIRROR:behind:[INDEX:]ID see behind.h
  *	rookery-mirror:note:MIRROR:copied:ID         the bits of the topic's copied defaults (defaults.h)
  *	rookery-mirror:note:MIRROR:default:KEY       a digest of the coordinator's own default

@@ -181,7 +181,7 @@ struct sync_topic {
 	bool offsets_skipped;     /* a group's offset could not be written in full */
 	struct rk_str doubted;    /* a partly moved group whose copied offsets the source no longer has; or empty */
 	bool has_records;
-	int32_t switch_epoch;     /* src/meta/mirror/switched.h */
+	int32_t switch_epoch, noted_fail_back; /* src/meta/mirror/switched.h */
 	bool switch_unfinished;   /* a group may still read records that it drops */
 	SYNC_LIST(int64_t) noted_groups, stale_groups; /* the digests that the controller has, and that this round found */
 

@@ -76,17 +76,21 @@ mirror_sync_predates_switch(const struct sync_round *r, const struct sync_group 
 	    || (!remembers(r, known_key(t)) && is_noted(t, group_digest(g)));
 }
 
-/* The topic may have failed back since this round began. A stop forgets the fail-back, but not its digests. */
+static int32_t
+fail_back_epoch(const struct sync_topic *t)
+{
+	return t->state.fail_back_epoch ?: t->noted_fail_back;
+}
+
+/* The topic may have failed back since this round began. */
 bool
 mirror_sync_is_inherited(const struct sync_round *r, const struct sync_group *g, const struct sync_topic *t,
     const struct sync_row *row)
 {
-	if (row->origin != KP_ORIGIN_COPY)
+	if (row->origin != KP_ORIGIN_COPY || fail_back_epoch(t) == 0 || row->commit.epoch >= fail_back_epoch(t))
 		return false;
-	if (t->state.fail_back_epoch == 0)
-		return is_noted(t, name_digest(g));
-	return row->commit.epoch < t->state.fail_back_epoch && (t->switch_epoch > 0 || is_noted(t, name_digest(g))
-	    || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0);
+	return is_noted(t, name_digest(g)) || (t->state.fail_back_epoch > 0
+	    && (t->switch_epoch > 0 || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0));
 }
 
 void
@@ -108,6 +112,7 @@ mirror_sync_find_switched(struct sync_round *r)
 		for (; digest != 0; digest = meta_mirror_stale_group(&r->view, mirror, local->id, t->noted_groups.len))
 			*SYNC_ADD(r, t->noted_groups) = digest;
 		t->switch_epoch = epoch;
+		t->noted_fail_back = meta_mirror_stale_fail_back(&r->view, mirror, local->id);
 		r->any_switched = true;
 		r->mirror->generation += !remembers(r, round_key(t));
 	}
@@ -128,6 +133,14 @@ undone_from(struct sync_round *r, const struct sync_offset *o)
 	return p.truncation_offset;
 }
 
+/* Whether the offset may name records that the fail-back has dropped, rather than those of an undone stop. */
+static bool
+is_from_fail_back(const struct sync_offset *o)
+{
+	return o->topic->state.undo_epoch == 0 || (o->copied && o->local.epoch < o->topic->noted_fail_back
+	    && o->topic->noted_fail_back > 0);
+}
+
 static void
 lower(struct sync_round *r, struct sync_group *g, struct sync_offset *o)
 {
@@ -138,15 +151,15 @@ lower(struct sync_round *r, struct sync_group *g, struct sync_offset *o)
 	if (p == NULL || !t->unchanged || !p->compared) {
 		g->failed = t->offsets_skipped = true;
 	} else if (r->pass == 0) {
-		p->asked = t->state.undo_epoch == 0;
-		p->epoch = t->state.fail_back_epoch - 1;
+		p->asked |= is_from_fail_back(o);
+		p->epoch = fail_back_epoch(t) - 1;
 		r->again = true;
 	} else if (p->asked && p->err != RK_OK) {
 		o->copied = false; /* so that it is not written */
 		g->failed = true;
 		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "find where the two logs diverged", p->err);
 	} else {
-		int64_t shared_end = p->asked ? p->offset : undone_from(r, o);
+		int64_t shared_end = p->asked && is_from_fail_back(o) ? p->offset : undone_from(r, o);
 		if (shared_end < o->local.offset)
 			o->source = (struct sync_commit){ shared_end, -1, o->local.metadata };
 	}
