@@ -23,7 +23,8 @@ def east(namespace, scratch, check):
 @pytest.fixture
 def west(namespace, scratch, check):
     settings = ["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "mirror.metadata.refresh.interval.ms=300",
-                "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=100"]
+                "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=100",
+                "group.consumer.session.timeout.ms=600000", "group.consumer.max.session.timeout.ms=600000"]
     with running_site(check, scratch, "west", 2, SHARES + settings) as site:
         yield site
 
@@ -196,45 +197,54 @@ def test_commits_after_a_fail_back(east, west, check):
     becomes(check, "only a commit with an epoch is kept", lambda: (reported(east, "back"), [offset(east, g) for g in groups]), (["with"], [6, 2]))
 
 
-@pytest.mark.parametrize("drill", [False, True])
-def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check, drill):
+@pytest.mark.parametrize("drill, crowd", [(False, 0), (True, 0), pytest.param(True, 1000, marks=[pytest.mark.long, pytest.mark.time_limit(300)])])
+def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check, drill, crowd):
+    """Groups with members refuse the mirror's writes. A crowd of them exceeds the list that ends the fail-back's review."""
     def offsets():
         return offset(west, "weekly"), offset(west, "busy"), wire.share_start(west.c, "share")
+
+    def back(*words):
+        succeeds(west.mirrors("--mirror", "back", "--topics", "a", *words))
+
+    def check_offsets(what, wanted):
+        for _ in range(2):
+            names = reported(west, "back")
+            check.equal(what, offsets(), wanted)
+            if not crowd:
+                check.equal("they are reported", names, ["busy", "share", "weekly"])
+    busy = ["busy"] + [f"busy{i}" for i in range(crowd)]
     create(east, "a")
     create(west, "own")
     assert wire.commit(east.c, "weekly", "a", 4) == wire.set_share_start(east.c, "share", "a", 3) == 0
     start_mirror(east, west, "a")
-    act(west, "--alter", "--add-config", "groups.exclude=busy")
+    act(west, "--alter", "--add-config", "groups.exclude=busy.*")
     wire.sync(west.c, "m", wire.RUN)
-    assert wire.commit(west.c, "busy", "a", 6, replaces=-1) == 0  # the copy of an offset that north will not reach
+    assert not any(wire.commit(west.c, group, "a", 6, replaces=-1) for group in busy)  # copies of an offset that north will not reach
     act(west, "--stop", "--planned", "--topics", "a")
     assert offsets() == (4, 6, 3)
-    wire.heartbeat(west.c, "busy", "own", 0)
+    for group in busy:
+        wire.heartbeat(west.c, group, "own", 0)
     with running_site(check, scratch, "north", 3, SHARES) as north:
-        Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,busy,share")
+        Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,busy.*,share")
         act(north, "--create", "--mirror-config", "north.properties")
         act(north, "--start", "--topics", "a")
         assert until(lambda: north.c.end("a") == 5, 30)
         act(north, "--stop", "--planned", "--topics", "a")
         fail_back(west, north)
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 6, 30)
-        for _ in range(2):
-            check.equal("the groups are reported", reported(west, "back"), ["busy", "share", "weekly"])
+        check_offsets("the groups keep their offsets", (4, 6, 3))
         if drill:
-            succeeds(west.mirrors("--mirror", "back", "--stop", "--topics", "a"))
-            succeeds(west.mirrors("--mirror", "back", "--start", "--undo-stop", "--topics", "a"))
-            for _ in range(2):
-                check.equal("also after a drill", reported(west, "back"), ["busy", "share", "weekly"])
-        succeeds(west.mirrors("--mirror", "back", "--pause", "--topics", "a"))
+            back("--stop")
+            back("--start", "--undo-stop")
+            check_offsets("also after a drill", (4, 6, 3))
+        back("--pause")
         wire.heartbeat(west.c, "busy", "own", -1)
         assert wire.commit(west.c, "busy", "own", 1) == 0
         assert west.term() == [0] and west.start()
         west.c = west[1].conn(90)
-        succeeds(west.mirrors("--mirror", "back", "--resume", "--topics", "a"))
+        back("--resume")
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 7, 30)
-        for _ in range(2):
-            check.equal("and keep their offsets, up to the end of the shared log", (reported(west, "back"), offsets()),
-                        (["busy", "share", "weekly"], (4, 5, 3)))
+        check_offsets("an empty group's offset is lowered to the end of the shared log", (4, 5, 3))
 
 
 @pytest.mark.long

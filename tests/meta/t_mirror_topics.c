@@ -273,7 +273,7 @@ START_TEST(fail_back_needs_epochs_below_the_boundary)
 	ck_assert(t.state == META_MIRROR_MIRRORING && t.fail_back_epoch == item.boundary_epoch && t.boundary_epoch == 0);
 	ck_assert(rk_uuid_eq(t.source_id, source_id));
 	unchanged(OK, t_update(REVIEWED, "orders", .boundary_epoch = item.boundary_epoch - 1)); /* of an earlier switch */
-	ck_assert_uint_eq(st_count(t_view()->txn, META_QUOTA), 4);
+	ck_assert_uint_eq(st_count(t_view()->txn, META_QUOTA), 5);
 	expect(OK, t_update(REVIEWED, "orders", .boundary_epoch = item.boundary_epoch));
 	ck_assert_uint_eq(st_count(t_view()->txn, META_QUOTA), 3);
 	ck_assert_int_eq(epoch_of("orders", 1), item.source_epoch + META_MIRROR_EPOCH_MARGIN);

@@ -102,6 +102,14 @@ meta_mirror_stale_fail_back(const struct meta_view *v, struct rk_str mirror, str
 	return read_topic_note(v, mirror, "failed-back:", topic);
 }
 
+void
+meta_mirror_plan_stale_fail_back(struct meta_plan *p, const struct meta_mirror_topic *t, int32_t epoch)
+{
+	struct note n = { 0 };
+
+	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "failed-back:", t->id), epoch);
+}
+
 /* The list shrinks from its end, so that an interruption leaves no gap. */
 void
 meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topic *t, const int64_t *digests,
@@ -112,8 +120,8 @@ meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topi
 	int32_t end = count;
 
 	rk_assert(count <= META_MIRROR_STALE_GROUPS_MAX);
-	if (count == 0 || t->fail_back_epoch > 0)
-		plan_note(p, topic_note(&n, mirror, "failed-back:", t->id), count == 0 ? 0 : t->fail_back_epoch);
+	if (count == 0)
+		meta_mirror_plan_stale_fail_back(p, t, 0);
 	while (meta_mirror_stale_group(&p->view, mirror, t->id, end) != 0)
 		end++;
 	while (end > count)

@@ -66,10 +66,11 @@ bool meta_mirror_is_shared_config(const struct meta_view *, struct rk_str mirror
 void meta_mirror_plan_shared_config(struct meta_plan *, struct rk_str mirror, struct rk_str group, struct conf_pair);
 void meta_mirror_plan_drop_notes(struct meta_plan *, struct rk_str mirror);
 void meta_mirror_plan_switch_epoch(struct meta_plan *, const struct meta_mirror_topic *, int32_t epoch);
+void meta_mirror_plan_stale_fail_back(struct meta_plan *, const struct meta_mirror_topic *, int32_t epoch);
 void meta_mirror_plan_stale_groups(struct meta_plan *, const struct meta_mirror_topic *, const int64_t *,
     int32_t count);
 void meta_mirror_plan_copied_defaults(struct meta_plan *, const struct meta_mirror_topic *, uint8_t bits);
-/* Leaves the stale groups, which an undone stop needs. */
+/* Leaves the stale groups and their fail-back, which an undone stop needs. */
 void meta_mirror_plan_drop_topic_notes(struct meta_plan *, const struct meta_mirror_topic *);
 bool meta_mirror_is_local_default(const struct meta_view *, struct rk_str mirror, const char *key, int64_t digest);
 void meta_mirror_plan_local_default(struct meta_plan *, struct rk_str mirror, const char *key, int64_t digest);

@@ -15,6 +15,6 @@ enum { META_MIRROR_STALE_GROUPS_MAX = 1000 };
 #define META_MIRROR_STALE_DIGEST_MAX (INT64_C(1) << 48)
 /* 0: the list has ended. */
 int64_t meta_mirror_stale_group(const struct meta_view *, struct rk_str mirror, struct rk_uuid topic, int32_t index);
-/* The fail_back_epoch that the list belongs to, which a stop clears in the topic's state; 0: none. */
+/* The fail_back_epoch, which outlasts a stop here until a review finds no such group; 0: none. */
 int32_t meta_mirror_stale_fail_back(const struct meta_view *, struct rk_str mirror, struct rk_uuid topic);
 #endif

@@ -459,6 +459,8 @@ fail_back(struct update *u)
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
 	meta_mirror_plan_drop_behind(u->p, &u->state);
+	meta_mirror_plan_stale_groups(u->p, &u->state, NULL, 0);
+	meta_mirror_plan_stale_fail_back(u->p, &to, boundary);
 	meta_mirror_plan_switch_epoch(u->p, &to, highest + 1);
 	meta_mirror_plan_transition(u->p, &u->topic, &to, (int32_t)epoch);
 	meta_mirror_plan_undelete(u->p, u->q->mirror, u->topic.name);

@@ -89,8 +89,11 @@ mirror_sync_is_inherited(const struct sync_round *r, const struct sync_group *g,
 {
 	if (row->origin != KP_ORIGIN_COPY || fail_back_epoch(t) == 0 || row->commit.epoch >= fail_back_epoch(t))
 		return false;
-	return is_noted(t, name_digest(g)) || (t->state.fail_back_epoch > 0
-	    && (t->switch_epoch > 0 || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0));
+	if (is_noted(t, name_digest(g)))
+		return true;
+	if (t->state.fail_back_epoch == 0 && t->noted_groups.len > 0) /* the review came before the stop */
+		return false;
+	return t->switch_epoch > 0 || meta_mirror_switch_epoch(&r->view, rk_str_of(r->mirror->name), t->id) > 0;
 }
 
 void
@@ -137,8 +140,10 @@ undone_from(struct sync_round *r, const struct sync_offset *o)
 static bool
 is_from_fail_back(const struct sync_offset *o)
 {
-	return o->topic->state.undo_epoch == 0 || (o->copied && o->local.epoch < o->topic->noted_fail_back
-	    && o->topic->noted_fail_back > 0);
+	const struct sync_topic *t = o->topic;
+
+	return t->state.undo_epoch == 0
+	    || (t->noted_fail_back > 0 && o->local.epoch < t->noted_fail_back && (o->copied || o->local.epoch >= 0));
 }
 
 static void
