@@ -2,6 +2,8 @@
 #include "base/wary.h"
 #include "protocol/batch.h"
 #include "protocol/gen/create_partitions.h"
+#include "src/meta/mirror/store.h"
+#include "src/meta/mirror/switched.h"
 #include "storage/log/producers.h"
 #include "tests/meta/mirror_help.h"
 
@@ -281,6 +283,35 @@ START_TEST(fail_back_needs_epochs_below_the_boundary)
 }
 END_TEST
 
+/* Returns the fail-back's epoch. */
+static int32_t
+stop_and_fail_back(void)
+{
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	expect(OK, t_act(KP_MIRROR_START, ".*"));
+	int32_t boundary = epoch_of("orders", 0) + 1;
+	expect(OK, t_update(FAIL_BACK, "orders", .source_topic_id = source_id, .boundary_epoch = boundary));
+	return boundary;
+}
+
+START_TEST(a_stop_keeps_the_note_of_a_fail_back_only_before_its_review)
+{
+	create_orders();
+	int32_t epoch = stop_and_fail_back();
+	struct meta_mirror_topic t = t_state("orders");
+	for (int i = 0; i < 2; i++) {
+		expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+		ck_assert_int_eq(meta_mirror_stale_fail_back(t_view(), rk_lit("dr"), t.id), epoch);
+	}
+	stop_and_fail_back();
+	t_begin();
+	meta_mirror_plan_switch_epoch(&t_plan, &t, 0); /* the review of an earlier release */
+	t_commit();
+	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	ck_assert_int_eq(meta_mirror_stale_fail_back(t_view(), rk_lit("dr"), t.id), 0);
+}
+END_TEST
+
 START_TEST(keeping_the_history_needs_brokers_that_obey_it)
 {
 	t_ordinary("orders", 1);
@@ -388,6 +419,7 @@ main(void)
 		topics_are_selected_by_source_name_local_name_or_id, only_the_current_leader_raises_its_epoch,
 		a_stop_jumps_the_epochs_once_and_outlasts_late_requests, recover_gives_a_topic_one_new_epoch,
 		a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump, fail_back_needs_epochs_below_the_boundary,
+		a_stop_keeps_the_note_of_a_fail_back_only_before_its_review,
 		keeping_the_history_needs_brokers_that_obey_it, only_the_named_stop_is_undone,
 		a_counted_topic_fails_back_only_while_it_is_read_only,
 		repeated_admissions_do_not_read_the_partitions_again,

@@ -9,6 +9,7 @@
 #include "src/meta/mirror/patterns.h"
 #include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
+#include "src/meta/mirror/switched.h"
 #include "src/meta/own_configs.h"
 #include "storage/log/producers.h"
 
@@ -170,6 +171,15 @@ make_writable(struct action *a, const struct change *c)
 		meta_plan_config(a->p, &r);
 }
 
+/* A controller of an earlier release ends a review without removing this note. */
+static void
+drop_reviewed_fail_back(struct action *a, const struct change *c)
+{
+	if (meta_mirror_read_only(c->previous) && meta_mirror_switch_epoch(&a->p->view, a->q->mirror, c->to.id) == 0
+	    && meta_mirror_stale_group(&a->p->view, a->q->mirror, c->to.id, 0) == 0)
+		meta_mirror_plan_stale_fail_back(a->p, &c->to, 0);
+}
+
 /* These records come last, so that they delay no topic's stop. A repeated stop completes them. */
 static void
 drop_copied_defaults(struct action *a)
@@ -178,6 +188,7 @@ drop_copied_defaults(struct action *a)
 
 	for (uint32_t i = 0; i < a->count && !a->p->arena->over; i++) {
 		meta_mirror_plan_drop_defaults(a->p, a->change[i].topic.name, &a->change[i].to, &basis);
+		drop_reviewed_fail_back(a, &a->change[i]);
 		meta_mirror_plan_drop_topic_notes(a->p, &a->change[i].to);
 	}
 }
