@@ -10,9 +10,10 @@ import pytest
 
 from cluster import ROOKERY, sh
 from mirror_lib import becomes, running_site, succeeds
+from mirror_sync_wire import begin_transaction
 from raw import batch
 from sites import Result, Site
-from tiers import LOCAL, list_offset
+from tiers import LOCAL, fetch, list_offset
 from waiting import until
 
 EARLIEST, LARGE = -2, bytes(900000)
@@ -230,6 +231,25 @@ def test_lost_archive_after_a_drill_without_records(east, west, check, lost):
     restart(west, lambda _: lose(west, lost))
     restart(west, lambda _: None)
     stop_at_gap(west, check, [b"archived"] * 6)
+
+
+def test_lost_log_that_ends_with_the_stops_marker(east, west, check):
+    """The marker has a lower leader epoch than the stop. If the other topic goes first, the branch precedes the marker."""
+    archive(east, west)
+    assert east.c.create("a", 2500) == 0 and east.c.wait_leader("a", 2500)
+    succeeds(west.mirrors("--mirror", "m", "--start", "--topics", "a"))
+    begin_transaction(east.c, "t")
+    assert until(lambda: west.c.end("t") == 7, 30)
+    succeeds(west.mirrors("--mirror", "m", "--stop", "--topics", "a,t"))
+    tier(west, 8)
+    marker = until(lambda: fetch(west.c, {"t": 7}, wait_ms=500)[0].records, 30)
+    lose_files(west)
+    becomes(check, "no transaction stays open", lambda: list_offset(west.c, "t", -1, committed=True).offset, 8)
+    produce(west, b"own", 1)
+    tier(west, 9)
+    check.equal("no record is lost", [value for _, value in west.c.read_all("t") if value in (b"archived", b"own")], [b"archived"] * 6 + [b"own"])
+    check.equal("the transaction is aborted", fetch(west.c, {"t": 6}, committed=True, wait_ms=5000)[0].aborted, [6])
+    check.equal("the stored marker is not replaced", until(lambda: fetch(west.c, {"t": 7}, wait_ms=500)[0].records, 30), marker)
 
 
 def drill(west, end):

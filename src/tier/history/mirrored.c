@@ -131,13 +131,34 @@ stored_end(const struct tier_replica *r, const struct st_branch *b)
 	return l->truncation.epoch > 0 && !lost ? b->end : tier_history(r)->end;
 }
 
+/* The abort markers of an epoch jump follow their leader's branch, but have a lower epoch. Unless the branch inherits
+ * them, a segment that ends with one seems to leave the history. False: the copy must wait. */
+static bool
+record_markers(struct tier_replica *r)
+{
+	struct core_partition *p = r->at;
+	const struct st_branch *b = tier_branch(r);
+
+	if (b == NULL || b->leader_epoch != p->leader_epoch || p->leader_epoch < ST_EPOCH_JUMP || b->restore.leader_epoch > 0)
+		return true;
+	struct st_local_segment next = st_log_segment_at(p->log, r->chain.copied_end);
+	if (next.active || next.end <= rk_max(b->end, core_start(p)) || next.end > p->high
+	    || st_log_epoch_at(p->log, next.end - 1) != p->leader_epoch - ST_EPOCH_JUMP)
+		return true;
+	tier_record_log(r, &(const struct tier_facts){ .leader_epoch = p->leader_epoch, .branch = b, .start = core_start(p),
+	    .log = { -1, next.end } });
+	return false;
+}
+
 bool
 tier_record_mirrored(struct tier_replica *r)
 {
 	struct core_partition *p = r->at;
 	const struct st_kept kept = tier_mirrored(r, NULL);
 
-	if (!core_read_only(p) || p->topic->mirror->state == META_MIRROR_PENDING)
+	if (!core_read_only(p))
+		return record_markers(r);
+	if (p->topic->mirror->state == META_MIRROR_PENDING)
 		return true;
 	const struct tier_facts f = { .leader_epoch = p->leader_epoch, .start = core_start(p), .log = { -1, core_end(p) } };
 	/* An empty log may be lost, and must then change neither the branch nor the descriptor. */
