@@ -116,13 +116,18 @@ def test_reused(check):
 
 def test_shorter(check):
     """If the removed log was shorter, a repeated --restore --partition confirms the restore or warns."""
+    def repeat_without_point():
+        """A leader writes the point again after a start, until it has read it back."""
+        point.unlink(missing_ok=True)
+        got = tool(site, *RESTORE)
+        return None if point.exists() else got
     site = write_history(one_history(), b"n", 15)
     says(check, "the partition is restored", tool(site, *RESTORE, "--accept-loss"), 0, "t-0 is restored")
     site.term()
     start(site)
     says(check, "a repeated command confirms it", tool(site, *RESTORE), 0, "t-0 is restored already")
-    next(store.glob("p/rookery/*/0.restored.json")).unlink()
-    says(check, "or warns", tool(site, *RESTORE), 1, "already restored. The store has not recorded")
+    point = next(store.glob("p/rookery/*/0.restored.json"))
+    says(check, "or warns", until(repeat_without_point, 30), 1, "already restored. The store has not recorded")
     site.add_topic("u")
     says(check, "another topic has nothing to restore", tool(site, "--restore", "--topics", "u", "--partition", "0"), 1, "nothing to restore")
 
