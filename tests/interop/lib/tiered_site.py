@@ -2,6 +2,7 @@
 import atexit
 import struct
 import subprocess
+from functools import partial
 from pathlib import Path
 
 from cluster import CLUSTER, ROOKERY, Cluster, sh
@@ -9,6 +10,7 @@ from raw import batch, last_offset, values_of
 from waiting import until
 
 METADATA = "__remote_log_metadata"
+NOT_LEADER = 6
 TIERED = {"remote.storage.enable": "true", "internal.segment.bytes": 1750, "local.retention.bytes": 1}
 
 
@@ -46,9 +48,14 @@ class Site(Cluster):
         assert self.create(topic, partitions, count, **TIERED, **configs) == 0 and self.in_sync([topic], count)
 
     def fill(self, topic, start, end, partition=0):
+        """Retries as a client does: the new leader of an empty log serves nobody until it has searched the store."""
+        def produce(value):
+            got = c.produce(topic, batch([value]), partition)
+            return got[0] != NOT_LEADER and got
         with self.leader(topic, partition) as c:
             for offset, value in records(start, end):
-                assert c.produce(topic, batch([value]), partition)[:2] == (0, offset)
+                got = until(partial(produce, value), 30)
+                assert got and got[:2] == (0, offset), f"{topic}-{partition}, offset {offset}: {got or 'no leader'}"
 
     def read(self, topic, partition=0):
         """All records, through retriable errors."""
