@@ -11,6 +11,7 @@ from tiers import list_offset
 from waiting import until
 
 LATEST, EARLIEST, DAY_MS = -1, -2, 86400000
+OPEN_AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"]
 
 
 @pytest.fixture
@@ -178,8 +179,8 @@ def test_share_group_follows_a_replay(east, west, check):
     becomes(check, "a group that was used here gets the lower offset", lambda: wire.share_start(west.c, "share"), 1)
 
 
-def fail_back(site, source):
-    Path("back.properties").write_text(f"bootstrap.servers={source[1].addr}:9092\nfetch.wait.max.ms=100")
+def fail_back(site, source, setting=""):
+    Path("back.properties").write_text(f"bootstrap.servers={source[1].addr}:9092\nfetch.wait.max.ms=100\n{setting}")
     succeeds(site.mirrors("--mirror", "back", "--create", "--mirror-config", "back.properties"))
     succeeds(site.mirrors("--mirror", "back", "--start", "--topics", "a", "--fail-back"))
 
@@ -195,6 +196,14 @@ def test_commits_after_a_fail_back(east, west, check):
     assert west.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: east.c.end("a") == 6, 30)
     assert wire.commit(east.c, "with", "a", 6, list_offset(west.c, "a", LATEST).epoch) == wire.commit(east.c, "without", "a", 6) == 0
     becomes(check, "only a commit with an epoch is kept", lambda: (reported(east, "back"), [offset(east, g) for g in groups]), (["with"], [6, 2]))
+
+
+def move_without_groups(west, north):
+    Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=.*")
+    act(north, "--create", "--mirror-config", "north.properties")
+    act(north, "--start", "--topics", "a")
+    assert until(lambda: north.c.end("a") == 5, 30)
+    act(north, "--stop", "--planned", "--topics", "a")
 
 
 @pytest.mark.parametrize("drill, crowd", [(False, 0), (True, 0), pytest.param(True, 1000, marks=[pytest.mark.long, pytest.mark.time_limit(300)])])
@@ -225,11 +234,7 @@ def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check
     for group in busy:
         wire.heartbeat(west.c, group, "own", 0)
     with running_site(check, scratch, "north", 3, SHARES) as north:
-        Path("north.properties").write_text(f"bootstrap.servers={west[1].addr}:9092\ngroups.exclude=weekly,busy.*,share")
-        act(north, "--create", "--mirror-config", "north.properties")
-        act(north, "--start", "--topics", "a")
-        assert until(lambda: north.c.end("a") == 5, 30)
-        act(north, "--stop", "--planned", "--topics", "a")
+        move_without_groups(west, north)
         fail_back(west, north)
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 6, 30)
         check_offsets("the groups keep their offsets", (4, 6, 3))
@@ -245,6 +250,60 @@ def test_fail_back_keeps_the_copies_of_another_mirror(east, west, scratch, check
         back("--resume")
         assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == 7, 30)
         check_offsets("an empty group's offset is lowered to the end of the shared log", (4, 5, 3))
+
+
+@pytest.mark.parametrize("setting, crowd", [("sync.group.offsets.enabled=false", 0), ("groups.exclude=.*", 0), ("groups.exclude=.*", 1100), ("", 0)])
+def test_groups_synced_after_a_fail_back(east, west, scratch, check, setting, crowd):
+    """Without a setting, the source denies the groups at first. A crowd exceeds the list of the groups that are not synced."""
+    def offsets():
+        return offset(west, "weekly"), wire.share_start(west.c, "share"), {offset(west, group) for group in ahead}, offset(west, "last")
+
+    def deny(action, *groups):
+        succeeds(north.run("acls", action, "--force", "--deny-principal", "User:*", "--operation", "All", "--resource-pattern-type", "prefixed",
+                           *(word for group in groups for word in ("--group", group))))
+
+    def back(*words):
+        succeeds(west.mirrors("--mirror", "back", *words))
+
+    def settle():
+        assert north.c.produce("a", batch([b"later"]))[0] == 0 and until(lambda: west.c.end("a") == north.c.end("a"), 30)
+        return [reported(west, "back") for _ in range(3)][-1]
+    ahead = [f"ahead{i}" for i in range(1 + crowd)]
+    create(east, "a")
+    assert wire.commit(east.c, "weekly", "a", 4) == wire.commit(east.c, "last", "a", 2) == wire.set_share_start(east.c, "share", "a", 3) == 0
+    start_mirror(east, west, "a")
+    act(west, "--alter", "--add-config", "groups.exclude=ahead.*")
+    wire.sync(west.c, "m", wire.RUN)
+    assert not any(wire.commit(west.c, group, "a", 6, replaces=-1) for group in ahead)  # copies of an offset that north will not reach
+    act(west, "--stop", "--planned", "--topics", "a")
+    with running_site(check, scratch, "north", 3, SHARES + OPEN_AUTHORIZER) as north:
+        move_without_groups(west, north)
+        if not setting:
+            deny("--add", "weekly", "share", "ahead", "last")
+        fail_back(west, north, setting)
+        settle()
+        back("--stop", "--topics", "a")
+        back("--start", "--undo-stop", "--topics", "a")
+        check.equal("only denied groups are reported", settle(), [] if setting else ["ahead0", "last", "share", "weekly"])
+        check.equal("groups that are not synced stay as they are", offsets(), (4, 3, {6}, 2))
+        if setting:
+            back("--alter", "--add-config", "sync.group.offsets.enabled=true,groups.exclude=last")
+        else:
+            deny("--remove", "weekly", "share", "ahead")
+        settle()
+        check.equal("once synced, they keep their offsets within the shared log", offsets(), (4, 3, {5}, 2))
+        assert wire.commit(north.c, "replayed", "a", 2) == 0
+        settle()
+        assert offset(west, "replayed") == 2
+        succeeds(north.run("consumer-groups", "--delete", "--group", "replayed"))
+        settle()
+        check.equal("a later copy still goes with the source's offset", offset(west, "replayed"), -1)
+        if setting:
+            back("--alter", "--delete-config", "groups.exclude")
+        else:
+            deny("--remove", "last")
+        settle()
+        check.equal("the last group keeps its offset too", offset(west, "last"), 2)
 
 
 @pytest.mark.long

@@ -110,7 +110,8 @@ meta_mirror_plan_stale_fail_back(struct meta_plan *p, const struct meta_mirror_t
 	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "failed-back:", t->id), epoch);
 }
 
-/* The list shrinks from its end, so that an interruption leaves no gap. */
+/* The list shrinks from its end, so that an interruption leaves no gap. Its first entry is written last, because it may
+ * stand for any group. */
 void
 meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topic *t, const int64_t *digests,
     int32_t count)
@@ -126,8 +127,8 @@ meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topi
 		end++;
 	while (end > count)
 		plan_note(p, stale_note(&n, mirror, t->id, --end), 0);
-	for (int32_t i = 0; i < count; i++)
-		plan_note(p, stale_note(&n, mirror, t->id, i), (double)digests[i]);
+	for (int32_t i = 1; i <= count; i++)
+		plan_note(p, stale_note(&n, mirror, t->id, i % count), (double)digests[i % count]);
 }
 
 uint8_t

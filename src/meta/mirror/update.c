@@ -497,16 +497,17 @@ static enum rk_err
 end_switch(struct update *u)
 {
 	const int64_t *stale = u->item->stale_groups.at;
-	int32_t count = u->item->stale_groups.len;
+	int32_t count = u->item->stale_groups.len, epoch = u->item->boundary_epoch;
 
 	for (int32_t i = 0; i < count; i++)
 		if (i == META_MIRROR_STALE_GROUPS_MAX || stale[i] <= 0 || stale[i] > META_MIRROR_STALE_DIGEST_MAX)
 			return u->why = rk_lit("The list of groups is too long, or has an invalid digest."), RK_INVALID_REQUEST;
-	if (!is_ours(u) || meta_mirror_switch_epoch(&u->p->view, u->q->mirror, u->topic.id) != u->item->boundary_epoch)
+	if (!is_ours(u) || meta_mirror_switch_epoch(&u->p->view, u->q->mirror, u->topic.id) != rk_max(epoch, 0))
 		return RK_OK;
-	if (u->item->boundary_epoch > 0)
+	int64_t first = meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, 0);
+	if (epoch > 0 || (epoch < 0 && first == META_MIRROR_ANY_GROUP))
 		meta_mirror_plan_stale_groups(u->p, &u->state, stale, count);
-	else if (count > 0 && stale[0] == meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, 0))
+	else if (epoch == 0 && count > 0 && stale[0] == first)
 		meta_mirror_plan_stale_groups(u->p, &u->state, NULL, 0);
 	meta_mirror_plan_switch_epoch(u->p, &u->state, 0);
 	return RK_OK;

@@ -12,6 +12,13 @@
 enum { LIST, READ_COPIES, LOCATE, READ_SOURCE }; /* the passes */
 enum { GROUPS_PER_REQUEST = 100 };
 
+/* The review of a switch covers every group. Otherwise a group that is synced later would lose its inherited copies. */
+static bool
+reviews(const struct sync_round *r)
+{
+	return r->any_switched && r->mode != KP_SYNC_CUTOVER;
+}
+
 static void
 on_list(struct sync_round *r, void *arg, const void *request, const void *response)
 {
@@ -24,7 +31,7 @@ on_list(struct sync_round *r, void *arg, const void *request, const void *respon
 	SYNC_EACH(from, res->groups) {
 		const struct sync_group *g = mirror_sync_group(r, from->group_id);
 		bool wanted = g == NULL || (g->all_read && !g->relevant);
-		if (wanted && !r->arena.over && mirror_sync_selects_group(r, from->group_id))
+		if (wanted && !r->arena.over && (reviews(r) || mirror_sync_selects_group(r, from->group_id)))
 			*SYNC_ADD(r, r->idle_groups) = (struct sync_listed_group){ mirror_sync_copy(r, from->group_id), r->responder,
 				rk_str_is(from->protocol_type, "share") };
 	}
@@ -62,6 +69,7 @@ take_topic(struct sync_round *r, struct rk_str group, bool share, bool copied, s
 		g = mirror_sync_group_add(r, group);
 		g->broker = -1;
 		g->share = share;
+		g->unsynced = g->fetched = g->all_read = !mirror_sync_selects_group(r, group);
 	}
 	g->has_copies = g->share == share;
 }
@@ -158,6 +166,7 @@ on_coordinator(struct sync_round *r, void *arg, const void *request, const void 
 	else
 		mirror_sync_error(r, KP_PROBLEM_OFFSETS, g->name, "find the group's coordinator at the source", err);
 	g->fetched = g->failed = err != RK_OK;
+	g->unsynced = g->all_read = err == RK_GROUP_AUTHORIZATION_FAILED && reviews(r);
 	if (g->failed) /* the next round tries again, which also keeps the problem in the report */
 		r->mirror->searched_generation = 0;
 }

@@ -229,8 +229,13 @@ name_kept(struct sync_round *r, struct rk_str group, const struct sync_topic *t)
 
 /* A group that has moved here and expired at the source still needs the copies of its quiet partitions. */
 static enum fate
-fate_of(struct sync_round *r, struct sync_group *g, const struct sync_topic *t, const struct sync_row *row, bool moved)
+fate_of(struct sync_round *r, struct sync_group *g, struct sync_topic *t, const struct sync_row *row, bool moved)
 {
+	if (g->unsynced) {
+		if (mirror_sync_is_inherited(r, g, t, row))
+			mirror_sync_defer_review(r, g, t);
+		return KEEP;
+	}
 	if (!is_at_source(g) && mirror_sync_is_inherited(r, g, t, row)) {
 		report_undecided(r, g, t);
 		return LOWER; /* which also makes it the group's own */

@@ -246,6 +246,7 @@ struct sync_group {
 	bool relevant;          /* it has offsets of a mirrored topic */
 	bool all_read;          /* offsets has all those of the source */
 	bool has_copies;        /* dropped.c has found offsets here that the source may have deleted */
+	bool unsynced;          /* it is not selected, or the source denies it, so nothing is written to it */
 	bool was_mirrored;      /* a share group whose offsets here were once all copies */
 	bool adopted;           /* equal offsets are written too, so that they count as copies from then on */
 	bool reads_own_topics;  /* here, it has offsets of a topic that no mirror has copied */
@@ -484,6 +485,8 @@ bool mirror_sync_predates_switch(const struct sync_round *, const struct sync_gr
 /* True for a copy from before a fail-back. It can be another mirror's, and may never have reached this source. */
 bool mirror_sync_is_inherited(const struct sync_round *, const struct sync_group *, const struct sync_topic *,
     const struct sync_row *);
+/* Has its copies of the topic's offsets count as inherited until the group is synced. */
+void mirror_sync_defer_review(struct sync_round *, const struct sync_group *, struct sync_topic *);
 
 /* --- shares.c */
 /* True if a cut-over derived the local offset from this source state. A round before the stop must not lower it. */

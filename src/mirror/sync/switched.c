@@ -4,13 +4,14 @@
  * count as stale until one round has compared every group. Until its log is compared, a group with such an offset can
  * still read records that will be dropped, so its next commits are stale too. An offset that could not be deleted or
  * lowered by then stays stale while none of the group's offsets moves. Digests of these groups replace the note, for
- * the next coordinator. */
+ * the next coordinator. So do those of groups that have inherited copies, but are not synced. */
 #include "src/meta/mirror/switched.h"
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
 #include "storage/log/producers.h"
 
 enum { ITEMS_PER_REQUEST = 1000 };
+enum { NAMES_MAX = META_MIRROR_STALE_GROUPS_MAX / 2 }; /* the rest of the list is for the groups that are synced */
 
 static uint64_t
 round_key(const struct sync_topic *t)
@@ -89,7 +90,7 @@ mirror_sync_is_inherited(const struct sync_round *r, const struct sync_group *g,
 {
 	if (row->origin != KP_ORIGIN_COPY || fail_back_epoch(t) == 0 || row->commit.epoch >= fail_back_epoch(t))
 		return false;
-	if (is_noted(t, name_digest(g)))
+	if (is_noted(t, name_digest(g)) || is_noted(t, META_MIRROR_ANY_GROUP))
 		return true;
 	if (t->state.fail_back_epoch == 0 && t->noted_groups.len > 0) /* the review came before the stop */
 		return false;
@@ -193,7 +194,7 @@ on_reviewed(struct sync_round *r, void *arg, const void *request, const void *re
 }
 
 static void
-send_reviewed(struct sync_round *r, const struct sync_topic *t, int64_t *digests, int32_t count)
+send_reviewed(struct sync_round *r, const struct sync_topic *t, int32_t epoch, int64_t *digests, int32_t count)
 {
 	static const struct sync_api api = { KP_UPDATE_MIRROR_TOPICS, 0, -1, 1, false, on_reviewed };
 	struct kp_update_mirror_topics_req *q = mirror_sync_update_request(r, &api, 1 + count, ITEMS_PER_REQUEST);
@@ -201,7 +202,7 @@ send_reviewed(struct sync_round *r, const struct sync_topic *t, int64_t *digests
 	if (count > 0)
 		qsort(digests, (size_t)count, sizeof *digests, rk_by_i64);
 	*SYNC_ADD(r, q->topics) = (struct kp_update_mirror_topics_req_topics){ .operation = KP_UPDATE_REVIEWED,
-		.name = t->name, .topic_id = t->id, .boundary_epoch = t->switch_epoch, .stale_groups = { digests, count } };
+		.name = t->name, .topic_id = t->id, .boundary_epoch = epoch, .stale_groups = { digests, count } };
 }
 
 /* A group has at most two digests, and they are adjacent. */
@@ -212,6 +213,28 @@ note(struct sync_round *r, struct sync_topic *t, int64_t digest)
 		if (t->stale_groups.at[i] == digest)
 			return;
 	*SYNC_ADD(r, t->stale_groups) = digest;
+}
+
+void
+mirror_sync_defer_review(struct sync_round *r, const struct sync_group *g, struct sync_topic *t)
+{
+	note(r, t, t->stale_groups.len < NAMES_MAX ? name_digest(g) : META_MIRROR_ANY_GROUP);
+}
+
+static void
+end_review(struct sync_round *r, struct sync_topic *t)
+{
+	if (!r->conf->sync_group_offsets_enabled && fail_back_epoch(t) > 0) /* this round has seen no group */
+		note(r, t, META_MIRROR_ANY_GROUP);
+	if (t->switch_unfinished)
+		return;
+	if (t->switch_epoch > 0)
+		send_reviewed(r, t, t->switch_epoch, t->stale_groups.at, t->stale_groups.len);
+	else if (t->stale_groups.len == 0)
+		send_reviewed(r, t, 0, t->noted_groups.at, 1);
+	else if (r->conf->sync_group_offsets_enabled && is_noted(t, META_MIRROR_ANY_GROUP)
+	    && t->stale_groups.len <= NAMES_MAX)
+		send_reviewed(r, t, -1, t->stale_groups.at, t->stale_groups.len);
 }
 
 void
@@ -241,10 +264,7 @@ mirror_sync_finish_switched(struct sync_round *r)
 			continue;
 		*SYNC_ADD(r, stale) = round_key(t);
 		*SYNC_ADD(r, stale) = known_key(t);
-		if (t->switch_epoch > 0 && !t->switch_unfinished)
-			send_reviewed(r, t, t->stale_groups.at, t->stale_groups.len);
-		else if (t->switch_epoch == 0 && t->stale_groups.len == 0)
-			send_reviewed(r, t, t->noted_groups.at, 1);
+		end_review(r, t);
 	}
 	mirror_sync_memo_keep(&r->mirror->stale_offsets, stale);
 }
