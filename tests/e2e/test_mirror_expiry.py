@@ -10,7 +10,7 @@ from raw import batch
 from tiers import list_offset
 from waiting import until
 
-LATEST, EARLIEST, DAY_MS = -1, -2, 86400000
+LATEST, EARLIEST, DAY_MS, NOT_COORDINATOR = -1, -2, 86400000, 16
 OPEN_AUTHORIZER = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"]
 
 
@@ -292,18 +292,27 @@ def test_groups_synced_after_a_fail_back(east, west, scratch, check, setting, cr
             deny("--remove", "weekly", "share", "ahead")
         settle()
         check.equal("once synced, they keep their offsets within the shared log", offsets(), (4, 3, {5}, 2))
-        assert wire.commit(north.c, "replayed", "a", 2) == 0
+        assert wire.commit(north.c, "weekly", "a", 7) == 0
         settle()
-        assert offset(west, "replayed") == 2
-        succeeds(north.run("consumer-groups", "--delete", "--group", "replayed"))
+        assert offset(west, "weekly") == 7
+        succeeds(north.run("consumer-groups", "--delete", "--group", "weekly"))
         settle()
-        check.equal("a later copy still goes with the source's offset", offset(west, "replayed"), -1)
+        check.equal("a later copy goes with the source's offset", offset(west, "weekly"), -1)
         if setting:
             back("--alter", "--delete-config", "groups.exclude")
         else:
             deny("--remove", "last")
         settle()
         check.equal("the last group keeps its offset too", offset(west, "last"), 2)
+
+
+def test_incomplete_list_of_groups(west, check, connect):
+    """A review must not end because a coordinator has just moved or failed."""
+    assert west.c.create("a", 1) == 0 and west.c.wait_leader("a") and wire.commit(west.c, "group", "a", 0) == 0
+    count = len(west.state("__consumer_offsets")["__consumer_offsets"])
+    with connect(west[1]) as c:
+        becomes(check, "a broker confirms only the number of partitions that it serves",
+                lambda: [c.ask("list_groups", 4, partitions=n)["error_code"] for n in (0, count, count + 1)], [0, 0, NOT_COORDINATOR])
 
 
 @pytest.mark.long

@@ -312,19 +312,22 @@ START_TEST(a_stop_keeps_the_note_of_a_fail_back_only_before_its_review)
 }
 END_TEST
 
-START_TEST(only_a_list_for_any_group_is_replaced)
+START_TEST(a_list_of_stale_groups_only_shrinks)
 {
-	int64_t any = META_MIRROR_ANY_GROUP, first = 7, late = 8;
+	int64_t any = META_MIRROR_ANY_GROUP, groups[] = { 7, 8, 9 };
 
 	create_orders();
 	stop_and_fail_back();
 	struct rk_uuid id = t_state("orders").id;
 	int32_t epoch = meta_mirror_switch_epoch(t_view(), rk_lit("dr"), id);
-	unchanged(OK, t_update(REVIEWED, "orders", .boundary_epoch = -1, .stale_groups = { &first, 1 }));
+	unchanged(OK, t_update(REVIEWED, "orders", .boundary_epoch = -1, .stale_groups = { groups, 3 }));
 	expect(OK, t_update(REVIEWED, "orders", .boundary_epoch = epoch, .stale_groups = { &any, 1 }));
-	expect(OK, t_update(REVIEWED, "orders", .boundary_epoch = -1, .stale_groups = { &first, 1 }));
-	ck_assert_int_eq(meta_mirror_stale_group(t_view(), rk_lit("dr"), id, 0), first);
-	unchanged(OK, t_update(REVIEWED, "orders", .boundary_epoch = -1, .stale_groups = { &late, 1 }));
+	for (int first = 0; first < 3; first++) {
+		expect(OK, t_update(REVIEWED, "orders", .boundary_epoch = -1, .stale_groups = { groups + first, 3 - first }));
+		for (int i = first; i <= 3; i++)
+			ck_assert_int_eq(meta_mirror_stale_group(t_view(), rk_lit("dr"), id, i - first), i < 3 ? groups[i] : 0);
+	}
+	unchanged(OK, t_update(REVIEWED, "orders", .boundary_epoch = -1, .stale_groups = { groups + 1, 2 })); /* late */
 }
 END_TEST
 
@@ -435,7 +438,7 @@ main(void)
 		topics_are_selected_by_source_name_local_name_or_id, only_the_current_leader_raises_its_epoch,
 		a_stop_jumps_the_epochs_once_and_outlasts_late_requests, recover_gives_a_topic_one_new_epoch,
 		a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump, fail_back_needs_epochs_below_the_boundary,
-		a_stop_keeps_the_note_of_a_fail_back_only_before_its_review, only_a_list_for_any_group_is_replaced,
+		a_stop_keeps_the_note_of_a_fail_back_only_before_its_review, a_list_of_stale_groups_only_shrinks,
 		keeping_the_history_needs_brokers_that_obey_it, only_the_named_stop_is_undone,
 		a_counted_topic_fails_back_only_while_it_is_read_only,
 		repeated_admissions_do_not_read_the_partitions_again,

@@ -23,11 +23,11 @@ api_list_groups(struct api_call *c, const struct kp_list_groups_req *q, struct k
 	struct coord_shard *s = NULL;
 	bool loading = false, all = api_sees_cluster(c, ACCESS_DESCRIBE);
 	struct rk_set states = rk_set_make(&c->arena, 0), types = rk_set_make(&c->arena, 0);
-	int32_t cap = 0;
+	int32_t cap = 0, partitions = 0;
 
 	if (c->shared->groups == NULL)
 		return API_NOW;
-	while ((s = coord_walk(c->shared->groups, s, &loading)) != NULL)
+	for (; (s = coord_walk(c->shared->groups, s, &loading)) != NULL; partitions++)
 		for (struct coord_group *g = coord_group_walk(s, NULL); g != NULL; g = coord_group_walk(s, g)) {
 			struct kp_list_groups_res_groups one = { 0 };
 			const char *state, *type;
@@ -50,5 +50,7 @@ api_list_groups(struct api_call *c, const struct kp_list_groups_req *q, struct k
 		}
 	if (loading)
 		res->error_code = rk_err_wire(RK_COORDINATOR_LOAD_IN_PROGRESS);
+	else if (q->partitions > 0 && q->partitions != partitions)
+		res->error_code = rk_err_wire(RK_NOT_COORDINATOR);
 	return API_NOW;
 }

@@ -10,7 +10,7 @@ int32_t meta_mirror_switch_epoch(const struct meta_view *, struct rk_str mirror,
 
 /* KP_UPDATE_REVIEWED replaces that note with a list of the groups that still have such offsets. Each entry is a
  * positive digest of a group and its offsets. With a boundary_epoch of 0, it removes the list that begins with the
- * request's first entry. With -1, it replaces a list that has META_MIRROR_ANY_GROUP. */
+ * request's first entry. With -1, it replaces a list that has all of these entries, or META_MIRROR_ANY_GROUP. */
 enum { META_MIRROR_STALE_GROUPS_MAX = 1000 };
 enum { META_MIRROR_ANY_GROUP = 1 }; /* the lowest digest; any group may have copies from before the fail-back */
 #define META_MIRROR_STALE_DIGEST_MAX (INT64_C(1) << 48)

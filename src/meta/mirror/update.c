@@ -493,6 +493,21 @@ undo_stop(struct update *u)
 	return RK_OK;
 }
 
+/* Both lists are sorted. */
+static bool
+has_stale_groups(struct update *u, const int64_t *digests, int32_t count)
+{
+	int64_t noted;
+
+	for (int32_t i = 0; count > 0 && (noted = meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, i)) != 0; i++) {
+		if (noted == META_MIRROR_ANY_GROUP)
+			return true;
+		if (noted == *digests)
+			digests++, count--;
+	}
+	return count == 0;
+}
+
 static enum rk_err
 end_switch(struct update *u)
 {
@@ -504,10 +519,9 @@ end_switch(struct update *u)
 			return u->why = rk_lit("The list of groups is too long, or has an invalid digest."), RK_INVALID_REQUEST;
 	if (!is_ours(u) || meta_mirror_switch_epoch(&u->p->view, u->q->mirror, u->topic.id) != rk_max(epoch, 0))
 		return RK_OK;
-	int64_t first = meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, 0);
-	if (epoch > 0 || (epoch < 0 && first == META_MIRROR_ANY_GROUP))
+	if (epoch > 0 || (epoch < 0 && count > 0 && has_stale_groups(u, stale, count)))
 		meta_mirror_plan_stale_groups(u->p, &u->state, stale, count);
-	else if (epoch == 0 && count > 0 && stale[0] == first)
+	else if (epoch == 0 && count > 0 && stale[0] == meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, 0))
 		meta_mirror_plan_stale_groups(u->p, &u->state, NULL, 0);
 	meta_mirror_plan_switch_epoch(u->p, &u->state, 0);
 	return RK_OK;

@@ -12,11 +12,11 @@
 enum { LIST, READ_COPIES, LOCATE, READ_SOURCE }; /* the passes */
 enum { GROUPS_PER_REQUEST = 100 };
 
-/* The review of a switch covers every group. Otherwise a group that is synced later would lose its inherited copies. */
+/* The review of a fail-back covers every group. Otherwise a group that is synced later would lose its inherited copies. */
 static bool
 reviews(const struct sync_round *r)
 {
-	return r->any_switched && r->mode != KP_SYNC_CUTOVER;
+	return r->any_failed_back && r->mode != KP_SYNC_CUTOVER;
 }
 
 static void
@@ -51,6 +51,7 @@ list_idle_groups(struct sync_round *r)
 			continue;
 		}
 		struct kp_list_groups_req *q = mirror_sync_batch(r, SYNC_LOCAL, leader, &api, 0, 1);
+		q->partitions += reviews(r); /* a group that the list misses would count as reviewed */
 		/* The members may be left from a drill, or consume topics that have moved earlier. */
 		if (q->states_filter.len == 0 && !r->any_switched && r->mode != KP_SYNC_CUTOVER)
 			*SYNC_ADD(r, q->states_filter) = rk_lit("Empty");

@@ -312,7 +312,8 @@ struct sync_round {
 	SYNC_LIST(struct sync_listed_group) idle_groups;  /* of this cluster */
 	SYNC_LIST(struct sync_listed_group) other_groups; /* in a cut-over, the source's that no pattern matches */
 	SYNC_LIST(struct rk_str) left_out;                /* those of them that have offsets of its topics */
-	bool any_switched; /* offsets from before a switch may be left */
+	bool any_switched;    /* offsets from before a switch may be left */
+	bool any_failed_back; /* and so may inherited copies */
 	SYNC_LIST(struct sync_row) rows; /* reused for each group; row_count are valid */
 	int32_t row_count, groups_synced;
 	uint64_t generation;

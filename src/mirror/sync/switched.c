@@ -118,6 +118,7 @@ mirror_sync_find_switched(struct sync_round *r)
 		t->switch_epoch = epoch;
 		t->noted_fail_back = meta_mirror_stale_fail_back(&r->view, mirror, local->id);
 		r->any_switched = true;
+		r->any_failed_back |= fail_back_epoch(t) > 0;
 		r->mirror->generation += !remembers(r, round_key(t));
 	}
 	if (r->any_switched)
@@ -221,6 +222,24 @@ mirror_sync_defer_review(struct sync_round *r, const struct sync_group *g, struc
 	note(r, t, t->stale_groups.len < NAMES_MAX ? name_digest(g) : META_MIRROR_ANY_GROUP);
 }
 
+/* A name that stayed in the list would make this mirror's later copies count as inherited. */
+static void
+shorten_list(struct sync_round *r, struct sync_topic *t)
+{
+	bool any = is_noted(t, META_MIRROR_ANY_GROUP);
+	int32_t count = 0;
+
+	for (int32_t i = 0; i < t->stale_groups.len; i++) {
+		int64_t digest = t->stale_groups.at[i];
+		if (digest == META_MIRROR_ANY_GROUP)
+			return;
+		if (any || is_noted(t, digest))
+			t->stale_groups.at[count++] = digest;
+	}
+	if (count > 0 && (any || count < t->noted_groups.len))
+		send_reviewed(r, t, -1, t->stale_groups.at, count);
+}
+
 static void
 end_review(struct sync_round *r, struct sync_topic *t)
 {
@@ -232,9 +251,8 @@ end_review(struct sync_round *r, struct sync_topic *t)
 		send_reviewed(r, t, t->switch_epoch, t->stale_groups.at, t->stale_groups.len);
 	else if (t->stale_groups.len == 0)
 		send_reviewed(r, t, 0, t->noted_groups.at, 1);
-	else if (r->conf->sync_group_offsets_enabled && is_noted(t, META_MIRROR_ANY_GROUP)
-	    && t->stale_groups.len <= NAMES_MAX)
-		send_reviewed(r, t, -1, t->stale_groups.at, t->stale_groups.len);
+	else
+		shorten_list(r, t);
 }
 
 void
