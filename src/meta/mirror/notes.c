@@ -110,24 +110,24 @@ meta_mirror_plan_stale_fail_back(struct meta_plan *p, const struct meta_mirror_t
 	plan_note(p, topic_note(&n, rk_str_of(t->mirror), "failed-back:", t->id), epoch);
 }
 
-/* An interruption leaves no gap, and loses no group that stays: the end goes last, and so does META_MIRROR_ANY_GROUP. */
+/* The list shrinks from its end, so that an interruption leaves no gap. */
 void
 meta_mirror_plan_stale_groups(struct meta_plan *p, const struct meta_mirror_topic *t, const int64_t *digests,
     int32_t count)
 {
 	struct rk_str mirror = rk_str_of(t->mirror);
 	struct note n = { 0 };
-	int32_t end = count, first = meta_mirror_stale_group(&p->view, mirror, t->id, 0) == META_MIRROR_ANY_GROUP;
+	int32_t end = count;
 
 	rk_assert(count <= META_MIRROR_STALE_GROUPS_MAX);
 	if (count == 0)
 		meta_mirror_plan_stale_fail_back(p, t, 0);
 	while (meta_mirror_stale_group(&p->view, mirror, t->id, end) != 0)
 		end++;
-	for (int32_t i = first; i < first + count; i++)
-		plan_note(p, stale_note(&n, mirror, t->id, i % count), (double)digests[i % count]);
 	while (end > count)
 		plan_note(p, stale_note(&n, mirror, t->id, --end), 0);
+	for (int32_t i = 0; i < count; i++)
+		plan_note(p, stale_note(&n, mirror, t->id, i), (double)digests[i]);
 }
 
 uint8_t

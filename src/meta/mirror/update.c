@@ -519,11 +519,13 @@ end_switch(struct update *u)
 			return u->why = rk_lit("The list of groups is too long, or has an invalid digest."), RK_INVALID_REQUEST;
 	if (!is_ours(u) || meta_mirror_switch_epoch(&u->p->view, u->q->mirror, u->topic.id) != rk_max(epoch, 0))
 		return RK_OK;
+	meta_plan_group_begin(u->p);
 	if (epoch > 0 || (epoch < 0 && count > 0 && has_stale_groups(u, stale, count)))
 		meta_mirror_plan_stale_groups(u->p, &u->state, stale, count);
 	else if (epoch == 0 && count > 0 && stale[0] == meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, 0))
 		meta_mirror_plan_stale_groups(u->p, &u->state, NULL, 0);
 	meta_mirror_plan_switch_epoch(u->p, &u->state, 0);
+	meta_plan_group_end(u->p);
 	return RK_OK;
 }
 
