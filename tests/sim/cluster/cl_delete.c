@@ -3,11 +3,12 @@
  * It has a topic of its own, to which it writes, of which it deletes all that is committed, and whose beginning it asks
  * for. What DeleteRecords has acknowledged is deleted on the disks of all that were in the ISR: whatever dies, and
  * whichever of them leads then, the partition never begins earlier again. One that was only eligible may bring records
- * back (doc/limitations.md). */
+ * back, also to the replicas that copy from it (doc/limitations.md). */
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/produce.h"
+#include "src/core/inside.h"
 #include "src/meta/meta.h"
 #include "src/node/inside.h"
 #include "tests/sim/cluster/cluster.h"
@@ -115,6 +116,29 @@ in_sync(struct cl *cl, const struct cl_node *n)
 	return all;
 }
 
+static struct core_partition *
+replica(const struct cl_node *n)
+{
+	return n->node == NULL || n->node->core == NULL ? NULL
+	    : core_partition(core_topic_named(n->node->core, rk_lit("deleted")), 0);
+}
+
+/* Such a leader's followers copy the records too, even if no client asks it for its log start. */
+void
+cl_delete_watch(struct cl *cl)
+{
+	struct cl_deleter *d = &cl->deleter;
+
+	for (struct cl_node *n = cl->node; d->made && n < cl->node + cl->nodes; n++) {
+		const struct core_partition *p = replica(n);
+		if (p == NULL || !p->leads)
+			continue;
+		d->newest_epoch = (int32_t)rk_max(d->newest_epoch, p->leader_epoch);
+		if ((d->promised >> n->id & 1) == 0 && p->leader_epoch > d->epoch && p->log != NULL)
+			d->gone = rk_min(d->gone, st_log_start(p->log));
+	}
+}
+
 static void
 deleted(struct cl_ask *a, const void *res)
 {
@@ -125,10 +149,13 @@ deleted(struct cl_ask *a, const void *res)
 		return;
 	int64_t low = r->topics.at[0].partitions.at[0].low_watermark;
 	cl_tell(d->client.cl, "records below %" PRId64 " are deleted, says node %d", low, a->node + 1);
-	uint64_t by = in_sync(d->client.cl, &d->client.cl->node[a->node]);
-	d->promised = low > d->gone ? by : low == d->gone ? d->promised | by : d->promised;
-	d->gone = rk_max(d->gone, low);
+	const struct core_partition *p = replica(&d->client.cl->node[a->node]);
 	d->deletions++;
+	if (p == NULL || !p->leads || p->leader_epoch < d->newest_epoch || low < d->gone)
+		return; /* the ISR of that time is unknown, or there is nothing new */
+	d->promised = in_sync(d->client.cl, &d->client.cl->node[a->node]) | (low == d->gone ? d->promised : 0);
+	d->epoch = p->leader_epoch;
+	d->gone = low;
 }
 
 static void
@@ -158,7 +185,7 @@ told(struct cl_ask *a, const void *res)
 	int64_t begins = r->topics.at[0].partitions.at[0].offset;
 	if (begins < a->number && (d->promised >> cl->node[a->node].id & 1) == 0)
 		d->gone = rk_min(d->gone, begins);
-	else if (begins < a->number)
+	else if (begins < rk_min(a->number, d->gone))
 		cl_fail(cl, "node %d tells that a partition begins at %" PRId64 ", and its records were deleted below %" PRId64,
 		    a->node + 1, begins, a->number);
 }

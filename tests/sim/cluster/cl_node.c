@@ -514,6 +514,7 @@ cl_nodes_on_error(struct cl *cl)
 void
 cl_nodes_look(struct cl *cl)
 {
+	cl_delete_watch(cl);
 	for (uint32_t i = 0; i < cl->nodes; i++) {
 		struct cl_node *n = &cl->node[i];
 		n->spoilt |= failed_beyond_reserve(n);

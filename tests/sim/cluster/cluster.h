@@ -316,6 +316,8 @@ struct cl_deleter { /* cl_delete.c */
 	bool made;
 	int64_t gone;         /* acknowledged: nothing below is there any more */
 	uint64_t promised;    /* by these: whoever was in the ISR then; 1 << id */
+	int32_t epoch;        /* of the leader that acknowledged it */
+	int32_t newest_epoch; /* in which any node has led */
 	uint32_t deletions;
 	int64_t told_us;      /* the last answer about where it begins */
 };
@@ -662,6 +664,7 @@ bool cl_twin_start(struct cl_member *); /* it goes on as it is, and its struct i
 
 /* cl_delete.c */
 void cl_delete_start(struct cl *); /* when the plan has it */
+void cl_delete_watch(struct cl *); /* after each event */
 bool cl_delete_told(const struct cl *, int64_t since_us, char why[256]);
 
 /* cl_rights.c */
