@@ -68,7 +68,8 @@ fill(struct cl_node *n, struct sim_faults *f)
 		n->spoilt = true;
 		return "the metadata log has no space";
 	}
-	if (how <= 1) { /* a sync that fails with ENOSPC loses pages like any other */
+	/* A sync that fails with ENOSPC loses pages like any other, and with write.caching their records were acknowledged. */
+	if (how <= 1 && !cl->plan.caching) {
 		f->enospc = f->enospc_cow = (uint32_t)cl_one_of(cl, 20000, 200000, ALWAYS);
 		n->spoilt = n->failing = true;
 		return "ENOSPC from any call";
