@@ -17,7 +17,7 @@
 #include <sys/mman.h>
 #include "src/host/world.h"
 
-enum { LINE = PATH_MAX + 128, HEAP_MIN = 128 << 10 };
+enum { LINE = PATH_MAX + 128, HEAP_MIN = 128 << 10, ARENA_ALIGN = 64 << 20 };
 
 /* Gives up if the log's reader has stalled, because the process must still end. */
 static void
@@ -106,8 +106,14 @@ hide(uintptr_t from, uintptr_t to)
 		(void)madvise((void *)from, to - from, MADV_DONTDUMP);
 }
 
-/* A line of /proc/self/maps: what is no file's, but for the two places that tell of the crash. Whatever is smaller than
- * any part of the heap belongs to the libraries; without it a debugger does not find them. */
+/* A debugger needs the libraries' small mappings. A thread's malloc arena can be as small, but glibc aligns it. */
+static bool
+may_be_heap(uintptr_t from, uintptr_t to)
+{
+	return to - from >= HEAP_MIN || from % ARENA_ALIGN == 0;
+}
+
+/* Hides a line of /proc/self/maps if it may be heap, unless it has the crashed thread's stack or the static data. */
 static void
 hide_line(const char *text, const void *stack, const void *data)
 {
@@ -121,7 +127,7 @@ hide_line(const char *text, const void *stack, const void *data)
 		return;
 	if (strings >= from && strings < to)
 		explicit_bzero((void *)strings, to - strings);
-	if (to - from >= HEAP_MIN && strstr(text, "[stack]") == NULL && ((uintptr_t)stack < from || (uintptr_t)stack >= to)
+	if (may_be_heap(from, to) && strstr(text, "[stack]") == NULL && ((uintptr_t)stack < from || (uintptr_t)stack >= to)
 	    && ((uintptr_t)data < from || (uintptr_t)data >= to))
 		hide(from, to);
 }
