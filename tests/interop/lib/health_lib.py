@@ -47,9 +47,13 @@ class Operator:
             print(f"# {time.monotonic() - began:.1f} s: {found[0]}")
         return found[0]["steps"]
 
-    def notes(self, text):
-        """The doctor has a note and no finding. Returns the note's steps."""
-        self.check.equal("there is no finding", self.doctor(), [])
+    def notes(self, text, cause=None):
+        """The doctor has a note, and no finding but that of the check `cause`. Returns the note's steps."""
+        findings = self.doctor()
+        if cause:
+            self.check.equal("only the cause is a finding", [x.get("check") for x in findings], [cause])
+        else:
+            self.check.equal("there is no finding", findings, [])
         found = [x for x in self.lines if x["type"] == "note" and re.search(text, x["text"])]
         assert found, self.lines
         return found[0].get("steps")

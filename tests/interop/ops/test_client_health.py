@@ -196,7 +196,7 @@ def test_wrong_broker_clock(one, connect, check):
     shift_clock(node, "-3h")
     assert (client := connect(node)).wait_leader("orders")
     check.equal("current timestamps are rejected", {client.produce("orders", batch([b"now"]))[0] for _ in range(3)}, {32})
-    steps = operator.notes("INVALID_TIMESTAMP")
+    steps = operator.notes("INVALID_TIMESTAMP", cause="clocks")
     check("the broker's clock is blamed", re.match(r"timedatectl set-ntp true .* broker 1 is 10\d\d\d s behind", steps[0]["text"]), steps)
     node.stop()
     node.rookery = ROOKERY
