@@ -200,7 +200,7 @@ static void
 sync_failed(struct st_log *l, enum rk_err err)
 {
 	st_log_break(l, "fsync failed", err);
-	if (l->rules->cached)
+	if (l->rules->cached || l->stable < l->cached_end)
 		st_pledge_break(l->dir, "acknowledged records could not be written");
 }
 

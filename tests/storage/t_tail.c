@@ -147,6 +147,18 @@ START_TEST(a_switch_to_write_caching_empties_the_buffers)
 }
 END_TEST
 
+START_TEST(a_full_disk_that_fails_the_sync_after_write_caching_is_a_loss)
+{
+	shelf.rules.cached = true;
+	ck_assert_int_eq(shelf_append(1, RECORD), RK_OK);
+	ck_assert(st_pledge_cache(shelf.at[1].log));
+	shelf.rules.cached = false;
+	sim_disk_faults(shelf.disk)->enospc_cow = 1000000;
+	ck_assert_int_eq(st_log_sync_now(shelf.at[1].log), RK_NO_SPACE);
+	ck_assert(st_pledge_broken(shelf.dir));
+}
+END_TEST
+
 START_TEST(a_slow_or_idle_log_holds_no_memory_and_no_disk_space)
 {
 	produce(1, 3);
@@ -349,6 +361,7 @@ main(void)
 		a_clean_stop_leaves_complete_segments, unsynced_records_survive_a_kill_once_they_are_unbuffered,
 		unbuffering_also_covers_the_first_append_to_a_closed_log,
 		a_switch_to_write_caching_empties_the_buffers, a_slow_or_idle_log_holds_no_memory_and_no_disk_space,
+		a_full_disk_that_fails_the_sync_after_write_caching_is_a_loss,
 		a_response_keeps_its_bytes_after_a_truncation, a_reader_near_the_end_is_served_from_the_buffers,
 		a_lagging_reader_brings_the_page_cache_back_for_minutes, unread_responses_cannot_take_more_than_the_pool,
 		one_of_three_consumers_stops_and_the_page_cache_is_used_for_minutes,
