@@ -74,29 +74,6 @@ mapped_file(uintptr_t addr, char *line)
 	return path;
 }
 
-static void
-on_bus_error(int sig, siginfo_t *info, void *context)
-{
-	static char line[LINE];
-	const char *path = mapped_file((uintptr_t)info->si_addr, line);
-
-	(void)sig;
-	(void)context;
-	if (path == NULL)
-		return; /* the handler is gone: the same access now ends the process as it should */
-	put("FATAL ");
-	put(path);
-	put(" is damaged, or its disk is failing: a part of the file cannot be read. ");
-	if (strstr(path, "/image/") != NULL)
-		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
-	else if (strstr(path, "/log.mdb") != NULL)
-		put("If the quorum has other voters, move the file elsewhere and start this node: it then copies their log. "
-		    "If this node is the only voter, restore the directory from a backup.\n");
-	else
-		put("Check the disk, and restore the file from a backup.\n");
-	_exit(1);
-}
-
 static uintptr_t strings; /* arguments and the environment: from here to the end of the first stack */
 
 static void
@@ -180,6 +157,30 @@ on_crash(int sig)
 	if (fd >= 0)
 		close(fd);
 	(void)raise(sig); /* the handler is gone: this ends the process when it returns */
+}
+
+static void
+on_bus_error(int sig, siginfo_t *info, void *context)
+{
+	static char line[LINE];
+	const char *path = mapped_file((uintptr_t)info->si_addr, line);
+
+	(void)context;
+	if (path == NULL) {
+		on_crash(sig);
+		return;
+	}
+	put("FATAL ");
+	put(path);
+	put(" is damaged, or its disk is failing: a part of the file cannot be read. ");
+	if (strstr(path, "/image/") != NULL)
+		put("You can remove the image: it is rebuilt from the newest snapshot and the metadata log.\n");
+	else if (strstr(path, "/log.mdb") != NULL)
+		put("If the quorum has other voters, move the file elsewhere and start this node: it then copies their log. "
+		    "If this node is the only voter, restore the directory from a backup.\n");
+	else
+		put("Check the disk, and restore the file from a backup.\n");
+	_exit(1);
 }
 
 void

@@ -1,10 +1,13 @@
 """A node gets twenty secrets in different ways. None appears in its log, responses, metrics or core dump, or in a command's output."""
+import ctypes
 import os
 import re
 import resource
 import signal
 import time
 from pathlib import Path
+
+import pytest
 
 from cluster import ROOKERY
 from command import Result, count, rookery, tool
@@ -73,7 +76,16 @@ def commands(node):
     yield produce(5, read("client").replace(f'"{MARK}20"', f"{MARK}20"))
 
 
-def test_secrets(scratch, port, check):
+def crash(node, how):
+    """SIGABRT goes to the main thread, and another signal to the last thread."""
+    pid = node.server.pid
+    thread = pid if how == signal.SIGABRT else max(map(int, os.listdir(f"/proc/{pid}/task")))
+    assert ctypes.CDLL(None).tgkill(pid, thread, how) == 0
+    node.server.wait(60)
+
+
+@pytest.mark.parametrize("how", [signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS], ids=lambda how: how.name)
+def test_secrets(scratch, port, check, how):
     def hides(what, text):
         secrets = MARK + "|" + re.escape(read("node.key").splitlines()[1])
         check.equal(f"{what} has no secret ({len(text)} bytes)", [text[max(0, m.start() - 60):m.end() + 2] for m in re.finditer(secrets, text)], [])
@@ -95,14 +107,13 @@ def test_secrets(scratch, port, check):
     check("a reload notices wrong passwords", node.said("the previous one stays in use", seconds=10))
     node.server.send_signal(signal.SIGQUIT)
     time.sleep(1)
-    node.server.send_signal(signal.SIGABRT)
-    node.server.wait()
+    crash(node, how)
     hides("the log", node.words())
     core, pattern = next(Path().glob("core*"), None), read("/proc/sys/kernel/core_pattern").strip()
     if core:
         hides("a core dump", core.read_text("latin-1"))
-        check.equal("it shows where the node was", count(" host_run ", Result("gdb", "-batch", "-ex", "bt", ROOKERY, core).text), 1)
+        check.equal("it shows where the node was", count(" host_run ", Result("gdb", "-batch", "-ex", "thread apply all bt", ROOKERY, core).text), 1)
     elif re.fullmatch("core[^/]*", pattern) and limit == resource.RLIM_INFINITY:
-        check.no("SIGABRT leaves a core dump")
+        check.no("the signal leaves a core dump")
     else:
         check.skip("a core dump", f"the kernel writes none here: core_pattern is {pattern}, and the size limit is {limit}")
