@@ -684,6 +684,21 @@ def controller_registration(w):
     ask("no listener", listeners=[])
 
 
+@part
+def unclean_election_on_return(w):
+    w.up(1, 2, 3)
+    w.isr("2 falls behind", w.topic("t", [1, 2]), 0, [1])
+    for b in 1, 3:
+        w.beat(b, fence=True)
+    w.step("unclean elections are allowed", "IncrementalAlterConfigs", resources=[dict(resourceType=2, resourceName="t", configs=[
+        dict(name="unclean.leader.election.enable", configOperation=0, value="true")])])
+    w.beat(3)
+    w.step("3, which has no replica, is unfenced")
+
+
+unclean_election_on_return.differs = "Kafka tries every leaderless partition when any broker returns; ours waits for the periodic election"
+
+
 def at_random(seed):
     """brokers come and go, leaders change ISRs, replicas move, at random; what the leaders say is what their epochs allow"""
     def play(w):
@@ -752,6 +767,8 @@ def at_random(seed):
             key, value = "unclean.leader.election.enable", r.choice(["true", "false"])
             w.step("%s: %s %s" % (name, key, value), "IncrementalAlterConfigs", resources=[dict(resourceType=2, resourceName=name, configs=[
                 dict(name=key, configOperation=0, value=value)])])
+            if value == "true":     # at once, because unclean_election_on_return shows the difference otherwise
+                w.step("%s: unclean elections" % name, "ElectLeaders", electionType=1, topicPartitions=[dict(topic=name, partitions=[0, 1])])
 
         def unregister(name, p):
             b = r.choice(brokers)
