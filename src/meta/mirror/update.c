@@ -497,15 +497,13 @@ undo_stop(struct update *u)
 static bool
 has_stale_groups(struct update *u, const int64_t *digests, int32_t count)
 {
-	int64_t noted;
-
-	for (int32_t i = 0; count > 0 && (noted = meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, i)) != 0; i++) {
-		if (noted == META_MIRROR_ANY_GROUP)
-			return true;
-		if (noted == *digests)
-			digests++, count--;
+	for (int32_t i = 0, found = 0; found < count; i++) {
+		int64_t noted = meta_mirror_stale_group(&u->p->view, u->q->mirror, u->topic.id, i);
+		if (noted == 0 || noted == META_MIRROR_ANY_GROUP)
+			return noted != 0;
+		found += noted == digests[found];
 	}
-	return count == 0;
+	return true;
 }
 
 static enum rk_err

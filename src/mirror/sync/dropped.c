@@ -12,7 +12,7 @@
 enum { LIST, READ_COPIES, LOCATE, READ_SOURCE }; /* the passes */
 enum { GROUPS_PER_REQUEST = 100 };
 
-/* The review of a fail-back covers every group. Otherwise a group that is synced later would lose its inherited copies. */
+/* The review of a fail-back covers every group, because one that is synced later would lose its inherited copies. */
 static bool
 reviews(const struct sync_round *r)
 {
