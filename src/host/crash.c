@@ -190,8 +190,9 @@ host_crash_setup(void)
 			 b = { .sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND };
 
 	sigemptyset(&a.sa_mask);
+	sigaddset(&a.sa_mask, HOST_STAND_STILL); /* two threads that crash must not stop each other */
 	(void)sigaction(SIGBUS, &a, NULL);
-	sigemptyset(&b.sa_mask);
+	b.sa_mask = a.sa_mask;
 	strings = getauxval(AT_RANDOM);
 #ifndef __SANITIZE_ADDRESS__ /* which has handlers of its own */
 	static const int deadly[] = { SIGABRT, SIGSEGV, SIGILL, SIGFPE, SIGSYS, SIGTRAP };
