@@ -117,6 +117,8 @@ def test_formatters(client, rookery, check):
         printed[name] = [json.loads(line) for line in got.out.splitlines()]
         check.equal(name + " prints its types", (got.status, {r["key"]["type"] for r in printed[name]}), (0, types))
     check.equal("a status has its name", printed["TransactionLog"][0]["value"]["data"]["transactionStatus"], "Ongoing")
+    last_fields = {list(r["value"]["data"])[-1] for r in printed["TransactionLog"] if r["value"]}
+    check.equal("rookery's own fields are left out", last_fields, {"transactionStartTimestampMs", "clientTransactionVersion"})
     commit(client, "g", "Offsets", 7)
     check.says("a real commit", rookery("console-consumer --topic __consumer_offsets --from-beginning --max-messages 1 "
                                         "--formatter OffsetsMessageFormatter"), 0, '"group":"g"', '"offset":7,')

@@ -3,7 +3,9 @@
 #include "protocol/print.h"
 #include "src/cmd/dump/dump.h"
 
-enum { PREFIX_BYTES = 2, DECODED_BYTES_MAX = 1 << 30, FIRST_OWN_TAG = 60 };
+enum { PREFIX_BYTES = 2, DECODED_BYTES_MAX = 1 << 30 };
+/* Kafka numbers its tags up from 0, and rookery numbers its own down from 63. */
+enum { FIRST_OWN_TAG = 32 };
 
 static const struct cmd_coordinator_format {
 	const char *class, *family;

@@ -10,7 +10,7 @@ import raw
 import schema
 
 FIRST_OWN_KEY = 1000
-FIRST_OWN_TAG = 60
+FIRST_OWN_TAG = 32
 
 
 def camel_case(name):
