@@ -157,8 +157,9 @@ def goes_on(check, node, what, producers):
     d.producers = producers
     with Conn(PORT) as c:
         check(f"{what}: a repeated batch is recognized", d.again(c, "idem", "idem", [b"idem"] * 3) == 0 and c.end("idem") == 3)
+        end = c.end("txn") + 1  # The offset varies, because Kafka can write an earlier transaction's marker twice.
         d.end(c, "t-open", True)
-        check(f"{what}: the open transaction commits", until(lambda: data.fetched(c, "txn", 0, 0)[:2] == (15, 15), 60))
+        check(f"{what}: the open transaction commits", until(lambda: data.fetched(c, "txn", 0, 0)[:2] == (end, end), 60))
     errors = re.findall(r".* (?:ERROR|FATAL) .*", node.words())
     check(f"{what}: no error is logged", not errors, "; ".join(errors))
 
