@@ -16,6 +16,7 @@ from tiered_topics import BASE_MS, History, begin, install_plugin, start
 from tiers import EARLIEST, LATEST, LOCAL, METADATA, array, compact, list_offset
 from waiting import until
 
+REQUEST_TIMED_OUT = 7
 COMPRESS = ["compression.enabled=true"]
 ENCRYPT = ["encryption.enabled=true", "encryption.key.pair.id=k", "encryption.key.pairs=k",
            *(f"encryption.key.pairs.k.{half}.key.file=FOLDER/{half}.pem" for half in ("public", "private"))]
@@ -26,6 +27,15 @@ FORMATS = {"plain": [], "compressed": COMPRESS, "encrypted": ENCRYPT,
 def append_idempotent(topic):
     topic.retry_offset = topic.end
     topic.retry = topic.append(*topic.leader.client.producer_id(), 0)
+
+
+def look_up(topic, timestamp):
+    """Kafka's search of the store can time out on a busy machine, and is then repeated. rookery's must not."""
+    for _ in range(5):
+        found = topic.offset(timestamp)
+        if found.error != REQUEST_TIMED_OUT or topic.leader.kind != "kafka":
+            break
+    return found
 
 
 class Mixed:
@@ -67,7 +77,7 @@ class Mixed:
         records, aborted = topic.read()
         first = topic.records[0][0]
         times = [first + 1, 17, 22]
-        found = [topic.offset(BASE_MS + t) for t in times]
+        found = [look_up(topic, BASE_MS + t) for t in times]
         self.check.equal(f"{topic.name}: {what}: records, log start, aborted transaction, timestamps",
                          (records == topic.records, topic.offset(EARLIEST).offset, aborted, [(one.error, one.offset) for one in found]),
                          (True, first, {14}, [(0, t) for t in times]))
