@@ -313,6 +313,9 @@ def test_incomplete_list_of_groups(west, check, connect):
     with connect(west[1]) as c:
         becomes(check, "a broker confirms only the number of partitions that it serves",
                 lambda: [c.ask("list_groups", 4, partitions=n)["error_code"] for n in (0, count, count + 1)], [0, 0, NOT_COORDINATOR])
+        check.equal("and only the partitions that it serves, even if their number is right",
+                    [c.ask("list_groups", 4, required=list(range(first, first + count)))["error_code"] for first in (0, 1)],
+                    [0, NOT_COORDINATOR])
 
 
 @pytest.mark.long

@@ -17,17 +17,30 @@ wanted(struct rk_set *known, const struct rk_str *at, int32_t len, const char *w
 	return e->value != 0;
 }
 
+static bool
+serves_required(const struct coord *k, const struct kp_list_groups_req *q)
+{
+	int32_t served = 0, found = 0;
+
+	for (struct coord_shard *s = NULL; (s = coord_walk(k, s, NULL)) != NULL; served++) {
+		const struct core_partition *p = coord_shard_partition(s);
+		found += p != NULL && q->required.len > 0
+		    && bsearch(&p->index, q->required.at, (size_t)q->required.len, sizeof p->index, rk_by_i32) != NULL;
+	}
+	return found >= q->required.len && (q->partitions <= 0 || q->partitions == served);
+}
+
 enum api_fate
 api_list_groups(struct api_call *c, const struct kp_list_groups_req *q, struct kp_list_groups_res *res)
 {
 	struct coord_shard *s = NULL;
 	bool loading = false, all = api_sees_cluster(c, ACCESS_DESCRIBE);
 	struct rk_set states = rk_set_make(&c->arena, 0), types = rk_set_make(&c->arena, 0);
-	int32_t cap = 0, partitions = 0;
+	int32_t cap = 0;
 
 	if (c->shared->groups == NULL)
 		return API_NOW;
-	for (; (s = coord_walk(c->shared->groups, s, &loading)) != NULL; partitions++)
+	while ((s = coord_walk(c->shared->groups, s, &loading)) != NULL)
 		for (struct coord_group *g = coord_group_walk(s, NULL); g != NULL; g = coord_group_walk(s, g)) {
 			struct kp_list_groups_res_groups one = { 0 };
 			const char *state, *type;
@@ -50,7 +63,7 @@ api_list_groups(struct api_call *c, const struct kp_list_groups_req *q, struct k
 		}
 	if (loading)
 		res->error_code = rk_err_wire(RK_COORDINATOR_LOAD_IN_PROGRESS);
-	else if (q->partitions > 0 && q->partitions != partitions)
+	else if (!serves_required(c->shared->groups, q))
 		res->error_code = rk_err_wire(RK_NOT_COORDINATOR);
 	return API_NOW;
 }

@@ -51,7 +51,9 @@ list_idle_groups(struct sync_round *r)
 			continue;
 		}
 		struct kp_list_groups_req *q = mirror_sync_batch(r, SYNC_LOCAL, leader, &api, 0, 1);
-		q->partitions += reviews(r); /* a group that the list misses would count as reviewed */
+		/* A group that the list misses would count as reviewed, or keep its deleted offsets through a cut-over. */
+		*SYNC_ADD(r, q->required) = (int32_t)i;
+		q->partitions++;
 		/* The members may be left from a drill, or consume topics that have moved earlier. */
 		if (q->states_filter.len == 0 && !r->any_switched && r->mode != KP_SYNC_CUTOVER)
 			*SYNC_ADD(r, q->states_filter) = rk_lit("Empty");

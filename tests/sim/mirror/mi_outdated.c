@@ -216,16 +216,32 @@ commit(struct mi_site *s)
 	return (r != NULL && r->topics.at->partitions.at->error_code == 0) || mi_waiting("group " GROUP " cannot commit");
 }
 
-static bool
-undo_lowers_offset(struct mi_site *s)
+static void
+undo(struct mi_site *s)
 {
 	struct rk_str name = rk_str_of(mi.extra);
-	struct kp_offset_fetch_req_groups g = { .group_id = rk_lit(GROUP), .member_id = RK_STR_NULL, .member_epoch = -1,
-		.topics.len = -1 };
 
 	act(s, KP_MIRROR_START);
 	(void)mi_call(s, s->mirror_coordinator, KP_SYNC_MIRROR, &(struct kp_sync_mirror_req){ .mirror = rk_lit(MI_MIRROR),
 	    .mode = KP_SYNC_FAIL_BACK, .patterns = { &name, 1 }, .undo_stop = true, .accept_loss = true, .timeout_ms = 5000 });
+}
+
+/* The mirror's requests then wait for a restarting broker, which has lost its groups when it responds. */
+static void
+restart_others(struct mi_site *s)
+{
+	for (int32_t i = 0; i < (int32_t)s->cl->nodes; i++)
+		if (i != s->mirror_coordinator)
+			mi_take_down(&s->cl->node[i], mi.sim->now_us + (s->cl->node[i].broker ? 0 : 3 * SECOND));
+}
+
+static bool
+undo_lowers_offset(struct mi_site *s)
+{
+	struct kp_offset_fetch_req_groups g = { .group_id = rk_lit(GROUP), .member_id = RK_STR_NULL, .member_epoch = -1,
+		.topics.len = -1 };
+
+	undo(s);
 	const struct kp_offset_fetch_res *r = mi_extra_call(s, g.group_id, KP_OFFSET_FETCH,
 	    &(struct kp_offset_fetch_req){ .groups = { &g, 1 } });
 	return (r != NULL && r->groups.at->topics.len == 1 && r->groups.at->topics.at->partitions.at->committed_offset == 0)
@@ -243,6 +259,10 @@ drill(struct mi_site *s)
 	mi_await(commit(s));
 	mi_await(mi_extra_produce(s->peer));
 	mi_faults_for(sim_below(mi.sim, 4 * SECOND));
+	if (mi_percent(85)) {
+		undo(s);
+		restart_others(s);
+	}
 	mi_await(undo_lowers_offset(s));
 	mi.covered[MI_LOWERED]++;
 }
