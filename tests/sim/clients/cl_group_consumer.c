@@ -173,7 +173,7 @@ beaten(struct cl_ask *a, const void *res)
 	struct cl_reader *m = a->arg;
 	struct cl *cl = m->client.cl;
 	const struct kp_consumer_group_heartbeat_res *r = res;
-	int64_t good_us = m->asked_us + (int64_t)CL_READER_SESSION_MS * MS - SLACK;
+	int64_t good_us = cl_session_end(a, m->asked_us + (int64_t)CL_READER_SESSION_MS * MS - SLACK);
 
 	bool granted = well(a, r == NULL ? -2 : r->error_code);
 	if (m->moves && a->number < 0) {
@@ -230,7 +230,7 @@ beat(struct cl_reader *m, int32_t epoch)
 	}
 	m->changed = m->whole = false;
 	m->beat_us = cl->sim->now_us;
-	struct cl_ask *a = ask(m, m->node, KP_CONSUMER_GROUP_HEARTBEAT, 1, &q, beaten);
+	struct cl_ask *a = cl_as_member(ask(m, m->node, KP_CONSUMER_GROUP_HEARTBEAT, 1, &q, beaten), m->crowd->name);
 	a->number = epoch;
 	a->epoch = m->crowd->floor;
 }

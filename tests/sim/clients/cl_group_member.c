@@ -219,9 +219,9 @@ owns(struct cl_member *m, int32_t p)
 }
 
 static int64_t
-session_end(const struct cl_member *m)
+session_end(const struct cl_member *m, const struct cl_ask *a)
 {
-	return m->asked_us + (int64_t)SESSION_MS * MS - SLACK;
+	return cl_session_end(a, m->asked_us + (int64_t)SESSION_MS * MS - SLACK);
 }
 
 /* In a group that changes its protocol, by any of the two: what it has not got any more it gives up, and by the
@@ -233,8 +233,8 @@ synced_both(struct cl_member *m, struct cl_ask *a, struct rk_str bytes)
 	bool to[CL_PARTS] = { false }, lost = false;
 
 	cl_both_accepts(cl, a, m->number, m->generation, a->epoch, m->era);
-	cl_both_told(cl, m->number, m->generation, session_end(m));
-	m->good_us = session_end(m);
+	cl_both_told(cl, m->number, m->generation, session_end(m, a));
+	m->good_us = session_end(m, a);
 	if (m->classic && cl->sim->now_us < m->good_us)
 		m->crowd->floor = rk_max(m->crowd->floor, m->generation);
 	cl_both_assigned(m, bytes, to);
@@ -315,7 +315,7 @@ sync_in(struct cl_member *m)
 	q.assignments.len = m->leads ? m->peers : 0;
 	/* From now on what it has may have been taken away: the answer to this tells it. */
 	m->good_us = 0;
-	struct cl_ask *a = ask(m, m->node, KP_SYNC_GROUP, 5, &q, synced);
+	struct cl_ask *a = cl_as_member(ask(m, m->node, KP_SYNC_GROUP, 5, &q, synced), m->crowd->name);
 	a->epoch = m->crowd->both ? m->crowd->floor : m->crowd->generation;
 }
 
@@ -343,7 +343,7 @@ beaten(struct cl_ask *a, const void *res)
 	current(a);
 	m->told_us = m->client.cl->sim->now_us;
 	if (m->crowd->both) {
-		m->good_us = session_end(m);
+		m->good_us = session_end(m, a);
 		cl_both_told(m->client.cl, m->number, (int32_t)a->number, m->good_us);
 	}
 }
@@ -367,7 +367,7 @@ beat(struct cl_member *m)
 	q.member_id = rk_str_of(m->id);
 	q.group_instance_id = m->instance;
 	m->beat_us = m->client.cl->sim->now_us;
-	stamp(m, ask(m, m->node, KP_HEARTBEAT, 4, &q, beaten));
+	stamp(m, cl_as_member(ask(m, m->node, KP_HEARTBEAT, 4, &q, beaten), m->crowd->name));
 }
 
 /* --- offsets */

@@ -139,7 +139,7 @@ beaten(struct cl_ask *a, const void *res)
 	struct cl_thread *m = a->arg;
 	struct cl *cl = m->client.cl;
 	const struct kp_streams_group_heartbeat_res *r = res;
-	int64_t good_us = m->asked_us + (int64_t)CL_READER_SESSION_MS * MS - SLACK;
+	int64_t good_us = cl_session_end(a, m->asked_us + (int64_t)CL_READER_SESSION_MS * MS - SLACK);
 
 	if (a->number < 0) { /* it has left, whatever it hears */
 		renamed(m);
@@ -186,7 +186,7 @@ beat(struct cl_thread *m, int32_t epoch)
 	}
 	m->tells = false;
 	m->beat_us = m->client.cl->sim->now_us;
-	ask(m, m->node, KP_STREAMS_GROUP_HEARTBEAT, 1, &q, beaten)->number = epoch;
+	cl_as_member(ask(m, m->node, KP_STREAMS_GROUP_HEARTBEAT, 1, &q, beaten), GROUP)->number = epoch;
 	rk_arena_free(&a);
 }
 

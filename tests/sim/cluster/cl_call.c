@@ -68,7 +68,7 @@ c_answer(struct sim_client *c, const uint8_t *frame, uint32_t len)
 	cl->answers++;
 	rk_arena_reset(&conn->who->arena);
 	const void *res = decode(a, frame + head(a), len - head(a), &conn->who->arena);
-	answered(a, a->moved && res != NULL && is_older(a, res) ? NULL : res);
+	answered(a, a->moved && a->key == KP_OFFSET_FETCH && res != NULL && is_older(a, res) ? NULL : res);
 }
 
 /* NULL unless the node is a running broker with a replica of that partition. */
@@ -97,6 +97,20 @@ coordinator_was_moved(const struct cl *cl, const struct cl_node *n, int32_t inde
 	return false;
 }
 
+/* A former coordinator's response does not renew the session that its successor has started. */
+int64_t
+cl_session_end(const struct cl_ask *a, int64_t end_us)
+{
+	return a->moved ? 0 : end_us;
+}
+
+struct cl_ask *
+cl_as_member(struct cl_ask *a, const char *group)
+{
+	a->offsets_partition = coord_slot(rk_str_of(group), a->conn->who->cl->inner[1].parts);
+	return a;
+}
+
 /* The node gives an answer to its kernel: what it promises must be true now. */
 static void
 c_leaves(struct sim_client *c, const uint8_t *frame, uint32_t len)
@@ -107,7 +121,7 @@ c_leaves(struct sim_client *c, const uint8_t *frame, uint32_t len)
 	for (struct cl_ask *a = conn->first; a != NULL && len >= 5; a = a->next) {
 		if (a->correlation != (int32_t)rk_get32(frame))
 			continue;
-		if (a->key == KP_OFFSET_FETCH)
+		if (a->offsets_partition >= 0)
 			a->moved = coordinator_was_moved(conn->who->cl, &conn->who->cl->node[a->node], a->offsets_partition);
 		if (a->leaves != NULL) {
 			rk_arena_init(&arena, SIZE_MAX);
@@ -248,7 +262,7 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 	}
 	c->c.asleep_us = w->asleep_us;
 	*a = (struct cl_ask){ .conn = c, .correlation = ++c->correlation, .key = key, .version = version, .done = done,
-		.arg = arg, .node = node, .deadline_us = cl->sim->now_us + timeout_us };
+		.arg = arg, .node = node, .deadline_us = cl->sim->now_us + timeout_us, .offsets_partition = -1 };
 	if (key == KP_OFFSET_FETCH) {
 		const struct kp_offset_fetch_req *q = req;
 		a->least_offset = -1;

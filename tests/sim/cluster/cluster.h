@@ -201,9 +201,9 @@ struct cl_ask {
 	struct cl_part *part;
 	int64_t number;
 	int32_t epoch, owner, node;
-	int32_t offsets_partition; /* OffsetFetch: the group's partition of __consumer_offsets */
+	int32_t offsets_partition; /* the group's partition of __consumer_offsets, if moved is needed; or -1 */
 	int64_t least_offset;      /* OffsetFetch: the least offset that the client expects; -1: number has it */
-	bool moved;                /* OffsetFetch: a former coordinator has responded */
+	bool moved;                /* a former coordinator has responded to an OffsetFetch, or renewed a session */
 };
 struct cl_conn {
 	struct sim_client c;
@@ -629,6 +629,8 @@ void cl_client_init(struct cl *, struct cl_client *, uint32_t place);
 void cl_client_free(struct cl_client *);
 struct cl_ask *cl_ask(struct cl_client *, int32_t node, int16_t key, int16_t version, const void *req,
     int64_t timeout_us, cl_done *, void *arg);
+struct cl_ask *cl_as_member(struct cl_ask *, const char *group); /* so that cl_session_end can be used */
+int64_t cl_session_end(const struct cl_ask *, int64_t end_us);   /* end_us; or 0, if the response has renewed nothing */
 void cl_metadata(struct cl_client *); /* asks some node where everything is, unless it is asking */
 void cl_after(struct cl *, int64_t us, sim_fn *, void *arg);
 void cl_hang_up(struct cl_client *);
