@@ -374,6 +374,30 @@ def test_members_outlast_the_coordinator(east, west, check, switch):
     check.equal("only the stale offsets change", [wire.committed(standby.c, g, "t")[0] for g in ("both", "own", "later")], [-1, 10, 11])
 
 
+def test_share_group_of_a_drill_with_an_old_source(east, west, check):
+    """Kafka before 4.1 cannot be asked about share groups."""
+    wire.OldSource(east[1].addr)
+    start(east, west, "t", port=9096)
+    succeeds(mirror(west, "--stop --topics t"))
+    assert west.c.produce("t", batch([b"dropped"]))[0] == wire.set_share_start(west.c, "share", "t", 11) == 0
+    succeeds(mirror(west, "--start --topics t --undo-stop --accept-loss"))
+    becomes(check, "its start offset returns to the divergence", lambda: wire.share_start(west.c, "share"), 10)
+    succeeds(mirror(west, "--stop --planned --topics t"))
+    check.equal("and stays there", wire.share_start(west.c, "share"), 10)
+
+
+def test_drill_with_the_name_of_another_type(east, west, check):
+    start(east, west, "t")
+    assert east.c.create("other", 1) == 0 and east.c.wait_leader("other")
+    assert wire.set_share_start(east.c, "consumer", "other", 0) == wire.commit(east.c, "share", "other", 0) == 0
+    succeeds(mirror(west, "--stop --topics t"))
+    assert west.c.produce("t", batch([b"dropped"]))[0] == 0
+    assert wire.commit(west.c, "consumer", "t", 11) == wire.set_share_start(west.c, "share", "t", 11) == 0
+    succeeds(mirror(west, "--start --topics t --undo-stop --accept-loss"))
+    becomes(check, "the offsets return to the divergence",
+            lambda: [wire.committed(west.c, "consumer", "t")[0], wire.share_start(west.c, "share")], [10, 10])
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_progress_after_a_switch(east, west, check, restarts):
     start(east, west, "t")

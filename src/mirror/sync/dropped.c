@@ -60,6 +60,14 @@ list_idle_groups(struct sync_round *r)
 	}
 }
 
+static bool
+source_has_share_groups(struct sync_round *r)
+{
+	static const struct sync_api api = { KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 1, false, NULL };
+
+	return mirror_sync_supports(r, r->mirror->server, &api);
+}
+
 static void
 take_topic(struct sync_round *r, struct rk_str group, bool share, bool copied, struct rk_str topic)
 {
@@ -71,10 +79,13 @@ take_topic(struct sync_round *r, struct rk_str group, bool share, bool copied, s
 	if (g == NULL) {
 		g = mirror_sync_group_add(r, group);
 		g->broker = -1;
-		g->share = share;
-		g->unsynced = g->fetched = g->all_read = !mirror_sync_selects_group(r, group);
+		g->unsynced = !mirror_sync_selects_group(r, group);
+		g->fetched = g->all_read = g->unsynced || (share && !source_has_share_groups(r));
 	}
-	g->has_copies = g->share == share;
+	if (g->share != share) /* the source's group of this name is another one, without offsets of the mirror's topics */
+		g->state.len = 0;
+	g->share = share;
+	g->has_copies = true;
 }
 
 static void
@@ -144,7 +155,7 @@ read_copies(struct sync_round *r)
 			.member_epoch = -1, .topics.len = -1, .for_mirror = true };
 	}
 	SYNC_EACH(g, r->idle_groups) {
-		if (!g->share || !mirror_sync_supports(r, r->mirror->server, &share))
+		if (!g->share || !(r->any_switched || source_has_share_groups(r)))
 			continue;
 		struct kp_describe_share_group_offsets_req *q = mirror_sync_batch(r, SYNC_LOCAL, g->broker, &share, 1,
 		    GROUPS_PER_REQUEST);

@@ -240,7 +240,8 @@ mirror_sync_count_groups(struct sync_round *r)
 		bool complete = g->fetched && (g->compared || g->offsets.len == 0) && g->commits == 0;
 		r->incomplete[r->phase] |= !complete;
 		r->groups_synced += complete && !g->failed && g->relevant;
-		if (complete && !g->failed && !g->clamped && !g->undecided && r->mode != KP_SYNC_CUTOVER)
+		bool unsearched = !g->relevant && r->incomplete[r->phase]; /* it may have copies here that dropped.c has missed */
+		if (complete && !unsearched && !g->failed && !g->clamped && !g->undecided && r->mode != KP_SYNC_CUTOVER)
 			*SYNC_ADD(r, synced) = g->fingerprint | (!g->relevant ? 0 : g->reads_own_topics ? 3 : 1);
 	}
 	mirror_sync_memo_keep(&r->mirror->synced_groups, synced);
