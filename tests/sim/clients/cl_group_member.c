@@ -343,8 +343,8 @@ beaten(struct cl_ask *a, const void *res)
 	current(a);
 	m->told_us = m->client.cl->sim->now_us;
 	if (m->crowd->both) {
-		m->good_us = session_end(m, a);
-		cl_both_told(m->client.cl, m->number, (int32_t)a->number, m->good_us);
+		m->good_us = rk_max(m->good_us, session_end(m, a));
+		cl_both_told(m->client.cl, m->number, (int32_t)a->number, session_end(m, a));
 	}
 }
 
