@@ -122,6 +122,7 @@ struct core_partition {
 	bool unassign : 1;     /* the controller is to forget this replica's directory (core_place_anew) */
 	bool was_in_sync : 1;  /* this process has been in the ISR under a leader (log_report.h) */
 	bool epoch_conceded : 1; /* the controller cannot raise this leader epoch (rollback.h) */
+	bool missed_marker : 1; /* a later transaction has arrived before the marker of an open one (mark.c) */
 	uint8_t told;          /* the directory that the metadata names: an index, or one of CORE_DIR_* */
 	struct core_guards *guards; /* of producers that are being verified (mark.h); NULL: none */
 	struct core_marked *marked; /* markers that are not committed yet (mark.c); NULL: none */

@@ -1,14 +1,17 @@
 """Transactions whose markers an unclean election has dropped, or that only a mirror has open."""
 import pytest
 
+from cluster import BROKER, CONTROLLER, ROOKERY, Cluster
+from command import Result
 from raw import batch
+from schema import errors
 from test_tiering_history import leads
 from test_tiering_repair import ONE_COPY, configure, create, described, offloaded, remove_folders, serving
 from tiering_lib import TRANSACTIONAL, eventually, says, start_site
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
-NOT_ENOUGH_REPLICAS, INVALID_PRODUCER_EPOCH = 19, 47
+NOT_ENOUGH_REPLICAS, INVALID_PRODUCER_EPOCH, UNCLEAN = 19, 47, 1
 
 
 class Transaction:
@@ -111,6 +114,42 @@ def test_producers_went_on(connect, check):
     got = site.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--isolation-level", "read_committed",
                    "--max-messages", "6", "--timeout-ms", "20000")
     check.equal("exactly the committed records are visible", got.stdout.split(), [*names[2:], "next"])
+
+
+def test_deposed_leader(scratch, connect, check):
+    """Its successor gets the markers. It still accepts the producers' next transactions, and is elected again."""
+    def elects(member):
+        coordinator.ask("elect_leaders", 2, election_type=UNCLEAN, topic_partitions=[{"topic": "t", "partitions": [0]}], timeout_ms=1000)
+        return coordinator.metadata("t")[1]["t"][1][0][1] == member.id
+    site = Cluster(str(scratch), ["rookery"] * 3, lines=ONE_COPY[:2])
+    site.format()
+    assert site.start()
+    for topic, replicas in ("__transaction_state", (3,)), ("t", (1, 2)):
+        assert site.create(topic, assigned=[replicas]) == 0 and site.in_sync([topic], len(replicas))
+    coordinator, deposed = connect(site[3], timeout=60), connect(site[1], timeout=60)
+    committed, aborted = (Transaction(coordinator, deposed, name) for name in ("committed", "aborted"))
+    site[2].term()
+    assert until(lambda: committed.produce(deposed, "alone", 1) == 0, 30)
+    rules = ("to", site[2].addr), ("ipproto", "tcp", "dport", str(CONTROLLER)), ("ipproto", "tcp", "sport", str(CONTROLLER))
+    for rule in rules:
+        site[1].ip("rule", "add", *rule, "prohibit")
+    assert site[2].start(60) and until(lambda: elects(site[2]), 60)
+
+    def write_next(t):
+        data = [{"name": "t", "partition_data": [{"index": 0, "records": batch([f"after-{t.name}".encode()], t.pid, t.epoch, 0, TRANSACTIONAL)}]}]
+        return not errors(deposed.ask("produce", 12, transactional_id=t.name, acks=-1, timeout_ms=5000, topic_data=data))
+    for t in committed, aborted:
+        t.end(t is committed)
+        assert until(lambda: write_next(t), 30)
+        t.end(t is aborted)
+    site[2].term()
+    for rule in rules:
+        site[1].ip("rule", "del", *rule, "prohibit")
+    assert until(lambda: elects(site[1]), 60) and until(lambda: deposed.fetch("t", 0)[0] == 0, 30)
+    eventually(check, "no transaction stays open", lambda: open_offsets(deposed), [])
+    got = Result(ROOKERY, "console-consumer", "--bootstrap-server", f"{site[1].addr}:{BROKER}", "--topic", "t", "--partition", "0", "--offset", "0",
+                 "--isolation-level", "read_committed", "--max-messages", "3", "--timeout-ms", "10000")
+    check.equal("each transaction has its own outcome", got.out.split(), ["committed", "alone", "after-aborted"])
 
 
 def test_local_coordinator(connect, check):

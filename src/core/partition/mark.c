@@ -176,7 +176,7 @@ has_remote_transaction(const struct core_partition *p)
 bool
 core_may_lack_markers(const struct core_partition *p)
 {
-	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0 || has_remote_transaction(p))
+	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0 || p->missed_marker || has_remote_transaction(p))
 	    && !core_read_only(p);
 }
 
@@ -228,12 +228,14 @@ core_replace_marker(struct core_partition *p, int64_t producer_id, bool commit)
 }
 
 /* An open transaction that has ended, or is of an earlier epoch, has lost its marker. That must come first, or one
- * marker would decide two transactions. */
+ * marker would decide two transactions. Version 2 leaves no other reason for an earlier epoch, so it shows the loss
+ * even to a deposed leader, whose successor has the marker, and which does not know of the election. */
 static bool
-awaits_lost_marker(struct core_partition *p, int64_t producer_id, int32_t producer_epoch)
+awaits_lost_marker(struct core_partition *p, int64_t producer_id, int32_t producer_epoch, bool version_2)
 {
 	const struct st_producer *s = in_transaction(p, producer_id);
 
+	p->missed_marker |= version_2 && s != NULL && s->epoch < producer_epoch;
 	if (s != NULL && core_transaction_has_ended(p, s->txn_first))
 		(void)replace_markers_soon(p);
 	else if (s == NULL || s->epoch >= producer_epoch || !replace_markers_soon(p))
@@ -251,7 +253,7 @@ marker_must_wait(struct core_partition *p, const marker_in *in, const struct cor
 	bool exact = in->transaction_result ? raised : !raised && !m->hurried && !m->from_kafka;
 	int32_t epoch = in->producer_epoch - raised;
 
-	return s != NULL && !(exact && epoch <= s->epoch) && awaits_lost_marker(p, in->producer_id, epoch);
+	return s != NULL && !(exact && epoch <= s->epoch) && awaits_lost_marker(p, in->producer_id, epoch, raised);
 }
 
 /* --- markers that are not committed yet */
@@ -736,7 +738,7 @@ core_verified(struct core_partition *p, const struct core_intent *x, uint64_t gu
 	    && (g == NULL || g->number != guard))
 		return RK_INVALID_TXN_STATE;
 	/* Before the verification, the marker is usually just on its way. Every client retries these errors. */
-	if (awaits_lost_marker(p, x->producer_id, x->producer_epoch))
+	if (awaits_lost_marker(p, x->producer_id, x->producer_epoch, x->adds))
 		return x->sequence < 0 ? RK_COORDINATOR_NOT_AVAILABLE : RK_NOT_ENOUGH_REPLICAS;
 	if (g == NULL || x->sequence < 0)
 		return RK_OK;
