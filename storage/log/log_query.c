@@ -33,8 +33,8 @@ st_log_record_epoch(struct st_log *l)
 		l->last_epoch = st_epochs_last(&l->hot->epochs);
 		return l->last_epoch;
 	}
-	/* A cold log stays cold: its one small file says it. If that is wrong, the leader reports a divergence, and the
-	 * epochs are checked before any truncation. */
+	/* A cold log stays cold: its one small file says it. That may be wrong, so a follower confirms it before any
+	 * truncation, and before it fetches with records that may have diverged. */
 	enum rk_err err = st_log_load_epochs(l, &e);
 	if (err == RK_OK || err == RK_NOT_FOUND) {
 		st_epochs_cut_end(&e, l->end);

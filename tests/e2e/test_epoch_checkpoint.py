@@ -41,6 +41,25 @@ def test_eligible_follower(namespace, scratch, check):
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
+@pytest.mark.parametrize("count", [1, 2])
+def test_follower_lists_the_leaders_epoch(namespace, scratch, check, count):
+    """The leader sees no divergence in a fetch with that epoch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.term()
+    assert [write(one, b"divergent", 1) for _ in range(count)][0] == 1
+    one.term()
+    assert two.start(60) and [write(two, b"kept", 1) for _ in range(3)] == [1, 2, 3]
+    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
+    checkpoints = [Path(m.data, "t-0/leader-epoch-checkpoint") for m in (one, two)]
+    assert until(lambda: checkpoints[1].read_text().endswith(" 1\n"), 30)
+    checkpoints[0].write_text(checkpoints[1].read_text())
+    check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
 def test_leader(namespace, scratch, check):
     """The leader's checkpoint lacks an epoch of one batch, at whose offset the follower has another batch."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])

@@ -176,8 +176,8 @@ has_remote_transaction(const struct core_partition *p)
 bool
 core_may_lack_markers(const struct core_partition *p)
 {
-	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0 || p->missed_marker || has_remote_transaction(p))
-	    && !core_read_only(p);
+	return (p->lineage->unclean_epoch > 0 || p->lineage->restore_epoch > 0 || p->missed_marker
+	    || has_remote_transaction(p)) && !core_read_only(p);
 }
 
 static bool

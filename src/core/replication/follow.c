@@ -3,6 +3,7 @@
 #include "src/core/events.h"
 #include "protocol/gen/fetch.h"
 #include "protocol/old_message.h"
+#include "src/core/partition/cold.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow_in.h"
 #include "src/core/dirs/promised.h"
@@ -155,7 +156,7 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		f = p->follow = rk_new(struct core_follow);
 		f->partition = p;
 		f->sync_to = -1;
-		f->told_epoch = f->start_epoch = f->tail_epoch = -1;
+		f->told_epoch = f->start_epoch = f->tail_epoch = f->checked_epoch = -1;
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
@@ -427,6 +428,41 @@ settle_doubtful_batch(struct core_follow *f, int64_t *cut)
 	    "again. If it stays eligible, change the topic's min.insync.replicas; see doc/recovery.md.",
 	    p->topic->name.at, p->index, base);
 	core_follow_pause(f, RK_CORRUPT_MESSAGE);
+	return false;
+}
+
+static bool
+may_have_diverged(struct core_partition *p)
+{
+	const struct core_lineage *l = p->lineage;
+
+	return p->high < core_end(p) || l->unclean_epoch > 0 || l->restore_epoch > 0 || l->truncation.epoch > 0;
+}
+
+/* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
+ * files, so a log whose records are all committed stays cold. */
+bool
+core_follow_checks_epoch(struct core_follow *f)
+{
+	struct core_partition *p = f->partition;
+	int64_t end = core_end(p), cut = end;
+
+	if (f->checked_epoch == p->leader_epoch || core_start(p) == end)
+		return false;
+	if (may_have_diverged(p)) {
+		if (core_is_cold(p) && cut_enough(core_of(p))) {
+			pause_for(f, FIRST_PAUSE_MS);
+			return true;
+		}
+		enum rk_err err = st_log_confirm_epoch(p->log, end, 0, -1);
+		if (err != RK_OK)
+			return !carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
+		if (p->high < end && !settle_doubtful_batch(f, &cut))
+			return true;
+		if (cut < end && !rewind_log(f, CORE_TRUNCATE, cut))
+			return true;
+	}
+	f->checked_epoch = p->leader_epoch;
 	return false;
 }
 

@@ -39,6 +39,7 @@ struct core_follow {
 	int32_t told_last_epoch; /* the last fetched epoch of the latest request */
 	int32_t start_epoch;        /* the leader epoch in which the log start needs no comparison with the leader's */
 	int32_t tail_epoch;         /* the same for the uncommitted records and the leader's log start */
+	int32_t checked_epoch;      /* the same for the last batch and the epoch checkpoint */
 	enum { CORE_FOLLOWS, CORE_PAUSED, CORE_ASKS } state;
 	uint8_t tries;
 	bool in_session;

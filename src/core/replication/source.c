@@ -160,6 +160,8 @@ name_one(struct core_follow *f, part_in *o)
 
 	rk_assert(!p->leads && f->state == CORE_FOLLOWS);
 	enum rk_err err = core_open(p, &log);
+	if (err == RK_OK && log != NULL && f->source != NULL && core_follow_checks_epoch(f))
+		return false;
 	if (err == RK_OK && log != NULL && st_log_end(log) > st_log_start(log))
 		epoch = st_log_last_epoch(log);
 	if (epoch == ST_EPOCH_UNREAD) { /* without one the leader would not look whether the logs differ */
