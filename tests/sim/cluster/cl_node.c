@@ -520,6 +520,7 @@ cl_nodes_look(struct cl *cl)
 		n->spoilt |= failed_beyond_reserve(n);
 		cl_disk_check(n);
 		if (n->state == CL_STOPPING && n->stopped) {
+			cl_note_applied(n);
 			cl_running = n;
 			sim_world_crash(&n->w, false); /* the process exits: nobody is told any more */
 			node_free(n->node);
