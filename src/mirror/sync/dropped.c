@@ -65,7 +65,10 @@ source_has_share_groups(struct sync_round *r)
 {
 	static const struct sync_api api = { KP_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, 1, false, NULL };
 
-	return mirror_sync_supports(r, r->mirror->server, &api);
+	SYNC_EACH(broker, r->brokers)
+		if (mirror_sync_supports(r, *broker, &api))
+			return true;
+	return false;
 }
 
 static void
@@ -77,10 +80,13 @@ take_topic(struct sync_round *r, struct rk_str group, bool share, bool copied, s
 	if (t == NULL || r->arena.over || !(copied || coord_was_writable(r->node->core, t->id)))
 		return;
 	if (g == NULL) {
+		bool absent = share && !source_has_share_groups(r);
+		if (absent && r->incomplete[r->phase]) /* a broker that has not responded may have them */
+			return;
 		g = mirror_sync_group_add(r, group);
 		g->broker = -1;
 		g->unsynced = !mirror_sync_selects_group(r, group);
-		g->fetched = g->all_read = g->unsynced || (share && !source_has_share_groups(r));
+		g->fetched = g->all_read = g->unsynced || absent;
 	}
 	if (g->share != share) /* the source's group of this name is another one, without offsets of the mirror's topics */
 		g->state.len = 0;
