@@ -338,6 +338,7 @@ add_suspects(struct watch *w)
 	if (producers == NULL || !core_may_lack_markers(w->at))
 		return true;
 	w->closed_end = st_producers_first_open(producers) < 0 ? core_end(w->at) : -1;
+	w->at->missed_marker &= w->closed_end < 0;
 	for (const struct st_producer *s = NULL; w->closed_end < 0 && (s = st_producers_walk(producers, s)) != NULL;) {
 		if (s->txn_first < 0 || seen++ < w->passed)
 			continue;
