@@ -123,14 +123,14 @@ compare(const struct st_log *l, struct batch b)
 }
 
 int64_t
-st_log_before_doubtful_epoch(struct st_log *l, int64_t end)
+st_log_before_doubtful_epoch(struct st_log *l, int64_t end, int32_t max_epoch)
 {
 	struct neighbors n;
 
 	if (end <= l->start || st_log_warm(l) != RK_OK || end > l->hot->epochs_trusted || end <= l->hot->seg[0].base
 	    || read_neighbors(l, end, &n) != RK_OK)
 		return end;
-	if (compare(l, n.before) != DOUBTFUL || n.before.base < l->start)
+	if (compare(l, n.before) != DOUBTFUL || n.before.base < l->start || n.before.epoch > max_epoch)
 		return end;
 	bool ascends = (n.after.epoch < 0 || n.before.epoch <= n.after.epoch)
 	    && (n.before.base == 0 || n.before.epoch >= st_epochs_at(&l->hot->epochs, n.before.base - 1));
@@ -145,8 +145,8 @@ st_log_doubts_end(struct st_log *l, int64_t end, int32_t max_epoch, struct st_do
 
 	if (h == NULL || end <= h->doubted_base || end > h->doubted_end)
 		return false;
-	if (st_log_before_doubtful_epoch(l, h->doubted_end) >= end || read_neighbors(l, h->doubted_end, &n) != RK_OK
-	    || n.before.epoch > max_epoch)
+	if (st_log_before_doubtful_epoch(l, h->doubted_end, max_epoch) >= end
+	    || read_neighbors(l, h->doubted_end, &n) != RK_OK)
 		return false;
 	*d = (struct st_doubt){ n.before.end, n.before.epoch, n.after.epoch == n.before.epoch };
 	if (!d->served && !st_damage_covers(l, n.before.base))

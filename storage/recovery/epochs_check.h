@@ -6,7 +6,7 @@
 /* Reads the local batch with this offset, which may lie below the log start. False also if that fails. */
 bool st_log_batch_has_epoch(struct st_log *, int64_t offset, int32_t epoch);
 /* The base offset of the last batch below end, if its epoch is plausible but not the checkpoint's. Otherwise end. */
-int64_t st_log_before_doubtful_epoch(struct st_log *, int64_t end);
+int64_t st_log_before_doubtful_epoch(struct st_log *, int64_t end, int32_t max_epoch);
 
 struct st_doubt {
 	int64_t end;

@@ -41,15 +41,16 @@ def test_eligible_follower(namespace, scratch, check):
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
 
 
+@pytest.mark.parametrize("unclean", [False, True])
 @pytest.mark.parametrize("count", [1, 2])
-def test_follower_lists_the_leaders_epoch(namespace, scratch, check, count):
+def test_follower_lists_the_leaders_epoch(namespace, scratch, check, count, unclean):
     """The leader sees no divergence in a fetch with that epoch."""
-    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1", "unclean.leader.election.enable=true"] if unclean else ["min.insync.replicas=2"])
     one, two = site[1], site[2]
     assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
     assert write(one, b"committed", -1) == 0
     two.term()
-    assert [write(one, b"divergent", 1) for _ in range(count)][0] == 1
+    assert [write(one, b"divergent", -1 if unclean else 1) for _ in range(count)][0] == 1
     one.term()
     assert two.start(60) and [write(two, b"kept", 1) for _ in range(3)] == [1, 2, 3]
     succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
@@ -58,6 +59,28 @@ def test_follower_lists_the_leaders_epoch(namespace, scratch, check, count):
     checkpoints[0].write_text(checkpoints[1].read_text())
     check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
     check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
+@pytest.mark.parametrize("damaged", ["checkpoint", "batch"])
+def test_follower_with_an_impossible_epoch(namespace, scratch, check, damaged):
+    """It shows which of the two is damaged, so an eligible follower need not wait."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    segments = [Path(m.data, f"t-0/{0:020}.log") for m in (one, two)]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.term()
+    assert write(one, b"divergent", 1) == 1
+    one.term()
+    if damaged == "checkpoint":
+        Path(one.data, "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n64 1\n")
+    else:
+        with segments[0].open("r+b") as segment:
+            segment.seek(len(batch([b"committed"])) + 12)
+            segment.write((64).to_bytes(4, "big"))
+    assert two.start(60) and write(two, b"kept", 1) == 1
+    check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(segment.read_bytes().rstrip(b"\0") for segment in segments))
 
 
 def test_leader(namespace, scratch, check):

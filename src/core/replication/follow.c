@@ -413,11 +413,11 @@ may_have_missed_restart(const struct core_follow *f, int64_t cut)
 /* If the checkpoint mislabels the last batch that would stay, that batch has diverged too. But the batch may be the
  * damaged part, and committed, so an electable replica drops it only if a mirror's source has it. False: paused. */
 static bool
-settle_doubtful_batch(struct core_follow *f, int64_t *cut)
+settle_doubtful_batch(struct core_follow *f, int64_t *cut, int32_t max_epoch)
 {
 	struct core_partition *p = f->partition;
 	struct core *c = core_of(p);
-	int64_t base = st_log_before_doubtful_epoch(p->log, *cut);
+	int64_t base = st_log_before_doubtful_epoch(p->log, *cut, max_epoch);
 
 	if (core_read_only(p) || (!f->electable && !(may_dispute(f) && base < p->high)))
 		*cut = base;
@@ -454,10 +454,12 @@ core_follow_checks_epoch(struct core_follow *f)
 			pause_for(f, FIRST_PAUSE_MS);
 			return true;
 		}
-		enum rk_err err = st_log_confirm_epoch(p->log, end, 0, -1);
+		bool batch_wins = st_log_last_epoch(p->log) > p->leader_epoch;
+		enum rk_err err = st_log_confirm_epoch(p->log, end, 0, batch_wins ? p->leader_epoch : -1);
 		if (err != RK_OK)
 			return !carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-		if (p->high < end && !settle_doubtful_batch(f, &cut))
+		f->told_last_epoch = st_log_last_epoch(p->log); /* for may_dispute */
+		if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
 			return true;
 		if (cut < end && !rewind_log(f, CORE_TRUNCATE, cut))
 			return true;
@@ -484,7 +486,7 @@ diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *
 	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
 	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset,
 	    .leader_high = o->high_watermark });
-	if (d.action == CORE_LOG_TRUNCATE && !settle_doubtful_batch(f, &d.offset))
+	if (d.action == CORE_LOG_TRUNCATE && !settle_doubtful_batch(f, &d.offset, INT32_MAX))
 		return;
 	if (d.action == CORE_LOG_TRUNCATE && may_have_missed_restart(f, d.offset))
 		d = (struct core_reconcile_decision){ .action = CORE_LOG_START_OVER, .offset = rk_max(o->log_start_offset, 0) };

@@ -120,7 +120,7 @@ trusts_own_epoch(struct core_scrub *s, struct core_partition *p, struct st_damag
 	if (d.fault != ST_BAD_EPOCH || !p->leads || p->set == NULL || p->topic->rules.tiered || core_read_only(p))
 		return false;
 	if (p->replicas <= 1 || core_others_end(p, s->repair.found_ms) > d.first_offset
-	    || d.end_offset > core_end(p) || st_log_before_doubtful_epoch(p->log, d.end_offset) == d.end_offset)
+	    || d.end_offset > core_end(p) || st_log_before_doubtful_epoch(p->log, d.end_offset, INT32_MAX) == d.end_offset)
 		return false;
 	enum rk_err err = st_log_repair_checkpoint(p->log, &d, p->leader_epoch);
 	if (st_log_broken(p->log))
