@@ -7,6 +7,7 @@
 static struct {
 	struct cl *cl; /* NULL: the operator does nothing */
 	struct st_claim claim;
+	bool always;   /* not only if the store seems outdated */
 } taking;
 
 static struct st_claim
@@ -85,6 +86,19 @@ append_records(struct cl_node *n, struct tier *t)
 	sim_world_round(&n->w);
 }
 
+/* The catalog has lost the deletion of a segment, but not the last claim. So the store looks outdated. */
+static bool
+seems_outdated(const struct tier *t)
+{
+	if (!t->stats.unmarked_store || !st_catalog_has_claim(&t->catalog, last_claim(true).token))
+		return false;
+	ti_each_log(l)
+		for (const struct ti_segment *s = l->segments; s != NULL; s = s->next)
+			if (s->object[ST_OBJECT_MANIFEST] != NULL && s->object[ST_OBJECT_MANIFEST]->deleted)
+				return true;
+	return false;
+}
+
 /* The claim is stored only when its record is committed. */
 static void
 take_ownership(void *arg, bool lost)
@@ -97,7 +111,8 @@ take_ownership(void *arg, bool lost)
 		return;
 	cl_after(ti.cl, 2 * SECOND, take_ownership, arg);
 	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
-		refused |= tier_of(n) != NULL && tier_of(n)->stats.owner == TIER_OWNER_OTHER;
+		refused |= tier_of(n) != NULL && tier_of(n)->stats.owner == TIER_OWNER_OTHER
+		    && (taking.always || seems_outdated(tier_of(n)));
 		recorded |= tier_of(n) != NULL && st_catalog_has_claim(&tier_of(n)->catalog, taking.claim.token);
 	}
 	if (refused && taking.claim.generation <= ti_claim_generation(false)) {
@@ -116,11 +131,18 @@ take_ownership(void *arg, bool lost)
 }
 
 void
-ti_take_ownership(struct cl *cl)
+ti_confirm_store(struct cl *cl)
 {
 	if (taking.cl == NULL)
 		cl_after(ti.cl, 1 + ti_below(2 * SECOND), take_ownership, NULL);
 	taking.cl = cl;
+}
+
+void
+ti_take_ownership(struct cl *cl)
+{
+	ti_confirm_store(cl);
+	taking.always = true;
 }
 
 void

@@ -28,6 +28,8 @@ ti_lose_metadata(void)
 		cl_tell(ti.cl, "the brokers' files of claims are lost too");
 		ti.covered[TI_CLAIMS_LOST]++;
 		ti_take_ownership(ti.cl);
+	} else {
+		ti_confirm_store(ti.cl);
 	}
 }
 
