@@ -1,4 +1,5 @@
 """Replicas whose leader epoch checkpoint is damaged."""
+import shutil
 from pathlib import Path
 
 import pytest
@@ -81,6 +82,27 @@ def test_follower_with_an_impossible_epoch(namespace, scratch, check, damaged):
     assert two.start(60) and write(two, b"kept", 1) == 1
     check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
     check.equal("with the leader's records", *(segment.read_bytes().rstrip(b"\0") for segment in segments))
+
+
+def test_follower_disputes(namespace, scratch, check):
+    """The leader has lost an acknowledged record, and the checkpoint of the only replica with it lists the leader's epoch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    shutil.copytree(two.data, "earlier")
+    assert write(one, b"acknowledged", -1) == 1
+    two.kill()
+    assert until(lambda: site.state("t")["t"][0][3] == [1], 30)
+    one.term()
+    shutil.rmtree(two.data)
+    shutil.move("earlier", two.data)
+    assert two.start(60) and write(two, b"other", 1) == 1
+    checkpoints = [Path(m.data, "t-0/leader-epoch-checkpoint") for m in (one, two)]
+    assert until(lambda: checkpoints[1].read_text().endswith(" 1\n"), 30)
+    checkpoints[0].write_text(checkpoints[1].read_text())
+    check("the replicas are in sync again", one.start(60) and site.in_sync(["t"], 2, 30))
+    check("and both have the record", until(lambda: all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)), 20))
 
 
 def test_leader(namespace, scratch, check):

@@ -439,31 +439,41 @@ may_have_diverged(struct core_partition *p)
 	return p->high < core_end(p) || l->unclean_epoch > 0 || l->restore_epoch > 0 || l->truncation.epoch > 0;
 }
 
+/* A batch that may win a dispute is kept, and so is a committed one on an electable replica. The former outweighs a
+ * later epoch in the checkpoint: if that is wrong, the leader has the records. False: paused. */
+static bool
+confirm_last_epoch(struct core_follow *f)
+{
+	struct core_partition *p = f->partition;
+	int32_t listed = f->told_last_epoch = st_log_last_epoch(p->log);
+	int32_t max_epoch = listed > p->leader_epoch ? p->leader_epoch : may_dispute(f) ? listed - 1 : -1;
+	int64_t end = core_end(p), cut = end;
+	enum rk_err err = st_log_confirm_epoch(p->log, end, 0, max_epoch);
+
+	if (err != RK_OK)
+		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
+	f->told_last_epoch = st_log_last_epoch(p->log); /* for may_dispute */
+	if (f->electable ? p->high >= end : may_dispute(f))
+		return true;
+	return settle_doubtful_batch(f, &cut, p->leader_epoch) && (cut == end || rewind_log(f, CORE_TRUNCATE, cut));
+}
+
 /* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
  * files, so a log whose records are all committed stays cold. */
 bool
 core_follow_checks_epoch(struct core_follow *f)
 {
 	struct core_partition *p = f->partition;
-	int64_t end = core_end(p), cut = end;
 
-	if (f->checked_epoch == p->leader_epoch || core_start(p) == end)
+	if (f->checked_epoch == p->leader_epoch || core_start(p) == core_end(p))
 		return false;
-	if (may_have_diverged(p)) {
-		if (core_is_cold(p) && cut_enough(core_of(p))) {
-			pause_for(f, FIRST_PAUSE_MS);
-			return true;
-		}
-		bool batch_wins = st_log_last_epoch(p->log) > p->leader_epoch;
-		enum rk_err err = st_log_confirm_epoch(p->log, end, 0, batch_wins ? p->leader_epoch : -1);
-		if (err != RK_OK)
-			return !carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-		f->told_last_epoch = st_log_last_epoch(p->log); /* for may_dispute */
-		if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
-			return true;
-		if (cut < end && !rewind_log(f, CORE_TRUNCATE, cut))
-			return true;
+	bool needed = may_have_diverged(p) || f->uncompared;
+	if (needed && core_is_cold(p) && cut_enough(core_of(p))) {
+		pause_for(f, FIRST_PAUSE_MS);
+		return true;
 	}
+	if (needed && !confirm_last_epoch(f))
+		return true;
 	f->checked_epoch = p->leader_epoch;
 	return false;
 }
