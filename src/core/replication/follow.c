@@ -439,23 +439,26 @@ may_have_diverged(struct core_partition *p)
 	return p->high < core_end(p) || l->unclean_epoch > 0 || l->restore_epoch > 0 || l->truncation.epoch > 0;
 }
 
-/* A batch that may win a dispute is kept, and so is a committed one on an electable replica. The former outweighs a
- * later epoch in the checkpoint: if that is wrong, the leader has the records. False: paused. */
+/* A batch that may win a dispute is kept, and so is a committed one on an electable replica. If it is both committed
+ * and disputable, it outweighs a later epoch in the checkpoint, which would prevent the dispute. False: paused. */
 static bool
 confirm_last_epoch(struct core_follow *f)
 {
 	struct core_partition *p = f->partition;
-	int32_t listed = f->told_last_epoch = st_log_last_epoch(p->log);
-	int32_t max_epoch = listed > p->leader_epoch ? p->leader_epoch : may_dispute(f) ? listed - 1 : -1;
 	int64_t end = core_end(p), cut = end;
+	bool disputable = f->uncompared && core_follow_disputable(p), committed = p->high >= end;
+	int32_t listed = st_log_last_epoch(p->log);
+	int32_t max_epoch = listed > p->leader_epoch ? p->leader_epoch : disputable && committed ? listed - 1 : -1;
 	enum rk_err err = st_log_confirm_epoch(p->log, end, 0, max_epoch);
 
 	if (err != RK_OK)
 		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-	f->told_last_epoch = st_log_last_epoch(p->log); /* for may_dispute */
-	if (f->electable ? p->high >= end : may_dispute(f))
+	if (f->electable ? committed : disputable)
 		return true;
-	return settle_doubtful_batch(f, &cut, p->leader_epoch) && (cut == end || rewind_log(f, CORE_TRUNCATE, cut));
+	if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
+		return false;
+	/* Only the leader's objection has the offset at which such a log starts over. */
+	return cut == end || may_have_missed_restart(f, cut) || rewind_log(f, CORE_TRUNCATE, cut);
 }
 
 /* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
