@@ -93,9 +93,8 @@ seems_outdated(const struct tier *t)
 	if (!t->stats.unmarked_store || !st_catalog_has_claim(&t->catalog, last_claim(true).token))
 		return false;
 	ti_each_log(l)
-		for (const struct ti_segment *s = l->segments; s != NULL; s = s->next)
-			if (s->object[ST_OBJECT_MANIFEST] != NULL && s->object[ST_OBJECT_MANIFEST]->deleted)
-				return true;
+		if (ti_lists_deleted_segment(t, l, 0, INT64_MAX))
+			return true;
 	return false;
 }
 
@@ -134,14 +133,16 @@ void
 ti_confirm_store(struct cl *cl)
 {
 	if (taking.cl == NULL)
-		cl_after(ti.cl, 1 + ti_below(2 * SECOND), take_ownership, NULL);
+		cl_after(ti.cl, 2 * SECOND, take_ownership, NULL);
 	taking.cl = cl;
 }
 
 void
 ti_take_ownership(struct cl *cl)
 {
-	ti_confirm_store(cl);
+	if (taking.cl == NULL)
+		cl_after(ti.cl, 1 + ti_below(2 * SECOND), take_ownership, NULL);
+	taking.cl = cl;
 	taking.always = true;
 }
 

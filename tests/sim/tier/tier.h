@@ -274,6 +274,9 @@ void ti_readers_start(void);
 bool ti_replicas_verified(void);
 
 /* ti_metadata.c */
+struct tier;
+/* True if the catalog has lost the deletion of a segment with some of these offsets. */
+bool ti_lists_deleted_segment(const struct tier *, const struct ti_log *, int64_t from, int64_t end);
 void ti_check_catalog(const struct cl_node *);
 bool ti_metadata_is_bounded(void);
 void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
