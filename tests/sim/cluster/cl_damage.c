@@ -94,6 +94,7 @@ choose_batch(void *arg, const struct cl_batch *b)
 		c->damage.base = b->base;
 		c->damage.end = b->base + b->count;
 		c->damage.hash = b->hash;
+		c->damage.epoch = b->epoch;
 		c->damage.bytes = (uint32_t)kp_batch_bytes(b->at);
 		c->pos = c->next_pos;
 	}
@@ -205,13 +206,23 @@ cl_is_damaged(const struct cl_node *n, const struct cl_part *p, int64_t base)
 	return base == d->base || (base > d->base && (n->node == NULL || !node_ready(n->node)));
 }
 
+/* The batch was in a divergent tail, which the node truncates instead of repairing it. */
+static bool
+was_never_committed(const struct cl_damage *d)
+{
+	for (const struct cl_seen *s = d->part->seen; s < d->part->seen + d->part->count && s->base < d->end; s++)
+		if (s->base + s->count > d->base && s->epoch >= 0 && s->epoch != d->epoch)
+			return true;
+	return false;
+}
+
 bool
 cl_damage_repaired(struct cl *cl, char why[256])
 {
 	struct cl_damage *d = &cl->damage;
 
 	/* Recovery ignores the journal's copy of a batch below the recovery point. */
-	if (d->node != NULL && cl_look_has(d->node, d->part, d->base, d->hash, true)
+	if (d->node != NULL && (cl_look_has(d->node, d->part, d->base, d->hash, true) || was_never_committed(d))
 	    && hash_in_segment(d) != d->damaged_hash) {
 		cl_tell(cl, "node %d: the damaged batch is whole again", d->node->id);
 		d->node = NULL;

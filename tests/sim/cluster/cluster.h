@@ -455,6 +455,7 @@ struct cl_damage { /* one batch of a closed segment */
 	const struct cl_part *part;
 	int64_t base, end;
 	uint64_t hash;
+	int32_t epoch;
 	uint32_t bytes;
 	char folder[160];
 	int64_t segment;
