@@ -69,17 +69,10 @@ tier_expected_generation(const struct tier *t)
 	return rk_max(st_claims_expected(&t->catalog), st_claims_expected(&t->claimant->known.catalog));
 }
 
-/* The CRC of the metadata batch before the offset, which covers the batch's timestamp. 0: the log lacks it. */
 static uint32_t
 metadata_crc(const struct tier *t, int64_t offset)
 {
-	struct rk_arena a;
-
-	rk_arena_init(&a, TIER_ARENA_MAX);
-	struct rk_str batch = t->transport->read_metadata(t->transport, offset - 1, 1, &a);
-	uint32_t crc = batch.len >= KP_BATCH_HEAD && kp_batch_base(batch.at) < offset ? kp_batch_crc(batch.at) : 0;
-	rk_arena_free(&a);
-	return crc;
+	return t->transport->metadata_crc(t->transport, offset);
 }
 
 /* If __remote_log_metadata has lost the claim together with all earlier ones, the cluster metadata decides alone. */
@@ -363,6 +356,9 @@ renewal_is_due(struct tier_claimant *c)
 		probe_soon(c);
 		return age_ms >= rk_min(interval_ms(t), TIER_SOON_MS);
 	}
+	/* Its broker had just loaded a snapshot. Such a claim shows a rollback only until the log reaches its offset again. */
+	if (claimed > 0 && c->seen.firm.metadata_crc == 0 && metadata_crc(t, tier_metadata_offset(t)) != 0)
+		return true;
 	return (c->segments_changed || claimed < c->changed_offset) && age_ms >= interval_ms(t);
 }
 

@@ -24,6 +24,7 @@ struct tier_transport {
 	void (*cancel)(struct tier_transport *, struct tier_call *); /* done is not called; harmless if not in flight */
 	/* Applied batches of this node's metadata log, from the offset or else from the log's start. Empty: there are none. */
 	struct rk_str (*read_metadata)(struct tier_transport *, int64_t offset, uint32_t max_bytes, struct rk_arena *);
+	uint32_t (*metadata_crc)(struct tier_transport *, int64_t offset); /* of the batch before the offset; 0: unknown */
 };
 
 /* Before core_load. Takes over the remote storage; the other arguments outlive the result. */

@@ -100,6 +100,23 @@ def test_change_of_retention(check, restarted):
     logs(check, "the broker is read-only", site, "the cluster metadata was rolled back")
 
 
+def test_trimmed_metadata_log(check):
+    """The log of an idle cluster has no batch left whose CRC a claim could name."""
+    def last_claim():
+        return max(path.name for path in store.glob("p/rookery/claims/*/*.firm"))
+    site = start_site(lines=["metadata.log.max.snapshot.interval.ms=100", "metadata.max.retention.ms=0", "metadata.max.retention.bytes=0"])
+    site.add_topic("t")
+    logs(check, "the cluster owns the prefix", site, " is available.")
+    snapshot = until(lambda: next(Path(site[1].data, "__cluster_metadata-0").glob("*-*[1-9].checkpoint"), None), 30)
+    configure(site, "t", "retention.ms=-1")
+    assert until(lambda: not snapshot.exists(), 30)
+    for first, end in (0, 25), (25, 45):
+        before = last_claim()
+        fill(site, "t", first, end)
+        assert until(lambda: last_claim() != before, 30)
+    check("its claims can still show a rollback", not last_claim().endswith("-0000000000.firm"), last_claim())
+
+
 def test_untiered(check):
     """The topics were not tiered then, and one would have had its remote records deleted."""
     site, topics = start_site(), {"kept": "false", "unwanted": "false", "disabled": "true"}

@@ -80,6 +80,20 @@ node_quorum_read(const struct node *n, int64_t offset, uint32_t max_bytes, struc
 	return st_mlog_read(q->log, offset, q->applied, max_bytes, a, &got) == RK_OK ? got : rk_lit("");
 }
 
+uint32_t
+node_quorum_crc_before(const struct node *n, int64_t offset)
+{
+	struct rk_arena a;
+
+	if (offset == n->quorum->trimmed_end)
+		return n->quorum->trimmed_crc;
+	rk_arena_init(&a, SIZE_MAX);
+	struct rk_str batch = node_quorum_read(n, offset - 1, 1, &a);
+	uint32_t crc = batch.len >= KP_BATCH_HEAD && kp_batch_base(batch.at) < offset ? kp_batch_crc(batch.at) : 0;
+	rk_arena_free(&a);
+	return crc;
+}
+
 int64_t
 node_quorum_end(const struct node *n)
 {

@@ -51,6 +51,8 @@ int32_t node_quorum_epoch(const struct node *);
 int64_t node_quorum_applied(const struct node *);             /* the image has all below */
 /* Applied batches from the offset on, or from the log's start if that is later. Empty: there are none. */
 struct rk_str node_quorum_read(const struct node *, int64_t offset, uint32_t max_bytes, struct rk_arena *);
+/* The CRC of the applied batch before the offset, which covers the batch's timestamp. 0: unknown. */
+uint32_t node_quorum_crc_before(const struct node *, int64_t offset);
 int64_t node_quorum_end(const struct node *);
 bool node_quorum_led(const struct node *); /* a leader is known, and not only remembered from before the start */
 void node_quorum_append(struct node *, struct rk_str batch);  /* as the leader */

@@ -70,6 +70,8 @@ struct node_quorum {
 	struct quorum_watch watch;
 	int64_t applied, high;      /* the image has all below applied, and may have all below high */
 	bool applying;
+	int64_t trimmed_end;        /* of the last batch that this process has trimmed from the log */
+	uint32_t trimmed_crc;
 	int64_t turn_bytes;         /* the cost of what this turn has applied */
 	bool apply_paused;          /* they have reached their limit */
 	struct rk_str slice;        /* the bytes of the answer that is being heard */

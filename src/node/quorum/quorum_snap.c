@@ -184,8 +184,13 @@ trim_to(struct node *n, struct raft_snap to)
 {
 	struct node_quorum *q = n->quorum;
 
-	if (to.end <= q->raft.log_start || st_mlog_trim(q->log, (struct st_mlog_snap){ to.end, to.epoch }) != RK_OK)
+	if (to.end <= q->raft.log_start)
 		return;
+	uint32_t crc = node_quorum_crc_before(n, to.end); /* an idle cluster's claims of remote storage still need it */
+	if (st_mlog_trim(q->log, (struct st_mlog_snap){ to.end, to.epoch }) != RK_OK)
+		return;
+	q->trimmed_end = to.end;
+	q->trimmed_crc = crc;
 	node_quorum_step(n, &(struct raft_event){ .kind = RAFT_TRIMMED, .snap = to });
 	node_snap_drop_before(q, to.end);
 }

@@ -104,6 +104,12 @@ read_metadata(struct tier_transport *transport, int64_t offset, uint32_t max_byt
 	return node_quorum_read(rk_of(transport, struct node_tier, transport)->node, offset, max_bytes, a);
 }
 
+static uint32_t
+metadata_crc(struct tier_transport *transport, int64_t offset)
+{
+	return node_quorum_crc_before(rk_of(transport, struct node_tier, transport)->node, offset);
+}
+
 bool
 node_tier_open(struct node *n)
 {
@@ -113,7 +119,7 @@ node_tier_open(struct node *n)
 	if (remote == NULL)
 		return false;
 	n->tier = rk_new(struct node_tier);
-	*n->tier = (struct node_tier){ .transport = { start, cancel, read_metadata }, .node = n };
+	*n->tier = (struct node_tier){ .transport = { start, cancel, read_metadata, metadata_crc }, .node = n };
 	n->shared.tier = tier_new(n->core, remote, &n->tier->transport, n->cluster_id);
 	return true;
 }
