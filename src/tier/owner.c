@@ -357,7 +357,8 @@ renewal_is_due(struct tier_claimant *c)
 		return age_ms >= rk_min(interval_ms(t), TIER_SOON_MS);
 	}
 	/* Its broker had just loaded a snapshot. Such a claim shows a rollback only until the log reaches its offset again. */
-	if (claimed > 0 && c->seen.firm.metadata_crc == 0 && metadata_crc(t, tier_metadata_offset(t)) != 0)
+	if (claimed > 0 && c->seen.firm.metadata_crc == 0 && tier_metadata_offset(t) >= claimed
+	    && metadata_crc(t, tier_metadata_offset(t)) != 0)
 		return true;
 	return (c->segments_changed || claimed < c->changed_offset) && age_ms >= interval_ms(t);
 }

@@ -36,7 +36,7 @@ ti_lose_metadata(void)
 bool
 ti_lists_deleted_segment(const struct tier *t, const struct ti_log *l, int64_t from, int64_t end)
 {
-	const struct st_history *h = st_catalog_history(&t->catalog, l->part->topic->id, l->part->index);
+	const struct st_history *h = t == NULL ? NULL : st_catalog_history(&t->catalog, l->part->topic->id, l->part->index);
 	char key[ST_REMOTE_KEY];
 
 	if (h == NULL || ti.lost_until_ms == 0)
