@@ -446,7 +446,8 @@ confirm_last_epoch(struct core_follow *f)
 {
 	struct core_partition *p = f->partition;
 	int64_t end = core_end(p), cut = end;
-	bool disputable = f->uncompared && core_follow_disputable(p), committed = p->high >= end;
+	/* Wider than may_dispute, which relies on the epoch that is in doubt. */
+	bool disputable = f->uncompared && p->topic->mirror == NULL, committed = p->high >= end;
 	int32_t listed = st_log_last_epoch(p->log);
 	int32_t max_epoch = listed > p->leader_epoch ? p->leader_epoch : disputable && committed ? listed - 1 : -1;
 	enum rk_err err = st_log_confirm_epoch(p->log, end, 0, max_epoch);
@@ -457,8 +458,9 @@ confirm_last_epoch(struct core_follow *f)
 		return true;
 	if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
 		return false;
-	/* Only the leader's objection has the offset at which such a log starts over. */
-	return cut == end || may_have_missed_restart(f, cut) || rewind_log(f, CORE_TRUNCATE, cut);
+	if (cut == end)
+		return true;
+	return may_have_missed_restart(f, cut) ? rewind_log(f, CORE_RESTART, 0) : rewind_log(f, CORE_TRUNCATE, cut);
 }
 
 /* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
