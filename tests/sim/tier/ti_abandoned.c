@@ -89,11 +89,12 @@ accept_start(struct ti_log *l, struct core_partition *p, const struct ti_batch *
 	return b->base;
 }
 
+/* No restore returns what is below a log start that disabling tiering has raised, so the leader does not offer it. */
 static void
-check_nothing_abandoned(const struct ti_log *l)
+check_nothing_abandoned(const struct ti_log *l, struct core_partition *p)
 {
 	for (const struct ti_batch *b = l->newest; b != NULL; b = b->earlier)
-		if (!ti_on_path(b) && ti_only_in_store(b))
+		if (!ti_on_path(b) && ti_only_in_store(b) && b->end > rk_min(core_start(p), l->discarded_end))
 			ti_fail(l, "leader %d does not report that offset %" PRId64 " of epoch %d is abandoned", l->leader, b->base,
 			    kp_batch_epoch(b->bytes));
 }
@@ -127,7 +128,7 @@ ti_restore_abandoned(struct ti_log *l)
 	if (p == NULL || !tier_status(p, &status))
 		return false;
 	if (status.abandoned.start < 0) {
-		check_nothing_abandoned(l);
+		check_nothing_abandoned(l, p);
 		return false;
 	}
 	check_abandoned(l, p->tier, status.abandoned);
