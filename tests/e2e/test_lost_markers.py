@@ -130,7 +130,7 @@ def test_deposed_leader(scratch, connect, check):
     committed, aborted = (Transaction(coordinator, deposed, name) for name in ("committed", "aborted"))
     site[2].term()
     assert until(lambda: committed.produce(deposed, "alone", 1) == 0, 30)
-    rules = ("to", site[2].addr), ("ipproto", "tcp", "dport", str(CONTROLLER)), ("ipproto", "tcp", "sport", str(CONTROLLER))
+    rules = ("to", site[2].addr), ("dport", str(CONTROLLER)), ("sport", str(CONTROLLER))
     for rule in rules:
         site[1].ip("rule", "add", *rule, "prohibit")
     assert site[2].start(60) and until(lambda: elects(site[2]), 60)

@@ -52,6 +52,7 @@ static const struct {
 	{ "update_mirror_topics.groups*", "limited to META_MIRROR_GROUPS_MAX entries, each with few configs" },
 	{ "report_log_ends.partitions.epochs", "limited to 4 entries" },
 	{ "offset_commit.mirror_replaces", "the topic is not a mirror topic" },
+	{ "list_groups.required", "the node has fewer partitions of __consumer_offsets; the list is searched for each" },
 	{ "ping.*", "the node is no other node's voter: each entry is looked up" },
 	{ "vote.*", "the metadata log is one partition" },
 	{ "*_quorum*.*", "the metadata log is one partition" },
