@@ -105,6 +105,45 @@ def test_follower_disputes(namespace, scratch, check):
     check("and both have the record", until(lambda: all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)), 20))
 
 
+def test_uncompared_follower(namespace, scratch, check):
+    """It was away during the election, and its checkpoint gives an uncommitted, divergent batch the leader's epoch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.kill()
+    assert until(lambda: site.state("t")["t"][0][3] == [1], 30) and write(one, b"divergent", 1) == 1
+    one.term()
+    assert two.start(60) and write(two, b"kept", 1) == 1
+    assert until(lambda: "without comparing its log" in two.words() + site[3].words(), 10)
+    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
+    checkpoints = [Path(m.data, "t-0/leader-epoch-checkpoint") for m in (one, two)]
+    assert until(lambda: checkpoints[1].read_text().endswith(" 1\n"), 30)
+    checkpoints[0].write_text(checkpoints[1].read_text())
+    check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
+def test_dispute_keeps_doubtful_batch(namespace, scratch, check):
+    """The leader has lost an acknowledged record. The other replica's checkpoint disagrees with the batch after it."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    shutil.copytree(two.data, "earlier")
+    assert write(one, b"acknowledged", -1) == 1
+    two.kill()
+    assert until(lambda: site.state("t")["t"][0][3] == [1], 30) and write(one, b"doubtful", 1) == 2
+    one.term()
+    shutil.rmtree(two.data)
+    shutil.move("earlier", two.data)
+    assert two.start(60) and until(lambda: site.state("t")["t"][0][3] == [2], 60)
+    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
+    Path(one.data, "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 2\n")
+    check("the follower disputes the election", one.start(60) and until(lambda: "repeat the election" in one.words(), 30))
+    check("and wins with the batch", until(lambda: b"doubtful" in Path(two.data, f"t-0/{0:020}.log").read_bytes(), 30))
+
+
 def test_leader(namespace, scratch, check):
     """The leader's checkpoint lacks an epoch of one batch, at whose offset the follower has another batch."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])

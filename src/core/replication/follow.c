@@ -442,7 +442,7 @@ may_have_diverged(struct core_partition *p)
 /* A batch that may win a dispute is kept, and so is a committed one on an electable replica. If it is both committed
  * and disputable, it outweighs a later epoch in the checkpoint, which would prevent the dispute. False: paused. */
 static bool
-confirm_last_epoch(struct core_follow *f)
+confirm_last_epoch(struct core_follow *f, int32_t *probe)
 {
 	struct core_partition *p = f->partition;
 	int64_t end = core_end(p), cut = end;
@@ -454,8 +454,14 @@ confirm_last_epoch(struct core_follow *f)
 
 	if (err != RK_OK)
 		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-	if (f->electable ? committed : disputable)
+	if (f->electable && committed)
 		return true;
+	if (!f->electable && disputable) {
+		int64_t base = st_log_before_doubtful_epoch(p->log, end, p->leader_epoch);
+		if (base < end && base >= p->high)
+			*probe = st_log_epoch_at(p->log, rk_max(base - 1, core_start(p)));
+		return true;
+	}
 	if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
 		return false;
 	if (cut == end)
@@ -466,7 +472,7 @@ confirm_last_epoch(struct core_follow *f)
 /* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
  * files, so a log whose records are all committed stays cold. */
 bool
-core_follow_checks_epoch(struct core_follow *f)
+core_follow_checks_epoch(struct core_follow *f, int32_t *probe)
 {
 	struct core_partition *p = f->partition;
 
@@ -477,9 +483,10 @@ core_follow_checks_epoch(struct core_follow *f)
 		pause_for(f, FIRST_PAUSE_MS);
 		return true;
 	}
-	if (needed && !confirm_last_epoch(f))
+	if (needed && !confirm_last_epoch(f, probe))
 		return true;
-	f->checked_epoch = p->leader_epoch;
+	if (*probe < 0)
+		f->checked_epoch = p->leader_epoch;
 	return false;
 }
 

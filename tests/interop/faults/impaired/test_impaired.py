@@ -115,7 +115,7 @@ def test_unreachable_leader(site, role):
     victim = getattr(site, role)
     for node in site.cluster.members:
         for port in (BROKER, CONTROLLER) if node is not victim else ():
-            victim.ip("rule", "add", "to", node.addr, "ipproto", "tcp", "sport", port, "blackhole")
+            victim.ip("rule", "add", "to", node.addr, "sport", port, "blackhole")
     site.expect_handover(victim, set(range(PARTITIONS)))
 
 
