@@ -131,6 +131,17 @@ def test_lag_of_an_outage(east, west, scratch, check):
     becomes(check, "the next leader knows it", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
 
 
+def test_outage_with_renewed_files(east, west, scratch, check):
+    create(east, "a", {**COMPACT, "delete.retention.ms": "4000"}, 1)
+    sync_often(west), start(east, west, "a"), time.sleep(3)
+    assert west.term() == [0]
+    compact(east, "a"), time.sleep(7)
+    for segment in Path(scratch, "west").rglob("a-0/*.log"):
+        segment.touch()  # as when recovery cuts a torn tail
+    restart(west)
+    becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
+
+
 def test_lag_of_a_failed_partition(east, west, check):
     def append():
         assert east.c.produce("a", batch([b"x"], payload=record(0, b"x", b"k"), now=int(time.time() * 1000)), 1)[0] == 0

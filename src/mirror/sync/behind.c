@@ -2,12 +2,13 @@
  *
  * A log does not show that: a slow mirror appends all the time, and the timestamps are the producers'.
  * Partitions with an ordinary lag share one note. One that has failed, is far behind or has no exact report gets
- * its own until it has caught up, so that the others do not inherit its lag. */
+ * its own until it has caught up, so that the others do not inherit its lag. Without a lag, the shared note has a
+ * recent date. After an outage of this cluster nothing else has one, because recovery and copying renew the files'. */
 #include "src/meta/mirror/behind.h"
 #include "base/formats/clock.h"
 #include "src/mirror/sync/round.h"
 
-enum { NOTES_PER_REQUEST = 1000, PRECISION_MS = 2000 };
+enum { NOTES_PER_REQUEST = 1000, PRECISION_MS = 2000, RENEWALS_PER_RETENTION = 20 };
 
 /* If the note is unchanged, the next round asks again. */
 static void
@@ -30,6 +31,23 @@ change_note(struct sync_round *r, const struct sync_topic *t, int32_t partition,
 		SYNC_ADD(r, SYNC_LAST(q->topics).partitions)->partition_index = partition;
 }
 
+static bool
+is_compacted(const struct core_topic *local, const struct sync_topic *t)
+{
+	return ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0;
+}
+
+/* It is dated after the next sync, so that a short delete.retention.ms is not exceeded between two syncs. */
+static int64_t
+note_without_lag(const struct sync_round *r, const struct core_topic *local, int64_t noted_ms, int64_t date_ms)
+{
+	int64_t until_ms = date_ms + 2 * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
+	bool recent = noted_ms > 0 && noted_ms <= until_ms
+	    && until_ms - noted_ms < local->conf->delete_retention_ms / RENEWALS_PER_RETENTION;
+
+	return recent ? noted_ms : until_ms;
+}
+
 static void
 update_notes(struct sync_round *r, const struct sync_topic *t)
 {
@@ -42,7 +60,8 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 		return;
 	for (int32_t i = 0; i < t->local_partitions; i++) {
 		const struct sync_partition *p = &t->partitions.at[i];
-		int64_t own_ms = meta_mirror_behind_note(&r->view, &t->state, i), since_ms = own_ms > 0 ? own_ms : shared_ms;
+		int64_t own_ms = meta_mirror_behind_note(&r->view, &t->state, i);
+		int64_t since_ms = own_ms > 0 ? own_ms : shared_ms <= date_ms ? shared_ms : 0;
 		/* An estimate comes from the note, so the difference between two clocks must not move that forward. */
 		int64_t latest_ms = p->compared || p->failed || since_ms == 0 ? INT64_MAX : since_ms;
 		if (p->described && p->behind_ms > PRECISION_MS)
@@ -56,7 +75,9 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 		if (since_ms > 0)
 			earliest_ms = rk_min(earliest_ms, since_ms);
 	}
-	change_note(r, t, META_MIRROR_WHOLE_TOPIC, shared_ms, earliest_ms == INT64_MAX ? 0 : earliest_ms);
+	if (earliest_ms == INT64_MAX)
+		earliest_ms = is_compacted(local, t) ? note_without_lag(r, local, shared_ms, date_ms) : 0;
+	change_note(r, t, META_MIRROR_WHOLE_TOPIC, shared_ms, earliest_ms);
 }
 
 static bool
@@ -66,7 +87,7 @@ is_tracked(const struct sync_round *r, const struct sync_topic *t)
 
 	if (local == NULL || !meta_mirror_read_only(t->state.state) || t->state.lagged)
 		return false;
-	bool tracked = ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0;
+	bool tracked = is_compacted(local, t);
 	for (int32_t i = META_MIRROR_WHOLE_TOPIC; !tracked && i < t->local_partitions; i++)
 		tracked = meta_mirror_behind_note(&r->view, &t->state, i) > 0;
 	return tracked;

@@ -68,7 +68,10 @@ has_note(const struct mi_site *s, bool wanted)
 		if (t == NULL || t->mirror == NULL)
 			return mi_waiting("node %d lacks %s", n->id, mi.extra);
 		meta_view_begin(n->node->image, &v);
-		bool has = meta_mirror_behind_since_ms(&v, t->mirror, 0) > 0;
+		int64_t noted_ms = meta_mirror_behind_since_ms(&v, t->mirror, 0);
+		/* The shared note stays when the lag ends. */
+		bool has = wanted ? noted_ms > 0 && noted_ms < n->w.wall_ms + mi.sim->now_us / MS
+		    : meta_mirror_behind_note(&v, t->mirror, 0) > 0;
 		meta_view_end(&v);
 		if (has != wanted)
 			return mi_waiting("the lag of %s is %s noted", mi.extra, has ? "still" : "not");
