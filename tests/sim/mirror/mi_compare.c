@@ -16,7 +16,7 @@ mi_note_keys(const struct mi_batch *b)
 	struct kp_records_iter it;
 	struct kp_record r;
 
-	if (!b->origin->part->topic->compacted || b->write == NULL)
+	if (!b->origin->part->topic->compacted)
 		return;
 	for (kp_records_start(&it, b->bytes, NULL, 0); kp_records_next(&it, &r);)
 		b->origin->latest[key_of(&r)] = rk_max(b->origin->latest[key_of(&r)], r.offset);

@@ -354,7 +354,8 @@ add_original(struct mi_log *l, const uint8_t *bytes)
 		.base = kp_batch_base(bytes), .end = kp_batch_last(bytes) + 1, .origin = l, .era = l->site->era, .write = w,
 		.bytes = memcpy(rk_arena_raw(&mi.arena, len), bytes, len) };
 	remember(batch_key(l, bytes), b);
-	mi_note_keys(b);
+	if (w != NULL && w->txn == NULL)
+		mi_note_keys(b);
 	if (mi_is_mirrored(l->topic) && l->site->mirrors)
 		check_before_stop(l, b);
 	else if (mi_is_mirrored(l->topic) && l->site->era > 0 && kp_batch_epoch(bytes) < l->mirror_epoch)
@@ -366,6 +367,9 @@ add_original(struct mi_log *l, const uint8_t *bytes)
 		w->batch = b;
 	} else if (mi_marker_type(bytes) == MI_ABORTED) {
 		note_abort(b, b->parent);
+	} else {
+		for (struct mi_batch *each = ended_by(b, b->parent); each != NULL; each = ended_by(b, each->parent))
+			mi_note_keys(each);
 	}
 	return b;
 }

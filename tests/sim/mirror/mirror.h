@@ -82,7 +82,7 @@ struct mi_log { /* the committed log of one partition at one site: a path from t
 	int64_t warned_end;     /* history_unknown has announced the records below it as possibly lost */
 	int64_t passed_end;     /* retention_passed has announced that a recovery sets the records below it aside */
 	int64_t cut_us, lowest_cut; /* the time of the latest truncation; the lowest offset of any */
-	int64_t latest[MI_KEYS]; /* the highest offset that each key was written at */
+	int64_t latest[MI_KEYS]; /* the highest offset at which each key was committed */
 	int32_t epoch, leader;  /* the latest that were seen */
 	int32_t cut_epoch;      /* of the latest truncation; -1: there was none */
 	int32_t mirror_epoch;   /* records in lower epochs were written before the fail-back; 0: there was none */
