@@ -9,7 +9,7 @@
 #include "src/core/partition/offsets.h"
 #include "src/tier/owner.h"
 
-enum { GRACE_INTERVALS = 10, LATE_PUT_INTERVALS = 20, LATE_PUT_MIN_MS = 10000 };
+enum { GRACE_INTERVALS = 10, DISCARD_ATTEMPTS = 10, LATE_PUT_INTERVALS = 20, LATE_PUT_MIN_MS = 10000 };
 
 enum reason { KEEP, RESUMED, BELOW_START, ABANDONED, SUPERSEDED, TOPIC_DELETED, DISABLED, REASONS };
 static const char *const reason_text[REASONS] = {
@@ -40,6 +40,7 @@ struct deletion {
 	uint32_t leftovers;
 	int64_t deleted_ms; /* of the topic's mark, whose delay has passed */
 	struct st_ownership ownership;
+	struct st_discard discard; /* unless it is zero, it is stored and nothing is deleted */
 	enum reason reason; /* for the descriptor; KEEP: only segments are deleted */
 	uint32_t count, pending;
 	struct target {
@@ -195,6 +196,27 @@ on_point_deleted(void *arg, struct st_remote_result *result)
 }
 
 static void
+delete_point(struct deletion *d)
+{
+	char name[ST_REMOTE_KEY];
+
+	st_remote_restore_point_name(&d->partition, name);
+	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_point_deleted, d);
+}
+
+static void
+on_discard_deleted(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+
+	d->op = NULL;
+	if (succeeded(d, result) && tier_running(d->tier) && tier_replica_of(d->tier, &d->partition) == NULL)
+		delete_point(d);
+	else
+		finish(d, false);
+}
+
+static void
 delete_descriptor(struct deletion *d)
 {
 	const struct st_history *h = st_catalog_history(&d->tier->catalog, d->partition.topic_id, d->partition.index);
@@ -207,8 +229,11 @@ delete_descriptor(struct deletion *d)
 	st_remote_descriptor_name(&d->partition, name);
 	rk_say(RK_INFO, "%s-%d: deleting %s from remote storage, and any restore point: %s.", h->partition.topic.at,
 	    h->partition.index, name, reason_text[d->reason]);
-	st_remote_restore_point_name(&d->partition, name);
-	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_point_deleted, d);
+	st_remote_discard_name(&d->partition, name);
+	if (d->reason == TOPIC_DELETED)
+		d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_discard_deleted, d);
+	else
+		delete_point(d);
 }
 
 static void confirm_ownership(void *, bool recorded);
@@ -268,6 +293,64 @@ delete_leftovers(struct deletion *d)
 		delete_descriptor(d);
 }
 
+/* A full store may refuse every new object, and must still be emptied. */
+static void
+on_discard_stored(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+	struct st_history *h = st_catalog_history(&d->tier->catalog, d->partition.topic_id, d->partition.index);
+	bool ok = result->cause == RK_OBJECT_OK;
+
+	d->op = NULL;
+	if (!ok)
+		tier_report(d->tier, NULL, result->cause, "Failed to note in remote storage that tiered storage was disabled (%s). "
+		    "After %d attempts, the segments are deleted without that.", result->why, DISCARD_ATTEMPTS);
+	if (h != NULL && ok)
+		h->discard = d->discard;
+	if (h != NULL)
+		h->discard_failures = ok ? 0 : h->discard_failures + 1;
+	finish(d, ok);
+}
+
+static void
+widen(struct st_discard *d, int64_t end, int64_t copied_ms)
+{
+	*d = (struct st_discard){ rk_max(d->end, end), rk_max(d->copied_ms, copied_ms) };
+}
+
+static void
+on_discard_read(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+	char name[ST_REMOTE_KEY];
+	struct rk_arena a;
+
+	d->op = NULL;
+	if (!tier_running(d->tier) || !d->tier->writable || tier_replica_of(d->tier, &d->partition) != NULL) {
+		finish(d, false);
+		return;
+	}
+	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING) {
+		on_discard_stored(d, result);
+		return;
+	}
+	struct st_discard earlier = result->cause == RK_OBJECT_OK ? st_discard_parse(result->bytes) : d->discard;
+	widen(&d->discard, earlier.end, earlier.copied_ms);
+	st_remote_discard_name(&d->partition, name);
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	d->op = st_remote_put(d->tier->remote, name, st_discard_write(d->discard, &a), on_discard_stored, d);
+	rk_arena_free(&a);
+}
+
+static void
+read_discard(struct deletion *d)
+{
+	char name[ST_REMOTE_KEY];
+
+	st_remote_discard_name(&d->partition, name);
+	d->op = st_remote_get(d->tier->remote, name, on_discard_read, d);
+}
+
 static void
 on_ownership(void *arg, struct st_remote_result *result)
 {
@@ -277,6 +360,8 @@ on_ownership(void *arg, struct st_remote_result *result)
 	if (!succeeded(d, result) || !tier_running(d->tier) || !tier_loaded(d->tier, &d->partition)
 	    || !tier_owns(d->tier, &d->ownership))
 		finish(d, false);
+	else if (d->discard.end > 0)
+		read_discard(d);
 	else if (d->count > 0)
 		delete_objects(d);
 	else if (d->reason == TOPIC_DELETED)
@@ -423,6 +508,27 @@ is_responsible(struct tier *t, struct st_history *h)
 	return h->led || intervals >= (leads_shard ? 2 : GRACE_INTERVALS);
 }
 
+/* True: the store must first learn that these segments are given up. The sweep then decides anew. Only this batch is
+ * covered, because the sweep may end before the next. */
+static bool
+stores_discard(struct tier *t, const struct st_history *h, const struct choice *c)
+{
+	struct st_discard discard = h->discard;
+	bool covered = true;
+
+	for (uint32_t i = 0; i < c->count; i++) {
+		covered &= st_discard_covers(h->discard, c->segment[i]);
+		widen(&discard, c->segment[i]->end, c->segment[i]->event_ms);
+	}
+	if (covered || h->discard_failures >= DISCARD_ATTEMPTS)
+		return false;
+	t->slot[SLOT_DELETE].used++;
+	struct deletion *d = new_deletion(t, h);
+	d->discard = discard;
+	confirm_ownership(d, true);
+	return true;
+}
+
 /* With KEEP, only recorded deletions are finished. */
 static void
 delete_history(struct tier *t, struct st_history *h, enum reason reason)
@@ -434,7 +540,7 @@ delete_history(struct tier *t, struct st_history *h, enum reason reason)
 	for (const struct rk_list *m = h->entries.next;
 	    m != &h->entries && !rk_limit_reached(TIER_REMOTE_DELETIONS, chosen.count); m = m->next)
 		choose(&chosen, &rk_of(m, struct st_catalog_entry, link)->segment, reason);
-	if (chosen.count == 0 && (reason == KEEP || h->swept))
+	if ((chosen.count == 0 && (reason == KEEP || h->swept)) || (reason == DISABLED && stores_discard(t, h, &chosen)))
 		return;
 	RK_RARE("tier: a deleted or untiered partition is swept");
 	t->slot[SLOT_DELETE].used++;
@@ -548,8 +654,10 @@ sweep_history(struct tier *t, struct st_history *h)
 		h->seen_offset = tier_metadata_offset(t);
 	if (topic != NULL)
 		h->missing_since_ms = h->resweep_ms = 0;
-	if (topic != NULL && topic->rules.tiered)
+	if (topic != NULL && topic->rules.tiered) {
 		h->untiered_reported = false;
+		h->discard_failures = 0;
+	}
 	if ((topic != NULL && topic->rules.tiered) || !tier_loaded(t, &h->partition) || is_deleting(t, h))
 		return;
 	if (topic == NULL && h->deleted_ms == 0)

@@ -102,6 +102,7 @@ struct tier_replica {
 	struct tier_recovery *recovery;
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
+	int64_t discarded_end;   /* of the st_discard that this search has read */
 	bool found_damage;       /* except unusable ones */
 	int64_t damaged_start;   /* of the first of those */
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */

@@ -3,6 +3,7 @@
  * A broker cannot always tell that the topic has lost records. So before a replica accepts a hole in its remote range,
  * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
  * not been deleted. */
+#include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
 #include "storage/remote/notes.h"
@@ -15,9 +16,10 @@ struct tier_recovery {
 	bool audits; /* it lists all segments, to end the doubt that a loss of metadata has left */
 	uint32_t unreadable; /* of the replica, when the search began; it lists all segments then too */
 	bool found_other; /* an unrecorded segment of another history */
+	struct st_discard discard; /* if there is one, it lists all segments too */
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
-	uint32_t next, count, recovered;
+	uint32_t next, count, recovered, discarded;
 	struct st_list_cursor cursor;
 	bool more; /* pages */
 	struct st_remote_segment *segment;
@@ -44,7 +46,7 @@ tier_recover_cancel(struct tier_replica *r)
 {
 	if (r->recovery != NULL)
 		end_recovery(r->recovery);
-	r->searched_end = 0;
+	r->searched_end = r->discarded_end = 0;
 	r->audited = false;
 }
 
@@ -120,11 +122,12 @@ replaces_unreadable(const struct tier_recovery *v, const struct st_remote_segmen
 {
 	const struct st_history *h = tier_history(v->replica);
 
-	if (h == NULL || v->unreadable == 0)
+	if (h == NULL || (v->unreadable == 0 && v->discard.end == 0))
 		return false;
 	rk_list_each(&h->entries, m) {
 		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
-		if (e->unreadable && e->segment.start < s->end && s->start < e->segment.end)
+		if (((v->unreadable > 0 && e->unreadable) || (e->unlisted && st_discard_covers(v->discard, &e->segment)))
+		    && e->segment.start < s->end && s->start < e->segment.end)
 			return true;
 	}
 	return false;
@@ -213,6 +216,8 @@ end_search(struct tier_recovery *v)
 	if (v->audits && tier_history(r) != NULL)
 		note_absent(r, tier_history(r));
 	r->searched_end = v->end;
+	/* A replica that has since deleted later local segments has not missed the disabling, and relies on new copies. */
+	r->discarded_end = r->found_damage || r->chain.key.local_start > v->discard.end ? 0 : v->discard.end;
 	r->unreadable -= v->unreadable;
 	if (c == NULL || !tier_metadata_lost(r)
 	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
@@ -224,13 +229,65 @@ end_search(struct tier_recovery *v)
 	tier_write(r->tier, &v->writing, &note, 1, ST_DELETE_FINISHED, false, on_audited, v);
 }
 
+/* Replicas pass a recorded deletion without a search, so every later copy of its offsets must be recorded by now. */
+static void
+record_discards(void *arg, bool ok)
+{
+	struct tier_recovery *v = arg;
+	struct tier_replica *r = v->replica;
+	const struct st_history *h = tier_history(r);
+	const struct st_remote_segment *gone[RK_DEFAULT_TIER_REMOTE_DELETIONS];
+	uint32_t count = 0;
+
+	if (!ok) {
+		end_recovery(v);
+		return;
+	}
+	if (h != NULL && !r->found_damage && r->tier->writable)
+		rk_list_each(&h->entries, m) {
+			const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
+			if (e->unlisted && e->segment.state == ST_COPY_FINISHED && st_discard_covers(v->discard, &e->segment))
+				gone[count++] = &e->segment;
+			if (rk_limit_reached(TIER_REMOTE_DELETIONS, count))
+				break;
+		}
+	v->discarded += count;
+	if (count > 0) {
+		tier_write(r->tier, &v->writing, gone, count, ST_DELETE_STARTED, false, record_discards, v);
+		return;
+	}
+	if (v->discarded > 0)
+		rk_say(RK_WARN, "%s-%d: " ST_REMOTE_TOPIC " had lost the deletion of %u remote segments, from when tiered storage "
+		    "was disabled. It is recorded again.", r->at->topic->name.at, r->at->index, v->discarded);
+	end_search(v);
+}
+
+static void
+read_discard(struct tier_recovery *v, st_remote_done *done)
+{
+	const struct st_remote_partition id = tier_partition(v->replica);
+	char name[ST_REMOTE_KEY];
+
+	st_remote_discard_name(&id, name);
+	v->op = st_remote_get(v->replica->tier->remote, name, done, v);
+}
+
+/* The listing would also be empty if a file system had been unmounted before it. */
+static void
+on_discard_confirmed(void *arg, struct st_remote_result *result)
+{
+	if (continues(arg, result))
+		record_discards(arg, true);
+}
+
 static void
 examine_next(struct tier_recovery *v)
 {
 	struct tier_replica *r = v->replica;
 	const struct st_remote_partition id = tier_partition(r);
 
-	while (v->next < v->count && (v->audits || v->unreadable > 0 || v->page[v->next].start < v->end)) {
+	while (v->next < v->count && (v->audits || v->unreadable > 0 || v->discard.end > 0
+	    || v->page[v->next].start < v->end)) {
 		const struct st_listed_segment *listed = &v->page[v->next++];
 		struct st_catalog_entry *e = st_catalog_entry(&r->tier->catalog, listed->id);
 		if (listed->bytes[ST_OBJECT_LOG] < 0 && listed->bytes[ST_OBJECT_INDEXES] < 0)
@@ -251,7 +308,10 @@ examine_next(struct tier_recovery *v)
 	if (v->recovered > 0)
 		rk_say(RK_WARN, "%s-%d: recovered %u remote segments that " ST_REMOTE_TOPIC " lacked. Keep that topic's retention "
 		    "unlimited on Kafka brokers, and never elect its leaders uncleanly.", id.topic.at, id.index, v->recovered);
-	end_search(v);
+	if (v->discard.end > 0)
+		read_discard(v, on_discard_confirmed);
+	else
+		end_search(v);
 }
 
 bool
@@ -285,6 +345,20 @@ tier_search_due(const struct tier_replica *r)
 }
 
 static void
+on_discard_read(void *arg, struct st_remote_result *result)
+{
+	struct tier_recovery *v = arg;
+	const struct st_remote_partition id = tier_partition(v->replica);
+
+	if (result->cause == RK_OBJECT_OK)
+		v->discard = st_discard_parse(result->bytes);
+	else if (result->cause == RK_OBJECT_MISSING)
+		result->cause = RK_OBJECT_OK;
+	if (continues(v, result))
+		v->op = st_remote_list(v->replica->tier->remote, &id, &v->cursor, on_page, v);
+}
+
+static void
 begin(struct tier_replica *r, int64_t end)
 {
 	const struct st_remote_partition id = tier_partition(r);
@@ -294,7 +368,7 @@ begin(struct tier_replica *r, int64_t end)
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
 	r->found_damage = false;
-	r->searched_end = 0; /* no hole is passed until the damage is known again */
+	r->searched_end = r->discarded_end = 0; /* no hole is passed until the damage is known again */
 	v->end = end;
 	v->unreadable = end != TIER_EVERYTHING && r->tier->writable ? r->unreadable : 0;
 	v->audits = end != TIER_EVERYTHING && audit_due(r) && tier_chain(r) != NULL;
@@ -302,7 +376,10 @@ begin(struct tier_replica *r, int64_t end)
 		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		e->unlisted = e->segment.state == ST_COPY_FINISHED;
 	}
-	v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
+	if (end == TIER_EVERYTHING)
+		v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
+	else
+		read_discard(v, on_discard_read);
 }
 
 void

@@ -43,7 +43,7 @@ tier_readable_start(const struct tier_replica *r)
 	const struct tier_chain *c = &r->chain;
 	const struct st_history *h = tier_history(r);
 	int64_t start = rk_max(c->key.start, c->uploaders_start), local = c->key.local_start;
-	int64_t deleted_end = h == NULL ? 0 : h->deleted_end;
+	int64_t deleted_end = h == NULL ? 0 : rk_max(h->deleted_end, r->discarded_end);
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);
@@ -183,7 +183,7 @@ tier_follow_deletions(struct tier_replica *r)
 	const struct tier_chain *c = &r->chain;
 	const struct st_history *h = tier_history(r);
 	const struct core_follow *f = r->at->follow;
-	int64_t recorded = h == NULL ? 0 : rk_max(h->deleted_end, c->uploaders_start);
+	int64_t recorded = h == NULL ? 0 : rk_max(rk_max(h->deleted_end, r->discarded_end), c->uploaders_start);
 
 	if (recorded <= c->key.start || tier_readable_start(r) <= c->key.start || f == NULL || !f->electable
 	    || r->tier->stats.owner != TIER_OWNER_SELF || !tier_sync(r) || tier_needs_recovery(r))

@@ -1,6 +1,7 @@
 /* catalog.h - the remote segments of all partitions: the state that __remote_log_metadata describes. No I/O. */
 #ifndef ST_REMOTE_CATALOG_H
 #define ST_REMOTE_CATALOG_H
+#include "storage/remote/descriptor.h"
 #include "base/formats/clock.h"
 #include "base/list.h"
 #include "base/state/ledger.h"
@@ -51,6 +52,8 @@ struct st_history {
 	bool reported;            /* as missing without a recorded deletion */
 	bool untiered_reported;   /* as having segments although its topic is not tiered */
 	int64_t resweep_ms;       /* when it sweeps the deleted topic again; 0: not planned yet; -1: that has begun */
+	struct st_discard discard; /* that this broker has stored */
+	uint8_t discard_failures;
 	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
 };
 

@@ -1,7 +1,7 @@
 /* descriptor.c - see descriptor.h. */
 #include "storage/remote/descriptor.h"
 
-enum { FORMAT = 1 };
+enum { FORMAT = 1, DISCARD_ARENA_MAX = 64 << 10 };
 
 static bool
 member(const struct rk_json *object, const char *name, int64_t min, int64_t max, int64_t *to)
@@ -106,4 +106,40 @@ st_restore_point_removes(const struct st_restore_point *p, const struct st_remot
 
 	return epoch < p->leader_epoch && s->event_ms <= p->copied_ms
 	    && (epoch != p->last_epoch ? epoch > p->last_epoch : s->end > p->end);
+}
+
+static uint32_t
+discard_crc(struct st_discard d)
+{
+	return crc_of((const int64_t[]){ d.end, d.copied_ms }, 2);
+}
+
+struct rk_str
+st_discard_write(struct st_discard d, struct rk_arena *a)
+{
+	return rk_arena_print(a, "{\"version\":%d,\"endOffset\":%" PRId64 ",\"copiedMs\":%" PRId64 ",\"crc32c\":%u}\n", FORMAT,
+	    d.end, d.copied_ms, discard_crc(d));
+}
+
+struct st_discard
+st_discard_parse(struct rk_str text)
+{
+	struct st_discard d;
+	struct rk_arena a;
+	const char *why;
+	int64_t n;
+
+	rk_arena_init(&a, DISCARD_ARENA_MAX);
+	const struct rk_json *root = rk_json_read(text, &a, &why);
+	bool sound = root != NULL && member(root, "version", FORMAT, FORMAT, &n)
+	    && member(root, "endOffset", 0, INT64_MAX, &d.end) && member(root, "copiedMs", 0, INT64_MAX, &d.copied_ms)
+	    && member(root, "crc32c", discard_crc(d), discard_crc(d), &n);
+	rk_arena_free(&a);
+	return sound ? d : (struct st_discard){ 0 };
+}
+
+bool
+st_discard_covers(struct st_discard d, const struct st_remote_segment *s)
+{
+	return s->end <= d.end && s->event_ms <= d.copied_ms;
 }

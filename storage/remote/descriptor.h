@@ -30,4 +30,13 @@ struct rk_str st_restore_point_write(const struct st_restore_point *, struct rk_
 /* Returns NULL, or a literal that says what is wrong; the point is then zero. */
 const char *st_restore_point_parse(struct rk_str text, struct rk_arena *, struct st_restore_point *);
 bool st_restore_point_removes(const struct st_restore_point *, const struct st_remote_segment *);
+
+/* The segments whose deletion a broker has begun because tiering was disabled. It outlasts the records of that in
+ * __remote_log_metadata, and tells such a segment from one that the store has lost. All zero: there are none. */
+struct st_discard {
+	int64_t end, copied_ms; /* none of them ends or was copied later */
+};
+struct rk_str st_discard_write(struct st_discard, struct rk_arena *);
+struct st_discard st_discard_parse(struct rk_str text); /* zero if it is damaged */
+bool st_discard_covers(struct st_discard, const struct st_remote_segment *);
 #endif

@@ -67,6 +67,14 @@ st_remote_restore_point_name(const struct st_remote_partition *p, char to[ST_REM
 	snprintf(to, ST_REMOTE_KEY, "rookery/%s/%d.restored.json", rk_uuid_text(p->topic_id, id), p->index);
 }
 
+void
+st_remote_discard_name(const struct st_remote_partition *p, char to[ST_REMOTE_KEY])
+{
+	char id[RK_UUID_TEXT];
+
+	snprintf(to, ST_REMOTE_KEY, "rookery/%s/%d" ST_REMOTE_DISCARD_SUFFIX, rk_uuid_text(p->topic_id, id), p->index);
+}
+
 struct rk_str
 st_op_custom_metadata(struct st_remote_op *op, int64_t stored_bytes)
 {

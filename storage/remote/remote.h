@@ -4,6 +4,7 @@
  *	PREFIX rookery/owner                                                   the ID of the cluster that may write
  *	PREFIX rookery/ID/PARTITION.json                                       what a restore needs besides the segments
  *	PREFIX rookery/ID/PARTITION.restored.json                              its restore point, if any (descriptor.h)
+ *	PREFIX rookery/ID/PARTITION.discarded.json                             its st_discard, if any
  *
  * Every operation copies its arguments, handles bytes on workers, and calls done once, from the loop. */
 #ifndef ST_REMOTE_H
@@ -13,6 +14,7 @@
 #include "storage/remote/manifest.h"
 
 #define ST_REMOTE_OWNER "rookery/owner"
+#define ST_REMOTE_DISCARD_SUFFIX ".discarded.json"
 enum { ST_REMOTE_PREFIX_MAX = 512, ST_REMOTE_KEY = RK_OBJECT_KEY_MAX + 1 };
 enum { ST_OP_BUFFER = 6 << 20 }; /* what an upload or a download holds, besides indexes and decoded chunks */
 
@@ -40,6 +42,7 @@ void st_remote_key(const struct st_remote *, const struct st_remote_segment *, e
     char to[ST_REMOTE_KEY]);
 void st_remote_descriptor_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]); /* without the prefix */
 void st_remote_restore_point_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]);
+void st_remote_discard_name(const struct st_remote_partition *, char to[ST_REMOTE_KEY]);
 
 struct st_listed_segment { /* its manifest is in the store */
 	int64_t start;

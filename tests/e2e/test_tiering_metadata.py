@@ -1,4 +1,5 @@
 """__remote_log_metadata stays in proportion to the live segments, and its losses are repaired."""
+import json
 import shutil
 from pathlib import Path
 
@@ -6,7 +7,8 @@ import pytest
 
 from cluster import ROOKERY, sh
 from raw import batch
-from tiered_site import METADATA, records
+from test_tiering_repair import ONE_COPY
+from tiered_site import METADATA, TIERED, records
 from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
 from tiers import EARLIEST, LATEST, LOCAL
 from waiting import until
@@ -57,14 +59,14 @@ def test_shrinks(check):
     says(check, "the command reads the checkpoint", tool(site, "--check", "--topics", "t"), 0)
 
 
-def roll_back(site, folder):
+def roll_back(node, folder):
     shutil.rmtree(folder)
     shutil.move("earlier", folder)
     for _ in range(2):  # the first start may only ask for a recovery
-        assert site.start() and until(lambda: "ERROR" in site[1].words(), 20)
-        site[1].term()
-    if "accept-log-loss" in site[1].words():
-        sh(ROOKERY, "storage", "accept-log-loss", "-c", site[1].properties)
+        assert node.start(60) and until(lambda: "ERROR" in node.words(), 20)
+        node.term()
+    if "accept-log-loss" in node.words():
+        sh(ROOKERY, "storage", "accept-log-loss", "-c", node.properties)
 
 
 def test_noted_loss(check):
@@ -78,7 +80,7 @@ def test_noted_loss(check):
     site.fill("t", 0, 45)
     assert until(lambda: len(segments("t")) == 12, 30) and churn(site, Path(site[1].data, "rookery-remote-metadata").exists)
     configure(site, "t", "remote.log.copy.disable=true")
-    restart(site, lambda: roll_back(site, folder))
+    restart(site, lambda: roll_back(site[1], folder))
     logs(check, "the leader searches the store", site, "t-0: recovered 4 remote segments")
     for what, tag in ("the loss", b"lostrec1"), ("the end of the doubt", b"complet1"):
         eventually(check, f"{what} is recorded", lambda: any(tag in path.read_bytes() for path in folder.glob("*.log")), True)
@@ -97,8 +99,34 @@ def test_lost_deletion(check):
     assert until(lambda: not segments("t"), 30)
     configure(site, "t", "remote.storage.enable=true local.retention.bytes=1")
     assert until(lambda: offset(site, "t", LOCAL) == 40, 30)
-    restart(site, lambda: roll_back(site, folder))
+    restart(site, lambda: roll_back(site[1], folder))
     check.equal("the second copies are found", site.read("t"), records(0, 45))
+
+
+def test_lost_deletion_without_copies(check):
+    """A follower is down while tiering is disabled and enabled again, and the metadata then loses that deletion."""
+    site = start_site(3, lines=[ONE_SHARD, *ONE_COPY])
+    one, two = site[1], site[2]
+    Path("move.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": METADATA, "partition": 0, "replicas": [1]}]}))
+    assert site.run("reassign-partitions", "--execute", "--reassignment-json-file", "move.json").returncode == 0
+    assert until(lambda: site.state(METADATA)[METADATA][0][2] == [1], 30) and two.term() == 0
+    two.configure("log.local.retention.bytes=1")
+    assert two.start(60) and site.create("t", assigned=[(2, 1)], **{k: v for k, v in TIERED.items() if k != "local.retention.bytes"}) == 0
+    assert site.in_sync(["t"], 2)
+    site.fill("t", 0, 25)
+    assert until(lambda: [int(p.stem) for p in Path(two.data).glob("t-0/*.log")] == [20], 30) and two.term() == one.term() == 0
+    folder = Path(one.data, f"{METADATA}-0")
+    shutil.copytree(folder, "earlier")
+    assert one.start(60)
+    configure(site, "t", "remote.storage.enable=false remote.log.delete.on.disable=true")
+    assert until(lambda: not segments("t"), 30)
+    configure(site, "t", "remote.storage.enable=true remote.log.copy.disable=true local.retention.bytes=-2")
+    assert one.term() == 0
+    roll_back(one, folder)
+    assert one.start(60) and two.start(60) and site.in_sync(["t"], 2) and one.term() == 0 and one.start(60)
+    assert until(lambda: site.state("t")["t"][0][1] == 2, 30)
+    eventually(check, "the log starts after the deleted records", lambda: offset(site, "t", EARLIEST), 20)
+    check.equal("and is readable", site.read("t"), records(20, 25))
 
 
 def test_late_put(check):

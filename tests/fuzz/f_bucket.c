@@ -49,6 +49,10 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 		rk_assert(st_restore_point_parse(st_restore_point_write(&point, &a), &a, &again) == NULL);
 		rk_assert(memcmp(&point, &again, sizeof point) == 0);
 	}
+	struct st_discard discard = st_discard_parse((struct rk_str){ text, (int32_t)n });
+	rk_arena_reset(&a);
+	struct st_discard reread = st_discard_parse(st_discard_write(discard, &a));
+	rk_assert(reread.end == discard.end && reread.copied_ms == discard.copied_ms);
 	struct st_branch *branch = st_branch_parse((struct rk_str){ text, (int32_t)n });
 	rk_arena_reset(&a);
 	struct st_branch *copy = branch == NULL ? NULL : st_branch_parse(st_branch_write(branch, &a));
@@ -66,6 +70,7 @@ fuzz_sample(uint64_t seed, uint8_t *to, size_t size)
 	static const char *const samples[] = { "rookery/BBBBBBBBBBBBBBBBBBBBBA/12.json",
 		"rookery/BBBBBBBBBBBBBBBBBBBBBA/0.restored.json",
 		"{\"version\":1,\"leaderEpoch\":3,\"lastEpoch\":0,\"endOffset\":40,\"copiedMs\":1,\"crc32c\":1489189927}",
+		"{\"version\":1,\"endOffset\":40,\"copiedMs\":1,\"crc32c\":3800026304}",
 		("{\"leaderEpoch\":3,\"generation\":1,\"logStartOffset\":0,\"endOffset\":40,\"continuedEpoch\":0,"
 		"\"continuedOffset\":40,\"restoreEpoch\":3,\"restoreLastEpoch\":0,\"restoreEndOffset\":40,\"restoreCopiedMs\":1,"
 		"\"restoreSegment\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"epochs\":[[0,0]],\"crc32c\":3447963891}"),

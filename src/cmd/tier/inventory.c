@@ -178,7 +178,8 @@ add_entry(struct cmd_inventory *v, const struct rk_object_entry *e)
 			add_object(v, &k, e);
 		return;
 	}
-	v->foreign += strcmp(name, ST_REMOTE_OWNER) != 0 && !rk_str_has_prefix(rk_str_of(name), rk_lit(ST_REMOTE_CLAIMS));
+	v->foreign += strcmp(name, ST_REMOTE_OWNER) != 0 && !rk_str_has_prefix(rk_str_of(name), rk_lit(ST_REMOTE_CLAIMS))
+	    && !(rk_str_has_prefix(rk_str_of(name), rk_lit("rookery/")) && strstr(name, ST_REMOTE_DISCARD_SUFFIX) != NULL);
 	if (v->overlapping == NULL && owner != NULL && owner > name && strchr(name, '/') > owner)
 		v->overlapping = cmd_inventory_text(v, "%s", e->key);
 }

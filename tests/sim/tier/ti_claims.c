@@ -93,7 +93,7 @@ seems_outdated(const struct tier *t)
 	if (!t->stats.unmarked_store || !st_catalog_has_claim(&t->catalog, last_claim(true).token))
 		return false;
 	ti_each_log(l)
-		if (ti_lists_deleted_segment(t, l, 0, INT64_MAX))
+		if (ti_lists_deleted_segment(t, l))
 			return true;
 	return false;
 }

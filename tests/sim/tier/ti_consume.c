@@ -4,7 +4,6 @@
  * replica from its log start to its end. */
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
-#include "src/node/inside.h"
 #include "src/tier/inside.h"
 #include "tests/sim/tier/tier.h"
 
@@ -79,15 +78,6 @@ check_batch(struct ti_reader *r, const uint8_t *bytes, int64_t left, struct cl_s
 	return true;
 }
 
-/* The operator has given it up by switching tiering off, but the catalog has lost the record of that. Nothing then
- * tells its missing segment from one that the store has lost. */
-static bool
-has_lost_deletion(const struct cl_node *n, const struct ti_batch *b)
-{
-	return n->state == CL_UP && b->evicted_offset < ti.topic[b->log->topic].untiered_offset && !ti_in_store(b)
-	    && ti_lists_deleted_segment(n->node->shared.tier, b->log, b->base, b->end);
-}
-
 static void
 on_fetched(struct cl_ask *a, const void *res)
 {
@@ -107,7 +97,7 @@ on_fetched(struct cl_ask *a, const void *res)
 	if (r->err == RK_UNKNOWN_SERVER_ERROR)
 		ti_fail(r->log, "node %d fails a fetch of offset %" PRId64 " with a fatal error", r->node, r->position);
 	const struct ti_batch *refused = r->err == RK_KAFKA_STORAGE_ERROR ? ti_committed_at(r->log, r->position) : NULL;
-	if (refused != NULL && (refused->copied_damaged || has_lost_deletion(&ti.cl->node[a->node], refused)))
+	if (refused != NULL && refused->copied_damaged)
 		r->position = refused->end; /* the operator moves the consumer past it */
 	ti.covered[TI_STORAGE_ERROR] += r->err == RK_KAFKA_STORAGE_ERROR;
 	cl_after(ti.cl, 1 + ti_below(r->final && r->err == RK_OK ? MS : 400 * MS), act, r);

@@ -34,7 +34,7 @@ ti_lose_metadata(void)
 }
 
 bool
-ti_lists_deleted_segment(const struct tier *t, const struct ti_log *l, int64_t from, int64_t end)
+ti_lists_deleted_segment(const struct tier *t, const struct ti_log *l)
 {
 	const struct st_history *h = t == NULL ? NULL : st_catalog_history(&t->catalog, l->part->topic->id, l->part->index);
 	char key[ST_REMOTE_KEY];
@@ -44,7 +44,7 @@ ti_lists_deleted_segment(const struct tier *t, const struct ti_log *l, int64_t f
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		st_remote_key(t->remote, s, ST_OBJECT_MANIFEST, key);
-		if (s->state == ST_COPY_FINISHED && s->start < end && from < s->end && ti_object(key)->deleted)
+		if (s->state == ST_COPY_FINISHED && ti_object(key)->deleted)
 			return true;
 	}
 	return false;

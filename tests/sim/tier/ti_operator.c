@@ -130,10 +130,16 @@ enable_later(void *topic, bool lost)
 		ti_enable((uint32_t)((struct ti_topic *)topic - ti.topic), false);
 }
 
+void
+ti_disable(uint32_t topic)
+{
+	ti_alter(ti.cl->topic[topic].name, DISABLE);
+}
+
 static void
 switch_off_and_on(uint32_t topic)
 {
-	ti_alter(ti.cl->topic[topic].name, DISABLE);
+	ti_disable(topic);
 	cl_after(ti.cl, ti_below(cl_one_of(ti.cl, 50 * MS, 1500 * MS, 3 * SECOND)), enable_later, &ti.topic[topic]);
 }
 

@@ -298,6 +298,21 @@ elect_unrecorded(struct cl *cl, struct ti_log *l)
 			ti_elect_unclean(l);
 }
 
+/* One broker misses that tiering is switched off and on, and the loss of metadata is then likely to include that. */
+static void
+switch_unseen(struct cl *cl)
+{
+	int64_t began_ms = ti_wall_ms();
+
+	hold_down(&cl->node[cl_some_broker(cl)], 2 * PATIENCE);
+	run_for(cl->plan.session_ms * MS + SECOND);
+	ti_disable(0);
+	run_for(ti_below(5 * SECOND));
+	ti_enable(0, ti_percent(50));
+	run_for(ti_below(3 * SECOND));
+	ti.discarded_ms = began_ms;
+}
+
 /* The pauses separate the lost records from later ones on every clock. The recovery runs under faults. */
 static bool
 lose_state(struct cl *cl)
@@ -306,6 +321,8 @@ lose_state(struct cl *cl)
 
 	if (l == ti.log[0] && ti.plan.unclean && !ti.plan.loses_metadata && ti_percent(50))
 		elect_unrecorded(cl, l);
+	if (l == NULL && ti.plan.switches && ti_percent(50))
+		switch_unseen(cl);
 	for (struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
 		if (n->broker)
 			hold_down(n, 2 * PATIENCE);

@@ -260,6 +260,7 @@ void ti_tune_brokers(void);
 void ti_alter(const char *topic, const char *pairs);
 void ti_unthrottle_moves(int32_t broker);
 void ti_enable(uint32_t topic, bool final);
+void ti_disable(uint32_t topic);
 /* Sometimes disturbs a copy or a rebuild that the replica has under way. */
 void ti_ambush(struct ti_log *, struct cl_node *, const struct core_partition *);
 void ti_elect_unclean(struct ti_log *);
@@ -275,8 +276,8 @@ bool ti_replicas_verified(void);
 
 /* ti_metadata.c */
 struct tier;
-/* True if the catalog has lost the deletion of a segment with some of these offsets. */
-bool ti_lists_deleted_segment(const struct tier *, const struct ti_log *, int64_t from, int64_t end);
+/* True if the catalog has lost the deletion of a segment. */
+bool ti_lists_deleted_segment(const struct tier *, const struct ti_log *);
 void ti_check_catalog(const struct cl_node *);
 bool ti_metadata_is_bounded(void);
 void ti_lose_metadata(void); /* the oldest, the newest or all; while the brokers are down */
