@@ -259,14 +259,15 @@ ti_choose_history(struct ti_log *l)
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &q, TI_TIMEOUT, ignore, NULL);
 }
 
-/* Another unclean election may have come before the decision. */
+/* Another unclean election may have come before the decision. Switching tiering off deletes every remote history. */
 void
 ti_check_choice(struct ti_log *l, const struct core_partition *p)
 {
 	const struct ti_batch *b = l->chosen;
 
 	l->chosen = NULL;
-	if (b == NULL || (!b->continued && p->lineage->unclean_epoch > p->lineage->restore_epoch))
+	if (b == NULL || !p->topic->rules.tiered
+	    || (!b->continued && p->lineage->unclean_epoch > p->lineage->restore_epoch))
 		return;
 	ti.covered[TI_CHOSEN]++;
 	if (p->log == NULL || st_log_end(p->log) < b->end
