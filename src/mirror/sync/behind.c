@@ -37,15 +37,16 @@ is_compacted(const struct core_topic *local, const struct sync_topic *t)
 	return ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0;
 }
 
-/* It is dated after the next sync, so that a short delete.retention.ms is not exceeded between two syncs. */
+/* A short delete.retention.ms would pass between two syncs, so such a note is dated after the next one. */
 static int64_t
 note_without_lag(const struct sync_round *r, const struct core_topic *local, int64_t noted_ms, int64_t date_ms)
 {
-	int64_t until_ms = date_ms + 2 * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
-	bool recent = noted_ms > 0 && noted_ms <= until_ms
-	    && until_ms - noted_ms < local->conf->delete_retention_ms / RENEWALS_PER_RETENTION;
+	int64_t ahead_ms = 2 * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
+	int64_t lifetime_ms = local->conf->delete_retention_ms / RENEWALS_PER_RETENTION;
 
-	return recent ? noted_ms : until_ms;
+	if (lifetime_ms < ahead_ms)
+		return date_ms + ahead_ms;
+	return noted_ms > 0 && noted_ms <= date_ms && date_ms - noted_ms < lifetime_ms ? noted_ms : date_ms;
 }
 
 static void
