@@ -8,6 +8,7 @@
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/owner.h"
+#include "storage/remote/descriptor.h"
 
 enum { GRACE_INTERVALS = 10, DISCARD_ATTEMPTS = 10, LATE_PUT_INTERVALS = 20, LATE_PUT_MIN_MS = 10000 };
 
@@ -40,7 +41,7 @@ struct deletion {
 	uint32_t leftovers;
 	int64_t deleted_ms; /* of the topic's mark, whose delay has passed */
 	struct st_ownership ownership;
-	struct st_discard discard; /* unless it is zero, it is stored and nothing is deleted */
+	struct st_discard discard; /* zero until it is being stored */
 	enum reason reason; /* for the descriptor; KEEP: only segments are deleted */
 	uint32_t count, pending;
 	struct target {
@@ -305,11 +306,12 @@ on_discard_stored(void *arg, struct st_remote_result *result)
 	if (!ok)
 		tier_report(d->tier, NULL, result->cause, "Failed to note in remote storage that tiered storage was disabled (%s). "
 		    "After %d attempts, the segments are deleted without that.", result->why, DISCARD_ATTEMPTS);
-	if (h != NULL && ok)
-		h->discard = d->discard;
 	if (h != NULL)
-		h->discard_failures = ok ? 0 : h->discard_failures + 1;
-	finish(d, ok);
+		h->discard_failures = ok ? 0 : (uint8_t)rk_min(h->discard_failures + 1, DISCARD_ATTEMPTS);
+	if (h != NULL && tier_running(d->tier) && (ok || h->discard_failures == DISCARD_ATTEMPTS))
+		confirm_ownership(d, true);
+	else
+		finish(d, false);
 }
 
 static void
@@ -326,7 +328,7 @@ on_discard_read(void *arg, struct st_remote_result *result)
 	struct rk_arena a;
 
 	d->op = NULL;
-	if (!tier_running(d->tier) || !d->tier->writable || tier_replica_of(d->tier, &d->partition) != NULL) {
+	if (!tier_running(d->tier) || !d->tier->writable) {
 		finish(d, false);
 		return;
 	}
@@ -342,13 +344,26 @@ on_discard_read(void *arg, struct st_remote_result *result)
 	rk_arena_free(&a);
 }
 
-static void
-read_discard(struct deletion *d)
+/* True: the store first learns of the segments that disabling tiering has given up. Their recorded deletion is final,
+ * so no segment that stays is covered. */
+static bool
+stores_discard(struct deletion *d)
 {
+	const struct st_catalog *c = &d->tier->catalog;
 	char name[ST_REMOTE_KEY];
 
+	if (d->discard.end > 0 || core_topic_of(d->tier->core, d->partition.topic_id) == NULL)
+		return false;
+	for (uint32_t i = 0; i < d->count; i++) {
+		const struct st_catalog_entry *e = st_catalog_entry(c, d->target[i].segment->id);
+		if (e != NULL && e->discarded)
+			widen(&d->discard, e->segment.end, e->segment.event_ms);
+	}
+	if (d->discard.end == 0)
+		return false;
 	st_remote_discard_name(&d->partition, name);
 	d->op = st_remote_get(d->tier->remote, name, on_discard_read, d);
+	return true;
 }
 
 static void
@@ -360,14 +375,12 @@ on_ownership(void *arg, struct st_remote_result *result)
 	if (!succeeded(d, result) || !tier_running(d->tier) || !tier_loaded(d->tier, &d->partition)
 	    || !tier_owns(d->tier, &d->ownership))
 		finish(d, false);
-	else if (d->discard.end > 0)
-		read_discard(d);
-	else if (d->count > 0)
-		delete_objects(d);
-	else if (d->reason == TOPIC_DELETED)
+	else if (d->count == 0 && d->reason == TOPIC_DELETED)
 		delete_leftovers(d);
-	else
+	else if (d->count == 0)
 		delete_descriptor(d);
+	else if (!stores_discard(d))
+		delete_objects(d);
 }
 
 /* The latest probe may be old: this process may have been paused while another cluster took the key prefix. */
@@ -508,27 +521,6 @@ is_responsible(struct tier *t, struct st_history *h)
 	return h->led || intervals >= (leads_shard ? 2 : GRACE_INTERVALS);
 }
 
-/* True: the store must first learn that these segments are given up. The sweep then decides anew. Only this batch is
- * covered, because the sweep may end before the next. */
-static bool
-stores_discard(struct tier *t, const struct st_history *h, const struct choice *c)
-{
-	struct st_discard discard = h->discard;
-	bool covered = true;
-
-	for (uint32_t i = 0; i < c->count; i++) {
-		covered &= st_discard_covers(h->discard, c->segment[i]);
-		widen(&discard, c->segment[i]->end, c->segment[i]->event_ms);
-	}
-	if (covered || h->discard_failures >= DISCARD_ATTEMPTS)
-		return false;
-	t->slot[SLOT_DELETE].used++;
-	struct deletion *d = new_deletion(t, h);
-	d->discard = discard;
-	confirm_ownership(d, true);
-	return true;
-}
-
 /* With KEEP, only recorded deletions are finished. */
 static void
 delete_history(struct tier *t, struct st_history *h, enum reason reason)
@@ -540,7 +532,7 @@ delete_history(struct tier *t, struct st_history *h, enum reason reason)
 	for (const struct rk_list *m = h->entries.next;
 	    m != &h->entries && !rk_limit_reached(TIER_REMOTE_DELETIONS, chosen.count); m = m->next)
 		choose(&chosen, &rk_of(m, struct st_catalog_entry, link)->segment, reason);
-	if ((chosen.count == 0 && (reason == KEEP || h->swept)) || (reason == DISABLED && stores_discard(t, h, &chosen)))
+	if (chosen.count == 0 && (reason == KEEP || h->swept))
 		return;
 	RK_RARE("tier: a deleted or untiered partition is swept");
 	t->slot[SLOT_DELETE].used++;
@@ -654,10 +646,8 @@ sweep_history(struct tier *t, struct st_history *h)
 		h->seen_offset = tier_metadata_offset(t);
 	if (topic != NULL)
 		h->missing_since_ms = h->resweep_ms = 0;
-	if (topic != NULL && topic->rules.tiered) {
+	if (topic != NULL && topic->rules.tiered)
 		h->untiered_reported = false;
-		h->discard_failures = 0;
-	}
 	if ((topic != NULL && topic->rules.tiered) || !tier_loaded(t, &h->partition) || is_deleting(t, h))
 		return;
 	if (topic == NULL && h->deleted_ms == 0)

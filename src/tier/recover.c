@@ -6,6 +6,7 @@
 #include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
+#include "storage/remote/descriptor.h"
 #include "storage/remote/notes.h"
 
 enum { AUDIT_INTERVALS = 20 };

@@ -356,8 +356,10 @@ st_catalog_apply(struct st_catalog *c, const struct st_remote_record *r)
 	if (e == NULL || e->segment.partition.topic.at != h->partition.topic.at || s->state <= e->segment.state
 	    || (s->state == ST_DELETE_FINISHED && e->segment.state != ST_DELETE_STARTED))
 		return;
-	if (e->segment.state == ST_COPY_FINISHED)
+	if (e->segment.state == ST_COPY_FINISHED) {
 		h->deleted_end = rk_max(h->deleted_end, e->segment.end);
+		e->discarded = r->stamp.untiered;
+	}
 	h->version = ++c->version;
 	e->segment.state = s->state;
 	if (s->state == ST_DELETE_FINISHED)

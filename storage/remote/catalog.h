@@ -1,7 +1,6 @@
 /* catalog.h - the remote segments of all partitions: the state that __remote_log_metadata describes. No I/O. */
 #ifndef ST_REMOTE_CATALOG_H
 #define ST_REMOTE_CATALOG_H
-#include "storage/remote/descriptor.h"
 #include "base/formats/clock.h"
 #include "base/list.h"
 #include "base/state/ledger.h"
@@ -14,6 +13,7 @@ struct st_catalog_entry {
 	struct rk_list link;
 	struct rk_age age; /* of an unfinished copy */
 	bool abandoned; /* for the broker that began the copy: it will never have a manifest */
+	bool discarded; /* this broker has read that the finished segment is deleted, because the topic was not tiered */
 	bool unreadable; /* this broker has once found it missing or damaged */
 	bool unlisted, absent; /* this broker's current listing has not shown it yet; its last complete one did not */
 	struct st_remote_segment segment;
@@ -52,8 +52,7 @@ struct st_history {
 	bool reported;            /* as missing without a recorded deletion */
 	bool untiered_reported;   /* as having segments although its topic is not tiered */
 	int64_t resweep_ms;       /* when it sweeps the deleted topic again; 0: not planned yet; -1: that has begun */
-	struct st_discard discard; /* that this broker has stored */
-	uint8_t discard_failures;
+	uint8_t discard_failures; /* in a row, to store an st_discard */
 	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
 };
 

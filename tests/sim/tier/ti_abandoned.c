@@ -266,7 +266,7 @@ ti_check_choice(struct ti_log *l, const struct core_partition *p)
 	const struct ti_batch *b = l->chosen;
 
 	l->chosen = NULL;
-	if (b == NULL || !p->topic->rules.tiered
+	if (b == NULL || (!p->topic->conf->remote_storage_enable && p->topic->conf->remote_log_delete_on_disable)
 	    || (!b->continued && p->lineage->unclean_epoch > p->lineage->restore_epoch))
 		return;
 	ti.covered[TI_CHOSEN]++;
