@@ -37,12 +37,21 @@ is_compacted(const struct core_topic *local, const struct sync_topic *t)
 	return ((local->conf->cleanup_policy | t->source_retention.policy) & CONF_COMPACT) != 0;
 }
 
+/* The config may be excluded from copying. */
+static int64_t
+shorter_retention_ms(const struct core_topic *local, const struct sync_topic *t)
+{
+	int64_t ms = local->conf->delete_retention_ms;
+
+	return t->has_configs && t->source_tombstones_ms >= 0 ? rk_min(ms, t->source_tombstones_ms) : ms;
+}
+
 /* A short delete.retention.ms would pass between two syncs, so such a note is dated after the next one. */
 static int64_t
-note_without_lag(const struct sync_round *r, const struct core_topic *local, int64_t noted_ms, int64_t date_ms)
+note_without_lag(const struct sync_round *r, int64_t retention_ms, int64_t noted_ms, int64_t date_ms)
 {
 	int64_t ahead_ms = 2 * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
-	int64_t lifetime_ms = local->conf->delete_retention_ms / RENEWALS_PER_RETENTION;
+	int64_t lifetime_ms = retention_ms / RENEWALS_PER_RETENTION;
 
 	if (lifetime_ms < ahead_ms)
 		return date_ms + ahead_ms;
@@ -77,7 +86,8 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 			earliest_ms = rk_min(earliest_ms, since_ms);
 	}
 	if (earliest_ms == INT64_MAX)
-		earliest_ms = is_compacted(local, t) ? note_without_lag(r, local, shared_ms, date_ms) : 0;
+		earliest_ms = is_compacted(local, t)
+		    ? note_without_lag(r, shorter_retention_ms(local, t), shared_ms, date_ms) : 0;
 	change_note(r, t, META_MIRROR_WHOLE_TOPIC, shared_ms, earliest_ms);
 }
 

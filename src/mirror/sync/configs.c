@@ -171,11 +171,14 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 	}
 	t->has_configs = true;
 	t->source_retention = (struct sync_retention){ .ms = -1, .bytes = -1 };
+	t->source_tombstones_ms = -1;
 	SYNC_EACH(e, from->configs)
 		if (rk_str_is(e->name, META_MIRROR_READ_ONLY))
 			t->source_read_only = rk_str_is(e->value, "true");
 		else if (e->value.len > 0 && rk_str_has_prefix(e->name, rk_lit("mirror.")))
 			take_origin(r, t, e);
+		else if (rk_str_is(e->name, "delete.retention.ms"))
+			(void)!rk_str_int(e->value, &t->source_tombstones_ms);
 		else
 			mirror_sync_note_retention(&t->source_retention, e->name, e->value);
 	if (r->mode == KP_SYNC_PLAN && mirror_sync_request_of(r)->assume_stopped)

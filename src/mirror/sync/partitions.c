@@ -132,7 +132,8 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	p->log_end = from->log_end_offset;
 	p->start = from->log_start_offset;
 	p->lag_ms = from->lag_ms;
-	p->behind_ms = from->behind_ms < 0 && p->compared ? from->lag_ms : from->behind_ms; /* an earlier release has none */
+	/* An earlier release reports none, and its lag_ms omits what its predecessor was behind. */
+	p->behind_ms = from->behind_ms < 0 && p->compared && from->lag_ms == 0 ? 0 : from->behind_ms;
 }
 
 static void

@@ -170,6 +170,7 @@ struct sync_topic {
 	bool source_read_only; /* its configs have mirror.read.only=true */
 	struct sync_origin origin;
 	struct sync_retention source_retention; /* zero if unknown, which keeps everything */
+	int64_t source_tombstones_ms;           /* its delete.retention.ms; -1: not reported. Valid with has_configs */
 	enum kp_source_access access;           /* read_only.c */
 	int32_t leaders_asked, leaders_answered; /* also the local ones, in announced.c */
 
