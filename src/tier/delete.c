@@ -344,19 +344,21 @@ on_discard_read(void *arg, struct st_remote_result *result)
 	rk_arena_free(&a);
 }
 
-/* True: the store first learns of the segments that disabling tiering has given up. Their recorded deletion is final,
- * so no segment that stays is covered. */
+/* True: the store first learns of the segments that disabling tiering has given up. Their recorded deletion is final.
+ * A snapshot of the catalog does not keep its cause. */
 static bool
 stores_discard(struct deletion *d)
 {
 	const struct st_catalog *c = &d->tier->catalog;
+	const struct st_history *h = st_catalog_history(c, d->partition.topic_id, d->partition.index);
 	char name[ST_REMOTE_KEY];
 
 	if (d->discard.end > 0 || core_topic_of(d->tier->core, d->partition.topic_id) == NULL)
 		return false;
 	for (uint32_t i = 0; i < d->count; i++) {
 		const struct st_catalog_entry *e = st_catalog_entry(c, d->target[i].segment->id);
-		if (e != NULL && e->discarded)
+		if (e != NULL && e->segment.state == ST_DELETE_STARTED && e->segment.end <= h->deleted_end
+		    && (e->discarded || d->target[i].reason == DISABLED))
 			widen(&d->discard, e->segment.end, e->segment.event_ms);
 	}
 	if (d->discard.end == 0)
