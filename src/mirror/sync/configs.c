@@ -157,6 +157,7 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 	enum rk_err err = rk_err_of_wire(from->error_code);
 	bool copies = r->conf->sync_topic_configs_enabled;
 
+	t->source_tombstones_ms = -1;
 	if (err == RK_TOPIC_AUTHORIZATION_FAILED) {
 		/* With a prefix, only the configs can show that the topic would loop. */
 		t->configs_denied = copies || r->conf->topic_prefix.len > 0;
@@ -171,7 +172,6 @@ take_result(struct sync_round *r, struct sync_topic *t, const result *from)
 	}
 	t->has_configs = true;
 	t->source_retention = (struct sync_retention){ .ms = -1, .bytes = -1 };
-	t->source_tombstones_ms = -1;
 	SYNC_EACH(e, from->configs)
 		if (rk_str_is(e->name, META_MIRROR_READ_ONLY))
 			t->source_read_only = rk_str_is(e->value, "true");

@@ -133,7 +133,8 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	p->start = from->log_start_offset;
 	p->lag_ms = from->lag_ms;
 	/* An earlier release reports none, and its lag_ms omits what its predecessor was behind. */
-	p->behind_ms = from->behind_ms < 0 && p->compared && from->lag_ms == 0 ? 0 : from->behind_ms;
+	bool copied_all = p->compared && from->log_end_offset >= from->source_offset;
+	p->behind_ms = from->behind_ms < 0 && copied_all ? from->lag_ms : from->behind_ms;
 }
 
 static void
