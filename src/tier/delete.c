@@ -43,6 +43,7 @@ struct deletion {
 	struct st_ownership ownership;
 	struct st_discard discard; /* zero until it is being stored */
 	enum reason reason; /* for the descriptor; KEEP: only segments are deleted */
+	uint32_t object;    /* the index in name_of of the one that op deletes */
 	uint32_t count, pending;
 	struct target {
 		struct deletion *deletion;
@@ -173,48 +174,38 @@ delete_objects(struct deletion *d)
 		finish(d, false);
 }
 
+/* A partition's own objects, in the order of their deletion. */
+enum { DISCARD, RESTORE_POINT, DESCRIPTOR };
+static void (*const name_of[])(const struct st_remote_partition *, char[ST_REMOTE_KEY]) = {
+	[DISCARD] = st_remote_discard_name,
+	[RESTORE_POINT] = st_remote_restore_point_name,
+	[DESCRIPTOR] = st_remote_descriptor_name,
+};
+
+static void delete_named(struct deletion *, uint32_t object);
+
 static void
-on_descriptor_deleted(void *arg, struct st_remote_result *result)
+on_named_deleted(void *arg, struct st_remote_result *result)
 {
 	struct deletion *d = arg;
 
 	d->op = NULL;
-	finish(d, succeeded(d, result));
-}
-
-static void
-on_point_deleted(void *arg, struct st_remote_result *result)
-{
-	struct deletion *d = arg;
-	char name[ST_REMOTE_KEY];
-
-	d->op = NULL;
-	st_remote_descriptor_name(&d->partition, name);
-	if (succeeded(d, result) && tier_running(d->tier) && tier_replica_of(d->tier, &d->partition) == NULL)
-		d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_descriptor_deleted, d);
+	if (d->object == DESCRIPTOR)
+		finish(d, succeeded(d, result));
+	else if (succeeded(d, result) && tier_running(d->tier) && tier_replica_of(d->tier, &d->partition) == NULL)
+		delete_named(d, d->object + 1);
 	else
 		finish(d, false);
 }
 
 static void
-delete_point(struct deletion *d)
+delete_named(struct deletion *d, uint32_t object)
 {
 	char name[ST_REMOTE_KEY];
 
-	st_remote_restore_point_name(&d->partition, name);
-	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_point_deleted, d);
-}
-
-static void
-on_discard_deleted(void *arg, struct st_remote_result *result)
-{
-	struct deletion *d = arg;
-
-	d->op = NULL;
-	if (succeeded(d, result) && tier_running(d->tier) && tier_replica_of(d->tier, &d->partition) == NULL)
-		delete_point(d);
-	else
-		finish(d, false);
+	d->object = object;
+	name_of[object](&d->partition, name);
+	d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_named_deleted, d);
 }
 
 static void
@@ -230,11 +221,7 @@ delete_descriptor(struct deletion *d)
 	st_remote_descriptor_name(&d->partition, name);
 	rk_say(RK_INFO, "%s-%d: deleting %s from remote storage, and any restore point: %s.", h->partition.topic.at,
 	    h->partition.index, name, reason_text[d->reason]);
-	st_remote_discard_name(&d->partition, name);
-	if (d->reason == TOPIC_DELETED)
-		d->op = st_remote_put(d->tier->remote, name, RK_STR_NULL, on_discard_deleted, d);
-	else
-		delete_point(d);
+	delete_named(d, d->reason == TOPIC_DELETED ? DISCARD : RESTORE_POINT);
 }
 
 static void confirm_ownership(void *, bool recorded);

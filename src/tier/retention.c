@@ -35,15 +35,23 @@ vacant_end(const struct tier_replica *r, int64_t hole)
 	return r->found_damage ? end : hole; /* an empty folder may be in a store that is still being filled */
 }
 
+/* The end of the deletions that the remote metadata or the store's discard object shows. */
+static int64_t
+known_deleted_end(const struct tier_replica *r)
+{
+	const struct st_history *h = tier_history(r);
+
+	return h == NULL ? 0 : rk_max(h->deleted_end, r->discarded_end);
+}
+
 /* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
  * hole is damage, and the segments before it stay. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
-	const struct st_history *h = tier_history(r);
 	int64_t start = rk_max(c->key.start, c->uploaders_start), local = c->key.local_start;
-	int64_t deleted_end = h == NULL ? 0 : rk_max(h->deleted_end, r->discarded_end);
+	int64_t deleted_end = known_deleted_end(r);
 
 	for (;;) {
 		int64_t hole = tier_chain_covered(c, start, local);
@@ -181,9 +189,8 @@ void
 tier_follow_deletions(struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
-	const struct st_history *h = tier_history(r);
 	const struct core_follow *f = r->at->follow;
-	int64_t recorded = h == NULL ? 0 : rk_max(rk_max(h->deleted_end, r->discarded_end), c->uploaders_start);
+	int64_t recorded = tier_history(r) == NULL ? 0 : rk_max(known_deleted_end(r), c->uploaders_start);
 
 	if (recorded <= c->key.start || tier_readable_start(r) <= c->key.start || f == NULL || !f->electable
 	    || r->tier->stats.owner != TIER_OWNER_SELF || !tier_sync(r) || tier_needs_recovery(r))
