@@ -49,11 +49,13 @@ mirror_lag_refresh(struct mirror_partition *p)
 }
 
 /* A new leader does not know when the log was last complete, so it goes by the last append or the controller's note,
- * whichever is earlier, unless a predecessor has reported too much lag. */
+ * whichever is earlier, unless a predecessor has reported too much lag. The note may be dated up to lead_ms ahead.
+ * If it is from before this process, that must not hide the beginning of an outage. */
 static int64_t
-inherited_ms(const struct mirror_partition *p)
+inherited_ms(const struct mirror_partition *p, int64_t lead_ms)
 {
-	struct rk_env *env = p->mirror->set->env;
+	const struct mirror_set *set = p->mirror->set;
+	struct rk_env *env = set->env;
 	struct meta_view view;
 
 	if (p->at->topic->mirror->lagged)
@@ -64,14 +66,15 @@ inherited_ms(const struct mirror_partition *p)
 		int64_t stamp_ms = st_stale_last_timestamp(p->at->log);
 		written_ms = stamp_ms > 0 ? rk_min(written_ms, stamp_ms) : written_ms;
 	}
-	meta_view_begin(core_image(p->mirror->set->core), &view);
+	meta_view_begin(core_image(set->core), &view);
 	int64_t noted_ms = meta_mirror_behind_since_ms(&view, p->at->topic->mirror, p->at->index);
 	meta_view_end(&view);
-	if (noted_ms > 0) /* a clock that is behind its peers would shorten the lag */
-		noted_ms = rk_max(noted_ms + rk_min(rk_clock_skew_ms(env, rk_wall(env)), 0), 1);
-	if (noted_ms > 0 && (written_ms < 0 || noted_ms < written_ms))
-		written_ms = noted_ms;
-	return written_ms < 0 ? 0 : rk_max(rk_wall(env) - written_ms, 0);
+	int64_t wall_ms = rk_wall(env), lag_ms = written_ms < 0 ? 0 : rk_max(wall_ms - written_ms, 0);
+	if (noted_ms == 0)
+		return lag_ms;
+	/* A clock that is behind its peers would shorten the lag. */
+	int64_t age_ms = wall_ms - noted_ms - rk_min(rk_clock_skew_ms(env, wall_ms), 0);
+	return rk_max(lag_ms, age_ms + lead_ms > rk_now(env) - set->started_ms ? age_ms + lead_ms : age_ms);
 }
 
 void
@@ -82,7 +85,8 @@ mirror_lag_update(struct mirror_partition *p, int64_t source_offset, int64_t now
 	p->caught_up = end >= source_offset;
 	if (p->caught_up || p->source_offset < 0 || end >= p->mark_offset) {
 		bool first = p->source_offset < 0 && !p->caught_up;
-		p->inherited_ms = first ? inherited_ms(p) : 0;
+		int64_t interval_ms = core_settings(p->mirror->set->core)->mirror_metadata_refresh_interval_ms;
+		p->inherited_ms = first ? inherited_ms(p, META_MIRROR_BEHIND_LEAD * interval_ms) : 0;
 		p->complete_ms = first || p->caught_up ? now_ms : p->mark_ms;
 		p->mark_offset = source_offset;
 		p->mark_ms = now_ms;
@@ -135,7 +139,7 @@ estimate_behind_ms(struct mirror_partition *p)
 	    || core_start(p->at) == core_end(p->at))
 		return -1;
 	if (p->complete_ms == 0) {
-		p->inherited_ms = inherited_ms(p);
+		p->inherited_ms = inherited_ms(p, 0); /* this goes back into the note, so the lead would count twice */
 		p->complete_ms = now_ms;
 	}
 	return rk_max(now_ms - p->complete_ms + p->inherited_ms, 0);

@@ -108,8 +108,8 @@ def test_purged_tombstones(east, west, check, outage):
     becomes(check, "the purged topics fail", failed, set(purged))
 
 
-def sync_often(site):
-    succeeds(site.run("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "mirror.metadata.refresh.interval.ms=1000"))
+def sync_often(site, ms=1000):
+    succeeds(site.run("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", f"mirror.metadata.refresh.interval.ms={ms}"))
 
 
 def compact(site, topic):
@@ -138,6 +138,19 @@ def test_outage_with_renewed_files(east, west, scratch, check):
     compact(east, "a"), time.sleep(7)
     for segment in Path(scratch, "west").rglob("a-0/*.log"):
         segment.touch()  # as when recovery cuts a torn tail
+    restart(west)
+    becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
+
+
+def test_outage_shorter_than_two_syncs(east, west, scratch, check):
+    """With so short a delete.retention.ms, the note is dated a minute ahead."""
+    create(east, "a", {**COMPACT, "delete.retention.ms": "4000"}, 1)
+    sync_often(west), start(east, west, "a"), time.sleep(3)
+    sync_often(west, 30000), time.sleep(3)
+    assert west.term() == [0]
+    compact(east, "a"), time.sleep(7)
+    for segment in Path(scratch, "west").rglob("a-0/*.log"):
+        segment.touch()
     restart(west)
     becomes(check, "the first leader knows the lag", lambda: "compaction_passed" in west.mirrors("--describe").out, True)
 

@@ -50,7 +50,7 @@ shorter_retention_ms(const struct core_topic *local, const struct sync_topic *t)
 static int64_t
 note_without_lag(const struct sync_round *r, int64_t retention_ms, int64_t noted_ms, int64_t date_ms)
 {
-	int64_t ahead_ms = 2 * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
+	int64_t ahead_ms = META_MIRROR_BEHIND_LEAD * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
 	int64_t lifetime_ms = retention_ms / RENEWALS_PER_RETENTION;
 
 	if (lifetime_ms < ahead_ms)
