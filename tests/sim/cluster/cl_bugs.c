@@ -12,6 +12,7 @@
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/tier/tier.h"
 
 static enum cl_bug planted;
 static uint64_t calls;
@@ -206,7 +207,9 @@ __wrap_core_set_high(struct core_partition *p, int64_t own)
 	for (uint16_t i = 0; planted == CL_BUG_OUTSIDER && i < p->set->isr.count; i++)
 		if (!p->set->isr.follower[i].active)
 			return p->high;
-	return __real_core_set_high(p, own);
+	int64_t high = __real_core_set_high(p, own);
+	ti_observe_high(p, high);
+	return high;
 }
 
 /* A leader's wish counts whatever has happened since it was made. */

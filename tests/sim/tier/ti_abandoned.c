@@ -78,15 +78,18 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 }
 
 /* The command announces the loss of the offsets before a gap, and below the leader's log start. Retention must not
- * have raised that past unexpired records, but disabling tiering may have. */
+ * have raised that past unexpired records, but disabling tiering may have. It restores nothing that the uploader of the
+ * chosen segment had deleted. */
 static int64_t
-accept_start(struct ti_log *l, struct core_partition *p, const struct ti_batch *b)
+accept_start(struct ti_log *l, struct core_partition *p, const struct st_remote_segment *s)
 {
+	const struct ti_batch *b = l->survivor;
+
 	while (b->parent != NULL && ti_in_store(b->parent))
 		b = b->parent;
 	l->deleted = rk_max(l->deleted, b->base);
 	l->deleted = rk_max(l->deleted, rk_min(core_start(p), l->discarded_end));
-	return b->base;
+	return rk_max(b->base, rk_min(s->log_start, s->end - 1));
 }
 
 /* No restore returns what is below a log start that disabling tiering has raised, so the leader does not offer it. */
@@ -143,7 +146,7 @@ ti_restore_abandoned(struct ti_log *l)
 	while (shared != NULL && !ti_on_path(shared))
 		shared = shared->parent;
 	l->shared_end = shared == NULL ? 0 : shared->end;
-	request(p, s, accept_start(l, p, l->survivor));
+	request(p, s, accept_start(l, p, s));
 	return true;
 }
 
@@ -255,7 +258,7 @@ ti_choose_history(struct ti_log *l)
 	cl_tell(ti.cl, "%s: the operator chooses the history that ends at offset %" PRId64, l->name, s->end);
 	l->survivor = l->chosen = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	struct kp_restore_topic_req q = hand_over(l, p,
-	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, p, l->chosen) });
+	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, p, s) });
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &q, TI_TIMEOUT, ignore, NULL);
 }
 

@@ -160,6 +160,8 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	bool readable = !p->offline || (unclean && p->log != NULL); /* followers truncate to a failed log too */
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && readable && !core_stopping(n->node->core)
 	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
+	/* An empty winner may still continue from the store until it has left RECOVERING, also if it began untiered. */
+	elected &= !unclean || !core_is_recovering(p) || core_start(p) < core_end(p);
 
 	int32_t former_epoch = l->led_epoch[n->id - 1];
 	if (p->leads)
@@ -189,6 +191,17 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	struct ti_batch *b = local_batch_before(l, p->log, p->high);
 	if (b != NULL && (elected || p->high > st_log_start(p->log) || l->unclean_epoch == 0))
 		ti_commit(b, l->led_epoch[n->id - 1]);
+}
+
+/* A deposed leader may commit records and lose its replica in one round. */
+void
+ti_observe_high(struct core_partition *p, int64_t high)
+{
+	const struct ti_log *l = ti.cl == NULL || ti.dropping ? NULL : ti_log_of(p);
+
+	if (l != NULL && !p->truncating && p->leader_epoch < l->branch_epoch && l->high[core_of(p)->node_id - 1] >= 0
+	    && high > rk_max(l->high[core_of(p)->node_id - 1], st_log_start(p->log)) && st_log_epochs(p->log) != NULL)
+		ti_commit(local_batch_before(l, p->log, high), p->leader_epoch);
 }
 
 static void

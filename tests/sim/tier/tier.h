@@ -251,6 +251,7 @@ struct ti_log *ti_log_of(const struct core_partition *);                   /* NU
 int32_t ti_last_epoch(const struct ti_log *, int32_t node_id);             /* of that replica; -1: unknown */
 bool ti_is_settled(const struct core_partition *); /* the leader has recorded its history, also in the store */
 void ti_observe(struct cl_node *);
+void ti_observe_high(struct core_partition *, int64_t high); /* that a leader is about to set */
 bool ti_off_disk(const struct cl_node *, const struct cl_part *, int64_t offset);
 
 /* ti_operator.c: none of these waits for the response */
