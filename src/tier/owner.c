@@ -8,6 +8,7 @@
 #include "src/core/broker.h"
 #include "src/core/replication/rollback.h"
 #include "src/tier/owner.h"
+#include "storage/remote/descriptor.h"
 #include "storage/remote/known_claims.h"
 
 enum { OWNER_SHOWN = 64, FIRST_CLAIM_WAIT_MS = 10000 };
@@ -27,10 +28,12 @@ struct tier_claimant {
 	struct st_claim pending;  /* recorded, and perhaps not stored yet */
 	struct rk_uuid sought;    /* the newest segment, while the store is asked for it */
 	struct rk_uuid missed;    /* the last such segment that the store lacked */
+	int64_t explained_ms;     /* when the last such segment whose deletion the store shows was copied */
 	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
 	int64_t accepted_ms;
 	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
 	int64_t broker_epoch;     /* this process's first */
+	int64_t fresh_generation; /* the lowest of a claim that was recorded after this process had loaded the catalog */
 	int64_t changed_offset;   /* the metadata has no change of a topic or config after it; -1: not taken yet */
 	int64_t retention_offset; /* likewise for the retention of tiered topics */
 	bool segments_changed;    /* one was copied since accepted_ms */
@@ -136,7 +139,8 @@ newest_segment(const struct tier *t, bool must_exist)
 			const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 			if (s->state != ST_COPY_FINISHED || (must_exist && may_be_given_up(t, h, s)))
 				continue;
-			newest = newest == NULL || s->event_ms > newest->event_ms ? s : newest;
+			if (!must_exist || s->event_ms < t->claimant->explained_ms)
+				newest = newest == NULL || s->event_ms > newest->event_ms ? s : newest;
 			break;
 		}
 	}
@@ -317,13 +321,23 @@ precedes_retention(struct tier_claimant *c, const struct st_claim *claim)
 	return claim->metadata_offset < c->retention_offset;
 }
 
-/* A copy may be as recent as the last claim. So a cluster that starts gives a running owner the time to object. */
+static void refuse_unconfirmed(struct tier_claimant *);
+
+/* A copy may be as recent as the last claim. So a cluster that starts gives a running owner the time to object. Only
+ * the operator can tell whether an owner that stays silent is this cluster. */
 static void
 start_up(struct tier_claimant *c)
 {
 	struct tier *t = c->tier;
 	int64_t wait_ms = rk_max(st_claim_wait_ms(&c->seen.firm, interval_ms(t)), TIER_SOON_MS);
+	bool unopposed = c->waiting_since_ms != 0 && rk_now(t->env) - c->waiting_since_ms >= wait_ms;
+	bool unconfirmed = c->seen.tentative.generation > 0 ? unopposed || t->stats.owner == TIER_OWNER_OTHER
+	    : c->seen.firm.generation == 0 && newest_segment(t, false) != NULL; /* Kafka makes no claims */
 
+	if (t->conf->rookery_remote_confirm_ownership && unconfirmed) {
+		refuse_unconfirmed(c);
+		return;
+	}
 	t->writable = t->stats.unmarked_store = false;
 	t->stats.owner = TIER_OWNER_UNKNOWN;
 	if (c->seen.tentative.generation == 0) {
@@ -332,10 +346,11 @@ start_up(struct tier_claimant *c)
 	}
 	if (c->waiting_since_ms == 0) {
 		c->waiting_since_ms = rk_now(t->env);
-		rk_say(RK_INFO, "Copying to and deleting from remote storage %s begin within %" PRId64 " s, unless another copy of "
-		    "this cluster is running.", t->env->objects->name, (wait_ms + 999) / 1000);
+		rk_say(RK_INFO, "Copying to and deleting from remote storage %s begin within %" PRId64 " s, %s.",
+		    t->env->objects->name, (wait_ms + 999) / 1000, t->conf->rookery_remote_confirm_ownership
+		    ? "if another broker of this cluster owns the key prefix" : "unless another copy of this cluster is running");
 	}
-	if (rk_now(t->env) - c->waiting_since_ms >= wait_ms)
+	if (unopposed)
 		make_claim(c, true);
 	else if (precedes_retention(c, &c->seen.tentative) && rk_now(t->env) - c->pending_ms >= TIER_SOON_MS)
 		make_claim(c, false);
@@ -433,6 +448,18 @@ refuse_store(struct tier_claimant *c, bool marked)
 }
 
 static void
+refuse_unconfirmed(struct tier_claimant *c)
+{
+	struct tier *t = c->tier;
+
+	refuse(c);
+	tier_report(t, NULL, RK_OBJECT_REJECTED, "No running broker owns the key prefix in remote storage %s, and "
+	    "rookery.remote.confirm.ownership is set, so this cluster copies and deletes nothing there, and applies no "
+	    "retention to tiered topics. If no other copy of this cluster will use the prefix, run rookery tiered-storage "
+	    "--take-ownership.", t->env->objects->name);
+}
+
+static void
 on_revoked(void *arg, bool ok)
 {
 	(void)arg;
@@ -482,8 +509,9 @@ accept_firm(struct tier_claimant *c)
 {
 	const struct st_claim *firm = &c->seen.firm;
 
-	/* No copy has a claim from after this process registered. A command's claim has no offset. */
-	c->incumbent |= firm->metadata_offset > c->broker_epoch || (firm->metadata_offset == 0 && c->refused);
+	/* No copy has a claim from after this process started. A command's claim has no offset. */
+	c->incumbent |= firm->metadata_offset > c->broker_epoch
+	    || (firm->metadata_offset == 0 && c->refused && firm->generation >= c->fresh_generation);
 	if (rk_uuid_eq(c->accepted, firm->token))
 		return;
 	c->accepted = firm->token;
@@ -498,6 +526,74 @@ is_archived(const struct st_remote_result *result)
 	return result->cause != RK_OBJECT_OK && strstr(result->why, "InvalidObjectState") != NULL;
 }
 
+/* NULL: there is nothing to decide, and another probe will follow. */
+static const struct st_remote_segment *
+still_sought(struct tier_claimant *c, const struct st_remote_result *result)
+{
+	const struct st_catalog_entry *e = st_catalog_entry(&c->tier->catalog, c->sought);
+
+	c->op = NULL;
+	if (!tier_running(c->tier))
+		return NULL;
+	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING && result->cause != RK_OBJECT_CORRUPT
+	    && !is_archived(result))
+		store_failed(c->tier, result);
+	else if (e == NULL)
+		probe_soon(c);
+	else
+		return &e->segment;
+	return NULL;
+}
+
+/* The newest segment of another partition takes its place. */
+static void
+pass_deleted(struct tier_claimant *c, const struct st_remote_segment *s)
+{
+	c->explained_ms = s->event_ms;
+	tier_arm(c->tier, &c->timer, 1);
+}
+
+static void
+on_discard_read(void *arg, struct st_remote_result *result)
+{
+	const struct st_remote_segment *s = still_sought(arg, result);
+
+	if (s != NULL && result->cause == RK_OBJECT_OK && st_discard_covers(st_discard_parse(result->bytes), s))
+		pass_deleted(arg, s);
+	else if (s != NULL)
+		refuse_store(arg, true);
+}
+
+static void
+on_descriptor_read(void *arg, struct st_remote_result *result)
+{
+	struct tier_claimant *c = arg;
+	const struct st_remote_segment *s = still_sought(c, result);
+	char name[ST_REMOTE_KEY];
+
+	if (s == NULL)
+		return;
+	if (result->cause == RK_OBJECT_OK && st_descriptor_passes(result->bytes, s)) {
+		pass_deleted(c, s);
+		return;
+	}
+	st_remote_discard_name(&s->partition, name);
+	c->op = st_remote_get(c->tier->remote, name, on_discard_read, c);
+}
+
+/* The catalog may have lost the segment's deletion, which the partition's other objects then show. */
+static void
+seek_deletion(struct tier_claimant *c, const struct st_remote_result *missing)
+{
+	const struct st_remote_segment *s = still_sought(c, missing);
+	char name[ST_REMOTE_KEY];
+
+	if (s == NULL)
+		return;
+	st_remote_descriptor_name(&s->partition, name);
+	c->op = st_remote_get(c->tier->remote, name, on_descriptor_read, c);
+}
+
 static void
 on_newest_found(void *arg, struct st_remote_result *result)
 {
@@ -507,7 +603,7 @@ on_newest_found(void *arg, struct st_remote_result *result)
 	if (!tier_running(c->tier))
 		return;
 	if (result->cause == RK_OBJECT_MISSING && rk_uuid_eq(c->missed, c->sought)) {
-		refuse_store(c, true);
+		seek_deletion(c, result);
 	} else if (result->cause == RK_OBJECT_MISSING) { /* another broker may have deleted it a moment ago */
 		c->missed = c->sought;
 		probe_soon(c);
@@ -695,6 +791,8 @@ tier_claimant_on_record(struct tier *t, const struct st_remote_record *r)
 		(void)core_require_epoch(taken->at, (int32_t)r->stamp.generation);
 	if (r->stamp.mark == ST_MARK_REVOKE && rk_uuid_eq(r->segment.id, t->claimant->accepted))
 		t->claimant->accepted = (struct rk_uuid){ { 0 } }; /* this broker's metadata log lacked the batch to compare */
+	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0 && claims_loaded(t))
+		t->claimant->fresh_generation = rk_min(t->claimant->fresh_generation, r->stamp.generation);
 	if ((r->stamp.mark == ST_MARK_CLAIM || r->stamp.mark == ST_MARK_REVOKE) && r->stamp.generation > 0) {
 		st_catalog_apply(&t->claimant->known.catalog, r);
 		t->claimant->known_changed = true;
@@ -737,8 +835,8 @@ tier_claimant_new(struct tier *t)
 	struct tier_claimant *c = rk_new(struct tier_claimant);
 
 	*c = (struct tier_claimant){ .tier = t, .timer = TIER_TIMER(on_timer), .broker_epoch = INT64_MAX,
-		.changed_offset = -1, .min_generation = 2, .known.saved = on_known_saved,
-		.key_checked = conf_rsm_number(t->conf, "encryption.enabled") != 1 };
+		.fresh_generation = INT64_MAX, .explained_ms = INT64_MAX, .changed_offset = -1, .min_generation = 2,
+		.known.saved = on_known_saved, .key_checked = conf_rsm_number(t->conf, "encryption.enabled") != 1 };
 	for (uint32_t i = 0; i < core_dirs(t->core); i++)
 		if (!st_dir_failed(core_dir(t->core, i)))
 			st_known_claims_load(&c->known, t->env, st_dir_path(core_dir(t->core, i)));

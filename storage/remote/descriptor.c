@@ -1,7 +1,7 @@
 /* descriptor.c - see descriptor.h. */
 #include "storage/remote/descriptor.h"
 
-enum { FORMAT = 1, DISCARD_ARENA_MAX = 64 << 10 };
+enum { FORMAT = 1, DESCRIPTOR_ARENA_MAX = 16 << 20, DISCARD_ARENA_MAX = 64 << 10 };
 
 static bool
 member(const struct rk_json *object, const char *name, int64_t min, int64_t max, int64_t *to)
@@ -57,6 +57,18 @@ st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor
 		if (c->kind != RK_JSON_STRING)
 			return "a config is not a string";
 	return NULL;
+}
+
+bool
+st_descriptor_passes(struct rk_str text, const struct st_remote_segment *s)
+{
+	struct st_descriptor d;
+	struct rk_arena a;
+
+	rk_arena_init(&a, DESCRIPTOR_ARENA_MAX);
+	bool passes = st_descriptor_parse(text, &a, &d) == NULL && d.log_start >= s->end;
+	rk_arena_free(&a);
+	return passes;
 }
 
 /* --- Restore points */

@@ -18,6 +18,8 @@ struct st_descriptor {
 uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);
 /* The result lives in the arena. Returns NULL, or a literal that says what is wrong. */
 const char *st_descriptor_parse(struct rk_str text, struct rk_arena *, struct st_descriptor *);
+/* Whether the text is a sound descriptor whose log start is at or after the segment's end. */
+bool st_descriptor_passes(struct rk_str text, const struct st_remote_segment *);
 
 /* What the latest --restore --partition has made of a log. The history that it has removed has higher leader epochs, so
  * it would otherwise count as the newest until the restored log has copied a segment. All zero: there was none. */

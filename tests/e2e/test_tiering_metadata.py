@@ -1,6 +1,7 @@
 """__remote_log_metadata stays in proportion to the live segments, and its losses are repaired."""
 import json
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -127,6 +128,35 @@ def test_lost_deletion_without_copies(check):
     assert until(lambda: site.state("t")["t"][0][1] == 2, 30)
     eventually(check, "the log starts after the deleted records", lambda: offset(site, "t", EARLIEST), 20)
     check.equal("and is readable", site.read("t"), records(20, 25))
+
+
+@pytest.mark.parametrize("complete", [True, False])
+def test_lost_deletion_of_the_newest_segment(check, complete):
+    """The catalog has the last claim, and lists a segment that the store lacks, as with an incomplete copy of the bucket."""
+    site = start_site(lines=[ONE_SHARD])
+    folder, known = Path(site[1].data, f"{METADATA}-0"), Path(site[1].data, "rookery-remote-claims")
+    claims = store / "p/rookery/claims"
+    for topic in "older", "t":
+        site.add_topic(topic)
+        fill(site, topic, 0, 25)
+    time.sleep(2)  # for the claim after the last copy
+    restart(site, lambda: (shutil.copytree(folder, "earlier"), shutil.copy(known, "known"), shutil.copytree(claims, "claims")))
+    site.leader("t").delete_records("t", {0: 20})
+    assert until(lambda: not segments("t"), 30)
+
+    def lose():
+        roll_back(site[1], folder)
+        shutil.rmtree(claims)
+        shutil.move("claims", claims), shutil.move("known", known)
+        if not complete:
+            shutil.rmtree(next(store.glob("p/older-*")))
+    restart(site, lose)
+    if complete:
+        says(check, "the broker keeps the store", tool(site, "--take-ownership"), 0, "already owns")
+        fill(site, "t", 25, 35)
+        check.equal("and copies again", site.read("t"), records(20, 35))
+    else:
+        logs(check, "another topic shows that the store is incomplete", site, "only an earlier state")
 
 
 def test_late_put(check):

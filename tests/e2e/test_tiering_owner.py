@@ -15,6 +15,7 @@ from tiers import BROKER, EARLIEST, LOCAL
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
+CONFIRM = "rookery.remote.confirm.ownership"
 DELAY = "rookery.remote.topic.delete.delay.ms"
 SETTLE = 1.5  # seconds: longer than a starting broker waits for an objection
 
@@ -75,6 +76,83 @@ def test_snapshot(check):
     check.equal("the copy deletes nothing", (segments("t"), site.read("t")), (before, records(0, 45)))
     fill(site, "t", 45, 55)
     eventually(check, "the owner removes its earlier claims", lambda: len(list(store.glob("p/rookery/claims/*/*"))), 1)
+
+
+def test_confirmed_ownership(check):
+    """An offline backup starts with write access while the original is down."""
+    site = start_site(lines=[f"{CONFIRM}=true", f"{DELAY}=0"])
+    site.add_topic("t")
+    fill(site, "t", 0, 45)
+    site.term()
+    before, second = segments("t"), Second(site, copy_of(site[1].data))
+    configure(second, "t", "retention.ms=1")
+    logs(check, "the copy asks for confirmation", second, f"{CONFIRM} is set")
+    time.sleep(SETTLE)
+    check.equal("its retention deletes nothing", segments("t"), before)
+    second.leader("t").delete_topic("t")
+    second.term()
+    start(second)
+    time.sleep(SETTLE)
+    check.equal("nor does deleting the topic there, or a restart", segments("t"), before)
+    second.term()
+    start(site)
+    check.equal("the original serves all its records", site.read("t"), records(0, 45))
+    says(check, "the operator confirms it", tool(site, "--take-ownership"), 0, "now owns")
+    fill(site, "t", 45, 55)
+    check.equal("it copies again", site.read("t"), records(0, 55))
+
+
+@pytest.mark.long
+@pytest.mark.time_limit(1500)
+def test_confirmation_without_claims(check):
+    """A release without claims has filled the store, as Kafka would."""
+    release = [first_tiering_release()]
+
+    class Upgraded(Site):
+        class member(Site.member):
+            def argv(self):
+                return [release[0], "server", self.properties]
+    site = Upgraded(Path("first").absolute(), store.absolute(), 1)
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    site.term()
+    release[0] = ROOKERY
+    site[1].configure(f"{CONFIRM}=true")
+    start(site)
+    logs(check, "the first start asks for confirmation", site, f"{CONFIRM} is set")
+    check.equal("and makes no claim", list(store.glob("p/rookery/claims/*/*")), [])
+    says(check, "the operator gives it", tool(site, "--take-ownership"), 0, "now owns")
+    fill(site, "t", 25, 35)
+    check.equal("the cluster copies again", site.read("t"), records(0, 35))
+
+
+def test_confirmation_is_used_once(check):
+    """The command's claim is the last one when the broker stops, so a backup has it too."""
+    site = start_site(lines=[f"{CONFIRM}=true", "remote.log.manager.task.interval.ms=2000"])
+    for restart in 1, 2:
+        assert until(lambda: list(store.glob("p/rookery/claims/*/*.firm")), 30)
+        site[1].kill()
+        start(site)
+        says(check, f"restart {restart} needs a confirmation", tool(site, "--take-ownership"), 0, "an earlier run", "now owns")
+
+
+def test_confirmation_and_rolling_restart(check):
+    site = start_site(3, lines=[f"{CONFIRM}=true"])
+    site.add_topic("t", 3)
+    fill(site, "t", 0, 25)
+    for node in site.members:
+        node.term()
+        node.start()
+        assert site.whole() and site.in_sync(["t", METADATA])
+        time.sleep(SETTLE)
+        says(check, f"a restart of broker {node.id} needs no confirmation", tool(site, "--take-ownership"), 0, "already owns")
+    site.term()
+    start(site)
+    site.fill("t", 25, 45)
+    logs(check, "a stop of all brokers does", site, f"{CONFIRM} is set")
+    says(check, "the doctor's command gives it", suggested(site), 0, "now owns")
+    fill(site, "t", 45, 55)
+    check.equal("the cluster copies again", site.read("t"), records(0, 55))
 
 
 def test_mistyped_prefix(check):

@@ -7,7 +7,7 @@
 static struct {
 	struct cl *cl; /* NULL: the operator does nothing */
 	struct st_claim claim;
-	bool always;   /* not only if the store seems outdated */
+	bool always;   /* not only if the store seems outdated, or a confirmation is due */
 } taking;
 
 static struct st_claim
@@ -86,7 +86,8 @@ append_records(struct cl_node *n, struct tier *t)
 	sim_world_round(&n->w);
 }
 
-/* The catalog has lost the deletion of a segment, but not the last claim. So the store looks outdated. */
+/* The catalog has lost the deletion of a segment, but not the last claim, and the store has not noted that deletion
+ * either. So the store looks outdated. */
 static bool
 seems_outdated(const struct tier *t)
 {
@@ -103,15 +104,17 @@ static void
 take_ownership(void *arg, bool lost)
 {
 	struct cl *cl = taking.cl;
-	bool refused = false, recorded = false;
+	bool refused = false, recorded = false, confirms = ti.plan.confirms;
 	char name[ST_REMOTE_KEY];
 
 	if (lost || cl == NULL)
 		return;
 	cl_after(ti.cl, 2 * SECOND, take_ownership, arg);
+	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
+		confirms &= tier_of(n) == NULL || tier_of(n)->stats.owner != TIER_OWNER_SELF;
 	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
 		refused |= tier_of(n) != NULL && tier_of(n)->stats.owner == TIER_OWNER_OTHER
-		    && (taking.always || seems_outdated(tier_of(n)));
+		    && (taking.always || confirms || seems_outdated(tier_of(n)));
 		recorded |= tier_of(n) != NULL && st_catalog_has_claim(&tier_of(n)->catalog, taking.claim.token);
 	}
 	if (refused && taking.claim.generation <= ti_claim_generation(false)) {

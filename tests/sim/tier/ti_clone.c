@@ -41,8 +41,9 @@ struct clone {
 	} endpoint[CL_NODES];
 	const char *settings[TI_SETTINGS + 1];
 	bool stopped, may_write;
-	uint32_t refused; /* one bit for each node ID that has found another owner */
-	bool recent;      /* it is as recent as the last claim; the fields below are for such a clone */
+	uint32_t refused;       /* one bit for each node ID that has found another owner */
+	uint32_t undecided;     /* likewise, for those that knew no owner after their last round */
+	bool expects_objection; /* it is as recent as the last claim, and the original could always renew that */
 	int64_t claimed;               /* the generation of its latest tentative claim */
 	uint32_t objectors;            /* one bit for each index of an original broker that could renew ever since */
 	int64_t recorded_us[CL_NODES]; /* when that broker last had no write to the remote metadata pending */
@@ -176,6 +177,11 @@ observe(struct cl_node *n)
 
 	if (t == NULL || !tier_running(t))
 		return;
+	/* Without the config, it would become the owner at this moment. */
+	if (c->expects_objection && c->objectors != 0 && (c->undecided >> n->id & 1) && t->problem.text != NULL
+	    && strstr(t->problem.text, "rookery.remote.confirm.ownership") != NULL)
+		cl_fail(&c->cl, "node %d of a clone has not waited for the owner's objection", n->id);
+	c->undecided = (c->undecided & ~(1u << n->id)) | (uint32_t)(t->stats.owner == TIER_OWNER_UNKNOWN) << n->id;
 	if (t->stats.owner == TIER_OWNER_OTHER)
 		c->refused |= 1u << n->id;
 	if (c == clones[ROLLED_BACK])
@@ -250,7 +256,7 @@ is_refused(void)
 	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
 
 	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
-		if (n->broker && !c->stopped && (c->refused >> n->id & 1) == 0)
+		if (n->broker && (c->refused >> n->id & 1) == 0)
 			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
 	return true;
 }
@@ -368,9 +374,8 @@ can_renew(struct clone *c, uint32_t i)
 	    && now_us >= ti.slow_until_us && (ti.endpoint[i].fault == TI_HEALTHY || now_us >= ti.endpoint[i].until_us);
 }
 
-/* The clone would become the owner, so the operator stops it. Its claim may have made the original read-only. */
 static void
-stop_if_unopposed(struct clone *c)
+track_objectors(struct clone *c)
 {
 	for (uint32_t i = 0; i < ti.cl->nodes; i++)
 		if (!can_renew(c, i))
@@ -381,13 +386,12 @@ stop_if_unopposed(struct clone *c)
 		c->claimed = 0;
 		return;
 	}
-	cl_tell(ti.cl, "the original cannot renew its claim, so the clone is stopped");
-	ti.covered[TI_CLONE_STOPPED]++;
-	stop_clone(c);
-	ti_take_ownership(ti.cl);
+	cl_tell(ti.cl, "the original cannot renew its claim");
+	ti.covered[TI_CLONE_UNOPPOSED]++;
+	c->expects_objection = false;
 }
 
-/* An outdated clone is refused whatever happens to the original. A current one relies on the original's objection. */
+/* An outdated clone is always refused. A current one needs rookery.remote.confirm.ownership for that. */
 bool
 ti_start_clone(void)
 {
@@ -398,23 +402,25 @@ ti_start_clone(void)
 	if (early.mdisk[0] == NULL)
 		save(&early);
 	bool outdated = ti_claim_generation(true) > early.generation + 1;
+	if (!outdated && !ti.plan.confirms)
+		return false;
 	struct clone *c = start_clone(BESIDE, &early, &early);
 	ti.covered[outdated ? TI_CLONE_OUTDATED : TI_CLONE_CURRENT]++;
-	c->recent = !outdated;
+	c->expects_objection = !outdated;
 	cl_chaos_start(ti.cl);
-	if (c->recent && ti_percent(50)) /* one broker is enough to object */
-		ti_store_fail(TI_DOWN, ~(1u << cl_some_broker(ti.cl)), 100, ti_below(10 * SECOND));
-	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)) && !c->stopped; n--)
+	if (!outdated && ti_percent(60)) /* one broker is enough to object */
+		ti_store_fail(TI_DOWN, ti_percent(30) ? ~0u : ~(1u << cl_some_broker(ti.cl)), 100, ti_below(10 * SECOND));
+	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
 		ti_percent(25) ? disturb(c) : abuse(c);
-	if (!c->stopped)
-		cl_heal(&c->cl);
+	cl_heal(&c->cl);
 	cl_heal(ti.cl);
-	if (ti_await(is_refused) && !c->stopped)
+	if (ti_await(is_refused))
 		abuse(c);
 	ti_run_for(3 * SECOND);
 	stop_clone(c);
 	bool owns = ti_await(original_owns);
-	ti_stop_taking_ownership();
+	if (!ti.plan.confirms)
+		ti_stop_taking_ownership();
 	return owns;
 }
 
@@ -499,8 +505,8 @@ ti_roll_back(void)
 void
 ti_clones_after_event(void)
 {
-	if (clones[BESIDE] != NULL && clones[BESIDE]->recent && !clones[BESIDE]->stopped)
-		stop_if_unopposed(clones[BESIDE]);
+	if (clones[BESIDE] != NULL && clones[BESIDE]->expects_objection && !clones[BESIDE]->stopped)
+		track_objectors(clones[BESIDE]);
 	for (int i = 0; i < CLONES; i++)
 		if (clones[i] != NULL && !clones[i]->stopped)
 			cl_nodes_look(&clones[i]->cl);

@@ -2,6 +2,7 @@
  * See tier.h. */
 #include "src/node/inside.h"
 #include "src/tier/inside.h"
+#include "storage/remote/descriptor.h"
 #include "tests/sim/tier/ti_owner.h"
 
 enum { SPLIT_MS = 10000 };
@@ -33,6 +34,19 @@ ti_lose_metadata(void)
 	}
 }
 
+static bool
+store_shows_deletion(const struct st_remote_segment *s)
+{
+	char name[ST_REMOTE_KEY];
+
+	st_remote_descriptor_name(&s->partition, name);
+	const struct ti_object *descriptor = ti_object(name);
+	st_remote_discard_name(&s->partition, name);
+	const struct ti_object *discard = ti_object(name);
+	return (descriptor->exists && st_descriptor_passes(descriptor->bytes, s))
+	    || (discard->exists && st_discard_covers(st_discard_parse(discard->bytes), s));
+}
+
 bool
 ti_lists_deleted_segment(const struct tier *t, const struct ti_log *l)
 {
@@ -44,7 +58,7 @@ ti_lists_deleted_segment(const struct tier *t, const struct ti_log *l)
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		st_remote_key(t->remote, s, ST_OBJECT_MANIFEST, key);
-		if (s->state == ST_COPY_FINISHED && ti_object(key)->deleted)
+		if (s->state == ST_COPY_FINISHED && ti_object(key)->deleted && !store_shows_deletion(s))
 			return true;
 	}
 	return false;
