@@ -33,7 +33,7 @@ struct tier_claimant {
 	int64_t accepted_ms;
 	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
 	int64_t broker_epoch;     /* this process's first */
-	int64_t fresh_generation; /* the lowest of a claim that was recorded after this process had loaded the catalog */
+	int64_t fresh_generation; /* the lowest of a claim that was recorded after a refusal, with the catalog loaded */
 	int64_t changed_offset;   /* the metadata has no change of a topic or config after it; -1: not taken yet */
 	int64_t retention_offset; /* likewise for the retention of tiered topics */
 	bool segments_changed;    /* one was copied since accepted_ms */
@@ -511,7 +511,7 @@ accept_firm(struct tier_claimant *c)
 
 	/* No copy has a claim from after this process started. A command's claim has no offset. */
 	c->incumbent |= firm->metadata_offset > c->broker_epoch
-	    || (firm->metadata_offset == 0 && c->refused && firm->generation >= c->fresh_generation);
+	    || (firm->metadata_offset == 0 && firm->generation >= c->fresh_generation);
 	if (rk_uuid_eq(c->accepted, firm->token))
 		return;
 	c->accepted = firm->token;
@@ -538,7 +538,7 @@ still_sought(struct tier_claimant *c, const struct st_remote_result *result)
 	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING && result->cause != RK_OBJECT_CORRUPT
 	    && !is_archived(result))
 		store_failed(c->tier, result);
-	else if (e == NULL)
+	else if (e == NULL || !tier_loaded(c->tier, NULL)) /* another shard may have a newer segment */
 		probe_soon(c);
 	else
 		return &e->segment;
@@ -791,7 +791,7 @@ tier_claimant_on_record(struct tier *t, const struct st_remote_record *r)
 		(void)core_require_epoch(taken->at, (int32_t)r->stamp.generation);
 	if (r->stamp.mark == ST_MARK_REVOKE && rk_uuid_eq(r->segment.id, t->claimant->accepted))
 		t->claimant->accepted = (struct rk_uuid){ { 0 } }; /* this broker's metadata log lacked the batch to compare */
-	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0 && claims_loaded(t))
+	if (r->stamp.mark == ST_MARK_CLAIM && r->stamp.generation > 0 && claims_loaded(t) && t->claimant->refused)
 		t->claimant->fresh_generation = rk_min(t->claimant->fresh_generation, r->stamp.generation);
 	if ((r->stamp.mark == ST_MARK_CLAIM || r->stamp.mark == ST_MARK_REVOKE) && r->stamp.generation > 0) {
 		st_catalog_apply(&t->claimant->known.catalog, r);

@@ -160,8 +160,6 @@ observe_leader(struct ti_log *l, struct cl_node *n, struct core_partition *p)
 	bool readable = !p->offline || (unclean && p->log != NULL); /* followers truncate to a failed log too */
 	bool elected = p->leads && p->leader_epoch > l->epoch && !p->found && readable && !core_stopping(n->node->core)
 	    && (unclean || !cl_disk_excused(n)) && core_check_leader(p, -1) == RK_OK;
-	/* An empty winner may still continue from the store until it has left RECOVERING, also if it began untiered. */
-	elected &= !unclean || !core_is_recovering(p) || core_start(p) < core_end(p);
 
 	int32_t former_epoch = l->led_epoch[n->id - 1];
 	if (p->leads)
@@ -395,12 +393,23 @@ lose_uncopied(struct ti_batch *b)
 		b->uncopied |= b->evicted_by == 0 && !ti_in_store(b);
 }
 
+/* An unclean winner leads at once while tiering is off, so the model counts its empty log as chosen. It may still
+ * continue from the store until it has a record or has left RECOVERING. */
+static bool
+is_undecided_winner(const struct ti_log *l, struct core_partition *p)
+{
+	return ti.topic[l->topic].was_disabled && core_is_recovering(p) && core_start(p) == core_end(p)
+	    && ti_end(l) <= core_end(p);
+}
+
 static void
-check_continuation(struct ti_log *l, const struct core_partition *p, struct ti_batch *last)
+check_continuation(struct ti_log *l, struct core_partition *p, struct ti_batch *last)
 {
 	last->continued = true;
 	if (l->unconfirmed && last == l->survivor)
 		ti_restore_on_rebuild(l, p);
+	else if (is_undecided_winner(l, p))
+		lose_uncopied(last);
 	else if (!ti_on_path(last) && p->leader_epoch > l->epoch && last != l->chosen)
 		ti_fail(l, "leader %d continues from a dropped history at offset %" PRId64, core_of(p)->node_id, last->end);
 }
