@@ -149,6 +149,9 @@ some_value(struct cl *cl, const struct key *k, char text[static 16])
 	for (uint32_t i = 0; strcmp(k->name, "log.cleaner.dedupe.buffer.size") == 0 && sim_limits_describe(i) != NULL; i++)
 		if (strstr(sim_limits_describe(i), "log.cleaner.io.buffer.load.factor=") != NULL)
 			return rk_lit("134217728");
+	/* Only the scrub repairs an epoch checkpoint that disagrees with one batch; see damage_epochs. */
+	if (strcmp(k->name, "rookery.scrub.bytes.per.second") == 0 && rk_str_is(got, "0") && !cl_tier && cl->plan.factor >= 3)
+		return rk_lit("20000");
 	return rk_str_is(got, "_") ? rk_lit("") : got;
 }
 
