@@ -538,17 +538,21 @@ still_sought(struct tier_claimant *c, const struct st_remote_result *result)
 	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING && result->cause != RK_OBJECT_CORRUPT
 	    && !is_archived(result))
 		store_failed(c->tier, result);
-	else if (e == NULL || !tier_loaded(c->tier, NULL)) /* another shard may have a newer segment */
+	else if (e == NULL)
 		probe_soon(c);
 	else
 		return &e->segment;
 	return NULL;
 }
 
-/* The newest segment of another partition takes its place. */
+/* The newest segment of another partition takes its place. A shard that loads later could have a newer one. */
 static void
 pass_deleted(struct tier_claimant *c, const struct st_remote_segment *s)
 {
+	if (!tier_loaded(c->tier, NULL) || newest_segment(c->tier, true) != s) {
+		probe_soon(c);
+		return;
+	}
 	c->explained_ms = s->event_ms;
 	tier_arm(c->tier, &c->timer, 1);
 }

@@ -394,12 +394,12 @@ lose_uncopied(struct ti_batch *b)
 }
 
 /* An unclean winner leads at once while tiering is off, so the model counts its empty log as chosen. It may still
- * continue from the store until it has a record or has left RECOVERING. */
+ * continue from the store until it has a record or has left RECOVERING, also in a later epoch. */
 static bool
 is_undecided_winner(const struct ti_log *l, struct core_partition *p)
 {
-	return ti.topic[l->topic].was_disabled && core_is_recovering(p) && core_start(p) == core_end(p)
-	    && ti_end(l) <= core_end(p);
+	return ti.topic[l->topic].was_disabled && l->leader == core_of(p)->node_id && core_is_recovering(p)
+	    && core_start(p) == core_end(p) && ti_end(l) <= core_end(p);
 }
 
 static void

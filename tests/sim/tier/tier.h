@@ -6,7 +6,7 @@
 #include "storage/remote/remote.h"
 #include "tests/sim/cluster/cluster.h"
 
-enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 24, TI_TIMEOUT = 6 * SECOND };
+enum { TI_TOPICS = 2, TI_PARTS = 4, TI_PRODUCERS = 3, TI_READERS = 2, TI_SETTINGS = 32, TI_TIMEOUT = 6 * SECOND };
 
 enum { TI_POOLS = 3, TI_CLOCK_SKEW_MS = 2100 /* cl_node.c */ };
 
