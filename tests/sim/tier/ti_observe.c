@@ -91,6 +91,15 @@ inherited_unsynced(const struct ti_batch *b, const struct core_partition *p)
 	    && st_epochs_at(st_log_epochs(p->log), b->end - 1) == epoch;
 }
 
+/* A leader that has lost the controller completes a restore without serving clients, so the model still has the
+ * records that the operator has given up. */
+static bool
+followed_restore(const struct ti_log *l, const struct core_partition *p, int64_t offset)
+{
+	return l->unconfirmed && l->survivor->continued && l->unclean_leaders != 0 && offset >= l->shared_end && p != NULL
+	    && p->log != NULL && st_log_end(p->log) == l->survivor->end;
+}
+
 /* An unclean election drops exactly the records that its winner lacks. The model learns which when that node leads. */
 bool
 ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
@@ -106,7 +115,7 @@ ti_off_disk(const struct cl_node *n, const struct cl_part *p, int64_t offset)
 	bool left_to_store = b != NULL && ((b->evicted_by >> n->id & 1) || l->unconfirmed) && ti_in_store(b);
 	bool died_unsynced = replica == NULL && n->id == l->branch_leader && b != NULL && b->end > l->branch_synced
 	    && kp_batch_epoch(b->bytes) < l->branch_epoch;
-	return (l->unclean_leaders >> n->id & 1) || left_to_store || died_unsynced
+	return (l->unclean_leaders >> n->id & 1) || left_to_store || died_unsynced || followed_restore(l, replica, offset)
 	    || (b != NULL && (ti_expendable(b) || inherited_unsynced(b, replica)))
 	    || (offset >= divergence(l, replica) && offset < st_log_local_start(replica->log));
 }
