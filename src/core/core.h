@@ -341,9 +341,9 @@ bool core_exceeds_producers(struct core_partition *, int64_t producer_id, int64_
 rk_must_use bool core_admit_producer(struct core_partition *, int64_t producer_id, bool running);
 struct rk_usage;
 void core_producers_recount(struct core *, struct rk_usage *); /* adds the size of all producers and their guards */
-/* A client's batch was refused with an error after which it comes again: those behind it are not to take its place.
+/* A client's batch was refused, and may come again: those behind it are not to take its place.
  * owner identifies its tenant or principal. */
-void core_missed(struct core *, const struct core_append *, uint64_t owner);
+void core_missed(struct core *, const struct core_append *, uint64_t owner, enum rk_err);
 bool core_acked(const struct core_partition *, const struct core_append *);
 void core_wait_acks(struct core_partition *, struct core_wait *);  /* need is set */
 void core_wait_fetch(struct core_partition *, struct core_wait *); /* woken once, from core_flush */

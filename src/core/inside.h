@@ -284,7 +284,8 @@ void core_move_free(struct core_partition *);          /* without a write */
 void core_markers_init(struct core *);
 
 /* --- missed.c */
-bool core_behind_missed(struct core *, const struct core_append *); /* a batch before it was refused, and will come */
+/* The error for a batch that is sent behind a refused one; RK_OK: it is not. */
+enum rk_err core_behind_missed(struct core *, const struct core_append *);
 void core_missed_free(struct core *);
 
 /* --- upkeep.c */

@@ -700,6 +700,17 @@ START_TEST(a_refused_batch_keeps_its_place_while_its_successors_wait)
 }
 END_TEST
 
+START_TEST(a_batch_that_is_refused_for_good_is_not_overtaken)
+{
+	config_is("t", "max.message.bytes", "1");
+	ck_assert_int_eq(numbered("t", 0), RK_MESSAGE_TOO_LARGE);
+	config_is("t", "max.message.bytes", "1000000");
+	ck_assert_int_eq(numbered("t", 100), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	ck_assert_int_eq(core_end(part("t", 0)), 0);
+	ck_assert_int_eq(numbered("t", 0), RK_OK);
+}
+END_TEST
+
 START_TEST(an_owner_with_many_refused_batches_evicts_only_its_own)
 {
 	struct rk_str first = batch_from(8, 0, 0), second = batch_from(8, 0, 100);
@@ -707,11 +718,11 @@ START_TEST(an_owner_with_many_refused_batches_evicts_only_its_own)
 
 	ck_assert_int_eq(numbered("late", 0), RK_UNKNOWN_TOPIC_OR_PARTITION);
 	for (a.place = 0; a.place < 70000; a.place++)
-		core_missed(b.core, &a, 1);
+		core_missed(b.core, &a, 1, RK_NOT_LEADER_OR_FOLLOWER);
 	a = (struct core_append){ .at = (uint8_t *)(uintptr_t)second.at, .len = second.len };
-	ck_assert(!core_behind_missed(b.core, &a));
+	ck_assert_int_eq(core_behind_missed(b.core, &a), RK_OK);
 	a.place = 69999;
-	ck_assert(core_behind_missed(b.core, &a));
+	ck_assert_int_eq(core_behind_missed(b.core, &a), RK_NOT_LEADER_OR_FOLLOWER);
 	topic_is("late", 2, 1);
 	ck_assert_int_eq(numbered("late", 100), RK_NOT_LEADER_OR_FOLLOWER);
 }
@@ -1034,7 +1045,8 @@ main(void)
 	    odd_acks_are_refused_whatever_comes_with_them, a_batch_does_not_take_the_place_of_one_that_found_the_disk_full,
 	    a_refused_batch_is_not_waited_for_for_ever, a_search_that_gets_no_worker_in_30_s_times_out,
 	    a_topic_id_that_becomes_known_during_the_wait_is_not_written_to,
-	    a_refused_batch_keeps_its_place_while_its_successors_wait, an_owner_with_many_refused_batches_evicts_only_its_own,
+	    a_refused_batch_keeps_its_place_while_its_successors_wait, a_batch_that_is_refused_for_good_is_not_overtaken,
+	    an_owner_with_many_refused_batches_evicts_only_its_own,
 	    a_gap_in_the_sequence_is_an_error_unless_a_refusal_has_left_it,
 	    a_tenants_limit_refuses_the_retries_of_a_batch_and_lets_no_later_one_overtake_it,
 	    a_principal_without_a_tenant_or_quota_is_not_refused_for_its_waiting_requests,

@@ -217,8 +217,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		fail(o, err);
 		o->error_message = v == NULL ? RK_STR_NULL : v->message;
 		say_refused(c, t, in->index, err, RK_STR_NULL);
-		if (rk_err_retriable(err))
-			core_missed(c->shared->core, &a, api_owner(c));
+		core_missed(c->shared->core, &a, api_owner(c), err);
 		if (err == RK_NOT_LEADER_OR_FOLLOWER)
 			o->current_leader.leader_id = -1;
 		return NULL;
@@ -237,9 +236,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		record_errors(c, &a, o);
 		say_refused(c, t, in->index, a.err, a.message);
 		core_problem_rejected(p, &a, c->who->peer, c->head.client_id);
-		/* A limit may allow the producer's next batch, which must not overtake this one. */
-		if (rk_err_retriable(a.err) || a.err == RK_POLICY_VIOLATION)
-			core_missed(c->shared->core, &a, api_owner(c));
+		core_missed(c->shared->core, &a, api_owner(c), a.err);
 		if (a.err == RK_NOT_LEADER_OR_FOLLOWER) {
 			o->current_leader.leader_id = p->leader;
 			o->current_leader.leader_epoch = p->leader_epoch;
@@ -516,7 +513,7 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 			filled += early != NULL && early->write_ahead;
 			if (w->absent != NULL && w->absent[n].len > 0)
 				core_missed(c->shared->core, &(struct core_append){ .at = w->absent[n].at, .len = w->absent[n].len,
-				    .place = place_of(c, t, o->index) }, api_owner(c));
+				    .place = place_of(c, t, o->index) }, api_owner(c), RK_UNKNOWN_TOPIC_OR_PARTITION);
 			struct core_partition *p = append(c, q, t, &t->partition_data.at[k], v, early, o, &need);
 			if (p != NULL)
 				wait_for_acks(w, p, need, o);

@@ -1,9 +1,11 @@
-/* missed.c - batches of idempotent producers that were refused for now, and so will come again.
+/* missed.c - batches of idempotent producers that were refused, and may come again.
  *
  * A partition that does not know a producer takes any sequence for its first, for its past may have been deleted. Were
  * it to take a batch that was sent behind a refused one, that one would never find its place: Java's producer gives it
  * up, and librdkafka reports it as delivered (KAFKA-15591). So the lowest refused sequence is kept, also for
  * partitions that this node has not heard of yet.
+ *
+ * A batch that was refused for good comes again too if that response is lost, and the cause may be gone by then.
  *
  * A throttle can keep the later batches unread for days, so time alone never ends that. It ends when the batch is
  * stored here. If it went to another leader or was given up, the client shows that by retrying the later ones.
@@ -33,6 +35,7 @@ struct missed {
 	struct holder *holder;
 	int64_t at_ms;
 	int32_t sequence;
+	bool retriable; /* its refusal, or that of a later batch */
 	int32_t later_count, later_sequence; /* the refusals of later batches, and the lowest of those */
 };
 
@@ -69,7 +72,7 @@ evict(struct core_missed *all)
 }
 
 static void
-add(struct core_missed *all, uint64_t owner, uint64_t name, int32_t sequence, int64_t now_ms)
+add(struct core_missed *all, uint64_t owner, uint64_t name, int32_t sequence, bool retriable, int64_t now_ms)
 {
 	struct rk_node *n = rk_map_first(&all->holders, owner);
 	struct holder *h = n != NULL ? rk_of(n, struct holder, node) : rk_new(struct holder);
@@ -80,7 +83,7 @@ add(struct core_missed *all, uint64_t owner, uint64_t name, int32_t sequence, in
 		rk_list_init(&h->batches);
 		rk_map_add(&all->holders, &h->node, owner);
 	}
-	*m = (struct missed){ .holder = h, .at_ms = now_ms, .sequence = sequence };
+	*m = (struct missed){ .holder = h, .at_ms = now_ms, .sequence = sequence, .retriable = retriable };
 	rk_map_add(&all->batches, &m->node, name);
 	rk_list_add(&h->batches, &m->link);
 	rk_timer_set(&all->largest, &h->rank, -++h->count);
@@ -109,8 +112,9 @@ name_of(const struct core_append *a, uint64_t *name)
 }
 
 void
-core_missed(struct core *c, const struct core_append *a, uint64_t owner)
+core_missed(struct core *c, const struct core_append *a, uint64_t owner, enum rk_err err)
 {
+	bool retriable = rk_err_retriable(err) || err == RK_POLICY_VIOLATION; /* a limit may allow the next batch */
 	uint64_t name;
 
 	rk_assert(c->magic == CORE_MAGIC && !a->own);
@@ -119,6 +123,7 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner)
 	struct missed *m = find(c, name);
 	int32_t sequence = kp_batch_sequence(a->at);
 	if (m != NULL && m->sequence < sequence) {
+		retriable = m->retriable |= retriable;
 		m->later_sequence = m->later_count == 0 ? sequence : (int32_t)rk_min(m->later_sequence, sequence);
 		m->later_count += m->later_count < LATER_MAX;
 		if (m->later_count < LATER_MAX || rk_now(c->env) < m->at_ms + KEPT_MS)
@@ -129,17 +134,19 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner)
 		drop(c->missed, m);
 	if (c->missed == NULL)
 		c->missed = rk_new(struct core_missed);
-	add(c->missed, owner, name, sequence, rk_now(c->env));
+	add(c->missed, owner, name, sequence, retriable, rk_now(c->env));
 }
 
-bool
+enum rk_err
 core_behind_missed(struct core *c, const struct core_append *a)
 {
 	uint64_t name;
 
 	rk_assert(c->magic == CORE_MAGIC);
 	const struct missed *m = !a->own && name_of(a, &name) ? find(c, name) : NULL;
-	return m != NULL && m->sequence < kp_batch_sequence(a->at);
+	if (m == NULL || m->sequence >= kp_batch_sequence(a->at))
+		return RK_OK;
+	return m->retriable ? RK_NOT_LEADER_OR_FOLLOWER : RK_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
 void
