@@ -78,17 +78,21 @@ request(struct core_partition *p, const struct st_remote_segment *s, int64_t sta
 }
 
 /* The command announces the loss of the offsets before a gap, and below the leader's log start. Retention must not
- * have raised that past unexpired records, but disabling tiering may have. It restores nothing that the uploader of the
- * chosen segment had deleted. */
+ * have raised that past unexpired records, but disabling tiering may have, also on a follower. It restores nothing
+ * that the uploader of the chosen segment had deleted. */
 static int64_t
-accept_start(struct ti_log *l, struct core_partition *p, const struct st_remote_segment *s)
+accept_start(struct ti_log *l, const struct st_remote_segment *s)
 {
 	const struct ti_batch *b = l->survivor;
 
 	while (b->parent != NULL && ti_in_store(b->parent))
 		b = b->parent;
 	l->deleted = rk_max(l->deleted, b->base);
-	l->deleted = rk_max(l->deleted, rk_min(core_start(p), l->discarded_end));
+	for (int32_t id = 1; id <= (int32_t)ti.cl->nodes; id++) {
+		struct core_partition *replica = ti_replica(l, id);
+		int64_t start = ti.cl->node[id - 1].state == CL_DOWN ? INT64_MAX : replica == NULL ? 0 : core_start(replica);
+		l->deleted = rk_max(l->deleted, rk_min(start, l->discarded_end));
+	}
 	return rk_max(b->base, rk_min(s->log_start, s->end - 1));
 }
 
@@ -146,7 +150,7 @@ ti_restore_abandoned(struct ti_log *l)
 	while (shared != NULL && !ti_on_path(shared))
 		shared = shared->parent;
 	l->shared_end = shared == NULL ? 0 : shared->end;
-	request(p, s, accept_start(l, p, s));
+	request(p, s, accept_start(l, s));
 	return true;
 }
 
@@ -258,7 +262,7 @@ ti_choose_history(struct ti_log *l)
 	cl_tell(ti.cl, "%s: the operator chooses the history that ends at offset %" PRId64, l->name, s->end);
 	l->survivor = l->chosen = ti_find(l, st_epochs_last(&s->epochs), s->end - 1);
 	struct kp_restore_topic_req q = hand_over(l, p,
-	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, p, s) });
+	    &(struct st_restore_request){ s->id, p->leader_epoch + 1, core_end(p), accept_start(l, s) });
 	cl_ask(&ti.operator, cl_some_broker(ti.cl), KP_RESTORE_TOPIC, 0, &q, TI_TIMEOUT, ignore, NULL);
 }
 

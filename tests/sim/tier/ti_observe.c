@@ -96,8 +96,8 @@ inherited_unsynced(const struct ti_batch *b, const struct core_partition *p)
 static bool
 followed_restore(const struct ti_log *l, const struct core_partition *p, int64_t offset)
 {
-	return l->unconfirmed && l->survivor->continued && l->unclean_leaders != 0 && offset >= l->shared_end && p != NULL
-	    && p->log != NULL && st_log_end(p->log) == l->survivor->end;
+	return l->unconfirmed && l->survivor->continued && !ti_on_path(l->survivor) && l->unclean_leaders != 0
+	    && offset >= l->shared_end && p != NULL && p->log != NULL && st_log_end(p->log) == l->survivor->end;
 }
 
 /* An unclean election drops exactly the records that its winner lacks. The model learns which when that node leads. */
