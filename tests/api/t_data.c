@@ -706,6 +706,8 @@ START_TEST(a_batch_that_is_refused_for_good_is_not_overtaken)
 	ck_assert_int_eq(numbered("t", 0), RK_MESSAGE_TOO_LARGE);
 	config_is("t", "max.message.bytes", "1000000");
 	ck_assert_int_eq(numbered("t", 100), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	b.w.now_ms += 30000;
+	ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
 	ck_assert_int_eq(core_end(part("t", 0)), 0);
 	ck_assert_int_eq(numbered("t", 0), RK_OK);
 }

@@ -122,6 +122,8 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner, enum rk
 		return;
 	struct missed *m = find(c, name);
 	int32_t sequence = kp_batch_sequence(a->at);
+	if (m != NULL && sequence < m->sequence && err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER)
+		return; /* a delayed duplicate */
 	if (m != NULL && m->sequence < sequence) {
 		retriable = m->retriable |= retriable;
 		m->later_sequence = m->later_count == 0 ? sequence : (int32_t)rk_min(m->later_sequence, sequence);
@@ -146,7 +148,9 @@ core_behind_missed(struct core *c, const struct core_append *a)
 	const struct missed *m = !a->own && name_of(a, &name) ? find(c, name) : NULL;
 	if (m == NULL || m->sequence >= kp_batch_sequence(a->at))
 		return RK_OK;
-	return m->retriable ? RK_NOT_LEADER_OR_FOLLOWER : RK_OUT_OF_ORDER_SEQUENCE_NUMBER;
+	/* After so long, another leader may have stored it, and a client would take a gap for a fatal error. */
+	bool is_old = rk_now(c->env) >= m->at_ms + KEPT_MS;
+	return m->retriable || is_old ? RK_NOT_LEADER_OR_FOLLOWER : RK_OUT_OF_ORDER_SEQUENCE_NUMBER;
 }
 
 void

@@ -90,7 +90,7 @@ accept_start(struct ti_log *l, const struct st_remote_segment *s)
 	l->deleted = rk_max(l->deleted, b->base);
 	for (int32_t id = 1; id <= (int32_t)ti.cl->nodes; id++) {
 		struct core_partition *replica = ti_replica(l, id);
-		int64_t start = ti.cl->node[id - 1].state == CL_DOWN ? INT64_MAX : replica == NULL ? 0 : core_start(replica);
+		int64_t start = replica != NULL ? core_start(replica) : l->discarded_by[id - 1];
 		l->deleted = rk_max(l->deleted, rk_min(start, l->discarded_end));
 	}
 	return rk_max(b->base, rk_min(s->log_start, s->end - 1));

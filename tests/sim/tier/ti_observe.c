@@ -453,8 +453,10 @@ note_discard(const struct core_partition *p)
 {
 	struct ti_log *l = p == NULL || p->log == NULL ? NULL : ti_log_of(p);
 
-	if (l != NULL)
-		l->discarded_end = rk_max(l->discarded_end, st_log_local_start(p->log));
+	if (l == NULL)
+		return;
+	l->discarded_by[core_of(p)->node_id - 1] = st_log_local_start(p->log);
+	l->discarded_end = rk_max(l->discarded_end, st_log_local_start(p->log));
 }
 
 /* Tiering may be switched off and on again within one round. */

@@ -96,6 +96,7 @@ struct ti_log { /* a partition's committed log: a path from the root of its tree
 	bool unclean_requested;
 	int32_t appointed;      /* the controller's latest choice of a leader */
 	int64_t discarded_end;  /* the highest log start that remote.log.delete.on.disable has caused */
+	int64_t discarded_by[CL_NODES]; /* the same, of the last time on each node */
 	int32_t unclean_epoch;  /* of its latest unclean election; 0: there was none */
 	uint32_t unclean_leaders; /* one bit for each node ID that it has elected uncleanly after the epoch that was seen */
 	int32_t branch_epoch;   /* the first that was seen after an unclean election; earlier leaders no longer count */
