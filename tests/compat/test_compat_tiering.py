@@ -140,7 +140,9 @@ def use_the_upgraded_cluster(check, site, end, copies):
     configure(site, "", f"{DELAY}=0", kind=BROKER)
     becomes(check, "and are then removed", lambda: keys(site, "doomed-") + keys(site, "deleted-"), [])
     check.says("the bucket passes its check", tool(site, "--check --verify"), 0, "Problems: 0")
-    check.says("the doctor finds nothing", run(site, "cluster doctor --only tiering --sample 0"), 0)
+    doctor = "cluster doctor --only tiering --sample 0"
+    until(lambda: run(site, doctor).status == 0, 20)  # a write that the last restart has interrupted is reported for about 10 s
+    check.says("the doctor finds nothing", run(site, doctor), 0)
     check.equal("no broker has doubted the ownership, a copy or the catalog", [line for m in site.members for line in m.words().splitlines() if any(
         text in line for text in ("belongs to", "keeping a local segment", "recovered", " ERROR "))], [])
 
