@@ -144,7 +144,7 @@ node_witness_serve(struct node *n, struct api_call *c, uint64_t connection, cons
 	check_stall(l, now_ms);
 	note_ping(l, q, connection, now_ms);
 	node_liveness_pinged_by(l, q->node_id);
-	res->leader_id = n->shared.leader_id;
+	res->leader_id = node_quorum_public_leader(n);
 	res->leader_epoch = node_quorum_epoch(n);
 	if (l->enabled && q->leader_epoch >= 0) /* only the active controller fences */
 		list_silent(l, res, &c->arena, now_ms);

@@ -87,6 +87,7 @@ struct node_voter_address {
 uint32_t node_quorum_voters(const struct node *, struct node_voter_address[NODE_VOTERS_MAX]); /* returns their number */
 
 /* --- quorum_disk.c: the disk of the metadata log */
+int32_t node_quorum_public_leader(const struct node *); /* the one that other nodes may learn of, or -1 */
 bool node_quorum_awaits_disk(const struct node *, uint64_t *flushes_done);
 bool node_quorum_abstains(const struct node *);
 /* With either flag, this node resigns and starts no election. While hung, it follows the leader in memory. */

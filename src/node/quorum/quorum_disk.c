@@ -1,6 +1,14 @@
 /* quorum_disk.c - connects Raft with src/node/liveness, which judges the disk of the metadata log. */
 #include "src/node/quorum/quorum_in.h"
 
+/* An only voter leads before its vote is durable. After a crash it would be in an earlier epoch than the nodes that it
+ * had told, and they would never follow it. */
+int32_t
+node_quorum_public_leader(const struct node *n)
+{
+	return node_leads(n) && n->quorum->need > n->quorum->flushed ? -1 : n->shared.leader_id;
+}
+
 bool
 node_quorum_awaits_disk(const struct node *n, uint64_t *flushes_done)
 {

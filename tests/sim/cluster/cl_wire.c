@@ -1,14 +1,16 @@
 /* cl_wire.c - what a node tells another one must be true when it leaves: cluster_sim listens on the wire. See
  * cluster.h.
  *
- * A granted vote is on the voter's stable storage, and so is everything before the offset that a replica fetches. An
- * ISR is granted to who wished for it knowing the partition as it was. */
+ * A granted vote and a leader's epoch are on stable storage, and so is everything before the offset that a replica
+ * fetches. An ISR is granted to who wished for it knowing the partition as it was. */
 #include "protocol/gen/alter_partition.h"
 #include "protocol/gen/envelope.h"
 #include "protocol/gen/fetch.h"
+#include "protocol/gen/ping.h"
 #include "protocol/gen/vote.h"
 #include "src/core/inside.h"
 #include "src/node/inside.h"
+#include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
 #include "tests/sim/cluster/cl_rights.h"
 #include "tests/sim/cluster/cl_stall.h"
@@ -50,6 +52,22 @@ vote_answered(struct cl *cl, struct cl_heard *x, uint32_t place, const uint8_t *
 	    || (epoch == x->epoch && voted != x->candidate && leader != x->candidate))
 		cl_fail(cl, "node %u tells node %d that it has its vote in epoch %d, and that vote is not on its disk", place,
 		    x->candidate, x->epoch);
+}
+
+__typeof__(node_witness_serve) __real_node_witness_serve, __wrap_node_witness_serve;
+
+enum rk_err
+__wrap_node_witness_serve(struct node *n, struct api_call *c, uint64_t connection, const struct kp_ping_req *q,
+    struct kp_ping_res *res)
+{
+	enum rk_err err = __real_node_witness_serve(n, c, connection, q, res);
+	const struct cl_node *self = rk_of(n->env, struct cl_node, w.env);
+	int32_t epoch, leader, voted;
+
+	if (err == RK_OK && res->leader_id == self->id
+	    && (!sim_mdisk_vote(self->mdisk, &epoch, &leader, &voted) || epoch < res->leader_epoch))
+		cl_fail(self->cl, "node %d says that it leads epoch %d, which is not on its disk", self->id, res->leader_epoch);
+	return err;
 }
 
 /* Who is wished for has everything that was acknowledged, unless the wish is an old one. */

@@ -118,7 +118,7 @@ suspect(struct quorum *q)
 {
 	struct member *n = somebody(q), *leader = some_leader(q);
 
-	if (!n->up || leader == NULL)
+	if (!n->up || leader == NULL || leader->save_need > leader->flush_done) /* as node_quorum_public_leader */
 		return;
 	sim_feed(n, (struct raft_event){ .kind = sim_chance(&q->sim, 700000) ? RAFT_SILENT : RAFT_HINT,
 	    .epoch = leader->r->vote.epoch, .leader = leader->r->vote.leader });
