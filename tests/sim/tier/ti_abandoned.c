@@ -120,7 +120,9 @@ check_abandoned(const struct ti_log *l, const struct tier_replica *r, struct tie
 {
 	const struct st_remote_segment *s = newest_abandoned(r, all);
 
-	if (l->unclean_epoch == 0 || s == NULL || ti_on_path(ti_find(l, all.epoch, s->end - 1)) || !was_dropped(l, all.start)
+	/* A segment has no epochs below its uploader's log start, so nothing shows that the log shares those records. */
+	bool starts_right = was_dropped(l, all.start) || all.start < l->deleted;
+	if (l->unclean_epoch == 0 || s == NULL || ti_on_path(ti_find(l, all.epoch, s->end - 1)) || !starts_right
 	    || !was_dropped(l, all.end - 1))
 		ti_fail(l, "leader %d wrongly calls offsets %" PRId64 " to %" PRId64 " of epoch %d abandoned", l->leader, all.start,
 		    all.end - 1, all.epoch);
