@@ -286,6 +286,8 @@ judge_vote(struct raft *r, const struct raft_msg *m, bool *granted)
 		raft_stand_in(r);
 	rk_assert(!*granted || m->pre || r->vote.voted.id < 0 || r->vote.voted.id == m->from.id);
 	if (*granted && !m->pre) {
+		if (r->role == RAFT_UNATTACHED && r->vote.voted.id < 0) /* standing now would depose the winner */
+			r->deadline_ms = rk_max(r->deadline_ms, r->now_ms + r->conf.election_ms / 4);
 		r->vote.voted = m->from;
 		r->standing = r->standing == RAFT_NEW ? RAFT_WHOLE : r->standing;
 	}
