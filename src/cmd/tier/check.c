@@ -392,7 +392,8 @@ report_all(struct check *c)
 	if (s->owner[0] != '\0' && strcmp(s->owner, s->cluster_id) != 0)
 		cmd_say("The key prefix belongs to cluster %s, so this cluster copies and deletes nothing.", s->owner);
 	else if (s->tiering.broker_count > 0 && s->tiering.brokers[0].other_owner && !s->tiering.brokers[0].unmarked_store)
-		cmd_say("The key prefix may belong to another copy of this cluster, so this one copies and deletes nothing.");
+		cmd_say("The key prefix belongs to another copy of this cluster, or needs a confirmation, so this one copies and "
+		    "deletes nothing.");
 	if (s->catalog.invalid_records > 0)
 		cmd_say("Invalid records that were skipped in " ST_REMOTE_TOPIC ": %" PRIu64, s->catalog.invalid_records);
 	cmd_out_text("store", s->store);
