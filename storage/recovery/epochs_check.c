@@ -122,6 +122,28 @@ compare(const struct st_log *l, struct batch b)
 	return listed == b.epoch ? MATCHES : DOUBTFUL;
 }
 
+static enum finding
+compare_before(const struct st_log *l, const struct neighbors *n)
+{
+	/* A lower epoch replaces the entries before it, as when a folder was copied into a new cluster. */
+	bool replaced = n->after.epoch >= 0 && n->after.epoch < n->before.epoch && compare(l, n->after) == MATCHES;
+
+	return replaced ? MATCHES : compare(l, n->before);
+}
+
+bool
+st_log_contradicted_batch(struct st_log *l, int64_t offset, int64_t *base, int32_t *epoch)
+{
+	struct neighbors n;
+
+	if (st_log_warm(l) != RK_OK || offset >= l->hot->epochs_trusted || read_neighbors(l, offset, &n) != RK_OK)
+		return false;
+	struct batch b = compare_before(l, &n) != MATCHES ? n.before : n.after;
+	*base = rk_max(b.base, l->start);
+	*epoch = b.epoch;
+	return compare(l, b) != MATCHES;
+}
+
 int64_t
 st_log_before_doubtful_epoch(struct st_log *l, int64_t end, int32_t max_epoch)
 {
@@ -162,10 +184,7 @@ examine(struct st_log *l, int64_t offset, const struct st_epoch_claim *claim, en
 
 	if (err != RK_OK)
 		return err;
-	enum finding before = compare(l, n.before), after = compare(l, n.after);
-	/* A lower epoch replaces the entries before it, as when a folder was copied into a new cluster. */
-	if (after == MATCHES && n.after.epoch >= 0 && n.after.epoch < n.before.epoch)
-		before = MATCHES;
+	enum finding before = compare_before(l, &n), after = compare(l, n.after);
 	*found = before > after ? before : after;
 	if (*found != DOUBTFUL)
 		return RK_OK;

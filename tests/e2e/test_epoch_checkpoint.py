@@ -144,6 +144,43 @@ def test_dispute_keeps_doubtful_batch(namespace, scratch, check):
     check("and wins with the batch", until(lambda: b"doubtful" in Path(two.data, f"t-0/{0:020}.log").read_bytes(), 30))
 
 
+def test_outdated_replica_claims_later_epoch(namespace, scratch, check):
+    """After the leader's crash, the other replica's checkpoint gives its only batch the partition's latest epoch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"first", -1) == 0
+    c = two.conn(60)
+    assert until(lambda: b"first" in c.fetch("t", 0)[2], 20)
+    two.term()
+    assert write(one, b"acknowledged", -1) == 1
+    one.kill()
+    Path(two.data, "t-0/leader-epoch-checkpoint").write_text("0\n1\n1 0\n")
+    check("the replicas are in sync again", two.start(60) and one.start(60) and site.in_sync(["t"], 2, 30))
+    check("and both have the record", all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)))
+
+
+def test_crashed_leader_lacks_last_epoch(namespace, scratch, check):
+    """The other replica's uncommitted records seem to continue its log."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.term()
+    assert [write(one, b"divergent", 1) for _ in range(2)] == [1, 2]
+    one.term()
+    assert two.start(60)
+    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
+    assert write(two, b"acknowledged", -1) == 1
+    two.term()
+    assert two.start(60)
+    two.kill()
+    Path(two.data, "t-0/leader-epoch-checkpoint").write_text("0\n1\n0 0\n")
+    assert one.start(60) and two.start(60)
+    check.equal("it is elected, and keeps its record", write(two, b"later", 1), 2)
+    check("unchanged", b"acknowledged" in Path(two.data, f"t-0/{0:020}.log").read_bytes())
+
+
 def test_leader(namespace, scratch, check):
     """The leader's checkpoint lacks an epoch of one batch, at whose offset the follower has another batch."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])

@@ -5,8 +5,9 @@
 #include "src/core/replication/follow.h"
 #include "storage/dir/extent.h"
 #include "storage/integrity/aside.h"
+#include "storage/recovery/epochs_check.h"
 
-/* Each epoch's end is checked against the batches, so that a damaged checkpoint decides no election. */
+/* Each epoch's end is checked against the batches. If only one disagrees, either it or the checkpoint is damaged. */
 static bool
 read_epochs(struct st_log *log, struct meta_log_report *r)
 {
@@ -24,6 +25,40 @@ read_epochs(struct st_log *log, struct meta_log_report *r)
 			r->epoch[r->epochs++] = (struct meta_log_epoch){ epoch, earlier_end };
 	}
 	return true;
+}
+
+/* A replica that is not electable must prove that its log is better, which such a batch cannot do. */
+static void
+end_before_doubt(struct st_log *log, struct meta_log_report *r)
+{
+	int64_t end = r->end, base;
+	int32_t epoch, kept = 0;
+
+	for (int32_t i = 0; i <= r->epochs; i++)
+		if (st_log_contradicted_batch(log, i == 0 ? r->end : r->epoch[i - 1].start, &base, &epoch))
+			end = rk_min(end, base);
+	for (int32_t i = 0; i < r->epochs; i++)
+		if (r->epoch[i].start < end)
+			r->epoch[kept++] = r->epoch[i];
+	r->epochs = kept;
+	r->end = end;
+	r->high = rk_min(r->high, end);
+}
+
+/* An electable one claims the later epoch for its last batch, so that no outdated log seems to continue its own. */
+static void
+claim_later_epoch(const struct core_partition *p, struct meta_log_report *r)
+{
+	struct meta_log_epoch last;
+
+	if (r->epochs == 0 || !st_log_contradicted_batch(p->log, r->end, &last.start, &last.epoch)
+	    || last.epoch <= r->epoch[0].epoch || last.epoch > p->leader_epoch)
+		return;
+	if (last.start > r->epoch[0].start) {
+		r->epochs = (int32_t)rk_min(r->epochs + 1, META_REPORT_EPOCHS);
+		memmove(r->epoch + 1, r->epoch, (size_t)(r->epochs - 1) * sizeof last);
+	}
+	r->epoch[0] = last;
 }
 
 /* A log that has not been opened since a clean shutdown ends at its recovery point. */
@@ -101,7 +136,13 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	if (offsets_only)
 		return true;
 	set_start(p, st_log_start(log), r);
-	return read_epochs(log, r);
+	if (!read_epochs(log, r))
+		return false;
+	if (p->follow->electable)
+		claim_later_epoch(p, r);
+	else
+		end_before_doubt(log, r);
+	return true;
 }
 
 bool
