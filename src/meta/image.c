@@ -544,6 +544,20 @@ meta_in_transaction(const struct meta_view *v)
 }
 
 bool
+meta_is_electable(const struct kp_partition_record *p, int32_t id)
+{
+	return meta_has(p->isr.at, p->isr.len, id)
+	    || meta_has(p->eligible_leader_replicas.at, p->eligible_leader_replicas.len, id);
+}
+
+bool
+meta_cancelling(const struct kp_partition_record *p)
+{
+	return p->adding_replicas.len > 0 && p->adding_replicas.len == p->removing_replicas.len
+	    && memcmp(p->adding_replicas.at, p->removing_replicas.at, (size_t)p->adding_replicas.len * sizeof(int32_t)) == 0;
+}
+
+bool
 meta_reassigning(const struct kp_partition_record *p)
 {
 	return p->adding_replicas.len > 0 || p->removing_replicas.len > 0;

@@ -206,6 +206,8 @@ void meta_plan_clear_elrs(struct meta_plan *, const struct rk_str *topic, uint32
 /* Asserts what must always hold of a partition's replicas, whoever changed them. */
 void meta_check_partition(const struct kp_partition_record *);
 bool meta_reassigning(const struct kp_partition_record *);
+bool meta_cancelling(const struct kp_partition_record *); /* the reassignment removes just the replicas that it added */
+bool meta_is_electable(const struct kp_partition_record *, int32_t id); /* it is in the ISR or the ELR */
 /* Does the topic allow an unclean election? Its config, else this node's, else the cluster's, else the file's. */
 bool meta_unclean_allowed(const struct meta_plan *, struct rk_str topic);
 /* The partitions listed in MEMBER under a broker with any of these bits, at most max of them. The list is made before

@@ -264,8 +264,8 @@ meta_plan_config(struct meta_plan *p, const struct kp_config_record *c)
 	meta_plan_add(p, KP_CONFIG_RECORD, c);
 	if (plan_carrier_of(p, c))
 		plan_witness(p);
-	if (racks)
-		meta_plan_rack_reassignments(p, c);
+	if (racks || rk_str_is(c->name, "min.insync.replicas"))
+		meta_plan_waiting_reassignments(p, c);
 }
 
 void

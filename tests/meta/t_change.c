@@ -438,6 +438,38 @@ START_TEST(a_reassignment_can_be_taken_back)
 }
 END_TEST
 
+START_TEST(a_cancellation_keeps_the_copies_that_the_minimum_needs)
+{
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "2");
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 4, 5)), RK_OK);
+	isr_is("t", 0, IDS(1, 4));
+	for (int32_t repeat = 0; repeat < 2; repeat++) {
+		ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
+		LIST(now("t", 0), replicas, 1, 2, 3, 4);
+		LIST(now("t", 0), isr, 1, 4);
+	}
+	meta_fence_broker(&t_plan, 4);
+	LIST(now("t", 0), eligible_leader_replicas, 4);
+	isr_is("t", 0, IDS(1, 2));
+	struct kp_partition_record p = now("t", 0);
+	LIST(p, replicas, 1, 2, 3);
+	ck_assert(!meta_reassigning(&p));
+}
+END_TEST
+
+START_TEST(a_reassignment_keeps_the_copies_that_the_minimum_needs)
+{
+	have("t", IDS(1, 2, 3), 1, "min.insync.replicas", "2");
+	isr_is("t", 0, IDS(1));
+	ck_assert_int_eq(reassign("t", 0, IDS(4, 2, 3)), RK_OK);
+	isr_is("t", 0, IDS(1, 4));
+	LIST(now("t", 0), replicas, 4, 2, 3, 1);
+	config(META_OF_TOPIC, "t", "min.insync.replicas", "1");
+	LIST(now("t", 0), replicas, 4, 2, 3);
+	LIST(now("t", 0), isr, 4);
+}
+END_TEST
+
 /* Here Kafka 4.3 forgets that 4 is still being added, and goes on removing what shall stay. */
 START_TEST(a_running_reassignment_goes_on_to_a_new_target)
 {
@@ -991,6 +1023,8 @@ main(void)
 	tcase_add_test(c, replicas_that_only_go_go_at_once);
 	tcase_add_test(c, a_lower_replication_factor_waits_for_the_replicas_that_stay);
 	tcase_add_test(c, a_reassignment_can_be_taken_back);
+	tcase_add_test(c, a_cancellation_keeps_the_copies_that_the_minimum_needs);
+	tcase_add_test(c, a_reassignment_keeps_the_copies_that_the_minimum_needs);
 	tcase_add_test(c, a_running_reassignment_goes_on_to_a_new_target);
 	tcase_add_test(c, a_replica_that_goes_is_not_eligible_any_more);
 	tcase_add_test(c, assignments_that_cannot_be_are_refused);

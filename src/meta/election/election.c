@@ -140,8 +140,20 @@ take_targets(struct work *w)
 	return true;
 }
 
+static bool
+drops_electable(const struct work *w)
+{
+	const struct kp_partition_record *n = &w->now;
+
+	for (int32_t i = 0; i < n->removing_replicas.len; i++)
+		if (meta_is_electable(w->old, n->removing_replicas.at[i]) || meta_is_electable(n, n->removing_replicas.at[i]))
+			return true;
+	return false;
+}
+
 /* A reassignment is over when every added replica is in the ISR and, if it lowers the replication factor, every one
- * that stays. It waits while only the removed replicas supply a rack that min.insync.racks needs. */
+ * that stays. It waits while the removed replicas have copies that min.insync.replicas needs, or only they supply a
+ * rack that min.insync.racks needs. A cancellation waits only for the former. */
 static bool
 complete(struct work *w)
 {
@@ -153,12 +165,13 @@ complete(struct work *w)
 	if (!sift(w, n->isr.at, n->isr.len, n->removing_replicas.at, n->removing_replicas.len, false, &isr) ||
 	    !sift(w, n->replicas.at, n->replicas.len, n->removing_replicas.at, n->removing_replicas.len, false, &replicas))
 		return false;
-	bool shrinks = n->adding_replicas.len < n->removing_replicas.len;
-	if (isr.len == 0 || !holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len)
-	    || (shrinks && !holds_all(isr.at, isr.len, replicas.at, replicas.len)))
+	if (isr.len == 0 || (isr.len < rk_min(w->rules->min_isr, replicas.len) && drops_electable(w)))
 		return true;
-	if (w->rules->loses_racks(w->rules, n->isr.at, n->isr.len, isr.at, isr.len) ||
-	    w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len))
+	bool shrinks = n->adding_replicas.len < n->removing_replicas.len;
+	if (!meta_cancelling(n) && (!holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len)
+	    || (shrinks && !holds_all(isr.at, isr.len, replicas.at, replicas.len))
+	    || w->rules->loses_racks(w->rules, n->isr.at, n->isr.len, isr.at, isr.len)
+	    || w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len)))
 		return true;
 	SET(isr, isr);
 	SET(replicas, replicas);
@@ -360,7 +373,7 @@ elect_by_logs(struct work *w, int32_t first_id)
 		all[count++] = (struct meta_contender){ .id = id, .live = live(w, id), .log = log_of(w, id),
 			.offline = broker->state == META_ACTIVE && id != w->how->gone && !live(w, id)
 			    && meta_has(o->replicas.at, o->replicas.len, id),
-			.electable = in_isr || meta_has(n->eligible_leader_replicas.at, n->eligible_leader_replicas.len, id),
+			.electable = meta_is_electable(n, id),
 			.led = w->rules->elr ? meta_has(o->last_known_elr.at, o->last_known_elr.len, id) : in_isr };
 	}
 	if (first == NULL)

@@ -88,6 +88,7 @@ struct walk {
 	struct meta_plan *plan;
 	void (*visit)(struct walk *, struct rk_str topic, const struct kp_partition_record *);
 	int32_t min_racks;
+	bool every_topic;               /* a default is also applied to topics with their own min.insync.racks */
 	struct meta_candidates brokers; /* read at first use */
 };
 
@@ -123,7 +124,7 @@ walk_partitions(struct walk *w, const struct kp_config_record *c)
 	if (c->resource_type != META_OF_BROKER || c->resource_name.len > 0)
 		return;
 	for (bool more = meta_topics_begin(&all, v, rk_lit("")); more; more = meta_topics_next(&all))
-		if (configured(v, META_OF_TOPIC, all.topic.name, 0) == 0)
+		if (w->every_topic || configured(v, META_OF_TOPIC, all.topic.name, 0) == 0)
 			walk_topic(w, &all.topic);
 	meta_topics_end(&all);
 }
@@ -168,8 +169,8 @@ resume_reassignment(struct walk *w, struct rk_str topic, const struct kp_partiti
 }
 
 void
-meta_plan_rack_reassignments(struct meta_plan *p, const struct kp_config_record *c)
+meta_plan_waiting_reassignments(struct meta_plan *p, const struct kp_config_record *c)
 {
 	if (st_count(p->view.txn, META_MOVING) > 0)
-		walk_partitions(&(struct walk){ .plan = p, .visit = resume_reassignment }, c);
+		walk_partitions(&(struct walk){ .plan = p, .visit = resume_reassignment, .every_topic = true }, c);
 }

@@ -24,6 +24,6 @@ bool meta_loses_racks(const struct meta_plan *, struct rk_str topic, const int32
 bool meta_has_rack_elr(const struct meta_view *, struct rk_str topic, const struct kp_partition_record *);
 /* Before a record of min.insync.racks is added: empties the ELR of every partition that it allows to commit again. */
 void meta_plan_rack_elrs(struct meta_plan *, const struct kp_config_record *);
-/* After it was added: completes the reassignments that have waited for a rack which is no longer needed. */
-void meta_plan_rack_reassignments(struct meta_plan *, const struct kp_config_record *);
+/* After a record of that or of min.insync.replicas was added: completes the reassignments that need wait no longer. */
+void meta_plan_waiting_reassignments(struct meta_plan *, const struct kp_config_record *);
 #endif

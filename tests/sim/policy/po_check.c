@@ -66,7 +66,7 @@ check_topic(const int64_t *rule, const struct state *before, const struct state 
 		return "the range of retention.bytes";
 	for (int32_t i = 0; i < b->partitions; i++) {
 		struct replicas old = a->replicas[i < a->partitions ? i : 0], new = b->replicas[i];
-		bool cancelled = i < a->partitions && new.adding + new.removing == 0 && new.all == old.all - old.adding;
+		bool cancelled = i < a->partitions && new.adding == new.removing && factor_of(new) == old.all - old.adding;
 		if (!cancelled && moves_outside(factor_of(old), factor_of(new), rule[PO_FACTOR_MIN], rule[PO_FACTOR_MAX]))
 			return "the range of replicas";
 	}
