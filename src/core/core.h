@@ -307,7 +307,7 @@ struct core_append {
 	bool adds;          /* and is of a version whose batches add their partition to it (mark.h) */
 	uint64_t guard;     /* of core_unverified; 0: none */
 	int64_t producers_max; /* RK_POLICY_VIOLATION if core_exceeds_producers */
-	uint64_t place;     /* a hash of topic and partition as the request names them */
+	uint64_t place;     /* a hash of the principal, and of topic and partition as the request names them */
 	struct rk_arena *arena;
 	int64_t wall_ms;
 	const struct core_prescanned *prescanned; /* NULL: no network thread has checked the batch */

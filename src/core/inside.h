@@ -284,8 +284,8 @@ void core_move_free(struct core_partition *);          /* without a write */
 void core_markers_init(struct core *);
 
 /* --- missed.c */
-/* The error for a batch that is sent behind a refused one; RK_OK: it is not. */
-enum rk_err core_behind_missed(struct core *, const struct core_append *);
+/* It must wait for an earlier batch that was refused. */
+bool core_behind_missed(struct core *, const struct core_append *, bool new_producer);
 void core_missed_free(struct core *);
 
 /* --- upkeep.c */

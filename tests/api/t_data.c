@@ -3,6 +3,7 @@
 #include "protocol/gen/fetch.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/produce.h"
+#include "src/access/acl.h"
 #include "src/access/quota/quota.h"
 #include "src/api/account.h"
 #include "src/api/records/early.h"
@@ -705,11 +706,41 @@ START_TEST(a_batch_that_is_refused_for_good_is_not_overtaken)
 	config_is("t", "max.message.bytes", "1");
 	ck_assert_int_eq(numbered("t", 0), RK_MESSAGE_TOO_LARGE);
 	config_is("t", "max.message.bytes", "1000000");
-	ck_assert_int_eq(numbered("t", 100), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
-	b.w.now_ms += 30000;
 	ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
 	ck_assert_int_eq(core_end(part("t", 0)), 0);
 	ck_assert_int_eq(numbered("t", 0), RK_OK);
+}
+END_TEST
+
+START_TEST(a_producer_that_gives_a_batch_up_continues_without_delay)
+{
+	config_is("t", "max.message.bytes", "1");
+	ck_assert_int_eq(numbered("t", 0), RK_MESSAGE_TOO_LARGE);
+	config_is("t", "max.message.bytes", "1000000");
+	for (int32_t i = 0; i < 20; i++)
+		ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(numbered("t", 100), RK_OK);
+	config_is("t", "max.message.bytes", "1");
+	ck_assert_int_eq(numbered("t", 200), RK_MESSAGE_TOO_LARGE);
+	config_is("t", "max.message.bytes", "1000000");
+	ck_assert_int_eq(numbered("t", 300), RK_OUT_OF_ORDER_SEQUENCE_NUMBER); /* it is known now */
+}
+END_TEST
+
+START_TEST(a_denied_batch_holds_up_only_its_own_principal)
+{
+	struct access_who stranger = somebody;
+
+	stranger.principal = rk_lit("User:stranger");
+	shared.book = access_book_new(RK_STR_NULL, false);
+	ck_assert_int_eq(numbered("t", 0), RK_TOPIC_AUTHORIZATION_FAILED);
+	access_book_free(shared.book);
+	shared.book = NULL;
+	ck_assert_int_eq(numbered("t", 100), RK_NOT_LEADER_OR_FOLLOWER);
+	number("t", 100);
+	other.who = &stranger;
+	ck_assert_int_eq(api_produce(&other, &pq, &pres), API_NOW);
+	ck_assert_int_eq(answered(0)->error_code, 0);
 }
 END_TEST
 
@@ -722,9 +753,9 @@ START_TEST(an_owner_with_many_refused_batches_evicts_only_its_own)
 	for (a.place = 0; a.place < 70000; a.place++)
 		core_missed(b.core, &a, 1, RK_NOT_LEADER_OR_FOLLOWER);
 	a = (struct core_append){ .at = (uint8_t *)(uintptr_t)second.at, .len = second.len };
-	ck_assert_int_eq(core_behind_missed(b.core, &a), RK_OK);
+	ck_assert(!core_behind_missed(b.core, &a, false));
 	a.place = 69999;
-	ck_assert_int_eq(core_behind_missed(b.core, &a), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert(core_behind_missed(b.core, &a, false));
 	topic_is("late", 2, 1);
 	ck_assert_int_eq(numbered("late", 100), RK_NOT_LEADER_OR_FOLLOWER);
 }
@@ -1048,6 +1079,7 @@ main(void)
 	    a_refused_batch_is_not_waited_for_for_ever, a_search_that_gets_no_worker_in_30_s_times_out,
 	    a_topic_id_that_becomes_known_during_the_wait_is_not_written_to,
 	    a_refused_batch_keeps_its_place_while_its_successors_wait, a_batch_that_is_refused_for_good_is_not_overtaken,
+	    a_producer_that_gives_a_batch_up_continues_without_delay, a_denied_batch_holds_up_only_its_own_principal,
 	    an_owner_with_many_refused_batches_evicts_only_its_own,
 	    a_gap_in_the_sequence_is_an_error_unless_a_refusal_has_left_it,
 	    a_tenants_limit_refuses_the_retries_of_a_batch_and_lets_no_later_one_overtake_it,

@@ -171,11 +171,23 @@ lacks_verification(const struct core_append *a)
 	return a->err == RK_INVALID_TXN_STATE && a->guard == 0 && a->transactional && core_transactional(a->at, a->len);
 }
 
+/* It includes the principal, so that a denied batch cannot hold up another user's producer. */
 static uint64_t
 place_of(const struct api_call *c, const topic_in *t, int32_t partition)
 {
-	return c->head.version >= 13 ? rk_hash(&t->topic_id, sizeof t->topic_id, (uint64_t)partition)
-	    : rk_hash(t->name.at, (size_t)rk_max(t->name.len, 0), (uint64_t)partition);
+	uint64_t seed = rk_hash(c->who->principal.at, (size_t)rk_max(c->who->principal.len, 0), (uint64_t)partition);
+
+	return c->head.version >= 13 ? rk_hash(&t->topic_id, sizeof t->topic_id, seed)
+	    : rk_hash(t->name.at, (size_t)rk_max(t->name.len, 0), seed);
+}
+
+/* For records that are taken out of the request before their turn. */
+static void
+note_missed(struct api_call *c, const topic_in *t, int32_t partition, struct kp_records records, enum rk_err err)
+{
+	struct core_append a = { .at = records.at, .len = records.len, .place = place_of(c, t, partition) };
+
+	core_missed(c->shared->core, &a, api_owner(c), err);
 }
 
 /* Appends to one partition; NULL: answered, else it waits for p->high to reach *need. v NULL: nothing was asked.
@@ -280,7 +292,9 @@ bar(struct api_call *c, const struct kp_produce_req *q, struct kp_produce_res *r
 		if (may_write(c, t, false))
 			continue;
 		for (int32_t k = 0; k < t->partition_data.len; k++) {
-			t->partition_data.at[k].records = (struct kp_records){ .len = -1 };
+			part_in *in = &t->partition_data.at[k];
+			note_missed(c, t, in->index, in->records, RK_TOPIC_AUTHORIZATION_FAILED);
+			in->records = (struct kp_records){ .len = -1 };
 			fail(&res->responses.at[i].partition_responses.at[k], RK_TOPIC_AUTHORIZATION_FAILED);
 		}
 	}
@@ -512,8 +526,7 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 			const topic_in *t = &q->topic_data.at[i];
 			filled += early != NULL && early->write_ahead;
 			if (w->absent != NULL && w->absent[n].len > 0)
-				core_missed(c->shared->core, &(struct core_append){ .at = w->absent[n].at, .len = w->absent[n].len,
-				    .place = place_of(c, t, o->index) }, api_owner(c), RK_UNKNOWN_TOPIC_OR_PARTITION);
+				note_missed(c, t, o->index, w->absent[n], RK_UNKNOWN_TOPIC_OR_PARTITION);
 			struct core_partition *p = append(c, q, t, &t->partition_data.at[k], v, early, o, &need);
 			if (p != NULL)
 				wait_for_acks(w, p, need, o);

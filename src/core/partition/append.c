@@ -85,8 +85,7 @@ too_early(const struct core_partition *p, const struct core_append *a, enum rk_e
 	if (!midway && err != RK_OUT_OF_ORDER_SEQUENCE_NUMBER)
 		return err;
 	bool taken_over = p->set != NULL && rk_now(c->env) < p->set->patient_ms;
-	enum rk_err behind = taken_over ? RK_NOT_LEADER_OR_FOLLOWER : core_behind_missed(c, a);
-	return behind != RK_OK ? behind : err;
+	return taken_over || core_behind_missed(c, a, midway) ? RK_NOT_LEADER_OR_FOLLOWER : err;
 }
 
 bool

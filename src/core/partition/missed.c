@@ -6,6 +6,7 @@
  * partitions that this node has not heard of yet.
  *
  * A batch that was refused for good comes again too if that response is lost, and the cause may be gone by then.
+ * Only a new producer's later batches wait for it; a known producer's are out of order, as in Kafka.
  *
  * A throttle can keep the later batches unread for days, so time alone never ends that. It ends when the batch is
  * stored here. If it went to another leader or was given up, the client shows that by retrying the later ones.
@@ -15,8 +16,8 @@
 #include "protocol/batch.h"
 #include "src/core/inside.h"
 
-/* A batch is given up after both KEPT_MS and LATER_MAX refusals of later ones. A connection has at most four of those
- * in flight, and a client may have abandoned several connections. */
+/* A batch is given up after LATER_MAX refusals of later ones, and a retriable one not before KEPT_MS. A connection has
+ * at most four of those in flight, and a client may have abandoned several connections. */
 enum { KEPT_MS = 30000, LATER_MAX = 20, KEPT_MAX = 1 << 16 };
 
 struct core_missed {
@@ -125,11 +126,12 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner, enum rk
 	if (m != NULL && sequence < m->sequence && err == RK_OUT_OF_ORDER_SEQUENCE_NUMBER)
 		return; /* a delayed duplicate */
 	if (m != NULL && m->sequence < sequence) {
-		retriable = m->retriable |= retriable;
+		m->retriable |= retriable && err != RK_NOT_LEADER_OR_FOLLOWER; /* this entry may have caused that error */
 		m->later_sequence = m->later_count == 0 ? sequence : (int32_t)rk_min(m->later_sequence, sequence);
 		m->later_count += m->later_count < LATER_MAX;
-		if (m->later_count < LATER_MAX || rk_now(c->env) < m->at_ms + KEPT_MS)
+		if (m->later_count < LATER_MAX || (m->retriable && rk_now(c->env) < m->at_ms + KEPT_MS))
 			return;
+		retriable |= m->retriable;
 		sequence = m->later_sequence; /* it was refused too, so it must not be overtaken either */
 	}
 	if (m != NULL)
@@ -139,18 +141,14 @@ core_missed(struct core *c, const struct core_append *a, uint64_t owner, enum rk
 	add(c->missed, owner, name, sequence, retriable, rk_now(c->env));
 }
 
-enum rk_err
-core_behind_missed(struct core *c, const struct core_append *a)
+bool
+core_behind_missed(struct core *c, const struct core_append *a, bool new_producer)
 {
 	uint64_t name;
 
 	rk_assert(c->magic == CORE_MAGIC);
 	const struct missed *m = !a->own && name_of(a, &name) ? find(c, name) : NULL;
-	if (m == NULL || m->sequence >= kp_batch_sequence(a->at))
-		return RK_OK;
-	/* After so long, another leader may have stored it, and a client would take a gap for a fatal error. */
-	bool is_old = rk_now(c->env) >= m->at_ms + KEPT_MS;
-	return m->retriable || is_old ? RK_NOT_LEADER_OR_FOLLOWER : RK_OUT_OF_ORDER_SEQUENCE_NUMBER;
+	return m != NULL && m->sequence < kp_batch_sequence(a->at) && (m->retriable || new_producer);
 }
 
 void
