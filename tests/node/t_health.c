@@ -3,10 +3,12 @@
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/keys.h"
+#include "protocol/gen/ping.h"
 #include "src/node/health.h"
 #include "src/node/inside.h"
 #include "tests/claim.h"
 #include "tests/sim/world/one.h"
+#include "tests/sim/world/world.h"
 
 static uint32_t completed;
 static int64_t sync_ms;
@@ -168,12 +170,40 @@ START_TEST(a_fenced_broker_is_not_ready_and_its_partitions_are_offline)
 }
 END_TEST
 
+static int32_t
+leader_in_ping(void)
+{
+	const struct kp_ping_res *res = one_ask(ONE_CONTROLLER, KP_PING, 0,
+	    &(struct kp_ping_req){ .cluster_id = rk_str_of(one_node()->shared.cluster_id), .voter_id = 1, .node_id = 2,
+	    .leader_epoch = -1 });
+
+	ck_assert(res != NULL && res->error_code == 0);
+	return res->leader_id;
+}
+
+START_TEST(an_only_voter_announces_no_epoch_that_a_crash_could_undo)
+{
+	const char *why;
+
+	ck_assert(one_start_with(quiet, "initial.broker.registration.timeout.ms=120000", &why));
+	struct sim_world *w = rk_of(one_node()->env, struct sim_world, env);
+	w->hang = (struct sim_hang){ .until_us = w->sim->now_us + 70 * ONE_SECOND, .metadata = true };
+	ck_assert(!one_again(false));
+	ck_assert_int_eq(one_node()->shared.leader_id, 1);
+	ck_assert_int_eq(leader_in_ping(), -1);
+	one_pass(20 * ONE_SECOND);
+	ck_assert_int_eq(leader_in_ping(), 1);
+	one_stop();
+}
+END_TEST
+
 int
 main(void)
 {
 	const TTest *all[] = { a_healthy_node_reports_no_problem, many_partitions_are_counted_in_steps_and_only_after_a_change,
 		a_hung_disk_or_an_expired_client_certificate_ends_readiness,
-		a_fenced_broker_is_not_ready_and_its_partitions_are_offline };
+		a_fenced_broker_is_not_ready_and_its_partitions_are_offline,
+		an_only_voter_announces_no_epoch_that_a_crash_could_undo };
 
 	return claims("health", all, rk_countof(all), NULL, NULL);
 }

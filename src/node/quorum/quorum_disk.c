@@ -6,7 +6,7 @@
 int32_t
 node_quorum_public_leader(const struct node *n)
 {
-	return node_leads(n) && n->quorum->need > n->quorum->flushed ? -1 : n->shared.leader_id;
+	return node_leads(n) && (n->failed || n->quorum->need > n->quorum->flushed) ? -1 : n->shared.leader_id;
 }
 
 bool
