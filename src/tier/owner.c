@@ -323,6 +323,14 @@ precedes_retention(struct tier_claimant *c, const struct st_claim *claim)
 
 static void refuse_unconfirmed(struct tier_claimant *);
 
+static bool
+needs_confirmation(const struct tier_claimant *c, bool unopposed)
+{
+	if (c->seen.tentative.generation > 0)
+		return unopposed || c->tier->stats.owner == TIER_OWNER_OTHER;
+	return c->seen.firm.generation == 0 && newest_segment(c->tier, false) != NULL; /* Kafka makes no claims */
+}
+
 /* A copy may be as recent as the last claim. So a cluster that starts gives a running owner the time to object. Only
  * the operator can tell whether an owner that stays silent is this cluster. */
 static void
@@ -331,10 +339,8 @@ start_up(struct tier_claimant *c)
 	struct tier *t = c->tier;
 	int64_t wait_ms = rk_max(st_claim_wait_ms(&c->seen.firm, interval_ms(t)), TIER_SOON_MS);
 	bool unopposed = c->waiting_since_ms != 0 && rk_now(t->env) - c->waiting_since_ms >= wait_ms;
-	bool unconfirmed = c->seen.tentative.generation > 0 ? unopposed || t->stats.owner == TIER_OWNER_OTHER
-	    : c->seen.firm.generation == 0 && newest_segment(t, false) != NULL; /* Kafka makes no claims */
 
-	if (t->conf->rookery_remote_confirm_ownership && unconfirmed) {
+	if (t->conf->rookery_remote_confirm_ownership && needs_confirmation(c, unopposed)) {
 		refuse_unconfirmed(c);
 		return;
 	}
