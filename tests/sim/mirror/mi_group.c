@@ -196,7 +196,8 @@ mi_group_move(struct mi_site *to, bool planned)
 	mi_each_log(l, to) {
 		if (!mi_is_mirrored(l->topic))
 			continue;
-		l->offset.floor = planned ? rk_min(l->peer->offset.acked, mi_end(l->peer)) : synced_floor(l);
+		int64_t shared_end = rk_min(mi_end(l), mi_end(l->peer)); /* the source may have written markers since */
+		l->offset.floor = planned ? rk_min(l->peer->offset.acked, shared_end) : synced_floor(l);
 		l->offset.synced = 0;
 		l->offset.acked = -1; /* the source's offset has replaced any commit from before this stop */
 		l->offset.read = UNREAD;

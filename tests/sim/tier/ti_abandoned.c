@@ -115,13 +115,25 @@ was_dropped(const struct ti_log *l, int64_t offset)
 	return false;
 }
 
+/* A segment has no epochs below its uploader's log start, so nothing shows that the log shares those records. */
+static bool
+precedes_dropped_epochs(const struct ti_log *l, const struct tier_replica *r, int64_t offset)
+{
+	rk_list_each(&tier_history(r)->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		int64_t first = s->epochs.count > 0 ? s->epochs.at[0].start : -1;
+		if (s->start <= offset && offset < first && was_dropped(l, first))
+			return true;
+	}
+	return false;
+}
+
 static void
 check_abandoned(const struct ti_log *l, const struct tier_replica *r, struct tier_abandoned all)
 {
 	const struct st_remote_segment *s = newest_abandoned(r, all);
 
-	/* A segment has no epochs below its uploader's log start, so nothing shows that the log shares those records. */
-	bool starts_right = was_dropped(l, all.start) || all.start < l->deleted;
+	bool starts_right = was_dropped(l, all.start) || precedes_dropped_epochs(l, r, all.start);
 	if (l->unclean_epoch == 0 || s == NULL || ti_on_path(ti_find(l, all.epoch, s->end - 1)) || !starts_right
 	    || !was_dropped(l, all.end - 1))
 		ti_fail(l, "leader %d wrongly calls offsets %" PRId64 " to %" PRId64 " of epoch %d abandoned", l->leader, all.start,
