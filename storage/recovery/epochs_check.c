@@ -132,16 +132,15 @@ compare_before(const struct st_log *l, const struct neighbors *n)
 }
 
 bool
-st_log_contradicted_batch(struct st_log *l, int64_t offset, int64_t *base, int32_t *epoch)
+st_log_doubtful_batch(struct st_log *l, int64_t offset, struct st_doubtful_batch *found)
 {
 	struct neighbors n;
 
 	if (st_log_warm(l) != RK_OK || offset >= l->hot->epochs_trusted || read_neighbors(l, offset, &n) != RK_OK)
 		return false;
-	struct batch b = compare_before(l, &n) != MATCHES ? n.before : n.after;
-	*base = rk_max(b.base, l->start);
-	*epoch = b.epoch;
-	return compare(l, b) != MATCHES;
+	struct batch b = compare_before(l, &n) == DOUBTFUL ? n.before : n.after;
+	*found = (struct st_doubtful_batch){ rk_max(b.base, l->start), b.end, b.epoch };
+	return compare(l, b) == DOUBTFUL;
 }
 
 int64_t

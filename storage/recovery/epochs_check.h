@@ -16,6 +16,11 @@ struct st_doubt {
 /* True if the offset before end is in such a batch, of at most max_epoch, which st_log_epoch_end has met. If it is not
  * served, this asks for a repair, which corrects the batch or the checkpoint. Reads nothing in an intact log. */
 bool st_log_doubts_end(struct st_log *, int64_t end, int32_t max_epoch, struct st_doubt *);
-/* Finds the first of the two batches around offset that disagrees with the checkpoint, and the epoch in its header. */
-bool st_log_contradicted_batch(struct st_log *, int64_t offset, int64_t *base, int32_t *epoch);
+
+struct st_doubtful_batch {
+	int64_t base, end;
+	int32_t epoch; /* in its header */
+};
+/* True if the checkpoint lists another epoch for one of the two batches around the offset. */
+bool st_log_doubtful_batch(struct st_log *, int64_t offset, struct st_doubtful_batch *);
 #endif

@@ -27,38 +27,41 @@ read_epochs(struct st_log *log, struct meta_log_report *r)
 	return true;
 }
 
-/* A replica that is not electable must prove that its log is better, which such a batch cannot do. */
+/* A replica that is not electable must prove that its log is better, which such a batch cannot do. The report ends
+ * before it if it is the last one, and otherwise begins after it. */
 static void
-end_before_doubt(struct st_log *log, struct meta_log_report *r)
+omit_doubtful(struct st_log *log, struct meta_log_report *r)
 {
-	int64_t end = r->end, base;
-	int32_t epoch, kept = 0;
+	struct st_doubtful_batch b;
 
-	for (int32_t i = 0; i <= r->epochs; i++)
-		if (st_log_contradicted_batch(log, i == 0 ? r->end : r->epoch[i - 1].start, &base, &epoch))
-			end = rk_min(end, base);
+	if (r->epochs > 0 && st_log_doubtful_batch(log, r->end, &b)) {
+		r->end = b.base;
+		r->high = rk_min(r->high, r->end);
+		if (r->epoch[0].start >= r->end)
+			memmove(r->epoch, r->epoch + 1, (size_t)--r->epochs * sizeof *r->epoch);
+		return;
+	}
 	for (int32_t i = 0; i < r->epochs; i++)
-		if (r->epoch[i].start < end)
-			r->epoch[kept++] = r->epoch[i];
-	r->epochs = kept;
-	r->end = end;
-	r->high = rk_min(r->high, end);
+		if (st_log_doubtful_batch(log, r->epoch[i].start, &b)) {
+			r->epoch[i].start = rk_max(r->epoch[i].start, b.end);
+			r->epochs = i + (r->epoch[i].start < (i == 0 ? r->end : r->epoch[i - 1].start));
+		}
 }
 
 /* An electable one claims the later epoch for its last batch, so that no outdated log seems to continue its own. */
 static void
 claim_later_epoch(const struct core_partition *p, struct meta_log_report *r)
 {
-	struct meta_log_epoch last;
+	struct st_doubtful_batch b;
 
-	if (r->epochs == 0 || !st_log_contradicted_batch(p->log, r->end, &last.start, &last.epoch)
-	    || last.epoch <= r->epoch[0].epoch || last.epoch > p->leader_epoch)
+	if (r->epochs == 0 || !st_log_doubtful_batch(p->log, r->end, &b) || b.epoch <= r->epoch[0].epoch
+	    || b.epoch > p->leader_epoch)
 		return;
-	if (last.start > r->epoch[0].start) {
+	if (b.base > r->epoch[0].start) {
 		r->epochs = (int32_t)rk_min(r->epochs + 1, META_REPORT_EPOCHS);
-		memmove(r->epoch + 1, r->epoch, (size_t)(r->epochs - 1) * sizeof last);
+		memmove(r->epoch + 1, r->epoch, (size_t)(r->epochs - 1) * sizeof *r->epoch);
 	}
-	r->epoch[0] = last;
+	r->epoch[0] = (struct meta_log_epoch){ b.epoch, b.base };
 }
 
 /* A log that has not been opened since a clean shutdown ends at its recovery point. */
@@ -141,7 +144,7 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	if (p->follow->electable)
 		claim_later_epoch(p, r);
 	else
-		end_before_doubt(log, r);
+		omit_doubtful(log, r);
 	return true;
 }
 
