@@ -8,6 +8,7 @@
  * leaves, either the old segments or the new one is whole under a name that recovery knows. */
 #include "storage/log/compact_in.h"
 #include "base/mem.h"
+#include "storage/log/retired.h"
 
 enum { TXN_MAX = 256 << 20, BATCH_ROOM = 512 << 20, LANE = 7, FILES = 4, TXN_EACH = 34 };
 enum { GROUP_MAX = 1 << 30 }; /* half of the largest segment, to leave room for growth */
@@ -100,8 +101,11 @@ learn_producers(struct st_compact *c)
 	if (all == NULL)
 		return false;
 	c->last = rk_mem_try((st_producers_count(all) + 1) * sizeof *c->last);
-	if (c->last == NULL)
+	c->retired_end = rk_mem_try((st_producers_stored(all) - st_producers_count(all) + 1) * sizeof *c->retired_end);
+	if (c->last == NULL || c->retired_end == NULL)
 		return false;
+	c->retired = st_producers_retired_ends(all, c->retired_end);
+	qsort(c->retired_end, c->retired, sizeof *c->retired_end, rk_by_i64);
 	for (const struct st_producer *p = st_producers_walk(all, NULL); p != NULL; p = st_producers_walk(all, p))
 		c->last[c->lasts++] = (struct st_last){ p->id, p->count > 0 ? p->batch[p->count - 1].last_offset : -1,
 			p->epoch, last_below(p, rk_max(c->rules.high, c->limit)) };
@@ -259,6 +263,7 @@ st_compact_free(struct st_compact *c)
 	rk_mem_put(c->aborted.at);
 	rk_mem_put(c->source);
 	rk_mem_put(c->last);
+	rk_mem_put(c->retired_end);
 	rk_mem_put(c);
 }
 

@@ -316,10 +316,20 @@ is_last_of_producer(const struct st_compact *c, const uint8_t *batch)
 	return p->last >= 0 && kp_batch_last(batch) >= p->committed;
 }
 
+/* A log that is copied from this one must recognize its retry too. */
+static bool
+is_last_of_retired(const struct st_compact *c, const uint8_t *batch)
+{
+	int64_t last = kp_batch_last(batch);
+
+	return (kp_batch_attr(batch) & KP_ATTR_TXN) == 0
+	    && bsearch(&last, c->retired_end, c->retired, sizeof last, rk_by_i64) != NULL;
+}
+
 static bool
 header_stays(const struct st_compact *c, const uint8_t *batch)
 {
-	return is_last_of_producer(c, batch) || kp_batch_last(batch) + 1 == c->rules.high;
+	return is_last_of_producer(c, batch) || is_last_of_retired(c, batch) || kp_batch_last(batch) + 1 == c->rules.high;
 }
 
 /* The batch without a record: its offsets, producer and sequence are still told. */

@@ -83,6 +83,8 @@ struct st_compact {
 	uint32_t sources, at;        /* at: the one that is being read */
 	struct st_last *last;        /* ascending by id */
 	uint32_t lasts;
+	int64_t *retired_end; /* the last offsets of the retired producers (retired.h), ascending */
+	uint32_t retired;
 	struct st_keys keys;
 	struct st_txns txns;
 	struct rk_file *from;        /* pinned */

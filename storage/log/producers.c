@@ -581,6 +581,17 @@ st_producers_retired(const struct st_producers *t, const void *batch, int genera
 	return duplicate(p, first, seq_plus(first, kp_batch_last_delta(batch)));
 }
 
+uint32_t
+st_producers_retired_ends(const struct st_producers *t, int64_t *last)
+{
+	uint32_t count = 0;
+
+	for (const struct st_producer *p = NULL; count < t->retired && (p = walk_all(t, p)) != NULL;)
+		if (is_retired(p) && p->count > 0)
+			last[count++] = p->batch[p->count - 1].last_offset;
+	return count;
+}
+
 static bool
 has_batch_below(const struct st_producer *p, int64_t offset)
 {

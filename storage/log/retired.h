@@ -12,6 +12,8 @@ enum { ST_RETIRED_GENERATIONS = 8 }; /* how many retired producers can have had 
 /* The retired batch with this one's producer ID, epoch and sequences; or NULL. */
 const struct st_producer_batch *st_producers_retired(const struct st_producers *, const void *batch, int generation);
 uint32_t st_producers_stored(const struct st_producers *); /* the count with the retired ones */
+/* The last offsets of the retired producers, unsorted. There must be room for all. */
+uint32_t st_producers_retired_ends(const struct st_producers *, int64_t *last);
 void st_producers_retire_all(struct st_producers *); /* also those with an open transaction */
 
 /* For a whole data batch. RK_DUPLICATE_SEQUENCE_NUMBER: it was appended at *base, with the timestamp *ms.

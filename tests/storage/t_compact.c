@@ -3,6 +3,7 @@
 #include <zstd.h>
 #include "tests/storage/log_help.h"
 #include "storage/log/compact_in.h"
+#include "storage/log/retired.h"
 #include "base/mem.h"
 
 enum { DAY = 86400000 };
@@ -599,6 +600,25 @@ START_TEST(a_producers_last_batch_leaves_its_header)
 	kp_build_add(&b, x.w.wall_ms, rk_lit("k"), rk_lit("v"));
 	again = kp_build_end(&b, -1, 77, 3, 11);
 	ck_assert_int_eq(st_producers_check(st_log_producers(x.log), again.at, &base, &ms), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+}
+END_TEST
+
+START_TEST(a_retired_producers_last_batch_leaves_its_header)
+{
+	struct rk_str stored;
+	struct kp_build b;
+
+	put("other", "first of the epoch", KP_NONE);
+	kp_build_start(&b, &x.arena, 0, 0, x.w.wall_ms);
+	kp_build_add(&b, x.w.wall_ms, rk_lit("k"), rk_lit("v"));
+	append(kp_build_end(&b, -1, 77, 0, 0), 1);
+	put("k", "newer", KP_NONE);
+	roll();
+	st_producers_retire_all(st_log_producers(x.log));
+	compact();
+	ck_assert_uint_eq(count_of("k="), 1);
+	ck_assert_int_eq(st_log_load(x.log, 1, st_log_end(x.log), 1, &x.arena, &stored), RK_OK);
+	ck_assert(kp_batch_base(stored.at) == 1 && kp_batch_producer(stored.at) == 77 && kp_batch_count(stored.at) == 0);
 }
 END_TEST
 
@@ -1286,6 +1306,7 @@ main(void)
 	tcase_add_loop_test(c, no_abort_is_restored_across_a_gap, 0, 2);
 	tcase_add_test(c, an_open_transaction_bounds_the_round);
 	tcase_add_test(c, a_producers_last_batch_leaves_its_header);
+	tcase_add_test(c, a_retired_producers_last_batch_leaves_its_header);
 	tcase_add_loop_test(c, a_producers_last_committed_batch_leaves_its_header, 4, 6);
 	tcase_add_test(c, the_batch_that_ends_at_the_high_watermark_leaves_its_header);
 	tcase_add_test(c, the_first_batch_of_a_leader_epoch_leaves_its_header);
