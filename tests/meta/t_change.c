@@ -944,6 +944,18 @@ START_TEST(a_restarted_broker_cannot_bring_a_new_rack_into_the_isr)
 }
 END_TEST
 
+START_TEST(a_cancellation_waits_for_a_needed_rack)
+{
+	have_stretched();
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 4, 5)), RK_OK);
+	isr_is("t", 0, IDS(1, 2, 4));
+	ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
+	LIST(now("t", 0), replicas, 1, 2, 3, 4);
+	isr_is("t", 0, IDS(1, 2, 4, 3));
+	LIST(now("t", 0), replicas, 1, 2, 3);
+}
+END_TEST
+
 START_TEST(a_reassignment_waits_for_a_needed_rack)
 {
 	have_stretched();
@@ -1040,6 +1052,7 @@ main(void)
 	tcase_add_test(c, fewer_required_racks_clear_only_the_elrs_that_can_fall_behind);
 	tcase_add_test(c, a_restarted_broker_cannot_bring_a_new_rack_into_the_isr);
 	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
+	tcase_add_test(c, a_cancellation_waits_for_a_needed_rack);
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
 	tcase_add_loop_test(c, a_dispute_ends_in_one_round, 0, 5);
 	tcase_add_loop_test(c, a_raise_undoes_no_restore, 0, 2);

@@ -326,6 +326,15 @@ check_brokers(struct cmd_reassign *r)
 	return 0;
 }
 
+static bool
+has_uncancelled(const struct cmd_reassign *r)
+{
+	for (uint32_t i = 0; i < r->nows; i++)
+		if (!cmd_move_is_cancelled(&r->now[i]))
+			return true;
+	return false;
+}
+
 int
 cmd_reassign_execute(struct cmd_reassign *r)
 {
@@ -333,7 +342,7 @@ cmd_reassign_execute(struct cmd_reassign *r)
 
 	if (rc != 0)
 		return rc;
-	if (r->nows > 0 && !cmd_given(r->a, "additional")) {
+	if (has_uncancelled(r) && !cmd_given(r->a, "additional")) {
 		puts("Cannot execute because there is an existing partition assignment.  Use "
 		     "--additional to override this and create a new partition assignment in "
 		     "addition to the existing one. The --additional flag can also be used to "

@@ -246,6 +246,12 @@ cancel_moves(struct cmd_reassign *r)
 		printf("%s%.*s-%d", i == 0 ? "" : ",", gone[i].topic.len, gone[i].topic.at,
 		    gone[i].partition);
 	putchar('\n');
+	if (!cmd_admin_moves(&r->c, &gone, &n))
+		return 0;
+	for (uint32_t i = 0; i < n; i++)
+		if (cmd_move_is_cancelled(&gone[i]))
+			fprintf(stderr, "%.*s-%d keeps its replicas on brokers %s until enough of the original ones are in sync.\n",
+			    gone[i].topic.len, gone[i].topic.at, gone[i].partition, cmd_ids_text(&r->c.arena, gone[i].adding, ","));
 	return 0;
 }
 

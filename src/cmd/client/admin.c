@@ -17,6 +17,12 @@ by_partition(const void *a, const void *b)
 	return d != 0 ? d : (p->partition > q->partition) - (p->partition < q->partition);
 }
 
+bool
+cmd_move_is_cancelled(const struct cmd_move *m)
+{
+	return m->adding.len > 0 && cmd_ids_has(m->removing, m->adding.at[0]);
+}
+
 void
 cmd_moves_sort(struct cmd_move *m, uint32_t count)
 {

@@ -17,6 +17,8 @@ struct cmd_move {
 	enum rk_err err;
 	const char *says;
 };
+/* It is listed until the original replicas can do without the added ones. */
+bool cmd_move_is_cancelled(const struct cmd_move *);
 /* Wishes stand sorted by topic and partition, here and below. */
 rk_must_use bool cmd_admin_reassign(
     struct cmd_client *, struct cmd_move *, uint32_t count, bool allow_factor_change);

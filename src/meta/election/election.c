@@ -153,7 +153,7 @@ drops_electable(const struct work *w)
 
 /* A reassignment is over when every added replica is in the ISR and, if it lowers the replication factor, every one
  * that stays. It waits while the removed replicas have copies that min.insync.replicas needs, or only they supply a
- * rack that min.insync.racks needs. A cancellation waits only for the former. */
+ * rack that min.insync.racks needs. A cancellation waits for no rack that the original replicas lack. */
 static bool
 complete(struct work *w)
 {
@@ -168,10 +168,11 @@ complete(struct work *w)
 	if (isr.len == 0 || (isr.len < rk_min(w->rules->min_isr, replicas.len) && drops_electable(w)))
 		return true;
 	bool shrinks = n->adding_replicas.len < n->removing_replicas.len;
-	if (!meta_cancelling(n) && (!holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len)
-	    || (shrinks && !holds_all(isr.at, isr.len, replicas.at, replicas.len))
-	    || w->rules->loses_racks(w->rules, n->isr.at, n->isr.len, isr.at, isr.len)
-	    || w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len)))
+	bool lacks_rack = w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len);
+	if (!meta_cancelling(n) && (lacks_rack || !holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len)
+	    || (shrinks && !holds_all(isr.at, isr.len, replicas.at, replicas.len))))
+		return true;
+	if (!lacks_rack && w->rules->loses_racks(w->rules, n->isr.at, n->isr.len, isr.at, isr.len))
 		return true;
 	SET(isr, isr);
 	SET(replicas, replicas);

@@ -174,7 +174,7 @@ describe(const struct change *c, char *to, size_t size)
 		snprintf(to, size, "the ISR %s from %s to %s (%s)", c->kind == &isr_shrank ? "shrank" : "expanded",
 		    list_text(IDS(c->old->isr), a), list_text(c->isr, b), c->reason);
 	else if (c->kind == &reassignment_started && c->adding.len > 0 && has(c->removing, c->adding.at[0]))
-		snprintf(to, size, "the cancelled reassignment keeps %s until the other replicas meet min.insync.replicas",
+		snprintf(to, size, "the cancelled reassignment keeps %s until enough other replicas are in sync",
 		    list_text(c->adding, a));
 	else if (c->kind == &reassignment_started)
 		snprintf(to, size, "a reassignment started, adding %s and removing %s", list_text(c->adding, a),
