@@ -27,25 +27,35 @@ read_epochs(struct st_log *log, struct meta_log_report *r)
 	return true;
 }
 
-/* A replica that is not electable must prove that its log is better, which such a batch cannot do. The report ends
- * before it if it is the last one, and otherwise begins after it. */
+static void
+end_at(struct meta_log_report *r, int64_t end)
+{
+	r->end = end;
+	r->high = rk_min(r->high, end);
+	while (r->epochs > 0 && r->epoch[0].start >= end)
+		memmove(r->epoch, r->epoch + 1, (size_t)--r->epochs * sizeof *r->epoch);
+}
+
+/* A replica that is not electable must prove that its log is better, which such a batch cannot do. The report begins
+ * after it if later records are committed, and otherwise ends before it. */
 static void
 omit_doubtful(struct st_log *log, struct meta_log_report *r)
 {
 	struct st_doubtful_batch b;
 
-	if (r->epochs > 0 && st_log_doubtful_batch(log, r->end, &b)) {
-		r->end = b.base;
-		r->high = rk_min(r->high, r->end);
-		if (r->epoch[0].start >= r->end)
-			memmove(r->epoch, r->epoch + 1, (size_t)--r->epochs * sizeof *r->epoch);
-		return;
-	}
-	for (int32_t i = 0; i < r->epochs; i++)
-		if (st_log_doubtful_batch(log, r->epoch[i].start, &b)) {
+	if (r->epochs > 0 && st_log_doubtful_batch(log, r->end, &b))
+		end_at(r, b.base);
+	for (int32_t i = 0; i < r->epochs; i++) {
+		if (!st_log_doubtful_batch(log, r->epoch[i].start, &b))
+			continue;
+		if (r->high > b.end) {
 			r->epoch[i].start = rk_max(r->epoch[i].start, b.end);
 			r->epochs = i + (r->epoch[i].start < (i == 0 ? r->end : r->epoch[i - 1].start));
+		} else {
+			end_at(r, b.base);
 		}
+		return;
+	}
 }
 
 /* An electable one claims the later epoch for its last batch, so that no outdated log seems to continue its own. */
