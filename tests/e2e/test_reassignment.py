@@ -20,11 +20,11 @@ def test_needed_replicas_stay(namespace, scratch, check):
     assert has([1, 2], [1])
     # The command refuses a plan that names a stopped broker.
     with Client(9092, host=site[1].addr) as c:
-        c.ask("AlterPartitionReassignments", 0, timeoutMs=10000,
-              topics=[{"name": "t", "partitions": [{"partitionIndex": 0, "replicas": [3, 2]}]}])
+        c.ask("alter_partition_reassignments", 0, timeout_ms=10000,
+              topics=[{"name": "t", "partitions": [{"partition_index": 0, "replicas": [3, 2]}]}])
     check("the old replica stays after the new one has caught up", has([1, 2, 3], [1, 3]))
     for attempt in "first", "second":
-        got = site.run("reassign-partitions", "--reassignment-json-file", plan, "--cancel")
+        got = site.run("reassign-partitions", "--reassignment-json-file", plan, "--cancel", "--preserve-throttles")
         check(f"the {attempt} cancellation succeeds", got.has(0, "Successfully cancelled"), got)
     check("it says what it waits for", got.has(0, "t-0 keeps its replicas on brokers 3 until"), got)
     check("the new replica stays too", has([1, 2, 3], [1, 3]))

@@ -301,6 +301,9 @@ print_now(struct cmd_reassign *r)
 		now[i] = r->move[i];
 		now[i].to =
 		    cmd_view_part(&r->view, r->move[i].topic, r->move[i].partition)->replicas;
+		const struct cmd_move *running = cmd_move_find(r->now, r->nows, r->move[i].topic, r->move[i].partition);
+		if (running != NULL && cmd_move_is_cancelled(running))
+			now[i].to = cmd_ids_without(&r->c.arena, now[i].to, running->adding);
 	}
 	cmd_reassign_places(r);
 	fputs("Current partition replica assignment\n\n", stdout);

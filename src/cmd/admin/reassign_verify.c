@@ -249,7 +249,7 @@ cancel_moves(struct cmd_reassign *r)
 	if (!cmd_admin_moves(&r->c, &gone, &n))
 		return 0;
 	for (uint32_t i = 0; i < n; i++)
-		if (cmd_move_is_cancelled(&gone[i]))
+		if (cmd_move_is_cancelled(&gone[i]) && cmd_move_find(r->move, r->moves, gone[i].topic, gone[i].partition) != NULL)
 			fprintf(stderr, "%.*s-%d keeps its replicas on brokers %s until enough of the original ones are in sync.\n",
 			    gone[i].topic.len, gone[i].topic.at, gone[i].partition, cmd_ids_text(&r->c.arena, gone[i].adding, ","));
 	return 0;
