@@ -11,6 +11,8 @@
 #include "protocol/gen/find_coordinator.h"
 #include "protocol/gen/init_producer_id.h"
 #include "protocol/gen/keys.h"
+#include "src/coord/coord.h"
+#include "tests/sim/cluster/cl_clocks.h"
 #include "tests/sim/cluster/cl_load.h"
 #include "tests/sim/clients/cl_txn.h"
 
@@ -62,6 +64,27 @@ dies(struct cl_writer *w, const char *why)
 	cl_hang_up(&w->client);
 }
 
+/* Of the transactional ID's partition; -1: unknown. */
+static int32_t
+coordinator_epoch(const struct cl_tid *t)
+{
+	const struct cl_topic *state = &t->cl->inner[0];
+	int32_t index = coord_slot(rk_str_of(t->name), state->parts);
+	struct kp_partition_record r;
+
+	return cl_partition_record(t->cl, &state->part[index], &r) ? r.leader_epoch : -1;
+}
+
+/* A new coordinator compares its own wall clock with the start that its predecessor has stored. */
+static int64_t
+apparent_age_us(struct cl_writer *w)
+{
+	const struct cl_tx *tx = cl_writer_tx(w);
+	bool loaded = tx->coordinator_epoch < 0 || tx->coordinator_epoch != coordinator_epoch(w->of);
+
+	return w->client.cl->sim->now_us - tx->began_us + (loaded ? cl_clocks_step_range_ms() * MS : 0);
+}
+
 /* Who is fenced has a successor, or has let its transaction grow too old. */
 static void
 fenced(struct cl_writer *w, const struct cl_ask *a, int16_t code)
@@ -73,8 +96,7 @@ fenced(struct cl_writer *w, const struct cl_ask *a, int16_t code)
 	w->of->fenced++;
 	/* An ongoing transaction is aborted by whoever initialises, the late request of a former one too: as Kafka's. */
 	bool meddled = cl->sim->now_us - w->of->stray_us < STRAY;
-	bool old = w->tx > 0 && cl->sim->now_us - cl_writer_tx(w)->began_us
-	    > (int64_t)w->of->timeout_ms * MS - 6 * SECOND; /* walls differ */
+	bool old = w->tx > 0 && apparent_age_us(w) > (int64_t)w->of->timeout_ms * MS - 6 * SECOND; /* walls differ */
 	if (w == newest(w->of) && !meddled && !old)
 		cl_fail(cl, "%s, life %u (producer %" PRId64 " epoch %d) is shut out by nobody: %s", w->of->name, w->life, w->id,
 		    w->epoch, why);
@@ -309,7 +331,8 @@ cl_writer_begin(struct cl_writer *w)
 	struct cl_tx *t = rk_mem_room((void **)&cl->tx, cl->txs, &cl->tx_cap, sizeof *t);
 
 	*t = (struct cl_tx){ .tid = w->of->number, .life = w->life, .id = w->id, .epoch = w->epoch,
-		.began_us = cl->sim->now_us, .part = w->part, .from = w->part < 0 ? 0 : w->at[w->part], .to = w->to };
+		.began_us = cl->sim->now_us, .part = w->part, .from = w->part < 0 ? 0 : w->at[w->part], .to = w->to,
+		.coordinator_epoch = coordinator_epoch(w->of) };
 	w->tx = ++cl->txs;
 	w->of->begun++;
 	for (uint32_t i = 0; i < CL_TOPICS; i++)

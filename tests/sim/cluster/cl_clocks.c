@@ -9,7 +9,7 @@ enum { ERROR_MAX_MS = 25 * 60 * 1000, SEEDS_ONE_IN = 6 };
 
 bool cl_clocks;
 static struct sim stream;
-static int64_t error_ms[CL_NODES];
+static int64_t error_ms[CL_NODES], lowest_step_ms, highest_step_ms;
 
 static void
 set_error(struct cl *cl, uint32_t index, int64_t ms)
@@ -35,7 +35,15 @@ step(void *arg, bool lost)
 			set_error(cl, i, rk_max(error_ms[i] - size_ms / 4, -ERROR_MAX_MS));
 	else
 		set_error(cl, index, sim_chance(&stream, 500000) ? size_ms : -size_ms);
+	lowest_step_ms = rk_min(lowest_step_ms, error_ms[index]);
+	highest_step_ms = rk_max(highest_step_ms, error_ms[index]);
 	cl_after(cl, sim_below(&stream, 6 * SECOND), step, cl);
+}
+
+int64_t
+cl_clocks_step_range_ms(void)
+{
+	return highest_step_ms - lowest_step_ms;
 }
 
 bool
@@ -65,6 +73,7 @@ cl_clocks_start(struct cl *cl)
 {
 	stream = sim_stream(cl->seed, "clocks");
 	memset(error_ms, 0, sizeof error_ms);
+	lowest_step_ms = highest_step_ms = 0;
 	if (cl_clocks_jump(cl)) {
 		struct cl_node *n = &cl->node[sim_below(&stream, cl->nodes)];
 		cl_after(cl, sim_below(&stream, 3 * SECOND), jump, n);

@@ -6,4 +6,5 @@
 extern bool cl_clocks;             /* every seed has them */
 void cl_clocks_start(struct cl *); /* with the other faults */
 bool cl_clocks_jump(const struct cl *); /* in this seed, one clock jumps a year ahead */
+int64_t cl_clocks_step_range_ms(void);  /* between the errors that steps have caused so far; a jump does not count */
 #endif

@@ -229,6 +229,7 @@ enum cl_fate { CL_UNDECIDED, CL_COMMITTED, CL_ABORTED };
 struct cl_tx { /* a transaction, as clients know it */
 	uint32_t tid, life;  /* whose */
 	int64_t id, began_us;
+	int32_t coordinator_epoch; /* at that time */
 	int16_t epoch;
 	bool commits;        /* its commit has been asked for */
 	bool fenced;         /* a successor was initialised before that */
