@@ -27,6 +27,8 @@ def test_needed_replicas_stay(namespace, scratch, check):
         got = site.run("reassign-partitions", "--reassignment-json-file", plan, "--cancel", "--preserve-throttles")
         check(f"the {attempt} cancellation succeeds", got.has(0, "Successfully cancelled"), got)
     check("it says what it waits for", got.has(0, "t-0 keeps its replicas on brokers 3 until"), got)
+    got = site.run("reassign-partitions", "--reassignment-json-file", plan, "--cancel")
+    check("a stopped broker keeps no other throttle in place", got.has(1, "broker 2", "Clearing topic-level throttles"), got)
     check("the new replica stays too", has([1, 2, 3], [1, 3]))
     check("it goes when the original one is back", site[2].start(60) and has([1, 2], [1, 2]))
     check("nothing is left to do", site.run("reassign-partitions", "--list").has(0, "No partition reassignments"))

@@ -165,6 +165,7 @@ unthrottle(struct cmd_reassign *r)
 	static const struct cmd_set of_topic[] = {{"leader.replication.throttled.replicas", NULL},
 	    {"follower.replication.throttled.replicas", NULL}};
 	struct cmd_ids ids;
+	int rc = 0;
 
 	if (r->c.brokers == 0 && !cmd_client_brokers(&r->c))
 		return cmd_reassign_failed(r);
@@ -173,12 +174,12 @@ unthrottle(struct cmd_reassign *r)
 	    cmd_ids_text(&r->c.arena, ids, ","));
 	for (int32_t i = 0; i < ids.len; i++) {
 		if (cmd_client_broker(&r->c, ids.at[i]) == NULL)
-			return cmd_reassign_error("Cannot clear the throttle: there is no broker %d in the cluster, or "
+			rc = cmd_reassign_error("Cannot clear the throttle: there is no broker %d in the cluster, or "
 			    "it is down (BROKER_NOT_AVAILABLE)", ids.at[i]);
-		if (!cmd_admin_config(&r->c, r->c.controllers ? CMD_DECIDER : ids.at[i],
+		else if (!cmd_admin_config(&r->c, r->c.controllers ? CMD_DECIDER : ids.at[i],
 			CMD_BROKER_CONFIG, rk_arena_print(&r->c.arena, "%d", ids.at[i]).at,
 			of_broker, rk_countof(of_broker)))
-			return cmd_reassign_failed(r);
+			rc = cmd_reassign_failed(r);
 	}
 	printf("Clearing topic-level throttles on topic%s ", r->topics == 1 ? "" : "s");
 	for (uint32_t i = 0; i < r->topics; i++)
@@ -188,7 +189,7 @@ unthrottle(struct cmd_reassign *r)
 		if (!cmd_admin_config(&r->c, CMD_DECIDER, CMD_TOPIC_CONFIG,
 			rk_arena_str(&r->c.arena, r->topic[i]).at, of_topic, rk_countof(of_topic)))
 			return cmd_reassign_failed(r);
-	return 0;
+	return rc;
 }
 
 int
