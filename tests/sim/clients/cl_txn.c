@@ -79,10 +79,11 @@ coordinator_epoch(const struct cl_tid *t)
 static int64_t
 apparent_age_us(struct cl_writer *w)
 {
+	const struct cl *cl = w->client.cl;
 	const struct cl_tx *tx = cl_writer_tx(w);
 	bool loaded = tx->coordinator_epoch < 0 || tx->coordinator_epoch != coordinator_epoch(w->of);
 
-	return w->client.cl->sim->now_us - tx->began_us + (loaded ? cl_clocks_step_range_ms() * MS : 0);
+	return cl->sim->now_us - tx->began_us + (loaded ? cl_clocks_spread_ms(cl, tx->began_us) * MS : 0);
 }
 
 /* Who is fenced has a successor, or has let its transaction grow too old. */

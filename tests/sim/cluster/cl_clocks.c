@@ -5,11 +5,15 @@
 #include "tests/sim/world/stream.h"
 
 /* Two clocks differ by less than an hour, which is the least that topics allow for a record's timestamp. */
-enum { ERROR_MAX_MS = 25 * 60 * 1000, SEEDS_ONE_IN = 6 };
+enum { ERROR_MAX_MS = 25 * 60 * 1000, SEEDS_ONE_IN = 6, STEPS_KEPT = 256 };
 
 bool cl_clocks;
 static struct sim stream;
-static int64_t error_ms[CL_NODES], lowest_step_ms, highest_step_ms;
+static int64_t error_ms[CL_NODES];
+static struct replaced_error {
+	int64_t ms, until_us;
+} replaced[STEPS_KEPT]; /* by the latest steps of single clocks */
+static uint32_t steps;
 
 static void
 set_error(struct cl *cl, uint32_t index, int64_t ms)
@@ -30,20 +34,31 @@ step(void *arg, bool lost)
 		return;
 	int64_t size_ms = sim_below(&stream, sim_chance(&stream, 300000) ? 10000 : ERROR_MAX_MS);
 	uint32_t index = (uint32_t)sim_below(&stream, cl->nodes);
-	if (cl->plan.compacts || cl->plan.config_gap_us > 0)
+	if (cl->plan.compacts || cl->plan.config_gap_us > 0) {
 		for (uint32_t i = 0; i < cl->nodes; i++)
 			set_error(cl, i, rk_max(error_ms[i] - size_ms / 4, -ERROR_MAX_MS));
-	else
+	} else {
+		replaced[steps++ % STEPS_KEPT] = (struct replaced_error){ error_ms[index], cl->sim->now_us };
 		set_error(cl, index, sim_chance(&stream, 500000) ? size_ms : -size_ms);
-	lowest_step_ms = rk_min(lowest_step_ms, error_ms[index]);
-	highest_step_ms = rk_max(highest_step_ms, error_ms[index]);
+	}
 	cl_after(cl, sim_below(&stream, 6 * SECOND), step, cl);
 }
 
 int64_t
-cl_clocks_step_range_ms(void)
+cl_clocks_spread_ms(const struct cl *cl, int64_t since_us)
 {
-	return highest_step_ms - lowest_step_ms;
+	int64_t lowest = error_ms[0], highest = lowest;
+
+	for (uint32_t i = 0; i < cl->nodes && steps > 0; i++) {
+		lowest = rk_min(lowest, error_ms[i]);
+		highest = rk_max(highest, error_ms[i]);
+	}
+	for (uint32_t i = 0; i < rk_min(steps, STEPS_KEPT); i++)
+		if (replaced[i].until_us >= since_us) {
+			lowest = rk_min(lowest, replaced[i].ms);
+			highest = rk_max(highest, replaced[i].ms);
+		}
+	return highest - lowest;
 }
 
 bool
@@ -73,7 +88,7 @@ cl_clocks_start(struct cl *cl)
 {
 	stream = sim_stream(cl->seed, "clocks");
 	memset(error_ms, 0, sizeof error_ms);
-	lowest_step_ms = highest_step_ms = 0;
+	steps = 0;
 	if (cl_clocks_jump(cl)) {
 		struct cl_node *n = &cl->node[sim_below(&stream, cl->nodes)];
 		cl_after(cl, sim_below(&stream, 3 * SECOND), jump, n);

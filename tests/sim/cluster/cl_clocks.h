@@ -6,5 +6,6 @@
 extern bool cl_clocks;             /* every seed has them */
 void cl_clocks_start(struct cl *); /* with the other faults */
 bool cl_clocks_jump(const struct cl *); /* in this seed, one clock jumps a year ahead */
-int64_t cl_clocks_step_range_ms(void);  /* between the errors that steps have caused so far; a jump does not count */
+/* How far the clocks' errors have been apart since then. Neither a jump nor a step of all clocks counts. */
+int64_t cl_clocks_spread_ms(const struct cl *, int64_t since_us);
 #endif
