@@ -102,7 +102,8 @@ struct tier_replica {
 	struct tier_recovery *recovery;
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
-	int64_t discarded_end;   /* of the st_discard that this search has read */
+	struct st_discard discard; /* that this search has read */
+	int64_t discarded_end;   /* of that, if the replica may pass the holes below it */
 	bool found_damage;       /* except unusable ones */
 	int64_t damaged_start;   /* of the first of those */
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */
@@ -287,6 +288,8 @@ bool tier_needs_audit(const struct tier_replica *);    /* or abandoned segments 
 bool tier_search_due(const struct tier_replica *);     /* for that or any other reason */
 void tier_recover(struct tier_replica *);
 bool tier_recover_everything(struct tier_replica *); /* for a synced leader without records; true: it is done */
+/* True if that search has shown that disabling tiering deleted the segment, though the catalog may not say so. */
+bool tier_found_discarded(const struct tier_replica *, const struct st_catalog_entry *);
 void tier_recover_cancel(struct tier_replica *);
 
 /* --- history/ */

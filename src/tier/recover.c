@@ -217,8 +217,10 @@ end_search(struct tier_recovery *v)
 	if (v->audits && tier_history(r) != NULL)
 		note_absent(r, tier_history(r));
 	r->searched_end = v->end;
+	r->discard = v->discard;
 	/* A replica that has since deleted later local segments has not missed the disabling, and relies on new copies. */
-	r->discarded_end = r->found_damage || r->chain.key.local_start > v->discard.end ? 0 : v->discard.end;
+	if (v->end != TIER_EVERYTHING && !r->found_damage && r->chain.key.local_start <= v->discard.end)
+		r->discarded_end = v->discard.end;
 	r->unreadable -= v->unreadable;
 	if (c == NULL || !tier_metadata_lost(r)
 	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
@@ -362,8 +364,6 @@ on_discard_read(void *arg, struct st_remote_result *result)
 static void
 begin(struct tier_replica *r, int64_t end)
 {
-	const struct st_remote_partition id = tier_partition(r);
-
 	if (r->recovery != NULL || !tier_sync(r) || !tier_slot_take(r, SLOT_RECOVER))
 		return;
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
@@ -377,10 +377,7 @@ begin(struct tier_replica *r, int64_t end)
 		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		e->unlisted = e->segment.state == ST_COPY_FINISHED;
 	}
-	if (end == TIER_EVERYTHING)
-		v->op = st_remote_list(r->tier->remote, &id, &v->cursor, on_page, v);
-	else
-		read_discard(v, on_discard_read);
+	read_discard(v, on_discard_read);
 }
 
 void
@@ -402,4 +399,10 @@ tier_recover_everything(struct tier_replica *r)
 	if (r->searched_end != TIER_EVERYTHING)
 		begin(r, TIER_EVERYTHING);
 	return r->searched_end == TIER_EVERYTHING;
+}
+
+bool
+tier_found_discarded(const struct tier_replica *r, const struct st_catalog_entry *e)
+{
+	return r->searched_end == TIER_EVERYTHING && e->unlisted && st_discard_covers(r->discard, &e->segment);
 }

@@ -130,6 +130,30 @@ def test_lost_deletion_without_copies(check):
     check.equal("and is readable", site.read("t"), records(20, 25))
 
 
+def test_lost_deletion_and_lost_log(check):
+    """The deleted segments reach further than the second copies, so the metadata offers one of them to continue from."""
+    site = start_site(lines=[ONE_SHARD])
+    folder = Path(site[1].data, f"{METADATA}-0")
+    site.add_topic("t")
+    configure(site, "t", "local.retention.bytes=-2")
+    site.fill("t", 0, 45)
+    assert until(lambda: len(segments("t")) == 12, 30)
+    restart(site, lambda: shutil.copytree(folder, "earlier"))
+    configure(site, "t", "remote.storage.enable=false remote.log.delete.on.disable=true")
+    assert until(lambda: not segments("t"), 30)
+    configure(site, "t", "remote.storage.enable=true")
+    assert until(lambda: len(segments("t")) == 12, 30)
+
+    def lose():
+        roll_back(site[1], folder)
+        for path in store.glob(f"p/t-*/0/{30:020}-*"):  # as if it had not been copied again yet
+            path.unlink()
+        shutil.rmtree(Path(site[1].data, "t-0"))
+    restart(site, lose)
+    logs(check, "the leader continues from the last second copy", site, "continues from remote storage at offset 30")
+    check.equal("and serves its records", site.read("t"), records(0, 30))
+
+
 @pytest.mark.parametrize("complete", [True, False])
 def test_lost_deletion_of_the_newest_segment(check, complete):
     """The catalog has the last claim, and lists a segment that the store lacks, as with an incomplete copy of the bucket."""

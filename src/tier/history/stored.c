@@ -101,9 +101,10 @@ newest(const struct tier_replica *r, int32_t max_epoch, const struct st_kept *ke
 	struct choice best = { .tip.epoch = -1 };
 
 	rk_list_each(&tier_history(r)->entries, m) {
-		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
+		const struct st_remote_segment *s = &e->segment;
 		struct st_tip tip = st_kept_tip(kept, s);
-		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch
+		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch || tier_found_discarded(r, e)
 		    || (point != NULL && st_restore_point_removes(point, s)))
 			continue;
 		best.highest_end = rk_max(best.highest_end, tip.end);
