@@ -32,3 +32,13 @@ def test_needed_replicas_stay(namespace, scratch, check):
     check("the new replica stays too", has([1, 2, 3], [1, 3]))
     check("it goes when the original one is back", site[2].start(60) and has([1, 2], [1, 2]))
     check("nothing is left to do", site.run("reassign-partitions", "--list").has(0, "No partition reassignments"))
+
+
+def test_deleted_topic_keeps_no_throttle(namespace, scratch, check):
+    site = Site(scratch, "east", 1, 1, [])
+    assert site.create("t", 1, 1, **{"leader.replication.throttled.replicas": "0:1"}) == 0
+    plan = Path(scratch, "plan.json")
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": name, "partition": 0, "replicas": [1]} for name in ("deleted", "t")]}))
+    got = site.run("reassign-partitions", "--reassignment-json-file", plan, "--cancel")
+    check("the command reports the missing topic", got.has(1, "UnknownTopicOrPartition"), got)
+    check("and clears the other", until(lambda: "0:1" not in site.run("configs", "--describe", "--topic", "t").out, 10))

@@ -185,10 +185,14 @@ unthrottle(struct cmd_reassign *r)
 	for (uint32_t i = 0; i < r->topics; i++)
 		printf("%s%.*s", i == 0 ? "" : ",", r->topic[i].len, r->topic[i].at);
 	putchar('\n');
-	for (uint32_t i = 0; i < r->topics; i++)
-		if (!cmd_admin_config(&r->c, CMD_DECIDER, CMD_TOPIC_CONFIG,
+	for (uint32_t i = 0; i < r->topics; i++) {
+		if (cmd_admin_config(&r->c, CMD_DECIDER, CMD_TOPIC_CONFIG,
 			rk_arena_str(&r->c.arena, r->topic[i]).at, of_topic, rk_countof(of_topic)))
-			return cmd_reassign_failed(r);
+			continue;
+		rc = cmd_reassign_failed(r);
+		if (r->c.err != RK_UNKNOWN_TOPIC_OR_PARTITION)
+			break;
+	}
 	return rc;
 }
 
