@@ -357,8 +357,13 @@ on_discard_read(void *arg, struct st_remote_result *result)
 		v->discard = st_discard_parse(result->bytes);
 	else if (result->cause == RK_OBJECT_MISSING)
 		result->cause = RK_OBJECT_OK;
-	if (continues(v, result))
-		v->op = st_remote_list(v->replica->tier->remote, &id, &v->cursor, on_page, v);
+	if (!continues(v, result))
+		return;
+	/* A catalog that has the deletion lists only later copies, which the object covers too if a clock was wrong. */
+	const struct st_history *h = tier_history(v->replica);
+	if (v->end == TIER_EVERYTHING && h != NULL && h->deleted_end >= v->discard.end)
+		v->discard = (struct st_discard){ 0 };
+	v->op = st_remote_list(v->replica->tier->remote, &id, &v->cursor, on_page, v);
 }
 
 static void

@@ -1,13 +1,14 @@
 """__remote_log_metadata stays in proportion to the live segments, and its losses are repaired."""
 import json
 import shutil
+import struct
 import time
 from pathlib import Path
 
 import pytest
 
 from cluster import ROOKERY, sh
-from raw import batch
+from raw import batch, crc32c
 from test_tiering_repair import ONE_COPY
 from tiered_site import METADATA, TIERED, records
 from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
@@ -152,6 +153,30 @@ def test_lost_deletion_and_lost_log(check):
     restart(site, lose)
     logs(check, "the leader continues from the last second copy", site, "continues from remote storage at offset 30")
     check.equal("and serves its records", site.read("t"), records(0, 30))
+
+
+def test_second_copy_is_not_discarded(check):
+    """A broker's clock has dated the discard object after the second copies, and the store lacks one of them for a while."""
+    site = start_site(lines=[ONE_SHARD])
+    site.add_topic("t")
+    configure(site, "t", "local.retention.bytes=-2")
+    site.fill("t", 0, 45)
+    for change, objects in ("true", 12), ("false remote.log.delete.on.disable=true", 0), ("true", 12):
+        configure(site, "t", f"remote.storage.enable={change}")
+        assert until(lambda: len(segments("t")) == objects, 30)
+    time.sleep(1)  # for the record of the last copy
+    manifest = next(store.glob(f"p/t-*/0/{30:020}-*.rsm-manifest"))
+
+    def lose():
+        end, later_ms = 40, int(time.time() + 3600) * 1000
+        next(store.glob("**/0.discarded.json")).write_text(
+            json.dumps({"version": 1, "endOffset": end, "copiedMs": later_ms, "crc32c": crc32c(struct.pack(">qq", end, later_ms))}))
+        shutil.move(manifest, "away")
+        shutil.rmtree(Path(site[1].data, "t-0"))
+    restart(site, lose)
+    logs(check, "the leader waits for it", site, "Put the segment back")
+    shutil.move("away", manifest)
+    logs(check, "and continues from it", site, "continues from remote storage at offset 40")
 
 
 @pytest.mark.parametrize("complete", [True, False])
