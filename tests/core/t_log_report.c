@@ -14,9 +14,9 @@ append(int32_t epoch)
 	    &appended), RK_OK);
 }
 
-/* Offset 0 is committed. Each later one has an epoch of its own, and the checkpoint misstates that of offset 1. */
+/* Offset 0 is committed. Each later one has an epoch of its own, and the checkpoint misstates that of offset 0 or 1. */
 static struct meta_log_report
-report_of(int32_t later_offsets)
+report_of(int32_t later_offsets, int32_t misstated)
 {
 	struct meta_log_report r;
 	char path[PATH_MAX];
@@ -33,9 +33,9 @@ report_of(int32_t later_offsets)
 	snprintf(path, sizeof path, "%s/t-0/leader-epoch-checkpoint", b.path);
 	FILE *f = fopen(path, "w");
 	ck_assert_ptr_nonnull(f);
-	fprintf(f, "0\n%d\n0 0\n1 1\n", later_offsets + 1);
-	for (int32_t offset = 2; offset <= later_offsets; offset++)
-		fprintf(f, "%d %d\n", 2 * offset, offset);
+	fprintf(f, "0\n%d\n", later_offsets + 1);
+	for (int32_t offset = 0; offset <= later_offsets; offset++)
+		fprintf(f, "%d %d\n", 2 * offset + (offset == misstated), offset);
 	ck_assert_int_eq(fclose(f), 0);
 	broker_start();
 	ck_assert(core_log_report(part("t", 0), META_LOG_CRASHED, &r));
@@ -45,7 +45,7 @@ report_of(int32_t later_offsets)
 
 START_TEST(a_report_ends_before_a_doubtful_batch)
 {
-	struct meta_log_report r = report_of(META_REPORT_EPOCHS - 1);
+	struct meta_log_report r = report_of(META_REPORT_EPOCHS - 1, 1);
 
 	ck_assert(r.end == 1 && r.epochs == 1 && r.epoch[0].epoch == 0);
 }
@@ -53,16 +53,24 @@ END_TEST
 
 START_TEST(it_begins_after_one_that_is_its_oldest_epoch)
 {
-	struct meta_log_report r = report_of(META_REPORT_EPOCHS);
+	struct meta_log_report r = report_of(META_REPORT_EPOCHS, 1);
 
 	ck_assert(r.end == META_REPORT_EPOCHS + 1 && r.epochs == META_REPORT_EPOCHS - 1);
 	ck_assert_int_eq(r.epoch[r.epochs - 1].start, 2);
 }
 END_TEST
 
+START_TEST(it_begins_after_one_that_begins_the_log)
+{
+	struct meta_log_report r = report_of(2, 0);
+
+	ck_assert(r.end == 3 && r.epochs == 2);
+}
+END_TEST
+
 START_TEST(it_is_whole_if_the_batch_precedes_its_epochs)
 {
-	struct meta_log_report r = report_of(META_REPORT_EPOCHS + 1);
+	struct meta_log_report r = report_of(META_REPORT_EPOCHS + 1, 1);
 
 	ck_assert(r.end == META_REPORT_EPOCHS + 2 && r.epochs == META_REPORT_EPOCHS);
 }
@@ -72,7 +80,7 @@ int
 main(void)
 {
 	const TTest *const tests[] = { a_report_ends_before_a_doubtful_batch, it_begins_after_one_that_is_its_oldest_epoch,
-		it_is_whole_if_the_batch_precedes_its_epochs };
+		it_begins_after_one_that_begins_the_log, it_is_whole_if_the_batch_precedes_its_epochs };
 
 	return broker_claims("log_report", tests, rk_countof(tests), broker_begin, broker_end);
 }

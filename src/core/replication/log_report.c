@@ -48,7 +48,7 @@ omit_doubtful(struct st_log *log, struct meta_log_report *r)
 	for (int32_t i = 0; i < r->epochs; i++) {
 		if (!st_log_doubtful_batch(log, r->epoch[i].start, &b))
 			continue;
-		if (r->high > b.end || (b.base > st_log_start(log) && b.base <= r->epoch[r->epochs - 1].start)) {
+		if (r->high > b.end || b.base <= r->epoch[r->epochs - 1].start) {
 			r->epoch[i].start = rk_max(r->epoch[i].start, b.end);
 			r->epochs = i + (r->epoch[i].start < (i == 0 ? r->end : r->epoch[i - 1].start));
 		} else {
