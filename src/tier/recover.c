@@ -347,6 +347,20 @@ tier_search_due(const struct tier_replica *r)
 	return tier_needs_recovery(r) || audit_due(r) || (r->unreadable > 0 && r->tier->writable);
 }
 
+/* An earlier disabling may have deleted the same offsets. The catalog then still lists the newest discarded copy. */
+static bool
+has_deletion(const struct st_history *h, struct st_discard discard)
+{
+	if (h == NULL || h->deleted_end < discard.end)
+		return false;
+	rk_list_each(&h->entries, m) {
+		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
+		if (s->state == ST_COPY_FINISHED && s->event_ms == discard.copied_ms)
+			return false;
+	}
+	return true;
+}
+
 static void
 on_discard_read(void *arg, struct st_remote_result *result)
 {
@@ -360,8 +374,7 @@ on_discard_read(void *arg, struct st_remote_result *result)
 	if (!continues(v, result))
 		return;
 	/* A catalog that has the deletion lists only later copies, which the object covers too if a clock was wrong. */
-	const struct st_history *h = tier_history(v->replica);
-	if (v->end == TIER_EVERYTHING && h != NULL && h->deleted_end >= v->discard.end)
+	if (v->end == TIER_EVERYTHING && has_deletion(tier_history(v->replica), v->discard))
 		v->discard = (struct st_discard){ 0 };
 	v->op = st_remote_list(v->replica->tier->remote, &id, &v->cursor, on_page, v);
 }

@@ -131,19 +131,27 @@ def test_lost_deletion_without_copies(check):
     check.equal("and is readable", site.read("t"), records(20, 25))
 
 
-def test_lost_deletion_and_lost_log(check):
+def copy_again(site):
+    """Disables tiering with the deletion of the four segments, and enables it again."""
+    for change, objects in ("true", 12), ("false remote.log.delete.on.disable=true", 0), ("true", 12):
+        configure(site, "t", f"remote.storage.enable={change}")
+        assert until(lambda: len(segments("t")) == objects, 30)
+        time.sleep(1)  # for the last record in the metadata
+
+
+@pytest.mark.parametrize("disabled_before", [False, True])
+def test_lost_deletion_and_lost_log(check, disabled_before):
     """The deleted segments reach further than the second copies, so the metadata offers one of them to continue from."""
     site = start_site(lines=[ONE_SHARD])
     folder = Path(site[1].data, f"{METADATA}-0")
     site.add_topic("t")
     configure(site, "t", "local.retention.bytes=-2")
     site.fill("t", 0, 45)
+    if disabled_before:
+        copy_again(site)
     assert until(lambda: len(segments("t")) == 12, 30)
     restart(site, lambda: shutil.copytree(folder, "earlier"))
-    configure(site, "t", "remote.storage.enable=false remote.log.delete.on.disable=true")
-    assert until(lambda: not segments("t"), 30)
-    configure(site, "t", "remote.storage.enable=true")
-    assert until(lambda: len(segments("t")) == 12, 30)
+    copy_again(site)
 
     def lose():
         roll_back(site[1], folder)
@@ -161,10 +169,7 @@ def test_second_copy_is_not_discarded(check):
     site.add_topic("t")
     configure(site, "t", "local.retention.bytes=-2")
     site.fill("t", 0, 45)
-    for change, objects in ("true", 12), ("false remote.log.delete.on.disable=true", 0), ("true", 12):
-        configure(site, "t", f"remote.storage.enable={change}")
-        assert until(lambda: len(segments("t")) == objects, 30)
-    time.sleep(1)  # for the record of the last copy
+    copy_again(site)
     manifest = next(store.glob(f"p/t-*/0/{30:020}-*.rsm-manifest"))
 
     def lose():
