@@ -355,7 +355,7 @@ has_deletion(const struct st_history *h, struct st_discard discard)
 		return false;
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (s->state == ST_COPY_FINISHED && s->event_ms == discard.copied_ms)
+		if (s->state <= ST_COPY_FINISHED && s->event_ms == discard.copied_ms)
 			return false;
 	}
 	return true;
