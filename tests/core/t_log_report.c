@@ -25,7 +25,7 @@ report_of(int32_t later_offsets, int32_t misstated)
 	ck_assert_int_eq(put(part("t", 0), batch_of(1, b.w.wall_ms)).err, RK_OK);
 	settle();
 	replicas_are(1, 0, all, 3);
-	for (int32_t i = 0; i <= 2 * later_offsets + 1; i++)
+	for (int32_t i = 0; i < 2 * later_offsets; i++)
 		partition_is(1, 0, -1, others, 0, true);
 	for (int32_t offset = 1; offset <= later_offsets; offset++)
 		append(2 * offset);
@@ -68,14 +68,6 @@ START_TEST(it_begins_after_one_that_begins_the_log)
 }
 END_TEST
 
-START_TEST(an_only_batch_that_is_committed_keeps_its_offsets)
-{
-	struct meta_log_report r = report_of(0, 0);
-
-	ck_assert(r.end == 1 && r.epochs == 0);
-}
-END_TEST
-
 START_TEST(it_is_whole_if_the_batch_precedes_its_epochs)
 {
 	struct meta_log_report r = report_of(META_REPORT_EPOCHS + 1, 1);
@@ -88,8 +80,7 @@ int
 main(void)
 {
 	const TTest *const tests[] = { a_report_ends_before_a_doubtful_batch, it_begins_after_one_that_is_its_oldest_epoch,
-		it_begins_after_one_that_begins_the_log, an_only_batch_that_is_committed_keeps_its_offsets,
-		it_is_whole_if_the_batch_precedes_its_epochs };
+		it_begins_after_one_that_begins_the_log, it_is_whole_if_the_batch_precedes_its_epochs };
 
 	return broker_claims("log_report", tests, rk_countof(tests), broker_begin, broker_end);
 }

@@ -43,12 +43,8 @@ omit_doubtful(struct st_log *log, struct meta_log_report *r)
 {
 	struct st_doubtful_batch b;
 
-	if (r->epochs > 0 && st_log_doubtful_batch(log, r->end, &b)) {
-		if (b.base <= r->start && r->high >= b.end) /* the only batch is committed, which counts against an empty log */
-			r->epochs = 0;
-		else
-			end_at(r, b.base);
-	}
+	if (r->epochs > 0 && st_log_doubtful_batch(log, r->end, &b))
+		end_at(r, b.base);
 	for (int32_t i = 0; i < r->epochs; i++) {
 		if (!st_log_doubtful_batch(log, r->epoch[i].start, &b))
 			continue;
