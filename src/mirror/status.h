@@ -30,6 +30,7 @@ struct mirror_status {
 	int64_t log_start, high_watermark, log_end;
 	bool replicated;     /* in this leader epoch, every in-sync replica is known to end at log_end */
 	bool may_start_later; /* than the source, because of start.position or a retention limit of its own */
+	bool open_transaction; /* in this log; false before this leader's first response from the source */
 	/* The next six are -1 if unknown, as before this leader's first response from the source. */
 	int64_t source_start;   /* the source's log start offset, as last seen */
 	int64_t source_offset;  /* the source's high watermark, as last seen */

@@ -1,4 +1,5 @@
 """What a standby has when its topics are stopped, and what the command says about the rest."""
+import json
 import socket
 import struct
 import subprocess
@@ -12,7 +13,8 @@ import mirror_sync_wire as wire
 from cluster import ROOKERY
 from mirror_lib import SHARES, becomes, running_site, succeeds
 from raw import batch
-from sites import Result
+from sites import Result, Site
+from test_lost_markers import Transaction, open_offsets
 from waiting import until
 
 GROUP, GROUP_OVERRIDE, ACCEPT, RELEASE, REJECT, ALTER_MIRROR, DESCRIBE_MIRRORS = 32, 8, 1, 2, 3, 1279, 1281
@@ -492,3 +494,25 @@ def test_topics_left_behind(east, west, check):
     succeeds(mirror(west, "--pause --topics paused"))
     check.says("a failover names outdated offsets", mirror(west, "--stop --topics paused"), 0, "from before the pause")
     check.says("a planned stop names absent topics", mirror(west, "--stop --planned --topics .*"), 0, "in this cluster: unstarted")
+
+
+def test_transaction_that_the_source_forgot(west, scratch, connect, check):
+    """The source deletes the transaction's record and moves the partition. The standby keeps that record."""
+    east = Site(scratch, "east", 1, 2, ["min.insync.replicas=1", "offsets.topic.replication.factor=1", "transaction.state.log.min.isr=1",
+                                        "transaction.state.log.replication.factor=1"])
+    for topic in "__transaction_state", "t":
+        assert east.create(topic, assigned=[(1,)]) == 0 and east.in_sync([topic], 1)
+    one = connect(east[1], timeout=60)
+    ongoing = Transaction(one, one, "ongoing")
+    assert one.produce("t", batch([b"x"] * 9))[0] == 0
+    start(east, west, "t")
+    run(west, "configs --alter --topic t --add-config mirror.keep.history=true")
+    assert one.delete_records("t", {0: 10})[0] == (0, 10)
+    Path("move.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [2]}]}))
+    run(east, "reassign-partitions --execute --reassignment-json-file move.json")
+    assert until(lambda: east.state("t")["t"][0][2] == [2], 30) and open_offsets(connect(east[2], timeout=60)) == []
+    check.says("the planned stop waits", mirror(west, "--stop --planned --topics t --timeout 5"), 1, "open transaction here")
+    ongoing.end(True)
+    succeeds(mirror(west, "--stop --planned --topics t --timeout 30"))
+    check.says("the committed record is visible", west.run("console-consumer", "--topic", "t", "--partition", "0", "--offset", "0", "--max-messages", "1",
+                                                           "--isolation-level", "read_committed", "--timeout-ms", "20000"), 0, "ongoing")

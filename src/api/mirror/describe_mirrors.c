@@ -90,7 +90,7 @@ describe_partition(struct listing *l, struct core_partition *p, partition_out *o
 		.message = RK_STR_NULL, .log_start_offset = s.log_start, .high_watermark = s.high_watermark,
 		.log_end_offset = s.log_end, .replicated = s.replicated, .source_offset = s.source_offset, .lag = s.lag,
 		.lag_ms = s.lag_ms, .behind_ms = s.behind_ms, .contact_age_ms = s.contact_age_ms, .source_start = s.source_start,
-		.may_start_later = s.may_start_later };
+		.may_start_later = s.may_start_later, .open_transaction = s.open_transaction };
 	if (s.message != NULL && l->message_bytes < MESSAGE_BYTES_MAX) {
 		out->message = rk_arena_str(&l->call->arena, rk_str_of(s.message));
 		l->message_bytes += strlen(s.message);

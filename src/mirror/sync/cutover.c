@@ -172,6 +172,9 @@ mirror_sync_cutover_transactions(struct sync_round *r)
 				RK_RARE("mirror: a cut-over finds an open transaction or a new record");
 				partition_lags(r, t, p, p->offset < p->end ? "has an open transaction at the source"
 									   : "is still being written at the source");
+			} else if (p->asked && p->err == RK_OK && p->unstable && t->verdict == KP_VERDICT_CAUGHT_UP) {
+				/* A source can forget a transaction whose records it has deleted, and still commit it. */
+				partition_lags(r, t, p, "has an open transaction here, but not at the source; see --describe");
 			}
 	query_candidates(r, SYNC_START);
 }

@@ -127,6 +127,7 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	p->aligned = rk_str_is(from->state, "MIRRORING")
 	    && (from->replicated || from->high_watermark > from->log_start_offset);
 	p->settled = rk_str_is(from->state, "MIRRORING") && from->replicated && from->high_watermark == from->log_end_offset;
+	p->unstable = from->open_transaction;
 	p->local_epoch = from->leader_epoch;
 	p->high_watermark = from->high_watermark;
 	p->log_end = from->log_end_offset;
@@ -166,7 +167,7 @@ mirror_sync_describe(struct sync_round *r)
 		if (!t->wanted)
 			continue;
 		SYNC_EACH(p, t->partitions)
-			p->described = p->compared = p->aligned = p->settled = p->empty = p->failed = false;
+			p->described = p->compared = p->aligned = p->settled = p->unstable = p->empty = p->failed = false;
 		for (int32_t i = 0; i < t->local_partitions; i++) {
 			int32_t leader = mirror_sync_leadership(r, t->id, i).leader;
 			if (leader < 0 || rk_set_seen(&asked, t->name, leader))

@@ -138,6 +138,7 @@ struct sync_partition {
 	bool compared; /* its log is known to be a prefix of the source's */
 	bool aligned;  /* it is mirroring, and no in-sync replica has an empty log at another offset */
 	bool settled;  /* it is mirroring, and all its records are replicated */
+	bool unstable; /* its log has an open transaction */
 	bool empty;    /* it is PENDING, and all its replicas are in sync and empty */
 	int32_t local_epoch;
 	int64_t high_watermark, log_end, lag_ms, behind_ms;
