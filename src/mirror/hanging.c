@@ -14,6 +14,7 @@ mirror_hanging_update(struct mirror_partition *p, const struct kp_fetch_res_resp
 {
 	int64_t first = p->at->log == NULL ? -1 : st_log_first_open(p->at->log), stable = o->last_stable_offset;
 
+	p->open_transaction = first >= 0 || (p->at->log != NULL && st_log_producers(p->at->log) == NULL);
 	if (first == p->hanging.offset && first < stable)
 		return;
 	/* Kafka reports its log start for an open transaction that began below it. */
@@ -65,7 +66,8 @@ mirror_hanging_report(struct mirror_partition *p, int64_t now_ms)
 		return;
 	snprintf(text, sizeof text, "The transaction at offset %" PRId64 " is open here but not at the source, and holds back "
 	    "read_committed consumers. A rookery source ends it if the mirror may write to the topic. Otherwise, "
-	    "unless rookery-transactions list shows it as ongoing there, abort it at the source, "
+	    "unless rookery-transactions list shows it as ongoing there, abort it at the source (or where the "
+	    "topic is writable, if the source is a mirror), "
 	    "with the epochs from describe-producers there if they are higher: "
 	    "rookery-transactions abort --topic %s --partition %d --producer-id %" PRId64 " --producer-epoch %d "
 	    "--coordinator-epoch %d", h->offset, mirror_source_name(p).at, p->at->index, s->id, s->epoch,

@@ -92,6 +92,7 @@ struct mirror_partition {
 	enum mirror_tombstones tombstones;
 	enum mirror_problem problem;
 	char *message;
+	bool open_transaction;          /* in this log, or possibly so; kept here because the log may be closed */
 	struct mirror_hanging hanging;
 	struct mirror_history history;
 	enum kp_truncation wanted;      /* what the controller is asked to record in this leader epoch */

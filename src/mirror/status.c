@@ -172,7 +172,7 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	mirror_lag_refresh(p);
 	s->source_offset = p->source_offset;
 	s->source_start = p->source_start;
-	s->open_transaction = at->log != NULL && st_log_first_open(at->log) >= 0;
+	s->open_transaction = p->open_transaction;
 	const struct st_rules *rules = &at->topic->rules;
 	s->may_start_later = p->mirror->conf.start_timestamp != CONF_MIRROR_EARLIEST
 	    || (rules->delete_old && (rules->retention_ms >= 0 || rules->retention_bytes >= 0));

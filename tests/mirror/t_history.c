@@ -507,8 +507,10 @@ START_TEST(a_transaction_that_only_the_copy_has_open_is_reported)
 	run_ms(35000);
 	assert_is(MIRROR_MIRRORING, MIRROR_HANGING_TRANSACTION, 1);
 	ck_assert_ptr_nonnull(strstr(status().message, "--topic t --partition 0 --producer-id 7 --producer-epoch 3"));
+	ck_assert(status().open_transaction);
 	source_add(core_marker_batch(7, 3, 0, false, b.w.wall_ms, &b.arena));
 	run_ms(500);
+	ck_assert(!status().open_transaction);
 	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 2);
 }
 END_TEST

@@ -174,7 +174,8 @@ mirror_sync_cutover_transactions(struct sync_round *r)
 									   : "is still being written at the source");
 			} else if (p->asked && p->err == RK_OK && p->unstable && t->verdict == KP_VERDICT_CAUGHT_UP) {
 				/* A source can forget a transaction whose records it has deleted, and still commit it. */
-				partition_lags(r, t, p, "has an open transaction here, but not at the source; see --describe");
+				partition_lags(r, t, p, "has an open transaction here, but not at the source. If --describe shows no "
+				    "problem after a minute, --pause and --resume the topic");
 			}
 	query_candidates(r, SYNC_START);
 }
