@@ -12,9 +12,10 @@ enum { PATIENCE_MS = 30000, REQUESTED_MAX = 1000 };
 void
 mirror_hanging_update(struct mirror_partition *p, const struct kp_fetch_res_responses_partitions *o, int64_t now_ms)
 {
-	int64_t first = p->at->log == NULL ? -1 : st_log_first_open(p->at->log), stable = o->last_stable_offset;
+	const struct st_producers *all = p->at->log == NULL ? NULL : st_log_producers(p->at->log);
+	int64_t first = all == NULL ? -1 : st_producers_first_open(all), stable = o->last_stable_offset;
 
-	p->open_transaction = first >= 0 || (p->at->log != NULL && st_log_producers(p->at->log) == NULL);
+	p->open_transaction = first >= 0 || (p->at->log != NULL && all == NULL);
 	if (first == p->hanging.offset && first < stable)
 		return;
 	/* Kafka reports its log start for an open transaction that began below it. */
