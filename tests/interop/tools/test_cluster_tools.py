@@ -34,6 +34,7 @@ def plain(text):
         if head := re.match(".*?(Configs: |throttles on topics |find partition: |for partitions )", line):
             separator = ", " if ", " in line else ","
             line = head[0] + separator.join(sorted(line[head.end():].split(separator)))
+        line = re.sub(r"(?<=set of voters \[)[^]]+", lambda voters: ", ".join(sorted(re.split(r"(?<=\)), ", voters[0]))), line)
         if line.startswith("Error: "):
             error = line.removeprefix("Error: ")
         elif error and error in line and re.match(r"[a-z.]+[A-Za-z$.]*Exception: ", line):
@@ -323,18 +324,30 @@ def play(check, kafka_tools, cluster, scene):
     return theirs
 
 
+def elect_first(cluster):
+    """The descriptions of two quorums can be compared only if the same node leads them."""
+    for _ in range(20):
+        active = cluster.active()
+        if active.id == 1:
+            return
+        active.term()
+        assert active.start(300) and cluster.whole()
+    pytest.fail("node 1 has not won one of 20 elections")
+
+
 def play_all(check, kafka_tools, folder, kind):
-    """Returns the results of Kafka's tools by scene. Those for the quorum depend on its leader."""
+    """Returns the results of Kafka's tools by scene."""
     cluster = Cluster(folder, [kind] * 3, dynamic=True, flat=True)
     cluster.lines = ["auto.leader.rebalance.enable=false", "min.insync.replicas=2"]
     for m in cluster.members:
         m.configure(f"broker.rack=r{m.id}", f"log.dirs={m.folder}/d1,{m.folder}/d2")
     cluster.format()
     assert cluster.start(300), cluster[1].words()
+    elect_first(cluster)
     ours("topics --create --topic lone --replica-assignment 2,1,3 --config min.insync.replicas=1").require()
     results = {}
     for scene in generate, arguments, reassign, throttled, directories, election, features, quorum, brokers:
-        results[scene, scene is quorum and cluster.active().id] = play(check, kafka_tools, cluster, scene)
+        results[scene] = play(check, kafka_tools, cluster, scene)
     verification(check, kind)
     drain(check, kind)
     cluster[3].kill()
@@ -351,5 +364,5 @@ def test_cluster_tools(kafka_tools, namespace, scratch, check, servers="kafka ro
     first, *others = [play_all(check, kafka_tools, os.path.join(scratch, kind), kind) for kind in servers.split()]
     for other in others:
         for scene, results in first.items():
-            for wanted, got in zip(results, other.get(scene, ())):
+            for wanted, got in zip(results, other[scene], strict=True):
                 check.equal(f"Kafka's tool against both servers: {wanted[0]}", got, wanted)
