@@ -25,7 +25,7 @@ report_of(int32_t later_offsets, int32_t misstated)
 	ck_assert_int_eq(put(part("t", 0), batch_of(1, b.w.wall_ms)).err, RK_OK);
 	settle();
 	replicas_are(1, 0, all, 3);
-	for (int32_t i = 0; i < 2 * later_offsets; i++)
+	for (int32_t i = 0; i <= 2 * later_offsets; i++)
 		partition_is(1, 0, -1, others, 0, true);
 	for (int32_t offset = 1; offset <= later_offsets; offset++)
 		append(2 * offset);
@@ -39,7 +39,7 @@ report_of(int32_t later_offsets, int32_t misstated)
 	ck_assert_int_eq(fclose(f), 0);
 	broker_start();
 	ck_assert(core_log_report(part("t", 0), META_LOG_CRASHED, &r));
-	ck_assert_int_eq(r.high, 1);
+	ck_assert_int_eq(r.high, rk_min(r.end, 1));
 	return r;
 }
 
@@ -48,6 +48,15 @@ START_TEST(a_report_ends_before_a_doubtful_batch)
 	struct meta_log_report r = report_of(META_REPORT_EPOCHS - 1, 1);
 
 	ck_assert(r.end == 1 && r.epochs == 1 && r.epoch[0].epoch == 0);
+	ck_assert(!r.continues); /* it is not committed */
+}
+END_TEST
+
+START_TEST(it_mentions_one_that_is_committed)
+{
+	struct meta_log_report r = report_of(0, 0);
+
+	ck_assert(r.end == 0 && r.high == 0 && r.epochs == 0 && r.continues);
 }
 END_TEST
 
@@ -64,7 +73,7 @@ START_TEST(it_begins_after_one_that_begins_the_log)
 {
 	struct meta_log_report r = report_of(2, 0);
 
-	ck_assert(r.end == 3 && r.epochs == 2);
+	ck_assert(r.end == 3 && r.epochs == 2 && !r.continues);
 }
 END_TEST
 
@@ -79,8 +88,9 @@ END_TEST
 int
 main(void)
 {
-	const TTest *const tests[] = { a_report_ends_before_a_doubtful_batch, it_begins_after_one_that_is_its_oldest_epoch,
-		it_begins_after_one_that_begins_the_log, it_is_whole_if_the_batch_precedes_its_epochs };
+	const TTest *const tests[] = { a_report_ends_before_a_doubtful_batch, it_mentions_one_that_is_committed,
+		it_begins_after_one_that_is_its_oldest_epoch, it_begins_after_one_that_begins_the_log,
+		it_is_whole_if_the_batch_precedes_its_epochs };
 
 	return broker_claims("log_report", tests, rk_countof(tests), broker_begin, broker_end);
 }

@@ -160,6 +160,44 @@ def test_outdated_replica_claims_later_epoch(namespace, scratch, check):
     check("and both have the record", all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)))
 
 
+@pytest.mark.parametrize("kept", [0, 1])
+def test_doubtful_batch_is_the_only_copy(namespace, scratch, check, kept):
+    """The eligible replica returns with an older disk. The other's checkpoint disagrees with the batch that it lacks."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert not kept or write(one, b"first", -1) == 0
+    shutil.copytree(one.data, "earlier")
+    assert write(one, b"acknowledged", -1) == kept
+    c = two.conn(60)
+    assert until(lambda: b"acknowledged" in c.fetch("t", kept)[2], 20)
+    two.term()
+    one.kill()
+    shutil.rmtree(one.data)
+    shutil.move("earlier", one.data)
+    Path(two.data, "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 1\n" if kept else "0\n1\n1 0\n")
+    check("the replicas are in sync again", two.start(60) and one.start(60) and site.in_sync(["t"], 2, 30))
+    check("and both have the record", all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)))
+
+
+def test_unclean_election_prefers_a_sound_log(namespace, scratch, check):
+    """The only eligible replica stays down, so the one with a doubtful batch could not repair it as the leader."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=1", "unclean.leader.election.enable=true"])
+    one, two, three = site[1], site[2], site[3]
+    assert site.create("t", assigned=[(1, 3, 2)]) == 0 and site.in_sync(["t"], 3)
+    assert write(one, b"first", -1) == 0
+    three.term()
+    assert write(one, b"doubtful", -1) == 1
+    c = two.conn(60)
+    assert until(lambda: b"doubtful" in c.fetch("t", 1)[2], 20)
+    two.term()
+    one.kill()
+    Path(two.data, "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 1\n")
+    assert two.start() and three.start(60)
+    check.equal("the sound replica leads", write(three, b"later", -1), 1)
+    check("and the other follows it", until(lambda: b"later" in Path(two.data, f"t-0/{0:020}.log").read_bytes(), 30))
+
+
 def test_crashed_leader_lacks_last_epoch(namespace, scratch, check):
     """The other replica's uncommitted records seem to continue its log."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])

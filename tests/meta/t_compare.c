@@ -18,6 +18,8 @@ enum wait { AT_ONCE, OVERDUE, STRICT };
 		.epochs = 1, .epoch = { { epoch_, start_ } }, __VA_ARGS__ }
 #define FROM(how, start, high, end) .live = true, REPORT(how, 0, start, high, end, .deleted = start)
 #define COPY(end, former) .live = true, REPORT(LOST, 0, 0, end, end, .former_high = former)
+#define DOUBTFUL_FROM(end) .live = true, REPORT(TRUSTED, 0, 0, end, end, .continues = true)
+#define ALL_DOUBTFUL .live = true, .log = &(const struct meta_log_report){ .continues = true }
 #define INCOMPLETE(epoch, start, end) REPORT(LOST, epoch, start, end, end, .deleted = start, .incomplete = true)
 #define ELR .electable = true
 #define LED .led = true
@@ -97,6 +99,18 @@ static const struct {
 	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0 }) }, { DOWN } } },
 	{ "a new disk without the ELR", WAITS, WAITS, 0, { { ELR, LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
 	{ "never written", WAITS, 0, 0, { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { DOWN } } },
+	{ "a snapshot that ends before a doubtful batch", 1, 1, 1,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { DOUBTFUL_FROM(5) }, { FROM(TRUSTED, 0, 5, 5) } } },
+	{ "the same, and the others have a later start", 1, 1, 1,
+	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { DOUBTFUL_FROM(5) }, { FROM(TRUSTED, 3, 5, 5) } } },
+	{ "the same with a replica down", WAITS, WAITS, 1,
+	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { DOUBTFUL_FROM(5) }, { DOWN } } },
+	{ "a doubtful batch below the candidate's end", 0, 0, 0,
+	    { { ELR, FROM(CRASHED, 0, 0, 6) }, { DOUBTFUL_FROM(5) }, { ALL_DOUBTFUL } } },
+	{ "a new disk, and a log whose only batch is doubtful", 2, 2, 2,
+	    { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { ALL_DOUBTFUL } } },
+	{ "the same beside a sound log with a lost high watermark", 2, 2, 2,
+	    { { LED, EMPTY(LOST, 0) }, { ALL_DOUBTFUL }, { FROM(CRASHED, 0, 0, 1) } } },
 	{ "a lost page cache", WAITS, 0, 0, { { LED, LOG(LOST, 5, 5, { 0, 0 }) }, { DOWN }, { DOWN } } },
 };
 

@@ -27,32 +27,36 @@ read_epochs(struct st_log *log, struct meta_log_report *r)
 	return true;
 }
 
+/* Whatever its epoch is, the batch extends a log that ends there. A leader cannot serve it until it has rebuilt the
+ * checkpoint, so it counts only if it is committed and that repair is possible. */
 static void
-end_at(struct meta_log_report *r, int64_t end)
+end_before(const struct core_partition *p, struct meta_log_report *r, const struct st_doubtful_batch *b)
 {
-	r->end = end;
-	r->high = rk_min(r->high, end);
-	while (r->epochs > 0 && r->epoch[0].start >= end)
+	r->continues = p->high > b->base && !p->topic->rules.tiered && !core_read_only(p)
+	    && st_log_before_doubtful_epoch(p->log, b->end, p->leader_epoch) < b->end;
+	r->end = b->base;
+	r->high = rk_min(r->high, r->end);
+	while (r->epochs > 0 && r->epoch[0].start >= r->end)
 		memmove(r->epoch, r->epoch + 1, (size_t)--r->epochs * sizeof *r->epoch);
 }
 
 /* A replica that is not electable must prove that its log is better, which such a batch cannot do. The report begins
  * after it if later records are committed or no epoch would be left before it, and otherwise ends before it. */
 static void
-omit_doubtful(struct st_log *log, struct meta_log_report *r)
+omit_doubtful(const struct core_partition *p, struct meta_log_report *r)
 {
 	struct st_doubtful_batch b;
 
-	if (r->epochs > 0 && st_log_doubtful_batch(log, r->end, &b))
-		end_at(r, b.base);
+	if (r->epochs > 0 && st_log_doubtful_batch(p->log, r->end, &b))
+		end_before(p, r, &b);
 	for (int32_t i = 0; i < r->epochs; i++) {
-		if (!st_log_doubtful_batch(log, r->epoch[i].start, &b))
+		if (!st_log_doubtful_batch(p->log, r->epoch[i].start, &b))
 			continue;
 		if (r->high > b.end || b.base <= r->epoch[r->epochs - 1].start) {
 			r->epoch[i].start = rk_max(r->epoch[i].start, b.end);
 			r->epochs = i + (r->epoch[i].start < (i == 0 ? r->end : r->epoch[i - 1].start));
 		} else {
-			end_at(r, b.base);
+			end_before(p, r, &b);
 		}
 		return;
 	}
@@ -154,7 +158,8 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	if (p->follow->electable)
 		claim_later_epoch(p, r);
 	else
-		omit_doubtful(log, r);
+		omit_doubtful(p, r);
+	r->continues &= r->epochs > 0 || r->end == 0; /* otherwise the report does not show which log it extends */
 	return true;
 }
 

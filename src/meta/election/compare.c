@@ -41,6 +41,12 @@ commits_more(const struct meta_log_report *log, const struct meta_log_report *ot
 	return log->high > rk_max(reported_from(other), rk_min(differs_from(log, other), other->end));
 }
 
+static bool
+proves_loss(const struct meta_log_report *log, const struct meta_log_report *other)
+{
+	return commits_more(log, other) || (log->continues && !other->continues && other->end <= log->end);
+}
+
 /* True if a committed record lies beyond the other log's end or last epoch. A difference in earlier epochs is weaker
  * evidence: a replica that copied a compacted log does not know all of them. */
 static bool
@@ -58,7 +64,7 @@ static bool
 is_better(const struct meta_log_report *log, const struct meta_log_report *other)
 {
 	if (meta_log_covers(other, log))
-		return false;
+		return log->continues && !other->continues && meta_log_covers(log, other);
 	if (meta_log_covers(log, other))
 		return true;
 	if (commits_more(log, other) != commits_more(other, log))
@@ -172,7 +178,7 @@ latest_start(const struct election *e, const struct meta_contender *best, int32_
 	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
 		int32_t witnesses = 0;
 		if (c->log == NULL || c->log->deleted <= best->log->start || c->log->end != best->log->end
-		    || !meta_log_covers(c->log, best->log))
+		    || !meta_log_covers(c->log, best->log) || is_better(best->log, c->log))
 			continue;
 		for (const struct meta_contender *w = e->begin; w < e->end; w++)
 			witnesses += w->log != NULL && w->log->start >= c->log->start;
@@ -259,7 +265,7 @@ static int32_t
 lacking(const struct election *e, const struct meta_log_report *best)
 {
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if ((c->electable || c == e->first) && c->log != NULL && !is_trusted(c) && commits_more(best, c->log))
+		if ((c->electable || c == e->first) && c->log != NULL && !is_trusted(c) && proves_loss(best, c->log))
 			return c->id;
 	return -1;
 }
@@ -288,7 +294,7 @@ meta_compare_logs(const struct meta_contender *all, int32_t count, const struct 
 	if (missing >= 0 && !candidate->log->overdue)
 		return v;
 	v.missing = missing;
-	if (missing >= 0 && doubtful && (intact ? commits_more(best->log, candidate->log) : has_lost(&e, candidate, best)))
+	if (missing >= 0 && doubtful && (intact ? proves_loss(best->log, candidate->log) : has_lost(&e, candidate, best)))
 		return v;
 	if (strict && (best = proven_best(&e, best)) == NULL) {
 		v.undecided = true;

@@ -356,6 +356,20 @@ is_dropped(const struct work *w, int32_t id, int32_t candidate)
 	    && !meta_has(n->eligible_leader_replicas.at, n->eligible_leader_replicas.len, id);
 }
 
+/* An unclean election does not wait for absent replicas, without which a leader cannot repair a doubtful batch. */
+static const struct meta_log_report *
+contending_log(const struct work *w, int32_t id)
+{
+	const struct meta_log_report *log = log_of(w, id);
+	struct meta_log_report *sound;
+
+	if (log == NULL || !log->continues || !w->unclean || (sound = rk_arena_get(w->arena, 1, sizeof *sound)) == NULL)
+		return log;
+	*sound = *log;
+	sound->continues = false;
+	return sound;
+}
+
 static int32_t
 elect_by_logs(struct work *w, int32_t first_id)
 {
@@ -371,7 +385,7 @@ elect_by_logs(struct work *w, int32_t first_id)
 			continue;
 		if (id == first_id)
 			first = &all[count];
-		all[count++] = (struct meta_contender){ .id = id, .live = live(w, id), .log = log_of(w, id),
+		all[count++] = (struct meta_contender){ .id = id, .live = live(w, id), .log = contending_log(w, id),
 			.offline = broker->state == META_ACTIVE && id != w->how->gone && !live(w, id)
 			    && meta_has(o->replicas.at, o->replicas.len, id),
 			.electable = meta_is_electable(n, id),

@@ -17,7 +17,7 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 		return false;
 	*log = (struct meta_log_report){ .trust = (enum meta_log_trust)in->trust, .high = in->high_watermark,
 		.end = in->end_offset, .start = in->log_start, .deleted = in->deleted_below, .former_high = in->former_high,
-		.incomplete = in->incomplete };
+		.incomplete = in->incomplete, .continues = in->continues };
 	for (int32_t i = 0; i < in->epochs.len; i++) {
 		struct meta_log_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset };
 		if (e.epoch > later.epoch || e.start >= later.start || e.start < 0)

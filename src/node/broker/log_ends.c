@@ -77,7 +77,7 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 		epoch[i].start_offset = log.epoch[i].start;
 	}
 	x->request.partitions.at[x->request.partitions.len++] = (struct kp_report_log_ends_req_partitions){
-		.disputable = log.disputable, .disputes = p->leader >= 0,
+		.disputable = log.disputable, .disputes = p->leader >= 0, .continues = log.continues,
 		.topic_id = p->topic->id, .partition_index = p->index, .leader_epoch = p->leader_epoch, .trust = (int8_t)log.trust,
 		.high_watermark = log.high, .end_offset = log.end, .epochs = { epoch, log.epochs }, .log_start = log.start,
 		.deleted_below = log.deleted, .former_high = log.former_high, .incomplete = log.incomplete };
