@@ -358,6 +358,15 @@ is_essential(const struct cmd_vars *e, const char *key)
 	return false;
 }
 
+static bool
+is_inter_broker_default(const struct cmd_vars *e, const char *key, const char *text)
+{
+	static const char name[] = "inter.broker.listener.name", protocol[] = "security.inter.broker.protocol";
+
+	return (strcmp(key, name) == 0 || strcmp(key, protocol) == 0) && strcmp(text, "PLAINTEXT") == 0
+	    && *configured(e, name) == 0 && *configured(e, protocol) == 0;
+}
+
 /* Reports a variable that was meant for the key (NULL: for CLUSTER_ID). Returns false if the correct variable is set
  * too, because then the similar name has some other purpose. */
 static bool
@@ -369,7 +378,7 @@ mistyped(struct cmd_vars *e, const char *name, const char *text, const char *key
 
 	if (is_set(e, right) || is_set(e, plain))
 		return false;
-	if (key != NULL && *text != 0 && is_essential(e, key)) {
+	if (key != NULL && *text != 0 && is_essential(e, key) && !is_inter_broker_default(e, key, text)) {
 		WRONG(e, "the environment variable %s matches no config: use %s, or remove it", name, right);
 		return true;
 	}

@@ -214,6 +214,14 @@ def test_confluent_steps(start, check):
     check("the variables apply", until(lambda: node.run("kafka-get-offsets", *LOCAL.split())[1] == "t:0:0\nt:1:0\n"))
 
 
+def test_edited_confluent_steps(start, check):
+    node = start({}, {"/etc/confluent/docker": "steps"}, command="""
+        cd /etc/confluent/docker; cp /docker-entrypoint.sh run; printf '#!/bin/bash\\n:\\n' | tee ensure > bash-config
+        echo export CLUSTER_ID=abcdefghijklmnopqrstuv >> bash-config; exec "$PWD/run" """).ready()
+    check("an ignored edit is named", "bash-config are ignored: set CLUSTER_ID" in node.output())
+    check("an unchanged file is not", "ensure" not in node.output())
+
+
 def mock_zookeeper():
     """Serves sessions that create ephemeral znodes, and that end with their connection. Returns its address."""
     listener, owners = socket.create_server((GATEWAY, 2181)), {}
