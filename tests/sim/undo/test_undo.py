@@ -2,7 +2,8 @@
 
 NAME.patch changes C files of the product. Its first line is "# finds: PROGRAM ARGUMENT...", with a path from tests/sim.
 The patched files are compiled in a scratch folder and linked ahead of the build's libraries. A simulator gets random
-seeds. A failure counts only if the same run passes without the patch. Each search may take five minutes.
+seeds. A failure counts only if the same run passes without the patch. Each search may take five minutes, in
+which a simulator's waits for a CPU do not count.
 """
 import os
 import random
@@ -50,9 +51,9 @@ def explore(program, arguments, seconds):
 def simulate(program, arguments, seconds):
     """The first failure, and the arguments that lead to it."""
     first = seed = random.randint(100_000, 2_000_000_000)
-    end = time.monotonic() + seconds
+    end = os.times().children_user + seconds
     while (got := run(program, *arguments, "--seeds", seed)).status == 0:
-        assert time.monotonic() < end, f"the seeds {first}-{seed} do not find the bug with {arguments}"
+        assert os.times().children_user < end, f"the seeds {first}-{seed} do not find the bug with {arguments}"
         seed += 1
     failure = re.search(rf"^seed {seed} .*", got.text, re.M)
     return failure[0] if failure else f"seed {seed} fails", [*arguments, "--seeds", seed]
