@@ -1,4 +1,4 @@
-"""group_member.py BOOTSTRAP TOPIC GROUP STRATEGY FILE: a consumer of test_groups3.py, which commits synchronously.
+"""group_member.py BOOTSTRAP TOPIC GROUP STRATEGY FILE REBALANCE_MS: a consumer of test_groups3.py, which commits synchronously.
 
 FILE gets "read PARTITION FIRST LAST" for each poll, and "kept PARTITION OFFSET" for each acknowledged commit.
 """
@@ -10,11 +10,12 @@ from confluent_kafka import Consumer, KafkaException
 from stream import QUICK
 
 
-def member(bootstrap, topic, group, strategy, path):
+def member(bootstrap, topic, group, strategy, path, rebalance_ms):
     if strategy == "either":  # every second member
         strategy = "consumer" if int(path.rsplit(".", 1)[1]) % 2 else "cooperative-sticky"
     how = {"group.protocol": "consumer"} if strategy == "consumer" else {"partition.assignment.strategy": strategy, "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
-    c = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest", **how, **QUICK})
+    c = Consumer({"bootstrap.servers": bootstrap, "group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest",
+                  "max.poll.interval.ms": int(rebalance_ms), **how, **QUICK})
     out, over = open(path, "w", buffering=1), []
     signal.signal(signal.SIGTERM, lambda *_: over.append(1))
     c.subscribe([topic])

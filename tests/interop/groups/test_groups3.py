@@ -106,7 +106,10 @@ class Members:
     def add(self, group):
         path = os.path.join(cluster.folder, f"{group}.{self.n}")
         self.n += 1
-        q = subprocess.Popen([sys.executable, "groups/group_member.py", cluster.bootstrap(), TOPIC, group, GROUPS[group], path], cwd=INTEROP)
+        # If librdkafka misses the response that revokes a partition, Kafka does not repeat it, and waits for the rebalance timeout.
+        rebalance_ms = 30000 if any(m.kind == "kafka" for m in cluster.members) else 300000
+        q = subprocess.Popen([sys.executable, "groups/group_member.py", cluster.bootstrap(), TOPIC, group, GROUPS[group], path, str(rebalance_ms)],
+                             cwd=INTEROP)
         self.live[group].append(q)
         self.all[group].append(path)
 
