@@ -168,6 +168,9 @@ START_TEST(a_misspelling_stops_the_start_only_where_it_matters)
 			ck_assert_msg(READ(cases[i][0], cases[i][k], map) == (k == 1), "%s %s", cases[i][0], cases[i][k]);
 			ck_assert_ptr_nonnull(strstr(said, "matches no config"));
 		}
+	ck_assert(!READ("KAFKA_INTER_BROKER_LISTENER_NAMES=PLAINTEXT", plain,
+	    "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:SASL_PLAINTEXT"));
+	ck_assert_ptr_nonnull(strstr(said, "use KAFKA_INTER_BROKER_LISTENER_NAME,"));
 	cmd_props_set(&file, "listeners", "SASL_SSL://:1");
 	ck_assert(!READ("KAFKA_SSL_ENABLED_MECHANISMS=PLAIN"));
 	ck_assert(READ("KAFKA_SSL_ENABLED_MECHANISMS=PLAIN", plain));

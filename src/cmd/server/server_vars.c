@@ -358,13 +358,14 @@ is_essential(const struct cmd_vars *e, const char *key)
 	return false;
 }
 
+/* With SASL, Bitnami's variables give credentials only to a listener that is named. */
 static bool
 is_inter_broker_default(const struct cmd_vars *e, const char *key, const char *text)
 {
 	static const char name[] = "inter.broker.listener.name", protocol[] = "security.inter.broker.protocol";
 
 	return (strcmp(key, name) == 0 || strcmp(key, protocol) == 0) && strcmp(text, "PLAINTEXT") == 0
-	    && *configured(e, name) == 0 && *configured(e, protocol) == 0;
+	    && *configured(e, name) == 0 && *configured(e, protocol) == 0 && !cmd_vars_listener_uses(e, text, "SASL");
 }
 
 /* Reports a variable that was meant for the key (NULL: for CLUSTER_ID). Returns false if the correct variable is set
