@@ -289,6 +289,8 @@ cmd_rd_open(
 	cmd_props_unquote(props);
 	if (type == RD_KAFKA_PRODUCER && cmd_props_get(props, "partitioner") == NULL)
 		partition(props, &s->spread);
+	if (type == RD_KAFKA_CONSUMER && cmd_props_get(props, "check.crcs") == NULL)
+		cmd_props_set(props, "check.crcs", "true"); /* Kafka's default, but not librdkafka's */
 	if (rd == NULL || (conf = cmd_rd_conf(a, props, s)) == NULL)
 		return NULL;
 	if (!reachable(a, rd, conf, props, s)) {
@@ -310,6 +312,22 @@ cmd_rd_open(
 	cmd_token_start(rd, rk, props);
 	cmd_rd_listen();
 	return rk;
+}
+
+void
+cmd_rd_consumer_error(const struct cmd_rd *rd, struct cmd_rd_state *s, const rd_kafka_message_t *m)
+{
+	const char *text = m->payload != NULL ? m->payload : rd->err2str(m->err);
+	bool unreadable = m->err == RD_KAFKA_RESP_ERR__BAD_MSG || m->err == RD_KAFKA_RESP_ERR__BAD_COMPRESSION
+	    || m->err == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED;
+
+	if (!unreadable || m->rkt == NULL) {
+		cmd_fail(s->a, "%s", text);
+		return;
+	}
+	s->failed = true;
+	cmd_fail(s->a, "cannot read a batch of %s-%d: %s. See \"Damaged records\" in doc/recovery.md", rd->topic_name(m->rkt),
+	    m->partition, text);
 }
 
 static void

@@ -111,6 +111,10 @@ const char *cmd_rd_java_name(const char *text);
 rd_kafka_t *cmd_rd_open(
     const struct cmd_args *, rd_kafka_type_t, struct cmd_props *, struct cmd_rd_state *);
 
+/* Reports an error that a consumer has polled. An unreadable batch is fatal, because librdkafka would skip it, or
+ * take its bytes for the next offset and then reset the position. */
+void cmd_rd_consumer_error(const struct cmd_rd *, struct cmd_rd_state *, const rd_kafka_message_t *);
+
 /* The partition for a record of so many bytes that has no key; RD_KAFKA_PARTITION_UA: librdkafka shall choose. */
 int32_t cmd_rd_spread(
     struct cmd_rd_spread *, const struct cmd_rd *, rd_kafka_t *, const char *topic, size_t bytes);

@@ -106,9 +106,9 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 	    || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
 		return true;
 	if (m->err != 0) {
-		*rc = cmd_fail(j->a, "%s",
-		    m->payload != NULL ? (const char *)m->payload : j->rd->err2str(m->err));
-		return j->rd->err2name(m->err)[0] == '_' && !j->state.failed && (*rc = 0) == 0;
+		cmd_rd_consumer_error(j->rd, &j->state, m);
+		*rc = j->rd->err2name(m->err)[0] != '_' || j->state.failed;
+		return *rc == 0;
 	}
 	j->count++;
 	if (print_record(j, m))

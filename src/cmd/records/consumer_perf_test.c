@@ -135,8 +135,7 @@ consume(struct job *j, int64_t most)
 			j->bytes += (int64_t)m->len + (m->key == NULL ? 0 : (int64_t)m->key_len);
 			heard_us = now;
 		} else if (m != NULL && m->err != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-			cmd_fail(j->a, "%s",
-			    m->payload != NULL ? (const char *)m->payload : j->rd->err2str(m->err));
+			cmd_rd_consumer_error(j->rd, &j->state, m);
 		}
 		if (m != NULL)
 			j->rd->message_destroy(m);

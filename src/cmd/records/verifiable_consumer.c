@@ -115,8 +115,7 @@ gather(struct job *j)
 			continue;
 		}
 		if (m->err != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-			cmd_fail(j->a, "%s",
-			    m->payload != NULL ? (const char *)m->payload : j->rd->err2str(m->err));
+			cmd_rd_consumer_error(j->rd, &j->state, m);
 			j->over = m->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET || j->state.failed;
 		}
 		j->rd->message_destroy(m);

@@ -1,0 +1,50 @@
+"""The consumer commands stop at a damaged batch. They neither print it, skip it nor start again from the beginning."""
+import json
+from pathlib import Path
+
+import pytest
+
+from command import tool
+
+BATCHES = [[f"record-{batch}-{n:03}" for n in range(100)] for batch in range(3)]
+
+
+def damage_second_batch(node):
+    segment = next(Path(node.data).glob("t-0/*.log"))
+    data = segment.read_bytes()
+    starts = [0]
+    while starts[-1] < len(data):
+        starts.append(starts[-1] + 12 + int.from_bytes(data[starts[-1] + 8:starts[-1] + 12], "big"))
+    assert len(starts) == len(BATCHES) + 1, starts
+    with segment.open("r+b") as file:
+        file.seek(starts[2] - 8)  # with gzip, its own checksum
+        file.write(b"X" * 8)
+
+
+@pytest.mark.parametrize("codec", ["none", "gzip"])
+def test_consumers(start_node, check, codec):
+    def stops(what, result, status):
+        check(f"{what} names the partition and the next step", result.has(status, "cannot read a batch of t-0", "Damaged records"),
+              f"status {result.status}, {result.err[:300]}")
+
+    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+    tool(node, "topics --create --topic t").require()
+    for batch in BATCHES:
+        tool(node, f"console-producer --topic t --compression-codec {codec} --command-property linger.ms=60000",
+             input="\n".join(batch) + "\n").require()
+    damage_second_batch(node)
+
+    ways = ["--partition 0", "--group g"] + ["--command-property check.crcs=false"] * (codec != "none")
+    for way in ways:
+        result = tool(node, f"console-consumer --topic t --from-beginning --max-messages 1000 --timeout-ms 60000 {way}")
+        stops(f"console-consumer {way}", result, 1)
+        check.equal("it prints each earlier record once", result.out.split(), BATCHES[0])
+    header, *rows = tool(node, "consumer-groups --describe --group g").rows()[-2:]
+    check.equal("the group resumes at the damaged batch", [row[header.index("CURRENT-OFFSET")] for row in rows], ["100"])
+
+    result = tool(node, "verifiable-consumer --topic t --group-id v --max-messages 1000")
+    stops("verifiable-consumer", result, 0)
+    check.equal("it counts each earlier record once", sum(json.loads(line).get("count", 0) for line in result.out.splitlines()), 100)
+
+    result = tool(node, "console-consumer --topic t --partition 0 --offset 200 --max-messages 100")
+    check.equal("the later records can be read", result.out.split(), BATCHES[2])
