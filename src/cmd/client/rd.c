@@ -326,8 +326,23 @@ cmd_rd_consumer_error(const struct cmd_rd *rd, struct cmd_rd_state *s, const rd_
 		return;
 	}
 	s->failed = true;
-	cmd_fail(s->a, "cannot read a batch of %s-%d: %s. See \"Damaged records\" in doc/recovery.md", rd->topic_name(m->rkt),
-	    m->partition, text);
+	cmd_fail(s->a, "cannot read a batch of %s-%d: %s. See \"Damaged records\" in doc/recovery.md%s", rd->topic_name(m->rkt),
+	    m->partition, text, m->err != RD_KAFKA_RESP_ERR__BAD_COMPRESSION ? ""
+	    : ", or raise receive.message.max.bytes if the batch is very large when decompressed");
+}
+
+/* While it closes, librdkafka discards the prefetched records, but commits the offsets of the transaction markers among
+ * them. A pause invalidates both. */
+void
+cmd_rd_consumer_close(const struct cmd_rd *rd, rd_kafka_t *rk)
+{
+	rd_kafka_topic_partition_list_t *assigned;
+
+	if (rd->assignment(rk, &assigned) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+		rd->pause_partitions(rk, assigned);
+		rd->topic_partition_list_destroy(assigned);
+	}
+	rd->consumer_close(rk);
 }
 
 static void

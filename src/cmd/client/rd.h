@@ -34,6 +34,8 @@
 				F(conf_set_stats_cb) F(commit) F(incremental_assign) F(offset_store) \
 				    F(incremental_unassign) F(rebalance_protocol)                  \
 					F(topic_partition_list_sort) F(query_watermark_offsets)                    \
+	F(assignment)                                                                              \
+	F(pause_partitions)                                                                        \
 	F(conf_set_oauthbearer_token_refresh_cb)                                                   \
 	F(conf_set_ssl_cert_verify_cb)                                                             \
 	F(conf_enable_sasl_queue)                                                                  \
@@ -114,6 +116,8 @@ rd_kafka_t *cmd_rd_open(
 /* Reports an error that a consumer has polled. An unreadable batch is fatal, because librdkafka would skip it, or
  * take its bytes for the next offset and then reset the position. */
 void cmd_rd_consumer_error(const struct cmd_rd *, struct cmd_rd_state *, const rd_kafka_message_t *);
+/* Leaves the group. An automatic commit covers only the records that were polled. */
+void cmd_rd_consumer_close(const struct cmd_rd *, rd_kafka_t *);
 
 /* The partition for a record of so many bytes that has no key; RD_KAFKA_PARTITION_UA: librdkafka shall choose. */
 int32_t cmd_rd_spread(

@@ -296,7 +296,7 @@ run(struct cmd_args *a)
 		if ((rc = cmd_follow_start(&j.follow)) == 0)
 			rc = consume(&j);
 		cmd_follow_free(&j.follow);
-		j.rd->consumer_close(j.rk);
+		cmd_rd_consumer_close(j.rd, j.rk);
 	}
 	if (j.rk != NULL)
 		j.rd->destroy(j.rk);

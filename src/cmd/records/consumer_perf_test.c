@@ -230,7 +230,7 @@ run(struct cmd_args *a)
 	cmd_follow_free(&j.follow);
 	if (cmd_given(a, "print-metrics") && j.state.statistics != NULL)
 		printf("\n%s\n", j.state.statistics);
-	j.rd->consumer_close(j.rk);
+	cmd_rd_consumer_close(j.rd, j.rk);
 	j.rd->destroy(j.rk);
 	rk_mem_put(j.state.statistics);
 	cmd_props_free(&j.props);

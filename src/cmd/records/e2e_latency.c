@@ -445,7 +445,7 @@ run(struct cmd_args *a)
 		rc = measure(&j);
 	}
 	if (j.consumer != NULL) {
-		j.rd->consumer_close(j.consumer);
+		cmd_rd_consumer_close(j.rd, j.consumer);
 		j.rd->destroy(j.consumer);
 	}
 	if (j.producer != NULL)

@@ -216,7 +216,7 @@ leave(void *arg)
 {
 	const struct job *j = arg;
 
-	j->rd->consumer_close(j->rk);
+	cmd_rd_consumer_close(j->rd, j->rk);
 	return NULL;
 }
 

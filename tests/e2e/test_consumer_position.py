@@ -1,4 +1,4 @@
-"""The consumer commands stop at a damaged batch. They neither print it, skip it nor start again from the beginning."""
+"""The consumer commands neither skip nor repeat records at a damaged batch, or when they stop before the end."""
 import json
 from pathlib import Path
 
@@ -7,6 +7,11 @@ import pytest
 from command import tool
 
 BATCHES = [[f"record-{batch}-{n:03}" for n in range(100)] for batch in range(3)]
+
+
+def committed_offset(node, group):
+    header, row = tool(node, "consumer-groups --describe --group", group).rows()[-2:]
+    return int(row[header.index("CURRENT-OFFSET")])
 
 
 def damage_second_batch(node):
@@ -22,7 +27,7 @@ def damage_second_batch(node):
 
 
 @pytest.mark.parametrize("codec", ["none", "gzip"])
-def test_consumers(start_node, check, codec):
+def test_damaged_batch(start_node, check, codec):
     def stops(what, result, status):
         check(f"{what} names the partition and the next step", result.has(status, "cannot read a batch of t-0", "Damaged records"),
               f"status {result.status}, {result.err[:300]}")
@@ -39,8 +44,7 @@ def test_consumers(start_node, check, codec):
         result = tool(node, f"console-consumer --topic t --from-beginning --max-messages 1000 --timeout-ms 60000 {way}")
         stops(f"console-consumer {way}", result, 1)
         check.equal("it prints each earlier record once", result.out.split(), BATCHES[0])
-    header, *rows = tool(node, "consumer-groups --describe --group g").rows()[-2:]
-    check.equal("the group resumes at the damaged batch", [row[header.index("CURRENT-OFFSET")] for row in rows], ["100"])
+    check.equal("the group resumes at the damaged batch", committed_offset(node, "g"), 100)
 
     result = tool(node, "verifiable-consumer --topic t --group-id v --max-messages 1000")
     stops("verifiable-consumer", result, 0)
@@ -48,3 +52,15 @@ def test_consumers(start_node, check, codec):
 
     result = tool(node, "console-consumer --topic t --partition 0 --offset 200 --max-messages 100")
     check.equal("the later records can be read", result.out.split(), BATCHES[2])
+
+
+def test_prefetched_markers(start_node, check):
+    """The first fetch returns all records and transaction markers, so most are still queued when the consumer stops."""
+    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+    tool(node, "topics --create --topic t").require()
+    for number in range(3):
+        tool(node, f"producer-perf-test --topic t --num-records 100 --record-size 10 --throughput -1 --transactional-id p{number}").require()
+    for group, line in {"console": "console-consumer --from-beginning --max-messages 10 --group",
+                        "perf": "consumer-perf-test --num-records 10 --group"}.items():
+        tool(node, line, group, "--topic", "t").require()
+        check.equal(f"the {group} consumer commits only what it has read", committed_offset(node, group), 10)
