@@ -1,10 +1,16 @@
-"""The consumer commands neither skip nor repeat records at a damaged batch, or when they stop before the end."""
+"""The consumer commands neither skip nor repeat records at a damaged batch, after a failed write, or when they stop early."""
+import fcntl
 import json
+import struct
+import subprocess
+import termios
+import time
 from pathlib import Path
 
 import pytest
 
-from command import tool
+from command import background, tool
+from waiting import until
 
 BATCHES = [[f"record-{batch}-{n:03}" for n in range(100)] for batch in range(3)]
 
@@ -12,6 +18,15 @@ BATCHES = [[f"record-{batch}-{n:03}" for n in range(100)] for batch in range(3)]
 def committed_offset(node, group):
     header, row = tool(node, "consumer-groups --describe --group", group).rows()[-2:]
     return int(row[header.index("CURRENT-OFFSET")])
+
+
+def has_stopped_filling(pipe):
+    def unread():
+        return struct.unpack("i", fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)))[0]
+
+    before = unread()
+    time.sleep(0.5)
+    return 0 < before == unread()
 
 
 def damage_second_batch(node):
@@ -64,3 +79,23 @@ def test_prefetched_markers(start_node, check):
                         "perf": "consumer-perf-test --num-records 10 --group"}.items():
         tool(node, line, group, "--topic", "t").require()
         check.equal(f"the {group} consumer commits only what it has read", committed_offset(node, group), 10)
+
+
+def test_failed_output(start_node, check):
+    def consume(options, stdout):
+        return background("consumer.err", f"console-consumer -b {node.bootstrap()} --topic t --from-beginning {options}", stdout=stdout)
+
+    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+    tool(node, "topics --create --topic t").require()
+    tool(node, "console-producer --topic t", input="".join(f"{n:099}\n" for n in range(20000))).require()
+    for options in "", "--group full":
+        with open("/dev/full", "w") as full:
+            check.equal(f"a full disk is an error {options}", consume(options, full).wait(60), 1)
+        check("it names the cause", "cannot write to standard output: No space left" in Path("consumer.err").read_text())
+    check.equal("the group resumes at the first record", committed_offset(node, "full"), 0)
+
+    consumer = consume("--group blocked", subprocess.PIPE)
+    assert until(lambda: has_stopped_filling(consumer.stdout), 60)
+    consumer.terminate()
+    check.equal("a signal ends a blocked write", consumer.wait(60), 0)
+    check.equal("the group resumes after the last record in the pipe", committed_offset(node, "blocked"), consumer.stdout.read().count(b"\n"))

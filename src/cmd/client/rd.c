@@ -326,8 +326,8 @@ cmd_rd_consumer_error(const struct cmd_rd *rd, struct cmd_rd_state *s, const rd_
 		return;
 	}
 	s->failed = true;
-	cmd_fail(s->a, "cannot read a batch of %s-%d: %s. See \"Damaged records\" in doc/recovery.md%s", rd->topic_name(m->rkt),
-	    m->partition, text, m->err != RD_KAFKA_RESP_ERR__BAD_COMPRESSION ? ""
+	cmd_fail(s->a, "cannot read a batch of %s-%d: %s. See \"Damaged records\" in doc/recovery.md%s",
+	    rd->topic_name(m->rkt), m->partition, text, m->err != RD_KAFKA_RESP_ERR__BAD_COMPRESSION ? ""
 	    : ", or raise receive.message.max.bytes if the batch is very large when decompressed");
 }
 

@@ -40,6 +40,8 @@ struct job {
 	struct cmd_formatter f;
 	struct cmd_follow follow;
 	uint64_t count;
+	bool commits;
+	int write_error; /* the errno of the first failed write to the standard output */
 };
 
 struct headers {
@@ -88,7 +90,7 @@ static void
 put_back(struct job *j, const rd_kafka_message_t *m)
 {
 	j->count--;
-	if (!cmd_props_true(&j->props, "enable.auto.commit", true))
+	if (!j->commits)
 		return;
 	rd_kafka_topic_partition_list_t *list = j->rd->topic_partition_list_new(1);
 	j->rd->topic_partition_list_add(list, j->rd->topic_name(m->rkt), m->partition)->offset = m->offset;
@@ -96,6 +98,14 @@ put_back(struct job *j, const rd_kafka_message_t *m)
 	if (j->rd->commit(j->rk, list, 0) != RD_KAFKA_RESP_ERR_NO_ERROR)
 		cmd_fail(j->a, "the group may skip offset %" PRId64 " of partition %d", m->offset, m->partition);
 	j->rd->topic_partition_list_destroy(list);
+}
+
+static bool
+check_output(struct job *j, bool flush)
+{
+	if (j->write_error == 0 && (ferror(stdout) || (flush && fflush(stdout) != 0)))
+		j->write_error = errno != 0 ? errno : EIO;
+	return j->write_error == 0;
 }
 
 /* One message or error of librdkafka's. False: the end, with status rc. */
@@ -111,8 +121,12 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 		return *rc == 0;
 	}
 	j->count++;
-	if (print_record(j, m))
-		return true;
+	if (print_record(j, m)) {
+		if (check_output(j, j->commits)) /* a group must not commit a record that is only in the buffer */
+			return true;
+		put_back(j, m);
+		return false;
+	}
 	if (cmd_formatter_is_blocked(&j->f))
 		put_back(j, m);
 	else if (cmd_given(j->a, "skip-message-on-error"))
@@ -140,7 +154,8 @@ consume(struct job *j)
 		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, 0);
 		if (m == NULL) {
 			int64_t left = patience < 0 ? 100 : heard_ms + patience - cmd_now_ms();
-			fflush(stdout);
+			if (!check_output(j, true))
+				break;
 			if (left <= 0) {
 				rc = late(j);
 				break;
@@ -153,10 +168,11 @@ consume(struct job *j)
 		bool record = m->err == 0, on = take(j, m, &rc);
 		j->rd->message_destroy(m);
 		heard_ms = record ? cmd_now_ms() : heard_ms;
-		if (!on || ferror(stdout))
+		if (!on)
 			break;
 	}
-	fflush(stdout);
+	if (!check_output(j, true) && j->write_error != EPIPE && j->write_error != EINTR)
+		rc = cmd_fail(j->a, "cannot write to standard output: %s", strerror(j->write_error));
 	fprintf(stderr, "Processed a total of %" PRIu64 " messages\n", j->count);
 	return j->state.failed ? 1 : rc;
 }
@@ -252,6 +268,7 @@ prepare(struct job *j)
 		    "console-consumer"); /* librdkafka wants one; nothing is committed */
 		cmd_props_set(&j->props, "enable.auto.commit", "false");
 	}
+	j->commits = cmd_props_true(&j->props, "enable.auto.commit", true);
 	return 0;
 }
 
