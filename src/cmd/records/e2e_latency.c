@@ -289,10 +289,11 @@ find_topic(struct job *j)
 {
 	rd_kafka_topic_t *handle = j->rd->topic_new(j->consumer, j->topic, NULL);
 	const struct rd_kafka_metadata *md;
+	int64_t until = cmd_now_ms() + PATIENCE_MS;
 	bool made = false, done = false;
 	int rc = 0;
 
-	for (int tries = 0; tries < 100 && rc == 0 && !done && !cmd_rd_stopped(); tries++) {
+	while (rc == 0 && !done && !cmd_rd_stopped() && cmd_now_ms() < until) {
 		rd_kafka_resp_err_t e = j->rd->metadata(j->consumer, 0, handle, &md, 10000);
 		if (e != 0) {
 			rc = cmd_fail(j->a, "cannot fetch metadata: %s", j->rd->err2str(e));
