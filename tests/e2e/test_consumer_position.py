@@ -99,3 +99,10 @@ def test_failed_output(start_node, check):
     consumer.terminate()
     check.equal("a signal ends a blocked write", consumer.wait(60), 0)
     check.equal("the group resumes after the last record in the pipe", committed_offset(node, "blocked"), consumer.stdout.read().count(b"\n"))
+
+    consumer = consume("--group killed --command-property auto.commit.interval.ms=10", subprocess.PIPE)
+    assert until(lambda: has_stopped_filling(consumer.stdout), 60)
+    consumer.kill()
+    consumer.wait()
+    written = consumer.stdout.read().count(b"\n")
+    check("an automatic commit omits a record that is being written", 0 < committed_offset(node, "killed") <= written)

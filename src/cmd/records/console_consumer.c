@@ -3,6 +3,7 @@
  * With --group the partitions come from the group's coordinator. Without it the command reads all
  * partitions of the topics that there are when it starts, and leaves no trace in the cluster
  * (Kafka's command makes up a group for that). */
+#include <stdio_ext.h>
 #include "src/cmd/records/console.h"
 #include "src/cmd/client/follow.h"
 
@@ -85,7 +86,15 @@ print_record(struct job *j, const rd_kafka_message_t *m)
 	return cmd_formatter_print(&j->f, &r);
 }
 
-/* Makes the group read the record again. Its offset is stored already, and may have been committed. */
+/* Sets the offset that the next automatic commit sends for the record's partition. */
+static void
+resume_at(const struct job *j, const rd_kafka_message_t *m, int64_t offset)
+{
+	if (j->commits)
+		(void)j->rd->offset_store(m->rkt, m->partition, offset - 1);
+}
+
+/* Makes the group read the record again. The poll stored its offset, which may have been committed at once. */
 static void
 put_back(struct job *j, const rd_kafka_message_t *m)
 {
@@ -94,7 +103,6 @@ put_back(struct job *j, const rd_kafka_message_t *m)
 		return;
 	rd_kafka_topic_partition_list_t *list = j->rd->topic_partition_list_new(1);
 	j->rd->topic_partition_list_add(list, j->rd->topic_name(m->rkt), m->partition)->offset = m->offset;
-	(void)j->rd->offset_store(m->rkt, m->partition, m->offset - 1);
 	if (j->rd->commit(j->rk, list, 0) != RD_KAFKA_RESP_ERR_NO_ERROR)
 		cmd_fail(j->a, "the group may skip offset %" PRId64 " of partition %d", m->offset, m->partition);
 	j->rd->topic_partition_list_destroy(list);
@@ -105,6 +113,8 @@ check_output(struct job *j, bool flush)
 {
 	if (j->write_error == 0 && (ferror(stdout) || (flush && fflush(stdout) != 0)))
 		j->write_error = errno != 0 ? errno : EIO;
+	if (j->write_error != 0)
+		__fpurge(stdout); /* the rest of the record would look like a whole one */
 	return j->write_error == 0;
 }
 
@@ -121,18 +131,16 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 		return *rc == 0;
 	}
 	j->count++;
-	if (print_record(j, m)) {
-		if (check_output(j, j->commits)) /* a group must not commit a record that is only in the buffer */
-			return true;
+	resume_at(j, m, m->offset); /* a group must not commit the record until it is written and flushed */
+	bool printed = print_record(j, m);
+	if (printed ? !check_output(j, j->commits) : cmd_formatter_is_blocked(&j->f)) {
 		put_back(j, m);
+		*rc = !printed;
 		return false;
 	}
-	if (cmd_formatter_is_blocked(&j->f))
-		put_back(j, m);
-	else if (cmd_given(j->a, "skip-message-on-error"))
-		return true;
-	*rc = 1;
-	return false;
+	resume_at(j, m, m->offset + 1);
+	*rc = !printed && !cmd_given(j->a, "skip-message-on-error");
+	return *rc == 0;
 }
 
 /* What ends a wait without a record. A topic that never came is an error: its name is wrong. */
@@ -268,7 +276,8 @@ prepare(struct job *j)
 		    "console-consumer"); /* librdkafka wants one; nothing is committed */
 		cmd_props_set(&j->props, "enable.auto.commit", "false");
 	}
-	j->commits = cmd_props_true(&j->props, "enable.auto.commit", true);
+	j->commits = cmd_props_true(&j->props, "enable.auto.commit", true)
+	    && cmd_props_true(&j->props, "enable.auto.offset.store", true);
 	return 0;
 }
 
