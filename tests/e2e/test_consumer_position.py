@@ -15,18 +15,27 @@ from waiting import until
 BATCHES = [[f"record-{batch}-{n:03}" for n in range(100)] for batch in range(3)]
 
 
+@pytest.fixture
+def node(start_node):
+    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
+    tool(node, "topics --create --topic t").require()
+    return node
+
+
 def committed_offset(node, group):
     header, row = tool(node, "consumer-groups --describe --group", group).rows()[-2:]
-    return int(row[header.index("CURRENT-OFFSET")])
+    offset = row[header.index("CURRENT-OFFSET")]
+    return -1 if offset == "-" else int(offset)
+
+
+def unread(pipe):
+    return struct.unpack("i", fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)))[0]
 
 
 def has_stopped_filling(pipe):
-    def unread():
-        return struct.unpack("i", fcntl.ioctl(pipe, termios.FIONREAD, bytes(4)))[0]
-
-    before = unread()
+    before = unread(pipe)
     time.sleep(0.5)
-    return 0 < before == unread()
+    return 0 < before == unread(pipe)
 
 
 def damage_second_batch(node):
@@ -42,13 +51,11 @@ def damage_second_batch(node):
 
 
 @pytest.mark.parametrize("codec", ["none", "gzip"])
-def test_damaged_batch(start_node, check, codec):
+def test_damaged_batch(node, check, codec):
     def stops(what, result, status):
         check(f"{what} names the partition and the next step", result.has(status, "cannot read a batch of t-0", "Damaged records"),
               f"status {result.status}, {result.err[:300]}")
 
-    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
-    tool(node, "topics --create --topic t").require()
     for batch in BATCHES:
         tool(node, f"console-producer --topic t --compression-codec {codec} --command-property linger.ms=60000",
              input="\n".join(batch) + "\n").require()
@@ -69,10 +76,8 @@ def test_damaged_batch(start_node, check, codec):
     check.equal("the later records can be read", result.out.split(), BATCHES[2])
 
 
-def test_prefetched_markers(start_node, check):
+def test_prefetched_markers(node, check):
     """The first fetch returns all records and transaction markers, so most are still queued when the consumer stops."""
-    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
-    tool(node, "topics --create --topic t").require()
     for number in range(3):
         tool(node, f"producer-perf-test --topic t --num-records 100 --record-size 10 --throughput -1 --transactional-id p{number}").require()
     for group, line in {"console": "console-consumer --from-beginning --max-messages 10 --group",
@@ -80,13 +85,18 @@ def test_prefetched_markers(start_node, check):
         tool(node, line, group, "--topic", "t").require()
         check.equal(f"the {group} consumer commits only what it has read", committed_offset(node, group), 10)
 
+    with open("out", "w") as out:
+        consumer = background("consumer.err", f"console-consumer -b {node.bootstrap()} --topic t --group console "
+                              "--command-property auto.commit.interval.ms=100", stdout=out)
+    check("an idle consumer commits the last marker", until(lambda: committed_offset(node, "console") == 303))
+    consumer.terminate()
+    check.equal("it has written the other records", (consumer.wait(60), len(Path("out").read_text().split())), (0, 290))
 
-def test_failed_output(start_node, check):
+
+def test_failed_output(node, check):
     def consume(options, stdout):
         return background("consumer.err", f"console-consumer -b {node.bootstrap()} --topic t --from-beginning {options}", stdout=stdout)
 
-    node = start_node("offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0")
-    tool(node, "topics --create --topic t").require()
     tool(node, "console-producer --topic t", input="".join(f"{n:099}\n" for n in range(20000))).require()
     for options in "", "--group full":
         with open("/dev/full", "w") as full:
@@ -100,9 +110,40 @@ def test_failed_output(start_node, check):
     check.equal("a signal ends a blocked write", consumer.wait(60), 0)
     check.equal("the group resumes after the last record in the pipe", committed_offset(node, "blocked"), consumer.stdout.read().count(b"\n"))
 
+    consumer = consume("--group closed", subprocess.PIPE)
+    assert until(lambda: has_stopped_filling(consumer.stdout), 60)
+    written = unread(consumer.stdout) // 100
+    consumer.stdout.close()
+    check.equal("a closed pipe ends a blocked write", consumer.wait(60), 0)
+    check.equal("the group resumes after the last record in the pipe", committed_offset(node, "closed"), written)
+
     consumer = consume("--group killed --command-property auto.commit.interval.ms=10", subprocess.PIPE)
     assert until(lambda: has_stopped_filling(consumer.stdout), 60)
     consumer.kill()
     consumer.wait()
     written = consumer.stdout.read().count(b"\n")
     check("an automatic commit omits a record that is being written", 0 < committed_offset(node, "killed") <= written)
+
+
+@pytest.mark.parametrize("strategy", ["range", "cooperative-sticky"])
+def test_rebalance_during_a_write(node, check, strategy):
+    def consume(name, stdout):
+        return background(name + ".err", f"console-consumer -b {node.bootstrap()} --topic t --from-beginning --group g --command-property "
+                          "heartbeat.interval.ms=100 --command-property auto.commit.interval.ms=100 "
+                          f"--command-property partition.assignment.strategy={strategy}", stdout=stdout)
+
+    records = [f"{n:099}" for n in range(2000)]
+    tool(node, "console-producer --topic t", input="\n".join(records) + "\n").require()
+    first = consume("first", subprocess.PIPE)
+    assert until(lambda: has_stopped_filling(first.stdout), 60)
+    with open("first.out", "w") as first_out, open("second.out", "w") as second_out:
+        second = consume("second", second_out)
+        assert until(lambda: "PreparingRebalance" in tool(node, "consumer-groups --describe --state --group g").out)
+        time.sleep(0.5)  # for a heartbeat
+        reader = subprocess.Popen(["cat"], stdin=first.stdout, stdout=first_out)
+    assert until(lambda: committed_offset(node, "g") == len(records), 60)
+    for process in first, second:
+        process.terminate()
+        assert process.wait(60) == 0
+    reader.wait(60)
+    check("each record is written once", sorted((Path("first.out").read_text() + Path("second.out").read_text()).split()) == records)

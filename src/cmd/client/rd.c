@@ -331,6 +331,21 @@ cmd_rd_consumer_error(const struct cmd_rd *rd, struct cmd_rd_state *s, const rd_
 	    : ", or raise receive.message.max.bytes if the batch is very large when decompressed");
 }
 
+void
+cmd_rd_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *state)
+{
+	const struct cmd_rd *rd = cmd_rd(((const struct cmd_rd_state *)state)->a);
+	bool assigned = e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+
+	if (strcmp(rd->rebalance_protocol(rk), "COOPERATIVE") != 0) {
+		rd->assign(rk, assigned ? list : NULL);
+		return;
+	}
+	rd_kafka_error_t *error = assigned ? rd->incremental_assign(rk, list) : rd->incremental_unassign(rk, list);
+	if (error != NULL)
+		rd->error_destroy(error);
+}
+
 /* While it closes, librdkafka discards the prefetched records, but commits the offsets of the transaction markers among
  * them. A pause invalidates both. */
 void

@@ -36,6 +36,8 @@
 					F(topic_partition_list_sort) F(query_watermark_offsets)                    \
 	F(assignment)                                                                              \
 	F(pause_partitions)                                                                        \
+	F(position)                                                                                \
+	F(offsets_store)                                                                           \
 	F(conf_set_oauthbearer_token_refresh_cb)                                                   \
 	F(conf_set_ssl_cert_verify_cb)                                                             \
 	F(conf_enable_sasl_queue)                                                                  \
@@ -118,6 +120,8 @@ rd_kafka_t *cmd_rd_open(
 void cmd_rd_consumer_error(const struct cmd_rd *, struct cmd_rd_state *, const rd_kafka_message_t *);
 /* Leaves the group. An automatic commit covers only the records that were polled. */
 void cmd_rd_consumer_close(const struct cmd_rd *, rd_kafka_t *);
+/* A rebalance callback that only applies the change. With a callback, the assignment changes only during a poll. */
+void cmd_rd_rebalance(rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *state);
 
 /* The partition for a record of so many bytes that has no key; RD_KAFKA_PARTITION_UA: librdkafka shall choose. */
 int32_t cmd_rd_spread(

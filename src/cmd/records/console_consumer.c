@@ -3,6 +3,7 @@
  * With --group the partitions come from the group's coordinator. Without it the command reads all
  * partitions of the topics that there are when it starts, and leaves no trace in the cluster
  * (Kafka's command makes up a group for that). */
+#include <signal.h>
 #include <stdio_ext.h>
 #include "src/cmd/records/console.h"
 #include "src/cmd/client/follow.h"
@@ -32,6 +33,8 @@ static const struct cmd_opt opts[] = {
     CMD_CONSOLE_LAST_OPTS,
 };
 
+enum { STORE_INTERVAL_MS = 500 };
+
 struct job {
 	const struct cmd_args *a;
 	const struct cmd_rd *rd;
@@ -41,7 +44,7 @@ struct job {
 	struct cmd_formatter f;
 	struct cmd_follow follow;
 	uint64_t count;
-	bool commits;
+	bool commits, record_unwritten;
 	int write_error; /* the errno of the first failed write to the standard output */
 };
 
@@ -94,18 +97,17 @@ resume_at(const struct job *j, const rd_kafka_message_t *m, int64_t offset)
 		(void)j->rd->offset_store(m->rkt, m->partition, offset - 1);
 }
 
-/* Makes the group read the record again. The poll stored its offset, which may have been committed at once. */
+/* The positions also include the transaction markers after the last records, which the poll does not return. */
 static void
-put_back(struct job *j, const rd_kafka_message_t *m)
+store_positions(const struct job *j)
 {
-	j->count--;
-	if (!j->commits)
+	rd_kafka_topic_partition_list_t *assigned;
+
+	if (!j->commits || j->record_unwritten || j->rd->assignment(j->rk, &assigned) != RD_KAFKA_RESP_ERR_NO_ERROR)
 		return;
-	rd_kafka_topic_partition_list_t *list = j->rd->topic_partition_list_new(1);
-	j->rd->topic_partition_list_add(list, j->rd->topic_name(m->rkt), m->partition)->offset = m->offset;
-	if (j->rd->commit(j->rk, list, 0) != RD_KAFKA_RESP_ERR_NO_ERROR)
-		cmd_fail(j->a, "the group may skip offset %" PRId64 " of partition %d", m->offset, m->partition);
-	j->rd->topic_partition_list_destroy(list);
+	if (j->rd->position(j->rk, assigned) == RD_KAFKA_RESP_ERR_NO_ERROR)
+		(void)j->rd->offsets_store(j->rk, assigned);
+	j->rd->topic_partition_list_destroy(assigned);
 }
 
 static bool
@@ -130,14 +132,14 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 		*rc = j->rd->err2name(m->err)[0] != '_' || j->state.failed;
 		return *rc == 0;
 	}
-	j->count++;
-	resume_at(j, m, m->offset); /* a group must not commit the record until it is written and flushed */
+	resume_at(j, m, m->offset); /* without an offset, the group could later start at the end */
 	bool printed = print_record(j, m);
-	if (printed ? !check_output(j, j->commits) : cmd_formatter_is_blocked(&j->f)) {
-		put_back(j, m);
+	j->record_unwritten = printed ? !check_output(j, j->commits) : cmd_formatter_is_blocked(&j->f);
+	if (j->record_unwritten) {
 		*rc = !printed;
 		return false;
 	}
+	j->count++;
 	resume_at(j, m, m->offset + 1);
 	*rc = !printed && !cmd_given(j->a, "skip-message-on-error");
 	return *rc == 0;
@@ -155,10 +157,14 @@ static int
 consume(struct job *j)
 {
 	int64_t most = cmd_number(j->a, "max-messages", -1), patience = cmd_number(j->a, "timeout-ms", -1);
-	int64_t heard_ms = cmd_now_ms();
+	int64_t heard_ms = cmd_now_ms(), stored_ms = heard_ms;
 	int rc = 0;
 
 	while (!cmd_rd_stopped() && !j->state.failed && (most < 0 || (int64_t)j->count < most)) {
+		if (j->commits && cmd_now_ms() - stored_ms >= STORE_INTERVAL_MS) {
+			store_positions(j);
+			stored_ms = cmd_now_ms();
+		}
 		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, 0);
 		if (m == NULL) {
 			int64_t left = patience < 0 ? 100 : heard_ms + patience - cmd_now_ms();
@@ -179,6 +185,7 @@ consume(struct job *j)
 		if (!on)
 			break;
 	}
+	store_positions(j);
 	if (!check_output(j, true) && j->write_error != EPIPE && j->write_error != EINTR)
 		rc = cmd_fail(j->a, "cannot write to standard output: %s", strerror(j->write_error));
 	fprintf(stderr, "Processed a total of %" PRIu64 " messages\n", j->count);
@@ -278,6 +285,11 @@ prepare(struct job *j)
 	}
 	j->commits = cmd_props_true(&j->props, "enable.auto.commit", true)
 	    && cmd_props_true(&j->props, "enable.auto.offset.store", true);
+	if (j->commits) { /* a record's offset is stored after the write, and is committed even if the pipe closes */
+		cmd_props_set(&j->props, "enable.auto.offset.store", "false");
+		j->state.rebalance = cmd_rd_rebalance;
+		signal(SIGPIPE, SIG_IGN);
+	}
 	return 0;
 }
 

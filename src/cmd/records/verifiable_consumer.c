@@ -79,25 +79,13 @@ rebalance(
     rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *opaque)
 {
 	const struct job *j = ((struct cmd_rd_state *)opaque)->arg;
-	bool some = strcmp(j->rd->rebalance_protocol(rk), "COOPERATIVE") == 0;
-	rd_kafka_error_t *bad = NULL;
 
 	j->rd->topic_partition_list_sort(list, NULL, NULL);
-	if (e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS) {
-		if (some)
-			bad = j->rd->incremental_assign(rk, list);
-		else
-			j->rd->assign(rk, list);
-		say_partitions("partitions_assigned", list);
-	} else {
+	if (e != RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
 		say_partitions("partitions_revoked", list);
-		if (some)
-			bad = j->rd->incremental_unassign(rk, list);
-		else
-			j->rd->assign(rk, NULL);
-	}
-	if (bad != NULL)
-		j->rd->error_destroy(bad);
+	cmd_rd_rebalance(rk, e, list, opaque);
+	if (e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
+		say_partitions("partitions_assigned", list);
 }
 
 /* Gathers records that are there. Returns how many. */
