@@ -130,6 +130,7 @@ const struct rk_world host_world_calls = {
 	.conn_resume = host_conn_resume,
 	.conn_close = host_conn_close,
 	.conn_peer = host_conn_peer,
+	.conn_closed_ms = host_conn_closed_ms,
 	.conn_open = host_conn_open,
 	.remote = &host_remote_calls,
 	.file_warm = host_file_warm,

@@ -7,6 +7,8 @@
  * What was received behind a frame waits in the stash until the node wants more; so does the beginning of a frame that
  * waits for the memory budget (budget.h). */
 #include <event2/event.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include "src/host/net/porter.h"
@@ -288,6 +290,30 @@ const char *
 host_conn_peer(const struct rk_conn *conn)
 {
 	return rk_of(conn, struct host_conn, conn)->peer;
+}
+
+int64_t
+host_conn_closed_ms(const struct rk_conn *conn)
+{
+	const struct host_conn *c = rk_of(conn, struct host_conn, conn);
+	struct tcp_info t = { 0 };
+
+	if (c->dead)
+		return INT64_MAX;
+	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &t, &(socklen_t){ sizeof t }) != 0)
+		return -1;
+	switch (t.tcpi_state) {
+	case TCP_CLOSE_WAIT:
+		return t.tcpi_last_data_recv;
+	case TCP_FIN_WAIT1: /* the watchdog has shut it down */
+	case TCP_FIN_WAIT2:
+	case TCP_CLOSING:
+	case TCP_LAST_ACK:
+	case TCP_CLOSE:
+		return INT64_MAX;
+	default:
+		return -1;
+	}
 }
 
 static uint32_t

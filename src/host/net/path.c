@@ -64,9 +64,12 @@ host_paths_look(struct host_world *w)
 	w->path_ms = INT64_MAX;
 	rk_list_each_safe(&w->kept, m, next) {
 		struct host_conn *c = rk_of(m, struct host_conn, lru);
-		if (c->unheard_ms > 0 && !look(c, w->now_ms))
+		if (c->unheard_ms > 0 && !look(c, w->now_ms)) {
+			/* Otherwise the kernel would still deliver the requests if the path returned a minute later. */
+			(void)setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){ .l_onoff = 1 }, sizeof(struct linger));
 			host_conn_kill(c, RK_DEBUG, "the peer does not acknowledge TCP packets");
-		else if (c->unheard_ms > 0)
+		} else if (c->unheard_ms > 0) {
 			w->path_ms = w->now_ms + LOOK_MS;
+		}
 	}
 }

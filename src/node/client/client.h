@@ -31,6 +31,8 @@ typedef void node_answered(struct node_ask *, enum rk_err, const void *res, int1
 struct node_ask {
 	/* the asker's */
 	node_answered *done;
+	/* May be NULL. If it is true when the request is about to be sent, done gets RK_REQUEST_TIMED_OUT instead. */
+	bool (*abandoned)(const struct node_ask *);
 	/* At the desk: a client in whose name it is planned here. RK_NOT_CONTROLLER when it cannot be. NULL: the node's. */
 	struct access_who *who;
 	/* peer.c's (and the desk's, which may keep its own asks in at) */

@@ -318,6 +318,8 @@ pump(struct node_link *l)
 		int16_t version = shared_version(l, a->key, a->min, a->max);
 		if (version < 0)
 			tell_later(a, RK_UNSUPPORTED_VERSION);
+		else if (a->abandoned != NULL && a->abandoned(a))
+			tell_later(a, RK_REQUEST_TIMED_OUT);
 		else
 			send_on(l->wire, a, version);
 	}

@@ -213,6 +213,14 @@ one_try_ms(const struct node *n, int16_t key)
 					  : n->conf->controller_socket_timeout_ms;
 }
 
+static bool
+abandoned(const struct node_ask *a)
+{
+	const struct node_ask *asker = rk_of(a, const struct item, ask)->asker;
+
+	return asker->abandoned != NULL && asker->abandoned(asker);
+}
+
 static void
 look(struct item *i)
 {
@@ -223,7 +231,9 @@ look(struct item *i)
 
 	rk_timer_stop(&n->timers, &i->again);
 	i->where = WAITS;
-	if (node_leads(n)) {
+	if (abandoned(&i->ask)) {
+		finish(i, RK_REQUEST_TIMED_OUT, NULL, 0);
+	} else if (node_leads(n)) {
 		if (i->asker->key == KP_ENVELOPE) /* who sends it on serves it now */
 			finish(i, RK_NOT_CONTROLLER, NULL, 0);
 		else
@@ -270,6 +280,7 @@ node_desk_ask(struct node *n, struct node_ask *a, int16_t key, int16_t min, int1
 	i->again = (struct rk_timer){ .at_ms = INT64_MAX, .fire = look_again };
 	rk_arena_init(&i->api.arena, 0);
 	node_ask_init(&i->ask, answered);
+	i->ask.abandoned = abandoned;
 	rk_list_add(&n->desk->items, &i->at);
 	rk_list_init(&i->held);
 	rk_list_add(&i->held, &a->at);

@@ -14,6 +14,24 @@
 #include "src/node/request/request.h"
 
 enum { FORWARD_MS = 60000 }; /* Kafka's brokers try so long */
+enum { HALF_CLOSED_MS = 1000 }; /* a client, unlike a broker, may close its side right after a request */
+
+bool
+node_call_abandoned(const struct node_call *k)
+{
+	const struct node_conn *c = k->outer != NULL ? k->outer->conn : k->conn;
+	int64_t closed_ms = c == NULL ? INT64_MAX : rk_conn_closed_ms(c->conn);
+
+	if (closed_ms < 0)
+		return false;
+	return k->outer != NULL || rk_max(closed_ms, rk_now(k->node->env) - k->timing.arrived_ms) >= HALF_CLOSED_MS;
+}
+
+static bool
+abandoned(const struct node_ask *ask)
+{
+	return node_call_abandoned(rk_of(ask, const struct node_call, ask));
+}
 
 static void
 over(struct node_call *k, enum rk_err err)
@@ -49,8 +67,11 @@ forwarded(struct node_ask *ask, enum rk_err err, const void *answer, int16_t ver
 	const struct kp_envelope_res *res = answer;
 
 	(void)version;
+	k->abandoned = err == RK_REQUEST_TIMED_OUT && node_call_abandoned(k);
 	if (err == RK_NOT_CONTROLLER) /* this node leads now */
 		node_serve_run(k);
+	else if (k->abandoned)
+		node_serve_answer(k, API_CLOSE); /* which also drops the requests behind it */
 	else if (err != RK_OK)
 		over(k, err == RK_REQUEST_TIMED_OUT ? err : RK_UNKNOWN_SERVER_ERROR);
 	else if (node_forward_error(res) != RK_OK)
@@ -70,6 +91,7 @@ node_forward(struct node_call *k)
 	}
 	node_forward_pack(q, (struct rk_str){ k->frame, (int32_t)k->len }, k->api.who, &k->api.arena);
 	node_ask_init(&k->ask, forwarded);
+	k->ask.abandoned = abandoned;
 	node_desk_ask(k->node, &k->ask, KP_ENVELOPE, 0, 0, q, FORWARD_MS);
 }
 

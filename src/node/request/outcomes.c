@@ -413,8 +413,8 @@ node_outcomes_on_close(struct node_call *k, struct node_code_map *m)
 	int16_t key = k->api.head.key;
 	char why[100];
 
-	if (!is_awaited(k) || k->conn == NULL || k->api.arena.refused || m->is_between_nodes || key == KP_SASL_HANDSHAKE
-	    || key == KP_SASL_AUTHENTICATE)
+	if (!is_awaited(k) || k->conn == NULL || k->abandoned || k->api.arena.refused || m->is_between_nodes
+	    || key == KP_SASL_HANDSHAKE || key == KP_SASL_AUTHENTICATE)
 		return;
 	if (key == KP_PRODUCE && !k->api.arena.over) {
 		struct walk w = { .call = k, .map = m, .closes = true };

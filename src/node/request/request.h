@@ -74,6 +74,7 @@ struct node_call {
 	struct node_call *outer;   /* the Envelope it came in */
 	struct node_ask ask;       /* it is on its way to the active controller in an Envelope: forward.c */
 	struct rk_timer soon;      /* it came in an Envelope and runs when that one's handler has returned */
+	bool abandoned;            /* it is dropped, because its client has given up */
 	bool passed;               /* out holds the answer's bytes already */
 	struct node *node;
 	struct rk_list link;       /* in conn->calls or conn->sending */
@@ -192,6 +193,8 @@ bool node_lease_redirects(struct node_call *);
 void node_lease_on_connect(struct node_conn *);
 
 /* --- forward.c: requests for the active controller that came to another node, and those that others send on */
+/* Its client has given up, and may have made later changes elsewhere, which this request would undo. */
+bool node_call_abandoned(const struct node_call *);
 void node_forward(struct node_call *);     /* to the active controller, in an Envelope */
 bool node_forward_forget(struct node_call *); /* true: it was on its way, and nobody holds it now */
 /* The call of an Envelope is over: its answer goes to the outer call. */

@@ -184,7 +184,7 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 		rk_out_drop(&k->out);
 		rk_out_init(&k->out, &k->api.arena);
 		c->closing = true;
-		rk_conn_close(c->conn, false, "the request cannot be answered");
+		rk_conn_close(c->conn, false, k->abandoned ? "the client has given up" : "the request cannot be answered");
 		return;
 	}
 	node_budget_answered(k);
@@ -249,6 +249,9 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	struct node *n = k->node;
 	uint64_t bytes = p->bytes;
 
+	k->abandoned = api_forwarded(k->row) && node_call_abandoned(k);
+	if (k->abandoned)
+		return;
 	p->resumable = true;
 	k->api.plan = p;
 	k->api.view = p->view;
@@ -284,6 +287,10 @@ call_planned(struct node_errand *e, enum rk_err err)
 	struct node_call *k = rk_of(e, struct node_call, errand);
 	struct node_conn *c = k->conn;
 
+	if (k->abandoned) {
+		node_serve_answer(k, API_CLOSE);
+		return;
+	}
 	if (err == RK_OK)
 		api_pace_charge(&k->api, e->applied_ns);
 	if (err == RK_OK && node_pieces_continue(k)) {

@@ -235,12 +235,15 @@ fetch_asked(struct cl *cl, uint32_t place, uint32_t to, const struct kp_head *h,
 }
 
 static void
-forwarded(struct cl *cl, const struct kp_head *h, const uint8_t *frame, uint32_t len)
+forwarded(struct cl *cl, uint32_t place, const struct kp_head *h, const uint8_t *frame, uint32_t len)
 {
 	struct kp_envelope_req q;
 
-	if (cl->plan.rights
-	    && kp_read(&kp_envelope_req_d, h->version, frame + h->body, len - h->body, &cl->arena, &q, NULL) == RK_OK)
+	if (kp_read(&kp_envelope_req_d, h->version, frame + h->body, len - h->body, &cl->arena, &q, NULL) != RK_OK)
+		return;
+	if (sim_net_is_abandoned(&cl->node[place - 1].w, q.request_data.at, (uint32_t)q.request_data.len))
+		cl_fail(cl, "node %u forwards a request whose client has closed its connection", place);
+	if (cl->plan.rights)
 		cl_rights_forwarded(cl, q.request_data);
 }
 
@@ -273,7 +276,7 @@ request_leaves(struct cl *cl, uint64_t pair, uint32_t place, uint32_t to, const 
 		cl_stall_on_markers(cl, pair, (int32_t)place);
 		break;
 	case KP_ENVELOPE:
-		forwarded(cl, &h, frame, len);
+		forwarded(cl, place, &h, frame, len);
 		break;
 	case KP_BROKER_HEARTBEAT:
 	case KP_BROKER_REGISTRATION:

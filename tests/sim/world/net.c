@@ -8,7 +8,7 @@
 #include "base/say.h"
 #include "tests/sim/world/world.h"
 
-enum { TRY_AGAIN_US = 200000, CONNECT_US = 10000000, LINGER_US = 50000 };
+enum { TRY_AGAIN_US = 200000, CONNECT_US = 10000000, LINGER_US = 50000, ABANDONED_US = 1100000 };
 
 struct parcel { /* bytes on their way, or the end of the stream */
 	struct parcel *next;
@@ -30,6 +30,8 @@ struct sim_link { /* one end */
 	bool accepted;                 /* the other end made the connection */
 	bool open, reading, closing, dead, pumping;
 	int64_t stuck_us, tried_us;    /* waits since; when connecting began */
+	int64_t heard_us, closed_us;   /* when the last bytes arrived; and the end of the stream, if it is unread */
+	uint64_t fed_hash;             /* of the last frame that the node was given */
 	struct parcel *out, **out_end; /* on their way to the other end */
 	struct parcel *in, **in_end;   /* frames that have arrived and wait for the node */
 	uint32_t sending;              /* answers that the node has given and that have not left */
@@ -353,8 +355,11 @@ feed_node(struct sim_link *l)
 		uint32_t len = p->len;
 		rk_mem_put(p);
 		l->reading = false;
+		l->fed_hash = rk_hash(frame, len, 0);
 		w->hooks->frame(w->node, &l->conn, frame, len);
 	}
+	if (l->closed_us > 0 && l->reading && l->in == NULL)
+		end_and_drop(l, true, "closed by the other side");
 }
 
 static void
@@ -377,6 +382,7 @@ arrive(struct sim_link *l, const struct parcel *p)
 	l->got = rk_mem_grow(l->got, l->got_len + p->len + 1);
 	memcpy(l->got + l->got_len, p->bytes, p->len);
 	l->got_len += p->len;
+	l->heard_us = sim_of(l)->now_us;
 	while (!l->dead && l->got_len - at >= 4 && l->got_len - at - 4 >= rk_get32(l->got + at)) {
 		uint32_t len = rk_get32(l->got + at);
 		uint8_t *frame = rk_mem_get(len + 1);
@@ -415,7 +421,9 @@ deliver(struct sim_link *l, struct parcel *p)
 	if (l->net != NULL)
 		l->net->pieces++;
 	o->refs++;
-	if (p->last)
+	if (p->last && o->accepted && o->known && !o->reading && o->pair % 4 != 0) /* the others get a reset */
+		o->closed_us = sim_of(l)->now_us;
+	else if (p->last)
 		end_and_drop(o, true, "closed by the other side");
 	else
 		arrive(o, p);
@@ -816,6 +824,30 @@ const char *
 sim_net_peer(const struct rk_conn *c)
 {
 	return rk_of(c, const struct sim_link, conn)->peer;
+}
+
+int64_t
+sim_net_closed_ms(const struct rk_conn *c)
+{
+	const struct sim_link *l = rk_of(c, const struct sim_link, conn);
+
+	return l->closed_us == 0 ? -1 : (sim_of(l)->now_us - l->heard_us) / 1000;
+}
+
+bool
+sim_net_is_abandoned(const struct sim_world *w, const void *frame, uint32_t len)
+{
+	uint64_t hash = rk_hash(frame, len, 0);
+	bool found = false;
+
+	for (const struct sim_link *l = w->links; l != NULL; l = l->next) {
+		if (l->fed_hash != hash)
+			continue;
+		if (l->closed_us <= w->asleep_us || w->sim->now_us - l->closed_us < ABANDONED_US)
+			return false;
+		found = true;
+	}
+	return found;
 }
 
 /* --- a life ends */

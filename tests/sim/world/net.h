@@ -9,6 +9,7 @@
  *   reset   a connection breaks on both ends, and what was under way is lost
  *   slow    so much longer takes every piece from or to that place
  *   stall   one connection's bytes wait, are late or trickle. They still arrive if the sender closes it meanwhile
+ * As on a real host, a node learns that a client has closed a paused connection only when it resumes, or when it asks.
  * A process that ends has its connections closed by its kernel: the other end hears of it if the network lets it.
  * After a power cut nobody says anything; who sends to what is no more is told so when the machine is up again.
  * A process that is stopped (sim_world.asleep_us) still has a kernel: connections are taken, bytes wait. */
@@ -90,6 +91,9 @@ void sim_net_send(struct rk_conn *, struct rk_out *);
 void sim_net_resume(struct rk_conn *);
 void sim_net_close(struct rk_conn *, bool at_once, const char *why);
 const char *sim_net_peer(const struct rk_conn *);
+int64_t sim_net_closed_ms(const struct rk_conn *);
+/* The sender of this request closed the connection over a second ago, and since the node last slept. */
+bool sim_net_is_abandoned(const struct sim_world *, const void *frame, uint32_t len);
 /* The process has ended: its kernel closes what it had open, unless the power is gone. Its ends stay as memory
  * until they are buried. */
 void sim_net_leave(struct sim_world *, bool tell_node, bool power);
