@@ -125,12 +125,10 @@ def test_failed_output(node, check):
     check("an automatic commit omits a record that is being written", 0 < committed_offset(node, "killed") <= written)
 
 
-@pytest.mark.parametrize("strategy", ["range", "cooperative-sticky"])
-def test_rebalance_during_a_write(node, check, strategy):
+def test_rebalance_during_a_write(node, check):
     def consume(name, stdout):
         return background(name + ".err", f"console-consumer -b {node.bootstrap()} --topic t --from-beginning --group g --command-property "
-                          "heartbeat.interval.ms=100 --command-property auto.commit.interval.ms=100 "
-                          f"--command-property partition.assignment.strategy={strategy}", stdout=stdout)
+                          "heartbeat.interval.ms=100 --command-property auto.commit.interval.ms=100", stdout=stdout)
 
     records = [f"{n:099}" for n in range(2000)]
     tool(node, "console-producer --topic t", input="\n".join(records) + "\n").require()

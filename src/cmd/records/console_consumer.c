@@ -287,9 +287,12 @@ prepare(struct job *j)
 	    && cmd_props_true(&j->props, "enable.auto.offset.store", true);
 	if (j->commits) { /* a record's offset is stored after the write, and is committed even if the pipe closes */
 		cmd_props_set(&j->props, "enable.auto.offset.store", "false");
-		j->state.rebalance = cmd_rd_rebalance;
 		signal(SIGPIPE, SIG_IGN);
 	}
+	/* With a callback, a cooperative member of librdkafka before 2.4 can hang while it closes. */
+	const char *strategy = cmd_props_get(&j->props, "partition.assignment.strategy");
+	if (j->commits && (strategy == NULL || strcasestr(strategy, "cooperative") == NULL))
+		j->state.rebalance = cmd_rd_rebalance;
 	return 0;
 }
 

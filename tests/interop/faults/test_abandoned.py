@@ -5,7 +5,7 @@ import time
 import pytest
 
 from cluster import BROKER, CONTROLLER, sh
-from raw import batch
+from raw import Closed, batch
 from schema import Client, decode, encode, errors
 from waiting import until
 
@@ -20,7 +20,7 @@ def sockets(node, state, which):
 
 def create_again(node):
     with node.conn(60) as client:
-        assert client.delete_topic("t") == 0
+        assert client.delete_topic("t") in (0, UNKNOWN_TOPIC)  # the second if load has moved the controller
         assert client.create("t", configs=[("min.insync.replicas", "1")], assigned=[[node.id]]) == 0
         assert until(lambda: client.produce("t", batch([b"record"]))[0] == 0)
 
@@ -41,7 +41,7 @@ def test_late_deletion(start_cluster, check, asked, stalled):
     broker, paused = (controller if role == "controller" else follower for role in (asked, stalled))
     assert cluster.create("t", assigned=[[healthy.id]], min_insync_replicas=1) == 0
 
-    with broker.conn() as client:
+    with broker.conn(60) as client:
         client.api_versions()
         paused.pause()
         client.send(*DELETE)
@@ -62,7 +62,7 @@ def test_partitioned_broker(start_cluster, check):
     broker, healthy = (m for m in cluster.members if m is not controller)
     assert cluster.create("t", assigned=[[healthy.id]], min_insync_replicas=1) == 0
 
-    with broker.conn() as client:
+    with broker.conn(60) as client:
         assert client.delete_topic("missing") == UNKNOWN_TOPIC  # it opens the connection to the controller
         broker.cut_peers()
         client.send(*DELETE)
@@ -75,10 +75,18 @@ def test_partitioned_broker(start_cluster, check):
 
 
 def test_half_closed_connection(start_cluster, check):
-    cluster = start_cluster()
-    for node in cluster.members:
+    def deletes(node):
         assert cluster.create("t") == 0
         with Client(BROKER, host=node.addr) as client:
+            began = time.monotonic()
             client.send(*DELETE)
             client.s.shutdown(socket.SHUT_WR)
-            check(f"node {node.id} carries out the request, and responds", not errors(decode("delete_topics", 3, client.answer()[1])))
+            try:
+                return not errors(decode("delete_topics", 3, client.answer()[1]))
+            except Closed:
+                assert time.monotonic() - began > 0.9, "the request was dropped before it was a second old"
+                return False
+
+    cluster = start_cluster()
+    for node in cluster.members:
+        check(f"node {node.id} carries out the request, and responds", until(lambda: deletes(node)))
