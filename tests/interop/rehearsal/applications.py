@@ -227,24 +227,27 @@ def change_topics():
     admin = AdminClient(config("admin"))
 
     def change(request, argument, if_repeated=None):
+        nonlocal admin
         for attempt in range(100):
-            future, = request([argument], request_timeout=10).values()
+            future, = request(admin, [argument], request_timeout=10).values()
             error = future.exception()
             if not error or (attempt and error.args[0].code() == if_repeated):
                 return
             print(error, file=sys.stderr)
+            if error.args[0].code() == KafkaError._TIMED_OUT:
+                admin = AdminClient(config("admin"))  # a broker pursues the request until its connection closes
             time.sleep(1)
         raise error
 
     for n in rounds(4):
         name = f"temporary-{n}"
-        change(admin.create_topics, NewTopic(name, 2, 3), KafkaError.TOPIC_ALREADY_EXISTS)
-        change(admin.create_partitions, NewPartitions(name, 4), KafkaError.INVALID_PARTITIONS)
-        change(admin.incremental_alter_configs, ConfigResource("topic", name, incremental_configs=[
+        change(AdminClient.create_topics, NewTopic(name, 2, 3), KafkaError.TOPIC_ALREADY_EXISTS)
+        change(AdminClient.create_partitions, NewPartitions(name, 4), KafkaError.INVALID_PARTITIONS)
+        change(AdminClient.incremental_alter_configs, ConfigResource("topic", name, incremental_configs=[
             ConfigEntry("compression.type", random.choice(CODECS[1:]), incremental_operation=AlterConfigOpType.SET)]))
         sent, = send_all(Producer(config(enable_idempotence=True)), name, [("key", random.randbytes(100))], 0)
         read_back("app-" + name, sent)
-        change(admin.delete_topics, name, KafkaError.UNKNOWN_TOPIC_OR_PART)
+        change(AdminClient.delete_topics, name, KafkaError.UNKNOWN_TOPIC_OR_PART)
 
 
 if __name__ == "__main__":
