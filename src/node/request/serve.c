@@ -249,7 +249,8 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	struct node *n = k->node;
 	uint64_t bytes = p->bytes;
 
-	k->abandoned = api_forwarded(k->row) && node_call_abandoned(k);
+	/* A request in pieces is finished once it has begun. */
+	k->abandoned = k->pieces == NULL && api_forwarded(k->row) && node_call_abandoned(k);
 	if (k->abandoned)
 		return;
 	p->resumable = true;
