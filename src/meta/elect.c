@@ -175,14 +175,14 @@ meta_balance(struct meta_plan *p, const struct meta_impairments *impaired, uint3
 	struct electing g = { .p = p, .how = META_PREFERRED, .unknown = RK_STR_NULL };
 	struct meta_place_of *at = rk_arena_get(p->arena, limit, sizeof *at);
 	struct st_cursor c;
-	uint32_t n = 0, seen = 0;
+	uint32_t n = 0;
 	struct meta_topic t;
 
 	g.brokers = meta_candidates(p);
 	if (at == NULL)
 		return false;
 	for (bool more = st_cursor_begin(&c, p->view.txn, META_UNPREFERRED, rk_lit(""), rk_lit("")); more && n < limit;
-	    more = st_cursor_next(&c), seen++) {
+	    more = st_cursor_next(&c)) {
 		struct kp_partition_record r;
 		rk_assert(c.key.len == 20);
 		memcpy(at[n].topic.id, c.key.at, 16);

@@ -120,7 +120,7 @@ portion(const struct st_log *l, const uint8_t *p, uint32_t len, int64_t *last, i
 {
 	uint32_t n = 0;
 
-	*max_ms = -1;
+	*last = *max_ms = -1;
 	for (int64_t room = index_room(l); n < len && (n == 0 || room > 0); room--) {
 		uint32_t one = (uint32_t)kp_batch_bytes(p + n);
 		if (n > 0

@@ -33,7 +33,7 @@ def build_patched(patch, target, folder):
         sh("install", "-D", "-m", "644", ROOT / source, Path(folder, source))
     sh("patch", "-s", "-d", folder, "-p1", "-i", patch)
     for source, output in zip(sources, objects):
-        sh("cc", "-O2", "-std=gnu11", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{BUILD}", "-include", ROOT / "base/std.h",
+        sh("cc", "-O2", "-std=gnu2x", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{BUILD}", "-include", ROOT / "base/std.h",
            "-c", Path(folder, source), "-o", output)
     [link] = [line for line in sh("make", "-n", "-C", BUILD, "V=1", "-W", "libbase.a", target).splitlines() if f" -o {target} " in line]
     sh("sh", "-c", link.replace(f" -o {target} ", f" -o {shlex.join([program, *objects])} "), cwd=BUILD)
