@@ -1,4 +1,4 @@
-"""promises.py: what a script was written against: commands, their actions and flags, config keys and defaults, routes, metrics.
+"""promises.py: what a script was written against: commands, their actions and flags, config keys, routes, metrics.
 
 Each is a set of lines; a line of then that is not there now is a broken promise, unless `allowed` has a reason for it.
 """
@@ -28,9 +28,7 @@ def surface(rookery):
         told |= {f"action {command} {x}" for x in re.findall(r"^  ([A-Za-z][\w-]*)  ", text, re.M)}
         for line in re.findall(r"^--?[A-Za-z].*", text, re.M):
             told |= {f"flag {command} {x}" for x in re.findall(r"(?:^|, )(--?[A-Za-z][\w.-]*)", line.split("  ")[0])}
-    for key, value in re.findall(r"^#([a-z][a-z0-9.]*)=(.*)$", said(rookery, "server", "--print-config"), re.M):
-        told |= {f"config {key}", f"default {key}={value}"}
-    return told
+    return told | {f"config {key}" for key in re.findall(r"^#([a-z][a-z0-9.]*)=", said(rookery, "server", "--print-config"), re.M)}
 
 
 def served(at):

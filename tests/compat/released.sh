@@ -15,8 +15,8 @@ build() {
 	rm -rf "$src"
 }
 
-# The commit whose installed packages the suites upgrade.
-packaged=f0e676478c195142df7d4387dc6611cc66b5b404
+# The previous release, whose installed packages the suites upgrade.
+packaged=$(awk 'END { print $1 }' "$root/tests/compat/releases")
 
 # released_packages deb|dist|wheel: builds them once with that commit's ./dev, and prints their folder
 released_packages() {

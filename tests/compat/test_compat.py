@@ -1,4 +1,4 @@
-"""What released commits stored, and what was written against them, goes on working.
+"""What any release stored opens whole, and what was written against the previous release goes on working.
 
 The commits are in tests/compat/releases. What may differ stands in tests/compat/allowed, with the reason.
 """
@@ -17,7 +17,7 @@ import promises
 from compat import PORT, go_on, same, same_records
 from node import Node, metric
 from raw import Closed, Conn
-from upgrading import HERE, NOW, each_release, use
+from upgrading import HERE, NOW, PREVIOUS, each_release, previous_release, use
 from waiting import until
 
 sys.path.append(str(HERE.parent / "e2e"))
@@ -35,11 +35,11 @@ metadata.log.max.record.bytes.between.snapshots=2000
 """
 
 
-@each_release()
+@previous_release
 def test_surface(release, check):
-    """Its commands, their actions and flags, and its config keys with their defaults are there now."""
+    """Its commands, their actions and flags, and its config keys are there now."""
     old, new = promises.surface(release.program()), promises.surface(NOW)
-    for kind in ("command", "action", "flag", "config", "default"):
+    for kind in ("command", "action", "flag", "config"):
         away = promises.missing({x for x in old if x.startswith(kind + " ")}, new)
         check(f"every {kind} of then is there", not away, "; ".join(away))
 
@@ -47,11 +47,16 @@ def test_surface(release, check):
 # --- one node
 
 
+def look(rookery, since):
+    """What the commands show of the stored state. Defaults are not stored."""
+    return {what: lines for what, lines in data.look(rookery, PORT, since).items() if not what.startswith("all configs")}
+
+
 class Life:
     """What was read of the data before this build got it."""
 
     def __init__(self, d, topics, since):
-        self.looks, self.records, self.since = data.look(d.rookery, PORT, since), data.records(PORT, topics), since
+        self.looks, self.records, self.since = look(d.rookery, since), data.records(PORT, topics), since
 
 
 def keeps(acked):
@@ -68,8 +73,9 @@ def opened(check, what, node, d, life, topics, acked=0):
     if acked:
         lost = keeps(acked)
         check(f"{what}: the last acknowledged record of each key is there", not lost, "; ".join(lost))
-    same(check, f"{what}: the commands of then tell the same", life.looks, data.look(d.rookery, PORT, life.since))
-    same(check, f"{what}: and the commands of now", life.looks, data.look(d.now, PORT, life.since), False)
+    same(check, f"{what}: the commands of then tell the same", life.looks, look(d.rookery, life.since))
+    if d.is_previous:
+        same(check, f"{what}: and the commands of now", life.looks, look(d.now, life.since), False)
     go_on(check, d, what)
     if life.served:
         away = promises.missing(life.served, promises.served(HTTP))
@@ -79,7 +85,7 @@ def opened(check, what, node, d, life, topics, acked=0):
     if check(f"{what}: and starts again", node.start()):
         data.loaded(PORT)
         same_records(check, f"{what}: the same records after a restart", before.records, data.records(PORT, topics))
-        same(check, f"{what}: and the same words", before.looks, data.look(d.rookery, PORT, life.since))
+        same(check, f"{what}: and the same words", before.looks, look(d.rookery, life.since))
     bad = [x for x in node.words().splitlines() if "assert" in x or "Sanitizer" in x]
     check(f"{what}: it stops again", node.stop() == 0 and not bad, "; ".join(bad))
 
@@ -87,7 +93,7 @@ def opened(check, what, node, d, life, topics, acked=0):
 @each_release()
 def test_node(release, namespace, scratch, check):
     """Data of every kind that it wrote, on two directories, ended cleanly and by kill -9, is all there when this build opens it,
-    and is written to. Its commands say the same as before, and so do ours. Its routes and metrics are there."""
+    and is written to. For the previous release, our commands also print what its commands did, and its routes and metrics are there."""
     then = release.program()
     dirs = [os.path.join(scratch, x) for x in ("one", "two")]
     n = Node(then, scratch, PORT, EXTRA, ",".join(dirs))
@@ -95,12 +101,12 @@ def test_node(release, namespace, scratch, check):
     assert code == 0, said
     assert n.start(), n.words()
     d = data.Data(then, PORT)
-    d.now, d.last = NOW, 12
+    d.now, d.last, d.is_previous = NOW, 12, release == PREVIOUS
     since = int(time.time() * 1000)
     d.write(scratch)
     topics = {t: 4 if t == "regrown" else many for t, (many, _) in data.TOPICS.items()}
     clean = Life(d, topics, since)
-    clean.served = promises.served(HTTP)
+    clean.served = d.is_previous and promises.served(HTTP)
     ends = n.stop()
     kept = [shutil.copytree(x, x + ".clean") for x in dirs]
     members = dict(d.members), {k: (p, e, dict(s)) for k, (p, e, s) in d.producers.items()}
@@ -158,7 +164,7 @@ def write_directly(check, ledger, folder):
     return load
 
 
-@each_release()
+@previous_release
 def test_back(release, kafka_libs, namespace, scratch, check):
     """Apache Kafka reads its directory after this build has written to it through the journal and with O_DIRECT."""
     then = release.program()
@@ -197,7 +203,7 @@ def test_back(release, kafka_libs, namespace, scratch, check):
 # --- three nodes
 
 
-@each_release()
+@previous_release
 def test_roll(release, start_cluster, check):
     """Three of its nodes are replaced by ours, one by one."""
     use(release.program())

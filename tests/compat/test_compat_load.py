@@ -4,12 +4,11 @@ import re
 import threading
 import time
 
-import pytest
 from confluent_kafka import Consumer, KafkaException, Producer
 
 from sites import Result
 from traffic import PROBE, TOPIC, Load, Probe, Watch, check_probes, wait_acks
-from upgrading import NOW, each_release, use
+from upgrading import NOW, previous_release, use
 from waiting import until
 
 PARTITIONS, ORDERS = 3, "orders"
@@ -66,8 +65,7 @@ def versions(cluster):
     return re.findall(r"runs (rookery \S+)", Result(NOW, "cluster", "doctor", "--sample", 0, "--bootstrap-server", cluster.bootstrap()).text)
 
 
-@pytest.mark.long
-@each_release(since="f0e67647")
+@previous_release
 def test_up_and_down(release, start_cluster, check, rate=2000):
     old, topics = release.program(), [TOPIC, PROBE, ORDERS]
     use(old)

@@ -1,4 +1,4 @@
-"""The commands in `script` keep the exit statuses and JSON fields that they had in an earlier release."""
+"""The commands in `script` keep the exit statuses and JSON fields that they had in the previous release."""
 import json
 import os
 import re
@@ -11,7 +11,7 @@ from compat import PORT
 from node import Node
 from sites import Result, Site
 from system_fixtures import ONE_NODE
-from upgrading import HERE, NOW, each_release, use
+from upgrading import HERE, NOW, previous_release, use
 from waiting import until
 
 LINES = [line for line in (HERE / "script").read_text().splitlines() if not line.startswith("#")]
@@ -41,7 +41,6 @@ def play(program, folder, lines):
     use(program)
     node = Node(program, f"{folder}/node", PORT, "\n".join(CONFIGS + tiered_site.settings(f"{folder}/store")))
     assert node.format()[0] == 0 and node.start(), node.words()
-    # Earlier releases can time out in --start if the destination cannot create the share coordinator's topic.
     west = Site(folder, "west", 2, 1, ONE_NODE)
     data.Data(program, PORT).write(folder)
     Path("mirror.properties").write_text(f"bootstrap.servers=127.0.0.1:{PORT}\n")
@@ -69,7 +68,7 @@ def test_comparison():
     assert lost(then, now) == {"/a/[]/b float", "/a/[]/c None"}
 
 
-@each_release(3)  # earlier ones have no --json
+@previous_release
 def test_script(release, namespace, scratch, check):
     old = release.program()
     lines = LINES + [f"{command} {option}" for command in promises.commands(old) for option in ("--help", "--no-such-option")]

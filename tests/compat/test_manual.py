@@ -17,7 +17,7 @@ from cluster import ROOKERY, ROOT, Cluster, Member, sh
 from raw import batch
 from sharing import rookery
 from traffic import PROBE, Probe, check_probes, wait_acks
-from upgrading import HERE, Release
+from upgrading import PREVIOUS
 from waiting import until
 
 pytestmark = pytest.mark.long
@@ -267,8 +267,7 @@ def test_warm(nodes):
 @covers("Rolling upgrade", "Downgrade", "Raise the feature levels")
 def test_releases(nodes, check):
     c = nodes(dynamic=False)
-    commit, number, *_ = (HERE / "releases").read_text().splitlines()[-1].split()
-    c.release, c.old_program = "4.0", Release(commit, int(number)).program()
+    c.release, c.old_program = "4.0", PREVIOUS.program()
     for m in c.members:
         m.program = c.old_program
     c.begin()

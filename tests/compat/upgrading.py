@@ -25,15 +25,24 @@ class Release:
         return str(build / "compat" / self.commit / "rookery")
 
 
-def each_release(first=1, last=float("inf"), since=""):
-    """Runs a case with each release of these formats from the commit `since` on, as a long case if it is marked "extended".
-    The time limit allows for the build."""
-    rows = [line.split() for line in (HERE / "releases").read_text().splitlines() if not line.startswith("#")]
-    rows = rows[next(i for i, row in enumerate(rows) if row[0].startswith(since)):]
+ROWS = [line.split() for line in (HERE / "releases").read_text().splitlines() if not line.startswith("#")]
+PREVIOUS = Release(ROWS[-1][0], int(ROWS[-1][1]))
+
+
+def with_releases(rows):
+    """A release that is marked "extended" gives a long case. The time limit allows for the build."""
     return pytest.mark.parametrize("release", [
         pytest.param(Release(commit, int(number)), id=f"format{number}-{commit[:8]}",
                      marks=[pytest.mark.time_limit(1500), *[pytest.mark.long] * ("extended" in words)])
-        for commit, number, *words in rows if first <= int(number) <= last])
+        for commit, number, *words in rows])
+
+
+def each_release(first=1, last=float("inf")):
+    """Runs a case about stored data with each release of these formats."""
+    return with_releases(row for row in ROWS if first <= int(row[1]) <= last)
+
+
+previous_release = with_releases(ROWS[-1:])  # for a case about names, mixed clusters or downgrades
 
 
 def use(program):

@@ -29,7 +29,6 @@ BOOTSTRAP = "--bootstrap-server 127.0.0.1:9092"
 CONFIG, UNIT = "/etc/rookery/server.properties", "/etc/systemd/system/rookery.service"
 RECORDS = ["one", "two", "three"]
 SHELLS = "bash-completion", "zsh", "fish", "man-db"
-OLD_LIBRARIES = "libjansson4", "liburing2"  # the old packages need them
 COMPLETIONS = {"rookery-topics --bootstrap-s": "--bootstrap-server", "rookery storage random-": "random-uuid",
                "rookery serv": "server", "rookery-server --en": "--env"}
 BASH_COMPLETE = '''. /usr/share/bash-completion/bash_completion; COMP_WORDS=($0) && COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
@@ -307,8 +306,7 @@ def test_packages_install(packages, machine, check):
 def test_packages_upgrade(packages, old_packages, machine, check):
     new, old = machine.upload(packages), machine.upload(old_packages, "/debs/old")
     consume = f"rookery-console-consumer {BOOTSTRAP} --topic t --group g --max-messages 1"
-    machine.boot(*new, *OLD_LIBRARIES)
-    machine.apt("install", *OLD_LIBRARIES).require()
+    machine.boot(*new)
     assert check.says("the earlier release installs", machine.apt("install", *old), 0)
     check.equal("its program runs", machine.program_digest(), digest(program_of(old_packages)))
     machine.send("before")
@@ -386,8 +384,7 @@ def check_other_user(check, machine, new):
 
 def test_packages_existing_node(packages, old_packages, machine, check):
     new = machine.upload(packages)
-    machine.boot(*new, *OLD_LIBRARIES)
-    machine.apt("install", *OLD_LIBRARIES).require()
+    machine.boot(*new)
     check_port_in_use(check, machine, new)
     check_manual_installation(check, machine, new, program_of(old_packages))
     check_other_user(check, machine, new)

@@ -1,4 +1,4 @@
-"""The archive and the wheel upgrade those of an earlier commit, outside the checkout. test_debian.py does so for Debian's packages."""
+"""The archive and the wheel upgrade those of the previous release, outside the checkout. test_debian.py does so for Debian's packages."""
 import os
 import subprocess
 import sys
@@ -47,7 +47,7 @@ def test_upgrade(packages, port, scratch, check):
         return run(node.rookery, "console-consumer", *topic, "--group", group, "--from-beginning", f"--max-messages={count}", "--timeout-ms=60000").split()
     assert node.format()[0] == 0 and node.start(), node.words()
     run(node.rookery, "console-producer", *topic, text="before\n")
-    assert consume("g", 1) == ["before"] and node.said("rookery 0.1.0:")
+    assert consume("g", 1) == ["before"] and node.said(run(node.rookery, "--version") + ":")
 
     node.rookery, version = install(new), run(ROOT / "tools/version")
     check("the file's name has the version", f"-{version}-" in new.name, new.name)
