@@ -3,7 +3,7 @@
 #include "tests/claim.h"
 
 static struct rk_arena a;
-static const uint8_t chance[ACCESS_NONCE] = "twenty-four random bytes";
+static const uint8_t chance[ACCESS_NONCE + 1] = "twenty-four random bytes";
 static int early; /* so often the keys are not there yet */
 
 /* "alice's.token" is alice's, for an hour. */

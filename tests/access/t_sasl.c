@@ -3,7 +3,7 @@
 #include "src/access/authn/sasl.h"
 
 static struct rk_arena a;
-static const uint8_t chance[ACCESS_NONCE] = "twenty-four random bytes";
+static const uint8_t chance[ACCESS_NONCE + 1] = "twenty-four random bytes";
 
 /* alice and "o'hara, =x": password "pencil", by every mechanism. */
 static bool

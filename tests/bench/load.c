@@ -396,7 +396,7 @@ e2e(int argc, char **argv)
 	int p = dial(true), f = dial(true), ep = epoll_create1(0);
 	static uint8_t b[65536 + HEAD], got[2 << 20];
 	size_t blen = make_batch(b, 1, (size_t)record), size;
-	uint32_t have = 0, answers = 0;
+	uint32_t have = 0;
 	int64_t start = now_us(), next = start, offset, last = start + seconds * 1000000, seen = 0,
 		sent = 0;
 
@@ -428,7 +428,7 @@ e2e(int argc, char **argv)
 		    ep, ev, 4, next > now && now < last ? (int)((next - now) / 1000) : 0);
 		for (int i = 0; i < k; i++) {
 			if (ev[i].data.fd == p) {
-				answers += recv(p, got + (1 << 20), 1 << 16, MSG_DONTWAIT) > 0;
+				(void)recv(p, got + (1 << 20), 1 << 16, MSG_DONTWAIT);
 				continue;
 			}
 			ssize_t r = recv(f, got + have, (1 << 20) - have, MSG_DONTWAIT);

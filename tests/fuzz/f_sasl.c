@@ -3,7 +3,7 @@
 #include "src/access/authn/sasl.h"
 #include "tests/fuzz/fuzz.h"
 
-static const uint8_t chance[ACCESS_NONCE] = "twenty-four random bytes";
+static const uint8_t chance[ACCESS_NONCE + 1] = "twenty-four random bytes";
 
 static bool
 password(void *arg, struct rk_str user, struct rk_str *to)
