@@ -44,7 +44,7 @@ Summary: A Kafka-compatible server, with a pytest fixture and a context manager 
 License: Apache-2.0; the bundled libraries have their own licenses
 Classifier: Framework :: Pytest
 Classifier: Operating System :: POSIX :: Linux
-Requires-Python: >=3.9
+Requires-Python: >=3.15
 """
 ENTRY_POINTS = """\
 [console_scripts]

@@ -26,7 +26,7 @@ def shell(script):
 @pytest.fixture
 def venv(scratch):
     subprocess.run([sys.executable, "-m", "venv", "venv"], check=True)
-    Path("constraints").write_text("confluent-kafka==2.16.2\npytest==8.3.5\n")
+    Path("constraints").write_text("confluent-kafka==2.16.2\npytest==9.2.0\n")
     os.environ["PIP_CONSTRAINT"] = os.path.abspath("constraints")
 
 
