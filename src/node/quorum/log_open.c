@@ -253,9 +253,8 @@ node_log_open(struct node *n)
 	}
 	if (lost)
 		err = start_over(n->env, folder, controller, &n->metadata_log);
-	enum raft_standing formatted = n->conf->rookery_quorum_new_voter_abstains ? RAFT_NEW : RAFT_WHOLE;
 	if (err == RK_OK && st_mlog_info(n->metadata_log)->blank)
-		err = store_standing(n->metadata_log, !controller ? RAFT_WHOLE : lost ? RAFT_ABSTAINING : formatted);
+		err = store_standing(n->metadata_log, !controller ? RAFT_WHOLE : lost ? RAFT_ABSTAINING : RAFT_NEW);
 	if (err != RK_OK)
 		rk_say(RK_FATAL, "The metadata log in %s cannot be opened (%s). Check the permissions, the free space and the disk.",
 		    folder, rk_err_text(err));

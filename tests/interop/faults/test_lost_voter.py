@@ -13,7 +13,6 @@ PATIENCE = 60
 ELECTIONS_S = 5  # two election timeouts at their longest, and a start
 REPAIRED = "no longer abstains"
 OFTEN = ["metadata.log.max.record.bytes.between.snapshots=20000", "metadata.max.retention.bytes=1"]
-NEW_ABSTAINS = ["rookery.quorum.new.voter.abstains=true"]
 both_quorums = pytest.mark.parametrize("dynamic", [False, True], ids=["static", "dynamic"])
 
 
@@ -85,7 +84,7 @@ DAMAGES = {"flipped": lambda path: flip(path, b"precious"), "shortened": keep_fi
 
 @pytest.mark.parametrize("dynamic, loss", [(False, "disk"), (False, "emptied"), (False, "folder"), (True, "removed"), (True, "flipped")])
 def test_lagging_voter_is_not_elected(start_cluster, dynamic, loss):
-    c = start_cluster(dynamic=dynamic, flat=True, lines=NEW_ABSTAINS if loss == "disk" else [])
+    c = start_cluster(dynamic=dynamic, flat=True)
     complete, victim, lagging = c.members
     assert lagging.term() == 0
     assert c.create("precious", replicas=2) == 0
@@ -127,7 +126,7 @@ def test_restored_voter_does_not_elect_a_lagging_one(start_cluster):
 
 @both_quorums
 def test_majority_forms_a_new_cluster(namespace, scratch, dynamic):
-    c = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic, flat=True, lines=NEW_ABSTAINS)
+    c = Cluster(scratch, ["rookery"] * 3, dynamic=dynamic, flat=True)
     c.format()
     c[1].start(), c[2].start()
     assert c.create("first", replicas=2) == 0
@@ -144,6 +143,10 @@ def test_new_voter_starts_while_another_is_down(namespace, scratch, dynamic):
     c[1].start(), c[2].start()
     assert c.create("first", replicas=2) == 0
     c[2].kill(), c[3].start()
+    says(c[3], "accept-metadata-loss")  # it cannot tell that it has never voted
+    c[3].kill()
+    assert accept_loss(c[3]).returncode == 0
+    c[3].start()
     assert c.create("second", replicas=1) == 0
 
 
@@ -153,20 +156,23 @@ def test_new_voter_replaces_one_of_two(start_cluster):
     c[1].kill(), c[2].kill()
     replace_disk(c[2])
     c[1].start(), c[2].start()
+    says(c[2], "accept-metadata-loss")
+    c[2].kill()
+    assert accept_loss(c[2]).returncode == 0
+    c[2].start()
     has_topic(c, "precious")
 
 
 @both_quorums
-@pytest.mark.parametrize("abstains", [False, True], ids=["default", "abstains"])
-def test_lost_majority_is_rebuilt(start_cluster, dynamic, abstains):
-    c = start_cluster(dynamic=dynamic, flat=True, lines=NEW_ABSTAINS if abstains else [])
+def test_lost_majority_is_rebuilt(start_cluster, dynamic):
+    c = start_cluster(dynamic=dynamic, flat=True)
     assert c.create("precious") == 0
     has_topic(c, "precious")
     assert "stop it first" in accept_loss(c[2]).stderr
     for m in c.members:
         m.kill()
     replace_disk(c[2]), replace_disk(c[3])
-    assert not abstains or accept_loss(c[2]).returncode == 0
+    assert accept_loss(c[2]).returncode == 0
     c[1].start(), c[2].start()
     assert c.active(PATIENCE) is c[1]
     c[3].start()
