@@ -2,6 +2,7 @@
 #include "base/join.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
+#include "src/config/min_isr.h"
 #include "src/config/topic.h"
 
 static void
@@ -75,6 +76,7 @@ conf_topic_defaults(const struct conf *c, struct conf_topic *t)
 	t->segment_ms = conf_roll_ms(c);
 	t->segment_jitter_ms = conf_roll_jitter_ms(c);
 	t->flush_ms = rk_max(conf_flush_ms(c), 0);
+	t->min_insync_replicas = conf_min_isr_of_node(c);
 }
 
 void

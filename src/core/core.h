@@ -98,6 +98,7 @@ struct core_partition {
 	int32_t leader_epoch, partition_epoch;
 	int32_t min_epoch; /* the leader epoch that its records need (rollback.h) */
 	int16_t replicas, isr; /* counts */
+	int16_t factor;        /* replicas without those that are being added */
 	uint8_t dir;           /* which of the core's directories holds it, or shall */
 	bool found : 1;        /* its folder was there at start and has not been opened yet */
 	bool mine : 1;         /* this node is a replica */

@@ -6,6 +6,7 @@
 #include "src/core/replication/feed.h"
 #include "src/core/partition/mark.h"
 #include "src/core/replication/replica.h"
+#include "src/meta/min_isr.h"
 #include "storage/dir/charge.h"
 
 /* --- who wants to hear of it */
@@ -127,6 +128,7 @@ note(struct core_partition *p, const struct kp_partition_record *r)
 	p->partition_epoch = r->partition_epoch;
 	take_lineage(p, r);
 	p->replicas = (int16_t)r->replicas.len;
+	p->factor = (int16_t)meta_replication_factor(r);
 	p->isr = (int16_t)rk_max(r->isr.len, 0);
 	p->reassigned = r->adding_replicas.len > 0 || r->removing_replicas.len > 0;
 	/* Until the broker has registered, the ISR is that of its previous process. */

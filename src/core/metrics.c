@@ -6,6 +6,7 @@
 #include "base/sheet.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 #include "src/core/upkeep/scrub.h"
 
 enum { LOOKS_MAX = 200, LOOK_WORK = 500, QUARTER_MS = 15 * RK_MINUTE_MS };
@@ -90,7 +91,7 @@ size_of(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partitio
 static void
 partition(struct core *c, struct rk_sheet *s, struct walk *w, struct core_partition *p)
 {
-	int64_t bytes = size_of(c, s, w, p), least = rk_min(core_conf(p)->min_insync_replicas, p->replicas);
+	int64_t bytes = size_of(c, s, w, p), least = rk_min(core_min_isr(p), p->replicas);
 	bool known = p->log != NULL || !(p->found || p->broken); /* one that was never written is empty */
 	double start = !known ? RK_NONE : p->log == NULL ? 0 : (double)st_log_start(p->log);
 	struct rk_str index = rk_sheet_number(s, p->index);

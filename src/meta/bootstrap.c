@@ -1,6 +1,7 @@
 /* bootstrap.c - the first records of a new cluster, from the checkpoint that the formatter wrote. */
 #include "src/meta/image.h"
 #include "base/say.h"
+#include "src/meta/min_isr.h"
 
 struct beginning {
 	struct meta_plan *p;
@@ -62,12 +63,8 @@ meta_bootstrap(struct meta_plan *p, const uint8_t *checkpoint, uint32_t len)
 	if (whole)
 		meta_plan_add(p, KP_BEGIN_TRANSACTION_RECORD, &begin_r);
 	err = meta_each(checkpoint, len, p->arena, replant, &b);
-	if (b.elr > 0 && !b.min_isr) {
-		/* With the ELR the cluster's min.insync.replicas is always said, so that every controller counts alike. */
-		struct kp_config_record c = { .resource_type = META_OF_BROKER, .resource_name = rk_lit(""),
-			.name = rk_lit("min.insync.replicas"), .value = meta_static_min_isr(p) };
-		meta_plan_add(p, KP_CONFIG_RECORD, &c);
-	}
+	if (b.elr > 0 && !b.min_isr)
+		meta_plan_cluster_min_isr(p);
 	if (whole)
 		meta_plan_add(p, KP_END_TRANSACTION_RECORD, &end_r);
 	return err;

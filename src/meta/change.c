@@ -3,6 +3,7 @@
 #include "src/meta/election/dispute.h"
 #include "src/meta/election/election.h"
 #include "src/meta/election/reports.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/racks/racks.h"
 #include "protocol/desc.h"
 #include "src/config/config.h"
@@ -18,37 +19,6 @@ struct work {
 };
 
 /* --- configs */
-
-static bool
-config_number(const struct meta_view *v, int8_t type, struct rk_str resource, const char *name, int64_t *n)
-{
-	struct rk_str text;
-
-	return meta_config(v, type, resource, rk_str_of(name), &text) && conf_parse_int(text, n);
-}
-
-int32_t
-meta_view_min_isr(const struct meta_view *v, struct rk_str topic, int32_t fallback)
-{
-	static const char key[] = "min.insync.replicas";
-	int64_t n = 0;
-
-	if (!config_number(v, META_OF_TOPIC, topic, key, &n) && !config_number(v, META_OF_BROKER, rk_lit(""), key, &n))
-		n = fallback;
-	return (int32_t)n;
-}
-
-int32_t
-meta_min_isr(const struct meta_plan *p, struct rk_str topic)
-{
-	return meta_view_min_isr(&p->view, topic, p->conf->min_insync_replicas);
-}
-
-struct rk_str
-meta_static_min_isr(const struct meta_plan *p)
-{
-	return rk_arena_print(p->arena, "%d", p->conf->min_insync_replicas);
-}
 
 bool
 meta_unclean_allowed(const struct meta_plan *p, struct rk_str topic)
@@ -200,7 +170,7 @@ meta_plan_change(struct meta_plan *p, struct rk_str topic, const struct kp_parti
     const struct meta_change *how)
 {
 	struct work w = { .plan = p, .topic = topic, .how = how, .old = old,
-		.rules = { .min_isr = meta_min_isr(p, topic),
+		.rules = { .min_isr = meta_min_isr(p, how->brokers, topic, old),
 		    .elr = p->version >= META_MV_ELR && meta_plan_feature(p, "eligible.leader.replicas.version") > 0,
 		    .unclean = how->election == META_AS_CONFIGURED && meta_unclean_allowed(p, topic),
 		    .shrink_bumps = p->version < META_MV_QUIET_SHRINK,

@@ -10,6 +10,7 @@
 #include "src/config/topic.h"
 #include "src/meta/configs.h"
 #include "src/meta/image.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror/defaults.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
@@ -722,6 +723,8 @@ write_changes(struct resource *r)
 			continue;
 		struct kp_config_record rec = { .resource_type = r->type, .resource_name = r->name, .name = c->name,
 			.value = c->value };
+		if (is_cluster(r) && rk_str_is(c->name, CONF_MIN_ISR) && !is_kept(r, c))
+			rec.value = conf_min_isr_chosen(c->value);
 		meta_plan_config(r->p, &rec);
 		/* A mirror only raises it, which lets no leader commit without the ELR. */
 		r->clears |= rk_str_is(c->name, "min.insync.replicas") && !r->by_mirror

@@ -6,6 +6,7 @@
 #include "protocol/desc.h"
 #include "protocol/gen/update_features.h"
 #include "src/config/config.h"
+#include "src/meta/min_isr.h"
 
 enum { UPGRADE = 1, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE, NAME_SHOWN = 250 };
 
@@ -200,26 +201,19 @@ hand_over(struct updating *g, const struct wish *w, bool validate_only, struct r
 
 /* --- what is written */
 
-static void
-add_config(struct meta_plan *p, struct rk_str broker, struct rk_str value)
-{
-	struct kp_config_record r = { .resource_type = META_OF_BROKER, .resource_name = broker,
-		.name = rk_lit("min.insync.replicas"), .value = value };
-
-	meta_plan_add(p, KP_CONFIG_RECORD, &r);
-}
-
 /* With the ELR every controller must count with the same min.insync.replicas: the cluster has one, and no broker. */
 static void
 prepare_elr(struct meta_plan *p)
 {
-	struct rk_str value, broker = RK_STR_NULL, key = rk_lit("min.insync.replicas");
+	struct kp_config_record gone = { .resource_type = META_OF_BROKER, .resource_name = RK_STR_NULL,
+		.name = rk_lit(CONF_MIN_ISR), .value = RK_STR_NULL };
+	struct rk_str value, *broker = &gone.resource_name;
 
-	if (!meta_config(&p->view, META_OF_BROKER, rk_lit(""), key, &value))
-		add_config(p, rk_lit(""), meta_static_min_isr(p));
-	while (!p->arena->over && meta_config_resource_next(&p->view, META_OF_BROKER, broker, p->arena, &broker))
-		if (broker.len > 0 && meta_config(&p->view, META_OF_BROKER, broker, key, &value))
-			add_config(p, broker, RK_STR_NULL);
+	if (!meta_config(&p->view, META_OF_BROKER, rk_lit(""), gone.name, &value))
+		meta_plan_cluster_min_isr(p);
+	while (!p->arena->over && meta_config_resource_next(&p->view, META_OF_BROKER, *broker, p->arena, broker))
+		if (broker->len > 0 && meta_config(&p->view, META_OF_BROKER, *broker, gone.name, &value))
+			meta_plan_add(p, KP_CONFIG_RECORD, &gone);
 }
 
 static void

@@ -146,6 +146,7 @@ struct meta_candidate {
 	bool full; /* every directory is cordoned: no new replica */
 	const struct rk_uuid *dirs; /* those that are online; none: it has not said */
 	int32_t dir_count;
+	int32_t min_isr; /* from meta_min_isr_of_broker */
 	bool can_mirror;
 	bool reports_logs; /* it has registered META_ELECTION_FEATURE */
 	bool sure; /* the active controller has just heard of it: no doubt that it runs */
@@ -223,12 +224,6 @@ void meta_plan_change_all(struct meta_plan *, int32_t broker, const struct meta_
 
 /* --- brokers.c: a change of the broker's registration that changes nothing yet */
 struct kp_broker_registration_change_record meta_registration_change(const struct kp_register_broker_record *);
-
-/* min.insync.replicas of the topic, else of the cluster, else of the configuration file. */
-int32_t meta_min_isr(const struct meta_plan *, struct rk_str topic);
-int32_t meta_view_min_isr(const struct meta_view *, struct rk_str topic, int32_t fallback);
-/* min.insync.replicas of the configuration file, as text in the arena. */
-struct rk_str meta_static_min_isr(const struct meta_plan *);
 
 /* The version in which a metadata.version writes this record (facts: a writer must use exactly it). */
 int16_t meta_record_version(int16_t type, int16_t metadata_version);

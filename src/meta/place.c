@@ -11,6 +11,7 @@
 #include "base/set.h"
 #include "src/meta/image.h"
 #include "src/meta/election/compare.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror/store.h"
 
 static bool
@@ -63,6 +64,7 @@ meta_candidates(const struct meta_plan *p)
 		c->dirs = b.log_dirs.at;
 		c->dir_count = b.log_dirs.len > 0 ? b.log_dirs.len : 0;
 		c->full = all_cordoned(&b, p->arena);
+		c->min_isr = meta_min_isr_of_broker(p, &b);
 		c->can_mirror = meta_mirror_broker_capable(&b);
 		c->reports_logs = reports_logs(&b);
 		c->sure = p->sessions == NULL || p->sessions->sure == NULL || p->sessions->sure(p->sessions, b.broker_id);

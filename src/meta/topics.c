@@ -1,6 +1,7 @@
 /* topics.c - CreateTopics, DeleteTopics and CreatePartitions on the controller: Kafka's checks in Kafka's order. */
 #include "base/join.h"
 #include "base/set.h"
+#include "src/config/min_isr.h"
 #include "src/config/topic.h"
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
@@ -84,7 +85,7 @@ struct making {
 	struct shown { /* the configs of a topic that sets none; len 0: not listed yet */
 		shown_config *at;
 		int32_t len;
-	} plain;
+	} plain[2]; /* by the min.insync.replicas that its replication factor gives, from 1 */
 };
 
 static void
@@ -305,7 +306,7 @@ configs_of(struct making *m, const wish *t, struct conf_pair *pair, uint32_t *co
 
 /* The configs in the pairs, or all defaults if there are no pairs. Both are sorted by name. */
 static struct shown
-describe(struct making *m, const struct conf_pair *pair, uint32_t count)
+describe(struct making *m, const struct conf_pair *pair, uint32_t count, int32_t factor)
 {
 	struct rk_arena *a = m->p->arena;
 	struct rk_str *name = rk_arena_get(a, count, sizeof *name);
@@ -317,6 +318,7 @@ describe(struct making *m, const struct conf_pair *pair, uint32_t count)
 	struct conf_want want = { count == 0 ? NULL : name, count };
 	rk_arena_reset(m->p->work);
 	struct conf_entries e = conf_describe_topic(m->p->conf, pair, count, want, m->p->work);
+	conf_min_isr_describe(m->p->conf, e, factor, m->p->work);
 	struct shown s = { rk_arena_get(a, e.count, sizeof *s.at), 0 };
 	a->over |= m->p->work->over;
 	for (const struct conf_entry *x = e.at; s.at != NULL && x < e.at + e.count; x++)
@@ -351,9 +353,10 @@ show(struct making *m, answer *r, const struct conf_pair *pair, uint32_t count, 
 		r->topic_config_error_code = rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED);
 		return;
 	}
-	if (m->plain.len == 0)
-		m->plain = describe(m, NULL, 0);
-	struct shown s = count == 0 ? m->plain : merge(m->plain, describe(m, pair, count), m->p->arena);
+	struct shown *plain = &m->plain[conf_min_isr(CONF_MIN_ISR_UNSET, l->factor) - 1];
+	if (plain->len == 0)
+		*plain = describe(m, NULL, 0, l->factor);
+	struct shown s = count == 0 ? *plain : merge(*plain, describe(m, pair, count, l->factor), m->p->arena);
 	r->configs.at = s.at;
 	r->configs.len = s.len;
 }

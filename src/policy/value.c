@@ -1,5 +1,6 @@
 /* value.c - the values that rules compare: each property of a topic as an ordered integer. */
 #include <math.h>
+#include "src/config/min_isr.h"
 #include "src/policy/inside.h"
 
 enum {
@@ -123,6 +124,8 @@ policy_value(int subject, const struct policy_topic *t)
 	if (subject < 0)
 		return subject == POLICY_OF_PARTITIONS ? t->partitions : t->replication_factor;
 	int64_t value = policy_stored_value(subject, &t->config);
+	if (subject == ROW_min_insync_replicas)
+		return conf_min_isr((int32_t)value, (int32_t)t->replication_factor);
 	if (subject == ROW_segment_bytes ? t->config.internal_segment_bytes != CONF_NULL_INT : value == SAME_AS_RETENTION)
 		value = policy_stored_value(substitute(subject), &t->config);
 	return value < 0 && can_be_unlimited(subject) ? INT64_MAX : value;

@@ -9,6 +9,7 @@
 #include "src/config/config.h"
 #include "src/config/topic.h"
 #include "src/meta/configs.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror.h"
 #include "src/meta/snapshot/periods.h"
 #include "src/meta/policy/enforce.h"
@@ -86,11 +87,13 @@ fill(struct api_call *c, const struct kp_describe_configs_req *q, result *r, str
 	}
 }
 
-/* Most topics have no config of their own: asked for everything, those of a slice share one answer. */
+/* Most topics have no config of their own: asked for everything, those of a slice share one answer for
+ * each min.insync.replicas that their replication factors give. */
 static void
 fill_topic(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, struct conf_want want,
-    result *plain, result *r)
+    int32_t factor, result plains[static 2], result *r)
 {
+	result *plain = &plains[conf_min_isr(CONF_MIN_ISR_UNSET, factor) - 1];
 	struct conf_pair *pairs;
 	uint32_t n = own(c, one, &pairs);
 	bool common = n == 0 && want.names == NULL;
@@ -99,7 +102,9 @@ fill_topic(struct api_call *c, const struct kp_describe_configs_req *q, const as
 		r->configs = plain->configs;
 		return;
 	}
-	fill(c, q, r, conf_describe_topic(c->shared->conf, pairs, n, want, &c->arena));
+	struct conf_entries all = conf_describe_topic(c->shared->conf, pairs, n, want, &c->arena);
+	conf_min_isr_describe(c->shared->conf, all, factor, &c->arena);
+	fill(c, q, r, all);
 	if (common)
 		plain->configs = r->configs;
 }
@@ -277,7 +282,7 @@ describe_broker(struct api_call *c, struct rk_str broker, struct conf_want want)
 }
 
 static void
-describe(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, result *plain,
+describe(struct api_call *c, const struct kp_describe_configs_req *q, const asked *one, result plains[static 2],
     result *r)
 {
 	struct conf_want want = { one->configuration_keys.len < 0 ? NULL : one->configuration_keys.at,
@@ -295,7 +300,7 @@ describe(struct api_call *c, const struct kp_describe_configs_req *q, const aske
 			r->error_code = rk_err_wire(RK_UNKNOWN_TOPIC_OR_PARTITION);
 			return;
 		}
-		fill_topic(c, q, one, want, plain, r);
+		fill_topic(c, q, one, want, meta_topic_replication_factor(&c->view, t.id), plains, r);
 		describe_mirror(c, q, one, t.id, r);
 		if (q->include_periods)
 			describe_periods(c, t.id, r);
@@ -334,7 +339,7 @@ fill_slice(struct api_slices *s)
 	struct api_call *c = s->call;
 	const struct kp_describe_configs_req *q = c->req;
 	struct kp_describe_configs_res *a = c->res;
-	result plain = { .configs.at = NULL };
+	result plains[2] = { 0 };
 
 	for (; api_slices_more(s); s->next++) {
 		const asked *one = &q->resources.at[s->next];
@@ -346,7 +351,7 @@ fill_slice(struct api_slices *s)
 		if (s->arg != NULL)
 			refuse(c, r, RK_INVALID_REQUEST, "%.*s", rk_str_of(rk_err_text(RK_INVALID_REQUEST)));
 		else if (may_describe(c, one, r))
-			describe(c, q, one, &plain, r);
+			describe(c, q, one, plains, r);
 	}
 }
 

@@ -1,6 +1,7 @@
 /* exclusion.c - see exclusion.h. */
 #include "src/core/replication/exclusion.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 #include "src/core/replication/replica.h"
 
 static bool
@@ -50,7 +51,7 @@ rest_suffices(const struct core *c, const struct core_set *s)
 		members++;
 		racks += adds_rack(c, s, f);
 	}
-	return members >= core_conf(p)->min_insync_replicas && rk_max(racks, 1) >= core_conf(p)->min_insync_racks;
+	return members >= core_min_isr(p) && rk_max(racks, 1) >= core_conf(p)->min_insync_racks;
 }
 
 bool

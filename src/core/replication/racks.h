@@ -7,14 +7,21 @@
  * that the eligible leader replicas lack (src/meta/racks/racks.h). */
 #ifndef CORE_RACKS_H
 #define CORE_RACKS_H
+#include "src/config/min_isr.h"
 #include "src/config/topic.h"
 #include "src/core/core.h"
+
+static inline int32_t
+core_min_isr(const struct core_partition *p)
+{
+	return conf_min_isr(p->topic->conf->min_insync_replicas, p->factor);
+}
 
 /* True if the ISR has too few replicas or racks to commit records. */
 static inline bool
 core_isr_insufficient(const struct core_partition *p)
 {
-	return p->under_min_racks || p->isr < rk_min(p->topic->conf->min_insync_replicas, p->replicas);
+	return p->under_min_racks || p->isr < rk_min(core_min_isr(p), p->replicas);
 }
 
 /* Call before core_lead, with the view's record of the partition. */

@@ -1,15 +1,21 @@
 /* configs.c - protects the configs that a mirror copies from other changes, which its next sync would undo. */
 #include "src/meta/mirror/patterns.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror/store.h"
 
 /* The mirror only raises this config, so it keeps a higher value. */
 bool
 meta_mirror_raises_min_isr(struct meta_plan *p, struct rk_str topic, struct conf_pair change)
 {
-	int64_t value = meta_view_min_isr(&p->view, rk_lit(""), p->conf->min_insync_replicas);
+	struct meta_topic t;
 
-	return rk_str_is(change.name, "min.insync.replicas")
-	    && (change.value.len < 0 || rk_str_int(rk_str_trim(change.value), &value)) && value >= meta_min_isr(p, topic);
+	if (!rk_str_is(change.name, CONF_MIN_ISR))
+		return false;
+	int32_t factor = meta_topic_named(&p->view, topic, &t) ? meta_topic_replication_factor(&p->view, t.id) : 0;
+	int32_t file = conf_min_isr_of_file(p->conf);
+	int64_t value = conf_min_isr(meta_min_isr_set(&p->view, rk_lit(""), file), factor);
+	return (change.value.len < 0 || rk_str_int(rk_str_trim(change.value), &value))
+	    && value >= conf_min_isr(meta_min_isr_set(&p->view, topic, file), factor);
 }
 
 static bool

@@ -3,6 +3,7 @@
 #include "base/set.h"
 #include "src/config/scope.h"
 #include "src/meta/image.h"
+#include "src/meta/min_isr.h"
 
 enum { ARENA_MAX = 16 << 20 };
 
@@ -129,12 +130,21 @@ walk_partitions(struct walk *w, const struct kp_config_record *c)
 	meta_topics_end(&all);
 }
 
+static const struct meta_candidates *
+brokers_of(struct walk *w)
+{
+	if (w->brokers.at == NULL)
+		w->brokers = meta_candidates(w->plan);
+	return &w->brokers;
+}
+
 static void
 clear_elr(struct walk *w, struct rk_str topic, const struct kp_partition_record *r)
 {
 	struct kp_partition_change_record change;
 
-	if (r->eligible_leader_replicas.len <= 0 || r->isr.len < rk_min(meta_min_isr(w->plan, topic), r->replicas.len)
+	if (r->eligible_leader_replicas.len <= 0
+	    || r->isr.len < rk_min(meta_min_isr(w->plan, brokers_of(w), topic, r), r->replicas.len)
 	    || meta_under_min_racks(&w->plan->view, r, w->min_racks))
 		return;
 	kp_defaults(&kp_partition_change_record_d, &change);
@@ -159,12 +169,9 @@ meta_plan_rack_elrs(struct meta_plan *p, const struct kp_config_record *c)
 static void
 resume_reassignment(struct walk *w, struct rk_str topic, const struct kp_partition_record *r)
 {
-	struct meta_change how = { .brokers = &w->brokers, .election = META_CLEAN, .gone = -1, .back = -1 };
-
 	if (!meta_reassigning(r) || r->leader < 0)
 		return;
-	if (w->brokers.at == NULL)
-		w->brokers = meta_candidates(w->plan);
+	struct meta_change how = { .brokers = brokers_of(w), .election = META_CLEAN, .gone = -1, .back = -1 };
 	meta_plan_change(w->plan, topic, r, &how);
 }
 

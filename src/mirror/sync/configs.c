@@ -1,6 +1,7 @@
 /* configs.c - reads the source's topic configs, and works out the changes for the local topics. */
 #include "base/mem.h"
 #include "protocol/gen/describe_configs.h"
+#include "src/config/min_isr.h"
 #include "src/meta/mirror/defaults.h"
 #include "src/mirror/sync/round.h"
 
@@ -115,6 +116,7 @@ resulting_conf(struct sync_round *r, const struct sync_topic *t)
 		else if (rk_str_is(c->name, "write.caching"))
 			conf.write_caching = r->defaults.write_caching;
 	}
+	conf.min_insync_replicas = conf_min_isr(conf.min_insync_replicas, replicas);
 	if (replicas > 0)
 		conf.min_insync_replicas = (int32_t)rk_min(conf.min_insync_replicas, replicas);
 	return conf;

@@ -1,6 +1,7 @@
 /* rules.c - the rules for topic names, loops, configs and offsets; see rules.h. */
 #include "src/mirror/sync/rules.h"
 #include "base/formats/escape.h"
+#include "src/config/min_isr.h"
 #include "src/config/mirror.h"
 #include "src/meta/mirror/defaults.h"
 
@@ -95,7 +96,7 @@ min_isr_action(const struct conf_topic *defaults, struct conf_pair source, struc
 	if (conf_topic_apply(&there, source.name, source.value) != RK_OK
 	    || (local.len >= 0 && conf_topic_apply(&here, source.name, local) != RK_OK))
 		return SYNC_CONFIG_INVALID;
-	return there.min_insync_replicas > here.min_insync_replicas ? SYNC_CONFIG_SET : SYNC_CONFIG_KEEP;
+	return there.min_insync_replicas > conf_min_isr(here.min_insync_replicas, 1) ? SYNC_CONFIG_SET : SYNC_CONFIG_KEEP;
 }
 
 bool

@@ -4,6 +4,7 @@
 #include "protocol/gen/controller_registration.h"
 #include "src/meta/election/compare.h"
 #include "src/core/problems.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror.h"
 #include "src/node/client/client.h"
 #include "src/node/controller/controller.h"
@@ -43,6 +44,7 @@ static const struct meta_supported never_finalized[] = {
 	{ META_MIRROR_FEATURE, 0, META_MIRROR_TRUNCATES },
 	{ META_ELECTION_FEATURE, 0, 1 },
 	{ ST_REMOTE_FEATURE, 0, ST_REMOTE_FEATURE_VERSION },
+	{ META_MIN_ISR_FEATURE, 0, CONF_MIN_ISR_UNSET }, /* last: see node_say_broker */
 };
 
 /* The supported features, and after them those that are only registered. */
@@ -95,6 +97,9 @@ node_say_broker(struct node *n, int64_t previous_epoch, struct kp_broker_registr
 	}
 	LISTENERS(n, q, a, false);
 	FEATURES(q, a);
+	if (q->features.len > 0)
+		q->features.at[q->features.len - 1].max_supported_version =
+		    (int16_t)rk_min(conf_min_isr_of_file(n->conf), INT16_MAX);
 	q->log_dirs.at = rk_arena_get(a, n->dirs, sizeof *q->log_dirs.at);
 	for (uint32_t i = 0; q->log_dirs.at != NULL && i < n->dirs; i++)
 		if (!st_dir_failed(n->dir[i]))

@@ -3,23 +3,14 @@
  * A pass runs only when a request needs it and a relevant record has arrived since the last pass. It reads a bounded
  * number of partitions in each event loop iteration. Changes during a pass are counted by the next one. */
 #include "base/mem.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/racks/racks.h"
 #include "src/node/health/state.h"
 
-enum { STEP_WORK = 1000, TOPIC_WORK = 2, ARENA_MAX = 16 << 20, TOPIC_CONFIG = 2, BROKER_CONFIG = 4 };
-
-static int64_t
-min_isr(const struct meta_view *v, int8_t type, struct rk_str resource, int64_t otherwise)
-{
-	struct rk_str text;
-	int64_t value;
-
-	return meta_config(v, type, resource, rk_lit("min.insync.replicas"), &text) && conf_parse_int(text, &value) ? value
-	    : otherwise;
-}
+enum { STEP_WORK = 1000, TOPIC_WORK = 2, ARENA_MAX = 16 << 20 };
 
 static void
-count_partition(struct node_health_counts *c, const struct kp_partition_record *p, int64_t least, bool under_min_racks)
+count_partition(struct node_health_counts *c, const struct kp_partition_record *p, int32_t min_isr, bool under_min_racks)
 {
 	c->partitions++;
 	if (p->leader < 0) {
@@ -27,7 +18,7 @@ count_partition(struct node_health_counts *c, const struct kp_partition_record *
 		return;
 	}
 	c->under_replicated += p->isr.len < p->replicas.len;
-	c->under_min_isr += p->isr.len < rk_min(least, p->replicas.len);
+	c->under_min_isr += p->isr.len < rk_min(conf_min_isr(min_isr, meta_replication_factor(p)), p->replicas.len);
 	c->under_min_racks += under_min_racks;
 }
 
@@ -35,7 +26,7 @@ count_partition(struct node_health_counts *c, const struct kp_partition_record *
 static bool
 count_partitions(struct node_health *h, const struct meta_view *v, struct rk_arena *a)
 {
-	int64_t usual = min_isr(v, BROKER_CONFIG, rk_lit(""), h->node->conf->min_insync_replicas);
+	int32_t usual = conf_min_isr_of_node(h->node->conf);
 	int32_t work = STEP_WORK;
 	struct kp_partition_record p;
 	struct meta_topics walk;
@@ -44,11 +35,11 @@ count_partitions(struct node_health *h, const struct meta_view *v, struct rk_are
 	if (more && !rk_str_is(walk.topic.name, h->topic)) /* the topic was deleted between two steps */
 		h->partition = 0;
 	for (; more; more = meta_topics_next(&walk), h->partition = 0, work -= TOPIC_WORK) {
-		int64_t least = min_isr(v, TOPIC_CONFIG, walk.topic.name, usual);
+		int32_t min_isr = meta_min_isr_set(v, walk.topic.name, usual);
 		int32_t racks = meta_min_racks(v, walk.topic.name, h->node->conf->min_insync_racks);
 		for (; h->partition < walk.topic.partitions && work > 0; h->partition++, work--, rk_arena_reset(a))
 			if (meta_partition(v, walk.topic.id, h->partition, a, &p))
-				count_partition(&h->partial, &p, least, meta_under_min_racks(v, &p, racks));
+				count_partition(&h->partial, &p, min_isr, meta_under_min_racks(v, &p, racks));
 		if (h->partition < walk.topic.partitions) {
 			rk_str_copy(h->topic, sizeof h->topic, walk.topic.name);
 			break;

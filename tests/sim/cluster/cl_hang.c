@@ -2,6 +2,7 @@
 #include "tests/sim/cluster/cl_hang.h"
 #include "src/core/inside.h"
 #include "src/core/lease.h"
+#include "src/core/replication/racks.h"
 #include "src/node/inside.h"
 #include "src/node/liveness/liveness.h"
 #include "src/node/quorum/quorum.h"
@@ -281,7 +282,7 @@ is_stuck(struct cl_node *n, enum impairment how, struct cl_part *part)
 {
 	const struct core_partition *p = core_partition(core_topic_of(n->node->core, part->topic->id), part->index);
 
-	if (p == NULL || p->isr < 3 || core_conf(p)->min_insync_replicas >= p->isr || how == METADATA_HANGS)
+	if (p == NULL || p->isr < 3 || core_min_isr(p) >= p->isr || how == METADATA_HANGS)
 		return false;
 	if (how == DISK_FULL || how == UNREACHABLE)
 		return how == DISK_FULL || p->leads;

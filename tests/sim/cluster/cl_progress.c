@@ -4,6 +4,7 @@
  * about its followers. */
 #include "tests/sim/cluster/cl_progress.h"
 #include "src/core/inside.h"
+#include "src/core/replication/racks.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "tests/sim/cluster/cl_load.h"
@@ -182,7 +183,7 @@ watch_partition(struct cl *cl, struct cl_part *part, struct history *h)
 	h->high = p->high;
 	if (h->count == 0 || end > last)
 		h->sample[h->count++ % SAMPLES] = (struct sample){ now_us, end };
-	int32_t min_isr = rk_min(core_conf(p)->min_insync_replicas, r.replicas.len);
+	int32_t min_isr = rk_min(core_min_isr(p), r.replicas.len);
 	check_followers(cl, part, h, &r, min_isr);
 	int64_t waited_us = age_us(h, p->high, now_us);
 	cl->progress->waiting |= r.isr.len >= min_isr && waited_us > 0;
