@@ -101,20 +101,38 @@ host_cgroup_each(const char *root, const char *controller, void (*fn)(void *arg,
 	fclose(f);
 }
 
-/* Without a limit, version 2 says "max" and version 1 a number beyond any machine's memory. */
+/* Reads up to two numbers from the first line that starts with the prefix. "max", a missing file and a missing line
+ * leave them as they are. */
+static void
+read_numbers(const char *dir, const char *name, const char *prefix, int64_t *first, int64_t *second)
+{
+	FILE *f = open_in(dir, name);
+	char line[128];
+	bool found = false;
+
+	if (f == NULL)
+		return;
+	while (!found && fgets(line, sizeof line, f) != NULL)
+		found = strncmp(line, prefix, strlen(prefix)) == 0;
+	if (found)
+		(void)!sscanf(line + strlen(prefix), "%" SCNd64 " %" SCNd64, first, second != NULL ? second : &(int64_t){ 0 });
+	fclose(f);
+}
+
+/* Without a limit, version 1 has a number beyond any machine's memory. Its memory.stat includes the limits of the
+ * ancestors that a container cannot see. Version 2 has no such file. */
 static void
 lower_to_limits(void *arg, const char *dir)
 {
-	static const char *const files[] = { "memory.max", "memory.high", "memory.limit_in_bytes" };
-	int64_t *least = arg, bytes;
+	static const char *const limits[][2] = { { "memory.max", "" }, { "memory.high", "" }, { "memory.limit_in_bytes", "" },
+		{ "memory.stat", "hierarchical_memory_limit " } };
+	int64_t *least = arg;
 
-	for (size_t i = 0; i < rk_countof(files); i++) {
-		FILE *f = open_in(dir, files[i]);
-		if (f == NULL)
-			continue;
-		if (fscanf(f, "%" SCNd64, &bytes) == 1 && bytes > 0)
+	for (size_t i = 0; i < rk_countof(limits); i++) {
+		int64_t bytes = 0;
+		read_numbers(dir, limits[i][0], limits[i][1], &bytes, NULL);
+		if (bytes > 0)
 			*least = rk_min(*least, bytes);
-		fclose(f);
 	}
 }
 
@@ -132,28 +150,15 @@ host_memory_bytes(const char *root)
 	return least;
 }
 
-/* Reads up to two numbers from the start of a file. */
-static void
-read_numbers(const char *dir, const char *name, int64_t *first, int64_t *second)
-{
-	FILE *f = open_in(dir, name);
-
-	if (f == NULL)
-		return;
-	if (fscanf(f, "%" SCNd64, first) == 1 && second != NULL)
-		(void)!fscanf(f, "%" SCNd64, second);
-	fclose(f);
-}
-
 /* Without a quota, version 2 says "max" and version 1 says -1. */
 static void
 lower_to_quota(void *arg, const char *dir)
 {
 	int64_t *least = arg, quota = 0, period = 0;
 
-	read_numbers(dir, "cpu.max", &quota, &period);
-	read_numbers(dir, "cpu.cfs_quota_us", &quota, NULL);
-	read_numbers(dir, "cpu.cfs_period_us", &period, NULL);
+	read_numbers(dir, "cpu.max", "", &quota, &period);
+	read_numbers(dir, "cpu.cfs_quota_us", "", &quota, NULL);
+	read_numbers(dir, "cpu.cfs_period_us", "", &period, NULL);
 	if (quota > 0 && period > 0)
 		*least = rk_min(*least, (quota - 1) / period + 1);
 }

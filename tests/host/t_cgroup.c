@@ -93,6 +93,25 @@ START_TEST(a_container_may_mount_only_its_own_part_of_version_1)
 }
 END_TEST
 
+START_TEST(version_1_counts_a_parent_even_if_it_is_hidden)
+{
+	put("proc/self/mountinfo", V1, "/");
+	put("proc/self/cgroup", "4:memory:/pod/abc\n");
+	put("sys/memory/pod/abc/memory.limit_in_bytes", "9223372036854771712\n");
+	put("sys/memory/pod/memory.limit_in_bytes", "3000000\n");
+	ck_assert_int_eq(host_memory_bytes(root), 3000000);
+	put("proc/self/mountinfo", V1, "/pod/abc");
+	put("sys/memory/memory.limit_in_bytes", "9223372036854771712\n");
+	put("sys/memory/memory.stat", "cache 4096\nhierarchical_memory_limit 9223372036854771712\ntotal_cache 4096\n");
+	ck_assert_int_eq(host_memory_bytes(root), machine);
+	put("sys/memory/memory.stat", "cache 4096\nhierarchical_memory_limit 2000000\ntotal_cache 4096\n");
+	ck_assert_int_eq(host_memory_bytes(root), 2000000);
+	put("proc/self/mountinfo", V1, "/"); /* a cgroup namespace */
+	put("proc/self/cgroup", "4:memory:/\n");
+	ck_assert_int_eq(host_memory_bytes(root), 2000000);
+}
+END_TEST
+
 START_TEST(without_cgroups_the_machines_memory_counts)
 {
 	struct rlimit data, space;
@@ -131,7 +150,7 @@ main(void)
 	const TTest *const all[] = { version_2_takes_the_least_limit_of_all_ancestors,
 		a_cgroup_namespace_has_its_limit_at_the_mount_point, version_1_counts_beside_a_version_2_mount,
 		a_container_may_mount_only_its_own_part_of_version_1, without_cgroups_the_machines_memory_counts,
-		a_cpu_quota_lowers_the_number_of_processors };
+		version_1_counts_a_parent_even_if_it_is_hidden, a_cpu_quota_lowers_the_number_of_processors };
 
 	return claims("host_cgroup", all, rk_countof(all), before, after);
 }
