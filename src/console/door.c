@@ -57,8 +57,8 @@ is_called(const char *text, struct rk_str name)
 }
 
 /* A stranger's site can have its own name point here, and a browser then lets its script read the answers. */
-static bool
-own_name(const struct conf *c, const char *host)
+bool
+page_is_own_name(const struct conf *c, const char *host)
 {
 	struct rk_str name = { host, (int32_t)strcspn(host, ":") };
 	struct access_host h;
@@ -76,9 +76,8 @@ own_name(const struct conf *c, const char *host)
 const char *
 page_door_foreign_name(const struct page *p, const struct page_question *q)
 {
-	if (!conf_logs_in(listener_of(p)) && q->host != NULL && !own_name(p->conf, q->host))
-		return "The host name in the URL is not allowed for this node. Use its IP address, or add the name to "
-		    "rookery.page.names.";
+	if (!conf_logs_in(listener_of(p)) && q->host != NULL && !page_is_own_name(p->conf, q->host))
+		return PAGE_FOREIGN_NAME;
 	return NULL;
 }
 

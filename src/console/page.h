@@ -50,6 +50,11 @@ struct page_question { /* nothing of it is kept */
 	void *arg;
 };
 
+/* Whether a Host header has an IP address, localhost, a listener's host or a name in rookery.page.names. */
+bool page_is_own_name(const struct conf *, const char *host);
+#define PAGE_FOREIGN_NAME \
+	"The host name in the URL is not allowed for this node. Use its IP address, or add the name to rookery.page.names."
+
 struct page;
 /* conf has a listener for it. */
 struct page *page_open(struct node *, struct rk_env *, const struct conf *);

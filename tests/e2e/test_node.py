@@ -3,6 +3,7 @@ import socket
 
 from command import count, rookery, tool
 from node import page
+from waiting import until
 
 LINES = "".join(f"{i} some text that a person might have written\n" for i in range(1, 20001))
 
@@ -78,3 +79,23 @@ def test_node(start_node, port, check):
     check.equal("and consumed, in order", consume(node, 20000), LINES)
     for step in http, recreated_topic, restarts, disk_faults:
         step(node, check)
+
+
+def test_foreign_host(start_node, port, check):
+    local, wildcard = port + 2, port + 3
+    start_node(f"rookery.http.listeners=127.0.0.1:{local},:{wildcard}", "rookery.page.names=kafka.test")
+
+    def statuses(port, host, *more):
+        found = set()
+        for route in "GET /metrics", "HEAD /metrics", "GET /health/live", "GET /health/ready", "GET /health/cluster":
+            with socket.create_connection(("127.0.0.1", port)) as s:
+                s.sendall("\r\n".join([f"{route} HTTP/1.1", f"Host: {host}:{port}", *more, "Connection: close", "", ""]).encode())
+                found.add(s.makefile("rb").read().split()[1].decode())
+        return found
+    assert until(lambda: statuses(local, "localhost") == {"200"})
+    for host in "127.0.0.1", "[::1]", "Kafka.test":
+        check.equal(f"a browser can use {host}", statuses(local, host, "Accept-Language: en"), {"200"})
+    for host in "other.test", "localhost.other.test", "127.0.0.1.other.test":
+        check.equal(f"a loopback listener refuses {host}", statuses(local, host), {"403"})
+    check.equal("any listener refuses a browser with that name", statuses(wildcard, "other.test", "Accept-Language:"), {"403"})
+    check.equal("a scraper can use it on a listener for the network", statuses(wildcard, "other.test"), {"200"})

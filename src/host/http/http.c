@@ -52,6 +52,52 @@ begin(struct host_world *w, struct evhttp_request *q)
 	return w->page != NULL && host_page_takes(w, q, path_of(q));
 }
 
+struct arrival {
+	struct sockaddr_storage at;
+	bool is_bound; /* a listener has that very address, and not a wildcard */
+};
+
+static bool
+local_address(int fd, struct sockaddr_storage *address)
+{
+	return getsockname(fd, (struct sockaddr *)address, &(socklen_t){ sizeof *address }) == 0;
+}
+
+static void
+compare_listener(struct evhttp_bound_socket *listener, void *arg)
+{
+	struct arrival *a = arg;
+	struct sockaddr_storage bound;
+
+	a->is_bound |= local_address(evhttp_bound_socket_get_fd(listener), &bound)
+	    && evutil_sockaddr_cmp((struct sockaddr *)&bound, (struct sockaddr *)&a->at, true) == 0;
+}
+
+static bool
+is_on_loopback_listener(struct host_world *w, struct evhttp_request *q)
+{
+	struct arrival a = { .is_bound = false };
+
+	if (!local_address(bufferevent_getfd(evhttp_connection_get_bufferevent(evhttp_request_get_connection(q))), &a.at))
+		return true;
+	evhttp_foreach_bound_socket(w->http, compare_listener, &a);
+	return a.is_bound && (a.at.ss_family == AF_INET6 ? IN6_IS_ADDR_LOOPBACK(&((struct sockaddr_in6 *)&a.at)->sin6_addr)
+	    : ntohl(((struct sockaddr_in *)&a.at)->sin_addr.s_addr) >> 24 == 127);
+}
+
+/* A request without a login must name this node, or a web page could read the response through DNS rebinding. Only
+ * scrapers and load balancers may use any name, on a listener for the network. They lack Accept-Language, which
+ * browsers send and a script cannot remove. */
+static bool
+has_foreign_name(struct host_world *w, struct evhttp_request *q)
+{
+	const struct evkeyvalq *headers = evhttp_request_get_input_headers(q);
+	const char *host = evhttp_find_header(headers, "Host");
+
+	return host != NULL && w->opt.conf != NULL && !page_is_own_name(w->opt.conf, host)
+	    && (evhttp_find_header(headers, "Accept-Language") != NULL || is_on_loopback_listener(w, q));
+}
+
 static void
 on_request(struct evhttp_request *q, void *arg)
 {
@@ -60,7 +106,9 @@ on_request(struct evhttp_request *q, void *arg)
 
 	if (begin(w, q))
 		return;
-	if (strcmp(path, "/metrics") == 0 && w->node != NULL)
+	if (has_foreign_name(w, q))
+		plain(q, 403, PAGE_FOREIGN_NAME "\n");
+	else if (strcmp(path, "/metrics") == 0 && w->node != NULL)
 		host_metrics_answer(w, q);
 	else if (strcmp(path, "/health/live") == 0)
 		plain(q, 200, "alive\n");

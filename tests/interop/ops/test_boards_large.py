@@ -33,7 +33,7 @@ def cpu_ms():
     return int(open(f"/proc/{node.server.pid}/schedstat").read().split()[0]) / 1e6
 
 
-def asks(how=b"GET /metrics?names=all HTTP/1.1\r\nHost: x\r\n\r\n"):
+def asks(how=b"GET /metrics?names=all HTTP/1.1\r\nHost: localhost\r\n\r\n"):
     s = socket.socket()
     s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
     s.settimeout(120)
