@@ -79,15 +79,6 @@ count_groups(const struct api_shared *shared)
 	return n;
 }
 
-/* NULL if the caller has the limits of clients outside tenants. */
-static const struct tenant *
-limited_tenant(const struct api_call *c)
-{
-	const struct tenant *t = api_caller_tenant(c);
-
-	return t != NULL && c->shared->conf->rookery_strict_tenant_limits ? t : NULL;
-}
-
 static uint32_t
 fixed_entries(const struct tenant *t, int16_t key)
 {
@@ -152,7 +143,7 @@ api_resources_max(const struct api_shared *shared, const struct tenant *t, struc
 const char *
 api_limits_text(const struct api_call *c, char to[API_LIMITS_TEXT])
 {
-	const struct tenant *t = limited_tenant(c);
+	const struct tenant *t = api_caller_tenant(c);
 	uint32_t resources = api_resources_max(c->shared, t, c->who, c->head.key);
 	int len = resources == INT32_MAX ? 0 : snprintf(to, 32, "%u resources or ", resources);
 
@@ -183,7 +174,7 @@ static enum rk_err
 read_entries(struct api_call *c, const void *body, size_t len)
 {
 	int16_t key = c->head.key;
-	const struct tenant *t = limited_tenant(c);
+	const struct tenant *t = api_caller_tenant(c);
 	enum rk_err err = read_body(c, body, len, fixed_entries(t, key));
 
 	if (err != RK_MESSAGE_TOO_LARGE)
@@ -223,7 +214,7 @@ api_read_request(struct api_call *c, const void *body, size_t len)
 
 	if (err != RK_OK || resources_of(c) <= TENANT_RESOURCES_MAX)
 		return err;
-	int64_t most = api_resources_max(c->shared, limited_tenant(c), c->who, c->head.key);
+	int64_t most = api_resources_max(c->shared, api_caller_tenant(c), c->who, c->head.key);
 	c->too_long |= resources_of(c) > most;
 	return resources_of(c) > 2 * most ? RK_MESSAGE_TOO_LARGE : RK_OK;
 }

@@ -833,8 +833,6 @@ START_TEST(only_a_new_streams_group_is_refused_for_its_tasks)
 	one_pass(5 * ONE_SECOND);
 	EXPECT(join_streams("shop.old"), RK_OK);
 	EXPECT(join_streams("shop.new"), RK_GROUP_MAX_SIZE_REACHED);
-	one_node()->conf->rookery_strict_tenant_limits = false;
-	EXPECT(join_streams("shop.new"), RK_OK);
 }
 END_TEST
 
@@ -870,10 +868,6 @@ START_TEST(a_tenants_list_limit_grows_with_the_partitions_that_it_may_describe)
 	become_tenant();
 	ck_assert(is_served(15000) && !is_served(15001));
 	ck_assert_msg(strstr(warning, "15000 list entries, which is the limit for tenant shop") != NULL, "%s", warning);
-	one_node()->conf->rookery_strict_tenant_limits = false;
-	log_in();
-	ck_assert(is_served(25000) && !is_served(25001));
-	one_node()->conf->rookery_strict_tenant_limits = true;
 	log_in();
 	create_topic("shop.b", 9000);
 	ck_assert(is_served(18002) && !is_served(18003));

@@ -98,8 +98,7 @@ coord_group_too_large(const struct coord_group *g, int64_t count, int64_t limit,
 	struct rk_ledger *ledger = g->charge.ledger;
 	char text[512];
 
-	if (count <= limit || ledger == NULL || ledger->resource_owner(ledger, g->name).name.len <= 0
-	    || !g->home->all->conf->rookery_strict_tenant_limits)
+	if (count <= limit || ledger == NULL || ledger->resource_owner(ledger, g->name).name.len <= 0)
 		return false;
 	snprintf(text, sizeof text, "Group %.*s would have %" PRId64 " %s, but the limit for a tenant's group is %" PRId64 ". "
 	    "Divide the work among several groups.", (int)rk_min(g->name.len, 200), g->name.at, count, unit, limit);
