@@ -208,7 +208,7 @@ def pkcs12_stores(p):
     for name, password in ("its password", STORE), ("a MAC", None):
         yield Case(f"an unencrypted PKCS12 trust store without {name}", mutual(p, "PKCS12", pkcs12([("ca", p.root)], password)), "admits alice", clients=both)
     unmarked = exported(p.root.pem, STORE, "-nokeys")
-    yield Case("a PKCS12 trust store from openssl -nokeys", mutual(p, "PKCS12", unmarked, STORE), "admits alice", ["Java would trust none of them"],
+    yield Case("a PKCS12 trust store from openssl -nokeys", mutual(p, "PKCS12", unmarked, STORE), "refused", ["keytool -importcert"],
                "admits nobody", both)
     yield Case("PKCS12 with an unencrypted key as a trust store", mutual(p, "PKCS12", exported(p.alice.bundle(), STORE, "-keypbe", "NONE"), STORE), "refused",
                ["a bag of the type keyBag is ignored, as in Java"], "admits nobody", both)

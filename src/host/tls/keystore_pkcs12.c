@@ -10,7 +10,6 @@
 struct pkcs12 {
 	struct store_reader *r;
 	uint32_t bags, unnamed;
-	bool has_entries; /* a key or a trusted certificate */
 	bool decrypted; /* the store's password has opened an encrypted part */
 };
 
@@ -77,7 +76,6 @@ read_bag(struct pkcs12 *p, PKCS12_SAFEBAG *bag)
 	struct store_label label = label_of(p, bag, is_key || trusted || type == NID_secretBag);
 
 	p->bags++;
-	p->has_entries |= is_key || trusted;
 	if (label.alias[0] != '\0')
 		host_store_at(r, "entry \"%.80s\"", label.alias);
 	else
@@ -152,17 +150,6 @@ link_key(struct store_reader *r, struct store_key *k)
 			k->count = 1;
 		}
 	}
-}
-
-/* Such a store can only be meant as a list of anchors, and earlier releases read it that way. */
-static void
-trust_bare_certs(struct store_reader *r)
-{
-	for (uint32_t i = 0; i < r->certs; i++)
-		r->cert[i].trusted = true;
-	r->place[0] = '\0';
-	host_store_warn(r, "it has certificates but no entries, as \"openssl pkcs12 -nokeys\" writes it. They are trusted "
-		"here, but Java would trust none of them; make the store with \"keytool -importcert\", or use PEM");
 }
 
 /* True also where Java checks nothing: the store has no MAC, or it is a trust store without a password. */
@@ -248,8 +235,6 @@ host_store_pkcs12(struct store_reader *r)
 	}
 	for (uint32_t i = 0; i < r->keys && store_ok(r); i++)
 		link_key(r, &r->key[i]);
-	if (r->in.trust && r->certs > 0 && !p.has_entries && r->out->warnings == 0) /* no part was skipped */
-		trust_bare_certs(r);
 	sk_PKCS7_pop_free(parts, PKCS7_free);
 	PKCS12_free(p12);
 }

@@ -22,7 +22,7 @@ def config(scratch, port):
     certificate("node", "/CN=node")
     openssl(f"pkcs12 -export -name node -in node.pem -passout pass:{MARK}01 -out node.p12")
     write("node.pem", openssl(f"pkcs8 -topk8 -in node.key -passout pass:{MARK}02"), read("node.crt"))
-    openssl(f"pkcs12 -export -nokeys -in node.crt -passout pass:{MARK}03 -out trust.p12")
+    openssl(f"pkcs12 -export -in node.crt -inkey node.key -passout pass:{MARK}03 -out trust.p12")
     write("ca.pem", read("node.crt"))
     os.mkdir("dir")
     Path("dir/word").write_text(f"{MARK}04")
