@@ -1,5 +1,6 @@
 /* regex.c - regular expressions in the options of commands; src/access/authn/regex.h does the work. */
 #include "src/access/authn/regex.h"
+#include "src/access/authn/regex_java.h"
 #include "src/cmd/cmd.h"
 
 /* A struct cmd_regex is a struct access_regex. */
@@ -9,8 +10,12 @@ cmd_regex_new(const char *pattern, char *why, size_t why_size)
 	struct rk_str error = RK_STR_NULL;
 	struct rk_arena a;
 
+	if (access_regex_has_posix_class(pattern)) {
+		rk_str_copy(why, why_size, rk_lit(ACCESS_REGEX_POSIX_CLASS));
+		return NULL;
+	}
 	rk_arena_init(&a, 1 << 20);
-	struct access_regex *r = access_regex_new_posix(rk_str_of(pattern), &a, &error);
+	struct access_regex *r = access_regex_new(rk_str_of(pattern), &a, &error);
 	if (r == NULL)
 		rk_str_copy(why, why_size, error);
 	rk_arena_free(&a);

@@ -65,26 +65,27 @@ connect_regex_new(struct rk_arena *a, const char *pattern, bool ignore_case, str
 		connect_fail(e, "The regular expressions need too much memory");
 		return NULL;
 	}
+	if (access_regex_has_posix_class(pattern)) {
+		connect_fail(e, "Invalid regex: %s", ACCESS_REGEX_POSIX_CLASS);
+		return NULL;
+	}
 	struct connect_buffer java = { 0 };
 	connect_put_format(&java, "%s%s", flags, pattern);
-	/* Configs of earlier releases may have POSIX classes. To Java, [[:digit:]] is a set of five characters. */
-	struct access_translation t = access_regex_translate(connect_buffer_str(&java), true);
+	struct access_translation t = access_regex_translate(connect_buffer_str(&java));
 	connect_buffer_free(&java);
-	/* They may also have syntax that only PCRE2 knows. It would misread Java's && and \b{g}. */
-	bool is_native = t.text == NULL && strstr(pattern, "&&") == NULL && strstr(pattern, "\\b{") == NULL;
+	if (t.text == NULL) {
+		connect_fail(e, "Invalid regex: %s, near character %d", t.error, (int)rk_max(t.error_at - (int)strlen(flags), 0));
+		return NULL;
+	}
 	pcre2_general_context *memory = pcre2_general_context_create(from_arena, keep, a);
 	struct connect_regex *r = connect_new(a, struct connect_regex);
-	if (t.text != NULL || is_native)
-		r->code = pcre2_compile((PCRE2_SPTR)(is_native ? pattern : t.text), is_native ? strlen(pattern) : t.len,
-		    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | (is_native && ignore_case ? PCRE2_CASELESS : 0), &error, &pos,
-		    pcre2_compile_context_create(memory));
-	if (r->code == NULL && t.text == NULL)
-		connect_fail(e, "Invalid regex: %s, near character %d", t.error, (int)rk_max(t.error_at - (int)strlen(flags), 0));
-	else if (r->code == NULL)
-		fail_with(e, "Invalid regex", error);
+	r->code = pcre2_compile((PCRE2_SPTR)t.text, t.len, PCRE2_UTF | PCRE2_MATCH_INVALID_UTF, &error, &pos,
+	    pcre2_compile_context_create(memory));
 	rk_mem_put(t.text);
-	if (r->code == NULL)
+	if (r->code == NULL) {
+		fail_with(e, "Invalid regex", error);
 		return NULL;
+	}
 	r->suffix = plain_suffix(a, pattern);
 	r->limits = pcre2_match_context_create(memory);
 	pcre2_set_match_limit(r->limits, STEPS_MAX);

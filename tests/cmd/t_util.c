@@ -136,9 +136,8 @@ START_TEST(an_expression_matches_the_whole_name)
 	    {"\\p{L}+", "orders", true},
 	    {"\\p{IsLatin}+", "orders", true},
 	    {"\\u0061", "a", true},
-	    {"[[:digit:]]+", "17", true},
+	    {"\\[:a:]", "[:a:]", true},
 	    {"[^]x]", "a", true},
-	    {"[^[:digit:]]", "1", false},
 	    {"[a-z&&[^b]]+", "ac", true},
 	    {"[a-z&&[^b]]+", "ab", false},
 	    {" 'a', b ", "b", true},
@@ -159,7 +158,8 @@ START_TEST(what_is_no_expression_is_refused_with_its_place)
 {
 	static const char *const bad[][2] = {{"ord(ers", "missing closing parenthesis, near character 7"},
 	    {"*", ".* to match anything"}, {"[a&&]", "on each side"}, {"[a[b]", "missing terminating ]"},
-	    {"(*ACCEPT)", "nothing before *"}, {"a\\", "at end of pattern"}};
+	    {"(*ACCEPT)", "nothing before *"}, {"a\\", "at end of pattern"}, {"t[[:digit:]]+", "no POSIX classes"},
+	    {"[_[:^alpha:]]", "no POSIX classes"}};
 	char why[300];
 
 	for (uint32_t i = 0; i < rk_countof(bad); i++) {

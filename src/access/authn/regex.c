@@ -19,10 +19,10 @@ compile(struct rk_str s, uint32_t how, int *error, PCRE2_SIZE *at)
 	    PCRE2_UTF | PCRE2_MATCH_INVALID_UTF | how, error, at, NULL);
 }
 
-static struct access_regex *
-new_regex(struct rk_str pattern, bool posix, struct rk_arena *a, struct rk_str *why)
+struct access_regex *
+access_regex_new(struct rk_str pattern, struct rk_arena *a, struct rk_str *why)
 {
-	struct access_translation t = access_regex_translate(pattern, posix);
+	struct access_translation t = access_regex_translate(pattern);
 	struct rk_str text = { t.text, (int32_t)t.len };
 	int shown = rk_min(pattern.len, 1000), error;
 	PCRE2_UCHAR message[200];
@@ -47,18 +47,6 @@ new_regex(struct rk_str pattern, bool posix, struct rk_arena *a, struct rk_str *
 	    (char *)message);
 	access_regex_free(r);
 	return NULL;
-}
-
-struct access_regex *
-access_regex_new(struct rk_str pattern, struct rk_arena *a, struct rk_str *why)
-{
-	return new_regex(pattern, false, a, why);
-}
-
-struct access_regex *
-access_regex_new_posix(struct rk_str pattern, struct rk_arena *a, struct rk_str *why)
-{
-	return new_regex(pattern, true, a, why);
 }
 
 void

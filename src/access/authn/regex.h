@@ -12,8 +12,6 @@ struct access_regex;
 
 /* NULL: *why tells what is wrong with it, in the arena. */
 struct access_regex *access_regex_new(struct rk_str pattern, struct rk_arena *, struct rk_str *why);
-/* The same, but [[:digit:]] and its like are POSIX classes, as the commands accept them. */
-struct access_regex *access_regex_new_posix(struct rk_str pattern, struct rk_arena *, struct rk_str *why);
 void access_regex_free(struct access_regex *); /* NULL is allowed */
 enum access_match { ACCESS_MATCHES, ACCESS_DIFFERS, ACCESS_TOO_MUCH };
 /* The whole text. TOO_MUCH: steps or memory ran short, and nobody knows. */

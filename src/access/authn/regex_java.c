@@ -19,7 +19,6 @@ struct parser {
 	size_t room;
 	unsigned flags;
 	int depth, groups;
-	bool posix;
 };
 /* A predefined class, as what stands between PCRE2's brackets. */
 struct set {
@@ -289,25 +288,6 @@ property(struct parser *p, struct set *s)
 		fail(p, "the character property is unknown or not supported");
 }
 
-/* [:name:] within a class, for commands. */
-static bool
-posix_class(struct parser *p, struct set *s)
-{
-	int32_t from = ahead(p, 2) == '^' ? 3 : 2, len = 0;
-	char name[8] = "";
-
-	if (!p->posix || ahead(p, 0) != '[' || ahead(p, 1) != ':')
-		return false;
-	for (; len < 7 && is_letter(ahead(p, from + len)); len++)
-		name[len] = (char)ahead(p, from + len);
-	*s = (struct set){ ASCII_WORD, from == 3 };
-	if (ahead(p, from + len) != ':' || ahead(p, from + len + 1) != ']'
-	    || (strcmp(name, "word") != 0 && !look_up(p, plain_names, name, false, s)))
-		return false;
-	p->at += from + len + 2;
-	return true;
-}
-
 static const char *
 shorthand(const struct parser *p, int32_t letter)
 {
@@ -446,8 +426,6 @@ put_set(struct parser *p, const struct set *s)
 static int32_t
 member(struct parser *p, int32_t *high, struct set *s)
 {
-	if (posix_class(p, s))
-		return IS_SET;
 	if (peek(p) == END) {
 		fail(p, "missing terminating ] for character class");
 		return *high = 0;
@@ -460,17 +438,6 @@ member(struct parser *p, int32_t *high, struct set *s)
 	if (*high < low)
 		fail(p, "the character range is illegal");
 	return low;
-}
-
-static bool
-at_nested_class(struct parser *p)
-{
-	struct set s;
-	int32_t c = peek(p), at = p->at;
-	bool nested = c == '[' && !posix_class(p, &s);
-
-	p->at = at;
-	return nested;
 }
 
 static bool
@@ -493,7 +460,7 @@ simple_class(struct parser *p, bool negated)
 
 	put(p, negated ? "[^" : "[");
 	do {
-		if (at_nested_class(p) || at_intersection(p) || folds_unicode(p))
+		if (peek(p) == '[' || at_intersection(p) || folds_unicode(p))
 			return false;
 		int32_t low = member(p, &high, &s);
 		if (low != IS_SET)
@@ -538,7 +505,7 @@ lookaheads(struct parser *p)
 			continue;
 		}
 		put(p, "%s", first ? "" : "|");
-		if (at_nested_class(p))
+		if (peek(p) == '[')
 			character_class(p);
 		else if (right && peek(p) == '&')
 			fail(p, "write \\& for an ampersand after &&");
@@ -768,9 +735,9 @@ alternatives(struct parser *p)
 }
 
 struct access_translation
-access_regex_translate(struct rk_str pattern, bool posix)
+access_regex_translate(struct rk_str pattern)
 {
-	struct parser p = { .posix = posix };
+	struct parser p = { 0 };
 
 	rk_assert(pattern.len >= 0);
 	if (pattern.len > ACCESS_PATTERN_MAX)
@@ -786,4 +753,18 @@ access_regex_translate(struct rk_str pattern, bool posix)
 		p.out.text = NULL;
 	}
 	return p.out;
+}
+
+bool
+access_regex_has_posix_class(const char *pattern)
+{
+	for (const char *p = pattern; *p != '\0'; p += 1 + (p[0] == '\\' && p[1] != '\0')) {
+		if (p[0] != '[' || p[1] != ':')
+			continue;
+		const char *name = p + 2 + (p[2] == '^');
+		size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz");
+		if (len > 0 && strncmp(name + len, ":]", 2) == 0)
+			return true;
+	}
+	return false;
 }

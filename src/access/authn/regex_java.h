@@ -15,6 +15,8 @@ struct access_translation {
 	const char *error; /* a literal */
 	int32_t error_at;  /* in characters */
 };
-/* posix: [[:digit:]] is the POSIX class. To Java it is a set of five characters. */
-struct access_translation access_regex_translate(struct rk_str pattern, bool posix);
+struct access_translation access_regex_translate(struct rk_str pattern);
+/* To Java, [[:digit:]] is a set of five characters, which nobody means. Commands and connectors refuse it. */
+bool access_regex_has_posix_class(const char *pattern);
+#define ACCESS_REGEX_POSIX_CLASS "Java has no POSIX classes such as [[:digit:]]; write \\p{Digit} or [0-9]"
 #endif

@@ -39,11 +39,6 @@ def test_variables(site, check, monkeypatch):  # noqa: F811
     check("PGOPTIONS", until(lambda: site.pg.rows("other.t")))
 
 
-def test_pcre_syntax(site, check):  # noqa: F811
-    site.stream(table_include_list=r"(?P<schema>PUBLIC)\.\N")
-    check.equal("a pattern that Java refuses", site.ids(), [1])
-
-
 def test_revocation_list(start_node, port, check):
     make_certificate("server")
     Path("index").touch()
