@@ -26,9 +26,6 @@ mode: combined
 
 # The output of `rookery storage random-uuid`. Default: the ID on the volumes, or a random one if all are empty.
 clusterId: ""
-# Without clusterId, derives the ID from the namespace and the release's name. Releases with the same names in two
-# Kubernetes clusters then have the same ID. Do not set this for volumes that have a random ID.
-deriveClusterId: false
 clusterDomain: cluster.local
 
 # Keys of server.properties for all nodes, such as `log.retention.hours: 72`.

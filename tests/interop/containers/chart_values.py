@@ -1,5 +1,4 @@
 """chart_values.py: the chart accepts good values and explains bad ones, and the API server accepts its objects."""
-import hashlib
 import json
 import re
 from pathlib import Path
@@ -41,6 +40,7 @@ BAD = [  # values, and a part of the message
     ({"nameOverride": "x" * 40}, "or set fullnameOverride"),
     ({"serviceAccount": {"annotations": {"a": 1}}}, "annotations"),
     ({"clusterId": "mine"}, "clusterId"),
+    ({"deriveClusterId": True}, "replace it with clusterId"),
     ({"controllers": {"replicas": 2}}, "replicas"),
     ({"podSecurityContext": {"runAsUser": 0}}, "runAsUser"),
     ({"brokers": {"storage": {"size": "20GB"}}}, "size"),
@@ -91,13 +91,11 @@ def check_names(report, folder):
                      and f"{prefix}-controller-0.{prefix}-nodes." in manifests, others or "")
     plain, again, annotated, reused = (helm(folder, "template", "kafka", values)[1] for values in (
         {}, {}, {"serviceAccount": {"annotations": ROLE}},
-        {"serviceAccount": None, "nameOverride": None, "fullnameOverride": None, "deriveClusterId": None}))
+        {"serviceAccount": None, "nameOverride": None, "fullnameOverride": None, "deriveClusterId": False}))
     report.check("helm template gives the same objects each time, without a cluster ID",
                  plain == again and "name: CLUSTER_ID" not in plain)
     report.check("the values of an earlier chart, which lack the newer keys, give the same", plain and reused == plain)
-    derived, given = (helm(folder, "template", "kafka", {"deriveClusterId": True, "clusterId": id})[1] for id in ("", "B" * 21 + "A"))
-    report.check("deriveClusterId gives the ID of the first chart, unless clusterId is set",
-                 f'CLUSTER_ID, value: "{hashlib.sha256(b"default/kafka").hexdigest()[:21]}A"' in derived and f'"{"B" * 21}A"' in given)
+    report.check("the pods get clusterId", f'CLUSTER_ID, value: "{"B" * 21}A"' in helm(folder, "template", "kafka", {"clusterId": "B" * 21 + "A"})[1])
     account = next(text for text in annotated.split("\n---\n") if "\nkind: ServiceAccount" in text)
     report.check("the service account gets its annotations, and they restart the pods",
                  json.dumps(ROLE, separators=",:") in account and "checksum/service-account" in annotated)

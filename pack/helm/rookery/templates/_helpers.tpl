@@ -20,9 +20,7 @@ generate it, because `helm template` would give another result each time. An ins
 */}}
 {{- define "rookery.clusterId" -}}
 {{- $installed := (lookup "v1" "ConfigMap" .Release.Namespace (include "rookery.name" .)).data -}}
-{{- $hash := printf "%s/%s" .Release.Namespace .Release.Name | sha256sum -}}
-{{- $derived := and .Values.deriveClusterId (not $installed) (printf "%sA" (trunc 21 $hash)) -}}
-{{- .Values.clusterId | default ($installed).clusterId | default $derived | default "" -}}
+{{- .Values.clusterId | default ($installed).clusterId | default "" -}}
 {{- end -}}
 
 {{- define "rookery.selector" -}}

@@ -10,6 +10,11 @@
 {{- fail (printf (print "The objects would be named %s-..., but that prefix must start with a letter, contain "
   "no dot, and have at most 41 characters. Choose another release name, or set fullnameOverride.") $name) -}}
 {{- end -}}
+{{- /* The schema accepts false, which `helm upgrade --reuse-values` passes on from the chart of 0.9.0. */ -}}
+{{- if $v.deriveClusterId -}}
+{{- fail (print "deriveClusterId was removed. To keep the cluster's ID, replace it with clusterId, set to the ID that "
+  "`rookery cluster cluster-id` prints in a pod. For a new cluster, remove it.") -}}
+{{- end -}}
 {{- if and (eq $v.mode "combined") (gt (int $v.controllers.replicas) (int $v.brokers.replicas)) -}}
 {{- fail (print "With mode=combined, the controllers run in the broker pods, so controllers.replicas cannot "
   "exceed brokers.replicas. For a single node, set both to 1.") -}}
