@@ -67,11 +67,9 @@ bool cmd_server_is_new(const struct cmd_server *);
 int cmd_server_format(struct cmd_server *, bool really);
 /* Whether CLUSTER_ID, if it is set, is what cmd_server_check has found. */
 int cmd_server_same_cluster(const struct cmd_server *);
-/* False, after logging the cause, if the node must not ignore the security settings of a file in Bitnami's place. */
-bool cmd_server_keeps_security(const struct cmd_server *, bool is_new);
-/* False, after logging the cause, if a new node has the variables of one of several ZooKeeper-mode brokers. Without
- * test, it may wait for ZooKeeper, and leaves a thread running. */
-bool cmd_server_is_lone_broker(const struct cmd_server *, bool is_new, bool test);
+/* False, after logging the cause, if a new node may be one of several ZooKeeper-mode brokers. Without test, it may
+ * look for the others for a second, and leaves a thread running. */
+bool cmd_server_is_lone_broker(struct cmd_server *, bool is_new, bool test);
 
 /* --dev: the temporary directory alone. False: said. */
 bool cmd_server_dev_dir(struct cmd_server *);

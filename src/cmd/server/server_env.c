@@ -46,24 +46,9 @@ keeps_data_on_bitnami_volume(const struct cmd_props *file)
 	    && strncmp(either(cmd_props_get(file, "metadata.log.dir"), dirs), "/bitnami/", 9) == 0;
 }
 
-static bool
-is_security_key(const char *key)
-{
-	return strstr(key, "sasl.") != NULL || strstr(key, "ssl.") != NULL || strstr(key, "authorizer.") != NULL;
-}
-
-static bool
-sets_security_or_quorum(const struct cmd_props *file)
-{
-	for (const struct cmd_prop *p = file->at; p < file->at + file->count; p++)
-		if (is_security_key(p->key) || (strstr(p->key, "controller.quorum.") != NULL && strchr(p->value, ',') != NULL))
-			return true;
-	return false;
-}
-
-/* Earlier releases ignored a file in Bitnami's place, and their nodes must keep their data and their configuration.
- * They never chose Bitnami's volume, so the file applies if the data is there. Starting a node does not change this
- * verdict. False: the node must not start. */
+/* A file in Bitnami's place is never ignored: it applies, or the node does not start (false). It applies only to a node
+ * of Bitnami's kind, because it would change the data directory or the retention of any other. Starting a node does
+ * not change this verdict. */
 static bool
 choose_bitnami_file(struct cmd_server *s)
 {
@@ -76,61 +61,16 @@ choose_bitnami_file(struct cmd_server *s)
 	bool readable = cmd_props_load(&file, path, why, sizeof why);
 	bool unconfigured = variable("KAFKA_PROCESS_ROLES") == NULL && cmd_volume_is_empty(cmd_volume_usual_dir());
 	bool fits = !readable || (cmd_props_get(&file, "process.roles") != NULL && keeps_data_on_bitnami_volume(&file));
-	bool essential = unconfigured && sets_security_or_quorum(&file);
 	cmd_props_free(&file);
 	if (!cmd_vars_need_bitnami(&s->vars) && !(unconfigured && fits && !has_given_dir(s))) {
-		rk_say(essential ? RK_ERROR : RK_WARN, "%s %s. It applies only to a KRaft node whose data is in /bitnami. To use "
-		    "the file, mount it on " MOUNTED, path, essential ? "has security or quorum settings" : "is ignored");
-		return !essential;
+		rk_say(RK_ERROR, "%s would be ignored, because it applies only to a KRaft node whose data is in /bitnami. To use "
+		    "the file, mount it on " MOUNTED ". Otherwise remove it", path);
+		return false;
 	}
 	s->path = path;
 	s->vars.bitnami = true;
 	s->vars.file_only = strcmp(path, CMD_BITNAMI_FILE) == 0;
 	return true;
-}
-
-static bool
-is_repeated(const struct cmd_server *s, const struct cmd_prop *p)
-{
-	size_t len = strlen(p->key);
-
-	for (uint32_t i = s->overrides; i-- > 0;)
-		if (strncmp(s->override[i], p->key, len) == 0 && s->override[i][len] == '=')
-			return strcmp(s->override[i] + len + 1, p->value) == 0;
-	return *p->value == 0;
-}
-
-/* The listeners decide where the security settings apply. */
-static bool
-repeats_security(const struct cmd_server *s, const struct cmd_props *file)
-{
-	for (uint32_t i = 0; i < file->count; i++)
-		if ((is_security_key(file->at[i].key) || strncmp(file->at[i].key, "listener", 8) == 0)
-		    && !is_repeated(s, &file->at[i]))
-			return false;
-	return true;
-}
-
-/* Data on Bitnami's volume may have been served with the file. A node with data elsewhere must keep starting. */
-bool
-cmd_server_keeps_security(const struct cmd_server *s, bool is_new)
-{
-	const char *path = s->path == NULL ? cmd_volume_bitnami_file() : NULL, *lost = NULL;
-	bool refuse = is_new || strncmp(s->conf->metadata_dir, "/bitnami/", 9) == 0;
-	struct cmd_props file = {0};
-
-	if (path != NULL && !cmd_props_read(&file, path))
-		lost = "unknown, because it cannot be read";
-	bool repeated = repeats_security(s, &file);
-	for (uint32_t i = 0; i < file.count && lost == NULL && !repeated; i++)
-		if (is_security_key(file.at[i].key) && *file.at[i].value != 0)
-			lost = file.at[i].key;
-	if (lost != NULL)
-		rk_say(refuse ? RK_ERROR : RK_WARN, "this node %s without the security settings of %s (%s). Mount the file on "
-		    MOUNTED " to use it, or remove it", refuse ? "would run" : "runs", path, lost);
-	refuse &= lost != NULL;
-	cmd_props_free(&file);
-	return !refuse;
 }
 
 bool

@@ -1,180 +1,170 @@
 /* server_zookeeper.c - keeps the brokers of a ZooKeeper-mode cluster from starting as separate clusters.
  *
- * With such variables, a container becomes a single-node cluster. That is correct only if it is the sole broker, and
- * the variables seldom tell. The brokers have only ZooKeeper in common, so each tries to create the same ephemeral
- * znode there. Only a new node is refused: existing data stays available. Nothing else depends on ZooKeeper.
- *
- *	connect   length | version | last zxid (8) | timeout | session (8) | 16 | password (16) | read-only (1)
- *	response  length | version | timeout | ...
- *	create    length | xid | 1 | path | data | one ACL: permissions, scheme, ID | flags
- *	response  length | xid | zxid (8) | error | ...
- */
-#include <netdb.h>
-#include "src/cmd/client/wire.h"
+ * With such variables, a container becomes a single-node cluster, which is right only for a sole broker. So a new node
+ * is refused if its variables count beyond one broker, or if a node on its network has the same ZooKeeper address.
+ * The second test is a UDP broadcast, because brokers without IDs can have the very variables of a sole one.
+ * A node with data always starts. ZooKeeper itself is never contacted. */
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <poll.h>
+#include <sys/random.h>
 #include "src/cmd/server/server.h"
 #include "src/host/world.h"
 
 #define ADVICE "rookery has no ZooKeeper mode, so each container would become a separate cluster. For one cluster, " \
     "replace the ZooKeeper variable with KAFKA_PROCESS_ROLES, KAFKA_NODE_ID, KAFKA_CONTROLLER_QUORUM_VOTERS and a " \
     "controller listener. For a separate cluster, remove it"
-enum { SESSION_MS = 4000, SESSION_MAX_MS = 60000, START_MS = 10000, REQUEST_MS = 2000, RETRY_US = 500000 };
-enum { CREATE = 1, PING = 11, PING_XID = -2, EPHEMERAL = 1, READ_PERMISSION = 1, NODE_EXISTS = -110 };
-enum { SERVERS_MAX = 9, MESSAGE_BYTES = 512 };
-enum claim { CLAIMED, TAKEN, UNREACHABLE, UNUSABLE };
+enum { PORT = 2181, QUERIES = 10, QUERY_MS = 100 };
+
+struct message {
+	uint64_t cluster; /* a hash of the ZooKeeper address */
+	uint64_t sender;  /* random */
+	uint64_t is_query;
+};
 
 /* Static, because the thread runs until the process exits. */
 static struct {
-	struct { char host[256], port[8]; } server[SERVERS_MAX];
-	uint32_t servers, session_ms;
-	char path[256];
-	struct cmd_wire wire;
-	bool connected, claimed; /* both end with the session */
-} zk;
+	int fd;
+	struct message own;
+	bool loopback_only; /* a ZooKeeper on localhost is not that of other containers */
+} beacon;
 
-/* "host:port,host:port/chroot". The chroot may not exist, so it becomes part of the znode's name. */
-static void
-set_addresses(const char *text)
+/* The value is "host:port,host:port/chroot". The order of the servers does not matter. */
+static uint64_t
+hash_of_address(const char *text)
 {
 	const char *root = strchrnul(text, '/');
-	struct rk_arena arena;
-	char **item;
+	uint64_t hash = rk_hash(root, strcmp(root, "/") == 0 ? 0 : strlen(root), 0);
 
-	snprintf(zk.path, sizeof zk.path, "/rookery-sole-broker%.200s", strcmp(root, "/") == 0 ? "" : root);
-	for (char *slash; (slash = strchr(zk.path + 1, '/')) != NULL;)
-		*slash = ':';
-	rk_arena_init(&arena, 64 << 20);
-	uint32_t count = cmd_split(&arena, rk_arena_print(&arena, "%.*s", (int)(root - text), text).at, ',', &item);
-	for (uint32_t i = 0; i < count && zk.servers < SERVERS_MAX; i++) {
-		char *host = zk.server[zk.servers].host, *port = strcpy(zk.server[zk.servers].port, "2181");
-		if (sscanf(item[i], "[%255[^]]]:%7s", host, port) > 0 || sscanf(item[i], "%255[^:]:%7s", host, port) > 0)
-			zk.servers++;
+	for (size_t len; text < root; text += len + 1) {
+		len = strcspn(text, ",/");
+		struct rk_str server = rk_str_trim((struct rk_str){text, (int32_t)len});
+		hash += rk_hash(server.at, (size_t)server.len, 1);
 	}
-	rk_arena_free(&arena);
+	return hash;
 }
 
-static uint8_t *
-put_int(uint8_t *to, uint32_t value)
-{
-	rk_put32(to, value);
-	return to + 4;
-}
-
-static uint8_t *
-put_text(uint8_t *to, const char *text)
-{
-	return mempcpy(put_int(to, (uint32_t)strlen(text)), text, strlen(text));
-}
-
-/* Replaces the request with its response, without the length. A failure closes the connection. */
 static bool
-exchange(uint8_t message[MESSAGE_BYTES], size_t len)
+open_beacon(const char *address)
 {
-	int64_t until_ms = cmd_now_ms() + REQUEST_MS;
+	struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(PORT)};
 
-	rk_put32(message, (uint32_t)len - 4);
-	zk.connected = cmd_wire_send(&zk.wire, message, len, until_ms) && cmd_wire_recv(&zk.wire, message, 4, until_ms)
-	    && rk_get32(message) >= 16 && rk_get32(message) <= MESSAGE_BYTES
-	    && cmd_wire_recv(&zk.wire, message, rk_get32(message), until_ms);
-	zk.claimed = zk.claimed && zk.connected;
-	if (!zk.connected)
-		cmd_wire_close(&zk.wire);
-	return zk.connected;
+	beacon.own.cluster = hash_of_address(address);
+	beacon.loopback_only = strncmp(address, "localhost", 9) == 0 || strncmp(address, "127.", 4) == 0
+	    || strncmp(address, "0.0.0.0", 7) == 0 || strncmp(address, "[::1]", 5) == 0;
+	beacon.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	return beacon.fd >= 0 && getrandom(&beacon.own.sender, sizeof beacon.own.sender, 0) > 0
+	    && setsockopt(beacon.fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0
+	    && setsockopt(beacon.fd, SOL_SOCKET, SO_BROADCAST, &(int){1}, sizeof(int)) == 0
+	    && bind(beacon.fd, (struct sockaddr *)&any, sizeof any) == 0;
 }
 
-static enum claim
-claim(void)
+/* Responses are broadcast too, because nodes with one network namespace share the port. */
+static void
+broadcast(bool is_query)
 {
-	uint8_t message[MESSAGE_BYTES];
-	bool resolved = false;
+	struct message m = {beacon.own.cluster, beacon.own.sender, is_query};
+	struct ifaddrs *all;
 
-	put_int(put_int(message + 4, (uint32_t)PING_XID), PING);
-	if (zk.claimed && exchange(message, 12))
-		return CLAIMED;
-	for (uint32_t i = 0; i < zk.servers && !zk.connected; i++) {
-		int error;
-		memset(message, 0, sizeof message);
-		rk_put32(message + 16, SESSION_MS);
-		rk_put32(message + 28, 16);
-		if (cmd_wire_dial(&zk.wire, zk.server[i].host, zk.server[i].port, REQUEST_MS, &error) && exchange(message, 49))
-			zk.session_ms = rk_min(rk_get32(message + 4), (uint32_t)SESSION_MAX_MS);
-		resolved |= error == 0;
+	if (getifaddrs(&all) != 0)
+		return;
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
+		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET || (beacon.loopback_only && !(i->ifa_flags & IFF_LOOPBACK)))
+			continue;
+		struct sockaddr_in to = *(struct sockaddr_in *)(void *)i->ifa_addr;
+		to.sin_addr.s_addr |= ~((struct sockaddr_in *)(void *)i->ifa_netmask)->sin_addr.s_addr;
+		to.sin_port = htons(PORT);
+		(void)sendto(beacon.fd, &m, sizeof m, MSG_DONTWAIT, (struct sockaddr *)&to, sizeof to);
 	}
-	if (!zk.connected)
-		return resolved ? UNREACHABLE : UNUSABLE;
-	uint8_t *to = put_int(put_int(message + 4, 1), CREATE);
-	to = put_text(put_text(to, zk.path), "");
-	to = put_text(put_text(put_int(put_int(to, 1), READ_PERMISSION), "world"), "anyone");
-	if (!exchange(message, (size_t)(put_int(to, EPHEMERAL) - message)))
-		return UNREACHABLE;
-	int32_t error = (int32_t)rk_get32(message + 12);
-	zk.claimed = error == 0;
-	return zk.claimed ? CLAIMED : error == NODE_EXISTS ? TAKEN : UNUSABLE;
+	freeifaddrs(all);
 }
 
-/* ZooKeeper may still be starting, and the znode of this container's predecessor lasts until its session expires. */
-static enum claim
-claim_patiently(void)
+/* Waits for one datagram. True: it is from another node with the same ZooKeeper address. */
+static bool
+receive(int timeout_ms, struct message *m, struct sockaddr_in *from)
 {
-	int64_t until_ms = cmd_now_ms() + START_MS;
-	bool was_taken = false;
+	return poll(&(struct pollfd){beacon.fd, POLLIN, 0}, 1, timeout_ms) > 0
+	    && recvfrom(beacon.fd, m, sizeof *m, MSG_DONTWAIT, (struct sockaddr *)from, &(socklen_t){sizeof *from}) == sizeof *m
+	    && m->cluster == beacon.own.cluster && m->sender != beacon.own.sender;
+}
 
-	for (;; usleep(RETRY_US)) {
-		bool last = cmd_now_ms() >= until_ms;
-		enum claim result = claim();
-		if (result == TAKEN && !was_taken) {
-			was_taken = true;
-			until_ms = cmd_now_ms() + 2 * zk.session_ms;
-		} else if (result == CLAIMED || result == UNUSABLE || last) {
-			return result;
-		}
+/* Another node's query counts too, so of two that start together at most one goes on. */
+static bool
+find_other_node(struct sockaddr_in *other)
+{
+	struct message m;
+
+	for (int i = 0; i < QUERIES; i++) {
+		broadcast(true);
+		for (int64_t until_ms = cmd_now_ms() + QUERY_MS, left_ms; (left_ms = until_ms - cmd_now_ms()) > 0;)
+			if (receive((int)left_ms, &m, other))
+				return true;
 	}
+	return false;
 }
 
 static void *
-keep_claim(void *unused)
+respond(void *unused)
 {
-	for (;;)
-		sleep(claim() == UNUSABLE ? 10 : 1);
+	struct sockaddr_in from;
+
+	for (struct message m;;)
+		if (receive(-1, &m, &from) && m.is_query) {
+			broadcast(false);
+			usleep(QUERY_MS * 1000 / 2); /* so that no sender can make this node flood the network */
+		}
 	return unused;
 }
 
-/* A setting with which a single broker could serve no group, or create no topic by default. */
-static const struct cmd_setting *
-needs_other_brokers(const struct cmd_server *s)
+/* A variable that a sole broker would not set above 1, or NULL. KAFKA_CFG_ counts even without Bitnami's rules. */
+static const char *
+variable_of_several_brokers(struct cmd_server *s)
 {
-	static const char *const keys[] = {"offsets.topic.replication.factor", "default.replication.factor"};
+	static const char *const names[] = {"BROKER_ID", "NODE_ID", "OFFSETS_TOPIC_REPLICATION_FACTOR",
+	    "DEFAULT_REPLICATION_FACTOR"};
 
-	for (uint32_t i = 0; i < rk_countof(keys); i++) {
-		const struct cmd_setting *factor = cmd_vars_find(&s->vars, keys[i]);
-		if (factor != NULL && factor->variable != NULL && atoi(conf_text(s->conf, keys[i])) > 1)
-			return factor;
+	for (uint32_t i = 0; i < 2 * rk_countof(names); i++) {
+		const char *name = rk_arena_print(&s->arena, "KAFKA_%s%s", i % 2 ? "CFG_" : "", names[i / 2]).at;
+		const char *value = getenv(name);
+		if (value != NULL && strtol(value, NULL, 10) > 1)
+			return name;
 	}
 	return NULL;
 }
 
 bool
-cmd_server_is_lone_broker(const struct cmd_server *s, bool is_new, bool test)
+cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 {
-	const struct cmd_setting *address = cmd_vars_find(&s->vars, "zookeeper.connect"), *factor = needs_other_brokers(s);
-	struct cmd_setting prefixed = {.variable = "KAFKA_CFG_ZOOKEEPER_CONNECT"}; /* counts even without Bitnami's rules */
+	const struct cmd_setting *address = cmd_vars_find(&s->vars, "zookeeper.connect");
+	struct cmd_setting prefixed = {.variable = "KAFKA_CFG_ZOOKEEPER_CONNECT"};
+	const char *several = variable_of_several_brokers(s);
+	struct sockaddr_in other;
 	pthread_t thread;
 
 	if (address == NULL && (prefixed.value = getenv(prefixed.variable)) != NULL)
 		address = &prefixed;
 	if (!s->vars.alone || address == NULL || *address->value == 0)
 		return true;
-	if (factor != NULL)
-		rk_say(RK_WARN, "%s=%s needs several brokers, but this node is a single-node cluster", factor->variable,
-		    factor->value);
-	set_addresses(address->value);
-	enum claim result = is_new && !test ? claim_patiently() : UNUSABLE;
-	if (result == TAKEN) {
-		rk_say(RK_ERROR, "another broker already runs with %s=%s. " ADVICE, address->variable, address->value);
+	if (several != NULL) {
+		rk_say(is_new ? RK_ERROR : RK_WARN, "%s=%s and %s describe one of several brokers. " ADVICE, several,
+		    getenv(several), address->variable);
+		if (is_new)
+			return false;
+	}
+	if (test)
+		return true;
+	if (!open_beacon(address->value)) {
+		rk_say(is_new ? RK_ERROR : RK_WARN, "cannot use UDP port %d to look for other brokers with the same %s: %s. " ADVICE,
+		    PORT, address->variable, strerror(errno));
+		return !is_new;
+	}
+	if (is_new && find_other_node(&other)) {
+		rk_say(RK_ERROR, "another broker, at %s, has %s=%s too. " ADVICE,
+		    inet_ntop(AF_INET, &other.sin_addr, (char[INET_ADDRSTRLEN]){0}, INET_ADDRSTRLEN), address->variable, address->value);
 		return false;
 	}
-	if (result != CLAIMED)
-		rk_say(RK_WARN, "this node is a single-node cluster, even if other brokers share %s. " ADVICE, address->variable);
-	if (!test && !cmd_given(s->a, "daemon") && host_thread_start(&thread, keep_claim, NULL))
+	if (!cmd_given(s->a, "daemon") && host_thread_start(&thread, respond, NULL))
 		pthread_detach(thread);
 	return true;
 }

@@ -1,14 +1,12 @@
 """The image with the variables, volumes and commands of bitnami/kafka and confluentinc/cp-kafka."""
 import itertools
 import os
-import socket
-import struct
 from pathlib import Path
 
 import pytest
 
 from cluster import sh
-from container import GATEWAY, Container, Engine, Sandbox, background
+from container import Container, Engine, Sandbox
 from waiting import until
 
 DATA, LOCAL = "/var/lib/kafka/data", "--bootstrap-server localhost:9092"
@@ -137,15 +135,9 @@ def test_roles_do_not_switch_security_off(start, check):
     volumes = bitnami_files("/bitnami/kafka/data")
     roles = {name.replace("_CFG", ""): value for name, value in BITNAMI.items() if "_CFG" in name}
     roles |= {"KAFKA_NODE_ID": 1, "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@kafka0:9093"}
-    assert start(roles, volumes).refused("would run without the security settings")
+    assert start(roles, volumes).refused("would be ignored")
     start({}, volumes).ready().stop(60)
-    check("a node that has used the file is refused too", start(roles, volumes).refused("(sasl.enabled.mechanisms)"))
-    roles["KAFKA_SASL_ENABLED_MECHANISMS"] = "PLAIN"
-    check("also with the mechanism, but other listeners", start(roles, volumes).refused("(sasl.enabled.mechanisms)"))
-    lines = (line.split("=") for line in Path("bitnami/config/server.properties").read_text().splitlines())
-    same = {"KAFKA_" + key.upper().replace(".", "_"): value for key, value in lines}
-    same["KAFKA_OPTS"] = "-Djava.security.auth.login.config=/bitnami/kafka/config/kafka_jaas.conf"
-    check("variables can repeat the file", start(same, volumes).ready())
+    check("a node that has used the file is refused too", start(roles, volumes).refused("would be ignored"))
 
 
 def test_bitnami_file_replaces_variables(start, check):
@@ -159,19 +151,22 @@ def test_bitnami_file_replaces_variables(start, check):
         check.equal(f"start {i} runs the script only if it is the first", "the script ran" in node.output(), i == 0)
         node.stop(60)
     check("a leftover is named", "KAFKA_CLIENT_PASSWORDS is ignored" in node.output())
-    check("a variable does not switch the file off", start({"KAFKA_LOG_DIRS": "/bitnami/kafka/data"}, volumes).refused("has security"))
+    check("a variable does not switch the file off", start({"KAFKA_LOG_DIRS": "/bitnami/kafka/data"}, volumes).refused("would be ignored"))
 
 
 @pytest.mark.parametrize("log_dirs", [DATA, "/bitnami/kafka/data"])
-def test_existing_node_ignores_bitnami_file(start, check, log_dirs):
+def test_existing_node_refuses_bitnami_file(start, check, log_dirs):
     node = start({}, {DATA: "v"}).ready()
     node.shell(CREATE)
     node.stop(60)
-    node = start({}, bitnami_files(log_dirs)).ready()
-    check.equal("the node keeps its data and its listener", node.shell(LIST), "t\n")
-    check("the file is named", "server.properties is ignored" in node.output())
-    check("so is the consequence", "runs without the security settings" in node.output())
-    check("no script runs", "the script ran" not in node.output())
+    before, volumes = files("v"), bitnami_files(log_dirs)
+    node = start({}, volumes)
+    check("the file is named", node.refused("server.properties would be ignored"))
+    check("no script runs, and no file changes", "the script ran" not in node.output() and files("v") == before)
+    Path("bitnami/config/server.properties").write_text("log.retention.hours=-1")
+    check("a file without security settings is not ignored either", start({}, volumes).refused("would be ignored"))
+    os.remove("bitnami/config/server.properties")
+    check.equal("without the file, the node has its data", start({}, volumes).ready().shell(LIST), "t\n")
 
 
 def test_bitnami_users_and_certificates(start, check):
@@ -222,47 +217,35 @@ def test_edited_confluent_steps(start, check):
     check("an unchanged file is not", "ensure" not in node.output())
 
 
-def mock_zookeeper():
-    """Serves sessions that create ephemeral znodes, and that end with their connection. Returns its address."""
-    listener, owners = socket.create_server((GATEWAY, 2181)), {}
-
-    def serve(client):
-        stream, response = client.makefile("rb"), None
-        try:
-            while request := stream.read(int.from_bytes(stream.read(4), "big")):
-                if response is None:
-                    response = struct.pack(">iiqi17x", 0, 500, 1, 16)
-                else:
-                    response = struct.pack(">iqi", 1, 1, 0 if owners.setdefault(request, client) is client else -110)
-                client.sendall(struct.pack(">i", len(response)) + response)
-        except OSError:
-            pass
-        for key in [key for key, owner in list(owners.items()) if owner is client]:
-            del owners[key]
-
-    def accept():
-        while True:
-            background(serve, listener.accept()[0])
-    background(accept)
-    return f"{GATEWAY}:2181"
+@pytest.fixture
+def broker(start):
+    """A container with the variables of a broker in ZooKeeper mode. No ZooKeeper runs."""
+    def broker(host, volume, address="zk1:2181,zk2:2181", **more):
+        return start({"KAFKA_ZOOKEEPER_CONNECT": address, "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://kafka{host}:9092",
+                      "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR": 1, **more}, {DATA: volume}, host)
+    return broker
 
 
-def test_zookeeper_mode(start, check):
-    def broker(i, address, volume, **more):
-        return start({"KAFKA_BROKER_ID": i + 1, "KAFKA_ZOOKEEPER_CONNECT": address,
-                      "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://kafka{i}:9092", **more}, {DATA: volume}, i)
-    address = mock_zookeeper()
-    first = broker(1, address, "first").ready()
-    for other in [broker(i, address, f"v{i}") for i in (0, 2)]:
-        assert other.refused("another broker already runs with KAFKA_ZOOKEEPER_CONNECT"), other.output()
-    check("Bitnami's name counts too", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": address}).refused("another broker already runs"))
-    check.equal("a refused node formats nothing", files("v0"), {})
-    lone = broker(0, "absent:2181", "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready()
-    check.equal("a lone broker needs no ZooKeeper", lone.stop(60), 0)
-    check("its replication factor is a warning", "KAFKA_DEFAULT_REPLICATION_FACTOR=3 needs several" in lone.output())
-    check.equal("a node with data starts", broker(0, address, "v0", KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
-    check("another chroot is another cluster", broker(2, address + "/other", "v2").settled())
+@pytest.mark.parametrize("first_id, factor, most", [(1, 1, 1), (0, 1, 1), (None, 1, 1), (101, 1, 0), (1, 3, 0), (None, 3, 0)])
+def test_three_zookeeper_mode_brokers(broker, check, first_id, factor, most):
+    nodes = [broker(i, f"v{i}", KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=factor, **({} if first_id is None else {"KAFKA_BROKER_ID": first_id + i}))
+             for i in range(3)]
+    refused = [i for i, node in enumerate(nodes) if node.refused("For one cluster, replace the ZooKeeper variable")]
+    check(f"at most {most} start", len(refused) >= 3 - most, refused)
+    check.equal("the others format nothing", [path for i in refused for path in files(f"v{i}")], [])
+
+
+def test_lone_zookeeper_mode_broker(broker, start, check):
+    first = broker(1, "first", KAFKA_BROKER_ID=1).ready()
+    first.shell(CREATE)
+    check("a later one is refused", broker(0, "v0", "zk2:2181, zk1:2181").refused("another broker, at"))
+    check("Bitnami's name counts too", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "zk1:2181,zk2:2181"}).refused("another broker, at"))
+    check("and so does its ID", start({"KAFKA_CFG_ZOOKEEPER_CONNECT": "other", "KAFKA_CFG_BROKER_ID": 2}).refused("KAFKA_CFG_BROKER_ID=2"))
+    check.equal("another chroot is another cluster", broker(0, "v0", "zk1:2181,zk2:2181/other", KAFKA_BROKER_ID=0).ready().stop(60), 0)
+    check.equal("a node with data starts", broker(0, "v0", KAFKA_BROKER_ID=0, KAFKA_DEFAULT_REPLICATION_FACTOR=3).ready().stop(60), 0)
     first.stop(60)
     check("a replacement starts, also with clients on the controller's usual port", broker(
-        1, address, "new", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka1:9092,HOST://localhost:9093",
+        1, "new", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka1:9092,HOST://localhost:9093",
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT").settled())
+    embedded = [broker(i, f"embedded{i}", "localhost:2181", KAFKA_BROKER_ID=1) for i in (0, 2)]
+    check("Testcontainers can run several, each with its own ZooKeeper", all(node.settled() for node in embedded))
