@@ -5,8 +5,7 @@
 #include "src/meta/meta.h"
 
 #define META_MIRROR_FEATURE "rookery.mirror.version" /* registered by nodes that can mirror; never finalized */
-#define META_MIRROR_KEEPS_HISTORY 2 /* the version of that feature from which brokers obey mirror.keep.history */
-#define META_MIRROR_TRUNCATES 3 /* the version from which they apply the truncations in partition records */
+#define META_MIRROR_TRUNCATES 3 /* the version of that feature that nodes register */
 #define META_MIRROR_KEEP_HISTORY "mirror.keep.history"
 #define META_MIRROR_READ_ONLY "mirror.read.only"
 #define META_MIRROR_PRODUCER_ID_GAP ((int64_t)1 << 40) /* creating a mirror skips at least this many producer IDs */

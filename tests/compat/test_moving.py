@@ -308,9 +308,6 @@ def test_settings(scratch, check):
     got = own("topics", "remade"), own("topics", "unset")
     check("a deleted config stays deleted, and a topic that Kafka re-created inherits nothing", got == (None, None), str(got))
     check("the carriers are not listed as quotas", "rookery-config" not in configs("--describe", "--entity-type", "users"))
-    m.kill()
-    run(earlier)
-    check("the earlier release reads the configs again", own("topics", "new") == "false" and own("groups", "old") == "250")
 
 
 # --- mirrors

@@ -272,12 +272,6 @@ START_TEST(all_voters_must_be_capable)
 	expect(OK, t_register_controller(8, false)); /* not a voter */
 	expect(OK, t_register_controller(7, true));
 	mirror_orders();
-	unchanged(INVALID_REQUEST, t_update(TRUNCATE, "orders"));
-	mentions("Broker 1 runs an earlier release");
-	t_mirror_begin();
-	ck_assert_int_eq(meta_mirror_voter_below(&t_plan, 1), -1);
-	ck_assert_int_eq(meta_mirror_voter_below(&t_plan, META_MIRROR_TRUNCATES), 7);
-	expect(OK, t_mirror_commit(0, RK_STR_NULL));
 	unchanged(UNSUPPORTED_VERSION, t_register_controller(9, false));
 	expect(UNSUPPORTED_VERSION, t_register_controller(7, false));
 	ck_assert(!meta_mirror_controller_capable(t_view(), 7));

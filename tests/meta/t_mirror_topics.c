@@ -148,9 +148,6 @@ START_TEST(only_the_current_leader_raises_its_epoch)
 {
 	int32_t led = create_orders();
 
-	struct kp_update_mirror_topics_req_topics_partitions cut = { .partition_index = led, .leader_epoch = 100,
-		.new_leader_epoch = 101, .truncation = KP_TRUNCATION_TAIL };
-	unchanged(INVALID_REQUEST, t_update(TRUNCATE, "orders", .partitions = { &cut, 1 })); /* the brokers are too old */
 	unchanged(OK, raise_epoch(1 - led, 100, 300));
 	unchanged(OK, raise_epoch(led, 99, 300));
 	unchanged(OK, raise_epoch(led, 100, 50));
@@ -331,15 +328,6 @@ START_TEST(a_list_of_stale_groups_only_shrinks)
 }
 END_TEST
 
-START_TEST(keeping_the_history_needs_brokers_that_obey_it)
-{
-	t_ordinary("orders", 1);
-	expect(OK, t_act(KP_MIRROR_START, ".*"));
-	unchanged(POLICY_VIOLATION, t_update(FAIL_BACK_KEEPING, "orders", .boundary_epoch = 1000));
-	mentions("Broker 1 runs an earlier release");
-}
-END_TEST
-
 START_TEST(only_the_named_stop_is_undone)
 {
 	create_orders();
@@ -439,7 +427,7 @@ main(void)
 		a_stop_jumps_the_epochs_once_and_outlasts_late_requests, recover_gives_a_topic_one_new_epoch,
 		a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump, fail_back_needs_epochs_below_the_boundary,
 		a_stop_keeps_the_note_of_a_fail_back_only_before_its_review, a_list_of_stale_groups_only_shrinks,
-		keeping_the_history_needs_brokers_that_obey_it, only_the_named_stop_is_undone,
+		only_the_named_stop_is_undone,
 		a_counted_topic_fails_back_only_while_it_is_read_only,
 		repeated_admissions_do_not_read_the_partitions_again,
 		one_request_stops_100000_partitions_and_no_batch_splits_a_topic };

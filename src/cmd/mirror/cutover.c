@@ -166,7 +166,7 @@ is_quiet(struct cutover *c, int64_t began_ms)
 	if (ends != c->ends)
 		c->unchanged_ms = cmd_now_ms();
 	c->ends = ends;
-	return ends == 0 || !c->res.checks_losses || began_ms - c->unchanged_ms >= c->quiet_ms;
+	return ends == 0 || began_ms - c->unchanged_ms >= c->quiet_ms;
 }
 
 /* After a failure, makes the source topics writable again that this command has made read-only. Returns 1. */
@@ -229,9 +229,6 @@ await_caught_up(struct cutover *c)
 		int64_t began_ms = cmd_now_ms();
 		if (!compare(c))
 			return give_up(c, "the clusters could not be compared");
-		if (!cmd_mirror_checks_losses(s, &c->res))
-			return s->make_read_only.len == 0 ? 1 : give_up(c, "the coordinator has changed");
-		c->may_freeze &= c->res.checks_losses;
 		if (cannot_reverse(c)) {
 			print_obstacles(c);
 			return give_up(c, STAYS_WRITABLE);
@@ -281,7 +278,7 @@ print_outcome(struct cutover *c, bool dry_run)
 	if (read_only > 0)
 		printf("%s at the source: %s.\n", dry_run ? "Would be read-only" : "Read-only",
 		    cmd_mirror_count(s, read_only, "topic"));
-	if (running > read_only && c->res.checks_losses)
+	if (running > read_only)
 		printf("%s at the source: %s, after %" PRId64 " s without records. Later records are not copied, and --describe "
 		    "reports them.\n", dry_run ? "Would stay writable" : "Still writable",
 		    cmd_mirror_count(s, running - read_only, "topic"), c->quiet_ms / 1000);
@@ -294,7 +291,7 @@ dry_run(struct cutover *c)
 {
 	struct cmd_mirror_session *s = c->s;
 
-	if (!compare(c) || !cmd_mirror_checks_losses(s, &c->res) || (freeze(c) > 0 && !compare(c)))
+	if (!compare(c) || (freeze(c) > 0 && !compare(c)))
 		return 1;
 	print_obstacles(c);
 	if (c->res.topics.len == 0 && obstacle(c, true) == NULL)

@@ -101,8 +101,6 @@ preview(struct reversal *v, const struct cmd_mirror *forth)
 	}
 	if (!rk_str_eq(plan.source_cluster_id, v->cluster_id))
 		return cmd_fail(back->args, "the source of mirror %s is not this cluster. Nothing was changed.", back->name);
-	if (!plan.limits_losses)
-		return cmd_fail(back->args, "the source runs an earlier release. Finish its upgrade. Nothing was changed.");
 	bool reversible = count_left_out(v, forth, &plan) == 0 && cmd_mirror_is_reversible(&plan);
 	if (!reversible || cmd_given(v->forth->args, "dry-run")) {
 		printf("After the stop, mirror %s would do this at the source:\n", back->name);

@@ -196,7 +196,8 @@ cmd_mirror_sync(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct kp_
 		if (!cmd_mirror_load(s, false, &all))
 			return false;
 		if (sync_once(s, all.at->coordinator, mode, res))
-			return true;
+			return res->limits_losses
+			    || cmd_client_fail(&s->client, RK_UNSUPPORTED_VERSION, "the mirror's coordinator needs rookery 0.9.0 or later");
 	} while (res->problems.len == 0 && reconnect(s, &r)); /* a problem with the source is for the user to see at once */
 	return false;
 }
@@ -214,16 +215,6 @@ cmd_mirror_sync_status(struct cmd_client *c, const struct cmd_mirrors *all, cons
 		return cmd_client_fail(c, RK_COORDINATOR_NOT_AVAILABLE, "its coordinator is not available");
 	return cmd_client_call_within(c, m->coordinator, KP_SYNC_MIRROR, CMD_MIRROR_BROKER_MS, &req, res)
 	    && cmd_client_good(c, res->error_code, res->error_message);
-}
-
-bool
-cmd_mirror_checks_losses(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res)
-{
-	if (res->checks_losses || cmd_given(s->args, "accept-loss"))
-		return true;
-	cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot check what this would lose, so "
-	    "nothing was changed. Finish the upgrade, or add --accept-loss.");
-	return false;
 }
 
 bool

@@ -61,8 +61,6 @@ rk_must_use bool cmd_mirror_sync(struct cmd_mirror_session *, enum kp_sync_mode,
 /* The results of the coordinator's latest rounds. It does not contact the source, and is not retried. */
 rk_must_use bool cmd_mirror_sync_status(struct cmd_client *, const struct cmd_mirrors *, const struct cmd_mirror *,
     struct kp_sync_mirror_res *);
-/* False: the coordinator runs a release that checks less, and --accept-loss is not given. It has printed that. */
-rk_must_use bool cmd_mirror_checks_losses(struct cmd_mirror_session *, const struct kp_sync_mirror_res *);
 /* Waits until every broker that responds shows a change, so that the next request can go to any of them. The mirror is
  * NULL if a broker does not have it. */
 typedef bool cmd_mirror_shows_fn(const struct cmd_mirror *, const struct kp_alter_mirror_req *);

@@ -126,22 +126,17 @@ consequences_hash(const topic *t)
 	return hash >> 1;
 }
 
-/* The result can differ from the plan, but only a coordinator of an earlier release drops more than was announced.
- * Returns the number of topics where that may have happened. */
-static int32_t
+/* The result can differ from the plan, but the coordinator drops no more than was announced. */
+static void
 print_surprises(struct cmd_mirror_session *s, const struct kp_sync_mirror_res *res, struct rk_set *announced)
 {
-	int32_t dropping = 0;
-
 	for (const topic *t = res->topics.at; t < res->topics.at + res->topics.len; t++) {
 		bool changed = t->verdict == KP_VERDICT_MIRRORED && (t->records > 0 || t->older_records > 0 || t->changes.len > 0);
 		if (!changed || rk_set_seen(announced, rk_arena_str(&s->arena, t->name), (int64_t)consequences_hash(t)))
 			continue;
 		printf("%s has changed since the plan above.\n", cmd_mirror_text(s, t->name));
 		print_consequences(s, t);
-		dropping += !res->limits_losses && (t->records > 0 || t->older_records > 0);
 	}
-	return dropping;
 }
 
 static bool
@@ -265,7 +260,7 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_START);
 	struct kp_alter_mirror_res altered;
 	struct kp_sync_mirror_res res;
-	int32_t waiting, unplanned = 0;
+	int32_t waiting;
 
 	if (!cmd_mirror_send(s, &req, &altered) || !cmd_mirror_propagate(s, shows_patterns, &req))
 		return cmd_mirror_failed(s);
@@ -275,7 +270,7 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 			return mention_read_only(s);
 		}
 		if (mode == KP_SYNC_FAIL_BACK)
-			unplanned += print_surprises(s, &res, &announced);
+			print_surprises(s, &res, &announced);
 		waiting = count(&res, KP_VERDICT_NEW) + (mode == KP_SYNC_FAIL_BACK ? count(&res, KP_VERDICT_FAIL_BACK) : 0);
 	} while (waiting > 0 && cmd_mirror_wait(s, POLL_MS, "Waiting for %d of %d topics to start...", waiting,
 	    res.topics.len));
@@ -296,13 +291,9 @@ start(struct cmd_mirror_session *s, enum kp_sync_mode mode, struct rk_set announ
 	printf("Mirroring %s. New topics that match will be added.\n", cmd_mirror_count(s, mirrored, "topic"));
 	if (failed > 0)
 		cmd_fail(s->args, "%s cannot be copied.", cmd_mirror_count(s, failed, "partition"));
-	if (unplanned > 0)
-		cmd_fail(s->args, "%s changed after the plan, and may have dropped even more records than shown. Stop the producers "
-		    "in this cluster. The brokers log the dropped offsets, and keep truncated records in .cut files.",
-		    cmd_mirror_count(s, unplanned, "topic"));
 	if (refused > 0)
 		cmd_fail(s->args, "%s cannot be mirrored.", cmd_mirror_count(s, refused, "topic"));
-	return failed > 0 || unplanned > 0 || refused > 0;
+	return failed > 0 || refused > 0;
 }
 
 static bool
@@ -337,13 +328,6 @@ cmd_mirror_start(struct cmd_mirror_session *s)
 	bool futile = fail_back + count(&plan, KP_VERDICT_NEW) + count(&plan, KP_VERDICT_MIRRORED) == 0
 	    && refused + count(&plan, KP_VERDICT_STOPPED) > 0;
 
-	if (undo && !plan.checks_losses)
-		return cmd_fail(s->args, "the mirror's coordinator runs an earlier release, which cannot undo a stop. Upgrade it.");
-	if (fail_back > 0 && !cmd_mirror_checks_losses(s, &plan))
-		return 1;
-	if (fail_back > 0 && !plan.limits_losses)
-		cmd_say("Warning: the mirror's coordinator runs an earlier release, which also drops records that are written "
-		    "after this plan. Make sure that the producers in this cluster are stopped.");
 	if (dry_run || unconfirmed || futile || unknown)
 		print_topics(s, &plan);
 	else

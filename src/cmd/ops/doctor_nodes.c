@@ -232,7 +232,7 @@ cmd_doctor_versions(struct cmd_doctor *d)
 			blind_add(d, &blind, p->id, "this needs Describe on the cluster, and a reachable node of rookery 0.9.0 or later");
 			continue;
 		}
-		struct rk_str version = p->problems->version.len > 0 ? p->problems->version : rk_lit("0.1.0");
+		struct rk_str version = p->problems->version;
 		cmd_doctor_note(d, "node %d at %s runs rookery %.*s", p->id, p->host, version.len, version.at);
 	}
 	blind_tell(d, &blind, "");

@@ -1,6 +1,6 @@
 /* nodes.c - keeps read-only mirror topics away from nodes that cannot mirror, and chooses each mirror's coordinator.
  *
- * As a leader, a broker of Apache Kafka or of an earlier release would accept writes and would not fetch. Such a
+ * As a leader, a broker of Apache Kafka would accept writes and would not fetch. Such a
  * controller would enforce none of these rules, and could not stop a mirror. */
 #include "protocol/gen/broker_registration.h"
 #include "protocol/gen/controller_registration.h"
@@ -93,38 +93,6 @@ meta_mirror_check_replicas(struct meta_plan *p, const struct meta_candidates *al
 			    "replica of a mirror topic. Use another broker, or run this release of rookery on it.", c->id);
 	}
 	return true;
-}
-
-int32_t
-meta_mirror_broker_below(struct meta_plan *p, int16_t version)
-{
-	struct kp_register_broker_record b;
-
-	rk_arena_reset(p->work);
-	for (int64_t id = 0; meta_broker_next(&p->view, id, p->work, &b); id = (int64_t)b.broker_id + 1) {
-		for (int32_t i = 0; i < b.features.len; i++)
-			if (rk_str_is(b.features.at[i].name, META_MIRROR_FEATURE) && b.features.at[i].max_supported_version < version)
-				return b.broker_id;
-		rk_arena_reset(p->work);
-	}
-	return -1;
-}
-
-int32_t
-meta_mirror_voter_below(struct meta_plan *p, int16_t version)
-{
-	struct kp_register_controller_record r;
-	int32_t id;
-
-	for (uint32_t i = 0; p->quorum != NULL && (id = p->quorum->voter(p->quorum, i)) >= 0; i++) {
-		rk_arena_reset(p->work);
-		if (id == p->conf->node_id || !meta_controller_next(&p->view, id, p->work, &r) || r.controller_id != id)
-			continue;
-		for (int32_t k = 0; k < r.features.len; k++)
-			if (rk_str_is(r.features.at[k].name, META_MIRROR_FEATURE) && r.features.at[k].max_supported_version < version)
-				return id;
-	}
-	return -1;
 }
 
 static bool

@@ -130,8 +130,6 @@ bool meta_mirror_broker_capable(const struct kp_register_broker_record *);
 bool meta_mirror_check_voters(struct meta_plan *, struct rk_str *why);
 bool meta_mirror_check_replicas(struct meta_plan *, const struct meta_candidates *, const int32_t *id, int32_t count,
     struct rk_str *why);
-int32_t meta_mirror_broker_below(struct meta_plan *, int16_t version); /* a capable one with a lower version; or -1 */
-int32_t meta_mirror_voter_below(struct meta_plan *, int16_t version);
 bool meta_mirror_check_broker(struct meta_plan *, const struct kp_broker_registration_req *, struct rk_str *why);
 /* A refusal also removes the feature from a stored registration with the same ID. */
 bool meta_mirror_check_controller(struct meta_plan *, const struct kp_controller_registration_req *,

@@ -312,23 +312,16 @@ raise_epochs(struct update *u)
 	return check_epoch(u, highest);
 }
 
-/* A leader of an earlier release would copy records while the truncation is pending, and the next would drop them.
- * Such a controller would forget the truncation. */
 static enum rk_err
 record_truncations(struct update *u)
 {
-	int32_t old = meta_mirror_broker_below(u->p, META_MIRROR_TRUNCATES);
-
 	for (int32_t i = 0; i < u->item->partitions.len; i++) {
 		const struct kp_update_mirror_topics_req_topics_partitions *x = &u->item->partitions.at[i];
 		if ((x->truncation != KP_TRUNCATION_TAIL && x->truncation != KP_TRUNCATION_ALL)
 		    || (uint64_t)x->truncation_offset > UINT64_C(1) << 62)
 			return FAIL(RK_INVALID_REQUEST, "The truncation of %.*s-%d is invalid.", NAME, x->partition_index);
 	}
-	if (old >= 0)
-		return FAIL(RK_INVALID_REQUEST, "Broker %d runs an earlier release. If it is gone, unregister it.", old);
-	old = meta_mirror_voter_below(u->p, META_MIRROR_TRUNCATES);
-	return old < 0 ? raise_epochs(u) : FAIL(RK_INVALID_REQUEST, "Controller %d runs an earlier release.", old);
+	return raise_epochs(u);
 }
 
 /* The epochs rise only by one, so that a topic that is released again sees no epoch jump. */
@@ -449,13 +442,8 @@ fail_back(struct update *u)
 	if (highest >= boundary)
 		return FAIL(RK_POLICY_VIOLATION, "Topic %.*s has leader epoch %d, which is not below the source's boundary epoch "
 		    "%d, so the logs cannot be compared. Delete the topic here and mirror it again.", NAME, highest, boundary);
-	if (u->item->operation == KP_UPDATE_FAIL_BACK_KEEPING) {
-		int32_t old = meta_mirror_broker_below(u->p, META_MIRROR_KEEPS_HISTORY);
-		if (old >= 0)
-			return FAIL(RK_POLICY_VIOLATION, "Broker %d runs an earlier release, which would delete the records that the "
-			    "source no longer has. Upgrade it first.", old);
+	if (u->item->operation == KP_UPDATE_FAIL_BACK_KEEPING)
 		set_true(u, META_MIRROR_KEEP_HISTORY);
-	}
 	RK_RARE("mirror: a topic fails back");
 	to.fail_back_epoch = boundary;
 	meta_mirror_plan_drop_behind(u->p, &u->state);
