@@ -174,7 +174,6 @@ begin(struct core *c, struct rk_sheet *s)
 	for (uint32_t d = 0; d < c->dirs; d++) {
 		struct rk_str path = rk_sheet_text(s, rk_str_of(st_dir_path(c->dir[d])));
 		w->uncleanable[d] = rk_sheet_row(s, uncleanable, path);
-		*rk_sheet_row(s, journal, path) = (struct rk_journal_row){ 0 };
 	}
 	if (w->flows)
 		flows(c, s, rk_lit(""), &c->counts, &c->flows);
