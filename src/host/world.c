@@ -3,13 +3,17 @@
  * One round: libevent waits for readiness, then every ready connection gives at most one frame, node_flush
  * starts what was gathered, and what is to be sent is sent. Whatever a round leaves to do at once makes the
  * next one wait for nothing. Our own timers (the node's wish, idle connections and descriptors) share one
- * libevent timer, set to the earliest; with nothing to expire there is none, so an idle node sleeps. */
+ * timer, set to the earliest; with nothing to expire it is stopped, so an idle node sleeps.
+ *
+ * The node's clock and that timer are CLOCK_BOOTTIME, because other nodes' time goes on while this machine is
+ * suspended. CLOCK_MONOTONIC stops then, and libevent's timers with it, so those serve only chores that may be late. */
 #include <event2/event.h>
 #include <malloc.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <sys/timerfd.h>
 #include "base/compute/compute.h"
 #include "src/host/auth/remote.h"
 #include "src/host/auth/gss.h"
@@ -34,7 +38,7 @@ clock_ms(clockid_t id)
 void
 host_look_at_clocks(struct host_world *w)
 {
-	w->now_ms = clock_ms(CLOCK_MONOTONIC);
+	w->now_ms = clock_ms(CLOCK_BOOTTIME);
 	w->wall_ms = clock_ms(CLOCK_REALTIME);
 }
 
@@ -244,7 +248,7 @@ on_pool(evutil_socket_t fd, short what, void *arg)
 	host_pool_reap(&w->pool);
 }
 
-/* The timer only ends the wait: host_round looks at what is due. */
+/* The timer only ends the wait: host_round looks at what is due. It is edge-triggered, so it is never read. */
 static void
 on_tick(evutil_socket_t fd, short what, void *arg)
 {
@@ -317,7 +321,12 @@ host_open(const struct host_options *o)
 	host_crew_open(w);
 	host_budget_open(w);
 	w->env.compute_share = host_compute_share(&w->env.budget);
-	if (!host_loop_open(w) || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
+	w->tick_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
+	if (w->tick_fd < 0)
+		rk_say(RK_ERROR, "Cannot create a timer: %s. Check the limit on open files (ulimit -n).", strerror(errno));
+	if (w->tick_fd < 0 || !host_loop_open(w) || host_pool_start(&w->pool, w->opt.workers) != RK_OK) {
+		if (w->tick_fd >= 0)
+			close(w->tick_fd);
 		if (w->base != NULL)
 			event_base_free(w->base);
 		rk_mem_put(w->scratch);
@@ -327,7 +336,8 @@ host_open(const struct host_options *o)
 	w->spare_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	event_assign(&w->pool_io, w->base, w->pool.wake_fd, EV_READ | EV_ET | EV_PERSIST, on_pool, w);
 	event_add(&w->pool_io, NULL);
-	evtimer_assign(&w->tick, w->base, on_tick, w);
+	event_assign(&w->tick, w->base, w->tick_fd, EV_READ | EV_ET | EV_PERSIST, on_tick, w);
+	event_add(&w->tick, NULL);
 	return w;
 }
 
@@ -359,6 +369,7 @@ host_close(struct host_world *w)
 	host_stop_workers(w);
 	host_freeing_close(w);
 	event_del(&w->tick);
+	close(w->tick_fd);
 	event_base_free(w->base);
 	rk_map_free(&w->files.names);
 	rk_map_free(&w->ips);
@@ -409,13 +420,10 @@ set_tick(struct host_world *w, int64_t at_ms)
 	if (at_ms == w->tick_ms || (w->tick_ms < at_ms && w->tick_ms > w->now_ms && rk_list_empty(&w->coalescing)))
 		return;
 	w->tick_ms = at_ms;
-	if (at_ms == INT64_MAX) {
-		event_del(&w->tick);
-		return;
-	}
-	int64_t in = rk_max(at_ms - w->now_ms, 0);
-	struct timeval t = { .tv_sec = in / 1000, .tv_usec = in % 1000 * 1000 };
-	event_add(&w->tick, &t);
+	int64_t in_ms = at_ms == INT64_MAX ? 0 : rk_max(at_ms - w->now_ms, 1); /* 0 stops it */
+	struct itimerspec t = { .it_value = { .tv_sec = in_ms / 1000, .tv_nsec = in_ms % 1000 * 1000000 } };
+	int rc = timerfd_settime(w->tick_fd, 0, &t, NULL);
+	rk_assert(rc == 0);
 }
 
 /* Gives freed memory back after a burst: what lies between blocks in use would stay otherwise. */

@@ -410,6 +410,7 @@ struct host_world {
 	int64_t up_ms;   /* now_ms then */
 	int64_t wake_ms; /* the node's wish */
 	struct event tick; /* the earliest of the wish and our own chores */
+	int tick_fd;
 	int64_t tick_ms;
 	uint64_t chance[64];
 	uint32_t chance_left;

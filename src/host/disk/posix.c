@@ -33,7 +33,7 @@ static int64_t
 now_ms(struct rk_env *e)
 {
 	(void)e;
-	return clock_ms(CLOCK_MONOTONIC);
+	return clock_ms(CLOCK_BOOTTIME);
 }
 
 static int64_t

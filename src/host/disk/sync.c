@@ -122,7 +122,7 @@ run_sync(void *arg)
 	struct sync *s = arg;
 	struct timespec now;
 
-	clock_gettime(CLOCK_MONOTONIC, &now);
+	clock_gettime(CLOCK_BOOTTIME, &now);
 	s->running_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 	if (s->job != NULL) {
 		s->job(s->arg);
