@@ -36,10 +36,20 @@ compare(const struct cmd_follow *f, const struct rd_kafka_metadata *md, rd_kafka
 			if ((f->partition >= 0 && p != f->partition) || has(f->have, t->topic, p))
 				continue;
 			/* All records of what comes later came while we were here. */
-			f->rd->topic_partition_list_add(news, t->topic, p)->offset =
-			    f->have->cnt == 0 ? f->start : RD_KAFKA_OFFSET_BEGINNING;
+			bool is_new = f->start == RD_KAFKA_OFFSET_END && f->state->old_partitions != NULL;
+			f->rd->topic_partition_list_add(news, t->topic, p)->offset = is_new ? RD_KAFKA_OFFSET_BEGINNING : f->start;
 		}
 	}
+}
+
+static void
+note_old_partitions(const struct cmd_follow *f, const struct rd_kafka_metadata *md)
+{
+	rd_kafka_topic_partition_list_t *old = f->state->old_partitions = f->rd->topic_partition_list_new(8);
+
+	for (const struct rd_kafka_metadata_topic *t = md->topics; t < md->topics + md->topic_cnt; t++)
+		for (int k = 0; k < t->partition_cnt && wanted(f, t->topic); k++)
+			f->rd->topic_partition_list_add(old, t->topic, t->partitions[k].id);
 }
 
 static int
@@ -118,6 +128,8 @@ cmd_follow(struct cmd_follow *f)
 	} else if (e == 0) {
 		rd_kafka_topic_partition_list_t *news = f->rd->topic_partition_list_new(8);
 		compare(f, md, news);
+		if (f->state->old_partitions == NULL)
+			note_old_partitions(f, md);
 		rc = take(f, news);
 		f->rd->topic_partition_list_destroy(news);
 		f->rd->metadata_destroy(md);
@@ -146,5 +158,9 @@ cmd_follow_free(struct cmd_follow *f)
 {
 	if (f->have != NULL)
 		f->rd->topic_partition_list_destroy(f->have);
+	if (f->state->old_partitions != NULL)
+		f->rd->topic_partition_list_destroy(f->state->old_partitions);
+	f->state->old_partitions = NULL;
+	f->state->start = 0; /* nothing starts any more */
 	cmd_regex_free(f->re);
 }

@@ -11,6 +11,7 @@ struct cmd_follow {
 	const struct cmd_args *a;
 	const struct cmd_rd *rd;
 	rd_kafka_t *rk;
+	struct cmd_rd_state *state;  /* the first look sets its old_partitions */
 	const char *topic, *include; /* one of them */
 	int32_t partition;           /* the only one wanted; -1: all */
 	bool grouped;

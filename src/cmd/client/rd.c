@@ -7,6 +7,7 @@
 #include "src/cmd/client/token.h"
 
 enum { STALL_MS = 5000, NOTICE_INTERVAL_MS = 30000, GRACE_S = 15 };
+enum { START_TIMEOUT_MS = 5000, START_RETRY_MS = 10000, START_POLL_MS = 500 };
 
 static volatile sig_atomic_t stopped, grace_s = GRACE_S;
 
@@ -322,6 +323,7 @@ cmd_rd_consumer_error(const struct cmd_rd *rd, struct cmd_rd_state *s, const rd_
 	    || m->err == RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED;
 
 	if (!unreadable || m->rkt == NULL) {
+		s->failed |= m->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET; /* the partition is not read any more */
 		cmd_fail(s->a, "%s", text);
 		return;
 	}
@@ -331,12 +333,62 @@ cmd_rd_consumer_error(const struct cmd_rd *rd, struct cmd_rd_state *s, const rd_
 	    : ", or raise receive.message.max.bytes if the batch is very large when decompressed");
 }
 
+/* Gives every partition that has neither a position nor a committed offset its start, and commits that. Otherwise the
+ * group's next run would start at a later end, and skip the records in between. */
+static bool
+commit_starts(const struct cmd_rd *rd, rd_kafka_t *rk, const struct cmd_rd_state *s,
+    const rd_kafka_topic_partition_list_t *assigned)
+{
+	rd_kafka_topic_partition_list_t *unread = rd->topic_partition_list_new(0), *starts = rd->topic_partition_list_new(0);
+	rd_kafka_resp_err_t e = 0;
+
+	for (const rd_kafka_topic_partition_t *p = assigned->elems; p < assigned->elems + assigned->cnt; p++)
+		if (p->offset < 0)
+			rd->topic_partition_list_add(unread, p->topic, p->partition);
+	if (unread->cnt > 0)
+		e = rd->committed(rk, unread, START_TIMEOUT_MS);
+	for (const rd_kafka_topic_partition_t *p = unread->elems; e == 0 && p < unread->elems + unread->cnt; p++) {
+		bool is_old = s->old_partitions == NULL
+		    || rd->topic_partition_list_find(s->old_partitions, p->topic, p->partition) != NULL;
+		if ((e = p->err) == 0 && p->offset < 0)
+			rd->topic_partition_list_add(starts, p->topic, p->partition)->offset =
+			    is_old ? s->start : RD_KAFKA_OFFSET_BEGINNING;
+	}
+	if (e == 0 && starts->cnt > 0)
+		e = rd->offsets_for_times(rk, starts, START_TIMEOUT_MS);
+	for (int i = 0; e == 0 && i < starts->cnt; i++)
+		e = starts->elems[i].err;
+	if (e == 0 && starts->cnt > 0)
+		e = rd->commit(rk, starts, 0);
+	if (e != 0 && e != RD_KAFKA_RESP_ERR_REBALANCE_IN_PROGRESS && e != RD_KAFKA_RESP_ERR_ILLEGAL_GENERATION)
+		cmd_fail(s->a, "cannot commit where the group starts: %s (retrying)", rd->err2str(e));
+	rd->topic_partition_list_destroy(unread);
+	rd->topic_partition_list_destroy(starts);
+	return e == 0;
+}
+
+void
+cmd_rd_commit_starts(const struct cmd_rd *rd, rd_kafka_t *rk, struct cmd_rd_state *s)
+{
+	rd_kafka_topic_partition_list_t *assigned;
+
+	if (s->start == 0 || (s->starts_due_ms == 0 && s->rebalance != NULL) || cmd_now_ms() < s->starts_due_ms
+	    || rd->assignment(rk, &assigned) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return;
+	bool done = rd->position(rk, assigned) == RD_KAFKA_RESP_ERR_NO_ERROR && commit_starts(rd, rk, s, assigned);
+	s->starts_due_ms = !done ? cmd_now_ms() + START_RETRY_MS : s->rebalance == NULL ? cmd_now_ms() + START_POLL_MS : 0;
+	rd->topic_partition_list_destroy(assigned);
+}
+
 void
 cmd_rd_rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *state)
 {
-	const struct cmd_rd *rd = cmd_rd(((const struct cmd_rd_state *)state)->a);
+	struct cmd_rd_state *s = state;
+	const struct cmd_rd *rd = cmd_rd(s->a);
 	bool assigned = e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
 
+	if (assigned && s->start != 0 && !commit_starts(rd, rk, s, list))
+		s->starts_due_ms = cmd_now_ms();
 	if (strcmp(rd->rebalance_protocol(rk), "COOPERATIVE") != 0) {
 		rd->assign(rk, assigned ? list : NULL);
 		return;

@@ -34,6 +34,9 @@
 				F(conf_set_stats_cb) F(commit) F(incremental_assign) F(offset_store) \
 				    F(incremental_unassign) F(rebalance_protocol)                  \
 					F(topic_partition_list_sort) F(query_watermark_offsets)                    \
+	F(committed)                                                                               \
+	F(offsets_for_times)                                                                       \
+	F(topic_partition_list_find)                                                               \
 	F(assignment)                                                                              \
 	F(pause_partitions)                                                                        \
 	F(position)                                                                                \
@@ -79,6 +82,11 @@ struct cmd_rd_state {
 	/* NULL: librdkafka assigns by itself. */
 	void (*rebalance)(
 	    rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *);
+	/* Set by a member that commits: where a partition without a committed offset starts, RD_KAFKA_OFFSET_BEGINNING or
+	 * _END. A partition that is not in old_partitions is new, and starts at its beginning. */
+	int64_t start; /* 0: no start is committed */
+	rd_kafka_topic_partition_list_t *old_partitions; /* NULL: all are */
+	int64_t starts_due_ms; /* 0: every start is committed */
 	struct cmd_rd_spread spread; /* cmd_rd_open sets batch */
 	const struct cmd_props *props; /* for OAUTHBEARER; they must outlive the client */
 	struct cmd_rd_trust *trust; /* rd_trust.c; NULL: no trust store is set */
@@ -120,8 +128,12 @@ rd_kafka_t *cmd_rd_open(
 void cmd_rd_consumer_error(const struct cmd_rd *, struct cmd_rd_state *, const rd_kafka_message_t *);
 /* Leaves the group. An automatic commit covers only the records that were polled. */
 void cmd_rd_consumer_close(const struct cmd_rd *, rd_kafka_t *);
-/* A rebalance callback that only applies the change. With a callback, the assignment changes only during a poll. */
+/* A rebalance callback that commits the starts and applies the change. With a callback, the assignment changes only
+ * during a poll. */
 void cmd_rd_rebalance(rd_kafka_t *, rd_kafka_resp_err_t, rd_kafka_topic_partition_list_t *, void *state);
+
+/* A member calls this between polls. It commits the starts that no rebalance callback has committed. */
+void cmd_rd_commit_starts(const struct cmd_rd *, rd_kafka_t *, struct cmd_rd_state *);
 
 /* The partition for a record of so many bytes that has no key; RD_KAFKA_PARTITION_UA: librdkafka shall choose. */
 int32_t cmd_rd_spread(

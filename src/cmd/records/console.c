@@ -182,7 +182,7 @@ cmd_formatter_set(struct cmd_formatter *f, const struct cmd_args *a)
 
 /* False: the bytes are not such a number; that has been said. */
 static bool
-print_field(const struct cmd_formatter *f, enum cmd_codec codec, struct rk_str field)
+print_field(FILE *out, const struct cmd_formatter *f, enum cmd_codec codec, struct rk_str field)
 {
 	static const uint32_t sizes[] = {0, 8, 4, 2, 8, 4};
 	static const char *const names[] = {"", "Long", "Integer", "Short", "Double", "Float"};
@@ -196,7 +196,7 @@ print_field(const struct cmd_formatter *f, enum cmd_codec codec, struct rk_str f
 
 	if (p == NULL || codec == CMD_AS_BYTES) {
 		fwrite(p == NULL ? f->null_text : p, 1, p == NULL ? strlen(f->null_text) : len,
-		    stdout);
+		    out);
 		return true;
 	}
 	if (len != sizes[codec]) {
@@ -209,19 +209,21 @@ print_field(const struct cmd_formatter *f, enum cmd_codec codec, struct rk_str f
 		return false;
 	}
 	if (codec == CMD_AS_SHORT) {
-		printf("%d", (int16_t)rk_get16(p));
+		fprintf(out, "%d", (int16_t)rk_get16(p));
 	} else if (codec == CMD_AS_INTEGER) {
-		printf("%d", (int32_t)rk_get32(p));
+		fprintf(out, "%d", (int32_t)rk_get32(p));
 	} else if (codec == CMD_AS_LONG) {
-		printf("%" PRId64, (int64_t)rk_get64(p));
+		fprintf(out, "%" PRId64, (int64_t)rk_get64(p));
 	} else if (codec == CMD_AS_FLOAT) {
 		half = rk_get32(p);
 		memcpy(&g, &half, 4);
-		printf("%g", (double)g);
+		for (int digits = 6; digits == 6 || (digits <= 9 && strtof(text, NULL) != g); digits++)
+			snprintf(text, sizeof text, "%.*g", digits, (double)g);
+		fputs(text, out);
 	} else {
 		bits = rk_get64(p);
 		memcpy(&d, &bits, 8);
-		fputs(cmd_double(d, text), stdout);
+		fputs(cmd_double(d, text), out);
 	}
 	return true;
 }
@@ -251,25 +253,26 @@ decode_avro(struct host_printer *p, const struct cmd_shown *r, struct rk_str fie
 
 /* A key or value. header is the one that names its schema, or null. */
 static bool
-print_data(const struct cmd_formatter *f, const struct cmd_shown *r, bool is_key, struct rk_str header)
+print_data(FILE *out, const struct cmd_formatter *f, const struct cmd_shown *r, bool is_key, struct rk_str header)
 {
 	enum cmd_codec codec = is_key ? f->key_is : f->value_is;
 	struct rk_str field = is_key ? r->key : r->value;
 	char id[RK_AVRO_ID_TEXT];
 
 	if (codec != CMD_AS_AVRO)
-		return print_field(f, codec, field);
+		return print_field(out, f, codec, field);
 	if (field.at != NULL && (field = decode_avro(f->avro, r, field, header, id)).len < 0)
 		return false;
-	print_field(f, CMD_AS_BYTES, field);
+	print_field(out, f, CMD_AS_BYTES, field);
 	if (f->id_sep != NULL)
-		printf("%s%s", f->id_sep, field.at == NULL ? f->null_text : id);
+		fprintf(out, "%s%s", f->id_sep, field.at == NULL ? f->null_text : id);
 	return true;
 }
 
 /* Prints the headers if they are wanted, and finds those that name the schemas of the key and the value. */
 static bool
-take_headers(const struct cmd_formatter *f, const struct cmd_shown *r, struct rk_str *of_key, struct rk_str *of_value)
+take_headers(FILE *out, const struct cmd_formatter *f, const struct cmd_shown *r, struct rk_str *of_key,
+    struct rk_str *of_value)
 {
 	struct rk_str name, value;
 	bool any = false;
@@ -279,22 +282,71 @@ take_headers(const struct cmd_formatter *f, const struct cmd_shown *r, struct rk
 		*of_value = rk_str_is(name, RK_AVRO_VALUE_HEADER) ? value : *of_value;
 		if (!f->headers)
 			continue;
-		printf("%s%.*s:", any ? f->header_sep : "", name.len, name.at);
-		if (!print_field(f, f->header_is, value))
+		fprintf(out, "%s%.*s:", any ? f->header_sep : "", name.len, name.at);
+		if (!print_field(out, f, f->header_is, value))
 			return false;
 	}
 	if (!any && f->headers)
-		fputs("NO_HEADERS", stdout);
+		fputs("NO_HEADERS", out);
 	return true;
 }
 
-bool
-cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
+static bool
+print_fields(FILE *out, const struct cmd_formatter *f, const struct cmd_shown *r)
 {
 	struct rk_str key_schema = RK_STR_NULL, value_schema = RK_STR_NULL;
 	const char *sep = "";
 	bool ok = true;
 
+#define NEXT (fputs(sep, out), sep = f->key_sep)
+	if (f->timestamp)
+		NEXT, r->clock == NULL ? fprintf(out, "NO_TIMESTAMP") : fprintf(out, "%s:%" PRId64, r->clock, r->ms);
+	if (f->partition)
+		NEXT, fprintf(out, "Partition:%d", r->partition);
+	if (f->offset)
+		NEXT, fprintf(out, "Offset:%" PRId64, r->offset);
+	if (f->delivery)
+		NEXT, r->deliveries == 0 ? fprintf(out, "Delivery:NOT_PRESENT") : fprintf(out, "Delivery:%d", r->deliveries);
+	if (f->epoch)
+		NEXT, fputs("Epoch:NOT_PRESENT", out); /* what Kafka's commands print, too */
+	if (f->headers)
+		NEXT;
+	if (f->headers || f->avro != NULL)
+		ok = take_headers(out, f, r, &key_schema, &value_schema);
+	if (f->key && ok)
+		NEXT, ok = print_data(out, f, r, true, key_schema);
+	if (f->value && ok)
+		NEXT, ok = print_data(out, f, r, false, value_schema);
+#undef NEXT
+	if (ok)
+		fputs(f->line_sep, out);
+	if (f->log)
+		fprintf(stderr, "offset %" PRId64 ", key %d bytes, value %d bytes\n", r->offset, r->key.len,
+		    r->value.len);
+	return ok;
+}
+
+/* A field that cannot be decoded must not leave the start of its record in front of the next one. */
+static bool
+print_whole_or_nothing(const struct cmd_formatter *f, const struct cmd_shown *r)
+{
+	char *text;
+	size_t len;
+	FILE *out = open_memstream(&text, &len);
+
+	rk_assert(out != NULL);
+	bool ok = print_fields(out, f, r);
+	int rc = fclose(out);
+	rk_assert(rc == 0);
+	if (ok)
+		fwrite(text, 1, len, stdout);
+	free(text);
+	return ok;
+}
+
+bool
+cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
+{
 	if (f->silent)
 		return true;
 	if (f->coordinator != NULL)
@@ -304,30 +356,7 @@ cmd_formatter_print(const struct cmd_formatter *f, const struct cmd_shown *r)
 		puts(cmd_remote_record_print(r->value) ? "" : "not the record of a segment");
 		return true;
 	}
-#define NEXT (fputs(sep, stdout), sep = f->key_sep)
-	if (f->timestamp)
-		NEXT, r->clock == NULL ? printf("NO_TIMESTAMP") : printf("%s:%" PRId64, r->clock, r->ms);
-	if (f->partition)
-		NEXT, printf("Partition:%d", r->partition);
-	if (f->offset)
-		NEXT, printf("Offset:%" PRId64, r->offset);
-	if (f->delivery)
-		NEXT, r->deliveries == 0 ? printf("Delivery:NOT_PRESENT") : printf("Delivery:%d", r->deliveries);
-	if (f->epoch)
-		NEXT, fputs("Epoch:NOT_PRESENT", stdout); /* what Kafka's commands print, too */
-	if (f->headers)
-		NEXT;
-	if (f->headers || f->avro != NULL)
-		ok = take_headers(f, r, &key_schema, &value_schema);
-	if (f->key && ok)
-		NEXT, ok = print_data(f, r, true, key_schema);
-	if (f->value && ok)
-		NEXT, ok = print_data(f, r, false, value_schema);
-#undef NEXT
-	if (ok)
-		fputs(f->line_sep, stdout);
-	if (f->log)
-		fprintf(stderr, "offset %" PRId64 ", key %d bytes, value %d bytes\n", r->offset, r->key.len,
-		    r->value.len);
-	return ok;
+	if (f->key_is == CMD_AS_BYTES && f->value_is == CMD_AS_BYTES && f->header_is == CMD_AS_BYTES)
+		return print_fields(stdout, f, r);
+	return print_whole_or_nothing(f, r);
 }

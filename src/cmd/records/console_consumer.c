@@ -134,15 +134,15 @@ take(struct job *j, const rd_kafka_message_t *m, int *rc)
 	}
 	resume_at(j, m, m->offset); /* without an offset, the group could later start at the end */
 	bool printed = print_record(j, m);
-	j->record_unwritten = printed ? !check_output(j, j->commits) : cmd_formatter_is_blocked(&j->f);
+	bool skips = cmd_given(j->a, "skip-message-on-error") && !cmd_formatter_is_blocked(&j->f);
+	j->record_unwritten = printed ? !check_output(j, j->commits) : !skips;
 	if (j->record_unwritten) {
 		*rc = !printed;
 		return false;
 	}
 	j->count++;
 	resume_at(j, m, m->offset + 1);
-	*rc = !printed && !cmd_given(j->a, "skip-message-on-error");
-	return *rc == 0;
+	return true;
 }
 
 /* What ends a wait without a record. A topic that never came is an error: its name is wrong. */
@@ -165,6 +165,7 @@ consume(struct job *j)
 			store_positions(j);
 			stored_ms = cmd_now_ms();
 		}
+		cmd_rd_commit_starts(j->rd, j->rk, &j->state);
 		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, 0);
 		if (m == NULL) {
 			int64_t left = patience < 0 ? 100 : heard_ms + patience - cmd_now_ms();
@@ -209,8 +210,13 @@ begin_at(struct job *j)
 		return 1;
 	}
 	first = first || (reset != NULL && strcmp(reset, "earliest") == 0);
-	cmd_props_set(&j->props, "auto.offset.reset", first ? "earliest" : "latest");
 	j->follow.start = first ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
+	if (first || reset == NULL || strcmp(reset, "latest") == 0) {
+		cmd_props_set(&j->props, "auto.offset.reset", first ? "earliest" : "latest");
+		j->state.start = j->follow.start;
+	} else if (strcmp(reset, "none") != 0) {
+		return cmd_fail(j->a, "auto.offset.reset=%s is not supported: use earliest, latest or none", reset);
+	}
 	if (!cmd_given(j->a, "offset"))
 		return 0;
 	if (strcmp(offset, "earliest") == 0) {
@@ -289,6 +295,8 @@ prepare(struct job *j)
 		cmd_props_set(&j->props, "enable.auto.offset.store", "false");
 		signal(SIGPIPE, SIG_IGN);
 	}
+	if (!j->commits)
+		j->state.start = 0;
 	/* With a callback, a cooperative member of librdkafka before 2.4 can hang while it closes. */
 	const char *strategy = cmd_props_get(&j->props, "partition.assignment.strategy");
 	if (j->commits && (strategy == NULL || strcasestr(strategy, "cooperative") == NULL))
@@ -306,6 +314,7 @@ follow(struct job *j, bool grouped)
 	f->a = j->a;
 	f->rd = j->rd;
 	f->rk = j->rk;
+	f->state = &j->state;
 	f->topic = cmd_text(j->a, "topic");
 	f->include = cmd_text(j->a, "include");
 	f->partition = (int32_t)cmd_number(j->a, "partition", -1);
@@ -355,8 +364,9 @@ const struct cmd_spec cmd_console_consumer_spec = {
     .summary = "Prints the records of topics to standard output.",
     .about = "Without --group or a group.id in the client configs, as in a file from rookery security add-user, "
         "the command reads all partitions of the topics and commits no offsets, whereas Kafka's "
-        "tool generates a group. With --group, the group's members share the partitions and commit offsets. If a topic "
-        "does not exist, the command waits for it and does not create it. Requires librdkafka.",
+        "tool generates a group. With --group, the group's members share the partitions, and commit where they "
+        "start and what they have printed. If a topic does not exist, the command waits for it and does not create it. "
+        "A partition that appears while the command runs is read from its beginning. Requires librdkafka.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

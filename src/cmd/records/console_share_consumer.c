@@ -70,11 +70,11 @@ take(struct job *j)
 	for (uint32_t i = 0; i < s->helds && good && j->count != j->most; i++) {
 		if (s->held[i].ack == CMD_GAP)
 			continue;
-		j->count++;
 		if (print(j, &s->held[i]))
 			s->held[i].ack = j->ack;
 		else if ((good = cmd_given(s->a, "reject-message-on-error") && !cmd_formatter_is_blocked(&j->f)))
 			s->held[i].ack = CMD_REJECT;
+		j->count += good;
 	}
 	if (fflush(stdout) == 0 && !ferror(stdout))
 		return good;

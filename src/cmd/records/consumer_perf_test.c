@@ -47,22 +47,16 @@ struct job {
 	const char *dates;
 };
 
-static struct job
-    *joining; /* for the callback, which gets the state only; commands have one thread */
-
 static void
-rebalance(
-    rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *opaque)
+rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *state)
 {
-	struct job *j = joining;
+	struct job *j = rk_of(state, struct job, state);
 
-	(void)opaque;
+	cmd_rd_rebalance(rk, e, list, state);
 	if (e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS) {
-		j->rd->assign(rk, list);
 		j->join_us += j->joining_us == 0 ? 0 : cmd_perf_us() - j->joining_us;
 		j->joining_us = 0;
 	} else {
-		j->rd->assign(rk, NULL);
 		j->joining_us = cmd_perf_us();
 	}
 }
@@ -75,6 +69,7 @@ follow(struct job *j)
 	f->a = j->a;
 	f->rd = j->rd;
 	f->rk = j->rk;
+	f->state = &j->state;
 	f->topic = cmd_text(j->a, "topic");
 	f->include = cmd_text(j->a, "include");
 	f->partition = -1;
@@ -82,6 +77,7 @@ follow(struct job *j)
 	f->internal = !cmd_props_true(&j->props, "exclude.internal.topics", true);
 	f->start = cmd_given(j->a, "from-latest") ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING;
 	f->each_ms = 30000;
+	j->state.start = cmd_props_true(&j->props, "enable.auto.commit", true) ? f->start : 0;
 	j->joining_us = f->grouped ? cmd_perf_us() : 0;
 	return cmd_follow_start(f);
 }
@@ -128,6 +124,7 @@ consume(struct job *j, int64_t most)
 	bool detailed = cmd_given(j->a, "show-detailed-stats");
 
 	while (j->count < most && !cmd_rd_stopped() && !j->state.failed) {
+		cmd_rd_commit_starts(j->rd, j->rk, &j->state);
 		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, 100);
 		int64_t now = cmd_perf_us();
 		if (m != NULL && m->err == 0) {
@@ -187,7 +184,6 @@ prepare(struct job *j)
 	cmd_props_set(&j->props, "bootstrap.servers", cmd_text(a, "bootstrap-server"));
 	cmd_props_set(&j->props, "receive.buffer.bytes", cmd_text(a, "socket-buffer-size"));
 	cmd_props_set(&j->props, "max.partition.fetch.bytes", cmd_text(a, "fetch-size"));
-	cmd_props_set(&j->props, "check.crcs", "false");
 	cmd_props_set(
 	    &j->props, "auto.offset.reset", cmd_given(a, "from-latest") ? "latest" : "earliest");
 	if (cmd_props_get(&j->props, "client.id") == NULL)
@@ -216,7 +212,6 @@ run(struct cmd_args *a)
 		    a, "Exactly one of the following arguments is required: [topic], [include]");
 	if ((rc = cmd_require(a, "bootstrap-server", NULL)) != 0 || (rc = prepare(&j)) != 0)
 		return rc;
-	joining = &j;
 	j.state.grouped = cmd_given(a, "group");
 	j.state.rebalance = cmd_given(a, "group") ? rebalance : NULL;
 	if ((j.rd = cmd_rd(a)) == NULL
@@ -245,7 +240,7 @@ const struct cmd_spec cmd_consumer_perf_test_spec = {
     .count = rk_countof(opts),
     .summary = "Measures consumer throughput in records and bytes per second.",
     .about = "The command uses librdkafka's consumer. Without --group, it reads all partitions without a group, and "
-        "rebalance.time.ms is 0.",
+        "rebalance.time.ms is 0. It checks the CRC of every batch, unless you set check.crcs=false.",
     .odd_usage = true,
     .help_exit = 1,
     .bare_exit = 1,

@@ -52,7 +52,7 @@ struct job {
 	struct cmd_rd_state state;
 	struct cmd_props props;
 	int64_t most, got;
-	bool over;  /* an error that ends it, said */
+	int held;   /* polled messages that are not reported yet */
 	bool stuck; /* the client did not close in time: it is left to the end of the process */
 	rd_kafka_message_t *message[BATCH];
 	struct range range[BATCH];
@@ -72,43 +72,6 @@ say_partitions(const char *event, rd_kafka_topic_partition_list_t *list)
 	}
 	putchar(']');
 	cmd_event_end();
-}
-
-static void
-rebalance(
-    rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *opaque)
-{
-	const struct job *j = ((struct cmd_rd_state *)opaque)->arg;
-
-	j->rd->topic_partition_list_sort(list, NULL, NULL);
-	if (e != RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
-		say_partitions("partitions_revoked", list);
-	cmd_rd_rebalance(rk, e, list, opaque);
-	if (e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
-		say_partitions("partitions_assigned", list);
-}
-
-/* Gathers records that are there. Returns how many. */
-static int
-gather(struct job *j)
-{
-	int n = 0;
-
-	while (n < BATCH && !j->over) {
-		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, n == 0 ? 100 : 0);
-		if (m == NULL)
-			break;
-		if (m->err == 0) {
-			j->message[n++] = m;
-			continue;
-		}
-		if (m->err != RD_KAFKA_RESP_ERR__PARTITION_EOF) {
-			cmd_rd_consumer_error(j->rd, &j->state, m);
-			j->over = m->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET || j->state.failed;
-		}
-		j->rd->message_destroy(m);
-	}
-	return n;
 }
 
 static struct range *
@@ -161,6 +124,11 @@ commit(struct job *j, int ranges)
 	for (int i = 0; i < ranges; i++)
 		j->rd->topic_partition_list_add(list, j->range[i].topic, j->range[i].partition)
 		    ->offset = j->range[i].last + 1;
+	if (cmd_given(j->a, "enable-autocommit")) {
+		(void)j->rd->offsets_store(j->rk, list);
+		j->rd->topic_partition_list_destroy(list);
+		return;
+	}
 	rd_kafka_resp_err_t e = j->rd->commit(j->rk, list, 0);
 	cmd_event("offsets_committed");
 	fputs(",\"offsets\":[", stdout);
@@ -178,13 +146,15 @@ commit(struct job *j, int ranges)
 	j->rd->topic_partition_list_destroy(list);
 }
 
-/* Of a batch so much is taken as is still wanted; all of it is counted, as Kafka's program does. */
+/* Reports the held records, and commits them only if that report was written. */
 static void
-take(struct job *j, int count)
+take(struct job *j)
 {
-	int ranges = 0;
+	int count = j->held, ranges = 0;
 
-	for (int i = 0; i < count && (j->most < 0 || j->got < j->most); i++, j->got++) {
+	if (count == 0)
+		return;
+	for (int i = 0; i < count; i++) {
 		rd_kafka_message_t *m = j->message[i];
 		struct range *r = range_of(j, &ranges, j->rd->topic_name(m->rkt), m->partition);
 		r->first = r->count++ == 0 ? m->offset : r->first;
@@ -193,10 +163,55 @@ take(struct job *j, int count)
 			say_record(j, m);
 	}
 	say_consumed(j, count, ranges);
-	if (!cmd_given(j->a, "enable-autocommit"))
+	if (ferror(stdout)) {
+		cmd_fail(j->a, "cannot write to standard output: %s", strerror(errno));
+		j->state.failed = true;
+	} else {
 		commit(j, ranges);
+	}
 	for (int i = 0; i < count; i++)
 		j->rd->message_destroy(j->message[i]);
+	j->got += count;
+	j->held = 0;
+}
+
+static void
+rebalance(
+    rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t *list, void *opaque)
+{
+	struct job *j = ((struct cmd_rd_state *)opaque)->arg;
+
+	take(j); /* while their partitions are still this member's */
+	j->rd->topic_partition_list_sort(list, NULL, NULL);
+	if (e != RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
+		say_partitions("partitions_revoked", list);
+	cmd_rd_rebalance(rk, e, list, opaque);
+	if (e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS)
+		say_partitions("partitions_assigned", list);
+}
+
+static bool
+wants_more(const struct job *j)
+{
+	return (j->most < 0 || j->got + j->held < j->most) && !j->state.failed;
+}
+
+/* Holds the records that are there. */
+static void
+gather(struct job *j)
+{
+	while (j->held < BATCH && wants_more(j)) {
+		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, j->held == 0 ? 100 : 0);
+		if (m == NULL)
+			break;
+		if (m->err == 0) {
+			j->message[j->held++] = m;
+			continue;
+		}
+		if (m->err != RD_KAFKA_RESP_ERR__PARTITION_EOF)
+			cmd_rd_consumer_error(j->rd, &j->state, m);
+		j->rd->message_destroy(m);
+	}
 }
 
 static void *
@@ -228,7 +243,6 @@ consume(struct job *j)
 {
 	rd_kafka_topic_partition_list_t *list = j->rd->topic_partition_list_new(1);
 	rd_kafka_resp_err_t e;
-	int n;
 
 	j->rd->topic_partition_list_add(list, cmd_text(j->a, "topic"), RD_KAFKA_PARTITION_UA);
 	e = j->rd->subscribe(j->rk, list);
@@ -238,10 +252,11 @@ consume(struct job *j)
 		    j->a, "cannot subscribe to %s: %s", cmd_text(j->a, "topic"), j->rd->err2str(e));
 	cmd_rd_extend_grace(cmd_number(j->a, "close-timeout", 30000));
 	cmd_event_bare("startup_complete");
-	while (
-	    (j->most < 0 || j->got < j->most) && !cmd_rd_stopped() && !j->over && !j->state.failed)
-		if ((n = gather(j)) > 0)
-			take(j, n);
+	while (wants_more(j) && !cmd_rd_stopped()) {
+		cmd_rd_commit_starts(j->rd, j->rk, &j->state);
+		gather(j);
+		take(j);
+	}
 	if (cmd_rd_stopped())
 		cmd_event_bare("shutdown_requested");
 	close_in_time(j);
@@ -249,7 +264,7 @@ consume(struct job *j)
 	if (!cmd_rd_stopped())
 		cmd_event_bare("shutdown_requested"); /* Kafka's is said by what runs at the exit of
 							 its machine */
-	return cmd_rd_stopped() ? 128 + cmd_rd_signal() : 0;
+	return cmd_rd_stopped() ? 128 + cmd_rd_signal() : j->state.failed;
 }
 
 static int
@@ -298,7 +313,10 @@ prepare(struct job *j)
 	cmd_props_set(&j->props, "group.id", cmd_text(a, "group-id"));
 	cmd_props_set(
 	    &j->props, "enable.auto.commit", cmd_given(a, "enable-autocommit") ? "true" : "false");
+	cmd_props_set(&j->props, "enable.auto.offset.store", "false");
 	cmd_props_set(&j->props, "auto.offset.reset", strcmp(reset, "none") == 0 ? "error" : reset);
+	if (strcmp(reset, "latest") == 0) /* the other policies skip nothing in a later run */
+		j->state.start = RD_KAFKA_OFFSET_END;
 	if (cmd_given(a, "group-instance-id"))
 		cmd_props_set(&j->props, "group.instance.id", cmd_text(a, "group-instance-id"));
 	if (strcasecmp(cmd_text(a, "group-protocol"), "consumer") == 0) {

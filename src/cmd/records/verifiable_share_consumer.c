@@ -122,7 +122,14 @@ take(struct job *j)
 	}
 	if (say_offsets(s, "records_consumed", s->held, s->helds))
 		cmd_event_end();
-	cmd_sharer_commit(s);
+	if (!ferror(stdout)) {
+		cmd_sharer_commit(s);
+		return;
+	}
+	cmd_fail(s->a, "cannot write to standard output: %s", strerror(errno));
+	s->failed = true;
+	for (uint32_t i = 0; i < s->helds; i++)
+		s->held[i].ack = s->held[i].ack == CMD_GAP ? CMD_GAP : CMD_UNSAID;
 }
 
 static bool
