@@ -104,32 +104,31 @@ START_TEST(batches_of_letters_are_no_longer_than_their_topic_takes)
 }
 END_TEST
 
-START_TEST(what_cannot_be_sent_is_archived_all_the_same)
+START_TEST(without_a_suitable_topic_a_record_is_archived_all_the_same)
 {
-	static const char *const name[] = { "dlq.missing", "dlq.plain", "unprefixed", "t", "dlq.t" };
+	static const char *const name[] = { "dlq.missing", "dlq.plain", "unprefixed", "t" };
 	char acks[16];
 
 	topic_is("dlq.plain", 0x23, 1);
 	topic_is("unprefixed", 0x24, 1);
 	config_is("unprefixed", "errors.deadletterqueue.group.enable", "true");
 	config_is("t", "errors.deadletterqueue.group.enable", "true");
-	produce(0, 1, 5);
-	is(fetch(&m[0], ""), "0-4");
-	post_err = RK_KAFKA_STORAGE_ERROR; /* the last one is full */
-	for (int i = 0; i < 5; i++) {
+	produce(0, 1, 4);
+	is(fetch(&m[0], ""), "0-3");
+	for (int i = 0; i < 4; i++) {
 		group_config_is("errors.deadletterqueue.topic.name", name[i]);
 		t_conf->errors_deadletterqueue_topic_name_prefix = i == 3 ? "" : "dlq.";
 		snprintf(acks, sizeof acks, "%d:j", i);
 		is(ack(&m[0], acks), "ok");
 		later(1);
 		ck_assert_int_eq(metric("dead_letters_lost_total"), i + 1);
-		ck_assert_uint_eq(posts, i == 4);
+		ck_assert_uint_eq(posts, 0);
 	}
-	is(kept_as(0), "5:");
+	is(kept_as(0), "4:");
 }
 END_TEST
 
-START_TEST(a_rejected_timestamp_loses_no_letter)
+START_TEST(a_failed_write_loses_no_letter)
 {
 	produce(0, 1, 1);
 	is(fetch(&m[0], ""), "0-0");
@@ -137,8 +136,10 @@ START_TEST(a_rejected_timestamp_loses_no_letter)
 	is(ack(&m[0], "0:j"), "ok");
 	later(1000);
 	ck_assert(posts > 0 && posts < 10);
+	post_err = RK_KAFKA_STORAGE_ERROR;
+	later(60000);
 	post_err = RK_OK;
-	later(1000);
+	later(2000);
 	ck_assert_int_eq(metric("dead_letters_lost_total"), 0);
 	ck_assert_int_eq(metric("dead_letters_total"), 1);
 }
@@ -239,8 +240,8 @@ main(void)
 		copies_have_key_and_value_of_any_codec_and_from_the_disk,
 		a_record_that_is_gone_or_too_long_goes_without_key_and_value,
 		batches_of_letters_are_no_longer_than_their_topic_takes,
-		what_cannot_be_sent_is_archived_all_the_same,
-		a_rejected_timestamp_loses_no_letter,
+		without_a_suitable_topic_a_record_is_archived_all_the_same,
+		a_failed_write_loses_no_letter,
 		letters_wait_while_their_topic_is_read_only,
 		a_missing_topic_is_made_where_that_is_allowed,
 		share_version_one_has_no_dead_letters,

@@ -1,16 +1,16 @@
 /* queue_dead.c - dead letters (KIP-1191): a record that is given up is told to the group's dead-letter topic.
  *
  * It is archiving until then, and the share coordinator knows that first: a new leader sends it again rather than not
- * at all. A queue has one batch of letters under way. As in Kafka that is best effort: what cannot be sent is archived
- * all the same, counted and said. Letters for a read-only topic wait. Records that are copied are read here, without
- * waiting for the disk, and opened on a worker. */
+ * at all. A queue has one batch of letters under way, and retries it until it is written. Only if the configs name no
+ * suitable topic is a record archived without a letter, which is counted and logged. Records that are copied are read
+ * here, without waiting for the disk, and opened on a worker. */
 #include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/coord/share/queue_in.h"
 #include "storage/log/walk.h"
 
 enum { RECORDS_MAX = 2048 }; /* of one batch of letters, and of what is read for it */
-enum { PLAIN_MAX = 64 << 20, ARENA_MAX = 512 << 20, LANE = 0x646c71, READ_ONLY_RETRY_MS = 1000 };
+enum { PLAIN_MAX = 64 << 20, ARENA_MAX = 512 << 20, LANE = 0x646c71, RETRY_MS = 1000 };
 enum { HEADERS = 6, RECORD_BYTES = 32, HEADER_BYTES = 6 }; /* what lengths and the like take at most */
 
 struct source { /* a batch of the queue's log */
@@ -180,39 +180,38 @@ is_read_only(const struct coord_letter *l)
 	return t != NULL && (t->conf->mirror_read_only || (t->mirror != NULL && meta_mirror_read_only(t->mirror->state)));
 }
 
+static const char read_only[] =
+    "It is read-only. Move the group's topics and its dead-letter topic to the same cluster";
+
 static void
-await_writable(struct coord_letter *l)
+keep(struct coord_letter *l, const char *why)
 {
 	struct coord_queue *q = l->queue;
 	int64_t now_ms = rk_now(q->home->all->env);
 
-	rk_say_limited(&q->home->odd_letters, now_ms, RK_WARN, "The dead-letter topic \"%.*s\" is read-only, so share group "
-	    "%.200s keeps its records and can stall. Move the group's topics and its dead-letter topic to the same cluster, "
-	    "or change errors.deadletterqueue.topic.name.", (int)rk_min(l->post.topic.len, 250), l->post.topic.at,
-	    q->name->text.at);
-	coord_queue_due(q, now_ms + READ_ONLY_RETRY_MS);
+	rk_say_limited(&q->home->odd_letters, now_ms, RK_WARN, "Cannot write to the dead-letter topic \"%.*s\", so share "
+	    "group %.200s keeps its records and can stall. %s, or change errors.deadletterqueue.topic.name.",
+	    (int)rk_min(l->post.topic.len, 250), l->post.topic.at, q->name->text.at, why != NULL ? why : "Check it");
+	coord_queue_due(q, now_ms + RETRY_MS);
 	coord_letter_forget(q);
 }
 
-/* A wrong clock on either broker must not lose the letters. The next attempt has a new timestamp. */
+/* The next attempt has a new timestamp, so it also outlasts a wrong clock. */
 static void
 posted(struct coord_share_post *p, enum rk_err err)
 {
 	struct coord_letter *l = rk_of(p, struct coord_letter, post);
-	struct coord_queues *h = l->queue->home;
 
-	if (err == RK_POLICY_VIOLATION) { /* it has no other cause, because tenants' limits do not apply to brokers */
-		await_writable(l);
-		return;
-	}
-	if (err != RK_INVALID_TIMESTAMP) {
-		over(l, err == RK_OK ? NULL : rk_err_name(err));
-		return;
-	}
-	rk_say_limited(&h->odd_letters, rk_now(h->all->env), RK_WARN, "The dead-letter topic \"%.*s\" rejects this broker's "
-	    "timestamps, so share group %.200s keeps its records and retries. Check the brokers' clocks and the topic's "
-	    "message.timestamp.* limits.", (int)rk_min(p->topic.len, 250), p->topic.at, l->queue->name->text.at);
-	retry_later(l->queue);
+	if (err == RK_OK)
+		over(l, NULL);
+	else if (err == RK_MESSAGE_TOO_LARGE && l->post.batch.len > l->most)
+		over(l, "its max.message.bytes is too small for the headers");
+	else if (err == RK_POLICY_VIOLATION) /* it has no other cause, because tenants' limits do not apply to brokers */
+		keep(l, read_only);
+	else if (err == RK_INVALID_TIMESTAMP)
+		keep(l, "It rejects this broker's timestamps. Check the brokers' clocks and its message.timestamp.* limits");
+	else
+		keep(l, rk_arena_print(&l->arena, "The last error was %s. Run rookery cluster doctor", rk_err_name(err)).at);
 }
 
 static void
@@ -223,10 +222,8 @@ composed(void *arg, enum rk_err err)
 	l->working = false;
 	if (l->queue == NULL)
 		free_letter(l);
-	else if (l->refused)
+	else if (l->refused || err != RK_OK || l->post.batch.len < 0)
 		retry_later(l->queue);
-	else if (err != RK_OK || l->post.batch.len < 0)
-		over(l, "out of memory");
 	else
 		coord_share_post(l->queue->home->all, &l->post);
 }
@@ -341,7 +338,7 @@ coord_letters_send(struct coord_queue *q)
 	} else if (why != NULL) {
 		over(l, why);
 	} else if (is_read_only(l)) {
-		await_writable(l);
+		keep(l, read_only);
 	} else if (!c.dead_copy || core_open(q->at, &log) != RK_OK || log == NULL) {
 		compose(l);
 		composed(l, RK_OK);

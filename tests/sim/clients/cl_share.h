@@ -44,8 +44,7 @@ struct cl_record { /* all that is known of one offset */
 	bool finished;          /* an acceptance or a rejection was answered, */
 	int16_t released;       /* or a release after so many deliveries, */
 	int32_t finished_in, released_in; /* by a leader of no higher epoch than this */
-	int64_t posted_us;      /* its dead letter set off first */
-	bool lettered, excused; /* that is there; was given up after half a minute */
+	bool lettered;          /* its dead letter is in the topic */
 };
 struct cl_records {
 	struct cl_record *at;

@@ -187,7 +187,7 @@ header(struct kp_record r, const char *name)
 	return -1;
 }
 
-enum stage { POSTED, GIVEN_UP, THERE };
+enum stage { POSTED, THERE };
 
 /* Those of one batch. */
 static void
@@ -207,26 +207,9 @@ letters(struct cl_share *s, const void *batch, enum stage stage)
 			    "delivered %d times", offset, p, r->deliveries);
 		if (!plan->share.copies && l.value.len >= 0)
 			cl_fail(s->cl, "the dead letter of offset %" PRId64 " of partition %d has a value", offset, p);
-		if (r->posted_us == 0)
-			r->posted_us = s->cl->sim->now_us;
 		s->letters += stage == THERE;
 		r->lettered |= stage == THERE;
-		r->excused |= stage == GIVEN_UP && s->cl->sim->now_us > r->posted_us + 29 * SECOND;
 	}
-}
-
-static void (*real_posted)(struct coord_share_post *, enum rk_err);
-
-/* What may pass is tried for half a minute; then the letter is lost, as in Kafka. */
-static void
-posted(struct coord_share_post *p, enum rk_err err)
-{
-	if (err != RK_OK) {
-		cl_tell(watched->cl, "dead letters are given up: %s", rk_err_name(err));
-		letters(watched, p->batch.at, GIVEN_UP);
-	}
-	p->done = real_posted;
-	p->done(p, err);
 }
 
 void __real_coord_share_post(struct coord_all *, struct coord_share_post *);
@@ -235,9 +218,6 @@ void __wrap_coord_share_post(struct coord_all *, struct coord_share_post *);
 void
 __wrap_coord_share_post(struct coord_all *all, struct coord_share_post *p)
 {
-	if (p->done != posted)
-		real_posted = p->done;
-	p->done = posted;
 	letters(watched, p->batch.at, POSTED);
 	if (cl_bug_is(CL_BUG_LETTER) && p->batch.len % 4 == 0)
 		p->topic = rk_lit("elsewhere");
@@ -351,7 +331,7 @@ unfinished(const struct cl_plan *plan, const struct cl_record *r, const struct c
 		return "was never delivered";
 	if (!accepted && !rejected && r->deliveries < plan->share.deliveries)
 		return "was neither accepted nor rejected, and has deliveries left";
-	return plan->share.dead && !accepted && !r->lettered && !r->excused ? "was given up, and has no dead letter" : NULL;
+	return plan->share.dead && !accepted && !r->lettered ? "was given up, and has no dead letter" : NULL;
 }
 
 void
