@@ -225,14 +225,30 @@ START_TEST(a_classic_member_takes_the_place_of_the_last_consumer)
 	ck_assert_int_eq(c[1].epoch, c[0].epoch);
 	ck_assert(rk_str_is(c[1].join.protocol_name, "range"));
 	ck_assert_int_eq(group()->kind, COORD_GROUP_CLASSIC);
-	ck_assert_int_eq(group()->state, COORD_GROUP_STABLE);
-	ck_assert_int_eq(classic_beat(&c[1]), 0); /* nobody has to join again */
-	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), 0);
-	ck_assert_int_eq(count(&c[1]), 4);
+	ck_assert_int_eq(classic_sync(&c[1], RK_STR_NULL), refusal(RK_REBALANCE_IN_PROGRESS));
+	ck_assert_int_eq(classic_join(&c[1]), 0);
+	ck_assert(rk_str_is(c[1].join.leader, c[1].id)); /* so it watches the topics */
+	ck_assert_int_eq(classic_sync(&c[1], rk_lit("")), 0);
 	broker_crash();
 	pass(1), pass(1);
 	ck_assert_int_eq(group()->kind, COORD_GROUP_CLASSIC);
 	ck_assert_int_eq(group()->count, 1);
+}
+END_TEST
+
+START_TEST(a_removed_classic_member_learns_that_it_has_lost_its_partitions)
+{
+	join(&c[0]);
+	pass(1100);
+	classic_come(&c[1]);
+	pass(8000);
+	ck_assert_int_eq(beat(&c[0]), 0);
+	pass(3000);
+	ck_assert_ptr_null(member(&c[1]));
+	c[1].reads[0][3] = true;
+	ck_assert_int_eq(classic_join(&c[1]), refusal(RK_UNKNOWN_MEMBER_ID));
+	classic_come(&c[1]); /* a client that repeats its claim under a new ID gets in */
+	ck_assert_ptr_nonnull(member(&c[1]));
 }
 END_TEST
 
@@ -377,6 +393,7 @@ main(void)
 		the_user_data_of_cooperative_sticky_does_not_prevent_an_upgrade, without_the_policy_a_group_stays_what_it_is,
 		without_the_policy_no_classic_member_joins_consumers, a_classic_member_takes_the_place_of_the_last_consumer,
 		who_waits_for_the_last_consumer_joins_the_classic_group_anew,
+		a_removed_classic_member_learns_that_it_has_lost_its_partitions,
 		what_no_classic_member_had_is_dealt_out_at_the_upgrade, an_upgrade_waits_for_a_cooperative_member_to_revoke,
 		a_static_member_that_lives_is_replaced_unless_both_are_consumers, an_empty_group_is_for_whoever_comes };
 

@@ -114,7 +114,7 @@ coord_consumer_remove(struct coord_group *g, struct coord_consumer *const *who, 
 	rk_arena_init(&a, TURN_MAX);
 	coord_turn_begin(&t, g, &a);
 	t.removal = &cause;
-	if (!coord_consumer_downgrade(&t, who, count, false)) {
+	if (!coord_consumer_downgrade(&t, who, count)) {
 		for (int32_t i = 0; i < count; i++)
 			coord_turn_leave(&t, who[i]);
 		t.bump = true;
@@ -127,7 +127,7 @@ coord_consumer_remove(struct coord_group *g, struct coord_consumer *const *who, 
 	struct rk_str name = rk_arena_str(&a, g->name); /* the group may be made anew */
 	enum rk_err err = coord_turn_write(&t, w);
 	if (err == RK_OK && t.downgrades)
-		coord_consumer_downgraded(home, name, false);
+		coord_consumer_downgraded(home, name);
 	rk_arena_free(&a);
 	return err;
 }

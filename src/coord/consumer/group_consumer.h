@@ -199,9 +199,9 @@ void coord_consumers_check(const struct coord_group *, bool dear);
  * Kafka's words). Others: it could not be written. */
 rk_must_use enum rk_err coord_consumer_upgrade(struct coord_turn *, struct rk_str *why);
 /* When only classic members are left without these, with the turn's own: true: the turn makes a classic group of it. */
-bool coord_consumer_downgrade(struct coord_turn *, struct coord_consumer *const *gone, int32_t count, bool rests);
-/* It is written. rests: its generation stands; else its members are to join again. */
-void coord_consumer_downgraded(struct coord_groups *, struct rk_str name, bool rests);
+bool coord_consumer_downgrade(struct coord_turn *, struct coord_consumer *const *gone, int32_t count);
+/* It is written, and its members are to join again. */
+void coord_consumer_downgraded(struct coord_groups *, struct rk_str name);
 struct kp_join_group_req;
 bool coord_consumer_join(struct coord_group *, struct coord_group_asker *, const struct kp_join_group_req *,
     struct kp_join_group_res *);

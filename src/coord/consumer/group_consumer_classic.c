@@ -257,7 +257,21 @@ new_id(const struct coord_group *g, struct rk_arena *a)
 	struct rk_uuid u = rk_env_uuid(g->home->all->env);
 	char text[RK_UUID_TEXT];
 
-	return rk_arena_print(a, "%s", rk_uuid_text(u, text));
+	return rk_arena_print(a, "%s.%" PRId32, rk_uuid_text(u, text), g->consumers->epoch);
+}
+
+/* An unknown member that still owns partitions was removed, and must learn that it has lost them. Some clients then
+ * repeat their claim with a new ID. That ID ends in the group's epoch, which any removal raises. */
+static bool
+was_removed(const struct coord_consumers *k, const struct kp_join_group_req *q, struct coord_parts owned,
+    struct rk_arena *a)
+{
+	const struct coord_consumer *m = coord_consumer_get(k, q->member_id);
+
+	if (q->member_id.len <= 0 || owned.count == 0 || (m != NULL && m->known))
+		return false;
+	struct rk_str end = rk_arena_print(a, ".%" PRId32, k->epoch), id = q->member_id;
+	return id.len < end.len || !rk_str_eq((struct rk_str){ id.at + id.len - end.len, end.len }, end);
 }
 
 static bool
@@ -283,28 +297,14 @@ finish_join(struct coord_turn *t, struct coord_group_asker *a, const struct kp_j
 	return true;
 }
 
-/* Everybody has what the group's epoch gives: as a classic generation it needs no rebalance. */
-static bool
-at_rest(const struct coord_turn *t)
-{
-	rk_list_each(&t->k->members, l) {
-		const struct coord_consumer *m = rk_of(l, struct coord_consumer, link);
-		if (m != t->gone && (m->at.epoch != t->epoch || m->at.state != COORD_CONSUMER_STABLE))
-			return false;
-	}
-	return !t->changed && t->target_epoch == t->epoch;
-}
-
-/* It takes the place of the last one of the consumer protocol: the group is a classic one at once. Its generation
- * stands when everybody has what it gives. */
+/* It takes the place of the last one of the consumer protocol: the group is a classic one at once. */
 static bool
 downgrade_join(struct coord_turn *t, struct coord_group_asker *a, struct kp_join_group_res *res, bool *waits)
 {
 	struct coord_groups *home = t->group->home;
 	struct rk_str name = rk_arena_str(a->arena, t->group->name); /* the group is made anew */
-	bool rests = at_rest(t);
 
-	if (t->gone == NULL || coord_consumer_classic(t->gone) || !coord_consumer_downgrade(t, &t->gone, 1, rests))
+	if (t->gone == NULL || coord_consumer_classic(t->gone) || !coord_consumer_downgrade(t, &t->gone, 1))
 		return false;
 	res->generation_id = t->epoch;
 	res->protocol_type = rk_lit("consumer");
@@ -317,7 +317,7 @@ downgrade_join(struct coord_turn *t, struct coord_group_asker *a, struct kp_join
 		refused(res, err, rk_lit(""));
 		return true;
 	}
-	coord_consumer_downgraded(home, name, rests);
+	coord_consumer_downgraded(home, name);
 	res->protocol_name = rk_arena_str(a->arena, coord_group_get(home, name)->protocol);
 	return true;
 }
@@ -349,11 +349,12 @@ coord_consumer_join(struct coord_group *g, struct coord_group_asker *a, const st
 	enum rk_err err = introduce(&t, q, id);
 	if (err == RK_OK && !hear(&t, a, q, &sub))
 		err = RK_INCONSISTENT_GROUP_PROTOCOL;
-	if (err == RK_OK)
-		err = coord_turn_admit(&t, NULL);
 	if (err != RK_OK)
 		return refused(res, err, rk_lit(""));
 	owned = owned_of(g->home->core, &sub, a->arena);
+	err = was_removed(k, q, owned, a->arena) ? RK_UNKNOWN_MEMBER_ID : coord_turn_admit(&t, NULL);
+	if (err != RK_OK)
+		return refused(res, err, rk_lit(""));
 	t.asker = a;
 	coord_turn_subscribe(&t);
 	if (downgrade_join(&t, a, res, &waits))
@@ -761,7 +762,7 @@ coord_consumer_upgrade(struct coord_turn *t, struct rk_str *why)
 struct stayer { /* a member of the classic group that comes out of it */
 	struct rk_str id;
 	const coord_consumer_says *says;
-	struct coord_parts target, has; /* has: what is its own, and what it is to give back and may still use */
+	struct coord_parts has; /* what is its own, and what it is to give back and may still use */
 };
 
 /* Those without gone, and the one that the turn is about; 0: there is nobody, or one of the consumer protocol. */
@@ -782,10 +783,10 @@ stayers(struct coord_turn *t, struct coord_consumer *const *gone, int32_t count,
 			continue;
 		if (!m->known || !coord_consumer_classic(m))
 			return 0;
-		(*s)[n++] = (struct stayer){ m->id, &m->says, m->target, coord_parts_sum(m->at.has, m->at.leaves, t->arena) };
+		(*s)[n++] = (struct stayer){ m->id, &m->says, coord_parts_sum(m->at.has, m->at.leaves, t->arena) };
 	}
 	if (t->id.len >= 0)
-		(*s)[n++] = (struct stayer){ t->id, &t->says, t->target, coord_parts_sum(t->at.has, t->at.leaves, t->arena) };
+		(*s)[n++] = (struct stayer){ t->id, &t->says, coord_parts_sum(t->at.has, t->at.leaves, t->arena) };
 	return n;
 }
 
@@ -807,11 +808,11 @@ common_protocol(const struct stayer *s, int32_t n)
 	return common;
 }
 
-/* Kafka's record tells each member's target and a leader, and its rebalance is forgotten when the coordinator fails
- * over: then two may have one partition. Here a group that needs a rebalance has no leader, so that whoever loads it
- * begins one (group.c), and each of its members has what it had. At rest nobody has anything of another's target. */
+/* A downgrade always rebalances, because only then does a member learn that it leads and must watch the topics. The
+ * record has no leader, so that whoever loads it begins that rebalance (group.c), and each member has what it had.
+ * With Kafka's record of the targets, two members could have one partition after a failover. */
 static struct kp_pair
-classic_record(struct coord_turn *t, const struct stayer *s, int32_t n, bool rests)
+classic_record(struct coord_turn *t, const struct stayer *s, int32_t n)
 {
 	struct coord_group *g = t->group;
 	struct kp_group_metadata_value v;
@@ -820,7 +821,7 @@ classic_record(struct coord_turn *t, const struct stayer *s, int32_t n, bool res
 	v.protocol_type = rk_lit("consumer");
 	v.generation = t->epoch;
 	v.protocol = common_protocol(s, n);
-	v.leader = rests ? s[0].id : RK_STR_NULL;
+	v.leader = RK_STR_NULL;
 	v.current_state_timestamp = rk_wall(g->home->all->env) + rk_clock_behind_ms(g->home->all->env);
 	v.members.at = rk_arena_get(t->arena, (size_t)n, sizeof *v.members.at);
 	for (int32_t i = 0; v.members.at != NULL && i < n; i++) {
@@ -829,13 +830,13 @@ classic_record(struct coord_turn *t, const struct stayer *s, int32_t n, bool res
 		v.members.at[v.members.len++] = (struct kp_group_metadata_value_members){ s[i].id, s[i].says->instance_id,
 			s[i].says->client_id, s[i].says->client_host, s[i].says->rebalance_timeout_ms,
 			classic_of(s[i].says)->session_timeout_ms, bytes,
-			assignment_bytes(g->home->core, rests ? s[i].target : s[i].has, version_of(bytes), t->arena) };
+			assignment_bytes(g->home->core, s[i].has, version_of(bytes), t->arena) };
 	}
 	return coord_group_record_of(g->name, &v, t->arena);
 }
 
 bool
-coord_consumer_downgrade(struct coord_turn *t, struct coord_consumer *const *gone, int32_t count, bool rests)
+coord_consumer_downgrade(struct coord_turn *t, struct coord_consumer *const *gone, int32_t count)
 {
 	struct coord_group *g = t->group;
 	struct kp_pair r[3];
@@ -862,21 +863,19 @@ coord_consumer_downgrade(struct coord_turn *t, struct coord_consumer *const *gon
 	coord_consumers_tombstones(g, r, t->arena);
 	coord_turn_put(t, r[1]);
 	coord_turn_put(t, r[2]);
-	coord_turn_put(t, classic_record(t, s, n, rests));
+	coord_turn_put(t, classic_record(t, s, n));
 	t->downgrades = true;
 	return true;
 }
 
 void
-coord_consumer_downgraded(struct coord_groups *home, struct rk_str name, bool rests)
+coord_consumer_downgraded(struct coord_groups *home, struct rk_str name)
 {
 	struct coord_group *g = coord_group_get(home, name);
 
 	rk_assert(g != NULL && g->kind == COORD_GROUP_CLASSIC && g->consumers == NULL && g->count > 0);
 	coord_event_written(home->shard, coord_group_converted_event(name, "classic", "only classic members remain"), RK_OK);
 	coord_group_start_sessions(g);
-	if (rests)
-		return;
 	coord_rebalance_note(g, COORD_PROTOCOL_CHANGED, NULL, RK_STR_NULL);
 	coord_group_prepare(g);
 }

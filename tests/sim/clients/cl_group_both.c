@@ -187,26 +187,6 @@ cl_both_accepts(struct cl *cl, const struct cl_ask *a, uint32_t app, int32_t epo
 		    a->node + 1, kp_api(a->key)->name, app, epoch, floor);
 }
 
-/* A static member has converted the group without a rebalance, so no member knows that it is the leader and must watch
- * the topic. The original partitions must still have owners. */
-static bool
-is_classic_without_leader(const struct cl *cl)
-{
-	bool classic = false, converted = false;
-	uint32_t owned = 0;
-
-	for (uint32_t i = 0; i < cl->crowd.apps; i++) {
-		const struct cl_member *m = &cl->member[i];
-		if (!cl->reader[i].idle || m->leads)
-			return false;
-		classic |= m->classic;
-		converted |= m->static_join == m->generation;
-		for (uint32_t p = 0; p < cl->plan.parts; p++)
-			owned += m->owns[p];
-	}
-	return classic && converted && owned == cl->plan.parts;
-}
-
 bool
 cl_both_done(const struct cl *cl, int64_t since_us, char why[256])
 {
@@ -225,7 +205,7 @@ cl_both_done(const struct cl *cl, int64_t since_us, char why[256])
 		    r->idle ? "classic" : "consumer", epoch, first);
 		return false;
 	}
-	if (owned == cl->topic[0].parts || is_classic_without_leader(cl))
+	if (owned == cl->topic[0].parts)
 		return true;
 	snprintf(why, 256, "of %d partitions the applications own %d", cl->topic[0].parts, owned);
 	return false;

@@ -39,7 +39,7 @@ ask(struct cl_member *m, int32_t node, int16_t key, int16_t version, const void 
 static void
 outside(struct cl_member *m)
 {
-	m->in = m->synced = m->maybe_removed = false;
+	m->in = m->synced = false;
 	m->good_us = 0;
 	for (int32_t p = 0; p < CL_PARTS; p++) {
 		m->owns[p] = false;
@@ -155,9 +155,6 @@ joined(struct cl_ask *a, const void *res)
 	m->generation = r->generation_id;
 	m->leads = rk_str_is(r->leader, m->id);
 	m->classic = r->leader.len > 0;
-	if (!m->classic && m->instance.len >= 0)
-		m->static_join = m->generation;
-	m->maybe_removed |= !m->classic && m->instance.len < 0;
 	if (m->leads || !returns) /* else it may have been given what was dealt before a topic grew */
 		m->dealt = cl_both_parts(m->client.cl);
 	m->peers = rk_min(r->members.len, (int32_t)rk_countof(m->peer));
@@ -242,13 +239,10 @@ synced_both(struct cl_member *m, struct cl_ask *a, struct rk_str bytes)
 		lost |= m->owns[p] && !to[p];
 		if (to[p] && !m->owns[p])
 			m->next[p] = -1;
-		bool missed = m->maybe_removed && m->crowd->owner[p].member != (int32_t)m->number;
-		m->missed_owner[p] = to[p] && m->owns[p] && (m->missed_owner[p] || missed);
 		m->owns[p] = to[p];
 		if (to[p])
 			cl_both_given(cl, m->number, p, m->generation, m->good_us);
 	}
-	m->maybe_removed = false;
 	if (lost)
 		rejoin(m);
 	m->joined = m->generation;
@@ -445,9 +439,6 @@ commit(struct cl_member *m)
 	struct cl_ask *a = ask(m, m->node, KP_OFFSET_COMMIT, 8, &q, committed);
 	a->op = (uint32_t)p.committed_offset;
 	stamp(m, a);
-	/* A consumer group lets a removed member join again without telling it, so it can continue at its old position. */
-	if (a->owner == (int32_t)m->number && m->missed_owner[m->asks])
-		m->crowd->acked[m->asks] = rk_min(m->crowd->acked[m->asks], p.committed_offset);
 }
 
 /* --- out */
