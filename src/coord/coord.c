@@ -602,7 +602,7 @@ fire_soon(struct rk_timer *t, int64_t now_ms)
 static void
 woken(struct core_wait *wait, enum rk_err err)
 {
-	struct coord_write *w = rk_of(wait, struct coord_write, wait);
+	struct coord_write *w = rk_of(wait, struct coord_write, on.wait);
 
 	rk_assert(w->done != NULL && w->all->magic == ALL_MAGIC);
 	w->err = err == RK_OK		? RK_OK
@@ -619,11 +619,11 @@ static void
 init(struct coord_shard *s, struct coord_write *w, enum rk_err err)
 {
 	rk_assert(s->magic == SHARD_MAGIC && w->done != NULL);
-	w->wait = (struct core_wait){ .need = s->applied, .wake = woken };
+	w->on.wait = (struct core_wait){ .need = s->applied, .wake = woken };
 	w->soon = (struct rk_timer){ .at_ms = INT64_MAX, .fire = fire_soon };
 	w->all = s->coord->all;
 	w->err = err;
-	rk_list_init(&w->wait.link);
+	rk_list_init(&w->on.wait.link);
 }
 
 void
@@ -644,14 +644,36 @@ coord_shard_settle(struct coord_shard *s, struct coord_write *w)
 	init(s, w, RK_OK);
 	if (s->partition->high >= s->applied)
 		return false;
-	core_wait_acks(s->partition, &w->wait);
+	core_wait_acks(s->partition, &w->on.wait);
 	return true;
+}
+
+static void
+confirmed(struct core_wait *wait, enum rk_err err)
+{
+	struct coord_write *w = rk_of(wait, struct coord_write, on.wait);
+
+	wait->need = w->applied;
+	wait->wake = woken;
+	if (err == RK_OK && w->on.confirmed->high < w->applied)
+		core_wait_acks(w->on.confirmed, wait);
+	else
+		woken(wait, err);
+}
+
+bool
+coord_shard_confirm(struct coord_shard *s, struct coord_write *w)
+{
+	init(s, w, RK_OK);
+	w->applied = s->applied;
+	w->on.wait.wake = confirmed;
+	return (s->partition != NULL && core_lease_confirm(s->partition, &w->on)) || coord_shard_settle(s, w);
 }
 
 void
 coord_write_forget(struct coord_write *w)
 {
-	core_unwait(&w->wait);
+	core_unwait(&w->on.wait);
 	rk_timer_stop(w->all->timers, &w->soon);
 }
 

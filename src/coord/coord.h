@@ -17,7 +17,7 @@
 #define COORD_H
 #include "base/state/ledger.h"
 #include "protocol/batch.h"
-#include "src/core/core.h"
+#include "src/core/lease.h"
 
 struct coord;
 struct coord_all;
@@ -94,7 +94,8 @@ bool coord_shard_has(const struct coord_shard *, struct rk_str name);
 struct coord_write {
 	void (*done)(struct coord_write *, enum rk_err);
 	/* coord.c's */
-	struct core_wait wait;
+	struct core_confirmation on; /* its wait serves the commit too */
+	int64_t applied;             /* what must be committed after the confirmation */
 	struct rk_timer soon;
 	struct coord_all *all;
 	enum rk_err err;
@@ -111,6 +112,9 @@ rk_must_use enum rk_err coord_shard_write(struct coord_shard *, const struct kp_
     int64_t producer_id, int16_t producer_epoch, struct coord_write *w);
 /* Wakes w when all that is applied now is committed. False: it is already; w is not woken. */
 rk_must_use bool coord_shard_settle(struct coord_shard *, struct coord_write *w);
+/* The same, but first waits for evidence that there was no newer coordinator at the time of this call (lease.h). It is
+ * for a response that writes nothing, and on which its client acts. */
+rk_must_use bool coord_shard_confirm(struct coord_shard *, struct coord_write *w);
 /* Wakes w with err, from the loop: for a write that could not be made, when nobody is to hear of it at once. */
 void coord_write_later(struct coord_shard *, struct coord_write *w, enum rk_err err);
 void coord_write_forget(struct coord_write *); /* harmless when it does not wait */

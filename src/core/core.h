@@ -306,6 +306,7 @@ struct core_append {
 	bool over_limit; /* RK_POLICY_VIOLATION, unless it is a retry of a batch that the log has */
 	bool transactional; /* the request named a transactional id */
 	bool adds;          /* and is of a version whose batches add their partition to it (mark.h) */
+	bool restarts;      /* its client can start its sequence again, if the partition has forgotten it */
 	uint64_t guard;     /* of core_unverified; 0: none */
 	int64_t producers_max; /* RK_POLICY_VIOLATION if core_exceeds_producers */
 	uint64_t place;     /* a hash of the principal, and of topic and partition as the request names them */

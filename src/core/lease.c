@@ -1,4 +1,4 @@
-/* lease.c - serving clients after the broker's lease has expired: see lease.h. */
+/* lease.c - evidence that a partition has no newer leader: see lease.h. */
 #include "src/core/lease.h"
 #include "base/logging/rare.h"
 #include "src/core/replication/feed.h"
@@ -6,7 +6,7 @@
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 
-enum { NOT_FETCHING = -1, LOG_EVERY_MS = 5000, SETS_PER_MS = 1000, AFTER_STALL_MS = 1000 };
+enum { NOT_FETCHING = -1, LOG_EVERY_MS = 5000, SETS_PER_MS = 1000, AFTER_STALL_MS = 1000, POLL_MS = 50 };
 
 struct survey {          /* of all replicated partitions that are led here */
 	int64_t confirmed;   /* the latest round that all have confirmed, suspended ones aside */
@@ -15,9 +15,12 @@ struct survey {          /* of all replicated partitions that are led here */
 	int32_t absent;      /* a candidate of the example that does not fetch */
 };
 
+/* A replica outside the ISR is elected only after this broker was fenced, which the lease excludes. */
 static bool
 is_candidate(const struct core_set *s, const struct core_follower *f)
 {
+	if (!core_of(s->partition)->lease.expired)
+		return f->isr || f->proposed;
 	return core_isr_electable(f) || core_conf(s->partition)->unclean_leader_election_enable;
 }
 
@@ -135,6 +138,14 @@ tick_by(struct core *c, int64_t at_ms)
 }
 
 static void
+begin_round(struct core *c, int64_t now_ms)
+{
+	c->lease.round++;
+	c->lease.round_ms = now_ms;
+	core_feed_sessions_wake_all(c);
+}
+
+static void
 tick(struct rk_timer *t, int64_t now_ms)
 {
 	struct core *c = rk_of(t, struct core, lease.timer);
@@ -161,9 +172,7 @@ tick(struct rk_timer *t, int64_t now_ms)
 		tick_by(c, next_ms);
 		return;
 	}
-	l->round++;
-	l->round_ms = now_ms;
-	core_feed_sessions_wake_all(c);
+	begin_round(c, now_ms);
 	tick_by(c, rk_list_empty(&l->reads) ? now_ms + CORE_LEASE_ROUND_MS : now_ms + 1); /* there may be no candidate */
 }
 
@@ -258,6 +267,118 @@ core_lease_may_fetch(struct core_partition *p, int32_t client_epoch, bool from_f
 	return offset >= core_start(p) && offset < (read_committed ? core_stable(p) : p->high);
 }
 
+/* --- confirmations of one partition */
+
+static void
+confirm_by(struct core *c, int64_t at_ms)
+{
+	if (at_ms < c->lease.confirm_timer.at_ms && !c->stopping)
+		rk_timer_set(c->timers, &c->lease.confirm_timer, at_ms);
+}
+
+/* A candidate that has not confirmed the round, or -1. */
+static int32_t
+unconfirmed_by(const struct core_partition *p, int64_t round)
+{
+	const struct core_set *s = p->set;
+
+	for (uint16_t i = 0; s != NULL && i < s->isr.count; i++) {
+		const struct core_follower *f = &s->isr.follower[i];
+		if (is_candidate(s, f) && follower_round(s, f->id, rk_now(core_of(p)->env)) < round)
+			return f->id;
+	}
+	return -1;
+}
+
+bool
+core_lease_confirmed(const struct core_partition *p, int64_t round)
+{
+	return p->leads && unconfirmed_by(p, round) < 0;
+}
+
+void
+core_lease_log_unconfirmed(const struct core_partition *p, int64_t round)
+{
+	struct core *c = core_of(p);
+
+	rk_say_limited(&c->lease.unconfirmed_lines, rk_now(c->env), RK_WARN, "%s-%" PRId32 ": the in-sync follower on broker %"
+	    PRId32 " has not fetched for %d s, so it may be the new leader. Clients retry the requests that depend on that. "
+	    "Restore that broker's connection to this one, or stop it.", p->topic->name.at, p->index,
+	    unconfirmed_by(p, round), CORE_LEASE_CONFIRM_MS / 1000);
+}
+
+static bool
+is_decided(struct core *c, struct core_confirmation *w, int64_t now_ms)
+{
+	struct core_partition *p = core_partition(core_topic_of(c, w->topic), w->index);
+
+	w->confirmed = NULL;
+	if (p == NULL || core_check_leader(p, w->leader_epoch) != RK_OK)
+		return true;
+	if (core_lease_confirmed(p, w->wait.need)) {
+		w->confirmed = p;
+		return true;
+	}
+	if (now_ms >= w->until_ms)
+		core_lease_log_unconfirmed(p, w->wait.need);
+	return now_ms >= w->until_ms;
+}
+
+/* A follower's fetch sets the timer. Changes of the leader or the ISR are rare, and are found by polling. */
+static void
+confirm_tick(struct rk_timer *t, int64_t now_ms)
+{
+	struct core *c = rk_of(t, struct core, lease.confirm_timer);
+	struct core_lease *l = &c->lease;
+	struct rk_list decided;
+
+	if (c->stopping)
+		return;
+	if (l->wanted_round > l->round)
+		begin_round(c, now_ms);
+	rk_list_init(&decided);
+	rk_list_each_safe(&l->confirmations, m, next)
+		if (is_decided(c, rk_of(m, struct core_confirmation, wait.link), now_ms)) {
+			rk_list_del(m);
+			rk_list_add(&decided, m);
+		}
+	if (!rk_list_empty(&l->confirmations))
+		confirm_by(c, now_ms + POLL_MS);
+	while (!rk_list_empty(&decided)) { /* a waiter may cancel others */
+		struct core_confirmation *w = rk_of(decided.next, struct core_confirmation, wait.link);
+		rk_list_del(&w->wait.link);
+		w->wait.wake(&w->wait, w->confirmed != NULL ? RK_OK : RK_NOT_LEADER_OR_FOLLOWER);
+	}
+}
+
+/* Requests of the same millisecond share a round. */
+int64_t
+core_lease_request_round(struct core *c)
+{
+	c->lease.wanted_round = c->lease.round + 1;
+	confirm_by(c, rk_max(rk_now(c->env), c->lease.round_ms + 1));
+	return c->lease.wanted_round;
+}
+
+bool
+core_lease_confirm(struct core_partition *p, struct core_confirmation *w)
+{
+	struct core *c = core_of(p);
+
+	rk_assert(p->leads && w->wait.wake != NULL);
+	if (core_lease_confirmed(p, INT64_MAX))
+		return false;
+	w->wait.need = core_lease_request_round(c);
+	w->topic = p->topic->id;
+	w->index = p->index;
+	w->leader_epoch = p->leader_epoch;
+	w->until_ms = rk_now(c->env) + CORE_LEASE_CONFIRM_MS;
+	rk_list_add(&c->lease.confirmations, &w->wait.link);
+	return true;
+}
+
+/* --- followers' fetch sessions */
+
 void
 core_lease_fetched(struct core_feed_session *s)
 {
@@ -266,6 +387,8 @@ core_lease_fetched(struct core_feed_session *s)
 	rk_assert(s->confirmed_round <= s->responded_round && s->responded_round <= c->lease.round);
 	if (s->confirmed_round < s->responded_round && !rk_list_empty(&c->lease.reads))
 		tick_by(c, rk_now(c->env));
+	if (s->confirmed_round < s->responded_round && !rk_list_empty(&c->lease.confirmations))
+		confirm_by(c, rk_now(c->env));
 	s->confirmed_round = s->responded_round;
 	s->established = true;
 }
@@ -279,7 +402,7 @@ core_lease_responded(struct core_feed_session *s)
 bool
 core_lease_urgent(const struct core_feed_session *s)
 {
-	return s->core->lease.expired && s->id > 0 && s->responded_round < s->core->lease.round;
+	return s->id > 0 && s->responded_round < s->core->lease.round;
 }
 
 void
@@ -295,6 +418,8 @@ void
 core_lease_init(struct core *c)
 {
 	rk_list_init(&c->lease.reads);
+	rk_list_init(&c->lease.confirmations);
+	c->lease.confirm_timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = confirm_tick };
 	c->lease.timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = tick };
 }
 
@@ -302,4 +427,5 @@ void
 core_lease_free(struct core *c)
 {
 	rk_timer_stop(c->timers, &c->lease.timer);
+	rk_timer_stop(c->timers, &c->lease.confirm_timer);
 }

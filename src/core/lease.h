@@ -1,4 +1,4 @@
-/* lease.h - serving clients after the broker's lease has expired.
+/* lease.h - evidence that a partition has no newer leader, with and without the broker's lease.
  *
  * While the lease holds, the controllers have not fenced this broker. Once it has expired, the broker cannot tell a
  * controller outage from its own isolation, so each partition needs other evidence that it has no new leader. The
@@ -17,7 +17,11 @@
  * A partition is suspended while one of its candidates does not fetch. It then behaves as if another broker led it:
  * waiters get NOT_LEADER_OR_FOLLOWER and its coordinator is unloaded. Only committed records are still served. Timeouts
  * decide when a partition is suspended, never whether a response is correct. Followers need only Kafka's fetch
- * sessions, so they may be Apache Kafka brokers or older releases. */
+ * sessions, so they may be Apache Kafka brokers or older releases.
+ *
+ * The lease excludes only a fencing. A preferred election or a reassignment can still move a partition to an in-sync
+ * follower before this broker learns of it. So a response that would do harm if it came from a former leader always
+ * waits for a round, which only that partition's followers must confirm. */
 #ifndef CORE_LEASE_H
 #define CORE_LEASE_H
 #include "src/core/core.h"
@@ -28,6 +32,7 @@ struct kp_partition_record;
 enum {
 	CORE_LEASE_ROUND_MS = 200,   /* between rounds when no read waits */
 	CORE_LEASE_SILENT_MS = 2000, /* beyond replica.fetch.wait.max.ms: the follower does not fetch any more */
+	CORE_LEASE_CONFIRM_MS = 10000, /* the longest wait for a confirmation */
 };
 
 struct core_lease {
@@ -40,6 +45,19 @@ struct core_lease {
 	uint32_t logged;        /* the count in the last log line */
 	int64_t logged_ms;
 	int64_t patient_ms;     /* until then, no follower counts as silent */
+	int64_t wanted_round;   /* the latest that core_lease_request_round has returned */
+	struct rk_list confirmations;
+	struct rk_timer confirm_timer;
+	struct rk_say_limit unconfirmed_lines;
+};
+
+/* A wait for one partition's confirmation, in the waiter's memory. The waiter sets only wait.wake. */
+struct core_confirmation {
+	struct core_wait wait; /* need is a round */
+	struct rk_uuid topic;
+	int32_t index, leader_epoch;
+	int64_t until_ms;
+	struct core_partition *confirmed; /* at the wake, with RK_OK */
 };
 
 /* The lease has expired, or was renewed and the metadata is up to date. Waiters of partitions that are suspended at
@@ -62,6 +80,17 @@ bool core_lease_needs_commit(const struct core_partition *);
  * replica has, which no other leader can change. */
 bool core_lease_may_fetch(struct core_partition *, int32_t client_epoch, bool from_follower, int64_t offset,
     bool read_committed);
+
+/* --- confirmations of one partition, whether or not the lease holds */
+int64_t core_lease_request_round(struct core *); /* returns a round that begins soon after this call */
+/* True if this broker leads the partition, and no other did when that round began. */
+bool core_lease_confirmed(const struct core_partition *, int64_t round);
+/* Waits until the partition, which is led here, is known to have had no other leader at the time of this call. Wakes
+ * from a timer, with RK_OK or RK_NOT_LEADER_OR_FOLLOWER. core_unwait cancels. False: no other replica can have been
+ * elected, so there is no wait. */
+rk_must_use bool core_lease_confirm(struct core_partition *, struct core_confirmation *);
+/* Logs the follower for which a confirmation has waited in vain. */
+void core_lease_log_unconfirmed(const struct core_partition *, int64_t round);
 
 /* --- followers' fetch sessions */
 void core_lease_fetched(struct core_feed_session *);   /* an incremental fetch has arrived */

@@ -306,6 +306,45 @@ START_TEST(a_coordinator_that_did_not_see_the_deletion_makes_good)
 }
 END_TEST
 
+START_TEST(an_offset_without_a_topic_id_gets_one_when_it_is_loaded)
+{
+	struct rk_uuid old = topic_id;
+
+	topic_id = (struct rk_uuid){ { 0 } };
+	ck_assert_int_eq(plain(6), RK_OK);
+	int64_t end = core_end(part("__consumer_offsets", 0));
+	for (int i = 0; i < 2; i++) {
+		again();
+		pass(1), pass(1);
+		ck_assert_int_eq(fetched(true), 6);
+		ck_assert_int_eq(core_end(part("__consumer_offsets", 0)), end + 1);
+	}
+	const struct coord_offset *o = coord_offset_get(&coord_group_get(home(), rk_lit("g"))->offsets, rk_lit("t"), 0);
+	ck_assert(!o->lacks_id && rk_uuid_eq(o->topic_id, old));
+}
+END_TEST
+
+START_TEST(a_former_coordinator_returns_no_offset)
+{
+	static const int32_t pair[] = { 1, 2 };
+	struct kp_offset_fetch_req_groups q = { .group_id = rk_lit("g"), .member_epoch = -1, .topics.len = -1 };
+	struct kp_offset_fetch_res_groups res = { 0 };
+
+	ck_assert_int_eq(plain(5), RK_OK);
+	replicas_are(1, 0, pair, 2);
+	partition_is(1, 0, 1, pair, 2, false);
+	ask();
+	ck_assert(coord_group_fetch(shard(), &asker, &q, false, &res));
+	pass(1000);
+	ck_assert(!told);
+	partition_is(1, 0, 2, pair, 2, true);
+	pass(100);
+	ck_assert(told);
+	ck_assert_int_eq(res.error_code, rk_err_wire(RK_NOT_COORDINATOR));
+	ck_assert_int_eq(res.topics.len, 0);
+}
+END_TEST
+
 START_TEST(a_zombies_epoch_is_fenced)
 {
 	struct coord_group_txn t = txn_of(7, 3);
@@ -372,7 +411,9 @@ main(void)
 	const TTest *const claim[] = { they_are_pending_until_the_marker, an_abort_leaves_what_was_there,
 		the_last_word_of_a_transaction_counts, each_transaction_has_its_own_word,
 		what_was_written_later_counts_however_late_the_marker, pending_ones_are_pending_after_a_crash,
-		what_is_not_in_the_transaction_is_refused, a_zombies_epoch_is_fenced, members_are_checked_when_they_are_named,
+		what_is_not_in_the_transaction_is_refused, a_zombies_epoch_is_fenced,
+		an_offset_without_a_topic_id_gets_one_when_it_is_loaded, a_former_coordinator_returns_no_offset,
+		 members_are_checked_when_they_are_named,
 		a_group_goes_with_what_is_pending, what_a_transaction_is_about_to_say_more_of_does_not_expire,
 		a_group_of_which_an_abort_left_nothing_is_gone, a_topic_that_is_made_again_has_none,
 		a_coordinator_that_did_not_see_the_deletion_makes_good };

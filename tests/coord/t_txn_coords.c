@@ -165,6 +165,21 @@ START_TEST(a_coordinator_that_does_not_lead_any_more_refuses_nothing)
 }
 END_TEST
 
+START_TEST(a_former_coordinator_approves_no_batch)
+{
+	init();
+	ck_assert_int_eq(add(10, 0, TV0, 1), 0);
+	struct core_partition *p = with_another_replica();
+	ck_assert(asks_add(10, 0, TV2, 1, true));
+	go();
+	ck_assert(!told);
+	partition_is(1, p->index, 2, (const int32_t[]){1, 2}, 2, true);
+	go();
+	ck_assert(told);
+	ck_assert_int_eq(row[0].partition_error_code, rk_err_wire(RK_NOT_COORDINATOR));
+}
+END_TEST
+
 START_TEST(who_is_refused_and_gone_is_not_answered)
 {
 	init();
@@ -239,6 +254,8 @@ main(void)
 		a_refused_marker_leaves_the_transaction_to_the_next_coordinator, a_disk_that_fails_is_said,
 		a_refusal_for_good_waits_until_this_node_is_known_to_lead,
 		a_coordinator_that_does_not_lead_any_more_refuses_nothing, who_is_refused_and_gone_is_not_answered,
+		a_former_coordinator_approves_no_batch,
+		
 		a_transaction_past_its_timeout_is_aborted, an_idle_coordinator_has_no_timer_for_transactions,
 		an_id_that_nobody_uses_is_forgotten };
 

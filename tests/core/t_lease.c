@@ -1,5 +1,6 @@
-/* t_lease.c - what a leader serves after its lease has expired (src/core/lease.h). Broker 1 leads, broker 2 follows,
+/* t_lease.c - what a leader serves while it may have a successor (src/core/lease.h). Broker 1 leads, broker 2 follows,
  * and broker 3 never fetches. */
+#include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
 #include "src/core/lease.h"
 #include "tests/core/replica_help.h"
@@ -7,6 +8,8 @@
 enum { SILENT_MS = CORE_LEASE_SILENT_MS + 500 + 2 * CORE_LEASE_ROUND_MS };
 
 static const int32_t three[] = { 1, 2, 3 }, pair[] = { 1, 2 };
+
+static void (*meanwhile)(int64_t ms); /* passes the time while a consumer's fetch waits */
 
 struct waiter {
 	struct core_wait wait;
@@ -42,6 +45,7 @@ leader_alone(int64_t ms)
 static void
 begin(void)
 {
+	meanwhile = both_pass;
 	pair_begin();
 	topic_of("t", 1, 1, pair, 2);
 	flow();
@@ -84,12 +88,11 @@ produce_done(struct api_call *c)
 }
 
 static void
-produce_acks_1(const char *topic)
+produce_batch(const char *topic, struct rk_str batch)
 {
 	static const struct api_node node = { .finish = produce_done };
-	static struct access_who who = { .holds = 1, .principal = rk_lit("User:ANONYMOUS") };
+	static struct access_who who = { .holds = 1, .principal = rk_lit("User:ANONYMOUS"), .peer = "127.0.0.1" };
 	static struct api_shared shared;
-	struct rk_str batch = batch_of(1, b.w.wall_ms);
 	struct produce *p = &produce;
 
 	shared = (struct api_shared){ .node = &node, .env = &b.w.env, .conf = t_conf, .core = b.core, .timers = &b.timers };
@@ -108,6 +111,12 @@ produce_acks_1(const char *topic)
 	p->done = api_produce(&p->call, &p->req, &p->res) == API_NOW;
 }
 
+static void
+produce_acks_1(const char *topic)
+{
+	produce_batch(topic, batch_of(1, b.w.wall_ms));
+}
+
 static enum rk_err
 produce_result(void)
 {
@@ -117,20 +126,36 @@ produce_result(void)
 	return err;
 }
 
-/* A consumer's fetch of t-0 that does not wait. With RK_OK it has brought records exactly if it began below 5. */
+static bool fetched;
+
+static void
+fetch_done(struct api_call *c)
+{
+	(void)c;
+	fetched = true;
+}
+
+static void
+pass_call(struct api_call *c)
+{
+	(void)c;
+}
+
+/* A consumer's fetch of t-0 without a wait for records. With RK_OK it has some exactly if it began below 5. */
 static enum rk_err
 consume(struct broker *at, int64_t offset, int32_t leader_epoch)
 {
 	struct kp_fetch_req_topics_partitions p = { .current_leader_epoch = leader_epoch, .fetch_offset = offset,
 		.last_fetched_epoch = -1, .partition_max_bytes = 1 << 20 };
 	struct kp_fetch_req_topics t = { .topic = rk_lit("t"), .partitions = { &p, 1 } };
-	static const struct api_node node;
+	static const struct api_node node = { .finish = fetch_done, .pass = pass_call };
 	struct api_shared shared = { .node = &node, .env = &at->w.env, .conf = t_conf, .core = at->core,
 		.timers = &at->timers };
 	struct access_who who = { .peer = "127.0.0.1" };
-	struct api_call call = { .shared = &shared, .who = &who, .head.version = 12 };
 	struct kp_fetch_req q;
 	struct kp_fetch_res res;
+	struct api_call call = { .shared = &shared, .who = &who, .head = { .key = KP_FETCH, .version = 12 }, .req = &q,
+		.res = &res };
 
 	rk_arena_init(&call.arena, 1 << 20);
 	kp_defaults(&kp_fetch_req_d, &q);
@@ -138,7 +163,10 @@ consume(struct broker *at, int64_t offset, int32_t leader_epoch)
 	q.replica_id = q.session_epoch = -1;
 	q.topics.at = &t;
 	q.topics.len = 1;
-	ck_assert_int_eq(api_fetch(&call, &q, &res), API_NOW);
+	fetched = api_fetch(&call, &q, &res) == API_NOW;
+	for (int i = 0; !fetched && i < 2 * CORE_LEASE_CONFIRM_MS; i++)
+		meanwhile(1);
+	ck_assert(fetched);
 	const struct kp_fetch_res_responses_partitions *got = &res.responses.at[0].partitions.at[0];
 	enum rk_err err = rk_err_of_wire(got->error_code);
 	ck_assert_int_eq(got->records.out != NULL, err == RK_OK && offset < 5);
@@ -363,6 +391,67 @@ START_TEST(followers_get_sessions_although_the_cache_has_no_slots)
 }
 END_TEST
 
+START_TEST(only_a_confirmed_leader_calls_an_offset_out_of_range)
+{
+	ck_assert_int_eq(consume(&b, 6, -1), RK_OFFSET_OUT_OF_RANGE);
+	follower_is_elected();
+	ck_assert_int_eq(consume(&b, 6, -1), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(consume(&b, 6, 0), RK_NOT_LEADER_OR_FOLLOWER);
+	ck_assert_int_eq(consume(&b, 4, -1), RK_OK);
+}
+END_TEST
+
+START_TEST(a_follower_calls_an_offset_out_of_range_only_if_the_client_knows_the_leader)
+{
+	ck_assert_int_eq(consume(&o, 6, 0), RK_OFFSET_OUT_OF_RANGE);
+	ck_assert_int_eq(consume(&o, 6, -1), RK_NOT_LEADER_OR_FOLLOWER);
+}
+END_TEST
+
+static struct rk_str
+numbered(int32_t sequence)
+{
+	struct kp_build build;
+
+	kp_build_start(&build, &b.arena, 0, 0, b.w.wall_ms);
+	kp_build_add(&build, b.w.wall_ms, RK_STR_NULL, rk_lit("value"));
+	return kp_build_end(&build, -1, 7, 0, sequence);
+}
+
+START_TEST(only_a_confirmed_leader_calls_a_sequence_out_of_order)
+{
+	ck_assert_int_eq(put(part("t", 0), numbered(0)).err, RK_OK);
+	produce_batch("t", numbered(2));
+	ck_assert(!produce.done);
+	for (int i = 0; i < 10; i++)
+		both_pass(1);
+	ck_assert_int_eq(produce_result(), RK_OUT_OF_ORDER_SEQUENCE_NUMBER);
+	both_pass(31000);
+
+	follower_is_elected();
+	produce_batch("t", numbered(2));
+	both_pass(1000);
+	ck_assert(!produce.done);
+	partition_is(1, 0, 2, pair, 2, true);
+	leader_alone(100);
+	ck_assert_int_eq(produce_result(), RK_NOT_LEADER_OR_FOLLOWER);
+}
+END_TEST
+
+START_TEST(with_a_lease_only_the_isr_must_confirm)
+{
+	topic_of("u", 2, 1, three, 3);
+	both_pass(100);
+	int64_t round = core_lease_request_round(b.core);
+	for (int i = 0; i < 10; i++)
+		both_pass(1);
+	ck_assert(core_lease_confirmed(part("t", 0), round) && !core_lease_confirmed(part("u", 0), round));
+	partition_is(2, 0, 1, pair, 2, false);
+	broker_3_joins_the_elr();
+	ck_assert(core_lease_confirmed(part("u", 0), round));
+}
+END_TEST
+
 static char events[16]; /* Won, Loaded, lost (x) */
 
 static void
@@ -431,7 +520,10 @@ main(void)
 		a_member_of_the_elr_must_fetch, a_leader_learns_that_the_elr_was_cleared,
 		with_unclean_elections_every_replica_must_fetch,
 		a_replica_proposed_for_the_isr_must_fetch, followers_get_sessions_although_the_cache_has_no_slots,
-		a_coordinator_is_unloaded_while_its_partition_is_suspended, a_renewed_lease_resumes_partitions_and_reads };
+		a_coordinator_is_unloaded_while_its_partition_is_suspended, a_renewed_lease_resumes_partitions_and_reads,
+		only_a_confirmed_leader_calls_an_offset_out_of_range, only_a_confirmed_leader_calls_a_sequence_out_of_order,
+		a_follower_calls_an_offset_out_of_range_only_if_the_client_knows_the_leader,
+		with_a_lease_only_the_isr_must_confirm };
 
 	return broker_claims("core_lease", all, rk_countof(all), begin, pair_end);
 }

@@ -25,7 +25,7 @@ client_of(struct api_call *c)
 void
 api_telemetry_software(struct api_call *c, struct rk_str name, struct rk_str version)
 {
-	if (c->controller || !api_telemetry_offered(c->shared->conf))
+	if (c->controller)
 		return;
 	struct access_app *k = client_of(c);
 	rk_str_copy(k->software, sizeof k->software, name);

@@ -54,6 +54,7 @@ struct fetch {
 	bool anywhere;       /* a follower may answer, or a nearer replica be named (version 11, KIP-392) */
 	struct rk_str rack;  /* where the consumer is */
 	struct core_session *session; /* held; NULL: none */
+	int64_t round, round_end_ms;  /* the confirmation that it has requested (lease.h); INT64_MAX: none */
 };
 
 /* --- what is wanted */
@@ -300,6 +301,45 @@ stable_offset_unknown(const struct core_partition *p, struct st_log *log)
 	return false;
 }
 
+/* OFFSET_OUT_OF_RANGE makes a consumer reset its position, and an offset beyond this log may be a newer leader's. So a
+ * leader returns it only after a confirmation. A follower returns it only to a client that has the current leader
+ * epoch, and therefore asks the leader next. */
+static bool
+knows_end(const struct want *w)
+{
+	return w->at->leads ? core_lease_confirmed(w->at, w->fetch->round) : w->leader_epoch >= 0;
+}
+
+static bool
+needs_confirmation(const struct want *w)
+{
+	struct core_partition *p = w->at;
+
+	if (p == NULL || (w->offset <= p->high && w->last_epoch <= p->leader_epoch))
+		return false;
+	return core_check_leader(p, w->leader_epoch) == RK_OK && !knows_end(w)
+	    && (w->offset > core_end(p) || w->last_epoch > p->leader_epoch);
+}
+
+static bool
+awaits_confirmation(struct fetch *f)
+{
+	const struct want *w = f->want, *end = f->want + f->wants;
+	int64_t now_ms = rk_now(f->call->shared->env);
+
+	while (w < end && !needs_confirmation(w))
+		w++;
+	if (w == end)
+		return false;
+	if (f->round == INT64_MAX) {
+		f->round = core_lease_request_round(f->call->shared->core);
+		f->round_end_ms = now_ms + CORE_LEASE_CONFIRM_MS;
+	}
+	if (now_ms >= f->round_end_ms)
+		core_lease_log_unconfirmed(w->at, f->round);
+	return now_ms < f->round_end_ms;
+}
+
 /* --- looking: is there something to say? */
 /* Kafka's checks of one want that need no reading. */
 static enum rk_err
@@ -317,6 +357,8 @@ judge(struct want *w, struct api_fetch_place *at)
 		err = RK_NOT_LEADER_OR_FOLLOWER;
 	if (err == RK_OK)
 		err = api_fetch_place(p, w->offset, w->last_epoch, at);
+	if (err == RK_OFFSET_OUT_OF_RANGE && w->offset >= at->start && !knows_end(w))
+		err = RK_NOT_LEADER_OR_FOLLOWER;
 	return err == RK_OK && w->fetch->committed && stable_offset_unknown(p, at->log) ? RK_OFFSET_NOT_AVAILABLE : err;
 }
 
@@ -716,7 +758,8 @@ answer_or_wait(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_re
 	return API_NOW;
 }
 
-/* --- before that: opening many cold logs takes several turns. They stay open while the fetch waits. */
+/* --- before that: opening many cold logs takes several turns, and so does a confirmation. The logs stay open while the
+ * fetch waits. */
 
 struct opening {
 	struct api_steps steps;
@@ -778,7 +821,7 @@ open_logs(struct api_steps *s)
 	}
 	for (uint32_t i = 0; i < f->wants; i++)
 		find_again(&f->want[i]);
-	return answer_or_wait(f, c->req, c->res);
+	return awaits_confirmation(f) ? api_steps_wait(s) : answer_or_wait(f, c->req, c->res);
 }
 
 static void
@@ -816,6 +859,7 @@ api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res 
 	if (f == NULL)
 		return API_CLOSE;
 	f->call = c;
+	f->round = INT64_MAX;
 	c->exempt = c->controller;
 	if (c->controller) /* there only the metadata log is read */
 		return api_may_cluster(c, ACCESS_CLUSTER_ACTION) ? c->shared->node->quorum(c, q, res)
@@ -847,5 +891,5 @@ api_fetch(struct api_call *c, const struct kp_fetch_req *q, struct kp_fetch_res 
 	}
 	if (odd && any_readable(f))
 		return refuse(f, q, res, RK_UNKNOWN_SERVER_ERROR);
-	return many_need_opening(f) ? begin_opening(f) : answer_or_wait(f, q, res);
+	return many_need_opening(f) || awaits_confirmation(f) ? begin_opening(f) : answer_or_wait(f, q, res);
 }

@@ -16,6 +16,7 @@
 #include "src/api/tenant.h"
 #include "src/config/config.h"
 #include "src/core/core.h"
+#include "src/core/lease.h"
 #include "src/core/problems.h"
 #include "src/core/replication/racks.h"
 #include "storage/remote/segment.h"
@@ -33,8 +34,8 @@ enum { SYNC_MS = 1000 };
 enum { FILLED_MAX = 64 };
 
 struct produce;
-struct part { /* one partition that waits for its acknowledgement */
-	struct core_wait wait;
+struct part { /* one partition that waits for its acknowledgement, or for a confirmation of its refusal */
+	struct core_confirmation on;
 	struct produce *produce;
 	struct core_partition *at;
 	part_out *out;
@@ -66,7 +67,7 @@ finish(struct produce *w)
 	struct api_call *c = w->call;
 
 	for (uint32_t i = 0; i < w->parts; i++)
-		core_unwait(&w->part[i].wait);
+		core_unwait(&w->part[i].on.wait);
 	rk_timer_stop(c->shared->timers, &w->timer);
 	c->abandon = NULL;
 	api_finish(c);
@@ -75,11 +76,11 @@ finish(struct produce *w)
 static void
 acked(struct core_wait *wait, enum rk_err err)
 {
-	struct part *p = rk_of(wait, struct part, wait);
+	struct part *p = rk_of(wait, struct part, on.wait);
 	struct produce *w = p->produce;
 
 	rk_assert(w->left > 0);
-	if (err == RK_OK && core_isr_insufficient(p->at))
+	if (err == RK_OK && p->out->error_code == 0 && core_isr_insufficient(p->at))
 		err = RK_NOT_ENOUGH_REPLICAS_AFTER_APPEND;
 	if (err != RK_OK)
 		p->out->error_code = rk_err_wire(err);
@@ -94,7 +95,7 @@ timed_out(struct rk_timer *timer, int64_t now_ms)
 
 	(void)now_ms;
 	for (uint32_t i = 0; i < w->parts; i++)
-		if (!rk_list_empty(&w->part[i].wait.link))
+		if (!rk_list_empty(&w->part[i].on.wait.link))
 			w->part[i].out->error_code = rk_err_wire(RK_REQUEST_TIMED_OUT);
 	finish(w);
 }
@@ -208,6 +209,7 @@ append(struct api_call *c, const struct kp_produce_req *q, const topic_in *t, co
 		a = early->append;
 	a.transactional = q->transactional_id.len >= 0;
 	a.adds = api_verify_adds(c->head.version);
+	a.restarts = c->who->client != NULL && strcmp(c->who->client->software, "apache-kafka-java") == 0;
 	a.guard = v == NULL ? 0 : v->guard;
 	a.place = place_of(c, t, in->index);
 	if (o->error_code != 0)
@@ -440,9 +442,25 @@ wait_for_acks(struct produce *w, struct core_partition *at, int64_t need, part_o
 {
 	struct part *p = &w->part[w->parts++];
 
-	*p = (struct part){ .wait = { .need = need, .wake = acked }, .produce = w, .at = at, .out = o };
+	*p = (struct part){ .on.wait = { .need = need, .wake = acked }, .produce = w, .at = at, .out = o };
 	w->left++;
-	core_wait_acks(at, &p->wait);
+	core_wait_acks(at, &p->on.wait);
+}
+
+/* The batch that is missing here may be at a newer leader. After OUT_OF_ORDER_SEQUENCE_NUMBER, the producer would fail,
+ * or send stored batches again in a new epoch. So only a confirmed leader returns it. */
+static void
+confirm_refusal(struct produce *w, const topic_in *t, part_out *o)
+{
+	struct api_call *c = w->call;
+	struct part *p = &w->part[w->parts];
+
+	*p = (struct part){ .on.wait.wake = acked, .produce = w, .out = o };
+	if (core_find(c->shared->core, c->head.version >= 13, t->topic_id, t->name, o->index, &p->at) == RK_OK
+	    && core_lease_confirm(p->at, &p->on)) {
+		w->parts++;
+		w->left++;
+	}
 }
 
 /* Begins the wait of what append left open. */
@@ -530,6 +548,8 @@ append_all(struct api_call *c, const struct kp_produce_req *q, struct kp_produce
 			struct core_partition *p = append(c, q, t, &t->partition_data.at[k], v, early, o, &need);
 			if (p != NULL)
 				wait_for_acks(w, p, need, o);
+			else if (q->acks != 0 && o->error_code == rk_err_wire(RK_OUT_OF_ORDER_SEQUENCE_NUMBER))
+				confirm_refusal(w, t, o);
 		}
 	if (q->acks == 0)
 		return any_error(res)

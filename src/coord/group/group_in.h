@@ -60,6 +60,7 @@ struct coord_offset {
 	struct coord_group *group;
 	struct rk_uuid topic_id;
 	bool mirrored;                /* a mirror copied it from its source */
+	bool lacks_id;                /* its record has no topic ID yet */
 	bool loss_logged;             /* it lies below its log's start, and that has been logged */
 	int32_t unchanged_s;          /* for so long before commit_ms, commits only repeated this offset */
 };

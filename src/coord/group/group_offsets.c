@@ -2,7 +2,8 @@
  *
  * An offset is one record, key (group, topic, partition). Those of an open transaction are kept beside the decided
  * ones until its marker comes: a commit makes them take the place, an abort forgets them; who asks for stable ones
- * (KIP-447) is sent away meanwhile. An answer to a fetch leaves when everything it tells of is committed. */
+ * (KIP-447) is sent away meanwhile. An answer to a fetch leaves when everything it tells of is committed, and no newer
+ * coordinator can have later offsets. */
 #include "protocol/gen/delete_groups.h"
 #include "protocol/gen/describe_groups.h"
 #include "protocol/gen/list_groups.h"
@@ -270,6 +271,7 @@ coord_offset_apply(struct coord_groups *home, const struct coord_entry *e)
 			/* A record without an ID means the topic of now, not a later one of that name. */
 			const struct core_topic *t = rk_uuid_zero(v.topic_id) ? core_topic_named(home->core, k.topic) : NULL;
 			o->topic_id = t != NULL ? t->id : v.topic_id;
+			o->lacks_id = rk_uuid_zero(v.topic_id) && o->keep_ms < 0; /* version 1 has room for none */
 			o->mirrored = v.mirrored;
 			o->record = e->offset;
 			if (e->producer_id >= 0)
@@ -605,7 +607,7 @@ coord_group_fetch(struct coord_shard *s, struct coord_group_asker *a, const stru
 		}
 	}
 	a->put.done = fetched;
-	return coord_shard_settle(s, &a->put);
+	return coord_shard_confirm(s, &a->put);
 }
 
 /* --- deleting */
@@ -818,8 +820,19 @@ has_successor(const struct rk_map *map, const struct coord_offset *gone)
 	return false;
 }
 
-/* Adds their tombstones, and returns how many; r NULL: they are counted. A tombstone removes every offset of its key.
- * So a key that a new topic also uses waits until its transaction has ended, and sets *waits. */
+/* The same offset with its topic's ID, which shows a later coordinator whether that topic was replaced. */
+static struct rk_str
+value_with_id(const struct coord_offset *o, struct rk_arena *a)
+{
+	struct kp_offset_commit_value v = { .offset = o->offset, .leader_epoch = o->leader_epoch, .metadata = o->metadata,
+		.commit_timestamp = o->commit_date_ms, .expire_timestamp = -1, .topic_id = o->topic_id, .mirrored = o->mirrored };
+
+	return coord_bytes(VALUE_MAX, &kp_offset_commit_value_d, VALUE_MAX, &v, a);
+}
+
+/* Adds their tombstones, and new records for offsets without an ID. Returns how many; r NULL: they are counted. Either
+ * record overrides every offset of its key. So a key that is still in use waits until its transaction has ended, and
+ * sets *waits. */
 static int32_t
 add_gone(const struct coord_group *g, struct rk_arena *a, struct kp_pair *r, bool *waits)
 {
@@ -829,14 +842,15 @@ add_gone(const struct coord_group *g, struct rk_arena *a, struct kp_pair *r, boo
 	for (size_t i = 0; i < rk_countof(maps); i++)
 		for (const struct coord_offset *o = NULL;
 		    (o = next(maps[i], o)) != NULL && !rk_limit_reached(OFFSET_TOMBSTONES, n);) {
-			if (!coord_offset_gone(o))
+			bool gone = coord_offset_gone(o);
+			if (!gone && !o->lacks_id)
 				continue;
-			if (has_successor(&g->offsets, o) || has_successor(&g->undecided, o)) {
+			if ((gone && has_successor(&g->offsets, o)) || has_successor(&g->undecided, o)) {
 				*waits = true;
 				continue;
 			}
 			if (r != NULL)
-				r[n] = (struct kp_pair){ key_of(g, o->topic, o->partition, a), RK_STR_NULL };
+				r[n] = (struct kp_pair){ key_of(g, o->topic, o->partition, a), gone ? RK_STR_NULL : value_with_id(o, a) };
 			n++;
 		}
 	rk_assert(n <= RK_DEFAULT_OFFSET_TOMBSTONES);

@@ -459,7 +459,7 @@ coord_txn_add(struct coord_shard *s, struct coord_txn_asker *a,
 	if (err == RK_OK && q->verify_only) {
 		err = verify(t, q, res);
 		if (err == RK_OK)
-			return false;
+			return coord_txn_confirm_verdict(coord_shard_state(s), a);
 	}
 	for (int32_t i = 0; i < q->topics.len; i++)
 		most += (size_t)rk_max(q->topics.at[i].partitions.len, 0);

@@ -138,6 +138,8 @@ enum coord_txn_verdict coord_txn_outcome(const struct coord_txn_values *, int64_
 /* May a->err not be told yet? True: it waits, and is told later, or NOT_COORDINATOR. False: a->err is the answer. */
 bool coord_txn_refuse(struct coord_txns *, struct coord_txn_asker *a);
 bool coord_txn_confirm(struct coord_txns *, struct coord_txn_asker *); /* the same for any response */
+/* For a verification whose response is filled in. True: it waits until this node is known to lead. */
+bool coord_txn_confirm_verdict(struct coord_txns *, struct coord_txn_asker *);
 void coord_txn_refused_end(struct coord_txns *, enum rk_err); /* who waits so hears it unless RK_OK */
 
 /* --- txn_move.c: what is under way */

@@ -238,7 +238,7 @@ make(struct coord_txn *t)
 	rk_list_init(&m->askers);
 	rk_list_init(&m->parked);
 	m->to.parts = t->now.parts;
-	rk_list_init(&m->put.wait.link);
+	rk_list_init(&m->put.on.wait.link);
 	m->put.soon = (struct rk_timer){ .at_ms = INT64_MAX };
 	m->put.all = t->home->all;
 	t->move = m;

@@ -45,6 +45,29 @@ coord_txn_confirm(struct coord_txns *home, struct coord_txn_asker *a)
 	return err == RK_OK;
 }
 
+static void
+verdict_confirmed(struct coord_write *w, enum rk_err err)
+{
+	struct coord_txn_asker *a = rk_of(w, struct coord_txn_asker, put);
+
+	rk_list_del(&a->link);
+	if (err != RK_OK)
+		a->tell(a, err);
+	a->done(a);
+}
+
+/* A newer coordinator may have ended the transaction, and a late batch would then join the next one. Verifications are
+ * frequent, so they write no record. */
+bool
+coord_txn_confirm_verdict(struct coord_txns *home, struct coord_txn_asker *a)
+{
+	a->put.done = verdict_confirmed;
+	if (coord_shard_alone(home->shard) || !coord_shard_confirm(home->shard, &a->put))
+		return false;
+	rk_list_add(&home->refused, &a->link);
+	return true;
+}
+
 bool
 coord_txn_refuse(struct coord_txns *home, struct coord_txn_asker *a)
 {

@@ -75,7 +75,12 @@ judge_producer(struct core_partition *p, struct st_log *log, const struct core_a
  *
  * When another node led a moment ago, the missing one was refused or lost by it, or refused here before this node knew
  * that it leads. Told that its sequence is broken, some clients begin a new producer epoch and send again what is there
- * already (librdkafka's issue 4953). Of a producer that is not known here, no sequence would be found broken at all. */
+ * already (librdkafka's issue 4953). Of a producer that is not known here, no sequence would be found broken at all.
+ *
+ * Such a producer was either forgotten, or its first batch is still on its way to a former leader, for any length of
+ * time. Only the client knows which. Java's is the one that sends to two leaders at once, and after
+ * OUT_OF_ORDER_SEQUENCE_NUMBER it waits for that batch or starts a new epoch. For librdkafka, the error would be
+ * fatal. */
 static enum rk_err
 too_early(const struct core_partition *p, const struct core_append *a, enum rk_err err, bool new_producer)
 {
@@ -84,6 +89,8 @@ too_early(const struct core_partition *p, const struct core_append *a, enum rk_e
 
 	if (!midway && err != RK_OUT_OF_ORDER_SEQUENCE_NUMBER)
 		return err;
+	if (midway && a->restarts && p->leader_epoch > 0 && (kp_batch_attr(a->at) & KP_ATTR_TXN) == 0)
+		err = RK_OUT_OF_ORDER_SEQUENCE_NUMBER;
 	bool taken_over = p->set != NULL && rk_now(c->env) < p->set->patient_ms;
 	return taken_over || core_behind_missed(c, a, midway) ? RK_NOT_LEADER_OR_FOLLOWER : err;
 }

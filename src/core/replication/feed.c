@@ -4,7 +4,8 @@
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
 
-enum { QUIET_MS = 120000, SLOTS_WITHOUT_LEASE = 1000 };
+enum { QUIET_MS = 120000 };
+enum { SLOTS_MIN = 1000 }; /* only a follower with a session can confirm a leadership (lease.h) */
 
 static uint64_t
 id_hash(int32_t id)
@@ -34,11 +35,9 @@ core_feed_session_get(struct core *c, int32_t id)
 static bool
 room(struct core *c)
 {
-	uint32_t slots = (uint32_t)rk_max(0, c->conf->max_incremental_fetch_session_cache_slots);
+	uint32_t slots = (uint32_t)rk_max((int32_t)SLOTS_MIN, c->conf->max_incremental_fetch_session_cache_slots);
 	int64_t now = rk_now(c->env);
 
-	if (c->lease.expired) /* only a follower with a session can confirm a leadership */
-		slots = rk_max(slots, (uint32_t)SLOTS_WITHOUT_LEASE);
 	rk_list_each_safe(&c->feed_sessions_used, m, n)
 	{
 		struct core_feed_session *s = rk_of(m, struct core_feed_session, used);

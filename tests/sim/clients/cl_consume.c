@@ -128,7 +128,7 @@ fetched(struct cl_ask *a, const void *res)
 		again(t, got ? 1 : 5 * MS);
 		return;
 	}
-	if (p->error_code == OUT_OF_RANGE && !v->follower && a->epoch >= v->read_epoch)
+	if (p->error_code == OUT_OF_RANGE && (a->epoch < 0 || !v->follower))
 		cl_fail(cl, "consumer %u has read %s-%d up to %" PRId64 ", which node %d calls out of range in epoch %d",
 		    t->c->number, t->p->topic->name, t->p->index, v->at, a->node + 1, a->epoch);
 	v->follower = false;

@@ -49,26 +49,14 @@ only(const void *res)
 	    : &r->responses.at[0].partition_responses.at[0];
 }
 
-static bool
-is_deposed(const struct cl_node *n, const struct cl_part *part)
-{
-	const struct core_partition *p = core_partition(core_topic_of(n->node->core, part->topic->id), part->index);
-
-	return p != NULL && part->led.count > 0 && part->led.at[part->led.count - 1].epoch > p->leader_epoch;
-}
-
 static void
 leaves(struct cl_ask *a, const void *res)
 {
 	struct cl_producer *p = a->arg;
-	const struct cl *cl = p->client.cl;
 	const struct kp_produce_res_responses_partition_responses *r = only(res);
 
 	if (r != NULL && r->error_code == 0 && p->acks == -1 && r->base_offset >= 0)
 		cl_acked(p->client.cl, &p->client.cl->op[a->op], r->base_offset, true);
-	/* As in Kafka, a deposed leader judges the sequence by its own log, until it learns of its successor. */
-	if (r != NULL && r->error_code == OUT_OF_ORDER && is_deposed(&cl->node[a->node], cl->op[a->op].part))
-		a->number = 1; /* see refused */
 }
 
 static struct cl_lane *
@@ -110,7 +98,7 @@ refused(struct cl_producer *p, const struct cl_ask *a, int16_t error)
 	struct cl *cl = p->client.cl;
 	struct cl_op *op = &cl->op[a->op];
 	struct cl_lane *l = lane_of(p, op->part);
-	bool next = a->number == 0 && l->first < l->count && l->op[l->first] == a->op;
+	bool next = l->first < l->count && l->op[l->first] == a->op;
 
 	cl_tell(cl, "producer %u: batch %u (%s-%d seq %d) at node %d: %s", p->number, a->op, op->part->topic->name,
 	    op->part->index, op->seq, a->node + 1, rk_err_name(rk_err_of_wire(error)));
@@ -202,8 +190,7 @@ pump(struct cl_producer *p, uint32_t t, int32_t part)
 		cl_after(cl, 100 * MS + 1, pump_all, p);
 		return;
 	}
-	/* As in Kafka, a leader accepts any sequence from a producer that it does not know, and would then reject the
-	 * first batch. So no batch overtakes that one by way of another leader (doc/reference/known-issues.md). */
+	/* As with librdkafka, no batch overtakes the first one by way of another leader (doc/internals/broker.md). */
 	if (p->idempotent && l->first == 0 && l->flying > 0 && leader != l->leader)
 		return;
 	l->leader = leader;

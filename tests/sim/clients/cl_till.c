@@ -555,7 +555,6 @@ fetch_offset(struct cl_till *t)
 	q.topics.len = 1;
 	struct cl_ask *a = cl_ask(&t->client, t->group_coord, KP_OFFSET_FETCH, 7, &q, TIMEOUT, told, t);
 	a->number = t->life;
-	a->least_offset = rk_max(0, last_with(t, COMMITTED));
 }
 
 /* --- the life of a till */

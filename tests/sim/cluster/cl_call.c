@@ -37,20 +37,6 @@ decode(struct cl_ask *a, const uint8_t *body, uint32_t len, struct rk_arena *are
 	return NULL;
 }
 
-/* Every client asks for one partition, and has the least offset that it expects in number or least_offset. */
-static bool
-is_older(const struct cl_ask *a, const struct kp_offset_fetch_res *r)
-{
-	int64_t least = a->least_offset >= 0 ? a->least_offset : a->number;
-
-	if (r->topics.len > 0)
-		return r->topics.at[0].partitions.at[0].error_code == 0 && r->topics.at[0].partitions.at[0].committed_offset < least;
-	if (r->groups.len <= 0 || r->groups.at[0].topics.len <= 0)
-		return false;
-	const struct kp_offset_fetch_res_groups_topics_partitions *p = &r->groups.at[0].topics.at[0].partitions.at[0];
-	return p->error_code == 0 && p->committed_offset < least;
-}
-
 static void
 c_answer(struct sim_client *c, const uint8_t *frame, uint32_t len)
 {
@@ -67,8 +53,7 @@ c_answer(struct sim_client *c, const uint8_t *frame, uint32_t len)
 		conn->last = &conn->first;
 	cl->answers++;
 	rk_arena_reset(&conn->who->arena);
-	const void *res = decode(a, frame + head(a), len - head(a), &conn->who->arena);
-	answered(a, a->moved && a->key == KP_OFFSET_FETCH && res != NULL && is_older(a, res) ? NULL : res);
+	answered(a, decode(a, frame + head(a), len - head(a), &conn->who->arena));
 }
 
 /* NULL unless the node is a running broker with a replica of that partition. */
@@ -81,7 +66,7 @@ offsets_partition(const struct cl_node *n, int32_t index)
 }
 
 /* Whether the controller has moved the leadership without fencing this broker, which has not heard of it. The lease
- * does not cover that, so its offsets can be stale: see doc/limitations.md. */
+ * does not cover that, so it still answers heartbeats. */
 static bool
 coordinator_was_moved(const struct cl *cl, const struct cl_node *n, int32_t index)
 {
@@ -263,11 +248,6 @@ cl_ask(struct cl_client *w, int32_t node, int16_t key, int16_t version, const vo
 	c->c.asleep_us = w->asleep_us;
 	*a = (struct cl_ask){ .conn = c, .correlation = ++c->correlation, .key = key, .version = version, .done = done,
 		.arg = arg, .node = node, .deadline_us = cl->sim->now_us + timeout_us, .offsets_partition = -1 };
-	if (key == KP_OFFSET_FETCH) {
-		const struct kp_offset_fetch_req *q = req;
-		a->least_offset = -1;
-		a->offsets_partition = coord_slot(q->groups.len > 0 ? q->groups.at[0].group_id : q->group_id, cl->inner[1].parts);
-	}
 	*c->last = a;
 	c->last = &a->next;
 	sim_client_ask(&c->c, key, version, a->correlation, req);
