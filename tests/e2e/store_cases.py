@@ -200,7 +200,7 @@ def pkcs12_stores(p):
                "refused", ["part 1: the password is wrong for the encrypted certificates"])
     yield Case("PKCS12 with a changed byte", keys("PKCS12", usual[:-120] + bytes([usual[-120] ^ 1]) + usual[-119:], STORE), "refused",
                ["the certificates decrypt, but the integrity check fails"])
-    yield Case("PKCS12 with a needless key password", keys("PKCS12", usual, STORE, "wrong"), NODE, ["ssl.key.password does not open the key"], "refused")
+    yield Case("PKCS12 with a needless key password", keys("PKCS12", usual, STORE, "wrong"), "refused", ["the key's password is wrong"])
     yield Case("PKCS12 with the expired intermediate before the key", keys("PKCS12", pkcs12([("old", p.lapsed), ("node", p.node.chain())], STORE), STORE),
                NODE, kafka="shows node lapsed root")
     yield Case("PKCS12 from openssl as a trust store", mutual(p, "PKCS12", usual, STORE), "admits node",

@@ -55,12 +55,6 @@ open_key(struct store_reader *r, const PKCS12_SAFEBAG *bag)
 		return key;
 	}
 	key = host_store_decrypt_key(r, encrypted, r->in.key_password);
-	if (key == NULL && store_ok(r) && r->in.key_password != r->in.password) {
-		key = host_store_decrypt_key(r, encrypted, r->in.password);
-		if (key != NULL)
-			host_store_warn(r, "ssl.key.password does not open the key, but the store's password does; remove "
-				"ssl.key.password, because Apache Kafka would not start with it");
-	}
 	if (key == NULL)
 		host_store_key_failed(r);
 	return key;
