@@ -70,7 +70,8 @@ broadcast(bool is_query)
 	if (getifaddrs(&all) != 0)
 		return;
 	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next) {
-		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET || (beacon.loopback_only && !(i->ifa_flags & IFF_LOOPBACK)))
+		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET
+		    || (beacon.loopback_only && !(i->ifa_flags & IFF_LOOPBACK)))
 			continue;
 		struct sockaddr_in to = *(struct sockaddr_in *)(void *)i->ifa_addr;
 		to.sin_addr.s_addr |= ~((struct sockaddr_in *)(void *)i->ifa_netmask)->sin_addr.s_addr;
@@ -84,8 +85,10 @@ broadcast(bool is_query)
 static bool
 receive(int timeout_ms, struct message *m, struct sockaddr_in *from)
 {
+	socklen_t len = sizeof *from;
+
 	return poll(&(struct pollfd){beacon.fd, POLLIN, 0}, 1, timeout_ms) > 0
-	    && recvfrom(beacon.fd, m, sizeof *m, MSG_DONTWAIT, (struct sockaddr *)from, &(socklen_t){sizeof *from}) == sizeof *m
+	    && recvfrom(beacon.fd, m, sizeof *m, MSG_DONTWAIT, (struct sockaddr *)from, &len) == sizeof *m
 	    && m->cluster == beacon.own.cluster && m->sender != beacon.own.sender;
 }
 
@@ -161,7 +164,8 @@ cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 	}
 	if (is_new && find_other_node(&other)) {
 		rk_say(RK_ERROR, "another broker, at %s, has %s=%s too. " ADVICE,
-		    inet_ntop(AF_INET, &other.sin_addr, (char[INET_ADDRSTRLEN]){0}, INET_ADDRSTRLEN), address->variable, address->value);
+		    inet_ntop(AF_INET, &other.sin_addr, (char[INET_ADDRSTRLEN]){0}, INET_ADDRSTRLEN), address->variable,
+		    address->value);
 		return false;
 	}
 	if (!cmd_given(s->a, "daemon") && host_thread_start(&thread, respond, NULL))

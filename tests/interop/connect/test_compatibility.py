@@ -1,8 +1,8 @@
-"""Set-ups that worked with earlier releases. These cases also pass with ROOKERY_BUILD set to such a release."""
+"""Set-ups that worked with earlier releases, and the patterns of theirs that are refused."""
 import subprocess
 from pathlib import Path
 
-from connect_lib import CONFLUENT_SINK, Worker
+from connect_lib import CONFLUENT_SINK, FILE_SINK, Worker
 from test_access import make_certificate
 from test_producer import append, file_source, values
 from test_source_check import UNWRAP, finds, site  # noqa: F401
@@ -59,3 +59,11 @@ def test_revocation_list(start_node, port, check):
     worker.configs["producer.ssl.crl.location"] = "empty.crl"
     worker.start().create("in", file_source())
     check("a valid one does", until(lambda: values(broker) == lines))
+
+
+def test_patterns_are_javas(start_node, port, check):
+    start_node()
+    worker = Worker(f"127.0.0.1:{port}", port + 2, group=None).start()
+    for pattern, status, words in (r"t\p{Digit}+", 201, ""), ("t[[:digit:]]+", 400, "no POSIX classes"), ("(?P<name>t)", 400, "Invalid regex"):
+        got, body = worker.call("PUT", "/connectors/out/config", {"connector.class": FILE_SINK, "file": "out", "topics.regex": pattern})
+        check(f"{pattern} gets {status}", got == status and words in str(body), body)
