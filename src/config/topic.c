@@ -2,7 +2,7 @@
 #include "base/join.h"
 #include "src/config/inside.h"
 #include "base/mem.h"
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/config/topic.h"
 
 static void

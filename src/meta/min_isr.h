@@ -1,11 +1,11 @@
-/* min_isr.h - min.insync.replicas as the metadata has it. src/config/min_isr.h has the rule.
+/* min_isr.h - min.insync.replicas as the metadata has it. src/config/replication/min_isr.h has the rule.
  *
  * The controller must not count with a higher value than a partition's leader, which would then commit records that
  * the ELR lacks. Where neither the topic nor the cluster has a value, leaders go by their files. So each broker
  * registers the value of its file, and the controller takes the lowest that a replica would use. */
 #ifndef META_MIN_ISR_H
 #define META_MIN_ISR_H
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/meta/meta.h"
 
 /* Its highest version is the file's value, or CONF_MIN_ISR_UNSET. It is never finalized. */

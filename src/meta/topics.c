@@ -1,7 +1,7 @@
 /* topics.c - CreateTopics, DeleteTopics and CreatePartitions on the controller: Kafka's checks in Kafka's order. */
 #include "base/join.h"
 #include "base/set.h"
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/config/topic.h"
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"

@@ -1,6 +1,6 @@
 /* value.c - the values that rules compare: each property of a topic as an ordered integer. */
 #include <math.h>
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/policy/inside.h"
 
 enum {

@@ -7,7 +7,7 @@
  * that the eligible leader replicas lack (src/meta/racks/racks.h). */
 #ifndef CORE_RACKS_H
 #define CORE_RACKS_H
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/config/topic.h"
 #include "src/core/core.h"
 

@@ -1,7 +1,7 @@
 /* configs.c - reads the source's topic configs, and works out the changes for the local topics. */
 #include "base/mem.h"
 #include "protocol/gen/describe_configs.h"
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/meta/mirror/defaults.h"
 #include "src/mirror/sync/round.h"
 

@@ -1,7 +1,7 @@
 /* rules.c - the rules for topic names, loops, configs and offsets; see rules.h. */
 #include "src/mirror/sync/rules.h"
 #include "base/formats/escape.h"
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/config/mirror.h"
 #include "src/meta/mirror/defaults.h"
 

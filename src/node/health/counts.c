@@ -10,7 +10,8 @@
 enum { STEP_WORK = 1000, TOPIC_WORK = 2, ARENA_MAX = 16 << 20 };
 
 static void
-count_partition(struct node_health_counts *c, const struct kp_partition_record *p, int32_t min_isr, bool under_min_racks)
+count_partition(struct node_health_counts *c, const struct kp_partition_record *p, int32_t min_isr,
+    bool under_min_racks)
 {
 	c->partitions++;
 	if (p->leader < 0) {

@@ -353,7 +353,7 @@ ex_dispute(struct ex_state *s, uint8_t b, uint8_t variant)
 	return commit(s, &d);
 }
 
-/* As src/meta/elr.c, it empties the ELR of a partition that has a leader. */
+/* As src/meta/election/elr.c, it empties the ELR of a partition that has a leader. */
 bool
 ex_set_min_isr(struct ex_state *s, uint8_t b, uint8_t variant)
 {

@@ -1,5 +1,5 @@
 /* min_isr.c - see min_isr.h. */
-#include "src/config/min_isr.h"
+#include "src/config/replication/min_isr.h"
 #include "src/config/inside.h"
 
 static const struct conf_slot *
