@@ -84,7 +84,7 @@ struct node {
 	struct node_kept *told;   /* the answer that somebody is being told of; NULL: none */
 	uint64_t connections;     /* open */
 	uint64_t requests;
-	struct rk_say_limit odd_frames, full_disk, own_logins;
+	struct rk_say_limit odd_frames, full_disk, own_logins, late_requests;
 	struct rk_say_limits refused_logins;
 	struct node_logins *logins; /* count.c */
 	struct node_calls *calls;   /* NULL: none was counted */
@@ -109,6 +109,8 @@ struct node {
 	bool stopping, failed;
 	bool ended;               /* the stop is done: whatever still comes is not heard */
 	int64_t started_ms;
+	int64_t due_ms;           /* when the event loop should run next; 0: it has not run yet */
+	int64_t stall_end_ms;     /* when it last ran NODE_STALL_MS later than that */
 	int64_t lease_ms;         /* node_broker_lease is to be asked from then on */
 	rk_done *stopped;
 	void *stopped_arg;
@@ -119,6 +121,9 @@ struct node {
 /* --- state.c */
 /* Asks the environment to wake the node for its earliest timer. */
 void node_rearm(struct node *);
+enum { NODE_STALL_MS = 1000 };
+/* The end of the latest time for which the node was frozen or blocked; 0: there was none. */
+int64_t node_stall_end_ms(const struct node *);
 /* Logs a fatal error and marks the node as failed. The environment then stops it. */
 void node_fail(struct node *, const char *why);
 #endif

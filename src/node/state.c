@@ -22,11 +22,21 @@ node_failed(const struct node *n)
 	return n->failed;
 }
 
+int64_t
+node_stall_end_ms(const struct node *n)
+{
+	int64_t now_ms = rk_now(n->env);
+
+	return n->due_ms > 0 && now_ms - n->due_ms >= NODE_STALL_MS ? now_ms : n->stall_end_ms;
+}
+
 void
 node_rearm(struct node *n)
 {
 	int64_t at = rk_timers_next(&n->timers);
 
+	n->stall_end_ms = node_stall_end_ms(n);
+	n->due_ms = rk_max(at, rk_now(n->env));
 	if (at != INT64_MAX)
 		n->env->world->wake(n->env, at);
 }

@@ -10,12 +10,14 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include "src/host/net/porter.h"
 #include "src/node/health.h"
 
 enum { TIGHT_READ_BYTES = 4096 }; /* of a new frame, once half of the memory budget is used */
 enum { BURY_BATCH = 128 };        /* closed connections that one pass frees */
+enum { HALF_CLOSED_MS = 1000 };   /* a client may close its side right after a request */
 enum { CROWD_TURN_US = 10000, CROWD_CHECK = 64 }; /* the length of a long turn; connections between checks of it */
 
 static struct host_world *
@@ -292,6 +294,16 @@ host_conn_peer(const struct rk_conn *conn)
 	return rk_of(conn, struct host_conn, conn)->peer;
 }
 
+/* Or may have: a network thread's buffers are its own. */
+static bool
+has_later_bytes(const struct host_conn *c)
+{
+	int unread = 0;
+
+	return c->loan != NULL || c->ahead != NULL || c->frame != NULL || c->stash_len > 0
+	    || ioctl(c->fd, FIONREAD, &unread) != 0 || unread > 0;
+}
+
 int64_t
 host_conn_closed_ms(const struct rk_conn *conn)
 {
@@ -302,18 +314,10 @@ host_conn_closed_ms(const struct rk_conn *conn)
 		return INT64_MAX;
 	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &t, &(socklen_t){ sizeof t }) != 0)
 		return -1;
-	switch (t.tcpi_state) {
-	case TCP_CLOSE_WAIT:
-		return t.tcpi_last_data_recv;
-	case TCP_FIN_WAIT1: /* the watchdog has shut it down */
-	case TCP_FIN_WAIT2:
-	case TCP_CLOSING:
-	case TCP_LAST_ACK:
-	case TCP_CLOSE:
+	/* In any other state, it was reset, or the watchdog has shut it down. */
+	if (t.tcpi_state != TCP_ESTABLISHED && (t.tcpi_state != TCP_CLOSE_WAIT || t.tcpi_last_data_recv >= HALF_CLOSED_MS))
 		return INT64_MAX;
-	default:
-		return -1;
-	}
+	return has_later_bytes(c) ? -1 : (int64_t)t.tcpi_last_data_recv;
 }
 
 static uint32_t

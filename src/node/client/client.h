@@ -32,7 +32,7 @@ struct node_ask {
 	/* the asker's */
 	node_answered *done;
 	/* May be NULL. If it is true when the request is about to be sent, done gets RK_REQUEST_TIMED_OUT instead. */
-	bool (*abandoned)(const struct node_ask *);
+	bool (*abandoned)(struct node_ask *);
 	/* At the desk: a client in whose name it is planned here. RK_NOT_CONTROLLER when it cannot be. NULL: the node's. */
 	struct access_who *who;
 	/* peer.c's (and the desk's, which may keep its own asks in at) */
@@ -41,6 +41,7 @@ struct node_ask {
 	struct node_link *link; /* NULL: not under way on a link */
 	struct node_sent *sent; /* its call on the connection */
 	const void *req;
+	int64_t sent_ms;        /* when it was last written to a connection; 0: never */
 	int16_t key, min, max;
 	enum rk_err err;        /* what it will hear when the timer fires */
 };

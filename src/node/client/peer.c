@@ -294,7 +294,7 @@ send_on(struct wire *w, struct node_ask *a, int16_t version)
 	rk_put32(size, (uint32_t)(s->out.bytes - 4));
 	w->correlation = w->correlation == INT32_MAX ? 0 : w->correlation + 1;
 	s->correlation = h.correlation_id;
-	s->sent_ms = rk_now(w->node->env);
+	s->sent_ms = a->sent_ms = rk_now(w->node->env);
 	s->key = a->key;
 	s->version = version;
 	s->wire = w;

@@ -214,10 +214,11 @@ one_try_ms(const struct node *n, int16_t key)
 }
 
 static bool
-abandoned(const struct node_ask *a)
+abandoned(struct node_ask *a)
 {
-	const struct node_ask *asker = rk_of(a, const struct item, ask)->asker;
+	struct node_ask *asker = rk_of(a, struct item, ask)->asker;
 
+	asker->sent_ms = a->sent_ms;
 	return asker->abandoned != NULL && asker->abandoned(asker);
 }
 

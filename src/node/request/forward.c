@@ -14,23 +14,15 @@
 #include "src/node/request/request.h"
 
 enum { FORWARD_MS = 60000 }; /* Kafka's brokers try so long */
-enum { HALF_CLOSED_MS = 1000 }; /* a client, unlike a broker, may close its side right after a request */
 
-bool
-node_call_abandoned(const struct node_call *k)
-{
-	const struct node_conn *c = k->outer != NULL ? k->outer->conn : k->conn;
-	int64_t closed_ms = c == NULL ? INT64_MAX : rk_conn_closed_ms(c->conn);
-
-	if (closed_ms < 0)
-		return false;
-	return k->outer != NULL || rk_max(closed_ms, rk_now(k->node->env) - k->timing.arrived_ms) >= HALF_CLOSED_MS;
-}
-
+/* The desk also asks this before it repeats the request. */
 static bool
-abandoned(const struct node_ask *ask)
+abandoned(struct node_ask *ask)
 {
-	return node_call_abandoned(rk_of(ask, const struct node_call, ask));
+	struct node_call *k = rk_of(ask, struct node_call, ask);
+
+	node_call_unanswered(k, ask->sent_ms);
+	return node_call_is_late(k);
 }
 
 static void
@@ -67,12 +59,15 @@ forwarded(struct node_ask *ask, enum rk_err err, const void *answer, int16_t ver
 	const struct kp_envelope_res *res = answer;
 
 	(void)version;
-	k->abandoned = err == RK_REQUEST_TIMED_OUT && node_call_abandoned(k);
-	if (err == RK_NOT_CONTROLLER) /* this node leads now */
-		node_serve_run(k);
-	else if (k->abandoned)
-		node_serve_answer(k, API_CLOSE); /* which also drops the requests behind it */
-	else if (err != RK_OK)
+	if (err == RK_NOT_CONTROLLER || (err == RK_REQUEST_TIMED_OUT && node_call_is_late(k))) {
+		struct node_conn *c = k->conn;
+		if (err == RK_NOT_CONTROLLER) /* this node leads now */
+			node_serve_run(k);
+		else
+			node_call_drop_late(k);
+		if (c != NULL)
+			node_serve_read_on(c);
+	} else if (err != RK_OK)
 		over(k, err == RK_REQUEST_TIMED_OUT ? err : RK_UNKNOWN_SERVER_ERROR);
 	else if (node_forward_error(res) != RK_OK)
 		over(k, node_forward_error(res));

@@ -74,7 +74,9 @@ struct node_call {
 	struct node_call *outer;   /* the Envelope it came in */
 	struct node_ask ask;       /* it is on its way to the active controller in an Envelope: forward.c */
 	struct rk_timer soon;      /* it came in an Envelope and runs when that one's handler has returned */
-	bool abandoned;            /* it is dropped, because its client has given up */
+	int64_t unanswered_ms;     /* when a controller first got it, if that gave no result; otherwise 0 */
+	int64_t queued_ms;         /* when it was last given to this node's controller */
+	bool abandoned;            /* it is dropped without a response, because it is late */
 	bool passed;               /* out holds the answer's bytes already */
 	struct node *node;
 	struct rk_list link;       /* in conn->calls or conn->sending */
@@ -192,9 +194,12 @@ bool node_lease_holds(struct node_call *, void (*run)(struct node_call *));
 bool node_lease_redirects(struct node_call *);
 void node_lease_on_connect(struct node_conn *);
 
+/* --- late.c: admin requests that could undo later changes */
+bool node_call_is_late(const struct node_call *);
+void node_call_unanswered(struct node_call *, int64_t sent_ms); /* a controller got it then, and gave no result */
+void node_call_drop_late(struct node_call *);                   /* in place of node_serve_answer */
+
 /* --- forward.c: requests for the active controller that came to another node, and those that others send on */
-/* Its client has given up, and may have made later changes elsewhere, which this request would undo. */
-bool node_call_abandoned(const struct node_call *);
 void node_forward(struct node_call *);     /* to the active controller, in an Envelope */
 bool node_forward_forget(struct node_call *); /* true: it was on its way, and nobody holds it now */
 /* The call of an Envelope is over: its answer goes to the outer call. */

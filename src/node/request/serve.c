@@ -184,7 +184,7 @@ node_serve_answer(struct node_call *k, enum api_fate fate)
 		rk_out_drop(&k->out);
 		rk_out_init(&k->out, &k->api.arena);
 		c->closing = true;
-		rk_conn_close(c->conn, false, k->abandoned ? "the client has given up" : "the request cannot be answered");
+		rk_conn_close(c->conn, false, k->abandoned ? "an admin request is late" : "the request cannot be answered");
 		return;
 	}
 	node_budget_answered(k);
@@ -250,7 +250,7 @@ plan_call(struct node_errand *e, struct meta_plan *p)
 	uint64_t bytes = p->bytes;
 
 	/* A request in pieces is finished once it has begun. */
-	k->abandoned = k->pieces == NULL && api_forwarded(k->row) && node_call_abandoned(k);
+	k->abandoned = k->pieces == NULL && node_call_is_late(k);
 	if (k->abandoned)
 		return;
 	p->resumable = true;
@@ -289,7 +289,10 @@ call_planned(struct node_errand *e, enum rk_err err)
 	struct node_conn *c = k->conn;
 
 	if (k->abandoned) {
-		node_serve_answer(k, API_CLOSE);
+		k->abandoned = false;
+		node_call_drop_late(k);
+		if (c != NULL)
+			node_serve_read_on(c);
 		return;
 	}
 	if (err == RK_OK)
@@ -305,6 +308,8 @@ call_planned(struct node_errand *e, enum rk_err err)
 	}
 	if (err == RK_NOT_CONTROLLER && (e->planned || k->pieces != NULL))
 		api_audit_in_doubt(&k->api);
+	if (err == RK_NOT_CONTROLLER)
+		node_call_unanswered(k, k->queued_ms);
 	k->pieces = NULL; /* a retry starts with the whole request */
 	if (err == RK_NOT_CONTROLLER) /* leadership went away under the request: it looks for the controller again */
 		node_serve_run(k);
@@ -392,6 +397,10 @@ run_here(struct node_call *k)
 		node_serve_answer(k, API_CLOSE);
 		return;
 	}
+	if (node_call_is_late(k)) {
+		node_call_drop_late(k);
+		return;
+	}
 	if (needs_view)
 		meta_view_begin(k->node->image, &k->api.view);
 	enum api_fate fate = k->row->run(&k->api, k->api.req, k->api.res);
@@ -415,6 +424,7 @@ node_serve_run(struct node_call *k)
 		if (node_hosts_wait(k))
 			return;
 		k->errand = (struct node_errand){ .plan = plan_call, .done = call_planned, .resume_ms = resume_call_ms };
+		k->queued_ms = rk_now(n->env);
 		node_errand_add(n, &k->errand);
 		return;
 	}

@@ -11,7 +11,8 @@ from waiting import until
 
 DELETE = encode("delete_topics", 3, topic_names=["t"], timeout_ms=30000)
 CLIENT_TIMEOUT_S = 1.2
-UNKNOWN_TOPIC = 3
+STUCK_S = 2
+UNKNOWN_TOPIC, REQUEST_TIMED_OUT = 3, 7
 
 
 def sockets(node, state, which):
@@ -53,6 +54,71 @@ def test_late_deletion(start_cluster, check, asked, stalled):
     paused.resume()
     assert until(lambda: not sockets(broker, "close-wait", f"sport = :{BROKER}")), "the connection stays open"
     check_survives(check, healthy)
+
+
+def is_dropped(client, api, version):
+    try:
+        return errors(decode(api, version, client.answer()[1])) == {REQUEST_TIMED_OUT}
+    except (Closed, OSError):
+        return True
+
+
+@pytest.mark.parametrize("asked, stalled, followed", [("follower", "follower", False), ("follower", "follower", True),
+                                                      ("follower", "controller", False), ("controller", "controller", False)])
+def test_client_stays_connected(start_cluster, check, asked, stalled, followed):
+    """It gives up long before the timeout in its request. followed: a later request hides the age of the first."""
+    cluster = start_cluster()
+    controller = cluster.active()
+    follower, healthy = (m for m in cluster.members if m is not controller)
+    broker, paused = (controller if role == "controller" else follower for role in (asked, stalled))
+    assert cluster.create("t", assigned=[[healthy.id]], min_insync_replicas=1) == 0
+
+    with broker.conn(60) as client:
+        assert client.delete_topic("missing") == UNKNOWN_TOPIC  # it opens the connection to the controller
+        paused.pause()
+        client.send(*DELETE)
+        time.sleep(STUCK_S)
+        assert until(lambda: cluster.active(1) not in (None, paused))
+        create_again(healthy)
+        if followed:
+            client.send(*encode("api_versions", 0))
+        paused.resume()
+        check("the request is dropped", is_dropped(client, "delete_topics", 3))
+    check_survives(check, healthy)
+
+
+def test_timeout_passes_at_a_partitioned_broker(start_cluster, check):
+    cluster = start_cluster()
+    controller = cluster.active()
+    broker, healthy = (m for m in cluster.members if m is not controller)
+    assert cluster.create("t", assigned=[[healthy.id]], min_insync_replicas=1) == 0
+
+    with broker.conn(90) as client:
+        broker.cut_peers()
+        assert until(lambda: not sockets(broker, "established", f"dport = :{CONTROLLER}"), 60)
+        client.send(*encode("delete_topics", 3, topic_names=["t"], timeout_ms=1000))
+        time.sleep(CLIENT_TIMEOUT_S)
+        create_again(healthy)
+        broker.heal()
+        check("the request is dropped", is_dropped(client, "delete_topics", 3))
+    check_survives(check, healthy)
+
+
+def test_late_request_that_a_broker_serves(start_cluster, check):
+    cluster = start_cluster(["rookery"], flat=True)
+    assert cluster.create("t", replicas=1) == 0
+    with cluster[1].conn(60) as client:
+        assert until(lambda: client.produce("t", batch([b"record"]))[0] == 0)
+        cluster[1].pause()
+        client.send(*encode("delete_records", 1, timeout_ms=1000,
+                            topics=[{"name": "t", "partitions": [{"partition_index": 0, "offset": -1}]}]))
+        time.sleep(STUCK_S)
+        cluster[1].resume()
+        check("DeleteRecords is dropped", is_dropped(client, "delete_records", 1))
+    check("the log says why", until(lambda: "its timeout has passed" in cluster[1].words()))
+    with cluster[1].conn(60) as client:
+        check.equal("the record is there", client.read_all("t"), [(0, b"record")])
+        check.equal("a request that is sent again is carried out", client.delete_records("t", {0: -1})[0][0], 0)
 
 
 def test_partitioned_broker(start_cluster, check):

@@ -9,6 +9,7 @@
 #include "tests/sim/world/world.h"
 
 enum { TRY_AGAIN_US = 200000, CONNECT_US = 10000000, LINGER_US = 50000, ABANDONED_US = 1100000 };
+enum { HALF_CLOSED_MS = 1000 };
 
 struct parcel { /* bytes on their way, or the end of the stream */
 	struct parcel *next;
@@ -830,8 +831,11 @@ int64_t
 sim_net_closed_ms(const struct rk_conn *c)
 {
 	const struct sim_link *l = rk_of(c, const struct sim_link, conn);
+	int64_t age_ms = (sim_of(l)->now_us - l->heard_us) / 1000;
 
-	return l->closed_us == 0 ? -1 : (sim_of(l)->now_us - l->heard_us) / 1000;
+	if (l->closed_us > 0 && age_ms >= HALF_CLOSED_MS)
+		return INT64_MAX;
+	return l->in != NULL || l->got_len > 0 ? -1 : age_ms;
 }
 
 bool
