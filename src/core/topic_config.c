@@ -1,5 +1,6 @@
 /* topic_config.c - a topic's effective configs, and the rules for its logs that follow from them. */
 #include "src/core/inside.h"
+#include "src/meta/policy/state_topics.h"
 #include "storage/remote/segment.h"
 
 static void
@@ -24,6 +25,19 @@ rules_of(struct st_rules *r, const struct conf_topic *f)
 	    .compact = (f->cleanup_policy & CONF_COMPACT) != 0,
 	    .cached = f->write_caching,
 	};
+}
+
+/* Only its coordinator decides which records of a state topic are obsolete. The group and transaction coordinators
+ * replace a key's record; the others delete the records before a snapshot themselves. */
+static void
+protect_state(struct rk_str topic, struct conf_topic *f)
+{
+	if (!meta_topic_holds_state(topic))
+		return;
+	bool keyed = rk_str_is(topic, "__consumer_offsets") || rk_str_is(topic, "__transaction_state");
+	f->cleanup_policy = keyed ? CONF_COMPACT : CONF_DELETE;
+	f->retention_bytes = f->retention_ms = -1;
+	f->write_caching &= !rk_str_is(topic, ST_REMOTE_TOPIC); /* a lost record would lose a segment */
 }
 
 /* A mirror topic's copy of a limit may be outdated, so it deletes only what its source has deleted. */
@@ -63,11 +77,7 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 			    "value, or upgrade this node.",
 			    t->name.at, it.name.len, it.name.at,
 			    it.value.len < 0 ? 0 : it.value.len, it.value.at);
-	if (rk_str_is(t->name, ST_REMOTE_TOPIC)) { /* a lost record would lose a segment */
-		f.retention_bytes = f.retention_ms = -1;
-		f.cleanup_policy = CONF_DELETE;
-		f.write_caching = false;
-	}
+	protect_state(t->name, &f);
 	t->conf = conf_pool_hold(&c->pool, &f); /* texts are borrowed from the view until here */
 	meta_configs_end(&it);
 	for (uint32_t i = 0; old != t->conf && i < t->partitions; i++)

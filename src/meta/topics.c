@@ -7,6 +7,7 @@
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/policy/bounds.h"
+#include "src/meta/policy/state_topics.h"
 #include "src/meta/tiering.h"
 #include "protocol/desc.h"
 #include "protocol/gen/create_partitions.h"
@@ -597,6 +598,7 @@ struct deleting {
 	struct kp_delete_topics_res *res;
 	int16_t version;
 	bool any; /* the caller may delete every topic */
+	bool by_sole_id; /* the request has one topic, and gives its ID */
 };
 
 static gone *
@@ -611,6 +613,17 @@ told(struct deleting *d, struct rk_str name, struct rk_uuid id, enum rk_err err,
 	return g;
 }
 
+static struct rk_str
+state_refusal(const struct deleting *d, struct rk_str name, struct rk_uuid id)
+{
+	char text[RK_UUID_TEXT];
+
+	if (!meta_topic_holds_state(name) || d->by_sole_id)
+		return RK_STR_NULL;
+	return TOLD(d->p, "Topic %.*s holds the brokers' own state, so it is not deleted by name or with others. "
+	    "To lose that state, run: rookery topics --delete --topic-id=%s", name.len, name.at, rk_uuid_text(id, text));
+}
+
 static void
 remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id, int32_t partitions)
 {
@@ -621,7 +634,7 @@ remove_topic(struct deleting *d, struct rk_str name, struct rk_uuid id, int32_t 
 		told(d, name, id, RK_OPERATION_NOT_ATTEMPTED, needed);
 		return;
 	}
-	if ((needed = meta_tiering_needs(d->p, name)).len > 0
+	if ((needed = meta_tiering_needs(d->p, name)).len > 0 || (needed = state_refusal(d, name, id)).len > 0
 	    || meta_policy_check(d->p, &(struct meta_topic_change){ .action = META_DELETE, .name = name }, &needed) != RK_OK) {
 		told(d, name, id, RK_POLICY_VIOLATION, needed);
 		return;
@@ -740,7 +753,7 @@ void
 meta_delete_topics(struct meta_plan *p, int16_t version, const struct kp_delete_topics_req *q,
     struct kp_delete_topics_res *res)
 {
-	struct deleting d = { p, res, version, meta_sees(p, ACCESS_DELETE, ACCESS_CLUSTER, CLUSTER_NAME) };
+	struct deleting d = { p, res, version, .any = meta_sees(p, ACCESS_DELETE, ACCESS_CLUSTER, CLUSTER_NAME) };
 	int32_t asked = version < 6 ? q->topic_names.len : q->topics.len;
 	uint32_t n = (uint32_t)(asked > 0 ? asked : 0);
 	struct names names = { .name = rk_arena_get(p->arena, n, sizeof(struct rk_str)) };
@@ -776,6 +789,7 @@ meta_delete_topics(struct meta_plan *p, int16_t version, const struct kp_delete_
 		else
 			told(&d, name, *id, RK_INVALID_REQUEST, rk_lit("You may not specify both topic name and topic id."));
 	}
+	d.by_sole_id = n == 1 && ids.count == 1;
 	meta_plan_in_pieces(p, n);
 	delete_these(&d, &names, &ids);
 }
@@ -849,8 +863,9 @@ grow(struct growing *g, const more *t, struct rk_str *why)
 	if (meta_mirror_topic(&g->p->view, id, &mirrored) && meta_mirror_read_only(mirrored.state))
 		return *why = TOLD(g->p, "Topic %.*s is a read-only topic of mirror %s. Add the partitions at the source, or stop "
 		    "mirroring the topic first.", t->name.len, t->name.at, mirrored.mirror), RK_POLICY_VIOLATION;
-	if ((*why = meta_tiering_needs(g->p, t->name)).len > 0)
-		return RK_POLICY_VIOLATION;
+	if (meta_topic_holds_state(t->name))
+		return *why = TOLD(g->p, "Topic %.*s cannot get more partitions, because the brokers would no longer find the state "
+		    "that they keep in it. Leave it out of the request.", t->name.len, t->name.at), RK_POLICY_VIOLATION;
 	if (t->count == have)
 		return *why = TOLD(g->p, "Topic already has %d partition(s).", have), RK_INVALID_PARTITIONS;
 	if (t->count < have)

@@ -47,7 +47,7 @@ static const struct cmd_opt opts[] = {
 	"With --create: the number of replicas of each partition. Default: the cluster's default.replication.factor."},
     {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL,
 	"The topic name or, except with --create, a regular expression."},
-    {"topic-id", CMD_TEXT, 0, 0, 0, "topic-id", NULL, "With --describe: select the topic by its ID."},
+    {"topic-id", CMD_TEXT, 0, 0, 0, "topic-id", NULL, "With --describe and --delete: select the topic by its ID."},
     {"topics-with-overrides", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: only topics that have config overrides."},
     {"unavailable-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
@@ -248,16 +248,24 @@ static int delete (struct job *j)
 {
 	struct kp_delete_topics_req req;
 	struct kp_delete_topics_res res;
+	struct kp_delete_topics_req_topics by_id = { .name = RK_STR_NULL };
 	int rc;
 
-	if ((rc = find_names(j)) != 0 || (rc = must_exist(j)) != 0 || j->names == 0)
-		return rc;
 	kp_defaults(kp_api(KP_DELETE_TOPICS)->req, &req);
 	req.timeout_ms = 60000;
-	req.topics.at = rk_arena_get(&j->c.arena, j->names, sizeof *req.topics.at);
-	req.topics.len = (int32_t)j->names;
-	for (uint32_t i = 0; i < j->names; i++)
-		req.topics.at[i].name = j->name[i];
+	if (cmd_given(j->a, "topic")) {
+		if ((rc = find_names(j)) != 0 || (rc = must_exist(j)) != 0 || j->names == 0)
+			return rc;
+		req.topics.at = rk_arena_get(&j->c.arena, j->names, sizeof *req.topics.at);
+		req.topics.len = (int32_t)j->names;
+		for (uint32_t i = 0; i < j->names; i++)
+			req.topics.at[i].name = j->name[i];
+	} else if (rk_uuid_parse(rk_str_of(cmd_text(j->a, "topic-id")), &by_id.topic_id)) {
+		req.topics.at = &by_id;
+		req.topics.len = 1;
+	} else {
+		return wrong("the topic id must be 22 characters of base64");
+	}
 	if (!cmd_client_call(&j->c, CMD_DECIDER, KP_DELETE_TOPICS, &req, &res))
 		return wrong(j->c.why);
 	for (int32_t i = 0; i < res.responses.len; i++)
@@ -500,7 +508,7 @@ check(const struct cmd_args *a)
 				    "--create, --alter or --delete");
 	if (!cmd_given(a, "bootstrap-server"))
 		return cmd_require(a, "bootstrap-server", NULL);
-	if (!cmd_given(a, "list") && !cmd_given(a, "describe")
+	if (!cmd_given(a, "list") && !cmd_given(a, "describe") && !(cmd_given(a, "delete") && cmd_given(a, "topic-id"))
 	    && (rc = cmd_require(a, "topic", NULL)) != 0)
 		return rc;
 	if (cmd_given(a, "alter") && (rc = cmd_require(a, "partitions", NULL)) != 0)
