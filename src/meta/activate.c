@@ -5,6 +5,18 @@
 #include "src/meta/mirror/store.h"
 #include "src/meta/own_configs.h"
 
+/* A new controller cannot tell whether the metadata was restored from a backup, and so lacks later allocations. The
+ * random part keeps it apart from the controllers that made those. */
+static void
+skip_producer_ids(struct meta_plan *p)
+{
+	enum { GAP_MIN = 1 << 26, GAP_MAX = 1 << 30 };
+	int64_t next = meta_next_producer_id(&p->view);
+
+	if (meta_feature(&p->view, rk_lit("metadata.version")) > 0 && next <= INT64_MAX - GAP_MAX)
+		p->image->first_producer_id = next + GAP_MIN + (int64_t)(rk_chance(p->env) % (GAP_MAX - GAP_MIN));
+}
+
 void
 meta_activate(struct meta_plan *p)
 {
@@ -14,6 +26,7 @@ meta_activate(struct meta_plan *p)
 	if (meta_transaction_open(p->view.txn))
 		meta_plan_add(p, KP_ABORT_TRANSACTION_RECORD, &r);
 	rk_assert(p->arena->over || !meta_transaction_open(p->view.txn));
+	skip_producer_ids(p);
 	meta_plan_own_configs(p);
 	meta_mirror_plan_cleanup(p);
 }

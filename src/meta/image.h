@@ -57,6 +57,7 @@ struct meta_image {
 	struct meta_acl_index *acl_index;   /* acl/index.h; NULL: not built */
 	struct meta_log_reports *log_reports; /* election/reports.h; NULL: none */
 	uint64_t policy_refusals, policy_warnings;
+	int64_t first_producer_id;          /* this controller allocates none below it (activate.c) */
 };
 enum { META_IMAGE_MAGIC = 0x3e7a1ca6 };
 

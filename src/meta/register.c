@@ -212,8 +212,6 @@ register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q,
 	if (!same)
 		clean_up(p, q, &old);
 	add_registration(p, q, same ? &old : NULL, *epoch);
-	if (!same && old.broker_epoch >= 0 && q->previous_broker_epoch > old.broker_epoch) /* the metadata was rolled back */
-		meta_skip_producer_ids(p);
 	return RK_OK;
 }
 
@@ -291,7 +289,7 @@ meta_allocate_producer_ids(struct meta_plan *p, const struct kp_allocate_produce
     struct kp_allocate_producer_ids_res *res)
 {
 	struct kp_register_broker_record b;
-	int64_t next = meta_next_producer_id(&p->view);
+	int64_t next = rk_max(meta_next_producer_id(&p->view), p->image->first_producer_id);
 
 	if (!meta_broker(&p->view, q->broker_id, p->arena, &b) || b.broker_epoch != q->broker_epoch) {
 		RK_RARE("controller: producer IDs are requested with a stale broker epoch");
