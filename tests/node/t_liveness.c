@@ -189,18 +189,21 @@ START_TEST(slow_disks_expire_no_lease)
 		cluster_world(id)->disk_us = 1200000;
 	cluster_pass(7000);
 	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "Fenced broker"), 0);
-	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "has not responded in time"), 0);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "No controller has responded"), 0);
 }
 END_TEST
 
-START_TEST(controllers_that_have_exited_expire_no_short_lease)
+/* The broker cannot tell this from a firewall that rejects its connections, behind which it is replaced at once. */
+START_TEST(a_majority_that_refuses_connections_ends_the_lease)
 {
 	int32_t survivor = follower();
 
+	create_topic("t", 3);
 	for (int32_t id = 1; id <= NODES; id++)
 		if (id != survivor)
 			cluster_kill(id);
-	ck_assert_int_ge(log_await(survivor, "No controller has responded for 9000 ms", 20000), 6000);
+	cluster_pass(2 * NODE_PING_MS);
+	ck_assert(core_lease_expired(cluster_node(survivor)->core));
 }
 END_TEST
 
@@ -234,7 +237,7 @@ main(void)
 	    a_ping_from_before_a_voter_change_does_not_count,
 		a_process_that_has_not_registered_is_no_successor, a_broker_that_returns_during_its_fencing_leads_again,
 		false_alarms_double_the_lease_and_calm_halves_it, a_stall_of_all_nodes_fences_nobody, slow_disks_expire_no_lease,
-		controllers_that_have_exited_expire_no_short_lease, a_timeout_that_the_operator_has_set_is_respected };
+		a_majority_that_refuses_connections_ends_the_lease, a_timeout_that_the_operator_has_set_is_respected };
 
 	return claims("liveness", all, rk_countof(all), cluster_start, cluster_stop);
 }

@@ -288,15 +288,11 @@ node_broker_lease(struct node *n, int64_t now_ms)
 		core_lease_after_stall(n->core);
 	if (now_ms < b->session_end_ms) {
 		RK_RARE("lease: the short lease expires");
-		rk_say(RK_WARN, "A majority of the controllers has not responded in time: this broker was paused, or cannot reach "
-		    "them. It may be fenced, and keeps serving only the partitions whose in-sync followers still fetch from it.");
 		b->beat_again |= !node_broker_needless(b); /* a controller that still hears it does not fence it */
-	} else {
-		rk_say(RK_WARN, "No controller has responded for %d ms (broker.session.timeout.ms): the metadata quorum has "
-		    "no leader, or this broker cannot reach it. This broker keeps serving the partitions whose in-sync followers "
-		    "still fetch from it. Leaders, ISRs, topics and configs cannot change. Check that a majority of the "
-		    "controllers is running and reachable.", n->conf->broker_session_timeout_ms);
 	}
+	rk_say(RK_WARN, "No controller has responded in time, or only a minority: the metadata quorum has no leader, or this "
+	    "broker was paused or cannot reach it. This broker may have been replaced, and keeps serving only the partitions "
+	    "whose in-sync followers still fetch from it. Check that a majority of the controllers is running and reachable.");
 	core_lease_set_expired(n->core, true);
 }
 

@@ -98,17 +98,22 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 	struct node_pinged *p = rk_of(ask, struct node_pinged, ask);
 	struct node_pings *l = p->node->liveness;
 	const struct kp_ping_res *res = response;
-	/* A process that is gone has forgotten this node, and the next one knows it only from a ping. */
-	bool gone = err == RK_NETWORK_EXCEPTION && node_link_refused(p->link);
 
 	(void)version;
+	if (p->node->ended)
+		return;
+	/* The voter may be running behind a firewall. If that rejects both directions, it takes this node for dead at once. */
+	if (err == RK_NETWORK_EXCEPTION && node_link_refused(p->link) && p->req.lease_ms > 0) {
+		p->promised_ms = rk_min(p->promised_ms, rk_now(p->node->env));
+		update_lease(l);
+	}
 	if (err == RK_OK)
 		err = rk_err_of_wire(res->error_code);
-	if (p->node->ended || (err != RK_OK && err != RK_UNSUPPORTED_VERSION && !gone))
+	if (err != RK_OK && err != RK_UNSUPPORTED_VERSION)
 		return;
 	if (err == RK_OK)
 		note_takes_part(l, p);
-	else if (!gone)
+	else
 		p->takes_part = false;
 	p->responded_ms = rk_now(p->node->env);
 	p->promised_ms = err == RK_OK && p->req.lease_ms > 0 ? p->sent_ms + p->req.lease_ms : INT64_MAX;
