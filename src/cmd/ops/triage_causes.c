@@ -309,7 +309,8 @@ report_leaderless(struct judge *j)
 		add_step(c, "each controller that is down", CMD_RESTART);
 	else if (up > j->voters / 2 && !j->wrong_address)
 		add_step(c, "the hosts of the voters", "check that the nodes reach each other's controller listener "
-		    "(firewalls, DNS, TLS), and read their logs");
+		    "(firewalls, DNS, TLS), and read their logs. One that logs \"does not vote\" lacks the metadata log: start the "
+		    "other voters, or if they are lost, stop it and run rookery storage accept-metadata-loss (doc/recovery.md)");
 	if (j->voters > 0 && !j->exact)
 		add_step(c, "any other controller", "check that it runs. Without a leader, the voters of a dynamic quorum are "
 		    "taken to be the registered or configured controllers");

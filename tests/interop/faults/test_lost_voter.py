@@ -66,6 +66,11 @@ def accept_loss(m):
     return subprocess.run(m.command("storage", "accept-metadata-loss", "-c", m.properties), capture_output=True, text=True)
 
 
+def advice(c):
+    return subprocess.run(c[1].command("cluster", "doctor", "--only", "quorum", "--bootstrap-server", f"{c[1].addr}:9092"),
+                          capture_output=True, text=True).stdout
+
+
 def fill_log(c, topic):
     assert c.create(topic, 100, 1, leader_replication_throttled_replicas=",".join(f"{i}:9" for i in range(4000))) == 0
 
@@ -144,6 +149,7 @@ def test_new_voter_starts_while_another_is_down(namespace, scratch, dynamic):
     assert c.create("first", replicas=2) == 0
     c[2].kill(), c[3].start()
     says(c[3], "accept-metadata-loss")  # it cannot tell that it has never voted
+    assert until(lambda: "accept-metadata-loss" in advice(c), PATIENCE, pause=1), advice(c)
     c[3].kill()
     assert accept_loss(c[3]).returncode == 0
     c[3].start()
@@ -311,13 +317,10 @@ def test_kafka_repairs_a_voter(kafka_libs, start_cluster):
 
 
 def test_doctor_on_new_directory_id(start_cluster):
-    def advice():
-        return subprocess.run(c[1].command("cluster", "doctor", "--only", "quorum", "--bootstrap-server", f"{c[1].addr}:9092"),
-                              capture_output=True, text=True).stdout
     c = start_cluster(dynamic=True, flat=True)
     assert c.whole(PATIENCE)
     c[3].term()
     shutil.rmtree(c[3].data)
     c[3].format("--no-initial-controllers")
     assert c[3].start(PATIENCE)
-    assert until(lambda: "add-controller" in advice(), PATIENCE, pause=1), advice()
+    assert until(lambda: "add-controller" in advice(c), PATIENCE, pause=1), advice(c)
