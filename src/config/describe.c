@@ -6,6 +6,7 @@
  * are its own value and then those of the broker key that gives its default. */
 #include "base/set.h"
 #include "src/config/inside.h"
+#include "src/config/replication/min_isr.h"
 
 enum { FAMILY = 3 };
 static const char *const families[][FAMILY] = {
@@ -54,7 +55,8 @@ layer_text(const struct conf *c, const struct conf_row *r, int source)
 	case CONF_FROM_BROKER:
 		return s->broker;
 	case CONF_FROM_BROKER_DEFAULT:
-		return s->broker_default;
+		return strcmp(r->name, CONF_MIN_ISR) == 0 && rk_str_is(rk_str_of(s->broker_default), CONF_MIN_ISR_CHOSEN_ONE)
+		    ? "1" : s->broker_default;
 	case CONF_FROM_FILE:
 		return s->file;
 	default:

@@ -73,6 +73,12 @@ def test_operator_has_chosen_one(cluster_with, check, where):
                 "configs": [{"name": KEY, "config_operation": SET, "value": "1"}]}])
         assert got["responses"][0]["error_code"] == 0
     check("DescribeConfigs shows it", until(lambda: described(c, "three") == [1], 30))
+    with Client(9092, host=c[2].addr) as client:
+        got = client.ask("describe_configs", 1, include_synonyms=True, resources=[
+            {"resource_type": kind, "resource_name": name, "configuration_keys": [KEY]}
+            for kind, name in [(TOPIC, "three"), (BROKER, ""), (BROKER, "2")]])
+    check.equal("every value and synonym has the text that was set",
+                {e["value"] for result in got["results"] for entry in result["configs"] for e in [entry, *entry["synonyms"]]}, {"1"})
     leave_only_broker_2(c)
     check.equal("the controller agrees, so the write waits for no eligible replica", produce(c[2], "three"), 0)
 

@@ -46,7 +46,7 @@ conf_min_isr_of_node(const struct conf *c)
 struct rk_str
 conf_min_isr_chosen(struct rk_str value)
 {
-	return is_placeholder(value) ? rk_lit("01") : value;
+	return is_placeholder(value) ? rk_lit(CONF_MIN_ISR_CHOSEN_ONE) : value;
 }
 
 /* An entry that has the right number keeps the sources that Kafka would show. */

@@ -12,6 +12,7 @@
 
 #define CONF_MIN_ISR "min.insync.replicas"
 #define CONF_MIN_ISR_PLACEHOLDER "1"
+#define CONF_MIN_ISR_CHOSEN_ONE "01" /* DescribeConfigs shows it as "1" */
 enum { CONF_MIN_ISR_UNSET = 0 }; /* also in conf_topic.min_insync_replicas */
 
 /* The value in effect. factor does not count the replicas that a reassignment is adding. */
