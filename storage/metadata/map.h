@@ -14,10 +14,6 @@ bool st_map_fits(size_t bytes);
  * heap. least itself if address space is scarce. */
 size_t st_map_bytes(size_t least);
 
-/* Tables of table.h in this process move to a work file on disk when they need more memory than this, or than 32 MiB
- * if that is more. 0: no limit. */
-void st_tables_limit_memory(int64_t bytes);
-
 /* True if this transaction of table.h has failed for lack of address space, memory or descriptors.
  * Ending it logs the cause. */
 struct st_txn;

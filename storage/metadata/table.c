@@ -2,8 +2,7 @@
  *
  * LMDB has no checksums and trusts every page that it maps. A page of a file on disk can change between any two reads,
  * because the kernel may evict it and read it again. So LMDB never sees the disk: it works on a memfd, which
- * table_file.c saves at a clean shutdown, and verifies while it loads it. The exception is a work file in the image's
- * folder, which replaces the memfd if that is unavailable or would exceed its share of the memory.
+ * table_file.c saves at a clean shutdown, and verifies while it loads it.
  *
  * LMDB runs without its lock file. One thread uses the tables, so the only thing lost is the list of readers. LMDB then
  * keeps the last two commits whole, and a reader must not be used once it is older (usable asserts it).
@@ -26,13 +25,9 @@
 #include <lmdb.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 enum { TABLES_MAX = 64, SPARE_MAX = 64, KEY_MAX = 511, DEPTH_MAX = 16 };
 enum { MAP_STEP = 4 << 20 }; /* the least room in a new map; sizes are multiples of it, and so of any page size */
-enum { MEMORY_MIN = 32 << 20 };
-
-static size_t memory_max = INT64_MAX; /* the largest map of a memfd */
 
 /* One opening of the file. */
 struct map {
@@ -40,8 +35,6 @@ struct map {
 	size_t bytes;
 	MDB_dbi table[TABLES_MAX];
 	int fd;             /* LMDB's own */
-	bool on_disk;       /* it is the work file */
-	int64_t have_bytes; /* see st_mdb_spare */
 	uint32_t holders;   /* the tables while it is their newest, each reader, and an outgrown transaction */
 	MDB_txn *outgrown;  /* the top write transaction that filled it */
 	struct map *next;   /* among those that have one */
@@ -62,7 +55,7 @@ struct st_txn {
 
 struct st_tables {
 	uint32_t magic;
-	char path[PATH_MAX], work_path[PATH_MAX];
+	char path[PATH_MAX];
 	struct map *map;      /* the newest; NULL while it is closed */
 	struct map *outgrown; /* those that the open write transaction has filled */
 	struct st_redo redo;  /* its changes */
@@ -132,12 +125,6 @@ with_room(size_t bytes)
 	return (bytes + MAP_STEP - 1) / MAP_STEP * MAP_STEP + MAP_STEP;
 }
 
-void
-st_tables_limit_memory(int64_t bytes)
-{
-	memory_max = bytes > 0 ? (size_t)rk_max(bytes, MEMORY_MIN) / MAP_STEP * MAP_STEP : INT64_MAX;
-}
-
 /* LMDB opens files only by name, and a memfd has one only in /proc. Returns -1 after an error. */
 static int
 create_memory_file(void)
@@ -153,51 +140,25 @@ create_memory_file(void)
 	return named;
 }
 
-static int
-create_work_file(const struct st_tables *t)
+static enum rk_err
+no_memory_file(const struct st_tables *t, int rc)
 {
-	st_mdb_create(t->work_path);
-	return open(t->work_path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-}
-
-static bool
-disk_has_room(const struct st_tables *t, size_t bytes)
-{
-	struct statvfs disk;
-
-	return statvfs(t->path, &disk) == 0 && disk.f_bavail * disk.f_frsize >= bytes + 4 * (size_t)ST_MDB_SPARE;
-}
-
-static void
-log_work_file(const struct st_tables *t, bool too_large)
-{
-	rk_say(RK_WARN, "The metadata image is kept in %s/work.mdb, where disk damage is not detected, because %s", t->path,
-	    too_large ? "it exceeds its share of the memory. Give the node more memory, or raise "
-	    "rookery.image.max.memory.bytes."
-	    : "a file in memory cannot be opened. Mount /proc and allow memfd_create(2).");
-}
-
-static bool
-names_file(const char *path, int fd)
-{
-	struct stat named, opened;
-
-	return stat(path, &named) == 0 && fstat(fd, &opened) == 0 && named.st_dev == opened.st_dev
-	    && named.st_ino == opened.st_ino;
+	if (err_of(rc) == RK_NO_MEMORY)
+		return failed(t, "created", rc);
+	rk_say(RK_ERROR, "The metadata image %s needs a file in memory, which cannot be opened: %s. Mount /proc and allow "
+	    "memfd_create(2), then start the node again.", t->path, strerror(rc));
+	return RK_KAFKA_STORAGE_ERROR;
 }
 
 /* The size is always given: the file's header has the largest that was ever used. */
 static int
-map_open(const struct st_tables *t, int fd, bool on_disk, size_t bytes, struct map **out)
+map_open(int fd, size_t bytes, struct map **out)
 {
-	if (on_disk && !names_file(t->work_path, fd)) /* LMDB would create or read another file */
-		return ESTALE;
 	struct map *m = rk_new(struct map);
 	char path[32];
 	int rc = mdb_env_create(&m->env);
 
 	snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-	m->on_disk = on_disk;
 	m->holders = 1;
 	m->bytes = bytes;
 	if (rc == 0)
@@ -205,8 +166,7 @@ map_open(const struct st_tables *t, int fd, bool on_disk, size_t bytes, struct m
 	if (rc == 0)
 		rc = mdb_env_set_maxdbs(m->env, TABLES_MAX);
 	if (rc == 0)
-		rc = mdb_env_open(m->env, on_disk ? t->work_path : path,
-		    MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOLOCK | MDB_NORDAHEAD | MDB_NOMEMINIT, 0600);
+		rc = mdb_env_open(m->env, path, MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOLOCK | MDB_NORDAHEAD | MDB_NOMEMINIT, 0600);
 	if (rc == 0)
 		rc = mdb_env_get_fd(m->env, &m->fd);
 	if (rc == 0)
@@ -237,16 +197,13 @@ open_tables(const struct st_tables *t, struct map *m, bool create)
 
 /* After an error there is no map. */
 static int
-open_first_map(struct st_tables *t, int fd, bool on_disk)
+open_first_map(struct st_tables *t, int fd)
 {
 	struct stat st;
 
 	if (fstat(fd, &st) != 0)
 		return errno;
-	size_t least = with_room((size_t)st.st_size), bytes = st_map_bytes(least);
-	if (!on_disk && bytes > memory_max)
-		bytes = rk_max(least, memory_max);
-	int rc = map_open(t, fd, on_disk, bytes, &t->map);
+	int rc = map_open(fd, st_map_bytes(with_room((size_t)st.st_size)), &t->map);
 	if (rc == 0 && (rc = open_tables(t, t->map, st.st_size == 0)) != 0) {
 		map_drop(t->map);
 		t->map = NULL;
@@ -280,16 +237,16 @@ log_rebuild(const struct st_tables *t, int rc)
 
 /* Opens the saved copy, or else empty tables. */
 static enum rk_err
-load(struct st_tables *t, int fd, bool on_disk, bool *fresh)
+load(struct st_tables *t, int fd, bool *fresh)
 {
 	int rc = st_table_file_load(t->path, fd);
 
 	t->marked = rc != ST_FILE_UNMARKED;
-	if (rc == 0 && (rc = open_first_map(t, fd, on_disk)) == 0)
+	if (rc == 0 && (rc = open_first_map(t, fd)) == 0)
 		return RK_OK;
 	if (err_of(rc) == RK_NO_MEMORY || err_of(rc) == RK_NO_SPACE || rc == EFBIG)
 		return failed(t, "opened", rc);
-	int created = ftruncate(fd, 0) != 0 ? errno : open_first_map(t, fd, on_disk);
+	int created = ftruncate(fd, 0) != 0 ? errno : open_first_map(t, fd);
 	if (created != 0)
 		return failed(t, "created", created);
 	log_rebuild(t, rc);
@@ -297,36 +254,30 @@ load(struct st_tables *t, int fd, bool on_disk, bool *fresh)
 	return RK_OK;
 }
 
-/* The work file of staged tables. The name is as long as work_path, so it fits. */
+/* Earlier releases kept a large image in these files, and a crash left them behind. */
 static void
-staged_path(const struct st_tables *t, char path[PATH_MAX])
+remove_work_files(const struct st_tables *t)
 {
-	snprintf(path, PATH_MAX, "%.*s/load.mdb", PATH_MAX - 10, t->path);
+	int dir = open(t->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (dir < 0)
+		return;
+	unlinkat(dir, "work.mdb", 0);
+	unlinkat(dir, "load.mdb", 0);
+	close(dir);
 }
 
-/* Chooses between the memory and the work file. A full disk has no room for a second copy of a large image. */
 static enum rk_err
 open_file(struct st_tables *t, bool *fresh)
 {
-	char staged[PATH_MAX];
-
 	if (mkdir(t->path, 0755) != 0 && errno != EEXIST)
 		return failed(t, "created", errno);
-	staged_path(t, staged);
-	unlink(staged); /* a crash leaves these two */
-	unlink(t->work_path);
-	size_t saved = st_table_file_bytes(t->path);
-	bool too_large = saved > memory_max && disk_has_room(t, saved);
-	int fd = too_large ? -1 : create_memory_file();
-	bool on_disk = fd < 0;
-	if (on_disk && (fd = create_work_file(t)) < 0)
-		return failed(t, "created", errno);
-	enum rk_err err = load(t, fd, on_disk, fresh);
+	remove_work_files(t);
+	int fd = create_memory_file();
+	if (fd < 0)
+		return no_memory_file(t, errno);
+	enum rk_err err = load(t, fd, fresh);
 	close(fd);
-	if (on_disk && err == RK_OK)
-		log_work_file(t, too_large);
-	else if (on_disk)
-		unlink(t->work_path);
 	return err;
 }
 
@@ -339,8 +290,7 @@ st_tables_open(const char *path, uint32_t count, struct st_tables **out, bool *f
 	struct st_tables *t = rk_new(struct st_tables);
 	t->magic = TABLES_MAGIC;
 	t->count = count;
-	snprintf(t->path, sizeof t->path, "%s", path);
-	if ((size_t)snprintf(t->work_path, sizeof t->work_path, "%s/work.mdb", path) >= sizeof t->work_path) {
+	if ((size_t)snprintf(t->path, sizeof t->path, "%s", path) >= sizeof t->path) {
 		rk_mem_put(t);
 		return RK_KAFKA_STORAGE_ERROR;
 	}
@@ -428,8 +378,6 @@ st_tables_free(struct st_tables *t)
 	st_thaw(t);
 	drop_spares(t);
 	end_outgrown(t);
-	if (t->map != NULL && t->map->on_disk)
-		unlink(t->work_path);
 	if (t->map != NULL)
 		map_drop(t->map);
 	t->magic = 0;
@@ -438,28 +386,12 @@ st_tables_free(struct st_tables *t)
 
 /* --- growing */
 
-/* Opens a copy of the last commit in the work file. */
-static bool
-open_on_disk(const struct st_tables *t, size_t bytes, struct map **out)
-{
-	int fd = disk_has_room(t, 2 * t->map->bytes) ? create_work_file(t) : -1;
-
-	if (fd < 0)
-		return false;
-	bool opened = st_table_file_copy(t->map->fd, fd) == 0 && map_open(t, fd, true, bytes, out) == 0;
-	close(fd);
-	if (!opened)
-		unlink(t->work_path);
-	return opened;
-}
-
-/* Opens the file once more. Beyond memory_max, it stays in memory only if the disk cannot take it. */
+/* Opens the file once more. */
 static int
 open_larger(const struct st_tables *t, size_t bytes, struct map **out)
 {
 	rk_assert(bytes > t->map->bytes);
-	bool moved = !t->map->on_disk && bytes > memory_max && open_on_disk(t, bytes, out);
-	int rc = moved ? 0 : map_open(t, t->map->fd, t->map->on_disk, bytes, out);
+	int rc = map_open(t->map->fd, bytes, out);
 	if (rc == 0 && (rc = open_tables(t, *out, false)) != 0)
 		map_drop(*out);
 	return rc;
@@ -468,8 +400,6 @@ open_larger(const struct st_tables *t, size_t bytes, struct map **out)
 static void
 adopt(struct st_tables *t, struct map *m)
 {
-	if (m->on_disk && !t->map->on_disk)
-		log_work_file(t, true);
 	drop_spares(t);
 	map_drop(t->map);
 	t->map = m;
@@ -485,8 +415,6 @@ grow_ahead(struct st_tables *t)
 	if (t->map->bytes >= 2 * used + MAP_STEP)
 		return;
 	size_t least = with_room(used), bytes = st_map_bytes(least);
-	if (!t->map->on_disk)
-		bytes = rk_min(bytes, memory_max);
 	if (bytes > least && bytes > t->map->bytes && open_larger(t, bytes, &m) == 0)
 		adopt(t, m);
 }
@@ -521,8 +449,7 @@ outgrow(struct st_txn *x, size_t end)
 		depth++;
 	rk_assert(depth < DEPTH_MAX && x->map == t->map);
 	for (size_t bytes = t->map->bytes;;) {
-		size_t larger = st_map_bytes(with_room(bytes + bytes / 4));
-		bytes = bytes < memory_max ? (size_t)rk_min(larger, memory_max) : larger;
+		bytes = st_map_bytes(with_room(bytes + bytes / 4));
 		if ((rc = open_larger(t, bytes, &m)) != 0)
 			return rc;
 		if ((rc = repeat(x, end, m, txns)) == 0)
@@ -595,21 +522,18 @@ write_end(struct st_txn *x)
 	rk_mem_put(x);
 }
 
+/* A memfd that cannot grow reports a full disk. */
 static int
-write_error(const struct st_txn *x, int rc)
+write_error(int rc)
 {
-	return rc == ENOSPC && !x->map->on_disk ? ENOMEM : rc;
+	return rc == ENOSPC ? ENOMEM : rc;
 }
 
 static void
 on_commit(struct st_tables *t)
 {
-	size_t txn;
-
 	t->commits++;
 	unmark(t);
-	if (t->map->on_disk)
-		st_mdb_spare(t->map->fd, (int64_t)used_bytes(t, &txn), &t->map->have_bytes);
 }
 
 /* A top transaction also needs pages for the list of those that it has freed. */
@@ -620,7 +544,7 @@ commit(struct st_txn *x)
 		int rc = mdb_txn_commit(x->txn);
 		x->txn = NULL; /* LMDB has ended it either way */
 		if (rc != MDB_MAP_FULL || (rc = outgrow(x, x->tables->redo.len)) != 0)
-			return write_error(x, rc);
+			return write_error(rc);
 	}
 }
 
@@ -721,12 +645,7 @@ st_tables_stage(const struct st_tables *t, struct st_tables **out)
 	s->magic = TABLES_MAGIC;
 	s->count = t->count;
 	memcpy(s->path, t->path, sizeof s->path);
-	staged_path(t, s->work_path);
-	int fd = create_memory_file();
-	bool on_disk = fd < 0 && t->map->on_disk; /* a passing error must not move the image to the disk */
-	if (on_disk)
-		fd = create_work_file(s);
-	int rc = fd < 0 ? errno : open_first_map(s, fd, on_disk);
+	int fd = create_memory_file(), rc = fd < 0 ? errno : open_first_map(s, fd);
 	if (fd >= 0)
 		close(fd);
 	*out = rc == 0 ? s : NULL;
@@ -742,10 +661,6 @@ st_tables_replace(struct st_tables *t, struct st_tables *staged)
 	struct map *old = t->map;
 
 	rk_assert(!t->writing && !staged->writing && t->frozen == NULL && t->count == staged->count);
-	if (staged->map->on_disk && rename(staged->work_path, t->work_path) != 0)
-		return failed(t, "replaced", errno);
-	if (old->on_disk && !staged->map->on_disk)
-		unlink(t->work_path);
 	drop_spares(t);
 	drop_spares(staged);
 	t->map = staged->map;
@@ -834,7 +749,7 @@ change(struct st_txn *x, enum st_redo_kind kind, uint32_t table, struct rk_str k
 	int rc = st_redo_add(redo, kind, table, key, value) ? 0 : ENOMEM;
 	while (rc == 0 && (rc = st_redo_run(redo, pos, redo->len, x->txn, x->map->table, &deleted)) == MDB_MAP_FULL)
 		rc = outgrow(x, pos);
-	x->error = write_error(x, rc);
+	x->error = write_error(rc);
 	return rc == 0 ? deleted : 0;
 }
 

@@ -50,15 +50,6 @@ copy(int from, int to, off_t bytes, uint32_t *crc)
 	return rc;
 }
 
-int
-st_table_file_copy(int from, int to)
-{
-	struct stat st;
-	uint32_t crc;
-
-	return fstat(from, &st) != 0 ? errno : copy(from, to, st.st_size, &crc);
-}
-
 /* Returns the marker's length. */
 static size_t
 format_marker(char to[MARKER_BYTES], const char *line, uint32_t data_crc)
@@ -123,21 +114,6 @@ st_table_file_load(const char *folder, int memory_fd)
 	}
 	close(dir);
 	return rc;
-}
-
-size_t
-st_table_file_bytes(const char *folder)
-{
-	char marker[MARKER_BYTES];
-	struct stat st;
-	size_t len;
-	int dir = open_folder(folder);
-
-	if (dir < 0)
-		return 0;
-	bool saved = read_marker(dir, marker, &len) == 0 && fstatat(dir, "data.mdb", &st, 0) == 0;
-	close(dir);
-	return saved ? (size_t)st.st_size : 0;
 }
 
 /* The size of an earlier release's marked copy, if LMDB can read it without a crash. Otherwise 0. */

@@ -22,12 +22,8 @@ rk_must_use int st_table_file_load(const char *folder, int memory_fd);
 /* Replaces data.mdb with the contents of memory_fd, whose last transaction is txn, and writes the marker. Both are
  * synced. After an error, the partial files are removed. */
 rk_must_use int st_table_file_save(const char *folder, int memory_fd, size_t txn);
-/* The size of data.mdb, or 0 if it has no marker with a checksum. */
-size_t st_table_file_bytes(const char *folder);
 /* Reads a value of len bytes from a copy that an earlier release marked. False: there is none, or it is unreadable. */
 bool st_table_file_unverified_row(const char *folder, uint32_t table, const char *key, void *value, size_t len);
-/* Copies a whole file into an empty one. */
-rk_must_use int st_table_file_copy(int from, int to);
 /* Removes the marker durably. */
 rk_must_use int st_table_file_unmark(const char *folder);
 #endif

@@ -25,7 +25,8 @@ def test_power_failure(order, namespace, scratch, check, monkeypatch):
     except OSError:
         pytest.skip("it needs root, a loop device and mkfs.ext4")
     data, sent = Path(disk.at, "data"), [[] for _ in range(PARTITIONS)]
-    node = Node(programs["old"], scratch, PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\nrookery.journal.bytes={JOURNAL}\n", str(data))
+    node = Node(programs["old"], scratch, PORT, f"rookery.http.listeners=127.0.0.1:{HTTP}\nrookery.journal.bytes={JOURNAL}\n"
+                f"rookery.journal.max.bytes={JOURNAL}\n", str(data))
     assert node.format()[0] == 0
     builds = order.split()
     node.rookery = programs[builds[0]]

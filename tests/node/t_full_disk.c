@@ -289,7 +289,7 @@ run(uint64_t seed)
 
 	memset(&g, 0, sizeof g);
 	one_seed = seed;
-	expect(one_start_with(say, "rookery.journal.bytes=262144", &why), why);
+	expect(one_start_with(say, "rookery.journal.max.bytes=262144", &why), why);
 	for (uint32_t i = 0; i < STEPS; i++) {
 		step();
 		revive();

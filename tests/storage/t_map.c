@@ -56,7 +56,6 @@ start(void)
 {
 	mapping_max = largest_file_map = 0;
 	memfd_fault = 0;
-	st_tables_limit_memory(0);
 	said[0] = '\0';
 	rk_say_to(sink, NULL, RK_WARN);
 	t_start();
@@ -295,64 +294,34 @@ START_TEST(an_image_that_cannot_be_mapped_is_kept)
 }
 END_TEST
 
-static const char *
-work_path(void)
+START_TEST(an_image_is_not_opened_without_a_memfd)
 {
-	return rk_arena_print(&t_arena, "%s/work.mdb", t_dir).at;
-}
+	bool fresh;
 
-START_TEST(a_work_file_replaces_an_unavailable_memfd)
-{
 	commit_rows(0, 5);
+	ck_assert_int_eq(meta_mark_clean(t_image), RK_OK);
+	meta_free(t_image);
 	for (memfd_fault = 1; memfd_fault <= 2; memfd_fault++) {
-		reopen_image();
-		expect_rows(0, 5);
-		ck_assert_int_eq(access(work_path(), F_OK), 0);
+		said[0] = '\0';
+		ck_assert_int_eq(meta_open(t_dir, &t_image, &fresh), RK_KAFKA_STORAGE_ERROR);
+		ck_assert_ptr_nonnull(strstr(said, "Mount /proc"));
 	}
-	ck_assert_ptr_nonnull(strstr(said, "Mount /proc"));
-	commit_rows(5, MANY);
 	memfd_fault = 0;
-	reopen_image();
-	expect_rows(0, MANY);
-	ck_assert_int_ne(access(work_path(), F_OK), 0);
+	ck_assert_int_eq(meta_open(t_dir, &t_image, &fresh), RK_OK);
+	expect_rows(0, 5);
 }
 END_TEST
 
-START_TEST(an_image_beyond_its_memory_moves_to_a_work_file)
+START_TEST(an_earlier_releases_work_file_is_removed)
 {
-	st_tables_limit_memory(32 * MIB);
-	commit_rows(0, MANY / 2);
-	ck_assert_int_ne(access(work_path(), F_OK), 0);
-	struct st_txn *reader = st_read_begin(t_image->tables);
-	commit_rows(MANY / 2, MANY);
-	st_read_end(reader);
-	ck_assert_ptr_nonnull(strstr(said, "more memory"));
-	ck_assert_int_eq(access(work_path(), F_OK), 0);
-	expect_rows(0, MANY);
-	reopen_image();
-	ck_assert_int_eq(access(work_path(), F_OK), 0);
-	expect_rows(0, MANY);
-}
-END_TEST
+	const char *path = rk_arena_print(&t_arena, "%s/work.mdb", t_dir).at;
 
-START_TEST(an_image_stays_in_memory_if_the_disk_refuses_it)
-{
-	st_tables_limit_memory(32 * MIB);
-	ck_assert_int_eq(mkdir(work_path(), 0755), 0);
 	commit_rows(0, MANY);
-	expect_rows(0, MANY);
-}
-END_TEST
-
-START_TEST(a_removed_file_is_not_replaced_by_an_empty_one)
-{
-	memfd_fault = 1;
+	ck_assert_int_ne(access(path, F_OK), 0);
+	ck_assert_int_eq(close(open(path, O_WRONLY | O_CREAT, 0600)), 0);
 	reopen_image();
-	struct st_txn *x = st_write_begin(t_image->tables, NULL);
-	ck_assert_int_eq(unlink(work_path()), 0);
-	put_rows(x, 0, MANY);
-	ck_assert_int_eq(st_write_commit(x), RK_KAFKA_STORAGE_ERROR);
-	ck_assert_int_ne(access(work_path(), F_OK), 0);
+	ck_assert_int_ne(access(path, F_OK), 0);
+	expect_rows(0, MANY);
 }
 END_TEST
 
@@ -370,22 +339,15 @@ replace_rows(int count)
 	expect_rows(0, count);
 }
 
-START_TEST(staged_tables_bring_their_work_file)
+START_TEST(staged_tables_replace_those_of_a_reader)
 {
-	st_tables_limit_memory(32 * MIB);
 	commit_rows(0, 5);
 	struct st_txn *reader = st_read_begin(t_image->tables);
 	replace_rows(MANY);
 	ck_assert_uint_eq(st_count(reader, META_HELD), 5);
 	st_read_end(reader);
-	replace_rows(MANY + 1);
-	ck_assert_int_eq(access(work_path(), F_OK), 0);
-	replace_rows(3);
-	ck_assert_int_ne(access(work_path(), F_OK), 0);
-	memfd_fault = 1;
-	reopen_image();
 	replace_rows(4);
-	commit_rows(4, MANY); /* opens the renamed file again */
+	commit_rows(4, MANY);
 	reopen_image();
 	expect_rows(0, MANY);
 }
@@ -598,9 +560,8 @@ main(void)
 		a_cursor_keeps_its_place, a_cursor_goes_on_after_a_deleted_row, a_commit_may_be_what_fills_the_map,
 		scarce_address_space_is_taken_in_small_steps, a_child_without_address_space_leaves_its_parent_whole,
 		an_image_that_cannot_be_mapped_is_kept, a_plan_whose_reads_fail_yields_no_responses,
-		a_plan_without_address_space_yields_no_batch, a_work_file_replaces_an_unavailable_memfd,
-		an_image_beyond_its_memory_moves_to_a_work_file, an_image_stays_in_memory_if_the_disk_refuses_it,
-		a_removed_file_is_not_replaced_by_an_empty_one, staged_tables_bring_their_work_file,
+		a_plan_without_address_space_yields_no_batch, an_image_is_not_opened_without_a_memfd,
+		an_earlier_releases_work_file_is_removed, staged_tables_replace_those_of_a_reader,
 		frozen_rows_outlive_growth_and_are_bounded,
 		a_plan_and_its_replay_outgrow_the_map, a_snapshot_outgrows_the_map,
 		a_log_without_address_space_keeps_what_it_flushed, a_log_that_has_lost_its_map_reports_it,

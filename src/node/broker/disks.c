@@ -241,9 +241,7 @@ open_dir(struct node *n, const struct node_disks *d, struct st_meta *m)
 	if (err == RK_OK)
 		err = st_dir_open(n->env, path, m, &n->dir[n->dirs], how);
 	if (err == RK_OK) {
-		bool old_key = conf_is_set(n->conf, "rookery.journal.bytes");
-		st_dir_journal(n->dir[n->dirs++],
-		    (uint32_t)(old_key ? n->conf->rookery_journal_bytes : n->conf->rookery_journal_max_bytes));
+		st_dir_journal(n->dir[n->dirs++], (uint32_t)n->conf->rookery_journal_max_bytes);
 		return true;
 	}
 	if (err != RK_KAFKA_STORAGE_ERROR || !can_spare(d, path)) {

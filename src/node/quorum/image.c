@@ -2,7 +2,6 @@
 #include "base/say.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
-#include "storage/metadata/map.h"
 
 bool
 node_metadata_folder(const struct node *n, char folder[PATH_MAX])
@@ -33,8 +32,6 @@ node_image_open(struct node *n)
 		    path, root);
 		return false;
 	}
-	int64_t memory_max = n->conf->rookery_image_max_memory_bytes;
-	st_tables_limit_memory(memory_max >= 0 ? memory_max : n->env->memory_bytes / 8);
 	if (meta_open(path, &n->image, &fresh) != RK_OK)
 		return false;
 	n->shared.image = n->image;

@@ -56,7 +56,7 @@ class Setup:
 def s(fs, scratch, start_node_on, port):
     disk = disk_image.Disk(scratch, fs, 1600, fs, ["-m", "0"] if fs == "ext4" else [])
     return Setup(disk, start_node_on(disk, "log.segment.delete.delay.ms=0", "log.retention.check.interval.ms=100",
-                                     "rookery.journal.bytes=0", f"rookery.http.listeners=127.0.0.1:{port + 2}"))
+                                     "rookery.journal.max.bytes=0", f"rookery.http.listeners=127.0.0.1:{port + 2}"))
 
 
 def test_backup(s, check):

@@ -113,7 +113,7 @@ class Setup:
 def s(fs, scratch, start_node_on, check, request):
     disk = disk_image.Disk(scratch, fs, 300, fs, ["-m", "0"] if fs == "ext4" else [])
     scenario = request.function.__name__.removeprefix("test_")
-    return Setup(f"{fs}, {scenario}", check, disk, start_node_on(disk, "rookery.journal.bytes=4194304"))
+    return Setup(f"{fs}, {scenario}", check, disk, start_node_on(disk, "rookery.journal.max.bytes=4194304"))
 
 
 def test_deletion(s):

@@ -109,13 +109,3 @@ def test_older_log(start_node, check, release):
     log.write_bytes(newer)
     assert node.start(), node.words()
     check(f"an image of {release} release stops the start with an older log, and nothing is lost", intact(node))
-
-
-@pytest.mark.parametrize("limit", [0, 32 << 20])
-def test_memory_limit(start_node, limit):
-    node = start_node(f"rookery.image.max.memory.bytes={limit}")
-    large = [(f"{side}.replication.throttled.replicas", ",".join(f"{i}:9" for i in range(4000))) for side in ("leader", "follower")]
-    with Conn(node.port, timeout=60) as c:
-        for i in range(400):
-            assert c.create(f"t{i}", 200, large) == 0
-    assert Path(node.data, "__cluster_metadata-0/image/work.mdb").exists() == (limit > 0)

@@ -18,7 +18,7 @@ from raw import Conn, batch
 
 pytestmark = pytest.mark.usefixtures("loop_device")
 PORT, HTTP, COUNT = 9092, 9095, 200
-SETTINGS = f"rookery.http.listeners=127.0.0.1:{HTTP}\nrookery.journal.bytes=4000000\n"
+SETTINGS = f"rookery.http.listeners=127.0.0.1:{HTTP}\nrookery.journal.max.bytes=4000000\n"
 
 
 @contextlib.contextmanager

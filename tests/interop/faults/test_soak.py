@@ -145,7 +145,7 @@ def test_soak(loop_device, scratch, seconds=60, longest=6):
     ledger = None
     while not wrong:
         os.environ["ROOKERY_THREADS"] = str((n + 1) % 5)
-        node.configure(SETTINGS + ("rookery.journal.bytes=500000" if n % 2 else ""))
+        node.configure(SETTINGS + ("rookery.journal.max.bytes=500000" if n % 2 else ""))
         assert node.start(90), node.words()[-500:]
         with Conn(PLAIN, 60) as c:
             if topic:

@@ -251,7 +251,7 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 		k = pair(a, at, k, "log.dirs=%s,%s", n->data, n->second);
 	else
 		k = pair(a, at, k, "log.dirs=%s", n->unlisted == n->data ? n->second : n->data);
-	k = pair(a, at, k, "rookery.journal.bytes=%d", changes ? (int)cl_one_of(cl, 0, 40000, 200000) : p->journal_bytes);
+	k = pair(a, at, k, "rookery.journal.max.bytes=%d", changes ? (int)cl_one_of(cl, 0, 40000, 200000) : p->journal_bytes);
 	k = pair(a, at, k, "rookery.write.buffer.bytes=%" PRId64, cl->buffers.pool_bytes);
 	if (p->config_gap_us > 0)
 		k = pair(a, at, k, "log.segment.bytes=1048576");

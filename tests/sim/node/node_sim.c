@@ -771,7 +771,7 @@ configure(struct rig *g)
 	struct conf_notes notes = { .arena = &g->conf_arena };
 
 	snprintf(dirs, sizeof dirs, "log.dirs=%s%s%s", g->dir[0], g->dirs > 1 ? "," : "", g->dirs > 1 ? g->dir[1] : "");
-	snprintf(journal, sizeof journal, "rookery.journal.bytes=%d", (int)sim_below(&g->sim, 5) * 30000);
+	snprintf(journal, sizeof journal, "rookery.journal.max.bytes=%d", (int)sim_below(&g->sim, 5) * 30000);
 	snprintf(pool, sizeof pool, "rookery.write.buffer.bytes=%" PRId64, buffers.pool_bytes);
 	rk_arena_init(&g->conf_arena, SIZE_MAX);
 	const char *all[SIM_LIMIT_CONFIGS_MAX + rk_countof(pairs)];
