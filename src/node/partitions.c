@@ -3,6 +3,7 @@
 #include "src/coord/txn/txn.h"
 #include "src/node/components.h"
 #include "src/node/inside.h"
+#include "storage/integrity/sweep.h"
 
 enum { BROKER_CONFIGS = 4 }; /* ConfigRecord.resource_type */
 
@@ -23,6 +24,12 @@ node_core_on_record(struct node *n, int16_t type, const void *record)
 {
 	struct meta_view v;
 
+	/* Also while the broker catches up, because it may have been down during a deletion. */
+	for (uint32_t i = 0; i < n->dirs; i++)
+		if (type == KP_REMOVE_TOPIC_RECORD)
+			st_sweep_topic_deleted(n->dir[i], ((const struct kp_remove_topic_record *)record)->topic_id);
+		else if (type == KP_TOPIC_RECORD)
+			st_sweep_topic_created(n->dir[i], ((const struct kp_topic_record *)record)->topic_id);
 	if (n->logs_loaded) {
 		meta_view_begin(n->image, &v);
 		core_heard(n->core, &v, type, record);
@@ -41,6 +48,8 @@ node_core_on_snapshot(struct node *n)
 {
 	struct meta_view v;
 
+	for (uint32_t i = 0; i < n->dirs; i++)
+		st_sweep_forget_topics(n->dir[i]);
 	meta_view_begin(n->image, &v);
 	if (n->logs_loaded)
 		core_resync(n->core, &v);

@@ -150,7 +150,8 @@ st_dir_awaits_disk(const struct st_dir *d, uint64_t *completed)
 	*completed = d->commit.completed;
 	if (d->failed)
 		return false;
-	if (is_writing(d) || !rk_list_empty(&d->commit.journal) || !rk_list_empty(&d->commit.syncs))
+	if ((is_writing(d) && !d->journal->ring.tidying) || !rk_list_empty(&d->commit.journal)
+	    || !rk_list_empty(&d->commit.syncs))
 		return true;
 	rk_list_each(&d->syncs, m) {
 		const struct st_log *l = rk_of(m, struct st_sync, in_dir)->log;
@@ -227,12 +228,14 @@ st_dir_flush(struct st_dir *d)
 		int64_t commit_ms = serve(d), checkpoint_ms = st_checkpoint_step(d);
 		due_ms = rk_min(commit_ms, checkpoint_ms);
 	} while (!rk_list_empty(logs));
+	int64_t tidy_ms = st_journal_tidy(d);
+	due_ms = rk_min(due_ms, tidy_ms);
 	if (st_dir_is_stalled(d))
 		return called ? rk_now(d->env) : rk_min(due_ms, d->commit.stalled_until_ms);
 	if (st_checkpoint_should_save(d) && st_dir_save_points_later(d) != RK_OK)
 		d->resume.retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
-	int64_t slice_ms = st_resume_write_more(d), seglist_ms = st_seglist_flush(d);
-	return called ? rk_now(d->env) : rk_min(due_ms, rk_min(slice_ms, seglist_ms));
+	int64_t slice_ms = st_resume_write_more(d), seglist_ms = st_seglist_flush(d), sweep_ms = st_sweep_step(d);
+	return called ? rk_now(d->env) : rk_min(rk_min(due_ms, sweep_ms), rk_min(slice_ms, seglist_ms));
 }
 
 bool

@@ -2,6 +2,8 @@
 #include "storage/log/log_in.h"
 #include "base/mem.h"
 
+enum { UNUSED_MS = 5000 }; /* by then, the removal of a tag has been synced */
+
 bool
 st_tag_path(const struct st_log *l, int64_t segment, uint64_t tag, char to[PATH_MAX])
 {
@@ -97,6 +99,8 @@ on_written(void *arg, enum rk_err err)
 		if (l->on_stable != NULL)
 			l->on_stable(l->on_stable_arg, l);
 	}
+	if (err != RK_OK)
+		j->unused_ms = rk_now(j->ring.dir->env) + UNUSED_MS;
 	st_ring_written(&j->ring, err, on_written, j);
 }
 
@@ -141,6 +145,7 @@ new_copies(struct st_log *l, struct st_tag tag)
 	*c = (struct st_copies){ .log = l, .tag = tag.number, .segment = tag.segment, .zone = ST_NO_ZONE,
 		.syncing_zone = ST_NO_ZONE };
 	rk_list_init(&c->in_frame);
+	l->dir->journal->tags++;
 	return c;
 }
 
@@ -185,6 +190,8 @@ st_journal_leave(struct st_log *l, bool deleted)
 	rk_list_del(&c->in_frame);
 	rk_mem_put(c);
 	l->copies = NULL;
+	l->dir->journal->tags--;
+	l->dir->journal->unused_ms = rk_now(st_log_env(l)) + UNUSED_MS;
 }
 
 enum rk_err
@@ -217,16 +224,15 @@ has_unrecovered_log(const struct st_dir *d)
 void
 st_dir_journal(struct st_dir *d, uint32_t bytes)
 {
-	char path[PATH_MAX];
-
 	rk_assert(d->magic == ST_DIR_MAGIC && d->journal == NULL);
 	d->journal_bytes = bytes;
 	if (bytes > 0) {
 		d->journal = rk_new(struct st_journal);
 		d->journal->ring.dir = d;
 		rk_list_init(&d->journal->in_frame);
-	} else if (!has_unrecovered_log(d) && st_journal_path(d, path) && rk_path_remove(d->env, path) == RK_OK) {
-		(void)st_replay_reserve_release(d);
+		d->journal->unused_ms = rk_now(d->env) + UNUSED_MS;
+	} else if (!has_unrecovered_log(d)) {
+		(void)st_journal_remove(d);
 	}
 }
 
@@ -240,6 +246,28 @@ st_journal_open(struct st_dir *d)
 	j->retry_ms = rk_now(d->env) + ST_FULL_RETRY_MS;
 	if (!has_unrecovered_log(d))
 		st_ring_open(&j->ring, on_written, j);
+}
+
+int64_t
+st_journal_tidy(struct st_dir *d)
+{
+	struct st_journal *j = d->journal;
+
+	if (j == NULL || j->ring.writing || d->failed)
+		return INT64_MAX;
+	if (j->ring.state == ST_RING_OPEN) {
+		st_ring_tidy(&j->ring, on_written, j);
+		return j->ring.writing ? INT64_MAX : j->ring.tidy_ms;
+	}
+	if (rk_now(d->env) < j->unused_ms)
+		return j->unused_ms;
+	if (j->tags == 0 && !has_unrecovered_log(d) && st_journal_remove(d)) {
+		st_ring_free(&j->ring);
+		return j->unused_ms = INT64_MAX;
+	}
+	if (j->tags > 0) /* they are from before a crash, and the ring continues */
+		st_journal_open(d);
+	return j->unused_ms = rk_now(d->env) + UNUSED_MS;
 }
 
 void

@@ -7,6 +7,8 @@
 enum {
 	ZONE_BYTES = 4 << 20, /* or a quarter of a smaller journal */
 	ZONES_MIN = 2,
+	ERASE_BYTES = 128 << 10, /* of one write, which a commit may have to wait for */
+	TIDY_MS = 2000,
 };
 
 bool
@@ -16,6 +18,17 @@ st_journal_path(const struct st_dir *d, char to[PATH_MAX])
 
 	rk_assert(d->magic == ST_DIR_MAGIC);
 	return n > 0 && n < PATH_MAX;
+}
+
+bool
+st_journal_remove(struct st_dir *d)
+{
+	char path[PATH_MAX];
+	enum rk_err err = st_journal_path(d, path) ? rk_path_remove(d->env, path) : RK_KAFKA_STORAGE_ERROR;
+
+	if (err == RK_OK)
+		(void)st_replay_reserve_release(d);
+	return err == RK_OK || err == RK_NOT_FOUND;
 }
 
 /* --- sizes */
@@ -71,6 +84,7 @@ start_write(struct st_ring *r, uint64_t pos, uint32_t len, rk_done *done, void *
 	rk_assert(pos + padded <= zone_pos(r, r->at.zones));
 	memset(r->frame.bytes + len, 0, padded - len);
 	r->writing = true;
+	r->tidying = false;
 	r->len = ST_WRITE_HEAD;
 	rk_file_keep(r->file, pos, r->frame.bytes, padded, done, arg);
 	return padded;
@@ -105,28 +119,64 @@ oldest_needed(const struct st_ring_position *at)
 	return oldest;
 }
 
+static void
+seal_frame(uint8_t *p, uint32_t len, uint64_t secret, uint64_t number, uint64_t oldest)
+{
+	rk_put64(p, secret);
+	rk_put32(p + 12, len);
+	rk_put64(p + 16, number);
+	rk_put64(p + 24, oldest);
+	rk_put32(p + 8, st_journal_crc(p, len));
+}
+
+/* Returns the bytes of its padding. */
+static uint32_t
+write_frame(struct st_ring *r, rk_done *done, void *arg)
+{
+	struct st_ring_position *at = &r->at;
+	struct st_zone *z = &at->zone[at->current];
+	int64_t now_ms = rk_now(r->dir->env);
+	uint32_t len = r->len;
+
+	r->full = false;
+	r->declaring = oldest_needed(at);
+	seal_frame(r->frame.bytes, len, at->secret, ++at->last, r->declaring);
+	uint32_t padded = start_write(r, zone_pos(r, at->current) + at->used, len, done, arg);
+	z->used = at->used += padded;
+	rk_assert(at->used <= at->zone_bytes);
+	if (len > ST_WRITE_HEAD) {
+		z->since_ms = rk_min(z->since_ms, now_ms);
+		r->tidy_ms = rk_min(r->tidy_ms, now_ms + TIDY_MS);
+	}
+	return padded - len;
+}
+
 uint32_t
 st_ring_write(struct st_ring *r, rk_done *done, void *arg)
 {
-	struct st_ring_position *at = &r->at;
-	uint8_t *p = r->frame.bytes;
-	uint32_t len = r->len;
-
-	if (r->state != ST_RING_OPEN || (len == ST_WRITE_HEAD && (!r->full || oldest_needed(at) == at->oldest)))
+	if (r->state != ST_RING_OPEN || (r->len == ST_WRITE_HEAD && (!r->full || oldest_needed(&r->at) == r->at.oldest)))
 		return 0;
-	if (len == ST_WRITE_HEAD)
+	if (r->len == ST_WRITE_HEAD)
 		RK_RARE("journal: an empty frame frees a zone");
-	r->full = false;
-	r->declaring = oldest_needed(at);
-	rk_put64(p, at->secret);
-	rk_put32(p + 12, len);
-	rk_put64(p + 16, ++at->last);
-	rk_put64(p + 24, r->declaring);
-	rk_put32(p + 8, st_journal_crc(p, len));
-	uint32_t padded = start_write(r, zone_pos(r, at->current) + at->used, len, done, arg);
-	at->used += padded;
-	rk_assert(at->used <= at->zone_bytes);
-	return padded - len;
+	return write_frame(r, done, arg);
+}
+
+/* The frames of the zones that are no longer needed become stale. */
+static void
+free_zones(struct st_ring_position *at)
+{
+	for (struct st_zone *z = at->zone; z < at->zone + at->zones; z++) {
+		if (z->first >= at->oldest)
+			continue;
+		if (z->since_ms != INT64_MAX) {
+			z->erase_ms = z->stale > z->used ? z->erase_ms : z->since_ms + ST_ERASE_MS;
+			z->stale = (uint32_t)rk_max(z->stale, z->used);
+		} else if (z->stale <= z->used) {
+			z->stale = 0;
+		}
+		z->used = 0;
+		z->since_ms = INT64_MAX;
+	}
 }
 
 /* A new size is noted after a frame has made it durable. Otherwise a power failure would look like a truncation. */
@@ -138,9 +188,14 @@ st_ring_written(struct st_ring *r, enum rk_err err, rk_done *done, void *arg)
 	r->state = err == RK_OK && r->state != ST_RING_HALTED ? ST_RING_OPEN : ST_RING_HALTED;
 	if (r->state != ST_RING_OPEN)
 		return;
-	r->at.oldest = r->declaring;
+	if (r->at.oldest != r->declaring) {
+		r->at.oldest = r->declaring;
+		free_zones(&r->at);
+	}
 	if (r->zones_noted < r->at.zones)
 		write_header(r, RK_BLOCK, done, arg);
+	else if (!r->tidying) /* under load, commits and these writes take turns */
+		st_ring_tidy(r, done, arg);
 }
 
 /* --- zones */
@@ -179,22 +234,35 @@ use_huge_page(struct st_ring *r)
 	}
 }
 
-/* Takes the first free zone, so that a light load keeps to a few. */
-static bool
-next_zone(struct st_ring *r)
+/* The first free zone, so that a light load keeps to a few. The number of zones: there is none. */
+static uint32_t
+free_zone(const struct st_ring_position *at)
 {
-	struct st_ring_position *at = &r->at;
 	uint32_t i = 0;
 
 	while (i < at->zones && at->zone[i].first >= at->oldest)
 		i++;
-	r->full = i == at->zones && (r->full || !grow(r));
-	if (r->full)
-		return false;
-	rk_assert(i != at->current && at->zone[i].pins == 0);
+	return i;
+}
+
+static void
+enter_zone(struct st_ring_position *at, uint32_t i)
+{
+	rk_assert(i < at->zones && i != at->current && at->zone[i].pins == 0);
 	at->zone[i].first = at->last + 1;
 	at->current = i;
 	at->used = 0;
+}
+
+static bool
+next_zone(struct st_ring *r)
+{
+	uint32_t i = free_zone(&r->at);
+
+	r->full = i == r->at.zones && (r->full || !grow(r));
+	if (r->full)
+		return false;
+	enter_zone(&r->at, i);
 	use_huge_page(r);
 	return true;
 }
@@ -237,6 +305,51 @@ st_ring_unpin(struct st_ring *r, int32_t *zone)
 	*zone = ST_NO_ZONE;
 }
 
+/* --- erasing */
+
+/* From the end, so that frames which are being written meet the zeros halfway. */
+static void
+erase(struct st_ring *r, uint32_t zone, rk_done *done, void *arg)
+{
+	struct st_zone *z = &r->at.zone[zone];
+	uint32_t len = (uint32_t)rk_min(z->stale - z->used, rk_min(ERASE_BYTES, ST_WRITE_HEAD + st_ring_payload_max(r)));
+
+	z->stale -= len;
+	if (z->stale == 0)
+		seal_frame(r->frame.bytes, ST_WRITE_HEAD, 0, 0, 0);
+	else
+		memset(r->frame.bytes, 0, ST_WRITE_HEAD);
+	memset(r->frame.bytes + ST_WRITE_HEAD, 0, len - ST_WRITE_HEAD);
+	(void)start_write(r, zone_pos(r, zone) + z->stale, len, done, arg);
+}
+
+void
+st_ring_tidy(struct st_ring *r, rk_done *done, void *arg)
+{
+	struct st_ring_position *at = &r->at;
+	int64_t now_ms = rk_now(r->dir->env);
+	bool has_records = false;
+
+	if (r->state != ST_RING_OPEN || now_ms < r->tidy_ms || r->dir->failed)
+		return;
+	rk_assert(!r->writing && r->len == ST_WRITE_HEAD);
+	bool frees = oldest_needed(at) > at->oldest, has_block = at->used < at->zone_bytes;
+	bool retires = now_ms - ST_RETIRE_MS >= at->zone[at->current].since_ms || (frees && !has_block);
+	if ((retires &= free_zone(at) < at->zones))
+		enter_zone(at, free_zone(at));
+	if (retires || (frees && has_block))
+		(void)write_frame(r, done, arg);
+	for (uint32_t i = 0; i < at->zones && !r->writing; i++) {
+		const struct st_zone *z = &at->zone[i];
+		has_records |= z->since_ms != INT64_MAX || z->stale > z->used;
+		if (z->stale > z->used && now_ms >= z->erase_ms)
+			erase(r, i, done, arg);
+	}
+	r->tidying = r->writing;
+	if (!r->writing)
+		r->tidy_ms = has_records ? now_ms + TIDY_MS : INT64_MAX;
+}
+
 /* --- opening */
 
 static void
@@ -244,8 +357,22 @@ set_position(struct st_ring *r, struct st_ring_position at)
 {
 	r->at = at;
 	r->at.zone = rk_mem_get(configured_zones(r->dir) * sizeof *at.zone);
+	for (uint32_t i = 0; i < configured_zones(r->dir); i++)
+		r->at.zone[i].since_ms = INT64_MAX;
 	r->declaring = at.oldest;
 	r->len = ST_WRITE_HEAD;
+}
+
+/* Any block of an earlier process may have records, of any age. */
+static void
+inherit_zones(struct st_ring *r, const struct st_ring_position *at)
+{
+	int64_t since_ms = rk_now(r->dir->env) - ST_RETIRE_MS;
+
+	for (uint32_t i = 0; i < at->zones; i++)
+		r->at.zone[i] = (struct st_zone){ .first = at->zone[i].first, .used = i == at->current ? at->used : at->zone_bytes,
+			.stale = at->zone_bytes, .since_ms = since_ms, .erase_ms = since_ms + ST_ERASE_MS };
+	free_zones(&r->at);
 }
 
 bool
@@ -256,23 +383,9 @@ st_ring_continue(struct st_ring *r, const struct st_ring_position *at)
 		return false;
 	if (r->at.zone == NULL) {
 		set_position(r, *at);
-		memcpy(r->at.zone, at->zone, at->zones * sizeof *at->zone);
+		inherit_zones(r, at);
 	}
 	return r->at.secret == at->secret && r->at.last == at->last;
-}
-
-/* A new ring keeps the zones that the file has, because blocks that were written before are the fast ones. Returns
- * their number, or 0. */
-static uint32_t
-resize_file(struct st_ring *r)
-{
-	uint64_t had = 0;
-
-	if (rk_file_size(r->file, &had) != RK_OK)
-		return 0;
-	int64_t present = ((int64_t)had - ST_ZONES_AT) / zone_bytes_of(r->dir);
-	uint32_t zones = (uint32_t)rk_max(rk_min(present, r->zones_max), ZONES_MIN);
-	return had == zone_pos(r, zones) || rk_file_reserve(r->file, zone_pos(r, zones)) == RK_OK ? zones : 0;
 }
 
 void
@@ -288,10 +401,10 @@ st_ring_open(struct st_ring *r, rk_done *done, void *arg)
 		return;
 	if (r->frame.bytes == NULL)
 		r->frame = rk_io_memory_new(d->env, ST_WRITE_HEAD + st_ring_payload_max(r));
-	if (r->frame.bytes == NULL || !st_journal_path(d, path)
+	if (r->frame.bytes == NULL || !st_journal_path(d, path) || (!continues && !st_journal_remove(d))
 	    || rk_file_open(d->env, path, RK_OPEN_BLOCKS, &r->file) != RK_OK)
 		return;
-	uint32_t zones = continues ? r->at.zones : resize_file(r);
+	uint32_t zones = continues ? r->at.zones : rk_file_reserve(r->file, zone_pos(r, ZONES_MIN)) == RK_OK ? ZONES_MIN : 0;
 	r->zones_max = (uint32_t)rk_max(r->zones_max, zones);
 	if (zones == 0 || !st_replay_reserve_hold(d, zone_pos(r, zones))) {
 		rk_file_drop(r->file);
@@ -317,4 +430,5 @@ st_ring_free(struct st_ring *r)
 	if (r->file != NULL)
 		rk_file_drop(r->file);
 	rk_mem_put(r->at.zone);
+	*r = (struct st_ring){ .dir = r->dir, .state = r->state == ST_RING_CLOSED ? ST_RING_CLOSED : ST_RING_HALTED };
 }

@@ -13,6 +13,10 @@
  * find the needed zones without reading the others. A zone is reused only after a durable frame has declared it
  * unneeded; the last block of each zone is kept for such a frame. If no zone is free, the file grows by one.
  *
+ * The file must not keep records that their log has deleted, so every frame is overwritten within a minute. A zone is
+ * left after ST_RETIRE_MS even if it has room, the checkpoint then frees it, and what new frames have not overwritten
+ * after ST_ERASE_MS is zeroed. An erased zone begins with an empty frame whose secret is 0, so a start skips it.
+ *
  * Earlier releases know no zones, and look for frames in every block. They replay this file, and this release theirs.
  *
  * The secret keeps a client's bytes, and the frames of an earlier ring, from passing for a frame. */
@@ -25,6 +29,7 @@
 enum { ST_JOURNAL_VERSION = 1, ST_JOURNAL_HEAD = 40, ST_ZONED_HEAD = 48, ST_ZONES_AT = 2 * RK_BLOCK };
 enum { ST_WRITE_HEAD = 32, ST_WRITE_MAX = 1 << 20 }; /* of a frame */
 enum { ST_NO_ZONE = -1 };
+enum { ST_RETIRE_MS = 15000, ST_ERASE_MS = 40000 }; /* after a zone's first entry */
 
 /* With the secret: a frame that is torn after it must not make an earlier ring's pass for a new one. */
 static inline uint32_t
@@ -38,6 +43,10 @@ struct st_dir;
 struct st_zone {
 	uint64_t first; /* the number of its first frame; 0: it has none */
 	uint32_t pins;  /* by logs whose segments may lack its records */
+	uint32_t used;    /* the bytes of its frames, until it is free */
+	uint32_t stale;   /* the bytes from used to here may have earlier frames */
+	int64_t since_ms; /* when the first entry among its frames was written; INT64_MAX: there is none */
+	int64_t erase_ms; /* when the stale bytes are erased */
 };
 
 /* What a process needs to continue the ring of an earlier one. */
@@ -59,16 +68,19 @@ struct st_ring {
 	uint32_t zones_max;   /* that the config and the free space allow */
 	uint32_t zones_noted; /* in block 0 or 1 */
 	uint64_t declaring;   /* `oldest` of the frame that is being written */
+	int64_t tidy_ms;      /* when st_ring_tidy looks at the zones next */
 	bool writing;
+	bool tidying;         /* the last write was one of st_ring_tidy */
 	bool full;            /* st_ring_make_room found no free zone */
 };
 
 bool st_journal_path(const struct st_dir *, char to[PATH_MAX]);
+bool st_journal_remove(struct st_dir *); /* with its reserve; no log has a tag. False: it is still there */
 /* Makes a closed ring continue at a copy of that position. False: the configured size does not allow that. */
 bool st_ring_continue(struct st_ring *, const struct st_ring_position *);
 /* Opens the file, unless the disk is too full. A new ring writes its header first, and then calls done. Waits. */
 void st_ring_open(struct st_ring *, rk_done *done, void *arg);
-void st_ring_free(struct st_ring *); /* no write is in progress */
+void st_ring_free(struct st_ring *); /* no write is in progress. A closed ring may be opened anew */
 
 uint64_t st_ring_capacity(const struct st_ring *); /* in bytes; 0: the ring is not in use */
 uint32_t st_ring_payload_max(const struct st_ring *);
@@ -76,6 +88,8 @@ uint32_t st_ring_payload_max(const struct st_ring *);
 bool st_ring_make_room(struct st_ring *, uint32_t bytes);
 /* Writes the frame if it has entries, or if it frees a zone of a full ring. Returns the bytes of its padding. */
 uint32_t st_ring_write(struct st_ring *, rk_done *done, void *arg);
+/* While no write is in progress: starts one that brings old frames closer to being erased, if that is due. */
+void st_ring_tidy(struct st_ring *, rk_done *done, void *arg);
 /* For those callbacks. It may start another write, which calls done again. After an error the ring is halted. */
 void st_ring_written(struct st_ring *, enum rk_err, rk_done *done, void *arg);
 

@@ -208,7 +208,9 @@ sync_failed(struct st_log *l, enum rk_err err)
 static void
 release_copies(struct st_log *l, const struct st_sync *r)
 {
-	if (l->copies == NULL || !st_journal_round_over(l) || (l->copies->segment == st_log_active(l)->base && !r->settles))
+	if (l->copies == NULL || !st_journal_round_over(l))
+		return;
+	if (l->copies->segment == st_log_active(l)->base && !r->settles && l->dir->journal->ring.state != ST_RING_HALTED)
 		return;
 	enum rk_err err = st_journal_untag(l);
 	if (err != RK_OK)

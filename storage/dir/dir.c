@@ -55,6 +55,8 @@ listed(void *arg, const char *name, bool is_dir)
 	if (ends(name, "-delete")) {
 		if (st_dir_file(d, name, path))
 			st_dir_remove_later(d, path, true, 0);
+	} else if (ends(name, "-stray")) {
+		st_sweep_note(d, name);
 	} else if (ends(name, "-future")) {
 		st_future_listed(d, name);
 	} else if (parse_name(name, &topic, &partition)) {
@@ -111,6 +113,7 @@ new_dir(struct rk_env *env, const char *path)
 	for (size_t i = 0; i < rk_countof(lists); i++)
 		rk_list_init(lists[i]);
 	st_seglist_new(d);
+	st_sweep_new(d);
 	return d;
 }
 
@@ -225,7 +228,9 @@ st_dir_mark_clean(struct st_dir *d, int64_t broker_epoch)
 	int n = snprintf(
 	    text, sizeof text, "{\"version\":0,\"brokerEpoch\":%" PRId64 "}", broker_epoch);
 	rk_assert(n > 0 && (size_t)n < sizeof text);
-	return rk_env_spill(d->env, path, text, (uint32_t)n);
+	if ((err = rk_env_spill(d->env, path, text, (uint32_t)n)) == RK_OK)
+		(void)st_journal_remove(d); /* it would keep records that are deleted; if it stays, the next start removes it */
+	return err;
 }
 
 /* After a crash, a recovery point without a folder counts as lost records, also for a new topic of that name. The pause
@@ -297,6 +302,7 @@ st_dir_close(struct st_dir *d)
 	st_redo_forget(d);
 	st_journal_close(d, false);
 	st_seglist_free(d);
+	st_sweep_free(d);
 	for (uint32_t i = 0; i < d->parts.cap; i++)
 		for (struct rk_node *n = d->parts.slot[i], *next; n != NULL; n = next) {
 			next = n->next;

@@ -44,7 +44,7 @@ st_dir_check_writable(struct st_dir *d, struct rk_str topic, int32_t partition)
 }
 
 enum rk_err
-st_dir_topic_id(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_uuid *id)
+st_folder_topic_id(struct st_dir *d, const char *folder, struct rk_uuid *id)
 {
 	static const char key[] = "topic_id: ";
 	char path[PATH_MAX];
@@ -52,7 +52,7 @@ st_dir_topic_id(struct st_dir *d, struct rk_str topic, int32_t partition, struct
 	struct rk_str text;
 
 	*id = (struct rk_uuid){{0}};
-	if (!folder_path(d, topic, partition, "/partition.metadata", path))
+	if (snprintf(path, sizeof path, "%s/partition.metadata", folder) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	rk_arena_init(&a, 65536);
 	enum rk_err err = rk_env_slurp(d->env, path, &a, &text);
@@ -65,4 +65,13 @@ st_dir_topic_id(struct st_dir *d, struct rk_str topic, int32_t partition, struct
 	}
 	rk_arena_free(&a);
 	return err == RK_NOT_FOUND ? RK_OK : err;
+}
+
+enum rk_err
+st_dir_topic_id(struct st_dir *d, struct rk_str topic, int32_t partition, struct rk_uuid *id)
+{
+	char folder[PATH_MAX];
+
+	*id = (struct rk_uuid){{0}};
+	return folder_path(d, topic, partition, "", folder) ? st_folder_topic_id(d, folder, id) : RK_KAFKA_STORAGE_ERROR;
 }

@@ -63,10 +63,12 @@ rename_stray(struct st_dir *d, const char *from)
 	if (!st_folder_retired_path(d, (struct rk_str){ name, (int32_t)(index - name) }, index, "stray", to))
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, from, to);
-	if (err == RK_OK)
-		rk_say(RK_WARN, "%s is a stray partition that is not assigned to this broker. It was renamed to %s; delete it if you "
-		    "do not need its records.", from, to);
-	return err;
+	if (err != RK_OK)
+		return err;
+	rk_say(RK_WARN, "%s is a stray partition that is not assigned to this broker. It was renamed to %s; delete it if you "
+	    "do not need its records.", from, to);
+	st_sweep_note(d, to);
+	return RK_OK;
 }
 
 static enum rk_err

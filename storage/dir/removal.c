@@ -148,22 +148,29 @@ collect(void *arg, const char *name, bool is_dir)
 	all->len += n;
 }
 
+/* Set-aside records stay unless their topic is deleted. The topic ID goes last, because it shows that. */
 static enum rk_err
 remove_folder(struct st_dir *d, const char *path)
 {
+	static const char id_file[] = "partition.metadata";
 	struct names all = {NULL, 0};
 	char file[PATH_MAX];
 	enum rk_err err = rk_dir_list(d->env, path, collect, &all);
 	bool keeps = false;
 
+	for (size_t i = 0; i < all.len; i += strlen(all.at + i) + 1)
+		keeps |= st_aside_is_name(all.at + i);
+	keeps = keeps && !st_sweep_is_deleted(d, path);
 	for (size_t i = 0; err == RK_OK && i < all.len; i += strlen(all.at + i) + 1)
-		if (st_aside_is_name(all.at + i))
-			keeps = true;
-		else if (snprintf(file, sizeof file, "%s/%s", path, all.at + i) < PATH_MAX)
+		if (!(keeps && st_aside_is_name(all.at + i)) && strcmp(all.at + i, id_file) != 0
+		    && snprintf(file, sizeof file, "%s/%s", path, all.at + i) < PATH_MAX)
 			err = st_dir_unlink(d, file);
 	rk_mem_put(all.at);
 	if (err == RK_OK && keeps)
 		return st_aside_keep_folder(d, path);
+	if (err == RK_OK && snprintf(file, sizeof file, "%s/%s", path, id_file) < PATH_MAX
+	    && (err = st_dir_unlink(d, file)) == RK_NOT_FOUND)
+		err = RK_OK;
 	return err == RK_OK ? st_dir_unlink(d, path) : err;
 }
 

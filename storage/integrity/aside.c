@@ -47,6 +47,7 @@ st_aside_segment(struct st_log *l, struct st_segment *s)
 
 	if (err != RK_OK || !st_segment_path(l, s->base, ".log", from))
 		return err != RK_OK ? err : RK_KAFKA_STORAGE_ERROR;
+	st_sweep_note_log(l);
 	if (s->log != NULL)
 		return st_with_reserve(l->dir, rk_file_rename(s->log, to));
 	return st_with_reserve(l->dir, rk_path_rename(st_log_env(l), from, to));
@@ -96,6 +97,8 @@ st_aside_copy(struct st_log *l, struct st_segment *s, uint32_t pos, uint32_t end
 		err = rk_dir_sync(env, st_log_path(l, folder));
 	if (err != RK_OK)
 		(void)!rk_path_remove(env, path);
+	else
+		st_sweep_note_log(l);
 	return err;
 }
 
@@ -109,8 +112,10 @@ st_aside_keep_folder(struct st_dir *d, const char *path)
 	if (snprintf(to, sizeof to, "%.*s-stray", (int)(dash - path), path) >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
 	enum rk_err err = rk_path_rename(d->env, path, to);
-	if (err == RK_OK)
-		rk_say(RK_WARN, "A deleted replica had records that were saved before a truncation. Its .cut files are kept in %s. "
-		    "Delete that folder when you no longer need them.", to);
-	return err;
+	if (err != RK_OK)
+		return err;
+	rk_say(RK_WARN, "A deleted replica had records that were saved before a truncation. Its .cut files are kept in %s. "
+	    "Delete that folder when you no longer need them.", to);
+	st_sweep_note(d, to);
+	return RK_OK;
 }

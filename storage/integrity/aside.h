@@ -6,8 +6,9 @@
  *	<base>.log.<position>.cut  a copy of a part of a segment
  *	<base>.<hex>.journal.cut   the journal's records that follow damage (journal.h)
  *
- * If one of the first two names is taken, -2, -3, ... is inserted before .cut. The node never overwrites or deletes
- * these files, and Apache Kafka ignores them. stale.h has a fourth, temporary kind. */
+ * If one of the first two names is taken, -2, -3, ... is inserted before .cut. The node never overwrites these
+ * files, deletes them only with their topic (sweep.h), and Apache Kafka ignores them.
+ * stale.h has a fourth, temporary kind. */
 #ifndef ST_ASIDE_H
 #define ST_ASIDE_H
 #include "storage/log/log.h"
@@ -34,6 +35,6 @@ rk_must_use enum rk_err st_aside_copy(struct st_log *, struct st_segment *, uint
 rk_must_use enum rk_err st_copy_bytes(struct rk_file *from, uint32_t from_pos, struct rk_file *to, uint32_t to_pos,
     uint32_t len);
 bool st_aside_is_name(const char *name);
-/* Renames a -delete folder that has only .cut files left to a -stray folder. */
+/* Renames a -delete folder that has only .cut files and its topic ID left to a -stray folder. */
 rk_must_use enum rk_err st_aside_keep_folder(struct st_dir *, const char *path);
 #endif

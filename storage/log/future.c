@@ -182,6 +182,8 @@ keep_as_stray(struct st_dir *d, struct st_entry *e, const char *name)
 	if (err == RK_OK)
 		err = rk_path_rename(d->env, from, to);
 	if (err == RK_OK)
+		st_sweep_note(d, to);
+	if (err == RK_OK)
 		rk_say(RK_WARN, "%s has a second folder of %s-%" PRId32 ", from an unfinished move between log directories. It is "
 		    "not used. Check %s with rookery-dump-log before you remove it.", d->path, e->topic, e->partition, to);
 	else

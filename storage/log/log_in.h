@@ -17,6 +17,7 @@
 #ifndef ST_LOG_IN_H
 #define ST_LOG_IN_H
 #include "storage/integrity/damage.h"
+#include "storage/integrity/sweep.h"
 #include "storage/dir/dir.h"
 #include "storage/dir/charge.h"
 #include "storage/log/epochs.h"
@@ -106,6 +107,7 @@ struct st_dir {
 	struct rk_say_limit damage_lines;
 	struct st_resume_dir resume;
 	struct st_seglist *seglist;
+	struct st_sweep *sweep;
 };
 
 /* Where a recent batch is: what spares the tail's readers a look at the file. */
@@ -259,6 +261,9 @@ bool st_dir_file(const struct st_dir *, const char *name, char to[PATH_MAX]);
 bool st_dir_point_path(const struct st_dir *, enum st_point, char to[PATH_MAX]);
 /* The path of a file of the log; false: too long. */
 bool st_log_file(const struct st_log *, const char *name, char to[PATH_MAX]);
+
+/* --- folder.c */
+rk_must_use enum rk_err st_folder_topic_id(struct st_dir *, const char *folder_path, struct rk_uuid *); /* zero: none */
 
 /* --- epochs_check.c */
 struct st_epoch_claim { /* as for st_log_confirm_epoch */

@@ -220,6 +220,7 @@ save_tag(struct st_log *l, const struct st_tag *tag, uint32_t pos)
 	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &to);
 	if (err != RK_OK)
 		return err;
+	st_sweep_note_log(l);
 	err = write_remainder(l, rest, to);
 	rk_file_drop(to);
 	if (err == RK_OK)

@@ -95,7 +95,7 @@ START_TEST(logs_that_become_idle_are_synced_once_and_not_in_a_burst)
 
 	for (int64_t due_ms; (due_ms = st_dir_flush(shelf.dir)) != INT64_MAX;) {
 		uint32_t before = spy.background;
-		ck_assert_int_le(due_ms, began_ms + ST_CYCLE_MS);
+		ck_assert_int_le(due_ms, began_ms + (before < LOGS ? ST_CYCLE_MS : 60000)); /* then the journal is erased */
 		shelf.w.clock_ms += due_ms - rk_now(&shelf.w.env);
 		shelf_rest();
 		ck_assert_uint_le(spy.background - before, 2 * STEP_LOGS);

@@ -1,5 +1,6 @@
 /* t_ring.c - the journal's ring: when it is used, how it fills and grows, and how a start reads and continues it. */
 #include "base/limits/limit.h"
+#include "base/mem.h"
 #include "storage/commit/mode.h"
 #include "storage/dir/pledge.h"
 #include "tests/claim.h"
@@ -323,6 +324,106 @@ START_TEST(a_medium_append_skips_the_journal_only_while_the_disk_is_behind)
 }
 END_TEST
 
+static void
+search_journal(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
+{
+	struct rk_str *wanted = arg;
+	char *bytes = rk_mem_get(size + 1);
+
+	if (strcmp(path, SHELF_JOURNAL) == 0 && sim_inode_peek(inode, false, 0, bytes, (uint32_t)size)
+	    && memmem(bytes, size, wanted->at, (size_t)wanted->len) != NULL)
+		wanted->len = 0;
+	rk_mem_put(bytes);
+}
+
+static bool
+journal_has(struct rk_str batch)
+{
+	sim_disk_each(shelf.disk, false, "/d", search_journal, &batch);
+	return batch.len == 0;
+}
+
+static void
+pass_a_second(void)
+{
+	shelf.w.clock_ms += 1000;
+	shelf_rest();
+}
+
+/* The directory is idle, has a trickle of appends, or is restarted in one of three ways. */
+START_TEST(no_record_stays_in_the_journal_for_a_minute)
+{
+	enum { IDLE, TRICKLE, KILL, POWER, STOP, WAYS };
+
+	for (int way = 0; way < WAYS; way++, begin_again()) {
+		shelf_rounds(ZONE_BLOCKS + 8);
+		int64_t end = shelf.at[0].end;
+		ck_assert(journal_has(shelf.at[0].batch[end - 1]));
+		if (way == KILL || way == POWER)
+			restart_without_loss(way == POWER);
+		if (way == STOP) {
+			shelf_stop();
+			ck_assert(!journal_has(shelf.at[0].batch[end - 1]));
+			ck_assert_int_eq(shelf_start(), 0);
+		}
+		for (int s = 0; s < 55; s++, pass_a_second())
+			if (way == TRICKLE && s % 2 == 0)
+				ck_assert_int_eq(shelf_append(1, 100), RK_OK);
+		for (int64_t i = 0; i < end; i++)
+			ck_assert_msg(!journal_has(shelf.at[0].batch[i]), "way %d, offset %" PRId64, way, i);
+		if (way == IDLE)
+			ck_assert_int_eq(st_journal_tidy(shelf.dir), INT64_MAX);
+		shelf_rounds(3);
+		restart_without_loss(true);
+	}
+}
+END_TEST
+
+/* The worst case: the ring does not grow, and a record just misses a zone's retirement. */
+START_TEST(a_steady_trickle_leaves_no_record_older_than_a_minute)
+{
+	int64_t first = shelf.at[0].end;
+
+	for (int s = 0; s < 200; s++, pass_a_second()) {
+		ck_assert_int_eq(shelf_append(0, 100), RK_OK);
+		ck_assert_msg(s < 57 || !journal_has(shelf.at[0].batch[first + s - 57]), "second %d", s);
+	}
+}
+END_TEST
+
+START_TEST(a_crash_while_the_journal_is_erased_loses_nothing)
+{
+	for (int steps = 1; steps < 70; steps++, begin_again()) {
+		sim_disk_faults(shelf.disk)->torn = 500000;
+		shelf_rounds(5);
+		for (int s = 0; s < steps; s++, pass_a_second())
+			if (s % 7 == 0)
+				ck_assert_int_eq(shelf_append(s % SHELF_LOGS, 100), RK_OK);
+		shelf.w.clock_ms += 2000;
+		shelf_flush();
+		restart_without_loss(true);
+	}
+}
+END_TEST
+
+START_TEST(a_journal_that_cannot_be_written_is_removed)
+{
+	struct rk_str batch = shelf.at[0].batch[shelf.at[0].end - 1];
+
+	ck_assert_int_eq(shelf_append(0, 100), RK_OK);
+	sim_disk_faults(shelf.disk)->sync_eio = 1000000;
+	shelf_flush();
+	while (ring()->state != ST_RING_HALTED)
+		ck_assert(sim_run(&shelf.sim, INT64_MAX));
+	sim_disk_faults(shelf.disk)->sync_eio = 0;
+	ck_assert(journal_has(batch));
+	for (int s = 0; s < 55; s++)
+		pass_a_second();
+	ck_assert(all_durable() && !journal_has(batch));
+	restart_without_loss(true);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -335,7 +436,9 @@ main(void)
 		the_ring_does_not_continue_after_a_failed_last_write, the_ring_does_not_continue_with_another_size,
 		records_that_read_back_differently_are_synced_and_not_copied,
 		without_a_reboot_the_first_append_syncs_a_recovered_log, a_blocking_sync_reaches_the_watcher,
-		a_medium_append_skips_the_journal_only_while_the_disk_is_behind };
+		a_medium_append_skips_the_journal_only_while_the_disk_is_behind, no_record_stays_in_the_journal_for_a_minute,
+		a_steady_trickle_leaves_no_record_older_than_a_minute, a_crash_while_the_journal_is_erased_loses_nothing,
+		a_journal_that_cannot_be_written_is_removed };
 
 	return claims("ring", all, rk_countof(all), begin, shelf_end);
 }

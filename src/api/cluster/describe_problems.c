@@ -6,6 +6,7 @@
 #include "src/api/tenant.h"
 #include "src/coord/group/group.h"
 #include "src/core/outcomes.h"
+#include "storage/integrity/sweep.h"
 
 enum { NAME_BYTES = 255, FINDINGS_MAX = CORE_PROBLEM_KINDS * CORE_PROBLEMS_MAX + CORE_SERIES_MAX };
 
@@ -33,21 +34,26 @@ is_visible(struct api_call *c, const struct core_finding *x)
 	    : x->resource == CORE_ON_TOPIC ? ACCESS_TOPIC : ACCESS_TRANSACTIONAL_ID, name);
 }
 
+static bool
+has_room(struct api_call *c)
+{
+	struct kp_describe_problems_res *res = c->res;
+
+	if (res->problems.at == NULL) {
+		res->problems.at = rk_arena_raw(&c->arena, FINDINGS_MAX * sizeof *res->problems.at);
+		res->notes.at = rk_arena_raw(&c->arena, FINDINGS_MAX * sizeof *res->notes.at);
+	}
+	return res->problems.at != NULL && res->notes.at != NULL && res->problems.len + res->notes.len < FINDINGS_MAX;
+}
+
 static void
 add_finding(const struct core_finding *x, void *call)
 {
 	struct api_call *c = call;
 	struct kp_describe_problems_res *res = c->res;
 
-	if (!is_visible(c, x))
+	if (!is_visible(c, x) || !has_room(c))
 		return;
-	if (res->problems.at == NULL) {
-		res->problems.at = rk_arena_raw(&c->arena, FINDINGS_MAX * sizeof *res->problems.at);
-		res->notes.at = rk_arena_raw(&c->arena, FINDINGS_MAX * sizeof *res->notes.at);
-	}
-	if (res->problems.at == NULL || res->notes.at == NULL)
-		return;
-	rk_assert(res->problems.len + res->notes.len < FINDINGS_MAX);
 	struct kp_describe_problems_res_problems p = { .kind = rk_str_of(core_problem_name(x->kind)), .name = copy(c, x->name),
 		.partition = x->partition, .text = copy(c, x->text), .place = copy(c, x->place), .cause = rk_str_of(x->code),
 		.value = x->value, .principal = copy(c, x->principal) };
@@ -56,6 +62,38 @@ add_finding(const struct core_finding *x, void *call)
 			p.place, p.cause, p.value, p.principal };
 	else
 		res->problems.at[res->problems.len++] = p;
+}
+
+/* A folder's name begins with its topic's, so it is shown only to a caller who may see that topic. */
+static bool
+sees_folder(struct api_call *c, const char *folder)
+{
+	const char *stray = strstr(folder, "-stray"), *end = stray != NULL && stray[6] == '\0' ? stray : strchr(folder, '\0');
+	const char *dash = memrchr(folder, '-', (size_t)(end - folder));
+	struct rk_str topic = { folder, dash == NULL ? 0 : (int32_t)(dash - folder) };
+
+	return api_is_super_user(c) || api_sees(c, ACCESS_DESCRIBE, ACCESS_TOPIC, topic);
+}
+
+static void
+add_set_aside(struct api_call *c, const struct st_dir *d)
+{
+	enum { NAMED_MAX = 10 };
+	struct kp_describe_problems_res *res = c->res;
+	struct rk_str names = rk_lit(""), path = rk_str_of(st_dir_path(d));
+	uint32_t count = 0;
+	const char *folder;
+
+	for (uint32_t i = 0; (folder = st_sweep_folder(d, i)) != NULL; i++)
+		if (sees_folder(c, folder) && count++ < NAMED_MAX)
+			names = rk_arena_print(&c->arena, "%.*s%s%s", (int)rk_max(names.len, 0), names.at, count > 1 ? ", " : "", folder);
+	if (count == 0 || names.len < 0 || !has_room(c))
+		return;
+	struct rk_str text = rk_arena_print(&c->arena, "%s has set-aside records, which retention and compaction do not "
+	    "remove, in %" PRIu32 " folder%s: %s%s", st_dir_path(d), count, count > 1 ? "s" : "", names.at,
+	    count > NAMED_MAX ? ", ..." : "");
+	res->notes.at[res->notes.len++] = (struct kp_describe_problems_res_notes){ rk_lit("set_aside"), path, -1, text,
+		path, rk_lit(""), count, rk_lit("") };
 }
 
 static void
@@ -89,6 +127,8 @@ api_describe_problems(struct api_call *c, const struct kp_describe_problems_req 
 		res->failed_fetches += (int64_t)t->counts.failed_fetch;
 	}
 	core_findings_each(core, add_finding, c);
+	for (uint32_t i = 0; i < core_dirs(core); i++)
+		add_set_aside(c, core_dir(core, i));
 	if (q->group_id.len >= 0 && !c->controller && c->shared->groups != NULL)
 		add_offsets(c, q->group_id, res);
 	return API_NOW;

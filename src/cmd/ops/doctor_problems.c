@@ -173,6 +173,13 @@ advise_clone(const struct report *r)
 	    "the other nodes have in controller.quorum.bootstrap.servers or controller.quorum.voters");
 }
 
+static void
+advise_set_aside(const struct report *r)
+{
+	cmd_doctor_on(r->d, r->host, "find %s -name '*.cut' -o -name '*-stray'  # lists them. Recover what you need as in "
+	    "\"Records that a replica set aside\" in doc/recovery.md, and then delete them", r->place);
+}
+
 /* A code without a row gets Kafka's description of it. */
 static const struct {
 	const char *codes; /* between spaces */
@@ -239,6 +246,7 @@ static const struct kind {
 	{ "transaction_timeout", advise_transaction_timeout, false, true },
 	{ "topic_missing", advise_missing, false, true },
 	{ "controller_cloned", advise_clone, false, false },
+	{ "set_aside", advise_set_aside, false, false },
 	{ "requests_failing", advise_outcome, true, false },
 	{ "requests_rejected", advise_outcome, false, true },
 	{ "client_fenced", advise_outcome, false, true },

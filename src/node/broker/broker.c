@@ -15,6 +15,7 @@
 #include "src/node/controller/controller.h"
 #include "src/node/quorum/quorum.h"
 #include "src/node/senders/senders.h"
+#include "storage/integrity/sweep.h"
 
 void
 node_broker_arm(struct node_broker *b, int64_t in_ms)
@@ -60,6 +61,8 @@ node_broker_load(struct node_broker *b)
 	if (n->logs_loaded)
 		return true;
 	n->logs_loaded = true;
+	for (uint32_t i = 0; i < n->dirs; i++)
+		st_sweep_start(n->dir[i], n->conf->log_segment_delete_delay_ms);
 	if (core_load(n->core, n->image) != RK_OK)
 		node_fail(n, "the partition logs cannot be opened");
 	/* Their recovery may have taken any time: it does not count as waiting for the controllers. */
