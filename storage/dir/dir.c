@@ -303,6 +303,7 @@ st_dir_close(struct st_dir *d)
 	st_journal_close(d, false);
 	st_seglist_free(d);
 	st_sweep_free(d);
+	rk_mem_put(d->suspicion);
 	for (uint32_t i = 0; i < d->parts.cap; i++)
 		for (struct rk_node *n = d->parts.slot[i], *next; n != NULL; n = next) {
 			next = n->next;

@@ -7,7 +7,7 @@
 #include "storage/log/log_in.h"
 
 /* Further ranges are logged by the scrub, and recorded by a later pass. */
-enum { RANGES_MAX = 1024 };
+enum { RANGES_MAX = 1024, SUSPICIONS_MAX = 1024 };
 
 const struct st_damage *
 st_log_damage(const struct st_log *l, uint32_t index)
@@ -16,10 +16,23 @@ st_log_damage(const struct st_log *l, uint32_t index)
 	return index < l->damage_count ? &l->damage[index] : NULL;
 }
 
+static struct st_suspicion *
+suspicion_of(const struct st_log *l)
+{
+	struct st_dir *d = l->dir;
+
+	for (struct st_suspicion *s = d->suspicion; s != NULL && s < d->suspicion + d->suspicions; s++)
+		if (s->partition == l->entry->partition && strcmp(s->topic, l->entry->topic) == 0)
+			return s;
+	if (d->suspicions == SUSPICIONS_MAX)
+		return d->suspicion;
+	return rk_mem_room((void **)&d->suspicion, d->suspicions++, &d->suspicion_cap, sizeof *d->suspicion);
+}
+
 void
 st_damage_suspect(struct st_log *l, int64_t segment, uint32_t pos, int64_t offset, enum st_fault fault)
 {
-	struct st_suspicion *s = &l->dir->suspicion;
+	struct st_suspicion *s = suspicion_of(l);
 	char path[PATH_MAX];
 
 	rk_assert(fault != ST_SOUND);
@@ -35,10 +48,9 @@ st_damage_suspect(struct st_log *l, int64_t segment, uint32_t pos, int64_t offse
 bool
 st_dir_take_suspicion(struct st_dir *d, struct st_suspicion *to)
 {
-	if (d->suspicion.topic[0] == '\0')
+	if (d->suspicions == 0)
 		return false;
-	*to = d->suspicion;
-	d->suspicion.topic[0] = '\0';
+	*to = d->suspicion[--d->suspicions];
 	return true;
 }
 

@@ -21,11 +21,11 @@ struct st_damage {
 const struct st_damage *st_log_damage(const struct st_log *, uint32_t index);
 
 struct st_suspicion {
-	char topic[250]; /* empty: there is none */
+	char topic[250];
 	int32_t partition;
 	int64_t offset;
 };
-/* Takes the latest suspicion of the directory's readers. False: there is none. */
+/* Takes a suspicion of the directory's readers, which is the latest for its log. False: there is none. */
 bool st_dir_take_suspicion(struct st_dir *, struct st_suspicion *);
 
 /* --- for storage */

@@ -1,145 +1,398 @@
 /* read_check.c - checks batches before they are served: see read_check.h. */
 #include "storage/integrity/read_check.h"
-#include "storage/log/log_in.h"
+#include "base/direct/tail.h"
 #include "base/mem.h"
-#include "protocol/batch.h"
+#include "storage/log/log_in.h"
 
-enum { PREFETCH_BYTES = 1 << 20 };
+enum {
+	TRUSTED_MS = 1000,
+	UNUSED_MS = 10000,      /* a worker's result waits this long for its reader */
+	SHORT_BYTES = 32 << 10, /* take less time to check than to pass to a worker and back */
+	WINDOW_BYTES = 64 << 10,
+	RESULTS_MAX = 64,
+	LANE = 0x63000000,
+	LANES = 4,              /* for each directory */
+	CRC_FROM = 21,
+};
+
+/* Intact batches of one segment. */
+struct st_checked {
+	int64_t segment, until_ms;
+	uint32_t pos, end;
+	int64_t next;        /* the offset and the epoch that the batch at end continues */
+	int32_t epoch;
+	enum st_fault fault; /* of the batch at end */
+	bool cut_short;      /* the check could not go beyond end */
+	bool once;           /* it is so short that each read checks it again */
+};
+
+/* One check. A worker touches nothing else. */
+struct check {
+	struct st_bring bring;
+	struct rk_file *file;
+	uint32_t stop;     /* the batches that begin before it are checked */
+	uint32_t readable; /* no byte from here on is read */
+	uint32_t size;     /* of the segment */
+	bool in_job, cancelled;
+	bool located;      /* the first batch must have exactly the offset order.next */
+	struct st_order order;
+	struct st_epochs epochs;
+	struct st_checked result;
+};
+
+struct window {
+	uint32_t from, have;
+	uint8_t bytes[WINDOW_BYTES];
+};
+
+/* --- the check */
+
+/* Points to the bytes from pos on, of which at least need are in the window. The caller may want them up to end. */
+static enum rk_err
+view(const struct check *c, struct window *w, uint32_t pos, uint32_t need, uint32_t end, const uint8_t **at)
+{
+	if ((uint64_t)pos + need > c->readable)
+		return RK_TRUNCATED;
+	if (pos < w->from || pos + need > w->from + w->have) {
+		int64_t wanted = rk_max(rk_max(end, c->stop), pos) + KP_BATCH_HEAD;
+		uint32_t len = (uint32_t)rk_min(rk_min(wanted, c->readable) - pos, WINDOW_BYTES);
+		enum rk_err err = c->in_job ? rk_job_read(c->file, pos, w->bytes, len) : rk_file_read(c->file, pos, w->bytes, len);
+		if (err != RK_OK)
+			return err;
+		w->from = pos;
+		w->have = len;
+	}
+	*at = w->bytes + (pos - w->from);
+	return RK_OK;
+}
+
+/* Sets *fault for the batch at pos, and copies its header. An error leaves open whether it is damaged. */
+static enum rk_err
+check_batch(const struct check *c, struct window *w, uint32_t pos, uint8_t head[KP_BATCH_HEAD], enum st_fault *fault)
+{
+	const uint8_t *at;
+
+	*fault = ST_BAD_HEADER;
+	if (c->size - pos < KP_BATCH_HEAD)
+		return RK_OK;
+	enum rk_err err = view(c, w, pos, KP_BATCH_HEAD, pos, &at);
+	if (err != RK_OK || !st_order_is_header(at, c->size - pos))
+		return err;
+	memcpy(head, at, KP_BATCH_HEAD);
+	uint32_t end = pos + (uint32_t)kp_batch_bytes(head), crc = 0;
+	if (end > c->readable)
+		return RK_TRUNCATED;
+	for (uint32_t from = pos + CRC_FROM, len; from < end; from += len) {
+		if ((err = view(c, w, from, 1, end, &at)) != RK_OK)
+			return err;
+		len = (uint32_t)rk_min(end, w->from + w->have) - from;
+		crc = rk_crc32c(crc, at, len);
+	}
+	bool moved = c->located && pos == c->result.pos && kp_batch_base(head) != c->order.next;
+	*fault = crc != kp_batch_crc(head) ? ST_BAD_CRC : moved ? ST_BAD_OFFSET : ST_SOUND;
+	if (*fault != ST_SOUND || st_order_continues(&c->order, head))
+		return RK_OK;
+	at = NULL;
+	if (c->size - end >= KP_BATCH_HEAD && (err = view(c, w, end, KP_BATCH_HEAD, end, &at)) != RK_OK)
+		return err;
+	*fault = st_order_check(&c->order, head, at);
+	return RK_OK;
+}
+
+/* Fills in the result. RK_TRUNCATED: a batch reaches beyond the readable bytes. RK_NOT_AT_HAND, in haste. */
+static enum rk_err
+run(struct check *c)
+{
+	struct st_checked *r = &c->result;
+	struct window w;
+	uint8_t head[KP_BATCH_HEAD];
+	enum rk_err err = RK_OK;
+
+	w.from = w.have = 0;
+	/* Bytes after the segment's last offset are preallocated space. */
+	while (r->end < c->stop && (c->order.next < c->order.end || (c->located && r->end == r->pos))) {
+		if ((err = check_batch(c, &w, r->end, head, &r->fault)) != RK_OK)
+			r->fault = err == RK_TRUNCATED || err == RK_NOT_AT_HAND ? ST_SOUND : ST_UNREADABLE;
+		if (err != RK_OK || r->fault != ST_SOUND)
+			break;
+		st_order_advance(&c->order, head);
+		r->end += (uint32_t)kp_batch_bytes(head);
+	}
+	r->next = c->order.next;
+	r->epoch = c->order.epoch;
+	r->cut_short = r->end < c->stop || r->end == c->size;
+	return err;
+}
+
+/* from: where the check begins, as a result without batches. */
+static struct check
+new_check(struct st_log *l, struct st_segment *s, struct st_checked from, uint32_t bytes, bool located)
+{
+	struct check c = { .file = s->log, .stop = (uint32_t)rk_min((int64_t)from.end + bytes, s->bytes), .readable = s->bytes,
+		.size = s->bytes, .located = located, .order = st_segment_order(l, s, from.next),
+		.result = { .segment = s->base, .pos = from.end, .end = from.end, .once = bytes <= SHORT_BYTES } };
+
+	c.order.epoch = from.epoch;
+	return c;
+}
+
+/* --- results */
+
+static void
+remember(struct st_log *l, struct st_checked result, int64_t for_ms)
+{
+	struct st_check_log *k = &l->hot->check;
+	int64_t now_ms = rk_now(st_log_env(l));
+	uint32_t oldest = 0;
+
+	result.until_ms = now_ms + for_ms;
+	for (uint32_t i = 1; i < k->count; i++)
+		if (k->checked[i].until_ms < k->checked[oldest].until_ms)
+			oldest = i;
+	if (k->count == 0 || (k->count < RESULTS_MAX && k->checked[oldest].until_ms > now_ms)) {
+		(void)rk_mem_room((void **)&k->checked, k->count, &k->cap, sizeof result);
+		oldest = k->count++;
+	}
+	k->checked[oldest] = result;
+}
 
 static bool
-is_prefetching(struct st_log *l, int64_t offset)
+is_valid(const struct st_log *l, const struct st_checked *c, int64_t segment)
 {
-	rk_list_each(&l->brings, m)
-		if (rk_of(m, struct st_bring, in)->offset == offset)
+	return c->segment == segment && c->until_ms > rk_now(st_log_env(l));
+}
+
+/* Joins the results that continue r. */
+static struct st_checked
+extend(const struct st_log *l, struct st_checked r)
+{
+	const struct st_check_log *k = &l->hot->check;
+
+	for (bool grew = true; grew;) {
+		grew = false;
+		for (uint32_t i = 0; i < k->count; i++) {
+			const struct st_checked *c = &k->checked[i];
+			if (!is_valid(l, c, r.segment) || c->pos > r.end || c->end < r.end)
+				continue;
+			if (c->end > r.end) {
+				grew = true;
+				r = (struct st_checked){ r.segment, .pos = r.pos, .end = c->end, .next = c->next,
+					.epoch = c->epoch };
+			}
+			r.cut_short |= c->cut_short;
+			r.fault = c->fault != ST_SOUND ? c->fault : r.fault;
+		}
+	}
+	return r;
+}
+
+/* The bytes from pos to end are served. Without any, the failure at pos is reported, and the next read retries. */
+static void
+use(struct st_log *l, int64_t segment, uint32_t pos, uint32_t end)
+{
+	struct st_check_log *k = &l->hot->check;
+	int64_t until_ms = rk_now(st_log_env(l)) + TRUSTED_MS;
+
+	for (uint32_t i = 0; i < k->count; i++) {
+		struct st_checked *c = &k->checked[i];
+		if (c->segment == segment && (pos == end ? c->end == pos : c->pos < end && c->end > pos))
+			c->until_ms = c->once || pos == end ? 0 : rk_min(c->until_ms, until_ms);
+	}
+}
+
+/* --- workers */
+
+static void
+work(void *arg)
+{
+	(void)!run(arg);
+}
+
+static void
+release(struct check *c)
+{
+	rk_file_unpin(c->file);
+	rk_file_drop(c->file);
+	st_epochs_free(&c->epochs);
+}
+
+static void
+on_checked(struct st_bring *b)
+{
+	struct check *c = rk_of(b, struct check, bring);
+
+	if (b->log != NULL && !c->cancelled)
+		remember(b->log, c->result, UNUSED_MS);
+	release(c);
+	st_bring_tell(b);
+}
+
+static void
+on_dropped(struct st_bring *b)
+{
+	release(rk_of(b, struct check, bring));
+	st_bring_free(b);
+}
+
+/* The check in progress that this is a part of; NULL: it is other work. */
+static struct check *
+check_of(struct rk_list *m)
+{
+	struct st_bring *b = rk_of(m, struct st_bring, in);
+
+	return b->again == on_checked ? rk_of(b, struct check, bring) : NULL;
+}
+
+/* A worker cannot read the write buffers. */
+static uint32_t
+file_bytes(const struct st_segment *s)
+{
+	return s->log->tail == NULL ? s->bytes : (uint32_t)rk_min(rk_tail_start(s->log->tail), s->bytes);
+}
+
+/* Has a worker check the bytes after the result, unless one is at it. False: the file cannot be opened. */
+static bool
+start(struct st_log *l, struct st_segment *s, struct st_checked from, uint32_t bytes, bool located)
+{
+	const struct st_hot *h = l->hot;
+
+	rk_list_each(&l->brings, m) {
+		const struct check *c = check_of(m);
+		if (c != NULL && !c->cancelled && c->file == s->log && c->result.pos <= from.end && from.end < c->stop)
+			return true;
+	}
+	if (st_log_env(l)->world->file_pin(s->log) != RK_OK) /* rk_file_pin would end the write buffers */
+		return false;
+	rk_file_hold(s->log);
+	struct check *c = rk_new(struct check);
+	*c = new_check(l, s, from, bytes, located);
+	c->in_job = true;
+	c->readable = file_bytes(s);
+	for (uint32_t i = 0; i < h->epochs.count; i++)
+		st_epochs_begin(&c->epochs, h->epochs.at[i].epoch, h->epochs.at[i].start);
+	c->order.epochs = &c->epochs;
+	c->bring = (struct st_bring){ .log = l, .offset = -1, .again = on_checked, .drop = on_dropped };
+	rk_list_init(&c->bring.in);
+	uint32_t lanes = (uint32_t)(rk_hash(&l->dir->id, sizeof l->dir->id, 0) % 4096) * LANES;
+	st_bring_job(&c->bring, LANE + lanes + l->dir->checks++ % LANES, work);
+	return true;
+}
+
+/* --- readers */
+
+/* True if a worker can check the batch, which may take the next header too. */
+static bool
+is_in_file(const struct st_segment *s, const struct st_place *p)
+{
+	return file_bytes(s) == s->bytes || (int64_t)p->pos + p->len + KP_BATCH_HEAD <= file_bytes(s);
+}
+
+/* Checks on this thread. False: that would wait for the disk, or take too long. */
+static bool
+check_now(struct st_log *l, const struct st_place *p, const struct st_check_request *q, struct st_checked *r)
+{
+	struct st_segment *s = &l->hot->seg[p->seg];
+	struct check c = new_check(l, s, *r, q->patient ? 1 : q->bytes, true);
+	struct rk_lack lack = { 0 };
+	bool has_worker = !q->patient && is_in_file(s, p);
+
+	if (has_worker && q->bytes > SHORT_BYTES)
+		return false;
+	if (has_worker)
+		c.readable = (uint32_t)rk_min(c.readable, (int64_t)p->pos + 2 * SHORT_BYTES);
+	st_log_env(l)->haste = q->patient ? NULL : &lack;
+	enum rk_err err = run(&c);
+	st_log_env(l)->haste = NULL;
+	if (lack.file != NULL && has_worker)
+		rk_file_drop(lack.file);
+	else if (lack.file != NULL)
+		st_bring_lack(l, lack);
+	if (err == RK_NOT_AT_HAND || err == RK_TRUNCATED)
+		return false;
+	*r = c.result;
+	r->once = true;
+	if (q->preparing)
+		remember(l, *r, 1);
+	return true;
+}
+
+/* Has a worker check what the results lack. */
+static enum rk_err
+wait_for_worker(struct st_log *l, const struct st_place *p, const struct st_check_request *q, struct st_checked r)
+{
+	struct st_segment *s = &l->hot->seg[p->seg];
+	bool located = r.end == p->pos;
+
+	if ((located && !is_in_file(s, p)) || (q->budget != NULL && *q->budget < 0))
+		return RK_NOT_AT_HAND;
+	if (q->budget != NULL)
+		*q->budget -= q->bytes;
+	return start(l, s, r, p->pos + q->bytes - r.end, located) ? RK_NOT_AT_HAND : RK_KAFKA_STORAGE_ERROR;
+}
+
+enum rk_err
+st_check_read(struct st_log *l, const struct st_place *p, struct st_check_request *q)
+{
+	struct st_segment *s = &l->hot->seg[p->seg];
+
+	rk_assert(p->len > 0 && q->bytes >= p->len && q->bytes <= s->bytes - p->pos && s->log != NULL);
+	if (st_check_is_fresh(l, p->base))
+		return RK_OK;
+	struct st_checked r = { s->base, .pos = p->pos, .end = p->pos, .next = p->base, .epoch = p->epoch };
+	r = extend(l, r);
+	if (r.end == p->pos && r.fault == ST_SOUND) {
+		if (!check_now(l, p, q, &r))
+			return wait_for_worker(l, p, q, r);
+	} else if (r.end - p->pos < q->bytes && !r.cut_short && !q->partial) {
+		return wait_for_worker(l, p, q, r);
+	} else if (q->budget != NULL && q->bytes > SHORT_BYTES) {
+		*q->budget -= q->bytes;
+	}
+	uint32_t wanted = q->bytes;
+	q->bytes = r.end - p->pos < p->len ? 0 : (uint32_t)rk_min(wanted, r.end - p->pos);
+	if (!q->preparing) {
+		use(l, s->base, p->pos, p->pos + q->bytes);
+		if (q->bytes == 0)
+			st_damage_suspect(l, s->base, p->pos, p->base, r.fault != ST_SOUND ? r.fault : ST_BAD_HEADER);
+		else if (wanted > SHORT_BYTES && !r.cut_short && r.end - p->pos < 2 * (uint64_t)wanted && r.end < file_bytes(s)
+		    && !st_check_is_fresh(l, r.next))
+			(void)start(l, s, r, wanted, false);
+	}
+	return q->bytes > 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;
+}
+
+/* --- appends */
+
+bool
+st_check_is_fresh(const struct st_log *l, int64_t offset)
+{
+	int64_t now_ms = rk_now(st_log_env(l));
+
+	for (int i = 0; l->hot != NULL && i < 2; i++)
+		if (offset >= l->hot->check.written[i].offset && now_ms < l->hot->check.written[i].until_ms)
 			return true;
 	return false;
 }
 
-/* Takes over the reference to the file. */
-static void
-prefetch(struct st_log *l, int64_t offset, struct rk_lack lack, void (*done)(struct st_bring *))
+void
+st_check_note_append(struct st_log *l)
 {
-	if (is_prefetching(l, offset)) {
-		rk_file_drop(lack.file);
+	struct st_check_log *k = &l->hot->check;
+	int64_t now_ms = rk_now(st_log_env(l));
+
+	if (k->written[1].until_ms - now_ms > TRUSTED_MS / 2)
 		return;
-	}
-	struct st_bring *b = rk_new(struct st_bring);
-	*b = (struct st_bring){ .log = l, .offset = offset, .lack = lack, .again = done, .drop = st_bring_free };
-	rk_list_init(&b->in);
-	st_bring_wait(b);
+	k->written[0] = k->written[1];
+	k->written[1].offset = l->end;
+	k->written[1].until_ms = now_ms + TRUSTED_MS;
 }
 
-/* Also if the prefetch has failed, so that the reader gets the error. */
-static void
-mark_ready(struct st_bring *b)
+void
+st_check_forget(struct st_log *l)
 {
-	if (b->log != NULL && b->log->hot != NULL)
-		b->log->hot->ready_after = b->offset + 1;
-	st_bring_tell(b);
-}
-
-bool
-st_log_ready_to_check(struct st_log *l, int64_t offset)
-{
-	struct rk_lack lack = { 0 };
-	struct st_place p;
-	uint8_t byte;
-
-	if (!st_log_at_hand(l, offset))
-		return false;
-	if (l->hot == NULL || st_log_broken(l) || offset < l->start || l->hot->ready_after == offset + 1
-	    || !(st_log_recent(l, offset, &p) || st_log_brought_place(l, offset, &p)) || l->hot->seg[p.seg].log == NULL)
-		return true;
-	if (is_prefetching(l, offset))
-		return false;
-	const struct st_segment *s = &l->hot->seg[p.seg];
-	st_log_env(l)->haste = &lack;
-	if (rk_file_read(s->log, p.pos, &byte, 1) == RK_OK)
-		(void)!rk_file_read(s->log, p.pos + p.len - 1, &byte, 1);
-	st_log_env(l)->haste = NULL;
-	if (lack.file == NULL) {
-		l->hot->ready_after = offset + 1;
-		return true;
-	}
-	lack.pos = p.pos;
-	lack.len = (uint32_t)rk_min((int64_t)p.len + PREFETCH_BYTES, s->bytes - p.pos);
-	prefetch(l, offset, lack, mark_ready);
-	return false;
-}
-
-/* The position may be a remembered one, and the base offset may have changed since. Unless the successor confirms it,
- * a lookup compares it with the predecessor. */
-static enum rk_err
-confirm_offset(struct st_log *l, struct st_segment *s, int64_t offset, const struct st_scan *scan)
-{
-	uint8_t next[8];
-	uint32_t pos, len;
-
-	rk_put64(next, (uint64_t)scan->order.end);
-	if (scan->pos < s->bytes && rk_file_read(s->log, scan->pos, next, sizeof next) != RK_OK)
-		rk_put64(next, 0);
-	if (scan->next > offset && scan->next == (int64_t)rk_get64(next))
-		return RK_OK;
-	enum rk_err err = st_segment_find(l, s, rk_max(offset, s->base), &pos, &len);
-	return err == RK_NOT_FOUND || (err == RK_OK && pos != scan->at) ? RK_CORRUPT_MESSAGE : err;
-}
-
-/* Checks the batches that begin within bytes of that place. *intact is the length of those before the first error.
- * Only the first batch may wait for the disk. */
-static enum rk_err
-check(struct st_log *l, int64_t offset, struct st_place from, uint32_t bytes, uint32_t *intact)
-{
-	struct st_segment *s = &l->hot->seg[from.seg];
-	struct rk_lack lack = { 0 };
-	struct st_scan scan;
-	uint8_t head[KP_BATCH_HEAD] = { 0 };
-	enum rk_err err = rk_file_read(s->log, from.pos, head, sizeof head);
-
-	st_scan_begin(&scan, s, from.pos, rk_min(offset, kp_batch_base(head)), true);
-	scan.order = st_segment_order(l, s, scan.next);
-	if (err == RK_OK)
-		err = st_segment_look_back(l, s, &scan.order, from.pos, head);
-	uint32_t width = (uint32_t)rk_min(scan.width, bytes + KP_BATCH_HEAD);
-	scan.width = (uint32_t)rk_min(width, from.len + KP_BATCH_HEAD);
-	if (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK && (err = confirm_offset(l, s, offset, &scan)) != RK_OK) {
-		scan.fault = ST_BAD_OFFSET;
-		scan.next = offset;
-	}
-	scan.width = width;
-	st_log_env(l)->haste = &lack;
-	while (err == RK_OK && (*intact = scan.pos - from.pos) < bytes)
-		err = st_scan_next(&scan);
-	st_log_env(l)->haste = NULL;
-	st_scan_end(&scan);
-	if (err == RK_NOT_AT_HAND)
-		prefetch(l, scan.next, lack, st_bring_tell);
-	else if (err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED)
-		st_damage_suspect(l, s->base, scan.at, rk_max(scan.next, offset), scan.fault);
-	return err;
-}
-
-enum rk_err
-st_log_read_checked(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes, bool at_least_one,
-    struct rk_out *out)
-{
-	struct st_place from;
-	uint32_t intact = 0;
-
-	rk_assert(out->bytes == 0);
-	enum rk_err err = st_log_read(l, offset, limit, max_bytes, at_least_one, out);
-	if (err != RK_OK || out->bytes == 0 || st_log_is_remote(l, offset))
-		return err;
-	if (!st_log_ready_to_check(l, offset))
-		err = RK_NOT_AT_HAND;
-	else if ((err = st_log_place(l, offset, &from)) == RK_OK)
-		err = check(l, offset, from, (uint32_t)out->bytes, &intact);
-	if (l->hot->ready_after == offset + 1)
-		l->hot->ready_after = 0;
-	if (err == RK_OK)
-		return RK_OK;
-	rk_out_drop(out);
-	if (intact == 0)
-		return err == RK_NOT_AT_HAND ? err : RK_KAFKA_STORAGE_ERROR;
-	rk_out_file(out, l->hot->seg[from.seg].log, from.pos, intact);
-	return RK_OK;
+	rk_list_each(&l->brings, m)
+		if (check_of(m) != NULL)
+			check_of(m)->cancelled = true;
+	rk_mem_put(l->hot->check.checked);
+	l->hot->check = (struct st_check_log){ 0 };
 }

@@ -1,12 +1,49 @@
-/* read_check.h - a read that serves only batches whose CRC, offsets and leader epoch are intact. */
+/* read_check.h - a local batch is served only if this process has just written it, or has just checked it.
+ *
+ * The kernel may read any page from the disk again, so neither a write nor a check is trusted for long: for up to a
+ * second after the append, or after the first read that used the check. A check covers the CRC, and the base offset,
+ * length and leader epoch that the CRC leaves out (order.h).
+ *
+ * A short range that is in memory is checked at once. Any other is checked by a worker, which thereby reads it into
+ * the page cache, while the reader waits for st_log_news. The worker then checks the next range, so a reader of a
+ * backlog seldom waits. The response is sent from the file in either case.
+ *
+ * A read ends before a damaged batch. A read that begins with it fails, and reports it to the scrub for repair. */
 #ifndef ST_READ_CHECK_H
 #define ST_READ_CHECK_H
+#include "storage/log/order.h"
 #include "storage/log/log.h"
 
-/* As st_log_at_hand, but the batch must be in memory too. */
-bool st_log_ready_to_check(struct st_log *, int64_t offset);
-/* As st_log_read, into an empty out. The result ends before the first local batch that is damaged or not in memory.
- * If that is its first batch, it returns RK_KAFKA_STORAGE_ERROR or RK_NOT_AT_HAND. Damage is reported to the scrub. */
-rk_must_use enum rk_err st_log_read_checked(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
-    bool at_least_one, struct rk_out *out);
+/* As st_log_read, for one of the many reads of a response. The bytes that need a worker are subtracted from *budget.
+ * While that is negative, no worker is started, and such a read returns RK_NOT_AT_HAND.
+ * If out is NULL, the read is only prepared: after any other result than RK_NOT_AT_HAND, it need not wait. */
+rk_must_use enum rk_err st_log_read_within(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
+    bool at_least_one, int64_t *budget, struct rk_out *out);
+
+/* --- for storage */
+struct st_place;
+
+/* The part of a hot log. */
+struct st_check_log {
+	struct {
+		int64_t offset, until_ms;
+	} written[2];               /* the records from these offsets on are trusted until then; the newer one is last */
+	struct st_checked *checked; /* the results of recent checks */
+	uint32_t count, cap;
+};
+
+struct st_check_request {
+	uint32_t bytes;  /* to be served from the place on; afterwards, those of them that may be */
+	bool partial;    /* the reader does not wait for more than the first batch */
+	bool patient;    /* the first batch is checked at once, even if that waits for the disk */
+	bool preparing;  /* nothing is served yet */
+	int64_t *budget; /* NULL: there is no limit */
+};
+
+/* RK_OK: at least the first batch may be served. RK_NOT_AT_HAND: ask again at st_log_news. RK_KAFKA_STORAGE_ERROR: it
+ * is damaged or unreadable. The segment is open. */
+rk_must_use enum rk_err st_check_read(struct st_log *, const struct st_place *, struct st_check_request *);
+bool st_check_is_fresh(const struct st_log *, int64_t offset); /* the records from there on need no check now */
+void st_check_note_append(struct st_log *);                    /* before the log's end moves */
+void st_check_forget(struct st_log *);                         /* the log's files change: nothing is trusted */
 #endif

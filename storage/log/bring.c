@@ -34,7 +34,7 @@ st_log_brought_place(const struct st_log *l, int64_t offset, struct st_place *to
 	uint32_t seg = st_log_floor(l, b->segment);
 	if (l->hot->seg[seg].base != b->segment)
 		return false;
-	*to = (struct st_place){seg, b->pos, b->len};
+	*to = (struct st_place){seg, b->pos, b->len, b->epoch, b->base};
 	return true;
 }
 
@@ -89,6 +89,30 @@ st_bring_work(struct st_bring *b, struct rk_task *task)
 }
 
 void
+st_bring_job(struct st_bring *b, uint32_t lane, rk_job *job)
+{
+	enlist(b);
+	rk_work(st_log_env(b->log), lane, job, came, b);
+}
+
+void
+st_bring_lack(struct st_log *l, struct rk_lack lack)
+{
+	rk_assert(lack.file != NULL);
+	rk_list_each(&l->brings, m) {
+		const struct st_bring *b = rk_of(m, struct st_bring, in);
+		if (b->again == st_bring_tell && b->lack.file == lack.file && b->lack.pos == lack.pos) {
+			rk_file_drop(lack.file);
+			return;
+		}
+	}
+	struct st_bring *b = rk_new(struct st_bring);
+	*b = (struct st_bring){ .log = l, .offset = -1, .lack = lack, .again = st_bring_tell, .drop = st_bring_free };
+	rk_list_init(&b->in);
+	st_bring_wait(b);
+}
+
+void
 st_bring_tell(struct st_bring *b)
 {
 	struct st_log *l = b->log;
@@ -126,7 +150,7 @@ look(struct st_log *l, int64_t offset, struct rk_lack *lack, bool patient)
 	if (err == RK_NOT_AT_HAND)
 		return err;
 	if (err == RK_OK && p.len > 0)
-		found = (struct st_brought){offset, l->hot->seg[p.seg].base, p.pos, p.len};
+		found = (struct st_brought){offset, l->hot->seg[p.seg].base, p.pos, p.len, p.base, p.epoch};
 	l->hot->brought[l->hot->brought_count++ % ST_BROUGHT] = found;
 	return RK_OK;
 }

@@ -173,15 +173,15 @@ bool st_log_cleans(const struct st_log *);
 /* Adds to out, as a file piece of one segment, batches from the one that holds offset on, up to max_bytes, never
  * past limit. As in Kafka, the first batch is whole or not there at all: one larger than max_bytes comes whole
  * with at_least_one, else nothing does; the last one may be cut by max_bytes (a client ignores a partial batch).
- * The pieces keep the file alive; no record byte is read. The first batch may begin below offset; the client skips.
+ * The pieces keep the file alive. The first batch may begin below offset; the client skips.
  * RK_OFFSET_OUT_OF_RANGE: offset < start or > limit; out is untouched. RK_KAFKA_STORAGE_ERROR: offset is past
- * what a broken log still serves, or a file cannot be read. RK_NOT_AT_HAND: where it lies has to be looked up on the
- * disk; that is under way: ask again when st_log_news. */
+ * what a broken log still serves, or its batch is damaged or unreadable. RK_NOT_AT_HAND: a worker is looking it up
+ * or checking it (storage/integrity/read_check.h); ask again when st_log_news. */
 rk_must_use enum rk_err st_log_read(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
     bool at_least_one, struct rk_out *out);
 /* A consumer, not a follower, has read records. If it stops, the next records are kept in the page cache for it. */
 void st_log_consumed(struct st_log *, uint64_t bytes);
-/* Whether a read from offset on would get on at once; else it is under way, as above. */
+/* Whether the place of the offset is known; else it is being looked up, as above. */
 bool st_log_at_hand(struct st_log *, int64_t offset);
 /* For the watcher (st_log_watch): something that a read was told to wait for has come since it last asked. */
 bool st_log_news(struct st_log *);

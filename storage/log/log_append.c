@@ -2,7 +2,7 @@
  *
  * One write per segment touched, straight from the caller's bytes, into the page cache or the write buffers; then the
  * batches are noted: in the index when the interval is over, among the recent places, for the
- * epochs, for the producers. No clock, no stat, no other call to the world. What is appended is on
+ * epochs, for the producers. No stat, and no other system call. What is appended is on
  * stable storage when st_log_stable says so, not before. */
 #include "storage/log/log_in.h"
 #include "storage/log/retired.h"
@@ -16,7 +16,8 @@ recent(struct st_log *l, const struct st_segment *s, const uint8_t *b, uint32_t 
 	rk_assert(len >= KP_BATCH_HEAD && pos <= s->bytes);
 	l->hot->recent[l->hot->recent_count++ % ST_RECENT] =
 	    (struct st_recent){.base = kp_batch_base(b),
-		.last = kp_batch_last(b),
+		.last_delta = kp_batch_last_delta(b),
+		.epoch = kp_batch_epoch(b),
 		.segment = s->base,
 		.pos = pos,
 		.len = len};
@@ -51,6 +52,7 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 	struct st_segment *s = st_log_active(l);
 	enum rk_err err = RK_OK;
 
+	st_check_note_append(l);
 	for (uint32_t at = 0; at < len;) {
 		const uint8_t *b = p + at;
 		uint32_t n = (uint32_t)kp_batch_bytes(b);

@@ -17,6 +17,7 @@
 #ifndef ST_LOG_IN_H
 #define ST_LOG_IN_H
 #include "storage/integrity/damage.h"
+#include "storage/integrity/read_check.h"
 #include "storage/integrity/sweep.h"
 #include "storage/dir/dir.h"
 #include "storage/dir/charge.h"
@@ -103,8 +104,10 @@ struct st_dir {
 	struct st_checkpoint_dir checkpoint;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_bytes;          /* its greatest size */
-	struct st_suspicion suspicion;   /* damage.h */
+	struct st_suspicion *suspicion;  /* damage.h: the latest of each log */
+	uint32_t suspicions, suspicion_cap;
 	struct rk_say_limit damage_lines;
+	uint32_t checks;                 /* that workers were given (read_check.h) */
 	struct st_resume_dir resume;
 	struct st_seglist *seglist;
 	struct st_sweep *sweep;
@@ -112,8 +115,9 @@ struct st_dir {
 
 /* Where a recent batch is: what spares the tail's readers a look at the file. */
 struct st_recent {
-	int64_t base, last, segment;
+	int64_t base, segment;
 	uint32_t pos, len;
+	int32_t last_delta, epoch;
 };
 
 /* Where an offset is that a reader waited for (bring.c). segment -1: it could not be found out. */
@@ -121,6 +125,8 @@ enum { ST_BROUGHT = 16 };
 struct st_brought {
 	int64_t offset, segment;
 	uint32_t pos, len;
+	int64_t base; /* of the batch there */
+	int32_t epoch;
 };
 
 /* A round of group commit under way: it may outlive its log. */
@@ -147,7 +153,7 @@ struct st_hot {
 	struct st_producers *producers;
 	struct st_recent recent[ST_RECENT];
 	struct st_brought brought[ST_BROUGHT];
-	int64_t ready_after;             /* one more than the offset whose batch is in memory (read_check.c); 0: none */
+	struct st_check_log check;
 	uint32_t brought_count;          /* ever */
 	uint32_t recent_count;           /* ever noted; the ring holds the last ST_RECENT */
 	bool folder_dirty, root_dirty;   /* a name in it is not on stable storage */
@@ -516,6 +522,8 @@ rk_must_use enum rk_err st_compact_cut(struct st_log *); /* the same before a cu
 /* --- log_read.c */
 struct st_place {
 	uint32_t seg, pos, len; /* index in the row, position, bytes of the batch there (0: the log's end) */
+	int32_t epoch;          /* that batch's, when its place was found */
+	int64_t base;
 };
 rk_must_use enum rk_err st_log_place(struct st_log *, int64_t offset, struct st_place *);
 bool st_log_recent(const struct st_log *, int64_t offset, struct st_place *); /* among the last batches */
@@ -572,6 +580,9 @@ void st_bring_free(struct st_bring *);
 /* Runs the task, whose argument it is, and then again. */
 struct rk_task;
 void st_bring_work(struct st_bring *, struct rk_task *);
+void st_bring_job(struct st_bring *, uint32_t lane, rk_job *); /* the same for a job that reads files */
+/* Prefetches the range for a reader, unless that is in progress. Takes over the reference to the file. */
+void st_bring_lack(struct st_log *, struct rk_lack);
 bool st_log_brought_place(const struct st_log *, int64_t offset, struct st_place *);
 void st_brings_free(struct st_dir *);    /* of logs that are gone; no job will come back */
 void st_log_bring_over(struct st_log *); /* the log goes: nobody is to come back to it */

@@ -80,6 +80,7 @@ st_log_forget_recent(struct st_log *l)
 {
 	rk_assert(l->hot != NULL);
 	l->hot->recent_count = l->hot->brought_count = 0;
+	st_check_forget(l);
 }
 
 void

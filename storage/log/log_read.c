@@ -17,7 +17,7 @@ st_log_recent(const struct st_log *l, int64_t offset, struct st_place *to)
 
 	for (uint32_t i = 0; i < n; i++) {
 		const struct st_recent *r = &h->recent[(h->recent_count - 1 - i) % ST_RECENT];
-		if (r->last >= offset)
+		if (r->base + r->last_delta >= offset)
 			best = r;
 		if (r->base > offset)
 			continue;
@@ -26,8 +26,8 @@ st_log_recent(const struct st_log *l, int64_t offset, struct st_place *to)
 		uint32_t seg = st_log_floor(l, best->base);
 		if (h->seg[seg].base != best->segment)
 			return false;
-		rk_assert(best->last >= offset && best->len > 0);
-		*to = (struct st_place){seg, best->pos, best->len};
+		rk_assert(best->base + best->last_delta >= offset && best->len > 0);
+		*to = (struct st_place){seg, best->pos, best->len, best->epoch, best->base};
 		return true;
 	}
 	return false;
@@ -40,21 +40,21 @@ st_log_place(struct st_log *l, int64_t offset, struct st_place *to)
 	if (l->incomplete || st_log_is_remote(l, offset))
 		return RK_KAFKA_STORAGE_ERROR;
 	if (offset >= l->end) {
-		*to = (struct st_place){l->hot->count - 1, st_log_active(l)->bytes, 0};
+		*to = (struct st_place){.seg = l->hot->count - 1, .pos = st_log_active(l)->bytes};
 		return RK_OK;
 	}
 	if (st_log_recent(l, offset, to) || st_log_brought_place(l, offset, to))
 		return RK_OK;
 	for (uint32_t i = st_log_floor(l, offset); i < l->hot->count; i++) {
-		struct st_place p = {.seg = i};
-		enum rk_err err = st_segment_find(l, &l->hot->seg[i], offset, &p.pos, &p.len);
+		struct st_spot spot;
+		enum rk_err err = st_segment_find_spot(l, &l->hot->seg[i], offset, &spot);
 		if (err == RK_OK)
-			*to = p;
+			*to = (struct st_place){i, spot.pos, spot.len, spot.epoch, spot.base};
 		if (err != RK_NOT_FOUND)
 			return err;
 	}
 	/* Every record from offset on was compacted away. */
-	*to = (struct st_place){l->hot->count - 1, st_log_active(l)->bytes, 0};
+	*to = (struct st_place){.seg = l->hot->count - 1, .pos = st_log_active(l)->bytes};
 	return RK_OK;
 }
 
@@ -126,28 +126,40 @@ slice(struct st_log *l, int64_t offset, int64_t limit, struct st_place *p, uint3
 }
 
 enum rk_err
-st_log_read(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes, bool at_least_one,
-    struct rk_out *out)
+st_log_read_within(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes, bool at_least_one,
+    int64_t *budget, struct rk_out *out)
 {
 	struct st_place p = {0};
 	uint32_t len;
 	enum rk_err err = judge(l, offset, limit);
 
-	if (err == RK_OK && offset < limit && st_log_is_remote(l, offset))
-		return st_log_read_remote(l, offset, limit, max_bytes, at_least_one, out);
-	if (err == RK_OK && offset < limit && !st_log_at_hand(l, offset))
-		err = RK_NOT_AT_HAND;
-	if (err == RK_OK)
-		err = slice(l, offset, limit, &p, &len);
-	if (err != RK_OK || len == 0)
+	if (err != RK_OK || offset >= limit)
 		return err;
-	if (p.len > max_bytes && !at_least_one)
+	if (st_log_is_remote(l, offset))
+		return out == NULL ? st_log_remote_ready(l, offset, NULL)
+				   : st_log_read_remote(l, offset, limit, max_bytes, at_least_one, out);
+	if (!st_log_at_hand(l, offset))
+		return RK_NOT_AT_HAND;
+	if (out == NULL && st_check_is_fresh(l, offset))
 		return RK_OK;
-	len = (uint32_t)rk_min(len, rk_max(max_bytes, p.len));
-	rk_assert(len > 0 && l->hot->seg[p.seg].log != NULL);
+	err = slice(l, offset, limit, &p, &len);
+	if (err != RK_OK || len == 0 || (p.len > max_bytes && !at_least_one))
+		return err;
+	if (len < p.len) /* a damaged length reaches into a range that is known to be damaged */
+		return RK_KAFKA_STORAGE_ERROR;
+	struct st_check_request q = { (uint32_t)rk_min(len, rk_max(max_bytes, p.len)), .preparing = out == NULL,
+		.budget = budget };
 	st_tail_note_read(l, p.seg, p.pos);
-	rk_out_file(out, l->hot->seg[p.seg].log, p.pos, len);
-	return RK_OK;
+	if ((err = st_check_read(l, &p, &q)) == RK_OK && out != NULL)
+		rk_out_file(out, l->hot->seg[p.seg].log, p.pos, q.bytes);
+	return err;
+}
+
+enum rk_err
+st_log_read(struct st_log *l, int64_t offset, int64_t limit, uint32_t max_bytes, bool at_least_one,
+    struct rk_out *out)
+{
+	return st_log_read_within(l, offset, limit, max_bytes, at_least_one, NULL, out);
 }
 
 void
@@ -181,7 +193,7 @@ st_log_bytes_between(struct st_log *l, int64_t offset, int64_t limit)
 	return sum;
 }
 
-/* How many of the len bytes, which were read from the place of offset, are whole batches in order. */
+/* How many of the len bytes, which were read from the place of offset, are whole and intact batches in order. */
 static uint32_t
 whole(struct st_log *l, const struct st_place *from, int64_t offset, const uint8_t *p, uint32_t len)
 {
@@ -189,18 +201,24 @@ whole(struct st_log *l, const struct st_place *from, int64_t offset, const uint8
 	struct st_order order = st_segment_order(l, s, rk_max(s->base, rk_min(offset, kp_batch_base(p))));
 	uint32_t n = 0;
 
+	if (kp_batch_base(p) != from->base) {
+		st_damage_suspect(l, s->base, from->pos, from->base, ST_BAD_OFFSET);
+		return 0;
+	}
 	if (st_segment_look_back(l, s, &order, from->pos, p) != RK_OK)
 		return 0;
 	while (len - n >= KP_BATCH_HEAD) {
 		enum st_fault fault;
 		if (st_segment_check(s, &order, from->pos + n, p + n, len - n, &fault) != RK_OK)
 			break;
+		if (fault == ST_SOUND && kp_batch_bytes(p + n) > len - n)
+			break;
+		if (fault == ST_SOUND && !st_order_has_crc(p + n))
+			fault = ST_BAD_CRC;
 		if (fault != ST_SOUND) {
 			st_damage_suspect(l, s->base, from->pos + n, order.next, fault);
 			break;
 		}
-		if (kp_batch_bytes(p + n) > len - n)
-			break;
 		st_order_advance(&order, p + n);
 		n += (uint32_t)kp_batch_bytes(p + n);
 	}

@@ -341,6 +341,8 @@ replay(struct st_log *l, int64_t offset, int64_t end, int64_t txn_from)
 		while (err == RK_OK && (err = st_scan_next(&scan)) == RK_OK)
 			if (kp_batch_last(scan.batch) >= offset)
 				err = st_log_replay_batch(l, i, &scan, &epoch, txn_from);
+		if ((err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) && scan.fault != ST_SOUND)
+			st_damage_suspect(l, s->base, scan.at, rk_min(scan.next, l->end - 1), scan.fault);
 		st_scan_end(&scan);
 		if (err != RK_NOT_FOUND)
 			return err;

@@ -67,7 +67,9 @@ look_into(struct st_opened *o, bool job)
 		o->err = RK_NO_MEMORY;
 	else
 		o->err = job ? rk_job_read(o->file, o->pos, b, o->len) : rk_file_read(o->file, o->pos, b, o->len);
-	if (o->err == RK_OK)
+	if (o->err == RK_OK && kp_batch_bytes(b) == o->len && !st_order_has_crc(b))
+		o->err = RK_CORRUPT_MESSAGE;
+	else if (o->err == RK_OK)
 		o->err = walk(o, b, &a);
 	else if (o->err == RK_NOT_FOUND) /* the file is too short */
 		o->err = RK_KAFKA_STORAGE_ERROR;
@@ -195,6 +197,8 @@ in_segment(struct st_log *l, struct st_segment *s, int64_t ms, int64_t from, str
 		if (kp_batch_max_ms(scan.batch) < ms || kp_batch_last(scan.batch) < next)
 			continue;
 		err = in_batch(l, s, scan.at, scan.len, ms, from, k, to);
+		if (err == RK_CORRUPT_MESSAGE)
+			st_damage_suspect(l, s->base, scan.at, kp_batch_base(scan.batch), ST_BAD_CRC);
 		if (err != RK_NOT_FOUND)
 			break;
 		if (k != NULL)

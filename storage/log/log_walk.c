@@ -8,7 +8,7 @@
 #include "protocol/batch.h"
 #include "storage/log/log_in.h"
 
-enum { SHORT = 2048, NEAR = 16 };
+enum { SHORT = 2048, NEAR = 16, CHECK_BYTES = 1 << 20 };
 
 void
 st_walk_begin(struct st_walk *w, struct st_log *l, int64_t limit, bool patient)
@@ -19,25 +19,7 @@ st_walk_begin(struct st_walk *w, struct st_log *l, int64_t limit, bool patient)
 	w->cached = NULL;
 	w->limit = rk_min(limit, st_log_broken(l) ? l->stable : l->end);
 	w->patient = patient;
-	w->len = w->seg = w->pos = w->steps = w->from = w->have = 0;
-}
-
-/* Has what lacks brought, unless it is on its way. The count of its file is taken over. */
-static void
-bring(struct st_log *l, struct rk_lack lack)
-{
-	rk_assert(lack.file != NULL);
-	rk_list_each(&l->brings, m) {
-		const struct st_bring *b = rk_of(m, struct st_bring, in);
-		if (b->again == st_bring_tell && b->lack.file == lack.file && b->lack.pos == lack.pos) {
-			rk_file_drop(lack.file);
-			return;
-		}
-	}
-	struct st_bring *b = rk_new(struct st_bring);
-	*b = (struct st_bring){ .log = l, .offset = -1, .lack = lack, .again = st_bring_tell, .drop = st_bring_free };
-	rk_list_init(&b->in);
-	st_bring_wait(b);
+	w->len = w->seg = w->pos = w->steps = w->from = w->have = w->intact_seg = w->intact_end = 0;
 }
 
 /* From where the walk stands. */
@@ -56,7 +38,7 @@ get(struct st_walk *w, void *to, uint32_t len)
 	err = rk_file_read(s->log, w->pos, to, len);
 	st_log_env(l)->haste = NULL;
 	if (err == RK_NOT_AT_HAND)
-		bring(l, lack);
+		st_bring_lack(l, lack);
 	return err == RK_OK || err == RK_NOT_AT_HAND ? err : RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -77,11 +59,12 @@ check(struct st_walk *w, const uint8_t *head)
 	enum rk_err err = st_segment_look_back(l, s, &order, w->pos, head);
 	if (err == RK_OK)
 		err = st_segment_check(s, &order, w->pos, head, w->from + w->have - w->pos, &fault);
-	if (err == RK_OK && fault == ST_SOUND && w->pos > 0 && kp_batch_base(head) > order.next)
-		err = st_segment_check_hole(l, s, w->pos - w->len, w->pos);
+	bool follows_intact = w->seg == w->intact_seg && w->pos <= w->intact_end;
+	if (err == RK_OK && fault == ST_SOUND && w->pos > 0 && kp_batch_base(head) > order.next && !follows_intact)
+		err = st_segment_check_hole(s, w->pos - w->len, w->pos);
 	st_log_env(l)->haste = NULL;
 	if (err == RK_NOT_AT_HAND) {
-		bring(l, lack);
+		st_bring_lack(l, lack);
 		return err;
 	}
 	if (fault != ST_SOUND || err == RK_CORRUPT_MESSAGE)
@@ -143,7 +126,28 @@ leap(struct st_walk *w, int64_t offset)
 	w->steps = 0;
 	w->next = -1;
 	enum rk_err err = look(w);
+	if (err == RK_OK && p.len > 0 && kp_batch_base(w->head) != p.base) {
+		st_damage_suspect(w->log, w->log->hot->seg[p.seg].base, p.pos, p.base, ST_BAD_OFFSET);
+		w->head = NULL;
+		return RK_KAFKA_STORAGE_ERROR;
+	}
 	return err == RK_OK && kp_batch_last(w->head) < offset ? RK_KAFKA_STORAGE_ERROR : err;
+}
+
+/* The batch where the walk stands is about to be used. */
+static enum rk_err
+check_contents(struct st_walk *w)
+{
+	if (w->seg == w->intact_seg && w->pos + w->len <= w->intact_end)
+		return RK_OK;
+	struct st_place p = { w->seg, w->pos, w->len, kp_batch_epoch(w->head), kp_batch_base(w->head) };
+	uint32_t left = w->log->hot->seg[w->seg].bytes - w->pos;
+	struct st_check_request q = { (uint32_t)rk_max(rk_min(left, CHECK_BYTES), w->len), .partial = true,
+		.patient = w->patient };
+	enum rk_err err = st_check_read(w->log, &p, &q);
+	w->intact_seg = w->seg;
+	w->intact_end = err == RK_OK ? w->pos + q.bytes : 0;
+	return err;
 }
 
 /* Leaves w->head NULL if the next batch is local. The store's failures pass, so the caller tries again. */
@@ -188,7 +192,9 @@ st_walk_to(struct st_walk *w, int64_t offset)
 	if (err == RK_OK && (w->head == NULL || kp_batch_last(w->head) < offset))
 		err = leap(w, offset);
 	rk_assert(err != RK_OK || kp_batch_last(w->head) >= offset);
-	return err == RK_OK && kp_batch_last(w->head) >= w->limit ? RK_NOT_FOUND : err;
+	if (err != RK_OK)
+		return err;
+	return kp_batch_last(w->head) >= w->limit ? RK_NOT_FOUND : check_contents(w);
 }
 
 void
@@ -237,5 +243,6 @@ st_walk_end(struct st_walk *w, int64_t offset)
 	}
 	rk_assert(w->seg < l->hot->count);
 	l->hot->brought[l->hot->brought_count++ % ST_BROUGHT] =
-	    (struct st_brought){ offset, l->hot->seg[w->seg].base, w->pos, w->len };
+	    (struct st_brought){ offset, l->hot->seg[w->seg].base, w->pos, w->len, kp_batch_base(w->head),
+		    kp_batch_epoch(w->head) };
 }

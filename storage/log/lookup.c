@@ -71,15 +71,15 @@ st_segment_check(struct st_segment *s, const struct st_order *o, uint32_t pos, c
 	return err;
 }
 
-/* A damaged length can lead exactly to a later batch, which then seems to follow a hole. The CRC of the batch before
- * the hole tells the difference. Compacted topics have too many holes for this check, and leave it to the scrub. */
+/* A damaged length can lead exactly to a later batch, and a damaged record count can end a batch early. Either looks
+ * like a hole, and the CRC of the batch before it tells the difference. */
 enum rk_err
-st_segment_check_hole(const struct st_log *l, struct st_segment *s, uint32_t previous, uint32_t pos)
+st_segment_check_hole(struct st_segment *s, uint32_t previous, uint32_t pos)
 {
 	uint8_t block[WINDOW];
 	uint32_t crc = 0, stored = 0;
 
-	for (uint32_t at = previous; !l->rules->compact && at < pos; at += WINDOW) {
+	for (uint32_t at = previous; at < pos; at += WINDOW) {
 		uint32_t len = (uint32_t)rk_min(WINDOW, pos - at), skip = at == previous ? CRC_FROM : 0;
 		enum rk_err err = rk_file_read(s->log, at, block, len);
 		if (err != RK_OK)
@@ -129,7 +129,7 @@ check_gap(const struct lookup *k, struct st_spot *to)
 {
 	if (k->skipped != ST_SOUND)
 		return damaged(k, k->previous, k->skipped, to);
-	enum rk_err err = st_segment_check_hole(k->log, k->segment, k->previous, k->pos);
+	enum rk_err err = st_segment_check_hole(k->segment, k->previous, k->pos);
 	return err == RK_CORRUPT_MESSAGE ? damaged(k, k->previous, ST_BAD_CRC, to) : err;
 }
 
@@ -151,6 +151,8 @@ search(struct lookup *k, int64_t offset, struct st_spot *to)
 		if (fault == ST_SOUND && kp_batch_last(head) >= offset) {
 			to->pos = k->pos;
 			to->len = (uint32_t)len;
+			to->base = kp_batch_base(head);
+			to->epoch = kp_batch_epoch(head);
 			return offset < kp_batch_base(head) ? check_gap(k, to) : RK_OK;
 		}
 		if (fault == ST_SOUND) {

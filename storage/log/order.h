@@ -36,6 +36,15 @@ st_order_is_header(const uint8_t *head, int64_t left)
 	       && kp_batch_last_delta(head) >= 0;
 }
 
+/* For a batch that is whole in memory. */
+static inline bool
+st_order_has_crc(const uint8_t *batch)
+{
+	enum { CRC_FROM = 21 };
+
+	return rk_crc32c(0, batch + CRC_FROM, (size_t)kp_batch_bytes(batch) - CRC_FROM) == kp_batch_crc(batch);
+}
+
 /* True if the batch is in order whatever follows it. Otherwise st_order_check decides. */
 static inline bool
 st_order_continues(const struct st_order *o, const uint8_t *head)

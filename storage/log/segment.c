@@ -452,14 +452,22 @@ find(struct st_log *l, struct st_segment *s, int64_t from_offset, int64_t offset
 }
 
 enum rk_err
+st_segment_find_spot(struct st_log *l, struct st_segment *s, int64_t offset, struct st_spot *to)
+{
+	enum rk_err err = find(l, s, offset, offset, to);
+
+	return err == RK_OK && to->len == 0 ? RK_NOT_FOUND : err;
+}
+
+enum rk_err
 st_segment_find(
     struct st_log *l, struct st_segment *s, int64_t offset, uint32_t *pos, uint32_t *len)
 {
 	struct st_spot to;
-	enum rk_err err = find(l, s, offset, offset, &to);
+	enum rk_err err = st_segment_find_spot(l, s, offset, &to);
 
-	if (err != RK_OK || to.len == 0)
-		return err == RK_OK ? RK_NOT_FOUND : err;
+	if (err != RK_OK)
+		return err;
 	*pos = to.pos;
 	*len = to.len;
 	return RK_OK;
@@ -644,6 +652,7 @@ st_segment_cut(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t off
 
 	rk_assert(pos <= s->bytes && offset >= s->base);
 	st_damage_cancel_scrub(l, s->base, s->base);
+	st_check_forget(l);
 	st_damage_clear(l, s->base, pos, UINT32_MAX);
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)

@@ -72,7 +72,10 @@ struct st_spot {
 	uint32_t pos, len;   /* of the first batch whose last offset is not below the wanted one; len 0: there is none */
 	int64_t below;       /* the offset after the batches before it, if the lookup read any */
 	enum st_fault fault; /* with RK_CORRUPT_MESSAGE: the damage at pos */
+	int32_t epoch;       /* of the batch */
+	int64_t base;
 };
+rk_must_use enum rk_err st_segment_find_spot(struct st_log *, struct st_segment *, int64_t offset, struct st_spot *);
 /* Reads headers from pos on. indexed: the last offset of the batch there, from the index; -1: pos is 0. */
 rk_must_use enum rk_err st_segment_lookup(struct st_log *, struct st_segment *, uint32_t pos, int64_t indexed,
     int64_t offset, struct st_spot *);
@@ -86,8 +89,7 @@ rk_must_use enum rk_err st_segment_look_back(struct st_log *, struct st_segment 
 rk_must_use enum rk_err st_segment_check(struct st_segment *, const struct st_order *, uint32_t pos,
     const uint8_t *head, uint32_t have, enum st_fault *);
 /* RK_CORRUPT_MESSAGE: the hole before pos is none, because the batch at previous does not end at pos. */
-rk_must_use enum rk_err st_segment_check_hole(const struct st_log *, struct st_segment *, uint32_t previous,
-    uint32_t pos);
+rk_must_use enum rk_err st_segment_check_hole(struct st_segment *, uint32_t previous, uint32_t pos);
 bool st_segment_headers_sound(struct st_log *, struct st_segment *); /* reads all of them; blocks on I/O */
 
 /* Removes the index files that are not open: their entries may describe records that are gone. */

@@ -14,6 +14,7 @@ struct st_walk {
 	bool patient;
 	struct rk_buffer *cached; /* has the batch, which is remote; NULL: it is local */
 	uint32_t seg, pos, steps;
+	uint32_t intact_seg, intact_end; /* the batches up to there have passed read_check.h */
 	int64_t next;  /* the offset after the previous batch; -1: the walk begins here */
 	int32_t epoch; /* of the previous batch */
 	uint32_t from, have; /* what of the segment is in the window */
@@ -22,8 +23,8 @@ struct st_walk {
 
 /* patient: it waits for the disk after all; for one that was told RK_NOT_AT_HAND too often in a row. */
 void st_walk_begin(struct st_walk *, struct st_log *, int64_t limit, bool patient);
-/* The batch that has offset, or the first one behind it. Offsets do not fall, and are not below the log's start.
- * RK_NOT_FOUND: there is none below limit. RK_NOT_AT_HAND: it is on its way into memory; walk again when st_log_news.
+/* The intact batch that has offset, or the first one behind it. Offsets do not fall, and are not below the log's start.
+ * RK_NOT_FOUND: there is none below limit. RK_NOT_AT_HAND: a worker reads or checks it; walk again when st_log_news.
  * RK_KAFKA_STORAGE_ERROR. After any of these only st_walk_end follows. */
 rk_must_use enum rk_err st_walk_to(struct st_walk *, int64_t offset);
 void st_walk_take(const struct st_walk *, struct rk_out *); /* adds the batch, as a piece of its file */

@@ -43,6 +43,31 @@ refuse_old_format(struct st_log *l)
 	return RK_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 }
 
+/* The file has the size and the end offset that the segment list gives it, so its bytes were damaged where they are. */
+static bool
+is_as_listed(const struct st_log *l, const struct st_segment *s, int64_t end)
+{
+	const struct st_expected *x = l->entry->expected;
+	const struct st_expected_segment *last = x == NULL || x->count == 0 ? NULL : &x->at[x->count - 1];
+
+	return last != NULL && !st_entry_is_incomplete(l->entry) && last->base == s->base && last->bytes == s->bytes
+	    && last->end == end;
+}
+
+/* The log keeps its end, and the scrub repairs the damaged batch as any other. */
+static void
+keep_damaged_end(struct st_log *l, struct st_segment *s, int64_t end)
+{
+	if (st_index_count(&s->times) > 0 && st_index_key(&s->times, s->times.last) > s->max_ms) {
+		s->max_ms = st_index_key(&s->times, s->times.last);
+		s->max_last = s->base + (int32_t)rk_get32(s->times.last + 8);
+	}
+	s->max_last = rk_min(s->max_last, end - 1);
+	st_damage_suspect(l, s->base, s->bytes - s->since_entry, rk_min(l->end, end - 1), ST_BAD_HEADER);
+	l->hot->resume.last.len = 0; /* it may be the damaged one */
+	l->end = end;
+}
+
 static enum rk_err
 believe(struct st_log *l, int64_t end)
 {
@@ -57,6 +82,11 @@ believe(struct st_log *l, int64_t end)
 		err = st_segment_tail(l, s, &l->end);
 	if ((err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED) && st_segment_unpad(l, s, end) == RK_OK)
 		err = st_segment_tail(l, s, &l->end);
+	bool damaged = err == RK_CORRUPT_MESSAGE || err == RK_TRUNCATED || (err == RK_OK && l->end != end);
+	if (damaged && s->ms_known && is_as_listed(l, s, end)) {
+		keep_damaged_end(l, s, end);
+		return RK_OK;
+	}
 	if (err == RK_OK)
 		return RK_OK;
 	if (err == RK_UNSUPPORTED_FOR_MESSAGE_FORMAT)

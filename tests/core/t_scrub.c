@@ -29,11 +29,20 @@ broker_config(const char *name, const char *value)
 	committed(KP_CONFIG_RECORD, &r);
 }
 
+static bool responded;
+
+static void
+on_finish(struct api_call *call)
+{
+	(void)call;
+	responded = true;
+}
+
 /* Carries the repair requests of one broker to the other, as src/node does. */
 static void
 carry_repairs(struct broker *from, struct broker *to)
 {
-	static const struct api_node node;
+	static const struct api_node node = { .finish = on_finish };
 	struct api_shared shared = { .node = &node, .env = &to->w.env, .conf = t_conf, .core = to->core,
 		.timers = &to->timers };
 
@@ -48,7 +57,10 @@ carry_repairs(struct broker *from, struct broker *to)
 		q.max_wait_ms = 0;
 		call.res = &res;
 		rk_arena_init(&call.arena, 16 << 20);
-		ck_assert_int_eq(api_fetch(&call, &q, &res), API_NOW);
+		responded = api_fetch(&call, &q, &res) == API_NOW;
+		while (!responded && posix_pump(&to->w) > 0) /* a worker checks the records */
+			core_flush(to->core);
+		ck_assert(responded);
 		struct kp_records *records = &res.responses.at[0].partitions.at[0].records;
 		if (records->out != NULL) {
 			const struct rk_piece *piece = &records->out->piece[0];

@@ -206,7 +206,12 @@ read_from(int64_t offset, int64_t limit, uint32_t max_bytes, bool at_least_one)
 
 	rk_arena_init(&a, 64 << 20);
 	rk_out_init(&out, &a);
-	ck_assert_int_eq(st_log_read(x.log, offset, limit, max_bytes, at_least_one, &out), RK_OK);
+	enum rk_err err = st_log_read(x.log, offset, limit, max_bytes, at_least_one, &out);
+	for (int waits = 0; err == RK_NOT_AT_HAND && waits < 3; waits++) {
+		posix_pump(&x.w);
+		err = st_log_read(x.log, offset, limit, max_bytes, at_least_one, &out);
+	}
+	ck_assert_int_eq(err, RK_OK);
 	ck_assert_uint_le(out.count, 1);
 	r.bytes = (uint32_t)out.bytes;
 	if (out.count == 1) {

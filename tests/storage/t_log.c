@@ -921,6 +921,7 @@ START_TEST(a_search_opens_no_batch_twice)
 		kp_build_add(&b, i < 4 ? 1000 : 8000, RK_STR_NULL, rk_lit("v"));
 		struct rk_str batch = kp_build_end(&b, -1, -1, -1, -1);
 		rk_put64((uint8_t *)(uintptr_t)batch.at + 35, 9000);
+		rk_put32((uint8_t *)(uintptr_t)batch.at + 17, rk_crc32c(0, batch.at + 21, (size_t)batch.len - 21));
 		append(batch, 1);
 	}
 	ck_assert_int_eq(st_log_seek(x.log, 7000, 2000, NULL, &s, tell, &t, &k), RK_NOT_AT_HAND);

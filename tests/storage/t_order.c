@@ -101,7 +101,7 @@ read_checked(int64_t offset)
 	struct rk_out out;
 
 	rk_out_init(&out, &x.arena);
-	enum rk_err err = st_log_read_checked(x.log, offset, END, 2 * EACH, true, &out);
+	enum rk_err err = st_log_read(x.log, offset, END, 2 * EACH, true, &out);
 	ck_assert((err == RK_OK) == (out.bytes >= EACH));
 	rk_out_drop(&out);
 	return err;
@@ -112,6 +112,7 @@ START_TEST(a_checked_read_does_not_trust_a_remembered_position)
 {
 	int64_t base = _i / 2 == 0 ? END - 2 : END - 6, raised = _i % 2, damaged = raised ? base + 1 : base - 1;
 
+	x.w.now_ms += 1000;
 	ck_assert_int_eq(read_checked(base + raised), RK_OK);
 	spoil("00000000000000000400.log", (base - 400) / 2 * EACH + BASE_LOW, (uint8_t)(base ^ damaged));
 	ck_assert_int_eq(read_checked(base + raised), RK_KAFKA_STORAGE_ERROR);
@@ -120,13 +121,146 @@ END_TEST
 
 START_TEST(a_checked_read_waits_for_one_prefetch)
 {
+	x.w.now_ms += 1000;
 	x.w.cold = true;
 	ck_assert_int_eq(read_checked(END - 6), RK_NOT_AT_HAND);
-	ck_assert(!st_log_ready_to_check(x.log, END - 6));
+	ck_assert_int_eq(read_checked(END - 6), RK_NOT_AT_HAND);
 	posix_pump(&x.w);
 	ck_assert(st_log_news(x.log));
-	x.w.brought = 0; /* as after a read error or an eviction */
 	ck_assert_int_eq(read_checked(END - 6), RK_OK);
+}
+END_TEST
+
+/* Appends a fourth segment, of LONG batches, and lets its records age. */
+enum { LONG = 1000 };
+#define FOURTH "00000000000000000600.log"
+static void
+add_long_segment(void)
+{
+	copy_in(END);
+	x.rules.segment_bytes = LONG * EACH;
+	for (int64_t i = 1; i < LONG; i++)
+		copy_in(END + 2 * i);
+	x.w.now_ms += 1000;
+}
+
+/* The bytes that a read gets, once any worker is done; -1: it fails. */
+static int64_t
+read_bytes(int64_t offset, uint32_t max_bytes)
+{
+	struct rk_out out;
+	enum rk_err err;
+
+	rk_out_init(&out, &x.arena);
+	for (int i = 0; (err = st_log_read(x.log, offset, st_log_end(x.log), max_bytes, true, &out)) == RK_NOT_AT_HAND; i++) {
+		ck_assert_int_lt(i, 2);
+		posix_pump(&x.w);
+	}
+	int64_t bytes = err == RK_OK ? (int64_t)out.bytes : -1;
+	ck_assert(out.count == 0 || out.piece[0].kind == RK_FILE);
+	rk_out_drop(&out);
+	return bytes;
+}
+
+/* Each byte of a batch's header, and some of its records; checked at once, and by a worker. */
+START_TEST(a_read_ends_before_any_damaged_byte)
+{
+	uint32_t max_bytes = _i == 0 ? 20 * EACH + 30 : LONG * EACH;
+	int64_t before = _i == 0 ? 20 : 700;
+
+	add_long_segment();
+	for (int64_t byte = 0; byte < EACH; byte += byte < KP_BATCH_HEAD ? 1 : 97) {
+		struct st_suspicion found;
+		spoil(FOURTH, before * EACH + byte, 4);
+		ck_assert_msg(read_bytes(END, max_bytes) == before * EACH, "byte %" PRId64, byte);
+		ck_assert_msg(read_bytes(END + 2 * before, max_bytes) == -1, "byte %" PRId64, byte);
+		ck_assert(st_dir_take_suspicion(x.dir, &found));
+		spoil(FOURTH, before * EACH + byte, 4);
+		posix_pump(&x.w);
+		st_log_forget_recent(x.log); /* as a repair does */
+		ck_assert_int_eq(read_bytes(END, max_bytes), max_bytes);
+		x.w.now_ms += 1000;
+	}
+}
+END_TEST
+
+START_TEST(a_share_group_gets_no_damaged_batch)
+{
+	struct st_walk walk;
+	enum rk_err err = RK_OK;
+	int64_t offset = END;
+
+	add_long_segment();
+	spoil(FOURTH, 500 * EACH + 100, 1);
+	for (int waits = 0; err != RK_KAFKA_STORAGE_ERROR; waits++, posix_pump(&x.w)) {
+		ck_assert_int_lt(waits, 3);
+		st_walk_begin(&walk, x.log, st_log_end(x.log), false);
+		while ((err = st_walk_to(&walk, offset)) == RK_OK)
+			offset += 2;
+		st_walk_end(&walk, offset);
+	}
+	ck_assert_int_eq(offset, END + 2 * 500);
+}
+END_TEST
+
+START_TEST(the_tail_is_served_without_being_read)
+{
+	uint32_t reads = x.w.reads;
+
+	ck_assert_int_eq(read_bytes(END - 20, 1 << 20), 10 * EACH);
+	ck_assert_uint_eq(x.w.reads, reads);
+	x.w.now_ms += 1000;
+	copy_in(END);
+	spoil("00000000000000000400.log", -1, 1);
+	ck_assert_int_eq(read_bytes(END - 20, 1 << 20), 9 * EACH);
+}
+END_TEST
+
+START_TEST(a_backlog_is_checked_ahead_of_its_reader)
+{
+	enum { BYTES = 200 * EACH };
+	struct rk_out out;
+
+	add_long_segment();
+	ck_assert_int_eq(read_bytes(END, BYTES), BYTES);
+	for (int64_t offset = END + 400; offset < END + 2 * LONG; offset += 400) {
+		posix_pump(&x.w);
+		rk_out_init(&out, &x.arena);
+		ck_assert_int_eq(st_log_read(x.log, offset, st_log_end(x.log), BYTES, true, &out), RK_OK);
+		ck_assert_uint_eq(out.bytes, BYTES);
+		rk_out_drop(&out);
+	}
+}
+END_TEST
+
+START_TEST(a_check_does_not_outlive_a_truncation)
+{
+	struct rk_out out;
+
+	add_long_segment();
+	rk_out_init(&out, &x.arena);
+	ck_assert_int_eq(st_log_read(x.log, END, st_log_end(x.log), 1 << 20, true, &out), RK_NOT_AT_HAND);
+	ck_assert_int_eq(st_log_truncate(x.log, END + 1000), RK_OK);
+	for (int64_t i = 500; i < LONG; i++)
+		copy_in(END + 2 * i);
+	spoil(FOURTH, 600 * EACH + 100, 1);
+	x.w.now_ms += 1000;
+	posix_pump(&x.w);
+	ck_assert_int_eq(read_bytes(END, 1 << 20), 600 * EACH);
+}
+END_TEST
+
+START_TEST(a_response_starts_no_more_checks_than_it_can_take)
+{
+	int64_t budget = 0;
+
+	add_long_segment();
+	ck_assert_int_eq(st_log_read_within(x.log, END, END + 2 * LONG, 1 << 16, true, &budget, NULL), RK_NOT_AT_HAND);
+	ck_assert_int_eq(budget, -(1 << 16));
+	ck_assert_int_eq(st_log_read_within(x.log, END + 1000, END + 2 * LONG, 1 << 16, true, &budget, NULL), RK_NOT_AT_HAND);
+	posix_pump(&x.w);
+	ck_assert_int_eq(st_log_read_within(x.log, END, END + 2 * LONG, 1 << 16, true, &budget, NULL), RK_OK);
+	ck_assert_int_eq(st_log_read_within(x.log, END + 1000, END + 2 * LONG, 1 << 16, true, &budget, NULL), RK_NOT_AT_HAND);
 }
 END_TEST
 
@@ -406,7 +540,7 @@ START_TEST(every_reader_can_begin_at_a_batch_that_the_checkpoint_mislabels)
 	st_walk_begin(&walk, x.log, end, true);
 	ck_assert_int_eq(st_walk_to(&walk, last), RK_OK);
 	rk_out_init(&out, &x.arena);
-	ck_assert_int_eq(st_log_read_checked(x.log, last, end, EACH, true, &out), RK_OK);
+	ck_assert_int_eq(st_log_read(x.log, last, end, EACH, true, &out), RK_OK);
 	rk_out_drop(&out);
 	ck_assert_int_eq(st_log_find_time(x.log, 1001 + last, end, &stamp), RK_OK);
 	ck_assert_int_eq(stamp.offset, last + 1);
@@ -475,6 +609,12 @@ main(void)
 	tcase_add_loop_test(t, a_log_opens_with_a_damaged_base_offset_after_its_last_index_entry, 0, 2);
 	tcase_add_test(t, holes_are_accepted_whatever_the_cleanup_policy);
 	tcase_add_test(t, a_load_ends_before_a_damaged_base_offset);
+	tcase_add_loop_test(t, a_read_ends_before_any_damaged_byte, 0, 2);
+	tcase_add_test(t, a_share_group_gets_no_damaged_batch);
+	tcase_add_test(t, the_tail_is_served_without_being_read);
+	tcase_add_test(t, a_backlog_is_checked_ahead_of_its_reader);
+	tcase_add_test(t, a_check_does_not_outlive_a_truncation);
+	tcase_add_test(t, a_response_starts_no_more_checks_than_it_can_take);
 	tcase_add_test(t, a_walk_ends_before_a_damaged_base_offset);
 	tcase_add_test(t, a_search_by_time_returns_no_damaged_offset);
 	tcase_add_loop_test(t, the_cleaner_stops_at_a_damaged_base_offset, 0, 2);

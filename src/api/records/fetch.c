@@ -35,6 +35,8 @@ struct want { /* one partition that is fetched */
 	enum rk_err err;
 	struct core_session_part *cached;
 	bool comes; /* its records are on the disk, and on their way into memory */
+	bool in_check; /* and a worker is checking them, which the response waits for even if it has other records */
+	int64_t check_bytes; /* its part of the fetch's check budget */
 };
 enum { COMES_MS = 10000 }; /* they are waited for so long, whatever the client said */
 enum { ABORTED_BYTES_MAX = 256 << 20 };
@@ -44,7 +46,8 @@ struct fetch {
 	struct want *want;
 	uint32_t wants, cap, visit;
 	int32_t min_bytes, max_bytes;
-	int64_t have; /* sum over the wants */
+	int64_t have, check_bytes; /* sums over the wants */
+	uint32_t in_check;         /* the number of such wants */
 	bool committed, incremental;
 	bool late;           /* its own time is over */
 	bool remote;         /* a partition's records are being downloaded */
@@ -395,8 +398,10 @@ look(struct fetch *f, struct want *w)
 	struct api_fetch_place at;
 
 	f->have -= w->have;
-	w->have = 0;
-	w->comes = false;
+	f->check_bytes -= w->check_bytes;
+	f->in_check -= w->in_check;
+	w->have = w->check_bytes = 0;
+	w->comes = w->in_check = false;
 	if (judge(w, &at) != RK_OK || at.epoch >= 0
 	    || rk_min(w->max_bytes, f->max_bytes) < 0 || nearer(f, w) >= 0)
 		return true;
@@ -411,7 +416,10 @@ look(struct fetch *f, struct want *w)
 		f->remote |= w->comes;
 		return !w->comes;
 	}
-	w->comes = !api_fetch_ready(f->call, at.log, w->offset);
+	int64_t budget = f->max_bytes - f->check_bytes, left = budget;
+	w->comes = !api_fetch_ready(at.log, w->offset, limit, rk_min(w->max_bytes, f->max_bytes), &left);
+	f->check_bytes += w->check_bytes = budget - left;
+	f->in_check += w->in_check = w->comes && w->check_bytes > 0;
 	if (w->comes)
 		return false;
 	w->have = f->min_bytes <= 1
@@ -457,7 +465,7 @@ add_aborted(struct fetch *f, struct want *w, struct st_log *log, int64_t limit, 
 }
 
 static void
-answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one, part_out *o)
+answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one, int64_t *check_budget, part_out *o)
 {
 	struct api_fetch_place at;
 	enum rk_err err = judge(w, &at);
@@ -474,7 +482,8 @@ answer_one(struct fetch *f, struct want *w, int64_t *budget, bool *at_least_one,
 		err = RK_KAFKA_STORAGE_ERROR;
 	o->preferred_read_replica = err == RK_OK && at.epoch < 0 ? nearer(f, w) : -1;
 	if (err == RK_OK && at.log != NULL && at.epoch < 0 && o->preferred_read_replica < 0)
-		err = api_fetch_read(f->call, at.log, w->offset, limit, rk_min(w->max_bytes, *budget), *at_least_one, o);
+		err = api_fetch_read(f->call, at.log, w->offset, limit, rk_min(w->max_bytes, *budget), *at_least_one,
+		    check_budget, o);
 	if (o->records.out != NULL && !st_log_is_remote(at.log, w->offset))
 		st_log_consumed(at.log, o->records.out->bytes);
 	if (err == RK_OK && f->committed)
@@ -561,7 +570,7 @@ static void
 answer(struct fetch *f, struct kp_fetch_res *res)
 {
 	struct api_call *c = f->call;
-	int64_t budget = f->max_bytes;
+	int64_t budget = f->max_bytes, check_budget = budget;
 	bool at_least_one = true;
 	part_out *parts = rk_arena_get(&c->arena, f->wants + 1, sizeof *parts);
 	uint64_t bytes = HEAD_BYTES;
@@ -571,7 +580,7 @@ answer(struct fetch *f, struct kp_fetch_res *res)
 	if (parts == NULL || res->responses.at == NULL)
 		return; /* the arena is over; the node closes the connection and says so */
 	for (uint32_t i = 0; i < f->wants; i++) {
-		answer_one(f, &f->want[i], &budget, &at_least_one, &parts[i]);
+		answer_one(f, &f->want[i], &budget, &at_least_one, &check_budget, &parts[i]);
 		if (is_news(f, &f->want[i], &parts[i]))
 			bytes += PART_BYTES + (parts[i].records.out == NULL ? 0 : parts[i].records.out->bytes);
 	}
@@ -600,14 +609,14 @@ release(struct fetch *f)
 }
 
 /* --- waiting */
-/* There is nothing to give yet, but there will be. */
+/* There is nothing to give yet, but there will be; or a check is about to add records. */
 static bool
 comes(const struct fetch *f)
 {
 	for (uint32_t i = 0; i < f->wants && f->have == 0; i++)
 		if (f->want[i].comes)
 			return true;
-	return false;
+	return f->in_check > 0;
 }
 
 static void

@@ -1,6 +1,5 @@
 /* fetch_part.c - one partition's answer to a Fetch: see fetch_part.h. */
 #include "src/api/records/fetch_part.h"
-#include "src/config/config.h"
 #include "src/core/replication/rollback.h"
 #include "storage/integrity/read_check.h"
 
@@ -40,22 +39,21 @@ api_fetch_blank(part_out *o, int32_t index)
 }
 
 bool
-api_fetch_ready(const struct api_call *c, struct st_log *log, int64_t offset)
+api_fetch_ready(struct st_log *log, int64_t offset, int64_t limit, int64_t max, int64_t *check_budget)
 {
-	return c->shared->conf->rookery_fetch_check_crcs ? st_log_ready_to_check(log, offset) : st_log_at_hand(log, offset);
+	return st_log_read_within(log, offset, limit, (uint32_t)rk_max(max, 0), true, check_budget, NULL) != RK_NOT_AT_HAND;
 }
 
 enum rk_err
 api_fetch_read(struct api_call *c, struct st_log *log, int64_t offset, int64_t limit, int64_t max, bool at_least_one,
-    part_out *o)
+    int64_t *check_budget, part_out *o)
 {
 	struct rk_out *out = rk_arena_get(&c->arena, 1, sizeof *out);
 
 	if (out == NULL || offset >= limit || (max <= 0 && !at_least_one))
 		return RK_OK;
 	rk_out_init(out, &c->arena);
-	enum rk_err err = (c->shared->conf->rookery_fetch_check_crcs ? st_log_read_checked : st_log_read)(log, offset, limit,
-	    (uint32_t)rk_max(max, 0), at_least_one, out);
+	enum rk_err err = st_log_read_within(log, offset, limit, (uint32_t)rk_max(max, 0), at_least_one, check_budget, out);
 	rk_assert(err == RK_OK || out->count == 0);
 	if (out->bytes > 0)
 		o->records.out = out;

@@ -26,6 +26,7 @@ struct replica_fetch { /* lives in the call's arena */
 	struct core_feed_session *session;
 	struct rk_timer timer;
 	int64_t have;
+	int64_t check_budget; /* of one pass over the feeds (api_fetch_ready) */
 	int32_t min_bytes, max_bytes;
 	bool whole; /* every partition is answered, news or not */
 };
@@ -72,7 +73,7 @@ look(struct replica_fetch *r, struct core_feed *f)
 	if (l.err != RK_OK || l.from.epoch >= 0)
 		return NOW;
 	if (l.records && !core_throttled_leader(f->at, f->session->replica)) {
-		if (!api_fetch_ready(r->call, l.from.log, f->offset))
+		if (!api_fetch_ready(l.from.log, f->offset, l.from.end, rk_min(f->max_bytes, r->max_bytes), &r->check_budget))
 			return KEPT;
 		r->have += r->min_bytes <= 1 ? 1
 					     : rk_min(st_log_bytes_between(l.from.log, f->offset, l.from.end), f->max_bytes);
@@ -88,6 +89,7 @@ look_all(struct replica_fetch *r)
 	enum urgency most = NOTHING;
 
 	r->have = 0;
+	r->check_budget = r->max_bytes;
 	rk_list_each_safe(&r->session->ready, m, n)
 	{
 		enum urgency u = look(r, rk_of(m, struct core_feed, ready));
@@ -107,7 +109,7 @@ records_of(struct replica_fetch *r, struct core_feed *f, struct look *l, int64_t
     part_out *o)
 {
 	enum rk_err err = api_fetch_read(r->call, l->from.log, f->offset, l->from.end, rk_min(f->max_bytes, *budget),
-	    *at_least_one, o);
+	    *at_least_one, &r->check_budget, o);
 
 	if (o->records.out == NULL)
 		return err;
@@ -175,6 +177,7 @@ answer(struct replica_fetch *r, struct kp_fetch_res *res)
 	bool at_least_one = true, news;
 	part_out *o = rk_arena_get(a, (size_t)n + 1, sizeof *o);
 
+	r->check_budget = r->max_bytes;
 	res->responses.len = 0;
 	res->responses.at = rk_arena_get(a, (size_t)n + 1, sizeof *res->responses.at);
 	res->session_id = s->id;

@@ -288,15 +288,14 @@ core_scrub_flush(struct core *c)
 {
 	struct st_suspicion found;
 
-	for (uint32_t d = 0; d < c->dirs; d++) {
-		if (!st_dir_take_suspicion(c->dir[d], &found))
-			continue;
-		const struct core_topic *t = core_topic_named(c, rk_str_of(found.topic));
-		if (t == NULL || c->scrub->suspects.count >= SUSPECTS_MAX)
-			continue;
-		core_scrub_add(&c->scrub->suspects, (struct core_scrub_place){ t->id, found.partition, found.offset });
-		core_scrub_schedule(c);
-	}
+	for (uint32_t d = 0; d < c->dirs; d++)
+		while (c->scrub->suspects.count < SUSPECTS_MAX && st_dir_take_suspicion(c->dir[d], &found)) {
+			const struct core_topic *t = core_topic_named(c, rk_str_of(found.topic));
+			if (t == NULL)
+				continue;
+			core_scrub_add(&c->scrub->suspects, (struct core_scrub_place){ t->id, found.partition, found.offset });
+			core_scrub_schedule(c);
+		}
 }
 
 void

@@ -374,12 +374,13 @@ host_file_write(struct rk_file *file, uint64_t pos, const void *from, uint32_t l
 	return RK_OK;
 }
 
-/* --- for jobs: nothing but the descriptor, which the pin keeps, is touched off the loop */
+/* --- for jobs: nothing but the descriptor, which the pin keeps, is touched off the loop. A file that a job writes was
+ * truncated first, which has marked it as dirty. */
 enum rk_err
 host_file_pin_for_jobs(struct rk_file *file)
 {
 	struct host_file *f = host_file_of(file);
-	enum rk_err err = f->how == RK_OPEN_READ ? host_file_warm_fd(f) : writable(f, "write");
+	enum rk_err err = host_file_warm_fd(f);
 
 	if (err == RK_OK)
 		host_file_pin(f);

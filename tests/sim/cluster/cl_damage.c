@@ -3,8 +3,8 @@
  * A bit flips, or some of the batch's records read as zeros. In half of the cases the node is down meanwhile. The
  * batch lies below the recovery point. Recovery reads it only if it is close to that point, and then truncates the log.
  * Damage to the last segment is followed by a clean shutdown, after which no start reads it.
- * One batch is damaged at a time, and meanwhile no other copy is put at risk. Fetches do not check CRCs, so consumers
- * may be sent that batch. cl_corrupt.c damages the rest of a log. */
+ * One batch is damaged at a time, and meanwhile no other copy is put at risk. A fetch trusts a recent append or
+ * check, so consumers may be sent that batch. cl_corrupt.c damages the rest of a log. */
 #include "src/core/inside.h"
 #include "src/node/inside.h"
 #include "tests/sim/cluster/cluster.h"

@@ -263,8 +263,6 @@ storage(struct rk_arena *a, const char **at, uint32_t k, struct cl_node *n)
 	}
 	if (p->fault[CL_DAMAGE] > 0)
 		k = pair(a, at, k, "rookery.scrub.interval.ms=3000");
-	if (p->fault[CL_DAMAGE] > 0 && n == cl->node)
-		k = pair(a, at, k, "rookery.fetch.check.crcs=true");
 	if (changes && p->switches)
 		k = pair(a, at, k, "log.write.caching=true");
 	if (p->compacts || p->config_gap_us > 0) { /* a config change may roll the internal topics too */

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from cluster import ROOKERY, sh
 from damage_site import PATIENCE, ask, expect, good, read_committed, retried
 from raw import batch
 from waiting import until
@@ -83,24 +84,76 @@ def test_empty_leader_epoch_checkpoint(start_cluster):
     assert not [line for member in c.members for line in member.words().splitlines() if "t-0" in line and "runcat" in line]
 
 
-@pytest.mark.parametrize("position", [6, 67], ids=["base offset", "value"])
-def test_checked_fetch_serves_no_damaged_batch(start_cluster, position):
-    c = start_cluster(flat=True, lines=[*LINES, "rookery.fetch.check.crcs=true"])
-    assert c.create("t", assigned=[[1, 2, 3]]) == 0
-    lead(c, "t")
-    produce(c[1], "t", VALUES)
-    with open(Path(c[1].data, "t-0", f"{0:020}.log"), "r+b", buffering=0) as segment:
-        intact, at = segment.read(), 5 * len(batch(VALUES[:1])) + position
+TRUSTED_S = 1.1  # a broker serves what it has just written without a check
+POSITIONS = {"base offset": 7, "length": 11, "leader epoch": 14, "value": 67}
+
+
+def flip(member, topic, at):
+    """Damages the first segment on the disk, and returns its former bytes."""
+    time.sleep(TRUSTED_S)
+    with open(Path(member.data, f"{topic}-0", f"{0:020}.log"), "r+b", buffering=0) as segment:
+        intact = segment.read()
         os.pwrite(segment.fileno(), bytes([intact[at] ^ 1]), at)
         os.fsync(segment.fileno())
         os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    return intact
 
-    def repaired():
-        response = ask(c[1], "fetch", 11, topics=[{"topic": "t", "partitions": [{"partition_max_bytes": 1 << 20}]}])
-        served = response["responses"][0]["partitions"][0]["records"] or b""
-        assert intact.startswith(served)
-        return served == intact
-    assert until(repaired, PATIENCE), c[1].words()
+
+@pytest.mark.parametrize("size", [2, 20000], ids=["short", "backlog"])
+def test_fetch_serves_no_damaged_batch(start_cluster, size):
+    c = start_cluster(flat=True, lines=LINES)
+    values = [value.rjust(size) for value in VALUES]
+
+    def fetch(topic, offset):
+        response = ask(c[1], "fetch", 11, topics=[{"topic": topic, "partitions": [{"fetch_offset": offset, "partition_max_bytes": 1 << 20}]}])
+        return response["responses"][0]["partitions"][0]["records"] or b""
+    for position in POSITIONS.values():
+        topic, each = f"t{position}", len(batch(values[:1]))
+        assert c.create(topic, assigned=[[1, 2, 3]]) == 0
+        lead(c, topic)
+        produce(c[1], topic, values)
+        assert len(fetch(topic, 0)) == each * len(values)
+        intact, consumed = flip(c[1], topic, 5 * each + position), bytearray()
+
+        def consume(topic=topic, each=each, intact=intact, consumed=consumed):
+            consumed += fetch(topic, len(consumed) // each)
+            assert intact.startswith(consumed)
+            return consumed == intact
+        assert until(consume, PATIENCE), c[1].words()
+        assert f"{topic}-0/{0:020}.log is corrupt near" in c[1].words()
+
+
+def test_damage_near_the_end_of_a_closed_log_is_repaired(start_cluster):
+    c = start_cluster(flat=True, lines=LINES)
+    values, places = [b"amount=100"] * 5, [(index, position) for index in (0, 3, 4) for position in (6, 7, 9, 11, 14, 16, 26, 75)]
+    for index, position in places:
+        assert c.create(f"t{index}.{position}", assigned=[[1, 2, 3]]) == 0
+        lead(c, f"t{index}.{position}")
+        produce(c[1], f"t{index}.{position}", values)
+    assert c[1].term() == 0
+    for index, position in places:
+        segment = Path(c[1].data, f"t{index}.{position}-0", f"{0:020}.log")
+        data = bytearray(segment.read_bytes())
+        data[index * len(batch(values[:1])) + position] ^= 1
+        segment.write_bytes(data)
+    assert c[1].start(PATIENCE)
+    for topic in (f"t{index}.{position}" for index, position in places):
+        lead(c, topic)
+        produce(c[1], topic, [b"more"])
+        all_have(c, topic, [*values, b"more"])
+
+
+def test_share_group_gets_no_damaged_batch(start_cluster):
+    c = start_cluster(flat=True, lines=[*LINES, "share.coordinator.state.topic.num.partitions=1", "offsets.topic.num.partitions=1"])
+    assert c.create("t", assigned=[[1, 2, 3]]) == 0
+    lead(c, "t")
+    produce(c[1], "t", [b"amount=100"] * 20)
+    each = len(batch([b"amount=100"]))
+    flip(c[1], "t", 6 * each - 4)
+    sh(ROOKERY, "configs", "--bootstrap-server", c.bootstrap(), "--alter", "--entity-type", "groups", "--entity-name", "g",
+       "--add-config", "share.auto.offset.reset=earliest")
+    got = sh(ROOKERY, "console-share-consumer", "--bootstrap-server", c.bootstrap(), "--topic", "t", "--group", "g", "--max-messages", "20")
+    assert [line for line in got.splitlines() if "amount" in line] == ["amount=100"] * 20
     assert "is corrupt near" in c[1].words()
 
 
