@@ -64,7 +64,7 @@ forwarded(struct node_ask *ask, enum rk_err err, const void *answer, int16_t ver
 		if (err == RK_NOT_CONTROLLER) /* this node leads now */
 			node_serve_run(k);
 		else
-			node_call_drop_late(k);
+			node_serve_answer(k, node_call_refuse_late(k));
 		if (c != NULL)
 			node_serve_read_on(c);
 	} else if (err != RK_OK)

@@ -69,8 +69,8 @@ node_call_unanswered(struct node_call *k, int64_t sent_ms)
 }
 
 /* Closing the connection also drops the requests behind this one, and a client that still waits then sends it again. */
-void
-node_call_drop_late(struct node_call *k)
+enum api_fate
+node_call_refuse_late(struct node_call *k)
 {
 	static const char *const causes[] = { [TIMED_OUT] = "its timeout has passed",
 		[NODE_STALLED] = "this node was stalled while it waited",
@@ -87,11 +87,10 @@ node_call_drop_late(struct node_call *k)
 	}
 	if (k->outer != NULL || (cause == TIMED_OUT && api_forwarded(k->row))) {
 		api_fail(&k->api, RK_REQUEST_TIMED_OUT, why);
-		node_serve_answer(k, API_NOW);
-		return;
+		return API_NOW;
 	}
 	if (why.len > 0)
 		node_outcome_refused(k->conn, "REQUEST_TIMED_OUT", why.at);
 	k->abandoned = true;
-	node_serve_answer(k, API_CLOSE);
+	return API_CLOSE;
 }

@@ -197,7 +197,7 @@ void node_lease_on_connect(struct node_conn *);
 /* --- late.c: admin requests that could undo later changes */
 bool node_call_is_late(const struct node_call *);
 void node_call_unanswered(struct node_call *, int64_t sent_ms); /* a controller got it then, and gave no result */
-void node_call_drop_late(struct node_call *);                   /* in place of node_serve_answer */
+enum api_fate node_call_refuse_late(struct node_call *);        /* in place of its handler */
 
 /* --- forward.c: requests for the active controller that came to another node, and those that others send on */
 void node_forward(struct node_call *);     /* to the active controller, in an Envelope */

@@ -290,7 +290,7 @@ call_planned(struct node_errand *e, enum rk_err err)
 
 	if (k->abandoned) {
 		k->abandoned = false;
-		node_call_drop_late(k);
+		node_serve_answer(k, node_call_refuse_late(k));
 		if (c != NULL)
 			node_serve_read_on(c);
 		return;
@@ -398,7 +398,7 @@ run_here(struct node_call *k)
 		return;
 	}
 	if (node_call_is_late(k)) {
-		node_call_drop_late(k);
+		node_serve_answer(k, node_call_refuse_late(k));
 		return;
 	}
 	if (needs_view)
