@@ -132,8 +132,8 @@ struct core {
 	void (*source_due)(void *arg, struct core_source *);
 	void *source_due_arg;
 	int64_t cuts_ms;                /* when this round's first cut of a log began; -1: there was none */
-	bool new_disputes;              /* see core_follow_take_disputes */
-	struct rk_say_limit dispute_lines;
+	bool newly_outdated;            /* see core_take_outdated */
+	struct rk_say_limit epoch_lines;
 	struct rk_say_limit odd_copies; /* of lines about damaged batches that a leader sent */
 	struct rk_say_limit aside_lines; /* offsets.c */
 	uint64_t committed_truncations, set_aside_bytes;

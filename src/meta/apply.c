@@ -5,7 +5,6 @@
  * nothing of its batch is applied. */
 #include "src/meta/image.h"
 #include "src/meta/snapshot/periods.h"
-#include "src/meta/election/dispute.h"
 #include "src/meta/configs.h"
 #include "base/say.h"
 #include "protocol/batch.h"
@@ -414,14 +413,7 @@ apply_partition_change(struct meta_apply *ap, const struct kp_partition_change_r
 		now.leader_epoch++;
 		if (now.leader >= 0 && now.leader_recovery_state != 0)
 			now.unclean_epoch = now.leader_epoch;
-		struct meta_ids implied = meta_implied_overruled(&old, &now);
-		now.overruled.at = implied.at;
-		now.overruled.len = implied.len;
-		TAKE(overruled);
-		TAKE(uncompared);
 	}
-	if (!meta_prune_disputes(&now, ap->scratch))
-		return RK_NO_MEMORY;
 	now.partition_epoch++;
 	rk_assert(now.leader_epoch >= old.leader_epoch && now.partition_epoch > old.partition_epoch);
 	meta_previous_partition(&ap->image->previous, ap->offset, &old);

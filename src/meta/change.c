@@ -1,6 +1,5 @@
 /* change.c - plans a change of a partition: collects the rules for election/election.h, and writes its result as a
  * PartitionChangeRecord. */
-#include "src/meta/election/dispute.h"
 #include "src/meta/election/election.h"
 #include "src/meta/election/reports.h"
 #include "src/meta/min_isr.h"
@@ -125,19 +124,6 @@ differ_directories(struct meta_plan *p, struct work *w)
 	return changed;
 }
 
-static void
-differ_disputes(struct work *w)
-{
-	struct meta_ids implied = meta_implied_overruled(w->old, &w->now);
-
-	w->r.uncompared.at = w->now.uncompared.at;
-	w->r.uncompared.len = w->now.uncompared.len;
-	if (!same(implied.at, implied.len, w->now.overruled.at, w->now.overruled.len)) {
-		w->r.overruled.at = w->now.overruled.at;
-		w->r.overruled.len = w->now.overruled.len;
-	}
-}
-
 static bool
 differ(struct meta_plan *p, struct work *w, bool bump)
 {
@@ -153,7 +139,6 @@ differ(struct meta_plan *p, struct work *w, bool bump)
 		changed |= differ_directories(p, w);
 	if (bump) {
 		w->r.leader = w->now.leader;
-		differ_disputes(w);
 		changed = true;
 	}
 	if (w->now.leader_recovery_state != w->old->leader_recovery_state) {

@@ -195,7 +195,7 @@ struct meta_change {
 	/* What the partition shall have; NULL: what it has. */
 	const struct meta_ids *isr, *replicas, *adding, *removing;
 	bool recovered;    /* the leader has got over an unclean election */
-	const int32_t *disputer; /* not NULL: this follower has committed records that the leader lacks */
+	bool deposes;      /* the leader is removed, so that the logs are compared */
 	bool always;       /* a record is written even if nothing changes */
 	const struct rk_uuid *directory; /* not NULL: where directory_of keeps its replica */
 	int32_t directory_of;

@@ -47,7 +47,6 @@ meta_previous_partition(struct meta_previous_list *l, int64_t offset, const stru
 	COPY(removing_replicas);
 	COPY(directories);
 	p.partition.eligible_leader_replicas.len = p.partition.last_known_elr.len = -1;
-	p.partition.uncompared.len = p.partition.overruled.len = 0;
 	add(l, &p);
 }
 

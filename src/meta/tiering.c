@@ -116,7 +116,6 @@ raise_epoch(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk
 	}
 	*why = RK_STR_NULL;
 	if (!q->validate_only && r.leader_epoch == q->source_epoch && r.leader_epoch < INT32_MAX) {
-		r.uncompared.len = 0; /* no replica may dispute the restored log */
 		r.restore_epoch = r.leader_epoch + 1;
 		meta_mirror_plan_epoch(p, &r, r.restore_epoch);
 	}

@@ -1098,24 +1098,6 @@ START_TEST(a_divergent_batch_goes_if_its_epoch_is_not_listed)
 }
 END_TEST
 
-START_TEST(a_tiered_log_is_disputable_only_after_a_raise)
-{
-	struct core_partition *p = other("t", 0);
-
-	put(part("t", 0), batch_of(3, b.w.wall_ms));
-	flow();
-	both_pass(600);
-	p->topic->rules.tiered = p->follow->provisional = true;
-	p->leader_epoch += META_RAISE_MARGIN; /* by years of elections */
-	ck_assert(!core_follow_disputable(p));
-	struct core_lineage *raised = rk_new(struct core_lineage);
-	ck_assert(p->lineage == &core_no_lineage);
-	raised->raised_epoch = p->leader_epoch;
-	p->lineage = raised;
-	ck_assert(core_follow_disputable(p));
-}
-END_TEST
-
 START_TEST(replicas_cost_less_than_two_kibibytes)
 {
 	size_t leader = sizeof(struct core_partition) + sizeof(struct core_set)
@@ -1232,7 +1214,7 @@ main(void)
 	    a_leader_alone_takes_over_and_the_other_comes_back, a_folder_that_cannot_be_listed_stops_no_source,
 	    who_cannot_read_its_epochs_now_does_not_pass_for_one_without,
 	    a_leader_that_cannot_read_its_epochs_now_has_nobody_cut_its_log,
-	    a_damaged_epoch_checkpoint_causes_no_raise, a_tiered_log_is_disputable_only_after_a_raise,
+	    a_damaged_epoch_checkpoint_causes_no_raise,
 	    replicas_cost_less_than_two_kibibytes, a_follower_forgets_transactions_below_its_high_watermark,
 	    a_follower_closes_a_deleted_transaction_that_its_leader_never_knew,
 	    a_follower_keeps_a_transaction_that_has_records_or_is_open_at_its_leader,

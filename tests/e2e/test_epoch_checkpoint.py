@@ -84,8 +84,28 @@ def test_follower_with_an_impossible_epoch(namespace, scratch, check, damaged):
     check.equal("with the leader's records", *(segment.read_bytes().rstrip(b"\0") for segment in segments))
 
 
-def test_follower_disputes(namespace, scratch, check):
-    """The leader has lost an acknowledged record, and the checkpoint of the only replica with it lists the leader's epoch."""
+def test_follower_missed_a_forced_election(namespace, scratch, check):
+    """Its checkpoint gives an uncommitted, divergent batch the leader's epoch."""
+    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
+    one, two = site[1], site[2]
+    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
+    assert write(one, b"committed", -1) == 0
+    two.kill()
+    assert until(lambda: site.state("t")["t"][0][3] == [1], 30) and write(one, b"divergent", 1) == 1
+    one.term()
+    assert two.start(60) and until(lambda: "ready in" in two.words(), 60)
+    succeeds(site.run("leader-election", "--election-type", "unclean", "--topic", "t", "--partition", "0"))
+    assert write(two, b"kept", 1) == 1
+    checkpoints = [Path(m.data, "t-0/leader-epoch-checkpoint") for m in (one, two)]
+    assert until(lambda: checkpoints[1].read_text().endswith(" 1\n"), 30)
+    checkpoints[0].write_text(checkpoints[1].read_text())
+    check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
+    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
+
+
+@pytest.mark.parametrize("offset", [1, 2])
+def test_snapshot_returns_first(namespace, scratch, check, offset):
+    """It lacks an acknowledged record. The other replica's checkpoint disagrees with that batch, or with the next."""
     site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
     one, two = site[1], site[2]
     assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
@@ -94,54 +114,14 @@ def test_follower_disputes(namespace, scratch, check):
     assert write(one, b"acknowledged", -1) == 1
     two.kill()
     assert until(lambda: site.state("t")["t"][0][3] == [1], 30)
+    assert offset == 1 or write(one, b"doubtful", 1) == 2
     one.term()
     shutil.rmtree(two.data)
     shutil.move("earlier", two.data)
-    assert two.start(60) and write(two, b"other", 1) == 1
-    checkpoints = [Path(m.data, "t-0/leader-epoch-checkpoint") for m in (one, two)]
-    assert until(lambda: checkpoints[1].read_text().endswith(" 1\n"), 30)
-    checkpoints[0].write_text(checkpoints[1].read_text())
+    assert two.start(60)
+    Path(one.data, "t-0/leader-epoch-checkpoint").write_text(f"0\n2\n0 0\n1 {offset}\n")
     check("the replicas are in sync again", one.start(60) and site.in_sync(["t"], 2, 30))
-    check("and both have the record", until(lambda: all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)), 20))
-
-
-def test_uncompared_follower(namespace, scratch, check):
-    """It was away during the election, and its checkpoint gives an uncommitted, divergent batch the leader's epoch."""
-    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
-    one, two = site[1], site[2]
-    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
-    assert write(one, b"committed", -1) == 0
-    two.kill()
-    assert until(lambda: site.state("t")["t"][0][3] == [1], 30) and write(one, b"divergent", 1) == 1
-    one.term()
-    assert two.start(60) and write(two, b"kept", 1) == 1
-    assert until(lambda: "without comparing its log" in two.words() + site[3].words(), 10)
-    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
-    checkpoints = [Path(m.data, "t-0/leader-epoch-checkpoint") for m in (one, two)]
-    assert until(lambda: checkpoints[1].read_text().endswith(" 1\n"), 30)
-    checkpoints[0].write_text(checkpoints[1].read_text())
-    check("the follower rejoins", one.start(60) and site.in_sync(["t"], 2, 30))
-    check.equal("with the leader's records", *(Path(m.data, f"t-0/{0:020}.log").read_bytes().rstrip(b"\0") for m in (one, two)))
-
-
-def test_dispute_keeps_doubtful_batch(namespace, scratch, check):
-    """The leader has lost an acknowledged record. The other replica's checkpoint disagrees with the batch after it."""
-    site = Site(scratch, "east", 1, 3, ["min.insync.replicas=2"])
-    one, two = site[1], site[2]
-    assert site.create("t", assigned=[(1, 2)]) == 0 and site.in_sync(["t"], 2)
-    assert write(one, b"committed", -1) == 0
-    shutil.copytree(two.data, "earlier")
-    assert write(one, b"acknowledged", -1) == 1
-    two.kill()
-    assert until(lambda: site.state("t")["t"][0][3] == [1], 30) and write(one, b"doubtful", 1) == 2
-    one.term()
-    shutil.rmtree(two.data)
-    shutil.move("earlier", two.data)
-    assert two.start(60) and until(lambda: site.state("t")["t"][0][3] == [2], 60)
-    succeeds(site.run("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=1"))
-    Path(one.data, "t-0/leader-epoch-checkpoint").write_text("0\n2\n0 0\n1 2\n")
-    check("the follower disputes the election", one.start(60) and until(lambda: "repeat the election" in one.words(), 30))
-    check("and wins with the batch", until(lambda: b"doubtful" in Path(two.data, f"t-0/{0:020}.log").read_bytes(), 30))
+    check("and both have the record", all(b"acknowledged" in Path(m.data, f"t-0/{0:020}.log").read_bytes() for m in (one, two)))
 
 
 def test_outdated_replica_claims_later_epoch(namespace, scratch, check):
@@ -300,7 +280,7 @@ def test_leader_has_damaged_epoch(namespace, scratch, check):
 @pytest.mark.parametrize("committed", [True, False])
 def test_damaged_epoch_equals_next(namespace, scratch, check, committed):
     """The checkpoint only seems to list an epoch late. An eligible follower has the only intact copy of the batch."""
-    site = Site(scratch, "east", 1, 5, ["min.insync.replicas=3", "rookery.election.wait.ms=0"])
+    site = Site(scratch, "east", 1, 5, ["min.insync.replicas=3"])
     one, two = site[1], site[2]
     segments = [Path(m.data, f"t-0/{0:020}.log") for m in (one, two)]
     assert site.create("t", assigned=[(1, 2, 3)]) == 0 and site.in_sync(["t"], 3) and write(one, b"first", -1) == 0

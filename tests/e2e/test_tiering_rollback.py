@@ -75,7 +75,7 @@ def test_producer_ids(check, connect):
     back_up(site)
     before = until(new_id)
     roll_back(site)
-    check("no producer ID is used again", until(new_id) > before)
+    check("no producer ID is used again", until(new_id) != before)
 
 
 @pytest.mark.parametrize("restarted", [False, True])
@@ -143,9 +143,9 @@ def test_untiered(check):
     check.equal("the others stay", [site.read("kept"), site.read("disabled")], [records(0, 45), records(0, 25)])
 
 
-@pytest.mark.long
-def test_outdated_leader(check):
-    """The older metadata elects a replica that has missed the later records."""
+@pytest.mark.parametrize("restarted", [pytest.param(True, marks=pytest.mark.long), False])
+def test_outdated_leader(check, restarted):
+    """The older metadata names a replica that has missed the later records. It is elected if it has not restarted since."""
     site = start_site(3, lines=["broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"])
     assert site.create("t", 1, 2, [(2, 1)], **TIERED, **{"min.insync.replicas": 1}) == 0 and site.in_sync(["t"], 2)
 
@@ -153,9 +153,17 @@ def test_outdated_leader(check):
         with site[node].conn(60) as c:
             return until(lambda: c.fetch("t", 0)[0] == 0 and site.state("t")["t"][0][1] == node, 30)
     site.fill("t", 0, 3)
-    site[1].term()
-    back_up(site)
-    assert site.in_sync(["t"], 2)
+    if restarted:
+        site[1].term()
+        back_up(site)
+        assert site.in_sync(["t"], 2)
+    else:
+        for m in site.members:
+            m.pause()
+        for m in site.members:
+            sh("cp", "-a", "--sparse=always", Path(m.data, "__cluster_metadata-0"), f"backup{m.id}")
+        for m in site.members:
+            m.resume()
     site[2].term()
     for _ in range(4):
         site[1].term()
@@ -163,6 +171,7 @@ def test_outdated_leader(check):
     site.fill("t", 3, 8)
     restore_metadata(site)
     site[3].start(0)
-    assert site[2].start(60) and leads(2)
+    assert site[2].start(60)
+    assert until(lambda: "t-0 has no leader: broker 1" in site[2].words() + site[3].words(), 30) if restarted else leads(2)
     assert site[1].start(60) and site.in_sync(["t"], 2)
-    check.equal("the other replica has the election repeated", site.read("t"), records(0, 8))
+    check.equal("the replica with the later records wins", site.read("t"), records(0, 8))

@@ -716,111 +716,51 @@ END_TEST
 
 /* The log has one epoch, and all of it is committed. */
 static void
-report_committed(int32_t broker, int64_t end, bool disputable)
+report_committed(int32_t broker, enum meta_log_trust trust, int64_t end)
 {
 	struct kp_partition_record p = now("t", 0);
 	struct kp_report_log_ends_req_partitions part = { .topic_id = p.topic_id, .leader_epoch = p.leader_epoch,
-		.trust = broker == 1 ? META_LOG_TRUSTED : META_LOG_CRASHED, .end_offset = end, .high_watermark = end,
-		.epochs = { &(struct kp_report_log_ends_req_partitions_epochs){ 0 }, disputable }, .disputable = disputable,
-		.disputes = p.leader >= 0 };
+		.trust = (int8_t)trust, .end_offset = end, .high_watermark = end,
+		.epochs = { &(struct kp_report_log_ends_req_partitions_epochs){ 0 }, 1 } };
 	struct kp_report_log_ends_res res = { 0 };
 
 	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ broker, epoch(broker), { &part, 1 }, { 0 } }, &res);
-	ck_assert(res.error_code == 0 && res.settles_disputes);
+	ck_assert_int_eq(res.error_code, 0);
 }
 
-static void
-record_leader(int32_t leader, int8_t state, int32_t uncompared)
+START_TEST(a_raise_repeats_the_election)
 {
-	struct kp_partition_change_record r;
-
-	kp_defaults(&kp_partition_change_record_d, &r);
-	r.topic_id = id_of("t");
-	r.partition_id = 0;
-	r.leader = leader;
-	r.leader_recovery_state = state;
-	r.isr.at = &leader;
-	r.isr.len = 1;
-	r.uncompared.at = &uncompared;
-	r.uncompared.len = uncompared >= 0;
-	meta_plan_add(&t_plan, KP_PARTITION_CHANGE_RECORD, &r);
-}
-
-START_TEST(a_dispute_ends_in_one_round)
-{
-	enum { WON, LOST, EARLIER_LEADER, KAFKA_LEADER, EARLIER_CONTROLLER };
+	struct kp_report_log_ends_req_outdated part = { .min_epoch = 50 };
 
 	have("t", IDS(1, 2), 1, "min.insync.replicas", "1");
-	if (_i != KAFKA_LEADER)
-		register_reporting(1, 100);
-	register_reporting(2, 200);
-	record_leader(1, RECOVERED, 2);
-	if (_i == EARLIER_CONTROLLER)
-		record_leader(1, RECOVERED, -1);
-	int32_t disputed_epoch = now("t", 0).leader_epoch;
-	report_committed(2, 9, true);
-	if (_i < KAFKA_LEADER) {
-		ck_assert_int_eq(now("t", 0).leader, -1);
-		report_committed(1, _i == LOST ? 9 : 5, _i != EARLIER_LEADER);
-	}
-	if (_i < EARLIER_LEADER) {
-		ck_assert_int_eq(now("t", 0).leader, -1);
-		report_committed(2, 9, true);
-	}
-	struct kp_partition_record p = now("t", 0);
-	ck_assert_int_eq(p.leader, _i == WON ? 2 : 1);
-	ck_assert(p.leader_epoch > disputed_epoch && p.uncompared.len == 0 && p.overruled.len == 0);
-}
-END_TEST
-
-static void
-raise_epoch(void)
-{
-	struct kp_report_log_ends_req_outdated part = { .topic_id = id_of("t"), .min_epoch = 50 };
-
-	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ 1, epoch(1), .outdated = { &part, 1 } },
-	    &(struct kp_report_log_ends_res){ 0 });
-	ck_assert_int_gt(now("t", 0).leader_epoch, 50);
-}
-
-START_TEST(a_raise_undoes_no_restore)
-{
-	have("t", IDS(1, 2), 1, "min.insync.replicas", "1");
+	isr_is("t", 0, IDS(1));
 	register_reporting(1, 100);
 	register_reporting(2, 200);
-	record_leader(1, RECOVERED, -1);
+	part.topic_id = id_of("t");
+	meta_report_log_ends(&t_plan, &(struct kp_report_log_ends_req){ 2, epoch(2), .outdated = { &part, 1 } },
+	    &(struct kp_report_log_ends_res){ 0 });
 	struct kp_partition_record p = now("t", 0);
-	p.restore_epoch = _i;
-	meta_plan_add(&t_plan, KP_PARTITION_RECORD, &p);
-	raise_epoch();
-	report_committed(2, 9, true);
-	report_committed(1, 5, true);
-	report_committed(2, 9, true);
-	ck_assert_int_eq(now("t", 0).leader, p.restore_epoch > 0 ? 1 : 2);
+	ck_assert(p.leader == -1 && p.leader_epoch > 50 && p.raised_epoch == p.leader_epoch);
+	report_committed(1, META_LOG_LOST, 5);
+	ck_assert_int_eq(now("t", 0).leader, -1);
+	report_committed(2, META_LOG_LOST, 9);
+	ck_assert_int_eq(now("t", 0).leader, 2);
 }
 END_TEST
 
-START_TEST(a_raise_keeps_the_uncompared_replicas)
+START_TEST(an_election_without_proof_is_unclean)
 {
 	have("t", IDS(1, 2), 1, "min.insync.replicas", "2");
-	isr_is("t", 0, IDS(1));
-	record_leader(1, RECOVERED, 1);
-	raise_epoch();
-	LIST(now("t", 0), uncompared, 1, 2);
-}
-END_TEST
-
-START_TEST(an_unclean_election_of_another_controller_is_not_undone)
-{
-	have("t", IDS(2, 3), 1, "min.insync.replicas", "1");
-	record_leader(2, RECOVERED, -1);
-	record_leader(3, RECOVERING, -1);
-	meta_fence_broker(&t_plan, 3);
+	meta_fence_broker(&t_plan, 2);
+	meta_fence_broker(&t_plan, 1);
+	register_reporting(1, 100);
 	register_reporting(2, 200);
-	register_reporting(3, 300);
-	report_committed(2, 9, true);
-	report_committed(3, 5, true);
-	ck_assert_int_eq(now("t", 0).leader, 3);
+	report_committed(1, META_LOG_CRASHED, 5);
+	ck_assert_int_eq(now("t", 0).leader, -1);
+	ck_assert_int_eq(elect("t", 0, 1), RK_OK);
+	struct kp_partition_record p = now("t", 0);
+	ck_assert(p.leader == 1 && p.leader_recovery_state == RECOVERING && p.unclean_epoch == p.leader_epoch);
+	EMPTY(p, eligible_leader_replicas);
 }
 END_TEST
 
@@ -1054,10 +994,8 @@ main(void)
 	tcase_add_test(c, a_reassignment_waits_for_a_needed_rack);
 	tcase_add_test(c, a_cancellation_waits_for_a_needed_rack);
 	tcase_add_test(c, only_current_and_valid_log_reports_elect);
-	tcase_add_loop_test(c, a_dispute_ends_in_one_round, 0, 5);
-	tcase_add_loop_test(c, a_raise_undoes_no_restore, 0, 2);
-	tcase_add_test(c, a_raise_keeps_the_uncompared_replicas);
-	tcase_add_test(c, an_unclean_election_of_another_controller_is_not_undone);
+	tcase_add_test(c, a_raise_repeats_the_election);
+	tcase_add_test(c, an_election_without_proof_is_unclean);
 	tcase_add_test(c, only_an_operator_replaces_an_offline_last_leader);
 	tcase_add_test(c, balancing_does_not_spin_on_elections_that_wait);
 	tcase_add_test(c, ten_thousand_partitions_move_and_come_back);

@@ -2,8 +2,7 @@
 #include "src/meta/election/compare.h"
 #include "tests/claim.h"
 
-enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7 };
-enum wait { AT_ONCE, OVERDUE, STRICT };
+enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
 
 /* Each epoch is { epoch, start }, the newest first. */
 #define LOG(how, high_, end_, ...)                                                                      \
@@ -29,89 +28,89 @@ enum wait { AT_ONCE, OVERDUE, STRICT };
 /* The metadata alone would elect replica 0. */
 static const struct {
 	const char *name;
-	int32_t at_once, overdue, forced;
+	int32_t proven, forced;
 	struct meta_contender replica[REPLICAS];
 } cases[] = {
-	{ "no report", WAITS, WAITS, 0, { { ELR, SILENT }, { DOWN }, { DOWN } } },
-	{ "a running member", 0, 0, 0, { { ELR, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { ELR, SILENT }, { DOWN } } },
-	{ "a trusted member and a longer log", 1, 1, 1,
+	{ "no report", WAITS, 0, { { ELR, SILENT }, { DOWN }, { DOWN } } },
+	{ "a running member", 0, 0, { { ELR, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { ELR, SILENT }, { DOWN } } },
+	{ "a trusted member and a longer log", 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0 }) }, { ELR, EMPTY(TRUSTED, 7) }, { DOWN } } },
-	{ "alone after a crash", WAITS, 0, 0, { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, DOWN }, { DOWN } } },
-	{ "two members, stale high watermarks", 1, 1, 1,
+	{ "alone after a crash", WAITS, 0, { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, DOWN }, { DOWN } } },
+	{ "two members, stale high watermarks", 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 0, 9, { 0, 0 }) }, { ELR, LED, DOWN } } },
-	{ "the last leader may hold its lease", WAITS, 0, 0,
+	{ "the last leader may hold its lease", WAITS, 0,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LED, SILENT } } },
-	{ "a running last leader resumes", 1, 1, 1,
+	{ "a running last leader resumes", 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LED, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { DOWN } } },
-	{ "a snapshot with a tail that was truncated later", 1, 1, 1,
+	{ "a snapshot with a tail that was truncated later", WAITS, 1,
 	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0 }) }, { ELR, LOG(CRASHED, 5, 7, { 1, 5 }, { 0, 0 }) }, { DOWN } } },
-	{ "a snapshot from before retention", 1, 1, 1,
+	{ "a snapshot from before retention", 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 50, 60, { 4, 50 }) }, { DOWN } } },
-	{ "another replica continues the only member's log", WAITS, 1, 1,
+	{ "another replica continues the only member's log", WAITS, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 2, 7 }, { 0, 0 }) }, { DOWN } } },
-	{ "the same although retention.bytes has left it more", WAITS, 1, 1,
+	{ "the same although retention.bytes has left it more", WAITS, 1,
 	    { { ELR, SILENT, REPORT(CRASHED, 0, 3, 5, 5, .deleted = 0) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
-	{ "the same although it has missed a deletion", WAITS, 1, 1,
+	{ "the same although it has missed a deletion", WAITS, 1,
 	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(CRASHED, 0, 5, 9) }, { DOWN } } },
-	{ "a snapshot from before a deletion", 1, 1, 1,
+	{ "which would bring the deleted records back", WAITS, 1,
+	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(CRASHED, 0, 5, 9) }, { FROM(TRUSTED, 3, 5, 5) } } },
+	{ "a snapshot from before a deletion", 1, 1,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { FROM(TRUSTED, 3, 5, 5) }, { FROM(TRUSTED, 3, 4, 4) } } },
-	{ "a later start on one replica only", 0, 0, 0,
+	{ "a later start on one replica only", 0, 0,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 3, 5, 5) }, { FROM(TRUSTED, 0, 5, 5) } } },
-	{ "a live replica may confirm that start", WAITS, 0, 0,
+	{ "a live replica may confirm that start", WAITS, 0,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { ELR, FROM(CRASHED, 3, 5, 5) }, { SILENT } } },
-	{ "a new disk and a partial copy", WAITS, WAITS, 1,
+	{ "a new disk and a partial copy", WAITS, 1,
 	    { { LED, EMPTY(LOST, 0) }, { COPY(3, 9) }, { FROM(TRUSTED, 0, 2, 2) } } },
-	{ "a snapshot and a partial copy", WAITS, WAITS, 0, { { ELR, FROM(CRASHED, 0, 5, 5) }, { COPY(3, 9) }, { DOWN } } },
-	{ "the replica with the records returns", 2, 2, 2,
+	{ "a snapshot and a partial copy", WAITS, 0, { { ELR, FROM(CRASHED, 0, 5, 5) }, { COPY(3, 9) }, { DOWN } } },
+	{ "the replica with the records returns", 2, 2,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { COPY(3, 9) }, { FROM(CRASHED, 0, 5, 9) } } },
-	{ "incomplete, and a peer has everything", 2, 2, 2,
+	{ "incomplete, and a peer has everything", 2, 2,
 	    { { LED, INCOMPLETE(0, 0, 9) }, { FROM(TRUSTED, 0, 8, 8) }, { FROM(CRASHED, 0, 0, 9) } } },
-	{ "the same with a replica down", WAITS, 1, WAITS,
+	{ "the same with a replica down", WAITS, WAITS,
 	    { { LED, INCOMPLETE(0, 0, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { DOWN } } },
-	{ "incomplete and rolled back", WAITS, WAITS, WAITS,
+	{ "incomplete and rolled back", WAITS, WAITS,
 	    { { LED, INCOMPLETE(0, 0, 5) }, { FROM(TRUSTED, 0, 9, 9) }, { DOWN } } },
-	{ "incomplete, and the peers are on other branches", WAITS, WAITS, WAITS,
+	{ "incomplete, and the peers are on other branches", WAITS, WAITS,
 	    { { LED, INCOMPLETE(1, 0, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { LOG(TRUSTED, 5, 9, { 2, 8 }, { 1, 0 }) } } },
-	{ "incomplete, and the peers have missed a deletion or are empty", WAITS, WAITS, WAITS,
+	{ "incomplete, and the peers have missed a deletion or are empty", WAITS, WAITS,
 	    { { LED, INCOMPLETE(0, 3, 9) }, { FROM(TRUSTED, 0, 9, 9) }, { EMPTY(TRUSTED, 10) } } },
-	{ "another replica proves the loss", WAITS, WAITS, 1,
+	{ "another replica proves the loss", WAITS, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 7, 7, { 0, 0 }) }, { ELR, DOWN } } },
-	{ "uncommitted records of a later epoch", WAITS, 0, 0,
+	{ "uncommitted records of a later epoch", WAITS, 0,
 	    { { ELR, LOG(CRASHED, 5, 6, { 0, 0 }) }, { LOG(TRUSTED, 5, 9, { 1, 5 }, { 0, 0 }) }, { DOWN } } },
-	{ "the same after retention deleted the common epoch", 0, 0, 0,
+	{ "the same after retention deleted the common epoch", 0, 0,
 	    { { ELR, LOG(CRASHED, 6, 6, { 1, 5 }) }, { LOG(TRUSTED, 5, 9, { 2, 5 }, { 0, 0 }) }, { EMPTY(TRUSTED, 0) } } },
-	{ "the same after compaction removed the common epoch", 0, 0, 0,
+	{ "the same after compaction removed the common epoch", WAITS, 0,
 	    { { ELR, LOG(CRASHED, 6, 6, { 1, 0 }) }, { LOG(TRUSTED, 5, 9, { 2, 5 }, { 0, 0 }) }, { EMPTY(TRUSTED, 0) } } },
-	{ "committed records of a later epoch", 1, 1, 1,
+	{ "committed records of a later epoch", 1, 1,
 	    { { ELR, LOG(CRASHED, 5, 9, { 0, 0 }) }, { LOG(TRUSTED, 6, 8, { 2, 7 }, { 1, 5 }, { 0, 0 }) },
 	        { EMPTY(TRUSTED, 0) } } },
-	{ "a snapshot from before the reported epochs, and a lost high watermark", 1, 1, 1,
+	{ "a snapshot from before the reported epochs, and a lost high watermark", WAITS, 1,
 	    { { ELR, LOG(CRASHED, 5, 5, { 0, 0 }) }, { ELR, LOG(CRASHED, 0, 9, { 4, 8 }, { 3, 7 }, { 2, 6 }, { 1, 5 }) },
 	        { DOWN } } },
-	{ "a running last leader keeps its acks=1 records without the ELR", 1, 1, 1,
+	{ "a running last leader keeps its acks=1 records without the ELR", 1, 1,
 	    { { ELR, LED, LOG(TRUSTED, 5, 5, { 0, 0 }) }, { ELR, LED, LOG(TRUSTED, 5, 9, { 0, 0 }) }, { ELR, LED, DOWN } } },
-	{ "branches that an unclean election dropped", 0, 0, 0,
-	    { { ELR, LOG(CRASHED, 5, 6, { 2, 5 }, { 0, 0 }) }, { LOG(TRUSTED, 9, 9, { 0, 0 }) }, { EMPTY(TRUSTED, 9) } } },
-	{ "a new disk", 2, 2, 2,
+	{ "a new disk", 2, 2,
 	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0 }) }, { LOG(CRASHED, 0, 9, { 0, 0 }) } } },
-	{ "a new disk, alone", WAITS, WAITS, 0, { { LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
-	{ "a new disk, a replica down", WAITS, WAITS, 1,
+	{ "a new disk, alone", WAITS, 0, { { LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
+	{ "a new disk, a replica down", WAITS, 1,
 	    { { LED, EMPTY(LOST, 0) }, { LOG(TRUSTED, 5, 5, { 0, 0 }) }, { DOWN } } },
-	{ "a new disk without the ELR", WAITS, WAITS, 0, { { ELR, LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
-	{ "never written", WAITS, 0, 0, { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { DOWN } } },
-	{ "a snapshot that ends before a doubtful batch", 1, 1, 1,
+	{ "a new disk without the ELR", WAITS, 0, { { ELR, LED, EMPTY(LOST, 0) }, { DOWN }, { DOWN } } },
+	{ "never written", WAITS, 0, { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { DOWN } } },
+	{ "a snapshot that ends before a doubtful batch", 1, 1,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { DOUBTFUL_FROM(5) }, { FROM(TRUSTED, 0, 5, 5) } } },
-	{ "the same, and the others have a later start", 1, 1, 1,
+	{ "the same, and the others have a later start", WAITS, 1,
 	    { { ELR, FROM(CRASHED, 3, 5, 5) }, { DOUBTFUL_FROM(5) }, { FROM(TRUSTED, 3, 5, 5) } } },
-	{ "the same with a replica down", WAITS, WAITS, 1,
+	{ "the same with a replica down", WAITS, 1,
 	    { { ELR, FROM(CRASHED, 0, 5, 5) }, { DOUBTFUL_FROM(5) }, { DOWN } } },
-	{ "a doubtful batch below the candidate's end", 0, 0, 0,
+	{ "a doubtful batch below the candidate's end", 0, 0,
 	    { { ELR, FROM(CRASHED, 0, 0, 6) }, { DOUBTFUL_FROM(5) }, { ALL_DOUBTFUL } } },
-	{ "a new disk, and a log whose only batch is doubtful", 2, 2, 2,
+	{ "a new disk, and a log whose only batch is doubtful", 2, 2,
 	    { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { ALL_DOUBTFUL } } },
-	{ "the same beside a sound log with a lost high watermark", 2, 2, 2,
+	{ "the same beside a sound log with a lost high watermark", 2, 2,
 	    { { LED, EMPTY(LOST, 0) }, { ALL_DOUBTFUL }, { FROM(CRASHED, 0, 0, 1) } } },
-	{ "a lost page cache", WAITS, 0, 0, { { LED, LOG(LOST, 5, 5, { 0, 0 }) }, { DOWN }, { DOWN } } },
+	{ "a lost page cache", WAITS, 0, { { LED, LOG(LOST, 5, 5, { 0, 0 }) }, { DOWN }, { DOWN } } },
 };
 
 /* A log that leaves epoch 0 at offset 5. */
@@ -122,7 +121,7 @@ static const struct {
 	const char *name;
 	int32_t leader;
 	struct meta_contender replica[REPLICAS];
-} strict_cases[] = {
+} forks[] = {
 	{ "either branch may be committed", WAITS, { { ELR, FORK(2, 5, 9) }, { ELR, FORK(1, 5, 8) }, { DOWN } } },
 	{ "the third replica shows which", 1, { { ELR, FORK(2, 5, 9) }, { ELR, FORK(1, 5, 8) }, { FORK(1, 6, 6) } } },
 	{ "the last leader's branch", 1, { { ELR, FORK(2, 5, 9) }, { ELR, FORK(LAST_EPOCH, 5, 8) }, { DOWN } } },
@@ -130,6 +129,7 @@ static const struct {
 	{ "a committed branch of an earlier epoch", 1, { { ELR, FORK(2, 5, 9) }, { FORK(1, 6, 8) }, { TRUNK } } },
 	{ "the same with an old high watermark", WAITS, { { ELR, FORK(2, 5, 9) }, { FORK(1, 5, 8) }, { TRUNK } } },
 	{ "two members agree", 0, { { ELR, FORK(1, 5, 9) }, { ELR, FORK(1, 5, 8) }, { FORK(2, 5, 9) } } },
+	{ "and outweigh a third", 0, { { ELR, FORK(1, 5, 9) }, { ELR, FORK(1, 5, 8) }, { ELR, FORK(2, 5, 9) } } },
 	{ "an expired log may be a snapshot", 1, { { ELR, EMPTY(CRASHED, 5) }, { FORK(1, 5, 8) }, { TRUNK } } },
 	{ "or hide a fork", WAITS, { { ELR, EMPTY(CRASHED, 6) }, { FORK(1, 5, 8) }, { TRUNK } } },
 	{ "replicas that lag", 0, { { ELR, LOG(CRASHED, 5, 9, { 1, 5 }) }, { TRUNK }, { EMPTY(LOST, 0) } } },
@@ -137,8 +137,22 @@ static const struct {
 	{ "but may have what a new disk lacks", WAITS, { { LED, EMPTY(LOST, 0) }, { .offline = true }, { TRUNK } } },
 };
 
-static int32_t
-elected(const struct meta_contender *replica, enum wait wait, enum meta_await await)
+/* An unclean election in UNCLEAN_EPOCH has dropped the branch of replica 1, whose high watermark is the highest. */
+static const struct {
+	const char *name;
+	int32_t leader;
+	struct meta_contender replica[REPLICAS];
+} dropped[] = {
+	{ "the winner has records since", 0, { { ELR, FORK(UNCLEAN_EPOCH, 5, 6) }, { FORK(1, 9, 9) }, { TRUNK } } },
+	{ "the same beside an empty log", 0,
+	    { { ELR, FORK(UNCLEAN_EPOCH, 5, 6) }, { FORK(1, 9, 9) }, { EMPTY(TRUSTED, 9) } } },
+	{ "both branches are older", WAITS, { { ELR, FORK(2, 5, 6) }, { FORK(1, 9, 9) }, { TRUNK } } },
+	{ "the winner has no branch", 1, { { ELR, TRUNK }, { FORK(1, 9, 9) }, { TRUNK } } },
+	{ "a snapshot of the dropped branch", 0, { { FORK(UNCLEAN_EPOCH, 6, 6) }, { ELR, FORK(1, 9, 9) }, { TRUNK } } },
+};
+
+static struct meta_verdict
+verdict(const struct meta_contender *replica, enum meta_await await, int32_t unclean_epoch)
 {
 	struct meta_contender all[REPLICAS];
 	struct meta_log_report log[REPLICAS];
@@ -149,30 +163,38 @@ elected(const struct meta_contender *replica, enum wait wait, enum meta_await aw
 		if (all[i].log == NULL)
 			continue;
 		log[i] = *all[i].log;
-		log[i].overdue = wait == OVERDUE;
-		log[i].strict = wait == STRICT;
 		log[i].current = log[i].epoch[0].epoch == LAST_EPOCH;
+		log[i].before_unclean = log[i].epochs > 0 && log[i].epoch[0].epoch < unclean_epoch;
 		all[i].log = &log[i];
 	}
 	if (!all[0].live)
-		return meta_replace_incomplete(all, REPLICAS, &all[0]).leader;
-	return meta_compare_logs(all, REPLICAS, &all[0], await).leader;
+		return meta_replace_incomplete(all, REPLICAS, &all[0]);
+	return meta_compare_logs(all, REPLICAS, &all[0], await);
 }
 
 START_TEST(the_best_log_is_elected)
 {
-	ck_assert_msg(elected(cases[_i].replica, AT_ONCE, META_AWAIT_ALL) == cases[_i].at_once, "%s", cases[_i].name);
-	ck_assert_msg(elected(cases[_i].replica, OVERDUE, META_AWAIT_ALL) == cases[_i].overdue, "%s", cases[_i].name);
-	ck_assert_msg(elected(cases[_i].replica, AT_ONCE, META_AWAIT_NONE) == cases[_i].forced, "%s", cases[_i].name);
+	struct meta_verdict proven = verdict(cases[_i].replica, META_AWAIT_ALL, 0);
+
+	ck_assert_msg(proven.leader == cases[_i].proven && !proven.unproven, "%s: %d", cases[_i].name, proven.leader);
+	ck_assert_msg(verdict(cases[_i].replica, META_AWAIT_NONE, 0).leader == cases[_i].forced, "%s, forced", cases[_i].name);
 }
 END_TEST
 
-START_TEST(an_unlimited_wait_does_not_guess)
+START_TEST(only_an_operator_allows_a_guess)
 {
-	const struct meta_contender *replica = strict_cases[_i].replica;
+	struct meta_verdict forced = verdict(forks[_i].replica, META_AWAIT_NONE, 0);
 
-	ck_assert_msg(elected(replica, STRICT, META_AWAIT_ALL) == strict_cases[_i].leader, "%s", strict_cases[_i].name);
-	ck_assert_int_ne(elected(replica, STRICT, META_AWAIT_NONE), WAITS);
+	ck_assert_msg(verdict(forks[_i].replica, META_AWAIT_ALL, 0).leader == forks[_i].leader, "%s", forks[_i].name);
+	ck_assert_int_ne(forced.leader, WAITS);
+	ck_assert_int_eq(forced.unproven, forks[_i].leader == WAITS);
+}
+END_TEST
+
+START_TEST(a_dropped_branch_replaces_no_other)
+{
+	ck_assert_msg(verdict(dropped[_i].replica, META_AWAIT_ALL, UNCLEAN_EPOCH).leader == dropped[_i].leader, "%s",
+	    dropped[_i].name);
 }
 END_TEST
 
@@ -183,7 +205,8 @@ main(void)
 	TCase *t = tcase_create("compare");
 
 	tcase_add_loop_test(t, the_best_log_is_elected, 0, (int)rk_countof(cases));
-	tcase_add_loop_test(t, an_unlimited_wait_does_not_guess, 0, (int)rk_countof(strict_cases));
+	tcase_add_loop_test(t, only_an_operator_allows_a_guess, 0, (int)rk_countof(forks));
+	tcase_add_loop_test(t, a_dropped_branch_replaces_no_other, 0, (int)rk_countof(dropped));
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

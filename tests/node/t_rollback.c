@@ -1,5 +1,6 @@
 /* t_rollback.c - one of three simulated nodes returns with an older copy of its log directory. */
 #include "protocol/gen/create_topics.h"
+#include "protocol/gen/delete_records.h"
 #include "protocol/gen/elect_leaders.h"
 #include "protocol/gen/keys.h"
 #include "protocol/gen/produce.h"
@@ -80,7 +81,7 @@ START_TEST(a_restart_of_all_nodes_keeps_all_records)
 	cluster_restart(late, NULL);
 	cluster_pass(SETTLE_MS);
 	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "no acknowledged records were lost"), NODES);
-	ck_assert_uint_eq(log_count(ANY_NODE, RK_INFO, "without comparing"), 0);
+	ck_assert_uint_eq(log_count(ANY_NODE, RK_WARN, "without proof"), 0);
 	for (int32_t i = 0; i < NODES * NODES; i++) {
 		ck_assert_int_eq(core_end(replica(i % NODES + 1, i / NODES)), 3 * RECORDS);
 		ck_assert_int_eq(replica(i % NODES + 1, i / NODES)->isr, NODES);
@@ -88,7 +89,7 @@ START_TEST(a_restart_of_all_nodes_keeps_all_records)
 }
 END_TEST
 
-START_TEST(an_absent_replica_delays_elections_for_one_session)
+START_TEST(many_elections_wait_for_an_absent_replica)
 {
 	create_topic(MANY, "2");
 	cluster_kill(3);
@@ -96,13 +97,14 @@ START_TEST(an_absent_replica_delays_elections_for_one_session)
 	kill_all();
 	cluster_restart(1, NULL);
 	cluster_restart(3, NULL);
-	ck_assert_int_ge(log_await(1, "ready in", SETTLE_MS), 0);
-	cluster_pass(8000);
-	ck_assert_int_eq(replica(1, 0)->leader, -1);
-	cluster_pass(3000);
-	ck_assert_uint_gt(log_count(ANY_NODE, RK_INFO, "electing broker 1 without comparing * broker 2"), 0);
+	cluster_pass(SETTLE_MS);
 	for (int32_t i = 0; i < MANY; i++)
-		ck_assert_int_eq(replica(1, i)->leader, 1);
+		ck_assert_int_eq(replica(1, i)->leader, -1);
+	cluster_restart(2, NULL);
+	ck_assert_int_ge(log_await(2, "ready in", SETTLE_MS), 0);
+	cluster_pass(3000);
+	for (int32_t i = 0; i < MANY; i++)
+		ck_assert_int_gt(replica(1, i)->leader, 0);
 }
 END_TEST
 
@@ -131,11 +133,11 @@ START_TEST(elections_after_a_clean_start_open_no_log)
 }
 END_TEST
 
-/* --- disputes */
+/* --- waits */
 
 /* Only node 2 has the second batch, and it is down. Node 1 has lost it, and node 3 never had it. */
 static void
-roll_back_beside_a_lagging_node(const char *min_isr, const char *setting)
+roll_back_beside_a_lagging_node(const char *min_isr)
 {
 	struct sim_world *world = cluster_world(1);
 
@@ -148,9 +150,12 @@ roll_back_beside_a_lagging_node(const char *min_isr, const char *setting)
 	kill_all();
 	sim_disk_free(world->disk);
 	world->disk = snapshot;
-	cluster_restart(1, setting);
-	cluster_restart(3, setting);
-	cluster_pass(2 * SETTLE_MS);
+	cluster_restart(1, NULL);
+	cluster_restart(3, NULL);
+	cluster_pass(10 * SETTLE_MS);
+	for (int32_t i = 0; i < NODES; i++)
+		ck_assert_int_eq(replica(1, i)->leader, -1);
+	ck_assert_uint_gt(log_count(ANY_NODE, RK_WARN, "has no leader: broker 2 may have * unclean --topic t"), 0);
 }
 
 static void
@@ -174,37 +179,68 @@ crash_again(void)
 	cluster_pass(2 * SETTLE_MS);
 }
 
-START_TEST(a_leader_gives_way_to_a_late_replica)
+static void
+force_elections(void)
 {
-	roll_back_beside_a_lagging_node(_i % 2 ? "1" : "2", NULL);
+	(void)cluster_ask(1, KP_ELECT_LEADERS, 2,
+	    &(struct kp_elect_leaders_req){ .election_type = 1, .topic_partitions.len = -1, .timeout_ms = 30000 });
+	cluster_pass(SETTLE_MS);
+	ck_assert_uint_gt(log_count(ANY_NODE, RK_WARN, "without proof"), 0);
+	ck_assert_int_gt(replica(1, 0)->lineage->unclean_epoch, 0);
+}
+
+START_TEST(a_snapshot_waits_for_the_replica_with_the_records)
+{
+	roll_back_beside_a_lagging_node(_i % 2 ? "1" : "2");
 	if (_i >= 2)
 		crash_again();
-	ck_assert_int_eq(replica(1, 0)->isr, 2);
 	return_and_expect(2 * RECORDS, false);
 }
 END_TEST
 
-START_TEST(a_leader_with_committed_records_of_its_own_stays)
+START_TEST(an_operator_ends_the_wait)
 {
-	roll_back_beside_a_lagging_node("2", NULL);
-	produce();
-	produce();
-	return_and_expect(3 * RECORDS, true);
-	ck_assert_uint_eq(log_count(2, RK_WARN, "repeat the election"), 0);
+	roll_back_beside_a_lagging_node("2");
+	force_elections();
+	for (int32_t i = 0; i < 2 * (_i / 2); i++)
+		produce();
+	if (_i % 2)
+		crash_again();
+	return_and_expect((1 + 2 * (_i / 2)) * RECORDS, true);
 }
 END_TEST
 
-START_TEST(an_unlimited_wait_ends_with_the_replica_or_an_operator)
+/* --- deletions */
+
+static enum rk_err
+delete_records(int32_t leader)
 {
-	roll_back_beside_a_lagging_node("2", "rookery.election.wait.ms=-1");
-	ck_assert_int_eq(replica(1, 0)->leader, -1);
-	ck_assert_uint_gt(log_count(ANY_NODE, RK_WARN, "waits for its other replicas"), 0);
-	if (_i > 0)
-		(void)cluster_ask(1, KP_ELECT_LEADERS, 2,
-		    &(struct kp_elect_leaders_req){ .election_type = 1, .topic_partitions.len = -1, .timeout_ms = 30000 });
-	if (_i > 1)
-		crash_again();
-	return_and_expect(_i > 0 ? RECORDS : 2 * RECORDS, _i > 0);
+	struct kp_delete_records_req_topics_partitions part = { .offset = RECORDS };
+	struct kp_delete_records_req_topics topic = { .name = rk_lit("t"), .partitions = { &part, 1 } };
+	const struct kp_delete_records_res *res = cluster_ask(leader, KP_DELETE_RECORDS, 2,
+	    &(struct kp_delete_records_req){ .topics = { &topic, 1 }, .timeout_ms = 3000 });
+
+	return rk_err_of_wire(res->topics.at[0].partitions.at[0].error_code);
+}
+
+START_TEST(a_deletion_is_confirmed_only_when_every_eligible_replica_has_it)
+{
+	create_topic(NODES, "3");
+	int32_t leader = replica(1, 0)->leader, away = leader % NODES + 1;
+	cluster_kill(away);
+	cluster_pass(SETTLE_MS);
+	ck_assert_int_eq(delete_records(leader), RK_REQUEST_TIMED_OUT);
+	ck_assert_uint_eq(log_count(leader, RK_WARN, "t-0: DeleteRecords waits for broker"), 1);
+	cluster_restart(away, NULL);
+	cluster_pass(SETTLE_MS);
+	ck_assert_int_eq(delete_records(leader), RK_OK);
+	kill_all();
+	for (int32_t id = 1; id <= NODES; id++)
+		if (id != leader)
+			cluster_restart(id, NULL);
+	cluster_pass(SETTLE_MS);
+	ck_assert_int_gt(replica(away, 0)->leader, 0);
+	ck_assert_int_eq(core_start(replica(away, 0)), RECORDS);
 }
 END_TEST
 
@@ -217,11 +253,11 @@ main(void)
 	tcase_add_checked_fixture(t, cluster_start, cluster_stop);
 	tcase_set_timeout(t, 120);
 	tcase_add_loop_test(t, a_restart_of_all_nodes_keeps_all_records, 0, 2 * NODES * NODES);
-	tcase_add_test(t, an_absent_replica_delays_elections_for_one_session);
+	tcase_add_test(t, many_elections_wait_for_an_absent_replica);
 	tcase_add_test(t, elections_after_a_clean_start_open_no_log);
-	tcase_add_loop_test(t, a_leader_gives_way_to_a_late_replica, 0, 4);
-	tcase_add_test(t, a_leader_with_committed_records_of_its_own_stays);
-	tcase_add_loop_test(t, an_unlimited_wait_ends_with_the_replica_or_an_operator, 0, 3);
+	tcase_add_loop_test(t, a_snapshot_waits_for_the_replica_with_the_records, 0, 4);
+	tcase_add_loop_test(t, an_operator_ends_the_wait, 0, 4);
+	tcase_add_test(t, a_deletion_is_confirmed_only_when_every_eligible_replica_has_it);
 	suite_add_tcase(s, t);
 	SRunner *runner = srunner_create(s);
 	srunner_run_all(runner, CK_NORMAL);

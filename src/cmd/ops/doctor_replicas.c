@@ -202,7 +202,7 @@ struct missed {
 	const struct cmd_log *unclean; /* one without a leader that has a replica on a broker that is up */
 };
 
-/* Whom a partition without a leader waits for. */
+/* The replica that the metadata alone would elect. */
 static int32_t
 last_good(const struct cmd_part *p)
 {
@@ -210,8 +210,23 @@ last_good(const struct cmd_part *p)
 												   : p->replicas.at[0];
 }
 
+/* The broker that a partition without a leader waits for, an eligible one if possible. NULL: all are up. */
+static const struct cmd_site *
+awaited(const struct cmd_survey *s, const struct cmd_part *p)
+{
+	const struct cmd_site *found = NULL;
+
+	for (int32_t i = 0; i < p->replicas.len; i++) {
+		const struct cmd_site *b = cmd_survey_site(s, p->replicas.at[i]);
+		if (!is_up(b) && (found == NULL || b->id == last_good(p) || cmd_ids_has(p->isr, b->id) || cmd_ids_has(p->elr, b->id)))
+			found = b;
+	}
+	return found;
+}
+
 static void
-miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then, struct missed *of)
+miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then, struct missed *of,
+    struct cmd_some *undecided)
 {
 	const struct cmd_survey *s = d->now;
 	const struct cmd_part *p = l->part;
@@ -219,12 +234,11 @@ miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then,
 
 	if (p->leader < 0 && then->leader < 0 && p->replicas.len > 0
 	    && !cmd_doctor_has_problem(d, "replica_", last_good(p), l->topic->name, p->index)) {
-		const struct cmd_site *b = cmd_survey_site(s, last_good(p));
-		struct missed *m = &of[(b != NULL ? b : cmd_survey_site(s, p->replicas.at[0])) - s->site];
-		cmd_some_add(d->arena, &m->dead, l->topic->name, p->index);
-		for (int32_t i = 0; i < p->replicas.len; i++)
-			if (p->replicas.at[i] != last_good(p) && is_up(cmd_survey_site(s, p->replicas.at[i])))
-				m->unclean = l;
+		const struct cmd_site *b = p->replicas.len > 1 ? awaited(s, p) : cmd_survey_site(s, p->replicas.at[0]);
+		cmd_some_add(d->arena, b == NULL ? undecided : &of[b - s->site].dead, l->topic->name, p->index);
+		for (int32_t i = 0; b != NULL && i < p->replicas.len; i++)
+			if (p->replicas.at[i] != b->id && is_up(cmd_survey_site(s, p->replicas.at[i])))
+				of[b - s->site].unclean = l;
 	}
 	for (int32_t i = 0; i < p->replicas.len && p->leader >= 0; i++) {
 		int32_t id = p->replicas.at[i];
@@ -281,16 +295,26 @@ cmd_doctor_replicas(struct cmd_doctor *d)
 {
 	const struct cmd_survey *s = d->now;
 	struct missed *of = rk_arena_get(d->arena, s->sites, sizeof *of);
+	struct cmd_some undecided = { 0 };
 
 	if (s->no_moves != NULL)
 		cmd_doctor_unseen(d, "whether out-of-sync replicas are being reassigned: %s", s->no_moves);
 	for (uint32_t i = 0; i < s->logs; i++) {
 		const struct cmd_log *l = &s->log[i], *then = cmd_survey_log(d->before, l->topic->name, l->part->index);
 		if (then != NULL)
-			miss(d, l, then->part, of);
+			miss(d, l, then->part, of, &undecided);
 	}
 	for (uint32_t i = 0; i < s->sites; i++)
 		tell_missed(d, &s->site[i], &of[i]);
+	if (undecided.count == 0)
+		return;
+	cmd_doctor_found(d, "offline partitions (no leader) whose brokers all run, but no replica is known to have all "
+	    "committed records and deletions: %s", cmd_some_text(d->arena, &undecided));
+	cmd_doctor_on(d, rk_lit("the active controller"), "search its log for \"has no leader\", which names the replica and "
+	    "the cause; see \"A partition has no leader\" in doc/recovery.md");
+	if (cmd_doctor_may_place(d, CMD_ELECTS_UNCLEAN))
+		cmd_doctor_or(d, "can lose records, or bring deleted ones back",
+		    "leader-election --election-type unclean --all-topic-partitions");
 }
 
 /* --- min.insync.racks, and topics that would not survive a rack's loss.

@@ -2,7 +2,8 @@
  *
  * A start that only memory knows comes back older after a crash, and with it records of which somebody was told that
  * they are deleted. So the answer waits for the checkpoint here (one for all partitions of a round of events, begun by
- * core_flush), and for every live replica to say in its next fetch that it has the start on its own disk. */
+ * core_flush), and for every replica that is live or could be elected to say in its next fetch that it has the start
+ * on its own disk. */
 #include "base/logging/rare.h"
 #include "src/core/inside.h"
 #include "src/core/replication/replica.h"
@@ -25,9 +26,21 @@ core_low(const struct core_partition *p)
 	int64_t low = p->log == NULL ? 0 : st_log_start_kept(p->log);
 
 	rk_assert(low >= 0 && (p->log == NULL || low <= st_log_start(p->log)));
-	if (p->topic->rules.tiered) /* its remote segments stay that long too */
-		low = rk_min(low, core_elr_start(p));
 	return p->set == NULL ? low : core_isr_low(&p->set->isr, low);
+}
+
+static void
+log_absent_replica(const struct core_partition *p, int64_t need)
+{
+	struct core *c = core_of(p);
+
+	for (uint16_t i = 0; p->set != NULL && i < p->set->isr.count; i++) {
+		const struct core_follower *f = &p->set->isr.follower[i];
+		if (f->elr && !f->active && f->start < need)
+			rk_say_limited(&c->isr_lines, rk_now(c->env), RK_WARN, "%s-%d: DeleteRecords waits for broker %d, which is down "
+			    "and would bring the records back if it were elected. Start that broker, or replace it with rookery cluster "
+			    "drain %d, and repeat the request.", p->topic->name.at, p->index, f->id, f->id);
+	}
 }
 
 bool
@@ -39,6 +52,7 @@ core_wait_low(struct core_partition *p, struct core_wait *w)
 	rk_assert(p->log != NULL || p->set != NULL);
 	if (p->log != NULL)
 		st_log_keep_start(p->log);
+	log_absent_replica(p, w->need);
 	rk_list_add(&p->lows, &w->link);
 	return true;
 }

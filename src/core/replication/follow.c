@@ -9,12 +9,11 @@
 #include "src/core/dirs/promised.h"
 #include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
-#include "src/meta/election/dispute.h"
 #include "storage/log/retired.h"
 #include "storage/log/order.h"
 #include "storage/recovery/epochs_check.h"
 
-enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50, DISPUTE_PAUSE_MS = 500 };
+enum { FIRST_PAUSE_MS = 20, TRIES_MAX = 16, CUTS_MS = 50 };
 
 /* --- states */
 static void
@@ -160,9 +159,6 @@ core_follow_take(struct core_partition *p, const struct kp_partition_record *r)
 		rk_list_init(&f->all);
 		rk_list_init(&f->due);
 	}
-	f->provisional = r->uncompared.len > 0;
-	f->uncompared = core_among(r->uncompared.at, r->uncompared.len, self);
-	f->disputes = false;
 	/* A mirror's leader begins an epoch if it inherits producers after it has restarted its log. */
 	f->lacks_producers |= core_read_only(p) && f->told_epoch != p->leader_epoch;
 	bool was_electable = f->electable;
@@ -238,65 +234,12 @@ core_follow_pause(struct core_follow *f, enum rk_err why)
 	pause_for(f, rk_max(rk_min(ms, c->conf->replica_fetch_backoff_ms), FIRST_PAUSE_MS));
 }
 
-/* --- disputes */
-/* A mirror's source and a tiered topic's store also hold a branch, which a comparison of replicas does not see. But
- * after a rollback of the metadata, the store has the disputing one. */
-bool
-core_follow_disputable(const struct core_partition *p)
-{
-	return p->topic->mirror == NULL && (!p->topic->rules.tiered || (p->follow->provisional && core_predates_raise(p)));
-}
-
-static bool
-may_dispute(const struct core_follow *f)
-{
-	const struct core_partition *p = f->partition;
-
-	return f->uncompared && core_follow_disputable(p)
-	    && meta_survives_restore(p->lineage->restore_epoch, f->told_last_epoch);
-}
-
-static void
-dispute(struct core_follow *f)
-{
-	struct core_partition *p = f->partition;
-	struct core *c = core_of(p);
-
-	if (!f->disputes)
-		rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d was elected while this replica was "
-		    "away, and lacks committed records below offset %" PRId64 ". Keeping them, and asking the controller to "
-		    "repeat the election.", p->topic->name.at, p->index, p->leader, p->high);
-	c->new_disputes |= !f->disputes;
-	f->disputes = true;
-	pause_for(f, DISPUTE_PAUSE_MS);
-}
-
-bool
-core_follow_take_disputes(struct core *c)
-{
-	bool any = c->new_disputes;
-
-	c->new_disputes = false;
-	return any;
-}
-
-void
-core_follow_concede(struct core *c, struct rk_uuid topic, int32_t index, int32_t leader_epoch)
-{
-	struct core_topic *t = core_topic_of(c, topic);
-	struct core_partition *p = t != NULL && (uint32_t)index < t->partitions ? t->partition[index] : NULL;
-
-	if (p != NULL && p->follow != NULL && p->leader_epoch == leader_epoch)
-		p->follow->uncompared = p->follow->disputes = false;
-}
-
 /* --- cutting back */
 /* False: it failed, and the partition is paused. */
 static bool
 rewind_log(struct core_follow *f, enum core_rewind_kind kind, int64_t offset)
 {
 	rk_assert(!f->partition->leads);
-	f->disputes = false;
 	f->leader_stable = 0;
 	enum rk_err err = core_rewind_tiered(f->partition, (struct core_rewind){ .kind = kind, .offset = offset });
 
@@ -326,7 +269,7 @@ decide(const struct core_follow *f, struct core_reconcile_event e)
 	struct core_partition *p = f->partition;
 	struct core_replica_view r = { .log = core_log_view(p), .high = p->high, .electable = f->electable,
 		.mirror = p->topic->mirror != NULL, .start_verified = f->start_epoch == p->leader_epoch,
-		.tail_verified = f->tail_epoch == p->leader_epoch, .may_dispute = may_dispute(f) };
+		.tail_verified = f->tail_epoch == p->leader_epoch };
 
 	r.epochless = r.log.start < r.log.end && st_log_local_start(p->log) == r.log.end && st_log_last_epoch(p->log) == -1;
 	return core_reconcile(&r, &e);
@@ -355,9 +298,6 @@ carry_out(struct core_follow *f, struct core_reconcile_decision d)
 		return false;
 	case CORE_LOG_ASK_START:
 		f->leader_end = d.offset;
-		return false;
-	case CORE_LOG_DISPUTE:
-		dispute(f);
 		return false;
 	case CORE_LOG_UNREADABLE:
 		core_advance(f->partition);
@@ -419,11 +359,11 @@ settle_doubtful_batch(struct core_follow *f, int64_t *cut, int32_t max_epoch)
 	struct core *c = core_of(p);
 	int64_t base = st_log_before_doubtful_epoch(p->log, *cut, max_epoch);
 
-	if (core_read_only(p) || (!f->electable && !(may_dispute(f) && base < p->high)))
+	if (core_read_only(p) || !f->electable)
 		*cut = base;
 	if (*cut == base || base < p->high)
 		return true;
-	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
+	rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_WARN, "%s-%d: leader-epoch-checkpoint disagrees with the batch "
 	    "at offset %" PRId64 ". This replica waits until it is out of sync and not eligible, and then copies that batch "
 	    "again. If it stays eligible, change the topic's min.insync.replicas; see doc/recovery.md.",
 	    p->topic->name.at, p->index, base);
@@ -439,29 +379,19 @@ may_have_diverged(struct core_partition *p)
 	return p->high < core_end(p) || l->unclean_epoch > 0 || l->restore_epoch > 0 || l->truncation.epoch > 0;
 }
 
-/* A batch that may win a dispute is kept, and so is a committed one on an electable replica. If it is both committed
- * and disputable, it outweighs a later epoch in the checkpoint, which would prevent the dispute. False: paused. */
+/* An electable replica keeps a committed batch. False: paused. */
 static bool
-confirm_last_epoch(struct core_follow *f, int32_t *probe)
+confirm_last_epoch(struct core_follow *f)
 {
 	struct core_partition *p = f->partition;
 	int64_t end = core_end(p), cut = end;
-	/* Wider than may_dispute, which relies on the epoch that is in doubt. */
-	bool disputable = f->uncompared && p->topic->mirror == NULL, committed = p->high >= end;
-	int32_t listed = st_log_last_epoch(p->log);
-	int32_t max_epoch = listed > p->leader_epoch ? p->leader_epoch : disputable && committed ? listed - 1 : -1;
+	int32_t max_epoch = st_log_last_epoch(p->log) > p->leader_epoch ? p->leader_epoch : -1;
 	enum rk_err err = st_log_confirm_epoch(p->log, end, 0, max_epoch);
 
 	if (err != RK_OK)
 		return carry_out(f, (struct core_reconcile_decision){ .action = CORE_LOG_UNREADABLE, .err = err });
-	if (f->electable && committed)
+	if (f->electable && p->high >= end)
 		return true;
-	if (!f->electable && disputable) {
-		int64_t base = st_log_before_doubtful_epoch(p->log, end, p->leader_epoch);
-		if (base < end && base >= p->high)
-			*probe = st_log_epoch_at(p->log, rk_max(base - 1, core_start(p)));
-		return true;
-	}
 	if (!settle_doubtful_batch(f, &cut, p->leader_epoch))
 		return false;
 	if (cut == end)
@@ -472,21 +402,20 @@ confirm_last_epoch(struct core_follow *f, int32_t *probe)
 /* The leader sees no divergence if a wrong checkpoint names the epoch that its own log has there. The check opens
  * files, so a log whose records are all committed stays cold. */
 bool
-core_follow_checks_epoch(struct core_follow *f, int32_t *probe)
+core_follow_checks_epoch(struct core_follow *f)
 {
 	struct core_partition *p = f->partition;
 
 	if (f->checked_epoch == p->leader_epoch || core_start(p) == core_end(p))
 		return false;
-	bool needed = may_have_diverged(p) || f->uncompared;
+	bool needed = may_have_diverged(p);
 	if (needed && core_is_cold(p) && cut_enough(core_of(p))) {
 		pause_for(f, FIRST_PAUSE_MS);
 		return true;
 	}
-	if (needed && !confirm_last_epoch(f, probe))
+	if (needed && !confirm_last_epoch(f))
 		return true;
-	if (*probe < 0)
-		f->checked_epoch = p->leader_epoch;
+	f->checked_epoch = p->leader_epoch;
 	return false;
 }
 
@@ -506,8 +435,7 @@ diverged(struct core_follow *f, const struct kp_fetch_res_responses_partitions *
 	int64_t end = st_log_end(p->log);
 	int32_t last_epoch = st_log_last_epoch(p->log);
 	struct core_reconcile_decision d = decide(f, (struct core_reconcile_event){ .kind = CORE_FETCH_DIVERGED,
-	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset,
-	    .leader_high = o->high_watermark });
+	    .epoch = o->diverging_epoch.epoch, .offset = o->diverging_epoch.end_offset, .leader_start = o->log_start_offset });
 	if (d.action == CORE_LOG_TRUNCATE && !settle_doubtful_batch(f, &d.offset, INT32_MAX))
 		return;
 	if (d.action == CORE_LOG_TRUNCATE && may_have_missed_restart(f, d.offset))

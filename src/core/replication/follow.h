@@ -8,7 +8,7 @@
  * A fetch's offset tells the leader what this node keeps: so with write.caching=false the next fetch is not sent before
  * everything that the last one brought is on stable storage. One round of syncs, over all logs, serves it.
  *
- * Where the leader's log differs, the follower truncates to the last common epoch, unless it can dispute the election.
+ * Where the leader's log differs, the follower truncates to the last common epoch.
  * An error sets only its partition aside, for a time that doubles up to replica.fetch.backoff.ms.
  */
 #ifndef CORE_FOLLOW_H
@@ -44,9 +44,6 @@ struct core_follow {
 	uint8_t tries;
 	bool in_session;
 	bool lacks_producers;       /* if the log is empty, it asks for the leader's before it fetches */
-	bool provisional;           /* the latest partition record has uncompared replicas (src/meta/election/dispute.h) */
-	bool uncompared;            /* this is one of them */
-	bool disputes;              /* it keeps committed records that the leader lacks, until the controller has decided */
 	bool electable;             /* in the ISR or the ELR of the latest partition record */
 };
 
@@ -96,11 +93,6 @@ void core_source_listed(struct core_source *, enum rk_err err, const struct kp_l
 /* The connection is given up, with what is under way on it: nothing is followed there now. */
 void core_source_drop(struct core_source *);
 
-/* True once after a follower has begun a dispute. */
-bool core_follow_take_disputes(struct core *);
-/* The controller cannot settle disputes, so the follower truncates. */
-void core_follow_concede(struct core *, struct rk_uuid topic, int32_t index, int32_t leader_epoch);
-
 /* --- the core's own */
 /* This node is a replica and does not lead: it follows the record's leader, if any, from now on. */
 void core_follow_take(struct core_partition *, const struct kp_partition_record *);
@@ -108,7 +100,6 @@ void core_follow_drop(struct core_partition *); /* harmless when it does not fol
 void core_follow_reset(struct core_partition *); /* its log was replaced: a fetch in flight no longer counts */
 void core_follow_stable(struct core_partition *); /* its log's stable end has moved, or it broke */
 void core_follow_kept(struct core_partition *); /* checkpoints were written: does the leader know its start? */
-bool core_follow_disputable(const struct core_partition *);
 void core_follow_flush(struct core *);
 void core_follow_stop(struct core *);
 void core_follow_free(struct core *);

@@ -19,9 +19,8 @@ void core_follow_start(struct core_follow *); /* fetching, from now or again */
 void core_follow_pause(struct core_follow *, enum rk_err); /* fetching again later; not when its disk has failed */
 /* True: the log is empty, asks for the leader's log start and producers first, and must not be fetched yet. */
 bool core_follow_checks_start(struct core_follow *);
-/* Compares the last epoch with the batches before it is told to a new leader. True: the partition is paused.
- * If a doubtful last batch is kept only in case of a dispute, *probe becomes the epoch before it. Pass it in as -1. */
-bool core_follow_checks_epoch(struct core_follow *, int32_t *probe);
+/* Compares the last epoch with the batches before it is told to a new leader. True: the partition is paused. */
+bool core_follow_checks_epoch(struct core_follow *);
 void core_follow_answer(struct core_follow *, const struct kp_fetch_res_responses_partitions *);
 void core_follow_listed(struct core_follow *, bool start, enum rk_err, int64_t offset, struct rk_str producers);
 #endif

@@ -343,14 +343,14 @@ core_isr_high(const struct core_isr *s, const struct core_isr_facts *x, int64_t 
 	return rk_max(to, x->high);
 }
 
-/* As in Kafka, it does not wait for a fenced replica in the ELR. */
+/* Unlike Kafka, it also waits for a fenced replica in the ELR, which would bring the records back as the leader. */
 int64_t
 core_isr_low(const struct core_isr *s, int64_t kept_start)
 {
 	int64_t low = kept_start;
 
 	EACH(s, f)
-		if (f->active || f->isr || f->proposed)
+		if (f->active || core_isr_electable(f))
 			low = rk_min(low, f->start);
 	return low;
 }

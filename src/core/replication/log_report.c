@@ -125,16 +125,17 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	/* A mirror's leader truncates committed records, so a longer log is no better. It copies again what it lacks. */
 	bool mirrored = p->topic->mirror != NULL && core_read_only(p) && at_start != META_LOG_LOST;
 
-	rk_assert(p->follow != NULL && (p->leader < 0 || p->follow->disputes));
+	rk_assert(p->follow != NULL && p->leader < 0);
 	if (p->incomplete)
 		return report_incomplete(p, r);
 	*r = (struct meta_log_report){ .trust = p->was_in_sync || mirrored ? META_LOG_TRUSTED : at_start, .start = -1 };
-	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED && !p->follow->provisional;
+	if (p->lineage->raised_epoch > 0 && p->lineage->raised_epoch == p->leader_epoch) /* the ISR is outdated */
+		r->trust = META_LOG_LOST;
+	bool offsets_only = p->follow->electable && r->trust == META_LOG_TRUSTED;
 	if (offsets_only && read_checkpoints(p, r))
 		return true;
 	if (p->offline || core_open(p, &log) != RK_OK)
 		return false;
-	r->disputable = !offsets_only && core_follow_disputable(p);
 	r->former_high = core_recopy_former_high(p);
 	if (r->former_high > 0) { /* a partial copy confirms nothing */
 		r->trust = META_LOG_LOST;
@@ -152,7 +153,9 @@ core_log_report(struct core_partition *p, enum meta_log_trust at_start, struct m
 	r->high = p->high;
 	if (offsets_only)
 		return true;
-	set_start(p, st_log_start(log), r);
+	if (!p->follow->electable) /* likewise the deletions */
+		st_log_keep_start(log);
+	set_start(p, p->follow->electable ? st_log_start(log) : st_log_start_kept(log), r);
 	if (!read_epochs(log, r))
 		return false;
 	if (p->follow->electable)

@@ -161,8 +161,8 @@ on_listed_start(const struct core_replica_view *r, int64_t start)
 	return d;
 }
 
-static decision
-on_event(const struct core_replica_view *r, const struct core_reconcile_event *e)
+struct core_reconcile_decision
+core_reconcile(const struct core_replica_view *r, const struct core_reconcile_event *e)
 {
 	rk_assert(r->log.start >= 0 && r->log.start <= r->log.end);
 	switch (e->kind) {
@@ -180,16 +180,4 @@ on_event(const struct core_replica_view *r, const struct core_reconcile_event *e
 		break;
 	}
 	return on_listed_start(r, e->offset);
-}
-
-/* A leader that has committed records of its own cannot give way, so it is not interrupted. */
-struct core_reconcile_decision
-core_reconcile(const struct core_replica_view *r, const struct core_reconcile_event *e)
-{
-	decision d = on_event(r, e);
-	bool drops = (d.action == CORE_LOG_TRUNCATE || d.action == CORE_LOG_START_OVER) && !r->epochless;
-
-	if (r->may_dispute && drops && rk_max(d.offset, r->log.start) < r->high && e->leader_high <= e->offset)
-		return (decision){ .action = CORE_LOG_DISPUTE };
-	return d;
 }

@@ -30,7 +30,6 @@ struct core_replica_view {
 	int64_t high;        /* its own high watermark */
 	bool electable;      /* in the ISR or the ELR, which an unclean election would have removed it from */
 	bool mirror;         /* its leader may truncate committed records, as a mirror's does */
-	bool may_dispute;    /* the leader was elected without a comparison with this log */
 	bool epochless;      /* the log has only a remote range, and no epoch for it */
 	bool start_verified; /* a decision of this leader epoch has had verifies_start */
 	bool tail_verified;  /* the same for verifies_tail */
@@ -40,13 +39,13 @@ struct core_reconcile_event {
 	enum core_reconcile_kind {
 		CORE_FETCH_DUE,      /* the partition is about to be named in a fetch */
 		CORE_FETCH_OUT_OF_RANGE,
-		CORE_FETCH_DIVERGED, /* epoch and offset: the diverging epoch and its end; leader_start, leader_high */
+		CORE_FETCH_DIVERGED, /* epoch and offset: the diverging epoch and its end; leader_start */
 		CORE_FETCH_SERVED,   /* offset: the base offset of the first batch, or -1; leader_start */
 		CORE_LISTED_END,     /* offset */
 		CORE_LISTED_START,   /* offset */
 	} kind;
 	int32_t epoch;
-	int64_t offset, leader_start, leader_high;
+	int64_t offset, leader_start;
 };
 
 struct core_reconcile_decision {
@@ -57,7 +56,6 @@ struct core_reconcile_decision {
 		CORE_LOG_START_OVER, /* the records cannot be compared with the leader's: set them aside, and restart at offset */
 		CORE_LOG_ASK_END,   /* ListOffsets, for CORE_LISTED_END */
 		CORE_LOG_ASK_START, /* ListOffsets, for CORE_LISTED_START */
-		CORE_LOG_DISPUTE,   /* keep the log, and ask the controller to repeat the election */
 		CORE_LOG_UNREADABLE, /* epoch_end has failed with err */
 	} action;
 	int64_t offset;

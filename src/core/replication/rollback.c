@@ -23,8 +23,8 @@ core_require_epoch(struct core_partition *p, int32_t min_epoch)
 	if (!needs_raise(p, min_epoch))
 		return core_epoch_outdated(p);
 	p->min_epoch = min_epoch;
-	c->new_disputes = true;
-	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_INFO, "%s-%d: its leader epoch is %d on this broker, but its "
+	c->newly_outdated = true;
+	rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_INFO, "%s-%d: its leader epoch is %d on this broker, but its "
 	    "records need epoch %d. Writes wait for the controller.", p->topic->name.at, p->index, p->leader_epoch, min_epoch);
 	return true;
 }
@@ -68,7 +68,7 @@ core_doubts_follower(struct core_partition *p, const struct core_feed *f, int32_
 	if (d.served && rk_max(p->high, core_electable_end(p)) > d.end
 	    && st_log_confirm_epoch(p->log, d.end, d.epoch, d.epoch) == RK_OK)
 		return true;
-	rk_say_limited(&c->dispute_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d waits, because this leader's "
+	rk_say_limited(&c->epoch_lines, rk_now(c->env), RK_WARN, "%s-%d: broker %d waits, because this leader's "
 	    "leader-epoch-checkpoint disagrees with its record at offset %" PRId64 ". If that lasts, change the topic's "
 	    "min.insync.replicas, and then stop this node and delete the file; see doc/recovery.md.", p->topic->name.at,
 	    p->index, f->session->replica, end - 1);
@@ -76,11 +76,12 @@ core_doubts_follower(struct core_partition *p, const struct core_feed *f, int32_
 }
 
 bool
-core_predates_raise(const struct core_partition *p)
+core_take_outdated(struct core *c)
 {
-	int64_t committed = p->log == NULL || p->high <= 0 ? -1 : st_log_epoch_at(p->log, p->high - 1);
+	bool any = c->newly_outdated;
 
-	return p->lineage->raised_epoch > rk_max(committed, 0);
+	c->newly_outdated = false;
+	return any;
 }
 
 void

@@ -15,8 +15,8 @@ core_epoch_outdated(const struct core_partition *p)
 /* These two return core_epoch_outdated. The second loads the epochs of an open log, and opens none. */
 bool core_require_epoch(struct core_partition *, int32_t min_epoch);
 bool core_require_log_epoch(struct core_partition *);
-/* True if the epoch was raised after the last committed record. A log that exists must be open. */
-bool core_predates_raise(const struct core_partition *);
+/* True once after a partition has become outdated. */
+bool core_take_outdated(struct core *);
 /* The controller cannot raise epochs, so the partition goes on in its present one, as in Kafka. A tiered one stays
  * outdated, because only epochs tell the histories in its store apart. */
 void core_concede_epoch(struct core_partition *);

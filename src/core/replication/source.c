@@ -155,12 +155,12 @@ name_one(struct core_follow *f, part_in *o)
 {
 	struct core_partition *p = f->partition;
 	struct core *c = core_of(p);
-	int32_t epoch = -1, probe = -1;
+	int32_t epoch = -1;
 	struct st_log *log;
 
 	rk_assert(!p->leads && f->state == CORE_FOLLOWS);
 	enum rk_err err = core_open(p, &log);
-	if (err == RK_OK && log != NULL && f->source != NULL && core_follow_checks_epoch(f, &probe))
+	if (err == RK_OK && log != NULL && f->source != NULL && core_follow_checks_epoch(f))
 		return false;
 	if (err == RK_OK && log != NULL && st_log_end(log) > st_log_start(log))
 		epoch = st_log_last_epoch(log);
@@ -182,10 +182,6 @@ name_one(struct core_follow *f, part_in *o)
 	if (log != NULL) {
 		o->fetch_offset = st_log_end(log);
 		o->log_start_offset = st_log_start_kept(log);
-	}
-	if (probe >= 0) { /* A leader objects to an offset past its log. That starts a dispute, or drops the doubtful batch. */
-		o->fetch_offset = INT64_MAX;
-		o->last_fetched_epoch = probe;
 	}
 	f->told_start = o->log_start_offset;
 	f->told_epoch = p->leader_epoch;

@@ -89,19 +89,7 @@ supersedes(const struct meta_log_report *log, const struct meta_log_report *cand
 static bool
 missed_deletion(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	return log->start >= 0 && log->start < other->deleted && !commits_beyond(log, other);
-}
-
-int64_t
-meta_log_differs_from(const struct meta_log_report *log, const struct meta_log_report *other)
-{
-	return differs_from(log, other);
-}
-
-bool
-meta_log_is_better(const struct meta_log_report *log, const struct meta_log_report *other)
-{
-	return is_better(log, other);
+	return log->start >= 0 && log->start < other->deleted;
 }
 
 /* --- the election */
@@ -145,14 +133,21 @@ best_candidate(const struct election *e)
 	return best;
 }
 
-/* One accident cannot affect two replicas, and a disk snapshot never looks trusted. */
+/* A member that knows of no loss. */
+static bool
+is_witness(const struct meta_contender *c)
+{
+	return c->electable && c->log != NULL && c->log->trust != META_LOG_LOST;
+}
+
+/* True if the reports include one of a member that has every committed record. */
 static bool
 is_confirmed(const struct election *e)
 {
 	int32_t witnesses = 0;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if (c->electable && c->log != NULL && c->log->trust != META_LOG_LOST)
+		if (is_witness(c))
 			witnesses += is_trusted(c) ? 2 : 1;
 	return witnesses >= 2;
 }
@@ -198,67 +193,80 @@ had_more(const struct election *e, const struct meta_log_report *log)
 	return -1;
 }
 
-/* True if the log has every committed record of the other one. After a fork, at most one branch has any, and the last
- * leader was on that branch. */
+/* True if the replica has every committed record of the other one. After a fork, at most one branch has any, and the
+ * last leader was on that branch. The exception is a branch that an unclean election has dropped: its high watermark
+ * proves nothing. */
 static bool
-has_commits_of(const struct meta_log_report *log, const struct meta_log_report *other)
+has_commits_of(const struct meta_contender *c, const struct meta_contender *peer)
 {
-	if (log->high >= other->end || meta_log_covers(log, other))
+	const struct meta_log_report *log = c->log, *other = peer->log;
+
+	if (meta_log_covers(log, other))
+		return true;
+	if (log->epochs > 0 && other->epochs > 0 && log->before_unclean != other->before_unclean)
+		return other->before_unclean;
+	if (log->before_unclean && !c->electable && peer->electable)
+		return false;
+	if (log->high >= other->end)
 		return true;
 	return !meta_log_covers(other, log) && (log->current || (commits_more(log, other) && !commits_more(other, log)));
 }
 
-/* A third log can supply the proof. Of two members that confirm each other, one has all committed records. */
+/* Proofs 2 and 3 of compare.h. A third log can show which of two branches is committed. */
 static bool
-has_all_commits(const struct election *e, const struct meta_log_report *log)
+has_all_commits(const struct election *e, const struct meta_contender *best)
 {
-	bool confirmed = is_confirmed(e);
+	int32_t witnesses = 0, doubts = 0;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
-		bool proven = c->log == NULL || (confirmed && !c->electable);
+		bool proven = c->log == NULL;
 		for (const struct meta_contender *w = e->begin; w < e->end && !proven; w++)
-			proven = w->log != NULL && has_commits_of(log, w->log) && has_commits_of(w->log, c->log);
-		if (!proven)
+			proven = w->log != NULL && has_commits_of(best, w) && has_commits_of(w, c);
+		if (!proven && c->electable && commits_more(c->log, best->log))
 			return false;
+		witnesses += proven && is_witness(c);
+		doubts += !proven;
 	}
-	return true;
+	return witnesses >= 2 || doubts == 0;
 }
 
 /* NULL: any choice would be a guess. An empty log replaces no other, because its start may be damaged. */
 static const struct meta_contender *
 proven_best(const struct election *e, const struct meta_contender *best)
 {
-	if (is_trusted(best) || has_all_commits(e, best->log))
+	if (is_trusted(best) || has_all_commits(e, best))
 		return best;
 	for (const struct meta_contender *c = e->begin; c < e->end; c++) {
 		if (c->log == NULL || c->log->epochs == 0 || commits_more(best->log, c->log))
 			continue;
 		bool hidden_fork = best->log->epochs == 0 && c->log->high < best->log->end && !c->log->current;
-		if (!hidden_fork && has_all_commits(e, c->log))
+		if (!hidden_fork && has_all_commits(e, c))
 			return c;
 	}
 	return NULL;
 }
 
-/* A last leader that is not fenced is always awaited, because its lease may still hold. */
+/* A member has every deletion that was confirmed. Another replica may have been away. */
+static bool
+restores_deleted(const struct election *e, const struct meta_contender *best)
+{
+	for (const struct meta_contender *c = e->begin; c < e->end && !best->electable; c++)
+		if (is_witness(c) && missed_deletion(best->log, c->log))
+			return true;
+	return false;
+}
+
+/* A replica of these kinds that has not reported; or -1. A last leader that is not fenced is always awaited, because
+ * its lease may still hold. */
 static int32_t
 awaited(const struct election *e, bool live, bool absent, bool offline)
 {
-	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		if (c->log == NULL && (c->live ? live || c->led : absent && (offline || !c->offline)))
-			return c->id;
-	return -1;
-}
-
-/* True if a candidate that may have lost records evidently has: another log is better, or it is empty and alone. */
-static bool
-has_lost(const struct election *e, const struct meta_contender *candidate, const struct meta_contender *best)
-{
-	int32_t reports = 0;
+	int32_t id = -1;
 
 	for (const struct meta_contender *c = e->begin; c < e->end; c++)
-		reports += c->log != NULL;
-	return best != candidate || (candidate->log->end == 0 && reports == 1);
+		if (c->log == NULL && (c->live ? live || c->led : absent && (offline || !c->offline)) && (id < 0 || c->electable))
+			id = c->id;
+	return id;
 }
 
 static int32_t
@@ -270,40 +278,57 @@ lacking(const struct election *e, const struct meta_log_report *best)
 	return -1;
 }
 
+static struct meta_verdict
+elect(const struct election *e, const struct meta_contender *best)
+{
+	return (struct meta_verdict){ .leader = latest_start(e, best, 2)->id, .lacking = lacking(e, best->log) };
+}
+
+/* An offline replica has had the accident, so a candidate that is a witness has not. The repair needs a leader. */
+static struct meta_verdict
+prove(const struct election *e, const struct meta_contender *candidate, const struct meta_contender *best)
+{
+	bool confirmed = is_confirmed(e);
+	int32_t broker = confirmed ? -1 : awaited(e, true, true, !is_witness(candidate));
+
+	if (broker >= 0)
+		return meta_verdict_wait(META_WAIT_REPORT, broker);
+	if ((best = proven_best(e, best)) == NULL)
+		return meta_verdict_wait(META_WAIT_FORK, candidate->id);
+	if (!confirmed && (broker = had_more(e, best->log)) >= 0)
+		return meta_verdict_wait(META_WAIT_COPY, broker);
+	if (restores_deleted(e, latest_start(e, best, 2)))
+		return meta_verdict_wait(META_WAIT_DELETION, best->id);
+	return elect(e, best);
+}
+
 struct meta_verdict
 meta_compare_logs(const struct meta_contender *all, int32_t count, const struct meta_contender *first,
     enum meta_await await)
 {
 	const struct election e = { all, all + count, first };
 	const struct meta_contender *candidate = best_candidate(&e);
-	struct meta_verdict v = { -1, -1, -1, -1, false };
 
 	rk_assert(first->live);
-	if (candidate == NULL) {
-		v.leader = await == META_AWAIT_NONE ? first->id : -1;
-		return v;
-	}
-	bool confirmed = is_confirmed(&e), intact = candidate->electable && candidate->log->trust != META_LOG_LOST;
-	bool doubtful = await == META_AWAIT_ALL && !confirmed;
+	if (candidate == NULL && await == META_AWAIT_NONE)
+		return (struct meta_verdict){ .leader = first->id, .lacking = -1, .unproven = true };
+	if (candidate == NULL)
+		return meta_verdict_wait(META_WAIT_REPORT, first->id);
+	bool confirmed = is_confirmed(&e);
 	const struct meta_contender *best = confirmed ? candidate : best_successor(&e, candidate);
-	bool disputed = latest_start(&e, best, 1) != latest_start(&e, best, 2);
-	bool strict = await == META_AWAIT_ALL && candidate->log->strict;
-	/* An offline replica has had the accident, so the candidate has not. Its repair needs a leader. */
-	int32_t missing = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed || disputed, doubtful, !(strict && intact));
+	struct meta_verdict v = prove(&e, candidate, best);
 
-	if (missing >= 0 && !candidate->log->overdue)
+	if (v.leader < 0 && v.wait == META_WAIT_REPORT && await == META_AWAIT_ALL)
 		return v;
-	v.missing = missing;
-	if (missing >= 0 && doubtful && (intact ? proves_loss(best->log, candidate->log) : has_lost(&e, candidate, best)))
-		return v;
-	if (strict && (best = proven_best(&e, best)) == NULL) {
-		v.undecided = true;
-		return v;
+	/* Running replicas respond soon, and may improve the choice or confirm a later start. */
+	bool one_start = latest_start(&e, best, 1) == latest_start(&e, best, 2);
+	int32_t silent = await == META_AWAIT_NONE ? -1 : awaited(&e, !confirmed || !one_start, false, false);
+	if (silent >= 0)
+		return meta_verdict_wait(META_WAIT_REPORT, silent);
+	if (v.leader < 0 && await != META_AWAIT_ALL) {
+		v = elect(&e, best);
+		v.unproven = true;
 	}
-	if (doubtful && (v.copying = had_more(&e, best->log)) >= 0)
-		return v;
-	v.leader = latest_start(&e, best, 2)->id;
-	v.lacking = lacking(&e, best->log);
 	return v;
 }
 
@@ -314,21 +339,20 @@ meta_replace_incomplete(const struct meta_contender *all, int32_t count, const s
 	const struct election e = { all, all + count, incomplete };
 	const struct meta_log_report *had = incomplete->log;
 	const struct meta_contender *best = NULL;
-	struct meta_verdict v = { -1, -1, -1, -1, false };
-	int32_t missing = awaited(&e, true, true, true);
+	int32_t broker = awaited(&e, true, true, true);
 
 	rk_assert(!incomplete->live && had->incomplete);
+	if (broker >= 0)
+		return meta_verdict_wait(META_WAIT_REPORT, broker);
 	for (const struct meta_contender *c = e.begin; c < e.end; c++)
 		if (c->live && c->log != NULL && c->log->epochs > 0 && meta_log_covers(c->log, had)
-		    && !missed_deletion(c->log, had) && (best == NULL || is_better(c->log, best->log)))
+		    && (!missed_deletion(c->log, had) || commits_beyond(c->log, had))
+		    && (best == NULL || is_better(c->log, best->log)))
 			best = c;
-	if (best == NULL || (missing >= 0 && !had->overdue))
-		return v;
+	if (best == NULL)
+		return meta_verdict_wait(META_WAIT_SEGMENTS, incomplete->id);
 	best = best_successor(&e, best);
-	v.missing = missing;
-	if ((missing >= 0 && commits_beyond(best->log, had)) || (v.copying = had_more(&e, best->log)) >= 0)
-		return v;
-	v.leader = best->id;
-	v.lacking = incomplete->id;
-	return v;
+	if ((broker = had_more(&e, best->log)) >= 0)
+		return meta_verdict_wait(META_WAIT_COPY, broker);
+	return (struct meta_verdict){ .leader = best->id, .lacking = incomplete->id };
 }

@@ -1,7 +1,17 @@
 /* compare.h - chooses a leader by comparing the replicas' logs (doc/internals/controller.md, "Comparing logs").
  *
- * The ISR and the ELR say which replicas should have every committed record. A broker whose disk was rolled back cannot
- * tell that it has not. These functions are pure. */
+ * The rule: a replica is elected on proof that it has every committed record, or on the operator's word. Time proves
+ * nothing, so no wait ends by itself.
+ *
+ * The ISR and the ELR name the replicas that should have every committed record. But a broker whose disk was rolled
+ * back cannot tell that it has not. Such a disk always looks like one after a crash, and one accident affects only one
+ * replica. So each of these is a proof:
+ *
+ *  1. The replica is a member of the ISR or the ELR, and has not crashed since it was in sync.
+ *  2. Its log has the committed records of two members, because at least one of them is intact.
+ *  3. Its log has the committed records of all replicas.
+ *
+ * These functions are pure. */
 #ifndef META_COMPARE_H
 #define META_COMPARE_H
 
@@ -29,10 +39,9 @@ struct meta_log_report {
 		int32_t epoch;
 		int64_t start; /* not below the log start */
 	} epoch[META_REPORT_EPOCHS]; /* the last leader epochs that have records, the newest first */
-	bool disputable; /* the epochs are not left out, and the topic is neither tiered nor a mirror (dispute.h) */
-	bool overdue; /* set by the controller: this replica has waited long enough for the others */
-	bool strict;  /* likewise: rookery.election.wait.ms is -1 */
-	bool current; /* likewise: the log has records of the partition's last leader */
+	/* The controller derives these from the partition's record. */
+	bool current;        /* the log has records of the partition's last leader */
+	bool before_unclean; /* it has records, and all of them precede the latest unclean election */
 };
 
 struct meta_contender {
@@ -44,16 +53,31 @@ struct meta_contender {
 	const struct meta_log_report *log; /* NULL: it has not reported, or is neither live nor being replaced */
 };
 
-/* Whose reports an election may wait for. */
+/* Whose reports an election waits for. Fewer than all are the operator's consent to one without proof. */
 enum meta_await { META_AWAIT_NONE, META_AWAIT_LIVE, META_AWAIT_ALL };
 
-struct meta_verdict {
-	int32_t leader;  /* -1: the election waits */
-	int32_t lacking; /* a replica that would have been electable, but lacks committed records; or -1 */
-	int32_t missing; /* the replica that was or is awaited beyond the time limit; or -1 */
-	int32_t copying; /* the election waits because no log has all that this replica had before its copy; or -1 */
-	bool undecided;  /* the election waits because the logs differ, and none is known to have all committed records */
+enum meta_wait {
+	META_WAIT_REPORT,   /* the broker has not reported its log */
+	META_WAIT_FORK,     /* the logs differ, and none is known to have all committed records */
+	META_WAIT_COPY,     /* no log has all that the broker had before it began to copy the log again */
+	META_WAIT_DELETION, /* the broker has the best log, but has missed a deletion */
+	META_WAIT_SEGMENTS, /* the broker lacks segments, and no other log has all its records and deletions */
+	META_WAITS
 };
+
+struct meta_verdict {
+	int32_t leader;      /* -1: the election waits */
+	int32_t lacking;     /* a replica that would have been electable, but lacks committed records; or -1 */
+	bool unproven;       /* the leader is elected on the operator's word */
+	enum meta_wait wait; /* why there is no leader */
+	int32_t broker;      /* the subject of that wait */
+};
+
+static inline struct meta_verdict
+meta_verdict_wait(enum meta_wait wait, int32_t broker)
+{
+	return (struct meta_verdict){ .leader = -1, .lacking = -1, .wait = wait, .broker = broker };
+}
 
 /* The contenders are the registered replicas. first is the one that the metadata alone would elect. */
 struct meta_verdict meta_compare_logs(const struct meta_contender *, int32_t count, const struct meta_contender *first,
@@ -65,7 +89,4 @@ struct meta_verdict meta_replace_incomplete(const struct meta_contender *, int32
 
 /* True if the log has every record that the other one has not deleted. */
 bool meta_log_covers(const struct meta_log_report *, const struct meta_log_report *other);
-/* The offset from which the log has records that the other one is not known to have. */
-int64_t meta_log_differs_from(const struct meta_log_report *, const struct meta_log_report *other);
-bool meta_log_is_better(const struct meta_log_report *, const struct meta_log_report *other);
 #endif

@@ -24,7 +24,7 @@
  * leaves it in the ELR.) */
 #include "src/meta/election/election.h"
 #include "base/logging/rare.h"
-#include "src/meta/election/dispute.h"
+#include "storage/log/producers.h"
 
 struct work {
 	const struct meta_election_rules *rules;
@@ -298,6 +298,19 @@ compares_logs(const struct work *w)
 	return w->now.replicas.len > 1;
 }
 
+/* A replica that the metadata would let lead if it were live. */
+static int32_t
+first_candidate(const struct work *w)
+{
+	const struct kp_partition_record *n = &w->now;
+
+	if (n->isr.len > 0)
+		return n->isr.at[0];
+	if (n->eligible_leader_replicas.len > 0)
+		return n->eligible_leader_replicas.at[0];
+	return n->last_known_elr.len > 0 ? n->last_known_elr.at[0] : n->replicas.at[0];
+}
+
 /* The only member of the ISR and the ELR, or the last known leader if both are empty; else -1. */
 static int32_t
 only_candidate(const struct work *w)
@@ -305,9 +318,7 @@ only_candidate(const struct work *w)
 	const struct kp_partition_record *n = &w->now;
 	int64_t members = rk_max(n->isr.len, 0) + rk_max(n->eligible_leader_replicas.len, 0);
 
-	if (members == 1)
-		return n->isr.len == 1 ? n->isr.at[0] : n->eligible_leader_replicas.at[0];
-	return members == 0 && w->rules->elr && n->last_known_elr.len == 1 ? n->last_known_elr.at[0] : -1;
+	return members == 1 || (members == 0 && w->rules->elr && n->last_known_elr.len == 1) ? first_candidate(w) : -1;
 }
 
 /* The report of an incomplete replica, or else that of a live one. */
@@ -328,46 +339,23 @@ log_of(const struct work *w, int32_t id)
 	return report_of(w, id, false);
 }
 
-/* Gives the replicas that missed an earlier election their say, and notes those that miss this one. */
-static void
-review_verdict(struct work *w, const struct meta_contender *all, int32_t count)
-{
-	if (!w->unclean)
-		w->unclean_won |= meta_settle_dispute(w->old, all, count, &w->verdict);
-	if (w->verdict.leader < 0)
-		return;
-	if (w->how->election == META_UNCLEAN || (w->unclean && w->unclean_won))
-		SET(overruled, w->now.replicas);
-	if (w->unclean)
-		w->now.uncompared.len = 0;
-	else if (!meta_note_uncompared(&w->now, all, count, &w->verdict, w->arena))
-		w->verdict.leader = META_NO_LEADER;
-}
-
-/* True if an unclean election has dropped this replica's branch, and the candidate still has the one that it chose. */
-static bool
-is_dropped(const struct work *w, int32_t id, int32_t candidate)
-{
-	const struct kp_partition_record *n = &w->now;
-	const struct meta_log_report *log = log_of(w, candidate);
-
-	return !w->unclean && log != NULL && log->trust != META_LOG_LOST && meta_has(n->overruled.at, n->overruled.len, id)
-	    && !meta_has(n->overruled.at, n->overruled.len, candidate)
-	    && !meta_has(n->eligible_leader_replicas.at, n->eligible_leader_replicas.len, id);
-}
-
 /* An unclean election does not wait for absent replicas, without which a leader cannot repair a doubtful batch. */
 static const struct meta_log_report *
 contending_log(const struct work *w, int32_t id)
 {
-	const struct meta_log_report *log = log_of(w, id);
-	struct meta_log_report *sound;
+	const struct meta_log_report *reported = log_of(w, id);
+	struct meta_log_report *log;
+	int32_t led_epoch = w->old->leader_epoch - 1;
 
-	if (log == NULL || !log->continues || !w->unclean || (sound = rk_arena_get(w->arena, 1, sizeof *sound)) == NULL)
-		return log;
-	*sound = *log;
-	sound->continues = false;
-	return sound;
+	if (reported == NULL || (log = rk_arena_get(w->arena, 1, sizeof *log)) == NULL)
+		return NULL;
+	*log = *reported;
+	log->continues &= !w->unclean;
+	/* The markers with which a leader ends a mirror's transactions precede the jump to its own epoch. */
+	log->current = log->epochs > 0
+	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == led_epoch - ST_EPOCH_JUMP);
+	log->before_unclean = log->epochs > 0 && log->epoch[0].epoch < w->old->unclean_epoch;
+	return log;
 }
 
 static int32_t
@@ -381,7 +369,7 @@ elect_by_logs(struct work *w, int32_t first_id)
 		int32_t id = n->replicas.at[i];
 		bool in_isr = meta_has(n->isr.at, n->isr.len, id);
 		const struct meta_candidate *broker = meta_candidate(w->how->brokers, id);
-		if (broker == NULL || is_dropped(w, id, first_id))
+		if (broker == NULL)
 			continue;
 		if (id == first_id)
 			first = &all[count];
@@ -397,12 +385,11 @@ elect_by_logs(struct work *w, int32_t first_id)
 	if (!first->live) {
 		first->log = report_of(w, first_id, true);
 		w->verdict = meta_replace_incomplete(all, count, first);
-		review_verdict(w, all, count);
 		return w->verdict.leader;
 	}
 	w->verdict = meta_compare_logs(all, count, first,
 	    w->how->election == META_UNCLEAN ? META_AWAIT_NONE : w->unclean ? META_AWAIT_LIVE : META_AWAIT_ALL);
-	review_verdict(w, all, count);
+	w->unclean_won |= w->verdict.unproven;
 	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. */
 	for (int32_t i = 0; i < count; i++)
 		w->unclean_won |= all[i].id == w->verdict.leader && !all[i].electable && w->verdict.lacking >= 0;
@@ -418,6 +405,8 @@ elect(struct work *w)
 
 	if (leader < 0 && compares_logs(w) && report_of(w, only_candidate(w), true) != NULL)
 		leader = only_candidate(w);
+	if (leader < 0)
+		w->verdict = meta_verdict_wait(META_WAIT_REPORT, first_candidate(w));
 	if (leader < 0 || (w->old->leader >= 0 && meta_has(w->now.isr.at, w->now.isr.len, leader)) || !compares_logs(w))
 		return leader;
 	leader = elect_by_logs(w, leader);
@@ -453,7 +442,7 @@ keep_live(struct work *w)
 	return isr.at != NULL;
 }
 
-/* A leader from outside the ISR makes an ISR of itself. */
+/* A leader from outside the ISR, or without proof, makes an ISR of itself. */
 static bool
 crown(struct work *w, int32_t leader)
 {
@@ -464,7 +453,7 @@ crown(struct work *w, int32_t leader)
 		w->now.last_known_elr.len = 0;
 	if (leader < 0 || (meta_has(w->now.isr.at, w->now.isr.len, leader) && w->old->leader >= 0))
 		return true;
-	if (meta_has(w->now.isr.at, w->now.isr.len, leader))
+	if (meta_has(w->now.isr.at, w->now.isr.len, leader) && !w->unclean_won)
 		return keep_live(w);
 	if (isr.at == NULL || !sift(w, w->now.eligible_leader_replicas.at, w->now.eligible_leader_replicas.len, &leader, 1,
 	    false, &elr))
@@ -507,45 +496,15 @@ remember(struct work *w)
 }
 
 /* The partition loses its leader, and every member of the ISR stays electable. */
-static bool
-depose(struct work *w)
+static enum meta_outcome
+depose(struct work *w, struct kp_partition_record *now)
 {
 	w->now.leader = META_NO_LEADER;
 	w->now.isr.len = 0;
-	return work_elr(w) && remember(w);
-}
-
-/* A dispute that no comparison can settle ends with a new leader epoch, in which the follower truncates. */
-static enum meta_outcome
-dispute(struct work *w, int32_t id, struct kp_partition_record *now)
-{
-	const struct kp_partition_record *o = w->old;
-	struct meta_ids others;
-
-	rk_assert(o->leader >= 0);
-	if (meta_candidate(w->how->brokers, id)->state != META_ACTIVE)
-		return META_SAME_EPOCH;
-	if (meta_has(o->uncompared.at, o->uncompared.len, id) && live(w, id) && compares_logs(w) && !w->unclean) {
-		if (!depose(w))
-			return META_NO_ROOM;
-	} else {
-		if (!sift(w, o->uncompared.at, o->uncompared.len, &id, 1, false, &others))
-			return META_NO_ROOM;
-		SET(uncompared, others);
-	}
+	if (!work_elr(w) || !remember(w))
+		return META_NO_ROOM;
 	*now = w->now;
 	return META_NEW_EPOCH;
-}
-
-/* Without a comparison, the record has only Kafka's fields. */
-static void
-note_plain_election(struct work *w)
-{
-	struct meta_ids overruled = meta_implied_overruled(w->old, &w->now);
-
-	SET(overruled, overruled);
-	if (w->now.uncompared.len > 0 && !compares_logs(w))
-		w->now.uncompared.len = 0;
 }
 
 #undef SET
@@ -586,8 +545,8 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 
 	rk_assert(old->replicas.len > 0);
 	*now = *old;
-	if (how->disputer != NULL)
-		return dispute(&w, *how->disputer, now);
+	if (how->deposes)
+		return old->leader >= 0 && compares_logs(&w) ? depose(&w, now) : META_SAME_EPOCH;
 	/* Who has lost nothing stays electable where the leader, too, may be about to come back, or never will.
 	 * But it may return in another rack, and the ISR could then commit records that the ELR lacks. */
 	if (how->registers && !how->gone_unclean && old->leader >= 0 && old->leader != how->gone && !sure(&w, old->leader)
@@ -595,24 +554,18 @@ meta_decide_change(const struct meta_election_rules *rules, const struct kp_part
 		RK_RARE("election: a follower restarted while its leader was in doubt");
 		if (!compares_logs(&w))
 			return META_SAME_EPOCH;
-		if (!meta_has_successor(how->brokers, old, how->gone)) {
-			if (!depose(&w))
-				return META_NO_ROOM;
-			*now = w.now;
-			return META_NEW_EPOCH;
-		}
+		if (!meta_has_successor(how->brokers, old, how->gone))
+			return depose(&w, now);
 	}
 	/* The only replica comes back itself, and nobody else could have led meanwhile: it goes on leading. */
 	if (old->replicas.len == 1 && how->gone == old->replicas.at[0] && how->registers && old->leader == how->gone)
 		return META_NEW_EPOCH;
 	if (!take_targets(&w) || !complete(&w) || !work_elr(&w) || !crown(&w, elect(&w)) || !remember(&w))
 		return META_NO_ROOM;
-	if (!w.compared)
-		note_plain_election(&w);
 	meta_check_partition(&w.now);
 	rk_assert(!rules->elr || w.now.eligible_leader_replicas.len == 0 || !enough(&w));
 	count_rare(&w);
-	if (w.compared && rules->on_verdict != NULL)
+	if ((w.compared || (old->leader < 0 && w.now.leader < 0)) && rules->on_verdict != NULL)
 		rules->on_verdict(rules, &w.verdict);
 	*now = w.now;
 	return now->leader != old->leader || bumps(&w) ? META_NEW_EPOCH : META_SAME_EPOCH;

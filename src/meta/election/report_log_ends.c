@@ -24,42 +24,15 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 			return false;
 		log->epoch[log->epochs++] = later = e;
 	}
-	log->disputable = in->disputable;
 	return true;
 }
 
+/* The ISR is as outdated as the epoch, so the raised epoch has no leader, and its election compares all logs.
+ * A broker whose metadata merely lags changes nothing, and neither does a repeated request. */
 static void
-plan_dispute(struct meta_plan *p, const struct kp_report_log_ends_req_partitions *in, int32_t broker,
-    struct meta_change how)
+plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q, const struct meta_candidates *brokers)
 {
-	struct kp_partition_record r;
-
-	how.disputer = &broker;
-	if (meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r) && r.leader >= 0
-	    && r.leader_epoch == in->leader_epoch && meta_has(r.replicas.at, r.replicas.len, broker))
-		meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &how);
-}
-
-/* The ISR is outdated too, so a replica outside it may have committed records that the leader lacks (dispute.h). */
-static void
-allow_disputes(struct kp_partition_record *r, struct rk_arena *arena)
-{
-	const struct meta_ids listed = { r->uncompared.at, r->uncompared.len };
-
-	r->uncompared.at = rk_arena_get(arena, (size_t)r->replicas.len, sizeof *r->uncompared.at);
-	r->uncompared.len = 0;
-	for (int32_t i = 0; r->uncompared.at != NULL && i < r->replicas.len; i++) {
-		int32_t id = r->replicas.at[i];
-		if (meta_has(listed.at, listed.len, id)
-		    || (!meta_has(r->isr.at, r->isr.len, id) && !meta_has(r->overruled.at, r->overruled.len, id)))
-			r->uncompared.at[r->uncompared.len++] = id;
-	}
-}
-
-/* A broker whose metadata merely lags changes nothing, and neither does a repeated request. */
-static void
-plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
-{
+	const struct meta_change depose = { .brokers = brokers, .gone = -1, .back = -1, .deposes = true };
 	struct kp_partition_record r;
 	struct meta_topic topic;
 	bool logged = false;
@@ -75,12 +48,12 @@ plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q)
 			    "records of a later epoch. If the cluster metadata was restored from a backup, repeat the later changes of "
 			    "topics, configs and ACLs.", (int)topic.name.len, topic.name.at, r.partition_id, r.leader_epoch,
 			    in->min_epoch + META_RAISE_MARGIN, q->broker_id);
-		if (!logged)
-			meta_skip_producer_ids(p);
 		logged = true;
+		meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &depose);
+		if (!meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r))
+			return; /* the arena is exhausted */
 		r.leader_epoch = r.raised_epoch = in->min_epoch + META_RAISE_MARGIN;
 		r.partition_epoch += r.partition_epoch < INT32_MAX;
-		allow_disputes(&r, p->work);
 		meta_plan_add(p, KP_PARTITION_RECORD, &r);
 	}
 }
@@ -94,7 +67,7 @@ meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q
 	struct kp_partition_record r;
 	struct meta_log_report log;
 
-	res->settles_disputes = res->raises_epochs = true;
+	res->raises_epochs = true;
 	if (broker == NULL || broker->epoch != q->broker_epoch) {
 		res->error_code = rk_err_wire(RK_STALE_BROKER_EPOCH);
 		return;
@@ -103,13 +76,11 @@ meta_report_log_ends(struct meta_plan *p, const struct kp_report_log_ends_req *q
 		res->error_code = rk_err_wire(RK_INVALID_REQUEST);
 		return;
 	}
-	plan_raises(p, q);
+	plan_raises(p, q, &all);
 	for (int32_t i = 0; i < q->partitions.len; i++, rk_arena_reset(p->work)) {
 		const struct kp_report_log_ends_req_partitions *in = &q->partitions.at[i];
 		if (!parse(in, &log)) {
 			res->error_code = rk_err_wire(RK_INVALID_REQUEST);
-		} else if (in->disputes) {
-			plan_dispute(p, in, broker->id, how);
 		} else if (meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r) && r.leader < 0
 		    && r.leader_epoch == in->leader_epoch && meta_has(r.replicas.at, r.replicas.len, broker->id)) {
 			meta_reports_put(p, &r, broker, &log);

@@ -24,7 +24,7 @@ struct entry {
 struct meta_log_reports {
 	struct rk_map map;
 	struct rk_list by_age;
-	struct rk_say_limit lacking_lines, unconfirmed_lines, waiting_lines;
+	struct rk_say_limit lacking_lines, unproven_lines, waiting_lines[META_WAITS];
 };
 
 static struct entry *
@@ -82,10 +82,6 @@ meta_reports_put(const struct meta_plan *p, const struct kp_partition_record *r,
 	*e = (struct entry){ .key = { r->topic_id, r->partition_id, broker->id }, .leader_epoch = r->leader_epoch,
 		.broker_epoch = broker->epoch, .first_ms = is_valid(old, r, broker) ? old->first_ms : now_ms, .last_ms = now_ms,
 		.log = *log };
-	e->log.strict = p->conf->rookery_election_wait_ms < 0;
-	e->log.current = log->epochs > 0 && log->epoch[0].epoch == r->leader_epoch - 1;
-	e->log.overdue = !e->log.strict
-	    && now_ms - e->first_ms >= rk_max(p->conf->rookery_election_wait_ms, p->conf->broker_session_timeout_ms);
 	drop(all, old);
 	expire(all, now_ms - EXPIRY_MS);
 	rk_map_add(&all->map, &e->node, rk_hash(&e->key, sizeof e->key, 0));
@@ -100,18 +96,32 @@ meta_reports_get(const struct meta_plan *p, const struct kp_partition_record *r,
 	return is_valid(e, r, broker) ? &e->log : NULL;
 }
 
-/* True if only rookery.election.wait.ms keeps a report from being overdue. */
+/* An ordinary restart waits too, so a wait is logged only once it has lasted for a session. */
 static bool
 has_waited_long(const struct meta_plan *p, const struct kp_partition_record *r)
 {
 	for (int32_t i = 0; i < r->replicas.len; i++) {
 		const struct entry *e = find(p->image->log_reports, r, r->replicas.at[i]);
-		if (e != NULL && e->leader_epoch == r->leader_epoch && !e->log.overdue
-		    && e->last_ms - e->first_ms >= p->conf->broker_session_timeout_ms)
+		if (e != NULL && e->leader_epoch == r->leader_epoch && e->last_ms - e->first_ms >= p->conf->broker_session_timeout_ms)
 			return true;
 	}
 	return false;
 }
+
+/* Each text follows "broker N". */
+static const char *const waits[META_WAITS] = {
+	[META_WAIT_REPORT] = "may have committed records that the other replicas lack, and has not reported its log. "
+	    "Start that broker or repair its disk. If it is lost, accept the loss with",
+	[META_WAIT_FORK] = "has a log that differs from another replica's, and neither is known to have all committed "
+	    "records. Start the partition's other brokers. If that does not help, stop any broker whose disk was restored "
+	    "(doc/recovery.md), and run",
+	[META_WAIT_COPY] = "had committed records before it began to copy the log again, and no replica has all of them. Look "
+	    "for them in its .cut files or -stray folder (doc/recovery.md), and accept the loss with",
+	[META_WAIT_DELETION] = "has the longest log, but also has records that were deleted while it was away. Be ready to "
+	    "repeat any rookery delete-records command, and let those records return with",
+	[META_WAIT_SEGMENTS] = "lacks segments, and no other replica has all its records and deletions. Put the files back "
+	    "(doc/recovery.md), or accept the loss with",
+};
 
 void
 meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const struct kp_partition_record *r,
@@ -125,28 +135,14 @@ meta_reports_on_verdict(const struct meta_plan *p, struct rk_str topic, const st
 		rk_say_limited(&all->lacking_lines, rk_now(p->env), RK_WARN, "%.*s-%d: broker %d lacks committed records, so broker "
 		    "%d is elected and the records are copied back. Check whether a disk of broker %d was restored or replaced.",
 		    (int)topic.len, topic.at, r->partition_id, v->lacking, v->leader, v->lacking);
-	if (v->missing >= 0 && v->leader >= 0)
-		rk_say_limited(&all->unconfirmed_lines, rk_now(p->env), RK_INFO, "%.*s-%d: electing broker %d without comparing its "
-		    "log with that of broker %d, which has not reported in time (rookery.election.wait.ms).",
-		    (int)topic.len, topic.at, r->partition_id, v->leader, v->missing);
-	else if (v->missing >= 0)
-		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: a replica has lost "
-		    "records that broker %d may still have. Start that broker, or accept the loss with rookery-leader-election "
-		    "--election-type unclean.", (int)topic.len, topic.at, r->partition_id, v->missing);
-	else if (v->copying >= 0)
-		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: no replica has all committed "
-		    "records that broker %d had before it began to copy the log again. Look for them in its .cut files or -stray "
-		    "folder (doc/recovery.md), and accept the loss with rookery-leader-election --election-type unclean.",
-		    (int)topic.len, topic.at, r->partition_id, v->copying);
-	else if (v->undecided && has_waited_long(p, r))
-		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the logs of its replicas "
-		    "differ, and none is known to have all committed records (rookery.election.wait.ms). Start all its brokers. If "
-		    "that does not help, see \"Records that a replica set aside\" in doc/recovery.md.",
-		    (int)topic.len, topic.at, r->partition_id);
-	else if (v->leader < 0 && has_waited_long(p, r))
-		rk_say_limited(&all->waiting_lines, rk_now(p->env), RK_WARN, "%.*s-%d has no leader: the election waits for its "
-		    "other replicas (rookery.election.wait.ms). Start their brokers, or end the wait with rookery-leader-election "
-		    "--election-type unclean.", (int)topic.len, topic.at, r->partition_id);
+	if (v->unproven)
+		rk_say_limited(&all->unproven_lines, rk_now(p->env), RK_WARN, "%.*s-%d: electing broker %d without proof that it has "
+		    "all committed records, because an unclean election is allowed.", (int)topic.len, topic.at, r->partition_id,
+		    v->leader);
+	if (v->leader < 0 && has_waited_long(p, r))
+		rk_say_limited(&all->waiting_lines[v->wait], rk_now(p->env), RK_WARN, "%.*s-%d has no leader: broker %d %s: "
+		    "rookery leader-election --election-type unclean --topic %.*s --partition %d", (int)topic.len, topic.at,
+		    r->partition_id, v->broker, waits[v->wait], (int)topic.len, topic.at, r->partition_id);
 	for (int32_t i = 0; v->leader >= 0 && i < r->replicas.len; i++)
 		drop(all, find(all, r, r->replicas.at[i]));
 }

@@ -1,7 +1,7 @@
 /* log_ends.c - reports this broker's replicas of leaderless partitions to the controller (src/meta/election/compare.h).
  *
  * A round visits every partition, in as many requests as it takes. Rounds repeat while a partition has no leader, which
- * covers lost requests and new controllers, and lets the controller's waits end without a timer.
+ * covers lost requests and new controllers.
  * They also name the partitions whose leader epoch has gone back (src/core/replication/rollback.h). */
 #include "base/mem.h"
 #include "protocol/gen/keys.h"
@@ -33,7 +33,7 @@ struct node_log_ends {
 	bool in_round;
 	bool found;     /* the round has met a leaderless partition */
 	bool changed;   /* a partition may have lost its leader since the round began */
-	bool unsupported; /* by the last controller: requests have only disputes until one accepts them */
+	bool unsupported; /* by the last controller: requests have no reports until one accepts them */
 	int64_t pause_ms;
 	int64_t first_round_ms;
 };
@@ -77,7 +77,7 @@ add_partition(struct node_log_ends *x, struct core_partition *p)
 		epoch[i].start_offset = log.epoch[i].start;
 	}
 	x->request.partitions.at[x->request.partitions.len++] = (struct kp_report_log_ends_req_partitions){
-		.disputable = log.disputable, .disputes = p->leader >= 0, .continues = log.continues,
+		.continues = log.continues,
 		.topic_id = p->topic->id, .partition_index = p->index, .leader_epoch = p->leader_epoch, .trust = (int8_t)log.trust,
 		.high_watermark = log.high, .end_offset = log.end, .epochs = { epoch, log.epochs }, .log_start = log.start,
 		.deleted_below = log.deleted, .former_high = log.former_high, .incomplete = log.incomplete };
@@ -96,7 +96,7 @@ add_outdated(struct node_log_ends *x, const struct core_partition *p)
 static bool
 needs_election(const struct core_partition *p)
 {
-	return p->replicas > 1 && (p->leader < 0 || (p->follow != NULL && p->follow->disputes));
+	return p->replicas > 1 && p->leader < 0;
 }
 
 /* True if the round has further partitions. */
@@ -114,7 +114,7 @@ build_request(struct node_log_ends *x)
 			if (p == NULL || (!needs_election(p) && !core_epoch_outdated(p)))
 				continue;
 			x->found = true;
-			if (needs_election(p) && (!x->unsupported || p->leader >= 0))
+			if (needs_election(p) && !x->unsupported)
 				add_partition(x, p);
 			if (core_epoch_outdated(p))
 				add_outdated(x, p);
@@ -136,16 +136,6 @@ schedule_next(struct node_log_ends *x)
 }
 
 static void
-concede_disputes(struct node_log_ends *x)
-{
-	for (int32_t i = 0; i < x->request.partitions.len; i++) {
-		const struct kp_report_log_ends_req_partitions *sent = &x->request.partitions.at[i];
-		if (sent->disputes)
-			core_follow_concede(x->node->core, sent->topic_id, sent->partition_index, sent->leader_epoch);
-	}
-}
-
-static void
 concede_epochs(struct node_log_ends *x)
 {
 	for (int32_t i = 0; i < x->request.outdated.len; i++) {
@@ -163,8 +153,6 @@ on_response(struct node_ask *ask, enum rk_err err, const void *response, int16_t
 	const struct kp_report_log_ends_res *res = response;
 
 	(void)version;
-	if (err == RK_UNSUPPORTED_VERSION || (err == RK_OK && res->error_code == 0 && !res->settles_disputes))
-		concede_disputes(x);
 	if (err == RK_UNSUPPORTED_VERSION || (err == RK_OK && res->error_code == 0 && !res->raises_epochs))
 		concede_epochs(x);
 	if (err == RK_UNSUPPORTED_VERSION) { /* Kafka and earlier releases elect without reports */
@@ -201,7 +189,7 @@ node_log_ends_end_of_turn(struct node *n)
 {
 	struct node_log_ends *x = n->broker->log_ends;
 
-	if (n->ready && core_follow_take_disputes(n->core))
+	if (n->ready && core_take_outdated(n->core))
 		x->changed = true;
 	if (x->changed && n->ready && !n->stopping && !n->failed && !x->in_round && !node_ask_busy(&x->ask))
 		rk_timer_set(&n->timers, &x->timer, rk_min(x->timer.at_ms, rk_now(n->env)));

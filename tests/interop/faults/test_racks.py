@@ -125,7 +125,9 @@ def east_is_destroyed(c, check):
     c[1].kill()
     c[2].kill()
     c[3].start(GUARD)
-    check("the rack that failed first is elected", isr_is(c, 3))
+    check("its only broker has crashed, and waits", until(lambda: "has no leader: broker" in c[4].words(), GUARD))
+    follow_page(c, check)
+    check("the operator elects it", isr_is(c, 3))
     follow_page(c, check)
     check("it has every acknowledged record, and accepts more", produce(c, "new") == 0 and consume(c) == ["first", "transaction", "last", "new"])
 

@@ -3,17 +3,19 @@
 Three brokers and a controller. Broker 1 has the accident. It leads partition 0 and follows partition 1.
 """
 import os
+import re
+import shutil
+import subprocess
 
 import pytest
 
-from cluster import sh
+from cluster import BROKER, sh
 from disk_image import Disk
 from raw import Closed, batch
 from waiting import until
 
 PATIENCE = 90
-SHORT_WAITS = ["broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500",
-               "replica.high.watermark.checkpoint.interval.ms=200"]
+SHORT_WAITS = ["broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500"]
 VALUES = [str(n).encode() for n in range(100)]
 
 
@@ -76,12 +78,12 @@ def check_records(cluster, check):
     check.check("all replicas have all records", found == {0: VALUES, 1: VALUES}, str([len(v) for v in found.values()]))
 
 
-def has_checkpointed(member):
-    with open(os.path.join(member.data, "replication-offset-checkpoint")) as f:
-        return {f"t {index} {len(VALUES)}" for index in (0, 1)} <= {line.strip() for line in f}
+def doctor(cluster):
+    command = cluster[1].command("cluster", "doctor", "-b", f"{cluster[1].addr}:{BROKER}", "--only", "replicas", "--sample", "0")
+    return subprocess.run(command, capture_output=True, text=True).stdout
 
 
-def restore_snapshot(cluster, disk, checkpointed=False):
+def restore_snapshot(cluster, disk):
     """The whole cluster crashes, and broker 1 is restored from a snapshot of its running disk."""
     create(cluster, 2)
     produce(cluster, VALUES[:10])
@@ -91,8 +93,6 @@ def restore_snapshot(cluster, disk, checkpointed=False):
     finally:
         sh("fsfreeze", "--unfreeze", disk.at)
     produce(cluster, VALUES[10:])
-    if checkpointed:
-        wait("the high watermarks are on disk", lambda: all(map(has_checkpointed, cluster.brokers())))
     for member in reversed(cluster.members):
         member.kill()
     disk.umount()
@@ -111,17 +111,17 @@ def test_snapshot(cluster, disk, check):
 
 
 @pytest.mark.parametrize("cluster", [SHORT_WAITS], indirect=True, ids=["short-waits"])
-def test_leader_gives_way(cluster, disk, check):
-    """The others return only after broker 1 was elected, has taken uncommitted records, and the controller has restarted."""
-    restore_snapshot(cluster, disk, checkpointed=True)
-    wait("broker 1 leads", lambda: all(leader == 1 for _, leader, _, _ in partitions(cluster[1])))
-
-    def append():
-        with cluster[1].conn(PATIENCE) as c:
-            return c.produce("t", batch([b"uncommitted"]), 0, acks=1)[0] == 0
-    wait("broker 1 takes a record", append)
+def test_snapshot_waits(cluster, disk, check):
+    """The others return only after many sessions, and after the controller has restarted."""
+    restore_snapshot(cluster, disk)
+    wait("the controller names the cause", lambda: "has no leader: broker" in cluster[4].words())
+    check("and the command", "rookery leader-election --election-type unclean --topic t" in cluster[4].words())
+    wait("the doctor names a stopped broker", lambda: re.search("waiting for broker [23], which is down: t-0", doctor(cluster)))
+    check("and the command too", "--election-type unclean" in doctor(cluster))
     cluster[4].kill()
     cluster[4].start()
+    wait("the new controller waits as well", lambda: "has no leader: broker" in cluster[4].words())
+    check.equal("no partition has a leader", [leader for _, leader, _, _ in partitions(cluster[1])], [-1, -1])
     start(cluster[2], cluster[3])
     check_records(cluster, check)
 
@@ -137,3 +137,23 @@ def test_new_disk(cluster, check):
     cluster.format(cluster[1])
     start(*cluster.brokers())
     check_records(cluster, check)
+
+
+def test_new_disk_beside_a_lagging_node(start_cluster, check):
+    """Three combined nodes. Only node 1, which returns last, has the later records and the later topic."""
+    c = start_cluster(flat=True)
+    create(c, 2)
+    produce(c, VALUES[:10])
+    assert c[3].term() == 0
+    produce(c, VALUES[10:])
+    assert c.create("later", replicas=2) == 0
+    for stop in "pause", "kill":
+        for member in c[1], c[2]:
+            getattr(member, stop)()
+    shutil.rmtree(c[2].data)
+    c.format(c[2])
+    c[2].start(), c[3].start()
+    check("the other two elect no controller", c.active(5) is None)
+    c[1].start()
+    check_records(c, check)
+    check("the later topic is kept", c.in_sync(["later"], 2, PATIENCE))

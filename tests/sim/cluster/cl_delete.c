@@ -1,15 +1,15 @@
 /* cl_delete.c - somebody who deletes records in cluster_sim. See cluster.h.
  *
  * It has a topic of its own, to which it writes, of which it deletes all that is committed, and whose beginning it asks
- * for. What DeleteRecords has acknowledged is deleted on the disks of all that were in the ISR: whatever dies, and
- * whichever of them leads then, the partition never begins earlier again. One that was only eligible may bring records
- * back, also to the replicas that copy from it (doc/limitations.md). */
+ * for. What DeleteRecords has acknowledged is deleted on the disks of all that were in the ISR or the ELR: whatever
+ * dies, and whichever of them leads then, the partition never begins earlier again. Another replica may bring records
+ * back if it leads after those have lost files or their page cache (doc/limitations.md). */
 #include "protocol/gen/create_topics.h"
 #include "protocol/gen/delete_records.h"
 #include "protocol/gen/list_offsets.h"
 #include "protocol/gen/produce.h"
 #include "src/core/inside.h"
-#include "src/meta/meta.h"
+#include "src/meta/image.h"
 #include "src/node/inside.h"
 #include "tests/sim/cluster/cluster.h"
 
@@ -97,9 +97,9 @@ produce(struct cl_deleter *d, int32_t node)
 	rk_arena_free(&arena);
 }
 
-/* Who is in the ISR, as that node knows it. */
+/* The ISR and the ELR, as that node knows them. */
 static uint64_t
-in_sync(struct cl *cl, const struct cl_node *n)
+electable(struct cl *cl, const struct cl_node *n)
 {
 	struct kp_partition_record r;
 	struct meta_view v;
@@ -110,8 +110,8 @@ in_sync(struct cl *cl, const struct cl_node *n)
 		return 0;
 	meta_view_begin(n->node->image, &v);
 	if (meta_topic_named(&v, rk_lit("deleted"), &t) && meta_partition(&v, t.id, 0, &cl->arena, &r))
-		for (int32_t i = 0; i < r.isr.len; i++)
-			all |= 1ull << r.isr.at[i];
+		for (int32_t i = 0; i < r.replicas.len; i++)
+			all |= (uint64_t)meta_is_electable(&r, r.replicas.at[i]) << r.replicas.at[i];
 	meta_view_end(&v);
 	return all;
 }
@@ -153,7 +153,7 @@ deleted(struct cl_ask *a, const void *res)
 	d->deletions++;
 	if (p == NULL || !p->leads || p->leader_epoch < d->newest_epoch || low < d->gone)
 		return; /* the ISR of that time is unknown, or there is nothing new */
-	d->promised = in_sync(d->client.cl, &d->client.cl->node[a->node]) | (low == d->gone ? d->promised : 0);
+	d->promised = electable(d->client.cl, &d->client.cl->node[a->node]) | (low == d->gone ? d->promised : 0);
 	d->epoch = p->leader_epoch;
 	d->gone = low;
 }

@@ -92,6 +92,7 @@ say(void *arg, enum rk_level level, const char *line)
 		keep(cl, text);
 	if (cl_say_all && !cl_trace_all)
 		printf("%10.4f %s\n", (double)cl->sim->now_us / 1e6, text);
+	cl_elect_on_line(cl, line);
 	if ((strstr(line, " is incomplete: ") != NULL || strstr(line, ".txnindex is missing") != NULL)
 	    && (cl_running == NULL || !cl_running->empty_handed))
 		cl_fail(cl, "a false alarm: %.200s", line);
@@ -192,6 +193,7 @@ cl_shut_down(struct cl *cl)
 		cl_client_free(&cl->group[i].client);
 	cl_client_free(&cl->again.client);
 	cl_client_free(&cl->deleter.client);
+	cl_client_free(&cl->elector.client);
 	cl_rights_free(cl);
 	cl_outage_free();
 	po_shut_down();

@@ -9,6 +9,7 @@
 #include "tests/sim/cluster/cl_racks.h"
 #include "protocol/gen/incremental_alter_configs.h"
 #include "protocol/gen/keys.h"
+#include "src/meta/image.h"
 #include "src/node/inside.h"
 #include "src/node/quorum/quorum.h"
 #include "tests/sim/cluster/cl_bugs.h"
@@ -311,6 +312,28 @@ cl_racks_await_brokers(struct cl *cl)
 		AWAIT(all_registered(cl), "a broker does not register after its first start");
 }
 
+/* True once that rack serves all partitions. Two crashed members confirm each other, but one needs an operator. */
+static bool
+takes_over(struct cl *cl, int32_t rack)
+{
+	struct kp_partition_record r;
+
+	for (const struct cl_topic *t = cl->topic; t < cl->topic + cl->plan.topics; t++)
+		for (int32_t i = 0; i < t->parts; i++) {
+			int32_t count = 0, node = -1;
+			if (!cl_partition_record(cl, &t->part[i], &r) || r.leader >= 0)
+				continue;
+			for (int32_t k = 0; k < r.replicas.len; k++)
+				if (state.rack[r.replicas.at[k] - 1] == rack && meta_is_electable(&r, r.replicas.at[k])) {
+					node = r.replicas.at[k] - 1;
+					count++;
+				}
+			if (count == 1 && cl->node[node].state == CL_UP)
+				cl_elect_unclean(cl, node, t->name, i);
+		}
+	return is_served_by(cl, rack);
+}
+
 static void
 fail_both_racks(struct cl *cl)
 {
@@ -321,7 +344,7 @@ fail_both_racks(struct cl *cl)
 	AWAIT(is_served_by(cl, second), "the remaining rack does not take over");
 	fail_rack(cl, second);
 	restart_rack(cl, first, SECOND);
-	AWAIT(is_served_by(cl, first), "the rack that failed first is not elected, although it has every record");
+	AWAIT(takes_over(cl, first), "the rack that failed first is not elected, although it has every record");
 	uint64_t checked = state.checked;
 	restart_rack(cl, second, SECOND);
 	AWAIT(is_protected(cl) && state.checked > checked, "nothing is committed after both racks have returned");

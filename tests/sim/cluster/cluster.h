@@ -316,7 +316,7 @@ struct cl_deleter { /* cl_delete.c */
 	int32_t node;         /* who leads, as far as it knows (index); -1: not known */
 	bool made;
 	int64_t gone;         /* acknowledged: nothing below is there any more */
-	uint64_t promised;    /* by these: whoever was in the ISR then; 1 << id */
+	uint64_t promised;    /* by these: whoever was electable then; 1 << id */
 	int32_t epoch;        /* of the leader that acknowledged it */
 	int32_t newest_epoch; /* in which any node has led */
 	uint32_t deletions;
@@ -504,6 +504,11 @@ struct cl {
 	struct cl_group group[CL_GROUPS];
 	struct cl_again again;
 	struct cl_deleter deleter;
+	struct {
+		struct cl_client client;
+		char topic[64]; /* the partition that the controller has named last */
+		int32_t partition;
+	} elector;
 	struct cl_stalls *stalls;
 	struct cl_progress *progress;
 	int64_t loaded_until_us, last_fault_us, next_fault_us; /* cl_load.c */
@@ -629,6 +634,9 @@ void cl_nodes_on_error(struct cl *);  /* a node has logged an error */
 /* cl_call.c */
 void cl_client_init(struct cl *, struct cl_client *, uint32_t place);
 void cl_client_free(struct cl_client *);
+/* cl_elect.c. The second follows the controller's advice for a wait that only an operator can end. */
+void cl_elect_unclean(struct cl *, int32_t node, const char *topic, int32_t partition);
+void cl_elect_on_line(struct cl *, const char *line);
 struct cl_ask *cl_ask(struct cl_client *, int32_t node, int16_t key, int16_t version, const void *req,
     int64_t timeout_us, cl_done *, void *arg);
 struct cl_ask *cl_as_member(struct cl_ask *, const char *group); /* so that cl_session_end can be used */

@@ -28,7 +28,6 @@ static const struct {
 	{ ex_deliver_assignment, FREE, 1, ANY },
 	{ ex_deliver_response, FREE, 1, FOLLOWER },
 	{ ex_deliver_late_fetch, FREE, 1, ANY },
-	{ ex_dispute, FREE, 1, FOLLOWER },
 	{ ex_unfence, FREE, 1, ANY },
 	{ ex_elect_waiting, FREE, EX_REPORT_VARIANTS, CONTROLLER },
 	{ ex_fence, EX_FENCING, SURE, ANY },
@@ -42,7 +41,7 @@ static const struct {
 	{ ex_delete_records, EX_DELETION, EX_RECORDS_MAX, LEADER },
 	{ ex_lag, EX_LAG, 1, LEADER },
 	{ ex_elect_preferred, EX_PREFERRED, 1, CONTROLLER },
-	{ ex_elect_unclean, EX_UNCLEAN, EX_OVERDUE, CONTROLLER },
+	{ ex_elect_unclean, EX_UNCLEAN, EX_REPORT_VARIANTS, CONTROLLER },
 	{ ex_send_proposal, EX_DELAY, 1, LEADER },
 	{ ex_delay_response, EX_DELAY, 1, FOLLOWER },
 	{ ex_abandon_fetch, EX_DELAY, 1, FOLLOWER },
@@ -199,7 +198,7 @@ forget_follower_state(struct ex_state *s)
 {
 	static const enum ex_fault elects[] = { EX_FENCING, EX_FALSE_ALARM, EX_CRASH, EX_LOST_DISK, EX_ROLLBACK,
 		EX_PREFERRED };
-	bool may_elect = s->history[0].leader == EX_NOBODY || s->history[0].uncompared != 0;
+	bool may_elect = s->history[0].leader == EX_NOBODY;
 
 	if (s->deleted != 0 || ex_may_happen(s, EX_DELETION))
 		return;

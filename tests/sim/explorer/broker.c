@@ -20,8 +20,6 @@ ex_ignores(const struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 
 	if (ex_leads(s, b) || k->leader_epoch != d->leader_epoch || (k->trust != EX_IN_SYNC && is_in_sync(d, b)))
 		return false;
-	if (k->uncompared != (d->uncompared >> b & 1))
-		return false;
 	return k->electable == is_electable(d, b) || !(s->deleted != 0 || ex_may_happen(s, EX_DELETION));
 }
 
@@ -35,12 +33,11 @@ ex_take_metadata(struct ex_state *s, uint8_t b, const struct ex_metadata *d)
 		ex_abandon_request(s, b);
 		k->as_leader = (struct ex_leader){ 0 };
 		k->delayed = (struct ex_response){ 0 };
-		k->start_verified = k->tail_verified = k->diverged = k->disputes = k->next = 0;
+		k->start_verified = k->tail_verified = k->diverged = k->next = 0;
 	}
 	if (is_in_sync(d, b))
 		k->trust = EX_IN_SYNC;
 	k->leader = d->leader;
-	k->uncompared = d->uncompared >> b & 1;
 	k->leader_epoch = d->leader_epoch;
 	k->electable = d->leader != b && is_electable(d, b);
 	if (d->leader == b)

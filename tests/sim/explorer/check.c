@@ -20,45 +20,41 @@ has_committed(const struct ex_state *s, const struct ex_log *log, uint8_t below)
 	return true;
 }
 
-/* A follower gives up a record below its high watermark only for another one that was, or may have been, committed. */
+/* A follower gives up a record below its high watermark only on an operator's word. */
 void
 ex_check_truncation(const struct ex_state *s, uint8_t follower, uint8_t offset)
 {
-	const struct ex_broker *k = &s->broker[follower];
+	const struct ex_log *log = &s->broker[follower].log;
 
-	if (ex_scope->strict && offset < k->log.high)
-		ex_fail("a follower drops a committed record although elections wait");
-	if (offset >= k->log.high || ex_scope->mixed || s->forced_out >> follower & 1 || s->deleted != 0)
-		return;
-	bool committed = s->promised.committed > offset || s->broker[k->leader].log.high > offset;
-	if (!committed && !(s->high_unknown && s->epoch_of[s->records - 1] > 0))
-		ex_fail("a follower drops a committed record although the leader could give way");
+	if (rk_max(offset, log->start) < log->high && !ex_scope->mixed && !(s->forced_out >> follower & 1))
+		ex_fail("a follower drops a committed record");
 }
 
-/* The leader needs every committed record that any replica still has. If the election has stopped waiting,
- * ex_check_truncation protects the records of the absent replicas instead. */
-void
-ex_check_election(struct ex_state *s, bool complete)
+bool
+ex_had_accident(const struct ex_state *s)
 {
-	const struct ex_metadata *d = &s->history[0];
-	const struct ex_log *log = &s->broker[d->leader].log;
-	bool accident = false;
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		if (s->broker[b].damaged)
+			return true;
+	return false;
+}
 
-	rk_assert(!ex_scope->strict || (complete && d->uncompared == 0));
+/* The leader needs every committed record that any replica still has. */
+void
+ex_check_election(struct ex_state *s)
+{
+	const struct ex_log *log = &s->broker[s->history[0].leader].log;
+
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
-		accident |= s->broker[b].damaged;
 		if (s->forced_out >> b & 1)
 			continue;
-		for (uint8_t end = 1; complete && s->promised.since_epoch == 0 && end <= s->promised.committed; end++)
+		for (uint8_t end = 1; s->promised.since_epoch == 0 && end <= s->promised.committed; end++)
 			if (has_committed(s, &s->broker[b].log, end) && !has_committed(s, log, end))
 				ex_fail("an election drops a committed record that a replica has");
 	}
-	if (accident && (!complete || s->forced_out != 0 || log->end < s->promised.committed
-	    || !has_committed(s, log, s->promised.committed)))
+	if (ex_had_accident(s)
+	    && (s->forced_out != 0 || log->end < s->promised.committed || !has_committed(s, log, s->promised.committed)))
 		ex_promises_reset(s);
-	/* The replica that led without a comparison can still be in the ELR, and the new leader can then dispute it. */
-	for (uint8_t b = 0; b < EX_BROKERS && s->promised.since_epoch > 0 && d->uncompared >> d->leader & 1; b++)
-		s->broker[b].damaged |= d->elr >> b & 1;
 }
 
 /* Notes what this leader may tell producers, consumers and DeleteRecords. */
@@ -108,8 +104,8 @@ ex_check(struct ex_state *s)
 		}
 		if ((isr | elr) >> b & 1 && (log->synced < p->committed || !has_committed(s, log, p->committed)))
 			ex_fail("an electable replica lacks a committed record");
-		if (isr >> b & 1 && log->kept_start < p->low)
-			ex_fail("an in-sync replica could bring deleted records back");
+		if ((isr | elr) >> b & 1 && log->kept_start < p->low)
+			ex_fail("an electable replica could bring deleted records back");
 		if (p->since_epoch == 0 && (log->high > p->committed || !has_committed(s, log, log->high)))
 			ex_fail("a replica serves a record that is not committed");
 	}
@@ -143,43 +139,35 @@ is_active(const struct ex_state *s, uint8_t b)
 	return s->history[0].active >> b & 1;
 }
 
+/* True if two logs differ, or a deletion may keep them from being compared. */
 static bool
-loss_shows(const struct ex_state *s, uint8_t b)
+may_have_forked(const struct ex_state *s)
 {
-	const struct ex_broker *k = &s->broker[b];
-
-	for (uint8_t other = 0; other < EX_BROKERS && k->trust == EX_CRASHED; other++)
-		if (is_active(s, other) && s->broker[other].log.high > k->log.end)
-			return true;
-	return k->trust == EX_LOST;
-}
-
-static bool
-has_fork(const struct ex_state *s)
-{
-	for (uint8_t b = 0; b < EX_BROKERS; b++) {
-		const struct ex_log *log = &s->broker[b].log, *next = &s->broker[(b + 1) % EX_BROKERS].log;
-		if (memcmp(log->record, next->record, (size_t)rk_min(log->end, next->end)) != 0)
+	for (uint8_t b = 0; b < ex_scope->brokers; b++) {
+		const struct ex_log *log = &s->broker[b].log, *next = &s->broker[(b + 1) % ex_scope->brokers].log;
+		if (log->start != next->start || memcmp(log->record, next->record, (size_t)rk_min(log->end, next->end)) != 0)
 			return true;
 	}
 	return false;
 }
 
-/* The brokers, as bits, of which any one must suffice for an election. One whose loss shows needs all others. */
+/* The brokers, as bits, of which any one must suffice for an election. */
 static uint8_t
 due_candidates(const struct ex_state *s)
 {
 	const struct ex_metadata *d = &s->history[0];
-	uint8_t isr = ex_isr_bits(d->isr), due = isr != 0 ? isr : d->elr;
+	uint8_t isr = ex_isr_bits(d->isr), due = isr != 0 ? isr : d->elr, trusted = 0, crashed = 0;
 
-	if (ex_scope->strict && (d->active != (1 << EX_BROKERS) - 1 || has_fork(s)))
+	for (uint8_t b = 0; b < EX_BROKERS; b++)
+		if (is_active(s, b) && (isr | d->elr) >> b & 1) {
+			trusted += s->broker[b].trust == EX_IN_SYNC;
+			crashed += s->broker[b].trust == EX_CRASHED;
+		}
+	if (!ex_scope->mixed && trusted == 0 && may_have_forked(s))
 		return 0;
-	if (d->active == (1 << EX_BROKERS) - 1)
+	if (d->active == (1 << ex_scope->brokers) - 1)
 		return due == 0 && d->elr_enabled ? (uint8_t)(1 << d->last_leader) : due;
-	for (uint8_t b = 0; b < EX_BROKERS && !ex_scope->mixed; b++)
-		if (loss_shows(s, b))
-			due &= (uint8_t)~(1 << b);
-	return due;
+	return ex_scope->mixed || trusted > 0 || crashed >= 2 ? due : 0;
 }
 
 /* Fenced brokers stay down. */
@@ -230,11 +218,9 @@ ex_settle(struct ex_state *s)
 {
 	if (has_recovered(s))
 		return false;
-	for (uint8_t b = 0; b < EX_BROKERS; b++)
-		(void)ex_dispute(s, b, 0);
 	if (s->history[0].leader == EX_NOBODY)
 		catch_up(s);
-	(void)ex_elect_waiting(s, 0, s->history[0].active | EX_OVERDUE); /* also beyond the scope's leader epochs */
+	(void)ex_elect_waiting(s, 0, s->history[0].active); /* also beyond the scope's leader epochs */
 	uint8_t leader = s->history[0].leader;
 	if (leader == EX_NOBODY)
 		return true;

@@ -1,5 +1,4 @@
 /* controller.c - the controller's actions. election.h decides; this file does what its callers in src/meta do. */
-#include "src/meta/election/dispute.h"
 #include "src/meta/election/election.h"
 #include "tests/sim/explorer/model.h"
 
@@ -7,7 +6,6 @@
 struct image {
 	struct kp_partition_record record;
 	int32_t replicas[EX_BROKERS], isr[EX_BROKERS], elr[EX_BROKERS], last_leader;
-	int32_t uncompared[EX_BROKERS], overruled[EX_BROKERS];
 	struct meta_candidate candidate[EX_BROKERS];
 	struct meta_candidates brokers;
 };
@@ -23,19 +21,14 @@ load(struct image *m, const struct ex_metadata *d, uint8_t sure)
 		.leader_recovery_state = (int8_t)d->recovering, .replicas = { m->replicas, EX_BROKERS }, .isr = { m->isr, 0 },
 		.eligible_leader_replicas = { m->elr, 0 }, .last_known_elr = { &m->last_leader, d->last_leader != EX_NOBODY } };
 	m->last_leader = d->last_leader;
-	r->uncompared.at = m->uncompared;
-	r->overruled.at = m->overruled;
-	m->brokers = (struct meta_candidates){ m->candidate, EX_BROKERS };
+	r->unclean_epoch = d->unclean_epoch;
+	m->brokers = (struct meta_candidates){ m->candidate, ex_scope->brokers };
 	for (uint8_t b = 0; b < EX_BROKERS; b++) {
 		m->replicas[b] = b;
 		if (d->isr[b] != EX_NOBODY)
 			m->isr[r->isr.len++] = d->isr[b];
 		if (d->elr >> b & 1)
 			m->elr[r->eligible_leader_replicas.len++] = b;
-		if (d->uncompared >> b & 1)
-			m->uncompared[r->uncompared.len++] = b;
-		if (d->overruled >> b & 1)
-			m->overruled[r->overruled.len++] = b;
 		m->candidate[b] = (struct meta_candidate){ .id = b, .state = d->active >> b & 1 ? META_ACTIVE : META_FENCED,
 			.epoch = d->broker_epoch[b], .sure = b == sure, .reports_logs = !ex_scope->mixed };
 	}
@@ -47,13 +40,8 @@ store(struct ex_metadata *d, const struct kp_partition_record *r)
 	d->leader = r->leader < 0 ? EX_NOBODY : (uint8_t)r->leader;
 	d->recovering = (uint8_t)r->leader_recovery_state;
 	d->last_leader = r->last_known_elr.len > 0 ? (uint8_t)r->last_known_elr.at[0] : EX_NOBODY;
-	d->elr = d->uncompared = d->overruled = 0;
+	d->elr = 0;
 	for (int32_t i = 0; i < EX_BROKERS; i++) {
-		/* A broker that never runs never disputes, and no list matters unless logs are compared. */
-		if (i < ex_scope->brokers && meta_has(r->uncompared.at, r->uncompared.len, i))
-			d->uncompared |= (uint8_t)(1 << i);
-		if (!ex_scope->mixed && meta_has(r->overruled.at, r->overruled.len, i))
-			d->overruled |= (uint8_t)(1 << i);
 		d->isr[i] = i < r->isr.len ? (uint8_t)r->isr.at[i] : EX_NOBODY;
 		if (i < r->eligible_leader_replicas.len)
 			d->elr |= (uint8_t)(1 << r->eligible_leader_replicas.at[i]);
@@ -72,7 +60,7 @@ no_racks(const struct meta_election_rules *rules, const struct kp_partition_reco
 static struct {
 	uint8_t arrived; /* brokers, as bits */
 	struct meta_log_report log[EX_BROKERS];
-	bool forced, complete;
+	bool unproven;
 } reports;
 
 static const struct meta_log_report *
@@ -86,33 +74,30 @@ static void
 on_verdict(const struct meta_election_rules *rules, const struct meta_verdict *v)
 {
 	(void)rules;
-	reports.complete = v->missing < 0;
+	reports.unproven = v->unproven;
 }
 
 /* As core_log_report. False: the broker cannot have sent one. */
 static bool
-report(const struct ex_state *s, uint8_t b, bool overdue)
+report(const struct ex_state *s, uint8_t b)
 {
 	static const enum meta_log_trust trust[] = { META_LOG_TRUSTED, META_LOG_CRASHED, META_LOG_LOST };
 	const struct ex_metadata *d = &s->history[0];
 	const struct ex_broker *k = &s->broker[b];
 	struct meta_log_report *r = &reports.log[b];
+	bool electable = (ex_isr_bits(d->isr) | d->elr) >> b & 1;
 
-	*r = (struct meta_log_report){ .trust = trust[k->trust], .high = k->log.high, .end = k->log.end, .overdue = overdue };
+	*r = (struct meta_log_report){ .trust = trust[k->trust], .high = k->log.high, .end = k->log.end };
+	r->start = r->deleted = electable ? k->log.start : k->log.kept_start;
 	for (int offset = k->log.end - 1; offset >= k->log.start; offset--) {
 		int32_t epoch = s->epoch_of[k->log.record[offset] - 1];
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
 		r->epoch[r->epochs - 1] = (struct meta_log_epoch){ epoch, offset };
 	}
-	r->strict = ex_scope->strict;
-	r->overdue &= !r->strict;
-	r->current = r->epochs > 0 && r->epoch[0].epoch == d->leader_epoch - 1;
-	r->disputable = k->trust != EX_IN_SYNC || !((ex_isr_bits(d->isr) | d->elr) >> b & 1) || d->uncompared != 0;
-	if (!r->disputable)
-		r->epochs = 0;
-	ex_trace("    with the report of broker %d%s\n", b, overdue ? ", which is overdue" : "");
-	return d->active >> b & 1 && k->leader_epoch == d->leader_epoch
-	    && (k->log.synced == k->log.end || (ex_isr_bits(d->isr) | d->elr) >> b & 1);
+	if (k->trust == EX_IN_SYNC && electable)
+		*r = (struct meta_log_report){ .trust = r->trust, .high = r->high, .end = r->end, .start = -1 };
+	ex_trace("    with the report of broker %d\n", b);
+	return d->active >> b & 1 && k->leader_epoch == d->leader_epoch && (k->log.synced == k->log.end || electable);
 }
 
 static void
@@ -128,11 +113,12 @@ decide(struct ex_metadata *d, struct meta_change how, uint8_t sure)
 	load(&m, d, sure);
 	how.brokers = &m.brokers;
 	enum meta_outcome outcome = meta_decide_change(&rules, &m.record, &how, &arena, &now);
-	bool pruned = meta_prune_disputes(&now, &arena);
-	rk_assert(outcome != META_NO_ROOM && pruned);
+	rk_assert(outcome != META_NO_ROOM);
 	store(d, &now);
 	rk_arena_reset(&arena);
 	d->leader_epoch += outcome == META_NEW_EPOCH;
+	if (outcome == META_NEW_EPOCH && d->leader != EX_NOBODY && d->recovering && !ex_scope->mixed)
+		d->unclean_epoch = d->leader_epoch;
 	d->partition_epoch += how.always || memcmp(d, &before, sizeof before) != 0;
 }
 
@@ -150,17 +136,16 @@ commit(struct ex_state *s, const struct ex_metadata *d)
 		s->broker[b].unseen = (uint8_t)rk_min(s->broker[b].unseen + 1, ex_scope->history);
 	if (d->leader == EX_NOBODY || d->leader_epoch == old.leader_epoch)
 		return true;
-	if (reports.forced)
+	bool electable = (ex_isr_bits(old.isr) | old.elr) >> d->leader & 1;
+	if (reports.unproven)
 		s->forced_out = (uint8_t)((1 << ex_scope->brokers) - 1);
-	s->high_unknown |= (old.uncompared & d->uncompared) != 0;
-	bool from_isr = ex_isr_bits(old.isr) >> d->leader & 1;
 	if (old.leader == EX_NOBODY && !ex_scope->mixed)
-		ex_check_election(s, reports.complete && !reports.forced);
-	if (!from_isr && !(old.elr >> d->leader & 1) && (reports.forced || ex_scope->mixed)) {
+		ex_check_election(s);
+	if (!electable && (reports.unproven || ex_scope->mixed)) {
 		ex_trace("    (an unclean election)\n");
 		ex_promises_reset(s);
-	} else if (!from_isr || s->broker[d->leader].damaged) {
-		/* DeleteRecords does not wait for a fenced replica in the ELR */
+	} else if (electable ? s->broker[d->leader].damaged : ex_had_accident(s)) {
+		/* One replica's later log start is not believed (doc/limitations.md). */
 		s->promised.low = 0;
 		s->promised.low_epoch = d->leader_epoch;
 	}
@@ -173,14 +158,6 @@ in_isr(const struct ex_metadata *d, uint8_t b)
 	return ex_isr_bits(d->isr) >> b & 1;
 }
 
-static void
-note_leader_loss(struct ex_state *s, uint8_t b)
-{
-	const struct ex_metadata *d = &s->history[0];
-
-	s->high_unknown |= d->uncompared != 0 && (in_isr(d, b) || d->last_leader == b);
-}
-
 bool
 ex_fence(struct ex_state *s, uint8_t b, uint8_t sure)
 {
@@ -189,7 +166,6 @@ ex_fence(struct ex_state *s, uint8_t b, uint8_t sure)
 	if (!(d.active >> b & 1) || sure == b)
 		return false;
 	ex_trace("the controller fences broker %d\n", b);
-	note_leader_loss(s, b);
 	if (in_isr(&d, b))
 		decide(&d, (struct meta_change){ .gone = b, .back = -1 }, sure);
 	d.active &= (uint8_t)~(1 << b);
@@ -235,7 +211,6 @@ restart(struct ex_state *s, uint8_t b, struct ex_log log, bool lost, uint8_t sur
 	struct ex_metadata d = s->history[0];
 
 	ex_abandon_request(s, b);
-	note_leader_loss(s, b);
 	if (in_isr(&d, b) || (lost && d.elr >> b & 1))
 		decide(&d, (struct meta_change){ .gone = b, .gone_unclean = lost, .registers = true, .back = -1 }, sure);
 	d.active &= (uint8_t)~(1 << b);
@@ -299,14 +274,13 @@ elect(struct ex_state *s, enum meta_election how, uint8_t variant)
 	struct ex_metadata d = s->history[0];
 
 	for (uint8_t b = 0; b < EX_BROKERS; b++)
-		if (variant >> b & 1 && !report(s, b, variant >= EX_OVERDUE))
+		if (variant >> b & 1 && !report(s, b))
 			return false;
-	reports.arrived = variant % EX_OVERDUE;
-	reports.forced = how == META_UNCLEAN;
+	reports.arrived = variant;
 	decide(&d, (struct meta_change){ .election = how, .gone = -1, .back = -1 }, EX_NOBODY);
 	bool elected = d.leader != s->history[0].leader && commit(s, &d);
 	reports.arrived = 0;
-	reports.forced = false;
+	reports.unproven = false;
 	return elected;
 }
 
@@ -336,21 +310,6 @@ ex_elect_waiting(struct ex_state *s, uint8_t b, uint8_t variant)
 		return false;
 	ex_trace("the controller looks for a leader\n");
 	return elect(s, META_AS_CONFIGURED, variant);
-}
-
-bool
-ex_dispute(struct ex_state *s, uint8_t b, uint8_t variant)
-{
-	struct ex_metadata d = s->history[0];
-
-	(void)variant;
-	if (!s->broker[b].disputes || s->broker[b].leader_epoch != d.leader_epoch)
-		return false;
-	ex_trace("the dispute of broker %d reaches the controller\n", b);
-	decide(&d, (struct meta_change){ .gone = -1, .back = -1, .disputer = &(int32_t){ b } }, EX_NOBODY);
-	if (d.leader == EX_NOBODY && s->forced_out >> b & 1)
-		ex_fail("a replica disputes an unclean election");
-	return commit(s, &d);
 }
 
 /* As src/meta/election/elr.c, it empties the ELR of a partition that has a leader. */

@@ -60,12 +60,11 @@ decide(struct ex_state *s, uint8_t b, struct core_reconcile_event e)
 
 	ex_log_view(&log, s, b);
 	struct core_replica_view view = { .log = log.view, .high = k->log.high, .electable = k->electable,
-		.start_verified = k->start_verified, .tail_verified = k->tail_verified, .may_dispute = k->uncompared };
+		.start_verified = k->start_verified, .tail_verified = k->tail_verified };
 	struct core_reconcile_decision d = core_reconcile(&view, &e);
 	k->start_verified |= d.verifies_start;
 	k->tail_verified |= d.verifies_tail;
 	k->next = d.action == CORE_LOG_ASK_END ? EX_LIST_END : d.action == CORE_LOG_ASK_START ? EX_LIST_START : 0;
-	k->disputes |= d.action == CORE_LOG_DISPUTE;
 	if (d.action == CORE_LOG_TRUNCATE) {
 		ex_check_truncation(s, b, (uint8_t)d.offset);
 		ex_trace("    broker %d truncates to offset %d\n", b, (int)d.offset);
@@ -84,7 +83,7 @@ take_response(struct ex_state *s, uint8_t b, const struct ex_response *r)
 	struct ex_log *log = &s->broker[b].log;
 	bool served = r->kind == CORE_FETCH_SERVED;
 	enum core_reconcile_action action = decide(s, b, (struct core_reconcile_event){ .kind = r->kind, .epoch = r->epoch,
-	    .offset = served && r->count == 0 ? -1 : r->offset, .leader_start = r->start, .leader_high = r->high });
+	    .offset = served && r->count == 0 ? -1 : r->offset, .leader_start = r->start });
 
 	s->broker[b].diverged |= r->kind == CORE_FETCH_DIVERGED && r->start > 0 && r->offset <= r->start;
 	if (served && action == CORE_LOG_KEEP) {

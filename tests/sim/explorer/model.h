@@ -31,7 +31,7 @@ enum ex_fault {
 struct ex_scope {
 	const char *name;
 	bool small;              /* make check runs it */
-	uint8_t brokers;         /* that run; with 2, the third replica is down all the time */
+	uint8_t brokers;         /* that run; with 2, the third replica's broker is not registered */
 	uint8_t records;
 	uint8_t leaders;         /* leader epochs that have a leader */
 	uint8_t history;         /* a broker that is further behind the controller skips metadata, as with a snapshot */
@@ -41,15 +41,13 @@ struct ex_scope {
 	uint8_t isr_size;        /* likewise */
 	bool without_elr;        /* also start without the ELR */
 	bool mixed;              /* the brokers do not report their logs, as those of Kafka and earlier releases */
-	bool strict;             /* rookery.election.wait.ms is -1 */
 };
 
 struct ex_metadata {
 	uint8_t leader, leader_epoch, partition_epoch, recovering;
 	uint8_t isr[EX_BROKERS];  /* in order, filled up with EX_NOBODY */
 	uint8_t elr, active;      /* brokers, as bits */
-	uint8_t uncompared, overruled; /* likewise */
-	uint8_t last_leader;
+	uint8_t last_leader, unclean_epoch;
 	uint8_t broker_epoch[EX_BROKERS];
 	uint8_t min_isr, elr_enabled;
 };
@@ -109,7 +107,6 @@ struct ex_broker {
 	struct ex_leader as_leader;
 	/* As a follower. */
 	uint8_t electable, start_verified, tail_verified;
-	uint8_t uncompared, disputes;
 	uint8_t diverged; /* for the checker: since its last accepted fetch, it was told of a divergence at a log start */
 	uint8_t next; /* the kind of its next request; 0: a fetch */
 	struct ex_response delayed;
@@ -133,7 +130,6 @@ struct ex_state {
 	struct ex_promises promised;
 	uint8_t deleted;                            /* records that a leader has deleted, as bits */
 	uint8_t forced_out;   /* for the checker: brokers, as bits, that have not been in sync since an unclean election */
-	uint8_t high_unknown; /* for the checker: an uncompared replica has missed a failure or a further election */
 	uint8_t leaders, used[EX_FAULTS];
 };
 
@@ -173,9 +169,9 @@ void ex_normalize(struct ex_state *);
 void ex_print(const struct ex_state *);
 
 /* --- controller.c */
-/* The variant of ex_elect_waiting has a bit for each broker whose report has arrived, and EX_OVERDUE. */
-enum { EX_OVERDUE = 1 << EX_BROKERS, EX_REPORT_VARIANTS = 2 * EX_OVERDUE };
-ex_step ex_roll_back, ex_dispute;
+/* The variant of ex_elect_waiting has a bit for each broker whose report has arrived. */
+enum { EX_REPORT_VARIANTS = 1 << EX_BROKERS };
+ex_step ex_roll_back;
 ex_step ex_fence, ex_fence_early, ex_unfence, ex_crash, ex_lose_disk, ex_elect_preferred, ex_elect_unclean,
     ex_set_min_isr, ex_elect_waiting, ex_switch_elr, ex_deliver_request, ex_deliver_copy, ex_deliver_assignment;
 
@@ -212,8 +208,8 @@ void ex_check(struct ex_state *); /* also notes new promises */
 void ex_check_prefix(struct ex_state *, uint8_t leader, uint8_t follower);
 void ex_check_truncation(const struct ex_state *, uint8_t follower, uint8_t offset);
 void ex_promises_reset(struct ex_state *);
-/* After an election that compared logs. complete: it did not give up waiting for a replica. */
-void ex_check_election(struct ex_state *, bool complete);
+bool ex_had_accident(const struct ex_state *); /* a replica has lost records, and has not caught up since */
+void ex_check_election(struct ex_state *); /* after one that compared logs */
 /* One round without faults. False: the partition has recovered as far as its live brokers allow. */
 bool ex_settle(struct ex_state *);
 
