@@ -35,7 +35,7 @@ page_fetch_prepare(struct page_call *c, void *request, const struct rk_json *j)
 	q->topics = asked.topics;
 	q->max_bytes = p->partition_max_bytes;
 	c->scan = (struct page_scan){ .offset = p->fetch_offset, .end = end, .records_max = (int32_t)records,
-		.budget = &c->page->env->budget, .decoder = c->page->decoder };
+		.budget = &c->page->env->budget, .decoder = c->page->decoder, .topic = q->topics.at[0].topic };
 	if (rk_json_get(j, "filter") == NULL)
 		return NULL;
 	struct page_filter *filter = rk_arena_raw(&c->arena, sizeof *filter);

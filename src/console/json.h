@@ -20,6 +20,7 @@ struct page_scan {
 	const struct page_filter *filter; /* NULL: every record matches */
 	struct rk_budget *budget;         /* for decompression; NULL: it is not counted */
 	struct page_decoder *decoder;     /* NULL: Avro is not decoded */
+	struct rk_str topic;              /* for the decoder */
 };
 /* Writes the first matching records as members of an object: "records"; "next", the offset to continue at; "trouble"
  * if the batch before that offset cannot be read; "scanned_bytes" and "scanned_records"; and, if any record was

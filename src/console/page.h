@@ -25,7 +25,8 @@ struct page_decoder {
 	/* Starts a response. Its calls of decode take a few seconds at most. */
 	void (*begin)(struct page_decoder *);
 	/* The text, or the null string and a reason. Both are valid until the next call. */
-	struct rk_str (*decode)(struct page_decoder *, struct rk_avro_frame, const char **why);
+	struct rk_str (*decode)(struct page_decoder *, struct rk_avro_frame, struct rk_str topic, bool is_key,
+	    const char **why);
 	void (*release)(struct page_decoder *);
 };
 

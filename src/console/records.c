@@ -46,7 +46,7 @@ avro(struct reading *r, struct kp_record k, bool is_key)
 	if (!r->has_decoded)
 		r->scan->decoder->begin(r->scan->decoder);
 	r->has_decoded = true;
-	struct rk_str json = r->scan->decoder->decode(r->scan->decoder, frame, &why);
+	struct rk_str json = r->scan->decoder->decode(r->scan->decoder, frame, r->scan->topic, is_key, &why);
 	rk_out_print(r->out, ",\"%s_avro\":{\"schema\":\"%s\",\"%s\":", is_key ? "key" : "value",
 	    rk_avro_id_text(frame.id, id), json.len < 0 ? "error" : "json");
 	if (json.len < 0)

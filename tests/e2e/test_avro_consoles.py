@@ -15,6 +15,7 @@ SCHEMA = record("shop.Order", id="long", note=["null", "string"], weight="float"
 ORDER = long(2**62) + b"\2" + sized('é"\n'.encode()) + struct.pack("<f", 0.1) + b"\2\2a\1\0" + sized(b"\xfb") + b"\0"
 STANDARD = r'{"id":4611686018427387904,"note":{"string":"é\"\n"},"weight":0.1,"tags":{"a":true},"price":"û","next":null}'
 READABLE = r'{"id":4611686018427387904,"note":"é\"\n","weight":0.1,"tags":{"a":true},"price":-0.05,"next":null}'
+LOOKUPS = ["/schemas/ids/2?subject=t-key", "/schemas/ids/1?subject=t-value"]
 LOGIN = "Basic " + base64.b64encode(b"ann:secret").decode()
 
 
@@ -37,7 +38,7 @@ def test_consumer(start_node, connect, port, check):
     got = consume("--property=print.key=true", "--property=print.schema.ids=true")
     check.equal("keys, values and IDs are printed", got.stdout.split("\n")[:2], [f"7\t2\t{STANDARD}\t1", "7\t2\tnull\tnull"])
     check("other data ends the command", got.returncode == 1 and "offset 2 of partition 0: Unknown magic byte" in got.stderr, got.stderr)
-    check.equal("each schema is requested once", len(registry.requests), 2)
+    check.equal("each schema is requested once, with the subject that selects its context", registry.requests, LOOKUPS)
     registry.fault = 503
     got = consume("--skip-message-on-error", "--group", "g")
     check("an outage is not skipped", got.returncode == 1 and "HTTP 503" in got.stderr, got.stderr)
@@ -66,6 +67,7 @@ def test_web_console(start_node, connect, port, check):
     check("a refused login is named", "HTTP 401" in fetch(0))
     file.write_text("basic.auth.user.info=ann:secret\n")
     check.equal("Avro is decoded", [fetch(0, "key"), fetch(0), fetch(1), fetch(2), fetch(5)], ["7", READABLE, None, None, READABLE])
+    check.equal("the subject selects the context", registry.requests[-2:], LOOKUPS)
     check("a silent server does not hold the response", "Cannot load schema 9" in fetch(3))
     before = len(registry.requests)
     produce(connect(node), "t", [b"\0\0\0\0\x0a"])

@@ -79,7 +79,8 @@ batches(const uint8_t *p, size_t n, struct rk_arena *a)
 	if (n >= KP_BATCH_HEAD) /* else its checksum would hide the rest */
 		kp_batch_seal(copy, n);
 	for (int round = 0; round < 3; round++) {
-		const struct page_scan scan = { 1, round < 2 ? INT64_MAX : 7, 5, round < 2 ? NULL : &filter, NULL, NULL };
+		const struct page_scan scan = { 1, round < 2 ? INT64_MAX : 7, 5, round < 2 ? NULL : &filter, NULL, NULL,
+			RK_STR_NULL };
 		rk_out_init(&o, a);
 		rk_out_print(&o, "{");
 		page_records(round > 0 ? copy : p, n, &scan, &o);

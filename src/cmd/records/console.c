@@ -230,14 +230,14 @@ print_field(FILE *out, const struct cmd_formatter *f, enum cmd_codec codec, stru
 
 /* The null string: it cannot be decoded; that has been said. */
 static struct rk_str
-decode_avro(struct host_printer *p, const struct cmd_shown *r, struct rk_str field, struct rk_str header,
+decode_avro(struct host_printer *p, const struct cmd_shown *r, bool is_key, struct rk_str header,
     char id[RK_AVRO_ID_TEXT])
 {
 	struct rk_avro_frame frame;
-	bool is_framed = rk_avro_unframe(field, header, &frame);
+	bool is_framed = rk_avro_unframe(is_key ? r->key : r->value, header, &frame);
 
 	for (int retries = 0; is_framed; retries++) {
-		struct rk_str text = host_printer_print(p, frame, 0);
+		struct rk_str text = host_printer_print(p, frame, r->topic, is_key, 0);
 		rk_avro_id_text(frame.id, id);
 		if (text.len >= 0)
 			return text;
@@ -261,7 +261,7 @@ print_data(FILE *out, const struct cmd_formatter *f, const struct cmd_shown *r, 
 
 	if (codec != CMD_AS_AVRO)
 		return print_field(out, f, codec, field);
-	if (field.at != NULL && (field = decode_avro(f->avro, r, field, header, id)).len < 0)
+	if (field.at != NULL && (field = decode_avro(f->avro, r, is_key, header, id)).len < 0)
 		return false;
 	print_field(out, f, CMD_AS_BYTES, field);
 	if (f->id_sep != NULL)

@@ -70,7 +70,7 @@ struct cmd_shown {
 	const char *clock; /* "CreateTime" or "LogAppendTime"; NULL: it has no time */
 	int64_t ms, offset;
 	int32_t partition, deliveries; /* 0: nobody counts them */
-	struct rk_str key, value;
+	struct rk_str topic, key, value;
 	bool (*header)(void *arg, struct rk_str *name, struct rk_str *value); /* the next; false: no more */
 	void *arg;
 };

@@ -75,6 +75,7 @@ print_record(struct job *j, const rd_kafka_message_t *m)
 	struct headers h = {.rd = j->rd};
 	rd_kafka_timestamp_type_t type;
 	struct cmd_shown r = {.partition = m->partition,
+	    .topic = rk_str_of(j->rd->topic_name(m->rkt)),
 	    .offset = m->offset,
 	    .ms = j->rd->message_timestamp(m, &type),
 	    .key = {m->key, m->key == NULL ? -1 : (int32_t)m->key_len},

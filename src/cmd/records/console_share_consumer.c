@@ -41,6 +41,7 @@ print(const struct job *j, const struct cmd_held *h)
 	struct kp_record r = h->record;
 	struct cmd_shown shown = {.clock = h->append_time ? "LogAppendTime" : "CreateTime",
 	    .ms = r.ms,
+	    .topic = j->s.topic,
 	    .offset = r.offset,
 	    .partition = h->partition,
 	    .deliveries = h->deliveries,

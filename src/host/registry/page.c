@@ -105,7 +105,7 @@ begin(struct page_decoder *ops)
 }
 
 static struct rk_str
-decode(struct page_decoder *ops, struct rk_avro_frame frame, const char **why)
+decode(struct page_decoder *ops, struct rk_avro_frame frame, struct rk_str topic, bool is_key, const char **why)
 {
 	struct decoder *d = rk_of(ops, struct decoder, ops);
 	bool is_late = !has_time(d);
@@ -113,7 +113,7 @@ decode(struct page_decoder *ops, struct rk_avro_frame frame, const char **why)
 	if (is_late) /* other responses wait for this worker */
 		d->printer.resume_ms = now_ms() + FAILURE_MS;
 	*why = is_late ? "The schema registry is too slow. Reload the messages" : d->printer.registry.why;
-	return d->is_ready && !is_late ? host_printer_print(&d->printer, frame, now_ms()) : RK_STR_NULL;
+	return d->is_ready && !is_late ? host_printer_print(&d->printer, frame, topic, is_key, now_ms()) : RK_STR_NULL;
 }
 
 static void

@@ -2,11 +2,12 @@
 #include "src/host/registry/printer.h"
 #include "src/host/registry/request.h"
 
-enum { CACHE_MAX = 32 << 20 };
+enum { CACHE_MAX = 32 << 20, SUBJECT_BYTES = 256 };
 
 struct entry {
 	struct rk_node node;
 	char id[RK_AVRO_GUID_BYTES];
+	char subject[SUBJECT_BYTES];
 	const struct rk_avro_type *type; /* NULL: the lookup has failed */
 	enum host_registry_fault fault;
 	int64_t retry_ms;
@@ -39,13 +40,14 @@ host_printer_free(struct host_printer *p)
 
 /* NULL: lookups are paused, or there is no memory. */
 static struct entry *
-entry_of(struct host_printer *p, struct rk_str id, int64_t now_ms)
+entry_of(struct host_printer *p, struct rk_str id, const char *subject, int64_t now_ms)
 {
-	uint64_t hash = rk_hash(id.at, (size_t)id.len, 0);
+	uint64_t hash = rk_hash(id.at, (size_t)id.len, rk_hash(subject, strlen(subject), 0));
 	struct entry *e = NULL;
 
 	for (struct rk_node *n = rk_map_first(&p->schemas, hash); n != NULL && e == NULL; n = rk_map_next(n))
-		if (memcmp(rk_of(n, struct entry, node)->id, id.at, (size_t)id.len) == 0)
+		if (memcmp(rk_of(n, struct entry, node)->id, id.at, (size_t)id.len) == 0
+		    && strcmp(rk_of(n, struct entry, node)->subject, subject) == 0)
 			e = rk_of(n, struct entry, node);
 	if (e != NULL && (e->type != NULL || now_ms < e->retry_ms))
 		return e;
@@ -59,10 +61,11 @@ entry_of(struct host_printer *p, struct rk_str id, int64_t now_ms)
 	if ((e = rk_arena_get(&p->cache, 1, sizeof *e)) == NULL)
 		return NULL;
 	memcpy(e->id, id.at, (size_t)id.len);
+	rk_str_copy(e->subject, sizeof e->subject, rk_str_of(subject));
 	rk_map_add(&p->schemas, &e->node, hash);
 
 	struct host_registry_schema schema;
-	if (host_registry_by_id(&p->registry, id, NULL, &p->cache, &schema)) {
+	if (host_registry_by_id(&p->registry, id, subject, &p->cache, &schema)) {
 		e->type = schema.type;
 	} else {
 		e->fault = p->registry.fault;
@@ -75,12 +78,14 @@ entry_of(struct host_printer *p, struct rk_str id, int64_t now_ms)
 }
 
 struct rk_str
-host_printer_print(struct host_printer *p, struct rk_avro_frame frame, int64_t now_ms)
+host_printer_print(struct host_printer *p, struct rk_avro_frame frame, struct rk_str topic, bool is_key, int64_t now_ms)
 {
-	const struct entry *e = entry_of(p, frame.id, now_ms);
-	char id[RK_AVRO_ID_TEXT];
+	char id[RK_AVRO_ID_TEXT], subject[SUBJECT_BYTES];
 	struct rk_out out;
 
+	snprintf(subject, sizeof subject, "%.*s-%s", (int)rk_min(rk_max(topic.len, 0), 249), topic.len > 0 ? topic.at : "",
+	    is_key ? "key" : "value");
+	const struct entry *e = entry_of(p, frame.id, subject, now_ms);
 	if (e == NULL || e->type == NULL) {
 		host_registry_fail(&p->registry, e == NULL ? HOST_REGISTRY_UNAVAILABLE : e->fault, "Cannot load schema %s: %s",
 		    rk_avro_id_text(frame.id, id), e == NULL ? "lookups are paused after a failure" : e->why);

@@ -20,7 +20,8 @@ struct host_printer {
 rk_must_use bool host_printer_init(struct host_printer *p, host_registry_value *value, const void *arg,
     enum rk_avro_style style, size_t text_max);
 void host_printer_free(struct host_printer *);
-/* The text, which is valid until the next call, or the null string after a failure; see registry.why.
- * The time is monotonic. */
-struct rk_str host_printer_print(struct host_printer *, struct rk_avro_frame, int64_t now_ms);
+/* The text, which is valid until the next call, or the null string after a failure; see registry.why. The topic's
+ * subject selects the registry's context, which has its own IDs. The time is monotonic. */
+struct rk_str host_printer_print(struct host_printer *, struct rk_avro_frame, struct rk_str topic, bool is_key,
+    int64_t now_ms);
 #endif

@@ -53,10 +53,20 @@ get_version(struct host_registry *r, const char *subject, int64_t version, struc
 	    : rk_arena_print(a, "/subjects/%s/versions/%" PRId64 "?deleted=true", escaped, version).at, NULL, a);
 }
 
-static bool load(struct loader *, const struct rk_json *response, const struct rk_avro_type **);
+/* A subject of the form :.CONTEXT:NAME starts with its context. Returns that prefix, which may be empty. */
+static struct rk_str
+context_of(const char *subject)
+{
+	const char *end = subject != NULL && strncmp(subject, ":.", 2) == 0 ? strchr(subject + 2, ':') : NULL;
 
+	return end == NULL ? rk_lit("") : (struct rk_str){ subject, (int32_t)(end + 1 - subject) };
+}
+
+static bool load(struct loader *, const struct rk_json *response, const char *subject, const struct rk_avro_type **);
+
+/* A reference without a context is in that of the subject that refers to it. */
 static bool
-load_reference(struct loader *l, const struct rk_json *reference)
+load_reference(struct loader *l, const struct rk_json *reference, struct rk_str context)
 {
 	struct host_registry *r = l->registry;
 	struct rk_str subject = rk_json_text(reference, "subject");
@@ -65,6 +75,10 @@ load_reference(struct loader *l, const struct rk_json *reference)
 
 	if (subject.len <= 0 || !rk_json_int(rk_json_get(reference, "version"), &version))
 		return lacks(r, "reference");
+	if (context_of(subject.at).len == 0)
+		subject = rk_arena_print(l->parser.arena, "%.*s%s", context.len, context.at, subject.at);
+	if (l->parser.arena->over)
+		return host_registry_fail(r, HOST_REGISTRY_REFUSED, "its references are too large");
 	if (rk_set_seen(&l->references, subject, version))
 		return true;
 	if (l->references.count > REFERENCES_MAX)
@@ -72,32 +86,35 @@ load_reference(struct loader *l, const struct rk_json *reference)
 	const struct rk_json *response = get_version(r, subject.at, version, l->parser.arena);
 	if (response == NULL && r->fault == HOST_REGISTRY_MISSING)
 		return host_registry_fail(r, HOST_REGISTRY_REFUSED, "its reference to %.200s is broken: %s", subject.at, r->why);
-	return response != NULL && load(l, response, &type);
+	return response != NULL && load(l, response, subject.at, &type);
 }
 
+/* The subject is the one that was asked for, or NULL. The response may name another, as for an alias. */
 static bool
-load(struct loader *l, const struct rk_json *response, const struct rk_avro_type **type)
+load(struct loader *l, const struct rk_json *response, const char *subject, const struct rk_avro_type **type)
 {
-	struct rk_str text = rk_json_text(response, "schema");
+	struct rk_str text = rk_json_text(response, "schema"), named = rk_json_text(response, "subject");
+	struct rk_str context = context_of(named.len > 0 && context_of(named.at).len > 0 ? named.at : subject);
 
 	if (text.len < 0)
 		return lacks(l->registry, "schema");
 	if (!check_format(l->registry, response))
 		return false;
 	for (const struct rk_json *j = rk_json_items(rk_json_get(response, "references")); j != NULL; j = j->next)
-		if (!load_reference(l, j))
+		if (!load_reference(l, j, context))
 			return false;
 	return (*type = rk_avro_parse(&l->parser, text)) != NULL
 	    || host_registry_fail(l->registry, HOST_REGISTRY_REFUSED, "it is not a valid Avro schema: %s", l->parser.why);
 }
 
 static bool
-load_all(struct host_registry *r, const struct rk_json *response, struct rk_arena *a, const struct rk_avro_type **type)
+load_all(struct host_registry *r, const struct rk_json *response, const char *subject, struct rk_arena *a,
+    const struct rk_avro_type **type)
 {
 	struct loader l = { .registry = r, .references = rk_set_make(a, 8) };
 
 	rk_avro_parser_init(&l.parser, a);
-	return load(&l, response, type);
+	return load(&l, response, subject, type);
 }
 
 /* A login may lack the right to list the subjects, and a long list does not fit. */
@@ -135,6 +152,21 @@ confirm_missing(struct host_registry *r)
 	    is_empty ? "schemas at all" : "such schema");
 }
 
+/* The registry looks for an ID in all contexts that have the subject, but older ones do not say where they found it.
+ * This asks them. One that lacks the route has no contexts. */
+static bool
+find_subject(struct host_registry *r, const char *id, const char **subject, struct rk_arena *a)
+{
+	const struct rk_json *all = host_registry_request(r,
+	    rk_arena_print(a, "/schemas/ids/%s/subjects?deleted=true&subject=%s", id, host_registry_escape(a, *subject)).at,
+	    NULL, a);
+	const struct rk_json *first = rk_json_items(all);
+
+	if (first != NULL && first->kind == RK_JSON_STRING)
+		*subject = first->text.at;
+	return all != NULL || (r->status >= 400 && r->status <= 405);
+}
+
 bool
 host_registry_by_id(struct host_registry *r, struct rk_str id, const char *subject, struct rk_arena *a,
     struct host_registry_schema *s)
@@ -146,9 +178,16 @@ host_registry_by_id(struct host_registry *r, struct rk_str id, const char *subje
 	const struct rk_json *response = host_registry_request(r, path, NULL, a);
 
 	s->id = is_guid ? -1 : (int32_t)rk_get32(id.at + 1);
-	if (response == NULL && r->fault == HOST_REGISTRY_MISSING) /* The schema may belong to another subject. */
-		return has_query ? host_registry_by_id(r, id, NULL, a, s) : confirm_missing(r);
-	return response != NULL && load_all(r, response, a, &s->type);
+	if (response == NULL && r->fault == HOST_REGISTRY_MISSING) { /* It may belong to another subject of the context. */
+		struct rk_str context = context_of(subject);
+		if (!has_query || rk_str_is(context, subject))
+			return confirm_missing(r);
+		return host_registry_by_id(r, id, context.len == 0 ? NULL : rk_arena_str(a, context).at, a, s);
+	}
+	if (response != NULL && has_query && rk_json_text(response, "subject").len <= 0
+	    && rk_json_items(rk_json_get(response, "references")) != NULL && !find_subject(r, text, &subject, a))
+		return false;
+	return response != NULL && load_all(r, response, is_guid ? NULL : subject, a, &s->type);
 }
 
 bool
@@ -156,7 +195,7 @@ host_registry_latest(struct host_registry *r, const char *subject, struct rk_are
 {
 	const struct rk_json *response = get_version(r, subject, -1, a);
 
-	return response != NULL && read_id(r, response, &s->id) && load_all(r, response, a, &s->type);
+	return response != NULL && read_id(r, response, &s->id) && load_all(r, response, subject, a, &s->type);
 }
 
 bool

@@ -55,7 +55,7 @@ class Registry(http.server.ThreadingHTTPServer):
         self.fault: int | None = None  # the status of all responses
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def add(self, subject: str, schema: Any, **more: Any) -> bytes:
+    def add(self, subject: str, schema: Any, /, **more: Any) -> bytes:
         """Returns the prefix of data with that schema."""
         entry = {"schema": schema if isinstance(schema, str) else json.dumps(schema), **more}
         with self.lock:
@@ -81,6 +81,8 @@ class Registry(http.server.ThreadingHTTPServer):
                 found = [entry for entry in self.subjects.get(subject, []) if entry == json.loads(body)]
             case ["subjects", subject, "versions", version]:
                 found = self.subjects.get(subject, [])[-1 if version == "latest" else int(version) - 1:]
+            case ["schemas", "ids", number, "subjects"]:
+                return 200, [name for name, entries in self.subjects.items() if self.schemas[int(number) - 1] in entries]
             case ["schemas", kind, number]:
                 number = int(number.replace("-", ""), 16 if kind == "guids" else 10)
                 found = self.schemas[number - 1:number]
