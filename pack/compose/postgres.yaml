@@ -26,7 +26,6 @@ services:
     depends_on:
       rookery: {condition: service_healthy}
       postgres: {condition: service_healthy}
-    ports: ["127.0.0.1:8083:8083"]
     configs: [{source: connector, target: /etc/shop.properties}]
     environment:
       BOOTSTRAP_SERVERS: rookery:19092

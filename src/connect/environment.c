@@ -2,6 +2,7 @@
 #include "src/connect/environment.h"
 #include <ctype.h>
 #include "base/logging/names.h"
+#include "src/host/connect/system.h"
 
 #define JSON "org.apache.kafka.connect.json.JsonConverter"
 
@@ -114,7 +115,15 @@ connect_environment_load(struct cmd_props *props, char *const *variables, struct
 		take_aliases(props, variables, p->arena);
 	if (cmd_props_get(props, "listeners") == NULL && connect_props_number(props, "rest.port", 8083) != 8083)
 		rk_say(RK_WARN, "REST_PORT and CONNECT_REST_PORT are ignored, as since Kafka 3.0. Set CONNECT_LISTENERS.");
-	connect_props_default(props, "listeners", "http://:8083");
+	/* The REST API shows passwords, so it leaves the container by default only with a login. */
+	if (cmd_props_get(props, "listeners") == NULL) {
+		if (rk_str_of(cmd_props_get(props, "rookery.rest.password.file")).len > 0)
+			cmd_props_set(props, "listeners", "http://:8083");
+		else
+			rk_say(RK_INFO, "The REST API is reachable only inside the container. To open it, set "
+			    "CONNECT_ROOKERY_REST_PASSWORD_FILE, or CONNECT_LISTENERS.");
+		connect_props_default(props, "rest.advertised.host.name", host_machine_name(p->arena));
+	}
 	if (cmd_props_get(props, "log4j.root.loglevel") != NULL)
 		set_log_level(cmd_props_get(props, "log4j.root.loglevel"));
 	for (const struct alias *alias = aliases; alias < aliases + rk_countof(aliases); alias++)

@@ -43,6 +43,18 @@ def test_variables(start_node, port, check, variables, ignored):
     check.equal("SIGTERM stops it", worker.stop(), 0)
 
 
+@pytest.mark.parametrize("has_login", [False, True])
+def test_default_listener(namespace, check, has_login):
+    Path("passwords").write_text("ann: secret\n")
+    variables = {name: value.format(broker="127.0.0.1:9092") for name, value in DEBEZIUM.items() if name != "LOG_LEVEL"}
+    worker = Worker("", 8083)
+    worker.command = lambda: command(variables | ({"CONNECT_ROOKERY_REST_PASSWORD_FILE": os.path.abspath("passwords")} if has_login else {}))
+    worker.start(wait=False)
+    assert until(lambda: "REST API listens" in worker.output()), worker.output()
+    check("it leaves loopback only with a login", f"listens on http://{'' if has_login else '127.0.0.1'}:8083" in worker.output(), worker.output())
+    check.equal("which is then required", worker.call("GET", "/")[0] == 401, has_login)
+
+
 def test_missing_variables(check):
     done = subprocess.run(command({"CONFIG_STORAGE_TOPIC": "c"}), capture_output=True, text=True)
     check("they are named", done.returncode == 1 and "Set these variables: BOOTSTRAP_SERVERS, OFFSET_STORAGE_TOPIC." in done.stderr, done.stderr)
