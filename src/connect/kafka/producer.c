@@ -236,17 +236,16 @@ configure(struct connect_sender *s, const struct cmd_props *props, struct rk_are
 }
 
 struct connect_producer *
-connect_producer_open(const struct cmd_props *props, const char *transactional_id,
-    const _Atomic int64_t *lease_until_ms,
-    struct connect_error *e)
+connect_producer_open(const struct cmd_props *props, const char *task_id, bool has_transactions,
+    const _Atomic int64_t *lease_until_ms, struct connect_error *e)
 {
 	struct connect_producer *p = rk_new(struct connect_producer);
 
 	*p = (struct connect_producer){ .arena = CONNECT_ARENA, .monitor = host_monitor_new(), .references = 2,
-		.is_initializing = transactional_id != NULL, .pass_since_ms = INT64_MAX, .trouble_since_ms = INT64_MAX,
+		.is_initializing = has_transactions, .pass_since_ms = INT64_MAX, .trouble_since_ms = INT64_MAX,
 		.idle_ms_max = positive(props, "connections.max.idle.ms", 540000) };
-	p->sender = (struct connect_sender){ .transactional_id =
-	    rk_str_of(connect_copy(&p->arena, rk_str_of(transactional_id))),
+	struct rk_str id = rk_str_of(connect_copy(&p->arena, rk_str_of(task_id)));
+	p->sender = (struct connect_sender){ .task_id = id, .transactional_id = has_transactions ? id : RK_STR_NULL,
 		.lease_until_ms = lease_until_ms, .producer_id = -1, .epoch = -1, .needs_epoch = true, .coordinator = CMD_ANY,
 		.transaction = 1, .due_ms = p->is_initializing ? 0 : INT64_MAX, .trouble_since_ms = INT64_MAX };
 	rk_list_init(&p->sender.active);

@@ -31,9 +31,11 @@ struct connect_progress {
 	struct connect_error error;     /* why it has failed or is stalled */
 };
 
-/* Takes the configs of Java's producer. With a transactional ID, it has fenced its predecessor once it is settled.
- * It sends nothing after the lease's end, which must stay readable until the process exits. */
-struct connect_producer *connect_producer_open(const struct cmd_props *, const char *transactional_id,
+/* Takes the configs of Java's producer. The task's ID, which may be NULL, is a transactional ID. It gives the producer
+ * a higher epoch than its predecessors', so a partition refuses their late records once it has one of this producer.
+ * With transactions, it has fenced them everywhere once it is settled. It sends nothing after the lease's end, which
+ * must stay readable until the process exits. */
+struct connect_producer *connect_producer_open(const struct cmd_props *, const char *task_id, bool has_transactions,
     const _Atomic int64_t *lease_until_ms, struct connect_error *);
 /* Drops the unsent records, and tries briefly to abort an open transaction. NULL is allowed. */
 void connect_producer_close(struct connect_producer *);

@@ -57,7 +57,7 @@ struct connect_producer_topic {
 struct connect_sender {
 	/* These are constant while the thread runs. */
 	const char *bootstrap, *client_id;
-	struct rk_str transactional_id; /* may be null */
+	struct rk_str transactional_id; /* the task's ID; null without transactions */
 	int64_t request_bytes_max, request_ms, metadata_age_ms, sticky_bytes;
 	enum kp_codec codec;
 	int level;
@@ -68,9 +68,11 @@ struct connect_sender {
 	struct connect_buffer addresses; /* the bootstrap list and the known brokers, with commas */
 	struct rk_map topics;
 	struct rk_list active; /* the topics with records */
+	struct rk_str task_id; /* under which it gets its epochs; may be null */
 	int64_t producer_id;   /* -1: none yet */
 	int16_t epoch;
 	bool needs_epoch, can_bump_epoch;
+	int64_t epoch_ms; /* when it got the epoch */
 	int32_t coordinator; /* -1: unknown */
 	int64_t transaction; /* counts from 1 */
 	int64_t transaction_timeout_ms, fallback_timeout_ms;

@@ -4,40 +4,56 @@
 #include "protocol/gen/init_producer_id.h"
 #include "src/cmd/client/group.h"
 #include "src/connect/kafka/sender.h"
+#include "src/host/connect/system.h"
 
 /* The version of all three requests: the last AddPartitionsToTxn for clients, and the first InitProducerId that
  * can raise the caller's own epoch. */
 enum { VERSION_MAX = 3 };
+enum { RENEW_MS = 3600000 };
 
 static bool
 reach_coordinator(struct connect_sender *s, struct cmd_client *c)
 {
-	return (s->transactional_id.len < 0 || s->coordinator >= 0
-	    || cmd_coordinator(c, 1, s->transactional_id, &s->coordinator))
+	return (s->task_id.len < 0 || s->coordinator >= 0 || cmd_coordinator(c, 1, s->task_id, &s->coordinator))
 	    && connect_sender_reach(s, c, s->coordinator);
 }
 
-bool
-connect_sender_init_epoch(struct connect_sender *s, struct cmd_client *c)
+/* The coordinator forgets an ID that has no transactions, and its next producer would then fence nobody. A new epoch
+ * keeps the ID. It restarts the sequences, so no batch may be in doubt. */
+static bool
+must_renew(const struct connect_sender *s)
 {
-	struct kp_init_producer_id_req req = { .transactional_id = s->transactional_id,
+	if (s->task_id.len < 0 || s->transactional_id.len >= 0 || host_clock_ms() - s->epoch_ms < RENEW_MS)
+		return false;
+	rk_list_each(&s->active, m) {
+		const struct connect_producer_topic *t = rk_of(m, struct connect_producer_topic, active);
+		for (int32_t i = 0; i < t->count; i++)
+			if (t->partitions[i].batch_count > 0)
+				return false;
+	}
+	return s->can_bump_epoch;
+}
+
+static bool
+request_epoch(struct connect_sender *s, struct cmd_client *c)
+{
+	struct kp_init_producer_id_req req = { .transactional_id = s->task_id,
 		.transaction_timeout_ms = (int32_t)s->transaction_timeout_ms, .producer_id = s->producer_id,
 		    .producer_epoch = s->epoch };
 	struct kp_init_producer_id_res res;
 
-	if (!s->needs_epoch)
-		return true;
 	if (!reach_coordinator(s, c) || !cmd_client_call_max(c, s->coordinator, KP_INIT_PRODUCER_ID, VERSION_MAX, &req, &res))
 		return false;
 	if (rk_err_of_wire(res.error_code) == RK_INVALID_TRANSACTION_TIMEOUT
 	    && s->transaction_timeout_ms != s->fallback_timeout_ms) {
 		s->transaction_timeout_ms = s->fallback_timeout_ms;
-		return connect_sender_init_epoch(s, c);
+		return request_epoch(s, c);
 	}
 	if (!cmd_client_good(c, res.error_code, RK_STR_NULL))
 		return false;
 	s->producer_id = res.producer_id;
 	s->epoch = res.producer_epoch;
+	s->epoch_ms = host_clock_ms();
 	s->can_bump_epoch = c->version == VERSION_MAX;
 	s->needs_epoch = s->has_stray_commit = false;
 	for (struct rk_node *n = rk_map_walk(&s->topics, NULL); n != NULL; n = rk_map_walk(&s->topics, n)) {
@@ -46,6 +62,28 @@ connect_sender_init_epoch(struct connect_sender *s, struct cmd_client *c)
 			t->partitions[i].sequence = 0;
 	}
 	return true;
+}
+
+bool
+connect_sender_init_epoch(struct connect_sender *s, struct cmd_client *c)
+{
+	s->needs_epoch = s->needs_epoch || must_renew(s);
+	if (!s->needs_epoch || request_epoch(s, c))
+		return true;
+	if (c->err == RK_COORDINATOR_NOT_AVAILABLE)
+		return cmd_client_fail(c, c->err,
+		    "no transaction coordinator is available. The cluster needs transaction.state.log.replication.factor brokers");
+	if (c->err != RK_TRANSACTIONAL_ID_AUTHORIZATION_FAILED || s->transactional_id.len >= 0)
+		return false;
+	/* Java's worker needs no such ACL, so the task goes on as Java's does. */
+	rk_say(RK_WARN,
+	    "The ACLs deny the transactional ID %s, so a frozen worker's late records are not fenced. Run rookery acls --add "
+	    "--allow-principal User:NAME --operation Write --transactional-id %s, and restart the task.",
+	    s->task_id.at, s->task_id.at);
+	s->task_id = RK_STR_NULL;
+	s->producer_id = s->epoch = -1;
+	s->coordinator = CMD_ANY;
+	return request_epoch(s, c);
 }
 
 /* Returns the number of partitions that it has put into the request. */

@@ -145,9 +145,8 @@ start_producer(struct source *src)
 	connect_props_default(&props, "client.id", connect_print(&s->connector.arena, "connector-producer-%s", s->id));
 	src->buffer_bytes = rk_min(connect_props_number(&props, "buffer.memory", 0), 1 << 30);
 	src->producer = connect_producer_open(&props,
-	    src->exactly_once ? connect_connector_transactional_id(&s->connector, s->index) : NULL,
-	    &t->runtime->lease_until_ms,
-	    src->error);
+	    s->connector.settings->is_distributed ? connect_connector_transactional_id(&s->connector, s->index) : NULL,
+	    src->exactly_once, &t->runtime->lease_until_ms, src->error);
 	cmd_props_free(&props);
 	return src->producer != NULL
 	    && (!src->exactly_once || (drain(src) && t->runtime->is_current(t->runtime, t->name, t->version, src->error)));

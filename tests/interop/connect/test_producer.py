@@ -15,7 +15,7 @@ from cluster import ROOKERY
 from connect_lib import FILE_SOURCE, QUICK_GROUPS, STRING, Postgres, Worker, end_offset, read_topic
 from waiting import until
 
-PRODUCE, METADATA, END_TXN = 0, 3, 26
+PRODUCE, METADATA, INIT_PRODUCER_ID, END_TXN = 0, 3, 22, 26
 
 
 class Relay:
@@ -129,7 +129,38 @@ def test_lost_and_late_requests(start_node, port, check, exactly_once, seed=1):
             lines += append(len(lines), 200)
             assert until(lambda: values(broker)[-1:] == lines[-1:]), worker.output()[-2000:]
         check("every record is stored once, in order", values(broker) == lines)
-        check("the task has not restarted", "restarts in" not in worker.output())
+        # The coordinator cannot tell a late copy of the first InitProducerId from a successor's, so that fences the task.
+        restarts = [line for line in worker.output().splitlines() if "restarts in" in line]
+        may_be_fenced = relay.seen[INIT_PRODUCER_ID, "late"] * (exactly_once == "enabled")
+        check("nothing else restarts the task", len(restarts) <= may_be_fenced, (restarts, relay.seen))
+
+
+def test_replaced_task(start_node, port, check):
+    """A request of the old worker, which stands for a frozen one, arrives after the newer records of its successor."""
+    broker, lines = f"127.0.0.1:{port}", append(0, 10)
+    with Relay(port + 4, port, lambda key: "late" if key == PRODUCE else None) as relay:
+        start_node(*relay.configs)
+        create_topic(broker, "t")
+        worker = Worker(broker, port + 2, configs={"session.timeout.ms": 3000, "heartbeat.interval.ms": 500}).start()
+        worker.create("in", file_source())
+        assert until(lambda: relay.late), worker.output()
+        worker.kill()
+        relay.fault = lambda key: None
+        lines += append(10, 10)
+        worker.start()
+        assert until(lambda: not relay.late and worker.offsets("in")), worker.output()
+        check("the broker refuses it", values(broker) == lines, [int(v) for v in values(broker)])
+
+
+def test_denied_task_id(start_node, port, check):
+    start_node(*QUICK_GROUPS, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+    broker, lines = f"127.0.0.1:{port}", append(0, 10)
+    subprocess.run([ROOKERY, "acls", "--bootstrap-server", broker, "--add", "--deny-principal", "User:*", "--operation", "All",
+                    "--transactional-id", "*"], check=True, capture_output=True)
+    worker = Worker(broker, port + 2).start()
+    worker.create("in", file_source())
+    check("the ACLs of Java's worker suffice", until(lambda: values(broker) == lines), worker.tasks("in"))
+    check("the log names the missing one", "--transactional-id connect-in-0" in worker.output())
 
 
 def test_stale_broker(start_node, port, check):
