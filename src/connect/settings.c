@@ -47,8 +47,6 @@ const struct connect_key connect_worker_keys[] = {
 	{ "config.providers", CONNECT_KEY_LIST, "",
 	    .doc = "The names of the providers for placeholders such as ${file:PATH:KEY}." },
 	{ CONNECT_ALLOWED_PATHS, CONNECT_KEY_LIST, "", .doc = "The directories in which connector configs may name files." },
-	{ CONNECT_SHARED_LOGIN, CONNECT_KEY_BOOLEAN, "false",
-	    .doc = "Whether connectors may use the worker's PostgreSQL password and client key, such as PGPASSWORD." },
 	{ "listeners", CONNECT_KEY_LIST, "http://127.0.0.1:8083", .doc = "The http and https addresses of the REST API." },
 	{ "rest.advertised.host.name", CONNECT_KEY_STRING, .doc = "The host in this worker's ID." },
 	{ "rest.advertised.port", CONNECT_KEY_INT, .doc = "The port in this worker's ID." },
@@ -203,7 +201,7 @@ check_mode(struct connect_settings *s, const struct connect_config *c, const cha
 		    "PropertyFileLoginModule.");
 }
 
-/* These keys protect the worker, so a misspelled one must not be ignored. */
+/* These keys protect the worker, so a misspelled one must not be ignored. None of them is about PostgreSQL. */
 static void
 check_own_keys(const struct cmd_props *props, struct connect_problems *p)
 {
@@ -211,7 +209,8 @@ check_own_keys(const struct cmd_props *props, struct connect_problems *p)
 		const struct connect_key *k = connect_worker_keys;
 		while (k->name != NULL && strcmp(k->name, props->at[i].key) != 0)
 			k++;
-		if (k->name == NULL && connect_after_prefix(props->at[i].key, "rookery.") != NULL)
+		if (k->name == NULL && connect_after_prefix(props->at[i].key, "rookery.") != NULL
+		    && connect_after_prefix(props->at[i].key, "rookery.postgres.") == NULL)
 			connect_problem(p, props->at[i].key, "%s is not a key of the worker. Correct or remove it.", props->at[i].key);
 	}
 }

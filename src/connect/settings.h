@@ -5,7 +5,6 @@
 #include "src/connect/config.h"
 
 #define CONNECT_ALLOWED_PATHS "rookery.allowed.paths"
-#define CONNECT_SHARED_LOGIN "rookery.postgres.shared.login"
 
 struct connect_settings {
 	struct rk_arena arena;

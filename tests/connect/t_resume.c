@@ -25,6 +25,7 @@ static struct model {
 	struct connect_buffer offset; /* the stored one */
 	uint32_t next;                /* the record after the last emitted one */
 	bool may_repeat;              /* Debezium emitted the last record */
+	bool has_diverged;            /* the source has noticed that */
 } m;
 
 #define EXPECT(condition) \
@@ -127,6 +128,14 @@ handle_change(struct connect_pg_cursor *c, const struct change *change)
 	m.may_repeat = false;
 }
 
+static bool
+keep_alive(struct connect_pg_cursor *c, uint64_t lsn)
+{
+	m.has_diverged = !connect_pg_cursor_reach(c, lsn);
+	connect_pg_cursor_advance(c, lsn);
+	return !m.has_diverged;
+}
+
 /* Starts from the stored offset, handles at most so many messages, and stores the position. */
 static void
 stream(int32_t messages)
@@ -135,15 +144,23 @@ stream(int32_t messages)
 
 	EXPECT(plan.verdict == CONNECT_PG_PROCEED && !plan.takes_snapshot && !plan.creates_slot);
 	EXPECT(plan.position.commit_lsn >= m.slot.confirmed_lsn);
-	struct connect_pg_cursor c = connect_pg_cursor_at(plan.position);
+	uint64_t start_lsn = plan.position.history.witness.lsn != 0 ? m.slot.confirmed_lsn : plan.position.commit_lsn;
+	struct connect_pg_cursor c = connect_pg_cursor_at(plan.position, start_lsn);
 
 	for (const struct transaction *t = m.log; t < m.log + TRANSACTIONS; t++) {
-		if (t->commit_lsn < plan.position.commit_lsn)
+		if (t->commit_lsn < start_lsn)
 			continue;
-		if (below(2) == 0)
-			connect_pg_cursor_advance(&c, t->commit_lsn - 8 * below(4));
+		if (below(2) == 0 && !keep_alive(&c, t->commit_lsn - 8 * below(4)))
+			return;
 		if (messages-- <= 0)
 			break;
+		struct connect_pg_witness met = { t->commit_lsn, t->xid };
+		enum connect_pg_novelty novelty = connect_pg_cursor_meet(&c, met);
+		m.has_diverged = novelty == CONNECT_PG_DIVERGED;
+		if (m.has_diverged)
+			return;
+		if (novelty == CONNECT_PG_REPEATED)
+			continue;
 		connect_pg_cursor_begin(&c, t->xid, 1);
 		for (uint32_t i = 0; i < t->count && messages-- > 0; i++) {
 			handle_change(&c, &t->changes[i]);
@@ -154,7 +171,8 @@ stream(int32_t messages)
 			break;
 		connect_pg_cursor_commit(&c, t->end_lsn);
 	}
-	store(c.position);
+	if (messages <= 0 || keep_alive(&c, m.slot.wal_end_lsn))
+		store(c.position);
 }
 
 static void
@@ -176,9 +194,10 @@ restart_until_the_end(void)
 	for (int i = 0; i < RESTARTS; i++) {
 		expect_bad_slots_to_fail();
 		stream((int32_t)below(12));
+		EXPECT(!m.has_diverged);
 	}
 	stream(INT32_MAX);
-	EXPECT(m.next == m.records);
+	EXPECT(m.next == m.records && !m.has_diverged);
 }
 
 /* --- Debezium */
@@ -230,7 +249,7 @@ START_TEST(own_offsets_lose_and_repeat_nothing)
 {
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
 		generate(seed);
-		store((struct connect_pg_position){ { UINT64_MAX, 2, 3 }, .commit_lsn = FIRST_LSN });
+		store((struct connect_pg_position){ { UINT64_MAX, 2, 3, { 0 } }, .commit_lsn = FIRST_LSN });
 		restart_until_the_end();
 		EXPECT(stored().history.system_id == UINT64_MAX && stored().history.timeline == 2);
 		EXPECT(stored().history.rewound_id == 3);
@@ -244,6 +263,31 @@ START_TEST(debezium_offsets_lose_nothing)
 		generate(seed);
 		if (stop_debezium())
 			restart_until_the_end();
+	}
+}
+END_TEST
+
+/* After the disk snapshot come other transactions, at the same LSNs or later ones. The slot is that of the disk. */
+START_TEST(a_return_to_a_disk_snapshot_is_noticed_if_a_received_transaction_is_gone)
+{
+	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+		generate(seed);
+		store((struct connect_pg_position){ .commit_lsn = FIRST_LSN });
+		stream(1 + (int32_t)below(60));
+		uint32_t kept = below(TRANSACTIONS), confirmed = below(kept + 1), shift = 8 * below(3) * below(20);
+		struct connect_pg_position p = stored();
+		if (p.history.witness.lsn < m.log[kept].commit_lsn)
+			continue;
+		for (struct transaction *t = m.log + kept; t < m.log + TRANSACTIONS; t++) {
+			t->xid += 100;
+			t->commit_lsn += shift;
+			t->end_lsn += shift;
+		}
+		m.slot.wal_end_lsn += shift;
+		m.slot.confirmed_lsn = confirmed == 0 ? FIRST_LSN : m.log[confirmed - 1].end_lsn;
+		uint32_t next = m.next;
+		stream(INT32_MAX);
+		EXPECT(m.has_diverged && m.next == next);
 	}
 }
 END_TEST
@@ -278,6 +322,7 @@ int
 main(void)
 {
 	const TTest *all[] = { own_offsets_lose_and_repeat_nothing, debezium_offsets_lose_nothing,
+		a_return_to_a_disk_snapshot_is_noticed_if_a_received_transaction_is_gone,
 		an_offset_after_the_end_of_the_wal_fails,
 		an_interrupted_snapshot_is_repeated_and_the_stream_starts_at_the_first_one };
 

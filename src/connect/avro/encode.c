@@ -95,7 +95,7 @@ put_record(const struct encoder *e, const struct connect_avro_writer *w, const s
 		}
 		const struct connect_field *f = &s->fields[child->field];
 		const struct connect_value *item = &v->items[child->field];
-		if (item->type == CONNECT_NULL && !e->keeps_nulls)
+		if (item->type == CONNECT_NULL && (!e->keeps_nulls || !f->schema->is_optional))
 			item = &f->schema->fallback;
 		if (!put_value(e, child, f->schema, item))
 			return connect_wrap(e->error, "Field %.200s", f->name.at);

@@ -42,7 +42,7 @@ const struct connect_key connect_avro_keys[] = {
 	    .doc = "Whether enums are written as enums, and the branches of unions have their full names." },
 	{ "scrub.invalid.names", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether invalid characters in names are replaced." },
 	{ "allow.optional.map.keys", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether optional string keys give an Avro map." },
-	{ "ignore.default.for.nullables", CONNECT_KEY_BOOLEAN, "false",
+	{ "ignore.default.for.nullables", CONNECT_KEY_BOOLEAN, "true",
 	    .doc = "Whether a null stays null, instead of becoming its field's default." },
 
 	CONNECT_UNSUPPORTED("context.name.strategy", SERIALIZERS "context.NullContextNameStrategy"),

@@ -28,6 +28,7 @@ extern const struct connect_converter_ops connect_json_converter;
 struct connect_json_options {
 	bool use_defaults;     /* replace.null.with.default */
 	bool numeric_decimals; /* decimal.format=NUMERIC */
+	bool fills_gaps;       /* the default stands for an omitted field, and for a null in a required one */
 };
 /* A datum's value without its schema. */
 rk_must_use bool connect_json_put_value(struct connect_json_options, struct connect_datum, struct connect_buffer *,

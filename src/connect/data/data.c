@@ -203,7 +203,8 @@ struct connect_value
 connect_field(struct connect_value v, uint32_t index, bool use_default)
 {
 	rk_assert(v.type == CONNECT_STRUCT && index < v.schema->field_count);
-	return v.items[index].type == CONNECT_NULL && use_default ? v.schema->fields[index].schema->fallback : v.items[index];
+	const struct connect_schema *s = v.schema->fields[index].schema;
+	return v.items[index].type == CONNECT_NULL && (use_default || !s->is_optional) ? s->fallback : v.items[index];
 }
 
 /* The index of the pair, or the number of pairs. */

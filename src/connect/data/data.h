@@ -165,7 +165,8 @@ int64_t connect_narrow(enum connect_type, int64_t); /* as a Java cast to that in
 /* These have null items. */
 struct connect_value connect_struct(struct rk_arena *, const struct connect_schema *);
 struct connect_value connect_container(struct rk_arena *, enum connect_type array_or_map, uint32_t count);
-/* A struct's field. With use_default, a null becomes the field's default. */
+/* A struct's field. A null in an optional field is a value, so it becomes the field's default only with use_default,
+ * which is for replace.null.with.default. A required field without a value has its default. */
 struct connect_value connect_field(struct connect_value, uint32_t index, bool use_default);
 /* A member of a struct or a map. False: there is none, or the value is neither. */
 bool connect_member(struct connect_value, const char *name, bool use_default, struct connect_datum *);

@@ -5,7 +5,8 @@
 const struct connect_key connect_json_keys[] = {
 	{ "schemas.enable", CONNECT_KEY_BOOLEAN, "true", .doc = "Whether each message contains its schema." },
 	{ "decimal.format", CONNECT_KEY_STRING, "BASE64", .doc = "How decimals are written.", .choices = "BASE64, NUMERIC" },
-	{ "replace.null.with.default", CONNECT_KEY_BOOLEAN, "true", .doc = "Whether a null becomes its field's default." },
+	{ "replace.null.with.default", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "Whether a null becomes its field's default. If it is not set, only omitted and required fields get it." },
 	{ "schema.content", CONNECT_KEY_STRING, .doc = "For sinks: the schema of all messages, which then contain none." },
 	{ 0 }
 };
@@ -25,6 +26,7 @@ create(const struct connect_plugin *plugin, const struct connect_config *config,
 	(void)plugin;
 	v->has_envelope = connect_config_true(config, "schemas.enable");
 	v->options.use_defaults = connect_config_true(config, "replace.null.with.default");
+	v->options.fills_gaps = !connect_config_has(config, "replace.null.with.default");
 	v->options.numeric_decimals = connect_config_is(config, "decimal.format", "NUMERIC");
 	if (!v->has_envelope || !connect_config_has(config, "schema.content"))
 		return v;

@@ -159,7 +159,8 @@ read_value(struct reader *r, const struct connect_schema *s, const struct rk_jso
 		/* Even without use_defaults, a transformation or a sink may put the default in. */
 		if (s != NULL && !expand(r, s->fallback_bytes))
 			return false;
-		*v = s != NULL && r->options.use_defaults ? s->fallback : CONNECT_NULL_VALUE;
+		bool is_gap = s != NULL && r->options.fills_gaps && (j == NULL || !s->is_optional);
+		*v = is_gap || (s != NULL && r->options.use_defaults) ? s->fallback : CONNECT_NULL_VALUE;
 		return s == NULL || s->is_optional || v->type != CONNECT_NULL
 		    || connect_fail(r->error, "Invalid null value for required %s field", connect_type_name(s->type));
 	}

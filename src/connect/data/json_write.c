@@ -97,7 +97,7 @@ put_logical(const struct writer *w, const struct connect_schema *s, const struct
 static bool
 put_value(const struct writer *w, const struct connect_schema *s, const struct connect_value *v)
 {
-	if (v->type == CONNECT_NULL && s != NULL && w->options.use_defaults)
+	if (v->type == CONNECT_NULL && s != NULL && (w->options.use_defaults || (w->options.fills_gaps && !s->is_optional)))
 		v = &s->fallback;
 	if (v->type == CONNECT_NULL) {
 		connect_put_text(w->out, "null");

@@ -83,7 +83,7 @@ connect_put_header_text(struct connect_buffer *b, struct connect_value v)
 			connect_put_text(b, i > 0 ? "," : "");
 			put_embedded(b, connect_string(v.schema->fields[i].name));
 			connect_put_char(b, ':');
-			put_embedded(b, connect_field(v, i, true));
+			put_embedded(b, connect_field(v, i, false));
 		}
 		connect_put_char(b, '}');
 	} else if (is_map || v.type == CONNECT_ARRAY) {

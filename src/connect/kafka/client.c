@@ -131,6 +131,10 @@ connect_client_open(struct connect_client *c, struct connect_error *e)
 	char why[500];
 
 	last_report[0] = '\0';
+	if (c->delivered == NULL) { /* no consumer acts on damaged or aborted records */
+		connect_props_default(&c->props, "check.crcs", "true");
+		connect_props_default(&c->props, "isolation.level", "read_committed");
+	}
 	rd_kafka_conf_t *conf = cmd_rd_conf(NULL, &c->props, &c->state);
 	if (conf == NULL)
 		return connect_fail(e, "Invalid client configuration: %s", last_report);

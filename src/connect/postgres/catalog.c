@@ -48,7 +48,7 @@ take_tables(struct connect_pg_source *src, const PGresult *r, bool *taken, struc
 			continue;
 		taken[i] = true;
 		struct connect_pg_table_name t = { oid_at(r, i, 0), connect_print(a, "%s", schema), connect_print(a, "%s", name),
-			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)) };
+			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)), *PQgetvalue(r, i, 4) == 'p' };
 		connect_append(a, all->at, all->count) = t;
 	}
 	return true;
@@ -60,7 +60,7 @@ connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, str
 {
 	struct connect_patterns order = src->options.tables.include;
 	PGresult *r = connect_pg_look_up(pg,
-	    "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\" "
+	    "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\", relkind "
 	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
 	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY 4",
 	    NULL);
@@ -133,6 +133,17 @@ resolve_type(struct connect_pg_source *src, struct connect_pg *pg, uint32_t oid,
 		PQclear(r);
 	}
 	return true;
+}
+
+static bool
+read_money_digits(struct connect_pg *pg, struct connect_pg_type *t)
+{
+	PGresult *r = connect_pg_query(pg, "SELECT pg_catalog.scale(0::pg_catalog.money::numeric)", NULL);
+
+	if (r != NULL)
+		t->modifier = atoi(PQgetvalue(r, 0, 0));
+	PQclear(r);
+	return r != NULL;
 }
 
 /* --- columns */
@@ -363,18 +374,17 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 		if (c->field_name != c->name && rk_set_seen(&field_names, rk_str_of(c->field_name), 0))
 			return connect_fail(src->error, "Two columns of %s have the field name %s. Exclude one, or set "
 			    "field.name.adjustment.mode=avro_unicode", table, c->field_name);
-		if (!resolve_type(src, pg, at->wire.type, a, &type))
+		if (!resolve_type(src, pg, at->wire.type, a, &type)
+		    || (strcmp(type.name, "money") == 0 && !read_money_digits(pg, &type)))
 			return false;
 		type.declared = jdbc_name(type.declared, at->default_expression);
 		if (!connect_pg_codec_init(&c->codec, &src->options.modes, type, at->is_optional, at->default_expression, a))
 			return connect_fail(src->error, CONNECT_PG_UNSUPPORTED_COLUMN, name, type.name);
 		if (c->codec.schema == NULL) {
-			rk_say(RK_WARN,
-			    "Task %s leaves out the column %s.%s, whose type has no mapping. Set include.unknown.datatypes=true to "
-			    "get its text as bytes.",
+			rk_say(RK_INFO, "Task %s leaves out the column %s.%s, as include.unknown.datatypes says.",
 			    src->session->id, table, c->name);
 		} else if (included) {
-			const struct connect_schema *field = connect_pg_rules_attach(src, t, c, type);
+			const struct connect_schema *field = connect_pg_rules_attach(src, t, c, type, at->key_position != 0);
 			if (field == NULL)
 				return false;
 			c->field = (int32_t)row->field_count;

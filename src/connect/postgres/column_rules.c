@@ -1,5 +1,5 @@
-/* column_rules.c - the keys that truncate, mask or hash a column's values, or add its type to its schema. They do not
- * apply to a record's key. */
+/* column_rules.c - the keys that truncate, mask or hash a column's values, or add its type to its schema. A mask that
+ * cannot hide a column fails the task. Truncation does not apply to a record's key. */
 #include "base/formats/escape.h"
 #include "src/connect/postgres/source.h"
 
@@ -151,7 +151,7 @@ describe(struct connect_schema *s, const char *column, struct connect_pg_type ty
 
 const struct connect_schema *
 connect_pg_rules_attach(struct connect_pg_source *src, struct connect_pg_table *t, struct connect_pg_column *c,
-    struct connect_pg_type type)
+    struct connect_pg_type type, bool is_in_key)
 {
 	const struct connect_pg_rule *best = NULL;
 	struct rk_arena *a = &t->arena;
@@ -174,11 +174,15 @@ connect_pg_rules_attach(struct connect_pg_source *src, struct connect_pg_table *
 		describe(s, c->name, type, a);
 	} else if (best->kind != TRUNCATE) {
 		connect_schema_set_parameter(a, s, "masked", "true");
-		if (!type.is_array && (type.labels != NULL || is_type(type, "text varchar bpchar char name citext", a)))
-			c->rule = best;
-		else
-			rk_say(RK_WARN, "Task %s does not mask the column %s.%s.%s, because it has no character type. To hide it, "
-			    "use column.exclude.list.", src->session->id, t->schema.at, t->name.at, c->name);
+		bool is_text = !type.is_array && (type.labels != NULL || is_type(type, "text varchar bpchar char name citext", a));
+		if (is_in_key || !is_text) {
+			connect_fatal(src->error, "Cannot mask the column %s.%s, because %s, or narrow the mask's expression",
+			    t->full_name.at, c->name,
+			    is_in_key ? "it is in the record's key. Name other columns in message.key.columns"
+			              : "it has no character type. Add it to column.exclude.list");
+			return NULL;
+		}
+		c->rule = best;
 	} else if (c->length > best->length) {
 		connect_schema_set_parameter(a, s, "truncateLength", connect_print(a, "%d", best->length));
 		c->rule = is_type(type, "bit varbit", a) ? NULL : best;

@@ -60,38 +60,74 @@ connect_pg_fail(struct connect_pg *pg, const PGresult *r)
 	return false;
 }
 
-/* libpq gives no code for a rejected login. */
-static bool
-fail_to_connect(struct connect_pg *pg)
+/* libpq has no result for a rejected login, but each verbose error of the server has the form "FATAL:  28P01: text".
+ * Returns the code in the line, or NULL. */
+static const char *
+code_in(const char *line)
 {
-	static const char *const permanent[] = { "authentication failed", "no password supplied", "does not exist",
-		"pg_hba.conf", "permission denied", "must be superuser", "not permitted to log in", "invalid ", "certificate" };
+	const char *code = strstr(line, ":  ");
 
-	connect_pg_fail(pg, NULL);
-	for (uint32_t i = 0; i < rk_countof(permanent); i++)
-		pg->error->retriable &= strstr(PQerrorMessage(pg->conn), permanent[i]) == NULL;
-	/* After an interrupted TLS handshake libpq tries plaintext, which the server may reject. */
-	pg->error->retriable |= strstr(PQerrorMessage(pg->conn), "SSL SYSCALL error") != NULL
-	    || strstr(PQerrorMessage(pg->conn), "unexpected eof") != NULL;
-	if (!pg->error->retriable && connect_has_suffix(PQpass(pg->conn), " "))
-		connect_wrap(pg->error, "The password ends in a space, which may be a mistake");
-	if (PQconnectionNeedsPassword(pg->conn) || strstr(PQerrorMessage(pg->conn), NO_FILE) != NULL)
-		connect_fatal(pg->error,
-		    "%s. Give the connector a password or client key. The worker's own, such as PGPASSWORD, need the worker "
-		    "setting " CONNECT_SHARED_LOGIN "=true",
+	if (code == NULL || strspn(code + 3, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") != 5 || code[8] != ':')
+		return NULL;
+	return code + 3;
+}
+
+/* libpq may try several addresses, with TLS and without. A login has failed for good if it needs a password that
+ * the connector lacks, or if all of the server's answers say so. After a broken TLS handshake, the answer to the
+ * attempt without TLS proves nothing. */
+static bool
+fail_to_connect(struct connect_pg *pg, bool has_broken_handshake)
+{
+	/* The role or its password; the database; a right or a setting's name; a setting's value. */
+	static const char *const permanent[] = { "28", "3D", "42", "22", NULL };
+	struct rk_arena a = CONNECT_ARENA;
+	struct connect_list lines = connect_split(&a, PQerrorMessage(pg->conn), '\n');
+	const char *shown = lines.count > 0 ? lines.at[0] : "the connection failed";
+	uint32_t answers = 0, refusals = 0;
+
+	for (uint32_t i = 0; i < lines.count; i++) {
+		const char *code = code_in(lines.at[i]);
+		if (code == NULL)
+			continue;
+		if (answers++ == 0 && !has_broken_handshake)
+			shown = lines.at[i];
+		refusals += has_code(code, permanent);
+	}
+	bool is_refused = answers > 0 && refusals == answers && !has_broken_handshake;
+	pg->sqlstate[0] = '\0';
+	(is_refused ? connect_fail : connect_retry)(pg->error, "PostgreSQL: %.1000s", shown);
+	pg->error->is_fatal = true;
+	rk_arena_free(&a);
+	if (PQconnectionNeedsPassword(pg->conn))
+		return connect_fatal(pg->error,
+		    "%s. Give the connector a password. It cannot use the worker's own, except through a config provider",
 		    pg->error->text);
+	if (is_refused && connect_has_suffix(PQpass(pg->conn), " "))
+		connect_wrap(pg->error, "The password ends in a space, which may be a mistake");
 	return false;
 }
 
-void
-connect_pg_isolate_login(struct connect_connector *c, struct cmd_props *to)
+/* Where libpq looks if the connector names none. */
+static bool
+has_worker_root(struct connect_connector *c)
 {
-	struct connect_config worker = connect_settings_config(c->settings, &c->arena);
+	const struct conf_world *machine = &c->settings->machine;
 
-	if (connect_config_true(&worker, CONNECT_SHARED_LOGIN))
-		return;
+	return machine->variable(machine->arg, "PGSSLROOTCERT") != NULL || !host_home_lacks(&c->arena, ".postgresql/root.crt");
+}
+
+void
+connect_pg_complete_login(struct connect_connector *c, struct cmd_props *to, const char *key)
+{
+	if (cmd_props_get(to, "sslcert") != NULL && cmd_props_get(to, "sslkey") == NULL)
+		connect_problem(&c->problems, key, "sslcert needs sslkey, because a connector cannot use the worker's client key.");
 	connect_props_default(to, "password", "");
 	connect_props_default(to, "sslkey", NO_FILE);
+	/* With prefer, libpq would go on without TLS if the certificate is wrong. */
+	if (cmd_props_get(to, "sslrootcert") != NULL)
+		connect_props_default(to, "sslmode", "verify-ca");
+	else if (rk_str_is(rk_str_of(cmd_props_get(to, "sslmode")), "verify-full") && !has_worker_root(c))
+		cmd_props_set(to, "sslrootcert", PQlibVersion() >= 160000 ? "system" : host_system_roots());
 }
 
 static void
@@ -113,8 +149,9 @@ open_host(struct connect_pg *pg, const struct cmd_props *given, int64_t until_ms
 	bool has_password = cmd_props_get(given, "password") != NULL;
 	const char *keys[64] = { "dbname" }, *values[64] = { has_password ? "password=''" : NULL };
 	uint32_t count = 1;
+	bool has_broken_handshake = false;
 
-	rk_assert(count + given->count + rk_countof(defaults) < rk_countof(keys));
+	rk_assert(count + given->count + rk_countof(defaults) + 1 < rk_countof(keys));
 	for (uint32_t i = 0; i < rk_countof(defaults) + given->count; i++, count++) {
 		keys[count] = i < rk_countof(defaults) ? defaults[i][0] : given->at[i - rk_countof(defaults)].key;
 		values[count] = i < rk_countof(defaults) ? defaults[i][1] : given->at[i - rk_countof(defaults)].value;
@@ -123,12 +160,24 @@ open_host(struct connect_pg *pg, const struct cmd_props *given, int64_t until_ms
 	pg->conn = PQconnectStartParams(keys, values, has_password);
 	rk_assert(pg->conn != NULL);
 	PQsetNoticeProcessor(pg->conn, on_notice, NULL);
-	for (PostgresPollingStatusType s = PGRES_POLLING_WRITING; s != PGRES_POLLING_OK; s = PQconnectPoll(pg->conn)) {
+	if (PQstatus(pg->conn) == CONNECTION_BAD) { /* only a ping tells an invalid parameter from an unknown host */
+		keys[count] = "connect_timeout";
+		values[count] = "2";
+		if (PQpingParams(keys, values, has_password) == PQPING_NO_ATTEMPT)
+			return connect_fatal(pg->error, "PostgreSQL: %.*s", (int)strcspn(PQerrorMessage(pg->conn), "\n"),
+			    PQerrorMessage(pg->conn));
+	}
+	PQsetErrorVerbosity(pg->conn, PQERRORS_VERBOSE);
+	for (PostgresPollingStatusType s = PGRES_POLLING_WRITING; s != PGRES_POLLING_OK;) {
 		if (s == PGRES_POLLING_FAILED || PQstatus(pg->conn) == CONNECTION_BAD)
-			return fail_to_connect(pg);
+			return fail_to_connect(pg, has_broken_handshake);
 		if (!await_socket(pg, s == PGRES_POLLING_READING, s == PGRES_POLLING_WRITING, until_ms))
 			return false;
+		bool was_in_handshake = PQstatus(pg->conn) == CONNECTION_SSL_STARTUP;
+		s = PQconnectPoll(pg->conn);
+		has_broken_handshake |= was_in_handshake && PQstatus(pg->conn) == CONNECTION_STARTED;
 	}
+	PQsetErrorVerbosity(pg->conn, PQERRORS_DEFAULT);
 	PQsetnonblocking(pg->conn, 1);
 	return pg->is_stateless || connect_pg_execute(pg, CONNECT_PG_TEXT_FORMS);
 }

@@ -165,7 +165,8 @@ source_value(struct connect_pg_source *src, struct rk_str schema, struct rk_str 
 	const struct connect_pg_origin *o = &src->events.origin;
 	const struct connect_value values[] = { connect_string(rk_lit("rookery-" PACKAGE_VERSION)),
 		connect_string(rk_lit("postgresql")), connect_string(rk_str_of(src->options.prefix)), int64_value(o->time_us / 1000),
-		connect_string(o->snapshot), connect_string(rk_str_of(src->options.database)), connect_string(sequence_of(src, o)),
+		connect_string(o->snapshot.len < 0 ? rk_lit("false") : o->snapshot),
+		connect_string(rk_str_of(src->options.database)), connect_string(sequence_of(src, o)),
 		int64_value(o->time_us), int64_value((int64_t)((uint64_t)o->time_us * 1000)), connect_string(schema),
 		connect_string(table), o->xid < 0 ? CONNECT_NULL_VALUE : int64_value(o->xid),
 		rk_str_is(o->snapshot, "incremental") ? CONNECT_NULL_VALUE : int64_value((int64_t)o->lsn),
@@ -239,8 +240,6 @@ table_for(struct connect_pg_source *src, const struct connect_pg_table *t, const
 	return copy;
 }
 
-#define LOSSY "The column %s.%s has NaN, an infinity or an array of several dimensions, which its schema cannot hold"
-
 static bool
 decode_field(struct connect_pg_source *src, const struct connect_pg_table *t, const struct connect_pg_column *c,
     struct rk_str text, bool is_key, struct connect_value *v)
@@ -249,12 +248,11 @@ decode_field(struct connect_pg_source *src, const struct connect_pg_table *t, co
 	bool is_lossy = connect_pg_is_lossy(&c->codec, text);
 	bool is_null = text.len == RK_STR_NULL.len || (is_lossy && c->codec.schema == c->codec.scalar);
 
-	if (is_lossy && is_key)
-		return connect_fail(src->error, LOSSY ". Set decimal.handling.mode=string, or name other columns in "
-		    "message.key.columns", t->full_name.at, c->name);
-	if (is_lossy)
-		rk_say_limited(&src->events.log_limit, host_clock_ms(), RK_WARN, "Task %s: " LOSSY ". The event has null "
-		    "instead. For numbers, set decimal.handling.mode=string.", src->session->id, t->full_name.at, c->name);
+	if (is_lossy && (is_key || !is_null || !src->options.drops_special_numbers))
+		return connect_fail(src->error,
+		    "The column %s.%s has NaN, an infinity or an array of several dimensions, which its schema cannot hold. For "
+		    "numbers, set decimal.handling.mode=string. Otherwise %s",
+		    t->full_name.at, c->name, is_key ? "name other columns in message.key.columns" : "add it to column.exclude.list");
 	if (is_null && !is_key && t->row->fields[c->field].schema->is_optional)
 		*v = CONNECT_NULL_VALUE;
 	else if (!connect_pg_decode(&c->codec, text, a, v))

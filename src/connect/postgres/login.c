@@ -30,16 +30,6 @@ value_of(struct connect_connector *c, const char *name)
 	return connect_copy(&c->arena, rk_str_trim(rk_str_of(cmd_props_get(&c->props, key_of(c, name)))));
 }
 
-/* In the config, or where libpq looks by default. */
-static bool
-has_root_certificate(const struct cmd_props *parameters, struct connect_connector *c)
-{
-	const struct conf_world *machine = &c->settings->machine;
-
-	return cmd_props_get(parameters, "sslrootcert") != NULL || machine->variable(machine->arg, "PGSSLROOTCERT") != NULL
-	    || !host_home_lacks(&c->arena, ".postgresql/root.crt");
-}
-
 static void
 read_tls(struct connect_pg_options *o, struct connect_connector *c)
 {
@@ -51,11 +41,8 @@ read_tls(struct connect_pg_options *o, struct connect_connector *c)
 	    && !connect_config_is(&c->config, "database.sslfactory", "org.postgresql.ssl.LibPQFactory"))
 		connect_config_invalid(&c->config, &c->problems, "database.sslfactory",
 		    "It is not supported by rookery. Use database.sslrootcert");
-	if (ssl != NULL && (*ssl == '\0' || strcasecmp(ssl, "true") == 0) && cmd_props_get(to, "sslmode") == NULL) {
-		o->lacks_root = !trusts_all && !has_root_certificate(to, c);
-		cmd_props_set(to, "sslmode", trusts_all || o->lacks_root ? "require" : "verify-full");
-	}
-	connect_props_default(to, "sslmode", "prefer");
+	if (ssl != NULL && strcasecmp(ssl, "false") != 0)
+		connect_props_default(to, "sslmode", trusts_all ? "require" : "verify-full");
 	if (gss != NULL && strcasecmp(gss, "require") == 0)
 		connect_problem(&c->problems, key_of(c, "gssEncMode"), "gssEncMode=require is not supported by rookery. Use TLS.");
 }
@@ -86,8 +73,8 @@ connect_pg_login_read(struct connect_pg_options *o, struct connect_connector *c)
 			    connect_has_suffix(key, "password") ? cmd_props_get(&c->props, key) : value);
 	}
 	connect_props_default(to, "port", "5432"); /* rather than PGPORT */
-	connect_pg_isolate_login(c, to);
 	read_tls(o, c);
+	connect_pg_complete_login(c, to, "database.sslkey");
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++) {
 		const char *name = connect_after_prefix(p->key, "driver.");
 		if (name != NULL && rk_str_trim(rk_str_of(p->value)).len > 0 && !is_property(name))

@@ -99,7 +99,7 @@ take_body(struct reader *r, struct rk_arena *a, struct connect_pg_message *m)
 {
 	switch (m->kind) {
 	case 'B':
-		take(r, 8);
+		m->commit_lsn = take_number(r, 8);
 		m->time_us = (int64_t)(take_number(r, 8) + EPOCH_US);
 		m->xid = (uint32_t)take_number(r, 4);
 		break;

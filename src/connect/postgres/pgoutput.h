@@ -25,6 +25,7 @@ struct connect_pg_message {
 	 * Truncate and Message. */
 	char kind;
 	uint64_t lsn;    /* of the message; k: how far the server has sent; C: the end of the transaction */
+	uint64_t commit_lsn; /* B: the start of the commit record */
 	int64_t time_us; /* B: the commit, since 1970 */
 	uint32_t xid;    /* B */
 	bool flag;       /* k: the server wants a reply; M: it is transactional; U and D: old has only the replica identity */

@@ -20,9 +20,13 @@ struct connect_pg {
 	uint32_t host_index; /* the host to try first: the last one that worked */
 };
 
+/* The text of each value depends on none of the server's settings, except lc_monetary. That one gives an amount of
+ * money its meaning, so it is only kept from changing during the session. */
 #define CONNECT_PG_TEXT_FORMS \
 	"SET DateStyle = ISO; SET TimeZone = 'UTC'; SET IntervalStyle = iso_8601; SET bytea_output = hex; " \
-	"SET extra_float_digits = 3; SET lc_monetary = 'C'; SET standard_conforming_strings = on"
+	"SET extra_float_digits = 3; SET standard_conforming_strings = on; SET client_encoding = 'UTF8'; " \
+	"SET quote_all_identifiers = off; " \
+	"SELECT pg_catalog.set_config('lc_monetary', pg_catalog.current_setting('lc_monetary'), false)"
 
 /* The parameters are libpq's, and connect_timeout applies to each of the hosts. The session's settings fix the
  * text forms of values. */
@@ -49,8 +53,9 @@ void connect_pg_put_name(struct connect_buffer *, const char *identifier); /* in
 void connect_pg_put_literal(struct connect_buffer *, struct rk_str);       /* E'...' */
 const char *connect_pg_name(struct rk_arena *, const char *identifier);
 
-/* Completes a connector's parameters, so that libpq takes no password or client key from the worker's environment. */
-void connect_pg_isolate_login(struct connect_connector *, struct cmd_props *);
+/* Completes a connector's parameters. libpq takes no password or client key from the worker's environment, and a
+ * root certificate or a request to verify the server is never without effect. A problem is reported for the key. */
+void connect_pg_complete_login(struct connect_connector *, struct cmd_props *, const char *key);
 /* Sets a parameter that names a file, which must be in the worker's allowed paths. */
 void connect_pg_set_file(struct connect_connector *, struct cmd_props *, const char *parameter, const char *key,
     const char *path);

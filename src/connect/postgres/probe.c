@@ -214,10 +214,6 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 		if (connect_config_has(&p->connector->config, ignored[i]))
 			connect_probe_report(p, CONNECT_WARNING, ignored[i],
 			    "%s has no effect, as in Debezium 2 and later. Use schema.include.list or table.include.list.", ignored[i]);
-	if (src->options.lacks_root)
-		connect_probe_report(p, CONNECT_WARNING, "database.ssl",
-		    "The database's certificate is not verified. Set database.sslrootcert, or accept this with "
-		    "database.sslmode=require.");
 	if (!connect_config_is(&p->connector->config, "plugin.name", "pgoutput"))
 		connect_probe_report(p, CONNECT_WARNING, "plugin.name", "rookery uses pgoutput and a publication, not decoderbufs.");
 	for (uint32_t i = 0; i < s->count; i++)
@@ -264,7 +260,7 @@ list_topics(struct connect_pg_source *src, const struct connect_pg_setup *s, str
 
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct connect_pg_entry *t = &s->tables[i];
-		if (t->is_captured && !t->is_partitioned)
+		if (t->is_captured && !t->name.is_partitioned)
 			connect_append(a, topics.at, topics.count) = connect_pg_topic(src, a, t->name.schema, t->name.name).at;
 	}
 	return topics;
@@ -289,7 +285,7 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
 		return;
 	if (connect_pg_setup_plan(src, p, &s->setup, s->offset != NULL))
-		connect_pg_check_publication(src, p, &s->setup);
+		connect_pg_check_publication(src, p, &s->setup, s->plan.creates_slot);
 	else
 		connect_probe_need(p, "publication.name", src->error);
 }
@@ -301,7 +297,7 @@ connect_pg_check_again(struct connect_pg_source *src)
 	struct connect_pg_setup setup = { .arena = CONNECT_ARENA };
 
 	if (check_columns(src, &p) && check_column_patterns(src, &p) && connect_pg_setup_read(src, &setup) && setup.exists) {
-		connect_pg_check_publication(src, &p, &setup);
+		connect_pg_check_publication(src, &p, &setup, false);
 		p.topics = list_topics(src, &setup, &setup.arena);
 		if (p.topics.count > src->topic_count) /* the stream waits meanwhile */
 			connect_probe_brokers(&p, "producer");

@@ -18,6 +18,20 @@ streamed_as(const struct connect_pg_setup *s, const struct connect_pg_entry *t, 
 	return top == NULL || s->is_via_root ? top : t;
 }
 
+struct rk_set
+connect_pg_find_aliases(const struct connect_pg_setup *s, struct rk_arena *a)
+{
+	struct rk_set aliases = rk_set_make(a, 0);
+
+	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
+		const struct connect_pg_entry *as = t->name.is_partitioned ? NULL : streamed_as(s, t, true);
+		for (const struct connect_pg_entry *up = t; as != NULL && as->is_captured && up != NULL; up = up->parent)
+			if (up != as)
+				rk_set_add(&aliases, rk_lit(""), up->name.oid);
+	}
+	return aliases;
+}
+
 /* --- the application */
 
 static const char keyless[] = "Give it a primary key or REPLICA IDENTITY FULL";
@@ -67,10 +81,18 @@ check_updates(struct connect_probe *p, const struct connect_pg_setup *s, const s
 
 /* --- the source. These may be intended, so they are warnings. */
 
+/* A new connector does not start with a table whose copy would go stale, unless the key shows that the user chose the
+ * tables or the publication. */
+static enum connect_finding
+unless_chosen(const struct connect_probe *p, bool is_new, const char *choice)
+{
+	return is_new && !connect_config_has(&p->connector->config, choice) ? CONNECT_REFUSAL : CONNECT_WARNING;
+}
+
 /* Returns whether it has warned. */
 static bool
 check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t,
-    const char *name)
+    const char *name, bool is_new)
 {
 	const struct connect_pg_entry *as = streamed_as(s, t, true), *captured = t;
 
@@ -79,16 +101,18 @@ check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const s
 	if (captured == NULL)
 		return false;
 	if (!t->is_logged)
-		connect_probe_report(p, CONNECT_WARNING, key, "The connector gets no changes of the unlogged table %s.", t->shown);
+		connect_probe_report(p, unless_chosen(p, is_new, "table.include.list"), key,
+		    "The connector gets no changes of the unlogged table %s. Add it to table.exclude.list, or run ALTER TABLE with "
+		    "SET LOGGED.", t->shown);
 	else if (as == NULL)
-		connect_probe_report(p, CONNECT_WARNING, key,
+		connect_probe_report(p, unless_chosen(p, is_new, "publication.autocreate.mode"), key,
 		    "The connector gets no changes of the captured table %s, because the publication %s does not have it. Add it, "
-		    "or set another publication.name.",
+		    "exclude the table, or set another publication.name.",
 		    t->shown, name);
 	else if (!as->is_captured)
-		connect_probe_report(p, CONNECT_WARNING, key,
+		connect_probe_report(p, unless_chosen(p, is_new, "publication.autocreate.mode"), key,
 		    "The connector misses changes of the captured table %s, because the publication %s sends them as changes of "
-		    "%s. Capture that table, or change the publication's publish_via_partition_root.",
+		    "%s. Capture that table, or change publish.via.partition.root, which applies to a new publication.",
 		    captured->shown, name, as->shown);
 	else if (as->is_index_omitted)
 		connect_probe_report(p, CONNECT_WARNING, key,
@@ -104,7 +128,8 @@ check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const s
 }
 
 void
-connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
+connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s,
+    bool is_new_connector)
 {
 	static const char operations[] = "cudt", *const statements[] = { "INSERT", "UPDATE", "DELETE", "TRUNCATE" };
 	uint32_t rejected = 0, missed = 0;
@@ -114,9 +139,9 @@ connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe
 			connect_probe_report(p, CONNECT_WARNING, key, "The publication %s does not publish %s.",
 			    src->options.publication, statements[i]);
 	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
-		if (t->is_partitioned)
+		if (t->name.is_partitioned)
 			continue;
 		check_updates(p, s, t, PQserverVersion(src->catalog.conn), &rejected);
-		missed += missed < TABLES_MAX && check_changes(p, s, t, src->options.publication);
+		missed += missed < TABLES_MAX && check_changes(p, s, t, src->options.publication, is_new_connector);
 	}
 }

@@ -37,13 +37,14 @@ read_system_id(const struct rk_json *offset, const char *name)
 static bool
 read_own_members(const struct rk_json *offset, struct connect_pg_position *p, struct connect_error *e)
 {
-	int64_t timeline, lsn, count;
+	int64_t timeline, lsn, count, witness_lsn, stamp;
 
 	if (!read_number(offset, "timeline", &timeline, e) || !read_number(offset, "change_lsn", &lsn, e)
-	    || !read_number(offset, "change_count", &count, e))
+	    || !read_number(offset, "change_count", &count, e) || !read_number(offset, "witness_lsn", &witness_lsn, e)
+	    || !read_number(offset, "witness_stamp", &stamp, e))
 		return false;
 	p->history = (struct connect_pg_history){ read_system_id(offset, "system_id"),
-		(uint32_t)timeline, read_system_id(offset, "rewound_system_id") };
+		(uint32_t)timeline, read_system_id(offset, "rewound_system_id"), { (uint64_t)witness_lsn, stamp } };
 	if (lsn != 0) {
 		p->change_lsn = (uint64_t)lsn;
 		p->change_count = (uint32_t)rk_min(count, INT32_MAX);
@@ -98,6 +99,10 @@ connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_posi
 	}
 	if (p->history.system_id != 0)
 		connect_put_format(b, ",\"system_id\":\"%" PRIu64 "\",\"timeline\":%u", p->history.system_id, p->history.timeline);
+	if (p->history.witness.lsn != 0) {
+		connect_put_member_int(b, "witness_lsn", (int64_t)p->history.witness.lsn);
+		connect_put_member_int(b, "witness_stamp", p->history.witness.stamp);
+	}
 	if (p->history.rewound_id != 0)
 		connect_put_format(b, ",\"rewound_system_id\":\"%" PRIu64 "\"", p->history.rewound_id);
 	connect_put_char(b, '}');
@@ -148,10 +153,40 @@ connect_pg_plan(enum connect_pg_snapshot_mode mode, const struct connect_pg_posi
 /* --- streaming */
 
 struct connect_pg_cursor
-connect_pg_cursor_at(struct connect_pg_position p)
+connect_pg_cursor_at(struct connect_pg_position p, uint64_t start_lsn)
 {
-	rk_assert(p.commit_lsn != 0 && !p.is_snapshot_open);
-	return (struct connect_pg_cursor){ .position = p, .is_skipping = p.change_count > 0 };
+	struct connect_pg_witness *w = &p.history.witness;
+
+	rk_assert(p.commit_lsn != 0 && !p.is_snapshot_open && start_lsn <= p.commit_lsn);
+	if (w->lsn == 0)
+		*w = (struct connect_pg_witness){ p.commit_lsn - 1, 0 };
+	bool awaits = w->stamp != 0 && w->lsn >= start_lsn;
+	return (struct connect_pg_cursor){ .position = p, .is_skipping = p.change_count > 0, .awaits_witness = awaits,
+		.is_verified = !awaits && start_lsn == p.commit_lsn };
+}
+
+enum connect_pg_novelty
+connect_pg_cursor_meet(struct connect_pg_cursor *c, struct connect_pg_witness met)
+{
+	struct connect_pg_witness *w = &c->position.history.witness;
+	bool is_passed = met.lsn < c->position.commit_lsn;
+
+	if (c->awaits_witness && met.lsn == w->lsn && met.stamp == w->stamp)
+		c->awaits_witness = false;
+	else if (c->awaits_witness ? met.lsn >= w->lsn || !is_passed : !c->is_verified && is_passed && met.lsn > w->lsn)
+		return CONNECT_PG_DIVERGED;
+	if (is_passed)
+		return CONNECT_PG_REPEATED;
+	c->is_verified = true;
+	*w = met;
+	return CONNECT_PG_NEW;
+}
+
+bool
+connect_pg_cursor_reach(struct connect_pg_cursor *c, uint64_t lsn)
+{
+	c->is_verified |= !c->awaits_witness && lsn >= c->position.commit_lsn;
+	return !c->awaits_witness || lsn <= c->position.history.witness.lsn;
 }
 
 void

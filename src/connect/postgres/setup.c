@@ -46,10 +46,9 @@ entry_at(const PGresult *r, int i, struct rk_arena *a)
 
 	return (struct connect_pg_entry){
 		.name = { (uint32_t)atoll(PQgetvalue(r, i, OID)), schema, name,
-			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)) },
+			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)), is_true(r, i, IS_PARTITIONED) },
 		.qualified = connect_print(a, "%s.%s", schema, name),
 		.shown = connect_print(a, "%s", PQgetvalue(r, i, SHOWN)),
-		.is_partitioned = is_true(r, i, IS_PARTITIONED),
 		.is_logged = is_true(r, i, IS_LOGGED),
 		.is_owned = is_true(r, i, IS_OWNED),
 		.has_stored = strchr(PQgetvalue(r, i, GENERATED), 's') != NULL,

@@ -12,7 +12,11 @@ struct statement {
 	const char *mistyped; /* a column of dates or times that gets a plain number; may be NULL */
 	bool has_fraction;    /* an integer column gets a number that is not whole */
 	bool is_rejected;
-	struct statement *if_missing; /* replaces this UPDATE if it finds no row; may be NULL */
+	/* For the debts. */
+	const char *table;
+	int key_count;      /* of the first parameters; 0: it is for all rows */
+	const char *origin; /* set if the record lacks a value, so that this is an UPDATE in place of an upsert */
+	bool has_missed;    /* it has changed no row */
 };
 
 struct sink {
@@ -20,6 +24,7 @@ struct sink {
 	struct connect_pg_target target;
 	struct connect_pg *pg;
 	struct connect_buffer text;
+	struct connect_pg_debts debts;
 	bool is_outdated; /* a table has changed since it was read, so the statements must be built again */
 	/* The batch. */
 	struct rk_arena arena;
@@ -46,6 +51,7 @@ start(struct connect_session *s)
 	k->session = s;
 	k->pg = &k->target.pg;
 	k->arena = CONNECT_ARENA;
+	connect_pg_debts_init(&k->debts);
 	k->tables = rk_set_make(&k->arena, CONNECT_PG_BATCH_LOCKS);
 	connect_pg_target_init(&k->target, &s->connector, s, &s->context.error);
 	if (!connect_pg_target_check(&k->target, &probe))
@@ -60,6 +66,7 @@ stop(struct connect_session *s)
 	struct sink *k = s->state;
 
 	connect_pg_target_free(&k->target);
+	connect_pg_debts_free(&k->debts);
 	connect_buffer_free(&k->text);
 	rk_arena_free(&k->arena);
 }
@@ -136,6 +143,22 @@ prepare_table(struct sink *k, struct connect_pg_row *row)
 	return good;
 }
 
+/* The event is in one partition, so it has no order relative to the records of the others. */
+static bool
+check_truncate(struct sink *k)
+{
+	int32_t partitions;
+
+	if (!connect_sink_count_partitions(k->session, &partitions))
+		return false;
+	return partitions == 1
+	    || connect_fatal(k->pg->error,
+	        "The source's table was truncated, but the topic %s has %d partitions, so the sink cannot tell which rows are "
+	        "older. Set truncate.enabled=false to go on. For an exact copy, then empty the sink's table and request a "
+	        "snapshot",
+	        connect_sink_topic(k->session), partitions);
+}
+
 static bool
 put(struct connect_session *s, const struct connect_record *r)
 {
@@ -143,7 +166,6 @@ put(struct connect_session *s, const struct connect_record *r)
 	const struct connect_pg_sink_options *o = &k->target.options;
 	struct statement st = { .index = connect_sink_index(s) };
 	struct connect_pg_row row = { 0 };
-	bool is_partial = false;
 
 	connect_pg_target_add_lock(&k->target, connect_sink_partition(s));
 	if (!connect_pg_row_of(o, r, &s->context.arena, &row, k->pg->error)
@@ -151,14 +173,16 @@ put(struct connect_session *s, const struct connect_record *r)
 		return false;
 	if (row.action == CONNECT_PG_IGNORE)
 		return true;
-	/* An upsert checks a placeholder against the table's constraints even if the row exists, so it comes second. */
-	for (uint32_t i = row.key_count; i < row.count; i++)
-		is_partial |= row.cells[i].is_unchanged;
-	if (is_partial && o->mode == CONNECT_PG_UPSERT)
-		st.if_missing = memcpy(connect_new(&k->arena, struct statement), &st, sizeof st);
-	if (!build_statement(k, &row, is_partial ? CONNECT_PG_UPDATE : o->mode, &st)
-	    || (st.if_missing != NULL && !build_statement(k, &row, CONNECT_PG_UPSERT, st.if_missing)))
+	if (row.action == CONNECT_PG_TRUNCATE && !check_truncate(k))
 		return false;
+	for (uint32_t i = row.key_count; i < row.count && st.origin == NULL; i++)
+		if (row.cells[i].is_unchanged)
+			st.origin = connect_print(&k->arena, "the record at offset %" PRId64 " of %s-%d has no value for %s", r->offset,
+			    connect_sink_topic(s), connect_sink_partition(s), row.cells[i].column);
+	if (!build_statement(k, &row, st.origin != NULL ? CONNECT_PG_UPDATE : o->mode, &st))
+		return false;
+	st.table = connect_copy(&k->arena, rk_str_of(row.table));
+	st.key_count = (int)rk_min(row.key_count, st.count);
 	connect_append(&k->arena, k->statements, k->count) = st;
 	return true;
 }
@@ -211,15 +235,14 @@ fail(struct sink *k, const struct statement *st, const PGresult *r)
 	return false;
 }
 
-/* Sends the statements in one pipeline. *has_missed tells whether one was replaced, and so has not run yet. */
+/* Sends the statements in one pipeline. */
 static bool
-execute(struct sink *k, struct statement *statements, uint32_t count, bool *has_missed)
+execute(struct sink *k, struct statement *statements, uint32_t count)
 {
 	PGconn *conn = k->pg->conn;
 	struct statement *next = statements; /* whose result is due */
 	bool good = PQenterPipelineMode(conn), is_done = false;
 
-	*has_missed = false;
 	for (const struct statement *st = statements; good && st < statements + count; st++)
 		good = ((st > statements && st->sql == st[-1].sql) || PQsendPrepare(conn, "", st->sql, 0, NULL))
 		    && PQsendQueryPrepared(conn, "", st->count, st->parameters, NULL, NULL, 0);
@@ -233,10 +256,8 @@ execute(struct sink *k, struct statement *statements, uint32_t count, bool *has_
 		is_done = r != NULL && PQresultStatus(r) == PGRES_PIPELINE_SYNC;
 		/* Only the result of an executed statement has a command tag. */
 		struct statement *st = r != NULL && *PQcmdStatus(r) != '\0' && next < statements + count ? next++ : NULL;
-		if (st != NULL && st->if_missing != NULL && strcmp(PQcmdTuples(r), "0") == 0) {
-			*st = *st->if_missing;
-			*has_missed = true;
-		}
+		if (st != NULL)
+			st->has_missed = strcmp(PQcmdTuples(r), "0") == 0;
 		if (good && r != NULL && !is_done && PQresultStatus(r) != PGRES_COMMAND_OK && PQresultStatus(r) != PGRES_TUPLES_OK)
 			good = fail(k, next < statements + count ? next : statements, r);
 	}
@@ -247,12 +268,6 @@ static bool
 is_data_error(const struct connect_error *e)
 {
 	return !e->retriable && !e->is_fatal;
-}
-
-static bool
-is_doubtful(const struct sink *k)
-{
-	return is_one_of(k->pg->sqlstate, DOUBTFUL_CODES " 22P02");
 }
 
 /* Checks of deferred constraints that are still due prevent a TRUNCATE. */
@@ -271,17 +286,15 @@ execute_singly(struct sink *k, bool checks_deferred)
 	    || !connect_pg_execute(k->pg, "SAVEPOINT record"))
 		return false;
 	for (uint32_t i = 0; i < k->count; i++) {
-		struct statement st = k->statements[i];
-		if (st.is_rejected)
+		struct statement *st = &k->statements[i];
+		if (st->is_rejected)
 			continue;
-		bool has_missed, written = execute(k, &st, 1, &has_missed);
-		if (written && has_missed)
-			written = execute(k, &st, 1, &has_missed);
+		bool written = execute(k, st, 1);
 		if (!written && !checks_deferred && has_pending_checks(k))
 			return execute_singly(k, true);
-		if (!written && (!is_data_error(k->pg->error) || !connect_sink_reject(k->session, st.index)))
+		if (!written && (!is_data_error(k->pg->error) || !connect_sink_reject(k->session, st->index)))
 			return false;
-		k->statements[i].is_rejected = !written;
+		st->is_rejected = !written;
 		if (!connect_pg_execute(k->pg, written ? "RELEASE record; SAVEPOINT record" : "ROLLBACK TO record"))
 			return false;
 	}
@@ -291,22 +304,33 @@ execute_singly(struct sink *k, bool checks_deferred)
 static bool
 execute_batch(struct sink *k)
 {
-	struct statement *copy = connect_alloc(&k->arena, k->count, sizeof *copy); /* execute_singly needs the originals */
 	uint32_t count = 0;
-	bool has_missed;
 
 	for (uint32_t i = 0; i < k->count; i++)
 		if (!k->statements[i].is_rejected)
-			copy[count++] = k->statements[i];
-	if (count == 0)
-		return true;
-	do {
-		/* A value that does not fit may be a placeholder, which a single statement would not send. */
-		if (!execute(k, copy, count, &has_missed))
-			return (has_pending_checks(k) || is_data_error(k->pg->error) || is_doubtful(k))
-			    && execute_singly(k, has_pending_checks(k));
-	} while (has_missed && connect_pg_execute(k->pg, "ROLLBACK") && begin(k));
-	return !has_missed;
+			k->statements[count++] = k->statements[i];
+	k->count = count;
+	return count == 0 || execute(k, k->statements, count)
+	    || ((has_pending_checks(k) || is_data_error(k->pg->error)) && execute_singly(k, has_pending_checks(k)));
+}
+
+/* After the commit: the last statement of each row decides whether it is a debt. */
+static void
+update_debts(struct sink *k)
+{
+	for (const struct statement *st = k->statements; st < k->statements + k->count; st++) {
+		bool is_owed = st->origin != NULL && st->has_missed && k->target.options.mode == CONNECT_PG_UPSERT;
+		if (st->is_rejected || (!is_owed && k->debts.rows.count == 0))
+			continue;
+		connect_buffer_clear(&k->text);
+		for (int i = 0; i < st->key_count; i++)
+			connect_put(&k->text, st->parameters[i] ?: "", strlen(st->parameters[i] ?: "") + 1);
+		struct rk_str key = st->key_count == 0 ? RK_STR_NULL : connect_buffer_str(&k->text);
+		if (is_owed)
+			connect_pg_debts_add(&k->debts, st->table, key, st->origin);
+		else
+			connect_pg_debts_settle(&k->debts, st->table, key);
+	}
 }
 
 /* Only the commit reports a violation of a deferred constraint. */
@@ -322,9 +346,9 @@ flush(struct connect_session *s, bool *is_durable)
 {
 	struct sink *k = s->state;
 	struct connect_attempts attempts = { 0 };
+	int64_t again_ms;
 	bool good;
 
-	*is_durable = true;
 	do {
 		good = k->count == 0 || (begin(k) && execute_batch(k) && commit(k));
 		if (!good)
@@ -332,16 +356,29 @@ flush(struct connect_session *s, bool *is_durable)
 	} while (!k->is_outdated && connect_sink_again(s, good, &attempts));
 	if (!good)
 		return false;
+	update_debts(k);
+	*is_durable = k->debts.rows.count == 0;
 	rk_arena_reset(&k->arena);
 	connect_buffer_clear(&k->text);
 	k->tables = rk_set_make(&k->arena, CONNECT_PG_BATCH_LOCKS);
 	k->count = k->target.lock_count = 0;
-	return true;
+	return connect_pg_debts_check(&k->debts, s, &again_ms);
+}
+
+static enum connect_poll
+watch(struct connect_session *s, struct connect_idle *idle)
+{
+	int64_t again_ms;
+
+	if (!connect_pg_debts_check(&((struct sink *)s->state)->debts, s, &again_ms))
+		return CONNECT_POLL_FAILED;
+	idle->until_ms = rk_min(idle->until_ms, again_ms);
+	return CONNECT_POLL_IDLE;
 }
 
 #define OPS(task_class) \
 	{ task_class, .check = check, .probe = connect_pg_sink_probe, .start = start, .stop = stop, \
-		.put = put, .flush = flush }
+		.put = put, .flush = flush, .watch = watch }
 static const struct connect_connector_ops debezium_ops = OPS("io.debezium.connector.jdbc.JdbcSinkConnectorTask");
 static const struct connect_connector_ops confluent_ops = OPS("io.confluent.connect.jdbc.sink.JdbcSinkTask");
 

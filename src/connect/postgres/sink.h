@@ -18,6 +18,7 @@ struct connect_pg_sink_options {
 	struct connect_list key_fields, included, excluded;
 	const char *table_format;
 	bool deletes, truncates, creates, evolves, keeps_case, uses_defaults;
+	bool refuses_truncates; /* it keeps a copy, but only the user knows whether the table has other rows too */
 	bool has_dead_letters; /* only then may a record be skipped if it is unclear whether it is at fault */
 };
 extern const struct connect_key connect_pg_debezium_sink_keys[], connect_pg_confluent_sink_keys[];
@@ -47,13 +48,15 @@ enum connect_pg_trait {
 	CONNECT_PG_TIME_COLUMN = 2,
 	CONNECT_PG_IDENTITY_COLUMN = 4, /* GENERATED ALWAYS AS IDENTITY */
 	CONNECT_PG_GENERATED_COLUMN = 8,
-	CONNECT_PG_MISSING_COLUMN = 16,
+	CONNECT_PG_MONEY_COLUMN = 16,
+	CONNECT_PG_MONEY_ARRAY_COLUMN = 32,
+	CONNECT_PG_MISSING_COLUMN = 64,
 	CONNECT_PG_FIXED_COLUMN = CONNECT_PG_IDENTITY_COLUMN | CONNECT_PG_GENERATED_COLUMN /* UPDATE cannot set it */
 };
 struct connect_pg_cell {
 	const char *column, *field;
 	struct connect_datum datum;
-	bool is_unchanged; /* an existing row keeps its value, and a new one gets the placeholder */
+	bool is_unchanged; /* the record lacks the value, so it can only update an existing row */
 	uint32_t traits;
 };
 /* What a record asks for. The key's cells come first. */
@@ -109,6 +112,21 @@ rk_must_use bool connect_pg_target_begin_write(struct connect_pg_target *, const
 /* Makes sure that the row's table and columns exist, and sets the cells' traits. A delete or truncate for a table that
  * the sink has not created yet becomes CONNECT_PG_IGNORE. */
 rk_must_use bool connect_pg_target_prepare(struct connect_pg_target *, struct connect_pg_row *);
+
+/* --- sink_debts.c */
+
+/* The rows that the table lacks, because their last record had a placeholder for a TOASTed value. */
+struct connect_pg_debts {
+	struct rk_map rows;
+	struct rk_list by_age;
+};
+void connect_pg_debts_init(struct connect_pg_debts *);
+void connect_pg_debts_free(struct connect_pg_debts *);
+/* The key is the values of the row's key, in any fixed form. origin names the record and the column for the user. */
+void connect_pg_debts_add(struct connect_pg_debts *, const char *table, struct rk_str key, const char *origin);
+void connect_pg_debts_settle(struct connect_pg_debts *, const char *table, struct rk_str key); /* null: all its rows */
+/* Fails if a row will not arrive. Otherwise *again_ms is the time for the next call. */
+rk_must_use bool connect_pg_debts_check(const struct connect_pg_debts *, struct connect_session *, int64_t *again_ms);
 
 /* --- sink_probe.c. False means that a query failed, not that there was a finding. */
 

@@ -19,7 +19,8 @@ const struct connect_key connect_pg_debezium_sink_keys[] = {
 	{ "primary.key.mode", CONNECT_KEY_STRING, "none", .doc = "Where the key comes from.", .choices = KEY_MODES,
 	    .others = "record_header" },
 	{ "primary.key.fields", CONNECT_KEY_LIST, "", .doc = "The key's fields, if not all." },
-	{ "truncate.enabled", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether a truncate event truncates the table." },
+	{ "truncate.enabled", CONNECT_KEY_BOOLEAN, "false",
+	    .doc = "Whether a truncate event empties the table. If it is not set, the event fails a sink that deletes." },
 	{ "schema.evolution", CONNECT_KEY_STRING, "none", .doc = "With basic, tables and columns are created.",
 	    .choices = "none, basic" },
 	{ "collection.name.format", CONNECT_KEY_STRING, "${topic}",
@@ -51,7 +52,7 @@ const struct connect_key connect_pg_confluent_sink_keys[] = {
 	{ "quote.sql.identifiers", CONNECT_KEY_STRING, "always", .doc = "With never, names become lower case.",
 	    .choices = "always, never" },
 	{ "fields.whitelist", CONNECT_KEY_LIST, "", .doc = "The value's fields to write, if not all." },
-	{ "replace.null.with.default", CONNECT_KEY_BOOLEAN, "true", .doc = "Whether a null becomes its field's default." },
+	{ "replace.null.with.default", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether a null becomes its field's default." },
 	CONNECT_UNSUPPORTED("dialect.name", "PostgreSqlDatabaseDialect"),
 	CONNECT_UNSUPPORTED("db.timezone", "UTC"),
 	CONNECT_UNSUPPORTED("date.timezone", "DB_TIMEZONE, UTC"),
@@ -144,6 +145,7 @@ read_debezium(struct connect_pg_sink_options *o, const struct connect_config *k)
 {
 	o->key_fields = connect_config_list(k, "primary.key.fields");
 	o->truncates = connect_config_true(k, "truncate.enabled");
+	o->refuses_truncates = o->deletes && !connect_config_has(k, "truncate.enabled");
 	o->creates = o->evolves = connect_config_is(k, "schema.evolution", "basic");
 	o->table_format = connect_config_text(k,
 	    connect_config_has(k, "collection.name.format") ? "collection.name.format" : "table.name.format");
@@ -180,7 +182,7 @@ connect_pg_sink_options_read(struct connect_pg_sink_options *o, struct connect_c
 		cmd_props_set(&o->connection, "password", cmd_props_get(&c->props, "connection.password"));
 	o->has_dead_letters = connect_config_has(&c->of_kind, "errors.deadletterqueue.topic.name");
 	read_url(o, c);
-	connect_pg_isolate_login(c, &o->connection);
+	connect_pg_complete_login(c, &o->connection, "connection.url");
 	(is_debezium ? read_debezium : read_confluent)(o, k);
 	if (cmd_props_get(&o->connection, "user") == NULL)
 		connect_config_invalid(k, &c->problems, user, "The connection needs a role");

@@ -12,7 +12,8 @@
 static const char settings_sql[] =
     "BEGIN; SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = '10s'; "
     "SET LOCAL idle_in_transaction_session_timeout = '60s'; SET LOCAL DateStyle = ISO; SET LOCAL TimeZone = 'UTC'; "
-    "SET LOCAL IntervalStyle = iso_8601; SET LOCAL lc_monetary = 'C'; SET LOCAL array_nulls = on; "
+    "SET LOCAL IntervalStyle = iso_8601; SET LOCAL array_nulls = on; SET LOCAL xmloption = content; "
+    "SET LOCAL quote_all_identifiers = off; "
     "SELECT set_config('transaction_timeout', '0', true) WHERE current_setting('transaction_timeout', true) <> '0'; "
     "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'; ";
 

@@ -16,6 +16,7 @@ struct builder {
 	struct connect_pg_row *row;
 	struct connect_error *error;
 	bool is_event;
+	bool is_whole; /* it is an insert or a row of a snapshot, so no value is a placeholder */
 };
 
 /* In lower case, unless it counts as quoted. */
@@ -126,12 +127,13 @@ has_header(const struct builder *b, struct rk_str prefix, struct rk_str rest)
 static bool
 add_key_fields(const struct builder *b, struct connect_value from)
 {
-	struct connect_list names = b->options->key_fields;
+	const struct connect_pg_sink_options *o = b->options;
+	struct connect_list names = o->key_fields;
 	struct connect_datum d;
 
 	for (uint32_t i = 0; i < (names.count > 0 ? names.count : from.schema->field_count); i++) {
 		const char *name = names.count > 0 ? names.at[i] : from.schema->fields[i].name.at;
-		if (!connect_member(from, name, true, &d))
+		if (!connect_member(from, name, o->uses_defaults, &d))
 			return connect_fatal(b->error, "The record has no key field %.200s", name);
 		add_cell(b, name, d);
 	}
@@ -192,15 +194,21 @@ add_values(const struct builder *b, struct connect_value value)
 		if ((o->included.count > 0 && !is_listed(b, o->included, f->name)) || is_listed(b, o->excluded, f->name))
 			continue;
 		add_cell(b, f->name.at,
-		    (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults || !f->schema->is_optional) });
+		    (struct connect_datum){ f->schema, connect_field(value, i, o->uses_defaults) });
 		struct connect_pg_cell *cell = &row->cells[row->count - 1];
-		cell->is_unchanged = o->mode != CONNECT_PG_INSERT
+		cell->is_unchanged = !b->is_whole
 		    && (has_header(b, rk_lit(CONNECT_UNCHANGED_HEADER), f->name) || connect_pg_is_unavailable(cell->datum.value));
 		bool is_key = false;
 		for (uint32_t k = 0; k < row->key_count; k++)
 			is_key |= strcmp(row->cells[k].column, cell->column) == 0
 			    && strcasecmp(row->cells[k].field, cell->field) == 0;
 		row->count -= is_key;
+		if (cell->is_unchanged && !is_key && o->mode == CONNECT_PG_INSERT)
+			return (o->has_dead_letters ? connect_fail : connect_fatal)(b->error,
+			    "The record lacks the unchanged TOASTed value of %s, so it cannot be inserted. Set REPLICA IDENTITY FULL "
+			    "on the source's table. To pass this record, use insert.mode=upsert, leave the field out, or set "
+			    "errors.tolerance=all with errors.deadletterqueue.topic.name",
+			    f->name.at);
 	}
 	return (row->count > 0 && row->count <= COLUMNS_MAX)
 	    || connect_fatal(b->error, "A row must have 1 to %d columns", COLUMNS_MAX);
@@ -229,10 +237,16 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 {
 	struct connect_event event = { .after = r->value };
 	bool is_event = o->is_debezium && connect_event_read(r->value, &event);
-	struct builder b = { o, r, a, row, e, is_event };
+	struct builder b = { o, r, a, row, e, is_event, false };
 
 	if (!is_event)
 		event = (struct connect_event){ .after = r->value };
+	b.is_whole = event.op == 'r' || (event.op == 'c' && !has_header(&b, rk_lit("__debezium.oldkey"), rk_lit("")));
+	if (event.op == 't' && o->refuses_truncates)
+		return connect_fatal(e,
+		    "The source's table of the topic %.*s was truncated. Set truncate.enabled=true to empty the sink's table too, or "
+		    "false to keep its rows",
+		    CONNECT_SHOWN(r->topic));
 	*row = (struct connect_pg_row){ event.op == 't'  ? CONNECT_PG_TRUNCATE
 		    : event.after.value.type == CONNECT_NULL ? CONNECT_PG_DELETE
 		                                             : CONNECT_PG_WRITE,
@@ -262,7 +276,7 @@ connect_pg_row_of_topic(const struct connect_pg_sink_options *o, const struct co
     struct connect_pg_row *row)
 {
 	struct connect_error e;
-	struct builder b = { o, r, a, row, &e, false };
+	struct builder b = { o, r, a, row, &e, false, false };
 
 	*row = (struct connect_pg_row){ .action = CONNECT_PG_WRITE };
 	for (; o->key_mode != CONNECT_PG_NO_KEY && row->key_count < o->key_fields.count; row->key_count++)
@@ -286,6 +300,17 @@ connect_pg_is_parameter(enum connect_pg_write_mode mode, const struct connect_pg
 	return i < row->key_count || is_updated(&row->cells[i]);
 }
 
+/* The text of money would be read by the rules of lc_monetary, but a number means the same in every locale. */
+static void
+put_parameter(struct connect_buffer *b, const struct connect_pg_cell *c, uint32_t number)
+{
+	connect_put_char(b, '$');
+	connect_put_int(b, number);
+	connect_put_text(b, c->traits & CONNECT_PG_MONEY_COLUMN ? "::numeric::money"
+	        : c->traits & CONNECT_PG_MONEY_ARRAY_COLUMN     ? "::numeric[]::money[]"
+	                                                        : "");
+}
+
 static void
 put_names(struct connect_buffer *b, const struct connect_pg_row *row, uint32_t count)
 {
@@ -307,11 +332,11 @@ put_insert(struct connect_buffer *b, const struct connect_pg_row *row, bool is_u
 		traits |= row->cells[i].traits;
 	connect_put_text(b, traits & CONNECT_PG_IDENTITY_COLUMN ? " OVERRIDING SYSTEM VALUE" : "");
 	for (uint32_t i = 0, number = 0; i < row->count; i++) {
-		bool is_parameter = connect_pg_is_parameter(CONNECT_PG_INSERT, row, i);
 		connect_put_text(b, i == 0 ? " VALUES (" : ", ");
-		connect_put_text(b, is_parameter ? "$" : "DEFAULT");
-		if (is_parameter)
-			connect_put_int(b, ++number);
+		if (connect_pg_is_parameter(CONNECT_PG_INSERT, row, i))
+			put_parameter(b, &row->cells[i], ++number);
+		else
+			connect_put_text(b, "DEFAULT");
 	}
 	connect_put_char(b, ')');
 	if (!is_upsert)
@@ -330,12 +355,12 @@ put_insert(struct connect_buffer *b, const struct connect_pg_row *row, bool is_u
 }
 
 static void
-put_equation(struct connect_buffer *b, const char *before, const char *column, uint32_t number)
+put_equation(struct connect_buffer *b, const char *before, const struct connect_pg_cell *c, uint32_t number)
 {
 	connect_put_text(b, before);
-	connect_pg_put_name(b, column);
-	connect_put_text(b, " = $");
-	connect_put_int(b, number);
+	connect_pg_put_name(b, c->column);
+	connect_put_text(b, " = ");
+	put_parameter(b, c, number);
 }
 
 void
@@ -357,11 +382,11 @@ connect_pg_put_statement(struct connect_buffer *b, enum connect_pg_write_mode mo
 	connect_put_text(b, row->table);
 	for (uint32_t i = row->key_count, number = i; i < row->count; i++)
 		if (is_updated(&row->cells[i])) {
-			put_equation(b, number == row->key_count ? " SET " : ", ", row->cells[i].column, number + 1);
+			put_equation(b, number == row->key_count ? " SET " : ", ", &row->cells[i], number + 1);
 			number++;
 		}
 	for (uint32_t i = 0; i < row->key_count; i++)
-		put_equation(b, i == 0 ? " WHERE " : " AND ", row->cells[i].column, i + 1);
+		put_equation(b, i == 0 ? " WHERE " : " AND ", &row->cells[i], i + 1);
 }
 
 bool

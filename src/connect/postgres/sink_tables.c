@@ -14,7 +14,8 @@ struct connect_pg_known {
 /* A domain has the output function of its base type. */
 static const char columns_sql[] =
     "SELECT attname, coalesce(e.typoutput, t.typoutput)::text IN ('int2out', 'int4out', 'int8out'), "
-    "t.typcategory IN ('D', 'T'), attidentity = 'a', %s "
+    "t.typcategory IN ('D', 'T'), attidentity = 'a', %s, t.typoutput::text = 'cash_out', "
+    "e.typoutput::text = 'cash_out' "
     "FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid "
     "LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem "
     "WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped";

@@ -266,9 +266,6 @@ put_text(struct connect_buffer *b, struct connect_datum d, struct connect_pg_sty
 		put_moment(b, DATE, connect_floor_div(v.integer, CONNECT_DAY_MS), 0);
 	} else if (v.type == CONNECT_DATE) {
 		put_moment(b, d.schema->logical == CONNECT_LOGICAL_TIME ? TIME : TIMESTAMP, v.integer, 1000);
-	} else if (v.type == CONNECT_STRING && rk_str_is(v.text, CONNECT_UNAVAILABLE_VALUE)
-	    && connect_schema_is(d.schema, "io.debezium.data.Json")) {
-		connect_put_json_str(b, v.text); /* the bare placeholder is not valid JSON */
 	} else if (style.is_integer && v.type == CONNECT_DECIMAL) {
 		connect_put_decimal(b, v, true);
 	} else if (style.is_integer && connect_is_real(v.type) && v.real >= (double)INT64_MIN && v.real < (double)INT64_MAX

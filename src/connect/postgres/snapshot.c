@@ -50,6 +50,7 @@ select_tables(struct connect_pg_source *src)
 		        connect_print(a, "%s.%s", tables->at[i].schema, tables->at[i].name), &passes, src->error))
 			return false;
 		passes &= !connect_pg_is_signal_table(src, tables->at[i].schema, tables->at[i].name);
+		passes &= rk_set_find(&src->snapshot.aliases, rk_lit(""), tables->at[i].oid) == NULL;
 		if (passes && rk_set_find(&src->snapshot.done, rk_lit(""), tables->at[i].oid) == NULL)
 			tables->at[kept++] = tables->at[i];
 	}
@@ -195,7 +196,9 @@ start_table(struct connect_pg_source *src)
 		return false;
 	int32_t override = connect_list_find(src->options.overridden, s->table->full_name);
 	connect_put_text(&sql, "COPY (");
-	bool good = connect_pg_put_select(&sql, &s->connection, s->table, "", name->quoted,
+	/* The changes of a table that inherits from this one come under its own name. */
+	const char *from = connect_print(&s->table->arena, "%s%s", name->is_partitioned ? "" : "ONLY ", name->quoted);
+	bool good = connect_pg_put_select(&sql, &s->connection, s->table, "", from,
 	    override < 0 ? NULL : src->options.statements.at[override]);
 	connect_put_text(&sql, ") TO STDOUT");
 	const char *text = connect_buffer_finish(&sql, &s->table->arena).at;

@@ -71,6 +71,7 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
 	if (plan->creates_slot || plan->starts_at_snapshot)
 		position->commit_lsn = start_lsn;
 	src->confirmed_lsn = plan->creates_slot ? position->commit_lsn : slot.confirmed_lsn;
+	src->snapshot.aliases = streams ? connect_pg_find_aliases(&start->setup, src->arena) : rk_set_make(src->arena, 0);
 	if (plan->takes_snapshot && !connect_pg_snapshot_begin(src, exported))
 		return false;
 	connect_pg_close(&src->replication);
@@ -302,7 +303,9 @@ committed(struct connect_session *s)
 	struct connect_pg_source *src = s->state;
 
 	connect_pg_signals_stored(src);
-	if (src->checkpoint_lsn <= src->confirmed_lsn)
+	/* Confirming a position before it is verified would discard the evidence against it. */
+	if (src->checkpoint_lsn <= src->confirmed_lsn
+	    || (src->cursor.position.history.witness.lsn != 0 && !src->cursor.is_verified))
 		return true;
 	src->confirmed_lsn = src->checkpoint_lsn;
 	update_lag(src);

@@ -28,7 +28,6 @@ struct connect_pg_identity {
 
 struct connect_pg_options {
 	struct cmd_props connection; /* libpq's parameters */
-	bool lacks_root;             /* database.ssl asks to verify the server, but there is no root certificate */
 	const char *initial_statements;
 	struct connect_pg_identity *identities;
 	uint32_t identity_count;
@@ -47,6 +46,7 @@ struct connect_pg_options {
 	const char *delimiter;
 	const char *transaction_topic; /* NULL: there is no transaction metadata */
 	bool topics_have_schema, skips_bad_rows;
+	bool drops_special_numbers; /* NaN and the infinities become null, because the config asks for precise decimals */
 	const char *signal_table, *signal_topic, *notification_topic; /* NULL: none */
 	bool reads_signal_table;
 	int64_t chunk_rows;
@@ -106,6 +106,7 @@ struct connect_pg_table_name {
 	uint32_t oid;
 	const char *schema, *name;
 	const char *quoted; /* both, for SQL */
+	bool is_partitioned;
 };
 struct connect_pg_table_names {
 	struct connect_pg_table_name *at;
@@ -132,7 +133,7 @@ void connect_pg_rules_read(struct connect_pg_options *, struct connect_connector
 const char *connect_pg_rule_key(const struct connect_pg_options *, uint32_t index, struct connect_patterns *columns);
 /* Sets the column's rule, and returns the schema of its field in the row; NULL: that failed. */
 const struct connect_schema *connect_pg_rules_attach(struct connect_pg_source *, struct connect_pg_table *,
-    struct connect_pg_column *, struct connect_pg_type);
+    struct connect_pg_column *, struct connect_pg_type, bool is_in_key);
 void connect_pg_rule_apply(const struct connect_pg_column *, bool is_placeholder, struct rk_arena *,
     struct connect_value *);
 
@@ -207,6 +208,7 @@ void connect_pg_slot_drop(struct connect_pg_source *); /* also while the task is
 struct connect_pg_snapshot {
 	struct connect_pg connection;
 	struct rk_set done;    /* the OIDs of the tables that were read */
+	struct rk_set aliases; /* the OIDs of the tables whose rows are captured under the name of a partition or a parent */
 	struct rk_arena arena; /* of one transaction */
 	struct connect_pg_table_names tables;
 	uint32_t next;                  /* table to copy */
@@ -258,6 +260,7 @@ struct connect_pg_source {
 	struct connect_pg_signals *signals;
 	struct connect_pg_cursor cursor; /* during the snapshot, only its position is valid */
 	bool is_streaming, has_no_rows;
+	bool is_repeating;         /* the stream is inside a transaction that the offset has passed */
 	bool has_lost_publication; /* the server has skipped changes for that reason */
 	bool has_started;
 	int64_t report_ms, next_report_ms;     /* of the signs of life */

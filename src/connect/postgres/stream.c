@@ -1,5 +1,6 @@
 /* stream.c - follows the replication slot. */
 #include "src/connect/postgres/signals/signals.h"
+#include "src/connect/task/runner.h"
 
 enum { MESSAGES_PER_POLL = 500, TABLE_BYTES_MAX = 32 << 20, EARLY_COMMIT_MS = 1000, VISIBLE_MS = 5000 };
 enum { CATALOG_RETRY_MS = 3000 }; /* a server that shuts down refuses logins, and waits for the stream */
@@ -80,34 +81,55 @@ static const char invisible_sql[] =
     "txid_visible_in_snapshot(next + (($1::bigint - next + 2147483648) & 4294967295) - 2147483648, s) THEN EXISTS "
     "(SELECT FROM pg_catalog.pg_locks GROUP BY virtualtransaction "
     "HAVING bool_or(granted AND transactionid::text::bigint = $1) AND bool_or(mode = 'AccessExclusiveLock')) END";
+static const char synchronous_sql[] =
+    "SELECT FROM pg_catalog.lower(pg_catalog.current_setting('synchronous_standby_names')) names "
+    "WHERE pg_catalog.strpos(names, '*') > 0 "
+    "OR pg_catalog.strpos(names, pg_catalog.lower(pg_catalog.current_setting('application_name'))) > 0";
 
-/* A commit is streamed before other sessions see it, so the catalog may lack its DDL. The wait has a limit, because a
- * synchronous commit can be waiting for this very connection. PostgreSQL describes the table again after such DDL. */
+static bool
+has_row(struct connect_pg_source *src, const char *sql, const char *parameter, bool *has)
+{
+	PGresult *r = connect_pg_query(&src->catalog, sql, (const char *[]){ parameter, NULL });
+
+	*has = PQntuples(r) > 0;
+	PQclear(r);
+	return r != NULL;
+}
+
+/* A commit is streamed before other sessions see it, so the catalog may lack its DDL. The wait has a limit only if the
+ * source is a synchronous standby, because the commit may then be waiting for this very connection. PostgreSQL
+ * describes the table again after such DDL. */
 static bool
 await_visible(struct connect_pg_source *src)
 {
-	const char *xid = connect_print(&src->session->context.arena, "%u", src->cursor.xid);
+	struct rk_arena *a = &src->session->context.arena;
+	const char *xid = connect_print(a, "%u", src->cursor.xid);
+	bool is_invisible, is_stalled = false, is_standby = false;
 
-	for (int64_t started_ms = host_clock_ms(); src->awaited_xid != src->cursor.xid;) {
-		PGresult *r = connect_pg_query(&src->catalog, invisible_sql, (const char *[]){ xid, NULL });
+	for (int64_t started_ms = host_clock_ms(); src->awaited_xid != src->cursor.xid && !is_standby;) {
 		int64_t waited_ms = host_clock_ms() - started_ms;
-		if (r == NULL)
+		if (!has_row(src, invisible_sql, xid, &is_invisible))
 			return false;
-		bool is_visible = PQntuples(r) == 0;
-		PQclear(r);
-		if (is_visible)
+		if (!is_invisible)
 			break;
-		if (waited_ms >= VISIBLE_MS) {
-			rk_say(RK_WARN,
-			    "Task %s: the transaction %s changed a schema, but other sessions do not see it yet. Its events may lack "
-			    "their keys. Check synchronous_standby_names.",
-			    src->session->id, xid);
-			break;
+		if (waited_ms >= VISIBLE_MS && !is_stalled) {
+			if (!has_row(src, synchronous_sql, NULL, &is_standby))
+				return false;
+			const char *why = connect_print(a,
+			    "The transaction %s changed a schema, but other sessions do not see it yet. %s synchronous_standby_names.", xid,
+			    is_standby ? "Its events may lack their keys. Remove the connector from"
+			               : "The task waits for it. Check the standbys in");
+			rk_say(RK_WARN, "Task %s: %s", src->session->id, why);
+			connect_session_stalled(src->session, why);
+			is_stalled = true;
 		}
 		int64_t until_ms = rk_min(connect_pg_stream_attend(src), connect_source_send_pending(src->session));
-		if (!connect_session_wait(src->session, NULL, 0, rk_min(until_ms, host_clock_ms() + waited_ms / 4 + 1)))
+		until_ms = rk_min(until_ms, host_clock_ms() + rk_min(waited_ms, VISIBLE_MS) / 4 + 1);
+		if (!connect_session_wait(src->session, NULL, 0, until_ms))
 			return false;
 	}
+	if (is_stalled)
+		connect_session_started(src->session);
 	src->awaited_xid = src->cursor.xid;
 	return true;
 }
@@ -200,6 +222,24 @@ handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 	return good;
 }
 
+static bool
+fail_as_diverged(struct connect_pg_source *src)
+{
+	return connect_fatal(src->error,
+	    "The database's WAL no longer has the changes that led to the stored offset (LSN " CONNECT_PG_LSN
+	    "). " CONNECT_PG_START_AGAIN,
+	    CONNECT_PG_LSN_PARTS(src->cursor.position.commit_lsn));
+}
+
+/* For the start of a transaction, or a message outside of one. */
+static struct connect_pg_witness
+witness_of(const struct connect_pg_message *m)
+{
+	if (m->kind == 'B')
+		return (struct connect_pg_witness){ m->commit_lsn, rk_max(m->time_us, 1) };
+	return (struct connect_pg_witness){ m->lsn - 1, 1 + (int64_t)rk_crc32c(0, m->content.at, (size_t)m->content.len) };
+}
+
 /* A logical message outside a transaction. Its LSN is the end of its WAL record. */
 static bool
 handle_lone_message(struct connect_pg_source *src, const struct connect_pg_message *m)
@@ -217,6 +257,8 @@ handle_lone_message(struct connect_pg_source *src, const struct connect_pg_messa
 static bool
 handle_keepalive(struct connect_pg_source *src, const struct connect_pg_message *m)
 {
+	if (!connect_pg_cursor_reach(&src->cursor, m->lsn))
+		return fail_as_diverged(src);
 	connect_pg_cursor_advance(&src->cursor, m->lsn);
 	if (!m->flag)
 		return true;
@@ -231,7 +273,7 @@ static bool
 handle(struct connect_pg_source *src, struct rk_str bytes)
 {
 	struct connect_pg_origin *o = &src->events.origin;
-	bool is_inside = src->cursor.is_in_transaction;
+	bool is_inside = src->cursor.is_in_transaction || src->is_repeating;
 	struct connect_pg_message m;
 
 	connect_context_next(&src->session->context);
@@ -241,6 +283,14 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 		    "PostgreSQL sent an invalid or unexpected replication message after LSN " CONNECT_PG_LSN,
 		    CONNECT_PG_LSN_PARTS(src->cursor.position.commit_lsn));
 	src->wal_end_lsn = m.lsn > src->wal_end_lsn ? m.lsn : src->wal_end_lsn;
+	if (strchr("kRY", m.kind) == NULL) {
+		enum connect_pg_novelty novelty = !is_inside ? connect_pg_cursor_meet(&src->cursor, witness_of(&m))
+		    : src->is_repeating                      ? CONNECT_PG_REPEATED
+		                                             : CONNECT_PG_NEW;
+		src->is_repeating = novelty == CONNECT_PG_REPEATED && (is_inside ? m.kind != 'C' : m.kind == 'B');
+		if (novelty != CONNECT_PG_NEW)
+			return novelty == CONNECT_PG_REPEATED || fail_as_diverged(src);
+	}
 	switch (m.kind) {
 	case 'k': return handle_keepalive(src, &m);
 	case 'R': return store_relation(src, &m, bytes);
@@ -270,13 +320,15 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 
 /* --- the connection */
 
-/* From version 18, the server only warns when a change is older than the publication, and skips it. */
+/* From version 18, the plugin only warns when a change is older than the publication, and skips it. Other parts of the
+ * server use the same SQLSTATE, for example while they wait for a standby. */
 static void
 on_notice(void *arg, const PGresult *r)
 {
 	struct connect_pg_source *src = arg;
 
-	src->has_lost_publication |= rk_str_is(rk_str_of(PQresultErrorField(r, PG_DIAG_SQLSTATE)), "55000");
+	src->has_lost_publication |= rk_str_is(rk_str_of(PQresultErrorField(r, PG_DIAG_SQLSTATE)), "55000")
+	    && rk_str_is(rk_str_of(PQresultErrorField(r, PG_DIAG_SOURCE_FILE)), "pgoutput.c");
 	rk_say(RK_WARN, "Task %s: PostgreSQL: %s", src->session->id, PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY) ?: "");
 }
 
@@ -290,9 +342,10 @@ connect_pg_stream_start(struct connect_pg_source *src)
 		return false;
 	PQsetNoticeReceiver(src->replication.conn, on_notice, src);
 	struct connect_pg_position position = src->cursor.position;
+	uint64_t start_lsn = position.history.witness.lsn != 0 ? 0 : position.commit_lsn; /* 0: the slot's position */
 	connect_put_format(&b,
 	    "START_REPLICATION SLOT \"%s\" LOGICAL " CONNECT_PG_LSN " (proto_version '1', %spublication_names '",
-	    src->options.slot, CONNECT_PG_LSN_PARTS(position.commit_lsn),
+	    src->options.slot, CONNECT_PG_LSN_PARTS(start_lsn),
 	    PQserverVersion(src->replication.conn) >= 140000 ? "messages 'true', " : "");
 	for (const char *p = connect_pg_name(src->arena, src->options.publication); *p != '\0'; p++)
 		connect_put(&b, (char[]){ *p, *p }, *p == '\'' ? 2 : 1);
@@ -306,7 +359,7 @@ connect_pg_stream_start(struct connect_pg_source *src)
 		return connect_retry(src->error, "Another client has advanced the replication slot %s", src->options.slot);
 	rk_say(RK_INFO, "Task %s streams from LSN " CONNECT_PG_LSN " of the slot %s.", src->session->id,
 	    CONNECT_PG_LSN_PARTS(position.commit_lsn), src->options.slot);
-	src->cursor = connect_pg_cursor_at(position);
+	src->cursor = connect_pg_cursor_at(position, start_lsn != 0 ? start_lsn : slot.confirmed_lsn);
 	src->is_streaming = true;
 	return connect_pg_stream_report(src);
 }

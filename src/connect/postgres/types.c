@@ -65,6 +65,7 @@ static const struct connect_pg_mapping mappings[] = {
 	NOT_SUPPORTED("line"), NOT_SUPPORTED("lseg"), NOT_SUPPORTED("path"), NOT_SUPPORTED("polygon"),
 };
 static const struct connect_pg_mapping enum_mapping = { "", PLAIN, CONNECT_STRING, "data.Enum", "", true, true };
+static const struct connect_pg_mapping text_mapping = TEXT("", false);
 static const struct connect_pg_mapping unknown_mapping = { "", UNKNOWN, CONNECT_BYTES, NULL, "", false, false };
 
 /* --- schemas */
@@ -86,7 +87,9 @@ add_field(struct rk_arena *a, struct connect_schema *s, const char *name, enum c
 static int32_t
 numeric_scale(const struct connect_pg_codec *c)
 {
-	return c->mapping->family == MONEY ? 2 : (((c->modifier - 4) & 0x7ff) ^ 0x400) - 0x400;
+	if (c->mapping->family == MONEY)
+		return c->modes->has_money_scale ? c->modes->money_scale : (int32_t)rk_max(c->modifier, 2);
+	return (((c->modifier - 4) & 0x7ff) ^ 0x400) - 0x400;
 }
 
 static struct connect_schema *
@@ -222,21 +225,42 @@ with_scale(struct rk_str text, int32_t scale, struct rk_arena *a)
 	    point == NULL ? "" : point + 1, (int)rk_max(scale - digits, 0), 0);
 }
 
+/* PostgreSQL stores a count of the currency's smallest unit, and prints all its digits. The symbols and separators
+ * around them depend on the locale, in which a negative amount has a minus sign or parentheses. The result has the
+ * column's scale, rounded half up. It is null if there are no digits, or too many. */
+static struct rk_str
+money_text(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a)
+{
+	int32_t digits = (int32_t)rk_min(rk_max(c->modifier, 0), 10), scale = numeric_scale(c);
+	bool is_negative = false, has_digit = false;
+	uint64_t units = 0, per_whole = 1;
+
+	for (int32_t i = 0; i < text.len; i++) {
+		is_negative |= text.at[i] == '-' || text.at[i] == '(';
+		if (text.at[i] < '0' || text.at[i] > '9')
+			continue;
+		if (units > INT64_MAX / 10)
+			return RK_STR_NULL;
+		units = 10 * units + (uint64_t)(text.at[i] - '0');
+		has_digit = true;
+	}
+	for (; digits > scale; digits--)
+		units = (units + (digits == scale + 1 ? 5 : 0)) / 10;
+	for (int32_t i = 0; i < digits; i++)
+		per_whole *= 10;
+	text = rk_arena_print(a, "%s%" PRIu64 "%s%.*" PRIu64, is_negative && units > 0 ? "-" : "", units / per_whole,
+	    digits > 0 ? "." : "", digits, units % per_whole);
+	return has_digit ? with_scale(text, scale, a) : RK_STR_NULL;
+}
+
 static bool
 decode_numeric(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
 {
 	int special = rk_str_is(text, "NaN") ? 1 : rk_str_is(text, "Infinity") ? 2 : rk_str_is(text, "-Infinity") ? 3 : 0;
 	const struct connect_schema *s = c->scalar;
 
-	if (c->mapping->family == MONEY && special != 0)
+	if (c->mapping->family == MONEY && (text = money_text(c, text, a)).len < 0)
 		return false;
-	if (c->mapping->family == MONEY) { /* -$1,234.50 */
-		char *plain = connect_alloc(a, (size_t)text.len + 1, 1), *to = plain;
-		for (int32_t i = 0; i < text.len; i++)
-			if (text.at[i] != '$' && text.at[i] != ',')
-				*to++ = text.at[i];
-		text = rk_str_of(plain);
-	}
 	if (s->type == CONNECT_FLOAT64)
 		return connect_real_parse(text, CONNECT_FLOAT64, v);
 	if (special != 0) {
@@ -246,7 +270,7 @@ decode_numeric(const struct connect_pg_codec *c, struct rk_str text, struct rk_a
 		                                                                       : "NEGATIVE_INFINITY"));
 		return true;
 	}
-	if (c->mapping->family == MONEY || (c->modifier >= 4 && (s->type != CONNECT_STRING || numeric_scale(c) >= 0)))
+	if (c->mapping->family == NUMERIC && c->modifier >= 4 && (s->type != CONNECT_STRING || numeric_scale(c) >= 0))
 		text = with_scale(text, numeric_scale(c), a);
 	if (s->type == CONNECT_STRUCT && memchr(text.at, '.', (size_t)text.len) != NULL)
 		while (text.at[text.len - 1] == '0')
@@ -523,7 +547,7 @@ decode_scalar(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 	}
 }
 
-/* As in Debezium, each row of an array with more dimensions becomes a null. */
+/* Each row of an array with more dimensions becomes a null; see connect_pg_is_lossy. */
 static bool
 decode_array(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
 {
@@ -679,6 +703,10 @@ connect_pg_codec_init(struct connect_pg_codec *c, const struct connect_pg_modes 
 		.modifier = type.modifier };
 	if (c->mapping->family == UNSUPPORTED)
 		return false;
+	if (modes->unknown_strings && (c->mapping == &unknown_mapping || (type.is_array && !c->mapping->has_arrays))) {
+		c->mapping = &text_mapping;
+		type.is_array = false;
+	}
 	if (c->mapping == &unknown_mapping ? !modes->includes_unknown : type.is_array && !c->mapping->has_arrays)
 		return true;
 	struct connect_schema *s = scalar_schema(c, type.labels, a);

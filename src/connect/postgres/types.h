@@ -13,12 +13,15 @@ struct connect_pg_modes {
 	bool interval_strings, hstore_maps, includes_unknown;
 	struct rk_str placeholder; /* for an unchanged TOASTed value */
 	char placeholder_uuid[37]; /* the same in an array of UUIDs */
+	bool unknown_strings;      /* a column without a mapping has its text */
+	bool has_money_scale;
+	int32_t money_scale; /* money.fraction.digits */
 };
 
 /* A column's type, with domains resolved. */
 struct connect_pg_type {
 	const char *name; /* in pg_type; of the elements if it is an array */
-	int32_t modifier;
+	int32_t modifier; /* for money, the digits that lc_monetary has after the point */
 	const char *labels; /* of an enum, with commas; otherwise NULL */
 	bool is_array, is_domain;
 	const char *declared; /* the name of the column's own type, such as a domain or _int4 */
@@ -33,7 +36,7 @@ struct connect_pg_codec {
 
 /* False if Debezium has a mapping for the type and rookery has none. */
 bool connect_pg_is_supported(const char *type);
-/* False: the type is not supported. A NULL schema: the column is left out, as in Debezium. The
+/* False: the type is not supported. A NULL schema: the config leaves the column out. The
  * default is the column's expression, or NULL. */
 rk_must_use bool connect_pg_codec_init(struct connect_pg_codec *, const struct connect_pg_modes *,
     struct connect_pg_type, bool optional, const char *default_expression, struct rk_arena *);

@@ -148,6 +148,27 @@ check_override(struct connect_connector *c, const char *key, const char *client_
 		connect_client_check(&c->problems, key, client_key, value);
 }
 
+/* The worker's login is for the worker's brokers. */
+static void
+check_destination(struct connect_connector *c, const char *role)
+{
+	const char *key = connect_print(&c->arena, "%s.override.bootstrap.servers", role);
+	const char *servers = cmd_props_get(&c->props, key);
+	const char *own = cmd_props_get(&c->settings->props, connect_print(&c->arena, "%s.bootstrap.servers", role))
+	    ?: cmd_props_get(&c->settings->props, "bootstrap.servers");
+	struct cmd_props client = { 0 };
+
+	if (servers == NULL || rk_str_is(rk_str_of(own), servers)
+	    || cmd_props_get(&c->props, connect_print(&c->arena, "%s.override.sasl.jaas.config", role)) != NULL)
+		return;
+	connect_connector_client(c, role, &client);
+	if (strcasestr(cmd_props_get(&client, "security.protocol") ?: "", "SASL") != NULL
+	    && strcasecmp(cmd_props_get(&client, "sasl.mechanism") ?: "GSSAPI", "GSSAPI") != 0)
+		connect_problem(&c->problems, key,
+		    "%s would send the worker's login to other brokers. Set %s.override.sasl.jaas.config too.", key, role);
+	cmd_props_free(&client);
+}
+
 static void
 check_overrides(struct connect_connector *c)
 {
@@ -160,6 +181,9 @@ check_overrides(struct connect_connector *c)
 			if (client_key != NULL)
 				check_override(c, c->props.at[i].key, client_key, c->props.at[i].value);
 		}
+	check_destination(c, "producer");
+	check_destination(c, "consumer");
+	check_destination(c, "admin");
 }
 
 static void

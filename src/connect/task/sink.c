@@ -27,6 +27,7 @@ struct sink {
 	struct offsets consumed, durable;
 	rd_kafka_resp_err_t commit_error; /* of the last commit */
 	int64_t next_commit_ms;
+	bool forbids_resets; /* auto.offset.reset is not set */
 	bool has_failed; /* the error is set, and the plugin must not be called again */
 	/* For topics.regex, which librdkafka would match with another syntax. */
 	struct connect_regex *regex;
@@ -94,6 +95,41 @@ int32_t
 connect_sink_partition(struct connect_session *s)
 {
 	return sink_of(s)->batch[connect_sink_index(s)]->partition;
+}
+
+bool
+connect_sink_count_partitions(struct connect_session *s, int32_t *count)
+{
+	const struct sink *k = sink_of(s);
+	const struct rd_kafka_metadata *metadata;
+	rd_kafka_resp_err_t code =
+	    rd_kafka_metadata(k->consumer.handle, 0, k->batch[connect_sink_index(s)]->rkt, &metadata, POLL_MAX_MS);
+
+	*count = 0;
+	if (code == RD_KAFKA_RESP_ERR_NO_ERROR) {
+		*count = metadata->topic_cnt == 1 ? metadata->topics->partition_cnt : 0;
+		rd_kafka_metadata_destroy(metadata);
+	}
+	return *count > 0 || connect_retry(k->error, "Cannot read the metadata of the topic %s", connect_sink_topic(s));
+}
+
+/* A partition without a position has delivered nothing in this session. */
+bool
+connect_sink_has_read_all(struct connect_session *s)
+{
+	rd_kafka_t *handle = sink_of(s)->consumer.handle;
+	rd_kafka_topic_partition_list_t *all;
+	int64_t low, high;
+
+	if (rd_kafka_assignment(handle, &all) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return false;
+	bool has = rd_kafka_position(handle, all) == RD_KAFKA_RESP_ERR_NO_ERROR;
+	for (const rd_kafka_topic_partition_t *p = all->elems; has && p < all->elems + all->cnt; p++)
+		has = p->offset < 0
+		    || (rd_kafka_get_watermark_offsets(handle, p->topic, p->partition, &low, &high) == RD_KAFKA_RESP_ERR_NO_ERROR
+		        && p->offset >= high);
+	rd_kafka_topic_partition_list_destroy(all);
+	return has;
 }
 
 void
@@ -316,6 +352,21 @@ commit(struct sink *k)
 		connect_session_started(s);
 }
 
+/* A partition without an offset starts at its beginning. Any other reset would skip records, so it is an error. */
+static bool
+choose_starts(struct sink *k, rd_kafka_topic_partition_list_t *partitions)
+{
+	if (partitions->cnt == 0)
+		return true;
+	rd_kafka_resp_err_t code = rd_kafka_committed(k->consumer.handle, partitions, POLL_MAX_MS);
+	for (rd_kafka_topic_partition_t *p = partitions->elems; p < partitions->elems + partitions->cnt; p++) {
+		code = code != RD_KAFKA_RESP_ERR_NO_ERROR ? code : p->err;
+		p->offset = p->offset < 0 ? RD_KAFKA_OFFSET_BEGINNING : p->offset;
+	}
+	return code == RD_KAFKA_RESP_ERR_NO_ERROR
+	    || connect_retry(k->error, "Cannot read the group's offsets: %s", rd_kafka_err2str(code));
+}
+
 static void
 on_rebalance(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partition_list_t *partitions, void *client)
 {
@@ -326,6 +377,10 @@ on_rebalance(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partit
 		k->has_failed = k->has_failed || !end_batch(k, true);
 		commit(k);
 		clear_offsets(&k->durable);
+		if (!k->has_failed && k->consumed.list->cnt > 0)
+			k->has_failed = !connect_retry(k->error, "The partitions were revoked before all their records were written");
+	} else if (k->forbids_resets) {
+		k->has_failed = k->has_failed || !choose_starts(k, partitions);
 	}
 	if (strcmp(rd_kafka_rebalance_protocol(handle), "COOPERATIVE") != 0)
 		rd_kafka_assign(handle, assigns ? partitions : NULL);
@@ -393,12 +448,10 @@ open_consumer(struct sink *k)
 	cmd_props_set(p, "group.id", connect_connector_group(c));
 	cmd_props_set(p, "enable.auto.commit", "false");
 	connect_props_default(p, "client.id", connect_print(&c->arena, "connector-consumer-%s", k->session->id));
-	connect_props_default(p, "auto.offset.reset", "earliest");
-	/* Next to exactly-once sources, reading aborted records would put rows into the target that were never committed. */
-	connect_props_default(p, "isolation.level", c->settings->exactly_once ? "read_committed" : "read_uncommitted");
+	k->forbids_resets = cmd_props_get(p, "auto.offset.reset") == NULL;
+	connect_props_default(p, "auto.offset.reset", "none");
 	connect_props_default(p, "allow.auto.create.topics", k->regex == NULL ? "true" : "false");
 	connect_props_default(p, "metadata.max.age.ms", "30000");
-	connect_props_default(p, "check.crcs", "true");
 	connect_props_default(p, "queued.max.messages.kbytes", "32768");
 	connect_props_default(p, "receive.message.max.bytes", "2147483647");
 	if ((k->wakeup = host_event_new()) < 0)
@@ -421,6 +474,11 @@ handle_error(struct sink *k, const rd_kafka_message_t *m)
 	k->error->retriable |= m->err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION;
 	/* librdkafka would go on after a batch whose format or compression it does not know. */
 	k->error->retriable &= m->err != RD_KAFKA_RESP_ERR__NOT_IMPLEMENTED;
+	if (m->err == RD_KAFKA_RESP_ERR__AUTO_OFFSET_RESET && k->forbids_resets)
+		return connect_fatal(k->error,
+		    "The partition %s-%d no longer has the sink's offset, so records may have been deleted before the sink read "
+		    "them (%s). To go on with those that remain, set consumer.override.auto.offset.reset=earliest",
+		    m->rkt == NULL ? "" : rd_kafka_topic_name(m->rkt), m->partition, k->error->text);
 	if (!k->error->retriable || m->err == RD_KAFKA_RESP_ERR__FATAL)
 		return connect_wrap(k->error, "Cannot read from Kafka");
 	rk_say_limited(&k->consumer.log_limit, host_clock_ms(), RK_WARN, "Task %s: %s", k->session->id, k->error->text);

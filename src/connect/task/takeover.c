@@ -1,4 +1,4 @@
-/* takeover.c - names what changes when rookery takes a connector over from an older release of Debezium. */
+/* takeover.c - names what changes when rookery takes a connector over from Java's worker and Debezium. */
 #include "src/connect/task/probe.h"
 #include "src/connect/transforms/debezium.h"
 
@@ -88,12 +88,68 @@ check_source(struct connect_probe *p, struct releases r)
 		    "sanitize.field.names is ignored, as from Debezium 2.2. Set field.name.adjustment.mode to avro or none.");
 }
 
+/* Where Java's default loses or falsifies data, rookery has another. A key that is set means the same to both. */
+static const struct {
+	const char *class_suffix, *key, *text;
+} defaults[] = {
+	{ ".PostgresConnector", "skipped.operations", "a TRUNCATE gives an event without a key. Debezium's default is t" },
+	{ ".PostgresConnector", "include.unknown.datatypes",
+	    "a column whose type has no mapping is a string. Debezium's default, false, leaves it out" },
+	{ ".PostgresConnector", "decimal.handling.mode",
+	    "NaN or an infinity in a decimal fails the task. Debezium's default, precise, loses the value" },
+	{ ".PostgresConnector", "money.fraction.digits",
+	    "money has the scale of the database's lc_monetary if that is above Debezium's default of 2" },
+	{ "debezium.connector.jdbc.JdbcSinkConnector", "truncate.enabled",
+	    "a truncate event fails the task if it has delete.enabled=true. Debezium's default, false, keeps the rows" },
+	{ "confluent.connect.jdbc.JdbcSinkConnector", "replace.null.with.default",
+	    "a null stays null. Confluent's default, true, writes the field's default" },
+};
+
+static void
+check_nulls(struct connect_probe *p)
+{
+	struct connect_connector *c = p->connector;
+	const char *name = c->value.plugin->name;
+	const struct cmd_props *props = cmd_props_get(&c->props, "value.converter") != NULL ? &c->props : &c->settings->props;
+	const char *key = connect_has_suffix(name, ".AvroConverter") ? "value.converter.ignore.default.for.nullables"
+	    : connect_has_suffix(name, ".JsonConverter")             ? "value.converter.replace.null.with.default"
+	                                                             : NULL;
+
+	if (key != NULL && cmd_props_get(props, key) == NULL)
+		connect_probe_report(p, CONNECT_WARNING, key,
+		    "%s is not set, so a null stays null. In Java it becomes the field's default.", key);
+	if (connect_config_has(&c->common, "transforms"))
+		connect_probe_report(p, CONNECT_WARNING, "transforms",
+		    "Unlike in Java, a transformation keeps a null unless it has replace.null.with.default=true.");
+}
+
+static void
+check_defaults(struct connect_probe *p)
+{
+	struct connect_connector *c = p->connector;
+
+	check_nulls(p);
+	for (uint32_t i = 0; i < rk_countof(defaults); i++)
+		if (connect_has_suffix(c->plugin->name, defaults[i].class_suffix) && !connect_config_has(&c->config, defaults[i].key))
+			connect_probe_report(p, CONNECT_WARNING, defaults[i].key, "%s is not set, so %s.", defaults[i].key,
+			    defaults[i].text);
+	if (connect_has_suffix(c->plugin->name, ".PostgresConnector"))
+		connect_probe_report(p, CONNECT_WARNING, "connector.class",
+		    "Unlike in Debezium, a snapshot has the rows of a partition or a child table only in the topic that gets their "
+		    "changes, and an array of several dimensions or a mask without effect fails the task.");
+	if (connect_has_suffix(c->plugin->name, ".JdbcSinkConnector"))
+		connect_probe_report(p, CONNECT_WARNING, "connector.class",
+		    "Unlike Java's, this sink never stores the placeholder of a TOASTed value. It fails if it lacks the value.");
+}
+
 void
 connect_takeover_check(struct connect_probe *p)
 {
 	struct connect_list aliases = connect_config_list(&p->connector->common, "transforms");
 	struct releases r = previous_releases(p);
 
+	if (p->is_take_over)
+		check_defaults(p);
 	if (p->previous == CONNECT_RAN_HERE)
 		return;
 	for (uint32_t i = 0; i < aliases.count; i++)

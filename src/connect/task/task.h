@@ -82,6 +82,10 @@ rk_must_use bool connect_sink_reject(struct connect_session *, uint32_t index);
 /* During put: the topic and the partition before the transformations. */
 const char *connect_sink_topic(struct connect_session *);
 int32_t connect_sink_partition(struct connect_session *);
+/* During put: asks the brokers about that topic. */
+rk_must_use bool connect_sink_count_partitions(struct connect_session *, int32_t *count);
+/* Whether the task has got every record that its partitions had at their last fetch. */
+bool connect_sink_has_read_all(struct connect_session *);
 /* During put: makes this record the last of its batch. */
 void connect_sink_end_batch(struct connect_session *);
 /* connect_session_again for put and flush. It gives up after a minute, because the consumer cannot take part in a
@@ -125,8 +129,8 @@ struct connect_connector_ops {
 	/* Sinks. put must copy what it keeps. After an error that is not retriable, it must have kept nothing, because
 	 * errors.tolerance may skip the record. */
 	bool (*put)(struct connect_session *, const struct connect_record *);
-	/* Ends a batch. *is_durable is true if an offset commit is due: then all records must become durable. Otherwise the
-	 * plugin sets it if they are durable anyway. */
+	/* Ends a batch. *is_durable is true if an offset commit is due: then all records should become durable. The plugin
+	 * sets it to whether they are. */
 	bool (*flush)(struct connect_session *, bool *is_durable);
 	/* Optional. Called while there are no records, to attend to the external system without waiting. */
 	enum connect_poll (*watch)(struct connect_session *, struct connect_idle *);

@@ -31,7 +31,7 @@ create_instance(const struct cmd_props *props, struct rk_arena *a, struct connec
 	const char *prefix = connect_print(a, "%s.%s.", family, alias), *key = connect_print(a, "%stype", prefix);
 	const char *type = connect_copy(a, rk_str_trim(rk_str_of(cmd_props_get(props, key))));
 	uint32_t kinds = 1u << (is_predicate ? CONNECT_PREDICATE : CONNECT_TRANSFORMATION);
-	struct instance in = { .plugin = connect_plugin_find(type, kinds), .use_defaults = true };
+	struct instance in = { .plugin = connect_plugin_find(type, kinds) };
 
 	if (type == NULL)
 		connect_problem(problems, key, "Missing required configuration \"%s\" which has no default value.", key);
@@ -188,7 +188,7 @@ bool
 connect_step_set_struct(struct connect_step *step, struct connect_value v)
 {
 	for (uint32_t i = 0; i < v.schema->field_count; i++)
-		if (connect_field(v, i, true).type == CONNECT_NULL && !v.schema->fields[i].schema->is_optional)
+		if (connect_field(v, i, false).type == CONNECT_NULL && !v.schema->fields[i].schema->is_optional)
 			return connect_fail(step->error, "Invalid value: null used for required field \"%.200s\"",
 			    v.schema->fields[i].name.at);
 	*step->datum = (struct connect_datum){ v.schema, v };

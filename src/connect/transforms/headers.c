@@ -130,7 +130,7 @@ value_with(struct rk_arena *a, const struct connect_schema *s, struct connect_va
 	uint32_t index = (uint32_t)connect_schema_find(s, rk_str_of(path.at[0])),
 	         count = from.type == CONNECT_STRUCT ? from.schema->field_count : 0;
 	for (uint32_t i = 0; i < count; i++)
-		v.items[i] = connect_field(from, i, true);
+		v.items[i] = connect_field(from, i, false);
 	if (path.count == 1 || index >= count || v.items[index].type == CONNECT_STRUCT)
 		v.items[index] = value_with(a, s->fields[index].schema, v.items[index], rest_of(path), leaf);
 	return v;

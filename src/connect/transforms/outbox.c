@@ -172,7 +172,8 @@ expand(const struct outbox *t, struct connect_step *step, struct connect_datum *
 static bool
 column(struct connect_step *step, struct connect_value row, const char *name, struct connect_datum *d)
 {
-	return connect_member(row, name, true, d) || connect_fatal(step->error, "The outbox table has no column %.200s", name);
+	return connect_member(row, name, false, d)
+	    || connect_fatal(step->error, "The outbox table has no column %.200s", name);
 }
 
 static bool

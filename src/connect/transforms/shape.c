@@ -247,7 +247,7 @@ static struct connect_value *
 flatten_struct(const struct connect_schema *s, struct connect_value v, struct connect_value *to)
 {
 	for (uint32_t i = 0; i < s->field_count; i++) {
-		struct connect_value field = v.type == CONNECT_NULL ? v : connect_field(v, i, true);
+		struct connect_value field = v.type == CONNECT_NULL ? v : connect_field(v, i, false);
 		if (s->fields[i].schema->type == CONNECT_STRUCT)
 			to = flatten_struct(s->fields[i].schema, field, to);
 		else

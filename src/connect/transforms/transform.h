@@ -30,7 +30,7 @@ enum { CONNECT_ON_VALUE, CONNECT_ON_KEY }; /* a plugin's variant */
 	{ name "$Key", CONNECT_TRANSFORMATION, keys, &(ops), .variant = CONNECT_ON_KEY }, \
 	CONNECT_ONE_FORM(name "$Value", keys, ops)
 #define CONNECT_USE_DEFAULTS_KEY \
-	{ "replace.null.with.default", CONNECT_KEY_BOOLEAN, "true", .doc = "Whether a null becomes its field's default." }
+	{ "replace.null.with.default", CONNECT_KEY_BOOLEAN, "false", .doc = "Whether a null becomes its field's default." }
 
 extern const struct connect_plugin connect_cast_transforms[], connect_field_transforms[], connect_shape_transforms[],
     connect_route_transforms[], connect_timestamp_transforms[], connect_unwrap_transforms[],

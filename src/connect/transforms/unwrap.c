@@ -186,7 +186,7 @@ route(const struct unwrap *t, struct connect_step *step, struct connect_value ro
 
 	if (*t->route_by == '\0')
 		return true;
-	if (!connect_member(row, t->route_by, true, &column))
+	if (!connect_member(row, t->route_by, step->use_defaults, &column))
 		return connect_fail(step->error, "The row has no column %.200s for route.by.field", t->route_by);
 	if (column.value.type != CONNECT_NULL) {
 		connect_put_java_text(&b, column.value);
@@ -227,6 +227,10 @@ apply(void *state, struct connect_step *step)
 	}
 	if (!connect_event_read(*step->datum, &event))
 		return true;
+	if (event.op == 't' && t->keeps_deletes)
+		return connect_fail(step->error,
+		    "The table was truncated, and ExtractNewRecordState has no record for that, so copies would keep its rows. "
+		    "Empty them. Then go on with skipped.operations=t in a source, or errors.tolerance=all in a sink");
 	bool is_delete = event.after.value.type == CONNECT_NULL;
 	struct connect_value row = is_delete ? event.before.value : event.after.value;
 	step->record->is_dropped = row.type == CONNECT_NULL || (is_delete && !t->keeps_deletes);

@@ -1,6 +1,7 @@
 /* files.c - the Connect worker's regular files; see system.h. */
 #include <dirent.h>
 #include <libgen.h>
+#include <openssl/x509.h>
 #include <pwd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -55,6 +56,17 @@ host_path_list(struct rk_arena *a, const char *directory, const char *suffix, co
 	}
 	free(entries);
 	return count;
+}
+
+const char *
+host_system_roots(void)
+{
+	static const char debian[] = "/etc/ssl/certs/ca-certificates.crt"; /* its OpenSSL may know only the directory */
+	const char *chosen = getenv(X509_get_default_cert_file_env());
+
+	if (chosen != NULL && *chosen != '\0')
+		return chosen;
+	return access(X509_get_default_cert_file(), R_OK) == 0 ? X509_get_default_cert_file() : debian;
 }
 
 bool

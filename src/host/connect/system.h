@@ -61,6 +61,7 @@ const char *host_path_resolve(struct rk_arena *, const char *path);
 uint32_t host_path_list(struct rk_arena *, const char *directory, const char *suffix, const char ***paths);
 /* True only if the user's home directory certainly has no such entry. */
 bool host_home_lacks(struct rk_arena *, const char *name);
+const char *host_system_roots(void); /* the PEM file with the system's certificate authorities */
 /* These refuse a link as the last component, and anything but a regular file (EINVAL). */
 int host_path_open_reading(const char *path);
 int host_path_open_appending(const char *path); /* creates the file, and makes its name durable */

@@ -12,7 +12,7 @@ from avro_lib import Registry, converters, install_programs, long, produce, rece
 from connect_lib import FILE_SINK, JSON, QUICK_GROUPS, Postgres, Worker, read_topic
 from data_cases import DECIMAL, DEFAULTED, fields, schema
 from pg_workload import SCHEMA, every_value, workload
-from test_debezium import VARIANTS
+from test_debezium import AS_DEBEZIUM, VARIANTS
 from waiting import until
 
 TOLERANT = {"errors.tolerance": "all"}
@@ -66,11 +66,11 @@ def test_mapping(worker, check):
                                                          [(r["value_schema"], r["value"]) for r in back]), ours)
     null = (fields(a=DEFAULTED), {"a": None})
     special = written(worker, "special", converters(registry.url), [(ROW, {"id": 1}), (schema("bytes"), "AQI="), (ROW, None), null])
-    check.equal("an optional struct, raw bytes, a tombstone and a default", [v and v[5:] for v in special], [b"\2\2", b"\1\2", None, b"\0\16"])
+    check.equal("an optional struct, raw bytes, a tombstone and a null", [v and v[5:] for v in special], [b"\2\2", b"\1\2", None, b"\2"])
     odd = (fields(**{"1a b-é": "int8"}), {"1a b-é": 1})
-    kept, scrubbed = written(worker, "options", converters(registry.url, ignore_default_for_nullables=True, scrub_invalid_names=True,
+    replaced, scrubbed = written(worker, "options", converters(registry.url, ignore_default_for_nullables=False, scrub_invalid_names=True,
                                                            connect_meta_data=False), [null, odd])
-    check("the options apply", kept[5:] == b"\2" and '{"name":"x1a_b__C3_A9","type":"int"}' in registry.text_of(scrubbed))
+    check("the options apply", replaced[5:] == b"\0\16" and '{"name":"x1a_b__C3_A9","type":"int"}' in registry.text_of(scrubbed))
     check("an invalid name fails the task", "scrub.invalid.names" in failure(worker, "odd", source("odd", [odd]) | converters(registry.url)))
 
 
@@ -100,6 +100,25 @@ def test_subjects(worker, check):
         check(f"{name}: the task fails", text in failure(worker, name, source(name, data) | fixed(use_latest_version=True)))
     check.equal("fields are dropped only on request",
                 written(worker, "id", fixed(use_schema_id=narrow[4], id_compatibility_strict=False)), [narrow + b"\2"])
+
+
+def test_contexts(worker, node, connect, check):
+    """Both contexts have the subject "parties", with the fields in another order."""
+    registry = Registry()
+
+    def refer(subject):
+        return {"references": [{"name": "X", "subject": subject, "version": 1}]}
+
+    registry.add("parties", record("Parties", payee="string", payer="string"))
+    registry.add(":.eu:parties", record("Parties", payer="string", payee="string"))
+    registry.add(":.eu:payment", record("Payment", parties="Parties"), **refer("parties"))
+    prefixes = [registry.add("t-value", record("Nested", p="Payment"), **refer(":.eu:payment")),
+                registry.add(":.eu:t-value", record("Named", p=record("P", parties="Parties")), subject=":.eu:t-value", **refer("parties")),
+                registry.add(":.eu:t-value", record("Unnamed", p=record("P", parties="Parties")), **refer("parties"))]
+    produce(connect(node), "t", [prefix + sized(b"ann") + sized(b"bob") for prefix in prefixes])
+    worker.create("out", sink("t") | converters(registry.url))
+    check.equal("a reference is in the context of the subject that has it", [r["value"]["p"]["parties"] for r in await_records(worker, "out", 3)],
+                [{"payer": "ann", "payee": "bob"}] * 3)
 
 
 def test_bad_records(worker, node, connect, check):
@@ -202,7 +221,7 @@ def test_source_variants(worker, port, check):
              "transforms.to.replacement": "all"}
     for name, variant in VARIANTS.items():
         one_partition = {key: 1 for key in variant if key.endswith(("partition.topic.num", "default.partitions"))}  # they share a topic
-        worker.create(name, pg.source(name) | route | variant | one_partition | config)
+        worker.create(name, pg.source(name) | AS_DEBEZIUM | route | variant | one_partition | config)
 
     def failures():
         return [(name, t["trace"]) for name in [*VARIANTS, "out"] for t in worker.tasks(name) if t["state"] == "FAILED"]

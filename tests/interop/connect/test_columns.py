@@ -24,10 +24,11 @@ def test_no_value_becomes_a_default(setup, check):
     pg.sql("""CREATE TABLE t (id int PRIMARY KEY, a numeric(8,2) NOT NULL, b numeric(8,2) DEFAULT 7, c numeric NOT NULL);
               CREATE TABLE keyed (id numeric(8,2) PRIMARY KEY); INSERT INTO t VALUES (1, 'NaN', 'NaN', '-Infinity')""")
     worker.create("in", pg.source("db"))
+    check("by default, no value is lost", "public.t.a has NaN" in worker.await_state("in", "FAILED")[0]["trace"])
+    worker.create("in", pg.source("db", decimal_handling_mode="precise"))
     assert until(pg.streams)
     pg.sql("INSERT INTO t VALUES (2, 'NaN', 'NaN', 'Infinity')")
     assert rows(broker, 2) == [{"id": n, "a": None, "b": None, "c": None} for n in (1, 2)]
-    check("the log names the column", "public.t.a has NaN" in worker.output())
     pg.sql("INSERT INTO keyed VALUES ('NaN'), (0.01)")
     check("a key is not replaced", "decimal.handling.mode" in worker.await_state("in", "FAILED")[0]["trace"])
     worker.create("in", pg.source("db", event_processing_failure_handling_mode="warn"))
@@ -55,14 +56,18 @@ def test_masks(setup, check):
     for key in "column.mask.hash.NONE.with.salt.pepper", "column.mask.with.many.chars", "column.truncate.3":
         status, body = worker.call("PUT", "/connectors/in/config", pg.source("db") | {key: ".*"})
         check(f"{key} is refused", status == 400 and "pepper" not in body["message"], body)
+    pg.sql("CREATE TABLE u (email text PRIMARY KEY, pin int); INSERT INTO u VALUES ('a@b', 1234)")
+    for name, cause in ("email", "record's key"), ("pin", "no character type"):
+        worker.create(name, pg.source(name, **{"column.mask.with.2.chars": "public.u." + name}))
+        check(f"a mask that cannot hide {name} fails the task", cause in worker.await_state(name, "FAILED")[0]["trace"])
+        check.equal("and the value is in no topic", payloads(broker, name + ".public.u"), [])
     worker.create("in", pg.source("db", field_name_adjustment_mode="avro", column_propagate_source_type=".*") | {
-        "column.mask.with.2.chars": "public.t.(a|id)", "column.mask.hash.v2.SHA-256.with.salt.s": "public.t.b",
+        "column.mask.with.2.chars": "public.t.a", "column.mask.hash.v2.SHA-256.with.salt.s": "public.t.b",
         "column.truncate.to.3.chars": "public.t.c d"})
     assert until(pg.streams)
     pg.sql("UPDATE t SET a = 'other'")
     check.equal("a placeholder is not hashed", rows(broker, 2), [
         {"id": 1, "a": "**", "b": b, "c_d": "aé"} for b in (hashlib.sha256(b"s" + b"x" * 3000).hexdigest(), "__debezium_unavailable_value")])
-    check("a mask without effect is logged", "does not mask the column public.t.id" in worker.output())
 
 
 def test_restart_inside_a_transaction(setup, check, count=3000):

@@ -20,13 +20,17 @@ def transformed(kind, tables, options):
 
 
 def unwrapped(options):
-    return transformed("ExtractNewRecordState", "public.(items|keyless|outbox)", options) | {"skipped.operations": "none"}
+    return transformed("ExtractNewRecordState", "public.(items|keyless|outbox)", options | {"replace.null.with.default": "true"})
 
 
 def outbox(options):
     return transformed("outbox.EventRouter", "public.outbox", options)
 
 
+# The keys whose defaults are safer than Debezium's, and the column that its schemas cannot hold.
+AS_DEBEZIUM = {"skipped.operations": "t", "decimal.handling.mode": "precise", "include.unknown.datatypes": "false",
+               "column.exclude.list": "public.edges.c_int4ss"}
+JAVA_NULLS = {f"{role}.converter.replace.null.with.default": "true" for role in ("key", "value")}
 DELETES = "delete.tombstone.handling.mode"
 VARIANTS = {
     "plain": {},
@@ -43,9 +47,10 @@ VARIANTS = {
                  "binary.handling.mode": "base64-url-safe"},
     "transactions": {"provide.transaction.metadata": "true", "topic.transaction": "tx", "skipped.operations": "none",
                      "table.exclude.list": "public.(typed|edges|defaults)", "message.prefix.exclude.list": ".*"},
-    "masked": {"table.include.list": "public.(typed|required|items|outbox|defaults)", "column.mask.with.3.chars": "public.typed.*",
-               "column.truncate.to.2.chars": "public.required.*", "column.mask.hash.SHA-256.with.salt.a.b": "public.defaults.*",
-               "column.mask.hash.v2.MD5.with.salt.c": "public.outbox.*,public.items.label"},
+    "masked": {"table.include.list": "public.(typed|required|items|outbox|defaults)", "column.mask.with.3.chars": "public.typed.c_(text|varchar_9_|char_4_|mood|citext)",
+               "column.truncate.to.2.chars": "public.required.*",
+               "column.mask.hash.SHA-256.with.salt.a.b": "public.defaults.(c_text|quote)",
+               "column.mask.hash.v2.MD5.with.salt.c": "public.outbox.(agg.*|type),public.items.label"},
     "described": {"table.include.list": "public.(typed|items|outbox)", "column.propagate.source.type": "public.(typed|items).*",
                   "datatype.propagate.source.type": ".+[.]TEXT", "time.precision.mode": "microseconds"},
     "avro_names": {"table.include.list": "Other.*,public.(typed|outbox)", "schema.name.adjustment.mode": "avro", "topic.prefix": "1-a",
@@ -83,6 +88,8 @@ VARIANTS = {
 }
 # The reason for a deliberate difference, and the paths that differ. doc/reference/connect-differences.md lists them.
 EVENT_DIFFERENCES = {
+    "A streamed event names its source.snapshot, and does not leave it to the default": r"/_*snapshot$",
+    "A partitioned table's own topic gets no snapshot, because it would get no changes": r"public.parted$",
     "Debezium loses streamed values of the type name": r"edges/value/payload/after/c_name$",
     "The items of every array may be NULL": r"/c_(moods|tsvectors|pairs)/items/optional$",
     "Debezium leaves out arrays of domains, and has only nulls for arrays of bits": r"/c_(positives|bit_2_s)\b",
@@ -138,7 +145,7 @@ def compare(check, results, deliberate):
 
 
 def start_both(broker, port, plugins):
-    return {name: Worker(broker, port + 2 + i, name, java).start() for i, (name, java) in enumerate([("java", plugins), ("ours", None)])}
+    return {name: Worker(broker, port + 2 + i, name, java, JAVA_NULLS).start() for i, (name, java) in enumerate([("java", plugins), ("ours", None)])}
 
 
 @pytest.mark.time_limit(900)
@@ -161,7 +168,7 @@ def test_same_events(java_plugins, start_node, port, check, seed=1, steps=400): 
     for name, worker, variant in connectors:
         worker.create(variant, pg.source(
             variant, slot_name=f"{name}_{variant}", transforms="to", transforms_to_type="org.apache.kafka.connect.transforms.RegexRouter",
-            transforms_to_regex="(.*)", transforms_to_replacement=f"{name}.{variant}.$1") | VARIANTS[variant])
+            transforms_to_regex="(.*)", transforms_to_replacement=f"{name}.{variant}.$1") | AS_DEBEZIUM | VARIANTS[variant])
     assert until(lambda: none_failed() and pg.streams() == len(connectors), 400)
     workload(pg, seed, steps)
     if has_vectors:
@@ -200,7 +207,7 @@ def test_same_tables(java_plugins, start_node, port, check, seed=1):  # noqa: F8
     pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql(SCHEMA + every_value(1) + "ALTER TABLE items REPLICA IDENTITY FULL")
     workers, tables = start_both(broker, port, java_plugins), ["items", "typed"]
-    workers["ours"].create("in", pg.source("db", column_exclude_list=".*c_point"))  # Debezium's sink needs PostGIS for it
+    workers["ours"].create("in", pg.source("db", column_exclude_list=".*c_point", table_exclude_list="public.edges"))  # Debezium's sink needs PostGIS for it
     assert until(pg.streams)
     workload(pg, seed, 200)
     for name, worker in workers.items():

@@ -313,6 +313,8 @@ def fill(client, topic, records):
 
 
 def converter_config(role, converter):
+    """With Java's default for nulls, unless the case has its own."""
+    converter = ({"replace.null.with.default": "true"} if converter.get("") == JSON else {}) | converter
     return {f"{role}.converter.{key}".rstrip("."): value for key, value in converter.items()}
 
 
@@ -330,7 +332,7 @@ def chain_config(chains):
     for chain, header in chains:
         selector = header and add("predicates", "predicates.HasHeaderKey", {"name": header})
         for kind, *pairs in (step.split(";") for step in chain.split(" | ") if step):
-            settings = dict(pair.split("=", 1) for pair in pairs) | ({"predicate": selector} if selector else {})
+            settings = dict(pair.split("=", 1) for pair in ["replace.null.with.default=true", *pairs]) | ({"predicate": selector} if selector else {})
             for word in {"if", "unless"} & set(settings):
                 name, *setting = settings.pop(word).split(":")
                 settings |= {"predicate": add("predicates", "predicates." + name, dict(s.split("=") for s in setting)),

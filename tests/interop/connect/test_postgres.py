@@ -21,8 +21,8 @@ def test_copy(start_node, port, check, seed=1):
     pg.sql(SCHEMA + every_value(1) + "ALTER TABLE items REPLICA IDENTITY FULL;")
     pg.sql("CREATE DATABASE copy")
     pg.sql(EXTENSIONS, "copy")
-    worker = Worker(broker, port + 2, configs={"value.converter.replace.null.with.default": "false"}).start()
-    worker.create("in", pg.source("db"))
+    worker = Worker(broker, port + 2).start()
+    worker.create("in", pg.source("db", table_exclude_list="public.edges"))
     worker.create("out", pg.sink("copy", topics="db.public.items,db.public.typed,db.public.toasted"))
     assert until(lambda: payloads(broker, "db.public.typed")), worker.output()
     workload(pg, seed, 200)
@@ -174,27 +174,22 @@ def test_older_catalog(streaming, check):
     check.equal("a NULL stays null", [list(e["after"].values()) for e in payloads(broker, "db.public.u")], [[1, 2], [None, 3], [4, None]])
 
 
-@pytest.mark.parametrize("is_brief", [True, False])
-def test_invisible_commit(streaming, check, is_brief):
+@pytest.mark.parametrize("sign", ["SELECT FROM txid", "The task waits for it"], ids=["brief", "long"])
+def test_invisible_commit(streaming, check, sign):
     """The commit is streamed while it waits for a standby that does not exist."""
     pg, broker, worker = streaming
-
-    def keys():
-        return [r.key and json.loads(r.key)["payload"] for r in read_topic(broker, "db.public.u")]
-
     pg.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()")
     assert until(lambda: pg.sql("SHOW synchronous_standby_names") == "absent")
     with ThreadPoolExecutor() as pool:
         pool.submit(pg.sql, """BEGIN; CREATE TABLE u (id int PRIMARY KEY); ALTER TABLE u REPLICA IDENTITY FULL;
                                INSERT INTO u VALUES (1); COMMIT""")
-        has_waited = until(lambda: keys() or is_brief and pg.sql("SELECT 1 FROM pg_stat_activity WHERE query LIKE 'SELECT FROM txid%'"))
+        has_waited = until(lambda: sign in pg.sql("SELECT query FROM pg_stat_activity") + str(worker.tasks("in")))
         pg.sql("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
     assert has_waited, worker.output()
     pg.sql("INSERT INTO u VALUES (2)")
     assert until(pg.slots_have_passed()), worker.output()
-    if is_brief:
-        check.equal("the source waits for the table's key", keys()[0], {"id": 1})
-    check.equal("later transactions have the key", keys()[1], {"id": 2})
+    check.equal("the source waits for the table's key", [json.loads(r.key)["payload"] for r in read_topic(broker, "db.public.u")],
+                [{"id": 1}, {"id": 2}])
 
 
 def test_odd_columns(streaming, check):
@@ -203,8 +198,10 @@ def test_odd_columns(streaming, check):
                   b text DEFAULT 'n-' || nextval('s'), c text DEFAULT SESSION_USER, d bool DEFAULT 1 < 2, e varchar DEFAULT 'it''s - ok', f int DEFAULT -1);
               INSERT INTO u VALUES ('1 2', NULL, NULL, NULL, NULL, NULL, NULL)""")
     assert until(pg.slots_have_passed()), worker.output()
-    check.equal("only constants are defaults, and a vector is left out", payloads(broker, "db.public.u")[0]["after"],
-                dict.fromkeys("abcd") | {"e": "it's - ok", "f": -1})
+    [event] = (json.loads(r.value) for r in read_topic(broker, "db.public.u"))
+    check.equal("only constants are defaults", {f["field"]: f["default"] for f in event["schema"]["fields"][1]["fields"] if "default" in f},
+                {"e": "it's - ok", "f": -1})
+    check.equal("a type without a mapping has its text", event["payload"]["after"], {"v": "1 2"} | dict.fromkeys("abcdef"))
 
 
 @pytest.mark.parametrize("columns, change", [
@@ -216,6 +213,9 @@ def test_odd_columns(streaming, check):
     ("a int, b int, c pg_lsn DEFAULT '0/0', PRIMARY KEY (a, c)", "")], ids=["identity", "generated", "moved", "replaced", "unmapped"])
 def test_incomplete_key(streaming, check, columns, change):
     pg, _, worker = streaming
+    if "pg_lsn" in columns:
+        worker.create("in", pg.source("db", include_unknown_datatypes=False))
+        assert until(lambda: worker.output().count("streams from") == 2)
     omit_generated_columns(pg)
     pg.sql(f"CREATE DATABASE copy; BEGIN; CREATE TABLE u ({columns}); INSERT INTO u (a, b) VALUES (0, 1), (7, 2); {change}; COMMIT")
     worker.create("out", pg.sink("copy", topics="db.public.u", errors_tolerance="all"))
@@ -276,7 +276,9 @@ def test_second_connector(streaming, check):
     check.equal("the log names the table without a key", set(re.findall(r"in the published table (\w+)", worker.output())), {"a"})
     pg.sql("""CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
               CREATE TABLE other PARTITION OF parted FOR VALUES FROM (0) TO (9); ALTER PUBLICATION p ADD TABLE part""")
-    worker.create("all", pg.source("all", publication_name="p"))
+    status, body = worker.call("PUT", "/connectors/all/config", pg.source("all", publication_name="p"))
+    check("a new connector that would miss changes is refused", status == 400 and "captured table t," in body["message"], body)
+    worker.create("all", pg.source("all", publication_name="p", publication_autocreate_mode="disabled"))
     assert until(lambda: pg.streams() == 4)
     check.equal("and the captured ones that are not published", set(re.findall(r"captured table (\w+)", worker.output())), {"t", "other"})
     worker.create("b", pg.source("b", table_include_list="public.[bt]", publication_name="p", publication_autocreate_mode="filtered"))
@@ -301,7 +303,7 @@ def test_probe(streaming, check):
         text in body["message"] for text in ("2 error(s)", "public.shapes.a has the type box", "not pgoutput")), body)
 
 
-def test_tls(start_node, port, check):
+def test_tls(start_node, port, check, monkeypatch):
     """The server accepts only client certificates."""
     start_node(*QUICK_GROUPS)
     pg = Postgres(port + 5)
@@ -320,10 +322,15 @@ def test_tls(start_node, port, check):
     status, body = worker.call("PUT", "/connectors/in/config", source | {"database.sslrootcert": "client.crt"})
     check("an untrusted server is refused", status == 400 and "certificate verify failed" in body["message"], body)
     short = {key: value for key, value in source.items() if key != "database.sslmode"} | {"database.ssl": "true"}
-    for key, value, text in ("sslrootcert", "client.crt", "certificate verify failed"), ("sslkey", "", "rookery.postgres.shared.login"):
+    for key, value, text in [("sslrootcert", "client.crt", "certificate verify failed"), ("sslrootcert", "", "certificate verify failed"),
+                             ("sslkey", "", "needs sslkey")]:
         check(f"database.ssl with a wrong {key}", text in str(worker.call("PUT", "/connectors/in/config", short | {"database." + key: value})))
-    worker.create("in", short | {"database.sslrootcert": ""})
-    check("without a root certificate, it runs and warns", until(pg.streams) and "is not verified" in worker.output())
+    check("a root certificate alone is verified too", "certificate verify failed" in str(worker.call(
+        "PUT", "/connectors/in/config", short | {"database.ssl": "false", "database.sslrootcert": "client.crt"})))
+    worker.stop()
+    monkeypatch.setenv("SSL_CERT_FILE", f"{here}/server.crt")
+    worker.start().create("in", short | {"database.sslrootcert": ""})
+    check("the system's roots replace a missing root certificate", until(pg.streams))
     worker.create("in", source)
     sink = pg.sink("copy", topics="db.public.t", connection_username="client")
     worker.create("out", sink | {"connection.url": sink["connection.url"] + "?" + urllib.parse.urlencode(tls)})

@@ -41,15 +41,15 @@ def test_modes(site, check):
 
 
 def test_unchanged_values(site, check):
-    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, n int, big text NOT NULL, CHECK (id = 2 OR length(big) < 10))")
-    site.send("t", (1, {"n": 1, "big": "kept"}), (1, {"n": 2, "big": UNCHANGED}), (2, {"n": 3, "big": UNCHANGED}))
-    site.create("t")
-    check.equal("a placeholder keeps the old value, and loses no new row", site.rows("t"),
-                [{"id": 1, "n": 2, "big": "kept"}, {"id": 2, "n": 3, "big": UNCHANGED}])
-    site.pg.sql("CREATE TABLE two (id int PRIMARY KEY, a text, b varchar(5))")
-    site.send("two", (1, {"a": UNCHANGED, "b": "first"}), (1, {"a": "second", "b": UNCHANGED}))
-    site.create("two")
-    check.equal("a row that its own batch creates is updated", site.rows("two"), [{"id": 1, "a": "second", "b": "first"}])
+    site.pg.sql("CREATE TABLE t (id int PRIMARY KEY, n int, big text NOT NULL CHECK (length(big) < 10))")
+    site.send("t", (1, {"n": 1, "big": "kept"}), (1, {"n": 2, "big": UNCHANGED}), (2, {"n": 3, "big": UNCHANGED}), (2, None),
+              (3, {"n": 4, "big": UNCHANGED}), (3, {"n": 5, "big": "later"}))
+    site.create("t", delete_enabled=True, consumer_override_max_poll_records=1)
+    check.equal("a placeholder keeps the old value, and a later record settles a missing row", site.rows("t"),
+                [{"id": 1, "n": 2, "big": "kept"}, {"id": 3, "n": 5, "big": "later"}])
+    site.send("log", (1, {"big": UNCHANGED}))
+    site.create("log", insert_mode="insert", auto_create=True, errors_tolerance="all")
+    check("it is never inserted", "REPLICA IDENTITY FULL" in site.failure("log"))
 
 
 def test_text_stays_text(site, check):
@@ -58,7 +58,7 @@ def test_text_stays_text(site, check):
     site.send("odd", (1, {name: value}), (2, {name: "$1", "%s'": ({"type": "string", "default": value}, None)}))
     site.create("odd", auto_create=True, auto_evolve=True, table_name_format='x"; ${topic}')
     check.equal("names, values and defaults", site.rows("odd", '"x""; odd"'),
-                [{"id": 1, name: value, "%s'": value}, {"id": 2, name: "$1", "%s'": value}])
+                [{"id": 1, name: value, "%s'": value}, {"id": 2, name: "$1", "%s'": None}])
     check.equal("no other table changes", site.pg.rows("kept"), [{"n": 1}])
 
 

@@ -140,4 +140,7 @@ def test_deleted_records_and_topics(site, check):
         f.write('{"version": 1, "partitions": [{"topic": "a", "partition": 0, "offset": 3}]}')
     command(site, "delete-records", "--offset-json-file", "cut.json")
     site.worker.start()
-    check("records that the sink has missed are logged", len(site.rows("a")) == 3 and "offset reset" in site.worker.output())
+    check("records that the sink has missed fail the task", "auto.offset.reset=earliest" in site.worker.await_state("a", "FAILED")[0]["trace"])
+    site.create("a", auto_create=True, consumer_override_auto_offset_reset="earliest")
+    site.worker.await_state("a")
+    check.equal("the operator can accept that", len(site.rows("a")), 3)

@@ -125,7 +125,7 @@ def test_brokers(start_node, port, check):
     creating = site.pg.source("db", topic_creation_default_partitions=1, topic_creation_default_replication_factor=1)
     finds(check, "unless the connector creates it", site.check(creating), 0, "1 of 1")
     finds(check, "the producer's own settings", site.check(creating | {"producer.override.security.protocol": "SSL"}), 1, "cannot use the brokers")
-    site.stream(snapshot_mode="no_data")
+    site.stream(snapshot_mode="no_data", skipped_operations="t")
     for who in "Validation of the connector in", "Task in-0":
         check(who + " warns", who + ": Cannot use the topic db.public.t" in site.worker.output())
     site.pg.sql("CREATE TABLE later (id int PRIMARY KEY); TRUNCATE later")
@@ -209,7 +209,7 @@ def test_publication_warnings(site, check):
     site.pg.sql("""CREATE TABLE parted (id int) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
                    CREATE TABLE bare (id int) PARTITION BY RANGE (id);
                    CREATE PUBLICATION p FOR TABLE t (n), parted, bare WITH (publish_via_partition_root, publish = 'insert, update')""")
-    result = site.check(site.pg.source("db", publication_name="p"))
+    result = site.check(site.pg.source("db", publication_name="p", publication_autocreate_mode="disabled"))
     for text in "omits a key column of the table t", "published table part.", "does not publish DELETE":
         finds(check, text, result, 0, text)
     check("a table without partitions is not named", "bare" not in result[1], result)
@@ -266,12 +266,10 @@ def test_login(site, check, monkeypatch):
             monkeypatch.setenv(name, value)
         finds(check, f"{list(variables)} give no login", site.check(config), 1, "no password supplied")
     sink = site.pg.sink("postgres", topics="t", connection_username="admin", connection_password="")
+    site.worker.configs["rookery.postgres.shared.login"] = "true"
     for each in config, sink:
-        finds(check, "the error names the setting", site.check(each), 1, "rookery.postgres.shared.login=true")
-    for shared in "true", "false":
-        site.worker.configs["rookery.postgres.shared.login"] = shared
-        check.equal("the setting is " + shared, [site.check(each)[0] for each in (config, sink)], [int(shared == "false")] * 2)
-        finds(check, "a database's name is no connection string",
-              site.check(site.pg.source("db", database_password="", database_dbname="dbname=postgres")), 1, '"dbname=postgres" does not exist')
+        finds(check, "no setting shares the worker's login", site.check(each), 1, "Give the connector a password")
+    finds(check, "a database's name is no connection string",
+          site.check(site.pg.source("db", database_password="", database_dbname="dbname=postgres")), 1, '"dbname=postgres" does not exist')
     site.worker.configs |= {"config.providers": "env", "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider"}
     finds(check, "a config provider still has them", site.check(config | {"database.password": "${env:PGPASSWORD}"}), 0, "1 of 1")

@@ -193,16 +193,16 @@ def test_invisible_commits(site, check):  # noqa: F811
     site.pg.sql("INSERT INTO t VALUES (2); ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()")
     assert until(lambda: site.pg.sql("SHOW synchronous_standby_names") == "absent")
     first = commit("u", 3)
-    assert until(lambda: site.ids("u"))
+    assert until(lambda: "The task waits for it" in str(site.worker.tasks("in")))
     check("the stream survives the wait", "replication timeout" not in open(site.pg.data + ".log").read())
     second = commit("v", 4)
-    assert until(lambda: 4 in site.ids())
+    assert until(lambda: site.pg.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "2")
     site.stop()
     site.pg.sql("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
     assert first.wait() == 0 and second.wait() == 0
     site.worker.start()
     assert until(lambda: site.ids("v"))
-    check("the next transaction is awaited too", all(r.key for r in read_topic(site.broker, "db.public.v")))
+    check("all events have their keys", all(r.key for table in "uv" for r in read_topic(site.broker, "db.public." + table)))
     check.equal("a stop during the wait repeats nothing", site.ids(), [1, 2, 3, 4])
 
 

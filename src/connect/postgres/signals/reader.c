@@ -30,7 +30,7 @@ connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *
 	if (PQntuples(found) == 1) {
 		r->name = (struct connect_pg_table_name){ (uint32_t)strtoul(PQgetvalue(found, 0, 0), NULL, 10),
 			connect_print(a, "%s", PQgetvalue(found, 0, 1)), connect_print(a, "%s", PQgetvalue(found, 0, 2)),
-			connect_print(a, "%s", PQgetvalue(found, 0, 3)) };
+			connect_print(a, "%s", PQgetvalue(found, 0, 3)), PQgetisnull(found, 0, 4) };
 		r->from = connect_print(a, "%s%s", PQgetvalue(found, 0, 4), r->name.quoted);
 		good = connect_pg_is_captured(src, r->name.schema, r->name.name, &is_captured);
 	}
