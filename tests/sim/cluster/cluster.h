@@ -202,8 +202,7 @@ struct cl_ask {
 	int64_t number;
 	int32_t epoch, owner, node;
 	int32_t offsets_partition; /* the group's partition of __consumer_offsets, if moved is needed; or -1 */
-	int64_t least_offset;      /* OffsetFetch: the least offset that the client expects; -1: number has it */
-	bool moved;                /* a former coordinator has responded to an OffsetFetch, or renewed a session */
+	bool moved;                /* a former coordinator has renewed a session */
 };
 struct cl_conn {
 	struct sim_client c;
@@ -395,9 +394,6 @@ struct cl_member { /* of a classic group */
 	int64_t next[CL_PARTS];  /* to be committed; -1: is asked for */
 	int32_t asks;            /* the partition that is committed or asked for */
 	uint32_t syncs, commits;
-	int32_t static_join;         /* the generation in which it last joined a consumer group as a static member */
-	bool maybe_removed;          /* it has joined a consumer group as a dynamic member since its last sync */
-	bool missed_owner[CL_PARTS]; /* it has kept the partition, although another application had it meanwhile */
 };
 struct cl_twin { /* the old process of a static member whose new one has been started: cl_twin.c */
 	struct cl_client client;
