@@ -14,7 +14,7 @@ import pytest
 
 from cluster import ROOKERY, Cluster, sh
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY, Minio, authorization, install
-from mock_s3 import Mock, MockS3, error, page
+from mock_s3 import Mock, MockGoogle, MockMinio, MockS3, error, page
 from raw import batch, last_offset, values_of
 from s3_servers import SERVERS
 from tiering_lib import clear_aws_environment
@@ -376,7 +376,42 @@ def test_parts(client, check):
                 ((("ok", True, 0), "ok", b"0123456789"), [(f"/{BUCKET}/k{query}", ["aws:kms", "alias/a", "true"]) for query in ("?uploads=", "")]))
     s3.encrypts = False
     mentions(check, "a store that ignores the request is refused", c(PUT), "rejected", "does not confirm the encryption")
-    check.equal("before it gets a part", (put(c)[1:], [path for path, *_ in s3.seen if "partNumber" in path]), ((False, 0), []))
+    got = put(c)
+    check.equal("and keeps no large object", ("does not confirm the encryption" in got[0], s3.objects, got[2]), (True, {}, 0))
+
+
+def test_parts_on_other_stores(client, check):
+    """No upload depends on an optional header, or on an element that a store may not know."""
+    size = 5 << 20
+    body = os.urandom(size) + b"end"
+
+    def put(s3, *settings):
+        """The result, whether the object is right, whether it needs no reading back, and the number of completion requests."""
+        c = client(*bucket(s3), *KEYS, f"storage.s3.multipart.upload.part.size={size}", *settings)
+        return (c(PUT, body=body), s3.objects.get("k") == body, c.more,
+                sum("uploadId" in path and h["content-type"] == "application/xml" for path, h, _ in s3.seen))
+
+    def changing_headers(s3, change):
+        def respond(q):
+            status, text, *headers = s3.store(q)
+            return status, text, change(q, dict(*headers))
+        s3.fault = respond
+        return s3
+    encrypt = "storage.s3.sse.algorithm=AES256"
+    check.equal("MinIO with encryption", put(MockMinio(), encrypt), ("ok", True, True, 1))
+    check.equal("Google's XML API", put(MockGoogle()), ("ok", True, False, 1))
+    check.equal("a store that confirms the encryption only at the end", put(changing_headers(MockS3(), lambda q, h: {
+        "ETag": h.get("ETag", ""), **({"x-amz-server-side-encryption": "AES256"} if b"<Part>" in q.body[:200] else {})}), encrypt), ("ok", True, False, 1))
+    check.equal("one that needs checksums, but returns none", put(changing_headers(MockMinio(), lambda q, h: {"ETag": h.get("ETag", "")})),
+                ("ok", True, True, 2))
+    check.equal("one that returns checksums, but rejects them in the completion",
+                put(changing_headers(MockGoogle(), lambda q, h: {**h, "x-amz-checksum-crc32c": "AAAAAA=="})), ("ok", True, False, 2))
+    s3 = MockGoogle()
+    s3.fault = lambda q: any(name.startswith("x-amz-checksum") for name in q.headers) and error(400, "UnsupportedHeader")
+    check.equal("one that rejects their headers with its own code", put(s3), ("ok", True, False, 1))
+    s3 = MockGoogle()
+    s3.damage = lambda _, data: data[:-1] + b"?" if len(data) > 1 << 20 else data
+    mentions(check, "damage on Google's API is found by reading back", run(ROOKERY, "server", "-t", new_node(s3).properties), "its bytes have changed", "exit 1")
 
 
 def new_node(store, *lines):

@@ -97,6 +97,7 @@ on_header(char *line, size_t one, size_t len, void *arg)
 	c->x->etag_truncated |= keep_header(line, len, "etag:", c->x->etag, sizeof c->x->etag);
 	keep_header(line, len, "x-amz-bucket-region:", c->x->region, sizeof c->x->region);
 	keep_header(line, len, "x-amz-server-side-encryption:", c->x->encryption, sizeof c->x->encryption);
+	keep_header(line, len, "x-amz-checksum-crc32c:", c->x->crc32c, sizeof c->x->crc32c);
 	(void)c->curl->easy_getinfo(c->easy, CURLINFO_RESPONSE_CODE, &c->x->status);
 	return len;
 }

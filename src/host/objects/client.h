@@ -27,7 +27,7 @@ struct host_exchange {
 	long status;
 	struct rk_str body; /* in the arena, unless it was downloaded */
 	char content_range[HOST_HEADER_BYTES], date[HOST_HEADER_BYTES], region[HOST_HEADER_BYTES];
-	char encryption[HOST_HEADER_BYTES], etag[HOST_ETAG_MAX + 1];
+	char encryption[HOST_HEADER_BYTES], crc32c[HOST_HEADER_BYTES], etag[HOST_ETAG_MAX + 1];
 	bool etag_truncated;
 };
 

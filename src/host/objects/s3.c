@@ -200,8 +200,8 @@ on_error(struct host_s3_call *c, const struct host_exchange *x)
 	if (cause == RK_OBJECT_MISSING && !x->download)
 		c->transfer->request->cause = RK_OBJECT_REJECTED;
 	if ((x->upload || c->step->creates) && !c->md5 && c->step->attempts != 1
-	    && (x->status == 501 || rk_str_is(code, "InvalidArgument") || rk_str_is(code, "InvalidRequest"))) {
-		c->md5 = true; /* the store may be older than the CRC header */
+	    && (x->status == 501 || (x->status == 400 && cause == RK_OBJECT_REJECTED && verdict == FINAL))) {
+		c->md5 = true; /* the store may not know the CRC headers, and each has its own code for that */
 		return RETRY;
 	}
 	return x->status == 501 ? FINAL : verdict;
@@ -307,9 +307,14 @@ host_s3_failed_with(const struct host_s3_call *c, const char *code)
 bool
 host_s3_is_encrypted(const struct host_s3_call *c)
 {
-	return c->s3->encryption == NULL || strcmp(c->exchange.encryption, c->s3->encryption) == 0
-	    || host_transfer_fail(c->transfer, RK_OBJECT_REJECTED, "the store does not confirm the encryption with %s; enable "
-		"it in the store, or remove rsm.config.storage.s3.sse.algorithm", c->s3->encryption);
+	return c->s3->encryption == NULL || strcmp(c->exchange.encryption, c->s3->encryption) == 0;
+}
+
+bool
+host_s3_fail_unencrypted(const struct host_s3_call *c)
+{
+	return host_transfer_fail(c->transfer, RK_OBJECT_REJECTED, "the store does not confirm the encryption with %s; enable "
+	    "it in the store, or remove rsm.config.storage.s3.sse.algorithm", c->s3->encryption);
 }
 
 bool
@@ -318,7 +323,7 @@ host_s3_put_whole(struct host_s3_call *c)
 	const struct rk_object_request *q = c->transfer->request;
 
 	return host_s3_perform(c, &(struct host_s3_step){ .method = "PUT", .creates = true, .upload = true, .len = q->len,
-		.crc32c = q->crc32c }) && host_s3_is_encrypted(c);
+		.crc32c = q->crc32c }) && (host_s3_is_encrypted(c) || host_s3_fail_unencrypted(c));
 }
 
 void

@@ -54,7 +54,8 @@ struct host_s3_call {
 void host_s3_run(struct host_backend *, struct host_transfer *);
 bool host_s3_perform(struct host_s3_call *, const struct host_s3_step *); /* false: the transfer has failed */
 bool host_s3_failed_with(const struct host_s3_call *, const char *code);
-bool host_s3_is_encrypted(const struct host_s3_call *); /* as configured, by the latest response; or it fails */
+bool host_s3_is_encrypted(const struct host_s3_call *); /* as configured, by the latest response */
+bool host_s3_fail_unencrypted(const struct host_s3_call *);
 bool host_s3_put_whole(struct host_s3_call *);
 
 /* --- s3_list.c, s3_parts.c */

@@ -1,5 +1,9 @@
 /* s3_parts.c - multipart uploads. A failure repeats only its part.
  *
+ * Stores differ in which responses confirm the encryption, and in whether they know checksums. So any response may
+ * confirm it, and the completion repeats the checksums that the store has returned. The caller reads the object back
+ * unless the store has proved that it checks them.
+ *
  * The parts of an unfinished upload take space, and no listing of objects shows them. A failed upload is therefore
  * aborted at once. If that fails too, or the broker crashes, the deletion of the key finds the upload. */
 #include "base/digest.h"
@@ -16,7 +20,9 @@ struct upload {
 	const char *id;        /* encoded */
 	uint32_t parts;
 	const char **etag;
-	bool checks; /* the store has refused a wrong checksum */
+	bool checks;    /* the store has refused a wrong checksum */
+	bool echoes;    /* it has returned a part's checksum */
+	bool encrypted; /* as configured, according to some response */
 };
 
 static void
@@ -133,6 +139,8 @@ send_parts(struct upload *u)
 		if (out_of_memory(u) || !host_s3_perform(u->call, &step))
 			return false;
 		const char *etag = u->call->exchange.etag;
+		u->echoes |= u->call->exchange.crc32c[0] != '\0';
+		u->encrypted |= host_s3_is_encrypted(u->call);
 		if (u->call->exchange.etag_truncated)
 			return host_transfer_fail(u->call->transfer, RK_OBJECT_REJECTED, "the ETag of a part is longer than %d bytes; "
 			    "set rsm.config.storage.s3.multipart.upload.part.size=%d to avoid multipart uploads", HOST_ETAG_MAX,
@@ -171,10 +179,9 @@ reports_checksum(const struct upload *u)
 }
 
 static bool
-complete(struct upload *u)
+send_completion(struct upload *u, bool with_checksums)
 {
-	struct host_s3_call *c = u->call;
-	struct rk_object_request *q = c->transfer->request;
+	const struct rk_object_request *q = u->request;
 	struct rk_out out;
 	char text[16];
 
@@ -184,7 +191,7 @@ complete(struct upload *u)
 		rk_out_print(&out, "<Part><PartNumber>%u</PartNumber><ETag>", i + 1);
 		rk_out_put(&out, u->etag[i], (uint32_t)strlen(u->etag[i])); /* it may be too long for rk_out_print */
 		rk_out_print(&out, "</ETag>");
-		if (!c->md5)
+		if (with_checksums)
 			rk_out_print(&out, "<ChecksumCRC32C>%s</ChecksumCRC32C>", crc_text(q->part_crc32c[i], text));
 		rk_out_print(&out, "</Part>");
 	}
@@ -192,12 +199,23 @@ complete(struct upload *u)
 	const struct host_s3_step step = { .method = "POST", .query = host_aws_print(&u->arena, "uploadId=%s", u->id),
 		.xml = rk_arena_str(&u->arena, rk_out_flat(&out, &u->arena)).at, .root = "CompleteMultipartUploadResult",
 		.attempts = HOST_S3_PART_ATTEMPTS };
-	if (out_of_memory(u))
-		return false;
-	if (host_s3_perform(c, &step))
+	return !out_of_memory(u) && host_s3_perform(u->call, &step);
+}
+
+/* A store that rejects one form of the request gets the other. */
+static bool
+complete(struct upload *u)
+{
+	struct host_s3_call *c = u->call;
+	struct rk_object_request *q = c->transfer->request;
+
+	if (send_completion(u, u->echoes && !c->md5)
+	    || (!c->md5 && c->exchange.status == 400 && send_completion(u, !u->echoes))) {
 		q->confirmed = u->checks && !c->md5 && reports_checksum(u);
-	else if (host_s3_failed_with(c, "NoSuchUpload"))
+		u->encrypted |= host_s3_is_encrypted(c);
+	} else if (host_s3_failed_with(c, "NoSuchUpload")) {
 		q->cause = RK_OBJECT_OK; /* an earlier attempt may have completed it; the caller's read will tell */
+	}
 	return q->cause == RK_OBJECT_OK;
 }
 
@@ -219,13 +237,16 @@ host_s3_put_parts(struct host_s3_call *c)
 	rk_arena_init(&u.arena, ARENA_MAX);
 	u.id = host_aws_encode(host_xml_text(c->response, "UploadId").at ?: "", false, &u.arena);
 	u.etag = rk_arena_get(&u.arena, u.parts, sizeof *u.etag);
+	u.encrypted = host_s3_is_encrypted(c);
 	if (*u.id == '\0') {
 		host_transfer_fail(c->transfer, RK_OBJECT_CORRUPT, "the response has no upload ID");
-	} else {
-		enum rk_object_cause cause = host_s3_is_encrypted(c) && send_parts(&u) && complete(&u) ? RK_OBJECT_OK
-		    : abort_upload(c, u.id, why);
+	} else if (!send_parts(&u) || !complete(&u)) {
+		enum rk_object_cause cause = abort_upload(c, u.id, why);
 		if (cause != RK_OBJECT_OK && !is_transient(cause))
 			warn(c->s3, q->key, why);
+	} else if (!u.encrypted) {
+		(void)host_s3_perform(c, &(struct host_s3_step){ .method = "DELETE" });
+		(void)host_s3_fail_unencrypted(c);
 	}
 	rk_arena_free(&u.arena);
 }

@@ -139,7 +139,7 @@ class MockS3(Mock):
         if q.command == "PUT":
             tag = etag(body)[:-1] + "a" * self.etag_padding + '"'
             self.uploads[upload][query["partNumber"], tag] = body, q.headers["x-amz-checksum-crc32c"] or ""
-            return 200, "", {"ETag": tag}
+            return 200, "", {"ETag": tag, **{name: q.headers[name] for name in ["x-amz-checksum-crc32c"] if q.headers[name]}}
         sent = self.uploads.pop(upload)
         if q.command == "DELETE":
             return 204, ""
@@ -147,3 +147,31 @@ class MockS3(Mock):
         self.objects[key] = b"".join(data for data, _ in parts)
         composite = checksum(b"".join(base64.b64decode(claimed) for _, claimed in parts))
         return 200, f"  <CompleteMultipartUploadResult><ChecksumCRC32C>{composite}-{len(parts)}</ChecksumCRC32C></CompleteMultipartUploadResult>"
+
+
+class MockMinio(MockS3):
+    """As MinIO's handlers do, it confirms the encryption for each part but not at the start, and requires the parts' checksums."""
+
+    def __init__(self):
+        super().__init__()
+        self.checks, self.started = True, None  # the headers of the latest upload's first request
+
+    def multipart(self, q, key, query, body, echo):
+        if q.command == "POST" and "uploads" in query:
+            self.started = q.headers
+        elif q.command == "POST" and self.started["x-amz-checksum-algorithm"] and b"ChecksumCRC32C" not in q.body:
+            return error(400, "InvalidPart")
+        status, text, *headers = super().multipart(q, key, query, body, {})
+        encryption = {name: self.started[name] for name in ["x-amz-server-side-encryption"] if q.command == "PUT" and self.started[name]}
+        return status, text, {**dict(*headers), **encryption}
+
+
+class MockGoogle(MockS3):
+    """As the reference of Google's XML API says, a part has only a number and an ETag, and no x-amz-checksum comes back."""
+
+    def multipart(self, q, key, query, body, echo):
+        if q.command == "POST" and "uploadId" in query:
+            if any(e.tag.rpartition("}")[2] not in ("PartNumber", "ETag") for part in ElementTree.fromstring(q.body) for e in part):
+                return error(400, "MalformedCompleteMultipartUploadRequest")
+        status, text, *headers = super().multipart(q, key, query, body, echo)
+        return status, re.sub("<ChecksumCRC32C>.*</ChecksumCRC32C>", "", text), {n: v for n, v in dict(*headers).items() if n == "ETag"}
