@@ -1,4 +1,4 @@
-"""A release's mirror continues, and the direction is changed. west mirrors east, and is upgraded first."""
+"""A release's mirror continues, and the direction is changed. west mirrors east."""
 import re
 import sys
 import urllib.request
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from raw import batch
 from sites import Site
-from upgrading import HERE, NOW, becomes, consume, each_release, run, setup, use
+from upgrading import HERE, NOW, PREVIOUS, becomes, consume, each_release, run, setup, use
 from waiting import until
 
 sys.path.append(str(HERE.parent / "e2e"))
@@ -118,13 +118,15 @@ def change_direction(check, east, west):
 
 @each_release(3)
 def test_mirror(release, namespace, scratch, check):
-    has_notes = release.format >= 4  # and recognizes its copies of ACLs, and can make a source read-only
+    has_notes = release.format >= 4  # and recognizes its copies of ACLs
     use(release.program())
     east, west = Site(scratch, "east", 1, 1, SETTINGS), Site(scratch, "west", 2, 1, SETTINGS)
     east.c, west.c = east[1].conn(90), west[1].conn(90)
     mirror_with_the_release(east, west, has_notes)
     before = topics(west)
     use(NOW)
+    if release != PREVIOUS:  # only its data opens; it is no source for this build
+        upgrade(east, east.term)
     upgrade(west, west[1].kill)
     check.equal("the synced offsets and ACLs are there", (wire.committed(west.c, "billing", "orders")[0], has_rights(west, "old", "kept")), (12, [True, True]))
     continues(check, east, west, "from the release", 25)
@@ -132,9 +134,8 @@ def test_mirror(release, namespace, scratch, check):
     check.equal("a mirror topic stays read-only, and a stopped one keeps its own records",
           (produce(west, "orders"), consume(west, "moved")), (POLICY_VIOLATION, written(east=20, west=3)))
     becomes(check, "message.timestamp.type follows the source", lambda: wire.overrides(west.c, "orders").get("message.timestamp.type"), "LogAppendTime")
-    got = forth(west, "--stop --planned --quiet-period 1 --topics early")
-    check.says("a planned stop says whether the release still accepts records", got, 0, "Read-only at the source" if has_notes else "Still writable at the source")
-    check.equal("and is right", (produce(east, "early"), produce(west, "early")), (POLICY_VIOLATION if has_notes else 0, 0))
+    check.says("a planned stop makes the source read-only", forth(west, "--stop --planned --topics early"), 0, "Read-only at the source")
+    check.equal("and the standby writable", (produce(east, "early"), produce(west, "early")), (POLICY_VIOLATION, 0))
     upgrade(east, east.term)
     continues(check, east, west, "from this build", 30)
     rights(check, east, west, has_notes)

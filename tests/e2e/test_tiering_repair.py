@@ -14,7 +14,7 @@ from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from mock_s3 import MockS3, error
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records, settings
-from tiering_lib import eventually, first_tiering_release, says, site_with, span_segments_with_transaction, start_site, store, suggested, tool
+from tiering_lib import eventually, says, site_with, span_segments_with_transaction, start_site, store, suggested, tool
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
@@ -436,18 +436,13 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 """)
 
-    def argv(self):
-        old = self.cluster.old_leader and self.id == 1
-        return [first_tiering_release(), *super().argv()[1:]] if old else super().argv()
-
 
 class SecuredSite(Site):
     member = Broker
 
-    def __init__(self, old_leader):
+    def __init__(self):
         Cluster.__init__(self, os.getcwd(), ["rookery"] * 2, flat=True,
                          lines=[*settings(store.absolute()), *ONE_COPY, "offsets.topic.replication.factor=2"])
-        self.old_leader = old_leader
         self.format()
         assert self.start()
 
@@ -456,9 +451,9 @@ class SecuredSite(Site):
         assert self.run("acls", "--add", "--allow-principal", "User:broker", *words, *resource).returncode == 0
 
 
-def add_replica(old_leader=False):
+def add_replica():
     """The brokers have the manual's ACLs. The topic t has remote segments, and gets a second replica."""
-    site = SecuredSite(old_leader)
+    site = SecuredSite()
     row = re.search(r"^\| Brokers \| (.*?) \| (.*?) \|", Path(ROOT, "doc/tiered-storage.md").read_text(), re.M)
     site.grant(row[1].split(", "), "--cluster")
     site.grant(row[2].split(", "), "--topic", METADATA)
@@ -473,17 +468,6 @@ def add_replica(old_leader=False):
 def test_acls(check):
     """A new replica joins with the manual's ACLs."""
     site = add_replica()
-    check.equal("a new replica joins", site.in_sync(["t"], 2, 20), True)
-
-
-@pytest.mark.long
-@pytest.mark.time_limit(1500)
-def test_acls_old(check):
-    """The leader is an earlier release, which denies the new replica."""
-    site = add_replica(old_leader=True)
-    # A warning from before the ACLs were added can suppress this one for 30 s.
-    check.eventually("the denial is logged", lambda: "ListOffsets with TOPIC_AUTHORIZATION_FAILED; grant" in site[2].words(all=True), True)
-    site.grant(["Describe"], "--topic", "t")
     check.equal("a new replica joins", site.in_sync(["t"], 2, 20), True)
 
 
