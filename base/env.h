@@ -59,6 +59,11 @@ struct rk_space {
 	int64_t total_bytes, free_bytes; /* of the file system, free for us */
 };
 
+struct rk_origin {
+	struct rk_uuid id;  /* of a file: it outlasts reboots, and no copy of the file has it. Zero: unknown */
+	int64_t created_ms; /* on the wall clock; the file is no younger */
+};
+
 struct rk_world {
 	/* --- time and chance */
 	int64_t (*now_ms)(struct rk_env *);  /* monotonic */
@@ -130,6 +135,7 @@ struct rk_world {
 	/* When the file's bytes were written, as wall_ms tells it; a change of owner or mode should not count. INT64_MAX:
 	 * it is a copy that was given an earlier time. -1: unknown. NULL likewise. */
 	int64_t (*path_changed_ms)(struct rk_env *, const char *path);
+	struct rk_origin (*path_origin)(struct rk_env *, const char *path); /* NULL: unknown */
 	/* A name without blanks for this boot and these mounts of log.dirs: with another one the page cache is gone.
 	 * NULL, or an answer of NULL: nobody knows. */
 	const char *(*boot)(struct rk_env *);

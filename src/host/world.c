@@ -123,6 +123,7 @@ const struct rk_world host_world_calls = {
 	.space = host_space,
 	.path_lock = host_path_lock,
 	.path_changed_ms = host_path_changed_ms,
+	.path_origin = host_path_origin,
 	.boot = host_boot,
 	.keys_fit = host_secure_fit,
 	.work = host_work,

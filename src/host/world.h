@@ -226,6 +226,7 @@ enum rk_err host_path_rename(struct rk_env *, const char *from, const char *to);
 enum rk_err host_path_remove(struct rk_env *, const char *);
 enum rk_err host_path_lock(struct rk_env *, const char *path);
 int64_t host_path_changed_ms(struct rk_env *, const char *path);
+struct rk_origin host_path_origin(struct rk_env *, const char *path); /* origin.c */
 const char *host_boot(struct rk_env *);
 enum rk_err host_path_writable(struct rk_env *, const char *);
 enum rk_err host_space(struct rk_env *, const char *, struct rk_space *);

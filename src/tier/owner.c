@@ -3,7 +3,10 @@
  * A copy of a cluster has its cluster ID, but not what the original has written since the copy was made. So the owner
  * keeps renewing its claim: it records a random token in __remote_log_metadata, and then stores it. The prefix belongs
  * to the cluster that has the record of the last firm claim. Reading the claims every task interval also shows whether
- * the store is available. */
+ * the store is available.
+ *
+ * A copy of a stopped cluster has that record too, but not the same files. So a broker makes a claim by itself only on
+ * the log directories of an owner. Any other writes nothing until a running owner or the operator has made one. */
 #include "base/formats/escape.h"
 #include "src/core/broker.h"
 #include "src/core/replication/rollback.h"
@@ -21,6 +24,7 @@ struct tier_claimant {
 	struct st_ownership seen;
 	int64_t expected;         /* generation, when the probe began; -1: the catalog was not loaded then */
 	struct st_known_claims known;
+	struct rk_origin *origin; /* of each log directory */
 	bool known_changed;       /* since their last save began */
 	bool awaits_save;         /* of these, before it stores the pending claim */
 	int64_t min_generation;   /* from which its firm claim has outdated every other store */
@@ -31,11 +35,11 @@ struct tier_claimant {
 	int64_t explained_ms;     /* when the last such segment whose deletion the store shows was copied */
 	struct rk_uuid accepted;  /* the last firm claim that was found to be this cluster's */
 	int64_t accepted_ms;
-	int64_t waiting_since_ms; /* for an objection to this cluster's tentative claim; 0: there is none */
+	int64_t waiting_since_ms; /* for an owner's next firm claim; 0: it does not wait */
 	int64_t broker_epoch;     /* this process's first */
 	int64_t fresh_generation; /* the lowest of a claim that was recorded after a refusal, with the catalog loaded */
 	int64_t changed_offset;   /* the metadata has no change of a topic or config after it; -1: not taken yet */
-	int64_t retention_offset; /* likewise for the retention of tiered topics */
+	int64_t retention_offset; /* likewise for the retention of tiered topics, and for registrations of brokers */
 	bool segments_changed;    /* one was copied since accepted_ms */
 	bool incumbent;           /* this process has been an owner, so it was not started from a copy */
 	bool refused;             /* it has found another owner */
@@ -218,8 +222,16 @@ save_known(struct tier_claimant *c)
 	for (uint32_t i = 0; i < core_dirs(core) && c->known_changed && c->known.saving == NULL; i++)
 		if (!st_dir_failed(core_dir(core, i))) {
 			c->known_changed = false;
-			st_known_claims_save(&c->known, core_dir(core, i));
+			st_known_claims_save(&c->known, core_dir(core, i), c->origin[i].id);
 		}
+}
+
+static void
+record_lineage(struct tier_claimant *c)
+{
+	c->known_changed |= c->known.lineage != ST_LINEAGE_OWNER;
+	c->known.lineage = ST_LINEAGE_OWNER;
+	save_known(c);
 }
 
 /* The brokers of a new cluster may have different stores, so the first record decides which one gets a claim. */
@@ -321,29 +333,63 @@ precedes_retention(struct tier_claimant *c, const struct st_claim *claim)
 	return claim->metadata_offset < c->retention_offset;
 }
 
-static void refuse_unconfirmed(struct tier_claimant *);
-
+/* Kafka and earlier releases record no lineage. But a copy that knows of a segment was made after that segment. */
 static bool
-needs_confirmation(const struct tier_claimant *c, bool unopposed)
+may_claim(const struct tier_claimant *c)
 {
-	if (c->seen.tentative.generation > 0)
-		return unopposed || c->tier->stats.owner == TIER_OWNER_OTHER;
-	return c->seen.firm.generation == 0 && newest_segment(c->tier, false) != NULL; /* Kafka makes no claims */
+	if (c->known.lineage == ST_LINEAGE_OWNER)
+		return true;
+	if (!tier_loaded(c->tier, NULL))
+		return false;
+	const struct rk_map *entries = &c->tier->catalog.entries; /* also of deleted topics, which only an owner removes */
+	if (entries->count == 0 && c->seen.generation == 0)
+		return true;
+	if (entries->count == 0 || c->known.lineage == ST_LINEAGE_COPY)
+		return c->known.lineage == ST_LINEAGE_UNRECORDED;
+	int64_t newest_ms = 0;
+	for (struct rk_node *n = rk_map_walk(entries, NULL); n != NULL; n = rk_map_walk(entries, n))
+		newest_ms = rk_max(newest_ms, rk_of(n, struct st_catalog_entry, node)->segment.event_ms);
+	for (uint32_t i = 0; i < core_dirs(c->tier->core); i++)
+		if (!rk_uuid_zero(c->origin[i].id) && c->origin[i].created_ms <= newest_ms)
+			return true;
+	return false;
 }
 
-/* A copy may be as recent as the last claim. So a cluster that starts gives a running owner the time to object. Only
- * the operator can tell whether an owner that stays silent is this cluster. */
+static void refuse_unconfirmed(struct tier_claimant *);
+
+/* An owner renews its claim when a broker registers. One that is starting itself first waits for an objection. */
+static void
+await_owner(struct tier_claimant *c, int64_t wait_ms)
+{
+	struct tier *t = c->tier;
+
+	if (c->waiting_since_ms == 0)
+		c->waiting_since_ms = rk_now(t->env);
+	if (t->stats.owner == TIER_OWNER_OTHER
+	    || rk_now(t->env) - c->waiting_since_ms >= (c->seen.tentative.generation > 0 ? 2 : 1) * wait_ms) {
+		refuse_unconfirmed(c);
+		return;
+	}
+	t->writable = false;
+	probe_soon(c);
+}
+
+/* An exact image of a machine may be as recent as the last claim. So a cluster that starts gives a running owner the
+ * time to object. */
 static void
 start_up(struct tier_claimant *c)
 {
 	struct tier *t = c->tier;
 	int64_t wait_ms = rk_max(st_claim_wait_ms(&c->seen.firm, interval_ms(t)), TIER_SOON_MS);
-	bool unopposed = c->waiting_since_ms != 0 && rk_now(t->env) - c->waiting_since_ms >= wait_ms;
 
-	if (t->conf->rookery_remote_confirm_ownership && needs_confirmation(c, unopposed)) {
-		refuse_unconfirmed(c);
+	if (!may_claim(c)) {
+		await_owner(c, wait_ms);
 		return;
 	}
+	if (c->known.lineage != ST_LINEAGE_OWNER)
+		c->waiting_since_ms = 0;
+	bool unopposed = c->waiting_since_ms != 0 && rk_now(t->env) - c->waiting_since_ms >= wait_ms;
+	record_lineage(c);
 	t->writable = t->stats.unmarked_store = false;
 	t->stats.owner = TIER_OWNER_UNKNOWN;
 	if (c->seen.tentative.generation == 0) {
@@ -352,9 +398,8 @@ start_up(struct tier_claimant *c)
 	}
 	if (c->waiting_since_ms == 0) {
 		c->waiting_since_ms = rk_now(t->env);
-		rk_say(RK_INFO, "Copying to and deleting from remote storage %s begin within %" PRId64 " s, %s.",
-		    t->env->objects->name, (wait_ms + 999) / 1000, t->conf->rookery_remote_confirm_ownership
-		    ? "if another broker of this cluster owns the key prefix" : "unless another copy of this cluster is running");
+		rk_say(RK_INFO, "Copying to and deleting from remote storage %s begin within %" PRId64 " s, unless another copy of "
+		    "this cluster is running.", t->env->objects->name, (wait_ms + 999) / 1000);
 	}
 	if (unopposed)
 		make_claim(c, true);
@@ -459,10 +504,10 @@ refuse_unconfirmed(struct tier_claimant *c)
 	struct tier *t = c->tier;
 
 	refuse(c);
-	tier_report(t, NULL, RK_OBJECT_REJECTED, "No running broker owns the key prefix in remote storage %s, and "
-	    "rookery.remote.confirm.ownership is set, so this cluster copies and deletes nothing there, and applies no "
-	    "retention to tiered topics. If no other copy of this cluster will use the prefix, run rookery tiered-storage "
-	    "--take-ownership.", t->env->objects->name);
+	tier_report(t, NULL, RK_OBJECT_REJECTED, "The key prefix in remote storage %s may belong to another copy of this "
+	    "cluster: this broker's log directories were copied, restored or replaced, and no running broker owns the prefix. "
+	    "So it copies and deletes nothing there, and applies no retention to tiered topics. Start the other brokers. If "
+	    "this copy replaces the original, run rookery tiered-storage --take-ownership.", t->env->objects->name);
 }
 
 static void
@@ -518,6 +563,8 @@ accept_firm(struct tier_claimant *c)
 	/* No copy has a claim from after this process started. A command's claim has no offset. */
 	c->incumbent |= firm->metadata_offset > c->broker_epoch
 	    || (firm->metadata_offset == 0 && firm->generation >= c->fresh_generation);
+	if (c->incumbent)
+		record_lineage(c);
 	if (rk_uuid_eq(c->accepted, firm->token))
 		return;
 	c->accepted = firm->token;
@@ -641,7 +688,7 @@ confirm_store(struct tier_claimant *c)
 	const struct st_remote_segment *s = lost ? NULL : newest_segment(t, true);
 	if (lacks_claim)
 		c->min_generation = c->seen.generation + 2;
-	if ((lacks_claim || !claimed) && !tier_loaded(t, NULL)) {
+	if ((lacks_claim || !claimed || c->known.lineage == ST_LINEAGE_UNRECORDED) && !tier_loaded(t, NULL)) {
 		probe_soon(c);
 	} else if (s != NULL) {
 		c->sought = s->id;
@@ -818,7 +865,7 @@ tier_metadata_changed(struct tier *t)
 }
 
 void
-tier_retention_changed(struct tier *t)
+tier_renew_claim(struct tier *t)
 {
 	if (!tier_running(t) || t->stats.owner == TIER_OWNER_OTHER)
 		return;
@@ -836,7 +883,7 @@ tier_config_changed(struct tier *t, struct rk_str topic_name, struct rk_str key)
 	if (rk_str_has_prefix(key, rk_lit("log.")))
 		key = rk_str_from(key, 4);
 	if (rk_str_has_prefix(key, rk_lit("retention.")) || rk_str_eq(key, rk_lit("cleanup.policy")))
-		tier_retention_changed(t);
+		tier_renew_claim(t);
 }
 
 struct tier_claimant *
@@ -847,9 +894,10 @@ tier_claimant_new(struct tier *t)
 	*c = (struct tier_claimant){ .tier = t, .timer = TIER_TIMER(on_timer), .broker_epoch = INT64_MAX,
 		.fresh_generation = INT64_MAX, .explained_ms = INT64_MAX, .changed_offset = -1, .min_generation = 2,
 		.known.saved = on_known_saved, .key_checked = conf_rsm_number(t->conf, "encryption.enabled") != 1 };
+	c->origin = rk_mem_get(core_dirs(t->core) * sizeof *c->origin);
 	for (uint32_t i = 0; i < core_dirs(t->core); i++)
 		if (!st_dir_failed(core_dir(t->core, i)))
-			st_known_claims_load(&c->known, t->env, st_dir_path(core_dir(t->core, i)));
+			c->origin[i] = st_known_claims_load(&c->known, t->env, st_dir_path(core_dir(t->core, i)));
 	return c;
 }
 
@@ -860,5 +908,6 @@ tier_claimant_free(struct tier_claimant *c)
 	tier_write_cancel(&c->writing);
 	rk_timer_stop(c->tier->timers, &c->timer);
 	st_known_claims_free(&c->known);
+	rk_mem_put(c->origin);
 	rk_mem_put(c);
 }

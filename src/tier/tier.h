@@ -32,7 +32,7 @@ struct tier *tier_new(struct core *, struct st_remote *, struct tier_transport *
 void tier_start(struct tier *);           /* the broker has become ready */
 void tier_leaders_changed(struct tier *, const struct rk_uuid *topic); /* NULL: of any topic */
 void tier_metadata_changed(struct tier *);                             /* a topic or a config */
-void tier_retention_changed(struct tier *);                            /* or may have, of a tiered topic */
+void tier_renew_claim(struct tier *); /* a broker has registered, or a tiered topic's retention may have changed */
 void tier_config_changed(struct tier *, struct rk_str topic, struct rk_str key); /* a null topic: of brokers */
 void tier_topic_removed(struct tier *, struct rk_uuid);                /* its RemoveTopicRecord was applied */
 int64_t tier_segment_bytes(const struct tier *); /* what its remote segments count as client state; NULL: 0 */

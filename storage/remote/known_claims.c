@@ -35,23 +35,41 @@ clear(struct st_catalog *c)
 	st_catalog_reset(c, c->topic_id, 0);
 }
 
-void
+/* A file without an origin still shows that it was copied if it is dated before its birth, as by tar or rsync. */
+static enum st_lineage
+lineage_of(struct rk_env *env, const char *path, struct rk_uuid recorded, struct rk_uuid actual)
+{
+	if (!rk_uuid_zero(recorded))
+		return rk_uuid_eq(recorded, actual) ? ST_LINEAGE_OWNER : ST_LINEAGE_COPY;
+	return env->world->path_changed_ms != NULL && env->world->path_changed_ms(env, path) == INT64_MAX ? ST_LINEAGE_COPY
+	    : ST_LINEAGE_UNRECORDED;
+}
+
+struct rk_origin
 st_known_claims_load(struct st_known_claims *k, struct rk_env *env, const char *dir)
 {
+	struct rk_origin origin = { 0 };
 	struct st_catalog found = { 0 };
 	char path[PATH_MAX];
 	struct rk_str bytes;
 	struct rk_arena a;
 
+	if (env->world->path_origin != NULL && snprintf(path, sizeof path, "%s/meta.properties", dir) < PATH_MAX)
+		origin = env->world->path_origin(env, path);
 	rk_arena_init(&a, ARENA_MAX);
 	if (snprintf(path, sizeof path, PATH, dir) < PATH_MAX && rk_env_slurp(env, path, &a, &bytes) == RK_OK
-	    && st_catalog_load(&found, bytes) && st_claims_highest(&found) > st_claims_highest(&k->catalog)) {
+	    && st_catalog_load(&found, bytes)) {
+		enum st_lineage lineage = lineage_of(env, path, found.topic_id, origin.id);
+		k->lineage = lineage > k->lineage ? lineage : k->lineage;
+	}
+	if (st_claims_highest(&found) > st_claims_highest(&k->catalog)) {
 		clear(&k->catalog);
 		for (uint32_t i = 0; i < found.claims; i++)
 			st_catalog_add_claim(&k->catalog, found.claim[i]);
 	}
 	clear(&found);
 	rk_arena_free(&a);
+	return origin;
 }
 
 static void
@@ -64,8 +82,9 @@ on_replaced(struct st_replace *r, enum rk_err err)
 }
 
 void
-st_known_claims_save(struct st_known_claims *k, struct st_dir *d)
+st_known_claims_save(struct st_known_claims *k, struct st_dir *d, struct rk_uuid origin)
 {
+	const struct rk_uuid recorded[] = { [ST_LINEAGE_COPY] = { { UINT8_MAX } }, [ST_LINEAGE_OWNER] = origin };
 	struct saving *s = rk_new(struct saving);
 	struct st_replace *r = &s->replace;
 	enum rk_err err = RK_NO_MEMORY;
@@ -74,6 +93,7 @@ st_known_claims_save(struct st_known_claims *k, struct st_dir *d)
 	rk_assert(k->saving == NULL && k->catalog.entries.count == 0);
 	*s = (struct saving){ { .dir = d, .done = on_replaced, .sync_folder = true }, k };
 	k->saving = r;
+	k->catalog.topic_id = recorded[k->lineage];
 	rk_arena_init(&a, ARENA_MAX);
 	struct rk_str bytes = st_catalog_save(&k->catalog, &a);
 	if (bytes.len > 0 && snprintf(r->path, sizeof r->path, PATH, st_dir_path(d)) < PATH_MAX

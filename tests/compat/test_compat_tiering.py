@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 import minio
+from cluster import sh
 from raw import batch
 from tiered_site import METADATA, TIERED, Site, records
 from tiers import BROKER, alter
-from upgrading import NOW, becomes, consume, each_release, run, setup, use
+from upgrading import NOW, becomes, consume, each_release, previous_release, run, setup, use
 from waiting import LivePath, until
 
 CLAIMS, RESTORE_POINTS = 4, 5  # the first formats with them; with claims, the objects of a deleted topic stay for a while
@@ -183,8 +184,34 @@ def test_tiering(release, namespace, scratch, check):
         keep_to_the_restore_point(check, site)
 
 
+@previous_release
+@pytest.mark.parametrize("options", ["-a", "-r"])
+def test_backup_of_the_release(release, options, namespace, scratch, check):
+    """This build is tried on a copy of a stopped node, and then on the node itself."""
+    site = start(release, scratch)
+    add_topic(site, "t")
+    append(site, "t", 0, 50)
+    assert until(lambda: local_starts(site, "t") == {40})
+    site.term()
+    use(NOW)
+    os.rename(site[1].data, "original")
+    sh("cp", options, "--sparse=always", "original", site[1].data)
+    before = keys(site, "")
+    assert site.start()
+    configure(site, "t", "retention.ms=1")
+    becomes(check, "the copy is read-only", lambda: "were copied, restored or replaced" in site[1].words(), True)
+    site.term()
+    check.equal("and has changed nothing", keys(site, ""), before)
+    shutil.rmtree(site[1].data)
+    os.rename("original", site[1].data)
+    assert site.start() and site.in_sync(["t", METADATA], 1)
+    append(site, "t", 50, 60)
+    becomes(check, "the original needs no command", lambda: local_starts(site, "t"), {50})
+    check.equal("and has all records", consume(site, "t"), records(0, 60))
+
+
 @pytest.mark.long
-@each_release(3)
+@previous_release
 def test_tiering_roll(release, minio_program, namespace, scratch, check):
     """Three nodes with MinIO and catalog snapshots are upgraded one by one."""
     site = start(release, scratch, minio.Minio(Path(scratch, "store")).start())

@@ -6,16 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from cluster import CLUSTER, ROOKERY, sh
+import disk_image
+from cluster import CLUSTER, sh
 from raw import batch
-from tiered_site import METADATA, Site, records
-from tiering_lib import (OTHER_ID, Second, configure, copy_of, eventually, fill, first_tiering_release, logs, offset, says, segments,
-                         start_site, store, suggested, tool)
-from tiers import BROKER, EARLIEST, LOCAL
+from tiered_site import METADATA, records
+from tiering_lib import OTHER_ID, Second, configure, copy_of, eventually, fill, logs, offset, says, segments, start_site, store, suggested, tool
+from tiers import BROKER, LOCAL
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
-CONFIRM = "rookery.remote.confirm.ownership"
+COPIED = "log directories were copied, restored or replaced"
 DELAY = "rookery.remote.topic.delete.delay.ms"
 SETTLE = 1.5  # seconds: longer than a starting broker waits for an objection
 
@@ -71,88 +71,113 @@ def test_snapshot(check):
     site[1].resume()
     before, second = segments("t"), Second(site, saved)
     configure(second, "t", "retention.ms=1")
-    logs(check, "the running owner objects", second, "belongs to another copy of this cluster")
+    logs(check, "the copy stays read-only", second, "another copy of this cluster")
     time.sleep(SETTLE)
     check.equal("the copy deletes nothing", (segments("t"), site.read("t")), (before, records(0, 45)))
     fill(site, "t", 45, 55)
     eventually(check, "the owner removes its earlier claims", lambda: len(list(store.glob("p/rookery/claims/*/*"))), 1)
 
 
-def test_confirmed_ownership(check):
-    """An offline backup starts with write access while the original is down."""
-    site = start_site(lines=[f"{CONFIRM}=true", f"{DELAY}=0"])
-    site.add_topic("t")
-    fill(site, "t", 0, 45)
-    site.term()
-    before, second = segments("t"), Second(site, copy_of(site[1].data))
+def objects():
+    return sorted(store.glob("p/**/*"))
+
+
+def try_copy(check, site, second):
+    """The original is stopped, and has 45 records."""
     configure(second, "t", "retention.ms=1")
-    logs(check, "the copy asks for confirmation", second, f"{CONFIRM} is set")
-    time.sleep(SETTLE)
-    check.equal("its retention deletes nothing", segments("t"), before)
+    logs(check, "the copy says why it is read-only", second, COPIED)
+    says(check, "so does the doctor", second.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1, "copied or restored", "--take-ownership")
     second.leader("t").delete_topic("t")
     second.term()
     start(second)
-    time.sleep(SETTLE)
-    check.equal("nor does deleting the topic there, or a restart", segments("t"), before)
+    logs(check, "a restart does not change that", second, COPIED)
     second.term()
-    start(site)
-    check.equal("the original serves all its records", site.read("t"), records(0, 45))
-    says(check, "the operator confirms it", tool(site, "--take-ownership"), 0, "now owns")
-    fill(site, "t", 45, 55)
-    check.equal("it copies again", site.read("t"), records(0, 55))
 
 
-@pytest.mark.long
-@pytest.mark.time_limit(1500)
-def test_confirmation_without_claims(check):
-    """A release without claims has filled the store, as Kafka would."""
-    release = [first_tiering_release()]
+def goes_on(check, site, what, end):
+    fill(site, "t", end - 10, end)
+    check.equal(f"{what} copies without a command, and serves all its records", site.read("t"), records(0, end))
 
-    class Upgraded(Site):
-        class member(Site.member):
-            def argv(self):
-                return [release[0], "server", self.properties]
-    site = Upgraded(Path("first").absolute(), store.absolute(), 1)
+
+@pytest.mark.parametrize("options", ["-a", "-r"])
+@pytest.mark.parametrize("lineage", ["recorded", "unrecorded"])
+def test_backup_of_stopped_cluster(check, options, lineage):
+    """An offline backup starts with write access while the original is down. Kafka leaves no file of claims."""
+    site = start_site()
     site.add_topic("t")
-    fill(site, "t", 0, 25)
+    fill(site, "t", 0, 45)
     site.term()
-    release[0] = ROOKERY
-    site[1].configure(f"{CONFIRM}=true")
+    if lineage == "unrecorded":
+        Path(site[1].data, "rookery-remote-claims").unlink()
+    sh("cp", options, "--sparse=always", site[1].data, "backup")
+    before = objects()
+    try_copy(check, site, Second(site, Path("backup")))
+    check.equal("the copy has changed nothing in the store", objects(), before)
     start(site)
-    logs(check, "the first start asks for confirmation", site, f"{CONFIRM} is set")
-    check.equal("and makes no claim", list(store.glob("p/rookery/claims/*/*")), [])
-    says(check, "the operator gives it", tool(site, "--take-ownership"), 0, "now owns")
-    fill(site, "t", 25, 35)
-    check.equal("the cluster copies again", site.read("t"), records(0, 35))
+    goes_on(check, site, "the original", 55)
 
 
-def test_confirmation_is_used_once(check):
-    """The command's claim is the last one when the broker stops, so a backup has it too."""
-    site = start_site(lines=[f"{CONFIRM}=true", "remote.log.manager.task.interval.ms=2000"])
-    for restart in 1, 2:
-        assert until(lambda: list(store.glob("p/rookery/claims/*/*.firm")), 30)
-        site[1].kill()
-        start(site)
-        says(check, f"restart {restart} needs a confirmation", tool(site, "--take-ownership"), 0, "an earlier run", "now owns")
+def test_volume_snapshot(check):
+    """A copy of the whole file system has the same inodes and times."""
+    if reason := disk_image.missing("ext4"):
+        pytest.skip(reason)
+    disk = disk_image.Disk(str(Path().absolute()), "disk", mib=2000)
+    site = start_site(name="disk/first")
+    site.add_topic("t")
+    fill(site, "t", 0, 45)
+    site.term()
+    disk.umount()
+    sh("cp", "--sparse=always", disk.image, "snapshot.img")
+    Path("snapshot").mkdir()
+    sh("mount", "-o", "loop", "snapshot.img", "snapshot")  # it may get the original's device number
+    before = objects()
+    try_copy(check, site, Second(site, Path("snapshot", Path(site[1].data).relative_to(disk.at)).absolute(), link=True))
+    check.equal("the copy has changed nothing in the store", objects(), before)
+    disk.mount()
+    start(site)
+    goes_on(check, site, "the original, mounted again,", 55)
 
 
-def test_confirmation_and_rolling_restart(check):
-    site = start_site(3, lines=[f"{CONFIRM}=true"])
+def test_restore_needs_one_command(check):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 45)
+    site.term()
+    saved = copy_of(site[1].data)
+    shutil.rmtree(site[1].data)
+    shutil.move(saved, site[1].data)
+    start(site)
+    logs(check, "a backup in the original's place is read-only too", site, COPIED)
+    says(check, "the doctor's command makes it the owner", suggested(site), 0, "now owns")
+    goes_on(check, site, "then it", 55)
+    site[1].kill()
+    start(site)
+    goes_on(check, site, "after a crash, it", 65)
+
+
+def test_restarts_need_no_command(check):
+    site = start_site(3)
     site.add_topic("t", 3)
     fill(site, "t", 0, 25)
+
+    def replace_with_copy(node):
+        saved = copy_of(node.data)
+        shutil.rmtree(node.data)
+        shutil.move(saved, node.data)
     for node in site.members:
         node.term()
+        replace_with_copy(node)
         node.start()
         assert site.whole() and site.in_sync(["t", METADATA])
-        time.sleep(SETTLE)
-        says(check, f"a restart of broker {node.id} needs no confirmation", tool(site, "--take-ownership"), 0, "already owns")
+        says(check, f"broker {node.id} moves to another disk while the others run", tool(site, "--take-ownership"), 0, "already owns")
     site.term()
     start(site)
-    site.fill("t", 25, 45)
-    logs(check, "a stop of all brokers does", site, f"{CONFIRM} is set")
-    says(check, "the doctor's command gives it", suggested(site), 0, "now owns")
-    fill(site, "t", 45, 55)
-    check.equal("the cluster copies again", site.read("t"), records(0, 55))
+    goes_on(check, site, "a cluster that was stopped", 35)
+    for node in site.members:
+        node.kill()
+    replace_with_copy(site[1]), replace_with_copy(site[2])
+    start(site)
+    goes_on(check, site, "one that crashed, and has one of its disks left,", 45)
 
 
 def test_mistyped_prefix(check):
@@ -311,36 +336,6 @@ def test_delay(check):
     check.equal("the restored topic stays", site.read("t"), records(0, 40))
     site.leader("t").delete_records("t", {0: 20})
     logs(check, "other deletions are logged too", site, "offsets 0 to 19): they are below the log start offset")
-
-
-@pytest.mark.long
-@pytest.mark.time_limit(1500)
-def test_upgrade(check):
-    """A rolling upgrade from a release without claims."""
-    old = first_tiering_release()
-    release = {1: old, 2: old, 3: old}
-
-    class Mixed(Site):
-        class member(Site.member):
-            def argv(self):
-                return [release[self.id], "server", self.properties]
-    site = Mixed(Path("first").absolute(), store.absolute(), 3)
-    site.add_topic("t", 3)
-    fill(site, "t", 0, 25)
-    check.equal("the old release makes no claims", list(store.glob("p/rookery/claims")), [])
-    for node in site.members:
-        node.term()
-        release[node.id] = ROOKERY
-        node.start()
-        assert site.whole() and site.in_sync(["t", METADATA])
-        fill(site, "t", 5 + 20 * node.id, 25 + 20 * node.id)
-        site.leader("t").delete_records("t", {0: 10 * node.id})
-        eventually(check, f"with {node.id} of 3 brokers upgraded, segments are copied and deleted",
-                   lambda n=node.id: int(segments("t")[0][:20]), 10 * node.id)
-    says(check, "the cluster owns the prefix", tool(site, "--take-ownership"), 0, "already owns")
-    says(check, "the bucket is intact", tool(site, "--check", "--verify"), 0, "Problems: 0")
-    check.equal("no broker has doubted it", [m.id for m in site.members if "belongs to" in m.words(all=True)], [])
-    check.equal("the records are served", (offset(site, "t", EARLIEST), site.read("t")), (30, records(30, 85)))
 
 
 def save(site):

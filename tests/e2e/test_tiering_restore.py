@@ -245,6 +245,8 @@ def test_hasty(check):
     time.sleep(0.2)
     site[1].pause()
     saved = copy_of(site[1].data)
+    (saved / "meta.properties").unlink()
+    (saved / "meta.properties").hardlink_to(Path(site[1].data, "meta.properties"))  # so it looks like an image of the machine
     second = Second(site, saved, lines=["remote.log.manager.task.interval.ms=100"])
     assert second.in_sync(["t"], 1)
     before = claims()

@@ -3,10 +3,9 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
-from cluster import CLUSTER, ROOKERY, ROOT, Cluster, sh
+from cluster import CLUSTER, ROOKERY, Cluster, sh
 from minio import ACCESS_KEY, BUCKET, SECRET_KEY
 from raw import batch
 from tiered_site import METADATA, Site
@@ -52,12 +51,14 @@ def site_with(s3, *lines):
 class Second(Site):
     """One node on other addresses, with a copy of a site's data or freshly formatted, by default with its cluster ID."""
 
-    def __init__(self, site, data=None, cluster_id=CLUSTER, lines=()):
+    def __init__(self, site, data=None, cluster_id=CLUSTER, lines=(), link=False):
         Cluster.__init__(self, os.path.abspath("second"), [], flat=True)
         self.net, self.lines, self.voters = "127.0.1.", [*site.lines, *lines], [1]
         node = self.add("rookery")
         node.configure()
-        if data:
+        if link:
+            os.symlink(data, node.data)
+        elif data:
             shutil.move(data, node.data)
         else:
             sh(ROOKERY, "storage", "format", "-t", cluster_id, "-c", node.properties)
@@ -121,10 +122,3 @@ def span_segments_with_transaction(site, c, topic):
     site.fill(topic, 1, 12)
     abort()
     assert until(lambda: offset(site, topic, LOCAL) == 10, 30)
-
-
-def first_tiering_release():
-    """Its program, which takes minutes to build the first time."""
-    sys.path.append(os.path.join(ROOT, "tests/compat"))
-    from upgrading import Release
-    return Release("0ecd15509523d56fc0231bd71b052197c7fdc028", 3).program()

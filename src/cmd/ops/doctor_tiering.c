@@ -71,7 +71,7 @@ check_broker(struct cmd_doctor *d, const struct cmd_tiering_broker *b, const str
 		if (!cmd_doctor_once(d, "other owner"))
 			return;
 		cmd_doctor_found(d, "the key prefix \"%s\" in %s belongs to another cluster or another copy of this one, or "
-		    "needs a confirmation, so nothing is copied", b->prefix, b->store);
+		    "the brokers run on copied or restored log directories, so nothing is copied", b->prefix, b->store);
 		cmd_doctor_on(d, rk_lit("all brokers"), "if another cluster uses it, give this one its own rsm.config.key.prefix; "
 		    "otherwise run rookery tiered-storage --take-ownership --server-config server.properties %s", d->connect);
 	} else if (b->problem != NULL && had_problem(&d->before->tiering, b->id)) {

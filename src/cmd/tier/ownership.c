@@ -115,8 +115,6 @@ cmd_tier_other_owner(const struct cmd_tier *s, char to[CMD_TIER_WHY])
 {
 	if (s->owner[0] == '\0' || cmd_tier_is_unmarked(s))
 		return "no cluster";
-	if (strcmp(s->owner, s->cluster_id) == 0 && s->conf->rookery_remote_confirm_ownership)
-		return "an earlier run, another copy, or a later state of this cluster";
 	if (strcmp(s->owner, s->cluster_id) == 0)
 		return "another copy, or a later state, of this cluster";
 	snprintf(to, CMD_TIER_WHY, "cluster %s", s->owner);
@@ -241,8 +239,7 @@ claim(struct cmd_tier *s)
 	if (strcmp(s->owner, s->cluster_id) != 0 && cmd_tier_begin(s))
 		st_remote_put(s->remote, ST_REMOTE_OWNER, rk_str_of(s->cluster_id), cmd_tier_changed, s);
 	int64_t highest = rk_max(s->ownership.generation, st_claims_highest(&s->catalog));
-	bool confirms = s->conf->rookery_remote_confirm_ownership && s->catalog.entries.count > 0;
-	if (!cmd_tier_drain(s) || (highest == 0 && !confirms && !cmd_tier_is_unmarked(s)))
+	if (!cmd_tier_drain(s) || (highest == 0 && s->catalog.entries.count == 0 && !cmd_tier_is_unmarked(s)))
 		return !s->failed;
 	highest += cmd_tier_is_unmarked(s) || s->ownership.generation < st_claims_expected(&s->catalog);
 	const struct st_claim firm = {highest + 1, rk_env_uuid(host_env(s->world)), 0, 0, true};

@@ -133,6 +133,8 @@ node_tier_on_record(struct node *n, int16_t type, const void *record)
 		tier_topic_removed(n->shared.tier, ((const struct kp_remove_topic_record *)record)->topic_id);
 	if (type == KP_TOPIC_RECORD || type == KP_REMOVE_TOPIC_RECORD || type == KP_CONFIG_RECORD)
 		tier_metadata_changed(n->shared.tier);
+	if (type == KP_REGISTER_BROKER_RECORD)
+		tier_renew_claim(n->shared.tier);
 	if (type == KP_CONFIG_RECORD) {
 		const struct kp_config_record *r = record;
 		tier_config_changed(n->shared.tier, r->resource_type == META_OF_TOPIC ? r->resource_name : RK_STR_NULL, r->name);
@@ -151,7 +153,7 @@ node_tier_on_snapshot(struct node *n)
 	if (n->tier == NULL)
 		return;
 	tier_metadata_changed(n->shared.tier);
-	tier_retention_changed(n->shared.tier);
+	tier_renew_claim(n->shared.tier);
 	tier_leaders_changed(n->shared.tier, NULL);
 }
 

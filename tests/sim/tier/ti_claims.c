@@ -7,7 +7,7 @@
 static struct {
 	struct cl *cl; /* NULL: the operator does nothing */
 	struct st_claim claim;
-	bool always;   /* not only if the store seems outdated, or a confirmation is due */
+	bool always;   /* not only if the store seems outdated */
 } taking;
 
 static struct st_claim
@@ -104,17 +104,15 @@ static void
 take_ownership(void *arg, bool lost)
 {
 	struct cl *cl = taking.cl;
-	bool refused = false, recorded = false, confirms = ti.plan.confirms;
+	bool refused = false, recorded = false;
 	char name[ST_REMOTE_KEY];
 
 	if (lost || cl == NULL)
 		return;
 	cl_after(ti.cl, 2 * SECOND, take_ownership, arg);
-	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++)
-		confirms &= tier_of(n) == NULL || tier_of(n)->stats.owner != TIER_OWNER_SELF;
 	for (const struct cl_node *n = cl->node; n < cl->node + cl->nodes; n++) {
 		refused |= tier_of(n) != NULL && tier_of(n)->stats.owner == TIER_OWNER_OTHER
-		    && (taking.always || confirms || seems_outdated(tier_of(n)));
+		    && (taking.always || seems_outdated(tier_of(n)));
 		recorded |= tier_of(n) != NULL && st_catalog_has_claim(&tier_of(n)->catalog, taking.claim.token);
 	}
 	if (refused && taking.claim.generation <= ti_claim_generation(false)) {

@@ -2,7 +2,8 @@
  *
  * One clone runs beside the original, and must not change the bucket. Another succeeds the original with its current
  * logs and its earliest metadata, and must delete nothing even as the owner. The model does not see a clone's logs, but
- * it checks every DELETE. See ti_owner.h. */
+ * it checks every DELETE. A clone's files are copies, or else images that no broker can tell from the originals. See
+ * ti_owner.h. */
 #include <sys/stat.h>
 #include "protocol/gen/delete_topics.h"
 #include "protocol/gen/incremental_alter_configs.h"
@@ -19,6 +20,7 @@ struct file {
 	struct file *next;
 	const char *path; /* below the node's root */
 	struct rk_str bytes;
+	int64_t born_us;
 };
 
 struct backup { /* of all nodes at one moment, as by snapshots of their disks */
@@ -42,8 +44,7 @@ struct clone {
 	const char *settings[TI_SETTINGS + 1];
 	bool stopped, may_write;
 	uint32_t refused;       /* one bit for each node ID that has found another owner */
-	uint32_t undecided;     /* likewise, for those that knew no owner after their last round */
-	bool expects_objection; /* it is as recent as the last claim, and the original could always renew that */
+	bool expects_objection; /* it is an image, and as recent as the last claim */
 	int64_t claimed;               /* the generation of its latest tentative claim */
 	uint32_t objectors;            /* one bit for each index of an original broker that could renew ever since */
 	int64_t recorded_us[CL_NODES]; /* when that broker last had no write to the remote metadata pending */
@@ -77,7 +78,7 @@ save_file(void *arg, const char *path, struct sim_inode *inode, uint64_t size)
 
 	rk_assert(size == 0 || sim_inode_peek(inode, false, 0, bytes, (uint32_t)size));
 	*f = (struct file){ *s->files, rk_arena_print(&ti.arena, "%s%c", path + strlen(s->node->root), '\0').at,
-		{ bytes, (int32_t)size } };
+		{ bytes, (int32_t)size }, *sim_disk_birth(s->node->disk, path) };
 	*s->files = f;
 }
 
@@ -131,6 +132,8 @@ restore_files(struct cl_node *n, const struct file *f, bool metadata)
 			make_folder(n, path);
 		}
 		rk_assert(rk_env_spill(&n->w.env, path, f->bytes.at, (uint32_t)f->bytes.len) == RK_OK);
+		if (ti.plan.images)
+			*sim_disk_birth(n->disk, path) = f->born_us;
 	}
 }
 
@@ -143,7 +146,8 @@ start_request(struct rk_objects *objects, struct rk_object_request *r)
 	struct st_claim claim;
 	bool tentative = r->verb == RK_OBJECT_PUT && st_claim_parse(ti.cl->cluster_id, r->key, &claim) && !claim.firm;
 
-	if ((r->verb == RK_OBJECT_PUT || r->verb == RK_OBJECT_DELETE) && !tentative && !e->clone->may_write)
+	if ((r->verb == RK_OBJECT_PUT || r->verb == RK_OBJECT_DELETE) && !(tentative && ti.plan.images)
+	    && !e->clone->may_write)
 		cl_fail(&e->clone->cl, "node %d of a clone %s %s", e->store.node->id, r->verb == RK_OBJECT_PUT ? "puts" : "deletes",
 		    r->key);
 	if (tentative && e->clone->claimed <= ti_claim_generation(true))
@@ -177,11 +181,6 @@ observe(struct cl_node *n)
 
 	if (t == NULL || !tier_running(t))
 		return;
-	/* Without the config, it would become the owner at this moment. */
-	if (c->expects_objection && c->objectors != 0 && (c->undecided >> n->id & 1) && t->problem.text != NULL
-	    && strstr(t->problem.text, "rookery.remote.confirm.ownership") != NULL)
-		cl_fail(&c->cl, "node %d of a clone has not waited for the owner's objection", n->id);
-	c->undecided = (c->undecided & ~(1u << n->id)) | (uint32_t)(t->stats.owner == TIER_OWNER_UNKNOWN) << n->id;
 	if (t->stats.owner == TIER_OWNER_OTHER)
 		c->refused |= 1u << n->id;
 	if (c == clones[ROLLED_BACK])
@@ -256,7 +255,7 @@ is_refused(void)
 	const struct clone *c = clones[clones[ROLLED_BACK] != NULL ? ROLLED_BACK : BESIDE];
 
 	for (const struct cl_node *n = c->cl.node; n < c->cl.node + c->cl.nodes; n++)
-		if (n->broker && (c->refused >> n->id & 1) == 0)
+		if (n->broker && !c->stopped && (c->refused >> n->id & 1) == 0)
 			return ti_waiting("node %d of the clone does not notice the bucket's owner", n->id);
 	return true;
 }
@@ -388,10 +387,10 @@ track_objectors(struct clone *c)
 	}
 	cl_tell(ti.cl, "the original cannot renew its claim");
 	ti.covered[TI_CLONE_UNOPPOSED]++;
-	c->expects_objection = false;
+	stop_clone(c);
 }
 
-/* An outdated clone is always refused. A current one needs rookery.remote.confirm.ownership for that. */
+/* A clone is always refused. Only a current image needs the original's objection, and stops when none can come. */
 bool
 ti_start_clone(void)
 {
@@ -402,25 +401,25 @@ ti_start_clone(void)
 	if (early.mdisk[0] == NULL)
 		save(&early);
 	bool outdated = ti_claim_generation(true) > early.generation + 1;
-	if (!outdated && !ti.plan.confirms)
-		return false;
 	struct clone *c = start_clone(BESIDE, &early, &early);
 	ti.covered[outdated ? TI_CLONE_OUTDATED : TI_CLONE_CURRENT]++;
-	c->expects_objection = !outdated;
+	c->expects_objection = !outdated && ti.plan.images;
 	cl_chaos_start(ti.cl);
-	if (!outdated && ti_percent(60)) /* one broker is enough to object */
+	if (!outdated && ti_percent(60)) /* one broker is enough to object, and a copy needs none */
 		ti_store_fail(TI_DOWN, ti_percent(30) ? ~0u : ~(1u << cl_some_broker(ti.cl)), 100, ti_below(10 * SECOND));
-	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)); n--)
+	for (int64_t n = 4 + ti_below(8); n > 0 && ti_run_for(ti_below(2 * SECOND)) && !c->stopped; n--)
 		ti_percent(25) ? disturb(c) : abuse(c);
-	cl_heal(&c->cl);
+	if (!c->stopped)
+		cl_heal(&c->cl);
 	cl_heal(ti.cl);
-	if (ti_await(is_refused))
+	if (ti_await(is_refused) && !c->stopped)
 		abuse(c);
 	ti_run_for(3 * SECOND);
 	stop_clone(c);
+	if (c->expects_objection) /* a restarting original yields to the image's tentative claim */
+		ti_take_ownership(ti.cl);
 	bool owns = ti_await(original_owns);
-	if (!ti.plan.confirms)
-		ti_stop_taking_ownership();
+	ti_stop_taking_ownership();
 	return owns;
 }
 
@@ -485,7 +484,7 @@ ti_roll_back(void)
 	}
 	save(&current);
 	struct clone *c = start_clone(ROLLED_BACK, &current, &earliest);
-	c->may_write = ti_claimed_offset() <= earliest.metadata_end; /* the store cannot tell this from a restart */
+	c->may_write = ti.plan.images && ti_claimed_offset() <= earliest.metadata_end; /* nothing tells this from a restart */
 	ti.covered[TI_ROLLED_RECENT] += c->may_write;
 	if (!(c->may_write ? ti_run_for(ti_below(15 * SECOND)) : ti_await(is_refused)) || !ti_await(configs_repeated))
 		return;

@@ -13,7 +13,7 @@ bool ti_await(bool (*condition)(void));
 int64_t ti_claim_generation(bool firm);     /* the highest in the store, of firm claims or of all */
 int64_t ti_claimed_offset(void);            /* the end of the cluster metadata in the last firm claim */
 bool ti_owns(const struct cl *);            /* all its brokers run, and have found that */
-void ti_confirm_store(struct cl *);         /* takes ownership if the store looks outdated or a confirmation is due */
+void ti_confirm_store(struct cl *);         /* takes ownership if the store looks outdated */
 void ti_take_ownership(struct cl *);        /* from now on, whenever a broker finds another owner */
 void ti_stop_taking_ownership(void);
 

@@ -19,7 +19,7 @@ plan_scenario(struct ti_plan *p, bool lossless)
 	p->loses_metadata = !lossless && !p->drops_topics && ti_percent(35);
 	p->loses_folders = !lossless && ti_percent(35);
 	p->clones = !lossless && ti_percent(20);
-	p->confirms = ti_percent(p->clones ? 70 : 5);
+	p->images = ti_percent(40);
 	p->rolls_back = !lossless && !p->drops_topics && ti_percent(15);
 	p->retention_ms = !lossless && ti_percent(15) ? 5000 + ti_below(10000) : -1;
 	p->retention_bytes = !lossless && ti_percent(25) ? 3000 + ti_below(12000) : -1;
@@ -98,7 +98,6 @@ ti_configure_brokers(struct cl *cl)
 	for (int i = 0; i < TI_POOLS; i++)
 		set_number(ti_pool_keys[i], ti.threads[i] = cl_one_of(cl, 1, 10, 10));
 	set_number("rookery.remote.cache.bytes", cl_one_of(cl, 3000, 20000, 1 << 20));
-	set("rookery.remote.confirm.ownership", ti.plan.confirms ? "true" : "false");
 	set_number("rlmm.config.remote.log.metadata.topic.num.partitions", cl_one_of(cl, 1, 1, 2));
 	set_number("rlmm.config.remote.log.metadata.topic.replication.factor", cl->plan.brokers);
 	set_number("rlmm.config.remote.log.metadata.topic.min.isr", cl->plan.min_isr);
@@ -140,8 +139,6 @@ ti_set_up(struct cl *cl)
 	    p->transactions, p->unclean, p->switches, p->deletes, p->retention_ms, p->retention_bytes);
 	cl_client_init(cl, &ti.operator, CL_CLIENT_PLACE + 7);
 	ti_store_start();
-	if (p->confirms)
-		ti_confirm_store(cl);
 	cl_boot(cl);
 	ti.covered[TI_RUN] = 1;
 }

@@ -19,8 +19,7 @@ enum ti_cover {
 
 struct ti_plan {
 	bool transactions, unclean, switches, deletes, drops_topics, loses_metadata;
-	bool clones, rolls_back;               /* ti_clone.c */
-	bool confirms;                         /* rookery.remote.confirm.ownership */
+	bool clones, rolls_back, images;       /* ti_clone.c */
 	int64_t delete_delay_ms;               /* the least that the brokers may have */
 	bool loses_folders, damages_only_replica;
 	int64_t retention_ms, retention_bytes; /* -1: unlimited */

@@ -25,6 +25,7 @@ struct sim_inode {
 	uint64_t syncs;
 	uint32_t dirty_from, dirty_to; /* no page outside is dirty */
 	uint64_t rewritten;      /* stamp of the last change that was no append; 0: it is durable */
+	int64_t born_us;         /* see sim_disk_birth */
 	bool folder;
 	struct sim_inode *copy;  /* during sim_disk_copy */
 };
@@ -636,6 +637,14 @@ create(struct sim_disk *d, const char *path, bool folder)
 	put_in(&d->now, path, i);
 	record(d, LINK, path, NULL, i);
 	return i;
+}
+
+int64_t *
+sim_disk_birth(struct sim_disk *d, const char *path)
+{
+	struct name *n = find(&d->now, path);
+
+	return n == NULL ? NULL : &n->inode->born_us;
 }
 
 bool

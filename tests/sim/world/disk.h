@@ -72,6 +72,8 @@ uint64_t sim_inode_syncs(const struct sim_inode *); /* while this and the versio
 void sim_disk_wipe(struct sim_disk *, const char *folder);
 /* An operator's durable rename of a file or folder. False: the source is missing or the target exists. */
 bool sim_disk_move(struct sim_disk *, const char *from, const char *to);
+/* When a world has created the file, plus 1. Only a copy of the whole disk has the same value. NULL: no such file. */
+int64_t *sim_disk_birth(struct sim_disk *, const char *path);
 
 /* --- for world.c */
 bool sim_inode_folder(const struct sim_inode *);

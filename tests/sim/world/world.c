@@ -116,6 +116,9 @@ file_open(struct rk_env *e, const char *path, enum rk_open how, struct rk_file *
 	}
 	if (err != RK_OK)
 		return err;
+	int64_t *born_us = how == RK_OPEN_CREATE ? sim_disk_birth(of(e)->disk, path) : NULL;
+	if (born_us != NULL && *born_us == 0)
+		*born_us = of(e)->sim->now_us + 1;
 	struct sim_file *f = rk_new(struct sim_file);
 	*f = (struct sim_file){ .file.env = e, .inode = i, .how = how, .refs = 1 };
 	*out = &f->file;
@@ -361,6 +364,19 @@ path_writable(struct rk_env *e, const char *path)
 	return sim_disk_writable(of(e)->disk, path);
 }
 
+static struct rk_origin
+path_origin(struct rk_env *e, const char *path)
+{
+	const int64_t *born_us = sim_disk_birth(of(e)->disk, path);
+	struct rk_origin o = { 0 };
+
+	if (born_us != NULL) {
+		rk_put64(o.id.id, (uint64_t)*born_us);
+		o.created_ms = wall_ms(e) - (of(e)->sim->now_us - *born_us) / 1000;
+	}
+	return o;
+}
+
 static enum rk_err
 space(struct rk_env *e, const char *path, struct rk_space *out)
 {
@@ -470,7 +486,7 @@ static const struct rk_world functions = {
 	.file_read = file_read, .file_write = file_write, .file_truncate = file_resize,
 	.file_reserve = file_resize, .file_sync = file_sync, .file_sync_wait = file_sync_wait,
 	.file_rename = file_rename, .dir_make = dir_make, .dir_list = dir_list, .dir_sync = dir_sync,
-	.path_writable = path_writable,
+	.path_writable = path_writable, .path_origin = path_origin,
 	.path_rename = path_rename, .path_remove = path_remove, .space = space, .cold = cold, .boot = boot, .work = work,
 	.conn_send = sim_net_send, .conn_resume = sim_net_resume, .conn_close = sim_net_close, .conn_peer = sim_net_peer,
 	.conn_closed_ms = sim_net_closed_ms,
