@@ -225,11 +225,12 @@ def test_failover_with_outdated_configs(east, west, check, source):
     succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", "mirror.metadata.refresh.interval.ms=3600000"))
     create(east, "a", {"retention.ms": str(DAY_MS)}, 0), create(east, "same", {"retention.ms": str(DAY_MS)}, 0)
     start(east, west, ["a", "same"])
-    check.says("--if-confirmed needs stopped topics", west.mirrors("--mirror", "m", "--delete", "--if-confirmed"), 1, "not stopped yet")
+    check.says("--delete needs stopped topics", west.mirrors("--mirror", "m", "--delete"), 1, "not stopped yet")
     if source == "running":  # the policy keeps the change from being copied
         succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", f"rookery.policy.p.config.retention.ms.max={7 * DAY_MS}"))
         configure(east, "a", "retention.ms=-1")
     else:
+        configure(east, "a", "retention.ms=-1")  # just after the last sync
         assert east.term() == [0]
     if source == "refusing":
         east[1].configure("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
@@ -241,21 +242,27 @@ def test_failover_with_outdated_configs(east, west, check, source):
         restart(west)
     act(west, "--stop", "--topics", ".*")
     produce(west, "a", age_ms=2 * DAY_MS), produce(west, "same", age_ms=2 * DAY_MS)
-    if source != "lost before a restart":
-        check("current configs apply", until(lambda: expired("same"), 30))
-    if source != "just lost":
-        time.sleep(0.5)
-        check("doubtful ones do not", not expired("a"))
-        check.says("--if-confirmed refuses any doubt", west.mirrors("--mirror", "m", "--delete", "--if-confirmed"), 1, "--confirm-configs")
-        deleted = west.mirrors("--mirror", "m", "--delete")
-        check.says("--delete refuses only a known loss", deleted, int(source == "running"), "suspended retention and compaction of a")
+    if source in ("running", "refusing"):
+        check("confirmed configs apply", until(lambda: expired("same"), 30))
+    for options in [], ["--if-confirmed"]:
+        check.says(f"--delete {options} refuses any doubt", west.mirrors("--mirror", "m", "--delete", *options), 1, "--confirm-configs",
+                   "compaction of a, although the source " + ("keeps more" if source == "running" else "has not confirmed them"))
+    time.sleep(0.5)
+    check("doubtful configs do not apply", not expired("a"))
     if source == "running":
-        assert until(lambda: west.mirrors("--describe").has(0, "keeps more"), 30) and east.term() == [0]
-        check.says("also once the source is down", west.mirrors("--mirror", "m", "--delete"), 1, "keeps more")
-        act(west, "--confirm-configs", "--topics", "a"), act(west, "--delete", "--if-confirmed")
+        assert east.term() == [0]
+    act(west, "--confirm-configs", "--topics", ".*"), act(west, "--delete", "--if-confirmed")
     check("retention applies in the end", until(lambda: expired("a"), 30))
     if source != "refusing":
         restart(east)
+
+
+def test_delete_asks_the_source(east, west, check):
+    succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", "mirror.metadata.refresh.interval.ms=3600000"))
+    create(east, "a", {"retention.ms": str(DAY_MS)}, 0)
+    start(east, west, "a")
+    act(west, "--pause", "--topics", "a"), act(west, "--stop", "--topics", "a")
+    check.says("a source with the same configs lets the mirror go", west.mirrors("--mirror", "m", "--delete"), 0, "Deleted")
 
 
 def test_replay_of_a_partly_moved_group(east, west, check):

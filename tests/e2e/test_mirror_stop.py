@@ -228,7 +228,7 @@ def test_failover_from_a_slow_source(east, west, check):
     proxy, released = wire.OldSource(east[1].addr), threading.Event()
     start(east, west, "t", f"bootstrap.servers={east[1].addr}:9096")
     proxy.edit = lambda key, body: released.wait() and body
-    check("its configs are in doubt", until(lambda: mirror(west, "--stop --topics t --dry-run").has(0, "has not described them in time"), 30))
+    check("its configs are in doubt", until(lambda: mirror(west, "--stop --topics t --dry-run").has(0, "does not respond in time", "has not confirmed them"), 30))
     released.set()
 
 
@@ -243,7 +243,7 @@ def test_failover_from_a_dead_source_behind_a_proxy(east, west, check):
     succeeds(mirror(west, f"--alter --force --add-config security.protocol=SSL,bootstrap.servers={east[1].addr}:9096"))
     assert until(lambda: mirror(west, "--describe").has(0, "uses TLS"), 30)
     got = mirror(west, "--stop --topics t")
-    check("nothing is suspended", got.status == 0 and "suspend" not in got.out, got.out)
+    check("its configs are in doubt, and it is not said to run", got.has(0, "The stop suspends") and "The source is running" not in got.out, got.out)
     east.start()
     east.c = east[1].conn(90)
 
@@ -251,26 +251,6 @@ def test_failover_from_a_dead_source_behind_a_proxy(east, west, check):
 def stop_through_proxy(site):
     return subprocess.run([ROOKERY, "cluster-mirrors", "-b", f"{site[1].addr}:9096", "--mirror", "m", "--stop", "--topics", ".*"],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True).stdout
-
-
-def test_failover_after_incomplete_syncs(east, west, check):
-    class Aged(FormerLeader):
-        def respond(self, request, server):
-            body = bytearray(super().respond(request, server))
-            if struct.unpack_from(">h", request)[0] == SYNC_MIRROR:
-                cluster_id = 7 + max(body[7], 1)
-                struct.pack_into(">q", body, cluster_id + max(body[cluster_id], 1) + 4, 7200000)  # topics_age_ms
-            return body
-    Aged(west[1].addr)
-    run(east, "topics --create --topic gone")
-    start(east, west, "t,gone")
-    run(east, "topics --delete --topic gone")
-    wire.sync(west.c, "m", wire.RUN, ".*")
-    assert east.term() == [0]
-    out = stop_through_proxy(west)
-    check("only the topic that was left out is suspended", "configs of gone may" in out and "configs of t may" not in out, out)
-    east.start()
-    east.c = east[1].conn(90)
 
 
 @pytest.mark.parametrize("fault", ["hung_broker", "refused_pause"])
@@ -293,9 +273,8 @@ def test_faults_before_a_failover(east, west, check, fault):
     Faulty(west[1].addr)
     start(east, west, "t", port=9096)
     source.edit = lambda key, body: released.wait() and body
-    if fault == "refused_pause":  # the age of the configs becomes unknown
+    if fault == "refused_pause":
         assert east.term() == [0]
-        restart(west)
         with pytest.raises(subprocess.CalledProcessError) as refusal:
             stop_through_proxy(west)
         check("nothing is stopped without the suspension", len(alters) == 2 and "Repeat the command" in refusal.value.output)

@@ -222,7 +222,9 @@ def test_failed_and_stopped(source, connect, check):
     finds(check, "a re-created source topic", "mirror east has failed .*topic_recreated")
     check("it does not suggest --recover, which cannot succeed", "--recover" not in doctor()[1])
     follow("or", "--stop")
-    silent(check, "after the stop that it suggests")
+    eventually(check, "no source confirms the stopped topic's configs", doctor, lambda got: "--confirm-configs" in got[1])
+    source.mirror("east", "--confirm-configs", "--topics", "logs")
+    silent(check, "after the steps that it suggests")
 
 
 def test_other_cluster(source, check):
@@ -255,5 +257,6 @@ def test_source_lost(source, check):
     eventually(check, "stopped partitions have no lag", lambda: (sum(values("partitions", state="STOPPED")), values("partition_lag"),
                max(values("max_lag_seconds"))), (WIDE + 4, [], 0))
     for name in "dr", "east":
+        source.mirror(name, "--confirm-configs", "--topics", ".*")
         source.mirror(name, "--delete")
     eventually(check, "the metrics go with the last mirror", lambda: "rookery_mirror" in scrape(), False)

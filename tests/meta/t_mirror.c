@@ -299,7 +299,11 @@ START_TEST(states_are_removed_with_the_topic_or_the_mirror)
 	ck_assert_uint_eq(st_count(t_plan.view.txn, META_QUOTA), 2);
 	t_commit();
 	unchanged(POLICY_VIOLATION, t_act(KP_MIRROR_DELETE, NULL));
+	expect(OK, t_act(KP_MIRROR_PAUSE, ".*"));
 	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
+	unchanged(POLICY_VIOLATION, t_act(KP_MIRROR_DELETE, NULL));
+	mentions("--confirm-configs");
+	expect(OK, t_act(KP_MIRROR_CONFIRM, ".*"));
 	expect(OK, t_act(KP_MIRROR_DELETE, NULL));
 	ck_assert_uint_eq(st_count(t_view()->txn, META_QUOTA), 0);
 	ck_assert(!meta_mirror_exists(t_view(), rk_lit("dr")));

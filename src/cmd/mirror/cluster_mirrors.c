@@ -39,7 +39,7 @@ static const struct cmd_opt opts[] = {
     {"force", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --create or --alter: continue although the check of the source fails."},
     {"if-confirmed", CMD_FLAG, 0, 0, 0, NULL, NULL,
-	"With --delete: fail if that would resume retention or compaction with configs that nobody has confirmed."},
+	"Has no effect: --delete always fails while retention or compaction is suspended."},
     CMD_JSON_OPTION_WITH("--list or --describe"),
     {"keep-source-writable", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --planned: do not make the topics of a rookery source read-only."},

@@ -226,42 +226,40 @@ cmd_mirror_alter(struct cmd_mirror_session *s)
 	return 0;
 }
 
-/* The suspension of retention and compaction ends with the mirror. A script can still delete the mirror of a lost
- * source, so by default only a known loss is refused. */
+/* The suspension of retention and compaction would end with the mirror, so the controller keeps a mirror that has one.
+ * This ends those that the source confirms now, and names the others. */
 static bool
-may_end_suspension(struct cmd_mirror_session *s)
+end_suspensions(struct cmd_mirror_session *s)
 {
-	bool strict = cmd_given(s->args, "if-confirmed");
-	int32_t suspended = 0, losing = 0;
-	struct kp_sync_mirror_res plan, status;
+	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_CONFIRM);
+	struct kp_alter_mirror_res res;
+	struct kp_sync_mirror_res plan;
 	struct cmd_mirrors all;
+	int32_t suspended = 0;
 
 	if (!cmd_mirror_load(s, false, &all))
-		return !strict && (s->client.err == RK_RESOURCE_NOT_FOUND || s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED);
-	for (int32_t i = 0; i < all.at->topic_count; i++) {
-		const struct cmd_mirror_topic *t = &all.at->topics[i];
-		if (strict && !rk_str_eq(t->state, rk_lit("STOPPED"))) /* this broker may not know of the stop yet */
+		return s->client.err == RK_RESOURCE_NOT_FOUND || s->client.err == RK_CLUSTER_AUTHORIZATION_FAILED;
+	req.topic_ids.at = rk_arena_get(&s->arena, (size_t)all.at->topic_count, sizeof *req.topic_ids.at);
+	req.topic_ids.len = 0;
+	for (const struct cmd_mirror_topic *t = all.at->topics; t < all.at->topics + all.at->topic_count; t++) {
+		if (!rk_str_is(t->state, "STOPPED")) /* this broker may not know of the stop yet */
 			return cmd_client_fail(&s->client, RK_POLICY_VIOLATION, "%s is not stopped yet. Use --stop, and try again.",
 			    cmd_mirror_text(s, t->name));
 		if (!t->unconfirmed)
 			continue;
-		if (suspended++ == 0) {
+		if (suspended++ == 0)
 			cmd_mirror_compare_configs(s, all.at, COMPARE_MS, &plan);
-			if (!cmd_mirror_sync_status(&s->client, &all, all.at, &status))
-				status.problems.len = 0;
-		}
-		const struct kp_sync_mirror_res_topics *compared = cmd_mirror_compared(&plan, t->name);
-		if (compared != NULL && !compared->keeps_less)
-			continue;
-		bool loses = compared != NULL || cmd_mirror_kept_more(&status, t->name);
-		losing += loses || strict;
-		cmd_say("Deleting the mirror applies the suspended retention and compaction of %s, although the source %s.",
-		    cmd_mirror_text(s, t->name), loses ? "keeps more" : "has not confirmed them");
+		const char *why = cmd_mirror_why_outdated(&plan, t->name);
+		if (why != NULL)
+			cmd_say("Deleting the mirror would apply the suspended retention and compaction of %s, although %s.",
+			    cmd_mirror_text(s, t->name), why);
+		else if (req.topic_ids.at != NULL)
+			req.topic_ids.at[req.topic_ids.len++] = t->id;
 	}
-	if (losing > 0)
+	if (req.topic_ids.len < suspended)
 		return cmd_client_fail(&s->client, RK_POLICY_VIOLATION, "the mirror was not deleted. Correct the configs of "
-		    "these topics, or accept them with --confirm-configs. --describe shows the source's values.");
-	return true;
+		    "these topics, or accept them with --confirm-configs. --describe shows the source's values, if it has them.");
+	return suspended == 0 || cmd_mirror_send(s, &req, &res);
 }
 
 int
@@ -269,7 +267,7 @@ cmd_mirror_delete(struct cmd_mirror_session *s)
 {
 	struct kp_alter_mirror_req req = cmd_mirror_request(s, KP_MIRROR_DELETE);
 
-	if (!may_end_suspension(s))
+	if (!end_suspensions(s))
 		return cmd_mirror_failed(s);
 	struct cmd_mirror_leftovers leftovers = cmd_mirror_find_leftovers(s);
 	if (!apply(s, &req))

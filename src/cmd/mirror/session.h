@@ -102,15 +102,8 @@ void cmd_mirror_print_dry_stop(struct cmd_mirror_session *, int32_t topics);
 /* Has the coordinator read the source's configs. It changes nothing. After a failure, the plan has no topics. */
 void cmd_mirror_compare_configs(struct cmd_mirror_session *, const struct cmd_mirror *, int32_t timeout_ms,
     struct kp_sync_mirror_res *plan);
-/* NULL: the source has not described this topic. */
-const struct kp_sync_mirror_res_topics *cmd_mirror_compared(const struct kp_sync_mirror_res *plan, struct rk_str topic);
-/* NULL: the copied configs may apply after a failover. */
-const char *cmd_mirror_why_outdated(const struct cmd_mirror_topic *, const struct kp_sync_mirror_res *status,
-    const struct kp_sync_mirror_res *plan, bool slow_source);
-/* True if a leader reports by the deadline that it still hears from the source. Unreachable brokers are not asked. */
-bool cmd_mirror_hears_source(struct cmd_mirror_session *, const struct cmd_mirrors *, int64_t deadline_ms);
-/* True if the source kept more of this suspended topic when it last responded. */
-bool cmd_mirror_kept_more(const struct kp_sync_mirror_res *status, struct rk_str topic);
+/* NULL: the plan shows that the topic's configs here remove no record that the source keeps. */
+const char *cmd_mirror_why_outdated(const struct kp_sync_mirror_res *plan, struct rk_str topic);
 
 /* --- leftovers.c */
 struct cmd_mirror_leftovers {

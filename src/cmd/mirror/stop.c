@@ -189,18 +189,16 @@ review(struct cmd_mirror_session *s, const struct cmd_mirrors *before, const str
 
 	print_losses(s, before, res, responds ? &status : NULL);
 	fflush(stdout);
-	int64_t deadline_ms = cmd_now_ms() + SOURCE_MS + CMD_MIRROR_GRACE_MS;
-	if (!responds)
-		status = (struct kp_sync_mirror_res){.topics_age_ms = -1, .configs_age_ms = -1};
-	else if (may_reach_source(before->at, res))
+	if (responds && may_reach_source(before->at, res))
 		cmd_mirror_compare_configs(s, before->at, SOURCE_MS, &plan);
-	bool slow = rk_err_of_wire(plan.error_code) == RK_REQUEST_TIMED_OUT && cmd_mirror_hears_source(s, before, deadline_ms);
-	if (slow || (plan.error_code == 0 && plan.source_cluster_id.len > 0))
+	if (plan.error_code == 0 && plan.source_cluster_id.len > 0)
 		puts("The source is running, and only --planned can make it read-only. Both clusters may accept records.");
+	else if (rk_err_of_wire(plan.error_code) == RK_REQUEST_TIMED_OUT)
+		puts("The source does not respond in time. If it is running, both clusters may accept records.");
 	for (int32_t i = 0; copies && outdated.at != NULL && i < res->topics.len; i++) {
 		const struct cmd_mirror_topic *t = cmd_mirror_topic(before->at, res->topics.at[i].name);
 		const char *why = t == NULL || res->topics.at[i].previous_state != META_MIRROR_MIRRORING ? NULL
-		    : cmd_mirror_why_outdated(t, &status, &plan, slow);
+		    : cmd_mirror_why_outdated(&plan, t->name);
 		if (why == NULL)
 			continue;
 		outdated.at[outdated.len++] = t->id;

@@ -152,6 +152,11 @@ delete_mirror(struct meta_plan *p, const request *q, struct rk_str *why)
 	if (find_topic(p, q->mirror, true, &topic))
 		return FAIL(RK_POLICY_VIOLATION, "Mirror %.*s has topics that are not stopped, such as %.*s. Stop them first.",
 		    q->mirror.len, q->mirror.at, topic.name.len, topic.name.at);
+	while (meta_mirror_topic_next(&p->view, &t))
+		if (rk_str_is(q->mirror, t.mirror) && t.unconfirmed && meta_topic_of(&p->view, t.id, &topic))
+			return FAIL(RK_POLICY_VIOLATION, "The copied retention and compaction of topic %.*s may be outdated, and would "
+			    "apply without the mirror. Check them, and use --confirm-configs.", topic.name.len, topic.name.at);
+	t = (struct meta_mirror_topic){ .state = META_MIRROR_NONE };
 	enum rk_err err = meta_mirror_plan_disown_all(p, q->mirror, q->validate_only, why);
 	if (err != RK_OK || q->validate_only)
 		return err;
@@ -169,9 +174,9 @@ static bool
 is_known(struct meta_plan *p, const request *q)
 {
 	struct meta_topic topic;
+	bool releases = q->action == KP_MIRROR_STOP || q->action == KP_MIRROR_CONFIRM || q->action == KP_MIRROR_DELETE;
 
-	return meta_mirror_exists(&p->view, q->mirror)
-	    || ((q->action == KP_MIRROR_STOP || q->action == KP_MIRROR_DELETE) && find_topic(p, q->mirror, false, &topic));
+	return meta_mirror_exists(&p->view, q->mirror) || (releases && find_topic(p, q->mirror, false, &topic));
 }
 
 static enum rk_err

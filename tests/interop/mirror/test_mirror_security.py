@@ -173,7 +173,7 @@ def copies(name):
 
 
 def remove(name):
-    assert mirrors(name, "--stop", "--topics", ".*") and mirrors(name, "--delete"), outputs[-1]
+    assert mirrors(name, "--stop", "--topics", ".*") and mirrors(name, "--confirm-configs", "--topics", ".*") and mirrors(name, "--delete"), outputs[-1]
 
 
 def works(check, what, *lines, keep=False):
