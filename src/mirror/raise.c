@@ -96,13 +96,8 @@ fail_topic(struct mirror_set *s, const topic_req *t, enum rk_err err, struct rk_
 		    t->partitions.at[i].partition_index);
 		if (at == NULL || at->mirror == NULL || at->mirror->phase != PHASE_FENCE)
 			continue;
-		if (t->operation == KP_UPDATE_TRUNCATE && err == RK_INVALID_REQUEST) /* also from an earlier controller */
-			mirror_fail(at->mirror, MIRROR_CONTROLLER, "The log is not truncated until all brokers and controllers are "
-			    "upgraded, because an election could bring the records back. Then repeat any --recover --accept-loss. %.*s",
-			    message.len, message.at);
-		else
-			mirror_fail(at->mirror, MIRROR_CONTROLLER, "The controller did not raise the partition's leader epoch (%s). %.*s",
-			    rk_err_name(err), message.len, message.at);
+		mirror_fail(at->mirror, MIRROR_CONTROLLER, "The controller did not raise the partition's leader epoch (%s). %.*s",
+		    rk_err_name(err), message.len, message.at);
 	}
 }
 

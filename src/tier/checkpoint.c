@@ -33,7 +33,7 @@ has_same_version(const struct kp_register_broker_record *b)
 	return false;
 }
 
-/* Kafka and earlier releases would keep segments whose deletion they have missed. A later release may write records
+/* Kafka's brokers would keep segments whose deletion they have missed. A later release may write records
  * that this one would not restate. */
 static bool
 brokers_agree(const struct tier *t)

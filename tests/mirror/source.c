@@ -365,8 +365,6 @@ update(const struct kp_update_mirror_topics_req_topics *t)
 	struct meta_mirror_topic m = *part("t", 0)->topic->mirror;
 	struct kp_partition_record r;
 
-	if (t->operation == KP_UPDATE_TRUNCATE && source.old_controller)
-		return RK_INVALID_REQUEST;
 	if (t->operation == KP_UPDATE_LAGGED) {
 		m.lagged = true;
 		mirror_is(m, -1);

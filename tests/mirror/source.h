@@ -14,7 +14,6 @@ extern struct source {
 	int32_t epoch, start_epoch;
 	int32_t history;      /* -1: as Kafka */
 	bool denies_configs;
-	bool old_controller;  /* it records no truncation */
 	int64_t start, stable, end;
 	struct rk_str batch[SOURCE_BATCHES_MAX];
 	int32_t batches;

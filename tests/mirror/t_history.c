@@ -422,21 +422,6 @@ START_TEST(a_recorded_truncation_outlasts_a_stop_and_spares_its_records)
 }
 END_TEST
 
-START_TEST(a_truncation_waits_for_the_upgrade)
-{
-	source.old_controller = true;
-	keep_two_batches();
-	source_truncate(1);
-	source.epoch++;
-	mirror_accept_loss();
-	reconnect();
-	assert_is(MIRROR_RETRYING, MIRROR_CONTROLLER, 4);
-	source.old_controller = false;
-	run_ms(3000);
-	assert_is(MIRROR_MIRRORING, MIRROR_NO_PROBLEM, 2);
-}
-END_TEST
-
 START_TEST(a_skip_is_counted_when_it_happens)
 {
 	keep_two_batches();
@@ -552,7 +537,7 @@ main(void)
 		a_history_that_a_deletion_hides_needs_a_decision,
 		a_history_that_was_compared_once_needs_none,
 		a_recorded_truncation_outlasts_a_stop_and_spares_its_records,
-		a_truncation_waits_for_the_upgrade, a_skip_is_counted_when_it_happens,
+		a_skip_is_counted_when_it_happens,
 		the_steps_back_do_not_pass_over_a_differing_batch,
 		records_of_an_undone_stop_are_not_committed,
 		the_sources_records_are_committed_when_it_passes_the_undone_boundary,

@@ -6,11 +6,11 @@
 
 struct cmd_tiering_broker {
 	int32_t id;
-	enum rk_err err;            /* of the request; RK_UNSUPPORTED_VERSION: Apache Kafka, or an older rookery */
+	enum rk_err err;            /* of the request; RK_UNSUPPORTED_VERSION: Apache Kafka */
 	const char *store, *prefix; /* NULL: it has no remote storage, or did not respond */
 	const char *problem;        /* a recent failure, or that of the request; otherwise NULL */
 	bool other_owner;
-	int8_t ownership; /* 1: its cluster owns the key prefix; 0: it does not, or not yet; -1: it is too old to tell */
+	int8_t ownership; /* 1: its cluster owns the key prefix; 0: it does not, or not yet */
 	bool unmarked_store;
 };
 

@@ -91,7 +91,7 @@ cmd_tier_is_unmarked(const struct cmd_tier *s)
 	return reported && (!owned || s->ownership.generation < st_claims_expected(&s->catalog));
 }
 
-/* A broker's report may be a task interval old, so the claim is checked too. Older brokers make no claims. */
+/* A broker's report may be a task interval old, so the claim is checked too. Kafka makes no claims. */
 bool
 cmd_tier_owns(struct cmd_tier *s, bool *owns)
 {
@@ -206,7 +206,7 @@ needs_raise(struct cmd_tier *s, const struct cmd_stored_partition *p, bool ask)
 }
 
 /* This cluster's records become a later history than any in the store. A mirror topic keeps its epochs, and so does
- * every topic under Kafka's controller or with an earlier release. */
+ * every topic under Kafka's controller. */
 static bool
 raise_epochs(struct cmd_tier *s, const struct cmd_inventory *v)
 {
@@ -224,7 +224,7 @@ raise_epochs(struct cmd_tier *s, const struct cmd_inventory *v)
 			return false;
 	}
 	cmd_say("Partitions whose leader epoch is not above the former owner's: %u. Raising it needs brokers and controllers "
-	    "of this release, and a topic that no mirror writes.", waiting);
+	    "that run rookery, and a topic that no mirror writes.", waiting);
 	return true;
 }
 

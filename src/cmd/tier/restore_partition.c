@@ -47,8 +47,6 @@ select_partition(struct partition_restore *r, struct cmd_tier *s)
 	if (matches != 1)
 		return cmd_tier_fail(s, "--partition needs --topics or --topic-id to select one tiered topic whose partition %d has "
 		    "a leader, but %u match. See --describe.", index, matches);
-	if (r->before.leader_epoch < 0)
-		return cmd_tier_fail(s, "the leader of %s-%d cannot restore a partition; upgrade it", r->id.topic.at, index);
 	return r->before.loaded || cmd_tier_fail(s, "the leader of %s-%d is still reading " ST_REMOTE_TOPIC "; try again",
 	    r->id.topic.at, index);
 }

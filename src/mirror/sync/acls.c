@@ -374,9 +374,6 @@ on_changed(struct sync_round *r, void *arg, const void *request, const void *res
 		r->incomplete[r->phase] = true;
 	else if (res->error_code != 0)
 		mirror_sync_error(r, KP_PROBLEM_ACL, rk_lit("controller"), "update the ACLs", rk_err_of_wire(res->error_code));
-	else if (res->acls.len != q->acls.len)
-		mirror_sync_problem(r, KP_PROBLEM_ACL, rk_lit("controller"), "No ACLs are copied or revoked until the active "
-		    "controller runs this release. Finish the upgrade.");
 	for (int32_t i = 0; res->error_code == 0 && i < q->acls.len && i < res->acls.len; i++) {
 		const change *c = &q->acls.at[i];
 		const struct kp_update_mirror_topics_res_acls *result = &res->acls.at[i];

@@ -10,18 +10,13 @@ enum { PER_REQUEST = 2000 };
 static void
 on_described(struct sync_round *r, void *arg, const void *request, const void *response)
 {
-	const struct kp_describe_mirrors_req *q = request;
 	const struct kp_describe_mirrors_res *res = response;
 	struct sync_topic *t;
 
-	(void)arg;
+	(void)arg, (void)request;
 	SYNC_EACH(name, res->read_only_topics)
 		if ((t = mirror_sync_local_topic(r, *name)) != NULL)
 			t->leaders_answered++;
-	if (res->error_code != 0 || res->read_only_topics.len >= 0)
-		return;
-	SYNC_EACH(name, q->topics)
-		mirror_sync_local_topic(r, *name)->old_leader = true;
 }
 
 static void
@@ -50,7 +45,7 @@ mirror_sync_confirm_read_only(struct sync_round *r)
 {
 	const struct kp_sync_mirror_req *q = mirror_sync_request_of(r);
 
-	if (r->mode != KP_SYNC_FAIL_BACK || q->announced.len <= 0)
+	if (r->mode != KP_SYNC_FAIL_BACK)
 		return;
 	SYNC_EACH(a, q->announced) {
 		const struct core_topic *local = core_topic_of(r->node->core, a->topic_id);
@@ -82,13 +77,8 @@ is_count_final(struct sync_round *r, const struct sync_topic *t)
 bool
 mirror_sync_within_announced(struct sync_round *r, struct sync_topic *t, const struct conf_topic *local)
 {
-	if (mirror_sync_request_of(r)->announced.len <= 0) /* the command of an earlier release */
-		return true;
 	if (!local->mirror_read_only)
 		t->update.operation = KP_UPDATE_READ_ONLY;
-	else if (t->old_leader)
-		mirror_sync_refuse(r, t, rk_lit("A leader of the topic runs an earlier release, which cannot confirm that it is "
-		    "read-only. Nothing was dropped. Finish the upgrade, and repeat the command."));
 	else if (!is_count_final(r, t))
 		return false;
 	else if (t->records > t->announced || t->older_records > t->announced_older)

@@ -45,8 +45,6 @@ on_applied(struct sync_round *r, void *arg, const void *request, const void *res
 	(void)r, (void)request;
 	if (res->metadata_offset >= b->offset)
 		b->state = SYNC_BARRIER_PASSED;
-	else if (res->metadata_offset < 0 && res->error_code == 0) /* an earlier release */
-		b->state = SYNC_BARRIER_IMPOSSIBLE;
 }
 
 static void

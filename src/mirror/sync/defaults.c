@@ -53,7 +53,6 @@ mirror_sync_survey_defaults(struct sync_round *r)
 	*r->survey = (struct sync_survey){ own, others.len };
 	SYNC_EACH(id, others) {
 		struct kp_describe_mirrors_req *q = mirror_sync_batch(r, SYNC_LOCAL, *id, &api, 0, 1);
-		q->topics.len = 0; /* for an earlier release */
 		q->only_defaults = true;
 	}
 }

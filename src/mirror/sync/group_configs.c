@@ -244,12 +244,11 @@ on_changed(struct sync_round *r, void *arg, const void *request, const void *res
 	else if (res->error_code != 0)
 		mirror_sync_error(r, KP_PROBLEM_CONFIG, rk_lit("controller"), "update the group configs",
 		    rk_err_of_wire(res->error_code));
-	for (int32_t i = 0; res->error_code == 0 && i < q->groups.len; i++) {
+	for (int32_t i = 0; res->error_code == 0 && i < rk_min(q->groups.len, res->groups.len); i++) {
 		struct group *g = find(r, q->groups.at[i].name);
-		struct rk_str why = i < res->groups.len ? res->groups.at[i].error_message
-		    : rk_lit("The active controller runs an earlier release. Finish the upgrade.");
+		struct rk_str why = res->groups.at[i].error_message;
 		g->pending = false;
-		g->committed = i < res->groups.len && res->groups.at[i].error_code == 0;
+		g->committed = res->groups.at[i].error_code == 0;
 		if (!g->committed)
 			mirror_sync_problem(r, KP_PROBLEM_CONFIG, mirror_sync_print(r, "group %.*s", SYNC_TEXT(g->update.name)),
 			    "Not all configs of the group are copied: %.*s", SYNC_TEXT(why));

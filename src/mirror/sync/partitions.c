@@ -133,9 +133,7 @@ take_status(struct sync_round *r, struct sync_topic *t,
 	p->log_end = from->log_end_offset;
 	p->start = from->log_start_offset;
 	p->lag_ms = from->lag_ms;
-	/* An earlier release reports none, and its lag_ms omits what its predecessor was behind. */
-	bool copied_all = p->compared && from->log_end_offset >= from->source_offset;
-	p->behind_ms = from->behind_ms < 0 && copied_all ? from->lag_ms : from->behind_ms;
+	p->behind_ms = from->behind_ms;
 }
 
 static void

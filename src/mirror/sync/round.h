@@ -197,7 +197,6 @@ struct sync_topic {
 	SYNC_LIST(struct rk_str) changes;
 	int64_t announced, announced_older; /* the most that the request allows of these two */
 	int64_t confirmed_epochs;           /* the sum of the leader epochs when the leaders were asked for mirror.read.only */
-	bool old_leader;                    /* a leader's release cannot confirm that config */
 	int32_t doubtful_followers;         /* at the source: they may have deleted records that their leader has */
 	bool previewed; /* its FAIL_BACK assumes a stop that has not happened yet */
 	bool undoes;  /* its FAIL_BACK undoes this cluster's stop */

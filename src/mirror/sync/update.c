@@ -55,8 +55,6 @@ take_result(struct sync_round *r, const item *sent, enum rk_err err, struct rk_s
 		take_violation(r, t, sent, why);
 		return;
 	}
-	if (err == RK_INVALID_REQUEST && sent->operation == KP_UPDATE_READ_ONLY)
-		why = mirror_sync_print(r, "%.*s If it runs an earlier release, finish the upgrade.", SYNC_TEXT(why));
 	/* This broker's metadata may have been stale, or a broker may be about to return. */
 	bool transient = rk_err_retriable(err) || err == RK_TOPIC_ALREADY_EXISTS || err == RK_POLICY_VIOLATION;
 	r->incomplete[r->phase] |= transient || err == RK_INVALID_REPLICATION_FACTOR;

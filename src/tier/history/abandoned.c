@@ -177,7 +177,7 @@ refusal(struct tier_replica *r, const struct st_catalog_entry *e)
 	if (tier_branch(r) != NULL && tier_branch(r)->restore.leader_epoch == p->leader_epoch)
 		return "a restore is decided already";
 	if (p->lineage->restore_epoch != p->leader_epoch) /* a successor would not look for the decision */
-		return "an election came first, or the controller runs an earlier release and must be upgraded";
+		return "an election came first";
 	if (core_end(p) != r->resume.request.log_end || st_epochs_last(epochs) >= p->leader_epoch)
 		return "records were appended meanwhile; stop the producers";
 	if (e == NULL || e->segment.partition.index != p->index || !rk_uuid_eq(e->segment.partition.topic_id, p->topic->id)

@@ -223,10 +223,16 @@ static void
 undo(struct mi_site *s)
 {
 	struct rk_str name = rk_str_of(mi.extra);
+	struct kp_sync_mirror_req_announced all = { .records = INT64_MAX, .older_records = INT64_MAX };
 
+	for (const struct cl_node *n = s->cl->node; n < s->cl->node + s->cl->nodes; n++)
+		if (mi_extra_topic(s, n) != NULL)
+			all.topic_id = mi_extra_topic(s, n)->id;
 	act(s, KP_MIRROR_START);
-	(void)mi_call(s, s->mirror_coordinator, KP_SYNC_MIRROR, &(struct kp_sync_mirror_req){ .mirror = rk_lit(MI_MIRROR),
-	    .mode = KP_SYNC_FAIL_BACK, .patterns = { &name, 1 }, .undo_stop = true, .accept_loss = true, .timeout_ms = 5000 });
+	for (int round = 0; round < 2; round++) /* the first makes the topic read-only */
+		(void)mi_call(s, s->mirror_coordinator, KP_SYNC_MIRROR, &(struct kp_sync_mirror_req){ .mirror = rk_lit(MI_MIRROR),
+		    .mode = KP_SYNC_FAIL_BACK, .patterns = { &name, 1 }, .undo_stop = true, .accept_loss = true,
+		    .announced = { &all, 1 }, .timeout_ms = 5000 });
 }
 
 /* The mirror's requests then wait for a restarting broker, which has lost its groups when it responds. */
