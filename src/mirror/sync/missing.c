@@ -4,6 +4,7 @@
 #include "base/formats/escape.h"
 #include "protocol/gen/describe_client_quotas.h"
 #include "protocol/gen/describe_configs.h"
+#include "src/config/replication/min_isr.h"
 #include "src/mirror/sync/round.h"
 
 enum { BROKER_RESOURCE = 4, MATCH_ANY = 2, NAME_BYTES = 1024, DENIED_ROUNDS = 120 };
@@ -154,6 +155,8 @@ compare_config(struct sync_round *r, const struct kp_describe_configs_res_result
 		return;
 	if (kind == SYNC_BROKER_CONFIGS || !meta_config(&r->view, BROKER_RESOURCE, rk_lit(""), e->name, &local))
 		local = rk_str_of(conf_text(r->node->conf, mirror_sync_copy(r, e->name).at));
+	if (rk_str_is(e->name, CONF_MIN_ISR) && rk_str_is(local, CONF_MIN_ISR_CHOSEN_ONE))
+		local = rk_lit("1");
 	if (!rk_str_eq(local, e->value))
 		mirror_sync_missing(r, kind, e->name);
 }
