@@ -4,7 +4,7 @@
  * A reassignment that is changed while it runs goes on from where it is: what it was adding and still shall add is
  * waited for, what it was adding and shall not is removed.
  *
- * A cancellation keeps the added replicas that are electable, as both adding and removing, until they may go. */
+ * A cancellation keeps the added replicas, as both adding and removing, until the others can do without them. */
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/policy/enforce.h"
@@ -115,30 +115,23 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 static enum rk_err
 cancel(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, struct rk_str *why)
 {
-	struct meta_ids replicas, isr, kept;
-	struct meta_change how = { .brokers = &g->brokers, .gone = -1, .back = -1, .replicas = &replicas, .isr = &isr,
-		.adding = &kept, .removing = &kept };
+	struct meta_ids replicas, isr, added = { r->adding_replicas.at, (int32_t)rk_max(r->adding_replicas.len, 0) };
+	struct meta_change how = { .brokers = &g->brokers, .gone = -1, .back = -1, .replicas = &replicas, .adding = &added,
+		.removing = &added };
 
 	if (!meta_reassigning(r))
 		return RK_NO_REASSIGNMENT_IN_PROGRESS;
-	if (!room(g, &replicas, r->replicas.len) || !room(g, &isr, r->isr.len + 1) || !room(g, &kept, r->replicas.len))
+	if (!room(g, &replicas, r->replicas.len) || !room(g, &isr, r->isr.len))
 		return RK_UNKNOWN_SERVER_ERROR;
-	add_missing(&replicas, r->replicas.at, r->replicas.len, r->adding_replicas.at, r->adding_replicas.len);
-	add_missing(&isr, r->isr.at, r->isr.len, r->adding_replicas.at, r->adding_replicas.len);
+	add_missing(&replicas, r->replicas.at, r->replicas.len, added.at, added.len);
+	add_missing(&isr, r->isr.at, r->isr.len, added.at, added.len);
 	if (replicas.len == 0)
 		return *why = rk_lit("Invalid replica assignment: addingReplicas contains all replicas."),
 		    RK_INVALID_REPLICA_ASSIGNMENT;
-	if (isr.len == 0) {
-		if (!meta_unclean_allowed(g->p, topic))
-			return *why = TOLD(g, "Unable to revert partition assignment for %.*s:%d because it would require an "
-			    "unclean leader election.", S(topic), r->partition_id), RK_INVALID_REPLICA_ASSIGNMENT;
-		isr.at[isr.len++] = replicas.at[0];
-	} else {
-		how.isr = NULL;
-		for (int32_t i = 0; i < r->adding_replicas.len; i++)
-			if (meta_is_electable(r, r->adding_replicas.at[i]))
-				replicas.at[replicas.len++] = kept.at[kept.len++] = r->adding_replicas.at[i];
-	}
+	if (isr.len == 0 && !meta_unclean_allowed(g->p, topic)) /* as in Kafka, which would drop the ISR */
+		return *why = TOLD(g, "Unable to revert partition assignment for %.*s:%d because it would require an "
+		    "unclean leader election.", S(topic), r->partition_id), RK_INVALID_REPLICA_ASSIGNMENT;
+	add_missing(&replicas, added.at, added.len, NULL, 0);
 	meta_plan_change(g->p, topic, r, &how);
 	return RK_OK;
 }

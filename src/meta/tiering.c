@@ -23,7 +23,7 @@ meta_tiering_needs(struct meta_plan *p, struct rk_str topic)
 	for (bool more = meta_topics_begin(&it, &p->view, rk_lit("")); more && !tiered; more = meta_topics_next(&it))
 		tiered = meta_config(&p->view, META_OF_TOPIC, it.topic.name, rk_lit(ENABLE), &value) && conf_is_true(value);
 	meta_topics_end(&it);
-	return !tiered ? RK_STR_NULL : rk_lit(ST_REMOTE_TOPIC " cannot be deleted or expanded while a topic has " ENABLE
+	return !tiered ? RK_STR_NULL : rk_lit(ST_REMOTE_TOPIC " cannot be deleted while a topic has " ENABLE
 	    "=true, because its remote records would be lost. Delete those topics or disable their tiering first.");
 }
 

@@ -7,7 +7,7 @@
 void meta_restore_topic(struct meta_plan *, const struct kp_restore_topic_req *, struct kp_restore_topic_res *);
 
 /* --- for src/meta */
-/* Why the topic can be neither deleted nor expanded; null if it can. */
+/* Why the topic cannot be deleted; null if it can. */
 struct rk_str meta_tiering_needs(struct meta_plan *, struct rk_str topic);
 /* topics.c: CreateTopics for one topic, with this ID and leader epoch. */
 rk_must_use enum rk_err meta_create_topic_as(struct meta_plan *, const struct kp_create_topics_req *, struct rk_uuid id,

@@ -14,6 +14,7 @@
 #include "protocol/gen/unregister_controller.h"
 #include "protocol/gen/report_log_ends.h"
 #include "src/meta/election/reports.h"
+#include "src/meta/min_isr.h"
 #include "src/meta/mirror.h"
 #include "src/meta/own_configs.h"
 #include "src/meta/racks/racks.h"
@@ -434,7 +435,8 @@ START_TEST(a_reassignment_can_be_taken_back)
 	ck_assert_int_eq(reassign("t", 0, CANCEL), RK_INVALID_REPLICA_ASSIGNMENT);
 	config(META_OF_TOPIC, "t", "unclean.leader.election.enable", "true");
 	ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
-	LIST(now("t", 0), replicas, 1, 2);
+	LIST(now("t", 0), replicas, 1, 2, 3, 4); /* even so, the only in-sync replica stays */
+	LIST(now("t", 0), isr, 3);
 }
 END_TEST
 
@@ -445,7 +447,7 @@ START_TEST(a_cancellation_keeps_the_copies_that_the_minimum_needs)
 	isr_is("t", 0, IDS(1, 4));
 	for (int32_t repeat = 0; repeat < 2; repeat++) {
 		ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
-		LIST(now("t", 0), replicas, 1, 2, 3, 4);
+		LIST(now("t", 0), replicas, 1, 2, 3, 4, 5); /* 5 is not eligible, but may have acknowledged records */
 		LIST(now("t", 0), isr, 1, 4);
 	}
 	meta_fence_broker(&t_plan, 4);
@@ -637,6 +639,32 @@ START_TEST(a_controller_is_forgotten)
 	a = forget_controller(t_conf->node_id);
 	ck_assert_int_eq(a.error_code, rk_err_wire(RK_INVALID_REQUEST));
 	ck_assert(rk_str_is(a.error_message, "Controller cannot unregister itself while it is active."));
+}
+END_TEST
+
+static void
+register_without_min_isr(int32_t id)
+{
+	struct kp_register_broker_record_features feature = { rk_lit(META_MIN_ISR_FEATURE), 0, CONF_MIN_ISR_UNSET };
+	struct kp_register_broker_record b;
+
+	ck_assert(meta_broker(&t_plan.view, id, &t_arena, &b));
+	b.features.at = &feature;
+	b.features.len = 1;
+	meta_plan_add(&t_plan, KP_REGISTER_BROKER_RECORD, &b);
+}
+
+/* Broker 4 runs Kafka, which as the leader would commit records that the ELR lacks. */
+START_TEST(the_default_minimum_counts_only_if_every_replica_has_it)
+{
+	for (int32_t id = 1; id <= 3; id++)
+		register_without_min_isr(id);
+	have("t", IDS(1, 2, 3), 1, NULL, NULL);
+	have("u", IDS(1, 2, 4), 1, NULL, NULL);
+	isr_is("t", 0, IDS(1));
+	isr_is("u", 0, IDS(1));
+	LIST(now("t", 0), eligible_leader_replicas, 2, 3);
+	ck_assert_int_le(now("u", 0).eligible_leader_replicas.len, 0);
 }
 END_TEST
 
@@ -890,7 +918,7 @@ START_TEST(a_cancellation_waits_for_a_needed_rack)
 	ck_assert_int_eq(reassign("t", 0, IDS(1, 4, 5)), RK_OK);
 	isr_is("t", 0, IDS(1, 2, 4));
 	ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
-	LIST(now("t", 0), replicas, 1, 2, 3, 4);
+	LIST(now("t", 0), replicas, 1, 2, 3, 4, 5);
 	isr_is("t", 0, IDS(1, 2, 4, 3));
 	LIST(now("t", 0), replicas, 1, 2, 3);
 }
@@ -985,6 +1013,7 @@ main(void)
 	tcase_add_test(c, a_directory_that_fails_takes_its_replicas_out);
 	tcase_add_test(c, a_broker_is_forgotten);
 	tcase_add_test(c, a_controller_is_forgotten);
+	tcase_add_test(c, the_default_minimum_counts_only_if_every_replica_has_it);
 	tcase_add_test(c, another_min_insync_replicas_forgets_who_was_eligible);
 	tcase_add_test(c, another_min_insync_replicas_leaves_an_offline_partition_its_candidates);
 	tcase_add_test(c, the_last_replica_of_a_needed_rack_is_elected_cleanly);

@@ -140,20 +140,10 @@ take_targets(struct work *w)
 	return true;
 }
 
-static bool
-drops_electable(const struct work *w)
-{
-	const struct kp_partition_record *n = &w->now;
-
-	for (int32_t i = 0; i < n->removing_replicas.len; i++)
-		if (meta_is_electable(w->old, n->removing_replicas.at[i]) || meta_is_electable(n, n->removing_replicas.at[i]))
-			return true;
-	return false;
-}
-
 /* A reassignment is over when every added replica is in the ISR and, if it lowers the replication factor, every one
- * that stays. It waits while the removed replicas have copies that min.insync.replicas needs, or only they supply a
- * rack that min.insync.racks needs. A cancellation waits for no rack that the original replicas lack. */
+ * that stays. It waits until those meet min.insync.replicas, because even an ineligible replica may have one of the
+ * copies that this promises, and while only the removed replicas supply a rack that min.insync.racks needs.
+ * A cancellation waits for no rack that the original replicas lack. */
 static bool
 complete(struct work *w)
 {
@@ -165,7 +155,7 @@ complete(struct work *w)
 	if (!sift(w, n->isr.at, n->isr.len, n->removing_replicas.at, n->removing_replicas.len, false, &isr) ||
 	    !sift(w, n->replicas.at, n->replicas.len, n->removing_replicas.at, n->removing_replicas.len, false, &replicas))
 		return false;
-	if (isr.len == 0 || (isr.len < rk_min(w->rules->min_isr, replicas.len) && drops_electable(w)))
+	if (isr.len == 0 || isr.len < rk_min(w->rules->min_isr, replicas.len))
 		return true;
 	bool shrinks = n->adding_replicas.len < n->removing_replicas.len;
 	bool lacks_rack = w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len);

@@ -264,6 +264,9 @@ def reassign_cancelled_uncleanly(w):
         ask("cancelled", None)
 
 
+reassign_cancelled_uncleanly.differs = "Kafka deletes the only in-sync replica; ours keeps it until an original one has caught up"
+
+
 @part
 def directories(w):
     w.up(1, dirs=2)

@@ -232,11 +232,7 @@ durable(struct cl *cl, struct cl_op *op, int64_t base)
 		    && (may_have_lost(&cl->node[i], op) || has_stored(&cl->node[i], p, base, op->hash));
 	rk_arena_reset(&cl->arena);
 	bool known = n != NULL && record_of(cl, n, p, &r);
-	/* A response can wait behind an earlier request on its connection. If a later batch has passed this check, this one
-	 * was on enough disks too. A cancelled reassignment may have deleted a copy since (doc/limitations.md). */
-	bool copy_removed = known && base + op->count < p->acked_end && r.isr.len < cl->plan.min_isr
-	    && safe >= rk_max(r.isr.len + rk_max(r.eligible_leader_replicas.len, 0), 1);
-	if (safe < cl->plan.min_isr && !copy_removed)
+	if (safe < cl->plan.min_isr)
 		cl_fail(cl, "batch %u of %s-%d is acknowledged at %" PRId64 " and is on the stable storage of %d nodes",
 		    (uint32_t)(op - cl->op), p->topic->name, p->index, base, safe);
 	for (int32_t i = 0; known && i < r.isr.len; i++)
