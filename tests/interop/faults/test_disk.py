@@ -96,7 +96,7 @@ def test_full(start_node_on, scratch, check):
     make(node, "other")
     before, _ = fill(node, "other", 20)
     known, code = fill(node, "t", 100)
-    with open(os.path.join(at, "ballast"), "wb") as f:
+    with open(os.path.join(at, "ballast"), "wb", buffering=0) as f:
         try:
             while True:
                 f.write(bytes(1 << 16))
@@ -130,7 +130,7 @@ def test_full(start_node_on, scratch, check):
     holds(check, node, "after a full disk", "t", known)
     holds(check, node, "after a full disk, another topic", "other", before)
     # full again, and killed while it is: it must start, or say why, and never lose
-    with open(os.path.join(at, "ballast"), "wb") as f:
+    with open(os.path.join(at, "ballast"), "wb", buffering=0) as f:
         try:
             while True:
                 f.write(bytes(1 << 16))
