@@ -197,6 +197,7 @@ cmd_doctor_quorum(struct cmd_doctor *d)
 struct missed {
 	struct cmd_some dead, behind;
 	uint32_t refuse;
+	bool eligible; /* it is in an ELR, so DeleteRecords waits for it */
 	bool throttled;
 	const struct cmd_site *bad_leader; /* leads a partition in behind, and is at fault itself */
 	const struct cmd_log *unclean; /* one without a leader that has a replica on a broker that is up */
@@ -254,6 +255,7 @@ miss(struct cmd_doctor *d, const struct cmd_log *l, const struct cmd_part *then,
 		if (leader != NULL && (leader->why != NULL || leader->diagnosis != NULL))
 			m->bad_leader = leader;
 		m->refuse += p->isr.len < rk_min(need, p->replicas.len);
+		m->eligible = m->eligible || cmd_ids_has(p->elr, id);
 		m->throttled = m->throttled || cmd_topic_throttled(s, l->topic) != CMD_FREE;
 	}
 }
@@ -274,11 +276,12 @@ tell_missed(struct cmd_doctor *d, const struct cmd_site *b, const struct missed 
 	}
 	if (m->behind.count == 0)
 		return;
-	cmd_doctor_found(d, "under-replicated partitions, out of sync on broker %d%s: %s%s", b->id, held
+	cmd_doctor_found(d, "under-replicated partitions, out of sync on broker %d%s: %s%s%s", b->id, held
 	    ? ", slowed by a replication throttle" : state,
 	    cmd_some_text(d->arena, &m->behind),
 	    m->refuse == 0 ? "" : rk_arena_print(d->arena,
-	    "; %u of them are below min.insync.replicas and reject acks=all writes", m->refuse).at);
+	    "; %u of them are below min.insync.replicas and reject acks=all writes", m->refuse).at,
+	    m->eligible ? "; DeleteRecords waits for this broker, because it could be elected" : "");
 	if (held)
 		cmd_doctor_mend(d, "cluster balance --cancel");
 	else if (is_up(b) && b->diagnosis == NULL && m->bad_leader != NULL)

@@ -38,8 +38,9 @@ log_absent_replica(const struct core_partition *p, int64_t need)
 		const struct core_follower *f = &p->set->isr.follower[i];
 		if (f->elr && !f->active && f->start < need)
 			rk_say_limited(&c->isr_lines, rk_now(c->env), RK_WARN, "%s-%d: DeleteRecords waits for broker %d, which is down "
-			    "and would bring the records back if it were elected. Start that broker, or replace it with rookery cluster "
-			    "drain %d, and repeat the request.", p->topic->name.at, p->index, f->id, f->id);
+			    "and would bring the records back if it were elected. Start that broker and repeat the request. If it is "
+			    "lost, end its eligibility with: rookery configs --alter --topic %s --add-config min.insync.replicas=1",
+			    p->topic->name.at, p->index, f->id, p->topic->name.at);
 	}
 }
 

@@ -14,7 +14,7 @@ from disk_image import Disk
 from raw import Closed, batch
 from waiting import until
 
-PATIENCE = 90
+PATIENCE, REQUEST_TIMED_OUT = 90, 7
 SHORT_WAITS = ["broker.session.timeout.ms=6000", "broker.heartbeat.interval.ms=500"]
 VALUES = [str(n).encode() for n in range(100)]
 
@@ -157,3 +157,35 @@ def test_new_disk_beside_a_lagging_node(start_cluster, check):
     c[1].start()
     check_records(c, check)
     check("the later topic is kept", c.in_sync(["later"], 2, PATIENCE))
+
+
+def test_missed_deletion(start_cluster, check):
+    """Broker 2 has the longer log, and is away while broker 1 deletes records."""
+    c = start_cluster(roles={1: "broker", 2: "broker", 3: "controller"}, flat=True, lines=SHORT_WAITS)
+
+    def run(line):
+        sh(*c[1].command(*line.split(), "--bootstrap-server", f"{c[1].addr}:{BROKER}"))
+
+    def delete():
+        with c[1].conn(PATIENCE) as conn:
+            return conn.delete_records("t", {0: 5}, 1000)[0][0]
+    assert c.create("t", assigned=[[2, 1]], min_insync_replicas=2) == 0 and c.in_sync(["t"], 2, PATIENCE)
+    produce(c, VALUES[:10])
+    with c[1].conn() as conn:
+        wait("broker 1 knows the high watermark", lambda: conn.fetch("t", 9)[2])
+    assert c[1].term() == 0
+    with c[2].conn(PATIENCE) as conn:
+        assert conn.produce("t", batch([b"uncommitted"]), acks=1)[0] == 0
+    assert c[2].term() == 0
+    start(c[1])
+    wait("the deletion times out while broker 2 is eligible", lambda: delete() == REQUEST_TIMED_OUT)
+    check("the log names the cause", "DeleteRecords waits for broker 2" in c[1].words())
+    check("and so does the doctor", "DeleteRecords waits for this broker" in doctor(c))
+    run("configs --alter --topic t --add-config min.insync.replicas=1")
+    wait("the deletion is confirmed", lambda: delete() == 0)
+    c[1].kill()
+    start(c[1], c[2])
+    wait("the election waits", lambda: "t-0 has no leader: broker 2 has the longest log" in c[3].words())
+    check("the doctor names the command", re.search("whose brokers all run.*--election-type unclean", doctor(c), re.S))
+    run("leader-election --election-type unclean --topic t --partition 0")
+    check("which ends the wait", c.in_sync(["t"], 2, PATIENCE))
