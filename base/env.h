@@ -166,9 +166,9 @@ struct rk_world {
 	 * now. why goes to the log at debug level. node_gone follows, never from inside this call. */
 	void (*conn_close)(struct rk_conn *, bool now, const char *why);
 	const char *(*conn_peer)(const struct rk_conn *); /* "127.0.0.1:51234" */
-	/* Also works while the connection is paused. -1: it is open in both directions. INT64_MAX: nothing can be sent on it
-	 * any more. Otherwise the peer has closed its side, and this is the time since its last data arrived. */
-	int64_t (*conn_closed_ms)(const struct rk_conn *);
+	/* The time since the last delivered frame reached this machine. -1: later bytes hide that. INT64_MAX: the peer has
+	 * left: the connection is broken, or closed and silent for a second. Also works while the connection is paused. */
+	int64_t (*conn_frame_age_ms)(const struct rk_conn *);
 	/* Begins a connection to host:port; a name is looked up on a worker. It is handed back at once, and its owner
 	 * sets conn->node. Then from the loop: node_reached when it is open, and in any case, once, node_gone:
 	 * it could not be opened, broke, or was closed by conn_close (which does not wait for one that is not open
@@ -261,7 +261,7 @@ int64_t *rk_work_for(struct rk_env *, int64_t *took_ns);
 #define rk_conn_resume(c) ((c)->env->world->conn_resume(c))
 #define rk_conn_close(c, at_once, why) ((c)->env->world->conn_close(c, at_once, why))
 #define rk_conn_open(e, to, host, port) ((e)->world->conn_open(e, to, host, port))
-#define rk_conn_closed_ms(c) ((c)->env->world->conn_closed_ms(c))
+#define rk_conn_frame_age_ms(c) ((c)->env->world->conn_frame_age_ms(c))
 #define rk_conn_peer(c) ((c)->env->world->conn_peer(c))
 #define rk_file_warm(f, pos, len) ((f)->env->world->file_warm(f, pos, len))
 #define rk_work(e, lane, fn, done, arg) ((e)->world->work(e, lane, fn, done, arg))

@@ -507,7 +507,7 @@ void host_conn_send(struct rk_conn *, struct rk_out *);
 void host_conn_resume(struct rk_conn *);
 void host_conn_close(struct rk_conn *, bool now, const char *why);
 const char *host_conn_peer(const struct rk_conn *);
-int64_t host_conn_closed_ms(const struct rk_conn *);
+int64_t host_conn_frame_age_ms(const struct rk_conn *);
 
 bool host_peer_has_left(int fd); /* it has closed or reset the socket, whatever it sent before */
 void host_conn_io(evutil_socket_t, short what, void *conn); /* libevent's callback */

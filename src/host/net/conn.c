@@ -305,7 +305,7 @@ has_later_bytes(const struct host_conn *c)
 }
 
 int64_t
-host_conn_closed_ms(const struct rk_conn *conn)
+host_conn_frame_age_ms(const struct rk_conn *conn)
 {
 	const struct host_conn *c = rk_of(conn, struct host_conn, conn);
 	struct tcp_info t = { 0 };

@@ -41,7 +41,7 @@ lateness(const struct node_call *k)
 	if (!changes_something(k) && !api_forwarded(k->row))
 		return IN_TIME;
 	const struct node_call *received = k->outer != NULL ? k->outer : k;
-	int64_t age_ms = received->conn == NULL ? INT64_MAX : rk_conn_closed_ms(received->conn->conn);
+	int64_t age_ms = received->conn == NULL ? INT64_MAX : rk_conn_frame_age_ms(received->conn->conn);
 	if (age_ms == INT64_MAX)
 		return CLIENT_LEFT;
 	if (!changes_something(k))

@@ -828,7 +828,7 @@ sim_net_peer(const struct rk_conn *c)
 }
 
 int64_t
-sim_net_closed_ms(const struct rk_conn *c)
+sim_net_frame_age_ms(const struct rk_conn *c)
 {
 	const struct sim_link *l = rk_of(c, const struct sim_link, conn);
 	int64_t age_ms = (sim_of(l)->now_us - l->heard_us) / 1000;

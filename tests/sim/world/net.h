@@ -91,7 +91,7 @@ void sim_net_send(struct rk_conn *, struct rk_out *);
 void sim_net_resume(struct rk_conn *);
 void sim_net_close(struct rk_conn *, bool at_once, const char *why);
 const char *sim_net_peer(const struct rk_conn *);
-int64_t sim_net_closed_ms(const struct rk_conn *);
+int64_t sim_net_frame_age_ms(const struct rk_conn *);
 /* The sender of this request closed the connection over a second ago, and since the node last slept. */
 bool sim_net_is_abandoned(const struct sim_world *, const void *frame, uint32_t len);
 /* The process has ended: its kernel closes what it had open, unless the power is gone. Its ends stay as memory

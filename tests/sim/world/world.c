@@ -489,7 +489,7 @@ static const struct rk_world functions = {
 	.path_writable = path_writable, .path_origin = path_origin,
 	.path_rename = path_rename, .path_remove = path_remove, .space = space, .cold = cold, .boot = boot, .work = work,
 	.conn_send = sim_net_send, .conn_resume = sim_net_resume, .conn_close = sim_net_close, .conn_peer = sim_net_peer,
-	.conn_closed_ms = sim_net_closed_ms,
+	.conn_frame_age_ms = sim_net_frame_age_ms,
 	.conn_open = sim_net_open, .file_warm = file_warm, .file_pin = file_pin, .file_unpin = file_unpin,
 	.job_read = file_read, .job_write = file_write, .file_keep = file_keep,
 	.job_read_device = read_device, .file_write_device = file_write, .direct = &sim_direct_calls,
