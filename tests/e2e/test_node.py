@@ -99,3 +99,12 @@ def test_foreign_host(start_node, port, check):
         check.equal(f"a loopback listener refuses {host}", statuses(local, host), {"403"})
     check.equal("any listener refuses a browser with that name", statuses(wildcard, "other.test", "Accept-Language:"), {"403"})
     check.equal("a scraper can use it on a listener for the network", statuses(wildcard, "other.test"), {"200"})
+
+
+def test_removed_keys(start_node, connect, check):
+    """The values are those that chose the unsafe behavior in 0.9.0."""
+    removed = {"election.wait.ms": 0, "quorum.new.voter.abstains": "false", "fetch.check.crcs": "false", "image.max.memory.bytes": -1,
+               "remote.confirm.ownership": "false", "strict.tenant.limits": "false", "journal.bytes": 0}
+    node = start_node(*(f"rookery.{key}={value}" for key, value in removed.items()))
+    check.equal("the node serves", connect(node).create("orders"), 0)
+    check.equal("it names each key", [key for key in removed if f"rookery.{key}" not in node.words()], [])

@@ -81,7 +81,6 @@ static const struct key {
 	{ "max.connections.per.ip.overrides", BROKER, "_ 127.0.0.9:5" },
 	{ "producer.id.expiration.ms", BROKER, "3600000 86400000" },
 	{ "transaction.partition.verification.enable", BROKER, "true" },
-	{ "rookery.fetch.check.crcs", BROKER, "true false" },
 	{ "rookery.scrub.bytes.per.second", BROKER, "0 20000 10000000" },
 	{ "rookery.scrub.interval.ms", BROKER, "1000 5000 86400000" },
 	{ "mirror.metadata.refresh.interval.ms", BROKER, "500 5000" },
