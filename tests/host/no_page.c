@@ -3,6 +3,7 @@
 #include "src/node/health.h"
 
 const struct page_file *page_file(const char *path) { (void)path; return NULL; }
+bool page_is_own_name(const struct conf *c, const char *host) { (void)c; (void)host; return true; }
 struct page *page_open(struct node *n, struct rk_env *e, const struct conf *c) { (void)n; (void)e; (void)c; abort(); }
 void page_ask(struct page *p, const struct page_question *q) { (void)p; (void)q; abort(); }
 void page_close(struct page *p) { (void)p; abort(); }
