@@ -129,7 +129,7 @@ def test_lost_and_late_requests(start_node, port, check, exactly_once, seed=1):
             lines += append(len(lines), 200)
             assert until(lambda: values(broker)[-1:] == lines[-1:]), worker.output()[-2000:]
         check("every record is stored once, in order", values(broker) == lines)
-        # The coordinator cannot tell a late copy of the first InitProducerId from a successor's, so that fences the task.
+        # The coordinator aborts an open transaction for any InitProducerId, so a late one fences the task.
         restarts = [line for line in worker.output().splitlines() if "restarts in" in line]
         may_be_fenced = relay.seen[INIT_PRODUCER_ID, "late"] * (exactly_once == "enabled")
         check("nothing else restarts the task", len(restarts) <= may_be_fenced, (restarts, relay.seen))
