@@ -44,6 +44,10 @@ DATA_DIFFERENCES = {
     "The calendar is Gregorian also before 1582": ["json: date 1500"],
     "A map's members keep their order": [
         'json-plain: {"b":1,"a":2}', "MaskField$Value;fields=a,b,c: map with nulls",
+        *(f"{chain}: map with nulls" for chain in [
+            "Cast$Value;spec=d:string", "HeaderFrom$Value;fields=a,c;headers=x,y;operation=move", "MaskField$Value;fields=a;replacement=x",
+            "HeaderFrom$Value;fields=g;headers=x;operation=copy", "InsertField$Value;static.field=a;static.value=v",
+            "MaskField$Value;fields=a,b;replacement=5"]),
         *(f"ReplaceField$Value;{key}: {case}" for key in ("exclude=a,g", "renames=a:b") for case in ("map", "map with nulls")),
         *(f"{chain}: map without it" for chain, inputs in data_cases.SINK_CHAINS if inputs is data_cases.MOMENT_FIELDS)],
     "A masked decimal keeps its scale": ["MaskField$Value;fields=a: decimal"],
