@@ -789,6 +789,13 @@ START_TEST(an_election_without_proof_is_unclean)
 	struct kp_partition_record p = now("t", 0);
 	ck_assert(p.leader == 1 && p.leader_recovery_state == RECOVERING && p.unclean_epoch == p.leader_epoch);
 	EMPTY(p, eligible_leader_replicas);
+	/* The same holds if the dropped log wins after a crash, although its high watermark is outdated. */
+	meta_fence_broker(&t_plan, 1);
+	register_reporting(1, 101);
+	ck_assert_int_eq(report(1, 101, now("t", 0).leader_epoch, 5), RK_OK);
+	ck_assert_int_eq(report(2, 200, now("t", 0).leader_epoch, 9), RK_OK);
+	ck_assert_int_eq(now("t", 0).leader, 2);
+	EMPTY(now("t", 0), eligible_leader_replicas);
 }
 END_TEST
 

@@ -380,9 +380,11 @@ elect_by_logs(struct work *w, int32_t first_id)
 	w->verdict = meta_compare_logs(all, count, first,
 	    w->how->election == META_UNCLEAN ? META_AWAIT_NONE : w->unclean ? META_AWAIT_LIVE : META_AWAIT_ALL);
 	w->unclean_won |= w->verdict.unproven;
-	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. */
+	/* A replica that only adds uncommitted records to an electable one's log is a clean choice. Records that an unclean
+	 * election has dropped may have been committed. */
 	for (int32_t i = 0; i < count; i++)
-		w->unclean_won |= all[i].id == w->verdict.leader && !all[i].electable && w->verdict.lacking >= 0;
+		w->unclean_won |= all[i].id == w->verdict.leader && !all[i].electable
+		    && (w->verdict.lacking >= 0 || (all[i].log != NULL && all[i].log->before_unclean));
 	w->unclean_won &= w->verdict.leader >= 0;
 	return w->verdict.leader;
 }
