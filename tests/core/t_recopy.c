@@ -104,6 +104,7 @@ begin(void)
 	topic_of("t", 1, 1, all_3, 3);
 	partition_is(1, 0, 1, both, 2, false);
 	broker_config_is("log.cleaner.backoff.ms", "100");
+	config_is("t", "min.insync.replicas", "1");
 	config_is("t", "cleanup.policy", "compact");
 	config_is("t", "internal.segment.bytes", "1024");
 	config_is("t", "min.cleanable.dirty.ratio", "0");
