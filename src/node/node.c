@@ -257,6 +257,8 @@ node_reload(struct node *n, const struct conf *fresh)
 	for (uint32_t i = 0; i < notes.count; i++)
 		rk_say(notes.at[i].level, "%.*s", (int)notes.at[i].text.len, notes.at[i].text.at);
 	rk_say(RK_INFO, "Reloaded the configuration: %" PRIu32 " keys changed.", changed);
+	if (changed > 0)
+		node_broker_reloaded(n);
 	node_user_groups_load(n);
 	node_tenants_load(n);
 	if (n->logs_loaded) {

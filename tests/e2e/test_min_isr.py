@@ -88,3 +88,24 @@ def test_brokers_files_count_without_the_controllers(cluster_with, check):
     check.equal("DescribeConfigs shows their value", described(c, "three", "two"), [2, 2])
     leave_only_broker_2(c)
     check.equal("one of two replicas refuses a write", produce(c[2], "two"), NOT_ENOUGH_REPLICAS)
+
+
+def test_file_is_reloaded(cluster_with, check):
+    c = cluster_with()
+    assert until(lambda: produce(c[2], "three") == 0, 30)
+    leave_only_broker_2(c)
+    c[2].configure(KEY + "=1")
+    c[2].hangup()
+    check("the controller agrees, so the write waits for no eligible replica", until(lambda: produce(c[2], "three") == 0, 30))
+
+
+def test_active_controllers_file_is_reloaded(start_cluster, check):
+    def prepare(c):
+        c.lines = [line for line in c.lines if not line.startswith(KEY)]
+    c = start_cluster(["rookery"] * 3, prepare, roles={1: "broker,controller", 2: "broker", 3: "broker"}, flat=True)
+    assert c.create("three", assigned=[[1, 2, 3]]) == 0 and c.in_sync(["three"])
+    assert c[3].term() == 0 and c[2].term() == 0
+    assert until(lambda: produce(c[1], "three") == NOT_ENOUGH_REPLICAS, 30)
+    c[1].configure(KEY + "=1")
+    c[1].hangup()
+    check("the write waits for no eligible replica", until(lambda: produce(c[1], "three") == 0, 30))

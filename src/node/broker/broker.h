@@ -8,6 +8,7 @@
 bool node_broker_open(struct node *);
 void node_broker_turn(struct node *);                          /* after every round of events */
 void node_broker_heard(struct node *, int16_t type, const void *record);
+void node_broker_reloaded(struct node *);                      /* it registers again, with its file's new values */
 void node_broker_changed(struct node *);                       /* the next heartbeat goes at once: a directory failed */
 /* Notes that the lease has expired, if it has: no controller has responded for a session (src/core/lease.h). */
 void node_broker_lease(struct node *, int64_t now_ms);

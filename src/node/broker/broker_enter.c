@@ -94,6 +94,7 @@ node_broker_registered(struct node_ask *ask, enum rk_err err, const void *answer
 			b->phase = CATCHING;
 		n->shared.broker_epoch = res->broker_epoch;
 		b->amended = true;
+		b->registered_file_version = b->sent_file_version;
 		node_broker_beat_now(b);
 		return;
 	}
@@ -116,6 +117,7 @@ tell_registration(struct node_broker *b)
 	struct node *n = b->node;
 
 	rk_arena_reset(&b->reg_words);
+	b->sent_file_version = b->file_version;
 	node_say_broker(n, b->previous_epoch, &b->reg_req, &b->reg_words);
 	node_desk_ask(n, &b->reg, KP_BROKER_REGISTRATION, 0, 4, &b->reg_req, INT64_MAX);
 }
@@ -134,16 +136,26 @@ node_broker_enter_there(struct node_broker *b)
  * says that the image has it (caught up), and the broker is unfenced, the lease holds again.
  *
  * That is true only if the broker is not fenced after the record. A registration does not extend the session, so it is
- * sent only while heartbeats do, and is repeated if they lapse again (node_broker_lease). */
+ * sent only while heartbeats do, and is repeated if they lapse again (node_broker_lease).
+ *
+ * The registration also has values of the broker's file, such as min.insync.replicas, so a reload repeats it too. */
 void
 node_broker_amend(struct node_broker *b)
 {
 	struct node *n = b->node;
+	bool due = (b->cut_off && !b->amended && !node_leads(n)) || b->registered_file_version != b->file_version;
 
-	if (!b->cut_off || b->amended || b->phase != IN || node_leads(n) || n->shared.leader_id < 0
+	if (!due || b->phase != IN || n->shared.leader_id < 0
 	    || node_ask_busy(&b->reg) || b->amend_again.at_ms != INT64_MAX || !node_broker_in_contact(b))
 		return;
 	tell_registration(b);
+}
+
+void
+node_broker_reloaded(struct node *n)
+{
+	if (n->broker != NULL)
+		n->broker->file_version++;
 }
 
 void

@@ -37,6 +37,8 @@ struct node_broker {
 	bool cut_off;             /* the lease is over */
 	int64_t lost_ms;          /* the last contact with a controller before that */
 	bool amended;             /* and the registration was told again since the session last lapsed */
+	uint32_t file_version;    /* counts the reloads that changed the configuration */
+	uint32_t sent_file_version, registered_file_version; /* in the last registration; in the last accepted one */
 	struct node_errand proof;
 	bool proving;
 	int32_t leader;           /* that a heartbeat was sent to */
@@ -61,7 +63,7 @@ void node_broker_set_in(struct node_broker *);               /* unfenced: client
 /* --- broker_enter.c: registration */
 void node_broker_enter_here(struct node_broker *);           /* this node is the active controller */
 void node_broker_enter_there(struct node_broker *);
-void node_broker_amend(struct node_broker *);                /* cut off, it may have to register anew */
+void node_broker_amend(struct node_broker *);                /* cut off or reloaded, it may have to register anew */
 void node_broker_registered(struct node_ask *, enum rk_err, const void *answer, int16_t version); /* of reg */
 void node_broker_amend_again(struct rk_timer *, int64_t now_ms);
 void node_broker_gave_up(struct rk_timer *, int64_t now_ms);
