@@ -276,35 +276,31 @@ confirm_by(struct core *c, int64_t at_ms)
 		rk_timer_set(c->timers, &c->lease.confirm_timer, at_ms);
 }
 
-/* A candidate that has not confirmed the round, or -1. */
-static int32_t
-unconfirmed_by(const struct core_partition *p, int64_t round)
-{
-	const struct core_set *s = p->set;
-
-	for (uint16_t i = 0; s != NULL && i < s->isr.count; i++) {
-		const struct core_follower *f = &s->isr.follower[i];
-		if (is_candidate(s, f) && follower_round(s, f->id, rk_now(core_of(p)->env)) < round)
-			return f->id;
-	}
-	return -1;
-}
-
 bool
 core_lease_confirmed(const struct core_partition *p, int64_t round)
 {
-	return p->leads && unconfirmed_by(p, round) < 0;
+	int32_t absent;
+
+	return p->leads && (p->set == NULL || set_round(p->set, rk_now(core_of(p)->env), &absent) >= round);
 }
 
 void
-core_lease_log_unconfirmed(const struct core_partition *p, int64_t round)
+core_lease_drop_silent(struct core_partition *p)
 {
 	struct core *c = core_of(p);
+	struct core_set *s = p->set;
+	int64_t now_ms = rk_now(c->env);
 
-	rk_say_limited(&c->lease.unconfirmed_lines, rk_now(c->env), RK_WARN, "%s-%" PRId32 ": the in-sync follower on broker %"
-	    PRId32 " has not fetched for %d s, so it may be the new leader. Clients retry the requests that depend on that. "
-	    "Restore that broker's connection to this one, or stop it.", p->topic->name.at, p->index,
-	    unconfirmed_by(p, round), CORE_LEASE_CONFIRM_MS / 1000);
+	for (uint16_t i = 0; s != NULL && i < s->isr.count; i++) {
+		struct core_follower *f = &s->isr.follower[i];
+		if (!f->isr || follower_round(s, f->id, now_ms) != NOT_FETCHING)
+			continue;
+		rk_say_limited(&c->lease.unconfirmed_lines, now_ms, RK_WARN, "%s-%" PRId32 ": requesting to remove broker %" PRId32
+		    " from the ISR, because it does not fetch and has not confirmed this leader within %d s. Clients retry the "
+		    "requests that waited for it. Check that broker's connection to this one.", p->topic->name.at, p->index, f->id,
+		    CORE_LEASE_CONFIRM_MS / 1000);
+		core_set_step(s, &(struct core_isr_event){ .kind = CORE_ISR_SILENT, .follower = f });
+	}
 }
 
 static bool
@@ -320,7 +316,7 @@ is_decided(struct core *c, struct core_confirmation *w, int64_t now_ms)
 		return true;
 	}
 	if (now_ms >= w->until_ms)
-		core_lease_log_unconfirmed(p, w->wait.need);
+		core_lease_drop_silent(p);
 	return now_ms >= w->until_ms;
 }
 

@@ -89,8 +89,9 @@ bool core_lease_confirmed(const struct core_partition *, int64_t round);
  * from a timer, with RK_OK or RK_NOT_LEADER_OR_FOLLOWER. core_unwait cancels. False: no other replica can have been
  * elected, so there is no wait. */
 rk_must_use bool core_lease_confirm(struct core_partition *, struct core_confirmation *);
-/* Logs the follower for which a confirmation has waited in vain. */
-void core_lease_log_unconfirmed(const struct core_partition *, int64_t round);
+/* A confirmation of this partition, which is led here, has timed out. Proposes an ISR without the followers that do not
+ * fetch, which an idle partition would otherwise keep for ever. The controller refuses that to a former leader. */
+void core_lease_drop_silent(struct core_partition *);
 
 /* --- followers' fetch sessions */
 void core_lease_fetched(struct core_feed_session *);   /* an incremental fetch has arrived */

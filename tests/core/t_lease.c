@@ -401,6 +401,52 @@ START_TEST(only_a_confirmed_leader_calls_an_offset_out_of_range)
 }
 END_TEST
 
+/* Grants the queued proposal, which must have only the leader. */
+static void
+grant_removal(void)
+{
+	struct core_isr_wish *w;
+
+	ck_assert_uint_eq(core_isr_take(b.core, &b.arena, 10, &w), 1);
+	ck_assert_int_eq(w->members, 1);
+	core_isr_done(b.core);
+	partition_is(1, 0, 1, pair, 1, false);
+}
+
+START_TEST(a_silent_follower_of_an_idle_partition_leaves_the_isr_after_a_fetch_has_waited)
+{
+	meanwhile = leader_alone;
+	ck_assert_int_eq(consume(&b, 6, 0), RK_NOT_LEADER_OR_FOLLOWER);
+	grant_removal();
+	ck_assert_int_eq(consume(&b, 6, 0), RK_OFFSET_OUT_OF_RANGE);
+	ck_assert(!proposes(part("t", 0), 2));
+	for (int i = 0; i < 50; i++)
+		both_pass(100);
+	ck_assert(proposes(part("t", 0), 2));
+}
+END_TEST
+
+static enum rk_err result;
+
+static void
+note_result(struct core_wait *w, enum rk_err err)
+{
+	(void)w;
+	result = err;
+}
+
+START_TEST(or_after_any_other_confirmation_has_waited)
+{
+	struct core_confirmation w = { .wait.wake = note_result };
+
+	ck_assert(core_lease_confirm(part("t", 0), &w));
+	leader_alone(CORE_LEASE_CONFIRM_MS + 100);
+	ck_assert_int_eq(result, RK_NOT_LEADER_OR_FOLLOWER);
+	grant_removal();
+	ck_assert(!core_lease_confirm(part("t", 0), &w));
+}
+END_TEST
+
 START_TEST(a_follower_calls_an_offset_out_of_range_only_if_the_client_knows_the_leader)
 {
 	ck_assert_int_eq(consume(&o, 6, 0), RK_OFFSET_OUT_OF_RANGE);
@@ -522,6 +568,8 @@ main(void)
 		a_replica_proposed_for_the_isr_must_fetch, followers_get_sessions_although_the_cache_has_no_slots,
 		a_coordinator_is_unloaded_while_its_partition_is_suspended, a_renewed_lease_resumes_partitions_and_reads,
 		only_a_confirmed_leader_calls_an_offset_out_of_range, only_a_confirmed_leader_calls_a_sequence_out_of_order,
+		a_silent_follower_of_an_idle_partition_leaves_the_isr_after_a_fetch_has_waited,
+		or_after_any_other_confirmation_has_waited,
 		a_follower_calls_an_offset_out_of_range_only_if_the_client_knows_the_leader,
 		with_a_lease_only_the_isr_must_confirm };
 

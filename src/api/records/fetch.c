@@ -338,8 +338,9 @@ awaits_confirmation(struct fetch *f)
 		f->round = core_lease_request_round(f->call->shared->core);
 		f->round_end_ms = now_ms + CORE_LEASE_CONFIRM_MS;
 	}
-	if (now_ms >= f->round_end_ms)
-		core_lease_log_unconfirmed(w->at, f->round);
+	for (; now_ms >= f->round_end_ms && w < end; w++)
+		if (needs_confirmation(w))
+			core_lease_drop_silent(w->at);
 	return now_ms < f->round_end_ms;
 }
 

@@ -273,6 +273,9 @@ apply(struct core_isr *s, const struct core_isr_facts *x, const struct core_isr_
 	case CORE_ISR_LAG_CHECK:
 		on_lag_check(s, x);
 		break;
+	case CORE_ISR_SILENT:
+		f->lagging = f->isr;
+		break;
 	case CORE_ISR_RETRY:
 		s->phase = s->phase == CORE_ISR_BACKOFF ? CORE_ISR_IDLE : s->phase;
 		s->refused = false;

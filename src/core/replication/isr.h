@@ -25,7 +25,7 @@ struct core_follower {
 	int32_t id;
 	bool isr, elr;      /* in the latest partition record */
 	bool proposed;      /* outside the ISR, and named by a request that the controller may still grant */
-	bool lagging;       /* in the ISR, and found to be behind for replica.lag.time.max.ms */
+	bool lagging;       /* in the ISR, and found to be silent, or behind for replica.lag.time.max.ms */
 	bool excluded;      /* it cannot make progress, and the ISR can do without it (exclusion.h) */
 	bool active;        /* its broker is registered, unfenced and not shutting down */
 	int64_t registered; /* its broker's epoch in the metadata; -1: none */
@@ -85,6 +85,7 @@ struct core_isr_event {
 		CORE_ISR_APPEND,   /* the leader's log has grown: offset is its previous end */
 		CORE_ISR_REWIND,   /* the leader's log was truncated or replaced */
 		CORE_ISR_LAG_CHECK, /* periodic */
+		CORE_ISR_SILENT,   /* the follower does not fetch, and a request has waited for it in vain (lease.h) */
 		CORE_ISR_RETRY,    /* the timer of CORE_ISR_SET_TIMER */
 		CORE_ISR_FACTS,    /* only the facts have changed */
 		CORE_ISR_RESPONSE, /* to the request in flight: err, and with RK_OK record.partition_epoch */
