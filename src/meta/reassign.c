@@ -1,10 +1,9 @@
 /* reassign.c - partitions get other replicas (KIP-455): the new ones are added to the old, and when they are in sync
  * the old ones go. change.c ends a reassignment with the change of the ISR that allows it.
  *
- * A reassignment that is changed while it runs goes on from where it is: what it was adding and still shall add is
- * waited for, what it was adding and shall not is removed.
- *
- * A cancellation keeps the added replicas, as both adding and removing, until the others can do without them. */
+ * A replica that was not there before the reassignment is listed as adding until the end. So the others are always the
+ * original replicas, which set the replication factor and to which a cancellation returns. If a new target or a
+ * cancellation does not want an added replica, it is also listed as removing, until the others can do without it. */
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/policy/enforce.h"
@@ -53,21 +52,6 @@ factor_of(const struct kp_partition_record *r)
 	return n;
 }
 
-/* A cancellation is always allowed, and keeps the replicas that an earlier target added and the new one drops. */
-static bool
-may_cancel_to(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, int32_t factor,
-    struct rk_str *why)
-{
-	struct meta_topic_change resize = { META_REASSIGN, topic, .factor = factor,
-		.old_factor = r->replicas.len - (int32_t)rk_max(r->adding_replicas.len, 0) };
-
-	if (factor == resize.old_factor || meta_policy_check(g->p, &resize, why) == RK_OK)
-		return true;
-	*why = TOLD(g, "Canceling the new reassignment would leave %d replicas. %.*s Cancel the running reassignment first.",
-	    factor, S(*why));
-	return false;
-}
-
 static enum rk_err
 change(struct reassigning *g, struct rk_str topic, const struct kp_partition_record *r, const wish *w,
     struct rk_str *why)
@@ -93,12 +77,11 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	struct meta_topic_change resize = { META_REASSIGN, topic, .factor = n, .old_factor = factor_of(r) };
 	if (n != resize.old_factor && meta_policy_check(g->p, &resize, why) != RK_OK)
 		return RK_POLICY_VIOLATION;
-	if (!room(g, &all, n + r->replicas.len) || !room(g, &adding, n) || !room(g, &removing, r->replicas.len))
+	if (!room(g, &all, n + r->replicas.len) || !room(g, &adding, n + r->replicas.len)
+	    || !room(g, &removing, r->replicas.len))
 		return RK_UNKNOWN_SERVER_ERROR;
-	for (int32_t i = 0; i < n; i++)
-		if (!meta_has(r->replicas.at, r->replicas.len, want[i]) ||
-		    meta_has(r->adding_replicas.at, r->adding_replicas.len, want[i]))
-			adding.at[adding.len++] = want[i];
+	add_missing(&adding, r->adding_replicas.at, r->adding_replicas.len, NULL, 0);
+	add_missing(&adding, want, n, r->replicas.at, r->replicas.len);
 	add_missing(&removing, r->replicas.at, r->replicas.len, want, n);
 	qsort(adding.at, (size_t)adding.len, sizeof *adding.at, rk_by_i32);
 	qsort(removing.at, (size_t)removing.len, sizeof *removing.at, rk_by_i32);
@@ -106,8 +89,6 @@ change(struct reassigning *g, struct rk_str topic, const struct kp_partition_rec
 	all.len = n;
 	add_missing(&all, removing.at, removing.len, want, n);
 	rk_assert(all.len == n + removing.len);
-	if (!may_cancel_to(g, topic, r, all.len - adding.len, why))
-		return RK_POLICY_VIOLATION;
 	meta_plan_change(g->p, topic, r, &how);
 	return RK_OK;
 }

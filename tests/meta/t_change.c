@@ -472,6 +472,36 @@ START_TEST(a_reassignment_keeps_the_copies_that_the_minimum_needs)
 }
 END_TEST
 
+START_TEST(an_abandoned_target_does_not_raise_the_replication_factor)
+{
+	have("t", IDS(1, 2), 1, NULL, NULL);
+	isr_is("t", 0, IDS(1));
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 3)), RK_OK);
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 4)), RK_OK);
+	struct kp_partition_record p = now("t", 0);
+	ck_assert_int_eq(meta_replication_factor(&p), 2);
+	EMPTY(p, eligible_leader_replicas);
+	isr_is("t", 0, IDS(1, 4));
+	p = now("t", 0);
+	LIST(p, replicas, 1, 4);
+	ck_assert(!meta_reassigning(&p));
+}
+END_TEST
+
+START_TEST(a_changed_reassignment_keeps_the_original_replicas_for_a_cancellation)
+{
+	have("t", IDS(1, 2, 3), 1, NULL, NULL);
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 2, 4)), RK_OK);
+	ck_assert_int_eq(reassign("t", 0, IDS(1, 2, 5)), RK_OK);
+	struct kp_partition_record p = now("t", 0);
+	ck_assert_int_eq(meta_replication_factor(&p), 3);
+	ck_assert_int_eq(reassign("t", 0, CANCEL), RK_OK);
+	p = now("t", 0);
+	LIST(p, replicas, 1, 2, 3);
+	ck_assert(!meta_reassigning(&p));
+}
+END_TEST
+
 /* Here Kafka 4.3 forgets that 4 is still being added, and goes on removing what shall stay. */
 START_TEST(a_running_reassignment_goes_on_to_a_new_target)
 {
@@ -1012,6 +1042,8 @@ main(void)
 	tcase_add_test(c, a_reassignment_can_be_taken_back);
 	tcase_add_test(c, a_cancellation_keeps_the_copies_that_the_minimum_needs);
 	tcase_add_test(c, a_reassignment_keeps_the_copies_that_the_minimum_needs);
+	tcase_add_test(c, an_abandoned_target_does_not_raise_the_replication_factor);
+	tcase_add_test(c, a_changed_reassignment_keeps_the_original_replicas_for_a_cancellation);
 	tcase_add_test(c, a_running_reassignment_goes_on_to_a_new_target);
 	tcase_add_test(c, a_replica_that_goes_is_not_eligible_any_more);
 	tcase_add_test(c, assignments_that_cannot_be_are_refused);

@@ -20,7 +20,10 @@ by_partition(const void *a, const void *b)
 bool
 cmd_move_is_cancelled(const struct cmd_move *m)
 {
-	return m->adding.len > 0 && cmd_ids_has(m->removing, m->adding.at[0]);
+	for (int32_t i = 0; i < m->adding.len; i++)
+		if (!cmd_ids_has(m->removing, m->adding.at[i]))
+			return false;
+	return m->adding.len > 0 && m->adding.len == m->removing.len;
 }
 
 void

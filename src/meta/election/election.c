@@ -140,26 +140,28 @@ take_targets(struct work *w)
 	return true;
 }
 
-/* A reassignment is over when every added replica is in the ISR and, if it lowers the replication factor, every one
- * that stays. It waits until those meet min.insync.replicas, because even an ineligible replica may have one of the
- * copies that this promises, and while only the removed replicas supply a rack that min.insync.racks needs.
+/* A reassignment is over when every added replica that stays is in the ISR and, if it lowers the replication factor,
+ * every one that stays. It waits until those meet min.insync.replicas, because even an ineligible replica may have one
+ * of the copies that this promises, and while only the removed replicas supply a rack that min.insync.racks needs.
  * A cancellation waits for no rack that the original replicas lack. */
 static bool
 complete(struct work *w)
 {
-	struct meta_ids isr, replicas;
+	struct meta_ids isr, replicas, added;
 	struct kp_partition_record *n = &w->now;
 
 	if (!meta_reassigning(n))
 		return true;
 	if (!sift(w, n->isr.at, n->isr.len, n->removing_replicas.at, n->removing_replicas.len, false, &isr) ||
-	    !sift(w, n->replicas.at, n->replicas.len, n->removing_replicas.at, n->removing_replicas.len, false, &replicas))
+	    !sift(w, n->replicas.at, n->replicas.len, n->removing_replicas.at, n->removing_replicas.len, false, &replicas) ||
+	    !sift(w, n->adding_replicas.at, n->adding_replicas.len, n->removing_replicas.at, n->removing_replicas.len, false,
+	    &added))
 		return false;
 	if (isr.len == 0 || isr.len < rk_min(w->rules->min_isr, replicas.len))
 		return true;
 	bool shrinks = n->adding_replicas.len < n->removing_replicas.len;
 	bool lacks_rack = w->rules->loses_racks(w->rules, n->replicas.at, n->replicas.len, replicas.at, replicas.len);
-	if (!meta_cancelling(n) && (lacks_rack || !holds_all(isr.at, isr.len, n->adding_replicas.at, n->adding_replicas.len)
+	if (!meta_cancelling(n) && (lacks_rack || !holds_all(isr.at, isr.len, added.at, added.len)
 	    || (shrinks && !holds_all(isr.at, isr.len, replicas.at, replicas.len))))
 		return true;
 	if (!lacks_rack && w->rules->loses_racks(w->rules, n->isr.at, n->isr.len, isr.at, isr.len))
