@@ -196,10 +196,12 @@ static void
 answered(struct node_ask *a, enum rk_err err, const void *res, int16_t version)
 {
 	struct item *i = rk_of(a, struct item, ask);
+	bool refused = err == RK_OK && api_failed(a->key, res, RK_NOT_CONTROLLER);
 
+	if (refused && rk_now(i->node->env) - a->sent_ms < NODE_STALL_MS) /* it was not stuck there: request/late.c */
+		a->sent_ms = 0;
 	/* A try that took too long is not the end: limit says when that is. */
-	if (err == RK_NETWORK_EXCEPTION || err == RK_REQUEST_TIMED_OUT
-	    || (err == RK_OK && api_failed(a->key, res, RK_NOT_CONTROLLER)))
+	if (err == RK_NETWORK_EXCEPTION || err == RK_REQUEST_TIMED_OUT || refused)
 		rest(i);
 	else
 		finish(i, err, res, version);

@@ -5,7 +5,8 @@
  * been stuck for a second. A client can give up long before the timeout in its request, and stay connected.
  *
  * A request is stuck while this node does not run, and from when a controller gets it until one responds. It is not
- * stuck while it waits for an election, a quota or its turn. */
+ * stuck while it waits for an election, a quota or its turn. NOT_CONTROLLER within that second counts as a response,
+ * unless this node's own controller had already planned the request. */
 #include "base/logging/rare.h"
 #include "base/say.h"
 #include "protocol/field.h"

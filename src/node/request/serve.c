@@ -306,9 +306,10 @@ call_planned(struct node_errand *e, enum rk_err err)
 			kp_defaults(k->api.api->res, k->api.res);
 		node_pieces_continue(k);
 	}
-	if (err == RK_NOT_CONTROLLER && (e->planned || k->pieces != NULL))
+	bool in_doubt = err == RK_NOT_CONTROLLER && (e->planned || k->pieces != NULL);
+	if (in_doubt)
 		api_audit_in_doubt(&k->api);
-	if (err == RK_NOT_CONTROLLER)
+	if (in_doubt || (err == RK_NOT_CONTROLLER && rk_now(k->node->env) - k->queued_ms >= NODE_STALL_MS))
 		node_call_unanswered(k, k->queued_ms);
 	k->pieces = NULL; /* a retry starts with the whole request */
 	if (err == RK_NOT_CONTROLLER) /* leadership went away under the request: it looks for the controller again */
