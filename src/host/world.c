@@ -6,7 +6,8 @@
  * timer, set to the earliest; with nothing to expire it is stopped, so an idle node sleeps.
  *
  * The node's clock and that timer are CLOCK_BOOTTIME, because other nodes' time goes on while this machine is
- * suspended. CLOCK_MONOTONIC stops then, and libevent's timers with it, so those serve only chores that may be late. */
+ * suspended. CLOCK_MONOTONIC stops then, and libevent's timers with it, so those serve only chores that may be late.
+ * It is read only where an interface demands it: for condition variables and systemd. */
 #include <event2/event.h>
 #include <malloc.h>
 #include <sys/prctl.h>
@@ -60,7 +61,7 @@ now_ns(struct rk_env *e)
 	struct timespec t;
 
 	(void)e;
-	clock_gettime(CLOCK_MONOTONIC, &t);
+	clock_gettime(CLOCK_BOOTTIME, &t);
 	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 

@@ -1,4 +1,5 @@
 /* t_writeback.c - early writeback: which ranges are handed to the kernel, and when. */
+#include <sys/syscall.h>
 #include <stdatomic.h>
 #include "src/host/disk/writeback.h"
 #include "tests/host/disk_help.h"
@@ -28,6 +29,17 @@ sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
 		usleep(1000);
 	errno = failure;
 	return failure == 0 ? 0 : -1;
+}
+
+static _Atomic int suspended_s;
+
+int
+clock_gettime(clockid_t id, struct timespec *t)
+{
+	int rc = (int)syscall(SYS_clock_gettime, id, t);
+
+	t->tv_sec += id == CLOCK_BOOTTIME ? suspended_s : 0;
+	return rc;
 }
 
 static struct rk_file *
@@ -173,6 +185,16 @@ START_TEST(a_flood_pauses_pacing)
 }
 END_TEST
 
+START_TEST(both_clocks_of_the_node_count_a_suspension)
+{
+	suspended_s = 3600;
+	host_look_at_clocks(w);
+	int64_t ahead_ms = rk_now_ns(e) / 1000000 - rk_now(e);
+	suspended_s = 0;
+	ck_assert(ahead_ms >= 0 && ahead_ms < 1800 * 1000); /* a direct write's age is the difference of the two */
+}
+END_TEST
+
 START_TEST(a_hung_disk_takes_one_worker)
 {
 	struct rk_file *first = make("first"), *closed = make("closed"), *dropped = make("dropped"), *last = make("last");
@@ -237,6 +259,7 @@ main(void)
 	tcase_add_test(t, pacing_follows_a_truncation);
 	tcase_add_test(t, files_with_equal_rates_are_not_due_together);
 	tcase_add_test(t, a_flood_pauses_pacing);
+	tcase_add_test(t, both_clocks_of_the_node_count_a_suspension);
 	tcase_add_test(t, a_hung_disk_takes_one_worker);
 	tcase_add_test(t, a_refused_step_harms_nothing);
 	tcase_add_test(t, shutdown_leaves_no_step_and_no_queue);
