@@ -324,6 +324,54 @@ START_TEST(an_offset_without_a_topic_id_gets_one_when_it_is_loaded)
 }
 END_TEST
 
+enum { MANY = 400 };
+
+/* Commits an offset with 4,000 bytes of metadata and without a topic ID for each partition of a new topic. */
+static void
+commit_many(void)
+{
+	static char metadata[4000];
+
+	memset(metadata, 'm', sizeof metadata);
+	topic_is("wide", 3, MANY);
+	for (int32_t i = 0; i < MANY; i++) {
+		struct kp_offset_commit_req_topics_partitions p = { .partition_index = i, .committed_offset = 1,
+			.committed_leader_epoch = -1, .committed_metadata = { metadata, sizeof metadata } };
+		struct kp_offset_commit_req_topics t = { .name = rk_lit("wide"), .partitions = { &p, 1 } };
+		struct kp_offset_commit_res_topics_partitions rp = { 0 };
+		struct kp_offset_commit_res_topics rt = { .name = t.name, .partitions = { &rp, 1 } };
+		struct kp_offset_commit_res res = { .topics = { &rt, 1 } };
+		struct kp_offset_commit_req q = { .group_id = rk_lit("g"), .generation_id_or_member_epoch = -1,
+			.member_id = rk_lit(""), .group_instance_id = RK_STR_NULL, .retention_time_ms = -1, .topics = { &t, 1 } };
+		ask();
+		ck_assert(coord_group_commit(shard(), &asker, &q, NULL, &res));
+		settle();
+		ck_assert(told && rp.error_code == 0);
+	}
+}
+
+START_TEST(offsets_that_exceed_one_batch_all_get_a_topic_id)
+{
+	commit_many();
+	again();
+	for (int i = 0; i < 10; i++)
+		pass(1);
+	ck_assert_int_eq(core_end(part("__consumer_offsets", 0)), 2 * MANY);
+	for (int32_t i = 0; i < MANY; i++)
+		ck_assert(!coord_offset_get(&coord_group_get(home(), rk_lit("g"))->offsets, rk_lit("wide"), i)->lacks_id);
+}
+END_TEST
+
+START_TEST(offsets_that_exceed_one_batch_all_expire)
+{
+	commit_many();
+	config_is("__consumer_offsets", "max.message.bytes", "5000");
+	pass(8 * 24 * INT64_C(3600000));
+	coord_offsets_expire(home());
+	ck_assert_ptr_null(coord_group_get(home(), rk_lit("g")));
+}
+END_TEST
+
 START_TEST(a_former_coordinator_returns_no_offset)
 {
 	static const int32_t pair[] = { 1, 2 };
@@ -412,6 +460,8 @@ main(void)
 		the_last_word_of_a_transaction_counts, each_transaction_has_its_own_word,
 		what_was_written_later_counts_however_late_the_marker, pending_ones_are_pending_after_a_crash,
 		what_is_not_in_the_transaction_is_refused, a_zombies_epoch_is_fenced,
+		offsets_that_exceed_one_batch_all_get_a_topic_id,
+		offsets_that_exceed_one_batch_all_expire,
 		an_offset_without_a_topic_id_gets_one_when_it_is_loaded, a_former_coordinator_returns_no_offset,
 		 members_are_checked_when_they_are_named,
 		a_group_goes_with_what_is_pending, what_a_transaction_is_about_to_say_more_of_does_not_expire,

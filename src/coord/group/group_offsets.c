@@ -745,6 +745,28 @@ over(struct coord_subscribed *s, const struct coord_offset *o, int64_t now_ms)
 	return commit_ms <= now_ms - keep && coord_ways(g)->idle_ms(s, o) <= now_ms - keep;
 }
 
+/* For records that need not be written atomically: no batch is larger than the topic allows. */
+static enum rk_err
+write_in_batches(struct coord_groups *home, const struct kp_pair *r, int32_t count)
+{
+	enum { RECORD_OVERHEAD_MAX = 32 };
+	const struct core_partition *p = coord_shard_partition(home->shard);
+	enum rk_err err = RK_OK;
+
+	if (p == NULL)
+		return RK_NOT_COORDINATOR;
+	int64_t bytes_max = rk_min(p->topic->conf->max_message_bytes, p->topic->conf->segment_bytes);
+	for (int32_t from = 0, to = 0; err == RK_OK && from < count; from = to) {
+		for (int64_t bytes = KP_BATCH_HEAD; to < count; to++) {
+			bytes += RECORD_OVERHEAD_MAX + r[to].key.len + r[to].value.len;
+			if (bytes > bytes_max && to > from)
+				break;
+		}
+		err = coord_group_write(home, r + from, to - from, NULL);
+	}
+	return err;
+}
+
 static void
 expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms)
 {
@@ -769,7 +791,7 @@ expire_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms)
 			r[n++] = (struct kp_pair){ key_of(g, o->topic, o->partition, &a), RK_STR_NULL };
 	if (r != NULL && whole && coord_ways(g)->tombstones != NULL)
 		n += coord_ways(g)->tombstones(g, &r[n], &a);
-	bool written = r != NULL && coord_group_write(g->home, r, n, NULL) == RK_OK;
+	bool written = r != NULL && write_in_batches(g->home, r, n) == RK_OK;
 	rk_arena_free(&a);
 	if (written)
 		coord_event_written(g->home->shard,
@@ -872,7 +894,7 @@ coord_offsets_forget_gone(struct coord_group *g)
 		rk_assert(r != NULL && n <= RK_DEFAULT_OFFSET_TOMBSTONES);
 		n = add_gone(g, &a, r, &waits);
 		g->home->all->sweep_effort += COORD_WRITE_EFFORT + n * COORD_TOMBSTONE_EFFORT;
-		err = coord_group_write(g->home, r, n, NULL);
+		err = a.over ? RK_NO_MEMORY : write_in_batches(g->home, r, n); /* a missing value would be a tombstone */
 		rk_arena_free(&a);
 	}
 	return err == RK_OK && !waits;
