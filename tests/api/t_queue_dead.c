@@ -1,4 +1,5 @@
 /* t_queue_dead.c - claims about dead letters. */
+#include "src/core/problems.h"
 #include "tests/api/queue_help.h"
 
 #define is ck_assert_str_eq
@@ -138,8 +139,13 @@ START_TEST(a_failed_write_loses_no_letter)
 	ck_assert(posts > 0 && posts < 10);
 	post_err = RK_KAFKA_STORAGE_ERROR;
 	later(60000);
+	const struct core_problem *x = core_problems_next(b.core, NULL);
+	ck_assert(x != NULL && x->kind == CORE_DEAD_LETTERS_FAILING && x->cause == RK_KAFKA_STORAGE_ERROR);
+	is(x->text, "Share group g keeps records of t-0 and can stall, because writes to its dead-letter topic dlq.t fail: "
+	    "KAFKA_STORAGE_ERROR");
 	post_err = RK_OK;
 	later(2000);
+	ck_assert_ptr_null(core_problems_next(b.core, NULL));
 	ck_assert_int_eq(metric("dead_letters_lost_total"), 0);
 	ck_assert_int_eq(metric("dead_letters_total"), 1);
 }

@@ -149,6 +149,20 @@ advise_join(const struct report *r)
 }
 
 static void
+advise_dead_letters(const struct report *r)
+{
+	if (rk_str_is(r->x->cause, "POLICY_VIOLATION"))
+		cmd_doctor_on(r->d, r->host, "move the group's topics and its dead-letter topic %s to the same cluster", r->place);
+	else if (rk_str_is(r->x->cause, "INVALID_TIMESTAMP"))
+		cmd_doctor_on(r->d, r->host, "check the brokers' clocks, and the message.timestamp.* limits of %s", r->place);
+	else
+		cmd_doctor_on(r->d, r->host, "restore the leaders and replicas of %s, which the checks brokers, replicas and "
+		    "configs name", r->place);
+	cmd_doctor_or(r->d, "replace TOPIC with a topic that has errors.deadletterqueue.group.enable=true",
+	    "configs --alter --group=%s --add-config errors.deadletterqueue.topic.name=TOPIC", r->name);
+}
+
+static void
 advise_transaction_timeout(const struct report *r)
 {
 	cmd_doctor_on(r->d, rk_lit("the producer's host"), "lower transaction.timeout.ms to the broker's limit");
@@ -243,6 +257,7 @@ static const struct kind {
 	{ "uncleanable", advise_uncleanable, false, false },
 	{ "poll_timeout", advise_poll, true, true },
 	{ "join_rejected", advise_join, false, true },
+	{ "dead_letters_failing", advise_dead_letters, false, true },
 	{ "transaction_timeout", advise_transaction_timeout, false, true },
 	{ "topic_missing", advise_missing, false, true },
 	{ "controller_cloned", advise_clone, false, false },

@@ -7,10 +7,12 @@
 #include "base/limits/limit.h"
 #include "base/mem.h"
 #include "src/coord/share/queue_in.h"
+#include "src/core/problems.h"
 #include "storage/log/walk.h"
 
 enum { RECORDS_MAX = 2048 }; /* of one batch of letters, and of what is read for it */
 enum { PLAIN_MAX = 64 << 20, ARENA_MAX = 512 << 20, LANE = 0x646c71, RETRY_MS = 1000 };
+enum { PROBLEM_LASTS_MS = 60000 }; /* longer than an attempt takes */
 enum { HEADERS = 6, RECORD_BYTES = 32, HEADER_BYTES = 6 }; /* what lengths and the like take at most */
 
 struct source { /* a batch of the queue's log */
@@ -142,6 +144,13 @@ compose(void *arg)
 }
 
 /* --- sending them */
+/* Tells the problems of a group's partitions apart. */
+static struct rk_str
+partition_name(struct coord_letter *l)
+{
+	return rk_arena_print(&l->arena, "%.*s-%d", l->topic.len, l->topic.at, l->partition);
+}
+
 /* why: they were not sent; NULL: they were. */
 static void
 over(struct coord_letter *l, const char *why)
@@ -159,6 +168,7 @@ over(struct coord_letter *l, const char *why)
 		    "Share group %.200s archived %" PRId64 " records of %s-%d, starting at offset %" PRId64 ", without writing them "
 		    "to the dead-letter topic \"%.*s\": %s.", q->name->text.at, count, q->at->topic->name.at, q->at->index,
 		    l->range[0].first, (int)rk_min(l->post.topic.len, 250), l->post.topic.at, why);
+	core_problem_close(core_problem_find(h->all->core, CORE_DEAD_LETTERS_FAILING, l->group, -1, partition_name(l)));
 	coord_runs_archive(&q->runs, l->range, l->ranges, COORD_ARCHIVING);
 	q->letter = NULL;
 	free_letter(l);
@@ -180,19 +190,24 @@ is_read_only(const struct coord_letter *l)
 	return t != NULL && (t->conf->mirror_read_only || (t->mirror != NULL && meta_mirror_read_only(t->mirror->state)));
 }
 
-static const char read_only[] =
-    "It is read-only. Move the group's topics and its dead-letter topic to the same cluster";
-
 static void
-keep(struct coord_letter *l, const char *why)
+keep(struct coord_letter *l, enum rk_err cause)
 {
 	struct coord_queue *q = l->queue;
-	int64_t now_ms = rk_now(q->home->all->env);
+	struct core *core = q->home->all->core;
+	struct core_problem *x = core_problem_note(core, CORE_DEAD_LETTERS_FAILING, l->group, -1, partition_name(l),
+	    PROBLEM_LASTS_MS);
+	/* A policy violation has no other cause, because tenants' limits do not apply to brokers. */
+	const char *why = cause == RK_POLICY_VIOLATION ? "it is read-only"
+	    : cause == RK_INVALID_TIMESTAMP ? "it rejects this broker's timestamps" : rk_err_name(cause);
 
-	rk_say_limited(&q->home->odd_letters, now_ms, RK_WARN, "Cannot write to the dead-letter topic \"%.*s\", so share "
-	    "group %.200s keeps its records and can stall. %s, or change errors.deadletterqueue.topic.name.",
-	    (int)rk_min(l->post.topic.len, 250), l->post.topic.at, q->name->text.at, why != NULL ? why : "Check it");
-	coord_queue_due(q, now_ms + RETRY_MS);
+	if (x != NULL) {
+		x->cause = cause;
+		rk_str_copy(x->place, sizeof x->place, l->post.topic);
+		core_problem_open(core, x, "Share group %.150s keeps records of %.200s-%d and can stall, because writes to its "
+		    "dead-letter topic %.200s fail: %s", x->name, q->at->topic->name.at, l->partition, x->place, why);
+	}
+	coord_queue_due(q, rk_now(core_env(core)) + RETRY_MS);
 	coord_letter_forget(q);
 }
 
@@ -206,12 +221,8 @@ posted(struct coord_share_post *p, enum rk_err err)
 		over(l, NULL);
 	else if (err == RK_MESSAGE_TOO_LARGE && l->post.batch.len > l->most)
 		over(l, "its max.message.bytes is too small for the headers");
-	else if (err == RK_POLICY_VIOLATION) /* it has no other cause, because tenants' limits do not apply to brokers */
-		keep(l, read_only);
-	else if (err == RK_INVALID_TIMESTAMP)
-		keep(l, "It rejects this broker's timestamps. Check the brokers' clocks and its message.timestamp.* limits");
 	else
-		keep(l, rk_arena_print(&l->arena, "The last error was %s. Run rookery cluster doctor", rk_err_name(err)).at);
+		keep(l, err);
 }
 
 static void
@@ -338,7 +349,7 @@ coord_letters_send(struct coord_queue *q)
 	} else if (why != NULL) {
 		over(l, why);
 	} else if (is_read_only(l)) {
-		keep(l, read_only);
+		keep(l, RK_POLICY_VIOLATION);
 	} else if (!c.dead_copy || core_open(q->at, &log) != RK_OK || log == NULL) {
 		compose(l);
 		composed(l, RK_OK);
