@@ -442,6 +442,8 @@ START_TEST(transactional_ids_are_listed_by_what_is_wanted)
 	ck_assert_int_eq(listed(NULL, -1, -1, "other"), 0);
 	ck_assert_int_eq(listed(NULL, -1, -1, ""), 2);
 	ck_assert_int_eq(listed(NULL, -1, -1, "["), -rk_err_wire(RK_INVALID_REGULAR_EXPRESSION));
+	init("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-", 4, MINUTE, -1, -1);
+	ck_assert_int_eq(listed(NULL, -1, -1, "(a+)+[bc]|a+-"), -rk_err_wire(RK_INVALID_REGULAR_EXPRESSION));
 }
 END_TEST
 

@@ -342,6 +342,27 @@ START_TEST(a_regular_expression_that_was_never_matched_is_now)
 }
 END_TEST
 
+START_TEST(a_regular_expression_that_takes_too_many_steps_is_refused)
+{
+	c[0].topics = c[1].topics = "";
+	c[0].regex = "t|(a+)+[bc]|a+-";
+	c[1].regex = "(a+)+[bc]|a+-";
+	join(&c[0]);
+	ck_assert_int_gt(count(&c[0]), 0);
+	topic_is("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-", 0x21, 1);
+	ck_assert_int_eq(send_beat(&c[1], 0, true), refusal(RK_INVALID_REGULAR_EXPRESSION));
+	pass(11000);
+	ck_assert_int_eq(send_beat(&c[0], c[0].epoch, false), refusal(RK_INVALID_REGULAR_EXPRESSION));
+}
+END_TEST
+
+static bool
+sees_nothing(struct coord_group_asker *a, struct rk_str topic)
+{
+	(void)a, (void)topic;
+	return false;
+}
+
 START_TEST(regular_expressions_are_res)
 {
 	static const char *const good[] = { "a|b", "(ab)*c", "[^a-z]+", "\\d{2,3}x?", "(?i)abc", "(?:x)+?", "(?P<n>x)",
@@ -356,9 +377,12 @@ START_TEST(regular_expressions_are_res)
 		ck_assert_msg(coord_regex_check(rk_str_of(bad[i]), &b.arena, &why) != RK_OK, "%s", bad[i]);
 	struct rk_str *topic;
 	topic_is("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-", 0x21, 1);
-	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), rk_lit("((a*)*)*b"), &b.arena, &topic), 0); /* soon */
-	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), rk_lit("t|u"), &b.arena, &topic), 2);
-	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), rk_lit("t|ux"), &b.arena, &topic), 1); /* whole names */
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), NULL, rk_lit("((a*)*)*[bc]"), &b.arena, &topic),
+	    COORD_REGEX_TOO_COMPLEX);
+	struct coord_group_asker blind = { .sees = sees_nothing };
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), &blind, rk_lit("((a*)*)*[bc]"), &b.arena, &topic), 0);
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), NULL, rk_lit("t|u"), &b.arena, &topic), 2);
+	ck_assert_int_eq(coord_regex_topics(b.core, rk_lit("g"), NULL, rk_lit("t|ux"), &b.arena, &topic), 1); /* whole names */
 }
 END_TEST
 
@@ -602,6 +626,7 @@ main(void)
 		only_a_change_of_the_groups_assignor_raises_its_epoch, a_regular_expression_finds_topics_old_and_new,
 		a_static_member_comes_back_to_its_regular_expression,
 		a_regular_expression_that_was_never_matched_is_now,
+		a_regular_expression_that_takes_too_many_steps_is_refused,
 		regular_expressions_are_res, a_new_coordinator_knows_it_all, whatever_happens_no_partition_has_two_readers,
 		what_an_answer_that_never_left_said_is_said_again, too_many_are_too_many,
 		the_assignment_interval_ignores_the_wall_clock,

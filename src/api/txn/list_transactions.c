@@ -101,7 +101,13 @@ add_matches(struct api_slices *s)
 
 	while (api_slices_more(s)) {
 		const row *r = &m->candidate[s->next++];
-		if (coord_regex_is(m->pattern, r->transactional_id))
+		enum coord_regex_verdict verdict = coord_regex_match(m->pattern, r->transactional_id);
+		if (verdict == COORD_REGEX_UNDECIDED) {
+			res->error_code = rk_err_wire(RK_INVALID_REGULAR_EXPRESSION);
+			s->count = s->next;
+			return;
+		}
+		if (verdict == COORD_REGEX_YES)
 			res->transaction_states.at[res->transaction_states.len++] = *r;
 		if (rk_now_ns(env) >= until_ns)
 			return;

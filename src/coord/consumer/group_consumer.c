@@ -580,6 +580,12 @@ coord_consumer_heartbeat(struct coord_shard *s, struct coord_group_asker *a, con
 	t.asker = a;
 	coord_turn_subscribe(&t);
 	coord_turn_refresh(&t);
+	if (t.too_complex) {
+		why = rk_arena_print(a->arena, "SubscribedTopicRegex `%.*s` takes too many steps to match a topic's name. Simplify "
+		    "it, and avoid nested or adjacent repetitions such as (a+)+ or .*.*.", TEXT(t.says.subscribed_topic_regex));
+		coord_consumer_undo(t.group);
+		return refused(a, RK_INVALID_REGULAR_EXPRESSION, why);
+	}
 	coord_turn_epoch(&t);
 	coord_turn_target(&t);
 	coord_turn_reconcile(&t, owned);

@@ -140,6 +140,7 @@ struct coord_turn {
 	int32_t epoch, target_epoch;   /* of the group, as they will be */
 	bool changed;                  /* the member's topics are others now */
 	bool bump;                     /* the group's epoch is to rise in any case */
+	bool too_complex;              /* the member's regular expression cannot be matched, so it is refused */
 	/* inside */
 	struct rk_str pattern;         /* one that was matched in this turn, with its topics */
 	struct rk_str *pattern_topic;

@@ -435,16 +435,12 @@ same_names(const struct coord_turn *t, const coord_consumer_says *a, const coord
 
 /* The topics that it matches, but for those that who asks may not know of. */
 static int32_t
-match_topics(const struct coord_turn *t, struct rk_str text, struct rk_str **topic)
+match_topics(struct coord_turn *t, struct rk_str text, struct rk_str **topic)
 {
-	int32_t n = coord_regex_topics(t->group->home->core, t->group->name, text, t->arena, topic), kept = 0;
+	int32_t n = coord_regex_topics(t->group->home->core, t->group->name, t->asker, text, t->arena, topic);
 
-	if (t->asker == NULL || t->asker->sees == NULL)
-		return n;
-	for (int32_t i = 0; i < n; i++)
-		if (t->asker->sees(t->asker, (*topic)[i]))
-			(*topic)[kept++] = (*topic)[i];
-	return rk_min(n, kept);
+	t->too_complex |= n == COORD_REGEX_TOO_COMPLEX && rk_str_eq(text, t->says.subscribed_topic_regex);
+	return n;
 }
 
 /* The member's regular expression is matched now, unless the group knows its topics. */

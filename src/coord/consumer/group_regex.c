@@ -1,16 +1,14 @@
 /* group_regex.c - regular expressions that consumers subscribe by: RE2's syntax, matched by PCRE2 within bounds.
  *
  * Kafka has RE2/J: no backreferences, no looking around, and time linear in the text. What RE2 does not take is refused
- * in its words (base/formats/re2.h) before PCRE2 sees it; PCRE2's backtracking is bounded for each topic name (which
- * are short), and an expression that hits the bound again and again is given up: it matches no more topics. */
+ * in its words (base/formats/re2.h) before PCRE2 sees it; PCRE2's backtracking is bounded for each name. */
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <pcre2.h>
 #include "base/mem.h"
 #include "base/formats/re2.h"
-#include "base/say.h"
 #include "src/coord/consumer/regex.h"
 
-enum { TEXT_MAX = 4096, STEPS_MAX = 20000, HEAP_KIB = 512, GIVE_UP = 16 };
+enum { TEXT_MAX = 4096, STEPS_MAX = 20000, HEAP_KIB = 512 };
 
 static pcre2_code *
 compile(struct rk_str s, int *code)
@@ -44,11 +42,9 @@ coord_regex_check(struct rk_str s, struct rk_arena *a, struct rk_str *why)
 
 /* --- matching */
 struct coord_regex {
-	struct rk_str text;
 	pcre2_code *code;
 	pcre2_match_data *data;
 	pcre2_match_context *bounds;
-	int limited; /* names for which the bound was hit */
 };
 
 struct coord_regex *
@@ -57,7 +53,6 @@ coord_regex_new(struct rk_str text)
 	struct coord_regex *r = rk_new(struct coord_regex);
 	int code;
 
-	r->text = text;
 	r->code = compile(text, &code);
 	r->data = r->code == NULL ? NULL : pcre2_match_data_create_from_pattern(r->code, NULL);
 	r->bounds = pcre2_match_context_create(NULL);
@@ -70,30 +65,20 @@ coord_regex_new(struct rk_str text)
 	return r;
 }
 
-bool
-coord_regex_given_up(const struct coord_regex *r)
+enum coord_regex_verdict
+coord_regex_match(struct coord_regex *r, struct rk_str name)
 {
-	return r->limited >= GIVE_UP;
-}
-
-bool
-coord_regex_is(struct coord_regex *r, struct rk_str name)
-{
-	if (coord_regex_given_up(r))
-		return false;
 	int got = pcre2_match(r->code, (PCRE2_SPTR)name.at, (PCRE2_SIZE)name.len, 0, PCRE2_ANCHORED | PCRE2_ENDANCHORED,
 	    r->data, r->bounds);
-	r->limited += got == PCRE2_ERROR_MATCHLIMIT || got == PCRE2_ERROR_HEAPLIMIT || got == PCRE2_ERROR_DEPTHLIMIT;
-	return got >= 0;
+
+	if (got == PCRE2_ERROR_MATCHLIMIT || got == PCRE2_ERROR_HEAPLIMIT || got == PCRE2_ERROR_DEPTHLIMIT)
+		return COORD_REGEX_UNDECIDED;
+	return got >= 0 ? COORD_REGEX_YES : COORD_REGEX_NO;
 }
 
 void
 coord_regex_free(struct coord_regex *r)
 {
-	if (r->limited > 0)
-		rk_say(RK_WARN, "The subscription regular expression %.*s exceeded the match limit on %d topic names, which are "
-		    "treated as not matching%s. Avoid nested repetitions such as (a+)+.", (int)rk_min(r->text.len, 200), r->text.at,
-		    r->limited, coord_regex_given_up(r) ? ", as are all remaining topics" : "");
 	pcre2_match_context_free(r->bounds);
 	pcre2_match_data_free(r->data);
 	pcre2_code_free(r->code);

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/str.h"
 
+struct coord_group_asker;
 struct coord_regex;
 struct core;
 
@@ -13,16 +14,19 @@ enum { COORD_REGEX_SLICE_NS = 5000000 }; /* whoever matches many names lets othe
 /* RK_INVALID_REGULAR_EXPRESSION: *why is what is wrong with it, in the arena: RE2's words (base/formats/re2.h), or
  * PCRE2's for the little that it does not take of RE2's. */
 rk_must_use enum rk_err coord_regex_check(struct rk_str text, struct rk_arena *, struct rk_str *why);
-/* Of a text that was found good; it is borrowed. NULL: no memory. */
+/* Of a text that was found good. NULL: no memory. */
 struct coord_regex *coord_regex_new(struct rk_str text);
-/* An expression that takes too many steps again and again is given up: nothing matches any more. */
-bool coord_regex_is(struct coord_regex *, struct rk_str name);
-bool coord_regex_given_up(const struct coord_regex *);
-void coord_regex_free(struct coord_regex *); /* and says what took too many steps */
+enum coord_regex_verdict { COORD_REGEX_NO, COORD_REGEX_YES, COORD_REGEX_UNDECIDED /* it takes too many steps */ };
+enum coord_regex_verdict coord_regex_match(struct coord_regex *, struct rk_str name);
+void coord_regex_free(struct coord_regex *);
 
-/* The topics that it matches, sorted by name and borrowed from the core (regex_topics.c). -1: ask again later. Matching
- * takes long and continues in the background, or memory is short. The background job counts for the group's tenant. */
-int32_t coord_regex_topics(struct core *, struct rk_str group, struct rk_str text, struct rk_arena *,
-    struct rk_str **topic);
+enum {
+	COORD_REGEX_LATER = -1,       /* matching takes long and continues in the background, or memory is short */
+	COORD_REGEX_TOO_COMPLEX = -2, /* it is undecided for a topic that the asker may see */
+};
+/* The number of topics that it matches and that the asker (may be NULL) may see, or one of the above. They are sorted
+ * by name and borrowed from the core (regex_topics.c). A background job counts for the group's tenant. */
+int32_t coord_regex_topics(struct core *, struct rk_str group, struct coord_group_asker *, struct rk_str text,
+    struct rk_arena *, struct rk_str **topic);
 uint32_t coord_regex_job_count(struct core *);
 #endif

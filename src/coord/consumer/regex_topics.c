@@ -9,6 +9,7 @@
 #include "base/state/ledger.h"
 #include "src/coord/inside.h"
 #include "src/coord/consumer/regex.h"
+#include "src/coord/group/group.h"
 
 enum {
 	AT_ONCE_NS = 15000000, AT_ONCE_NAMES = 8, /* so many names are matched at once, whatever the clock says */
@@ -22,7 +23,7 @@ struct job {
 	struct rk_arena arena;
 	struct rk_str text;
 	struct coord_regex *regex;
-	struct rk_set verdicts; /* by name; value: it matches */
+	struct rk_set verdicts; /* by name; value: enum coord_regex_verdict */
 	struct rk_str *pending; /* names without a verdict, from next on */
 	uint32_t next, count;
 	int64_t advanced_ms;    /* its last slice */
@@ -58,7 +59,7 @@ advance(struct job *j, struct rk_env *env)
 	rk_assert(j->next < j->count);
 	do {
 		struct rk_str name = j->pending[j->next++];
-		rk_set_add(&j->verdicts, name, 0)->value = coord_regex_is(j->regex, name);
+		rk_set_add(&j->verdicts, name, 0)->value = coord_regex_match(j->regex, name);
 	} while (j->next < j->count && rk_now_ns(env) < until_ns);
 	j->advanced_ms = rk_now(env);
 }
@@ -190,9 +191,10 @@ enqueue(struct coord_all *all, struct job *j)
 	rk_timer_set(all->timers, &all->regex_jobs->timer, rk_now(all->env) + PAUSE_MS);
 }
 
-/* Uses the verdicts of the job, which may be NULL, and matches the other names. -1: that takes too long. */
+/* Uses the verdicts of the job, which may be NULL, and matches the other names. */
 static int32_t
-collect(struct coord_all *all, struct coord_regex *r, const struct job *j, struct rk_str *topic)
+collect(struct coord_all *all, struct coord_regex *r, const struct job *j, struct coord_group_asker *asker,
+    struct rk_str *topic)
 {
 	int64_t spent_ns = 0;
 	int32_t n = 0, tried = 0;
@@ -200,11 +202,15 @@ collect(struct coord_all *all, struct coord_regex *r, const struct job *j, struc
 	for (struct core_topic *t = core_topics_walk(all->core, NULL); t != NULL; t = core_topics_walk(all->core, t)) {
 		const struct rk_set_entry *known = j == NULL ? NULL : rk_set_find(&j->verdicts, t->name, 0);
 		if (known == NULL && tried++ >= AT_ONCE_NAMES && spent_ns > AT_ONCE_NS)
-			return -1;
+			return COORD_REGEX_LATER;
 		int64_t before_ns = known == NULL ? rk_now_ns(all->env) : 0;
-		if (known == NULL ? coord_regex_is(r, t->name) : known->value != 0)
-			topic[n++] = t->name;
+		enum coord_regex_verdict v = known == NULL ? coord_regex_match(r, t->name) : (enum coord_regex_verdict)known->value;
 		spent_ns += known == NULL ? rk_now_ns(all->env) - before_ns : 0;
+		if (v == COORD_REGEX_NO || (asker != NULL && asker->sees != NULL && !asker->sees(asker, t->name)))
+			continue;
+		if (v == COORD_REGEX_UNDECIDED)
+			return COORD_REGEX_TOO_COMPLEX;
+		topic[n++] = t->name;
 	}
 	return n;
 }
@@ -216,28 +222,27 @@ by_text(const void *a, const void *b)
 }
 
 int32_t
-coord_regex_topics(struct core *core, struct rk_str group, struct rk_str text, struct rk_arena *a,
-    struct rk_str **topic)
+coord_regex_topics(struct core *core, struct rk_str group, struct coord_group_asker *asker, struct rk_str text,
+    struct rk_arena *a, struct rk_str **topic)
 {
 	struct coord_all *all = coord_all(core);
 	struct job *j = find(all->regex_jobs, text);
 
 	*topic = NULL;
 	if (j != NULL && (j->next < j->count || j->arena.over))
-		return -1;
-	int32_t n = -1;
+		return COORD_REGEX_LATER;
+	int32_t n = COORD_REGEX_LATER;
 	if (j != NULL || all->regex_jobs == NULL || *waiting_slot(all->regex_jobs, text) != hash_of(text)) {
 		*topic = rk_arena_get(a, (size_t)core_topics_count(core) + 1, sizeof **topic);
-		/* Not the job's own: a name that hits the step limit at each call would make that one give up. */
 		struct coord_regex *r = *topic == NULL ? NULL : coord_regex_new(text);
 		if (r == NULL)
-			return -1;
-		n = collect(all, r, j, *topic);
+			return COORD_REGEX_LATER;
+		n = collect(all, r, j, asker, *topic);
 		coord_regex_free(r);
 	}
 	if (j != NULL)
 		j->delivered = true;
-	if (n < 0 && (j != NULL || (j = add_job(all, group, text)) != NULL))
+	if (n == COORD_REGEX_LATER && (j != NULL || (j = add_job(all, group, text)) != NULL))
 		enqueue(all, j);
 	if (n > 1)
 		qsort(*topic, (size_t)n, sizeof **topic, by_text);
