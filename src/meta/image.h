@@ -159,6 +159,8 @@ struct meta_candidates {
 /* Every registered broker, ascending, in the plan's arena. */
 struct meta_candidates meta_candidates(const struct meta_plan *);
 const struct meta_candidate *meta_candidate(const struct meta_candidates *, int32_t id);
+/* default.replication.factor if it is set. Otherwise 3, or the number of uncordoned brokers if that is lower. */
+int32_t meta_default_factor(const struct meta_plan *, const struct meta_candidates *);
 /* Replicas for count partitions, factor each, by racks in turn, fenced brokers last and never first. false: *why
  * says what Kafka's placer says. */
 bool meta_place(struct meta_plan *, const struct meta_candidates *, int32_t count, int32_t factor, int32_t *out,

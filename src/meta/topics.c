@@ -263,7 +263,7 @@ by_count(struct making *m, const wish *t, answer *r, struct layout *l)
 		return fail(r, RK_INVALID_PARTITIONS,
 		    rk_lit("Number of partitions was set to an invalid non-positive value.")), false;
 	l->count = t->num_partitions == -1 ? m->p->conf->num_partitions : t->num_partitions;
-	l->factor = t->replication_factor == -1 ? m->p->conf->default_replication_factor : t->replication_factor;
+	l->factor = t->replication_factor == -1 ? meta_default_factor(m->p, &m->brokers) : t->replication_factor;
 	if (l->factor <= 0)
 		return fail(r, RK_INVALID_REPLICATION_FACTOR, TOLD(m->p, "Invalid replication factor %d: the controller's "
 		    "default.replication.factor must be larger than 0.", l->factor)), false;

@@ -147,7 +147,7 @@ place(struct update *u, struct layout *l)
 	if (u->topic.partitions > 0 && meta_partition(&p->view, u->topic.id, 0, p->arena, &first))
 		l->factor = first.replicas.len - (int32_t)rk_max(first.removing_replicas.len, 0);
 	else if (l->factor == -1)
-		l->factor = p->conf->default_replication_factor;
+		l->factor = meta_default_factor(p, &u->capable);
 	if (l->factor <= 0 || (uint32_t)l->factor > u->capable.count)
 		return FAIL(RK_INVALID_REPLICATION_FACTOR, "Topic %.*s cannot have replication factor %d: %u broker(s) support "
 		    "mirroring. Add brokers, or set the mirror's replication.factor.", NAME, l->factor, u->capable.count);
