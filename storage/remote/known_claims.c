@@ -48,19 +48,24 @@ lineage_of(struct rk_env *env, const char *path, struct rk_uuid recorded, struct
 struct rk_origin
 st_known_claims_load(struct st_known_claims *k, struct rk_env *env, const char *dir)
 {
+	enum st_lineage lineage = ST_LINEAGE_UNRECORDED;
 	struct rk_origin origin = { 0 };
 	struct st_catalog found = { 0 };
 	char path[PATH_MAX];
 	struct rk_str bytes;
 	struct rk_arena a;
 
-	if (env->world->path_origin != NULL && snprintf(path, sizeof path, "%s/meta.properties", dir) < PATH_MAX)
+	if (env->world->path_origin != NULL && snprintf(path, sizeof path, "%s/meta.properties", dir) < PATH_MAX) {
 		origin = env->world->path_origin(env, path);
+		lineage = lineage_of(env, path, found.topic_id, origin.id); /* Kafka leaves no claims */
+	}
 	rk_arena_init(&a, ARENA_MAX);
 	if (snprintf(path, sizeof path, PATH, dir) < PATH_MAX && rk_env_slurp(env, path, &a, &bytes) == RK_OK
-	    && st_catalog_load(&found, bytes)) {
-		enum st_lineage lineage = lineage_of(env, path, found.topic_id, origin.id);
-		k->lineage = lineage > k->lineage ? lineage : k->lineage;
+	    && st_catalog_load(&found, bytes))
+		lineage = lineage_of(env, path, found.topic_id, origin.id);
+	if (lineage > k->lineage) {
+		k->lineage = lineage;
+		k->recorded = found.topic_id;
 	}
 	if (st_claims_highest(&found) > st_claims_highest(&k->catalog)) {
 		clear(&k->catalog);
@@ -84,7 +89,9 @@ on_replaced(struct st_replace *r, enum rk_err err)
 void
 st_known_claims_save(struct st_known_claims *k, struct st_dir *d, struct rk_uuid origin)
 {
-	const struct rk_uuid recorded[] = { [ST_LINEAGE_COPY] = { { UINT8_MAX } }, [ST_LINEAGE_OWNER] = origin };
+	/* The original keeps its proof through a start at which its volume looks like another. */
+	const struct rk_uuid copy = rk_uuid_zero(k->recorded) ? (struct rk_uuid){ { UINT8_MAX } } : k->recorded;
+	const struct rk_uuid recorded[] = { [ST_LINEAGE_COPY] = copy, [ST_LINEAGE_OWNER] = origin };
 	struct saving *s = rk_new(struct saving);
 	struct st_replace *r = &s->replace;
 	enum rk_err err = RK_NO_MEMORY;

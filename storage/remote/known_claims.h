@@ -14,6 +14,7 @@ enum st_lineage { ST_LINEAGE_UNRECORDED, ST_LINEAGE_COPY, ST_LINEAGE_OWNER };
 struct st_known_claims { /* all zero: none */
 	struct st_catalog catalog;
 	enum st_lineage lineage;
+	struct rk_uuid recorded; /* the origin in the file that gave the lineage; zero: none */
 	struct st_replace *saving;
 	void (*saved)(struct st_known_claims *, bool ok);
 };

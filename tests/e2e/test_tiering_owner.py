@@ -117,11 +117,28 @@ def test_backup_of_stopped_cluster(check, options, lineage):
     goes_on(check, site, "the original", 55)
 
 
-def test_volume_snapshot(check):
+def test_incremental_copy_from_kafka(check):
+    """As with rsync, the second pass skips meta.properties, which is then older than the newest segment."""
+    site = start_site()
+    site.add_topic("t")
+    Path("backup").mkdir()
+    time.sleep(2)  # a copy's date must differ from its birth by more than a file system's precision
+    sh("cp", "-a", Path(site[1].data, "meta.properties"), "backup")
+    fill(site, "t", 0, 45)
+    site.term()
+    Path(site[1].data, "rookery-remote-claims").unlink()
+    sh("cp", "-au", "--sparse=always", f"{site[1].data}/.", "backup")
+    before = objects()
+    try_copy(check, site, Second(site, Path("backup")))
+    check.equal("the copy has changed nothing in the store", objects(), before)
+
+
+@pytest.mark.parametrize("kind", ["ext4", "btrfs"])
+def test_volume_snapshot(check, kind):
     """A copy of the whole file system has the same inodes and times."""
-    if reason := disk_image.missing("ext4"):
+    if reason := disk_image.missing(kind):
         pytest.skip(reason)
-    disk = disk_image.Disk(str(Path().absolute()), "disk", mib=2000)
+    disk = disk_image.Disk(str(Path().absolute()), "disk", mib=2000, fs=kind)
     site = start_site(name="disk/first")
     site.add_topic("t")
     fill(site, "t", 0, 45)
@@ -133,6 +150,7 @@ def test_volume_snapshot(check):
     before = objects()
     try_copy(check, site, Second(site, Path("snapshot", Path(site[1].data).relative_to(disk.at)).absolute(), link=True))
     check.equal("the copy has changed nothing in the store", objects(), before)
+    sh("umount", "snapshot")
     disk.mount()
     start(site)
     goes_on(check, site, "the original, mounted again,", 55)
