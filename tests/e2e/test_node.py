@@ -1,7 +1,7 @@
 """One node as an operator meets it: records, health and metrics, restarts, a taken port, and a failing disk."""
 import socket
 
-from command import count, rookery, tool
+from command import rookery, tool
 from node import page
 from waiting import until
 
@@ -63,7 +63,7 @@ def disk_faults(node, check):
     for fault, record, log, pattern in (("fsync:eio", "whose sync failed", "names the file", "sync .*/a-0/.*Input/output error"),
                                         ("write:enospc", "that found no room", "says what to do", "No space left on device; free space")):
         assert node.start(fault=f"{fault}:/a-0/"), node.words()
-        check(f"a record {record} is not acknowledged", count("was not delivered", produce(node, "lost\n", timeout_ms=4000).text))
+        check.says(f"a record {record} is not acknowledged", produce(node, "lost\n", timeout_ms=4000), 1, "was not delivered")
         check.matches(f"the log {log}", node.words(), pattern)
         node.kill()
     assert node.start(), node.words()
@@ -99,6 +99,12 @@ def test_foreign_host(start_node, port, check):
         check.equal(f"a loopback listener refuses {host}", statuses(local, host), {"403"})
     check.equal("any listener refuses a browser with that name", statuses(wildcard, "other.test", "Accept-Language:"), {"403"})
     check.equal("a scraper can use it on a listener for the network", statuses(wildcard, "other.test"), {"200"})
+
+
+def test_record_that_the_producer_refuses(start_node, check):
+    node = start_node()
+    check.says("the command fails", produce(node, "x" * 2_000_000 + "\nsmall\n"), 1, "too large")
+    check.equal("but sends the next line", tool(node, "get-offsets --topic a").out, "a:0:1\n")
 
 
 def test_removed_keys(start_node, connect, check):

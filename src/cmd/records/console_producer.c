@@ -65,6 +65,7 @@ struct job {
 	struct cmd_rd_state state;
 	const char *topic;
 	struct reader r;
+	bool refused; /* librdkafka has not taken a record */
 };
 
 static void
@@ -215,7 +216,7 @@ one_line(struct job *j, char *line, size_t len)
 	}
 	value = is_null(&j->r, line, len) ? RK_STR_NULL : (struct rk_str){line, (int32_t)len};
 	/* A record that is refused is reported and the next line read, as Kafka's command does. */
-	(void)send_record(j, &key, &value, h);
+	j->refused |= !send_record(j, &key, &value, h);
 	j->rd->poll(j->rk, 0);
 	if (cmd_given(j->a, "sync"))
 		cmd_rd_flush(j->rd, j->rk, &j->state);
@@ -264,7 +265,9 @@ produce(struct job *j)
 	free(line);
 	fclose(input);
 	cmd_rd_flush(j->rd, j->rk, &j->state);
-	return j->state.abandoned ? 128 + cmd_rd_signal() : ok && !j->state.failed ? 0 : 1;
+	if (j->state.abandoned)
+		return 128 + cmd_rd_signal();
+	return ok && !j->state.failed && !j->refused && j->state.lost == 0 ? 0 : 1;
 }
 
 /* What the options say about the producer; properties given by name win. */
@@ -404,7 +407,7 @@ const struct cmd_spec cmd_console_producer_spec = {
     .opt = opts,
     .count = rk_countof(opts),
     .summary = "Reads lines from standard input and sends each as a record.",
-    .about = "Records that cannot be delivered are reported on standard error, but do not affect the exit status. "
+    .about = "Records that cannot be delivered are reported on standard error, and the exit status is then 1. "
         "After SIGINT or SIGTERM, the command sends the records that it has read. If the brokers acknowledge none for "
         "5 seconds, it gives up and exits with 128 plus the signal's number. Requires librdkafka.",
     .odd_usage = true,
