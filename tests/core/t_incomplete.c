@@ -691,6 +691,8 @@ START_TEST(a_start_that_retention_bytes_explains_is_no_deletion)
 
 	config_is("t", "retention.bytes", _i < 2 ? "1000000" : "-1");
 	ck_assert(core_raise_start(t0(), start, CORE_DELETE_SEGMENTS));
+	st_log_keep_start(t0()->log); /* a report has only the durable start */
+	settle();
 	replicas_are(1, 0, all, 3);
 	partition_is(1, 0, -1, others, 0, true);
 	ck_assert(core_log_report(t0(), META_LOG_CRASHED, &r));
