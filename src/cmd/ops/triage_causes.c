@@ -309,11 +309,13 @@ report_leaderless(struct judge *j)
 		add_step(c, "each controller that is down", CMD_RESTART);
 	else if (up > j->voters / 2 && !j->wrong_address)
 		add_step(c, "the hosts of the voters", "check that the nodes reach each other's controller listener "
-		    "(firewalls, DNS, TLS), and read their logs. One that logs \"does not vote\" lacks the metadata log: start the "
-		    "other voters, or if they are lost, stop it and run rookery storage accept-metadata-loss (doc/recovery.md)");
+		    "(firewalls, DNS, TLS), and read their logs");
 	if (j->voters > 0 && !j->exact)
 		add_step(c, "any other controller", "check that it runs. Without a leader, the voters of a dynamic quorum are "
 		    "taken to be the registered or configured controllers");
+	if (j->voters > 0 && !j->wrong_address && (up > j->voters / 2 || !j->exact))
+		add_step(c, "a controller that logs \"does not vote\"", "it lacks the metadata log. Start the other voters, or if "
+		    "they are lost, stop it and run rookery storage accept-metadata-loss (doc/recovery.md)");
 }
 
 /* When a quorum without a confirmed leader is reported. An election that follows a voter's failure gets its time. */
