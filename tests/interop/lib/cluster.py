@@ -217,7 +217,7 @@ class Member:
     def words(self, all=False):
         with open(self.log, errors="replace") as f:
             f.seek(0 if all else self.log_at)
-            return f.read()
+            return "".join(f.read().rpartition("\n")[:2])  # a line that is being written can be visible in part
 
     def errors(self):
         """Lines of its log that say that something is wrong with it, for either kind."""

@@ -154,7 +154,7 @@ offsets.topic.replication.factor=1
         """What it said since its last start."""
         with open(self.log, errors="replace") as f:
             f.seek(self.log_at)
-            return f.read()
+            return "".join(f.read().rpartition("\n")[:2])  # a line that is being written can be visible in part
 
     def said(self, *words, seconds=0):
         end = time.time() + seconds
