@@ -27,7 +27,7 @@ def poll(condition, seconds=180):
 def make_certificate(path, subject, names=None, ca=None):
     """Writes path.crt and path.key. Without ca, it is a certificate authority."""
     signed = ["-CA", ca + ".crt", "-CAkey", ca + ".key", "-addext", "basicConstraints=CA:FALSE",
-              "-addext", "subjectAltName=" + names] if ca else []
+              "-addext", "subjectAltName=" + names] if ca else ["-addext", "keyUsage=keyCertSign"]
     sh("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90",
        "-subj", subject, "-keyout", path + ".key", "-out", path + ".crt", *signed)
 

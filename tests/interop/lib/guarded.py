@@ -32,7 +32,8 @@ class Keys:
     def __init__(self, folder, name="our authority"):
         self.folder, self.ca = folder, os.path.join(folder, "ca.pem")
         os.makedirs(folder, exist_ok=True)
-        self._make("req", "-x509", "-days", 10, "-subj", "/CN=" + name, "-keyout", "ca.key", "-out", "ca.pem")
+        self._make("req", "-x509", "-days", 10, "-subj", "/CN=" + name, "-addext", "keyUsage=keyCertSign",
+                   "-keyout", "ca.key", "-out", "ca.pem")
 
     def _make(self, *words):
         sh("openssl", *words[:1], "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", *words[1:], cwd=self.folder)

@@ -143,7 +143,7 @@ class Authority:
             f.write("[ca]\ndefault_ca=own\n[own]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\n"
                     "unique_subject=no\ncopy_extensions=copy\npolicy=names\n[names]\ncommonName=supplied\n")
         open(os.path.join(folder, "index"), "w").close()
-        self.request("ca.key", "ca.pem", "/CN=authority", "-x509", "-days", 3650)
+        self.request("ca.key", "ca.pem", "/CN=authority", "-x509", "-days", 3650, "-addext", "keyUsage=keyCertSign")
 
     def request(self, key, out, subject, *more):
         sh("openssl", "req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", key,

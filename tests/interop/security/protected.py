@@ -61,7 +61,7 @@ def java_stores(ca, *names):
 def make_keys():
     """The authorities ca and other, and the certificates that config and the clients use."""
     for name, subject in ("ca", "our authority"), ("other", "another authority"):
-        openssl(f"req -x509 {NEW_KEY} -days 10 -subj '/CN={subject}' -keyout {name}.key -out {name}.pem")
+        openssl(f"req -x509 {NEW_KEY} -days 10 -subj '/CN={subject}' -addext keyUsage=keyCertSign -keyout {name}.key -out {name}.pem")
     for name in "node1", "node2", "alice", "bob":
         certificate(name, f"/CN={name}", "ca")
     certificate("stranger", "/CN=alice", "other")
