@@ -92,7 +92,7 @@ forget_log(struct core_partition *p)
 		core_dirs_tick(core_of(p));
 	}
 	if (p->unwritable) /* its files cannot be removed, but a new topic may need its name */
-		(void)!st_dir_stray(core_of(p)->dir[p->dir], p->topic->name, p->index);
+		(void)!st_deletion_set_aside(core_of(p)->dir[p->dir], p->topic->name, p->index);
 	if (err != RK_OK || log == NULL)
 		return;
 	st_log_watch(log, NULL, NULL);

@@ -53,7 +53,8 @@ core_flush(struct core *c)
 	if (c->above != NULL && c->above->rested != NULL)
 		c->above->rested(c->above->arg);
 	int64_t due_ms = INT64_MAX;
-	for (uint32_t d = 0; d < c->dirs; d++) {
+	/* Only core_load finds out which folders need a directory's journal, because they may be in another one. */
+	for (uint32_t d = 0; c->loaded && d < c->dirs; d++) {
 		int64_t dir_ms = st_dir_flush(c->dir[d]);
 		due_ms = rk_min(due_ms, dir_ms);
 	}

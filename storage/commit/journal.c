@@ -100,7 +100,7 @@ on_written(void *arg, enum rk_err err)
 			l->on_stable(l->on_stable_arg, l);
 	}
 	if (err != RK_OK)
-		j->unused_ms = rk_now(j->ring.dir->env) + UNUSED_MS;
+		j->ring.dir->journal_tidy_ms = rk_now(j->ring.dir->env) + UNUSED_MS;
 	st_ring_written(&j->ring, err, on_written, j);
 }
 
@@ -191,7 +191,7 @@ st_journal_leave(struct st_log *l, bool deleted)
 	rk_mem_put(c);
 	l->copies = NULL;
 	l->dir->journal->tags--;
-	l->dir->journal->unused_ms = rk_now(st_log_env(l)) + UNUSED_MS;
+	l->dir->journal_tidy_ms = rk_now(st_log_env(l)) + UNUSED_MS;
 }
 
 enum rk_err
@@ -210,15 +210,28 @@ st_journal_untag(struct st_log *l)
 
 /* --- the file */
 
-/* Such a log may need what the file has. */
+static struct st_entry *
+next_entry(const struct st_dir *d, struct st_entry *e)
+{
+	struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, e == NULL ? NULL : &e->node) : NULL;
+
+	return n == NULL ? NULL : rk_of(n, struct st_entry, node);
+}
+
+/* Such a folder may need what the file has. */
 static bool
 has_unrecovered_log(const struct st_dir *d)
 {
-	for (struct rk_node *n = d->parts.count > 0 ? rk_map_walk(&d->parts, NULL) : NULL; n != NULL;
-	     n = rk_map_walk(&d->parts, n))
-		if (rk_of(n, struct st_entry, node)->left && rk_of(n, struct st_entry, node)->found)
+	for (struct st_entry *e = NULL; (e = next_entry(d, e)) != NULL;)
+		if ((e->left && e->found) || e->leftover == ST_LEFTOVER_UNRECOVERED)
 			return true;
 	return false;
+}
+
+bool
+st_journal_is_inherited(const struct st_dir *d)
+{
+	return d->journal == NULL || d->journal->ring.state == ST_RING_CLOSED;
 }
 
 void
@@ -226,13 +239,11 @@ st_dir_journal(struct st_dir *d, uint32_t bytes)
 {
 	rk_assert(d->magic == ST_DIR_MAGIC && d->journal == NULL);
 	d->journal_bytes = bytes;
+	d->journal_tidy_ms = rk_now(d->env) + (bytes > 0 ? UNUSED_MS : 0);
 	if (bytes > 0) {
 		d->journal = rk_new(struct st_journal);
 		d->journal->ring.dir = d;
 		rk_list_init(&d->journal->in_frame);
-		d->journal->unused_ms = rk_now(d->env) + UNUSED_MS;
-	} else if (!has_unrecovered_log(d)) {
-		(void)st_journal_remove(d);
 	}
 }
 
@@ -248,26 +259,38 @@ st_journal_open(struct st_dir *d)
 		st_ring_open(&j->ring, on_written, j);
 }
 
+/* A ring from before a crash continues if it can. Otherwise the checkpoint removes the tags, also of idle logs. */
+static void
+continue_or_release(struct st_dir *d)
+{
+	st_journal_open(d);
+	for (struct st_entry *e = NULL; d->journal->ring.state != ST_RING_OPEN && (e = next_entry(d, e)) != NULL;)
+		if (e->log != NULL && e->log->copies != NULL && !st_log_broken(e->log))
+			st_checkpoint_count(e->log, 0);
+}
+
 int64_t
 st_journal_tidy(struct st_dir *d)
 {
 	struct st_journal *j = d->journal;
 
-	if (j == NULL || j->ring.writing || d->failed)
+	if ((j != NULL && j->ring.writing) || d->failed)
 		return INT64_MAX;
-	if (j->ring.state == ST_RING_OPEN) {
+	if (j != NULL && j->ring.state == ST_RING_OPEN) {
 		st_ring_tidy(&j->ring, on_written, j);
 		return j->ring.writing ? INT64_MAX : j->ring.tidy_ms;
 	}
-	if (rk_now(d->env) < j->unused_ms)
-		return j->unused_ms;
-	if (j->tags == 0 && !has_unrecovered_log(d) && st_journal_remove(d)) {
-		st_ring_free(&j->ring);
-		return j->unused_ms = INT64_MAX;
+	if (rk_now(d->env) < d->journal_tidy_ms)
+		return d->journal_tidy_ms;
+	d->journal_tidy_ms = rk_now(d->env) + UNUSED_MS;
+	if (j != NULL && j->tags > 0) {
+		continue_or_release(d);
+	} else if (!has_unrecovered_log(d) && st_journal_remove(d)) {
+		if (j != NULL)
+			st_ring_free(&j->ring);
+		d->journal_tidy_ms = INT64_MAX;
 	}
-	if (j->tags > 0) /* they are from before a crash, and the ring continues */
-		st_journal_open(d);
-	return j->unused_ms = rk_now(d->env) + UNUSED_MS;
+	return d->journal_tidy_ms;
 }
 
 void

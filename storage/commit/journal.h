@@ -45,14 +45,15 @@ struct st_journal {
 	struct st_ring ring;     /* its dir is NULL if that was closed during a write */
 	struct rk_list in_frame; /* of st_copies */
 	int64_t retry_ms;        /* the file is not opened before */
-	int64_t unused_ms;       /* when to look next whether the file of a ring that is not open can go */
 	uint32_t tags;           /* of open logs */
 };
 
 void st_journal_open(struct st_dir *); /* unless it is open or cannot be opened now. May wait */
 void st_journal_close(struct st_dir *, bool crash); /* crash: no callback will come */
-/* Erases old copies from an open ring, and removes any other once no log needs it. Returns when to be called again. */
+/* Erases old copies from an open ring. Has the logs of any other synced, and then removes it. Every folder that was
+ * moved out of the directory must have been recovered. Returns when to be called again. */
 int64_t st_journal_tidy(struct st_dir *);
+bool st_journal_is_inherited(const struct st_dir *); /* the file, if there is one, is as the last process left it */
 bool st_journal_accepts(const struct st_dir *, uint64_t bytes); /* now, or when the checkpoint has made room */
 
 /* For a log's waiting bytes (commit.h), while no write is in progress. */

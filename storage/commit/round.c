@@ -210,7 +210,7 @@ release_copies(struct st_log *l, const struct st_sync *r)
 {
 	if (l->copies == NULL || !st_journal_round_over(l))
 		return;
-	if (l->copies->segment == st_log_active(l)->base && !r->settles && l->dir->journal->ring.state != ST_RING_HALTED)
+	if (l->copies->segment == st_log_active(l)->base && !r->settles && l->dir->journal->ring.state == ST_RING_OPEN)
 		return;
 	enum rk_err err = st_journal_untag(l);
 	if (err != RK_OK)

@@ -113,3 +113,11 @@ st_deletions_forget(struct st_dir *d)
 	while (!rk_list_empty(&d->deletions))
 		drop(rk_of(d->deletions.next, struct st_deletion, link));
 }
+
+enum rk_err
+st_deletion_set_aside(struct st_dir *d, struct rk_str topic, int32_t partition)
+{
+	struct st_entry *e = st_dir_entry(d, topic, partition, false);
+
+	return e == NULL || !e->found ? RK_NOT_FOUND : st_leftover_add(d, e, ST_LEFTOVER_STRAY);
+}

@@ -24,6 +24,8 @@ bool st_deletion_must_queue(struct st_dir *);
 /* Frees the log, which is NULL if it is not open. The files are removed delay_ms after the rename. */
 void st_deletion_queue(struct st_dir *, struct rk_str topic, int32_t partition, struct rk_uuid topic_id,
     struct st_log *, int64_t delay_ms);
+/* As st_dir_stray, for a deleted replica whose folder cannot be written: its records in the journal are not saved. */
+rk_must_use enum rk_err st_deletion_set_aside(struct st_dir *, struct rk_str topic, int32_t partition);
 /* Renames the oldest queued folders, or drops them if the directory has failed. True: more are left. */
 bool st_deletions_run(struct st_dir *, uint32_t count_max);
 #endif

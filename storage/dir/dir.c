@@ -109,6 +109,7 @@ new_dir(struct rk_env *env, const char *path)
 
 	d->magic = ST_DIR_MAGIC;
 	d->env = env;
+	d->journal_tidy_ms = INT64_MAX;
 	d->path = rk_mem_str(path, strlen(path));
 	for (size_t i = 0; i < rk_countof(lists); i++)
 		rk_list_init(lists[i]);
@@ -196,7 +197,9 @@ st_dir_stray(struct st_dir *d, struct rk_str topic, int32_t partition)
 {
 	struct st_entry *e = st_dir_entry(d, topic, partition, false);
 
-	return e == NULL || !e->found ? RK_NOT_FOUND : st_leftover_add(d, e, ST_LEFTOVER_STRAY);
+	if (e == NULL || !e->found)
+		return RK_NOT_FOUND;
+	return st_leftover_add(d, e, e->left && st_journal_is_inherited(d) ? ST_LEFTOVER_UNRECOVERED : ST_LEFTOVER_STRAY);
 }
 
 enum rk_err

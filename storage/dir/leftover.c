@@ -106,7 +106,9 @@ st_leftover_clear(struct st_dir *d, struct st_entry *e)
 	rk_assert(d->leftovers > 0);
 	if (snprintf(path, sizeof path, "%s/%s-%" PRId32 "%s", d->path, e->topic, e->partition,
 	    e->tail == NULL ? "" : e->tail) < PATH_MAX)
-		err = e->leftover == ST_LEFTOVER_STRAY ? rename_stray(d, path) : remove_in_place(d, path);
+		err = e->leftover == ST_LEFTOVER_UNRECOVERED ? st_redo_save_folder(d, path) : RK_OK;
+	if (err == RK_OK)
+		err = e->leftover == ST_LEFTOVER_DELETE ? remove_in_place(d, path) : rename_stray(d, path);
 	if (err == RK_OK || err == RK_NOT_FOUND)
 		err = rk_dir_sync(d->env, d->path);
 	if (err != RK_OK)
@@ -129,7 +131,7 @@ st_leftover_add(struct st_dir *d, struct st_entry *e, enum st_leftover kind)
 	if (err != RK_NO_SPACE)
 		return err;
 	rk_say(RK_WARN, "The folder of %s-%" PRId32 " in %s cannot be %s yet: the disk is full. Retrying every second.",
-	    e->topic, e->partition, d->path, kind == ST_LEFTOVER_STRAY ? "renamed as a stray" : "deleted");
+	    e->topic, e->partition, d->path, kind == ST_LEFTOVER_DELETE ? "deleted" : "renamed as a stray");
 	return RK_OK;
 }
 

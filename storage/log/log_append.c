@@ -206,7 +206,7 @@ ready(struct st_log *l)
 	enum rk_err err = l->outdated ? st_outdated_save(l) : RK_OK;
 	if (err != RK_OK)
 		return err;
-	return st_log_producers(l) == NULL ? RK_KAFKA_STORAGE_ERROR : RK_OK;
+	return st_log_producers(l) == NULL ? RK_KAFKA_STORAGE_ERROR : st_log_check_end(l);
 }
 
 static enum rk_err

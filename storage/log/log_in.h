@@ -35,8 +35,9 @@
 enum { ST_LOG_MAGIC = 0x726c6f67, ST_DIR_MAGIC = 0x72646972, ST_RECENT = 32, ST_NAME_MAX = 249,
 	ST_STRAYS = 2 };
 
-/* What is still to be done with a folder that is no partition any more (leftover.c). */
-enum st_leftover { ST_NO_LEFTOVER, ST_LEFTOVER_DELETE, ST_LEFTOVER_STRAY };
+/* What is still to be done with a folder that is no partition any more (leftover.c). An unrecovered one becomes a
+ * stray once it has its records from the journal. */
+enum st_leftover { ST_NO_LEFTOVER, ST_LEFTOVER_DELETE, ST_LEFTOVER_STRAY, ST_LEFTOVER_UNRECOVERED };
 enum { ST_FULL_RETRY_MS = 1000 }; /* pause before work that found the disk full is retried */
 
 /* One partition's lines in the checkpoints. It lives as long as the folder. */
@@ -104,6 +105,7 @@ struct st_dir {
 	struct st_checkpoint_dir checkpoint;
 	struct st_redo *redo;            /* the last process's, while logs are recovered */
 	uint32_t journal_bytes;          /* its greatest size */
+	int64_t journal_tidy_ms;         /* when to look next whether the file of a journal that is not open can go */
 	struct st_suspicion *suspicion;  /* damage.h: the latest of each log */
 	uint32_t suspicions, suspicion_cap;
 	struct rk_say_limit damage_lines;
@@ -161,6 +163,7 @@ struct st_hot {
 	bool preallocated;               /* the folder has the file with ST_PREALLOCATED_SUFFIX */
 	bool rebuilt;                    /* the folder has the marker of storage/integrity/rebuild.h */
 	bool cutting;                    /* the folder has the file of st_log_cut_begins */
+	bool damaged_end;                /* st_log_check_end has to look */
 	bool epochs_dirty;               /* the checkpoint's text is behind */
 	bool epochs_named;               /* a new text has its name, but the folder was not synced since */
 	bool ours;                       /* a companion of a snapshot was seen */
@@ -514,6 +517,8 @@ bool st_gaps_allowed(const struct st_log *, int64_t base);   /* a gap before thi
 /* Both fill an empty hot from the folder. The first believes the files of a log that was closed with that end. */
 rk_must_use enum rk_err st_log_scan(struct st_log *, int64_t end);
 void st_log_recover(struct st_recovery *, int64_t recovery_point); /* checks and cuts all from there on */
+/* RK_KAFKA_STORAGE_ERROR: the log must not grow, because it was loaded with a damaged end that is not repaired yet. */
+rk_must_use enum rk_err st_log_check_end(struct st_log *);
 
 /* --- compact.c */
 void st_compact_void(struct st_log *); /* the log goes away: its round, if there is one, is over */

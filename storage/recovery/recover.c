@@ -54,10 +54,13 @@ is_as_listed(const struct st_log *l, const struct st_segment *s, int64_t end)
 	    && last->end == end;
 }
 
-/* The log keeps its end, and the scrub repairs the damaged batch as any other. */
+/* The log keeps its end, and the scrub repairs the damaged batch as any other. Until then it takes no records, because
+ * crash recovery would truncate them with that batch. */
 static void
 keep_damaged_end(struct st_log *l, struct st_segment *s, int64_t end)
 {
+	char path[PATH_MAX];
+
 	if (st_index_count(&s->times) > 0 && st_index_key(&s->times, s->times.last) > s->max_ms) {
 		s->max_ms = st_index_key(&s->times, s->times.last);
 		s->max_last = s->base + (int32_t)rk_get32(s->times.last + 8);
@@ -65,7 +68,32 @@ keep_damaged_end(struct st_log *l, struct st_segment *s, int64_t end)
 	s->max_last = rk_min(s->max_last, end - 1);
 	st_damage_suspect(l, s->base, s->bytes - s->since_entry, rk_min(l->end, end - 1), ST_BAD_HEADER);
 	l->hot->resume.last.len = 0; /* it may be the damaged one */
+	l->hot->damaged_end = true;
 	l->end = end;
+	rk_say(RK_ERROR, "%s takes no new records until the damaged batch near its end is repaired. If no other replica has "
+	    "that batch, or the scrub is disabled, stop the node, delete .kafka_cleanshutdown in %s and start it again: it "
+	    "then keeps the records before the damage (doc/reference/scrub.md).", st_log_path(l, path), l->dir->path);
+}
+
+/* Reads the last headers again, because a repair, a truncation and retention can all remove the damage. */
+enum rk_err
+st_log_check_end(struct st_log *l)
+{
+	struct st_segment *s = st_log_active(l);
+	struct st_scan scan;
+
+	if (!l->hot->damaged_end)
+		return RK_OK;
+	enum rk_err err = st_segment_indexed(l, s);
+	if (err != RK_OK || (err = st_segment_open(l, s, false)) != RK_OK)
+		return err;
+	uint32_t from = st_index_count(&s->offsets) > 0 ? rk_get32(s->offsets.last + 4) : 0;
+	st_scan_begin(&scan, s, from < s->bytes ? from : 0, 0, false);
+	while ((err = st_scan_next(&scan)) == RK_OK)
+		;
+	st_scan_end(&scan);
+	l->hot->damaged_end = err != RK_NOT_FOUND || (s->bytes > 0 && scan.next != l->end);
+	return l->hot->damaged_end ? RK_KAFKA_STORAGE_ERROR : RK_OK;
 }
 
 static enum rk_err

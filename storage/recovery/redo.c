@@ -187,14 +187,13 @@ remainder_of(const struct st_redo *r, uint64_t tag, uint32_t pos)
 
 /* The file may be from an earlier attempt. A new one must not use up the space that deletions need. */
 static enum rk_err
-write_remainder(struct st_log *l, struct remainder rest, struct rk_file *to)
+write_remainder(struct st_dir *d, struct st_redo *r, struct remainder rest, struct rk_file *to)
 {
-	struct st_redo *r = journal_dir(l)->redo;
 	struct rk_space space;
 	uint64_t had = 0, pos = 0;
 	enum rk_err err = rk_file_size(to, &had);
 
-	if (err == RK_OK && rk_space_of(st_log_env(l), l->dir->path, &space) == RK_OK
+	if (err == RK_OK && rk_space_of(d->env, d->path, &space) == RK_OK
 	    && space.free_bytes < (int64_t)rest.bytes - (int64_t)had)
 		return RK_NO_SPACE;
 	for (const struct st_redo_copy *c = rest.first; err == RK_OK && c < rest.end; pos += c++->len)
@@ -205,29 +204,29 @@ write_remainder(struct st_log *l, struct remainder rest, struct rk_file *to)
 
 /* The name determines the contents, so a start that is repeated neither fills the disk nor changes a saved byte. */
 static enum rk_err
-save_tag(struct st_log *l, const struct st_tag *tag, uint32_t pos)
+save_tag(struct st_dir *d, struct st_redo *r, const char *folder, const struct st_tag *tag, uint32_t pos)
 {
-	struct remainder rest = remainder_of(journal_dir(l)->redo, tag->number, pos);
-	char suffix[32], path[PATH_MAX], folder[PATH_MAX];
+	struct remainder rest = remainder_of(r, tag->number, pos);
+	char path[PATH_MAX];
 	struct rk_file *to;
 
 	if (rest.first == NULL)
 		return RK_OK;
 	RK_RARE("journal: records beyond a loss are set aside");
-	snprintf(suffix, sizeof suffix, ".%016" PRIx64 ST_SAVED_SUFFIX, rest.digest);
-	if (!st_segment_path(l, tag->segment, suffix, path))
+	if (snprintf(path, sizeof path, "%s/%020" PRId64 ".%016" PRIx64 ST_SAVED_SUFFIX, folder, tag->segment, rest.digest)
+	    >= PATH_MAX)
 		return RK_KAFKA_STORAGE_ERROR;
-	enum rk_err err = rk_file_open(st_log_env(l), path, RK_OPEN_CREATE, &to);
+	enum rk_err err = rk_file_open(d->env, path, RK_OPEN_CREATE, &to);
 	if (err != RK_OK)
 		return err;
-	st_sweep_note_log(l);
-	err = write_remainder(l, rest, to);
+	st_sweep_note(d, folder);
+	err = write_remainder(d, r, rest, to);
 	rk_file_drop(to);
 	if (err == RK_OK)
 		/* Sync kept: a file system that reorders folder changes must not lose this name and the tag. */
-		err = rk_dir_sync(st_log_env(l), st_log_path(l, folder));
+		err = rk_dir_sync(d->env, folder);
 	if (err == RK_OK)
-		rk_say(RK_WARN, "%s has the journal's records that follow the damage. `rookery-dump-log --files` shows them, and "
+		rk_say(RK_WARN, "%s has the journal's records that could not be replayed. `rookery-dump-log --files` shows them, and "
 		    "doc/recovery.md describes how to restore them.", path);
 	return err;
 }
@@ -236,10 +235,41 @@ enum rk_err
 st_redo_save(struct st_log *l, const struct st_tags *t, int64_t segment, uint32_t pos)
 {
 	enum rk_err err = t->count > 0 ? st_redo_load(l) : RK_OK;
+	char folder[PATH_MAX];
 
 	for (uint32_t i = 0; err == RK_OK && i < t->count; i++)
 		if (t->at[i].segment >= segment)
-			err = save_tag(l, &t->at[i], t->at[i].segment == segment ? pos : 0);
+			err = save_tag(l->dir, journal_dir(l)->redo, st_log_path(l, folder), &t->at[i],
+			    t->at[i].segment == segment ? pos : 0);
+	return err;
+}
+
+static void
+collect_tag(void *tags, const char *name, bool is_dir)
+{
+	enum { DIGITS = 20 };
+
+	if (!is_dir && strspn(name, "0123456789") == DIGITS)
+		st_tags_listed(tags, strtoll(name, NULL, 10), name + DIGITS);
+}
+
+enum rk_err
+st_redo_save_folder(struct st_dir *d, const char *folder)
+{
+	struct st_tags t = { 0 };
+	const char *wrong = NULL;
+	char path[PATH_MAX];
+	enum rk_err err = rk_dir_list(d->env, folder, collect_tag, &t);
+
+	if (err == RK_OK && t.count > 0 && d->redo == NULL)
+		err = st_journal_path(d, path) ? st_ring_read(d, path, &wrong) : RK_KAFKA_STORAGE_ERROR;
+	for (uint32_t i = 0; err == RK_OK && i < t.count; i++)
+		do
+			err = save_tag(d, d->redo, folder, &t.at[i], 0);
+		while (err == RK_NO_SPACE && st_replay_reserve_release(d));
+	if (wrong != NULL) /* that is a loss only for a replica, whose recovery reads the journal again and reports it */
+		st_redo_forget(d);
+	rk_mem_put(t.at);
 	return err;
 }
 

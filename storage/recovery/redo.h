@@ -47,4 +47,6 @@ int64_t st_redo_durable(const struct st_log *, const struct st_tags *);
 /* The log has lost its records from this position on. Saves the journal's copies of them durably, for each tag in
  * a file of its own (aside.h). Waits. */
 rk_must_use enum rk_err st_redo_save(struct st_log *, const struct st_tags *, int64_t segment, uint32_t pos);
+/* The same with all copies, for a folder that will not be recovered. */
+rk_must_use enum rk_err st_redo_save_folder(struct st_dir *, const char *path);
 #endif

@@ -19,6 +19,7 @@ static const struct st_meta meta[2] = {
 
 static bool unreadable; /* the second directory, at start */
 static bool unlisted;   /* the second directory is not in log.dirs */
+static int32_t journal_bytes = -1; /* -1: the directories know of no journal */
 
 static void
 start(void)
@@ -31,7 +32,11 @@ start(void)
 	else
 		ck_assert_int_eq(st_dir_open(&b.w.env, second, &meta[1], &dirs[1], &how[1]), RK_OK);
 	b.dir = dirs[0];
+	for (int d = 0; journal_bytes >= 0 && d < 2; d++)
+		st_dir_journal(dirs[d], (uint32_t)journal_bytes);
 	b.core = core_new(&b.w.env, t_conf, &b.timers, 1, dirs, how, unlisted ? 1 : 2);
+	if (broker_made != NULL)
+		broker_made(b.core);
 	broker_load(b.core);
 }
 
@@ -1047,6 +1052,38 @@ START_TEST(a_moved_folder_keeps_its_journal_until_it_is_recovered)
 END_TEST
 
 static void
+wait_for_the_quorum(struct core *c)
+{
+	for (int s = 0; s < 20; s++, b.w.now_ms += 1000)
+		core_flush(c);
+	ck_assert(is_there("rookery-journal"));
+}
+
+/* The first directory has no folder left after the crash. The journal may be disabled by then. */
+START_TEST(a_journal_stays_until_the_moved_folders_are_known)
+{
+	char path[PATH_MAX];
+
+	for (int disabled = 0; disabled < 2; disabled++) {
+		write_to(part("t", 0), 5);
+		snprintf(path, sizeof path, "%s/rookery-journal", b.path);
+		ck_assert_int_eq(rk_env_spill(&b.w.env, path, "", 0), RK_OK);
+		move_by_hand();
+		journal_bytes = disabled ? 0 : 1 << 20;
+		broker_made = wait_for_the_quorum;
+		crash();
+		broker_made = NULL;
+		journal_bytes = -1;
+		for (int s = 0; s < 10; s++)
+			pass(1000);
+		ck_assert(!is_there("rookery-journal"));
+		teardown();
+		setup();
+	}
+}
+END_TEST
+
+static void
 stop(void)
 {
 	broker_stop();
@@ -1288,6 +1325,7 @@ main(void)
 	    an_inherited_future_log_is_set_aside_when_an_empty_leader_truncates_it,
 	    the_future_log_of_a_deleted_topic_is_not_inherited, an_empty_log_that_begins_later_outranks_a_stale_one,
 	    a_moved_folder_keeps_its_journal_until_it_is_recovered, a_complete_manual_move_is_no_loss,
+	    a_journal_stays_until_the_moved_folders_are_known,
 	    a_manual_move_keeps_the_log_start, a_moved_folder_with_another_end_keeps_all_its_records,
 	    an_incomplete_manual_move_is_a_loss, a_moved_inventory_entry_does_not_hide_an_incomplete_move,
 	    a_moved_folder_is_compared_by_the_first_start_that_opens_it, the_former_end_of_a_moved_folder_goes_with_its_topic,

@@ -424,6 +424,60 @@ START_TEST(a_journal_that_cannot_be_written_is_removed)
 }
 END_TEST
 
+/* The logs are idle and keep their tags, and the ring cannot be written: a write has failed, or the disk is full. */
+START_TEST(idle_logs_do_not_keep_a_journal_that_is_not_open)
+{
+	for (int full = 0; full < 2; full++, begin_again()) {
+		struct rk_str batch = shelf.at[1].batch[shelf.at[1].end - 1];
+		if (full) {
+			restart_without_loss(true);
+			sim_disk_faults(shelf.disk)->space_bytes = sim_disk_used(shelf.disk) + 12 * ZONE;
+		} else {
+			shelf.w.clock_ms += ST_CYCLE_MS;
+			shelf_rest();
+			ck_assert_int_eq(shelf_append(0, 100), RK_OK);
+			sim_disk_faults(shelf.disk)->sync_eio = 1000000;
+			shelf_flush();
+			while (ring()->state != ST_RING_HALTED)
+				ck_assert(sim_run(&shelf.sim, INT64_MAX));
+			sim_disk_faults(shelf.disk)->sync_eio = 0;
+		}
+		ck_assert(shelf.at[1].log->copies != NULL && journal_has(batch));
+		for (int s = 0; s < 55; s++, pass_a_second())
+			ck_assert_int_ne(ring()->state, ST_RING_OPEN);
+		ck_assert(all_durable() && !journal_has(batch));
+		restart_without_loss(true);
+	}
+}
+END_TEST
+
+/* On a full disk, the journal stays until the folder has them. */
+START_TEST(an_unrecovered_stray_gets_its_records_from_the_journal)
+{
+	struct st_dir_opened how;
+
+	for (int full = 0; full < 2; full++, begin_again()) {
+		int64_t synced = shelf.at[0].log->synced;
+		ck_assert_int_lt(synced, shelf.at[0].end);
+		shelf_die(true);
+		sim_world_begin(&shelf.w, &shelf);
+		ck_assert_int_eq(st_dir_open(&shelf.w.env, "/d", &shelf.meta, &shelf.dir, &how), RK_OK);
+		st_dir_journal(shelf.dir, BYTES);
+		sim_disk_faults(shelf.disk)->enospc = full ? 1000000 : 0;
+		for (int i = 0; i < SHELF_LOGS; i++)
+			ck_assert_int_eq(st_dir_stray(shelf.dir, rk_lit("t"), i), RK_OK);
+		for (int s = 0; s < 40; s++, pass_a_second()) {
+			if (s == 20)
+				sim_disk_faults(shelf.disk)->enospc = 0;
+			(void)st_dir_tick(shelf.dir, rk_now(&shelf.w.env));
+		}
+		ck_assert(!journal_has(shelf.at[0].batch[synced]));
+		for (int64_t offset = synced; offset < shelf.at[0].end; offset++)
+			ck_assert(shelf_has_saved(&shelf.at[0], offset));
+	}
+}
+END_TEST
+
 int
 main(void)
 {
@@ -438,7 +492,8 @@ main(void)
 		without_a_reboot_the_first_append_syncs_a_recovered_log, a_blocking_sync_reaches_the_watcher,
 		a_medium_append_skips_the_journal_only_while_the_disk_is_behind, no_record_stays_in_the_journal_for_a_minute,
 		a_steady_trickle_leaves_no_record_older_than_a_minute, a_crash_while_the_journal_is_erased_loses_nothing,
-		a_journal_that_cannot_be_written_is_removed };
+		a_journal_that_cannot_be_written_is_removed, idle_logs_do_not_keep_a_journal_that_is_not_open,
+		an_unrecovered_stray_gets_its_records_from_the_journal };
 
 	return claims("ring", all, rk_countof(all), begin, shelf_end);
 }
