@@ -7,6 +7,10 @@
 #define RK_DEVICE_H
 #include "base/env.h"
 
+/* Lanes of rk_work for reads that clients cause. They have threads of their own, so a disk that is busy or hung delays
+ * only the lanes that read it. At most RK_READ_THREADS of them are in use. */
+enum { RK_READ_LANE = 0x63000000, RK_READ_LANES = 1 << 20, RK_READ_THREADS = 256 };
+
 /* Reads the range from the device and compares it with the page cache. RK_CORRUPT_MESSAGE: they differ. For a job on a
  * pinned file; changes nothing. */
 rk_must_use enum rk_err rk_job_verify(struct rk_file *, uint64_t pos, uint64_t len);

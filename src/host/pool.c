@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include "base/compute/compute.h"
+#include "base/device.h"
 #include "base/objects.h"
 #include "src/host/cgroup.h"
 #include "src/host/world.h"
@@ -383,6 +384,8 @@ background_pool(struct host_pool *p, uint32_t lane)
 		return p->background != NULL ? p->background : (p->background = host_pool_sized(p, RK_OBJECT_LANES));
 	if (lane - RK_COMPUTE_LANE < RK_COMPUTE_LANES)
 		return p->compute != NULL ? p->compute : (p->compute = host_pool_sized(p, RK_COMPUTE_LANES));
+	if (lane - RK_READ_LANE < RK_READ_LANES)
+		return p->reads != NULL ? p->reads : (p->reads = host_pool_sized(p, RK_READ_THREADS));
 	return NULL;
 }
 
@@ -391,7 +394,8 @@ host_work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 {
 	struct job *j = rk_new(struct job);
 	struct host_pool *p = &host_of(e)->pool, *background = background_pool(p, lane);
-	rk_job *run = background == NULL ? run_job : background == p->compute ? run_compute_job : run_background_job;
+	rk_job *run = background == NULL || background == p->reads ? run_job
+	    : background == p->compute ? run_compute_job : run_background_job;
 
 	*j = (struct job){ .world = host_of(e), .fn = fn, .done = done, .arg = arg };
 	j->task = (struct host_task){ .lane = lane, .fn = run, .done = job_done, .arg = j };

@@ -68,6 +68,7 @@ struct host_pool {
 	struct host_pool *next; /* the loop's: others that ring the same bell, and are reaped and stopped with this one */
 	struct host_pool *background; /* the one of those for RK_OBJECT_LANE; NULL: not needed yet */
 	struct host_pool *compute;    /* the same for RK_COMPUTE_LANE */
+	struct host_pool *reads;      /* and for RK_READ_LANE */
 };
 
 rk_must_use bool host_thread_start(pthread_t *, void *(*)(void *), void *arg); /* small, and deaf to signals */

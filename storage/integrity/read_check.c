@@ -1,5 +1,6 @@
 /* read_check.c - checks batches before they are served: see read_check.h. */
 #include "storage/integrity/read_check.h"
+#include "base/device.h"
 #include "base/direct/tail.h"
 #include "base/mem.h"
 #include "storage/log/log_in.h"
@@ -7,10 +8,11 @@
 enum {
 	TRUSTED_MS = 1000,
 	UNUSED_MS = 10000,      /* a worker's result waits this long for its reader */
+	RETURN_MS = 5000,       /* a reader that comes back within this time is read ahead for */
+	HUNG_MS = 10000,        /* a check that takes longer no longer keeps others from being started */
 	SHORT_BYTES = 32 << 10, /* take less time to check than to pass to a worker and back */
 	WINDOW_BYTES = 64 << 10,
 	RESULTS_MAX = 64,
-	LANE = 0x63000000,
 	LANES = 4,              /* for each directory */
 	CRC_FROM = 21,
 };
@@ -33,6 +35,7 @@ struct check {
 	uint32_t stop;     /* the batches that begin before it are checked */
 	uint32_t readable; /* no byte from here on is read */
 	uint32_t size;     /* of the segment */
+	int64_t began_ms;
 	bool in_job, cancelled;
 	bool located;      /* the first batch must have exactly the offset order.next */
 	struct st_order order;
@@ -250,31 +253,40 @@ file_bytes(const struct st_segment *s)
 	return s->log->tail == NULL ? s->bytes : (uint32_t)rk_min(rk_tail_start(s->log->tail), s->bytes);
 }
 
+static const struct check *
+check_at(struct st_log *l, const struct st_segment *s, uint32_t pos)
+{
+	rk_list_each(&l->brings, m) {
+		const struct check *c = check_of(m);
+		if (c != NULL && !c->cancelled && c->file == s->log && c->result.pos <= pos && pos < c->stop)
+			return c;
+	}
+	return NULL;
+}
+
 /* Has a worker check the bytes after the result, unless one is at it. False: the file cannot be opened. */
 static bool
 start(struct st_log *l, struct st_segment *s, struct st_checked from, uint32_t bytes, bool located)
 {
 	const struct st_hot *h = l->hot;
 
-	rk_list_each(&l->brings, m) {
-		const struct check *c = check_of(m);
-		if (c != NULL && !c->cancelled && c->file == s->log && c->result.pos <= from.end && from.end < c->stop)
-			return true;
-	}
+	if (check_at(l, s, from.end) != NULL)
+		return true;
 	if (st_log_env(l)->world->file_pin(s->log) != RK_OK) /* rk_file_pin would end the write buffers */
 		return false;
 	rk_file_hold(s->log);
 	struct check *c = rk_new(struct check);
 	*c = new_check(l, s, from, bytes, located);
 	c->in_job = true;
+	c->began_ms = rk_now(st_log_env(l));
 	c->readable = file_bytes(s);
 	for (uint32_t i = 0; i < h->epochs.count; i++)
 		st_epochs_begin(&c->epochs, h->epochs.at[i].epoch, h->epochs.at[i].start);
 	c->order.epochs = &c->epochs;
 	c->bring = (struct st_bring){ .log = l, .offset = -1, .again = on_checked, .drop = on_dropped };
 	rk_list_init(&c->bring.in);
-	uint32_t lanes = (uint32_t)(rk_hash(&l->dir->id, sizeof l->dir->id, 0) % 4096) * LANES;
-	st_bring_job(&c->bring, LANE + lanes + l->dir->checks++ % LANES, work);
+	uint32_t lanes = (uint32_t)(rk_hash(&l->dir->id, sizeof l->dir->id, 0) % (RK_READ_LANES / LANES)) * LANES;
+	st_bring_job(&c->bring, RK_READ_LANE + lanes + l->dir->checks++ % LANES, work);
 	return true;
 }
 
@@ -316,17 +328,48 @@ check_now(struct st_log *l, const struct st_place *p, const struct st_check_requ
 	return true;
 }
 
+static bool
+is_over_budget(const struct st_check_request *q)
+{
+	return q->budget != NULL && *q->budget < 0;
+}
+
+static void
+charge(const struct st_check_request *q)
+{
+	if (q->budget != NULL)
+		*q->budget -= q->bytes;
+}
+
+/* Notes a read. True if it continues a recent one. A reader that takes turns among very many partitions would come back
+ * only after the result of a read-ahead has expired. */
+static bool
+reader_has_returned(struct st_log *l, uint32_t pos, uint32_t bytes)
+{
+	struct st_served *all = l->hot->check.served, *slot = all;
+	int64_t now_ms = rk_now(st_log_env(l));
+	bool returned = false;
+
+	for (uint32_t i = 0; i < rk_countof(l->hot->check.served) && !returned; i++) {
+		returned = all[i].pos < pos && pos <= all[i].end && now_ms < all[i].until_ms;
+		if (returned || all[i].until_ms < slot->until_ms)
+			slot = &all[i];
+	}
+	*slot = (struct st_served){ pos, pos + bytes, now_ms + RETURN_MS };
+	return returned;
+}
+
 /* Has a worker check what the results lack. */
 static enum rk_err
 wait_for_worker(struct st_log *l, const struct st_place *p, const struct st_check_request *q, struct st_checked r)
 {
 	struct st_segment *s = &l->hot->seg[p->seg];
-	bool located = r.end == p->pos;
+	const struct check *c = check_at(l, s, r.end);
+	bool located = r.end == p->pos, hangs = c != NULL && rk_now(st_log_env(l)) - c->began_ms >= HUNG_MS;
 
-	if ((located && !is_in_file(s, p)) || (q->budget != NULL && *q->budget < 0))
+	if ((located && !is_in_file(s, p)) || is_over_budget(q) || hangs)
 		return RK_NOT_AT_HAND;
-	if (q->budget != NULL)
-		*q->budget -= q->bytes;
+	charge(q);
 	return start(l, s, r, p->pos + q->bytes - r.end, located) ? RK_NOT_AT_HAND : RK_KAFKA_STORAGE_ERROR;
 }
 
@@ -341,21 +384,20 @@ st_check_read(struct st_log *l, const struct st_place *p, struct st_check_reques
 	struct st_checked r = { s->base, .pos = p->pos, .end = p->pos, .next = p->base, .epoch = p->epoch };
 	r = extend(l, r);
 	if (r.end == p->pos && r.fault == ST_SOUND) {
-		if (!check_now(l, p, q, &r))
+		if ((q->preparing && is_over_budget(q)) || !check_now(l, p, q, &r))
 			return wait_for_worker(l, p, q, r);
 	} else if (r.end - p->pos < q->bytes && !r.cut_short && !q->partial) {
 		return wait_for_worker(l, p, q, r);
-	} else if (q->budget != NULL && q->bytes > SHORT_BYTES) {
-		*q->budget -= q->bytes;
 	}
+	charge(q);
 	uint32_t wanted = q->bytes;
 	q->bytes = r.end - p->pos < p->len ? 0 : (uint32_t)rk_min(wanted, r.end - p->pos);
 	if (!q->preparing) {
 		use(l, s->base, p->pos, p->pos + q->bytes);
 		if (q->bytes == 0)
 			st_damage_suspect(l, s->base, p->pos, p->base, r.fault != ST_SOUND ? r.fault : ST_BAD_HEADER);
-		else if (wanted > SHORT_BYTES && !r.cut_short && r.end - p->pos < 2 * (uint64_t)wanted && r.end < file_bytes(s)
-		    && !st_check_is_fresh(l, r.next))
+		else if (wanted > SHORT_BYTES && (q->partial || reader_has_returned(l, p->pos, q->bytes)) && !r.cut_short
+		    && r.end - p->pos < 2 * (uint64_t)wanted && r.end < file_bytes(s) && !st_check_is_fresh(l, r.next))
 			(void)start(l, s, r, wanted, false);
 	}
 	return q->bytes > 0 ? RK_OK : RK_KAFKA_STORAGE_ERROR;

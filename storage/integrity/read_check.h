@@ -5,8 +5,8 @@
  * length and leader epoch that the CRC leaves out (order.h).
  *
  * A short range that is in memory is checked at once. Any other is checked by a worker, which thereby reads it into
- * the page cache, while the reader waits for st_log_news. The worker then checks the next range, so a reader of a
- * backlog seldom waits. The response is sent from the file in either case.
+ * the page cache, while the reader waits for st_log_news. If the reader has come back soon after its previous read, the
+ * worker then checks the next range, so a reader of a backlog seldom waits. The response is sent from the file.
  *
  * A read ends before a damaged batch. A read that begins with it fails, and reports it to the scrub for repair. */
 #ifndef ST_READ_CHECK_H
@@ -14,9 +14,10 @@
 #include "storage/log/order.h"
 #include "storage/log/log.h"
 
-/* As st_log_read, for one of the many reads of a response. The bytes that need a worker are subtracted from *budget.
- * While that is negative, no worker is started, and such a read returns RK_NOT_AT_HAND.
- * If out is NULL, the read is only prepared: after any other result than RK_NOT_AT_HAND, it need not wait. */
+/* As st_log_read, for one of the many reads of a response. The bytes that need a check are subtracted from *budget,
+ * unless their worker hangs. If out is NULL, the read is only prepared: after any other result than RK_NOT_AT_HAND, it
+ * need not wait. While the budget is negative, no worker is started and no preparation checks anything; such a read
+ * returns RK_NOT_AT_HAND. */
 rk_must_use enum rk_err st_log_read_within(struct st_log *, int64_t offset, int64_t limit, uint32_t max_bytes,
     bool at_least_one, int64_t *budget, struct rk_out *out);
 
@@ -28,6 +29,10 @@ struct st_check_log {
 	struct {
 		int64_t offset, until_ms;
 	} written[2];               /* the records from these offsets on are trusted until then; the newer one is last */
+	struct st_served {
+		uint32_t pos, end;
+		int64_t until_ms;
+	} served[4];                /* the latest reads that a worker had checked, which may be of several readers */
 	struct st_checked *checked; /* the results of recent checks */
 	uint32_t count, cap;
 };

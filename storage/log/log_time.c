@@ -1,8 +1,9 @@
 /* log_time.c - offsets by timestamp.
  *
- * Indexes and headers lead to one batch, and its records are looked at. That may mean to inflate tens of
- * megabytes, so a search that may not hold up its thread (struct st_search) leaves it to its caller: it says what
- * is to be opened, and begins anew when that is done. */
+ * Indexes and headers lead to one batch, and its records are looked at. The timestamp in a header that is skipped is
+ * confirmed by the CRC, or else by the records. Looking at a batch may mean to inflate tens of megabytes, so a search
+ * that may not hold up its thread (struct st_search) leaves it to its caller: it says what is to be opened, and begins
+ * anew when that is done. */
 #include "base/limits/limit.h"
 #include "storage/log/log_in.h"
 #include "protocol/batch.h"
@@ -46,6 +47,13 @@ walk(struct st_opened *o, const uint8_t *b, struct rk_arena *a)
 	return RK_NOT_FOUND;
 }
 
+/* If the header's timestamp is the damaged part, the records still have theirs, except with LogAppendTime. */
+static bool
+may_skip_damaged(struct st_opened *o, const uint8_t *b, struct rk_arena *a)
+{
+	return kp_batch_max_ms(b) < o->ms && (kp_batch_attr(b) & KP_ATTR_APPEND_TIME) == 0 && walk(o, b, a) != RK_OK;
+}
+
 static void
 close_batch(struct st_opened *o, struct rk_arena *a)
 {
@@ -68,9 +76,9 @@ look_into(struct st_opened *o, bool job)
 	else
 		o->err = job ? rk_job_read(o->file, o->pos, b, o->len) : rk_file_read(o->file, o->pos, b, o->len);
 	if (o->err == RK_OK && kp_batch_bytes(b) == o->len && !st_order_has_crc(b))
-		o->err = RK_CORRUPT_MESSAGE;
+		o->err = may_skip_damaged(o, b, &a) ? RK_NOT_FOUND : RK_CORRUPT_MESSAGE;
 	else if (o->err == RK_OK)
-		o->err = walk(o, b, &a);
+		o->err = kp_batch_max_ms(b) < o->ms ? RK_NOT_FOUND : walk(o, b, &a);
 	else if (o->err == RK_NOT_FOUND) /* the file is too short */
 		o->err = RK_KAFKA_STORAGE_ERROR;
 	close_batch(o, &a);
@@ -194,7 +202,8 @@ in_segment(struct st_log *l, struct st_segment *s, int64_t ms, int64_t from, str
 				continue;
 			break;
 		}
-		if (kp_batch_max_ms(scan.batch) < ms || kp_batch_last(scan.batch) < next)
+		if (kp_batch_last(scan.batch) < next
+		    || (kp_batch_max_ms(scan.batch) < ms && scan.got == scan.len && st_order_has_crc(scan.batch)))
 			continue;
 		err = in_batch(l, s, scan.at, scan.len, ms, from, k, to);
 		if (err == RK_CORRUPT_MESSAGE)

@@ -208,6 +208,52 @@ START_TEST(records_on_the_disk_are_waited_for_though_the_fetch_may_not_wait)
 }
 END_TEST
 
+/* Partition 0 needs a worker's check, and partition 1 has new records. */
+static void
+one_needs_a_check(void)
+{
+	while (core_end(part("t", 0)) == 0 || st_log_bytes(part("t", 0)->log) < 100000)
+		put(part("t", 0), batch_of(100, b.w.wall_ms));
+	settle();
+	pass(2000);
+	put(part("t", 1), batch_of(3, b.w.wall_ms));
+	settle();
+	fetch_of(12);
+}
+
+START_TEST(a_fetch_that_has_records_waits_only_briefly_for_a_check)
+{
+	one_needs_a_check();
+	ck_assert_int_eq(api_fetch(&call, &fq, &fr), API_LATER);
+	rk_timers_run(&b.timers, b.w.now_ms + 50);
+	ck_assert(finished == 1 && bytes(0) == 0 && bytes(1) > 0);
+
+	drop_files(&fr);
+	fetch_of(12);
+	fq.max_wait_ms = 0;
+	ck_assert_int_eq(api_fetch(&call, &fq, &fr), API_NOW);
+
+	drop_files(&fr);
+	fetch_of(12);
+	fq.min_bytes = 50000;
+	ck_assert_int_eq(api_fetch(&call, &fq, &fr), API_LATER);
+	rk_timers_run(&b.timers, b.w.now_ms + 499);
+	ck_assert_uint_eq(finished, 0);
+	rk_timers_run(&b.timers, b.w.now_ms + 500);
+	ck_assert(finished == 1 && bytes(1) > 0);
+	settle();
+}
+END_TEST
+
+START_TEST(a_response_has_the_partitions_whose_checks_end_soon)
+{
+	one_needs_a_check();
+	ck_assert_int_eq(api_fetch(&call, &fq, &fr), API_LATER);
+	settle();
+	ck_assert(finished == 1 && bytes(0) >= 100000 && bytes(1) > 0);
+}
+END_TEST
+
 START_TEST(an_error_never_waits)
 {
 	fp[1].partition = 9;
@@ -1062,6 +1108,7 @@ main(void)
 	    a_fetch_of_nothing_waits_until_its_time_is_over,
 	    a_waiting_fetch_wakes_when_its_records_are_stable,
 	    records_on_the_disk_are_waited_for_though_the_fetch_may_not_wait,
+	    a_fetch_that_has_records_waits_only_briefly_for_a_check, a_response_has_the_partitions_whose_checks_end_soon,
 	    a_fetch_waits_for_as_many_bytes_as_it_asked_for, an_error_never_waits,
 	    only_the_first_batch_may_be_larger_than_asked_for, a_deleted_topic_ends_the_wait,
 	    a_lost_connection_leaves_no_wait_behind, a_session_tells_only_what_is_new,

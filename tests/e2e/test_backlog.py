@@ -1,20 +1,23 @@
 """Records that a worker has to check first are served as any others, also around the write buffers."""
 import os
 import time
+from pathlib import Path
 
 from raw import Conn, batch, last_offset
 
 TRUSTED_S = 1.1  # a broker serves what it has just written without a check
+KAFKA_STORAGE_ERROR = 56
 
 
-def test_a_response_waits_for_the_checks_of_all_its_partitions(start_node, connect):
+def test_a_response_waits_for_the_checks_that_it_needs_for_min_bytes(start_node, connect):
     node, records = start_node(), batch([os.urandom(50000)])
     with Conn(node.port) as c:
         assert c.create("t", 20) == 0 and c.wait_leader("t", 20)
         assert all(c.produce("t", records, partition)[0] == 0 for partition in range(20) for _ in range(3))
     time.sleep(TRUSTED_S)
     wanted = [{"partition": partition, "partition_max_bytes": 1 << 20} for partition in range(20)]
-    response = connect(node).ask("fetch", 11, max_bytes=50 << 20, min_bytes=1, topics=[{"topic": "t", "partitions": wanted}])
+    response = connect(node).ask("fetch", 11, max_bytes=50 << 20, min_bytes=60 * len(records), max_wait_ms=20000,
+                                 topics=[{"topic": "t", "partitions": wanted}])
     assert [len(p["records"]) for p in response["responses"][0]["partitions"]] == [3 * len(records)] * 20
 
 
@@ -31,3 +34,24 @@ def test_a_reader_follows_a_busy_partition_at_a_distance(start_node):
                 code, _, got = c.fetch("t", offset, max_bytes=250000)
                 assert code == 0 and len(records) <= len(got) <= 250000 and got[16:len(records)] == records[16:]
                 offset = last_offset(got) + 1
+
+
+def test_an_only_replica_with_a_damaged_end_takes_records_again_after_the_logged_step(start_node):
+    node, records = start_node(), batch([b"amount=100"])
+    with Conn(node.port) as c:
+        assert c.create("t") == 0 and c.wait_leader("t")
+        assert all(c.produce("t", records)[0] == 0 for _ in range(5))
+    assert node.stop() == 0
+    segment = Path(node.data, "t-0", f"{0:020}.log")
+    data = bytearray(segment.read_bytes())
+    data[4 * len(records) + 10] ^= 1
+    segment.write_bytes(data)
+    assert node.start(), node.words()
+    with Conn(node.port) as c:
+        assert c.wait_leader("t") and c.produce("t", records)[0] == KAFKA_STORAGE_ERROR
+        assert c.fetch("t", 0)[2] == data[:4 * len(records)]
+    assert "takes no new records" in node.words() and node.stop() == 0
+    Path(node.data, ".kafka_cleanshutdown").unlink()
+    assert node.start(), node.words()
+    with Conn(node.port) as c:
+        assert c.wait_leader("t") and c.produce("t", records)[:2] == (0, 4), node.words()

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 #include <sys/wait.h>
+#include "base/device.h"
 #include "base/mem.h"
 #include "base/objects.h"
 #include "base/say.h"
@@ -424,6 +425,23 @@ met(void *barrier, enum rk_err err)
 	finished += err == RK_OK;
 }
 
+/* The reads end only once a job of the common pool, and a read of another lane, have run. */
+START_TEST(hung_reads_delay_no_other_job)
+{
+	pthread_barrier_t barrier;
+	uint32_t reads = 2 * w->pool.threads_max;
+
+	pthread_barrier_init(&barrier, NULL, reads + 1);
+	for (uint32_t i = 0; i < reads; i++)
+		rk_work(e, RK_READ_LANE + i, meet, met, &barrier);
+	rk_work(e, 1, meet, met, &barrier);
+	for (int i = 0; i < 1000 && finished <= (int)reads; i++)
+		host_round(w, 10);
+	ck_assert_int_eq(finished, reads + 1);
+	pthread_barrier_destroy(&barrier);
+}
+END_TEST
+
 START_TEST(a_burst_of_jobs_wakes_a_worker_for_each)
 {
 	pthread_barrier_t barrier;
@@ -602,6 +620,7 @@ main(void)
 	tcase_add_test(t, the_age_of_a_sync_excludes_its_time_in_the_queue);
 	tcase_add_test(t, a_folder_is_synced_where_it_can_be);
 	tcase_add_test(t, planned_faults_strike_when_planned);
+	tcase_add_test(t, hung_reads_delay_no_other_job);
 	tcase_add_test(t, a_burst_of_jobs_wakes_a_worker_for_each);
 	tcase_add_test(t, jobs_of_a_lane_run_one_after_the_other);
 	tcase_add_test(t, only_jobs_for_objects_run_in_the_background);

@@ -1,6 +1,7 @@
 /* t_order.c - damage to the header fields that no CRC covers: base offset, length and leader epoch. */
 #include <sys/stat.h>
 #include "storage/log/log_in.h"
+#include "storage/dir/seglist.h"
 #include "storage/integrity/damage.h"
 #include "storage/integrity/read_check.h"
 #include "storage/log/compact.h"
@@ -223,13 +224,100 @@ START_TEST(a_backlog_is_checked_ahead_of_its_reader)
 
 	add_long_segment();
 	ck_assert_int_eq(read_bytes(END, BYTES), BYTES);
-	for (int64_t offset = END + 400; offset < END + 2 * LONG; offset += 400) {
+	ck_assert_int_eq(read_bytes(END + 400, BYTES), BYTES);
+	for (int64_t offset = END + 800; offset < END + 2 * LONG; offset += 400) {
 		posix_pump(&x.w);
 		rk_out_init(&out, &x.arena);
 		ck_assert_int_eq(st_log_read(x.log, offset, st_log_end(x.log), BYTES, true, &out), RK_OK);
 		ck_assert_uint_eq(out.bytes, BYTES);
 		rk_out_drop(&out);
 	}
+}
+END_TEST
+
+START_TEST(nothing_is_checked_ahead_of_a_reader_that_comes_back_late)
+{
+	enum { BYTES = 200 * EACH };
+
+	add_long_segment();
+	posix_pump(&x.w);
+	for (int64_t offset = END; offset < END + 2 * LONG; offset += 400, x.w.now_ms += 11000) {
+		ck_assert_int_eq(read_bytes(offset, BYTES), BYTES);
+		ck_assert_uint_eq(posix_pump(&x.w), 0);
+	}
+}
+END_TEST
+
+START_TEST(short_checks_count_against_the_budget)
+{
+	int64_t budget = 0;
+
+	x.w.now_ms += 1000;
+	ck_assert_int_eq(st_log_read_within(x.log, 0, END, 10 * EACH, true, &budget, NULL), RK_OK);
+	ck_assert_int_eq(budget, -10 * EACH);
+	ck_assert(st_log_at_hand(x.log, END - 20));
+	uint32_t reads = x.w.reads;
+	ck_assert_int_eq(st_log_read_within(x.log, END - 20, END, 10 * EACH, true, &budget, NULL), RK_NOT_AT_HAND);
+	ck_assert_uint_eq(x.w.reads, reads);
+}
+END_TEST
+
+START_TEST(a_hung_check_leaves_the_budget_to_others)
+{
+	add_long_segment();
+	for (int hung = 0; hung < 2; hung++, x.w.now_ms += 10000) {
+		int64_t budget = 0;
+		ck_assert_int_eq(st_log_read_within(x.log, END, END + 2 * LONG, 1 << 16, true, &budget, NULL), RK_NOT_AT_HAND);
+		ck_assert_int_eq(budget, hung ? 0 : -(1 << 16));
+	}
+	posix_pump(&x.w);
+}
+END_TEST
+
+/* The length, or the base offset, of the last batch. The repair is what the scrub would write. */
+START_TEST(a_log_with_a_damaged_end_takes_no_records_until_it_is_repaired)
+{
+	int64_t pos = (PER_SEGMENT - 1) * EACH + (_i == 0 ? LENGTH_MIDDLE : BASE_MIDDLE);
+
+	st_seglist_enable(x.dir);
+	st_seglist_adopt(x.dir, rk_lit("t"), 0, &x.rules);
+	scratch_stop();
+	spoil("00000000000000000400.log", pos, 16);
+	scratch_start();
+	for (int cooled = 0; cooled < 2; cooled++) {
+		ck_assert_int_eq(fetch(END - 4), END - 4);
+		st_log_roll_active(x.log);
+		ck_assert_int_eq(st_log_append_as_is(x.log, (const uint8_t *)batch_at(END).at, EACH, 0), RK_KAFKA_STORAGE_ERROR);
+		while (!cooled && !st_log_cool(x.log))
+			posix_pump(&x.w);
+	}
+	spoil("00000000000000000400.log", pos, 16);
+	copy_in(END);
+	sync_all();
+	scratch_crash();
+	ck_assert_int_eq(st_log_end(x.log), END + 2);
+}
+END_TEST
+
+/* In a batch that the search has read whole, and in one that is larger than its window. */
+START_TEST(a_search_by_time_skips_no_batch_with_a_damaged_timestamp)
+{
+	enum { MAX_MS_HIGH = 35 };
+	static const char value[100000];
+	struct st_stamp found;
+	struct kp_build w;
+
+	copy_in(END);
+	x.rules.segment_bytes = 1 << 20;
+	kp_build_start(&w, &x.arena, END + 2, 0, 1000 + END + 2);
+	kp_build_add(&w, 1000 + END + 2, RK_STR_NULL, (struct rk_str){ value, _i == 0 ? 10 : (int32_t)sizeof value });
+	struct rk_str batch = kp_build_end(&w, EPOCH, -1, -1, -1);
+	ck_assert_int_eq(st_log_append_as_is(x.log, (const uint8_t *)batch.at, (uint32_t)batch.len, 0), RK_OK);
+	copy_in(END + 3);
+	ck_assert_int_eq(st_log_find_time(x.log, 1000 + END + 3, END + 5, &found), RK_OK);
+	ck_assert_int_eq(found.offset, END + 3);
+	spoil(FOURTH, EACH + MAX_MS_HIGH + 6, 4);
+	ck_assert_int_eq(st_log_find_time(x.log, 1000 + END + 2, END + 5, &found), RK_KAFKA_STORAGE_ERROR);
 }
 END_TEST
 
@@ -613,6 +701,11 @@ main(void)
 	tcase_add_test(t, a_share_group_gets_no_damaged_batch);
 	tcase_add_test(t, the_tail_is_served_without_being_read);
 	tcase_add_test(t, a_backlog_is_checked_ahead_of_its_reader);
+	tcase_add_test(t, nothing_is_checked_ahead_of_a_reader_that_comes_back_late);
+	tcase_add_test(t, short_checks_count_against_the_budget);
+	tcase_add_test(t, a_hung_check_leaves_the_budget_to_others);
+	tcase_add_loop_test(t, a_log_with_a_damaged_end_takes_no_records_until_it_is_repaired, 0, 2);
+	tcase_add_loop_test(t, a_search_by_time_skips_no_batch_with_a_damaged_timestamp, 0, 2);
 	tcase_add_test(t, a_check_does_not_outlive_a_truncation);
 	tcase_add_test(t, a_response_starts_no_more_checks_than_it_can_take);
 	tcase_add_test(t, a_walk_ends_before_a_damaged_base_offset);

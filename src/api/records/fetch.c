@@ -35,10 +35,11 @@ struct want { /* one partition that is fetched */
 	enum rk_err err;
 	struct core_session_part *cached;
 	bool comes; /* its records are on the disk, and on their way into memory */
-	bool in_check; /* and a worker is checking them, which the response waits for even if it has other records */
+	bool in_check; /* and a worker is checking them, which is worth a short wait even if there are other records */
 	int64_t check_bytes; /* its part of the fetch's check budget */
 };
-enum { COMES_MS = 10000 }; /* they are waited for so long, whatever the client said */
+enum { COMES_MS = 10000 }; /* a fetch without any records waits so long for them, whatever the client said */
+enum { CHECK_MS = 50 };    /* one that has enough waits so long for checks */
 enum { ABORTED_BYTES_MAX = 256 << 20 };
 struct fetch {
 	struct api_call *call;
@@ -610,14 +611,29 @@ release(struct fetch *f)
 }
 
 /* --- waiting */
-/* There is nothing to give yet, but there will be; or a check is about to add records. */
+/* There is nothing to give yet, but there will be. */
 static bool
 comes(const struct fetch *f)
 {
 	for (uint32_t i = 0; i < f->wants && f->have == 0; i++)
 		if (f->want[i].comes)
 			return true;
-	return f->in_check > 0;
+	return false;
+}
+
+static bool
+is_complete(const struct fetch *f)
+{
+	return !comes(f) && (f->late || (f->have >= f->min_bytes && f->in_check == 0));
+}
+
+static void
+shorten_wait(struct fetch *f)
+{
+	int64_t until_ms = rk_now(f->call->shared->env) + CHECK_MS;
+
+	if (f->have > 0 && f->have >= f->min_bytes && until_ms < f->timer.at_ms)
+		rk_timer_set(f->call->shared->timers, &f->timer, until_ms);
 }
 
 static void
@@ -667,10 +683,12 @@ moved(struct core_wait *wait, enum rk_err err)
 		w->at = NULL;
 		w->err = f->call->head.version >= 13 ? RK_UNKNOWN_TOPIC_ID : err;
 	}
-	if (look(f, w) || (!comes(f) && (f->late || f->have >= f->min_bytes)) || core_stopping(f->call->shared->core))
+	if (look(f, w) || is_complete(f) || core_stopping(f->call->shared->core)) {
 		finish(f);
-	else
-		core_wait_fetch(w->at, &w->wait);
+		return;
+	}
+	shorten_wait(f);
+	core_wait_fetch(w->at, &w->wait);
 }
 
 static enum api_fate
@@ -684,6 +702,7 @@ wait_for(struct fetch *f, int32_t max_wait_ms)
 	}
 	f->timer = (struct rk_timer){.at_ms = INT64_MAX, .fire = timed_out};
 	rk_timer_set(c->shared->timers, &f->timer, c->now_ms + max_wait_ms);
+	shorten_wait(f);
 	c->wait = f;
 	c->abandon = abandoned;
 	for (uint32_t i = 0; i < f->wants; i++) {
@@ -761,7 +780,7 @@ answer_or_wait(struct fetch *f, const struct kp_fetch_req *q, struct kp_fetch_re
 
 	for (uint32_t i = 0; i < f->wants && !now; i++)
 		now = look(f, &f->want[i]);
-	if (!now && f->wants > 0 && (comes(f) || (q->max_wait_ms > 0 && f->have < f->min_bytes)))
+	if (!now && f->wants > 0 && (comes(f) || (q->max_wait_ms > 0 && !is_complete(f))))
 		return wait_for(f, rk_max(q->max_wait_ms, 0));
 	answer(f, res);
 	release(f); /* the cache keeps the session, and with it the names in the answer */

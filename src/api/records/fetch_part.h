@@ -22,7 +22,7 @@ rk_must_use enum rk_err api_fetch_place(struct core_partition *, int64_t offset,
 /* An answer before there is anything to say. */
 void api_fetch_blank(struct kp_fetch_res_responses_partitions *, int32_t index);
 /* False: a worker is reading or checking the records, and the partition's readers are woken afterwards. check_budget
- * starts at the response's size, so that workers check no more than it can take (st_log_read_within). */
+ * starts at the response's size, so that no more is checked than it can take (st_log_read_within). */
 bool api_fetch_ready(struct st_log *, int64_t offset, int64_t limit, int64_t max, int64_t *check_budget);
 /* Names the records from offset up to limit: at most max bytes, but one whole batch when at_least_one. */
 rk_must_use enum rk_err api_fetch_read(struct api_call *, struct st_log *, int64_t offset, int64_t limit, int64_t max,
