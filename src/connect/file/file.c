@@ -3,13 +3,14 @@
 #include "src/connect/data/text.h"
 #include "src/connect/task/task.h"
 
-enum { READ_BYTES = 256 << 10, LINE_BYTES_MAX = 128 << 20, LOOK_MS = 250 };
+enum { READ_BYTES = 256 << 10, LINE_BYTES_MAX = 128 << 20, LOOK_MS = 250, TAIL_BYTES = 1024 };
 
 struct file {
 	const char *path, *partition;
 	struct rk_str topic;
 	int fd;
 	int64_t position;            /* of the first byte in the buffer, which starts a line */
+	int64_t tail_len, tail_crc;  /* the last bytes before the position, which identify the file */
 	struct connect_buffer bytes; /* an incomplete line, or the sink's next lines */
 	bool was_missing;
 };
@@ -92,6 +93,9 @@ start_source(struct connect_session *s)
 	connect_put_char(&b, '}');
 	f->partition = connect_buffer_finish(&b, &s->connector.arena).at;
 	const struct rk_json *offset = connect_source_offset(s, f->partition);
+	if (offset == NULL || !connect_json_int(offset, "tail_crc", &f->tail_crc)
+	    || !connect_json_int(offset, "tail_len", &f->tail_len) || f->tail_len < 0 || f->tail_len > TAIL_BYTES)
+		f->tail_len = 0;
 	return offset == NULL || (connect_json_int(offset, "position", &f->position) && f->position >= 0)
 	    || connect_fail(&s->context.error, "The stored offset of %s has no valid position", f->path);
 }
@@ -115,11 +119,47 @@ emit_lines(struct connect_session *s, struct file *f, size_t from)
 		i += at[i] == '\r' && at[i + 1] == '\n';
 		start = done = i + 1;
 	}
+	if (done > 0) {
+		f->tail_len = (int64_t)rk_min(done, TAIL_BYTES);
+		f->tail_crc = rk_crc32c(0, at + done - f->tail_len, (size_t)f->tail_len);
+	}
 	f->position += (int64_t)done;
 	connect_buffer_consume(&f->bytes, done);
 	return f->bytes.len <= LINE_BYTES_MAX
 	    || connect_fail(&s->context.error, "The line at byte %" PRId64 " of %s is longer than 128 MiB", f->position,
 	        f->path);
+}
+
+/* A position means nothing in a file that was replaced, or truncated and written again. */
+static bool
+check_tail(struct connect_session *s, const struct file *f)
+{
+	char tail[TAIL_BYTES];
+	int64_t len = rk_min(f->tail_len, f->position), n = host_fd_read_at(f->fd, tail, (size_t)len, f->position - len);
+
+	if (n < 0)
+		return connect_retry(&s->context.error, "Cannot read %s: %s", f->path, strerror(errno));
+	return (host_fd_size(f->fd) >= f->position && (len == 0 || (n == len && rk_crc32c(0, tail, (size_t)n) == f->tail_crc)))
+	    || connect_fatal(&s->context.error,
+	        "%s no longer has the %" PRId64 " bytes that were read, so it was truncated or replaced, and the old file may "
+	        "have unread lines. Put the old file back, or stop the connector and reset its offsets to read the new one",
+	        f->path, f->position);
+}
+
+/* The old file of a rotation has been read to its end, so its last line is complete. */
+static bool
+leave_file(struct connect_session *s, struct file *f)
+{
+	if (f->bytes.len > 0) {
+		connect_put_char(&f->bytes, '\n');
+		if (!emit_lines(s, f, 0))
+			return false;
+	}
+	rk_say(RK_INFO, "Task %s goes on with the new file %s.", s->id, f->path);
+	host_fd_close(f->fd);
+	f->fd = -1;
+	f->position = 0;
+	return true;
 }
 
 static enum connect_poll
@@ -138,20 +178,19 @@ poll_source(struct connect_session *s, struct connect_idle *idle)
 		f->was_missing = true;
 		return CONNECT_POLL_IDLE;
 	}
+	/* Until the new file has data, the writer may still use the old one. */
+	bool is_rotated = host_path_successor_size(f->path, f->fd) > 0;
 	int64_t n = host_fd_read_at(f->fd, connect_room(&f->bytes, READ_BYTES), READ_BYTES, f->position + (int64_t)had);
 	if (n < 0)
 		connect_retry(&s->context.error, "Cannot read %s: %s", f->path, strerror(errno));
-	else if (n == 0 && host_fd_size(f->fd) < f->position)
-		connect_fail(&s->context.error,
-		    "%s is shorter than the %" PRId64
-		    " bytes that were read. Stop the connector and reset its offsets to read it anew",
-		    f->path, f->position);
-	else if (n == 0)
-		return CONNECT_POLL_IDLE;
-	f->bytes.len += (size_t)rk_max(n, 0);
-	if (n > 0 && f->position == 0 && f->bytes.len >= 2 && (rk_get16(f->bytes.at) | 0x0101) == 0xffff)
+	if (n < 0 || !check_tail(s, f))
+		return CONNECT_POLL_FAILED;
+	if (n == 0)
+		return !is_rotated ? CONNECT_POLL_IDLE : leave_file(s, f) ? CONNECT_POLL_MORE : CONNECT_POLL_FAILED;
+	f->bytes.len += (size_t)n;
+	if (f->position == 0 && f->bytes.len >= 2 && (rk_get16(f->bytes.at) | 0x0101) == 0xffff)
 		connect_fail(&s->context.error, "%s is in UTF-16. Save it as UTF-8", f->path);
-	else if (n > 0 && emit_lines(s, f, had == 0 ? 0 : had - 1))
+	else if (emit_lines(s, f, had == 0 ? 0 : had - 1))
 		return CONNECT_POLL_MORE;
 	return CONNECT_POLL_FAILED;
 }
@@ -163,7 +202,9 @@ checkpoint(struct connect_session *s)
 
 	return f->position == 0
 	    || connect_source_checkpoint(s, rk_str_of(f->partition),
-	        rk_arena_print(&s->context.arena, "{\"position\":%" PRId64 "}", f->position));
+	        rk_arena_print(&s->context.arena,
+	            "{\"position\":%" PRId64 ",\"tail_len\":%" PRId64 ",\"tail_crc\":%" PRId64 "}", f->position,
+	            f->tail_len, f->tail_crc));
 }
 
 /* --- the sink */
@@ -203,6 +244,15 @@ flush(struct connect_session *s, bool *is_durable)
 {
 	struct file *f = s->state;
 
+	/* After a rotation, nobody would read the old file. */
+	if (host_path_successor_size(f->path, f->fd) >= 0 || host_fd_is_deleted(f->fd)) {
+		if (!host_fd_sync(f->fd))
+			return connect_fail(&s->context.error, "Cannot write %s: %s", f->path, strerror(errno));
+		host_fd_close(f->fd);
+		f->fd = -1;
+		if (!open_file(s, host_path_open_appending))
+			return false;
+	}
 	if (!host_fd_write_all(f->fd, f->bytes.at, f->bytes.len) || (*is_durable && !host_fd_sync(f->fd)))
 		return connect_fail(&s->context.error, "Cannot write %s: %s", f->path, strerror(errno));
 	connect_buffer_clear(&f->bytes);

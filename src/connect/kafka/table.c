@@ -10,6 +10,7 @@ enum { FILE_BYTES_MAX = 256 << 20 };
 struct row {
 	struct rk_node node;
 	int32_t partition;
+	int64_t time_ms;
 	struct connect_entry entry;
 	char bytes[];
 };
@@ -40,13 +41,14 @@ find_row(const struct connect_table *t, struct rk_str key)
 	return n == NULL ? NULL : rk_of(n, struct row, node);
 }
 
+/* A key moves to another partition when the topic gets more, and only the timestamps order two partitions. */
 static void
-set_row(struct connect_table *t, int32_t partition, struct connect_entry e)
+set_row(struct connect_table *t, int32_t partition, int64_t time_ms, struct connect_entry e)
 {
 	struct row *old = find_row(t, e.key);
 	size_t value_len = (size_t)rk_max(e.value.len, 0);
 
-	if ((old != NULL && old->partition == partition && old->entry.offset > e.offset)
+	if ((old != NULL && (old->partition == partition ? old->entry.offset > e.offset : old->time_ms > time_ms))
 	    || (t->ignored_prefix.len > 0 && rk_str_has_prefix(e.key, t->ignored_prefix)))
 		return;
 	struct row *r = rk_mem_get(sizeof *r + (size_t)e.key.len + value_len);
@@ -54,6 +56,7 @@ set_row(struct connect_table *t, int32_t partition, struct connect_entry e)
 	if (e.value.len >= 0)
 		e.value.at = value_len == 0 ? "" : memcpy(r->bytes + e.key.len, e.value.at, value_len);
 	r->partition = partition;
+	r->time_ms = time_ms;
 	r->entry = e;
 	if (old != NULL)
 		rk_map_del(&t->rows, &old->node);
@@ -62,12 +65,12 @@ set_row(struct connect_table *t, int32_t partition, struct connect_entry e)
 }
 
 static void
-apply_record(void *arg, int32_t partition, struct connect_entry e)
+apply_record(void *arg, int32_t partition, int64_t time_ms, struct connect_entry e)
 {
 	struct connect_table *t = arg;
 
 	host_monitor_enter(t->monitor);
-	set_row(t, partition, e);
+	set_row(t, partition, time_ms, e);
 	host_monitor_leave(t->monitor);
 }
 
@@ -76,7 +79,7 @@ apply_locally(struct connect_table *t, struct connect_entries entries)
 {
 	host_monitor_enter(t->monitor);
 	for (uint32_t i = 0; i < entries.count; i++)
-		set_row(t, 0, (struct connect_entry){ entries.at[i].key, entries.at[i].value, t->position++ });
+		set_row(t, 0, 0, (struct connect_entry){ entries.at[i].key, entries.at[i].value, t->position++ });
 	host_monitor_leave(t->monitor);
 }
 
@@ -205,6 +208,12 @@ void
 connect_table_ignore(struct connect_table *t, const char *prefix)
 {
 	t->ignored_prefix = rk_str_of(prefix);
+}
+
+void
+connect_table_keep_order(struct connect_table *t)
+{
+	t->log.is_ordered = true;
 }
 
 void

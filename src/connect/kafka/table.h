@@ -24,6 +24,8 @@ struct connect_table *connect_table_copy_of_file(const char *path, struct connec
 struct connect_table *connect_table_in_topic(const struct cmd_props *client, const char *topic);
 /* The table will not keep the keys with this prefix, which it borrows. Call it before any other use. */
 void connect_table_ignore(struct connect_table *, const char *prefix);
+/* The table will write only to partition 0, even if its topic gets more. Call it before any write. */
+void connect_table_keep_order(struct connect_table *);
 void connect_table_free(struct connect_table *);
 
 /* Reads all records that were acknowledged before the call. */

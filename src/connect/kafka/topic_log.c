@@ -15,7 +15,7 @@ enum { LATEST = -1, EARLIEST = -2 };
 
 /* A record of an open transaction. The key and the value follow it. */
 struct pending {
-	int64_t producer;
+	int64_t producer, time_ms;
 	struct connect_entry entry;
 };
 
@@ -52,7 +52,7 @@ connect_log_free(struct connect_log *log)
 /* --- records */
 
 static void
-hold(struct connect_log_partition *p, int64_t producer, struct connect_entry e)
+hold(struct connect_log_partition *p, int64_t producer, int64_t time_ms, struct connect_entry e)
 {
 	size_t value_len = (size_t)rk_max(e.value.len, 0);
 	struct pending *held = rk_mem_get(sizeof *held + (size_t)e.key.len + value_len);
@@ -61,7 +61,7 @@ hold(struct connect_log_partition *p, int64_t producer, struct connect_entry e)
 	e.key.at = memcpy(bytes, e.key.at, (size_t)e.key.len);
 	if (value_len > 0)
 		e.value.at = memcpy(bytes + e.key.len, e.value.at, value_len);
-	*held = (struct pending){ producer, e };
+	*held = (struct pending){ producer, time_ms, e };
 	rk_mem_room((void **)&p->pending, p->pending_count, &p->pending_cap, sizeof *p->pending);
 	p->pending[p->pending_count++] = held;
 }
@@ -78,7 +78,7 @@ end_transaction(struct connect_log *log, int32_t index, int64_t producer, bool c
 			continue;
 		}
 		if (committed)
-			log->apply(log->arg, index, p->pending[i]->entry);
+			log->apply(log->arg, index, p->pending[i]->time_ms, p->pending[i]->entry);
 		rk_mem_put(p->pending[i]);
 	}
 	p->pending_count = kept;
@@ -109,9 +109,9 @@ read_batch(struct connect_log *log, int32_t index, const uint8_t *batch)
 		if ((attributes & KP_ATTR_CONTROL) && r.key.len >= 4 && rk_get16(r.key.at + 2) <= 1)
 			end_transaction(log, index, kp_batch_producer(batch), rk_get16(r.key.at + 2) == 1);
 		else if ((attributes & (KP_ATTR_CONTROL | KP_ATTR_TXN)) == KP_ATTR_TXN)
-			hold(p, kp_batch_producer(batch), e);
+			hold(p, kp_batch_producer(batch), r.ms, e);
 		else if (!(attributes & KP_ATTR_CONTROL))
-			log->apply(log->arg, index, e);
+			log->apply(log->arg, index, r.ms, e);
 		p->position = r.offset + 1;
 	}
 	rk_arena_free(&a);
@@ -305,7 +305,7 @@ connect_log_append(struct connect_log *log, struct cmd_client *c, struct connect
 		return false;
 	struct kp_build *batches = connect_alloc(&c->arena, (size_t)count, sizeof *batches);
 	for (uint32_t i = 0; i < entries.count; i++) {
-		struct kp_build *b = &batches[connect_key_partition(entries.at[i].key, count)];
+		struct kp_build *b = &batches[log->is_ordered ? 0 : connect_key_partition(entries.at[i].key, count)];
 		if (b->arena == NULL)
 			kp_build_start(b, &c->arena, 0, KP_NONE, now_ms);
 		kp_build_add(b, now_ms, entries.at[i].key, entries.at[i].value);

@@ -6,10 +6,11 @@
 struct connect_log {
 	const char *topic;
 	/* Gets each committed record. A transaction's records come at its commit, so after records with higher offsets. */
-	void (*apply)(void *arg, int32_t partition, struct connect_entry);
+	void (*apply)(void *arg, int32_t partition, int64_t time_ms, struct connect_entry);
 	void *arg;
 	struct connect_log_partition *partitions;
 	int32_t count;
+	bool is_ordered; /* it writes only to partition 0 */
 };
 
 /* For connect_admin_run's attempts. */

@@ -157,14 +157,15 @@ struct attribute {
 	int32_t key_position; /* 0: it is not in the key */
 };
 
-enum { NAME, TYPE, MODIFIER, IS_OPTIONAL, DEFAULT, KEY_POSITION, IS_GENERATED, NUMBER }; /* the query's columns */
+enum { NAME, TYPE, MODIFIER, IS_OPTIONAL, DEFAULT, KEY_POSITION, IS_GENERATED, NUMBER, HAS_DEFERRABLE_KEY };
 /* The key is the primary key, or else the index of the replica identity. */
 static const char columns_sql[] =
     "SELECT attname, atttypid, atttypmod, NOT (attnotnull OR typnotnull), "
     "CASE attgenerated WHEN '' THEN pg_catalog.pg_get_expr(adbin, adrelid) END, "
     "(SELECT pg_catalog.array_position(indkey[0:indnkeyatts - 1], attnum) "
     "FROM pg_catalog.pg_index WHERE indrelid = attrelid "
-    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), attgenerated <> '', attnum "
+    "AND (indisprimary OR indisreplident) ORDER BY indisprimary DESC LIMIT 1), attgenerated <> '', attnum, "
+    "EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = $1 AND indisprimary AND NOT indimmediate) "
     "FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid "
     "LEFT JOIN pg_catalog.pg_attrdef ON adrelid = attrelid AND adnum = attnum "
     "WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped ORDER BY attnum";
@@ -303,6 +304,7 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct connec
 	}
 	if (position > 0 && !names_missing)
 		t->missing_key_column = NULL;
+	t->has_deferrable_key &= position == 0;
 	return true;
 }
 
@@ -343,6 +345,19 @@ jdbc_name(const char *type, const char *default_expression)
 	                                 : type;
 }
 
+/* A relative's name can hide a column, but only a partitioned ancestor's can include it. */
+static bool
+is_included(struct connect_pg_source *src, const struct connect_pg_table *t, const char *column, bool *is)
+{
+	struct connect_pg_filter f = src->options.columns;
+
+	if (f.include.count > 0)
+		return connect_pg_match_column(src, (struct connect_list){ t->names.at, t->own_name_count }, f.include, column, is);
+	bool good = connect_pg_match_column(src, t->names, f.exclude, column, is);
+	*is = !*is;
+	return good;
+}
+
 static bool
 build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct connect_pg_table *t,
     struct attribute *attributes)
@@ -363,7 +378,7 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 		bool included;
 		*c = (struct connect_pg_column){ at->wire.name, .field = -1 };
 		const char *name = connect_print(a, "%s.%s", table, c->name);
-		if (!connect_pg_filter_passes(src->options.columns, name, &included, src->error))
+		if (!is_included(src, t, c->name, &included))
 			return false;
 		if (included && at->is_unstreamed && at->key_position == 0)
 			rk_say(RK_WARN, "Task %s leaves out the generated column %s, because PostgreSQL does not send its changes. That "
@@ -436,8 +451,9 @@ connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, cons
 		attributes[i] = relation != NULL ? attribute_of(relation, i, r, a) : attribute_at(r, (int)i, a);
 	t->missing_key_column = relation == NULL || r == NULL ? NULL : missing_key_column(relation, r, attributes, a);
 	bool good = r != NULL && (relation != NULL || mark_unstreamed(src, pg, oid, r, attributes));
+	t->has_deferrable_key = PQntuples(r) > 0 && *PQgetvalue(r, 0, HAS_DEFERRABLE_KEY) == 't';
 	PQclear(r);
-	if (good && build_schemas(src, pg, t, attributes))
+	if (good && connect_pg_lineage_load(src, pg, t, name->oid, relation) && build_schemas(src, pg, t, attributes))
 		return t;
 	connect_pg_table_free(t);
 	return NULL;

@@ -4,7 +4,7 @@
 #include "src/connect/postgres/source.h"
 
 enum { MASK_CHARS_MAX = 1 << 16 };
-enum kind { TRUNCATE, MASK, HASH, HASH_V2, DESCRIBE, DESCRIBE_TYPE, KINDS }; /* a column takes the first that matches */
+enum kind { MASK, HASH, HASH_V2, TRUNCATE, DESCRIBE, DESCRIBE_TYPE, KINDS }; /* a column takes the first that matches */
 
 struct connect_pg_rule {
 	enum kind kind;
@@ -88,11 +88,18 @@ connect_pg_rules_read(struct connect_pg_options *o, struct connect_connector *c)
 const char *
 connect_pg_rule_key(const struct connect_pg_options *o, uint32_t index, struct connect_patterns *columns)
 {
-	static const char *const keys[KINDS] = { "column.truncate.to.*", "column.mask.with.*", "column.mask.hash.*",
-		"column.mask.hash.v2.*" };
+	static const char *const keys[KINDS] = { "column.mask.with.*", "column.mask.hash.*", "column.mask.hash.v2.*",
+		"column.truncate.to.*" };
 
 	*columns = o->rules[index].names;
 	return keys[o->rules[index].kind];
+}
+
+bool
+connect_pg_rule_hides(const struct connect_pg_options *o, uint32_t index, struct connect_patterns *columns)
+{
+	*columns = o->rules[index].names;
+	return o->rules[index].kind < TRUNCATE;
 }
 
 /* --- schemas */
@@ -155,13 +162,12 @@ connect_pg_rules_attach(struct connect_pg_source *src, struct connect_pg_table *
 {
 	const struct connect_pg_rule *best = NULL;
 	struct rk_arena *a = &t->arena;
-	char name[300];
 	bool matches;
 
 	for (uint32_t i = 0; i < src->options.rule_count; i++) {
 		const struct connect_pg_rule *r = &src->options.rules[i];
-		snprintf(name, sizeof name, "%s.%s.%s", t->schema.at, t->name.at, r->kind == DESCRIBE_TYPE ? type.declared : c->name);
-		if (!connect_patterns_match(r->names, rk_str_of(name), &matches, src->error))
+		struct connect_list tables = { t->names.at, r->kind < DESCRIBE ? t->names.count : 1 };
+		if (!connect_pg_match_column(src, tables, r->names, r->kind == DESCRIBE_TYPE ? type.declared : c->name, &matches))
 			return NULL;
 		if (matches && (best == NULL || r->kind < best->kind))
 			best = r;

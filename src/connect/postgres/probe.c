@@ -132,34 +132,54 @@ check_columns(struct connect_pg_source *src, struct connect_probe *p)
 }
 
 static const char column_names_sql[] =
-    "SELECT concat_ws('.', nspname, relname, attname), attname, concat_ws('.', nspname, relname) FROM pg_attribute "
-    "JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace "
+    "SELECT concat_ws('.', nspname, relname, attname), attname, concat_ws('.', nspname, relname), c.oid, attnum "
+    "FROM pg_attribute JOIN pg_class c ON c.oid = attrelid JOIN pg_namespace n ON n.oid = relnamespace "
     "WHERE relkind IN ('r', 'p') AND c.oid >= 16384 AND attnum > 0 AND NOT attisdropped";
 
-/* With tables, the expressions are for the bare names of their columns. It stops when *budget is spent. */
+/* With tables, the expressions are for the bare names of their columns. It stops when *budget is spent.
+ * An expression that matches the empty string, such as (a.b.c)?, needs no column. */
 static void
-report_unmatched(struct connect_probe *p, const PGresult *names, const char *key, struct connect_patterns columns,
-    const struct connect_patterns *tables, int64_t *budget)
+report_unmatched(struct connect_probe *p, enum connect_finding finding, const PGresult *names, const char *key,
+    struct connect_patterns columns, const struct connect_patterns *tables, int64_t *budget)
 {
 	struct connect_error e;
 
 	for (uint32_t i = 0, count = 0; i < columns.count && count < REPORTED_MAX && *budget > 0; i++) {
 		bool matches = false;
+		if (!connect_regex_match(columns.at[i], rk_lit(""), &matches, &e))
+			return;
 		for (int k = 0; k < PQntuples(names) && !matches; k++, --*budget)
 			if (!connect_regex_match(columns.at[i], rk_str_of(PQgetvalue(names, k, tables != NULL)), &matches, &e)
 			    || (matches && tables != NULL
 			        && !connect_patterns_match(*tables, rk_str_of(PQgetvalue(names, k, 2)), &matches, &e)))
 				return;
 		if (!matches)
-			connect_probe_report(p, CONNECT_WARNING, key, "Expression %u of %s matches no %s, so it has no effect.", i + 1,
-			    key, tables == NULL ? "schema.table.column" : "column");
+			connect_probe_report(p, finding, key,
+			    "Expression %u of %s matches no %s, so it has no effect. Correct it. If the column was renamed, add its new "
+			    "name. For a column that no longer exists or does not exist yet, write (EXPRESSION)?",
+			    i + 1, key, tables == NULL ? "schema.table.column" : "column");
 		count += !matches;
 	}
 }
 
-/* A misspelled or renamed column would stay unmasked. */
 static bool
-check_column_patterns(struct connect_pg_source *src, struct connect_probe *p)
+remember_hidden(struct connect_pg_source *src, const PGresult *names)
+{
+	bool is_hidden;
+
+	for (int i = 0; i < PQntuples(names); i++) {
+		const char *table = PQgetvalue(names, i, 2);
+		if (!connect_pg_is_hidden(src, (struct connect_list){ &table, 1 }, PQgetvalue(names, i, 1), &is_hidden))
+			return false;
+		if (is_hidden)
+			connect_pg_remember(src, (uint32_t)atoll(PQgetvalue(names, i, 3)), atoi(PQgetvalue(names, i, 4)));
+	}
+	return true;
+}
+
+/* A misspelled or renamed column would stay unmasked. A running task notices a rename by the column's number. */
+static bool
+check_column_patterns(struct connect_pg_source *src, struct connect_probe *p, enum connect_finding if_unhidden)
 {
 	const struct connect_pg_options *o = &src->options;
 	int64_t budget = MATCHES_MAX;
@@ -174,15 +194,17 @@ check_column_patterns(struct connect_pg_source *src, struct connect_probe *p)
 	for (uint32_t i = 0; i < o->rule_count; i++) {
 		const char *key = connect_pg_rule_key(o, i, &columns);
 		if (key != NULL)
-			report_unmatched(p, r, key, columns, NULL, &budget);
+			report_unmatched(p, connect_pg_rule_hides(o, i, &columns) ? if_unhidden : CONNECT_WARNING, r, key, columns, NULL,
+			    &budget);
 	}
-	report_unmatched(p, r, "column.exclude.list", o->columns.exclude, NULL, &budget);
+	report_unmatched(p, if_unhidden, r, "column.exclude.list", o->columns.exclude, NULL, &budget);
 	for (uint32_t i = 0; i < o->custom_key_count; i++) {
 		snprintf(item, sizeof item, "item %u of message.key.columns", i + 1);
-		report_unmatched(p, r, item, o->custom_keys[i].columns, &o->custom_keys[i].table, &budget);
+		report_unmatched(p, CONNECT_WARNING, r, item, o->custom_keys[i].columns, &o->custom_keys[i].table, &budget);
 	}
+	bool good = remember_hidden(src, r);
 	PQclear(r);
-	return true;
+	return good;
 }
 
 /* The table may be created later. */
@@ -254,12 +276,17 @@ is_snapshot_certain(const struct connect_pg_source *src, const struct connect_pr
 /* --- the whole check */
 
 static struct connect_list
-list_topics(struct connect_pg_source *src, const struct connect_pg_setup *s, struct rk_arena *a)
+list_topics(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s,
+    struct rk_arena *a)
 {
+	struct rk_set aliases = connect_pg_find_aliases(s, a);
 	struct connect_list topics = { 0 };
 
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct connect_pg_entry *t = &s->tables[i];
+		if (t->is_captured && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL
+		    && !connect_pg_claim_topic(src, &t->name, a))
+			connect_probe_error(p, "table.exclude.list", src->error);
 		if (t->is_captured && !t->name.is_partitioned)
 			connect_append(a, topics.at, topics.count) = connect_pg_topic(src, a, t->name.schema, t->name.name).at;
 	}
@@ -272,12 +299,14 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 	s->setup.arena = CONNECT_ARENA;
 	if (s->offset != NULL)
 		connect_takeover_note_offset(p, s->offset);
-	if (!check_columns(src, p) || !check_slot(src, p, s) || !connect_pg_setup_read(src, &s->setup)
-	    || !check_filter(src, p, &s->setup) || !check_column_patterns(src, p)) {
+	bool good = check_columns(src, p) && check_slot(src, p, s) && connect_pg_setup_read(src, &s->setup);
+	if (good)
+		connect_pg_lineage_open(src, p->connector, s->offset, &s->setup.oids);
+	if (!good || !check_filter(src, p, &s->setup) || !check_column_patterns(src, p, CONNECT_REFUSAL)) {
 		connect_probe_error(p, "database.hostname", src->error);
 		return;
 	}
-	p->topics = list_topics(src, &s->setup, src->arena);
+	p->topics = list_topics(src, p, &s->setup, src->arena);
 	src->topic_count = p->topics.count;
 	check_idle_keys(src, p, &s->setup);
 	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, &s->setup))
@@ -285,25 +314,28 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
 		return;
 	if (connect_pg_setup_plan(src, p, &s->setup, s->offset != NULL))
-		connect_pg_check_publication(src, p, &s->setup, s->plan.creates_slot);
+		connect_pg_check_publication(src, p, &s->setup);
 	else
 		connect_probe_need(p, "publication.name", src->error);
 }
 
-void
+/* A query that fails is left to the next check. */
+bool
 connect_pg_check_again(struct connect_pg_source *src)
 {
 	struct connect_probe p = connect_probe_begin(src->session);
 	struct connect_pg_setup setup = { .arena = CONNECT_ARENA };
 
-	if (check_columns(src, &p) && check_column_patterns(src, &p) && connect_pg_setup_read(src, &setup) && setup.exists) {
-		connect_pg_check_publication(src, &p, &setup, false);
-		p.topics = list_topics(src, &setup, &setup.arena);
+	if (check_columns(src, &p) && check_column_patterns(src, &p, CONNECT_WARNING)
+	    && connect_pg_setup_read(src, &setup) && setup.exists) {
+		connect_pg_check_publication(src, &p, &setup);
+		p.topics = list_topics(src, &p, &setup, &setup.arena);
 		if (p.topics.count > src->topic_count) /* the stream waits meanwhile */
 			connect_probe_brokers(&p, "producer");
 		src->topic_count = p.topics.count;
 	}
 	rk_arena_free(&setup.arena);
+	return connect_probe_end(&p);
 }
 
 void

@@ -79,38 +79,42 @@ check_updates(struct connect_probe *p, const struct connect_pg_setup *s, const s
 		    t->shown, remedy);
 }
 
-/* --- the source. These may be intended, so they are warnings. */
+/* --- the source */
 
-/* A new connector does not start with a table whose copy would go stale, unless the key shows that the user chose the
+/* A connector does not run with a table whose copy would go stale, unless the key shows that the user chose the
  * tables or the publication. */
 static enum connect_finding
-unless_chosen(const struct connect_probe *p, bool is_new, const char *choice)
+unless_chosen(const struct connect_probe *p, const char *choice)
 {
-	return is_new && !connect_config_has(&p->connector->config, choice) ? CONNECT_REFUSAL : CONNECT_WARNING;
+	return !connect_config_has(&p->connector->config, choice) ? CONNECT_REFUSAL : CONNECT_WARNING;
 }
 
-/* Returns whether it has warned. */
-static bool
+static void
 check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t,
-    const char *name, bool is_new)
+    const char *name, uint32_t *count)
 {
 	const struct connect_pg_entry *as = streamed_as(s, t, true), *captured = t;
 
 	while (captured != NULL && !captured->is_captured)
 		captured = captured->parent;
-	if (captured == NULL)
-		return false;
+	if (captured == NULL
+	    || (as != NULL && as->is_captured && !as->is_index_omitted && !as->has_row_filter && !as->has_column_list))
+		return;
+	enum connect_finding finding = as != NULL && as->is_captured ? CONNECT_WARNING
+	    : unless_chosen(p, t->is_logged ? "publication.autocreate.mode" : "table.include.list");
+	if (finding == CONNECT_WARNING && (*count)++ >= TABLES_MAX)
+		return;
 	if (!t->is_logged)
-		connect_probe_report(p, unless_chosen(p, is_new, "table.include.list"), key,
+		connect_probe_report(p, finding, key,
 		    "The connector gets no changes of the unlogged table %s. Add it to table.exclude.list, or run ALTER TABLE with "
 		    "SET LOGGED.", t->shown);
 	else if (as == NULL)
-		connect_probe_report(p, unless_chosen(p, is_new, "publication.autocreate.mode"), key,
+		connect_probe_report(p, finding, key,
 		    "The connector gets no changes of the captured table %s, because the publication %s does not have it. Add it, "
 		    "exclude the table, or set another publication.name.",
 		    t->shown, name);
 	else if (!as->is_captured)
-		connect_probe_report(p, unless_chosen(p, is_new, "publication.autocreate.mode"), key,
+		connect_probe_report(p, finding, key,
 		    "The connector misses changes of the captured table %s, because the publication %s sends them as changes of "
 		    "%s. Capture that table, or change publish.via.partition.root, which applies to a new publication.",
 		    captured->shown, name, as->shown);
@@ -118,18 +122,14 @@ check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const s
 		connect_probe_report(p, CONNECT_WARNING, key,
 		    "The publication %s omits a key column of the table %s, so different rows can get the same key.", name,
 		    as->shown);
-	else if (as->has_row_filter || as->has_column_list)
+	else
 		connect_probe_report(p, CONNECT_WARNING, key,
 		    "The publication %s filters the rows or columns of the table %s. That does not apply to snapshots.", name,
 		    as->shown);
-	else
-		return false;
-	return true;
 }
 
 void
-connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s,
-    bool is_new_connector)
+connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
 {
 	static const char operations[] = "cudt", *const statements[] = { "INSERT", "UPDATE", "DELETE", "TRUNCATE" };
 	uint32_t rejected = 0, missed = 0;
@@ -142,6 +142,6 @@ connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe
 		if (t->name.is_partitioned)
 			continue;
 		check_updates(p, s, t, PQserverVersion(src->catalog.conn), &rejected);
-		missed += missed < TABLES_MAX && check_changes(p, s, t, src->options.publication, is_new_connector);
+		check_changes(p, s, t, src->options.publication, &missed);
 	}
 }

@@ -70,18 +70,18 @@ read_tables(struct connect_pg_source *src, struct connect_pg_setup *s, const cha
 	PGresult *r = connect_pg_look_up(&src->catalog,
 	    PQserverVersion(src->catalog.conn) >= 150000 ? tables_sql : tables_before_15_sql,
 	    (const char *[]){ publication_oid, NULL });
-	struct rk_set oids = rk_set_make(&s->arena, PQntuples(r));
 	bool good = r != NULL;
 
+	s->oids = rk_set_make(&s->arena, PQntuples(r));
 	s->tables = connect_alloc(&s->arena, (size_t)PQntuples(r), sizeof *s->tables);
 	for (int i = 0; good && i < PQntuples(r); i++) {
 		struct connect_pg_entry *t = &s->tables[s->count++];
 		*t = entry_at(r, i, &s->arena);
-		rk_set_add(&oids, rk_lit(""), t->name.oid);
+		rk_set_add(&s->oids, rk_lit(""), t->name.oid);
 		good = connect_pg_is_captured(src, t->name.schema, t->name.name, &t->is_captured);
 	}
 	for (int i = 0; good && i < PQntuples(r); i++) {
-		const struct rk_set_entry *parent = rk_set_find(&oids, rk_lit(""), atoll(PQgetvalue(r, i, PARENT)));
+		const struct rk_set_entry *parent = rk_set_find(&s->oids, rk_lit(""), atoll(PQgetvalue(r, i, PARENT)));
 		s->tables[i].parent = parent == NULL ? NULL : &s->tables[parent->index];
 	}
 	PQclear(r);

@@ -26,6 +26,7 @@ struct connect_pg_setup {
 	struct rk_arena arena;
 	struct connect_pg_entry *tables;
 	uint32_t count;
+	struct rk_set oids; /* of the tables */
 	/* The publication, or else the planned one. */
 	bool exists, has_all_tables, is_via_root, has_generated;
 	const char *operations;      /* of c, u, d and t */
@@ -48,8 +49,7 @@ rk_must_use bool connect_pg_setup_apply(struct connect_pg_source *, const struct
  * table. Their own topics would go stale. */
 struct rk_set connect_pg_find_aliases(const struct connect_pg_setup *, struct rk_arena *);
 /* Reports the changes that the source would miss, and the tables in which PostgreSQL would reject updates. */
-void connect_pg_check_publication(struct connect_pg_source *, struct connect_probe *, const struct connect_pg_setup *,
-    bool is_new_connector);
+void connect_pg_check_publication(struct connect_pg_source *, struct connect_probe *, const struct connect_pg_setup *);
 
 /* --- probe.c */
 
@@ -63,7 +63,7 @@ struct connect_pg_start {
 /* Decides how the source starts, and reports what speaks against it. If nothing does, the cursor has its position, and
  * a source that streams has its replication connection. The caller frees the setup's arena. */
 void connect_pg_check(struct connect_pg_source *, struct connect_probe *, struct connect_pg_start *);
-/* Logs what a schema change has brought about. */
-void connect_pg_check_again(struct connect_pg_source *);
+/* Checks what a schema change has brought about. */
+rk_must_use bool connect_pg_check_again(struct connect_pg_source *);
 void connect_pg_probe(struct connect_probe *);
 #endif

@@ -19,6 +19,7 @@ struct connect_pg_sink_options {
 	const char *table_format;
 	bool deletes, truncates, creates, evolves, keeps_case, uses_defaults;
 	bool refuses_truncates; /* it keeps a copy, but only the user knows whether the table has other rows too */
+	bool refuses_deletes;   /* the config does not say whether to apply or to ignore them */
 	bool has_dead_letters; /* only then may a record be skipped if it is unclear whether it is at fault */
 };
 extern const struct connect_key connect_pg_debezium_sink_keys[], connect_pg_confluent_sink_keys[];

@@ -9,7 +9,7 @@
 #define MODE_KEY { "insert.mode", CONNECT_KEY_STRING, "insert", .choices = "insert, upsert, update", \
 	.doc = "How a row is written. Only upsert and update are safe to repeat." }
 #define DELETE_KEY { "delete.enabled", CONNECT_KEY_BOOLEAN, "false", \
-    .doc = "Whether deletes and tombstones delete the row." }
+    .doc = "Whether deletes and tombstones delete the row. If it is not set, they fail the task." }
 #define KEY_MODES "none, kafka, record_key, record_value"
 
 const struct connect_key connect_pg_debezium_sink_keys[] = {
@@ -145,7 +145,8 @@ read_debezium(struct connect_pg_sink_options *o, const struct connect_config *k)
 {
 	o->key_fields = connect_config_list(k, "primary.key.fields");
 	o->truncates = connect_config_true(k, "truncate.enabled");
-	o->refuses_truncates = o->deletes && !connect_config_has(k, "truncate.enabled");
+	o->refuses_deletes = !connect_config_has(k, "delete.enabled");
+	o->refuses_truncates = (o->deletes || o->refuses_deletes) && !connect_config_has(k, "truncate.enabled");
 	o->creates = o->evolves = connect_config_is(k, "schema.evolution", "basic");
 	o->table_format = connect_config_text(k,
 	    connect_config_has(k, "collection.name.format") ? "collection.name.format" : "table.name.format");

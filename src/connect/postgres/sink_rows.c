@@ -253,6 +253,11 @@ connect_pg_row_of(const struct connect_pg_sink_options *o, const struct connect_
 		.table = "" };
 	if (row->action == CONNECT_PG_DELETE && !o->deletes && !o->is_debezium)
 		return connect_fail(e, "The record's value is null, but delete.enabled is false");
+	if (row->action == CONNECT_PG_DELETE && o->refuses_deletes)
+		return connect_fatal(e,
+		    "The topic %.*s has a delete or a tombstone. Set delete.enabled=true with primary.key.mode=record_key to delete "
+		    "the sink's row too, or false to keep it",
+		    CONNECT_SHOWN(r->topic));
 	/* A tombstone follows a delete event, which has named the table. */
 	if ((row->action == CONNECT_PG_DELETE
 	        && (!o->deletes || (!is_event && strstr(o->table_format, "${source.") != NULL)))
@@ -300,15 +305,27 @@ connect_pg_is_parameter(enum connect_pg_write_mode mode, const struct connect_pg
 	return i < row->key_count || is_updated(&row->cells[i]);
 }
 
+/* Whether it is text such as $1,234.50, or an array with such an item. */
+static bool
+is_formatted(struct connect_value v)
+{
+	for (uint32_t i = 0; v.type == CONNECT_ARRAY && i < v.count; i++)
+		if (v.items[i].type == CONNECT_STRING && is_formatted(v.items[i]))
+			return true;
+	for (int32_t i = 0; v.type == CONNECT_STRING && i < v.text.len; i++)
+		if (strchr("0123456789+-.eE", v.text.at[i]) == NULL)
+			return true;
+	return false;
+}
+
 /* The text of money would be read by the rules of lc_monetary, but a number means the same in every locale. */
 static void
 put_parameter(struct connect_buffer *b, const struct connect_pg_cell *c, uint32_t number)
 {
 	connect_put_char(b, '$');
 	connect_put_int(b, number);
-	connect_put_text(b, c->traits & CONNECT_PG_MONEY_COLUMN ? "::numeric::money"
-	        : c->traits & CONNECT_PG_MONEY_ARRAY_COLUMN     ? "::numeric[]::money[]"
-	                                                        : "");
+	if ((c->traits & (CONNECT_PG_MONEY_COLUMN | CONNECT_PG_MONEY_ARRAY_COLUMN)) && !is_formatted(c->datum.value))
+		connect_put_text(b, c->traits & CONNECT_PG_MONEY_COLUMN ? "::numeric::money" : "::numeric[]::money[]");
 }
 
 static void

@@ -64,6 +64,12 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
 	uint64_t start_lsn = slot.wal_end_lsn;
 
 	src->wal_end_lsn = slot.wal_end_lsn;
+	/* An older slot may still have changes under earlier names. */
+	for (uint32_t i = 0; streams && plan->creates_slot && i < start->setup.count; i++) {
+		const struct connect_pg_entry *t = &start->setup.tables[i];
+		if (!connect_pg_check_capture(src, t->name.oid, t->name.schema, t->name.name, t->is_captured))
+			return false;
+	}
 	if (streams && !connect_pg_setup_apply(src, &start->setup, start->offset != NULL))
 		return false;
 	if (streams && exports && !connect_pg_slot_create(src, !plan->creates_slot, &start_lsn, &exported))
@@ -264,7 +270,8 @@ poll_database(struct connect_session *s, struct connect_idle *idle)
 		return CONNECT_POLL_FAILED;
 	if (host_clock_ms() >= src->next_check_ms) {
 		src->next_check_ms = host_clock_ms() + CHECK_PERIOD_DELAYS * src->check_delay_ms;
-		connect_pg_check_again(src);
+		if (!connect_pg_check_again(src))
+			return CONNECT_POLL_FAILED;
 	}
 	idle->until_ms = rk_min(idle->until_ms, rk_min(src->next_check_ms, src->next_report_ms));
 	idle->until_ms = rk_min(idle->until_ms, src->next_heartbeat_ms);
@@ -284,6 +291,7 @@ checkpoint(struct connect_session *s)
 	if (src->snapshot.first_xid > 0 && src->cursor.position.is_snapshot_open)
 		connect_put_member_int(&b, CONNECT_PG_SNAPSHOT_XID, src->snapshot.first_xid);
 	connect_pg_signals_write(src, &b);
+	connect_pg_lineage_write(src, &b);
 	connect_put_char(&b, '}');
 	bool good = connect_source_checkpoint(s, rk_str_of(src->partition), connect_buffer_str(&b));
 	src->checkpoint_lsn = src->cursor.position.commit_lsn;

@@ -46,6 +46,7 @@ struct connect_pg_options {
 	const char *delimiter;
 	const char *transaction_topic; /* NULL: there is no transaction metadata */
 	bool topics_have_schema, skips_bad_rows;
+	bool shares_topics; /* the user has chosen the naming strategy */
 	bool drops_special_numbers; /* NaN and the infinities become null, because the config asks for precise decimals */
 	const char *signal_table, *signal_topic, *notification_topic; /* NULL: none */
 	bool reads_signal_table;
@@ -96,6 +97,9 @@ struct connect_pg_column {
 struct connect_pg_table {
 	struct rk_arena arena;
 	struct rk_str schema, name, full_name, topic;
+	struct connect_list names; /* for the rules of columns: its own, those of its partitioned ancestors, and others */
+	uint32_t own_name_count;   /* without the others */
+	bool has_deferrable_key;
 	struct connect_pg_column *columns; /* in the order of its tuples */
 	uint32_t count;
 	uint32_t *key_columns; /* one for each field of key */
@@ -126,11 +130,40 @@ struct connect_pg_table *connect_pg_table_load(struct connect_pg_source *, struc
     const struct connect_pg_table_name *, const struct connect_pg_message *relation);
 void connect_pg_table_free(struct connect_pg_table *); /* NULL is allowed */
 
+/* --- lineage.c */
+
+struct connect_pg_lineage {
+	struct rk_set matched, topics;
+	int64_t *ids; /* those in matched */
+	uint32_t count, rules_crc;
+	struct connect_pg_table_names owners; /* of the topics */
+};
+/* oids has the tables that still exist. */
+void connect_pg_lineage_open(struct connect_pg_source *, const struct connect_connector *, const struct rk_json *offset,
+    const struct rk_set *oids);
+void connect_pg_lineage_write(const struct connect_pg_source *, struct connect_buffer *offset);
+void connect_pg_remember(struct connect_pg_source *, uint32_t oid, int32_t hidden_column);
+/* Fails if the filters have decided otherwise for another name of this table. */
+rk_must_use bool connect_pg_check_capture(struct connect_pg_source *, uint32_t oid, const char *schema,
+    const char *name, bool is_captured);
+/* Fails if another table has this table's topic. */
+rk_must_use bool connect_pg_claim_topic(struct connect_pg_source *, const struct connect_pg_table_name *,
+    struct rk_arena *);
+/* Sets the table's names, and fails if it would publish a column that was hidden. */
+rk_must_use bool connect_pg_lineage_load(struct connect_pg_source *, struct connect_pg *, struct connect_pg_table *,
+    uint32_t oid, const struct connect_pg_message *relation);
+/* Whether the column of any of the tables matches; whether it is masked or excluded. */
+rk_must_use bool connect_pg_match_column(struct connect_pg_source *, struct connect_list tables,
+    struct connect_patterns, const char *column, bool *matches);
+rk_must_use bool connect_pg_is_hidden(struct connect_pg_source *, struct connect_list tables, const char *column,
+    bool *is);
+
 /* --- column_rules.c */
 
 void connect_pg_rules_read(struct connect_pg_options *, struct connect_connector *);
 /* The start of a rule's key, without any salt; NULL: it changes no values. */
 const char *connect_pg_rule_key(const struct connect_pg_options *, uint32_t index, struct connect_patterns *columns);
+bool connect_pg_rule_hides(const struct connect_pg_options *, uint32_t index, struct connect_patterns *columns);
 /* Sets the column's rule, and returns the schema of its field in the row; NULL: that failed. */
 const struct connect_schema *connect_pg_rules_attach(struct connect_pg_source *, struct connect_pg_table *,
     struct connect_pg_column *, struct connect_pg_type, bool is_in_key);
@@ -256,6 +289,7 @@ struct connect_pg_source {
 	const char *partition;
 	struct connect_pg catalog, replication;
 	struct connect_pg_events events;
+	struct connect_pg_lineage lineage;
 	struct connect_pg_snapshot snapshot;
 	struct connect_pg_signals *signals;
 	struct connect_pg_cursor cursor; /* during the snapshot, only its position is valid */
@@ -274,6 +308,7 @@ struct connect_pg_source {
 	struct rk_map relations;  /* stream.c */
 	size_t table_bytes;       /* of their tables */
 	uint32_t awaited_xid;     /* the last transaction that the stream has waited for */
+	uint32_t deferring_xid;   /* the last transaction that has added a deferrable key */
 	struct rk_map type_names; /* catalog.c */
 };
 #endif

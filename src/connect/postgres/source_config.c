@@ -67,10 +67,12 @@ const struct connect_key connect_pg_source_keys[] = {
 	    .others = "nanoseconds, structured" },
 	{ "binary.handling.mode", CONNECT_KEY_STRING, "bytes", .doc = "For bytea.",
 	    .choices = "bytes, base64, base64-url-safe, hex" },
-	{ "interval.handling.mode", CONNECT_KEY_STRING, "numeric", .doc = "For interval.", .choices = "numeric, string" },
+	{ "interval.handling.mode", CONNECT_KEY_STRING, "string", .choices = "numeric, string",
+	    .doc = "For interval. numeric gives microseconds, with 30.4375 days for a month." },
 	{ "hstore.handling.mode", CONNECT_KEY_STRING, "json", .doc = "For hstore.", .choices = "json, map" },
 	{ "include.unknown.datatypes", CONNECT_KEY_BOOLEAN, "false",
-	    .doc = "Whether columns of other types are included as bytes. If it is not set, they are included as strings." },
+	    .doc = "Whether columns of other types are included as bytes. If it is not set, they and bit varying are strings, "
+	           "and timetz keeps its offset." },
 	{ "unavailable.value.placeholder", CONNECT_KEY_STRING, CONNECT_UNAVAILABLE_VALUE,
 	    .doc = "The value of a TOASTed column that an update did not change." },
 	{ "extended.headers.enabled", CONNECT_KEY_BOOLEAN, "true",
@@ -337,6 +339,7 @@ read_naming(struct connect_pg_options *o, const struct connect_config *k)
 	o->field_names = connect_config_choice(k, "field.name.adjustment.mode");
 	o->delimiter = connect_config_text(k, "topic.delimiter");
 	o->topics_have_schema = connect_config_choice(k, "topic.naming.strategy") == 0;
+	o->shares_topics = connect_config_has(k, "topic.naming.strategy");
 	o->heartbeat_topic = connect_config_has(k, "topic.heartbeat.name")
 	    ? connect_config_text(k, "topic.heartbeat.name")
 	    : connect_print(k->arena, "%s%s%s", connect_config_text(k, "topic.heartbeat.prefix"), o->delimiter, o->prefix);

@@ -9,7 +9,7 @@ enum { CATALOG_RETRY_MS = 3000 }; /* a server that shuts down refuses logins, an
 struct relation {
 	struct rk_node node;
 	uint32_t oid;
-	bool is_captured;
+	bool is_captured, is_checked; /* the latter: against the table's earlier names */
 	struct connect_pg_table *table;
 	int32_t len;
 	char message[];
@@ -48,7 +48,6 @@ store_relation(struct connect_pg_source *src, const struct connect_pg_message *m
 		rk_map_del(&src->relations, &r->node);
 		rk_mem_put(r);
 	}
-	bytes.len = is_captured ? bytes.len : 0;
 	src->next_check_ms = rk_min(src->next_check_ms, host_clock_ms() + src->check_delay_ms);
 	r = rk_mem_get(sizeof *r + (size_t)bytes.len);
 	*r = (struct relation){ .oid = m->relation, .is_captured = is_captured, .len = bytes.len };
@@ -148,6 +147,8 @@ load_table(struct connect_pg_source *src, struct relation *r, const struct conne
 	for (struct rk_node *n = NULL; src->table_bytes > TABLE_BYTES_MAX && (n = rk_map_walk(&src->relations, n)) != NULL;)
 		evict_table(src, rk_of(n, struct relation, node));
 	struct connect_pg_table_name name = { .oid = r->oid, .schema = m.schema, .name = m.name };
+	if (!connect_pg_claim_topic(src, &name, &src->session->context.arena))
+		return false;
 	struct connect_attempts attempts = { .limit_ms = CATALOG_RETRY_MS };
 	do {
 		if (connect_pg_catalog(src) != NULL && await_visible(src))
@@ -193,14 +194,54 @@ emit_for(struct connect_pg_source *src, const struct relation *r, const struct c
 	return connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single);
 }
 
+/* A change that is sent again may have an older name than the one that the offset remembers. */
+static bool
+check_name(struct connect_pg_source *src, struct relation *r, const struct connect_pg_message *change)
+{
+	struct connect_pg_cursor trial = src->cursor;
+	struct connect_pg_message m;
+
+	if (r->is_checked || connect_pg_cursor_change(&trial, change->lsn) != CONNECT_PG_EMIT)
+		return true;
+	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
+	return r->is_checked = connect_pg_check_capture(src, r->oid, m.schema, m.name, r->is_captured);
+}
+
+/* Two rows can have the same deferrable key within a transaction. The delete of the older one would then remove the
+ * newer one from every copy. */
+static bool
+check_deferrable_key(struct connect_pg_source *src, const struct connect_pg_table *t,
+    const struct connect_pg_message *m)
+{
+	bool changes_key = false;
+
+	if (t == NULL || !t->has_deferrable_key || t->key == NULL)
+		return true;
+	for (uint32_t n = 0; m->kind == 'U' && n < t->key->field_count; n++) {
+		uint32_t i = t->key_columns[n];
+		changes_key |= i < m->old.count && i < m->new.count && m->old.values[i].len >= 0 && m->new.values[i].len >= 0
+		    && !rk_str_eq(m->old.values[i], m->new.values[i]);
+	}
+	if ((changes_key || m->kind == 'D') && src->deferring_xid == src->cursor.xid)
+		return connect_fatal(src->error,
+		    "A transaction removes a key of %s after it has added one. The primary key is deferrable, so these may be the "
+		    "same key, and a copy would lose that row. Name columns that are always unique in message.key.columns, or name "
+		    "the primary key's there to accept that",
+		    t->full_name.at);
+	if (changes_key || m->kind == 'I')
+		src->deferring_xid = src->cursor.xid;
+	return true;
+}
+
 /* The catalog is read before the cursor counts the change as emitted. */
 static bool
 handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 {
-	const struct relation *r = NULL;
+	struct relation *r = NULL;
 
 	for (uint32_t i = 0, count = m->kind == 'T' ? m->count : m->kind != 'M'; i < count; i++)
-		if ((r = prepare(src, m->kind == 'T' ? m->relations[i] : m->relation, m)) == NULL)
+		if ((r = prepare(src, m->kind == 'T' ? m->relations[i] : m->relation, m)) == NULL || !check_name(src, r, m)
+		    || !check_deferrable_key(src, r->table, m))
 			return commit_and_fail(src);
 	enum connect_pg_action action = connect_pg_cursor_change(&src->cursor, m->lsn);
 

@@ -308,6 +308,17 @@ zoned_value(const struct connect_pg_codec *c, struct connect_pg_moment m, struct
 	return connect_string(connect_buffer_finish(&b, a));
 }
 
+/* PostgreSQL leaves out the minutes of an offset if they are zero, but Java's ISO format needs them. */
+static struct connect_value
+offset_time_value(struct rk_str text, struct rk_arena *a)
+{
+	bool is_short = text.len > 3 && (text.at[text.len - 3] == '+' || text.at[text.len - 3] == '-');
+	bool is_utc = is_short && rk_str_is(rk_str_from(text, text.len - 3), "+00");
+
+	return connect_string(
+	    rk_arena_print(a, "%.*s%s", text.len - 3 * is_utc, text.at, is_utc ? "Z" : is_short ? ":00" : ""));
+}
+
 static bool
 decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a, struct connect_value *v)
 {
@@ -319,7 +330,9 @@ decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 		return false;
 	bool in_us = s->type == CONNECT_INT64 && strstr(s->name, "Micro") != NULL;
 	int64_t ms = m.days * CONNECT_DAY_MS + connect_floor_div(m.day_us, 1000);
-	if (s->type == CONNECT_STRING)
+	if (family == TIMETZ && c->modes->unknown_strings)
+		*v = offset_time_value(text, a);
+	else if (s->type == CONNECT_STRING)
 		*v = zoned_value(c, m, a);
 	else if (family == DATE && m.infinity != 0)
 		*v = connect_integer(connect_value_type(s),
@@ -703,7 +716,10 @@ connect_pg_codec_init(struct connect_pg_codec *c, const struct connect_pg_modes 
 		.modifier = type.modifier };
 	if (c->mapping->family == UNSUPPORTED)
 		return false;
-	if (modes->unknown_strings && (c->mapping == &unknown_mapping || (type.is_array && !c->mapping->has_arrays))) {
+	/* Debezium's bits lack the length of each value. */
+	if (modes->unknown_strings
+	    && (c->mapping == &unknown_mapping || strcmp(c->mapping->type, "varbit") == 0
+	        || (type.is_array && !c->mapping->has_arrays))) {
 		c->mapping = &text_mapping;
 		type.is_array = false;
 	}

@@ -13,7 +13,7 @@ struct connect_pg_modes {
 	bool interval_strings, hstore_maps, includes_unknown;
 	struct rk_str placeholder; /* for an unchanged TOASTed value */
 	char placeholder_uuid[37]; /* the same in an array of UUIDs */
-	bool unknown_strings;      /* a column without a mapping has its text */
+	bool unknown_strings;      /* a column without an exact mapping has its text, and timetz its offset */
 	bool has_money_scale;
 	int32_t money_scale; /* money.fraction.digits */
 };

@@ -2,6 +2,7 @@
 #include "src/cmd/client/group.h"
 #include "src/connect/rest/rest.h"
 #include "src/connect/task/offsets.h"
+#include "src/connect/task/sink_starts.h"
 
 enum action { READ, ALTER, RESET };
 
@@ -79,6 +80,10 @@ for_sink(struct job *j)
 	connect_connector_admin(&j->connector, "admin", &admin);
 	bool good = connect_admin_run(&admin, use_group, j, CONNECT_ADMIN_TIMEOUT_MS, &j->call->error);
 	connect_admin_free(&admin);
+	if (good && (j->action == RESET || j->deletions.count > 0)
+	    && !connect_sink_forget_starts(&j->connector, j->call->worker->runtime.offsets,
+	        j->action == RESET ? NULL : &j->deletions, &j->call->error))
+		return connect_call_fail(j->call, 500, "%s", j->call->error.text);
 	if (good)
 		return 200;
 	connect_wrap(&j->call->error, "Cannot use the consumer group %s; its tasks may still be stopping",

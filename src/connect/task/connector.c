@@ -148,7 +148,28 @@ check_override(struct connect_connector *c, const char *key, const char *client_
 		connect_client_check(&c->problems, key, client_key, value);
 }
 
-/* The worker's login is for the worker's brokers. */
+static bool
+has_own_login(const struct connect_connector *c, const char *role)
+{
+	char key[60];
+
+	snprintf(key, sizeof key, "%s.override.sasl.jaas.config", role);
+	return rk_str_trim(rk_str_of(cmd_props_get(&c->props, key))).len > 0;
+}
+
+static bool
+is_credential(const char *key)
+{
+	static const char *const prefixes[] = { "sasl.username", "sasl.password", "sasl.oauthbearer.client.",
+		"sasl.oauthbearer.assertion.", "sasl.oauthbearer.config" };
+
+	for (uint32_t i = 0; i < rk_countof(prefixes); i++)
+		if (connect_after_prefix(key, prefixes[i]) != NULL)
+			return true;
+	return false;
+}
+
+/* The worker's login is for the worker's brokers. A token file is the worker's, whatever the JAAS entry says. */
 static void
 check_destination(struct connect_connector *c, const char *role)
 {
@@ -158,14 +179,20 @@ check_destination(struct connect_connector *c, const char *role)
 	    ?: cmd_props_get(&c->settings->props, "bootstrap.servers");
 	struct cmd_props client = { 0 };
 
-	if (servers == NULL || rk_str_is(rk_str_of(own), servers)
-	    || cmd_props_get(&c->props, connect_print(&c->arena, "%s.override.sasl.jaas.config", role)) != NULL)
+	if (servers == NULL || rk_str_is(rk_str_of(own), servers))
 		return;
 	connect_connector_client(c, role, &client);
+	const char *one = cmd_props_get(&client, "sasl.mechanism") ?: "GSSAPI";
+	const char *other = cmd_props_get(&client, "sasl.mechanisms") ?: "GSSAPI";
+	const char *url = cmd_props_get(&client, "sasl.oauthbearer.token.endpoint.url") ?: "";
+	bool has_token_file = (strcasecmp(one, "OAUTHBEARER") == 0 || strcasecmp(other, "OAUTHBEARER") == 0)
+	    && strncasecmp(url, "file:", 5) == 0;
 	if (strcasestr(cmd_props_get(&client, "security.protocol") ?: "", "SASL") != NULL
-	    && strcasecmp(cmd_props_get(&client, "sasl.mechanism") ?: "GSSAPI", "GSSAPI") != 0)
+	    && (strcasecmp(one, "GSSAPI") != 0 || strcasecmp(other, "GSSAPI") != 0)
+	    && (has_token_file || !has_own_login(c, role)))
 		connect_problem(&c->problems, key,
-		    "%s would send the worker's login to other brokers. Set %s.override.sasl.jaas.config too.", key, role);
+		    "%s would send the worker's login to other brokers. Set %s.override.sasl.jaas.config%s too.", key, role,
+		    has_token_file ? " and another sasl.mechanism" : "");
 	cmd_props_free(&client);
 }
 
@@ -393,13 +420,19 @@ void
 connect_connector_client(const struct connect_connector *c, const char *role, struct cmd_props *to)
 {
 	const struct cmd_props *worker = &c->settings->props;
+	struct cmd_props inherited = { 0 };
 	char prefix[40];
 
 	cmd_props_set(to, "bootstrap.servers", cmd_props_get(worker, "bootstrap.servers"));
 	if (strcmp(role, "admin") == 0) /* as in Java, only this role inherits the worker's own security settings */
-		connect_props_take(to, worker, "");
+		connect_props_take(&inherited, worker, "");
 	snprintf(prefix, sizeof prefix, "%s.", role);
-	connect_props_take(to, worker, prefix);
+	connect_props_take(&inherited, worker, prefix);
+	bool has_login = has_own_login(c, role); /* the worker's credentials would take precedence over it */
+	for (const struct cmd_prop *p = inherited.at; p < inherited.at + inherited.count; p++)
+		if (!has_login || !is_credential(p->key))
+			cmd_props_set(to, p->key, p->value);
+	cmd_props_free(&inherited);
 	snprintf(prefix, sizeof prefix, "%s.override.", role);
 	connect_props_take(to, &c->props, prefix);
 }

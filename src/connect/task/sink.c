@@ -3,6 +3,7 @@
  * An offset moves from consumed to durable when the plugin and the dead-letter topic have its record, and only durable
  * offsets are committed. A session that loses its partitions ends, so it never writes for a partition that it had. */
 #include "src/connect/task/dead_letters.h"
+#include "src/connect/task/sink_starts.h"
 
 enum { BATCH_RECORDS = 2000, BATCH_BYTES = 8 << 20, POLL_MAX_MS = 10000, METADATA_MS = 30000 };
 enum { COMMIT_AGAIN_MS = 1000, AGAIN_MAX_MS = 60000 };
@@ -25,6 +26,7 @@ struct sink {
 	size_t bytes;
 	bool is_full; /* the plugin has ended the batch */
 	struct offsets consumed, durable;
+	struct offsets positions; /* the consumer's, when they last became durable */
 	rd_kafka_resp_err_t commit_error; /* of the last commit */
 	int64_t next_commit_ms;
 	bool forbids_resets; /* auto.offset.reset is not set */
@@ -310,6 +312,27 @@ end_batch(struct sink *k, bool is_durable)
 	return true;
 }
 
+/* The consumer also passes transaction markers and aborted records. An offset before them would expire with them, and
+ * look like a loss. */
+static void
+adopt_positions(struct sink *k)
+{
+	rd_kafka_topic_partition_list_t *all;
+
+	if (k->count > 0 || k->consumed.list->cnt > 0
+	    || rd_kafka_assignment(k->consumer.handle, &all) != RD_KAFKA_RESP_ERR_NO_ERROR)
+		return;
+	bool good = rd_kafka_position(k->consumer.handle, all) == RD_KAFKA_RESP_ERR_NO_ERROR;
+	for (const rd_kafka_topic_partition_t *p = all->elems; good && p < all->elems + all->cnt; p++) {
+		const struct rk_set_entry *e = rk_set_find(&k->positions.index, rk_str_of(p->topic), p->partition);
+		if (p->offset < 0 || (e != NULL && k->positions.list->elems[e->index].offset == p->offset))
+			continue;
+		set_offset(&k->positions, p->topic, p->partition, p->offset);
+		set_offset(&k->durable, p->topic, p->partition, p->offset);
+	}
+	rd_kafka_topic_partition_list_destroy(all);
+}
+
 /* librdkafka reports success if the broker took the offset of any partition. */
 static void
 on_commit(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partition_list_t *offsets, void *sink)
@@ -352,21 +375,6 @@ commit(struct sink *k)
 		connect_session_started(s);
 }
 
-/* A partition without an offset starts at its beginning. Any other reset would skip records, so it is an error. */
-static bool
-choose_starts(struct sink *k, rd_kafka_topic_partition_list_t *partitions)
-{
-	if (partitions->cnt == 0)
-		return true;
-	rd_kafka_resp_err_t code = rd_kafka_committed(k->consumer.handle, partitions, POLL_MAX_MS);
-	for (rd_kafka_topic_partition_t *p = partitions->elems; p < partitions->elems + partitions->cnt; p++) {
-		code = code != RD_KAFKA_RESP_ERR_NO_ERROR ? code : p->err;
-		p->offset = p->offset < 0 ? RD_KAFKA_OFFSET_BEGINNING : p->offset;
-	}
-	return code == RD_KAFKA_RESP_ERR_NO_ERROR
-	    || connect_retry(k->error, "Cannot read the group's offsets: %s", rd_kafka_err2str(code));
-}
-
 static void
 on_rebalance(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partition_list_t *partitions, void *client)
 {
@@ -375,12 +383,15 @@ on_rebalance(rd_kafka_t *handle, rd_kafka_resp_err_t code, rd_kafka_topic_partit
 
 	if (!assigns) {
 		k->has_failed = k->has_failed || !end_batch(k, true);
+		if (!k->has_failed)
+			adopt_positions(k);
 		commit(k);
 		clear_offsets(&k->durable);
+		clear_offsets(&k->positions);
 		if (!k->has_failed && k->consumed.list->cnt > 0)
 			k->has_failed = !connect_retry(k->error, "The partitions were revoked before all their records were written");
 	} else if (k->forbids_resets) {
-		k->has_failed = k->has_failed || !choose_starts(k, partitions);
+		k->has_failed = k->has_failed || !connect_sink_choose_starts(k->session, handle, partitions);
 	}
 	if (strcmp(rd_kafka_rebalance_protocol(handle), "COOPERATIVE") != 0)
 		rd_kafka_assign(handle, assigns ? partitions : NULL);
@@ -523,8 +534,10 @@ step(struct sink *k)
 	bool is_due = host_clock_ms() >= k->next_commit_ms;
 	if (k->has_failed || k->consumer.has_failed || !end_batch(k, is_due))
 		return false;
-	if (is_due)
+	if (is_due) {
+		adopt_positions(k);
 		commit(k);
+	}
 	rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(k->consumer.handle);
 	is_idle = is_idle && rd_kafka_queue_length(queue) == 0; /* a poll also returns nothing after a callback */
 	rd_kafka_queue_destroy(queue);
@@ -544,6 +557,7 @@ connect_sink_run(struct connect_session *s)
 	k->wakeup = -1;
 	clear_offsets(&k->consumed);
 	clear_offsets(&k->durable);
+	clear_offsets(&k->positions);
 	k->next_commit_ms = host_clock_ms() + c->settings->flush_interval_ms;
 	if (connect_config_has(&c->of_kind, "topics.regex"))
 		k->regex = connect_regex_new(&c->arena, connect_config_text(&c->of_kind, "topics.regex"), false, k->error);
@@ -554,6 +568,8 @@ connect_sink_run(struct connect_session *s)
 	while (good && !connect_session_is_stopping(s))
 		good = step(k);
 	good = good && end_batch(k, true);
+	if (good)
+		adopt_positions(k);
 	k->has_failed = true;
 	connect_session_ops(s)->stop(s);
 	release_batch(k);
@@ -564,6 +580,7 @@ connect_sink_run(struct connect_session *s)
 	host_fd_close(k->wakeup);
 	free_offsets(&k->consumed);
 	free_offsets(&k->durable);
+	free_offsets(&k->positions);
 	rk_mem_put(k);
 	return good;
 }

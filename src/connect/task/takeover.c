@@ -94,13 +94,17 @@ static const struct {
 } defaults[] = {
 	{ ".PostgresConnector", "skipped.operations", "a TRUNCATE gives an event without a key. Debezium's default is t" },
 	{ ".PostgresConnector", "include.unknown.datatypes",
-	    "a column whose type has no mapping is a string. Debezium's default, false, leaves it out" },
+	    "a column whose type has no mapping or is bit varying is a string, and timetz keeps its offset. Debezium's "
+	    "default is false" },
+	{ ".PostgresConnector", "interval.handling.mode", "an interval is a string. Debezium's default, numeric, rounds it" },
 	{ ".PostgresConnector", "decimal.handling.mode",
 	    "NaN or an infinity in a decimal fails the task. Debezium's default, precise, loses the value" },
 	{ ".PostgresConnector", "money.fraction.digits",
 	    "money has the scale of the database's lc_monetary if that is above Debezium's default of 2" },
 	{ "debezium.connector.jdbc.JdbcSinkConnector", "truncate.enabled",
-	    "a truncate event fails the task if it has delete.enabled=true. Debezium's default, false, keeps the rows" },
+	    "a truncate event fails the task unless it has delete.enabled=false. Debezium's default, false, keeps the rows" },
+	{ "debezium.connector.jdbc.JdbcSinkConnector", "delete.enabled",
+	    "a delete or a tombstone fails the task. Debezium's default, false, keeps the row" },
 	{ "confluent.connect.jdbc.JdbcSinkConnector", "replace.null.with.default",
 	    "a null stays null. Confluent's default, true, writes the field's default" },
 };
@@ -136,7 +140,12 @@ check_defaults(struct connect_probe *p)
 	if (connect_has_suffix(c->plugin->name, ".PostgresConnector"))
 		connect_probe_report(p, CONNECT_WARNING, "connector.class",
 		    "Unlike in Debezium, a snapshot has the rows of a partition or a child table only in the topic that gets their "
-		    "changes, and an array of several dimensions or a mask without effect fails the task.");
+		    "changes, and an array of several dimensions or a mask without effect fails the task. So does a rename that "
+		    "escapes a mask or a filter, and a change that may repeat a deferrable key. A parent's masks and column filters "
+		    "apply to its partitions.");
+	if (connect_has_suffix(c->plugin->name, ".FileStreamSourceConnector"))
+		connect_probe_report(p, CONNECT_WARNING, "connector.class",
+		    "Unlike Java's, this source follows a rotated file. It fails if the file was replaced while it was not running.");
 	if (connect_has_suffix(c->plugin->name, ".JdbcSinkConnector"))
 		connect_probe_report(p, CONNECT_WARNING, "connector.class",
 		    "Unlike Java's, this sink never stores the placeholder of a TOASTed value. It fails if it lacks the value.");

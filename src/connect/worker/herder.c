@@ -270,9 +270,12 @@ connect_to_kafka(struct connect_herder *h)
 	            && connect_table_sync(w->configs, CONNECT_ADMIN_TIMEOUT_MS, &h->error)));
 	connect_admin_free(&admin);
 	rk_arena_reset(&h->arena);
+	connect_table_keep_order(w->configs);
 	return good
 	    && (connect_table_partitions(w->configs) == 1
-	        || connect_fail(&h->error, "The config topic must have one partition"));
+	        || connect_fail(&h->error,
+	            "The config topic must have one partition. If it was given more, copy the records of partition 0 to a new "
+	            "compacted topic, and name that in config.storage.topic"));
 }
 
 static bool

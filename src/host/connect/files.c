@@ -151,6 +151,24 @@ host_path_reserve(const char *path)
 }
 
 int64_t
+host_path_successor_size(const char *path, int fd)
+{
+	struct stat named, opened;
+
+	if (stat(path, &named) != 0 || fstat(fd, &opened) != 0)
+		return -1;
+	return named.st_dev == opened.st_dev && named.st_ino == opened.st_ino ? -1 : named.st_size;
+}
+
+bool
+host_fd_is_deleted(int fd)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 && st.st_nlink == 0;
+}
+
+int64_t
 host_fd_size(int fd)
 {
 	struct stat st;

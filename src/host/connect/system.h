@@ -69,6 +69,9 @@ int host_path_open_appending(const char *path); /* creates the file, and makes i
 rk_must_use bool host_path_replace(const char *path, struct rk_str content);
 /* Locks PATH.lock until the process ends. EWOULDBLOCK: another process has it. */
 rk_must_use bool host_path_reserve(const char *path);
+/* The size of the file that has this path in place of the open one; -1: there is no other file. */
+int64_t host_path_successor_size(const char *path, int fd);
+bool host_fd_is_deleted(int fd);
 int64_t host_fd_size(int fd);
 int64_t host_fd_read_at(int fd, void *, size_t len, int64_t pos);
 rk_must_use bool host_fd_write_all(int fd, const void *, size_t len);

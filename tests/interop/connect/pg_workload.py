@@ -14,7 +14,7 @@ TYPES = {
     "bit(10)": ["1000000011"], "point": ["(1.5,-2)"], "int4[]": ["{1,NULL}", "{}"], "text[]": ['{"a,b","c\\"",NULL}'],
     "hstore": ["a=>1, b=>NULL"], "ltree": ["a.b"], "citext": ["Ab"], "tsvector": ["a b"],
 }
-CHANGED_BY_SINK = {"money", "interval", "hstore", "numeric", "timetz", "bit(1)"}
+CHANGED_BY_SINK = {"money", "hstore", "numeric", "bit(1)"}
 # Rarer types, and the limits of common ones.
 EDGES = {
     "float4": ["NaN", "-Infinity", "3.4e38"], "float8": ["Infinity", "-0", "1e-300"],

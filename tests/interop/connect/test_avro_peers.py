@@ -136,6 +136,7 @@ def test_debezium(peers, java_plugins, start_node, connect, port, check):  # noq
     for w, configs in (java, apicurio), (worker, {}):
         w.create("in", converters(registry.url, **configs) | pg.source(
             "shop", slot_name=w.group, column_exclude_list=DIFFERENT_COLUMNS, field_name_adjustment_mode="avro",
+            interval_handling_mode="numeric", include_unknown_datatypes="false",
             schema_name_adjustment_mode="avro", transforms="to", transforms_to_regex="(.*)", transforms_to_replacement=w.group + ".$1",
             transforms_to_type="org.apache.kafka.connect.transforms.RegexRouter"))
         # The workers take turns, because Apicurio can refuse one of two simultaneous registrations.

@@ -29,7 +29,7 @@ def outbox(options):
 
 # The keys whose defaults are safer than Debezium's, and the column that its schemas cannot hold.
 AS_DEBEZIUM = {"skipped.operations": "t", "decimal.handling.mode": "precise", "include.unknown.datatypes": "false",
-               "column.exclude.list": "public.edges.c_int4ss"}
+               "interval.handling.mode": "numeric", "column.exclude.list": "public.edges.c_int4ss"}
 JAVA_NULLS = {f"{role}.converter.replace.null.with.default": "true" for role in ("key", "value")}
 DELETES = "delete.tombstone.handling.mode"
 VARIANTS = {
@@ -207,7 +207,8 @@ def test_same_tables(java_plugins, start_node, port, check, seed=1):  # noqa: F8
     pg, broker = Postgres(port + 5), f"127.0.0.1:{port}"
     pg.sql(SCHEMA + every_value(1) + "ALTER TABLE items REPLICA IDENTITY FULL")
     workers, tables = start_both(broker, port, java_plugins), ["items", "typed"]
-    workers["ours"].create("in", pg.source("db", column_exclude_list=".*c_point", table_exclude_list="public.edges"))  # Debezium's sink needs PostGIS for it
+    workers["ours"].create("in", pg.source("db", column_exclude_list=".*c_point", table_exclude_list="public.edges",  # Debezium's sink needs PostGIS for it
+                                           interval_handling_mode="numeric", include_unknown_datatypes="false"))
     assert until(pg.streams)
     workload(pg, seed, 200)
     for name, worker in workers.items():

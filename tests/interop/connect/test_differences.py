@@ -101,13 +101,13 @@ def compare(check, java, ours, deliberate):
 # --- REST
 
 def normalized(body):
-    """Without what depends on the release or the clock."""
+    """Without what depends on the release or the clock, and the members that rookery adds to a file's offset."""
     if isinstance(body, list):
         return [normalized(item) for item in body]
     if not isinstance(body, dict):
         return body
     return {key: type(value).__name__ if key in ("version", "commit", "documentation", "last_modified", "trace") else normalized(value)
-            for key, value in body.items()}
+            for key, value in body.items() if key not in ("tail_len", "tail_crc")}
 
 
 class Dialog:

@@ -1,4 +1,5 @@
 """With the default settings, the copy of a PostgreSQL table is right, or a task stops with the cause."""
+import json
 import os
 import shutil
 import subprocess
@@ -7,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from cluster import ROOKERY
-from connect_lib import CONFLUENT_SINK, FILE_SINK, STRING, end_offset, payloads
+from connect_lib import CONFLUENT_SINK, FILE_SINK, FILE_SOURCE, QUICK_GROUPS, STRING, Worker, end_offset, list_topics, payloads, read_topic
+from test_access import second_listener
 from test_source_check import UNWRAP, finds, site  # noqa: F401
 from waiting import until
 
@@ -197,3 +199,214 @@ def test_login_for_other_brokers(site, check):  # noqa: F811
                             'org.apache.kafka.common.security.plain.PlainLoginModule required username="w" password="secret";'}
     finds(check, "a connector cannot send the worker's login elsewhere",
           site.check(site.pg.source("db", producer_override_bootstrap_servers=f"localhost:{site.pg.port}")), 1, "the worker's login")
+    site.worker.configs |= {"producer.sasl.mechanism": None, "producer.sasl.mechanisms": "PLAIN"}
+    finds(check, "also with librdkafka's name for the mechanism",
+          site.check(site.pg.source("db", producer_override_bootstrap_servers=f"localhost:{site.pg.port}")), 1, "the worker's login")
+
+
+def test_own_login(start_node, port, check):
+    plain = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    start_node(*QUICK_GROUPS, *second_listener(port, "SASL_PLAINTEXT"), "sasl.enabled.mechanisms=PLAIN",
+               f'listener.name.sasl_plaintext.plain.sasl.jaas.config={plain} user_own="p";')
+    worker = Worker(f"127.0.0.1:{port}", port + 2, None, configs={"producer.sasl.username": "worker", "producer.sasl.password": "secret"}).start()
+    Path("in").write_text("one\n")
+    worker.create("in", {"connector.class": FILE_SOURCE, "file": "in", "topic": "x", "producer.override.bootstrap.servers": f"127.0.0.1:{port + 3}",
+                         "producer.override.security.protocol": "SASL_PLAINTEXT", "producer.override.sasl.mechanism": "PLAIN",
+                         "producer.override.sasl.jaas.config": f'{plain} username="own" password="p";'})
+    check("the worker's credentials do not replace the connector's", until(lambda: payloads(f"127.0.0.1:{port}", "x") == ["one"]), worker.tasks("in"))
+
+
+def restart(site, name="in"):  # noqa: F811
+    """Returns the cause if the task fails again."""
+    before = site.worker.output().count("stays stopped")
+    site.worker.call("POST", f"/connectors/{name}/tasks/0/restart")
+    assert until(lambda: site.worker.output().count("stays stopped") > before)
+    return failure(site, name)
+
+
+def leaks(site):  # noqa: F811
+    return [topic for topic in list_topics(site.broker) if topic.startswith("db.") and "secret" in str(read_topic(site.broker, topic))]
+
+
+@pytest.mark.parametrize("via_root", [False, True])
+def test_masks_of_relatives(site, check, via_root):  # noqa: F811
+    named = "public." + ("leaf" if via_root else "p")
+    start(site, """CREATE TABLE p (id int PRIMARY KEY, a text, b text) PARTITION BY RANGE (id);
+                   CREATE TABLE mid PARTITION OF p FOR VALUES FROM (0) TO (10) PARTITION BY RANGE (id); CREATE TABLE leaf PARTITION OF mid DEFAULT;
+                   INSERT INTO p VALUES (1, 'secret', 'secret')""", publish_via_partition_root=via_root, column_exclude_list=named + ".b",
+          **{"column.mask.with.2.chars": named + ".a", "column.truncate.to.20.chars": ".*[.]a"})
+    site.pg.sql("INSERT INTO p VALUES (2, 'secret', 'secret')")
+    site.catch_up()
+    check.equal("a relative's rules apply, and a mask precedes truncation",
+                [e["after"] for e in payloads(site.broker, "db.public." + ("p" if via_root else "leaf"))], [{"id": n, "a": "**"} for n in (1, 2)])
+    site.stop()
+    site.pg.sql("CREATE TABLE brief PARTITION OF p DEFAULT; INSERT INTO p VALUES (11, 'secret', 'secret'); DROP TABLE brief")
+    site.worker.start()
+    site.catch_up()
+    check.equal("also for a partition that was dropped since", (leaks(site), site.ids("p" if via_root else "brief")[-1]), ([], 11))
+
+
+@pytest.mark.parametrize("change, insert, remedy", [
+    ("RENAME a TO c", "u", {"column.mask.with.2.chars": ".*[.]a,public.u.c"}),
+    ("RENAME b TO c", "u", {"column.exclude.list": "public.[uv].b,public.u.c"}),
+    ("RENAME TO w", "w", {"column.exclude.list": "public.[uvw].b"})])
+def test_renamed_columns(site, check, change, insert, remedy):  # noqa: F811
+    """The expressions still match the columns of v."""
+    rules = {"column.mask.with.2.chars": ".*[.]a", "column.exclude.list": "public.[uv].b"}
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, a text, b text); CREATE TABLE v (LIKE u)", **rules)
+    site.stop()
+    site.pg.sql(f"INSERT INTO u VALUES (1, 'secret', 'secret'); ALTER TABLE u {change}; INSERT INTO {insert} VALUES (2, 'secret', 'secret')")
+    site.worker.start()
+    check("the task stops", "was masked or excluded" in failure(site, "in"))
+    check("also after a restart", "was masked or excluded" in restart(site))
+    if change == "RENAME a TO c":
+        site.worker.create("in", site.pg.source("db", **rules | {"column.mask.with.2.chars": "public.u.c"}))
+        check("the older changes need the old name", until(lambda: "former name" in str(site.worker.tasks("in"))))
+    site.worker.create("in", site.pg.source("db", **rules | remedy))
+    check("the remedy hides the column", until(lambda: 2 in site.ids(insert)) and not leaks(site), site.worker.tasks("in"))
+
+
+def test_misspelled_mask(site, check):  # noqa: F811
+    site.worker.start()
+    for key in "column.mask.with.2.chars", "column.exclude.list":
+        finds(check, key, site.worker.call("PUT", "/connectors/in/config", site.pg.source("db") | {key: "public.t.m"}), 400, "matches no")
+    site.stream(column_exclude_list="(public.t.m)?")
+    site.pg.sql("ALTER TABLE t ADD m text; INSERT INTO t VALUES (2, 2, 'secret')")
+    check("an optional expression waits for its column", until(lambda: site.ids() == [1, 2]) and not leaks(site))
+
+
+@pytest.mark.parametrize("key, cause", [("table.include.list", "would now be lost"), ("table.exclude.list", "would now be published")])
+def test_renamed_table(site, check, key, cause):  # noqa: F811
+    site.stream(**{key: "public.t"})
+    site.pg.sql("ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (2)")
+    check("the task stops", cause in failure(site, "in") and cause in restart(site))
+    site.worker.create("in", site.pg.source("db", **{key: "public.t,public.u"}))
+    site.catch_up()
+    check.equal("the filter decides about the change", site.ids("u"), [2] * ("include" in key))
+
+
+@pytest.mark.parametrize("sql, cause", [
+    ("CREATE UNLOGGED TABLE u (id int); INSERT INTO t VALUES (2)", "unlogged table u"),
+    ('CREATE TABLE "a b" (id int); CREATE TABLE a_b (id int); INSERT INTO "a b" VALUES (1); INSERT INTO a_b VALUES (2)', "would share the topic")],
+    ids=["unlogged", "topic"])
+def test_later_table(site, check, sql, cause):  # noqa: F811
+    site.stream()
+    site.pg.sql(sql)
+    check("the task stops", cause in failure(site, "in") and cause in restart(site))
+    check("no topic has rows of two tables", 2 not in site.ids("a_b"))
+
+
+def test_deferrable_key(site, check):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY DEFERRABLE, n int); ALTER TABLE u REPLICA IDENTITY FULL; INSERT INTO u VALUES (1, 1), (2, 2)")
+    copy(site, "u")
+    site.pg.sql("UPDATE u SET n = -n; UPDATE u SET id = 3 WHERE id = 2; UPDATE u SET id = 2 WHERE id = 3; INSERT INTO u VALUES (7, 7)")
+    check("changes that cannot repeat a key are copied", follows(site, "u"), site.worker.tasks("in"))
+    site.pg.sql("UPDATE u SET id = id + 1")
+    check("others stop the task", "deferrable" in failure(site, "in") and "deferrable" in restart(site))
+    site.worker.create("in", site.pg.source("db", schema_include_list="public", message_key_columns="public.u:n"))
+    site.catch_up()
+
+
+def test_exact_values(site, check):  # noqa: F811
+    values = "'1 month -1 day 00:00:00.000001', B'0010', B'10', '01:02:03.5+02', '{24:00-05:30,00:00+00}', '{1234.5}'"
+    start(site, f"""CREATE TABLE u (id int PRIMARY KEY, i interval, a varbit, b varbit(8), z timetz, zs timetz[], ms money[]);
+                    CREATE TABLE copy.typed (LIKE u INCLUDING ALL); INSERT INTO u VALUES (1, {values})""")
+    site.pg.sql(f"INSERT INTO u VALUES (2, {values}), (3, '-178000000 years', B'', B'0', '12:00-00:30:15', NULL, NULL)")
+    copy(site, "u", "typed")
+    check("they are copied exactly", follows(site, "u", "typed"), (site.pg.rows("copy.typed"), site.worker.tasks("typed")))
+    copy(site, "u", field_exclude_list="ms")
+    check("also into a new table", until(lambda: site.pg.rows("copy.out") == [{k: v for k, v in row.items() if k != "ms"} for row in site.pg.rows("u")]))
+    site.pg.sql("CREATE TABLE m (id int PRIMARY KEY, m text); INSERT INTO m VALUES (1, '$1,234.50'), (2, '1234.5');"
+                "CREATE TABLE copy.money (id int PRIMARY KEY, m money)")
+    copy(site, "m", "money")
+    check("a money column takes text", until(lambda: [row["m"] for row in site.pg.rows("copy.money")] == ["$1,234.50"] * 2), site.worker.tasks("money"))
+
+
+def test_deletes_need_a_choice(site, check):  # noqa: F811
+    start(site)
+    site.pg.sql("DELETE FROM t; INSERT INTO t VALUES (2)")
+    config = site.pg.sink("postgres", topics="db.public.t", collection_name_format="copy.out")
+    del config["delete.enabled"]
+    site.worker.create("out", config)
+    check("the sink stops", "delete.enabled=true" in failure(site, "out"))
+    copy(site, "t", delete_enabled=False)
+    check("or keeps the row with that key", until(lambda: len(site.pg.rows("copy.out")) == 2))
+
+
+def command(site, name, *arguments):  # noqa: F811
+    subprocess.run([ROOKERY, name, "--bootstrap-server", site.broker, *arguments], check=True)
+
+
+def delete_records(site, offset):  # noqa: F811
+    Path("cut.json").write_text(json.dumps({"version": 1, "partitions": [{"topic": "x", "partition": 0, "offset": offset}]}))
+    command(site, "delete-records", "--offset-json-file", "cut.json")
+
+
+def written(name="out"):
+    return Path(name).read_text().split() if os.path.exists(name) else []
+
+
+def test_lost_group_offsets(site, check):  # noqa: F811
+    def send(text, *options):
+        subprocess.run(["kcat", "-b", site.broker, "-P", "-t", "x", *options], input=text, text=True, check=True)
+
+    send("0\n")
+    delete_records(site, 1)
+    send("1\n", "-X", "transactional.id=x")
+    site.worker.start().create("out", {"connector.class": FILE_SINK, "topics": "x", "file": "out", "value.converter": STRING})
+    check("a new sink starts at the log start, and commits past a marker",
+          until(lambda: [o["offset"]["kafka_offset"] for o in site.worker.offsets("out")] == [3]) and written() == ["1"], site.worker.offsets("out"))
+    site.worker.stop()
+    send("3\n4\n")
+    delete_records(site, 4)
+    command(site, "consumer-groups", "--delete", "--group", "connect-out")
+    site.worker.start()
+    check("a sink whose offsets are gone is not new", "has no offset for it" in failure(site, "out"))
+    site.worker.call("PUT", "/connectors/out/stop")
+    assert until(lambda: site.worker.call("DELETE", "/connectors/out/offsets")[0] == 200)
+    site.worker.call("PUT", "/connectors/out/resume")
+    check("until its offsets are reset", until(lambda: written() == ["1", "4"]), written())
+
+
+def copy_file(site):  # noqa: F811
+    site.worker.configs["value.converter"] = STRING
+    site.worker.start().create("in", {"connector.class": FILE_SOURCE, "topic": "x", "file": "in"})
+    site.worker.create("out", {"connector.class": FILE_SINK, "topics": "x", "file": "out"})
+
+
+def test_rotated_files(site, check):  # noqa: F811
+    with open("in", "w", buffering=1) as old:
+        old.write("a\n")
+        copy_file(site)
+        assert until(lambda: written() == ["a"])
+        os.rename("in", "in.1")
+        os.rename("out", "out.1")
+        Path("in").touch()
+        Path("out").touch()
+        old.write("b\nc")
+    Path("in").write_text("d\n")
+    check("both connectors follow a rotation", until(lambda: written() == ["b", "c", "d"]), written())
+    site.worker.stop()
+    Path("in").write_text("e\nf\n")
+    site.worker.start()
+    check("a position is not applied to another file", "truncated or replaced" in failure(site, "in") and written()[-1] == "d")
+
+
+def test_more_partitions(site, check):  # noqa: F811
+    """With these counts, the offset's key moves to higher and to lower partitions."""
+    Path("in").write_text("0\n")
+    copy_file(site)
+    counts = [0]
+    for count in 7, 8, 9, 10, 11:
+        assert until(lambda: written() == list(map(str, counts))), written()
+        command(site, "topics", "--alter", "--topic", "connect-(offset|status)", "--partitions", str(count))
+        with open("in", "a") as f:
+            print(count, file=f)
+        counts.append(count)
+        assert until(lambda: written()[-1] == str(count))
+        site.worker.stop()
+        check.equal(f"the latest offset of {count} partitions", [o["offset"]["position"] for o in site.worker.start().offsets("in")], [os.path.getsize("in")])
+    command(site, "topics", "--alter", "--topic", "connect-config", "--partitions", "60")
+    site.worker.call("PUT", "/connectors/in/pause")
+    site.worker.await_state("in", "PAUSED")
+    check.equal("the configs stay in order", {record.partition for record in read_topic(site.broker, "connect-config")}, {0})

@@ -139,7 +139,7 @@ def test_unmatched_names(site, check):
     result = site.check(site.pg.source("db", column_exclude_list="public.t.n,t.n", message_key_columns="public.t:id,absent",
                                        **{"column.mask.hash.SHA-256.with.salt.pepper": "public.t.n,public.t.m"}))
     for key in "column.exclude.list", "column.mask.hash.*", "item 1 of message.key.columns":
-        finds(check, key, result, 0, f"Expression 2 of {key} matches no")
+        finds(check, key, result, 1, f"Expression 2 of {key} matches no")
     check("neither the others nor the salt are named", "Expression 1" not in result[1] and "pepper" not in result[1], result)
     finds(check, "a sink's topic", site.check(site.pg.sink("postgres", topics="absent")), 0, "The topic absent does not exist")
 
