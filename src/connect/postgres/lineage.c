@@ -40,7 +40,7 @@ connect_pg_lineage_open(struct connect_pg_source *src, const struct connect_conn
 	struct connect_pg_lineage *l = &src->lineage;
 	char *rest;
 
-	*l = (struct connect_pg_lineage){ rk_set_make(src->arena, 64), rk_set_make(src->arena, 64) };
+	*l = (struct connect_pg_lineage){ .matched = rk_set_make(src->arena, 64), .topics = rk_set_make(src->arena, 64) };
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++)
 		for (uint32_t i = 0; i < rk_countof(keys); i++)
 			if (p->value != NULL && connect_after_prefix(p->key, keys[i]) != NULL)
