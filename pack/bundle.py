@@ -138,6 +138,8 @@ def stage(prefix: Path, licenses: Path, options: argparse.Namespace) -> list[Pat
         programs[prefix / "bin/rookery-connect-worker"] = options.worker
         shared.update(dependencies(options.worker))
     files = {**programs, **{prefix / "lib" / name: file for name, file in shared.items()}}
+    if options.kind == "archive":  # a wheel's tag names the glibc that it needs
+        check_portable(list(files.values()))
     for target, source in files.items():
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(source, target)
@@ -158,7 +160,7 @@ def archive(work: Path, options: argparse.Namespace) -> Path:
     top = work / f"rookery-{options.version}"
     for folder in "bin", "share":  # not the systemd unit and its setup, which have absolute paths
         shutil.copytree(options.installed / folder, top / folder, symlinks=True)
-    check_portable(stage(top, top / "licenses", options))
+    stage(top, top / "licenses", options)
     file = work / f"{top.name}-linux-{platform.machine()}.tar.gz"
     with tarfile.open(file, "w:gz", compresslevel=6) as tar:
         tar.add(top, top.name, filter=owned_by_root)
