@@ -13,7 +13,6 @@ import pytest
 
 from cluster import INTEROP, KAFKA, ROOKERY, ROOT, sh
 from examples import Example, sections
-from health_lib import with_http
 from node import Node
 from raw import Conn, batch
 from system_fixtures import ONE_NODE
@@ -140,6 +139,12 @@ def test_command_options(reader, start_node):
     reader.run(help, "consumer-groups", "--partitions")
     reader.run(options, "Created topic logs.\n2\n")
     reader.check.equal("both commands use the profile", reader.run(profiles).count("logs\n"), 2)
+
+
+def with_http(cluster):
+    """A loopback listener accepts only the node's own names."""
+    for m in cluster.members:
+        m.extra = [f"rookery.http.listeners=node{m.id}:9644"]
 
 
 def test_cluster_commands(reader, start_cluster):

@@ -261,6 +261,8 @@ look(struct cmd_source *s)
 	char *text = cmd_source_get(s, &len);
 	if (text == NULL)
 		snprintf(s->why + strlen(s->why), sizeof s->why - strlen(s->why), ". %s", off);
+	else if (len > 12 && memcmp(text + 8, " 403", 4) == 0)
+		fails(s, "%s refused the request. Use the node's IP address, or add that name to its rookery.page.names", s->name);
 	else if (strncmp(text, "HTTP/1.", 7) != 0 || !cmd_usage_read(&s->usage, (struct rk_str){text, (int32_t)len}))
 		fails(s, "%s responded, but not with a rookery broker's metrics. %s", s->name, off);
 	else {
