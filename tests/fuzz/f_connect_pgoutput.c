@@ -87,8 +87,9 @@ static void
 read_column(const uint8_t *head, struct rk_str text, struct rk_arena *a)
 {
 	uint8_t flags = head[3];
-	struct connect_pg_modes modes = { head[4] % 3, head[4] / 3 % 5, head[4] / 15 % 4, flags & INTERVAL_STRINGS,
-		flags & HSTORE_MAPS, true, rk_lit("unavailable"), "" };
+	struct connect_pg_modes modes = { .decimals = head[4] % 3, .times = head[4] / 3 % 5, .binary = head[4] / 15 % 4,
+		.interval_strings = flags & INTERVAL_STRINGS, .hstore_maps = flags & HSTORE_MAPS, .includes_unknown = true,
+		.placeholder = rk_lit("unavailable"), .unknown_strings = head[4] / 60 % 2 };
 	struct connect_pg_type type = { columns[head[1] % rk_countof(columns)].name,
 		modifiers[head[2] % rk_countof(modifiers)], flags & IS_ENUM ? "a,b" : NULL, flags & IS_ARRAY, false, NULL };
 	struct connect_pg_codec codec;
