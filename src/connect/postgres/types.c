@@ -83,12 +83,19 @@ add_field(struct rk_arena *a, struct connect_schema *s, const char *name, enum c
 	connect_schema_add(a, s, name, connect_schema_primitive(type, optional));
 }
 
+/* Those of the database's lc_monetary. PostgreSQL allows at most 10. */
+static int32_t
+money_digits(const struct connect_pg_codec *c)
+{
+	return (int32_t)rk_min(rk_max(c->modifier, 0), 10);
+}
+
 /* A numeric's modifier is 4 + (precision << 16 | scale), where the scale has 11 bits and a sign. */
 static int32_t
 numeric_scale(const struct connect_pg_codec *c)
 {
 	if (c->mapping->family == MONEY)
-		return c->modes->has_money_scale ? c->modes->money_scale : (int32_t)rk_max(c->modifier, 2);
+		return c->modes->has_money_scale ? c->modes->money_scale : (int32_t)rk_max(money_digits(c), 2);
 	return (((c->modifier - 4) & 0x7ff) ^ 0x400) - 0x400;
 }
 
@@ -231,7 +238,7 @@ with_scale(struct rk_str text, int32_t scale, struct rk_arena *a)
 static struct rk_str
 money_text(const struct connect_pg_codec *c, struct rk_str text, struct rk_arena *a)
 {
-	int32_t digits = (int32_t)rk_min(rk_max(c->modifier, 0), 10), scale = numeric_scale(c);
+	int32_t digits = money_digits(c), scale = numeric_scale(c);
 	bool is_negative = false, has_digit = false;
 	uint64_t units = 0, per_whole = 1;
 
