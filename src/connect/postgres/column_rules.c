@@ -261,3 +261,18 @@ connect_pg_rule_apply(const struct connect_pg_column *c, bool is_placeholder, st
 	else if (v->text.len > c->rule->length)
 		v->text.len = v->type == CONNECT_BYTES ? c->rule->length : prefix_len(v->text, c->rule->length);
 }
+
+bool
+connect_pg_match_column(struct connect_pg_source *src, struct connect_list tables, struct connect_patterns patterns,
+    const char *column, bool *matches)
+{
+	char name[800];
+
+	*matches = false;
+	for (uint32_t i = 0; i < tables.count && patterns.count > 0 && !*matches; i++) {
+		snprintf(name, sizeof name, "%s.%s", tables.at[i], column);
+		if (!connect_patterns_match(patterns, rk_str_of(name), matches, src->error))
+			return false;
+	}
+	return true;
+}

@@ -132,21 +132,6 @@ static const char columns_sql[] = "SELECT attrelid, attnum, attname FROM pg_attr
                                   "WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND NOT attisdropped";
 
 bool
-connect_pg_match_column(struct connect_pg_source *src, struct connect_list tables, struct connect_patterns patterns,
-    const char *column, bool *matches)
-{
-	char name[800];
-
-	*matches = false;
-	for (uint32_t i = 0; i < tables.count && patterns.count > 0 && !*matches; i++) {
-		snprintf(name, sizeof name, "%s.%s", tables.at[i], column);
-		if (!connect_patterns_match(patterns, rk_str_of(name), matches, src->error))
-			return false;
-	}
-	return true;
-}
-
-bool
 connect_pg_is_hidden(struct connect_pg_source *src, struct connect_list tables, const char *column, bool *is)
 {
 	bool good = connect_pg_match_column(src, tables, src->options.columns.exclude, column, is);

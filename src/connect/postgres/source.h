@@ -152,9 +152,7 @@ rk_must_use bool connect_pg_claim_topic(struct connect_pg_source *, const struct
 /* Sets the table's names, and fails if it would publish a column that was hidden. */
 rk_must_use bool connect_pg_lineage_load(struct connect_pg_source *, struct connect_pg *, struct connect_pg_table *,
     uint32_t oid, const struct connect_pg_message *relation);
-/* Whether the column of any of the tables matches; whether it is masked or excluded. */
-rk_must_use bool connect_pg_match_column(struct connect_pg_source *, struct connect_list tables,
-    struct connect_patterns, const char *column, bool *matches);
+/* Whether the column of any of the tables is masked or excluded. */
 rk_must_use bool connect_pg_is_hidden(struct connect_pg_source *, struct connect_list tables, const char *column,
     bool *is);
 
@@ -164,6 +162,9 @@ void connect_pg_rules_read(struct connect_pg_options *, struct connect_connector
 /* The start of a rule's key, without any salt; NULL: it changes no values. */
 const char *connect_pg_rule_key(const struct connect_pg_options *, uint32_t index, struct connect_patterns *columns);
 bool connect_pg_rule_hides(const struct connect_pg_options *, uint32_t index, struct connect_patterns *columns);
+/* Whether the column of any of the tables matches. */
+rk_must_use bool connect_pg_match_column(struct connect_pg_source *, struct connect_list tables,
+    struct connect_patterns, const char *column, bool *matches);
 /* Sets the column's rule, and returns the schema of its field in the row; NULL: that failed. */
 const struct connect_schema *connect_pg_rules_attach(struct connect_pg_source *, struct connect_pg_table *,
     struct connect_pg_column *, struct connect_pg_type, bool is_in_key);
