@@ -178,7 +178,7 @@ START_TEST(a_refusal_names_the_rule_the_value_and_the_limit)
 	violates(create("t", 5, 2, ""), "Topic 't' would violate policy a: the partition count is 5, but "
 	    "rookery.policy.a.partitions.max allows at most 4.");
 	violates(create("t", -1, 2, ""), "is 1, but rookery.policy.a.partitions.min requires at least 2");
-	violates(create("t", 2, -1, ""), "the replication factor is 1");
+	violates(create("t", 2, 1, ""), "the replication factor is 1");
 	violates(create("t1", 2, 2, ""), "name.pattern, which is '[a-z]+'");
 	ok(create("t", 2, 2, ""));
 	violates(grow("t", 5), "partitions.max");
