@@ -36,7 +36,7 @@ struct check {
 	uint32_t readable; /* no byte from here on is read */
 	uint32_t size;     /* of the segment */
 	int64_t began_ms;
-	bool in_job, cancelled;
+	bool in_job;
 	bool located;      /* the first batch must have exactly the offset order.next */
 	struct st_order order;
 	struct st_epochs epochs;
@@ -224,7 +224,7 @@ on_checked(struct st_bring *b)
 {
 	struct check *c = rk_of(b, struct check, bring);
 
-	if (b->log != NULL && !c->cancelled)
+	if (b->log != NULL && !c->bring.outdated)
 		remember(b->log, c->result, UNUSED_MS);
 	release(c);
 	st_bring_tell(b);
@@ -258,7 +258,7 @@ check_at(struct st_log *l, const struct st_segment *s, uint32_t pos)
 {
 	rk_list_each(&l->brings, m) {
 		const struct check *c = check_of(m);
-		if (c != NULL && !c->cancelled && c->file == s->log && c->result.pos <= pos && pos < c->stop)
+		if (c != NULL && !c->bring.outdated && c->file == s->log && c->result.pos <= pos && pos < c->stop)
 			return c;
 	}
 	return NULL;
@@ -427,14 +427,4 @@ st_check_note_append(struct st_log *l)
 	k->written[0] = k->written[1];
 	k->written[1].offset = l->end;
 	k->written[1].until_ms = now_ms + TRUSTED_MS;
-}
-
-void
-st_check_forget(struct st_log *l)
-{
-	rk_list_each(&l->brings, m)
-		if (check_of(m) != NULL)
-			check_of(m)->cancelled = true;
-	rk_mem_put(l->hot->check.checked);
-	l->hot->check = (struct st_check_log){ 0 };
 }

@@ -50,5 +50,4 @@ struct st_check_request {
 rk_must_use enum rk_err st_check_read(struct st_log *, const struct st_place *, struct st_check_request *);
 bool st_check_is_fresh(const struct st_log *, int64_t offset); /* the records from there on need no check now */
 void st_check_note_append(struct st_log *);                    /* before the log's end moves */
-void st_check_forget(struct st_log *);                         /* the log's files change: nothing is trusted */
 #endif

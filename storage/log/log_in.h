@@ -414,6 +414,7 @@ uint32_t st_log_floor(const struct st_log *, int64_t offset); /* the segment wit
 /* Offset below which a start after a crash has nothing to read. */
 int64_t st_log_recovery_point(const struct st_log *);
 void st_log_forget_recent(struct st_log *);
+void st_log_forget_checks(struct st_log *); /* the log's files change: nothing is trusted (read_check.h) */
 
 /* --- segment_trim.c */
 rk_must_use enum rk_err st_log_cut_excess(struct st_log *);
@@ -568,6 +569,7 @@ struct st_bring {
 	int64_t offset;      /* that a reader waits for; -1: it is a search */
 	struct rk_lack lack; /* what is to be read */
 	uint32_t rounds;     /* so often something was brought: not for ever (st_bring_patient) */
+	bool outdated;       /* the log's files have changed since it began (st_log_forget_checks) */
 	void (*again)(struct st_bring *); /* it is there; also when the log is gone */
 	void (*drop)(struct st_bring *);  /* nobody comes back: frees it */
 };

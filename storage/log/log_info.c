@@ -1,5 +1,6 @@
 /* log_info.c - accessors for a log's state in memory. None of them opens a file. */
 #include "storage/log/log_in.h"
+#include "base/mem.h"
 #include "base/wary.h"
 
 int64_t
@@ -76,11 +77,20 @@ st_log_floor(const struct st_log *l, int64_t offset)
 }
 
 void
+st_log_forget_checks(struct st_log *l)
+{
+	rk_list_each(&l->brings, m)
+		rk_of(m, struct st_bring, in)->outdated = true;
+	rk_mem_put(l->hot->check.checked);
+	l->hot->check = (struct st_check_log){ 0 };
+}
+
+void
 st_log_forget_recent(struct st_log *l)
 {
 	rk_assert(l->hot != NULL);
 	l->hot->recent_count = l->hot->brought_count = 0;
-	st_check_forget(l);
+	st_log_forget_checks(l);
 }
 
 void

@@ -30,7 +30,7 @@ st_log_free_hot(struct st_log *l)
 	st_commit_leave(l);
 	st_checkpoint_leave(l);
 	st_verify_forget(l);
-	st_check_forget(l);
+	st_log_forget_checks(l);
 	st_epochs_free(&h->epochs);
 	st_producers_free(h->producers);
 	st_resume_free(l->dir, &h->resume.next);

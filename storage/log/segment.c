@@ -652,7 +652,7 @@ st_segment_cut(struct st_log *l, struct st_segment *s, uint32_t pos, int64_t off
 
 	rk_assert(pos <= s->bytes && offset >= s->base);
 	st_damage_cancel_scrub(l, s->base, s->base);
-	st_check_forget(l);
+	st_log_forget_checks(l);
 	st_damage_clear(l, s->base, pos, UINT32_MAX);
 	enum rk_err err = st_segment_indexed(l, s);
 	if (err == RK_OK)
