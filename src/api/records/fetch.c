@@ -39,7 +39,7 @@ struct want { /* one partition that is fetched */
 	int64_t check_bytes; /* its part of the fetch's check budget */
 };
 enum { COMES_MS = 10000 }; /* a fetch without any records waits so long for them, whatever the client said */
-enum { CHECK_MS = 50 };    /* one that has enough waits so long for checks */
+enum { CHECK_MS = 5 };     /* one that has enough waits so long for checks */
 enum { ABORTED_BYTES_MAX = 256 << 20 };
 struct fetch {
 	struct api_call *call;
