@@ -185,6 +185,20 @@ check_shape(struct meta_plan *p, const struct kp_broker_registration_req *q, str
 	return RK_OK;
 }
 
+/* A process that registers again leaves out the directories that have failed, perhaps before a heartbeat names them. */
+static void
+lose_omitted_directories(struct meta_plan *p, const struct kp_broker_registration_req *q,
+    const struct kp_register_broker_record *old)
+{
+	struct rk_uuid *omitted = rk_arena_get(p->arena, (size_t)rk_max(old->log_dirs.len, 0), sizeof *omitted);
+	int32_t count = 0;
+
+	for (int32_t i = 0; omitted != NULL && q->log_dirs.len > 0 && i < old->log_dirs.len; i++)
+		if (!meta_has_uuid(q->log_dirs.at, q->log_dirs.len, old->log_dirs.at[i]))
+			omitted[count++] = old->log_dirs.at[i];
+	meta_directories_offline(p, old, omitted, count);
+}
+
 static enum rk_err
 register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q, int64_t *epoch, struct rk_str *why)
 {
@@ -209,7 +223,9 @@ register_broker(struct meta_plan *p, const struct kp_broker_registration_req *q,
 	if (same)
 		RK_RARE("controller: a process registers again");
 	*epoch = same ? old.broker_epoch : p->base_offset + p->mark;
-	if (!same)
+	if (same)
+		lose_omitted_directories(p, q, &old);
+	else
 		clean_up(p, q, &old);
 	add_registration(p, q, same ? &old : NULL, *epoch);
 	return RK_OK;

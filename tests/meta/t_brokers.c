@@ -132,15 +132,13 @@ beat(int32_t id, bool fence, bool stop_it)
 static int64_t former = -1; /* the epoch that it names as its previous one */
 
 static int16_t
-comes(int32_t id, struct rk_uuid incarnation)
+comes_with(int32_t id, struct rk_uuid incarnation, struct rk_uuid dir)
 {
 	struct kp_broker_registration_req q;
 	struct kp_broker_registration_res r = { 0 };
 	struct kp_broker_registration_req_features f[16];
-	struct rk_uuid dir = { { 9, 9, 9 } };
 
 	kp_defaults(&kp_broker_registration_req_d, &q);
-	rk_put32(dir.id + 12, (uint32_t)id);
 	q.broker_id = id;
 	q.incarnation_id = incarnation;
 	q.previous_broker_epoch = former;
@@ -154,6 +152,15 @@ comes(int32_t id, struct rk_uuid incarnation)
 			meta_supported[i].max };
 	meta_register_broker(&t_plan, 4, &q, &r);
 	return r.error_code;
+}
+
+static int16_t
+comes(int32_t id, struct rk_uuid incarnation)
+{
+	struct rk_uuid dir = { { 9, 9, 9 } };
+
+	rk_put32(dir.id + 12, (uint32_t)id);
+	return comes_with(id, incarnation, dir);
 }
 
 /* 0: its session has expired. 1: it asks to be fenced. */
@@ -293,6 +300,7 @@ START_TEST(repeated_rejections_are_logged_once_for_each_broker)
 }
 END_TEST
 
+/* In the second run, a repeated registration leaves the directory out before the heartbeat names it. */
 START_TEST(what_lay_in_a_failed_directory_is_led_by_others)
 {
 	struct kp_broker_registration_change_record two_dirs;
@@ -306,6 +314,8 @@ START_TEST(what_lay_in_a_failed_directory_is_led_by_others)
 	two_dirs.log_dirs.at = dirs;
 	two_dirs.log_dirs.len = 2;
 	meta_plan_add(&t_plan, KP_BROKER_REGISTRATION_CHANGE_RECORD, &two_dirs);
+	if (_i == 1)
+		ck_assert_int_eq(comes_with(1, broker(1).incarnation_id, dirs[1]), 0);
 
 	struct kp_broker_heartbeat_req q;
 	struct kp_broker_heartbeat_res r = { 0 };
@@ -425,7 +435,7 @@ main(void)
 	tcase_add_test(c, brokers_are_visited_up_to_the_highest_id);
 	tcase_add_test(c, a_second_process_is_refused_while_the_first_lives);
 	tcase_add_test(c, repeated_rejections_are_logged_once_for_each_broker);
-	tcase_add_test(c, what_lay_in_a_failed_directory_is_led_by_others);
+	tcase_add_loop_test(c, what_lay_in_a_failed_directory_is_led_by_others, 0, 2);
 	tcase_add_test(c, who_lost_nothing_stays_eligible);
 	tcase_add_test(c, when_all_lose_power_the_first_who_is_back_leads);
 	tcase_add_test(c, who_may_have_lost_something_waits_for_the_others);
