@@ -89,8 +89,9 @@ on_replaced(struct st_replace *r, enum rk_err err)
 void
 st_known_claims_save(struct st_known_claims *k, struct st_dir *d, struct rk_uuid origin)
 {
+	static const struct rk_uuid foreign = { { UINT8_MAX } };
 	/* The original keeps its proof through a start at which its volume looks like another. */
-	const struct rk_uuid copy = rk_uuid_zero(k->recorded) ? (struct rk_uuid){ { UINT8_MAX } } : k->recorded;
+	const struct rk_uuid copy = rk_uuid_zero(k->recorded) ? foreign : k->recorded;
 	const struct rk_uuid recorded[] = { [ST_LINEAGE_COPY] = copy, [ST_LINEAGE_OWNER] = origin };
 	struct saving *s = rk_new(struct saving);
 	struct st_replace *r = &s->replace;
