@@ -133,7 +133,7 @@ def test_incremental_copy_from_kafka(check):
     check.equal("the copy has changed nothing in the store", objects(), before)
 
 
-@pytest.mark.parametrize("kind", ["ext4", "btrfs"])
+@pytest.mark.parametrize("kind", ["ext4", pytest.param("btrfs", marks=pytest.mark.long)])  # ./dev test lacks mkfs.btrfs
 def test_volume_snapshot(check, kind):
     """A copy of the whole file system has the same inodes and times."""
     if reason := disk_image.missing(kind):
