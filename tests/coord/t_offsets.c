@@ -13,6 +13,7 @@ enum { UNSTABLE = -88 };
 static struct coord *coord;
 static struct coord_group_asker asker;
 static bool told;
+static int64_t retention_ms; /* that commits ask for, in versions 2 to 4 */
 static int16_t asked_in; /* version */
 static struct rk_uuid topic_id; /* what commits name as that of "t" */
 
@@ -27,6 +28,7 @@ begin(void)
 {
 	broker_made = attach;
 	asked_in = 8;
+	retention_ms = -1;
 	broker_begin();
 	topic_is("__consumer_offsets", 1, 1);
 	topic_is("t", 2, 1);
@@ -87,6 +89,7 @@ say(int64_t offset, const struct coord_group_txn *txn, const char *member, int32
 	q.group_id = rk_lit("g");
 	q.member_id = rk_str_of(member);
 	q.generation_id_or_member_epoch = generation;
+	q.retention_time_ms = retention_ms;
 	q.topics.at = &t;
 	q.topics.len = 1;
 	bool waits = coord_group_commit(shard(), &asker, &q, txn, &res);
@@ -324,6 +327,48 @@ START_TEST(an_offset_without_a_topic_id_gets_one_when_it_is_loaded)
 }
 END_TEST
 
+static const struct coord_offset *
+stored(void)
+{
+	return coord_offset_get(&coord_group_get(home(), rk_lit("g"))->offsets, rk_lit("t"), 0);
+}
+
+START_TEST(an_offset_with_its_own_retention_does_not_outlive_its_topic)
+{
+	asked_in = 4;
+	retention_ms = 3600000;
+	ck_assert_int_eq(plain(6), RK_OK);
+	again();
+	ck_assert_int_eq(fetched(true), 6);
+	ck_assert_int_eq(stored()->keep_ms, retention_ms);
+	topic_id.id[0] ^= 1; /* as if the topic had been replaced while the group had no coordinator */
+	ck_assert_int_eq(plain(7), RK_OK);
+	again();
+	ck_assert_int_eq(fetched(true), -1);
+}
+END_TEST
+
+START_TEST(a_version_1_offset_gets_a_topic_id_and_keeps_its_retention)
+{
+	int64_t now_ms = rk_wall(home()->all->env);
+	struct kp_offset_commit_key k = { rk_lit("g"), rk_lit("t"), 0 };
+	struct kp_offset_commit_value v = { .offset = 6, .metadata = rk_lit(""), .commit_timestamp = now_ms,
+		.expire_timestamp = now_ms + 3600000 };
+	struct kp_pair record = { coord_bytes(1, &kp_offset_commit_key_d, 0, &k, &b.arena),
+		coord_bytes(1, &kp_offset_commit_value_d, 1, &v, &b.arena) };
+
+	ck_assert_int_eq(coord_group_write(home(), &record, 1, NULL), RK_OK);
+	settle();
+	for (int i = 0; i < 2; i++) {
+		again();
+		pass(1), pass(1);
+	}
+	ck_assert(!stored()->lacks_id && rk_uuid_eq(stored()->topic_id, topic_id));
+	ck_assert_int_eq(core_end(part("__consumer_offsets", 0)), 2);
+	ck_assert_int_eq(stored()->keep_ms, 3600000);
+}
+END_TEST
+
 enum { MANY = 400 };
 
 /* Commits an offset with 4,000 bytes of metadata and without a topic ID for each partition of a new topic. */
@@ -462,6 +507,8 @@ main(void)
 		what_is_not_in_the_transaction_is_refused, a_zombies_epoch_is_fenced,
 		offsets_that_exceed_one_batch_all_get_a_topic_id,
 		offsets_that_exceed_one_batch_all_expire,
+		an_offset_with_its_own_retention_does_not_outlive_its_topic,
+		a_version_1_offset_gets_a_topic_id_and_keeps_its_retention,
 		an_offset_without_a_topic_id_gets_one_when_it_is_loaded, a_former_coordinator_returns_no_offset,
 		 members_are_checked_when_they_are_named,
 		a_group_goes_with_what_is_pending, what_a_transaction_is_about_to_say_more_of_does_not_expire,

@@ -406,7 +406,7 @@ START_TEST(the_offsets_of_a_deleted_topic_are_removed_in_slices)
 }
 END_TEST
 
-START_TEST(a_new_topic_inherits_no_offset_that_was_stored_without_a_topic_id)
+START_TEST(a_new_topic_inherits_no_offset_that_has_its_own_retention)
 {
 	struct kp_offset_commit_req_topics_partitions p = { .committed_metadata = RK_STR_NULL };
 	struct kp_offset_commit_req_topics t = { .name = rk_lit("t"), .partitions = { &p, 1 } };
@@ -431,7 +431,8 @@ static void
 apply_offset(struct coord_groups *home, int64_t producer, struct rk_uuid topic)
 {
 	struct kp_offset_commit_key k = { rk_lit("g"), rk_lit("t"), 0 };
-	struct kp_offset_commit_value v = { .commit_timestamp = rk_wall(one_node()->env), .topic_id = topic };
+	struct kp_offset_commit_value v = { .commit_timestamp = rk_wall(one_node()->env), .topic_id = topic,
+		.expires_ms = -1 };
 
 	coord_offset_apply(home, &(struct coord_entry){ .producer_id = producer,
 	    .key = coord_bytes(1, &kp_offset_commit_key_d, 0, &k, one_arena()),
@@ -903,7 +904,7 @@ main(void)
 		a_huge_produce_creates_few_logs_in_a_turn,
 		records_are_deleted_and_offsets_listed_in_steps, epochs_are_looked_up_in_steps, groups_are_deleted_in_steps,
 		the_offsets_of_a_deleted_topic_are_removed_in_slices,
-		a_new_topic_inherits_no_offset_that_was_stored_without_a_topic_id,
+		a_new_topic_inherits_no_offset_that_has_its_own_retention,
 		a_late_tombstone_spares_the_pending_offset_of_a_new_topic,
 		committed_pieces_are_audited_when_leadership_is_lost,
 		anyones_topics_are_created_and_deleted_in_pieces, too_many_records_are_still_refused_as_a_whole,

@@ -267,11 +267,12 @@ coord_offset_apply(struct coord_groups *home, const struct coord_entry *e)
 			o->leader_epoch = v.leader_epoch;
 			o->commit_date_ms = v.commit_timestamp;
 			o->commit_ms = rk_instant_of(home->all->env, rk_max(v.commit_timestamp, 1));
-			o->keep_ms = v.expire_timestamp < 0 ? -1 : rk_max(v.expire_timestamp - rk_max(v.commit_timestamp, 1), 0);
+			int64_t expires_ms = rk_max(v.expires_ms, v.expire_timestamp);
+			o->keep_ms = expires_ms < 0 ? -1 : rk_max(expires_ms - rk_max(v.commit_timestamp, 1), 0);
 			/* A record without an ID means the topic of now, not a later one of that name. */
 			const struct core_topic *t = rk_uuid_zero(v.topic_id) ? core_topic_named(home->core, k.topic) : NULL;
 			o->topic_id = t != NULL ? t->id : v.topic_id;
-			o->lacks_id = rk_uuid_zero(v.topic_id) && o->keep_ms < 0; /* version 1 has room for none */
+			o->lacks_id = rk_uuid_zero(v.topic_id);
 			o->mirrored = v.mirrored;
 			o->record = e->offset;
 			if (e->producer_id >= 0)
@@ -397,13 +398,11 @@ add_offset(struct commit *x, const struct coord_group *g, struct rk_str topic, s
 	v.leader_epoch = p->committed_leader_epoch;
 	v.metadata = p->committed_metadata.len < 0 ? rk_lit("") : p->committed_metadata;
 	v.commit_timestamp = rk_wall(x->home->all->env) + rk_clock_behind_ms(x->home->all->env);
-	v.expire_timestamp = expire_ms;
+	v.expires_ms = expire_ms;
 	v.topic_id = id;
 	v.mirrored = x->mirrored;
-	/* An expiry of its own can be told in version 1 alone. */
-	int16_t version = expire_ms >= 0 ? 1 : VALUE_MAX;
 	x->record[x->records++] = (struct kp_pair){ key_of(g, topic, p->partition_index, a),
-		x->mirrored && v.offset < 0 ? RK_STR_NULL : coord_bytes(version, &kp_offset_commit_value_d, version, &v, a) };
+		x->mirrored && v.offset < 0 ? RK_STR_NULL : coord_bytes(VALUE_MAX, &kp_offset_commit_value_d, VALUE_MAX, &v, a) };
 }
 
 static void
@@ -847,7 +846,8 @@ static struct rk_str
 value_with_id(const struct coord_offset *o, struct rk_arena *a)
 {
 	struct kp_offset_commit_value v = { .offset = o->offset, .leader_epoch = o->leader_epoch, .metadata = o->metadata,
-		.commit_timestamp = o->commit_date_ms, .expire_timestamp = -1, .topic_id = o->topic_id, .mirrored = o->mirrored };
+		.commit_timestamp = o->commit_date_ms, .expire_timestamp = -1, .topic_id = o->topic_id, .mirrored = o->mirrored,
+		.expires_ms = o->keep_ms < 0 ? -1 : rk_max(o->commit_date_ms, 1) + o->keep_ms };
 
 	return coord_bytes(VALUE_MAX, &kp_offset_commit_value_d, VALUE_MAX, &v, a);
 }
