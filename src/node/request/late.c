@@ -11,6 +11,8 @@
 #include "base/say.h"
 #include "protocol/field.h"
 #include "protocol/gen/keys.h"
+#include "protocol/gen/leave_group.h"
+#include "protocol/gen/offset_commit.h"
 #include "src/api/security/audit.h"
 #include "src/api/security/audit_items.h"
 #include "src/node/inside.h"
@@ -20,10 +22,25 @@
 enum { DEFAULT_TIMEOUT_MS = 30000 }; /* that of Kafka's clients, for a request that states none */
 enum lateness { IN_TIME, CLIENT_LEFT, TIMED_OUT, NODE_STALLED, UNANSWERED };
 
-/* Markers have a rule of their own: late_markers.c. */
+static bool
+removes_by_instance_id(const struct kp_leave_group_req *q)
+{
+	for (int32_t i = 0; i < q->members.len; i++)
+		if (q->members.at[i].member_id.len <= 0)
+			return true;
+	return false;
+}
+
+/* A member's request is fenced by its generation or member ID, but one from outside the group is not. A consumer that
+ * assigns its own partitions commits exactly as --reset-offsets does, and its late commit could undo as much.
+ * Markers have a rule of their own: late_markers.c. */
 static bool
 changes_something(const struct node_call *k)
 {
+	if (k->api.head.key == KP_OFFSET_COMMIT)
+		return ((const struct kp_offset_commit_req *)k->api.req)->generation_id_or_member_epoch < 0;
+	if (k->api.head.key == KP_LEAVE_GROUP)
+		return removes_by_instance_id(k->api.req);
 	return api_audited(k->row) && k->api.head.key != KP_WRITE_TXN_MARKERS;
 }
 

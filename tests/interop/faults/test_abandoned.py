@@ -1,12 +1,16 @@
 """An admin request whose client has given up does not undo the changes that the client made afterwards."""
 import socket
+import threading
 import time
 
+import confluent_kafka
 import pytest
 
 from cluster import BROKER, CONTROLLER, sh
+from command import tool
 from raw import Closed, batch
 from schema import Client, decode, encode, errors
+from system_fixtures import ONE_NODE
 from waiting import until
 
 DELETE = encode("delete_topics", 3, topic_names=["t"], timeout_ms=30000)
@@ -119,6 +123,72 @@ def test_late_request_that_a_broker_serves(start_cluster, check):
     with cluster[1].conn(60) as client:
         check.equal("the record is there", client.read_all("t"), [(0, b"record")])
         check.equal("a request that is sent again is carried out", client.delete_records("t", {0: -1})[0][0], 0)
+
+
+def start_alone(start_cluster):
+    cluster = start_cluster(["rookery"], flat=True, lines=ONE_NODE)
+    assert cluster.create("t", replicas=1) == 0
+    with cluster[1].conn(60) as client:
+        assert until(lambda: client.produce("t", batch([b"record"] * 5))[0] == 0)
+    return cluster, cluster[1]
+
+
+def start_offset(cluster, command):
+    return [row[3] for row in tool(cluster, f"{command} --describe --group g").rows() if row[:2] == ["g", "t"]]
+
+
+@pytest.mark.parametrize("command, api, version, body", [
+    ("consumer-groups", "offset_commit", 8, {"topics": [{"name": "t", "partitions": [{"partition_index": 0, "committed_offset": 5}]}]}),
+    ("share-groups", "alter_share_group_offsets", 0, {"topics": [{"topic_name": "t", "partitions": [{"partition_index": 0, "start_offset": 5}]}]})],
+    ids=["consumer", "share"])
+def test_late_reset(start_cluster, check, command, api, version, body):
+    cluster, node = start_alone(start_cluster)
+    tool(cluster, f"{command} --reset-offsets --group g --topic t --to-offset 1 --execute").require()
+    request = encode(api, version, group_id="g", **body)
+    with node.conn(60) as stays, node.conn(60) as leaves:
+        stays.api_versions(), leaves.api_versions()
+        node.pause()
+        stays.send(*request), leaves.send(*request)
+        leaves.close()
+        time.sleep(STUCK_S)
+        node.resume()
+        check("the request is dropped", is_dropped(stays, api, version))
+    check.equal("the offset is unchanged", start_offset(cluster, command), ["1"])
+    with node.conn(60) as client:
+        client.send(*request)
+        check.equal("a request that is sent again is carried out", errors(decode(api, version, client.answer()[1])), set())
+    check.equal("and moves the offset", start_offset(cluster, command), ["5"])
+
+
+def test_late_removal_of_a_static_member(start_cluster, check):
+    cluster, node = start_alone(start_cluster)
+    with node.conn(60) as admin, node.conn(60) as member:
+        admin.api_versions(), member.api_versions()
+        node.pause()
+        admin.send(*encode("leave_group", 4, group_id="g", members=[{"member_id": "", "group_instance_id": "i"}]))
+        member.send(*encode("leave_group", 4, group_id="g", members=[{"member_id": "m", "group_instance_id": "i"}]))
+        member.send(*encode("offset_commit", 8, group_id="g", member_id="m", generation_id_or_member_epoch=1, topics=[]))
+        time.sleep(STUCK_S)
+        node.resume()
+        check("the admin's request is dropped", is_dropped(admin, "leave_group", 4))
+        check("a member's requests are served", not is_dropped(member, "leave_group", 4) and not is_dropped(member, "offset_commit", 8))
+
+
+def test_consumer_with_manual_assignment(start_cluster, check):
+    """Its commits have no generation either."""
+    cluster, node = start_alone(start_cluster)
+    consumer = confluent_kafka.Consumer({"bootstrap.servers": cluster.bootstrap(), "group.id": "g", "enable.auto.commit": False, "log_level": 0})
+    consumer.assign([confluent_kafka.TopicPartition("t", 0, 0)])
+    consumer.commit(offsets=[confluent_kafka.TopicPartition("t", 0, 1)], asynchronous=False)
+    node.pause()
+    threading.Timer(STUCK_S, node.resume).start()
+    consumer.commit(offsets=[confluent_kafka.TopicPartition("t", 0, 2)], asynchronous=False)
+    check("the first attempt was dropped", "this node was stalled" in node.words())
+    check.equal("the client has committed again by itself", start_offset(cluster, "consumer-groups"), ["2"])
+    consumer.close()
+    with node.conn(60) as client:
+        client.send(*encode("offset_commit", 8, group_id="g", topics=[{"name": "t", "partitions": [{"partition_index": 0, "committed_offset": 3}]}]))
+    check("a commit counts although its client did not wait for the response", until(lambda: start_offset(cluster, "consumer-groups") == ["3"]))
 
 
 def test_partitioned_broker(start_cluster, check):
