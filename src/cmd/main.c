@@ -95,7 +95,7 @@ manual(void)
 	    "\\fIcommand\\fR [\\fIoption\\fR ...]\n"
 	    ".SH DESCRIPTION\n"
 	    "One program runs a node and administers a cluster. A command that has the name of a Kafka script\n"
-	    "has the same options, output and exit status. Each command is also installed as\n"
+	    "has the same options and output. A command exits with 1 if a change fails. Each command is also installed as\n"
 	    "\\fBrookery\\-\\fIcommand\\fR. An unreachable broker is reported at once, with the cause,\n"
 	    "whereas Kafka's tools retry for a minute.\n.PP\n"
 	    "Every command that connects takes \\fB\\-b\\fR for the brokers' addresses, or reads bootstrap.servers\n"

@@ -120,6 +120,8 @@ ask(struct job *j, struct cut *c)
 
 static int delete (struct job *j)
 {
+	bool failed = false;
+
 	puts("Executing records delete operation");
 	if (!find_leaders(j))
 		return cmd_fail(j->a, "%s", j->c.why);
@@ -129,6 +131,7 @@ static int delete (struct job *j)
 	for (uint32_t i = 0; i < j->cuts; i++) {
 		struct cut *c = &j->cut[i];
 		char name[80];
+		failed |= c->err != RK_OK;
 		if (c->err == RK_OK)
 			printf("partition: %s-%d\tlow_watermark: %" PRId64 "\n", c->topic,
 			    c->partition, c->low);
@@ -142,7 +145,7 @@ static int delete (struct job *j)
 			cmd_read_error(&j->json, rk_json_get(c->entry, "offset"), "the offset must be -1, or from 0 to the "
 			    "partition's high watermark");
 	}
-	return 0;
+	return failed;
 }
 
 static int
@@ -188,7 +191,7 @@ const struct cmd_spec cmd_delete_records_spec = {
     .count = rk_countof(opts),
     .summary = "Deletes the records of partitions below an offset.",
     .about = "Advances the log start offset of partitions. Records below it can no longer be read. A segment file is "
-        "deleted once all its records are below it.",
+        "deleted once all its records are below it. The exit status is 1 if the deletion fails for any partition.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -70,12 +70,21 @@ static const struct cmd_opt opts[] = {
     {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show additional columns, such as epochs."},
 };
 
+static bool any_error; /* has been reported by this command */
+
+void
+cmd_groups_note_error(void)
+{
+	any_error = true;
+	cmd_out_discard();
+}
+
 int
 cmd_groups_wrong(const char *fmt, ...)
 {
 	va_list ap;
 
-	cmd_out_discard();
+	cmd_groups_note_error();
 	fputs("\nError: ", stdout);
 	va_start(ap, fmt);
 	vprintf(fmt, ap);
@@ -89,7 +98,7 @@ cmd_groups_broke(const struct cmd_groups_job *j, const char *fmt, ...)
 {
 	va_list ap;
 
-	cmd_out_discard();
+	cmd_groups_note_error();
 	printf("\nError: Executing %s group command failed due to ", j->kind->name);
 	va_start(ap, fmt);
 	vprintf(fmt, ap);
@@ -375,11 +384,12 @@ print_deleted(struct cmd_spots *s, enum rk_err whole)
 		snprintf(number, sizeof number, "%d", p->partition);
 		printf("%-*.*s %-10s ", width, p->topic.len, p->topic.at,
 		    p->partition < 0 ? "-" : number);
-		if (e == RK_OK)
+		if (e == RK_OK) {
 			printf("%-15s\n", "Successful");
-		else
-			printf("Error: %s: %s\n", cmd_java_error(e, name, sizeof name),
-			    rk_err_text(e));
+			continue;
+		}
+		printf("Error: %s: %s\n", cmd_java_error(e, name, sizeof name), rk_err_text(e));
+		cmd_groups_note_error();
 	}
 }
 
@@ -610,8 +620,8 @@ check_numbers(struct cmd_groups_job *j)
 	return 0;
 }
 
-int
-cmd_groups_run(struct cmd_args *a, const struct cmd_groups_kind *kind, int (*act)(struct cmd_groups_job *))
+static int
+connect_and_act(struct cmd_args *a, const struct cmd_groups_kind *kind, int (*act)(struct cmd_groups_job *))
 {
 	struct cmd_groups_job j = {.kind = kind, .a = a};
 	const char *config = cmd_text(a, "command-config");
@@ -625,6 +635,17 @@ cmd_groups_run(struct cmd_args *a, const struct cmd_groups_kind *kind, int (*act
 	rc = rc != 0 ? rc - 1 : act(&j);
 	cmd_client_close(&j.c);
 	return rc;
+}
+
+int
+cmd_groups_run(struct cmd_args *a, const struct cmd_groups_kind *kind, int (*act)(struct cmd_groups_job *))
+{
+	bool changes = cmd_given(a, "delete") || cmd_given(a, "delete-offsets")
+	    || (cmd_given(a, "reset-offsets") && cmd_given(a, "execute"));
+
+	any_error = false;
+	int rc = connect_and_act(a, kind, act);
+	return rc == 0 && changes && any_error ? 1 : rc;
 }
 
 static int
@@ -660,8 +681,8 @@ const struct cmd_spec cmd_consumer_groups_spec = {
 	"Offsets can be reset only while a group has no members. Without --execute, the new offsets are only printed. "
 	"Resetting the offsets of a group that does not exist creates it, which sets the starting position of a new "
 	"consumer.\n.PP\n"
-	"Like Kafka's tool, this command exits with 0 even if a group does not exist or the operation is rejected. "
-	"Check the message on standard output. With --json, errors go to standard error and the exit status is 1.",
+	CMD_GROUPS_EXIT_STATUS " Like Kafka's tool, --list, --describe and a dry run print their errors on standard output "
+	"and exit with 0. With --json, errors go to standard error and the exit status is 1.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

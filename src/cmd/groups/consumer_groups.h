@@ -34,7 +34,11 @@ struct cmd_groups_job {
 	uint32_t ids;
 };
 
-/* Kafka's command says on standard output what went wrong, and ends with 0 all the same. */
+#define CMD_GROUPS_EXIT_STATUS "The exit status is 1 if any part of a deletion or of an executed reset fails."
+
+/* After this, a command that was asked to change something exits with 1. The next two functions call it. */
+void cmd_groups_note_error(void);
+/* Kafka's command says on standard output what went wrong, and goes on. Returns 0. */
 int cmd_groups_wrong(const char *fmt, ...) rk_format(1, 2);
 /* The same when it cannot go on; returns the kind's exit status for that. */
 int cmd_groups_broke(const struct cmd_groups_job *, const char *fmt, ...) rk_format(2, 3);

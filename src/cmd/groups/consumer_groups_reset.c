@@ -333,6 +333,10 @@ reset_all(struct reset *r)
 			rc = cmd_groups_reset_time(r->j, &r->at);
 		if (rc == 0)
 			rc = prepare(r, p->group, &p->spots);
+		if (rc == 0 && !there && p->spots.count == 0 && r->way != FILE_ && cmd_given(r->j->a, "execute")) {
+			cmd_fail(r->j->a, "group \"%.*s\" does not exist, so no offset was reset", p->group.len, p->group.at);
+			cmd_groups_note_error();
+		}
 		if (rc == 0 && p->spots.count > 0 && cmd_given(r->j->a, "execute"))
 			rc = r->j->kind->commit != NULL ? r->j->kind->commit(r->j, p->group, &p->spots)
 			    : cmd_group_commit(&r->j->c, p->group, &p->spots) ? 0 : cmd_groups_failed(r->j, 2) + 1;

@@ -157,6 +157,8 @@ print_deleted(struct cmd_client *c, const struct cmd_spots *s, const struct kp_d
 	for (uint32_t i = 0; i < s->count; i++) {
 		const char *why = outcome(c, res, s->at[i].topic, &left_out);
 		printf("%-*.*s %s%s\n", width, TEXT(s->at[i].topic), why == NULL ? "Successful" : "Error: ", why == NULL ? "" : why);
+		if (why != NULL)
+			cmd_groups_note_error();
 	}
 }
 
@@ -241,6 +243,7 @@ refused(struct cmd_groups_job *j, struct cmd_spots *s, const struct kp_alter_sha
 		if (res->error_code != 0 || s->at[i].err != RK_OK)
 			printf("%s%.*s-%d", said++ == 0 ? "" : ", ", TEXT(s->at[i].topic), s->at[i].partition);
 	puts("]");
+	cmd_groups_note_error();
 	return j->kind->broken + 1;
 }
 
@@ -386,8 +389,8 @@ const struct cmd_spec cmd_share_groups_spec = {
         "exist creates it, which sets the starting position of its first member.\n.PP\n"
         "--describe --records queries the partition leaders, and needs the same ACLs as --describe. Consecutive "
         "records in the same state share one line.\n.PP\n"
-        "Like Kafka's tool, this command exits with 0 even if a group does not exist or the operation is rejected. "
-        "Check the message on standard output. With --records, it exits with 1 if a partition could not be described.",
+        CMD_GROUPS_EXIT_STATUS " Like Kafka's tool, --list, --describe and a dry run print their errors on standard "
+        "output and exit with 0. With --records, the command exits with 1 if a partition could not be described.",
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

@@ -225,6 +225,7 @@ tell_gone(const struct cmd_groups_job *j, const struct gone *x)
 	for (uint32_t i = 0; i < j->ids; i++) {
 		if (x[i].topics_err == RK_OK)
 			continue;
+		cmd_groups_note_error();
 		if (topics_bad++ == 0)
 			puts("Deletion of some associated internal topics failed:");
 		printf("* Internal topics of the streams group '%.*s' could not be deleted due to: %s: %s\n", TEXT(j->id[i]),
@@ -432,8 +433,7 @@ const struct cmd_spec cmd_streams_groups_spec = {
         "A group keeps its initial topology. To run another topology under the same application.id, stop the "
         "application and --delete the group. To reprocess all input, stop the application and run --reset-offsets "
         "--all-input-topics --to-earliest --delete-all-internal-topics --execute.\n.PP\n"
-        "Like Kafka's tool, this command exits with 0 even if a reset or deletion is rejected. Check the message on "
-        "standard output.",
+        CMD_GROUPS_EXIT_STATUS,
     .help_exit = 1,
     .bare_exit = 1,
     .run = run,

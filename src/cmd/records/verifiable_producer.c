@@ -225,7 +225,7 @@ run(struct cmd_args *a)
 	j.rd->destroy(j.rk);
 	rk_mem_put(j.state.spread.id);
 	cmd_props_free(&j.props);
-	return cmd_rd_stopped() ? 128 + cmd_rd_signal() : j.state.failed;
+	return cmd_rd_stopped() ? 128 + cmd_rd_signal() : j.state.failed || j.acked < j.sent;
 }
 
 const struct cmd_spec cmd_verifiable_producer_spec = {
@@ -239,7 +239,7 @@ const struct cmd_spec cmd_verifiable_producer_spec = {
 	"Sends 0, 1, 2, ... as records and prints a line of JSON for each event: startup_complete, "
 	"producer_send_success and producer_send_error for each record, shutdown_complete and "
 	"tool_data at the end. "
-	"A record that could not be delivered is not sent again.",
+	"A record that could not be delivered is not sent again, and the exit status is then 1.",
     .help_exit = 1,
     .bare_exit = 0,
     .run = run,

@@ -325,10 +325,14 @@ drop(struct cmd_acls_job *j, const struct cmd_acls_wish *w)
 	}
 	if (!cmd_client_call(&j->c, CMD_DECIDER, KP_DELETE_ACLS, &q, &r))
 		return wrong_answer(j);
-	for (int32_t i = 0; i < r.filter_results.len; i++)
-		if (!cmd_client_good(&j->c, r.filter_results.at[i].error_code,
-			r.filter_results.at[i].error_message))
+	for (int32_t i = 0; i < r.filter_results.len; i++) {
+		const struct kp_delete_acls_res_filter_results *f = &r.filter_results.at[i];
+		if (!cmd_client_good(&j->c, f->error_code, f->error_message))
 			return wrong_answer(j);
+		for (int32_t k = 0; k < f->matching_acls.len; k++)
+			if (!cmd_client_good(&j->c, f->matching_acls.at[k].error_code, f->matching_acls.at[k].error_message))
+				return wrong_answer(j);
+	}
 	return 0;
 }
 

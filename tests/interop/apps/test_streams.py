@@ -9,7 +9,7 @@ import pytest
 
 from apps_lib import append, create, jars, kill, launch, logs_no_error, produce, stop
 from cluster import KAFKA
-from command import count, rookery, tool
+from command import count, rookery, status_after_change, tool
 from waiting import until
 
 ARGUMENTS = [
@@ -99,7 +99,8 @@ def test_tool(node, exactly, kafka_tools, check):
         got = run(f"streams-groups --bootstrap-server {node.bootstrap()} {line.replace('X', prefix)}")
         out = re.sub(r"\b[kr]-app", "X-app", got.out).splitlines()
         error = next((x for x in got.err.splitlines() if x and not re.match(STACK_TRACE, x)), "")
-        return got.status, out if "--topology" in line else sorted(out), re.sub("(states are:|scenarios:|at a time).*", r"\1", error)
+        status = got.status if run is rookery else status_after_change(line, got)
+        return status, out if "--topology" in line else sorted(out), re.sub("(states are:|scenarios:|at a time).*", r"\1", error)
 
     def compare(lines):
         for line in lines:

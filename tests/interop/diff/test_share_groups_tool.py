@@ -5,7 +5,7 @@ A scene yields the arguments of its commands. X-new and X-old stand for groups o
 import re
 from pathlib import Path
 
-from command import count, rookery, tool
+from command import count, rookery, status_after_change, tool
 from share_stage import stage
 
 LONG = "a-name-that-is-longer-than-a-column-is-wide"
@@ -112,7 +112,7 @@ def outcome(run, prefix, node, line):
     name, rest = line.split(" ", 1) if line[:1].isalpha() else ("share-groups", line)
     server = "" if line == "--version" else f"--bootstrap-server {node.bootstrap()}"
     got = run(f"{name} {server} {rest.replace('X-', prefix)}")
-    return got.status, plain(got.out), plain(got.err)
+    return got.status if run is rookery else status_after_change(line, got), plain(got.out), plain(got.err)
 
 
 def test_tools(kafka_tools, namespace, start_kafka_node, start_node, check):

@@ -58,3 +58,10 @@ def background(log, line, *more, stdin=subprocess.DEVNULL, **options):
 def count(pattern, text):
     """The number of lines that match a regular expression."""
     return sum(1 for line in text.splitlines() if re.search(pattern, line))
+
+
+def status_after_change(line, theirs):
+    """The status of rookery's group command, given the Result of Kafka's tool, which exits with 0 after a failed change."""
+    changes = re.search(r"--delete|--execute", line)
+    failed = re.search(r"Error: |Deletion of some ", theirs.out)
+    return 1 if changes and failed else theirs.status

@@ -14,7 +14,7 @@ import pytest
 import group_members
 import txn_members
 from cluster import KAFKA, ROOKERY
-from command import Result, count, rookery
+from command import Result, count, rookery, status_after_change
 from raw import Conn, batch
 from waiting import until
 
@@ -159,7 +159,8 @@ def play(check, kafka_tools, kind, *scenes):
         rules = VARYING + [(r"\d+ *", "N")] * (scene is aborts)
         for line in scene(x):
             got, order = run(line), sorted if scene is aborts or re.search(UNORDERED, line) else list
-            yield line.replace(" " + B, ""), got.status, order(plain(got.out, rules)), order(plain(got.err, rules))
+            status = status_after_change(line, got) if x == "k" else got.status
+            yield line.replace(" " + B, ""), status, order(plain(got.out, rules)), order(plain(got.err, rules))
 
     for scene in scenes:
         for wanted, got in zip(list(results(kafka_tools, "k")), results(rookery, "r"), strict=True):
