@@ -65,6 +65,7 @@ enum coord_share_reset { COORD_FROM_LATEST, COORD_FROM_EARLIEST, COORD_FROM_DURA
 struct coord_share_conf {
 	int32_t session_ms, heartbeat_ms, assignment_ms;
 	int32_t lock_ms, deliveries, locks; /* of a record; of a record, at most; records of a partition in flight, at most */
+	bool has_limit;                     /* the group's own configs set deliveries */
 	int32_t delay_ms;                   /* before a released record is delivered again */
 	enum coord_share_reset reset;       /* where a queue without a start begins */
 	int64_t reset_ms;                   /* COORD_FROM_DURATION: so long ago */

@@ -1,5 +1,6 @@
 /* t_queue.c - claims about queues, as members see them: who gets which records, and what is kept of it. */
 #include "src/access/acl.h"
+#include "src/core/problems.h"
 #include "tests/api/queue_help.h"
 
 #define is ck_assert_str_eq
@@ -225,6 +226,7 @@ START_TEST(poison_travels_in_less_company_and_is_given_up)
 {
 	char acks[32];
 
+	group_config_is("share.delivery.count.limit", "5");
 	produce(0, 1, 16);
 	is(fetch(&m[0], ""), "0-15");
 	is(fetch(&m[0], "0-15:r"), "0-15x2");
@@ -244,8 +246,95 @@ START_TEST(poison_travels_in_less_company_and_is_given_up)
 }
 END_TEST
 
+START_TEST(without_a_chosen_limit_no_record_is_given_up)
+{
+	char want[32];
+
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "0-0");
+	for (int delivery = 2; delivery < 300; delivery++) {
+		struct member *holder = &m[delivery - 2];
+		if (delivery % 3 == 0)
+			is(ack(holder, "0:r"), "ok");
+		else if (delivery % 3 == 1)
+			later(LOCK_MS);
+		leaves(holder);
+		go();
+		snprintf(want, sizeof want, "0-0x%d", (int)rk_min(delivery, 255));
+		is(fetch(holder + 1, ""), want);
+	}
+	share_crash();
+	is(kept_as(0), "0: 0-0x255 available");
+	is(fetch(&m[500], ""), "0-0x255");
+	is(ack(&m[500], "0:j"), "ok");
+	is(kept_as(0), "1:");
+}
+END_TEST
+
+/* The partition's only member crashes whenever it gets offset 0, and so the broker forgets the queue each time. */
+START_TEST(a_record_that_keeps_returning_starves_no_other)
+{
+	kept[0].start = 0;
+	kept[0].at[0].deliveries = kept[0].at[1].deliveries = kept[0].at[2].deliveries = 5;
+	produce(0, 1, 4);
+	is(fetch(&m[0], ""), "3-3");
+	is(fetch(&m[0], "3:a"), "0-0x6");
+	leaves(&m[0]);
+	go();
+	is(fetch(&m[1], ""), "1-1x6");
+	produce(0, 1, 2);
+	is(fetch(&m[1], "1:a"), "4-5");
+	is(fetch(&m[1], "4-5:a"), "2-2x6");
+	is(fetch(&m[1], "2:a"), "0-0x7");
+}
+END_TEST
+
+START_TEST(records_with_the_highest_count_take_turns_in_a_full_window)
+{
+	group_config_is("share.partition.max.record.locks", "100");
+	kept[0].start = 0;
+	kept[0].at[0].deliveries = kept[0].at[1].deliveries = 255;
+	produce(0, 2, 100);
+	is(fetch(&m[0], ""), "2-99");
+	is(fetch(&m[0], "2-99:a"), "0-0x255");
+	is(fetch(&m[0], "0:r"), "1-1x255");
+	is(fetch(&m[0], "1:r"), "0-0x255");
+	is(fetch(&m[0], "0:a"), "100-199");
+}
+END_TEST
+
+static const char *
+problem(void)
+{
+	const struct core_problem *x = core_problems_next(b.core, NULL);
+
+	return x == NULL ? "none" : x->text;
+}
+
+START_TEST(a_record_that_keeps_returning_is_a_problem_until_it_is_finished)
+{
+	kept[0].start = 0;
+	kept[0].at[0].deliveries = 3;
+	kept[0].at[1].deliveries = 5;
+	produce(0, 1, 2);
+	is(fetch(&m[0], ""), "0-0x4");
+	is(fetch(&m[0], "0:r"), "0-0x5");
+	is(problem(), "Share group g can stall in t-0, because no consumer has accepted or rejected the record at "
+	    "offset 1 in 5 or more deliveries");
+	is(fetch(&m[0], "0:r"), "0-0x6");
+	is(fetch(&m[0], "0:r"), "1-1x6");
+	is(ack(&m[0], "1:a"), "ok");
+	ck_assert_ptr_nonnull(strstr(problem(), "offset 0 in 6 "));
+	group_config_is("share.delivery.count.limit", "5");
+	is(fetch(&m[0], ""), "waits");
+	is(kept_as(0), "2:");
+	is(problem(), "none");
+}
+END_TEST
+
 START_TEST(a_lower_limit_and_a_count_from_nowhere_end_deliveries)
 {
+	group_config_is("share.delivery.count.limit", "5");
 	kept[0].start = 0;
 	kept[0].at[0].deliveries = INT16_MAX;
 	kept[0].at[1].deliveries = 1;
@@ -649,7 +738,7 @@ static struct {
 	int64_t until_ms;
 	bool done;
 } record[RECORDS + 16];
-static bool heard[CROWD];
+static bool heard[CROWD], limited;
 
 static int32_t
 below(int32_t n)
@@ -673,7 +762,7 @@ hear(void)
 		for (int32_t k = 0; k < p->acquired_records.len; k++)
 			for (int64_t o = p->acquired_records.at[k].first_offset; o <= p->acquired_records.at[k].last_offset; o++) {
 				snprintf(base, sizeof base, " %" PRId64 " ", record[o].batch);
-				ck_assert(strstr(sent, base) != NULL && p->acquired_records.at[k].delivery_count <= 5);
+				ck_assert(strstr(sent, base) != NULL && (!limited || p->acquired_records.at[k].delivery_count <= 5));
 				ck_assert(!record[o].done && (record[o].holder == 0 || record[o].until_ms <= b.w.now_ms));
 				record[o].holder = i + 1;
 				record[o].until_ms = b.w.now_ms + LOCK_MS;
@@ -744,17 +833,22 @@ crowd(void)
 			if (!m[i].waits)
 				works(i, end, "a");
 	ck_assert_int_eq(atoll(kept_as(0)), end);
+	for (int64_t o = 0; o < end; o++)
+		ck_assert(limited || record[o].done);
 }
 
 START_TEST(in_a_crowd_no_record_is_shared_stuck_or_delivered_when_it_is_done)
 {
-	for (uint64_t number = 1; number <= 6; number++) {
+	for (uint64_t number = 1; number <= 12; number++) {
 		share_over();
 		share_begin();
 		seed = number << 32;
 		memset(record, 0, sizeof record);
 		group_config_is("share.partition.max.record.locks", "100");
 		group_config_is("share.delivery.delay.ms", number % 2 ? "0" : "300");
+		limited = number <= 6;
+		if (limited)
+			group_config_is("share.delivery.count.limit", "5");
 		crowd();
 	}
 }
@@ -775,6 +869,10 @@ main(void)
 		a_write_that_fails_takes_its_acknowledgements_back,
 		a_lock_runs_out_unless_it_is_renewed,
 		poison_travels_in_less_company_and_is_given_up, redeliveries_halve_however_the_records_were_batched,
+		without_a_chosen_limit_no_record_is_given_up,
+		a_record_that_keeps_returning_starves_no_other,
+		records_with_the_highest_count_take_turns_in_a_full_window,
+		a_record_that_keeps_returning_is_a_problem_until_it_is_finished,
 		a_lower_limit_and_a_count_from_nowhere_end_deliveries,
 		a_late_acknowledgement_waits_until_the_archived_record_is_written,
 		no_more_are_in_flight_than_the_group_allows,

@@ -22,6 +22,18 @@ copies(void)
 	group_config_is("errors.deadletterqueue.copy.record.enable", "true");
 }
 
+START_TEST(a_dead_letter_topic_turns_the_default_limit_on)
+{
+	kept[0].start = 0;
+	kept[0].at[0].deliveries = 4;
+	produce(0, 1, 1);
+	is(fetch(&m[0], ""), "0-0x5");
+	is(ack(&m[0], "0:r"), "ok");
+	ck_assert_ptr_nonnull(strstr(letters, "offset=0 group=g delivery.count=5 "));
+	is(kept_as(0), "1:");
+}
+END_TEST
+
 START_TEST(rejected_and_exhausted_records_are_dead_letters_and_gaps_are_not)
 {
 	group_config_is("share.delivery.count.limit", "2");
@@ -241,6 +253,7 @@ int
 main(void)
 {
 	const TTest *const all[] = {
+		a_dead_letter_topic_turns_the_default_limit_on,
 		rejected_and_exhausted_records_are_dead_letters_and_gaps_are_not,
 		a_letter_leaves_only_when_a_new_leader_would_know_of_it,
 		copies_have_key_and_value_of_any_codec_and_from_the_disk,

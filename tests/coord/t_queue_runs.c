@@ -284,7 +284,7 @@ history(uint64_t number)
 		if (die < 12)
 			k.now_ms += below(40);
 		if (die == 0)
-			k.deliveries = 2 + (int32_t)below(4);
+			k.deliveries = below(3) == 0 ? COORD_UNLIMITED : 2 + (int32_t)below(4);
 		(die < 12 ? expire : die < 30 ? lock : die < 55 ? acknowledge : die < 85 ? write_on : die < 88 ? disown
 		    : die < 96 ? archive : die < 98 ? cut : start_anew)();
 		compare();

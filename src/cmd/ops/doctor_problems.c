@@ -163,6 +163,18 @@ advise_dead_letters(const struct report *r)
 }
 
 static void
+advise_stuck_record(const struct report *r)
+{
+	cmd_doctor_on(r->d, rk_lit("the consumers' hosts"), "repair the application or the service that it waits for, or "
+	    "let it reject the record");
+	cmd_doctor_or(r->d, "gives up such records with a dead letter in TOPIC, which needs "
+	    "errors.deadletterqueue.group.enable=true",
+	    "configs --alter --group=%s --add-config errors.deadletterqueue.topic.name=TOPIC", r->name);
+	cmd_doctor_or(r->d, "the group skips each record with 5 deliveries, now and in the future",
+	    "configs --alter --group=%s --add-config share.delivery.count.limit=5", r->name);
+}
+
+static void
 advise_transaction_timeout(const struct report *r)
 {
 	cmd_doctor_on(r->d, rk_lit("the producer's host"), "lower transaction.timeout.ms to the broker's limit");
@@ -258,6 +270,7 @@ static const struct kind {
 	{ "poll_timeout", advise_poll, true, true },
 	{ "join_rejected", advise_join, false, true },
 	{ "dead_letters_failing", advise_dead_letters, false, true },
+	{ "share_record_stuck", advise_stuck_record, false, true },
 	{ "transaction_timeout", advise_transaction_timeout, false, true },
 	{ "topic_missing", advise_missing, false, true },
 	{ "controller_cloned", advise_clone, false, false },

@@ -74,7 +74,7 @@ coord_share_conf(const struct coord_all *all, struct rk_str group)
 		.locks = c->group_share_partition_max_record_locks, .renew = true, .dead = rk_lit("") };
 }
 
-/* Texts of a conf_group are gone with the walk that found them, so these two are taken at once. */
+/* Texts of a conf_group are gone with the walk that found them, so these are taken at once. */
 static void
 take_text(struct coord_share_conf *s, struct rk_str name, struct rk_str value)
 {
@@ -84,6 +84,7 @@ take_text(struct coord_share_conf *s, struct rk_str name, struct rk_str value)
 	rk_assert(name.len > 0 && value.len >= 0);
 	if (rk_str_is(name, "errors.deadletterqueue.topic.name"))
 		coord_group_set(&s->dead, v);
+	s->has_limit |= rk_str_is(name, "share.delivery.count.limit");
 	if (!rk_str_is(name, "share.auto.offset.reset"))
 		return;
 	s->reset = rk_str_is(v, "earliest") ? COORD_FROM_EARLIEST : COORD_FROM_LATEST;
@@ -102,7 +103,7 @@ take_share(struct own *o, const struct conf_group *f, struct coord_share_conf te
 		.locks = f->share_partition_max_record_locks, .delay_ms = f->share_delivery_delay_ms, .reset = texts.reset,
 		.reset_ms = texts.reset_ms, .committed = f->share_isolation_level == CONF_READ_COMMITTED,
 		.renew = f->share_renew_acknowledge_enable, .dead_copy = f->errors_deadletterqueue_copy_record_enable,
-		.dead = texts.dead };
+		.dead = texts.dead, .has_limit = texts.has_limit };
 	if (texts.dead.len < 0)
 		coord_group_set(&o->share.dead, rk_lit(""));
 }

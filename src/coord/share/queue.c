@@ -158,11 +158,12 @@ expire(struct coord_queue *q, const struct coord_rules *k)
 struct coord_rules
 coord_queue_rules(struct coord_queue *q, const struct coord_share_conf *c)
 {
-	struct coord_rules k = { .now_ms = now_of(q->home), .renew = c->renew,
-		.deliveries = (int32_t)rk_min(c->deliveries, COORD_DELIVERIES_MAX),
+	bool letters = c->dead.len > 0 && core_share_version(q->home->all->core) >= 2;
+	bool limited = letters || c->has_limit || q->home->has_limit; /* only the operator can choose to give records up */
+	struct coord_rules k = { .now_ms = now_of(q->home), .renew = c->renew, .letters = letters,
+		.deliveries = limited ? (int32_t)rk_min(c->deliveries, COORD_DELIVERIES_MAX) : COORD_UNLIMITED,
 		.lock_ms = (int32_t)rk_min(c->lock_ms, COORD_DUE_MAX_MS),
-		.delay_ms = (int32_t)rk_min(c->delay_ms, COORD_DUE_MAX_MS),
-		.letters = c->dead.len > 0 && core_share_version(q->home->all->core) >= 2 };
+		.delay_ms = (int32_t)rk_min(c->delay_ms, COORD_DUE_MAX_MS) };
 
 	rk_assert(k.deliveries > 0 && k.lock_ms > 0);
 	q->lettered |= k.letters;
@@ -355,6 +356,7 @@ was_written(struct coord_queue *q, enum rk_err err)
 		q->phase = q->phase == COORD_UNSAID ? COORD_OPEN : q->phase;
 		if (k.delay_ms > 0)
 			coord_queue_due(q, k.now_ms + k.delay_ms);
+		coord_queue_report_retries(q);
 	} else {
 		k = rules(q);
 		expire(q, &k);
@@ -614,7 +616,7 @@ coord_queue_get(struct coord_queues *h, struct coord_name *name, struct core_par
 		return q;
 	q = rk_new(struct coord_queue);
 	*q = (struct coord_queue){ .magic = COORD_QUEUE_MAGIC, .home = h, .name = name, .at = p, .wait.wake = moved,
-		.timer = { .at_ms = INT64_MAX, .fire = rung }, .weighed.from = -1,
+		.timer = { .at_ms = INT64_MAX, .fire = rung }, .weighed.from = -1, .last_retried = -1,
 		.ask = { .key = { name->text, p->topic->id, p->index }, .done = answered,
 		    .state = { .state_epoch = -1, .leader_epoch = p->leader_epoch, .start = -1, .complete = -1 } } };
 	name->holds++;
@@ -636,6 +638,7 @@ coord_queues_new(struct core *c)
 
 	h->magic = COORD_QUEUES_MAGIC;
 	h->all = coord_all(c);
+	h->has_limit = conf_is_set(h->all->conf, "group.share.delivery.count.limit");
 	h->soon = (struct rk_timer){ .at_ms = INT64_MAX, .fire = soon };
 	rk_list_init(&h->stirred);
 	rk_list_init(&h->letters);

@@ -21,6 +21,7 @@ struct coord_queues {
 	int64_t opened_until_ms;             /* `opened` counts until then */
 	uint32_t opened;                     /* cold logs */
 	bool turning;
+	bool has_limit;                      /* group.share.delivery.count.limit is set */
 	coord_observer *observer;            /* of sessions; may be NULL */
 	void *observer_arg;
 	struct rk_say_limit odd_state, odd_log, odd_letters;
@@ -76,6 +77,7 @@ struct coord_queue {
 	uint32_t misses;  /* walks in a row that met the disk */
 	struct { int64_t from, limit, bytes; } weighed;
 	struct coord_span { int64_t first, count; } suspects; /* the records that are being halved to find poison */
+	int64_t last_retried; /* the offset that was last picked for a retry; see queue_take.c */
 
 	bool lettered;               /* it may have records that are archiving */
 	struct coord_letter *letter; /* under way */
@@ -119,6 +121,9 @@ int64_t coord_queue_ready(struct coord_queue *, bool weigh);
 /* A walk through its log has ended with this. */
 void coord_queue_walked(struct coord_queue *, enum rk_err);
 bool coord_queue_patient(const struct coord_queue *); /* the next one is to wait for the disk */
+
+/* --- queue_tell.c */
+void coord_queue_report_retries(struct coord_queue *); /* opens or closes the problem share_record_stuck */
 
 /* --- queue_session.c */
 void coord_seat_leave(struct coord_seat *); /* its queue */

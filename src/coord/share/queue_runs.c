@@ -288,9 +288,9 @@ coord_runs_lock(struct coord_runs *r, const struct coord_share_run *range, int32
 		for (pen_skip(&p, range[i].first); p.next <= range[i].last;) {
 			int64_t last = range[i].last;
 			struct coord_run x = pen_old(&p, &last);
-			rk_assert(x.state == COORD_AVAILABLE && x.deliveries < COORD_DELIVERIES_MAX);
+			rk_assert(x.state == COORD_AVAILABLE);
 			become(&x, COORD_ACQUIRED, owner, k->now_ms + k->lock_ms);
-			x.deliveries++;
+			x.deliveries += x.deliveries < COORD_DELIVERIES_MAX;
 			pen_put(&p, last, x);
 		}
 	if (end > r->end)
@@ -443,7 +443,7 @@ coord_runs_expire(struct coord_runs *r, const struct coord_rules *k, int64_t *ne
 {
 	int64_t locks = 0;
 
-	rk_assert(k->deliveries > 0 && k->deliveries <= COORD_DELIVERIES_MAX);
+	rk_assert(k->deliveries > 0 && k->deliveries <= COORD_UNLIMITED);
 	*next_ms = INT64_MAX;
 	for (int32_t i = 0; i < r->count; i++) {
 		struct coord_run *x = &r->at[i];

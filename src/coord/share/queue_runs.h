@@ -18,6 +18,8 @@ enum { COORD_DELAYED = COORD_ARCHIVED + 1 }; /* a state: released, and available
 enum coord_next { COORD_STAYS, COORD_TO_DONE, COORD_TO_FREE, COORD_TO_REJECTED, COORD_TO_ARCHIVED };
 enum { COORD_REJECTED = 1, COORD_EXHAUSTED }; /* why a record is a dead letter */
 enum { COORD_WINDOW_MAX = INT32_MAX, COORD_DUE_MAX_MS = 1 << 30, COORD_DELIVERIES_MAX = UINT8_MAX };
+/* A limit that no count reaches: counts stop at COORD_DELIVERIES_MAX, so Kafka can still add to its 16-bit field. */
+enum { COORD_UNLIMITED = COORD_DELIVERIES_MAX + 1 };
 
 struct coord_run {
 	uint32_t last;
@@ -37,7 +39,7 @@ struct coord_runs {
 };
 struct coord_rules {
 	int64_t now_ms;
-	int32_t deliveries, lock_ms, delay_ms;
+	int32_t deliveries, lock_ms, delay_ms; /* deliveries: after so many a record is given up; or COORD_UNLIMITED */
 	bool letters, renew; /* what is given up is a dead letter; locks may be renewed */
 };
 

@@ -4,7 +4,11 @@
  * sent. Offsets that compaction has left without a batch, and batches of aborted transactions, are archived on the way.
  *
  * Records that came back too often may be poison. From half the limit on they travel without others, fewer with each
- * delivery, and the last time alone: so a bad one takes few good ones with it. */
+ * delivery, and the last time alone: so a bad one takes few good ones with it.
+ *
+ * If nobody has chosen a limit, the default one still sets that pace, and a record that has reached it is retried
+ * without end. A retry is a fetch of that record alone, and is made only if nothing else can be taken. The record with
+ * the fewest deliveries goes first, so a bad one starves none of the others. */
 #include "base/limits/limit.h"
 #include "src/coord/share/queue_in.h"
 #include "storage/log/walk.h"
@@ -89,7 +93,7 @@ struct picker {
 	struct coord_span *suspects;
 	struct coord_share_conf conf;
 	int32_t limit, cap; /* of deliveries; of pick->range */
-	int64_t next;       /* the first available offset that is not picked */
+	int64_t next;       /* the first available offset that is not picked, and below the limit or to be retried */
 	bool full, passed;  /* no more is taken; something was archived */
 	struct {            /* records that came back often */
 		int32_t deliveries; /* 0: those picked are not such */
@@ -113,7 +117,7 @@ go_to(struct picker *p, int64_t offset)
 	if (p->next >= r->end)
 		return;
 	int32_t i = coord_runs_find(r, p->next);
-	while (i < r->count && r->at[i].state != COORD_AVAILABLE)
+	while (i < r->count && (r->at[i].state != COORD_AVAILABLE || r->at[i].deliveries >= p->limit))
 		i++;
 	p->next = rk_max(p->next, coord_runs_first(r, i));
 	rk_assert(p->next <= r->end);
@@ -173,7 +177,7 @@ add(struct picker *p, int64_t last, int32_t deliveries, bool border)
 	struct coord_pick *k = p->pick;
 	struct coord_share_run *to = k->ranges == 0 ? NULL : &k->range[k->ranges - 1];
 
-	rk_assert(last >= p->next && deliveries <= p->limit);
+	rk_assert(last >= p->next && deliveries <= COORD_DELIVERIES_MAX);
 	k->count += last - p->next + 1;
 	if (to != NULL && to->last + 1 == p->next && to->deliveries == deliveries
 	    && (!border || k->exact || p->next - to->first < k->batch_size)) {
@@ -202,7 +206,7 @@ allowed(struct picker *p, int32_t deliveries, int64_t last)
 	int32_t often = (int32_t)rk_max(2, (p->limit + 1) / 2);
 	int64_t count = p->pick->count;
 
-	rk_assert(deliveries < p->limit);
+	rk_assert(deliveries < p->limit || count == 0);
 	if (deliveries >= often && count == 0) {
 		int64_t span = rk_max(last - p->next, kp_batch_last_delta(head)) + 1;
 		if (p->next < p->suspects->first || p->next >= p->suspects->first + p->suspects->count)
@@ -210,7 +214,7 @@ allowed(struct picker *p, int32_t deliveries, int64_t last)
 		span = rk_max(span, p->suspects->count);
 		p->few.deliveries = deliveries;
 		p->few.last = rk_max(last, kp_batch_last(head));
-		p->few.count = deliveries == p->limit - 1 ? 1 : rk_max(1, span >> rk_min(deliveries - often + 1, 32));
+		p->few.count = deliveries >= p->limit - 1 ? 1 : rk_max(1, span >> rk_min(deliveries - often + 1, 32));
 	}
 	if (p->few.deliveries > 0)
 		return deliveries == p->few.deliveries && p->next <= p->few.last ? p->few.count - count : 0;
@@ -235,7 +239,7 @@ take_batch(struct picker *p)
 		p->full = most <= 0;
 		if (p->full)
 			break;
-		add(p, to, deliveries + 1, k->count == before);
+		add(p, to, (int32_t)rk_min(deliveries + 1, COORD_DELIVERIES_MAX), k->count == before);
 		go_to(p, to + 1);
 	}
 	if (k->count == before)
@@ -271,11 +275,42 @@ step(struct picker *p)
 	return RK_OK;
 }
 
+static enum rk_err
+walk(struct picker *p, struct coord_queue *q)
+{
+	enum rk_err err = RK_OK;
+
+	p->full = false;
+	st_walk_begin(&p->walk, q->at->log, rk_max(limit_of(q, &p->conf), 0), coord_queue_patient(q));
+	for (uint32_t n = 0; err == RK_OK && !p->full && !rk_limit_reached(SHARE_FETCH_BATCHES, n); n++)
+		err = step(p);
+	st_walk_end(&p->walk, p->next);
+	return err;
+}
+
+/* The record to retry; -1: none. Records with equal counts take turns, because counts stop at their maximum. */
+static int64_t
+next_retry(const struct coord_queue *q, int32_t limit)
+{
+	const struct coord_runs *r = &q->runs;
+	int32_t best = INT32_MAX;
+	int64_t offset = -1;
+
+	for (int32_t i = 0; i < r->count; i++) {
+		bool had_turn = coord_runs_last(r, i) <= q->last_retried;
+		int32_t rank = 2 * r->at[i].deliveries + had_turn;
+		if (r->at[i].state != COORD_AVAILABLE || r->at[i].deliveries < limit || rank >= best)
+			continue;
+		best = rank;
+		offset = had_turn ? coord_runs_first(r, i) : rk_max(coord_runs_first(r, i), q->last_retried + 1);
+	}
+	return offset;
+}
+
 enum rk_err
 coord_seat_pick(struct coord_seat *s, struct coord_pick *k)
 {
 	struct coord_queue *q = s->queue;
-	enum rk_err err = RK_OK;
 	struct picker p; /* not cleared: most of it is the walk's window */
 
 	rk_assert(s->bytes > 0 && q->phase == COORD_OPEN && k->max_records > 0 && k->records->bytes == 0);
@@ -284,14 +319,18 @@ coord_seat_pick(struct coord_seat *s, struct coord_pick *k)
 	p.pick = k;
 	p.suspects = &q->suspects;
 	p.conf = coord_queue_conf(q);
-	p.limit = coord_queue_rules(q, &p.conf).deliveries;
-	p.next = coord_runs_available(p.runs);
+	p.limit = (int32_t)rk_min(coord_queue_rules(q, &p.conf).deliveries, p.conf.deliveries);
+	go_to(&p, coord_runs_available(p.runs));
 	k->count = k->ranges = 0;
 	rk_arena_init(&p.aborts.arena, ARENA_MAX);
-	st_walk_begin(&p.walk, q->at->log, rk_max(limit_of(q, &p.conf), 0), coord_queue_patient(q));
-	for (uint32_t n = 0; err == RK_OK && !p.full && !rk_limit_reached(SHARE_FETCH_BATCHES, n); n++)
-		err = step(&p);
-	st_walk_end(&p.walk, p.next);
+	enum rk_err err = walk(&p, q);
+	int64_t retry = k->count == 0 && (err == RK_OK || err == RK_NOT_FOUND) ? next_retry(q, p.limit) : -1;
+	if (retry >= 0) {
+		p.next = retry;
+		p.aborts.end = 0;
+		err = walk(&p, q);
+		q->last_retried = k->count > 0 ? retry : q->last_retried;
+	}
 	rk_arena_free(&p.aborts.arena);
 	coord_queue_walked(q, k->count > 0 ? RK_OK : err);
 	if (p.passed)

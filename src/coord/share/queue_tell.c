@@ -1,6 +1,7 @@
-/* queue_tell.c - what queues say of themselves: their records in flight, and the lines of /metrics. */
+/* queue_tell.c - what queues say of themselves: their records in flight, their problems, and the lines of /metrics. */
 #include "base/formats/metric_text.h"
 #include "src/coord/share/queue_in.h"
+#include "src/core/problems.h"
 
 bool
 coord_queue_flights(struct coord_queues *h, const struct coord_share_key *key, struct rk_arena *a, int64_t *start,
@@ -27,6 +28,41 @@ coord_queue_flights(struct coord_queues *h, const struct coord_share_key *key, s
 			timed ? (int32_t)rk_max(coord_run_left_ms(x, now_ms), 0) : -1 };
 	}
 	return true;
+}
+
+/* True if the records have come back from so many deliveries, and are still not given up. */
+static bool
+has_failed(const struct coord_run *x, int32_t times)
+{
+	if (x->state == COORD_ACQUIRED)
+		return x->deliveries > times;
+	return (x->state == COORD_AVAILABLE || x->state == COORD_DELAYED) && x->deliveries >= times;
+}
+
+/* Every delivery ends with a write, after which this is called. The record with the most deliveries is named. */
+void
+coord_queue_report_retries(struct coord_queue *q)
+{
+	struct core *core = q->home->all->core;
+	struct coord_share_conf c = coord_queue_conf(q);
+	const struct coord_runs *r = &q->runs;
+	uint64_t id = q->node.hash; /* of the group, the topic and the partition */
+	struct rk_str who = { (const char *)&id, sizeof id };
+	int32_t worst = -1;
+
+	for (int32_t i = 0; q->limit == COORD_UNLIMITED && i < r->count; i++)
+		if (has_failed(&r->at[i], c.deliveries) && (worst < 0 || r->at[i].deliveries > r->at[worst].deliveries))
+			worst = i;
+	if (worst < 0) {
+		core_problem_close(core_problem_find(core, CORE_SHARE_RECORD_STUCK, q->name->text, -1, who));
+		return;
+	}
+	struct core_problem *x = core_problem_note(core, CORE_SHARE_RECORD_STUCK, q->name->text, -1, who,
+	    (int64_t)CORE_PROBLEM_LASTS_MS + c.lock_ms + c.delay_ms);
+	if (x != NULL)
+		core_problem_open(core, x, "Share group %.200s can stall in %.250s-%d, because no consumer has accepted or rejected "
+		    "the record at offset %" PRId64 " in %d or more deliveries", x->name, q->at->topic->name.at, q->at->index,
+		    coord_runs_first(r, worst), r->at[worst].deliveries - (r->at[worst].state == COORD_ACQUIRED));
 }
 
 void

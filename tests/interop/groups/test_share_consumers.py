@@ -85,7 +85,7 @@ def events(out, merge):
 def play(cluster, tool, n, topic, commands):
     group, said = f"{tool}{n}", []
     if "--offset-reset-strategy" not in commands[0]:
-        configure(cluster, group, "share.auto.offset.reset=earliest")
+        configure(cluster, group, "share.auto.offset.reset=earliest", "share.delivery.count.limit=5")
     for command in commands:
         term, command = re.fullmatch(r"(?:TERM (\d+) )?(.*)", command).groups()
         words = command.split() + ["--bootstrap-server", cluster.bootstrap(), "--topic", topic, "--group" if CONSOLE in command else "--group-id", group]

@@ -716,3 +716,21 @@ def test_promtool(one, connect, check):
     assert until(lambda: operator.metric("kafka_consumergroup_lag") == 1)
     got = subprocess.run(["promtool", "check", "metrics"], input=operator.get("/metrics"), capture_output=True, text=True)
     check.equal("promtool accepts the metrics", (got.returncode, got.stdout + got.stderr), (0, ""))
+
+
+def test_share_record_that_nobody_finishes(one, connect, check):
+    node, operator = one("share.coordinator.state.topic.num.partitions=1", "group.share.min.heartbeat.interval.ms=100",
+                         "group.share.heartbeat.interval.ms=100")
+    client = connect(node)
+    topic(client, "jobs")
+    assert client.produce("jobs", batch([b"poison"]))[0] == 0
+    assert run("share-groups", *operator.connect, *"--reset-offsets --group workers --topic jobs --to-earliest --execute".split()).returncode == 0
+    consume = ["console-share-consumer", *operator.connect, "--topic", "jobs", "--group", "workers", "--timeout-ms", 30000]
+    check.equal("a released record is delivered without a limit", run(*consume, "--release", "--max-messages", 12).stdout, "poison\n" * 12)
+    check("DescribeConfigs shows Kafka's default", " share.delivery.count.limit=5 " in
+          run("configs", *operator.connect, "--describe", "--all", "--group", "workers").stdout)
+    steps = operator.reports("share_record_stuck", "Share group workers can stall in jobs-0, .* offset 0 in")
+    operator.shell(next(x["text"] for x in steps if "share.delivery.count.limit" in x["text"]))
+    assert client.produce("jobs", batch([b"good"]))[0] == 0
+    check.equal("the limit gives the record up", run(*consume, "--max-messages", 1).stdout, "good\n")
+    operator.silent()

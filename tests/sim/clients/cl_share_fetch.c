@@ -2,7 +2,8 @@
  * cluster.h.
  *
  * Most records are accepted. Some are released, rejected, kept for later with or without renewing, or dropped without a
- * word; one in fifty is poison, and released every time. When a session is lost, so is what it held. */
+ * word; one in fifty is poison: it is released until the group gives it up, or, if the group has no limit, rejected in
+ * the end. When a session is lost, so is what it held. */
 #include "protocol/gen/keys.h"
 #include "protocol/gen/share_acknowledge.h"
 #include "protocol/gen/share_fetch.h"
@@ -10,6 +11,7 @@
 #include "tests/sim/clients/cl_share.h"
 
 enum { KEPT = -1, DROPPED = -2 };
+enum { POISON_DELIVERIES = 8 }; /* above every limit of a plan */
 
 static void go(void *arg, bool lost);
 
@@ -60,7 +62,7 @@ verdict(struct cl *cl, int32_t p, const struct cl_held *h, bool renews)
 	if (renews && die < 50)
 		return COORD_RENEW;
 	if (rk_hash(&h->offset, sizeof h->offset, cl->seed + (uint64_t)p) % 50 == 0)
-		return COORD_RELEASE;
+		return h->deliveries < POISON_DELIVERIES ? COORD_RELEASE : COORD_REJECT;
 	return die < 1 ? DROPPED : die < 12 ? KEPT : die < 20 ? COORD_RELEASE : die < 23 ? COORD_REJECT : COORD_ACCEPT;
 }
 

@@ -48,8 +48,10 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "its acknowledgement was answered" },
 	[CL_BUG_LOCK] = { "a record's lock that ends too early", "--share --page-cache", 2, 1,
 	    "another session has it locked" },
-	[CL_BUG_LETTER] = { "a dead letter that goes astray", "--share --page-cache", 3, 1,
+	[CL_BUG_LETTER] = { "a dead letter that goes astray", "--share --page-cache", 10, 1,
 	    "has no dead letter" }, /* cl_share_check.c */
+	[CL_BUG_GIVE_UP] = { "a delivery limit that nobody has set", "--share --page-cache", 3, 1,
+	    "was neither accepted nor rejected" },
 	[CL_BUG_BUFFERED] = { "acks=1 answered from a write buffer", "", 14, 1,
 	    "would not survive kill -9" },
 	[CL_BUG_UNWRITTEN] = { "a sync that leaves out the write buffers", "", 4, 1,
@@ -375,5 +377,6 @@ __wrap_coord_share_conf(const struct coord_all *all, struct rk_str group)
 	struct coord_share_conf c = __real_coord_share_conf(all, group);
 
 	c.lock_ms -= planted == CL_BUG_LOCK ? c.lock_ms / 4 : 0;
+	c.has_limit |= planted == CL_BUG_GIVE_UP;
 	return c;
 }

@@ -101,6 +101,9 @@ share(struct cl *cl)
 	p->share.delays = sim_chance(&own, 250000);
 	p->share.dead = sim_chance(&own, 700000);
 	p->share.copies = sim_chance(&own, 500000);
+	p->share.limit_set = sim_chance(&own, p->share.dead ? 700000 : 300000);
+	if (!p->share.limit_set)
+		p->share.deliveries = p->share.dead ? 5 : INT32_MAX;
 }
 
 /* Config changes, the keyed topic, the fuzzers and the faults that go with them; from a stream of its own, too. */

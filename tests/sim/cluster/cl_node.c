@@ -232,7 +232,8 @@ shares(struct rk_arena *a, const char **at, uint32_t k, const struct cl_plan *p)
 	k = pair(a, at, k, "group.share.heartbeat.interval.ms=1000");
 	k = pair(a, at, k, "group.share.min.record.lock.duration.ms=1000");
 	k = pair(a, at, k, "group.share.record.lock.duration.ms=%d", p->share.lock_ms);
-	k = pair(a, at, k, "group.share.delivery.count.limit=%d", p->share.deliveries);
+	if (p->share.limit_set)
+		k = pair(a, at, k, "group.share.delivery.count.limit=%d", p->share.deliveries);
 	k = pair(a, at, k, "group.share.partition.max.record.locks=%d", p->share.locks);
 	return pair(a, at, k, "errors.deadletterqueue.auto.create.topics.enable=true");
 }

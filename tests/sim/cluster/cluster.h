@@ -97,6 +97,7 @@ struct cl_plan {
 		uint32_t workers;          /* 0: there is no share group */
 		int32_t deliveries, lock_ms, locks, updates;
 		bool committed, delays, dead, copies;
+		bool limit_set;            /* false: deliveries is the default with dead, and otherwise INT32_MAX */
 	} share;
 	uint32_t tids;                 /* transactional ids */
 	int16_t txn_level;             /* transaction.version */
