@@ -2,7 +2,8 @@
  *
  * The copied configs may be outdated. A replica whose log is due notes its high watermark, and then reads the configs
  * from the partition's leader at the source. The result is a permit for the records below that offset. Permits are
- * kept only in memory, and depend on neither the coordinator nor the local leader.
+ * kept only in memory, and depend on neither the coordinator nor the local leader. A source that is itself a mirror
+ * may have outdated configs too, so it adds its own permit, which narrows this one.
  *
  * A mirror runs one check at a time, on one connection. It asks any broker for the leaders of a batch of partitions,
  * and then each leader in turn: Metadata shows that it is the right one, and DescribeConfigs follows. Nothing is
@@ -179,6 +180,26 @@ read_configs(const struct mirror_check *k, const struct kp_describe_configs_res_
 	    : (to->cleanup_policy & CONF_COMPACT) == 0 ? "its cleanup.policy does not compact" : NULL;
 }
 
+/* A source that does not compact has no permit, which must not hold back a policy that is this cluster's own. */
+static struct grant
+narrowed(const struct mirror_check *k, struct grant g, const struct kp_describe_configs_res_results *from,
+    int32_t index)
+{
+	static const struct kp_describe_configs_res_results_permits none;
+
+	if (from->permits.len <= 0)
+		return g;
+	const struct kp_describe_configs_res_results_permits *own = index < from->permits.len
+	    ? &from->permits.at[index] : &none;
+	if (k->copied >> POLICY & 1)
+		g.limit = rk_max(rk_min(g.limit, own->end_offset), 0);
+	if (k->copied >> MIN_LAG & 1)
+		g.min_lag_ms = rk_max(g.min_lag_ms, own->min_lag_ms);
+	if (k->copied >> DELETE_RETENTION & 1)
+		g.delete_retention_ms = rk_max(g.delete_retention_ms, own->delete_retention_ms);
+	return g;
+}
+
 static void
 on_configs(struct mirror_check *k, const struct kp_describe_configs_res_results *from)
 {
@@ -191,13 +212,14 @@ on_configs(struct mirror_check *k, const struct kp_describe_configs_res_results 
 		if (p == NULL)
 			continue;
 		rk_assert(p->located && p->leader == k->fetcher.broker);
-		if (refusal != NULL) {
-			fail(k, p, refusal);
+		struct grant g = narrowed(k, (struct grant){ p->wanted.limit, p->wanted.at_ms, source.min_compaction_lag_ms,
+		    source.delete_retention_ms }, from, (int32_t)i);
+		if (refusal != NULL || (g.limit < p->wanted.limit && g.limit <= p->granted.limit)) {
+			fail(k, p, refusal ?: "it is a mirror too, and its own source has not confirmed them");
 			continue;
 		}
 		RK_RARE("mirror: the source permits a compaction");
-		p->granted = (struct grant){ p->wanted.limit, p->wanted.at_ms, source.min_compaction_lag_ms,
-			source.delete_retention_ms };
+		p->granted = g;
 		p->failures = 0;
 		p->failing_ms = INT64_MAX;
 		move(k, p, NULL);
@@ -261,7 +283,7 @@ ask(struct mirror_check *k)
 	for (int key = 0; key < KEYS; key++)
 		names[key] = rk_str_of(keys[key]);
 	*locates = (struct kp_metadata_req){ .topics = { topics, n }, .allow_auto_topic_creation = false };
-	*describes = (struct kp_describe_configs_req){ .resources = { resources, n } };
+	*describes = (struct kp_describe_configs_req){ .resources = { resources, n }, .include_permits = true };
 	f->busy = m->set->transport.request(f->connection, k->describes
 	    ? &(struct mirror_request){ KP_DESCRIBE_CONFIGS, 1, 4, m->conf.request_timeout_ms, describes }
 	    : &(struct mirror_request){ KP_METADATA, 7, 12, m->conf.request_timeout_ms, locates });

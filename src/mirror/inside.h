@@ -178,7 +178,6 @@ struct mirror_set {
 	struct mirror_transport transport;
 	struct rk_list mirrors;
 	uint32_t fetchers;
-	int64_t started_ms;
 	struct rk_map permits; /* compaction.c */
 	struct rk_timer reload_timer, raise_timer;
 	struct mirror_bucket bucket;

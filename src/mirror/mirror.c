@@ -110,7 +110,6 @@ mirror_set_new(struct core *c, const struct mirror_transport *transport)
 	s->core = c;
 	s->env = core_env(c);
 	s->timers = core_timers(c);
-	s->started_ms = rk_now(s->env);
 	s->transport = *transport;
 	s->reload_timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = reload_all };
 	s->raise_timer = (struct rk_timer){ .at_ms = INT64_MAX, .fire = mirror_raise_send };

@@ -49,10 +49,9 @@ mirror_lag_refresh(struct mirror_partition *p)
 }
 
 /* A new leader does not know when the log was last complete, so it goes by the last append or the controller's note,
- * whichever is earlier, unless a predecessor has reported too much lag. The note may be dated up to lead_ms ahead.
- * If it is from before this process, that must not hide the beginning of an outage. */
+ * whichever is earlier, unless a predecessor has reported too much lag. The note counts as margin_ms older. */
 static int64_t
-inherited_ms(const struct mirror_partition *p, int64_t lead_ms)
+inherited_ms(const struct mirror_partition *p, int64_t margin_ms)
 {
 	const struct mirror_set *set = p->mirror->set;
 	struct rk_env *env = set->env;
@@ -74,7 +73,7 @@ inherited_ms(const struct mirror_partition *p, int64_t lead_ms)
 		return lag_ms;
 	/* A clock that is behind its peers would shorten the lag. */
 	int64_t age_ms = wall_ms - noted_ms - rk_min(rk_clock_skew_ms(env, wall_ms), 0);
-	return rk_max(lag_ms, age_ms + lead_ms > rk_now(env) - set->started_ms ? age_ms + lead_ms : age_ms);
+	return rk_max(lag_ms, age_ms + margin_ms);
 }
 
 void
@@ -85,8 +84,7 @@ mirror_lag_update(struct mirror_partition *p, int64_t source_offset, int64_t now
 	p->caught_up = end >= source_offset;
 	if (p->caught_up || p->source_offset < 0 || end >= p->mark_offset) {
 		bool first = p->source_offset < 0 && !p->caught_up;
-		int64_t interval_ms = core_settings(p->mirror->set->core)->mirror_metadata_refresh_interval_ms;
-		p->inherited_ms = first ? inherited_ms(p, META_MIRROR_BEHIND_LEAD * interval_ms) : 0;
+		p->inherited_ms = first ? inherited_ms(p, META_MIRROR_BEHIND_PRECISION_MS) : 0;
 		p->complete_ms = first || p->caught_up ? now_ms : p->mark_ms;
 		p->mark_offset = source_offset;
 		p->mark_ms = now_ms;
@@ -139,7 +137,7 @@ estimate_behind_ms(struct mirror_partition *p)
 	    || core_start(p->at) == core_end(p->at))
 		return -1;
 	if (p->complete_ms == 0) {
-		p->inherited_ms = inherited_ms(p, 0); /* this goes back into the note, so the lead would count twice */
+		p->inherited_ms = inherited_ms(p, 0); /* this goes back into the note, so a margin would count twice */
 		p->complete_ms = now_ms;
 	}
 	return rk_max(now_ms - p->complete_ms + p->inherited_ms, 0);
@@ -182,7 +180,7 @@ mirror_status(struct core_partition *at, struct mirror_status *s)
 	s->contact_age_ms = now_ms - p->contact_ms;
 	bool current = p->answered && s->contact_age_ms <= (int64_t)p->mirror->conf.fetch_wait_max_ms + SILENCE_MS;
 	s->lag_ms = current && p->caught_up ? 0 : now_ms - p->complete_ms;
-	s->behind_ms = p->accept_holes ? 0 : rk_max(s->lag_ms + p->inherited_ms, 0);
+	s->behind_ms = p->accept_holes ? 0 : rk_max(now_ms - p->complete_ms + p->inherited_ms, 0);
 	if (at->high < s->log_end && p->bytes > 0)
 		s->lag_ms = rk_max(s->lag_ms, now_ms - p->committed_ms);
 }

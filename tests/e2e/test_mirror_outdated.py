@@ -1,4 +1,6 @@
 """What the source changes while a mirror is paused or stopped costs no records."""
+import re
+import struct
 import time
 from pathlib import Path
 
@@ -143,11 +145,13 @@ def test_outage_with_renewed_files(east, west, scratch, check):
 
 
 def test_outage_shorter_than_two_syncs(east, west, scratch, check):
-    """With so short a delete.retention.ms, the note is dated a minute ahead."""
     create(east, "a", {**COMPACT, "delete.retention.ms": "4000"}, 1)
     sync_often(west), start(east, west, "a"), time.sleep(3)
     sync_often(west, 30000), time.sleep(3)
     assert west.term() == [0]
+    log = Path(west[1].data, "__cluster_metadata-0/log.mdb").read_bytes()
+    dates = [struct.unpack(">d", value)[0] for value in re.findall(rb"(?s):behind:.{22}\0.[a-z_.]+(B.{7})", log)]
+    check("no note vouches for the time until the next sync", dates and max(dates) <= time.time() * 1000, dates)
     compact(east, "a"), time.sleep(7)
     for segment in Path(scratch, "west").rglob("a-0/*.log"):
         segment.touch()
@@ -185,6 +189,28 @@ def test_values_from_before_compaction(east, west, check):
         assert until(lambda: produce(east, topic) or not has(east, topic, b"overwritten"), 30)
     act(west, "--resume", "--topics", ".*")
     becomes(check, "they stop nothing", lambda: [west.c.end(t) for t in policies], [east.c.end(t) for t in policies])
+
+
+def test_compaction_in_a_chain(east, west, scratch, check):
+    """The middle cluster has the later records, but its policy refuses the later config."""
+    succeeds(west.run("configs", "--alter", "--broker-defaults", "--add-config", "rookery.policy.p.config.cleanup.policy.values=compact"))
+    topics = ["changed", "same"]
+    for topic in topics:
+        create(east, topic, COMPACT, 1, key=b"first")
+    start(east, west, topics)
+    with running_site(check, scratch, "north", 3, SETTINGS) as north:
+        define(north, west), act(north, "--start", "--topics", ".*")
+        configure(east, "changed", "cleanup.policy=delete")
+        for topic in topics:
+            produce(east, topic, value=b"older"), produce(east, topic, 5)
+        assert until(lambda: all(north.c.end(topic) == 7 for topic in topics), 30)
+        check("confirmed configs apply", until(lambda: [produce(east, t) for t in topics] and not has(north, "same", b"older"), 60))
+        time.sleep(2)
+        assert wire.overrides(north.c, "changed")["cleanup.policy"] == "compact"
+        check("outdated ones do not", has(north, "changed", b"older"))
+        check.says("nor does the middle cluster confirm them at a failover", act(north, "--stop", "--topics", "changed"), 0, "suspended for changed")
+        produce(north, "changed", 3), time.sleep(1)
+        check("so the records stay", has(north, "changed", b"older"))
 
 
 def test_unconfirmed_configs(east, west, check):

@@ -8,12 +8,14 @@
 #include "src/api/slices.h"
 #include "src/config/config.h"
 #include "src/config/topic.h"
+#include "src/core/replication/mirror.h"
 #include "src/meta/configs.h"
 #include "src/meta/min_isr.h"
 #include "src/meta/mirror.h"
 #include "src/meta/snapshot/periods.h"
 #include "src/meta/policy/enforce.h"
 #include "src/meta/policy/family.h"
+#include "storage/log/compact.h"
 
 typedef struct kp_describe_configs_req_resources asked;
 typedef struct kp_describe_configs_res_results result;
@@ -184,6 +186,8 @@ describe_mirror(struct api_call *c, const struct kp_describe_configs_req *q, con
 	} rows[] = {
 		{ "mirror.boundary.epoch", "Records in lower leader epochs were mirrored.", CONF_INT,
 		    t.state == META_MIRROR_STOPPED ? rk_arena_print(&c->arena, "%d", t.boundary_epoch) : RK_STR_NULL },
+		{ "mirror.configs.unconfirmed", "Retention and compaction are suspended after a failover.", CONF_STRING,
+		    t.unconfirmed ? rk_lit("true") : RK_STR_NULL },
 		{ "mirror.name", "The mirror that this topic belongs to.", CONF_STRING, mirror },
 		{ "mirror.source.cluster.id", "The ID of the source cluster.", CONF_STRING,
 		    meta_mirror_setting(&c->view, mirror, "source.cluster.id") },
@@ -230,6 +234,23 @@ describe_periods(struct api_call *c, struct rk_uuid topic, result *r)
 	for (const struct meta_period *p = all.at; r->periods.at != NULL && p < all.at + all.count; p++)
 		r->periods.at[r->periods.len++] = (struct kp_describe_configs_res_results_periods){
 			rk_least_age_ms(c->shared->env, p->end_ms), period_retention_ms(c, p) };
+}
+
+/* A topic whose configs are its own has no permits. */
+static void
+describe_permits(struct api_call *c, struct rk_uuid topic, result *r)
+{
+	struct core_topic *t = c->shared->core == NULL ? NULL : core_topic_of(c->shared->core, topic);
+
+	if (t == NULL || t->mirror == NULL || !(meta_mirror_read_only(t->mirror->state) || t->mirror->unconfirmed))
+		return;
+	r->permits.at = rk_arena_get(&c->arena, t->partitions, sizeof *r->permits.at);
+	for (uint32_t i = 0; r->permits.at != NULL && i < t->partitions; i++) {
+		struct st_compact_rules rules = { 0 };
+		int64_t end = t->partition[i] == NULL ? 0 : core_mirror_renew_permit(t->partition[i], &rules);
+		r->permits.at[r->permits.len++] = (struct kp_describe_configs_res_results_permits){ end, rules.min_lag_ms,
+			rules.delete_retention_ms };
+	}
 }
 
 /* The aliases are listed too, because kafka-configs changes only loggers that are in this list. */
@@ -302,6 +323,8 @@ describe(struct api_call *c, const struct kp_describe_configs_req *q, const aske
 		}
 		fill_topic(c, q, one, want, meta_topic_replication_factor(&c->view, t.id), plains, r);
 		describe_mirror(c, q, one, t.id, r);
+		if (q->include_permits)
+			describe_permits(c, t.id, r);
 		if (q->include_periods)
 			describe_periods(c, t.id, r);
 		return;

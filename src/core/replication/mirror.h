@@ -42,6 +42,11 @@ bool core_mirror_incomparable(struct core_partition *, int64_t fetch_offset, int
 /* For any leader, as a mirror's source: the latest leader epoch in which it may have lost committed records; or 0. */
 int32_t core_mirror_history(const struct core_partition *);
 
+/* Likewise, for a source whose configs are copies: the offset below which this replica may compact, with the rules
+ * tightened as its permit demands. Requests a new permit for the later records (src/core/upkeep/cleaner.c). */
+struct st_compact_rules;
+int64_t core_mirror_renew_permit(struct core_partition *, struct st_compact_rules *);
+
 /* --- for src/core */
 /* The log may end with records that an undone stop drops. They must be neither committed nor acknowledged. */
 static inline bool

@@ -10,6 +10,7 @@
  * (src/mirror/compaction.c). */
 #include "src/core/inside.h"
 #include "src/core/dirs/promised.h"
+#include "src/core/replication/mirror.h"
 #include "src/core/replication/recopy.h"
 #include "base/formats/clock.h"
 #include "base/limits/limit.h"
@@ -98,6 +99,21 @@ permitted(struct core_partition *p, int64_t date_ms, struct st_compact_rules *ru
 	}
 	o->observer->request_permit(o->arg, p);
 	return false;
+}
+
+int64_t
+core_mirror_renew_permit(struct core_partition *p, struct st_compact_rules *rules)
+{
+	const struct core_observing *o = &core_of(p)->observers[CORE_OBSERVER_PERMITS];
+	struct st_log *log;
+
+	if (!core_read_only(p) || !p->topic->rules.compact || o->observer == NULL || core_open(p, &log) != RK_OK
+	    || log == NULL)
+		return 0;
+	int64_t limit = o->observer->apply_permit(o->arg, p, rules);
+	if (limit < p->high || rules->min_lag_ms > 0) /* the permitted age rises with that of the permit */
+		o->observer->request_permit(o->arg, p);
+	return limit;
 }
 
 static void

@@ -6,7 +6,7 @@
 struct meta_plan;
 
 enum { META_MIRROR_WHOLE_TOPIC = -1 }; /* as a partition: all that have no note of their own */
-enum { META_MIRROR_BEHIND_LEAD = 2 };  /* refresh intervals by which a note may be dated ahead */
+enum { META_MIRROR_BEHIND_PRECISION_MS = 2000 }; /* by which a note's date may be too late */
 
 /* A note has the date up to which the source's records were copied; 0: there is none. A stop keeps it, because the stop
  * may be undone. */

@@ -8,7 +8,7 @@
 #include "base/formats/clock.h"
 #include "src/mirror/sync/round.h"
 
-enum { NOTES_PER_REQUEST = 1000, PRECISION_MS = 2000, RENEWALS_PER_RETENTION = 20 };
+enum { NOTES_PER_REQUEST = 1000, PRECISION_MS = META_MIRROR_BEHIND_PRECISION_MS, RENEWALS_PER_RETENTION = 20 };
 
 /* If the note is unchanged, the next round asks again. */
 static void
@@ -46,16 +46,12 @@ shorter_retention_ms(const struct core_topic *local, const struct sync_topic *t)
 	return t->has_configs && t->source_tombstones_ms >= 0 ? rk_min(ms, t->source_tombstones_ms) : ms;
 }
 
-/* A short delete.retention.ms would pass between two syncs, so such a note is dated after the next one. */
+/* An older date makes the next leader assume more lag, which is safe. */
 static int64_t
-note_without_lag(const struct sync_round *r, int64_t retention_ms, int64_t noted_ms, int64_t date_ms)
+note_without_lag(int64_t retention_ms, int64_t noted_ms, int64_t date_ms)
 {
-	int64_t ahead_ms = META_MIRROR_BEHIND_LEAD * (int64_t)r->node->conf->mirror_metadata_refresh_interval_ms;
-	int64_t lifetime_ms = retention_ms / RENEWALS_PER_RETENTION;
-
-	if (lifetime_ms < ahead_ms)
-		return date_ms + ahead_ms;
-	return noted_ms > 0 && noted_ms <= date_ms && date_ms - noted_ms < lifetime_ms ? noted_ms : date_ms;
+	return noted_ms > 0 && noted_ms <= date_ms && date_ms - noted_ms < retention_ms / RENEWALS_PER_RETENTION
+	    ? noted_ms : date_ms;
 }
 
 static void
@@ -87,7 +83,7 @@ update_notes(struct sync_round *r, const struct sync_topic *t)
 	}
 	if (earliest_ms == INT64_MAX)
 		earliest_ms = is_compacted(local, t)
-		    ? note_without_lag(r, shorter_retention_ms(local, t), shared_ms, date_ms) : 0;
+		    ? note_without_lag(shorter_retention_ms(local, t), shared_ms, date_ms) : 0;
 	change_note(r, t, META_MIRROR_WHOLE_TOPIC, shared_ms, earliest_ms);
 }
 

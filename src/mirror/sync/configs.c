@@ -23,6 +23,8 @@ take_origin(struct sync_round *r, struct sync_topic *t, const entry *e)
 	if (rk_str_is(e->name, "mirror.state")) {
 		o->stopped = rk_str_is(e->value, "STOPPED");
 		o->active = !o->stopped;
+	} else if (rk_str_is(e->name, "mirror.configs.unconfirmed")) {
+		o->unconfirmed = true;
 	} else if (rk_str_is(e->name, "mirror.source.cluster.id")) {
 		o->cluster_id = mirror_sync_copy(r, e->value);
 	} else if (rk_str_is(e->name, "mirror.source.topic")) {

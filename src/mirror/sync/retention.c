@@ -63,6 +63,16 @@ mirror_sync_expires_sooner(struct sync_retention a, struct sync_retention b)
 	return (a.policy & CONF_DELETE) != 0 && has_lower_limit(a, b);
 }
 
+/* A third cluster may have changed the configs since the source has copied them. */
+bool
+mirror_sync_can_confirm(const struct sync_round *r, const struct sync_topic *t)
+{
+	const struct sync_origin *o = &t->origin;
+
+	return t->has_configs && mirror_sync_same_source(t)
+	    && (!(o->active || o->unconfirmed) || rk_str_is(o->cluster_id, r->node->cluster_id));
+}
+
 bool
 mirror_sync_keeps_less(const struct sync_round *r, const struct sync_topic *t)
 {

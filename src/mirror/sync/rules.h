@@ -31,6 +31,7 @@ struct sync_origin {
 	struct rk_str cluster_id;
 	struct rk_uuid topic_id;
 	int32_t boundary_epoch;
+	bool unconfirmed; /* it was stopped with configs that may be outdated */
 };
 /* Why mirroring the source topic into this cluster could loop; NULL: it cannot. */
 const char *mirror_sync_loop(const struct sync_origin *, struct rk_str name, struct rk_str prefix,

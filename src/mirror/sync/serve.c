@@ -119,7 +119,7 @@ add_topics(const struct mirror_sync_call *c, const struct sync_round *r)
 		return;
 	SYNC_TOPICS(t, r)
 		if (t->reported && t->verdict != 0) {
-			bool compared = r->mode == KP_SYNC_PLAN && t->ours && t->has_configs && mirror_sync_same_source(t);
+			bool compared = r->mode == KP_SYNC_PLAN && t->ours && mirror_sync_can_confirm(r, t);
 			res->topics.at[res->topics.len++] = (struct kp_sync_mirror_res_topics){ .name = rk_arena_str(a, t->name),
 				.source_name = rk_arena_str(a, t->source_name), .topic_id = t->id, .verdict = (int8_t)t->verdict,
 				.partitions = t->partitions.len > 0 ? t->partitions.len : t->local_partitions,

@@ -35,7 +35,7 @@ mirror_sync_confirm_configs(struct sync_round *r)
 
 	SYNC_TOPICS(t, r) {
 		const struct core_topic *local = t->ours && t->state.unconfirmed ? core_topic_of(r->node->core, t->id) : NULL;
-		if (local == NULL || !t->has_configs || !mirror_sync_same_source(t))
+		if (local == NULL || !mirror_sync_can_confirm(r, t))
 			continue;
 		if (mirror_sync_keeps_less(r, t)) {
 			report(r, t, local->conf);
