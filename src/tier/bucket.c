@@ -79,7 +79,8 @@ tier_describe(struct tier_replica *r)
 		r->described_branch = h->branch->generation;
 		r->described_start = -1;
 	}
-	if (h == NULL || r->describing != NULL
+	/* The stored log start may be the only evidence of a deletion that this log has yet to follow. */
+	if (h == NULL || r->describing != NULL || tier_needs_recovery(r) || tier_readable_start(r) > r->chain.key.start
 	    || (r->described_start == r->chain.key.start && r->described_partitions == r->at->topic->partitions)
 	    || !tier_slot_take(r, SLOT_DESCRIBE))
 		return;

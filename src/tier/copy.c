@@ -1,6 +1,7 @@
 /* copy.c - the leader copies closed segments, one at a time: it records the start, uploads, and records the finish.
  * A follower does so only to replace a damaged copy (proof.c). */
 #include "base/logging/rare.h"
+#include "src/core/lease.h"
 #include "src/core/partition/offsets.h"
 #include "src/core/replication/follow.h"
 #include "src/tier/inside.h"
@@ -196,7 +197,7 @@ describe(struct tier_replica *r, struct st_local_segment local)
 	struct st_remote_segment s = { .partition = tier_partition(r), .id = rk_env_uuid(r->tier->env), .start = local.start,
 		.end = local.end, .max_ms = max_ms == INT64_MAX ? now : max_ms, .event_ms = now, .custom = RK_STR_NULL,
 		.broker = r->tier->conf->node_id, .bytes = local.bytes, .txn_empty = from.aborted.len == 0,
-		.log_start = r->at->leads ? core_committed_start(r->at) : 0 };
+		.log_start = rk_max(r->committed_start, 0) };
 	for (uint32_t i = 0; i < epochs->count && epochs->at[i].start < s.end; i++)
 		st_epochs_begin(&s.epochs, epochs->at[i].epoch, rk_max(epochs->at[i].start, s.start));
 	if (s.epochs.count == 0) /* compaction has removed all of epoch 0 */
@@ -254,6 +255,8 @@ tier_copy(struct tier_replica *r)
 	int64_t offset = tier_next_to_copy(r);
 	struct st_local_segment next = st_log_segment_at(r->at->log, offset);
 
+	if (r->at->leads && !core_lease_expired(t->core)) /* copies go on during an outage of the controllers */
+		r->committed_start = rk_max(r->committed_start, core_committed_start(r->at));
 	if (!r->at->leads && (offset >= r->chain.copied_end || !r->at->follow->electable))
 		return;
 	/* The rest of a damaged copy is in the active segment, which an idle partition would never close. */
@@ -264,7 +267,7 @@ tier_copy(struct tier_replica *r)
 	if (r->copy != NULL || !r->at->topic->rules.uploads || next.active || next.end > core_stable(r->at)
 	    || tier_damage_blocks(r, next) || t->probes < r->copy_after || !lag_reached(r, next) || !may_retry(r, next.start))
 		return;
-	if (core_start(r->at) > 0 && core_committed_start(r->at) < 0) { /* an in-sync follower has not fetched yet */
+	if (r->at->leads && core_start(r->at) > 0 && r->committed_start < 0) { /* an in-sync follower has not fetched yet */
 		tier_schedule_later(r);
 		return;
 	}

@@ -281,6 +281,50 @@ delete_leftovers(struct deletion *d)
 		delete_descriptor(d);
 }
 
+static void
+on_marked(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+
+	d->op = NULL;
+	if (result->cause != RK_OBJECT_OK)
+		tier_report(d->tier, NULL, result->cause, "Failed to note a topic's deletion in remote storage (%s). Retrying.",
+		    result->why);
+	finish(d, false); /* the next sweep reads it back */
+}
+
+/* A restore into a new cluster has only the store to tell a deleted topic by. A leader's next descriptor lacks the
+ * mark, so bringing the topic back withdraws it. */
+static void
+mark_descriptor(void *arg, struct st_remote_result *result)
+{
+	struct deletion *d = arg;
+	struct tier *t = d->tier;
+	struct st_history *h = st_catalog_history(&t->catalog, d->partition.topic_id, d->partition.index);
+	char name[ST_REMOTE_KEY];
+	struct rk_arena a;
+
+	d->op = NULL;
+	if (result->cause != RK_OBJECT_OK && result->cause != RK_OBJECT_MISSING) {
+		on_marked(d, result);
+		return;
+	}
+	if (!tier_running(t) || !t->writable || h == NULL || h->deleted_ms == 0
+	    || core_topic_of(t->core, d->partition.topic_id) != NULL) {
+		finish(d, false);
+		return;
+	}
+	rk_arena_init(&a, TIER_ARENA_MAX);
+	struct rk_str text = result->cause == RK_OBJECT_OK ? st_descriptor_mark_deleted(result->bytes, &a) : RK_STR_NULL;
+	h->marked = text.len <= 0;
+	st_remote_descriptor_name(&d->partition, name);
+	if (h->marked)
+		finish(d, false);
+	else
+		d->op = st_remote_put_verified(t->remote, name, text, on_marked, d);
+	rk_arena_free(&a);
+}
+
 /* A full store may refuse every new object, and must still be emptied. */
 static void
 on_discard_stored(void *arg, struct st_remote_result *result)
@@ -588,11 +632,26 @@ retire(struct tier *t, struct st_history *h)
 }
 
 static void
+mark_deleted(struct tier *t, const struct st_history *h)
+{
+	char name[ST_REMOTE_KEY];
+
+	if (h->marked || !t->writable || is_deleting(t, h) || h->seen_offset > tier_metadata_offset(t)
+	    || tier_shard_leader(t, st_remote_shard(&h->partition, t->catalog.shards)) != t->conf->node_id)
+		return;
+	t->slot[SLOT_DELETE].used++;
+	struct deletion *d = new_deletion(t, h);
+	st_remote_descriptor_name(&h->partition, name);
+	d->op = st_remote_get(t->remote, name, mark_descriptor, d);
+}
+
+static void
 sweep_deleted(struct tier *t, struct st_history *h)
 {
 	if (rk_age_ms(t->env, &h->deleted_age, h->deleted_ms) < t->conf->rookery_remote_topic_delete_delay_ms) {
 		h->missing_since_ms = 0;
 		delete_history(t, h, KEEP);
+		mark_deleted(t, h);
 	} else if (h->count == 0 && h->swept) {
 		retire(t, h);
 	} else if (is_responsible(t, h)) {
@@ -633,8 +692,10 @@ sweep_history(struct tier *t, struct st_history *h)
 
 	if (topic != NULL && h->seen_offset == 0)
 		h->seen_offset = tier_metadata_offset(t);
-	if (topic != NULL)
+	if (topic != NULL) {
 		h->missing_since_ms = h->resweep_ms = 0;
+		h->marked = false;
+	}
 	if (topic != NULL && topic->rules.tiered)
 		h->untiered_reported = false;
 	if ((topic != NULL && topic->rules.tiered) || !tier_loaded(t, &h->partition) || is_deleting(t, h))

@@ -146,7 +146,7 @@ may_have_remote_records(struct tier_replica *r)
 		return true;
 	if (c == NULL)
 		return r->at->found || r->at->log != NULL;
-	return tier_needs_recovery(r) || (c->count > 0 && c->link[0].from < c->key.local_start);
+	return tier_needs_recovery(r) || tier_readable_start(r) < c->key.local_start;
 }
 
 /* The metadata of an owner was not rolled back, or else the operator has accepted it. */

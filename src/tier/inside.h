@@ -89,6 +89,7 @@ struct tier_replica {
 	struct tier_write *barrier;
 	struct tier_copy *copy;
 	uint64_t copy_after;     /* after a failed copy, the next waits for this many probes */
+	int64_t committed_start; /* the highest that it has seen in this role, with a valid lease; -1: none yet */
 	uint32_t copy_failures;  /* in a row */
 	int64_t damaged_segment; /* the latest that a copy could not read; -1: none */
 	int64_t damaged_ms;      /* when that first happened */
@@ -103,9 +104,9 @@ struct tier_replica {
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	struct st_discard discard; /* that this search has read */
-	int64_t discarded_end;   /* of that, if the replica may pass the holes below it */
-	bool found_damage;       /* except unusable ones */
-	int64_t damaged_start;   /* of the first of those */
+	int64_t deleted_end;     /* of the deletions that it has found noted in the store */
+	bool found_damage;       /* it has left out an unusable segment */
+	uint64_t search_after;   /* as copy_after, for a hole that it has left, because the segments may still arrive */
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */
 	bool audited;            /* this leader has listed all segments since the loss of metadata */
 	bool ever_audited;       /* or at any time in this process */
@@ -266,7 +267,7 @@ void tier_copy_cancel(struct tier_replica *);
 void tier_copy_on_described(struct tier_replica *, bool ok); /* a write of its descriptor has ended */
 bool tier_is_copying(const struct tier_replica *, struct rk_uuid segment);
 int64_t tier_local_limit(int64_t local, int64_t total); /* the effective local.retention.*; negative: none */
-int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was discarded */
+int64_t tier_readable_start(const struct tier_replica *); /* the log start, or the end of what was deleted */
 int64_t tier_retained_start(const struct tier_replica *); /* where an owner's retention would move the log start */
 void tier_expire(struct tier_replica *);
 void tier_follow_deletions(struct tier_replica *);
@@ -348,7 +349,7 @@ int64_t tier_next_to_copy(struct tier_replica *); /* an offset that has no copy,
 
 /* --- read.c, seek.c */
 void tier_reads_init(struct tier *);
-enum rk_err tier_hole_error(struct tier_replica *, int64_t offset);
+enum rk_err tier_hole_error(struct tier_replica *, int64_t offset); /* always a retriable one */
 void *tier_seek(void *partition, int64_t ms, int64_t limit, struct rk_account *, st_found *, void *arg);
 void tier_seek_cancel(void *);
 void tier_seeks_outdate(struct tier_replica *); /* its searches end with a retriable error */

@@ -630,7 +630,7 @@ on_descriptor_read(void *arg, struct st_remote_result *result)
 
 	if (s == NULL)
 		return;
-	if (result->cause == RK_OBJECT_OK && st_descriptor_passes(result->bytes, s)) {
+	if (result->cause == RK_OBJECT_OK && st_descriptor_log_start(result->bytes) >= s->end) {
 		pass_deleted(c, s);
 		return;
 	}

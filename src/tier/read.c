@@ -32,18 +32,14 @@ wake_readers(struct rk_timer *timer, int64_t now_ms)
 		tier_arm(t, timer, POLL_MS);
 }
 
-/* Consumers reset their position after OFFSET_OUT_OF_RANGE, so only a leader with current metadata says that. */
+/* Never OFFSET_OUT_OF_RANGE: consumers would reset their position, and skip intact records too. The task reports it. */
 enum rk_err
 tier_hole_error(struct tier_replica *r, int64_t offset)
 {
 	RK_RARE("tier: a read finds a hole in the remote range");
 	tier_schedule_later(r);
-	if (!r->at->leads || !tier_synced(r) || tier_needs_recovery(r) || offset < tier_readable_start(r))
-		return RK_REPLICA_NOT_AVAILABLE;
-	tier_report(r->tier, r, RK_OBJECT_MISSING,
-	    "no remote segment in " ST_REMOTE_TOPIC " has offset %" PRId64 ". Consumers "
-	    "must seek past the missing records.", offset);
-	return RK_OFFSET_OUT_OF_RANGE;
+	return !r->at->leads || !tier_synced(r) || tier_needs_recovery(r) || offset < tier_readable_start(r)
+	    ? RK_REPLICA_NOT_AVAILABLE : RK_KAFKA_STORAGE_ERROR;
 }
 
 /* Starts the missing blocks that begin within window bytes from pos on. False: the next one cannot be started now. */
@@ -191,8 +187,7 @@ collect_all(struct tier_replica *r, int64_t offset, int64_t limit, struct rk_out
 	for (uint32_t i = tier_chain_find(c, offset); offset < c->key.local_start; offset = c->link[i - 1].to) {
 		if (i == c->count || c->link[i].from > offset) { /* the hole may have had markers */
 			RK_RARE("tier: a hole may hide transaction markers");
-			enum rk_err err = tier_hole_error(r, offset);
-			return err == RK_OFFSET_OUT_OF_RANGE ? RK_KAFKA_STORAGE_ERROR : err;
+			return tier_hole_error(r, offset);
 		}
 		struct tier_cached *s = tier_cache_segment(r->tier->cache, c->link[i].segment);
 		enum rk_err err = tier_cache_aborted(s);

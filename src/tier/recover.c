@@ -1,15 +1,16 @@
 /* recover.c - records segments again that __remote_log_metadata has lost.
  *
- * A broker cannot always tell that the topic has lost records. So before a replica accepts a hole in its remote range,
- * it lists the partition's objects. A deletion removes the manifest first, so a segment that has all its objects has
- * not been deleted. */
+ * A broker cannot always tell that the topic has lost records. So a replica with a hole in its remote range lists the
+ * partition's objects. A deletion removes the manifest first, so a segment that has all its objects has not been
+ * deleted. The reverse does not hold: only the descriptor and the discard object show a deletion. A leader reports any
+ * other hole, and keeps searching. */
 #include "base/limits/limit.h"
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
 #include "storage/remote/descriptor.h"
 #include "storage/remote/notes.h"
 
-enum { AUDIT_INTERVALS = 20 };
+enum { AUDIT_INTERVALS = 20, HOLE_INTERVALS = 4 };
 
 struct tier_recovery {
 	struct tier_replica *replica;
@@ -18,6 +19,7 @@ struct tier_recovery {
 	uint32_t unreadable; /* of the replica, when the search began; it lists all segments then too */
 	bool found_other; /* an unrecorded segment of another history */
 	struct st_discard discard; /* if there is one, it lists all segments too */
+	int64_t log_start;         /* in the descriptor */
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
 	uint32_t next, count, recovered, discarded;
@@ -47,7 +49,7 @@ tier_recover_cancel(struct tier_replica *r)
 {
 	if (r->recovery != NULL)
 		end_recovery(r->recovery);
-	r->searched_end = r->discarded_end = 0;
+	r->searched_end = r->deleted_end = 0;
 	r->audited = false;
 }
 
@@ -144,10 +146,7 @@ on_described(void *arg, struct st_remote_result *result)
 	if (!continues(v, result))
 		return;
 	const struct st_history *h = tier_history(r);
-	if (s == NULL && !r->found_damage && (h == NULL || v->page[v->next - 1].start >= h->deleted_end)) {
-		r->found_damage = true;
-		r->damaged_start = v->page[v->next - 1].start;
-	}
+	r->found_damage |= s == NULL && (h == NULL || v->page[v->next - 1].start >= h->deleted_end);
 	if (s == NULL)
 		tier_report(r->tier, r, RK_OBJECT_CORRUPT, "the unrecorded remote segment at offset %" PRId64 " is damaged, and is "
 		    "left out. Run rookery tiered-storage --check.", v->page[v->next - 1].start);
@@ -217,10 +216,12 @@ end_search(struct tier_recovery *v)
 	if (v->audits && tier_history(r) != NULL)
 		note_absent(r, tier_history(r));
 	r->searched_end = v->end;
+	r->search_after = r->tier->probes + HOLE_INTERVALS;
 	r->discard = v->discard;
+	r->deleted_end = v->log_start;
 	/* A replica that has since deleted later local segments has not missed the disabling, and relies on new copies. */
 	if (v->end != TIER_EVERYTHING && !r->found_damage && r->chain.key.local_start <= v->discard.end)
-		r->discarded_end = v->discard.end;
+		r->deleted_end = rk_max(r->deleted_end, v->discard.end);
 	r->unreadable -= v->unreadable;
 	if (c == NULL || !tier_metadata_lost(r)
 	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
@@ -341,10 +342,37 @@ audit_due(const struct tier_replica *r)
 	    || (r->at->leads && r->tier->writable && r->audit_after > 0 && r->tier->probes >= r->audit_after);
 }
 
+/* The first offset of a leader's remote range that no segment has and no deletion explains; or -1. */
+static int64_t
+missing_offset(const struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	int64_t hole = r->at->leads ? tier_chain_covered(c, tier_readable_start(r), c->key.local_start) : INT64_MAX;
+
+	return hole < c->key.local_start ? hole : -1;
+}
+
+static void
+report_missing(struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	int64_t from = missing_offset(r);
+
+	if (from < 0)
+		return;
+	RK_RARE("tier: a hole has no evidence of a deletion");
+	uint32_t next = tier_chain_find(c, from);
+	int64_t to = next < c->count ? rk_min(c->link[next].from, c->key.local_start) : c->key.local_start;
+	tier_report(r->tier, r, RK_OBJECT_MISSING, "no remote segment has the offsets %" PRId64 " to %" PRId64 ", and nothing "
+	    "shows that they were deleted. Reads of them fail, and retention.ms stops before them. Complete the copy of the "
+	    "bucket, or give up all offsets below %" PRId64 " with rookery delete-records.", from, to - 1, to);
+}
+
 bool
 tier_search_due(const struct tier_replica *r)
 {
-	return tier_needs_recovery(r) || audit_due(r) || (r->unreadable > 0 && r->tier->writable);
+	return tier_needs_recovery(r) || audit_due(r) || (r->unreadable > 0 && r->tier->writable)
+	    || (r->tier->probes >= r->search_after && missing_offset(r) >= 0);
 }
 
 /* An earlier disabling may have deleted the same offsets. The catalog then still lists the newest discarded copy. */
@@ -380,14 +408,30 @@ on_discard_read(void *arg, struct st_remote_result *result)
 }
 
 static void
+on_descriptor_read(void *arg, struct st_remote_result *result)
+{
+	struct tier_recovery *v = arg;
+
+	if (result->cause == RK_OBJECT_OK)
+		v->log_start = st_descriptor_log_start(result->bytes);
+	else if (result->cause == RK_OBJECT_MISSING)
+		result->cause = RK_OBJECT_OK;
+	if (continues(v, result))
+		read_discard(v, on_discard_read);
+}
+
+static void
 begin(struct tier_replica *r, int64_t end)
 {
+	const struct st_remote_partition id = tier_partition(r);
+	char name[ST_REMOTE_KEY];
+
 	if (r->recovery != NULL || !tier_sync(r) || !tier_slot_take(r, SLOT_RECOVER))
 		return;
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
 	r->found_damage = false;
-	r->searched_end = r->discarded_end = 0; /* no hole is passed until the damage is known again */
+	r->searched_end = r->deleted_end = 0; /* no hole is passed until the damage is known again */
 	v->end = end;
 	v->unreadable = end != TIER_EVERYTHING && r->tier->writable ? r->unreadable : 0;
 	v->audits = end != TIER_EVERYTHING && audit_due(r) && tier_chain(r) != NULL;
@@ -395,7 +439,8 @@ begin(struct tier_replica *r, int64_t end)
 		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		e->unlisted = e->segment.state == ST_COPY_FINISHED;
 	}
-	read_discard(v, on_discard_read);
+	st_remote_descriptor_name(&id, name);
+	v->op = st_remote_get(r->tier->remote, name, on_descriptor_read, v);
 }
 
 void
@@ -408,6 +453,8 @@ tier_recover(struct tier_replica *r)
 			begin(r, 0);
 	} else if (tier_search_due(r)) {
 		begin(r, r->chain.key.local_start);
+	} else {
+		report_missing(r);
 	}
 }
 

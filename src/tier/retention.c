@@ -17,53 +17,22 @@ tier_local_limit(int64_t local, int64_t total)
 	return local == SAME_AS_TOTAL ? total : local;
 }
 
-/* Up to where a search has shown that the store has nothing to repair or to read. After a loss of metadata, the chain
- * may also have left out a segment wrongly. */
-static int64_t
-vacant_end(const struct tier_replica *r, int64_t hole)
-{
-	const struct st_history *h = tier_history(r);
-	int64_t end = r->found_damage ? r->damaged_start : INT64_MAX;
-
-	if (h == NULL || (!r->found_damage && !tier_metadata_lost(r)))
-		return end;
-	rk_list_each(&h->entries, m) {
-		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		if (s->state == ST_COPY_FINISHED && s->end > hole)
-			return rk_min(end, s->start);
-	}
-	return r->found_damage ? end : hole; /* an empty folder may be in a store that is still being filled */
-}
-
-/* The end of the deletions that the remote metadata or the store's discard object shows. */
-static int64_t
-known_deleted_end(const struct tier_replica *r)
-{
-	const struct st_history *h = tier_history(r);
-
-	return h == NULL ? 0 : rk_max(h->deleted_end, r->discarded_end);
-}
-
-/* A hole at the log start, or among deleted segments, is left by a deletion that this replica has missed. Any other
- * hole is damage, and the segments before it stay. */
+/* The log start passes a hole only below a known deletion, which this replica has missed. That the store lacks the
+ * records is no evidence, because the bucket may be an unfinished copy. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
-	int64_t start = rk_max(c->key.start, c->uploaders_start), local = c->key.local_start;
-	int64_t deleted_end = known_deleted_end(r);
+	const struct st_history *h = tier_history(r);
+	int64_t start = rk_max(c->key.start, c->uploaders_start), hole;
+	int64_t deleted_end = h == NULL ? 0 : rk_min(rk_max(h->deleted_end, r->deleted_end), c->key.local_start);
 
-	for (;;) {
-		int64_t hole = tier_chain_covered(c, start, local);
-		if (hole >= local || (hole >= deleted_end && hole > start))
-			return start;
-		int64_t limit = rk_min(rk_max(deleted_end, vacant_end(r, hole)), local);
-		if (limit <= hole)
-			return start;
+	while ((hole = tier_chain_covered(c, start, deleted_end)) < deleted_end) {
 		RK_RARE("tier: the log start passes a hole that a deletion left");
 		uint32_t next = tier_chain_find(c, hole);
-		start = next < c->count ? rk_min(c->link[next].from, limit) : limit;
+		start = next < c->count ? rk_min(c->link[next].from, deleted_end) : deleted_end;
 	}
+	return start;
 }
 
 /* A segment that overlaps its neighbor counts as empty, so that retention.bytes errs on the side of keeping. */
@@ -73,6 +42,7 @@ own_bytes(const struct tier_link *l)
 	return l->from == l->segment->start && l->to == l->segment->end ? l->segment->bytes : 0;
 }
 
+/* retention.ms stops at a hole, because the age of its records is unknown. */
 static int64_t
 retained_start(const struct tier_replica *r, const char **reason)
 {
@@ -83,7 +53,7 @@ retained_start(const struct tier_replica *r, const char **reason)
 	int64_t start = tier_readable_start(r), now = rk_expiry_date(r->tier->env);
 
 	*reason = start == c->uploaders_start ? "a previous leader has deleted the earlier records"
-					      : "remote storage no longer has the earlier records";
+					      : "the earlier records were deleted from remote storage";
 	int64_t expirable = rk_min(c->copied_end, p->high);
 	uint32_t first = tier_chain_find(c, start), end = tier_chain_find(c, expirable);
 	int64_t rest = end == 0 || conf->retention_bytes < 0 ? 0 : st_log_bytes_from(p->log, c->link[end - 1].to, NULL);
@@ -96,7 +66,7 @@ retained_start(const struct tier_replica *r, const char **reason)
 		int64_t max_ms = gone_at_source && own->retention_ms < 0 ? conf->retention_ms : rules->retention_ms;
 		if (max_bytes >= 0 && rest >= max_bytes)
 			*reason = "the log exceeded retention.bytes";
-		else if (max_ms >= 0 && c->link[i].segment->max_ms < now - max_ms)
+		else if (max_ms >= 0 && c->link[i].from <= start && c->link[i].segment->max_ms < now - max_ms)
 			*reason = "the earlier records are older than retention.ms";
 		else
 			break;
@@ -183,19 +153,16 @@ tier_expire(struct tier_replica *r)
 		core_log_tiered_start(r->at, reason);
 }
 
-/* The leader may still have records on its disk whose remote copy was deleted, so its log start does not tell. A
- * follower passes only recorded deletions, because the leader can fill any other hole. */
+/* The leader may still have records on its disk whose remote copy was deleted, so its log start does not tell. */
 void
 tier_follow_deletions(struct tier_replica *r)
 {
-	const struct tier_chain *c = &r->chain;
 	const struct core_follow *f = r->at->follow;
-	int64_t recorded = tier_history(r) == NULL ? 0 : rk_max(known_deleted_end(r), c->uploaders_start);
 
-	if (recorded <= c->key.start || tier_readable_start(r) <= c->key.start || f == NULL || !f->electable
+	if (tier_readable_start(r) <= r->chain.key.start || f == NULL || !f->electable
 	    || r->tier->stats.owner != TIER_OWNER_SELF || !tier_sync(r) || tier_needs_recovery(r))
 		return;
-	if (core_raise_start(r->at, rk_min(tier_readable_start(r), recorded), CORE_KEEP_SEGMENTS))
+	if (core_raise_start(r->at, tier_readable_start(r), CORE_KEEP_SEGMENTS))
 		core_log_tiered_start(r->at, "the earlier records were deleted from remote storage");
 }
 

@@ -177,10 +177,8 @@ search_remote(struct seek *k, struct tier_replica *r, const struct tier_chain *c
 
 	k->offset = rk_max(k->offset, c->key.start);
 	for (uint32_t i = tier_chain_find(c, k->offset); k->offset < c->key.local_start; k->offset = c->link[i++].to) {
-		if ((i == c->count || c->link[i].from > k->offset) && (err = tier_hole_error(r, k->offset)) != RK_OFFSET_OUT_OF_RANGE)
-			return err;
-		if (i == c->count || (k->offset = rk_max(k->offset, c->link[i].from)) >= c->key.local_start)
-			break;
+		if (i == c->count || c->link[i].from > k->offset)
+			return tier_hole_error(r, k->offset);
 		if (c->link[i].segment->max_ms < k->ms)
 			continue;
 		struct tier_cached *s = tier_cache_segment(k->tier->cache, c->link[i].segment);

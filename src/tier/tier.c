@@ -148,7 +148,8 @@ add_replica(struct tier *t, struct core_partition *p)
 {
 	struct tier_replica *r = p->tier = rk_new(struct tier_replica);
 
-	*r = (struct tier_replica){ .tier = t, .at = p, .since = -1, .damaged_segment = -1, .chain.key.version = -1 };
+	*r = (struct tier_replica){ .tier = t, .at = p, .since = -1, .committed_start = -1, .damaged_segment = -1,
+		.chain.key.version = -1 };
 	rk_list_add(&t->replicas, &r->link);
 	rk_list_init(&r->due);
 	rk_list_init(&r->reading);
@@ -164,6 +165,8 @@ reset_replica(struct tier *t, struct core_partition *p, bool configured)
 
 	if (configured || p->leads)
 		r->since = -1;
+	if (!configured)
+		r->committed_start = -1;
 	if (!p->leads || !p->topic->rules.uploads)
 		tier_copy_cancel(r);
 	tier_rewind_cancel(r);
@@ -252,8 +255,10 @@ static void
 on_rewind(void *tier, struct core_partition *p)
 {
 	(void)tier;
-	if (p->tier != NULL)
-		tier_rewind_cancel(p->tier);
+	if (p->tier == NULL)
+		return;
+	p->tier->committed_start = -1;
+	tier_rewind_cancel(p->tier);
 }
 
 static const struct core_observer observer = { .on_leader = on_role, .on_follower = on_role, .on_config = on_config,

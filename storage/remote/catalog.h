@@ -53,6 +53,7 @@ struct st_history {
 	bool untiered_reported;   /* as having segments although its topic is not tiered */
 	int64_t resweep_ms;       /* when it sweeps the deleted topic again; 0: not planned yet; -1: that has begun */
 	uint8_t discard_failures; /* in a row, to store an st_discard */
+	bool marked;              /* this broker has seen its descriptor marked as that of a deleted topic */
 	bool led, swept;          /* this broker was its last leader; has deleted its descriptor */
 };
 

@@ -42,6 +42,7 @@ st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor
 	d->topic = rk_json_text(root, "topic");
 	d->configs = rk_json_get(root, "configs");
 	d->history = rk_json_get(root, "history");
+	d->deleted = rk_json_get(root, "topicDeleted") != NULL;
 	if (!member(root, "droppedBelowEpoch", 0, INT32_MAX, &d->dropped_below))
 		d->dropped_below = -1;
 	if (!st_remote_name_valid(d->topic) || d->configs == NULL || d->configs->kind != RK_JSON_OBJECT
@@ -59,16 +60,26 @@ st_descriptor_parse(struct rk_str text, struct rk_arena *a, struct st_descriptor
 	return NULL;
 }
 
-bool
-st_descriptor_passes(struct rk_str text, const struct st_remote_segment *s)
+int64_t
+st_descriptor_log_start(struct rk_str text)
 {
 	struct st_descriptor d;
 	struct rk_arena a;
 
 	rk_arena_init(&a, DESCRIPTOR_ARENA_MAX);
-	bool passes = st_descriptor_parse(text, &a, &d) == NULL && d.log_start >= s->end;
+	int64_t start = st_descriptor_parse(text, &a, &d) == NULL ? d.log_start : 0;
 	rk_arena_free(&a);
-	return passes;
+	return start;
+}
+
+struct rk_str
+st_descriptor_mark_deleted(struct rk_str text, struct rk_arena *a)
+{
+	struct st_descriptor d;
+
+	if (st_descriptor_parse(text, a, &d) != NULL || d.deleted || text.at[0] != '{')
+		return RK_STR_NULL;
+	return rk_arena_print(a, "{\"topicDeleted\":true,%.*s", text.len - 1, text.at + 1);
 }
 
 /* --- Restore points */

@@ -13,13 +13,15 @@ struct st_descriptor {
 	const struct rk_json *history; /* for st_branch_read; or NULL */
 	/* Records of lower epochs that the history lacks were dropped on purpose. -1: an earlier release, or no history. */
 	int64_t dropped_below;
+	bool deleted; /* the topic was, and its objects stay for the configured delay */
 };
 /* The value of its field "crc32c", which covers the two numbers that can delete records. Earlier releases lack it. */
 uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);
 /* The result lives in the arena. Returns NULL, or a literal that says what is wrong. */
 const char *st_descriptor_parse(struct rk_str text, struct rk_arena *, struct st_descriptor *);
-/* Whether the text is a sound descriptor whose log start is at or after the segment's end. */
-bool st_descriptor_passes(struct rk_str text, const struct st_remote_segment *);
+int64_t st_descriptor_log_start(struct rk_str text); /* 0 if the descriptor is damaged */
+/* The same descriptor for a deleted topic. Null: it is damaged, or says so already. */
+struct rk_str st_descriptor_mark_deleted(struct rk_str text, struct rk_arena *);
 
 /* What the latest --restore --partition has made of a log. The history that it has removed has higher leader epochs, so
  * it would otherwise count as the newest until the restored log has copied a segment. All zero: there was none. */

@@ -11,13 +11,14 @@ from cluster import ROOKERY, sh
 from raw import batch, crc32c
 from test_tiering_repair import ONE_COPY
 from tiered_site import METADATA, TIERED, records
-from tiering_lib import configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
+from tiering_lib import OTHER_ID, Second, configure, eventually, fill, logs, offset, says, segments, start_site, store, tool
 from tiers import EARLIEST, LATEST, LOCAL
 from waiting import until
 
 pytestmark = pytest.mark.usefixtures("namespace")
 ONE_SHARD = "rlmm.config.remote.log.metadata.topic.num.partitions=1"
 CHURN = 10  # partitions
+STORAGE_ERROR = 56
 
 
 def span(site):
@@ -86,6 +87,82 @@ def test_noted_loss(check):
     logs(check, "the leader searches the store", site, "t-0: recovered 4 remote segments")
     for what, tag in ("the loss", b"lostrec1"), ("the end of the doubt", b"complet1"):
         eventually(check, f"{what} is recorded", lambda: any(tag in path.read_bytes() for path in folder.glob("*.log")), True)
+
+
+def start_with_early_metadata():
+    """Returns a site, and the folder of its metadata, whose copy from before the first segment is for roll_back."""
+    site = start_site(lines=[ONE_SHARD])
+    folder = Path(site[1].data, f"{METADATA}-0")
+    site.add_topic("t")
+    assert until(lambda: span(site)[1] > 0, 30)
+    restart(site, lambda: shutil.copytree(folder, "earlier"))
+    fill(site, "t", 0, 45)
+    return site, folder
+
+
+def take_away(*starts):
+    """Returns the new and the former path of each object of these segments."""
+    return [(path.rename(path.name), path) for start in starts for path in list(store.glob(f"p/t-*/0/{start:020}-*"))]
+
+
+@pytest.mark.parametrize("missing", [(0,), (20,), (0, 10, 20, 30)], ids=["first", "middle", "all"])
+def test_partly_copied_bucket(check, missing):
+    site, folder = start_with_early_metadata()
+    late, end = [], missing[-1] + 10
+    restart(site, lambda: (roll_back(site[1], folder), late.extend(take_away(*missing))))
+    logs(check, "the leader names the offsets", site, f"no remote segment has the offsets {missing[0]} to {end - 1}")
+    assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
+    fill(site, "t", 45, 55)
+    check.equal("the log start stays", offset(site, "t", EARLIEST), 0)
+    with site.leader("t") as c:
+        eventually(check, "a consumer keeps its position", lambda: c.fetch("t", missing[0])[0], STORAGE_ERROR)
+    says(check, "the doctor names the command", site.run("cluster", "doctor", "--only", "tiering", "--sample", "0"), 1,
+         f"below {end} with rookery delete-records")
+    for away, path in late:
+        away.rename(path)
+    check.equal("the rest of the copy needs no restart", site.read("t"), records(0, 55))
+
+
+def test_retention_stops_at_a_hole(check):
+    site, folder = start_with_early_metadata()
+    restart(site, lambda: (roll_back(site[1], folder), take_away(10)))
+    assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
+    configure(site, "t", "local.retention.ms=1 retention.ms=1")
+    eventually(check, "the segment before it expires", lambda: offset(site, "t", EARLIEST), 10)
+    time.sleep(1)
+    with site.leader("t") as c:
+        check.equal("records of unknown age do not", offset(site, "t", EARLIEST), 10)
+        assert c.delete_records("t", {0: 20})[0][0] == 0
+    eventually(check, "until the operator gives them up", lambda: offset(site, "t", EARLIEST), 45)
+
+
+def test_only_the_descriptor_shows_a_deletion(check):
+    """The replica's log start is from before the deletion too."""
+    site, folder = start_with_early_metadata()
+    restart(site, lambda: shutil.copytree(site[1].data, "before"))
+    with site.leader("t") as c:
+        assert c.delete_records("t", {0: 20})[0] == (0, 20)
+    assert until(lambda: len(segments("t")) == 6 and '"logStartOffset":20' in next(store.glob("p/rookery/*/0.json")).read_text(), 30)
+
+    def forget():
+        for name in "log-start-offset-checkpoint", "rookery-segments", "t-0/leader-epoch-checkpoint":
+            shutil.copy(Path("before", name), Path(site[1].data, name))
+        roll_back(site[1], folder)
+    restart(site, forget)
+    assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
+    eventually(check, "the log start passes the deleted segments", lambda: offset(site, "t", EARLIEST), 20)
+    check("on that evidence", "deleted from remote storage" in site[1].words(all=True))
+    check.equal("and the others are served", site.read("t"), records(20, 45))
+
+
+def test_restore_from_a_partly_copied_bucket(check):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 25)
+    site.term()
+    take_away(0), next(store.glob("p/rookery/*/0.json")).unlink()
+    says(check, "the first segment is no log start", tool(Second(site, cluster_id=OTHER_ID), "--restore", "--take-ownership"), 1,
+         "no intact segment has the offsets 0 to 9")
 
 
 def test_lost_deletion(check):
@@ -211,6 +288,24 @@ def test_lost_deletion_of_the_newest_segment(check, complete):
         check.equal("and copies again", site.read("t"), records(20, 35))
     else:
         logs(check, "another topic shows that the store is incomplete", site, "only an earlier state")
+
+
+def test_log_start_is_recorded_without_controllers(check):
+    """A later leader learns from it which transactions a segment may not know."""
+    site = start_site(lines=[ONE_SHARD, "broker.session.timeout.ms=2000", "broker.heartbeat.interval.ms=200"], roles={1: "broker", 2: "controller"})
+
+    def recorded():
+        header = b"rookery.log.start\x10" + struct.pack(">q", 5)
+        return sum(path.read_bytes().count(header) for path in Path(site[1].data, f"{METADATA}-0").glob("*.log"))
+    site.add_topic("t")
+    fill(site, "t", 0, 15)
+    with site.leader("t") as c:
+        assert c.delete_records("t", {0: 5})[0] == (0, 5)
+    fill(site, "t", 15, 25)
+    before = recorded()
+    site[2].kill(), time.sleep(4)
+    fill(site, "t", 25, 35)
+    check("the next copy has it too", recorded() > before)
 
 
 def test_late_put(check):

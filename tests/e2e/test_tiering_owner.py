@@ -1,4 +1,5 @@
 """Only the owner of a bucket deletes from it, and only on evidence."""
+import json
 import re
 import shutil
 import time
@@ -354,6 +355,24 @@ def test_delay(check):
     check.equal("the restored topic stays", site.read("t"), records(0, 40))
     site.leader("t").delete_records("t", {0: 20})
     logs(check, "other deletions are logged too", site, "offsets 0 to 19): they are below the log start offset")
+
+
+def test_deleted_topic_in_a_new_cluster(check):
+    def marked():
+        return sorted(d["topic"] for d in (json.loads(path.read_text()) for path in store.glob("p/rookery/*/0.json")) if "topicDeleted" in d)
+    site = start_site(lines=[f"{DELAY}=600000"])
+    for topic in "t", "u":
+        site.add_topic(topic)
+        fill(site, topic, 0, 25)
+    topic_id = next(store.glob("p/t-*")).name[-22:]
+    with site[1].conn(30) as c:
+        assert c.delete_topic("t") == 0
+    eventually(check, "the bucket learns of the deletion", marked, ["t"])
+    site.term()
+    second = Second(site, cluster_id=OTHER_ID)
+    says(check, "a restore skips the topic", tool(second, "--restore", "--take-ownership"), 0, "deleted in the former cluster", "Topics restored: 1")
+    says(check, "unless its ID is given", tool(second, "--restore", "--topic-id=" + topic_id), 0, "Topics restored: 1")
+    eventually(check, "which withdraws the mark", marked, [])
 
 
 def save(site):

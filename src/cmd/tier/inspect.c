@@ -55,6 +55,7 @@ apply_manifest(struct manifest_read *r, struct rk_str text, struct rk_arena *scr
 	st_remote_key(v->session->remote, &found, ST_OBJECT_MANIFEST, key);
 	why = strcmp(key, r->key) != 0 ? cmd_inventory_text(v, "%s describes another segment", r->key)
 	    : wrong_size(v, &found, m, r->stored->bytes);
+	r->stored->own_format = m->has_crcs;
 	rk_mem_put(m);
 	if (why != NULL)
 		return why;

@@ -12,6 +12,7 @@ struct cmd_stored_segment {
 	int64_t modified_ms;              /* of the newest object */
 	bool confirmed;                   /* by cmd_inventory_confirm */
 	bool described;                   /* the manifest has been read */
+	bool own_format;                  /* it shows that rookery has copied the segment */
 	const char *damage;               /* why that failed, or NULL */
 	bool discarded;                   /* by the takeover that cmd_takeover_report describes */
 };

@@ -239,7 +239,8 @@ choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expi
 		int64_t end = cmd_plan_usable(g) && p->newest != NULL ? lineage_end(p, s) : 0;
 		if (end <= rk_max(p->end, s->start))
 			continue;
-		if (s->start > p->end && (segments > 0 || p->stored->log_start >= 0))
+		/* Only Kafka stores no log start. Beside rookery's segments, a missing descriptor shows an incomplete bucket. */
+		if (s->start > p->end && (segments > 0 || p->stored->log_start >= 0 || g->own_format))
 			loss(plan, p, "no intact segment has the offsets %" PRId64 " to %" PRId64, p->end, s->start - 1);
 		if (segments++ == 0)
 			expired_end = p->start = p->end = rk_max(p->start, s->start);

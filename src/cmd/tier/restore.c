@@ -64,13 +64,14 @@ select_topics(struct restore *r)
 		if (plan == NULL || !cmd_tier_topic_exists(v->session, t->id, &plan->exists))
 			return false;
 		plan->topic = t;
-		bool deleted = !plan->exists && cmd_inventory_deleted(v, t);
+		bool deleted = !plan->exists && (cmd_inventory_deleted(v, t) || t->newest.deleted);
 		if (deleted && !is_being_deleted(v, t) && cmd_given(v->session->args, "topic-id"))
 			deleted = false;
 		if (deleted || cmd_plan_empty(plan)) {
 			printf("Topic %s with the ID %s is skipped: %s.\n", t->name.at, rk_uuid_text(t->id, id),
 			    !deleted ? "it has no complete segment"
 			    : is_being_deleted(v, t) ? "it was deleted in this cluster, and its objects are being deleted"
+			    : !cmd_inventory_deleted(v, t) ? "it was deleted in the former cluster; --topic-id brings it back"
 			    : "it was deleted in this cluster; --topic-id brings it back");
 			continue;
 		}

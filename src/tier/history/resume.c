@@ -89,11 +89,9 @@ enter(struct tier_replica *r, enum tier_state state)
 	struct core_partition *p = r->at;
 
 	if (p->restoring && tier_state_serves(state)) {
-		bool searched = r->searched_end == TIER_EVERYTHING;
 		rk_assert(r->rebuild == NULL);
 		tier_stored_cancel(r);
 		tier_recover_cancel(r);
-		r->searched_end = searched ? core_end(p) : 0;
 	}
 	if (state != r->resume.state)
 		r->described_start = -1; /* the descriptor names the history */

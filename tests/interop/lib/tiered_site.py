@@ -27,10 +27,11 @@ def records(start, end):
 
 
 class Site(Cluster):
-    def __init__(self, folder, store, count=1, cluster_id=CLUSTER, lines=()):
+    def __init__(self, folder, store, count=1, cluster_id=CLUSTER, lines=(), roles=None):
         self.store = Path(store)
         factors = [f"{t}.replication.factor={count}" for t in ("default", "offsets.topic", "transaction.state.log")]
-        super().__init__(str(folder), ["rookery"] * count, flat=True, lines=[*settings(store), *factors, *lines])
+        super().__init__(str(folder), ["rookery"] * max(count, len(roles or ())), roles, flat=True,
+                         lines=[*settings(store), *factors, *lines])
         atexit.register(self.close)
         for m in self.members:
             m.configure(f"rookery.http.listeners={m.addr}:9644")
@@ -44,7 +45,7 @@ class Site(Cluster):
         return self[sorted(self.state(topic)[topic])[partition][1]].conn(60)
 
     def add_topic(self, topic, partitions=1, **configs):
-        count = len(self.members)
+        count = len(self.brokers())
         assert self.create(topic, partitions, count, **TIERED, **configs) == 0 and self.in_sync([topic], count)
 
     def fill(self, topic, start, end, partition=0):

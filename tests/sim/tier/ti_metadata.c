@@ -43,7 +43,7 @@ store_shows_deletion(const struct st_remote_segment *s)
 	const struct ti_object *descriptor = ti_object(name);
 	st_remote_discard_name(&s->partition, name);
 	const struct ti_object *discard = ti_object(name);
-	return (descriptor->exists && st_descriptor_passes(descriptor->bytes, s))
+	return (descriptor->exists && st_descriptor_log_start(descriptor->bytes) >= s->end)
 	    || (discard->exists && st_discard_covers(st_discard_parse(discard->bytes), s));
 }
 

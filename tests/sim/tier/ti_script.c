@@ -335,6 +335,8 @@ lose_state(struct cl *cl)
 	}
 	if (ti.plan.loses_metadata)
 		ti_lose_metadata();
+	if (ti.plan.loses_metadata && l == NULL && !ti.plan.switches && ti_percent(80))
+		ti_store_copy_slowly();
 	if (l != NULL)
 		ti_lose_folders(l);
 	run_for(TI_CLOCK_SKEW_MS * MS);

@@ -83,13 +83,33 @@ apply_write(void *arg, bool lost)
 		ti_spoil_unnoticed(o->segment);
 }
 
+static bool
+is_visible(const struct ti_object *o)
+{
+	return o->exists && o->arrives_us <= ti.cl->sim->now_us;
+}
+
+void
+ti_store_copy_slowly(void)
+{
+	uint32_t percent = (uint32_t)cl_one_of(ti.cl, 10, 50, 100);
+
+	cl_tell(ti.cl, "store: %u%% of the segments' objects have yet to be copied to this bucket", percent);
+	ti.covered[TI_PARTLY_COPIED]++;
+	for (uint32_t i = 0; i < ti.objects.count; i++) {
+		struct ti_object *o = ti.objects.at[i];
+		if (o->exists && o->segment != NULL && ti_percent(percent))
+			o->arrives_us = ti.cl->sim->now_us + ti_below(25 * SECOND);
+	}
+}
+
 /* A truncated body is either reported, or passed off as the end of the object. */
 static enum rk_object_cause
 get(const struct call *c, struct rk_object_request *r)
 {
 	const struct ti_object *o = c->object;
 
-	if (!o->exists)
+	if (!is_visible(o))
 		return RK_OBJECT_MISSING;
 	r->version = ti.cl->seed % 5 == 0 ? 0 : o->version; /* some stores send no ETag */
 	if (r->pos >= (uint64_t)o->bytes.len)
@@ -122,7 +142,7 @@ list(struct rk_object_request *r)
 		const struct ti_object *next = NULL;
 		for (uint32_t i = 0; i < ti.objects.count; i++) {
 			const struct ti_object *o = ti.objects.at[i];
-			if (o->exists && strncmp(o->key, r->key, strlen(r->key)) == 0 && strcmp(o->key, after) > 0
+			if (is_visible(o) && strncmp(o->key, r->key, strlen(r->key)) == 0 && strcmp(o->key, after) > 0
 			    && (next == NULL || strcmp(o->key, next->key) < 0))
 				next = o;
 		}

@@ -34,6 +34,7 @@ struct ti_object {
 	uint32_t version;
 	bool exists;
 	bool damaged;               /* it differs from what its uploader has sent */
+	int64_t arrives_us;         /* until then, the bucket is an unfinished copy that lacks it */
 	bool deleted;               /* a DELETE has arrived, so the object exists only if a PUT came after it */
 	struct ti_segment *segment; /* or NULL */
 };
@@ -221,6 +222,7 @@ void ti_play(struct cl *);
 void ti_store_start(void); /* before the nodes start. It has faults whenever the cluster has */
 void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us); /* nodes: one bit for each index */
 struct ti_object *ti_object(const char *key);
+void ti_store_copy_slowly(void); /* some objects of segments arrive only later */
 bool ti_store_is_empty(void); /* of the modeled topics */
 
 /* ti_spoil.c */
