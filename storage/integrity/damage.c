@@ -16,6 +16,12 @@ st_log_damage(const struct st_log *l, uint32_t index)
 	return index < l->damage_count ? &l->damage[index] : NULL;
 }
 
+bool
+st_log_has_damaged_end(const struct st_log *l)
+{
+	return l->hot != NULL && l->hot->damaged_end;
+}
+
 static struct st_suspicion *
 suspicion_of(const struct st_log *l)
 {

@@ -19,6 +19,8 @@ struct st_damage {
 
 /* The ranges in ascending order; NULL: there are no more. Valid until the log changes. */
 const struct st_damage *st_log_damage(const struct st_log *, uint32_t index);
+/* True if the log was loaded with a damaged batch near its end, and no append has found that repaired. */
+bool st_log_has_damaged_end(const struct st_log *);
 
 struct st_suspicion {
 	char topic[250];

@@ -1,9 +1,13 @@
 """Records that a worker has to check first are served as any others, also around the write buffers."""
 import os
+import re
+import subprocess
 import time
 from pathlib import Path
 
+from cluster import ROOKERY
 from raw import Conn, batch, last_offset
+from waiting import until
 
 TRUSTED_S = 1.1  # a broker serves what it has just written without a check
 KAFKA_STORAGE_ERROR = 56
@@ -50,6 +54,9 @@ def test_an_only_replica_with_a_damaged_end_takes_records_again_after_the_logged
     with Conn(node.port) as c:
         assert c.wait_leader("t") and c.produce("t", records)[0] == KAFKA_STORAGE_ERROR
         assert c.fetch("t", 0)[2] == data[:4 * len(records)]
+    doctor = [ROOKERY, "cluster", "doctor", "-b", node.bootstrap(), "--only", "problems"]
+    assert until(lambda: re.search("t-0 does not serve offsets 4 to 4 and takes no new records.*delete .kafka_cleanshutdown",
+                                   subprocess.run(doctor, capture_output=True, text=True).stdout, re.S), 60), node.words()
     assert "takes no new records" in node.words() and node.stop() == 0
     Path(node.data, ".kafka_cleanshutdown").unlink()
     assert node.start(), node.words()

@@ -130,6 +130,18 @@ advise_uncleanable(const struct report *r)
 }
 
 static void
+advise_damaged(const struct report *r)
+{
+	cmd_doctor_on(r->d, rk_lit("each broker that is down"), CMD_RESTART);
+	if (r->x->value != 0)
+		cmd_doctor_on(r->d, r->host, "if no other replica has these records: stop the node, delete .kafka_cleanshutdown in "
+		    "%s and start it again. It then keeps only the records before the damage", r->place);
+	else
+		cmd_doctor_on(r->d, r->host, "check the disk of %s. If no other replica has these records, restore the segment "
+		    "from a backup, or reset the consumers' offsets past them; see \"Damaged records\" in doc/recovery.md", r->place);
+}
+
+static void
 advise_poll(const struct report *r)
 {
 	cmd_doctor_on(r->d, r->x->place, "raise the consumer's max.poll.interval.ms above the time that one poll's records "
@@ -262,6 +274,7 @@ static const struct kind {
 } kinds[] = {
 	{ "replica_unwritable", advise_unwritable, true, false },
 	{ "replica_failed", advise_failed, true, false },
+	{ "records_damaged", advise_damaged, true, false },
 	{ "writes_rejected", advise_rejected, true, false },
 	{ "topic_not_created", advise_not_created, true, false },
 	{ "future_timestamp", advise_future, false, true },

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "protocol/gen/fetch.h"
 #include "src/core/broker.h"
+#include "src/core/problems.h"
 #include "src/core/replication/tiering.h"
 #include "src/core/upkeep/scrub_in.h"
 #include "storage/integrity/repair.h"
@@ -85,6 +86,30 @@ range_from(const struct core_partition *p, int64_t offset)
 	return NULL;
 }
 
+/* Reports the damage that a sweep has left in the partition. False: there is none. */
+static bool
+report_damage(struct core_partition *p)
+{
+	const struct st_damage *d = range_from(p, 0);
+
+	if (d == NULL) {
+		if (p != NULL)
+			core_problems_close(core_of(p), CORE_RECORDS_DAMAGED, p->topic->name, p->index);
+		return false;
+	}
+	struct core *c = core_of(p);
+	struct core_problem *x = core_problem_note(c, CORE_RECORDS_DAMAGED, p->topic->name, p->index, RK_STR_NULL,
+	    CORE_PROBLEM_LASTS_MS);
+	if (x != NULL) {
+		x->value = st_log_has_damaged_end(p->log);
+		rk_str_copy(x->place, sizeof x->place, rk_str_of(st_dir_path(c->dir[p->dir])));
+		core_problem_open(c, x, "%s-%d does not serve offsets %" PRId64 " to %" PRId64 "%s, because they are damaged and "
+		    "no other replica has supplied them", p->topic->name.at, p->index, d->first_offset, d->end_offset - 1,
+		    x->value ? " and takes no new records" : "");
+	}
+	return true;
+}
+
 static void
 end_sweep(struct core_scrub *s)
 {
@@ -93,7 +118,7 @@ end_sweep(struct core_scrub *s)
 
 	r->sweeping = false;
 	for (uint32_t i = 0; i < s->damaged.count; i++)
-		if (range_from(core_scrub_partition(s->core, &s->damaged.at[i]), 0) != NULL)
+		if (report_damage(core_scrub_partition(s->core, &s->damaged.at[i])))
 			s->damaged.at[kept++] = s->damaged.at[i];
 	if (kept < s->damaged.count) {
 		s->damaged.count = kept;
