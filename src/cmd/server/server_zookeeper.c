@@ -1,12 +1,13 @@
 /* server_zookeeper.c - keeps the brokers of a ZooKeeper-mode cluster from starting as separate clusters.
  *
- * With such variables, a container becomes a single-node cluster, which is right only for a sole broker. So a new node
- * is refused if its variables count beyond one broker, or if a node on its network has the same ZooKeeper address.
- * The second test is a UDP broadcast, because brokers without IDs can have the very variables of a sole one.
- * A node with data always starts. ZooKeeper itself is never contacted. */
+ * With such variables, a container becomes a single-node cluster, which is right only for a sole broker. So of the new
+ * nodes with one ZooKeeper address, at most one may start. IDs are unique, so that is the one with the ID 1. A sole
+ * broker often has the ID 0 or none, and then the very variables of one of several. It starts only if a UDP broadcast
+ * would reach the others, and finds none. A node with data always starts. ZooKeeper itself is never contacted. */
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <poll.h>
 #include <sys/random.h>
 #include "src/cmd/server/server.h"
@@ -46,13 +47,59 @@ hash_of_address(const char *text)
 }
 
 static bool
+is_loopback(const char *address)
+{
+	return strncmp(address, "localhost", 9) == 0 || strncmp(address, "127.", 4) == 0
+	    || strncmp(address, "0.0.0.0", 7) == 0 || strncmp(address, "[::1]", 5) == 0;
+}
+
+static in_addr_t
+ip_of(const struct sockaddr *address)
+{
+	return ((const struct sockaddr_in *)(const void *)address)->sin_addr.s_addr;
+}
+
+static bool
+is_on_own_network(in_addr_t ip)
+{
+	struct ifaddrs *all;
+	bool found = false;
+
+	if (getifaddrs(&all) != 0)
+		return false;
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next)
+		if (i->ifa_addr != NULL && i->ifa_addr->sa_family == AF_INET)
+			found |= ((ip_of(i->ifa_addr) ^ ip) & ip_of(i->ifa_netmask)) == 0;
+	freeifaddrs(all);
+	return found;
+}
+
+/* Other brokers are where ZooKeeper can be reached from. A name that does not resolve is a Compose service that was
+ * removed, and those share one network. Pods do not. */
+static bool
+broadcast_reaches_all(struct cmd_server *s, const char *address)
+{
+	const char *host = rk_arena_print(&s->arena, "%.*s", (int)strcspn(address, ":,/"), address).at;
+	struct addrinfo *found;
+
+	if (is_loopback(address))
+		return true;
+	if (getenv("KUBERNETES_SERVICE_HOST") != NULL)
+		return false;
+	if (getaddrinfo(host, NULL, &(struct addrinfo){.ai_family = AF_INET}, &found) != 0)
+		return true;
+	bool near = is_on_own_network(ip_of(found->ai_addr));
+	freeaddrinfo(found);
+	return near;
+}
+
+static bool
 open_beacon(const char *address)
 {
 	struct sockaddr_in any = {.sin_family = AF_INET, .sin_port = htons(PORT)};
 
 	beacon.own.cluster = hash_of_address(address);
-	beacon.loopback_only = strncmp(address, "localhost", 9) == 0 || strncmp(address, "127.", 4) == 0
-	    || strncmp(address, "0.0.0.0", 7) == 0 || strncmp(address, "[::1]", 5) == 0;
+	beacon.loopback_only = is_loopback(address);
 	beacon.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	return beacon.fd >= 0 && getrandom(&beacon.own.sender, sizeof beacon.own.sender, 0) > 0
 	    && setsockopt(beacon.fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) == 0
@@ -73,9 +120,8 @@ broadcast(bool is_query)
 		if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET
 		    || (beacon.loopback_only && !(i->ifa_flags & IFF_LOOPBACK)))
 			continue;
-		struct sockaddr_in to = *(struct sockaddr_in *)(void *)i->ifa_addr;
-		to.sin_addr.s_addr |= ~((struct sockaddr_in *)(void *)i->ifa_netmask)->sin_addr.s_addr;
-		to.sin_port = htons(PORT);
+		struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(PORT),
+		    .sin_addr.s_addr = ip_of(i->ifa_addr) | ~ip_of(i->ifa_netmask)};
 		(void)sendto(beacon.fd, &m, sizeof m, MSG_DONTWAIT, (struct sockaddr *)&to, sizeof to);
 	}
 	freeifaddrs(all);
@@ -120,17 +166,20 @@ respond(void *unused)
 	return unused;
 }
 
-/* A variable that a sole broker would not set above 1, or NULL. KAFKA_CFG_ counts even without Bitnami's rules. */
-static const char *
-variable_of_several_brokers(struct cmd_server *s)
-{
-	static const char *const names[] = {"BROKER_ID", "NODE_ID", "OFFSETS_TOPIC_REPLICATION_FACTOR",
-	    "DEFAULT_REPLICATION_FACTOR"};
+/* A sole broker sets none of these above 1. The first two are its ID. */
+static const char *const numbers[] = {"BROKER_ID", "NODE_ID", "OFFSETS_TOPIC_REPLICATION_FACTOR",
+    "DEFAULT_REPLICATION_FACTOR"};
+enum { ID_NUMBERS = 2 };
 
-	for (uint32_t i = 0; i < 2 * rk_countof(names); i++) {
-		const char *name = rk_arena_print(&s->arena, "KAFKA_%s%s", i % 2 ? "CFG_" : "", names[i / 2]).at;
+/* The variable of one of the first count numbers that is above the limit, or NULL. KAFKA_CFG_ counts even without
+ * Bitnami's rules. */
+static const char *
+variable_above(struct cmd_server *s, uint32_t count, long limit)
+{
+	for (uint32_t i = 0; i < 2 * count; i++) {
+		const char *name = rk_arena_print(&s->arena, "KAFKA_%s%s", i % 2 ? "CFG_" : "", numbers[i / 2]).at;
 		const char *value = getenv(name);
-		if (value != NULL && strtol(value, NULL, 10) > 1)
+		if (value != NULL && strtol(value, NULL, 10) > limit)
 			return name;
 	}
 	return NULL;
@@ -141,7 +190,7 @@ cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 {
 	const struct cmd_setting *address = cmd_vars_find(&s->vars, "zookeeper.connect");
 	struct cmd_setting prefixed = {.variable = "KAFKA_CFG_ZOOKEEPER_CONNECT"};
-	const char *several = variable_of_several_brokers(s);
+	const char *several = variable_above(s, rk_countof(numbers), 1);
 	struct sockaddr_in other;
 	pthread_t thread;
 
@@ -154,6 +203,11 @@ cmd_server_is_lone_broker(struct cmd_server *s, bool is_new, bool test)
 		    getenv(several), address->variable);
 		if (is_new)
 			return false;
+	}
+	if (is_new && variable_above(s, ID_NUMBERS, 0) == NULL && !broadcast_reaches_all(s, address->value)) {
+		rk_say(RK_ERROR, "other brokers with %s=%s may run on other networks, where this one cannot look for them. "
+		    ADVICE, address->variable, address->value);
+		return false;
 	}
 	if (test)
 		return true;

@@ -235,6 +235,15 @@ def test_three_zookeeper_mode_brokers(broker, check, first_id, factor, most):
     check.equal("the others format nothing", [path for i in refused for path in files(f"v{i}")], [])
 
 
+@pytest.mark.parametrize("variables", [{"address": "zookeeper:2181", "KUBERNETES_SERVICE_HOST": "api"}, {"address": "192.0.2.1:2181"}])
+def test_zookeeper_mode_brokers_beyond_a_broadcast(broker, check, variables):
+    """Each broker runs alone, as if the others were on other networks."""
+    for more in {}, {"KAFKA_BROKER_ID": 0}:
+        check(f"{more} is refused", broker(0, "v0", **variables, **more).refused("may run on other networks"))
+    check.equal("nothing is formatted", files("v0"), {})
+    check("the one broker with the ID 1 starts", broker(1, "v1", **variables, KAFKA_BROKER_ID=1).settled())
+
+
 def test_lone_zookeeper_mode_broker(broker, start, check):
     first = broker(1, "first", KAFKA_BROKER_ID=1).ready()
     first.shell(CREATE)
@@ -247,5 +256,6 @@ def test_lone_zookeeper_mode_broker(broker, start, check):
     check("a replacement starts, also with clients on the controller's usual port", broker(
         1, "new", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka1:9092,HOST://localhost:9093",
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT").settled())
+    check.equal("so does one without an ID beside its ZooKeeper", broker(2, "v2", "kafka0:2181").ready().stop(60), 0)
     embedded = [broker(i, f"embedded{i}", "localhost:2181", KAFKA_BROKER_ID=1) for i in (0, 2)]
     check("Testcontainers can run several, each with its own ZooKeeper", all(node.settled() for node in embedded))
