@@ -346,7 +346,7 @@ delete_segments(struct core_partition *p, int64_t wall_ms)
 		return;
 	check_offsets(p);
 	int64_t start = st_log_start(p->log);
-	const struct st_rules *own = &p->topic->rules, rules = own->tiered && !own->uploads ? core_shared_retention(p) : *own;
+	const struct st_rules rules = p->topic->rules.uploads ? p->topic->rules : core_shared_retention(p);
 	int64_t expirable = c->configs_outdated || p->restoring ? 0 : p->branching ? p->high - 1 : p->high;
 	int64_t limit = rk_max(rk_min(start, p->high), expirable);
 	int64_t freed = st_log_apply_retention(p->log, &rules, limit, wall_ms, deleted);

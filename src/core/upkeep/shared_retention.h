@@ -1,4 +1,4 @@
-/* shared_retention.h - the retention of a tiered partition, whose replicas share one remote history.
+/* shared_retention.h - the retention of a partition, whose replicas all delete what its leader has deleted.
  *
  * A limit or cleanup policy that the topic does not set can differ between brokers. The longest retention among the
  * replicas applies, so that one broker with a wrong default does not delete the history as the leader. */

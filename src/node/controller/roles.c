@@ -88,13 +88,11 @@ node_say_broker(struct node *n, int64_t previous_epoch, struct kp_broker_registr
 	q->previous_broker_epoch = previous_epoch;
 	q->crashed = n->crashed_intact;
 	q->rack = rk_str_of(n->conf->broker_rack);
-	if (n->conf->remote_log_storage_system_enable) {
-		struct conf_topic file;
-		conf_topic_defaults_with(n->conf, NULL, 0, &file);
-		q->file_never_deletes = (file.cleanup_policy & CONF_DELETE) == 0;
-		q->file_retention_ms = file.retention_ms;
-		q->file_retention_bytes = file.retention_bytes;
-	}
+	struct conf_topic file;
+	conf_topic_defaults_with(n->conf, NULL, 0, &file);
+	q->file_never_deletes = (file.cleanup_policy & CONF_DELETE) == 0;
+	q->file_retention_ms = file.retention_ms;
+	q->file_retention_bytes = file.retention_bytes;
 	LISTENERS(n, q, a, false);
 	FEATURES(q, a);
 	if (q->features.len > 0)
