@@ -237,17 +237,13 @@ place_partition(struct placer *s, uint32_t factor, int32_t *out)
 		out[i] = s->replica[i < unfenced ? (leader + i) % unfenced : i].broker->id;
 }
 
-/* Brokers that are down count too, so an outage does not leave a new topic with fewer replicas for good. */
+/* Brokers that are down or cordoned count too, so an outage or a drain does not leave a new topic with fewer replicas for good. */
 int32_t
 meta_default_factor(const struct meta_plan *p, const struct meta_candidates *all)
 {
-	int32_t brokers = 0;
-
 	if (conf_is_set(p->conf, "default.replication.factor"))
 		return p->conf->default_replication_factor;
-	for (uint32_t i = 0; i < all->count; i++)
-		brokers += !all->at[i].full;
-	return (int32_t)rk_max(rk_min(brokers, 3), 1);
+	return (int32_t)rk_max(rk_min(all->count, 3), 1);
 }
 
 bool

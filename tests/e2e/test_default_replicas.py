@@ -2,6 +2,8 @@
 from command import rookery
 from waiting import until
 
+INVALID_REPLICATION_FACTOR = 38
+
 
 def test_nobody_has_set_it(start_cluster, check):
     def prepare(cluster):
@@ -18,6 +20,9 @@ def test_nobody_has_set_it(start_cluster, check):
     check.equal("a request without a factor gets three replicas", replicas("requested"), [2, 3, 4])
     rookery("console-producer --topic automatic --bootstrap-server", server, input="x\n").require()
     check.equal("so does a topic that is created automatically", replicas("automatic"), [2, 3, 4])
+    rookery("cluster drain 4 --wait --sample 0 --bootstrap-server", server).require()
+    check.equal("a drained broker counts", c.create("drained", replicas=-1), INVALID_REPLICATION_FACTOR)
+    rookery("cluster drain 4 --undo --wait --bootstrap-server", server).require()
     assert c[4].term() == 0 and c.create("outage", replicas=-1) == 0
     check.equal("a broker that is down counts", replicas("outage"), [2, 3, 4])
     rookery("cluster unregister --id 4 --bootstrap-server", server).require()
