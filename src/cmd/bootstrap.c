@@ -129,7 +129,7 @@ attempts_address(const struct cmd_args *a, const struct cmd_props *props)
 	/* These two take an argument, and reject any further one themselves. */
 	if (a->rest_count == 0 || is_command(a, "cluster", NULL) || is_command(a, "security", NULL))
 		return false;
-	/* Most commands ignore stray arguments. The argument is not shown, because it can be part of a password. */
+	/* Commands that only read ignore stray arguments. The argument is not shown, because it can be part of a password. */
 	NOTE("no default address is used, because an argument belongs to no option");
 	return true;
 }

@@ -207,6 +207,10 @@ take_values(
 	char line[200];
 	bool next = *i + 1 < argc;
 
+	if (o->takes == CMD_FLAG && stuck != NULL && strcasecmp(stuck, "true") != 0) {
+		snprintf(line, sizeof line, "Option %s takes no argument. To switch it off, leave it out", o->name);
+		return complain(a, o, line, "takes no argument. To switch it off, leave it out");
+	}
 	if (o->takes == CMD_FLAG) {
 		put(a, o, NULL);
 		return -1;
@@ -328,6 +332,20 @@ check_json(const struct cmd_args *a)
 	return -1;
 }
 
+/* A stray argument is often the second item of a list. It is not shown, because it can be part of a password. */
+static int
+check_rest(const struct cmd_args *a)
+{
+	for (uint32_t i = 0; i < a->count && a->rest_count > 0; i++)
+		if ((a->value[i].opt->flags & CMD_CHANGES) != 0) {
+			fputs("Nothing was changed, because an argument belongs to no option. Quote a value that has spaces, and "
+			    "repeat an option for each of its values.\n", stderr);
+			cmd_suggest_dashes(a);
+			return 1;
+		}
+	return -1;
+}
+
 static int
 finish(struct cmd_args *a)
 {
@@ -341,7 +359,7 @@ finish(struct cmd_args *a)
 		return 0;
 	}
 	int rc = check_all(a);
-	if (rc >= 0)
+	if (rc >= 0 || (rc = check_rest(a)) >= 0)
 		return rc;
 	if (a->spec->act != NULL && a->act < 0)
 		return cmd_usage(a, "too few arguments");

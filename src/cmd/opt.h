@@ -17,8 +17,9 @@ enum cmd_takes {
 	CMD_MANY   /* one value or more, up to the next option */
 };
 /* CMD_OLD: deprecated by Kafka; CMD_LATE: the command looks at the number itself, as Kafka's does.
- * CMD_SIZE: the number may be a size such as 50M; the command sees plain digits. CMD_JSON: see json_out.h. */
-enum { CMD_REQUIRED = 1, CMD_REPEAT = 2, CMD_OLD = 4, CMD_LATE = 8, CMD_SIZE = 16, CMD_JSON = 32 };
+ * CMD_SIZE: the number may be a size such as 50M; the command sees plain digits. CMD_JSON: see json_out.h.
+ * CMD_CHANGES: the option makes the command change something, so no argument may be ignored as Kafka's command does. */
+enum { CMD_REQUIRED = 1, CMD_REPEAT = 2, CMD_OLD = 4, CMD_LATE = 8, CMD_SIZE = 16, CMD_JSON = 32, CMD_CHANGES = 64 };
 
 struct cmd_opt {
 	const char *name;

@@ -10,12 +10,12 @@
 enum { CLIENT_METRICS = 16 };
 
 static const struct cmd_opt opts[] = {
-    {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create or change a subscription."},
+    {"alter", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Create or change a subscription."},
     {"bootstrap-server", CMD_TEXT, CMD_REQUIRED, 0, 0, "server to connect to", NULL,
         "Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file", NULL,
 	"Properties file with client configs, such as TLS and SASL settings."},
-    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete a subscription."},
+    {"delete", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Delete a subscription."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL, "Show one subscription, or all."},
     {"generate-name", CMD_FLAG, 0, 0, 0, NULL, NULL, "Generate a name for the new subscription."},
     {"interval", CMD_TEXT, 0, 0, 0, "push interval", NULL,

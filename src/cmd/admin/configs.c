@@ -19,7 +19,7 @@ static const struct cmd_opt opts[] = {
     {"add-config-file", CMD_TEXT, 0, 0, 0, NULL, NULL, "A properties file with the configs to set."},
     {"all", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: show all effective configs, not only those set on the entity."},
-    {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL, "Change the configuration of the entity."},
+    {"alter", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Change the configuration of the entity."},
     {"bootstrap-controller", CMD_TEXT, 0, 0, 0, "controller to connect to", NULL,
 	"Controllers to connect to, instead of brokers: host:port,..."},
     {"bootstrap-server", CMD_TEXT, 0, 0, 0, "server to connect to", NULL,
@@ -186,6 +186,14 @@ find_who(struct cmd_configs *g)
 	};
 	int rc = long_forms(g);
 
+	/* An empty name, as from an unset variable, would mean the default for all entities. */
+	for (const struct cmd_value *v = g->a->value; rc == 0 && v < g->a->value + g->a->count; v++) {
+		bool names = strcmp(v->opt->name, "entity-name") == 0;
+		for (uint32_t i = 0; i < rk_countof(forms); i++)
+			names |= !forms[i].default_ && strcmp(v->opt->name, forms[i].opt) == 0;
+		if (names && v->text[0] == '\0' && cmd_given(g->a, "alter"))
+			rc = wrong("The entity's name cannot be empty. For the default of all entities, use --entity-default");
+	}
 	for (uint32_t i = 0; rc == 0 && i < rk_countof(forms); i++)
 		if (cmd_given(g->a, forms[i].opt))
 			rc = add_who(g, forms[i].type,

@@ -9,7 +9,7 @@ static const struct cmd_opt opts[] = {
 	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "command config property file path", NULL,
 	"Properties file with client configs, such as TLS and SASL settings."},
-    {"offset-json-file", CMD_TEXT, CMD_REQUIRED, 0, 0, "Offset json file path", NULL,
+    {"offset-json-file", CMD_TEXT, CMD_REQUIRED | CMD_CHANGES, 0, 0, "Offset json file path", NULL,
 	"A JSON file with the offset below which to delete each partition's records (-1: the high watermark):\n"
 	"{\"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"offset\": 1}], \"version\": 1}"},
 };

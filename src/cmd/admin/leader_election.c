@@ -10,7 +10,7 @@ static const struct cmd_opt opts[] = {
 	"Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, 0, 0, 0, "Config file", NULL,
 	"Properties file with client configs, such as TLS and SASL settings."},
-    {"election-type", CMD_TEXT, 0, 0, 0, "[PREFERRED,UNCLEAN]: election type", NULL,
+    {"election-type", CMD_TEXT, CMD_CHANGES, 0, 0, "[PREFERRED,UNCLEAN]: election type", NULL,
 	"preferred: elect the first replica of the assignment, if it is in sync. unclean: for partitions without a "
 	"leader, elect any live replica, which can lose records. Required."},
     {"partition", CMD_INT, 0, 0, 0, "partition id", NULL, "The partition of --topic to hold the election for."},

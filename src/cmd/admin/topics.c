@@ -10,7 +10,7 @@
 #include "src/cmd/json_out.h"
 
 static const struct cmd_opt opts[] = {
-    {"alter", CMD_FLAG, 0, 0, 0, NULL, NULL,
+    {"alter", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL,
 	"Increase the number of partitions. To change configs, use rookery configs."},
     {"at-min-isr-partitions", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: only partitions that have exactly min.insync.replicas in-sync replicas."},
@@ -20,8 +20,8 @@ static const struct cmd_opt opts[] = {
 	"Properties file with client configs, such as TLS and SASL settings."},
     {"config", CMD_TEXT, CMD_REPEAT, 0, 0, "name=value", NULL,
 	"With --create: set a config of the new topic. Can be repeated. Byte counts accept sizes such as 50M."},
-    {"create", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create a topic."},
-    {"delete", CMD_FLAG, 0, 0, 0, NULL, NULL, "Delete topics."},
+    {"create", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Create a topic."},
+    {"delete", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Delete topics."},
     {"delete-config", CMD_TEXT, CMD_REPEAT | CMD_OLD, 0, 0, "name", NULL,
 	"Has no effect; use rookery configs."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,

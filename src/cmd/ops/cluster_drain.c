@@ -169,6 +169,24 @@ tell(struct drain *d)
 		    d->stuck, d->stuck == 1 ? " has" : "s have", d->stuck == 1 ? "It waits" : "They wait");
 }
 
+/* Keeps the saved assignments that still apply. A drain does not change the number of replicas, so a partition that now has
+ * another number, or will have, was reassigned or created since. Returns how many of those it has left out. */
+static uint32_t
+keep_applicable(struct cmd_reassign *saved, struct cmd_view *view)
+{
+	uint32_t kept = 0, changed = 0;
+
+	for (const struct cmd_move *m = saved->move; m != NULL && m < saved->move + saved->moves; m++) {
+		const struct cmd_part *p = cmd_view_part(view, m->topic, m->partition);
+		if (p != NULL && p->replicas.len - p->removing.len == m->to.len)
+			saved->move[kept++] = *m;
+		else
+			changed += p != NULL;
+	}
+	saved->moves = kept;
+	return changed;
+}
+
 /* The way back. One that is there already is from an earlier drain that was not undone: it stays, and
  * what this one changes besides is added. */
 static int
@@ -181,6 +199,7 @@ save(struct drain *d)
 	rk_arena_init(&old.c.arena, 256u << 20);
 	if (access(d->path, F_OK) == 0)
 		rc = cmd_reassign_read(&old, d->path, cmd_reassign_parse);
+	keep_applicable(&old, &d->r.view);
 	struct cmd_move *all =
 	    rk_arena_get(&old.c.arena, old.moves + d->r.moves, sizeof *all);
 	for (; n < old.moves; n++)
@@ -392,18 +411,6 @@ drain(struct drain *d)
 	return watch(r, d->id) != 0 ? 1 : conclude(d, true);
 }
 
-/* Topics that were deleted meanwhile are left out. */
-static uint32_t
-still_there(struct cmd_reassign *r)
-{
-	uint32_t n = 0;
-
-	for (uint32_t i = 0; i < r->moves; i++)
-		if (cmd_view_part(&r->view, r->move[i].topic, r->move[i].partition) != NULL)
-			r->move[n++] = r->move[i];
-	return n;
-}
-
 static int
 undo(struct drain *d)
 {
@@ -416,7 +423,9 @@ undo(struct drain *d)
 		    d->path, strerror(errno));
 	if ((rc = cmd_reassign_read(r, d->path, cmd_reassign_parse)) != 0 || (rc = gather(d, 0)) != 0)
 		return rc;
-	r->moves = still_there(r);
+	uint32_t changed = keep_applicable(r, &r->view);
+	if (changed > 0)
+		printf("%u partitions stay as they are, because their replication factor has changed since the drain.\n", changed);
 	printf("Restoring the assignment of %u partitions from %s.\n", r->moves, d->path);
 	if (cmd_given(r->a, "dry-run")) {
 		cmd_reassign_json(r, stdout, r->move, r->moves, false);

@@ -230,8 +230,15 @@ read_input(void *arg, char *to, size_t size)
 	struct job *j = arg;
 
 	while (!cmd_rd_stopped() && cmd_rd_keep_waiting(j->rd, j->rk, &j->state)) {
-		if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 100) > 0)
-			return read(STDIN_FILENO, to, size);
+		if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, 100) > 0) {
+			ssize_t got = read(STDIN_FILENO, to, size);
+			if (got >= 0)
+				return got;
+			if (errno != EINTR && errno != EAGAIN) {
+				j->refused |= cmd_fail(j->a, "cannot read standard input: %s", strerror(errno));
+				break;
+			}
+		}
 		j->rd->poll(j->rk, 0);
 	}
 	return -1;

@@ -13,7 +13,7 @@
 	"--delegation-token <Delegation Token ID>"
 
 static const struct cmd_opt opts[] = {
-    {"add", CMD_FLAG, 0, 0, 0, NULL, NULL, "Add ACLs."},
+    {"add", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Add ACLs."},
     {"allow-host", CMD_TEXT, CMD_REPEAT, 0, 0, "allow-host", NULL,
 	"The client address to which --allow-principal applies: an IP address or, from metadata.version 4.4-IV1 on, a "
 	"range such as 10.0.0.0/8. Default: all hosts."},
@@ -55,7 +55,7 @@ static const struct cmd_opt opts[] = {
     {"producer", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"Select the ACLs that a producer needs: Write, Describe and Create on --topic, Write and Describe on "
 	"--transactional-id."},
-    {"remove", CMD_FLAG, 0, 0, 0, NULL, NULL,
+    {"remove", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL,
 	"Remove ACLs, specified as for --add. Without a principal, remove all ACLs of the selected resources."},
     {"resource-pattern-type", CMD_TEXT, 0, 0, 0, "ANY|MATCH|LITERAL|PREFIXED", "LITERAL",
 	"How resource names match. literal: the exact name. prefixed: all names with this prefix. --list and --remove "
@@ -415,6 +415,24 @@ list(struct cmd_acls_job *j)
 
 /* --- the command line */
 
+/* Without its principal, a restriction would be dropped, and the change would be wider than the user has asked for. */
+static int
+check_restrictions(const struct cmd_args *a)
+{
+	bool allow = cmd_given(a, "allow-principal"), deny = cmd_given(a, "deny-principal");
+
+	if (cmd_given(a, "host") && !cmd_given(a, "explain"))
+		return cmd_usage(a, "The --host option is only available if --explain is set. Use --allow-host or --deny-host");
+	if (!cmd_given(a, "remove") && !allow && !deny)
+		return 0;
+	if ((cmd_given(a, "allow-host") && !allow) || (cmd_given(a, "deny-host") && !deny))
+		return cmd_usage(a, "--allow-host needs --allow-principal, and --deny-host needs --deny-principal");
+	if (!allow && !deny && (cmd_given(a, "operation") || cmd_given(a, "producer") || cmd_given(a, "consumer")))
+		return cmd_usage(a, "Without --allow-principal or --deny-principal, --remove removes all ACLs of the resources. "
+		    "Name the principal, or leave out --operation, --producer and --consumer");
+	return 0;
+}
+
 static int
 check(const struct cmd_args *a)
 {
@@ -458,7 +476,7 @@ check(const struct cmd_args *a)
 		return cmd_usage(a,
 		    "With --consumer you must specify a --topic and a --group and no --cluster or "
 		    "--transactional-id option should be specified.");
-	return 0;
+	return check_restrictions(a);
 }
 
 static int

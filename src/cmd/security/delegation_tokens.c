@@ -13,10 +13,10 @@ static const struct cmd_opt opts[] = {
         "Brokers to connect to: host:port,..."},
     {"command-config", CMD_TEXT, CMD_REQUIRED, 0, 0, "command config property file", NULL,
 	"Properties file with client configs. The client must authenticate."},
-    {"create", CMD_FLAG, 0, 0, 0, NULL, NULL, "Create a token. Requires --max-life-time-period."},
+    {"create", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Create a token. Requires --max-life-time-period."},
     {"describe", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"List the tokens that you own, can renew or are authorized to describe, with their HMACs."},
-    {"expire", CMD_FLAG, 0, 0, 0, NULL, NULL,
+    {"expire", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL,
         "Expire a token, or change its expiry time. Requires --hmac and --expiry-time-period."},
     {"expiry-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
         "Milliseconds from now until the token expires; -1 expires it immediately."},
@@ -28,7 +28,7 @@ static const struct cmd_opt opts[] = {
     {"owner-principal", CMD_TEXT, CMD_REPEAT, 0, 0, NULL, NULL,
 	"The token's owner, as User:NAME. Default: the authenticated user. With --describe: list the tokens that these "
 	"principals own, requested or can renew."},
-    {"renew", CMD_FLAG, 0, 0, 0, NULL, NULL, "Renew a token. Requires --hmac and --renew-time-period."},
+    {"renew", CMD_FLAG, CMD_CHANGES, 0, 0, NULL, NULL, "Renew a token. Requires --hmac and --renew-time-period."},
     {"renew-time-period", CMD_LONG, 0, 0, 0, NULL, NULL,
 	"Milliseconds from now until the renewed token expires. -1 uses the broker's delegation.token.expiry.time.ms, "
 	"which is also the upper limit."},

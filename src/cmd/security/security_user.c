@@ -500,6 +500,9 @@ delete(struct job *j)
 		return 1;
 	if (j->rights > 0)
 		return take_rights(j);
+	for (size_t g = 0; g < rk_countof(grants); g++)
+		if (cmd_given(j->a, grants[g].option))
+			return cmd_fail(j->a, "--%s is empty. To delete the whole user, leave it out", grants[g].option);
 	if (is_self(j))
 		return cmd_fail(j->a, "--command-config authenticates as %s; delete this user as another administrator", j->name);
 	int has = has_passwords(j);
