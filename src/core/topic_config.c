@@ -87,6 +87,8 @@ core_topic_configure(struct core_topic *t, const struct meta_view *view)
 		conf_pool_drop(&c->pool, old);
 	core_tiering_before_rules(t);
 	rules_of(&t->rules, t->conf);
+	/* A producer of old records needs time to retry. The whole period would make a new copy keep all past producers. */
+	t->rules.producer_age_max_ms = c->conf->producer_id_expiration_ms - c->conf->producer_id_expiration_ms / 24;
 	leave_retention_to_source(t, view);
 	core_tiering_configured(t, view);
 	for (uint32_t i = 0; i < t->partitions; i++)

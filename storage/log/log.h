@@ -27,6 +27,7 @@ struct st_rules {
 	int64_t retention_bytes, retention_ms; /* -1: no limit */
 	int64_t flush_messages, flush_ms;      /* INT64_MAX: never */
 	int64_t file_delete_delay_ms;
+	int64_t producer_age_max_ms;           /* an appended batch counts as no older for its producer's expiry; 0: any age */
 	int32_t record_max;                    /* bytes of one that was compressed; 0: no limit */
 	bool preallocate, delete_old, compact; /* cleanup.policy */
 	bool cached; /* write.caching: nobody was promised stable storage, so a start need not wait for it */

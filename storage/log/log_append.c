@@ -4,6 +4,7 @@
  * batches are noted: in the index when the interval is over, among the recent places, for the
  * epochs, for the producers. No stat, and no other system call. What is appended is on
  * stable storage when st_log_stable says so, not before. */
+#include "base/formats/clock.h"
 #include "storage/log/log_in.h"
 #include "storage/log/retired.h"
 #include "protocol/batch.h"
@@ -52,6 +53,8 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 	struct st_segment *s = st_log_active(l);
 	enum rk_err err = RK_OK;
 
+	int64_t oldest_ms = l->rules->producer_age_max_ms == 0 ? INT64_MIN
+	    : rk_expiry_date(l->dir->env) - l->rules->producer_age_max_ms;
 	st_check_note_append(l);
 	for (uint32_t at = 0; at < len;) {
 		const uint8_t *b = p + at;
@@ -69,6 +72,8 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		l->end = kp_batch_last(b) + 1;
 		enum rk_err e = st_log_note_producer(l, l->hot->count - 1, b, n, true);
 		err = err == RK_OK ? e : err;
+		if (kp_batch_producer(b) >= 0 && kp_batch_max_ms(b) < oldest_ms)
+			st_producers_wrote_since(l->hot->producers, kp_batch_producer(b), oldest_ms);
 		at += n;
 	}
 	rk_assert(l->end > s->base && s->bytes >= len);

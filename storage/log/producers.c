@@ -488,6 +488,15 @@ st_producers_close_deleted(struct st_producers *t, int64_t start, int64_t stable
 }
 
 void
+st_producers_wrote_since(struct st_producers *t, int64_t id, int64_t ms)
+{
+	struct st_producer *p = find(t, id);
+
+	if (p != NULL)
+		p->last_ms = rk_max(p->last_ms, ms);
+}
+
+void
 st_producers_expire(struct st_producers *t, int64_t now_ms, int64_t expire_ms)
 {
 	if (t == NULL)

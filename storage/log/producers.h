@@ -30,7 +30,7 @@ struct st_producer {
 	int16_t epoch;
 	int32_t coordinator_epoch;  /* -1: no marker seen */
 	int64_t txn_first;          /* -1: no open transaction */
-	int64_t last_ms;            /* timestamp of the last batch or marker */
+	int64_t last_ms;            /* timestamp of the last batch or marker, unless st_producers_wrote_since raised it */
 	uint32_t count;             /* of batches kept, oldest first */
 	uint32_t open_at;           /* with an open transaction: its index in the table's heap */
 	struct st_producer_batch batch[ST_BATCHES_KEPT];
@@ -65,6 +65,8 @@ rk_must_use enum rk_err st_producers_check(const struct st_producers *, const vo
  * bytes are there, all of them for a control batch. True when it is a marker that ended an open
  * transaction, which *ended (may be NULL) then describes. */
 bool st_producers_note(struct st_producers *, const void *batch, size_t len, struct st_ended *ended);
+/* The producer counts as having written at this time or later. Does nothing if it is unknown. */
+void st_producers_wrote_since(struct st_producers *, int64_t id, int64_t ms);
 /* Removes those idle longer than expire_ms with no open transaction. NULL is allowed. */
 void st_producers_expire(struct st_producers *, int64_t now_ms, int64_t expire_ms);
 void st_producers_forget_idle(struct st_producers *); /* all without an open transaction; NULL is allowed */

@@ -412,7 +412,7 @@ START_TEST(producers_expire_in_a_log_that_was_not_opened_since_the_start)
 }
 END_TEST
 
-START_TEST(a_producer_with_old_timestamps_lasts_until_the_next_check)
+START_TEST(a_producer_with_old_timestamps_has_an_hour_to_retry)
 {
 	struct core_partition *p = part("t", 0);
 
@@ -425,8 +425,9 @@ START_TEST(a_producer_with_old_timestamps_lasts_until_the_next_check)
 	for (int i = 0; i < 5 && !st_log_cool(p->log); i++)
 		settle();
 	ck_assert(st_log_is_closed(p->log));
+	pass_minutes(59);
 	ck_assert(knows_producer(7));
-	pass_minutes(10);
+	pass_minutes(11);
 	ck_assert(!knows_producer(7));
 }
 END_TEST
@@ -550,7 +551,7 @@ main(void)
 	    records_below_the_new_start_are_gone_for_good,
 	    producers_expire_between_retention_checks, producers_expire_one_by_one_in_a_closed_log,
 	    producers_expire_in_a_log_that_was_not_opened_since_the_start,
-	    a_producer_with_old_timestamps_lasts_until_the_next_check,
+	    a_producer_with_old_timestamps_has_an_hour_to_retry,
 	    an_idle_broker_has_no_timer_but_retention, old_segments_go_when_their_time_is_over,
 	    a_snapshot_deletes_the_dynamic_configs_of_listeners,
 	    a_negative_limit_is_none, an_epoch_ends_where_the_next_began, ten_thousand_partitions_are_made_without_a_file};
