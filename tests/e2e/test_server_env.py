@@ -120,6 +120,8 @@ def test_dynamic_quorum(server, scratch, port, check):
     server.variables["KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"] = f"127.0.0.1:{port + 1}"
     server.refuses("a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS or")
     server.refuses("formatting the log directories failed: check CLUSTER_ID, and .* ROOKERY_FORMAT", ROOKERY_FORMAT="--standalon")
+    server.refuses("ROOKERY_FORMAT has --standalone, but .* names several controllers", ROOKERY_FORMAT="--standalone",
+                   KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=f"127.0.0.1:{port + 1},127.0.0.2:{port + 1}")
     server.start(ROOKERY_FORMAT="--standalone  --release-version 4.1")
     check.equal("ROOKERY_FORMAT begins a dynamic quorum",
                 count(f"dynamic metadata voter directory {scratch}/a with metadata.version 4.1", LOG.read_text()), 1)

@@ -185,6 +185,21 @@ format_options(struct cmd_server *s)
 	return is_sole_controller(s->conf) ? "--standalone" : NULL;
 }
 
+/* The variables stay when a volume is lost. With --standalone, the node would then lead a second quorum under the cluster's
+ * ID, and the other controllers could follow it. An initial voter abstains instead. */
+static bool
+would_split_quorum(const struct conf *c, char **word, uint32_t words)
+{
+	for (uint32_t i = 0; i < words && c->bootstrap_count > 1; i++)
+		if (strcmp(word[i], "--standalone") == 0 || strcmp(word[i], "-s") == 0) {
+			rk_say(RK_ERROR, "ROOKERY_FORMAT has --standalone, but controller.quorum.bootstrap.servers names several "
+			    "controllers. If this node has lost its volume, that would replace their metadata. To join them, use "
+			    "--no-initial-controllers. For a new cluster, give all the same --initial-controllers");
+			return true;
+		}
+	return false;
+}
+
 int
 cmd_server_format(struct cmd_server *s, bool really)
 {
@@ -200,9 +215,11 @@ cmd_server_format(struct cmd_server *s, bool really)
 			return 1;
 	if (more == NULL && s->conf->is_controller && s->conf->voter_count == 0) {
 		rk_say(RK_ERROR, "a new controller needs KAFKA_CONTROLLER_QUORUM_VOTERS or, for a dynamic quorum, ROOKERY_FORMAT "
-		    "with --standalone (the first one) or --no-initial-controllers (the others)");
+		    "with --initial-controllers (the same on all), --no-initial-controllers (to join) or --standalone (a sole one)");
 		return 1;
 	}
+	if (more != NULL && would_split_quorum(s->conf, word, words))
+		return 1;
 	rk_say(RK_INFO, "the log directories are empty: they %s formatted", really ? "will be" : "would be");
 	if (!really)
 		return 0;
