@@ -297,6 +297,8 @@ make_path(const char *dir)
 			char *slash = strrchr(up, '/');
 			if (slash != NULL)
 				slash[slash == up] = '\0';
+			if (was != '\0') /* the node's user must get through a parent that root has made */
+				(void)mkdir(path, 0755);
 			enum rk_err err = rk_dir_make(cmd_env(), path);
 			if (err == RK_OK)
 				err = rk_dir_sync(cmd_env(), slash == NULL ? "." : up);

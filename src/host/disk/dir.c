@@ -14,7 +14,7 @@ host_dir_make(struct rk_env *e, const char *path)
 {
 	struct stat st;
 
-	if (mkdir(path, 0755) == 0)
+	if (mkdir(path, 0750) == 0)
 		return RK_OK;
 	int error = errno;
 	host_freeing_on_error(host_of(e), host_disk_of(host_of(e), path), error);

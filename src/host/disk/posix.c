@@ -160,7 +160,7 @@ static enum rk_err
 dir_make(struct rk_env *e, const char *path)
 {
 	(void)e;
-	return mkdir(path, 0755) == 0 || errno == EEXIST ? RK_OK : err_of(errno);
+	return mkdir(path, 0750) == 0 || errno == EEXIST ? RK_OK : err_of(errno);
 }
 
 static enum rk_err
