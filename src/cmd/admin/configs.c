@@ -293,12 +293,11 @@ unwrap(char *value)
 	return value + 1;
 }
 
-/* One key=value with brackets around values that have commas. As in Kafka, all brackets go, but a policy's regular
- * expressions keep their character classes. */
+/* One key=value with brackets around values that have commas. Kafka removes all brackets, also from a password. */
 static bool
 add_pair(struct cmd_configs *g, char *p, char *end)
 {
-	char *eq = NULL, *to;
+	char *eq = NULL;
 	int depth = 0;
 
 	for (char *q = p; q < end; q++) {
@@ -311,16 +310,8 @@ add_pair(struct cmd_configs *g, char *p, char *end)
 	}
 	if (eq == NULL)
 		return false;
-	char *key = trim(p, eq), *value = to = trim(eq + 1, end);
-	if (conf_is_policy_key(rk_str_of(key))) {
-		value = unwrap(value);
-	} else {
-		for (char *q = value; *q != 0; q++)
-			if (*q != '[' && *q != ']')
-				*to++ = *q;
-		*to = 0;
-	}
-	g->change[g->changes++] = (struct cmd_change){key, value};
+	char *key = trim(p, eq);
+	g->change[g->changes++] = (struct cmd_change){key, unwrap(trim(eq + 1, end))};
 	return true;
 }
 

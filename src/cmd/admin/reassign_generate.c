@@ -86,6 +86,13 @@ place(struct cmd_seat *s, uint32_t count, int32_t *id, int32_t factor, int64_t s
 	cmd_seat_lead(s, count, id, factor);
 }
 
+/* Each partition keeps its own, or the one that a running reassignment gives it. */
+static int32_t
+target_factor(const struct cmd_part *p)
+{
+	return p->replicas.len - p->removing.len;
+}
+
 static int
 propose(struct cmd_reassign *r, struct cmd_seat *s, uint32_t count, struct cmd_move *m)
 {
@@ -93,21 +100,19 @@ propose(struct cmd_reassign *r, struct cmd_seat *s, uint32_t count, struct cmd_m
 
 	for (uint32_t i = 0; i < r->view.topics; i++) {
 		struct cmd_topic *t = &r->view.topic[i];
-		int32_t factor = t->parts == 0 ? 0 : cmd_part_factor(&t->part[0]);
-		if (factor > (int32_t)count)
-			return cmd_reassign_error(
-			    "The target replication factor of %d cannot be reached because only "
-			    "%u broker(s) are registered or some brokers have all their log "
-			    "directories cordoned.",
-			    factor, count);
+		int64_t replicas = 0;
+		for (uint32_t k = 0; k < t->parts; k++)
+			replicas += target_factor(&t->part[k]);
 		for (uint32_t k = 0; k < count; k++)
 			s[k].replicas = s[k].leaders = 0;
 		for (uint32_t k = 0; k < t->parts; k++) {
+			int32_t factor = target_factor(&t->part[k]);
+			if (factor > (int32_t)count)
+				return cmd_reassign_error("The target replication factor of %d cannot be reached because only %u "
+				    "broker(s) are registered or some brokers have all their log directories cordoned.", factor, count);
 			int32_t *id = rk_arena_get(&r->c.arena, (size_t)factor, sizeof *id);
-			for (int32_t x = 0; x < factor; x++)
-				id[x] = x < t->part[k].replicas.len ? t->part[k].replicas.at[x] : -1;
-			place(s, count, id, factor,
-			    ((int64_t)t->parts * factor + count - 1) / count);
+			memcpy(id, t->part[k].replicas.at, (size_t)factor * sizeof *id);
+			place(s, count, id, factor, (replicas + count - 1) / count);
 			m[n++] = (struct cmd_move){.topic = t->name,
 			    .partition = t->part[k].index,
 			    .to = {id, factor}};
@@ -137,6 +142,8 @@ cmd_reassign_generate(struct cmd_reassign *r)
 			now[k++] = (struct cmd_move){.topic = r->view.topic[i].name,
 			    .partition = r->view.topic[i].part[p].index,
 			    .to = r->view.topic[i].part[p].replicas};
+	if (cmd_admin_moves(&r->c, &r->now, &r->nows))
+		cmd_moves_mark(r->now, r->nows, &r->view);
 	if ((rc = propose(r, seat, seats, then)) != 0)
 		return rc;
 	cmd_reassign_places(r);

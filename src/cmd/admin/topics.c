@@ -46,7 +46,8 @@ static const struct cmd_opt opts[] = {
     {"replication-factor", CMD_INT, 0, 0, 0, "replication factor", NULL,
 	"With --create: the number of replicas of each partition. Default: the cluster's default.replication.factor."},
     {"topic", CMD_TEXT, 0, 0, 0, "topic", NULL,
-	"The topic name or, except with --create, a regular expression."},
+	"The topic name or, except with --create, a regular expression. With --alter and --delete, a dot in a plain name "
+	"or a list of names matches only a dot."},
     {"topic-id", CMD_TEXT, 0, 0, 0, "topic-id", NULL, "With --describe and --delete: select the topic by its ID."},
     {"topics-with-overrides", CMD_FLAG, 0, 0, 0, NULL, NULL,
 	"With --describe: only topics that have config overrides."},
@@ -82,11 +83,24 @@ wrong_wire(struct job *j, int16_t wire, struct rk_str message)
 	return cmd_fail(j->a, "%s", rk_err_name(rk_err_of_wire(wire)));
 }
 
+/* A change of app.v1 must not reach app-v1, so a text that has only names is no pattern there. */
+static const char *
+pattern_of(struct job *j, const char *text)
+{
+	if (text == NULL || !(cmd_given(j->a, "delete") || cmd_given(j->a, "alter")) || strpbrk(text, "*+?[](){}^$\\") != NULL)
+		return text;
+	char *quoted = rk_arena_get(&j->c.arena, strlen(text) + 1, 2), *to = quoted;
+	for (; *text != '\0'; *to++ = *text++)
+		if (*text == '.')
+			*to++ = '\\';
+	return quoted;
+}
+
 /* The names that --topic asks for; all without it. */
 static int
 find_names(struct job *j)
 {
-	const char *want = cmd_text(j->a, "topic");
+	const char *want = pattern_of(j, cmd_text(j->a, "topic"));
 	bool no_internal = cmd_given(j->a, "exclude-internal");
 	struct cmd_regex *re = NULL;
 	uint32_t all;
@@ -428,6 +442,10 @@ describe(struct job *j)
 		return rc;
 	if (!cmd_view_configs(&j->view, &j->c))
 		return wrong(j->c.why);
+	if ((cmd_given(j->a, "under-min-isr-partitions") || cmd_given(j->a, "at-min-isr-partitions"))
+	    && cmd_view_denied(&j->view) != NULL)
+		return wrong_wire(j, rk_err_wire(RK_TOPIC_AUTHORIZATION_FAILED),
+		    rk_lit("Reading min.insync.replicas needs DescribeConfigs on the topics."));
 	j->c.awaited = "the active controller";
 	/* A broker that does not allow or know the question is as good as one without any. */
 	j->knows_moves = j->view.topics > 0 && cmd_admin_moves(&j->c, &move, &moves);
@@ -510,6 +528,8 @@ check(const struct cmd_args *a)
 		return cmd_require(a, "bootstrap-server", NULL);
 	if (!cmd_given(a, "list") && !cmd_given(a, "describe") && !(cmd_given(a, "delete") && cmd_given(a, "topic-id"))
 	    && (rc = cmd_require(a, "topic", NULL)) != 0)
+		return rc;
+	if (cmd_given(a, "topic") && (rc = cmd_exclude(a, "topic-id", "alter", "delete", NULL)) != 0)
 		return rc;
 	if (cmd_given(a, "alter") && (rc = cmd_require(a, "partitions", NULL)) != 0)
 		return rc;

@@ -275,6 +275,8 @@ cmd_view_configs(struct cmd_view *v, struct cmd_client *c)
 		struct cmd_topic *t = cmd_view_topic(v, r->resource_name);
 		if (t != NULL && r->error_code == 0)
 			t->all_configs = r;
+		if (t != NULL)
+			t->configs_denied = rk_err_of_wire(r->error_code) == RK_TOPIC_AUTHORIZATION_FAILED;
 		for (int32_t k = 0; t != NULL && k < r->configs.len; k++) {
 			struct kp_describe_configs_res_results_configs *f = &r->configs.at[k];
 			if (rk_str_is(f->name, "min.insync.replicas"))
@@ -289,6 +291,15 @@ cmd_view_configs(struct cmd_view *v, struct cmd_client *c)
 		}
 	}
 	return true;
+}
+
+const struct cmd_topic *
+cmd_view_denied(const struct cmd_view *v)
+{
+	for (uint32_t i = 0; i < v->topics; i++)
+		if (v->topic[i].configs_denied || v->topic[i].err == RK_TOPIC_AUTHORIZATION_FAILED)
+			return &v->topic[i];
+	return NULL;
 }
 
 void

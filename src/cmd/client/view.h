@@ -27,6 +27,7 @@ struct cmd_topic {
 	uint32_t parts, cap;
 	struct rk_str configs; /* "a=1,b=2": what differs from the default */
 	const struct kp_describe_configs_res_results *all_configs; /* NULL: not described */
+	bool configs_denied; /* then the next two are only defaults */
 	int64_t min_isr, min_racks;
 };
 struct cmd_view {
@@ -42,6 +43,8 @@ rk_must_use bool cmd_view_topics(struct cmd_view *, struct cmd_client *, const s
 rk_must_use bool cmd_view_topic_id(struct cmd_view *, struct cmd_client *, struct rk_uuid);
 /* What is configured for the topics of the view: configs, min_isr and min_racks. */
 rk_must_use bool cmd_view_configs(struct cmd_view *, struct cmd_client *);
+/* A topic whose partitions or configs the principal may not describe, or NULL. */
+const struct cmd_topic *cmd_view_denied(const struct cmd_view *);
 struct cmd_topic *cmd_view_topic(struct cmd_view *, struct rk_str name); /* NULL: not there */
 struct cmd_part *cmd_view_part(struct cmd_view *, struct rk_str topic, int32_t index);
 void cmd_view_free(struct cmd_view *);

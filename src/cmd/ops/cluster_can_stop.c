@@ -211,12 +211,35 @@ verdict(const struct cmd_args *a, struct cmd_client *c, struct cmd_view *v, cons
 	return 1;
 }
 
+/* Metadata leaves out the topics that the principal may not describe. The broker's log directories do not. */
+static bool
+sees_all_replicas(struct cmd_client *c, struct cmd_view *v, const struct cmd_node *broker)
+{
+	struct cmd_places places = {0};
+	bool sees = cmd_view_denied(v) == NULL
+	    && (broker->fenced || cmd_view_places(&places, c, broker->id) || c->err != RK_CLUSTER_AUTHORIZATION_FAILED);
+	struct rk_str asked = RK_STR_NULL;
+
+	for (uint32_t i = 0; sees && i < places.count; i++) {
+		struct rk_str name = places.at[i].topic;
+		struct cmd_view hidden = {0};
+		if (name.len < 0 || rk_str_eq(name, asked) || cmd_view_topic(v, name) != NULL)
+			continue;
+		asked = name; /* it may also have been created or deleted just now */
+		sees = cmd_view_topics(&hidden, c, &name, 1, 2000) && cmd_view_denied(&hidden) == NULL;
+		cmd_view_free(&hidden);
+	}
+	cmd_places_free(&places);
+	return sees;
+}
+
 int
 cmd_cluster_can_stop(const struct cmd_args *a, int32_t id)
 {
 	struct cmd_client c;
 	struct cmd_view v = {0};
 	struct cmd_node *node;
+	const struct cmd_node *broker;
 	struct rk_str *name;
 	uint32_t nodes, names;
 	int rc = NOT_KNOWN;
@@ -226,7 +249,10 @@ cmd_cluster_can_stop(const struct cmd_args *a, int32_t id)
 	if (!cmd_cluster_nodes(&c, &node, &nodes) || !cmd_view_names(&c, &name, &names)
 	    || !cmd_view_topics(&v, &c, name, names, 2000) || !cmd_view_configs(&v, &c))
 		cmd_fail(a, "%s", c.why);
-	else if (cmd_cluster_node(a, node, nodes, id) != NULL)
+	else if ((broker = cmd_cluster_node(a, node, nodes, id)) != NULL && !sees_all_replicas(&c, &v, broker))
+		cmd_fail(a, "cannot tell whether broker %d can be stopped: that needs Describe on the cluster, and Describe and "
+		    "DescribeConfigs on all topics", id);
+	else if (broker != NULL)
 		rc = verdict(a, &c, &v, node, nodes, id);
 	cmd_view_free(&v);
 	cmd_client_close(&c);
