@@ -82,19 +82,47 @@ START_TEST(offsets_of_topics_that_nobody_wants_expire)
 	ck_assert_int_eq(commit(&c[0], 2, 9), 0);
 	for (int i = 0; i < 3; i++) { /* it lives on, and is subscribed */
 		b.w.now_ms += keep;
+		b.w.wall_ms += keep;
 		ck_assert_int_eq(beat(&c[0]), 0);
 		coord_offsets_expire(coord_shard_state(group_shard()));
 	}
 	ck_assert_uint_eq(group()->offsets.count, 1);
 	c[0].topics = "u";
-	ck_assert_int_eq(beat(&c[0]), 0);
-	coord_offsets_expire(coord_shard_state(group_shard()));
+	for (uint32_t half = 0; half <= 2; half++) {
+		ck_assert_uint_eq(group()->offsets.count, 1);
+		ck_assert_int_eq(beat(&c[0]), 0);
+		coord_offsets_expire(coord_shard_state(group_shard()));
+		b.w.now_ms += keep / 2;
+		b.w.wall_ms += keep / 2;
+	}
 	ck_assert_uint_eq(group()->offsets.count, 0);
 	leave(&c[0]);
 	coord_offsets_expire(coord_shard_state(group_shard()));
 	ck_assert_ptr_null(group()); /* it is empty, and has no offsets */
 	broker_crash();
+	pass(1), pass(1), pass(1000), pass(1000);
+	ck_assert_ptr_null(group());
+}
+END_TEST
+
+START_TEST(a_quiet_offset_outlasts_a_restart_of_the_members_and_the_coordinator)
+{
+	int64_t keep = (int64_t)t_conf->offsets_retention_minutes * 60000;
+
+	join(&c[0]);
+	ck_assert_int_eq(commit(&c[0], 2, 9), 0);
+	b.w.now_ms += 2 * keep;
+	b.w.wall_ms += 2 * keep;
+	ck_assert_int_eq(beat(&c[0]), 0);
+	coord_offsets_expire(coord_shard_state(group_shard()));
+	leave(&c[0]);
+	broker_crash();
 	pass(1), pass(1);
+	pass(keep / 2);
+	coord_offsets_expire(coord_shard_state(group_shard()));
+	ck_assert_uint_eq(group()->offsets.count, 1);
+	pass(keep / 2);
+	coord_offsets_expire(coord_shard_state(group_shard()));
 	ck_assert_ptr_null(group());
 }
 END_TEST
@@ -103,7 +131,8 @@ int
 main(void)
 {
 	const TTest *const claim[] = { commits_come_from_who_has_the_partition, a_group_is_deleted_when_it_is_empty,
-		offsets_of_topics_that_nobody_wants_expire };
+		offsets_of_topics_that_nobody_wants_expire,
+		a_quiet_offset_outlasts_a_restart_of_the_members_and_the_coordinator };
 
 	return broker_claims("coord_consumer_offsets", claim, rk_countof(claim), group_begin, group_over);
 }

@@ -53,6 +53,7 @@ struct coord_offset {
 	int32_t partition, leader_epoch;
 	int64_t offset, commit_date_ms;
 	int64_t commit_ms, keep_ms;   /* monotonic; its own retention, or -1 for offsets.retention.minutes */
+	int64_t used_ms, used_date_ms; /* its commit, or a later time at which the group was subscribed to its topic */
 	int64_t record;               /* where in the log it is written: the later one counts */
 	uint64_t commits;             /* it and those before it, as far as this coordinator has seen them */
 	struct coord_open *txn;       /* the transaction it is of, not decided; else NULL */

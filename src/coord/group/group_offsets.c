@@ -267,6 +267,8 @@ coord_offset_apply(struct coord_groups *home, const struct coord_entry *e)
 			o->leader_epoch = v.leader_epoch;
 			o->commit_date_ms = v.commit_timestamp;
 			o->commit_ms = rk_instant_of(home->all->env, rk_max(v.commit_timestamp, 1));
+			o->used_date_ms = rk_max(v.used_ms, v.commit_timestamp);
+			o->used_ms = rk_instant_of(home->all->env, rk_max(o->used_date_ms, 1));
 			int64_t expires_ms = rk_max(v.expires_ms, v.expire_timestamp);
 			o->keep_ms = expires_ms < 0 ? -1 : rk_max(expires_ms - rk_max(v.commit_timestamp, 1), 0);
 			/* A record without an ID means the topic of now, not a later one of that name. */
@@ -727,21 +729,58 @@ coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk
 	return err == RK_OK;
 }
 
-/* --- expiry */
+/* --- expiry
+ *
+ * An offset expires when it has been neither committed nor in use for the retention time. A quiet partition gets no
+ * commits, so an offset in use is written again with that date, RENEWALS times in each retention time. */
+enum { RENEWALS = 16, RENEWED_MAX = 10000 /* of a group, in one check */ };
+
+static int64_t
+retention_ms(const struct coord_group *g)
+{
+	return (int64_t)g->home->all->conf->offsets_retention_minutes * MINUTE_MS;
+}
+
+/* A transaction is about to say more of it. */
+static bool
+is_pending(const struct coord_group *g, const struct coord_offset *o)
+{
+	return g->undecided.count > 0 && coord_offset_get(&g->undecided, o->topic, o->partition) != NULL;
+}
+
 static bool
 over(struct coord_subscribed *s, const struct coord_offset *o, int64_t now_ms)
 {
 	const struct coord_group *g = s->group;
-	int64_t keep = (int64_t)g->home->all->conf->offsets_retention_minutes * MINUTE_MS;
 
-	if (g->undecided.count > 0 && coord_offset_get(&g->undecided, o->topic, o->partition) != NULL)
-		return false; /* a transaction is about to say more of it */
-	int64_t commit_ms = rk_confirmed_instant(g->home->all->env, o->commit_ms, o->commit_date_ms, g->home->loaded_ms);
+	if (is_pending(g, o))
+		return false;
+	int64_t used_ms = rk_confirmed_instant(g->home->all->env, o->used_ms, o->used_date_ms, g->home->loaded_ms);
 	if (o->mirrored)
-		commit_ms = rk_max(commit_ms, coord_mirrored_until_ms(g, o->topic_id, now_ms));
+		used_ms = rk_max(used_ms, coord_mirrored_until_ms(g, o->topic_id, now_ms));
 	if (o->keep_ms >= 0)
-		return now_ms - commit_ms >= o->keep_ms;
-	return commit_ms <= now_ms - keep && coord_ways(g)->idle_ms(s, o) <= now_ms - keep;
+		return now_ms - used_ms >= o->keep_ms;
+	return used_ms <= now_ms - retention_ms(g) && coord_ways(g)->idle_ms(s, o) <= now_ms - retention_ms(g);
+}
+
+static bool
+needs_renewal(struct coord_subscribed *s, const struct coord_offset *o, int64_t now_ms)
+{
+	const struct coord_group *g = s->group;
+
+	return o->keep_ms < 0 && o->used_ms <= now_ms - retention_ms(g) / RENEWALS && !is_pending(g, o)
+	    && coord_ways(g)->idle_ms(s, o) == INT64_MAX;
+}
+
+/* The same offset with its topic's ID, which shows a later coordinator whether that topic was replaced. */
+static struct rk_str
+value_of(const struct coord_offset *o, int64_t used_date_ms, struct rk_arena *a)
+{
+	struct kp_offset_commit_value v = { .offset = o->offset, .leader_epoch = o->leader_epoch, .metadata = o->metadata,
+		.commit_timestamp = o->commit_date_ms, .expire_timestamp = -1, .topic_id = o->topic_id, .mirrored = o->mirrored,
+		.used_ms = used_date_ms, .expires_ms = o->keep_ms < 0 ? -1 : rk_max(o->commit_date_ms, 1) + o->keep_ms };
+
+	return coord_bytes(VALUE_MAX, &kp_offset_commit_value_d, VALUE_MAX, &v, a);
 }
 
 /* For records that need not be written atomically: no batch is larger than the topic allows. */
@@ -764,6 +803,28 @@ write_in_batches(struct coord_groups *home, const struct kp_pair *r, int32_t cou
 		err = coord_group_write(home, r + from, to - from, NULL);
 	}
 	return err;
+}
+
+static void
+renew_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms)
+{
+	struct rk_env *env = g->home->all->env;
+	struct rk_arena a;
+	int32_t due = 0, n = 0;
+
+	for (struct coord_offset *o = next(&g->offsets, NULL); o != NULL; o = next(&g->offsets, o))
+		due += due < RENEWED_MAX && needs_renewal(s, o, now_ms);
+	if (due == 0)
+		return;
+	int64_t date_ms = rk_wall(env) + rk_clock_behind_ms(env);
+	rk_arena_init(&a, ARENA_MAX);
+	struct kp_pair *r = rk_arena_get(&a, (size_t)due, sizeof *r);
+	for (struct coord_offset *o = next(&g->offsets, NULL); !a.over && n < due; o = next(&g->offsets, o))
+		if (needs_renewal(s, o, now_ms))
+			r[n++] = (struct kp_pair){ key_of(g, o->topic, o->partition, &a), value_of(o, date_ms, &a) };
+	if (!a.over) /* a missing value would be a tombstone */
+		(void)!write_in_batches(g->home, r, n);
+	rk_arena_free(&a);
 }
 
 static void
@@ -810,8 +871,10 @@ coord_offsets_expire(struct coord_groups *home)
 		coord_group_release_if_idle(g);
 		struct coord_subscribed subscribed;
 		coord_subscribed_begin(&subscribed, g);
-		if (!coord_ways(g)->apart)
+		if (!coord_ways(g)->apart) {
+			renew_group(g, &subscribed, now_ms);
 			expire_group(g, &subscribed, now_ms);
+		}
 		coord_subscribed_end(&subscribed);
 	}
 }
@@ -841,17 +904,6 @@ has_successor(const struct rk_map *map, const struct coord_offset *gone)
 	return false;
 }
 
-/* The same offset with its topic's ID, which shows a later coordinator whether that topic was replaced. */
-static struct rk_str
-value_with_id(const struct coord_offset *o, struct rk_arena *a)
-{
-	struct kp_offset_commit_value v = { .offset = o->offset, .leader_epoch = o->leader_epoch, .metadata = o->metadata,
-		.commit_timestamp = o->commit_date_ms, .expire_timestamp = -1, .topic_id = o->topic_id, .mirrored = o->mirrored,
-		.expires_ms = o->keep_ms < 0 ? -1 : rk_max(o->commit_date_ms, 1) + o->keep_ms };
-
-	return coord_bytes(VALUE_MAX, &kp_offset_commit_value_d, VALUE_MAX, &v, a);
-}
-
 /* Adds their tombstones, and new records for offsets without an ID. Returns how many; r NULL: they are counted. Either
  * record overrides every offset of its key. So a key that is still in use waits until its transaction has ended, and
  * sets *waits. */
@@ -872,7 +924,7 @@ add_gone(const struct coord_group *g, struct rk_arena *a, struct kp_pair *r, boo
 				continue;
 			}
 			if (r != NULL)
-				r[n] = (struct kp_pair){ key_of(g, o->topic, o->partition, a), gone ? RK_STR_NULL : value_with_id(o, a) };
+				r[n] = (struct kp_pair){ key_of(g, o->topic, o->partition, a), gone ? RK_STR_NULL : value_of(o, 0, a) };
 			n++;
 		}
 	rk_assert(n <= RK_DEFAULT_OFFSET_TOMBSTONES);
