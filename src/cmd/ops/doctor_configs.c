@@ -163,7 +163,7 @@ differences(struct cmd_doctor *d)
 	static const char *const keys[] = {"auto.create.topics.enable", "default.replication.factor", "num.partitions",
 	    MIN_ISR, UNCLEAN, "message.max.bytes", "log.cleanup.policy", "log.retention.hours", "log.retention.ms",
 	    "log.retention.bytes", "offsets.topic.num.partitions", "offsets.retention.minutes",
-	    "transaction.max.timeout.ms"};
+	    "transaction.max.timeout.ms", "log.cleaner.delete.retention.ms"};
 	const struct cmd_survey *s = d->now;
 	struct rk_str *of = rk_arena_get(d->arena, s->sites, sizeof *of);
 
