@@ -237,7 +237,7 @@ place_partition(struct placer *s, uint32_t factor, int32_t *out)
 		out[i] = s->replica[i < unfenced ? (leader + i) % unfenced : i].broker->id;
 }
 
-/* Brokers that are down or cordoned count too, so an outage or a drain does not leave a new topic with fewer replicas for good. */
+/* Brokers that are down or cordoned count too, so that no topic keeps fewer replicas after an outage or a drain. */
 int32_t
 meta_default_factor(const struct meta_plan *p, const struct meta_candidates *all)
 {

@@ -201,6 +201,21 @@ def test_reset_spares_another_application(app, client, rookery, check):
     check.equal("its topic remains", app.topics(), OTHERS | {"app-v2-s-changelog"})
 
 
+def test_a_group_reset_deletes_only_its_own_topics(app, client, rookery, check):
+    assert client.create("app-state-changelog", 2) == 0
+    accepted(client, "streams_group_heartbeat", 1, group_id="app", member_id="m", rebalance_timeout_ms=300000, process_id="p",
+             topology={"subtopologies": [{"subtopology_id": "0", "source_topics": ["in"],
+                                          "state_changelog_topics": [{"name": "app-state-changelog"}]}]},
+             active_tasks=[], standby_tasks=[], warmup_tasks=[], client_tags=[])
+    accepted(client, "streams_group_heartbeat", 1, group_id="app", member_id="m", member_epoch=-1)
+    reset, before = "streams-groups --reset-offsets --group app --execute --to-current ", app.topics()
+    check.says("a refused reset", rookery(reset + "--input-topic through --delete-all-internal-topics"), 1, "not part of the group")
+    check.says("another topic", rookery(reset + "--all-input-topics --delete-internal-topic app-output"), 1, "not an internal topic")
+    check.equal("nothing is deleted", app.topics(), before)
+    check.says("its own topic", rookery(reset + "--all-input-topics --delete-internal-topic app-state-changelog"), 0)
+    check("is deleted", until(lambda: app.topics() == before - {"app-state-changelog"}))
+
+
 def test_reset_with_members(app, client, rookery, check):
     for instance in (None, "static"):
         app.join(instance)

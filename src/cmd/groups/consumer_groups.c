@@ -70,12 +70,18 @@ static const struct cmd_opt opts[] = {
     {"verbose", CMD_FLAG, 0, 0, 0, NULL, NULL, "With --describe: show additional columns, such as epochs."},
 };
 
-static bool any_error; /* has been reported by this command */
+static uint32_t errors; /* that this command has reported */
+
+uint32_t
+cmd_groups_errors(void)
+{
+	return errors;
+}
 
 void
 cmd_groups_note_error(void)
 {
-	any_error = true;
+	errors++;
 	cmd_out_discard();
 }
 
@@ -580,7 +586,7 @@ check(const struct cmd_args *a)
 	if (rc == 0)
 		rc = cmd_exclude(a, "group", "all-groups", "list", NULL);
 	if (rc == 0)
-		rc = cmd_exclude(a, "topic", "list", "describe", NULL);
+		rc = cmd_exclude(a, "topic", "list", "describe", "all-topics", "from-file", NULL);
 	for (uint32_t i = 0; i < rk_countof(acts); i++)
 		given += cmd_given(a, acts[i]);
 	if (rc == 0 && given != 1)
@@ -643,9 +649,11 @@ cmd_groups_run(struct cmd_args *a, const struct cmd_groups_kind *kind, int (*act
 	bool changes = cmd_given(a, "delete") || cmd_given(a, "delete-offsets")
 	    || (cmd_given(a, "reset-offsets") && cmd_given(a, "execute"));
 
-	any_error = false;
+	if (cmd_given(a, "dry-run") && changes)
+		return cmd_usage(a, "Only Option [reset-offsets] accepts [dry-run]");
+	errors = 0;
 	int rc = connect_and_act(a, kind, act);
-	return rc == 0 && changes && any_error ? 1 : rc;
+	return rc == 0 && changes && errors > 0 ? 1 : rc;
 }
 
 static int

@@ -22,7 +22,7 @@ struct cmd_groups_kind {
 	bool (*committed)(struct cmd_groups_job *, struct rk_str group, struct cmd_spots *);
 	int (*scope)(struct cmd_groups_job *, struct rk_str group, struct cmd_spots *);
 	int (*commit)(struct cmd_groups_job *, struct rk_str group, struct cmd_spots *); /* as scope; NULL: OffsetCommit */
-	void (*executed)(struct cmd_groups_job *, struct rk_str group); /* may be NULL */
+	void (*executed)(struct cmd_groups_job *, struct rk_str group); /* after a reset without an error; may be NULL */
 	void (*table)(const struct cmd_groups_job *, const struct cmd_plan *); /* a plan for each id */
 };
 
@@ -38,6 +38,7 @@ struct cmd_groups_job {
 
 /* After this, a command that was asked to change something exits with 1. The next two functions call it. */
 void cmd_groups_note_error(void);
+uint32_t cmd_groups_errors(void); /* how often that was called */
 /* Kafka's command says on standard output what went wrong, and goes on. Returns 0. */
 int cmd_groups_wrong(const char *fmt, ...) rk_format(1, 2);
 /* The same when it cannot go on; returns the kind's exit status for that. */

@@ -322,6 +322,7 @@ reset_all(struct reset *r)
 		struct cmd_plan *p = &r->got[i];
 		p->group = r->j->id[i];
 		bool there;
+		uint32_t errors = cmd_groups_errors();
 		int may_be = may(r, p->group, &there);
 		if (may_be < 0)
 			continue;
@@ -340,7 +341,8 @@ reset_all(struct reset *r)
 		if (rc == 0 && p->spots.count > 0 && cmd_given(r->j->a, "execute"))
 			rc = r->j->kind->commit != NULL ? r->j->kind->commit(r->j, p->group, &p->spots)
 			    : cmd_group_commit(&r->j->c, p->group, &p->spots) ? 0 : cmd_groups_failed(r->j, 2) + 1;
-		if (rc == 0 && there && cmd_given(r->j->a, "execute") && r->j->kind->executed != NULL)
+		if (rc == 0 && there && cmd_groups_errors() == errors && cmd_given(r->j->a, "execute")
+		    && r->j->kind->executed != NULL)
 			r->j->kind->executed(r->j, p->group);
 	}
 	return rc;

@@ -307,19 +307,23 @@ scope(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
 static void
 executed(struct cmd_groups_job *j, struct rk_str id)
 {
-	struct cmd_spots s = {0};
+	struct cmd_spots internal = {0}, named = {0};
+	bool all = cmd_given(j->a, "delete-all-internal-topics");
 	const char *topic;
 	char name[100];
 
-	if (cmd_given(j->a, "delete-all-internal-topics"))
-		internal_topics(j, id, &s);
-	else
-		for (uint32_t i = 0; (topic = cmd_nth(j->a, "delete-internal-topic", i)) != NULL; i++)
-			if (cmd_spots_find(&s, rk_str_of(topic), -1) == NULL) {
-				cmd_spots_add(&j->c.arena, &s, rk_str_of(topic), -1);
-				cmd_spots_sort(&s);
-			}
-	enum rk_err e = cmd_streams_delete_topics(&j->c, &s);
+	if (!all && !cmd_given(j->a, "delete-internal-topic"))
+		return;
+	internal_topics(j, id, &internal);
+	cmd_spots_sort(&internal);
+	for (uint32_t i = 0; !all && (topic = cmd_nth(j->a, "delete-internal-topic", i)) != NULL; i++)
+		if (cmd_spots_find(&internal, rk_str_of(topic), -1) == NULL) {
+			cmd_groups_wrong("%s is not an internal topic of the group '%.*s', so it is not deleted.", topic, TEXT(id));
+		} else if (cmd_spots_find(&named, rk_str_of(topic), -1) == NULL) {
+			cmd_spots_add(&j->c.arena, &named, rk_str_of(topic), -1);
+			cmd_spots_sort(&named);
+		}
+	enum rk_err e = cmd_streams_delete_topics(&j->c, all ? &internal : &named);
 	if (e == RK_UNKNOWN_TOPIC_OR_PARTITION)
 		cmd_groups_wrong("Deleting internal topics for group '%.*s' failed because the topics do not exist.", TEXT(id));
 	else if (e != RK_OK)
@@ -391,7 +395,7 @@ check(const struct cmd_args *a)
 	    || (HAS("reset-offsets") && (rc = cmd_groups_one_way(a)) != 0)
 	    || (rc = cmd_exclude(a, "list", "members", "offsets", "topology", NULL)) != 0
 	    || (rc = cmd_exclude(a, "group", "all-groups", "list", NULL)) != 0
-	    || (rc = cmd_exclude(a, "input-topic", "list", "describe", NULL)) != 0)
+	    || (rc = cmd_exclude(a, "input-topic", "list", "describe", "all-input-topics", "from-file", NULL)) != 0)
 		return rc;
 	return HAS("list") + HAS("describe") + HAS("delete") + HAS("reset-offsets") + HAS("delete-offsets") == 1 ? 0
 	    : cmd_usage(a, "Command must include exactly one action: --list, --describe, --delete, --reset-offsets, or "

@@ -169,8 +169,8 @@ tell(struct drain *d)
 		    d->stuck, d->stuck == 1 ? " has" : "s have", d->stuck == 1 ? "It waits" : "They wait");
 }
 
-/* Keeps the saved assignments that still apply. A drain does not change the number of replicas, so a partition that now has
- * another number, or will have, was reassigned or created since. Returns how many of those it has left out. */
+/* Keeps the saved assignments that still apply. A drain does not change the number of replicas, so a partition that
+ * has or will have another number was reassigned or created since. Returns how many of those it has left out. */
 static uint32_t
 keep_applicable(struct cmd_reassign *saved, struct cmd_view *view)
 {

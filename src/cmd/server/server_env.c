@@ -185,8 +185,8 @@ format_options(struct cmd_server *s)
 	return is_sole_controller(s->conf) ? "--standalone" : NULL;
 }
 
-/* The variables stay when a volume is lost. With --standalone, the node would then lead a second quorum under the cluster's
- * ID, and the other controllers could follow it. An initial voter abstains instead. */
+/* The variables stay when a volume is lost. With --standalone, the node would then lead a second quorum under the
+ * cluster's ID, and the other controllers could follow it. An initial voter abstains instead. */
 static bool
 would_split_quorum(const struct conf *c, char **word, uint32_t words)
 {
