@@ -51,6 +51,8 @@ configs:
       name=shop
       connector.class=io.debezium.connector.postgresql.PostgresConnector
       database.hostname=postgres
+      # This server has no certificate, and only this project's containers are on its network.
+      database.sslmode=disable
       database.user=postgres
       database.password=example
       database.dbname=postgres

@@ -1,5 +1,6 @@
 /* connection.c - see postgres.h. */
 #include "src/connect/postgres/postgres.h"
+#include "src/config/network/addresses.h"
 
 #define NO_FILE "/nonexistent"
 enum { CONNECT_MS = 10000 };
@@ -116,6 +117,19 @@ has_worker_root(struct connect_connector *c)
 	return machine->variable(machine->arg, "PGSSLROOTCERT") != NULL || !host_home_lacks(&c->arena, ".postgresql/root.crt");
 }
 
+/* Whether libpq's sslmode may apply: the worker has chosen one, or the connections do not leave the machine. */
+static bool
+needs_no_mode(struct connect_connector *c, const char *host_list)
+{
+	const struct conf_world *machine = &c->settings->machine;
+	struct connect_list hosts = connect_split(&c->arena, host_list, ',');
+	bool are_local = true;
+
+	for (uint32_t i = 0; i < hosts.count; i++)
+		are_local &= conf_host_is_loopback(hosts.at[i]);
+	return are_local || machine->variable(machine->arg, "PGSSLMODE") != NULL;
+}
+
 void
 connect_pg_complete_login(struct connect_connector *c, struct cmd_props *to, const char *key)
 {
@@ -123,10 +137,11 @@ connect_pg_complete_login(struct connect_connector *c, struct cmd_props *to, con
 		connect_problem(&c->problems, key, "sslcert needs sslkey, because a connector cannot use the worker's client key.");
 	connect_props_default(to, "password", "");
 	connect_props_default(to, "sslkey", NO_FILE);
-	/* With prefer, libpq would go on without TLS if the certificate is wrong. */
-	if (cmd_props_get(to, "sslrootcert") != NULL)
-		connect_props_default(to, "sslmode", "verify-ca");
-	else if (rk_str_is(rk_str_of(cmd_props_get(to, "sslmode")), "verify-full") && !has_worker_root(c))
+	/* With libpq's default, prefer, any server that answers gets the password, even if its certificate is wrong. */
+	bool has_root = cmd_props_get(to, "sslrootcert") != NULL;
+	if (rk_str_of(cmd_props_get(to, "sslmode")).len <= 0 && (has_root || !needs_no_mode(c, cmd_props_get(to, "host"))))
+		cmd_props_set(to, "sslmode", "verify-full");
+	if (!has_root && rk_str_is(rk_str_of(cmd_props_get(to, "sslmode")), "verify-full") && !has_worker_root(c))
 		cmd_props_set(to, "sslrootcert", PQlibVersion() >= 160000 ? "system" : host_system_roots());
 }
 
@@ -135,6 +150,20 @@ on_notice(void *arg, const char *message)
 {
 	(void)arg;
 	rk_say(RK_DEBUG, "PostgreSQL: %s", message);
+}
+
+/* Adds the remedy to the error of a connection that has ended in the TLS handshake. */
+static bool
+advise_on_tls(struct connect_pg *pg, const struct cmd_props *given)
+{
+	char *end = strchr(pg->error->text, '\0');
+
+	if (rk_str_is(rk_str_of(cmd_props_get(given, "sslmode")), "verify-full"))
+		snprintf(end, sizeof pg->error->text - (size_t)(end - pg->error->text),
+		    ". The server must prove its name with TLS (verify-full). Name its certificate authority in sslrootcert, or "
+		    "choose another sslmode. These are database.sslrootcert and database.sslmode in a source, and parameters of "
+		    "connection.url in a sink");
+	return false;
 }
 
 static bool
@@ -149,7 +178,7 @@ open_host(struct connect_pg *pg, const struct cmd_props *given, int64_t until_ms
 	bool has_password = cmd_props_get(given, "password") != NULL;
 	const char *keys[64] = { "dbname" }, *values[64] = { has_password ? "password=''" : NULL };
 	uint32_t count = 1;
-	bool has_broken_handshake = false;
+	bool has_broken_handshake = false, was_in_handshake = false;
 
 	rk_assert(count + given->count + rk_countof(defaults) + 1 < rk_countof(keys));
 	for (uint32_t i = 0; i < rk_countof(defaults) + given->count; i++, count++) {
@@ -170,10 +199,10 @@ open_host(struct connect_pg *pg, const struct cmd_props *given, int64_t until_ms
 	PQsetErrorVerbosity(pg->conn, PQERRORS_VERBOSE);
 	for (PostgresPollingStatusType s = PGRES_POLLING_WRITING; s != PGRES_POLLING_OK;) {
 		if (s == PGRES_POLLING_FAILED || PQstatus(pg->conn) == CONNECTION_BAD)
-			return fail_to_connect(pg, has_broken_handshake);
+			return fail_to_connect(pg, has_broken_handshake) || (was_in_handshake && advise_on_tls(pg, given));
 		if (!await_socket(pg, s == PGRES_POLLING_READING, s == PGRES_POLLING_WRITING, until_ms))
 			return false;
-		bool was_in_handshake = PQstatus(pg->conn) == CONNECTION_SSL_STARTUP;
+		was_in_handshake = PQstatus(pg->conn) == CONNECTION_SSL_STARTUP;
 		s = PQconnectPoll(pg->conn);
 		has_broken_handshake |= was_in_handshake && PQstatus(pg->conn) == CONNECTION_STARTED;
 	}

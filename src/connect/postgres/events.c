@@ -250,8 +250,8 @@ decode_field(struct connect_pg_source *src, const struct connect_pg_table *t, co
 
 	if (is_lossy && (is_key || !is_null || !src->options.drops_special_numbers))
 		return connect_fail(src->error,
-		    "The column %s.%s has NaN, an infinity or an array of several dimensions, which its schema cannot hold. For "
-		    "numbers, set decimal.handling.mode=string. Otherwise %s",
+		    "The column %s.%s has NaN, an infinity, or an array with several dimensions or a lower bound other than 1, "
+		    "which its schema cannot hold. For numbers, set decimal.handling.mode=string. Otherwise %s",
 		    t->full_name.at, c->name, is_key ? "name other columns in message.key.columns" : "add it to column.exclude.list");
 	if (is_null && !is_key && t->row->fields[c->field].schema->is_optional)
 		*v = CONNECT_NULL_VALUE;

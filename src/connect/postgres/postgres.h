@@ -53,8 +53,9 @@ void connect_pg_put_name(struct connect_buffer *, const char *identifier); /* in
 void connect_pg_put_literal(struct connect_buffer *, struct rk_str);       /* E'...' */
 const char *connect_pg_name(struct rk_arena *, const char *identifier);
 
-/* Completes a connector's parameters. libpq takes no password or client key from the worker's environment, and a
- * root certificate or a request to verify the server is never without effect. A problem is reported for the key. */
+/* Completes a connector's parameters. libpq takes no password or client key from the worker's environment. Without
+ * an sslmode, a server is verified if it is on another machine or there is a root certificate. A problem is reported
+ * for the key. */
 void connect_pg_complete_login(struct connect_connector *, struct cmd_props *, const char *key);
 /* Sets a parameter that names a file, which must be in the worker's allowed paths. */
 void connect_pg_set_file(struct connect_connector *, struct cmd_props *, const char *parameter, const char *key,

@@ -651,7 +651,8 @@ connect_pg_is_lossy(const struct connect_pg_codec *c, struct rk_str text)
 {
 	const char *brace = c->schema != c->scalar && text.len > 1 ? memchr(text.at, '{', (size_t)text.len - 1) : NULL;
 
-	if (brace != NULL && brace[1] == '{')
+	/* The bounds precede an array's items unless the lower one is 1. */
+	if (brace != NULL && (brace[1] == '{' || brace != text.at))
 		return true;
 	/* Only NaN and Infinity have these letters. */
 	return c->mapping->family == NUMERIC && c->modes->decimals == CONNECT_PG_PRECISE && text.len > 0

@@ -44,7 +44,7 @@ rk_must_use bool connect_pg_codec_init(struct connect_pg_codec *, const struct c
  * False: the text is not of this type. */
 rk_must_use bool connect_pg_decode(const struct connect_pg_codec *, struct rk_str text, struct rk_arena *,
     struct connect_value *);
-/* Whether the value or an item of it has no counterpart in the schema, and is decoded like a null. */
+/* Whether the schema has no counterpart for the value, an item or an array's bounds. Such values become nulls. */
 bool connect_pg_is_lossy(const struct connect_pg_codec *, struct rk_str text);
 /* Pairs of a string and a value, in the order of a Java HashMap: by bucket, and then as they were added. */
 struct connect_value *connect_pg_in_hash_order(const struct connect_value *items, uint32_t pairs, struct rk_arena *);

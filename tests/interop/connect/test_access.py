@@ -24,10 +24,10 @@ PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearer"
 
 
-def make_certificate(name):
-    """Writes a self-signed certificate for 127.0.0.1 to NAME.crt, and with its key to NAME.pem."""
+def make_certificate(name, address="127.0.0.1"):
+    """Writes a self-signed certificate for the address to NAME.crt, and with its key to NAME.pem."""
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}", "-addext",
-                    "subjectAltName=IP:127.0.0.1", "-keyout", f"{name}.pem", "-out", f"{name}.crt"], check=True, capture_output=True)
+                    "subjectAltName=IP:" + address, "-keyout", f"{name}.pem", "-out", f"{name}.crt"], check=True, capture_output=True)
     append(f"{name}.pem", "\n".join(lines(f"{name}.crt")) + "\n")
 
 

@@ -4,16 +4,18 @@ import os
 import shutil
 import subprocess
 from pathlib import Path
+from urllib.parse import urlencode
 
 import pytest
 
 from cluster import ROOKERY
 from connect_lib import CONFLUENT_SINK, FILE_SINK, FILE_SOURCE, QUICK_GROUPS, STRING, Worker, end_offset, list_topics, payloads, read_topic
-from test_access import second_listener
-from test_source_check import UNWRAP, finds, site  # noqa: F401
+from test_access import make_certificate, second_listener
+from test_source_check import UNWRAP, Site, finds, site  # noqa: F401
 from waiting import until
 
 KAFKA = "org.apache.kafka.connect.transforms."
+REMOTE = "192.0.2.1"
 
 
 def copy(site, table, name="out", **configs):  # noqa: F811
@@ -95,6 +97,52 @@ def test_types_without_a_mapping(site, check):  # noqa: F811
     check("an array of two dimensions stops the source", "public.u.m has" in failure(site, "in"))
     site.pg.sql("CREATE UNLOGGED TABLE scratch (id int PRIMARY KEY)")
     finds(check, "a new connector refuses a table without changes", site.check(site.pg.source("new")), 1, "unlogged table scratch")
+
+
+def test_array_bounds(site, check):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, a text[]); INSERT INTO u VALUES (1, '{[0:1]=}')")
+    site.pg.sql("UPDATE u SET a[0] = 'x'")
+    check("a lower bound of 0 stops the source", "lower bound" in failure(site, "in"))
+    check.equal("an item may look like bounds", [e["after"]["a"] for e in payloads(site.broker, "db.public.u")], [["[0:1]="]])
+
+
+def test_remote_server(namespace, start_node, port, check, monkeypatch):
+    """The server has an address of this test's network namespace that is not a loopback address."""
+    subprocess.run(["ip", "address", "add", REMOTE + "/32", "dev", "lo"], check=True)
+    here = Site(start_node, port)
+    pg = here.pg
+
+    def serve(*settings):
+        pg.crash()
+        pg.start(f"listen_addresses=127.0.0.1,{REMOTE}", "log_connections=on", *settings)
+
+    def expect(what, text, **tls):
+        sink = pg.sink("postgres", topics="t", connection_url=f"jdbc:postgresql://{REMOTE}:{pg.port}/postgres?" + urlencode(tls))
+        for config in pg.source("db", database_hostname=REMOTE) | {"database." + key: value for key, value in tls.items()}, sink:
+            finds(check, f"{what}: {config['connector.class']}", here.check(config), text != "1 of 1", text)
+
+    Path(pg.data, "pg_hba.conf").write_text("host all all all trust\n")
+    serve()
+    expect("a server without TLS is refused", "database.sslrootcert and database.sslmode")
+    expect("an empty sslmode is no choice", "database.sslmode", sslmode="")
+    here.worker.start().create("out", pg.sink("postgres", topics="t", connection_username="remote",
+                                              connection_url=f"jdbc:postgresql://{REMOTE}:{pg.port}/postgres"))
+    check("a task names the remedy", until(lambda: "choose another sslmode" in str(here.worker.tasks("out"))), here.worker.tasks("out"))
+    check("and has not logged in", "remote" not in Path(pg.data + ".log").read_text())
+    here.worker.call("DELETE", "/connectors/out")
+    expect("the connector can choose", "1 of 1", sslmode="prefer")
+    with monkeypatch.context() as patch:
+        patch.setenv("PGSSLMODE", "disable")
+        expect("so can the worker", "1 of 1")
+    for name, address in ("other", "127.0.0.1"), ("right", REMOTE):
+        make_certificate(name, address)
+        Path(name + ".pem").chmod(0o600)
+        shutil.chown(name + ".pem", Path(pg.data).owner())
+        serve("ssl=on", f"ssl_cert_file={Path.cwd()}/{name}.crt", f"ssl_key_file={Path.cwd()}/{name}.pem")
+        expect(f"a trusted certificate for {address}", "1 of 1" if address == REMOTE else "does not match host name", sslrootcert=name + ".crt")
+    expect("an unknown certificate is refused", "certificate verify failed")
+    monkeypatch.setenv("SSL_CERT_FILE", os.path.abspath("right.crt"))
+    expect("unless the system trusts it", "1 of 1")
 
 
 @pytest.mark.parametrize("via_root", [False, True])
