@@ -19,17 +19,29 @@ connect_pg_is_signal_table(const struct connect_pg_source *src, const char *sche
 	return rest != NULL && *rest == '.' && strcmp(rest + 1, table) == 0;
 }
 
-bool
-connect_pg_is_captured(struct connect_pg_source *src, const char *schema, const char *table, bool *captured)
+struct connect_pg_table_name
+connect_pg_name_at(const PGresult *r, int row, struct rk_arena *a)
 {
-	char name[300];
+	struct connect_pg_table_name t = { .oid = oid_at(r, row, 0), connect_print(a, "%s", PQgetvalue(r, row, 1)),
+		connect_print(a, "%s", PQgetvalue(r, row, 2)), .is_partitioned = *PQgetvalue(r, row, 3) == 't' };
 
-	snprintf(name, sizeof name, "%s.%s", schema, table);
-	*captured = *schema != '\0' && connect_after_prefix(schema, "pg_") == NULL
-	    && strcmp(schema, "information_schema") != 0 && strcmp(table, "spatial_ref_sys") != 0;
-	return !*captured || connect_pg_is_signal_table(src, schema, table)
-	    || (connect_pg_filter_passes(src->options.schemas, schema, captured, src->error)
-	        && (!*captured || connect_pg_filter_passes(src->options.tables, name, captured, src->error)));
+	t.quoted = connect_print(a, "%s.%s", connect_pg_name(a, t.schema), connect_pg_name(a, t.name));
+	for (const char *p = PQgetvalue(r, row, 4), *end; *p != '\0'; p = end + (*end != '\0')) {
+		end = strchrnul(p, 31);
+		connect_append(a, t.ancestors.at, t.ancestors.count) = connect_print(a, "%.*s", (int)(end - p), p);
+	}
+	return t;
+}
+
+struct connect_list
+connect_pg_full_names(const struct connect_pg_table_name *t, struct rk_arena *a)
+{
+	struct connect_list names = { 0 };
+
+	connect_append(a, names.at, names.count) = connect_print(a, "%s.%s", t->schema, t->name);
+	for (uint32_t i = 0; i + 1 < t->ancestors.count; i += 2)
+		connect_append(a, names.at, names.count) = connect_print(a, "%s.%s", t->ancestors.at[i], t->ancestors.at[i + 1]);
+	return names;
 }
 
 /* Adds the rows that are captured, were not taken yet, and match the pattern if there is one. */
@@ -38,18 +50,17 @@ take_tables(struct connect_pg_source *src, const PGresult *r, bool *taken, struc
     struct rk_arena *a, struct connect_pg_table_names *all)
 {
 	for (int i = 0; i < PQntuples(r); i++) {
-		const char *schema = PQgetvalue(r, i, 1), *name = PQgetvalue(r, i, 2);
+		struct rk_str full_name = rk_str_of(PQgetvalue(r, i, CONNECT_PG_NAME_COLUMN_COUNT));
 		bool matches = !taken[i];
-		if (matches && pattern != NULL && !connect_regex_match(pattern, rk_str_of(PQgetvalue(r, i, 3)), &matches, src->error))
-			return false;
-		if (matches && !connect_pg_is_captured(src, schema, name, &matches))
+		if (matches && pattern != NULL && !connect_regex_match(pattern, full_name, &matches, src->error))
 			return false;
 		if (!matches)
 			continue;
-		taken[i] = true;
-		struct connect_pg_table_name t = { oid_at(r, i, 0), connect_print(a, "%s", schema), connect_print(a, "%s", name),
-			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)), *PQgetvalue(r, i, 4) == 'p' };
-		connect_append(a, all->at, all->count) = t;
+		struct connect_pg_table_name t = connect_pg_name_at(r, i, a);
+		if (!connect_pg_is_captured(src, &t, &taken[i]))
+			return false;
+		if (taken[i])
+			connect_append(a, all->at, all->count) = t;
 	}
 	return true;
 }
@@ -60,14 +71,13 @@ connect_pg_list_tables(struct connect_pg_source *src, struct connect_pg *pg, str
 {
 	struct connect_patterns order = src->options.tables.include;
 	PGresult *r = connect_pg_look_up(pg,
-	    "SELECT c.oid, nspname, relname, (nspname || '.' || relname) COLLATE \"C\", relkind "
-	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
-	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY 4",
+	    CONNECT_PG_NAME_COLUMNS ", (nspname || '.' || relname) COLLATE \"C\" AS full_name" CONNECT_PG_FROM_TABLES
+	    "WHERE relkind IN ('r', 'p') AND relpersistence <> 't' ORDER BY full_name",
 	    NULL);
 	bool good = r != NULL, *taken = connect_alloc(a, (size_t)PQntuples(r), sizeof *taken);
 
 	*all = (struct connect_pg_table_names){ 0 };
-	for (uint32_t i = 0; good && i < order.count + (order.count == 0 || src->options.signal_table != NULL); i++)
+	for (uint32_t i = 0; good && i <= order.count; i++)
 		good = take_tables(src, r, taken, i == order.count ? NULL : order.at[i], a, all);
 	PQclear(r);
 	return good;
@@ -153,6 +163,7 @@ struct attribute {
 	bool is_optional;
 	bool is_unknown; /* the catalog has no column of this name */
 	bool is_unstreamed; /* it is generated, and changes will not have it */
+	bool is_unlisted;   /* the publication's column list omits it */
 	const char *default_expression;
 	int32_t key_position; /* 0: it is not in the key */
 };
@@ -204,6 +215,29 @@ mark_unstreamed(struct connect_pg_source *src, struct connect_pg *pg, const char
 		PQclear(r);
 	}
 	return true;
+}
+
+/* PostgreSQL ignores a table's row filter if the publication also has its schema. */
+static const char published_part_sql[] =
+    "SELECT CASE WHEN NOT EXISTS (SELECT FROM pg_publication_namespace JOIN pg_class c ON relnamespace = pnnspid "
+    "WHERE pnpubid = p.oid AND c.oid = prrelid) THEN pg_get_expr(prqual, prrelid) END, ' ' || prattrs::text || ' ' "
+    "FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid WHERE prrelid = $1 AND pubname = $2";
+
+/* A snapshot has only the rows and columns whose changes are published. The others would leak, and go stale. */
+static bool
+read_published_part(struct connect_pg_source *src, struct connect_pg *pg, struct connect_pg_table *t, const char *oid,
+    const PGresult *columns, struct attribute *attributes)
+{
+	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY || PQserverVersion(pg->conn) < 150000)
+		return true;
+	PGresult *r = connect_pg_look_up(pg, published_part_sql, (const char *[]){ oid, src->options.publication, NULL });
+	if (PQntuples(r) == 1 && !PQgetisnull(r, 0, 0))
+		t->row_filter = connect_print(&t->arena, "%s", PQgetvalue(r, 0, 0));
+	for (int i = 0; PQntuples(r) == 1 && !PQgetisnull(r, 0, 1) && i < PQntuples(columns); i++)
+		attributes[i].is_unlisted =
+		    strstr(PQgetvalue(r, 0, 1), connect_print(&t->arena, " %s ", PQgetvalue(columns, i, NUMBER))) == NULL;
+	PQclear(r);
+	return r != NULL;
 }
 
 /* With the default replica identity, a Relation message marks the columns of the primary key. */
@@ -278,8 +312,7 @@ missing_key_column(const struct connect_pg_message *relation, const PGresult *r,
 
 /* If message.key.columns names columns of the table, they replace its key, in the order of the expressions. */
 static bool
-apply_custom_key(struct connect_pg_source *src, const char *table, struct connect_pg_table *t,
-    struct attribute *attributes)
+apply_custom_key(struct connect_pg_source *src, struct connect_pg_table *t, struct attribute *attributes)
 {
 	uint32_t count = t->count;
 	int32_t position = 0;
@@ -287,8 +320,10 @@ apply_custom_key(struct connect_pg_source *src, const char *table, struct connec
 
 	for (uint32_t i = 0; i < src->options.custom_key_count; i++) {
 		const struct connect_pg_custom_key *k = &src->options.custom_keys[i];
-		if (!connect_patterns_match(k->table, rk_str_of(table), &matches, src->error))
-			return false;
+		matches = false;
+		for (uint32_t n = 0; n < t->own_name_count && !matches; n++)
+			if (!connect_patterns_match(k->table, rk_str_of(t->names.at[n]), &matches, src->error))
+				return false;
 		if (matches && t->missing_key_column != NULL && !names_missing
 		    && !connect_patterns_match(k->columns, rk_str_of(t->missing_key_column), &names_missing, src->error))
 			return false;
@@ -345,19 +380,6 @@ jdbc_name(const char *type, const char *default_expression)
 	                                 : type;
 }
 
-/* A relative's name can hide a column, but only a partitioned ancestor's can include it. */
-static bool
-is_included(struct connect_pg_source *src, const struct connect_pg_table *t, const char *column, bool *is)
-{
-	struct connect_pg_filter f = src->options.columns;
-
-	if (f.include.count > 0)
-		return connect_pg_match_column(src, (struct connect_list){ t->names.at, t->own_name_count }, f.include, column, is);
-	bool good = connect_pg_match_column(src, t->names, f.exclude, column, is);
-	*is = !*is;
-	return good;
-}
-
 static bool
 build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct connect_pg_table *t,
     struct attribute *attributes)
@@ -368,7 +390,7 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 	struct connect_schema *row =
 	    connect_schema_named(a, CONNECT_STRUCT, true, connect_pg_schema_name(src, t, "Value"), 0);
 
-	if (!apply_custom_key(src, table, t, attributes))
+	if (!apply_custom_key(src, t, attributes))
 		return false;
 	t->columns = connect_alloc(a, t->count, sizeof *t->columns);
 	for (uint32_t i = 0; i < t->count; i++) {
@@ -378,8 +400,9 @@ build_schemas(struct connect_pg_source *src, struct connect_pg *pg, struct conne
 		bool included;
 		*c = (struct connect_pg_column){ at->wire.name, .field = -1 };
 		const char *name = connect_print(a, "%s.%s", table, c->name);
-		if (!is_included(src, t, c->name, &included))
+		if (!connect_pg_is_included(src, t->names, t->own_name_count, c->name, &included))
 			return false;
+		included &= !at->is_unlisted;
 		if (included && at->is_unstreamed && at->key_position == 0)
 			rk_say(RK_WARN, "Task %s leaves out the generated column %s, because PostgreSQL does not send its changes. That "
 			    "needs a stored column, and a publication with publish_generated_columns.", src->session->id, name);
@@ -450,7 +473,8 @@ connect_pg_table_load(struct connect_pg_source *src, struct connect_pg *pg, cons
 	for (uint32_t i = 0; r != NULL && i < t->count; i++)
 		attributes[i] = relation != NULL ? attribute_of(relation, i, r, a) : attribute_at(r, (int)i, a);
 	t->missing_key_column = relation == NULL || r == NULL ? NULL : missing_key_column(relation, r, attributes, a);
-	bool good = r != NULL && (relation != NULL || mark_unstreamed(src, pg, oid, r, attributes));
+	bool good = r != NULL && (relation != NULL
+	    || (mark_unstreamed(src, pg, oid, r, attributes) && read_published_part(src, pg, t, oid, r, attributes)));
 	t->has_deferrable_key = PQntuples(r) > 0 && *PQgetvalue(r, 0, HAS_DEFERRABLE_KEY) == 't';
 	PQclear(r);
 	if (good && connect_pg_lineage_load(src, pg, t, name->oid, relation) && build_schemas(src, pg, t, attributes))

@@ -104,9 +104,9 @@ static const char unusual_columns_sql[] =
     "WITH RECURSIVE t(oid, base) AS (SELECT oid, typname FROM pg_catalog.pg_type "
     "WHERE typtype = 'b' AND typcategory <> 'A' AND (typcategory = 'G' OR oid >= 16384) "
     "UNION SELECT d.oid, base FROM pg_catalog.pg_type d JOIN t ON t.oid = greatest(typbasetype, typelem)) "
-    "SELECT nspname, relname, concat_ws('.', nspname, relname, attname), base "
-    "FROM t JOIN pg_catalog.pg_attribute ON atttypid = t.oid JOIN pg_catalog.pg_class c ON c.oid = attrelid "
-    "JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind IN ('r', 'p') ORDER BY 3";
+    CONNECT_PG_NAME_COLUMNS ", attname, base" CONNECT_PG_FROM_TABLES
+    "JOIN pg_catalog.pg_attribute ON attrelid = c.oid JOIN t ON t.oid = atttypid "
+    "WHERE relkind IN ('r', 'p') ORDER BY nspname, relname, attname";
 
 /* A task fails only when it meets a row with such a column. */
 static bool
@@ -114,19 +114,24 @@ check_columns(struct connect_pg_source *src, struct connect_probe *p)
 {
 	PGresult *r = connect_pg_catalog(src) == NULL ? NULL : connect_pg_look_up(&src->catalog, unusual_columns_sql, NULL);
 	bool good = r != NULL, is_captured, is_included;
+	struct rk_arena a = CONNECT_ARENA;
 
 	for (int i = 0, count = 0; good && i < PQntuples(r) && count < REPORTED_MAX; i++) {
-		const char *column = PQgetvalue(r, i, 2), *type = PQgetvalue(r, i, 3);
+		const char *column = PQgetvalue(r, i, CONNECT_PG_NAME_COLUMN_COUNT),
+		           *type = PQgetvalue(r, i, CONNECT_PG_NAME_COLUMN_COUNT + 1);
 		if (connect_pg_is_supported(type))
 			continue;
-		good = connect_pg_is_captured(src, PQgetvalue(r, i, 0), PQgetvalue(r, i, 1), &is_captured)
-		    && connect_pg_filter_passes(src->options.columns, column, &is_included, src->error);
+		struct connect_pg_table_name t = connect_pg_name_at(r, i, &a);
+		struct connect_list names = connect_pg_full_names(&t, &a);
+		good = connect_pg_is_captured(src, &t, &is_captured)
+		    && connect_pg_is_included(src, names, names.count, column, &is_included);
 		if (!good || !is_captured || !is_included)
 			continue;
 		connect_probe_report(p, p->session == NULL ? CONNECT_REFUSAL : CONNECT_WARNING, "column.exclude.list",
-		    CONNECT_PG_UNSUPPORTED_COLUMN, column, type);
+		    CONNECT_PG_UNSUPPORTED_COLUMN, connect_print(&a, "%s.%s", names.at[0], column), type);
 		count++;
 	}
+	rk_arena_free(&a);
 	PQclear(r);
 	return good;
 }
@@ -162,21 +167,6 @@ report_unmatched(struct connect_probe *p, enum connect_finding finding, const PG
 	}
 }
 
-static bool
-remember_hidden(struct connect_pg_source *src, const PGresult *names)
-{
-	bool is_hidden;
-
-	for (int i = 0; i < PQntuples(names); i++) {
-		const char *table = PQgetvalue(names, i, 2);
-		if (!connect_pg_is_hidden(src, (struct connect_list){ &table, 1 }, PQgetvalue(names, i, 1), &is_hidden))
-			return false;
-		if (is_hidden)
-			connect_pg_remember(src, (uint32_t)atoll(PQgetvalue(names, i, 3)), atoi(PQgetvalue(names, i, 4)));
-	}
-	return true;
-}
-
 /* A misspelled or renamed column would stay unmasked. A running task notices a rename by the column's number. */
 static bool
 check_column_patterns(struct connect_pg_source *src, struct connect_probe *p, enum connect_finding if_unhidden)
@@ -186,7 +176,7 @@ check_column_patterns(struct connect_pg_source *src, struct connect_probe *p, en
 	struct connect_patterns columns;
 	char item[60];
 
-	if (o->rule_count + o->columns.exclude.count + o->custom_key_count == 0)
+	if (o->rule_count + o->columns.include.count + o->columns.exclude.count + o->custom_key_count == 0)
 		return true;
 	PGresult *r = connect_pg_look_up(&src->catalog, column_names_sql, NULL);
 	if (r == NULL)
@@ -198,11 +188,15 @@ check_column_patterns(struct connect_pg_source *src, struct connect_probe *p, en
 			    &budget);
 	}
 	report_unmatched(p, if_unhidden, r, "column.exclude.list", o->columns.exclude, NULL, &budget);
+	report_unmatched(p, CONNECT_WARNING, r, "column.include.list", o->columns.include, NULL, &budget);
 	for (uint32_t i = 0; i < o->custom_key_count; i++) {
 		snprintf(item, sizeof item, "item %u of message.key.columns", i + 1);
 		report_unmatched(p, CONNECT_WARNING, r, item, o->custom_keys[i].columns, &o->custom_keys[i].table, &budget);
 	}
-	bool good = remember_hidden(src, r);
+	bool good = true;
+	for (int i = 0; good && i < PQntuples(r); i++)
+		good = connect_pg_remember_column(src, (uint32_t)atoll(PQgetvalue(r, i, 3)), PQgetvalue(r, i, 2),
+		    atoi(PQgetvalue(r, i, 4)), PQgetvalue(r, i, 1));
 	PQclear(r);
 	return good;
 }
@@ -232,9 +226,11 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 	static const char *const ignored[] = { "schema.whitelist", "table.whitelist" };
 	bool has_signal_table = src->options.signal_table == NULL;
 
+	/* Without an include list, the connector would publish the tables that a whitelist was meant to keep back. */
+	bool includes = src->options.schemas.include.count + src->options.tables.include.count > 0;
 	for (uint32_t i = 0; i < rk_countof(ignored); i++)
 		if (connect_config_has(&p->connector->config, ignored[i]))
-			connect_probe_report(p, CONNECT_WARNING, ignored[i],
+			connect_probe_report(p, includes ? CONNECT_WARNING : CONNECT_REFUSAL, ignored[i],
 			    "%s has no effect, as in Debezium 2 and later. Use schema.include.list or table.include.list.", ignored[i]);
 	if (!connect_config_is(&p->connector->config, "plugin.name", "pgoutput"))
 		connect_probe_report(p, CONNECT_WARNING, "plugin.name", "rookery uses pgoutput and a publication, not decoderbufs.");
@@ -246,15 +242,31 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 		    strchr(src->options.signal_table, '.') == NULL ? " Its name must have the form schema.table." : "");
 }
 
+/* A parent's statement may hide rows, but cannot be applied to a table that is read on its own. */
 static bool
-check_rights(struct connect_pg_source *src, struct connect_pg_setup *s)
+check_statement(struct connect_pg_source *src, struct connect_list names)
 {
-	struct connect_pg_filter filter = { .include = src->options.snapshot_tables };
+	for (uint32_t i = 1; i < names.count; i++)
+		if (connect_list_find(src->options.overridden, rk_str_of(names.at[i])) >= 0
+		    && connect_list_find(src->options.overridden, rk_str_of(names.at[0])) < 0)
+			return connect_fatal(src->error,
+			    "The snapshot statement of %s does not apply to its rows in %s. Add a statement for that table to "
+			    "snapshot.select.statement.overrides, or exclude it",
+			    names.at[i], names.at[0]);
+	return true;
+}
+
+static bool
+check_snapshot(struct connect_pg_source *src, struct connect_pg_setup *s)
+{
+	struct rk_set aliases = connect_pg_find_aliases(src, s, &s->arena);
 	struct connect_pg_table_names tables = { 0 };
 
 	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
-		bool is_read = t->is_captured && !connect_pg_is_signal_table(src, t->name.schema, t->name.name);
-		if (is_read && !connect_pg_filter_passes(filter, t->qualified, &is_read, src->error))
+		bool is_read = t->is_captured && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL;
+		if (is_read && !connect_pg_is_snapshotted(src, &t->name, &s->arena, &is_read))
+			return false;
+		if (is_read && !check_statement(src, connect_pg_full_names(&t->name, &s->arena)))
 			return false;
 		if (is_read)
 			connect_append(&s->arena, tables.at, tables.count) = t->name;
@@ -279,15 +291,16 @@ static struct connect_list
 list_topics(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s,
     struct rk_arena *a)
 {
-	struct rk_set aliases = connect_pg_find_aliases(s, a);
+	struct rk_set aliases = connect_pg_find_aliases(src, s, a);
 	struct connect_list topics = { 0 };
 
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct connect_pg_entry *t = &s->tables[i];
-		if (t->is_captured && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL
-		    && !connect_pg_claim_topic(src, &t->name, a))
+		if (!t->is_captured || rk_set_find(&aliases, rk_lit(""), t->name.oid) != NULL)
+			continue;
+		if (!connect_pg_claim_topic(src, &t->name, a))
 			connect_probe_error(p, "table.exclude.list", src->error);
-		if (t->is_captured && !t->name.is_partitioned)
+		if (!t->name.is_partitioned || s->is_via_root)
 			connect_append(a, topics.at, topics.count) = connect_pg_topic(src, a, t->name.schema, t->name.name).at;
 	}
 	return topics;
@@ -301,22 +314,22 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 		connect_takeover_note_offset(p, s->offset);
 	bool good = check_columns(src, p) && check_slot(src, p, s) && connect_pg_setup_read(src, &s->setup);
 	if (good)
-		connect_pg_lineage_open(src, p->connector, s->offset, &s->setup.oids);
+		connect_pg_lineage_open(src, p->connector, s->offset, &s->setup.oids, s->slot.wal_end_lsn);
 	if (!good || !check_filter(src, p, &s->setup) || !check_column_patterns(src, p, CONNECT_REFUSAL)) {
 		connect_probe_error(p, "database.hostname", src->error);
 		return;
 	}
+	/* The planned publication decides which tables have topics, and which ones a snapshot reads. */
+	bool streams = src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY;
+	if (streams && connect_pg_setup_plan(src, p, &s->setup, s->offset != NULL))
+		connect_pg_check_publication(src, p, &s->setup);
+	else if (streams)
+		connect_probe_need(p, "publication.name", src->error);
 	p->topics = list_topics(src, p, &s->setup, src->arena);
 	src->topic_count = p->topics.count;
 	check_idle_keys(src, p, &s->setup);
-	if (is_snapshot_certain(src, p, &s->plan) && !check_rights(src, &s->setup))
+	if (is_snapshot_certain(src, p, &s->plan) && !check_snapshot(src, &s->setup))
 		connect_probe_need(p, "database.user", src->error);
-	if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY)
-		return;
-	if (connect_pg_setup_plan(src, p, &s->setup, s->offset != NULL))
-		connect_pg_check_publication(src, p, &s->setup);
-	else
-		connect_probe_need(p, "publication.name", src->error);
 }
 
 /* A query that fails is left to the next check. */

@@ -19,11 +19,16 @@ streamed_as(const struct connect_pg_setup *s, const struct connect_pg_entry *t, 
 }
 
 struct rk_set
-connect_pg_find_aliases(const struct connect_pg_setup *s, struct rk_arena *a)
+connect_pg_find_aliases(const struct connect_pg_source *src, const struct connect_pg_setup *s, struct rk_arena *a)
 {
 	struct rk_set aliases = rk_set_make(a, 0);
 
 	for (const struct connect_pg_entry *t = s->tables; t < s->tables + s->count; t++) {
+		if (src->options.snapshot_mode == CONNECT_PG_INITIAL_ONLY) {
+			if (t->parent != NULL && !t->is_named)
+				rk_set_add(&aliases, rk_lit(""), t->name.oid);
+			continue;
+		}
 		const struct connect_pg_entry *as = t->name.is_partitioned ? NULL : streamed_as(s, t, true);
 		for (const struct connect_pg_entry *up = t; as != NULL && as->is_captured && up != NULL; up = up->parent)
 			if (up != as)
@@ -91,17 +96,21 @@ unless_chosen(const struct connect_probe *p, const char *choice)
 
 static void
 check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t,
-    const char *name, uint32_t *count)
+    const struct rk_set *aliases, const char *name, uint32_t *count)
 {
 	const struct connect_pg_entry *as = streamed_as(s, t, true), *captured = t;
 
 	while (captured != NULL && !captured->is_captured)
 		captured = captured->parent;
-	if (captured == NULL
-	    || (as != NULL && as->is_captured && !as->is_index_omitted && !as->has_row_filter && !as->has_column_list))
+	bool arrives = as != NULL && as->is_captured;
+	if (captured == NULL || (arrives && !as->is_index_omitted))
 		return;
-	enum connect_finding finding = as != NULL && as->is_captured ? CONNECT_WARNING
-	    : unless_chosen(p, t->is_logged ? "publication.autocreate.mode" : "table.include.list");
+	/* One partition may be excluded. If all are, the operator expects their rows under the parent's name. */
+	if (!arrives && captured != t && (!t->is_logged || rk_set_find(aliases, rk_lit(""), captured->name.oid) != NULL))
+		return;
+	enum connect_finding finding = arrives ? unless_chosen(p, "message.key.columns")
+	    : as != NULL                       ? CONNECT_REFUSAL
+	                                       : unless_chosen(p, t->is_logged ? "publication.autocreate.mode" : "table.include.list");
 	if (finding == CONNECT_WARNING && (*count)++ >= TABLES_MAX)
 		return;
 	if (!t->is_logged)
@@ -116,22 +125,19 @@ check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const s
 	else if (!as->is_captured)
 		connect_probe_report(p, finding, key,
 		    "The connector misses changes of the captured table %s, because the publication %s sends them as changes of "
-		    "%s. Capture that table, or change publish.via.partition.root, which applies to a new publication.",
+		    "%s. Capture both tables or neither, or change publish.via.partition.root, which applies to a new publication.",
 		    captured->shown, name, as->shown);
-	else if (as->is_index_omitted)
-		connect_probe_report(p, CONNECT_WARNING, key,
-		    "The publication %s omits a key column of the table %s, so different rows can get the same key.", name,
-		    as->shown);
 	else
-		connect_probe_report(p, CONNECT_WARNING, key,
-		    "The publication %s filters the rows or columns of the table %s. That does not apply to snapshots.", name,
-		    as->shown);
+		connect_probe_report(p, finding, key,
+		    "The publication %s omits a key column of the table %s, so different rows can get the same key. Add the column "
+		    "to the publication, or name other columns in message.key.columns.", name, as->shown);
 }
 
 void
-connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s)
+connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_setup *s)
 {
 	static const char operations[] = "cudt", *const statements[] = { "INSERT", "UPDATE", "DELETE", "TRUNCATE" };
+	struct rk_set aliases = connect_pg_find_aliases(src, s, &s->arena);
 	uint32_t rejected = 0, missed = 0;
 
 	for (uint32_t i = 0; i < rk_countof(statements); i++)
@@ -142,6 +148,6 @@ connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe
 		if (t->name.is_partitioned)
 			continue;
 		check_updates(p, s, t, PQserverVersion(src->catalog.conn), &rejected);
-		check_changes(p, s, t, src->options.publication, &missed);
+		check_changes(p, s, t, &aliases, src->options.publication, &missed);
 	}
 }

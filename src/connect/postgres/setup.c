@@ -11,16 +11,16 @@ static const char publication_sql[] =
     "concat(CASE WHEN pubinsert THEN 'c' END, CASE WHEN pubupdate THEN 'u' END, CASE WHEN pubdelete THEN 'd' END, "
     "CASE WHEN pubtruncate THEN 't' END) FROM pg_catalog.pg_publication p WHERE pubname = $1";
 
-enum { OID, SCHEMA, NAME, SHOWN, PARENT, IS_PARTITIONED, IS_LOGGED, IS_OWNED, GENERATED, IDENTITY, INDEX,
-	IS_INDEX_GENERATED, IS_LISTED, IS_SCHEMA_LISTED, HAS_ROW_FILTER, HAS_COLUMN_LIST, IS_INDEX_OMITTED };
+enum { SHOWN = CONNECT_PG_NAME_COLUMN_COUNT, PARENT, IS_LOGGED, IS_OWNED, GENERATED, IDENTITY, INDEX,
+	IS_INDEX_GENERATED, IS_LISTED, IS_SCHEMA_LISTED, HAS_COLUMN_LIST, IS_INDEX_OMITTED };
 /* LIMIT makes each subquery a lookup by index, whatever the catalog's statistics say. */
 #define TABLES_SQL(from_15) \
-	"SELECT c.oid, nspname, relname, " \
-	"CASE nspname WHEN 'public' THEN quote_ident(relname) ELSE c.oid::regclass::text END, " \
-	"(SELECT inhparent FROM pg_catalog.pg_inherits WHERE relispartition AND inhrelid = c.oid), relkind = 'p', " \
+	CONNECT_PG_NAME_COLUMNS \
+	", CASE nspname WHEN 'public' THEN quote_ident(relname) ELSE c.oid::regclass::text END, " \
+	"(SELECT inhparent FROM pg_catalog.pg_inherits WHERE relispartition AND inhrelid = c.oid), " \
 	"relpersistence = 'p', pg_has_role(relowner, 'USAGE'), kinds, relreplident, " \
 	"(SELECT relname FROM pg_catalog.pg_class WHERE oid = indexrelid), key && generated, prrelid IS NOT NULL, " from_15 \
-	" FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace " \
+	CONNECT_PG_FROM_TABLES \
 	"LEFT JOIN LATERAL (SELECT * FROM pg_catalog.pg_publication_rel WHERE prrelid = c.oid AND prpubid = $1 LIMIT 1) r " \
 	"ON true LEFT JOIN LATERAL (SELECT indexrelid, indkey[0:indnkeyatts - 1] AS key FROM pg_catalog.pg_index " \
 	"WHERE indrelid = c.oid AND indimmediate AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END " \
@@ -29,8 +29,8 @@ enum { OID, SCHEMA, NAME, SHOWN, PARENT, IS_PARTITIONED, IS_LOGGED, IS_OWNED, GE
 	"WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= 16384 ORDER BY 2, 3"
 static const char tables_sql[] = TABLES_SQL(
     "relnamespace IN (SELECT pnnspid FROM pg_catalog.pg_publication_namespace WHERE pnpubid = $1), "
-    "prqual IS NOT NULL, prattrs IS NOT NULL, NOT key <@ prattrs::int2[]");
-static const char tables_before_15_sql[] = TABLES_SQL("false, false, false, false");
+    "prattrs IS NOT NULL, NOT key <@ prattrs::int2[]");
+static const char tables_before_15_sql[] = TABLES_SQL("false, false, false");
 
 static bool
 is_true(const PGresult *r, int row, int column)
@@ -41,13 +41,11 @@ is_true(const PGresult *r, int row, int column)
 static struct connect_pg_entry
 entry_at(const PGresult *r, int i, struct rk_arena *a)
 {
-	const char *schema = connect_print(a, "%s", PQgetvalue(r, i, SCHEMA));
-	const char *name = connect_print(a, "%s", PQgetvalue(r, i, NAME));
+	struct connect_pg_table_name name = connect_pg_name_at(r, i, a);
 
 	return (struct connect_pg_entry){
-		.name = { (uint32_t)atoll(PQgetvalue(r, i, OID)), schema, name,
-			connect_print(a, "%s.%s", connect_pg_name(a, schema), connect_pg_name(a, name)), is_true(r, i, IS_PARTITIONED) },
-		.qualified = connect_print(a, "%s.%s", schema, name),
+		.name = name,
+		.qualified = connect_print(a, "%s.%s", name.schema, name.name),
 		.shown = connect_print(a, "%s", PQgetvalue(r, i, SHOWN)),
 		.is_logged = is_true(r, i, IS_LOGGED),
 		.is_owned = is_true(r, i, IS_OWNED),
@@ -58,7 +56,6 @@ entry_at(const PGresult *r, int i, struct rk_arena *a)
 		.is_index_generated = is_true(r, i, IS_INDEX_GENERATED),
 		.is_listed = is_true(r, i, IS_LISTED),
 		.is_schema_listed = is_true(r, i, IS_SCHEMA_LISTED),
-		.has_row_filter = is_true(r, i, HAS_ROW_FILTER),
 		.has_column_list = is_true(r, i, HAS_COLUMN_LIST),
 		.is_index_omitted = is_true(r, i, IS_INDEX_OMITTED),
 	};
@@ -78,7 +75,10 @@ read_tables(struct connect_pg_source *src, struct connect_pg_setup *s, const cha
 		struct connect_pg_entry *t = &s->tables[s->count++];
 		*t = entry_at(r, i, &s->arena);
 		rk_set_add(&s->oids, rk_lit(""), t->name.oid);
-		good = connect_pg_is_captured(src, t->name.schema, t->name.name, &t->is_captured);
+		struct connect_pg_table_name alone = { .schema = t->name.schema, .name = t->name.name };
+		good = connect_pg_filter_table(src, &t->name, &t->capture) && connect_pg_is_captured(src, &alone, &t->is_named);
+		t->is_captured = t->capture == CONNECT_PG_CAPTURED;
+		t->is_named &= t->is_captured;
 	}
 	for (int i = 0; good && i < PQntuples(r); i++) {
 		const struct rk_set_entry *parent = rk_set_find(&s->oids, rk_lit(""), atoll(PQgetvalue(r, i, PARENT)));
@@ -166,7 +166,8 @@ plan_publication(struct connect_pg_source *src, const struct connect_config *con
 	if (!s->exists && connect_config_is(config, mode, "disabled"))
 		return connect_fatal(src->error, "The publication %s does not exist, and %s is disabled", name, mode);
 	for (struct connect_pg_entry *t = s->tables; is_filtered && t < s->tables + s->count; t++) {
-		t->is_added = t->is_captured && t->is_logged && !t->is_listed;
+		/* A publication has the partitions of its tables. */
+		t->is_added = (t->parent == NULL ? t->is_captured : t->is_named) && t->is_logged && !t->is_listed;
 		captures |= t->is_captured;
 		adds |= t->is_added;
 	}
@@ -201,10 +202,12 @@ connect_pg_setup_plan(struct connect_pg_source *src, struct connect_probe *p, st
 	if (!plan_publication(src, &p->connector->config, s, has_offset))
 		return false;
 	/* Hosted services have their own rules for who may publish, so only the server can tell. */
-	return p->session != NULL || s->publication_sql == NULL
-	    || connect_pg_execute(&src->catalog,
-	        connect_print(&s->arena, "BEGIN; " BRIEF_LOCKS "%s; ROLLBACK", s->publication_sql))
+	if (p->session != NULL || s->publication_sql == NULL)
+		return true;
+	bool good = connect_pg_execute(&src->catalog, connect_print(&s->arena, "BEGIN; " BRIEF_LOCKS "%s", s->publication_sql))
 	    || fail_to_publish(src);
+	connect_pg_roll_back(&src->catalog);
+	return good;
 }
 
 /* --- applying */

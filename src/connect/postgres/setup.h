@@ -10,13 +10,15 @@ struct connect_pg_entry {
 	struct connect_pg_table_name name;
 	const char *qualified, *shown;   /* for patterns; for messages */
 	struct connect_pg_entry *parent; /* of a partition */
-	bool is_captured, is_logged, is_owned;
+	enum connect_pg_capture capture;
+	bool is_captured, is_named; /* the latter: it is captured, and not only because of an ancestor */
+	bool is_logged, is_owned;
 	bool has_stored, has_virtual; /* generated columns */
 	char identity;                /* d, i, f or n, as in pg_class */
 	const char *index;            /* that of the identity i, or else the primary key; empty: none */
 	bool is_index_generated;
 	/* In the publication: */
-	bool is_listed, is_schema_listed, has_row_filter, has_column_list, is_index_omitted;
+	bool is_listed, is_schema_listed, has_column_list, is_index_omitted;
 	/* The plan: */
 	bool is_added;
 	const struct connect_pg_identity *new_identity; /* NULL: it stays */
@@ -46,10 +48,11 @@ rk_must_use bool connect_pg_setup_apply(struct connect_pg_source *, const struct
 /* --- publication.c */
 
 /* The OIDs of the tables that a snapshot leaves out, because their changes come under the name of another captured
- * table. Their own topics would go stale. */
-struct rk_set connect_pg_find_aliases(const struct connect_pg_setup *, struct rk_arena *);
+ * table. Their own topics would go stale. Without a stream, they are the partitions that only a parent's name captures. */
+struct rk_set connect_pg_find_aliases(const struct connect_pg_source *, const struct connect_pg_setup *,
+    struct rk_arena *);
 /* Reports the changes that the source would miss, and the tables in which PostgreSQL would reject updates. */
-void connect_pg_check_publication(struct connect_pg_source *, struct connect_probe *, const struct connect_pg_setup *);
+void connect_pg_check_publication(struct connect_pg_source *, struct connect_probe *, struct connect_pg_setup *);
 
 /* --- probe.c */
 

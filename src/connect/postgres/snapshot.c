@@ -38,7 +38,6 @@ static bool
 select_tables(struct connect_pg_source *src)
 {
 	struct connect_pg_table_names *tables = &src->snapshot.tables;
-	struct connect_pg_filter filter = { .include = src->options.snapshot_tables };
 	struct rk_arena *a = &src->snapshot.arena;
 	uint32_t kept = 0;
 	bool passes;
@@ -46,10 +45,8 @@ select_tables(struct connect_pg_source *src)
 	if (!connect_pg_list_tables(src, &src->snapshot.connection, a, tables))
 		return false;
 	for (uint32_t i = 0; i < tables->count; i++) {
-		if (!connect_pg_filter_passes(filter,
-		        connect_print(a, "%s.%s", tables->at[i].schema, tables->at[i].name), &passes, src->error))
+		if (!connect_pg_is_snapshotted(src, &tables->at[i], a, &passes))
 			return false;
-		passes &= !connect_pg_is_signal_table(src, tables->at[i].schema, tables->at[i].name);
 		passes &= rk_set_find(&src->snapshot.aliases, rk_lit(""), tables->at[i].oid) == NULL;
 		if (passes && rk_set_find(&src->snapshot.done, rk_lit(""), tables->at[i].oid) == NULL)
 			tables->at[kept++] = tables->at[i];
@@ -180,7 +177,8 @@ connect_pg_put_select(struct connect_buffer *sql, struct connect_pg *pg, const s
 			if (t->key_columns[k] == i)
 				good = connect_fatal(pg->error, "The statement does not select the key column %s", name);
 	}
-	connect_put_format(sql, "%s%s FROM %s", *more == '\0' ? "" : ", ", more, from);
+	connect_put_format(sql, "%s%s FROM %s WHERE (%s)", *more == '\0' ? "" : ", ", more, from,
+	    statement == NULL && t->row_filter != NULL ? t->row_filter : "true");
 	PQclear(shape);
 	return good;
 }

@@ -65,11 +65,9 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
 
 	src->wal_end_lsn = slot.wal_end_lsn;
 	/* An older slot may still have changes under earlier names. */
-	for (uint32_t i = 0; streams && plan->creates_slot && i < start->setup.count; i++) {
-		const struct connect_pg_entry *t = &start->setup.tables[i];
-		if (!connect_pg_check_capture(src, t->name.oid, t->name.schema, t->name.name, t->is_captured))
+	for (uint32_t i = 0; streams && plan->creates_slot && i < start->setup.count; i++)
+		if (!connect_pg_check_capture(src, &start->setup.tables[i].name, start->setup.tables[i].capture))
 			return false;
-	}
 	if (streams && !connect_pg_setup_apply(src, &start->setup, start->offset != NULL))
 		return false;
 	if (streams && exports && !connect_pg_slot_create(src, !plan->creates_slot, &start_lsn, &exported))
@@ -77,7 +75,7 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
 	if (plan->creates_slot || plan->starts_at_snapshot)
 		position->commit_lsn = start_lsn;
 	src->confirmed_lsn = plan->creates_slot ? position->commit_lsn : slot.confirmed_lsn;
-	src->snapshot.aliases = streams ? connect_pg_find_aliases(&start->setup, src->arena) : rk_set_make(src->arena, 0);
+	src->snapshot.aliases = connect_pg_find_aliases(src, &start->setup, src->arena);
 	if (plan->takes_snapshot && !connect_pg_snapshot_begin(src, exported))
 		return false;
 	connect_pg_close(&src->replication);

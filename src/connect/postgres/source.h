@@ -97,8 +97,9 @@ struct connect_pg_column {
 struct connect_pg_table {
 	struct rk_arena arena;
 	struct rk_str schema, name, full_name, topic;
-	struct connect_list names; /* for the rules of columns: its own, those of its partitioned ancestors, and others */
+	struct connect_list names; /* for the rules of columns: its own, those of its ancestors, and others */
 	uint32_t own_name_count;   /* without the others */
+	const char *row_filter;    /* the publication's, for snapshots; NULL: none */
 	bool has_deferrable_key;
 	struct connect_pg_column *columns; /* in the order of its tuples */
 	uint32_t count;
@@ -111,15 +112,25 @@ struct connect_pg_table_name {
 	const char *schema, *name;
 	const char *quoted; /* both, for SQL */
 	bool is_partitioned;
+	struct connect_list ancestors; /* the schema and the name of each table that has its rows, in turn */
 };
+/* The first columns of a query for tables. Each subquery is a lookup by index. */
+#define CONNECT_PG_NAME_COLUMNS \
+	"SELECT c.oid, nspname, relname, relkind = 'p', (WITH RECURSIVE up(oid) AS (SELECT c.oid UNION " \
+	"SELECT unnest(ARRAY(SELECT inhparent FROM pg_inherits WHERE inhrelid = up.oid)) FROM up) " \
+	"SELECT string_agg((SELECT (SELECT nspname FROM pg_namespace WHERE oid = relnamespace) || chr(31) || relname " \
+	"FROM pg_class WHERE oid = up.oid), chr(31)) FROM up WHERE up.oid <> c.oid) "
+#define CONNECT_PG_FROM_TABLES " FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
+enum { CONNECT_PG_NAME_COLUMN_COUNT = 5 };
 struct connect_pg_table_names {
 	struct connect_pg_table_name *at;
 	uint32_t count;
 };
 
 struct rk_str connect_pg_topic(struct connect_pg_source *, struct rk_arena *, const char *schema, const char *table);
-rk_must_use bool connect_pg_is_captured(struct connect_pg_source *, const char *schema, const char *table,
-    bool *captured);
+struct connect_pg_table_name connect_pg_name_at(const PGresult *, int row, struct rk_arena *);
+/* schema.table for the table and each ancestor. */
+struct connect_list connect_pg_full_names(const struct connect_pg_table_name *, struct rk_arena *);
 bool connect_pg_is_signal_table(const struct connect_pg_source *, const char *schema, const char *table);
 /* The captured tables, in the order of Debezium's snapshot. */
 rk_must_use bool connect_pg_list_tables(struct connect_pg_source *, struct connect_pg *, struct rk_arena *,
@@ -136,25 +147,40 @@ struct connect_pg_lineage {
 	struct rk_set matched, topics;
 	int64_t *ids; /* those in matched */
 	uint32_t count, rules_crc;
+	uint32_t dropped_count; /* the first IDs are of dropped tables, whose changes all precede dropped_lsn */
+	uint64_t dropped_lsn;
 	struct connect_pg_table_names owners; /* of the topics */
 };
-/* oids has the tables that still exist. */
+/* oids has the tables that exist at the LSN. */
 void connect_pg_lineage_open(struct connect_pg_source *, const struct connect_connector *, const struct rk_json *offset,
-    const struct rk_set *oids);
+    const struct rk_set *oids, uint64_t lsn);
 void connect_pg_lineage_write(const struct connect_pg_source *, struct connect_buffer *offset);
-void connect_pg_remember(struct connect_pg_source *, uint32_t oid, int32_t hidden_column);
+/* Remembers the column if a rule hides or includes it under the table's own name. */
+rk_must_use bool connect_pg_remember_column(struct connect_pg_source *, uint32_t oid, const char *table, int32_t number,
+    const char *column);
+enum connect_pg_capture { CONNECT_PG_NOT_INCLUDED, CONNECT_PG_CAPTURED, CONNECT_PG_EXCLUDED };
+rk_must_use bool connect_pg_filter_table(struct connect_pg_source *, const struct connect_pg_table_name *,
+    enum connect_pg_capture *);
+rk_must_use bool connect_pg_is_captured(struct connect_pg_source *, const struct connect_pg_table_name *, bool *is);
+/* Whether snapshot.include.collection.list has a captured table. */
+rk_must_use bool connect_pg_is_snapshotted(struct connect_pg_source *, const struct connect_pg_table_name *,
+    struct rk_arena *, bool *is);
+bool connect_pg_has_table_filters(const struct connect_pg_source *);
+/* For a table of the stream, whose ancestors it looks up. */
+rk_must_use bool connect_pg_filter_relation(struct connect_pg_source *, struct connect_pg_table_name, struct rk_arena *,
+    enum connect_pg_capture *);
 /* Fails if the filters have decided otherwise for another name of this table. */
-rk_must_use bool connect_pg_check_capture(struct connect_pg_source *, uint32_t oid, const char *schema,
-    const char *name, bool is_captured);
+rk_must_use bool connect_pg_check_capture(struct connect_pg_source *, const struct connect_pg_table_name *,
+    enum connect_pg_capture);
 /* Fails if another table has this table's topic. */
 rk_must_use bool connect_pg_claim_topic(struct connect_pg_source *, const struct connect_pg_table_name *,
     struct rk_arena *);
-/* Sets the table's names, and fails if it would publish a column that was hidden. */
+/* Sets the table's names, and fails if it would publish a column that was hidden, or omit an included one. */
 rk_must_use bool connect_pg_lineage_load(struct connect_pg_source *, struct connect_pg *, struct connect_pg_table *,
     uint32_t oid, const struct connect_pg_message *relation);
-/* Whether the column of any of the tables is masked or excluded. */
-rk_must_use bool connect_pg_is_hidden(struct connect_pg_source *, struct connect_list tables, const char *column,
-    bool *is);
+/* Whether the column passes the column filters. Only the first own_count names can include it. */
+rk_must_use bool connect_pg_is_included(struct connect_pg_source *, struct connect_list tables, uint32_t own_count,
+    const char *column, bool *is);
 
 /* --- column_rules.c */
 
@@ -257,7 +283,7 @@ struct connect_pg_snapshot {
 	int64_t first_xid; /* of the first attempt. All later transactions commit after the stream's start; 0: not known */
 };
 /* Writes a query for a table's tuples, followed by more columns unless that text is empty. A statement replaces from;
- * the columns that it lacks are null. */
+ * the columns that it lacks are null. The query ends in its WHERE clause. */
 rk_must_use bool connect_pg_put_select(struct connect_buffer *, struct connect_pg *, const struct connect_pg_table *,
     const char *more, const char *from, const char *statement);
 /* Opens the transaction, with the exported snapshot if there is one, and locks the tables. */

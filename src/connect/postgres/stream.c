@@ -9,7 +9,9 @@ enum { CATALOG_RETRY_MS = 3000 }; /* a server that shuts down refuses logins, an
 struct relation {
 	struct rk_node node;
 	uint32_t oid;
-	bool is_captured, is_checked; /* the latter: against the table's earlier names */
+	enum connect_pg_capture capture;
+	bool is_filtered; /* capture is valid */
+	bool is_checked;  /* against the table's earlier names */
 	struct connect_pg_table *table;
 	int32_t len;
 	char message[];
@@ -35,14 +37,11 @@ evict_table(struct connect_pg_source *src, struct relation *r)
 	r->table = NULL;
 }
 
-static bool
+static void
 store_relation(struct connect_pg_source *src, const struct connect_pg_message *m, struct rk_str bytes)
 {
 	struct relation *r = find_relation(src, m->relation);
-	bool is_captured;
 
-	if (!connect_pg_is_captured(src, m->schema, m->name, &is_captured))
-		return false;
 	if (r != NULL) {
 		evict_table(src, r);
 		rk_map_del(&src->relations, &r->node);
@@ -50,10 +49,9 @@ store_relation(struct connect_pg_source *src, const struct connect_pg_message *m
 	}
 	src->next_check_ms = rk_min(src->next_check_ms, host_clock_ms() + src->check_delay_ms);
 	r = rk_mem_get(sizeof *r + (size_t)bytes.len);
-	*r = (struct relation){ .oid = m->relation, .is_captured = is_captured, .len = bytes.len };
+	*r = (struct relation){ .oid = m->relation, .len = bytes.len };
 	memcpy(r->message, bytes.at, (size_t)bytes.len);
 	rk_map_add(&src->relations, &r->node, rk_hash(&r->oid, sizeof r->oid, 0));
-	return true;
 }
 
 static bool
@@ -133,6 +131,30 @@ await_visible(struct connect_pg_source *src)
 	return true;
 }
 
+static struct connect_pg_table_name
+name_of(struct connect_pg_source *src, const struct relation *r)
+{
+	struct connect_pg_message m;
+
+	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
+	return (struct connect_pg_table_name){ .oid = r->oid, .schema = m.schema, .name = m.name };
+}
+
+static bool
+filter_relation(struct connect_pg_source *src, struct relation *r)
+{
+	struct connect_pg_table_name name = name_of(src, r);
+	struct connect_attempts attempts = { .limit_ms = CATALOG_RETRY_MS };
+
+	if (!connect_pg_has_table_filters(src))
+		return r->is_filtered = connect_pg_filter_table(src, &name, &r->capture);
+	do
+		r->is_filtered = connect_pg_catalog(src) != NULL && await_visible(src)
+		    && connect_pg_filter_relation(src, name, &src->session->context.arena, &r->capture);
+	while (connect_session_again(src->session, r->is_filtered, &attempts));
+	return r->is_filtered;
+}
+
 static bool
 load_table(struct connect_pg_source *src, struct relation *r, const struct connect_pg_message *change)
 {
@@ -181,14 +203,16 @@ prepare(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_mes
 
 	if (r == NULL)
 		connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
-	return r == NULL || !r->is_captured || (r->table != NULL && fits(r->table, m)) || load_table(src, r, m) ? r : NULL;
+	if (r == NULL || (!r->is_filtered && !filter_relation(src, r)))
+		return NULL;
+	return r->capture != CONNECT_PG_CAPTURED || (r->table != NULL && fits(r->table, m)) || load_table(src, r, m) ? r : NULL;
 }
 
 static bool
 emit_for(struct connect_pg_source *src, const struct relation *r, const struct connect_pg_message *m,
     bool skip_if_single)
 {
-	if (r == NULL || !r->is_captured)
+	if (r == NULL || r->capture != CONNECT_PG_CAPTURED)
 		return r != NULL;
 	src->has_no_rows = false;
 	return connect_pg_emit_change(src, r->table, m->kind == 'I' ? 'c' : (char)(m->kind | 0x20), m, skip_if_single);
@@ -199,12 +223,11 @@ static bool
 check_name(struct connect_pg_source *src, struct relation *r, const struct connect_pg_message *change)
 {
 	struct connect_pg_cursor trial = src->cursor;
-	struct connect_pg_message m;
 
 	if (r->is_checked || connect_pg_cursor_change(&trial, change->lsn) != CONNECT_PG_EMIT)
 		return true;
-	rk_assert(connect_pg_message_read((struct rk_str){ r->message, r->len }, &src->session->context.arena, &m));
-	return r->is_checked = connect_pg_check_capture(src, r->oid, m.schema, m.name, r->is_captured);
+	struct connect_pg_table_name name = name_of(src, r);
+	return r->is_checked = connect_pg_check_capture(src, &name, r->capture);
 }
 
 /* Two rows can have the same deferrable key within a transaction. The delete of the older one would then remove the
@@ -257,7 +280,7 @@ handle_change(struct connect_pg_source *src, const struct connect_pg_message *m)
 	for (uint32_t i = 0; good && m->kind == 'T' && i < m->count; i++)
 		good = emit_for(src, prepare(src, m->relations[i], m), m, false);
 	src->events.is_muted = false;
-	if (good && m->kind == 'I' && action == CONNECT_PG_EMIT && r->is_captured && src->options.reads_signal_table
+	if (good && m->kind == 'I' && action == CONNECT_PG_EMIT && r->table != NULL && src->options.reads_signal_table
 	    && connect_pg_is_signal_table(src, r->table->schema.at, r->table->name.at))
 		return connect_pg_signals_take_row(src, m->new);
 	return good;
@@ -334,7 +357,7 @@ handle(struct connect_pg_source *src, struct rk_str bytes)
 	}
 	switch (m.kind) {
 	case 'k': return handle_keepalive(src, &m);
-	case 'R': return store_relation(src, &m, bytes);
+	case 'R': store_relation(src, &m, bytes); return true;
 	case 'Y': return true;
 	case 'B':
 		if (!connect_pg_incremental_before(src, m.xid))

@@ -36,7 +36,7 @@ put_flat(struct connect_buffer *b, const struct rk_json *j, bool sorted, struct 
 	}
 	connect_put_char(b, '}');
 	rk_mem_put(members);
-	return b->len <= CONNECT_OFFSET_BYTES_MAX || connect_fail(e, "A source partition or offset is larger than 64 KiB");
+	return b->len <= CONNECT_OFFSET_BYTES_MAX || connect_fail(e, "A source partition or offset is larger than 512 KiB");
 }
 
 /* ["NAME", */

@@ -9,7 +9,7 @@
 #include "src/connect/kafka/table.h"
 #include "src/connect/task/connector.h"
 
-enum { CONNECT_SOURCE_PARTITIONS_MAX = 100000, CONNECT_OFFSET_BYTES_MAX = 64 << 10 };
+enum { CONNECT_SOURCE_PARTITIONS_MAX = 100000, CONNECT_OFFSET_BYTES_MAX = 512 << 10 };
 
 struct connect_offset {
 	struct rk_str partition; /* JSON with sorted members */

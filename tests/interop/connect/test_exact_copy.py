@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 import pytest
 
 from cluster import ROOKERY
-from connect_lib import CONFLUENT_SINK, FILE_SINK, FILE_SOURCE, QUICK_GROUPS, STRING, Worker, end_offset, list_topics, payloads, read_topic
+from connect_lib import CONFLUENT_SINK, FILE_SINK, FILE_SOURCE, QUICK_GROUPS, SIGNAL_TABLE, STRING, Worker, end_offset, list_topics, payloads, read_topic
 from test_access import make_certificate, second_listener
 from test_source_check import UNWRAP, Site, finds, site  # noqa: F401
 from waiting import until
@@ -314,6 +314,87 @@ def test_renamed_columns(site, check, change, insert, remedy):  # noqa: F811
     check("the remedy hides the column", until(lambda: 2 in site.ids(insert)) and not leaks(site), site.worker.tasks("in"))
 
 
+@pytest.mark.parametrize("change, insert", [("RENAME a TO c", "u"), ("RENAME TO w", "w")])
+def test_renamed_included_column(site, check, change, insert):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, a text, b text)", column_include_list=".*[.]id,public.u.a")
+    site.pg.sql(f"ALTER TABLE u RENAME b TO d; INSERT INTO u VALUES (1, 'x', 'secret'); ALTER TABLE u {change};"
+                f"INSERT INTO {insert} VALUES (2, 'y', 'secret')")
+    check("the task stops", "was in column.include.list" in failure(site, "in") and "was in column.include.list" in restart(site))
+    site.worker.create("in", site.pg.source("db", column_include_list=".*[.]id,public.[uw].[ac]"))
+    assert until(lambda: 2 in site.ids(insert)), site.worker.tasks("in")
+    check.equal("no event lacks the value", {tuple(e["after"].values()) for t in "uw" for e in payloads(site.broker, "db.public." + t)}, {(1, "x"), (2, "y")})
+    check("and the other column stays out", not leaks(site))
+
+
+def test_renamed_and_dropped(site, check):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, a text)", column_exclude_list="(public.u.a)?")
+    site.stop()
+    site.pg.sql("ALTER TABLE u RENAME a TO b; INSERT INTO u VALUES (1, 'secret'); DROP TABLE u")
+    site.worker.start()
+    check("the task stops", "dropped table public.u" in failure(site, "in") and not leaks(site))
+
+
+FAMILY = """CREATE TABLE p (id int PRIMARY KEY, a text) PARTITION BY RANGE (id); CREATE TABLE child () INHERITS (t);
+            CREATE TABLE mid PARTITION OF p FOR VALUES FROM (0) TO (10) PARTITION BY RANGE (id); CREATE TABLE leaf PARTITION OF mid DEFAULT;
+            CREATE TABLE o (id int PRIMARY KEY); INSERT INTO p VALUES (1, 'secret'); INSERT INTO child VALUES (1); INSERT INTO o VALUES (1);"""
+LATER = """INSERT INTO p VALUES (2, 'secret'); INSERT INTO child VALUES (2); INSERT INTO o VALUES (2);
+           BEGIN; CREATE TABLE late PARTITION OF p FOR VALUES FROM (10) TO (20); INSERT INTO p VALUES (11, 'secret'); COMMIT"""
+
+
+def published(site):  # noqa: F811
+    return {topic[10:]: ids for topic in list_topics(site.broker) if topic.startswith("db.public.") and (ids := site.ids(topic[10:]))}
+
+
+def test_excluded_parents(site, check):  # noqa: F811
+    start(site, FAMILY, table_exclude_list="public.[pt]")
+    site.pg.sql(LATER)
+    site.catch_up()
+    site.stop()
+    site.pg.sql("CREATE TABLE brief PARTITION OF p DEFAULT; INSERT INTO p VALUES (21, 'secret'); DROP TABLE brief; INSERT INTO o VALUES (3); DROP TABLE o")
+    site.worker.start()
+    site.catch_up()
+    check.equal("no descendant is published, even if it was dropped since", published(site), {"o": [1, 2, 3]})
+    site.pg.sql("ALTER TABLE p DETACH PARTITION late; UPDATE late SET id = 12")
+    check("a detached one stops the task", "would now be published" in failure(site, "in") and not leaks(site))
+
+
+@pytest.mark.parametrize("keys, expected", [
+    ({}, {"leaf": [1, 2], "late": [11, 12]}), ({"publication_autocreate_mode": "filtered"}, {"leaf": [1, 2], "late": [11, 12]}),
+    ({"publish_via_partition_root": True, "skipped_operations": "t"}, {"p": [1, 2, 11, 12]})], ids=["default", "filtered", "root"])
+def test_included_parents(site, check, keys, expected):  # noqa: F811
+    site.pg.sql(FAMILY)
+    site.stream(table_include_list="public.[pt]", snapshot_include_collection_list="public.[pt]", message_key_columns="public.p:id,a", **keys)
+    site.pg.sql(LATER)
+    site.catch_up()
+    site.stop()
+    site.pg.sql("INSERT INTO p VALUES (12); DROP TABLE late")
+    site.worker.start()
+    site.catch_up()
+    check.equal("each row is in one topic", published(site), expected | {"t": [1], "child": [1, 2]})
+    check.equal("with the parent's key", list(json.loads(read_topic(site.broker, "db.public." + next(iter(expected)))[0].key)["payload"]), ["id", "a"])
+
+
+def test_parts_of_a_parent(site, check):  # noqa: F811
+    site.pg.sql(FAMILY + "CREATE TABLE rest PARTITION OF p DEFAULT; ALTER TABLE p ADD shape box")
+    for status, text, keys in [
+            (0, "1 of 1", {"table.exclude.list": "public.rest"}),
+            (1, "misses changes of the captured table p", {"table.exclude.list": "public.(rest|mid)", "publication.autocreate.mode": "all_tables"}),
+            (1, "does not apply to its rows in public.leaf",
+             {"snapshot.select.statement.overrides": "public.p", "snapshot.select.statement.overrides.public.p": "SELECT id FROM p"}),
+            (1, "table.whitelist has no effect", {"table.whitelist": "public.t"})]:
+        finds(check, str(keys), site.check(site.pg.source("db", column_exclude_list="public.p.shape") | keys), status, text)
+
+
+def test_partly_published_table(site, check):  # noqa: F811
+    start(site, SIGNAL_TABLE + """CREATE TABLE u (id int PRIMARY KEY, a text, b text); INSERT INTO u VALUES (1, 'secret', 'x'), (2, 'x', 'secret');
+          CREATE PUBLICATION dbz_publication FOR TABLE t, signals, u (id, a) WHERE (id > 1)""", signal_data_collection="public.signals")
+    site.pg.signal(["public.u"])
+    site.pg.signal(["public.u"], type="blocking")
+    assert until(lambda: site.worker.output().count("has completed the requested") == 2), site.worker.output()
+    site.catch_up()
+    check.equal("snapshots have the publication's rows and columns", [e["after"] for e in payloads(site.broker, "db.public.u")], [{"id": 2, "a": "x"}] * 3)
+
+
 def test_misspelled_mask(site, check):  # noqa: F811
     site.worker.start()
     for key in "column.mask.with.2.chars", "column.exclude.list":
@@ -325,7 +406,7 @@ def test_misspelled_mask(site, check):  # noqa: F811
 
 @pytest.mark.parametrize("key, cause", [("table.include.list", "would now be lost"), ("table.exclude.list", "would now be published")])
 def test_renamed_table(site, check, key, cause):  # noqa: F811
-    site.stream(**{key: "public.t"})
+    site.stream(**{key: "public.t"}, schema_include_list="public")
     site.pg.sql("ALTER TABLE t RENAME TO u; INSERT INTO u VALUES (2)")
     check("the task stops", cause in failure(site, "in") and cause in restart(site))
     site.worker.create("in", site.pg.source("db", **{key: "public.t,public.u"}))

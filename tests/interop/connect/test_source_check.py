@@ -209,7 +209,9 @@ def test_publication_warnings(site, check):
     site.pg.sql("""CREATE TABLE parted (id int) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
                    CREATE TABLE bare (id int) PARTITION BY RANGE (id);
                    CREATE PUBLICATION p FOR TABLE t (n), parted, bare WITH (publish_via_partition_root, publish = 'insert, update')""")
-    result = site.check(site.pg.source("db", publication_name="p", publication_autocreate_mode="disabled"))
+    config = site.pg.source("db", publication_name="p", publication_autocreate_mode="disabled")
+    finds(check, "a key must be complete", site.check(config), 1, "omits a key column of the table t")
+    result = site.check(config | {"message.key.columns": "public.t:n"})
     for text in "omits a key column of the table t", "published table part.", "does not publish DELETE":
         finds(check, text, result, 0, text)
     check("a table without partitions is not named", "bare" not in result[1], result)

@@ -82,7 +82,7 @@ static bool
 check_size(const struct connect_pg_backlog *b, struct connect_error *e)
 {
 	return fits(b, false)
-	    || connect_fail(e, "The names and filters of %u pending snapshots do not fit into an offset of 64 KiB", b->count);
+	    || connect_fail(e, "The names and filters of %u pending snapshots exceed their 60 KiB in an offset", b->count);
 }
 
 void

@@ -21,18 +21,14 @@ connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *
 		return false;
 	}
 	PGresult *found = connect_pg_look_up(&r->connection,
-	    "SELECT c.oid, nspname, relname, pg_catalog.format('%I.%I', nspname, relname), "
-	    "CASE relkind WHEN 'r' THEN 'ONLY ' END "
-	    "FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace "
+	    CONNECT_PG_NAME_COLUMNS CONNECT_PG_FROM_TABLES
 	    "WHERE nspname || '.' || relname = $1 AND relkind IN ('r', 'p')",
 	    (const char *[]){ table, NULL });
 	bool good = found != NULL;
 	if (PQntuples(found) == 1) {
-		r->name = (struct connect_pg_table_name){ (uint32_t)strtoul(PQgetvalue(found, 0, 0), NULL, 10),
-			connect_print(a, "%s", PQgetvalue(found, 0, 1)), connect_print(a, "%s", PQgetvalue(found, 0, 2)),
-			connect_print(a, "%s", PQgetvalue(found, 0, 3)), PQgetisnull(found, 0, 4) };
-		r->from = connect_print(a, "%s%s", PQgetvalue(found, 0, 4), r->name.quoted);
-		good = connect_pg_is_captured(src, r->name.schema, r->name.name, &is_captured);
+		r->name = connect_pg_name_at(found, 0, a);
+		r->from = connect_print(a, "%s%s", r->name.is_partitioned ? "" : "ONLY ", r->name.quoted);
+		good = connect_pg_is_captured(src, &r->name, &is_captured);
 	}
 	PQclear(found);
 	return good && (is_captured || connect_fail(src->error, "It does not exist, or is not captured"));
@@ -200,7 +196,7 @@ send_query(struct connect_pg_reader *r, const struct connect_pg_request *q, stru
 	connect_put_text(&sql, "SELECT *, CASE row_number() OVER () WHEN 1 THEN txid_current_snapshot() END FROM (");
 	bool good = connect_pg_put_select(&sql, &r->connection, r->table, key, r->from, q->is_blocking ? q->filter : NULL);
 	if (!q->is_blocking) {
-		connect_put_format(&sql, " WHERE (%s\n)", q->filter != NULL ? q->filter : "true");
+		connect_put_format(&sql, " AND (%s\n)", q->filter != NULL ? q->filter : "true");
 		put_bound(&sql, key, ">", position_of(r, q, a));
 		put_bound(&sql, key, "<=", r->last_key);
 		connect_put_format(&sql, " ORDER BY %s LIMIT %u", key_list(r, " USING <", a),
