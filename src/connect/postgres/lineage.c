@@ -1,8 +1,8 @@
 /* lineage.c - keeps the filters and masks, which match names, true to the tables and columns that they have matched.
  *
- * A rule that matches a table also applies to its descendants, whose rows are that table's. A column is hidden if a rule
- * matches it under the name of any relative. What a rule has matched is remembered by number until the rules change, so
- * a new name that escapes the rule fails the task. */
+ * A rule that matches a table also applies to its descendants, whose rows are that table's. A column is hidden if a
+ * rule matches it under the name of any relative. What a rule has matched is remembered by number until the rules
+ * change, so a new name that escapes the rule fails the task. */
 #include "src/connect/postgres/source.h"
 
 #define MATCHED "matched_oids"
@@ -157,7 +157,8 @@ connect_pg_has_table_filters(const struct connect_pg_source *src)
 
 /* The table, or else all parents. */
 static const char table_or_parents_sql[] = CONNECT_PG_NAME_COLUMNS CONNECT_PG_FROM_TABLES
-    "WHERE c.oid = ANY ($1::oid || ARRAY(SELECT oid FROM pg_class WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = $1) "
+    "WHERE c.oid = ANY ($1::oid || ARRAY(SELECT oid FROM pg_class "
+    "WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = $1) "
     "AND (relkind = 'p' OR (relkind = 'r' AND relhassubclass))))";
 
 /* The catalog does not know the ancestors of a dropped table. Unless the source remembers the table, any excluded
@@ -241,8 +242,8 @@ static const char columns_sql[] = "SELECT attrelid, attnum, attname FROM pg_attr
                                   "WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND NOT attisdropped";
 
 bool
-connect_pg_is_included(struct connect_pg_source *src, struct connect_list tables, uint32_t own_count, const char *column,
-    bool *is)
+connect_pg_is_included(struct connect_pg_source *src, struct connect_list tables, uint32_t own_count,
+    const char *column, bool *is)
 {
 	struct connect_pg_filter f = src->options.columns;
 
@@ -307,7 +308,8 @@ check_included(struct connect_pg_source *src, const struct connect_pg_table *t, 
 
 /* The catalog no longer has the columns of a dropped table, so only their number can show a rename. */
 static bool
-check_dropped(struct connect_pg_source *src, const struct connect_pg_table *t, const struct connect_pg_message *relation)
+check_dropped(struct connect_pg_source *src, const struct connect_pg_table *t,
+    const struct connect_pg_message *relation)
 {
 	int32_t unmatched = 0;
 	bool is_hidden;

@@ -334,20 +334,19 @@ connect_pg_check(struct connect_pg_source *src, struct connect_probe *p, struct 
 
 /* A query that fails is left to the next check. */
 bool
-connect_pg_check_again(struct connect_pg_source *src)
+connect_pg_check_again(struct connect_pg_source *src, struct connect_pg_setup *s)
 {
 	struct connect_probe p = connect_probe_begin(src->session);
-	struct connect_pg_setup setup = { .arena = CONNECT_ARENA };
 
+	*s = (struct connect_pg_setup){ .arena = CONNECT_ARENA };
 	if (check_columns(src, &p) && check_column_patterns(src, &p, CONNECT_WARNING)
-	    && connect_pg_setup_read(src, &setup) && setup.exists) {
-		connect_pg_check_publication(src, &p, &setup);
-		p.topics = list_topics(src, &p, &setup, &setup.arena);
+	    && connect_pg_setup_read(src, s) && s->exists) {
+		connect_pg_check_publication(src, &p, s);
+		p.topics = list_topics(src, &p, s, &s->arena);
 		if (p.topics.count > src->topic_count) /* the stream waits meanwhile */
 			connect_probe_brokers(&p, "producer");
 		src->topic_count = p.topics.count;
 	}
-	rk_arena_free(&setup.arena);
 	return connect_probe_end(&p);
 }
 

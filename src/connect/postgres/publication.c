@@ -4,9 +4,8 @@
 enum { TABLES_MAX = 20 }; /* in each kind of warning */
 static const char key[] = "publication.name";
 
-/* The table under whose name the changes of a table or partition are streamed; NULL: they are not. */
-static const struct connect_pg_entry *
-streamed_as(const struct connect_pg_setup *s, const struct connect_pg_entry *t, bool with_plan)
+const struct connect_pg_entry *
+connect_pg_streamed_as(const struct connect_pg_setup *s, const struct connect_pg_entry *t, bool with_plan)
 {
 	const struct connect_pg_entry *top = NULL;
 
@@ -29,7 +28,7 @@ connect_pg_find_aliases(const struct connect_pg_source *src, const struct connec
 				rk_set_add(&aliases, rk_lit(""), t->name.oid);
 			continue;
 		}
-		const struct connect_pg_entry *as = t->name.is_partitioned ? NULL : streamed_as(s, t, true);
+		const struct connect_pg_entry *as = t->name.is_partitioned ? NULL : connect_pg_streamed_as(s, t, true);
 		for (const struct connect_pg_entry *up = t; as != NULL && as->is_captured && up != NULL; up = up->parent)
 			if (up != as)
 				rk_set_add(&aliases, rk_lit(""), up->name.oid);
@@ -45,7 +44,7 @@ static const char keyless[] = "Give it a primary key or REPLICA IDENTITY FULL";
 static const char *
 rejection(const struct connect_pg_setup *s, const struct connect_pg_entry *t, int version, bool with_plan)
 {
-	const struct connect_pg_entry *as = streamed_as(s, t, with_plan);
+	const struct connect_pg_entry *as = connect_pg_streamed_as(s, t, with_plan);
 	bool is_new = with_plan && t->new_identity != NULL;
 	char identity = is_new ? t->new_identity->kind : t->identity;
 
@@ -98,7 +97,7 @@ static void
 check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t,
     const struct rk_set *aliases, const char *name, uint32_t *count)
 {
-	const struct connect_pg_entry *as = streamed_as(s, t, true), *captured = t;
+	const struct connect_pg_entry *as = connect_pg_streamed_as(s, t, true), *captured = t;
 
 	while (captured != NULL && !captured->is_captured)
 		captured = captured->parent;
@@ -109,8 +108,8 @@ check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const s
 	if (!arrives && captured != t && (!t->is_logged || rk_set_find(aliases, rk_lit(""), captured->name.oid) != NULL))
 		return;
 	enum connect_finding finding = arrives ? unless_chosen(p, "message.key.columns")
-	    : as != NULL                       ? CONNECT_REFUSAL
-	                                       : unless_chosen(p, t->is_logged ? "publication.autocreate.mode" : "table.include.list");
+	    : as != NULL ? CONNECT_REFUSAL
+	    : unless_chosen(p, t->is_logged ? "publication.autocreate.mode" : "table.include.list");
 	if (finding == CONNECT_WARNING && (*count)++ >= TABLES_MAX)
 		return;
 	if (!t->is_logged)

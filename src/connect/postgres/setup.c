@@ -12,20 +12,28 @@ static const char publication_sql[] =
     "CASE WHEN pubtruncate THEN 't' END) FROM pg_catalog.pg_publication p WHERE pubname = $1";
 
 enum { SHOWN = CONNECT_PG_NAME_COLUMN_COUNT, PARENT, IS_LOGGED, IS_OWNED, GENERATED, IDENTITY, INDEX,
-	IS_INDEX_GENERATED, IS_LISTED, IS_SCHEMA_LISTED, HAS_COLUMN_LIST, IS_INDEX_OMITTED };
+	IS_INDEX_GENERATED, HAS_KEY, FILE_NODE, COLUMNS, LAST_DEFAULT, HAS_ORIGINAL_COLUMN,
+	IS_LISTED, IS_SCHEMA_LISTED, HAS_COLUMN_LIST, IS_INDEX_OMITTED };
 /* LIMIT makes each subquery a lookup by index, whatever the catalog's statistics say. */
 #define TABLES_SQL(from_15) \
 	CONNECT_PG_NAME_COLUMNS \
 	", CASE nspname WHEN 'public' THEN quote_ident(relname) ELSE c.oid::regclass::text END, " \
 	"(SELECT inhparent FROM pg_catalog.pg_inherits WHERE relispartition AND inhrelid = c.oid), " \
 	"relpersistence = 'p', pg_has_role(relowner, 'USAGE'), kinds, relreplident, " \
-	"(SELECT relname FROM pg_catalog.pg_class WHERE oid = indexrelid), key && generated, prrelid IS NOT NULL, " from_15 \
+	"(SELECT relname FROM pg_catalog.pg_class WHERE oid = indexrelid), key && generated, " \
+	"EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident) LIMIT 1), " \
+	"relfilenode, ddl.*, prrelid IS NOT NULL, " from_15 \
 	CONNECT_PG_FROM_TABLES \
 	"LEFT JOIN LATERAL (SELECT * FROM pg_catalog.pg_publication_rel WHERE prrelid = c.oid AND prpubid = $1 LIMIT 1) r " \
 	"ON true LEFT JOIN LATERAL (SELECT indexrelid, indkey[0:indnkeyatts - 1] AS key FROM pg_catalog.pg_index " \
 	"WHERE indrelid = c.oid AND indimmediate AND CASE relreplident WHEN 'i' THEN indisreplident ELSE indisprimary END " \
 	"LIMIT 1) i ON true, LATERAL (SELECT string_agg(attgenerated::text, '') AS kinds, array_agg(attnum) AS generated " \
 	"FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND attgenerated <> '' AND NOT attisdropped) g " \
+	", LATERAL (SELECT hashtext(string_agg(a.xmin::text, ' ' ORDER BY attnum)), " \
+	"max(attnum) FILTER (WHERE atthasmissing), " \
+	"max(concat(a.xmin, ' ', a.cmin)) FILTER (WHERE attnum = -1) = " \
+	"ANY (array_agg(concat(a.xmin, ' ', a.cmin)) FILTER (WHERE attnum > 0)) " \
+	"FROM pg_catalog.pg_attribute a WHERE attrelid = c.oid AND attnum >= -1) ddl " \
 	"WHERE relkind IN ('r', 'p') AND relpersistence <> 't' AND c.oid >= 16384 ORDER BY 2, 3"
 static const char tables_sql[] = TABLES_SQL(
     "relnamespace IN (SELECT pnnspid FROM pg_catalog.pg_publication_namespace WHERE pnpubid = $1), "
@@ -54,6 +62,11 @@ entry_at(const PGresult *r, int i, struct rk_arena *a)
 		.identity = *PQgetvalue(r, i, IDENTITY),
 		.index = connect_print(a, "%s", PQgetvalue(r, i, INDEX)),
 		.is_index_generated = is_true(r, i, IS_INDEX_GENERATED),
+		.has_key = is_true(r, i, HAS_KEY),
+		.file = (uint32_t)atoll(PQgetvalue(r, i, FILE_NODE)),
+		.columns = (uint32_t)atoll(PQgetvalue(r, i, COLUMNS)),
+		.last_default = (uint32_t)atoll(PQgetvalue(r, i, LAST_DEFAULT)),
+		.has_original_column = is_true(r, i, HAS_ORIGINAL_COLUMN),
 		.is_listed = is_true(r, i, IS_LISTED),
 		.is_schema_listed = is_true(r, i, IS_SCHEMA_LISTED),
 		.has_column_list = is_true(r, i, HAS_COLUMN_LIST),
@@ -100,6 +113,7 @@ connect_pg_setup_read(struct connect_pg_source *src, struct connect_pg_setup *s)
 	s->has_generated = s->exists && is_true(r, 0, 3);
 	s->operations = s->exists ? connect_print(&s->arena, "%s", PQgetvalue(r, 0, 4)) : "cudt";
 	bool good = r != NULL && read_tables(src, s, s->exists ? PQgetvalue(r, 0, 0) : "0");
+	s->exists &= good;
 	PQclear(r);
 	return good;
 }

@@ -17,6 +17,11 @@ struct connect_pg_entry {
 	char identity;                /* d, i, f or n, as in pg_class */
 	const char *index;            /* that of the identity i, or else the primary key; empty: none */
 	bool is_index_generated;
+	bool has_key; /* a primary key, or an index as the replica identity */
+	/* The traces of DDL: */
+	uint32_t file, columns;   /* relfilenode; a checksum of the transactions that last altered the columns */
+	uint32_t last_default;    /* the highest column that was added with a default, which older rows do not store */
+	bool has_original_column; /* one is as CREATE TABLE made it. ATTACH PARTITION alters all */
 	/* In the publication: */
 	bool is_listed, is_schema_listed, has_column_list, is_index_omitted;
 	/* The plan: */
@@ -47,8 +52,11 @@ rk_must_use bool connect_pg_setup_apply(struct connect_pg_source *, const struct
 
 /* --- publication.c */
 
+/* The table under whose name the changes of a table or partition are streamed; NULL: they are not. */
+const struct connect_pg_entry *connect_pg_streamed_as(const struct connect_pg_setup *, const struct connect_pg_entry *,
+    bool with_plan);
 /* The OIDs of the tables that a snapshot leaves out, because their changes come under the name of another captured
- * table. Their own topics would go stale. Without a stream, they are the partitions that only a parent's name captures. */
+ * table. Their own topics would go stale. Without a stream, they are the partitions that only a parent captures. */
 struct rk_set connect_pg_find_aliases(const struct connect_pg_source *, const struct connect_pg_setup *,
     struct rk_arena *);
 /* Reports the changes that the source would miss, and the tables in which PostgreSQL would reject updates. */
@@ -66,7 +74,7 @@ struct connect_pg_start {
 /* Decides how the source starts, and reports what speaks against it. If nothing does, the cursor has its position, and
  * a source that streams has its replication connection. The caller frees the setup's arena. */
 void connect_pg_check(struct connect_pg_source *, struct connect_probe *, struct connect_pg_start *);
-/* Checks what a schema change has brought about. */
-rk_must_use bool connect_pg_check_again(struct connect_pg_source *);
+/* Checks what a schema change has brought about. The setup exists only if it was read. The caller frees its arena. */
+rk_must_use bool connect_pg_check_again(struct connect_pg_source *, struct connect_pg_setup *);
 void connect_pg_probe(struct connect_probe *);
 #endif

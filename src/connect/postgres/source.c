@@ -51,7 +51,7 @@ record_rewind(struct connect_pg_source *src, struct connect_pg_position stored)
 
 /* The publication must be older than the slot, because the slot looks it up as of each change. */
 static bool
-carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
+carry_out(struct connect_pg_source *src, struct connect_pg_start *start)
 {
 	const struct connect_pg_plan *plan = &start->plan;
 	struct connect_pg_slot slot = start->slot;
@@ -69,6 +69,9 @@ carry_out(struct connect_pg_source *src, const struct connect_pg_start *start)
 		if (!connect_pg_check_capture(src, &start->setup.tables[i].name, start->setup.tables[i].capture))
 			return false;
 	if (streams && !connect_pg_setup_apply(src, &start->setup, start->offset != NULL))
+		return false;
+	connect_pg_refresh_read(src, start->offset);
+	if (!connect_pg_refresh_check(src, &start->setup))
 		return false;
 	if (streams && exports && !connect_pg_slot_create(src, !plan->creates_slot, &start_lsn, &exported))
 		return false;
@@ -251,6 +254,20 @@ poll_stream(struct connect_pg_source *src, struct connect_idle *idle)
 	return chunks == CONNECT_POLL_IDLE ? stream : chunks;
 }
 
+/* A query that fails is left to the next check. */
+static bool
+check_again(struct connect_pg_source *src)
+{
+	struct connect_pg_setup setup;
+
+	src->next_check_ms = host_clock_ms() + CHECK_PERIOD_DELAYS * src->check_delay_ms;
+	bool good = connect_pg_check_again(src, &setup);
+	if (good && setup.exists)
+		(void)!connect_pg_refresh_check(src, &setup);
+	rk_arena_free(&setup.arena);
+	return good;
+}
+
 static enum connect_poll
 poll_database(struct connect_session *s, struct connect_idle *idle)
 {
@@ -266,11 +283,8 @@ poll_database(struct connect_session *s, struct connect_idle *idle)
 	}
 	if ((!src->is_streaming && !connect_pg_stream_start(src)) || !heartbeat(src))
 		return CONNECT_POLL_FAILED;
-	if (host_clock_ms() >= src->next_check_ms) {
-		src->next_check_ms = host_clock_ms() + CHECK_PERIOD_DELAYS * src->check_delay_ms;
-		if (!connect_pg_check_again(src))
-			return CONNECT_POLL_FAILED;
-	}
+	if (host_clock_ms() >= src->next_check_ms && !check_again(src))
+		return CONNECT_POLL_FAILED;
 	idle->until_ms = rk_min(idle->until_ms, rk_min(src->next_check_ms, src->next_report_ms));
 	idle->until_ms = rk_min(idle->until_ms, src->next_heartbeat_ms);
 	return poll_stream(src, idle);
@@ -290,6 +304,7 @@ checkpoint(struct connect_session *s)
 		connect_put_member_int(&b, CONNECT_PG_SNAPSHOT_XID, src->snapshot.first_xid);
 	connect_pg_signals_write(src, &b);
 	connect_pg_lineage_write(src, &b);
+	connect_pg_refresh_write(src, &b);
 	connect_put_char(&b, '}');
 	bool good = connect_source_checkpoint(s, rk_str_of(src->partition), connect_buffer_str(&b));
 	src->checkpoint_lsn = src->cursor.position.commit_lsn;

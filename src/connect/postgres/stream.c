@@ -205,7 +205,8 @@ prepare(struct connect_pg_source *src, uint32_t oid, const struct connect_pg_mes
 		connect_fail(src->error, "PostgreSQL sent a change of the table with OID %u before its description", oid);
 	if (r == NULL || (!r->is_filtered && !filter_relation(src, r)))
 		return NULL;
-	return r->capture != CONNECT_PG_CAPTURED || (r->table != NULL && fits(r->table, m)) || load_table(src, r, m) ? r : NULL;
+	bool is_ready = r->capture != CONNECT_PG_CAPTURED || (r->table != NULL && fits(r->table, m));
+	return is_ready || load_table(src, r, m) ? r : NULL;
 }
 
 static bool

@@ -142,7 +142,8 @@ check_defaults(struct connect_probe *p)
 		    "Unlike in Debezium, a snapshot has the rows of a partition or a child table only in the topic that gets their "
 		    "changes, and an array with several dimensions or a lower bound other than 1 fails the task. So does a mask "
 		    "without effect, a rename that escapes a mask or a filter, and a change that may repeat a deferrable key. A "
-		    "parent's masks and filters apply to its partitions and child tables.");
+		    "parent's masks and filters apply to its partitions and child tables. If DDL changes a table's rows without "
+		    "events, the source reads the table again, after a truncate event if it has lost rows.");
 	if (connect_has_suffix(c->plugin->name, ".FileStreamSourceConnector"))
 		connect_probe_report(p, CONNECT_WARNING, "connector.class",
 		    "Unlike Java's, this source follows a rotated file. It fails if the file was replaced while it was not running.");

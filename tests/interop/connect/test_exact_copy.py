@@ -411,7 +411,8 @@ def test_renamed_table(site, check, key, cause):  # noqa: F811
     check("the task stops", cause in failure(site, "in") and cause in restart(site))
     site.worker.create("in", site.pg.source("db", **{key: "public.t,public.u"}))
     site.catch_up()
-    check.equal("the filter decides about the change", site.ids("u"), [2] * ("include" in key))
+    check.equal("the filter decides about the change", [e["after"]["id"] for e in payloads(site.broker, "db.public.u") if e["op"] == "c"],
+                [2] * ("include" in key))
 
 
 @pytest.mark.parametrize("sql, cause", [
@@ -423,6 +424,110 @@ def test_later_table(site, check, sql, cause):  # noqa: F811
     site.pg.sql(sql)
     check("the task stops", cause in failure(site, "in") and cause in restart(site))
     check("no topic has rows of two tables", 2 not in site.ids("a_b"))
+
+
+def ops(site, table):  # noqa: F811
+    return "".join(e["op"] for e in payloads(site.broker, "db.public." + table))
+
+
+def ddl(site, sql):  # noqa: F811
+    """The insert comes with a new description of t, after which the source checks the database within seconds."""
+    site.pg.sql(sql + "; ALTER TABLE t ALTER n SET DEFAULT 0; INSERT INTO t SELECT max(id) + 1 FROM t")
+
+
+def settle(site):  # noqa: F811
+    """Restarts the worker, which checks the database, and waits for the snapshots."""
+    site.stop()
+    site.worker.start()
+    site.catch_up()
+    assert until(lambda: "_collections" not in str(site.worker.offsets("in"))), site.worker.output()
+
+
+def test_altered_rows(site, check):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, n int); INSERT INTO u VALUES (1, 1), (2, 2)")
+    copy(site, "u")
+    for sql in "ADD a int, ALTER n SET NOT NULL", "DROP a":
+        site.pg.sql("ALTER TABLE u " + sql)
+        settle(site)
+    site.pg.sql("VACUUM FULL u; CREATE TABLE new (id int PRIMARY KEY); INSERT INTO new VALUES (1)")
+    settle(site)
+    check.equal("DDL that changes no value starts no snapshot", (ops(site, "u"), ops(site, "new")), ("rr", "c"))
+    for sql in "ADD b text DEFAULT upper('x')", "ADD c uuid DEFAULT gen_random_uuid()", "ALTER n TYPE int USING n * 10":
+        ddl(site, "ALTER TABLE u " + sql)
+        check("the copy follows " + sql, follows(site, "u"), (site.pg.rows("copy.out"), site.worker.tasks("in"), site.worker.tasks("out")))
+    site.stop()
+    site.pg.sql("ALTER TABLE u ALTER n TYPE int USING -n")
+    site.worker.start()
+    check("also if the source was not running", follows(site, "u"))
+    settle(site)
+    check.equal("each change is read once", ops(site, "u"), "rr" * 5)
+
+
+def test_altered_rows_that_are_not_read(site, check):  # noqa: F811
+    start(site, """CREATE TABLE u (id int PRIMARY KEY); CREATE TABLE keyless (id int); INSERT INTO u VALUES (1), (2); INSERT INTO keyless VALUES (1);
+                   CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t, u, keyless TO reader; CREATE PUBLICATION dbz_publication FOR ALL TABLES""",
+          **(keys := {"database.user": "reader", "snapshot.select.statement.overrides": "public.u",
+                      "snapshot.select.statement.overrides.public.u": "SELECT * FROM u WHERE id = 1"}))
+    site.pg.sql("ALTER TABLE u ADD a int DEFAULT 1; ALTER TABLE keyless ADD a int DEFAULT 1")
+    settle(site)
+    check.equal("the table's statement applies, and a row without a key is not repeated", (site.ids("u"), site.ids("keyless")), ([1, 1], [1]))
+    ddl(site, "REVOKE SELECT ON u FROM reader; ALTER TABLE u ADD b int DEFAULT 1")
+    check("a table that cannot be read stops the task", "cannot be read again" in failure(site, "in") and "cannot be read again" in restart(site))
+    site.worker.create("in", site.pg.source("db", schema_include_list="public", snapshot_include_collection_list="public.t", **keys))
+    settle(site)
+    check.equal("unless the operator wants no snapshot of it", site.worker.tasks("in")[0]["state"], "RUNNING")
+
+
+def test_replaced_table(site, check):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (1)")
+    copy(site, "u", truncate_enabled=True)
+    copy(site, "u", "default")
+    ddl(site, "BEGIN; CREATE TABLE v (id int PRIMARY KEY); INSERT INTO v VALUES (2); DROP TABLE u; ALTER TABLE v RENAME TO u; COMMIT")
+    check("the copy follows a swap", follows(site, "u"), site.pg.rows("copy.out"))
+    check("or the sink stops", "truncate.enabled=true" in failure(site, "default"))
+    site.pg.sql("DROP TABLE u")
+    settle(site)
+    ddl(site, "CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u VALUES (3)")
+    check("and a table that returns later", follows(site, "u"), site.pg.rows("copy.out"))
+    ddl(site, "ALTER TABLE u RENAME TO w")
+    check("a new name's topic gets the rows", until(lambda: site.ids("w") == [3]))
+
+
+@pytest.mark.parametrize("via_root", [False, True])
+def test_attached_partitions(site, check, via_root):  # noqa: F811
+    site.pg.sql("""CREATE SCHEMA copy; CREATE TABLE p (id int PRIMARY KEY, n int) PARTITION BY RANGE (id);
+                   CREATE TABLE p0 PARTITION OF p FOR VALUES FROM (0) TO (10); INSERT INTO p VALUES (1);
+                   CREATE TABLE p1 (LIKE p); INSERT INTO p1 VALUES (11)""")
+    site.stream(table_include_list="public.[pt]", publish_via_partition_root=via_root, publication_autocreate_mode="filtered")
+    site.pg.sql("""ALTER TABLE p ATTACH PARTITION p1 FOR VALUES FROM (10) TO (20);
+                   BEGIN; CREATE TABLE p2 (LIKE p); INSERT INTO p2 VALUES (21); ALTER TABLE p ATTACH PARTITION p2 FOR VALUES FROM (20) TO (30); COMMIT;
+                   CREATE TABLE p3 PARTITION OF p FOR VALUES FROM (30) TO (40); INSERT INTO p VALUES (31)""")
+    settle(site)
+    check.equal("each row is published once", sorted(n for table, ids in published(site).items() if table != "t" for n in ids), [1, 11, 21, 31])
+    if not via_root:
+        return
+    copy(site, "p", truncate_enabled=True)
+    ddl(site, "ALTER TABLE p DETACH PARTITION p1")
+    check("the copy loses a detached partition", follows(site, "p"), site.pg.rows("copy.out"))
+    site.stop()
+    site.pg.sql("INSERT INTO p VALUES (22), (2); DROP TABLE p2")
+    site.worker.start()
+    check("and a dropped one, whose changes were still in the slot", follows(site, "p"), site.pg.rows("copy.out"))
+    site.stream(table_include_list="public.[pt]", skipped_operations="t", publication_autocreate_mode="filtered")
+    before = ops(site, "p")
+    site.pg.sql("DROP TABLE p3")
+    settle(site)
+    check.equal("unless the operator skips truncate events", ops(site, "p"), before)
+
+
+def test_many_altered_tables(site, check):  # noqa: F811
+    """They are more than the source requests at a time."""
+    tables = [f"u{n}" for n in range(40)]
+    start(site, "".join(f"CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (1);" for table in tables))
+    site.pg.sql("".join(f"ALTER TABLE {table} ADD a int DEFAULT 1;" for table in tables))
+    settle(site)
+    settle(site)
+    check.equal("each is read again", {ops(site, table) for table in tables}, {"rr"})
 
 
 def test_deferrable_key(site, check):  # noqa: F811

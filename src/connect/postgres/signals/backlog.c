@@ -52,6 +52,8 @@ put_list(struct connect_buffer *to, const struct connect_pg_backlog *b, bool blo
 			connect_put_member_text(&list, INCREMENTAL "_additional_condition", r->filter);
 		if (r->surrogate_key != NULL)
 			connect_put_member_text(&list, INCREMENTAL "_surrogate_key", r->surrogate_key);
+		if (r->is_automatic)
+			connect_put_member_text(&list, "automatic", r->truncates ? "truncate" : "read");
 		if (r->after != NULL && with_progress) {
 			connect_put_member_text(&list, "order", r->order);
 			connect_put_member_text(&list, "after", r->after);
@@ -104,7 +106,8 @@ read_list(struct connect_pg_backlog *b, const char *text, bool blocking, struct 
 
 	for (const struct rk_json *j = rk_json_items(list); good && j != NULL; j = j->next) {
 		struct connect_pg_request r = { text_of(j, INCREMENTAL "_id"), text_of(j, INCREMENTAL "_additional_condition"),
-			text_of(j, INCREMENTAL "_surrogate_key"), text_of(j, "order"), text_of(j, "after"), blocking };
+			text_of(j, INCREMENTAL "_surrogate_key"), text_of(j, "order"), text_of(j, "after"), blocking,
+			text_of(j, "automatic") != NULL, rk_str_is(rk_json_text(j, "automatic"), "truncate") };
 		if ((good = r.table != NULL))
 			connect_append(&b->arena, b->at, b->count) = r;
 	}
@@ -222,6 +225,19 @@ connect_pg_backlog_add(struct connect_pg_backlog *b, const struct rk_json *data,
 	bool good = check_data(data, e) && append(b, data, tables, unmatched, e) && check_size(b, e);
 	replace(b, b->at, good ? b->count : before);
 	return good;
+}
+
+bool
+connect_pg_backlog_push(struct connect_pg_backlog *b, struct connect_pg_request q)
+{
+	for (uint32_t i = 1; i < b->count; i++)
+		if (b->at[i].is_automatic && b->at[i].after == NULL && b->at[i].truncates == q.truncates
+		    && strcmp(b->at[i].table, q.table) == 0 && strcmp(b->at[i].filter ?: "", q.filter ?: "") == 0)
+			return true;
+	connect_append(&b->arena, b->at, b->count) = q;
+	bool does_fit = fits(b, false);
+	replace(b, b->at, b->count - !does_fit);
+	return does_fit;
 }
 
 bool

@@ -1,4 +1,4 @@
-/* backlog.h - the snapshots that signals have requested and that are not complete. These functions are pure.
+/* backlog.h - the snapshots that were requested and that are not complete. These functions are pure.
  *
  * Debezium and rookery read each other's list of tables from an offset, but not the position within a table, which
  * Debezium stores as serialized Java objects. After a switch, the current table is therefore read again. */
@@ -16,6 +16,8 @@ struct connect_pg_request {
 	const char *order; /* identifies the table and the order in which it is read */
 	const char *after; /* the key of the last emitted row in that order, as a JSON array of strings */
 	bool is_blocking;
+	bool is_automatic; /* no signal has requested it; see refresh.h */
+	bool truncates;    /* a truncate event must precede its first row */
 };
 
 struct connect_pg_backlog {
@@ -37,6 +39,8 @@ void connect_pg_backlog_write(struct connect_buffer *, const struct connect_pg_b
 /* For execute-snapshot, with the captured tables. *unmatched is an item that names none, or NULL. */
 rk_must_use bool connect_pg_backlog_add(struct connect_pg_backlog *, const struct rk_json *data,
     struct connect_list tables, const char **unmatched, struct connect_error *);
+/* Adds a request unless an equal one has not started yet. False: it does not fit. */
+bool connect_pg_backlog_push(struct connect_pg_backlog *, struct connect_pg_request);
 /* For stop-snapshot. */
 rk_must_use bool connect_pg_backlog_stop(struct connect_pg_backlog *, const struct rk_json *data, bool *stops_first,
     struct connect_error *);

@@ -157,16 +157,39 @@ emit_row(struct connect_pg_source *src, const struct connect_pg_table *t, const 
 	return connect_pg_emit_change(src, t, 'r', &m, false);
 }
 
+/* Returns the stream's origin, which the caller restores. */
+static struct connect_pg_origin
+leave_stream(struct connect_pg_source *src)
+{
+	struct connect_pg_origin streamed = src->events.origin;
+
+	src->events.origin = (struct connect_pg_origin){ host_wall_ns() / 1000, -1, src->cursor.position.commit_lsn,
+		streamed.last_commit_lsn, rk_lit("incremental"), RK_STR_NULL, 0 };
+	return streamed;
+}
+
+/* The table has just proved readable, and the snapshot will have every row that the stream has emitted so far. A
+ * blocking snapshot keeps the mark, because it starts from the beginning if it is interrupted. */
+static bool
+emit_truncate(struct connect_pg_source *src)
+{
+	struct connect_pg_request *q = src->signals->backlog.at;
+	struct connect_pg_origin streamed = leave_stream(src);
+	bool good = connect_pg_emit_change(src, src->signals->reader.table, 't', &(struct connect_pg_message){ 0 }, false);
+
+	src->events.origin = streamed;
+	q->truncates = !good || q->is_blocking;
+	return good;
+}
+
 static bool
 emit_chunk(struct connect_pg_source *src)
 {
 	struct connect_pg_signals *s = src->signals;
-	struct connect_pg_origin *origin = &src->events.origin, streamed = *origin;
+	struct connect_pg_origin *origin = &src->events.origin, streamed = leave_stream(src);
 	const struct connect_pg_reader *r = &s->reader;
 	bool is_blocking = s->backlog.at->is_blocking;
 
-	*origin = (struct connect_pg_origin){ host_wall_ns() / 1000, -1, src->cursor.position.commit_lsn,
-		streamed.last_commit_lsn, rk_lit("incremental"), RK_STR_NULL, 0 };
 	for (uint32_t i = 0; i < r->count; i++) {
 		if (is_blocking)
 			origin->snapshot = rk_str_of(r->is_last && i + 1 == r->count ? "last"
@@ -212,7 +235,7 @@ read_chunk(struct connect_pg_source *src)
 	const struct connect_pg_request *q = s->backlog.at;
 
 	connect_context_next(&src->session->context);
-	bool good = s->reader.name.oid != 0 || (connect_pg_reader_open(src, &s->reader, q->table) && find_writers(s));
+	bool good = s->reader.name.oid != 0 || (connect_pg_reader_open(src, &s->reader, q) && find_writers(s));
 	if (good && s->state == CONNECT_PG_NO_CHUNK && (good = await_ended(src)) && s->xids.len > 0) {
 		connect_retry(src->error, "The transaction %u is still open, or waits for a standby", xid_at(s, 0));
 		put_off(src);
@@ -220,6 +243,8 @@ read_chunk(struct connect_pg_source *src)
 	}
 	if (good && connect_pg_reader_next(src, &s->reader, q)) {
 		s->next_warning_ms = 0;
+		if (q->truncates && s->state == CONNECT_PG_NO_CHUNK && !emit_truncate(src))
+			return false;
 		if (q->is_blocking || s->reader.count == 0)
 			return emit_chunk(src);
 		s->state = CONNECT_PG_CHUNK_HELD;
@@ -227,11 +252,19 @@ read_chunk(struct connect_pg_source *src)
 	}
 	/* The same query would exceed temp_file_limit again, or try to write again. */
 	const char *sqlstate = s->reader.connection.sqlstate;
+	src->error->retriable |= q->is_automatic && strcmp(sqlstate, "42P01") == 0; /* it was dropped or renamed */
 	if (src->error->retriable && strcmp(sqlstate, "53400") != 0 && strcmp(sqlstate, "25006") != 0) {
 		connect_pg_incremental_reset(src);
 		put_off(src);
 		return true;
 	}
+	if (q->is_automatic && s->reader.from == NULL)
+		return end_request(src, "UNKNOWN_SCHEMA");
+	if (q->is_automatic)
+		return connect_fatal(src->error,
+		    "DDL has changed the rows of %s without events, and they cannot be read again: %s. Fix that and restart the "
+		    "task, or leave the table out of snapshot.include.collection.list to accept stale copies",
+		    q->table, src->error->text);
 	rk_say(RK_ERROR, "Task %s gives up the requested snapshot of %s: %s. Send the signal again when that is fixed.",
 	    src->session->id, q->table, src->error->text);
 	connect_session_count(src->session, CONNECT_METRIC_SIGNALS_FAILED);
@@ -260,6 +293,9 @@ connect_pg_incremental_poll(struct connect_pg_source *src, struct connect_idle *
 	s->start_lsn = s->start_lsn != 0 ? s->start_lsn : src->wal_end_lsn;
 	if (s->backlog.count == 0 || s->backlog.is_paused || src->cursor.position.commit_lsn < s->start_lsn
 	    || host_clock_ms() < s->await_topic_ms)
+		return CONNECT_POLL_IDLE;
+	if (s->backlog.at->truncates && s->state == CONNECT_PG_NO_CHUNK
+	    && src->cursor.position.commit_lsn < s->refresh.truncate_lsn)
 		return CONNECT_POLL_IDLE;
 	if (host_clock_ms() < s->next_read_ms) {
 		idle->until_ms = rk_min(idle->until_ms, s->next_read_ms);

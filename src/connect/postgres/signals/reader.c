@@ -6,7 +6,7 @@ enum { CHUNK_BYTES_MAX = 16 << 20, CHUNK_ROWS_MAX = 1 << 14 };
 /* --- the table */
 
 bool
-connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *r, const char *table)
+connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *r, const struct connect_pg_request *q)
 {
 	struct rk_arena *a = &r->arena;
 	bool is_captured = false;
@@ -23,13 +23,15 @@ connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *
 	PGresult *found = connect_pg_look_up(&r->connection,
 	    CONNECT_PG_NAME_COLUMNS CONNECT_PG_FROM_TABLES
 	    "WHERE nspname || '.' || relname = $1 AND relkind IN ('r', 'p')",
-	    (const char *[]){ table, NULL });
+	    (const char *[]){ q->table, NULL });
 	bool good = found != NULL;
 	if (PQntuples(found) == 1) {
 		r->name = connect_pg_name_at(found, 0, a);
-		r->from = connect_print(a, "%s%s", r->name.is_partitioned ? "" : "ONLY ", r->name.quoted);
-		good = connect_pg_is_captured(src, &r->name, &is_captured);
+		good = connect_pg_is_captured(src, &r->name, &is_captured)
+		    && (!is_captured || !q->is_automatic || connect_pg_is_snapshotted(src, &r->name, a, &is_captured));
 	}
+	if (is_captured)
+		r->from = connect_print(a, "%s%s", r->name.is_partitioned ? "" : "ONLY ", r->name.quoted);
 	PQclear(found);
 	return good && (is_captured || connect_fail(src->error, "It does not exist, or is not captured"));
 }

@@ -33,6 +33,7 @@ connect_pg_signals_close(struct connect_pg_source *src)
 	connect_pg_incremental_reset(src);
 	connect_inbox_close(src->signals->inbox);
 	rk_arena_free(&src->signals->backlog.arena);
+	rk_arena_free(&src->signals->refresh.arena);
 }
 
 void

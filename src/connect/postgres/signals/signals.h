@@ -2,10 +2,12 @@
 #ifndef CONNECT_PG_SIGNALS_H
 #define CONNECT_PG_SIGNALS_H
 #include "src/connect/postgres/signals/reader.h"
+#include "src/connect/postgres/signals/refresh.h"
 #include "src/connect/task/inbox.h"
 
 struct connect_pg_signals {
 	struct connect_pg_backlog backlog;
+	struct connect_pg_refresh refresh;
 	struct connect_pg_reader reader; /* of the first request */
 	enum {
 		CONNECT_PG_NO_CHUNK,
