@@ -8,6 +8,10 @@
 #include "protocol/batch.h"
 #include "src/connect/config.h"
 
+#define CONNECT_DENIED_TASK_ID \
+	"the ACLs deny the transactional ID that fences a frozen worker's late records. Run rookery acls --add " \
+	"--allow-principal User:NAME --operation Write --transactional-id %s"
+
 struct connect_producer;
 struct connect_producer_topic;
 

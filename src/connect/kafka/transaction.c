@@ -73,17 +73,9 @@ connect_sender_init_epoch(struct connect_sender *s, struct cmd_client *c)
 	if (c->err == RK_COORDINATOR_NOT_AVAILABLE)
 		return cmd_client_fail(c, c->err,
 		    "no transaction coordinator is available. The cluster needs transaction.state.log.replication.factor brokers");
-	if (c->err != RK_TRANSACTIONAL_ID_AUTHORIZATION_FAILED || s->transactional_id.len >= 0)
-		return false;
-	/* Java's worker needs no such ACL, so the task goes on as Java's does. */
-	rk_say(RK_WARN,
-	    "The ACLs deny the transactional ID %s, so a frozen worker's late records are not fenced. Run rookery acls --add "
-	    "--allow-principal User:NAME --operation Write --transactional-id %s, and restart the task.",
-	    s->task_id.at, s->task_id.at);
-	s->task_id = RK_STR_NULL;
-	s->producer_id = s->epoch = -1;
-	s->coordinator = CMD_ANY;
-	return request_epoch(s, c);
+	if (c->err == RK_TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+		return cmd_client_fail(c, c->err, CONNECT_DENIED_TASK_ID, s->task_id.at);
+	return false;
 }
 
 /* Returns the number of partitions that it has put into the request. */

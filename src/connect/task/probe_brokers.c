@@ -1,6 +1,8 @@
 /* probe_brokers.c - whether a connector's own client can log in to the brokers and use its topics. */
+#include "protocol/gen/describe_transactions.h"
 #include "src/cmd/client/admin.h"
 #include "src/cmd/client/request/describe.h"
+#include "src/connect/kafka/producer.h"
 #include "src/connect/task/probe.h"
 
 enum { MAY_READ = 1 << 3, MAY_WRITE = 1 << 4, REPORTED_MAX = 20 };
@@ -10,6 +12,7 @@ struct inquiry {
 	struct connect_list topics;
 	struct kp_metadata_res metadata;
 	bool refuses_creation; /* the broker is known to have auto.create.topics.enable=false */
+	const char *task_id;   /* a transactional ID to check; NULL: none, or it was not denied */
 };
 
 static bool
@@ -19,6 +22,18 @@ refuses_creation(struct cmd_client *c, int32_t node)
 	const struct kp_describe_configs_res_results *r = cmd_node_configs(c, node, false, &key, 1);
 
 	return r != NULL && r->configs.len == 1 && rk_str_is(r->configs.at[0].value, "false");
+}
+
+/* Each broker checks the ACLs before it looks for the ID, and this request fences no running task. */
+static bool
+denies_task_id(struct cmd_client *c, const char *task_id)
+{
+	struct rk_str id = rk_str_of(task_id);
+	struct kp_describe_transactions_req req = { .transactional_ids = { .at = &id, .len = 1 } };
+	struct kp_describe_transactions_res res;
+
+	return cmd_client_call(c, CMD_ANY, KP_DESCRIBE_TRANSACTIONS, &req, &res) && res.transaction_states.len == 1
+	    && rk_err_of_wire(res.transaction_states.at[0].error_code) == RK_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
 }
 
 static bool
@@ -37,6 +52,8 @@ inquire(struct cmd_client *c, void *arg)
 		lacks_topic |= rk_err_of_wire(q->metadata.topics.at[i].error_code) == RK_UNKNOWN_TOPIC_OR_PARTITION;
 	q->refuses_creation = lacks_topic && q->connector->plugin->kind == CONNECT_SOURCE && q->metadata.brokers.len > 0
 	    && refuses_creation(c, q->metadata.brokers.at[0].node_id);
+	if (q->task_id != NULL && !denies_task_id(c, q->task_id))
+		q->task_id = NULL;
 	return true;
 }
 
@@ -82,12 +99,16 @@ connect_probe_brokers(struct connect_probe *p, const char *role)
 		return;
 	if (!is_source || !may_reroute(c))
 		q.topics = is_source ? p->topics : connect_config_list(&c->of_kind, "topics");
+	if (is_source && p->is_take_over && c->settings->is_distributed)
+		q.task_id = connect_connector_transactional_id(c, 0);
 	connect_connector_admin(c, role, &admin);
 	bool good = connect_admin_run(&admin, inquire, &q, 0, &e);
 	if (!good && admin.is_unreachable && p->is_take_over)
 		connect_probe_report(p, CONNECT_WARNING, "name", "The %s's login and topics were not checked: %s", role, e.text);
 	else if (!good)
 		connect_probe_report(p, CONNECT_MISSING, "name", "The connector's %s cannot use the brokers: %s", role, e.text);
+	else if (q.task_id != NULL)
+		connect_probe_report(p, CONNECT_MISSING, "name", "The task cannot start: " CONNECT_DENIED_TASK_ID, q.task_id);
 	for (int32_t i = 0, count = 0; good && i < q.metadata.topics.len && count < REPORTED_MAX; i++) {
 		const struct kp_metadata_res_topics *t = &q.metadata.topics.at[i];
 		const char *problem = problem_of(&q, t);

@@ -155,12 +155,17 @@ def test_replaced_task(start_node, port, check):
 def test_denied_task_id(start_node, port, check):
     start_node(*QUICK_GROUPS, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
     broker, lines = f"127.0.0.1:{port}", append(0, 10)
-    subprocess.run([ROOKERY, "acls", "--bootstrap-server", broker, "--add", "--deny-principal", "User:*", "--operation", "All",
-                    "--transactional-id", "*"], check=True, capture_output=True)
+    acls = [ROOKERY, "acls", "--bootstrap-server", broker, "--add", "--operation", "Write", "--transactional-id", "connect-in-0", "--allow-principal"]
+    subprocess.run([*acls, "User:other"], check=True, capture_output=True)
     worker = Worker(broker, port + 2).start()
     worker.create("in", file_source())
-    check("the ACLs of Java's worker suffice", until(lambda: values(broker) == lines), worker.tasks("in"))
-    check("the log names the missing one", "--transactional-id connect-in-0" in worker.output())
+    check("a task that could not be fenced names the missing ACL", "--transactional-id connect-in-0" in worker.await_state("in", "FAILED")[0]["trace"])
+    done = subprocess.run(worker.command("--check"), capture_output=True, text=True)
+    check("so does --check", done.returncode == 1 and "--transactional-id connect-in-0" in done.stdout + done.stderr, done)
+    subprocess.run([*acls, "User:ANONYMOUS"], check=True, capture_output=True)
+    assert until(lambda: subprocess.run(worker.command("--check"), capture_output=True).returncode == 0)
+    worker.call("POST", "/connectors/in/tasks/0/restart")
+    check("that ACL suffices", until(lambda: values(broker) == lines), worker.tasks("in"))
 
 
 def test_stale_broker(start_node, port, check):
