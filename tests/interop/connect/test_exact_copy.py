@@ -463,6 +463,17 @@ def test_altered_rows(site, check):  # noqa: F811
     check.equal("each change is read once", ops(site, "u"), "rr" * 5)
 
 
+def test_altered_types(site, check):  # noqa: F811
+    start(site, """CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE pair AS (m mood); CREATE TABLE u (id int PRIMARY KEY, m mood[]);
+                   CREATE TABLE v (id int PRIMARY KEY, p pair); INSERT INTO u VALUES (1, '{sad}'); INSERT INTO v VALUES (1, '(sad)')""")
+    for sql in "mood ADD VALUE 'ok'", "mood RENAME VALUE 'sad' TO 'low'", "pair ADD ATTRIBUTE n int":
+        site.pg.sql("ALTER TYPE " + sql)
+        settle(site)
+    check.equal("a renamed label", [e["after"]["m"] for e in payloads(site.broker, "db.public.u")], [["sad"], ["low"]])
+    check.equal("a new attribute", [e["after"]["p"] for e in payloads(site.broker, "db.public.v")], ["(sad)", "(low)", "(low,)"])
+    check.equal("other tables are not read", site.ids(), [1])
+
+
 def test_altered_rows_that_are_not_read(site, check):  # noqa: F811
     start(site, """CREATE TABLE u (id int PRIMARY KEY); CREATE TABLE keyless (id int); INSERT INTO u VALUES (1), (2); INSERT INTO keyless VALUES (1);
                    CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t, u, keyless TO reader; CREATE PUBLICATION dbz_publication FOR ALL TABLES""",

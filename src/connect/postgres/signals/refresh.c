@@ -102,10 +102,11 @@ request(struct connect_pg_source *src, const struct connect_pg_entry *as, const 
 
 struct comparison {
 	struct rk_arena *arena;
-	struct rk_set old;    /* by topic and OID; the value is 1 + the index, or 0 once the table was found */
-	struct rk_set oids;   /* of the old versions */
-	struct rk_set topics; /* that get changes; the value is the index of the table */
-	struct rk_set losses; /* the topics that have lost a table; the value is 1 if all their rows were requested */
+	struct rk_set old;     /* by topic and OID; the value is 1 + the index, or 0 once the table was found */
+	struct rk_set oids;    /* of the old versions */
+	struct rk_set retyped; /* the tables with a type whose values have another text now */
+	struct rk_set topics;  /* that get changes; the value is the index of the table */
+	struct rk_set losses;  /* the topics that have lost a table; the value is 1 if all their rows were requested */
 	struct connect_pg_refresh new;
 };
 
@@ -154,33 +155,94 @@ is_altered(const struct connect_pg_version *old, const struct connect_pg_entry *
 }
 
 static void
-index_tables(struct connect_pg_source *src, struct connect_pg_setup *s, struct comparison *c)
+index_versions(const struct connect_pg_refresh *r, struct comparison *c)
 {
-	const struct connect_pg_refresh *r = &src->signals->refresh;
-	struct rk_set aliases = connect_pg_find_aliases(src, s, c->arena);
-
 	c->old = rk_set_make(c->arena, r->count);
 	c->oids = rk_set_make(c->arena, r->count);
-	c->topics = rk_set_make(c->arena, s->count);
+	c->retyped = rk_set_make(c->arena, 0);
+	c->topics = rk_set_make(c->arena, r->count);
 	c->losses = rk_set_make(c->arena, 0);
 	for (uint32_t i = 0; i < r->count; i++) {
 		rk_set_add(&c->old, rk_lit(""), id_of(r->at[i].topic, r->at[i].oid))->value = 1 + i;
 		rk_set_add(&c->oids, rk_lit(""), r->at[i].oid);
 	}
+}
+
+/* Returns the old version, if there is one, and notes that its table or type was found. */
+static const struct connect_pg_version *
+take_version(const struct connect_pg_refresh *r, struct comparison *c, uint32_t topic, uint32_t oid)
+{
+	struct rk_set_entry *e = rk_set_find(&c->old, rk_lit(""), id_of(topic, oid));
+	const struct connect_pg_version *old = e == NULL || e->value == 0 ? NULL : &r->at[e->value - 1];
+
+	if (e != NULL)
+		e->value = 0;
+	return old;
+}
+
+/* Each type with its checksum, the same without the labels after the OID $1, and its last label. */
+static const char types_sql[] =
+    "SELECT enumtypid, sum(hash), sum(hash) FILTER (WHERE oid <= $1), max(oid::bigint) "
+    "FROM pg_enum, hashtext(oid::text || ' ' || enumlabel) hash GROUP BY 1 "
+    "UNION ALL SELECT reltype, sum(hash), sum(hash), 0 FROM pg_class c JOIN pg_attribute ON attrelid = c.oid, "
+    "hashtext(attnum::text) hash WHERE relkind = 'c' AND attnum > 0 AND NOT attisdropped GROUP BY 1";
+/* The tables that have the type, also within an array, a domain or a composite type. */
+static const char users_sql[] =
+    "WITH RECURSIVE t(oid) AS (SELECT $1::oid UNION SELECT unnest(ARRAY(SELECT CASE classid WHEN refclassid THEN objid "
+    "WHEN 'pg_class'::regclass THEN (SELECT reltype FROM pg_class WHERE oid = objid) END FROM pg_depend "
+    "WHERE refclassid = 'pg_type'::regclass AND refobjid = t.oid)) FROM t) "
+    "SELECT typrelid FROM pg_type WHERE oid = ANY (ARRAY(TABLE t))";
+
+static uint32_t
+number_at(const PGresult *r, int row, int column)
+{
+	return (uint32_t)atoll(PQgetvalue(r, row, column));
+}
+
+static bool
+compare_types(struct connect_pg_source *src, struct comparison *c)
+{
+	const struct connect_pg_refresh *r = &src->signals->refresh;
+	PGresult *types =
+	    connect_pg_look_up(&src->catalog, types_sql, (const char *[]){ connect_print(c->arena, "%u", r->last_oid), NULL });
+	bool good = types != NULL;
+
+	for (int i = 0; good && i < PQntuples(types); i++) {
+		const struct connect_pg_version *old = take_version(r, c, 0, number_at(types, i, 0));
+		connect_append(&c->new.arena, c->new.at, c->new.count) =
+		    (struct connect_pg_version){ .oid = number_at(types, i, 0), .columns = number_at(types, i, 1) };
+		c->new.last_oid = (uint32_t)rk_max(c->new.last_oid, number_at(types, i, 3));
+		if (old == NULL || old->columns == number_at(types, i, 2))
+			continue;
+		PGresult *users = connect_pg_look_up(&src->catalog, users_sql, (const char *[]){ PQgetvalue(types, i, 0), NULL });
+		for (int k = 0; k < PQntuples(users); k++)
+			rk_set_add(&c->retyped, rk_lit(""), number_at(users, k, 0));
+		good = users != NULL;
+		PQclear(users);
+	}
+	PQclear(types);
+	return good;
+}
+
+static void
+compare_tables(struct connect_pg_source *src, struct connect_pg_setup *s, struct comparison *c)
+{
+	const struct connect_pg_refresh *r = &src->signals->refresh;
+	struct rk_set aliases = connect_pg_find_aliases(src, s, c->arena);
+
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct connect_pg_entry *t = &s->tables[i], *as = published_as(s, t);
-		c->new.last_oid = t->name.oid > c->new.last_oid ? t->name.oid : c->new.last_oid;
+		c->new.last_oid = (uint32_t)rk_max(c->new.last_oid, t->name.oid);
 		if (t->is_captured && connect_pg_streamed_as(s, t, true) == t
 		    && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL)
 			rk_set_add(&c->topics, rk_lit(""), topic_of(t))->value = i;
 		if (as == NULL)
 			continue;
-		struct rk_set_entry *e = rk_set_find(&c->old, rk_lit(""), id_of(topic_of(as), t->name.oid));
-		const struct connect_pg_version *old = e == NULL || e->value == 0 ? NULL : &r->at[e->value - 1];
-		connect_append(&c->new.arena, c->new.at, c->new.count) = (struct connect_pg_version){ topic_of(as), t->name.oid,
-			t->file, t->columns, t->last_default, old == NULL ? brings_rows(r, c, t, as) : old->is_stale || is_altered(old, t) };
-		if (e != NULL)
-			e->value = 0;
+		const struct connect_pg_version *old = take_version(r, c, topic_of(as), t->name.oid);
+		bool is_stale = rk_set_find(&c->retyped, rk_lit(""), t->name.oid) != NULL
+		    || (old == NULL ? brings_rows(r, c, t, as) : old->is_stale || is_altered(old, t));
+		connect_append(&c->new.arena, c->new.at, c->new.count) =
+		    (struct connect_pg_version){ topic_of(as), t->name.oid, t->file, t->columns, t->last_default, is_stale };
 	}
 }
 
@@ -193,7 +255,7 @@ settle_losses(struct connect_pg_source *src, struct connect_pg_setup *s, struct 
 	uint32_t waiting = 0;
 
 	for (const struct connect_pg_version *v = r->at; v < r->at + r->count; v++) {
-		if (rk_set_find(&c->old, rk_lit(""), id_of(v->topic, v->oid))->value == 0
+		if (v->topic == 0 || rk_set_find(&c->old, rk_lit(""), id_of(v->topic, v->oid))->value == 0
 		    || rk_set_seen(&c->losses, rk_lit(""), v->topic))
 			continue;
 		const struct rk_set_entry *topic = rk_set_find(&c->topics, rk_lit(""), v->topic);
@@ -233,8 +295,10 @@ connect_pg_refresh_check(struct connect_pg_source *src, struct connect_pg_setup 
 
 	if (src->options.snapshot_mode != CONNECT_PG_NO_DATA && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY) {
 		c.new.is_complete = true;
-		index_tables(src, s, &c);
-		good = settle_losses(src, s, &c) && settle_stale(src, s, &c);
+		index_versions(r, &c);
+		if ((good = compare_types(src, &c)))
+			compare_tables(src, s, &c);
+		good = good && settle_losses(src, s, &c) && settle_stale(src, s, &c);
 	}
 	c.new.truncate_lsn = r->truncate_lsn;
 	rk_arena_free(good ? &r->arena : &c.new.arena);

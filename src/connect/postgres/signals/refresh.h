@@ -1,15 +1,15 @@
 /* refresh.h - the snapshots that the source requests by itself, because DDL has changed a table's rows without events.
  *
- * The offset has a version of each table that stores rows of a topic. A check compares them with the catalog. The new
- * versions and the requests are in the same offset, so a restart loses neither. */
+ * The offset has a version of each table that stores rows of a topic, and of each enum and composite type. A check
+ * compares them with the catalog. The new versions and the requests are in one offset, so a restart loses neither. */
 #ifndef CONNECT_PG_REFRESH_H
 #define CONNECT_PG_REFRESH_H
 #include "src/connect/postgres/setup.h"
 
 struct connect_pg_version {
-	uint32_t topic; /* a checksum of the name under which the rows are published */
+	uint32_t topic; /* a checksum of the name under which the rows are published; 0: this is a type */
 	uint32_t oid;   /* 0: the topic has lost a table, and may still have its rows */
-	uint32_t file, columns, last_default; /* as in connect_pg_entry */
+	uint32_t file, columns, last_default; /* as in connect_pg_entry. A type has a checksum in columns */
 	uint32_t is_stale;                    /* the topic lacks the current rows, and no request has them yet */
 };
 
@@ -18,7 +18,7 @@ struct connect_pg_refresh {
 	struct connect_pg_version *at;
 	uint32_t count;
 	bool is_complete;      /* each table that was published under the current filters has a version */
-	uint32_t last_oid;     /* of all tables at the last check */
+	uint32_t last_oid;     /* of all tables and labels of enums at the last check */
 	uint64_t truncate_lsn; /* all changes of the lost tables precede it */
 };
 
