@@ -185,6 +185,19 @@ connect_pg_filter_relation(struct connect_pg_source *src, struct connect_pg_tabl
 	return good;
 }
 
+void
+connect_pg_remember_excluded(struct connect_pg_source *src, uint32_t oid)
+{
+	if (!is_remembered(src, oid, CAPTURED))
+		remember(src, oid, EXCLUDED);
+}
+
+bool
+connect_pg_was_excluded(const struct connect_pg_source *src, uint32_t oid)
+{
+	return is_remembered(src, oid, EXCLUDED);
+}
+
 /* A table that is renamed into an include list is meant to be captured. */
 bool
 connect_pg_check_capture(struct connect_pg_source *src, const struct connect_pg_table_name *t,
@@ -282,6 +295,26 @@ connect_pg_remember_column(struct connect_pg_source *src, uint32_t oid, const ch
 	if (is_included)
 		remember(src, oid, INCLUDED + number);
 	return true;
+}
+
+static const char inherited_sql[] =
+    "SELECT inhparent, p.attnum, inhrelid, c.attnum FROM pg_inherits JOIN pg_attribute p ON p.attrelid = inhparent "
+    "JOIN pg_attribute c ON c.attrelid = inhrelid AND c.attname = p.attname WHERE p.attnum > 0";
+
+/* Each pass goes down at least one generation. */
+bool
+connect_pg_remember_inherited(struct connect_pg_source *src)
+{
+	PGresult *r = connect_pg_look_up(&src->catalog, inherited_sql, NULL);
+
+	for (uint32_t before = 0; before != src->lineage.count;) {
+		before = src->lineage.count;
+		for (int i = 0; i < PQntuples(r); i++)
+			if (is_remembered(src, (uint32_t)atoll(PQgetvalue(r, i, 0)), atoi(PQgetvalue(r, i, 1))))
+				remember(src, (uint32_t)atoll(PQgetvalue(r, i, 2)), atoi(PQgetvalue(r, i, 3)));
+	}
+	PQclear(r);
+	return r != NULL;
 }
 
 static bool

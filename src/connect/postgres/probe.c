@@ -198,7 +198,7 @@ check_column_patterns(struct connect_pg_source *src, struct connect_probe *p, en
 		good = connect_pg_remember_column(src, (uint32_t)atoll(PQgetvalue(r, i, 3)), PQgetvalue(r, i, 2),
 		    atoi(PQgetvalue(r, i, 4)), PQgetvalue(r, i, 1));
 	PQclear(r);
-	return good;
+	return good && connect_pg_remember_inherited(src);
 }
 
 /* The table may be created later. */
@@ -287,6 +287,7 @@ is_snapshot_certain(const struct connect_pg_source *src, const struct connect_pr
 
 /* --- the whole check */
 
+/* It also claims the topics, and remembers the excluded tables. */
 static struct connect_list
 list_topics(struct connect_pg_source *src, struct connect_probe *p, const struct connect_pg_setup *s,
     struct rk_arena *a)
@@ -296,6 +297,8 @@ list_topics(struct connect_pg_source *src, struct connect_probe *p, const struct
 
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct connect_pg_entry *t = &s->tables[i];
+		if (t->capture == CONNECT_PG_EXCLUDED)
+			connect_pg_remember_excluded(src, t->name.oid);
 		if (!t->is_captured || rk_set_find(&aliases, rk_lit(""), t->name.oid) != NULL)
 			continue;
 		if (!connect_pg_claim_topic(src, &t->name, a))

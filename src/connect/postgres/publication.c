@@ -132,6 +132,19 @@ check_changes(struct connect_probe *p, const struct connect_pg_setup *s, const s
 		    "to the publication, or name other columns in message.key.columns.", name, as->shown);
 }
 
+/* PostgreSQL sends only the old values of the replica identity, so a copy would keep the row under its old key. */
+static void
+check_identity(struct connect_probe *p, const struct connect_pg_setup *s, const struct connect_pg_entry *t)
+{
+	const struct connect_pg_entry *as = connect_pg_streamed_as(s, t, true);
+
+	if (t->is_key_unknown && t->new_identity == NULL && as != NULL && as->is_captured)
+		connect_probe_report(p, unless_chosen(p, "message.key.columns"), "message.key.columns",
+		    "The replica identity of the table %s lacks a column of its primary key, so a changed key would go unnoticed. "
+		    "Set REPLICA IDENTITY DEFAULT or FULL, or name the columns of the index %s in message.key.columns.",
+		    t->shown, t->index);
+}
+
 void
 connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe *p, struct connect_pg_setup *s)
 {
@@ -148,5 +161,6 @@ connect_pg_check_publication(struct connect_pg_source *src, struct connect_probe
 			continue;
 		check_updates(p, s, t, PQserverVersion(src->catalog.conn), &rejected);
 		check_changes(p, s, t, &aliases, src->options.publication, &missed);
+		check_identity(p, s, t);
 	}
 }

@@ -12,7 +12,7 @@ static const char publication_sql[] =
     "CASE WHEN pubtruncate THEN 't' END) FROM pg_catalog.pg_publication p WHERE pubname = $1";
 
 enum { SHOWN = CONNECT_PG_NAME_COLUMN_COUNT, PARENT, IS_LOGGED, IS_OWNED, GENERATED, IDENTITY, INDEX,
-	IS_INDEX_GENERATED, HAS_KEY, FILE_NODE, COLUMNS, LAST_DEFAULT, HAS_ORIGINAL_COLUMN,
+	IS_INDEX_GENERATED, HAS_KEY, IS_KEY_UNKNOWN, FILE_NODE, COLUMNS, LAST_DEFAULT, HAS_ORIGINAL_COLUMN,
 	IS_LISTED, IS_SCHEMA_LISTED, HAS_COLUMN_LIST, IS_INDEX_OMITTED };
 /* LIMIT makes each subquery a lookup by index, whatever the catalog's statistics say. */
 #define TABLES_SQL(from_15) \
@@ -22,6 +22,8 @@ enum { SHOWN = CONNECT_PG_NAME_COLUMN_COUNT, PARENT, IS_LOGGED, IS_OWNED, GENERA
 	"relpersistence = 'p', pg_has_role(relowner, 'USAGE'), kinds, relreplident, " \
 	"(SELECT relname FROM pg_catalog.pg_class WHERE oid = indexrelid), key && generated, " \
 	"EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident) LIMIT 1), " \
+	"(SELECT NOT indkey[0:indnkeyatts - 1] <@ key FROM pg_catalog.pg_index " \
+	"WHERE relreplident = 'i' AND indrelid = c.oid AND indisprimary LIMIT 1), " \
 	"relfilenode, ddl.*, prrelid IS NOT NULL, " from_15 \
 	CONNECT_PG_FROM_TABLES \
 	"LEFT JOIN LATERAL (SELECT * FROM pg_catalog.pg_publication_rel WHERE prrelid = c.oid AND prpubid = $1 LIMIT 1) r " \
@@ -63,6 +65,7 @@ entry_at(const PGresult *r, int i, struct rk_arena *a)
 		.index = connect_print(a, "%s", PQgetvalue(r, i, INDEX)),
 		.is_index_generated = is_true(r, i, IS_INDEX_GENERATED),
 		.has_key = is_true(r, i, HAS_KEY),
+		.is_key_unknown = is_true(r, i, IS_KEY_UNKNOWN),
 		.file = (uint32_t)atoll(PQgetvalue(r, i, FILE_NODE)),
 		.columns = (uint32_t)atoll(PQgetvalue(r, i, COLUMNS)),
 		.last_default = (uint32_t)atoll(PQgetvalue(r, i, LAST_DEFAULT)),

@@ -17,7 +17,8 @@ struct connect_pg_entry {
 	char identity;                /* d, i, f or n, as in pg_class */
 	const char *index;            /* that of the identity i, or else the primary key; empty: none */
 	bool is_index_generated;
-	bool has_key; /* a primary key, or an index as the replica identity */
+	bool has_key;        /* a primary key, or an index as the replica identity */
+	bool is_key_unknown; /* its replica identity is an index that lacks a column of the primary key */
 	/* The traces of DDL: */
 	uint32_t file, columns;   /* relfilenode; a checksum of the transactions that last altered the columns */
 	uint32_t last_default;    /* the highest column that was added with a default, which older rows do not store */

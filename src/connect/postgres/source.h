@@ -158,6 +158,10 @@ void connect_pg_lineage_write(const struct connect_pg_source *, struct connect_b
 /* Remembers the column if a rule hides or includes it under the table's own name. */
 rk_must_use bool connect_pg_remember_column(struct connect_pg_source *, uint32_t oid, const char *table, int32_t number,
     const char *column);
+/* Remembers the columns that tables inherit from hidden ones, so that a detached partition does not publish them. */
+rk_must_use bool connect_pg_remember_inherited(struct connect_pg_source *);
+void connect_pg_remember_excluded(struct connect_pg_source *, uint32_t oid); /* unless it was captured before */
+bool connect_pg_was_excluded(const struct connect_pg_source *, uint32_t oid);
 enum connect_pg_capture { CONNECT_PG_NOT_INCLUDED, CONNECT_PG_CAPTURED, CONNECT_PG_EXCLUDED };
 rk_must_use bool connect_pg_filter_table(struct connect_pg_source *, const struct connect_pg_table_name *,
     enum connect_pg_capture *);

@@ -337,6 +337,8 @@ decode_moment(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 		return false;
 	bool in_us = s->type == CONNECT_INT64 && strstr(s->name, "Micro") != NULL;
 	int64_t ms = m.days * CONNECT_DAY_MS + connect_floor_div(m.day_us, 1000);
+	if (in_us && m.infinity == 0 && ms >= INT64_MAX / 1000) /* PostgreSQL's last 30 years */
+		return false;
 	if (family == TIMETZ && c->modes->unknown_strings)
 		*v = offset_time_value(text, a);
 	else if (s->type == CONNECT_STRING)

@@ -106,6 +106,14 @@ def test_array_bounds(site, check):  # noqa: F811
     check.equal("an item may look like bounds", [e["after"]["a"] for e in payloads(site.broker, "db.public.u")], [["[0:1]="]])
 
 
+def test_last_timestamps(site, check):  # noqa: F811
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, at timestamp)")
+    site.pg.sql("INSERT INTO u VALUES (1, '294276-12-31')")
+    check("a time beyond 64 bits of microseconds stops the source", "column public.u.at" in failure(site, "in"))
+    site.worker.create("in", site.pg.source("db", time_precision_mode="isostring"))
+    check("a string holds it", until(lambda: "+294276-12-31T" in str(payloads(site.broker, "db.public.u"))))
+
+
 def test_remote_server(namespace, start_node, port, check, monkeypatch):
     """The server has an address of this test's network namespace that is not a loopback address."""
     subprocess.run(["ip", "address", "add", REMOTE + "/32", "dev", "lo"], check=True)
@@ -372,6 +380,27 @@ def test_included_parents(site, check, keys, expected):  # noqa: F811
     site.catch_up()
     check.equal("each row is in one topic", published(site), expected | {"t": [1], "child": [1, 2]})
     check.equal("with the parent's key", list(json.loads(read_topic(site.broker, "db.public." + next(iter(expected)))[0].key)["payload"]), ["id", "a"])
+
+
+@pytest.mark.parametrize("keys, cause", [({"table_exclude_list": "public.p"}, "would now be published"),
+                                         ({"column_exclude_list": "public.p.a"}, "was masked or excluded")], ids=["table", "column"])
+def test_detached_secrets(site, check, keys, cause):  # noqa: F811
+    """The source has read no change under the partition's name."""
+    start(site, FAMILY, publish_via_partition_root=True, **keys)
+    site.pg.sql("CREATE TABLE late PARTITION OF mid FOR VALUES FROM (2) TO (3); INSERT INTO p VALUES (2, 'secret')")
+    settle(site)
+    site.stop()
+    site.pg.sql("ALTER TABLE mid DETACH PARTITION late")
+    site.worker.start()
+    assert until(lambda: "stays stopped" in site.worker.output() or site.worker.output().count("streams from") == 3)
+    site.pg.sql("UPDATE late SET id = 2")
+    check("neither a snapshot nor a change publishes them", cause in failure(site, "in") and not leaks(site))
+
+
+def test_identity_without_the_key(site, check):  # noqa: F811
+    site.pg.sql("CREATE TABLE u (a int PRIMARY KEY, b int NOT NULL UNIQUE); ALTER TABLE u REPLICA IDENTITY USING INDEX u_b_key")
+    finds(check, "it is refused", site.check(site.pg.source("db")), 1, "a changed key would go unnoticed")
+    finds(check, "unless the config names the key", site.check(site.pg.source("db", message_key_columns="public.u:b")), 0, "1 of 1")
 
 
 def test_parts_of_a_parent(site, check):  # noqa: F811

@@ -150,7 +150,7 @@ def test_prepared_transactions(site, check):  # noqa: F811
     pg.sql("SELECT pg_logical_emit_message(true, 'p', repeat('x', 300000))")
     check("the lag is measured", until(lambda: int(re.search(r"slot_lag_bytes{.*} (\d+)", worker.call("GET", "/metrics")[1])[1]) > 300000))
     pg.sql("COMMIT PREPARED 'part'")
-    check("another table does not delay it", until(lambda: site.ids("p") == [2] and "trace" not in worker.tasks("in")[0]))
+    check("another table does not delay it", until(lambda: site.ids("part") == [2] and "trace" not in worker.tasks("in")[0]))
 
 
 def test_only_synchronous_standby(site, check):  # noqa: F811

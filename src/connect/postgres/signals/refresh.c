@@ -26,7 +26,7 @@ connect_pg_refresh_read(struct connect_pg_source *src, const struct rk_json *off
 	r->is_complete = strtoul(connect_copy(&r->arena, text), &rest, 16) == (src->options.filters_crc | 1);
 	r->last_oid = take_number(&rest);
 	while (*rest == ' ') {
-		struct connect_pg_version v;
+		struct connect_pg_version v = { 0 };
 		uint32_t *members[] = { &v.topic, &v.oid, &v.file, &v.columns, &v.last_default, &v.is_stale };
 		for (uint32_t i = 0; i < rk_countof(members); i++)
 			*members[i] = take_number(&rest);
@@ -236,7 +236,8 @@ compare_tables(struct connect_pg_source *src, struct connect_pg_setup *s, struct
 		if (t->is_captured && connect_pg_streamed_as(s, t, true) == t
 		    && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL)
 			rk_set_add(&c->topics, rk_lit(""), topic_of(t))->value = i;
-		if (as == NULL)
+		/* A table that has escaped an exclude list is not read. Its first change fails the task. */
+		if (as == NULL || (as == t && connect_pg_was_excluded(src, t->name.oid)))
 			continue;
 		const struct connect_pg_version *old = take_version(r, c, topic_of(as), t->name.oid);
 		bool is_stale = rk_set_find(&c->retyped, rk_lit(""), t->name.oid) != NULL
