@@ -102,13 +102,13 @@ cmd_streams_named_internal(struct rk_str topic, struct rk_str group)
 }
 
 static void
-add_internal(struct cmd_client *c, const struct cmd_streams_group *g, struct rk_str topic, struct cmd_spots *s)
+add_internal(struct cmd_groups_job *j, const struct cmd_streams_group *g, struct rk_str topic, struct cmd_spots *s)
 {
 	if (cmd_streams_reads(g, topic, false) || cmd_spots_find(s, topic, -1) != NULL)
 		return;
 	if (cmd_streams_named_internal(topic, g->told->group_id))
-		cmd_spots_add(&c->arena, s, topic, -1);
-	else
+		cmd_spots_add(&j->c.arena, s, topic, -1);
+	else if (cmd_given(j->a, "delete-all-internal-topics"))
 		cmd_groups_wrong("The internal topic '%.*s' is not inferred as internal and thus will not be deleted with the "
 				 "group '%.*s'.", TEXT(topic), TEXT(g->told->group_id));
 	cmd_spots_sort(s);
@@ -128,9 +128,9 @@ internal_topics(struct cmd_groups_job *j, struct rk_str id, struct cmd_spots *s)
 	for (int32_t i = 0; i < g.told->topology->subtopologies.len; i++) {
 		const typeof(*g.told->topology->subtopologies.at) *sub = &g.told->topology->subtopologies.at[i];
 		for (int32_t k = 0; k < sub->repartition_source_topics.len; k++)
-			add_internal(&j->c, &g, sub->repartition_source_topics.at[k].name, s);
+			add_internal(j, &g, sub->repartition_source_topics.at[k].name, s);
 		for (int32_t k = 0; k < sub->state_changelog_topics.len; k++)
-			add_internal(&j->c, &g, sub->state_changelog_topics.at[k].name, s);
+			add_internal(j, &g, sub->state_changelog_topics.at[k].name, s);
 	}
 }
 

@@ -182,8 +182,9 @@ settle(struct coord_group *g, struct coord_offset *o)
 		free_offset(o);
 		return;
 	}
-	o->commits = old == NULL ? 1 : old->commits + 1;
-	g->commits++;
+	bool is_commit = old == NULL || o->used_date_ms == o->commit_date_ms; /* and not a renewal */
+	o->commits = (old == NULL ? 0 : old->commits) + is_commit;
+	g->commits += is_commit;
 	coord_problems_on_commit(o, old);
 	if (old != NULL)
 		remove_one(&g->offsets, old);
@@ -733,7 +734,7 @@ coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk
  *
  * An offset expires when it has been neither committed nor in use for the retention time. A quiet partition gets no
  * commits, so an offset in use is written again with that date, RENEWALS times in each retention time. */
-enum { RENEWALS = 16, RENEWED_MAX = 10000 /* of a group, in one check */ };
+enum { RENEWALS = 16, RENEWED_MAX = 10000 /* of a shard, in one check */ };
 
 static int64_t
 retention_ms(const struct coord_group *g)
@@ -769,7 +770,7 @@ needs_renewal(struct coord_subscribed *s, const struct coord_offset *o, int64_t 
 	const struct coord_group *g = s->group;
 
 	return o->keep_ms < 0 && o->used_ms <= now_ms - retention_ms(g) / RENEWALS && !is_pending(g, o)
-	    && coord_ways(g)->idle_ms(s, o) == INT64_MAX;
+	    && coord_group_size(g) > 0 && coord_ways(g)->subscribed(s, o->topic);
 }
 
 /* The same offset with its topic's ID, which shows a later coordinator whether that topic was replaced. */
@@ -805,17 +806,18 @@ write_in_batches(struct coord_groups *home, const struct kp_pair *r, int32_t cou
 	return err;
 }
 
-static void
-renew_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms)
+/* Returns how many offsets it has tried to renew. */
+static int32_t
+renew_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms, int32_t most)
 {
 	struct rk_env *env = g->home->all->env;
 	struct rk_arena a;
 	int32_t due = 0, n = 0;
 
 	for (struct coord_offset *o = next(&g->offsets, NULL); o != NULL; o = next(&g->offsets, o))
-		due += due < RENEWED_MAX && needs_renewal(s, o, now_ms);
+		due += due < most && needs_renewal(s, o, now_ms);
 	if (due == 0)
-		return;
+		return 0;
 	int64_t date_ms = rk_wall(env) + rk_clock_behind_ms(env);
 	rk_arena_init(&a, ARENA_MAX);
 	struct kp_pair *r = rk_arena_get(&a, (size_t)due, sizeof *r);
@@ -825,6 +827,7 @@ renew_group(struct coord_group *g, struct coord_subscribed *s, int64_t now_ms)
 	if (!a.over) /* a missing value would be a tombstone */
 		(void)!write_in_batches(g->home, r, n);
 	rk_arena_free(&a);
+	return due;
 }
 
 static void
@@ -864,6 +867,7 @@ void
 coord_offsets_expire(struct coord_groups *home)
 {
 	int64_t now_ms = rk_now(home->all->env);
+	int32_t renewals_left = RENEWED_MAX;
 	struct coord_group *after;
 
 	for (struct coord_group *g = coord_group_next(home, NULL); g != NULL; g = after) {
@@ -872,7 +876,7 @@ coord_offsets_expire(struct coord_groups *home)
 		struct coord_subscribed subscribed;
 		coord_subscribed_begin(&subscribed, g);
 		if (!coord_ways(g)->apart) {
-			renew_group(g, &subscribed, now_ms);
+			renewals_left -= renew_group(g, &subscribed, now_ms, renewals_left);
 			expire_group(g, &subscribed, now_ms);
 		}
 		coord_subscribed_end(&subscribed);
