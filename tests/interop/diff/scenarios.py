@@ -1,4 +1,6 @@
 """ApiVersions, CreateTopics and the data path at every version, and the request builders that other scenarios share."""
+import time
+
 import messages
 from batches import batch, gzipped, lz4_raw, records_bytes, snappy, zstd_raw
 from differ import NULL_ID, TID, Var
@@ -192,7 +194,7 @@ def produce_idempotently(r):
             r.do("InitProducerId", 4, {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": -1, "ProducerEpoch": -1},
                  save={"pid": lambda x: x["ProducerId"]})
             for note, epoch, seq in steps:
-                r.do("Produce", v, pr(topic, batch(REC, pid=r.t.vars["pid"], epoch=epoch, seq=seq)), note=note)
+                r.do("Produce", v, pr(topic, batch(REC, ts=int(time.time() * 1000), pid=r.t.vars["pid"], epoch=epoch, seq=seq)), note=note)
             r.do("DescribeProducers", 0, {"Topics": [{"Name": topic, "PartitionIndexes": [0]}]})
         each(r, "Produce", v, {"unknown pid not from 0": pr(topic, batch(REC, pid=998877, epoch=0, seq=40))})
 
