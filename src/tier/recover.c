@@ -206,6 +206,16 @@ note_absent(struct tier_replica *r, const struct st_history *h)
 	}
 }
 
+/* The first offset of a leader's remote range that no segment has and no deletion explains; or -1. */
+static int64_t
+missing_offset(const struct tier_replica *r)
+{
+	const struct tier_chain *c = &r->chain;
+	int64_t hole = r->at->leads ? tier_chain_covered(c, tier_readable_start(r), c->key.local_start) : INT64_MAX;
+
+	return hole < c->key.local_start ? hole : -1;
+}
+
 static void
 end_search(struct tier_recovery *v)
 {
@@ -223,6 +233,8 @@ end_search(struct tier_recovery *v)
 	if (v->end != TIER_EVERYTHING && !r->found_damage && r->chain.key.local_start <= v->discard.end)
 		r->deleted_end = rk_max(r->deleted_end, v->discard.end);
 	r->unreadable -= v->unreadable;
+	if (v->end != TIER_EVERYTHING && tier_chain(r) != NULL && missing_offset(r) >= 0)
+		r->audit_after = r->search_after; /* abandoned segments may still arrive too */
 	if (c == NULL || !tier_metadata_lost(r)
 	    || tier_chain_covered(c, c->key.start, c->key.local_start) < c->key.local_start) {
 		on_audited(v, true);
@@ -340,16 +352,6 @@ audit_due(const struct tier_replica *r)
 {
 	return tier_needs_audit(r)
 	    || (r->at->leads && r->tier->writable && r->audit_after > 0 && r->tier->probes >= r->audit_after);
-}
-
-/* The first offset of a leader's remote range that no segment has and no deletion explains; or -1. */
-static int64_t
-missing_offset(const struct tier_replica *r)
-{
-	const struct tier_chain *c = &r->chain;
-	int64_t hole = r->at->leads ? tier_chain_covered(c, tier_readable_start(r), c->key.local_start) : INT64_MAX;
-
-	return hole < c->key.local_start ? hole : -1;
 }
 
 static void

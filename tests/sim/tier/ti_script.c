@@ -349,7 +349,7 @@ lose_state(struct cl *cl)
 	run_for(ti_below(12 * SECOND));
 	cl_heal(cl);
 	cl->producing = false;
-	if (converge() && l != NULL)
+	if (await(ti_store_is_copied) && converge() && l != NULL)
 		ti_check_survivor(l);
 	return cl->failure[0] == 0;
 }

@@ -89,6 +89,7 @@ is_visible(const struct ti_object *o)
 	return o->exists && o->arrives_us <= ti.cl->sim->now_us;
 }
 
+/* An abandoned segment leaves no hole, so no broker could know that it has to look for one again. */
 void
 ti_store_copy_slowly(void)
 {
@@ -98,9 +99,20 @@ ti_store_copy_slowly(void)
 	ti.covered[TI_PARTLY_COPIED]++;
 	for (uint32_t i = 0; i < ti.objects.count; i++) {
 		struct ti_object *o = ti.objects.at[i];
-		if (o->exists && o->segment != NULL && ti_percent(percent))
+		if (o->exists && o->segment != NULL && ti_on_path(o->segment->last) && ti_percent(percent))
 			o->arrives_us = ti.cl->sim->now_us + ti_below(25 * SECOND);
 	}
+}
+
+bool
+ti_store_is_copied(void)
+{
+	for (uint32_t i = 0; i < ti.objects.count; i++) {
+		const struct ti_object *o = ti.objects.at[i];
+		if (o->exists && !is_visible(o))
+			return ti_waiting("the object %.200s is still being copied", o->key);
+	}
+	return true;
 }
 
 /* A truncated body is either reported, or passed off as the end of the object. */

@@ -223,6 +223,7 @@ void ti_store_start(void); /* before the nodes start. It has faults whenever the
 void ti_store_fail(enum ti_fault, uint32_t nodes, uint32_t percent, int64_t us); /* nodes: one bit for each index */
 struct ti_object *ti_object(const char *key);
 void ti_store_copy_slowly(void); /* some objects of segments arrive only later */
+bool ti_store_is_copied(void);
 bool ti_store_is_empty(void); /* of the modeled topics */
 
 /* ti_spoil.c */
