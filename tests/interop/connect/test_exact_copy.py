@@ -560,6 +560,32 @@ def test_attached_partitions(site, check, via_root):  # noqa: F811
     check.equal("unless the operator skips truncate events", ops(site, "p"), before)
 
 
+@pytest.mark.parametrize("sql", ["ALTER TABLE p RENAME TO q", "DROP TABLE o; ALTER TABLE hidden RENAME TO o"], ids=["parent", "swap"])
+def test_escaped_table_is_not_read(site, check, sql):  # noqa: F811
+    start(site, FAMILY + "CREATE TABLE hidden (LIKE p INCLUDING ALL); INSERT INTO hidden TABLE p", table_exclude_list="public.(p|hidden)",
+          publish_via_partition_root=True)
+    site.pg.sql(sql)
+    settle(site)
+    check.equal("no snapshot publishes a table that has left an exclude list", leaks(site), [])
+
+
+def test_publication_without_truncate(site, check):  # noqa: F811
+    start(site, FAMILY + "CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish = 'insert', publish_via_partition_root)")
+    site.pg.sql("DROP TABLE leaf")
+    settle(site)
+    check.equal("an archive keeps the rows of a dropped partition", ops(site, "p"), "r")
+
+
+def test_altered_rows_behind_a_backlog(site, check):  # noqa: F811
+    """The source notices the DDL while the update is still in the slot. A table with a statement gets a blocking snapshot."""
+    start(site, "CREATE TABLE u (id int PRIMARY KEY, n int); INSERT INTO u VALUES (1, 1); CREATE TABLE filler (id int)",
+          **{"snapshot.select.statement.overrides": "public.u", "snapshot.select.statement.overrides.public.u": "TABLE u"})
+    site.pg.sql("""BEGIN; INSERT INTO filler SELECT generate_series(1, 400000); UPDATE u SET n = 2;
+                   ALTER TABLE u ALTER n TYPE int USING n * 10; COMMIT""")
+    assert until(lambda: len(ops(site, "u")) == 3), site.worker.output()
+    check.equal("the older change precedes the snapshot", [e["after"]["n"] for e in payloads(site.broker, "db.public.u")], [1, 2, 20])
+
+
 def test_many_altered_tables(site, check):  # noqa: F811
     """They are more than the source requests at a time."""
     tables = [f"u{n}" for n in range(40)]

@@ -294,8 +294,8 @@ connect_pg_incremental_poll(struct connect_pg_source *src, struct connect_idle *
 	if (s->backlog.count == 0 || s->backlog.is_paused || src->cursor.position.commit_lsn < s->start_lsn
 	    || host_clock_ms() < s->await_topic_ms)
 		return CONNECT_POLL_IDLE;
-	if (s->backlog.at->truncates && s->state == CONNECT_PG_NO_CHUNK
-	    && src->cursor.position.commit_lsn < s->refresh.truncate_lsn)
+	if (connect_pg_refresh_awaits_stream(s->backlog.at) && s->state == CONNECT_PG_NO_CHUNK
+	    && src->cursor.position.commit_lsn < s->refresh.ddl_lsn)
 		return CONNECT_POLL_IDLE;
 	if (host_clock_ms() < s->next_read_ms) {
 		idle->until_ms = rk_min(idle->until_ms, s->next_read_ms);

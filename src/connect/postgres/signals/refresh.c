@@ -54,6 +54,12 @@ connect_pg_refresh_write(const struct connect_pg_source *src, struct connect_buf
 
 /* --- requests */
 
+bool
+connect_pg_refresh_awaits_stream(const struct connect_pg_request *q)
+{
+	return q->truncates || (q->is_automatic && q->is_blocking);
+}
+
 /* The condition for the rows of one partition; NULL: the whole table is read. */
 static bool
 read_condition(struct connect_pg_source *src, uint32_t oid, struct rk_arena *a, const char **condition)
@@ -70,12 +76,13 @@ read_condition(struct connect_pg_source *src, uint32_t oid, struct rk_arena *a, 
 /* Requests the rows that the table as has in part. If part is NULL, it requests a truncate event and all rows.
  * *is_done: there is no need to try again. */
 static bool
-request(struct connect_pg_source *src, const struct connect_pg_entry *as, const struct connect_pg_entry *part,
-    struct rk_arena *a, bool *is_done)
+request(struct connect_pg_source *src, struct connect_pg_setup *setup, const struct connect_pg_entry *as,
+    const struct connect_pg_entry *part, bool *is_done)
 {
 	struct connect_pg_signals *s = src->signals;
+	struct rk_arena *a = &setup->arena;
 	int32_t override = connect_list_find(src->options.overridden, rk_str_of(as->qualified));
-	bool may_truncate = strchr(src->options.skipped, 't') == NULL, is_wanted;
+	bool may_truncate = strchr(src->options.skipped, 't') == NULL && strchr(setup->operations, 't') != NULL, is_wanted;
 	struct connect_pg_request q = { .table = as->qualified, .is_blocking = override >= 0, .is_automatic = true,
 		.filter = override < 0 ? NULL : src->options.statements.at[override], .truncates = part == NULL && may_truncate };
 	struct connect_pg_slot slot = { 0 };
@@ -86,11 +93,11 @@ request(struct connect_pg_source *src, const struct connect_pg_entry *as, const 
 	*is_done = !is_wanted || !as->has_key || (part == NULL && !may_truncate && as->name.is_partitioned);
 	if (*is_done || s->backlog.count >= REQUESTS_MAX)
 		return true;
-	if ((q.truncates && !connect_pg_slot_read(src, &slot))
+	if ((connect_pg_refresh_awaits_stream(&q) && !connect_pg_slot_read(src, &slot))
 	    || (part != NULL && part != as && override < 0 && !read_condition(src, part->name.oid, a, &q.filter)))
 		return false;
-	if (q.truncates)
-		s->refresh.truncate_lsn = slot.wal_end_lsn;
+	if (connect_pg_refresh_awaits_stream(&q))
+		s->refresh.ddl_lsn = slot.wal_end_lsn;
 	if ((*is_done = connect_pg_backlog_push(&s->backlog, q)))
 		rk_say(RK_INFO, "Task %s will read %s again%s, because %s.", src->session->id, (part ?: as)->qualified,
 		    q.truncates ? " after a truncate event" : "",
@@ -147,7 +154,7 @@ brings_rows(const struct connect_pg_refresh *r, const struct comparison *c, cons
 }
 
 /* ALTER TABLE changes values by recording a new column's default, or by writing a new file. TRUNCATE and VACUUM FULL
- * write one too, but alter no column. */
+ * write one too, but alter no column, except that VACUUM FULL clears such a record. */
 static bool
 is_altered(const struct connect_pg_version *old, const struct connect_pg_entry *t)
 {
@@ -233,11 +240,13 @@ compare_tables(struct connect_pg_source *src, struct connect_pg_setup *s, struct
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct connect_pg_entry *t = &s->tables[i], *as = published_as(s, t);
 		c->new.last_oid = (uint32_t)rk_max(c->new.last_oid, t->name.oid);
+		/* A table that has escaped an exclude list is not read. Its first change fails the task. */
+		if (connect_pg_was_excluded(src, (as ?: t)->name.oid))
+			continue;
 		if (t->is_captured && connect_pg_streamed_as(s, t, true) == t
 		    && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL)
 			rk_set_add(&c->topics, rk_lit(""), topic_of(t))->value = i;
-		/* A table that has escaped an exclude list is not read. Its first change fails the task. */
-		if (as == NULL || (as == t && connect_pg_was_excluded(src, t->name.oid)))
+		if (as == NULL)
 			continue;
 		const struct connect_pg_version *old = take_version(r, c, topic_of(as), t->name.oid);
 		bool is_stale = rk_set_find(&c->retyped, rk_lit(""), t->name.oid) != NULL
@@ -262,7 +271,7 @@ settle_losses(struct connect_pg_source *src, struct connect_pg_setup *s, struct 
 		const struct rk_set_entry *topic = rk_set_find(&c->topics, rk_lit(""), v->topic);
 		bool is_done = topic == NULL && (!r->is_complete || waiting++ >= LOST_MAX);
 		uint32_t before = src->signals->backlog.count;
-		if (topic != NULL && !request(src, &s->tables[topic->value], NULL, c->arena, &is_done))
+		if (topic != NULL && !request(src, s, &s->tables[topic->value], NULL, &is_done))
 			return false;
 		rk_set_find(&c->losses, rk_lit(""), v->topic)->value = src->signals->backlog.count > before;
 		if (!is_done)
@@ -280,7 +289,7 @@ settle_stale(struct connect_pg_source *src, struct connect_pg_setup *s, struct c
 		const struct connect_pg_entry *t = &s->tables[rk_set_find(&s->oids, rk_lit(""), v->oid)->index];
 		const struct rk_set_entry *loss = rk_set_find(&c->losses, rk_lit(""), v->topic);
 		bool is_done = loss != NULL && loss->value == 1;
-		if (!is_done && !request(src, published_as(s, t), t, c->arena, &is_done))
+		if (!is_done && !request(src, s, published_as(s, t), t, &is_done))
 			return false;
 		v->is_stale = !is_done;
 	}
@@ -301,7 +310,7 @@ connect_pg_refresh_check(struct connect_pg_source *src, struct connect_pg_setup 
 			compare_tables(src, s, &c);
 		good = good && settle_losses(src, s, &c) && settle_stale(src, s, &c);
 	}
-	c.new.truncate_lsn = r->truncate_lsn;
+	c.new.ddl_lsn = r->ddl_lsn;
 	rk_arena_free(good ? &r->arena : &c.new.arena);
 	if (good)
 		*r = c.new;

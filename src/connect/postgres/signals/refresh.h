@@ -5,6 +5,7 @@
 #ifndef CONNECT_PG_REFRESH_H
 #define CONNECT_PG_REFRESH_H
 #include "src/connect/postgres/setup.h"
+#include "src/connect/postgres/signals/backlog.h"
 
 struct connect_pg_version {
 	uint32_t topic; /* a checksum of the name under which the rows are published; 0: this is a type */
@@ -17,14 +18,17 @@ struct connect_pg_refresh {
 	struct rk_arena arena;
 	struct connect_pg_version *at;
 	uint32_t count;
-	bool is_complete;      /* each table that was published under the current filters has a version */
-	uint32_t last_oid;     /* of all tables and labels of enums at the last check */
-	uint64_t truncate_lsn; /* all changes of the lost tables precede it */
+	bool is_complete;  /* each table that was published under the current filters has a version */
+	uint32_t last_oid; /* of all tables and labels of enums at the last check */
+	uint64_t ddl_lsn;  /* the DDL of the requests that await the stream precedes it */
 };
 
 /* The offset may be NULL. The caller frees the arena. */
 void connect_pg_refresh_read(struct connect_pg_source *, const struct rk_json *offset);
 void connect_pg_refresh_write(const struct connect_pg_source *, struct connect_buffer *offset);
+/* Whether the stream must pass ddl_lsn first. Nothing else keeps older changes from following a truncate event or a
+ * blocking snapshot, and no later event would correct them. */
+bool connect_pg_refresh_awaits_stream(const struct connect_pg_request *);
 /* After a failure, the versions stay as they were. */
 rk_must_use bool connect_pg_refresh_check(struct connect_pg_source *, struct connect_pg_setup *);
 #endif
