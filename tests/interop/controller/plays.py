@@ -160,7 +160,7 @@ def reassign(w):
     listed("3 is being added")
     w.isr("3 is in", t, 0, [2, 1, 3])
     listed("no more")
-    ask("one by another", ("t", 1, [2, 3, 4]))
+    ask("one by another", ("t", 1, [3, 2, 5]))
     ask("running: another", ("t", 1, [2, 3, 5]))
     listed("as it runs")
     ask("running: the same", ("t", 1, [2, 3, 5]))
@@ -265,6 +265,17 @@ def reassign_cancelled_uncleanly(w):
 
 
 reassign_cancelled_uncleanly.differs = "Kafka deletes the only in-sync replica; ours keeps it until an original one has caught up"
+
+
+@part
+def reassign_redirected(w):
+    w.up(1, 2, 3, 4, 5)
+    w.topic("t", [1, 2, 3])
+    for to in [2, 3, 4], [2, 3, 5], None:
+        w.step("to %s" % to, "AlterPartitionReassignments", timeoutMs=1000, topics=[dict(name="t", partitions=[dict(partitionIndex=0, replicas=to)])])
+
+
+reassign_redirected.differs = "Kafka takes an abandoned target for an original replica; ours lists it as adding and removing"
 
 
 @part
@@ -736,6 +747,8 @@ def at_random(seed):
             at = w.parts[(topics["t0"], p)]
             name = "t0"
             if at["leader"] < 0:
+                return
+            if set(at["isr"]) <= set(at.get("addingReplicas", [])):    # reassign_cancelled_uncleanly shows that difference
                 return
             to = None if at.get("moving") else r.sample(brokers, r.choice([1, 2, 3, len(at["replicas"])]))
             w.step("%s-%d: to %s" % (name, p, to), "AlterPartitionReassignments", timeoutMs=1000, topics=[

@@ -225,13 +225,13 @@ class World:
             out.append((name, dict(r)))
             at = (r.get("topicId"), r.get("partitionId"))
             if name == "Partition":
-                self.parts[at] = dict(leader=r["leader"], leader_epoch=0, partition_epoch=0, replicas=r["replicas"])
+                self.parts[at] = dict(leader=r["leader"], leader_epoch=0, partition_epoch=0, replicas=r["replicas"], isr=r["isr"])
             if name == "PartitionChange":
                 p = self.parts[at]
                 p["partition_epoch"] += 1
                 if r.get("leader", -2) != -2:
                     p["leader"], p["leader_epoch"] = r["leader"], p["leader_epoch"] + 1
-                for k in "eligibleLeaderReplicas", "lastKnownElr", "replicas", "addingReplicas", "removingReplicas":
+                for k in "isr", "eligibleLeaderReplicas", "lastKnownElr", "replicas", "addingReplicas", "removingReplicas":
                     if r.get(k) is not None:
                         p[k] = r[k]
                 p["moving"] = bool(p.get("addingReplicas") or p.get("removingReplicas"))

@@ -25,7 +25,9 @@ GROUPS, TRANSACTIONS = f"consumer-groups {B}", f"transactions {B}"
 VARYING = [(r'^rookery consumer-groups: (the topic is "|.*, line \d+( is "|, field )|.*: No such file or directory$).*\n', ""),
            (r"^(\t+(at |\.\.\. )| at \[Source|Caused by: |WARN: No action).*\n", ""), (r"^(Option( \(| +Desc)|---+|usage: )(?s:.*)", ""),
            (r"\d{13}", "TIME"), (r'^Exception in thread "main" [A-Za-z.]+: ', ""), (r"^[a-z]+(\.[A-Za-z$]+)+(Exception|Error)(: .*)?\n", ""),
-           (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "UUID"), (r"(^| )[\w-]{22}(?= |$)", r"\1ID"), (r"\b[kr]-(new|old|gone|open|hang)", r"X-\1"),
+           (r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "UUID"), (r"\b[kr]-(new|old|gone|open|hang)", r"X-\1"),
+           # In a consumer group, rookery's ID of a classic member ends in an epoch, which widens that column.
+           (r"(^| )[\w-]{22}(\.\d+)?(?= |$)", r"\1ID"), (r"\b(ID) +", r"\1 "),
            (r"(failed due to )(com\.fasterxml\.jackson\.|Invalid CSV file: ).*", r"\1INVALID CSV"), (r"(failed due to )java\.io\.IOException: ", r"\1"),
            (r"(\[all-groups\]|\[topic\]), \[group\]", r"[group], \1"),
            (r"^(Invalid state list .*states are:|Option '.reset-offsets.' requires one of the following scenarios:).*", r"\1"),
