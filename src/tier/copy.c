@@ -224,7 +224,8 @@ lag_reached(const struct tier_replica *r, struct st_local_segment s)
 }
 
 /* Bounds the records and catalog entries of failed copies. A store that refuses all writes gets one attempt, because
- * the next waits until the partition's descriptor has been written, which needs no record. */
+ * the next waits until the partition's descriptor has been written, which needs no record. While a search holds the
+ * descriptor back, only the back-off applies. */
 static bool
 may_retry(struct tier_replica *r, int64_t start)
 {
@@ -245,7 +246,8 @@ may_retry(struct tier_replica *r, int64_t start)
 		    " cannot be deleted from remote storage. Check that brokers may write and delete objects.", undeleted, start);
 		return false;
 	}
-	return (attempts == 0 && r->copy_failures == 0) || (r->describing == NULL && r->described_start >= 0);
+	return (attempts == 0 && r->copy_failures == 0) || (r->describing == NULL && r->described_start >= 0)
+	    || tier_needs_recovery(r);
 }
 
 void
@@ -257,6 +259,11 @@ tier_copy(struct tier_replica *r)
 
 	if (r->at->leads && !core_lease_expired(t->core)) /* copies go on during an outage of the controllers */
 		r->committed_start = rk_max(r->committed_start, core_committed_start(r->at));
+	if (r->at->leads && core_start(r->at) > 0 && r->committed_start < 0) { /* an in-sync follower has not fetched yet */
+		if (!core_lease_expired(t->core)) /* even with nothing to copy, to learn it before an outage */
+			tier_schedule_later(r);
+		return;
+	}
 	if (!r->at->leads && (offset >= r->chain.copied_end || !r->at->follow->electable))
 		return;
 	/* The rest of a damaged copy is in the active segment, which an idle partition would never close. */
@@ -267,10 +274,6 @@ tier_copy(struct tier_replica *r)
 	if (r->copy != NULL || !r->at->topic->rules.uploads || next.active || next.end > core_stable(r->at)
 	    || tier_damage_blocks(r, next) || t->probes < r->copy_after || !lag_reached(r, next) || !may_retry(r, next.start))
 		return;
-	if (r->at->leads && core_start(r->at) > 0 && r->committed_start < 0) { /* an in-sync follower has not fetched yet */
-		tier_schedule_later(r);
-		return;
-	}
 	if (tier_quota_exceeded(t, TIER_COPY)) {
 		RK_RARE("tier: the copy quota delays an upload");
 		tier_schedule_later(r);

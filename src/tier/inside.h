@@ -104,7 +104,8 @@ struct tier_replica {
 	uint64_t recover_after;  /* as copy_after */
 	int64_t searched_end;    /* the store has no segments for the chain's holes below it */
 	struct st_discard discard; /* that this search has read */
-	int64_t deleted_end;     /* of the deletions that it has found noted in the store */
+	int64_t found_start;     /* the log start that it has found evidence of */
+	int64_t discarded_end;   /* of that discard object, if this replica may have missed the disabling */
 	bool found_damage;       /* it has left out an unusable segment */
 	uint64_t search_after;   /* as copy_after, for a hole that it has left, because the segments may still arrive */
 	uint32_t unreadable;     /* segments that have failed since the last search for other copies began */

@@ -19,7 +19,8 @@ struct tier_recovery {
 	uint32_t unreadable; /* of the replica, when the search began; it lists all segments then too */
 	bool found_other; /* an unrecorded segment of another history */
 	struct st_discard discard; /* if there is one, it lists all segments too */
-	int64_t log_start;         /* in the descriptor */
+	int64_t log_start;         /* in the descriptor; -1: there is none */
+	int64_t read_crc;          /* of the object that has been read once; or -1 */
 	struct st_remote_op *op;
 	struct st_listed_segment *page;
 	uint32_t next, count, recovered, discarded;
@@ -49,7 +50,7 @@ tier_recover_cancel(struct tier_replica *r)
 {
 	if (r->recovery != NULL)
 		end_recovery(r->recovery);
-	r->searched_end = r->deleted_end = 0;
+	r->searched_end = r->found_start = r->discarded_end = 0;
 	r->audited = false;
 }
 
@@ -216,6 +217,19 @@ missing_offset(const struct tier_replica *r)
 	return hole < c->key.local_start ? hole : -1;
 }
 
+/* Kafka stores no descriptor, and may not checkpoint the log start. But it cuts the leader epochs off there. They may
+ * also have been lost, so this explains only offsets before the first segment. */
+static int64_t
+start_without_descriptor(struct tier_replica *r)
+{
+	const struct tier_chain *c = r->found_damage || tier_metadata_lost(r) ? NULL : tier_chain(r);
+	const struct st_epochs *epochs = c == NULL ? NULL : st_log_epochs(r->at->log);
+
+	if (epochs == NULL || epochs->count == 0)
+		return 0;
+	return rk_min(epochs->at[0].start, c->count > 0 ? c->link[0].from : c->key.local_start);
+}
+
 static void
 end_search(struct tier_recovery *v)
 {
@@ -228,10 +242,10 @@ end_search(struct tier_recovery *v)
 	r->searched_end = v->end;
 	r->search_after = r->tier->probes + HOLE_INTERVALS;
 	r->discard = v->discard;
-	r->deleted_end = v->log_start;
+	r->found_start = v->log_start < 0 && v->end != TIER_EVERYTHING ? start_without_descriptor(r) : v->log_start;
 	/* A replica that has since deleted later local segments has not missed the disabling, and relies on new copies. */
 	if (v->end != TIER_EVERYTHING && !r->found_damage && r->chain.key.local_start <= v->discard.end)
-		r->deleted_end = rk_max(r->deleted_end, v->discard.end);
+		r->discarded_end = v->discard.end;
 	r->unreadable -= v->unreadable;
 	if (v->end != TIER_EVERYTHING && tier_chain(r) != NULL && missing_offset(r) >= 0)
 		r->audit_after = r->search_after; /* abandoned segments may still arrive too */
@@ -286,6 +300,28 @@ read_discard(struct tier_recovery *v, st_remote_done *done)
 
 	st_remote_discard_name(&id, name);
 	v->op = st_remote_get(v->replica->tier->remote, name, done, v);
+}
+
+static void
+read_descriptor(struct tier_recovery *v, st_remote_done *done)
+{
+	const struct st_remote_partition id = tier_partition(v->replica);
+	char name[ST_REMOTE_KEY];
+
+	st_remote_descriptor_name(&id, name);
+	v->op = st_remote_get(v->replica->tier->remote, name, done, v);
+}
+
+/* Two reads must agree, because an object that is damaged in transit would show no deletion. */
+static bool
+needs_another_read(struct tier_recovery *v, const struct st_remote_result *result)
+{
+	int64_t crc = -1;
+
+	if (result->cause == RK_OBJECT_OK && tier_running(v->replica->tier))
+		crc = rk_crc32c(0, result->bytes.at, (size_t)result->bytes.len);
+	v->read_crc = crc == v->read_crc ? -1 : crc;
+	return v->read_crc >= 0;
 }
 
 /* The listing would also be empty if a file system had been unmounted before it. */
@@ -367,7 +403,8 @@ report_missing(struct tier_replica *r)
 	int64_t to = next < c->count ? rk_min(c->link[next].from, c->key.local_start) : c->key.local_start;
 	tier_report(r->tier, r, RK_OBJECT_MISSING, "no remote segment has the offsets %" PRId64 " to %" PRId64 ", and nothing "
 	    "shows that they were deleted. Reads of them fail, and retention.ms stops before them. Complete the copy of the "
-	    "bucket, or give up all offsets below %" PRId64 " with rookery delete-records.", from, to - 1, to);
+	    "bucket, or give up all offsets below %" PRId64 " with rookery delete-records.%s", from, to - 1, to,
+	    core_read_only(r->at) ? " First run rookery cluster-mirrors --stop, and afterwards --start --undo-stop." : "");
 }
 
 bool
@@ -397,6 +434,10 @@ on_discard_read(void *arg, struct st_remote_result *result)
 	struct tier_recovery *v = arg;
 	const struct st_remote_partition id = tier_partition(v->replica);
 
+	if (needs_another_read(v, result)) {
+		read_discard(v, on_discard_read);
+		return;
+	}
 	if (result->cause == RK_OBJECT_OK)
 		v->discard = st_discard_parse(result->bytes);
 	else if (result->cause == RK_OBJECT_MISSING)
@@ -414,9 +455,12 @@ on_descriptor_read(void *arg, struct st_remote_result *result)
 {
 	struct tier_recovery *v = arg;
 
-	if (result->cause == RK_OBJECT_OK)
-		v->log_start = st_descriptor_log_start(result->bytes);
-	else if (result->cause == RK_OBJECT_MISSING)
+	if (needs_another_read(v, result)) {
+		read_descriptor(v, on_descriptor_read);
+		return;
+	}
+	v->log_start = result->cause == RK_OBJECT_OK ? st_descriptor_log_start(result->bytes) : -1;
+	if (result->cause == RK_OBJECT_MISSING)
 		result->cause = RK_OBJECT_OK;
 	if (continues(v, result))
 		read_discard(v, on_discard_read);
@@ -425,15 +469,13 @@ on_descriptor_read(void *arg, struct st_remote_result *result)
 static void
 begin(struct tier_replica *r, int64_t end)
 {
-	const struct st_remote_partition id = tier_partition(r);
-	char name[ST_REMOTE_KEY];
-
 	if (r->recovery != NULL || !tier_sync(r) || !tier_slot_take(r, SLOT_RECOVER))
 		return;
 	struct tier_recovery *v = r->recovery = rk_new(struct tier_recovery);
 	v->replica = r;
 	r->found_damage = false;
-	r->searched_end = r->deleted_end = 0; /* no hole is passed until the damage is known again */
+	v->read_crc = -1;
+	r->searched_end = r->found_start = r->discarded_end = 0; /* no hole is passed until the damage is known again */
 	v->end = end;
 	v->unreadable = end != TIER_EVERYTHING && r->tier->writable ? r->unreadable : 0;
 	v->audits = end != TIER_EVERYTHING && audit_due(r) && tier_chain(r) != NULL;
@@ -441,8 +483,7 @@ begin(struct tier_replica *r, int64_t end)
 		struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		e->unlisted = e->segment.state == ST_COPY_FINISHED;
 	}
-	st_remote_descriptor_name(&id, name);
-	v->op = st_remote_get(r->tier->remote, name, on_descriptor_read, v);
+	read_descriptor(v, on_descriptor_read);
 }
 
 void

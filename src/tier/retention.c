@@ -17,20 +17,34 @@ tier_local_limit(int64_t local, int64_t total)
 	return local == SAME_AS_TOTAL ? total : local;
 }
 
+/* The end of the known deletions. A disabling explains no hole that follows a later copy, because the copies after
+ * that one may be missing from the bucket. The catalog does not tell which of its deletions were a disabling's. */
+static int64_t
+deleted_end(const struct tier_replica *r, const struct st_remote_segment *before_hole)
+{
+	const struct st_history *h = tier_history(r);
+	int64_t end = h == NULL ? 0 : rk_max(h->deleted_end, r->discarded_end);
+
+	if (before_hole != NULL && before_hole->event_ms > r->discard.copied_ms && end <= r->discard.end)
+		end = 0;
+	return rk_min(rk_max(end, r->found_start), r->chain.key.local_start);
+}
+
 /* The log start passes a hole only below a known deletion, which this replica has missed. That the store lacks the
  * records is no evidence, because the bucket may be an unfinished copy. */
 int64_t
 tier_readable_start(const struct tier_replica *r)
 {
 	const struct tier_chain *c = &r->chain;
-	const struct st_history *h = tier_history(r);
-	int64_t start = rk_max(c->key.start, c->uploaders_start), hole;
-	int64_t deleted_end = h == NULL ? 0 : rk_min(rk_max(h->deleted_end, r->deleted_end), c->key.local_start);
+	int64_t start = rk_max(c->key.start, c->uploaders_start), limit = deleted_end(r, NULL), hole;
 
-	while ((hole = tier_chain_covered(c, start, deleted_end)) < deleted_end) {
-		RK_RARE("tier: the log start passes a hole that a deletion left");
+	while ((hole = tier_chain_covered(c, start, limit)) < limit) {
 		uint32_t next = tier_chain_find(c, hole);
-		start = next < c->count ? rk_min(c->link[next].from, deleted_end) : deleted_end;
+		int64_t end = deleted_end(r, hole > start ? c->link[next - 1].segment : NULL);
+		if (end <= hole)
+			break;
+		RK_RARE("tier: the log start passes a hole that a deletion left");
+		start = next < c->count ? rk_min(c->link[next].from, end) : end;
 	}
 	return start;
 }

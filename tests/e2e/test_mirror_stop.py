@@ -15,6 +15,7 @@ from mirror_lib import SHARES, becomes, running_site, succeeds
 from raw import batch
 from sites import Result, Site
 from test_lost_markers import Transaction, open_offsets
+from tiers import EARLIEST
 from waiting import until
 
 GROUP, GROUP_OVERRIDE, ACCEPT, RELEASE, REJECT, ALTER_MIRROR, DESCRIBE_MIRRORS = 32, 8, 1, 2, 3, 1279, 1281
@@ -295,6 +296,17 @@ def test_undo_with_an_empty_copy(east, west, check):
     check.says("it needs consent", mirror(west, "--start --undo-stop --topics t"), 1, "as start.position does")
     check.says("and then succeeds", mirror(west, "--start --undo-stop --topics t --accept-loss"), 0, "continues at offset 10")
     becomes(check, "copying continues", lambda: west.c.end("t"), 11)
+
+
+def test_delete_records_during_a_stop(east, west, check):
+    """The remedy for a lost remote segment of a mirror topic."""
+    start(east, west, "t")
+    succeeds(mirror(west, "--stop --topics t"))
+    assert until(lambda: west.c.delete_records("t", {0: 5})[0] == (0, 5), 30)
+    assert east.c.produce("t", batch([b"x"]))[0] == 0
+    succeeds(mirror(west, "--start --undo-stop --topics t"))
+    becomes(check, "copying continues", lambda: west.c.end("t"), 11)
+    check.equal("and the records stay deleted", west.c.end("t", at=EARLIEST), 5)
 
 
 def test_offsets_of_a_drill(east, west, check):

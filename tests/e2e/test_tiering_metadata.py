@@ -155,17 +155,47 @@ def test_only_the_descriptor_shows_a_deletion(check):
     check.equal("and the others are served", site.read("t"), records(20, 45))
 
 
-def test_restore_from_a_partly_copied_bucket(check):
+def test_log_start_without_a_checkpoint(check):
+    """As Kafka leaves a log whose tiering was enabled after a deletion. A segment that rookery copies would record the start."""
     site = start_site()
     site.add_topic("t")
-    fill(site, "t", 0, 25)
+    configure(site, "t", "remote.log.copy.disable=true local.retention.bytes=-2")
+    site.fill("t", 0, 25)
+    with site.leader("t") as c:
+        assert c.delete_records("t", {0: 20})[0] == (0, 20)
+    configure(site, "t", "remote.storage.enable=false remote.log.delete.on.disable=true")
+    assert until(lambda: not Path(site[1].data, "t-0", f"{10:020}.log").exists(), 30)
+    configure(site, "t", "remote.storage.enable=true remote.log.copy.disable=false local.retention.bytes=1")
+
+    def as_kafka():
+        Path(site[1].data, "log-start-offset-checkpoint").write_text("0\n0\n")
+        Path(site[1].data, "t-0/leader-epoch-checkpoint").write_text("0\n1\n0 20\n")
+        Path(site[1].data, "rookery-segments").unlink()
+        assert not list(store.glob("p/rookery/*/0.json"))
+    restart(site, as_kafka)
+    logs(check, "the log start rises without a command", site, "deleted from remote storage")
+    fill(site, "t", 25, 45)
+    check.equal("to the first segment", (offset(site, "t", EARLIEST), site.read("t")), (20, records(20, 45)))
+
+
+@pytest.mark.parametrize("begun_by_kafka", [False, True])
+def test_restore_from_a_partly_copied_bucket(check, begun_by_kafka):
+    site = start_site()
+    site.add_topic("t")
+    fill(site, "t", 0, 35)
     site.term()
+    if begun_by_kafka:
+        path = next(store.glob(f"p/t-*/0/{10:020}-*.rsm-manifest"))
+        manifest = json.loads(path.read_text())
+        del manifest["remoteLogSegmentMetadata"]["rookery"]
+        path.write_text(json.dumps(manifest))
     take_away(0), next(store.glob("p/rookery/*/0.json")).unlink()
     says(check, "the first segment is no log start", tool(Second(site, cluster_id=OTHER_ID), "--restore", "--take-ownership"), 1,
          "no intact segment has the offsets 0 to 9")
 
 
-def test_lost_deletion(check):
+@pytest.mark.parametrize("missing", [(), (20,)], ids=["complete", "partly_copied"])
+def test_lost_deletion(check, missing):
     """The metadata returns to a state with segments that have since been deleted, and copied again."""
     site = start_site(lines=[ONE_SHARD])
     folder = Path(site[1].data, f"{METADATA}-0")
@@ -178,8 +208,17 @@ def test_lost_deletion(check):
     assert until(lambda: not segments("t"), 30)
     configure(site, "t", "remote.storage.enable=true local.retention.bytes=1")
     assert until(lambda: offset(site, "t", LOCAL) == 40, 30)
-    restart(site, lambda: roll_back(site[1], folder))
-    check.equal("the second copies are found", site.read("t"), records(0, 45))
+    late = []
+    restart(site, lambda: (roll_back(site[1], folder), late.extend(take_away(*missing))))
+    if missing:
+        assert until(lambda: tool(site, "--take-ownership", "--accept-loss").returncode == 0, 30)
+        with site.leader("t") as c:
+            assert until(lambda: c.fetch("t", 20) and "had lost the deletion" in site[1].words(), 30)
+        fill(site, "t", 45, 55)
+        check.equal("the disabling does not explain a missing second copy", offset(site, "t", EARLIEST), 0)
+    for away, path in late:
+        away.rename(path)
+    check.equal("the second copies are found", site.read("t"), records(0, 55 if missing else 45))
 
 
 def test_lost_deletion_without_copies(check):

@@ -227,6 +227,16 @@ retention_limit(const struct cmd_plan *plan, const char *key)
 	return rk_str_int(rk_str_trim(find_config(&plan->request, rk_str_of(key))->value), &limit) ? limit : -1;
 }
 
+/* Only Kafka stores no log start. Beside rookery's segments, a missing descriptor shows an incomplete bucket. */
+static bool
+only_kafka_wrote(const struct cmd_plan_partition *p)
+{
+	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next)
+		if (g->own_format)
+			return false;
+	return p->stored->log_start < 0;
+}
+
 static void
 choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expired_before_ms)
 {
@@ -239,8 +249,7 @@ choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expi
 		int64_t end = cmd_plan_usable(g) && p->newest != NULL ? lineage_end(p, s) : 0;
 		if (end <= rk_max(p->end, s->start))
 			continue;
-		/* Only Kafka stores no log start. Beside rookery's segments, a missing descriptor shows an incomplete bucket. */
-		if (s->start > p->end && (segments > 0 || p->stored->log_start >= 0 || g->own_format))
+		if (s->start > p->end && (segments > 0 || !only_kafka_wrote(p)))
 			loss(plan, p, "no intact segment has the offsets %" PRId64 " to %" PRId64, p->end, s->start - 1);
 		if (segments++ == 0)
 			expired_end = p->start = p->end = rk_max(p->start, s->start);
