@@ -211,6 +211,7 @@ def test_compaction_in_a_chain(east, west, scratch, check):
         check.says("nor does the middle cluster confirm them at a failover", act(north, "--stop", "--topics", "changed"), 0, "suspended for changed")
         produce(north, "changed", 3), time.sleep(1)
         check("so the records stay", has(north, "changed", b"older"))
+        check("and the log says why", until(lambda: "copied its configs from a third cluster" in north[1].words(), 30))
 
 
 def test_unconfirmed_configs(east, west, check):

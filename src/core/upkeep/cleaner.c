@@ -107,8 +107,8 @@ core_mirror_renew_permit(struct core_partition *p, struct st_compact_rules *rule
 	const struct core_observing *o = &core_of(p)->observers[CORE_OBSERVER_PERMITS];
 	struct st_log *log;
 
-	if (!core_read_only(p) || !p->topic->rules.compact || o->observer == NULL || core_open(p, &log) != RK_OK
-	    || log == NULL)
+	if (!p->leads || !core_read_only(p) || !p->topic->rules.compact || o->observer == NULL
+	    || core_open(p, &log) != RK_OK || log == NULL)
 		return 0;
 	int64_t limit = o->observer->apply_permit(o->arg, p, rules);
 	if (limit < p->high || rules->min_lag_ms > 0) /* the permitted age rises with that of the permit */

@@ -463,8 +463,8 @@ struct sync_retention mirror_sync_retention_of(const struct conf_topic *);
 struct sync_retention mirror_sync_next_retention(const struct sync_round *, const struct sync_topic *,
     const struct conf_topic *);
 bool mirror_sync_expires_sooner(struct sync_retention, struct sync_retention than);
-/* True if the topic, without its update, would remove records that the source keeps. */
 bool mirror_sync_can_confirm(const struct sync_round *, const struct sync_topic *); /* the source, its configs */
+/* True if the topic, without its update, would remove records that the source keeps. */
 bool mirror_sync_keeps_less(const struct sync_round *, const struct sync_topic *);
 /* Removes the configs that would shorten the local topic's retention from its update. Once the topic has
  * mirror.keep.history, a cleanup.policy can only take deletion or compaction away. */

@@ -35,8 +35,14 @@ mirror_sync_confirm_configs(struct sync_round *r)
 
 	SYNC_TOPICS(t, r) {
 		const struct core_topic *local = t->ours && t->state.unconfirmed ? core_topic_of(r->node->core, t->id) : NULL;
-		if (local == NULL || !mirror_sync_can_confirm(r, t))
+		if (local == NULL || !t->has_configs || !mirror_sync_same_source(t))
 			continue;
+		if (!mirror_sync_can_confirm(r, t)) {
+			mirror_sync_problem(r, KP_PROBLEM_CONFIG, t->name, "Retention and compaction stay suspended, because the source "
+			    "has copied its configs from a third cluster, so they may be outdated too. Check the configs here, and use "
+			    "--confirm-configs.");
+			continue;
+		}
 		if (mirror_sync_keeps_less(r, t)) {
 			report(r, t, local->conf);
 			continue;
