@@ -242,9 +242,8 @@ check_idle_keys(struct connect_pg_source *src, struct connect_probe *p, const st
 		    strchr(src->options.signal_table, '.') == NULL ? " Its name must have the form schema.table." : "");
 }
 
-/* A parent's statement may hide rows, but cannot be applied to a table that is read on its own. */
-static bool
-check_statement(struct connect_pg_source *src, struct connect_list names)
+bool
+connect_pg_check_statement(struct connect_pg_source *src, struct connect_list names)
 {
 	for (uint32_t i = 1; i < names.count; i++)
 		if (connect_list_find(src->options.overridden, rk_str_of(names.at[i])) >= 0
@@ -266,7 +265,7 @@ check_snapshot(struct connect_pg_source *src, struct connect_pg_setup *s)
 		bool is_read = t->is_captured && rk_set_find(&aliases, rk_lit(""), t->name.oid) == NULL;
 		if (is_read && !connect_pg_is_snapshotted(src, &t->name, &s->arena, &is_read))
 			return false;
-		if (is_read && !check_statement(src, connect_pg_full_names(&t->name, &s->arena)))
+		if (is_read && !connect_pg_check_statement(src, connect_pg_full_names(&t->name, &s->arena)))
 			return false;
 		if (is_read)
 			connect_append(&s->arena, tables.at, tables.count) = t->name;

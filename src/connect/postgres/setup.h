@@ -77,5 +77,8 @@ struct connect_pg_start {
 void connect_pg_check(struct connect_pg_source *, struct connect_probe *, struct connect_pg_start *);
 /* Checks what a schema change has brought about. The setup exists only if it was read. The caller frees its arena. */
 rk_must_use bool connect_pg_check_again(struct connect_pg_source *, struct connect_pg_setup *);
+/* A parent's statement may hide rows, but cannot be applied to a table that is read on its own. The list has the
+ * table's full names. */
+rk_must_use bool connect_pg_check_statement(struct connect_pg_source *, struct connect_list names);
 void connect_pg_probe(struct connect_probe *);
 #endif

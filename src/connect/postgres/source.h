@@ -35,6 +35,7 @@ struct connect_pg_options {
 	bool fails_over, drops_slot;
 	const char *prefix, *database, *slot, *publication, *heartbeat_topic, *heartbeat_query;
 	enum connect_pg_snapshot_mode snapshot_mode;
+	bool follows_ddl; /* it takes a snapshot after DDL has changed rows */
 	struct connect_pg_modes modes;
 	struct connect_pg_filter schemas, tables, columns, messages;
 	struct connect_patterns snapshot_tables;

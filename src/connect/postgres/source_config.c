@@ -379,6 +379,9 @@ connect_pg_options_read(struct connect_pg_options *o, struct connect_connector *
 	};
 	if (o->modes.has_money_scale)
 		o->modes.money_scale = (int32_t)rk_min(connect_config_int(k, "money.fraction.digits"), 1000);
+	/* EventRouter would publish each row of such a snapshot as one more event. */
+	o->follows_ddl = o->snapshot_mode != CONNECT_PG_NO_DATA && o->snapshot_mode != CONNECT_PG_INITIAL_ONLY
+	    && !connect_chain_has(&c->chain, connect_outbox_transforms);
 	derive_uuid(o->modes.placeholder, o->modes.placeholder_uuid);
 	read_naming(o, k);
 	read_overrides(o, c);

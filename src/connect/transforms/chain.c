@@ -109,6 +109,15 @@ connect_chain_create(struct connect_chain *chain, const struct cmd_props *props,
 	}
 }
 
+bool
+connect_chain_has(const struct connect_chain *chain, const struct connect_plugin *transformation)
+{
+	for (uint32_t i = 0; i < chain->count; i++)
+		if (chain->links[i].transformation.plugin == transformation)
+			return true;
+	return false;
+}
+
 static bool
 run(const struct instance *in, struct connect_step *step, const char **failed)
 {

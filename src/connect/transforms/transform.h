@@ -47,6 +47,7 @@ struct connect_chain {
  * added. */
 void connect_chain_create(struct connect_chain *, const struct cmd_props *, struct rk_arena *,
     struct connect_problems *);
+bool connect_chain_has(const struct connect_chain *, const struct connect_plugin *transformation);
 /* Stops when the record is dropped. After a failure, *failed is the class of the transformation. */
 rk_must_use bool connect_chain_apply(const struct connect_chain *, struct connect_context *, struct connect_record *,
     const char **failed);

@@ -587,13 +587,55 @@ def test_altered_rows_behind_a_backlog(site, check):  # noqa: F811
 
 
 def test_many_altered_tables(site, check):  # noqa: F811
-    """They are more than the source requests at a time."""
-    tables = [f"u{n}" for n in range(40)]
-    start(site, "".join(f"CREATE TABLE {table} (id int PRIMARY KEY); INSERT INTO {table} VALUES (1);" for table in tables))
-    site.pg.sql("".join(f"ALTER TABLE {table} ADD a int DEFAULT 1;" for table in tables))
+    """The source requests a third of them at a time, and an idle source checks the database only once a minute."""
+    start(site, "CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id);" + "".join(
+        f"CREATE TABLE p{n} PARTITION OF p FOR VALUES IN ({n}); INSERT INTO p VALUES ({n});" for n in range(100)), publish_via_partition_root=True)
+    site.stop()
+    site.pg.sql("ALTER TABLE p ADD a int DEFAULT 1")
+    site.worker.start()
+    assert until(lambda: len(ops(site, "p")) >= 200, pause=0.5), site.worker.output()
+    check.equal("each is read again", sorted(site.ids("p")), sorted([*range(100)] * 2))
+
+
+def test_altered_outbox(site, check):  # noqa: F811
+    start(site, """CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype text, aggregateid text, payload text) PARTITION BY LIST (id);
+                   CREATE TABLE old PARTITION OF outbox FOR VALUES IN (0); CREATE TABLE new PARTITION OF outbox DEFAULT;
+                   INSERT INTO outbox VALUES (1, 'order', 'a', 'paid')""", table_include_list="public.outbox", publish_via_partition_root=True,
+          transforms="o", transforms_o_type="io.debezium.transforms.outbox.EventRouter")
+    for sql in "ALTER TABLE outbox ADD a int DEFAULT 1", "DROP TABLE old":
+        site.pg.sql(sql)
+        settle(site)
+        check.equal("no event is repeated after " + sql, payloads(site.broker, "outbox.event.order"), ["paid"])
+
+
+@pytest.mark.parametrize("via_root", [False, True])
+def test_altered_empty_table(site, check, via_root):  # noqa: F811
+    start(site, f"""CREATE ROLE reader LOGIN REPLICATION; GRANT SELECT ON t TO reader;
+                    CREATE PUBLICATION dbz_publication FOR ALL TABLES WITH (publish_via_partition_root = {via_root})""", database_user="reader")
+    site.pg.sql("""CREATE TABLE p (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF p DEFAULT;
+                   CREATE TABLE n (id int PRIMARY KEY); ALTER TABLE p ADD a int DEFAULT 1; ALTER TABLE n ADD a int DEFAULT 1""")
     settle(site)
+    site.pg.sql("INSERT INTO n VALUES (1)")
+    check("it needs no SELECT", until(lambda: ops(site, "n") == "c"), site.worker.tasks("in"))
+
+
+def test_attached_partition_with_a_statement(site, check):  # noqa: F811
+    def choose(**statements):
+        key = "snapshot.select.statement.overrides"
+        return {"table.include.list": "public.[pt]", key: ",".join("public." + table for table in statements)} | {
+            f"{key}.public.{table}": sql for table, sql in statements.items()}
+
+    parent = "SELECT * FROM p WHERE a <> 'secret'"
+    site.pg.sql("""CREATE TABLE p (id int PRIMARY KEY, a text) PARTITION BY LIST (id);
+                   CREATE TABLE late (LIKE p); INSERT INTO late VALUES (1, 'secret'), (2, 'open')""")
+    site.stream(**choose(p=parent))
+    ddl(site, "ALTER TABLE p ATTACH PARTITION late DEFAULT")
+    check("the parent's statement stops the task", "its rows in public.late" in failure(site, "in") and "its rows in public.late" in restart(site))
+    site.worker.create("in", site.pg.source("db", **choose(p=parent, late="SELECT misspelled FROM late")))
+    check("so does a wrong statement", until(lambda: "misspelled" in str(site.worker.tasks("in"))), site.worker.tasks("in"))
+    site.worker.create("in", site.pg.source("db", **choose(p=parent, late="SELECT * FROM late WHERE a <> 'secret'")))
     settle(site)
-    check.equal("each is read again", {ops(site, table) for table in tables}, {"rr"})
+    check.equal("the corrected one applies", site.ids("late"), [2])
 
 
 def test_deferrable_key(site, check):  # noqa: F811

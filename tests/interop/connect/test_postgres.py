@@ -213,8 +213,9 @@ def test_odd_columns(streaming, check):
     ("a int, b int, c pg_lsn DEFAULT '0/0', PRIMARY KEY (a, c)", "")], ids=["identity", "generated", "moved", "replaced", "unmapped"])
 def test_incomplete_key(streaming, check, columns, change):
     pg, _, worker = streaming
-    if "pg_lsn" in columns:
-        worker.create("in", pg.source("db", include_unknown_datatypes=False))
+    if "pg_lsn" in columns or "USING INDEX" in change:  # without message.key.columns, the source refuses that replica identity
+        keys = {"include.unknown.datatypes": False} if "pg_lsn" in columns else {"message.key.columns": "public.u:a"}
+        worker.create("in", pg.source("db", **keys))
         assert until(lambda: worker.output().count("streams from") == 2)
     omit_generated_columns(pg)
     pg.sql(f"CREATE DATABASE copy; BEGIN; CREATE TABLE u ({columns}); INSERT INTO u (a, b) VALUES (0, 1), (7, 2); {change}; COMMIT")

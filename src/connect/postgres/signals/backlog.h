@@ -11,7 +11,7 @@ enum { CONNECT_PG_BACKLOG_BYTES_MAX = 60 << 10 }; /* in an offset */
 /* Only the table is never NULL. */
 struct connect_pg_request {
 	const char *table;  /* schema.table */
-	const char *filter; /* a condition; for a blocking snapshot, a whole query */
+	const char *filter; /* a condition; for a signal's blocking snapshot, a whole query */
 	const char *surrogate_key;
 	const char *order; /* identifies the table and the order in which it is read */
 	const char *after; /* the key of the last emitted row in that order, as a JSON array of strings */

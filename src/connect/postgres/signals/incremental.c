@@ -137,6 +137,8 @@ end_request(struct connect_pg_source *src, const char *status)
 
 	if (!connect_pg_incremental_notify(src, "TABLE_SCAN_COMPLETED", status))
 		return false;
+	if (s->backlog.at->is_automatic) /* more stale tables may be waiting for room in the backlog */
+		src->next_check_ms = rk_min(src->next_check_ms, host_clock_ms() + src->check_delay_ms);
 	connect_pg_incremental_reset(src);
 	connect_pg_backlog_pop(&s->backlog);
 	s->row_count = 0;
@@ -232,7 +234,7 @@ static bool
 read_chunk(struct connect_pg_source *src)
 {
 	struct connect_pg_signals *s = src->signals;
-	const struct connect_pg_request *q = s->backlog.at;
+	struct connect_pg_request *q = s->backlog.at;
 
 	connect_context_next(&src->session->context);
 	bool good = s->reader.name.oid != 0 || (connect_pg_reader_open(src, &s->reader, q) && find_writers(s));
@@ -258,8 +260,8 @@ read_chunk(struct connect_pg_source *src)
 		put_off(src);
 		return true;
 	}
-	if (q->is_automatic && s->reader.from == NULL)
-		return end_request(src, "UNKNOWN_SCHEMA");
+	if (q->is_automatic && (s->reader.from == NULL || s->reader.is_empty))
+		return end_request(src, s->reader.is_empty ? "EMPTY" : "UNKNOWN_SCHEMA");
 	if (q->is_automatic)
 		return connect_fatal(src->error,
 		    "DDL has changed the rows of %s without events, and they cannot be read again: %s. Fix that and restart the "

@@ -1,12 +1,36 @@
 /* reader.c - see reader.h. */
 #include "src/connect/postgres/signals/reader.h"
+#include "src/connect/postgres/setup.h"
 
 enum { CHUNK_BYTES_MAX = 16 << 20, CHUNK_ROWS_MAX = 1 << 14 };
 
 /* --- the table */
 
+/* It needs no privilege, but locks the tables. */
+static const char stored_rows_sql[] =
+    "SELECT FROM (SELECT $1::regclass UNION SELECT relid FROM pg_partition_tree($1::regclass)) t(relid) "
+    "WHERE pg_relation_size(relid) > 0 LIMIT 1";
+
+/* The statement comes from the current config, so that the operator can correct it while the request is pending. */
+static bool
+prepare_automatic(struct connect_pg_source *src, struct connect_pg_reader *r, struct connect_pg_request *q)
+{
+	int32_t override = connect_list_find(src->options.overridden, rk_str_of(q->table));
+	PGresult *stored = connect_pg_look_up(&r->connection, stored_rows_sql,
+	    (const char *[]){ connect_print(&r->arena, "%u", r->name.oid), NULL });
+
+	if (stored == NULL)
+		return false;
+	r->is_empty = PQntuples(stored) == 0 && !q->truncates;
+	PQclear(stored);
+	r->statement = override < 0 ? NULL : src->options.statements.at[override];
+	q->is_blocking |= override >= 0;
+	return r->is_empty ? connect_fail(src->error, "It is empty")
+	                   : connect_pg_check_statement(src, connect_pg_full_names(&r->name, &r->arena));
+}
+
 bool
-connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *r, const struct connect_pg_request *q)
+connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *r, struct connect_pg_request *q)
 {
 	struct rk_arena *a = &r->arena;
 	bool is_captured = false;
@@ -33,7 +57,10 @@ connect_pg_reader_open(struct connect_pg_source *src, struct connect_pg_reader *
 	if (is_captured)
 		r->from = connect_print(a, "%s%s", r->name.is_partitioned ? "" : "ONLY ", r->name.quoted);
 	PQclear(found);
-	return good && (is_captured || connect_fail(src->error, "It does not exist, or is not captured"));
+	if (!q->is_automatic && q->is_blocking)
+		r->statement = connect_copy(a, rk_str_of(q->filter));
+	return good && (is_captured || connect_fail(src->error, "It does not exist, or is not captured"))
+	    && (!q->is_automatic || prepare_automatic(src, r, q));
 }
 
 static void
@@ -196,7 +223,7 @@ send_query(struct connect_pg_reader *r, const struct connect_pg_request *q, stru
 	struct connect_buffer sql = { 0 };
 
 	connect_put_text(&sql, "SELECT *, CASE row_number() OVER () WHEN 1 THEN txid_current_snapshot() END FROM (");
-	bool good = connect_pg_put_select(&sql, &r->connection, r->table, key, r->from, q->is_blocking ? q->filter : NULL);
+	bool good = connect_pg_put_select(&sql, &r->connection, r->table, key, r->from, r->statement);
 	if (!q->is_blocking) {
 		connect_put_format(&sql, " AND (%s\n)", q->filter != NULL ? q->filter : "true");
 		put_bound(&sql, key, ">", position_of(r, q, a));

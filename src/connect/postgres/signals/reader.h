@@ -12,6 +12,8 @@ struct connect_pg_reader {
 	struct rk_arena arena;
 	struct connect_pg_table_name name; /* its OID is 0 while the reader is closed */
 	const char *from;                  /* the table in SQL; NULL: it is not to be read */
+	const char *statement;             /* of a blocking snapshot; NULL: all rows are read */
+	bool is_empty;                     /* an automatic request has found no rows on disk */
 
 	/* These are renewed when the table's definition changes, and live in its arena. */
 	struct connect_pg_table *table;
@@ -25,8 +27,9 @@ struct connect_pg_reader {
 	uint64_t end_lsn; /* all that an incremental chunk contains was committed before it */
 };
 
+/* An automatic request becomes a blocking one if its table has a snapshot statement. */
 rk_must_use bool connect_pg_reader_open(struct connect_pg_source *, struct connect_pg_reader *,
-    const struct connect_pg_request *);
+    struct connect_pg_request *);
 void connect_pg_reader_close(struct connect_pg_reader *);
 /* Replaces the chunk. Only the last one can be empty. */
 rk_must_use bool connect_pg_reader_next(struct connect_pg_source *, struct connect_pg_reader *,

@@ -84,7 +84,7 @@ request(struct connect_pg_source *src, struct connect_pg_setup *setup, const str
 	int32_t override = connect_list_find(src->options.overridden, rk_str_of(as->qualified));
 	bool may_truncate = strchr(src->options.skipped, 't') == NULL && strchr(setup->operations, 't') != NULL, is_wanted;
 	struct connect_pg_request q = { .table = as->qualified, .is_blocking = override >= 0, .is_automatic = true,
-		.filter = override < 0 ? NULL : src->options.statements.at[override], .truncates = part == NULL && may_truncate };
+		.truncates = part == NULL && may_truncate };
 	struct connect_pg_slot slot = { 0 };
 
 	if (!connect_pg_is_snapshotted(src, &as->name, a, &is_wanted))
@@ -303,7 +303,7 @@ connect_pg_refresh_check(struct connect_pg_source *src, struct connect_pg_setup 
 	struct comparison c = { .arena = &s->arena, .new = { .arena = CONNECT_ARENA } };
 	bool good = true;
 
-	if (src->options.snapshot_mode != CONNECT_PG_NO_DATA && src->options.snapshot_mode != CONNECT_PG_INITIAL_ONLY) {
+	if (src->options.follows_ddl) {
 		c.new.is_complete = true;
 		index_versions(r, &c);
 		if ((good = compare_types(src, &c)))
