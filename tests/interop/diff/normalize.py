@@ -92,6 +92,6 @@ class Normalizer:
             return "id:" + self.topic_names[text].replace(self.token, "<run>")
         if re.fullmatch("[0-9a-f]{32}", text):
             return text if len(set(text)) <= 2 else "<uuid>"  # the scenarios' constants have two distinct digits at most
-        if field == "MemberId" and re.fullmatch("[A-Za-z0-9_-]{22}", text):
+        if field == "MemberId" and re.fullmatch(r"[A-Za-z0-9_-]{22}(\.\d+)?", text):  # rookery adds an epoch to a classic member's
             return "<uuid22>"
         return re.sub("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "<uuid>", text).replace(self.token, "<run>")

@@ -185,7 +185,7 @@ def produce(r):
 
 
 def produce_idempotently(r):
-    topic = r.topic(r.n("idem"), 2)
+    topic, now = r.topic(r.n("idem"), 2), int(time.time() * 1000)  # DescribeProducers shows old timestamps differently
     steps = [("first", 0, 0), ("second", 0, 3), ("duplicate of second", 0, 3), ("gap", 0, 9), ("third", 0, 6),
              ("old duplicate", 0, 0), ("old epoch", -1, 9), ("next epoch not from 0", 1, 5), ("next epoch", 1, 0),
              ("former epoch", 0, 9)]
@@ -194,9 +194,9 @@ def produce_idempotently(r):
             r.do("InitProducerId", 4, {"TransactionalId": None, "TransactionTimeoutMs": 0, "ProducerId": -1, "ProducerEpoch": -1},
                  save={"pid": lambda x: x["ProducerId"]})
             for note, epoch, seq in steps:
-                r.do("Produce", v, pr(topic, batch(REC, ts=int(time.time() * 1000), pid=r.t.vars["pid"], epoch=epoch, seq=seq)), note=note)
+                r.do("Produce", v, pr(topic, batch(REC, ts=now, pid=r.t.vars["pid"], epoch=epoch, seq=seq)), note=note)
             r.do("DescribeProducers", 0, {"Topics": [{"Name": topic, "PartitionIndexes": [0]}]})
-        each(r, "Produce", v, {"unknown pid not from 0": pr(topic, batch(REC, pid=998877, epoch=0, seq=40))})
+        each(r, "Produce", v, {"unknown pid not from 0": pr(topic, batch(REC, ts=now, pid=998877, epoch=0, seq=40))})
 
 
 def fetch_session(r, topic, v):
