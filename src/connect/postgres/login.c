@@ -1,4 +1,4 @@
-/* login.c - the source's connections: their parameters, and the settings of their sessions. */
+/* login.c - the source's connections: their parameters, the settings of their sessions, and their signs of life. */
 #include "src/connect/postgres/source.h"
 
 /* --- parameters. Debezium passes database.NAME and driver.NAME to the JDBC driver. */
@@ -108,6 +108,32 @@ connect_pg_lift_timeouts(struct connect_pg *pg)
 	    version >= 170000 ? "SET transaction_timeout = 0; " : "",
 	    version >= 140000 ? "SET idle_session_timeout = 0; " : "");
 	return pg->is_stateless || connect_pg_execute(pg, sql);
+}
+
+bool
+connect_pg_stream_report(struct connect_pg_source *src)
+{
+	uint8_t status[CONNECT_PG_STATUS_BYTES];
+
+	if (!src->is_streaming)
+		return true;
+	src->next_report_ms = host_clock_ms() + src->report_ms;
+	connect_pg_status_write(status, src->confirmed_lsn, host_wall_ns() / 1000);
+	return (PQputCopyData(src->replication.conn, (const char *)status, sizeof status) >= 0
+	           && PQflush(src->replication.conn) >= 0)
+	    || connect_pg_fail(&src->replication, NULL);
+}
+
+/* The next poll notices a lost connection. */
+int64_t
+connect_pg_stream_attend(struct connect_pg_source *src)
+{
+	if (src->is_streaming && host_clock_ms() >= src->next_report_ms) {
+		struct connect_error pending = *src->error;
+		if (!connect_pg_stream_report(src))
+			*src->error = pending;
+	}
+	return src->is_streaming ? src->next_report_ms : INT64_MAX;
 }
 
 static int64_t

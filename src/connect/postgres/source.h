@@ -75,6 +75,9 @@ struct connect_pg *connect_pg_catalog(struct connect_pg_source *);
 /* connect_pg_query with only pg_catalog in the search path. Otherwise another role's function or operator with more
  * exact argument types would run in place of the built-in one. The user's statements need the role's path. */
 PGresult *connect_pg_look_up(struct connect_pg *, const char *sql, const char *const *parameters);
+/* Tells the server the confirmed position, which is also the sign of life that it expects. */
+rk_must_use bool connect_pg_stream_report(struct connect_pg_source *);
+int64_t connect_pg_stream_attend(struct connect_pg_source *); /* reports if that is due, and returns the next time */
 
 /* --- rights.c. oids is the text of an array. */
 
@@ -301,9 +304,6 @@ void connect_pg_snapshot_end(struct connect_pg_snapshot *);
 
 rk_must_use bool connect_pg_stream_start(struct connect_pg_source *);
 enum connect_poll connect_pg_stream_poll(struct connect_pg_source *, struct connect_idle *);
-/* Tells the server the confirmed position, which is also the sign of life that it expects. */
-rk_must_use bool connect_pg_stream_report(struct connect_pg_source *);
-int64_t connect_pg_stream_attend(struct connect_pg_source *); /* reports if that is due, and returns the next time */
 void connect_pg_stream_end(struct connect_pg_source *);
 
 /* --- source.c */

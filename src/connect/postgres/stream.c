@@ -429,32 +429,6 @@ connect_pg_stream_start(struct connect_pg_source *src)
 	return connect_pg_stream_report(src);
 }
 
-bool
-connect_pg_stream_report(struct connect_pg_source *src)
-{
-	uint8_t status[CONNECT_PG_STATUS_BYTES];
-
-	if (!src->is_streaming)
-		return true;
-	src->next_report_ms = host_clock_ms() + src->report_ms;
-	connect_pg_status_write(status, src->confirmed_lsn, host_wall_ns() / 1000);
-	return (PQputCopyData(src->replication.conn, (const char *)status, sizeof status) >= 0
-	           && PQflush(src->replication.conn) >= 0)
-	    || connect_pg_fail(&src->replication, NULL);
-}
-
-/* The next poll notices a lost connection. */
-int64_t
-connect_pg_stream_attend(struct connect_pg_source *src)
-{
-	if (src->is_streaming && host_clock_ms() >= src->next_report_ms) {
-		struct connect_error pending = *src->error;
-		if (!connect_pg_stream_report(src))
-			*src->error = pending;
-	}
-	return src->is_streaming ? src->next_report_ms : INT64_MAX;
-}
-
 /* No message after the server's warning may advance the position. */
 static bool
 next_message(struct connect_pg_source *src, char **message, int *len)
