@@ -82,7 +82,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "which is not in the store" },
 	[CL_BUG_TIER_ABORTED] = { "an upload without the transaction index", "--tier", 8, 1,
 	    "which is aborted" },
-	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 119, 1, "out of range" },
+	[CL_BUG_TIER_HOLE] = { "lost remote metadata that passes for a deletion", "--tier", 132, 1, "must be kept" },
 	[CL_BUG_TIER_SHORT] = { "a store that changes a segment's last byte, but not its version", "--tier", 1, 1,
 	    "does not serve offset" },
 	/* tier/ti_claims.c */

@@ -38,10 +38,14 @@ __wrap_st_remote_shared_end(const struct st_remote_segment *s, const struct st_e
 	return cl_bug_is(CL_BUG_TIER_LINEAGE) && s->end <= log_end ? s->end : __real_st_remote_shared_end(s, epochs, log_end);
 }
 
+/* Every hole counts as explained by a deletion, without a search of the store. */
 bool
 __wrap_tier_needs_recovery(const struct tier_replica *r)
 {
-	return !cl_bug_is(CL_BUG_TIER_HOLE) && __real_tier_needs_recovery(r);
+	if (!cl_bug_is(CL_BUG_TIER_HOLE))
+		return __real_tier_needs_recovery(r);
+	((struct tier_replica *)(uintptr_t)r)->found_start = r->chain.key.local_start;
+	return false;
 }
 
 enum rk_err
