@@ -1,4 +1,6 @@
 """If nobody has set default.replication.factor, a topic gets three replicas, or one on each broker of a smaller cluster."""
+import itertools
+
 from command import rookery
 from waiting import until
 
@@ -20,9 +22,11 @@ def test_nobody_has_set_it(start_cluster, check):
     check.equal("a request without a factor gets three replicas", replicas("requested"), [2, 3, 4])
     rookery("console-producer --topic automatic --bootstrap-server", server, input="x\n").require()
     check.equal("so does a topic that is created automatically", replicas("automatic"), [2, 3, 4])
-    rookery("cluster drain 4 --wait --sample 0 --bootstrap-server", server).require()
-    check.equal("a drained broker counts", c.create("drained", replicas=-1), INVALID_REPLICATION_FACTOR)
-    rookery("cluster drain 4 --undo --wait --bootstrap-server", server).require()
+    names = (f"attempt{n}" for n in itertools.count())  # the controller learns of a cordon with the next heartbeat
+    rookery("configs --alter --broker 4 --add-config cordoned.log.dirs=* --bootstrap-server", server).require()
+    check("a cordoned broker counts", until(lambda: c.create(next(names), replicas=-1) == INVALID_REPLICATION_FACTOR, 60, pause=0.5))
+    rookery("configs --alter --broker 4 --delete-config cordoned.log.dirs --bootstrap-server", server).require()
+    assert until(lambda: c.create("open", replicas=-1) == 0, 60)
     assert c[4].term() == 0 and c.create("outage", replicas=-1) == 0
     check.equal("a broker that is down counts", replicas("outage"), [2, 3, 4])
     rookery("cluster unregister --id 4 --bootstrap-server", server).require()

@@ -32,7 +32,7 @@ static const struct cl_bug_row bug[CL_BUGS] = {
 	    "is on the stable storage of 0 nodes in" },
 	[CL_BUG_MARKER] = { "a marker acknowledged before it is committed", "--page-cache", 48, CL_EACH_TXN,
 	    "is said to be complete" },
-	[CL_BUG_VERIFY] = { "a partition that is not verified", "--page-cache", 408, CL_EACH_TXN,
+	[CL_BUG_VERIFY] = { "a partition that is not verified", "--page-cache", 675, CL_EACH_TXN,
 	    "is given, of a transaction" },
 	[CL_BUG_OWNER] = { "what a classic member has is free for consumers", "--both --page-cache", 4, 1,
 	    "is given partition" },
