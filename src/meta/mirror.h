@@ -21,7 +21,6 @@ enum {
 	META_MIRRORS_MAX = 100,
 	META_MIRROR_ACLS_MAX = 1000,        /* changes in one request */
 	META_MIRROR_EPOCH_MARGIN = 100,     /* a leader epoch is raised this far above the source's */
-	META_MIRROR_BOUNDARY_MARGIN = 1000, /* the boundary is this far above the topic's leader epochs at a stop */
 	META_MIRROR_EPOCH_MAX = 2000000000, /* no epoch is raised beyond it, except by a stop */
 };
 

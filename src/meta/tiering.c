@@ -4,12 +4,9 @@
 #include "protocol/gen/create_topics.h"
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
-#include "storage/log/producers.h"
 #include "storage/remote/segment.h"
 
 #define ENABLE "remote.storage.enable"
-/* Room for the epochs that the former cluster began after its last upload, which clients may remember. */
-enum { EPOCH_MARGIN = 1000 };
 
 struct rk_str
 meta_tiering_needs(struct meta_plan *p, struct rk_str topic)
@@ -30,15 +27,15 @@ meta_tiering_needs(struct meta_plan *p, struct rk_str topic)
 static enum rk_err
 restore(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str *why)
 {
-	int32_t count = (int32_t)rk_max(q->configs.len, 0);
+	int32_t count = (int32_t)rk_max(q->configs.len, 0), boundary = kp_history_boundary(q->source_epoch);
 	struct kp_create_topics_req_topics_configs *config = rk_arena_get(p->arena, (size_t)count + 1, sizeof *config);
 	struct meta_topic other;
 
 	if (config == NULL)
 		return RK_UNKNOWN_SERVER_ERROR;
 	*why = rk_lit("The topic's name, ID, partition count or leader epoch is reserved or out of range.");
-	if (rk_get64(q->topic_id.id) == 0 || q->source_epoch < 0 || q->source_epoch > INT32_MAX - 4 * ST_EPOCH_JUMP
-	    || q->num_partitions <= 0 || q->num_partitions + (int64_t)count + 2 > META_RECORDS_MAX
+	if (rk_get64(q->topic_id.id) == 0 || boundary < 0 || q->num_partitions <= 0
+	    || q->num_partitions + (int64_t)count + 2 > META_RECORDS_MAX
 	    || meta_topic_internal(q->name) || rk_str_is(q->name, ST_REMOTE_TOPIC) || rk_str_is(q->name, "__cluster_metadata"))
 		return RK_INVALID_REQUEST;
 	*why = rk_lit("A topic with this ID already exists.");
@@ -51,7 +48,7 @@ restore(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str
 	struct kp_create_topics_req_topics topic = { .name = q->name, .num_partitions = q->num_partitions,
 		.replication_factor = q->replication_factor, .configs = { config, count + 1 } };
 	struct kp_create_topics_req creation = { .topics = { &topic, 1 }, .validate_only = q->validate_only };
-	return meta_create_topic_as(p, &creation, q->topic_id, q->source_epoch + EPOCH_MARGIN + ST_EPOCH_JUMP, why);
+	return meta_create_topic_as(p, &creation, q->topic_id, kp_history_promote(boundary, NULL), why);
 }
 
 static bool

@@ -3,19 +3,10 @@
 #include "base/logging/rare.h"
 #include "src/tier/inside.h"
 
-static bool
-has_epoch(const struct st_epochs *e, int32_t epoch)
-{
-	for (uint32_t i = 0; i < e->count; i++)
-		if (e->at[i].epoch == epoch)
-			return true;
-	return false;
-}
-
 /* The epoch of the offset before first.start, or -1. A finished segment that also has first.epoch proves it. Without
  * one, the highest epoch is taken, but none below least. */
 static int32_t
-epoch_before(const struct st_history *h, struct st_epoch first, int32_t least)
+epoch_before(const struct st_history *h, struct kp_epoch first, int32_t least)
 {
 	int32_t highest = -1;
 
@@ -25,7 +16,7 @@ epoch_before(const struct st_history *h, struct st_epoch first, int32_t least)
 		    ? st_epochs_at(&s->epochs, first.start - 1) : -1;
 		if (epoch < 0 || epoch > first.epoch)
 			continue;
-		if (has_epoch(&s->epochs, first.epoch))
+		if (kp_history_epoch_end(st_epochs_history(&s->epochs, s->start, s->end), first.epoch).epoch == first.epoch)
 			return epoch;
 		highest = epoch > highest ? epoch : highest;
 	}
@@ -38,11 +29,11 @@ static void
 recover_epochs(const struct tier_chain_key *key, const struct st_history *h, const struct st_epochs *known,
     struct st_epochs *all)
 {
-	struct st_epoch first = known->count > 0 ? known->at[0] : (struct st_epoch){ INT32_MAX, key->local_start };
+	struct kp_epoch first = known->count > 0 ? known->at[0] : (struct kp_epoch){ INT32_MAX, key->local_start };
 	struct st_epochs found = { 0 }; /* descending */
 
 	while (first.start > key->start) {
-		struct st_epoch best = { epoch_before(h, first, st_epochs_last(all)), first.start };
+		struct kp_epoch best = { epoch_before(h, first, st_epochs_last(all)), first.start };
 		if (best.epoch < 0)
 			break;
 		rk_list_each(&h->entries, m) {
@@ -51,7 +42,7 @@ recover_epochs(const struct tier_chain_key *key, const struct st_history *h, con
 				if (e->at[i].epoch == best.epoch)
 					best.start = rk_min(best.start, e->at[i].start);
 		}
-		*(struct st_epoch *)rk_mem_room((void **)&found.at, found.count, &found.cap, sizeof best) = first = best;
+		*(struct kp_epoch *)rk_mem_room((void **)&found.at, found.count, &found.cap, sizeof best) = first = best;
 		found.count++;
 	}
 	for (uint32_t i = found.count; i-- > 0;)
@@ -158,7 +149,7 @@ first_reliable_epoch(const struct tier_chain_key *key, const struct st_history *
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
 		for (uint32_t k = 0; s->state == ST_COPY_FINISHED && s->end > key->start && k < s->epochs.count; k++) {
-			struct st_epoch e = s->epochs.at[k];
+			struct kp_epoch e = s->epochs.at[k];
 			if (st_epochs_at(epochs, rk_max(e.start, key->start)) >= e.epoch)
 				continue;
 			for (uint32_t i = first + 1; i < epochs->count && epochs->at[i].start <= key->local_start; i++)

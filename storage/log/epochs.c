@@ -26,8 +26,8 @@ st_epochs_begin(struct st_epochs *e, int32_t epoch, int64_t start)
 	while (e->count > 0
 	       && (e->at[e->count - 1].epoch >= epoch || e->at[e->count - 1].start >= start))
 		e->count--;
-	struct st_epoch *to = rk_mem_room((void **)&e->at, e->count, &e->cap, sizeof *to);
-	*to = (struct st_epoch){epoch, start};
+	struct kp_epoch *to = rk_mem_room((void **)&e->at, e->count, &e->cap, sizeof *to);
+	*to = (struct kp_epoch){epoch, start};
 	e->count++;
 	rk_assert(e->count == 1 || (to[-1].epoch < epoch && to[-1].start < start));
 	return true;
@@ -62,13 +62,10 @@ void
 st_epochs_end(
     const struct st_epochs *e, int32_t asked, int64_t log_end, int32_t *epoch, int64_t *end)
 {
-	uint32_t n = e->count;
+	struct kp_tip tip = kp_history_epoch_end(st_epochs_history(e, 0, log_end), asked);
 
-	while (n > 0 && e->at[n - 1].epoch > asked)
-		n--;
-	*epoch = n == 0 ? -1 : e->at[n - 1].epoch;
-	*end = e->count == 0 ? -1 : n == e->count ? log_end : e->at[n].start;
-	rk_assert(n == 0 || *epoch <= asked);
+	*epoch = tip.epoch;
+	*end = e->count == 0 ? -1 : tip.end;
 }
 
 bool

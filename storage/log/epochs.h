@@ -6,15 +6,18 @@
 #define ST_EPOCHS_H
 #include "base/arena.h"
 #include "base/err.h"
+#include "protocol/history.h"
 
-struct st_epoch {
-	int32_t epoch;
-	int64_t start;
-};
 struct st_epochs {
-	struct st_epoch *at;
+	struct kp_epoch *at;
 	uint32_t count, cap;
 };
+
+static inline struct kp_history
+st_epochs_history(const struct st_epochs *e, int64_t start, int64_t end)
+{
+	return (struct kp_history){ .kind = KP_HISTORY_LOG, .count = e->count, .entry = e->at, .start = start, .end = end };
+}
 
 void st_epochs_free(struct st_epochs *);
 int32_t st_epochs_last(const struct st_epochs *); /* -1: none */

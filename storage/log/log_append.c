@@ -63,7 +63,7 @@ note_all(struct st_log *l, const uint8_t *p, uint32_t len)
 		recent(l, s, b, s->bytes, n);
 		st_segment_note(l, s, b, s->bytes, n);
 		int32_t last_epoch = st_epochs_last(&l->hot->epochs);
-		if (st_epoch_jumps(last_epoch, kp_batch_epoch(b)))
+		if (kp_history_promoted(last_epoch, kp_batch_epoch(b)))
 			st_producers_forget_idle(l->hot->producers);
 		/* No batch could confirm the last epoch of a log whose records were all deleted. */
 		if (kp_batch_epoch(b) > last_epoch || (kp_batch_epoch(b) < last_epoch && l->end == l->start))

@@ -96,9 +96,9 @@ st_log_note_producer(
 	struct st_producers *t = l->hot->producers;
 	struct st_ended e;
 	int32_t epoch = kp_batch_epoch(batch);
-	int32_t previous = epoch < ST_EPOCH_JUMP ? -1 : st_epochs_at(&l->hot->epochs, kp_batch_base(batch) - 1);
+	int32_t previous = kp_history_promoted(0, epoch) ? st_epochs_at(&l->hot->epochs, kp_batch_base(batch) - 1) : -1;
 
-	if (previous >= 0 && st_epoch_jumps(previous, epoch))
+	if (previous >= 0 && kp_history_promoted(previous, epoch))
 		st_forget_deleted_transactions(t, st_log_start(l), batch);
 	if (kp_batch_producer(batch) < 0)
 		return RK_OK;
@@ -301,7 +301,7 @@ read_snapshot(struct st_log *l, int64_t offset)
 static bool
 jumps_at(const struct st_log *l, int32_t previous, const uint8_t *batch)
 {
-	return st_epoch_jumps(previous, kp_batch_epoch(batch))
+	return kp_history_promoted(previous, kp_batch_epoch(batch))
 	       && (l->hot->epochs.count == 0 || kp_batch_epoch(batch) <= st_epochs_last(&l->hot->epochs));
 }
 

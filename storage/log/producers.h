@@ -11,14 +11,6 @@
 #include "base/state/ledger.h"
 
 enum { ST_BATCHES_KEPT = 5 };
-/* A log forgets its producers where its leader epoch rises by this much or more. Stopping a mirror causes such a jump,
- * because the producer IDs before it are another cluster's. */
-enum { ST_EPOCH_JUMP = 1000000 };
-static inline bool
-st_epoch_jumps(int32_t from, int32_t to)
-{
-	return (int64_t)to - rk_max(from, 0) >= ST_EPOCH_JUMP;
-}
 struct st_producer_batch {
 	int32_t first_seq, last_seq;
 	int64_t last_offset, ms;

@@ -6,9 +6,9 @@ enum { TEXT_MAX = 8192, ARENA_MAX = 1 << 20 };
 #define OFFSET_MAX (INT64_MAX / 2)
 
 void
-st_branch_inherit(struct st_branch *b, struct st_epoch e)
+st_branch_inherit(struct st_branch *b, struct kp_epoch e)
 {
-	struct st_epoch last = b->epochs > 0 ? b->epoch[b->epochs - 1] : (struct st_epoch){ -1, -1 };
+	struct kp_epoch last = b->epochs > 0 ? b->epoch[b->epochs - 1] : (struct kp_epoch){ -1, -1 };
 
 	if (e.epoch >= b->leader_epoch)
 		b->end = rk_min(b->end, rk_max(e.start, b->log_start));
@@ -19,48 +19,22 @@ st_branch_inherit(struct st_branch *b, struct st_epoch e)
 	b->epoch[b->epochs++] = e;
 }
 
-int64_t
-st_branch_epoch_end(const struct st_branch *b, int32_t epoch)
+struct kp_history
+st_branch_history(const struct st_branch *b)
 {
-	if (b == NULL || epoch >= b->leader_epoch)
-		return INT64_MAX;
-	int64_t end = b->end;
-	for (uint32_t i = b->epochs; i-- > 0; end = b->epoch[i].start)
-		if (b->epoch[i].epoch <= epoch)
-			return b->epoch[i].epoch == epoch ? end : 0;
-	return end;
+	return b == NULL ? (struct kp_history){ 0 } : (struct kp_history){ .kind = KP_HISTORY_BRANCH, .count = b->epochs,
+		.entry = b->epoch, .end = b->end, .own_epoch = (int32_t)b->leader_epoch };
 }
 
-struct st_tip
-st_branch_tip(const struct st_branch *b, const struct st_remote_segment *s)
-{
-	int64_t end = s->end;
-
-	for (uint32_t i = s->epochs.count; i-- > 0; end = s->epochs.at[i].start) {
-		struct st_epoch e = s->epochs.at[i];
-		int64_t shared = rk_min(end, st_branch_epoch_end(b, e.epoch));
-		if (shared > rk_max(e.start, s->start))
-			return (struct st_tip){ e.epoch, shared };
-	}
-	return (struct st_tip){ -1, s->start };
-}
-
-struct st_tip
+struct kp_tip
 st_kept_tip(const struct st_kept *m, const struct st_remote_segment *s)
 {
 	bool later = (m->written_ms > 0 && s->event_ms > m->written_ms)
 	    || (m->below_epoch > 0 && st_epochs_last(&s->epochs) >= m->below_epoch);
-	struct st_tip tip = st_branch_tip(later ? NULL : m->branch, s);
+	struct kp_history segment = st_epochs_history(&s->epochs, s->start, s->end);
 
-	if (m->undone_epoch > 0 && tip.epoch >= m->undone_epoch && tip.epoch < m->truncated_epoch) {
-		st_epochs_end(&s->epochs, m->undone_epoch - 1, s->end, &tip.epoch, &tip.end);
-		tip = tip.end > s->start ? tip : (struct st_tip){ -1, s->start };
-	}
-	if (tip.epoch >= m->truncated_epoch || tip.end <= m->truncated_end)
-		return tip;
-	if (m->truncated_end <= s->start)
-		return (struct st_tip){ -1, s->start };
-	return (struct st_tip){ st_epochs_at(&s->epochs, m->truncated_end - 1), m->truncated_end };
+	segment.end = kp_history_fork(segment, st_branch_history(later ? NULL : m->branch)).end;
+	return kp_history_fork(segment, m->truncation);
 }
 
 /* Of two with the same last record, the operator has verified the chosen one, and a whole one needs no replay. */
@@ -68,10 +42,10 @@ bool
 st_kept_prefers(const struct st_kept *m, const struct st_remote_segment *s, const struct st_remote_segment *than)
 {
 	const struct st_branch *b = m->branch;
-	struct st_tip tip = st_kept_tip(m, s), other = st_kept_tip(m, than);
+	struct kp_tip tip = st_kept_tip(m, s), other = st_kept_tip(m, than);
 
 	if (tip.epoch != other.epoch || tip.end != other.end)
-		return st_tip_precedes(other, tip);
+		return kp_tip_precedes(other, tip);
 	if (b != NULL && (rk_uuid_eq(s->id, b->segment) || rk_uuid_eq(than->id, b->segment)))
 		return rk_uuid_eq(s->id, b->segment);
 	return s->end != than->end ? s->end < than->end : st_remote_is_newer(s, than);
@@ -163,7 +137,7 @@ st_branch_read(const struct rk_json *json, struct st_branch *b)
 	for (const struct rk_json *e = rk_json_items(rk_json_get(json, "epochs")); e != NULL; e = e->next) {
 		if (rk_json_item_count(e) != 2 || !number(e->first, INT32_MAX, &value) || !number(e->first->next, OFFSET_MAX, &start))
 			return false;
-		st_branch_inherit(b, (struct st_epoch){ (int32_t)value, start });
+		st_branch_inherit(b, (struct kp_epoch){ (int32_t)value, start });
 	}
 	return rk_uuid_parse(rk_json_text(json, "restoreSegment"), &b->segment) && b->log_start <= b->end
 	    && (p->leader_epoch == 0 || (p->last_epoch < p->leader_epoch && p->leader_epoch <= b->leader_epoch && p->end > 0))

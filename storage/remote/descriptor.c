@@ -125,10 +125,10 @@ st_restore_point_parse(struct rk_str text, struct rk_arena *a, struct st_restore
 bool
 st_restore_point_removes(const struct st_restore_point *p, const struct st_remote_segment *s)
 {
-	int32_t epoch = st_epochs_last(&s->epochs);
+	struct kp_tip tip = { st_epochs_last(&s->epochs), s->end };
 
-	return epoch < p->leader_epoch && s->event_ms <= p->copied_ms
-	    && (epoch != p->last_epoch ? epoch > p->last_epoch : s->end > p->end);
+	return tip.epoch < p->leader_epoch && s->event_ms <= p->copied_ms
+	    && kp_tip_precedes((struct kp_tip){ (int32_t)p->last_epoch, p->end }, tip);
 }
 
 static uint32_t

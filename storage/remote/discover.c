@@ -18,7 +18,7 @@ static struct discovery *
 begin(struct st_remote *r, const struct st_remote_partition *p, struct st_listed_segment listed, st_remote_done *done,
     void *arg)
 {
-	struct st_epoch none = { 0 };
+	struct kp_epoch none = { 0 };
 	const struct st_remote_segment s = { .partition = *p, .id = listed.id, .start = listed.start, .epochs.at = &none };
 	struct discovery *d = st_op_new(r, sizeof *d, &s, done, arg);
 

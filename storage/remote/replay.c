@@ -50,7 +50,7 @@ st_replay_batch(struct st_replay *r, const uint8_t *batch, uint32_t len)
 	if (end > range->to) {
 		range->to = rk_min(range->to, kp_batch_base(batch));
 	} else if (end > range->from) {
-		if (range->epoch >= 0 && st_epoch_jumps(range->epoch, kp_batch_epoch(batch))) {
+		if (range->epoch >= 0 && kp_history_promoted(range->epoch, kp_batch_epoch(batch))) {
 			st_producers_forget_idle(r->table);
 			st_forget_deleted_transactions(r->table, range->log_start, batch);
 		}

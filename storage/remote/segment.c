@@ -40,7 +40,7 @@ st_remote_name_valid(struct rk_str topic)
 bool
 st_remote_segment_valid(const struct st_remote_segment *s)
 {
-	struct st_epoch previous = { -1, -1 };
+	struct kp_epoch previous = { -1, -1 };
 
 	for (uint32_t i = 0; i < s->epochs.count; previous = s->epochs.at[i++])
 		if (s->epochs.at[i].epoch <= previous.epoch || s->epochs.at[i].start <= previous.start)
@@ -58,22 +58,10 @@ st_remote_is_newer(const struct st_remote_segment *s, const struct st_remote_seg
 	return epoch != other ? epoch > other : s->end != than->end ? s->end > than->end : s->event_ms > than->event_ms;
 }
 
-/* Logs that have the same epoch at an offset are equal up to that offset. */
 int64_t
 st_remote_shared_end(const struct st_remote_segment *s, const struct st_epochs *log, int64_t log_end)
 {
-	int64_t end = s->end;
-
-	for (uint32_t i = s->epochs.count; i-- > 0; end = s->epochs.at[i].start) {
-		const struct st_epoch *own = &s->epochs.at[i];
-		const struct st_epoch *same = log->count == 0 ? NULL : bsearch(own, log->at, log->count, sizeof *own, rk_by_i32);
-		if (same == NULL)
-			continue;
-		int64_t shared = rk_min(end, same + 1 < log->at + log->count ? same[1].start : log_end);
-		if (shared > rk_max(own->start, same->start))
-			return rk_max(shared, s->start);
-	}
-	return s->start;
+	return kp_history_fork(st_epochs_history(&s->epochs, s->start, s->end), st_epochs_history(log, 0, log_end)).end;
 }
 
 /* --- Records. Both types have these fields, in different structs. */
@@ -152,13 +140,13 @@ read_segment(struct rk_str body, struct rk_arena *a, struct st_remote_segment *s
 	    || r.end_offset == INT64_MAX || r.remote_log_segment_state != ST_COPY_STARTED)
 		return false;
 	size_t count = (size_t)r.segment_leader_epochs.len;
-	struct st_epoch *e = rk_arena_get(a, count, sizeof *e);
+	struct kp_epoch *e = rk_arena_get(a, count, sizeof *e);
 	if (e == NULL)
 		return false;
 	*s = (struct st_remote_segment){ GET_COMMON(r), .start = r.start_offset, .end = r.end_offset + 1, .epochs.at = e,
 		.max_ms = r.max_timestamp_ms, .bytes = (uint32_t)r.segment_size_in_bytes, .txn_empty = r.txn_index_empty };
 	for (size_t i = 0; i < count; i++)
-		e[i] = (struct st_epoch){ r.segment_leader_epochs.at[i].leader_epoch, r.segment_leader_epochs.at[i].offset };
+		e[i] = (struct kp_epoch){ r.segment_leader_epochs.at[i].leader_epoch, r.segment_leader_epochs.at[i].offset };
 	qsort(e, count, sizeof *e, rk_by_i32);
 	for (size_t i = 0; i < count; i++) /* Kafka also lists epochs without records */
 		if (e[i].start < s->end && (i + 1 == count || e[i].start != e[i + 1].start))

@@ -4,7 +4,6 @@
 #include "src/core/partition/early.h"
 #include "src/core/partition/mark.h"
 #include "src/core/partition/offsets.h"
-#include "src/meta/election/raise.h"
 #include "storage/log/log_in.h"
 #include "tests/core/replica_help.h"
 #include "tests/old_message.h"

@@ -7,7 +7,7 @@ enum { REPLICAS = 3, WAITS = -1, LAST_EPOCH = 7, UNCLEAN_EPOCH = 6 };
 /* Each epoch is { epoch, start }, the newest first. */
 #define LOG(how, high_, end_, ...)                                                                      \
 	.live = true, .log = &(const struct meta_log_report){ .trust = META_LOG_##how, .high = high_, .end = end_, \
-		.epochs = sizeof((struct meta_log_epoch[]){ __VA_ARGS__ }) / sizeof(struct meta_log_epoch), \
+		.epochs = sizeof((struct kp_epoch[]){ __VA_ARGS__ }) / sizeof(struct kp_epoch), \
 		.epoch = { __VA_ARGS__ } }
 #define EMPTY(how, at) \
 	.live = true, .log = &(const struct meta_log_report){ .trust = META_LOG_##how, .high = at, .end = at }

@@ -2,13 +2,14 @@
 #include "base/wary.h"
 #include "protocol/batch.h"
 #include "protocol/gen/create_partitions.h"
+#include "protocol/history.h"
 #include "src/meta/mirror/store.h"
 #include "src/meta/mirror/switched.h"
-#include "storage/log/producers.h"
 #include "tests/meta/mirror_help.h"
 
 #define epoch_of(topic, index) t_partition(topic, index).leader_epoch
 #define expect_state(topic, want) ck_assert_str_eq(meta_mirror_state_name(t_state(topic).state), want)
+enum { JUMP = 1000000 };
 static const struct rk_uuid source_id = { { 7, 7, 7 } };
 
 static void
@@ -157,7 +158,7 @@ START_TEST(only_the_current_leader_raises_its_epoch)
 	ck_assert_int_eq(epoch_of("orders", led), META_MIRROR_EPOCH_MAX);
 	unchanged(POLICY_VIOLATION, t_act(KP_MIRROR_RECOVER, ".*"));
 	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
-	ck_assert_int_eq(t_state("orders").boundary_epoch, META_MIRROR_EPOCH_MAX + META_MIRROR_BOUNDARY_MARGIN);
+	ck_assert_int_eq(t_state("orders").boundary_epoch, kp_history_boundary(META_MIRROR_EPOCH_MAX));
 }
 END_TEST
 
@@ -183,7 +184,7 @@ START_TEST(a_stop_jumps_the_epochs_once_and_outlasts_late_requests)
 	ck_assert_str_eq(order_of(t_batch), "PPS");
 	ck_assert_int_eq(t_state("orders").boundary_epoch, 1300);
 	int32_t epoch = epoch_of("orders", 0), jump = epoch - 1300;
-	ck_assert(jump >= ST_EPOCH_JUMP && jump < ST_EPOCH_JUMP + ST_EPOCH_JUMP / 4);
+	ck_assert(jump >= JUMP && jump < JUMP + JUMP / 4);
 	for (int8_t action = KP_MIRROR_STOP; action <= KP_MIRROR_RECOVER; action++)
 		unchanged(OK, t_act(action, "orders"));
 	unchanged(POLICY_VIOLATION, raise_epoch(led, epoch, epoch + 1));
@@ -231,11 +232,11 @@ START_TEST(a_claimed_topic_is_confirmed_or_released_without_an_epoch_jump)
 	struct kp_update_mirror_topics_req_topics_partitions seen = { .leader_epoch = 1 };
 
 	t_ordinary("orders", 1);
-	expect(OK, t_update(CLAIM, "orders", .source_epoch = 5 * ST_EPOCH_JUMP));
+	expect(OK, t_update(CLAIM, "orders", .source_epoch = 5 * JUMP));
 	ck_assert_str_eq(order_of(t_batch), "SP");
 	unchanged(OK, t_update(CLAIM, "orders"));
 	unchanged(OK, t_act(KP_MIRROR_RESUME, ".*"));
-	unchanged(POLICY_VIOLATION, raise_epoch(0, 1, 5 * ST_EPOCH_JUMP));
+	unchanged(POLICY_VIOLATION, raise_epoch(0, 1, 5 * JUMP));
 	expect_state("orders", "PENDING");
 	expect(OK, t_update(RELEASE, "orders"));
 	ck_assert_str_eq(order_of(t_batch), "PS");
@@ -262,7 +263,7 @@ START_TEST(fail_back_needs_epochs_below_the_boundary)
 	expect(OK, t_act(KP_MIRROR_STOP, ".*"));
 	expect(OK, t_act(KP_MIRROR_START, ".*"));
 	mirror_item item = { KP_UPDATE_FAIL_BACK, .source_topic_id = source_id, .boundary_epoch = epoch_of("orders", 0),
-		.source_epoch = 3 * ST_EPOCH_JUMP };
+		.source_epoch = 3 * JUMP };
 	unchanged(POLICY_VIOLATION, t_update(CLAIM, "orders"));
 	unchanged(POLICY_VIOLATION, t_update_one("orders", item));
 	item.boundary_epoch++;

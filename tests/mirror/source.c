@@ -334,10 +334,10 @@ mirror_start(void)
 void
 mirror_stop(void)
 {
-	int32_t boundary = part("t", 0)->leader_epoch + META_MIRROR_BOUNDARY_MARGIN;
+	int32_t boundary = kp_history_boundary(part("t", 0)->leader_epoch);
 
 	mirror_is((struct meta_mirror_topic){ .state = META_MIRROR_STOPPED, .boundary_epoch = boundary },
-	    boundary + ST_EPOCH_JUMP);
+	    kp_history_promote(boundary, NULL));
 }
 
 void

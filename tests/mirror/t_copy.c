@@ -446,7 +446,7 @@ START_TEST(a_fail_back_drops_only_what_this_cluster_wrote_after_the_copy)
 		ck_assert_int_eq(put(part("t", 0), batch_of(2, i)).err, RK_OK);
 	settle();
 	source_add(batch_of(2, 0));
-	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(1100, NULL);
 	add(3);
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
 	run_ms(500);
@@ -461,7 +461,7 @@ START_TEST(a_fail_back_does_not_cover_a_later_loss_at_the_source)
 	ck_assert_int_eq(put(part("t", 0), batch_of(2, 0)).err, RK_OK);
 	settle();
 	source_add(batch_of(2, 0));
-	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(1100, NULL);
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
 	run_ms(500);
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100, .aligned = true }, -1);
@@ -490,7 +490,7 @@ START_TEST(a_fail_back_keeps_no_records_that_the_source_cannot_confirm)
 		ck_assert_int_eq(put(part("t", 0), batch_of(2, i)).err, RK_OK);
 	settle();
 	add(2);
-	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(1100, NULL);
 	add(3);
 	source.start = 4;
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
@@ -505,7 +505,7 @@ START_TEST(a_source_that_starts_inside_a_batch_at_the_mirrors_end_has_diverged)
 	ck_assert_int_eq(put(part("t", 0), batch_of(3, 0)).err, RK_OK);
 	settle();
 	add(2);
-	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(1100, NULL);
 	add(1);
 	source.start = 3;
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, source.epoch + META_MIRROR_EPOCH_MARGIN);
@@ -646,7 +646,7 @@ END_TEST
 
 START_TEST(a_fail_back_is_not_repeated_when_the_records_have_expired_here)
 {
-	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(1100, NULL);
 	add(3);
 	mirror_is((struct meta_mirror_topic){ .fail_back_epoch = 1100 }, 0);
 	run_ms(500);

@@ -73,11 +73,11 @@ END_TEST
 START_TEST(a_replica_forgets_the_producers_when_it_copies_the_jump)
 {
 	source_add(batch_from(1, 0, 0));
-	source.epoch = ST_EPOCH_JUMP - 1;
+	source.epoch = kp_history_promote(0, NULL) - 1;
 	source_add(batch_from(2, 0, 0));
 	mirror_start();
 	ck_assert_uint_eq(st_producers_count(st_log_producers(part("t", 0)->log)), 2);
-	source.epoch += ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(source.epoch, NULL);
 	source_add(batch_of(1, 0));
 	run_ms(500);
 	ck_assert_uint_eq(st_producers_count(st_log_producers(part("t", 0)->log)), 0);
@@ -143,7 +143,7 @@ START_TEST(a_copied_jump_ends_a_transaction_whose_records_are_deleted)
 	source.start = 1;
 	core_mirror_raise_start(part("t", 0), 1);
 	ck_assert_int_eq(st_log_first_open(part("t", 0)->log), 0);
-	source.epoch = 1100 + ST_EPOCH_JUMP;
+	source.epoch = kp_history_promote(1100, NULL);
 	source_add(batch_from(3, 0, 0));
 	for (int i = 0; i < 2; i++) {
 		run_ms(2000);

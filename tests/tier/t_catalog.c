@@ -4,8 +4,8 @@
 #include "tests/claim.h"
 
 #define EPOCHS(...) \
-	((struct st_epochs){ (struct st_epoch[]){ __VA_ARGS__ }, \
-	    sizeof(struct st_epoch[]){ __VA_ARGS__ } / sizeof(struct st_epoch), 0 })
+	((struct st_epochs){ (struct kp_epoch[]){ __VA_ARGS__ }, \
+	    sizeof(struct kp_epoch[]){ __VA_ARGS__ } / sizeof(struct kp_epoch), 0 })
 
 static const struct st_remote_partition partition = { { "t", 1 }, { { 1 } }, 0 };
 static struct st_catalog catalog;
@@ -407,7 +407,7 @@ record_branch(int64_t generation, int64_t metadata_offset)
 
 START_TEST(a_late_branch_is_void_and_the_current_one_bounds_every_epoch)
 {
-	const int64_t end[] = { 4, 15, 0, 17, 0, INT64_MAX };
+	const int64_t end[] = { 4, 15, 0, 17, 0, 1000 };
 
 	ck_assert_int_eq(record_branch(2, 10), 2);
 	ck_assert_int_eq(record_branch(1, 10), 2);
@@ -415,11 +415,15 @@ START_TEST(a_late_branch_is_void_and_the_current_one_bounds_every_epoch)
 	ck_assert_int_eq(record_branch(3, 10), 3);
 	const struct st_branch *b = st_catalog_history(&catalog, partition.topic_id, 0)->branch;
 	for (int32_t epoch = 0; epoch <= 5; epoch++)
-		ck_assert_int_eq(st_branch_epoch_end(b, epoch), end[epoch]);
+		ck_assert_int_eq(st_kept_tip(&(struct st_kept){ .branch = b },
+		    &(struct st_remote_segment){ .end = 1000, .epochs = EPOCHS({ epoch, 0 }) }).end, end[epoch]);
 	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10 }, { 2, 20 }));
-	ck_assert(st_branch_tip(b, &s).epoch == 1 && st_branch_tip(b, &s).end == 15);
+	struct kp_tip tip = st_kept_tip(&(struct st_kept){ .branch = b }, &s);
+	ck_assert(tip.epoch == 1 && tip.end == 15);
 }
 END_TEST
+
+#define TRUNCATION(epoch, offset, undone) .truncation = { .own_epoch = epoch, .end = offset, .dropped_epoch = undone }
 
 static bool
 ends_at(struct st_kept kept, int32_t epoch, int64_t end)
@@ -427,7 +431,7 @@ ends_at(struct st_kept kept, int32_t epoch, int64_t end)
 	struct st_remote_segment s = copied(10, 30, EPOCHS({ 1, 10 }, { 7, 20 }));
 
 	s.event_ms = 1000;
-	struct st_tip tip = st_kept_tip(&kept, &s);
+	struct kp_tip tip = st_kept_tip(&kept, &s);
 	return tip.epoch == epoch && tip.end == end;
 }
 
@@ -439,11 +443,11 @@ START_TEST(a_mirror_keeps_what_its_branch_and_its_truncation_leave)
 	ck_assert(ends_at((struct st_kept){ .branch = &b, .written_ms = 1000, .below_epoch = 8 }, 1, 18));
 	ck_assert(ends_at((struct st_kept){ .branch = &b, .written_ms = 999 }, 7, 30));
 	ck_assert(ends_at((struct st_kept){ .branch = &b, .below_epoch = 7 }, 7, 30));
-	ck_assert(ends_at((struct st_kept){ .branch = &b, .truncated_epoch = 10, .truncated_end = 12 }, 1, 12));
-	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 10, .truncated_end = 10 }, -1, 10));
-	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 7, .truncated_end = 10 }, 7, 30));
-	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 10, .truncated_end = INT64_MAX, .undone_epoch = 5 }, 1, 20));
-	ck_assert(ends_at((struct st_kept){ .truncated_epoch = 10, .truncated_end = INT64_MAX, .undone_epoch = 1 }, -1, 10));
+	ck_assert(ends_at((struct st_kept){ .branch = &b, TRUNCATION(10, 12, 0) }, 1, 12));
+	ck_assert(ends_at((struct st_kept){ TRUNCATION(10, 10, 0) }, -1, 10));
+	ck_assert(ends_at((struct st_kept){ TRUNCATION(7, 10, 0) }, 7, 30));
+	ck_assert(ends_at((struct st_kept){ TRUNCATION(10, INT64_MAX, 5) }, 1, 20));
+	ck_assert(ends_at((struct st_kept){ TRUNCATION(10, INT64_MAX, 1) }, -1, 10));
 }
 END_TEST
 

@@ -1,6 +1,5 @@
 /* t_state.c - the decisions of a tiered leader that tests/sim/history leaves out. */
 #include "src/tier/history/state.h"
-#include "storage/log/producers.h"
 #include "tests/claim.h"
 
 /* Its log starts and ends at offset 15, and the store has the offsets up to 40. */
@@ -13,8 +12,8 @@ without_files(int32_t leader_epoch)
 
 START_TEST(a_former_mirror_continues_if_its_history_has_later_records)
 {
-	const struct st_branch stop = { .leader_epoch = ST_EPOCH_JUMP, .end = 45 };
-	struct tier_facts f = without_files(ST_EPOCH_JUMP + 1);
+	const struct st_branch stop = { .leader_epoch = kp_history_promote(0, NULL), .end = 45 };
+	struct tier_facts f = without_files(kp_history_promote(0, NULL) + 1);
 
 	f.stopped = true;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
@@ -23,13 +22,13 @@ START_TEST(a_former_mirror_continues_if_its_history_has_later_records)
 	f.stored.end = 40;
 	f.branch = &stop;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
-	ck_assert(!tier_branch_applies(&stop, 2 * ST_EPOCH_JUMP));
+	ck_assert(!tier_branch_applies(&stop, kp_history_promote((int32_t)stop.leader_epoch, NULL)));
 }
 END_TEST
 
 START_TEST(a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_at_its_stop)
 {
-	struct tier_facts f = without_files(ST_EPOCH_JUMP);
+	struct tier_facts f = without_files(kp_history_promote(0, NULL));
 
 	f.stopped = true;
 	f.start = f.log.end = f.stored_start = f.catalog_end = 0;
@@ -48,7 +47,7 @@ START_TEST(a_log_looks_expired_only_if_the_catalog_reaches_its_end)
 	struct tier_facts f = without_files(1);
 
 	f.knowledge = TIER_LOADED;
-	f.stored = (struct st_tip){ -1, 0 };
+	f.stored = (struct kp_tip){ -1, 0 };
 	f.catalog_end = 10;
 	ck_assert_int_eq(tier_decide(&f), TIER_SYNCING);
 	f.catalog_end = 15;
@@ -74,7 +73,7 @@ START_TEST(a_restore_that_the_cluster_metadata_lacks_replaces_no_records)
 	const struct st_branch restored = tier_restored_branch(3, f.stored, 0);
 
 	f.branch = &restored;
-	f.log = (struct st_tip){ 2, 20 };
+	f.log = (struct kp_tip){ 2, 20 };
 	ck_assert(tier_state_serves(tier_decide(&f)));
 	f.restore_epoch = 3;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);

@@ -7,7 +7,7 @@ enum { JSON_MAX = 128 << 20 };
 static struct st_epochs
 keep_epochs(struct cmd_inventory *v, const struct st_epochs *e)
 {
-	struct st_epoch *at = e->count == 0 ? NULL : cmd_inventory_alloc(v, e->count * sizeof *at);
+	struct kp_epoch *at = e->count == 0 ? NULL : cmd_inventory_alloc(v, e->count * sizeof *at);
 
 	if (at == NULL)
 		return (struct st_epochs){0};

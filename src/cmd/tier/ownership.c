@@ -3,7 +3,6 @@
 #include "src/cmd/tier/inventory.h"
 #include "src/config/config.h"
 #include "src/host/host.h"
-#include "src/meta/election/raise.h"
 #include "storage/remote/known_claims.h"
 
 enum { WAIT_MARGIN_MS = 2000, POLLS = 10, DESCRIBE_MS = 15000, RECORD_ARENA = 1 << 20 };
@@ -199,7 +198,7 @@ needs_raise(struct cmd_tier *s, const struct cmd_stored_partition *p, bool ask)
 	const struct kp_describe_tiering_res_topics_partitions *leader = cmd_tier_status(&s->tiering, &id);
 	int32_t min_epoch = (int32_t)rk_min(p->topic->leader_epoch + INT64_C(1), INT32_MAX);
 
-	if (leader == NULL || !meta_epoch_raisable(leader->leader_epoch, min_epoch))
+	if (leader == NULL || kp_history_after_rollback(leader->leader_epoch, min_epoch) == 0)
 		return false;
 	return !ask || cmd_tier_write_mark(s, &id, (struct rk_uuid){{0}},
 	    (struct st_remote_stamp){.mark = ST_MARK_REWOUND, .generation = min_epoch});

@@ -51,7 +51,7 @@ read_manifests(struct cmd_inventory *v, struct cmd_plan *plan)
 }
 
 /* Its last record, without those that a mirror has dropped. */
-static struct st_tip
+static struct kp_tip
 tip_of(const struct cmd_stored_partition *p, const struct st_remote_segment *s)
 {
 	return st_kept_tip(&p->kept, s);

@@ -59,7 +59,8 @@ judge_producer(struct core_partition *p, struct st_log *log, const struct core_a
 	rk_assert(log == p->log);
 	if (kp_batch_producer(a->at) < 0)
 		return RK_OK;
-	enum rk_err retired = a->own || p->leader_epoch < ST_EPOCH_JUMP ? RK_OK : st_log_check_retired(log, a->at, base, ms);
+	enum rk_err retired = a->own || !kp_history_promoted(0, p->leader_epoch) ? RK_OK
+	    : st_log_check_retired(log, a->at, base, ms);
 	if (retired != RK_OK)
 		return retired;
 	enum rk_err err = st_producers_check(st_log_producers(log), a->at, base, ms), why;

@@ -59,13 +59,13 @@ core_jump_prepare(struct core_partition *p)
 {
 	struct st_log *log;
 
-	if (p->leader_epoch < ST_EPOCH_JUMP)
+	if (!kp_history_promoted(0, p->leader_epoch))
 		return RK_OK;
 	rk_assert(p->leads && !core_read_only(p));
 	if (core_open(p, &log) != RK_OK || p->broken)
 		return RK_KAFKA_STORAGE_ERROR;
 	int32_t last = log == NULL ? p->leader_epoch : st_log_record_epoch(log);
-	if (!st_epoch_jumps(last, p->leader_epoch))
+	if (!kp_history_promoted(last, p->leader_epoch))
 		return RK_OK;
 	if (core_of(p)->stopping)
 		return RK_NOT_LEADER_OR_FOLLOWER;
@@ -76,7 +76,7 @@ core_jump_prepare(struct core_partition *p)
 	/* An empty log has forgotten its last epoch, which may have been above the one that markers usually get. */
 	bool unknown = last < 0 && st_log_start(log) == st_log_end(log);
 	while (st_log_first_open(log) >= 0) {
-		enum rk_err err = abort_some(p, unknown ? p->leader_epoch : p->leader_epoch - ST_EPOCH_JUMP);
+		enum rk_err err = abort_some(p, unknown ? p->leader_epoch : kp_history_closing_epoch(p->leader_epoch));
 		if (err != RK_OK)
 			return err;
 		RK_RARE("mirror: a stop aborts open transactions");
@@ -116,7 +116,7 @@ core_jump_schedule(struct core_partition *p)
 {
 	struct core *c = core_of(p);
 
-	if (p->leader_epoch < ST_EPOCH_JUMP || core_jump_scheduled(p))
+	if (!kp_history_promoted(0, p->leader_epoch) || core_jump_scheduled(p))
 		return;
 	rk_list_add(&c->jumps, &p->jump);
 	rk_timer_set(c->timers, &c->jump_timer, rk_now(c->env));

@@ -1,6 +1,6 @@
 /* epoch_jump.h - how a leader ends the mirrored part of its log (doc/internals/mirroring.md#stopping).
  *
- * If its epoch is ST_EPOCH_JUMP or more above that of its last record, the producers in the log are another cluster's.
+ * If a promotion (protocol/history.h) follows its last record, the producers in the log are another cluster's.
  * The leader aborts their open transactions, and forgets them. That depends only on the log and the epoch, so whichever
  * replica leads after a crash repeats what is missing. */
 #ifndef CORE_EPOCH_JUMP_H

@@ -22,7 +22,7 @@ read_epochs(struct st_log *log, struct meta_log_report *r)
 			return false;
 		earlier_end = earlier < 0 ? start : rk_max(start, rk_min(earlier_end, end));
 		if (earlier_end < end)
-			r->epoch[r->epochs++] = (struct meta_log_epoch){ epoch, earlier_end };
+			r->epoch[r->epochs++] = (struct kp_epoch){ epoch, earlier_end };
 	}
 	return true;
 }
@@ -75,7 +75,7 @@ claim_later_epoch(const struct core_partition *p, struct meta_log_report *r)
 		r->epochs = (int32_t)rk_min(r->epochs + 1, META_REPORT_EPOCHS);
 		memmove(r->epoch + 1, r->epoch, (size_t)(r->epochs - 1) * sizeof *r->epoch);
 	}
-	r->epoch[0] = (struct meta_log_epoch){ b.epoch, b.base };
+	r->epoch[0] = (struct kp_epoch){ b.epoch, b.base };
 }
 
 /* A log that has not been opened since a clean shutdown ends at its recovery point. */

@@ -7,7 +7,6 @@
 #include "src/core/replication/replica.h"
 #include "src/core/replication/tiering.h"
 #include "storage/integrity/aside.h"
-#include "storage/log/producers.h"
 #include "storage/tiered/tiered.h"
 
 void
@@ -202,7 +201,7 @@ core_mirror_history(const struct core_partition *p)
 
 	if (m != NULL)
 		return (int32_t)rk_max(epoch, rk_max(m->boundary_epoch, m->fail_back_epoch));
-	return (int32_t)rk_max(epoch, p->leader_epoch / ST_EPOCH_JUMP * ST_EPOCH_JUMP); /* it was restored or stopped */
+	return (int32_t)rk_max(epoch, kp_history_promotion_floor(p->leader_epoch));
 }
 
 bool

@@ -3,16 +3,14 @@
 #include "src/core/inside.h"
 #include "src/core/replication/feed.h"
 #include "src/core/replication/replica.h"
-#include "src/meta/election/raise.h"
 #include "storage/recovery/epochs_check.h"
 
-/* A mirror raises its own epochs. A raise must not look like an epoch jump, which aborts transactions: no checksum
- * covers the epoch of a batch. */
+/* A mirror raises its own epochs. */
 static bool
 needs_raise(const struct core_partition *p, int32_t min_epoch)
 {
 	return min_epoch > rk_max(p->leader_epoch, p->min_epoch) && !p->epoch_conceded && !core_read_only(p)
-	    && meta_epoch_raisable(p->leader_epoch, min_epoch);
+	    && kp_history_after_rollback(p->leader_epoch, min_epoch) > 0;
 }
 
 bool

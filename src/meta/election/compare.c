@@ -3,30 +3,29 @@
 
 /* --- two logs */
 
-static int64_t
-epoch_end(const struct meta_log_report *log, int32_t index)
-{
-	return index == 0 ? log->end : log->epoch[index - 1].start;
-}
-
 /* The report says nothing about earlier offsets. */
 static int64_t
 reported_from(const struct meta_log_report *log)
 {
-	return epoch_end(log, log->epochs);
+	return log->epochs == 0 ? log->end : log->epoch[log->epochs - 1].start;
+}
+
+static struct kp_history
+history_of(const struct meta_log_report *log, struct kp_epoch entry[META_REPORT_EPOCHS])
+{
+	for (int32_t i = 0; i < log->epochs; i++)
+		entry[i] = log->epoch[log->epochs - 1 - i];
+	return (struct kp_history){ KP_HISTORY_REPORT, (uint32_t)log->epochs, entry, reported_from(log), .end = log->end };
 }
 
 /* The offset from which the log has records that the other one is not known to have. */
 static int64_t
 differs_from(const struct meta_log_report *log, const struct meta_log_report *other)
 {
-	int64_t start = reported_from(log);
+	struct kp_epoch entry[2][META_REPORT_EPOCHS];
 
-	for (int32_t i = 0; i < log->epochs; i++)
-		for (int32_t k = 0; k < other->epochs; k++)
-			if (log->epoch[i].epoch == other->epoch[k].epoch)
-				return rk_max(start, rk_min(epoch_end(log, i), epoch_end(other, k)));
-	return other->epochs == 0 ? rk_max(start, other->end) : start;
+	return other->epochs == 0 ? rk_max(reported_from(log), other->end)
+	    : kp_history_fork(history_of(log, entry[0]), history_of(other, entry[1])).end;
 }
 
 bool

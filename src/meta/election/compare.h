@@ -14,6 +14,7 @@
  * These functions are pure. */
 #ifndef META_COMPARE_H
 #define META_COMPARE_H
+#include "protocol/history.h"
 
 #define META_ELECTION_FEATURE "rookery.election.version" /* registered by brokers that report logs; never finalized */
 
@@ -35,10 +36,8 @@ struct meta_log_report {
 	int64_t former_high; /* if above end: the log is a partial copy, and replaces one that was committed up to here */
 	bool incomplete;     /* the replica lacks segments, and is offline. The report describes the last record that it had */
 	bool continues;      /* the log has a committed batch at end, whose leader epoch is in doubt */
-	struct meta_log_epoch {
-		int32_t epoch;
-		int64_t start; /* not below the log start */
-	} epoch[META_REPORT_EPOCHS]; /* the last leader epochs that have records, the newest first */
+	/* The last leader epochs that have records, the newest first. None begins below the log start. */
+	struct kp_epoch epoch[META_REPORT_EPOCHS];
 	/* The controller derives these from the partition's record. */
 	bool current;        /* the log has records of the partition's last leader */
 	bool before_unclean; /* it has records, and all of them precede the latest unclean election */

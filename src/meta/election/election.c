@@ -24,7 +24,6 @@
  * leaves it in the ELR.) */
 #include "src/meta/election/election.h"
 #include "base/logging/rare.h"
-#include "storage/log/producers.h"
 
 struct work {
 	const struct meta_election_rules *rules;
@@ -343,9 +342,9 @@ contending_log(const struct work *w, int32_t id)
 		return NULL;
 	*log = *reported;
 	log->continues &= !w->unclean;
-	/* The markers with which a leader ends a mirror's transactions precede the jump to its own epoch. */
+	/* A leader ends a mirror's transactions with markers in its closing epoch. */
 	log->current = log->epochs > 0
-	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == led_epoch - ST_EPOCH_JUMP);
+	    && (log->epoch[0].epoch == led_epoch || log->epoch[0].epoch == kp_history_closing_epoch(led_epoch));
 	log->before_unclean = log->epochs > 0 && log->epoch[0].epoch < w->old->unclean_epoch;
 	return log;
 }

@@ -1,7 +1,6 @@
 /* report_log_ends.c - ReportLogEnds: stores a broker's reports, and plans the elections that they allow. */
 #include "base/logging/rare.h"
 #include "protocol/gen/report_log_ends.h"
-#include "src/meta/election/raise.h"
 #include "src/meta/election/reports.h"
 #include "src/meta/image.h"
 
@@ -9,7 +8,7 @@
 static bool
 parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report *log)
 {
-	struct meta_log_epoch later = { INT32_MAX, in->end_offset };
+	struct kp_epoch later = { INT32_MAX, in->end_offset };
 
 	if (in->trust < META_LOG_LOST || in->trust > META_LOG_TRUSTED || in->epochs.len > META_REPORT_EPOCHS
 	    || in->high_watermark < 0 || in->high_watermark > in->end_offset || in->log_start > in->end_offset
@@ -19,7 +18,7 @@ parse(const struct kp_report_log_ends_req_partitions *in, struct meta_log_report
 		.end = in->end_offset, .start = in->log_start, .deleted = in->deleted_below, .former_high = in->former_high,
 		.incomplete = in->incomplete, .continues = in->continues };
 	for (int32_t i = 0; i < in->epochs.len; i++) {
-		struct meta_log_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset };
+		struct kp_epoch e = { in->epochs.at[i].epoch, in->epochs.at[i].start_offset };
 		if (e.epoch > later.epoch || e.start >= later.start || e.start < 0)
 			return false;
 		log->epoch[log->epochs++] = later = e;
@@ -40,19 +39,22 @@ plan_raises(struct meta_plan *p, const struct kp_report_log_ends_req *q, const s
 	for (int32_t i = 0; i < q->outdated.len; i++, rk_arena_reset(p->work)) {
 		const struct kp_report_log_ends_req_outdated *in = &q->outdated.at[i];
 		if (!meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r)
-		    || !meta_has(r.replicas.at, r.replicas.len, q->broker_id) || !meta_epoch_raisable(r.leader_epoch, in->min_epoch))
+		    || !meta_has(r.replicas.at, r.replicas.len, q->broker_id))
+			continue;
+		int32_t raised = kp_history_after_rollback(r.leader_epoch, in->min_epoch);
+		if (raised == 0)
 			continue;
 		RK_RARE("controller: a leader epoch that has gone back is raised");
 		if (meta_topic_of(&p->view, in->topic_id, &topic))
 			rk_say(logged ? RK_DEBUG : RK_WARN, "%.*s-%d: raising the leader epoch from %d to %d, because broker %d knows "
 			    "records of a later epoch. If the cluster metadata was restored from a backup, repeat the later changes of "
 			    "topics, configs and ACLs.", (int)topic.name.len, topic.name.at, r.partition_id, r.leader_epoch,
-			    in->min_epoch + META_RAISE_MARGIN, q->broker_id);
+			    raised, q->broker_id);
 		logged = true;
 		meta_plan_change_each(p, &(struct meta_place_of){ in->topic_id, in->partition_index }, 1, &depose);
 		if (!meta_partition(&p->view, in->topic_id, in->partition_index, p->work, &r))
 			return; /* the arena is exhausted */
-		r.leader_epoch = r.raised_epoch = in->min_epoch + META_RAISE_MARGIN;
+		r.leader_epoch = r.raised_epoch = raised;
 		r.partition_epoch += r.partition_epoch < INT32_MAX;
 		meta_plan_add(p, KP_PARTITION_RECORD, &r);
 	}

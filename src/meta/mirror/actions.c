@@ -4,6 +4,7 @@
 #include "base/logging/rare.h"
 #include "base/set.h"
 #include "protocol/gen/alter_mirror.h"
+#include "protocol/history.h"
 #include "protocol/mirror.h"
 #include "src/config/family/mistakes.h"
 #include "src/meta/mirror/patterns.h"
@@ -11,7 +12,6 @@
 #include "src/meta/mirror/store.h"
 #include "src/meta/mirror/switched.h"
 #include "src/meta/own_configs.h"
-#include "storage/log/producers.h"
 
 #define FAIL(...) META_MIRROR_FAIL(a->p->arena, why, __VA_ARGS__)
 
@@ -97,7 +97,7 @@ decide(struct action *a, struct change *c)
 	if (action == KP_MIRROR_RECOVER && c->previous == META_MIRROR_PAUSED) /* a resume must not find a stored consent */
 		return true;
 	int32_t highest = meta_mirror_highest_epoch(a->p, &c->topic);
-	if (highest >= (action == KP_MIRROR_STOP ? INT32_MAX - 3 * ST_EPOCH_JUMP : META_MIRROR_EPOCH_MAX))
+	if (action == KP_MIRROR_STOP ? kp_history_boundary(highest) < 0 : highest >= META_MIRROR_EPOCH_MAX)
 		return false;
 	if (action == KP_MIRROR_RECOVER) {
 		RK_RARE("mirror: a topic is recovered");
@@ -109,9 +109,9 @@ decide(struct action *a, struct change *c)
 	}
 	c->to.state = META_MIRROR_STOPPED;
 	c->to.unconfirmed = a->copies_configs && c->previous == META_MIRROR_PAUSED;
-	c->to.boundary_epoch = highest + META_MIRROR_BOUNDARY_MARGIN;
+	c->to.boundary_epoch = kp_history_boundary(highest);
 	c->to.fail_back_epoch = c->to.accept_loss_epoch = c->to.recover_epoch = 0;
-	c->epoch = meta_mirror_stop_epoch(a->p, &c->to);
+	c->epoch = kp_history_promote(c->to.boundary_epoch, a->p->cluster_id);
 	return true;
 }
 

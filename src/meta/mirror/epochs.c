@@ -1,9 +1,9 @@
 /* epochs.c - raises the leader epochs of mirror topics. A PartitionChangeRecord can only add one to the epoch, so the
  * whole PartitionRecord is written again. */
 #include "protocol/gen/update_mirror_topics.h"
+#include "protocol/history.h"
 #include "protocol/mirror.h"
 #include "src/meta/mirror/store.h"
-#include "storage/log/producers.h"
 
 int32_t
 meta_mirror_highest_epoch(struct meta_plan *p, const struct meta_topic *topic)
@@ -19,24 +19,13 @@ meta_mirror_highest_epoch(struct meta_plan *p, const struct meta_topic *topic)
 	return highest;
 }
 
-/* Two standbys of one source must not choose the same epoch. The records of one's undone stop stay in its remote
- * storage, and would pass for those that it later copies from the other. */
-int32_t
-meta_mirror_stop_epoch(const struct meta_plan *p, const struct meta_mirror_topic *t)
-{
-	uint64_t hash = p->cluster_id == NULL ? 0 : rk_hash(p->cluster_id, strlen(p->cluster_id), 0);
-	int64_t jump = ST_EPOCH_JUMP + (int64_t)(hash % (ST_EPOCH_JUMP / 4));
-
-	return (int32_t)rk_min(t->boundary_epoch + jump, INT32_MAX - ST_EPOCH_JUMP);
-}
-
 /* In a stopped topic, the epochs below the boundary are the source's, also in a partition that it never mirrored. */
 int32_t
 meta_mirror_first_epoch(const struct meta_plan *p, struct rk_uuid topic)
 {
 	struct meta_mirror_topic t;
 
-	return meta_mirror_topic(&p->view, topic, &t) ? meta_mirror_stop_epoch(p, &t) : 0;
+	return meta_mirror_topic(&p->view, topic, &t) ? kp_history_promote(t.boundary_epoch, p->cluster_id) : 0;
 }
 
 void

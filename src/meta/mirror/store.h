@@ -112,7 +112,6 @@ void meta_alter_mirrored_configs(struct meta_plan *, const struct kp_incremental
 
 /* --- epochs.c */
 int32_t meta_mirror_highest_epoch(struct meta_plan *, const struct meta_topic *); /* of its partitions; at least 0 */
-int32_t meta_mirror_stop_epoch(const struct meta_plan *, const struct meta_mirror_topic *);
 int32_t meta_mirror_first_epoch(const struct meta_plan *, struct rk_uuid topic);  /* of a partition that a user adds */
 void meta_mirror_plan_epoch(struct meta_plan *, struct kp_partition_record *, int32_t epoch);
 /* Raises each partition's leader epoch by one, or to at_least if that is higher. */

@@ -5,10 +5,10 @@
  * still read records that will be dropped, so its next commits are stale too. An offset that could not be deleted or
  * lowered by then stays stale while none of the group's offsets moves. Digests of these groups replace the note, for
  * the next coordinator. So do those of groups that have inherited copies, but are not synced. */
+#include "protocol/history.h"
 #include "src/meta/mirror/switched.h"
 #include "src/coord/group/mirrored.h"
 #include "src/mirror/sync/round.h"
-#include "storage/log/producers.h"
 
 enum { ITEMS_PER_REQUEST = 1000 };
 enum { NAMES_MAX = META_MIRROR_STALE_GROUPS_MAX / 2 }; /* the rest of the list is for the groups that are synced */
@@ -125,7 +125,7 @@ mirror_sync_find_switched(struct sync_round *r)
 		r->mirror->searched_generation = 0;
 }
 
-/* Each stop raises the leader epoch by a jump, so an older truncation belongs to an earlier switch. */
+/* A truncation before the latest stop belongs to an earlier switch. */
 static int64_t
 undone_from(struct sync_round *r, const struct sync_offset *o)
 {
@@ -133,7 +133,7 @@ undone_from(struct sync_round *r, const struct sync_offset *o)
 
 	if ((o->local.epoch >= 0 && o->local.epoch < o->topic->state.undo_epoch)
 	    || !meta_partition(&r->view, o->topic->id, o->partition, &r->arena, &p) || p.truncation_epoch == 0
-	    || p.leader_epoch - p.truncation_epoch >= ST_EPOCH_JUMP)
+	    || kp_history_promoted(p.truncation_epoch, p.leader_epoch))
 		return INT64_MAX;
 	return p.truncation_offset;
 }

@@ -13,7 +13,7 @@ lost_election(const struct core_partition *p, int32_t epoch)
 {
 	const struct st_branch *b = tier_branch(p->tier);
 
-	return epoch < p->lineage->unclean_epoch && !st_epoch_jumps(epoch, p->leader_epoch)
+	return epoch < p->lineage->unclean_epoch && !kp_history_promoted(epoch, p->leader_epoch)
 	    && (b == NULL || epoch >= b->restore.leader_epoch);
 }
 
@@ -39,7 +39,7 @@ abandoned_from(struct core_partition *p, const struct st_epochs *epochs, const s
 		return s->end;
 	int32_t successor = from < core_end(p) ? st_epochs_at(epochs, from) : p->leader_epoch;
 	if (successor > last)
-		return st_epoch_jumps(last, successor) ? s->end : from;
+		return kp_history_promoted(last, successor) ? s->end : from;
 	return lost_election(p, last) && !is_in_chain(p->tier, s) ? from : s->end;
 }
 
@@ -111,7 +111,7 @@ is_given_up(const struct tier_replica *r, const struct st_remote_segment *s)
 	int32_t last = st_epochs_last(&s->epochs);
 
 	return s->state > ST_COPY_FINISHED || (b != NULL && last < b->restore.leader_epoch)
-	    || st_epoch_jumps(last, r->at->leader_epoch) || core_read_only(r->at);
+	    || kp_history_promoted(last, r->at->leader_epoch) || core_read_only(r->at);
 }
 
 int64_t
@@ -142,12 +142,8 @@ tier_outlives_log_start(const struct tier_replica *r, const struct st_remote_seg
 	int32_t last = st_epochs_last(&s->epochs);
 
 	if (b == NULL || last >= b->leader_epoch || is_given_up(r, s)
-	    || (b->epochs > 0 && s->end <= st_branch_epoch_end(b, last)))
-		return false;
-	int64_t newer_start = b->end;
-	for (uint32_t i = b->epochs; i-- > 0 && b->epoch[i].epoch > last;)
-		newer_start = b->epoch[i].start;
-	if (core_start(r->at) > newer_start)
+	    || (b->epochs > 0 && kp_history_contains(st_branch_history(b), (struct kp_tip){ last, s->end }))
+	    || core_start(r->at) > kp_history_epoch_end(st_branch_history(b), last).end)
 		return false;
 	const struct st_rules rules = core_shared_retention(r->at);
 	return !rules.delete_old || rules.retention_ms < 0 || core_configs_outdated(r->tier->core)
@@ -195,7 +191,7 @@ accept_request(struct tier_replica *r, const struct st_remote_segment *s)
 	struct core_partition *p = r->at;
 	struct st_branch *b = r->resume.chosen = rk_new(struct st_branch);
 
-	*b = tier_restored_branch(p->leader_epoch, (struct st_tip){ st_epochs_last(&s->epochs), s->end },
+	*b = tier_restored_branch(p->leader_epoch, (struct kp_tip){ st_epochs_last(&s->epochs), s->end },
 	    rk_max(r->resume.request.log_start, core_start(p)));
 	b->segment = s->id;
 	for (uint32_t i = 0; i < s->epochs.count; i++)

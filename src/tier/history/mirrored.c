@@ -5,7 +5,6 @@
 #include "base/logging/rare.h"
 #include "src/core/partition/offsets.h"
 #include "src/tier/history/history.h"
-#include "storage/log/producers.h"
 
 /* A stopped topic's own branches are chosen in stored.c. A later epoch than the leader's is from before a rollback. */
 static bool
@@ -33,10 +32,9 @@ tier_mirrored(const struct tier_replica *r, const struct tier_descriptor *d)
 		kept.branch = h->branch;
 	if (d != NULL && d->dropped_below > 0 && is_mirrored(p, &d->branch) && is_later(&d->branch, kept.branch))
 		kept = (struct st_kept){ .branch = &d->branch, .written_ms = d->written_ms, .below_epoch = d->dropped_below };
-	if (p->topic->mirror != NULL && p->lineage->truncation.epoch > (kept.branch == NULL ? 0 : kept.branch->leader_epoch)) {
-		kept.truncated_epoch = p->lineage->truncation.epoch;
-		kept.truncated_end = p->lineage->truncation.offset;
-	}
+	const struct core_truncation *t = &p->lineage->truncation;
+	if (p->topic->mirror != NULL && t->epoch > st_branch_history(kept.branch).own_epoch)
+		kept.truncation = (struct kp_history){ .end = t->offset, .own_epoch = t->epoch };
 	return kept;
 }
 
@@ -48,10 +46,10 @@ may_be_lost(const struct core_partition *p, const struct st_kept *kept, const st
 	int64_t branch_end = kept->branch == NULL ? 0 : kept->branch->end;
 	int32_t undo_epoch = p->topic->mirror->undo_epoch;
 
-	if (f->log.end < (kept->truncated_epoch > 0 ? t->offset : branch_end) || (f->partial && f->alone))
+	if (f->log.end < (kept->truncation.own_epoch > 0 ? t->offset : branch_end) || (f->partial && f->alone))
 		return true;
 	return f->log.end == 0 && (t->epoch <= 0 || f->unclean_epoch > t->epoch || (f->suspects_loss && f->alone)
-	    || (undo_epoch > 0 && undo_epoch < kept->truncated_epoch && branch_end == 0));
+	    || (undo_epoch > 0 && undo_epoch < kept->truncation.own_epoch && branch_end == 0));
 }
 
 /* An earlier release copies segments without extending the branch, and only its descriptor shows that it has led.
@@ -67,15 +65,15 @@ tier_mirrored_at_most(const struct tier_replica *r, const struct tier_descriptor
 	if (p->topic->mirror == NULL || (d != NULL && (d->dropped_below >= 0 || d->leader_epoch < latest))
 	    || !may_be_lost(p, &kept, f))
 		return kept;
-	if (d == NULL && kept.truncated_epoch == 0) /* the branch may have another standby's epochs among the undone ones */
+	if (d == NULL && kept.truncation.own_epoch == 0) /* another standby's epochs may lie among the undone ones */
 		return (struct st_kept){ 0 };
-	struct st_kept all = { .truncated_epoch = p->lineage->truncation.epoch, .truncated_end = INT64_MAX,
-		.undone_epoch = p->topic->mirror->undo_epoch };
-	if (all.undone_epoch == 0 && b != NULL && b->epochs > 0) { /* a fail-back resets undo_epoch */
-		all.truncated_epoch = (int32_t)b->leader_epoch;
-		all.undone_epoch = (int32_t)rk_min((int64_t)b->epoch[b->epochs - 1].epoch + ST_EPOCH_JUMP, INT32_MAX);
+	struct kp_history all = { .end = INT64_MAX, .own_epoch = p->lineage->truncation.epoch,
+		.dropped_epoch = p->topic->mirror->undo_epoch };
+	if (all.dropped_epoch == 0 && b != NULL && b->epochs > 0) { /* a fail-back resets undo_epoch */
+		all.own_epoch = (int32_t)b->leader_epoch;
+		all.dropped_epoch = kp_history_promote(b->epoch[b->epochs - 1].epoch, NULL);
 	}
-	return all;
+	return (struct st_kept){ .truncation = all };
 }
 
 /* The operator may want a history back that an election has abandoned, but none from before an epoch jump. */
@@ -85,7 +83,7 @@ tier_described_branch(const struct tier_replica *r, int64_t *dropped_below)
 	const struct st_branch *kept = core_read_only(r->at) ? tier_mirrored(r, NULL).branch : NULL, *b = tier_branch(r);
 
 	*dropped_below = kept != NULL ? kept->leader_epoch
-	    : b != NULL && !core_read_only(r->at) ? rk_max(b->leader_epoch - ST_EPOCH_JUMP + 1, 0) : 0;
+	    : b != NULL && !core_read_only(r->at) ? rk_max(kp_history_closing_epoch((int32_t)b->leader_epoch) + 1, 0) : 0;
 	return kept ?: b;
 }
 
@@ -118,7 +116,7 @@ covers_copies(const struct tier_replica *r, const struct st_branch *b)
 
 	if (b == NULL || end <= core_start(r->at) || (b->leader_epoch == r->at->leader_epoch && end <= b->end))
 		return true;
-	return end <= st_branch_epoch_end(b, st_log_epoch_at(r->at->log, end - 1));
+	return kp_history_contains(st_branch_history(b), (struct kp_tip){ st_log_epoch_at(r->at->log, end - 1), end });
 }
 
 /* Segments beyond the branch may be an earlier release's, unless a truncation explains them and no loss followed. */
@@ -138,12 +136,13 @@ record_markers(struct tier_replica *r)
 {
 	struct core_partition *p = r->at;
 	const struct st_branch *b = tier_branch(r);
+	int32_t closing_epoch = kp_history_closing_epoch(p->leader_epoch);
 
-	if (b == NULL || b->leader_epoch != p->leader_epoch || p->leader_epoch < ST_EPOCH_JUMP || b->restore.leader_epoch > 0)
+	if (b == NULL || b->leader_epoch != p->leader_epoch || closing_epoch < 0 || b->restore.leader_epoch > 0)
 		return true;
 	struct st_local_segment next = st_log_segment_at(p->log, r->chain.copied_end);
 	if (next.active || next.end <= rk_max(b->end, core_start(p)) || next.end > p->high
-	    || st_log_epoch_at(p->log, next.end - 1) != p->leader_epoch - ST_EPOCH_JUMP)
+	    || st_log_epoch_at(p->log, next.end - 1) != closing_epoch)
 		return true;
 	tier_record_log(r, &(const struct tier_facts){ .leader_epoch = p->leader_epoch, .branch = b, .start = core_start(p),
 	    .log = { -1, next.end } });
@@ -163,11 +162,11 @@ tier_record_mirrored(struct tier_replica *r)
 	const struct tier_facts f = { .leader_epoch = p->leader_epoch, .start = core_start(p), .log = { -1, core_end(p) } };
 	/* An empty log may be lost, and must then change neither the branch nor the descriptor. */
 	bool empty = f.start == f.log.end;
-	if (kept.truncated_epoch == 0 && empty)
+	if (kept.truncation.own_epoch == 0 && empty)
 		return kept.branch == NULL || stored_end(r, kept.branch) <= f.log.end;
-	if (kept.truncated_epoch == 0 && covers_copies(r, kept.branch))
+	if (kept.truncation.own_epoch == 0 && covers_copies(r, kept.branch))
 		return true;
-	if (!empty || (r->resume.truncated_epoch == kept.truncated_epoch && f.log.end >= kept.truncated_end)) {
+	if (!empty || (r->resume.truncated_epoch == kept.truncation.own_epoch && f.log.end >= kept.truncation.end)) {
 		RK_RARE("tier: a mirror records its history");
 		tier_record_log(r, &f);
 	}

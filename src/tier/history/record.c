@@ -14,24 +14,22 @@ tier_departs(struct tier_replica *r, const struct st_branch *b)
 {
 	const struct st_history *h = tier_history(r);
 	const struct tier_chain *c = h == NULL ? NULL : tier_chain(r);
-	int32_t epoch = -1;
-	int64_t end = 0;
 
 	if (c == NULL)
 		return h != NULL && r->at->log == NULL && h->count > 0;
-	const struct st_epochs *epochs = st_log_epochs(r->at->log);
-	int64_t log_end = st_log_end(r->at->log);
-	if (b != NULL)
-		st_epochs_end(epochs, (int32_t)b->leader_epoch - 1, log_end, &epoch, &end);
-	if (epoch >= 0 && end > rk_max(c->key.start, st_branch_epoch_end(b, epoch)))
+	const struct kp_history log = st_epochs_history(st_log_epochs(r->at->log), c->key.start, st_log_end(r->at->log));
+	const struct kp_history branch = st_branch_history(b);
+	struct kp_tip inherited = kp_history_epoch_end(log, branch.own_epoch - 1);
+	if (inherited.epoch >= 0 && inherited.end > log.start && !kp_history_contains(branch, inherited))
 		return true;
 	if (h->count == c->count && !c->partial)
 		return false;
 	rk_list_each(&h->entries, m) {
 		const struct st_remote_segment *s = &rk_of(m, struct st_catalog_entry, link)->segment;
-		struct st_tip tip = st_branch_tip(b, s);
+		const struct kp_history segment = st_epochs_history(&s->epochs, s->start, s->end);
+		struct kp_tip tip = kp_history_fork(segment, branch);
 		if (s->state <= ST_COPY_FINISHED && tip.epoch >= 0 && tip.epoch < r->at->leader_epoch
-		    && tip.end > rk_max(c->key.start, st_remote_shared_end(s, epochs, log_end)))
+		    && tip.end > rk_max(log.start, kp_history_fork(segment, log).end))
 			return true;
 	}
 	return false;

@@ -171,7 +171,7 @@ tier_resume_install(struct tier_replica *r, int64_t start, int64_t end, const st
 		return err;
 	r->resume.unusable = false;
 	log_replacement(r, former_start, former_end);
-	if (r->resume.restored_end == 0 && !st_epoch_jumps(st_epochs_at(epochs, end - 1), p->leader_epoch)) {
+	if (r->resume.restored_end == 0 && !kp_history_promoted(st_epochs_at(epochs, end - 1), p->leader_epoch)) {
 		RK_RARE("tier: a leader without a log continues from the store");
 		rk_say(RK_WARN, "%s-%d: this leader had no log, so it continues from remote storage at offset %" PRId64 ". Later "
 		    "records that were not copied are lost, and new records reuse their offsets.", p->topic->name.at, p->index, end);

@@ -1,14 +1,13 @@
 /* state.c - see state.h. */
 #include "src/tier/history/state.h"
-#include "storage/log/producers.h"
 
 /* --- Branches */
 
-/* An epoch jump begins a history of its own, which a mirror or the restore of the topic has chosen. */
+/* A promotion continues from the records that a mirror or the restore of the topic has chosen. */
 static bool
 applies(int64_t epoch, int32_t leader_epoch)
 {
-	return epoch > 0 && epoch <= leader_epoch && !st_epoch_jumps((int32_t)epoch, leader_epoch);
+	return epoch > 0 && epoch <= leader_epoch && !kp_history_promoted((int32_t)epoch, leader_epoch);
 }
 
 bool
@@ -19,7 +18,7 @@ tier_branch_applies(const struct st_branch *b, int32_t leader_epoch)
 
 /* No leader appends a record from the restore's epoch on before its log has followed the restore. */
 static bool
-follows(struct st_tip log, const struct st_restore_point *p)
+follows(struct kp_tip log, const struct st_restore_point *p)
 {
 	if (log.epoch < 0)
 		return log.end >= p->end;
@@ -39,7 +38,7 @@ tier_next_branch(const struct tier_facts *f, enum tier_state state)
 {
 	struct st_branch b = f->branch != NULL ? *f->branch : (struct st_branch){ 0 };
 	bool continues = state == TIER_CONTINUING;
-	struct st_tip tip = continues ? f->stored : f->log;
+	struct kp_tip tip = continues ? f->stored : f->log;
 
 	b.leader_epoch = f->leader_epoch;
 	b.log_start = continues ? f->stored_start : f->start;
@@ -55,7 +54,7 @@ tier_next_branch(const struct tier_facts *f, enum tier_state state)
 }
 
 struct st_branch
-tier_restored_branch(int32_t leader_epoch, struct st_tip tip, int64_t log_start)
+tier_restored_branch(int32_t leader_epoch, struct kp_tip tip, int64_t log_start)
 {
 	rk_assert(tip.epoch < leader_epoch && log_start <= tip.end);
 	return (struct st_branch){ .leader_epoch = leader_epoch, .log_start = log_start, .end = tip.end,
@@ -79,7 +78,7 @@ is_vouched_for(const struct tier_facts *f)
 static bool
 is_restored_topic(const struct tier_facts *f)
 {
-	return f->leader_epoch >= ST_EPOCH_JUMP && !f->stopped;
+	return kp_history_promoted(0, f->leader_epoch) && !f->stopped;
 }
 
 /* Empty followers join a mirror's leader that has lost its log, so they prove nothing after the stop. */
@@ -150,7 +149,7 @@ must_replace(const struct tier_facts *f)
 		return end > f->log.end;
 	if (tier_lacks_restore(f)) /* unless the history is gone, as after tiering was disabled */
 		return end >= f->branch->restore.end;
-	return f->stored.end > f->stored_start ? st_tip_precedes(f->log, f->stored) : end > f->log.end;
+	return f->stored.end > f->stored_start ? kp_tip_precedes(f->log, f->stored) : end > f->log.end;
 }
 
 /* A segment from the election's epoch on shows its history as well as a branch does. */
@@ -160,7 +159,7 @@ is_history_unknown(const struct tier_facts *f)
 	int64_t known = rk_max(f->stored.epoch, f->branch != NULL ? f->branch->leader_epoch : 0);
 
 	return applies(f->served_unclean_epoch, f->leader_epoch) && f->served_unclean_epoch > known
-	    && f->served_unclean_epoch < f->leader_epoch && !st_epoch_jumps(f->stored.epoch, f->leader_epoch);
+	    && f->served_unclean_epoch < f->leader_epoch && !kp_history_promoted(f->stored.epoch, f->leader_epoch);
 }
 
 /* A log changes only after its new history is durable, so that any later leader completes the change. */
@@ -172,7 +171,7 @@ replace(const struct tier_facts *f)
 
 	if (f->stored.end > f->stored_start && is_history_unknown(f))
 		return TIER_UNDECIDED;
-	if (!recorded && f->stored.end > f->stored_start && !st_epoch_jumps(f->stored.epoch, f->leader_epoch))
+	if (!recorded && f->stored.end > f->stored_start && !kp_history_promoted(f->stored.epoch, f->leader_epoch))
 		return f->fenced ? TIER_FENCED : TIER_CONTINUING;
 	return f->unsaved ? TIER_SAVING : f->unusable ? TIER_UNUSABLE : TIER_REBUILDING;
 }

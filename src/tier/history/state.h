@@ -43,13 +43,13 @@ struct tier_facts {
 	bool mirror, stopped; /* a mirror writes the topic; one did */
 
 	int64_t start;
-	struct st_tip log;  /* with TIER_ELECTED, only its end */
+	struct kp_tip log;  /* with TIER_ELECTED, only its end */
 	bool complete;      /* it has caught up with a leader in this process, and was then elected cleanly */
 	bool partial;       /* it may be the copy of an unfinished move */
 	bool suspects_loss; /* the broker has lost some log, or the catalog some record */
 
 	const struct st_branch *branch; /* that tier_branch_applies to; or NULL */
-	struct st_tip stored;           /* the last record of that history in the store; its end is 0 if there is none */
+	struct kp_tip stored;           /* the last record of that history in the store; its end is 0 if there is none */
 	int64_t stored_start;           /* the log start to continue with */
 	int64_t catalog_end;            /* of any segment that the catalog has seen */
 	bool departs;                   /* the log lacks a stored record of that history, or has one outside it */
@@ -75,5 +75,5 @@ bool tier_branch_applies(const struct st_branch *, int32_t leader_epoch); /* acc
 bool tier_lacks_restore(const struct tier_facts *); /* the operator has replaced this log, which has not followed yet */
 /* The history that begins with the log, or in TIER_CONTINUING with the store; without its generation and epochs. */
 struct st_branch tier_next_branch(const struct tier_facts *, enum tier_state);
-struct st_branch tier_restored_branch(int32_t leader_epoch, struct st_tip, int64_t log_start); /* for TIER_RESTORING */
+struct st_branch tier_restored_branch(int32_t leader_epoch, struct kp_tip, int64_t log_start); /* for TIER_RESTORING */
 #endif

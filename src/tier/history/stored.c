@@ -89,7 +89,7 @@ tier_stored_cancel(struct tier_replica *r)
 
 struct choice {
 	const struct st_remote_segment *segment;
-	struct st_tip tip;
+	struct kp_tip tip;
 	int64_t highest_end; /* of all that were considered */
 };
 
@@ -103,7 +103,7 @@ newest(const struct tier_replica *r, int32_t max_epoch, const struct st_kept *ke
 	rk_list_each(&tier_history(r)->entries, m) {
 		const struct st_catalog_entry *e = rk_of(m, struct st_catalog_entry, link);
 		const struct st_remote_segment *s = &e->segment;
-		struct st_tip tip = st_kept_tip(kept, s);
+		struct kp_tip tip = st_kept_tip(kept, s);
 		if (s->state != ST_COPY_FINISHED || tip.epoch < 0 || tip.epoch > max_epoch || tier_found_discarded(r, e)
 		    || (point != NULL && st_restore_point_removes(point, s)))
 			continue;
@@ -121,11 +121,11 @@ restores_topic(const struct tier_replica *r, const struct st_history *h)
 	const struct core_partition *p = r->at;
 	const struct st_branch *b = tier_branch(r);
 
-	if (p->leader_epoch < ST_EPOCH_JUMP || p->topic->mirror != NULL || (b != NULL && b->restore.leader_epoch > 0))
+	if (!kp_history_promoted(0, p->leader_epoch) || p->topic->mirror != NULL || (b != NULL && b->restore.leader_epoch > 0))
 		return false;
 	struct choice c = newest(r, p->leader_epoch - 1, &(const struct st_kept){ 0 }, NULL);
 	return p->isr > 1 || r->resume.complete
-	    || (c.segment != NULL ? st_epoch_jumps(c.tip.epoch, p->leader_epoch) : h->end == 0 && h->restore_start > 0);
+	    || (c.segment != NULL ? kp_history_promoted(c.tip.epoch, p->leader_epoch) : h->end == 0 && h->restore_start > 0);
 }
 
 /* What a wrong store lacks is no evidence. A restore depends only on the catalog and the chosen segment. */
@@ -178,10 +178,10 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 	const struct st_restore_point *point = known ? choose_history(d, f) : NULL;
 	const struct st_kept kept = f->branch == NULL ? tier_mirrored_at_most(r, known ? d : NULL, f)
 	    : (struct st_kept){ .branch = f->branch };
-	struct choice c = newest(r, f->leader_epoch - (topic ? ST_EPOCH_JUMP : 1), &kept, point);
-	const struct st_branch *b = kept.truncated_epoch == 0 ? kept.branch : NULL;
+	struct choice c = newest(r, topic ? kp_history_closing_epoch(f->leader_epoch) : f->leader_epoch - 1, &kept, point);
+	const struct st_branch *b = kept.truncation.own_epoch == 0 ? kept.branch : NULL;
 	int64_t start = rk_max(h->restore_start, b != NULL && (b == f->branch || !topic) ? b->log_start : 0);
-	int64_t began = b != NULL ? b->leader_epoch : kept.truncated_epoch;
+	int64_t began = b != NULL ? b->leader_epoch : kept.truncation.own_epoch;
 
 	if (f->start == f->log.end || !tier_lacks_restore(f))
 		start = rk_max(start, f->start);
@@ -190,7 +190,7 @@ tier_stored_facts(struct tier_replica *r, struct tier_facts *f)
 		start = rk_max(start, d->log_start);
 	f->catalog_end = h->end;
 	f->stored_start = start;
-	f->stored = (struct st_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end }; /* the store may choose any of them */
+	f->stored = (struct kp_tip){ c.tip.epoch, known ? c.tip.end : c.highest_end }; /* the store may choose any of them */
 	if (synced)
 		f->knowledge = known || (topic && c.highest_end <= start) ? TIER_SEARCHED : TIER_SYNCED;
 	return c.segment;

@@ -92,7 +92,7 @@ report(const struct ex_state *s, uint8_t b)
 	for (int offset = k->log.end - 1; offset >= k->log.start; offset--) {
 		int32_t epoch = s->epoch_of[k->log.record[offset] - 1];
 		r->epochs += r->epochs == 0 || r->epoch[r->epochs - 1].epoch != epoch;
-		r->epoch[r->epochs - 1] = (struct meta_log_epoch){ epoch, offset };
+		r->epoch[r->epochs - 1] = (struct kp_epoch){ epoch, offset };
 	}
 	if (k->trust == EX_IN_SYNC && electable)
 		*r = (struct meta_log_report){ .trust = r->trust, .high = r->high, .end = r->end, .start = -1 };

@@ -11,7 +11,7 @@ static enum rk_err
 epoch_end(void *arg, int32_t asked, int32_t *epoch, int64_t *end)
 {
 	const struct ex_log_view *v = arg;
-	struct st_epoch row[EX_RECORDS_MAX + 1];
+	struct kp_epoch row[EX_RECORDS_MAX + 1];
 	struct st_epochs all = { .at = row, .cap = rk_countof(row) };
 
 	for (uint8_t offset = 0; offset < v->log->end; offset++)

@@ -9,10 +9,10 @@ require(bool holds, const char *violation)
 	hi_violation = hi_violation ?: holds ? NULL : violation;
 }
 
-static struct st_tip
+static struct kp_tip
 tip_of(const struct hi_log *l)
 {
-	return (struct st_tip){ l->start < l->end ? l->epoch[l->end - 1] : -1, l->end };
+	return (struct kp_tip){ l->start < l->end ? l->epoch[l->end - 1] : -1, l->end };
 }
 
 bool
@@ -31,7 +31,7 @@ expand(const struct hi_branch *h)
 		.restore = { h->restore_epoch, h->restore_last_epoch, h->restore_end, 0 } };
 
 	for (int i = h->log.start; i < h->log.end; i++)
-		st_branch_inherit(&b, (struct st_epoch){ h->log.epoch[i], i });
+		st_branch_inherit(&b, (struct kp_epoch){ h->log.epoch[i], i });
 	return b;
 }
 
@@ -82,7 +82,7 @@ hi_deliver(struct hi_state *s, int lost)
 static bool
 belongs(const struct st_branch *b, const struct hi_log *g)
 {
-	return g->end <= st_branch_epoch_end(b, g->epoch[g->end - 1]);
+	return kp_history_contains(st_branch_history(b), (struct kp_tip){ g->epoch[g->end - 1], g->end });
 }
 
 /* Returns the segment to continue from. */
@@ -99,7 +99,7 @@ add_store(const struct hi_state *s, struct tier_facts *f)
 		if (tip_of(g).epoch >= s->epoch || !belongs(hi_bug == HI_NO_BRANCH ? NULL : f->branch, g))
 			continue;
 		f->departs |= !hi_has(log, g);
-		if (g < s->segment + s->segments - s->uploading && st_tip_precedes(tip_of(&best), tip_of(g)))
+		if (g < s->segment + s->segments - s->uploading && kp_tip_precedes(tip_of(&best), tip_of(g)))
 			best = *g;
 	}
 	f->stored = tip_of(&best);
@@ -145,7 +145,7 @@ begin_serving(struct hi_state *s)
 	require(hi_has(&r->log, &s->restored), "an election undoes a restore");
 	for (int i = 0; (r->partial || r->log.end == 0) && i < s->segments - s->uploading; i++)
 		require(s->segment[i].end <= s->current.start || !hi_has(&s->current, &s->segment[i])
-		    || !st_tip_precedes(tip_of(&r->log), tip_of(&s->segment[i])) || !s->may_lose,
+		    || !kp_tip_precedes(tip_of(&r->log), tip_of(&s->segment[i])) || !s->may_lose,
 		    "a lost log does not continue from the store");
 	r->partial = s->may_lose = false;
 	s->committed = s->current = r->log;

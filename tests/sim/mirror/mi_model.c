@@ -304,7 +304,7 @@ check_after_stop(const struct mi_log *l, const struct mi_batch *b)
 	if (open != NULL && before_the_stop(l, open))
 		mi_fail(l, "offset %" PRId64 " is written while the mirrored transaction at %" PRId64 " is open", b->base,
 		    open->base);
-	if (b->parent != NULL && b->parent->origin != l && kp_batch_epoch(b->bytes) <= ST_EPOCH_JUMP)
+	if (b->parent != NULL && b->parent->origin != l && !kp_history_promoted(1, kp_batch_epoch(b->bytes)))
 		mi_fail(l, "offset %" PRId64 " is written in leader epoch %d after a stop", b->base, kp_batch_epoch(b->bytes));
 	while (earlier != NULL && !same_producer(earlier, b))
 		earlier = earlier->parent;

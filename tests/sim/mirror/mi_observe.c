@@ -87,7 +87,7 @@ check_leader(struct mi_log *l, struct cl_node *n, struct core_partition *p)
 	int64_t cached_end = n->cl->plan.caching ? p->high : 0;
 	l->unsynced = compares && rk_max(st_log_stable(p->log), cached_end) < rk_min(s.shared_end, l->high);
 	if (p->leader_epoch > l->epoch) {
-		if (l->site->stopping && p->leader_epoch > ST_EPOCH_JUMP && mi_percent(50))
+		if (l->site->stopping && kp_history_promoted(1, p->leader_epoch) && mi_percent(50))
 			mi_crash_soon(n, 8 * MS);
 		mi.covered[MI_LEADER_CHANGE] += l->site->mirrors && l->filled && l->leader != n->id;
 	}

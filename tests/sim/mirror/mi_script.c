@@ -323,7 +323,7 @@ fail_back(struct mi_site *s)
 	begin_mirroring(s);
 	mi_each_log(l, s) {
 		l->may_truncate = mi_is_mirrored(l->topic);
-		l->mirror_epoch = META_MIRROR_BOUNDARY_MARGIN;
+		l->mirror_epoch = kp_history_boundary(0);
 	}
 	mi_follow_peer(s);
 	mi_await(all_confirmed(s));

@@ -11,7 +11,7 @@ check_segment(struct tier_replica *r, const struct st_kept *kept, const struct s
 	struct core_partition *p = r->at;
 	int64_t shared = st_remote_shared_end(s, st_log_epochs(p->log), core_end(p)), end = st_kept_tip(kept, s).end;
 	/* A lost log starts where its branch does. This one can start earlier, with a batch that spans that offset. */
-	const struct st_branch *b = kept->truncated_epoch == 0 ? kept->branch : NULL;
+	const struct st_branch *b = kept->truncation.own_epoch == 0 ? kept->branch : NULL;
 	int64_t start = rk_max(core_start(p), b == NULL ? 0 : b->log_start);
 
 	if (end > rk_max(shared, start) && shared < core_end(p))

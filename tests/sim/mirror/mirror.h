@@ -2,6 +2,7 @@
 #ifndef SIM_MIRROR_H
 #define SIM_MIRROR_H
 #include "protocol/gen/keys.h"
+#include "protocol/history.h"
 #include "src/meta/mirror.h"
 #include "tests/sim/cluster/cluster.h"
 
