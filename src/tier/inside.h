@@ -58,7 +58,8 @@ struct tier_resume { /* src/tier/history */
 	bool caught_up;                    /* as a follower in this process, at its latest fetch */
 	bool mirror;                       /* it began this leader epoch as a mirror's leader */
 	bool examined;                     /* partial is known */
-	bool complete, partial, unusable;  /* as in struct tier_facts */
+	bool complete, partial;            /* as in struct tier_facts */
+	bool unusable;                     /* the segment to continue from is missing or damaged */
 };
 
 struct tier_proof { /* of the copy that the next local deletion depends on */

@@ -36,7 +36,7 @@ START_TEST(a_mirror_that_lost_its_log_before_a_restart_continues_from_the_store_
 	f.alone = false;
 	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
 	f.knowledge = TIER_OPENED;
-	ck_assert_int_eq(tier_decide(&f), TIER_LOADING);
+	ck_assert_int_eq(tier_decide(&f), TIER_LEARNING);
 	f.overdue = true;
 	ck_assert_int_eq(tier_decide(&f), TIER_BRANCHING);
 }
@@ -49,7 +49,7 @@ START_TEST(a_log_looks_expired_only_if_the_catalog_reaches_its_end)
 	f.knowledge = TIER_LOADED;
 	f.stored = (struct kp_tip){ -1, 0 };
 	f.catalog_end = 10;
-	ck_assert_int_eq(tier_decide(&f), TIER_SYNCING);
+	ck_assert_int_eq(tier_decide(&f), TIER_LEARNING);
 	f.catalog_end = 15;
 	ck_assert_int_eq(tier_decide(&f), TIER_SERVING);
 }
@@ -60,10 +60,10 @@ START_TEST(a_leader_that_cannot_continue_waits_for_the_operator)
 	struct tier_facts f = without_files(1);
 	const struct st_branch continued = tier_next_branch(&f, TIER_CONTINUING);
 
-	f.overdue = f.fenced = f.unusable = true;
+	f.overdue = f.fenced = true;
 	ck_assert_int_eq(tier_decide(&f), TIER_FENCED);
 	f.branch = &continued;
-	ck_assert_int_eq(tier_decide(&f), TIER_UNUSABLE);
+	ck_assert_int_eq(tier_decide(&f), TIER_REBUILDING);
 }
 END_TEST
 

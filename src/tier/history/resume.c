@@ -21,7 +21,7 @@ election_facts(const struct tier_replica *r)
 		.serving = !p->restoring, .alone = p->isr <= 1, .mirror = core_read_only(p), .stopped = p->topic->mirror != NULL,
 		.start = p->high, .log = { -1, p->high }, .complete = r->resume.complete,
 		.partial = r->resume.partial || !r->resume.examined, .suspects_loss = tier_suspects_loss(r),
-		.branch = tier_branch(r), .requested = r->resume.chosen != NULL, .unusable = r->resume.unusable };
+		.branch = tier_branch(r), .requested = r->resume.chosen != NULL };
 
 	if (p->log != NULL) {
 		f.start = st_log_start(p->log);
@@ -164,7 +164,7 @@ tier_resume_install(struct tier_replica *r, int64_t start, int64_t end, const st
 	struct core_partition *p = r->at;
 	int64_t former_start = core_start(p), former_end = core_end(p);
 
-	rk_assert(p->leads && p->restoring && (r->resume.state == TIER_REBUILDING || r->resume.state == TIER_UNUSABLE));
+	rk_assert(p->leads && p->restoring && r->resume.state == TIER_REBUILDING);
 	rk_assert(former_start == former_end || r->resume.restored_end > 0 || r->resume.partial);
 	enum rk_err err = core_rebuild(p, start, end, epochs, producers);
 	if (err != RK_OK)
@@ -222,11 +222,11 @@ work(struct tier_replica *r, const struct tier_facts *f, const struct st_remote_
 		if (f->knowledge >= TIER_LOADED)
 			tier_record_log(r, f);
 		break;
-	case TIER_SYNCING:
-		(void)tier_sync(r);
-		break;
-	case TIER_LISTING:
-		tier_stored_search(r);
+	case TIER_LEARNING:
+		if (f->knowledge == TIER_LOADED)
+			(void)tier_sync(r);
+		else if (f->knowledge == TIER_SYNCED)
+			tier_stored_search(r);
 		break;
 	case TIER_RESTORING:
 		tier_record_segment(r, *r->resume.chosen, NULL);
@@ -241,7 +241,6 @@ work(struct tier_replica *r, const struct tier_facts *f, const struct st_remote_
 		tier_restore_save(r);
 		break;
 	case TIER_REBUILDING:
-	case TIER_UNUSABLE: /* the operator may put the segment back */
 		if (f->stored.end <= f->stored_start)
 			return install_empty(r, f);
 		tier_rebuild_leader(r, s, f->stored_start, f->stored.end);
@@ -298,7 +297,7 @@ tier_resume(struct tier_replica *r)
 	} while (work(r, &f, s));
 	if (tier_state_serves(r->resume.state))
 		end_transactions(r);
-	if (r->at->restoring && r->resume.state <= TIER_LISTING && rk_now(r->tier->env) < r->resume.overdue_ms)
+	if (r->resume.state == TIER_LEARNING && rk_now(r->tier->env) < r->resume.overdue_ms)
 		tier_schedule_later(r);
 	if (r->resume.partial && !r->at->restoring && (f.knowledge == TIER_SEARCHED || r->resume.caught_up))
 		r->resume.partial = st_log_set_partial(r->at->log, false) != RK_OK;

@@ -173,7 +173,7 @@ replace(const struct tier_facts *f)
 		return TIER_UNDECIDED;
 	if (!recorded && f->stored.end > f->stored_start && !kp_history_promoted(f->stored.epoch, f->leader_epoch))
 		return f->fenced ? TIER_FENCED : TIER_CONTINUING;
-	return f->unsaved ? TIER_SAVING : f->unusable ? TIER_UNUSABLE : TIER_REBUILDING;
+	return f->unsaved ? TIER_SAVING : TIER_REBUILDING;
 }
 
 /* The operator elects a leader uncleanly to get the partition back, often while the catalog is unavailable too. So
@@ -192,9 +192,6 @@ serve(const struct tier_facts *f)
 enum tier_state
 tier_decide(const struct tier_facts *f)
 {
-	static const enum tier_state learning[] = { [TIER_ELECTED] = TIER_OPENING, [TIER_OPENED] = TIER_LOADING,
-		[TIER_LOADED] = TIER_SYNCING, [TIER_SYNCED] = TIER_LISTING };
-
 	rk_assert(f->branch == NULL || tier_branch_applies(f->branch, f->leader_epoch));
 	if (!f->leads || f->mirror)
 		return f->leads ? TIER_SERVING : TIER_FOLLOWING;
@@ -202,7 +199,7 @@ tier_decide(const struct tier_facts *f)
 		return f->fenced ? TIER_FENCED : TIER_RESTORING;
 	enum tier_knowledge required = f->serving ? TIER_ELECTED : required_knowledge(f);
 	if (f->knowledge < required)
-		return learning[f->knowledge];
+		return TIER_LEARNING;
 	if (required < TIER_SEARCHED)
 		return serve(f);
 	if (must_replace(f))

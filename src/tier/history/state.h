@@ -11,23 +11,19 @@ enum tier_state {
 	TIER_SERVING,
 	TIER_BRANCHING, /* it serves, but records its history before it changes the store or empties its log */
 	/* In the other states, the leader serves nobody. */
-	TIER_OPENING,    /* its log */
-	TIER_LOADING,    /* the catalog */
-	TIER_SYNCING,    /* the catalog, which voids the decisions that earlier leaders have not recorded yet */
-	TIER_LISTING,    /* the store, for what the catalog may have lost */
+	TIER_LEARNING,   /* it needs the next level of enum tier_knowledge */
 	TIER_RESTORING,  /* it records the operator's choice of a history */
 	TIER_CONTINUING, /* it records that the history continues from the store */
 	TIER_RESTARTING, /* it records that the history continues from its log, because the store has no more */
 	TIER_SAVING,     /* the restore point */
-	TIER_REBUILDING, /* its log, from the store */
+	TIER_REBUILDING, /* its log, from the store; it retries if the segment is missing or damaged */
 	TIER_ANNOUNCING, /* to the controller, that the winner of an unclean election is about to serve */
 	TIER_UNDECIDED,  /* such a winner has not recorded which stored records it has dropped; the operator restores */
-	TIER_UNUSABLE,   /* the segment to continue from is missing or damaged; the operator repairs or restores */
 	TIER_FENCED,     /* it cannot record a history until the operator takes ownership */
-	TIER_STATES
 };
 
-/* Each level includes the ones before it. */
+/* A new leader opens its log, loads the catalog, syncs that to void the decisions that earlier leaders have not
+ * recorded yet, and searches the store for what the catalog may have lost. */
 enum tier_knowledge { TIER_ELECTED, TIER_OPENED, TIER_LOADED, TIER_SYNCED, TIER_SEARCHED };
 
 struct tier_facts {
@@ -54,7 +50,7 @@ struct tier_facts {
 	int64_t catalog_end;            /* of any segment that the catalog has seen */
 	bool departs;                   /* the log lacks a stored record of that history, or has one outside it */
 	bool requested;                 /* the leader has accepted a restore in this epoch */
-	bool unsaved, unusable, fenced; /* see TIER_SAVING, TIER_UNUSABLE and TIER_FENCED */
+	bool unsaved, fenced;           /* see TIER_SAVING and TIER_FENCED */
 };
 
 enum tier_state tier_decide(const struct tier_facts *);

@@ -180,14 +180,11 @@ work(struct hi_state *s, const struct tier_facts *f, struct hi_log from)
 		else
 			s->current = r->log;
 		break;
-	case TIER_SYNCING:
-		s->fence = s->epoch;
-		catch_up(s);
-		/* fall through */
-	case TIER_OPENING:
-	case TIER_LOADING:
-	case TIER_LISTING:
-		s->led.knowledge++;
+	case TIER_LEARNING:
+		if (s->led.knowledge++ == TIER_LOADED) {
+			s->fence = s->epoch;
+			catch_up(s);
+		}
 		break;
 	case TIER_RESTORING:
 		from = s->segment[s->led.request - 1];
