@@ -6,6 +6,7 @@
 #include "protocol/desc.h"
 #include "protocol/gen/update_features.h"
 #include "src/config/config.h"
+#include "src/meta/feature_list.h"
 #include "src/meta/min_isr.h"
 
 enum { UPGRADE = 1, SAFE_DOWNGRADE, UNSAFE_DOWNGRADE, NAME_SHOWN = 250 };
@@ -52,15 +53,14 @@ level_then(const struct updating *g, const char *name)
 /* --- who knows the level */
 
 static bool
-fits(struct updating *g, const struct wish *w, const char *kind, int32_t id, bool named, int16_t min, int16_t max,
-    struct rk_str *why)
+fits(struct updating *g, const struct wish *w, const char *kind, int32_t id, struct meta_support s, struct rk_str *why)
 {
-	if (named ? w->level >= min && w->level <= max : w->level == 0)
+	if (w->level >= s.min && w->level <= s.max)
 		return true;
-	if (!named || max == 0)
+	if (s.max == 0)
 		*why = TOLD(g, "%s %d does not support this feature.", kind, id);
 	else
-		*why = TOLD(g, "%s %d only supports versions %d-%d", kind, id, min, max);
+		*why = TOLD(g, "%s %d only supports versions %d-%d", kind, id, s.min, s.max);
 	return false;
 }
 
@@ -69,8 +69,8 @@ local_fits(struct updating *g, const struct wish *w, struct rk_str *why)
 {
 	for (uint32_t i = 0; i < meta_supported_count; i++)
 		if (rk_str_is(w->name, meta_supported[i].name))
-			return fits(g, w, "Local controller", g->p->conf->node_id, true, meta_supported[i].min,
-			    meta_supported[i].max, why);
+			return fits(g, w, "Local controller", g->p->conf->node_id,
+			    (struct meta_support){ true, meta_supported[i].min, meta_supported[i].max }, why);
 	/* Nobody has to know a feature that is to be off; that there is none such is what remains to be said. */
 	*why = w->level == 0 ? TOLD(g, "Feature %.*s not found.", S(w->name))
 	    : TOLD(g, "Local controller %d does not support this feature.", g->p->conf->node_id);
@@ -82,19 +82,9 @@ brokers_fit(struct updating *g, const struct wish *w, struct rk_str *why)
 {
 	struct kp_register_broker_record b;
 
-	for (int64_t from = 0; meta_broker_next(&g->p->view, from, g->p->arena, &b);
-	    from = (int64_t)b.broker_id + 1) {
-		int16_t min = 0, max = 0;
-		bool named = false;
-		for (int32_t i = 0; i < b.features.len && !named; i++)
-			if (rk_str_eq(b.features.at[i].name, w->name)) {
-				min = b.features.at[i].min_supported_version;
-				max = b.features.at[i].max_supported_version;
-				named = true;
-			}
-		if (!fits(g, w, "Broker", b.broker_id, named, min, max, why))
+	for (int64_t from = 0; meta_broker_next(&g->p->view, from, g->p->arena, &b); from = (int64_t)b.broker_id + 1)
+		if (!fits(g, w, "Broker", b.broker_id, META_SUPPORT(&b, w->name), why))
 			return false;
-	}
 	return true;
 }
 
@@ -105,21 +95,10 @@ controllers_fit(struct updating *g, const struct wish *w, struct rk_str *why)
 
 	if (g->p->version < META_MV_CONTROLLERS)
 		return true;
-	for (int64_t from = 0; meta_controller_next(&g->p->view, from, g->p->arena, &c);
-	    from = (int64_t)c.controller_id + 1) {
-		int16_t min = 0, max = 0;
-		bool named = false;
-		if (c.controller_id == g->p->conf->node_id)
-			continue;
-		for (int32_t i = 0; i < c.features.len && !named; i++)
-			if (rk_str_eq(c.features.at[i].name, w->name)) {
-				min = c.features.at[i].min_supported_version;
-				max = c.features.at[i].max_supported_version;
-				named = true;
-			}
-		if (!fits(g, w, "Controller", c.controller_id, named, min, max, why))
+	for (int64_t from = 0; meta_controller_next(&g->p->view, from, g->p->arena, &c); from = (int64_t)c.controller_id + 1)
+		if (c.controller_id != g->p->conf->node_id
+		    && !fits(g, w, "Controller", c.controller_id, META_SUPPORT(&c, w->name), why))
 			return false;
-	}
 	return true;
 }
 

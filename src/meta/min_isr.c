@@ -1,5 +1,6 @@
 /* min_isr.c - see min_isr.h. */
 #include "src/meta/min_isr.h"
+#include "src/meta/feature_list.h"
 #include "src/meta/image.h"
 
 int32_t
@@ -41,9 +42,10 @@ meta_min_isr_set(const struct meta_view *v, struct rk_str topic, int32_t fallbac
 int32_t
 meta_min_isr_of_broker(const struct meta_plan *p, const struct kp_register_broker_record *b)
 {
-	for (int32_t i = 0; i < b->features.len; i++)
-		if (rk_str_is(b->features.at[i].name, META_MIN_ISR_FEATURE))
-			return b->features.at[i].max_supported_version;
+	struct meta_support file = META_SUPPORT(b, rk_lit(META_MIN_ISR_FEATURE));
+
+	if (file.named)
+		return file.max;
 	/* Kafka and earlier releases obey the placeholder. Without it, this node's file is the best guess for theirs. */
 	return stored(&p->view, META_OF_BROKER, rk_lit("")).len > 0 ? 1 : p->conf->min_insync_replicas;
 }

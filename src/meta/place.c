@@ -9,6 +9,7 @@
  * the unfenced ones are too few or span too few racks, and never lead. Brokers that are shutting down or fully cordoned
  * are not used. */
 #include "base/set.h"
+#include "src/meta/feature_list.h"
 #include "src/meta/image.h"
 #include "src/meta/election/compare.h"
 #include "src/meta/min_isr.h"
@@ -25,15 +26,6 @@ all_cordoned(const struct kp_register_broker_record *b, struct rk_arena *a)
 		if (rk_set_find(&cordoned, rk_set_id(&b->log_dirs.at[i]), 0) == NULL)
 			return false;
 	return b->log_dirs.len > 0;
-}
-
-static bool
-reports_logs(const struct kp_register_broker_record *b)
-{
-	for (int32_t i = 0; i < b->features.len; i++)
-		if (rk_str_is(b->features.at[i].name, META_ELECTION_FEATURE))
-			return b->features.at[i].max_supported_version >= 1;
-	return false;
 }
 
 struct meta_candidates
@@ -66,7 +58,7 @@ meta_candidates(const struct meta_plan *p)
 		c->full = all_cordoned(&b, p->arena);
 		c->min_isr = meta_min_isr_of_broker(p, &b);
 		c->can_mirror = meta_mirror_broker_capable(&b);
-		c->reports_logs = reports_logs(&b);
+		c->reports_logs = META_SUPPORT(&b, rk_lit(META_ELECTION_FEATURE)).max >= 1;
 		c->sure = p->sessions == NULL || p->sessions->sure == NULL || p->sessions->sure(p->sessions, b.broker_id);
 	}
 	return all;

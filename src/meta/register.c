@@ -1,6 +1,7 @@
 /* register.c - brokers and controllers make themselves known, or are taken off the list; producer ids are given
  * out in blocks. */
 #include "src/meta/image.h"
+#include "src/meta/feature_list.h"
 #include "src/meta/mirror/store.h"
 #include "base/logging/rare.h"
 #include "base/say.h"
@@ -25,15 +26,6 @@ level_fits(struct meta_plan *p, struct rk_str name, int16_t level, int16_t min, 
 	return false;
 }
 
-static bool
-names(const struct kp_broker_registration_req *q, struct rk_str feature)
-{
-	for (int32_t i = 0; i < q->features.len; i++)
-		if (rk_str_eq(q->features.at[i].name, feature))
-			return true;
-	return false;
-}
-
 /* Every feature the broker brings must have its finalised level in the range (none is 0), metadata.version must be
  * among them, and what is finalised and not named counts as 0. */
 static enum rk_err
@@ -49,13 +41,13 @@ check_features(struct meta_plan *p, const struct kp_broker_registration_req *q, 
 		    q->features.at[i].min_supported_version, q->features.at[i].max_supported_version, why))
 			return RK_UNSUPPORTED_VERSION;
 	}
-	if (!names(q, rk_lit("metadata.version"))) {
+	if (!META_SUPPORT(q, rk_lit("metadata.version")).named) {
 		*why = rk_lit("Request features do not contain 'metadata.version'");
 		return RK_INVALID_REGISTRATION;
 	}
 	name = RK_STR_NULL;
 	while (meta_feature_next(&p->view, name, p->arena, &name, &level))
-		if (!names(q, name) && !level_fits(p, name, level, 0, 0, why))
+		if (!META_SUPPORT(q, name).named && !level_fits(p, name, level, 0, 0, why))
 			return RK_UNSUPPORTED_VERSION;
 	return RK_OK;
 }

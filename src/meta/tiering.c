@@ -2,6 +2,7 @@
 #include "src/config/config.h"
 #include "src/meta/tiering.h"
 #include "protocol/gen/create_topics.h"
+#include "src/meta/feature_list.h"
 #include "src/meta/image.h"
 #include "src/meta/mirror/store.h"
 #include "storage/remote/segment.h"
@@ -51,39 +52,21 @@ restore(struct meta_plan *p, const struct kp_restore_topic_req *q, struct rk_str
 	return meta_create_topic_as(p, &creation, q->topic_id, kp_history_promote(boundary, NULL), why);
 }
 
-static bool
-broker_is_outdated(struct meta_plan *p, int32_t id)
-{
-	struct kp_register_broker_record r;
-	bool outdated = meta_broker(&p->view, id, p->work, &r);
-
-	for (int32_t i = 0; outdated && i < r.features.len; i++)
-		outdated = !rk_str_is(r.features.at[i].name, ST_REMOTE_FEATURE);
-	return outdated;
-}
-
-static bool
-voter_is_outdated(struct meta_plan *p, int32_t id)
-{
-	struct kp_register_controller_record r;
-	bool outdated = id != p->conf->node_id && meta_controller_next(&p->view, id, p->work, &r) && r.controller_id == id;
-
-	for (int32_t i = 0; outdated && i < r.features.len; i++)
-		outdated = !rk_str_is(r.features.at[i].name, ST_REMOTE_FEATURE);
-	return outdated;
-}
-
 /* A replica or voter that would ignore the restore's epoch, so that an election could undo the restore; or -1. */
 static int32_t
 outdated_node(struct meta_plan *p, const struct kp_partition_record *r)
 {
+	struct kp_register_broker_record broker;
+	struct kp_register_controller_record voter;
 	int32_t id;
 
 	for (int32_t i = 0; i < r->replicas.len; i++)
-		if (broker_is_outdated(p, r->replicas.at[i]))
+		if (meta_broker(&p->view, r->replicas.at[i], p->work, &broker)
+		    && !META_SUPPORT(&broker, rk_lit(ST_REMOTE_FEATURE)).named)
 			return r->replicas.at[i];
 	for (uint32_t i = 0; p->quorum != NULL && (id = p->quorum->voter(p->quorum, i)) >= 0; i++)
-		if (voter_is_outdated(p, id))
+		if (id != p->conf->node_id && meta_controller_next(&p->view, id, p->work, &voter) && voter.controller_id == id
+		    && !META_SUPPORT(&voter, rk_lit(ST_REMOTE_FEATURE)).named)
 			return id;
 	return -1;
 }

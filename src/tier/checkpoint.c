@@ -6,6 +6,7 @@
 #include "base/logging/rare.h"
 #include "protocol/gen/metadata_records.h"
 #include "src/core/partition/offsets.h"
+#include "src/meta/feature_list.h"
 #include "storage/remote/restate.h"
 
 enum { ACKS_ALL = -1, BATCH_BYTES = 64 << 10 };
@@ -24,15 +25,6 @@ replica_of(const struct tier *t, uint32_t shard)
 	return core_partition(core_topic_of(t->core, t->catalog.topic_id), (int32_t)shard);
 }
 
-static bool
-has_same_version(const struct kp_register_broker_record *b)
-{
-	for (int32_t i = 0; i < b->features.len; i++)
-		if (rk_str_is(b->features.at[i].name, ST_REMOTE_FEATURE))
-			return b->features.at[i].max_supported_version == ST_REMOTE_FEATURE_VERSION;
-	return false;
-}
-
 /* Kafka's brokers would keep segments whose deletion they have missed. A later release may write records
  * that this one would not restate. */
 static bool
@@ -46,7 +38,7 @@ brokers_agree(const struct tier *t)
 	rk_arena_init(&a, TIER_ARENA_MAX);
 	meta_view_begin(core_image(t->core), &view);
 	for (int64_t id = 0; agree && meta_broker_next(&view, id, &a, &b); id = (int64_t)b.broker_id + 1)
-		agree = has_same_version(&b);
+		agree = META_SUPPORT(&b, rk_lit(ST_REMOTE_FEATURE)).max == ST_REMOTE_FEATURE_VERSION;
 	meta_view_end(&view);
 	rk_arena_free(&a);
 	return agree;

@@ -4,28 +4,17 @@
  * controller would enforce none of these rules, and could not stop a mirror. */
 #include "protocol/gen/broker_registration.h"
 #include "protocol/gen/controller_registration.h"
+#include "src/meta/feature_list.h"
 #include "src/meta/mirror/store.h"
 
 enum { REGISTRATION_MAX = 16 << 20 };
 
-/* The two registration requests and their records have distinct types with the same fields. */
-#define DEFINE_CAPABLE(function, type)                                                \
-	static bool function(const struct type *r)                                    \
-	{                                                                             \
-		for (int32_t i = 0; i < r->features.len; i++)                         \
-			if (rk_str_is(r->features.at[i].name, META_MIRROR_FEATURE))   \
-				return r->features.at[i].max_supported_version >= 1;  \
-		return false;                                                         \
-	}
-DEFINE_CAPABLE(broker_capable, kp_register_broker_record)
-DEFINE_CAPABLE(controller_capable, kp_register_controller_record)
-DEFINE_CAPABLE(new_broker_capable, kp_broker_registration_req)
-DEFINE_CAPABLE(new_controller_capable, kp_controller_registration_req)
+#define CAN_MIRROR(registration) (META_SUPPORT(registration, rk_lit(META_MIRROR_FEATURE)).max >= 1)
 
 bool
 meta_mirror_broker_capable(const struct kp_register_broker_record *b)
 {
-	return broker_capable(b);
+	return CAN_MIRROR(b);
 }
 
 bool
@@ -35,7 +24,7 @@ meta_mirror_controller_capable(const struct meta_view *v, int32_t id)
 	struct rk_arena a;
 
 	rk_arena_init(&a, REGISTRATION_MAX);
-	bool capable = meta_controller_next(v, id, &a, &r) && r.controller_id == id && controller_capable(&r);
+	bool capable = meta_controller_next(v, id, &a, &r) && r.controller_id == id && CAN_MIRROR(&r);
 	rk_arena_free(&a);
 	return capable;
 }
@@ -54,7 +43,7 @@ meta_mirror_coordinator(const struct meta_view *v, struct rk_str name)
 	for (int64_t from = 0; meta_broker_next(v, from, &a, &b); from = (int64_t)b.broker_id + 1) {
 		rk_put32(id, (uint32_t)b.broker_id);
 		uint64_t score = rk_hash(id, sizeof id, seed);
-		if (!b.fenced && !b.in_controlled_shutdown && broker_capable(&b) && score >= best) {
+		if (!b.fenced && !b.in_controlled_shutdown && CAN_MIRROR(&b) && score >= best) {
 			best = score;
 			chosen = b.broker_id;
 		}
@@ -114,7 +103,7 @@ meta_mirror_check_broker(struct meta_plan *p, const struct kp_broker_registratio
 	struct meta_mirror_topic t = { .state = META_MIRROR_NONE };
 	struct meta_topic topic;
 
-	if (new_broker_capable(q))
+	if (CAN_MIRROR(q))
 		return true;
 	while (meta_mirror_topic_next(&p->view, &t))
 		if (meta_mirror_read_only(t.state) && meta_topic_of(&p->view, t.id, &topic) && has_replica(p, &topic, q->broker_id))
@@ -131,7 +120,7 @@ withdraw_capability(struct meta_plan *p, int32_t id)
 	struct kp_register_controller_record r;
 	int32_t kept = 0;
 
-	if (!meta_controller_next(&p->view, id, p->arena, &r) || r.controller_id != id || !controller_capable(&r))
+	if (!meta_controller_next(&p->view, id, p->arena, &r) || r.controller_id != id || !CAN_MIRROR(&r))
 		return;
 	for (int32_t i = 0; i < r.features.len; i++)
 		if (!rk_str_is(r.features.at[i].name, META_MIRROR_FEATURE))
@@ -145,7 +134,7 @@ meta_mirror_check_controller(struct meta_plan *p, const struct kp_controller_reg
 {
 	struct meta_mirror_topic t;
 
-	if (new_controller_capable(q) || !meta_mirror_find_read_only(&p->view, &t))
+	if (CAN_MIRROR(q) || !meta_mirror_find_read_only(&p->view, &t))
 		return true;
 	withdraw_capability(p, q->controller_id);
 	return META_MIRROR_FAIL(p->arena, why, false, "Controller %d does not support mirroring, and mirror %s has topics "
