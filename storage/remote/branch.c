@@ -80,23 +80,14 @@ value_of(const struct st_branch *b, const struct field *f)
 }
 
 static uint32_t
-crc_add(uint32_t crc, int64_t value)
-{
-	uint8_t bytes[sizeof value];
-
-	rk_put64(bytes, (uint64_t)value);
-	return rk_crc32c(crc, bytes, sizeof bytes);
-}
-
-static uint32_t
 crc_of(const struct st_branch *b)
 {
 	uint32_t crc = rk_crc32c(0, b->segment.id, sizeof b->segment.id);
 
 	for (size_t i = 0; i < rk_countof(fields); i++)
-		crc = crc_add(crc, value_of(b, &fields[i]));
+		crc = st_numbers_crc(crc, &(int64_t){ value_of(b, &fields[i]) }, 1);
 	for (uint32_t i = 0; i < b->epochs; i++)
-		crc = crc_add(crc_add(crc, b->epoch[i].epoch), b->epoch[i].start);
+		crc = st_numbers_crc(crc, (const int64_t[]){ b->epoch[i].epoch, b->epoch[i].start }, 2);
 	return crc;
 }
 

@@ -9,11 +9,10 @@ member(const struct rk_json *object, const char *name, int64_t min, int64_t max,
 	return rk_json_int(rk_json_get(object, name), to) && *to >= min && *to <= max;
 }
 
-static uint32_t
-crc_of(const int64_t *number, size_t count)
+uint32_t
+st_numbers_crc(uint32_t crc, const int64_t *number, size_t count)
 {
 	uint8_t bytes[sizeof *number];
-	uint32_t crc = 0;
 
 	for (size_t i = 0; i < count; i++) {
 		rk_put64(bytes, (uint64_t)number[i]);
@@ -25,7 +24,7 @@ crc_of(const int64_t *number, size_t count)
 uint32_t
 st_descriptor_crc(int64_t leader_epoch, int64_t log_start)
 {
-	return crc_of((const int64_t[]){ leader_epoch, log_start }, 2);
+	return st_numbers_crc(0, (const int64_t[]){ leader_epoch, log_start }, 2);
 }
 
 const char *
@@ -87,7 +86,7 @@ st_descriptor_mark_deleted(struct rk_str text, struct rk_arena *a)
 static uint32_t
 point_crc(const struct st_restore_point *p)
 {
-	return crc_of((const int64_t[]){ p->leader_epoch, p->last_epoch, p->end, p->copied_ms }, 4);
+	return st_numbers_crc(0, (const int64_t[]){ p->leader_epoch, p->last_epoch, p->end, p->copied_ms }, 4);
 }
 
 struct rk_str
@@ -134,7 +133,7 @@ st_restore_point_removes(const struct st_restore_point *p, const struct st_remot
 static uint32_t
 discard_crc(struct st_discard d)
 {
-	return crc_of((const int64_t[]){ d.end, d.copied_ms }, 2);
+	return st_numbers_crc(0, (const int64_t[]){ d.end, d.copied_ms }, 2);
 }
 
 struct rk_str

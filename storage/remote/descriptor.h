@@ -15,7 +15,8 @@ struct st_descriptor {
 	int64_t dropped_below;
 	bool deleted; /* the topic was, and its objects stay for the configured delay */
 };
-/* The value of its field "crc32c", which covers the two numbers that can delete records. Earlier releases lack it. */
+uint32_t st_numbers_crc(uint32_t crc, const int64_t *, size_t count); /* continues a CRC-32C, in big-endian order */
+/* The value of the descriptor's "crc32c", for the two numbers that can delete records. Earlier releases lack it. */
 uint32_t st_descriptor_crc(int64_t leader_epoch, int64_t log_start);
 /* The result lives in the arena. Returns NULL, or a literal that says what is wrong. */
 const char *st_descriptor_parse(struct rk_str text, struct rk_arena *, struct st_descriptor *);

@@ -100,6 +100,10 @@ check_logs(struct log *a, struct log *b, int32_t equal)
 	HOLDS(fork.epoch == (share_a_record ? a->epoch[equal - 1] : -1));
 	for (int32_t end = 1; end <= a->end; end++)
 		HOLDS(kp_history_contains(other, (struct kp_tip){ a->epoch[end - 1], end }) == (end > b->start && end <= equal));
+	other.end = below(b->end + 1); /* before some of its entries */
+	int64_t shared = rk_min(equal, other.end);
+	HOLDS(kp_history_fork(history_of(a, KP_HISTORY_LOG, RECORDS_MAX), other).end
+	    == (shared > rk_max(a->start, b->start) ? shared : a->start));
 }
 
 START_TEST(logs_fork_after_their_last_common_record)

@@ -423,6 +423,21 @@ START_TEST(a_late_branch_is_void_and_the_current_one_bounds_every_epoch)
 }
 END_TEST
 
+START_TEST(a_branch_has_the_text_that_earlier_releases_have_stored)
+{
+	struct rk_str text = rk_lit("{\"leaderEpoch\":5,\"generation\":2,\"logStartOffset\":4,\"endOffset\":17,"
+	    "\"continuedEpoch\":3,\"continuedOffset\":17,\"restoreEpoch\":5,\"restoreLastEpoch\":3,\"restoreEndOffset\":17,"
+	    "\"restoreCopiedMs\":1000,\"restoreSegment\":\"AAAAAAAAAAAAAAAAAAAAAQ\",\"epochs\":[[1,4],[3,15]],"
+	    "\"crc32c\":1577695290}");
+	struct st_branch *b = st_branch_parse(text);
+
+	ck_assert(b != NULL && rk_str_eq(st_branch_write(b, &arena), text));
+	ck_assert(kp_history_contains(st_branch_history(b), (struct kp_tip){ 3, 17 }));
+	ck_assert(!kp_history_contains(st_branch_history(b), (struct kp_tip){ 1, 16 }));
+	rk_mem_put(b);
+}
+END_TEST
+
 #define TRUNCATION(epoch, offset, undone) .truncation = { .own_epoch = epoch, .end = offset, .dropped_epoch = undone }
 
 static bool
@@ -481,6 +496,7 @@ main(void)
 		lost_epochs_are_recovered_from_the_segments,
 		the_verifier_finds_every_flipped_bit_in_pieces_of_any_size,
 		a_late_branch_is_void_and_the_current_one_bounds_every_epoch,
+		a_branch_has_the_text_that_earlier_releases_have_stored,
 		a_mirror_keeps_what_its_branch_and_its_truncation_leave,
 		a_restore_point_removes_only_newer_segments_from_before_the_restore,
 	};
