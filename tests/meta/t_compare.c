@@ -110,6 +110,13 @@ static const struct {
 	    { { LED, EMPTY(LOST, 0) }, { EMPTY(TRUSTED, 0) }, { ALL_DOUBTFUL } } },
 	{ "the same beside a sound log with a lost high watermark", 2, 2,
 	    { { LED, EMPTY(LOST, 0) }, { ALL_DOUBTFUL }, { FROM(CRASHED, 0, 0, 1) } } },
+	{ "the worked failure of doc/internals/controller.md", WAITS, 1,
+	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0 }) }, { ELR, LED, DOWN } } },
+	{ "the same when the last leader returns", 2, 2,
+	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0 }) },
+	        { ELR, LED, LOG(CRASHED, 0, 120, { 4, 100 }, { 3, 0 }) } } },
+	{ "the same when it has nothing left", 1, 1,
+	    { { ELR, LOG(CRASHED, 100, 100, { 3, 0 }) }, { LOG(CRASHED, 100, 110, { 3, 0 }) }, { LED, EMPTY(LOST, 0) } } },
 	{ "a lost page cache", WAITS, 0, { { LED, LOG(LOST, 5, 5, { 0, 0 }) }, { DOWN }, { DOWN } } },
 };
 
