@@ -65,6 +65,7 @@ core_broker_read(struct core *c, const struct meta_view *view, int32_t id)
 		if (r.fenced && !b->fenced)
 			b->lingers_ms = rk_now(c->env) + c->conf->broker_session_timeout_ms;
 		b->fenced = r.fenced;
+		b->reports_losses = r.file_retention_ms != 0; /* Kafka neither sends nor stores this field */
 		take_endpoint(c, b, &r);
 		if (!rk_str_eq(b->rack, r.rack)) {
 			drop_rack(b);

@@ -13,6 +13,7 @@ struct core_broker {
 	bool active;    /* not fenced, and not about to leave */
 	bool reachable; /* it has a listener of our inter-broker listener's name */
 	bool fenced;
+	bool reports_losses; /* it and the controller that registered it run rookery, so the metadata shows lost records */
 	int64_t lingers_ms; /* until then clients are told of it though it is fenced; see core_broker_lingers */
 	uint16_t port;
 	char host[256];

@@ -243,6 +243,8 @@ void core_appended(struct core_partition *, int64_t from, uint64_t records, uint
 void core_lead_init(struct core *);
 /* Who leads, in which epoch, with whom: as the record has it, and what follows for everybody who waits. */
 void core_lead(struct core_partition *, const struct kp_partition_record *);
+/* The latest leader epoch whose leader may have lacked committed records. Later leaders continue its history. */
+int32_t core_fork_epoch(const struct core_partition *);
 /* The partition has a new leader epoch, or has become writable or read-only, and this broker leads it. */
 void core_begin_epoch(struct core_partition *);
 /* The partition goes away, with the leading or following of it. The waiters hear err (RK_OK: they are gone already). */

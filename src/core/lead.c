@@ -1,5 +1,6 @@
 /* lead.c - leadership: who leads a partition as the metadata has it, and what follows from a change. */
 #include "base/mem.h"
+#include "src/core/broker.h"
 #include "src/core/replication/follow.h"
 #include "src/core/inside.h"
 #include "src/core/replication/epoch_jump.h"
@@ -108,6 +109,17 @@ take_lineage(struct core_partition *p, const struct kp_partition_record *r)
 		p->lineage = rk_new(struct core_lineage);
 	}
 	*(struct core_lineage *)p->lineage = l;
+}
+
+int32_t
+core_fork_epoch(const struct core_partition *p)
+{
+	const struct core_broker *leader = core_broker(core_of(p), p->leader);
+	const struct core_lineage *l = p->lineage;
+
+	if (leader == NULL || !leader->reports_losses)
+		return p->leader_epoch;
+	return rk_max(rk_max(l->unclean_epoch, l->restore_epoch), rk_max(l->raised_epoch, l->truncation.epoch));
 }
 
 /* --- changes */

@@ -114,3 +114,9 @@ st_stale_last_timestamp(struct st_log *l)
 		s--;
 	return st_segment_times(l, s) == RK_OK ? s->max_ms : -1;
 }
+
+int64_t
+st_log_compacted_end(const struct st_log *l)
+{
+	return l->entry->cleaned > l->end ? 0 : rk_max(l->entry->cleaned, 0);
+}

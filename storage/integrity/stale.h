@@ -15,4 +15,6 @@ uint32_t st_stale_release(struct st_log *);
 int64_t st_stale_end(struct st_log *);
 /* The largest timestamp of the last segment that has records; -1: unknown. */
 int64_t st_stale_last_timestamp(struct st_log *);
+/* No record in the log has been superseded or aborted by one below this offset. Reads nothing. */
+int64_t st_log_compacted_end(const struct st_log *);
 #endif

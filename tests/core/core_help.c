@@ -220,6 +220,21 @@ partition_is(uint8_t id, int32_t partition, int32_t leader, const int32_t *isr, 
 }
 
 void
+unclean_leader_is(uint8_t id, int32_t partition, int32_t leader)
+{
+	struct kp_partition_change_record r;
+
+	kp_defaults(&kp_partition_change_record_d, &r);
+	r.topic_id = id_of(id);
+	r.partition_id = partition;
+	r.isr.at = &leader;
+	r.isr.len = 1;
+	r.leader = leader;
+	r.leader_recovery_state = 1;
+	committed(KP_PARTITION_CHANGE_RECORD, &r);
+}
+
+void
 replicas_are(uint8_t id, int32_t partition, const int32_t *replicas, int32_t count)
 {
 	struct kp_partition_change_record r;
@@ -238,6 +253,8 @@ replicas_are(uint8_t id, int32_t partition, const int32_t *replicas, int32_t cou
 	committed(KP_PARTITION_CHANGE_RECORD, &r);
 }
 
+bool registers_kafka;
+
 static void
 registered(int32_t id, bool fenced, struct rk_str rack)
 {
@@ -250,6 +267,7 @@ registered(int32_t id, bool fenced, struct rk_str rack)
 	r.broker_epoch = 100 + id;
 	r.fenced = fenced;
 	r.rack = rack;
+	r.file_retention_ms = registers_kafka ? 0 : 1;
 	r.end_points.at = &at;
 	r.end_points.len = 1;
 	committed(KP_REGISTER_BROKER_RECORD, &r);

@@ -233,13 +233,16 @@ END_TEST
 
 /* While broker 2 is down, the leader's log start moves past the end of its log. */
 static void
-leader_starts_later(void)
+leader_starts_later(bool unclean)
 {
 	int64_t low;
 
 	other_stop();
 	config_is("t", "min.insync.replicas", "1");
-	partition_is(1, 0, 1, only_1, 1, true);
+	if (unclean)
+		unclean_leader_is(1, 0, 1);
+	else
+		partition_is(1, 0, 1, only_1, 1, true);
 	for (int i = 0; i < 2; i++)
 		ck_assert_int_eq(put(part("t", 0), batch_of(RECORDS, b.w.wall_ms)).err, RK_OK);
 	settle();
@@ -249,18 +252,36 @@ leader_starts_later(void)
 	ck_assert_int_eq(core_start(other("t", 0)), ALL + RECORDS);
 }
 
-START_TEST(a_restart_at_the_leaders_start_sets_records_aside)
+START_TEST(records_that_were_deleted_on_purpose_are_not_set_aside)
 {
-	leader_starts_later();
+	leader_starts_later(false);
+	ck_assert_int_eq(records_set_aside(), 0);
+	ck_assert_int_eq(warnings, 0);
+}
+END_TEST
+
+START_TEST(records_that_an_unclean_leader_may_never_have_had_are_set_aside)
+{
+	leader_starts_later(true);
 	ck_assert_int_eq(records_set_aside(), ALL);
 	ck_assert_int_eq(warnings, 1);
+}
+END_TEST
+
+START_TEST(so_are_those_that_a_kafka_leader_may_have_lost)
+{
+	registers_kafka = true;
+	broker_is(1, false);
+	registers_kafka = false;
+	leader_starts_later(false);
+	ck_assert_int_eq(records_set_aside(), ALL);
 }
 END_TEST
 
 START_TEST(records_that_retention_deletes_are_not_set_aside)
 {
 	config_is("t", "retention.ms", "1");
-	leader_starts_later();
+	leader_starts_later(true);
 	ck_assert_int_eq(records_set_aside(), 0);
 }
 END_TEST
@@ -319,7 +340,8 @@ main(void)
 		a_truncation_frees_the_files_of_uncommitted_segments,
 		records_are_set_aside_when_the_checkpoint_lags, uncommitted_records_are_not_set_aside,
 		a_full_disk_postpones_the_truncation, a_crash_between_two_renames_loses_nothing,
-		a_restart_at_the_leaders_start_sets_records_aside, records_that_retention_deletes_are_not_set_aside,
+		records_that_were_deleted_on_purpose_are_not_set_aside, so_are_those_that_a_kafka_leader_may_have_lost,
+		records_that_an_unclean_leader_may_never_have_had_are_set_aside, records_that_retention_deletes_are_not_set_aside,
 		the_files_outlive_the_replica, a_follower_copies_no_damaged_offset_or_epoch,
 		a_failed_rename_leaves_the_log_usable, a_mirror_that_diverges_at_the_leaders_start_keeps_nothing };
 

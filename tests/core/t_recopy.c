@@ -1,5 +1,7 @@
 /* t_recopy.c - a follower that compaction may have passed copies the log again. Broker 1 leads, and 2 follows. */
 #include <glob.h>
+#include "src/core/partition/mark.h"
+#include "src/core/partition/offsets.h"
 #include "src/core/replication/log_report.h"
 #include "src/core/replication/mirror.h"
 #include "storage/integrity/stale.h"
@@ -296,9 +298,83 @@ START_TEST(an_interrupted_copy_begins_again_and_saves_no_more_files)
 	begin_copy();
 	other_crash();
 	begin_copy();
-	partition_is(1, 0, 1, only_1, 1, true);
+	unclean_leader_is(1, 0, 1);
 	catches_up(3);
 	ck_assert_uint_eq(saved_files(), 1);
+}
+END_TEST
+
+START_TEST(a_copy_continues_under_a_new_leader)
+{
+	be_away(2 * DAY);
+	begin_copy();
+	partition_is(1, 0, 1, only_1, 1, true);
+	catches_up(1);
+}
+END_TEST
+
+/* The new leader does not know of the copy, and removes a tombstone beyond the former leader's cleaned offset. */
+START_TEST(but_not_across_a_tombstone_that_it_needs)
+{
+	be_away(2 * DAY);
+	begin_copy();
+	partition_is(1, 0, 1, only_1, 1, true);
+	write_batch("filler", "first", b.w.wall_ms);
+	compact_after(0);
+	compact_after(2 * DAY);
+	ck_assert_int_eq(records_of(part("t", 0), "first"), 0);
+	catches_up(2);
+	ck_assert_int_eq(records_of(other("t", 0), "first"), 0);
+}
+END_TEST
+
+/* Gives up the request in flight, and builds the next fetch. */
+static void
+resend(struct core_partition *p)
+{
+	struct core_source *s = p->follow->source;
+	struct kp_fetch_req request;
+
+	if (s->busy)
+		ck_assert(!core_source_fetched(s, RK_NETWORK_EXCEPTION, NULL));
+	other_settle();
+	kp_defaults(&kp_fetch_req_d, &request);
+	core_source_fetch(s, 102, &b.arena, &request);
+	ck_assert_int_eq(request.topics.len, 1);
+}
+
+/* The copy has the record at offset 0, and its transaction is open. Returns the log's end after a leader change and a
+ * response that skips offset 1. */
+static int64_t
+end_after_gap_in_transaction(bool with_marker)
+{
+	struct core_partition *p = other("t", 0);
+	struct kp_fetch_res_responses_partitions response = { .diverging_epoch = { -1, -1 }, .high_watermark = 100,
+		.cleaned_offset = 100 };
+	int64_t old_ms = b.w.wall_ms - 2 * DAY;
+	struct kp_build w;
+
+	partition_is(1, 0, 1, only_1, 1, false);
+	ck_assert_int_eq(core_rewind(p, (struct core_rewind){ .kind = CORE_RESTART }), RK_OK);
+	for (int64_t offset = 0; offset <= 2; offset += 2) {
+		kp_build_start(&w, &b.arena, 0, offset == 0 ? KP_ATTR_TXN : 0, old_ms);
+		kp_build_add(&w, old_ms, rk_lit("key"), rk_lit("value"));
+		struct rk_str batch = offset > 0 && with_marker ? core_marker_batch(7, 0, 0, true, old_ms, &b.arena)
+		    : kp_build_end(&w, -1, offset == 0 ? 7 : -1, offset == 0 ? 0 : -1, offset == 0 ? 0 : -1);
+		response.records = (struct kp_records){ .at = (uint8_t *)(uintptr_t)batch.at, .len = batch.len };
+		kp_batch_set_base(response.records.at, offset);
+		kp_batch_set_epoch(response.records.at, 0);
+		partition_is(1, 0, 1, only_1, 1, true);
+		resend(p);
+		core_follow_answer(p->follow, &response);
+	}
+	return core_end(p);
+}
+
+START_TEST(nor_across_the_marker_of_an_open_transaction)
+{
+	ck_assert_int_eq(end_after_gap_in_transaction(true), 3);
+	ck_assert_int_eq(end_after_gap_in_transaction(false), 0);
 }
 END_TEST
 
@@ -466,7 +542,9 @@ main(void)
 		a_future_timestamp_hides_no_absence, a_replica_keeps_its_log_until_it_knows_that_it_is_not_electable,
 		the_second_copy_is_saved_until_the_replica_is_in_sync, a_third_copy_is_not_saved,
 		the_saved_log_outlives_an_unclean_election, an_interrupted_copy_begins_again_and_saves_no_more_files,
-		the_leader_keeps_tombstones_for_a_copy, but_not_for_one_that_has_stalled,
+		a_copy_continues_under_a_new_leader, but_not_across_a_tombstone_that_it_needs,
+		nor_across_the_marker_of_an_open_transaction, the_leader_keeps_tombstones_for_a_copy,
+		but_not_for_one_that_has_stalled,
 		a_mirrors_follower_outside_the_isr_copies_only_once, a_stopped_mirror_is_judged_like_any_topic,
 		a_mirrors_follower_keeps_nothing_in_the_gap_before_a_new_copy, nor_what_it_shares_with_that_copy,
 		without_compaction_the_former_log_is_never_deleted, not_by_a_second_copy_either,

@@ -14,6 +14,7 @@
 #include "src/core/replication/replica.h"
 #include "src/core/replication/rollback.h"
 #include "src/core/replication/throttle.h"
+#include "storage/integrity/stale.h"
 
 typedef struct kp_fetch_req_topics_partitions part_in;
 typedef struct kp_fetch_res_responses topic_out;
@@ -115,6 +116,7 @@ records_of(struct replica_fetch *r, struct core_feed *f, struct look *l, int64_t
 		return err;
 	*budget = rk_max(0, *budget - (int64_t)o->records.out->bytes);
 	*at_least_one = false;
+	o->cleaned_offset = f->at->topic->mirror == NULL ? st_log_compacted_end(l->from.log) : 0;
 	core_count_replicated(f->at, f->session->replica, o->records.out->bytes);
 	return RK_OK;
 }

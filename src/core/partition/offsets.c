@@ -147,14 +147,16 @@ restart_log(struct core_partition *p, const struct core_rewind *r, int64_t *asid
 	return RK_OK;
 }
 
-/* Whether the leader has probably deleted this replica's records on purpose. To keep those would fill the disk with
- * every long outage. */
+/* A leader that continues this replica's history had all its committed records, so only DeleteRecords or retention can
+ * have removed them. Otherwise the topic's own deletions must explain their absence. */
 static bool
 deleted_on_purpose(struct core_partition *p)
 {
 	const struct st_rules *rules = &p->topic->rules;
 	const struct conf_topic *conf = p->topic->conf; /* a mirror's rules lack the limits that its source applies */
 
+	if (!rules->tiered && st_log_record_epoch(p->log) >= core_fork_epoch(p)) /* a store can lose segments */
+		return true;
 	if ((rules->delete_old && conf->retention_bytes >= 0) || st_log_was_trimmed(p->log))
 		return true;
 	if (rules->delete_old && st_log_expired(p->log, conf->retention_ms, rk_wall(core_of(p)->env)))

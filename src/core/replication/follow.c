@@ -609,6 +609,7 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 			core_follow_pause(f, why == RK_OK ? RK_CORRUPT_MESSAGE : why);
 		return len <= 0;
 	}
+	n = core_recopy_part(p, at, n);
 	if (was_passed(f, o, n))
 		return false;
 	enum rk_err err = core_log_for_write(p, &log);
@@ -624,7 +625,7 @@ copy(struct core_follow *f, const struct kp_fetch_res_responses_partitions *o)
 		return false;
 	}
 	rk_assert(st_log_end(log) > before);
-	core_recopy_appended(p, o->high_watermark);
+	core_recopy_appended(p, o->high_watermark, o->cleaned_offset);
 	core_count_followed(p, (uint64_t)n);
 	core_dirty(p);
 	want_stable(f);

@@ -33,30 +33,47 @@ is_empty(const struct core_partition *p)
 	return p->log == NULL || st_log_local_start(p->log) == st_log_end(p->log);
 }
 
+/* From here on, the leader may have removed tombstones whose records the copy already has. */
+static void
+interrupt(struct core_partition *p)
+{
+	struct core_recopy *r = &p->follow->recopy;
+
+	r->safe_end = core_fork_epoch(p) > r->epoch ? 0 : rk_min(r->safe_end, r->source_cleaned);
+	r->resumed_at = core_end(p);
+	r->epoch = p->leader_epoch;
+}
+
 void
 core_recopy_fetching(struct core_partition *p)
 {
 	struct core_recopy *r = &p->follow->recopy;
 
-	if (!is_empty(p))
+	if (is_empty(p)) {
+		r->began_ms = rk_now(core_of(p)->env);
+		r->safe_end = r->source_cleaned = INT64_MAX;
+		r->resumed_at = 0;
+		r->epoch = p->leader_epoch;
+		r->reached_high = r->warned = false;
+	} else if (r->epoch != p->leader_epoch) {
+		interrupt(p);
+	} else {
 		return;
-	r->began_ms = r->progress_ms = rk_now(core_of(p)->env);
-	r->epoch = p->leader_epoch;
-	r->copying = true;
-	r->reached_high = r->warned = false;
+	}
+	r->progress_ms = rk_now(core_of(p)->env);
 }
 
-/* Another leader may have removed a tombstone long ago whose record the previous leader still had. A Kafka leader does
- * not wait for a copy, so only short pauses are allowed at first. The limit doubles, so that a throttled copy ends. */
+/* A Kafka leader does not wait for a copy, so only short pauses are allowed at first. The limit doubles, so that a
+ * throttled copy ends. */
 static bool
-copy_continues(const struct core_partition *p)
+has_paused(const struct core_partition *p)
 {
 	const struct core_recopy *r = &p->follow->recopy;
 	int64_t now_ms = rk_now(core_of(p)->env), safe_ms = core_conf(p)->delete_retention_ms / 2;
 	int64_t lag_ms = rk_min(core_of(p)->conf->replica_lag_time_max_ms, PAUSE_MAX_MS);
 	int64_t pause_ms = rk_max(safe_ms, rk_max(lag_ms, 1) << r->restarts);
 
-	return r->copying && r->epoch == p->leader_epoch && now_ms - r->progress_ms < rk_min(pause_ms, PAUSE_MAX_MS);
+	return now_ms - r->progress_ms >= rk_min(pause_ms, PAUSE_MAX_MS);
 }
 
 /* Another attempt would take as long. */
@@ -90,11 +107,13 @@ release_former_log(struct core_partition *p)
 }
 
 void
-core_recopy_appended(struct core_partition *p, int64_t high)
+core_recopy_appended(struct core_partition *p, int64_t high, int64_t cleaned)
 {
 	struct core_recopy *r = &p->follow->recopy;
 
-	r->copying = copy_continues(p);
+	r->source_cleaned = rk_min(r->source_cleaned, cleaned);
+	if (has_paused(p))
+		interrupt(p);
 	r->progress_ms = rk_now(core_of(p)->env);
 	r->wait_until_ms = 0;
 	/* A mirror's leader keeps appending gaps, so it waits for followers at its high watermark too. */
@@ -115,7 +134,7 @@ core_recopy_restarted(struct core_partition *p)
 void
 core_recopy_rejoined(struct core_partition *p)
 {
-	p->follow->recopy.copying = false;
+	p->follow->recopy.safe_end = 0;
 	p->follow->recopy.restarts = 0;
 	p->follow->recopy.former_high = 0;
 	p->follow->recopy.former_known = true;
@@ -144,6 +163,7 @@ core_recopy_former_high(struct core_partition *p)
 
 struct fetched {
 	int64_t gap;        /* the first offset that may be missing; -1: none */
+	int64_t gap_end;    /* after the last such offset */
 	int64_t newest_ms;  /* the largest timestamp */
 	int64_t horizon_ms; /* the earliest delete horizon */
 };
@@ -154,8 +174,11 @@ scan(const uint8_t *batches, int32_t len, int64_t next)
 	struct fetched s = { .gap = -1, .newest_ms = -1, .horizon_ms = INT64_MAX };
 
 	for (const uint8_t *b = batches; b < batches + len; b += kp_batch_bytes(b)) {
-		if (s.gap < 0 && (kp_batch_base(b) > next || kp_batch_count(b) <= kp_batch_last_delta(b)))
-			s.gap = next;
+		bool thinned = kp_batch_count(b) <= kp_batch_last_delta(b);
+		if (thinned || kp_batch_base(b) > next) {
+			s.gap = s.gap < 0 ? next : s.gap;
+			s.gap_end = thinned ? kp_batch_last(b) + 1 : kp_batch_base(b);
+		}
 		if ((kp_batch_attr(b) & KP_ATTR_HORIZON) != 0)
 			s.horizon_ms = rk_min(s.horizon_ms, kp_batch_base_ms(b));
 		s.newest_ms = rk_max(s.newest_ms, kp_batch_max_ms(b));
@@ -204,16 +227,49 @@ waits(struct core_partition *p)
 	return (p->follow->electable || env->peer_clocks.state == RK_PEER_CLOCKS_AWAITED) && rk_now(env) < r->wait_until_ms;
 }
 
+/* The marker of a committed transaction goes when its records have, which a later record at any offset can cause. */
+static bool
+leaves_transaction_open(struct core_partition *p, const uint8_t *batches, int32_t len)
+{
+	int64_t before = p->follow->recopy.resumed_at;
+	const struct st_producers *all = st_log_producers(p->log);
+
+	if (all == NULL || st_producers_first_open(all) < 0 || st_producers_first_open(all) >= before)
+		return all == NULL;
+	for (const struct st_producer *s = st_producers_walk(all, NULL); s != NULL; s = st_producers_walk(all, s)) {
+		bool pending = s->txn_first >= 0 && s->txn_first < before;
+		for (const uint8_t *b = batches; pending && b < batches + len; b += kp_batch_bytes(b))
+			pending = (kp_batch_attr(b) & KP_ATTR_CONTROL) == 0 || kp_batch_count(b) == 0 || kp_batch_producer(b) != s->id;
+		if (pending)
+			return true;
+	}
+	return false;
+}
+
+int32_t
+core_recopy_part(const struct core_partition *p, const uint8_t *batches, int32_t len)
+{
+	int32_t n = 0;
+
+	while (n < len && kp_batch_last(batches + n) < p->follow->recopy.safe_end)
+		n += (int32_t)kp_batch_bytes(batches + n);
+	return n > 0 ? n : len;
+}
+
 enum core_recopy_verdict
 core_recopy_judge(struct core_partition *p, const uint8_t *batches, int32_t len, int64_t high)
 {
-	rk_assert(p->follow != NULL && len > 0);
+	struct core_recopy *r = &p->follow->recopy;
+
+	rk_assert(len > 0);
 	if (is_empty(p))
 		return CORE_RECOPY_APPEND;
 	struct fetched s = scan(batches, len, st_log_end(p->log));
 	if (s.gap < 0 || !is_from_cleaner(p, s.gap, high))
 		return CORE_RECOPY_APPEND;
-	if (copy_continues(p) && (!p->follow->recopy.reached_high || s.gap >= high)) {
+	if (has_paused(p) || (r->reached_high && s.gap < high))
+		interrupt(p);
+	if (s.gap_end <= r->safe_end && !leaves_transaction_open(p, batches, len)) {
 		warn_if_slow(p);
 		return CORE_RECOPY_APPEND;
 	}
