@@ -211,7 +211,7 @@ is_recent(struct core_partition *p, const struct fetched *s)
 		return false;
 	date_ms = rk_max(rk_max(date_ms, last_ms), s->newest_ms);
 	return date_ms - last_ms < (conf->delete_retention_ms - ahead_ms) / 2 && date_ms < s->horizon_ms
-	    && meta_delete_retention_since_ms(core_of(p)->image) < last_ms;
+	    && meta_delete_retention_since_ms(core_of(p)->image) + 2 * RK_CLOCK_SKEW_MAX_MS < last_ms;
 }
 
 /* A replica that lacks committed records is no longer electable, and the metadata will soon say so. Only one that has
