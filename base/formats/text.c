@@ -1,97 +1,51 @@
-/* text.c - finds out how a file was saved, and decodes it character by character. */
+/* text.c - see text.h. */
+#include <iconv.h>
 #include "base/formats/text.h"
 #include "base/formats/utf8.h"
 
-enum { BAD = UINT32_MAX };
-enum form { UTF8, LITTLE, BIG }; /* the latter two: UTF-16 */
-
-struct in {
-	const uint8_t *at, *end;
-	enum form form;
-};
-
-/* Without a mark it is UTF-16 when the first two characters have a zero half: every file that is read here begins with
- * ASCII. */
-static struct in
-open_bytes(const uint8_t *p, size_t len)
+/* Converts up to the first error, and returns whether that is the end. */
+static bool
+from_utf16(const void *bytes, size_t len, char *to, size_t *to_len)
 {
-	const uint8_t *end = p + len;
+	iconv_t converter = iconv_open("UTF-8", "UTF-16");
+	char *in = (char *)(uintptr_t)bytes, *out = to;
+	size_t room = rk_text_room(len);
+	bool good = converter != (iconv_t)-1 && iconv(converter, &in, &len, &out, &room) != (size_t)-1;
 
-	if (len >= 3 && memcmp(p, "\xef\xbb\xbf", 3) == 0)
-		return (struct in){p + 3, end, UTF8};
-	if (len >= 2 && memcmp(p, "\xff\xfe", 2) == 0)
-		return (struct in){p + 2, end, LITTLE};
-	if (len >= 2 && memcmp(p, "\xfe\xff", 2) == 0)
-		return (struct in){p + 2, end, BIG};
-	if (len >= 4 && p[0] != 0 && p[1] == 0 && p[2] != 0 && p[3] == 0)
-		return (struct in){p, end, LITTLE};
-	if (len >= 4 && p[0] == 0 && p[1] != 0 && p[2] == 0 && p[3] != 0)
-		return (struct in){p, end, BIG};
-	return (struct in){p, end, UTF8};
-}
-
-/* BAD: not UTF-8 (too long a form, half a pair and what is cut off count as that); one byte was taken. */
-static uint32_t
-next8(struct in *in)
-{
-	uint32_t code;
-	int32_t n = rk_utf8_decode((struct rk_str){(const char *)in->at, (int32_t)rk_min(in->end - in->at, 4)}, &code);
-
-	in->at += rk_max(n, 1);
-	return n == 0 ? BAD : code;
-}
-
-static uint32_t
-unit(struct in *in)
-{
-	const uint8_t *p = in->at;
-
-	if (in->end - p < 2)
-		return BAD;
-	in->at += 2;
-	return in->form == BIG ? (uint32_t)(p[0] << 8 | p[1]) : (uint32_t)(p[1] << 8 | p[0]);
-}
-
-static uint32_t
-next16(struct in *in)
-{
-	uint32_t high = unit(in), low;
-
-	if (high == BAD || high < 0xd800 || high >= 0xe000)
-		return high;
-	low = high < 0xdc00 ? unit(in) : BAD;
-	return low == BAD || low < 0xdc00 || low >= 0xe000 ? BAD : 0x10000 + ((high - 0xd800) << 10) + (low - 0xdc00);
+	if (converter != (iconv_t)-1)
+		iconv_close(converter);
+	*to_len = (size_t)(out - to);
+	return good;
 }
 
 const char *
-rk_text_read(const void *bytes, size_t len, enum rk_text_how how, char *to, size_t *to_len, uint32_t *line)
+rk_text_read(const void *bytes, size_t len, char *to, size_t *to_len, uint32_t *line)
 {
-	struct in in = open_bytes(bytes, len);
-	const char *wrong = NULL;
-	uint32_t last = 0;
-	size_t n = 0;
+	const char *at = bytes, *wrong = NULL;
+	uint32_t code, last = 0;
 
-	*line = 1;
-	while (in.at < in.end && wrong == NULL) {
-		const uint8_t *from = in.at;
-		uint32_t code = in.form == UTF8 ? next8(&in) : next16(&in);
-
-		if (code == BAD && in.form == UTF8 && how == RK_TEXT_JAVA)
-			code = *from;
-		if (code == BAD) {
-			wrong = in.form == UTF8 ? "invalid UTF-8: save the file as UTF-8"
-						: "invalid UTF-16: save the file as UTF-8";
-		} else if (code == 0) {
-			wrong = "found a zero byte: this is not a text file";
-		} else if (code != '\n' || last != '\r') {
-			n += rk_utf8_encode(to + n, code == '\r' ? '\n' : code);
-			*line += code == '\r' || code == '\n';
-		}
-		last = code;
+	if (len >= 2 && (memcmp(at, "\xff\xfe", 2) == 0 || memcmp(at, "\xfe\xff", 2) == 0)) {
+		wrong = from_utf16(bytes, len, to, &len) ? NULL : "cannot decode UTF-16: save the file as UTF-8";
+		at = to;
+	} else if (len >= 3 && memcmp(at, "\xef\xbb\xbf", 3) == 0) {
+		at += 3;
+		len -= 3;
 	}
-	to[n] = 0;
-	*to_len = n;
-	rk_assert(n < rk_text_room(len));
+	*line = 1;
+	*to_len = 0;
+	for (size_t n; len > 0; at += n, len -= n, last = code) {
+		n = (size_t)rk_utf8_decode((struct rk_str){ at, (int32_t)rk_min((int64_t)len, 4) }, &code);
+		if (n == 0 || code == 0) {
+			wrong = n == 0 ? "invalid UTF-8: save the file as UTF-8"
+			    : "found a zero byte: this is not a text file, or is UTF-16 without a byte-order mark";
+			break;
+		}
+		if (code == '\n' && last == '\r')
+			continue;
+		*to_len += rk_utf8_encode(to + *to_len, code == '\r' ? '\n' : code);
+		*line += code == '\r' || code == '\n';
+	}
+	to[*to_len] = '\0';
 	return wrong;
 }
 

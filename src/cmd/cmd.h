@@ -30,8 +30,7 @@ const char *cmd_double(double, char to[40]);
 
 /* A text file that a person wrote, in UTF-8 with line feeds and a zero behind it, however it was saved; the caller
  * frees it. NULL: why tells, from the path on; errno is EILSEQ when the file could be read but is no text. */
-char *cmd_file_read(
-    const char *path, enum rk_text_how, size_t *len, char *why, size_t why_size);
+char *cmd_file_read(const char *path, size_t *len, char *why, size_t why_size);
 
 /* --- properties: Java's format */
 struct cmd_prop {

@@ -30,7 +30,7 @@ file(void *arg, const char *path, struct rk_arena *a, struct rk_str *why)
 		return out;
 	}
 	char *text = rk_mem_get(rk_text_room(len));
-	if ((wrong = rk_text_read(bytes, len, RK_TEXT_JAVA, text, &len, &line)) != NULL)
+	if ((wrong = rk_text_read(bytes, len, text, &len, &line)) != NULL)
 		*why = rk_arena_print(a, "%s, line %u: %s", path, line, wrong);
 	else
 		out = rk_arena_str(a, (struct rk_str){text, (int32_t)len});

@@ -7,7 +7,7 @@
 #include "src/host/host.h"
 
 char *
-cmd_file_read(const char *path, enum rk_text_how how, size_t *len, char *why, size_t why_size)
+cmd_file_read(const char *path, size_t *len, char *why, size_t why_size)
 {
 	char *bytes = host_read_all(path, len), *text;
 	const char *wrong;
@@ -20,7 +20,7 @@ cmd_file_read(const char *path, enum rk_text_how how, size_t *len, char *why, si
 		return NULL;
 	}
 	text = rk_mem_get(rk_text_room(*len));
-	wrong = rk_text_read(bytes, *len, how, text, len, &line);
+	wrong = rk_text_read(bytes, *len, text, len, &line);
 	rk_mem_put(bytes);
 	if (wrong == NULL)
 		return text;
@@ -123,7 +123,7 @@ read_properties(const char *path, size_t *len, char *why, size_t why_size)
 		*len = strlen(pipe_text);
 		return rk_mem_str(pipe_text, *len);
 	}
-	char *text = cmd_file_read(path, RK_TEXT_JAVA, len, why, why_size);
+	char *text = cmd_file_read(path, len, why, why_size);
 	if (text != NULL && pipe_path == NULL && stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
 		pipe_text = rk_mem_str(text, *len);
 		pipe_path = rk_mem_str(path, strlen(path));

@@ -203,8 +203,9 @@ struct conf_notes {
 void conf_say(struct conf_notes *, enum rk_level, const char *where, const char *fmt, ...)
     rk_format(4, 5);
 
-/* Reads a server.properties: bytes are the file's, however it was saved (Java's .properties syntax, UTF-8, UTF-16 or
- * Latin-1), file is its name for messages; overrides are "key=value" from the command line and win over the file.
+/* Reads a server.properties: bytes are the file's, in Java's .properties syntax and an encoding of
+ * base/formats/text.h, file is its name for messages; overrides are "key=value" from the command line and win
+ * over the file.
  * Never fails: what is wrong is in notes (notes->arena set by the caller), in Kafka's words where Kafka has some,
  * and an errored key keeps its default. The result is the caller's; conf_free it. */
 struct conf *conf_read(const struct conf_world *, const char *file, struct rk_str bytes, const char *const *overrides,

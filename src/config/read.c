@@ -340,7 +340,7 @@ text_of(const char *file, struct rk_str bytes, struct conf_notes *notes)
 	uint32_t line = 1;
 
 	if (text != NULL)
-		wrong = rk_text_read(len > 0 ? bytes.at : "", len, RK_TEXT_JAVA, text, &len, &line);
+		wrong = rk_text_read(len > 0 ? bytes.at : "", len, text, &len, &line);
 	if (wrong == NULL)
 		return (struct rk_str){text, (int32_t)len};
 	snprintf(where, sizeof where, "%s:%" PRIu32, file, line);

@@ -99,7 +99,7 @@ read_connector(const char *path, struct connect_stored *s, struct connect_error 
 {
 	char why[500];
 	size_t len;
-	char *text = cmd_file_read(path, RK_TEXT_JAVA, &len, why, sizeof why);
+	char *text = cmd_file_read(path, &len, why, sizeof why);
 	struct rk_str content = rk_str_trim(rk_arena_str(&arena, rk_str_of(text)));
 
 	*s = (struct connect_stored){ 0 };

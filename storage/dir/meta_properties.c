@@ -150,7 +150,7 @@ plain(struct rk_str *text, struct rk_arena *a, const char *path, char why[256])
 	uint32_t line = 1;
 
 	if (to != NULL)
-		wrong = rk_text_read(text->at, len, RK_TEXT_JAVA, to, &len, &line);
+		wrong = rk_text_read(text->at, len, to, &len, &line);
 	if (wrong != NULL) {
 		snprintf(why, 256, "%.120s, line %" PRIu32 ": %.90s", path, line, wrong);
 		return RK_CORRUPT_MESSAGE;

@@ -8,21 +8,21 @@ static size_t got_len;
 static uint32_t line;
 
 static const char *
-read_as(enum rk_text_how how, const char *bytes, size_t len)
+read_text(const char *bytes, size_t len)
 {
 	ck_assert_uint_le(rk_text_room(len), sizeof got);
-	return rk_text_read(bytes, len, how, got, &got_len, &line);
+	return rk_text_read(bytes, len, got, &got_len, &line);
 }
 
 #define READS(bytes, text)                                                                         \
 	do {                                                                                       \
-		ck_assert_ptr_null(read_as(RK_TEXT_STRICT, bytes, sizeof bytes - 1));              \
+		ck_assert_ptr_null(read_text(bytes, sizeof bytes - 1));              \
 		ck_assert_str_eq(got, text);                                                       \
 		ck_assert_uint_eq(got_len, strlen(text));                                          \
 	} while (0)
 #define FAILS(bytes, word, where)                                                                  \
 	do {                                                                                       \
-		const char *why_ = read_as(RK_TEXT_STRICT, bytes, sizeof bytes - 1);               \
+		const char *why_ = read_text(bytes, sizeof bytes - 1);               \
 		ck_assert_ptr_nonnull(why_);                                                       \
 		ck_assert_msg(strstr(why_, word) != NULL, "%s", why_);                             \
 		ck_assert_uint_eq(line, where);                                                    \
@@ -40,14 +40,16 @@ START_TEST(a_mark_is_no_part_of_the_text)
 }
 END_TEST
 
-START_TEST(utf_16_is_read_in_either_order_and_without_a_mark)
+START_TEST(utf_16_is_read_in_the_order_of_its_mark)
 {
 	READS("\xff\xfe"
 	      "a\0=\0\xfc\0\r\0\n\0",
 	    "a=\xc3\xbc\n");
 	READS("\xfe\xff\0a\0=\0\xfc\0\r\0\n", "a=\xc3\xbc\n");
-	READS("a\0=\0\xac\x20", "a=\xe2\x82\xac");
-	READS("\0a\0=\x20\xac", "a=\xe2\x82\xac");
+	READS("\xff\xfe\xac\x20\xac\x20\xac\x20", "\xe2\x82\xac\xe2\x82\xac\xe2\x82\xac"); /* the text grows */
+	READS("\xfe\xff", "");
+	FAILS("a\0=\0", "UTF-16 without a byte-order mark", 1);
+	FAILS("\0a\0=", "UTF-16 without a byte-order mark", 1);
 	READS("\xff\xfe\x3d\xd8\x00\xde", "\xf0\x9f\x98\x80"); /* a pair */
 	FAILS("\xff\xfe"
 	      "a\0\n\0b",
@@ -69,17 +71,14 @@ START_TEST(a_line_ends_with_one_line_feed)
 }
 END_TEST
 
-START_TEST(a_byte_that_is_not_utf_8_is_an_error_or_latin_1)
+START_TEST(a_byte_that_is_not_utf_8_is_an_error)
 {
 	static const char *const odd[] = {"\xfc", "\xc3", "\xc3(", "\xc0\x80", "\xe0\x80\x80", "\xed\xa0\x80",
 	    "\xf4\x90\x80\x80", "\xff", "\x80"};
 
 	for (size_t i = 0; i < rk_countof(odd); i++)
-		ck_assert_ptr_nonnull(read_as(RK_TEXT_STRICT, odd[i], strlen(odd[i])));
-	ck_assert_ptr_null(read_as(RK_TEXT_JAVA, "M\xfcller \xc3\xbc", 9));
-	ck_assert_str_eq(got, "M\xc3\xbcller \xc3\xbc");
-	ck_assert_ptr_null(read_as(RK_TEXT_JAVA, "\xff\xc3", 2));
-	ck_assert_str_eq(got, "\xc3\xbf\xc3\x83");
+		ck_assert_ptr_nonnull(read_text(odd[i], strlen(odd[i])));
+	FAILS("a=\xc3\xbc\n# M\xfcller", "invalid UTF-8", 2);
 }
 END_TEST
 
@@ -88,7 +87,7 @@ START_TEST(a_zero_byte_is_no_text)
 	FAILS("a\nb\0c", "zero byte", 2);
 	FAILS("\0\0\0\0\0\0", "zero byte", 1); /* what a crash left of a file */
 	FAILS("\0", "zero byte", 1);
-	ck_assert_ptr_nonnull(read_as(RK_TEXT_JAVA, "a\0", 2));
+	ck_assert_ptr_nonnull(read_text("a\0", 2));
 	ck_assert_str_eq(got, "a");
 }
 END_TEST
@@ -102,7 +101,7 @@ START_TEST(every_character_comes_back)
 			continue;
 		size_t n = rk_utf8_encode(one, code);
 		one[n] = 0;
-		if (read_as(RK_TEXT_STRICT, one, n) != NULL || got_len != n || memcmp(got, one, n + 1) != 0)
+		if (read_text(one, n) != NULL || got_len != n || memcmp(got, one, n + 1) != 0)
 			ck_abort_msg("U+%04X", code);
 	}
 }
@@ -129,8 +128,8 @@ main(void)
 {
 	Suite *s = suite_create("text");
 	TCase *t = tcase_create("text");
-	const TTest *all[] = {a_mark_is_no_part_of_the_text, utf_16_is_read_in_either_order_and_without_a_mark,
-	    a_line_ends_with_one_line_feed, a_byte_that_is_not_utf_8_is_an_error_or_latin_1, a_zero_byte_is_no_text,
+	const TTest *all[] = {a_mark_is_no_part_of_the_text, utf_16_is_read_in_the_order_of_its_mark,
+	    a_line_ends_with_one_line_feed, a_byte_that_is_not_utf_8_is_an_error, a_zero_byte_is_no_text,
 	    every_character_comes_back, a_slip_is_a_short_way_off};
 
 	for (size_t i = 0; i < rk_countof(all); i++)

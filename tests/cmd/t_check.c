@@ -265,24 +265,8 @@ START_TEST(a_jaas_file_may_be_saved_on_windows)
 	    BY_PLAIN AUTHORIZER "super.users=User:alice;User:ANONYMOUS"), 0);
 	SILENT("super.users contains User:alice");
 	SILENT("JAAS");
-	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "user_a=\"p\xe4ss\";\n};", BY_PLAIN), 0);
+	ck_assert_int_eq(with_jaas_file("KafkaServer {\n" PLAIN "user_a=\"p\xe4ss\";\n};", BY_PLAIN), 1);
 	SAYS("/jaas.conf, line 2: invalid UTF-8");
-}
-END_TEST
-
-START_TEST(a_password_in_utf8_is_reported_by_the_check_and_by_inspect)
-{
-	static const char warning[] = "/s.p:10: " JAAS_KEY " has non-ASCII characters in UTF-8";
-
-	ck_assert_int_eq(test("SASL_PLAINTEXT", BY_PLAIN JAAS_KEY "=" PLAIN "\\\n user_a=\"hush\xc3\xa4\";"), 0);
-	SAYS(warning);
-	SAYS("will fail to authenticate");
-	SILENT("hush");
-	ck_assert_int_eq(run("storage inspect -c"), 0);
-	SAYS(warning);
-	/* Java and rookery agree on escapes and on ISO 8859-1, and a comment does not matter. */
-	ck_assert_int_eq(test("SASL_PLAINTEXT", BY_PLAIN JAAS_KEY "=" PLAIN "user_a=\"\\u00e4\xe4\";\n# \xc3\xa4"), 0);
-	SILENT("non-ASCII");
 }
 END_TEST
 
@@ -301,7 +285,6 @@ main(void)
 	tcase_add_test(t, a_jaas_error_stops_the_check_with_the_place_and_the_cause);
 	tcase_add_test(t, an_unsupported_mapping_rule_fails_the_check_and_inspect);
 	tcase_add_test(t, a_jaas_file_may_be_saved_on_windows);
-	tcase_add_test(t, a_password_in_utf8_is_reported_by_the_check_and_by_inspect);
 	suite_add_tcase(s, t);
 	SRunner *r = srunner_create(s);
 	srunner_run_all(r, CK_NORMAL);

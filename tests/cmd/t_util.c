@@ -53,7 +53,7 @@ START_TEST(properties_are_read_however_they_were_saved)
 	int fd = mkstemp(path);
 
 	ck_assert(read_text("\xef\xbb\xbf"
-			    "a=1\r\nb=x\\\r\n  y\r\nc=M\xfcller\nd=\xc3\xbc\ne=\\ud83d\\ude00\n"));
+			    "a=1\r\nb=x\\\r\n  y\r\nc=M\\u00fcller\nd=\xc3\xbc\ne=\\ud83d\\ude00\n"));
 	ck_assert_str_eq(cmd_props_get(&p, "a"), "1");
 	ck_assert_str_eq(cmd_props_get(&p, "b"), "xy");
 	ck_assert_str_eq(cmd_props_get(&p, "c"), "M\xc3\xbcller");

@@ -192,11 +192,9 @@ START_TEST(a_file_reads_the_same_however_it_was_saved)
 	struct rk_str saved[] = {
 	    rk_arena_print(&arena, "%sbroker.rack=\xc3\xa9\n", base),
 	    rk_arena_print(&arena, "\xef\xbb\xbf%sbroker.rack=\xc3\xa9\n", base),
-	    rk_arena_print(&arena, "%sbroker.rack=\xe9\n", base),
 	    rk_arena_print(&arena, "%sbroker.rack=\\u00e9", base),
 	    utf16(false, true),
 	    utf16(true, true),
-	    utf16(false, false),
 	};
 
 	for (size_t i = 0; i < rk_countof(saved); i++) {
@@ -205,8 +203,11 @@ START_TEST(a_file_reads_the_same_however_it_was_saved)
 		ck_assert_str_eq(c->broker_rack, "\xc3\xa9");
 		ck_assert_int_eq(c->node_id, 1);
 	}
-	read_bytes((struct rk_str){"node.id=1\n\0x", 12});
-	ck_assert_str_eq(said(RK_ERROR), "s.properties:2: found a zero byte: this is not a text file");
+	read_bytes(rk_lit("node.id=1\nbroker.rack=\xe9"));
+	ck_assert_str_eq(said(RK_ERROR), "s.properties:2: invalid UTF-8: save the file as UTF-8");
+	read_bytes(utf16(false, false));
+	ck_assert_str_eq(said(RK_ERROR),
+	    "s.properties:1: found a zero byte: this is not a text file, or is UTF-16 without a byte-order mark");
 }
 END_TEST
 

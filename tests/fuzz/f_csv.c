@@ -33,7 +33,7 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	cmd_csv_write(f, &a, name);
 	fclose(f);
 	char *text = rk_arena_raw(&a, rk_text_room(len));
-	rk_assert(rk_text_read(file, len, RK_TEXT_STRICT, text, &len, &line) == NULL);
+	rk_assert(rk_text_read(file, len, text, &len, &line) == NULL);
 	free(file);
 	for (uint32_t count = cmd_csv_rows(&a, text, &rows); count > 1; count--)
 		rk_assert(rows[count - 1][0] == '\0');

@@ -12,16 +12,10 @@ LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 	size_t len, more;
 	uint32_t line = 0;
 
-	for (int how = RK_TEXT_STRICT; how <= RK_TEXT_JAVA; how++) {
-		const char *why = rk_text_read(p, n, (enum rk_text_how)how, once, &len, &line);
-		rk_assert(len < rk_text_room(n) && strlen(once) == len);
-		if (why != NULL) {
-			rk_assert(line >= 1);
-			continue;
-		}
-		rk_assert(rk_text_read(once, len, RK_TEXT_STRICT, again, &more, &line) == NULL);
-		rk_assert(more <= len);
-	}
+	const char *why = rk_text_read(p, n, once, &len, &line);
+	rk_assert(len < rk_text_room(n) && strlen(once) == len && line >= 1);
+	if (why == NULL)
+		rk_assert(rk_text_read(once, len, again, &more, &line) == NULL && more <= len);
 	return 0;
 }
 

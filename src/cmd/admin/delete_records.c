@@ -160,7 +160,7 @@ run(struct cmd_args *a)
 
 	if (rc != 0)
 		return rc;
-	if ((text = cmd_file_read(path, RK_TEXT_STRICT, &len, why, sizeof why)) == NULL) {
+	if ((text = cmd_file_read(path, &len, why, sizeof why)) == NULL) {
 		cmd_say("Unable to read file %s", path);
 		return cmd_fail(a, "%s", why);
 	}

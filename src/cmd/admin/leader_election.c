@@ -65,7 +65,7 @@ read_file(struct job *j, const char *path)
 {
 	char why[300];
 	size_t len;
-	char *text = cmd_file_read(path, RK_TEXT_STRICT, &len, why, sizeof why);
+	char *text = cmd_file_read(path, &len, why, sizeof why);
 
 	if (text == NULL)
 		return cmd_fail(j->a, "%s", why);

@@ -198,7 +198,7 @@ cmd_reassign_read(struct cmd_reassign *r, const char *path, cmd_reassign_parser 
 {
 	char why[300];
 	size_t len;
-	char *text = cmd_file_read(path, RK_TEXT_STRICT, &len, why, sizeof why);
+	char *text = cmd_file_read(path, &len, why, sizeof why);
 
 	if (text == NULL) {
 		cmd_reassign_error("Unable to read file %s", path);

@@ -212,7 +212,7 @@ cmd_plan_read(struct cmd_groups_job *j, const char *path, struct cmd_plan **plan
 	struct rk_arena *a = &j->c.arena;
 	char why[400], **row;
 	size_t len;
-	char *text = cmd_file_read(path, RK_TEXT_STRICT, &len, why, sizeof why);
+	char *text = cmd_file_read(path, &len, why, sizeof why);
 
 	*plans = 0;
 	if (text == NULL) {

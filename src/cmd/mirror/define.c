@@ -45,7 +45,7 @@ read_file(struct cmd_mirror_session *s, struct kp_alter_mirror_req *req)
 
 	if (path == NULL)
 		return true;
-	char *text = cmd_file_read(path, RK_TEXT_JAVA, &len, s->client.why, sizeof s->client.why);
+	char *text = cmd_file_read(path, &len, s->client.why, sizeof s->client.why);
 	if (text == NULL)
 		return false;
 	bool ok = cmd_mirror_file_parse(&f, (struct rk_str){text, (int32_t)len}, cmd_text(s->args, "flow"))

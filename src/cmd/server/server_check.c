@@ -7,7 +7,6 @@
 #include "src/access/authn/subject.h"
 #include "src/cmd/conf.h"
 #include "src/cmd/posix.h"
-#include "src/cmd/server/encoding.h"
 #include "src/cmd/server/server.h"
 #include "src/config/network/addresses.h"
 #include "src/host/host.h"
@@ -318,7 +317,6 @@ cmd_server_check_machine(struct cmd_server *s)
 	rc |= !node_tickets_look(cmd_env(), s->conf);
 	check_strangers(s->conf);
 	check_reachable(s->conf);
-	cmd_encoding_warn(s->path, s->conf);
 	check_limits();
 	return rc;
 }

@@ -1,6 +1,5 @@
 /* storage_move.c - rookery storage inspect and give-back: from Apache Kafka and back to it (doc/migration.md).
  * Also accept-metadata-loss and accept-log-loss, the other actions that change the files of a stopped node. */
-#include "src/cmd/server/encoding.h"
 #include "src/cmd/server/format.h"
 #include "src/cmd/posix.h"
 #include "src/cmd/server/policies.h"
@@ -330,8 +329,6 @@ cmd_storage_inspect(struct cmd_format *f)
 			return cmd_fail(f->args, "%s is not a directory. Use --config for a properties file.", dir[i]);
 		d.metadata = has(f, dir[i], METADATA) ? dir[i] : d.metadata;
 	}
-	if (dirs == 0)
-		cmd_encoding_warn(cmd_text(f->args, "config"), f->conf);
 	bool good = (dirs > 0 || (protects(f) && cmd_server_store_valid(f->conf))) && inspect_disks(f, &d);
 	good = (dirs > 0 || host_secure_inspect(f->conf, print_tls_finding, NULL)) && good;
 	good = (dirs > 0 || cmd_server_check_node(f->conf) == 0) && good;

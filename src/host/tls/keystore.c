@@ -117,7 +117,7 @@ read_pem(struct store_reader *r)
 	if (begins_with(r, "\xff\xfe") || begins_with(r, "\xfe\xff")) { /* UTF-16, as PowerShell writes it */
 		room = rk_text_room(len);
 		text = decoded = rk_mem_get(room);
-		trouble = rk_text_read(r->in.bytes, r->in.len, RK_TEXT_JAVA, decoded, &len, &line);
+		trouble = rk_text_read(r->in.bytes, r->in.len, decoded, &len, &line);
 	}
 	bool is_pem = trouble != NULL || has_pem_marker(text, len);
 	if (is_pem)
