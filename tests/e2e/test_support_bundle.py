@@ -35,12 +35,12 @@ HEALTHY = [("manifest.txt", "^  doctor: cluster doctor"),
            ("broker-1/configs.txt", "ssl.key.password=null sensitive=true"),
            ("broker-1/configs.txt", r"token.endpoint.url=https://\*+@127.0.0.1:1/token"),
            ("broker-1/configs.txt", r"jwks.endpoint.url=https://\*+@127.0.0.1:1/keys\?\*+ sensitive=false"),
-           ("broker-1/metrics.txt", "^rookery_build_info"), ("broker-1/health-ready.txt", "^HTTP/1.. 200"), ("broker-1/log-dirs.txt", "orders-0"),
+           ("broker-1/metrics.txt", "^rookery_build_info"), ("broker-1/health-ready.txt", "^HTTP 200"), ("broker-1/log-dirs.txt", "orders-0"),
            ("topics.txt", "retention.ms=777777777"), ("partitions.txt", "^orders-0 leader=1 replicas=1 isr=1"), ("quorum-status.txt", "LeaderId: +2"),
            ("consumer-groups.txt", "billing +orders"), ("users.txt", "alice.*SCRAM-SHA-256"), ("acls.txt", "principal=User:alice")]
 NO_QUORUM = [("manifest.txt", "^  quorum-status: .*(not finished|time)"), ("doctor.txt", "quorum has no leader"),
              ("topic-configs.txt", "retention.ms=777777777"), ("partitions.txt", "^orders-0 leader=1"),
-             ("broker-1/metrics.txt", "^rookery_build_info"), ("broker-1/health-cluster.txt", "^HTTP/1.. [25]0")]
+             ("broker-1/metrics.txt", "^rookery_build_info"), ("broker-1/health-cluster.txt", "^HTTP [25]0")]
 
 
 def login(user, protocol="SASL_SSL"):

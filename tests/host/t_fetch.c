@@ -434,6 +434,17 @@ START_TEST(proxies_come_from_the_environment_or_from_java_properties)
 }
 END_TEST
 
+START_TEST(a_direct_request_uses_no_proxy_and_follows_no_redirect)
+{
+	set_variable("http_proxy", "http://127.0.0.1:", "");
+	f.direct = true;
+	ck_assert(!proxied("node.localhost"));
+	redirect(302, "http", "127.0.0.1", server.port);
+	FAILS(get("http", "127.0.0.1", KEYS), "HTTP 302");
+	ck_assert_int_eq(server.requests, 1);
+}
+END_TEST
+
 START_TEST(https_goes_through_a_tunnel)
 {
 	set_variable("https_proxy", "http://127.0.0.1:", "");
@@ -568,6 +579,7 @@ main(void)
 		redirects_are_followed_within_limits, credentials_follow_a_redirect_only_on_the_same_server,
 		a_redirect_neither_leaves_https_nor_takes_the_client_certificate_along,
 		proxies_come_from_the_environment_or_from_java_properties, https_goes_through_a_tunnel,
+		a_direct_request_uses_no_proxy_and_follows_no_redirect,
 		a_lack_of_file_descriptors_is_a_failure_that_passes,
 		the_clients_oauth_keys_are_honoured_and_the_issuers_error_is_shown, a_file_may_have_no_token };
 

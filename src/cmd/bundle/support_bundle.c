@@ -9,7 +9,6 @@
 #include "protocol/gen/describe_cluster.h"
 #include "src/cmd/bundle/archive.h"
 #include "src/cmd/client/view.h"
-#include "src/cmd/client/wire.h"
 #include "src/cmd/bundle/jobs.h"
 #include "src/cmd/ops/quotas.h"
 #include "src/cmd/bundle/support_bundle.h"
@@ -174,28 +173,24 @@ parse_address(struct cmd_source *s, const char *address)
 	return rk_all_printable(rk_str_of(address)) && cmd_source_parse(s, address);
 }
 
-/* Prints the whole response with its status line: a 503 of a health route is a result too. */
+/* Prints the status and the body: a 503 of a health route is a result too. */
 static int
 run_http(struct cmd_job *job)
 {
 	const struct item *it = rk_of(job, struct item, job);
-	int64_t limit_ms = cmd_number(it->bundle->args, "timeout", 0) * 1000, until_ms = cmd_now_ms() + limit_ms;
-	static char piece[64 << 10];
-	struct cmd_wire w;
 	struct cmd_source source;
-	bool sent;
+	size_t len;
 
 	if (!parse_address(&source, it->address))
 		return cmd_say("the address is not HOST:PORT");
-	if (!cmd_source_request(&source, &w, it->route, limit_ms, &sent))
+	char *body = cmd_source_fetch(&source, it->route, cmd_number(it->bundle->args, "timeout", 0) * 1000, &len);
+	if (body == NULL)
 		return cmd_say("%s", source.why);
-	if (!sent || !cmd_wire_recv(&w, piece, 12, until_ms) || memcmp(piece, "HTTP/1.", 7) != 0)
-		return cmd_say("%s did not send an HTTP response", it->address);
-	if (memcmp(piece + 9, "200", 3) != 0 && memcmp(piece + 9, "503", 3) != 0)
-		return cmd_say("%s responded with HTTP status %.3s", it->address, piece + 9);
-	for (size_t n = 12; n > 0; n = cmd_wire_some(&w, piece, sizeof piece, until_ms))
-		fwrite(piece, 1, n, stdout);
-	return errno == 0 ? 0 : cmd_say("%s: %s", it->address, strerror(errno));
+	if (source.status != 200 && source.status != 503)
+		return cmd_say("%s responded with HTTP status %d", it->address, source.status);
+	printf("HTTP %d\n\n", source.status);
+	fwrite(body, 1, len, stdout);
+	return 0;
 }
 
 /* --- the results */

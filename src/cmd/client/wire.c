@@ -201,8 +201,9 @@ cmd_wire_send(struct cmd_wire *w, const void *p, size_t len, int64_t until_ms)
 	return true;
 }
 
-size_t
-cmd_wire_some(struct cmd_wire *w, void *to, size_t len, int64_t until_ms)
+/* What has come, at least a byte and at most len; 0: none will. */
+static size_t
+recv_some(struct cmd_wire *w, void *to, size_t len, int64_t until_ms)
 {
 	for (;;) {
 		ERR_clear_error();
@@ -220,7 +221,7 @@ bool
 cmd_wire_recv(struct cmd_wire *w, void *to, size_t len, int64_t until_ms)
 {
 	while (len > 0) {
-		size_t n = cmd_wire_some(w, to, len, until_ms);
+		size_t n = recv_some(w, to, len, until_ms);
 		if (n == 0)
 			return false;
 		to = (char *)to + n;

@@ -22,8 +22,6 @@ bool cmd_wire_secure(
     struct cmd_wire *, struct ssl_ctx_st *, const char *name, bool identifies, int64_t until_ms);
 bool cmd_wire_send(struct cmd_wire *, const void *, size_t len, int64_t until_ms);
 bool cmd_wire_recv(struct cmd_wire *, void *, size_t len, int64_t until_ms); /* all of it */
-/* What has come, at least a byte and at most len; 0: none will. */
-size_t cmd_wire_some(struct cmd_wire *, void *to, size_t len, int64_t until_ms);
 /* Days until the other side's certificate ends. False: it has shown none. */
 bool cmd_wire_certificate(const struct cmd_wire *, double *days);
 void cmd_wire_close(struct cmd_wire *);

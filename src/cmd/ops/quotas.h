@@ -40,6 +40,7 @@ struct cmd_source {
 	char name[300];            /* for people */
 	struct cmd_usage usage;
 	int64_t at_ms, took_ms;    /* the last good look, and how long before it the one before was */
+	int status;                /* of the last HTTP response */
 	char why[400];             /* it did not answer the last time; "": it did */
 };
 struct cmd_sources {
@@ -60,12 +61,10 @@ struct cmd_client;
 struct cmd_broker;
 rk_must_use bool cmd_source_find(struct cmd_client *, const struct cmd_broker *, struct cmd_source *);
 rk_must_use bool cmd_source_parse(struct cmd_source *, const char *address); /* HOST:PORT or [HOST]:PORT */
-/* Connects and sends a GET request; sent is false if only the latter failed. The caller reads and closes. */
-struct cmd_wire;
-rk_must_use bool cmd_source_request(struct cmd_source *, struct cmd_wire *, const char *path, int64_t timeout_ms,
-    bool *sent);
 char *cmd_source_get(struct cmd_source *, size_t *len);
-char *cmd_source_fetch(struct cmd_source *, const char *path, size_t *len); /* the same for another route */
+/* The body of any route, whatever the response's status. */
+enum { CMD_SOURCE_TIMEOUT_MS = 5000 };
+char *cmd_source_fetch(struct cmd_source *, const char *path, int64_t timeout_ms, size_t *len);
 /* Asks each of them, and now and then the cluster for new ones; returns how many answered. */
 uint32_t cmd_sources_look(struct cmd_sources *);
 void cmd_sources_free(struct cmd_sources *);

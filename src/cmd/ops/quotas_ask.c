@@ -6,11 +6,11 @@
 #include "src/cmd/client/request/describe.h"
 #include "src/cmd/ops/drain.h"
 #include "src/cmd/ops/quotas.h"
-#include "src/cmd/client/wire.h"
+#include "src/host/http/fetch.h"
 
 /* LATE_MS: for one that did not answer the last time, so that it does not hold up the others for long. FIND_MS: how
  * often a cluster is asked for its brokers. */
-enum { TIME_MS = 5000, LATE_MS = 1000, FIND_MS = 30000, SOURCES_MAX = 100, ANSWER_MAX = 64 << 20, PIECE = 64 << 10 };
+enum { LATE_MS = 1000, FIND_MS = 30000, SOURCES_MAX = 100, ANSWER_MAX = 64 << 20 };
 static const char key[] = "rookery.http.listeners";
 
 static void rk_format(2, 3)
@@ -189,64 +189,26 @@ cmd_sources_find(const struct cmd_args *a, struct cmd_sources *all)
 
 /* --- what they say */
 
-/* All that comes until the other side hangs up; NULL: it did not come whole. */
-static char *
-hear(struct cmd_wire *w, int64_t until_ms, size_t *len)
-{
-	char *to = NULL;
-	size_t n;
-
-	for (*len = 0; *len < ANSWER_MAX; *len += n) {
-		to = rk_mem_grow(to, *len + PIECE + 1);
-		n = cmd_wire_some(w, to + *len, PIECE, until_ms);
-		if (n == 0 && errno != 0)
-			break;
-		if (n == 0) {
-			to[*len] = 0;
-			return to;
-		}
-	}
-	rk_mem_put(to);
-	return NULL;
-}
-
-bool
-cmd_source_request(struct cmd_source *s, struct cmd_wire *w, const char *path, int64_t timeout_ms, bool *sent)
-{
-	int64_t until_ms = cmd_now_ms() + timeout_ms;
-	char request[400];
-	int gai;
-
-	if (!cmd_wire_dial(w, s->host, s->port, timeout_ms, &gai)) {
-		fails(s, "%s: %s", s->name, gai != 0 ? "no such host" : strerror(errno));
-		return false;
-	}
-	snprintf(request, sizeof request, "GET %s HTTP/1.0\r\nHost: %s\r\n\r\n", path, s->name);
-	*sent = cmd_wire_send(w, request, strlen(request), until_ms);
-	return true;
-}
-
 char *
-cmd_source_fetch(struct cmd_source *s, const char *path, size_t *len)
+cmd_source_fetch(struct cmd_source *s, const char *path, int64_t timeout_ms, size_t *len)
 {
-	int64_t time_ms = s->why[0] == 0 ? TIME_MS : LATE_MS, until = cmd_now_ms() + time_ms;
-	struct cmd_wire w;
-	bool sent;
+	char url[400];
+	struct host_fetch f = {.url = url, .limit_ms = timeout_ms, .most = ANSWER_MAX,
+	    .keeps_error_text = true, .direct = true};
 
-	if (!cmd_source_request(s, &w, path, time_ms, &sent))
-		return NULL;
-	char *text = sent ? hear(&w, until, len) : NULL;
-	int err = errno;
-	cmd_wire_close(&w);
-	if (text == NULL)
-		fails(s, "%s: %s", s->name, err == 0 ? "the connection was closed" : strerror(err));
-	return text;
+	snprintf(url, sizeof url, strchr(s->host, ':') != NULL ? "http://[%s]:%s%s" : "http://%s:%s%s",
+	    s->host, s->port, path);
+	if (!host_fetch(&f) && f.text == NULL)
+		fails(s, "%s: %s", s->name, f.why);
+	s->status = f.status;
+	*len = f.len;
+	return f.text;
 }
 
 char *
 cmd_source_get(struct cmd_source *s, size_t *len)
 {
-	return cmd_source_fetch(s, "/metrics?names=jmx", len);
+	return cmd_source_fetch(s, "/metrics?names=jmx", s->why[0] == 0 ? CMD_SOURCE_TIMEOUT_MS : LATE_MS, len);
 }
 
 static void
@@ -261,9 +223,9 @@ look(struct cmd_source *s)
 	char *text = cmd_source_get(s, &len);
 	if (text == NULL)
 		snprintf(s->why + strlen(s->why), sizeof s->why - strlen(s->why), ". %s", off);
-	else if (len > 12 && memcmp(text + 8, " 403", 4) == 0)
+	else if (s->status == 403)
 		fails(s, "%s refused the request. Use the node's IP address, or add that name to its rookery.page.names", s->name);
-	else if (strncmp(text, "HTTP/1.", 7) != 0 || !cmd_usage_read(&s->usage, (struct rk_str){text, (int32_t)len}))
+	else if (!cmd_usage_read(&s->usage, (struct rk_str){text, (int32_t)len}))
 		fails(s, "%s responded, but not with a rookery broker's metrics. %s", s->name, off);
 	else {
 		s->why[0] = 0;

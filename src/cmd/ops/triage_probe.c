@@ -234,7 +234,7 @@ query_kafka(struct child *k)
 static void
 query_http(const struct child *k)
 {
-	static const char not_ready[] = "\r\n\r\nnot ready: ";
+	static const char not_ready[] = "not ready: ";
 	struct cmd_source from = {0};
 	struct cmd_series days;
 	char listener[256];
@@ -243,12 +243,11 @@ query_http(const struct child *k)
 	snprintf(from.host, sizeof from.host, "%s", k->probe->host);
 	snprintf(from.port, sizeof from.port, "%hu", (uint16_t)k->probe->port);
 	snprintf(from.name, sizeof from.name, "%s", k->probe->address);
-	char *text = cmd_source_fetch(&from, "/health/ready", &len);
+	char *text = cmd_source_fetch(&from, "/health/ready", CMD_SOURCE_TIMEOUT_MS, &len);
 	if (text == NULL)
 		return;
-	const char *reason = strstr(text, not_ready);
-	if (reason != NULL) {
-		reason += strlen(not_ready);
+	if (strncmp(text, not_ready, strlen(not_ready)) == 0) {
+		const char *reason = text + strlen(not_ready);
 		send_message(k, (struct header){.kind = NOT_READY}, (struct rk_str){reason, (int32_t)strcspn(reason, "\n")});
 	}
 	rk_mem_put(text);

@@ -177,7 +177,7 @@ static bool
 configure(struct transfer *t, CURL *easy, struct curl_slist *headers)
 {
 	char text[400];
-	const char *proxy = host_proxy(getenv("KAFKA_OPTS"), t->at.tls, t->at.host, text, sizeof text);
+	const char *proxy = t->f->direct ? "" : host_proxy(getenv("KAFKA_OPTS"), t->at.tls, t->at.host, text, sizeof text);
 
 #define SET(option, value) (t->curl->easy_setopt(easy, CURLOPT_##option, value) == CURLE_OK)
 	return SET(URL, t->at.url) && SET(PROTOCOLS_STR, "http,https") && SET(NOSIGNAL, 1L)
@@ -213,6 +213,8 @@ explain(struct transfer *t, CURL *easy, CURLcode code)
 		return fail(t->f, "the proxy refused the tunnel to %s:%d with HTTP %ld", t->at.host, t->at.port, tunnel);
 	if (code == CURLE_COULDNT_RESOLVE_HOST)
 		return fail(t->f, "cannot resolve the host name %s", t->at.host);
+	if (code == CURLE_COULDNT_CONNECT && t->f->direct && error != 0)
+		return fail(t->f, "%s", strerror((int)error));
 	if (code == CURLE_COULDNT_CONNECT)
 		return fail(t->f, "cannot connect to the server or its proxy%s%s", error == 0 ? "" : ": ",
 		    error == 0 ? "" : strerror((int)error));
@@ -329,7 +331,8 @@ follow_all(struct transfer *t)
 			return false;
 		if (f->status == 200 || f->status == 201)
 			return true;
-		if (t->location[0] == '\0' || f->status < 301 || f->status > 308 || (f->status > 303 && f->status < 307))
+		bool redirected = (f->status >= 301 && f->status <= 303) || f->status == 307 || f->status == 308;
+		if (!redirected || t->location[0] == '\0' || f->direct)
 			break;
 		if (redirects == REDIRECTS_MAX)
 			return fail(f, "more than %d redirects", REDIRECTS_MAX);

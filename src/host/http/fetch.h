@@ -20,6 +20,7 @@ struct host_fetch {
 	void *arg;
 	const char *const *headers; /* further names and values in turn, up to a NULL. May be NULL */
 	bool keeps_error_text;      /* the body of a response with another status becomes the text too */
+	bool direct;                /* for a node's HTTP listener: no proxy is used, and no redirect is followed */
 	const char *sub_claim;     /* for host_token_get: the claim that names the principal; NULL: "sub" */
 	char *text;                /* the answer, a zero behind it; the caller frees it (base/mem.h) */
 	size_t len;
