@@ -53,7 +53,6 @@ void kp_defaults(const struct kp_desc *, void *msg);
 uint32_t kp_desc_size(const struct kp_desc *);
 /* The message as one line of JSON-like text, for logs, rookery decode and the tests. */
 void kp_print(const struct kp_desc *, int16_t version, const void *msg, struct rk_out *);
-void kp_print_text(struct rk_str, struct rk_out *); /* as its strings are: quoted, control characters escaped */
 
 /* --- the APIs: one row for every key that has a schema, ascending by key */
 struct kp_api {

@@ -36,9 +36,10 @@ print_records(const struct kp_printer *p, const struct kp_records *records)
 		rk_json_put(&p->json, "null");
 		return;
 	}
-	rk_json_put(&p->json, "{\"bytes\":");
-	rk_json_put_int(&p->json, len);
-	rk_json_put(&p->json, "}");
+	struct rk_json_writer w = p->json;
+	rk_json_object(&w, NULL);
+	rk_json_add_int(&w, "bytes", len);
+	rk_json_end(&w);
 }
 
 static void
@@ -170,13 +171,7 @@ exact_double(double value, char to[40])
 void
 kp_print(const struct kp_desc *d, int16_t version, const void *msg, struct rk_out *out)
 {
-	const struct kp_printer p = { .json = { .out = out, .style = RK_JSON_LOWER_HEX }, .format_double = exact_double };
+	const struct kp_printer p = { .json = { .out = out }, .format_double = exact_double };
 
 	kp_print_with(&p, d, version, msg);
-}
-
-void
-kp_print_text(struct rk_str s, struct rk_out *out)
-{
-	rk_json_put_string(&(struct rk_json_writer){ .out = out, .style = RK_JSON_LOWER_HEX }, s);
 }

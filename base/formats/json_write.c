@@ -55,24 +55,11 @@ literal_len(struct rk_str s, enum rk_json_style style)
 {
 	uint8_t c = (uint8_t)*s.at;
 
-	if (c < ' ' || c == '"' || c == '\\' || (c == 0x7f && style == RK_JSON_LOWER_HEX))
+	if (c < ' ' || c == '"' || c == '\\')
 		return 0;
 	if (style == RK_JSON_CONVERTER)
 		return c < 0xf0 ? rk_utf8_decode(s, &(uint32_t){ 0 }) : 0;
-	return style == RK_JSON_PRINTABLE || style == RK_JSON_STRICT ? rk_printable(s) : 1;
-}
-
-/* The letter of a two-character escape, or 0 if the style has none for this character. */
-static char
-short_escape(uint32_t code, enum rk_json_style style)
-{
-	if (code == '"' || code == '\\')
-		return (char)code;
-	if (style == RK_JSON_JACKSON && (code == '\b' || code == '\f'))
-		return code == '\b' ? 'b' : 'f';
-	if (style == RK_JSON_JACKSON || style == RK_JSON_DUMP)
-		return code == '\n' ? 'n' : code == '\r' ? 'r' : code == '\t' ? 't' : 0;
-	return 0;
+	return style == RK_JSON_STRICT ? rk_printable(s) : 1;
 }
 
 int32_t
@@ -88,13 +75,13 @@ rk_json_escape_next(struct rk_str *s, enum rk_json_style style, char to[RK_JSON_
 		return len;
 	}
 	if ((len = rk_utf8_decode(*s, &code)) == 0)
-		code = style == RK_JSON_STRICT ? 0xfffd : 0xdc00 | (uint8_t)*s->at;
+		code = 0xfffd;
 	*s = rk_str_from(*s, (int32_t)rk_max(len, 1));
-	char letter = short_escape(code, style);
-	if (letter != 0)
-		return snprintf(to, RK_JSON_ESCAPE_MAX, "\\%c", letter);
-	bool lower = style == RK_JSON_LOWER_HEX || style == RK_JSON_PRINTABLE || style == RK_JSON_STRICT;
-	return snprintf(to, RK_JSON_ESCAPE_MAX, lower ? "\\u%04x" : "\\u%04X", (uint16_t)code);
+	if (code == '"' || code == '\\')
+		return snprintf(to, RK_JSON_ESCAPE_MAX, "\\%c", (char)code);
+	if (style == RK_JSON_JACKSON && code >= '\b' && code <= '\r' && code != '\v')
+		return snprintf(to, RK_JSON_ESCAPE_MAX, "\\%c", "btnvfr"[code - '\b']);
+	return snprintf(to, RK_JSON_ESCAPE_MAX, style == RK_JSON_STRICT ? "\\u%04x" : "\\u%04X", (uint16_t)code);
 }
 
 /* Writes and removes the first character, which needs an escape. */
@@ -187,15 +174,21 @@ rk_json_key(struct rk_json_writer *w, struct rk_str key)
 }
 
 void
-rk_json_add(struct rk_json_writer *w, const char *name, const char *json)
+rk_json_begin_value(struct rk_json_writer *w, const char *name)
 {
 	if (name != NULL)
 		rk_json_key(w, rk_str_of(name));
 	rk_assert(w->has_key == (w->objects & 1));
 	rk_json_put(w, w->needs_comma && !w->has_key ? "," : "");
-	rk_json_put(w, json);
 	w->has_key = false;
 	w->needs_comma = true;
+}
+
+void
+rk_json_add(struct rk_json_writer *w, const char *name, const char *json)
+{
+	rk_json_begin_value(w, name);
+	rk_json_put(w, json);
 }
 
 void
@@ -209,8 +202,27 @@ rk_json_add_str(struct rk_json_writer *w, const char *name, struct rk_str s)
 void
 rk_json_add_int(struct rk_json_writer *w, const char *name, int64_t n)
 {
-	rk_json_add(w, name, "");
+	rk_json_begin_value(w, name);
 	rk_json_put_int(w, n);
+}
+
+void
+rk_json_add_text(struct rk_json_writer *w, const char *name, const char *text)
+{
+	rk_json_add_str(w, name, rk_str_of(text));
+}
+
+void
+rk_json_add_bool(struct rk_json_writer *w, const char *name, bool value)
+{
+	rk_json_add(w, name, value ? "true" : "false");
+}
+
+void
+rk_json_add_base64(struct rk_json_writer *w, const char *name, struct rk_str bytes)
+{
+	rk_json_begin_value(w, name);
+	rk_json_put_base64(w, bytes);
 }
 
 static void

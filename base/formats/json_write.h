@@ -1,4 +1,5 @@
-/* json_write.h - writes compact JSON to a buffer or a stream. Every JSON string in the program is escaped here.
+/* json_write.h - writes compact JSON to a buffer or a stream. Every JSON string in the program is escaped here,
+ * and tools/tidy rejects JSON members in string literals.
  *
  * Errors are sticky in the destination: rk_out's over, or ferror. */
 #ifndef RK_JSON_WRITE_H
@@ -6,17 +7,11 @@
 #include "base/formats/json.h"
 #include "base/out.h"
 
-/* Every style escapes quotes, backslashes and the control characters below U+0020. They differ in spelling, which
- * programs that compare output depend on. The first four copy non-ASCII bytes unchecked. */
+/* Every style escapes quotes, backslashes and the control characters below U+0020. */
 enum rk_json_style {
-	RK_JSON_LOWER_HEX, /* \u000a, and DEL as \u007f: the web console */
-	RK_JSON_UPPER_HEX, /* \u000A: the admin commands and the verifiable tools */
-	RK_JSON_DUMP,      /* \n, \r and \t, otherwise upper case: dump-log and decode */
-	RK_JSON_JACKSON,   /* also \b and \f: values quoted in the error messages of commands */
-	/* Lower case for all that rk_printable rejects. An invalid byte XX becomes \udcXX, as with Python's
-	 * surrogateescape: the audit log. */
-	RK_JSON_PRINTABLE,
-	RK_JSON_STRICT,   /* The same with \ufffd, because many parsers reject lone surrogates: --json and the log. */
+	/* rookery's own output: also escapes all that rk_printable rejects. An invalid byte becomes \ufffd. */
+	RK_JSON_STRICT,
+	RK_JSON_JACKSON,  /* as Kafka's tools write it; non-ASCII bytes are copied unchecked */
 	RK_JSON_CONVERTER /* Jackson's with surrogate pairs above U+FFFF, and U+FFFD for an invalid byte: Connect. */
 };
 enum { RK_JSON_ESCAPE_MAX = 8 };
@@ -37,8 +32,12 @@ void rk_json_array(struct rk_json_writer *, const char *name);
 void rk_json_end(struct rk_json_writer *);
 void rk_json_key(struct rk_json_writer *, struct rk_str); /* for the next value, whose name is NULL then */
 void rk_json_add(struct rk_json_writer *, const char *name, const char *json); /* unchanged */
+void rk_json_begin_value(struct rk_json_writer *, const char *name); /* the caller writes the value next */
 void rk_json_add_str(struct rk_json_writer *, const char *name, struct rk_str); /* the null string is null */
+void rk_json_add_text(struct rk_json_writer *, const char *name, const char *); /* NULL is null */
 void rk_json_add_int(struct rk_json_writer *, const char *name, int64_t);
+void rk_json_add_bool(struct rk_json_writer *, const char *name, bool);
+void rk_json_add_base64(struct rk_json_writer *, const char *name, struct rk_str bytes);
 
 /* These write one value, without punctuation around it. */
 void rk_json_put(const struct rk_json_writer *, const char *json); /* unchanged */

@@ -6,44 +6,48 @@
 
 enum { NAME_MAX_BYTES = 64, FIELD_ROOM = NAME_MAX_BYTES + RK_JSON_FIELD_MAX + 64 };
 
-/* Writes a quoted string, and stops at the first character that starts max_bytes or more into it. */
-static char *
-put_string(char *to, struct rk_str s, size_t max_bytes)
+static void
+append(void *cursor, const char *bytes, size_t len)
 {
-	*to++ = '"';
-	for (const char *end = to + max_bytes; s.len > 0 && to < end;)
-		to += rk_json_escape_next(&s, RK_JSON_STRICT, to);
-	*to++ = '"';
-	return to;
+	*(char **)cursor = mempcpy(*(char **)cursor, bytes, len);
 }
 
-static char *
-put_fields(char *to, const char *end, const struct rk_field *f)
+/* The characters that start less than max_bytes into the escaped string. */
+static struct rk_str
+shortened(struct rk_str s, int32_t max_bytes)
 {
-	for (const char *start = to; f != NULL && f->name != NULL && end - to >= FIELD_ROOM; f++) {
-		if (!f->is_number && f->text.len < 0)
-			continue;
-		if (to > start)
-			*to++ = ',';
-		to = put_string(to, rk_str_of(f->name), NAME_MAX_BYTES);
-		*to++ = ':';
-		if (f->is_number)
-			to += sprintf(to, "%" PRId64, f->number);
-		else
-			to = put_string(to, f->text, RK_JSON_FIELD_MAX);
-	}
-	return to;
+	char escaped[RK_JSON_ESCAPE_MAX];
+	struct rk_str rest = s;
+
+	while (rest.len > 0 && max_bytes > 0)
+		max_bytes -= rk_json_escape_next(&rest, RK_JSON_STRICT, escaped);
+	return (struct rk_str){ s.at, s.len - rest.len };
 }
 
 size_t
 rk_log_json(char to[RK_JSON_LINE_MAX], const struct rk_log_line *line, const char *timestamp, int32_t node_id)
 {
-	char *at = to + sprintf(to, "{\"time\":\"%.40s\",\"level\":\"%s\"", timestamp, rk_level_name(line->level));
+	char *at = to, *end = to + RK_JSON_LINE_MAX;
+	struct rk_json_writer w = { .append = append, .arg = &at };
 
+	rk_json_object(&w, NULL);
+	rk_json_add_str(&w, "time", shortened(rk_str_of(timestamp), 40));
+	rk_json_add_text(&w, "level", rk_level_name(line->level));
 	if (node_id >= 0)
-		at += sprintf(at, ",\"node\":%" PRId32, node_id);
-	at = put_string(stpcpy(at, ",\"logger\":"), rk_str_of(line->logger), NAME_MAX_BYTES);
-	at = put_string(stpcpy(at, ",\"message\":"), rk_str_of(line->message), 2 * RK_LOG_MESSAGE_MAX);
-	at = put_fields(stpcpy(at, ",\"fields\":{"), to + RK_JSON_LINE_MAX, line->fields);
-	return (size_t)(stpcpy(at, "}}\n") - to);
+		rk_json_add_int(&w, "node", node_id);
+	rk_json_add_str(&w, "logger", shortened(rk_str_of(line->logger), NAME_MAX_BYTES));
+	rk_json_add_str(&w, "message", shortened(rk_str_of(line->message), 2 * RK_LOG_MESSAGE_MAX));
+	rk_json_object(&w, "fields");
+	for (const struct rk_field *f = line->fields; f != NULL && f->name != NULL && end - at >= FIELD_ROOM; f++) {
+		if (!f->is_number && f->text.len < 0)
+			continue;
+		rk_json_key(&w, shortened(rk_str_of(f->name), NAME_MAX_BYTES));
+		if (f->is_number)
+			rk_json_add_int(&w, NULL, f->number);
+		else
+			rk_json_add_str(&w, NULL, shortened(f->text, RK_JSON_FIELD_MAX));
+	}
+	rk_json_end(&w);
+	rk_json_end(&w);
+	return (size_t)(stpcpy(at, "\n") - to);
 }

@@ -3,7 +3,6 @@
 #include "src/cmd/jread.h"
 #include "src/cmd/suggest.h"
 #include "base/formats/escape.h"
-#include "base/formats/json_write.h"
 
 enum { TOKEN_SHOWN_MAX = 20, ERRORS_MAX = 20 };
 
@@ -272,8 +271,8 @@ cmd_read_version(struct cmd_read *r, const struct rk_json *object)
 	return j == NULL ? 1 : cmd_read_int(r, j);
 }
 
-void
-cmd_write_string(FILE *f, struct rk_str s)
+struct rk_json_writer
+cmd_jackson_writer(FILE *f)
 {
-	rk_json_put_string(&(struct rk_json_writer){.file = f, .style = RK_JSON_UPPER_HEX}, s);
+	return (struct rk_json_writer){.file = f, .style = RK_JSON_JACKSON};
 }

@@ -4,7 +4,7 @@
  * every answer is empty (NULL, 0, a null string) and nothing crashes on it. */
 #ifndef CMD_JREAD_H
 #define CMD_JREAD_H
-#include "base/formats/json.h"
+#include "base/formats/json_write.h"
 #include "src/cmd/cmd.h"
 
 struct cmd_read {
@@ -50,8 +50,8 @@ const char *cmd_read_string(struct cmd_read *, const struct rk_json *);
 /* "version": 1 when it is not there. */
 int32_t cmd_read_version(struct cmd_read *, const struct rk_json *object);
 
-/* A text in quotes. */
-void cmd_write_string(FILE *, struct rk_str);
+/* A writer of JSON as Kafka's tools write it. */
+struct rk_json_writer cmd_jackson_writer(FILE *);
 
 /* jmend.c: the text with plain quotes, without commas behind the last element; the caller frees it. */
 char *cmd_json_mend(const char *text);

@@ -150,7 +150,7 @@ cmd_out_begin(const struct cmd_args *a)
 		wanted |= (a->value[i].opt->flags & CMD_JSON) != 0;
 	if (!wanted)
 		return;
-	doc.writer = (struct rk_json_writer){.file = open_memstream(&doc.text, &doc.len), .style = RK_JSON_STRICT};
+	doc.writer = (struct rk_json_writer){.file = open_memstream(&doc.text, &doc.len)};
 	rk_assert(doc.writer.file != NULL);
 	doc.real_stdout = stdout;
 	stdout = stderr;

@@ -279,7 +279,7 @@ connect_put_json_tree(struct connect_buffer *b, const struct rk_json *j)
 void
 connect_put_comma(struct connect_buffer *b)
 {
-	if (b->len > 0 && b->at[b->len - 1] != '{' && b->at[b->len - 1] != '[')
+	if (b->len > 0 && memchr("{[:\n", b->at[b->len - 1], 4) == NULL)
 		connect_put_char(b, ',');
 }
 
@@ -287,6 +287,8 @@ void
 connect_put_member(struct connect_buffer *b, const char *name)
 {
 	connect_put_comma(b);
+	if (name == NULL)
+		return;
 	connect_put_json_text(b, name);
 	connect_put_char(b, ':');
 }
@@ -303,6 +305,56 @@ connect_put_member_int(struct connect_buffer *b, const char *name, int64_t value
 {
 	connect_put_member(b, name);
 	connect_put_int(b, value);
+}
+
+void
+connect_put_member_str(struct connect_buffer *b, const char *name, struct rk_str value)
+{
+	connect_put_member(b, name);
+	connect_put_json_str(b, value);
+}
+
+void
+connect_put_member_bool(struct connect_buffer *b, const char *name, bool value)
+{
+	connect_put_member(b, name);
+	connect_put_text(b, value ? "true" : "false");
+}
+
+void
+connect_put_object(struct connect_buffer *b, const char *name)
+{
+	connect_put_member(b, name);
+	connect_put_char(b, '{');
+}
+
+void
+connect_put_array(struct connect_buffer *b, const char *name)
+{
+	connect_put_member(b, name);
+	connect_put_char(b, '[');
+}
+
+struct rk_str
+connect_json_of_text(struct rk_arena *a, const char *name, const char *value)
+{
+	struct connect_buffer b = { 0 };
+
+	connect_put_object(&b, NULL);
+	connect_put_member_text(&b, name, value);
+	connect_put_char(&b, '}');
+	return connect_buffer_finish(&b, a);
+}
+
+struct rk_str
+connect_json_of_int(struct rk_arena *a, const char *name, int64_t value)
+{
+	struct connect_buffer b = { 0 };
+
+	connect_put_object(&b, NULL);
+	connect_put_member_int(&b, name, value);
+	connect_put_char(&b, '}');
+	return connect_buffer_finish(&b, a);
 }
 
 static int32_t

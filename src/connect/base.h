@@ -106,12 +106,19 @@ void connect_put_base64(struct connect_buffer *, struct rk_str bytes);
 void connect_put_json_str(struct connect_buffer *, struct rk_str);
 void connect_put_json_text(struct connect_buffer *, const char *);
 void connect_put_json_tree(struct connect_buffer *, const struct rk_json *);
-/* A comma, unless the buffer ends in an opening bracket or is empty. */
+/* A comma, unless the buffer is empty, or ends in an opening bracket, a colon or a line feed. */
 void connect_put_comma(struct connect_buffer *);
-/* The comma if it is needed, the name and the colon. */
+/* These write the comma if it is needed, and the name with its colon. The name is NULL outside an object. */
 void connect_put_member(struct connect_buffer *, const char *name);
 void connect_put_member_text(struct connect_buffer *, const char *name, const char *value);
+void connect_put_member_str(struct connect_buffer *, const char *name, struct rk_str value);
 void connect_put_member_int(struct connect_buffer *, const char *name, int64_t value);
+void connect_put_member_bool(struct connect_buffer *, const char *name, bool value);
+void connect_put_object(struct connect_buffer *, const char *name); /* the caller writes the closing bracket */
+void connect_put_array(struct connect_buffer *, const char *name);
+/* An object with one member. */
+struct rk_str connect_json_of_text(struct rk_arena *, const char *name, const char *value);
+struct rk_str connect_json_of_int(struct rk_arena *, const char *name, int64_t value);
 
 enum { CONNECT_JSON_TREE_MAX = 256 << 20 }; /* bytes of memory for a document's tree, besides its strings */
 /* As Jackson does, this ignores text after the value and keeps the last of duplicate keys. NULL: see the error. */

@@ -3,7 +3,6 @@
  * The query never waits. It starts a run if the last one is too old, and returns the state of the newest run, which the
  * script polls. All authorized users share a run. Users who may not see transactions share a second one without that
  * check, and only one of the two runs at a time. */
-#include "base/formats/json_write.h"
 #include "src/console/inside.h"
 
 enum {
@@ -48,22 +47,17 @@ start(struct page_call *c, bool transactions)
 
 /* The output goes as base64, so that neither invalid UTF-8 nor a run that was killed can break the response. */
 static void
-print_run(struct rk_out *o, struct page_subprocess_state s)
+print_run(struct rk_json_writer *w, struct page_subprocess_state s)
 {
-	const struct rk_json_writer json = { .out = o };
-
-	rk_out_print(o, "\"state\":\"%s\",\"stdout\":", s.ended ? "ended" : "running");
-	rk_json_put_base64(&json, s.out);
-	rk_out_print(o, ",\"stderr\":");
-	rk_json_put_base64(&json, s.err);
+	rk_json_add_text(w, "state", s.ended ? "ended" : "running");
+	rk_json_add_base64(w, "stdout", s.out);
+	rk_json_add_base64(w, "stderr", s.err);
 	if (s.ended)
-		rk_out_print(o, ",\"age_ms\":%" PRId64, s.ended_ago_ms);
-	if (s.failure != NULL) {
-		rk_out_print(o, ",\"failure\":");
-		rk_json_put_string(&json, rk_str_of(s.failure));
-	} else if (s.ended) {
-		rk_out_print(o, ",\"exit_status\":%d", s.exit_status);
-	}
+		rk_json_add_int(w, "age_ms", s.ended_ago_ms);
+	if (s.failure != NULL)
+		rk_json_add_text(w, "failure", s.failure);
+	else if (s.ended)
+		rk_json_add_int(w, "exit_status", s.exit_status);
 }
 
 static bool
@@ -101,13 +95,12 @@ page_doctor_query(struct page_call *c, const struct page_question *q, const stru
 		page_refuse(c, 503, "Cannot run the doctor: this node knows the address of no broker or controller.");
 		return;
 	}
-	rk_out_print(&c->out, "{\"transactions\":%s,", transactions ? "true" : "false");
+	rk_json_add_bool(page_object(c), "transactions", transactions);
 	if (queued)
-		rk_out_print(&c->out, "\"state\":\"queued\"");
+		rk_json_add_text(&c->writer, "state", "queued");
 	else
-		print_run(&c->out, d->ops->state(d->run[transactions]));
-	rk_out_print(&c->out, "}");
-	page_answer(c, 200);
+		print_run(&c->writer, d->ops->state(d->run[transactions]));
+	page_answer_object(c, 200);
 }
 
 void

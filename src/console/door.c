@@ -299,8 +299,8 @@ checked(void *arg, enum rk_err err)
 	(void)err;
 	node_visit_login(p->node, p->listener, l->mechanism, l->peer, l->user, l->why);
 	if (l->why == NULL) {
-		rk_out_print(&c->out, "{\"session\":\"%s\"}", begin(p, l)->id);
-		page_answer(c, 200);
+		rk_json_add_text(page_object(c), "session", begin(p, l)->id);
+		page_answer_object(c, 200);
 		return;
 	}
 	c->pause.fire = refused;

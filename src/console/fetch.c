@@ -60,16 +60,17 @@ void
 page_fetch_print(struct page_call *c)
 {
 	const struct kp_fetch_res *res = c->res;
+	struct rk_json_writer *w = page_object(c);
 
-	rk_out_print(&c->out, "{\"throttle_time_ms\":%" PRId32 ",", res->throttle_time_ms);
+	rk_json_add_int(w, "throttle_time_ms", res->throttle_time_ms);
 	if (res->responses.len != 1 || res->responses.at[0].partitions.len != 1) { /* a throttled response is empty */
-		rk_out_print(&c->out, "\"error_code\":%d}", res->error_code != 0 ? res->error_code
-		    : rk_err_wire(RK_THROTTLING_QUOTA_EXCEEDED));
-		return;
+		rk_json_add_int(w, "error_code", res->error_code != 0 ? res->error_code : rk_err_wire(RK_THROTTLING_QUOTA_EXCEEDED));
+	} else {
+		const struct kp_fetch_res_responses_partitions *p = res->responses.at[0].partitions.at;
+		rk_json_add_int(w, "error_code", p->error_code);
+		rk_json_add_int(w, "high_watermark", p->high_watermark);
+		rk_json_add_int(w, "log_start_offset", p->log_start_offset);
+		page_records(p->records.at, (size_t)rk_max(p->records.len, 0), &c->scan, w);
 	}
-	const struct kp_fetch_res_responses_partitions *p = res->responses.at[0].partitions.at;
-	rk_out_print(&c->out, "\"error_code\":%d,\"high_watermark\":%" PRId64 ",\"log_start_offset\":%" PRId64 ",",
-	    p->error_code, p->high_watermark, p->log_start_offset);
-	page_records(p->records.at, (size_t)rk_max(p->records.len, 0), &c->scan, &c->out);
-	rk_out_print(&c->out, "}");
+	rk_json_end(w);
 }

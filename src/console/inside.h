@@ -36,6 +36,7 @@ struct page_call {
 	uint32_t *counted;     /* NULL, or among which it is */
 	struct rk_arena arena; /* a worker's, while that has the call */
 	struct rk_out out;     /* the answer */
+	struct rk_json_writer writer; /* of out; see page_object */
 	struct rk_timer pause;
 	struct node_visit visit;
 	const struct kp_api *api;
@@ -47,8 +48,11 @@ struct page_call {
 	struct page_login *login;
 };
 
-/* --- page.c: both end the call */
-void page_answer(struct page_call *, int status); /* with its out */
+/* --- page.c */
+struct rk_json_writer *page_object(struct page_call *); /* begins the response's object in out */
+/* These three end the call. */
+void page_answer(struct page_call *, int status);        /* with its out */
+void page_answer_object(struct page_call *, int status); /* ends the object first */
 void page_refuse(struct page_call *, int status, const char *fmt, ...) rk_format(3, 4);
 /* Reads the call's broker from the query, and counts the call against the limit. False: the call has been refused. */
 bool page_admit(struct page_call *, const struct rk_json *);

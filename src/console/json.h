@@ -1,7 +1,7 @@
 /* json.h - the page's translations: requests out of JSON, records into it. Arithmetic alone. */
 #ifndef PAGE_JSON_H
 #define PAGE_JSON_H
-#include "base/formats/json.h"
+#include "base/formats/json_write.h"
 #include "protocol/codec.h"
 #include "src/console/filter.h"
 
@@ -25,5 +25,5 @@ struct page_scan {
 /* Writes the first matching records as members of an object: "records"; "next", the offset to continue at; "trouble"
  * if the batch before that offset cannot be read; "scanned_bytes" and "scanned_records"; and, if any record was
  * scanned, "first_timestamp" and "last_timestamp". Accepts any bytes, on any thread. */
-void page_records(const uint8_t *batches, size_t len, const struct page_scan *, struct rk_out *);
+void page_records(const uint8_t *batches, size_t len, const struct page_scan *, struct rk_json_writer *);
 #endif

@@ -59,6 +59,21 @@ page_answer(struct page_call *c, int status)
 	rk_mem_put(c);
 }
 
+struct rk_json_writer *
+page_object(struct page_call *c)
+{
+	c->writer = (struct rk_json_writer){ .out = &c->out };
+	rk_json_object(&c->writer, NULL);
+	return &c->writer;
+}
+
+void
+page_answer_object(struct page_call *c, int status)
+{
+	rk_json_end(&c->writer);
+	page_answer(c, status);
+}
+
 void
 page_refuse(struct page_call *c, int status, const char *fmt, ...)
 {
@@ -71,10 +86,8 @@ page_refuse(struct page_call *c, int status, const char *fmt, ...)
 	rk_mem_put(c->json);
 	c->json = NULL;
 	rk_out_init(&c->out, &c->arena);
-	rk_out_print(&c->out, "{\"error\":");
-	kp_print_text(rk_str_of(text), &c->out);
-	rk_out_print(&c->out, "}");
-	page_answer(c, status);
+	rk_json_add_text(page_object(c), "error", text);
+	page_answer_object(c, status);
 }
 
 /* --- Kafka's requests */
@@ -216,29 +229,33 @@ hello(struct page_call *c, const struct access_who *who)
 	const struct page *p = c->page;
 	const struct conf_listener *l = &p->conf->listener[p->listener];
 	bool logins = conf_logs_in(l);
+	struct rk_json_writer *w = page_object(c);
 
-	rk_out_print(&c->out, "{\"logins\":%s,\"tokens\":%s", logins ? "true" : "false",
-	    logins && conf_listener_lists(p->conf, l, "sasl.enabled.mechanisms", "OAUTHBEARER") ? "true" : "false");
+	rk_json_add_bool(w, "logins", logins);
+	rk_json_add_bool(w, "tokens", logins && conf_listener_lists(p->conf, l, "sasl.enabled.mechanisms", "OAUTHBEARER"));
 	if (who != NULL) {
-		rk_out_print(&c->out, ",\"node\":%" PRId32 ",\"version\":\"%s\",\"user\":", p->conf->node_id, rk_version);
-		kp_print_text(who->user, &c->out);
-		rk_out_print(&c->out, ",\"actions\":%s,\"health\":", p->conf->rookery_page_actions ? "true" : "false");
+		rk_json_add_int(w, "node", p->conf->node_id);
+		rk_json_add_text(w, "version", rk_version);
+		rk_json_add_str(w, "user", who->user);
+		rk_json_add_bool(w, "actions", p->conf->rookery_page_actions);
+		rk_json_begin_value(w, "health");
 		node_visit_print_health(p->node, who, &c->out);
 	}
-	rk_out_print(&c->out, "}");
-	page_answer(c, 200);
+	page_answer_object(c, 200);
 }
 
 /* Their names, by Kafka's codes. */
 static void
 errors(struct page_call *c)
 {
-	rk_out_print(&c->out, "{\"-1\":\"UNKNOWN_SERVER_ERROR\"");
+	rk_json_add_text(page_object(c), "-1", "UNKNOWN_SERVER_ERROR");
 	for (enum rk_err e = 0; e < RK_ERR_COUNT; e++)
-		if (rk_err_wire(e) > 0 && rk_err_of_wire(rk_err_wire(e)) == e)
-			rk_out_print(&c->out, ",\"%d\":\"%s\"", rk_err_wire(e), rk_err_name(e));
-	rk_out_print(&c->out, "}");
-	page_answer(c, 200);
+		if (rk_err_wire(e) > 0 && rk_err_of_wire(rk_err_wire(e)) == e) {
+			char code[8];
+			snprintf(code, sizeof code, "%d", rk_err_wire(e));
+			rk_json_add_text(&c->writer, code, rk_err_name(e));
+		}
+	page_answer_object(c, 200);
 }
 
 static void

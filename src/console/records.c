@@ -1,6 +1,5 @@
 /* records.c - fetched batches as JSON. Keys, values and headers go as base64, cut to what a person can look at: whether
  * they are text is the script's to find out, and no byte of a record can end a string. */
-#include "base/formats/json_write.h"
 #include "protocol/batch.h"
 #include "src/console/json.h"
 #include "src/console/page.h"
@@ -8,26 +7,27 @@
 enum { HEADER_SHOWN = 1024, OUT_BYTES = 2 << 20, MEMORY = 4 * PAGE_PLAIN_MAX };
 
 struct reading {
-	struct rk_out *out;
+	struct rk_json_writer *json;
 	const struct page_scan *scan;
 	int64_t next;
 	int32_t left;
-	bool any, has_decoded;
+	bool has_decoded;
 	uint64_t scanned;          /* bytes of batches, after decompression */
 	int64_t examined;          /* records in the range, whether they matched or not */
 	int64_t first_ms, last_ms; /* of those */
 };
 
 static void
-bytes(struct rk_out *o, struct rk_str s, int32_t most)
+bytes(struct rk_json_writer *w, const char *name, struct rk_str s, int32_t most)
 {
 	if (s.len < 0) {
-		rk_out_print(o, "null");
+		rk_json_add(w, name, "null");
 		return;
 	}
-	rk_out_print(o, "{\"bytes\":%" PRId32 ",\"base64\":", s.len);
-	rk_json_put_base64(&(struct rk_json_writer){ .out = o }, (struct rk_str){ s.at, (int32_t)rk_min(s.len, most) });
-	rk_out_print(o, "}");
+	rk_json_object(w, name);
+	rk_json_add_int(w, "bytes", s.len);
+	rk_json_add_base64(w, "base64", (struct rk_str){ s.at, (int32_t)rk_min(s.len, most) });
+	rk_json_end(w);
 }
 
 /* If the key or value is framed as Avro, adds a member with its "schema", and its "json" or an "error". */
@@ -47,43 +47,45 @@ avro(struct reading *r, struct kp_record k, bool is_key)
 		r->scan->decoder->begin(r->scan->decoder);
 	r->has_decoded = true;
 	struct rk_str json = r->scan->decoder->decode(r->scan->decoder, frame, r->scan->topic, is_key, &why);
-	rk_out_print(r->out, ",\"%s_avro\":{\"schema\":\"%s\",\"%s\":", is_key ? "key" : "value",
-	    rk_avro_id_text(frame.id, id), json.len < 0 ? "error" : "json");
+	rk_json_object(r->json, is_key ? "key_avro" : "value_avro");
+	rk_json_add_text(r->json, "schema", rk_avro_id_text(frame.id, id));
 	if (json.len < 0)
-		rk_json_put_string(&(struct rk_json_writer){ .out = r->out, .style = RK_JSON_PRINTABLE }, rk_str_of(why));
+		rk_json_add_text(r->json, "error", why);
 	else
-		bytes(r->out, json, PAGE_SHOWN);
-	rk_out_print(r->out, "}");
+		bytes(r->json, "json", json, PAGE_SHOWN);
+	rk_json_end(r->json);
 }
 
 static void
 record(struct reading *r, const void *batch, struct kp_record *k)
 {
-	struct rk_out *o = r->out;
+	struct rk_json_writer *w = r->json;
 	int16_t attr = kp_batch_attr(batch);
 	struct rk_str key, value;
 
-	rk_out_print(o, "%s{\"offset\":%" PRId64 ",\"timestamp\":%" PRId64 ",\"codec\":\"%s\",\"producer_id\":%" PRId64
-	    ",\"transactional\":%s,\"control\":%s,\"header_count\":%" PRId32 ",\"key\":", r->any ? "," : "", k->offset, k->ms,
-	    kp_codec_name(attr & KP_ATTR_CODEC), kp_batch_producer(batch), attr & KP_ATTR_TXN ? "true" : "false",
-	    attr & KP_ATTR_CONTROL ? "true" : "false", k->headers);
-	bytes(o, k->key, PAGE_SHOWN);
-	rk_out_print(o, ",\"value\":");
-	bytes(o, k->value, PAGE_SHOWN);
+	rk_json_object(w, NULL);
+	rk_json_add_int(w, "offset", k->offset);
+	rk_json_add_int(w, "timestamp", k->ms);
+	rk_json_add_text(w, "codec", kp_codec_name(attr & KP_ATTR_CODEC));
+	rk_json_add_int(w, "producer_id", kp_batch_producer(batch));
+	rk_json_add_bool(w, "transactional", attr & KP_ATTR_TXN);
+	rk_json_add_bool(w, "control", attr & KP_ATTR_CONTROL);
+	rk_json_add_int(w, "header_count", k->headers);
+	bytes(w, "key", k->key, PAGE_SHOWN);
+	bytes(w, "value", k->value, PAGE_SHOWN);
 	if (r->scan->decoder != NULL && !(attr & KP_ATTR_CONTROL)) {
 		avro(r, *k, true);
 		avro(r, *k, false);
 	}
-	rk_out_print(o, ",\"headers\":[");
+	rk_json_array(w, "headers");
 	for (int i = 0; i < PAGE_HEADERS && kp_record_header(k, &key, &value); i++) {
-		rk_out_print(o, "%s[", i > 0 ? "," : "");
-		bytes(o, key, HEADER_SHOWN);
-		rk_out_print(o, ",");
-		bytes(o, value, HEADER_SHOWN);
-		rk_out_print(o, "]");
+		rk_json_array(w, NULL);
+		bytes(w, NULL, key, HEADER_SHOWN);
+		bytes(w, NULL, value, HEADER_SHOWN);
+		rk_json_end(w);
 	}
-	rk_out_print(o, "]}");
-	r->any = true;
+	rk_json_end(w);
+	rk_json_end(w);
 	r->left--;
 }
 
@@ -96,7 +98,7 @@ behind(int64_t offset)
 static bool
 full(const struct reading *r)
 {
-	return r->left <= 0 || r->out->bytes >= OUT_BYTES || r->next >= r->scan->end;
+	return r->left <= 0 || r->json->out->bytes >= OUT_BYTES || r->next >= r->scan->end;
 }
 
 static void
@@ -145,15 +147,15 @@ batch(struct reading *r, const uint8_t *b, size_t len, struct rk_arena *a)
 }
 
 void
-page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct rk_out *o)
+page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct rk_json_writer *w)
 {
-	struct reading r = { .out = o, .scan = scan, .next = scan->offset, .left = scan->records_max };
+	struct reading r = { .json = w, .scan = scan, .next = scan->offset, .left = scan->records_max };
 	const char *trouble = NULL;
 	struct rk_arena a;
 
 	rk_arena_init(&a, MEMORY);
 	a.budget = scan->budget;
-	rk_out_print(o, "\"records\":[");
+	rk_json_array(w, "records");
 	while (len > 16 && trouble == NULL && !full(&r) && r.scanned < PAGE_STEP_BYTES) {
 		int64_t size = kp_batch_bytes(p), base = kp_batch_base(p);
 		if (size > (int64_t)len)
@@ -171,11 +173,15 @@ page_records(const uint8_t *p, size_t len, const struct page_scan *scan, struct 
 		p += sound ? size : 0;
 		len -= sound ? (size_t)size : 0;
 	}
-	rk_out_print(o, "],\"next\":%" PRId64 ",\"scanned_bytes\":%" PRIu64 ",\"scanned_records\":%" PRId64,
-	    rk_max(rk_min(r.next, scan->end), scan->offset), r.scanned, r.examined);
-	if (r.examined > 0)
-		rk_out_print(o, ",\"first_timestamp\":%" PRId64 ",\"last_timestamp\":%" PRId64, r.first_ms, r.last_ms);
+	rk_json_end(w);
+	rk_json_add_int(w, "next", rk_max(rk_min(r.next, scan->end), scan->offset));
+	rk_json_add_int(w, "scanned_bytes", (int64_t)r.scanned);
+	rk_json_add_int(w, "scanned_records", r.examined);
+	if (r.examined > 0) {
+		rk_json_add_int(w, "first_timestamp", r.first_ms);
+		rk_json_add_int(w, "last_timestamp", r.last_ms);
+	}
 	if (trouble != NULL)
-		rk_out_print(o, ",\"trouble\":\"%s\"", trouble);
+		rk_json_add_text(w, "trouble", trouble);
 	rk_arena_free(&a);
 }

@@ -1,5 +1,4 @@
 /* status.c - queries that tell whether the console's data is current: the registered brokers, and a broker's health. */
-#include "protocol/print.h"
 #include "src/console/inside.h"
 
 void
@@ -17,10 +16,8 @@ probed(struct node_visit *v, const char *why, const void *res, int16_t version)
 	const struct rk_str *health = res; /* NULL if there is a why */
 
 	(void)version;
-	rk_out_print(&c->out, why == NULL ? "{\"health\":" : "{\"unreachable\":");
-	kp_print_text(health != NULL ? *health : rk_str_of(why), &c->out);
-	rk_out_print(&c->out, "}");
-	page_answer(c, 200);
+	rk_json_add_str(page_object(c), why == NULL ? "health" : "unreachable", health != NULL ? *health : rk_str_of(why));
+	page_answer_object(c, 200);
 }
 
 void

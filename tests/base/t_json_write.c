@@ -27,17 +27,15 @@ START_TEST(each_style_has_its_spelling)
 {
 	const struct rk_str s = rk_lit("/\"\\\n\f\x1b\x7f\xc3\xa4\xff");
 
-	ck_assert_str_eq(quoted(s, RK_JSON_LOWER_HEX), "\"/\\\"\\\\\\u000a\\u000c\\u001b\\u007f\xc3\xa4\xff\"");
-	ck_assert_str_eq(quoted(s, RK_JSON_UPPER_HEX), "\"/\\\"\\\\\\u000A\\u000C\\u001B\x7f\xc3\xa4\xff\"");
-	ck_assert_str_eq(quoted(s, RK_JSON_DUMP), "\"/\\\"\\\\\\n\\u000C\\u001B\x7f\xc3\xa4\xff\"");
+	ck_assert_str_eq(quoted(rk_lit("\b\t\v\r"), RK_JSON_JACKSON), "\"\\b\\t\\u000B\\r\"");
 	ck_assert_str_eq(quoted(s, RK_JSON_JACKSON), "\"/\\\"\\\\\\n\\f\\u001B\x7f\xc3\xa4\xff\"");
-	ck_assert_str_eq(quoted(s, RK_JSON_PRINTABLE), "\"/\\\"\\\\\\u000a\\u000c\\u001b\\u007f\xc3\xa4\\udcff\"");
-	ck_assert_str_eq(quoted(rk_lit("\xc2\x85\xe2\x80\xae."), RK_JSON_PRINTABLE), "\"\\u0085\\u202e.\"");
+	ck_assert_str_eq(quoted(s, RK_JSON_STRICT), "\"/\\\"\\\\\\u000a\\u000c\\u001b\\u007f\xc3\xa4\\ufffd\"");
+	ck_assert_str_eq(quoted(rk_lit("\xc2\x85\xe2\x80\xae."), RK_JSON_STRICT), "\"\\u0085\\u202e.\"");
 	ck_assert_str_eq(quoted(rk_lit("long text\x7f and more\n\xff"), RK_JSON_STRICT),
 	    "\"long text\\u007f and more\\u000a\\ufffd\"");
 	ck_assert_str_eq(quoted(s, RK_JSON_CONVERTER), "\"/\\\"\\\\\\n\\f\\u001B\x7f\xc3\xa4\xef\xbf\xbd\"");
 	ck_assert_str_eq(quoted(rk_lit("\xf0\x9f\x98\x80\xf0"), RK_JSON_CONVERTER), "\"\\uD83D\\uDE00\xef\xbf\xbd\"");
-	ck_assert_str_eq(quoted(RK_STR_NULL, RK_JSON_DUMP), "\"\"");
+	ck_assert_str_eq(quoted(RK_STR_NULL, RK_JSON_JACKSON), "\"\"");
 }
 END_TEST
 
@@ -49,7 +47,7 @@ START_TEST(the_reader_gets_back_all_of_ascii_in_every_style)
 
 	for (int i = 0; i < 128; i++)
 		ascii[i] = (char)i;
-	for (enum rk_json_style style = RK_JSON_LOWER_HEX; style <= RK_JSON_CONVERTER; style++) {
+	for (enum rk_json_style style = RK_JSON_STRICT; style <= RK_JSON_CONVERTER; style++) {
 		const struct rk_json *j = rk_json_read(rk_str_of(quoted(s, style)), &arena, &why);
 		ck_assert_msg(j != NULL && rk_str_eq(j->text, s), "style %d", style);
 	}
@@ -63,7 +61,7 @@ START_TEST(long_base64_is_padded_only_at_its_end)
 	for (size_t i = 0; i < sizeof bytes; i++)
 		bytes[i] = (char)(i * 37);
 	for (struct rk_str s = { bytes, 0 }; s.len <= (int32_t)sizeof bytes; s.len++) {
-		struct rk_json_writer w = writer(RK_JSON_DUMP);
+		struct rk_json_writer w = writer(RK_JSON_JACKSON);
 		rk_json_put_base64(&w, s);
 		ck_assert(rk_str_eq(rk_out_flat(&out, &arena), rk_arena_print(&arena, "\"%s\"", rk_base64(s, &arena).at)));
 	}
@@ -73,7 +71,7 @@ END_TEST
 START_TEST(a_stream_is_written_like_a_buffer)
 {
 	char text[64] = "";
-	const struct rk_json_writer w = { .file = fmemopen(text, sizeof text, "w"), .style = RK_JSON_DUMP };
+	const struct rk_json_writer w = { .file = fmemopen(text, sizeof text, "w"), .style = RK_JSON_JACKSON };
 
 	rk_json_put_string(&w, rk_lit("a\tb"));
 	rk_json_put(&w, ":");

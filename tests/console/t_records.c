@@ -32,11 +32,12 @@ shown(int64_t offset, int32_t most, int32_t cut)
 	struct rk_out o;
 
 	rk_out_init(&o, &arena);
-	rk_out_print(&o, "{");
+	struct rk_json_writer w = { .out = &o };
+	rk_json_object(&w, NULL);
 	scan.offset = offset;
 	scan.records_max = most;
-	page_records((const uint8_t *)all.at, (size_t)(all.len - cut), &scan, &o);
-	rk_out_print(&o, "}");
+	page_records((const uint8_t *)all.at, (size_t)(all.len - cut), &scan, &w);
+	rk_json_end(&w);
 	const struct rk_json *j = rk_json_read(rk_out_flat(&o, &arena), &arena, &why);
 	ck_assert_ptr_nonnull(j);
 	return j;

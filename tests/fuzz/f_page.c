@@ -82,9 +82,10 @@ batches(const uint8_t *p, size_t n, struct rk_arena *a)
 		const struct page_scan scan = { 1, round < 2 ? INT64_MAX : 7, 5, round < 2 ? NULL : &filter, NULL, NULL,
 			RK_STR_NULL };
 		rk_out_init(&o, a);
-		rk_out_print(&o, "{");
-		page_records(round > 0 ? copy : p, n, &scan, &o);
-		rk_out_print(&o, "}");
+		struct rk_json_writer w = { .out = &o };
+		rk_json_object(&w, NULL);
+		page_records(round > 0 ? copy : p, n, &scan, &w);
+		rk_json_end(&w);
 		const struct rk_json *j = rk_json_read(rk_out_flat(&o, a), a, &why);
 		rk_assert(j != NULL && rk_json_get(j, "records")->count <= 5);
 		rk_assert(rk_json_int(rk_json_get(j, "next"), &next) && next >= 1 && next <= scan.end);

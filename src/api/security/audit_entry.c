@@ -4,6 +4,7 @@
 #include "base/always.h"
 #include "base/formats/escape.h"
 #include "base/formats/json_write.h"
+#include "base/formats/utf8.h"
 #include "protocol/gen/keys.h"
 #include "protocol/mirror.h"
 #include "src/config/config.h"
@@ -79,6 +80,16 @@ needs_quotes(struct rk_str s)
 	return s.len == 0 || strchr(",;:", s.at[s.len - 1]) != NULL || rk_str_is(s, "hidden") || !rk_all_printable(s);
 }
 
+/* Names that differ in a byte that is not UTF-8 must differ in the log too, so the byte XX becomes \udcXX. */
+static int32_t
+escape_next(struct rk_str *s, char to[RK_JSON_ESCAPE_MAX])
+{
+	if (rk_utf8_decode(*s, &(uint32_t){ 0 }) > 0)
+		return rk_json_escape_next(s, RK_JSON_STRICT, to);
+	*s = rk_str_from(*s, 1);
+	return snprintf(to, RK_JSON_ESCAPE_MAX, "\\udc%02x", (uint8_t)s->at[-1]);
+}
+
 /* A long string that the previous entry had in full is abbreviated, so that it is not multiplied by the item count. */
 static void
 put_string(struct api_entry *e, struct rk_str s, bool repeated)
@@ -90,7 +101,7 @@ put_string(struct api_entry *e, struct rk_str s, bool repeated)
 	const char *quote = abbreviated || needs_quotes(s) ? "\"" : "";
 	put_word(e, quote);
 	while (s.len > 0 && !e->cut)
-		put(e, character, rk_json_escape_next(&s, RK_JSON_PRINTABLE, character));
+		put(e, character, escape_next(&s, character));
 	put_word(e, quote);
 	put_word(e, abbreviated ? "..." : "");
 }
@@ -107,7 +118,7 @@ format_principal(struct rk_str s, char to[API_ENTRY_PRINCIPAL])
 		return;
 	}
 	for (*to++ = '"'; s.len > 0 && to < end;)
-		to += rk_json_escape_next(&s, RK_JSON_PRINTABLE, to);
+		to += escape_next(&s, to);
 	strcpy(to, s.len > 0 ? "\"..." : "\"");
 }
 

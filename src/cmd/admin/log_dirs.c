@@ -113,30 +113,28 @@ choose_topics(struct job *j)
 }
 
 static void
-print_dir(const struct kp_describe_log_dirs_res_results *d)
+print_dir(struct job *j, struct rk_json_writer *w, const struct kp_describe_log_dirs_res_results *d)
 {
-	bool first = true;
 	char name[80];
 
-	fputs("{\"partitions\":[", stdout);
+	rk_json_object(w, NULL);
+	rk_json_array(w, "partitions");
 	for (int32_t i = 0; i < d->topics.len; i++)
 		for (int32_t k = 0; k < d->topics.at[i].partitions.len; k++) {
-			struct kp_describe_log_dirs_res_results_topics_partitions *p =
-			    &d->topics.at[i].partitions.at[k];
-			printf("%s{\"partition\":\"%.*s-%d\",\"size\":%" PRId64
-			       ",\"offsetLag\":%" PRId64 ",\"isFuture\":%s}",
-			    first ? "" : ",", d->topics.at[i].name.len, d->topics.at[i].name.at,
-			    p->partition_index, p->partition_size, p->offset_lag,
-			    p->is_future_key ? "true" : "false");
-			first = false;
+			const struct kp_describe_log_dirs_res_results_topics_partitions *p = &d->topics.at[i].partitions.at[k];
+			struct rk_str topic = d->topics.at[i].name;
+			rk_json_object(w, NULL);
+			rk_json_add_str(w, "partition", rk_arena_print(&j->c.arena, "%.*s-%d", topic.len, topic.at, p->partition_index));
+			rk_json_add_int(w, "size", p->partition_size);
+			rk_json_add_int(w, "offsetLag", p->offset_lag);
+			rk_json_add_bool(w, "isFuture", p->is_future_key);
+			rk_json_end(w);
 		}
-	if (d->error_code == 0)
-		fputs("],\"error\":null,\"logDir\":", stdout);
-	else
-		printf("],\"error\":\"%s\",\"logDir\":",
-		    cmd_java_error(rk_err_of_wire(d->error_code), name, sizeof name));
-	cmd_write_string(stdout, d->log_dir);
-	putchar('}');
+	rk_json_end(w);
+	rk_json_add_text(w, "error",
+	    d->error_code == 0 ? NULL : cmd_java_error(rk_err_of_wire(d->error_code), name, sizeof name));
+	rk_json_add_str(w, "logDir", d->log_dir);
+	rk_json_end(w);
 }
 
 static void
@@ -196,16 +194,23 @@ describe(struct job *j)
 			return cmd_fail(j->a, "%s", j->c.why);
 	fputs("Received log directory information from brokers ", stdout);
 	print_ids(stdout, j->id, j->ids);
-	fputs("\n{\"brokers\":[", stdout);
+	putchar('\n');
+	struct rk_json_writer w = cmd_jackson_writer(stdout);
+	rk_json_object(&w, NULL);
+	rk_json_array(&w, "brokers");
 	for (uint32_t i = 0; i < j->ids; i++) {
-		printf("%s{\"broker\":%d,\"logDirs\":[", i == 0 ? "" : ",", j->id[i]);
-		for (int32_t k = 0; k < res[i].results.len; k++) {
-			fputs(k == 0 ? "" : ",", stdout);
-			print_dir(&res[i].results.at[k]);
-		}
-		fputs("]}", stdout);
+		rk_json_object(&w, NULL);
+		rk_json_add_int(&w, "broker", j->id[i]);
+		rk_json_array(&w, "logDirs");
+		for (int32_t k = 0; k < res[i].results.len; k++)
+			print_dir(j, &w, &res[i].results.at[k]);
+		rk_json_end(&w);
+		rk_json_end(&w);
 	}
-	puts("],\"version\":1}");
+	rk_json_end(&w);
+	rk_json_add_int(&w, "version", 1);
+	rk_json_end(&w);
+	putchar('\n');
 	return 0;
 }
 

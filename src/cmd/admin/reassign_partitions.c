@@ -70,23 +70,31 @@ void
 cmd_reassign_json(
     struct cmd_reassign *r, FILE *f, const struct cmd_move *m, uint32_t count, bool dirs)
 {
-	fputs("{\"version\":1,\"partitions\":[", f);
+	struct rk_json_writer w = cmd_jackson_writer(f);
+
+	rk_json_object(&w, NULL);
+	rk_json_add_int(&w, "version", 1);
+	rk_json_array(&w, "partitions");
 	for (uint32_t i = 0; i < count; i++) {
-		fputs(i == 0 ? "{\"topic\":" : ",{\"topic\":", f);
-		cmd_write_string(f, m[i].topic);
-		fprintf(f, ",\"partition\":%d,\"replicas\":[%s],\"log_dirs\":[", m[i].partition,
-		    cmd_ids_text(&r->c.arena, m[i].to, ","));
+		rk_json_object(&w, NULL);
+		rk_json_add_str(&w, "topic", m[i].topic);
+		rk_json_add_int(&w, "partition", m[i].partition);
+		rk_json_array(&w, "replicas");
+		for (int32_t k = 0; k < m[i].to.len; k++)
+			rk_json_add_int(&w, NULL, m[i].to.at[k]);
+		rk_json_end(&w);
+		rk_json_array(&w, "log_dirs");
 		for (int32_t k = 0; k < m[i].to.len; k++) {
 			const struct cmd_place *p =
-			    dirs ? cmd_place_find(
-				&r->places, m[i].to.at[k], m[i].topic, m[i].partition, false)
-				 : NULL;
-			fputs(k == 0 ? "" : ",", f);
-			cmd_write_string(f, p == NULL ? rk_lit("any") : p->dir);
+			    dirs ? cmd_place_find(&r->places, m[i].to.at[k], m[i].topic, m[i].partition, false) : NULL;
+			rk_json_add_str(&w, NULL, p == NULL ? rk_lit("any") : p->dir);
 		}
-		fputs("]}", f);
+		rk_json_end(&w);
+		rk_json_end(&w);
 	}
-	fputs("]}\n", f);
+	rk_json_end(&w);
+	rk_json_end(&w);
+	fputc('\n', f);
 }
 
 int

@@ -5,6 +5,7 @@
 #include "protocol/gen/metadata_records.h"
 #include "src/cmd/client/remote_record.h"
 #include "src/cmd/dump/dump.h"
+#include "src/cmd/jread.h"
 #include "src/config/mirror.h"
 
 static struct rk_arena *arena; /* for what is nested; commands have one thread */
@@ -47,45 +48,41 @@ consumer_bytes(const struct kp_field *f, const void *value)
 	    (size_t)b.len - 2, arena, NULL);
 }
 
-/* Topics of a coordinator: the key begins with its type, the value with its version, both int16. */
+/* The bytes begin with an int16, which is the record's type in a key, and its version in a value. */
+static void
+print_prefixed(const struct kp_desc *d, struct rk_str bytes, bool is_key)
+{
+	struct rk_json_writer w = cmd_jackson_writer(stdout);
+	int16_t prefix = (int16_t)rk_get16(bytes.at);
+	char text[8];
+
+	snprintf(text, sizeof text, "%d", prefix);
+	rk_json_object(&w, NULL);
+	rk_json_add_text(&w, is_key ? "type" : "version", text);
+	rk_json_begin_value(&w, "data");
+	if (d == NULL || !cmd_json_bytes(d, is_key ? 0 : prefix, bytes.at + 2, (size_t)bytes.len - 2, arena,
+	    is_key ? NULL : consumer_bytes))
+		rk_json_put_string(&w, rk_lit("unknown"));
+	rk_json_end(&w);
+}
+
+/* Topics of a coordinator. */
 static void
 coordinator(const char *family, const struct kp_record *r)
 {
-	const struct kp_desc *key, *value;
-	int16_t type;
-
 	if (r->key.len < 2) {
 		raw(" key: ", r->key);
 		raw(" payload: ", r->value);
 		return;
 	}
-	type = (int16_t)rk_get16(r->key.at);
-	key = cmd_dump_schema(family, type, "_key");
-	value = cmd_dump_schema(family, type, "_value");
-	printf(" key: {\"type\":\"%d\",\"data\":", type);
-	if (key == NULL
-	    || !cmd_json_bytes(key, 0, r->key.at + 2, (size_t)r->key.len - 2, arena, NULL))
-		fputs("\"unknown\"", stdout);
-	fputs("} payload: ", stdout);
-	if (r->value.len < 2) {
+	int16_t type = (int16_t)rk_get16(r->key.at);
+	fputs(" key: ", stdout);
+	print_prefixed(cmd_dump_schema(family, type, "_key"), r->key, true);
+	fputs(" payload: ", stdout);
+	if (r->value.len < 2)
 		fputs("<DELETE>", stdout);
-		return;
-	}
-	int16_t version = (int16_t)rk_get16(r->value.at);
-	printf("{\"version\":\"%d\",\"data\":", version);
-	if (value == NULL
-	    || !cmd_json_bytes(
-		value, version, r->value.at + 2, (size_t)r->value.len - 2, arena, consumer_bytes))
-		fputs("\"unknown\"", stdout);
-	putchar('}');
-}
-
-/* "kp_topic_record" is Kafka's TOPIC_RECORD. */
-static void
-print_type(const struct kp_desc *d)
-{
-	for (const char *p = d->name + 3; *p != 0; p++)
-		putchar(toupper((unsigned char)*p));
+	else
+		print_prefixed(cmd_dump_schema(family, type, "_value"), r->value, false);
 }
 
 /* Records of a quorum's metadata, and of the remote log metadata topic: uvarint frame, type,
@@ -106,13 +103,17 @@ framed(const char *family, const struct kp_record *r)
 		printf("Error at %" PRId64 ", skipping. Not a record of %s.", r->offset, family);
 		return;
 	}
-	fputs("{\"type\":\"", stdout);
-	print_type(d);
-	printf("\",\"version\":%u,\"data\":", version);
-	if (version > INT16_MAX
-	    || !cmd_json_bytes(d, (int16_t)version, p, (size_t)(end - p), arena, NULL))
-		printf("\"cannot be read at this version\"");
-	putchar('}');
+	struct rk_json_writer w = cmd_jackson_writer(stdout);
+	char name[100] = ""; /* "kp_topic_record" is Kafka's TOPIC_RECORD */
+	for (size_t i = 0; i < sizeof name - 1 && d->name[i + 3] != 0; i++)
+		name[i] = (char)toupper((unsigned char)d->name[i + 3]);
+	rk_json_object(&w, NULL);
+	rk_json_add_text(&w, "type", name);
+	rk_json_add_int(&w, "version", version);
+	rk_json_begin_value(&w, "data");
+	if (version > INT16_MAX || !cmd_json_bytes(d, (int16_t)version, p, (size_t)(end - p), arena, NULL))
+		rk_json_put_string(&w, rk_lit("cannot be read at this version"));
+	rk_json_end(&w);
 }
 
 struct rk_str

@@ -1,11 +1,12 @@
 /* json.c - prints a message on standard output as Kafka's tools do. */
 #include "protocol/print.h"
 #include "src/cmd/dump/dump.h"
+#include "src/cmd/jread.h"
 
 struct kp_printer
 cmd_json_printer(cmd_nested *nested)
 {
-	return (struct kp_printer){.json = {.file = stdout, .style = RK_JSON_DUMP}, .like_kafka = true,
+	return (struct kp_printer){.json = cmd_jackson_writer(stdout), .like_kafka = true,
 	    .format_double = cmd_double, .print_value = nested};
 }
 

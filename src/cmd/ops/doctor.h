@@ -6,6 +6,7 @@
 #ifndef CMD_DOCTOR_H
 #define CMD_DOCTOR_H
 #include "base/formats/escape.h"
+#include "base/formats/json_write.h"
 #include "src/cmd/ops/survey.h"
 
 enum {
@@ -29,9 +30,9 @@ struct cmd_doctor {
 	bool critical;       /* the running check looks for an outage, not for a risk */
 	struct cmd_props reported; /* the keys of cmd_doctor_once */
 	FILE *out, *notes;   /* findings; notes and skipped checks. With json, everything goes to out */
-	bool json, finding_open;
+	bool json;
 	bool in_note;        /* the steps that follow belong to a note */
-	uint32_t steps;      /* of the open finding */
+	struct rk_json_writer line; /* with json: the last object stays open for its steps until cmd_doctor_flush */
 };
 
 /* Runs the doctor with the arguments of rookery cluster, and returns its exit status. */

@@ -1,6 +1,5 @@
 /* doctor_print.c - prints the doctor's findings and their steps, as text or as one JSON object per line. */
 #include <unistd.h>
-#include "base/formats/json_write.h"
 #include "src/cmd/ops/doctor.h"
 
 enum { SHOWN = 20 }; /* findings of one check on a terminal */
@@ -33,19 +32,14 @@ safe_format(const char *fmt, ...)
 	return text;
 }
 
-static void
-put_field(const struct cmd_doctor *d, const char *before, const char *name, const char *value)
-{
-	fprintf(d->out, "%s\"%s\":", before, name);
-	rk_json_put_string(&(struct rk_json_writer){.file = d->out, .style = RK_JSON_LOWER_HEX}, rk_str_of(value));
-}
-
 void
 cmd_doctor_flush(struct cmd_doctor *d)
 {
-	if (d->finding_open)
-		fputs("]}\n", d->out);
-	d->finding_open = false;
+	if (d->line.depth > 0) {
+		while (d->line.depth > 0)
+			rk_json_end(&d->line);
+		fputc('\n', d->out);
+	}
 	fflush(d->out);
 }
 
@@ -53,9 +47,11 @@ static void
 begin_object(struct cmd_doctor *d, const char *type, const char *text)
 {
 	cmd_doctor_flush(d);
-	put_field(d, "{", "type", type);
-	put_field(d, ",", "check", d->check);
-	put_field(d, ",", "text", text);
+	d->line = (struct rk_json_writer){.file = d->out};
+	rk_json_object(&d->line, NULL);
+	rk_json_add_text(&d->line, "type", type);
+	rk_json_add_text(&d->line, "check", d->check);
+	rk_json_add_text(&d->line, "text", text);
 }
 
 void
@@ -71,10 +67,8 @@ cmd_doctor_found(struct cmd_doctor *d, const char *fmt, ...)
 	FORMAT(text, fmt);
 	if (d->json) {
 		begin_object(d, "finding", text);
-		put_field(d, ",", "severity", d->critical ? "critical" : "warning");
-		fputs(",\"steps\":[", d->out);
-		d->finding_open = true;
-		d->steps = 0;
+		rk_json_add_text(&d->line, "severity", d->critical ? "critical" : "warning");
+		rk_json_array(&d->line, "steps");
 	} else {
 		fprintf(d->out, "%s: %s\n", d->check, text);
 	}
@@ -92,14 +86,15 @@ put_step(struct cmd_doctor *d, const char *kind, const char *host, const char *t
 		    host == NULL ? "" : host, text, price == NULL ? "" : "  # ", price == NULL ? "" : price);
 		return;
 	}
-	rk_assert(d->finding_open);
-	put_field(d, d->steps++ == 0 ? "{" : ",{", "kind", kind);
+	rk_assert(d->line.depth == 2);
+	rk_json_object(&d->line, NULL);
+	rk_json_add_text(&d->line, "kind", kind);
 	if (host != NULL)
-		put_field(d, ",", "host", host);
-	put_field(d, ",", "text", text);
+		rk_json_add_text(&d->line, "host", host);
+	rk_json_add_text(&d->line, "text", text);
 	if (price != NULL)
-		put_field(d, ",", "price", price);
-	fputc('}', d->out);
+		rk_json_add_text(&d->line, "price", price);
+	rk_json_end(&d->line);
 }
 
 /* Frees the arguments of the command. */
@@ -146,10 +141,8 @@ cmd_doctor_on(struct cmd_doctor *d, struct rk_str host, const char *fmt, ...)
 static void
 put_remark(struct cmd_doctor *d, const char *type, const char *prefix, char *text)
 {
-	if (d->json) {
+	if (d->json)
 		begin_object(d, type, text);
-		fputs("}\n", d->out);
-	}
 	cmd_doctor_flush(d);
 	if (!d->json)
 		fprintf(d->notes, "%s: %s: %s\n", prefix, d->check, text);
@@ -186,9 +179,7 @@ cmd_doctor_note_with_steps(struct cmd_doctor *d, const char *fmt, ...)
 		return;
 	}
 	begin_object(d, "note", text);
-	fputs(",\"steps\":[", d->out);
-	d->finding_open = true;
-	d->steps = 0;
+	rk_json_array(&d->line, "steps");
 	free(text);
 }
 

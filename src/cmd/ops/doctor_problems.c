@@ -95,8 +95,18 @@ advise_future(const struct report *r)
 	int64_t end = r->x->value;
 	if (end <= 0 || end >= l->end) /* the command could empty the partition */
 		return;
-	struct rk_str json = rk_arena_print(r->d->arena, "{\"partitions\":[{\"topic\":\"%.*s\",\"partition\":%d,\"offset\":"
-	    "%" PRId64 "}]}", l->topic->name.len, l->topic->name.at, r->x->partition, end);
+	struct rk_out out;
+	struct rk_json_writer w = {.out = &out};
+	rk_out_init(&out, r->d->arena);
+	rk_json_object(&w, NULL);
+	rk_json_array(&w, "partitions");
+	rk_json_object(&w, NULL);
+	rk_json_add_str(&w, "topic", l->topic->name);
+	rk_json_add_int(&w, "partition", r->x->partition);
+	rk_json_add_int(&w, "offset", end);
+	while (w.depth > 0)
+		rk_json_end(&w);
+	struct rk_str json = rk_out_flat(&out, r->d->arena);
 	cmd_doctor_or(r->d, rk_arena_print(r->d->arena, "in bash; deletes all records below offset %" PRId64
 	    ", expired or not", end).at, "delete-records --offset-json-file <(echo %s)", rk_shell_word(r->d->arena, json));
 }

@@ -79,17 +79,24 @@ print_record(const struct cmd_coordinator_format *f, const struct cmd_shown *r, 
 
 	if (key == NULL || (value == NULL && r->value.at != NULL))
 		return invalid(f, r, key == NULL ? "key" : "value");
-	printer.json.style = RK_JSON_JACKSON;
+	struct rk_json_writer w = printer.json;
 	printer.first_hidden_tag = FIRST_OWN_TAG;
-	printf("{\"key\":{\"type\":%d,\"data\":", type);
+	rk_json_object(&w, NULL);
+	rk_json_object(&w, "key");
+	rk_json_add_int(&w, "type", type);
+	rk_json_begin_value(&w, "data");
 	kp_print_with(&printer, key_schema, 0, key);
+	rk_json_end(&w);
 	if (value == NULL) {
-		fputs("},\"value\":null}", stdout);
-		return true;
+		rk_json_add(&w, "value", "null");
+	} else {
+		rk_json_object(&w, "value");
+		rk_json_add_int(&w, "version", version);
+		rk_json_begin_value(&w, "data");
+		kp_print_with(&printer, value_schema, version, value);
+		rk_json_end(&w);
 	}
-	printf("},\"value\":{\"version\":%d,\"data\":", version);
-	kp_print_with(&printer, value_schema, version, value);
-	fputs("}}", stdout);
+	rk_json_end(&w);
 	return true;
 }
 

@@ -3,16 +3,23 @@
 #include "src/cmd/perf.h"
 #include "src/cmd/records/verifiable.h"
 
-void
+static struct rk_json_writer event;
+
+struct rk_json_writer *
 cmd_event(const char *name)
 {
-	printf("{\"timestamp\":%" PRId64 ",\"name\":\"%s\"", cmd_perf_wall_ms(), name);
+	event = cmd_jackson_writer(stdout);
+	rk_json_object(&event, NULL);
+	rk_json_add_int(&event, "timestamp", cmd_perf_wall_ms());
+	rk_json_add_text(&event, "name", name);
+	return &event;
 }
 
 void
 cmd_event_end(void)
 {
-	puts("}");
+	rk_json_end(&event);
+	putchar('\n');
 	fflush(stdout);
 }
 
@@ -26,17 +33,21 @@ cmd_event_bare(const char *name)
 void
 cmd_event_text(const char *name, const void *value, size_t len)
 {
-	printf(",\"%s\":", name);
-	if (value == NULL)
-		fputs("null", stdout);
-	else
-		cmd_write_string(stdout, (struct rk_str){value, (int32_t)len});
+	rk_json_add_str(&event, name, value == NULL ? RK_STR_NULL : (struct rk_str){value, (int32_t)len});
 }
 
 void
 cmd_event_number(const char *name, int64_t value)
 {
-	printf(",\"%s\":%" PRId64, name, value);
+	rk_json_add_int(&event, name, value);
+}
+
+void
+cmd_event_partition(struct rk_str topic, int32_t partition)
+{
+	rk_json_object(&event, NULL);
+	rk_json_add_str(&event, "topic", topic);
+	rk_json_add_int(&event, "partition", partition);
 }
 
 bool

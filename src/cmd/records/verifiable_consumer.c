@@ -61,16 +61,14 @@ struct job {
 static void
 say_partitions(const char *event, rd_kafka_topic_partition_list_t *list)
 {
-	cmd_event(event);
-	fputs(",\"partitions\":[", stdout);
+	struct rk_json_writer *w = cmd_event(event);
+
+	rk_json_array(w, "partitions");
 	for (int i = 0; i < list->cnt; i++) {
-		fputs(i == 0 ? "{" : ",{", stdout);
-		fputs("\"topic\":", stdout);
-		printf("\"%s\"", list->elems[i].topic); /* a topic's name needs no escapes */
-		cmd_event_number("partition", list->elems[i].partition);
-		putchar('}');
+		cmd_event_partition(rk_str_of(list->elems[i].topic), list->elems[i].partition);
+		rk_json_end(w);
 	}
-	putchar(']');
+	rk_json_end(w);
 	cmd_event_end();
 }
 
@@ -101,18 +99,18 @@ say_record(const struct job *j, const rd_kafka_message_t *m)
 static void
 say_consumed(const struct job *j, int count, int ranges)
 {
-	cmd_event("records_consumed");
+	struct rk_json_writer *w = cmd_event("records_consumed");
+
 	cmd_event_number("count", count);
-	fputs(",\"partitions\":[", stdout);
+	rk_json_array(w, "partitions");
 	for (int i = 0; i < ranges; i++) {
-		printf("%s{\"topic\":\"%s\"", i == 0 ? "" : ",", j->range[i].topic);
-		cmd_event_number("partition", j->range[i].partition);
+		cmd_event_partition(rk_str_of(j->range[i].topic), j->range[i].partition);
 		cmd_event_number("count", j->range[i].count);
 		cmd_event_number("minOffset", j->range[i].first);
 		cmd_event_number("maxOffset", j->range[i].last);
-		putchar('}');
+		rk_json_end(w);
 	}
-	putchar(']');
+	rk_json_end(w);
 	cmd_event_end();
 }
 
@@ -130,18 +128,17 @@ commit(struct job *j, int ranges)
 		return;
 	}
 	rd_kafka_resp_err_t e = j->rd->commit(j->rk, list, 0);
-	cmd_event("offsets_committed");
-	fputs(",\"offsets\":[", stdout);
+	struct rk_json_writer *w = cmd_event("offsets_committed");
+	rk_json_array(w, "offsets");
 	for (int i = 0; i < ranges; i++) {
-		printf("%s{\"topic\":\"%s\"", i == 0 ? "" : ",", j->range[i].topic);
-		cmd_event_number("partition", j->range[i].partition);
+		cmd_event_partition(rk_str_of(j->range[i].topic), j->range[i].partition);
 		cmd_event_number("offset", j->range[i].last + 1);
-		putchar('}');
+		rk_json_end(w);
 	}
-	putchar(']');
+	rk_json_end(w);
 	if (e != 0)
 		cmd_event_text("error", j->rd->err2str(e), strlen(j->rd->err2str(e)));
-	printf(",\"success\":%s", e == 0 ? "true" : "false");
+	rk_json_add_bool(w, "success", e == 0);
 	cmd_event_end();
 	j->rd->topic_partition_list_destroy(list);
 }

@@ -177,12 +177,11 @@ say_end(const struct job *j)
 	char rate[40];
 
 	cmd_event_bare("shutdown_complete");
-	cmd_event("tool_data");
+	struct rk_json_writer *w = cmd_event("tool_data");
 	cmd_event_number("sent", j->sent);
 	cmd_event_number("acked", j->acked);
 	cmd_event_number("target_throughput", cmd_number(j->a, "throughput", -1));
-	printf(",\"avg_throughput\":%s",
-	    cmd_double(1000 * ((double)j->acked / (double)took_ms), rate));
+	rk_json_add(w, "avg_throughput", cmd_double(1000 * ((double)j->acked / (double)took_ms), rate));
 	cmd_event_end();
 }
 

@@ -46,34 +46,31 @@ records_in(const struct cmd_held *h, uint32_t count)
 	return n;
 }
 
-/* Begins an event that lists these records' offsets. False: they are all gaps, and there is none. */
-static bool
+/* Begins an event that lists these records' offsets. NULL: they are all gaps, and there is none. */
+static struct rk_json_writer *
 say_offsets(const struct cmd_sharer *s, const char *event, const struct cmd_held *h, uint32_t count)
 {
-	const char *comma = "";
-
 	if (records_in(h, count) == 0)
-		return false;
-	cmd_event(event);
+		return NULL;
+	struct rk_json_writer *w = cmd_event(event);
 	cmd_event_number("count", records_in(h, count));
-	fputs(",\"partitions\":[", stdout);
+	rk_json_array(w, "partitions");
 	for (uint32_t i = 0, k = 0; i < count; i = k) {
 		while (k < count && h[k].partition == h[i].partition)
 			k++;
 		if (records_in(h + i, k - i) == 0)
 			continue;
-		printf("%s{\"topic\":\"%.*s\"", comma, s->topic.len, s->topic.at); /* a topic's name needs no escapes */
-		cmd_event_number("partition", h[i].partition);
+		cmd_event_partition(s->topic, h[i].partition);
 		cmd_event_number("count", records_in(h + i, k - i));
-		for (comma = ",\"offsets\":["; i < k; i++)
-			if (h[i].ack != CMD_GAP) {
-				printf("%s%" PRId64, comma, h[i].record.offset);
-				comma = ",";
-			}
-		fputs("]}", stdout);
+		rk_json_array(w, "offsets");
+		for (; i < k; i++)
+			if (h[i].ack != CMD_GAP)
+				rk_json_add_int(w, NULL, h[i].record.offset);
+		rk_json_end(w);
+		rk_json_end(w);
 	}
-	putchar(']');
-	return true;
+	rk_json_end(w);
+	return w;
 }
 
 static void
@@ -81,22 +78,22 @@ acked(struct cmd_sharer *s, const struct cmd_held *h, uint32_t count, enum rk_er
 {
 	struct job *j = (struct job *)s;
 	uint32_t of[rk_countof(acks)] = {0};
-	const char *comma = ",\"ackTypeCounts\":{";
+	struct rk_json_writer *w = say_offsets(s, "offsets_acknowledged", h, count);
 
-	if (!say_offsets(s, "offsets_acknowledged", h, count))
+	if (w == NULL)
 		return;
 	if (e != RK_OK)
 		cmd_event_text("error", why, strlen(why));
-	printf(",\"success\":%s", e == RK_OK ? "true" : "false");
+	rk_json_add_bool(w, "success", e == RK_OK);
 	for (uint32_t i = 0; i < count; i++)
 		of[h[i].ack]++;
-	for (uint32_t t = CMD_ACCEPT; t < rk_countof(acks) && j->patterns > 0; t++)
-		if (of[t] > 0) {
-			printf("%s\"%s\":%u", comma, acks[t], of[t]);
-			comma = ",";
-		}
-	if (j->patterns > 0)
-		putchar('}');
+	if (j->patterns > 0) {
+		rk_json_object(w, "ackTypeCounts");
+		for (uint32_t t = CMD_ACCEPT; t < rk_countof(acks); t++)
+			if (of[t] > 0)
+				rk_json_add_int(w, acks[t], of[t]);
+		rk_json_end(w);
+	}
 	cmd_event_end();
 	j->acknowledged += e == RK_OK ? records_in(h, count) : 0;
 }
@@ -120,7 +117,7 @@ take(struct job *j)
 		cmd_event_number("offset", h->record.offset);
 		cmd_event_end();
 	}
-	if (say_offsets(s, "records_consumed", s->held, s->helds))
+	if (say_offsets(s, "records_consumed", s->held, s->helds) != NULL)
 		cmd_event_end();
 	if (!ferror(stdout)) {
 		cmd_sharer_commit(s);

@@ -256,7 +256,7 @@ put_metadata(struct describer *d, const struct connect_schema *s)
 	if (s->has_version)
 		connect_put_member_int(b, "connect.version", s->version);
 	if (s->parameter_count > (is_field_default ? 1 : 0)) {
-		connect_put_text(b, ",\"connect.parameters\":{");
+		connect_put_object(b, "connect.parameters");
 		for (uint32_t i = 0; i < s->parameter_count; i++)
 			if (strcmp(s->parameters[i].name, CONNECT_AVRO_FIELD_DEFAULT) != 0)
 				put_property(b, s->parameters[i].name, s->parameters[i].value);
@@ -301,8 +301,7 @@ put_field(struct describer *d, const char *name, const struct connect_schema *s,
 {
 	struct connect_value fallback = s->fallback;
 
-	connect_put_comma(d->out);
-	connect_put_char(d->out, '{');
+	connect_put_object(d->out, NULL);
 	put_property(d->out, "name", name);
 	connect_put_member(d->out, "type");
 	if (!check_name(d, name) || !put_schema(d, s))
@@ -322,7 +321,7 @@ static bool
 put_record(struct describer *d, const struct connect_schema *s)
 {
 	put_property(d->out, "doc", parameter(d, s, "record.doc", ""));
-	connect_put_text(d->out, ",\"fields\":[");
+	connect_put_array(d->out, "fields");
 	for (const struct connect_field *f = s->fields; s->field_count > 0 && f < s->fields + s->field_count; f++)
 		if (!put_field(d, connect_avro_name(d->options, d->arena, f->name.at, false), f->schema,
 		        parameter(d, s, "field.doc.", f->name.at)))
@@ -334,10 +333,12 @@ put_record(struct describer *d, const struct connect_schema *s)
 static bool
 put_map_entry(struct describer *d, const struct connect_schema *s)
 {
-	connect_put_text(d->out, ",\"fields\":[");
+	connect_put_array(d->out, "fields");
 	if (!put_field(d, "key", s->keys, NULL) || !put_field(d, "value", s->values, NULL))
 		return false;
-	connect_put_text(d->out, s->name == NULL ? "]}" : "],\"connect.internal.type\":\"MapEntry\"}");
+	connect_put_char(d->out, ']');
+	put_property(d->out, "connect.internal.type", s->name == NULL ? NULL : "MapEntry");
+	connect_put_char(d->out, '}');
 	return true;
 }
 
@@ -345,7 +346,7 @@ static bool
 put_enum(struct describer *d, const struct connect_schema *s, const char *name)
 {
 	put_property(d->out, "doc", parameter(d, s, "enum.doc.", name));
-	connect_put_text(d->out, ",\"symbols\":[");
+	connect_put_array(d->out, "symbols");
 	for (uint32_t i = 0; i < s->parameter_count; i++) {
 		const char *symbol = connect_after_prefix(s->parameters[i].name, CONNECT_AVRO_ENUM ".");
 		if (symbol != NULL) {
@@ -387,7 +388,8 @@ put_named(struct describer *d, const struct connect_schema *s, enum rk_avro_kind
 			    || connect_fatal(d->error, "Two different types have the name %.200s", full);
 		}
 	connect_append(d->arena, d->defined, d->count) = (struct definition){ full, s };
-	connect_put_format(d->out, "{\"type\":\"%s\"", rk_avro_kind_names[kind]);
+	connect_put_char(d->out, '{');
+	put_property(d->out, "type", rk_avro_kind_names[kind]);
 	put_property(d->out, "name", name);
 	put_property(d->out, "namespace", rk_str_eq(space, outer) ? NULL : connect_copy(d->arena, space));
 	if (!check_name(d, name))
@@ -416,7 +418,8 @@ put_type(struct describer *d, const struct connect_schema *s)
 		return connect_fatal(d->error, "A union must not contain a union");
 	if (kind >= RK_AVRO_RECORD)
 		return put_named(d, s, kind);
-	connect_put_format(b, "{\"type\":\"%s\"", rk_avro_kind_names[kind]);
+	connect_put_char(b, '{');
+	put_property(b, "type", rk_avro_kind_names[kind]);
 	size_t bare_len = b->len + 1;
 	if (kind == RK_AVRO_ARRAY || kind == RK_AVRO_MAP) {
 		connect_put_member(b, kind == RK_AVRO_MAP ? "values" : "items");

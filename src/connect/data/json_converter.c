@@ -48,10 +48,11 @@ encode(void *state, struct connect_context *c, struct connect_datum d, struct co
 		return true;
 	if (!v->has_envelope)
 		return connect_json_put_value(v->options, d, b, &c->error);
-	connect_put_text(b, "{\"schema\":");
+	connect_put_char(b, '{');
+	connect_put_member(b, "schema");
 	if (!connect_json_put_schema(&v->options, c, d.schema, b))
 		return false;
-	connect_put_text(b, ",\"payload\":");
+	connect_put_member(b, "payload");
 	if (!connect_json_put_value(v->options, d, b, &c->error))
 		return false;
 	connect_put_char(b, '}');

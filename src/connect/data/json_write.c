@@ -149,7 +149,7 @@ put_children(const struct writer *w, const struct connect_schema *s)
 	}
 	if (s->type != CONNECT_STRUCT)
 		return true;
-	connect_put_text(w->out, ",\"fields\":[");
+	connect_put_array(w->out, "fields");
 	for (uint32_t i = 0; i < s->field_count; i++) {
 		connect_put_comma(w->out);
 		if (!put_schema(w, s->fields[i].schema, s->fields[i].name.at))
@@ -168,17 +168,18 @@ put_schema(const struct writer *w, const struct connect_schema *s, const char *f
 	connect_put_member_text(b, "type", connect_json_type_names[s->type]);
 	if (!put_children(w, s))
 		return false;
-	connect_put_text(b, s->is_optional ? ",\"optional\":true" : ",\"optional\":false");
+	connect_put_member_bool(b, "optional", s->is_optional);
 	if (s->name != NULL)
 		connect_put_member_text(b, "name", s->name);
 	if (s->has_version)
 		connect_put_member_int(b, "version", s->version);
 	if (s->doc != NULL)
 		connect_put_member_text(b, "doc", s->doc);
-	for (uint32_t i = 0; i < s->parameter_count; i++) {
-		connect_put_text(b, i == 0 ? ",\"parameters\":{" : "");
-		connect_put_member_text(b, s->parameters[i].name, s->parameters[i].value);
-		connect_put_text(b, i + 1 == s->parameter_count ? "}" : "");
+	if (s->parameter_count > 0) {
+		connect_put_object(b, "parameters");
+		for (uint32_t i = 0; i < s->parameter_count; i++)
+			connect_put_member_text(b, s->parameters[i].name, s->parameters[i].value);
+		connect_put_char(b, '}');
 	}
 	if (s->fallback.type != CONNECT_NULL) {
 		connect_put_member(b, "default");

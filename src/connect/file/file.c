@@ -85,13 +85,9 @@ static bool
 start_source(struct connect_session *s)
 {
 	struct file *f = new_state(s);
-	struct connect_buffer b = { 0 };
 
 	f->topic = rk_str_of(connect_config_text(&s->connector.config, "topic"));
-	connect_put_char(&b, '{');
-	connect_put_member_text(&b, "filename", f->path);
-	connect_put_char(&b, '}');
-	f->partition = connect_buffer_finish(&b, &s->connector.arena).at;
+	f->partition = connect_json_of_text(&s->connector.arena, "filename", f->path).at;
 	const struct rk_json *offset = connect_source_offset(s, f->partition);
 	if (offset == NULL || !connect_json_int(offset, "tail_crc", &f->tail_crc)
 	    || !connect_json_int(offset, "tail_len", &f->tail_len) || f->tail_len < 0 || f->tail_len > TAIL_BYTES)
@@ -199,12 +195,16 @@ static bool
 checkpoint(struct connect_session *s)
 {
 	struct file *f = s->state;
+	struct connect_buffer b = { 0 };
 
-	return f->position == 0
-	    || connect_source_checkpoint(s, rk_str_of(f->partition),
-	        rk_arena_print(&s->context.arena,
-	            "{\"position\":%" PRId64 ",\"tail_len\":%" PRId64 ",\"tail_crc\":%" PRId64 "}", f->position,
-	            f->tail_len, f->tail_crc));
+	if (f->position == 0)
+		return true;
+	connect_put_object(&b, NULL);
+	connect_put_member_int(&b, "position", f->position);
+	connect_put_member_int(&b, "tail_len", f->tail_len);
+	connect_put_member_int(&b, "tail_crc", f->tail_crc);
+	connect_put_char(&b, '}');
+	return connect_source_checkpoint(s, rk_str_of(f->partition), connect_buffer_finish(&b, &s->context.arena));
 }
 
 /* --- the sink */

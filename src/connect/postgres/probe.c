@@ -362,7 +362,7 @@ connect_pg_probe(struct connect_probe *p)
 	connect_pg_options_read(&src.options, p->connector);
 	if (p->offsets != NULL)
 		start.offset = connect_offsets_get(p->offsets, src.arena,
-		    connect_print(src.arena, "{\"server\":\"%s\"}", src.options.prefix));
+		    connect_json_of_text(src.arena, "server", src.options.prefix).at);
 	if (connect_pg_catalog(&src) == NULL) /* as in Debezium, also if the server is down */
 		connect_probe_report(p, CONNECT_REFUSAL, "database.hostname", "Error while validating connector config: %s", e.text);
 	else

@@ -78,6 +78,16 @@ connect_pg_position_read(const struct rk_json *offset, struct connect_pg_positio
 	return read_own_members(offset, p, e);
 }
 
+/* As a string, because it may exceed a signed 64-bit integer. */
+static void
+put_system_id(struct connect_buffer *b, const char *name, uint64_t id)
+{
+	char text[24];
+
+	snprintf(text, sizeof text, "%" PRIu64, id);
+	connect_put_member_text(b, name, text);
+}
+
 void
 connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_position *p)
 {
@@ -85,7 +95,9 @@ connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_posi
 	connect_put_char(b, '{');
 	connect_put_member_int(b, "lsn", (int64_t)p->commit_lsn);
 	if (p->is_snapshot_open) {
-		connect_put_text(b, ",\"snapshot\":\"INITIAL\",\"snapshot_completed\":false,\"last_snapshot_record\":false");
+		connect_put_member_text(b, "snapshot", "INITIAL");
+		connect_put_member_bool(b, "snapshot_completed", false);
+		connect_put_member_bool(b, "last_snapshot_record", false);
 	} else {
 		connect_put_member_int(b, "lsn_commit", (int64_t)p->commit_lsn);
 		connect_put_member_text(b, "messageType", "COMMIT");
@@ -95,16 +107,19 @@ connect_pg_position_write(struct connect_buffer *b, const struct connect_pg_posi
 	if (p->change_count > 0 && !p->is_snapshot_open) {
 		connect_put_member_int(b, "change_lsn", (int64_t)p->change_lsn);
 		connect_put_member_int(b, "change_count", p->change_count);
-		connect_put_text(b, p->is_change_whole ? ",\"change_complete\":true" : "");
+		if (p->is_change_whole)
+			connect_put_member_bool(b, "change_complete", true);
 	}
-	if (p->history.system_id != 0)
-		connect_put_format(b, ",\"system_id\":\"%" PRIu64 "\",\"timeline\":%u", p->history.system_id, p->history.timeline);
+	if (p->history.system_id != 0) {
+		put_system_id(b, "system_id", p->history.system_id);
+		connect_put_member_int(b, "timeline", p->history.timeline);
+	}
 	if (p->history.witness.lsn != 0) {
 		connect_put_member_int(b, "witness_lsn", (int64_t)p->history.witness.lsn);
 		connect_put_member_int(b, "witness_stamp", p->history.witness.stamp);
 	}
 	if (p->history.rewound_id != 0)
-		connect_put_format(b, ",\"rewound_system_id\":\"%" PRIu64 "\"", p->history.rewound_id);
+		put_system_id(b, "rewound_system_id", p->history.rewound_id);
 	connect_put_char(b, '}');
 }
 

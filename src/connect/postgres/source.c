@@ -123,7 +123,7 @@ start(struct connect_session *s)
 	src->arena = &s->connector.arena;
 	connect_pg_options_read(&src->options, &s->connector);
 	connect_pg_events_init(src);
-	src->partition = connect_print(src->arena, "{\"server\":\"%s\"}", src->options.prefix);
+	src->partition = connect_json_of_text(src->arena, "server", src->options.prefix).at;
 	src->next_heartbeat_ms = src->options.heartbeat_ms > 0 ? 0 : INT64_MAX;
 	src->next_status_ms = INT64_MAX;
 	struct connect_pg_start plan = { .offset = connect_source_offset(s, src->partition) };

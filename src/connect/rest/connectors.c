@@ -18,7 +18,7 @@ task_count(const struct connect_stored *s)
 static void
 put_task_id(struct connect_buffer *b, const char *name, int32_t task)
 {
-	connect_put_char(b, '{');
+	connect_put_object(b, NULL);
 	connect_put_member_text(b, "connector", name);
 	connect_put_member_int(b, "task", task);
 	connect_put_char(b, '}');
@@ -31,11 +31,9 @@ put_info(struct connect_buffer *b, const char *name, const struct cmd_props *pro
 	connect_put_member_text(b, "name", name);
 	connect_put_member(b, "config");
 	connect_put_props(b, props);
-	connect_put_text(b, ",\"tasks\":[");
-	for (int32_t i = 0; i < tasks; i++) {
-		connect_put_comma(b);
+	connect_put_array(b, "tasks");
+	for (int32_t i = 0; i < tasks; i++)
 		put_task_id(b, name, i);
-	}
 	connect_put_char(b, ']');
 	put_type(b, props);
 	connect_put_char(b, '}');
@@ -50,7 +48,7 @@ put_state(struct connect_buffer *b, struct connect_status s, int32_t task, enum 
 {
 	bool restarts = restart == RESTART_ALL || (restart == RESTART_FAILED && strcmp(s.state, "FAILED") == 0);
 
-	connect_put_char(b, '{');
+	connect_put_object(b, task < 0 ? "connector" : NULL);
 	if (task >= 0)
 		connect_put_member_int(b, "id", task);
 	connect_put_member_text(b, "state", restarts ? "RESTARTING" : s.state);
@@ -92,15 +90,13 @@ put_status(struct connect_call *call, const struct connect_stored *s, enum resta
 		status = (struct connect_status){ "UNASSIGNED", .worker = call->worker->id };
 	connect_put_char(b, '{');
 	connect_put_member_text(b, "name", s->name);
-	connect_put_member(b, "connector");
 	put_state(b, without_secrets(call, s, status), -1, of_connector);
-	connect_put_text(b, ",\"tasks\":[");
+	connect_put_array(b, "tasks");
 	for (int32_t i = 0; i < CONNECT_TASKS_MAX; i++) {
 		if ((status = status_of(call, s->name, i)).state == NULL && i >= task_count(s))
 			break;
 		if (status.state == NULL || (i >= task_count(s) && s->task_count >= 0 && strcmp(status.state, "UNASSIGNED") == 0))
 			continue;
-		connect_put_comma(b);
 		put_state(b, without_secrets(call, s, status), i, of_tasks);
 	}
 	connect_put_char(b, ']');
@@ -151,8 +147,7 @@ connect_rest_list(struct connect_call *call)
 
 	connect_put_char(b, expands ? '{' : '[');
 	for (uint32_t i = 0; i < names.count; i++) {
-		connect_put_comma(b);
-		connect_put_json_text(b, names.at[i]);
+		connect_put_member_text(b, NULL, names.at[i]);
 		if (!expands)
 			continue;
 		connect_stored_read(call->worker, call->arena, names.at[i], &s);
@@ -197,8 +192,8 @@ connect_rest_tasks(struct connect_call *call)
 		if (b->len > 64 << 20)
 			return connect_call_fail(call, 500, "The task configurations are larger than 64 MiB");
 		connect_task_config(&props, &call->stored.props, i);
-		connect_put_comma(b);
-		connect_put_text(b, "{\"id\":");
+		connect_put_object(b, NULL);
+		connect_put_member(b, "id");
 		put_task_id(b, call->name, i);
 		connect_put_member(b, "config");
 		connect_put_props(b, &props);
@@ -368,12 +363,11 @@ connect_rest_topics(struct connect_call *call)
 	if (!call->worker->settings->tracks_topics)
 		return connect_call_fail(call, 403, "Topic tracking is disabled.");
 	connect_put_char(&call->out, '{');
-	connect_put_member(&call->out, call->name);
-	connect_put_text(&call->out, "{\"topics\":[");
+	connect_put_object(&call->out, call->name);
+	connect_put_array(&call->out, "topics");
 	for (uint32_t i = 0; i < all.count; i++) {
 		const char *topic = all.at[i].key.at + strlen("status-topic-");
-		connect_put_comma(&call->out);
-		connect_put_json_str(&call->out, (struct rk_str){ topic, (int32_t)strcspn(topic, ":") });
+		connect_put_member_str(&call->out, NULL, (struct rk_str){ topic, (int32_t)strcspn(topic, ":") });
 	}
 	connect_put_text(&call->out, "]}}");
 	return 200;
@@ -447,8 +441,10 @@ connect_rest_restart(struct connect_call *call)
 	struct connect_entries entries = { 0 };
 	struct connect_buffer b = { 0 };
 
-	connect_put_format(&b, "{\"include-tasks\":%s,\"only-failed\":%s}", tasks ? "true" : "false",
-	    only_failed ? "true" : "false");
+	connect_put_object(&b, NULL);
+	connect_put_member_bool(&b, "include-tasks", tasks);
+	connect_put_member_bool(&b, "only-failed", only_failed);
+	connect_put_char(&b, '}');
 	connect_entries_add(&entries, call->arena, connect_print(call->arena, "restart-connector-%s", call->name), &b);
 	if (tasks || only_failed)
 		put_status(call, &call->stored, restart, tasks ? restart : NO_RESTART);

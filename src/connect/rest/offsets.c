@@ -59,10 +59,14 @@ use_group(struct cmd_client *c, void *arg)
 		return false;
 	connect_put_char(b, '[');
 	for (uint32_t i = 0; i < spots.count; i++) {
-		connect_put_comma(b);
-		connect_put_format(b, "{\"partition\":{\"kafka_partition\":%d,\"kafka_topic\":", spots.at[i].partition);
-		connect_put_json_str(b, spots.at[i].topic);
-		connect_put_format(b, "},\"offset\":{\"kafka_offset\":%" PRId64 "}}", spots.at[i].offset);
+		connect_put_object(b, NULL);
+		connect_put_object(b, "partition");
+		connect_put_member_int(b, "kafka_partition", spots.at[i].partition);
+		connect_put_member_str(b, "kafka_topic", spots.at[i].topic);
+		connect_put_char(b, '}');
+		connect_put_object(b, "offset");
+		connect_put_member_int(b, "kafka_offset", spots.at[i].offset);
+		connect_put_text(b, "}}");
 	}
 	connect_put_char(b, ']');
 	return true;
@@ -170,15 +174,16 @@ run(struct connect_call *call, enum action action)
 		    "Connectors must be in the STOPPED state before their offsets can be modified. Stop it with PUT "
 		    "/connectors/%s/stop.",
 		    call->name);
-	connect_put_text(&call->out, action == READ ? "{\"offsets\":" : "{\"message\":");
+	connect_put_object(&call->out, NULL);
+	connect_put_member(&call->out, action == READ ? "offsets" : "message");
 	if (!connect_connector_open(&j.connector, call->worker->settings, &call->stored.props))
 		status = connect_call_fail(call, 400, "%s", connect_connector_report(&j.connector));
 	else
 		status = j.connector.plugin->kind == CONNECT_SINK ? for_sink(&j) : for_source(&j);
 	connect_connector_close(&j.connector);
 	if (status == 200 && action != READ)
-		connect_put_format(&call->out, "\"The offsets for this connector have been %s successfully\"",
-		    action == RESET ? "reset" : "altered");
+		connect_put_json_str(&call->out, rk_arena_print(call->arena,
+		    "The offsets for this connector have been %s successfully", action == RESET ? "reset" : "altered"));
 	if (status == 200)
 		connect_put_char(&call->out, '}');
 	return status;

@@ -4,8 +4,7 @@
 static void
 put_plugin(struct connect_buffer *b, const struct connect_plugin *p, const char *type)
 {
-	connect_put_comma(b);
-	connect_put_char(b, '{');
+	connect_put_object(b, NULL);
 	connect_put_member_text(b, "class", p->name);
 	connect_put_member_text(b, "type", type);
 	connect_put_member_text(b, "version", connect_plugin_version(p));
@@ -36,17 +35,19 @@ put_definition(struct connect_buffer *b, const struct connect_key *k, const char
 {
 	static const char *const types[] = { "STRING", "BOOLEAN", "INT", "LONG", "LIST", "PASSWORD", "CLASS" };
 
-	connect_put_char(b, '{');
+	connect_put_object(b, NULL);
 	connect_put_member_text(b, "name", k->name);
 	connect_put_member_text(b, "type", types[k->type]);
-	connect_put_text(b, k->is_required ? ",\"required\":true" : ",\"required\":false");
+	connect_put_member_bool(b, "required", k->is_required);
 	connect_put_member_text(b, "default_value", k->fallback);
 	connect_put_member_text(b, "importance", k->is_required ? "HIGH" : "MEDIUM");
 	connect_put_member_text(b, "documentation", k->doc);
 	connect_put_member_text(b, "group", group);
-	connect_put_text(b, ",\"order_in_group\":-1,\"width\":\"NONE\"");
+	connect_put_member_int(b, "order_in_group", -1);
+	connect_put_member_text(b, "width", "NONE");
 	connect_put_member_text(b, "display_name", k->name);
-	connect_put_text(b, ",\"dependents\":[]}");
+	connect_put_array(b, "dependents");
+	connect_put_text(b, "]}");
 }
 
 /* The tables of a plugin's keys. The first two are NULL unless it is a connector. */
@@ -70,10 +71,8 @@ connect_rest_plugin_keys(struct connect_call *call)
 	connect_put_char(&call->out, '[');
 	for (int i = 0; i < 3; i++)
 		for (const struct connect_key *k = tables[i]; k != NULL && k->name != NULL; k++)
-			if (k->doc != NULL) {
-				connect_put_comma(&call->out);
+			if (k->doc != NULL)
 				put_definition(&call->out, k, i < 2 ? "Common" : NULL);
-			}
 	connect_put_char(&call->out, ']');
 	return 200;
 }
@@ -87,28 +86,28 @@ put_result(struct connect_call *call, const struct connect_key *k, const char *g
 	const char *value = cmd_props_get(given, k->name);
 	struct connect_buffer *b = &call->out;
 
-	connect_put_comma(b);
-	connect_put_text(b, "{\"definition\":");
+	connect_put_object(b, NULL);
+	connect_put_member(b, "definition");
 	put_definition(b, k, group);
-	connect_put_text(b, ",\"value\":{");
+	connect_put_object(b, "value");
 	connect_put_member_text(b, "name", k->name);
 	connect_put_member_text(b, "value",
 	    value == NULL                         ? k->fallback
 	        : k->type == CONNECT_KEY_PASSWORD ? CONNECT_HIDDEN
 	                                          : connect_secrets_hidden_value(call->arena, k->name, value));
-	connect_put_text(b, ",\"recommended_values\":[");
-	for (uint32_t i = 0; i < choices.count; i++) {
-		connect_put_comma(b);
-		connect_put_json_text(b, choices.at[i]);
-	}
-	connect_put_text(b, "],\"errors\":[");
+	connect_put_array(b, "recommended_values");
+	for (uint32_t i = 0; i < choices.count; i++)
+		connect_put_member_text(b, NULL, choices.at[i]);
+	connect_put_char(b, ']');
+	connect_put_array(b, "errors");
 	for (struct connect_problem *p = problems->at; p < problems->at + problems->count; p++)
 		if (p->key != NULL && strcmp(p->key, k->name) == 0) {
-			connect_put_comma(b);
-			connect_put_json_text(b, p->text);
+			connect_put_member_text(b, NULL, p->text);
 			p->key = NULL;
 		}
-	connect_put_text(b, "],\"visible\":true}}");
+	connect_put_char(b, ']');
+	connect_put_member_bool(b, "visible", true);
+	connect_put_text(b, "}}");
 }
 
 static void
@@ -123,7 +122,10 @@ put_results(struct connect_call *call, const struct cmd_props *given)
 	connect_put_char(&call->out, '{');
 	connect_put_member_text(&call->out, "name", c.plugin->name);
 	connect_put_member_int(&call->out, "error_count", c.problems.count);
-	connect_put_text(&call->out, ",\"groups\":[\"Common\"],\"configs\":[");
+	connect_put_array(&call->out, "groups");
+	connect_put_member_text(&call->out, NULL, "Common");
+	connect_put_char(&call->out, ']');
+	connect_put_array(&call->out, "configs");
 	for (int i = 0; i < 3; i++)
 		for (const struct connect_key *k = tables[i]; k != NULL && k->name != NULL; k++)
 			if (k->doc != NULL)

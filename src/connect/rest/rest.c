@@ -31,7 +31,8 @@ connect_call_fail(struct connect_call *call, int status, const char *fmt, ...)
 	va_end(ap);
 	connect_secrets_hide(text, sizeof text);
 	call->out.len = 0;
-	connect_put_format(&call->out, "{\"error_code\":%d", status);
+	connect_put_object(&call->out, NULL);
+	connect_put_member_int(&call->out, "error_code", status);
 	connect_put_member_text(&call->out, "message", text);
 	connect_put_char(&call->out, '}');
 	return status;

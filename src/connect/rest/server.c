@@ -4,7 +4,9 @@
 int
 connect_rest_root(struct connect_call *call)
 {
-	connect_put_text(&call->out, "{\"version\":\"" CMD_KAFKA_VERSION "\",\"commit\":\"rookery-" PACKAGE_VERSION "\"");
+	connect_put_object(&call->out, NULL);
+	connect_put_member_text(&call->out, "version", CMD_KAFKA_VERSION);
+	connect_put_member_text(&call->out, "commit", "rookery-" PACKAGE_VERSION);
 	connect_put_member_text(&call->out, "kafka_cluster_id", call->worker->cluster_id);
 	connect_put_char(&call->out, '}');
 	return 200;
@@ -17,11 +19,12 @@ connect_rest_health(struct connect_call *call)
 	int64_t lease_ms = call->worker->runtime.lease_until_ms;
 	int status = !call->worker->is_ready ? 503 : lease_ms != 0 && lease_ms <= host_clock_ms() ? 500 : 200;
 
-	connect_put_text(&call->out,
-	    status == 503 ? "{\"status\":\"starting\",\"message\":\"Worker is still starting up.\"}"
-	        : status == 500
-	        ? "{\"status\":\"unhealthy\",\"message\":\"The worker cannot reach its group, and has stopped its tasks.\"}"
-	        : "{\"status\":\"healthy\",\"message\":\"Worker has completed startup and is ready to handle requests.\"}");
+	connect_put_object(&call->out, NULL);
+	connect_put_member_text(&call->out, "status", status == 503 ? "starting" : status == 500 ? "unhealthy" : "healthy");
+	connect_put_member_text(&call->out, "message", status == 503 ? "Worker is still starting up."
+	    : status == 500 ? "The worker cannot reach its group, and has stopped its tasks."
+	    : "Worker has completed startup and is ready to handle requests.");
+	connect_put_char(&call->out, '}');
 	return status;
 }
 
@@ -32,7 +35,9 @@ put_level(struct connect_buffer *b)
 {
 	int64_t modified_ms;
 
-	connect_put_format(b, "{\"level\":\"%s\",\"last_modified\":", connect_logger_level(&modified_ms));
+	connect_put_object(b, NULL);
+	connect_put_member_text(b, "level", connect_logger_level(&modified_ms));
+	connect_put_member(b, "last_modified");
 	if (modified_ms == 0)
 		connect_put_text(b, "null");
 	else
@@ -89,7 +94,7 @@ connect_rest_set_logger(struct connect_call *call)
 		return connect_call_fail(call, 404, "Logger %s not found.", call->name);
 	if (connect_call_has(call, "scope=cluster")) {
 		struct connect_entry entry = { rk_lit("logger-cluster-root"),
-			rk_arena_print(call->arena, "{\"level\":\"%s\"}", level.at), 0 };
+			connect_json_of_text(call->arena, "level", level.at), 0 };
 		return connect_call_write(call, (struct connect_entries){ &entry, 1 }, 204);
 	}
 	connect_logger_set(level, true);

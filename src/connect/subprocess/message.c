@@ -85,12 +85,12 @@ connect_message_read(struct connect_context *c, struct rk_str line, struct conne
 }
 
 static bool
-put_datum(struct connect_context *c, struct connect_buffer *b, const char *name, struct connect_datum d)
+put_datum(struct connect_context *c, struct connect_buffer *b, bool is_key, struct connect_datum d)
 {
-	connect_put_format(b, ",\"%s_schema\":", name);
+	connect_put_member(b, is_key ? "key_schema" : "value_schema");
 	if (!connect_json_put_schema(&options, c, d.schema, b))
 		return false;
-	connect_put_member(b, name);
+	connect_put_member(b, is_key ? "key" : "value");
 	return connect_json_put_value(options, d, b, &c->error);
 }
 
@@ -99,18 +99,18 @@ connect_message_put_record(struct connect_context *c, const struct connect_recor
 {
 	size_t start = b->len;
 
-	connect_put_text(b, "{\"type\":\"record\",\"topic\":");
-	connect_put_json_str(b, r->topic);
+	connect_put_object(b, NULL);
+	connect_put_member_text(b, "type", "record");
+	connect_put_member_str(b, "topic", r->topic);
 	connect_put_member_int(b, "partition", r->partition);
 	connect_put_member_int(b, "offset", r->offset);
 	if (r->timestamp_ms >= 0)
 		connect_put_member_int(b, "timestamp", r->timestamp_ms);
-	bool good = put_datum(c, b, "key", r->key) && put_datum(c, b, "value", r->value);
-	connect_put_text(b, ",\"headers\":[");
+	bool good = put_datum(c, b, true, r->key) && put_datum(c, b, false, r->value);
+	connect_put_array(b, "headers");
 	for (uint32_t i = 0; good && i < r->header_count; i++) {
-		connect_put_comma(b);
-		connect_put_text(b, "{\"name\":");
-		connect_put_json_str(b, r->headers[i].name);
+		connect_put_object(b, NULL);
+		connect_put_member_str(b, "name", r->headers[i].name);
 		connect_put_member(b, "value");
 		good = connect_json_put_value(options, r->headers[i].datum, b, &c->error);
 		connect_put_char(b, '}');

@@ -22,7 +22,9 @@ start(struct connect_session *s)
 	if (!host_child_start(&p->child, program->argv, program->directory))
 		return connect_fail(&s->context.error, "Cannot run %s in %s: %s", program->argv[0], program->directory,
 		    strerror(errno));
-	connect_put_text(&p->out, "{\"type\":\"start\",\"protocol\":1");
+	connect_put_object(&p->out, NULL);
+	connect_put_member_text(&p->out, "type", "start");
+	connect_put_member_int(&p->out, "protocol", 1);
 	connect_put_member_int(&p->out, "task", s->index);
 	connect_put_member_int(&p->out, "tasks", s->connector.task_count);
 	connect_put_member(&p->out, "config");
@@ -185,7 +187,9 @@ committed(struct connect_session *s)
 	struct process *p = s->state;
 
 	if (p->has_new_checkpoint && p->out.len == 0) {
-		connect_put_text(&p->out, "{\"type\":\"committed\",\"offsets\":");
+		connect_put_object(&p->out, NULL);
+		connect_put_member_text(&p->out, "type", "committed");
+		connect_put_member(&p->out, "offsets");
 		connect_source_put_offsets(s, &p->out);
 		connect_put_text(&p->out, "}\n");
 		p->has_new_checkpoint = false;
@@ -203,12 +207,13 @@ put(struct connect_session *s, const struct connect_record *r)
 static bool
 flush(struct connect_session *s, bool *is_durable)
 {
+	static const char request[] = "{\"type\":\"flush\"}\n";
 	struct process *p = s->state;
 	struct connect_idle idle;
 
 	p->awaits_flushed = *is_durable;
 	if (*is_durable)
-		connect_put_text(&p->out, "{\"type\":\"flush\"}\n");
+		connect_put_text(&p->out, request);
 	for (enum connect_poll result; (result = poll_program(s, &idle)) != CONNECT_POLL_FAILED;) {
 		if (p->out.len == 0 && !p->awaits_flushed)
 			return true;

@@ -201,8 +201,12 @@ connect_offsets_put_json(const struct connect_offsets *o, struct connect_buffer 
 	connect_put_char(b, '[');
 	for (uint32_t i = 0; i < o->count; i++)
 		if (o->at[i].value != NULL) {
-			connect_put_comma(b);
-			connect_put_format(b, "{\"partition\":%s,\"offset\":%s}", o->at[i].partition.at, o->at[i].value);
+			connect_put_object(b, NULL);
+			connect_put_member(b, "partition");
+			connect_put_str(b, o->at[i].partition);
+			connect_put_member(b, "offset");
+			connect_put_text(b, o->at[i].value);
+			connect_put_char(b, '}');
 		}
 	connect_put_char(b, ']');
 }

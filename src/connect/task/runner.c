@@ -356,7 +356,8 @@ connect_session_track(struct connect_session *s, const char *topic, int64_t now_
 	struct rk_str key = rk_arena_print(a, "status-topic-%s:connector-%s", topic, t->name);
 	if (connect_table_get(t->runtime->statuses, a, key).value.len >= 0)
 		return;
-	connect_put_text(&b, "{\"topic\":{");
+	connect_put_object(&b, NULL);
+	connect_put_object(&b, "topic");
 	connect_put_member_text(&b, "name", topic);
 	connect_put_member_text(&b, "connector", t->name);
 	connect_put_member_int(&b, "task", t->index);

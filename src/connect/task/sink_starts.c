@@ -21,8 +21,9 @@ key_of(struct rk_arena *a, struct rk_str topic, int32_t partition)
 {
 	struct connect_buffer b = { 0 };
 
-	connect_put_format(&b, "{\"kafka_partition\":%d,\"kafka_topic\":", partition);
-	connect_put_json_str(&b, topic);
+	connect_put_object(&b, NULL);
+	connect_put_member_int(&b, "kafka_partition", partition);
+	connect_put_member_str(&b, "kafka_topic", topic);
 	connect_put_char(&b, '}');
 	return connect_buffer_finish(&b, a).at;
 }
@@ -58,7 +59,7 @@ note_start(struct connect_offsets *o, const rd_kafka_topic_partition_t *p, bool 
 		    "offsets.retention.minutes. The records before offset %" PRId64 " may have been deleted unread. To go on with "
 		    "those that remain, stop the connector, reset its offsets, and resume it",
 		    p->topic, p->partition, p->offset);
-	return set_start(o, key, connect_print(&o->arena, "{\"kafka_offset\":%" PRId64 "}", p->offset), e);
+	return set_start(o, key, connect_json_of_int(&o->arena, "kafka_offset", p->offset).at, e);
 }
 
 bool

@@ -128,11 +128,9 @@ encode_tasks(struct connect_group *g, struct rk_arena *a, struct connect_list ta
 
 	connect_put_char(&b, '{');
 	connect_put_member_int(&b, "config_offset", connect_table_position(g->worker->configs));
-	connect_put_text(&b, ",\"tasks\":[");
-	for (uint32_t i = 0; i < tasks.count; i++) {
-		connect_put_comma(&b);
-		connect_put_json_text(&b, tasks.at[i]);
-	}
+	connect_put_array(&b, "tasks");
+	for (uint32_t i = 0; i < tasks.count; i++)
+		connect_put_member_text(&b, NULL, tasks.at[i]);
 	connect_put_text(&b, "]}");
 	return connect_buffer_finish(&b, a);
 }

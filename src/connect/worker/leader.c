@@ -71,12 +71,15 @@ fence(struct connect_herder *h, const struct connect_known *c, const struct conn
 	if (f->stored.version != c->stored.version)
 		return true;
 	if (!f->is_running) {
-		if (f->has_succeeded)
-			return connect_table_put_one(h->worker->configs,
-			    connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
-			    rk_arena_print(&h->arena, "{\"task-count\":%d,\"config-offset\":%" PRId64 "}", c->task_count,
-			        c->stored.version),
-			    &h->error);
+		if (f->has_succeeded) {
+			struct connect_buffer b = { 0 };
+			connect_put_object(&b, NULL);
+			connect_put_member_int(&b, "task-count", c->task_count);
+			connect_put_member_int(&b, "config-offset", c->stored.version);
+			connect_put_char(&b, '}');
+			return connect_table_put_one(h->worker->configs, connect_print(&h->arena, "tasks-fencing-%s", c->stored.name),
+			    connect_buffer_finish(&b, &h->arena), &h->error);
+		}
 		f->shown = f->error;
 		f->is_running = host_clock_ms() >= f->retry_ms;
 		if (!f->is_running) {

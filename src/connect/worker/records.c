@@ -64,7 +64,8 @@ add_properties(struct connect_entries *all, struct rk_arena *a, const char *key,
 {
 	struct connect_buffer b = { 0 };
 
-	connect_put_text(&b, "{\"properties\":");
+	connect_put_object(&b, NULL);
+	connect_put_member(&b, "properties");
 	connect_put_props(&b, props);
 	connect_put_char(&b, '}');
 	connect_entries_add(all, a, key, &b);
@@ -83,8 +84,10 @@ connect_entries_add_target(struct connect_entries *all, struct rk_arena *a, cons
 {
 	struct connect_buffer b = { 0 };
 
-	connect_put_format(&b, "{\"state\":\"%s\",\"state.v2\":\"%s\"}",
-	    target_names[target == CONNECT_STOPPED ? CONNECT_PAUSED : target], target_names[target]);
+	connect_put_object(&b, NULL);
+	connect_put_member_text(&b, "state", target_names[target == CONNECT_STOPPED ? CONNECT_PAUSED : target]);
+	connect_put_member_text(&b, "state.v2", target_names[target]);
+	connect_put_char(&b, '}');
 	connect_entries_add(all, a, connect_print(a, "target-state-%s", name), &b);
 }
 
@@ -117,7 +120,7 @@ connect_store_tasks(struct connect_worker *w, const struct connect_stored *s, in
 			connect_task_config(&props, &s->props, i);
 			add_properties(&entries, &a, connect_print(&a, "task-%s-%d", s->name, i), &props);
 		} else {
-			connect_put_format(&commit, "{\"tasks\":%d}", count);
+			connect_put_str(&commit, connect_json_of_int(&a, "tasks", count));
 			connect_entries_add(&entries, &a, connect_print(&a, "commit-%s", s->name), &commit);
 		}
 		good = connect_table_put(w->configs, entries, CONNECT_ADMIN_TIMEOUT_MS, e);

@@ -11,6 +11,8 @@
 #include "src/host/http/http_limit.h"
 #include "src/host/tls/tls.h"
 
+static const char too_many[] = "{\"error_code\":503,\"message\":\"Too many concurrent requests. Try again later.\"}";
+
 enum { IDLE_S = 90 };
 
 struct host_rest {
@@ -142,7 +144,7 @@ on_request(struct evhttp_request *request, void *arg)
 	if (l->rest->handlers++ < HOST_REST_HANDLERS_MAX && host_thread_spawn("rest", run_job, j))
 		return;
 	x->status = 503;
-	x->response = rk_lit("{\"error_code\":503,\"message\":\"Too many concurrent requests. Try again later.\"}");
+	x->response = rk_str_of(too_many);
 	x->header[0][0] = "Content-Type";
 	x->header[0][1] = "application/json";
 	x->header_count = 1;

@@ -5,6 +5,7 @@
 #include <event2/bufferevent_ssl.h>
 #include <event2/http.h>
 #include <openssl/ssl.h>
+#include "base/formats/json_write.h"
 #include "src/config/config.h"
 #include "src/host/http/http_limit.h"
 #include "src/host/http/subprocess.h"
@@ -29,9 +30,19 @@ reply(struct evhttp_request *q, int status, const char *type)
 }
 
 static void
+append(void *buffer, const char *bytes, size_t len)
+{
+	evbuffer_add(buffer, bytes, len);
+}
+
+static void
 refuse(struct evhttp_request *q, int status, const char *why)
 {
-	evbuffer_add_printf(evhttp_request_get_output_buffer(q), "{\"error\":\"%s\"}", why);
+	struct rk_json_writer w = { .append = append, .arg = evhttp_request_get_output_buffer(q) };
+
+	rk_json_object(&w, NULL);
+	rk_json_add_text(&w, "error", why);
+	rk_json_end(&w);
 	reply(q, status, "application/json");
 }
 

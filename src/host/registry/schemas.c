@@ -205,12 +205,12 @@ host_registry_identify(struct host_registry *r, const char *subject, struct rk_s
 	const char *path = rk_arena_print(a, "/subjects/%s%s%s", host_registry_escape(a, subject),
 	    flags & HOST_REGISTRY_REGISTER ? "/versions" : "", flags & HOST_REGISTRY_NORMALIZE ? "?normalize=true" : "").at;
 	struct rk_out body;
-	const struct rk_json_writer json = { .out = &body };
+	struct rk_json_writer json = { .out = &body };
 
 	rk_out_init(&body, a);
-	rk_json_put(&json, "{\"schema\":");
-	rk_json_put_string(&json, text);
-	rk_json_put(&json, "}");
+	rk_json_object(&json, NULL);
+	rk_json_add_str(&json, "schema", text);
+	rk_json_end(&json);
 	const char *request = rk_out_flat(&body, a).at;
 	const struct rk_json *response = host_registry_request(r, path, request, a);
 	/* Apicurio also reports a conflict if another client registers the same schema at that moment. */

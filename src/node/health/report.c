@@ -8,7 +8,6 @@ enum status { OK, DEGRADED, UNAVAILABLE };
 struct report {
 	struct rk_json_writer to;
 	enum status status;
-	uint32_t problems;
 };
 
 static void rk_format(3, 4)
@@ -20,8 +19,7 @@ problem(struct report *r, enum status status, const char *format, ...)
 	va_start(ap, format);
 	vsnprintf(text, sizeof text, format, ap);
 	va_end(ap);
-	rk_json_put(&r->to, r->problems++ > 0 ? "," : "");
-	rk_json_put_string(&r->to, rk_str_of(text));
+	rk_json_add_text(&r->to, NULL, text);
 	r->status = status > r->status ? status : r->status;
 }
 
@@ -54,7 +52,7 @@ print_problems(struct report *r, struct node *n, const struct node_quorum_status
 	uint32_t unreachable = 0;
 	char text[200];
 
-	rk_json_put(&r->to, "\"problems\":[");
+	rk_json_array(&r->to, "problems");
 	if (q->leader < 0) {
 		node_health_no_leader(q, text, sizeof text);
 		problem(r, UNAVAILABLE, "%s", text);
@@ -78,72 +76,85 @@ print_problems(struct report *r, struct node *n, const struct node_quorum_status
 	counted(r, UNAVAILABLE, c->under_min_isr, "partition", "below min.insync.replicas");
 	counted(r, UNAVAILABLE, c->under_min_racks, "partition", "below min.insync.racks");
 	counted(r, DEGRADED, c->under_replicated, "partition", "under-replicated");
-	rk_json_put(&r->to, "]");
+	rk_json_end(&r->to);
 }
 
 static void
-print_number(const struct rk_json_writer *to, const char *before, bool known, int64_t value)
+print_number(struct rk_json_writer *w, const char *name, bool known, int64_t value)
 {
-	rk_json_put(to, before);
 	if (known)
-		rk_json_put_int(to, value);
+		rk_json_add_int(w, name, value);
 	else
-		rk_json_put(to, "null");
+		rk_json_add(w, name, "null");
 }
 
 static void
-print_quorum(const struct rk_json_writer *to, struct node *n, const struct node_quorum_status *q)
+print_quorum(struct rk_json_writer *w, struct node *n, const struct node_quorum_status *q)
 {
 	static const char *const reach[] = {
 		[NODE_REACH_UNKNOWN] = "null", [NODE_REACHABLE] = "true", [NODE_UNREACHABLE] = "false",
 	};
 
-	rk_out_print(to->out, ",\"metadata\":{\"stale\":%s", q->stale ? "true" : "false");
-	print_number(to, ",\"stale_since_ms\":", q->stale, rk_wall(n->env) - q->stale_ms);
-	print_number(to, ",\"stale_for_ms\":", q->stale, q->stale_ms);
-	print_number(to, ",\"offset\":", true, node_quorum_applied(n) - 1);
-	print_number(to, "},\"quorum\":{\"leader\":", q->leader >= 0, q->leader);
-	print_number(to, ",\"epoch\":", true, node_quorum_epoch(n));
-	rk_json_put(to, ",\"voters\":[");
-	for (uint32_t i = 0; i < q->voters; i++)
-		rk_out_print(to->out, "%s{\"id\":%" PRId32 ",\"reachable\":%s}", i > 0 ? "," : "", q->voter[i].id,
-		    reach[q->voter[i].reach]);
-	rk_json_put(to, "]}");
+	rk_json_object(w, "metadata");
+	rk_json_add_bool(w, "stale", q->stale);
+	print_number(w, "stale_since_ms", q->stale, rk_wall(n->env) - q->stale_ms);
+	print_number(w, "stale_for_ms", q->stale, q->stale_ms);
+	rk_json_add_int(w, "offset", node_quorum_applied(n) - 1);
+	rk_json_end(w);
+	rk_json_object(w, "quorum");
+	print_number(w, "leader", q->leader >= 0, q->leader);
+	rk_json_add_int(w, "epoch", node_quorum_epoch(n));
+	rk_json_array(w, "voters");
+	for (uint32_t i = 0; i < q->voters; i++) {
+		rk_json_object(w, NULL);
+		rk_json_add_int(w, "id", q->voter[i].id);
+		rk_json_add(w, "reachable", reach[q->voter[i].reach]);
+		rk_json_end(w);
+	}
+	rk_json_end(w);
+	rk_json_end(w);
 }
 
 static void
-print_counts(const struct rk_json_writer *to, const struct node_health_counts *c)
+print_counts(struct rk_json_writer *w, const struct node_health_counts *c)
 {
-	rk_out_print(to->out, ",\"brokers\":{\"registered\":%" PRIu32 ",\"active\":%" PRIu32 ",\"fenced\":%" PRIu32
-	    ",\"fenced_ids\":[", c->brokers, c->brokers - c->fenced, c->fenced);
+	rk_json_object(w, "brokers");
+	rk_json_add_int(w, "registered", c->brokers);
+	rk_json_add_int(w, "active", c->brokers - c->fenced);
+	rk_json_add_int(w, "fenced", c->fenced);
+	rk_json_array(w, "fenced_ids");
 	for (uint32_t i = 0; i < c->fenced && i < NODE_HEALTH_IDS_MAX; i++)
-		print_number(to, i > 0 ? "," : "", true, c->fenced_id[i]);
-	rk_out_print(to->out, "]},\"partitions\":{\"total\":%" PRIu64 ",\"offline\":%" PRIu64 ",\"under_replicated\":%" PRIu64
-	    ",\"under_min_isr\":%" PRIu64 ",\"under_min_racks\":%" PRIu64 "}", c->partitions, c->offline,
-	    c->under_replicated, c->under_min_isr, c->under_min_racks);
+		rk_json_add_int(w, NULL, c->fenced_id[i]);
+	rk_json_end(w);
+	rk_json_end(w);
+	rk_json_object(w, "partitions");
+	rk_json_add_int(w, "total", (int64_t)c->partitions);
+	rk_json_add_int(w, "offline", (int64_t)c->offline);
+	rk_json_add_int(w, "under_replicated", (int64_t)c->under_replicated);
+	rk_json_add_int(w, "under_min_isr", (int64_t)c->under_min_isr);
+	rk_json_add_int(w, "under_min_racks", (int64_t)c->under_min_racks);
+	rk_json_end(w);
 }
 
 bool
 node_health_print(struct node *n, struct rk_out *out)
 {
 	static const char *const names[] = { [OK] = "ok", [DEGRADED] = "degraded", [UNAVAILABLE] = "unavailable" };
-	struct report r = { .to = { .out = out, .style = RK_JSON_PRINTABLE } };
+	struct report r = { .to = { .out = out } };
 	struct node_quorum_status q = node_quorum_status(n);
 	const char *why = n->leaving ? "the server is stopping" : node_health_why(n);
 
-	rk_json_put(&r.to, "{");
+	rk_json_object(&r.to, NULL);
 	print_problems(&r, n, &q, why);
-	rk_out_print(out, ",\"status\":\"%s\",\"cluster_id\":", names[r.status]);
-	rk_json_put_string(&r.to, rk_str_of(n->cluster_id));
-	rk_out_print(out, ",\"node\":{\"id\":%" PRId32 ",\"ready\":%s,\"reason\":", n->conf->node_id,
-	    why == NULL ? "true" : "false");
-	if (why == NULL)
-		rk_json_put(&r.to, "null");
-	else
-		rk_json_put_string(&r.to, rk_str_of(why));
-	rk_json_put(&r.to, "}");
+	rk_json_add_text(&r.to, "status", names[r.status]);
+	rk_json_add_text(&r.to, "cluster_id", n->cluster_id);
+	rk_json_object(&r.to, "node");
+	rk_json_add_int(&r.to, "id", n->conf->node_id);
+	rk_json_add_bool(&r.to, "ready", why == NULL);
+	rk_json_add_text(&r.to, "reason", why);
+	rk_json_end(&r.to);
 	print_quorum(&r.to, n, &q);
 	print_counts(&r.to, &n->health->counts);
-	rk_json_put(&r.to, "}");
+	rk_json_end(&r.to);
 	return r.status != UNAVAILABLE;
 }

@@ -18,7 +18,7 @@ void
 node_health_print_summary(struct node *n, bool details, struct rk_out *out)
 {
 	static const char hidden[] = "viewing the reason requires the permission Describe on the cluster";
-	struct rk_json_writer to = { .out = out, .style = RK_JSON_PRINTABLE };
+	struct rk_json_writer to = { .out = out };
 	bool running = !n->stopping && !n->failed && !n->ended;
 	struct node_quorum_status q = running ? node_quorum_status(n) : (struct node_quorum_status){ .stale = true };
 	const char *why = !running || n->leaving ? "the server is stopping" : node_health_why(n);

@@ -1,8 +1,8 @@
 /* visit_cluster.c - what a web console user may see of this node's own metadata and health. See visit.h.
  *
  * No request is sent, so the console can show this even when it reaches no broker. */
+#include "base/formats/json_write.h"
 #include "protocol/gen/metadata_records.h"
-#include "protocol/print.h"
 #include "src/access/acl.h"
 #include "src/meta/mirror.h"
 #include "src/node/health.h"
@@ -30,30 +30,30 @@ has_name(const struct kp_register_broker_record_end_points *e, const char *name)
 
 /* only: NULL, or the one listener that is printed besides the inter-broker listener. */
 static void
-print_listeners(const struct node *n, const struct kp_register_broker_record *r, const char *only, struct rk_out *o)
+print_listeners(const struct node *n, const struct kp_register_broker_record *r, const char *only,
+    struct rk_json_writer *w)
 {
 	struct conf_listener between;
 	bool known = conf_reaches(n->conf, false, &between);
-	const char *comma = "";
 
 	for (int32_t i = 0; i < r->end_points.len; i++) {
 		const struct kp_register_broker_record_end_points *e = &r->end_points.at[i];
 		bool inter_broker = known && has_name(e, between.name);
 		if (only != NULL && !inter_broker && !has_name(e, only))
 			continue;
-		rk_out_print(o, "%s{\"name\":", comma);
-		kp_print_text(e->name, o);
-		rk_out_print(o, ",\"host\":");
-		kp_print_text(e->host, o);
-		rk_out_print(o, ",\"port\":%d,\"security_protocol\":%d,\"inter_broker\":%s}", e->port, e->security_protocol,
-		    inter_broker ? "true" : "false");
-		comma = ",";
+		rk_json_object(w, NULL);
+		rk_json_add_str(w, "name", e->name);
+		rk_json_add_str(w, "host", e->host);
+		rk_json_add_int(w, "port", e->port);
+		rk_json_add_int(w, "security_protocol", e->security_protocol);
+		rk_json_add_bool(w, "inter_broker", inter_broker);
+		rk_json_end(w);
 	}
 }
 
 /* The console hides the tabs of features that are not in use. */
 static void
-print_features(const struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk_out *o)
+print_features(const struct node *n, const struct meta_view *v, struct rk_arena *a, struct rk_json_writer *w)
 {
 	bool acls = n->conf->authorizer_class_name != NULL && n->conf->authorizer_class_name[0] != '\0', users = false;
 	struct meta_quotas walk;
@@ -62,8 +62,10 @@ print_features(const struct node *n, const struct meta_view *v, struct rk_arena 
 	meta_quotas_end(&walk);
 	for (uint32_t i = 0; i < n->conf->listener_count; i++)
 		users = users || conf_logs_in(&n->conf->listener[i]);
-	rk_out_print(o, ",\"acls\":%s,\"users\":%s,\"quotas\":%s,\"tenants\":%s", acls ? "true" : "false",
-	    users ? "true" : "false", quotas ? "true" : "false", n->shared.tenants != NULL ? "true" : "false");
+	rk_json_add_bool(w, "acls", acls);
+	rk_json_add_bool(w, "users", users);
+	rk_json_add_bool(w, "quotas", quotas);
+	rk_json_add_bool(w, "tenants", n->shared.tenants != NULL);
 }
 
 void
@@ -75,28 +77,35 @@ node_visit_print_cluster(struct node *n, uint32_t listener, const struct access_
 	struct kp_register_broker_record r;
 	struct meta_topic topic;
 	struct meta_view v;
+	struct rk_json_writer w = { .out = o };
 
-	rk_out_print(o, "{\"id\":");
-	kp_print_text(rk_str_of(n->cluster_id), o);
-	rk_out_print(o, ",\"described\":%s,\"brokers\":[", described ? "true" : "false");
-	if (!n->ended) {
+	rk_json_object(&w, NULL);
+	rk_json_add_text(&w, "id", n->cluster_id);
+	rk_json_add_bool(&w, "described", described);
+	rk_json_array(&w, "brokers");
+	if (n->ended) {
+		rk_json_end(&w);
+	} else {
 		meta_view_begin(n->image, &v);
 		for (int64_t id = 0; meta_broker_next(&v, id, a, &r); id = (int64_t)r.broker_id + 1) {
 			bool hidden = node_visit_needs_login(n, who, &r);
-			rk_out_print(o, "%s{\"broker_id\":%" PRId32 ",\"is_fenced\":%s,\"rack\":", id > 0 ? "," : "", r.broker_id,
-			    r.fenced ? "true" : "false");
-			kp_print_text(hidden || r.rack.len < 0 ? rk_lit("") : r.rack, o);
-			rk_out_print(o, ",\"listeners\":[");
+			rk_json_object(&w, NULL);
+			rk_json_add_int(&w, "broker_id", r.broker_id);
+			rk_json_add_bool(&w, "is_fenced", r.fenced);
+			rk_json_add_str(&w, "rack", hidden || r.rack.len < 0 ? rk_lit("") : r.rack);
+			rk_json_array(&w, "listeners");
 			if (!hidden)
-				print_listeners(n, &r, described ? NULL : n->conf->listener[listener].name, o);
-			rk_out_print(o, "]}");
+				print_listeners(n, &r, described ? NULL : n->conf->listener[listener].name, &w);
+			rk_json_end(&w);
+			rk_json_end(&w);
 		}
+		rk_json_end(&w);
 		mirrors = described && meta_mirror_next(&v, mirror);
 		tiering = described && (n->shared.tier != NULL || meta_topic_named(&v, rk_lit(ST_REMOTE_TOPIC), &topic));
-		rk_out_print(o, "]");
-		print_features(n, &v, a, o);
+		print_features(n, &v, a, &w);
 		meta_view_end(&v);
 	}
-	rk_out_print(o, "%s,\"mirrors\":%s,\"tiering\":%s}", n->ended ? "]" : "", mirrors ? "true" : "false",
-	    tiering ? "true" : "false");
+	rk_json_add_bool(&w, "mirrors", mirrors);
+	rk_json_add_bool(&w, "tiering", tiering);
+	rk_json_end(&w);
 }

@@ -62,8 +62,7 @@ put_list(struct connect_buffer *to, const struct connect_pg_backlog *b, bool blo
 	}
 	if (list.len > 0) {
 		connect_put_char(&list, ']');
-		connect_put_member(to, blocking ? BLOCKING : INCREMENTAL);
-		connect_put_json_str(to, connect_buffer_str(&list));
+		connect_put_member_str(to, blocking ? BLOCKING : INCREMENTAL, connect_buffer_str(&list));
 	}
 	connect_buffer_free(&list);
 }

@@ -315,10 +315,8 @@ connect_pg_reader_position(const struct connect_pg_reader *r, struct rk_arena *a
 
 	rk_assert(r->count > 0);
 	connect_put_char(&b, '[');
-	for (uint32_t i = 0; i < r->key.count; i++) {
-		connect_put_comma(&b);
-		connect_put_json_text(&b, PQgetvalue(r->rows[r->count - 1], 0, (int)(r->table->count + i)));
-	}
+	for (uint32_t i = 0; i < r->key.count; i++)
+		connect_put_member_text(&b, NULL, PQgetvalue(r->rows[r->count - 1], 0, (int)(r->table->count + i)));
 	connect_put_char(&b, ']');
 	return connect_buffer_finish(&b, a).at;
 }
