@@ -166,15 +166,6 @@ rk_events_text(char *to, size_t size)
 		    ring[i % RING].a, ring[i % RING].b);
 }
 
-void
-rk_events_print(FILE *to)
-{
-	char text[RK_EVENTS_TEXT];
-
-	rk_events_text(text, sizeof text);
-	fputs(text, to);
-}
-
 #ifdef __SANITIZE_ADDRESS__
 bool rk_wary = true;
 #else

@@ -30,9 +30,8 @@ uint32_t rk_say_left(struct rk_say_limits *, int64_t now_ms);
 
 /* The event ring: the last 256 things that happened, printed by rk_die. what must be a literal. */
 void rk_event(const char *what, int64_t a, int64_t b);
-void rk_events_print(FILE *);
 enum { RK_EVENTS_TEXT = 20 << 10 };
-void rk_events_text(char *to, size_t size); /* the same lines as one string */
+void rk_events_text(char *to, size_t size); /* its lines as one string */
 /* rk_die passes its text to this function instead of writing it to stderr, and then aborts. */
 void rk_die_to(void (*)(const char *text));
 #endif

@@ -279,21 +279,14 @@ form_of(uint32_t at, struct form *f)
 	take_apart(f);
 }
 
-static bool
-ends_in(struct rk_str name, const char *end)
-{
-	size_t n = strlen(end);
-
-	return (size_t)name.len >= n && memcmp(name.at + name.len - n, end, n) == 0;
-}
-
 /* What goes against Prometheus' rules for the names of its type is untyped, as the exporters have it. */
 static const char *
 type_of(const struct form *f)
 {
 	if (f->metric->is == COUNTER)
-		return ends_in(f->name, "_total") ? "counter" : "untyped";
-	return ends_in(f->name, "_count") || ends_in(f->name, "_sum") || strstr(f->labels, "quantile") != NULL ? "untyped"
+		return rk_str_has_suffix(f->name, rk_lit("_total")) ? "counter" : "untyped";
+	return rk_str_has_suffix(f->name, rk_lit("_count")) || rk_str_has_suffix(f->name, rk_lit("_sum"))
+	    || strstr(f->labels, "quantile") != NULL ? "untyped"
 	    : "gauge";
 }
 

@@ -26,6 +26,88 @@ rk_str_has_prefix(struct rk_str s, struct rk_str prefix)
 	return s.len >= prefix.len && (prefix.len <= 0 || memcmp(s.at, prefix.at, (size_t)prefix.len) == 0);
 }
 
+bool
+rk_str_is_nocase(struct rk_str s, const char *text)
+{
+	return s.len == rk_str_of(text).len && (s.len <= 0 || strncasecmp(s.at, text, (size_t)s.len) == 0);
+}
+
+bool
+rk_str_has_suffix(struct rk_str s, struct rk_str suffix)
+{
+	return s.len >= suffix.len && (suffix.len <= 0 || rk_str_eq(rk_str_from(s, s.len - suffix.len), suffix));
+}
+
+bool
+rk_str_contains(struct rk_str s, struct rk_str part)
+{
+	return s.len > 0 && memmem(s.at, (size_t)s.len, part.at, (size_t)part.len) != NULL;
+}
+
+bool
+rk_str_has_only(struct rk_str s, const char *characters)
+{
+	for (int32_t i = 0; i < s.len; i++)
+		if (!rk_char_in(s.at[i], characters))
+			return false;
+	return true;
+}
+
+bool
+rk_str_in(struct rk_str s, const struct rk_str *list, int64_t count)
+{
+	for (int64_t i = 0; i < count; i++)
+		if (rk_str_eq(list[i], s))
+			return true;
+	return false;
+}
+
+bool
+rk_str_skip(struct rk_str *s, struct rk_str prefix)
+{
+	if (!rk_str_has_prefix(*s, prefix))
+		return false;
+	*s = rk_str_from(*s, prefix.len);
+	return true;
+}
+
+bool
+rk_str_cut(struct rk_str *s, char separator, struct rk_str *before)
+{
+	const char *end = s->len > 0 ? memchr(s->at, separator, (size_t)s->len) : NULL;
+
+	if (end == NULL)
+		return false;
+	struct rk_str first = { s->at, (int32_t)(end - s->at) };
+	*s = rk_str_from(*s, first.len + 1);
+	*before = first;
+	return true;
+}
+
+const char *
+rk_after_prefix(const char *text, const char *prefix)
+{
+	return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+}
+
+bool
+rk_char_in(int c, const char *ascii)
+{
+	return c > 0 && c < 128 && strchr(ascii, c) != NULL;
+}
+
+int
+rk_hex_digit(int c)
+{
+	return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
+uint64_t
+rk_str_hash(struct rk_str s, uint64_t seed)
+{
+	return rk_hash(s.at, (size_t)rk_max(s.len, 0), seed);
+}
+
 int
 rk_str_cmp(struct rk_str a, struct rk_str b)
 {

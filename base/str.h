@@ -17,11 +17,18 @@ enum { RK_UUID_TEXT = 23 }; /* 22 characters and the zero */
 
 #define RK_STR_NULL ((struct rk_str){ NULL, -1 })
 #define rk_lit(s) ((struct rk_str){ "" s, (int32_t)sizeof(s) - 1 })
+#define RK_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define RK_ALNUM RK_LETTERS "0123456789"
 
 struct rk_str rk_str_of(const char *zero_terminated); /* NULL gives the null string */
 bool rk_str_eq(struct rk_str, struct rk_str);         /* null equals only null */
 bool rk_str_is(struct rk_str, const char *);
+bool rk_str_is_nocase(struct rk_str, const char *);   /* ignores the case of ASCII letters */
 bool rk_str_has_prefix(struct rk_str, struct rk_str prefix);
+bool rk_str_has_suffix(struct rk_str, struct rk_str suffix);
+bool rk_str_contains(struct rk_str, struct rk_str part);
+bool rk_str_has_only(struct rk_str, const char *characters); /* true for an empty string */
+bool rk_str_in(struct rk_str, const struct rk_str *list, int64_t count);
 int rk_str_cmp(struct rk_str, struct rk_str);         /* by bytes, then by length; null first */
 /* Copies at most size - 1 bytes and the zero; returns to. */
 char *rk_str_copy(char *to, size_t size, struct rk_str);
@@ -29,6 +36,21 @@ char *rk_str_copy(char *to, size_t size, struct rk_str);
 struct rk_str rk_str_trim(struct rk_str);
 /* A decimal integer, the whole string, an optional minus; false when it is not one or overflows. */
 rk_must_use bool rk_str_int(struct rk_str, int64_t *);
+/* Removes the prefix. False: the string does not begin with it, and is unchanged. */
+bool rk_str_skip(struct rk_str *, struct rk_str prefix);
+/* Removes the text up to and including the first separator. False: there is none, and the string is unchanged. */
+bool rk_str_cut(struct rk_str *, char separator, struct rk_str *before);
+/* The text behind the prefix. NULL: the text is NULL, or does not begin with the prefix. */
+const char *rk_after_prefix(const char *text, const char *prefix);
+bool rk_char_in(int c, const char *ascii); /* unlike strchr, false for the zero and for the end of input */
+int rk_hex_digit(int c);                   /* its value, or -1 */
+
+/* The string without its first n bytes. */
+static inline struct rk_str
+rk_str_from(struct rk_str s, int32_t n)
+{
+	return (struct rk_str){ s.at + n, s.len - n };
+}
 
 bool rk_uuid_eq(struct rk_uuid, struct rk_uuid);
 bool rk_uuid_zero(struct rk_uuid);
@@ -38,6 +60,7 @@ rk_must_use bool rk_uuid_parse(struct rk_str, struct rk_uuid *);
 
 /* A 64-bit hash of bytes, the same on every machine and run; not for adversaries. */
 uint64_t rk_hash(const void *, size_t len, uint64_t seed);
+uint64_t rk_str_hash(struct rk_str, uint64_t seed); /* the null string has the hash of the empty one */
 /* For qsort and bsearch: things that begin with such a number, ascending. */
 int rk_by_i32(const void *, const void *);
 int rk_by_i64(const void *, const void *);

@@ -57,19 +57,13 @@ rk_url_shown(struct rk_str url, char to[RK_URL_SHOWN])
 bool
 rk_is_url_key(struct rk_str key)
 {
-	return key.len > 4 && (memcmp(key.at + key.len - 4, ".url", 4) == 0 || memcmp(key.at + key.len - 4, ".uri", 4) == 0);
+	return key.len > 4 && (rk_str_has_suffix(key, rk_lit(".url")) || rk_str_has_suffix(key, rk_lit(".uri")));
 }
 
 static bool
 needs_no_quotes(struct rk_str s)
 {
-	for (int32_t i = 0; i < s.len; i++) {
-		char c = s.at[i];
-		bool alphanumeric = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-		if (!alphanumeric && (c == '\0' || strchr("._-:,/@+=", c) == NULL))
-			return false;
-	}
-	return s.len > 0;
+	return s.len > 0 && rk_str_has_only(s, RK_ALNUM "._-:,/@+=");
 }
 
 const char *

@@ -10,13 +10,6 @@ bool rk_all_printable(struct rk_str);
 /* Replaces each unprintable byte with a question mark. */
 void rk_mask_unprintable(char *text);
 
-/* The string without its first n bytes. */
-static inline struct rk_str
-rk_str_from(struct rk_str s, int32_t n)
-{
-	return (struct rk_str){ s.at + n, s.len - n };
-}
-
 /* A URL for a message or a log: with *** for its user and password, its query and its fragment, and cut to fit.
  * Invalid URLs are masked too, because they are the ones that get printed. Returns `to`. */
 enum { RK_URL_SHOWN = 256 };

@@ -224,7 +224,7 @@ is_flag(const struct rk_jaas_token *t)
 	while (at < t->raw.len && len < 12)
 		len += decode(t, &at, text + len);
 	for (size_t i = 0; i < rk_countof(flags); i++)
-		if (strlen(flags[i]) == (size_t)len && strncasecmp(text, flags[i], (size_t)len) == 0)
+		if (rk_str_is_nocase((struct rk_str){ text, (int32_t)len }, flags[i]))
 			return true;
 	return false;
 }

@@ -72,12 +72,6 @@ find(const struct re *r, int ahead, const char *what)
 }
 
 static bool
-one_of(int c, const char *which)
-{
-	return c > 0 && strchr(which, c) != NULL;
-}
-
-static bool
 octal(int c)
 {
 	return c >= '0' && c <= '7';
@@ -87,19 +81,6 @@ static bool
 digit(int c)
 {
 	return c >= '0' && c <= '9';
-}
-
-static bool
-letter(int c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
-/* What a hexadecimal digit stands for; -1: it is none. */
-static int32_t
-nibble(int c)
-{
-	return digit(c) ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
 /* The next code point, when the text is not over; bytes that are not UTF-8 stand for themselves. */
@@ -122,15 +103,15 @@ hex(struct re *r)
 	int32_t c = 0;
 
 	if (peek(r, 0) != '{') {
-		if (nibble(peek(r, 0)) < 0 || nibble(peek(r, 1)) < 0) {
+		if (rk_hex_digit(peek(r, 0)) < 0 || rk_hex_digit(peek(r, 1)) < 0) {
 			wrong(r, "invalid escape sequence");
 			return 0;
 		}
 		r->p += 2;
-		return nibble(r->p[-2]) * 16 + nibble(r->p[-1]);
+		return rk_hex_digit(r->p[-2]) * 16 + rk_hex_digit(r->p[-1]);
 	}
-	for (r->p++; nibble(peek(r, 0)) >= 0 && c <= RUNE_MAX; r->p++)
-		c = c * 16 + nibble(peek(r, 0));
+	for (r->p++; rk_hex_digit(peek(r, 0)) >= 0 && c <= RUNE_MAX; r->p++)
+		c = c * 16 + rk_hex_digit(peek(r, 0));
 	if (peek(r, 0) != '}' || r->p[-1] == '{' || c > RUNE_MAX)
 		wrong(r, "invalid escape sequence");
 	else
@@ -149,7 +130,7 @@ escaped(struct re *r)
 		wrong(r, "trailing backslash at end of expression");
 		return 0;
 	}
-	if (!letter(c) && !digit(c))
+	if (!rk_char_in(c, RK_LETTERS) && !digit(c))
 		return rune(r);
 	r->p++;
 	if (c == '0' || (octal(c) && octal(peek(r, 0)))) {
@@ -160,7 +141,7 @@ escaped(struct re *r)
 	}
 	if (c == 'x')
 		return hex(r);
-	if (one_of(c, plain))
+	if (rk_char_in(c, plain))
 		return means[strchr(plain, c) - plain];
 	wrong(r, "invalid escape sequence");
 	return 0;
@@ -187,7 +168,7 @@ unicode(struct re *r)
 static bool
 perl_class(struct re *r)
 {
-	if (peek(r, 0) != '\\' || !one_of(peek(r, 1), "dDsSwWpP"))
+	if (peek(r, 0) != '\\' || !rk_char_in(peek(r, 1), "dDsSwWpP"))
 		return false;
 	r->p += 2;
 	if (r->p[-1] == 'p' || r->p[-1] == 'P')
@@ -259,7 +240,7 @@ named(struct re *r)
 	struct rk_str name = { r->p, (int32_t)((end == NULL ? r->end : end) - r->p) };
 
 	for (int32_t i = 0; i < name.len; i++)
-		if (!letter((uint8_t)name.at[i]) && !digit((uint8_t)name.at[i]) && name.at[i] != '_')
+		if (!rk_char_in((uint8_t)name.at[i], RK_LETTERS) && !digit((uint8_t)name.at[i]) && name.at[i] != '_')
 			wrong(r, "invalid named capture");
 	if (name.len == 0 || end == NULL)
 		wrong(r, "invalid named capture");
@@ -285,7 +266,7 @@ perl_group(struct re *r)
 		named(r);
 		return;
 	}
-	for (r->p++; one_of(peek(r, 0), "imsU-"); r->p++) {
+	for (r->p++; rk_char_in(peek(r, 0), "imsU-"); r->p++) {
 		if (*r->p == '-' && minus)
 			break;
 		any = *r->p != '-';
@@ -356,7 +337,7 @@ backslash(struct re *r)
 		r->some = r->some || (r->p < r->end && end != r->p);
 		r->p = end == NULL ? r->end : end + 2;
 	} else {
-		if (one_of(peek(r, 1), "AbBz"))
+		if (rk_char_in(peek(r, 1), "AbBz"))
 			r->p += 2;
 		else if (!perl_class(r)) {
 			r->p++;

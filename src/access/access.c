@@ -39,7 +39,7 @@ int
 access_op_named(struct rk_str name)
 {
 	for (int i = 1; i < ACCESS_OPS; i++)
-		if (name.len == (int32_t)strlen(op_names[i]) && strncasecmp(op_names[i], name.at, (size_t)name.len) == 0)
+		if (rk_str_is_nocase(name, op_names[i]))
 			return i;
 	return 0;
 }

@@ -10,17 +10,8 @@
 #include "base/list.h"
 #include "base/mem.h"
 
-struct hook {
-	struct hook *next;
-	uint64_t hash;
-};
-struct table {
-	struct hook **at;
-	uint32_t size, count; /* size: a power of two */
-};
-
 struct thing {
-	struct hook hook;
+	struct rk_node hook;
 	uint32_t rights; /* how many principals have some */
 	uint32_t kind : 3, pattern : 3;
 	uint32_t group_effects : 26; /* effect_bit of its Group: ACLs; a superset, as removing an ACL clears no bit */
@@ -28,13 +19,13 @@ struct thing {
 };
 _Static_assert(ACCESS_KINDS <= 8 && ACCESS_OPS - ACCESS_READ <= 13, "the bit fields of a thing are wide enough");
 struct right {
-	struct hook hook;
+	struct rk_node hook;
 	struct thing *thing;
 	struct rk_str principal;
 	struct entry *first;
 };
 struct entry {
-	struct hook hook; /* in ids */
+	struct rk_node hook; /* in ids */
 	struct rk_list link; /* in the denies or allows of its kind */
 	struct entry *next;
 	struct right *right;
@@ -59,7 +50,7 @@ struct filter {
 
 struct access_book {
 	struct filter filter;
-	struct table ids, things, rights;
+	struct rk_map ids, things, rights;
 	struct lengths prefixes[ACCESS_KINDS];
 	struct rk_list denies[ACCESS_KINDS], allows[ACCESS_KINDS];
 	struct rk_str *supers; /* ascending */
@@ -71,81 +62,12 @@ struct access_book {
 
 static const struct rk_str anybody = { "User:*", 6 };
 
-/* --- tables */
-
 static uint64_t
 mix(uint64_t h)
 {
 	h ^= h >> 32;
 	h *= 0x9e3779b97f4a7c15u;
 	return h ^ h >> 29;
-}
-
-static struct hook *
-first_of(const struct table *t, uint64_t hash)
-{
-	struct hook *n = t->at[hash & (t->size - 1)];
-
-	while (n != NULL && n->hash != hash)
-		n = n->next;
-	return n;
-}
-
-static struct hook *
-next_of(struct hook *n)
-{
-	uint64_t hash = n->hash;
-
-	do
-		n = n->next;
-	while (n != NULL && n->hash != hash);
-	return n;
-}
-
-/* Twice as many places; without memory the chains get longer. */
-static void
-widen(struct table *t)
-{
-	uint32_t size = t->size * 2;
-	struct hook **at = rk_mem_try(size * sizeof *at);
-
-	if (at == NULL)
-		return;
-	memset(at, 0, size * sizeof *at);
-	for (uint32_t i = 0; i < t->size; i++)
-		for (struct hook *n = t->at[i], *next; n != NULL; n = next) {
-			next = n->next;
-			n->next = at[n->hash & (size - 1)];
-			at[n->hash & (size - 1)] = n;
-		}
-	rk_mem_put(t->at);
-	t->at = at;
-	t->size = size;
-}
-
-static void
-enter(struct table *t, struct hook *n, uint64_t hash)
-{
-	if (t->count >= t->size && t->size < 1u << 30)
-		widen(t);
-	n->hash = hash;
-	n->next = t->at[hash & (t->size - 1)];
-	t->at[hash & (t->size - 1)] = n;
-	t->count++;
-}
-
-static void
-leave(struct table *t, struct hook *n)
-{
-	struct hook **p = &t->at[n->hash & (t->size - 1)];
-
-	while (*p != n) {
-		rk_assert(*p != NULL);
-		p = &(*p)->next;
-	}
-	*p = n->next;
-	rk_assert(t->count > 0);
-	t->count--;
 }
 
 /* --- hashes: a name's grows byte by byte, so that each of its beginnings has its own on the way */
@@ -175,7 +97,9 @@ right_hash(const struct thing *g, uint64_t principal)
 static struct thing *
 find_thing(const struct access_book *b, int kind, int pattern, struct rk_str name, uint64_t name_hash)
 {
-	for (struct hook *n = first_of(&b->things, thing_hash(name_hash, kind, pattern)); n != NULL; n = next_of(n)) {
+	uint64_t hash = thing_hash(name_hash, kind, pattern);
+
+	for (struct rk_node *n = rk_map_first(&b->things, hash); n != NULL; n = rk_map_next(n)) {
 		struct thing *g = rk_of(n, struct thing, hook);
 		if (g->kind == kind && g->pattern == pattern && rk_str_eq(g->name, name))
 			return g;
@@ -186,7 +110,7 @@ find_thing(const struct access_book *b, int kind, int pattern, struct rk_str nam
 static struct right *
 find_right(const struct access_book *b, const struct thing *g, struct rk_str principal, uint64_t hash)
 {
-	for (struct hook *n = first_of(&b->rights, right_hash(g, hash)); n != NULL; n = next_of(n)) {
+	for (struct rk_node *n = rk_map_first(&b->rights, right_hash(g, hash)); n != NULL; n = rk_map_next(n)) {
 		struct right *r = rk_of(n, struct right, hook);
 		if (r->thing == g && rk_str_eq(r->principal, principal))
 			return r;
@@ -197,7 +121,7 @@ find_right(const struct access_book *b, const struct thing *g, struct rk_str pri
 static struct entry *
 find_entry(const struct access_book *b, const struct rk_uuid *id)
 {
-	for (struct hook *n = first_of(&b->ids, rk_hash(id, sizeof *id, 0)); n != NULL; n = next_of(n))
+	for (struct rk_node *n = rk_map_first(&b->ids, rk_hash(id, sizeof *id, 0)); n != NULL; n = rk_map_next(n))
 		if (rk_uuid_eq(rk_of(n, struct entry, hook)->acl.id, *id))
 			return rk_of(n, struct entry, hook);
 	return NULL;
@@ -278,16 +202,6 @@ split_supers(struct access_book *b, int32_t len)
 	qsort(b->supers, b->supers_count, sizeof *b->supers, by_text);
 }
 
-static bool
-table_new(struct table *t)
-{
-	t->size = 64;
-	t->at = rk_mem_try(t->size * sizeof *t->at);
-	if (t->at != NULL)
-		memset(t->at, 0, t->size * sizeof *t->at);
-	return t->at != NULL;
-}
-
 struct access_book *
 access_book_new(struct rk_str super_users, bool everyone)
 {
@@ -305,8 +219,7 @@ access_book_new(struct rk_str super_users, bool everyone)
 		pieces += super_users.at[i] == ';';
 	b->supers_text = rk_mem_try(len + 1);
 	b->supers = rk_mem_try(pieces * sizeof *b->supers);
-	if (b->supers_text == NULL || b->supers == NULL || !table_new(&b->ids) || !table_new(&b->things)
-	    || !table_new(&b->rights)) {
+	if (b->supers_text == NULL || b->supers == NULL) {
 		access_book_free(b);
 		return NULL;
 	}
@@ -321,15 +234,15 @@ access_book_free(struct access_book *b)
 {
 	if (b == NULL)
 		return;
-	for (uint32_t i = 0; b->ids.at != NULL && i < b->ids.size; i++)
-		while (b->ids.at[i] != NULL)
-			access_book_remove(b, &rk_of(b->ids.at[i], struct entry, hook)->acl.id);
+	for (uint32_t i = 0; i < b->ids.cap; i++)
+		while (b->ids.slot[i] != NULL)
+			access_book_remove(b, &rk_of(b->ids.slot[i], struct entry, hook)->acl.id);
 	rk_assert(b->things.count == 0 && b->rights.count == 0);
 	for (int k = 0; k < ACCESS_KINDS; k++)
 		rk_mem_put(b->prefixes[k].at);
-	rk_mem_put(b->ids.at);
-	rk_mem_put(b->things.at);
-	rk_mem_put(b->rights.at);
+	rk_map_free(&b->ids);
+	rk_map_free(&b->things);
+	rk_map_free(&b->rights);
 	access_directory_free(b->directory);
 	rk_mem_put(b->filter.at);
 	rk_mem_put(b->supers);
@@ -384,7 +297,7 @@ thing_drop(struct access_book *b, struct thing *g)
 		return;
 	if (g->pattern == ACCESS_PREFIXED)
 		length_less(&b->prefixes[g->kind], g->name.len);
-	leave(&b->things, &g->hook);
+	rk_map_del(&b->things, &g->hook);
 	rk_mem_put(g);
 }
 
@@ -404,7 +317,7 @@ thing_of(struct access_book *b, const struct access_acl *a)
 		rk_mem_put(g);
 		return NULL;
 	}
-	enter(&b->things, &g->hook, thing_hash(hash, a->kind, a->pattern));
+	rk_map_add(&b->things, &g->hook, thing_hash(hash, a->kind, a->pattern));
 	return g;
 }
 
@@ -425,7 +338,7 @@ right_of(struct access_book *b, const struct access_acl *a)
 	r->principal = principal;
 	r->thing = g;
 	g->rights++;
-	enter(&b->rights, &r->hook, right_hash(g, access_principal_hash(principal)));
+	rk_map_add(&b->rights, &r->hook, right_hash(g, access_principal_hash(principal)));
 	return r;
 }
 
@@ -436,7 +349,7 @@ right_drop(struct access_book *b, struct right *r)
 
 	if (r->first != NULL)
 		return;
-	leave(&b->rights, &r->hook);
+	rk_map_del(&b->rights, &r->hook);
 	rk_mem_put(r);
 	g->rights--;
 	thing_drop(b, g);
@@ -473,19 +386,18 @@ mark_effects(struct filter *f, const struct entry *e)
 static bool
 filter_reserve(struct access_book *b)
 {
-	size_t size = (size_t)b->ids.size * 4;
+	size_t size = (size_t)rk_max(b->ids.cap, 64) * 4;
 
-	if (b->filter.size == size && b->filter.added++ < b->ids.size / 2)
+	if (b->filter.size == size && b->filter.added++ < size / 8)
 		return true;
 	uint32_t *at = rk_mem_try(size * sizeof *at);
 	if (at == NULL)
 		return false;
 	rk_mem_put(b->filter.at);
 	b->filter = (struct filter){ memset(at, 0, size * sizeof *at), size, 0 };
-	for (uint32_t i = 0; i < b->ids.size; i++)
-		for (struct hook *n = b->ids.at[i]; n != NULL; n = n->next)
-			if (access_is_group(rk_of(n, struct entry, hook)->acl.principal))
-				mark_effects(&b->filter, rk_of(n, struct entry, hook));
+	for (struct rk_node *n = rk_map_walk(&b->ids, NULL); n != NULL; n = rk_map_walk(&b->ids, n))
+		if (access_is_group(rk_of(n, struct entry, hook)->acl.principal))
+			mark_effects(&b->filter, rk_of(n, struct entry, hook));
 	return true;
 }
 
@@ -518,7 +430,7 @@ access_book_add(struct access_book *b, const struct access_acl *a)
 	if (access_is_group(a->principal))
 		mark_effects(&b->filter, e);
 	rk_list_add(a->permission == ACCESS_DENY ? &b->denies[a->kind] : &b->allows[a->kind], &e->link);
-	enter(&b->ids, &e->hook, rk_hash(&a->id, sizeof a->id, 0));
+	rk_map_add(&b->ids, &e->hook, rk_hash(&a->id, sizeof a->id, 0));
 	return RK_OK;
 }
 
@@ -533,7 +445,7 @@ access_book_remove(struct access_book *b, const struct rk_uuid *id)
 		rk_assert(*p != NULL);
 	*p = e->next;
 	rk_list_del(&e->link);
-	leave(&b->ids, &e->hook);
+	rk_map_del(&b->ids, &e->hook);
 	right_drop(b, e->right);
 	rk_mem_put(e);
 }
@@ -739,15 +651,14 @@ access_may_any(const struct access_book *b, const struct access_who *who, enum a
 	struct asked q = asked(b, who, op);
 	if (!b->ready || read_star(&q, kind) != NULL)
 		return false;
-	for (uint32_t i = 0; i < b->ids.size; i++)
-		for (struct hook *n = b->ids.at[i]; n != NULL; n = n->next) {
-			const struct entry *e = rk_of(n, struct entry, hook);
-			const struct access_acl *a = &e->acl;
-			if (a->kind == kind && a->permission == ACCESS_ALLOW && (a->op == op || a->op == ACCESS_ALL)
-			    && access_applies_to(b, who, a->principal)
-			    && comes_from(e, who) && !denied_whole(&q, a))
-				return true;
-		}
+	for (struct rk_node *n = rk_map_walk(&b->ids, NULL); n != NULL; n = rk_map_walk(&b->ids, n)) {
+		const struct entry *e = rk_of(n, struct entry, hook);
+		const struct access_acl *a = &e->acl;
+		if (a->kind == kind && a->permission == ACCESS_ALLOW && (a->op == op || a->op == ACCESS_ALL)
+		    && access_applies_to(b, who, a->principal)
+		    && comes_from(e, who) && !denied_whole(&q, a))
+			return true;
+	}
 	return false;
 }
 

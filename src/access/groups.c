@@ -52,13 +52,7 @@ access_groups_pack(struct rk_str *names, uint32_t count, struct rk_arena *a)
 static bool
 cut_one(struct rk_str *text, struct rk_str *principal)
 {
-	const char *end = access_is_group(*text) ? memchr(text->at, 0, (size_t)text->len) : NULL;
-
-	if (end == NULL)
-		return false;
-	*principal = (struct rk_str){ text->at, (int32_t)(end - text->at) };
-	*text = (struct rk_str){ end + 1, text->len - principal->len - 1 };
-	return true;
+	return access_is_group(*text) && rk_str_cut(text, '\0', principal);
 }
 
 int32_t

@@ -3,6 +3,7 @@
 #include "base/formats/escape.h"
 #include "src/cmd/bootstrap.h"
 #include "src/cmd/suggest.h"
+#include "src/host/host.h"
 
 #define ADDRESS_VARIABLE "ROOKERY_BOOTSTRAP_SERVER"
 #define PROFILE_VARIABLE "ROOKERY_PROFILE"
@@ -136,14 +137,6 @@ attempts_address(const struct cmd_args *a, const struct cmd_props *props)
 
 /* --- the environment and profiles */
 
-static const char *
-variable(const char *name)
-{
-	const char *value = getenv(name);
-
-	return value == NULL || *value == '\0' ? NULL : value;
-}
-
 static bool
 is_same_address(const char *one, const char *other)
 {
@@ -154,7 +147,7 @@ is_same_address(const char *one, const char *other)
 static bool
 profile_path(const char *name, char path[static PATH_MAX])
 {
-	const char *config = variable("XDG_CONFIG_HOME"), *home = variable("HOME");
+	const char *config = host_variable("XDG_CONFIG_HOME"), *home = host_variable("HOME");
 
 	if (strchr(name, '/') != NULL)
 		return snprintf(path, PATH_MAX, "%s", name) < PATH_MAX;
@@ -202,7 +195,7 @@ apply_profile(struct cmd_args *a, const struct profile *p)
 static bool
 supply(struct cmd_args *a, const struct cmd_opt *option, const char *text, const char *source)
 {
-	static const char valid[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-:,/[]% \t";
+	static const char valid[] = RK_ALNUM "._-:,/[]% \t";
 	struct rk_str trimmed = rk_str_trim(rk_str_of(text));
 	char *address = rk_mem_str(trimmed.at, (size_t)trimmed.len);
 	bool good = address[strspn(address, valid)] == '\0';
@@ -220,7 +213,7 @@ supply(struct cmd_args *a, const struct cmd_opt *option, const char *text, const
 static bool
 supply_default(struct cmd_args *a, struct profile *p)
 {
-	const char *name = variable(PROFILE_VARIABLE), *from_variable = variable(ADDRESS_VARIABLE);
+	const char *name = host_variable(PROFILE_VARIABLE), *from_variable = host_variable(ADDRESS_VARIABLE);
 	bool has_option = p->selector != NULL;
 	char source[PATH_MAX + 100];
 	const struct cmd_opt *option;
@@ -257,7 +250,8 @@ supply_default(struct cmd_args *a, struct profile *p)
 static bool
 has_own_configs(const struct cmd_args *a, const struct cmd_props *props)
 {
-	if ((config_file(a) == NULL && props->count == 0) || cmd_given(a, "profile") || variable(ADDRESS_VARIABLE) != NULL)
+	if ((config_file(a) == NULL && props->count == 0) || cmd_given(a, "profile")
+	    || host_variable(ADDRESS_VARIABLE) != NULL)
 		return false;
 	NOTE("no default address is used, because the command line has client configs, which could be for another "
 	    "cluster. Add bootstrap.servers to them, or use --bootstrap-server%s or " ADDRESS_VARIABLE,
@@ -278,7 +272,7 @@ supply_address(struct cmd_args *a, struct profile *p)
 		cmd_args_add(a, option, address);
 	if (given || address != NULL) {
 		apply_profile(a, p);
-		if (config_file(a) == NULL && variable(PROFILE_VARIABLE) != NULL)
+		if (config_file(a) == NULL && host_variable(PROFILE_VARIABLE) != NULL)
 			NOTE(PROFILE_VARIABLE " is ignored, because the command line has an address. To use a profile's "
 			    "client configs there, add --profile");
 	} else if (ok) {

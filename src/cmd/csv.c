@@ -14,17 +14,6 @@ has_any(struct rk_str s, const char *bytes)
 	return false;
 }
 
-static bool
-has_only_topic_characters(struct rk_str s)
-{
-	for (int32_t i = 0; i < s.len; i++) {
-		char lower = (char)(s.at[i] | 0x20);
-		if ((lower < 'a' || lower > 'z') && (s.at[i] == '\0' || strchr("0123456789._-", s.at[i]) == NULL))
-			return false;
-	}
-	return true;
-}
-
 /* True if the name, after any apostrophes and blanks, starts like a formula or like a shell word. A legal topic name
  * such as "-x" cannot call a function, and stays as Kafka's commands read it. */
 static bool
@@ -34,7 +23,7 @@ needs_apostrophe(struct rk_str s)
 		s = rk_str_from(s, 1);
 	if (s.len > 1 && memcmp(s.at, "$'", 2) == 0)
 		return true;
-	return s.len > 0 && *s.at != '\0' && strchr("=+-@", *s.at) != NULL && !has_only_topic_characters(s);
+	return s.len > 0 && *s.at != '\0' && strchr("=+-@", *s.at) != NULL && !rk_str_has_only(s, RK_ALNUM "._-");
 }
 
 static bool

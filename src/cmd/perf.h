@@ -2,8 +2,8 @@
 #ifndef CMD_PERF_H
 #define CMD_PERF_H
 #include "src/cmd/cmd.h"
+#include "src/host/clock.h"
 
-int64_t cmd_perf_us(void); /* monotonic */
 int64_t cmd_perf_wall_ms(void);
 void cmd_perf_sleep_us(int64_t);
 /* A time by Java's SimpleDateFormat pattern, as far as digits go: yyyy MM dd HH mm ss SSS. */

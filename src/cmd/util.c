@@ -1,6 +1,7 @@
 /* util.c - lists, numbers and names of errors as Java's. */
 #include "base/formats/real.h"
 #include "src/cmd/cmd.h"
+#include "src/host/clock.h"
 #include <ctype.h>
 
 static inline uint32_t
@@ -44,10 +45,7 @@ cmd_random_letters(uint64_t *state, char *to, uint32_t len)
 int64_t
 cmd_now_ms(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+	return host_clock_ms();
 }
 
 bool

@@ -413,17 +413,6 @@ struct conf_subscription {
 rk_must_use bool conf_subscription(struct rk_str metrics, struct rk_str interval, struct rk_str match,
     struct rk_arena *, struct conf_subscription *);
 
-/* The keys of AlterClientQuotas. Which entity may have which is in the table. */
-enum conf_entity { CONF_USER_CLIENT, CONF_IP };
-struct conf_quota {
-	const char *name, *doc;
-	enum conf_type type;
-	double def;
-	enum conf_entity entity;
-};
-const struct conf_quota *conf_quotas(uint32_t *count);
-const struct conf_quota *conf_quota_find(enum conf_entity, struct rk_str name);
-
 /* ---- Answers ------------------------------------------------------------------------------------- */
 struct conf_synonym {
 	const char *name;

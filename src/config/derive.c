@@ -46,7 +46,7 @@ static int
 protocol_of(struct rk_str name)
 {
 	for (size_t i = 0; i < rk_countof(protocols); i++)
-		if (name.len == (int32_t)strlen(protocols[i]) && strncasecmp(name.at, protocols[i], (size_t)name.len) == 0)
+		if (rk_str_is_nocase(name, protocols[i]))
 			return (int)i;
 	return -1;
 }
@@ -161,8 +161,7 @@ conf_protocol(const struct conf *c, const char *name)
 			continue;
 		struct rk_str key = rk_str_trim((struct rk_str){one.at, (int32_t)(colon - one.at)});
 		struct rk_str to = {colon + 1, (int32_t)(one.at + one.len - colon - 1)};
-		if (key.len == (int32_t)strlen(name)
-		    && strncasecmp(key.at, name, (size_t)key.len) == 0)
+		if (rk_str_is_nocase(key, name))
 			return protocol_of(rk_str_trim(to));
 	}
 	if (map_is_default(c) && name_in(c->controller_listener_names, name)
@@ -299,8 +298,7 @@ static struct conf_listener *
 listener_named(struct conf *c, struct rk_str name)
 {
 	for (uint32_t i = 0; i < c->listener_count; i++)
-		if (name.len == (int32_t)strlen(c->listener[i].name)
-		    && strncasecmp(c->listener[i].name, name.at, (size_t)name.len) == 0)
+		if (rk_str_is_nocase(name, c->listener[i].name))
 			return &c->listener[i];
 	return NULL;
 }

@@ -1,16 +1,6 @@
 /* edit.c - words added to a list and taken out of it. */
 #include "src/config/inside.h"
 
-static bool
-has(const struct rk_str *word, uint32_t n, struct rk_str w)
-{
-	bool found = false;
-
-	for (uint32_t i = 0; i < n && !found; i++)
-		found = rk_str_eq(word[i], w);
-	return found;
-}
-
 /* The words of s, at most most of them; blank ones are no words. */
 static uint32_t
 words(struct rk_str s, struct rk_str *to, uint32_t most)
@@ -89,12 +79,12 @@ conf_edit(const struct conf *c, enum conf_scope scope, enum conf_edit how, struc
 	uint32_t m = words(operand, more, MOST), kept = 0;
 	if (how == CONF_APPEND) {
 		for (uint32_t i = 0; i < m && n < MOST; i++)
-			if (!has(have, n, more[i]))
+			if (!rk_str_in(more[i], have, n))
 				have[n++] = more[i];
 		kept = n;
 	} else {
 		for (uint32_t i = 0; i < n; i++)
-			if (!has(more, m, have[i]))
+			if (!rk_str_in(have[i], more, m))
 				have[kept++] = have[i];
 	}
 	*out = join(have, kept, a);

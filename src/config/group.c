@@ -1,4 +1,4 @@
-/* group.c - groups, client-metrics subscriptions, quotas. */
+/* group.c - groups and client-metrics subscriptions. */
 #include "src/config/inside.h"
 #include "src/config/topic.h"
 
@@ -214,30 +214,4 @@ conf_client_metrics_check(
 	for (uint32_t i = 0; i < n && e == RK_OK; i++)
 		e = one_metric(conf_row_find(CONF_CLIENT_METRICS, p[i].name), p[i].value, is_regex, a, why);
 	return e;
-}
-
-/* ---- quotas
- * -------------------------------------------------------------------------------------------- */
-
-static const struct conf_quota quotas[] = {
-#define QUOTA(name_, type_, def_, entity_, doc_) \
-	{.name = name_, .type = CONF_##type_, .def = def_, .entity = CONF_##entity_, .doc = doc_},
-#include "src/config/quota.tbl"
-#undef QUOTA
-};
-
-const struct conf_quota *
-conf_quotas(uint32_t *count)
-{
-	*count = rk_countof(quotas);
-	return quotas;
-}
-
-const struct conf_quota *
-conf_quota_find(enum conf_entity entity, struct rk_str name)
-{
-	for (size_t i = 0; i < rk_countof(quotas); i++)
-		if (quotas[i].entity == entity && rk_str_is(name, quotas[i].name))
-			return &quotas[i];
-	return NULL;
 }

@@ -31,12 +31,6 @@ conf_file_only(struct rk_str name)
 	    || conf_guard_listed(name) == CONF_FILE_ONLY;
 }
 
-static bool
-contains(struct rk_str text, struct rk_str part)
-{
-	return text.len > 0 && memmem(text.at, (size_t)text.len, part.at, (size_t)part.len) != NULL;
-}
-
 bool
 conf_needs_super_user(struct rk_str name, struct rk_str value)
 {
@@ -44,7 +38,8 @@ conf_needs_super_user(struct rk_str name, struct rk_str value)
 	const struct conf_row *row = plain != NULL ? plain : conf_listener_row(name);
 
 	/* A text with a zero byte is stored cut short, so it would not be what was classified. */
-	if (row == NULL || contains(name, rk_lit("\0")) || contains(value, rk_lit("\0")) || contains(value, rk_lit("${")))
+	if (row == NULL || rk_str_contains(name, rk_lit("\0")) || rk_str_contains(value, rk_lit("\0"))
+	    || rk_str_contains(value, rk_lit("${")))
 		return true;
 	enum conf_guard guard = conf_guard_listed(rk_str_of(row->name));
 	if (plain == NULL)

@@ -118,7 +118,7 @@ conf_mirror_next_pattern(struct rk_str *list, struct rk_str *pattern)
 static int32_t
 name_span(struct rk_str s)
 {
-	static const char legal[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+	static const char legal[] = RK_ALNUM "._-";
 	int32_t n = 0;
 
 	while (n < s.len && memchr(legal, s.at[n], sizeof legal - 1) != NULL)

@@ -18,12 +18,7 @@ conf_mirror_protocol(const struct conf_mirror *m)
 bool
 conf_mirror_host_valid(struct rk_str host)
 {
-	for (int32_t i = 0; i < host.len; i++) {
-		char c = host.at[i];
-		if (!((c | 32) >= 'a' && (c | 32) <= 'z') && (c == '\0' || strchr("0123456789.-_:%", c) == NULL))
-			return false;
-	}
-	return host.len > 0 && host.len <= CONF_MIRROR_HOST_MAX;
+	return host.len > 0 && host.len <= CONF_MIRROR_HOST_MAX && rk_str_has_only(host, RK_ALNUM ".-_:%");
 }
 
 bool

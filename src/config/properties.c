@@ -59,15 +59,6 @@ logical_line(struct cursor *c, char *to)
 	return to;
 }
 
-static int
-hex(char c)
-{
-	return c >= '0' && c <= '9'   ? c - '0'
-	       : c >= 'a' && c <= 'f' ? c - 'a' + 10
-	       : c >= 'A' && c <= 'F' ? c - 'A' + 10
-				      : -1;
-}
-
 static bool
 unit(const char *at, const char *end, uint32_t *u)
 {
@@ -75,9 +66,9 @@ unit(const char *at, const char *end, uint32_t *u)
 	if (end - at < 6 || at[0] != '\\' || at[1] != 'u')
 		return false;
 	for (int i = 2; i < 6; i++) {
-		if (hex(at[i]) < 0)
+		if (rk_hex_digit(at[i]) < 0)
 			return false;
-		*u = *u << 4 | (uint32_t)hex(at[i]);
+		*u = *u << 4 | (uint32_t)rk_hex_digit(at[i]);
 	}
 	return true;
 }

@@ -17,14 +17,9 @@ conf_cut(struct rk_str *rest, char c, struct rk_str *piece)
 {
 	if (rest->len < 0)
 		return false;
-	const char *end = rest->len > 0 ? memchr(rest->at, c, (size_t)rest->len) : NULL;
-	*piece = *rest;
-	if (end == NULL) {
+	if (!rk_str_cut(rest, c, piece)) {
+		*piece = *rest;
 		*rest = RK_STR_NULL;
-	} else {
-		piece->len = (int32_t)(end - piece->at);
-		rest->at = end + 1;
-		rest->len -= piece->len + 1;
 	}
 	*piece = rk_str_trim(*piece);
 	return true;

@@ -138,13 +138,7 @@ connect_url_decode(struct rk_arena *a, const char *text, size_t len, bool is_que
 bool
 connect_has_suffix(const char *text, const char *suffix)
 {
-	return text != NULL && strlen(text) >= strlen(suffix) && strcmp(text + strlen(text) - strlen(suffix), suffix) == 0;
-}
-
-const char *
-connect_after_prefix(const char *text, const char *prefix)
-{
-	return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
+	return rk_str_has_suffix(rk_str_of(text), rk_str_of(suffix));
 }
 
 /* --- buffers */

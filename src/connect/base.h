@@ -46,7 +46,6 @@ int32_t connect_list_find(struct connect_list, struct rk_str); /* -1: it is not 
 /* Decodes the percent escapes of a part of a URL, except %00. In a query, a plus sign is a space. */
 const char *connect_url_decode(struct rk_arena *, const char *text, size_t len, bool is_query);
 bool connect_has_suffix(const char *text, const char *suffix);
-const char *connect_after_prefix(const char *text, const char *prefix); /* NULL: it has another prefix */
 
 /* --- a growing buffer on the heap. A zeroed one is empty. */
 

@@ -39,7 +39,7 @@ static const char *
 raw_value(const struct connect_config *c, const char *name)
 {
 	for (uint32_t i = 0; i < c->props->count; i++) {
-		const char *rest = connect_after_prefix(c->props->at[i].key, c->prefix);
+		const char *rest = rk_after_prefix(c->props->at[i].key, c->prefix);
 		if (rest != NULL && strcmp(rest, name) == 0)
 			return c->props->at[i].value;
 	}
@@ -147,7 +147,7 @@ check_unsupported(const struct connect_config *c, const struct connect_key *k, s
 	size_t len = strcspn(k->name, "*");
 
 	for (uint32_t i = 0; i < c->props->count; i++) {
-		const char *key = c->props->at[i].key, *rest = connect_after_prefix(key, c->prefix);
+		const char *key = c->props->at[i].key, *rest = rk_after_prefix(key, c->prefix);
 		struct rk_str value = rk_str_trim(rk_str_of(c->props->at[i].value));
 		if (rest == NULL || strncmp(rest, k->name, len) != 0 || (k->name[len] != '*' && rest[len] != '\0')
 		    || value.len == 0 || choice_index(k->fallback, value) >= 0)
@@ -216,7 +216,7 @@ connect_config_warn_of_typos(const struct connect_config *tables, uint32_t count
 		const char *prefix = NULL, *nearest = NULL;
 		uint32_t least = EDITS_MAX + 1;
 		for (const struct connect_config *c = tables; c < tables + count; c++) {
-			const char *name = connect_after_prefix(p->key, c->prefix);
+			const char *name = rk_after_prefix(p->key, c->prefix);
 			for (const struct connect_key *k = c->keys; name != NULL && k != NULL && k->name != NULL; k++) {
 				if (llabs((long long)strlen(name) - (long long)strlen(k->name)) > EDITS_MAX)
 					continue;
@@ -239,7 +239,7 @@ void
 connect_props_take(struct cmd_props *to, const struct cmd_props *from, const char *prefix)
 {
 	for (uint32_t i = 0; i < from->count; i++) {
-		const char *rest = connect_after_prefix(from->at[i].key, prefix);
+		const char *rest = rk_after_prefix(from->at[i].key, prefix);
 		if (rest != NULL)
 			cmd_props_set(to, rest, from->at[i].value);
 	}
@@ -315,7 +315,7 @@ static bool
 has_alias(const struct connect_plugin *p, const char *name)
 {
 	static const char *const suffixes[] = { "Connector", "Connector", "Converter", "HeaderConverter", "", "" };
-	const char *dot = strrchr(p->name, '.'), *rest = connect_after_prefix(dot == NULL ? p->name : dot + 1, name);
+	const char *dot = strrchr(p->name, '.'), *rest = rk_after_prefix(dot == NULL ? p->name : dot + 1, name);
 
 	return *name != '\0' && rest != NULL && (*rest == '\0' || strcmp(rest, suffixes[p->kind]) == 0);
 }

@@ -34,7 +34,7 @@ static const char *
 value_of(char *const *variables, const char *name)
 {
 	for (; *variables != NULL; variables++) {
-		const char *rest = connect_after_prefix(*variables, name);
+		const char *rest = rk_after_prefix(*variables, name);
 		if (rest != NULL && rest[0] == '=' && rest[1] != '\0')
 			return rest + 1;
 	}
@@ -59,11 +59,11 @@ static void
 take_prefixed(struct cmd_props *props, char *const *variables, struct rk_arena *a)
 {
 	for (; *variables != NULL; variables++) {
-		const char *name = connect_after_prefix(*variables, "CONNECT_"), *equals = strchr(*variables, '=');
+		const char *name = rk_after_prefix(*variables, "CONNECT_"), *equals = strchr(*variables, '=');
 		if (name == NULL || equals == NULL || equals == name)
 			continue;
 		const char *value = connect_copy(a, rk_str_trim(rk_str_of(equals + 1)));
-		if (connect_after_prefix(value, "io.confluent.monitoring.clients.interceptor.") != NULL && strchr(value, ',') == NULL)
+		if (rk_after_prefix(value, "io.confluent.monitoring.clients.interceptor.") != NULL && strchr(value, ',') == NULL)
 			rk_say(RK_WARN, "CONNECT_%.*s is ignored, so Control Center gets no client metrics.", (int)(equals - name), name);
 		else
 			cmd_props_set(props, key_of(a, name), value);

@@ -67,10 +67,10 @@ check_client_configs(struct connect_problems *problems)
 
 	for (const struct cmd_prop *p = settings.props.at; p < settings.props.at + settings.props.count; p++) {
 		for (uint32_t i = 0; i < rk_countof(roles); i++)
-			if (connect_after_prefix(p->key, roles[i]) != NULL)
+			if (rk_after_prefix(p->key, roles[i]) != NULL)
 				connect_client_check(problems, p->key, p->key + strlen(roles[i]), p->value);
 		for (uint32_t i = 0; i < rk_countof(own); i++)
-			if (connect_after_prefix(p->key, own[i]) != NULL)
+			if (rk_after_prefix(p->key, own[i]) != NULL)
 				connect_client_check(problems, p->key, p->key, p->value);
 		if (strcmp(p->key, "producer.enable.ssl.certificate.verification") == 0)
 			rk_say(RK_WARN, "%s has no effect on sources. They always verify the brokers.", p->key);

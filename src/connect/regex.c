@@ -39,8 +39,8 @@ static struct rk_str
 plain_suffix(struct rk_arena *a, const char *pattern)
 {
 	for (const char *end;; pattern = end + (*end == '.' ? 1 : 2)) {
-		end = pattern + strspn(pattern, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
-		if (*end != '.' && connect_after_prefix(end, "\\.") == NULL)
+		end = pattern + strspn(pattern, RK_ALNUM "_");
+		if (*end != '.' && rk_after_prefix(end, "\\.") == NULL)
 			return *end == '\0' ? rk_arena_str(a, rk_str_of(pattern)) : rk_lit("");
 	}
 }

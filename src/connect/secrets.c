@@ -192,7 +192,7 @@ hide(char *text, size_t size, const struct connect_secrets *first, bool is_globa
 			len = (size_t)rk_max((int64_t)len, (int64_t)secret_len(s->credentials, text, pos));
 			len = is_global ? len : (size_t)rk_max((int64_t)len, (int64_t)secret_len(s->provided, text, pos));
 		}
-		if (len == 0 && connect_after_prefix(text + pos, CONNECT_HIDDEN) != NULL)
+		if (len == 0 && rk_after_prefix(text + pos, CONNECT_HIDDEN) != NULL)
 			len = strlen(CONNECT_HIDDEN);
 		if (pos >= end && len > 0)
 			connect_put_text(&b, CONNECT_HIDDEN);

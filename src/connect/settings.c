@@ -92,7 +92,7 @@ connect_allowed_path(struct connect_list allowed, struct rk_arena *a, const char
 	const char *resolved = host_path_resolve(a, path);
 
 	for (uint32_t i = 0; i < allowed.count; i++) {
-		const char *rest = connect_after_prefix(resolved, strcmp(allowed.at[i], "/") == 0 ? "" : allowed.at[i]);
+		const char *rest = rk_after_prefix(resolved, strcmp(allowed.at[i], "/") == 0 ? "" : allowed.at[i]);
 		if (rest != NULL && (*rest == '/' || *rest == '\0'))
 			return resolved;
 	}
@@ -209,8 +209,8 @@ check_own_keys(const struct cmd_props *props, struct connect_problems *p)
 		const struct connect_key *k = connect_worker_keys;
 		while (k->name != NULL && strcmp(k->name, props->at[i].key) != 0)
 			k++;
-		if (k->name == NULL && connect_after_prefix(props->at[i].key, "rookery.") != NULL
-		    && connect_after_prefix(props->at[i].key, "rookery.postgres.") == NULL)
+		if (k->name == NULL && rk_after_prefix(props->at[i].key, "rookery.") != NULL
+		    && rk_after_prefix(props->at[i].key, "rookery.postgres.") == NULL)
 			connect_problem(p, props->at[i].key, "%s is not a key of the worker. Correct or remove it.", props->at[i].key);
 	}
 }
@@ -262,7 +262,7 @@ connect_settings_load(struct connect_settings *s, const char *path, const char *
 	for (uint32_t i = 0; i < s->allowed_paths.count; i++)
 		connect_append(&s->arena, s->provider_paths.at, s->provider_paths.count) = s->allowed_paths.at[i];
 	for (uint32_t i = 0; i < s->props.count; i++)
-		if (connect_after_prefix(s->props.at[i].key, "config.providers.") != NULL
+		if (rk_after_prefix(s->props.at[i].key, "config.providers.") != NULL
 		    && connect_has_suffix(s->props.at[i].key, ".param.allowed.paths"))
 			add_paths(&s->arena, &s->provider_paths, s->props.at[i].key, s->props.at[i].value, p);
 	return true;

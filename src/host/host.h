@@ -120,6 +120,15 @@ void host_close(struct host_world *);
 enum { HOST_READ_MAX = 256 << 20 };
 char *host_read_all(const char *path, size_t *len);
 
+/* An environment variable; NULL if it is unset or empty. */
+static inline const char *
+host_variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	return value == NULL || *value == '\0' ? NULL : value;
+}
+
 /* The kind of file system, when another machine serves the one that path is on; NULL: it is local, or unknown. */
 const char *host_remote_fs(const char *path);
 

@@ -406,10 +406,7 @@ host_work(struct rk_env *e, uint32_t lane, rk_job *fn, rk_done *done, void *arg)
 int64_t
 host_thread_cpu_ns(void)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t);
-	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+	return host_read_clock_ns(CLOCK_THREAD_CPUTIME_ID);
 }
 
 /* One owner leaves a processor to the others, and its largest tasks fit into the memory budget together. */

@@ -66,7 +66,6 @@ static void
 reload(struct host_world *w, int sig)
 {
 	char word[64], path[PATH_MAX];
-	struct timespec t;
 
 	if (w->stopping)
 		return;
@@ -75,8 +74,7 @@ reload(struct host_world *w, int sig)
 		return;
 	}
 	/* systemd compares this with the moment at which it sent the signal: to the microsecond. */
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	snprintf(word, sizeof word, "RELOADING=1\nMONOTONIC_USEC=%" PRId64, (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000);
+	snprintf(word, sizeof word, "RELOADING=1\nMONOTONIC_USEC=%" PRId64, host_read_clock_ns(CLOCK_MONOTONIC) / 1000);
 	if (w->told_ready)
 		host_notify(word);
 	if (host_say_reopen(path) == HOST_SAY_REOPENED)

@@ -10,15 +10,6 @@ enum { TRACE_MS = 20 };
 
 const uint32_t host_turn_bound_ms[HOST_TURN_BOUNDS] = { 1, 4, 16, 64, 256, 1024 };
 
-static int64_t
-now_us(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000000 + t.tv_nsec / 1000;
-}
-
 void
 host_turn_begin(struct host_world *w)
 {
@@ -26,7 +17,7 @@ host_turn_begin(struct host_world *w)
 
 	if (t->since_us > 0)
 		return;
-	t->since_us = now_us();
+	t->since_us = host_clock_us();
 	t->heavy_bytes = 0;
 	t->frames = w->frames;
 	t->bytes = w->bytes_in + w->bytes_out;
@@ -36,7 +27,7 @@ int64_t
 host_turn_us(const struct host_world *w)
 {
 	rk_assert(w->turns.since_us > 0);
-	return now_us() - w->turns.since_us;
+	return host_clock_us() - w->turns.since_us;
 }
 
 bool
@@ -67,7 +58,7 @@ host_turn_end(struct host_world *w)
 	uint32_t i = 0;
 
 	rk_assert(t->since_us > 0);
-	int64_t took = rk_max(now_us() - t->since_us, 0);
+	int64_t took = rk_max(host_clock_us() - t->since_us, 0);
 	while (i < HOST_TURN_BOUNDS && took > (int64_t)host_turn_bound_ms[i] * 1000)
 		i++;
 	t->count[i]++;

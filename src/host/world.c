@@ -27,20 +27,11 @@
 
 enum { RESERVED_FDS = 64, HTTP_CONNS = 256, TRIM_EVERY = 64 * 1024 * 1024, PASSES = 4, SLICE_NS = 100000 };
 
-static int64_t
-clock_ms(clockid_t id)
-{
-	struct timespec t;
-
-	clock_gettime(id, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 void
 host_look_at_clocks(struct host_world *w)
 {
-	w->now_ms = clock_ms(CLOCK_BOOTTIME);
-	w->wall_ms = clock_ms(CLOCK_REALTIME);
+	w->now_ms = host_clock_ms();
+	w->wall_ms = host_wall_ns() / 1000000;
 }
 
 static int64_t
@@ -58,11 +49,8 @@ wall_ms(struct rk_env *e)
 static int64_t
 now_ns(struct rk_env *e)
 {
-	struct timespec t;
-
 	(void)e;
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
+	return host_read_clock_ns(CLOCK_BOOTTIME);
 }
 
 static uint64_t

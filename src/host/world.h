@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "base/mem.h"
 #include "base/say.h"
+#include "src/host/clock.h"
 #include "src/host/net/budget.h"
 #include "src/host/net/coalesce.h"
 #include "src/host/net/gate.h"

@@ -5,7 +5,7 @@
 #include "src/config/family/family.h"
 #include "src/policy/policy.h"
 
-#define POLICY_NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+#define POLICY_NAME_CHARS RK_ALNUM "_-"
 #define POLICY_TOPIC_CHARS POLICY_NAME_CHARS "."
 #define SHOWN(s) (int)rk_min(rk_max((s).len, 0), 250), (s).len > 0 ? (s).at : "" /* for %.*s */
 
@@ -40,7 +40,6 @@ const char *policy_value_text(int subject, int64_t, char to[POLICY_VALUE_TEXT]);
 bool policy_rule_allows(const struct policy_rule *, int64_t);
 
 /* pattern.c */
-bool policy_has_only(struct rk_str, const char *chars);
 enum access_match policy_match(const struct policy_pattern *, struct rk_str topic, uint64_t *steps);
 struct rk_str policy_fold(struct rk_str name, char to[POLICY_TOPIC_NAME_MAX]); /* with '_' for '.' */
 /* A prefix of every name that the pattern matches, written to `to`.

@@ -110,7 +110,7 @@ static bool
 parse_prefix(struct parser *in, int unused)
 {
 	(void)unused;
-	if (in->value.len == 0 || in->value.len > POLICY_TOPIC_NAME_MAX || !policy_has_only(in->value, POLICY_TOPIC_CHARS))
+	if (in->value.len == 0 || in->value.len > POLICY_TOPIC_NAME_MAX || !rk_str_has_only(in->value, POLICY_TOPIC_CHARS))
 		return FAIL("a prefix has 1 to %d ASCII letters, digits, '.', '_' or '-'; use the key topics for a regular "
 		    "expression", POLICY_TOPIC_NAME_MAX);
 	in->policy->prefix = in->policy->declared_prefix = in->value;
@@ -190,7 +190,7 @@ parse_entry(struct parser *in)
 	struct rk_join known = rk_join_make(&in->arena, ", ");
 	struct rk_str name = in->policy->name;
 
-	if (name.len == 0 || name.len > POLICY_NAME_MAX || !policy_has_only(name, POLICY_NAME_CHARS))
+	if (name.len == 0 || name.len > POLICY_NAME_MAX || !rk_str_has_only(name, POLICY_NAME_CHARS))
 		return FAIL("the name of a policy has 1 to %d ASCII letters, digits, '_' or '-'", POLICY_NAME_MAX);
 	if (in->value.len > POLICY_VALUE_MAX || strlen(in->value.at) != (size_t)in->value.len)
 		return FAIL("a value has at most %d bytes, and no zero byte", POLICY_VALUE_MAX);

@@ -3,21 +3,6 @@
 
 enum { CHEAP_STEPS = 200, PROBE_RUN = 24 };
 
-static bool
-is_in(char c, const char *chars)
-{
-	return c != '\0' && strchr(chars, c) != NULL;
-}
-
-bool
-policy_has_only(struct rk_str s, const char *chars)
-{
-	for (int32_t i = 0; i < s.len; i++)
-		if (!is_in(s.at[i], chars))
-			return false;
-	return true;
-}
-
 struct rk_str
 policy_fold(struct rk_str name, char to[POLICY_TOPIC_NAME_MAX])
 {
@@ -46,9 +31,9 @@ leading_literals(struct rk_str pattern, char *to, struct rk_str *rest)
 	int32_t i = pattern.len > 0 && pattern.at[0] == '^', len = 0;
 
 	for (; i < pattern.len && len < POLICY_TOPIC_NAME_MAX; i++) {
-		if (pattern.at[i] == '\\' && i + 1 < pattern.len && is_in(pattern.at[i + 1], ".-"))
+		if (pattern.at[i] == '\\' && i + 1 < pattern.len && rk_char_in(pattern.at[i + 1], ".-"))
 			i++;
-		else if (!is_in(pattern.at[i], POLICY_NAME_CHARS))
+		else if (!rk_char_in(pattern.at[i], POLICY_NAME_CHARS))
 			break;
 		to[len++] = pattern.at[i];
 	}
@@ -64,7 +49,7 @@ policy_pattern_prefix(struct rk_str pattern, char to[POLICY_TOPIC_NAME_MAX], boo
 	*complete = rk_str_is(rest, ".*") || rk_str_is(rest, ".*$");
 	if (memchr(rest.at, '|', (size_t)rest.len) != NULL)
 		prefix.len = 0;
-	else if (prefix.len > 0 && rest.len > 0 && !is_in(rest.at[0], ".["))
+	else if (prefix.len > 0 && rest.len > 0 && !rk_char_in(rest.at[0], ".["))
 		prefix.len--; /* a quantifier may make the last character optional */
 	return prefix;
 }

@@ -21,33 +21,21 @@ static const char all_keys[] = "prefix, principals"
 
 /* The first character is a letter or a digit, which keeps internal topics out of every prefix. */
 static bool
-is_word(struct rk_str s, int32_t len_max, const char *punctuation)
+is_word(struct rk_str s, int32_t len_max, const char *characters)
 {
-	for (int32_t i = 0; i < s.len; i++) {
-		char c = s.at[i];
-		bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-		if (!plain && (i == 0 || c == '\0' || strchr(punctuation, c) == NULL))
-			return false;
-	}
-	return s.len > 0 && s.len <= len_max;
+	return s.len > 0 && s.len <= len_max && rk_char_in(s.at[0], RK_ALNUM) && rk_str_has_only(s, characters);
 }
 
 bool
 tenant_is_name(struct rk_str name)
 {
-	return is_word(name, NAME_LEN_MAX, "_-");
+	return is_word(name, NAME_LEN_MAX, RK_ALNUM "_-");
 }
 
 bool
 tenant_is_prefix(struct rk_str prefix)
 {
-	return is_word(prefix, PREFIX_LEN_MAX, "._-");
-}
-
-static bool
-contains(struct rk_str s, const char *part)
-{
-	return memmem(s.at, (size_t)s.len, part, strlen(part)) != NULL;
+	return is_word(prefix, PREFIX_LEN_MAX, RK_ALNUM "._-");
 }
 
 const char *
@@ -60,9 +48,10 @@ tenant_principal_fault(struct rk_str principal)
 	struct rk_str name = rk_str_from(principal, type.len);
 	if (rk_str_is(name, "*") || rk_str_is(principal, "User:ANONYMOUS"))
 		return "it stands for clients of any tenant; name an authenticated user or a group";
-	if (contains(name, "User:") || contains(name, ACCESS_GROUP_TYPE))
+	if (rk_str_contains(name, rk_lit("User:")) || rk_str_contains(name, rk_str_of(ACCESS_GROUP_TYPE)))
 		return "write the type once, and separate principals with semicolons";
-	if (!rk_all_printable(name) || contains(name, ";") || contains(name, "${") || rk_str_trim(name).len != name.len)
+	if (!rk_all_printable(name) || rk_str_contains(name, rk_lit(";")) || rk_str_contains(name, rk_lit("${"))
+	    || rk_str_trim(name).len != name.len)
 		return "a name has no control characters, semicolons, placeholders or surrounding spaces";
 	return NULL;
 }

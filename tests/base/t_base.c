@@ -213,6 +213,23 @@ START_TEST(who_is_loud_holds_back_few_others_and_all_are_counted)
 }
 END_TEST
 
+START_TEST(the_string_helpers_accept_null_and_empty_strings)
+{
+	struct rk_str rest = rk_lit("ab:c"), first = RK_STR_NULL;
+
+	ck_assert(rk_str_is_nocase(rk_lit("TRUE"), "true") && !rk_str_is_nocase(rk_lit("tru"), "true"));
+	ck_assert(!rk_str_is_nocase(RK_STR_NULL, "") && !rk_str_is_nocase(rk_lit(""), NULL));
+	ck_assert(rk_str_has_suffix(rest, rk_lit(":c")) && !rk_str_has_suffix(RK_STR_NULL, rk_lit("c")));
+	ck_assert(rk_str_contains(rest, rk_lit("b:")) && !rk_str_contains(RK_STR_NULL, rk_lit("b")));
+	ck_assert(rk_str_has_only(rk_lit("aZ9"), RK_ALNUM) && !rk_str_has_only(rk_lit("a\0"), RK_ALNUM));
+	ck_assert(!rk_char_in(-1, "a") && !rk_char_in(256 + 'a', "a"));
+	ck_assert(!rk_str_skip(&rest, rk_lit("b")) && rk_str_skip(&rest, rk_lit("a")));
+	ck_assert(rk_str_cut(&rest, ':', &first) && !rk_str_cut(&rest, ':', &first));
+	ck_assert(rk_str_is(first, "b") && rk_str_is(rest, "c"));
+	ck_assert(rk_after_prefix(NULL, "") == NULL && strcmp(rk_after_prefix("ab", "a"), "b") == 0);
+}
+END_TEST
+
 int
 main(void)
 {
@@ -222,6 +239,7 @@ main(void)
 	tcase_add_test(c, a_uuid_survives_its_text);
 	tcase_add_test(c, numbers_stop_at_their_ends);
 	tcase_add_test(c, trimming_takes_what_java_takes);
+	tcase_add_test(c, the_string_helpers_accept_null_and_empty_strings);
 	tcase_add_test(c, an_arena_says_when_it_is_over);
 	tcase_add_test(c, pieces_become_one_run);
 	tcase_add_test(c, timers_fire_in_order_of_time);

@@ -17,18 +17,6 @@ struct words {
 	const char *why; /* the message is none */
 };
 
-static bool
-is_letter(char c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
-static bool
-is_token(char c)
-{
-	return is_letter(c) || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
-}
-
 /* "Bearer", blanks, and the token. */
 static bool
 cut_token(struct rk_str value, struct words *w)
@@ -41,7 +29,7 @@ cut_token(struct rk_str value, struct words *w)
 		i++;
 	w->token = (struct rk_str){ value.at + i, value.len - i };
 	for (; i < value.len; i++)
-		if (!is_token(value.at[i]))
+		if (!rk_char_in(value.at[i], RK_ALNUM "-_."))
 			return false;
 	return w->token.len > 0;
 }
@@ -52,7 +40,7 @@ cut_pair(struct rk_str *rest, struct words *w)
 {
 	int32_t n = 0;
 
-	while (n < rest->len && is_letter(rest->at[n]))
+	while (n < rest->len && rk_char_in(rest->at[n], RK_LETTERS))
 		n++;
 	if (n == 0 || n == rest->len || rest->at[n] != '=')
 		return false;

@@ -29,30 +29,6 @@ struct reader {
 };
 
 static bool
-skip(struct rk_str *s, const char *word)
-{
-	int32_t n = (int32_t)strlen(word);
-
-	if (s->len < n || memcmp(s->at, word, (size_t)n) != 0)
-		return false;
-	*s = (struct rk_str){ s->at + n, s->len - n };
-	return true;
-}
-
-/* Up to the next such sign, over which the rest moves; false: there is none, and nothing moves. */
-static bool
-upto(struct rk_str *s, char sign, struct rk_str *to)
-{
-	const char *end = s->len > 0 ? memchr(s->at, sign, (size_t)s->len) : NULL;
-
-	if (end == NULL)
-		return false;
-	*to = (struct rk_str){ s->at, (int32_t)(end - s->at) };
-	*s = (struct rk_str){ end + 1, s->len - to->len - 1 };
-	return true;
-}
-
-static bool
 regex(struct reader *r, struct rk_str pattern, struct access_regex **to)
 {
 	*to = access_regex_new(pattern, r->arena, r->why);
@@ -65,7 +41,8 @@ read_format(struct reader *r, struct rule *to)
 {
 	struct rk_str number;
 
-	if (!skip(&r->rest, "[") || !upto(&r->rest, ':', &number) || !upto(&r->rest, ']', &to->format))
+	if (!rk_str_skip(&r->rest, rk_lit("[")) || !rk_str_cut(&r->rest, ':', &number)
+	    || !rk_str_cut(&r->rest, ']', &to->format))
 		return false;
 	for (int32_t i = 0; i < number.len; i++)
 		if (number.at[i] < '0' || number.at[i] > '9')
@@ -82,20 +59,20 @@ read_rule(struct reader *r, struct rule *to)
 	if (!read_format(r, to))
 		return false;
 	ahead = r->rest;
-	if (skip(&ahead, "(") && upto(&ahead, ')', &match)) {
+	if (rk_str_skip(&ahead, rk_lit("(")) && rk_str_cut(&ahead, ')', &match)) {
 		if (!regex(r, match, &to->match))
 			return false;
 		r->rest = ahead;
 	}
 	ahead = r->rest;
-	if (skip(&ahead, "s/") && upto(&ahead, '/', &from) && upto(&ahead, '/', &to->to)) {
+	if (rk_str_skip(&ahead, rk_lit("s/")) && rk_str_cut(&ahead, '/', &from) && rk_str_cut(&ahead, '/', &to->to)) {
 		if (!regex(r, from, &to->from))
 			return false;
-		to->all = skip(&ahead, "g");
+		to->all = rk_str_skip(&ahead, rk_lit("g"));
 		r->rest = ahead;
 	}
-	(void)skip(&r->rest, "/");
-	to->letters = skip(&r->rest, "L") ? 'L' : skip(&r->rest, "U") ? 'U' : 0;
+	(void)rk_str_skip(&r->rest, rk_lit("/"));
+	to->letters = rk_str_skip(&r->rest, rk_lit("L")) ? 'L' : rk_str_skip(&r->rest, rk_lit("U")) ? 'U' : 0;
 	return r->rest.len == 0;
 }
 
@@ -112,7 +89,8 @@ read_one(struct access_locals *l, struct rk_str text, struct rk_arena *a, struct
 	}
 	l->count++; /* what it has is freed with the others */
 	to->parts = -1;
-	if ((skip(&r.rest, "DEFAULT") && r.rest.len == 0) || (skip(&r.rest, "RULE:") && read_rule(&r, to)))
+	if ((rk_str_skip(&r.rest, rk_lit("DEFAULT")) && r.rest.len == 0)
+	    || (rk_str_skip(&r.rest, rk_lit("RULE:")) && read_rule(&r, to)))
 		return true;
 	if (why->len < 0)
 		*why = rk_arena_print(a, "\"%.*s\" is not a valid rule: expected DEFAULT or "
@@ -130,7 +108,7 @@ access_locals_new(struct rk_str rules, struct rk_arena *a, struct rk_str *why)
 	l->text = rk_mem_str(rules.at, (size_t)rk_max(rules.len, 0));
 	rest = rk_str_trim((struct rk_str){ l->text, rk_max(rules.len, 0) });
 	for (bool more = rest.len > 0; more;) {
-		more = upto(&rest, ',', &one);
+		more = rk_str_cut(&rest, ',', &one);
 		if (read_one(l, rk_str_trim(more ? one : rest), a, why))
 			continue;
 		access_locals_free(l);
@@ -165,10 +143,10 @@ split(struct rk_str s, struct principal *p)
 {
 	struct rk_str name, first;
 
-	if (!upto(&s, '@', &name))
+	if (!rk_str_cut(&s, '@', &name))
 		return false;
 	*p = (struct principal){ { s, name, RK_STR_NULL }, 1 };
-	if (upto(&name, '/', &first))
+	if (rk_str_cut(&name, '/', &first))
 		*p = (struct principal){ { s, first, name }, 2 };
 	for (int32_t i = 0; i <= p->parts; i++)
 		for (int32_t j = 0; j < p->part[i].len; j++)
@@ -184,7 +162,7 @@ fill(struct rk_str format, const struct principal *p, struct rk_arena *a)
 	struct rk_str text = rk_lit(""), plain;
 	int64_t n;
 
-	while (upto(&format, '$', &plain)) {
+	while (rk_str_cut(&format, '$', &plain)) {
 		int32_t digits = 0;
 		while (digits < format.len && format.at[digits] >= '0' && format.at[digits] <= '9')
 			digits++;

@@ -64,21 +64,9 @@ put(struct parser *p, const char *fmt, ...)
 /* --- the input */
 
 static bool
-is_letter(int32_t c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
-static bool
 is_digit(int32_t c)
 {
 	return c >= '0' && c <= '9';
-}
-
-static bool
-is_one_of(int32_t c, const char *all)
-{
-	return c > 0 && c < 128 && strchr(all, c) != NULL;
 }
 
 static int32_t
@@ -109,7 +97,7 @@ load(struct parser *p, struct rk_str s)
 			continue;
 		}
 		escaped = c == '\\' && !escaped && !quoting;
-		p->in[p->len++] = quoting && !is_letter(c) ? c | QUOTED : c;
+		p->in[p->len++] = quoting && !rk_char_in(c, RK_LETTERS) ? c | QUOTED : c;
 	}
 	p->at = p->out.error == NULL ? 0 : p->len;
 }
@@ -130,7 +118,7 @@ ends_comment(const struct parser *p, int32_t c)
 static int32_t
 peek(struct parser *p)
 {
-	while ((p->flags & COMMENTS) && is_one_of(ahead(p, 0), " \t\n\v\f\r#"))
+	while ((p->flags & COMMENTS) && rk_char_in(ahead(p, 0), " \t\n\v\f\r#"))
 		if (p->in[p->at++] == '#')
 			while (!ends_comment(p, ahead(p, 0)))
 				p->at++;
@@ -159,7 +147,7 @@ number(struct parser *p, int base, int most, int *count)
 	int32_t n = 0;
 
 	for (*count = 0; *count < most; ++*count, p->at++) {
-		int32_t c = peek(p), digit = is_digit(c) ? c - '0' : is_letter(c) ? (c | 32) - 'a' + 10 : base;
+		int32_t c = peek(p), digit = is_digit(c) ? c - '0' : rk_char_in(c, RK_LETTERS) ? (c | 32) - 'a' + 10 : base;
 		if (digit >= base)
 			break;
 		n = rk_min(n * base + digit, 0x110000);
@@ -242,7 +230,7 @@ script(const char *name, struct set *s)
 {
 	size_t len = 0;
 
-	while (is_letter(name[len]) || name[len] == '_')
+	while (rk_char_in(name[len], RK_LETTERS) || name[len] == '_')
 		len++;
 	snprintf(s->members, sizeof s->members, "\\p{sc:%.40s}", name);
 	return len > 2 && name[len] == '\0';
@@ -354,9 +342,9 @@ escape(struct parser *p, bool in_range, struct set *s)
 
 	p->at = rk_min(p->at + 2, p->len);
 	*s = (struct set){ .negated = c >= 'A' && c <= 'Z' };
-	if (is_one_of(c, "aefnrt") || (c == 'v' && in_range))
+	if (rk_char_in(c, "aefnrt") || (c == 'v' && in_range))
 		return controls[strchr(letters, c) - letters];
-	if (is_one_of(c, "dDsSwWhHvV")) {
+	if (rk_char_in(c, "dDsSwWhHvV")) {
 		strcpy(s->members, shorthand(p, c | 32));
 		return IS_SET;
 	}
@@ -364,12 +352,12 @@ escape(struct parser *p, bool in_range, struct set *s)
 		property(p, s);
 		return IS_SET;
 	}
-	if (is_one_of(c, "0xuc")) {
+	if (rk_char_in(c, "0xuc")) {
 		if ((c = numeric_escape(p, c)) < 0 || c > 0x10ffff)
 			fail(p, "the escape sequence has invalid digits");
 	} else if (c == END) {
 		fail(p, "\\ at end of pattern");
-	} else if (is_letter(c) || is_digit(c)) {
+	} else if (rk_char_in(c, RK_LETTERS) || is_digit(c)) {
 		fail(p, "the escape sequence is illegal or not supported here");
 	}
 	return p->out.error != NULL ? 0 : c & ~QUOTED;
@@ -498,7 +486,7 @@ lookaheads(struct parser *p)
 		if (at_intersection(p)) {
 			(void)take(p);
 			(void)take(p);
-			if (first || is_one_of(peek(p), "]&"))
+			if (first || rk_char_in(peek(p), "]&"))
 				fail(p, "&& needs a class on each side");
 			put(p, ")(?=(*FAIL)");
 			right = true;
@@ -546,9 +534,9 @@ static void alternatives(struct parser *);
 static void
 group_name(struct parser *p)
 {
-	if (!is_letter(peek(p)))
+	if (!rk_char_in(peek(p), RK_LETTERS))
 		fail(p, "a group name must begin with a Latin letter");
-	while (is_letter(peek(p)) || is_digit(peek(p)))
+	while (rk_char_in(peek(p), RK_LETTERS) || is_digit(peek(p)))
 		put(p, "%c", (char)take(p));
 	if (!consume(p, '>'))
 		fail(p, "a group name must contain only letters and digits, and end with >");
@@ -566,7 +554,7 @@ inline_flags(struct parser *p)
 			on = false;
 			continue;
 		}
-		if (!is_one_of(c, letters))
+		if (!rk_char_in(c, letters))
 			return;
 		unsigned flag = 1u << (strchr(letters, c) - letters) | (c == 'U' ? UNICODE_CASE : 0);
 		p->flags = on ? p->flags | flag : p->flags & ~flag;
@@ -582,13 +570,13 @@ group(struct parser *p)
 	if (!consume(p, '?')) {
 		p->groups++;
 		put(p, "(");
-	} else if (is_one_of(ahead(p, 0), ":=!>")) {
+	} else if (rk_char_in(ahead(p, 0), ":=!>")) {
 		put(p, "(?%c", (char)p->in[p->at++]);
 	} else if (ahead(p, 0) == '<') {
 		p->at++;
 		put(p, "(?<");
-		p->groups += !is_one_of(peek(p), "=!");
-		if (is_one_of(peek(p), "=!"))
+		p->groups += !rk_char_in(peek(p), "=!");
+		if (rk_char_in(peek(p), "=!"))
 			put(p, "%c", (char)take(p));
 		else
 			group_name(p);
@@ -651,7 +639,7 @@ escaped_atom(struct parser *p)
 	int32_t c = ahead(p, 1);
 	struct set s;
 
-	if (!is_one_of(c, "AzGXZRbBk123456789")) {
+	if (!rk_char_in(c, "AzGXZRbBk123456789")) {
 		if ((c = escape(p, false, &s)) == IS_SET)
 			put_set(p, &s);
 		else
@@ -659,10 +647,10 @@ escaped_atom(struct parser *p)
 		return;
 	}
 	p->at += 2;
-	if (is_one_of(c, "bB") && (p->flags & UNICODE))
+	if (rk_char_in(c, "bB") && (p->flags & UNICODE))
 		put(p, "(?(?<=[" UNICODE_WORD "])(?%c[" UNICODE_WORD "])|(?%c[" UNICODE_WORD "]))", c == 'b' ? '!' : '=',
 		    c == 'b' ? '=' : '!');
-	else if (is_one_of(c, "AzGXbB"))
+	else if (rk_char_in(c, "AzGXbB"))
 		put(p, "(?:\\%c)", (char)c);
 	else if (c == 'Z')
 		put(p, "%s", line_end(p, false));
@@ -679,7 +667,7 @@ quantifier(struct parser *p)
 {
 	int count;
 
-	if (is_one_of(peek(p), "?*+")) {
+	if (rk_char_in(peek(p), "?*+")) {
 		put(p, "%c", (char)take(p));
 	} else if (consume(p, '{')) {
 		int32_t least = is_digit(ahead(p, 0)) ? number(p, 10, INT_MAX, &count) : -1;
@@ -693,7 +681,7 @@ quantifier(struct parser *p)
 	} else {
 		return;
 	}
-	if (is_one_of(peek(p), "?+"))
+	if (rk_char_in(peek(p), "?+"))
 		put(p, "%c", (char)take(p));
 }
 

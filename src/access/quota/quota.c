@@ -109,12 +109,6 @@ has_tenant(const struct quota_book *b, enum quota_kind kind, struct quota_who wh
 /* --- limits */
 
 static uint64_t
-hash(struct rk_str s, uint64_t seed)
-{
-	return rk_hash(s.at, (size_t)rk_max(s.len, 0), seed);
-}
-
-static uint64_t
 both(uint64_t user, uint64_t client, uint64_t what)
 {
 	return (user ^ (client << 23 | client >> 41) ^ what * 0xbf58476d1ce4e5b9u) * 0x9e3779b97f4a7c15u >> 7;
@@ -171,7 +165,7 @@ access_quota_set(struct quota_book *b, enum quota_kind kind, struct quota_part u
 	while (shapes[shape].user != user.is || shapes[shape].client != client.is)
 		rk_assert(++shape < SHAPES);
 	struct rk_str u = name_of(user.is, user.name), c = name_of(client.is, client.name);
-	uint64_t h = both(hash(u, 0), hash(c, 0), shape);
+	uint64_t h = both(rk_str_hash(u, 0), rk_str_hash(c, 0), shape);
 	struct limit *l = limit_at(b, h, shape, u, c);
 	bool some = limit >= 0;
 	b->age = new_age();
@@ -220,15 +214,15 @@ struct found {
 static bool
 find(const struct quota_book *b, enum quota_kind kind, struct quota_who who, struct found *f)
 {
-	const uint64_t none = hash(rk_lit(""), 0);
+	const uint64_t none = rk_str_hash(rk_lit(""), 0);
 
 	rk_assert(kind < QUOTA_KINDS);
 	if (b->any[kind] == 0)
 		return false;
 	f->who = (struct quota_who){ .user = name_of(QUOTA_NAMED, who.user), .client = name_of(QUOTA_NAMED, who.client) };
 	f->within = rk_lit("");
-	f->user = hash(f->who.user, 0);
-	f->client = hash(f->who.client, 0);
+	f->user = rk_str_hash(f->who.user, 0);
+	f->client = rk_str_hash(f->who.client, 0);
 	for (uint8_t i = 0; i < SHAPES; i++) {
 		if (b->count[kind][i] == 0)
 			continue;
@@ -371,7 +365,7 @@ look(struct quota_book *b, const struct quota_book *limits, enum quota_kind kind
 	f.within = within;
 	uint64_t h = both(f.shape->by_user ? f.user : 1, f.shape->by_client ? f.client : 1, (uint64_t)kind);
 	if (within.len > 0)
-		h ^= hash(within, 1) >> 7;
+		h ^= rk_str_hash(within, 1) >> 7;
 	struct quota_budget *u = budget_at(b, kind, &f, h);
 	if (u == NULL)
 		u = budget_new(b, kind, &f, h, now_ms);
@@ -386,7 +380,7 @@ budget(struct quota_book *b, const struct quota_book *limits, enum quota_kind ki
     struct rk_str within, int64_t now_ms)
 {
 	struct quota_seen *s = within.len > 0 || limits != b ? NULL : who.seen;
-	uint64_t client = s == NULL ? 0 : hash(who.client, 0);
+	uint64_t client = s == NULL ? 0 : rk_str_hash(who.client, 0);
 
 	if (b->swept_ms != now_ms)
 		access_quota_forget(b, now_ms);

@@ -36,16 +36,10 @@ access_topics_new(uint32_t windows, int64_t window_ms)
 	return NULL;
 }
 
-static uint64_t
-hash(struct rk_str topic)
-{
-	return rk_hash(topic.at, (size_t)topic.len, 0);
-}
-
 static struct one *
 find(const struct quota_topics *t, struct rk_str topic)
 {
-	for (struct rk_node *n = rk_map_first(&t->each, hash(topic)); n != NULL; n = rk_map_next(n))
+	for (struct rk_node *n = rk_map_first(&t->each, rk_str_hash(topic, 0)); n != NULL; n = rk_map_next(n))
 		if (rk_str_eq(rk_of(n, struct one, node)->topic, topic))
 			return rk_of(n, struct one, node);
 	return NULL;
@@ -64,7 +58,7 @@ make(struct quota_topics *t, struct rk_str topic)
 		rk_mem_put(o);
 		return NULL;
 	}
-	rk_map_add(&t->each, &o->node, hash(topic));
+	rk_map_add(&t->each, &o->node, rk_str_hash(topic, 0));
 	return o;
 }
 

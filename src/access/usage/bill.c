@@ -304,14 +304,9 @@ access_bill_write(const struct access_bill *b, struct rk_arena *a)
 static struct rk_str
 until(struct rk_str *text, char end)
 {
-	const char *p = text->len > 0 ? memchr(text->at, end, (size_t)text->len) : NULL;
+	struct rk_str s;
 
-	if (p == NULL)
-		return RK_STR_NULL;
-	struct rk_str s = { text->at, (int32_t)(p - text->at) };
-	text->len -= s.len + 1;
-	text->at = p + 1;
-	return s;
+	return rk_str_cut(text, end, &s) ? s : RK_STR_NULL;
 }
 
 static bool

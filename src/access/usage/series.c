@@ -173,18 +173,12 @@ put_label(struct line *l, struct rk_str key, struct rk_str value)
 	put(l, rk_lit("\""));
 }
 
-static bool
-begins(struct rk_str s, struct rk_str with)
-{
-	return s.len >= with.len && memcmp(s.at, with.at, (size_t)with.len) == 0;
-}
-
 /* Only counters end in _total, so that a name has one type whoever sends it. */
 static void
 put_name(struct line *l, const struct otlp_point *p)
 {
 	const struct rk_str kafkas = rk_lit("org.apache.kafka."), total = rk_lit("_total");
-	int32_t skip = begins(p->name, kafkas) ? kafkas.len : 0;
+	int32_t skip = rk_str_has_prefix(p->name, kafkas) ? kafkas.len : 0;
 	char text[WORD_MAX];
 	struct rk_str name = word(text, (struct rk_str){ p->name.at + skip, p->name.len - skip });
 
@@ -243,7 +237,7 @@ static bool
 wanted(const struct access_push *push, struct rk_str name)
 {
 	for (uint32_t i = 0; i < push->prefixes; i++)
-		if (rk_str_is(push->prefix[i], "*") || begins(name, push->prefix[i]))
+		if (rk_str_is(push->prefix[i], "*") || rk_str_has_prefix(name, push->prefix[i]))
 			return true;
 	return false;
 }

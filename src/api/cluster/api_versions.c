@@ -10,14 +10,8 @@
 static bool
 sane(struct rk_str s)
 {
-	for (int32_t i = 0; i < s.len; i++) {
-		char c = s.at[i];
-		bool word =
-		    (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-		if (!word && !((c == '.' || c == '-') && i > 0 && i < s.len - 1))
-			return false;
-	}
-	return s.len > 0;
+	return s.len > 0 && rk_str_has_only(s, RK_ALNUM ".-") && rk_char_in(s.at[0], RK_ALNUM)
+	    && rk_char_in(s.at[s.len - 1], RK_ALNUM);
 }
 
 static void

@@ -13,7 +13,7 @@ wanted(struct rk_set *known, const struct rk_str *at, int32_t len, const char *w
 		return true;
 	struct rk_set_entry *e = rk_set_add(known, rk_str_of(word), 0);
 	for (int32_t i = 0; e->times == 1 && e->value == 0 && i < len; i++)
-		e->value = at[i].len == (int32_t)strlen(word) && strncasecmp(at[i].at, word, (size_t)at[i].len) == 0;
+		e->value = rk_str_is_nocase(at[i], word);
 	return e->value != 0;
 }
 

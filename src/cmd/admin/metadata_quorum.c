@@ -9,6 +9,7 @@
 #include "src/cmd/client/view.h"
 #include "src/cmd/conf.h"
 #include "src/cmd/json_out.h"
+#include "src/cmd/perf.h"
 #include "src/config/network/addresses.h"
 
 enum { ACT_DESCRIBE, ACT_ADD, ACT_REMOVE };
@@ -196,12 +197,8 @@ status(const struct cmd_args *a, struct cmd_client *c)
 static void
 at_cell(char to[CELL], int64_t ms, bool human)
 {
-	struct timespec t;
-
-	clock_gettime(CLOCK_REALTIME, &t);
 	if (human && ms >= 0)
-		snprintf(to, CELL, "%" PRId64 " ms ago",
-		    (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000 - ms);
+		snprintf(to, CELL, "%" PRId64 " ms ago", cmd_perf_wall_ms() - ms);
 	else
 		snprintf(to, CELL, "%" PRId64, ms);
 }

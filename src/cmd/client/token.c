@@ -2,6 +2,7 @@
 #include <pthread.h>
 #include "src/cmd/client/jaas.h"
 #include "src/cmd/client/token.h"
+#include "src/cmd/perf.h"
 
 enum { SOON_MS = 30000 };
 
@@ -42,15 +43,6 @@ cmd_token_wanted(const struct cmd_props *p)
 	return protocol != NULL && strncasecmp(protocol, "SASL_", 5) == 0 && by != NULL && strcmp(by, "OAUTHBEARER") == 0;
 }
 
-static int64_t
-wall_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_REALTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 /* The properties that decide whose token it is, as one text. */
 static const char *
 identity(const struct cmd_props *p, struct rk_arena *a)
@@ -68,7 +60,7 @@ static void
 remove_expired(void)
 {
 	for (struct cached **link = &cache, *c; (c = *link) != NULL;) {
-		if (c->users > 0 || c->token.ends_ms > wall_ms()) {
+		if (c->users > 0 || c->token.ends_ms > cmd_perf_wall_ms()) {
 			link = &c->next;
 			continue;
 		}
@@ -117,7 +109,7 @@ refresh(struct host_token *t, const struct cmd_props *p, struct rk_arena *a, boo
 	struct host_token_words words = {p, value, cmd_jaas(p), NULL};
 	struct host_fetch f;
 
-	if (t->text != NULL && t->ends_ms > wall_ms() + SOON_MS)
+	if (t->text != NULL && t->ends_ms > cmd_perf_wall_ms() + SOON_MS)
 		return true;
 	if (!host_token_plan(&words, a, &f, why, why_size))
 		return false;

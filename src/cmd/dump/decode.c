@@ -6,15 +6,6 @@
 static const struct cmd_opt opts[1] = {
     {"raw", CMD_FLAG, 0, 0, 0, NULL, NULL, "Read raw bytes from standard input instead of hex."}};
 
-static int
-nibble(int c)
-{
-	return c >= '0' && c <= '9'   ? c - '0'
-	       : c >= 'a' && c <= 'f' ? c - 'a' + 10
-	       : c >= 'A' && c <= 'F' ? c - 'A' + 10
-				      : -1;
-}
-
 /* Hex digits in place; blanks, colons and commas between them are skipped. -1: something else is
  * there. */
 static ssize_t
@@ -24,7 +15,7 @@ unhex(char *p, size_t len)
 	int high = -1;
 
 	for (size_t i = 0; i < len; i++) {
-		int v = nibble((unsigned char)p[i]);
+		int v = rk_hex_digit((unsigned char)p[i]);
 		if (v < 0 && (isspace((unsigned char)p[i]) || p[i] == ':' || p[i] == ','))
 			continue;
 		if (v < 0)

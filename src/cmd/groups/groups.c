@@ -23,26 +23,19 @@ static const struct cmd_opt opts[] = {
 };
 
 static bool
-type_is(const struct cmd_listed *g, const char *type)
-{
-	return g->type.len == (int32_t)strlen(type)
-	       && strncasecmp(g->type.at, type, strlen(type)) == 0;
-}
-
-static bool
 wanted(const struct cmd_args *a, const struct cmd_listed *g)
 {
 	const char *type = cmd_text(a, "group-type"), *protocol = cmd_text(a, "protocol");
 
 	if (cmd_given(a, "consumer"))
-		return type_is(g, "consumer")
-		       || (type_is(g, "classic")
+		return rk_str_is_nocase(g->type, "consumer")
+		       || (rk_str_is_nocase(g->type, "classic")
 			   && (g->protocol.len <= 0 || rk_str_is(g->protocol, "consumer")));
 	if (cmd_given(a, "share"))
-		return type_is(g, "share");
+		return rk_str_is_nocase(g->type, "share");
 	if (cmd_given(a, "streams"))
-		return type_is(g, "streams");
-	return (type == NULL || type_is(g, type))
+		return rk_str_is_nocase(g->type, "streams");
+	return (type == NULL || rk_str_is_nocase(g->type, type))
 	       && (protocol == NULL || rk_str_is(g->protocol, protocol));
 }
 

@@ -66,7 +66,7 @@ static const struct cmd_opt opts[] = {
 static bool
 is(const struct cmd_listed *g)
 {
-	return g->type.len == 5 && strncasecmp(g->type.at, "share", 5) == 0;
+	return rk_str_is_nocase(g->type, "share");
 }
 
 static int

@@ -73,7 +73,7 @@ static const struct cmd_opt opts[] = {
 static bool
 is(const struct cmd_listed *g)
 {
-	return g->type.len == 7 && strncasecmp(g->type.at, "streams", 7) == 0;
+	return rk_str_is_nocase(g->type, "streams");
 }
 
 static int

@@ -7,7 +7,7 @@
 
 enum { ALIAS_MAX = 100, KEY_MAX = 2 * ALIAS_MAX + 100 };
 
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+#define NAME_CHARACTERS RK_ALNUM "._-"
 /* MirrorMaker 2 never copies these, whatever topics.exclude says. */
 #define INTERNAL_TOPICS "__.*,\\..*,mm2.*\\.internal,.*\\.checkpoints\\.internal"
 
@@ -50,13 +50,6 @@ use(struct cmd_mirror_file *f, const char *key, const char *used_as)
 	return e->value;
 }
 
-/* The text after a prefix. NULL if the text is NULL or lacks the prefix. */
-static const char *
-after(const char *text, const char *prefix)
-{
-	return text != NULL && strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : NULL;
-}
-
 static bool
 is_name(const char *text)
 {
@@ -68,9 +61,9 @@ static bool
 match_flow(struct cmd_mirror_file *f, char **aliases, uint32_t count, const char *text, const char *suffix)
 {
 	for (uint32_t i = 0; i < count; i++) {
-		const char *target = after(after(text, aliases[i]), "->");
+		const char *target = rk_after_prefix(rk_after_prefix(text, aliases[i]), "->");
 		for (uint32_t k = 0; target != NULL && k < count; k++) {
-			const char *rest = after(target, aliases[k]);
+			const char *rest = rk_after_prefix(target, aliases[k]);
 			if (k != i && rest != NULL && strcmp(rest, suffix) == 0) {
 				f->source = aliases[i];
 				f->target = aliases[k];
@@ -115,7 +108,7 @@ take_connection(struct cmd_mirror_file *f, const char *scope, const char *client
 {
 	for (uint32_t i = f->count; i > 0; i--) {
 		struct cmd_mirror_entry *e = &f->entries[i - 1];
-		const char *key = after(after(e->key, scope), client);
+		const char *key = rk_after_prefix(rk_after_prefix(e->key, scope), client);
 		if (key != NULL && conf_mirror_key_connects(rk_str_of(key)) && conf_mirror_key_known(rk_str_of(key))
 		    && cmd_props_get(&f->configs, key) == NULL) {
 			cmd_props_set(&f->configs, key, e->value);

@@ -47,17 +47,12 @@ cmd_source_parse(struct cmd_source *s, const char *text)
 	return true;
 }
 
-static bool
-begins(struct rk_str s, const char *with)
-{
-	return s.len >= (int32_t)strlen(with) && memcmp(s.at, with, strlen(with)) == 0;
-}
-
 /* Only this machine reaches it. */
 static bool
 is_loop(struct rk_str host)
 {
-	return begins(host, "127.") || rk_str_is(host, "localhost") || rk_str_is(host, "::1") || rk_str_is(host, "[::1]");
+	return rk_str_has_prefix(host, rk_lit("127.")) || rk_str_is(host, "localhost") || rk_str_is(host, "::1")
+	    || rk_str_is(host, "[::1]");
 }
 
 static bool

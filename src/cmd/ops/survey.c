@@ -433,7 +433,7 @@ cmd_survey_metrics(struct cmd_survey *s)
 		size_t len = 0;
 		if (at != NULL && cmd_source_find(&s->c, at, &from)) {
 			from.why[0] = 0;
-			b->sampled_ms = cmd_perf_us() / 1000;
+			b->sampled_ms = cmd_now_ms();
 			b->asked_ms = cmd_perf_wall_ms();
 			text = cmd_source_get(&from, &len);
 			b->answered_ms = cmd_perf_wall_ms();

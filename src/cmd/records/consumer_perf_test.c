@@ -54,10 +54,10 @@ rebalance(rd_kafka_t *rk, rd_kafka_resp_err_t e, rd_kafka_topic_partition_list_t
 
 	cmd_rd_rebalance(rk, e, list, state);
 	if (e == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS) {
-		j->join_us += j->joining_us == 0 ? 0 : cmd_perf_us() - j->joining_us;
+		j->join_us += j->joining_us == 0 ? 0 : host_clock_us() - j->joining_us;
 		j->joining_us = 0;
 	} else {
-		j->joining_us = cmd_perf_us();
+		j->joining_us = host_clock_us();
 	}
 }
 
@@ -78,7 +78,7 @@ follow(struct job *j)
 	f->start = cmd_given(j->a, "from-latest") ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING;
 	f->each_ms = 30000;
 	j->state.start = cmd_props_true(&j->props, "enable.auto.commit", true) ? f->start : 0;
-	j->joining_us = f->grouped ? cmd_perf_us() : 0;
+	j->joining_us = f->grouped ? host_clock_us() : 0;
 	return cmd_follow_start(f);
 }
 
@@ -119,14 +119,14 @@ interval(struct job *j, int64_t now)
 static void
 consume(struct job *j, int64_t most)
 {
-	int64_t patience = cmd_number(j->a, "timeout", 10000) * 1000, heard_us = cmd_perf_us();
+	int64_t patience = cmd_number(j->a, "timeout", 10000) * 1000, heard_us = host_clock_us();
 	int64_t each_us = cmd_number(j->a, "reporting-interval", 5000) * 1000;
 	bool detailed = cmd_given(j->a, "show-detailed-stats");
 
 	while (j->count < most && !cmd_rd_stopped() && !j->state.failed) {
 		cmd_rd_commit_starts(j->rd, j->rk, &j->state);
 		rd_kafka_message_t *m = j->rd->consumer_poll(j->rk, 100);
-		int64_t now = cmd_perf_us();
+		int64_t now = host_clock_us();
 		if (m != NULL && m->err == 0) {
 			j->count++;
 			j->bytes += (int64_t)m->len + (m->key == NULL ? 0 : (int64_t)m->key_len);
@@ -168,7 +168,7 @@ measure(struct job *j, int64_t most)
 	cmd_perf_date(start_ms, j->dates, from, sizeof from);
 	cmd_perf_date(cmd_perf_wall_ms(), j->dates, to, sizeof to);
 	printf("%s, %s", from, to);
-	print_rates(j, j->bytes, j->count, cmd_perf_us() - j->began_us, j->join_us);
+	print_rates(j, j->bytes, j->count, host_clock_us() - j->began_us, j->join_us);
 }
 
 static int
@@ -218,7 +218,7 @@ run(struct cmd_args *a)
 	    || (j.rk = cmd_rd_open(a, RD_KAFKA_CONSUMER, &j.props, &j.state)) == NULL)
 		return 1;
 	j.rd->poll_set_consumer(j.rk);
-	j.began_us = j.last_us = cmd_perf_us();
+	j.began_us = j.last_us = host_clock_us();
 	if ((rc = follow(&j)) == 0)
 		measure(&j, most);
 	rc = rc != 0 || j.follow.have->cnt == 0; /* there never was such a topic */

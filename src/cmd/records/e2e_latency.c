@@ -172,10 +172,10 @@ measure(struct job *j)
 	for (int64_t i = 0; i < j->records && rc == 0; i++) {
 		letters(j, j->value, j->size);
 		letters(j, j->key, j->key_size);
-		int64_t begin_us = cmd_perf_us();
+		int64_t begin_us = host_clock_us();
 		if ((rc = send_one(j)) != 0 || (rc = receive_one(j)) != 0)
 			break;
-		int64_t us = cmd_perf_us() - begin_us;
+		int64_t us = host_clock_us() - begin_us;
 		if (i % 1000 == 0) {
 			printf("%" PRId64 "\t%s\n", i, cmd_double((double)us / 1000, text));
 			fflush(stdout);

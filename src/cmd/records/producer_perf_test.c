@@ -71,7 +71,7 @@ stats_start(struct stats *s, const char *kind, int64_t expected)
 	uint32_t room = (uint32_t)rk_min(expected, SAMPLES_MAX) + 1;
 
 	*s = (struct stats){.kind = kind,
-	    .began_us = cmd_perf_us(),
+	    .began_us = host_clock_us(),
 	    .step = rk_max((expected + SAMPLES_MAX - 1) / SAMPLES_MAX, 1)};
 	s->sample_ms = rk_mem_get(room * sizeof *s->sample_ms);
 }
@@ -104,7 +104,7 @@ percentile(const struct stats *s, double p)
 static void
 stats_print(struct stats *s)
 {
-	double seconds = (double)rk_max(cmd_perf_us() - s->began_us, 1) / 1e6;
+	double seconds = (double)rk_max(host_clock_us() - s->began_us, 1) / 1e6;
 
 	qsort(s->sample_ms, s->samples, sizeof *s->sample_ms, by_size);
 	printf("%" PRId64 " %s sent, %f records/sec (%.2f MB/sec), %.2f ms avg latency, %.2f ms "
@@ -136,7 +136,7 @@ static void
 delivered(void *arg, const rd_kafka_message_t *m)
 {
 	struct job *j = arg;
-	int64_t now = cmd_perf_us(), latency = now - (int64_t)(intptr_t)m->_private;
+	int64_t now = host_clock_us(), latency = now - (int64_t)(intptr_t)m->_private;
 
 	if (m->err != 0)
 		return;
@@ -196,7 +196,7 @@ send_one(struct job *j, int64_t i)
 	v[2].u.mem.ptr = (void *)(uintptr_t)value.at;
 	v[2].u.mem.size = (size_t)value.len;
 	v[3].vtype = RD_KAFKA_VTYPE_OPAQUE;
-	v[3].u.ptr = (void *)(intptr_t)cmd_perf_us();
+	v[3].u.ptr = (void *)(intptr_t)host_clock_us();
 	if (key_len > 0) {
 		v[4].vtype = RD_KAFKA_VTYPE_KEY;
 		v[4].u.mem.ptr = key;
@@ -236,7 +236,7 @@ produce(struct job *j)
 {
 	double rate = strtod(cmd_text(j->a, "throughput"), NULL);
 	int64_t each_us = cmd_number(j->a, "transaction-duration-ms", 3000) * 1000, opened_us = 0,
-		start = cmd_perf_us();
+		start = host_clock_us();
 	bool transactional = cmd_props_get(&j->props, "transactional.id") != NULL, open = false,
 	     ok = true;
 
@@ -246,17 +246,17 @@ produce(struct job *j)
 		if (transactional && !open) {
 			ok = transact(j, j->rd->begin_transaction(j->rk), "begin");
 			open = true;
-			opened_us = cmd_perf_us();
+			opened_us = host_clock_us();
 		}
 		ok = ok && send_one(j, i);
 		j->rd->poll(j->rk, 0);
-		if (open && cmd_perf_us() - opened_us >= each_us) {
+		if (open && host_clock_us() - opened_us >= each_us) {
 			ok = transact(j, j->rd->commit_transaction(j->rk, -1), "commit");
 			open = false;
 		}
 		int64_t early =
 		    rate <= 0 ? 0
-			      : (int64_t)((double)(i + 1) / rate * 1e6) - (cmd_perf_us() - start);
+			      : (int64_t)((double)(i + 1) / rate * 1e6) - (host_clock_us() - start);
 		if (early > 1000) {
 			cmd_perf_sleep_us(early);
 			j->rd->poll(j->rk, 0);
@@ -419,7 +419,7 @@ run(struct cmd_args *a)
 		    " records. Steady state results will print after the complete test summary.\n",
 		    j.warmup);
 	stats_start(&j.all, "records", j.total);
-	j.window_us = cmd_perf_us();
+	j.window_us = host_clock_us();
 	rc = produce(&j) ? 0 : 1;
 	stats_print(&j.all);
 	if (j.steady.kind != NULL)

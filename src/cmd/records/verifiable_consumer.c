@@ -224,14 +224,14 @@ leave(void *arg)
 static void
 close_in_time(struct job *j)
 {
-	int64_t until_ms = rk_after(cmd_perf_us() / 1000, rk_max(cmd_number(j->a, "close-timeout", 30000), 0));
+	int64_t until_ms = rk_after(cmd_now_ms(), rk_max(cmd_number(j->a, "close-timeout", 30000), 0));
 	pthread_t thread;
 
 	if (pthread_create(&thread, NULL, leave, j) != 0) {
 		leave(j);
 		return;
 	}
-	while ((j->stuck = pthread_tryjoin_np(thread, NULL) != 0) && cmd_perf_us() / 1000 < until_ms)
+	while ((j->stuck = pthread_tryjoin_np(thread, NULL) != 0) && cmd_now_ms() < until_ms)
 		cmd_perf_sleep_us(5000);
 }
 

@@ -108,7 +108,7 @@ send_one(struct job *j, int64_t i)
 	}
 	if (at_ms >= 0) {
 		v[parts].vtype = RD_KAFKA_VTYPE_TIMESTAMP;
-		v[parts++].u.i64 = at_ms + cmd_perf_us() / 1000 - j->began_ms;
+		v[parts++].u.i64 = at_ms + cmd_now_ms() - j->began_ms;
 	}
 	j->sent++;
 	for (;;) {
@@ -135,7 +135,7 @@ hold_back(struct job *j, int64_t begin_us)
 
 	while (rate >= 0 && !cmd_rd_stopped() && cmd_rd_keep_waiting(j->rd, j->rk, &j->state)) {
 		int64_t early =
-		    rate == 0 ? 100000 : begin_us + j->sent * 1000000 / rate - cmd_perf_us();
+		    rate == 0 ? 100000 : begin_us + j->sent * 1000000 / rate - host_clock_us();
 		if (early <= 0)
 			break;
 		j->rd->poll(j->rk, (int)rk_min(early / 1000 + 1, 100));
@@ -160,7 +160,7 @@ know_topic(struct job *j)
 static void
 produce(struct job *j)
 {
-	int64_t most = cmd_number(j->a, "max-messages", -1), begin_us = cmd_perf_us();
+	int64_t most = cmd_number(j->a, "max-messages", -1), begin_us = host_clock_us();
 
 	for (int64_t i = 0; (most < 0 || i < most) && !cmd_rd_stopped() && !j->state.failed; i++) {
 		send_one(j, i);
@@ -173,7 +173,7 @@ produce(struct job *j)
 static void
 say_end(const struct job *j)
 {
-	int64_t took_ms = rk_max(cmd_perf_us() / 1000 - j->began_ms, 1);
+	int64_t took_ms = rk_max(cmd_now_ms() - j->began_ms, 1);
 	char rate[40];
 
 	cmd_event_bare("shutdown_complete");
@@ -199,7 +199,7 @@ check(const struct cmd_args *a)
 static int
 run(struct cmd_args *a)
 {
-	struct job j = {.a = a, .topic = cmd_text(a, "topic"), .began_ms = cmd_perf_us() / 1000};
+	struct job j = {.a = a, .topic = cmd_text(a, "topic"), .began_ms = cmd_now_ms()};
 	int rc = check(a);
 
 	if (rc != 0)

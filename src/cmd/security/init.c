@@ -38,7 +38,7 @@ cmd_init_is_ip(const char *name)
 static bool
 read_host(struct cmd_init *j, const char *text, struct cmd_init_host *h)
 {
-	static const char good[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+	static const char good[] = RK_ALNUM ".-_";
 	const char *end = text[0] == '[' ? strchr(text, ']') : NULL, *colon = strchr(end == NULL ? text : end, ':');
 	bool v6 = end != NULL;
 	int64_t port = PORT;

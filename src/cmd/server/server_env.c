@@ -6,18 +6,11 @@
 #include "src/cmd/conf.h"
 #include "src/cmd/server/server.h"
 #include "src/cmd/server/server_volume.h"
+#include "src/host/host.h"
 
 #define MOUNTED "/mnt/shared/config/server.properties"
 /* What Kafka's image takes without CLUSTER_ID: nodes of which none is told one must agree, with Kafka's too. */
 #define CLUSTER "5L6g3nShT-eMCtK--X86sw"
-
-static const char *
-variable(const char *name)
-{
-	const char *value = getenv(name);
-
-	return value == NULL || *value == 0 ? NULL : value;
-}
 
 static const char *
 either(const char *value, const char *otherwise)
@@ -32,8 +25,8 @@ has_given_dir(const struct cmd_server *s)
 	for (uint32_t i = 0; i < s->overrides; i++)
 		if (strstr(s->override[i], "log.dir") != NULL)
 			return true;
-	return variable("KAFKA_LOG_DIRS") != NULL || variable("KAFKA_LOG_DIR") != NULL
-	    || variable("KAFKA_METADATA_LOG_DIR") != NULL;
+	return host_variable("KAFKA_LOG_DIRS") != NULL || host_variable("KAFKA_LOG_DIR") != NULL
+	    || host_variable("KAFKA_METADATA_LOG_DIR") != NULL;
 }
 
 static bool
@@ -59,7 +52,7 @@ choose_bitnami_file(struct cmd_server *s)
 	if (path == NULL)
 		return true;
 	bool readable = cmd_props_load(&file, path, why, sizeof why);
-	bool unconfigured = variable("KAFKA_PROCESS_ROLES") == NULL && cmd_volume_is_empty(cmd_volume_usual_dir());
+	bool unconfigured = host_variable("KAFKA_PROCESS_ROLES") == NULL && cmd_volume_is_empty(cmd_volume_usual_dir());
 	bool fits = !readable || (cmd_props_get(&file, "process.roles") != NULL && keeps_data_on_bitnami_volume(&file));
 	cmd_props_free(&file);
 	if (!cmd_vars_need_bitnami(&s->vars) && !(unconfigured && fits && !has_given_dir(s))) {
@@ -147,10 +140,10 @@ cluster_variable(const struct cmd_server *s)
 	const char *chosen = NULL;
 
 	for (uint32_t i = 0; s->vars.bitnami && i < rk_countof(names); i++) {
-		const char *value = variable(names[i]);
+		const char *value = host_variable(names[i]);
 		if (value != NULL && chosen == NULL)
 			chosen = names[i];
-		else if (value != NULL && strcmp(value, variable(chosen)) != 0)
+		else if (value != NULL && strcmp(value, host_variable(chosen)) != 0)
 			rk_say(RK_WARN, "%s is ignored, because %s has another cluster ID: remove one", names[i], chosen);
 	}
 	return chosen != NULL ? chosen : names[0];
@@ -176,7 +169,7 @@ is_sole_controller(const struct conf *c)
 static const char *
 format_options(struct cmd_server *s)
 {
-	const char *given = variable("ROOKERY_FORMAT"), *initial = variable("KAFKA_INITIAL_CONTROLLERS");
+	const char *given = host_variable("ROOKERY_FORMAT"), *initial = host_variable("KAFKA_INITIAL_CONTROLLERS");
 
 	if (given != NULL || !s->vars.bitnami || !s->conf->is_controller || s->conf->voter_count > 0)
 		return given;
@@ -203,7 +196,7 @@ would_split_quorum(const struct conf *c, char **word, uint32_t words)
 int
 cmd_server_format(struct cmd_server *s, bool really)
 {
-	const char *name = cluster_variable(s), *cluster = variable(name), *more = format_options(s);
+	const char *name = cluster_variable(s), *cluster = host_variable(name), *more = format_options(s);
 	struct cmd_args a = {.spec = &cmd_storage_spec};
 	char **word = NULL;
 	uint32_t words = more == NULL ? 0 : cmd_split(&s->arena, more, ' ', &word);
@@ -253,7 +246,7 @@ cmd_server_format(struct cmd_server *s, bool really)
 int
 cmd_server_same_cluster(const struct cmd_server *s)
 {
-	const char *name = cluster_variable(s), *cluster = variable(name);
+	const char *name = cluster_variable(s), *cluster = host_variable(name);
 
 	if (cluster == NULL || strcmp(cluster, s->cluster_id) == 0)
 		return 0;

@@ -674,7 +674,7 @@ item_named(const char *list, const char *wanted)
 	struct rk_str name, rest;
 
 	while (next_item(&list, &name, &rest))
-		if (name.len == (int32_t)strlen(wanted) && strncasecmp(name.at, wanted, (size_t)name.len) == 0)
+		if (rk_str_is_nocase(name, wanted))
 			return rest;
 	return RK_STR_NULL;
 }
@@ -807,19 +807,13 @@ cmd_vars_read(struct cmd_vars *e, const struct cmd_props *file)
 	return e->errors == 0;
 }
 
-static bool
-in_key(char c)
-{
-	return isalnum((unsigned char)c) || c == '.' || c == '_' || c == '-';
-}
-
 const char *
 cmd_vars_blame(const struct cmd_vars *e, struct rk_str message, bool unset)
 {
 	const struct conf_row *first = NULL;
 
 	for (int32_t at = 0, end; at < message.len; at = end + 1) {
-		for (end = at; end < message.len && in_key(message.at[end]);)
+		for (end = at; end < message.len && rk_char_in(message.at[end], RK_ALNUM "._-");)
 			end++;
 		struct rk_str word = {message.at + at, end - at - (end > at && message.at[end - 1] == '.')};
 		const struct cmd_setting *s = find(e, word);

@@ -21,19 +21,10 @@ static const char *const default_policy[] = { "total.partitions.max=1000", "conf
 
 /* --- Options */
 
-static bool
-contains(const struct rk_str *list, int64_t count, struct rk_str item)
-{
-	while (count-- > 0)
-		if (rk_str_eq(list[count], item))
-			return true;
-	return false;
-}
-
 static void
 add(struct cmd_tenant_list *list, struct rk_str item)
 {
-	if (!contains(list->at, list->count, item))
+	if (!rk_str_in(item, list->at, list->count))
 		*(struct rk_str *)rk_mem_room((void **)&list->at, list->count++, &list->cap, sizeof item) = item;
 }
 
@@ -48,9 +39,9 @@ read_principals(struct cmd_tenant *s, const char *option, const char *type, stru
 		const char *why = tenant_principal_fault(principal);
 		if (why == NULL && to == &s->members && strchr(name, ',') != NULL && strchr(name, '=') == NULL)
 			why = "repeat the option for each name"; /* only distinguished names have commas */
-		if (to == &s->removed && !contains(s->current->principals.at, s->current->principals.len, principal))
+		if (to == &s->removed && !rk_str_in(principal, s->current->principals.at, s->current->principals.len))
 			why = "it is not a member; see --describe, or repeat the command without this option";
-		if (to == &s->members && contains(s->removed.at, s->removed.count, principal))
+		if (to == &s->members && rk_str_in(principal, s->removed.at, s->removed.count))
 			why = "the same command removes it";
 		if (why != NULL)
 			return FAIL("--%s '%.200s': %s", option, name, why);
@@ -68,7 +59,7 @@ read_members(struct cmd_tenant *s)
 	    || !read_principals(s, "remove-group", ACCESS_GROUP_TYPE, &s->removed))
 		return false;
 	for (int32_t i = 0; s->current != NULL && i < s->current->principals.len; i++)
-		if (!contains(s->removed.at, s->removed.count, s->current->principals.at[i]))
+		if (!rk_str_in(s->current->principals.at[i], s->removed.at, s->removed.count))
 			add(&s->members, s->current->principals.at[i]);
 	uint32_t kept = s->members.count;
 	if (!read_principals(s, "user", "User:", &s->members) || !read_principals(s, "group", ACCESS_GROUP_TYPE, &s->members))

@@ -19,14 +19,6 @@ has_char(struct rk_str s, char c)
 	return s.len > 0 && memchr(s.at, c, (size_t)s.len) != NULL;
 }
 
-static bool
-ends_with(struct rk_str s, const char *end)
-{
-	int32_t len = (int32_t)strlen(end);
-
-	return s.len >= len && memcmp(s.at + s.len - len, end, (size_t)len) == 0;
-}
-
 /* Ignores the case of the text. */
 static bool
 resembles(struct rk_str text, const char *word, uint32_t typos)
@@ -63,10 +55,10 @@ conf_topic_pattern_mistake(struct rk_str pattern, struct rk_arena *a)
 static bool
 is_prefix(struct rk_str pattern)
 {
-	if (ends_with(pattern, "\\.") || ends_with(pattern, "[.]"))
+	if (rk_str_has_suffix(pattern, rk_lit("\\.")) || rk_str_has_suffix(pattern, rk_lit("[.]")))
 		return true;
-	if (!is_plain(pattern) || !ends_with(pattern, "."))
-		return is_plain(pattern) && ends_with(pattern, "-");
+	if (!is_plain(pattern) || !rk_str_has_suffix(pattern, rk_lit(".")))
+		return is_plain(pattern) && rk_str_has_suffix(pattern, rk_lit("-"));
 	return pattern.len > 1 && !has_char(pattern, '\\') && strchr("._-", pattern.at[pattern.len - 2]) == NULL;
 }
 
@@ -134,7 +126,7 @@ of_member(struct rk_str member, struct rk_arena *a)
 	if (distinguished ? conf_has_quote_at_end((struct rk_str){ name.at, (int32_t)rk_min(name.len, 3) })
 	    : conf_has_quote_at_end(name))
 		return rk_lit("quotes are part of the name; remove them");
-	if (ends_with(name, ",") || (!distinguished && has_char(name, ',')))
+	if (rk_str_has_suffix(name, rk_lit(",")) || (!distinguished && has_char(name, ',')))
 		return rk_lit("a comma is part of the name; write each principal with its type, and separate them with semicolons");
 	if (!distinguished && has_char(name, '*') && name.len > 1)
 		return rk_lit("'*' is part of the name, not a wildcard; name each principal");
@@ -187,7 +179,7 @@ rule_of(struct conf_pair p)
 		if (name.len >= 0 && start < p.name.len && rk_str_is(rk_str_from(p.name, start), r->key))
 			return r;
 	}
-	if (ends_with(p.name, CONF_GROUPS_CLAIM ".delimiter"))
+	if (rk_str_has_suffix(p.name, rk_str_of(CONF_GROUPS_CLAIM ".delimiter")))
 		return &claim_delimiter;
 	return conf_user_group_name(p.name).len > 0 ? &group_members : NULL;
 }

@@ -4,18 +4,6 @@
 #include "base/join.h"
 #include "src/config/mirror.h"
 
-static bool
-is_in(char c, const char *chars)
-{
-	return c != '\0' && strchr(chars, c) != NULL;
-}
-
-static bool
-is_alphanumeric(char c)
-{
-	return (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z');
-}
-
 static char
 char_at(struct rk_str s, int32_t i)
 {
@@ -62,7 +50,7 @@ int32_t
 conf_comment_start(struct rk_str s)
 {
 	for (int32_t i = 0; i < s.len; i++)
-		if ((i == 0 || is_in(s.at[i - 1], " \t")) && (s.at[i] == '#' || (s.at[i] == '/' && char_at(s, i + 1) == '/')))
+		if ((i == 0 || rk_char_in(s.at[i - 1], " \t")) && (s.at[i] == '#' || (s.at[i] == '/' && char_at(s, i + 1) == '/')))
 			return i;
 	return -1;
 }
@@ -72,7 +60,7 @@ static bool
 is_free_spacing(struct rk_str s)
 {
 	for (int32_t i = 0; i + 2 < s.len; i++)
-		for (int32_t k = i + 2; s.at[i] == '(' && s.at[i + 1] == '?' && is_alphanumeric(char_at(s, k)); k++)
+		for (int32_t k = i + 2; s.at[i] == '(' && s.at[i + 1] == '?' && rk_char_in(char_at(s, k), RK_ALNUM); k++)
 			if (s.at[k] == 'x')
 				return true;
 	return false;
@@ -89,7 +77,7 @@ conf_patterns_intended(struct rk_str list, const char *separator, struct rk_aren
 		return list;
 	/* What follows a separator in a comment may be further patterns, of lines that were joined. */
 	for (int32_t i = comment; i >= 0 && i < whole.len; i++)
-		if (is_in(whole.at[i], ",|;\n"))
+		if (rk_char_in(whole.at[i], ",|;\n"))
 			return list;
 	rest.len = comment < 0 ? rest.len : comment;
 	rest = unquote(rk_str_trim(rest));
@@ -106,7 +94,7 @@ conf_patterns_intended(struct rk_str list, const char *separator, struct rk_aren
 static int32_t
 after_any(struct rk_str s, int32_t i, const char *ends)
 {
-	while (i < s.len && !is_in(s.at[i++], ends))
+	while (i < s.len && !rk_char_in(s.at[i++], ends))
 		continue;
 	return i;
 }
@@ -137,7 +125,7 @@ after_element(struct rk_str s, int32_t i, int32_t *literal)
 		const char *end = memmem(s.at + i, (size_t)(s.len - i), "\\E", 2);
 		return end == NULL ? s.len : (int32_t)(end - s.at) + 2;
 	}
-	if (c == '\\' ? next != '\0' && !is_alphanumeric(next) : !is_in(c, ".*+?|()^$"))
+	if (c == '\\' ? next != '\0' && !rk_char_in(next, RK_ALNUM) : !rk_char_in(c, ".*+?|()^$"))
 		*literal = i + (c == '\\');
 	return i + 1 + (c == '\\');
 }
@@ -174,10 +162,10 @@ conf_pattern_mistake(struct rk_str s, bool for_topics, struct rk_arena *a)
 		if (literal < 0)
 			continue;
 		char c = s.at[literal], next = char_at(s, i);
-		bool leading_underscores = c == '_' && (literal == 0 || is_in(s.at[literal - 1], "^(|"));
-		if (next == '*' && ((is_in(c, "._-:") && !leading_underscores) || i + 1 == s.len || s.at[i + 1] == '|'))
+		bool leading_underscores = c == '_' && (literal == 0 || rk_char_in(s.at[literal - 1], "^(|"));
+		if (next == '*' && ((rk_char_in(c, "._-:") && !leading_underscores) || i + 1 == s.len || s.at[i + 1] == '|'))
 			return rk_lit("in a regular expression, '*' only repeats the character before it; write .* for any text");
-		if (for_topics && !is_alphanumeric(c) && !is_in(c, "._-") && !is_in(next, "?*"))
+		if (for_topics && !rk_char_in(c, RK_ALNUM) && !rk_char_in(c, "._-") && !rk_char_in(next, "?*"))
 			return foreign_character(rk_str_from(s, literal), a);
 	}
 	return RK_STR_NULL;

@@ -32,8 +32,7 @@ conf_user_group_name(struct rk_str key)
 static bool
 is_word(struct rk_str text, const char *word)
 {
-	text = rk_str_trim(text);
-	return text.len == (int32_t)strlen(word) && strncasecmp(text.at, word, strlen(word)) == 0;
+	return rk_str_is_nocase(rk_str_trim(text), word);
 }
 
 bool

@@ -18,19 +18,14 @@ prefix_of(const struct conf *c, const char *key)
 						     : c->remote_log_storage_manager_impl_prefix;
 }
 
-static const char *
-after(const char *name, const char *prefix)
-{
-	return conf_begins(rk_str_of(name), prefix) ? name + strlen(prefix) : NULL;
-}
-
 /* NULL: the name has neither prefix. */
 static const char *
 key_of(const struct conf *c, const char *name)
 {
-	const char *key = after(name, c->remote_log_metadata_manager_impl_prefix);
+	const char *key = rk_after_prefix(name, c->remote_log_metadata_manager_impl_prefix);
 
-	return key != NULL && after(key, METADATA) != NULL ? key : after(name, c->remote_log_storage_manager_impl_prefix);
+	return key != NULL && rk_after_prefix(key, METADATA) != NULL ? key
+	    : rk_after_prefix(name, c->remote_log_storage_manager_impl_prefix);
 }
 
 static const struct conf_row *
@@ -102,7 +97,7 @@ conf_store(const struct conf *c)
 	if (class == NULL)
 		return conf_rsm(c, "storage.s3.bucket.name") != NULL ? CONF_S3_STORE
 		    : conf_rsm(c, "storage.root") != NULL ? CONF_DIRECTORY_STORE : CONF_NO_STORE;
-	struct rk_str name = rk_str_of(after(class, "io.aiven.kafka.tieredstorage.storage."));
+	struct rk_str name = rk_str_of(rk_after_prefix(class, "io.aiven.kafka.tieredstorage.storage."));
 	return rk_str_is(name, "s3.S3Storage") ? CONF_S3_STORE
 	    : rk_str_is(name, "filesystem.FileSystemStorage") ? CONF_DIRECTORY_STORE : CONF_FOREIGN_STORE;
 }
@@ -135,9 +130,9 @@ has_no_effect(const char *key)
 		"storage.aws.checksum.check.enabled" };
 
 	for (size_t i = 0; i < rk_countof(start); i++)
-		if (after(key, start[i]) != NULL)
+		if (rk_after_prefix(key, start[i]) != NULL)
 			return true;
-	return after(key, METADATA) != NULL && after(key, METADATA "topic.") == NULL;
+	return rk_after_prefix(key, METADATA) != NULL && rk_after_prefix(key, METADATA "topic.") == NULL;
 }
 
 static void
@@ -168,7 +163,8 @@ conf_remote_check_values(const struct conf *c, struct conf_notes *n)
 
 	for (const struct conf_extra *e = c->extra; e != NULL; e = e->next) {
 		const char *key = key_of(c, e->name);
-		if (key == NULL || e->slot.file == NULL || e->slot.file[0] == '\0' || after(key, "encryption.key.pairs.") != NULL)
+		if (key == NULL || e->slot.file == NULL || e->slot.file[0] == '\0'
+		    || rk_after_prefix(key, "encryption.key.pairs.") != NULL)
 			continue;
 		if (has_no_effect(key))
 			rk_join_add(&idle, rk_str_of(e->name));

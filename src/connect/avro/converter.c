@@ -309,7 +309,7 @@ create(const struct connect_plugin *plugin, const struct connect_config *k, stru
 		return NULL;
 	}
 	v->cache = CONNECT_ARENA;
-	v->is_key = connect_after_prefix(k->prefix, "key.converter.") != NULL;
+	v->is_key = rk_after_prefix(k->prefix, "key.converter.") != NULL;
 	v->strategy = connect_config_choice(k, v->is_key ? "key.subject.name.strategy" : "value.subject.name.strategy");
 	v->flags = (registers ? HOST_REGISTRY_REGISTER : 0)
 	    | (connect_config_true(k, "normalize.schemas") ? HOST_REGISTRY_NORMALIZE : 0);

@@ -286,7 +286,7 @@ put_properties(struct describer *d, const struct connect_schema *s)
 		put_metadata(d, s);
 	put_property(d->out, "logicalType", logical_types[s->logical]);
 	for (uint32_t i = 0; i < s->parameter_count; i++)
-		if (connect_after_prefix(s->parameters[i].name, "avro") != NULL)
+		if (rk_after_prefix(s->parameters[i].name, "avro") != NULL)
 			put_property(d->out, s->parameters[i].name, s->parameters[i].value);
 	connect_put_char(d->out, '}');
 	return true;
@@ -348,7 +348,7 @@ put_enum(struct describer *d, const struct connect_schema *s, const char *name)
 	put_property(d->out, "doc", parameter(d, s, "enum.doc.", name));
 	connect_put_array(d->out, "symbols");
 	for (uint32_t i = 0; i < s->parameter_count; i++) {
-		const char *symbol = connect_after_prefix(s->parameters[i].name, CONNECT_AVRO_ENUM ".");
+		const char *symbol = rk_after_prefix(s->parameters[i].name, CONNECT_AVRO_ENUM ".");
 		if (symbol != NULL) {
 			connect_put_comma(d->out);
 			put_string(d->out, rk_str_of(symbol), false);

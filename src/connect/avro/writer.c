@@ -27,7 +27,7 @@ unit_of(const struct connect_schema *s)
 		{ "NanoTime", "time-nanos" }, { "Timestamp", "timestamp-millis" }, { "MicroTimestamp", "timestamp-micros" },
 		{ "NanoTimestamp", "timestamp-nanos" } };
 
-	if (s->logical == CONNECT_PLAIN && connect_after_prefix(s->name, "io.debezium.time.") == NULL)
+	if (s->logical == CONNECT_PLAIN && rk_after_prefix(s->name, "io.debezium.time.") == NULL)
 		return NULL;
 	for (uint32_t i = 0; i < rk_countof(units); i++)
 		if (strcmp(rk_avro_simple_name(s->name), units[i][0]) == 0)
@@ -41,7 +41,7 @@ fits(const struct connect_schema *s, const struct rk_avro_type *t)
 {
 	const char *unit = unit_of(s), *logical_type = rk_json_text(t->json, "logicalType").at;
 
-	if (unit != NULL && logical_type != NULL && !connect_has_suffix(logical_type, unit))
+	if (unit != NULL && logical_type != NULL && !rk_str_has_suffix(rk_str_of(logical_type), rk_str_of(unit)))
 		return false;
 	switch (t->kind) {
 	case RK_AVRO_BOOLEAN: return s->type == CONNECT_BOOLEAN;

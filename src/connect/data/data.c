@@ -255,15 +255,6 @@ connect_map_put(struct connect_value *map, const char *key, struct connect_value
 	map->items[2 * i + 1] = v;
 }
 
-void
-connect_map_remove(struct connect_value *map, const char *key)
-{
-	uint32_t i = find_pair(*map, key);
-
-	if (i < map->count)
-		memmove(map->items + 2 * i, map->items + 2 * i + 2, 2 * (size_t)(--map->count - i) * sizeof *map->items);
-}
-
 bool
 connect_value_equal(struct connect_value a, struct connect_value b)
 {

@@ -170,10 +170,9 @@ struct connect_value connect_container(struct rk_arena *, enum connect_type arra
 struct connect_value connect_field(struct connect_value, uint32_t index, bool use_default);
 /* A member of a struct or a map. False: there is none, or the value is neither. */
 bool connect_member(struct connect_value, const char *name, bool use_default, struct connect_datum *);
-/* A copy of a map with room for more pairs, and the two operations on such a copy. */
+/* A copy of a map with room for more pairs, and the way to add a pair to such a copy. */
 struct connect_value connect_map_copy(struct rk_arena *, struct connect_value map, uint32_t more);
 void connect_map_put(struct connect_value *map, const char *key, struct connect_value);
-void connect_map_remove(struct connect_value *map, const char *key);
 bool connect_value_equal(struct connect_value, struct connect_value);
 /* The type of the values of a schema, which differs from the schema's for logical types. */
 enum connect_type connect_value_type(const struct connect_schema *);

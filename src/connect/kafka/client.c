@@ -26,8 +26,8 @@ connect_is_java_client_key(const char *key)
 	};
 
 	return connect_list_find((struct connect_list){ names, rk_countof(names) }, rk_str_of(key)) >= 0
-	    || connect_after_prefix(key, "ssl.keystore.") != NULL || connect_after_prefix(key, "ssl.truststore.") != NULL
-	    || connect_after_prefix(key, "sasl.oauthbearer.") != NULL;
+	    || rk_after_prefix(key, "ssl.keystore.") != NULL || rk_after_prefix(key, "ssl.truststore.") != NULL
+	    || rk_after_prefix(key, "sasl.oauthbearer.") != NULL;
 }
 
 /* For values that cmd_rd_conf accepts, but that fail later or are ignored: the advice. NULL: it is supported. */
@@ -36,11 +36,11 @@ why_unsupported(const char *key, const char *value)
 {
 	static const char *names[] = { "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "GSSAPI", "OAUTHBEARER" };
 	struct connect_list mechanisms = { names, rk_countof(names) };
-	bool is_class = (connect_after_prefix(key, "sasl.") != NULL && connect_has_suffix(key, ".class"))
+	bool is_class = (rk_after_prefix(key, "sasl.") != NULL && connect_has_suffix(key, ".class"))
 	    || strcmp(key, "ssl.engine.factory.class") == 0 || strcmp(key, "security.providers") == 0;
 
 	if (is_class && *value != '\0'
-	    && (connect_after_prefix(value, "org.apache.kafka.common.security.") == NULL
+	    && (rk_after_prefix(value, "org.apache.kafka.common.security.") == NULL
 	        || strstr(value, "JwtBearer") != NULL || strstr(value, "Unsecured") != NULL))
 		return "It cannot load Java classes.";
 	if (strcmp(key, "sasl.mechanism") == 0 && connect_list_find(mechanisms, rk_str_of(value)) < 0)
@@ -48,7 +48,7 @@ why_unsupported(const char *key, const char *value)
 	if (strcmp(key, "partition.assignment.strategy") == 0 && strcasestr(value, "Range") == NULL
 	    && strcasestr(value, "RoundRobin") == NULL && strcasestr(value, "Cooperative") == NULL)
 		return "Use RangeAssignor, RoundRobinAssignor or CooperativeStickyAssignor.";
-	if (strcmp(key, "auto.offset.reset") == 0 && connect_after_prefix(value, "by_duration") != NULL)
+	if (strcmp(key, "auto.offset.reset") == 0 && rk_after_prefix(value, "by_duration") != NULL)
 		return "Use earliest, latest or none.";
 	return NULL;
 }

@@ -15,15 +15,6 @@
 #define END_OF_BLOCK "x"
 
 static bool
-take(struct rk_str *rest, struct rk_str prefix)
-{
-	if (!rk_str_has_prefix(*rest, prefix))
-		return false;
-	*rest = rk_str_from(*rest, prefix.len);
-	return true;
-}
-
-static bool
 take_int(struct rk_str *rest, int32_t *n)
 {
 	if (rest->len < 4)
@@ -37,9 +28,9 @@ static bool
 take_array(struct rk_str *rest, struct rk_str *bytes)
 {
 	*bytes = RK_STR_NULL;
-	if (take(rest, rk_lit(NULL_OBJECT)))
+	if (rk_str_skip(rest, rk_lit(NULL_OBJECT)))
 		return true;
-	if (!(take(rest, rk_lit(FIRST_ARRAY)) || take(rest, rk_lit(NEXT_ARRAY))) || !take_int(rest, &bytes->len)
+	if (!(rk_str_skip(rest, rk_lit(FIRST_ARRAY)) || rk_str_skip(rest, rk_lit(NEXT_ARRAY))) || !take_int(rest, &bytes->len)
 	    || bytes->len > rest->len)
 		return false;
 	bytes->at = rest->at;
@@ -53,8 +44,8 @@ connect_java_map_read(struct rk_str rest, struct rk_arena *a, struct connect_ent
 	int32_t ignored, size;
 
 	*all = (struct connect_entries){ 0 };
-	if (!take(&rest, rk_lit(HEADER)) || !take_int(&rest, &ignored) || !take_int(&rest, &ignored)
-	    || !take(&rest, rk_lit(BLOCK_OF_8)) || !take_int(&rest, &ignored) || !take_int(&rest, &size))
+	if (!rk_str_skip(&rest, rk_lit(HEADER)) || !take_int(&rest, &ignored) || !take_int(&rest, &ignored)
+	    || !rk_str_skip(&rest, rk_lit(BLOCK_OF_8)) || !take_int(&rest, &ignored) || !take_int(&rest, &size))
 		return false;
 	for (int32_t i = 0; i < size; i++) {
 		struct connect_entry e = { 0 };

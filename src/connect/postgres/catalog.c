@@ -14,7 +14,7 @@ oid_at(const PGresult *r, int row, int column)
 bool
 connect_pg_is_signal_table(const struct connect_pg_source *src, const char *schema, const char *table)
 {
-	const char *rest = src->options.signal_table == NULL ? NULL : connect_after_prefix(src->options.signal_table, schema);
+	const char *rest = src->options.signal_table == NULL ? NULL : rk_after_prefix(src->options.signal_table, schema);
 
 	return rest != NULL && *rest == '.' && strcmp(rest + 1, table) == 0;
 }

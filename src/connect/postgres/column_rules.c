@@ -33,13 +33,13 @@ read_length(const char *text, int64_t most, struct connect_pg_rule *r)
 static bool
 read_hash(const char *text, struct rk_arena *a, struct connect_pg_rule *r)
 {
-	const char *v2 = connect_after_prefix(text, "v2.");
+	const char *v2 = rk_after_prefix(text, "v2.");
 	uint8_t digest[HOST_DIGEST_MAX];
 
 	text = v2 != NULL ? v2 : text;
 	r->kind = v2 != NULL ? HASH_V2 : HASH;
 	r->algorithm = connect_print(a, "%.*s", (int)strcspn(text, "."), text);
-	r->text = rk_str_of(connect_after_prefix(text + strlen(r->algorithm), ".with.salt."));
+	r->text = rk_str_of(rk_after_prefix(text + strlen(r->algorithm), ".with.salt."));
 	return r->text.len > 0 && host_digest(r->algorithm, r->text, digest) > 0;
 }
 
@@ -49,20 +49,20 @@ read_key(const char *key, struct rk_arena *a, struct connect_pg_rule *r)
 {
 	const char *rest;
 
-	if ((rest = connect_after_prefix(key, "column.truncate.to.")) != NULL) {
+	if ((rest = rk_after_prefix(key, "column.truncate.to.")) != NULL) {
 		r->kind = TRUNCATE;
 		return read_length(rest, INT32_MAX, r);
 	}
-	if ((rest = connect_after_prefix(key, "column.mask.with.")) != NULL && read_length(rest, MASK_CHARS_MAX, r)) {
+	if ((rest = rk_after_prefix(key, "column.mask.with.")) != NULL && read_length(rest, MASK_CHARS_MAX, r)) {
 		r->kind = MASK;
 		r->text = (struct rk_str){ memset(connect_alloc(a, (size_t)r->length + 1, 1), '*', (size_t)r->length), r->length };
 		return true;
 	}
-	if ((rest = connect_after_prefix(key, "column.mask.hash.")) != NULL)
+	if ((rest = rk_after_prefix(key, "column.mask.hash.")) != NULL)
 		return read_hash(rest, a, r);
 	if (strcmp(key, "column.propagate.source.type") == 0 || strcmp(key, "datatype.propagate.source.type") == 0)
 		r->kind = *key == 'c' ? DESCRIBE : DESCRIBE_TYPE;
-	return connect_after_prefix(key, "column.mask.") == NULL && connect_after_prefix(key, "column.truncate.") == NULL;
+	return rk_after_prefix(key, "column.mask.") == NULL && rk_after_prefix(key, "column.truncate.") == NULL;
 }
 
 /* The messages leave out the rest of a key, which may have the salt. */

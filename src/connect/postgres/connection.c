@@ -37,7 +37,7 @@ await_socket(struct connect_pg *pg, bool in, bool out, int64_t until_ms)
 static bool
 has_code(const char *sqlstate, const char *const *prefixes)
 {
-	while (*prefixes != NULL && connect_after_prefix(sqlstate, *prefixes) == NULL)
+	while (*prefixes != NULL && rk_after_prefix(sqlstate, *prefixes) == NULL)
 		prefixes++;
 	return *prefixes != NULL;
 }
@@ -103,7 +103,7 @@ fail_to_connect(struct connect_pg *pg, bool has_broken_handshake)
 		return connect_fatal(pg->error,
 		    "%s. Give the connector a password. It cannot use the worker's own, except through a config provider",
 		    pg->error->text);
-	if (is_refused && connect_has_suffix(PQpass(pg->conn), " "))
+	if (is_refused && rk_str_has_suffix(rk_str_of(PQpass(pg->conn)), rk_lit(" ")))
 		connect_wrap(pg->error, "The password ends in a space, which may be a mistake");
 	return false;
 }

@@ -59,7 +59,7 @@ connect_pg_lineage_open(struct connect_pg_source *src, const struct connect_conn
 		.dropped_lsn = lsn };
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++)
 		for (uint32_t i = 0; i < rk_countof(keys); i++)
-			if (p->value != NULL && connect_after_prefix(p->key, keys[i]) != NULL)
+			if (p->value != NULL && rk_after_prefix(p->key, keys[i]) != NULL)
 				l->rules_crc += rk_crc32c(i, p->value, strlen(p->value));
 	struct rk_str text = offset == NULL ? RK_STR_NULL : rk_json_text(offset, MATCHED);
 	if (text.len <= 0 || strtoul(connect_copy(src->arena, text), &rest, 10) != l->rules_crc)
@@ -110,7 +110,7 @@ bool
 connect_pg_filter_table(struct connect_pg_source *src, const struct connect_pg_table_name *t,
     enum connect_pg_capture *capture)
 {
-	bool is_built_in = *t->schema == '\0' || connect_after_prefix(t->schema, "pg_") != NULL
+	bool is_built_in = *t->schema == '\0' || rk_after_prefix(t->schema, "pg_") != NULL
 	    || strcmp(t->schema, "information_schema") == 0 || strcmp(t->name, "spatial_ref_sys") == 0;
 	bool is_signal_table = !is_built_in && connect_pg_is_signal_table(src, t->schema, t->name);
 

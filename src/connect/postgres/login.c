@@ -76,7 +76,7 @@ connect_pg_login_read(struct connect_pg_options *o, struct connect_connector *c)
 	read_tls(o, c);
 	connect_pg_complete_login(c, to, "database.sslkey");
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++) {
-		const char *name = connect_after_prefix(p->key, "driver.");
+		const char *name = rk_after_prefix(p->key, "driver.");
 		if (name != NULL && rk_str_trim(rk_str_of(p->value)).len > 0 && !is_property(name))
 			connect_problem(&c->problems, p->key, "The configuration %.200s is not supported by rookery.", p->key);
 	}

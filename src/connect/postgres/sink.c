@@ -83,7 +83,7 @@ never_fits(const struct sink *k, const struct connect_pg_cell *c)
 		return type == CONNECT_BOOLEAN || type == CONNECT_BYTES || type == CONNECT_DATE
 		    || (type == CONNECT_STRING && connect_schema_is(c->datum.schema, "io.debezium.data.Uuid"));
 	return (c->traits & CONNECT_PG_TIME_COLUMN) && connect_is_integer(type) && !k->target.options.is_debezium
-	    && connect_after_prefix(c->datum.schema->name, "io.debezium.time.") != NULL;
+	    && rk_after_prefix(c->datum.schema->name, "io.debezium.time.") != NULL;
 }
 
 static bool

@@ -118,7 +118,7 @@ static void
 read_url(struct connect_pg_sink_options *o, struct connect_connector *c)
 {
 	struct rk_arena *a = &c->arena;
-	const char *rest = connect_after_prefix(connect_config_text(&c->config, "connection.url"), "jdbc:postgresql://");
+	const char *rest = rk_after_prefix(connect_config_text(&c->config, "connection.url"), "jdbc:postgresql://");
 	size_t hosts = rest == NULL ? 0 : strcspn(rest, "/?"), end = rest == NULL ? 0 : strcspn(rest, "?");
 
 	if (rest == NULL || !read_hosts(&o->connection, a, connect_print(a, "%.*s", (int)hosts, rest))) {

@@ -45,7 +45,7 @@ connect_pg_target_check_claim(struct connect_pg_target *t, struct connect_probe 
 	    "FROM pg_catalog.pg_class WHERE oid = to_regclass($1)",
 	    (const char *[]){ row->table, NULL });
 	const char *name = connect_pg_last_part(row->full_name),
-	           *claimed = PQntuples(r) == 1 ? connect_after_prefix(PQgetvalue(r, 0, 0), CONNECT_PG_CLAIM) : NULL;
+	           *claimed = PQntuples(r) == 1 ? rk_after_prefix(PQgetvalue(r, 0, 0), CONNECT_PG_CLAIM) : NULL;
 
 	*can_claim = PQntuples(r) == 1 && PQgetisnull(r, 0, 0) && *PQgetvalue(r, 0, 1) == 't'
 	    && strlen(name) >= CONNECT_PG_NAME_BYTES;

@@ -59,7 +59,7 @@ put_placeholder(const struct builder *b, const char *text, struct connect_buffer
 {
 	const char *end = strchr(text, '}'),
 	           *key = end == NULL ? "" : connect_print(b->arena, "%.*s", (int)(end - text), text);
-	const char *field = b->options->is_debezium ? connect_after_prefix(key, "source.") : NULL;
+	const char *field = b->options->is_debezium ? rk_after_prefix(key, "source.") : NULL;
 	struct connect_datum d = { NULL, connect_string(b->record->topic) };
 	size_t start = name->len;
 

@@ -46,7 +46,7 @@ static const struct logical debezium_types[] = {
 static const struct logical *
 logical_of(const struct connect_schema *s, bool is_debezium)
 {
-	const char *name = is_debezium && s != NULL ? connect_after_prefix(s->name, "io.debezium.") : NULL;
+	const char *name = is_debezium && s != NULL ? rk_after_prefix(s->name, "io.debezium.") : NULL;
 
 	for (uint32_t i = 0; name != NULL && i < rk_countof(debezium_types); i++)
 		if (s->type == debezium_types[i].type && strcmp(name, debezium_types[i].name) == 0)

@@ -209,10 +209,10 @@ check_names(const struct connect_pg_options *o, struct connect_connector *c)
 	if (len == 0 || len > 63 || strspn(o->slot, "abcdefghijklmnopqrstuvwxyz0123456789_") != len)
 		connect_config_invalid(&c->config, &c->problems, "slot.name",
 		    "It must have 1 to 63 lower-case letters, digits or underscores");
-	if (o->prefix[strspn(o->prefix, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-")] != '\0')
+	if (o->prefix[strspn(o->prefix, RK_ALNUM "._-")] != '\0')
 		connect_config_invalid(&c->config, &c->problems, "topic.prefix",
 		    "It may only have letters, digits, dots, underscores and hyphens");
-	if (connect_after_prefix(o->modes.placeholder.at, "hex:") != NULL)
+	if (rk_after_prefix(o->modes.placeholder.at, "hex:") != NULL)
 		connect_config_invalid(&c->config, &c->problems, "unavailable.value.placeholder", "The form hex: is not supported");
 }
 
@@ -234,7 +234,7 @@ read_identity(struct connect_pg_identity *id, struct connect_connector *c, const
 
 	if (parts.count != 2)
 		return false;
-	const char *value = folded(&c->arena, parts.at[1]), *index = connect_after_prefix(value, "index ");
+	const char *value = folded(&c->arena, parts.at[1]), *index = rk_after_prefix(value, "index ");
 	*id = (struct connect_pg_identity){ read_patterns(c, key, parts.at[0]), *value, index,
 		index == NULL ? parts.at[1] : connect_print(&c->arena, "USING INDEX %s", connect_pg_name(&c->arena, index)) };
 	return index != NULL || strcmp(value, "default") == 0 || strcmp(value, "full") == 0 || strcmp(value, "nothing") == 0;

@@ -480,15 +480,6 @@ take_item(struct rk_str *text, char **to)
 	return !is_quoted && rk_str_is(item, "NULL") ? RK_STR_NULL : item;
 }
 
-static bool
-take_text(struct rk_str *text, struct rk_str prefix)
-{
-	bool has = rk_str_has_prefix(*text, prefix);
-
-	*text = rk_str_from(*text, has ? prefix.len : 0);
-	return has;
-}
-
 /* The items are keys and values in turn. */
 static struct connect_value
 hstore_value(const struct connect_pg_codec *c, struct connect_value *items, uint32_t count, struct rk_arena *a)
@@ -536,9 +527,9 @@ decode_hstore(const struct connect_pg_codec *c, struct rk_str text, struct rk_ar
 	struct connect_value *items = NULL;
 	uint32_t count = 0;
 
-	for (; text.len > 0; take_text(&text, rk_lit(", "))) {
+	for (; text.len > 0; rk_str_skip(&text, rk_lit(", "))) {
 		connect_append(a, items, count) = connect_string(take_item(&text, &to));
-		if (items[count - 1].type == CONNECT_NULL || !take_text(&text, rk_lit("=>")))
+		if (items[count - 1].type == CONNECT_NULL || !rk_str_skip(&text, rk_lit("=>")))
 			return false;
 		connect_append(a, items, count) = connect_string(take_item(&text, &to));
 	}
@@ -684,10 +675,10 @@ static struct rk_str
 default_text(const struct connect_pg_codec *c, const char *expression, struct rk_arena *a)
 {
 	const char *word = expression + (*expression == '('), *p = expression + strspn(expression, "(B");
-	size_t len = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
+	size_t len = strspn(word, RK_ALNUM "_.");
 
-	if ((len > 0 && word[len] == '(') || connect_after_prefix(expression, "CURRENT_") != NULL
-	    || connect_after_prefix(expression, "LOCALTIME") != NULL)
+	if ((len > 0 && word[len] == '(') || rk_after_prefix(expression, "CURRENT_") != NULL
+	    || rk_after_prefix(expression, "LOCALTIME") != NULL)
 		return rk_str_of(c->mapping->empty);
 	if (strchr(expression, '\'') == NULL) {
 		bool is_constant = (*expression >= '0' && *expression <= '9') || strcmp(expression, "true") == 0

@@ -249,7 +249,7 @@ location_of(struct connect_call *call)
 	    call->exchange->host != NULL ? call->exchange->host : call->worker->id);
 	for (const char *p = call->name; *p != '\0'; p++)
 		connect_put_format(&b,
-		    strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~", *p) ? "%c" : "%%%02X",
+		    strchr(RK_ALNUM "-._~", *p) ? "%c" : "%%%02X",
 		    (uint8_t)*p);
 	return connect_buffer_finish(&b, call->arena).at;
 }
@@ -348,7 +348,7 @@ topic_entries(struct connect_call *call)
 
 	all.count = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		const char *name = connect_after_prefix(strchr(all.at[i].key.at, ':'), ":connector-");
+		const char *name = rk_after_prefix(strchr(all.at[i].key.at, ':'), ":connector-");
 		if (name != NULL && strcmp(name, call->name) == 0)
 			all.at[all.count++] = (struct connect_entry){ all.at[i].key, RK_STR_NULL, 0 };
 	}

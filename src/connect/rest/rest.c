@@ -149,7 +149,7 @@ matches(struct connect_call *call, const char *pattern)
 static bool
 is_enabled(const struct connect_call *call, const struct route *r)
 {
-	return connect_after_prefix(r->path, "admin/") == NULL
+	return rk_after_prefix(r->path, "admin/") == NULL
 	    || cmd_props_get(&call->worker->settings->props, "admin.listeners") == NULL;
 }
 
@@ -226,7 +226,7 @@ tls_value(const void *arg, const char *key)
 
 	snprintf(prefixed, sizeof prefixed, "listeners.https.%s", key);
 	for (uint32_t i = 0; i < props->count; i++)
-		if (connect_after_prefix(props->at[i].key, "listeners.https.") != NULL)
+		if (rk_after_prefix(props->at[i].key, "listeners.https.") != NULL)
 			return cmd_props_get(props, prefixed);
 	return cmd_props_get(props, key);
 }

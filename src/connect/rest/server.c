@@ -65,7 +65,7 @@ is_logger(const char *name)
 	struct connect_list names = connect_logger_names();
 
 	for (uint32_t i = 0; i < names.count; i++) {
-		const char *rest = connect_after_prefix(name, names.at[i]);
+		const char *rest = rk_after_prefix(name, names.at[i]);
 		if (rest != NULL && (*rest == '\0' || *rest == '.'))
 			return true;
 	}

@@ -74,7 +74,7 @@ check_store_paths(struct connect_connector *c, const char *prefix)
 	struct connect_error e;
 
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++) {
-		if (connect_after_prefix(p->key, prefix) == NULL || !connect_has_suffix(p->key, "store.location"))
+		if (rk_after_prefix(p->key, prefix) == NULL || !connect_has_suffix(p->key, "store.location"))
 			continue;
 		const char *path = connect_copy(&c->arena, rk_str_trim(rk_str_of(p->value)));
 		if (*path != '\0' && !connect_allowed_path(c->settings->allowed_paths, &c->arena, path, &e))
@@ -164,7 +164,7 @@ is_credential(const char *key)
 		"sasl.oauthbearer.assertion.", "sasl.oauthbearer.config" };
 
 	for (uint32_t i = 0; i < rk_countof(prefixes); i++)
-		if (connect_after_prefix(key, prefixes[i]) != NULL)
+		if (rk_after_prefix(key, prefixes[i]) != NULL)
 			return true;
 	return false;
 }
@@ -204,7 +204,7 @@ check_overrides(struct connect_connector *c)
 
 	for (uint32_t i = 0; i < c->props.count; i++)
 		for (uint32_t k = 0; k < rk_countof(prefixes); k++) {
-			const char *client_key = connect_after_prefix(c->props.at[i].key, prefixes[k]);
+			const char *client_key = rk_after_prefix(c->props.at[i].key, prefixes[k]);
 			if (client_key != NULL)
 				check_override(c, c->props.at[i].key, client_key, c->props.at[i].value);
 		}
@@ -243,7 +243,7 @@ check_source(struct connect_connector *c)
 		connect_problem(&c->problems, "exactly.once.support",
 		    "This worker does not have exactly-once source support enabled.");
 	for (uint32_t i = 0; i < c->props.count; i++)
-		creates |= connect_after_prefix(c->props.at[i].key, "topic.creation.") != NULL;
+		creates |= rk_after_prefix(c->props.at[i].key, "topic.creation.") != NULL;
 	if (!creates || !connect_config_true(&worker, "topic.creation.enable"))
 		return;
 	if (groups.count > CREATION_GROUPS_MAX)
@@ -470,7 +470,7 @@ apply_group(const struct connect_connector *c, const struct connect_creation_gro
 	int64_t n;
 
 	for (uint32_t i = 0; i < c->props.count; i++) {
-		const char *key = connect_after_prefix(c->props.at[i].key, g->prefix), *value = c->props.at[i].value;
+		const char *key = rk_after_prefix(c->props.at[i].key, g->prefix), *value = c->props.at[i].value;
 		if (key == NULL || strcmp(key, "include") == 0 || strcmp(key, "exclude") == 0)
 			continue;
 		int32_t *count = strcmp(key, "partitions") == 0 ? &t->partitions

@@ -61,7 +61,7 @@ static bool
 may_reroute(const struct connect_connector *c)
 {
 	for (const struct cmd_prop *p = c->props.at; p < c->props.at + c->props.count; p++)
-		if (connect_after_prefix(p->key, "transforms.") != NULL
+		if (rk_after_prefix(p->key, "transforms.") != NULL
 		    && (connect_has_suffix(p->key, ".route.by.field")
 		        || (connect_has_suffix(p->key, ".type") && (strstr(p->value, "Router") || strstr(p->value, "Filter")))))
 			return true;

@@ -157,10 +157,7 @@ start_producer(struct source *src)
 static bool
 is_topic_name(struct rk_str name)
 {
-	for (int32_t i = 0; i < name.len; i++)
-		if (name.at[i] == '\0' || !strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-", name.at[i]))
-			return false;
-	return name.len > 0 && name.len <= 249;
+	return name.len > 0 && name.len <= 249 && rk_str_has_only(name, RK_ALNUM "._-");
 }
 
 static struct topic *

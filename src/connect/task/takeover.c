@@ -24,7 +24,7 @@ previous_releases(const struct connect_probe *p)
 {
 	char *rest;
 
-	if (p->previous_version != NULL && connect_after_prefix(p->connector->plugin->name, "io.debezium.") != NULL) {
+	if (p->previous_version != NULL && rk_after_prefix(p->connector->plugin->name, "io.debezium.") != NULL) {
 		long major = strtol(p->previous_version, &rest, 10), minor = *rest == '.' ? strtol(rest + 1, NULL, 10) : -1;
 		if (major > 0 && major < 100 && minor >= 0 && minor < 100)
 			return (struct releases){ RELEASE(major, minor), RELEASE(major, minor) };

@@ -89,7 +89,7 @@ cast_value(struct rk_arena *a, struct connect_datum d, enum connect_type to, str
 			v.integer /= CONNECT_DAY_MS;
 		*out = cast_number(v, to);
 	} else if (to == CONNECT_BOOLEAN) {
-		*out = connect_integer(to, v.text.len == 4 && strncasecmp(v.text.at, "true", 4) == 0);
+		*out = connect_integer(to, rk_str_is_nocase(v.text, "true"));
 	} else if (!(connect_is_real(to) ? connect_real_parse : connect_integer_parse)(v.text, to, out)) {
 		return connect_fail(e, "The string is not a number of type %s", connect_type_name(to));
 	}

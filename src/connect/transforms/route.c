@@ -86,9 +86,9 @@ apply_timestamp(void *state, struct connect_step *step)
 	if (r->timestamp_ms < 0)
 		return connect_fail(step->error, "The record has no timestamp");
 	for (const char *p = t->replacement, *rest; *p != '\0'; p = rest != NULL ? rest : p + 1) {
-		if ((rest = connect_after_prefix(p, "${topic}")) != NULL)
+		if ((rest = rk_after_prefix(p, "${topic}")) != NULL)
 			connect_put_str(&b, r->topic);
-		else if ((rest = connect_after_prefix(p, "${timestamp}")) != NULL)
+		else if ((rest = rk_after_prefix(p, "${timestamp}")) != NULL)
 			connect_put_date(&b, t->pattern, r->timestamp_ms);
 		else
 			connect_put_char(&b, *p);

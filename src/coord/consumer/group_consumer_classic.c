@@ -378,16 +378,6 @@ who(const struct coord_consumers *k, struct rk_str id, struct rk_str instance, s
 	return coord_consumer_classic(*m) ? RK_OK : RK_UNKNOWN_MEMBER_ID;
 }
 
-static void
-settled(struct coord_write *w, enum rk_err err)
-{
-	struct coord_group_asker *a = rk_of(w, struct coord_group_asker, put);
-
-	if (err != RK_OK)
-		*a->code = rk_err_wire(err);
-	coord_group_answer(a);
-}
-
 bool
 coord_consumer_sync(struct coord_group *g, struct coord_group_asker *a, const struct kp_sync_group_req *q,
     struct kp_sync_group_res *res)
@@ -414,7 +404,7 @@ coord_consumer_sync(struct coord_group *g, struct coord_group_asker *a, const st
 	res->assignment = assignment_bytes(g->home->core, m->at.has,
 	    version_of(classic_of(&m->says)->supported_protocols.at[0].metadata), a->arena);
 	a->code = &res->error_code;
-	a->put.done = settled;
+	a->put.done = coord_group_written;
 	return coord_shard_settle(g->home->shard, &a->put);
 }
 
@@ -515,7 +505,7 @@ coord_consumer_classic_leave(struct coord_group *g, struct coord_group_asker *a,
 	if (count == 0 || a->arena->over) /* without memory a member may be listed twice */
 		return false;
 	a->code = &res->error_code;
-	a->put.done = settled;
+	a->put.done = coord_group_written;
 	enum rk_err err = coord_consumer_remove(g, gone, count, COORD_MEMBER_LEFT,
 	    a->version >= 5 && n == 1 ? q->members.at[0].reason : RK_STR_NULL, &a->put);
 	if (err != RK_OK)

@@ -99,16 +99,10 @@ find(const struct coord_regex_jobs *jobs, struct rk_str text)
 	return NULL;
 }
 
-static uint64_t
-hash_of(struct rk_str text)
-{
-	return rk_hash(text.at, (size_t)text.len, 0);
-}
-
 static uint64_t *
 waiting_slot(struct coord_regex_jobs *jobs, struct rk_str text)
 {
-	return &jobs->waiting[hash_of(text) % rk_countof(jobs->waiting)];
+	return &jobs->waiting[rk_str_hash(text, 0) % rk_countof(jobs->waiting)];
 }
 
 static bool
@@ -137,7 +131,7 @@ make_room(struct coord_regex_jobs *jobs, struct rk_str group, struct rk_str text
 			drop(jobs, j);
 	}
 	bool room = jobs->count < JOBS_MAX && has_share(jobs, group);
-	*waiting_slot(jobs, text) = room ? 0 : hash_of(text);
+	*waiting_slot(jobs, text) = room ? 0 : rk_str_hash(text, 0);
 	if (room)
 		return true;
 	rk_ledger_count_overflow(jobs->all->env->ledger, RK_STATE_REGEX_JOBS);
@@ -232,7 +226,7 @@ coord_regex_topics(struct core *core, struct rk_str group, struct coord_group_as
 	if (j != NULL && (j->next < j->count || j->arena.over))
 		return COORD_REGEX_LATER;
 	int32_t n = COORD_REGEX_LATER;
-	if (j != NULL || all->regex_jobs == NULL || *waiting_slot(all->regex_jobs, text) != hash_of(text)) {
+	if (j != NULL || all->regex_jobs == NULL || *waiting_slot(all->regex_jobs, text) != rk_str_hash(text, 0)) {
 		*topic = rk_arena_get(a, (size_t)core_topics_count(core) + 1, sizeof **topic);
 		struct coord_regex *r = *topic == NULL ? NULL : coord_regex_new(text);
 		if (r == NULL)

@@ -172,6 +172,16 @@ coord_group_state_since(const struct coord_group *g)
 }
 
 void
+coord_group_written(struct coord_write *w, enum rk_err err)
+{
+	struct coord_group_asker *a = rk_of(w, struct coord_group_asker, put);
+
+	if (err != RK_OK)
+		*a->code = rk_err_wire(err);
+	coord_group_answer(a);
+}
+
+void
 coord_group_answer(struct coord_group_asker *a)
 {
 	rk_assert(a->done != NULL);

@@ -189,6 +189,7 @@ rk_must_use enum rk_err coord_group_write(struct coord_groups *, const struct kp
 rk_must_use enum rk_err coord_group_write_in(struct coord_groups *, const struct kp_pair *, int32_t count,
     const struct coord_group_txn *txn, struct coord_write *);
 void coord_group_answer(struct coord_group_asker *); /* calls done */
+void coord_group_written(struct coord_write *, enum rk_err); /* for put.done: sets code and responds */
 int64_t coord_group_state_since(const struct coord_group *); /* state_ms, confirmed by both clocks */
 void coord_group_state_set(struct coord_group *, enum coord_group_state);
 

@@ -625,16 +625,6 @@ coord_offset_tombstones(const struct coord_group *g, struct rk_arena *a, struct 
 		*count += coord_ways(g)->tombstones(g, &r[*count], a);
 }
 
-static void
-deleted(struct coord_write *w, enum rk_err err)
-{
-	struct coord_group_asker *a = rk_of(w, struct coord_group_asker, put);
-
-	if (err != RK_OK)
-		*a->code = rk_err_wire(err);
-	coord_group_answer(a);
-}
-
 /* Tombstones of one topic's offsets, added behind the n there are; the rows' errors are set. */
 static int32_t
 forget_topic(struct coord_subscribed *s, struct kp_offset_delete_res_topics *t, struct rk_arena *a, struct kp_pair *r,
@@ -681,7 +671,7 @@ coord_group_delete_offsets(struct coord_shard *s, struct coord_group_asker *a, s
 	for (int32_t i = 0; err == RK_OK && i < res->topics.len; i++)
 		n = forget_topic(&subscribed, &res->topics.at[i], a->arena, r, n);
 	coord_subscribed_end(&subscribed);
-	a->put.done = deleted;
+	a->put.done = coord_group_written;
 	if (err == RK_OK)
 		err = coord_group_write(home, r, n, &a->put);
 	if (err == RK_OK)
@@ -723,7 +713,7 @@ coord_group_delete(struct coord_shard *s, struct coord_group_asker *a, struct rk
 		res->error_code = rk_err_wire(g == NULL ? RK_GROUP_ID_NOT_FOUND : RK_NON_EMPTY_GROUP);
 		return false;
 	}
-	a->put.done = deleted;
+	a->put.done = coord_group_written;
 	enum rk_err err = coord_ways(g)->delete != NULL ? coord_ways(g)->delete(g, a)
 	    : coord_group_erase(g, a->arena, &a->put);
 	res->error_code = rk_err_wire(err);

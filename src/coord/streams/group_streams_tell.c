@@ -358,16 +358,6 @@ may_draw(const struct coord_group *g, const draw_t *q, struct rk_arena *a, struc
 	return err;
 }
 
-static void
-drawn(struct coord_write *w, enum rk_err err)
-{
-	struct coord_group_asker *a = rk_of(w, struct coord_group_asker, put);
-
-	if (err != RK_OK)
-		*a->code = rk_err_wire(err);
-	coord_group_answer(a);
-}
-
 bool
 coord_streams_draw(struct coord_shard *s, struct coord_group_asker *ask, const draw_t *q,
     struct kp_streams_group_topology_description_update_res *res)
@@ -381,7 +371,7 @@ coord_streams_draw(struct coord_shard *s, struct coord_group_asker *ask, const d
 	ask->res = res;
 	ask->member = NULL;
 	ask->code = &res->error_code;
-	ask->put.done = drawn;
+	ask->put.done = coord_group_written;
 	res->error_code = rk_err_wire(err);
 	if (err != RK_OK)
 		return false;

@@ -61,27 +61,6 @@ host_machine_name(struct rk_arena *a)
 	return rk_arena_print(a, "%s", gethostname(name, sizeof name - 1) == 0 ? name : "localhost").at;
 }
 
-static int64_t
-nanoseconds(clockid_t clock)
-{
-	struct timespec t;
-
-	clock_gettime(clock, &t);
-	return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
-}
-
-int64_t
-host_clock_ms(void)
-{
-	return nanoseconds(CLOCK_BOOTTIME) / 1000000;
-}
-
-int64_t
-host_wall_ns(void)
-{
-	return nanoseconds(CLOCK_REALTIME);
-}
-
 void
 host_sleep_ms(int64_t ms)
 {
@@ -193,7 +172,7 @@ host_monitor_leave(struct host_monitor *m)
 bool
 host_monitor_wait(struct host_monitor *m, int64_t until_ms)
 {
-	int64_t ms = ms_until(until_ms), at = nanoseconds(CLOCK_MONOTONIC) + ms * 1000000;
+	int64_t ms = ms_until(until_ms), at = host_read_clock_ns(CLOCK_MONOTONIC) + ms * 1000000;
 
 	if (ms > 0)
 		pthread_cond_clockwait(&m->condition, &m->mutex, CLOCK_MONOTONIC,

@@ -5,6 +5,7 @@
 #ifndef HOST_CONNECT_SYSTEM_H
 #define HOST_CONNECT_SYSTEM_H
 #include "base/arena.h"
+#include "src/host/clock.h"
 
 /* Sets up logging, signals and memory allocation. Call it before any thread is started. */
 void host_process_prepare(void);
@@ -13,8 +14,6 @@ void host_process_ready(void);                                /* notifies system
 char **host_variables(void);                                  /* the environment */
 const char *host_machine_name(struct rk_arena *);
 
-int64_t host_clock_ms(void); /* monotonic; it includes the time that the machine was suspended */
-int64_t host_wall_ns(void);
 void host_sleep_ms(int64_t);
 void host_random_fill(void *, size_t len);
 enum { HOST_DIGEST_MAX = 64 };

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include "base/mem.h"
+#include "src/host/clock.h"
 #include "src/host/disk/posix.h"
 
 static enum rk_err
@@ -21,26 +22,17 @@ plain(struct rk_file *f)
 }
 
 static int64_t
-clock_ms(clockid_t id)
-{
-	struct timespec t;
-
-	clock_gettime(id, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
-static int64_t
 now_ms(struct rk_env *e)
 {
 	(void)e;
-	return clock_ms(CLOCK_BOOTTIME);
+	return host_clock_ms();
 }
 
 static int64_t
 wall_ms(struct rk_env *e)
 {
 	(void)e;
-	return clock_ms(CLOCK_REALTIME);
+	return host_wall_ns() / 1000000;
 }
 
 static uint64_t

@@ -120,10 +120,8 @@ static void
 run_sync(void *arg)
 {
 	struct sync *s = arg;
-	struct timespec now;
 
-	clock_gettime(CLOCK_BOOTTIME, &now);
-	s->running_ms = (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+	s->running_ms = host_clock_ms();
 	if (s->job != NULL) {
 		s->job(s->arg);
 		s->running_ms = 0;

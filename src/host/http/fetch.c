@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include "base/formats/json.h"
+#include "src/host/clock.h"
 #include "src/host/http/curl.h"
 #include "src/host/http/fetch.h"
 #include "src/host/http/proxy.h"
@@ -50,15 +51,6 @@ keep_printable(char *text)
 	for (; *text != '\0'; text++)
 		if ((uint8_t)*text < ' ' || (uint8_t)*text > '~')
 			*text = strchr("\r\n\t", *text) != NULL ? ' ' : '?';
-}
-
-static int64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 /* NULL, or what is wrong with the URL. As in Java, a user and a password in it are not sent. */
@@ -232,7 +224,7 @@ perform(struct transfer *t, CURLM *multi, CURL *easy)
 			return fail(t->f, "this node is shutting down");
 		if (t->f->keep_waiting != NULL && !t->f->keep_waiting(t->f->arg))
 			return fail(t->f, "the request was cancelled before a response arrived");
-		if (now_ms() >= t->until_ms)
+		if (host_clock_ms() >= t->until_ms)
 			return fail(t->f, "no complete response within %" PRId64 " ms", t->f->limit_ms);
 		if (t->curl->multi_perform(multi, &running) != CURLM_OK)
 			return fail(t->f, "libcurl ran out of memory or file descriptors");
@@ -353,7 +345,7 @@ by_http(struct host_fetch *f)
 		return fail(f, "the URL %s", error);
 	if ((t.curl = host_curl(f->why, sizeof f->why)) == NULL)
 		return false;
-	t.until_ms = now_ms() + f->limit_ms;
+	t.until_ms = host_clock_ms() + f->limit_ms;
 	t.body = rk_mem_get(1);
 	bool good = follow_all(&t);
 	if (good || (f->keeps_error_text && f->status != 0)) {

@@ -6,6 +6,7 @@
 #include <event2/bufferevent.h>
 #include <event2/http.h>
 #include <event2/listener.h>
+#include "src/host/clock.h"
 #include "src/host/http/http_limit.h"
 
 enum { REST_MS = 200 };
@@ -40,15 +41,6 @@ static void
 after(struct event *e, int64_t ms)
 {
 	event_add(e, &(struct timeval){ .tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000 });
-}
-
-static int64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 static uint64_t
@@ -103,7 +95,7 @@ expire(evutil_socket_t fd, short what, void *arg)
 	(void)fd, (void)what;
 	while (!rk_list_empty(&l->idle)) {
 		struct client *c = rk_of(l->idle.next, struct client, link);
-		int64_t left = c->idle_ms + l->rules.idle_ms - now_ms();
+		int64_t left = c->idle_ms + l->rules.idle_ms - host_clock_ms();
 		if (left > 0) {
 			after(&l->expire, left);
 			return;
@@ -117,7 +109,7 @@ make_idle(struct client *c)
 {
 	struct host_http_limit *l = c->limit;
 
-	c->idle_ms = now_ms();
+	c->idle_ms = host_clock_ms();
 	rk_list_del(&c->link);
 	rk_list_add(&l->idle, &c->link);
 	if (l->rules.idle_ms > 0 && !evtimer_pending(&l->expire, NULL))
@@ -128,7 +120,8 @@ static void
 evict(struct host_http_limit *l)
 {
 	if (l->rules.advice != NULL)
-		rk_say_limited(&l->said, now_ms(), RK_WARN, "Reached the limit of %" PRIu32 " HTTP connections; closing the one "
+		rk_say_limited(&l->said, host_clock_ms(), RK_WARN,
+		    "Reached the limit of %" PRIu32 " HTTP connections; closing the one "
 		    "that has been idle longest. %s", l->open, l->rules.advice);
 	l->evicted++;
 	close_client(rk_of(rk_list_empty(&l->idle) ? l->busy.next : l->idle.next, struct client, link));
@@ -199,7 +192,7 @@ accept_failed(struct evconnlistener *listener, void *arg)
 	if ((error == EMFILE || error == ENFILE) && l->rules.free_descriptors != NULL
 	    && l->rules.free_descriptors(l->rules.arg))
 		return;
-	rk_say_limited(&l->said, now_ms(), RK_WARN, "Cannot accept an HTTP connection: %s. If this repeats, raise the "
+	rk_say_limited(&l->said, host_clock_ms(), RK_WARN, "Cannot accept an HTTP connection: %s. If this repeats, raise the "
 	    "limit on open files (LimitNOFILE=, ulimit -n).", strerror(error));
 	pause_listeners(l);
 	after(&l->resume, REST_MS);

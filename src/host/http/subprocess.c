@@ -14,6 +14,7 @@
 #include <sys/wait.h>
 #include "base/digest.h"
 #include "src/host/cgroup.h"
+#include "src/host/clock.h"
 #include "src/host/http/subprocess.h"
 #include "src/host/world.h"
 
@@ -36,15 +37,6 @@ struct page_subprocess {
 	int exit_status;
 	char failure[160];
 };
-
-static int64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static void
 close_if_open(int *fd)
@@ -176,7 +168,7 @@ note_exit(struct page_subprocess *s, pid_t waited, int status)
 static void
 watch(struct page_subprocess *s, struct pollfd from[STREAMS], pid_t pid)
 {
-	int64_t deadline_ms = now_ms() + s->command.time_max_ms;
+	int64_t deadline_ms = host_clock_ms() + s->command.time_max_ms;
 	int64_t memory_max = rk_min(s->command.memory_max_bytes, host_memory_bytes("") / 4);
 	int status = 0;
 
@@ -189,7 +181,7 @@ watch(struct page_subprocess *s, struct pollfd from[STREAMS], pid_t pid)
 		}
 		if (atomic_load(&s->cancelled))
 			snprintf(s->failure, sizeof s->failure, "was cancelled");
-		else if (now_ms() >= deadline_ms)
+		else if (host_clock_ms() >= deadline_ms)
 			snprintf(s->failure, sizeof s->failure, "timed out after %g s",
 			    (double)s->command.time_max_ms / 1000);
 		else if (resident_bytes(pid) > memory_max)
@@ -205,7 +197,7 @@ static void
 publish_end(struct page_subprocess *s)
 {
 	rk_secret_wipe((char *)(uintptr_t)s->command.input.at, (size_t)s->command.input.len);
-	s->ended_ms = now_ms();
+	s->ended_ms = host_clock_ms();
 	atomic_store(&s->ended, true);
 }
 
@@ -246,7 +238,7 @@ subprocess_start(const struct page_command *command)
 
 	rk_assert(command->input.len >= 0 && command->output_max_bytes > 0);
 	rk_arena_init(&s->arena, SIZE_MAX / 2);
-	s->began_ms = now_ms();
+	s->began_ms = host_clock_ms();
 	s->command = *command;
 	s->command.path = copy(s, command->path != NULL ? command->path : "/proc/self/exe");
 	s->command.input = rk_arena_str(&s->arena, command->input);
@@ -275,7 +267,7 @@ subprocess_state(const struct page_subprocess *s)
 	state.out = (struct rk_str){ s->stream[0].bytes, atomic_load(&s->stream[0].len) };
 	state.err = (struct rk_str){ s->stream[1].bytes, atomic_load(&s->stream[1].len) };
 	if (state.ended) {
-		state.ended_ago_ms = now_ms() - s->ended_ms;
+		state.ended_ago_ms = host_clock_ms() - s->ended_ms;
 		state.took_ms = s->ended_ms - s->began_ms;
 		state.exit_status = s->exit_status;
 		state.failure = s->failure[0] != '\0' ? s->failure : NULL;

@@ -84,12 +84,9 @@ host_crew_offer(struct host_conn *c, uint32_t len)
 static int64_t
 cpu_ms(pthread_t thread)
 {
-	struct timespec t = { 0 };
 	clockid_t id;
 
-	if (pthread_getcpuclockid(thread, &id) == 0)
-		clock_gettime(id, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+	return pthread_getcpuclockid(thread, &id) == 0 ? host_read_clock_ns(id) / 1000000 : 0;
 }
 
 int64_t

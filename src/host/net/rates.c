@@ -41,12 +41,6 @@ struct lookup {
 	char host[];
 };
 
-static uint64_t
-hash_of(struct rk_str s)
-{
-	return rk_hash(s.at, (size_t)s.len, 0);
-}
-
 /* An address as the host itself writes it; an IPv4 one in IPv6's clothes is IPv4. */
 static bool
 write_ip(const void *sin6_or_4, int family, char to[IP_SIZE])
@@ -77,7 +71,7 @@ is_address(struct rk_str host, char to[IP_SIZE])
 static struct limit *
 limit_of(const struct host_rates *r, struct rk_str ip)
 {
-	for (struct rk_node *n = rk_map_first(&r->limit, hash_of(ip)); n != NULL; n = rk_map_next(n))
+	for (struct rk_node *n = rk_map_first(&r->limit, rk_str_hash(ip, 0)); n != NULL; n = rk_map_next(n))
 		if (rk_str_is(ip, rk_of(n, struct limit, node)->ip))
 			return rk_of(n, struct limit, node);
 	return NULL;
@@ -98,7 +92,7 @@ set_limit(struct host_rates *r, const char *ip, double rate)
 	if (l == NULL) {
 		l = rk_new(struct limit);
 		snprintf(l->ip, sizeof l->ip, "%s", ip);
-		rk_map_add(&r->limit, &l->node, hash_of(rk_str_of(ip)));
+		rk_map_add(&r->limit, &l->node, rk_str_hash(rk_str_of(ip), 0));
 	}
 	l->rate = rate;
 }
@@ -108,7 +102,7 @@ set_limit(struct host_rates *r, const char *ip, double rate)
 static struct name *
 name_of(const struct host_rates *r, struct rk_str host)
 {
-	for (struct rk_node *n = rk_map_first(&r->name, hash_of(host)); n != NULL; n = rk_map_next(n))
+	for (struct rk_node *n = rk_map_first(&r->name, rk_str_hash(host, 0)); n != NULL; n = rk_map_next(n))
 		if (rk_str_is(host, rk_of(n, struct name, node)->host))
 			return rk_of(n, struct name, node);
 	return NULL;
@@ -136,7 +130,7 @@ set_name(struct host_rates *r, struct rk_str host, double rate)
 	if (n == NULL) {
 		n = rk_mem_get(sizeof *n + (size_t)host.len + 1);
 		memcpy(n->host, host.at, (size_t)host.len);
-		rk_map_add(&r->name, &n->node, hash_of(host));
+		rk_map_add(&r->name, &n->node, rk_str_hash(host, 0));
 		rk_list_init(&n->link);
 		rk_list_add(r->lost.next, &n->link); /* in front */
 	}
@@ -288,7 +282,7 @@ told_forget(struct node_addresses *a)
 static struct guest *
 guest_of(struct host_rates *r, uint8_t side, struct rk_str ip)
 {
-	for (struct rk_node *n = rk_map_first(&r->seen, hash_of(ip)); n != NULL; n = rk_map_next(n)) {
+	for (struct rk_node *n = rk_map_first(&r->seen, rk_str_hash(ip, 0)); n != NULL; n = rk_map_next(n)) {
 		struct guest *g = rk_of(n, struct guest, node);
 		if (g->side == side && rk_str_is(ip, g->ip))
 			return g;
@@ -329,7 +323,7 @@ host_rates_come(struct host_world *w, uint8_t side, struct rk_str ip)
 		g->side = side;
 		rk_str_copy(g->ip, sizeof g->ip, ip);
 		rk_list_init(&g->link);
-		rk_map_add(&r->seen, &g->node, hash_of(ip));
+		rk_map_add(&r->seen, &g->node, rk_str_hash(ip, 0));
 	}
 	g->came_ms = w->now_ms;
 	rk_list_del(&g->link);

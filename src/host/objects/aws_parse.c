@@ -17,17 +17,6 @@ take_until(struct rk_str *rest, const char *mark)
 	return before;
 }
 
-static bool
-skip(struct rk_str *rest, const char *start)
-{
-	int32_t len = (int32_t)strlen(start);
-
-	if (rest->len < len || memcmp(rest->at, start, (size_t)len) != 0)
-		return false;
-	*rest = (struct rk_str){ rest->at + len, rest->len - len };
-	return true;
-}
-
 /* ISO 8601 in UTC, in a zero-terminated text. -1: invalid. */
 static int64_t
 parse_time(struct rk_str text)
@@ -143,7 +132,7 @@ on_property(void *arg, struct rk_str key, struct rk_str value, uint32_t line)
 	struct properties *p = arg;
 
 	(void)line;
-	(void)skip(&key, "rsm.config.storage.");
+	(void)rk_str_skip(&key, rk_lit("rsm.config.storage."));
 	for (size_t i = 0; i < rk_countof(name); i++)
 		if (rk_str_is(key, name[i]))
 			p->value[i] = rk_arena_str(p->arena, value);
@@ -180,7 +169,7 @@ without_comment(struct rk_str line)
 static int
 section_rank(struct rk_str title, bool config, const char *name)
 {
-	if (config && skip(&title, "profile"))
+	if (config && rk_str_skip(&title, rk_lit("profile")))
 		return title.len > 0 && is_blank(title.at[0]) && rk_str_is(rk_str_trim(title), name) ? 2 : 0;
 	return rk_str_is(title, name) && (!config || rk_str_is(title, "default"));
 }
@@ -202,7 +191,8 @@ host_aws_profile_add(struct host_aws_profile *p, struct rk_str rest, bool config
 		line = rk_str_trim(line);
 		if (line.len <= 0 || (nested && indented)) /* the settings of one service, after a line such as "s3 =" */
 			continue;
-		if (skip(&line, "[") && (rank = section_rank(rk_str_trim(take_until(&line, "]")), config, name)) > best) {
+		if (rk_str_skip(&line, rk_lit("["))
+		    && (rank = section_rank(rk_str_trim(take_until(&line, "]")), config, name)) > best) {
 			memset(value, 0, sizeof value);
 			best = rank;
 		}

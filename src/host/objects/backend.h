@@ -4,11 +4,12 @@
 #include <stdatomic.h>
 #include "base/objects.h"
 #include "src/config/remote/tiering.h"
+#include "src/host/clock.h"
 
 struct host_transfer {
 	struct rk_object_request *request;
 	struct rk_arena arena; /* lives until the request's callback has returned */
-	int64_t deadline_ms;   /* on host_transfer_now's clock */
+	int64_t deadline_ms;   /* on host_clock_ms's clock */
 	uint64_t random;
 	atomic_bool cancelled;
 };
@@ -24,7 +25,6 @@ struct host_backend {
 struct host_backend *host_directory_backend(const char *root);
 struct host_backend *host_s3_backend(const struct conf *); /* NULL: the reason was logged */
 
-int64_t host_transfer_now(void);
 /* Sets the result, and returns false. */
 bool host_transfer_fail(struct host_transfer *, enum rk_object_cause, const char *fmt, ...) rk_format(3, 4);
 /* These return false after host_transfer_fail. */

@@ -37,14 +37,6 @@ struct call {
 	int64_t progress_ms, end_ms;
 };
 
-const char *
-host_variable(const char *name)
-{
-	const char *value = getenv(name);
-
-	return value == NULL || *value == '\0' ? NULL : value;
-}
-
 bool
 host_url_parse(const char *text, struct host_url *to)
 {
@@ -122,7 +114,7 @@ on_body(char *bytes, size_t one, size_t len, void *arg)
 	c->received += len;
 	if (c->received % BUFFER_BYTES < len)
 		host_background_yield();
-	c->progress_ms = host_transfer_now();
+	c->progress_ms = host_clock_ms();
 	return len;
 }
 
@@ -131,13 +123,13 @@ on_upload(char *to, size_t one, size_t room, void *arg)
 {
 	struct call *c = arg;
 	uint32_t len = (uint32_t)rk_min((int64_t)room, (int64_t)(c->x->len - c->sent)), pos = c->x->pos + (uint32_t)c->sent;
-	int64_t before_ms = host_transfer_now();
+	int64_t before_ms = host_clock_ms();
 
 	(void)one;
 	if (len > 0 && !(host_transfer_pace(c->transfer, len) && host_transfer_read(c->transfer, pos, to, len)))
 		return CURL_READFUNC_ABORT;
 	c->sent += len;
-	c->progress_ms = host_transfer_now();
+	c->progress_ms = host_clock_ms();
 	c->end_ms = rk_after(c->end_ms, c->progress_ms - before_ms);
 	return len;
 }
@@ -224,7 +216,7 @@ explain(const struct call *c, CURLcode code)
 static bool
 perform(struct call *c, CURLM *multi)
 {
-	c->progress_ms = host_transfer_now();
+	c->progress_ms = host_clock_ms();
 	c->end_ms = rk_after(c->progress_ms, c->x->limit_ms);
 	for (int running, left; c->curl->multi_perform(multi, &running) == CURLM_OK;) {
 		const CURLMsg *done = c->curl->multi_info_read(multi, &left);
@@ -232,7 +224,7 @@ perform(struct call *c, CURLM *multi)
 			return done->data.result == CURLE_OK || explain(c, done->data.result);
 		if (!host_transfer_alive(c->transfer))
 			return false;
-		if (host_transfer_now() >= rk_min(c->end_ms, c->progress_ms + c->x->stall_ms))
+		if (host_clock_ms() >= rk_min(c->end_ms, c->progress_ms + c->x->stall_ms))
 			return host_transfer_fail(c->transfer, RK_OBJECT_TIMEOUT, "%s did not respond in time", c->url.authority);
 		if (c->curl->multi_poll(multi, NULL, 0, POLL_MS, NULL) != CURLM_OK)
 			break;

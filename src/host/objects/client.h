@@ -2,6 +2,7 @@
  * call. Redirects are never followed, because requests carry credentials. */
 #ifndef HOST_OBJECTS_CLIENT_H
 #define HOST_OBJECTS_CLIENT_H
+#include "src/host/host.h"
 #include "src/host/objects/backend.h"
 
 enum { HOST_EXCHANGE_HEADERS = 14, HOST_HEADER_BYTES = 96, HOST_ETAG_MAX = 1024 };
@@ -35,5 +36,4 @@ struct host_client *host_client_new(void);
 void host_client_free(struct host_client *);
 /* True: a whole response has arrived, whatever its status. Otherwise the transfer has failed. */
 bool host_client_exchange(struct host_client *, struct host_transfer *, struct host_exchange *, struct rk_arena *);
-const char *host_variable(const char *name); /* of the environment; NULL if it is unset or empty */
 #endif

@@ -78,10 +78,10 @@ renew(struct host_credentials *c, struct host_transfer *t, int64_t wall_ms, stru
 		c->keys = *fresh;
 		c->usable = true;
 		c->why[0] = '\0';
-		c->due_ms = host_transfer_now() + (left_ms <= 0 ? REREAD_MS : rk_max(left_ms - MARGIN_MS, left_ms / 2));
+		c->due_ms = host_clock_ms() + (left_ms <= 0 ? REREAD_MS : rk_max(left_ms - MARGIN_MS, left_ms / 2));
 	} else if (!t->cancelled) {
 		strcpy(c->why, t->request->cause != RK_OBJECT_OK ? t->request->why : "the keys are missing or invalid");
-		c->due_ms = host_transfer_now() + (c->usable ? REREAD_MS : RETRY_MS);
+		c->due_ms = host_clock_ms() + (c->usable ? REREAD_MS : RETRY_MS);
 	}
 }
 
@@ -95,7 +95,7 @@ host_credentials_get(struct host_credentials *c, struct host_transfer *t, int64_
 			return false;
 		pthread_mutex_lock(&c->lock);
 	}
-	if (!c->loading && host_transfer_now() >= c->due_ms)
+	if (!c->loading && host_clock_ms() >= c->due_ms)
 		renew(c, t, wall_ms, to);
 	*to = c->keys;
 	/* A refusal may have concerned one permission, so it alone does not end unexpired keys. */
@@ -109,7 +109,7 @@ host_credentials_get(struct host_credentials *c, struct host_transfer *t, int64_
 void
 host_credentials_refused(struct host_credentials *c, const struct host_aws_keys *keys)
 {
-	int64_t now = host_transfer_now();
+	int64_t now = host_clock_ms();
 
 	pthread_mutex_lock(&c->lock);
 	if (c->usable && now >= c->refused_ms + RETRY_MS && strcmp(keys->id, c->keys.id) == 0) {

@@ -288,7 +288,7 @@ host_s3_perform(struct host_s3_call *c, const struct host_s3_step *step)
 		int attempts = step->attempts ?: t->request->cause == RK_OBJECT_THROTTLED ? THROTTLED_ATTEMPTS : ATTEMPTS;
 		int64_t base_ms = rk_min(BACKOFF_MS << failures, BACKOFF_MAX_MS);
 		int64_t wait_ms = base_ms + (int64_t)(t->random % (uint64_t)base_ms);
-		if (failures + 1 >= attempts || host_transfer_now() + wait_ms >= t->deadline_ms
+		if (failures + 1 >= attempts || host_clock_ms() + wait_ms >= t->deadline_ms
 		    || !host_transfer_sleep(t, wait_ms))
 			break;
 	}
@@ -333,7 +333,7 @@ host_s3_run(struct host_backend *b, struct host_transfer *t)
 	struct host_s3_call c = { .s3 = s, .transfer = t, .md5 = s->md5 };
 	struct rk_object_request *q = t->request;
 
-	t->deadline_ms = rk_min(t->deadline_ms, rk_after(host_transfer_now(), scaled_timeout(s, s->call_ms, q->len)));
+	t->deadline_ms = rk_min(t->deadline_ms, rk_after(host_clock_ms(), scaled_timeout(s, s->call_ms, q->len)));
 	if (q->verb == RK_OBJECT_LIST)
 		host_s3_list(&c);
 	else if (q->key[0] == '\0') /* it would address the bucket itself */

@@ -28,7 +28,7 @@ struct upload {
 static void
 warn(struct host_s3 *s, const char *key, const char *why)
 {
-	int64_t now = host_transfer_now(), until_ms = s->quiet_until_ms;
+	int64_t now = host_clock_ms(), until_ms = s->quiet_until_ms;
 
 	if (now >= until_ms && atomic_compare_exchange_strong(&s->quiet_until_ms, &until_ms, now + QUIET_MS))
 		rk_say(RK_WARN, "Cannot remove unfinished multipart uploads of %s from %s (%s). Allow s3:AbortMultipartUpload and "
@@ -40,7 +40,7 @@ static enum rk_object_cause
 abort_upload(const struct host_s3_call *of, const char *id, char why[RK_OBJECT_WHY])
 {
 	struct rk_object_request q = { .verb = RK_OBJECT_DELETE, .key = of->transfer->request->key };
-	struct host_transfer t = { .request = &q, .deadline_ms = host_transfer_now() + ABORT_MS,
+	struct host_transfer t = { .request = &q, .deadline_ms = host_clock_ms() + ABORT_MS,
 		.random = of->transfer->random };
 	struct host_s3_call c = { .s3 = of->s3, .transfer = &t };
 	struct rk_arena a;

@@ -30,15 +30,6 @@ struct job {
 
 /* --- On a thread */
 
-int64_t
-host_transfer_now(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 bool
 host_transfer_fail(struct host_transfer *t, enum rk_object_cause cause, const char *fmt, ...)
 {
@@ -61,13 +52,13 @@ host_transfer_alive(struct host_transfer *t)
 {
 	if (t->cancelled)
 		return host_transfer_fail(t, RK_OBJECT_CANCELLED, "cancelled");
-	return host_transfer_now() < t->deadline_ms || host_transfer_fail(t, RK_OBJECT_TIMEOUT, "the request timed out");
+	return host_clock_ms() < t->deadline_ms || host_transfer_fail(t, RK_OBJECT_TIMEOUT, "the request timed out");
 }
 
 bool
 host_transfer_sleep(struct host_transfer *t, int64_t ms)
 {
-	for (int64_t end = host_transfer_now() + ms; ms > 0 && !t->cancelled; ms = end - host_transfer_now())
+	for (int64_t end = host_clock_ms() + ms; ms > 0 && !t->cancelled; ms = end - host_clock_ms())
 		usleep((useconds_t)rk_min(ms, NAP_MS) * 1000);
 	return host_transfer_alive(t);
 }
@@ -76,7 +67,7 @@ bool
 host_transfer_pace(struct host_transfer *t, uint32_t bytes)
 {
 	struct store *s = rk_of(t, struct job, transfer)->store;
-	int64_t now = host_transfer_now(), turn_us = s->paced_us;
+	int64_t now = host_clock_ms(), turn_us = s->paced_us;
 
 	while (s->upload_rate > 0 && !atomic_compare_exchange_weak(&s->paced_us, &turn_us,
 	    rk_max(turn_us, (now - NAP_MS) * 1000) + (int64_t)bytes * 1000000 / s->upload_rate))
@@ -142,9 +133,9 @@ on_overdue(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (host_transfer_now() < s->warn_ms)
+	if (host_clock_ms() < s->warn_ms)
 		return;
-	s->warn_ms = host_transfer_now() + WARN_EVERY_MS;
+	s->warn_ms = host_clock_ms() + WARN_EVERY_MS;
 	rk_say(RK_WARN, "A request to the object store %s is blocked beyond its deadline. Check the mount or the network.",
 	    s->head.name);
 }
@@ -161,7 +152,7 @@ start(struct rk_objects *objects, struct rk_object_request *q)
 	q->count = q->version = 0;
 	q->more = q->confirmed = false;
 	*j = (struct job){ .store = s, .task = { .fn = run, .done = finish, .arg = j },
-		.transfer = { .request = q, .deadline_ms = rk_after(host_transfer_now(), q->timeout_ms),
+		.transfer = { .request = q, .deadline_ms = rk_after(host_clock_ms(), q->timeout_ms),
 		    .random = rk_chance(&s->world->env) } };
 	rk_arena_init(&j->transfer.arena, ARENA_MAX);
 	rk_list_add(&s->jobs, &j->link);

@@ -1,4 +1,5 @@
 /* page.c - see page.h. */
+#include "src/host/clock.h"
 #include "src/host/registry/page.h"
 #include "base/mem.h"
 #include "src/config/config.h"
@@ -26,19 +27,10 @@ struct properties {
 	const struct property *last;
 };
 
-static int64_t
-now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_BOOTTIME, &t);
-	return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
-
 static bool
 has_time(void *decoder)
 {
-	return now_ms() < ((const struct decoder *)decoder)->until_ms;
+	return host_clock_ms() < ((const struct decoder *)decoder)->until_ms;
 }
 
 static void
@@ -101,7 +93,7 @@ begin(struct page_decoder *ops)
 		d->is_ready = configure(d, (struct rk_str){ file, (int32_t)len });
 	rk_mem_put(file);
 	d->file_hash = hash;
-	d->until_ms = now_ms() + RESPONSE_MS;
+	d->until_ms = host_clock_ms() + RESPONSE_MS;
 }
 
 static struct rk_str
@@ -111,9 +103,9 @@ decode(struct page_decoder *ops, struct rk_avro_frame frame, struct rk_str topic
 	bool is_late = !has_time(d);
 
 	if (is_late) /* other responses wait for this worker */
-		d->printer.resume_ms = now_ms() + FAILURE_MS;
+		d->printer.resume_ms = host_clock_ms() + FAILURE_MS;
 	*why = is_late ? "The schema registry is too slow. Reload the messages" : d->printer.registry.why;
-	return d->is_ready && !is_late ? host_printer_print(&d->printer, frame, topic, is_key, now_ms()) : RK_STR_NULL;
+	return d->is_ready && !is_late ? host_printer_print(&d->printer, frame, topic, is_key, host_clock_ms()) : RK_STR_NULL;
 }
 
 static void

@@ -242,7 +242,7 @@ read_cert(struct store_reader *r, const struct block *b)
 static bool
 ends_with(const char *text, const char *suffix)
 {
-	return strlen(text) >= strlen(suffix) && strcmp(text + strlen(text) - strlen(suffix), suffix) == 0;
+	return rk_str_has_suffix(rk_str_of(text), rk_str_of(suffix));
 }
 
 static void

@@ -16,7 +16,7 @@ enum { JAVA_KEY_BITS_MIN = 1024, STRONG_BITS = 112 };
 static bool
 matches_wildcard(const ASN1_STRING *name, const char *host)
 {
-	static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-.*";
+	static const char allowed[] = RK_ALNUM "-.*";
 	size_t len = (size_t)ASN1_STRING_length(name);
 	char pattern[256], label[64];
 

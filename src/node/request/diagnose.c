@@ -104,7 +104,7 @@ add_brokers(struct node *n, struct rk_out *o, const char *listener, struct rk_ar
 	for (int64_t id = 0; count < BOOTSTRAP_BROKERS_MAX && meta_broker_next(&v, id, a, &r); id = r.broker_id + 1LL)
 		for (int32_t i = 0; i < r.end_points.len && !r.fenced; i++) {
 			struct rk_str name = r.end_points.at[i].name;
-			if ((size_t)name.len != strlen(listener) || strncasecmp(name.at, listener, strlen(listener)) != 0)
+			if (!rk_str_is_nocase(name, listener))
 				continue;
 			add_address(o, r.end_points.at[i].host, r.end_points.at[i].port);
 			count++;

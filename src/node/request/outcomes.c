@@ -214,7 +214,7 @@ endpoint_of(const struct kp_register_broker_record *b, const char *listener)
 {
 	for (int32_t i = 0; i < b->end_points.len; i++) {
 		struct rk_str name = b->end_points.at[i].name;
-		if ((size_t)name.len == strlen(listener) && strncasecmp(name.at, listener, (size_t)name.len) == 0)
+		if (rk_str_is_nocase(name, listener))
 			return &b->end_points.at[i];
 	}
 	return NULL;

@@ -22,12 +22,6 @@ node_visit_print_health(struct node *n, const struct access_who *who, struct rk_
 	node_health_print_summary(n, may_describe(n, who), o);
 }
 
-static bool
-has_name(const struct kp_register_broker_record_end_points *e, const char *name)
-{
-	return name != NULL && (size_t)e->name.len == strlen(name) && strncasecmp(e->name.at, name, strlen(name)) == 0;
-}
-
 /* only: NULL, or the one listener that is printed besides the inter-broker listener. */
 static void
 print_listeners(const struct node *n, const struct kp_register_broker_record *r, const char *only,
@@ -38,8 +32,8 @@ print_listeners(const struct node *n, const struct kp_register_broker_record *r,
 
 	for (int32_t i = 0; i < r->end_points.len; i++) {
 		const struct kp_register_broker_record_end_points *e = &r->end_points.at[i];
-		bool inter_broker = known && has_name(e, between.name);
-		if (only != NULL && !inter_broker && !has_name(e, only))
+		bool inter_broker = known && rk_str_is_nocase(e->name, between.name);
+		if (only != NULL && !inter_broker && !rk_str_is_nocase(e->name, only))
 			continue;
 		rk_json_object(w, NULL);
 		rk_json_add_str(w, "name", e->name);
