@@ -10,7 +10,6 @@ static const char package[] = "org.apache.kafka.common.config.provider.";
 
 struct place {
 	struct rk_str all, name, path, key; /* all: from "${" to "}" */
-	bool has_path;
 };
 
 struct asking {

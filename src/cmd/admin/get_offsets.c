@@ -43,7 +43,6 @@ struct job {
 	uint32_t patterns;
 	int64_t at;
 	struct kp_metadata_res meta;
-	uint32_t *order; /* topics of meta by name */
 	struct want *want;
 	uint32_t wants, cap;
 	int64_t *offset; /* of each want; -1: none */

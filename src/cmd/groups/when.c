@@ -26,17 +26,6 @@ skip(const char **s, char c)
 	return true;
 }
 
-/* Days since 1970-01-01 of a day of the Gregorian calendar. */
-static int64_t
-days_of(int64_t y, int64_t m, int64_t d)
-{
-	y -= m <= 2;
-	int64_t era = y / 400, yoe = y - era * 400,
-		doy = (153 * (m + (m > 2 ? -3 : 9)) + 2) / 5 + d - 1;
-
-	return era * 146097 + yoe * 365 + yoe / 4 - yoe / 100 + doy - 719468;
-}
-
 static bool
 zone(const char **s, int64_t *minutes)
 {
@@ -79,7 +68,8 @@ cmd_when(const char *text, int64_t *ms, char *why, size_t why_size)
 	    && skip(&s, 'T') && digits(&s, 0, 23, &h) && skip(&s, ':') && digits(&s, 0, 59, &mi)
 	    && skip(&s, ':') && digits(&s, 0, 59, &se) && skip(&s, '.')
 	    && digits(&s, 0, 999, &milli) && (zoned ? zone(&s, &shift) : *s == 0)) {
-		*ms = (((days_of(y, mo, d) * 24 + h) * 60 + mi - shift) * 60 + se) * 1000 + milli;
+		int64_t day_s = timegm(&(struct tm){.tm_year = (int)y - 1900, .tm_mon = (int)mo - 1, .tm_mday = (int)d});
+		*ms = (day_s + (h * 60 + mi - shift) * 60 + se) * 1000 + milli;
 		return true;
 	}
 	snprintf(why, why_size, "Unparseable date: \"%s%s\"", text, zoned ? "" : "Z");

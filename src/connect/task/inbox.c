@@ -6,7 +6,6 @@ enum { REASSIGN_MS = 2000 };
 
 struct connect_inbox {
 	struct connect_client consumer;
-	struct connect_session *session;
 	rd_kafka_topic_partition_list_t *partition;
 	int64_t next_offset, committed_offset;
 	int64_t assign_ms; /* librdkafka gives a partition up after some errors, so it is assigned again */
@@ -18,7 +17,7 @@ connect_inbox_open(struct connect_session *s, const struct cmd_props *props, con
 	struct connect_inbox *in = rk_new(struct connect_inbox);
 	struct cmd_props *p = &in->consumer.props;
 
-	*in = (struct connect_inbox){ { .name = s->id }, s, rd_kafka_topic_partition_list_new(1), offset, -1, 0 };
+	*in = (struct connect_inbox){ { .name = s->id }, rd_kafka_topic_partition_list_new(1), offset, -1, 0 };
 	rd_kafka_topic_partition_list_add(in->partition, topic, 0);
 	connect_props_take(p, props, "");
 	connect_props_default(p, "client.id", connect_print(&s->connector.arena, "connector-consumer-%s", s->id));

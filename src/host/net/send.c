@@ -298,7 +298,7 @@ struct gather {
 	struct iovec v[HOST_IOV];
 	int count;
 	uint32_t bytes, scratch_used;
-	bool more, cold, failed;
+	bool more, failed;
 };
 
 /* Reads a small file piece into the scratch buffer; false: gathering ends before it. */
