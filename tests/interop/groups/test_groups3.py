@@ -7,7 +7,6 @@ node, one group's coordinator first moves between the two servers, and each must
 import json
 import os
 import re
-import struct
 import subprocess
 import sys
 import threading
@@ -15,10 +14,11 @@ import time
 
 import pytest
 
+import schema
 import stream
 from cluster import INTEROP, ROOKERY, Cluster, kafka, sh
 from current import check
-from raw import Closed, string
+from raw import Closed
 
 TOPIC, PARTITIONS = "grouped", 6
 GROUPS = {"eager": "range", "incremental": "cooperative-sticky", "served": "consumer", "mixed": "either"}
@@ -36,30 +36,19 @@ def say(what):
 
 def offsets(conn, group):
     """OffsetFetch 5: {partition: offset}, or None when this node does not answer for the group."""
-    body = string(group) + struct.pack(">i", 1) + string(TOPIC) + struct.pack(f">i{PARTITIONS}i", PARTITIONS, *range(PARTITIONS))
-    c = conn.call(9, 5, body)
-    c.take("i")
-    found = {}
-    for _ in range(c.take("i")):
-        c.string()
-        for _ in range(c.take("i")):
-            i, offset, _ = c.take("iqi")
-            c.string()
-            if c.take("h") == 0 and offset >= 0:
-                found[i] = offset
-    return found if c.take("h") == 0 else None
+    r = schema.ask(conn, "offset_fetch", 5, group_id=group, topics=[dict(name=TOPIC, partition_indexes=range(PARTITIONS))])
+    found = {p["partition_index"]: p["committed_offset"] for t in r["topics"] for p in t["partitions"]
+             if p["error_code"] == 0 and p["committed_offset"] >= 0}
+    return found if r["error_code"] == 0 else None
 
 
 def coordinator(group):
     for m in cluster.up():
         try:
             with m.conn(2) as conn:
-                c = conn.call(10, 1, string(group) + b"\0")
-                _, code = c.take("ih")
-                c.string()
-                node = c.take("i")
-                if code == 0:
-                    return cluster[node]
+                r = schema.ask(conn, "find_coordinator", 1, key=group)
+                if r["error_code"] == 0:
+                    return cluster[r["node_id"]]
         except (OSError, Closed, AssertionError):
             pass
     return None

@@ -6,17 +6,17 @@ every library gets some, and no committed offset decreases.
 import collections
 import os
 import random
-import struct
 import subprocess
 import threading
 import time
 
 import pytest
 
+import schema
 from client_process import java_command
 from cluster import INTEROP
 from current import check
-from raw import Closed, string
+from raw import Closed
 from waiting import until
 
 PARTITIONS = 7
@@ -97,18 +97,10 @@ class Watch(threading.Thread):
         self.group, self.stop, self.top, self.back, self.asked = group, threading.Event(), {}, [], 0
 
     def ask(self, conn):
-        body = string(self.group.name) + struct.pack(">i", 1) + string(self.group.topic) + struct.pack(f">i{PARTITIONS}i", PARTITIONS, *range(PARTITIONS))
-        c = conn.call(9, 5, body)
-        c.take("i")
-        told = {}
-        for _ in range(c.take("i")):
-            c.string()
-            for _ in range(c.take("i")):
-                i, offset, _ = c.take("iqi")
-                c.string()
-                if c.take("h") == 0 and offset >= 0:
-                    told[i] = offset
-        return told if c.take("h") == 0 else None
+        r = schema.ask(conn, "offset_fetch", 5, group_id=self.group.name, topics=[dict(name=self.group.topic, partition_indexes=range(PARTITIONS))])
+        found = {p["partition_index"]: p["committed_offset"] for t in r["topics"] for p in t["partitions"]
+                 if p["error_code"] == 0 and p["committed_offset"] >= 0}
+        return found if r["error_code"] == 0 else None
 
     def run(self):
         conn = None
@@ -158,10 +150,7 @@ class Producer(threading.Thread):
 def state(name):
     """DescribeGroups 0 for a classic group: its state; for the other kind it says Dead."""
     with cluster[1].conn(5) as conn:
-        c = conn.call(15, 0, struct.pack(">i", 1) + string(name))
-        c.take("ih")
-        c.string()
-        return c.string()
+        return schema.ask(conn, "describe_groups", 0, groups=[name])["groups"][0]["group_state"]
 
 
 @pytest.mark.parametrize("protocol", CAN)

@@ -10,13 +10,12 @@ Clients log in over TLS (SCRAM), the nodes show names to each other, StandardAut
 `admin` is who the tests' own connections are (ways.py); their load is `writer`, who may do what ACLS say.
 """
 import os
-import struct
 
 from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, AdminClient, ResourcePatternType, ResourceType
 
+import schema
 import ways
 from cluster import BROKER, CONTROLLER, Cluster, Member, sh
-from raw import FETCH, string
 
 NODES = 9095
 PLAIN, SCRAM = (f"org.apache.kafka.common.security.{m}LoginModule required " for m in ("plain.Plain", "scram.Scram"))
@@ -152,15 +151,12 @@ class GuardedCluster(Cluster):
 
 def replica_fetch(c):
     """The error code that a fetch gets which says that it is broker 2's."""
-    body = struct.pack(">iiiibii", 2, 0, 0, 1000, 0, 0, -1) + struct.pack(">i", 1) + string("load")
-    got = c.call(FETCH, 11, body + struct.pack(">iiiqqi", 1, 0, -1, 0, -1, 1000) + struct.pack(">i", 0) + string(""))
-    got.take("ihii"), got.string()
-    return got.take("iih")[2]
+    topics = [dict(topic="load", partitions=[dict(partition_max_bytes=1000)])]
+    return schema.ask(c, "fetch", 11, replica_id=2, max_bytes=1000, topics=topics)["responses"][0]["partitions"][0]["error_code"]
 
 
 def producer_ids(c):
-    """AllocateProducerIds 0"""
-    return c.call(67, 0, b"\0" + struct.pack(">iqb", 2, 1, 0)).take("bih")[2]
+    return schema.ask(c, "allocate_producer_ids", 0, broker_id=2, broker_epoch=1)["error_code"]
 
 
 def envelope(c):

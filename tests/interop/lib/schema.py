@@ -165,6 +165,20 @@ def decode(api, version, cursor):
     return take_struct(cursor, fields, flexible)
 
 
+def supported(api, version, /, **request):
+    """The request without the fields that this version lacks."""
+    def keep(fields, value):
+        if isinstance(value, list):
+            return [keep(fields, item) for item in value]
+        return {f.name: keep(f.fields, value[f.name]) for f in fields if f.name in value} if isinstance(value, dict) else value
+    return keep(load(api, version)[2], request)
+
+
+def ask(conn, api, version, /, **request):
+    """Sends a request on any Conn, and returns the response."""
+    return decode(api, version, conn.call(*encode(api, version, **request)))
+
+
 class Client(Conn):
     client_id = "schema"
 

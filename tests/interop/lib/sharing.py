@@ -1,13 +1,12 @@
 """sharing.py: what the suites of share groups have in common: nodes that do not dawdle, and a look at a share group."""
 import os
-import struct
 import subprocess
 import time
 
+import schema
 from cluster import INTEROP, ROOKERY, Cluster, libs, sh
 from raw import Closed
 
-DESCRIBE_SHARE_GROUP_OFFSETS = 90
 BRISK = ["group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500", "group.share.min.session.timeout.ms=1000",
          "group.share.min.record.lock.duration.ms=1000"]
 
@@ -57,25 +56,14 @@ def java(classes, *argv):
 
 def lags(cluster, group, topic, partitions):
     """How many records of each partition the group has not finished, as its coordinator says; None: nobody does."""
-    def short(s):
-        return bytes([len(s) + 1]) + s.encode()
-    ask = b"\0\2" + short(group) + b"\2" + short(topic) + bytes([partitions + 1]) + struct.pack(f">{partitions}i", *range(partitions)) + b"\0\0\0"
+    groups = [dict(group_id=group, topics=[dict(topic_name=topic, partitions=range(partitions))])]
     for m in cluster.up():
         try:
             with m.conn(10) as c:
-                a = c.call(DESCRIBE_SHARE_GROUP_OFFSETS, 1, ask)
+                topics = schema.ask(c, "describe_share_group_offsets", 1, groups=groups)["groups"][0]["topics"]
         except (OSError, Closed):
             continue
-        a.take("bib"), a.bytes(a.take("B") - 1)
-        if a.take("B") != 2:
-            continue
-        a.bytes(a.take("B") - 1 + 16)
-        got = {}
-        for _ in range(a.take("B") - 1):
-            p, _, _, lag, error, message, _ = a.take("iqiqhBB")
-            if error or message > 1:
-                break
-            got[p] = lag
+        got = {p["partition_index"]: p["lag"] for t in topics for p in t["partitions"] if not p["error_code"] and not p["error_message"]}
         if len(got) == partitions:
             return [got[p] for p in range(partitions)]
     return None

@@ -8,11 +8,11 @@ import time
 
 import pytest
 
+import schema
 from cluster import INTEROP, KAFKA, ROOKERY, ROOT, sh
 from node import page
-from raw import string
 from sites import Result, Site
-from tiers import alter, array
+from tiers import alter
 from waiting import until
 
 BROKER, POLICY_VIOLATION = 4, 44
@@ -179,9 +179,9 @@ def test_mirrors(site, scratch, check):
 def replace_configs(site, topic, pair):
     """AlterConfigs, which the Java client no longer has."""
     with site[1].conn(60) as c:
-        got = c.call(33, 0, array([b"\2" + string(topic) + array([b"".join(map(string, pair.split("=")))])]) + b"\0")
-        code = got.take("8xh")
-        return {0: "ok", POLICY_VIOLATION: f"PolicyViolationException: {got.string()}"}.get(code, f"error {code}")
+        resources = [dict(resource_type=2, resource_name=topic, configs=[dict(zip(("name", "value"), pair.split("=")))])]
+        got, = schema.ask(c, "alter_configs", 0, resources=resources)["responses"]
+        return {0: "ok", POLICY_VIOLATION: f"PolicyViolationException: {got['error_message']}"}.get(got["error_code"], f"error {got['error_code']}")
 
 
 def test_changes(site, check):

@@ -1,73 +1,14 @@
 """tokens.py: scenes with delegation tokens, for the node of test_tokens.py. Each yields its steps with their responses."""
 import base64, hashlib, hmac, struct, time
 import logins
+import schema
 from logins import Line, Scram, plain
+from raw import Cursor
 
 PLAINTEXT, SASL = 23420, 23422
-CREATE, RENEW, EXPIRE, DESCRIBE = 38, 39, 40, 41
+CREATE, RENEW, EXPIRE, DESCRIBE = (f"{verb}_delegation_token" for verb in ("create", "renew", "expire", "describe"))
 VERSIONS = {CREATE: (1, 2, 3), RENEW: (1, 2), EXPIRE: (1, 2), DESCRIBE: (1, 2, 3)}
 SECRET, SETTLE, HOUR = b"conformance", 0.8, 3600000     # Kafka's brokers and controllers look at what they heard of a while ago
-
-
-def uvarint(n):
-    return bytes([n]) if n < 128 else bytes([n & 127 | 128]) + uvarint(n >> 7)
-
-
-class Out:
-    """Builds a body of a version: flexible ones have short lengths and tags."""
-    def __init__(self, flexible):
-        self.flexible, self.b = flexible, b""
-
-    def size(self, n, form):
-        self.b += uvarint(n + 1) if self.flexible else struct.pack(form, n)
-
-    def text(self, s, form=">h"):
-        s = s.encode() if isinstance(s, str) else s
-        self.size(-1 if s is None else len(s), form)
-        self.b += s or b""
-
-    def people(self, names):
-        self.size(-1 if names is None else len(names), ">i")
-        for kind, name in names or ():
-            self.text(kind), self.text(name), self.tags()
-
-    def long(self, n):
-        self.b += struct.pack(">q", n)
-
-    def tags(self):
-        self.b += b"\0" if self.flexible else b""
-
-
-class In:
-    def __init__(self, b, flexible):
-        self.b, self.flexible = b[1:] if flexible else b, flexible
-
-    def take(self, n):
-        got, self.b = self.b[:n], self.b[n:]
-        return got
-
-    def num(self, form):
-        return struct.unpack(form, self.take(struct.calcsize(form)))[0]
-
-    def size(self, form):
-        if not self.flexible:
-            return self.num(form)
-        n = shift = 0
-        while True:
-            c = self.take(1)[0]
-            n |= (c & 127) << shift
-            shift += 7
-            if c < 128:
-                return n - 1
-
-    def text(self):
-        return self.take(self.size(">h")).decode()
-
-    def who(self):
-        return f"{self.text()}:{self.text()}"
-
-    def tags(self):
-        self.take(1 if self.flexible else 0)
 
 
 def when(ms):
@@ -78,6 +19,18 @@ def when(ms):
     return "now" if abs(left) < 600 else f"in {round(left / 3600)} h"
 
 
+def principals(names):
+    return None if names is None else [dict(principal_type=kind, principal_name=name) for kind, name in names]
+
+
+def principal(r, role=""):
+    return f"{r[role + 'principal_type']}:{r[role + 'principal_name']}" if role + "principal_type" in r else "-"
+
+
+def is_signed(token):
+    return token["hmac"] == hmac.new(SECRET, token["token_id"].encode(), hashlib.sha512).digest()
+
+
 class Client(Line):
     def __init__(self, port, user=None):
         super().__init__(port)
@@ -85,32 +38,25 @@ class Client(Line):
             self.handshake("PLAIN")
             self.token(plain(user, "x"))
 
-    def tell(self, key, version, body):
-        """-> a reader of the answer, or what happened instead"""
-        flexible = version >= 2
+    def tell(self, api, version, **request):
+        """-> the response, or what happened instead"""
+        key, _, body = schema.encode(api, version, **schema.supported(api, version, **request))
         self.id += 1
-        got = self.raw(struct.pack(">hhi", key, version, self.id) + logins.string("t") + (b"\0" if flexible else b"") + body.b)
-        return In(got[4:], flexible) if isinstance(got, bytes) else "silence" if got else "closed"
+        got = self.raw(struct.pack(">hhi", key, version, self.id) + logins.string("t") + body)
+        return schema.decode(api, version, Cursor(got[4:])) if isinstance(got, bytes) else "silence" if got else "closed"
 
     def create(self, version=3, owner=(None, None), renewers=(), life=-1):
-        o = Out(version >= 2)
-        if version >= 3:
-            o.text(owner[0]), o.text(owner[1])
-        o.people(renewers), o.long(life), o.tags()
-        a = self.tell(CREATE, version, o)
-        if isinstance(a, str):
-            return a
-        err, who, asker = a.num(">h"), a.who(), a.who() if version >= 3 else "-"
-        times = [when(a.num(">q")) for _ in range(3)]
-        self.made = id, secret = a.text(), a.take(a.size(">i"))
-        good = secret == hmac.new(SECRET, id.encode(), hashlib.sha512).digest()
-        return f"error {err}, of {who} for {asker}, {', '.join(times)}, id of {len(id)}, secret of {len(secret)}{' as it should be' if good else ''}"
+        r = self.tell(CREATE, version, owner_principal_type=owner[0], owner_principal_name=owner[1], renewers=principals(renewers), max_lifetime_ms=life)
+        if isinstance(r, str):
+            return r
+        times = [when(r[f"{x}_timestamp_ms"]) for x in ("issue", "expiry", "max")]
+        self.made = id, secret = r["token_id"], r["hmac"]
+        return (f"error {r['error_code']}, of {principal(r)} for {principal(r, 'token_requester_')}, {', '.join(times)}, id of {len(id)}, "
+                f"secret of {len(secret)}{' as it should be' if is_signed(r) else ''}")
 
-    def change(self, key, secret, period, version=2):
-        o = Out(version >= 2)
-        o.text(secret, ">i"), o.long(period), o.tags()
-        a = self.tell(key, version, o)
-        return a if isinstance(a, str) else f"error {a.num('>h')}, {when(a.num('>q'))}"
+    def change(self, api, secret, period, version=2):
+        r = self.tell(api, version, hmac=secret, renew_period_ms=period, expiry_time_period_ms=period)
+        return r if isinstance(r, str) else f"error {r['error_code']}, {when(r['expiry_timestamp_ms'])}"
 
     def known(self):
         """Waits until the broker has heard of the token that was made last."""
@@ -122,24 +68,15 @@ class Client(Line):
         time.sleep(SETTLE)
 
     def describe(self, owners=None, version=3):
-        o = Out(version >= 2)
-        o.people(owners), o.tags()
-        a = self.tell(DESCRIBE, version, o)
-        if isinstance(a, str):
-            return a
-        err, found, self.seen = a.num(">h"), [], set()
-        for _ in range(a.size(">i")):
-            who, asker = a.who(), a.who() if version >= 3 else "-"
-            times = [when(a.num(">q")) for _ in range(3)]
-            id, secret = a.text(), a.take(a.size(">i"))
-            good = secret == hmac.new(SECRET, id.encode(), hashlib.sha512).digest()
-            renewers = []
-            self.seen.add(id)
-            for _ in range(a.size(">i")):
-                renewers.append(a.who()), a.tags()
-            a.tags()
-            found.append(f"of {who} for {asker}, renewers {renewers}, {', '.join(times)}, {'good' if good else 'odd'}")
-        return f"error {err}" + "".join("\n    " + x for x in sorted(found))
+        r = self.tell(DESCRIBE, version, owners=principals(owners))
+        if isinstance(r, str):
+            return r
+        found, self.seen = [], {t["token_id"] for t in r["tokens"]}
+        for t in r["tokens"]:
+            times = [when(t[f"{x}_timestamp"]) for x in ("issue", "expiry", "max")]
+            found.append(f"of {principal(t)} for {principal(t, 'token_requester_')}, renewers {[principal(x) for x in t['renewers']]}, {', '.join(times)}, "
+                         + ("good" if is_signed(t) else "odd"))
+        return f"error {r['error_code']}" + "".join("\n    " + x for x in sorted(found))
 
 
 def by_token(port, made, mechanism="SCRAM-SHA-256", more=",tokenauth=true"):

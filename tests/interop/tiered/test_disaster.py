@@ -7,19 +7,18 @@ import json
 import re
 import shutil
 import signal
-import struct
 import time
 from pathlib import Path
 
 import pytest
 
+import schema
 from cluster import CLUSTER, ROOKERY, ROOT, sh
 from ledger import Reader, Writer
 from minio import Minio
 from node import page
-from raw import string
 from tiered_site import Site
-from tiers import AIVEN, EARLIEST, LATEST, METADATA, alter, array, describe, list_offset
+from tiers import AIVEN, EARLIEST, LATEST, METADATA, alter, describe, list_offset
 from waiting import until
 
 MIB, KAFKA_STORAGE_ERROR, TOPIC_CONFIG = 1 << 20, 56, 1
@@ -79,7 +78,7 @@ class Disaster:
         """Starts a killed node, and waits until it leads its partition of orders again."""
         assert member.start(120) and self.site.in_sync([*TOPICS, METADATA]), member.words()[-2000:]
         with member.conn(60) as c:
-            c.call(43, 0, array([string("orders") + array([struct.pack(">i", i) for _, i in ORDERS])]) + struct.pack(">i", 30000))
+            schema.ask(c, "elect_leaders", 0, topic_partitions=[dict(topic="orders", partitions=[i for _, i in ORDERS])], timeout_ms=30000)
         assert until(lambda: all(leader == replicas[0] for _, leader, replicas, _ in self.site.state("orders")["orders"]))
 
     def traffic_flows(self):

@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
+import schema
 from cluster import ROOKERY, sh
 from minio import Minio
-from raw import batch, string
+from raw import batch
 from tiered_topics import BASE_MS, History, begin, install_plugin, start
-from tiers import EARLIEST, LATEST, LOCAL, METADATA, array, compact, list_offset
+from tiers import EARLIEST, LATEST, LOCAL, METADATA, list_offset
 from waiting import until
 
 REQUEST_TIMED_OUT = 7
@@ -48,20 +49,20 @@ class Mixed:
         sh("openssl", "pkey", "-in", folder / "private.pem", "-pubout", "-out", folder / "public.pem")
         self.cluster = begin(folder, ["kafka", "rookery"], *self.settings(self.names[0]), s3=s3)
         del self.cluster.lines[-len(self.settings(self.names[0])):]
-        self.cluster[1].client.call(10, 1, string("any") + b"\1")  # This puts all transaction coordinators on node 1.
+        schema.ask(self.cluster[1].client, "find_coordinator", 1, key="any", key_type=1)  # This puts all transaction coordinators on node 1.
         assert self.cluster[1].client.wait_leader("__transaction_state", 4, 60)
 
     def assign(self, topic, *members):
         """Returns when these replicas are in sync, and the first one leads."""
         c, ids = self.cluster[1].client, [member.id for member in members]
-        body = struct.pack(">xib", 30000, 2) + compact(topic) + struct.pack(f">bib{len(ids)}ixxx", 2, 0, len(ids) + 1, *ids)
-        assert c.call(45, 0, body).take("5xh") == 0
+        topics = [dict(name=topic, partitions=[dict(partition_index=0, replicas=ids)])]
+        assert schema.ask(c, "alter_partition_reassignments", 0, timeout_ms=30000, topics=topics)["error_code"] == 0
 
         def settled():
             _, _, replicas, isr = c.metadata(topic)[1][topic][1][0]
             return replicas == ids and sorted(isr) == sorted(ids)
         assert until(settled, 60), (ids, c.metadata(topic))
-        c.call(43, 0, array([string(topic) + array([bytes(4)])]) + struct.pack(">i", 30000))
+        schema.ask(c, "elect_leaders", 0, topic_partitions=[dict(topic=topic, partitions=[0])], timeout_ms=30000)
         assert until(lambda: list_offset(members[0].client, topic, LATEST).error == 0, 60), (ids, c.metadata(topic))
 
     def download(self, path):

@@ -3,12 +3,12 @@
 Each scenario yields pairs of a case and its response.
 """
 import re
-import struct
 from pathlib import Path
 
-from raw import CREATE_TOPICS, batch, string, values_of
+import schema
+from raw import batch, values_of
 from tiered_topics import BASE_MS, History, begin, install_plugin, value
-from tiers import BROKER, EARLIEST, LARGEST, LOCAL, METADATA, PENDING, TIERED, TOPIC, alter, array, describe, fetch
+from tiers import BROKER, EARLIEST, LARGEST, LOCAL, METADATA, PENDING, TIERED, TOPIC, alter, describe, fetch
 from waiting import until
 
 HERE = Path(__file__).parent
@@ -145,9 +145,10 @@ def configs(node):
     c = node.client
     History(node, "configs", local_retention_bytes=-2)
     for changes in CONFIGS:
-        entries = [b"".join(map(string, pair.split("="))) for pair in ("remote.storage.enable=true", *changes.split())]
-        got = c.call(CREATE_TOPICS, 4, array([string("new") + struct.pack(">ihi", 1, 1, 0) + array(entries)]) + struct.pack(">ib", 30000, 1))
-        yield f"create {changes}", (got.take("13xh"), got.string())
+        entries = [dict(zip(("name", "value"), pair.split("="))) for pair in ("remote.storage.enable=true", *changes.split())]
+        topics = [dict(name="new", num_partitions=1, replication_factor=1, configs=entries)]
+        got, = schema.ask(c, "create_topics", 4, topics=topics, timeout_ms=30000, validate_only=True)["topics"]
+        yield f"create {changes}", (got["error_code"], got["error_message"])
     for changes in *CONFIGS, "remote.storage.enable=false", "remote.storage.enable", "remote.storage.enable remote.log.delete.on.disable=true":
         yield f"alter {changes}", alter(c, "configs", changes, validate_only=True)
     for changes in BROKER_CONFIGS:

@@ -1,14 +1,14 @@
 """tiered_topics.py: nodes with the settings of Aiven's plug-in, and topics with known records. Ten records fill a segment."""
 import os
 import random
-import struct
 import time
 from pathlib import Path
 
+import schema
 from cluster import CLUSTER, INTEROP, ROOKERY, Cluster, sh
-from raw import batch, last_offset, string, values_of
+from raw import batch, last_offset, values_of
 from sites import ONE_REPLICA
-from tiers import AIVEN, LOCAL, METADATA, array, fetch, list_offset, plugin_settings
+from tiers import AIVEN, LOCAL, METADATA, fetch, list_offset, plugin_settings
 from waiting import until
 
 BASE_MS = int(time.time() * 1000) - 100_000
@@ -73,16 +73,18 @@ class History:
 
     def begin_transaction(self):
         """Writes one record in it."""
-        c, name = self.leader.cluster[1].client, string(self.name)
-        c.call(10, 1, name + b"\1")
-        producer = until(lambda: (got := c.call(22, 1, name + struct.pack(">i", 600000)).take("4xhqh"))[0] == 0 and got[1:])
-        self.owner = name + struct.pack(">qh", *producer)
-        assert until(lambda: c.call(24, 1, self.owner + array([name + array([bytes(4)])])).data[-2:] == bytes(2))
+        c, name = self.leader.cluster[1].client, self.name
+        schema.ask(c, "find_coordinator", 1, key=name, key_type=1)
+        init = dict(transactional_id=name, transaction_timeout_ms=600000)
+        producer = until(lambda: not (r := schema.ask(c, "init_producer_id", 1, **init))["error_code"] and (r["producer_id"], r["producer_epoch"]))
+        self.owner = dict(transactional_id=name, producer_id=producer[0], producer_epoch=producer[1])
+        add = {f"v3_and_below_{k}": v for k, v in dict(self.owner, topics=[dict(name=name, partitions=[0])]).items()}
+        assert until(lambda: not schema.errors(schema.ask(c, "add_partitions_to_txn", 1, **add)))
         self.append(*producer, 0, TRANSACTIONAL, transaction=self.name)
 
     def abort(self):
         """The marker is small, so its segment has eleven offsets."""
-        assert self.leader.cluster[1].client.call(26, 1, self.owner + b"\0").take("4xh") == 0
+        assert schema.ask(self.leader.cluster[1].client, "end_txn", 1, **self.owner, committed=False)["error_code"] == 0
         self.end += 1
         assert until(lambda: self.leader.client.end(self.name) == self.end)
 

@@ -6,14 +6,10 @@ g-static: with a group.instance.id and many partitions."""
 import struct
 import time
 
+import schema
 from raw import Conn, string
 
-JOIN, SYNC, COMMIT = 11, 14, 8
 keep = []
-
-
-def nullable(s):
-    return b"\xff\xff" if s is None else string(s)
 
 
 def conn(port):
@@ -22,15 +18,13 @@ def conn(port):
 
 
 def join(c, group, member, kind, meta, instance=None, wait=True):
-    body = string(group) + struct.pack(">ii", 600000, 600000) + string(member) + nullable(instance) + string(kind)
-    body += struct.pack(">i", 1) + string("range") + struct.pack(">i", len(meta)) + meta
+    request = dict(group_id=group, session_timeout_ms=600000, rebalance_timeout_ms=600000, member_id=member, group_instance_id=instance,
+                   protocol_type=kind, protocols=[dict(name="range", metadata=meta)])
     if not wait:
-        c.send(JOIN, 5, body)
+        c.send(*schema.encode("join_group", 5, **request))
         return None
-    answer = c.call(JOIN, 5, body)
-    _, error, generation = answer.take("ihi")
-    answer.string(), answer.string()
-    return error, generation, answer.string()
+    r = schema.ask(c, "join_group", 5, **request)
+    return r["error_code"], r["generation_id"], r["member_id"]
 
 
 def enter(port, group, kind="consumer", topics=("k-one",), instance=None):
@@ -52,17 +46,16 @@ def assignment(*parts):
 
 
 def sync(c, group, generation, member, *plan):
-    body = string(group) + struct.pack(">i", generation) + string(member) + nullable(None) + struct.pack(">i", len(plan))
-    body += b"".join(string(m) + struct.pack(">i", len(a)) + a for m, a in plan)
-    error = c.call(SYNC, 3, body).take("ih")[1]
-    assert error == 0, f"{group}: sync error {error}"
+    r = schema.ask(c, "sync_group", 3, group_id=group, generation_id=generation, member_id=member, group_instance_id=None,
+                   assignments=[dict(member_id=m, assignment=a) for m, a in plan])
+    assert not schema.errors(r), (group, r)
 
 
 def commit(port, group, generation, member, topic, partition, offset):
-    body = string(group) + struct.pack(">i", generation) + string(member) + nullable(None)
-    body += struct.pack(">i", 1) + string(topic) + struct.pack(">iiqi", 1, partition, offset, 5) + string("")
-    answer = conn(port).call(COMMIT, 7, body)
-    assert answer.data[-2:] == b"\0\0", f"{group}: commit {answer.data!r}"
+    partitions = [dict(partition_index=partition, committed_offset=offset, committed_leader_epoch=5)]
+    r = schema.ask(conn(port), "offset_commit", 7, group_id=group, generation_id_or_member_epoch=generation, member_id=member,
+                   group_instance_id=None, topics=[dict(name=topic, partitions=partitions)])
+    assert not schema.errors(r), (group, r)
 
 
 def create(port):

@@ -2,46 +2,38 @@
 
 k-open, r-open: open transactions over k-two/0 and /1; t-done, t-undone: committed and aborted; t-empty: none yet; beside them
 batches in k-hang and r-hang, half an hour old, of transactions that no coordinator knows, and an idempotent producer in k-two."""
-import struct
 import time
 
-from raw import batch, string
+import schema
+from raw import batch
 
-FIND, INIT, ADD, END = 10, 22, 24, 26
 TRANSACTIONAL = 16
 
 
-def again(ask):
+def again(c, api, version, **request):
     """Until the coordinator has loaded and is done with what it did before."""
     for _ in range(300):
-        code, got = ask()
-        if code not in (14, 15, 16, 51):
+        response = schema.ask(c, api, version, **request)
+        if not schema.errors(response) & {14, 15, 16, 51}:
             break
         time.sleep(0.1)
-    assert code == 0, f"error {code}"
-    return got
+    assert not schema.errors(response), response
+    return response
 
 
 def init(c, name, timeout=900000):
-    def ask():
-        a = c.call(INIT, 1, string(name) + struct.pack(">i", timeout))
-        _, code, pid, epoch = a.take("ihqh")
-        return code, (pid, epoch)
-    return again(ask)
+    r = again(c, "init_producer_id", 1, transactional_id=name, transaction_timeout_ms=timeout)
+    return r["producer_id"], r["producer_epoch"]
 
 
 def add(c, name, pid, epoch, topic, *partitions):
-    def ask():
-        body = string(name) + struct.pack(">qh", pid, epoch) + struct.pack(">i", 1) + string(topic)
-        a = c.call(ADD, 2, body + struct.pack(f">i{len(partitions)}i", len(partitions), *partitions))
-        a.take("ii"), a.string(), a.take("i")
-        return a.take("ih")[1], None
-    return again(ask)
+    again(c, "add_partitions_to_txn", 2, v3_and_below_transactional_id=name, v3_and_below_producer_id=pid,
+          v3_and_below_producer_epoch=epoch, v3_and_below_topics=[dict(name=topic, partitions=partitions)])
 
 
 def end(c, name, pid, epoch, committed):
     for _ in range(2):  # the second is done when the first is, with all its markers
-        again(lambda: (c.call(END, 2, string(name) + struct.pack(">qhb", pid, epoch, committed)).take("ih")[1], None))
+        again(c, "end_txn", 2, transactional_id=name, producer_id=pid, producer_epoch=epoch, committed=committed)
 
 
 def write(c, topic, partition, pid, epoch, name=None, seq=0, now=None, count=3):
@@ -52,7 +44,7 @@ def write(c, topic, partition, pid, epoch, name=None, seq=0, now=None, count=3):
 
 
 def create(c):
-    again(lambda: (c.call(FIND, 1, string("t") + b"\1").take("ih")[1], None)) # the topic of transactions is made by this
+    again(c, "find_coordinator", 1, key="t", key_type=1) # the topic of transactions is made by this
     for topic, partitions in (("k-two", 2), ("k-hang", 1), ("r-hang", 1)):
         c.wait_leader(topic, partitions)
     for name, committed in (("t-done", True), ("t-undone", False)):

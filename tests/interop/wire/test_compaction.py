@@ -20,10 +20,10 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 
 from cluster import BROKER, Cluster, kafka
 from current import check
-from raw import PRODUCE, Closed, batch, produce_body, string, varint
+from raw import PRODUCE, Closed, batch, produce_body, varint
 
 started = time.monotonic()
-DELETE_RECORDS, HOUR, NOW = 21, 3600000, int(time.time() * 1000)
+HOUR, NOW = 3600000, int(time.time() * 1000)
 SMALL = {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "internal.segment.bytes": "20000", "delete.retention.ms": str(HOUR)}
 TOPICS = {  # what each has beside SMALL
     "plain": {}, "codecs": {}, "tombstones": {}, "gone": {"delete.retention.ms": "1"}, "transactions": {}, "markers": {"delete.retention.ms": "1"},
@@ -138,8 +138,7 @@ def fill_plain(life, r):
             flush(p)
     flush(p)
     with life.b.conn(20) as c:
-        told = c.call(DELETE_RECORDS, 1, struct.pack(">i", 1) + string("half") + struct.pack(">iiqi", 1, 0, 100, 30000)).data[-2:]
-        check("the records of a topic are deleted up to the middle of its segment", told == b"\0\0", told.hex())
+        check.equal("the records of a topic are deleted up to the middle of its segment", c.delete_records("half", {0: 100})[0][0], 0)
     p = producer(life)
     for n in range(5000):
         put(p, "large", f"k{r.randrange(300)}", os.urandom(40) + text(r, 400))
