@@ -424,17 +424,21 @@ close_txn(struct st_producers *t, struct st_producer *p)
 	shrink((void **)&t->heap, t->in_txn, &t->heap_cap, sizeof *t->heap);
 }
 
+/* A replay can meet a marker before the scrub has repaired it. If its transaction stayed open, the producer's next
+ * marker would decide it again. The outcome matters only where the transaction index is lost too. */
 static bool
 note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, size_t len,
     struct st_ended *ended)
 {
 	struct marker m = marker_of(b, len);
 	int64_t first = p->txn_first, last = kp_batch_last(b);
+	bool damaged = kp_batch_sequence(b) < 0 && kp_batch_check(b, len) == RK_CORRUPT_MESSAGE;
 
 	rk_assert((kp_batch_attr(b) & KP_ATTR_CONTROL) != 0);
-	if (!m.known)
+	if (!m.known && !damaged)
 		return false;
-	p->coordinator_epoch = m.coordinator_epoch == RETIRED_EPOCH ? -1 : m.coordinator_epoch;
+	if (!damaged)
+		p->coordinator_epoch = m.coordinator_epoch == RETIRED_EPOCH ? -1 : m.coordinator_epoch;
 	p->last_ms = kp_batch_max_ms(b);
 	if (first < 0)
 		return false;
@@ -447,7 +451,7 @@ note_marker(struct st_producers *t, struct st_producer *p, const uint8_t *b, siz
 	*e = (struct ended){first, last};
 	t->ended_count++;
 	if (ended != NULL)
-		*ended = (struct st_ended){p->id, first, last, m.aborted};
+		*ended = (struct st_ended){p->id, first, last, m.aborted || !m.known};
 	return true;
 }
 

@@ -51,7 +51,7 @@ marker(int64_t id, int16_t epoch, int64_t offset, bool abort, int32_t coordinato
 	rk_put16(p, 0), rk_put32(p + 2, (uint32_t)coordinator), p += 6;
 	*p++ = 0;
 	marker_len = (size_t)(p - b);
-	rk_put32(b + 8, (uint32_t)marker_len - 12);
+	kp_batch_seal(b, marker_len);
 	return b;
 }
 
@@ -253,6 +253,25 @@ START_TEST(a_transaction_that_begins_after_its_marker_gets_no_index_entry)
 }
 END_TEST
 
+/* 0: the marker's record reads as zeros; 1: a bit of its coordinator epoch has flipped. */
+START_TEST(a_damaged_marker_still_ends_its_transaction)
+{
+	struct st_ended e;
+
+	begin_txn(7, 100);
+	marker(7, 0, 101, false, 3);
+	if (_i == 0)
+		memset(b + KP_BATCH_HEAD, 0, marker_len - KP_BATCH_HEAD);
+	else
+		b[marker_len - 5] ^= 0x40;
+	st_producers_note(t, b, marker_len, NULL);
+	ck_assert_int_eq(st_producers_first_open(t), -1);
+	st_producers_note(t, data(7, 0, 1, 1, 102, KP_ATTR_TXN), KP_BATCH_HEAD, NULL);
+	ck_assert_int_eq(st_producers_check(t, marker(7, 0, 103, true, 3), &base, &ms), RK_OK);
+	ck_assert(st_producers_note(t, b, marker_len, &e) && e.aborted && e.first == 102);
+}
+END_TEST
+
 START_TEST(a_snapshot_brings_all_five_back)
 {
 	struct rk_arena a;
@@ -326,6 +345,7 @@ main(void)
 	tcase_set_timeout(c, 60);
 	tcase_add_test(c, idle_producers_go_but_not_from_a_transaction);
 	tcase_add_test(c, a_snapshot_with_a_batch_below_offset_0_is_corrupt);
+	tcase_add_loop_test(c, a_damaged_marker_still_ends_its_transaction, 0, 2);
 	tcase_add_test(c, a_transaction_that_begins_after_its_marker_gets_no_index_entry);
 	tcase_add_test(c, a_snapshot_brings_all_five_back);
 	suite_add_tcase(s, c);
