@@ -196,3 +196,9 @@ cmd_inspect_segment(struct cmd_inventory *v, const struct st_remote_segment *s, 
 	else
 		st_remote_read_manifest(v->session->remote, s, on_manifest, x);
 }
+
+int64_t
+cmd_restored_end(const struct st_remote_segment *s, const struct st_epochs *log, int64_t end)
+{
+	return log->count == 0 || s->start < log->at[0].start ? rk_min(s->end, end) : st_remote_shared_end(s, log, end);
+}

@@ -83,6 +83,8 @@ struct cmd_inspection {
 /* listed_bytes may be NULL. The arguments must stay until the result is there. */
 void cmd_inspect_segment(struct cmd_inventory *, const struct st_remote_segment *, const int64_t *listed_bytes,
     enum cmd_inspect_depth, struct cmd_inspection *);
+/* The offset up to which a restored log with these epochs and this end uses the segment. */
+int64_t cmd_restored_end(const struct st_remote_segment *, const struct st_epochs *, int64_t end);
 
 /* --- takeover.c, discard.c */
 

@@ -206,18 +206,6 @@ loss(struct cmd_plan *plan, const struct cmd_plan_partition *p, const char *fmt,
 	putchar('\n');
 }
 
-/* The offset up to which a segment belongs to the lineage of the newest one. */
-static int64_t
-lineage_end(const struct cmd_plan_partition *p, const struct st_remote_segment *s)
-{
-	const struct st_epochs *epochs = &p->inspection.epochs;
-	int64_t end = tip_of(p->stored, &p->newest->segment).end;
-
-	if (epochs->count == 0 || s->start < epochs->at[0].start)
-		return rk_min(s->end, end);
-	return st_remote_shared_end(s, epochs, end);
-}
-
 /* Negative: there is none. */
 static int64_t
 retention_limit(const struct cmd_plan *plan, const char *key)
@@ -246,7 +234,8 @@ choose_offsets(struct cmd_plan *plan, struct cmd_plan_partition *p, int64_t expi
 	p->start = p->end = rk_max(p->stored->log_start, 0);
 	for (const struct cmd_stored_segment *g = p->stored->segments; g != NULL; g = g->next) {
 		const struct st_remote_segment *s = &g->segment;
-		int64_t end = cmd_plan_usable(g) && p->newest != NULL ? lineage_end(p, s) : 0;
+		int64_t end = !cmd_plan_usable(g) || p->newest == NULL ? 0
+		    : cmd_restored_end(s, &p->inspection.epochs, tip_of(p->stored, &p->newest->segment).end);
 		if (end <= rk_max(p->end, s->start))
 			continue;
 		if (s->start > p->end && (segments > 0 || !only_kafka_wrote(p)))

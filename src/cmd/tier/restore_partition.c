@@ -214,14 +214,8 @@ loss(struct partition_restore *r, int64_t from, int64_t to, const char *why)
 static int64_t
 usable_end(const struct partition_restore *r, const struct candidate *c)
 {
-	const struct st_epochs *epochs = &r->newest->inspection.epochs;
-	int64_t end = r->newest->segment->end;
-
-	if (c->inspection.why != NULL)
-		return c->segment->start;
-	if (epochs->count == 0 || c->segment->start < epochs->at[0].start)
-		return rk_min(c->segment->end, end);
-	return st_remote_shared_end(c->segment, epochs, end);
+	return c->inspection.why != NULL ? c->segment->start
+	    : cmd_restored_end(c->segment, &r->newest->inspection.epochs, r->newest->segment->end);
 }
 
 /* The first candidate from c on that continues the restored log beyond the offset. NULL: there is none. */
